@@ -62,27 +62,24 @@ func (b *Broker) admit(ctx context.Context, bytes int64) (release func(), err er
 
 var errDiskFull = refuse(CodeStorageFull, "disk is nearly full: pushes are refused until space is freed")
 
-// fits reports whether bytes could come through at once, without taking them. over
-// is what the tail has beyond its size.
-func (a *admission) fits(bytes, over int64) bool {
+// fits reports whether bytes could come through at once, without taking them.
+func (a *admission) fits(bytes int64) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.budget < 0 || len(a.waiters) == 0 && a.taken+over+bytes <= a.budget
+	return a.budget < 0 || len(a.waiters) == 0 && a.taken+a.over()+bytes <= a.budget
 }
 
 func (a *admission) enter(bytes int64) *admitted {
 	w := &admitted{bytes: bytes, in: make(chan struct{})}
-	over := a.over()
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.waiters = append(a.waiters, w)
-	a.advance(over)
+	a.advance()
 	return w
 }
 
 // leave takes a push out, whether it came through or not.
 func (a *admission) leave(w *admitted) {
-	over := a.over()
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if i := slices.Index(a.waiters, w); i >= 0 {
@@ -90,20 +87,20 @@ func (a *admission) leave(w *admitted) {
 	} else {
 		a.taken -= w.bytes
 	}
-	a.advance(over)
+	a.advance()
 }
 
 // changed lets those in line look again.
 func (a *admission) changed() {
-	over := a.over()
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.advance(over)
+	a.advance()
 }
 
 // advance lets in who fits, first come first. One that is larger than the
 // whole budget comes through alone.
-func (a *admission) advance(over int64) {
+func (a *admission) advance() {
+	over := a.over()
 	for len(a.waiters) > 0 {
 		w := a.waiters[0]
 		alone := a.taken == 0 && over == 0
@@ -117,10 +114,4 @@ func (a *admission) advance(over int64) {
 }
 
 // tailOver is how many bytes the tail has beyond twice its size.
-func (b *Broker) tailOver() (over int64) {
-	b.locked(func() { over = b.overTail() })
-	return over
-}
-
-// overTail is tailOver for who holds the lock.
-func (b *Broker) overTail() int64 { return max(b.state.tailBytes-2*b.cfg.TailBytes, 0) }
+func (b *Broker) tailOver() int64 { return max(b.state.tailBytes.Load()-2*b.cfg.TailBytes, 0) }

@@ -4,9 +4,7 @@ import (
 	"slices"
 
 	"queend"
-	"queend/dedup"
 	"queend/index"
-	"queend/segment"
 )
 
 // Apply changes memory and nothing else. It cannot fail: plan has checked,
@@ -105,9 +103,7 @@ func (b *Broker) dropPartition(p *partition) {
 	b.tracker.changed.gone = append(b.tracker.changed.gone, p)
 	b.notePartition(p, Traffic{PartitionsDeleted: 1})
 	b.forgetLeases(p)
-	for _, m := range p.inMemory() {
-		s.tailBytes -= int64(len(m.raw))
-	}
+	s.tailBytes.Add(-bytesOf(p.inMemory()))
 	b.unplaceRuns(p.runs())
 	p.tail, p.many, p.rows = nil, nil, rows{} // its neighbours may keep it in memory
 	s.partitions.delete(p.id)
@@ -202,20 +198,7 @@ func (v *pushed) apply(b *Broker, stamp int64) {
 	}
 	b.touchPartition(p)
 	b.seedRows(p, stamp)
-	if p.tail == nil {
-		p.tail = &tail{from: p.end}
-	}
-	for i, raw := range v.raws {
-		off := v.first + queend.Offset(i)
-		p.tail.messages = append(p.tail.messages, tailMessage{raw: raw, time: stamp})
-		p.end = off + 1
-		_, txn := p.txnAt(off)
-		s.fresh.Add(dedup.Hash(p.id, segment.Hash(txn)), off)
-		if place, ok := segment.Place(txn); ok {
-			p.tail.top = max(p.tail.top, place)
-		}
-		s.tailBytes += int64(len(raw))
-	}
+	s.extendTail(p, v.raws, stamp)
 	p.lastTime = stamp
 	b.pushArrived(p, len(v.raws))
 }
@@ -382,9 +365,7 @@ func (b *Broker) shortenTail(p *partition, to queend.Offset) {
 	}
 	from, messages := p.tailFrom(), p.inMemory()
 	n := min(int(max(to-from, 0)), len(messages))
-	for i := range n {
-		b.state.tailBytes -= int64(len(messages[i].raw))
-	}
+	b.state.tailBytes.Add(-bytesOf(messages[:n]))
 	if n == len(messages) && to <= p.end {
 		p.tail = nil
 		return

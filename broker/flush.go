@@ -55,7 +55,7 @@ func (b *Broker) tailGrew(p *partition) {
 		}
 		s.tails = append(s.tails, p)
 	}
-	if b.state.tailBytes > b.cfg.TailBytes/2 {
+	if b.state.tailBytes.Load() > b.cfg.TailBytes/2 {
 		select {
 		case s.wake <- struct{}{}:
 		default:
@@ -69,7 +69,7 @@ func (b *Broker) flushIfDue() error {
 	b.locked(func() {
 		s := &b.storage
 		old := len(s.tails) > 0 && b.now()-s.tailSince >= b.cfg.SealAgeSeconds*Second
-		due = old || b.state.tailBytes > b.cfg.TailBytes/2
+		due = old || b.state.tailBytes.Load() > b.cfg.TailBytes/2
 	})
 	if !due {
 		return nil
@@ -134,9 +134,7 @@ func (b *Broker) takeTails() (spans []span, drop []uint64) {
 		})
 	}
 	for i := range spans {
-		for _, m := range spans[i].tail {
-			spans[i].bytes += int64(len(m.raw))
-		}
+		spans[i].bytes = bytesOf(spans[i].tail)
 	}
 	slices.SortFunc(spans, func(a, b span) int { return cmp.Compare(a.id, b.id) })
 	return spans, drop

@@ -117,11 +117,19 @@ func (p *partition) message(off queend.Offset) segment.Message {
 
 // txnAt returns the id and transaction id of the message at off in the tail.
 func (p *partition) txnAt(off queend.Offset) (queend.ID, []byte) {
-	d := decoder{buf: p.inMemory()[off-p.tailFrom()].raw}
-	flags := d.byte()
-	id := d.id()
-	if flags&flagTxn != 0 {
-		return id, d.bytes()
+	raw := p.inMemory()[off-p.tailFrom()].raw
+	return queend.ID(raw[1:messageHead]), txnOf(raw, nil)
+}
+
+// messageHead is the bytes of flags and id.
+const messageHead = 1 + len(queend.ID{})
+
+// txnOf returns the transaction id of a message that skipMessage has returned. One
+// that is made from the message id is appended to room.
+func txnOf(raw, room []byte) []byte {
+	if raw[0]&flagTxn == 0 {
+		return queend.ID(raw[1:messageHead]).Append(room)
 	}
-	return id, id.Append(nil)
+	d := decoder{buf: raw[messageHead:]}
+	return d.bytes()
 }

@@ -91,7 +91,6 @@ func (t *tempo) next(began, worked int64) float64 {
 // leisure is 1 while the tail is not larger than when a flush begins, and goes down to
 // 0 at its full size: pushes must not come to wait for a flush that rests.
 func (b *Broker) leisure() float64 {
-	var tail int64
-	b.locked(func() { tail = b.state.tailBytes })
+	tail := b.state.tailBytes.Load()
 	return min(max(2-2*float64(tail)/float64(b.cfg.TailBytes), 0), 1)
 }

@@ -43,12 +43,12 @@ func TestAFullTailLeavesNoTimeToRest(t *testing.T) {
 		tail int64
 		want float64
 	}{{0, 1}, {size / 2, 1}, {size * 3 / 4, 0.5}, {size, 0}, {3 * size, 0}} {
-		rig.b.state.tailBytes = c.tail
+		rig.b.state.tailBytes.Store(c.tail)
 		if got := rig.b.leisure(); got != c.want {
 			t.Errorf("a tail of %d of %d bytes leaves %v, want %v", c.tail, size, got, c.want)
 		}
 	}
-	rig.b.state.tailBytes = 0
+	rig.b.state.tailBytes.Store(0)
 }
 
 func TestJobsRestAfterTheirWritesUnlessTheDiskIsFull(t *testing.T) {

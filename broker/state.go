@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"sync/atomic"
+
 	"hash/maphash"
 	"iter"
 
@@ -34,7 +36,7 @@ type state struct {
 
 	seed      maphash.Seed // of publicIDs and queue.parts; says where things are, never which
 	fresh     dedup.Table  // hashes of ids that are in no segment yet
-	tailBytes int64        // of messages that are in no segment yet
+	tailBytes atomic.Int64 // of messages that are in no segment yet; may be read without the lock
 }
 
 // totals count since the data directory began; they survive a restart.

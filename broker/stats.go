@@ -103,7 +103,7 @@ func (b *Broker) Stats() Stats {
 func (b *Broker) storageStats() StorageStats {
 	st := &b.state
 	s := StorageStats{
-		SegmentFiles: len(st.files), TailBytes: st.tailBytes, FreshIDs: st.fresh.Len(), FreshBytes: st.fresh.Bytes(),
+		SegmentFiles: len(st.files), TailBytes: st.tailBytes.Load(), FreshIDs: st.fresh.Len(), FreshBytes: st.fresh.Bytes(),
 		IDCacheBytes: b.storage.ids.parts.Bytes(), WheelEntries: b.wheel.Len(),
 		Checkpoints: b.storage.made.count.Load(), CheckpointAge: max(b.cfg.Now()-b.storage.made.cutAt.Load(), 0),
 	}

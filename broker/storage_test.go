@@ -154,7 +154,7 @@ func dump(t *testing.T, b *Broker) string {
 	}
 	slices.Sort(lines)
 	add("last %d %d %d %d stamp %d flags %v %v totals %+v tail %d", s.lastQueue, s.lastPartition, s.lastGroup, s.lastFile,
-		s.lastStamp, s.maintenance, s.popMaintenance, s.totals, s.tailBytes)
+		s.lastStamp, s.maintenance, s.popMaintenance, s.totals, s.tailBytes.Load())
 	return strings.Join(lines, "\n")
 }
 

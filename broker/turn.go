@@ -71,7 +71,7 @@ func (t *Turn) Push(_ context.Context, tenant queend.ID, producer *string, items
 	results := make([]PushResult, len(items))
 	ready := false
 	b.locked(func() {
-		if !b.state.maintenance && b.storage.admit.fits(t.pushed+size, b.overTail()) {
+		if !b.state.maintenance && b.storage.admit.fits(t.pushed+size) {
 			_, ready = b.tryPush(f, tenant, producer, items, results, nil, true)
 		}
 	})

@@ -33,7 +33,20 @@ type generation struct {
 // Add notes that the id with this hash may stand at off. It never replaces an
 // entry: equal hashes are kept side by side. It moves at most the entries of
 // one page, so it pauses for some tens of microseconds at most.
-func (t *Table) Add(hash uint64, off queend.Offset) {
+func (t *Table) Add(hash uint64, off queend.Offset) { t.filling().add(hash, off) }
+
+// AddRun is Add for the ids of consecutive offsets, from first on. Some tens at a
+// time cost a fraction of what they do one by one.
+func (t *Table) AddRun(hashes []uint64, first queend.Offset) {
+	d := t.filling()
+	d.prefetch(hashes)
+	for i, hash := range hashes {
+		d.add(hash, first+queend.Offset(i))
+	}
+}
+
+// filling returns the directory of the current generation.
+func (t *Table) filling() *directory {
 	n := len(t.generations)
 	if n == 0 || t.generations[n-1].number != t.current {
 		next := generation{number: t.current}
@@ -43,7 +56,7 @@ func (t *Table) Add(hash uint64, off queend.Offset) {
 		t.generations = append(t.generations, next)
 		n++
 	}
-	t.generations[n-1].dir.add(hash, off)
+	return &t.generations[n-1].dir
 }
 
 // Lookup calls yield with every offset added under this hash, newest generation
