@@ -48,12 +48,22 @@ func (id ID) String() string { return string(id.Append(nil)) }
 
 // Append appends the 36 characters of the id to dst.
 func (id ID) Append(dst []byte) []byte {
-	text := [36]byte{8: '-', 13: '-', 18: '-', 23: '-'}
-	for i, at := range digitPairs {
-		binary.LittleEndian.PutUint16(text[at:], digitTexts[id[i]])
-	}
-	return append(dst, text[:]...)
+	n := len(dst)
+	dst = append(dst, "00000000-0000-0000-0000-000000000000"...)
+	text := (*[36]byte)(dst[n:])
+	binary.LittleEndian.PutUint32(text[0:], fourDigits(id[0], id[1]))
+	binary.LittleEndian.PutUint32(text[4:], fourDigits(id[2], id[3]))
+	binary.LittleEndian.PutUint32(text[9:], fourDigits(id[4], id[5]))
+	binary.LittleEndian.PutUint32(text[14:], fourDigits(id[6], id[7]))
+	binary.LittleEndian.PutUint32(text[19:], fourDigits(id[8], id[9]))
+	binary.LittleEndian.PutUint32(text[24:], fourDigits(id[10], id[11]))
+	binary.LittleEndian.PutUint32(text[28:], fourDigits(id[12], id[13]))
+	binary.LittleEndian.PutUint32(text[32:], fourDigits(id[14], id[15]))
+	return dst
 }
+
+// fourDigits is the text of two bytes, the first digit lowest.
+func fourDigits(a, b byte) uint32 { return uint32(digitTexts[a]) | uint32(digitTexts[b])<<16 }
 
 // ParseID reads the 36-character form of a UUID, in either case.
 func ParseID(s string) (ID, error) {

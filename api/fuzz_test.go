@@ -28,11 +28,13 @@ func FuzzPushBody(f *testing.F) {
 		`{"items":[{"queue":"q","payload":{"n":1}}]}`, `{"items":[]}`, `{"items":null}`, `[]`, `{"items":[null]}`,
 		`{"items":[{"queue":"a\u0026b","partition":"p","transactionId":"t","payload":null,"headers":{"h":"v"},"traceId":1}]}`,
 		`{"items":[{"queue":"q","payload":1e400,"x":[[]]}],"y":{}}`,
+		`{"items":[{"queue":"q","partition":"p","transactionId":"t","payload":{"a":["b\n",1]}}]}`,
 	} {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
 		before := bytes.Clone(body)
+		readBothWays(t, bytes.TrimPrefix(body, []byte(`{"items":[`)))
 		items, err := decodePush(nil, body)
 		if !bytes.Equal(before, body) {
 			t.Fatal("the body was changed")

@@ -76,12 +76,12 @@ var pushWords = [...]string{
 func appendPushResult(dst []byte, i int, p *broker.PushResult) []byte {
 	dst = append(dst, `{"index":`...)
 	dst = strconv.AppendInt(dst, int64(i), 10)
-	dst = appendID(dst, "message_id", p.ID)
-	dst = appendText(dst, "transaction_id", p.TxnID)
-	dst = appendText(dst, "queueName", p.Queue)
-	dst = appendText(dst, "status", pushWords[p.Status])
+	dst = p.ID.Append(append(dst, `,"message_id":"`...))
+	dst = appendString(append(dst, `","transaction_id":`...), p.TxnID)
+	dst = appendString(append(dst, `,"queueName":`...), p.Queue)
+	dst = append(append(append(dst, `,"status":"`...), pushWords[p.Status]...), '"')
 	if p.Offset != queend.NoOffset {
-		dst = appendInt(dst, "offset", int64(p.Offset))
+		dst = strconv.AppendInt(append(dst, `,"offset":`...), int64(p.Offset), 10)
 	}
 	if p.Error != "" {
 		dst = appendText(dst, "error", p.Error)
@@ -102,7 +102,7 @@ func decodePush(items []broker.PushItem, body []byte) ([]broker.PushItem, error)
 		}
 		return items, errItemsRequired
 	}
-	found := false
+	found, usual := false, true
 	err = s.Object(func(key []byte) error {
 		if string(key) != "items" {
 			return nil
@@ -114,6 +114,11 @@ func decodePush(items []broker.PushItem, body []byte) ([]broker.PushItem, error)
 		return s.Array(func(i int) error {
 			if s.Kind() != jsonscan.Object {
 				return fmt.Errorf("items[%d] must be an object", i)
+			}
+			if usual { // until one is not, so that no more than one is read twice
+				if items, usual = appendUsualItem(items, &s); usual {
+					return nil
+				}
 			}
 			item, err := decodeItem(&s, pushItemFields, last(items))
 			if err != nil {
@@ -130,6 +135,30 @@ func decodePush(items []broker.PushItem, body []byte) ([]broker.PushItem, error)
 		err = errItemsRequired
 	}
 	return items, err
+}
+
+// usualKeys are what the SDKs send of an item.
+var usualKeys = [...]string{"queue", "partition", "transactionId", "payload"}
+
+// appendUsualItem does what decodeItem does, faster, for an item with all of
+// usualKeys, no others, and nothing wrong. For any other it does nothing and returns false.
+func appendUsualItem(items []broker.PushItem, s *jsonscan.Scanner) ([]broker.PushItem, bool) {
+	var v [len(usualKeys)]jsonscan.Value
+	ahead := *s
+	if !ahead.Members(usualKeys[:], v[:]) {
+		return items, false
+	}
+	queue, err0 := v[0].Name()
+	partition, err1 := v[1].Name()
+	txn, err2 := v[2].Name()
+	if err0 != nil || err1 != nil || err2 != nil || v[3].Raw == nil {
+		return items, false
+	}
+	*s = ahead
+	items = append(items, broker.PushItem{TxnID: txn, Payload: v[3].Raw})
+	it, before := last(items), &items[max(len(items)-2, 0)]
+	it.Queue, it.Partition = sameText(queue, before.Queue), sameText(partition, before.Partition)
+	return items, true
 }
 
 // last is the item before the next one, nil when there is none.

@@ -1,128 +1,147 @@
 package jsonscan
 
 import (
-	"bytes"
 	"encoding/binary"
 	"math/bits"
 )
 
+// Members is a short cut for objects that come by the hundred. If the one at the scanner
+// is compact and has some of keys, each once, and no others, it passes over it and sets
+// values[i] to the value of keys[i], or to the zero Value. Otherwise it returns false and
+// stays where it is, for Object to say more. keys must be such as need no escapes.
+func (s *Scanner) Members(keys []string, values []Value) bool {
+	text, i := s.text, s.pos
+	clear(values)
+	for before := byte('{'); has(text, i, before); before = ',' {
+		k := 0
+		for k < len(keys) && (values[k].Kind != 0 || !hasKey(text, i+1, keys[k])) {
+			k++
+		}
+		if k == len(keys) {
+			return false
+		}
+		at := i + len(`,"":`) + len(keys[k])
+		if i = s.compact(at); i < 0 {
+			return false
+		}
+		values[k] = Value{Raw: text[at:i:i], Kind: kindOf(text[at])}
+		if has(text, i, '}') {
+			s.pos = i + 1
+			return true
+		}
+	}
+	return false
+}
+
+// hasKey reports whether text has the key at i, with its quotes and its colon.
+func hasKey(text []byte, i int, key string) bool {
+	end := i + 1 + len(key)
+	return end+1 < len(text) && text[end] == '"' && text[end+1] == ':' && text[i] == '"' && string(text[i+1:end]) == key
+}
+
 // compact returns where the value at i ends, if it is written as programs write
-// JSON: without white space, and without escapes in strings. Otherwise, and for
+// JSON: without white space, and without escapes in keys. Otherwise, and for
 // everything that is not JSON, it returns -1, and the grammar has to say.
 //
 // Nearly all payloads are passed over by this one loop, which keeps its place in a
 // register and makes no errors: twice as fast as function calls for each part.
 func (s *Scanner) compact(i int) int {
-	text, depth := s.text, s.depth
+	if s.depth > MaxDepth-64 { // here brackets are not counted, but there are fewer than 64
+		return -1
+	}
+	text := s.text
 	open := uint64(1) // a bit for each open bracket, 1 for an object, above them a 1
 	for {
-		// text[i] is the first byte of a value.
-		if i >= len(text) {
+		if open > 1 && open&1 == 1 {
+			if !has(text, i, '"') {
+				return -1
+			}
+			if i = plainEnd(text, i+1); !has(text, i, '"') || !has(text, i+1, ':') {
+				return -1
+			}
+			i += 2
+		}
+		if uint(i) >= uint(len(text)) {
 			return -1
 		}
 		switch c := text[i]; c {
 		case '"':
-			if i = s.compactString(i + 1); i < 0 {
+			if i = plainEnd(text, i+1); has(text, i, '"') {
+				i++
+			} else if i = stringEnd(text, i); i < 0 {
 				return -1
 			}
 		case '{', '[':
-			i++
-			if i < len(text) && text[i] == c+2 { // the closing bracket is two further in ASCII
+			if i++; has(text, i, c+2) { // the closing bracket is two further in ASCII
 				i++
 				break
 			}
-			if depth++; depth > MaxDepth || open>>63 != 0 {
+			if open>>63 != 0 {
 				return -1
 			}
-			if open <<= 1; c == '[' {
-				continue
-			}
-			open |= 1
-			if i = s.compactKey(i); i < 0 {
-				return -1
-			}
+			open = open<<1 | uint64(c-'[')/('{'-'[')
 			continue
-		case 't', 'n', 'f':
-			word := "true"
-			if c == 'n' {
-				word = "null"
-			} else if c == 'f' {
-				word = "false"
-			}
-			if len(text)-i < len(word) || string(text[i:i+len(word)]) != word {
-				return -1
-			}
-			i += len(word)
 		default:
-			if i = compactNumber(text, i); i < 0 {
+			if i = compactScalar(text, i); i < 0 {
 				return -1
 			}
 		}
-		// A value has ended before text[i].
-		for {
-			if open == 1 {
-				return i
-			}
-			if i >= len(text) {
-				return -1
-			}
-			c := text[i]
-			i++
-			if c == ',' {
-				break
-			}
-			if c != ']'+byte(open&1)*('}'-']') {
-				return -1
-			}
-			open >>= 1
-			depth--
-		}
-		if open&1 == 1 {
-			if i = s.compactKey(i); i < 0 {
+		for ; open > 1 && !has(text, i, ','); i, open = i+1, open>>1 {
+			if !has(text, i, ']'+byte(open&1)*('}'-']')) {
 				return -1
 			}
 		}
+		if open == 1 {
+			return i
+		}
+		i++
 	}
 }
 
-// compactKey returns where the value of the key at i begins.
-func (s *Scanner) compactKey(i int) int {
-	text := s.text
-	if i >= len(text) || text[i] != '"' {
-		return -1
+// has reports whether text has c at i.
+func has(text []byte, i int, c byte) bool { return uint(i) < uint(len(text)) && text[i] == c }
+
+// plainEnd returns where the plain bytes from i on end, or a place before that among
+// the last seven of the text. It is just small enough to be inlined.
+func plainEnd(text []byte, i int) int {
+	for ; i+8 <= len(text); i += 8 {
+		w := binary.LittleEndian.Uint64(text[i : i+8])
+		// A byte below n gives its high bit in (w - n*ones) &^ w. With bit 1 flipped the
+		// quote is next to the control characters. Borrows can mark bytes above one that
+		// is special, never the lowest.
+		if w = ((w ^ 2*ones - 0x21*ones) | (w ^ '\\'*ones - ones)) &^ w & highs; w != 0 {
+			return i + bits.TrailingZeros64(w)>>3
+		}
 	}
-	if i = s.compactString(i + 1); i < 0 || i >= len(text) || text[i] != ':' {
-		return -1
-	}
-	return i + 1
+	return i
 }
 
-// compactString returns what follows the string whose first byte after the quote is
-// at i.
-func (s *Scanner) compactString(i int) int {
-	text := s.text
-	if !s.bare {
-		i += plainWords(text[i:])
-		for i < len(text) && plain[text[i]] {
-			i++
-		}
-		if i == len(text) || text[i] != '"' {
-			return -1
-		}
-		return i + 1
+// stringEnd returns what follows the string that goes on at i, -1 if it is none.
+func stringEnd(text []byte, i int) int {
+	s := Scanner{text: text}
+	if s.strFrom(i) != nil {
+		return -1
 	}
-	for ; len(text)-i >= 8; i += 8 {
-		quote := binary.LittleEndian.Uint64(text[i:]) ^ '"'*ones
-		if found := (quote - ones) &^ quote & highs; found != 0 {
-			return i + bits.TrailingZeros64(found)/8 + 1
-		}
+	return s.pos
+}
+
+// compactScalar returns what follows the word or number at i, -1 if there is none.
+func compactScalar(text []byte, i int) int {
+	var word string
+	switch text[i] {
+	case 't':
+		word = "true"
+	case 'f':
+		word = "false"
+	case 'n':
+		word = "null"
+	default:
+		return compactNumber(text, i)
 	}
-	for ; i < len(text); i++ {
-		if text[i] == '"' {
-			return i + 1
-		}
+	if len(text)-i < len(word) || string(text[i:i+len(word)]) != word {
+		return -1
 	}
-	return -1
+	return i + len(word)
 }
 
 // Every byte of a word is 1, or its high bit.
@@ -130,25 +149,6 @@ const (
 	ones  = 0x0101010101010101
 	highs = 0x8080808080808080
 )
-
-// isBare reports whether text has nothing but ASCII from space on, and no backslash:
-// then a string ends with the next quote.
-func isBare(text []byte) bool {
-	if bytes.IndexByte(text, '\\') >= 0 {
-		return false
-	}
-	var seen uint64 // the high bits of what is below 0x20 or above 0x7f
-	i := 0
-	for ; len(text)-i >= 32; i += 32 {
-		a, b := binary.LittleEndian.Uint64(text[i:]), binary.LittleEndian.Uint64(text[i+8:])
-		c, d := binary.LittleEndian.Uint64(text[i+16:]), binary.LittleEndian.Uint64(text[i+24:])
-		seen |= a | (a - 0x20*ones) | b | (b - 0x20*ones) | c | (c - 0x20*ones) | d | (d - 0x20*ones)
-	}
-	for ; i < len(text); i++ {
-		seen |= uint64(text[i]|(text[i]-0x20)) << 56
-	}
-	return seen&highs == 0
-}
 
 // compactNumber returns what follows the number at i, which has no exponent.
 func compactNumber(text []byte, i int) int {

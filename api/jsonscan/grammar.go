@@ -1,10 +1,6 @@
 package jsonscan
 
-import (
-	"bytes"
-	"encoding/binary"
-	"math/bits"
-)
+import "bytes"
 
 // The scanner's grammar. Every function starts at the first byte of what it is
 // named after and ends behind its last.
@@ -121,10 +117,10 @@ func (s *Scanner) more(first bool, closing byte) (bool, error) {
 // key passes over a key and its colon, and returns the key unescaped.
 func (s *Scanner) key() ([]byte, error) {
 	at := s.pos
-	if end := s.compactKey(at); end >= 0 && s.bare {
-		s.pos = end
+	if end := plainEnd(s.text, at+1); has(s.text, at, '"') && has(s.text, end, '"') && has(s.text, end+1, ':') {
+		s.pos = end + 2
 		s.space()
-		return s.text[at+1 : end-2], nil
+		return s.text[at+1 : end], nil
 	}
 	if err := s.str(); err != nil {
 		return nil, err
@@ -162,31 +158,18 @@ var plain = func() (table [256]bool) {
 	return table
 }()
 
-// plainWords returns how many plain bytes text begins with, as far as it can
-// tell by eights: at least all but the last seven.
-func plainWords(text []byte) int {
-	for i := 0; ; i += 8 {
-		if len(text)-i < 8 {
-			return i
-		}
-		w := binary.LittleEndian.Uint64(text[i:])
-		quote, backslash := w^'"'*ones, w^'\\'*ones
-		// A byte below n gives its high bit in (w - n*ones) &^ w. Borrows can
-		// mark bytes above one that is, never the lowest.
-		special := ((w-0x20*ones)&^w | (quote-ones)&^quote | (backslash-ones)&^backslash) & highs
-		if special != 0 {
-			return i + bits.TrailingZeros64(special)/8
-		}
-	}
-}
-
 func (s *Scanner) str() error {
 	if s.pos == len(s.text) || s.text[s.pos] != '"' {
 		return s.fail("no string")
 	}
-	text, i := s.text, s.pos+1
+	return s.strFrom(s.pos + 1)
+}
+
+// strFrom passes over the rest of a string, from i on.
+func (s *Scanner) strFrom(i int) error {
+	text := s.text
 	for {
-		i += plainWords(text[i:])
+		i = plainEnd(text, i)
 		for i < len(text) && plain[text[i]] {
 			i++
 		}

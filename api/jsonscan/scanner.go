@@ -42,15 +42,14 @@ const (
 type Scanner struct {
 	text  []byte
 	pos   int
-	depth int  // of open objects and arrays
-	bare  bool // see isBare
+	depth int // of open objects and arrays
 }
 
 // New returns a scanner at the first value of text, whose UTF-8 it checks. All
 // that the scanner returns points into text.
 func New(text []byte) (Scanner, error) {
-	s := Scanner{text: text, bare: isBare(text)}
-	if !s.bare && !utf8.Valid(text) {
+	s := Scanner{text: text}
+	if !utf8.Valid(text) {
 		return Scanner{}, &Error{At: invalidUTF8(text), Reason: "invalid UTF-8"}
 	}
 	s.space()
@@ -159,7 +158,7 @@ func (s *Scanner) Value() (Value, error) {
 	} else if err := s.skip(); err != nil {
 		return Value{}, err
 	}
-	return Value{Raw: s.text[at:s.pos:s.pos], Kind: kindOf(s.text[at]), bare: s.bare}, nil
+	return Value{Raw: s.text[at:s.pos:s.pos], Kind: kindOf(s.text[at])}, nil
 }
 
 // End reports an error if anything but white space follows.

@@ -26,6 +26,34 @@ func agree(t *testing.T, text []byte) {
 	if err := Valid(text); (err == nil) != want {
 		t.Fatalf("%q: %v, encoding/json says %v", text, err, want)
 	}
+	// Value has a loop of its own, which reads by eights where the text goes on.
+	for _, behind := range []string{"", "        "} {
+		if err := validAsValue(append(slices.Clip(text), behind...)); (err == nil) != want {
+			t.Fatalf("%q as a value: %v, encoding/json says %v", text, err, want)
+		}
+	}
+}
+
+func validAsValue(text []byte) error {
+	s, err := New(text)
+	if err != nil {
+		return err
+	}
+	if _, err := s.Value(); err != nil {
+		return err
+	}
+	return s.End()
+}
+
+func TestAgreesWithEncodingJSONOnEveryByteAtEveryPlace(t *testing.T) {
+	const text = `{"a key of some length":["and a \"value\" é",-1.5,{},[],{"t":true,"f":[false,null]}],"":""}`
+	for at := range len(text) {
+		for c := range 256 {
+			changed := []byte(text)
+			changed[at] = byte(c)
+			agree(t, changed)
+		}
+	}
 }
 
 func TestAgreesWithEncodingJSON(t *testing.T) {
@@ -137,7 +165,7 @@ func TestDepthIsLimitedNotTheStack(t *testing.T) {
 	if err := Valid(nested(MaxDepth)); err != nil {
 		t.Error(err)
 	}
-	if Valid(nested(MaxDepth+1)) == nil {
+	if Valid(nested(MaxDepth+1)) == nil || validAsValue(nested(MaxDepth+1)) == nil {
 		t.Errorf("%d brackets are not refused", MaxDepth+1)
 	}
 }

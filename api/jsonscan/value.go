@@ -22,7 +22,6 @@ var (
 type Value struct {
 	Raw  []byte
 	Kind Kind
-	bare bool // see isBare
 }
 
 // Scanner returns a scanner at the value, for a look inside after all. It does
@@ -43,7 +42,7 @@ func (v Value) Text() ([]byte, error) {
 		return nil, ErrNotString
 	}
 	inner := v.Raw[1 : len(v.Raw)-1]
-	if v.bare || bytes.IndexByte(inner, '\\') < 0 {
+	if bytes.IndexByte(inner, '\\') < 0 {
 		return inner, nil
 	}
 	text, _ := unescape(inner)
@@ -60,7 +59,7 @@ func (v Value) Name() ([]byte, error) {
 		return nil, ErrNotString
 	}
 	inner := v.Raw[1 : len(v.Raw)-1]
-	if v.bare || bytes.IndexByte(inner, '\\') < 0 {
+	if bytes.IndexByte(inner, '\\') < 0 {
 		return inner, nil
 	}
 	text, whole := unescape(inner)
