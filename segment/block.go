@@ -14,6 +14,8 @@ import (
 const (
 	// rawBelow is the size in bytes under which compressing does not pay.
 	rawBelow = 1 << 10
+	// levelNone stores a block as it is.
+	levelNone = 0
 	// window must not exceed maxBlock, the decoder's bound. A small one keeps the
 	// encoder's memory under 0.7 MB.
 	window = 256 << 10
@@ -88,7 +90,7 @@ func appendBlock(dst []byte, p queend.PartitionID, first queend.Offset, n int, r
 	dst = append(dst, 0, 0, 0, 0)
 	body := len(dst)
 	x := extent{raw: uint64(len(raw))}
-	if len(raw) >= rawBelow {
+	if len(raw) >= rawBelow && level != levelNone {
 		e := encoder(level)
 		dst = e.EncodeAll(raw, dst)
 		encoders[level].Put(e)

@@ -18,7 +18,7 @@
 // footer starts, size the length of the whole file. Each crc is of the bytes
 // before it.
 //
-// A run is a row of stripes. A stripe is up to some hundred messages: one block
+// A run is a row of stripes. A stripe is up to a thousand messages: one block
 // with everything but the payload, then the payload in blocks of their own,
 // which are missing once retention has dropped them:
 //
@@ -27,7 +27,7 @@
 //	block:   | crc u32 | stored bytes |
 //
 // The stored bytes are a zstd frame, or the bytes themselves if they are few or
-// do not shrink. The crc is of a prefix that is not stored (partition u64, the
+// do not shrink enough. The crc is of a prefix that is not stored (partition u64, the
 // stripe's first offset u64, number of the block in its stripe u32) and of the
 // stored bytes: a block read at another block's place does not pass.
 //
@@ -103,8 +103,11 @@ const (
 	// maxStripePayload closes a stripe, so that a merge which must cut one
 	// inside does not recompress more than this (and one message).
 	maxStripePayload = 1 << 20
-	defaultBlock     = 30 << 10
-	biggestBlock     = 512 << 10
+	// maxStripeMessages closes one whose columns are short: reading one message takes
+	// those of all apart.
+	maxStripeMessages = 1024
+	defaultBlock      = 30 << 10
+	biggestBlock      = 512 << 10
 
 	// minColumns is the least an id block spends on a message: flags, time and
 	// payload length. It bounds what a decoder allocates for a claimed count.

@@ -55,7 +55,7 @@ func (w *Writer) copyStripe(r *Reader, h *head, st stripe, idsFrom, payloadFrom 
 	if !gone {
 		largest = max(largest, c.payloads[st.n])
 	}
-	full := alone || 2*largest >= uint64(w.builder.blockBytes)
+	full := alone || 2*st.n >= maxStripeMessages || 2*largest >= uint64(w.builder.blockBytes)
 	if whole && full {
 		return w.copyWhole(r, h, st, gone, s)
 	}

@@ -3,6 +3,7 @@ package segment
 import (
 	"bytes"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"queend"
@@ -82,5 +83,41 @@ func TestOrdersShrink(t *testing.T) {
 		float64(len(file))/float64(len(messages)), entries[0].Size)
 	if len(file)*2 > raw {
 		t.Fatalf("%d bytes of payload in a file of %d", raw, len(file))
+	}
+}
+
+// stripesOf writes one run of tiny messages whose ids count up, and returns its stripes.
+func stripesOf(t *testing.T, c Config, n int, txn func(id queend.ID) string) []stripe {
+	t.Helper()
+	messages := make([]Message, n)
+	for i := range messages {
+		id := stepID(queend.ID{1}, uint64(i))
+		messages[i] = Message{Offset: queend.Offset(i), Time: baseTime, ID: id, TxnID: []byte(txn(id)), Payload: []byte("1")}
+	}
+	file, entries := encode(t, c, testRun{1, 1, messages})
+	h, err := open(t, file).head(entries[0], 0, new(scratch))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return slices.Collect(h.overlapping(0, entries[0].Last))
+}
+
+func TestAStripeIsBoundedInMessagesHoweverSmallTheyAre(t *testing.T) {
+	if got := stripesOf(t, Config{}, 2*maxStripeMessages+1, queend.ID.String); len(got) != 3 {
+		t.Errorf("%d stripes, want 3", len(got))
+	}
+}
+
+func TestOnlyTheFastestLevelLeavesUUIDsOfClientsUncompressed(t *testing.T) {
+	rnd := rand.New(rand.NewPCG(2, 7))
+	for _, c := range []struct {
+		level  int
+		prefix string
+		zstd   bool
+	}{{1, "", false}, {2, "", true}, {1, "order-", true}} {
+		txn := func(queend.ID) string { return c.prefix + uuid7(rnd, baseTime).String() }
+		if got := stripesOf(t, Config{Level: c.level}, 500, txn)[0].ids.zstd; got != c.zstd {
+			t.Errorf("%+v: compressed %v", c, got)
+		}
 	}
 }

@@ -65,7 +65,7 @@ func (s *stripeBuilder) fits(m *Message) bool {
 		return true
 	}
 	columns := s.columnBytes() + 80 + len(m.TxnID) + len(m.Producer) + len(m.Headers)
-	return columns <= s.blockBytes && s.payloadBytes+len(m.Payload) <= maxStripePayload
+	return s.n < maxStripeMessages && columns <= s.blockBytes && s.payloadBytes+len(m.Payload) <= maxStripePayload
 }
 
 // add appends the next message. Nothing of m is kept but copies.
@@ -197,6 +197,16 @@ func (s *stripeBuilder) finish() (ids []byte, x extent, payload []byte) {
 		b = append(b, column...)
 	}
 	s.block = b
-	s.out, x = appendBlock(s.out[:0], s.partition, s.first, 0, b, s.level)
+	s.out, x = appendBlock(s.out[:0], s.partition, s.first, 0, b, s.idLevel())
 	return s.out, x, s.stored
+}
+
+// idLevel is the level at which the id block is compressed. One that is mostly packed
+// UUIDs is mostly random: for some six bytes a message it would take a third of the time
+// that the payload does, which is not what the fastest level is chosen for.
+func (s *stripeBuilder) idLevel() int {
+	if s.level == 1 && len(s.packed) > len(s.block)/4*3 {
+		return levelNone
+	}
+	return s.level
 }

@@ -12,15 +12,18 @@ func packUUID(b []byte) (id queend.ID, ok bool) {
 	if len(b) != 36 || b[8] != '-' || b[13] != '-' || b[18] != '-' || b[23] != '-' {
 		return id, false
 	}
-	word := binary.LittleEndian.Uint64
-	half := func(at int) uint64 { return uint64(binary.LittleEndian.Uint32(b[at:])) }
-	b0, bad0 := packDigits(word(b))
-	b1, bad1 := packDigits(half(9) | half(14)<<32)
-	b2, bad2 := packDigits(half(19) | half(24)<<32)
-	b3, bad3 := packDigits(word(b[28:]))
+	b0, bad0 := packDigits(binary.LittleEndian.Uint64(b))
+	b1, bad1 := packDigits(aroundDash(b[9:]))
+	b2, bad2 := packDigits(aroundDash(b[19:]))
+	b3, bad3 := packDigits(binary.LittleEndian.Uint64(b[28:]))
 	binary.LittleEndian.PutUint64(id[:8], b0|b1<<32)
 	binary.LittleEndian.PutUint64(id[8:], b2|b3<<32)
 	return id, bad0|bad1|bad2|bad3 == 0
+}
+
+// aroundDash returns the eight digits of "xxxx-xxxx", the first one lowest.
+func aroundDash(b []byte) uint64 {
+	return uint64(binary.LittleEndian.Uint32(b)) | uint64(binary.LittleEndian.Uint32(b[5:]))<<32
 }
 
 // packDigits packs the eight hexadecimal digits in lower case that text holds into
