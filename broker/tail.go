@@ -68,7 +68,7 @@ func (s *state) extendTail(p *partition, raws [][]byte, stamp int64) {
 				t.top = max(t.top, place)
 			}
 		}
-		s.fresh.AddRun(hashes[:len(part)], p.end)
+		s.fresh.Add(p.end, hashes[:len(part)]...)
 		p.end += queend.Offset(len(part))
 	}
 	s.tailBytes.Add(bytesOf(t.messages[had:]))

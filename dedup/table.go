@@ -30,14 +30,11 @@ type generation struct {
 	dir    directory
 }
 
-// Add notes that the id with this hash may stand at off. It never replaces an
-// entry: equal hashes are kept side by side. It moves at most the entries of
-// one page, so it pauses for some tens of microseconds at most.
-func (t *Table) Add(hash uint64, off queend.Offset) { t.filling().add(hash, off) }
-
-// AddRun is Add for the ids of consecutive offsets, from first on. Some tens at a
-// time cost a fraction of what they do one by one.
-func (t *Table) AddRun(hashes []uint64, first queend.Offset) {
+// Add notes that the ids with these hashes may stand at the offsets from first on. Some
+// tens at a time cost half of what they do one by one. It never replaces an entry: equal
+// hashes are kept side by side. For a hash it moves at most the entries of one page,
+// which takes some tens of microseconds.
+func (t *Table) Add(first queend.Offset, hashes ...uint64) {
 	d := t.filling()
 	d.prefetch(hashes)
 	for i, hash := range hashes {

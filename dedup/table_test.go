@@ -43,7 +43,7 @@ func compareWithMaps(t *testing.T, seed uint64) {
 		if model[gen] == nil {
 			model[gen] = map[uint64][]queend.Offset{}
 		}
-		table.Add(hash, queend.Offset(i))
+		table.Add(queend.Offset(i), hash)
 		model[gen][hash] = append(model[gen][hash], queend.Offset(i))
 		if rnd.IntN(7_000) == 0 {
 			sealed = append(sealed, table.Seal())
@@ -86,9 +86,9 @@ func TestEqualHashesStandSideBySide(t *testing.T) {
 	var table Table
 	const n = 20_000 // more than a page holds
 	for i := range n {
-		table.Add(42, queend.Offset(i))
+		table.Add(queend.Offset(i), 42)
 	}
-	table.Add(43, 7)
+	table.Add(7, 43)
 	if got := lookup(&table, 42); len(got) != n || got[0] != 0 || got[n-1] != n-1 {
 		t.Fatalf("%d offsets, want %d", len(got), n)
 	}
@@ -105,7 +105,7 @@ func TestHashesThatDifferLateDoNotBlowUpTheTable(t *testing.T) {
 	var table Table
 	const n = 50_000
 	for i := range uint64(n) {
-		table.Add(1<<63|i<<2, queend.Offset(i))
+		table.Add(queend.Offset(i), 1<<63|i<<2)
 	}
 	if table.Bytes() > 64*n {
 		t.Fatalf("%d bytes for %d entries", table.Bytes(), n)
@@ -118,7 +118,7 @@ func TestHashesThatDifferLateDoNotBlowUpTheTable(t *testing.T) {
 func TestLookupStopsWhenYieldSaysSo(t *testing.T) {
 	var table Table
 	for i := range 20 {
-		table.Add(5, queend.Offset(i))
+		table.Add(queend.Offset(i), 5)
 	}
 	calls := 0
 	table.Lookup(5, func(queend.Offset) bool {
@@ -133,7 +133,7 @@ func TestLookupStopsWhenYieldSaysSo(t *testing.T) {
 func TestLookupYieldsTheNewestGenerationFirst(t *testing.T) {
 	var table Table
 	for i := range 3 {
-		table.Add(5, queend.Offset(i))
+		table.Add(queend.Offset(i), 5)
 		table.Seal()
 	}
 	var got []queend.Offset
@@ -149,7 +149,7 @@ func TestLookupYieldsTheNewestGenerationFirst(t *testing.T) {
 func TestADroppedGenerationLeavesNothing(t *testing.T) {
 	var table Table
 	for i := range uint64(10_000) {
-		table.Add(i*0x9e3779b97f4a7c15, queend.Offset(i))
+		table.Add(queend.Offset(i), i*0x9e3779b97f4a7c15)
 	}
 	gen := table.Seal()
 	table.Drop(gen)
@@ -162,7 +162,7 @@ func TestADroppedGenerationLeavesNothing(t *testing.T) {
 func TestTheOpenGenerationCannotBeDropped(t *testing.T) {
 	var table Table
 	table.Seal()
-	table.Add(9, 1)
+	table.Add(1, 9)
 	table.Drop(1)
 	table.Drop(77)
 	if table.Len() != 1 {
@@ -180,7 +180,7 @@ func TestHashDependsOnPartitionAndID(t *testing.T) {
 func TestLookupsAndAddsDoNotAllocateOnceGrown(t *testing.T) {
 	var table Table
 	const id = 0x0199aa0000007000
-	table.Add(Hash(1, id), 1)
+	table.Add(1, Hash(1, id))
 	n := testing.AllocsPerRun(100, func() {
 		table.Lookup(Hash(1, id), func(queend.Offset) bool { return true })
 	})
@@ -194,7 +194,7 @@ func TestAnEntryCostsAtMost40Bytes(t *testing.T) {
 		var table Table
 		before := heap()
 		for i := range uint64(n) {
-			table.Add(Hash(1, i), queend.Offset(i))
+			table.Add(queend.Offset(i), Hash(1, i))
 		}
 		real, said := float64(heap()-before)/float64(n), float64(table.Bytes())/float64(n)
 		runtime.KeepAlive(&table)
@@ -215,7 +215,7 @@ func BenchmarkAdd(b *testing.B) {
 	var table Table
 	b.ReportAllocs()
 	for i := range b.N {
-		table.Add(uint64(i)*0x9e3779b97f4a7c15, queend.Offset(i))
+		table.Add(queend.Offset(i), uint64(i)*0x9e3779b97f4a7c15)
 	}
 	b.ReportMetric(float64(table.Bytes())/float64(b.N), "B/entry")
 }
@@ -225,7 +225,7 @@ func BenchmarkAdd(b *testing.B) {
 func BenchmarkMiss(b *testing.B) {
 	var table Table
 	for i := range uint64(4_000_000) {
-		table.Add(i*0x9e3779b97f4a7c15, queend.Offset(i))
+		table.Add(queend.Offset(i), i*0x9e3779b97f4a7c15)
 		if i%1_000_000 == 999_999 {
 			table.Seal()
 		}
@@ -239,5 +239,15 @@ func BenchmarkMiss(b *testing.B) {
 func BenchmarkHash(b *testing.B) {
 	for i := range b.N {
 		Hash(7, uint64(i))
+	}
+}
+
+func TestHashesAddedTogetherGetConsecutiveOffsets(t *testing.T) {
+	var table Table
+	table.Add(10, 7, 8, 7)
+	table.Seal()
+	table.Add(13, 9, 7)
+	if got := lookup(&table, 7); !slices.Equal(got, []queend.Offset{10, 12, 14}) {
+		t.Fatalf("found %v", got)
 	}
 }
