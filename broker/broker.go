@@ -247,3 +247,16 @@ func (b *Broker) newID(now int64) queend.ID {
 	binary.BigEndian.PutUint64(id[8:16], 0x8000000000000000|b.cfg.Rand.Uint64()>>2)
 	return id
 }
+
+// nextID mints the id of a message that follows the one with id last in the same
+// push, or of the first one when last is zero. It counts on in the random bits (RFC 9562,
+// 6.2), so that a segment stores one id for all of them. It is not for what must be
+// hard to guess.
+func (b *Broker) nextID(last queend.ID, now int64) queend.ID {
+	low := binary.BigEndian.Uint64(last[8:]) + 1
+	if low>>62 != 0b10 { // the variant
+		return b.newID(now)
+	}
+	binary.BigEndian.PutUint64(last[8:], low)
+	return last
+}

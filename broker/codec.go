@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math/bits"
 	"slices"
 
 	"queend"
@@ -30,6 +31,9 @@ func (e *encoder) bytes(v []byte) {
 	e.uint(uint64(len(v)))
 	e.buf = append(e.buf, v...)
 }
+
+// framedBytes is how much bytes appends for v.
+func framedBytes(v []byte) int { return (bits.Len(uint(len(v))|1)+6)/7 + len(v) }
 
 func (e *encoder) string(v string) {
 	e.uint(uint64(len(v)))

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"math"
 
 	"queend"
 	"queend/dedup"
@@ -105,6 +106,23 @@ func want(txn []byte, hash uint64, since int64) wanted {
 // excludedBy reports whether a run surely does not have the id.
 func (w *wanted) excludedBy(r *index.Run) bool {
 	return w.placed && segment.Range{Low: r.Low, High: r.High}.Excludes(w.place)
+}
+
+// topPlace bounds the places (segment.Place) of the ids stamped at or after since. A
+// push asks once for all its items: ids that rise with time then cost the same however
+// many runs the window has.
+func (p *partition) topPlace(since int64) (top uint64) {
+	if p.tail != nil {
+		top = p.tail.top
+	}
+	runs := p.runs()
+	for i := runs.SinceTime(since); i < len(runs); i++ {
+		if runs[i].High == 0 { // not known
+			return math.MaxUint64
+		}
+		top = max(top, runs[i].High)
+	}
+	return top
 }
 
 // fewIDs are so few that they take less room than their filter and hashes.

@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"bytes"
 	"cmp"
 
 	"queend"
@@ -40,33 +39,6 @@ type plannedQueue struct {
 	opts  *Options
 }
 
-type targetKey struct {
-	q    *plannedQueue
-	name string
-}
-
-// target is a partition that items go to.
-type target struct {
-	targetKey
-	id    queend.PartitionID
-	live  *partition    // nil: new
-	first queend.Offset // of the first item
-	items []plannedItem
-	bytes int
-	seen  map[uint64]int32 // place in items, by hash of the id, once there are many
-	over  bool             // its items are too large together: none is stored
-}
-
-// plannedItem is an item that will be stored, at first plus its place.
-type plannedItem struct {
-	*PushItem
-	txn     []byte
-	hash    uint64 // of txn, as segment.Hash has it
-	id      queend.ID
-	payload []byte // as stored
-	sealed  bool
-}
-
 // pushOutcome is a result and whether it repeats an id of the same request.
 type pushOutcome struct {
 	PushResult
@@ -88,7 +60,8 @@ func (p *pusher) add(it *PushItem) (out pushOutcome, ready bool) {
 	out.Queue, out.Offset = it.Queue, queend.NoOffset
 	item := plannedItem{PushItem: it, txn: it.TxnID, id: it.id, payload: it.Payload, sealed: it.sealed}
 	if item.id.IsZero() {
-		item.id = p.b.newID(p.t.stamp)
+		tg.minted = p.b.nextID(tg.minted, p.t.stamp)
+		item.id = tg.minted
 	}
 	if item.txn == nil {
 		item.txn = item.id.Append(nil)
@@ -121,7 +94,7 @@ func (p *pusher) add(it *PushItem) (out pushOutcome, ready bool) {
 		return out, true
 	}
 	out.Status, out.ID, out.Offset = PushQueued, item.id, tg.first+queend.Offset(len(tg.items))
-	tg.append(item, size)
+	tg.append(&item, size)
 	return out, true
 }
 
@@ -171,54 +144,15 @@ func (b *Broker) encrypt(opts *Options, item *plannedItem) (reason string) {
 	return ""
 }
 
-// fewItems is how many are looked through for a repeated id.
-const fewItems = 8
-
-// append takes the next offset for the item.
-func (tg *target) append(item plannedItem, size int) {
-	tg.items = append(tg.items, item)
-	tg.bytes += size
-	switch n := len(tg.items); {
-	case tg.seen != nil:
-		if _, taken := tg.seen[item.hash]; !taken {
-			tg.seen[item.hash] = int32(n - 1)
-		}
-	case n > fewItems:
-		tg.seen = make(map[uint64]int32, cap(tg.items))
-		for i := range tg.items {
-			if _, taken := tg.seen[tg.items[i].hash]; !taken {
-				tg.seen[tg.items[i].hash] = int32(i)
-			}
-		}
-	}
-}
-
-// repeated finds an id among the items that came earlier in the request. Ids
-// that share a hash with another one are looked for from there on.
-func (tg *target) repeated(item *plannedItem) (int, bool) {
-	from := 0
-	if tg.seen != nil {
-		i, known := tg.seen[item.hash]
-		if !known {
-			return 0, false
-		}
-		from = int(i)
-	}
-	for i := from; i < len(tg.items); i++ {
-		if tg.items[i].hash == item.hash && bytes.Equal(tg.items[i].txn, item.txn) {
-			return i, true
-		}
-	}
-	return 0, false
-}
-
 // inWindow looks an id up in the dedup window of its partition (R80-R83).
 func (p *pusher) inWindow(tg *target, item *plannedItem, out *pushOutcome) (dup, ready bool) {
-	window := tg.q.opts.DedupWindowSeconds * Second
-	if tg.live == nil || window <= 0 {
+	if tg.live == nil || tg.q.opts.DedupWindowSeconds <= 0 {
 		return false, true
 	}
-	m, ready := p.f.lookupNew(tg.live, item.txn, item.hash, p.t.stamp-window, 0, tg.live.end-1)
+	if place, ok := segment.Place(item.txn); ok && place > tg.top {
+		return false, true
+	}
+	m, ready := p.f.lookupNew(tg.live, item.txn, item.hash, p.windowStart(tg), 0, tg.live.end-1)
 	if !ready || !m.found {
 		return false, ready
 	}
@@ -227,6 +161,11 @@ func (p *pusher) inWindow(tg *target, item *plannedItem, out *pushOutcome) (dup,
 		out.ID = queend.ID{}
 	}
 	return true, true
+}
+
+// windowStart is the stamp from which on ids count as duplicates.
+func (p *pusher) windowStart(tg *target) int64 {
+	return p.t.stamp - tg.q.opts.DedupWindowSeconds*Second
 }
 
 // target finds the partition of an item, planning what does not exist.
@@ -256,7 +195,7 @@ func (p *pusher) known(key targetKey) *target {
 }
 
 func (p *pusher) plan(key targetKey) *target {
-	tg := &target{targetKey: key}
+	tg := &target{targetKey: key, factor: p.b.cfg.Rand.Uint64() | 1}
 	if len(p.targets) == 0 {
 		tg.items = make([]plannedItem, 0, p.size) // most requests name one partition
 	}
@@ -265,6 +204,7 @@ func (p *pusher) plan(key targetKey) *target {
 	}
 	if tg.live != nil {
 		tg.id, tg.first = tg.live.id, tg.live.end
+		tg.top = tg.live.topPlace(p.windowStart(tg))
 	} else {
 		tg.id = p.b.reservePartition(p.t)
 	}
@@ -320,9 +260,25 @@ func (p *pusher) finish() {
 func (p *pusher) grow() {
 	size := 64
 	for _, tg := range p.targets {
-		size += tg.bytes + messageOverhead
+		size += messageOverhead
+		if tg.live == nil {
+			size += messageOverhead + len(tg.name)
+		}
+		for i := range tg.items {
+			size += p.encodedBytes(&tg.items[i])
+		}
 	}
 	p.t.e.grow(min(size, recordBytes))
+}
+
+// encodedBytes bounds what appendMessage makes of an item, closely: a record stays in
+// memory, with all its room, as long as its messages are in the tail.
+func (p *pusher) encodedBytes(it *plannedItem) int {
+	size := messageHead + framedBytes(it.txn) + framedBytes(p.producer) + framedBytes(it.Headers) + framedBytes(it.payload)
+	if !it.TraceID.IsZero() {
+		size += len(it.TraceID)
+	}
+	return size
 }
 
 func (p *pusher) emit(tg *target) {

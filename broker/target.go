@@ -1,0 +1,95 @@
+package broker
+
+import (
+	"bytes"
+	"math/bits"
+
+	"queend"
+)
+
+type targetKey struct {
+	q    *plannedQueue
+	name string
+}
+
+// target is a partition that items of a push go to.
+type target struct {
+	targetKey
+	id     queend.PartitionID
+	live   *partition    // nil: new
+	first  queend.Offset // of the first item
+	top    uint64        // no id in its dedup window has a place above it (topPlace)
+	minted queend.ID     // the last message id that was minted for it
+	items  []plannedItem
+	bytes  int
+	over   bool // its items are too large together: none is stored
+
+	// seen has 1 + the place of each item in items, once there are many, in the first
+	// free slot from that of its hash on. At least half of the slots are 0, which is free.
+	seen   []int32
+	factor uint64 // random and odd, see slot
+}
+
+// plannedItem is an item that will be stored, at first plus its place.
+type plannedItem struct {
+	*PushItem
+	txn     []byte
+	hash    uint64 // of txn, as segment.Hash has it
+	id      queend.ID
+	payload []byte // as stored
+	sealed  bool
+}
+
+// fewItems is how many are looked through for a repeated id.
+const fewItems = 8
+
+// append takes the next offset for the item.
+func (tg *target) append(item *plannedItem, size int) {
+	tg.items = append(tg.items, *item)
+	tg.bytes += size
+	switch n := len(tg.items); {
+	case n <= fewItems:
+	case 2*n <= len(tg.seen):
+		tg.see(n - 1)
+	default:
+		tg.seen = make([]int32, 4<<bits.Len(uint(cap(tg.items)-1)))
+		for i := range n {
+			tg.see(i)
+		}
+	}
+}
+
+// see enters the item at place i.
+func (tg *target) see(i int) {
+	slot := tg.slot(tg.items[i].hash)
+	for tg.seen[slot] != 0 {
+		slot = (slot + 1) & (len(tg.seen) - 1)
+	}
+	tg.seen[slot] = int32(i + 1)
+}
+
+// slot is where the search for a hash begins. The factor is one that no client knows,
+// so none can choose ids that crowd in one place.
+func (tg *target) slot(hash uint64) int {
+	slot, _ := bits.Mul64(hash*tg.factor, uint64(len(tg.seen)))
+	return int(slot)
+}
+
+// repeated finds an id among the items that came earlier in the request.
+func (tg *target) repeated(item *plannedItem) (int, bool) {
+	same := func(i int) bool { return tg.items[i].hash == item.hash && bytes.Equal(tg.items[i].txn, item.txn) }
+	if tg.seen == nil {
+		for i := range tg.items {
+			if same(i) {
+				return i, true
+			}
+		}
+		return 0, false
+	}
+	for slot := tg.slot(item.hash); tg.seen[slot] != 0; slot = (slot + 1) & (len(tg.seen) - 1) {
+		if i := int(tg.seen[slot] - 1); same(i) {
+			return i, true
+		}
+	}
+	return 0, false
+}
