@@ -166,7 +166,7 @@ func (b *Broker) writeSpans(p *pacer, spans []span) ([]writtenFile, error) {
 		if len(spans) == 0 {
 			return nil
 		}
-		f, err := b.writeSegment(p.spread, func(w *segment.Writer) error { return addSpans(w, spans) })
+		f, err := b.writeSegment(p.spread, func(w *segment.Writer) error { return addSpans(w, p, spans) })
 		if err == nil {
 			files = append(files, f)
 		}
@@ -188,7 +188,7 @@ func (b *Broker) writeSpans(p *pacer, spans []span) ([]writtenFile, error) {
 	return files, syncDir(b.storage.dir.segments())
 }
 
-func addSpans(w *segment.Writer, spans []span) error {
+func addSpans(w *segment.Writer, p *pacer, spans []span) error {
 	for i := range spans {
 		s := &spans[i]
 		w.Begin(s.queue, s.id)
@@ -205,6 +205,7 @@ func addSpans(w *segment.Writer, spans []span) error {
 			if err := w.Add(&m); err != nil {
 				return err
 			}
+			p.giveWay(len(t.raw))
 		}
 		if err := w.End(); err != nil {
 			return err

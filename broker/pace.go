@@ -2,6 +2,7 @@ package broker
 
 import (
 	"slices"
+	"syscall"
 	"time"
 )
 
@@ -17,6 +18,8 @@ const (
 	// slow disk free half of the time. It is above what flushes bring for long, so merges
 	// keep up.
 	paceBytes = 96 << 20
+	// yieldBytes of messages are about a tenth of a millisecond of a flush.
+	yieldBytes = 32 << 10
 )
 
 // pacer spreads one job of the background. Times are microseconds.
@@ -26,6 +29,7 @@ type pacer struct {
 	rested int64   // when the last rest ended
 	worked int64   // before it
 	rest   float64 // for each microsecond of work
+	bytes  int     // compressed since it last gave way
 }
 
 // pacer is for a job that begins now.
@@ -52,6 +56,25 @@ func (p *pacer) pause(least int64) {
 		p.b.storage.wait(rest)
 	}
 	p.rested = p.b.cfg.Now()
+}
+
+// giveWay is told the bytes of each message that is compressed, and now and then lets
+// other threads have the processor. A sync sleeps two or three times, and each time the
+// system may leave it behind a busy thread for milliseconds, with every client waiting.
+// A flush that is behind keeps the processor: beside busy neighbours it would get little.
+func (p *pacer) giveWay(n int) {
+	if p.bytes += n; p.bytes < yieldBytes {
+		return
+	}
+	p.bytes = 0
+	if p.b.leisure() > 0 && !p.b.storage.disk.full.Load() {
+		p.b.storage.yield()
+	}
+}
+
+// yieldThread puts the thread behind the others that wait for its processor, if any do.
+func yieldThread() {
+	_, _, _ = syscall.RawSyscall(syscall.SYS_SCHED_YIELD, 0, 0, 0) // it cannot fail
 }
 
 // wait returns after so many microseconds, or when the broker closes.

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"testing"
 )
@@ -77,6 +78,24 @@ func TestJobsRestAfterTheirWritesUnlessTheDiskIsFull(t *testing.T) {
 			if full && rests != nil || !full && (rests == nil || rests[0] < job.least) {
 				t.Errorf("%s, disk full %v: rests of %v us, want %d or more of the first unless it is", job.name, full, rests, job.least)
 			}
+		}
+	}
+}
+
+func TestAFlushGivesWayUnlessItIsBehindOrTheDiskIsFull(t *testing.T) {
+	for _, c := range []struct {
+		messages int
+		full     bool
+		want     int
+	}{{4, false, 4}, {4, true, 0}, {8, false, 0}} {
+		rig := newRig(t, func(c *Config) { c.TailBytes = 8 * yieldBytes })
+		yields := 0
+		rig.b.storage.yield = func() { yields++ }
+		rig.push(series(strings.Repeat("x", yieldBytes/2), c.messages)...) // as id and as payload
+		rig.b.storage.disk.full.Store(c.full)
+		rig.flushed()
+		if yields != c.want {
+			t.Errorf("%+v: it gave way %d times", c, yields)
 		}
 	}
 }

@@ -23,6 +23,7 @@ type storage struct {
 	wake      chan struct{}                            // the tail is large enough to be flushed
 	tempo     tempo                                    // under flushing, its rest under the broker's lock
 	wait      func(microseconds int64)                 // how jobs rest
+	yield     func()                                   // how they give way
 	onStep    func(name string)
 
 	walkStep     int // records that a checkpoint saves in one hold of the lock
@@ -54,8 +55,8 @@ func (s *storage) init(b *Broker, dir *dataDir) {
 	s.bookmarks = dedup.NewCache[laneKey, *segment.Bookmark](bookmarkBytes)
 	s.stopped, s.wake = make(chan struct{}), make(chan struct{}, 1)
 	s.walkStep, s.announceStep = walkStep, announceStep
-	if s.wait = b.wait; b.cfg.Manual {
-		s.wait = func(int64) {}
+	if s.wait, s.yield = b.wait, yieldThread; b.cfg.Manual {
+		s.wait, s.yield = func(int64) {}, func() {}
 	}
 	s.retention.init()
 	s.admit.budget, s.admit.over = b.cfg.AdmitBytes, b.tailOver

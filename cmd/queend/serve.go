@@ -26,7 +26,7 @@ const stopTime = 5 * time.Second
 func serve(c *config, stderr io.Writer) int {
 	logger := newLogger(c, stderr)
 	paceCollector()
-	addProcessor()
+	addProcessors()
 	failed := make(chan error, 1)
 	c.broker.Log = logger
 	c.broker.Now = newClock()
@@ -88,12 +88,18 @@ func serve(c *config, stderr io.Writer) int {
 	}
 }
 
-// addProcessor lets one more goroutine run than there are processors. The system takes
-// turns between threads within a millisecond or less; the runtime would let an event
-// loop that comes back from the disk wait behind a flush for ten.
-func addProcessor() {
-	if os.Getenv("GOMAXPROCS") == "" {
-		runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + 1)
+// addProcessors lets more goroutines run than there are processors: the commit, a flush
+// and an event loop each keep a place of the runtime's while they wait in the system. The
+// system takes turns between threads within a millisecond or less; the runtime would let
+// who comes back from the disk wait behind a flush for ten. Under a limit of processor
+// time all of them would really run at once and use it up, so there it is one more only.
+func addProcessors() {
+	switch n := runtime.GOMAXPROCS(0); {
+	case os.Getenv("GOMAXPROCS") != "":
+	case n < runtime.NumCPU():
+		runtime.GOMAXPROCS(n + 1)
+	default:
+		runtime.GOMAXPROCS(n + 3)
 	}
 }
 
