@@ -196,7 +196,7 @@ func (p *pusher) known(key targetKey) *target {
 
 func (p *pusher) plan(key targetKey) *target {
 	tg := &target{targetKey: key, factor: p.b.cfg.Rand.Uint64() | 1}
-	if len(p.targets) == 0 {
+	if tg.items = tg.one[:0]; len(p.targets) == 0 && p.size > 1 {
 		tg.items = make([]plannedItem, 0, p.size) // most requests name one partition
 	}
 	if key.q.live != nil {
@@ -210,7 +210,7 @@ func (p *pusher) plan(key targetKey) *target {
 	}
 	p.targets = append(p.targets, tg)
 	if p.byName == nil && len(p.targets) > fewTargets {
-		p.byName = map[targetKey]*target{}
+		p.byName = make(map[targetKey]*target, min(p.size, partItems))
 		for _, known := range p.targets {
 			p.byName[known.targetKey] = known
 		}

@@ -21,6 +21,7 @@ type target struct {
 	top    uint64        // no id in its dedup window has a place above it (topPlace)
 	minted queend.ID     // the last message id that was minted for it
 	items  []plannedItem
+	one    [1]plannedItem // room for the first of them
 	bytes  int
 	over   bool // its items are too large together: none is stored
 

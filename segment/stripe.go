@@ -201,11 +201,11 @@ func (s *stripeBuilder) finish() (ids []byte, x extent, payload []byte) {
 	return s.out, x, s.stored
 }
 
-// idLevel is the level at which the id block is compressed. One that is mostly packed
-// UUIDs is mostly random: for some six bytes a message it would take a third of the time
+// idLevel is the level at which the id block is compressed. One that is mostly
+// UUIDs is mostly random: for five bytes of each it would take a third of the time
 // that the payload does, which is not what the fastest level is chosen for.
 func (s *stripeBuilder) idLevel() int {
-	if s.level == 1 && len(s.packed) > len(s.block)/4*3 {
+	if s.level == 1 && len(s.ids)+len(s.packed) > len(s.block)/4*3 {
 		return levelNone
 	}
 	return s.level
