@@ -55,7 +55,9 @@ func (r *runner) wake(ctx context.Context, f *scenarioFile, b *bed, found *resul
 		return err
 	}
 	r.say("%s: %d consumers parked, nothing comes", found.Entry, how.consumers)
-	idle, err := b.idle(ctx, seconds(f.Seconds))
+	// As long as the rounds together. What a server does once when it falls idle, as the
+	// broker's checkpoint after ten seconds, is then always in it, not only by chance.
+	idle, err := b.idle(ctx, seconds(f.Seconds*float64(f.Rounds)))
 	if err != nil {
 		return err
 	}
