@@ -1,6 +1,8 @@
 package crash
 
 import (
+	"bytes"
+
 	"queend/broker"
 	"queend/log"
 )
@@ -28,11 +30,15 @@ func (c *campaign) past(d *disk, h *history, k int) past {
 
 // syncedThrough is the step through which all answers are in log files that
 // were synced since. A log file is finished, with a sync, before the next one
-// is written to.
+// is written to. One that is synced because zeros have made it a spare holds no answer.
 func syncedThrough(ops []op) int {
 	through := -1
+	blank := map[nodeID]bool{}
 	for i := range ops {
-		if o := &ops[i]; o.kind == opSync && !o.isDir && filesOf(o.path) == "log file" {
+		switch o := &ops[i]; {
+		case o.kind == opWrite:
+			blank[o.node] = len(bytes.TrimLeft(o.data, "\x00")) == 0
+		case o.kind == opSync && !o.isDir && filesOf(o.path) == "log file" && !blank[o.node]:
 			through = max(through, o.begin)
 		}
 	}
