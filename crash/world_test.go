@@ -270,9 +270,31 @@ func (im *imager) file(n *safeNode) []byte {
 	data := slices.Clone(n.data)
 	for _, i := range steps {
 		o := &im.w.ops[i]
-		data = o.change(data, im.torn(o, im.fates[i]))
+		arrives := im.torn(o, im.fates[i])
+		if f := im.fates[i]; f == zeroed || f == garbled {
+			copy(arrives, o.repeats(n.data))
+		}
+		data = o.change(data, arrives)
 	}
 	return data
+}
+
+// blockBytes is the least that is written to a disk.
+const blockBytes = 4 << 10
+
+// repeats is the beginning of a write from a block on that says again what is synced in
+// that block. The page cache puts the same in front of every other write, where this
+// file system does not see it. In both cases a disk is taken to keep these bytes.
+func (o *op) repeats(synced []byte) []byte {
+	if o.off%blockBytes != 0 {
+		return nil
+	}
+	old := synced[min(int(o.off), len(synced)):]
+	n := 0
+	for n < min(len(old), len(o.data), blockBytes-1) && old[n] == o.data[n] {
+		n++
+	}
+	return o.data[:n]
 }
 
 // torn is what arrives of a write.

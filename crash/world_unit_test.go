@@ -224,3 +224,45 @@ func TestAFailedWriteIsHalfDone(t *testing.T) {
 	}
 	d.shows(t, allKept, "/a=fo")
 }
+
+func TestOnlyWhatAWriteRepeatsOfItsFirstBlockIsSpared(t *testing.T) {
+	synced := slices.Repeat([]byte("s"), 3*blockBytes)
+	changed := slices.Clone(synced)
+	changed[10] = 'x'
+	for name, c := range map[string]struct {
+		write op
+		want  int
+	}{
+		"up to the first change": {op{data: changed}, 10},
+		"less than a block":      {op{data: synced}, blockBytes - 1},
+		"not from a block on":    {op{data: changed, off: 1}, 0},
+		"half done":              {op{data: changed[:blockBytes/2]}, 10},
+		"behind what is synced":  {op{data: synced, off: 4 * blockBytes}, 0},
+	} {
+		if got := len(c.write.repeats(synced)); got != c.want {
+			t.Errorf("%s: %d bytes, want %d", name, got, c.want)
+		}
+	}
+}
+
+func TestTheSyncOfAFileThatBecomesASpareMakesNoAnswerCertain(t *testing.T) {
+	const (
+		dropped = "/data/wal/00000000000000000001/00000000000000000031"
+		current = "/data/wal/00000000000000000007/00000000000000000027"
+	)
+	ops := []op{
+		{kind: opWrite, node: 2, path: current, data: []byte("entry")},
+		{kind: opSync, node: 2, path: current, begin: 1},
+		{kind: opWrite, node: 2, path: current, data: []byte("entry")},
+		{kind: opWrite, node: 1, path: dropped, data: []byte{0}},
+		{kind: opSync, node: 1, path: dropped, begin: 4},
+		{kind: opSync, node: 2, path: current, begin: 5},
+		{kind: opWrite, node: 1, path: current, data: []byte("entry")},
+		{kind: opSync, node: 1, path: current, begin: 7},
+	}
+	for steps, want := range map[int]int{5: 1, 6: 5, 8: 7} {
+		if got := syncedThrough(ops[:steps]); got != want {
+			t.Errorf("behind %d steps the log is synced through %d, want %d", steps, got, want)
+		}
+	}
+}

@@ -131,6 +131,7 @@ func TestAnAnswerLeavesAfterTheSyncOfItsRecord(t *testing.T) {
 	for i := range all {
 		if c := &all[i]; in(c, wal) && strings.Contains(c.text, "needle-push") {
 			record = c.begun
+			break // its block is written again with the records that follow
 		}
 	}
 	if record < 0 || !durable(record, created[0].begun) {

@@ -44,6 +44,7 @@ func (l *Log) Stats() Stats {
 // failure.
 func (l *Log) run() {
 	defer close(l.stopped)
+	defer l.direct.free() // nobody commits once the log has an error
 	tick := l.c.tick
 	if l.c.Sync == SyncInterval && tick == nil {
 		ticker := time.NewTicker(l.c.SyncInterval)

@@ -177,7 +177,7 @@ func TestNameOfANewSegmentIsSyncedBeforeItsRecords(t *testing.T) {
 	steps := done()
 	one, four := numberName(1), numberName(4)
 	want := []string{
-		"write " + one, "sync " + one, "write " + one, "sync " + one,
+		"write " + one, "sync " + one, "write " + one, "sync " + one, "trim " + one, "sync " + one,
 		"begin " + four, "syncdir " + one, "write " + four, "sync " + four,
 	}
 	if !slices.Equal(steps, want) {
@@ -196,7 +196,11 @@ func TestASegmentIsSyncedBeforeTheNextBeginsInEveryMode(t *testing.T) {
 		add(t, l, 2)
 		steps := done()
 		one := numberName(1)
-		if want := []string{"write " + one, "sync " + one, "begin " + numberName(3)}; len(steps) < 3 || !slices.Equal(steps[:3], want) {
+		want := []string{"write " + one, "sync " + one, "begin " + numberName(3)}
+		if mode == SyncAlways {
+			want = slices.Insert(want, 2, "trim "+one, "sync "+one)
+		}
+		if len(steps) < len(want) || !slices.Equal(steps[:len(want)], want) {
 			t.Errorf("mode %d: steps %q, want %q first", mode, steps, want)
 		}
 		must(t, l.Close())

@@ -165,7 +165,7 @@ func TestCrashAtEveryStepLosesNothingDurable(t *testing.T) {
 	d := newDisk(t)
 	l, _ := d.open(t)
 	add(t, l, 2)
-	d = d.crash(t)
+	d = d.crashBare(t)
 	edit(t, d.segmentPath(1, 1), func(b []byte) []byte { return append(b, "torn"...) })
 	must(t, os.Mkdir(filepath.Join(d.c.Dir, numberName(2)), dirPerm))
 	must(t, os.WriteFile(d.segmentPath(2, 1), []byte("half"), filePerm))

@@ -18,7 +18,7 @@ func small(t *testing.T) (disk, []Group) {
 	d.c.SegmentBytes = 150
 	l, _ := d.open(t)
 	add(t, l, 12)
-	d = d.crash(t)
+	d = d.crashBare(t)
 	groups := d.groups(t)
 	if len(groups) != 12 || groups[2].File != d.segmentPath(1, 4) || groups[11].File != d.segmentPath(1, 13) {
 		t.Fatalf("not the files this test is about: %v", readTree(t, d.root))

@@ -187,6 +187,9 @@ func TestCloseSyncsInEveryModeBeforeTheMark(t *testing.T) {
 		l.files.hook, l.writer.files.hook = hook, hook
 		must(t, l.Close())
 		want := []string{"sync " + numberName(1), "create clean.tmp", "rename clean", "syncdir wal"}
+		if mode == SyncAlways {
+			want = slices.Insert(want, 0, "trim "+numberName(1))
+		}
 		if !slices.Equal(steps, want) {
 			t.Errorf("mode %d: steps %q, want %q", mode, steps, want)
 		}

@@ -17,8 +17,8 @@ import (
 //	| length uvarint | group |
 //
 // A zero byte in the place of an entry ends the log: what stands behind it was
-// there before the file was made a part of the log (see spares.go). A file may
-// also just end.
+// there before the file was made a part of the log (see spares.go), or fills its
+// block (see direct.go). A file may also just end, and must if another one follows.
 //
 // A commit group, little endian:
 //

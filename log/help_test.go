@@ -148,6 +148,16 @@ func (d disk) crash(t *testing.T) disk {
 	return to
 }
 
+// crashBare is crash without the zeros that fill the last block, for tests that decide
+// themselves what stands behind the last group.
+func (d disk) crashBare(t *testing.T) disk {
+	t.Helper()
+	to := d.crash(t)
+	last := to.newest(t)
+	must(t, os.Truncate(last.File, last.Offset+last.length))
+	return to
+}
+
 // like is the configuration of d for another root, without its hooks.
 func (d disk) like(root string) Config {
 	c := diskAt(root).c

@@ -101,6 +101,7 @@ type Log struct {
 	c       Config
 	files   files
 	spares  spares
+	direct  *direct        // of every writer; nil unless each group is synced
 	filling sync.WaitGroup // fill of spares
 	stopped chan struct{}  // closed when the committer has ended
 	wake    chan struct{}  // holds a value when the committer has something to look at
@@ -195,13 +196,18 @@ func open(c Config, after queend.LSN, replay func(queend.LSN, []byte) error) (*L
 	for _, g := range b.chain.gens {
 		l.gens = append(l.gens, kept{g.number, g.first, g.size()})
 	}
+	if c.Sync == SyncAlways {
+		l.direct = newDirect()
+	}
 	var err error
 	if l.writer, err = b.newGeneration(l); err != nil {
+		l.direct.free()
 		return nil, b.rec, err
 	}
 	l.gens = append(l.gens, kept{l.writer.number, b.first(), l.writer.bytes})
 	if err := removeMark(f, c.Dir); err != nil {
 		l.writer.abandon()
+		l.direct.free()
 		return nil, b.rec, err
 	}
 	return l, b.rec, nil

@@ -84,6 +84,7 @@ func TestASegmentMadeOfASpareDoesNotGrow(t *testing.T) {
 // A file that is used again is full of whole groups of another time.
 func TestWhatAFileHeldBeforeIsNoPartOfTheLog(t *testing.T) {
 	d := newDisk(t)
+	d.c.Sync = SyncNever // whole blocks would leave nothing old in so small a file
 	l := d.withSpares(t)
 	for round := range 6 {
 		add(t, l, 20+int(round)*7)
@@ -105,6 +106,7 @@ func TestWhatAFileHeldBeforeIsNoPartOfTheLog(t *testing.T) {
 // The same, torn: the first bytes of a group reached the disk, or the last ones.
 func TestATornGroupOverOldGroupsIsCut(t *testing.T) {
 	d := newDisk(t)
+	d.c.Sync = SyncNever // whole blocks would leave nothing old in so small a file
 	l := d.withSpares(t)
 	add(t, l, 40)
 	last := l.Last()

@@ -37,7 +37,7 @@ func TestTornTailAtEveryByteIsCut(t *testing.T) {
 	d := newDisk(t)
 	l, _ := d.open(t)
 	add(t, l, 3)
-	last := d.groups(t)[2]
+	last := d.crashBare(t).newest(t)
 	whole, err := os.ReadFile(last.File)
 	must(t, err)
 	crashed := d.crash(t)
@@ -113,7 +113,7 @@ func TestGarbageBehindWholeGroupsIsCut(t *testing.T) {
 		tails = append(tails, bytes.Clone(garbage))
 	}
 	for _, tail := range tails {
-		crashed := d.crash(t)
+		crashed := d.crashBare(t)
 		edit(t, crashed.segmentPath(1, 1), func(data []byte) []byte { return append(data, tail...) })
 		checkCut(t, crashed, tailOf(tail))
 	}
@@ -127,7 +127,7 @@ func TestCopyOfAGroupInsideATornRecordIsNoProof(t *testing.T) {
 	forged := appendGroup(nil, header{generation: 1, salt: 7, first: 900, durable: 899}, [][]byte{{1}})
 	lsn := l.Append(append(forged, make([]byte, 50)...))
 	must(t, l.Wait(t.Context(), lsn))
-	crashed := d.crash(t)
+	crashed := d.crashBare(t)
 	edit(t, crashed.segmentPath(1, 1), func(data []byte) []byte { return data[:len(data)-10] })
 	if _, rec := crashed.open(t); rec.Last != 2 {
 		t.Fatalf("recovered %+v", rec)
@@ -193,7 +193,7 @@ func TestEmptyAndHalfBegunNewestFilesAreDropped(t *testing.T) {
 			d := newDisk(t)
 			l, _ := d.open(t)
 			add(t, l, 2)
-			crashed := d.crash(t)
+			crashed := d.crashBare(t)
 			path := crashed.segmentPath(file.generation, file.segment)
 			must(t, os.MkdirAll(crashed.c.Dir+"/"+numberName(file.generation), dirPerm))
 			must(t, os.WriteFile(path, file.data, filePerm))

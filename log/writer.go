@@ -17,6 +17,7 @@ import (
 type writer struct {
 	files        files
 	spares       *spares
+	direct       *direct // nil: it writes through the page cache
 	dir          string
 	open         *os.File // dir, to be synced without a new descriptor
 	number, salt uint64
@@ -26,6 +27,7 @@ type writer struct {
 	file  *os.File // the segment being written
 	path  string
 	size  int64  // bytes it has; those behind used are written over
+	grows bool   // it was no spare
 	used  int64  // bytes of its entries
 	entry uint64 // index of the last entry in the generation
 	first uint64 // index of the first entry in file
@@ -46,14 +48,11 @@ func newSalt() uint64 {
 func (w *writer) append(first, durable queend.LSN, recs [][]byte) error {
 	h := header{generation: w.number, salt: w.salt, first: first, durable: durable}
 	w.buf = appendEntry(w.buf[:0], h, recs)
-	data := w.buf
-	if w.used+int64(len(data)) < w.size {
-		data = append(data, 0) // ends the log here, until the next entry
-	}
 	if err := w.files.step("write", w.path); err != nil {
 		return err
 	}
-	if _, err := w.file.WriteAt(data, w.used); err != nil {
+	end, err := w.write(w.buf)
+	if err != nil {
 		return fmt.Errorf("write: %w", err)
 	}
 	if w.entry++; w.entry-w.first == manyGroups {
@@ -61,11 +60,23 @@ func (w *writer) append(first, durable queend.LSN, recs [][]byte) error {
 	}
 	w.used += int64(len(w.buf))
 	w.bytes += int64(len(w.buf))
-	w.size = max(w.size, w.used)
+	w.size = max(w.size, end)
 	if cap(w.buf) > w.keepBytes {
 		w.buf = nil
 	}
 	return nil
+}
+
+// write puts an entry behind the last one, and returns how far the file was written.
+func (w *writer) write(entry []byte) (end int64, err error) {
+	if w.direct != nil {
+		return w.direct.write(w.file, entry, w.used)
+	}
+	if w.used+int64(len(entry)) < w.size {
+		entry = append(entry, 0) // ends the log here, until the next entry
+	}
+	n, err := w.file.WriteAt(entry, w.used)
+	return w.used + int64(n), err
 }
 
 // sync makes everything appended durable.
@@ -91,15 +102,32 @@ func syncData(f *os.File) error {
 // full reports whether the next group belongs into another segment: this one has
 // its bytes, or it grows with every group although there is a spare that need not.
 func (w *writer) full() bool {
-	return w.used >= w.segmentBytes || w.size == w.used && w.spares.count() > 0
+	return w.used >= w.segmentBytes || w.grows && w.spares.count() > 0
 }
 
 // next begins another segment. The one being written must be synced.
 func (w *writer) next() error {
+	if w.size > w.used {
+		if err := w.trim(); err != nil {
+			return err
+		}
+	}
 	if err := w.file.Close(); err != nil {
 		return err
 	}
 	return w.begin()
+}
+
+// trim cuts the zeros behind the last entry, and syncs: in a segment that another one
+// follows they would be a hole in the log.
+func (w *writer) trim() error {
+	if err := w.files.step("trim", w.path); err != nil {
+		return err
+	}
+	if err := w.file.Truncate(w.used); err != nil {
+		return err
+	}
+	return w.sync()
 }
 
 // copy is append for records that were in the log before, which nobody waits for.
@@ -124,7 +152,7 @@ func (w *writer) begin() error {
 	if w.file, err = w.spares.take(w.path); err != nil {
 		return err
 	}
-	if w.file != nil {
+	if w.grows = w.file == nil; !w.grows {
 		w.size = w.segmentBytes
 	} else if w.file, err = os.OpenFile(w.path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, filePerm); err != nil {
 		return err
@@ -134,7 +162,11 @@ func (w *writer) begin() error {
 
 // close syncs and closes the files.
 func (w *writer) close() error {
-	if err := w.sync(); err != nil {
+	finish := w.sync
+	if w.grows && w.size > w.used { // a spare keeps its size, to be one again
+		finish = w.trim
+	}
+	if err := finish(); err != nil {
 		return err
 	}
 	return errors.Join(w.file.Close(), w.open.Close())
@@ -157,7 +189,7 @@ func (w *writer) abandon() {
 // under another name, which then becomes the right one.
 func (l *Log) createGeneration(number uint64, first, durable queend.LSN, fill func(*writer) error) (*writer, error) {
 	w := &writer{
-		files: l.files, spares: &l.spares, number: number, salt: newSalt(),
+		files: l.files, spares: &l.spares, direct: l.direct, number: number, salt: newSalt(),
 		segmentBytes: int64(l.c.SegmentBytes), keepBytes: 2 * l.c.GroupBytes,
 	}
 	if err := w.create(l.c.Dir, first, durable, fill); err != nil {
