@@ -34,6 +34,8 @@ func (b *Broker) consider(p *partition, g *group) {
 		b.wakeFor(g, p)
 	case laneWaits:
 		b.arm(p, g, due)
+	case laneIdle:
+		g.d.armed.mute(p.ord)
 	}
 }
 
@@ -61,7 +63,7 @@ func (b *Broker) lookAt(p *partition, g *group, now int64) (readiness, int64) {
 	if c.row != nil {
 		c.committed = c.row.committed
 		if c.row.live(now) {
-			return laneWaits, c.row.lane.leaseUntil
+			return laneWaits, leaseLook(c.row.lane.leaseUntil, now)
 		}
 	} else {
 		var ready bool
@@ -82,6 +84,20 @@ func (b *Broker) lookAt(p *partition, g *group, now int64) (readiness, int64) {
 		return laneWaits, due
 	}
 	return laneReady, 0
+}
+
+// leaseStep is the time between the instants at which leases are first looked at,
+// microseconds. It is the width of a slot of the wheel, which then takes one wake for it.
+const leaseStep = 1 << 16
+
+// leaseLook is when to look next at a lease that ends at until: a little early, together
+// with others, and at its very end only if it is still held then. Otherwise every pop
+// would wake a thread once more, a lease time after its ack.
+func leaseLook(until, now int64) int64 {
+	if early := until - until%leaseStep; early > now {
+		return early
+	}
+	return until
 }
 
 // timeInTail is the stamp of a message that is in memory.

@@ -11,7 +11,7 @@ import (
 // The kinds of entries on the timing wheel.
 const (
 	_              uint8 = iota
-	wheelLane            // A partition, B group: look whether it is ready now
+	wheelLane            // A ord of a partition, B group: look whether it is ready now
 	wheelWaiter          // A arrival: the time of a parked pop is over
 	wheelRetention       // A partition: messages may be past their retention
 	wheelCleanup         // A partition: may have been idle for long enough (R94)
@@ -288,14 +288,9 @@ func (b *Broker) at(due int64, k sched.Key) {
 // arm has the wheel look at a lane at the latest at due. One that was deleted
 // meanwhile needs no look.
 func (b *Broker) arm(p *partition, g *group, due int64) {
-	if p.ord < 0 {
-		return
+	if p.ord >= 0 && g.d.armed.set(p.ord, due) {
+		b.at(due, sched.Key{Kind: wheelLane, A: uint64(p.ord), B: uint64(g.id)})
 	}
-	if at := g.d.armed.get(p.ord); at != 0 && at <= due {
-		return
-	}
-	g.d.armed.set(p.ord, due)
-	b.at(due, sched.Key{Kind: wheelLane, A: uint64(p.id), B: uint64(g.id)})
 }
 
 // Tick carries out what is due and returns the instant, in microseconds, at
@@ -338,14 +333,13 @@ func (b *Broker) fire(now, due int64, k sched.Key) {
 			w.rouse()
 		}
 	case wheelLane:
-		p, g := b.state.partitions.get(queend.PartitionID(k.A)), b.state.groups[queend.GroupID(k.B)]
-		if p == nil || g == nil {
+		g := b.state.groups[queend.GroupID(k.B)]
+		if g == nil || !g.d.armed.goOff(int32(k.A), now) {
 			return
 		}
-		if at := g.d.armed.get(p.ord); at != 0 && at <= now {
-			g.d.armed.set(p.ord, 0)
+		if p := b.state.partitions.get(g.q.order[k.A]); p != nil {
+			b.consider(p, g)
 		}
-		b.consider(p, g)
 	default:
 		b.retentionDue(k)
 	}
