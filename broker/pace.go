@@ -14,6 +14,9 @@ import (
 const (
 	// maxRest is how much longer than it has worked a job rests at most.
 	maxRest = 3
+	// longStep is the most that counts as work between two rests, microseconds. What
+	// took longer was held up, by the disk or a stop of the process, and is late already.
+	longStep = Second / 10
 	// paceBytes is the highest rate of a merge, bytes a second, so that commits find a
 	// slow disk free half of the time. It is above what flushes bring for long, so merges
 	// keep up.
@@ -50,7 +53,7 @@ func (p *pacer) pace(n int) { p.pause(int64(n) * Second / paceBytes) }
 func (p *pacer) pause(least int64) {
 	worked := p.b.cfg.Now() - p.rested
 	p.worked += worked
-	rest := max(int64(p.rest*p.b.leisure()*float64(worked)), least)
+	rest := max(int64(p.rest*p.b.leisure()*float64(min(worked, longStep))), least)
 	// A full disk takes no pushes, and these jobs are what makes room.
 	if rest > 0 && !p.b.storage.disk.full.Load() {
 		p.b.storage.wait(rest)

@@ -99,3 +99,16 @@ func TestAFlushGivesWayUnlessItIsBehindOrTheDiskIsFull(t *testing.T) {
 		}
 	}
 }
+
+func TestAJobThatWasHeldUpDoesNotRestForThat(t *testing.T) {
+	rig := newRig(t)
+	var rest int64
+	rig.b.storage.wait = func(d int64) { rest += d }
+	rig.b.storage.tempo.rest = maxRest
+	job := rig.b.pacer()
+	rig.later(Minute)
+	job.spread(0)
+	if rest > Second/2 {
+		t.Errorf("it rests for %d us, and the tail fills meanwhile", rest)
+	}
+}
