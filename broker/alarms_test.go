@@ -76,3 +76,13 @@ func TestR3_ALeaseAfterAnAckedOneEndsAtItsMicrosecond(t *testing.T) {
 		r.pop(1).want("b").attempt(2)
 	}
 }
+
+func TestALaneThatAnAckLeftIdleIsNotLookedAtAgain(t *testing.T) {
+	r := newRig(t)
+	r.push("a")
+	r.said(r.pop(1).ack("a=completed"), "ok")
+	p := r.part("p")
+	if g := r.b.state.groups[p.rows.first.group]; g.d.armed.goOff(p.ord, r.now+Hour) {
+		t.Error("the alarm of its lease asks for a look")
+	}
+}
