@@ -231,16 +231,25 @@ type meter struct {
 	began  int64
 	before usage
 	own    time.Duration
+	host   hostCounts
 }
 
 func (b *bed) meter() (*meter, error) {
 	u, err := b.server().usage()
-	return &meter{bed: b, began: b.clock.now(), before: u, own: ownCPU()}, err
+	if err != nil {
+		return nil, err
+	}
+	host, err := readHost()
+	return &meter{bed: b, began: b.clock.now(), before: u, own: ownCPU(), host: host}, err
 }
 
 // stop returns the figures of n messages; end is when they were done, 0 for now.
 func (m *meter) stop(n, end int64) (figures, error) {
 	now, own := m.bed.clock.now(), ownCPU()
+	host, err := readHost()
+	if err != nil {
+		return nil, err
+	}
 	u, err := m.bed.server().usage()
 	if err != nil {
 		return nil, err
@@ -252,7 +261,7 @@ func (m *meter) stop(n, end int64) (figures, error) {
 		return nil, errors.New("not one message got through")
 	}
 	each := func(d time.Duration) float64 { return float64(d.Nanoseconds()) / 1000 / float64(n) }
-	return figures{
+	f := figures{
 		"messages":              float64(n),
 		"seconds":               float64(end-m.began) / 1e9,
 		"msg_per_s":             float64(n) / (float64(end-m.began) / 1e9),
@@ -262,7 +271,9 @@ func (m *meter) stop(n, end int64) (figures, error) {
 		"loader_cpu_us_per_msg": each(own - m.own),
 		"rss_mb":                float64(u.memory) / (1 << 20),
 		"written_bytes_per_msg": float64(u.written-m.before.written) / float64(n),
-	}, nil
+	}
+	host.into(f, m.host, time.Duration(now-m.began))
+	return f, nil
 }
 
 // measurePush lets the feeders push and measures it.

@@ -68,6 +68,7 @@ var columns = []column{
 	{"written B/msg", "written_bytes_per_msg", 1, 0},
 	{"disk MB", "disk_mb", 1, 0},
 	{"files", "files", 1, 0},
+	{"stolen %", "stolen_pct", 1, 1},
 }
 
 // markdown is the report as a page; plots are linked below dir, unless it is empty.
@@ -186,7 +187,7 @@ func (l *rowLine) others(b *strings.Builder) {
 }
 
 // everywhere are the ends of figures that are in the lines of JSON only.
-var everywhere = []string{"_p90_us", "_p999_us", "_max_us", "_cpu_s", "seconds", "messages"}
+var everywhere = []string{"_p90_us", "_p999_us", "_max_us", "_cpu_s", "seconds", "messages", "page_faults_per_s"}
 
 // promises says of every system what it acknowledges.
 func (d *reportData) promises(b *strings.Builder) {

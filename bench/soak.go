@@ -42,7 +42,8 @@ func runSoak(ctx context.Context, r *runner, f *scenarioFile) ([]result, error) 
 			}
 			p["x"] = float64(i+1) * slice.Minutes()
 			points = append(points, p)
-			r.say("%d/%d at %.0f msg/s: end-to-end p99 %.1f ms, RSS %.0f MB, disk %.0f MB", i+1, soakSlices, rate, p["e2e_p99_us"]/1000, p["rss_mb"], p["disk_mb"])
+			r.say("%d/%d at %.0f msg/s: end-to-end p99 %.1f ms, RSS %.0f MB, disk %.0f MB, %.1f %% stolen",
+				i+1, soakSlices, rate, p["e2e_p99_us"]/1000, p["rss_mb"], p["disk_mb"], p["stolen_pct"])
 		}
 		found.Series = map[string][]figures{"minutes": points}
 		found.Rounds = points
