@@ -364,3 +364,31 @@ func TestAPopOfTheNewestMessageGivesWhatCameWhileItRead(t *testing.T) {
 		t.Fatalf("step %d, %+v; want the message at offset 10", s, p.result.Messages)
 	}
 }
+
+func TestNothingStaysCachedOfRunsThatAreGone(t *testing.T) {
+	c := newClock()
+	b := openTest(t, testConfig(t.TempDir(), c))
+	l := newLane(t, b, c, DefaultOptions())
+	txns := make([]string, 2*idChunk+1)
+	for i := range txns {
+		txns[i] = fmt.Sprint("txn-", i)
+	}
+	l.push(1, txns...)
+	l.flush()
+	end, cache := l.p().end, b.storage.ids
+	for _, txn := range txns {
+		l.lookup(txn, 0, 0, end-1)
+	}
+	if cache.parts.Bytes() == 0 || cache.chunks.Bytes() == 0 {
+		t.Fatal("the lookups have cached nothing")
+	}
+	l.setStart(end)
+	b.locked(func() {
+		t := b.begin()
+		t.add(&idsGone{l.id, end})
+		b.commit(t)
+	})
+	if parts, chunks := cache.parts.Bytes(), cache.chunks.Bytes(); parts+chunks > 0 {
+		t.Errorf("%d bytes of filters and hashes and %d of ids are still cached", parts, chunks)
+	}
+}

@@ -118,6 +118,12 @@ var errNotRead = errors.New("ids were not read")
 func (c *idCache) forget(r *index.Run) {
 	c.parts.Drop(keyOf(r, partFilter, 0))
 	c.parts.Drop(keyOf(r, partHashes, 0))
+	if c.chunks.Bytes() == 0 {
+		return
+	}
+	for chunk := range uint32((r.Last-r.First)/idChunk) + 1 {
+		c.chunks.Drop(keyOf(r, partChunk, chunk))
+	}
 }
 
 // hashCredit is how many ids may be read for each lookup that found no room
