@@ -103,7 +103,7 @@ func (b *Broker) dropPartition(p *partition) {
 	b.tracker.changed.gone = append(b.tracker.changed.gone, p)
 	b.notePartition(p, Traffic{PartitionsDeleted: 1})
 	b.forgetLeases(p)
-	s.tailBytes.Add(-bytesOf(p.inMemory()))
+	s.tailBytes.Add(-p.inMemory().bytes)
 	b.unplaceRuns(p.runs())
 	p.tail, p.many, p.rows = nil, nil, rows{} // its neighbours may keep it in memory
 	s.partitions.delete(p.id)
@@ -198,9 +198,9 @@ func (v *pushed) apply(b *Broker, stamp int64) {
 	}
 	b.touchPartition(p)
 	b.seedRows(p, stamp)
-	s.extendTail(p, v.raws, stamp)
+	s.extendTail(p, v.raw, stamp)
 	p.lastTime = stamp
-	b.pushArrived(p, len(v.raws))
+	b.pushArrived(p, v.count)
 }
 
 // seedRows gives a row to every group that wants what is pushed at stamp but
@@ -349,33 +349,12 @@ func (b *Broker) placeFlushed(p *partition, f *file, run index.Run) {
 	if run.Last < p.flushed {
 		return
 	}
-	b.shortenTail(p, run.Last+1)
+	b.state.shortenTail(p, run.Last+1)
 	p.flushed = run.Last + 1
 	p.end = max(p.end, p.flushed)
 	p.place(p.runs().Insert(run))
 	f.runs++
 	b.countDead(p, &run)
-}
-
-// shortenTail lets go of the messages before an offset. One beyond the end
-// leaves a tail that does not reach it, for boot to see.
-func (b *Broker) shortenTail(p *partition, to queend.Offset) {
-	if p.tail == nil && to <= p.end {
-		return
-	}
-	from, messages := p.tailFrom(), p.inMemory()
-	n := min(int(max(to-from, 0)), len(messages))
-	b.state.tailBytes.Add(-bytesOf(messages[:n]))
-	if n == len(messages) && to <= p.end {
-		p.tail = nil
-		return
-	}
-	// The rest is copied, so that the array does not hold what left.
-	rest := tail{from: from + queend.Offset(n), messages: slices.Clone(messages[n:])}
-	if p.tail != nil {
-		rest.top = p.tail.top
-	}
-	p.tail = &rest
 }
 
 // placeMerged puts a run in the place of those it was made from: the runs in

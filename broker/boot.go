@@ -331,9 +331,9 @@ func (b *Broker) checkHoles() error {
 }
 
 func (b *Broker) hole(p *partition) string {
-	if p.tailFrom() != p.flushed || p.end != p.tailFrom()+queend.Offset(len(p.inMemory())) {
+	if t := p.inMemory(); t.from != p.flushed || t.end != p.end {
 		return fmt.Sprintf("messages from %d on are neither in segments nor in the log, which has %d to %d",
-			p.flushed, p.tailFrom(), p.tailFrom()+queend.Offset(len(p.inMemory()))-1)
+			p.flushed, t.from, t.end-1)
 	}
 	next := p.start
 	for i := range p.runs() {

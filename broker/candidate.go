@@ -231,10 +231,9 @@ func (p *popper) visibleOnly(c *candidate, visible int64) finding {
 // maxBytes of payload after at least one.
 func (p *partition) fromTail(from queend.Offset, limit int, maxBytes int64) []segment.Message {
 	msgs := make([]segment.Message, 0, limit)
-	for off := from; len(msgs) < limit && off < p.end; off++ {
-		m := p.message(off)
+	for m := range p.inMemory().messages(from) {
 		maxBytes -= int64(len(m.Payload))
-		if maxBytes < 0 && len(msgs) > 0 {
+		if len(msgs) == limit || maxBytes < 0 && len(msgs) > 0 {
 			break
 		}
 		msgs = append(msgs, m)

@@ -148,3 +148,12 @@ func (d *decoder) count(size int) int {
 	}
 	return int(n)
 }
+
+// since returns the bytes that were read since buf was before; nil after an error.
+func (d *decoder) since(before []byte) []byte {
+	if d.err != nil {
+		return nil
+	}
+	n := len(before) - len(d.buf)
+	return before[:n:n]
+}

@@ -102,10 +102,10 @@ func leaseLook(until, now int64) int64 {
 
 // timeInTail is the stamp of a message that is in memory.
 func (p *partition) timeInTail(off queend.Offset) (int64, bool) {
-	if p.tail == nil || off < p.tail.from || off >= p.tail.from+queend.Offset(len(p.tail.messages)) {
+	if !p.inMemory().holds(off) {
 		return 0, false
 	}
-	return p.tail.messages[off-p.tail.from].time, true
+	return p.tail.timeAt(off), true
 }
 
 // visibleAt is when the first pending message may be delivered (R50, R51,

@@ -327,7 +327,7 @@ func TestR103_DeadLettersOfAnEncryptedQueue(t *testing.T) {
 	r := newRig(t, withKey(1))
 	r.options(func(o *Options) { o.EncryptionEnabled = true })
 	r.deadLetter("a", "b")
-	raw := r.part("p").message(0).Payload
+	raw := r.part("p").tail.message(0).Payload
 	if !isSealed(raw) || bytes.Contains(raw, []byte(`"a"`)) {
 		t.Fatalf("stored as %s", raw)
 	}
@@ -339,7 +339,7 @@ func TestR103_DeadLettersOfAnEncryptedQueue(t *testing.T) {
 	plain := "plain"
 	_, err := r.b.ReplayByID(t.Context(), DefaultTenant, l.ID, ReplayTarget{Queue: &plain}, nil)
 	r.must(err)
-	if got := r.b.state.partition(r.b.state.queue(DefaultTenant, plain), "p").message(0).Payload; string(got) != `"a"` {
+	if got := r.b.state.partition(r.b.state.queue(DefaultTenant, plain), "p").tail.message(0).Payload; string(got) != `"a"` {
 		t.Fatalf("stored as %s", got)
 	}
 	// Without the key it goes as it is, and is not encrypted again.

@@ -99,13 +99,14 @@ func timeText(us int64) string {
 func describeEvent(ev event) (kind string, fields []Field, messages []segment.Message) {
 	v := reflect.ValueOf(ev).Elem()
 	if p, ok := ev.(*pushed); ok {
-		for i, raw := range p.raws {
+		d := decoder{buf: p.raw}
+		for i := range p.count {
 			m := segment.Message{Offset: p.first + queend.Offset(i)}
-			readMessage(&decoder{buf: raw}, &m)
+			readMessage(&d, &m)
 			messages = append(messages, m)
 		}
 		return "pushed", []Field{
-			{"partition", uint64(p.partition)}, {"first", int64(p.first)}, {"messages", int64(len(p.raws))},
+			{"partition", uint64(p.partition)}, {"first", int64(p.first)}, {"messages", int64(p.count)},
 		}, messages
 	}
 	return v.Type().Name(), describe(v), nil

@@ -311,11 +311,12 @@ func (v *labelSet) decode(d *decoder) {
 }
 
 // pushed appends messages to a partition, all stamped with the bundle's
-// stamp. raws are encodings as message.go draws them.
+// stamp. raw is count encodings as message.go draws them, one after the other.
 type pushed struct {
 	partition queend.PartitionID
 	first     queend.Offset
-	raws      [][]byte
+	count     int
+	raw       []byte
 }
 
 // appendPushed writes a pushed event up to its n messages, which must follow.
@@ -327,24 +328,19 @@ func appendPushed(e *encoder, partition queend.PartitionID, first queend.Offset,
 }
 
 func (v *pushed) encode(e *encoder) {
-	appendPushed(e, v.partition, v.first, len(v.raws))
-	for _, raw := range v.raws {
-		e.buf = append(e.buf, raw...)
-	}
+	appendPushed(e, v.partition, v.first, v.count)
+	e.buf = append(e.buf, v.raw...)
 }
 
 func (v *pushed) decode(d *decoder) {
 	v.partition = queend.PartitionID(d.uint())
 	v.first = d.offset()
-	n := d.count(18)
-	v.raws = make([][]byte, 0, n)
-	for range n {
-		raw := skipMessage(d)
-		if d.err != nil {
-			return
-		}
-		v.raws = append(v.raws, raw)
+	v.count = d.count(18)
+	before := d.buf
+	for i := 0; i < v.count && d.err == nil; i++ {
+		skipMessage(d)
 	}
+	v.raw = d.since(before)
 }
 
 // rowSet puts the row of a group on a partition: the result of a claim, an

@@ -37,7 +37,7 @@ func exampleEvents() []event {
 		&groupSet{id: 3, queue: 1, name: "g", created: 7, mode: "new", conflation: true, seed: 8, start: 9, seedMax: 2, popped: true},
 		&groupGone{id: 3},
 		&labelSet{labelKey: labelKey{tenant: DefaultTenant, namespace: "n", task: "t", group: "g"}, mode: "all", conflation: true, seed: always, gone: true},
-		&pushed{partition: 2, first: 10, raws: [][]byte{message.buf, minted.buf}},
+		&pushed{partition: 2, first: 10, count: 2, raw: append(message.buf, minted.buf...)},
 		&rowSet{partition: 2, row: row{group: 3, committed: queend.NoOffset, lastDelivery: 11}},
 		&rowSet{partition: 2, row: row{
 			group: 3, committed: 12, lastDelivery: 13, settled: id(6), settledFrom: 14, settledTo: 15,

@@ -36,7 +36,7 @@ func (f *fetcher) get(p *partition, off queend.Offset) (m segment.Message, found
 		return m, false, true
 	}
 	if p.inTail(off) {
-		return p.message(off), true, true
+		return p.tail.message(off), true, true
 	}
 	at := place{p.id, off}
 	m, ready = f.have[at]

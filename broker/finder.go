@@ -141,17 +141,16 @@ func (f *finder) search(p *partition, w wanted, lo, hi queend.Offset) (m match, 
 // inTail searches what is in no segment yet. The table may give offsets that
 // are flushed by now, or of another id: they are only candidates.
 func (f *finder) inTail(p *partition, w wanted, lo, hi queend.Offset) (m match) {
-	from, messages := p.tailFrom(), p.inMemory()
-	hi = min(hi, from+queend.Offset(len(messages))-1)
+	hi = min(hi, p.inMemory().end-1)
 	if lo > hi || w.placed && w.place > p.tail.top {
 		return m
 	}
 	f.b.state.fresh.Lookup(dedup.Hash(p.id, w.hash), func(off queend.Offset) bool {
-		if off < lo || off > hi || m.found && off > m.off || messages[off-from].time < w.since {
+		if off < lo || off > hi || m.found && off > m.off {
 			return true
 		}
-		if id, have := p.txnAt(off); bytes.Equal(have, w.txn) {
-			m = match{true, off, id}
+		if have := p.tail.message(off); have.Time >= w.since && bytes.Equal(have.TxnID, w.txn) {
+			m = match{true, off, have.ID}
 		}
 		return true
 	})
@@ -451,16 +450,7 @@ func (f *finder) firstAt(p *partition, t int64) (off queend.Offset, ready bool) 
 		off, ready = f.firstIn(p, &p.runs()[i], t)
 		return max(off, p.start), ready
 	}
-	messages := p.inMemory()
-	lo, hi := 0, len(messages)
-	for lo < hi {
-		if mid := (lo + hi) / 2; messages[mid].time < t {
-			lo = mid + 1
-		} else {
-			hi = mid
-		}
-	}
-	return max(p.tailFrom()+queend.Offset(lo), p.start), true
+	return max(p.inMemory().firstAt(t), p.start), true
 }
 
 // firstIn is firstAt within the run that has the answer.
@@ -487,7 +477,7 @@ func (f *finder) firstIn(p *partition, r *index.Run, t int64) (queend.Offset, bo
 // timeAt returns the stamp of the message at off, which must be retained.
 func (f *finder) timeAt(p *partition, off queend.Offset) (t int64, ready bool) {
 	if off >= p.tailFrom() {
-		return p.inMemory()[off-p.tailFrom()].time, true
+		return p.tail.timeAt(off), true
 	}
 	r := &p.runs()[p.runs().At(off)]
 	ids, i, ok := f.chunk(p, r, off)
@@ -495,21 +485,6 @@ func (f *finder) timeAt(p *partition, off queend.Offset) (t int64, ready bool) {
 		return 0, false
 	}
 	return ids.Time(i), true
-}
-
-// idAt returns the ids of the message at off, which must be retained or at
-// least still known. txn must not be changed.
-func (f *finder) idAt(p *partition, off queend.Offset) (id queend.ID, txn []byte, ready bool) {
-	if off >= p.tailFrom() {
-		id, txn = p.txnAt(off)
-		return id, txn, true
-	}
-	r := &p.runs()[p.runs().At(off)]
-	ids, i, ok := f.chunk(p, r, off)
-	if !ok {
-		return id, nil, false
-	}
-	return ids.ID(i), ids.TxnID(i), true
 }
 
 // waiting reports whether questions were noted since the last load.

@@ -48,7 +48,7 @@ func (l *lane1) p() *partition { return l.b.state.partitions.get(l.id) }
 func (l *lane1) push(size int, txns ...string) {
 	l.b.locked(func() {
 		t := l.b.begin()
-		v := &pushed{partition: l.id, first: l.p().end}
+		v := &pushed{partition: l.id, first: l.p().end, count: len(txns)}
 		for _, txn := range txns {
 			m := segment.Message{ID: l.b.newID(t.stamp), TxnID: []byte(txn), Payload: make([]byte, size)}
 			for i := range m.Payload {
@@ -56,7 +56,7 @@ func (l *lane1) push(size int, txns ...string) {
 			}
 			var e encoder
 			appendMessage(&e, &m)
-			v.raws = append(v.raws, e.buf)
+			v.raw = append(v.raw, e.buf...)
 			l.all = append(l.all, known{txn, m.ID, t.stamp})
 		}
 		t.add(v)
@@ -211,11 +211,10 @@ func (l *lane1) compare(r *rand.Rand) {
 	off := p.start + queend.Offset(r.Int64N(p.retained()))
 	l.find(func(f *finder) bool {
 		at, ready := f.timeAt(p, off)
-		id, txn, ready2 := f.idAt(p, off)
-		if ready && at != l.all[off].time || ready2 && (id != l.all[off].id || string(txn) != l.all[off].txn) {
-			l.t.Fatalf("offset %d: time %d id %v %q, want %+v", off, at, id, txn, l.all[off])
+		if ready && at != l.all[off].time {
+			l.t.Fatalf("offset %d: time %d, want %+v", off, at, l.all[off])
 		}
-		return ready && ready2
+		return ready
 	})
 }
 

@@ -27,15 +27,13 @@ const (
 	writeTries   = 3
 )
 
-// span is the tail of a partition at one moment. Nobody changes the slice.
+// span is the tail of a partition at one moment.
 type span struct {
 	p     *partition
 	queue queend.QueueID
 	id    queend.PartitionID
-	first queend.Offset
 	start queend.Offset // messages below it are removed: only their ids count
-	tail  []tailMessage
-	bytes int64
+	tail  tail
 }
 
 // writtenFile is a synced segment file that no event names yet.
@@ -127,14 +125,11 @@ func (b *Broker) takeTails() (spans []span, drop []uint64) {
 				p.queued = false
 				if b.state.partitions.get(p.id) == p && p.tail != nil {
 					spans = append(spans, span{
-						p: p, queue: p.q.id, id: p.id, first: p.flushed, start: p.start, tail: p.inMemory(),
+						p: p, queue: p.q.id, id: p.id, start: p.start, tail: p.inMemory(),
 					})
 				}
 			}
 		})
-	}
-	for i := range spans {
-		spans[i].bytes = bytesOf(spans[i].tail)
 	}
 	slices.SortFunc(spans, func(a, b span) int { return cmp.Compare(a.id, b.id) })
 	return spans, drop
@@ -174,7 +169,7 @@ func (b *Broker) writeSpans(p *pacer, spans []span) ([]writtenFile, error) {
 	}
 	var shared []span
 	for i := range spans {
-		if spans[i].bytes < ownFileBytes {
+		if spans[i].tail.bytes < ownFileBytes {
 			shared = append(shared, spans[i])
 			continue
 		}
@@ -192,20 +187,14 @@ func addSpans(w *segment.Writer, p *pacer, spans []span) error {
 	for i := range spans {
 		s := &spans[i]
 		w.Begin(s.queue, s.id)
-		for j, t := range s.tail {
-			m := segment.Message{Offset: s.first + queend.Offset(j), Time: t.time}
-			d := decoder{buf: t.raw}
-			readMessage(&d, &m)
-			if d.err != nil {
-				return fmt.Errorf("partition %d, offset %d: %w", s.id, m.Offset, d.err)
-			}
+		for m := range s.tail.messages(s.tail.from) {
 			if m.Offset < s.start {
 				m.Gone, m.Payload = true, nil
 			}
 			if err := w.Add(&m); err != nil {
 				return err
 			}
-			p.giveWay(len(t.raw))
+			p.giveWay(messageHead + len(m.TxnID) + len(m.Headers) + len(m.Payload))
 		}
 		if err := w.End(); err != nil {
 			return err

@@ -63,9 +63,10 @@ func FuzzSpoolFile(f *testing.F) {
 // spoolOf is a spool file with the messages of an event.
 func spoolOf(p *pushed) []byte {
 	file := []byte(spoolMagic)
-	for _, raw := range p.raws {
+	d := decoder{buf: p.raw}
+	for range p.count {
 		var m segment.Message
-		readMessage(&decoder{buf: raw}, &m)
+		readMessage(&d, &m)
 		file = spoolRecord(file, DefaultTenant, &PushItem{Queue: "q", Partition: "p"}, &m)
 	}
 	return file

@@ -111,7 +111,7 @@ func (b *Broker) addLetter(t *bundle, p *partition, group string, original queen
 	m.Payload = body.encode()
 	var e encoder
 	appendMessage(&e, m)
-	t.add(&pushed{partition: box.partition, first: box.next, raws: [][]byte{e.buf}})
+	t.add(&pushed{partition: box.partition, first: box.next, count: 1, raw: e.buf})
 	t.add(&deadLettered{id: m.ID, queue: p.q.id, group: group, partition: p.id, offset: original, at: box.next})
 	box.next++
 }

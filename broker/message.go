@@ -100,25 +100,7 @@ func skipMessage(d *decoder) []byte {
 		d.bytes()
 	}
 	d.bytes()
-	if d.err != nil {
-		return nil
-	}
-	n := len(before) - len(d.buf)
-	return before[:n:n]
-}
-
-// message decodes the message at off, which must be in the tail.
-func (p *partition) message(off queend.Offset) segment.Message {
-	t := p.inMemory()[off-p.tailFrom()]
-	m := segment.Message{Offset: off, Time: t.time}
-	readMessage(&decoder{buf: t.raw}, &m)
-	return m
-}
-
-// txnAt returns the id and transaction id of the message at off in the tail.
-func (p *partition) txnAt(off queend.Offset) (queend.ID, []byte) {
-	raw := p.inMemory()[off-p.tailFrom()].raw
-	return queend.ID(raw[1:messageHead]), txnOf(raw, nil)
+	return d.since(before)
 }
 
 // messageHead is the bytes of flags and id.

@@ -2,7 +2,6 @@ package broker
 
 import (
 	"context"
-	"sort"
 
 	"queend"
 	"queend/sched"
@@ -369,8 +368,7 @@ func (p *partition) visibleEnd(at int64) queend.Offset {
 	if p.lastTime <= at {
 		return p.end
 	}
-	messages := p.inMemory()
-	return p.tailFrom() + queend.Offset(sort.Search(len(messages), func(i int) bool { return messages[i].time > at }))
+	return p.inMemory().firstAt(at + 1)
 }
 
 // estimate counts messages that look ready to this pop.

@@ -293,7 +293,7 @@ func TestTheInternalPartitionStartsAtItsLowestDeadLetter(t *testing.T) {
 				t.add(&partitionNew{id: box, queue: l.p().q.id, uuid: l.b.newID(t.stamp), created: t.stamp, internal: true})
 			}
 			ids = append(ids, l.b.newID(t.stamp))
-			t.add(&pushed{partition: box, first: at, raws: w.messages(t, 1)})
+			t.add(&pushed{partition: box, first: at, count: 1, raw: w.messages(t, 1)})
 			t.add(&deadLettered{id: ids[at], queue: l.p().q.id, group: "g", partition: l.id, offset: at, at: at})
 			l.b.commit(t)
 		}

@@ -322,7 +322,8 @@ func (w *world) newGroup(t *bundle) {
 	}
 }
 
-func (w *world) messages(t *bundle, count int) (raws [][]byte) {
+func (w *world) messages(t *bundle, count int) []byte {
+	var e encoder
 	for range count {
 		id := w.b.newID(t.stamp)
 		m := segment.Message{ID: id, TxnID: id.Append(nil), Payload: make([]byte, w.r.IntN(300))}
@@ -335,16 +336,15 @@ func (w *world) messages(t *bundle, count int) (raws [][]byte) {
 		if w.r.IntN(5) == 0 {
 			m.Producer, m.HasProducer, m.Headers, m.TraceID, m.Encrypted = []byte("me"), true, []byte("{}"), id, true
 		}
-		var e encoder
 		appendMessage(&e, &m)
-		raws = append(raws, e.buf)
 	}
-	return raws
+	return e.buf
 }
 
 func (w *world) push(t *bundle) {
 	if p := w.partition(); p != nil && p.ord >= 0 {
-		t.add(&pushed{partition: p.id, first: p.end, raws: w.messages(t, 1+w.r.IntN(20))})
+		n := 1 + w.r.IntN(20)
+		t.add(&pushed{partition: p.id, first: p.end, count: n, raw: w.messages(t, n)})
 	}
 }
 
@@ -376,7 +376,7 @@ func (w *world) deadLetter(t *bundle) {
 		box = w.b.state.lastPartition + 1
 		t.add(&partitionNew{id: box, queue: p.q.id, uuid: w.b.newID(t.stamp), created: t.stamp, internal: true})
 	}
-	t.add(&pushed{partition: box, first: at, raws: w.messages(t, 1)})
+	t.add(&pushed{partition: box, first: at, count: 1, raw: w.messages(t, 1)})
 	t.add(&deadLettered{id: w.b.newID(t.stamp), queue: p.q.id, group: "g", partition: p.id, offset: p.end - 1, at: at})
 }
 

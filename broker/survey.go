@@ -203,8 +203,5 @@ func (p *partition) bytes() (n int64, runs int) {
 		n += int64(p.runs()[i].Bytes)
 		runs++
 	}
-	for _, m := range p.inMemory() {
-		n += int64(len(m.raw))
-	}
-	return n, runs
+	return n + p.inMemory().bytes, runs
 }

@@ -1,25 +1,43 @@
 package broker
 
 import (
+	"iter"
 	"slices"
+	"sort"
 
 	"queend"
 	"queend/dedup"
 	"queend/segment"
 )
 
-// tail holds the messages of a partition that are in no segment yet.
+// tail holds the messages of a partition that are in no segment yet. A copy may be read
+// without the lock: a tail only grows, or is replaced.
 type tail struct {
-	from     queend.Offset // of messages[0]
-	messages []tailMessage
-	top      uint64 // highest place (segment.Place) of an id since it was begun: none above it is in here
+	from, end queend.Offset // of the first message, and behind the last
+	pieces    []piece
+	bytes     int64  // of the encodings of all messages
+	top       uint64 // highest place (segment.Place) of an id since it was begun: none above it is in here
 }
 
-// tailMessage is a message that is in no segment yet. raw is its encoding
-// inside the log record that brought it; nobody changes it.
-type tailMessage struct {
-	raw  []byte
-	time int64
+// piece is some messages of one push, one or more. raw is their encodings, one after
+// the other, inside the log record that brought them; nobody changes it.
+type piece struct {
+	first queend.Offset
+	time  int64
+	raw   []byte
+}
+
+// pieceMessages bounds a piece, and so what is skipped to get at one message. An
+// entry for each message would be a sixth of what a push allocates, and most of the
+// pointers that the collector follows.
+const pieceMessages = 16
+
+// inMemory returns the tail as it is now; an empty one is at the end of the partition.
+func (p *partition) inMemory() tail {
+	if p.tail == nil {
+		return tail{from: p.end, end: p.end}
+	}
+	return *p.tail
 }
 
 // tailFrom is the offset from which on messages are in memory.
@@ -30,46 +48,123 @@ func (p *partition) tailFrom() queend.Offset {
 	return p.tail.from
 }
 
-// inMemory returns the messages from tailFrom on. The slice must not be
-// changed.
-func (p *partition) inMemory() []tailMessage {
-	if p.tail == nil {
-		return nil
+// holds reports whether the message at off is in the tail.
+func (t tail) holds(off queend.Offset) bool { return off >= t.from && off < t.end }
+
+// pieceOf is the place of the piece with the message at off, which the tail must hold.
+func (t tail) pieceOf(off queend.Offset) int {
+	if last := len(t.pieces) - 1; t.pieces[last].first <= off {
+		return last // as for all consumers that keep up
 	}
-	return p.tail.messages
+	return sort.Search(len(t.pieces), func(i int) bool { return t.pieces[i].first > off }) - 1
 }
 
-// bytesOf is the size of the encodings of messages.
-func bytesOf(messages []tailMessage) (n int64) {
-	for i := range messages {
-		n += int64(len(messages[i].raw))
+// from is what is left of a piece without the messages before off.
+func (s piece) from(off queend.Offset) piece {
+	d := decoder{buf: s.raw}
+	for ; s.first < off; s.first++ {
+		skipMessage(&d)
 	}
-	return n
+	s.raw = d.buf
+	return s
 }
 
-// extendTail appends encoded messages to a partition and makes their ids known.
-func (s *state) extendTail(p *partition, raws [][]byte, stamp int64) {
-	if p.tail == nil {
-		p.tail = &tail{from: p.end}
-	}
-	t := p.tail
-	had := len(t.messages)
-	if had+len(raws) > cap(t.messages) {
-		t.messages = slices.Grow(t.messages, max(had, len(raws))) // append would copy a long tail four times over
-	}
-	var hashes [32]uint64
-	var text [36]byte
-	for part := range slices.Chunk(raws, len(hashes)) {
-		for i, raw := range part {
-			t.messages = append(t.messages, tailMessage{raw: raw, time: stamp})
-			txn := txnOf(raw, text[:0])
-			hashes[i] = dedup.Hash(p.id, segment.Hash(txn))
-			if place, ok := segment.Place(txn); ok {
-				t.top = max(t.top, place)
+// timeAt is the stamp of the message at off, which the tail must hold.
+func (t tail) timeAt(off queend.Offset) int64 { return t.pieces[t.pieceOf(off)].time }
+
+// message decodes the message at off, which the tail must hold.
+func (t tail) message(off queend.Offset) segment.Message {
+	s := t.pieces[t.pieceOf(off)].from(off)
+	m := segment.Message{Offset: off, Time: s.time}
+	readMessage(&decoder{buf: s.raw}, &m)
+	return m
+}
+
+// messages decodes the messages from off on; none if the tail does not hold that one.
+func (t tail) messages(off queend.Offset) iter.Seq[segment.Message] {
+	return func(yield func(segment.Message) bool) {
+		if !t.holds(off) {
+			return
+		}
+		for _, s := range t.pieces[t.pieceOf(off):] {
+			s = s.from(off)
+			d := decoder{buf: s.raw}
+			for at := s.first; len(d.buf) > 0; at++ {
+				m := segment.Message{Offset: at, Time: s.time}
+				if readMessage(&d, &m); !yield(m) {
+					return
+				}
 			}
 		}
-		s.fresh.Add(p.end, hashes[:len(part)]...)
-		p.end += queend.Offset(len(part))
 	}
-	s.tailBytes.Add(bytesOf(t.messages[had:]))
+}
+
+// firstAt is the first offset stamped at or after a time, the end when there is none.
+func (t tail) firstAt(time int64) queend.Offset {
+	i := sort.Search(len(t.pieces), func(i int) bool { return t.pieces[i].time >= time })
+	if i == len(t.pieces) {
+		return t.end
+	}
+	return t.pieces[i].first
+}
+
+// rest is the tail without the messages before off.
+func (t tail) rest(off queend.Offset) tail {
+	off = min(max(off, t.from), t.end)
+	rest := tail{from: off, end: t.end, top: t.top}
+	if t.holds(off) {
+		rest.pieces = slices.Clone(t.pieces[t.pieceOf(off):]) // the old array would hold what left
+		rest.pieces[0] = rest.pieces[0].from(off)
+	}
+	for _, s := range rest.pieces {
+		rest.bytes += int64(len(s.raw))
+	}
+	return rest
+}
+
+// append adds n encoded messages as one piece.
+func (t *tail) append(raw []byte, n int, stamp int64) {
+	if had := len(t.pieces); had == cap(t.pieces) {
+		t.pieces = slices.Grow(t.pieces, max(had, 1)) // append would copy a long tail four times over
+	}
+	t.pieces = append(t.pieces, piece{first: t.end, time: stamp, raw: raw})
+	t.end += queend.Offset(n)
+	t.bytes += int64(len(raw))
+}
+
+// extendTail appends messages that are known to decode to a partition, and makes their
+// ids known.
+func (s *state) extendTail(p *partition, raw []byte, stamp int64) {
+	if p.tail == nil {
+		p.tail = &tail{from: p.end, end: p.end}
+	}
+	var hashes [pieceMessages]uint64
+	var text [36]byte
+	d := decoder{buf: raw}
+	for len(d.buf) > 0 {
+		before, n := d.buf, 0
+		for ; n < len(hashes) && len(d.buf) > 0; n++ {
+			txn := txnOf(skipMessage(&d), text[:0])
+			hashes[n] = dedup.Hash(p.id, segment.Hash(txn))
+			if place, ok := segment.Place(txn); ok {
+				p.tail.top = max(p.tail.top, place)
+			}
+		}
+		p.tail.append(d.since(before), n, stamp)
+		s.fresh.Add(p.end, hashes[:n]...)
+		p.end += queend.Offset(n)
+	}
+	s.tailBytes.Add(int64(len(raw)))
+}
+
+// shortenTail lets go of the messages before an offset. One beyond the end
+// leaves a tail that does not reach it, for boot to see.
+func (s *state) shortenTail(p *partition, to queend.Offset) {
+	old := p.inMemory()
+	p.tail = nil
+	if to > p.end || max(to, old.from) < old.end {
+		rest := old.rest(to)
+		p.tail = &rest
+	}
+	s.tailBytes.Add(p.inMemory().bytes - old.bytes)
 }

@@ -9,22 +9,21 @@ import (
 // view is a span of one partition as it was at one moment. It can be read
 // without the broker's lock, until release: its files stay.
 type view struct {
-	files  *segmentFiles
-	queue  queend.QueueID
-	part   queend.PartitionID
-	from   queend.Offset // next to be read
-	left   int64         // messages still wanted
-	runs   index.Runs
-	tail   []tailMessage
-	tailAt queend.Offset     // of tail[0]
-	at     *segment.Bookmark // where it reads, kept by who reads on later
+	files *segmentFiles
+	queue queend.QueueID
+	part  queend.PartitionID
+	from  queend.Offset // next to be read
+	left  int64         // messages still wanted
+	runs  index.Runs
+	tail  tail
+	at    *segment.Bookmark // where it reads, kept by who reads on later
 }
 
 // viewSpan returns a view of at most limit messages from the offset from on;
 // it begins at the first one retained if from is below it. The caller holds
 // the lock, and releases the view.
 func (b *Broker) viewSpan(p *partition, from queend.Offset, limit int64) *view {
-	v := &view{files: b.storage.files, queue: p.q.id, part: p.id, from: max(from, p.start), tailAt: p.tailFrom(), at: &segment.Bookmark{}}
+	v := &view{files: b.storage.files, queue: p.q.id, part: p.id, from: max(from, p.start), at: &segment.Bookmark{}}
 	limit = min(limit, int64(max(p.end-v.from, 0)))
 	v.left = limit
 	end := v.from + queend.Offset(limit)
@@ -35,8 +34,8 @@ func (b *Broker) viewSpan(p *partition, from queend.Offset, limit int64) *view {
 			v.files.pin(v.runs[i].File)
 		}
 	}
-	if end > v.tailAt {
-		v.tail = p.inMemory()[:end-v.tailAt]
+	if end > p.tailFrom() {
+		v.tail = p.inMemory()
 	}
 	return v
 }
@@ -50,7 +49,7 @@ func (v *view) release() {
 		v.files.unpin(v.runs[i].File)
 	}
 	v.at.Release()
-	v.runs, v.tail = nil, nil
+	v.runs, v.tail = nil, tail{}
 }
 
 // read returns the next messages of the view: while their payloads sum to at
@@ -92,11 +91,8 @@ const roomAhead = 1000
 
 // readTail adds messages that are in memory.
 func (v *view) readTail(out []segment.Message, maxBytes int64) []segment.Message {
-	for v.left > 0 && v.from >= v.tailAt && v.from < v.tailAt+queend.Offset(len(v.tail)) {
-		t := v.tail[v.from-v.tailAt]
-		m := segment.Message{Offset: v.from, Time: t.time}
-		readMessage(&decoder{buf: t.raw}, &m)
-		if len(out) > 0 && int64(len(m.Payload)) > maxBytes {
+	for m := range v.tail.messages(v.from) {
+		if v.left <= 0 || len(out) > 0 && int64(len(m.Payload)) > maxBytes {
 			break
 		}
 		maxBytes -= int64(len(m.Payload))
