@@ -138,6 +138,8 @@ type Broker struct {
 	vault    vault
 	spool    spool
 
+	spareTargets spareTargets
+
 	traceNames traceNames
 	history    history
 	bootTime   int64 // that the start took, microseconds

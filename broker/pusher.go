@@ -2,6 +2,7 @@ package broker
 
 import (
 	"cmp"
+	"slices"
 
 	"queend"
 	"queend/segment"
@@ -195,9 +196,10 @@ func (p *pusher) known(key targetKey) *target {
 }
 
 func (p *pusher) plan(key targetKey) *target {
-	tg := &target{targetKey: key, factor: p.b.cfg.Rand.Uint64() | 1}
-	if tg.items = tg.one[:0]; len(p.targets) == 0 && p.size > 1 {
-		tg.items = make([]plannedItem, 0, p.size) // most requests name one partition
+	tg := p.b.spareTargets.take()
+	tg.targetKey, tg.factor = key, p.b.cfg.Rand.Uint64()|1
+	if len(p.targets) == 0 {
+		tg.items = slices.Grow(tg.items, p.size) // most requests name one partition
 	}
 	if key.q.live != nil {
 		tg.live = p.b.state.partition(key.q.live, key.name)

@@ -3,6 +3,7 @@ package broker
 import (
 	"bytes"
 	"math/bits"
+	"slices"
 
 	"queend"
 )
@@ -53,7 +54,7 @@ func (tg *target) append(item *plannedItem, size int) {
 	case 2*n <= len(tg.seen):
 		tg.see(n - 1)
 	default:
-		tg.seen = make([]int32, 4<<bits.Len(uint(cap(tg.items)-1)))
+		tg.seen = append(tg.seen[:0], make([]int32, 4<<bits.Len(uint(cap(tg.items)-1)))...)
 		for i := range n {
 			tg.see(i)
 		}
@@ -79,7 +80,7 @@ func (tg *target) slot(hash uint64) int {
 // repeated finds an id among the items that came earlier in the request.
 func (tg *target) repeated(item *plannedItem) (int, bool) {
 	same := func(i int) bool { return tg.items[i].hash == item.hash && bytes.Equal(tg.items[i].txn, item.txn) }
-	if tg.seen == nil {
+	if len(tg.seen) == 0 {
 		for i := range tg.items {
 			if same(i) {
 				return i, true
@@ -93,4 +94,38 @@ func (tg *target) repeated(item *plannedItem) (int, bool) {
 		}
 	}
 	return 0, false
+}
+
+// spareTargets are those of earlier pushes, emptied, with the room they had. Plans are
+// made under the state lock, where all wait for one who touches fresh memory.
+type spareTargets []*target
+
+// What is kept is 4 MiB at most, and a hundredth of that for usual pushes.
+const (
+	maxSpareTargets = 128
+	maxSpareItems   = 256 // of each
+)
+
+// take returns an empty target.
+func (s *spareTargets) take() *target {
+	n := len(*s) - 1
+	if n < 0 {
+		tg := &target{}
+		tg.items = tg.one[:0]
+		return tg
+	}
+	tg := (*s)[n]
+	*s = slices.Delete(*s, n, n+1)
+	return tg
+}
+
+// put takes targets back that nobody uses any more, so that the first is taken first.
+func (s *spareTargets) put(targets []*target) {
+	for _, tg := range slices.Backward(targets[:min(len(targets), maxSpareTargets-len(*s))]) {
+		if cap(tg.items) <= maxSpareItems && !tg.over {
+			clear(tg.items) // they point into the body of a request
+			*tg = target{items: tg.items[:0], seen: tg.seen[:0]}
+			*s = append(*s, tg)
+		}
+	}
 }
