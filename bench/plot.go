@@ -178,6 +178,7 @@ var seriesPlots = []seriesPlot{
 	{"partitions", "partitions", "partitions", "CPU a message, 1 is a new broker's", true, costLines},
 	{"stored", "stored", "millions of messages stored", "CPU a message, 1 is a new broker's", false, costLines},
 	{"minutes", "latency", "minutes", "end to end, ms", false, []seriesLine{{"p50", "e2e_p50_us", 1000}, {"p99", "e2e_p99_us", 1000}}},
+	{"minutes", "stolen", "minutes", "% of processor time", false, []seriesLine{{"withheld by the host", "stolen_pct", 1}}},
 	{"minutes", "memory", "minutes", "MB", false, []seriesLine{{"RSS", "rss_mb", 1}, {"disk", "disk_mb", 1}}},
 }
 
