@@ -153,7 +153,10 @@ func TestRowsOfTheBrokerAlone(t *testing.T) {
 	if strings.Contains(out, `"void"`) {
 		t.Errorf("a row is void:\n%s", out)
 	}
-	for _, name := range []string{"push-spread-rate.svg", "many-take.svg", "growth-partitions.svg", "soak-memory.svg"} {
+	if !strings.Contains(out, `"e2e_p99_against_young"`) {
+		t.Errorf("the soak is not compared with a young broker:\n%s", out)
+	}
+	for _, name := range []string{"push-spread-rate.svg", "many-take.svg", "growth-partitions.svg", "soak-memory.svg", "soak-stolen.svg"} {
 		if text, err := os.ReadFile(filepath.Join(dir, name)); err != nil || !bytes.Contains(text, []byte("</svg>")) {
 			t.Errorf("%s is no plot (%v)", name, err)
 		}

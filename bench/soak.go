@@ -14,13 +14,11 @@ const (
 // of that for long, with retention on, and compares the end with the beginning.
 func runSoak(ctx context.Context, r *runner, f *scenarioFile) ([]result, error) {
 	return r.one(ctx, f, func(b *bed, found *result) error {
-		c := caller{target: b.server().target}
-		defer c.close()
-		if err := c.configure(ctx, loadQueue, `{"leaseTime":60,"dedupWindowSeconds":120,"retentionEnabled":true,"completedRetentionSeconds":60}`); err != nil {
+		if err := b.retainBriefly(ctx); err != nil {
 			return err
 		}
 		slice := seconds(f.Seconds) / soakSlices
-		how := b.shape.consumption(time.Second)
+		how := b.shape.consumption(min(time.Second, max(slice, drainWait)))
 		feeders, err := b.connect(ctx, b.shape.flow())
 		if err != nil {
 			return err
@@ -53,9 +51,19 @@ func runSoak(ctx context.Context, r *runner, f *scenarioFile) ([]result, error) 
 		for _, name := range []string{"rss_mb", "disk_mb", "e2e_p99_us"} {
 			found.Median[name+"_drift"] = drift(points, name)
 		}
+		if err := r.againstYoung(ctx, b, slice, rate, found.Median); err != nil {
+			return err
+		}
 		found.Checked = b.tally.total.Load()
 		return b.tally.complete(b.sent)
 	})
+}
+
+// retainBriefly lets the queue come to its full size within two minutes.
+func (b *bed) retainBriefly(ctx context.Context) error {
+	c := caller{target: b.server().target}
+	defer c.close()
+	return c.configure(ctx, loadQueue, `{"leaseTime":60,"dedupWindowSeconds":120,"retentionEnabled":true,"completedRetentionSeconds":60}`)
 }
 
 // ceiling is the messages a second that can be pushed and given out at once: the median
