@@ -206,6 +206,10 @@ func (f *finder) inChunks(p *partition, r *index.Run, w wanted, lo, hi queend.Of
 		if !ok {
 			return m, false
 		}
+		if n := r.Last - r.First + 1; w.placed && r.High == 0 && n <= fewIDs && ids.Len() == int(n) {
+			all := ids.Range() // longer runs learn it from their filter
+			r.Low, r.High = all.Low, all.High
+		}
 		end := min(ids.Len(), i+int(min(hi, r.Last)-off)+1)
 		for i = ids.Find(w.txn, i, end); i < end; i = ids.Find(w.txn, i+1, end) {
 			if ids.Time(i) >= w.since {

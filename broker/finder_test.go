@@ -391,3 +391,24 @@ func TestNothingStaysCachedOfRunsThatAreGone(t *testing.T) {
 		t.Errorf("%d bytes of filters and hashes and %d of ids are still cached", parts, chunks)
 	}
 }
+
+func TestTheRangeOfAShortRunIsLearnedAfterAStart(t *testing.T) {
+	c, dir := newClock(), t.TempDir()
+	l := newLane(t, openTest(t, testConfig(dir, c)), c, DefaultOptions())
+	uuid := func(n byte) string { return queend.ID{7: n}.String() }
+	txns := []string{uuid(5), "no uuid", uuid(9), uuid(2)}
+	l.push(1, txns...)
+	l.flush()
+	if err := l.b.Close(context.Background()); err != nil {
+		t.Fatal(err)
+	}
+	l.b = openTest(t, testConfig(dir, c))
+	if l.lookup(uuid(10), 0, 0, 0).found || l.p().topPlace(0) != 9 {
+		t.Errorf("ids above place %d need not be looked up, want 9", l.p().topPlace(0))
+	}
+	for i, txn := range txns {
+		if m := l.lookup(txn, 0, 0, 3); !m.found || m.off != queend.Offset(i) {
+			t.Errorf("%s is at %+v, want offset %d", txn, m, i)
+		}
+	}
+}

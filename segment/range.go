@@ -2,6 +2,7 @@ package segment
 
 import (
 	"encoding/binary"
+	"math"
 	"math/bits"
 )
 
@@ -38,4 +39,20 @@ func rangeOf(low, high []byte) Range {
 		return Range{}
 	}
 	return Range{l, h}
+}
+
+// Range bounds those of the ids that have a place; it is zero when none has.
+func (d *IDs) Range() Range {
+	r := Range{Low: math.MaxUint64}
+	var txn []byte
+	for i := range d.Len() {
+		txn = d.AppendTxnID(txn[:0], i)
+		if place, ok := Place(txn); ok {
+			r = Range{min(r.Low, place), max(r.High, place)}
+		}
+	}
+	if r.High == 0 {
+		return Range{}
+	}
+	return r
 }
