@@ -67,7 +67,7 @@ func (b *Broker) checkpointDue(now int64) (due, idle bool) {
 	}
 	st := b.log.Stats()
 	grown := int64(st.Bytes - c.cutBytes)
-	if grown >= b.cfg.CheckpointBytes {
+	if grown >= b.cfg.CheckpointBytes || grown > 0 && b.storage.disk.full.Load() && b.logTooLong() {
 		return true, false
 	}
 	if now-c.cutAt >= b.cfg.CheckpointSeconds*Second && grown >= b.cfg.CheckpointBytes/16 {
@@ -121,7 +121,27 @@ func (b *Broker) wantsBase() bool {
 	}
 	newest := &c.chains[len(c.chains)-1]
 	base := newest.files[0].size
-	return base <= b.cfg.CheckpointBytes/256 || 2*newest.deltaBytes() > base || b.log.Stats().DiskBytes > 4*max(b.cfg.CheckpointBytes, base)
+	return base <= b.cfg.CheckpointBytes/256 || 2*newest.deltaBytes() > base || b.logTooLong()
+}
+
+// logPerBase is how many times the size of a base the log may grow to. With 4, the bases
+// of a million idle partitions cost a busy broker a tenth of its time. The price is disk,
+// and a start after a crash reads all of that log, though it replays no more of it.
+const logPerBase = 64
+
+// logTooLong reports whether the log that is kept is worth a base. On a full disk it is
+// so much sooner.
+func (b *Broker) logTooLong() bool {
+	chains := b.storage.checkpoints.chains
+	if len(chains) == 0 {
+		return false
+	}
+	base := chains[len(chains)-1].files[0].size
+	most := 4 * max(b.cfg.CheckpointBytes, base)
+	if !b.storage.disk.full.Load() {
+		most = max(most, logPerBase*base)
+	}
+	return b.log.Stats().DiskBytes > most
 }
 
 // checkpoint makes one checkpoint and drops what it makes superfluous. With

@@ -1,0 +1,54 @@
+package broker
+
+import (
+	"context"
+	"fmt"
+	"testing"
+)
+
+func TestALargeStateIsWrittenWholeSeldomUnlessTheDiskIsFull(t *testing.T) {
+	for _, full := range []bool{false, true} {
+		c := newClock()
+		cfg := testConfig(t.TempDir(), c)
+		cfg.CheckpointBytes = 16 << 10
+		b := openTest(t, cfg)
+		items := make([]PushItem, 2000)
+		for i := range items {
+			items[i] = PushItem{Queue: "idle", Partition: fmt.Sprint(i), Payload: []byte("1")}
+		}
+		if _, err := b.Push(context.Background(), DefaultTenant, nil, items); err != nil {
+			t.Fatal(err)
+		}
+		l := newLane(t, b, c, DefaultOptions())
+		// grow adds bytes to the log, and returns the newest base and the size of the log after that.
+		grow := func(bytes int64) (serial uint64, base, log int64) {
+			l.push(int(bytes), fmt.Sprint(len(l.all)))
+			if err := b.await(context.Background(), b.log.Last()); err != nil {
+				t.Fatal(err)
+			}
+			if err := b.checkpointIfDue(cfg.Now()); err != nil {
+				t.Fatal(err)
+			}
+			chains := b.storage.checkpoints.chains
+			newest := chains[len(chains)-1].files[0]
+			return newest.serial, newest.size, b.log.Stats().DiskBytes
+		}
+		l.flush()
+		first, base, _ := grow(1)
+		if serial, _, _ := grow(logPerBase / 2 * base); serial != first {
+			t.Fatal("a base is written for half of the log that is worth one")
+		}
+		b.storage.disk.full.Store(full)
+		more := base
+		if full {
+			more = 1
+		}
+		serial, _, log := grow(more)
+		for i := 0; !full && serial == first && i < logPerBase/2; i++ {
+			serial, _, log = grow(more)
+		}
+		if log > 4*base {
+			t.Errorf("disk full %v: %d bytes of log are kept beside a base of %d", full, log, base)
+		}
+	}
+}
