@@ -56,9 +56,10 @@ func (c *certificate) reloadOn(signals <-chan os.Signal, logger *slog.Logger) {
 }
 
 // secure puts TLS over a listener if a certificate is configured; SIGHUP
-// reads it again.
+// reads it again, and does nothing without one.
 func secure(c *config, ln net.Listener, logger *slog.Logger) (net.Listener, error) {
 	if c.tlsCert == "" {
+		signal.Ignore(syscall.SIGHUP)
 		return ln, nil
 	}
 	loaded, err := loadCertificate(c.tlsCert, c.tlsKey)

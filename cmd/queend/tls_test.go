@@ -15,6 +15,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -153,5 +154,15 @@ func TestPlainHTTPOnATLSPortIsRefused(t *testing.T) {
 	}
 	if got := servedSerial(t, address); got != 1 {
 		t.Errorf("certificate %d", got)
+	}
+}
+
+// The unit for systemd sends SIGHUP for a reload, with or without TLS.
+func TestAReloadWithoutACertificateDoesNotEndTheProcess(t *testing.T) {
+	if _, err := secure(&config{}, nil, slog.New(slog.DiscardHandler)); err != nil {
+		t.Fatal(err)
+	}
+	if !signal.Ignored(syscall.SIGHUP) {
+		t.Error("SIGHUP would end the process")
 	}
 }
