@@ -170,7 +170,6 @@ func TestAShutdownAnswersWhatWaitsOnTheLoop(t *testing.T) {
 			t.Fatal("the poll does not park")
 		}
 	}
-	h.server.broker.Load().StopWaiting()
 	if err := h.shutdown(); err != nil {
 		t.Error(err)
 	}

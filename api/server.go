@@ -162,11 +162,14 @@ func (s *Server) startLoops(l *listener) error {
 }
 
 // Shutdown closes the listener, tells parked handlers through stopping, and
-// waits until every request has its answer or ctx is done. Polls of the broker are
-// not told: its StopWaiting comes first.
+// waits until every request has its answer or ctx is done. Parked pops are
+// answered at once.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.bodies.close()
 	s.closing.Store(true)
+	if b := s.broker.Load(); b != nil {
+		b.StopWaiting() // only now, so that their answers say that the connection ends
+	}
 	s.serving.Lock()
 	s.over = true
 	l := s.listener

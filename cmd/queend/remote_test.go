@@ -38,7 +38,6 @@ func newServed(t *testing.T) *served {
 	ended := make(chan error, 1)
 	go func() { ended <- server.Serve(ln) }()
 	t.Cleanup(func() {
-		b.StopWaiting()
 		_ = server.Shutdown(context.Background())
 		<-ended
 		if err := b.Close(context.Background()); err != nil {

@@ -157,7 +157,6 @@ func announce(logger *slog.Logger, c *config, ln net.Listener) {
 func stop(logger *slog.Logger, server *api.Server, b *broker.Broker) int {
 	ctx, cancel := context.WithTimeout(context.Background(), stopTime-time.Second)
 	defer cancel()
-	b.StopWaiting()
 	if err := server.Shutdown(ctx); err != nil {
 		logger.Warn("some requests were cut off", "error", err)
 	}
