@@ -240,7 +240,7 @@ func (f *finder) inRun(p *partition, r *index.Run, w wanted, lo, hi queend.Offse
 		return m, false
 	}
 	ready = true
-	part.(*idHashes).each(r.First, w.hash, func(off queend.Offset) bool {
+	part.(idHashes).each(r.First, w.hash, func(off queend.Offset) bool {
 		if off < lo {
 			return true
 		}

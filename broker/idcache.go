@@ -1,9 +1,7 @@
 package broker
 
 import (
-	"cmp"
 	"errors"
-	"slices"
 	"sync"
 
 	"queend"
@@ -16,7 +14,7 @@ import (
 // the one before leaves it open:
 //
 //	filter  which ids the run surely does not hold; 1.25 bytes per id
-//	hashes  the hash of every id, sorted; 12 bytes per id
+//	hashes  half of the hash of every id, sorted; 8 bytes per id
 //	chunk   the ids themselves, of idChunk offsets and somewhat around
 type idPart uint8
 
@@ -145,24 +143,6 @@ func (c *idCache) wantsHashes(r *index.Run) bool {
 	return true
 }
 
-func hashesSize(n int) int { return 64 + 12*n }
-
-// idHashes are the hashes of a run's ids, sorted, with their offsets.
-type idHashes struct {
-	hashes  []uint64
-	offsets []uint32 // less the run's first offset
-}
-
-// each calls yield with the offsets that carry a hash, in rising order.
-func (h *idHashes) each(first queend.Offset, hash uint64, yield func(queend.Offset) bool) {
-	i, _ := slices.BinarySearch(h.hashes, hash)
-	for ; i < len(h.hashes) && h.hashes[i] == hash; i++ {
-		if !yield(first + queend.Offset(h.offsets[i])) {
-			return
-		}
-	}
-}
-
 // need is a part that has to be read: where it is, and in whose run.
 type need struct {
 	key   idKey
@@ -187,7 +167,7 @@ func (n *need) read(r *segment.Reader) (part any, size int, err error) {
 		if err != nil {
 			return nil, 0, err
 		}
-		return h, hashesSize(len(h.hashes)), nil
+		return h, hashesSize(len(h)), nil
 	}
 	from := n.run.First + queend.Offset(n.key.chunk)*idChunk
 	ids, err := r.IDsRange(e, from, min(from+idChunk-1, n.run.Last))
@@ -195,41 +175,4 @@ func (n *need) read(r *segment.Reader) (part any, size int, err error) {
 		return nil, 0, err
 	}
 	return ids, ids.Size(), nil
-}
-
-// hashStep bounds the ids that are in memory at once while hashes are made.
-const hashStep = 16 << 10
-
-// readHashes makes the sorted hashes of a run.
-func readHashes(r *segment.Reader, e segment.Entry) (*idHashes, error) {
-	type pair struct {
-		hash uint64
-		i    uint32
-	}
-	n := int(e.Last - e.First + 1)
-	pairs := make([]pair, 0, n)
-	var txn []byte
-	for from := e.First; from <= e.Last; {
-		ids, err := r.IDsRange(e, from, min(from+hashStep-1, e.Last))
-		if err != nil {
-			return nil, err
-		}
-		// What comes with the first block from before was there already.
-		for i := int(from - ids.Offset(0)); i < ids.Len(); i++ {
-			txn = ids.AppendTxnID(txn[:0], i)
-			pairs = append(pairs, pair{segment.Hash(txn), uint32(ids.Offset(i) - e.First)})
-		}
-		from = ids.Offset(ids.Len()-1) + 1
-	}
-	slices.SortFunc(pairs, func(a, b pair) int {
-		if a.hash != b.hash {
-			return cmp.Compare(a.hash, b.hash)
-		}
-		return cmp.Compare(a.i, b.i)
-	})
-	h := &idHashes{hashes: make([]uint64, n), offsets: make([]uint32, n)}
-	for i, p := range pairs {
-		h.hashes[i], h.offsets[i] = p.hash, p.i
-	}
-	return h, nil
 }

@@ -20,18 +20,13 @@ const (
 // filterSize returns the bytes of a filter for n ids.
 func filterSize(n uint64) uint64 { return (n*filterBitsPerID + 7) / 8 }
 
-// probe calls f with the places of a hash in m bits until f returns false. The
+// probe returns the place of a hash in m bits, and the hash for the next probe. The
 // high bits of h choose the place; multiplying by an odd number brings all bits
 // below into them for the next. (Adding a step instead is no cheaper and, in
 // the 16 bits of a run of one message, three times as often wrong.)
-func probe(h uint64, m uint64, f func(bit uint64) bool) {
-	for range filterProbes {
-		bit, _ := bits.Mul64(h, m)
-		if !f(bit) {
-			return
-		}
-		h *= 0x9e3779b97f4a7c15
-	}
+func probe(h, m uint64) (bit, next uint64) {
+	bit, _ = bits.Mul64(h, m)
+	return bit, h * 0x9e3779b97f4a7c15
 }
 
 // appendFilter appends the filter of the hashes to dst.
@@ -41,10 +36,11 @@ func appendFilter(dst []byte, hashes []uint64) []byte {
 	field := dst[at:]
 	m := uint64(len(field)) * 8
 	for _, h := range hashes {
-		probe(h, m, func(bit uint64) bool {
+		for range filterProbes {
+			var bit uint64
+			bit, h = probe(h, m)
 			field[bit/8] |= 1 << (bit % 8)
-			return true
-		})
+		}
 	}
 	return dst
 }
@@ -72,14 +68,23 @@ func (f *Filter) MayHold(txnID []byte, hash uint64) bool {
 	return mayHold(f.field, hash)
 }
 
+// blindProbes are read before any is looked at. Half of the bits are set, so the
+// processor would guess wrong after every other one, and wait for memory each time. That
+// four are not all set it guesses right, and goes on to the next filter meanwhile.
+const blindProbes = 4
+
 // mayHold reports whether all bits of the hash are set in a filter.
 func mayHold(field []byte, hash uint64) bool {
-	hit := true
-	probe(hash, uint64(len(field))*8, func(bit uint64) bool {
-		hit = field[bit/8]&(1<<(bit%8)) != 0
-		return hit
-	})
-	return hit
+	all := byte(1)
+	for i := range filterProbes {
+		if i == blindProbes && all == 0 {
+			return false
+		}
+		var bit uint64
+		bit, hash = probe(hash, uint64(len(field))*8)
+		all &= field[bit/8] >> (bit % 8)
+	}
+	return all != 0
 }
 
 // Size returns the bytes of memory that the filter holds, for caches.
