@@ -138,7 +138,7 @@ type Broker struct {
 	vault    vault
 	spool    spool
 
-	spareTargets spareTargets
+	spareTargets targetSet // empty, with the room of earlier pushes
 
 	traceNames traceNames
 	history    history

@@ -92,13 +92,17 @@ func newEvent(kind byte) event {
 }
 
 // decodeRecord hands the events of a record to visit, in order. It returns
-// the stamp. Slices inside the events alias rec.
+// the stamp. Slices inside the events alias rec, and an event is valid until the
+// next one is decoded.
 func decodeRecord(rec []byte, visit func(event)) (int64, error) {
 	d := decoder{buf: rec}
 	stamp := int64(d.fixed64())
+	var ev event
 	for d.err == nil && len(d.buf) > 0 {
 		kind := d.byte()
-		ev := newEvent(kind)
+		if _, again := ev.(*pushed); !again || kind != kindPushed { // there is one for each partition
+			ev = newEvent(kind)
+		}
 		if ev == nil {
 			return stamp, fmt.Errorf("%w: unknown event kind %d", errDamagedRecord, kind)
 		}

@@ -109,11 +109,14 @@ func (w *wanted) excludedBy(r *index.Run) bool {
 }
 
 // topPlace bounds the places (segment.Place) of the ids stamped at or after since. A
-// push asks once for all its items: ids that rise with time then cost the same however
-// many runs the window has.
+// push asks once for all its items, and the tail remembers the answer until the next
+// flush: ids that rise with time then cost the same however many runs the window has.
 func (p *partition) topPlace(since int64) (top uint64) {
-	if p.tail != nil {
-		top = p.tail.top
+	t := p.tail
+	if t != nil {
+		if top = t.top; t.topSince != 0 && t.topSince <= since {
+			return top
+		}
 	}
 	runs := p.runs()
 	for i := runs.SinceTime(since); i < len(runs); i++ {
@@ -121,6 +124,9 @@ func (p *partition) topPlace(since int64) (top uint64) {
 			return math.MaxUint64
 		}
 		top = max(top, runs[i].High)
+	}
+	if t != nil {
+		t.top, t.topSince = top, since
 	}
 	return top
 }

@@ -412,3 +412,28 @@ func TestTheRangeOfAShortRunIsLearnedAfterAStart(t *testing.T) {
 		}
 	}
 }
+
+func TestTheTopPlaceCoversAWindowThatIsWidenedOrFlushed(t *testing.T) {
+	c := newClock()
+	l := newLane(t, openTest(t, testConfig(t.TempDir(), c)), c, DefaultOptions())
+	push := func(place byte) { l.push(1, queend.ID{7: place}.String()) }
+	check := func(since int64, want uint64) {
+		t.Helper()
+		for range 2 { // the second answer is remembered
+			if got := l.p().topPlace(since); got != want {
+				t.Errorf("the top place is %d, want %d", got, want)
+			}
+		}
+	}
+	push(7)
+	l.flush()
+	push(3)
+	wide := l.all[0].time
+	check(wide+1, 3)
+	check(wide, 7)
+	push(9)
+	check(wide, 9)
+	l.flush()
+	push(1)
+	check(wide, 9)
+}

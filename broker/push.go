@@ -111,7 +111,8 @@ func (b *Broker) planPush(tenant queend.ID, producer *string, items []PushItem, 
 func (b *Broker) tryPush(f *finder, tenant queend.ID, producer *string, items []PushItem, results []PushResult, drained *spoolDrained, first bool) (lsn queend.LSN, ready bool) {
 	t := b.begin()
 	p := b.newPusher(t, f, tenant, producer)
-	defer func() { b.spareTargets.put(p.targets) }()
+	p.targets = b.spareTargets
+	defer func() { b.spareTargets = p.targets.emptied() }()
 	p.size = len(items)
 	ready = true
 	for i := range items {

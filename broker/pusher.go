@@ -20,15 +20,11 @@ type pusher struct {
 	hasProducer bool
 	queues      map[string]*plannedQueue // made with the second queue
 	queue1      *plannedQueue
-	targets     []*target
-	over        bool                  // of one target at least
-	last        *target               // of the item before: most requests name one partition
-	byName      map[targetKey]*target // of all, once they are too many to look through
-	size        int                   // items of the request, about
+	targets     targetSet
+	over        bool    // of one target at least
+	last        *target // of the item before: most requests name one partition
+	size        int     // items of the request, about
 }
-
-// fewTargets is how many are looked through one by one.
-const fewTargets = 8
 
 // plannedQueue is a queue that items go to; set is its creation, if it is new.
 type plannedQueue struct {
@@ -115,7 +111,7 @@ func (p *pusher) refuseOver(items []PushItem, results []PushResult) {
 			}
 		}
 	}
-	for _, tg := range p.targets {
+	for _, tg := range p.targets.all {
 		if tg.over {
 			tg.items, tg.bytes = nil, 0
 		}
@@ -176,29 +172,17 @@ func (p *pusher) target(it *PushItem) *target {
 		return tg
 	}
 	key := targetKey{p.queue(it.Queue), name}
-	p.last = p.known(key)
+	p.last = p.targets.find(key)
 	if p.last == nil {
 		p.last = p.plan(key)
 	}
 	return p.last
 }
 
-func (p *pusher) known(key targetKey) *target {
-	if p.byName != nil {
-		return p.byName[key]
-	}
-	for _, tg := range p.targets {
-		if tg.targetKey == key {
-			return tg
-		}
-	}
-	return nil
-}
-
 func (p *pusher) plan(key targetKey) *target {
-	tg := p.b.spareTargets.take()
-	tg.targetKey, tg.factor = key, p.b.cfg.Rand.Uint64()|1
-	if len(p.targets) == 0 {
+	tg := p.targets.add(key)
+	tg.factor = p.b.cfg.Rand.Uint64() | 1
+	if len(p.targets.all) == 1 {
 		tg.items = slices.Grow(tg.items, p.size) // most requests name one partition
 	}
 	if key.q.live != nil {
@@ -209,15 +193,6 @@ func (p *pusher) plan(key targetKey) *target {
 		tg.top = tg.live.topPlace(p.windowStart(tg))
 	} else {
 		tg.id = p.b.reservePartition(p.t)
-	}
-	p.targets = append(p.targets, tg)
-	if p.byName == nil && len(p.targets) > fewTargets {
-		p.byName = make(map[targetKey]*target, min(p.size, partItems))
-		for _, known := range p.targets {
-			p.byName[known.targetKey] = known
-		}
-	} else if p.byName != nil {
-		p.byName[key] = tg
 	}
 	return tg
 }
@@ -253,7 +228,7 @@ func (p *pusher) queue(name string) *plannedQueue {
 // message is not created.
 func (p *pusher) finish() {
 	p.grow()
-	for _, tg := range p.targets {
+	for _, tg := range p.targets.all {
 		p.emit(tg)
 	}
 }
@@ -261,7 +236,7 @@ func (p *pusher) finish() {
 // grow makes room in the record, so that it is laid out once.
 func (p *pusher) grow() {
 	size := 64
-	for _, tg := range p.targets {
+	for _, tg := range p.targets.all {
 		size += messageOverhead
 		if tg.live == nil {
 			size += messageOverhead + len(tg.name)
@@ -313,7 +288,7 @@ func (p *pusher) emit(tg *target) {
 // large one is spread over several records.
 func (p *pusher) commit(drained *spoolDrained) queend.LSN {
 	p.grow()
-	for _, tg := range p.targets {
+	for _, tg := range p.targets.all {
 		if p.t.size()+tg.bytes > recordBytes && !p.t.empty() {
 			p.b.commit(p.t)
 			reserved := *p.t

@@ -109,7 +109,7 @@ func (b *Broker) retainDue(p *partition) int64 {
 			}
 		}
 	}
-	if len(p.runs()) > 0 && p.runs()[0].Last < p.start {
+	if p.start > 0 && len(p.runs()) > 0 && p.runs()[0].Last < p.start { // runs are far from every cache
 		gone := p.runs()[0].LastTime + b.idWindow(p) + 1
 		if kept, until := p.leasedIDs(b.now()); p.runs()[0].Last >= kept {
 			gone = max(gone, until)

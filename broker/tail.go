@@ -15,8 +15,12 @@ import (
 type tail struct {
 	from, end queend.Offset // of the first message, and behind the last
 	pieces    []piece
-	bytes     int64  // of the encodings of all messages
-	top       uint64 // highest place (segment.Place) of an id since it was begun: none above it is in here
+	bytes     int64 // of the encodings of all messages
+
+	// top bounds the places (segment.Place) of the ids in here and, unless topSince is 0,
+	// of those in runs that are stamped at or after it. See topPlace.
+	top      uint64
+	topSince int64
 }
 
 // piece is some messages of one push, one or more. raw is their encodings, one after
@@ -86,7 +90,11 @@ func (t tail) messages(off queend.Offset) iter.Seq[segment.Message] {
 		if !t.holds(off) {
 			return
 		}
-		for _, s := range t.pieces[t.pieceOf(off):] {
+		pieces := t.pieces[t.pieceOf(off):]
+		for i, s := range pieces {
+			if i%prefetchPieces == 1 { // many readers want the first alone
+				prefetch(pieces[i:min(i+prefetchPieces, len(pieces))])
+			}
 			s = s.from(off)
 			d := decoder{buf: s.raw}
 			for at := s.first; len(d.buf) > 0; at++ {
@@ -97,6 +105,27 @@ func (t tail) messages(off queend.Offset) iter.Seq[segment.Message] {
 			}
 		}
 	}
+}
+
+// How far a reader of messages looks ahead. Within a long piece the processor does that.
+const (
+	prefetchPieces = 8
+	prefetchBytes  = 512 // of each
+	cacheLine      = 64
+)
+
+// prefetch reads the beginnings of pieces. Those of a partition lie far apart, and
+// this way the processor waits for all at once and not for one after the other. The sum
+// is returned only so that the compiler keeps the reads.
+//
+//go:noinline
+func prefetch(pieces []piece) (sum byte) {
+	for _, s := range pieces {
+		for at := 0; at < min(len(s.raw), prefetchBytes); at += cacheLine {
+			sum += s.raw[at]
+		}
+	}
+	return sum
 }
 
 // firstAt is the first offset stamped at or after a time, the end when there is none.
@@ -138,20 +167,18 @@ func (s *state) extendTail(p *partition, raw []byte, stamp int64) {
 	if p.tail == nil {
 		p.tail = &tail{from: p.end, end: p.end}
 	}
-	var hashes [pieceMessages]uint64
 	var text [36]byte
 	d := decoder{buf: raw}
 	for len(d.buf) > 0 {
 		before, n := d.buf, 0
-		for ; n < len(hashes) && len(d.buf) > 0; n++ {
+		for ; n < pieceMessages && len(d.buf) > 0; n++ {
 			txn := txnOf(skipMessage(&d), text[:0])
-			hashes[n] = dedup.Hash(p.id, segment.Hash(txn))
+			s.fresh.Add(p.end+queend.Offset(n), dedup.Hash(p.id, segment.Hash(txn)))
 			if place, ok := segment.Place(txn); ok {
 				p.tail.top = max(p.tail.top, place)
 			}
 		}
 		p.tail.append(d.since(before), n, stamp)
-		s.fresh.Add(p.end, hashes[:n]...)
 		p.end += queend.Offset(n)
 	}
 	s.tailBytes.Add(int64(len(raw)))

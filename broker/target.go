@@ -96,36 +96,64 @@ func (tg *target) repeated(item *plannedItem) (int, bool) {
 	return 0, false
 }
 
-// spareTargets are those of earlier pushes, emptied, with the room they had. Plans are
-// made under the state lock, where all wait for one who touches fresh memory.
-type spareTargets []*target
+// targetSet holds the targets of one plan. The zero value is empty.
+type targetSet struct {
+	all    []*target             // beyond its length: empty ones of earlier plans, or nil
+	byName map[targetKey]*target // of those behind the first fewTargets
+}
 
-// What is kept is 4 MiB at most, and a hundredth of that for usual pushes.
+// fewTargets is how many are looked through one by one.
+const fewTargets = 2
+
+// find returns a target, nil when it was not added.
+func (s *targetSet) find(key targetKey) *target {
+	for _, tg := range s.all[:min(len(s.all), fewTargets)] {
+		if tg.targetKey == key {
+			return tg
+		}
+	}
+	return s.byName[key]
+}
+
+// add returns a new target without items.
+func (s *targetSet) add(key targetKey) *target {
+	n := len(s.all)
+	s.all = slices.Grow(s.all, 1)[:n+1]
+	if s.all[n] == nil {
+		s.all[n] = &target{}
+		s.all[n].items = s.all[n].one[:0]
+	}
+	tg := s.all[n]
+	tg.targetKey = key
+	if n >= fewTargets {
+		if s.byName == nil {
+			s.byName = map[targetKey]*target{}
+		}
+		s.byName[key] = tg
+	}
+	return tg
+}
+
+// What an emptied set keeps is 4 MiB at most, and a hundredth of that for usual pushes.
 const (
 	maxSpareTargets = 128
 	maxSpareItems   = 256 // of each
 )
 
-// take returns an empty target.
-func (s *spareTargets) take() *target {
-	n := len(*s) - 1
-	if n < 0 {
-		tg := &target{}
-		tg.items = tg.one[:0]
-		return tg
+// emptied returns an empty set with the room of this one, which nobody may use any more.
+// Plans are made under the state lock, where all wait for one who touches fresh memory.
+func (s *targetSet) emptied() targetSet {
+	if len(s.all) > maxSpareTargets {
+		return targetSet{}
 	}
-	tg := (*s)[n]
-	*s = slices.Delete(*s, n, n+1)
-	return tg
-}
-
-// put takes targets back that nobody uses any more, so that the first is taken first.
-func (s *spareTargets) put(targets []*target) {
-	for _, tg := range slices.Backward(targets[:min(len(targets), maxSpareTargets-len(*s))]) {
-		if cap(tg.items) <= maxSpareItems && !tg.over {
-			clear(tg.items) // they point into the body of a request
-			*tg = target{items: tg.items[:0], seen: tg.seen[:0]}
-			*s = append(*s, tg)
+	for i, tg := range s.all {
+		if cap(tg.items) > maxSpareItems || tg.over {
+			s.all[i] = nil
+			continue
 		}
+		clear(tg.items) // they point into the body of a request
+		*tg = target{items: tg.items[:0], seen: tg.seen[:0]}
 	}
+	clear(s.byName)
+	return targetSet{s.all[:0], s.byName}
 }

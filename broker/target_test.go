@@ -7,10 +7,10 @@ import (
 	"testing"
 )
 
-// filled takes a target and plans n items for it.
-func (s *spareTargets) filled(n int) *target {
-	tg := s.take()
-	tg.name, tg.factor = "p", 0x9e3779b97f4a7c15
+// filled adds a target, named for its place, and plans n items for it.
+func (s *targetSet) filled(n int) *target {
+	tg := s.add(targetKey{name: fmt.Sprint(len(s.all))})
+	tg.factor = 0x9e3779b97f4a7c15
 	for i := range n {
 		tg.append(&plannedItem{PushItem: &PushItem{}, txn: fmt.Append(nil, i), hash: uint64(i)}, 1)
 	}
@@ -18,15 +18,16 @@ func (s *spareTargets) filled(n int) *target {
 }
 
 func TestATargetUsedAgainKeepsItsRoomAndNothingOfTheLastPush(t *testing.T) {
-	var spares spareTargets
-	used := spares.filled(100)
+	var set targetSet
+	used := set.filled(100)
 	old := slices.Clone(used.items)
-	spares.put([]*target{used, spares.filled(1)})
+	set.filled(1)
+	set = set.emptied()
 	if !reflect.DeepEqual(*used, target{items: []plannedItem{}, seen: []int32{}}) ||
 		!reflect.DeepEqual(used.items[:100], make([]plannedItem, 100)) {
 		t.Fatalf("something is left of the push: %+v", used)
 	}
-	if spares.filled(20) != used {
+	if set.filled(20) != used {
 		t.Fatal("the target with the room is not taken first")
 	}
 	for i := range old {
@@ -36,16 +37,32 @@ func TestATargetUsedAgainKeepsItsRoomAndNothingOfTheLastPush(t *testing.T) {
 	}
 }
 
+func TestASetFindsItsTargetsAndNoneOfTheLastPush(t *testing.T) {
+	var set targetSet
+	for _, n := range []int{20, 1, 10} {
+		want := make([]*target, 20)
+		for i := range n {
+			want[i] = set.filled(1)
+		}
+		for i := range want {
+			if got := set.find(targetKey{name: fmt.Sprint(i)}); got != want[i] {
+				t.Errorf("target %d of %d is %p, want %p", i, n, got, want[i])
+			}
+		}
+		set = set.emptied()
+	}
+}
+
 func TestSpareTargetsAreFewAndSmall(t *testing.T) {
-	var spares spareTargets
-	if spares.put([]*target{spares.filled(maxSpareItems + 1)}); len(spares) > 0 {
+	var set targetSet
+	large := set.filled(maxSpareItems + 1)
+	if set = set.emptied(); set.filled(1) == large {
 		t.Error("the room of a large push is kept")
 	}
-	var many []*target
 	for range 2 * maxSpareTargets {
-		many = append(many, spares.filled(1))
+		set.filled(1)
 	}
-	if spares.put(many); len(spares) != maxSpareTargets {
-		t.Errorf("%d targets are kept", len(spares))
+	if set = set.emptied(); cap(set.all) > maxSpareTargets {
+		t.Errorf("%d targets are kept", cap(set.all))
 	}
 }

@@ -176,7 +176,7 @@ func (x *transaction) noteTraffic(p *pusher) {
 	for _, l := range x.order {
 		queues[l.p.q] = true
 	}
-	for _, tg := range p.targets {
+	for _, tg := range p.targets.all {
 		if q := x.b.state.queues[tg.q.id]; q != nil {
 			queues[q] = true
 		}

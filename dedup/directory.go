@@ -111,18 +111,18 @@ func (d *directory) expect(entries int) {
 	d.bytes = 8 * d.count
 }
 
-// prefetch reads the slots at which these hashes belong. Nothing depends on what is
+// prefetch reads the slots at which these entries belong. Nothing depends on what is
 // in them, so the processor waits for all at once and not for one after the other.
 // The sum is returned only so that the compiler keeps the reads.
 //
 //go:noinline
-func (d *directory) prefetch(hashes []uint64) (sum uint64) {
+func (d *directory) prefetch(entries []slot) (sum uint64) {
 	if d.pages == nil {
 		return 0
 	}
-	for _, hash := range hashes {
-		if p := d.pages[d.index(hash)]; p != nil {
-			sum += p.slots[hash&uint64(len(p.slots)-1)].hash
+	for _, e := range entries {
+		if p := d.pages[d.index(e.hash)]; p != nil {
+			sum += p.slots[e.hash&uint64(len(p.slots)-1)].hash
 		}
 	}
 	return sum

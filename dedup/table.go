@@ -23,6 +23,11 @@ func Hash(p queend.PartitionID, sum uint64) uint64 {
 type Table struct {
 	current     uint64       // number of the generation that Add fills
 	generations []generation // oldest first; one without entries is absent
+
+	// The newest entries wait here until they are many or asked for: some tens at a time
+	// cost a third of what they do one by one (see prefetch).
+	waiting [32]slot
+	waits   int // how many
 }
 
 type generation struct {
@@ -30,16 +35,27 @@ type generation struct {
 	dir    directory
 }
 
-// Add notes that the ids with these hashes may stand at the offsets from first on. Some
-// tens at a time cost half of what they do one by one. It never replaces an entry: equal
-// hashes are kept side by side. For a hash it moves at most the entries of one page,
-// which takes some tens of microseconds.
-func (t *Table) Add(first queend.Offset, hashes ...uint64) {
-	d := t.filling()
-	d.prefetch(hashes)
-	for i, hash := range hashes {
-		d.add(hash, first+queend.Offset(i))
+// Add notes that the id with this hash may stand at an offset. It never replaces an
+// entry: equal hashes are kept side by side. For each entry at most those of one page are
+// moved, which takes some tens of microseconds.
+func (t *Table) Add(off queend.Offset, hash uint64) {
+	t.waiting[t.waits] = slot{hash, off}
+	if t.waits++; t.waits == len(t.waiting) {
+		t.settle()
 	}
+}
+
+// settle puts the entries that wait into the current generation.
+func (t *Table) settle() {
+	if t.waits == 0 {
+		return
+	}
+	d, entries := t.filling(), t.waiting[:t.waits]
+	d.prefetch(entries)
+	for _, e := range entries {
+		d.add(e.hash, e.off)
+	}
+	t.waits = 0
 }
 
 // filling returns the directory of the current generation.
@@ -59,6 +75,7 @@ func (t *Table) filling() *directory {
 // Lookup calls yield with every offset added under this hash, newest generation
 // first, until yield returns false. yield must not change the table.
 func (t *Table) Lookup(hash uint64, yield func(off queend.Offset) bool) {
+	t.settle()
 	for i := len(t.generations) - 1; i >= 0; i-- {
 		if !t.generations[i].dir.find(hash, yield) {
 			return
@@ -69,6 +86,7 @@ func (t *Table) Lookup(hash uint64, yield func(off queend.Offset) bool) {
 // Seal closes the current generation and returns its number; the next Add goes
 // into another one. It takes no time, whatever the size.
 func (t *Table) Seal() uint64 {
+	t.settle()
 	t.current++
 	return t.current - 1
 }
@@ -86,7 +104,7 @@ func (t *Table) Len() (n int) {
 	for i := range t.generations {
 		n += t.generations[i].dir.entries
 	}
-	return n
+	return n + t.waits
 }
 
 // Bytes returns the memory that the entries and their directories take.

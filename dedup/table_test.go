@@ -242,12 +242,13 @@ func BenchmarkHash(b *testing.B) {
 	}
 }
 
-func TestHashesAddedTogetherGetConsecutiveOffsets(t *testing.T) {
+func TestAnEntryCountsAtOnceAndGoesWithItsGeneration(t *testing.T) {
 	var table Table
-	table.Add(10, 7, 8, 7)
-	table.Seal()
-	table.Add(13, 9, 7)
-	if got := lookup(&table, 7); !slices.Equal(got, []queend.Offset{10, 12, 14}) {
-		t.Fatalf("found %v", got)
+	table.Add(10, 7)
+	first := table.Seal()
+	table.Add(11, 7)
+	table.Drop(first)
+	if n, got := table.Len(), lookup(&table, 7); n != 1 || !slices.Equal(got, []queend.Offset{11}) {
+		t.Fatalf("%d entries, found %v", n, got)
 	}
 }
