@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"queend"
-	"queend/index"
 	"queend/segment"
 )
 
@@ -279,50 +278,9 @@ func (b *Broker) announce(f *writtenFile, replaces, gone []queend.FileID) (lsn q
 				t.add(&fileNew{id: f.id, bytes: f.bytes, gone: gone})
 			}
 			lsn = b.commit(t)
-			b.noteRanges(part)
+			b.noteRuns(part, len(replaces) == 0)
 		})
 		b.storage.step("runs announced")
 	}
 	return lsn
-}
-
-// noteRanges notes which ids runs hold that were just announced. It is not logged:
-// after a start it is learned when it is first asked for.
-func (b *Broker) noteRanges(runs []placedRun) {
-	for i := range runs {
-		if p := b.state.partitions.get(runs[i].partition); p != nil && p.noteRange(&runs[i].run) {
-			b.state.files[runs[i].run.File].whole++
-		}
-	}
-}
-
-// noteRange gives the run of the partition that is where from is its range, and
-// reports whether it is whole.
-func (p *partition) noteRange(from *index.Run) (whole bool) {
-	runs := p.runs()
-	i := runs.At(from.First)
-	if i == len(runs) || runs[i].File != from.File || runs[i].Pos != from.Pos {
-		return false
-	}
-	runs[i].Low, runs[i].High = from.Low, from.High
-	return isWhole(runs, i)
-}
-
-// wholeRun is the size from which on a run has so many blocks that reading it is no
-// slower than reading a part of a longer one.
-const wholeRun = 64 << 10
-
-// isWhole reports whether a merge would make nothing of a run better: it is long, and
-// its ids follow those of the run before it, so that hardly any id has to be looked for
-// in both.
-func isWhole(runs index.Runs, i int) bool {
-	r := &runs[i]
-	if r.Bytes < wholeRun || r.High == 0 {
-		return false
-	}
-	if i == 0 {
-		return true
-	}
-	before := &runs[i-1]
-	return before.High != 0 && r.Low > before.Low/2+before.High/2
 }

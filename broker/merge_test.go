@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"fmt"
 	"math/rand/v2"
 	"testing"
 
@@ -10,7 +11,7 @@ import (
 
 // A merge makes runs longer, and ids quicker to find. It must not copy what has
 // nothing to gain.
-func TestLongRunsWhoseIDsRiseAreNotMerged(t *testing.T) {
+func TestFilesAreNotMergedForNothing(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	noise := func(bytes int) []byte {
 		b := []byte{'"'}
@@ -30,19 +31,23 @@ func TestLongRunsWhoseIDsRiseAreNotMerged(t *testing.T) {
 	for name, row := range map[string]struct {
 		id     func(n int) queend.ID
 		bytes  int // of a message
+		lanes  int // partitions, of which each flush has the next
 		merged bool
 	}{
-		"rising ids":          {rising, 20_000, false},
-		"random ids":          {random, 20_000, true},
-		"few bytes at a time": {rising, 500, true},
+		"rising ids":                               {rising, 20_000, 1, false},
+		"random ids":                               {random, 20_000, 1, true},
+		"few bytes at a time":                      {rising, 500, 1, true},
+		"partitions written often":                 {random, 30_000, 2, true},
+		"partitions written seldom":                {random, 30_000, mergeFan, false},
+		"small files of partitions written seldom": {random, 500, mergeFan, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			rig := newRig(t, func(c *Config) { c.SegmentBytes = 2 << 20 })
-			const flushes = mergeFan + 1
+			const flushes = 2 * mergeFan
 			for flush := range flushes {
 				var items []PushItem
 				for i := range 10 {
-					items = append(items, PushItem{Queue: "q", Partition: "p", TxnID: row.id(10*flush + i).Append(nil), Payload: noise(row.bytes)})
+					items = append(items, PushItem{Queue: "q", Partition: fmt.Sprint(flush % row.lanes), TxnID: row.id(10*flush + i).Append(nil), Payload: noise(row.bytes)})
 				}
 				_, err := rig.b.Push(context.Background(), DefaultTenant, nil, items)
 				rig.must(err)
@@ -52,8 +57,12 @@ func TestLongRunsWhoseIDsRiseAreNotMerged(t *testing.T) {
 			if files := len(rig.b.state.files); (files < flushes) != row.merged {
 				t.Errorf("%d files after %d flushes", files, flushes)
 			}
-			if got := rig.pop(1000); len(got.Messages) != 10*flushes {
-				t.Errorf("%d messages", len(got.Messages))
+			got := 0
+			for range row.lanes {
+				got += len(rig.pop(1000).Messages)
+			}
+			if got != 10*flushes {
+				t.Errorf("%d messages", got)
 			}
 		})
 	}

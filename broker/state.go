@@ -219,7 +219,7 @@ type file struct {
 	bytes int64
 	runs  int   // runs that partitions still name
 	dead  int64 // bytes known to be needed no more; derived
-	whole int   // runs that a merge would make no better, see isWhole; derived, 0 after a start
+	whole int   // runs that a merge would make no better, see noteRuns; derived, 0 after a start
 	epoch uint32
 }
 
