@@ -68,14 +68,15 @@ func (l *rowLine) judge(targets []goal) {
 }
 
 func (t goal) want() string {
-	text := ""
-	if t.Min != nil {
-		text += fmt.Sprintf(">= %g", *t.Min)
+	switch {
+	case t.Min != nil && t.Max != nil:
+		return fmt.Sprintf("%g to %g", *t.Min, *t.Max)
+	case t.Min != nil:
+		return fmt.Sprintf(">= %g", *t.Min)
+	case t.Max != nil:
+		return fmt.Sprintf("<= %g", *t.Max)
 	}
-	if t.Max != nil {
-		text += fmt.Sprintf("<= %g", *t.Max)
-	}
-	return text
+	return ""
 }
 
 // entry finds a result that counts.

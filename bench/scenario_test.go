@@ -22,8 +22,11 @@ func TestScenarioFilesAreWhole(t *testing.T) {
 						t.Errorf("row %s: %q looks at %s, which does not run", f.Row, goal.Claim, name)
 					}
 				}
-				if (goal.Min == nil) == (goal.Max == nil) {
-					t.Errorf("row %s: %q has no bound, or two", f.Row, goal.Claim)
+				if goal.Min == nil && goal.Max == nil {
+					t.Errorf("row %s: %q has no bound", f.Row, goal.Claim)
+				}
+				if goal.Min != nil && goal.Max != nil && len(goal.Against) > 0 {
+					t.Errorf("row %s: %q has two bounds, so none of the other entries is the best", f.Row, goal.Claim)
 				}
 			}
 		}
@@ -63,6 +66,28 @@ func TestTargetsAreJudged(t *testing.T) {
 		if c.Why == "" && (got != strings.Fields(want[i])[1] || strings.Fields(want[i])[0] != map[float64]string{1: "1", 2: "2"}[c.Got]) ||
 			c.Why != "" && (c.Met || !strings.Contains(c.Why, want[i])) {
 			t.Errorf("target %d: %+v, want %s", i, c, want[i])
+		}
+	}
+}
+
+func TestASoakThatFallsIsNoMoreFlatThanOneThatRises(t *testing.T) {
+	rows, err := readScenarios("", false)
+	if err == nil {
+		rows, err = pick(rows, "soak")
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	for drift, flat := range map[float64]bool{0.21: false, 0.84: false, 0.86: true, 1.14: true, 1.16: false} {
+		found := figures{"rss_mb_drift": drift, "disk_mb_drift": drift, "e2e_p99_us_drift": drift}
+		l := rowLine{Results: []result{{Rounds: []figures{found}, Median: found}}}
+		if l.judge(rows[0].Targets); len(l.Checks) != len(found) {
+			t.Fatalf("%d targets", len(l.Checks))
+		}
+		for _, c := range l.Checks {
+			if c.Met != flat || c.Want != "0.85 to 1.15" {
+				t.Errorf("a drift of %g: %+v", drift, c)
+			}
 		}
 	}
 }
