@@ -10,7 +10,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -34,7 +33,6 @@ type process struct {
 
 	cmd    *exec.Cmd
 	exited chan struct{} // closed when the process has ended
-	ending atomic.Bool   // we asked for the end
 }
 
 // newBroker describes a broker on dir that is not started yet.
@@ -80,7 +78,7 @@ func (p *process) launch(ctx context.Context) error {
 	for end := time.Now().Add(bootLimit); time.Now().Before(end); {
 		select {
 		case <-p.exited:
-			return fmt.Errorf("the process ended during its start: %v", p.cmd.ProcessState)
+			return errors.New("it ended during its start")
 		case <-ctx.Done():
 			p.kill()
 			return context.Cause(ctx)
@@ -134,7 +132,6 @@ func (p *process) spawn() (addr string, err error) {
 		return "", err
 	}
 	p.cmd, p.exited = cmd, make(chan struct{})
-	p.ending.Store(false)
 	go func(done chan struct{}) {
 		defer close(done)
 		_ = cmd.Wait() // how it ended is read from ProcessState
@@ -153,7 +150,6 @@ func (p *process) end(sig syscall.Signal) {
 	if p.cmd == nil {
 		return
 	}
-	p.ending.Store(true)
 	_ = p.cmd.Process.Signal(sig) // it may end at this very moment
 	_ = p.resume()                // a paused process would not hear it
 	p.target.set("")
@@ -183,14 +179,21 @@ func (p *process) signal(sig syscall.Signal) error {
 
 func (p *process) logPath() string { return filepath.Join(p.dir, "process.log") }
 
-// logTail is the end of what the process printed, over all its starts.
+// logTail is the end of what the process printed, over all its starts, and how it
+// ended if it has: one that a signal ends prints nothing.
 func (p *process) logTail(lines int) string {
 	text, err := os.ReadFile(p.logPath())
 	if err != nil {
 		return err.Error()
 	}
 	all := strings.Split(strings.TrimRight(string(text), "\n"), "\n")
-	return strings.Join(all[max(0, len(all)-lines):], "\n")
+	tail := all[max(0, len(all)-lines):]
+	select {
+	case <-p.exited:
+		tail = append(tail, "the process has ended: "+p.cmd.ProcessState.String())
+	default:
+	}
+	return strings.Join(tail, "\n")
 }
 
 // freePort asks the system for a port nobody listens on.

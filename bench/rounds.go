@@ -44,7 +44,7 @@ func measureRounds(ctx context.Context, r *runner, f *scenarioFile) ([]result, e
 				if ctx.Err() != nil {
 					return nil, errors.Join(err, context.Cause(ctx))
 				}
-				s.Void = fmt.Sprintf("round %d: %v", i+1, err)
+				s.Void = fmt.Sprintf("round %d: %v\n%s", i+1, err, s.server().logTail(5))
 				r.say("%s is void: %s", s.Entry, s.Void)
 				_ = s.server().pause() // it may be gone; the others must not pay for it
 				continue
@@ -111,7 +111,7 @@ func (s *stand) turn(ctx context.Context, f *scenarioFile, d time.Duration) erro
 	defer s.rest()
 	found, err := s.measure(ctx, f, d)
 	if err != nil {
-		return fmt.Errorf("%w\n%s", err, s.server().logTail(5))
+		return err
 	}
 	s.Rounds = append(s.Rounds, found)
 	return s.server().pause()
