@@ -79,6 +79,9 @@ func (e *express) Begin() {
 	}
 }
 
+// CanWait reports whether the commit of the turn holds up no message.
+func (e *express) CanWait() bool { return e.turn != nil && e.turn.CanWait() }
+
 // End makes the turn durable.
 func (e *express) End() error {
 	if e.turn == nil {

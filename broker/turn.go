@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync/atomic"
 
 	"queend"
@@ -19,6 +20,7 @@ type Turn struct {
 	b      *Broker
 	pushed int64 // bytes, for the write budget
 	count  turnCount
+	acked  []laneRef // by its acks
 }
 
 // turnCount is what a turn has answered; it counts once that is durable.
@@ -52,6 +54,25 @@ func (t *Turn) End() error {
 		m.popped(p)
 	}
 	return nil
+}
+
+// CanWait reports whether the turn has done acks and nothing else, and no message would
+// be delivered later if their answers were: the group has nothing left in their
+// partitions, and a parked pop for the next message of each. Such a turn had better
+// share the commit of the next push than make it wait behind one of its own.
+func (t *Turn) CanWait() (can bool) {
+	if len(t.acked) == 0 || t.count.pushes > 0 || len(t.count.pops) > 0 {
+		return false
+	}
+	t.b.locked(func() { can = !slices.ContainsFunc(t.acked, laneRef.needsItsConsumer) })
+	return can
+}
+
+// needsItsConsumer reports whether a message of the lane may have to wait until the
+// consumer that has acked asks again.
+func (l laneRef) needsItsConsumer() bool {
+	r := l.p.rows.find(l.g.id)
+	return r == nil || r.committed+1 < l.p.end || l.g.waiterFor(l.p) == nil
 }
 
 // Push is Broker.Push within the turn. Errors are a *Refusal or ErrMustWait.
@@ -95,6 +116,9 @@ func (t *Turn) Ack(_ context.Context, tenant queend.ID, group string, items []Ac
 	results, _ := a.try(orQueueMode(group), items)
 	if results == nil {
 		return nil, ErrMustWait
+	}
+	for _, l := range a.order {
+		t.acked = append(t.acked, l.laneRef)
 	}
 	t.count.acks++
 	for i := range results {

@@ -239,3 +239,50 @@ func TestATurnCountsWhatIsDurable(t *testing.T) {
 		t.Errorf("%d messages are counted", n)
 	}
 }
+
+func TestATurnCanWaitOnlyWhenItsAcksHoldUpNoMessage(t *testing.T) {
+	type more func(*rig, *Turn, *polled)
+	f := func(name string, want bool, pushed int, call, parkedOn string, also more) {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t)
+			r.push([]string{"a", "b", "c"}[:pushed]...)
+			got := r.pop(2)
+			req := parked
+			req.Pinned, req.Partition = parkedOn != "", parkedOn
+			q := r.newPoll(req)
+			if _, done, err := q.next(); done || err != nil {
+				t.Fatalf("done %v, %v", done, err)
+			}
+			r.turn(func(turn *Turn) {
+				items := ackCallOf(t, r.part("p").uuid, got.LeaseID.String(), call)
+				_, err := turn.Ack(context.Background(), DefaultTenant, got.Group, items)
+				r.must(err)
+				if also != nil {
+					also(r, turn, q)
+				}
+				if turn.CanWait() != want {
+					t.Errorf("it can wait: %v", !want)
+				}
+			})
+		})
+	}
+	const both = "a=completed b=completed"
+	f("a pop is parked on the queue", true, 2, both, "", nil)
+	f("a pop is parked on the partition", true, 2, both, "p", nil)
+	f("a pop is parked on another partition", false, 2, both, "other", nil)
+	f("the batch goes on", false, 2, "a=completed", "", nil)
+	f("the partition has more", false, 3, both, "", nil)
+	f("a message is given back", false, 2, "a=completed b=retry", "", nil)
+	f("nothing is acked", false, 2, "", "", nil)
+	f("the pop has left", false, 2, both, "", func(_ *rig, _ *Turn, q *polled) { q.Leave() })
+	f("a push is answered", false, 2, both, "", func(r *rig, turn *Turn, _ *polled) {
+		_, err := turn.Push(context.Background(), DefaultTenant, nil, []PushItem{{Queue: "another", Payload: []byte("1")}})
+		r.must(err)
+	})
+	f("a pop is answered", false, 2, both, "", func(r *rig, turn *Turn, _ *polled) {
+		q, err := turn.Pop(&PopRequest{Tenant: DefaultTenant, Queue: "another", Batch: 1}, func() {})
+		r.must(err)
+		_, _, err = turn.Next(q)
+		r.must(err)
+	})
+}

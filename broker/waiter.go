@@ -100,9 +100,10 @@ func (w *waiter) rouse() {
 	}
 }
 
-// wakeFor wakes the oldest pop that may claim p for g: those on the queue, on
-// the partition and on a label that covers the queue share one order.
-func (b *Broker) wakeFor(g *group, p *partition) {
+// waiterFor returns the oldest parked pop that may claim p, nil when there is none:
+// those on the queue, on the partition and on a label that covers the queue share one
+// order.
+func (g *group) waiterFor(p *partition) *waiter {
 	oldest := g.d.waiters.first()
 	consider := func(w *waiter) {
 		if w != nil && (oldest == nil || w.arrival < oldest.arrival) {
@@ -113,6 +114,12 @@ func (b *Broker) wakeFor(g *group, p *partition) {
 	for _, l := range g.d.labels {
 		consider(l.d.waiters.first())
 	}
+	return oldest
+}
+
+// wakeFor wakes the oldest pop that may claim p for g.
+func (b *Broker) wakeFor(g *group, p *partition) {
+	oldest := g.waiterFor(p)
 	if oldest == nil {
 		return
 	}

@@ -25,6 +25,10 @@ type Handler interface {
 	// Resume goes on with an answer for which Serve or Resume returned Wait, after
 	// c.Wake was called.
 	Resume(c *Conn) Next
+	// CanWait reports whether the turn has answers, and all of them lose nothing by
+	// leaving a millisecond later. The loop may then wait for one that must leave, so
+	// that they share an End.
+	CanWait() bool
 	// End makes true what the answers of the turn say. After an error they do not
 	// leave, and the loop ends.
 	End() error
@@ -86,6 +90,7 @@ type Loop struct {
 	rooms  [][]byte        // for answers, see room
 	swept  time.Time
 	told   bool // that it is being closed
+	luck   luck
 }
 
 // New starts a loop. Connections without a request are closed after idle.
@@ -165,7 +170,7 @@ func (l *Loop) run() {
 	var ready [events]syscall.EpollEvent
 	l.swept = time.Now()
 	for !l.over() {
-		n := l.wait(ready[:])
+		n := l.wait(ready[:], l.untilSweep())
 		if err := l.serve(ready[:n]); err != nil {
 			for _, c := range l.conns {
 				l.drop(c)
@@ -193,8 +198,16 @@ func (l *Loop) over() bool {
 	return len(l.conns) == 0
 }
 
-// wait returns when something has come, or it is time to sweep.
-func (l *Loop) wait(ready []syscall.EpollEvent) int {
+// untilSweep is how long the loop may sleep, in milliseconds; -1 is for ever.
+func (l *Loop) untilSweep() int {
+	if len(l.conns) == 0 {
+		return -1
+	}
+	return int(l.part.Milliseconds())
+}
+
+// wait returns when something has come, or after timeout milliseconds.
+func (l *Loop) wait(ready []syscall.EpollEvent, timeout int) int {
 	l.asleep.Store(true)
 	defer l.asleep.Store(false)
 	l.mu.Lock()
@@ -203,33 +216,15 @@ func (l *Loop) wait(ready []syscall.EpollEvent) int {
 	if fresh {
 		return 0
 	}
-	timeout := -1
-	if len(l.conns) > 0 {
-		timeout = int(l.part.Milliseconds())
-	}
 	n, _ := syscall.EpollWait(l.epoll, ready, timeout)
 	return max(n, 0) // a signal interrupts it
 }
 
 // serve is one turn: everything that is there is answered, and then, at once, told.
 func (l *Loop) serve(ready []syscall.EpollEvent) error {
-	began := time.Now()
 	l.handler.Begin()
-	for {
-		for i := range ready {
-			if c := l.conns[ready[i].Fd]; c != nil {
-				l.happened(c, ready[i].Events)
-			}
-		}
-		again := l.admit()
-		if time.Since(began) >= turnTime {
-			break
-		}
-		// What has come meanwhile shares the end of the turn.
-		n, _ := syscall.EpollWait(l.epoll, ready[:cap(ready)], 0)
-		if ready = ready[:max(n, 0)]; n <= 0 && !again {
-			break
-		}
+	if waited := l.gather(ready); waited {
+		l.luck.waited(!l.handler.CanWait())
 	}
 	err := l.handler.End()
 	if err == nil {
@@ -240,6 +235,30 @@ func (l *Loop) serve(ready []syscall.EpollEvent) error {
 	clear(l.turn)
 	l.turn = l.turn[:0]
 	return err
+}
+
+// gather serves what is ready and what comes meanwhile, for all of it shares the end of
+// the turn. It reports whether it has waited for more.
+func (l *Loop) gather(ready []syscall.EpollEvent) (waited bool) {
+	for began := time.Now(); ; {
+		for i := range ready {
+			if c := l.conns[ready[i].Fd]; c != nil {
+				l.happened(c, ready[i].Events)
+			}
+		}
+		again := l.admit()
+		if time.Since(began) >= turnTime {
+			return waited
+		}
+		n, _ := syscall.EpollWait(l.epoll, ready[:cap(ready)], 0)
+		if n <= 0 && !again {
+			if !l.handler.CanWait() || !waited && !l.luck.try() {
+				return waited
+			}
+			n, waited = l.wait(ready[:cap(ready)], int(turnTime.Milliseconds())), true
+		}
+		ready = ready[:max(n, 0)]
+	}
 }
 
 // admit takes in new connections and resumes those that were woken. It reports

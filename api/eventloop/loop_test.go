@@ -16,7 +16,8 @@ import (
 )
 
 // lines answers lines: "wait" when the test says so, "hand" and "close" with the Next
-// of that name, "big" with many bytes, everything else with itself.
+// of that name, "big" with many bytes, everything else with itself. A turn whose last
+// line is "later" can wait.
 type lines struct {
 	mu      sync.Mutex
 	turns   int // begun and not ended
@@ -26,6 +27,8 @@ type lines struct {
 	ready   map[*Conn]bool
 	told    []string // what Answered, Gone, Leave and Closed were told
 	news    chan struct{}
+	last    string // line of this turn
+	onWait  func() // called under mu when the loop learns that it can wait
 }
 
 func (h *lines) tell(format string, args ...any) {
@@ -42,7 +45,16 @@ func (h *lines) locked(f func()) {
 	f()
 }
 
-func (h *lines) Begin() { h.locked(func() { h.turns++ }) }
+func (h *lines) Begin() { h.locked(func() { h.turns, h.last = h.turns+1, "" }) }
+
+func (h *lines) CanWait() (can bool) {
+	h.locked(func() {
+		if can = h.last == "later\n"; can && h.onWait != nil {
+			h.onWait()
+		}
+	})
+	return can
+}
 
 func (h *lines) End() (err error) {
 	h.locked(func() {
@@ -61,6 +73,7 @@ func (h *lines) Serve(c *Conn, in []byte) (int, Next) {
 		return 0, More
 	}
 	line, next := string(in[:end]), More
+	h.locked(func() { h.last = line })
 	switch line {
 	case "hand\n":
 		return 0, Hand
