@@ -77,12 +77,22 @@ func (l *Loop) happened(c *Conn, what uint32) {
 	case c.closed || c.hand || c.last:
 	case c.waits && what&hungUp != 0:
 		l.handler.Gone(c)
-		l.drop(c)
+		l.ended(c)
 	case c.waits:
 		c.muted = true
 		_ = l.control(syscall.EPOLL_CTL_MOD, c.fd, syscall.EPOLLRDHUP) // at worst it is told again
 	default:
 		l.read(c)
+	}
+}
+
+// ended closes a connection from which nothing more will come. Answers of this turn go
+// out first: the client may have closed only its own direction, and of one that has gone
+// altogether the handler must be told that they were not written.
+func (l *Loop) ended(c *Conn) {
+	c.waits = false
+	if c.last = true; !c.listed {
+		l.drop(c)
 	}
 }
 
@@ -94,7 +104,7 @@ func (l *Loop) read(c *Conn) {
 	case err == syscall.EAGAIN || err == syscall.EINTR:
 		return
 	case err != nil || n <= 0:
-		l.drop(c)
+		l.ended(c)
 		return
 	}
 	c.since = time.Now()

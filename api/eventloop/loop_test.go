@@ -287,6 +287,22 @@ func TestAClientThatHangsUpWhileItWaitsIsNoticed(t *testing.T) {
 	h.locked(func() { h.waiting[0].Wake() }) // too late, and harmless
 }
 
+func TestAClientThatHasSentAllGetsTheAnswersOfItsTurn(t *testing.T) {
+	h, _, connect := start(t, time.Minute)
+	for range 50 { // the end is often seen in the turn of the request
+		for _, text := range []string{"a\n", "a\nwait\n"} {
+			c := connect()
+			h.locked(func() { // holds the loop up
+				send(t, c, text)
+				_ = c.(*net.TCPConn).CloseWrite()
+			})
+			if got, err := io.ReadAll(c); string(got) != "a\n" {
+				t.Fatalf("sent %q, got %q, %v", text, got, err)
+			}
+		}
+	}
+}
+
 func TestAConnectionLeavesWithWhatItSentAndWasNotUsed(t *testing.T) {
 	h, _, connect := start(t, time.Minute)
 	c := connect()
