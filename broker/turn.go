@@ -40,8 +40,10 @@ func (b *Broker) BeginTurn() *Turn {
 }
 
 // End returns when everything that the turn has done is durable. After an error, the
-// failure of the log, nothing of it may be answered.
+// failure of the log, nothing of it may be answered. A turn that has ended refers to
+// nothing, so a request that waits may go on referring to it.
 func (t *Turn) End() error {
+	defer func() { *t = Turn{} }()
 	if err := t.b.log.EndTurn(); err != nil {
 		return err
 	}

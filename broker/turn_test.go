@@ -4,6 +4,7 @@ import (
 	"context"
 	"runtime"
 	"testing"
+	"weak"
 )
 
 // Tests of the broker do every other operation in a turn, as an event loop does.
@@ -285,4 +286,28 @@ func TestATurnCanWaitOnlyWhenItsAcksHoldUpNoMessage(t *testing.T) {
 		_, _, err = turn.Next(q)
 		r.must(err)
 	})
+}
+
+// A request that waits refers to the turn in which it began. If that turn held the pops
+// that it has answered, and those their turns, none would ever be freed.
+func TestATurnThatHasEndedKeepsNoPopAlive(t *testing.T) {
+	r := newRig(t)
+	r.push("a")
+	var ended *Turn
+	var answer weak.Pointer[PopResult]
+	r.turn(func(turn *Turn) {
+		req := parked
+		q, err := turn.Pop(&req, func() {})
+		r.must(err)
+		res, done, err := turn.Next(q)
+		if !done || err != nil {
+			t.Fatalf("done %v, %v", done, err)
+		}
+		ended, answer = turn, weak.Make(res)
+	})
+	runtime.GC()
+	if answer.Value() != nil {
+		t.Error("the answer of a pop is still in memory")
+	}
+	runtime.KeepAlive(ended)
 }
