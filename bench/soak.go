@@ -2,12 +2,14 @@ package main
 
 import (
 	"context"
+	"slices"
 	"time"
 )
 
 const (
 	soakShare  = 0.6 // of what the broker can do
 	soakSlices = 30  // of the time, each a point
+	soakTops   = 18  // measurements of the ceiling
 )
 
 // runSoak finds how fast the broker can push and give out at once, lets it do 60 %
@@ -24,10 +26,13 @@ func runSoak(ctx context.Context, r *runner, f *scenarioFile) ([]result, error) 
 			return err
 		}
 		defer hangUp(feeders)
-		ceiling, err := b.ceiling(ctx, r, feeders, seconds(f.WarmUp), how)
+		tops, err := b.tops(ctx, r, feeders, seconds(f.WarmUp), how)
 		if err != nil {
 			return err
 		}
+		// The ceiling is what can be held: where the machine changes its speed, a share
+		// of its usual rate is more than it can do in its slow minutes.
+		ceiling := slices.Min(tops)
 		rate := soakShare * ceiling
 		var points []figures
 		for i := range soakSlices {
@@ -48,6 +53,8 @@ func runSoak(ctx context.Context, r *runner, f *scenarioFile) ([]result, error) 
 		found.Median = medians(points)
 		delete(found.Median, "x")
 		found.Median["ceiling_msg_per_s"] = round4(ceiling)
+		found.Median["ceiling_median_msg_per_s"] = round4(median(tops))
+		found.Median["ceiling_highest_msg_per_s"] = round4(slices.Max(tops))
 		for _, name := range []string{"rss_mb", "disk_mb", "e2e_p99_us"} {
 			found.Median[name+"_drift"] = drift(points, name)
 		}
@@ -66,21 +73,21 @@ func (b *bed) retainBriefly(ctx context.Context) error {
 	return c.configure(ctx, loadQueue, `{"leaseTime":60,"dedupWindowSeconds":120,"retentionEnabled":true,"completedRetentionSeconds":60}`)
 }
 
-// ceiling is the messages a second that can be pushed and given out at once: the median
-// of some measurements, each of the given time.
-func (b *bed) ceiling(ctx context.Context, r *runner, feeders []*feeder, each time.Duration, how consumption) (float64, error) {
+// tops measures several times, each for the given time, how many messages a second can
+// be pushed and given out at once.
+func (b *bed) tops(ctx context.Context, r *runner, feeders []*feeder, each time.Duration, how consumption) ([]float64, error) {
 	var found []float64
-	for i := range 6 {
+	for i := range 1 + soakTops {
 		top, err := b.measureBoth(ctx, feeders, pace{time: each}, how)
 		if err != nil {
-			return 0, err
+			return nil, err
 		}
 		r.say("ceiling %.0f msg/s", top["msg_per_s"])
 		if i > 0 { // the first warms up
 			found = append(found, top["msg_per_s"])
 		}
 	}
-	return median(found), nil
+	return found, nil
 }
 
 // drift is the last sixth of the points over the second sixth: of half an hour the
