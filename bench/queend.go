@@ -54,7 +54,7 @@ func makeQueend(w *workshop, dir string, s shape) (*queend, error) {
 }
 
 func (q *queend) promise() string {
-	return "a push is answered after fdatasync (shared by requests that wait at the same moment), a batch whole or not at all, its transaction ids checked against 3600 s of ids; a claim and an ack likewise; a consumer has the next pop and the ack of the last one on their way at the same time, over two connections; " + strings.Join(q.env, " ")
+	return "a push is answered after fdatasync (shared by requests that wait at the same moment), a batch whole or not at all, its transaction ids checked against 3600 s of ids, unless the row says otherwise; a claim and an ack likewise; a consumer has the next pop and the ack of the last one on their way at the same time, over two connections; " + strings.Join(q.env, " ")
 }
 
 func (q *queend) ordered() bool { return true }

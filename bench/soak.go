@@ -43,6 +43,7 @@ func runSoak(ctx context.Context, r *runner, f *scenarioFile) ([]result, error) 
 			if err := b.holding(p, b.total, "message"); err != nil {
 				return err
 			}
+			delete(p, "disk_bytes_per_message") // retention has deleted most of them
 			p["x"] = float64(i+1) * slice.Minutes()
 			points = append(points, p)
 			r.say("%d/%d at %.0f msg/s: end-to-end p99 %.1f ms, RSS %.0f MB, disk %.0f MB, %.1f %% stolen",
