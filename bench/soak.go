@@ -30,9 +30,7 @@ func runSoak(ctx context.Context, r *runner, f *scenarioFile) ([]result, error) 
 		if err != nil {
 			return err
 		}
-		// The ceiling is what can be held: where the machine changes its speed, a share
-		// of its usual rate is more than it can do in its slow minutes.
-		ceiling := slices.Min(tops)
+		ceiling := median(tops)
 		rate := soakShare * ceiling
 		var points []figures
 		for i := range soakSlices {
@@ -54,7 +52,7 @@ func runSoak(ctx context.Context, r *runner, f *scenarioFile) ([]result, error) 
 		found.Median = medians(points)
 		delete(found.Median, "x")
 		found.Median["ceiling_msg_per_s"] = round4(ceiling)
-		found.Median["ceiling_median_msg_per_s"] = round4(median(tops))
+		found.Median["ceiling_lowest_msg_per_s"] = round4(slices.Min(tops))
 		found.Median["ceiling_highest_msg_per_s"] = round4(slices.Max(tops))
 		for _, name := range []string{"rss_mb", "disk_mb", "e2e_p99_us"} {
 			found.Median[name+"_drift"] = drift(points, name)
