@@ -2,6 +2,7 @@
 
 GO       ?= go
 FUZZTIME ?= 10m
+RELEASED ?= 9fb4cdf
 GOLANGCI ?= $(GO) run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
 
 # What a build is called, and the flags that make it the same everywhere.
@@ -28,7 +29,7 @@ STRESS_SEED ?=
 CRASH_TIME  ?= 5m
 CRASH_SEED  ?=
 
-.PHONY: help build release run test lint fuzz conformance faults linear stress deps crash crash-short bench-tool bench-real crash-real bench-ratio bench-bounds clean deps-bench bench bench-quick bench-soak bench-page
+.PHONY: api-check help build release run test lint fuzz conformance faults linear stress deps crash crash-short bench-tool bench-real crash-real bench-ratio bench-bounds clean deps-bench bench bench-quick bench-soak bench-page
 
 help: ## list the targets
 	@grep -E '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -46,9 +47,13 @@ test: deps ## run the whole test suite, that of the broker under the race detect
 	$(GO) test -race -count=1 -timeout 30m $$($(GO) list ./... | grep -Ev '$(PROGRAMS)|$(SINGLE)')
 	$(GO) test -count=1 -timeout 30m $$($(GO) list ./... | grep -E '$(SINGLE)')
 	$(GO) test -race -p 1 -count=1 -timeout 30m $$($(GO) list ./... | grep -E '$(PROGRAMS)')
+	$(GO) test -C test/compat -count=1 ./...
 	cd bench && $(GO) test -p 1 -count=1 -timeout 30m ./... # its peers take minutes to build with -race
 
-lint: ## gofmt, go vet, staticcheck, and errcheck on what is new since the first release
+api-check: ## check that the exported Go API is compatible with that of RELEASED
+	$(GO) run -C test/compat . $(RELEASED)
+
+lint: api-check ## gofmt, go vet, staticcheck, and errcheck on what is new since the first release
 	@test -z "$$(gofmt -l .)" || { echo "gofmt would change:"; gofmt -l .; exit 1; }
 	$(GO) vet ./...
 	$(GO) tool staticcheck ./...
