@@ -68,22 +68,22 @@ fuzz: ## run every fuzz target for FUZZTIME each (a duration, or a number of run
 	  done; done; done
 
 conformance: ## run the black-box suite and print rule by rule what passes
-	$(GO) test -count=1 -timeout 10m -v ./conformance
+	$(GO) test -count=1 -timeout 10m -v ./test/conformance
 
 faults: deps ## do the amounts of the table of faults in full: 10 million messages, 100,000 partitions (half an hour)
-	QUEEND_FAULTS=1 $(GO) test -count=1 -timeout 2h -parallel 1 -v -run '$(FAULTS)' ./hostile
+	QUEEND_FAULTS=1 $(GO) test -count=1 -timeout 2h -parallel 1 -v -run '$(FAULTS)' ./test/hostile
 
 crash: ## cut the power behind every step of a broker, then under load for CRASH_TIME (root and /dev/fuse)
-	QUEEND_CRASH=1 CRASH_TIME=$(CRASH_TIME) CRASH_SEED=$(CRASH_SEED) $(GO) test -count=1 -timeout 0 -v ./crash
+	QUEEND_CRASH=1 CRASH_TIME=$(CRASH_TIME) CRASH_SEED=$(CRASH_SEED) $(GO) test -count=1 -timeout 0 -v ./test/crash
 
 crash-short: ## the same behind some steps, in about a minute
-	QUEEND_CRASH=1 CRASH_TIME=15s CRASH_SEED=$(CRASH_SEED) $(GO) test -short -count=1 -timeout 15m -v ./crash
+	QUEEND_CRASH=1 CRASH_TIME=15s CRASH_SEED=$(CRASH_SEED) $(GO) test -short -count=1 -timeout 15m -v ./test/crash
 
 linear: ## look for an order that explains concurrent histories, for LINEAR_TIME
-	LINEAR_TIME=$(LINEAR_TIME) LINEAR_SEED=$(LINEAR_SEED) $(GO) test -count=1 -timeout 0 -run '^TestLinear$$' -v ./linear
+	LINEAR_TIME=$(LINEAR_TIME) LINEAR_SEED=$(LINEAR_SEED) $(GO) test -count=1 -timeout 0 -run '^TestLinear$$' -v ./test/linear
 
 stress: ## run everything at once under the race detector, for STRESS_TIME
-	STRESS_TIME=$(STRESS_TIME) STRESS_SEED=$(STRESS_SEED) $(GO) test -race -count=1 -timeout 0 -run '^TestStress$$' -v ./linear
+	STRESS_TIME=$(STRESS_TIME) STRESS_SEED=$(STRESS_SEED) $(GO) test -race -count=1 -timeout 0 -run '^TestStress$$' -v ./test/linear
 
 deps: ## install the real records that tests push, strace and promtool
 	@test -d /usr/share/iso-codes/json || { apt-get update -qq && apt-get install -y -qq iso-codes; } || \
@@ -126,7 +126,7 @@ bench-ratio: build bench-tool ## compare pushes with what this machine can do
 	./bin/bench ratio
 
 bench-bounds: ## measure the memory and the delay that each route causes on a large state (docs/limits.md)
-	$(GO) test -run '^$$' -bench '^BenchmarkBounds$$' -benchtime 1x -timeout 1h ./hostile
+	$(GO) test -run '^$$' -bench '^BenchmarkBounds$$' -benchtime 1x -timeout 1h ./test/hostile
 
 clean: ## remove what was built
 	rm -rf bin bench-report dist

@@ -42,7 +42,7 @@ func run(m *testing.M) int {
 	defer os.RemoveAll(tmp)
 	binary = filepath.Join(tmp, "queend")
 	build := exec.Command("go", "build", "-o", binary, "./cmd/queend")
-	build.Dir = ".."
+	build.Dir = "../.."
 	if out, err := build.CombinedOutput(); err != nil {
 		fmt.Fprintf(os.Stderr, "hostile: building cmd/queend: %v\n%s", err, out)
 		return 1
@@ -53,7 +53,7 @@ func run(m *testing.M) int {
 // noteSources looks at every source file of the broker. The go command sees
 // which files a test looks at, and so runs it again when one has changed.
 var noteSources = sync.OnceFunc(func() {
-	_ = filepath.WalkDir("..", func(path string, d fs.DirEntry, err error) error {
+	_ = filepath.WalkDir("../..", func(path string, d fs.DirEntry, err error) error {
 		if err == nil && filepath.Ext(path) == ".go" {
 			_, _ = os.Stat(path)
 		}

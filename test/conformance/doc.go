@@ -2,7 +2,7 @@
 // only the URL of a broker and how to restart one: it never imports another
 // package of this module.
 //
-// go test ./conformance builds cmd/queend once, starts one broker on a free
+// go test ./test/conformance builds cmd/queend once, starts one broker on a free
 // port and a temporary directory, and runs almost every test against it, each
 // on queues and groups of its own. Tests that need a restart or an unusual
 // environment start a broker of their own.

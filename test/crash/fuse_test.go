@@ -47,7 +47,7 @@ const (
 func newMount(t *testing.T, mode mountMode) *mount {
 	t.Helper()
 	if os.Getenv("QUEEND_CRASH") == "" {
-		t.Skip("run it with: make crash (QUEEND_CRASH=1 go test ./crash, as root, with /dev/fuse)")
+		t.Skip("run it with: make crash (QUEEND_CRASH=1 go test ./test/crash, as root, with /dev/fuse)")
 	}
 	if _, err := os.Stat("/dev/fuse"); err != nil {
 		noDisks(t, err)
@@ -103,7 +103,7 @@ func newMount(t *testing.T, mode mountMode) *mount {
 func noDisks(t *testing.T, err error) {
 	t.Helper()
 	fmt.Fprintf(os.Stderr, "NO POWER WAS CUT: no file systems of our own here: %v\n"+
-		"The order of the system calls is still checked: go test ./hostile, a part of make test\n", err)
+		"The order of the system calls is still checked: go test ./test/hostile, a part of make test\n", err)
 	t.SkipNow()
 }
 

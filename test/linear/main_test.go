@@ -27,7 +27,7 @@ func testMain(m *testing.M) int {
 	defer os.RemoveAll(tmp)
 	binary = filepath.Join(tmp, "queend")
 	build := exec.Command("go", "build", "-o", binary, "./cmd/queend")
-	build.Dir = ".."
+	build.Dir = "../.."
 	if out, err := build.CombinedOutput(); err != nil {
 		fmt.Fprintf(os.Stderr, "linear: building cmd/queend: %v\n%s", err, out)
 		return 1

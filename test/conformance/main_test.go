@@ -53,7 +53,7 @@ func run(m *testing.M) (code int) {
 		if binary = *loopBinary; binary == "" {
 			binary = filepath.Join(tmp, "queend")
 			build := exec.Command("go", "build", "-o", binary, "./cmd/queend")
-			build.Dir = ".."
+			build.Dir = "../.."
 			if out, err := build.CombinedOutput(); err != nil {
 				fmt.Fprintf(os.Stderr, "conformance: building cmd/queend: %v\n%s", err, out)
 				return 1
