@@ -2,8 +2,10 @@ package broker
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -92,4 +94,54 @@ func TestADumpOfAnotherFileIsRefused(t *testing.T) {
 	if err := Dump(path, func(Item) error { return nil }); !errors.Is(err, ErrUnknownFile) {
 		t.Fatal(err)
 	}
+}
+
+// wantGolden compares text with a file in testdata, which -update rewrites.
+func wantGolden(t *testing.T, name, got string) {
+	t.Helper()
+	path := filepath.Join("testdata", name)
+	if *update {
+		if err := os.WriteFile(path, []byte(got), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	want, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got != string(want) {
+		t.Fatalf("the output differs from %s; run the test with -update and look at the diff", path)
+	}
+}
+
+// Scripts read the output of queend dump, so the names in it must not follow the names
+// in the code. The first test covers every kind of file, the second every kind of event.
+func TestDumpOfTheSampleDirectoryNeverChanges(t *testing.T) {
+	dir := unpack(t, filepath.Join(formats, "1", "killed.tar.gz"))
+	var got strings.Builder
+	for _, part := range []string{"FORMAT", "wal/*/*", "checkpoints/*", "segments/*", "spool/*"} {
+		paths, err := filepath.Glob(filepath.Join(dir, part))
+		if err != nil || len(paths) == 0 {
+			t.Fatalf("%s: %v, %v", part, paths, err)
+		}
+		for _, path := range paths {
+			fmt.Fprintln(&got, strings.TrimPrefix(path, dir))
+			if err := Dump(path, func(i Item) error {
+				fmt.Fprintf(&got, "\t%d %s %v\n", i.Offset, i.Kind, i.Fields)
+				return nil
+			}); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	wantGolden(t, "dump.golden", got.String())
+}
+
+func TestDumpOfAnEventNeverChanges(t *testing.T) {
+	var got strings.Builder
+	for _, ev := range exampleEvents() {
+		kind, fields, _ := describeEvent(ev)
+		fmt.Fprintf(&got, "%s %v\n", kind, fields)
+	}
+	wantGolden(t, "dump-events.golden", got.String())
 }
