@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"fmt"
 	"reflect"
 	"slices"
@@ -25,7 +26,7 @@ type Field struct {
 }
 
 // describe gives the fields of a struct in their order, those of embedded
-// structs among them. Zero ids and nil pointers are left out.
+// structs among them. A dump tag replaces the name of a field. Zero ids and nil pointers are left out.
 func describe(v reflect.Value) []Field {
 	var out []Field
 	t := v.Type()
@@ -34,7 +35,7 @@ func describe(v reflect.Value) []Field {
 		if f.Anonymous && value.Kind() == reflect.Struct {
 			out = append(out, describe(value)...)
 		} else if plain := plainValue(value); plain != nil {
-			out = append(out, Field{f.Name, plain})
+			out = append(out, Field{cmp.Or(f.Tag.Get("dump"), f.Name), plain})
 		}
 	}
 	return out
@@ -97,7 +98,6 @@ func timeText(us int64) string {
 
 // describeEvent gives the fields of an event, and of the messages in it.
 func describeEvent(ev event) (kind string, fields []Field, messages []segment.Message) {
-	v := reflect.ValueOf(ev).Elem()
 	if p, ok := ev.(*pushed); ok {
 		d := decoder{buf: p.raw}
 		for i := range p.count {
@@ -109,7 +109,7 @@ func describeEvent(ev event) (kind string, fields []Field, messages []segment.Me
 			{"partition", uint64(p.partition)}, {"first", int64(p.first)}, {"messages", int64(p.count)},
 		}, messages
 	}
-	return v.Type().Name(), describe(v), nil
+	return eventName(ev), describe(reflect.ValueOf(ev).Elem()), nil
 }
 
 // describeMessage gives the fields of a message; its time is left out when it

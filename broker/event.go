@@ -46,49 +46,47 @@ const (
 	kindSpoolDrained
 )
 
-// newEvent returns an empty event of the kind, nil for an unknown kind.
+// eventKinds gives each kind of event its constructor and the name that queend dump
+// prints. Scripts read that output, so these names and the dump tags of the fields
+// never change.
+var eventKinds = [...]struct {
+	name string
+	new  func() event
+}{
+	kindQueueSet:       {"queueSet", func() event { return new(queueSet) }},
+	kindQueueGone:      {"queueGone", func() event { return new(queueGone) }},
+	kindPartitionNew:   {"partitionNew", func() event { return new(partitionNew) }},
+	kindPartitionGone:  {"partitionGone", func() event { return new(partitionGone) }},
+	kindGroupSet:       {"groupSet", func() event { return new(groupSet) }},
+	kindGroupGone:      {"groupGone", func() event { return new(groupGone) }},
+	kindLabelSet:       {"labelSet", func() event { return new(labelSet) }},
+	kindPushed:         {"pushed", func() event { return new(pushed) }},
+	kindRowSet:         {"rowSet", func() event { return new(rowSet) }},
+	kindLogStart:       {"logStart", func() event { return new(logStart) }},
+	kindDeadLetter:     {"deadLettered", func() event { return new(deadLettered) }},
+	kindDeadLetterGone: {"deadLetterGone", func() event { return new(deadLetterGone) }},
+	kindFileNew:        {"fileNew", func() event { return new(fileNew) }},
+	kindFileRuns:       {"fileRuns", func() event { return new(fileRuns) }},
+	kindFileGone:       {"fileGone", func() event { return new(fileGone) }},
+	kindFlags:          {"flagsSet", func() event { return new(flagsSet) }},
+	kindCounted:        {"counted", func() event { return new(counted) }},
+	kindIDsGone:        {"idsGone", func() event { return new(idsGone) }},
+	kindSpoolDrained:   {"spoolDrained", func() event { return new(spoolDrained) }},
+}
+
+// newEvent returns an empty event of a kind, or nil if the kind is unknown.
 func newEvent(kind byte) event {
-	switch kind {
-	case kindQueueSet:
-		return &queueSet{}
-	case kindQueueGone:
-		return &queueGone{}
-	case kindPartitionNew:
-		return &partitionNew{}
-	case kindPartitionGone:
-		return &partitionGone{}
-	case kindGroupSet:
-		return &groupSet{}
-	case kindGroupGone:
-		return &groupGone{}
-	case kindLabelSet:
-		return &labelSet{}
-	case kindPushed:
-		return &pushed{}
-	case kindRowSet:
-		return &rowSet{}
-	case kindLogStart:
-		return &logStart{}
-	case kindDeadLetter:
-		return &deadLettered{}
-	case kindDeadLetterGone:
-		return &deadLetterGone{}
-	case kindFileNew:
-		return &fileNew{}
-	case kindFileRuns:
-		return &fileRuns{}
-	case kindFileGone:
-		return &fileGone{}
-	case kindFlags:
-		return &flagsSet{}
-	case kindCounted:
-		return &counted{}
-	case kindIDsGone:
-		return &idsGone{}
-	case kindSpoolDrained:
-		return &spoolDrained{}
+	if kind == 0 || int(kind) >= len(eventKinds) {
+		return nil
 	}
-	return nil
+	return eventKinds[kind].new()
+}
+
+// eventName returns the name that queend dump prints for an event.
+func eventName(ev event) string {
+	var e encoder
+	ev.encode(&e)
+	return eventKinds[e.buf[0]].name
 }
 
 // decodeRecord hands the events of a record to visit, in order. It returns
@@ -116,14 +114,15 @@ func decodeRecord(rec []byte, visit func(event)) (int64, error) {
 
 // queueSet creates a queue or replaces its options and labels.
 type queueSet struct {
-	id              queend.QueueID
-	uuid            queend.ID
-	tenant          queend.ID
-	name            string
-	created         int64
-	namespace, task string
-	implicit        bool
-	opts            Options
+	id        queend.QueueID `dump:"id"`
+	uuid      queend.ID      `dump:"uuid"`
+	tenant    queend.ID      `dump:"tenant"`
+	name      string         `dump:"name"`
+	created   int64          `dump:"created"`
+	namespace string         `dump:"namespace"`
+	task      string         `dump:"task"`
+	implicit  bool           `dump:"implicit"`
+	opts      Options        `dump:"opts"`
 }
 
 func (v *queueSet) encode(e *encoder) {
@@ -195,19 +194,21 @@ func (o *Options) decode(d *decoder) {
 }
 
 // queueGone removes a queue with everything in it.
-type queueGone struct{ id queend.QueueID }
+type queueGone struct {
+	id queend.QueueID `dump:"id"`
+}
 
 func (v *queueGone) encode(e *encoder) { e.byte(kindQueueGone); e.uint(uint64(v.id)) }
 func (v *queueGone) decode(d *decoder) { v.id = queend.QueueID(d.uint()) }
 
 // partitionNew creates an empty partition, internal ones for dead letters.
 type partitionNew struct {
-	id       queend.PartitionID
-	queue    queend.QueueID
-	uuid     queend.ID
-	name     string
-	created  int64
-	internal bool
+	id       queend.PartitionID `dump:"id"`
+	queue    queend.QueueID     `dump:"queue"`
+	uuid     queend.ID          `dump:"uuid"`
+	name     string             `dump:"name"`
+	created  int64              `dump:"created"`
+	internal bool               `dump:"internal"`
 }
 
 func (v *partitionNew) encode(e *encoder) {
@@ -230,22 +231,25 @@ func (v *partitionNew) decode(d *decoder) {
 }
 
 // partitionGone removes a partition (R94).
-type partitionGone struct{ id queend.PartitionID }
+type partitionGone struct {
+	id queend.PartitionID `dump:"id"`
+}
 
 func (v *partitionGone) encode(e *encoder) { e.byte(kindPartitionGone); e.uint(uint64(v.id)) }
 func (v *partitionGone) decode(d *decoder) { v.id = queend.PartitionID(d.uint()) }
 
 // groupSet registers a group on a queue or replaces its registration.
 type groupSet struct {
-	id          queend.GroupID
-	queue       queend.QueueID
-	name        string
-	created     int64
-	mode        string
-	conflation  bool
-	seed, start int64
-	seedMax     queend.PartitionID
-	popped      bool
+	id         queend.GroupID     `dump:"id"`
+	queue      queend.QueueID     `dump:"queue"`
+	name       string             `dump:"name"`
+	created    int64              `dump:"created"`
+	mode       string             `dump:"mode"`
+	conflation bool               `dump:"conflation"`
+	seed       int64              `dump:"seed"`
+	start      int64              `dump:"start"`
+	seedMax    queend.PartitionID `dump:"seedMax"`
+	popped     bool               `dump:"popped"`
 }
 
 func (v *groupSet) encode(e *encoder) {
@@ -277,7 +281,9 @@ func (v *groupSet) decode(d *decoder) {
 
 // groupGone removes a group with its cursors. A kept registration is a
 // groupSet with a new number in the same bundle (R45).
-type groupGone struct{ id queend.GroupID }
+type groupGone struct {
+	id queend.GroupID `dump:"id"`
+}
 
 func (v *groupGone) encode(e *encoder) { e.byte(kindGroupGone); e.uint(uint64(v.id)) }
 func (v *groupGone) decode(d *decoder) { v.id = queend.GroupID(d.uint()) }
@@ -285,10 +291,10 @@ func (v *groupGone) decode(d *decoder) { v.id = queend.GroupID(d.uint()) }
 // labelSet registers a discovery group; gone removes it.
 type labelSet struct {
 	labelKey
-	mode       string
-	conflation bool
-	seed       int64
-	gone       bool
+	mode       string `dump:"mode"`
+	conflation bool   `dump:"conflation"`
+	seed       int64  `dump:"seed"`
+	gone       bool   `dump:"gone"`
 }
 
 func (v *labelSet) encode(e *encoder) {
@@ -350,8 +356,8 @@ func (v *pushed) decode(d *decoder) {
 // rowSet puts the row of a group on a partition: the result of a claim, an
 // ack, an extend, a release or a seek.
 type rowSet struct {
-	partition queend.PartitionID
-	row       row
+	partition queend.PartitionID `dump:"partition"`
+	row       row                `dump:"row"`
 }
 
 func (v *rowSet) encode(e *encoder) {
@@ -461,8 +467,8 @@ func (l *lane) decode(d *decoder, has byte) {
 
 // logStart moves the first retained message of a partition up.
 type logStart struct {
-	partition queend.PartitionID
-	start     queend.Offset
+	partition queend.PartitionID `dump:"partition"`
+	start     queend.Offset      `dump:"start"`
 }
 
 func (v *logStart) encode(e *encoder) {
@@ -479,12 +485,12 @@ func (v *logStart) decode(d *decoder) {
 // deadLettered files the message that the same bundle pushed to the queue's
 // internal partition at offset at.
 type deadLettered struct {
-	id        queend.ID
-	queue     queend.QueueID
-	group     string
-	partition queend.PartitionID
-	offset    queend.Offset
-	at        queend.Offset
+	id        queend.ID          `dump:"id"`
+	queue     queend.QueueID     `dump:"queue"`
+	group     string             `dump:"group"`
+	partition queend.PartitionID `dump:"partition"`
+	offset    queend.Offset      `dump:"offset"`
+	at        queend.Offset      `dump:"at"`
 }
 
 func (v *deadLettered) encode(e *encoder) {
@@ -507,7 +513,9 @@ func (v *deadLettered) decode(d *decoder) {
 }
 
 // deadLetterGone removes a dead letter.
-type deadLetterGone struct{ id queend.ID }
+type deadLetterGone struct {
+	id queend.ID `dump:"id"`
+}
 
 func (v *deadLetterGone) encode(e *encoder) { e.byte(kindDeadLetterGone); e.id(v.id) }
 func (v *deadLetterGone) decode(d *decoder) { v.id = d.id() }
@@ -515,9 +523,9 @@ func (v *deadLetterGone) decode(d *decoder) { v.id = d.id() }
 // fileNew names a finished, synced segment file live and retires the files
 // it replaces.
 type fileNew struct {
-	id    queend.FileID
-	bytes int64
-	gone  []queend.FileID
+	id    queend.FileID   `dump:"id"`
+	bytes int64           `dump:"bytes"`
+	gone  []queend.FileID `dump:"gone"`
 }
 
 func (v *fileNew) encode(e *encoder) {
@@ -542,15 +550,15 @@ func (v *fileNew) decode(d *decoder) {
 // the files whose runs of these partitions it takes the place of; none for a
 // flush, whose runs leave the tail.
 type fileRuns struct {
-	id       queend.FileID
-	replaces []queend.FileID
-	runs     []placedRun
+	id       queend.FileID   `dump:"id"`
+	replaces []queend.FileID `dump:"replaces"`
+	runs     []placedRun     `dump:"runs"`
 }
 
 // placedRun is a run and whose it is.
 type placedRun struct {
-	partition queend.PartitionID
-	run       index.Run
+	partition queend.PartitionID `dump:"partition"`
+	run       index.Run          `dump:"run"`
 }
 
 func (v *fileRuns) encode(e *encoder) {
@@ -605,7 +613,9 @@ func decodeRun(d *decoder, id queend.FileID) index.Run {
 
 // fileGone retires a file that no partition needs any more. Runs in it stop
 // to exist.
-type fileGone struct{ id queend.FileID }
+type fileGone struct {
+	id queend.FileID `dump:"id"`
+}
 
 func (v *fileGone) encode(e *encoder) { e.byte(kindFileGone); e.uint(uint64(v.id)) }
 func (v *fileGone) decode(d *decoder) { v.id = queend.FileID(d.uint()) }
@@ -613,8 +623,8 @@ func (v *fileGone) decode(d *decoder) { v.id = queend.FileID(d.uint()) }
 // idsGone lets a partition forget the runs whose every offset is below the
 // given one: their messages are removed and their ids too old to matter.
 type idsGone struct {
-	partition queend.PartitionID
-	below     queend.Offset
+	partition queend.PartitionID `dump:"partition"`
+	below     queend.Offset      `dump:"below"`
 }
 
 func (v *idsGone) encode(e *encoder) {
@@ -629,7 +639,10 @@ func (v *idsGone) decode(d *decoder) {
 }
 
 // flagsSet sets the maintenance switches.
-type flagsSet struct{ maintenance, popMaintenance bool }
+type flagsSet struct {
+	maintenance    bool `dump:"maintenance"`
+	popMaintenance bool `dump:"popMaintenance"`
+}
 
 func (v *flagsSet) encode(e *encoder) {
 	e.byte(kindFlags)

@@ -4,8 +4,6 @@ import (
 	"encoding/hex"
 	"flag"
 	"fmt"
-	"os"
-	"path/filepath"
 	"reflect"
 	"strings"
 	"testing"
@@ -70,24 +68,9 @@ func encodeEvent(ev event) []byte {
 func TestBytesOfAnEventNeverChange(t *testing.T) {
 	var got strings.Builder
 	for _, ev := range exampleEvents() {
-		fmt.Fprintf(&got, "%s %s\n", strings.TrimPrefix(reflect.TypeOf(ev).String(), "*broker."), hex.EncodeToString(encodeEvent(ev)))
+		fmt.Fprintf(&got, "%s %s\n", eventName(ev), hex.EncodeToString(encodeEvent(ev)))
 	}
-	path := filepath.Join("testdata", "events.golden")
-	if *update {
-		if err := os.MkdirAll("testdata", 0o755); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(path, []byte(got.String()), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	want, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got.String() != string(want) {
-		t.Fatalf("events encode as\n%s\nnot as\n%s", got.String(), want)
-	}
+	wantGolden(t, "events.golden", got.String())
 }
 
 func TestEveryKindOfEventHasAnExample(t *testing.T) {

@@ -22,8 +22,8 @@ import (
 // file everything below pos. It changes in the record that stores what was
 // drained, so nothing is drained twice or left out, whatever the dedup window.
 type spoolPlace struct {
-	file uint64
-	pos  int64 // bytes
+	file uint64 `dump:"file"`
+	pos  int64  `dump:"pos"` // bytes
 }
 
 // from is where draining file n begins.

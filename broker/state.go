@@ -134,34 +134,34 @@ type facts struct {
 // A row without a lease, budget or delay has a nil lane, so that a million
 // idle ones stay small.
 type row struct {
-	group        queend.GroupID
-	committed    queend.Offset // every message at or below it is done
-	lastDelivery int64         // microseconds, for windowBuffer
-	settled      queend.ID     // the lease whose ack settled its whole batch last (R34)
-	settledFrom  queend.Offset // cursor before that ack; the batch was (settledFrom, settledTo]
-	settledTo    queend.Offset
-	lane         *lane
+	group        queend.GroupID `dump:"group"`
+	committed    queend.Offset  `dump:"committed"`    // every message at or below it is done
+	lastDelivery int64          `dump:"lastDelivery"` // microseconds, for windowBuffer
+	settled      queend.ID      `dump:"settled"`      // the lease whose ack settled its whole batch last (R34)
+	settledFrom  queend.Offset  `dump:"settledFrom"`  // cursor before that ack; the batch was (settledFrom, settledTo]
+	settledTo    queend.Offset  `dump:"settledTo"`
+	lane         *lane          `dump:"lane"`
 }
 
 // lane is what a row holds while work is in flight or was interrupted.
 type lane struct {
-	lease      queend.ID // zero: none. A lease in the past is dead but remembered
-	leaseUntil int64     // microseconds
-	batchEnd   queend.Offset
-	conflated  bool  // the leased batch is the newest of its span (R71)
-	claimed    int64 // when the lease began, microseconds
-	retry      int64 // charges of the budget (R29)
-	notBefore  int64 // spaced retries (A2): not offered before, microseconds; 0 none
+	lease      queend.ID     `dump:"lease"`      // zero: none. A lease in the past is dead but remembered
+	leaseUntil int64         `dump:"leaseUntil"` // microseconds
+	batchEnd   queend.Offset `dump:"batchEnd"`
+	conflated  bool          `dump:"conflated"` // the leased batch is the newest of its span (R71)
+	claimed    int64         `dump:"claimed"`   // when the lease began, microseconds
+	retry      int64         `dump:"retry"`     // charges of the budget (R29)
+	notBefore  int64         `dump:"notBefore"` // spaced retries (A2): not offered before, microseconds; 0 none
 	// The last delivered span and how often one beginning in it was delivered
 	// (R10, A3); attempts 0: no delivery since the last clean start.
-	attemptStart queend.Offset
-	attemptEnd   queend.Offset
-	attempts     int64
+	attemptStart queend.Offset `dump:"attemptStart"`
+	attemptEnd   queend.Offset `dump:"attemptEnd"`
+	attempts     int64         `dump:"attempts"`
 	// While isolate is above the cursor, messages at or below it go out one
 	// per batch (A3); headAttempts counts deliveries of offset committed+1.
-	isolate      queend.Offset
-	headOffset   queend.Offset
-	headAttempts int64
+	isolate      queend.Offset `dump:"isolate"`
+	headOffset   queend.Offset `dump:"headOffset"`
+	headAttempts int64         `dump:"headAttempts"`
 }
 
 // group is a consumer group on one queue, from its first pop on (R40).
@@ -187,9 +187,10 @@ type group struct {
 
 // labelKey names a durable discovery registration.
 type labelKey struct {
-	tenant          queend.ID
-	namespace, task string
-	group           string
+	tenant    queend.ID `dump:"tenant"`
+	namespace string    `dump:"namespace"`
+	task      string    `dump:"task"`
+	group     string    `dump:"group"`
 }
 
 // label registers a group on every queue that matches, also later ones.
