@@ -328,7 +328,7 @@ func (r *request) partitionLiveness() {
 	defer cancel()
 	byName, err := r.queuesByName(ctx)
 	if err != nil {
-		r.unmanaged(err, "liveness")
+		r.refuse(err, "liveness")
 		return
 	}
 	rows := []livenessRow{}

@@ -56,7 +56,7 @@ func (r *request) backup() {
 		r.ctx.SetContentType("application/x-tar")
 		r.ctx.SetBodyStream(&backupBody{out, r.ctx.Conn()}, -1)
 	case err := <-failed:
-		r.unmanaged(err, "backup")
+		r.refuse(err, "backup")
 	}
 }
 

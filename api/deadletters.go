@@ -42,7 +42,7 @@ func (r *request) deadLetters() {
 	defer cancel()
 	page, err := r.broker.DeadLetters(ctx, chosen)
 	if err != nil {
-		r.unmanaged(err, "dlq")
+		r.refuse(err, "dlq")
 		return
 	}
 	r.stream(fasthttp.StatusOK, "dlq", func(_ context.Context, o *output) error {
@@ -130,7 +130,7 @@ func (r *request) deleteMessage() {
 		ctx, cancel := r.within()
 		defer cancel()
 		if removed, err = r.broker.DeleteAddress(ctx, r.tenant, id, []byte(txn)); err != nil {
-			r.unmanaged(err, "delete")
+			r.refuse(err, "delete")
 			return
 		}
 	}
@@ -193,7 +193,7 @@ func (r *request) deleteDeadLetter() {
 		ctx, cancel := r.within()
 		defer cancel()
 		if found, err = r.broker.DeleteDeadLetter(ctx, r.tenant, id); err != nil {
-			r.unmanaged(err, "delete")
+			r.refuse(err, "delete")
 			return
 		}
 	}
@@ -240,7 +240,7 @@ func (r *request) purgeDeadLetters() {
 		out.Deleted, err = r.broker.DeleteDeadLetters(ctx, chosen)
 	}
 	if err != nil {
-		r.unmanaged(err, "delete")
+		r.refuse(err, "delete")
 		return
 	}
 	if chosen.Group != "" {

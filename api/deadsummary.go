@@ -107,7 +107,7 @@ func (r *request) deadSignatures() {
 	defer cancel()
 	page, err := r.sampleDead(ctx, queue)
 	if err != nil {
-		r.unmanaged(err, "dlq signatures")
+		r.refuse(err, "dlq signatures")
 		return
 	}
 	r.answer(fasthttp.StatusOK, signaturesPage{*queue, page.Total, len(page.Letters), signaturesOf(page.Letters)})

@@ -121,7 +121,7 @@ func (r *request) fetch() {
 	defer cancel()
 	out, err := r.broker.Fetch(ctx, q)
 	if err != nil {
-		r.unmanaged(err, "fetch")
+		r.refuse(err, "fetch")
 		return
 	}
 	r.stream(fasthttp.StatusOK, "fetch", func(_ context.Context, o *output) error {
@@ -216,7 +216,7 @@ func (r *request) fetchOffsets() {
 	defer cancel()
 	out, err := r.broker.FetchOffsets(ctx, r.tenant, entries)
 	if err != nil {
-		r.unmanaged(err, "fetch offsets")
+		r.refuse(err, "fetch offsets")
 		return
 	}
 	r.json(fasthttp.StatusOK, func(dst []byte) []byte {
@@ -295,7 +295,7 @@ func (r *request) partitionsChanged() {
 	defer cancel()
 	safe, out, err := r.broker.PartitionsChanged(ctx, r.tenant, entries)
 	if err != nil {
-		r.unmanaged(err, "partitions changed")
+		r.refuse(err, "partitions changed")
 		return
 	}
 	r.stream(fasthttp.StatusOK, "partitions changed", func(_ context.Context, o *output) error {

@@ -43,7 +43,7 @@ func (r *request) setSubscription() {
 	group := r.group()
 	rows, err := r.broker.SetSubscription(ctx, r.tenant, group, at)
 	if err != nil {
-		r.unmanaged(err, "subscription")
+		r.refuse(err, "subscription")
 		return
 	}
 	r.answer(fasthttp.StatusOK, subscriptionSet{true, group, text, rows})
@@ -118,7 +118,7 @@ func (r *request) seekQueue() {
 	res, err := r.broker.Seek(ctx, broker.SeekRequest{Tenant: r.tenant, Group: group, Queue: queue, To: seek.SeekTarget})
 	switch {
 	case err != nil:
-		r.unmanaged(err, "seek")
+		r.refuse(err, "seek")
 	case res.Partitions == 0:
 		r.answer(fasthttp.StatusNotFound, noQueueToSeek{false, "Queue not found or has no partitions", group, queue, 0})
 	default:
@@ -159,7 +159,7 @@ func (r *request) seekPartition() {
 	res, err := r.broker.Seek(ctx, broker.SeekRequest{Tenant: r.tenant, Group: group, Queue: queue, Partition: &partition, To: seek.SeekTarget})
 	switch {
 	case err != nil:
-		r.unmanaged(err, "seek")
+		r.refuse(err, "seek")
 	case res.Partitions == 0:
 		r.answer(fasthttp.StatusNotFound, noPartitionToSeek{false, "Partition not found"})
 	default:
@@ -195,7 +195,7 @@ func (r *request) deleteGroupOn(queue *string) {
 	group := r.group()
 	n, err := r.broker.DeleteGroup(ctx, r.tenant, group, queue, metadata)
 	if err != nil {
-		r.unmanaged(err, "delete")
+		r.refuse(err, "delete")
 		return
 	}
 	r.answer(fasthttp.StatusOK, groupDeleted{true, group, queue, n, metadata})

@@ -82,7 +82,7 @@ func (r *request) lagging() {
 	defer cancel()
 	rows, total, err := r.broker.LaggingPage(ctx, r.tenant, least*broker.Second, page)
 	if err != nil {
-		r.unmanaged(err, "lagging")
+		r.refuse(err, "lagging")
 		return
 	}
 	r.setHeader("X-Total-Count", strconv.Itoa(total))

@@ -65,7 +65,7 @@ func (r *request) importState() {
 	defer cancel()
 	out, err := r.broker.Import(ctx, in)
 	if err != nil {
-		r.unmanaged(err, "import")
+		r.refuse(err, "import")
 		return
 	}
 	r.answer(fasthttp.StatusOK, imported{true, out.Groups, out.Cursors, out.Letters, out.Known, out.Missed})

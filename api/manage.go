@@ -31,17 +31,6 @@ func (r *request) answer(status int, value any) {
 	})
 }
 
-// unmanaged answers for a management call that failed: as a refusal asks for,
-// else 404 when the text says that something was not found, else 500.
-func (r *request) unmanaged(err error, operation string) {
-	var refused *broker.Refusal
-	if !errors.As(err, &refused) && strings.Contains(strings.ToLower(err.Error()), "not found") {
-		r.fail(fasthttp.StatusNotFound, string(broker.CodeNotFound), err.Error())
-		return
-	}
-	r.refuse(err, operation)
-}
-
 // badQuery reports whether a parameter is not of its type, and answers then.
 func (r *request) badQuery() bool {
 	err := r.query.err()

@@ -36,7 +36,7 @@ func (r *request) messages() {
 	defer cancel()
 	page, err := r.broker.Messages(ctx, chosen)
 	if err != nil {
-		r.unmanaged(err, "messages")
+		r.refuse(err, "messages")
 		return
 	}
 	r.stream(fasthttp.StatusOK, "messages", func(_ context.Context, o *output) error {
@@ -114,7 +114,7 @@ func (r *request) message() {
 	defer cancel()
 	d, err := r.broker.MessageByAddress(ctx, r.tenant, r.param("pid"), []byte(r.param("txn")))
 	if err != nil {
-		r.unmanaged(err, "message")
+		r.refuse(err, "message")
 		return
 	}
 	r.json(fasthttp.StatusOK, func(dst []byte) []byte { return appendMessageDetail(dst, d) })

@@ -227,7 +227,7 @@ func residentMemory() int64 {
 func (r *request) prometheus() {
 	page, err := r.server.scrape()
 	if err != nil {
-		r.unmanaged(err, "metrics")
+		r.refuse(err, "metrics")
 		return
 	}
 	r.ctx.SetStatusCode(fasthttp.StatusOK)

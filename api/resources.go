@@ -48,7 +48,7 @@ func (r *request) queues() {
 	defer cancel()
 	found, err := r.broker.ListQueues(ctx, chosen)
 	if err != nil {
-		r.unmanaged(err, "queues")
+		r.refuse(err, "queues")
 		return
 	}
 	rows := make([]queueRow, len(found))
@@ -185,7 +185,7 @@ func (r *request) overview() {
 	defer cancel()
 	o, err := r.broker.Overview(ctx, r.tenant)
 	if err != nil {
-		r.unmanaged(err, "overview")
+		r.refuse(err, "overview")
 		return
 	}
 	r.answer(fasthttp.StatusOK, overviewPage{
@@ -228,7 +228,7 @@ func (r *request) labels(list, name string, read func(context.Context, queend.ID
 	defer cancel()
 	rows, err := read(ctx, r.tenant)
 	if err != nil {
-		r.unmanaged(err, list)
+		r.refuse(err, list)
 		return
 	}
 	rows = rows[min(page.Offset, len(rows)):min(page.Offset+page.Limit, len(rows))]
@@ -276,7 +276,7 @@ func (r *request) busyPartitions() {
 	defer cancel()
 	found, err := r.broker.Partitions(ctx, r.tenant, queue, offset+limit)
 	if err != nil {
-		r.unmanaged(err, "partitions")
+		r.refuse(err, "partitions")
 		return
 	}
 	found = found[min(offset, len(found)):]

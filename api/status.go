@@ -130,12 +130,12 @@ func (r *request) status() {
 	defer cancel()
 	rows, err := r.queuesByName(ctx)
 	if err != nil {
-		r.unmanaged(err, "status")
+		r.refuse(err, "status")
 		return
 	}
 	dead, err := r.summarizeDead(ctx)
 	if err != nil {
-		r.unmanaged(err, "status")
+		r.refuse(err, "status")
 		return
 	}
 	t := totalOf(points)

@@ -57,7 +57,7 @@ func (r *request) statusQueues() {
 	defer cancel()
 	found, err := r.broker.ListQueues(ctx, chosen)
 	if err != nil {
-		r.unmanaged(err, "status")
+		r.refuse(err, "status")
 		return
 	}
 	rows := make([]statusQueuesRow, len(found))

@@ -126,7 +126,7 @@ func (r *request) stream(status int, operation string, write func(ctx context.Co
 	case io.EOF:
 		r.json(status, func(dst []byte) []byte { return append(dst, body.chunk...) })
 	default:
-		r.unmanaged(body.err, operation)
+		r.refuse(body.err, operation)
 	}
 	body.end()
 }

@@ -6,11 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net/http"
 	"strings"
 	"testing"
 
 	"github.com/valyala/fasthttp"
+
+	"queend/broker"
 )
 
 // pushWide pushes one message to each of n partitions, named p0 and so on.
@@ -122,5 +125,19 @@ func TestAnAnswerThatFailsHalfwayDoesNotLookComplete(t *testing.T) {
 	}
 	if err := late.CloseBodyStream(); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestAnIOErrorThatSaysNotFoundIs500(t *testing.T) {
+	h := served(t)
+	for want, failure := range map[int]error{
+		http.StatusInternalServerError: &fs.PathError{Op: "read", Path: "segments/7", Err: errors.New("sector not found")},
+		http.StatusNotFound:            fmt.Errorf("listing: %w", &broker.Refusal{Code: broker.CodeNotFound, Text: "no such queue"}),
+	} {
+		r := &request{ctx: &fasthttp.RequestCtx{}, server: h.server}
+		r.stream(http.StatusOK, "listing", func(context.Context, *output) error { return failure })
+		if got := r.ctx.Response.StatusCode(); got != want {
+			t.Errorf("%v: status %d, want %d", failure, got, want)
+		}
 	}
 }

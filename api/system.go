@@ -47,7 +47,7 @@ func (r *request) maintenance() {
 	defer cancel()
 	s, err := r.broker.MaintenanceStatus(ctx)
 	if err != nil {
-		r.unmanaged(err, "maintenance")
+		r.refuse(err, "maintenance")
 		return
 	}
 	r.answer(fasthttp.StatusOK, maintenancePage{s.Maintenance, s.PopMaintenance, s.Buffered, s.Healthy, bufferStatsOf(&s)})
@@ -94,7 +94,7 @@ func (r *request) setMaintenance() {
 	defer cancel()
 	s, err := r.broker.SetMaintenance(ctx, on)
 	if err != nil {
-		r.unmanaged(err, "maintenance")
+		r.refuse(err, "maintenance")
 		return
 	}
 	message := "Maintenance mode DISABLED. Background processor will drain buffer to DB."
@@ -110,7 +110,7 @@ func (r *request) popMaintenance() {
 	defer cancel()
 	s, err := r.broker.MaintenanceStatus(ctx)
 	if err != nil {
-		r.unmanaged(err, "maintenance")
+		r.refuse(err, "maintenance")
 		return
 	}
 	message := "Pop maintenance mode is OFF. Normal operation."
@@ -130,7 +130,7 @@ func (r *request) setPopMaintenance() {
 	defer cancel()
 	s, err := r.broker.SetPopMaintenance(ctx, on)
 	if err != nil {
-		r.unmanaged(err, "maintenance")
+		r.refuse(err, "maintenance")
 		return
 	}
 	message := "Pop maintenance mode DISABLED. Normal operation resumed."
@@ -165,7 +165,7 @@ func (r *request) sharedState() {
 	defer cancel()
 	s, err := r.broker.MaintenanceStatus(ctx)
 	if err != nil {
-		r.unmanaged(err, "shared state")
+		r.refuse(err, "shared state")
 		return
 	}
 	r.answer(fasthttp.StatusOK, sharedStatePage{false, "single_node_segments_broker", s.Maintenance, s.PopMaintenance})

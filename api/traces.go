@@ -48,7 +48,7 @@ func (r *request) recordTrace() {
 	defer cancel()
 	id, err := r.broker.RecordTrace(ctx, r.tenant, e)
 	if err != nil {
-		r.unmanaged(err, "trace")
+		r.refuse(err, "trace")
 		return
 	}
 	r.json(fasthttp.StatusCreated, func(dst []byte) []byte {
@@ -168,7 +168,7 @@ func (r *request) traceNames() {
 	defer cancel()
 	page, err := r.broker.TraceNames(ctx, r.tenant, limit, offset)
 	if err != nil {
-		r.unmanaged(err, "trace names")
+		r.refuse(err, "trace names")
 		return
 	}
 	r.json(fasthttp.StatusOK, func(dst []byte) []byte {

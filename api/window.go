@@ -80,7 +80,7 @@ func (r *request) scanTraffic(w *window, visit func(*broker.QueueSeries)) bool {
 		return nil
 	})
 	if err != nil {
-		r.unmanaged(err, "history")
+		r.refuse(err, "history")
 	}
 	return err == nil
 }
