@@ -2,6 +2,7 @@ package api
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"flag"
@@ -10,15 +11,16 @@ import (
 	"os"
 	"reflect"
 	"regexp"
-	"runtime"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
+	"unicode"
 
 	"github.com/getkin/kin-openapi/openapi3"
 
 	"queend"
+	"queend/broker"
 )
 
 var updateDocument = flag.Bool("update", false, "write openapi.json")
@@ -139,7 +141,7 @@ func (s *schemas) operation(r *route, o *operation, text routeText) map[string]a
 	if text.role != roles.word {
 		s.t.Errorf("%s %s: docs/api.md says [%s], the table of routes means [%s]", r.method, r.pattern, text.role, roles.word)
 	}
-	out := map[string]any{"operationId": handlerName(r.handler), "description": text.about, "tags": []string{text.section}}
+	out := map[string]any{"operationId": o.id, "description": text.about, "tags": []string{text.section}}
 	if r.level == levelPublic {
 		out["security"] = []any{}
 	} else {
@@ -210,12 +212,6 @@ func (s *schemas) content(media mediaOf, value any) map[string]any {
 		schema["format"] = "binary"
 	}
 	return map[string]any{string(media): map[string]any{"schema": schema}}
-}
-
-// handlerName is the name of the method that answers a route.
-func handlerName(handler func(*request)) string {
-	name := runtime.FuncForPC(reflect.ValueOf(handler).Pointer()).Name()
-	return name[strings.LastIndexByte(name, '.')+1:]
 }
 
 // routeText is what docs/api.md says of a route.
@@ -298,13 +294,17 @@ func (s *schemas) of(t reflect.Type) map[string]any {
 	return nil
 }
 
+// publishedNames are the components that are not named after their Go types. Generated
+// clients use these names, so they must not change when a type is renamed.
+var publishedNames = map[string]string{}
+
 var notInNames = regexp.MustCompile(`\W`)
 
 func (s *schemas) structOf(t reflect.Type) map[string]any {
 	if t.Name() == "" {
 		return s.fields(t)
 	}
-	name := notInNames.ReplaceAllString(t.Name(), "")
+	name := cmp.Or(publishedNames[t.Name()], notInNames.ReplaceAllString(t.Name(), ""))
 	name = strings.ToUpper(name[:1]) + name[1:]
 	if other := s.types[name]; other != nil && other != t {
 		s.t.Fatalf("%v and %v would both be %s", other, t, name)
@@ -344,23 +344,44 @@ func (s *schemas) fields(t reflect.Type) map[string]any {
 	return out
 }
 
-// optionRow is a row of the broker's table of options.
-var optionRow = regexp.MustCompile(`\{name: "(\w+)", (number|toggle): .*\}(, hidden: true)?\},`)
-
-// options are those of a queue: all of them in an answer but the hidden ones.
-func (s *schemas) options(answer bool) map[string]any {
-	source, err := os.ReadFile("../broker/configure.go")
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	properties := map[string]any{"namespace": map[string]any{"type": "string"}, "task": map[string]any{"type": "string"}}
-	required := []string{"namespace", "task"}
-	for _, m := range optionRow.FindAllStringSubmatch(string(source), -1) {
-		kind := map[string]string{"number": "integer", "toggle": "boolean"}[m[2]]
-		properties[m[1]] = map[string]any{"type": kind}
-		if m[3] == "" {
-			required = append(required, m[1])
+// optionName returns the JSON name of a field of broker.Options, which is its name in
+// lower camel case.
+func optionName(field string) string {
+	name := []byte(strings.ToLower(field))
+	isLower := func(i int) bool { return i < len(field) && unicode.IsLower(rune(field[i])) }
+	for i := 1; i < len(field); i++ {
+		if isLower(i-1) || isLower(i+1) {
+			name[i] = field[i]
 		}
+	}
+	return string(name)
+}
+
+// defaultOptions returns the options that a broker shows for a queue configured without any.
+func defaultOptions(t *testing.T) []broker.OptionValue {
+	t.Helper()
+	configured, err := served(t).server.broker.Load().Configure(t.Context(), broker.Configure{Queue: "q"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return configured.Options
+}
+
+// options returns the schema of a queue's options, one for each field of broker.Options.
+// A response always has those that are shown at their defaults.
+func (s *schemas) options(answer bool) map[string]any {
+	properties := map[string]any{"namespace": map[string]any{"type": "string"}, "task": map[string]any{"type": "string"}}
+	for field := range reflect.TypeFor[broker.Options]().Fields() {
+		name := optionName(field.Name)
+		kind := map[broker.OptionKind]string{broker.OptionInt: "integer", broker.OptionBool: "boolean"}[broker.KindOf(name)]
+		if kind == "" {
+			s.t.Fatalf("broker.Options.%s: there is no option %s", field.Name, name)
+		}
+		properties[name] = map[string]any{"type": kind}
+	}
+	required := []string{"namespace", "task"}
+	for _, o := range defaultOptions(s.t) {
+		required = append(required, o.Name)
 	}
 	out := map[string]any{"type": "object", "properties": properties}
 	if !answer {
@@ -370,7 +391,7 @@ func (s *schemas) options(answer bool) map[string]any {
 		return out // no component: the object itself may be null
 	}
 	slices.Sort(required)
-	out["required"] = required
+	out["required"] = slices.Compact(required)
 	s.components["QueueOptions"] = out
 	return map[string]any{"$ref": "#/components/schemas/QueueOptions"}
 }
