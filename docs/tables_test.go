@@ -1,6 +1,7 @@
 package docs
 
 import (
+	"encoding/json"
 	"fmt"
 	"io/fs"
 	"os"
@@ -71,18 +72,15 @@ func settingsTable(t *testing.T) string {
 }
 
 func TestEveryRouteIsInAPI(t *testing.T) {
-	files, err := filepath.Glob("../api/*.go")
-	if err != nil {
+	// The tests of package api keep this document equal to the route table.
+	var document struct{ Paths map[string]map[string]any }
+	if err := json.Unmarshal([]byte(read(t, "../api/openapi.json")), &document); err != nil {
 		t.Fatal(err)
 	}
 	code := map[string]bool{}
-	inCode := regexp.MustCompile(`\{"(GET|POST|DELETE|PUT)", "(/[^"]*)", level`)
-	for _, path := range files {
-		if strings.HasSuffix(path, "_test.go") {
-			continue
-		}
-		for _, m := range inCode.FindAllStringSubmatch(read(t, path), -1) {
-			code[m[1]+" "+m[2]] = true
+	for path, methods := range document.Paths {
+		for method := range methods {
+			code[strings.ToUpper(method)+" "+strings.NewReplacer("{", ":", "}", "").Replace(path)] = true
 		}
 	}
 	page := map[string]bool{}
