@@ -1,0 +1,44 @@
+package cli
+
+import (
+	"errors"
+	"net/http"
+
+	"queend/client"
+)
+
+// batchLimit is how many items one request may carry; 0 is no limit. It adapts
+// to the body limit of the broker or of a proxy, which a client cannot ask for.
+type batchLimit int
+
+// send sends n items in order, in as many requests as it takes: request sends
+// those from index from up to to. A 413 stored nothing, so the same items are
+// sent again in halves. With an error comes the index of the first unsent item.
+func (l *batchLimit) send(n int, request func(from, to int) error) (int, error) {
+	// Grow again, in case only a few large items made the limit shrink.
+	if *l > 0 && int(*l) < n {
+		*l += *l/4 + 1
+	}
+	for from := 0; ; {
+		to := n
+		if *l > 0 {
+			to = min(n, from+int(*l))
+		}
+		switch err := request(from, to); {
+		case hasStatus(err, http.StatusRequestEntityTooLarge) && to-from > 1:
+			*l = batchLimit((to - from) / 2)
+		case err != nil:
+			return from, err
+		case to == n:
+			return n, nil
+		default:
+			from = to
+		}
+	}
+}
+
+// hasStatus reports whether err is a refusal with an HTTP status.
+func hasStatus(err error, status int) bool {
+	var refusal *client.Error
+	return errors.As(err, &refusal) && refusal.Status == status
+}

@@ -1,0 +1,50 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+)
+
+// exportMarks follows the marks on the first and the last line of exports, to
+// notice one that was cut. The input may be several exports in a row, and lines
+// without any mark, which is what earlier versions and other tools write.
+type exportMarks struct {
+	partial  bool // missing marks are accepted
+	open     bool // a first line has been seen, and its last line not yet
+	unmarked bool // there were lines outside of marks
+	lines    int  // since the latest first line
+	lacking  int  // lines that are missing between a first and a last one
+}
+
+// see takes the next line.
+func (m *exportMarks) see(v *exported) error {
+	switch {
+	case m.partial:
+	case v.First && m.open:
+		return errors.New("another export starts here, and the one before it is cut off")
+	case v.Last && !v.First && !m.open:
+		return errors.New("the export is incomplete: its first line is missing; -partial accepts that")
+	}
+	if m.lines++; v.First {
+		m.lines = 1
+	}
+	m.lacking += max(v.Lines-m.lines, 0)
+	m.unmarked = m.unmarked || !m.open && !v.First
+	m.open = (m.open || v.First) && !v.Last
+	return nil
+}
+
+// end is called at the end of the input, with the place of its last line, ""
+// when it had none.
+func (m *exportMarks) end(last string) error {
+	switch {
+	case m.partial:
+	case last == "":
+		return errors.New("the input is empty; the export may have failed")
+	case m.open:
+		return fmt.Errorf("the export is incomplete: it is cut off after %s; import the whole export, or accept this part with -partial", last)
+	case m.lacking > 0:
+		return fmt.Errorf("the export is incomplete: it lacks %d of its lines; import the whole export, or accept this part with -partial", m.lacking)
+	}
+	return nil
+}

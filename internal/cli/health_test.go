@@ -1,0 +1,53 @@
+package cli
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"strings"
+	"testing"
+
+	"queend/internal/exit"
+)
+
+func TestHealthFindsTheBrokerOfItsEnvironment(t *testing.T) {
+	for _, c := range []struct {
+		status, code int
+		body         string
+		tls          bool
+	}{
+		{200, exit.OK, `{"status":"healthy"}`, false}, {200, exit.OK, `{"status":"degraded"}`, true},
+		{503, exit.Failure, `{"status":"unhealthy"}`, false}, {200, exit.Failure, `<html>`, false},
+	} {
+		server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { http.Error(w, c.body, c.status) }))
+		var environ []string
+		if c.tls {
+			server.StartTLS()
+			environ = []string{"QUEEN_TLS_CERT=cert.pem", "QUEEN_BIND_ADDR=::"}
+		} else {
+			server.Start()
+		}
+		u, err := url.Parse(server.URL)
+		if err != nil {
+			t.Fatal(err)
+		}
+		code, out, said := start(t, append(environ, "PORT="+u.Port()+"\r"), "health", "-json")
+		if code != c.code || strings.TrimSpace(out) != c.body && said == "" {
+			t.Errorf("%+v: exit %d, %q, %q", c, code, out, said)
+		}
+		server.Close()
+	}
+}
+
+func TestHealthSaysThatTheDiskGateRefusesPushes(t *testing.T) {
+	for _, full := range []bool{true, false} {
+		body := fmt.Sprintf(`{"status":"healthy","disk":{"usedPct":97.25,"full":%t}}`, full)
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { http.Error(w, body, http.StatusOK) }))
+		code, out, said := start(t, nil, "health", "-url", server.URL)
+		if code != exit.OK || out != "healthy\n" || strings.Contains(said, "pushes are refused") != full || strings.Contains(said, "97") != full {
+			t.Errorf("%s: exit %d, %q, %q", body, code, out, said)
+		}
+		server.Close()
+	}
+}

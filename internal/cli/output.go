@@ -1,0 +1,126 @@
+package cli
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"queend/internal/exit"
+)
+
+// checkedWriter remembers the first failed write and fails all later ones, so
+// that commands print without checking each call and the failure is still
+// reported, once, by console.execute.
+type checkedWriter struct {
+	w   io.Writer
+	err error
+}
+
+func (w *checkedWriter) Write(p []byte) (n int, err error) {
+	if w.err == nil {
+		n, w.err = w.w.Write(p)
+	}
+	return n, w.err
+}
+
+// execute runs a command. It fails when the command's output could not be
+// written, for example to a full disk.
+func (c *console) execute(cmd command, args []string) int {
+	c.stdout = &checkedWriter{w: c.stdout}
+	code := cmd.run(args, c)
+	err := c.outputErr()
+	if err == nil {
+		return code
+	}
+	c.say(strings.TrimSpace("queend "+cmd.name), "the output is incomplete: %v", err)
+	if code == exit.OK {
+		return exit.Failure
+	}
+	return code
+}
+
+// outputErr is the first failed write to the standard output. Commands that
+// would otherwise go on for long stop at it.
+func (c *console) outputErr() error {
+	if w, ok := c.stdout.(*checkedWriter); ok {
+		return w.err
+	}
+	return nil
+}
+
+// printf writes to the standard output.
+func (c *console) printf(format string, args ...any) {
+	fmt.Fprintf(c.stdout, format, args...) // execute reports it
+}
+
+// say writes one line to the standard error, in the name of a command. The
+// arguments may contain users' text.
+func (c *console) say(name, format string, args ...any) {
+	line := strings.ReplaceAll(fmt.Sprintf(format, args...), "\n", "; ") // errors.Join separates by line feeds
+	fmt.Fprintf(c.stderr, "%s: %s\n", name, clean(line))                 // there is nowhere left to report it
+}
+
+// note is say in the name of this command.
+func (f *flags) note(format string, args ...any) { f.c.say(f.Name(), format, args...) }
+
+// disturbs reports whether a terminal would act on r instead of showing it:
+// control characters, line separators, and marks that reorder text.
+func disturbs(r rune) bool {
+	return unicode.In(r, unicode.Cc, unicode.Zl, unicode.Zp, unicode.Bidi_Control)
+}
+
+// clean makes users' text safe for a terminal. It writes the escapes of JSON,
+// so compact JSON stays valid and keeps its meaning. A byte that is not UTF-8
+// becomes \xNN.
+func clean(s string) string {
+	if !strings.ContainsFunc(s, disturbs) && utf8.ValidString(s) {
+		return s
+	}
+	var out []byte
+	for len(s) > 0 {
+		r, size := utf8.DecodeRuneInString(s)
+		switch i := strings.IndexRune("\n\r\t", r); {
+		case i >= 0:
+			out = append(out, '\\', "nrt"[i])
+		case r == utf8.RuneError && size == 1:
+			out = fmt.Appendf(out, `\x%02x`, s[0])
+		case disturbs(r):
+			out = fmt.Appendf(out, `\u%04x`, r)
+		default:
+			out = append(out, s[:size]...)
+		}
+		s = s[size:]
+	}
+	return string(out)
+}
+
+// jsonLine encodes v as one line that is safe for a terminal, without a line end.
+func jsonLine(v any) (string, error) {
+	var buf bytes.Buffer
+	e := json.NewEncoder(&buf)
+	e.SetEscapeHTML(false)
+	err := e.Encode(v)
+	return clean(strings.ToValidUTF8(strings.TrimSuffix(buf.String(), "\n"), "\ufffd")), err
+}
+
+// printJSON prints one object on a line. w is the standard output of a console.
+func printJSON(w io.Writer, v any) {
+	line, err := jsonLine(v)
+	if err != nil {
+		panic(fmt.Sprintf("%T cannot be encoded: %v", v, err))
+	}
+	fmt.Fprintln(w, line) // execute reports it
+}
+
+// compact puts a payload on one line; the broker stores it as it was sent.
+func compact(payload json.RawMessage) string {
+	var buf bytes.Buffer
+	if err := json.Compact(&buf, payload); err != nil {
+		return string(payload)
+	}
+	return buf.String()
+}

@@ -1,0 +1,310 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"net/http"
+	"os"
+	"os/signal"
+	"slices"
+	"syscall"
+	"time"
+
+	"queend/client"
+	"queend/internal/exit"
+)
+
+// tailer follows the messages of a queue by offset.
+type tailer struct {
+	*remote
+	queue, partition string
+	n, count         int
+	once             bool
+	places           map[string]*tailPlace // by partition
+	names            []string              // of them, in the order they were met
+	printed          int
+	gone             bool // the queue is known not to exist at the moment
+}
+
+// tailPlace is how far a partition has been read.
+type tailPlace struct {
+	next int64     // where to read on
+	seen time.Time // when the message before next was stored; zero if it is not retained
+}
+
+// tailWait is how long one request waits for new messages, and so how late a
+// new partition may be met.
+const tailWait = 2 * time.Second
+
+// maxPositions is how many partitions one request may read.
+const maxPositions = 1024
+
+// tail prints the newest messages of a queue and those that come.
+func tail(args []string, c *console) int {
+	t := &tailer{places: map[string]*tailPlace{}}
+	t.remote = newRemote(c, "tail", "QUEUE", "Prints the last messages of each partition of a queue, then new ones as they\n"+
+		"come, until interrupted. It claims nothing and moves no cursor.")
+	t.StringVar(&t.partition, "partition", "", "only this partition")
+	t.IntVar(&t.n, "n", 10, "how many stored messages of each partition to begin with")
+	t.IntVar(&t.count, "count", 0, "end after so many messages; 0: never")
+	t.BoolVar(&t.once, "once", false, "end when there are no more")
+	if code, ok := t.connect(args, 1, 1); !ok {
+		return code
+	}
+	if err := cmp.Or(inRange("n", t.n, 0, math.MaxInt32), inRange("count", t.count, 0, math.MaxInt32)); err != nil {
+		return t.misused(err)
+	}
+	t.queue = t.Arg(0)
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	err := t.follow(ctx)
+	if err != nil && ctx.Err() == nil {
+		return t.queueFailed(t.queue, err)
+	}
+	if t.once && t.printed == 0 {
+		t.explainEmpty("messages", t.queue, t.partition)
+	}
+	return exit.OK
+}
+
+func (t *tailer) follow(ctx context.Context) error {
+	for first := true; ; first = false {
+		if err := t.discover(ctx, first); err != nil {
+			return err
+		}
+		if first && !t.once {
+			if text := t.missing(t.queue, t.partition); text != "" {
+				t.note("%s; waiting for it", text)
+				t.gone = true
+			}
+			t.notePauses()
+		}
+		n, err := t.round(ctx)
+		if err != nil {
+			return err
+		}
+		if n < 0 || t.once && n == 0 || t.c.outputErr() != nil {
+			return nil
+		}
+	}
+}
+
+// discover learns which partitions there are. Those met later are read from
+// their first message on.
+func (t *tailer) discover(ctx context.Context, first bool) error {
+	names := []string{t.partition}
+	if t.partition == "" {
+		bounded, cancel := context.WithTimeout(ctx, *t.timeout)
+		q, err := t.Queue(bounded, t.queue)
+		cancel()
+		if hasStatus(err, http.StatusNotFound) && !first {
+			t.noteGone()
+		} else if err != nil {
+			return err
+		}
+		names = names[:0]
+		for _, p := range q.Partitions {
+			names = append(names, p.Name)
+		}
+	}
+	var fresh []string
+	for _, name := range names {
+		if t.places[name] == nil {
+			t.places[name] = &tailPlace{}
+			fresh = append(fresh, name)
+		}
+	}
+	t.names = append(t.names, fresh...)
+	for chunk := range slices.Chunk(fresh, maxPositions) {
+		if err := t.position(ctx, chunk, first); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// position sets where partitions are read from: their start, or their last n
+// messages, in which case it looks up the time of the message before those.
+func (t *tailer) position(ctx context.Context, names []string, lastOnly bool) error {
+	found, err := t.read(ctx, names, 1, 0)
+	if err != nil {
+		return err
+	}
+	var inside []string
+	for i, f := range found {
+		at := t.places[names[i]]
+		at.next = f.LogStartOffset
+		if before := f.HighWatermark - int64(t.n) - 1; lastOnly && before >= at.next {
+			at.next, inside = before, append(inside, names[i])
+		}
+	}
+	// An answer is bounded in bytes, so it may leave partitions for the next one.
+	for len(inside) > 0 {
+		if found, err = t.read(ctx, inside, 1, 0); err != nil {
+			return err
+		}
+		var left []string
+		for i, f := range found {
+			if at := t.places[inside[i]]; len(f.Records) > 0 {
+				at.advance(&f.Records[0])
+			} else if f.Error == "" && f.HighWatermark > at.next {
+				left = append(left, inside[i])
+			}
+		}
+		if len(left) == len(inside) {
+			return errors.New("the broker sends no messages although it has some")
+		}
+		inside = left
+	}
+	return nil
+}
+
+// advance moves past a message.
+func (p *tailPlace) advance(rec *client.Record) {
+	p.next = rec.Offset + 1
+	if stored, err := time.Parse(time.RFC3339Nano, rec.Time); err == nil {
+		p.seen = stored
+	}
+}
+
+// read fetches from partitions at their places, and returns one result for each.
+func (t *tailer) read(ctx context.Context, names []string, maxBytes int64, wait time.Duration) ([]client.Fetched, error) {
+	from := make([]client.Position, len(names))
+	for i, name := range names {
+		from[i] = client.Position{Queue: t.queue, Partition: name, Offset: t.places[name].next, MaxBytes: maxBytes}
+	}
+	ctx, cancel := context.WithTimeout(ctx, *t.timeout+wait)
+	defer cancel()
+	found, err := t.Fetch(ctx, from, wait)
+	if err == nil && len(found) != len(from) {
+		err = fmt.Errorf("%d answers about %d partitions", len(found), len(from))
+	}
+	return found, err
+}
+
+// rewind finds the partitions that were deleted and made anew, and moves their
+// places back. Offsets cannot tell, as they start over. But a message that is
+// newer than the last one seen can lie before the place only in a new partition.
+// It runs after a read, so that no result of a new partition at an old place is
+// printed.
+func (t *tailer) rewind(ctx context.Context, names []string) (rewound map[string]bool, err error) {
+	moments := make([]client.Moment, len(names))
+	for i, name := range names {
+		after := time.UnixMicro(max(t.places[name].seen.UnixMicro()+1, 0))
+		moments[i] = client.Moment{Queue: t.queue, Partition: name, Time: after.UTC().Format(time.RFC3339Nano)}
+	}
+	ctx, cancel := context.WithTimeout(ctx, *t.timeout)
+	defer cancel()
+	found, err := t.FindOffsets(ctx, moments)
+	if err != nil {
+		return nil, err
+	}
+	rewound = map[string]bool{}
+	for i, f := range found {
+		if at := t.places[names[i]]; f.Offset != nil && *f.Offset < at.next {
+			t.note("partition %q was made anew; reading it from its start", names[i])
+			*at, rewound[names[i]] = tailPlace{next: *f.Offset}, true
+		}
+	}
+	return rewound, nil
+}
+
+// round reads once from every partition and prints what came. It returns how
+// many messages and moved places that was, -1 when enough were printed.
+func (t *tailer) round(ctx context.Context) (n int, err error) {
+	wait := tailWait
+	if t.once || len(t.names) > maxPositions {
+		wait = 0
+	}
+	waited := false
+	for names := range slices.Chunk(t.names, maxPositions) {
+		found, err := t.read(ctx, names, 0, wait)
+		if err != nil {
+			return n, err
+		}
+		rewound, err := t.rewind(ctx, names)
+		if err != nil {
+			return n, err
+		}
+		n += len(rewound)
+		for i := range found {
+			if rewound[names[i]] {
+				continue
+			}
+			moved, enough := t.take(t.places[names[i]], &found[i])
+			if n += moved; enough {
+				return -1, nil
+			}
+		}
+		waited = wait > 0 && found[0].Error != unknownQueue // the broker does not wait for a queue to appear
+	}
+	if n == 0 && !waited {
+		return 0, t.pause(ctx)
+	}
+	return n, nil
+}
+
+// noteGone says once that the queue does not exist any more.
+func (t *tailer) noteGone() {
+	if !t.gone && !t.once {
+		t.note("queue %q was deleted; waiting for it", t.queue)
+	}
+	t.gone = true
+}
+
+// pause is the wait of a round that cannot wait at the broker.
+func (t *tailer) pause(ctx context.Context) error {
+	if t.once {
+		return nil
+	}
+	select {
+	case <-time.After(tailWait):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// take prints what was read of a partition and moves its place on.
+func (t *tailer) take(at *tailPlace, f *client.Fetched) (n int, enough bool) {
+	switch f.Error {
+	case "":
+		t.gone = false
+	case unknownQueue:
+		t.noteGone()
+		return 0, false
+	default: // retention has overtaken it, or the partition is new and shorter
+		if skipped := f.LogStartOffset - at.next; skipped > 0 {
+			t.note("partition %q: retention removed %d messages before they were read", f.Partition, skipped)
+		}
+		if f.LogStartOffset != at.next {
+			n = 1
+		}
+		*at = tailPlace{next: f.LogStartOffset}
+		return n, false
+	}
+	for i := range f.Records {
+		rec := &f.Records[i]
+		at.advance(rec)
+		t.printed++
+		if *t.json {
+			t.printJSON(struct {
+				Queue     string `json:"queue"`
+				Partition string `json:"partition"`
+				*client.Record
+			}{f.Queue, f.Partition, rec})
+		} else {
+			t.c.printf("%s\n", clean(fmt.Sprintf("%s %s/%d %s %s", rec.Time, f.Partition, rec.Offset, rec.TransactionID, compact(rec.Payload))))
+		}
+		n++
+		if t.count > 0 {
+			if t.count--; t.count == 0 {
+				return n, true
+			}
+		}
+	}
+	return n, false
+}

@@ -1,0 +1,43 @@
+package config
+
+import (
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"regexp"
+)
+
+// keyInText matches a well-formed key that stands among other text.
+var keyInText = regexp.MustCompile(`\b[[:xdigit:]]{64}\b`)
+
+// setKey takes the encryption keys: the one that encrypts, then any that only
+// decrypt, separated by commas. Without a good key the broker runs on, unless
+// QUEEN_ENCRYPTION_REQUIRED is set (R102). A good key beside a bad one or other text
+// is an error, because a typo in a rotation must not switch encryption off.
+func setKey(c *Config, text string) error {
+	var keys [][]byte
+	bad, why := 0, ""
+	for i, item := range listItems(text) {
+		key, err := hex.DecodeString(item)
+		switch {
+		case item == "" && i > 0: // "$NEW,$OLD" when there is no old key
+		case len(item) != 64:
+			bad, why = i+1, "must be 64 hex chars"
+		case err != nil:
+			bad, why = i+1, "is not valid hex"
+		default:
+			keys = append(keys, key)
+		}
+	}
+	switch {
+	case len(keys) == 0 && keyInText.MatchString(text):
+		return errors.New("there is other text around a key; several keys are separated by commas")
+	case len(keys) == 0:
+		c.KeyWarning = "QUEEN_ENCRYPTION_KEY " + why + "; encryption DISABLED"
+	case bad > 0:
+		return fmt.Errorf("key %d of the list %s", bad, why)
+	default:
+		c.Broker.EncryptionKey, c.Broker.OldEncryptionKeys = keys[0], keys[1:]
+	}
+	return nil
+}

@@ -1,0 +1,196 @@
+package config
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"queend/api"
+	"queend/broker"
+)
+
+// Config is everything the environment and the flags decide.
+type Config struct {
+	Broker        broker.Config
+	Port          int64
+	Bind          string
+	MaxBodyBytes  int64
+	StatementMS   int64
+	Tenancy       bool
+	proxy         bool
+	TLSCert       string
+	TLSKey        string
+	Origins       api.Origins
+	LogLevel      string
+	LogJSON       bool
+	SlowRequestMS int64
+	KeyWarning    string // what to say about the encryption key at boot
+	hotlist       bool
+	dedupOn       bool
+	cleanup       bool
+	Fsync         string
+	JWT           JWT
+	MemoryBytes   int64    // limit of the cgroup in bytes, 0 without one
+	Notices       []string // settings that were ignored or replaced, for the boot log
+	Values        []Value  // what each setting came to, in the order of allSettings
+}
+
+// pollPrefix begins the names of settings of a server that polled.
+const pollPrefix = "POP_WAIT_"
+
+// Parse reads the environment, given as os.Environ does. An unset or
+// blank variable is its default.
+func Parse(environ []string) (*Config, error) {
+	c := &Config{hotlist: true, dedupOn: true, cleanup: true}
+	env := NewEnvironment(environ)
+	for _, name := range slices.Sorted(maps.Keys(env)) {
+		if strings.HasPrefix(name, pollPrefix) {
+			c.Notices = append(c.Notices, name+" is ignored: parked pops are woken, never polled")
+		}
+	}
+	for _, s := range Settings() {
+		text, source, err := c.lookup(env, s)
+		if err != nil {
+			return nil, err
+		}
+		_, present := env[s.Name]
+		set := text != "" || present && s.blank
+		if s.Name == "POP_DEFAULT_TIMEOUT_MS" && env.Get("DEFAULT_TIMEOUT") != "" {
+			set = false
+		}
+		v, err := c.take(s, text, set)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", s.Name, err)
+		}
+		if v.Source != FromDefault {
+			v.Source = source
+		}
+		c.Values = append(c.Values, v)
+	}
+	if c.KeyWarning != "" && env.Get("QUEEN_ENCRYPTION_KEY"+FileSuffix) != "" {
+		return nil, errors.New("QUEEN_ENCRYPTION_KEY_FILE: the file does not hold a key of 64 hex characters")
+	}
+	return c, c.check()
+}
+
+// Load is loadConfig with the flag -data, if given, in the place of
+// QUEEN_DATA_DIR, and with defaults that fit the memory limit of this process.
+func Load(environ []string, data string) (*Config, error) {
+	if data != "" {
+		environ = append(slices.Clone(environ), "QUEEN_DATA_DIR="+data)
+	}
+	c, err := Parse(environ)
+	if err != nil {
+		return nil, err
+	}
+	limit, err := memoryLimit()
+	if err != nil {
+		c.Notices = append(c.Notices, fmt.Sprintf("the memory limit cannot be read, so none is assumed: %v", err))
+	}
+	return c, c.fitMemory(limit)
+}
+
+// lookup returns the cleaned text of a setting and where it is from.
+func (c *Config) lookup(env Environment, s Setting) (text, source string, err error) {
+	v, text := env[s.Name], env.Get(s.Name)
+	if v.strayName {
+		c.Notices = append(c.Notices, s.Name+" is used although its name has a byte order mark or blanks around it")
+	}
+	if s.Name == "JWT_SECRET" {
+		text = c.signingSecret(v.raw)
+	}
+	switch {
+	case s.Secret:
+		if secret, err := env.SecretFile(s.Name); secret != "" || err != nil {
+			return secret, FromFile, err
+		}
+	case s.Path && strings.TrimSpace(v.raw) != "":
+		literal, cleaned := v.raw, cmp.Or(text, s.Default)
+		if v.strayName {
+			literal = s.Default // where a broker that overlooked the variable has its data
+		}
+		if text, err = choosePath(literal, cleaned); err != nil {
+			return "", "", fmt.Errorf("%s: %w", s.Name, err)
+		}
+		if text != cleaned {
+			c.Notices = append(c.Notices, fmt.Sprintf("%s: %q exists and is used instead of %q", s.Name, text, cleaned))
+		} else if env.Get(s.Name) != unquote(v.raw) {
+			c.Notices = append(c.Notices, fmt.Sprintf("%s: %q ends in a comment; the path is %q", s.Name, v.raw, text))
+		}
+	}
+	return text, FromEnvironment, nil
+}
+
+// signingSecret cleans JWT_SECRET. Any character may be part of that secret, and
+// the issuer of tokens may or may not have stripped the same line end or quotes,
+// so the literal value stays valid too. Nothing is taken for a comment, which
+// would make a short prefix of the secret valid.
+func (c *Config) signingSecret(raw string) string {
+	secret := unquote(raw)
+	if secret != raw && secret != "" {
+		c.JWT.tokens.LiteralSecret = raw
+		c.Notices = append(c.Notices, "JWT_SECRET has quotes, blanks or a line end around it; tokens signed with or without them are accepted")
+	}
+	return secret
+}
+
+// take sets one setting to its text, or to its default when it is not set or
+// a bad number.
+func (c *Config) take(s Setting, text string, set bool) (Value, error) {
+	if set {
+		err := s.set(c, text)
+		if _, bad := err.(errNumber); !bad {
+			return Value{s, text, FromEnvironment}, err
+		}
+		c.Notices = append(c.Notices, fmt.Sprintf("%s: %v; the default %s is used", s.Name, err, s.Default))
+	}
+	if s.Default == "" {
+		return Value{s, "", FromDefault}, nil
+	}
+	return Value{s, s.Default, FromDefault}, s.set(c, s.Default)
+}
+
+// check resolves what depends on several variables.
+func (c *Config) check() error {
+	if c.Port > 65535 {
+		return fmt.Errorf("PORT: %d is not a port", c.Port)
+	}
+	if c.Tenancy && !c.proxy {
+		return fmt.Errorf("QUEEN_TENANCY_HEADER needs QUEEN_KV_TRUSTED_PROXY=true")
+	}
+	if (c.TLSCert == "") != (c.TLSKey == "") {
+		return fmt.Errorf("QUEEN_TLS_CERT and QUEEN_TLS_KEY must be set together")
+	}
+	if c.Broker.EncryptionRequired && c.Broker.EncryptionKey == nil {
+		return fmt.Errorf("QUEEN_ENCRYPTION_REQUIRED is set, but QUEEN_ENCRYPTION_KEY is missing or malformed")
+	}
+	if err := c.JWT.check(); err != nil {
+		return err
+	}
+	// The broker applies its own defaults of the disk gate, which also look at the
+	// free bytes, only where it is given no percentage.
+	for _, v := range c.Values {
+		switch {
+		case v.Source != FromDefault:
+		case v.Name == "QUEEN_DISK_HIGH_PCT":
+			c.Broker.DiskHighPct = 0
+		case v.Name == "QUEEN_DISK_LOW_PCT":
+			c.Broker.DiskLowPct = 0
+		}
+	}
+	if c.Broker.PopMaxBytes == 0 {
+		c.Broker.PopMaxBytes = c.MaxBodyBytes
+	}
+	if c.Broker.AdmitBytes == 0 {
+		c.Broker.AdmitBytes = -1
+	}
+	if !c.dedupOn {
+		c.Broker.DedupCacheBytes = 1
+	}
+	c.Broker.QuietWindow = !c.hotlist
+	c.Broker.CleanupOff = !c.cleanup
+	return nil
+}

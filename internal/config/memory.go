@@ -1,0 +1,49 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"strconv"
+
+	"github.com/KimMachineGun/automemlimit/memlimit"
+)
+
+// memoryShares are the settings whose default is at most a fraction of the
+// memory limit. Together with the budgets of request bodies they leave about
+// half of it to partitions, cursors and the garbage collector. The tail counts
+// double, because it may grow to twice its size while it is flushed.
+var memoryShares = map[string]int64{"QUEEN_DEDUP_CACHE_MB": 8, "QUEEN_TAIL_MB": 16, "QUEEN_ADMIT_MAX_MB": 16}
+
+// memoryLimit returns the limit of the process's cgroup, v1 or v2, in bytes, and
+// 0 when there is none.
+func memoryLimit() (int64, error) {
+	limit, err := memlimit.FromCgroup()
+	if errors.Is(err, memlimit.ErrNoLimit) || errors.Is(err, memlimit.ErrNoCgroup) || errors.Is(err, os.ErrNotExist) {
+		return 0, nil
+	}
+	return int64(min(limit, math.MaxInt64)), err
+}
+
+// fitMemory lowers the defaults that do not fit a memory limit in bytes. What
+// the operator has set stays.
+func (c *Config) fitMemory(limit int64) error {
+	c.MemoryBytes = limit
+	for i := range c.Values {
+		v := &c.Values[i]
+		share := memoryShares[v.Name]
+		if limit == 0 || share == 0 || v.Source != FromDefault || v.Name == "QUEEN_DEDUP_CACHE_MB" && !c.dedupOn {
+			continue
+		}
+		usual, err := strconv.ParseInt(v.Default, 10, 64)
+		if fitted := max(limit/share/mebi, 1); err == nil && fitted < usual {
+			v.Text, v.Source = strconv.FormatInt(fitted, 10), FromMemoryLimit
+			err = v.set(c, v.Text)
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", v.Name, err)
+		}
+	}
+	return nil
+}

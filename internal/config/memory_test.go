@@ -1,0 +1,29 @@
+package config
+
+import (
+	"testing"
+)
+
+func TestDefaultsFitTheMemoryLimit(t *testing.T) {
+	for _, c := range []struct {
+		limit              int64 // MiB
+		environ            []string
+		dedup, tail, admit int64 // bytes
+	}{
+		{0, nil, 512 * mebi, 64 * mebi, 128 * mebi},
+		{8192, nil, 512 * mebi, 64 * mebi, 128 * mebi},
+		{1024, nil, 128 * mebi, 64 * mebi, 64 * mebi},
+		{256, nil, 32 * mebi, 16 * mebi, 16 * mebi},
+		{4, nil, mebi, mebi, mebi},
+		{256, []string{"QUEEN_DEDUP_CACHE_MB=512", "QUEEN_ADMIT_MAX_MB=0"}, 512 * mebi, 16 * mebi, -1},
+		{256, []string{"QUEEN_DEDUP_CACHE=off"}, 1, 16 * mebi, 16 * mebi},
+	} {
+		got := mustLoad(t, c.environ...)
+		if err := got.fitMemory(c.limit * mebi); err != nil {
+			t.Fatal(err)
+		}
+		if b := got.Broker; b.DedupCacheBytes != c.dedup || b.TailBytes != c.tail || b.AdmitBytes != c.admit {
+			t.Errorf("%+v: dedup %d, tail %d, admit %d", c, b.DedupCacheBytes, b.TailBytes, b.AdmitBytes)
+		}
+	}
+}

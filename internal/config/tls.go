@@ -1,0 +1,54 @@
+package config
+
+import (
+	"crypto/tls"
+	"fmt"
+	"log/slog"
+	"net"
+	"os"
+	"sync/atomic"
+)
+
+// Certificate is a TLS certificate that can be read from its files again
+// while connections are made with it.
+type Certificate struct {
+	cert, key string // PEM files
+	current   atomic.Pointer[tls.Certificate]
+}
+
+func LoadCertificate(cert, key string) (*Certificate, error) {
+	c := &Certificate{cert: cert, key: key}
+	return c, c.reload()
+}
+
+// reload reads the files. When they are no good the certificate stays.
+func (c *Certificate) reload() error {
+	pair, err := tls.LoadX509KeyPair(c.cert, c.key)
+	if err != nil {
+		return fmt.Errorf("QUEEN_TLS_CERT %s, QUEEN_TLS_KEY %s: %w", c.cert, c.key, err)
+	}
+	c.current.Store(&pair)
+	return nil
+}
+
+// Listen puts TLS over a listener.
+func (c *Certificate) Listen(ln net.Listener) net.Listener {
+	return tls.NewListener(ln, &tls.Config{
+		MinVersion: tls.VersionTLS12,
+		NextProtos: []string{"http/1.1"},
+		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+			return c.current.Load(), nil
+		},
+	})
+}
+
+// ReloadOn reloads at every signal, for as long as the process runs.
+func (c *Certificate) ReloadOn(signals <-chan os.Signal, logger *slog.Logger) {
+	for range signals {
+		if err := c.reload(); err != nil {
+			logger.Error("the certificate was not reloaded; the one before stays", "error", err)
+			continue
+		}
+		logger.Info("certificate reloaded", "file", c.cert)
+	}
+}

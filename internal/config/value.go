@@ -1,0 +1,60 @@
+package config
+
+import (
+	"fmt"
+	"net/url"
+	"path/filepath"
+)
+
+// The sources of a value.
+const (
+	FromDefault     = "default"
+	FromEnvironment = "environment"
+	FromFile        = "file"
+	FromMemoryLimit = "memory limit"
+	FromFlag        = "flag"
+)
+
+// Value is what a setting came to and where that is from.
+type Value struct {
+	Setting
+	Text   string
+	Source string
+}
+
+// Masked is what a secret is shown as.
+const Masked = "********"
+
+// Redacted is the text without secrets.
+func (v *Value) Redacted() string {
+	if v.Secret && v.Text != "" {
+		return Masked
+	}
+	if u, err := url.Parse(v.Text); err == nil && u.User != nil {
+		return u.Redacted()
+	}
+	return v.Text
+}
+
+// Effective are the values with those filled in that follow from others.
+func (c *Config) Effective(data string) []Value {
+	byName := map[string]*Value{}
+	for i := range c.Values {
+		byName[c.Values[i].Name] = &c.Values[i]
+	}
+	dir := byName["QUEEN_DATA_DIR"]
+	if data != "" {
+		dir.Source = FromFlag
+	}
+	fill := func(name, text string) {
+		if v := byName[name]; v.Text == "" {
+			v.Text = text
+		}
+	}
+	fill("QUEEN_POP_MAX_BYTES", fmt.Sprint(c.MaxBodyBytes))
+	fill("FILE_BUFFER_DIR", filepath.Join(dir.Text, "spool"))
+	if old := byName["POP_DEFAULT_TIMEOUT_MS"]; old.Source == FromEnvironment {
+		byName["DEFAULT_TIMEOUT"].Text, byName["DEFAULT_TIMEOUT"].Source = old.Text, FromEnvironment
+	}
+	return c.Values
+}
