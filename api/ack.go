@@ -17,12 +17,7 @@ const maxDelayMS = 86400000
 
 // ack answers POST /api/v1/ack (docs/rules.md, S4).
 func (r *request) ack() {
-	s, err := jsonscan.New(r.document())
-	if err == nil && s.Kind() != jsonscan.Object {
-		if _, err = s.Value(); err == nil {
-			err = errors.New("must be an object")
-		}
-	}
+	s, err := scanObject(r.document(), errObject)
 	items := make([]broker.AckItem, 1)
 	group := ""
 	if err == nil {
@@ -81,15 +76,9 @@ func countElements(s jsonscan.Scanner) (n int) {
 // decodeAckBatch reads the body of a batch. The items point into it. They belong to
 // the group of the batch; if it names none, items that name one are refused.
 func decodeAckBatch(body []byte) (group string, items []broker.AckItem, err error) {
-	s, err := jsonscan.New(body)
+	s, err := scanObject(body, errAcknowledgments)
 	if err != nil {
 		return "", nil, err
-	}
-	if s.Kind() != jsonscan.Object {
-		if _, err := s.Value(); err != nil {
-			return "", nil, err
-		}
-		return "", nil, errAcknowledgments
 	}
 	found := false
 	var naming []int // items that name a group
@@ -184,11 +173,11 @@ func setAck(it *broker.AckItem, key []byte, v jsonscan.Value, before *broker.Ack
 	case "transactionId":
 		it.TxnID = ackText(it, key, v)
 	case "partitionId":
-		it.Partition = shared(before.Partition, ackText(it, key, v))
+		it.Partition = sameText(ackText(it, key, v), before.Partition)
 	case "consumerGroup":
-		*group = shared(*group, ackText(it, key, v))
+		*group = sameText(ackText(it, key, v), *group)
 	case "leaseId":
-		it.Lease = shared(before.Lease, ackText(it, key, v))
+		it.Lease = sameText(ackText(it, key, v), before.Lease)
 	case "status":
 		it.Signal = signalOf(v)
 	case "error":
@@ -221,14 +210,6 @@ func ackText(it *broker.AckItem, key []byte, v jsonscan.Value) []byte {
 	return text
 }
 
-// shared is text as a string: the one before if it is the same.
-func shared(before string, text []byte) string {
-	if before == string(text) {
-		return before
-	}
-	return string(text)
-}
-
 // signalOf reads the status words, exact and case-sensitive.
 func signalOf(v jsonscan.Value) broker.Signal {
 	text, err := v.Text()
@@ -248,7 +229,7 @@ func signalOf(v jsonscan.Value) broker.Signal {
 
 // settle has the broker carry out the items and answers.
 func (r *request) settle(group string, items []broker.AckItem) {
-	ctx := r.server.statements.from(r.server.background, time.Now())
+	ctx := r.server.statements.from(time.Now())
 	results, err := r.backend().Ack(ctx, r.tenant, group, items)
 	if r.mustWait = err == broker.ErrMustWait; r.mustWait {
 		return
@@ -322,12 +303,11 @@ func (r *request) extendLease() {
 		r.badBody(err)
 		return
 	}
-	ctx, cancel := r.deadline(r.server.limits.statement)
+	ctx, cancel := r.within()
 	defer cancel()
 	renewed, earliest, err := r.broker.Extend(ctx, r.tenant, id, seconds)
 	if err != nil {
-		status, code, text := r.refusalOf(err, "renew")
-		r.fail(status, code, text)
+		r.refuse(err, "renew")
 		return
 	}
 	r.json(200, func(dst []byte) []byte {
@@ -351,7 +331,7 @@ func (r *request) releaseLease() {
 		return
 	}
 	id := r.param("leaseId")
-	ctx, cancel := r.deadline(r.server.limits.statement)
+	ctx, cancel := r.within()
 	defer cancel()
 	released, err := r.broker.Release(ctx, r.tenant, id)
 	if err != nil {

@@ -12,8 +12,10 @@ import (
 // bounds them. Large ones are counted apart from the others, so that they cannot keep
 // those out.
 type bodies struct {
-	most  int           // bytes of a body, as sent and after inflating
-	hold  time.Duration // how long a body waits for room
+	most        int           // bytes of a body, as sent and after inflating
+	hold        time.Duration // how long a body waits for room
+	readTimeout time.Duration // for a request head, and for each step of progress of a body
+
 	large budget
 	other budget
 	items budget        // of what bodies are made into
@@ -32,23 +34,22 @@ const (
 	itemsBytes = 1 << 30 // of all requests together
 )
 
-func newBodies(most int, hold time.Duration) *bodies {
-	return &bodies{
-		most: most, hold: hold, stop: make(chan struct{}),
-		large: budget{size: int64(most+1) * largeBodies, overdraft: true}, // a buffer has one byte to spare
+// newBodies returns the budgets for bodies of up to most bytes. A memory limit other than 0
+// lowers each budget to a fraction of it. A request larger than its budget is still served,
+// but alone.
+func newBodies(most int, memory int64, hold, readTimeout time.Duration) *bodies {
+	b := &bodies{
+		most: most, hold: hold, readTimeout: readTimeout, stop: make(chan struct{}),
+		large: budget{size: int64(most+1) * largeBodies, overdraft: true}, // a buffer has one spare byte
 		other: budget{size: otherBytes, overdraft: true},
 		items: budget{size: itemsBytes},
 	}
-}
-
-// fit lowers the budgets to their shares of a memory limit; 0 is no limit. A request
-// that is larger than a budget is still served, alone.
-func (b *bodies) fit(memory int64) {
 	if memory > 0 {
 		b.large.size = min(b.large.size, memory/16)
 		b.other.size = min(b.other.size, memory/16)
 		b.items.size = min(b.items.size, memory/8)
 	}
+	return b
 }
 
 // unpack waits for room for the items of a body, which take many times what

@@ -11,18 +11,18 @@ import (
 	"github.com/valyala/fasthttp"
 )
 
-// Origins are the origins of the web pages that may call the API from another site
+// originList are the origins of the web pages that may call the API from another site
 // (CORS). The zero value allows none.
-type Origins struct {
+type originList struct {
 	all     bool
 	origins []string // as browsers send them
 	hosts   []string // the names in them
 }
 
-// ParseOrigins reads a list of origins like https://app.example.com, separated by
+// parseOrigins reads a list of origins like https://app.example.com, separated by
 // commas or spaces. * stands for all.
-func ParseOrigins(list string) (Origins, error) {
-	var o Origins
+func parseOrigins(list string) (originList, error) {
+	var o originList
 	for _, entry := range strings.Fields(strings.ReplaceAll(list, ",", " ")) {
 		if entry == "*" {
 			o.all = true
@@ -31,7 +31,7 @@ func ParseOrigins(list string) (Origins, error) {
 		text := strings.TrimSuffix(strings.ToLower(entry), "/")
 		u, err := url.Parse(text)
 		if err != nil || u.Hostname() == "" || text != u.Scheme+"://"+u.Host || strings.Contains(text, "*") {
-			return Origins{}, fmt.Errorf("%q is not an origin like https://app.example.com or http://localhost:3000, nor *", entry)
+			return originList{}, fmt.Errorf("%q is not an origin like https://app.example.com or http://localhost:3000, nor *", entry)
 		}
 		// Browsers leave out the default port.
 		if u.Scheme == "http" && u.Port() == "80" || u.Scheme == "https" && u.Port() == "443" {
@@ -42,7 +42,7 @@ func ParseOrigins(list string) (Origins, error) {
 	return o, nil
 }
 
-func (o *Origins) allows(origin string) bool {
+func (o *originList) allows(origin string) bool {
 	return origin != "" && (o.all || slices.Contains(o.origins, strings.ToLower(origin)))
 }
 
@@ -56,9 +56,8 @@ func (r *request) browserAllowed() bool {
 	if origin == "" && site == "" && !browserAgent(header.UserAgent()) {
 		return true
 	}
-	config := &r.server.config
 	switch {
-	case config.Origins.allows(origin):
+	case r.server.origins.allows(origin):
 		r.origin = origin
 		if header.IsOptions() && r.header("Access-Control-Request-Method") != "" {
 			r.preflight()
@@ -71,7 +70,7 @@ func (r *request) browserAllowed() bool {
 		r.fail(fasthttp.StatusForbidden, "cross_site",
 			"a web page of another site may not use this broker; QUEEN_CORS_ORIGINS lists the origins that may")
 		return false
-	case config.Auth == nil && !r.hostTrusted(origin, site):
+	case r.server.auth == nil && !r.hostTrusted(origin, site):
 		r.fail(fasthttp.StatusForbidden, "foreign_host", fmt.Sprintf("without tokens, a browser may not reach this broker "+
 			"under the name %q; use its IP address or localhost, or list the origin in QUEEN_CORS_ORIGINS", header.Host()))
 		return false
@@ -129,7 +128,7 @@ func (r *request) ownOrigin(page string) bool {
 		return false
 	}
 	forwarded, _, _ := strings.Cut(r.header("X-Forwarded-Host"), ",")
-	return equalFold(r.ctx.Request.Header.Host(), u.Host) || strings.EqualFold(strings.TrimSpace(forwarded), u.Host)
+	return bytes.EqualFold(r.ctx.Request.Header.Host(), []byte(u.Host)) || strings.EqualFold(strings.TrimSpace(forwarded), u.Host)
 }
 
 // hostTrusted reports whether the name in Host cannot be one that a site has pointed at
@@ -137,7 +136,7 @@ func (r *request) ownOrigin(page string) bool {
 func (r *request) hostTrusted(origin, site string) bool {
 	address := url.URL{Host: strings.ToLower(string(r.ctx.Request.Header.Host()))}
 	name := strings.TrimSuffix(address.Hostname(), ".")
-	o := &r.server.config.Origins
+	o := &r.server.origins
 	if _, err := netip.ParseAddr(name); err == nil || name == "localhost" || strings.HasSuffix(name, ".localhost") ||
 		strings.EqualFold(name, r.server.hostname) || o.all || slices.Contains(o.hosts, name) {
 		return true
@@ -168,7 +167,7 @@ func (r *request) setBrowserHeaders() {
 	if r.route != nil && r.route.operation == "pop" {
 		r.setHeader("Cache-Control", "no-store") // a GET, but each answer is for one request
 	}
-	if o := &r.server.config.Origins; o.all || len(o.origins) > 0 {
+	if o := &r.server.origins; o.all || len(o.origins) > 0 {
 		r.setHeader("Vary", "Origin")
 	}
 	if r.origin != "" {
@@ -176,5 +175,3 @@ func (r *request) setBrowserHeaders() {
 		r.setHeader("Access-Control-Expose-Headers", "*")
 	}
 }
-
-func equalFold(sent []byte, text string) bool { return bytes.EqualFold(sent, []byte(text)) }

@@ -95,7 +95,7 @@ func (u *upload) inflate(compressed []byte, with *coding) ([]byte, error) {
 	var body []byte
 	err := d.Reset(from)
 	if err == nil {
-		body, err = u.fill(make([]byte, 0, min(8*len(compressed), smallBody)), d, u.server.bodies.most)
+		body, err = u.fill(make([]byte, 0, min(8*len(compressed), smallBody)), d, u.bodies.most)
 	}
 	switch {
 	case errors.Is(err, errNoRoom) || errors.Is(err, fasthttp.ErrBodyTooLarge):

@@ -14,14 +14,14 @@ func (r *request) configure() {
 	if err != nil {
 		var mode *modeError
 		if errors.As(err, &mode) {
-			r.fail(400, "bad_request", err.Error())
+			r.badRequest(err.Error())
 			return
 		}
 		r.badBody(err)
 		return
 	}
 	c.Tenant = r.tenant
-	ctx, cancel := r.deadline(r.server.limits.statement)
+	ctx, cancel := r.within()
 	defer cancel()
 	out, err := r.broker.Configure(ctx, c)
 	if err != nil {
@@ -101,15 +101,9 @@ func (b *configureBody) ignore(name, reason string) {
 
 // decodeConfigure reads the body. The warnings name the members that are ignored.
 func decodeConfigure(body []byte) (c broker.Configure, warnings []string, err error) {
-	s, err := jsonscan.New(body)
+	s, err := scanObject(body, errObject)
 	if err != nil {
 		return c, nil, err
-	}
-	if s.Kind() != jsonscan.Object {
-		if _, err := s.Value(); err != nil {
-			return c, nil, err
-		}
-		return c, nil, errors.New("must be an object")
 	}
 	var b configureBody
 	err = s.Object(func(key []byte) error { return b.member(&s, string(key)) })
@@ -228,7 +222,7 @@ func (r *request) deleteQueue() {
 		return
 	}
 	name := r.param("queue")
-	ctx, cancel := r.deadline(r.server.limits.statement)
+	ctx, cancel := r.within()
 	defer cancel()
 	existed, err := r.broker.DeleteQueue(ctx, r.tenant, name)
 	if err != nil {

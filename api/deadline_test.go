@@ -10,11 +10,11 @@ import (
 func TestOperationsThatBeginTogetherShareADeadline(t *testing.T) {
 	s := sharedDeadline{d: 64 * time.Second}
 	begin := time.Now()
-	first := s.from(t.Context(), begin)
-	if s.from(t.Context(), begin.Add(999*time.Millisecond)) != first {
+	first := s.from(begin)
+	if s.from(begin.Add(999*time.Millisecond)) != first {
 		t.Error("within a second of 64 it is another one")
 	}
-	later := s.from(t.Context(), begin.Add(time.Second))
+	later := s.from(begin.Add(time.Second))
 	if later == first {
 		t.Error("a second of 64 later it is still the same")
 	}
@@ -27,12 +27,12 @@ func TestOperationsThatBeginTogetherShareADeadline(t *testing.T) {
 
 func TestASharedDeadlinePassesAndIsFollowedByAnother(t *testing.T) {
 	s := sharedDeadline{d: time.Millisecond}
-	first := s.from(t.Context(), time.Now())
+	first := s.from(time.Now())
 	<-first.Done()
 	if !errors.Is(first.Err(), context.DeadlineExceeded) {
 		t.Error(first.Err())
 	}
-	if next := s.from(t.Context(), time.Now()); next == first {
+	if next := s.from(time.Now()); next == first {
 		t.Error("an operation begins with a deadline that has passed")
 	}
 }

@@ -72,7 +72,7 @@ func plainASCII[T string | []byte](text T) (n int) {
 }
 
 // malformed answers a request whose head could not be read.
-func (s *Server) malformed(ctx *fasthttp.RequestCtx, err error) {
+func (s *server) malformed(ctx *fasthttp.RequestCtx, err error) {
 	r := &request{ctx: ctx, server: s}
 	r.unreadable(err)
 	r.closeUnread()
@@ -96,9 +96,9 @@ func (r *request) unreadable(err error) {
 	case errors.As(err, &network) && network.Timeout():
 		r.fail(fasthttp.StatusRequestTimeout, "bad_request", "the request did not arrive in time")
 	case errors.Is(err, errLineEnd):
-		r.fail(fasthttp.StatusBadRequest, "bad_request", "malformed HTTP request: "+errLineEnd.Error())
+		r.badRequest("malformed HTTP request: " + errLineEnd.Error())
 	default:
-		r.fail(fasthttp.StatusBadRequest, "bad_request", "malformed HTTP request")
+		r.badRequest("malformed HTTP request")
 	}
 }
 

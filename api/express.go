@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/valyala/fasthttp"
@@ -22,10 +23,11 @@ import (
 // request that could have been answered here, and goes back with the first one that
 // cannot. Whatever is unusual goes back, so that there is one place that answers it.
 type express struct {
-	server   *Server
+	server   *server
 	listener *listener
-	most     int          // bytes of a request that is answered here
-	turn     *broker.Turn // of the broker, once a turn of the loop has needed one
+	handed   *sync.WaitGroup // counts the goroutines of connections that have left the loop
+	most     int             // bytes of a request that is answered here
+	turn     *broker.Turn    // of the broker, once a turn of the loop has needed one
 	ctx      fasthttp.RequestCtx
 	request  request      // the one being answered
 	head     bytes.Reader // of the request being read
@@ -46,6 +48,9 @@ type caller struct {
 	commit *commit
 }
 
+// callerOf returns the loop's state for the connection of a fast-path request.
+func callerOf(r *request) *caller { return r.conn.State.(*caller) } //nolint:errcheck // Serve has set it
+
 // poll is a pop that waits for messages.
 type poll struct {
 	*broker.Poll
@@ -55,23 +60,8 @@ type poll struct {
 	began   int64
 }
 
-const (
-	// expressBytes bounds requests that are answered here: larger ones keep others
-	// waiting, and are better carried out side by side.
-	expressBytes = 32 << 10
-	// calmRequests is how many a connection that was sent back must make before it
-	// is taken again.
-	calmRequests = 16
-)
-
-// expressRoutes are those that may be answered by express.
-var expressRoutes = map[string]bool{
-	"/api/v1/push": true, "/api/v1/ack": true, "/api/v1/ack/batch": true,
-	"/api/v1/pop": true, "/api/v1/pop/queue/:queue": true, "/api/v1/pop/queue/:queue/partition/:partition": true,
-}
-
-func newExpress(s *Server, l *listener) *express {
-	e := &express{server: s, listener: l, most: min(expressBytes, s.bodies.most), reader: bufio.NewReaderSize(nil, readBufferBytes), writer: bufio.NewWriter(nil)}
+func newExpress(s *server, l *listener, handed *sync.WaitGroup) *express {
+	e := &express{server: s, listener: l, handed: handed, most: min(expressBytes, s.bodies.most), reader: bufio.NewReaderSize(nil, readBufferBytes), writer: bufio.NewWriter(nil)}
 	e.ctx.Init2(nil, s.http.Logger, false)
 	e.ctx.Response.Header.SetNoDefaultContentType(true)
 	return e
@@ -99,7 +89,7 @@ func (e *express) Commit() (call func(), patience time.Duration) {
 	}
 	e.commit = &commit{turn: e.turn, done: make(chan struct{})}
 	e.turn = nil
-	return e.commit.run, min(commitPatience, e.server.limits.push, e.server.limits.statement)
+	return e.commit.run, min(commitPatience, e.server.pushTimeout, e.server.statementTimeout)
 }
 
 // End lets the answers of the turn leave. If its commit is still running or has failed,
@@ -156,7 +146,7 @@ func (e *express) Serve(c *eventloop.Conn, in []byte) (used int, next eventloop.
 		who = &caller{conn: c}
 		c.State = who
 	}
-	r.turn, r.conn, r.caller = e.turn, c, who
+	r.turn, r.conn = e.turn, c
 	func() {
 		defer r.survive()
 		if r.accepted(length, nil) {
@@ -214,7 +204,7 @@ func (e *express) answer(r *request, began int64, path string) eventloop.Next {
 		e.ctx.Response.SetConnectionClose()
 	}
 	r.answered()
-	a := turnAnswer{timing: r.timing(began), caller: r.caller, limit: r.timeLimit(), origin: r.origin, leased: r.leased}
+	a := turnAnswer{timing: r.timing(began), caller: callerOf(r), limit: r.timeLimit(), origin: r.origin, leased: r.leased}
 	if path != "" {
 		a.path = path
 	}
@@ -239,9 +229,9 @@ func (r *request) timeLimit() time.Duration {
 	case r.route.operation == "pop":
 		return r.popLimit
 	case r.route.operation == "push":
-		return r.server.limits.push
+		return r.server.pushTimeout
 	}
-	return r.server.limits.statement
+	return r.server.statementTimeout
 }
 
 // appender collects what is written.
@@ -301,16 +291,13 @@ func (e *express) Answered(c *eventloop.Conn, written bool) {
 
 // Leave gives a connection to fasthttp, with what it has sent and what it has to get.
 func (e *express) Leave(c *eventloop.Conn, fd int, in, out []byte) {
-	own := &conn{of: e.listener, calm: -calmRequests, paused: c.Quiet()}
-	if own.ahead.have = in; len(in) == 0 {
-		own.calm = 1 // it left only to send, and returns before its next request
-	}
+	own := e.listener.takeBack(in, c.Quiet())
 	who, _ := c.State.(*caller) // nil if it has had no answer here
 	if who != nil {
 		own.undo = who.undo
 	}
 	s := e.server
-	s.handed.Go(func() {
+	e.handed.Go(func() {
 		if !own.attach(fd) {
 			own.undone()
 			e.Closed()
@@ -348,19 +335,4 @@ func (c *conn) attach(fd int) bool {
 }
 
 // Closed counts a connection that is no more.
-func (e *express) Closed() { e.listener.open.Add(-1) }
-
-// calms counts the requests in a row that express could have answered.
-func (r *request) calms(body *upload) {
-	c := underlying(r.ctx.Conn())
-	if c == nil {
-		return
-	}
-	header := &r.ctx.Request.Header
-	if !r.route.express || !header.IsHTTP11() || header.ConnectionClose() ||
-		body.length == chunkedLength || body.length > expressBytes || body.expects || r.coding != nil {
-		c.calm = min(c.calm, 0)
-		return
-	}
-	c.calm++
-}
+func (e *express) Closed() { e.listener.uncount() }

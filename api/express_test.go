@@ -47,9 +47,9 @@ func (c *talk) expect(status int, texts ...string) answer {
 // settle waits until fasthttp has n connections: the others are with the event loop.
 func (h *house) settle(n int32) {
 	h.t.Helper()
-	for end := time.Now().Add(patience); h.server.http.GetOpenConnectionsCount() != n; time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(patience); h.server.core.http.GetOpenConnectionsCount() != n; time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			h.t.Fatalf("fasthttp has %d connections, want %d", h.server.http.GetOpenConnectionsCount(), n)
+			h.t.Fatalf("fasthttp has %d connections, want %d", h.server.core.http.GetOpenConnectionsCount(), n)
 		}
 	}
 }

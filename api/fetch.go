@@ -25,35 +25,18 @@ const (
 	maxChanged      = 1000
 )
 
+var errTooManyEntries = fmt.Errorf("entries has more than %d elements", maxFetchEntries)
+
 // readEntries shows entry every element of the array entries of the body, and
 // other every member beside it.
-func (r *request) readEntries(entry func(i int, v jsonscan.Value) error, other func(key string, v jsonscan.Value) error) error {
+func (r *request) readEntries(entry func(v jsonscan.Value) error, other func(key string, v jsonscan.Value) error) error {
 	found := false
 	err := r.readBody(false, func(key string, v jsonscan.Value) error {
 		if key != "entries" {
 			return other(key, v)
 		}
-		if v.Kind != jsonscan.Array {
-			return errors.New("entries must be an array")
-		}
 		found = true
-		s := v.Scanner()
-		return s.Array(func(i int) error {
-			if i >= maxFetchEntries {
-				return fmt.Errorf("entries has more than %d elements", maxFetchEntries)
-			}
-			v, err := s.Value()
-			if err == nil && v.Kind != jsonscan.Object {
-				err = errObject
-			}
-			if err == nil {
-				err = entry(i, v)
-			}
-			if err != nil {
-				return fmt.Errorf("entries[%d]: %w", i, err)
-			}
-			return nil
-		})
+		return readObjects(key, v, maxFetchEntries, errTooManyEntries, entry)
 	})
 	if err == nil && !found {
 		err = errors.New("entries must be an array")
@@ -95,7 +78,7 @@ var errNoQueue = errors.New("queue is required")
 // fetch answers POST /api/v1/fetch.
 func (r *request) fetch() {
 	q := broker.FetchRequest{Tenant: r.tenant, MinBytes: 1}
-	err := r.readEntries(func(_ int, v jsonscan.Value) error {
+	err := r.readEntries(func(v jsonscan.Value) error {
 		e, err := readFetchEntry(v)
 		q.Entries = append(q.Entries, e)
 		return err
@@ -117,7 +100,7 @@ func (r *request) fetch() {
 	}
 	q.MaxWaitMS = min(q.MaxWaitMS, maxFetchWaitMS)
 	r.mayWait = q.MaxWaitMS * broker.Millisecond
-	ctx, cancel := r.deadline(r.server.limits.statement + time.Duration(q.MaxWaitMS)*time.Millisecond)
+	ctx, cancel := context.WithTimeout(context.Background(), r.server.statementTimeout+time.Duration(q.MaxWaitMS)*time.Millisecond)
 	defer cancel()
 	out, err := r.broker.Fetch(ctx, q)
 	if err != nil {
@@ -203,7 +186,7 @@ func appendRecord(dst []byte, m *segment.Message) []byte {
 // fetchOffsets answers POST /api/v1/fetch/offsets.
 func (r *request) fetchOffsets() {
 	var entries []broker.OffsetEntry
-	err := r.readEntries(func(_ int, v jsonscan.Value) error {
+	err := r.readEntries(func(v jsonscan.Value) error {
 		e, err := readOffsetEntry(v)
 		entries = append(entries, e)
 		return err
@@ -282,7 +265,7 @@ func appendFoundOffset(dst []byte, f *broker.FoundOffset) []byte {
 // partitionsChanged answers POST /api/v1/partitions/changed.
 func (r *request) partitionsChanged() {
 	var entries []broker.ChangedEntry
-	err := r.readEntries(func(_ int, v jsonscan.Value) error {
+	err := r.readEntries(func(v jsonscan.Value) error {
 		e, err := readChangedEntry(v)
 		entries = append(entries, e)
 		return err

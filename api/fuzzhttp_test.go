@@ -109,7 +109,7 @@ func (h *fuzzHouse) send(t *testing.T, text string) *fasthttp.Response {
 	}
 	var ctx fasthttp.RequestCtx
 	ctx.Init(&req, &net.TCPAddr{}, nil)
-	h.server.serve(&ctx)
+	h.server.core.serve(&ctx)
 	answer := &ctx.Response
 	switch status := answer.StatusCode(); {
 	case status == 204 && len(answer.Body()) == 0:

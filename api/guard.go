@@ -11,8 +11,8 @@ import (
 	"queend/broker"
 )
 
-// Auth says who may do what. A nil *Auth lets everybody do everything.
-type Auth struct {
+// authPolicy says who may do what. A nil *Auth lets everybody do everything.
+type authPolicy struct {
 	Tokens *auth.Verifier
 	// Paths that need no token. One longer than a character that ends with /
 	// stands for all below it.
@@ -26,10 +26,6 @@ var allowed = [...]auth.Roles{
 	levelReadWrite: auth.ReadWrite | auth.Admin,
 	levelAdmin:     auth.Admin,
 }
-
-// withoutBroker are the routes that are answered while the broker boots, with
-// those that are public.
-var withoutBroker = map[string]bool{"/status": true}
 
 // findRoute sets the route of the request, nil when it has none, and the segments of
 // its path. The error says that the path cannot be decoded.
@@ -49,7 +45,7 @@ func (r *request) accepted(length int, badPath error) bool {
 	case length > r.server.bodies.most:
 		tooLarge(r)
 	case badPath != nil:
-		r.fail(fasthttp.StatusBadRequest, "bad_request", badPath.Error())
+		r.badRequest(badPath.Error())
 	case r.route == nil:
 		r.unrouted(r.values)
 	default:
@@ -58,13 +54,12 @@ func (r *request) accepted(length int, badPath error) bool {
 	return false
 }
 
-// guard gives a handler its broker and its tenant.
-func guard(found *route) func(*request) {
-	handler, level := found.handler, found.level
-	waits := level != levelPublic && !withoutBroker[found.pattern]
+// withBroker wraps a handler so that its request has the broker and the tenant set. If the
+// broker is required and still booting, the response is 503.
+func withBroker(handler func(*request), required bool) func(*request) {
 	return func(r *request) {
 		r.broker = r.server.broker.Load()
-		if r.broker == nil && waits {
+		if r.broker == nil && required {
 			r.setHeader("Retry-After", "1")
 			r.fail(fasthttp.StatusServiceUnavailable, string(broker.CodeRetry), "starting: the data directory is being read")
 			return
@@ -76,7 +71,7 @@ func guard(found *route) func(*request) {
 }
 
 func (r *request) needsToken(level level) bool {
-	a := r.server.config.Auth
+	a := r.server.auth
 	return a != nil && level != levelPublic && !a.skips(pathOf(r.ctx))
 }
 
@@ -85,7 +80,7 @@ func (r *request) admitted(level level) bool {
 	if !r.needsToken(level) {
 		return true
 	}
-	a := r.server.config.Auth
+	a := r.server.auth
 	verify := a.Tokens.Verify
 	if r.turn != nil {
 		verify = a.Tokens.VerifyNow
@@ -143,7 +138,7 @@ func pathOf(ctx *fasthttp.RequestCtx) string {
 	return path
 }
 
-func (a *Auth) skips(path string) bool {
+func (a *authPolicy) skips(path string) bool {
 	for _, entry := range a.SkipPaths {
 		if path == entry || len(entry) > 1 && strings.HasSuffix(entry, "/") && strings.HasPrefix(path, entry) {
 			return true
@@ -175,7 +170,7 @@ func unroutedLevel(segments [][]byte) level {
 func (r *request) readTenant() bool {
 	r.tenant = broker.DefaultTenant
 	text := ""
-	if r.server.config.Tenancy {
+	if r.server.tenancy {
 		text = r.header("x-queen-tenant")
 	}
 	if text == "" {
@@ -183,7 +178,7 @@ func (r *request) readTenant() bool {
 	}
 	id, err := queend.ParseID(text)
 	if err != nil {
-		r.fail(fasthttp.StatusBadRequest, "bad_request", "invalid x-queen-tenant header (must be a UUID)")
+		r.badRequest("invalid x-queen-tenant header (must be a UUID)")
 		return false
 	}
 	r.tenant = id

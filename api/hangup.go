@@ -122,9 +122,9 @@ func tokenOf(event syscall.EpollEvent) uint64 {
 	return uint64(uint32(event.Fd)) | uint64(uint32(event.Pad))<<32
 }
 
-// Gone reports whether the peer of c has hung up, without taking any byte. It
+// hungUp reports whether the peer of c has hung up, without taking any byte. It
 // cannot see past bytes that were sent ahead; Watch can.
-func Gone(c net.Conn) bool {
+func hungUp(c net.Conn) bool {
 	raw := descriptorOf(c)
 	if raw == nil {
 		return false

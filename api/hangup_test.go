@@ -154,27 +154,27 @@ func TestAClosedConnectionIsGone(t *testing.T) {
 	gone, stop := h.Watch(server)
 	defer stop()
 	expectGone(t, gone)
-	if !Gone(server) {
+	if !hungUp(server) {
 		t.Error("Gone does not see it")
 	}
 }
 
 func TestGoneTakesNoBytes(t *testing.T) {
 	server, client := pair(t)
-	if Gone(server) {
+	if hungUp(server) {
 		t.Fatal("gone at once")
 	}
 	_, _ = io.WriteString(client, "x")
 	client.Close()
 	one := make([]byte, 1)
-	Gone(server)
+	hungUp(server)
 	if n, err := server.Read(one); n != 1 || err != nil || one[0] != 'x' {
 		t.Fatalf("read %q, %v", one[:n], err)
 	}
 	if _, err := server.Read(one); err != io.EOF {
 		t.Fatal(err)
 	}
-	if !Gone(server) {
+	if !hungUp(server) {
 		t.Error("not gone after the end")
 	}
 }
@@ -191,7 +191,7 @@ func TestTheSocketIsFoundUnderTLSAndOurOwnLayer(t *testing.T) {
 	gone, stop := h.Watch(a)
 	defer stop()
 	expectThere(t, gone)
-	if Gone(a) {
+	if hungUp(a) {
 		t.Error("a pipe has no socket and cannot be gone")
 	}
 }

@@ -16,7 +16,7 @@ func (r *request) health() {
 	if r.broker == nil {
 		r.json(fasthttp.StatusServiceUnavailable, func(dst []byte) []byte {
 			dst = append(dst, `{"status":"unhealthy","database":"disconnected","engine":"queend"`...)
-			dst = appendText(dst, "version", r.server.config.Version)
+			dst = appendText(dst, "version", r.server.version)
 			return append(appendText(dst, "progress", "reading the data directory"), '}')
 		})
 		return
@@ -31,8 +31,8 @@ func (r *request) health() {
 	}
 	r.json(status, func(dst []byte) []byte {
 		dst = append(dst, words...)
-		dst = appendText(dst, "version", r.server.config.Version)
-		dst = appendText(dst, "fsync", r.server.config.Fsync)
+		dst = appendText(dst, "version", r.server.version)
+		dst = appendText(dst, "fsync", r.server.fsync)
 		dst = appendText(dst, "encryption", h.Encryption)
 		if h.EncryptionError != "" {
 			dst = appendText(dst, "encryptionError", h.EncryptionError)

@@ -39,14 +39,14 @@ func (r *request) importState() {
 			named = true
 			return readText(key, v, &in.Queue)
 		case "groups":
-			return readObjects(key, v, func(v jsonscan.Value) error {
+			return readObjects(key, v, maxItems, errTooManyItems, func(v jsonscan.Value) error {
 				g, err := readImportGroup(v)
 				in.Groups = append(in.Groups, g)
 				return err
 			})
 		case "deadLetters":
 			in.Letters = slices.Grow(in.Letters, countElements(v.Scanner()))
-			return readObjects(key, v, func(v jsonscan.Value) error {
+			return readObjects(key, v, maxItems, errTooManyItems, func(v jsonscan.Value) error {
 				l, err := readImportLetter(v)
 				in.Letters = append(in.Letters, l)
 				return err
@@ -72,14 +72,14 @@ func (r *request) importState() {
 }
 
 // readObjects shows each every element of an array of objects.
-func readObjects(key string, v jsonscan.Value, each func(v jsonscan.Value) error) error {
+func readObjects(key string, v jsonscan.Value, limit int, tooMany error, each func(v jsonscan.Value) error) error {
 	if v.Kind != jsonscan.Array {
 		return fmt.Errorf("%s must be an array", key)
 	}
 	s := v.Scanner()
 	return s.Array(func(i int) error {
-		if i == maxItems {
-			return errTooManyItems
+		if i == limit {
+			return tooMany
 		}
 		v, err := s.Value()
 		if err == nil && v.Kind != jsonscan.Object {
@@ -108,7 +108,7 @@ func readImportGroup(v jsonscan.Value) (g broker.ImportGroup, err error) {
 		case "conflation":
 			return readBool(key, v, &g.Conflation)
 		case "cursors":
-			return readObjects(key, v, func(v jsonscan.Value) error {
+			return readObjects(key, v, maxItems, errTooManyItems, func(v jsonscan.Value) error {
 				c, err := readImportCursor(v)
 				g.Cursors = append(g.Cursors, c)
 				return err

@@ -12,7 +12,7 @@ func TestLoopsAndBudgetsFollowTheLimitsOfTheProcess(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if b := s.bodies; b.large.size != 16<<20 || b.other.size != 16<<20 || b.items.size != 32<<20 {
+	if b := s.core.bodies; b.large.size != 16<<20 || b.other.size != 16<<20 || b.items.size != 32<<20 {
 		t.Errorf("budgets of %d, %d and %d bytes", b.large.size, b.other.size, b.items.size)
 	}
 	if err := s.Shutdown(t.Context()); err != nil {

@@ -13,6 +13,15 @@ import (
 	"queend/api/eventloop"
 )
 
+const (
+	// readBufferBytes bounds the request line and headers together; more is a 431. A parked
+	// request does not hold the buffer.
+	readBufferBytes = 16 << 10
+
+	// writeTimeout bounds the writing of one response or chunk. It excludes the handler.
+	writeTimeout = 60 * time.Second
+)
+
 // maxReserved is how many file descriptors are kept for files at most.
 const maxReserved = 1000
 
@@ -185,3 +194,35 @@ func (l *listener) express(c *conn) bool {
 	})
 	return taken
 }
+
+const (
+	// expressBytes bounds the requests that an event loop serves. A larger one would hold up
+	// the loop's other connections, and its cost is decoding, which goroutines do in parallel.
+	expressBytes = 32 << 10
+
+	// calmRequests is how many eligible requests in a row a connection must make after an event
+	// loop has handed it back, so that mixed traffic does not move it back and forth.
+	calmRequests = 16
+)
+
+// countRequest records whether an event loop could have served the connection's last request.
+func (c *conn) countRequest(eligible bool) {
+	if eligible {
+		c.calm++
+	} else {
+		c.calm = min(c.calm, 0)
+	}
+}
+
+// takeBack returns the connection for a socket that leaves an event loop, with the input that
+// the loop has not consumed and the time it has waited for more. Call Attach next.
+func (l *listener) takeBack(in []byte, waited time.Duration) *conn {
+	c := &conn{of: l, calm: -calmRequests, paused: waited}
+	if c.ahead.have = in; len(in) == 0 {
+		c.calm = 1 // it left only to finish a write, and returns before its next request
+	}
+	return c
+}
+
+// uncount frees the slot of a connection that was closed without Conn.Close.
+func (l *listener) uncount() { l.open.Add(-1) }

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	dto "github.com/prometheus/client_model/go"
+	"queend/broker"
 )
 
 // poorListener fails with the errors given before it does its work.
@@ -71,8 +71,8 @@ func TestCloseEndsAnAcceptThatWaits(t *testing.T) {
 
 func TestAConnectionAboveTheLimitGets503InJSON(t *testing.T) {
 	inner := listen(t)
-	o := newObserver(0)
-	l := newListener(inner, 1, o.refusedConnection)
+	m := newRegistry(func() *broker.Broker { return nil }, func() int64 { return 0 })
+	l := newListener(inner, 1, m.countRefusedConnection)
 	defer l.Close()
 	accepted := make(chan net.Conn)
 	go func() {
@@ -103,10 +103,11 @@ func TestAConnectionAboveTheLimitGets503InJSON(t *testing.T) {
 	first.Close() // counts once
 	dial()
 	(<-accepted).Close()
-	var m dto.Metric
-	if err := o.refused.WithLabelValues("connect", "retry").Write(&m); err != nil || m.GetCounter().GetValue() != 1 {
-		t.Errorf("refused: %v, %v", &m, err)
+	page, err := m.scrape()
+	if err != nil {
+		t.Fatal(err)
 	}
+	hasLine(t, strings.Split(string(page), "\n"), `queend_refused_total{operation="connect",reason="retry"} 1`)
 }
 
 // The client sends much more than the socket's buffers hold before it reads.

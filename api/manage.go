@@ -18,7 +18,7 @@ import (
 
 // within is the context of one management call.
 func (r *request) within() (context.Context, context.CancelFunc) {
-	return r.deadline(r.server.limits.statement)
+	return context.WithTimeout(context.Background(), r.server.statementTimeout)
 }
 
 // answer answers with a value as encoding/json writes it. It is for answers
@@ -35,7 +35,7 @@ func (r *request) answer(status int, value any) {
 func (r *request) badQuery() bool {
 	err := r.query.err()
 	if err != nil {
-		r.fail(fasthttp.StatusBadRequest, string(broker.CodeBadRequest), err.Error())
+		r.badRequest(err.Error())
 	}
 	return err != nil
 }
@@ -113,6 +113,18 @@ func (r *request) document() []byte { return bytes.TrimPrefix(r.body(), []byte("
 
 var errObject = errors.New("must be an object")
 
+// scanObject returns a scanner at the start of body. If body starts with another JSON value,
+// the error is notObject.
+func scanObject(body []byte, notObject error) (jsonscan.Scanner, error) {
+	s, err := jsonscan.New(body)
+	if err == nil && s.Kind() != jsonscan.Object {
+		if _, err = s.Value(); err == nil {
+			err = notObject
+		}
+	}
+	return s, err
+}
+
 // readBody shows field every member of the body, which must be an object.
 // Members that are null are left out: they are absent. An empty body has no
 // members where allowed.
@@ -131,15 +143,9 @@ func (r *request) eachMember(emptyAllowed bool, field func(key string, v jsonsca
 	if emptyAllowed && len(bytes.TrimSpace(body)) == 0 {
 		return nil
 	}
-	s, err := jsonscan.New(body)
+	s, err := scanObject(body, errObject)
 	if err != nil {
 		return err
-	}
-	if s.Kind() != jsonscan.Object {
-		if _, err := s.Value(); err != nil {
-			return err
-		}
-		return errObject
 	}
 	err = s.Object(func(key []byte) error {
 		v, err := s.Value()

@@ -34,7 +34,7 @@ type metricsPage struct {
 
 // metrics answers GET /metrics.
 func (r *request) metrics() {
-	seconds := r.server.uptime().Seconds()
+	seconds := r.server.metrics.uptime().Seconds()
 	page := metricsPage{Uptime: two(seconds)}
 	if r.broker != nil {
 		c := r.broker.Stats().Counters

@@ -1,40 +1,14 @@
 package api
 
 import (
-	"fmt"
-	"math/rand/v2"
 	"strconv"
 	"strings"
 	"sync/atomic"
-	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
 	"github.com/valyala/fasthttp"
 
 	"queend/broker"
 )
-
-// observer is what the server tells of the requests it answers: counts by
-// operation, and a line in the log for those that are slow.
-type observer struct {
-	refused *prometheus.CounterVec   // by operation and reason
-	seconds *prometheus.HistogramVec // by operation
-	slow    int64                    // microseconds; 0: no lines
-	lines   lineLimit
-	prefix  string // of the ids of requests, another one for every start
-	ids     atomic.Uint64
-}
-
-// The operations and reasons are few: no name of a client's is among them.
-func newObserver(slow time.Duration) *observer {
-	return &observer{
-		refused: prometheus.NewCounterVec(prometheus.CounterOpts{Name: refusedRequests.name, Help: refusedRequests.help}, refusedRequests.labels),
-		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: requestSeconds.name, Help: requestSeconds.help, Buckets: prometheus.ExponentialBuckets(0.0005, 2.5, 12),
-		}, requestSeconds.labels),
-		slow: slow.Microseconds(), prefix: fmt.Sprintf("%08x-", rand.Uint32()),
-	}
-}
 
 // unroutedOperation is the operation of requests that no route has.
 const unroutedOperation = "none"
@@ -56,11 +30,10 @@ const maxRequestID = 128
 // the log, else one of ours.
 func (r *request) id() string {
 	if r.requestID == "" {
-		o := r.server.observer
 		if sent := r.ctx.Request.Header.Peek(requestIDHeader); saneID(sent) {
 			r.requestID = string(sent)
 		} else {
-			r.requestID = o.prefix + strconv.FormatUint(o.ids.Add(1), 16)
+			r.requestID = r.server.idPrefix + strconv.FormatUint(r.server.lastID.Add(1), 16)
 		}
 	}
 	return r.requestID
@@ -96,15 +69,15 @@ type timing struct {
 }
 
 // timed tells how long a request took.
-func (s *Server) timed(a *timing) {
-	o, took := s.observer, s.now()-a.began
+func (s *server) timed(a *timing) {
+	slow, took := s.slowRequest.Microseconds(), s.now()-a.began
 	if a.mayWait == 0 {
 		a.route.seconds.Observe(float64(took) / float64(broker.Second))
 	}
-	if took -= a.mayWait; o.slow == 0 || took < o.slow {
+	if took -= a.mayWait; slow == 0 || took < slow {
 		return
 	}
-	if ok, more := o.lines.take(s.now()); ok {
+	if ok, more := s.slowLines.take(s.now()); ok {
 		s.log.Warn("slow request", "request", a.request, "method", a.route.method, "path", a.path,
 			"status", a.status, "ms", took/broker.Millisecond, "body", a.body, "unlogged", more)
 	}
@@ -142,12 +115,7 @@ func (r *request) countRefusal() {
 	default:
 		reason = string(broker.CodeInternal)
 	}
-	r.server.observer.refused.WithLabelValues(operation, reason).Inc()
-}
-
-// refusedConnection counts one above the limit, which is refused unread.
-func (o *observer) refusedConnection() {
-	o.refused.WithLabelValues("connect", string(broker.CodeRetry)).Inc()
+	r.server.metrics.countRefusal(operation, reason)
 }
 
 // lineLimit bounds the lines about requests, so that a disk that stands still

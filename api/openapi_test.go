@@ -360,7 +360,7 @@ func optionName(field string) string {
 // defaultOptions returns the options that a broker shows for a queue configured without any.
 func defaultOptions(t *testing.T) []broker.OptionValue {
 	t.Helper()
-	configured, err := served(t).server.broker.Load().Configure(t.Context(), broker.Configure{Queue: "q"})
+	configured, err := served(t).server.core.broker.Load().Configure(t.Context(), broker.Configure{Queue: "q"})
 	if err != nil {
 		t.Fatal(err)
 	}

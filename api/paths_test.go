@@ -178,9 +178,9 @@ type pathUnderTest struct {
 
 // listen serves the house's server, which must be new.
 func (p *pathUnderTest) listen() {
-	origins, err := ParseOrigins("http://app.test")
+	origins, err := parseOrigins("http://app.test")
 	p.must(err)
-	p.server.config.Origins = origins
+	p.server.core.origins = origins
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	p.must(err)
 	p.addr = ln.Addr().String()

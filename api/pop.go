@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"time"
@@ -40,12 +41,12 @@ func (r *request) pop(req broker.PopRequest) {
 		r.noContent(emptyHeader, string(broker.EmptyNothing))
 		return
 	}
-	r.popLimit = time.Duration(max(req.TimeoutMS, 0))*time.Millisecond + r.server.limits.push + popMargin
+	r.popLimit = time.Duration(max(req.TimeoutMS, 0))*time.Millisecond + r.server.pushTimeout + popMargin
 	if r.turn != nil {
 		r.beginPoll(req)
 		return
 	}
-	ctx, cancel := r.deadline(r.popLimit)
+	ctx, cancel := context.WithTimeout(context.Background(), r.popLimit)
 	defer cancel()
 	res, err := r.broker.Pop(ctx, req)
 	r.answerPop(&req, res, err)
@@ -70,7 +71,7 @@ func (r *request) beginPoll(req broker.PopRequest) {
 	r.id() // its context will be that of another request
 	q.request = *r
 	q.path = string(r.ctx.URI().PathOriginal())
-	r.caller.poll = q
+	callerOf(r).poll = q
 }
 
 // answerPop answers with what a pop has found.
@@ -84,12 +85,12 @@ func (r *request) answerPop(req *broker.PopRequest, res *broker.PopResult, err e
 		return
 	}
 	if !res.LeaseID.IsZero() && r.leftPop(req) {
-		r.broker.GiveBack(r.server.background, res)
+		r.broker.GiveBack(context.Background(), res)
 		r.noContent(emptyHeader, string(broker.EmptyNothing))
 		return
 	}
 	r.leased = req.Wait && !res.LeaseID.IsZero()
-	r.unwritten(func() { r.broker.GiveBack(r.server.background, res) })
+	r.unwritten(func() { r.broker.GiveBack(context.Background(), res) })
 	r.json(200, func(dst []byte) []byte { return appendPop(dst, req, res) })
 }
 

@@ -42,7 +42,7 @@ type sampleSummary struct {
 	Last two `json:"last"`
 }
 
-func (g *samples) summary() sampleSummary {
+func summaryOf(g *samples) sampleSummary {
 	return sampleSummary{two(g.mean()), two(g.min), two(g.max), two(g.last)}
 }
 
@@ -111,15 +111,15 @@ func addPoint(points []processPoint, p processPoint) []processPoint {
 	return points
 }
 
-// processIn returns the buckets of a window that have samples, the oldest first.
-func (s *Server) processIn(w *window) (points []processPoint) {
-	h := &s.process
-	h.sample(s.now())
+// between takes a sample and returns the non-empty buckets of width step in [from, to),
+// oldest first.
+func (h *processHistory) between(now, from, to, step int64) (points []processPoint) {
+	h.sample(now)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, p := range h.minutes {
-		if p.at >= w.start() && p.at < w.to {
-			p.at -= p.at % w.step()
+		if p.at >= from && p.at < to {
+			p.at -= p.at % step
 			points = addPoint(points, p)
 		}
 	}

@@ -25,18 +25,46 @@ const seriesCap = 1000
 // clusterScope is the value of the label scope.
 const clusterScope = "cluster"
 
-// collector shows the figures of the broker to Prometheus.
-type collector struct{ s *Server }
-
-// newRegistry returns a registry of our own with what a process of Go shows.
-func newRegistry(s *Server) *prometheus.Registry {
-	r := prometheus.NewRegistry()
-	r.MustRegister(collector{s}, s.observer.refused, s.observer.seconds, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	return r
+// registry holds the Prometheus metrics of one server. Request metrics are counted as
+// requests finish; all others are read from the broker and the process at each scrape.
+type registry struct {
+	gatherer  *prometheus.Registry
+	refused   *prometheus.CounterVec   // by operation and reason
+	seconds   *prometheus.HistogramVec // by operation
+	started   time.Time
+	broker    func() *broker.Broker // returns nil during boot
+	bodyBytes func() int64
 }
 
+// newRegistry returns a registry with queend's metrics and the standard ones of a Go process.
+func newRegistry(currentBroker func() *broker.Broker, bodyBytes func() int64) *registry {
+	m := &registry{
+		gatherer: prometheus.NewRegistry(), started: time.Now(), broker: currentBroker, bodyBytes: bodyBytes,
+		refused: prometheus.NewCounterVec(prometheus.CounterOpts{Name: refusedRequests.name, Help: refusedRequests.help}, refusedRequests.labels),
+		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
+			Name: requestSeconds.name, Help: requestSeconds.help, Buckets: prometheus.ExponentialBuckets(0.0005, 2.5, 12),
+		}, requestSeconds.labels),
+	}
+	m.gatherer.MustRegister(m, m.refused, m.seconds, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	return m
+}
+
+// latency returns the histogram of an operation's response times.
+func (m *registry) latency(operation string) prometheus.Observer {
+	return m.seconds.WithLabelValues(operation)
+}
+
+// countRefusal counts an error response. Neither label may contain text from a client, or
+// the number of series would be unbounded.
+func (m *registry) countRefusal(operation, reason string) {
+	m.refused.WithLabelValues(operation, reason).Inc()
+}
+
+// countRefusedConnection counts a connection that was rejected at the connection limit.
+func (m *registry) countRefusedConnection() { m.countRefusal("connect", string(broker.CodeRetry)) }
+
 // Describe names the families.
-func (c collector) Describe(to chan<- *prometheus.Desc) {
+func (m *registry) Describe(to chan<- *prometheus.Desc) {
 	for _, f := range families {
 		if !f.counted {
 			to <- f.desc
@@ -45,17 +73,17 @@ func (c collector) Describe(to chan<- *prometheus.Desc) {
 }
 
 // Collect reads the broker once.
-func (c collector) Collect(to chan<- prometheus.Metric) {
-	to <- uptimeSeconds.is(c.s.uptime().Seconds())
+func (m *registry) Collect(to chan<- prometheus.Metric) {
+	to <- uptimeSeconds.is(m.uptime().Seconds())
 	to <- residentBytes.is(float64(residentMemory()))
-	to <- bodyBytes.is(float64(c.s.bodies.held()))
-	b := c.s.broker.Load()
+	to <- bodyBytes.is(float64(m.bodyBytes()))
+	b := m.broker()
 	if b == nil {
 		return
 	}
 	s := b.Stats()
-	for _, m := range slices.Concat(processMetrics(&s), clusterMetrics(&s), storeMetrics(&s), jobMetrics(s.Health.Jobs), queueMetrics(b.QueueStats())) {
-		to <- m
+	for _, metric := range slices.Concat(processMetrics(&s), clusterMetrics(&s), storeMetrics(&s), jobMetrics(s.Health.Jobs), queueMetrics(b.QueueStats())) {
+		to <- metric
 	}
 }
 
@@ -206,7 +234,7 @@ func trafficMetrics(q *broker.QueueStats) []prometheus.Metric {
 }
 
 // uptime is how long the server has been there.
-func (s *Server) uptime() time.Duration { return time.Since(s.started) }
+func (m *registry) uptime() time.Duration { return time.Since(m.started) }
 
 // residentMemory is what of the process is in RAM, bytes; 0 when the system
 // does not say.
@@ -225,7 +253,7 @@ func residentMemory() int64 {
 
 // prometheus answers GET /metrics/prometheus.
 func (r *request) prometheus() {
-	page, err := r.server.scrape()
+	page, err := r.server.metrics.scrape()
 	if err != nil {
 		r.refuse(err, "metrics")
 		return
@@ -238,8 +266,8 @@ func (r *request) prometheus() {
 
 // scrape writes all families; those of ours without a sample have HELP and
 // TYPE all the same.
-func (s *Server) scrape() ([]byte, error) {
-	gathered, err := s.registry.Gather()
+func (m *registry) scrape() ([]byte, error) {
+	gathered, err := m.gatherer.Gather()
 	if err != nil {
 		return nil, err
 	}

@@ -59,7 +59,7 @@ func (r *request) push() {
 		r.badBody(err)
 		return
 	}
-	ctx := r.server.pushes.from(r.server.background, time.Now())
+	ctx := r.server.pushes.from(time.Now())
 	if r.streams(len(items)) {
 		r.pushMany(ctx, items)
 		return
@@ -121,15 +121,9 @@ func appendPushResult(dst []byte, i int, p *broker.PushResult) []byte {
 // decodePush reads the body of a push and appends its items to those given.
 // They point into it.
 func decodePush(items []broker.PushItem, body []byte) ([]broker.PushItem, error) {
-	s, err := jsonscan.New(body)
+	s, err := scanObject(body, errItemsRequired)
 	if err != nil {
 		return items, err
-	}
-	if s.Kind() != jsonscan.Object {
-		if _, err := s.Value(); err != nil {
-			return items, err
-		}
-		return items, errItemsRequired
 	}
 	found, usual := false, true
 	err = s.Object(func(key []byte) error {

@@ -17,7 +17,7 @@ import (
 // good until the handler returns; strings may be kept.
 type request struct {
 	ctx    *fasthttp.RequestCtx
-	server *Server
+	server *server
 	route  *compiled
 	query  query
 
@@ -38,7 +38,6 @@ type request struct {
 	// Of a request that express answers, which must not wait.
 	turn     *broker.Turn
 	conn     *eventloop.Conn
-	caller   *caller
 	mustWait bool          // it cannot be answered without; nothing has changed
 	leased   bool          // a long poll has claimed messages, which go back if its client has gone
 	popLimit time.Duration // how long a pop may take in all
@@ -132,9 +131,5 @@ func (r *request) gone() bool {
 	if r.conn != nil {
 		return r.conn.HungUp()
 	}
-	return Gone(r.ctx.Conn())
+	return hungUp(r.ctx.Conn())
 }
-
-// stopping returns a channel that is closed when the server shuts down: a
-// parked handler must answer then.
-func (r *request) stopping() <-chan struct{} { return r.ctx.Done() }

@@ -19,24 +19,20 @@ const (
 	levelAdmin
 )
 
-// route is one line of the table of routes. The pattern's segments are literal,
-// or :name for any one segment, the empty one too; the last may be * for one
-// segment or more. A literal wins over a parameter, a parameter over *.
-type route struct {
+// compiled maps a method and a path pattern to a handler. A segment of the pattern is a
+// literal, or :name for any one segment, even an empty one. The last may be * for one or
+// more segments. A literal takes precedence over a parameter, and a parameter over *.
+type compiled struct {
 	method  string
 	pattern string
 	level   level
 	handler func(r *request)
-}
+	express bool // an event loop may serve the route
 
-// compiled is a route with its pattern split.
-type compiled struct {
-	route
+	// Set by Server.Start.
+	operation string              // label in metrics
+	seconds   prometheus.Observer // records response times
 	segments  []string
-	open      bool // ends with *
-	operation string
-	express   bool                // express may answer it
-	seconds   prometheus.Observer // of its answers
 }
 
 // maxSegments is more than any pattern has; longer paths match only *.
@@ -48,14 +44,13 @@ type router struct {
 	open  []*compiled              // those with *, longest first
 }
 
-// newRouter compiles the table; o is told of the answers.
-func newRouter(table []route, o *observer) router {
+func newRouter(table []compiled) router {
 	var rt router
 	for _, r := range table {
-		c := &compiled{route: r, segments: strings.Split(r.pattern[1:], "/"), operation: operationOf(r.pattern), express: expressRoutes[r.pattern]}
-		c.seconds = o.seconds.WithLabelValues(c.operation)
+		c := &r
+		c.segments = strings.Split(r.pattern[1:], "/")
 		if last := len(c.segments) - 1; c.segments[last] == "*" {
-			c.open, c.segments = true, c.segments[:last]
+			c.segments = c.segments[:last]
 			rt.open = append(rt.open, c)
 			continue
 		}

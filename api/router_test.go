@@ -3,15 +3,15 @@ package api
 import "testing"
 
 func TestLiteralsWinOverParametersAndParametersOverStars(t *testing.T) {
-	table := []route{}
+	table := []compiled{}
 	for _, line := range [][2]string{
 		{"GET", "/"}, {"GET", "/api/v1/consumer-groups/:group"}, {"DELETE", "/api/v1/consumer-groups/:group"},
 		{"GET", "/api/v1/consumer-groups/lagging"}, {"GET", "/api/v1/traces/:pid/:txn"}, {"GET", "/api/v1/traces/by-name/:name"},
 		{"GET", "/api/v1/*"}, {"GET", "/assets/*"}, {"GET", "/api/v1/analytics/*"}, {"GET", "/api/v1/analytics/retention"},
 	} {
-		table = append(table, route{line[0], line[1], levelReadOnly, nil})
+		table = append(table, compiled{method: line[0], pattern: line[1], level: levelReadOnly})
 	}
-	rt := newRouter(table, newObserver(0))
+	rt := newRouter(table)
 	for _, row := range []struct{ method, path, want string }{
 		{"GET", "/", "/"},
 		{"GET", "/api/v1/consumer-groups/lagging", "/api/v1/consumer-groups/lagging"},
@@ -56,10 +56,10 @@ func TestAParameterThatTheRouteLacksIsAMistake(t *testing.T) {
 }
 
 func BenchmarkFindRoute(b *testing.B) {
-	rt := newRouter([]route{
-		{"POST", "/api/v1/push", levelWriteOnly, nil}, {"GET", "/api/v1/pop/queue/:queue", levelReadWrite, nil},
-		{"GET", "/api/v1/pop/queue/:queue/partition/:partition", levelReadWrite, nil},
-	}, newObserver(0))
+	rt := newRouter([]compiled{
+		{method: "POST", pattern: "/api/v1/push", level: levelWriteOnly}, {method: "GET", pattern: "/api/v1/pop/queue/:queue", level: levelReadWrite},
+		{method: "GET", pattern: "/api/v1/pop/queue/:queue/partition/:partition", level: levelReadWrite},
+	})
 	path := []byte("/api/v1/pop/queue/bills.new/partition/acct-9")
 	var segments [8][]byte
 	b.ReportAllocs()

@@ -1,5 +1,30 @@
 package api
 
+// route is a row of the route table; httpx.Route describes the patterns.
+type route struct {
+	method  string
+	pattern string
+	level   level
+	handler func(r *request)
+}
+
+// servedDuringBoot lists the routes, besides the public ones, that work without a broker.
+var servedDuringBoot = map[string]bool{"/status": true}
+
+// expressRoutes are those that may be answered by express.
+var expressRoutes = map[string]bool{
+	"/api/v1/push": true, "/api/v1/ack": true, "/api/v1/ack/batch": true,
+	"/api/v1/pop": true, "/api/v1/pop/queue/:queue": true, "/api/v1/pop/queue/:queue/partition/:partition": true,
+}
+
+// compile converts the rows of a route table for the router.
+func compile(table []route) (routes []compiled) {
+	for _, r := range table {
+		routes = append(routes, compiled{method: r.method, pattern: r.pattern, level: r.level, handler: r.handler, express: expressRoutes[r.pattern]})
+	}
+	return routes
+}
+
 // routes is the route index (docs/api.md).
 func routes() []route {
 	table := []route{

@@ -1,5 +1,3 @@
-// Package api is the HTTP front of the broker: routes, decoding, limits, and
-// which refusal becomes which status. It knows no file and no byte layout.
 package api
 
 import (
@@ -9,33 +7,12 @@ import (
 	"log/slog"
 	"net"
 	"runtime"
-	"runtime/debug"
 	"sync"
-	"sync/atomic"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-	"github.com/valyala/fasthttp"
-
 	"queend/api/eventloop"
+	"queend/auth"
 	"queend/broker"
-)
-
-const (
-	// readBufferBytes bounds request line and headers together; more is 431.
-	// A parked request does not hold it.
-	readBufferBytes = 16 << 10
-
-	// writeBufferBytes is what most answers fit in: who reads one is woken once.
-	// A connection holds it only while it is answered.
-	writeBufferBytes = 128 << 10
-
-	readTimeout  = 30 * time.Second // for the head of a request, and for each step of its body
-	writeTimeout = 60 * time.Second // for one whole answer, not the handler
-
-	// idleReads is how many read time-outs a connection may be idle between two
-	// requests: 180 s is longer than clients keep one.
-	idleReads = 6
 )
 
 // Config is what a Server needs to know.
@@ -59,104 +36,94 @@ type Config struct {
 	MemoryBytes int64 // limit of the process, which bounds the budgets of request bodies; 0: none
 }
 
-// Server answers HTTP/1.1 requests by its routes.
-type Server struct {
-	log      *slog.Logger
-	routes   router
-	hangups  *hangups
-	bodies   *bodies
-	observer *observer
-	http     fasthttp.Server
-	limit    int // connections
-
-	readTimeout time.Duration
-	handed      sync.WaitGroup // goroutines of the connections that an event loop has given up
-
-	broker     atomic.Pointer[broker.Broker] // nil while the data directory is opened
-	config     Config
-	limits     limits
-	pushes     sharedDeadline  // of limits.push
-	statements sharedDeadline  // of limits.statement
-	background context.Context // of what outlives its request
-	registry   *prometheus.Registry
-	started    time.Time
-	process    processHistory
-	hostname   string
-	now        func() int64 // microseconds since 1970
-
-	closing  atomic.Bool // answers are the last of their connections
-	serving  sync.Mutex  // guards what follows
-	listener *listener   // nil before Serve
-	over     bool        // Shutdown has been called
+// Auth configures token authentication. A nil *Auth allows every request.
+type Auth struct {
+	Tokens *auth.Verifier
+	// SkipPaths need no token. An entry that ends with /, other than / itself, covers
+	// every path below it.
+	SkipPaths []string
 }
 
-// newServer returns a server that answers by the table. The caller must call
-// Shutdown in the end, also if it never calls Serve.
+// Origins lists the origins of web pages that may call the API from another site (CORS).
+// The zero value allows none.
+type Origins struct{ list originList }
+
+// ParseOrigins parses a list of origins such as https://app.example.com, separated by
+// commas or spaces. * allows every origin.
+func ParseOrigins(list string) (Origins, error) {
+	parsed, err := parseOrigins(list)
+	return Origins{parsed}, err
+}
+
+// Gone reports whether the peer of c has closed its connection. It consumes no input, so it
+// cannot detect a close that follows unread bytes.
+func Gone(c net.Conn) bool { return hungUp(c) }
+
+// Server serves the API over HTTP/1.1. Its life cycle is New, Serve, Attach (before or after
+// Serve) and Shutdown. It does not own the broker: close that after Shutdown has returned.
+type Server struct {
+	core   *server
+	loops  int            // number of event loops
+	handed sync.WaitGroup // goroutines of the connections that have left an event loop
+
+	mu       sync.Mutex // guards the fields below
+	listener *listener  // nil before Serve
+	stopped  bool       // Shutdown has been called
+}
+
+// New returns a server that responds 503 on the routes that need a broker until Attach is
+// called. The caller must call Shutdown, even if it never calls Serve.
+func New(c Config) (*Server, error) {
+	table := routes()
+	for i, r := range table {
+		table[i].handler = withBroker(r.handler, r.level != levelPublic && !servedDuringBoot[r.pattern])
+	}
+	return newServer(c, table)
+}
+
 func newServer(c Config, table []route) (*Server, error) {
-	watcher, err := newHangups()
-	if err != nil {
-		return nil, fmt.Errorf("watching for clients that hang up: %w", err)
+	core := &server{
+		log: cmp.Or(c.Log, slog.Default()), now: c.Now, version: c.Version, fsync: c.Fsync,
+		auth: (*authPolicy)(c.Auth), origins: c.Origins.list, tenancy: c.Tenancy, slowRequest: c.SlowRequest,
+		pushTimeout: boundedTimeout(c.PushTimeout), statementTimeout: boundedTimeout(c.StatementTimeout),
+		bodies: newBodies(cmp.Or(c.MaxBodyBytes, 64<<20), c.MemoryBytes, cmp.Or(c.BodyHold, 15*time.Second), cmp.Or(c.readTimeout, 30*time.Second)),
 	}
-	o := newObserver(c.SlowRequest)
-	s := &Server{log: c.Log, routes: newRouter(table, o), hangups: watcher, observer: o}
-	if s.now = c.Now; s.now == nil {
-		s.now = func() int64 { return time.Now().UnixMicro() }
+	if core.now == nil {
+		core.now = func() int64 { return time.Now().UnixMicro() }
 	}
-	if s.log == nil {
-		s.log = slog.Default()
-	}
-	if s.limit, err = connectionLimit(); err != nil {
+	if err := core.start(compile(table)); err != nil {
 		return nil, err
 	}
-	if c.MaxBodyBytes == 0 {
-		c.MaxBodyBytes = 64 << 20
-	}
-	if c.BodyHold == 0 {
-		c.BodyHold = 15 * time.Second
-	}
-	s.bodies = newBodies(c.MaxBodyBytes, c.BodyHold)
-	s.bodies.fit(c.MemoryBytes)
-	s.readTimeout = cmp.Or(c.readTimeout, readTimeout)
-	s.http = fasthttp.Server{
-		Handler:        s.serve,
-		ErrorHandler:   s.malformed,
-		HeaderReceived: hideBody,
-		Logger:         slog.NewLogLogger(s.log.Handler(), slog.LevelDebug),
-		// Errors would have the headers of the request in them, tokens too.
-		SecureErrorLogMessage: true,
-		// The listener refuses what is too much, with a body in JSON.
-		Concurrency:                  s.limit + 1,
-		ReadBufferSize:               readBufferBytes,
-		WriteBufferSize:              writeBufferBytes,
-		ReadTimeout:                  s.readTimeout,
-		WriteTimeout:                 writeTimeout,
-		IdleTimeout:                  idleReads * s.readTimeout,
-		ReduceMemoryUsage:            true,
-		NoDefaultServerHeader:        true,
-		NoDefaultContentType:         true,
-		DisablePreParseMultipartForm: true, // a body is JSON whatever its type says
-		CloseOnShutdown:              true,
-	}
-	s.process.start(s.now)
-	return s, nil
+	return &Server{core: core, loops: c.loops()}, nil
 }
+
+// boundedTimeout applies the default and the upper bound of an operation's timeout.
+func boundedTimeout(d time.Duration) time.Duration {
+	if d <= 0 {
+		d = 30 * time.Second
+	}
+	return min(d, maxDeadline)
+}
+
+// Attach gives the server its broker, which enables the routes that need one.
+func (s *Server) Attach(b *broker.Broker) { s.core.broker.Store(b) }
 
 // Serve answers what comes in at ln, and owns it. It returns nil once Shutdown
 // has been called.
 func (s *Server) Serve(ln net.Listener) error {
-	l := newListener(ln, s.limit, s.observer.refusedConnection)
-	s.serving.Lock()
-	if s.over {
-		s.serving.Unlock()
+	l := newListener(ln, s.core.maxConns, s.core.metrics.countRefusedConnection)
+	s.mu.Lock()
+	if s.stopped {
+		s.mu.Unlock()
 		return l.Close()
 	}
 	err := s.startLoops(l)
 	s.listener = l
-	s.serving.Unlock()
+	s.mu.Unlock()
 	if err != nil {
 		return err
 	}
-	return s.http.Serve(l)
+	return s.core.http.Serve(l)
 }
 
 // processorsPerLoop leaves most of the machine to what is better done side by side:
@@ -169,9 +136,8 @@ func (c *Config) loops() int {
 }
 
 func (s *Server) startLoops(l *listener) error {
-	for range s.config.loops() {
-		e := newExpress(s, l)
-		loop, err := eventloop.New(e, s.http.IdleTimeout)
+	for range s.loops {
+		loop, err := eventloop.New(newExpress(s.core, l, &s.handed), s.core.http.IdleTimeout)
 		if err != nil {
 			return fmt.Errorf("event loop: %w", err)
 		}
@@ -184,23 +150,18 @@ func (s *Server) startLoops(l *listener) error {
 // waits until every request has its answer or ctx is done. Parked pops are
 // answered at once.
 func (s *Server) Shutdown(ctx context.Context) error {
-	s.process.stop()
-	s.bodies.close()
-	s.closing.Store(true)
-	if b := s.broker.Load(); b != nil {
-		b.StopWaiting() // only now, so that their answers say that the connection ends
-	}
-	s.serving.Lock()
-	s.over = true
+	s.core.beginShutdown()
+	s.mu.Lock()
+	s.stopped = true
 	l := s.listener
-	s.serving.Unlock()
+	s.mu.Unlock()
 	var err error
 	if l != nil {
 		for _, loop := range l.loops {
 			err = cmp.Or(err, loop.Close(ctx))
 		}
 	}
-	if err = cmp.Or(err, s.http.ShutdownWithContext(ctx)); err == nil {
+	if err = cmp.Or(err, s.core.http.ShutdownWithContext(ctx)); err == nil {
 		err = s.awaitHanded(ctx)
 	}
 	if l != nil {
@@ -209,7 +170,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	if err != nil {
 		err = fmt.Errorf("waiting for open requests: %w", err)
 	}
-	s.hangups.Close()
+	s.core.hangups.Close()
 	return err
 }
 
@@ -226,55 +187,5 @@ func (s *Server) awaitHanded(ctx context.Context) error {
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
-	}
-}
-
-// serve answers a request on the goroutine of its connection.
-func (s *Server) serve(ctx *fasthttp.RequestCtx) {
-	r := &request{ctx: ctx, server: s, query: query{args: ctx.QueryArgs()}}
-	body := s.newUpload(ctx)
-	defer body.release()
-	began := s.now()
-	consumed := false // the whole body; else it would be taken for the next request
-	defer func() {
-		if !consumed {
-			r.closeUnread()
-		} else if s.closing.Load() {
-			ctx.SetConnectionClose()
-		}
-		r.answered()
-		if r.route != nil {
-			a := r.timing(began)
-			s.timed(&a)
-			r.calms(&body)
-		}
-	}()
-	defer r.survive()
-	accepted := r.accepted(body.length, r.findRoute())
-	var err error
-	if accepted {
-		err = body.read(r.coding)
-		consumed = err == nil
-	} else {
-		consumed = body.skip()
-	}
-	if body.length != 0 {
-		began = s.now() // the time that a body takes to arrive is the client's
-	}
-	if err != nil {
-		r.unreadable(err)
-	} else if accepted {
-		r.route.handler(r)
-	}
-}
-
-// survive is deferred around handlers: a panic costs its own request an answer, and
-// no other one.
-func (r *request) survive() {
-	if reason := recover(); reason != nil {
-		r.server.log.Error("a handler panicked", "request", r.id(), "method", string(r.ctx.Method()),
-			"path", string(r.ctx.URI().PathOriginal()), "reason", reason, "stack", string(debug.Stack()))
-		r.ctx.Response.Reset()
-		r.fail(fasthttp.StatusInternalServerError, "internal", "internal error")
 	}
 }

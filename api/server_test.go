@@ -73,7 +73,7 @@ func (h *house) shutdown() error {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	err := h.server.Shutdown(ctx)
-	if held := h.server.bodies.held(); held != 0 {
+	if held := h.server.core.bodies.held(); held != 0 {
 		h.t.Errorf("%d bytes of the budget of bodies were not released", held)
 	}
 	return err
@@ -338,7 +338,7 @@ func TestShutdownLetsParkedRequestsAnswer(t *testing.T) {
 	parked := make(chan struct{})
 	h := open(t, []route{{"GET", "/park", levelReadWrite, func(r *request) {
 		close(parked)
-		<-r.stopping()
+		<-r.ctx.Done()
 		r.noContent()
 	}}})
 	c := h.dial()

@@ -59,7 +59,7 @@ type turnAnswer struct {
 // sendHeld sends the answers of a turn whose commit was not done when they left the loop.
 // Each goes out when it is true, or is replaced by the error that the request would
 // have got on a goroutine.
-func (s *Server) sendHeld(c *conn, who *caller, out []byte) error {
+func (s *server) sendHeld(c *conn, who *caller, out []byte) error {
 	for i := range who.held {
 		a := &who.held[i]
 		answer := out[:a.size]
@@ -69,7 +69,7 @@ func (s *Server) sendHeld(c *conn, who *caller, out []byte) error {
 		}
 		if a.limit > 0 {
 			left := a.limit - time.Duration(s.now()-a.began)*time.Microsecond
-			if err := who.commit.wait(left); err != nil || a.leased && Gone(c) {
+			if err := who.commit.wait(left); err != nil || a.leased && hungUp(c) {
 				answer = s.failHeld(c, a, err)
 			}
 		}
@@ -83,7 +83,7 @@ func (s *Server) sendHeld(c *conn, who *caller, out []byte) error {
 
 // failHeld returns the answer that takes the place of a, and gives back what a pop has
 // claimed. Without an error, the client of a long poll has hung up meanwhile (R11).
-func (s *Server) failHeld(c *conn, a *turnAnswer, err error) []byte {
+func (s *server) failHeld(c *conn, a *turnAnswer, err error) []byte {
 	r := &request{ctx: &fasthttp.RequestCtx{}, server: s, route: a.route, requestID: a.request, origin: a.origin}
 	r.ctx.Response.Header.SetNoDefaultContentType(true)
 	switch {

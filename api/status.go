@@ -161,7 +161,7 @@ func (r *request) status() {
 		countsOf(total), byOperation[int64]{t.PushRequests, popRequests(&t), t.AckRequests},
 		byOperation[*two]{ratio(t.PushMessages, t.PushRequests), ratio(t.PopMessages, popRequests(&t)), ratio(ackMessages(&t), t.AckRequests)},
 	}
-	if !r.server.config.Tenancy { // leases are counted for all tenants together
+	if !r.server.tenancy { // leases are counted for all tenants together
 		page.Leases.Active = new(r.broker.Stats().Leases)
 	}
 	r.answer(fasthttp.StatusOK, page)

@@ -103,8 +103,8 @@ func encodeEach[T, E any](o *output, rows []T, element func(row *T) E) error {
 // The deadline of management calls applies until the first chunk. An error before that is
 // answered as usual; after it, the connection is closed without the last chunk.
 func (r *request) stream(status int, operation string, write func(ctx context.Context, o *output) error) {
-	ctx, cancel := context.WithCancel(r.server.background)
-	deadline := time.AfterFunc(r.server.limits.statement, cancel)
+	ctx, cancel := context.WithCancel(context.Background())
+	deadline := time.AfterFunc(r.server.statementTimeout, cancel)
 	defer deadline.Stop()
 	body := &streamBody{conn: r.ctx.Conn(), cancel: cancel}
 	body.next, body.stop = iter.Pull(func(yield func([]byte) bool) {

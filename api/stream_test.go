@@ -108,7 +108,7 @@ func TestAnAnswerThatFailsHalfwayDoesNotLookComplete(t *testing.T) {
 	fails := func(chunks int) *fasthttp.Response {
 		var ctx fasthttp.RequestCtx
 		ctx.Init2(h.dial(), nil, false)
-		r := &request{ctx: &ctx, server: h.server}
+		r := &request{ctx: &ctx, server: h.server.core}
 		r.stream(http.StatusOK, "listing", func(_ context.Context, o *output) error {
 			o.text("[")
 			err := encodeEach(o, make([]int, chunks), func(*int) string { return strings.Repeat("x", streamChunk) })
@@ -134,7 +134,7 @@ func TestAnIOErrorThatSaysNotFoundIs500(t *testing.T) {
 		http.StatusInternalServerError: &fs.PathError{Op: "read", Path: "segments/7", Err: errors.New("sector not found")},
 		http.StatusNotFound:            fmt.Errorf("listing: %w", &broker.Refusal{Code: broker.CodeNotFound, Text: "no such queue"}),
 	} {
-		r := &request{ctx: &fasthttp.RequestCtx{}, server: h.server}
+		r := &request{ctx: &fasthttp.RequestCtx{}, server: h.server.core}
 		r.stream(http.StatusOK, "listing", func(context.Context, *output) error { return failure })
 		if got := r.ctx.Response.StatusCode(); got != want {
 			t.Errorf("%v: status %d, want %d", failure, got, want)

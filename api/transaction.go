@@ -39,7 +39,7 @@ func (r *request) transaction() {
 		r.badTransaction(err)
 		return
 	}
-	ctx := r.server.statements.from(r.server.background, time.Now())
+	ctx := r.server.statements.from(time.Now())
 	out, err := r.broker.Transaction(ctx, r.tenant, r.producer, body.ops, body.required)
 	if err != nil {
 		r.refuse(err, "transaction")
@@ -120,15 +120,9 @@ func appendTxnResult(dst []byte, i int, t *broker.TxnResult) []byte {
 // decodeTransaction reads the body. Pushes point into it.
 func decodeTransaction(body []byte) (transactionBody, error) {
 	var t transactionBody
-	s, err := jsonscan.New(body)
+	s, err := scanObject(body, errOperations)
 	if err != nil {
 		return t, err
-	}
-	if s.Kind() != jsonscan.Object {
-		if _, err := s.Value(); err != nil {
-			return t, err
-		}
-		return t, errOperations
 	}
 	err = s.Object(func(key []byte) (err error) {
 		switch name := string(key); {

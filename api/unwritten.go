@@ -6,8 +6,8 @@ import "net"
 // what it gave out goes back (R11). The call comes from the connection's own
 // goroutine, at most once.
 func (r *request) unwritten(undo func()) {
-	if r.caller != nil {
-		r.caller.undo = undo
+	if r.conn != nil {
+		callerOf(r).undo = undo
 		return
 	}
 	if c := underlying(r.ctx.Conn()); c != nil {

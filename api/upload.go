@@ -2,6 +2,7 @@ package api
 
 import (
 	"bufio"
+	"bytes"
 	"errors"
 	"io"
 	"strconv"
@@ -18,7 +19,7 @@ import (
 // conn.Read) and is told that there is no body (see hideBody), and the handler reads the
 // body from the connection once it has accepted the head.
 type upload struct {
-	server  *Server
+	bodies  *bodies
 	ctx     *fasthttp.RequestCtx
 	length  int    // announced, or chunkedLength
 	expects bool   // the client waits for 100 Continue
@@ -44,7 +45,7 @@ func hideBody(header *fasthttp.RequestHeader) fasthttp.RequestConfig {
 		header.SetContentLength(0)
 	}
 	if expect := header.Peek("Expect"); len(expect) > 0 {
-		if header.IsHTTP11() && equalFold(expect, "100-continue") {
+		if header.IsHTTP11() && bytes.EqualFold(expect, []byte("100-continue")) {
 			header.Set(expectHeader, "1")
 		}
 		header.Del("Expect")
@@ -52,8 +53,8 @@ func hideBody(header *fasthttp.RequestHeader) fasthttp.RequestConfig {
 	return fasthttp.RequestConfig{}
 }
 
-func (s *Server) newUpload(ctx *fasthttp.RequestCtx) upload {
-	u := upload{server: s, ctx: ctx}
+func (b *bodies) newUpload(ctx *fasthttp.RequestCtx) upload {
+	u := upload{bodies: b, ctx: ctx}
 	if text := ctx.Request.Header.Peek(lengthHeader); len(text) > 0 {
 		u.length, _ = strconv.Atoi(string(text)) //nolint:errcheck // hideBody has written it
 		u.expects = len(ctx.Request.Header.Peek(expectHeader)) > 0
@@ -79,7 +80,7 @@ func (u *upload) read(with *coding) error {
 	}
 	most := u.length
 	if most == chunkedLength {
-		most = u.server.bodies.most
+		most = u.bodies.most
 	}
 	body := u.ctx.Request.SwapBody(nil)[:0]
 	if cap(body) > smallBody && (cap(body) > 2*u.length || u.length > pooledBody) {
@@ -106,7 +107,7 @@ func (u *upload) read(with *coding) error {
 // memory for it. Many clients read no answer before they have sent everything. It
 // reports whether the connection can be used for another request.
 func (u *upload) skip() bool {
-	most := u.server.bodies.most
+	most := u.bodies.most
 	if u.length == 0 {
 		return true
 	}
@@ -137,7 +138,7 @@ func (u *upload) consume(use func(from io.Reader) error) error {
 	buffered := bufio.NewReaderSize(wire, readBufferBytes)
 	var chunks fasthttp.Request
 	chunks.Header.SetContentLength(chunkedLength)
-	if err := chunks.ContinueReadBodyStream(buffered, u.server.bodies.most, false); err != nil {
+	if err := chunks.ContinueReadBodyStream(buffered, u.bodies.most, false); err != nil {
 		return err
 	}
 	if err := use(chunks.BodyStream()); err != nil {
@@ -182,11 +183,11 @@ func (u *upload) fill(buffer []byte, from io.Reader, most int) ([]byte, error) {
 // charge waits until the request may hold a buffer of this size. A request moves to the
 // budget of large bodies once, and never back.
 func (u *upload) charge(size int, large bool) error {
-	b := u.server.bodies
-	bytes := int64(u.kept + size)
+	b := u.bodies
+	total := int64(u.kept + size)
 	before := u.room
 	switch {
-	case before == nil && bytes <= smallBody+1:
+	case before == nil && total <= smallBody+1:
 		return nil
 	case large && (before == nil || before.of != &b.large):
 		defer before.release()
@@ -194,7 +195,7 @@ func (u *upload) charge(size int, large bool) error {
 	case before == nil:
 		u.room = &share{of: &b.other}
 	}
-	if !b.resize(u.room, bytes) {
+	if !b.resize(u.room, total) {
 		return errNoRoom
 	}
 	return nil
@@ -233,7 +234,7 @@ func (r *bodyReader) Read(b []byte) (int, error) {
 		return n, nil
 	}
 	began := time.Now()
-	if err := r.c.SetReadDeadline(began.Add(r.of.server.readTimeout - r.waited)); err != nil {
+	if err := r.c.SetReadDeadline(began.Add(r.of.bodies.readTimeout - r.waited)); err != nil {
 		return 0, err
 	}
 	n, err := r.c.Conn.Read(b)

@@ -31,7 +31,7 @@ func (h *house) until(what string, holds func() bool) {
 
 func (h *house) untilBudgetIsFree() {
 	h.t.Helper()
-	h.until("the budget of bodies is back at zero", func() bool { return h.server.bodies.held() == 0 })
+	h.until("the budget of bodies is back at zero", func() bool { return h.server.core.bodies.held() == 0 })
 }
 
 // summing starts a server whose route POST /p answers with the size and the checksum of
@@ -139,7 +139,7 @@ func TestABodyIsChargedForWhatHasArrived(t *testing.T) {
 	c := h.talk()
 	c.send(chunkedHead + chunk("small") + chunk(""))
 	c.expect(200, sumOf("small"))
-	if held := h.server.bodies.held(); held != 0 {
+	if held := h.server.core.bodies.held(); held != 0 {
 		t.Errorf("uploads of a few bytes are charged %d", held)
 	}
 	large := noise(largeBody + 1)
@@ -164,7 +164,7 @@ func TestRoomIsReleasedHoweverAnUploadEnds(t *testing.T) {
 			h := summing(t, Config{MaxBodyBytes: 4 * smallBody})
 			c := h.talk()
 			c.send(begun[row.start])
-			h.until("the body is charged", func() bool { return h.server.bodies.held() >= int64(len(part)) })
+			h.until("the body is charged", func() bool { return h.server.core.bodies.held() >= int64(len(part)) })
 			row.end(c)
 			h.untilBudgetIsFree()
 		})
@@ -173,7 +173,7 @@ func TestRoomIsReleasedHoweverAnUploadEnds(t *testing.T) {
 
 func TestABodyWithoutRoomIs429(t *testing.T) {
 	h := summing(t, Config{BodyHold: time.Millisecond})
-	others := &share{of: &h.server.bodies.other}
+	others := &share{of: &h.server.core.bodies.other}
 	others.resize(otherBytes + 1)
 	c := h.talk()
 	c.send(announced(smallBody) + noise(smallBody))
@@ -212,7 +212,7 @@ func TestARefusedRequestTakesNoRoomAndKeepsItsConnection(t *testing.T) {
 		t.Fatal(err)
 	}
 	h := served(t, func(c *Config) { c.Auth, c.BodyHold = &Auth{Tokens: tokens}, time.Millisecond })
-	others := &share{of: &h.server.bodies.other}
+	others := &share{of: &h.server.core.bodies.other}
 	others.resize(otherBytes + 1)
 	defer others.release()
 	c := h.talk()

@@ -162,3 +162,8 @@ func ratio(a, b int64) *two {
 	v := two(float64(a) / float64(b))
 	return &v
 }
+
+// processIn returns the CPU and memory use of the process in the buckets of a window.
+func (s *server) processIn(w *window) []processPoint {
+	return s.process.between(s.now(), w.start(), w.to, w.step())
+}

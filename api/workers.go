@@ -21,8 +21,8 @@ type worker struct {
 	LastSeen instant `json:"lastSeen"`
 }
 
-func (s *Server) worker() worker {
-	return worker{0, s.hostname, int64(s.uptime() / time.Second), residentMemory(), instant(s.now())}
+func (s *server) worker() worker {
+	return worker{0, s.hostname, int64(s.metrics.uptime() / time.Second), residentMemory(), instant(s.now())}
 }
 
 // systemFigures are the figures of the process in one bucket.
@@ -71,11 +71,11 @@ func (r *request) systemMetrics() {
 	if r.badQuery() {
 		return
 	}
-	figures := systemFigures{Resident: residentMemory(), Uptime: int64(r.server.uptime() / time.Second)}
+	figures := systemFigures{Resident: residentMemory(), Uptime: int64(r.server.metrics.uptime() / time.Second)}
 	figures.UserTotal, figures.SystemTotal = processorTime()
 	series := []systemSample{}
 	for _, p := range r.server.processIn(&w) {
-		figures.CPU.User, figures.CPU.System, figures.Memory.RSS = p.user.summary(), p.system.summary(), p.resident.summary()
+		figures.CPU.User, figures.CPU.System, figures.Memory.RSS = summaryOf(&p.user), summaryOf(&p.system), summaryOf(&p.resident)
 		series = append(series, systemSample{bucketTime(p.at), p.resident.count, figures})
 	}
 	r.answer(fasthttp.StatusOK, systemPage{w.timeRange(), []systemReplica{{r.server.hostname, r.port(), 0, series}}, 1, w.minutes, len(series)})
