@@ -1,10 +1,7 @@
 package api
 
 import (
-	"bytes"
 	"errors"
-	"fmt"
-	"math"
 	"strconv"
 	"time"
 
@@ -16,8 +13,8 @@ import (
 const maxDelayMS = 86400000
 
 // ack answers POST /api/v1/ack (docs/rules.md, S4).
-func (r *request) ack() {
-	s, err := scanObject(r.document(), errObject)
+func ack(r *request) {
+	s, err := scanObject(r.jsonBody(), errObject)
 	items := make([]broker.AckItem, 1)
 	group := ""
 	if err == nil {
@@ -30,7 +27,7 @@ func (r *request) ack() {
 		r.badBody(err)
 		return
 	}
-	r.settle(group, items)
+	applyAcks(r, group, items)
 }
 
 // errGroupOfItem refuses an item that would be settled for queue mode although it names a group.
@@ -39,38 +36,31 @@ const errGroupOfItem = "consumerGroup belongs beside acknowledgments, not in an 
 var errAcknowledgments = errors.New("acknowledgments must be an array")
 
 // ackBatch answers POST /api/v1/ack/batch.
-func (r *request) ackBatch() {
-	room, ok := r.server.bodies.unpack(r.document())
-	defer room.release()
+func ackBatch(r *request) {
+	reserved, ok := r.server.bodies.reserveItems(r.jsonBody())
+	defer reserved.release()
 	if !ok {
-		tooMany(r)
+		overBudget(r)
 		return
 	}
-	group, items, err := decodeAckBatch(r.document())
+	group, items, err := decodeAckBatch(r.jsonBody())
 	if err != nil {
 		r.badBody(err)
 		return
 	}
-	r.settle(group, items)
+	applyAcks(r, group, items)
 }
 
-// usualAck is about what an item of a batch takes, in bytes; not more than what
+// typicalAckBytes is about what an item of a batch takes, in bytes; not more than what
 // it becomes.
-const usualAck = 160
+const typicalAckBytes = 160
 
-// roomFor is how many acks to make room for; the scanner is at their array.
-func roomFor(s jsonscan.Scanner, bodyBytes int) int {
+// ackCapacity is how many acks to make room for; the scanner is at their array.
+func ackCapacity(s jsonscan.Scanner, bodyBytes int) int {
 	if bodyBytes <= 1<<20 {
-		return bodyBytes/usualAck + 1
+		return bodyBytes/typicalAckBytes + 1
 	}
 	return countElements(s)
-}
-
-// countElements counts the array that a scanner is at, up to maxItems. A long list that grew
-// step by step would take five times its memory.
-func countElements(s jsonscan.Scanner) (n int) {
-	_ = s.Array(func(int) error { n++; return nil }) //nolint:errcheck // decoding meets the same error
-	return min(n, maxItems)
 }
 
 // decodeAckBatch reads the body of a batch. The items point into it. They belong to
@@ -96,7 +86,7 @@ func decodeAckBatch(body []byte) (group string, items []broker.AckItem, err erro
 				return errAcknowledgments
 			}
 			found = true
-			items = make([]broker.AckItem, 0, roomFor(s, len(body)))
+			items = make([]broker.AckItem, 0, ackCapacity(s, len(body)))
 			before := &broker.AckItem{}
 			return s.Array(func(i int) error {
 				if i == maxItems {
@@ -227,10 +217,10 @@ func signalOf(v jsonscan.Value) broker.Signal {
 	return broker.Failed
 }
 
-// settle has the broker carry out the items and answers.
-func (r *request) settle(group string, items []broker.AckItem) {
+// applyAcks has the broker carry out the items and answers.
+func applyAcks(r *request, group string, items []broker.AckItem) {
 	ctx := r.server.statements.from(time.Now())
-	results, err := r.backend().Ack(ctx, r.tenant, group, items)
+	results, err := backendOf(r).Ack(ctx, r.tenant, group, items)
 	if r.mustWait = err == broker.ErrMustWait; r.mustWait {
 		return
 	}
@@ -238,12 +228,12 @@ func (r *request) settle(group string, items []broker.AckItem) {
 		r.refuse(err, "ack")
 		return
 	}
-	if r.streams(len(results)) {
-		r.answerItems(200, "", "", len(results), func(i int) *[]byte { return &items[i].TxnID },
+	if shouldStream(r, len(results)) {
+		streamResults(r, 200, "", "", len(results), func(i int) *[]byte { return &items[i].TxnID },
 			func(dst []byte, i int) []byte { return appendAck(dst, i, items[i].TxnID, &results[i]) })
 		return
 	}
-	r.json(200, func(dst []byte) []byte {
+	r.writeJSON(200, func(dst []byte) []byte {
 		return appendList(dst, len(results), func(dst []byte, i int) []byte {
 			return appendAck(dst, i, items[i].TxnID, &results[i])
 		})
@@ -270,104 +260,4 @@ func appendAck(dst []byte, i int, txn []byte, a *broker.AckResult) []byte {
 		dst = appendInt(dst, "conflated", a.Conflated)
 	}
 	return append(dst, '}')
-}
-
-// leaseSeconds reads the body of an extend. Without the member seconds it is 60, whatever
-// else the body is: SDKs send {}, [] or nothing. A fraction is rounded up, and less than 1
-// means 1.
-func (r *request) leaseSeconds() (seconds int64, err error) {
-	seconds = 60
-	if !bytes.Contains(r.document(), []byte("seconds")) {
-		return seconds, nil
-	}
-	err = r.readBody(true, func(key string, v jsonscan.Value) error {
-		if key != "seconds" {
-			return nil
-		}
-		n := parseDecimal(scalarText(v))
-		if n == nil {
-			return errors.New("seconds is not a number")
-		}
-		approximate, _ := n.Float64()
-		seconds = int64(min(max(math.Ceil(approximate), 1), 1<<62))
-		return nil
-	})
-	return seconds, err
-}
-
-// extendLease answers POST /api/v1/lease/:leaseId/extend (docs/rules.md, S4).
-func (r *request) extendLease() {
-	id := r.param("leaseId")
-	seconds, err := r.leaseSeconds()
-	if err != nil {
-		r.badBody(err)
-		return
-	}
-	ctx, cancel := r.within()
-	defer cancel()
-	renewed, earliest, err := r.broker.Extend(ctx, r.tenant, id, seconds)
-	if err != nil {
-		r.refuse(err, "renew")
-		return
-	}
-	r.json(200, func(dst []byte) []byte {
-		dst = appendString(append(dst, `{"leaseId":`...), id)
-		dst = appendBool(dst, "success", renewed > 0)
-		dst = appendInt(dst, "renewed", int64(renewed))
-		for _, key := range []string{"newExpiresAt", "expiresAt", "lease_expires_at"} {
-			if renewed == 0 {
-				dst = appendNull(dst, key)
-			} else {
-				dst = appendTime(dst, key, earliest, layoutMicros)
-			}
-		}
-		return append(dst, '}')
-	})
-}
-
-// releaseLease answers DELETE /api/v1/lease/:leaseId (A6).
-func (r *request) releaseLease() {
-	if !r.takesOnly() {
-		return
-	}
-	id := r.param("leaseId")
-	ctx, cancel := r.within()
-	defer cancel()
-	released, err := r.broker.Release(ctx, r.tenant, id)
-	if err != nil {
-		r.refuse(err, "release")
-		return
-	}
-	r.json(200, func(dst []byte) []byte {
-		dst = appendString(append(dst, `{"leaseId":`...), id)
-		dst = appendBool(dst, "success", released > 0)
-		return append(appendInt(dst, "released", int64(released)), '}')
-	})
-}
-
-// requiredIDs reads an array of strings.
-func requiredIDs(s *jsonscan.Scanner, field string) ([]string, error) {
-	if s.Kind() == jsonscan.Null {
-		return nil, nil
-	}
-	if s.Kind() != jsonscan.Array {
-		return nil, fmt.Errorf("%s must be an array of strings", field)
-	}
-	var ids []string
-	err := s.Array(func(i int) error {
-		if i == maxItems {
-			return errTooManyItems
-		}
-		v, err := s.Value()
-		if err != nil {
-			return err
-		}
-		text, err := v.String()
-		if err != nil {
-			return fmt.Errorf("%s[%d] is %w", field, i, err)
-		}
-		ids = append(ids, text)
-		return nil
-	})
-	return ids, err
 }

@@ -24,10 +24,10 @@ type queueLagRow struct {
 }
 
 // queueLag answers GET /api/v1/analytics/queue-lag, the newest bucket first.
-func (r *request) queueLag() {
-	w := r.readWindow(broker.Hour)
+func queueLag(r *request) {
+	w := readWindow(r, broker.Hour)
 	byBucket := map[int64][]queueLagRow{}
-	ok := r.scanTraffic(&w, func(q *broker.QueueSeries) {
+	ok := scanTraffic(r, &w, func(q *broker.QueueSeries) {
 		for i := range q.Points {
 			if p := &q.Points[i]; p.PopMessages > 0 {
 				byBucket[p.At] = append(byBucket[p.At], queueLagRow{q.Name, p.PopMessages, lagsOf(&p.Traffic), w.minutes, bucketTime(p.At)})
@@ -49,7 +49,7 @@ func (r *request) queueLag() {
 	})
 }
 
-// queueOps is the traffic of a queue in one bucket.
+// queueOperations is the traffic of a queue in one bucket.
 type queueOps struct {
 	At                bucketTime `json:"bucket"`
 	Queue             string     `json:"queueName"`
@@ -65,11 +65,11 @@ type queueOps struct {
 	PartitionsDeleted int64      `json:"partitionsDeleted"`
 	Partitions        int        `json:"partitionCount"` // now
 	lags
-	PushRate  two `json:"pushPerSecond"`
-	PopRate   two `json:"popPerSecond"`
-	AckRate   two `json:"ackPerSecond"`
-	EmptyRate two `json:"emptyPerSecond"`
-	Parked    int `json:"parkedCount"` // now
+	PushRate  rounded `json:"pushPerSecond"`
+	PopRate   rounded `json:"popPerSecond"`
+	AckRate   rounded `json:"ackPerSecond"`
+	EmptyRate rounded `json:"emptyPerSecond"`
+	Parked    int     `json:"parkedCount"` // now
 }
 
 func (w *window) opsOf(q *broker.QueueSeries, p *broker.TrafficPoint) queueOps {
@@ -89,10 +89,10 @@ type windowHead struct {
 	Minutes   int64     `json:"bucketMinutes"`
 }
 
-// queueOps answers GET /api/v1/analytics/queue-ops.
-func (r *request) queueOps() {
-	w := r.readWindow(broker.Hour)
-	b, chosen := r.broker, r.trafficQuery(&w)
+// queueOperations answers GET /api/v1/analytics/queue-ops.
+func queueOperations(r *request) {
+	w := readWindow(r, broker.Hour)
+	b, filter := r.broker, trafficQuery(r, &w)
 	if r.badQuery() {
 		return
 	}
@@ -100,7 +100,7 @@ func (r *request) queueOps() {
 		o.open(windowHead{w.timeRange(), w.minutes})
 		o.text(`,"series":[`)
 		names := []string{}
-		err := b.ScanTraffic(ctx, chosen, func(q *broker.QueueSeries) error {
+		err := b.ScanTraffic(ctx, filter, func(q *broker.QueueSeries) error {
 			names = append(names, q.Name)
 			return encodeEach(o, q.Points, func(p *broker.TrafficPoint) queueOps { return w.opsOf(q, p) })
 		})
@@ -134,9 +134,9 @@ type parkedPage struct {
 
 // parkedReplicas answers GET /api/v1/analytics/queue-parked-replicas: the one
 // replica there is, and only what is parked now.
-func (r *request) parkedReplicas() {
-	w := r.readWindow(broker.Hour)
-	series, _, ok := r.readTraffic(&w)
+func parkedReplicas(r *request) {
+	w := readWindow(r, broker.Hour)
+	series, _, ok := readTraffic(r, &w)
 	if !ok {
 		return
 	}
@@ -147,7 +147,7 @@ func (r *request) parkedReplicas() {
 			rows = append(rows, parkedRow{bucketTime(now - now%w.step()), q.Name, r.server.hostname, 0, q.Parked})
 		}
 	}
-	r.answer(fasthttp.StatusOK, parkedPage{w.timeRange(), w.minutes, rows, []replicaRow{{r.server.hostname, 0}}})
+	r.respond(fasthttp.StatusOK, parkedPage{w.timeRange(), w.minutes, rows, []replicaRow{{r.server.hostname, 0}}})
 }
 
 // removed is what retention took away, by rule.
@@ -189,15 +189,15 @@ type retentionPage struct {
 }
 
 // retention answers GET /api/v1/analytics/retention.
-func (r *request) retention() {
+func retention(r *request) {
 	label, ok := groupings[r.query.text("groupBy", "")]
 	if !ok {
 		r.badRequest("bad groupBy")
 		return
 	}
-	w := r.readWindow(broker.Day)
+	w := readWindow(r, broker.Day)
 	sums := removals{label: label, all: buckets{}, byLabel: map[string]buckets{}}
-	ok = r.scanTraffic(&w, sums.add)
+	ok = scanTraffic(r, &w, sums.add)
 	if !ok {
 		return
 	}
@@ -210,7 +210,7 @@ func (r *request) retention() {
 	if label != nil {
 		page.Rows = sums.rows()
 	}
-	r.answer(fasthttp.StatusOK, page)
+	r.respond(fasthttp.StatusOK, page)
 }
 
 // retentionRow is what retention took from the queues with one label.
@@ -284,9 +284,9 @@ type workloadPage struct {
 
 // workload answers GET /api/v1/analytics/workload: the queues by what they
 // carried in the window, the busiest first.
-func (r *request) workload() {
-	w := r.readWindow(broker.Hour)
-	series, _, ok := r.readTraffic(&w)
+func workload(r *request) {
+	w := readWindow(r, broker.Hour)
+	series, _, ok := readTraffic(r, &w)
 	if !ok {
 		return
 	}
@@ -297,7 +297,7 @@ func (r *request) workload() {
 		rows = append(rows, workloadRow{q.Name, q.Namespace, q.Task, t.PushMessages, t.PopMessages, ackMessages(t), lagsOf(t), q.Partitions})
 	}
 	slices.SortStableFunc(rows, func(x, y workloadRow) int { return cmp.Compare(y.Pushed+y.Popped, x.Pushed+x.Popped) })
-	r.answer(fasthttp.StatusOK, workloadPage{w.timeRange(), w.minutes, rows})
+	r.respond(fasthttp.StatusOK, workloadPage{w.timeRange(), w.minutes, rows})
 }
 
 // livenessRow is the partitions of a queue.
@@ -318,15 +318,15 @@ type livenessPage struct {
 
 // partitionLiveness answers GET /api/v1/analytics/partition-liveness: how many
 // partitions there are of each queue and how many some group could claim now.
-func (r *request) partitionLiveness() {
-	w := r.readWindow(broker.Day)
-	series, _, ok := r.readTraffic(&w)
+func partitionLiveness(r *request) {
+	w := readWindow(r, broker.Day)
+	series, _, ok := readTraffic(r, &w)
 	if !ok {
 		return
 	}
-	ctx, cancel := r.within()
+	ctx, cancel := r.statementContext()
 	defer cancel()
-	byName, err := r.queuesByName(ctx)
+	byName, err := queuesByName(r, ctx)
 	if err != nil {
 		r.refuse(err, "liveness")
 		return
@@ -338,5 +338,5 @@ func (r *request) partitionLiveness() {
 			rows = append(rows, livenessRow{q.Name, row.Partitions, row.PartitionsReady, q.Parked, q.total.PartitionsCreated, q.total.PartitionsDeleted})
 		}
 	}
-	r.answer(fasthttp.StatusOK, livenessPage{w.timeRange(), rows})
+	r.respond(fasthttp.StatusOK, livenessPage{w.timeRange(), rows})
 }

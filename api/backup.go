@@ -18,14 +18,14 @@ type backupRequest struct {
 
 var errHave = errors.New("have must be an array of strings, in an object")
 
-// backup answers POST /internal/backup with a backup of everything, as package
+// takeBackup answers POST /internal/backup with a backup of everything, as package
 // backup writes it. A refusal comes before the first byte; an answer that the
 // broker could not finish ends without its manifest and without its last
 // chunk.
-func (r *request) backup() {
-	var asked backupRequest
+func takeBackup(r *request) {
+	var requested backupRequest
 	if body := r.body(); len(body) > 0 {
-		err := json.Unmarshal(body, &asked)
+		err := json.Unmarshal(body, &requested)
 		if wrong := (*json.UnmarshalTypeError)(nil); errors.As(err, &wrong) {
 			err = errHave
 		}
@@ -34,11 +34,11 @@ func (r *request) backup() {
 			return
 		}
 	}
-	ctx, cancel := r.within()
+	ctx, cancel := r.statementContext()
 	defer cancel()
 	out, in := io.Pipe()
 	s := &backupSink{pipe: in, begun: make(chan struct{}), have: map[string]bool{}}
-	for _, name := range asked.Have {
+	for _, name := range requested.Have {
 		s.have[name] = backup.Keepable(name)
 	}
 	failed := make(chan error, 1)

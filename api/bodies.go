@@ -12,7 +12,7 @@ import (
 // bounds them. Large ones are counted apart from the others, so that they cannot keep
 // those out.
 type bodies struct {
-	most        int           // bytes of a body, as sent and after inflating
+	maxBytes    int           // bytes of a body, as sent and after inflating
 	hold        time.Duration // how long a body waits for room
 	readTimeout time.Duration // for a request head, and for each step of progress of a body
 
@@ -37,10 +37,10 @@ const (
 // newBodies returns the budgets for bodies of up to most bytes. A memory limit other than 0
 // lowers each budget to a fraction of it. A request larger than its budget is still served,
 // but alone.
-func newBodies(most int, memory int64, hold, readTimeout time.Duration) *bodies {
+func newBodies(limit int, memory int64, hold, readTimeout time.Duration) *bodies {
 	b := &bodies{
-		most: most, hold: hold, readTimeout: readTimeout, stop: make(chan struct{}),
-		large: budget{size: int64(most+1) * largeBodies, overdraft: true}, // a buffer has one spare byte
+		maxBytes: limit, hold: hold, readTimeout: readTimeout, stop: make(chan struct{}),
+		large: budget{size: int64(limit+1) * largeBodies, overdraft: true}, // a buffer has one spare byte
 		other: budget{size: otherBytes, overdraft: true},
 		items: budget{size: itemsBytes},
 	}
@@ -52,15 +52,15 @@ func newBodies(most int, memory int64, hold, readTimeout time.Duration) *bodies 
 	return b
 }
 
-// unpack waits for room for the items of a body, which take many times what
+// reserveItems waits for room for the items of a body, which take many times what
 // they take in it when they are small; false when there is none in time. There
 // are at most as many as opening braces. The caller must release the share.
-func (b *bodies) unpack(body []byte) (s *share, ok bool) {
+func (b *bodies) reserveItems(body []byte) (s *share, ok bool) {
 	if len(body) <= smallBody {
 		return nil, true
 	}
 	items := int64(bytes.Count(body, []byte("{")))
-	s = &share{of: &b.items}
+	s = &share{budget: &b.items}
 	return s, b.resize(s, min(items*itemBytes, b.items.size))
 }
 

@@ -64,7 +64,7 @@ func (r *request) browserAllowed() bool {
 			return false
 		}
 		return true
-	case r.bringsToken():
+	case r.hasCheckedToken():
 		return true
 	case r.crossSite(origin, site):
 		r.fail(fasthttp.StatusForbidden, "cross_site",
@@ -86,17 +86,17 @@ func browserAgent(agent []byte) bool {
 		!bytes.Contains(agent, []byte("PowerShell")) && !bytes.Contains(agent, []byte("compatible;"))
 }
 
-// bringsToken reports whether the request has a token that will be checked. A page
+// hasCheckedToken reports whether the request has a token that will be checked. A page
 // cannot borrow a token from the browser as it can a cookie, so the token decides. This
 // also keeps proxies working that answer preflights themselves.
-func (r *request) bringsToken() bool {
+func (r *request) hasCheckedToken() bool {
 	return r.route != nil && r.needsToken(r.route.level) && r.header("Authorization") != ""
 }
 
 // crossSite reports whether a browser's request may come from a page of another origin.
 func (r *request) crossSite(origin, site string) bool {
-	public := r.route == nil || r.route.level == levelPublic
-	reads, referer := public || r.route.level == levelReadOnly, r.header("Referer")
+	public := r.route == nil || r.route.level == public
+	reads, referer := public || r.route.level == readOnly, r.header("Referer")
 	switch {
 	case site == "same-origin":
 		return false

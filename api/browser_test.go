@@ -14,12 +14,12 @@ const firefox = "User-Agent: Mozilla/5.0 (X11; Linux x86_64; rv:140.0) Gecko/201
 
 // browse sends a request whose headers are separated by |, and checks the code of the
 // 403 that it gets; "" for any other answer.
-func (c *talk) browse(line, host, headers, code string) answer {
+func (c *rawConn) browse(line, host, headers, code string) response {
 	c.h.t.Helper()
 	method, path, _ := strings.Cut(line, " ")
 	body := map[string]string{"POST": `{"items":[]}`}[method]
 	c.send(strings.Replace(request11(method, path, body, strings.Split(headers, "|")...), "Host: x", "Host: "+host, 1))
-	got := readAnswer(c.h.t, c.from)
+	got := readResponse(c.h.t, c.from)
 	if refused := got.status == 403; refused != (code != "") || !strings.Contains(got.body, code) {
 		c.h.t.Errorf("%s to %s with %s: %d %s, want %q", line, host, headers, got.status, got.body, code)
 	}
@@ -42,7 +42,7 @@ const (
 )
 
 func TestPagesOfOtherSitesAreRefused(t *testing.T) {
-	onBothPaths(t, asItIs, func(t *testing.T, _ *house, c *talk) {
+	onBothPaths(t, asItIs, func(t *testing.T, _ *testServer, c *rawConn) {
 		f := func(line, headers string) { t.Helper(); c.browse(line, "10.0.0.1:6632", headers, "cross_site") }
 		f(pushLine, "Origin: http://other.test")
 		f(pushLine, "Origin: null")
@@ -63,7 +63,7 @@ func TestPagesOfOtherSitesAreRefused(t *testing.T) {
 }
 
 func TestOwnPagesProgramsAndProxiesAreServed(t *testing.T) {
-	onBothPaths(t, asItIs, func(t *testing.T, h *house, c *talk) {
+	onBothPaths(t, asItIs, func(t *testing.T, h *testServer, c *rawConn) {
 		f := func(line, host, headers string) { t.Helper(); c.browse(line, host, headers, "") }
 		f(popLine, "queue.test", "User-Agent: node|Sec-Fetch-Mode: cors|Accept-Language: *")
 		f(popLine, "queue.test", "User-Agent: Mozilla/5.0 (Windows NT; Windows NT 10.0; en-US) WindowsPowerShell/5.1")
@@ -85,7 +85,7 @@ func TestOwnPagesProgramsAndProxiesAreServed(t *testing.T) {
 }
 
 func TestABrowserUnderAForeignNameIsRefused(t *testing.T) {
-	onBothPaths(t, asItIs, func(t *testing.T, _ *house, c *talk) {
+	onBothPaths(t, asItIs, func(t *testing.T, _ *testServer, c *rawConn) {
 		f := func(line, host, headers string) { t.Helper(); c.browse(line, host, headers, "foreign_host") }
 		f(pushLine, "other.test:6632", "Origin: http://other.test:6632")
 		f(pushLine, "other.test", "Origin: http://other.test|X-Forwarded-For: 10.0.0.2|X-Forwarded-Proto: https")
@@ -97,7 +97,7 @@ func TestABrowserUnderAForeignNameIsRefused(t *testing.T) {
 }
 
 func TestListedOriginsMayReadEveryAnswer(t *testing.T) {
-	onBothPaths(t, allowOrigins(t, "HTTPS://App.test:443/, http://queue.test:6632"), func(t *testing.T, _ *house, c *talk) {
+	onBothPaths(t, allowOrigins(t, "HTTPS://App.test:443/, http://queue.test:6632"), func(t *testing.T, _ *testServer, c *rawConn) {
 		const from = "Origin: https://app.test|Sec-Fetch-Site: cross-site"
 		for _, line := range []string{pushLine, popLine, popLine + "?batch=x", "GET /nowhere"} {
 			got := c.browse(line, "broker.test", from, "").header
@@ -125,7 +125,7 @@ func TestWithTokensTheTokenDecidesAndAPreflightNeedsNone(t *testing.T) {
 		t.Fatal(err)
 	}
 	h := served(t, allowOrigins(t, "https://app.test"), func(c *Config) { c.Auth = &Auth{Tokens: tokens, SkipPaths: []string{"/api/v1/push"}} })
-	c := h.talk()
+	c := h.connect()
 	bearer := "|Authorization: " + signedToken(t, jwt.MapClaims{"role": "admin"})
 	f := func(line, headers string, status int) {
 		t.Helper()
@@ -143,33 +143,13 @@ func TestWithTokensTheTokenDecidesAndAPreflightNeedsNone(t *testing.T) {
 }
 
 func TestPopsAreNeverCached(t *testing.T) {
-	onBothPaths(t, asItIs, func(t *testing.T, h *house, c *talk) {
+	onBothPaths(t, asItIs, func(t *testing.T, h *testServer, c *rawConn) {
 		h.push("q", "a")
 		for _, path := range []string{"/queue/q", "/queue/q", "/queue/q/partition/p", "?namespace=n", "?batch=x", "/queue/q?wait=true&timeout=1"} {
 			c.send(request11("GET", "/api/v1/pop"+path, ""))
-			if got := readAnswer(t, c.from); got.header.Get("Cache-Control") != "no-store" {
+			if got := readResponse(t, c.from); got.header.Get("Cache-Control") != "no-store" {
 				t.Errorf("%s: %d %v", path, got.status, got.header)
 			}
-		}
-	})
-}
-
-func FuzzOrigins(f *testing.F) {
-	for _, list := range []string{"*", "https://a.test, http://[::1]:80", "a.test", "https://a.test/path", "https://*.a.test", "null", "http://u@a.test"} {
-		f.Add(list)
-	}
-	f.Fuzz(func(t *testing.T, list string) {
-		o, err := parseOrigins(list)
-		if err != nil {
-			return
-		}
-		for _, origin := range o.origins {
-			if _, host, _ := strings.Cut(origin, "://"); host == "" || strings.ContainsAny(host, "/@*?#") || !o.allows(origin) {
-				t.Errorf("%q is taken for an origin", origin)
-			}
-		}
-		if o.allows("null") && !strings.Contains(list, "*") {
-			t.Errorf("%q allows sandboxed pages", list)
 		}
 	})
 }

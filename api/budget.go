@@ -17,29 +17,29 @@ type budget struct {
 
 	mu        sync.Mutex
 	used      int64
-	line      []*share // that wait for more
+	waiting   []*share // that wait for more
 	overdrawn *share   // may exceed the size; nil when none does
 }
 
 // share is the part of a budget that one request holds. Its fields are guarded by
 // the budget's mutex.
 type share struct {
-	of      *budget
+	budget  *budget
 	bytes   int64
-	wants   int64         // bytes in all, while it is in the line
+	wanted  int64         // bytes in all, while it is in the line
 	granted chan struct{} // closed when it has them
 }
 
 // resize asks for so many bytes in all. The channel is closed once the share has them.
 func (s *share) resize(bytes int64) <-chan struct{} {
-	b := s.of
+	b := s.budget
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	s.wants, s.granted = bytes, make(chan struct{})
+	s.wanted, s.granted = bytes, make(chan struct{})
 	if bytes <= s.bytes || b.overdrawn == s {
 		b.grant(s)
 	} else {
-		b.line = append(b.line, s)
+		b.waiting = append(b.waiting, s)
 	}
 	b.advance()
 	return s.granted
@@ -51,11 +51,11 @@ func (s *share) release() {
 	if s == nil {
 		return
 	}
-	b := s.of
+	b := s.budget
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if i := slices.Index(b.line, s); i >= 0 {
-		b.line = slices.Delete(b.line, i, i+1)
+	if i := slices.Index(b.waiting, s); i >= 0 {
+		b.waiting = slices.Delete(b.waiting, i, i+1)
 	}
 	if b.overdrawn == s {
 		b.overdrawn = nil
@@ -67,22 +67,22 @@ func (s *share) release() {
 
 // advance serves the line as far as the budget goes.
 func (b *budget) advance() {
-	for len(b.line) > 0 {
-		s := b.line[0]
-		if b.used+s.wants-s.bytes > b.size {
+	for len(b.waiting) > 0 {
+		s := b.waiting[0]
+		if b.used+s.wanted-s.bytes > b.size {
 			if !b.overdraft || b.overdrawn != nil {
 				return
 			}
 			b.overdrawn = s
 		}
-		b.line = slices.Delete(b.line, 0, 1)
+		b.waiting = slices.Delete(b.waiting, 0, 1)
 		b.grant(s)
 	}
 }
 
 func (b *budget) grant(s *share) {
-	b.used += s.wants - s.bytes
-	s.bytes = s.wants
+	b.used += s.wanted - s.bytes
+	s.bytes = s.wanted
 	close(s.granted)
 }
 

@@ -13,7 +13,7 @@ func isGranted(granted <-chan struct{}) bool {
 
 func TestABudgetServesItsLineInOrder(t *testing.T) {
 	b := &budget{size: 10}
-	first, second, third := &share{of: b}, &share{of: b}, &share{of: b}
+	first, second, third := &share{budget: b}, &share{budget: b}, &share{budget: b}
 	a, c, d := first.resize(8), second.resize(5), third.resize(1)
 	if !isGranted(a) || isGranted(c) || isGranted(d) {
 		t.Fatal("only the first share fits, and the third must not pass the second")
@@ -32,7 +32,7 @@ func TestABudgetServesItsLineInOrder(t *testing.T) {
 
 func TestSharesThatGrowNeverAllWaitForEachOther(t *testing.T) {
 	b := &budget{size: 10, overdraft: true}
-	first, second := &share{of: b}, &share{of: b}
+	first, second := &share{budget: b}, &share{budget: b}
 	first.resize(5)
 	second.resize(5)
 	a, c := first.resize(7), second.resize(7)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 	"sync"
 
 	"github.com/klauspost/compress/gzip"
@@ -43,30 +42,6 @@ func newZstdDecoder() any {
 	return d
 }
 
-// readCoding finds the coding of the body; false when it has answered with a refusal.
-func (r *request) readCoding() bool {
-	header := &r.ctx.Request.Header
-	if len(header.Peek("Content-Encoding")) == 0 {
-		return true
-	}
-	sent := string(bytes.Join(header.PeekAll("Content-Encoding"), []byte(", ")))
-	for name := range strings.SplitSeq(strings.ToLower(sent), ",") {
-		switch name = strings.TrimSpace(name); {
-		case name == "" || name == "identity":
-		case r.coding == nil && (name == "gzip" || name == "x-gzip"):
-			r.coding = gzipCoding
-		case r.coding == nil && name == "zstd":
-			r.coding = zstdCoding
-		default:
-			r.setHeader("Accept-Encoding", "gzip, zstd")
-			r.fail(fasthttp.StatusUnsupportedMediaType, "unsupported_encoding",
-				fmt.Sprintf("Content-Encoding %q is not supported: send the body as it is, or compressed once with gzip or zstd", sent))
-			return false
-		}
-	}
-	return true
-}
-
 // codingError says that a body is not what its Content-Encoding claims.
 type codingError struct {
 	name  string
@@ -95,10 +70,10 @@ func (u *upload) inflate(compressed []byte, with *coding) ([]byte, error) {
 	var body []byte
 	err := d.Reset(from)
 	if err == nil {
-		body, err = u.fill(make([]byte, 0, min(8*len(compressed), smallBody)), d, u.bodies.most)
+		body, err = u.fill(make([]byte, 0, min(8*len(compressed), smallBody)), d, u.bodies.maxBytes)
 	}
 	switch {
-	case errors.Is(err, errNoRoom) || errors.Is(err, fasthttp.ErrBodyTooLarge):
+	case errors.Is(err, errOverBudget) || errors.Is(err, fasthttp.ErrBodyTooLarge):
 		return nil, err
 	case err != nil:
 		return nil, &codingError{with.name, err}

@@ -9,8 +9,8 @@ import (
 )
 
 // configure answers POST /api/v1/configure (docs/rules.md, S5).
-func (r *request) configure() {
-	c, warnings, err := decodeConfigure(r.document())
+func configure(r *request) {
+	c, warnings, err := decodeConfigure(r.jsonBody())
 	if err != nil {
 		var mode *modeError
 		if errors.As(err, &mode) {
@@ -21,7 +21,7 @@ func (r *request) configure() {
 		return
 	}
 	c.Tenant = r.tenant
-	ctx, cancel := r.within()
+	ctx, cancel := r.statementContext()
 	defer cancel()
 	out, err := r.broker.Configure(ctx, c)
 	if err != nil {
@@ -29,7 +29,7 @@ func (r *request) configure() {
 		return
 	}
 	out.Warnings = append(out.Warnings, warnings...)
-	r.json(200, func(dst []byte) []byte { return appendConfigured(dst, c.Queue, &out) })
+	r.writeJSON(200, func(dst []byte) []byte { return appendConfigured(dst, c.Queue, &out) })
 }
 
 func appendConfigured(dst []byte, queue string, out *broker.Configured) []byte {
@@ -64,12 +64,6 @@ func appendOptions(dst []byte, options []broker.OptionValue) []byte {
 		}
 	}
 	return append(dst, '}')
-}
-
-func appendTexts(dst []byte, key string, texts []string) []byte {
-	return appendList(appendKey(dst, key), len(texts), func(dst []byte, i int) []byte {
-		return appendString(dst, texts[i])
-	})
 }
 
 // modeError names a mode that does not exist.
@@ -214,29 +208,4 @@ func (b *configureBody) readSetting(s *jsonscan.Scanner, name string, into *[]br
 	}
 	*into = append(*into, set)
 	return nil
-}
-
-// deleteQueue answers DELETE /api/v1/resources/queues/:queue (docs/rules.md, S5).
-func (r *request) deleteQueue() {
-	if !r.takesOnly() {
-		return
-	}
-	name := r.param("queue")
-	ctx, cancel := r.within()
-	defer cancel()
-	existed, err := r.broker.DeleteQueue(ctx, r.tenant, name)
-	if err != nil {
-		r.refuse(err, "delete")
-		return
-	}
-	r.json(200, func(dst []byte) []byte {
-		dst = append(dst, `{"deleted":`...)
-		dst = fmt.Append(dst, existed)
-		dst = appendText(dst, "queue", name)
-		dst = appendBool(dst, "existed", existed)
-		if !existed {
-			dst = appendText(dst, "message", "Queue not found, nothing was deleted")
-		}
-		return append(dst, '}')
-	})
 }

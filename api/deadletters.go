@@ -20,9 +20,9 @@ const (
 	maxDeadLetters  = 10000
 )
 
-// readLetterFilters reads what chooses dead letters, in a listing and in a
+// readDeadLetterFilters reads what chooses dead letters, in a listing and in a
 // purge alike (docs/rules.md, S6, A4).
-func (r *request) readLetterFilters() broker.DeadLetterQuery {
+func readDeadLetterFilters(r *request) broker.DeadLetterQuery {
 	q := &r.query
 	return broker.DeadLetterQuery{
 		Tenant: r.tenant, Queue: q.optional("queue"), Group: q.text("consumerGroup", ""),
@@ -31,16 +31,16 @@ func (r *request) readLetterFilters() broker.DeadLetterQuery {
 	}
 }
 
-// deadLetters answers GET /api/v1/dlq.
-func (r *request) deadLetters() {
-	chosen := r.readLetterFilters()
-	chosen.Limit, chosen.Offset = r.query.page(deadLetterLimit, maxDeadLetters)
+// listDeadLetters answers GET /api/v1/dlq.
+func listDeadLetters(r *request) {
+	filter := readDeadLetterFilters(r)
+	filter.Limit, filter.Offset = r.query.page(deadLetterLimit, maxDeadLetters)
 	if r.badQuery() {
 		return
 	}
-	ctx, cancel := r.within()
+	ctx, cancel := r.statementContext()
 	defer cancel()
-	page, err := r.broker.DeadLetters(ctx, chosen)
+	page, err := r.broker.DeadLetters(ctx, filter)
 	if err != nil {
 		r.refuse(err, "dlq")
 		return
@@ -49,7 +49,7 @@ func (r *request) deadLetters() {
 		o.text(`{"messages":[`)
 		err := appendEach(o, page.Letters, appendDeadLetter)
 		o.buf = fmt.Appendf(o.buf, `],"pagination":{"limit":%d,"offset":%d},"total":%d,"totalCount":%d}`,
-			chosen.Limit, chosen.Offset, len(page.Letters), page.Total)
+			filter.Limit, filter.Offset, len(page.Letters), page.Total)
 		return err
 	})
 }
@@ -87,26 +87,26 @@ func appendDeadLetter(dst []byte, l *broker.DeadLetter) []byte {
 }
 
 // retryMessage answers POST /api/v1/messages/:pid/:txn/retry.
-func (r *request) retryMessage() {
+func retryMessage(r *request) {
 	if !r.takesOnly() {
 		return
 	}
 	pid, txn := r.param("pid"), r.param("txn")
 	id, err := queend.ParseID(pid)
 	if err != nil {
-		r.noLetterAt(pid, txn, onlyDeadLetters)
+		noDeadLetterAt(r, pid, txn, onlyDeadLetters)
 		return
 	}
-	ctx, cancel := r.within()
+	ctx, cancel := r.statementContext()
 	defer cancel()
 	out, err := r.broker.ReplayByAddress(ctx, r.tenant, id, []byte(txn), r.producer)
 	switch {
 	case isNotFound(err):
-		r.noLetterAt(pid, txn, onlyDeadLetters)
+		noDeadLetterAt(r, pid, txn, onlyDeadLetters)
 	case err != nil:
-		r.replayRefused(err)
+		replayRefused(r, err)
 	default:
-		r.replayed(&out)
+		respondReplayed(r, &out)
 	}
 }
 
@@ -120,14 +120,14 @@ type addressDeleted struct {
 
 // deleteMessage answers DELETE /api/v1/messages/:pid/:txn: the dead letters
 // of the address go, those of all groups.
-func (r *request) deleteMessage() {
+func deleteMessage(r *request) {
 	if !r.takesOnly() {
 		return
 	}
 	pid, txn := r.param("pid"), r.param("txn")
 	removed := 0
 	if id, err := queend.ParseID(pid); err == nil {
-		ctx, cancel := r.within()
+		ctx, cancel := r.statementContext()
 		defer cancel()
 		if removed, err = r.broker.DeleteAddress(ctx, r.tenant, id, []byte(txn)); err != nil {
 			r.refuse(err, "delete")
@@ -135,22 +135,22 @@ func (r *request) deleteMessage() {
 		}
 	}
 	if removed == 0 {
-		r.noLetterAt(pid, txn, liveMessagesStay)
+		noDeadLetterAt(r, pid, txn, liveMessagesStay)
 		return
 	}
-	r.answer(fasthttp.StatusOK, addressDeleted{true, pid, txn, "Message deleted successfully"})
+	r.respond(fasthttp.StatusOK, addressDeleted{true, pid, txn, "Message deleted successfully"})
 }
 
 // What is said when there is no dead letter.
 const (
 	onlyDeadLetters  = "No dead-letter row for this address. Only dead-lettered messages can be replayed"
 	liveMessagesStay = "No dead-letter row for this address. Live messages live in immutable segments and cannot be deleted"
-	noSuchLetter     = "No dead-letter row with this id"
+	noSuchDeadLetter = "No dead-letter row with this id"
 	messageNotFound  = "Message not found"
 )
 
-// noLetter says that an address has no dead letter.
-type noLetter struct {
+// noDeadLetter says that an address has no dead letter.
+type noDeadLetter struct {
 	Success       bool   `json:"success"`
 	PartitionID   string `json:"partitionId"`
 	TransactionID string `json:"transactionId"`
@@ -158,8 +158,8 @@ type noLetter struct {
 	Message       string `json:"message"`
 }
 
-func (r *request) noLetterAt(pid, txn, message string) {
-	r.answer(fasthttp.StatusNotFound, noLetter{false, pid, txn, messageNotFound, message})
+func noDeadLetterAt(r *request, pid, txn, message string) {
+	r.respond(fasthttp.StatusNotFound, noDeadLetter{false, pid, txn, messageNotFound, message})
 }
 
 func isNotFound(err error) bool {
@@ -167,30 +167,30 @@ func isNotFound(err error) bool {
 	return errors.As(err, &refused) && refused.Code == broker.CodeNotFound
 }
 
-// noLetterToDelete says that no dead letter has the id.
-type noLetterToDelete struct {
+// noDeadLetterToDelete says that no dead letter has the id.
+type noDeadLetterToDelete struct {
 	Success bool   `json:"success"`
 	ID      string `json:"dlqId"`
 	Error   string `json:"error"`
 	Message string `json:"message"`
 }
 
-// letterDeleted says that a dead letter is gone.
-type letterDeleted struct {
+// deadLetterDeleted says that a dead letter is gone.
+type deadLetterDeleted struct {
 	Success bool   `json:"success"`
 	Deleted int    `json:"deleted"`
 	ID      string `json:"dlqId"`
 }
 
 // deleteDeadLetter answers DELETE /api/v1/dlq/:id.
-func (r *request) deleteDeadLetter() {
+func deleteDeadLetter(r *request) {
 	if !r.takesOnly() {
 		return
 	}
 	text := r.param("id")
 	found := false
 	if id, err := queend.ParseID(text); err == nil {
-		ctx, cancel := r.within()
+		ctx, cancel := r.statementContext()
 		defer cancel()
 		if found, err = r.broker.DeleteDeadLetter(ctx, r.tenant, id); err != nil {
 			r.refuse(err, "delete")
@@ -198,14 +198,14 @@ func (r *request) deleteDeadLetter() {
 		}
 	}
 	if !found {
-		r.answer(fasthttp.StatusNotFound, noLetterToDelete{false, text, messageNotFound, noSuchLetter})
+		r.respond(fasthttp.StatusNotFound, noDeadLetterToDelete{false, text, messageNotFound, noSuchDeadLetter})
 		return
 	}
-	r.answer(fasthttp.StatusOK, letterDeleted{true, 1, text})
+	r.respond(fasthttp.StatusOK, deadLetterDeleted{true, 1, text})
 }
 
-// lettersPurged is the answer of DELETE /api/v1/dlq.
-type lettersPurged struct {
+// deadLettersPurged is the answer of DELETE /api/v1/dlq.
+type deadLettersPurged struct {
 	Success bool    `json:"success"`
 	Deleted int     `json:"deleted"`
 	Queue   string  `json:"queue"`
@@ -214,43 +214,43 @@ type lettersPurged struct {
 	Matched *int    `json:"matched,omitempty"` // what a dry run would delete
 }
 
-// letterFilters are the optional filters of a purge and of a bulk replay.
-var letterFilters = []string{"consumerGroup", "partition", "errorContains", "from", "to"}
+// deadLetterFilters are the optional filters of a purge and of a bulk replay.
+var deadLetterFilters = []string{"consumerGroup", "partition", "errorContains", "from", "to"}
 
 // purgeDeadLetters answers DELETE /api/v1/dlq.
-func (r *request) purgeDeadLetters() {
-	chosen, dryRun := r.readLetterFilters(), r.query.flag("dryRun", false)
-	r.query.filled(letterFilters...)
-	if !r.takesOnly(append([]string{"queue", "dryRun"}, letterFilters...)...) {
+func purgeDeadLetters(r *request) {
+	filter, dryRun := readDeadLetterFilters(r), r.query.flag("dryRun", false)
+	r.query.requireValues(deadLetterFilters...)
+	if !r.takesOnly(append([]string{"queue", "dryRun"}, deadLetterFilters...)...) {
 		return
 	}
-	if chosen.Queue == nil {
+	if filter.Queue == nil {
 		r.badRequest("queue is required")
 		return
 	}
-	ctx, cancel := r.within()
+	ctx, cancel := r.statementContext()
 	defer cancel()
-	out := lettersPurged{Success: true, Queue: *chosen.Queue, DryRun: dryRun}
+	out := deadLettersPurged{Success: true, Queue: *filter.Queue, DryRun: dryRun}
 	var err error
 	if dryRun {
 		var page broker.DeadLetterPage
-		page, err = r.broker.DeadLetters(ctx, chosen)
+		page, err = r.broker.DeadLetters(ctx, filter)
 		out.Matched = &page.Total
 	} else {
-		out.Deleted, err = r.broker.DeleteDeadLetters(ctx, chosen)
+		out.Deleted, err = r.broker.DeleteDeadLetters(ctx, filter)
 	}
 	if err != nil {
 		r.refuse(err, "delete")
 		return
 	}
-	if chosen.Group != "" {
-		out.Group = &chosen.Group
+	if filter.Group != "" {
+		out.Group = &filter.Group
 	}
-	r.answer(fasthttp.StatusOK, out)
+	r.respond(fasthttp.StatusOK, out)
 }
 
-// lettersReplayed is the answer of POST /api/v1/dlq/replay.
-type lettersReplayed struct {
+// deadLettersReplayed is the answer of POST /api/v1/dlq/replay.
+type deadLettersReplayed struct {
 	Success    bool `json:"success"`
 	Matched    int  `json:"matched"`
 	Replayed   int  `json:"replayed"`
@@ -259,33 +259,33 @@ type lettersReplayed struct {
 	Remaining  int  `json:"remaining"`
 }
 
-// replayLetters answers POST /api/v1/dlq/replay (A4).
-func (r *request) replayLetters() {
-	chosen := broker.DeadLetterQuery{Tenant: r.tenant}
+// replayDeadLetters answers POST /api/v1/dlq/replay (A4).
+func replayDeadLetters(r *request) {
+	filter := broker.DeadLetterQuery{Tenant: r.tenant}
 	limit, dryRun := int64(0), false
-	members := append([]string{"queue", "limit", "dryRun"}, letterFilters...)
+	members := append([]string{"queue", "limit", "dryRun"}, deadLetterFilters...)
 	ok := r.readExactBody(false, members, func(key string, v jsonscan.Value) error {
 		if v.Kind == jsonscan.Null {
 			return nil
 		}
-		if slices.Contains(letterFilters, key) && scalarText(v) == "" {
+		if slices.Contains(deadLetterFilters, key) && scalarText(v) == "" {
 			return errors.New(key + " is " + emptyFilter)
 		}
 		switch key {
 		case "queue":
-			chosen.Queue = new(string)
-			return readText(key, v, chosen.Queue)
+			filter.Queue = new(string)
+			return readText(key, v, filter.Queue)
 		case "consumerGroup":
-			return readText(key, v, &chosen.Group)
+			return readText(key, v, &filter.Group)
 		case "partition":
-			return readText(key, v, &chosen.Partition)
+			return readText(key, v, &filter.Partition)
 		case "errorContains":
-			return readPlainText(key, v, &chosen.ErrorContains)
+			return readPlainText(key, v, &filter.ErrorContains)
 		case "from":
-			return readTime(key, v, &chosen.From)
+			return readTime(key, v, &filter.From)
 		case "to":
-			err := readTime(key, v, &chosen.To)
-			chosen.To = timeBound(chosen.To)
+			err := readTime(key, v, &filter.To)
+			filter.To = timeBound(filter.To)
 			return err
 		case "limit":
 			return readInt(key, v, &limit)
@@ -297,53 +297,53 @@ func (r *request) replayLetters() {
 	switch {
 	case !ok:
 		return
-	case chosen.Queue == nil:
+	case filter.Queue == nil:
 		r.badRequest("queue is required")
 		return
 	case limit < 0:
 		r.badRequest("limit must not be negative")
 		return
 	}
-	chosen.Limit = int(min(limit, 1<<31-1))
-	ctx, cancel := r.within()
+	filter.Limit = int(min(limit, 1<<31-1))
+	ctx, cancel := r.statementContext()
 	defer cancel()
-	sum, err := r.broker.ReplayDeadLetters(ctx, chosen, dryRun, r.producer)
+	sum, err := r.broker.ReplayDeadLetters(ctx, filter, dryRun, r.producer)
 	if err != nil {
-		r.replayRefused(err)
+		replayRefused(r, err)
 		return
 	}
-	r.answer(fasthttp.StatusOK, lettersReplayed{true, sum.Matched, sum.Replayed, sum.Duplicates, sum.Failed, sum.Remaining})
+	r.respond(fasthttp.StatusOK, deadLettersReplayed{true, sum.Matched, sum.Replayed, sum.Duplicates, sum.Failed, sum.Remaining})
 }
 
-// replayLetter answers POST /api/v1/dlq/:id/replay.
-func (r *request) replayLetter() {
+// replayDeadLetter answers POST /api/v1/dlq/:id/replay.
+func replayDeadLetter(r *request) {
 	text := r.param("id")
-	to, ok := r.readReplayTarget()
+	to, ok := readReplayTarget(r)
 	if !ok {
 		return
 	}
 	id, err := queend.ParseID(text)
 	if err != nil {
-		r.letterGone(text)
+		deadLetterGone(r, text)
 		return
 	}
-	ctx, cancel := r.within()
+	ctx, cancel := r.statementContext()
 	defer cancel()
 	out, err := r.broker.ReplayByID(ctx, r.tenant, id, to, r.producer)
 	switch {
 	case isNotFound(err):
-		r.letterGone(text)
+		deadLetterGone(r, text)
 	case err != nil:
-		r.replayRefused(err)
+		replayRefused(r, err)
 	default:
-		r.replayed(&out)
+		respondReplayed(r, &out)
 	}
 }
 
 // readReplayTarget reads where a dead letter shall go. Blanks around names
 // are cut off, and nothing may be left of a name that is blank. It returns false when it
 // has answered with a refusal.
-func (r *request) readReplayTarget() (to broker.ReplayTarget, ok bool) {
+func readReplayTarget(r *request) (to broker.ReplayTarget, ok bool) {
 	ok = r.readExactBody(true, []string{"queue", "partition"}, func(key string, v jsonscan.Value) error {
 		if v.Kind == jsonscan.Null {
 			return nil
@@ -365,8 +365,8 @@ func (r *request) readReplayTarget() (to broker.ReplayTarget, ok bool) {
 	return to, ok
 }
 
-// goneLetter says that there is no dead letter to replay.
-type goneLetter struct {
+// goneDeadLetter says that there is no dead letter to replay.
+type goneDeadLetter struct {
 	Success bool   `json:"success"`
 	Result  string `json:"result"`
 	ID      string `json:"dlqId"`
@@ -374,15 +374,15 @@ type goneLetter struct {
 	Message string `json:"message"`
 }
 
-func (r *request) letterGone(id string) {
-	r.answer(fasthttp.StatusNotFound, goneLetter{false, "gone", id, messageNotFound, noSuchLetter})
+func deadLetterGone(r *request, id string) {
+	r.respond(fasthttp.StatusNotFound, goneDeadLetter{false, "gone", id, messageNotFound, noSuchDeadLetter})
 }
 
 // replayRefused answers for a replay that the broker refused: the row stays.
-func (r *request) replayRefused(err error) {
-	status, code, text := r.refusalOf(err, "replay")
+func replayRefused(r *request, err error) {
+	status, code, text := r.classify(err, "replay")
 	r.code = code
-	r.json(status, func(dst []byte) []byte {
+	r.writeJSON(status, func(dst []byte) []byte {
 		dst = append(dst, `{"success":false`...)
 		if code == string(broker.CodeMaintenance) {
 			dst = appendText(dst, "result", "maintenance")
@@ -393,8 +393,8 @@ func (r *request) replayRefused(err error) {
 	})
 }
 
-func (r *request) replayed(out *broker.Replayed) {
-	r.json(fasthttp.StatusOK, func(dst []byte) []byte {
+func respondReplayed(r *request, out *broker.Replayed) {
+	r.writeJSON(fasthttp.StatusOK, func(dst []byte) []byte {
 		dst = append(dst, `{"success":true`...)
 		dst = appendText(dst, "queue", out.Push.Queue)
 		dst = appendText(dst, "partition", out.Partition)

@@ -11,7 +11,7 @@ const rowKeys = "id transactionId partitionId queue partition consumerGroup erro
 
 // dead files dead letters for messages of a new queue and returns the rows,
 // the oldest first, and the id of their partition.
-func (h *house) dead(queue string, ids ...string) (rows []any, partition string) {
+func (h *testServer) dead(queue string, ids ...string) (rows []any, partition string) {
 	h.t.Helper()
 	h.push(queue, ids...)
 	popped := h.pop(queue, "batch=100")
@@ -28,7 +28,7 @@ func (h *house) dead(queue string, ids ...string) (rows []any, partition string)
 
 // repop takes what is left above message i, in a list where it has the same
 // place as before.
-func (h *house) repop(queue string, popped any, i int) any {
+func (h *testServer) repop(queue string, popped any, i int) any {
 	all := at(h.t, popped, "messages").([]any)
 	if i == len(all)-1 {
 		return popped

@@ -12,8 +12,8 @@ import (
 	"queend/broker"
 )
 
-// deadSample is how many dead letters, the newest, a summary looks at.
-const deadSample = 500
+// deadLetterSample is how many dead letters, the newest, a summary looks at.
+const deadLetterSample = 500
 
 // signature sums up the dead letters with one error.
 type signature struct {
@@ -36,10 +36,10 @@ type deadSummary struct {
 // topErrors is how many of them a summary shows.
 const topErrors = 10
 
-// summarizeDead looks at the dead letters of the queue that the parameters
+// summarizeDeadLetters looks at the dead letters of the queue that the parameters
 // name, or of all.
-func (r *request) summarizeDead(ctx context.Context) (deadSummary, error) {
-	page, err := r.sampleDead(ctx, r.query.optional("queue"))
+func summarizeDeadLetters(r *request, ctx context.Context) (deadSummary, error) {
+	page, err := sampleDeadLetters(r, ctx, r.query.optional("queue"))
 	if err != nil {
 		return deadSummary{}, err
 	}
@@ -56,22 +56,22 @@ func (r *request) summarizeDead(ctx context.Context) (deadSummary, error) {
 	return s, nil
 }
 
-func (r *request) sampleDead(ctx context.Context, queue *string) (broker.DeadLetterPage, error) {
-	return r.broker.DeadLetters(ctx, broker.DeadLetterQuery{Tenant: r.tenant, Queue: queue, Limit: deadSample})
+func sampleDeadLetters(r *request, ctx context.Context, queue *string) (broker.DeadLetterPage, error) {
+	return r.broker.DeadLetters(ctx, broker.DeadLetterQuery{Tenant: r.tenant, Queue: queue, Limit: deadLetterSample})
 }
 
 // signaturesOf groups dead letters, the newest first, by their errors; the
 // most frequent comes first.
-func signaturesOf(letters []broker.DeadLetter) []signature {
-	place := map[string]int{}
+func signaturesOf(deadLetters []broker.DeadLetter) []signature {
+	index := map[string]int{}
 	groups := map[string]map[string]bool{}
 	out := []signature{}
-	for i := range letters {
-		l := &letters[i]
-		n, known := place[l.Error]
+	for i := range deadLetters {
+		l := &deadLetters[i]
+		n, known := index[l.Error]
 		if !known {
 			n = len(out)
-			place[l.Error], groups[l.Error] = n, map[string]bool{}
+			index[l.Error], groups[l.Error] = n, map[string]bool{}
 			out = append(out, signature{Error: l.Error, Last: instant(l.FailedAt), Sample: l.ID.String()})
 		}
 		out[n].Count++
@@ -93,8 +93,8 @@ type signaturesPage struct {
 	Signatures []signature `json:"signatures"`
 }
 
-// deadSignatures answers GET /api/v1/analytics/dlq-signatures.
-func (r *request) deadSignatures() {
+// deadLetterSignatures answers GET /api/v1/analytics/dlq-signatures.
+func deadLetterSignatures(r *request) {
 	queue := r.query.optional("queue")
 	if r.badQuery() {
 		return
@@ -103,12 +103,12 @@ func (r *request) deadSignatures() {
 		r.badRequest("queue required")
 		return
 	}
-	ctx, cancel := r.within()
+	ctx, cancel := r.statementContext()
 	defer cancel()
-	page, err := r.sampleDead(ctx, queue)
+	page, err := sampleDeadLetters(r, ctx, queue)
 	if err != nil {
 		r.refuse(err, "dlq signatures")
 		return
 	}
-	r.answer(fasthttp.StatusOK, signaturesPage{*queue, page.Total, len(page.Letters), signaturesOf(page.Letters)})
+	r.respond(fasthttp.StatusOK, signaturesPage{*queue, page.Total, len(page.Letters), signaturesOf(page.Letters)})
 }

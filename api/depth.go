@@ -13,8 +13,8 @@ import (
 const depthRowsKept = 10_000
 
 // queueDepth answers GET /api/v1/resources/queues/:queue/depth.
-func (r *request) queueDepth() {
-	b, tenant, name, page := r.broker, r.tenant, r.param("queue"), r.query.rows()
+func queueDepth(r *request) {
+	b, tenant, name, page := r.broker, r.tenant, r.param("queue"), r.query.optionalPage()
 	var group *string
 	if name := r.query.text("group", ""); name != "" {
 		group = &name

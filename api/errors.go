@@ -1,12 +1,10 @@
 package api
 
 import (
-	"encoding/binary"
 	"errors"
 	"math/rand/v2"
 	"net"
 	"strconv"
-	"unicode/utf8"
 
 	"github.com/valyala/fasthttp"
 
@@ -25,68 +23,22 @@ func appendError(dst []byte, code, text string) []byte {
 	return append(dst, '}')
 }
 
-// appendString writes a JSON string. What is not UTF-8 becomes U+FFFD, so that
-// the answer is JSON whatever the text.
-func appendString[T string | []byte](dst []byte, text T) []byte {
-	const hex = "0123456789abcdef"
-	dst = append(dst, '"')
-	done := 0 // everything before it is written
-	for i := plainASCII(text); i < len(text); {
-		c := text[i]
-		if c >= 0x20 && c < utf8.RuneSelf && c != '"' && c != '\\' {
-			i++
-			continue
-		}
-		dst = append(dst, text[done:i]...)
-		switch {
-		case c == '"' || c == '\\':
-			dst = append(dst, '\\', c)
-			i++
-		case c < 0x20:
-			dst = append(dst, `\u00`...)
-			dst = append(dst, hex[c>>4], hex[c&15])
-			i++
-		default:
-			r, n := utf8.DecodeRuneInString(string(text[i:min(i+utf8.UTFMax, len(text))]))
-			dst = utf8.AppendRune(dst, r)
-			i += n
-		}
-		done = i
-	}
-	dst = append(dst, text[done:]...)
-	return append(dst, '"')
-}
-
-// plainASCII returns how many bytes of ASCII that mean themselves in a JSON
-// string text begins with, as far as it can tell by eights.
-func plainASCII[T string | []byte](text T) (n int) {
-	const ones, highs = 0x0101010101010101, 0x8080808080808080
-	for ; len(text)-n >= 8; n += 8 {
-		w := binary.LittleEndian.Uint64([]byte(text[n : n+8]))
-		quote, backslash := w^'"'*ones, w^'\\'*ones
-		if (w|(w-0x20*ones)|(quote-ones)&^quote|(backslash-ones)&^backslash)&highs != 0 {
-			break
-		}
-	}
-	return n
-}
-
-// malformed answers a request whose head could not be read.
-func (s *server) malformed(ctx *fasthttp.RequestCtx, err error) {
+// serveMalformed answers a request whose head could not be read.
+func (s *server) serveMalformed(ctx *fasthttp.RequestCtx, err error) {
 	r := &request{ctx: ctx, server: s}
-	r.unreadable(err)
+	r.failUnreadable(err)
 	r.closeUnread()
-	r.answered()
+	r.finish()
 }
 
-// unreadable answers a request whose head or body could not be read.
-func (r *request) unreadable(err error) {
+// failUnreadable answers a request whose head or body could not be read.
+func (r *request) failUnreadable(err error) {
 	var header *fasthttp.ErrSmallBuffer
 	var coding *codingError
 	var network net.Error
 	switch {
-	case errors.Is(err, errNoRoom):
-		tooMany(r)
+	case errors.Is(err, errOverBudget):
+		overBudget(r)
 	case errors.Is(err, fasthttp.ErrBodyTooLarge):
 		tooLarge(r)
 	case errors.As(err, &coding):
@@ -109,13 +61,56 @@ func (r *request) closeUnread() {
 	lingerOn(r.ctx.Conn())
 }
 
-// tooMany answers while the bodies that are being read take all the memory for
+// overBudget answers while the bodies that are being read take all the memory for
 // them.
-func tooMany(r *request) {
+func overBudget(r *request) {
 	r.setHeader("Retry-After", strconv.Itoa(1+rand.IntN(5)))
 	r.fail(fasthttp.StatusTooManyRequests, string(broker.CodeOverloaded), "too many large requests at once")
 }
 
 func tooLarge(r *request) {
 	r.fail(fasthttp.StatusRequestEntityTooLarge, "too_large", "request body too large")
+}
+
+// statusOf maps what the broker refuses to HTTP (docs/rules.md, S1).
+func statusOf(code broker.ErrorCode) int {
+	switch code {
+	case broker.CodeBadRequest:
+		return fasthttp.StatusBadRequest
+	case broker.CodeNotFound:
+		return fasthttp.StatusNotFound
+	case broker.CodeNameTooLong:
+		return fasthttp.StatusRequestEntityTooLarge
+	case broker.CodeOverloaded:
+		return fasthttp.StatusTooManyRequests
+	case broker.CodeStorageFull:
+		return fasthttp.StatusInsufficientStorage
+	case broker.CodeTimeout, broker.CodeRetry, broker.CodeMaintenance:
+		return fasthttp.StatusServiceUnavailable
+	}
+	return fasthttp.StatusInternalServerError
+}
+
+// classify turns any error into a status, a code and a text fit for the
+// client. What is no refusal is logged and shown as a fault of ours, led by
+// the words S4 to S6 have for the operation.
+func (r *request) classify(err error, operation string) (status int, code, text string) {
+	var refused *broker.Refusal
+	if errors.As(err, &refused) {
+		switch refused.Code {
+		case broker.CodeOverloaded:
+			r.setHeader("Retry-After", strconv.Itoa(1+rand.IntN(5)))
+		case broker.CodeRetry:
+			r.setHeader("Retry-After", "1")
+		}
+		return statusOf(refused.Code), string(refused.Code), refused.Text
+	}
+	r.server.log.Error("a request failed", "request", r.id(), "operation", operation, "error", err)
+	return fasthttp.StatusInternalServerError, string(broker.CodeInternal), operation + " failed: " + err.Error()
+}
+
+// refuse answers with the error body for err.
+func (r *request) refuse(err error, operation string) {
+	status, code, text := r.classify(err, operation)
+	r.fail(status, code, text)
 }

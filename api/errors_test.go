@@ -2,7 +2,9 @@ package api
 
 import (
 	"encoding/json"
+	"math/rand/v2"
 	"testing"
+	"time"
 	"unicode/utf8"
 )
 
@@ -33,4 +35,20 @@ func FuzzStringsAreJSON(f *testing.F) {
 			t.Fatalf("%q comes out as %q", text, got)
 		}
 	})
+}
+
+func TestInstantsReadAsTheirLayoutSays(t *testing.T) {
+	rnd := rand.New(rand.NewPCG(5, 5))
+	for i := range 10_000 {
+		at := rnd.Int64() >> rnd.IntN(64)
+		if i%2 == 0 {
+			at = -at
+		}
+		for _, layout := range []string{layoutMicros, layoutMillis} {
+			want := `,"k":"` + time.UnixMicro(at).UTC().Format(layout) + `"`
+			if got := string(appendTime(nil, "k", at, layout)); got != want {
+				t.Fatalf("%d is %s, want %s", at, got, want)
+			}
+		}
+	}
 }

@@ -3,8 +3,6 @@ package api
 import (
 	"bufio"
 	"bytes"
-	"net"
-	"os"
 	"slices"
 	"sync"
 	"time"
@@ -15,41 +13,41 @@ import (
 	"queend/broker"
 )
 
-// express answers pushes, pops and acks on one goroutine, as long as they are small,
+// fastPath answers pushes, pops and acks on one goroutine, as long as they are small,
 // whole, and need not wait for anything but the log: that is what most clients send
 // nearly always. What comes in one turn of the loop shares one commit.
 //
 // A connection begins with fasthttp, which serves everything. It comes here after a
 // request that could have been answered here, and goes back with the first one that
 // cannot. Whatever is unusual goes back, so that there is one place that answers it.
-type express struct {
+type fastPath struct {
 	server   *server
 	listener *listener
 	handed   *sync.WaitGroup // counts the goroutines of connections that have left the loop
-	most     int             // bytes of a request that is answered here
+	maxBytes int             // bytes of a request that is answered here
 	turn     *broker.Turn    // of the broker, once a turn of the loop has needed one
 	ctx      fasthttp.RequestCtx
 	request  request      // the one being answered
 	head     bytes.Reader // of the request being read
 	reader   *bufio.Reader
 	writer   *bufio.Writer
-	answered []turnAnswer // of this turn
-	commit   *commit      // of this turn, between Commit and End
+	pending  []pendingResponse // of this turn
+	commit   *commit           // of this turn, between Commit and End
 }
 
-// caller is what belongs to a connection of the loop.
-type caller struct {
+// loopClient is what belongs to a connection of the loop.
+type loopClient struct {
 	conn *eventloop.Conn
 	poll *poll
 	undo func() // if the answer cannot be written
 
 	// Of a connection that leaves before its answers are durable.
-	held   []turnAnswer
+	held   []pendingResponse
 	commit *commit
 }
 
-// callerOf returns the loop's state for the connection of a fast-path request.
-func callerOf(r *request) *caller { return r.conn.State.(*caller) } //nolint:errcheck // Serve has set it
+// clientOf returns the loop's state for the connection of a fast-path request.
+func clientOf(r *request) *loopClient { return r.loopConn.State.(*loopClient) } //nolint:errcheck // Serve has set it
 
 // poll is a pop that waits for messages.
 type poll struct {
@@ -60,8 +58,8 @@ type poll struct {
 	began   int64
 }
 
-func newExpress(s *server, l *listener, handed *sync.WaitGroup) *express {
-	e := &express{server: s, listener: l, handed: handed, most: min(expressBytes, s.bodies.most), reader: bufio.NewReaderSize(nil, readBufferBytes), writer: bufio.NewWriter(nil)}
+func newFastPath(s *server, l *listener, handed *sync.WaitGroup) *fastPath {
+	e := &fastPath{server: s, listener: l, handed: handed, maxBytes: min(fastPathBytes, s.bodies.maxBytes), reader: bufio.NewReaderSize(nil, readBufferBytes), writer: bufio.NewWriter(nil)}
 	e.ctx.Init2(nil, s.http.Logger, false)
 	e.ctx.Response.Header.SetNoDefaultContentType(true)
 	return e
@@ -69,10 +67,10 @@ func newExpress(s *server, l *listener, handed *sync.WaitGroup) *express {
 
 // Begin does nothing: a turn of the loop that only gives connections away, as for
 // /health, must not wait for the log.
-func (e *express) Begin() {}
+func (e *fastPath) Begin() {}
 
 // beginTurn begins a turn of the broker unless there is one; false while it boots.
-func (e *express) beginTurn() bool {
+func (e *fastPath) beginTurn() bool {
 	if b := e.server.broker.Load(); b != nil && e.turn == nil {
 		e.turn = b.BeginTurn()
 	}
@@ -80,36 +78,36 @@ func (e *express) beginTurn() bool {
 }
 
 // CanWait reports whether the commit of the turn holds up no message.
-func (e *express) CanWait() bool { return e.turn != nil && e.turn.CanWait() }
+func (e *fastPath) CanWait() bool { return e.turn != nil && e.turn.CanWait() }
 
 // Commit returns the call that makes the turn durable.
-func (e *express) Commit() (call func(), patience time.Duration) {
+func (e *fastPath) Commit() (call func(), patience time.Duration) {
 	if e.turn == nil {
 		return nil, 0
 	}
 	e.commit = &commit{turn: e.turn, done: make(chan struct{})}
 	e.turn = nil
-	return e.commit.run, min(commitPatience, e.server.pushTimeout, e.server.statementTimeout)
+	return e.commit.run, min(maxCommitWait, e.server.pushTimeout, e.server.statementTimeout)
 }
 
 // End lets the answers of the turn leave. If its commit is still running or has failed,
 // the connections leave the loop with them instead (see sendHeld), so there is no error.
-func (e *express) End() error {
+func (e *fastPath) End() error {
 	open := e.commit
 	if e.commit = nil; open != nil && open.result() == nil {
 		open = nil
 	}
-	for i := range e.answered {
-		a := &e.answered[i]
+	for i := range e.pending {
+		a := &e.pending[i]
 		if open == nil {
-			e.server.timed(&a.timing)
+			e.server.observe(&a.timing)
 			continue
 		}
-		a.caller.held, a.caller.commit = append(a.caller.held, *a), open
-		a.caller.conn.Hold()
+		a.client.held, a.client.commit = append(a.client.held, *a), open
+		a.client.conn.Hold()
 	}
-	clear(e.answered)
-	e.answered = e.answered[:0]
+	clear(e.pending)
+	e.pending = e.pending[:0]
 	return nil
 }
 
@@ -120,7 +118,7 @@ var headEnd = []byte("\r\n\r\n")
 
 // Serve answers one request, if it is there as a whole. Only the rest of a body is waited
 // for here; a head in pieces is left to fasthttp, which has the time-out for it.
-func (e *express) Serve(c *eventloop.Conn, in []byte) (used int, next eventloop.Next) {
+func (e *fastPath) Serve(c *eventloop.Conn, in []byte) (used int, next eventloop.Next) {
 	end := bytes.Index(in, headEnd) + len(headEnd)
 	if end < len(headEnd) {
 		return 0, eventloop.Hand
@@ -141,30 +139,30 @@ func (e *express) Serve(c *eventloop.Conn, in []byte) (used int, next eventloop.
 	}
 	e.ctx.Request.SetBodyRaw(in[end : end+length])
 	end += length
-	who, _ := c.State.(*caller)
-	if who == nil {
-		who = &caller{conn: c}
-		c.State = who
+	client, _ := c.State.(*loopClient)
+	if client == nil {
+		client = &loopClient{conn: c}
+		c.State = client
 	}
-	r.turn, r.conn = e.turn, c
+	r.turn, r.loopConn = e.turn, c
 	func() {
-		defer r.survive()
-		if r.accepted(length, nil) {
+		defer r.recoverPanic()
+		if r.acceptHead(length, nil) {
 			r.route.handler(r)
 		}
 	}()
 	switch {
 	case r.mustWait:
 		return 0, eventloop.Hand
-	case who.poll != nil:
-		who.poll.began = began
+	case client.poll != nil:
+		client.poll.began = began
 		return end, eventloop.Wait
 	}
-	return end, e.answer(r, began, "")
+	return end, e.queueResponse(r, began, "")
 }
 
 // read returns the request that a head begins, nil if it is not one for express.
-func (e *express) read(head []byte) *request {
+func (e *fastPath) read(head []byte) *request {
 	e.ctx.Request.Reset()
 	e.ctx.Response.Reset()
 	e.head.Reset(head)
@@ -177,7 +175,7 @@ func (e *express) read(head []byte) *request {
 	if !header.IsHTTP11() || header.ConnectionClose() || len(header.Peek("Expect"))+len(header.Peek("Content-Encoding")) > 0 {
 		return nil
 	}
-	if length := header.ContentLength(); length == chunkedLength || length > e.most {
+	if length := header.ContentLength(); length == chunkedLength || length > e.maxBytes {
 		return nil
 	}
 	// ctx.URI would parse the target itself and hide the error, for which fasthttp answers 400.
@@ -187,7 +185,7 @@ func (e *express) read(head []byte) *request {
 	}
 	r := &e.request
 	*r = request{ctx: &e.ctx, server: e.server, query: query{args: e.ctx.QueryArgs()}}
-	if r.findRoute() != nil || r.route == nil || !r.route.express {
+	if r.findRoute() != nil || r.route == nil || !r.route.fastPath {
 		return nil
 	}
 	return r
@@ -195,20 +193,20 @@ func (e *express) read(head []byte) *request {
 
 var noURI fasthttp.URI
 
-// answer has the answer of r leave at the end of the turn. path is that of a request
+// queueResponse has the answer of r leave at the end of the turn. path is that of a request
 // whose context is gone, "" otherwise.
-func (e *express) answer(r *request, began int64, path string) eventloop.Next {
+func (e *fastPath) queueResponse(r *request, began int64, path string) eventloop.Next {
 	next := eventloop.More
 	if e.server.closing.Load() {
 		next = eventloop.Close
 		e.ctx.Response.SetConnectionClose()
 	}
-	r.answered()
-	a := turnAnswer{timing: r.timing(began), caller: callerOf(r), limit: r.timeLimit(), origin: r.origin, leased: r.leased}
+	r.finish()
+	a := pendingResponse{timing: r.timing(began), client: clientOf(r), limit: commitTimeout(r), origin: r.origin, leased: r.leased}
 	if path != "" {
 		a.path = path
 	}
-	r.conn.Append(func(dst []byte) []byte {
+	r.loopConn.Append(func(dst []byte) []byte {
 		out := appender{slices.Grow(dst, headBytes+len(e.ctx.Response.Body()))}
 		e.writer.Reset(&out)
 		_ = e.ctx.Response.Write(e.writer) //nolint:errcheck // an appender takes everything
@@ -216,18 +214,18 @@ func (e *express) answer(r *request, began int64, path string) eventloop.Next {
 		a.size = len(out.bytes) - len(dst)
 		return out.bytes
 	})
-	e.answered = append(e.answered, a)
+	e.pending = append(e.pending, a)
 	return next
 }
 
-// timeLimit is how long the answer of r may wait for the log; 0 for a refusal, which
+// commitTimeout is how long the answer of r may wait for the log; 0 for a refusal, which
 // need not.
-func (r *request) timeLimit() time.Duration {
+func commitTimeout(r *request) time.Duration {
 	switch {
 	case r.ctx.Response.StatusCode() >= fasthttp.StatusBadRequest:
 		return 0
 	case r.route.operation == "pop":
-		return r.popLimit
+		return r.popTimeout
 	case r.route.operation == "push":
 		return r.server.pushTimeout
 	}
@@ -244,9 +242,9 @@ func (a *appender) Write(b []byte) (int, error) {
 }
 
 // Resume looks for messages again.
-func (e *express) Resume(c *eventloop.Conn) eventloop.Next {
-	who := c.State.(*caller)
-	q := who.poll
+func (e *fastPath) Resume(c *eventloop.Conn) eventloop.Next {
+	client := c.State.(*loopClient)
+	q := client.poll
 	if q == nil || !e.beginTurn() {
 		return eventloop.Wait
 	}
@@ -254,58 +252,58 @@ func (e *express) Resume(c *eventloop.Conn) eventloop.Next {
 	if !done {
 		return eventloop.Wait
 	}
-	return e.answerPoll(who, res, err)
+	return e.finishPoll(client, res, err)
 }
 
-func (e *express) answerPoll(who *caller, res *broker.PopResult, err error) eventloop.Next {
-	q := who.poll
-	who.poll = nil
+func (e *fastPath) finishPoll(client *loopClient, res *broker.PopResult, err error) eventloop.Next {
+	q := client.poll
+	client.poll = nil
 	e.ctx.Request.Reset()
 	e.ctx.Response.Reset()
 	r := &q.request
 	r.ctx = &e.ctx
-	r.answerPop(&q.req, res, err)
-	return e.answer(r, q.began, q.path)
+	respondPop(r, &q.req, res, err)
+	return e.queueResponse(r, q.began, q.path)
 }
 
 // Gone ends the wait of a client that has hung up. It gets an empty answer, as on a
 // goroutine, since it may have closed only its sending direction.
-func (e *express) Gone(c *eventloop.Conn) {
-	if who := c.State.(*caller); who.poll != nil { // Serve has set it
-		who.poll.Leave()
-		e.answerPoll(who, who.poll.Empty(), nil)
+func (e *fastPath) Gone(c *eventloop.Conn) {
+	if client := c.State.(*loopClient); client.poll != nil { // Serve has set it
+		client.poll.Leave()
+		e.finishPoll(client, client.poll.Empty(), nil)
 	}
 }
 
 // Answered is told what became of an answer.
-func (e *express) Answered(c *eventloop.Conn, written bool) {
-	who, _ := c.State.(*caller)
-	if who == nil || who.undo == nil {
+func (e *fastPath) Answered(c *eventloop.Conn, written bool) {
+	client, _ := c.State.(*loopClient)
+	if client == nil || client.undo == nil {
 		return
 	}
-	if undo := who.undo; !written {
+	if undo := client.undo; !written {
 		undo()
 	}
-	who.undo = nil
+	client.undo = nil
 }
 
 // Leave gives a connection to fasthttp, with what it has sent and what it has to get.
-func (e *express) Leave(c *eventloop.Conn, fd int, in, out []byte) {
+func (e *fastPath) Leave(c *eventloop.Conn, fd int, in, out []byte) {
 	own := e.listener.takeBack(in, c.Quiet())
-	who, _ := c.State.(*caller) // nil if it has had no answer here
-	if who != nil {
-		own.undo = who.undo
+	client, _ := c.State.(*loopClient) // nil if it has had no answer here
+	if client != nil {
+		own.undo = client.undo
 	}
 	s := e.server
 	e.handed.Go(func() {
 		if !own.attach(fd) {
-			own.undone()
+			own.undoResponse()
 			e.Closed()
 			return
 		}
 		var err error
-		if who != nil && who.commit != nil {
-			err = s.sendHeld(own, who, out)
+		if client != nil && client.commit != nil {
+			err = sendHeld(s, own, client, out)
 		} else if len(out) > 0 {
 			err = own.send(out)
 		}
@@ -317,22 +315,5 @@ func (e *express) Leave(c *eventloop.Conn, fd int, in, out []byte) {
 	})
 }
 
-// attach makes c a connection of package net, which takes another descriptor for a
-// moment. Without one it waits, as Accept does; false when none comes.
-func (c *conn) attach(fd int) bool {
-	file := os.NewFile(uintptr(fd), "connection")
-	defer file.Close()
-	for pause := firstPause; pause <= longestPause; pause *= 2 {
-		var err error
-		if c.Conn, err = net.FileConn(file); err == nil {
-			return true
-		}
-		if !passes(err) || !c.of.wait(pause) {
-			return false
-		}
-	}
-	return false
-}
-
 // Closed counts a connection that is no more.
-func (e *express) Closed() { e.listener.uncount() }
+func (e *fastPath) Closed() { e.listener.uncount() }

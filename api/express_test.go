@@ -10,19 +10,19 @@ import (
 	"time"
 )
 
-// talk is a connection that stays open.
-type talk struct {
-	h    *house
+// rawConn is a connection that stays open.
+type rawConn struct {
+	h    *testServer
 	conn net.Conn
 	from *bufio.Reader
 }
 
-func (h *house) talk() *talk {
+func (h *testServer) connect() *rawConn {
 	c := h.dial()
-	return &talk{h, c, bufio.NewReader(c)}
+	return &rawConn{h, c, bufio.NewReader(c)}
 }
 
-func (c *talk) send(text string) {
+func (c *rawConn) send(text string) {
 	c.h.t.Helper()
 	if _, err := io.WriteString(c.conn, text); err != nil {
 		c.h.t.Fatal(err)
@@ -30,9 +30,9 @@ func (c *talk) send(text string) {
 }
 
 // expect reads an answer with the status that has all of these texts.
-func (c *talk) expect(status int, texts ...string) answer {
+func (c *rawConn) expect(status int, texts ...string) response {
 	c.h.t.Helper()
-	got := readAnswer(c.h.t, c.from)
+	got := readResponse(c.h.t, c.from)
 	if got.status != status {
 		c.h.t.Fatalf("%d %s, want %d", got.status, got.body, status)
 	}
@@ -44,10 +44,10 @@ func (c *talk) expect(status int, texts ...string) answer {
 	return got
 }
 
-// settle waits until fasthttp has n connections: the others are with the event loop.
-func (h *house) settle(n int32) {
+// awaitGoroutineConns waits until fasthttp has n connections: the others are with the event loop.
+func (h *testServer) awaitGoroutineConns(n int32) {
 	h.t.Helper()
-	for end := time.Now().Add(patience); h.server.core.http.GetOpenConnectionsCount() != n; time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(testTimeout); h.server.core.http.GetOpenConnectionsCount() != n; time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
 			h.t.Fatalf("fasthttp has %d connections, want %d", h.server.core.http.GetOpenConnectionsCount(), n)
 		}
@@ -70,12 +70,12 @@ func pushOf(id string, payload int) string {
 }
 
 // fast returns a connection that the event loop serves.
-func (h *house) fast() *talk {
+func (h *testServer) fast() *rawConn {
 	h.t.Helper()
-	c := h.talk()
+	c := h.connect()
 	c.send(pushOf("first", 1))
 	c.expect(201, `"queued"`)
-	h.settle(0)
+	h.awaitGoroutineConns(0)
 	return c
 }
 
@@ -87,7 +87,7 @@ func TestPipelinedRequestsAreAnsweredInOrderWhoeverAnswers(t *testing.T) {
 	for i := range n {
 		size := 10
 		if i%10 == 3 {
-			size = expressBytes // too large for the loop
+			size = fastPathBytes // too large for the loop
 		}
 		all.WriteString(pushOf(fmt.Sprintf("t%d", i), size))
 		if i%20 == 7 {
@@ -108,12 +108,12 @@ func TestAConnectionReturnsToTheLoopOnceItIsCalm(t *testing.T) {
 	c := h.fast()
 	c.send(request11("GET", "/health", ""))
 	c.expect(200)
-	h.settle(1)
-	for i := range calmRequests + 1 {
+	h.awaitGoroutineConns(1)
+	for i := range returnStreak + 1 {
 		c.send(pushOf(fmt.Sprint("t", i), 1))
 		c.expect(201)
 	}
-	h.settle(0)
+	h.awaitGoroutineConns(0)
 }
 
 func TestARequestInPiecesIsAnsweredOnce(t *testing.T) {
@@ -165,7 +165,7 @@ func TestAShutdownAnswersWhatWaitsOnTheLoop(t *testing.T) {
 	c := h.fast()
 	h.pop("q", "batch=10&autoAck=true")
 	c.send(request11("GET", "/api/v1/pop/queue/q?wait=true&timeout=60000", ""))
-	for end := time.Now().Add(patience); !strings.Contains(h.do("GET", "/metrics/prometheus", "").body, `queen_parked_long_polls{queue="q"} 1`); {
+	for end := time.Now().Add(testTimeout); !strings.Contains(h.do("GET", "/metrics/prometheus", "").body, `queen_parked_long_polls{queue="q"} 1`); {
 		if time.Now().After(end) {
 			t.Fatal("the poll does not park")
 		}
@@ -173,7 +173,7 @@ func TestAShutdownAnswersWhatWaitsOnTheLoop(t *testing.T) {
 	if err := h.shutdown(); err != nil {
 		t.Error(err)
 	}
-	if got := readAnswer(t, c.from); !got.close {
+	if got := readResponse(t, c.from); !got.close {
 		t.Errorf("%d %v: the client is not told that this was the last answer", got.status, got.header)
 	}
 	if _, err := c.from.ReadByte(); err != io.EOF {

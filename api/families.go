@@ -15,7 +15,7 @@ type family struct {
 	kind       prometheus.ValueType // untyped: a histogram
 	labels     []string
 	desc       *prometheus.Desc
-	counted    bool // by the observer and not by the broker
+	live       bool // by the observer and not by the broker
 }
 
 // families lists all of our own, in the order they were declared.
@@ -39,14 +39,14 @@ func histogram(name, help string, labels ...string) *family {
 	return declare(prometheus.UntypedValue, name, help, labels...)
 }
 
-// observed marks a family that the observer counts.
-func observed(f *family) *family {
-	f.counted = true
+// countedLive marks a family that the observer counts.
+func countedLive(f *family) *family {
+	f.live = true
 	return f
 }
 
-// spread shows counts by powers of two of a unit as a histogram.
-func (f *family) spread(counts *log.Spread, count uint64, sum, unit float64) prometheus.Metric {
+// histogramOf shows counts by powers of two of a unit as a histogram.
+func (f *family) histogramOf(counts *log.Spread, count uint64, sum, unit float64) prometheus.Metric {
 	buckets := map[float64]uint64{}
 	below := uint64(0)
 	for i, n := range counts[:len(counts)-1] { // the last one has no bound
@@ -56,7 +56,7 @@ func (f *family) spread(counts *log.Spread, count uint64, sum, unit float64) pro
 	return prometheus.MustNewConstHistogram(f.desc, count, sum, buckets)
 }
 
-func (f *family) is(value float64, labels ...string) prometheus.Metric {
+func (f *family) sample(value float64, labels ...string) prometheus.Metric {
 	return prometheus.MustNewConstMetric(f.desc, f.kind, value, labels...)
 }
 
@@ -91,8 +91,8 @@ var (
 
 // Requests.
 var (
-	refusedRequests = observed(counter("queend_refused_total", "Requests that were refused, by the part of the API and the code of the answer.", "operation", "reason"))
-	requestSeconds  = observed(histogram("queend_request_seconds", "Time to answer, without requests that may wait.", "operation"))
+	refusedRequests = countedLive(counter("queend_refused_total", "Requests that were refused, by the part of the API and the code of the answer.", "operation", "reason"))
+	requestSeconds  = countedLive(histogram("queend_request_seconds", "Time to answer, without requests that may wait.", "operation"))
 	bodyBytes       = gauge("queend_request_body_bytes", "Memory that requests are charged for their bodies and the items in them.")
 )
 

@@ -29,7 +29,7 @@ var errTooManyEntries = fmt.Errorf("entries has more than %d elements", maxFetch
 
 // readEntries shows entry every element of the array entries of the body, and
 // other every member beside it.
-func (r *request) readEntries(entry func(v jsonscan.Value) error, other func(key string, v jsonscan.Value) error) error {
+func readEntries(r *request, entry func(v jsonscan.Value) error, other func(key string, v jsonscan.Value) error) error {
 	found := false
 	err := r.readBody(false, func(key string, v jsonscan.Value) error {
 		if key != "entries" {
@@ -44,24 +44,12 @@ func (r *request) readEntries(entry func(v jsonscan.Value) error, other func(key
 	return err
 }
 
-// noOther ignores what stands beside the entries.
-func noOther(string, jsonscan.Value) error { return nil }
+// ignoreMember ignores what stands beside the entries.
+func ignoreMember(string, jsonscan.Value) error { return nil }
 
-// readMembers shows field the members of an object that are not null.
-func readMembers(v jsonscan.Value, field func(key string, v jsonscan.Value) error) error {
-	s := v.Scanner()
-	return s.Object(func(key []byte) error {
-		v, err := s.Value()
-		if err != nil || v.Kind == jsonscan.Null {
-			return err
-		}
-		return field(string(key), v)
-	})
-}
-
-// readPlace reads the queue or the partition of an entry; a partition may be
+// readQueueOrPartition reads the queue or the partition of an entry; a partition may be
 // a number.
-func readPlace(key string, v jsonscan.Value, queue **string, partition *string) error {
+func readQueueOrPartition(key string, v jsonscan.Value, queue **string, partition *string) error {
 	if key == "queue" {
 		*queue = new(string)
 		return readText(key, v, *queue)
@@ -73,12 +61,10 @@ func readPlace(key string, v jsonscan.Value, queue **string, partition *string) 
 	return readText(key, v, partition)
 }
 
-var errNoQueue = errors.New("queue is required")
-
 // fetch answers POST /api/v1/fetch.
-func (r *request) fetch() {
+func fetch(r *request) {
 	q := broker.FetchRequest{Tenant: r.tenant, MinBytes: 1}
-	err := r.readEntries(func(v jsonscan.Value) error {
+	err := readEntries(r, func(v jsonscan.Value) error {
 		e, err := readFetchEntry(v)
 		q.Entries = append(q.Entries, e)
 		return err
@@ -99,7 +85,7 @@ func (r *request) fetch() {
 		return
 	}
 	q.MaxWaitMS = min(q.MaxWaitMS, maxFetchWaitMS)
-	r.mayWait = q.MaxWaitMS * broker.Millisecond
+	r.requestedWait = q.MaxWaitMS * broker.Millisecond
 	ctx, cancel := context.WithTimeout(context.Background(), r.server.statementTimeout+time.Duration(q.MaxWaitMS)*time.Millisecond)
 	defer cancel()
 	out, err := r.broker.Fetch(ctx, q)
@@ -126,7 +112,7 @@ func readFetchEntry(v jsonscan.Value) (e broker.FetchEntry, err error) {
 	err = readMembers(v, func(key string, v jsonscan.Value) error {
 		switch key {
 		case "queue", "partition":
-			return readPlace(key, v, &queue, &e.Partition)
+			return readQueueOrPartition(key, v, &queue, &e.Partition)
 		case "offset":
 			return readInt(key, v, &offset)
 		case "maxBytes":
@@ -147,8 +133,8 @@ func readFetchEntry(v jsonscan.Value) (e broker.FetchEntry, err error) {
 	return e, nil
 }
 
-// appendPlaceOf opens the object of an entry.
-func appendPlaceOf(dst []byte, queue, partition string) []byte {
+// openEntry opens the object of an entry.
+func openEntry(dst []byte, queue, partition string) []byte {
 	dst = appendString(append(dst, `{"queue":`...), queue)
 	return appendText(dst, "partition", partition)
 }
@@ -157,13 +143,13 @@ func writeFetched(o *output, f *broker.Fetched) error {
 	if err := o.next(); err != nil {
 		return err
 	}
-	o.buf = append(appendPlaceOf(o.buf, f.Queue, f.Partition), `,"records":[`...)
+	o.buf = append(openEntry(o.buf, f.Queue, f.Partition), `,"records":[`...)
 	err := appendEach(o, f.Records, appendRecord)
-	o.buf = append(appendMarks(append(o.buf, ']'), f.HighWatermark, f.LogStart, f.Error), '}')
+	o.buf = append(appendWatermarks(append(o.buf, ']'), f.HighWatermark, f.LogStart, f.Error), '}')
 	return err
 }
 
-func appendMarks(dst []byte, end, start queend.Offset, problem broker.FetchError) []byte {
+func appendWatermarks(dst []byte, end, start queend.Offset, problem broker.FetchError) []byte {
 	dst = appendInt(dst, "highWatermark", int64(end))
 	dst = appendInt(dst, "logStartOffset", int64(start))
 	if problem != "" {
@@ -184,25 +170,25 @@ func appendRecord(dst []byte, m *segment.Message) []byte {
 }
 
 // fetchOffsets answers POST /api/v1/fetch/offsets.
-func (r *request) fetchOffsets() {
+func fetchOffsets(r *request) {
 	var entries []broker.OffsetEntry
-	err := r.readEntries(func(v jsonscan.Value) error {
+	err := readEntries(r, func(v jsonscan.Value) error {
 		e, err := readOffsetEntry(v)
 		entries = append(entries, e)
 		return err
-	}, noOther)
+	}, ignoreMember)
 	if err != nil {
 		r.badBody(err)
 		return
 	}
-	ctx, cancel := r.within()
+	ctx, cancel := r.statementContext()
 	defer cancel()
 	out, err := r.broker.FetchOffsets(ctx, r.tenant, entries)
 	if err != nil {
 		r.refuse(err, "fetch offsets")
 		return
 	}
-	r.json(fasthttp.StatusOK, func(dst []byte) []byte {
+	r.writeJSON(fasthttp.StatusOK, func(dst []byte) []byte {
 		dst = append(dst, `{"entries":`...)
 		dst = appendList(dst, len(out), func(dst []byte, i int) []byte { return appendFoundOffset(dst, &out[i]) })
 		return append(dst, '}')
@@ -215,10 +201,10 @@ func readOffsetEntry(v jsonscan.Value) (e broker.OffsetEntry, err error) {
 	err = readMembers(v, func(key string, v jsonscan.Value) error {
 		switch key {
 		case "queue", "partition":
-			return readPlace(key, v, &queue, &e.Partition)
+			return readQueueOrPartition(key, v, &queue, &e.Partition)
 		case "timestamp":
 			timed = true
-			return readMoment(key, v, &e.Time)
+			return readTimestamp(key, v, &e.Time)
 		}
 		return nil
 	})
@@ -237,9 +223,9 @@ func readOffsetEntry(v jsonscan.Value) (e broker.OffsetEntry, err error) {
 // maxMillis is the largest number of milliseconds that fits in microseconds.
 const maxMillis = (1<<63 - 1) / 1000
 
-// readMoment reads a time that is a number of milliseconds since 1970, or
+// readTimestamp reads a time that is a number of milliseconds since 1970, or
 // text.
-func readMoment(key string, v jsonscan.Value, into *int64) error {
+func readTimestamp(key string, v jsonscan.Value, into *int64) error {
 	if v.Kind != jsonscan.Number {
 		return readTime(key, v, into)
 	}
@@ -252,29 +238,29 @@ func readMoment(key string, v jsonscan.Value, into *int64) error {
 }
 
 func appendFoundOffset(dst []byte, f *broker.FoundOffset) []byte {
-	dst = appendPlaceOf(dst, f.Queue, f.Partition)
+	dst = openEntry(dst, f.Queue, f.Partition)
 	if f.Found {
 		dst = appendInt(dst, "offset", int64(f.Offset))
 		dst = appendTime(dst, "ts", f.Time, layoutMicros)
 	} else {
 		dst = appendNull(appendNull(dst, "offset"), "ts")
 	}
-	return append(appendMarks(dst, f.HighWatermark, f.LogStart, f.Error), '}')
+	return append(appendWatermarks(dst, f.HighWatermark, f.LogStart, f.Error), '}')
 }
 
 // partitionsChanged answers POST /api/v1/partitions/changed.
-func (r *request) partitionsChanged() {
+func partitionsChanged(r *request) {
 	var entries []broker.ChangedEntry
-	err := r.readEntries(func(v jsonscan.Value) error {
+	err := readEntries(r, func(v jsonscan.Value) error {
 		e, err := readChangedEntry(v)
 		entries = append(entries, e)
 		return err
-	}, noOther)
+	}, ignoreMember)
 	if err != nil {
 		r.badBody(err)
 		return
 	}
-	ctx, cancel := r.within()
+	ctx, cancel := r.statementContext()
 	defer cancel()
 	safe, out, err := r.broker.PartitionsChanged(ctx, r.tenant, entries)
 	if err != nil {
@@ -298,7 +284,7 @@ func readChangedEntry(v jsonscan.Value) (e broker.ChangedEntry, err error) {
 			return readText(key, v, &e.Queue)
 		case "since":
 			e.Since = new(int64)
-			return readMoment(key, v, e.Since)
+			return readTimestamp(key, v, e.Since)
 		case "after":
 			return readText(key, v, &e.After)
 		case "limit":

@@ -21,34 +21,34 @@ import (
 	"queend/log"
 )
 
-// fuzzHouse is the API with a broker behind it and no socket in front. It is
+// fuzzServer is the API with a broker behind it and no socket in front. It is
 // built anew now and then, or names that a fuzzer makes up would pile up.
-type fuzzHouse struct {
-	auth    *Auth
-	parent  string
-	dir     string
-	server  *Server
-	broker  *broker.Broker
-	log     lockedBuffer
-	pid     string // of a partition that has messages
-	answers int
+type fuzzServer struct {
+	auth     *Auth
+	parent   string
+	dir      string
+	server   *Server
+	broker   *broker.Broker
+	log      lockedBuffer
+	pid      string // of a partition that has messages
+	requests int
 }
 
-func newFuzzHouse(f *testing.F, a *Auth) *fuzzHouse {
-	h := &fuzzHouse{parent: f.TempDir(), auth: a}
+func newFuzzServer(f *testing.F, a *Auth) *fuzzServer {
+	h := &fuzzServer{parent: f.TempDir(), auth: a}
 	h.build()
 	f.Cleanup(h.tearDown)
 	return h
 }
 
 // must is for what a fuzzer has no hand in.
-func (h *fuzzHouse) must(err error) {
+func (h *fuzzServer) must(err error) {
 	if err != nil {
 		panic(err)
 	}
 }
 
-func (h *fuzzHouse) build() {
+func (h *fuzzServer) build() {
 	var err error
 	h.dir, err = os.MkdirTemp(h.parent, "")
 	h.must(err)
@@ -61,13 +61,13 @@ func (h *fuzzHouse) build() {
 	h.server, err = New(Config{Log: slog.New(slog.NewTextHandler(&h.log, &slog.HandlerOptions{Level: slog.LevelError})), Auth: h.auth, Now: now})
 	h.must(err)
 	h.server.Attach(h.broker)
-	h.furnish()
+	h.seed()
 	// Nobody may park: time stands still here.
 	h.broker.StopWaiting()
 }
 
-// furnish stores messages, of which one is leased and one dead, and a trace.
-func (h *fuzzHouse) furnish() {
+// seed stores messages, of which one is leased and one dead, and a trace.
+func (h *fuzzServer) seed() {
 	ctx := context.Background()
 	items := []broker.PushItem{}
 	for _, id := range []string{"a", "b", "c"} {
@@ -84,7 +84,7 @@ func (h *fuzzHouse) furnish() {
 	h.must(err)
 }
 
-func (h *fuzzHouse) tearDown() {
+func (h *fuzzServer) tearDown() {
 	h.must(h.server.Shutdown(context.Background()))
 	over, cancel := context.WithCancel(context.Background())
 	cancel()
@@ -97,9 +97,9 @@ func (h *fuzzHouse) tearDown() {
 
 // send answers a request as it stands on the wire, nil if it is none. The
 // answer has a status that a client can have earned, and its body is JSON.
-func (h *fuzzHouse) send(t *testing.T, text string) *fasthttp.Response {
+func (h *fuzzServer) send(t *testing.T, text string) *fasthttp.Response {
 	t.Helper()
-	if h.answers++; h.answers%2000 == 0 {
+	if h.requests++; h.requests%2000 == 0 {
 		h.tearDown()
 		h.build()
 	}
@@ -110,20 +110,20 @@ func (h *fuzzHouse) send(t *testing.T, text string) *fasthttp.Response {
 	var ctx fasthttp.RequestCtx
 	ctx.Init(&req, &net.TCPAddr{}, nil)
 	h.server.core.serve(&ctx)
-	answer := &ctx.Response
-	switch status := answer.StatusCode(); {
-	case status == 204 && len(answer.Body()) == 0:
+	resp := &ctx.Response
+	switch status := resp.StatusCode(); {
+	case status == 204 && len(resp.Body()) == 0:
 	case status < 200 || status > 499 && status != 503:
-		t.Fatalf("%q: %d %s\n%s", text, status, answer.Body(), h.log.String())
-	case string(answer.Header.ContentType()) == "application/json" && !json.Valid(answer.Body()):
-		t.Fatalf("%q: %d %q is not JSON", text, status, answer.Body())
+		t.Fatalf("%q: %d %s\n%s", text, status, resp.Body(), h.log.String())
+	case string(resp.Header.ContentType()) == "application/json" && !json.Valid(resp.Body()):
+		t.Fatalf("%q: %d %q is not JSON", text, status, resp.Body())
 	}
-	return answer
+	return resp
 }
 
 // FuzzQuery answers every route that reads parameters with any query string.
 func FuzzQuery(f *testing.F) {
-	h := newFuzzHouse(f, nil)
+	h := newFuzzServer(f, nil)
 	paths := []string{}
 	for _, r := range routes() {
 		path := r.pattern
@@ -159,7 +159,7 @@ func FuzzQuery(f *testing.F) {
 
 // FuzzPath sends any path by any method, with a body that many routes take.
 func FuzzPath(f *testing.F) {
-	h := newFuzzHouse(f, nil)
+	h := newFuzzServer(f, nil)
 	for _, r := range routes() {
 		if r.pattern != "/internal/backup" {
 			f.Add(r.method, strings.NewReplacer(":queue", "q", ":pid", h.pid, ":txn", "a", ":group", "g", ":partition", "p").Replace(r.pattern))
@@ -192,7 +192,7 @@ func FuzzAuthorization(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
-	open, guarded := newFuzzHouse(f, nil), newFuzzHouse(f, &Auth{Tokens: tokens})
+	open, guarded := newFuzzServer(f, nil), newFuzzServer(f, &Auth{Tokens: tokens})
 	for _, header := range []string{
 		"", "Bearer", "Bearer ", "Bearer " + token, token, "bearer\t" + token, "Basic dTpw", "Bearer a.b.c", "Bearer " + token + " " + token, "Bearer \xff\x00",
 	} {

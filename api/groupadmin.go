@@ -18,7 +18,7 @@ type subscriptionSet struct {
 }
 
 // setSubscription answers POST /api/v1/consumer-groups/:group/subscription.
-func (r *request) setSubscription() {
+func setSubscription(r *request) {
 	text := ""
 	ok := r.readExactBody(true, []string{"subscriptionTimestamp"}, func(_ string, v jsonscan.Value) error {
 		if v.Kind != jsonscan.Null {
@@ -38,15 +38,15 @@ func (r *request) setSubscription() {
 		r.badRequest("subscriptionTimestamp is " + notATime)
 		return
 	}
-	ctx, cancel := r.within()
+	ctx, cancel := r.statementContext()
 	defer cancel()
-	group := r.group()
+	group := groupParam(r)
 	rows, err := r.broker.SetSubscription(ctx, r.tenant, group, at)
 	if err != nil {
 		r.refuse(err, "subscription")
 		return
 	}
-	r.answer(fasthttp.StatusOK, subscriptionSet{true, group, text, rows})
+	r.respond(fasthttp.StatusOK, subscriptionSet{true, group, text, rows})
 }
 
 // seekBody is where a seek goes, as sent.
@@ -60,10 +60,10 @@ const noSeekTarget = "Must specify toEnd=true or a timestamp"
 // readSeek reads the body of a seek; one without members means the end where
 // endByDefault is set. A member that is null does not: it is usually a date that the
 // client could not format. False when it has answered with a refusal.
-func (r *request) readSeek(endByDefault bool) (seek seekBody, ok bool) {
-	asked := false
+func readSeek(r *request, endByDefault bool) (seek seekBody, ok bool) {
+	requested := false
 	ok = r.readExactBody(endByDefault, []string{"toEnd", "timestamp"}, func(key string, v jsonscan.Value) error {
-		asked = true
+		requested = true
 		switch {
 		case v.Kind == jsonscan.Null:
 			return nil
@@ -73,7 +73,7 @@ func (r *request) readSeek(endByDefault bool) (seek seekBody, ok bool) {
 		seek.timestamp = new(scalarText(v))
 		return readTime(key, v, &seek.At)
 	})
-	seek.ToEnd = seek.ToEnd || !asked && endByDefault
+	seek.ToEnd = seek.ToEnd || !requested && endByDefault
 	switch {
 	case !ok:
 	case seek.ToEnd && seek.timestamp != nil:
@@ -107,22 +107,22 @@ type queueSought struct {
 }
 
 // seekQueue answers POST /api/v1/consumer-groups/:group/queues/:queue/seek.
-func (r *request) seekQueue() {
-	seek, ok := r.readSeek(false)
+func seekQueue(r *request) {
+	seek, ok := readSeek(r, false)
 	if !ok {
 		return
 	}
-	ctx, cancel := r.within()
+	ctx, cancel := r.statementContext()
 	defer cancel()
-	group, queue := r.group(), r.param("queue")
+	group, queue := groupParam(r), r.param("queue")
 	res, err := r.broker.Seek(ctx, broker.SeekRequest{Tenant: r.tenant, Group: group, Queue: queue, To: seek.SeekTarget})
 	switch {
 	case err != nil:
 		r.refuse(err, "seek")
 	case res.Partitions == 0:
-		r.answer(fasthttp.StatusNotFound, noQueueToSeek{false, "Queue not found or has no partitions", group, queue, 0})
+		r.respond(fasthttp.StatusNotFound, noQueueToSeek{false, "Queue not found or has no partitions", group, queue, 0})
 	default:
-		r.answer(fasthttp.StatusOK, queueSought{true, group, queue, seek.ToEnd, seek.timestamp, res.Partitions, res.GroupCreated})
+		r.respond(fasthttp.StatusOK, queueSought{true, group, queue, seek.ToEnd, seek.timestamp, res.Partitions, res.GroupCreated})
 	}
 }
 
@@ -145,14 +145,14 @@ type partitionSought struct {
 }
 
 // seekPartition answers POST …/queues/:queue/partitions/:partition/seek.
-func (r *request) seekPartition() {
-	seek, ok := r.readSeek(true)
+func seekPartition(r *request) {
+	seek, ok := readSeek(r, true)
 	if !ok {
 		return
 	}
-	ctx, cancel := r.within()
+	ctx, cancel := r.statementContext()
 	defer cancel()
-	group, queue, partition := r.group(), r.param("queue"), r.param("partition")
+	group, queue, partition := groupParam(r), r.param("queue"), r.param("partition")
 	if partition == "" {
 		partition = broker.DefaultPartition
 	}
@@ -161,19 +161,19 @@ func (r *request) seekPartition() {
 	case err != nil:
 		r.refuse(err, "seek")
 	case res.Partitions == 0:
-		r.answer(fasthttp.StatusNotFound, noPartitionToSeek{false, "Partition not found"})
+		r.respond(fasthttp.StatusNotFound, noPartitionToSeek{false, "Partition not found"})
 	default:
-		r.answer(fasthttp.StatusOK, partitionSought{true, group, queue, partition, seek.ToEnd, seek.timestamp, true, res.GroupCreated})
+		r.respond(fasthttp.StatusOK, partitionSought{true, group, queue, partition, seek.ToEnd, seek.timestamp, true, res.GroupCreated})
 	}
 }
 
 // deleteGroup answers DELETE /api/v1/consumer-groups/:group.
-func (r *request) deleteGroup() { r.deleteGroupOn(nil) }
+func deleteGroup(r *request) { deleteGroupOn(r, nil) }
 
 // deleteGroupOnQueue answers DELETE …/:group/queues/:queue.
-func (r *request) deleteGroupOnQueue() {
+func deleteGroupOnQueue(r *request) {
 	queue := r.param("queue")
-	r.deleteGroupOn(&queue)
+	deleteGroupOn(r, &queue)
 }
 
 // groupDeleted says what of a group is gone.
@@ -185,18 +185,18 @@ type groupDeleted struct {
 	Metadata   bool    `json:"metadataDeleted"`
 }
 
-func (r *request) deleteGroupOn(queue *string) {
+func deleteGroupOn(r *request, queue *string) {
 	metadata := r.query.flag("deleteMetadata", true)
 	if !r.takesOnly("deleteMetadata") {
 		return
 	}
-	ctx, cancel := r.within()
+	ctx, cancel := r.statementContext()
 	defer cancel()
-	group := r.group()
+	group := groupParam(r)
 	n, err := r.broker.DeleteGroup(ctx, r.tenant, group, queue, metadata)
 	if err != nil {
 		r.refuse(err, "delete")
 		return
 	}
-	r.answer(fasthttp.StatusOK, groupDeleted{true, group, queue, n, metadata})
+	r.respond(fasthttp.StatusOK, groupDeleted{true, group, queue, n, metadata})
 }

@@ -11,8 +11,8 @@ import (
 	"queend/broker"
 )
 
-// group returns the group that the path names; an empty one is queue mode.
-func (r *request) group() string {
+// groupParam returns the group that the path names; an empty one is queue mode.
+func groupParam(r *request) string {
 	if name := r.param("group"); name != "" {
 		return name
 	}
@@ -39,9 +39,9 @@ type groupRow struct {
 	Consumers         int      `json:"consumers"` // parked pops; members counts cursors
 }
 
-// consumerGroups answers GET /api/v1/consumer-groups.
-func (r *request) consumerGroups() {
-	b, tenant, page := r.broker, r.tenant, r.query.rows()
+// listGroups answers GET /api/v1/consumer-groups.
+func listGroups(r *request) {
+	b, tenant, page := r.broker, r.tenant, r.query.optionalPage()
 	if r.badQuery() {
 		return
 	}
@@ -70,15 +70,15 @@ func groupRowOf(g *broker.GroupRow) *groupRow {
 // and partition, and they must be in memory to be sorted.
 const maxLagging = 1_000_000
 
-// lagging answers GET /api/v1/consumer-groups/lagging.
-func (r *request) lagging() {
+// listLagging answers GET /api/v1/consumer-groups/lagging.
+func listLagging(r *request) {
 	least := min(max(r.query.int("minLagSeconds", 3600), 0), math.MaxInt64/broker.Second)
-	page := r.query.rows()
-	if r.query.notBeyond(page.Offset+1, maxLagging); r.badQuery() {
+	page := r.query.optionalPage()
+	if r.query.limitRanking(page.Offset+1, maxLagging); r.badQuery() {
 		return
 	}
 	page.Limit = min(page.Limit, maxLagging-page.Offset)
-	ctx, cancel := r.within()
+	ctx, cancel := r.statementContext()
 	defer cancel()
 	rows, total, err := r.broker.LaggingPage(ctx, r.tenant, least*broker.Second, page)
 	if err != nil {
@@ -113,9 +113,9 @@ func appendLagRow(dst []byte, l *broker.LagRow) []byte {
 	return append(appendNull(dst, "last_consumed_at"), '}')
 }
 
-// consumerGroup answers GET /api/v1/consumer-groups/:group.
-func (r *request) consumerGroup() {
-	b, tenant, group, page := r.broker, r.tenant, r.group(), r.query.rows()
+// getGroup answers GET /api/v1/consumer-groups/:group.
+func getGroup(r *request) {
+	b, tenant, group, page := r.broker, r.tenant, groupParam(r), r.query.optionalPage()
 	if r.badQuery() {
 		return
 	}

@@ -1,7 +1,9 @@
 package api
 
 import (
+	"bytes"
 	"errors"
+	"fmt"
 	"strings"
 
 	"github.com/valyala/fasthttp"
@@ -19,37 +21,37 @@ type authPolicy struct {
 	SkipPaths []string
 }
 
-// allowed are the roles of which a caller needs one (docs/rules.md, S2).
-var allowed = [...]auth.Roles{
-	levelReadOnly:  auth.ReadOnly | auth.ReadWrite | auth.Admin,
-	levelWriteOnly: auth.WriteOnly | auth.ReadWrite | auth.Admin,
-	levelReadWrite: auth.ReadWrite | auth.Admin,
-	levelAdmin:     auth.Admin,
+// allowedRoles are the roles of which a caller needs one (docs/rules.md, S2).
+var allowedRoles = [...]auth.Roles{
+	readOnly:  auth.ReadOnly | auth.ReadWrite | auth.Admin,
+	writeOnly: auth.WriteOnly | auth.ReadWrite | auth.Admin,
+	readWrite: auth.ReadWrite | auth.Admin,
+	adminOnly: auth.Admin,
 }
 
 // findRoute sets the route of the request, nil when it has none, and the segments of
 // its path. The error says that the path cannot be decoded.
 func (r *request) findRoute() (err error) {
-	if r.values, err = splitPath(r.ctx.URI().PathOriginal(), r.segments[:0]); err == nil {
-		r.route = r.server.routes.find(string(r.ctx.Method()), r.values)
+	if r.pathValues, err = splitPath(r.ctx.URI().PathOriginal(), r.segments[:0]); err == nil {
+		r.route = r.server.routes.find(string(r.ctx.Method()), r.pathValues)
 	}
 	return err
 }
 
-// accepted judges a request by its head, so that one that is refused takes no memory
+// acceptHead judges a request by its head, so that one that is refused takes no memory
 // for its body. It returns false when it has answered. length is that of the body, and
 // badPath the error of findRoute.
-func (r *request) accepted(length int, badPath error) bool {
+func (r *request) acceptHead(length int, badPath error) bool {
 	switch {
 	case !r.browserAllowed():
-	case length > r.server.bodies.most:
+	case length > r.server.bodies.maxBytes:
 		tooLarge(r)
 	case badPath != nil:
 		r.badRequest(badPath.Error())
 	case r.route == nil:
-		r.unrouted(r.values)
+		r.noSuchRoute(r.pathValues)
 	default:
-		return r.admitted(r.route.level) && (length == 0 || r.readCoding())
+		return r.authorize(r.route.level) && (length == 0 || r.readCoding())
 	}
 	return false
 }
@@ -72,11 +74,11 @@ func withBroker(handler func(*request), required bool) func(*request) {
 
 func (r *request) needsToken(level level) bool {
 	a := r.server.auth
-	return a != nil && level != levelPublic && !a.skips(pathOf(r.ctx))
+	return a != nil && level != public && !a.skips(pathOf(r.ctx))
 }
 
-// admitted checks the token; false when it has answered with a refusal.
-func (r *request) admitted(level level) bool {
+// authorize checks the token; false when it has answered with a refusal.
+func (r *request) authorize(level level) bool {
 	if !r.needsToken(level) {
 		return true
 	}
@@ -93,8 +95,8 @@ func (r *request) admitted(level level) bool {
 		r.unauthorized(err)
 		return false
 	}
-	if caller.Roles&allowed[level] == 0 {
-		r.forbidden(a.Tokens.Names(allowed[level]))
+	if caller.Roles&allowedRoles[level] == 0 {
+		r.forbidden(a.Tokens.Names(allowedRoles[level]))
 		return false
 	}
 	r.producer = caller.Subject
@@ -105,7 +107,7 @@ func (r *request) admitted(level level) bool {
 // own, because clients compare the text of the error.
 func (r *request) forbidden(roles []string) {
 	r.setHeader("WWW-Authenticate", `Bearer error="insufficient_scope"`)
-	r.json(fasthttp.StatusForbidden, func(dst []byte) []byte {
+	r.writeJSON(fasthttp.StatusForbidden, func(dst []byte) []byte {
 		dst = append(dst, `{"error":"Insufficient permissions"`...)
 		return append(appendTexts(dst, "requiredRoles", roles), '}')
 	})
@@ -147,9 +149,9 @@ func (a *authPolicy) skips(path string) bool {
 	return false
 }
 
-// unrouted answers for a path that no route has, to those who may know.
-func (r *request) unrouted(segments [][]byte) {
-	if r.admitted(unroutedLevel(segments)) {
+// noSuchRoute answers for a path that no route has, to those who may know.
+func (r *request) noSuchRoute(segments [][]byte) {
+	if r.authorize(unroutedLevel(segments)) {
 		r.fail(fasthttp.StatusNotFound, "no_such_route", "Not Found")
 	}
 }
@@ -159,11 +161,11 @@ func (r *request) unrouted(segments [][]byte) {
 func unroutedLevel(segments [][]byte) level {
 	switch first := string(segments[0]); {
 	case first == "" && len(segments) == 1, first == "assets", strings.HasPrefix(first, "favicon"):
-		return levelPublic
+		return public
 	case first == "internal":
-		return levelAdmin
+		return adminOnly
 	}
-	return levelReadWrite
+	return readWrite
 }
 
 // readTenant finds the tenant; false when it has answered with a refusal.
@@ -182,5 +184,29 @@ func (r *request) readTenant() bool {
 		return false
 	}
 	r.tenant = id
+	return true
+}
+
+// readCoding finds the coding of the body; false when it has answered with a refusal.
+func (r *request) readCoding() bool {
+	header := &r.ctx.Request.Header
+	if len(header.Peek("Content-Encoding")) == 0 {
+		return true
+	}
+	sent := string(bytes.Join(header.PeekAll("Content-Encoding"), []byte(", ")))
+	for name := range strings.SplitSeq(strings.ToLower(sent), ",") {
+		switch name = strings.TrimSpace(name); {
+		case name == "" || name == "identity":
+		case r.coding == nil && (name == "gzip" || name == "x-gzip"):
+			r.coding = gzipCoding
+		case r.coding == nil && name == "zstd":
+			r.coding = zstdCoding
+		default:
+			r.setHeader("Accept-Encoding", "gzip, zstd")
+			r.fail(fasthttp.StatusUnsupportedMediaType, "unsupported_encoding",
+				fmt.Sprintf("Content-Encoding %q is not supported: send the body as it is, or compressed once with gzip or zstd", sent))
+			return false
+		}
+	}
 	return true
 }

@@ -105,7 +105,7 @@ var rolesOfLevel = map[string]string{
 	"RO": `"read-only","read-write","admin"`, "WO": `"write-only","read-write","admin"`, "RW": `"read-write","admin"`, "ADM": `"admin"`,
 }
 
-func guarded(t *testing.T, skip ...string) *house {
+func guarded(t *testing.T, skip ...string) *testServer {
 	t.Helper()
 	tokens, err := auth.New(auth.Config{Secret: "s3cret", Log: slog.New(slog.DiscardHandler), Now: time.Now})
 	if err != nil {
@@ -222,7 +222,7 @@ func TestAProviderThatIsDownIs503OnBothPaths(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	onBothPaths(t, func(c *Config) { c.Auth = &Auth{Tokens: tokens} }, func(t *testing.T, _ *house, c *talk) {
+	onBothPaths(t, func(c *Config) { c.Auth = &Auth{Tokens: tokens} }, func(t *testing.T, _ *testServer, c *rawConn) {
 		c.send(request11("GET", "/api/v1/pop/queue/q", "", "Authorization: "+token))
 		if got := c.expect(503, `"retry"`); got.header.Get("Retry-After") == "" || got.header.Get("WWW-Authenticate") != "" {
 			t.Errorf("%v", got.header)

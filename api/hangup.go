@@ -8,11 +8,11 @@ import (
 	"syscall"
 )
 
-// hangups tells handlers that are parked when their clients hang up: one epoll
+// hangupWatcher tells handlers that are parked when their clients hang up: one epoll
 // instance for all connections, no goroutine for each. A client that closes
 // only its sending side counts as gone. A host that vanishes without a word is
 // found by TCP keep-alive.
-type hangups struct {
+type hangupWatcher struct {
 	epoll   *os.File
 	raw     syscall.RawConn // of epoll
 	mu      sync.Mutex
@@ -24,8 +24,8 @@ type hangups struct {
 // ahead do not hide its hanging up.
 const hangupEvents = syscall.EPOLLRDHUP | syscall.EPOLLHUP | syscall.EPOLLONESHOT
 
-// newHangups starts the watcher. Close ends it.
-func newHangups() (*hangups, error) {
+// newHangupWatcher starts the watcher. Close ends it.
+func newHangupWatcher() (*hangupWatcher, error) {
 	fd, err := syscall.EpollCreate1(syscall.EPOLL_CLOEXEC)
 	if err != nil {
 		return nil, fmt.Errorf("epoll_create: %w", err)
@@ -36,7 +36,7 @@ func newHangups() (*hangups, error) {
 	}
 	// An epoll instance can itself be polled, so its goroutine waits in the
 	// runtime like one that reads a socket, and Close wakes it.
-	h := &hangups{epoll: os.NewFile(uintptr(fd), "hangups"), waiting: map[uint64]chan struct{}{}}
+	h := &hangupWatcher{epoll: os.NewFile(uintptr(fd), "hangups"), waiting: map[uint64]chan struct{}{}}
 	if h.raw, err = h.epoll.SyscallConn(); err != nil {
 		_ = h.epoll.Close()
 		return nil, fmt.Errorf("epoll instance: %w", err)
@@ -46,9 +46,9 @@ func newHangups() (*hangups, error) {
 }
 
 // Close ends the watcher. Channels that are open then stay so.
-func (h *hangups) Close() { _ = h.epoll.Close() }
+func (h *hangupWatcher) Close() { _ = h.epoll.Close() }
 
-func (h *hangups) run() {
+func (h *hangupWatcher) run() {
 	events := make([]syscall.EpollEvent, 128)
 	for {
 		n := 0
@@ -68,7 +68,7 @@ func (h *hangups) run() {
 // Watch returns a channel that is closed when the peer of c hangs up, or has
 // already. stop must be called before c is closed or watched again; it may be
 // called twice. Where watching is not possible, the peer is never gone.
-func (h *hangups) Watch(c net.Conn) (gone <-chan struct{}, stop func()) {
+func (h *hangupWatcher) Watch(c net.Conn) (gone <-chan struct{}, stop func()) {
 	raw := descriptorOf(c)
 	ch := make(chan struct{})
 	if raw == nil {
@@ -89,14 +89,14 @@ func (h *hangups) Watch(c net.Conn) (gone <-chan struct{}, stop func()) {
 	})
 }
 
-func (h *hangups) fire(token uint64) {
+func (h *hangupWatcher) fire(token uint64) {
 	if ch := h.forget(token); ch != nil {
 		close(ch)
 	}
 }
 
 // forget takes a watch out; it returns nil for one that has fired.
-func (h *hangups) forget(token uint64) chan struct{} {
+func (h *hangupWatcher) forget(token uint64) chan struct{} {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	ch := h.waiting[token]
@@ -108,7 +108,7 @@ func (h *hangups) forget(token uint64) chan struct{} {
 // closed, and its number used again, meanwhile. It returns false if the
 // connection is closed. That the system refuses a watch, for want of memory, or
 // that the watcher is closed, is no sign of a client that has gone.
-func (h *hangups) control(raw syscall.RawConn, op int, token uint64) (open bool) {
+func (h *hangupWatcher) control(raw syscall.RawConn, op int, token uint64) (open bool) {
 	event := syscall.EpollEvent{Events: hangupEvents, Fd: int32(token), Pad: int32(token >> 32)}
 	err := raw.Control(func(fd uintptr) {
 		_ = h.raw.Control(func(epoll uintptr) {

@@ -28,9 +28,9 @@ func pair(t *testing.T) (server, client *net.TCPConn) {
 	return s.(*net.TCPConn), c.(*net.TCPConn)
 }
 
-func watcher(t *testing.T) *hangups {
+func watcher(t *testing.T) *hangupWatcher {
 	t.Helper()
-	h, err := newHangups()
+	h, err := newHangupWatcher()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,7 +42,7 @@ func expectGone(t *testing.T, gone <-chan struct{}) {
 	t.Helper()
 	select {
 	case <-gone:
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		t.Fatal("nobody noticed")
 	}
 }

@@ -13,7 +13,7 @@ func (c *conn) Read(b []byte) (int, error) {
 	// fasthttp waits for the first byte of a request with a buffer of one byte.
 	idle := len(b) == 1 && !c.head.begun
 	if len(c.ahead.have) == 0 {
-		if idle && c.calm > 0 && c.of.express(c) {
+		if idle && c.streak > 0 && c.listener.moveToLoop(c) {
 			return 0, io.EOF
 		}
 		if err := c.ahead.fill(c.Conn, idle); err != nil {

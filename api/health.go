@@ -12,9 +12,9 @@ import (
 // made, 503 while booting or when the log cannot be written. A full disk is
 // healthy: acks are served. A degraded broker answers 200 too, because a
 // restart would not help and it still serves requests.
-func (r *request) health() {
+func health(r *request) {
 	if r.broker == nil {
-		r.json(fasthttp.StatusServiceUnavailable, func(dst []byte) []byte {
+		r.writeJSON(fasthttp.StatusServiceUnavailable, func(dst []byte) []byte {
 			dst = append(dst, `{"status":"unhealthy","database":"disconnected","engine":"queend"`...)
 			dst = appendText(dst, "version", r.server.version)
 			return append(appendText(dst, "progress", "reading the data directory"), '}')
@@ -29,7 +29,7 @@ func (r *request) health() {
 	if !h.Writable {
 		status, words = fasthttp.StatusServiceUnavailable, `{"status":"unhealthy","database":"disconnected","engine":"queend"`
 	}
-	r.json(status, func(dst []byte) []byte {
+	r.writeJSON(status, func(dst []byte) []byte {
 		dst = append(dst, words...)
 		dst = appendText(dst, "version", r.server.version)
 		dst = appendText(dst, "fsync", r.server.fsync)
@@ -60,4 +60,9 @@ func appendFailing(dst []byte, jobs []broker.JobStatus) []byte {
 		dst = append(dst, `{"operation":"`+failing[i].Name+`"`...)
 		return append(appendText(dst, "error", failing[i].Error), '}')
 	})
+}
+
+// liveness answers GET /status: it touches nothing.
+func liveness(r *request) {
+	r.writeJSON(fasthttp.StatusOK, func(dst []byte) []byte { return append(dst, `{"status":"ok","engine":"queend"}`...) })
 }

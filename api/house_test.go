@@ -18,13 +18,13 @@ import (
 
 // served starts the whole API on a real socket, with a broker on a directory
 // of its own.
-func served(t *testing.T, change ...func(*Config)) *house {
+func served(t *testing.T, change ...func(*Config)) *testServer {
 	t.Helper()
 	return servedAt(t, func() int64 { return time.Now().UnixMicro() }, change...)
 }
 
 // servedAt is served with the clock of the broker.
-func servedAt(t *testing.T, now func() int64, change ...func(*Config)) *house {
+func servedAt(t *testing.T, now func() int64, change ...func(*Config)) *testServer {
 	t.Helper()
 	h := serveWithout(t, change...)
 	b, err := broker.Open(broker.Config{
@@ -45,9 +45,9 @@ func servedAt(t *testing.T, now func() int64, change ...func(*Config)) *house {
 }
 
 // serveWithout starts the API with no broker behind it yet.
-func serveWithout(t *testing.T, change ...func(*Config)) *house {
+func serveWithout(t *testing.T, change ...func(*Config)) *testServer {
 	t.Helper()
-	h := &house{t: t, served: make(chan error, 1), log: &lockedBuffer{}}
+	h := &testServer{t: t, served: make(chan error, 1), log: &lockedBuffer{}}
 	c := Config{Log: slog.New(slog.NewTextHandler(h.log, nil)), Version: "1.2.3", Fsync: "always"}
 	for _, f := range change {
 		f(&c)
@@ -64,7 +64,7 @@ func serveWithout(t *testing.T, change ...func(*Config)) *house {
 }
 
 // do sends a request and returns the answer; headers are name, value pairs.
-func (h *house) do(method, path, body string, headers ...string) answer {
+func (h *testServer) do(method, path, body string, headers ...string) response {
 	h.t.Helper()
 	req, err := http.NewRequest(method, "http://"+h.addr+path, strings.NewReader(body))
 	if err != nil {
@@ -82,11 +82,11 @@ func (h *house) do(method, path, body string, headers ...string) answer {
 	if err != nil {
 		h.t.Fatal(err)
 	}
-	return answer{resp.StatusCode, resp.Header, string(text), resp.Close}
+	return response{resp.StatusCode, resp.Header, string(text), resp.Close}
 }
 
 // ask is do for an answer that must have the status and be JSON.
-func (h *house) ask(status int, method, path, body string) any {
+func (h *testServer) ask(status int, method, path, body string) any {
 	h.t.Helper()
 	got := h.do(method, path, body)
 	if got.status != status || got.header.Get("Content-Type") != "application/json" {
@@ -154,7 +154,7 @@ func is(t *testing.T, value any, pairs ...any) {
 
 // push stores messages in partition p of a queue; the payload of each is its
 // transaction id.
-func (h *house) push(queue string, ids ...string) {
+func (h *testServer) push(queue string, ids ...string) {
 	h.t.Helper()
 	items := make([]string, len(ids))
 	for i, id := range ids {
@@ -164,13 +164,13 @@ func (h *house) push(queue string, ids ...string) {
 }
 
 // pop takes what a queue has and returns the answer.
-func (h *house) pop(queue, params string) any {
+func (h *testServer) pop(queue, params string) any {
 	h.t.Helper()
 	return h.ask(200, "GET", "/api/v1/pop/queue/"+queue+"?"+params, "")
 }
 
 // fail files a dead letter for one message that a pop has brought.
-func (h *house) fail(popped any, i int, group, reason string) {
+func (h *testServer) fail(popped any, i int, group, reason string) {
 	h.t.Helper()
 	m := at(h.t, popped, "messages", i)
 	h.ask(200, "POST", "/api/v1/ack", fmt.Sprintf(`{"transactionId":%q,"partitionId":%q,"leaseId":%q,"consumerGroup":%q,"status":"dlq","error":%q}`,

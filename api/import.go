@@ -2,7 +2,6 @@ package api
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/valyala/fasthttp"
@@ -14,21 +13,21 @@ import (
 
 // imported is the answer of POST /internal/import.
 type imported struct {
-	Success bool  `json:"success"`
-	Groups  int   `json:"groups"`
-	Cursors int   `json:"cursors"`
-	Letters int   `json:"deadLetters"`
-	Known   int   `json:"known"`
-	Missed  int64 `json:"missed,omitempty"`
+	Success     bool  `json:"success"`
+	Groups      int   `json:"groups"`
+	Cursors     int   `json:"cursors"`
+	DeadLetters int   `json:"deadLetters"`
+	Known       int   `json:"known"`
+	Missed      int64 `json:"missed,omitempty"`
 }
 
 // importState answers POST /internal/import with what it made of the groups
 // and dead letters of a queue.
-func (r *request) importState() {
-	room, ok := r.server.bodies.unpack(r.body())
-	defer room.release()
+func importState(r *request) {
+	reserved, ok := r.server.bodies.reserveItems(r.body())
+	defer reserved.release()
 	if !ok {
-		tooMany(r)
+		overBudget(r)
 		return
 	}
 	in := broker.Import{Tenant: r.tenant}
@@ -47,7 +46,7 @@ func (r *request) importState() {
 		case "deadLetters":
 			in.Letters = slices.Grow(in.Letters, countElements(v.Scanner()))
 			return readObjects(key, v, maxItems, errTooManyItems, func(v jsonscan.Value) error {
-				l, err := readImportLetter(v)
+				l, err := readImportDeadLetter(v)
 				in.Letters = append(in.Letters, l)
 				return err
 			})
@@ -61,38 +60,14 @@ func (r *request) importState() {
 		r.badBody(err)
 		return
 	}
-	ctx, cancel := r.within()
+	ctx, cancel := r.statementContext()
 	defer cancel()
 	out, err := r.broker.Import(ctx, in)
 	if err != nil {
 		r.refuse(err, "import")
 		return
 	}
-	r.answer(fasthttp.StatusOK, imported{true, out.Groups, out.Cursors, out.Letters, out.Known, out.Missed})
-}
-
-// readObjects shows each every element of an array of objects.
-func readObjects(key string, v jsonscan.Value, limit int, tooMany error, each func(v jsonscan.Value) error) error {
-	if v.Kind != jsonscan.Array {
-		return fmt.Errorf("%s must be an array", key)
-	}
-	s := v.Scanner()
-	return s.Array(func(i int) error {
-		if i == limit {
-			return tooMany
-		}
-		v, err := s.Value()
-		if err == nil && v.Kind != jsonscan.Object {
-			err = errObject
-		}
-		if err == nil {
-			err = each(v)
-		}
-		if err != nil {
-			return fmt.Errorf("%s[%d]: %w", key, i, err)
-		}
-		return nil
-	})
+	r.respond(fasthttp.StatusOK, imported{true, out.Groups, out.Cursors, out.Letters, out.Known, out.Missed})
 }
 
 func readImportGroup(v jsonscan.Value) (g broker.ImportGroup, err error) {
@@ -137,7 +112,7 @@ func readImportCursor(v jsonscan.Value) (c broker.ImportCursor, err error) {
 	return c, err
 }
 
-func readImportLetter(v jsonscan.Value) (l broker.ImportLetter, err error) {
+func readImportDeadLetter(v jsonscan.Value) (l broker.ImportLetter, err error) {
 	offset, item := int64(queend.NoOffset), broker.PushItem{}
 	err = readMembers(v, func(key string, v jsonscan.Value) error {
 		switch key {

@@ -10,12 +10,12 @@ import (
 func TestAnImportMakesWhatAListingShows(t *testing.T) {
 	h := served(t)
 	h.push("q", "a", "b")
-	answer := h.ask(200, "POST", "/internal/import", `{"queue":"q",
+	resp := h.ask(200, "POST", "/internal/import", `{"queue":"q",
 		"groups":[{"name":"g","mode":"timestamp","start":"2026-01-02T03:04:05Z","cursors":[{"partition":"p","next":1},{"next":0}]},{"conflation":null}],
 		"deadLetters":[{"id":"01a22ebf-cd51-75e1-be2e-6c3ac62626a9","partition":"p","consumerGroup":"g","offset":0,"transactionId":"a","payload":null,
 			"producerSub":"shop","headers":{"h":"v"},"errorMessage":"boom","retryCount":3,"attempts":4,"enqueuedAt":"2026-01-02T03:04:05.678Z"},
 			{"transactionId":"","payload":{}}]}`)
-	is(t, answer, "success", true, "groups", 2, "cursors", 2, "deadLetters", 2, "known", 0)
+	is(t, resp, "success", true, "groups", 2, "cursors", 2, "deadLetters", 2, "known", 0)
 	page := h.ask(200, "GET", "/api/v1/dlq?queue=q&consumerGroup=g", "")
 	is(t, at(t, page, "messages", 0), "id", "01a22ebf-cd51-75e1-be2e-6c3ac62626a9", "transactionId", "a", "partition", "p", "offset", 0, "errorMessage", "boom",
 		"retryCount", 3, "attempts", 4, "enqueuedAt", "2026-01-02T03:04:05.678Z", "originalProducerSub", "shop", "data", nil)

@@ -1,9 +1,11 @@
 package api
 
 import (
+	"encoding/binary"
 	"math"
 	"strconv"
 	"time"
+	"unicode/utf8"
 
 	"queend"
 )
@@ -125,3 +127,72 @@ func appendList(dst []byte, n int, element func(dst []byte, i int) []byte) []byt
 func appendFloat(dst []byte, value float64) []byte {
 	return strconv.AppendFloat(dst, math.Round(value*100)/100, 'f', -1, 64)
 }
+
+func appendTexts(dst []byte, key string, texts []string) []byte {
+	return appendList(appendKey(dst, key), len(texts), func(dst []byte, i int) []byte {
+		return appendString(dst, texts[i])
+	})
+}
+
+// appendString writes a JSON string. What is not UTF-8 becomes U+FFFD, so that
+// the answer is JSON whatever the text.
+func appendString[T string | []byte](dst []byte, text T) []byte {
+	const hex = "0123456789abcdef"
+	dst = append(dst, '"')
+	done := 0 // everything before it is written
+	for i := plainASCII(text); i < len(text); {
+		c := text[i]
+		if c >= 0x20 && c < utf8.RuneSelf && c != '"' && c != '\\' {
+			i++
+			continue
+		}
+		dst = append(dst, text[done:i]...)
+		switch {
+		case c == '"' || c == '\\':
+			dst = append(dst, '\\', c)
+			i++
+		case c < 0x20:
+			dst = append(dst, `\u00`...)
+			dst = append(dst, hex[c>>4], hex[c&15])
+			i++
+		default:
+			r, n := utf8.DecodeRuneInString(string(text[i:min(i+utf8.UTFMax, len(text))]))
+			dst = utf8.AppendRune(dst, r)
+			i += n
+		}
+		done = i
+	}
+	dst = append(dst, text[done:]...)
+	return append(dst, '"')
+}
+
+// plainASCII returns how many bytes of ASCII that mean themselves in a JSON
+// string text begins with, as far as it can tell by eights.
+func plainASCII[T string | []byte](text T) (n int) {
+	const ones, highs = 0x0101010101010101, 0x8080808080808080
+	for ; len(text)-n >= 8; n += 8 {
+		w := binary.LittleEndian.Uint64([]byte(text[n : n+8]))
+		quote, backslash := w^'"'*ones, w^'\\'*ones
+		if (w|(w-0x20*ones)|(quote-ones)&^quote|(backslash-ones)&^backslash)&highs != 0 {
+			break
+		}
+	}
+	return n
+}
+
+// instant is microseconds since 1970, written as in listings.
+type instant int64
+
+// MarshalJSON writes milliseconds in UTC.
+func (at instant) MarshalJSON() ([]byte, error) {
+	return time.UnixMicro(int64(at)).UTC().AppendFormat(nil, `"`+layoutMillis+`"`), nil
+}
+
+// instantOf turns a time that may be missing into one to write.
+func instantOf(at *int64) *instant { return (*instant)(at) }
+
+// rounded is a figure written with at most two decimals.
+type rounded float64
+
+// MarshalJSON rounds.
+func (v rounded) MarshalJSON() ([]byte, error) { return appendFloat(nil, float64(v)), nil }

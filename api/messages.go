@@ -20,21 +20,21 @@ const (
 // failed one is pending again or a dead letter, but dashboards offer the word.
 var messageStatuses = []string{"pending", "processing", "completed", "dead_letter", "failed"}
 
-// messages answers GET /api/v1/messages (docs/rules.md, S6).
-func (r *request) messages() {
+// listMessages answers GET /api/v1/messages (docs/rules.md, S6).
+func listMessages(r *request) {
 	q := &r.query
-	chosen := broker.MessagesQuery{
+	filter := broker.MessagesQuery{
 		Tenant: r.tenant, Queue: q.optional("queue"), Partition: q.text("partition", ""),
 		Namespace: q.text("namespace", q.text("ns", "")), Task: q.text("task", ""),
 		Status: broker.MessageStatus(q.oneOf("status", "", messageStatuses...)), From: q.time("from", 0), To: q.time("to", 0),
 	}
-	chosen.Limit, chosen.Offset = q.page(messageLimit, maxMessages)
+	filter.Limit, filter.Offset = q.page(messageLimit, maxMessages)
 	if r.badQuery() {
 		return
 	}
-	ctx, cancel := r.within()
+	ctx, cancel := r.statementContext()
 	defer cancel()
-	page, err := r.broker.Messages(ctx, chosen)
+	page, err := r.broker.Messages(ctx, filter)
 	if err != nil {
 		r.refuse(err, "messages")
 		return
@@ -108,16 +108,16 @@ func appendListed(dst []byte, m *broker.Message) []byte {
 	return append(appendInt(dst, "frameIdx", m.FrameIndex), "}}"...)
 }
 
-// message answers GET /api/v1/messages/:pid/:txn.
-func (r *request) message() {
-	ctx, cancel := r.within()
+// getMessage answers GET /api/v1/messages/:pid/:txn.
+func getMessage(r *request) {
+	ctx, cancel := r.statementContext()
 	defer cancel()
 	d, err := r.broker.MessageByAddress(ctx, r.tenant, r.param("pid"), []byte(r.param("txn")))
 	if err != nil {
 		r.refuse(err, "message")
 		return
 	}
-	r.json(fasthttp.StatusOK, func(dst []byte) []byte { return appendMessageDetail(dst, d) })
+	r.writeJSON(fasthttp.StatusOK, func(dst []byte) []byte { return appendMessageDetail(dst, d) })
 }
 
 func appendMessageDetail(dst []byte, d *broker.MessageDetail) []byte {

@@ -2,22 +2,19 @@ package api
 
 import (
 	"runtime"
-	"syscall"
 
 	"github.com/valyala/fasthttp"
-
-	"queend/broker"
 )
 
 // metered is a count with its mean rate per second since the start.
 type metered struct {
-	Total uint64 `json:"total"`
-	Rate  two    `json:"rate"`
+	Total uint64  `json:"total"`
+	Rate  rounded `json:"rate"`
 }
 
 // metricsPage is the answer of GET /metrics (docs/rules.md, S9).
 type metricsPage struct {
-	Uptime   two     `json:"uptime"` // seconds
+	Uptime   rounded `json:"uptime"` // seconds
 	Requests metered `json:"requests"`
 	Messages metered `json:"messages"`
 	Memory   struct {
@@ -32,10 +29,10 @@ type metricsPage struct {
 	} `json:"cpu"`
 }
 
-// metrics answers GET /metrics.
-func (r *request) metrics() {
+// metricsJSON answers GET /metrics.
+func metricsJSON(r *request) {
 	seconds := r.server.metrics.uptime().Seconds()
-	page := metricsPage{Uptime: two(seconds)}
+	page := metricsPage{Uptime: rounded(seconds)}
 	if r.broker != nil {
 		c := r.broker.Stats().Counters
 		page.Requests = meteredOf(c.PushRequests+c.PopRequests+c.AckRequests, seconds)
@@ -44,20 +41,24 @@ func (r *request) metrics() {
 	var memory runtime.MemStats
 	runtime.ReadMemStats(&memory)
 	page.Memory.RSS, page.Memory.HeapUsed, page.Memory.HeapTotal = residentMemory(), memory.HeapAlloc, memory.HeapSys
-	page.CPU.User, page.CPU.System = processorTime()
+	page.CPU.User, page.CPU.System = cpuTime()
 	page.CPU.Cores = runtime.NumCPU()
-	r.answer(fasthttp.StatusOK, page)
+	r.respond(fasthttp.StatusOK, page)
 }
 
 func meteredOf(total uint64, seconds float64) metered {
-	return metered{total, two(float64(total) / max(seconds, 1))}
+	return metered{total, rounded(float64(total) / max(seconds, 1))}
 }
 
-// processorTime is what the process has used, microseconds.
-func processorTime() (user, system int64) {
-	var usage syscall.Rusage
-	if syscall.Getrusage(syscall.RUSAGE_SELF, &usage) != nil {
-		return 0, 0
+// metricsText answers GET /metrics/prometheus.
+func metricsText(r *request) {
+	page, err := r.server.metrics.scrape()
+	if err != nil {
+		r.refuse(err, "metrics")
+		return
 	}
-	return usage.Utime.Sec*broker.Second + usage.Utime.Usec, usage.Stime.Sec*broker.Second + usage.Stime.Usec
+	r.ctx.SetStatusCode(fasthttp.StatusOK)
+	r.ctx.SetContentType("text/plain; version=0.0.4; charset=utf-8")
+	r.setHeader("Cache-Control", "no-cache")
+	r.ctx.Response.SetBodyRaw(page)
 }

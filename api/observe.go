@@ -30,7 +30,7 @@ const maxRequestID = 128
 // the log, else one of ours.
 func (r *request) id() string {
 	if r.requestID == "" {
-		if sent := r.ctx.Request.Header.Peek(requestIDHeader); saneID(sent) {
+		if sent := r.ctx.Request.Header.Peek(requestIDHeader); isSafeID(sent) {
 			r.requestID = string(sent)
 		} else {
 			r.requestID = r.server.idPrefix + strconv.FormatUint(r.server.lastID.Add(1), 16)
@@ -39,42 +39,42 @@ func (r *request) id() string {
 	return r.requestID
 }
 
-func saneID(id []byte) bool {
+func isSafeID(id []byte) bool {
 	for _, c := range id {
-		letter := 'a' <= c|0x20 && c|0x20 <= 'z' || '0' <= c && c <= '9'
-		if !letter && strings.IndexByte("-_.:+/=@", c) < 0 {
+		alphanumeric := 'a' <= c|0x20 && c|0x20 <= 'z' || '0' <= c && c <= '9'
+		if !alphanumeric && strings.IndexByte("-_.:+/=@", c) < 0 {
 			return false
 		}
 	}
 	return len(id) > 0 && len(id) <= maxRequestID
 }
 
-// answered ends a request: the answer gets the request's id and is counted if
+// finish ends a request: the answer gets the request's id and is counted if
 // it is a refusal.
-func (r *request) answered() {
+func (r *request) finish() {
 	r.setHeader(requestIDHeader, r.id())
 	r.setBrowserHeaders()
-	r.countRefusal()
+	r.countError()
 }
 
 // timing is what the observer is told of a request that had its answer.
 type timing struct {
-	request string
-	route   *compiled
-	path    string
-	began   int64 // of the server's clock, microseconds
-	mayWait int64 // how long the client has asked to wait, microseconds
-	status  int
-	body    int // bytes
+	request       string
+	route         *compiled
+	path          string
+	began         int64 // of the server's clock, microseconds
+	requestedWait int64 // how long the client has asked to wait, microseconds
+	status        int
+	body          int // bytes
 }
 
-// timed tells how long a request took.
-func (s *server) timed(a *timing) {
+// observe tells how long a request took.
+func (s *server) observe(a *timing) {
 	slow, took := s.slowRequest.Microseconds(), s.now()-a.began
-	if a.mayWait == 0 {
+	if a.requestedWait == 0 {
 		a.route.seconds.Observe(float64(took) / float64(broker.Second))
 	}
-	if took -= a.mayWait; slow == 0 || took < slow {
+	if took -= a.requestedWait; slow == 0 || took < slow {
 		return
 	}
 	if ok, more := s.slowLines.take(s.now()); ok {
@@ -86,13 +86,13 @@ func (s *server) timed(a *timing) {
 // timing is what the observer is told of r.
 func (r *request) timing(began int64) timing {
 	return timing{
-		request: r.id(), route: r.route, path: string(r.ctx.URI().PathOriginal()), began: began, mayWait: r.mayWait,
+		request: r.id(), route: r.route, path: string(r.ctx.URI().PathOriginal()), began: began, requestedWait: r.requestedWait,
 		status: r.ctx.Response.StatusCode(), body: len(r.body()),
 	}
 }
 
-// countRefusal counts an answer that is one by its reason.
-func (r *request) countRefusal() {
+// countError counts an answer that is one by its reason.
+func (r *request) countError() {
 	status := r.ctx.Response.StatusCode()
 	if status < fasthttp.StatusBadRequest {
 		return
@@ -118,9 +118,9 @@ func (r *request) countRefusal() {
 	r.server.metrics.countRefusal(operation, reason)
 }
 
-// lineLimit bounds the lines about requests, so that a disk that stands still
+// logLimiter bounds the lines about requests, so that a disk that stands still
 // does not fill the log too.
-type lineLimit struct {
+type logLimiter struct {
 	second atomic.Int64
 	lines  atomic.Int64
 	left   atomic.Int64 // lines not written since the last one that was
@@ -129,7 +129,7 @@ type lineLimit struct {
 const linesPerSecond = 10
 
 // take says whether a line may be written now, and how many were not.
-func (l *lineLimit) take(now int64) (ok bool, left int64) {
+func (l *logLimiter) take(now int64) (ok bool, left int64) {
 	if second := now / broker.Second; l.second.Swap(second) != second {
 		l.lines.Store(0)
 	}

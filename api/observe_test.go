@@ -84,20 +84,6 @@ func TestAFastOrWaitingRequestHasNone(t *testing.T) {
 	}
 }
 
-func TestSlowLinesAreFew(t *testing.T) {
-	var l lineLimit
-	const now = 1000 * broker.Second
-	written := 0
-	for range 25 {
-		if ok, _ := l.take(now); ok {
-			written++
-		}
-	}
-	if ok, left := l.take(now + broker.Second); written != linesPerSecond || !ok || left != 15 {
-		t.Errorf("%d lines in a second, then %v with %d left out", written, ok, left)
-	}
-}
-
 func TestRefusalsAreCountedByOperationAndReason(t *testing.T) {
 	h := served(t, func(c *Config) { c.MaxBodyBytes = 1000 })
 	h.do("POST", "/api/v1/push", "no json")

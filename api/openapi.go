@@ -10,7 +10,7 @@ import (
 //go:embed openapi.json
 var openAPIDocument []byte
 
-// openAPI answers GET /openapi.json.
-func (r *request) openAPI() {
-	r.json(200, func(dst []byte) []byte { return append(dst, openAPIDocument...) })
+// serveOpenAPI answers GET /openapi.json.
+func serveOpenAPI(r *request) {
+	r.writeJSON(200, func(dst []byte) []byte { return append(dst, openAPIDocument...) })
 }

@@ -127,11 +127,11 @@ var roleWords = map[level]struct {
 	word  string
 	roles []string
 }{
-	levelPublic:    {"public", nil},
-	levelReadOnly:  {"read", []string{"read-only", "read-write", "admin"}},
-	levelWriteOnly: {"write", []string{"write-only", "read-write", "admin"}},
-	levelReadWrite: {"work", []string{"read-write", "admin"}},
-	levelAdmin:     {"admin", []string{"admin"}},
+	public:    {"public", nil},
+	readOnly:  {"read", []string{"read-only", "read-write", "admin"}},
+	writeOnly: {"write", []string{"write-only", "read-write", "admin"}},
+	readWrite: {"work", []string{"read-write", "admin"}},
+	adminOnly: {"admin", []string{"admin"}},
 }
 
 // operation describes one route.
@@ -142,7 +142,7 @@ func (s *schemas) operation(r *route, o *operation, text routeText) map[string]a
 		s.t.Errorf("%s %s: docs/api.md says [%s], the table of routes means [%s]", r.method, r.pattern, text.role, roles.word)
 	}
 	out := map[string]any{"operationId": o.id, "description": text.about, "tags": []string{text.section}}
-	if r.level == levelPublic {
+	if r.level == public {
 		out["security"] = []any{}
 	} else {
 		out["security"] = []any{map[string]any{"token": []any{}}}
@@ -186,21 +186,21 @@ func (s *schemas) responses(o *operation) map[string]any {
 		"default":            s.response("Refused: see the table of errors.", "", o.failed),
 		"403":                s.response("The token lacks the role, or a web page may not ask.", "", forbidden{}),
 	}
-	for status, answer := range o.also {
+	for status, resp := range o.also {
 		text := "There is none."
 		if status != 404 && status != 204 {
 			text = "Not now."
 		}
-		out[strconv.Itoa(status)] = s.response(text, "", answer)
+		out[strconv.Itoa(status)] = s.response(text, "", resp)
 	}
 	return out
 }
 
-func (s *schemas) response(text string, media mediaOf, answer any) map[string]any {
-	if answer == nil {
+func (s *schemas) response(text string, media mediaOf, resp any) map[string]any {
+	if resp == nil {
 		return map[string]any{"description": text}
 	}
-	return map[string]any{"description": text, "content": s.content(media, answer)}
+	return map[string]any{"description": text, "content": s.content(media, resp)}
 }
 
 func (s *schemas) content(media mediaOf, value any) map[string]any {
@@ -260,7 +260,7 @@ func (s *schemas) of(t reflect.Type) map[string]any {
 		return map[string]any{"type": "string", "format": "date-time"}
 	case reflect.TypeFor[queend.ID]():
 		return map[string]any{"type": "string", "format": "uuid"}
-	case reflect.TypeFor[two]():
+	case reflect.TypeFor[rounded]():
 		return map[string]any{"type": "number"}
 	case reflect.TypeFor[options](), reflect.TypeFor[someOptions]():
 		return s.options(t == reflect.TypeFor[options]())
@@ -296,7 +296,17 @@ func (s *schemas) of(t reflect.Type) map[string]any {
 
 // publishedNames are the components that are not named after their Go types. Generated
 // clients use these names, so they must not change when a type is renamed.
-var publishedNames = map[string]string{}
+var publishedNames = map[reflect.Type]string{
+	reflect.TypeFor[noDeadLetter]():          "NoLetter",
+	reflect.TypeFor[noDeadLetterToDelete]():  "NoLetterToDelete",
+	reflect.TypeFor[deadLetterDeleted]():     "LetterDeleted",
+	reflect.TypeFor[deadLettersPurged]():     "LettersPurged",
+	reflect.TypeFor[deadLettersReplayed]():   "LettersReplayed",
+	reflect.TypeFor[goneDeadLetter]():        "GoneLetter",
+	reflect.TypeFor[systemUsage]():           "SystemFigures",
+	reflect.TypeFor[distribution]():          "Spread",
+	reflect.TypeFor[byOperation[*rounded]](): "ByOperationqueendapitwo",
+}
 
 var notInNames = regexp.MustCompile(`\W`)
 
@@ -304,7 +314,7 @@ func (s *schemas) structOf(t reflect.Type) map[string]any {
 	if t.Name() == "" {
 		return s.fields(t)
 	}
-	name := cmp.Or(publishedNames[t.Name()], notInNames.ReplaceAllString(t.Name(), ""))
+	name := cmp.Or(publishedNames[t], notInNames.ReplaceAllString(t.Name(), ""))
 	name = strings.ToUpper(name[:1]) + name[1:]
 	if other := s.types[name]; other != nil && other != t {
 		s.t.Fatalf("%v and %v would both be %s", other, t, name)
@@ -369,7 +379,7 @@ func defaultOptions(t *testing.T) []broker.OptionValue {
 
 // options returns the schema of a queue's options, one for each field of broker.Options.
 // A response always has those that are shown at their defaults.
-func (s *schemas) options(answer bool) map[string]any {
+func (s *schemas) options(resp bool) map[string]any {
 	properties := map[string]any{"namespace": map[string]any{"type": "string"}, "task": map[string]any{"type": "string"}}
 	for field := range reflect.TypeFor[broker.Options]().Fields() {
 		name := optionName(field.Name)
@@ -384,7 +394,7 @@ func (s *schemas) options(answer bool) map[string]any {
 		required = append(required, o.Name)
 	}
 	out := map[string]any{"type": "object", "properties": properties}
-	if !answer {
+	if !resp {
 		for _, schema := range properties {
 			schema.(map[string]any)["nullable"] = true
 		}
@@ -415,7 +425,7 @@ func TestSchemasAreWhatEncodingMakesOfTypes(t *testing.T) {
 	if string(got) != want {
 		t.Errorf("%s, want %s", got, want)
 	}
-	if fmt.Sprint(s.of(reflect.TypeFor[two]())) != "map[type:number]" {
+	if fmt.Sprint(s.of(reflect.TypeFor[rounded]())) != "map[type:number]" {
 		t.Error("a rounded number is no number")
 	}
 }

@@ -257,7 +257,7 @@ type queueDeleted struct {
 	Message string `json:"message,omitempty"`
 }
 
-type depthFigures struct {
+type depthCounts struct {
 	Pending    int64 `json:"pending"`
 	Processing int64 `json:"processing"`
 	Ready      int64 `json:"ready"`
@@ -291,13 +291,13 @@ type queueOpsPage struct {
 
 type depthRow struct {
 	Partition string `json:"partition"`
-	depthFigures
+	depthCounts
 }
 
 type depthAnswer struct {
 	Queue string  `json:"queue"`
 	Group *string `json:"group"`
-	depthFigures
+	depthCounts
 	PartitionsPending int        `json:"partitionsPending"`
 	PartitionsReady   int        `json:"partitionsReady"`
 	Conflation        bool       `json:"conflation"`
@@ -306,7 +306,7 @@ type depthAnswer struct {
 	Partitions        []depthRow `json:"partitions"`
 }
 
-type labelFigures struct {
+type labelCounts struct {
 	Queues     int `json:"queues"`
 	Partitions int `json:"partitions"`
 	Messages   struct {
@@ -317,7 +317,7 @@ type labelFigures struct {
 
 type namespaceRow struct {
 	Namespace string `json:"namespace"`
-	labelFigures
+	labelCounts
 }
 
 type namespacesAnswer struct {
@@ -326,7 +326,7 @@ type namespacesAnswer struct {
 
 type taskRow struct {
 	Task string `json:"task"`
-	labelFigures
+	labelCounts
 }
 
 type tasksAnswer struct {
@@ -691,9 +691,9 @@ type switchBody struct {
 const (
 	popQuery = "batch:integer partitions:integer wait:boolean timeout:integer autoAck:boolean commitOnDelivery:boolean leaseSeconds:integer " +
 		"consumerGroup:string subscriptionMode:string subscriptionFrom:string conflation:boolean autopilot:boolean"
-	pageQuery    = " limit:integer offset:integer"
-	windowQuery  = "from:time to:time queue:string namespace:string task:string"
-	lettersQuery = "queue:string consumerGroup:string partition:string errorContains:string from:time to:time"
+	pageQuery        = " limit:integer offset:integer"
+	windowQuery      = "from:time to:time queue:string namespace:string task:string"
+	deadLettersQuery = "queue:string consumerGroup:string partition:string errorContains:string from:time to:time"
 )
 
 // pops are the three pop routes but for their parameters.
@@ -729,13 +729,13 @@ var operations = map[string]operation{
 	"DELETE /api/v1/resources/queues/:queue":            {id: "deleteQueue", ok: queueDeleted{}},
 	"GET /api/v1/messages":                              shows("messages", messagesAnswer{}, "queue:string partition:string namespace:string ns:string task:string status:string from:time to:time"+pageQuery),
 	"GET /api/v1/messages/:pid/:txn":                    {id: "message", ok: messageAnswer{}},
-	"DELETE /api/v1/messages/:pid/:txn":                 {id: "deleteMessage", ok: addressDeleted{}, also: map[int]any{404: noLetter{}}},
-	"POST /api/v1/messages/:pid/:txn/retry":             {id: "retryMessage", ok: replayAnswer{}, also: map[int]any{404: noLetter{}}, failed: replayRefusal{}},
-	"GET /api/v1/dlq":                                   shows("deadLetters", deadLettersAnswer{}, lettersQuery+pageQuery),
-	"DELETE /api/v1/dlq":                                shows("purgeDeadLetters", lettersPurged{}, lettersQuery+" dryRun:boolean"),
-	"DELETE /api/v1/dlq/:id":                            {id: "deleteDeadLetter", ok: letterDeleted{}, also: map[int]any{404: noLetterToDelete{}}},
-	"POST /api/v1/dlq/replay":                           {id: "replayLetters", body: bulkReplayBody{}, ok: lettersReplayed{}, failed: replayRefusal{}},
-	"POST /api/v1/dlq/:id/replay":                       {id: "replayLetter", body: replayBody{}, loose: true, ok: replayAnswer{}, also: map[int]any{404: goneLetter{}}, failed: replayRefusal{}},
+	"DELETE /api/v1/messages/:pid/:txn":                 {id: "deleteMessage", ok: addressDeleted{}, also: map[int]any{404: noDeadLetter{}}},
+	"POST /api/v1/messages/:pid/:txn/retry":             {id: "retryMessage", ok: replayAnswer{}, also: map[int]any{404: noDeadLetter{}}, failed: replayRefusal{}},
+	"GET /api/v1/dlq":                                   shows("deadLetters", deadLettersAnswer{}, deadLettersQuery+pageQuery),
+	"DELETE /api/v1/dlq":                                shows("purgeDeadLetters", deadLettersPurged{}, deadLettersQuery+" dryRun:boolean"),
+	"DELETE /api/v1/dlq/:id":                            {id: "deleteDeadLetter", ok: deadLetterDeleted{}, also: map[int]any{404: noDeadLetterToDelete{}}},
+	"POST /api/v1/dlq/replay":                           {id: "replayLetters", body: bulkReplayBody{}, ok: deadLettersReplayed{}, failed: replayRefusal{}},
+	"POST /api/v1/dlq/:id/replay":                       {id: "replayLetter", body: replayBody{}, loose: true, ok: replayAnswer{}, also: map[int]any{404: goneDeadLetter{}}, failed: replayRefusal{}},
 	"GET /api/v1/consumer-groups":                       shows("consumerGroups", []groupRow{}, pageQuery),
 	"GET /api/v1/consumer-groups/lagging":               shows("lagging", []lagRow{}, "minLagSeconds:integer"+pageQuery),
 	"GET /api/v1/consumer-groups/:group":                shows("consumerGroup", map[string]groupQueue{}, pageQuery),
@@ -778,4 +778,55 @@ var operations = map[string]operation{
 	"GET /api/v1/analytics/system-metrics":                shows("systemMetrics", systemPage{}, "from:time to:time"),
 	"GET /api/v1/analytics/worker-metrics":                shows("workerMetrics", workerPage{}, windowQuery),
 	"POST /api/v1/stats/refresh":                          {id: "refreshStats", ok: statsRefreshed{}},
+}
+
+// lagRow is a group on one partition as GET /consumer-groups/lagging lists it.
+type lagRow struct {
+	Group       string   `json:"consumer_group"`
+	Queue       string   `json:"queue_name"`
+	Partition   string   `json:"partition_name"`
+	PartitionID string   `json:"partition_id"`
+	Worker      *string  `json:"worker_id"`
+	Lag         int64    `json:"offset_lag"`
+	Seconds     int64    `json:"time_lag_seconds"`
+	Hours       float64  `json:"lag_hours"`
+	Oldest      *instant `json:"oldest_unconsumed_at"`
+	Consumed    *instant `json:"last_consumed_at"` // not kept: always null
+}
+
+// groupPartition is one partition in GET /consumer-groups/:group.
+type groupPartition struct {
+	Partition    string   `json:"partition"`
+	Worker       *string  `json:"workerId"`
+	LastConsumed *instant `json:"lastConsumedAt"` // not kept: always null
+	Consumed     int64    `json:"totalConsumed"`
+	Lag          int64    `json:"offsetLag"`
+	Seconds      int64    `json:"timeLagSeconds"`
+	Leased       bool     `json:"leaseActive"`
+}
+
+// queuePartition is a partition in the detail of its queue.
+type queuePartition struct {
+	ID      string   `json:"id"`
+	Name    string   `json:"name"`
+	Created instant  `json:"createdAt"`
+	Stats   counts   `json:"stats"`
+	Oldest  *instant `json:"oldestMessage"`
+	Newest  *instant `json:"newestMessage"`
+}
+
+// statusPartition is a partition in the status of its queue.
+type statusPartition struct {
+	ID       string     `json:"id"`
+	Name     string     `json:"name"`
+	Created  instant    `json:"createdAt"`
+	Messages fiveCounts `json:"messages"`
+	Stats    counts     `json:"stats"`
+	Cursor   struct {
+		Consumed int64 `json:"totalConsumed"`
+		Batches  int64 `json:"batchesConsumed"` // not kept: always 0
+	} `json:"cursor"`
+	Activity *instant `json:"lastActivity"`
+	Oldest   *instant `json:"oldestMessage"`
+	Newest   *instant `json:"newestMessage"`
 }

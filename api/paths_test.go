@@ -15,13 +15,13 @@ import (
 
 // onBothPaths runs a test with a new connection, which a goroutine serves, and with one
 // that the event loop has.
-func onBothPaths(t *testing.T, change func(*Config), test func(t *testing.T, h *house, c *talk)) {
+func onBothPaths(t *testing.T, change func(*Config), test func(t *testing.T, h *testServer, c *rawConn)) {
 	t.Helper()
 	for _, path := range []string{"goroutine", "loop"} {
 		t.Run(path, func(t *testing.T) {
 			t.Parallel()
 			h := served(t, change)
-			c := h.talk()
+			c := h.connect()
 			if path == "loop" {
 				c.moveToLoop()
 			}
@@ -34,11 +34,11 @@ func asItIs(*Config) {}
 
 // moveToLoop sends a pop that is refused and changes nothing, after which the event
 // loop has the connection.
-func (c *talk) moveToLoop() {
+func (c *rawConn) moveToLoop() {
 	c.h.t.Helper()
 	c.send(request11("GET", "/api/v1/pop?batch=x", ""))
-	readAnswer(c.h.t, c.from)
-	c.h.settle(0)
+	readResponse(c.h.t, c.from)
+	c.h.awaitGoroutineConns(0)
 }
 
 const shortRead = 600 * time.Millisecond
@@ -46,7 +46,7 @@ const shortRead = 600 * time.Millisecond
 func readsTimeOutSoon(c *Config) { c.readTimeout = shortRead }
 
 // trickle sends a byte now and then, until the connection is closed.
-func (c *talk) trickle() {
+func (c *rawConn) trickle() {
 	go func() {
 		for range time.Tick(shortRead / 20) {
 			if _, err := io.WriteString(c.conn, "a"); err != nil {
@@ -59,7 +59,7 @@ func (c *talk) trickle() {
 func TestATrickleKeepsNeitherRoomNorARefusedRequestAlive(t *testing.T) {
 	t.Parallel()
 	h := summing(t, Config{readTimeout: shortRead})
-	charged, refused := h.talk(), h.talk()
+	charged, refused := h.connect(), h.connect()
 	charged.send(announced(1<<20) + noise(2*smallBody))
 	charged.trickle()
 	refused.send(announced(1<<20, "Content-Encoding: br"))
@@ -72,7 +72,7 @@ func TestATrickleKeepsNeitherRoomNorARefusedRequestAlive(t *testing.T) {
 
 func TestAHeadThatTricklesTimesOut(t *testing.T) {
 	t.Parallel()
-	onBothPaths(t, readsTimeOutSoon, func(t *testing.T, _ *house, c *talk) {
+	onBothPaths(t, readsTimeOutSoon, func(t *testing.T, _ *testServer, c *rawConn) {
 		c.send("GET /api/v1/pop/queue/q HTTP/1.1\r\nHost: x\r\nX-Slow: ")
 		c.trickle()
 		c.expect(408)
@@ -81,7 +81,7 @@ func TestAHeadThatTricklesTimesOut(t *testing.T) {
 
 func TestABodyThatStopsTimesOut(t *testing.T) {
 	t.Parallel()
-	onBothPaths(t, readsTimeOutSoon, func(t *testing.T, h *house, c *talk) {
+	onBothPaths(t, readsTimeOutSoon, func(t *testing.T, h *testServer, c *rawConn) {
 		push := pushOf("a", 100)
 		c.send(push[:len(push)-1])
 		if got := c.expect(408); !got.close {
@@ -92,7 +92,7 @@ func TestABodyThatStopsTimesOut(t *testing.T) {
 
 func TestABodyThatArrivesSteadilyMayTakeLongerThanTheTimeOut(t *testing.T) {
 	t.Parallel()
-	onBothPaths(t, readsTimeOutSoon, func(t *testing.T, _ *house, c *talk) {
+	onBothPaths(t, readsTimeOutSoon, func(t *testing.T, _ *testServer, c *rawConn) {
 		const slow = 30
 		push := pushOf("a", 100)
 		c.send(push[:len(push)-slow])
@@ -105,7 +105,7 @@ func TestABodyThatArrivesSteadilyMayTakeLongerThanTheTimeOut(t *testing.T) {
 }
 
 func TestALongPollBehindALargeAnswerIsAnswered(t *testing.T) {
-	onBothPaths(t, asItIs, func(t *testing.T, h *house, c *talk) {
+	onBothPaths(t, asItIs, func(t *testing.T, h *testServer, c *rawConn) {
 		h.ask(201, "POST", "/api/v1/push", `{"items":[{"queue":"large","payload":"`+strings.Repeat("x", 12<<20)+`"}]}`)
 		c.send(request11("GET", "/api/v1/pop/queue/large", "") + request11("GET", "/api/v1/pop/queue/q?wait=true&timeout=9000", "") +
 			request11("GET", "/health", ""))
@@ -117,7 +117,7 @@ func TestALongPollBehindALargeAnswerIsAnswered(t *testing.T) {
 }
 
 func TestAClientThatClosesItsSideDuringALongPollGetsAllAnswers(t *testing.T) {
-	onBothPaths(t, asItIs, func(t *testing.T, h *house, c *talk) {
+	onBothPaths(t, asItIs, func(t *testing.T, h *testServer, c *rawConn) {
 		c.send(request11("GET", "/api/v1/pop/queue/q?wait=true&timeout=60000", "") + pushOf("behind", 1))
 		h.until("the poll parks", func() bool {
 			return strings.Contains(h.do("GET", "/metrics/prometheus", "").body, `queen_parked_long_polls{queue="q"} 1`)
@@ -131,10 +131,10 @@ func TestAClientThatClosesItsSideDuringALongPollGetsAllAnswers(t *testing.T) {
 }
 
 func TestAShutdownAnswersARequestThatHasBegun(t *testing.T) {
-	onBothPaths(t, asItIs, func(t *testing.T, h *house, c *talk) {
+	onBothPaths(t, asItIs, func(t *testing.T, h *testServer, c *rawConn) {
 		push := pushOf("begun", 1)
 		c.send(push[:len(push)-1])
-		other := h.talk() // its answer on the loop comes after the loop has read the above
+		other := h.connect() // its answer on the loop comes after the loop has read the above
 		for range 3 {
 			other.send(pushOf("other", 1))
 			other.expect(201)
@@ -170,10 +170,10 @@ func (l opaqueListener) Accept() (net.Conn, error) {
 
 // pathUnderTest is a broker that is reached by one of the two paths only.
 type pathUnderTest struct {
-	*fuzzHouse
-	loop  bool
-	addr  string
-	talks int
+	*fuzzServer
+	loop        bool
+	addr        string
+	connections int
 }
 
 // listen serves the house's server, which must be new.
@@ -197,13 +197,13 @@ var varying = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|"(us
 // transcript sends text in two pieces, closes the sending side, and returns all that
 // comes back. A run of P in the text stands for the id of a partition.
 func (p *pathUnderTest) transcript(t *testing.T, text string, cut int) string {
-	if p.talks++; p.talks%500 == 0 {
+	if p.connections++; p.connections%500 == 0 {
 		p.tearDown()
 		p.build()
 		p.listen()
 	}
-	h := &house{t: t, server: p.server, addr: p.addr}
-	c := h.talk()
+	h := &testServer{t: t, server: p.server, addr: p.addr}
+	c := h.connect()
 	if p.loop {
 		c.moveToLoop()
 	}
@@ -228,7 +228,7 @@ var unrepeatable = regexp.MustCompile(`wait|metrics|status|internal|analytics|sh
 // FuzzBothPaths sends any bytes to a goroutine and to the event loop, each with a broker
 // that has been told the same so far. The answers must be the same, byte for byte.
 func FuzzBothPaths(f *testing.F) {
-	goroutine, loop := &pathUnderTest{fuzzHouse: newFuzzHouse(f, nil)}, &pathUnderTest{fuzzHouse: newFuzzHouse(f, nil), loop: true}
+	goroutine, loop := &pathUnderTest{fuzzServer: newFuzzServer(f, nil)}, &pathUnderTest{fuzzServer: newFuzzServer(f, nil), loop: true}
 	goroutine.listen()
 	loop.listen()
 	push, pop := pushOf("t", 1), request11("GET", "/api/v1/pop/queue/q?batch=1&autoAck=true", "")

@@ -13,16 +13,16 @@ import (
 
 // popQueue, popPartition and popDiscover answer the three pop routes
 // (docs/rules.md, S4).
-func (r *request) popQueue() {
-	r.pop(broker.PopRequest{Queue: r.param("queue")})
+func popQueue(r *request) {
+	pop(r, broker.PopRequest{Queue: r.param("queue")})
 }
 
-func (r *request) popPartition() {
-	r.pop(broker.PopRequest{Queue: r.param("queue"), Pinned: true, Partition: r.param("partition")})
+func popPartition(r *request) {
+	pop(r, broker.PopRequest{Queue: r.param("queue"), Pinned: true, Partition: r.param("partition")})
 }
 
-func (r *request) popDiscover() {
-	r.pop(broker.PopRequest{
+func popDiscover(r *request) {
+	pop(r, broker.PopRequest{
 		Discovery: true, Namespace: r.query.text("namespace", ""), Task: r.query.text("task", ""),
 	})
 }
@@ -31,80 +31,80 @@ func (r *request) popDiscover() {
 // deadline passes.
 const popMargin = 5 * time.Second
 
-func (r *request) pop(req broker.PopRequest) {
-	r.readPop(&req)
+func pop(r *request, req broker.PopRequest) {
+	readPop(r, &req)
 	if err := r.query.err(); err != nil {
-		r.popRefused(fasthttp.StatusBadRequest, string(broker.CodeBadRequest), err.Error())
+		writePopError(r, fasthttp.StatusBadRequest, string(broker.CodeBadRequest), err.Error())
 		return
 	}
-	if r.leftPop(&req) {
+	if pollAbandoned(r, &req) {
 		r.noContent(emptyHeader, string(broker.EmptyNothing))
 		return
 	}
-	r.popLimit = time.Duration(max(req.TimeoutMS, 0))*time.Millisecond + r.server.pushTimeout + popMargin
+	r.popTimeout = time.Duration(max(req.TimeoutMS, 0))*time.Millisecond + r.server.pushTimeout + popMargin
 	if r.turn != nil {
-		r.beginPoll(req)
+		beginPoll(r, req)
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), r.popLimit)
+	ctx, cancel := context.WithTimeout(context.Background(), r.popTimeout)
 	defer cancel()
 	res, err := r.broker.Pop(ctx, req)
-	r.answerPop(&req, res, err)
+	respondPop(r, &req, res, err)
 }
 
 // beginPoll is pop for a request of express. The answer comes later if there are no
 // messages yet.
-func (r *request) beginPoll(req broker.PopRequest) {
+func beginPoll(r *request, req broker.PopRequest) {
 	q := &poll{req: req}
-	if c := r.conn; req.Wait && req.AutoAck { // what it takes cannot be given back
+	if c := r.loopConn; req.Wait && req.AutoAck { // what it takes cannot be given back
 		q.req.StillThere = func() bool { return !c.HungUp() }
 	}
 	var err error
-	if q.Poll, err = r.turn.Pop(&q.req, r.conn.Wake); err != nil {
-		r.popFailed(err)
+	if q.Poll, err = r.turn.Pop(&q.req, r.loopConn.Wake); err != nil {
+		popFailed(r, err)
 		return
 	}
 	if res, done, err := r.turn.Next(q.Poll); done {
-		r.answerPop(&q.req, res, err)
+		respondPop(r, &q.req, res, err)
 		return
 	}
 	r.id() // its context will be that of another request
 	q.request = *r
 	q.path = string(r.ctx.URI().PathOriginal())
-	callerOf(r).poll = q
+	clientOf(r).poll = q
 }
 
-// answerPop answers with what a pop has found.
-func (r *request) answerPop(req *broker.PopRequest, res *broker.PopResult, err error) {
+// respondPop answers with what a pop has found.
+func respondPop(r *request, req *broker.PopRequest, res *broker.PopResult, err error) {
 	if err != nil {
-		r.popFailed(err)
+		popFailed(r, err)
 		return
 	}
 	if len(res.Messages) == 0 {
-		r.popEmpty(req, res)
+		popEmpty(r, req, res)
 		return
 	}
-	if !res.LeaseID.IsZero() && r.leftPop(req) {
+	if !res.LeaseID.IsZero() && pollAbandoned(r, req) {
 		r.broker.GiveBack(context.Background(), res)
 		r.noContent(emptyHeader, string(broker.EmptyNothing))
 		return
 	}
 	r.leased = req.Wait && !res.LeaseID.IsZero()
-	r.unwritten(func() { r.broker.GiveBack(context.Background(), res) })
-	r.json(200, func(dst []byte) []byte { return appendPop(dst, req, res) })
+	onWriteFailure(r, func() { r.broker.GiveBack(context.Background(), res) })
+	r.writeJSON(200, func(dst []byte) []byte { return appendPop(dst, req, res) })
 }
 
-// leftPop reports whether the client of a long poll has hung up by now (R11).
+// pollAbandoned reports whether the client of a long poll has hung up by now (R11).
 // Writing to it would not fail: the system takes the bytes all the same.
-func (r *request) leftPop(req *broker.PopRequest) bool { return req.Wait && r.gone() }
+func pollAbandoned(r *request, req *broker.PopRequest) bool { return req.Wait && r.clientGone() }
 
 // readPop reads the parameters. An absent and a zero batch differ: below 1
 // means 1.
-func (r *request) readPop(req *broker.PopRequest) {
+func readPop(r *request, req *broker.PopRequest) {
 	q := &r.query
 	req.Tenant = r.tenant
 	if q.has("where") { // ignoring it would deliver, and consume, what the client has filtered out
-		q.refuse("where", "filters are not supported by this broker")
+		q.reject("where", "filters are not supported by this broker")
 	}
 	if q.has("batch") {
 		req.Batch = int(min(max(q.int("batch", 1), 1), 1<<30))
@@ -123,21 +123,21 @@ func (r *request) readPop(req *broker.PopRequest) {
 	req.Conflation = q.bool("conflation", false)
 	req.Autopilot = q.bool("autopilot", false)
 	if req.Wait && r.turn == nil {
-		req.Watch = r.watch
-		req.StillThere = func() bool { return !r.gone() }
+		req.Watch = r.watchHangup
+		req.StillThere = func() bool { return !r.clientGone() }
 	}
 	if req.Wait {
-		r.mayWait = maxDeadline.Microseconds()
+		r.requestedWait = maxDeadline.Microseconds()
 		if req.TimeoutMS > 0 {
-			r.mayWait = req.TimeoutMS * broker.Millisecond
+			r.requestedWait = req.TimeoutMS * broker.Millisecond
 		}
 	}
 }
 
-// popRefused answers in the error shape of pops.
-func (r *request) popRefused(status int, code, text string) {
+// writePopError answers in the error shape of pops.
+func writePopError(r *request, status int, code, text string) {
 	r.code = code
-	r.json(status, func(dst []byte) []byte {
+	r.writeJSON(status, func(dst []byte) []byte {
 		dst = append(dst, `{"success":false`...)
 		dst = appendText(dst, "error", text)
 		dst = appendText(dst, "code", code)
@@ -145,24 +145,24 @@ func (r *request) popRefused(status int, code, text string) {
 	})
 }
 
-func (r *request) popFailed(err error) {
-	status, code, text := r.refusalOf(err, "pop")
+func popFailed(r *request, err error) {
+	status, code, text := r.classify(err, "pop")
 	if status == fasthttp.StatusInternalServerError {
 		text = "pop failed"
 	}
-	r.popRefused(status, code, text)
+	writePopError(r, status, code, text)
 }
 
 // popEmpty answers 204 with the reason (A8), or the bodies that conflation
 // asks for (docs/rules.md, S4 and S20).
-func (r *request) popEmpty(req *broker.PopRequest, res *broker.PopResult) {
+func popEmpty(r *request, req *broker.PopRequest, res *broker.PopResult) {
 	switch {
 	case res.Empty == broker.EmptyPaused && req.Conflation:
 		r.setHeader(emptyHeader, string(res.Empty))
-		r.json(200, func(dst []byte) []byte { return append(dst, `{"messages":[],"paused":true,"conflation":true}`...) })
+		r.writeJSON(200, func(dst []byte) []byte { return append(dst, `{"messages":[],"paused":true,"conflation":true}`...) })
 	case res.Empty != broker.EmptyPaused && (res.Conflation || res.Conflict):
 		r.setHeader(emptyHeader, string(res.Empty))
-		r.json(200, func(dst []byte) []byte {
+		r.writeJSON(200, func(dst []byte) []byte {
 			dst = append(dst, `{"success":true`...)
 			dst = appendText(dst, "queue", req.Queue)
 			dst = append(dst, `,"partition":null,"partitionId":null,"leaseId":""`...)
@@ -210,7 +210,7 @@ func appendPop(dst []byte, req *broker.PopRequest, res *broker.PopResult) []byte
 	dst = appendIDOrEmpty(dst, "leaseId", res.LeaseID)
 	dst = appendText(dst, "consumerGroup", res.Group)
 	dst = appendKey(dst, "messages")
-	var done written
+	var done previousMessage
 	dst = appendList(dst, len(res.Messages), func(dst []byte, i int) []byte {
 		return done.appendDelivered(dst, &res.Messages[i], res)
 	})
@@ -222,11 +222,11 @@ func appendPop(dst []byte, req *broker.PopRequest, res *broker.PopResult) []byte
 	return append(dst, '}')
 }
 
-// written remembers what the message before has in the answer, for what the
+// previousMessage remembers what the message before has in the answer, for what the
 // next one has in common with it.
-type written struct {
+type previousMessage struct {
 	message *broker.Delivered // nil: there is none before
-	place   span              // from createdAt to partition
+	origin  span              // from createdAt to partition
 	lease   span              // from leaseId to deliveryAttempt
 }
 
@@ -235,7 +235,7 @@ type span struct{ from, to int }
 
 // appendDelivered writes a message. Of a batch, most have time, partition and
 // attempt in common.
-func (w *written) appendDelivered(dst []byte, m *broker.Delivered, res *broker.PopResult) []byte {
+func (w *previousMessage) appendDelivered(dst []byte, m *broker.Delivered, res *broker.PopResult) []byte {
 	dst = append(dst, `{"id":"`...)
 	dst = append(m.ID.Append(dst), '"')
 	dst = appendText(dst, "transactionId", m.TxnID)
@@ -250,14 +250,14 @@ func (w *written) appendDelivered(dst []byte, m *broker.Delivered, res *broker.P
 	w.message = m
 	at := len(dst)
 	if before != nil && before.Time == m.Time && before.PartitionUUID == m.PartitionUUID {
-		dst = append(dst, dst[w.place.from:w.place.to]...)
+		dst = append(dst, dst[w.origin.from:w.origin.to]...)
 	} else {
 		dst = appendTime(dst, "createdAt", m.Time, layoutMicros)
 		dst = appendText(dst, "queue", m.Queue)
 		dst = appendID(dst, "partitionId", m.PartitionUUID)
 		dst = appendText(dst, "partition", m.Partition)
 	}
-	w.place = span{at, len(dst)}
+	w.origin = span{at, len(dst)}
 	dst = appendInt(dst, "offset", int64(m.Offset))
 	at = len(dst)
 	if before != nil && before.Attempt == m.Attempt {
@@ -272,4 +272,17 @@ func (w *written) appendDelivered(dst []byte, m *broker.Delivered, res *broker.P
 		dst = appendRaw(dst, "headers", m.Headers)
 	}
 	return append(dst, '}')
+}
+
+// onWriteFailure has undo called if the answer of this request cannot be written:
+// what it gave out goes back (R11). The call comes from the connection's own
+// goroutine, at most once.
+func onWriteFailure(r *request, undo func()) {
+	if r.loopConn != nil {
+		clientOf(r).undo = undo
+		return
+	}
+	if c := underlying(r.ctx.Conn()); c != nil {
+		c.undo = undo
+	}
 }

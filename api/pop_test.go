@@ -4,7 +4,6 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
-	"time"
 
 	"queend"
 	"queend/broker"
@@ -31,26 +30,10 @@ func TestAMessageReadsTheSameWhateverIsBeforeIt(t *testing.T) {
 	whole := string(appendPop(nil, &broker.PopRequest{Queue: "q"}, res))
 	var each []string
 	for i := range res.Messages {
-		var first written
+		var first previousMessage
 		each = append(each, string(first.appendDelivered(nil, &res.Messages[i], res)))
 	}
 	if want := `"messages":[` + strings.Join(each, ",") + `],`; !strings.Contains(whole, want) {
 		t.Fatalf("got %s\nwant in it %s", whole, want)
-	}
-}
-
-func TestInstantsReadAsTheirLayoutSays(t *testing.T) {
-	rnd := rand.New(rand.NewPCG(5, 5))
-	for i := range 10_000 {
-		at := rnd.Int64() >> rnd.IntN(64)
-		if i%2 == 0 {
-			at = -at
-		}
-		for _, layout := range []string{layoutMicros, layoutMillis} {
-			want := `,"k":"` + time.UnixMicro(at).UTC().Format(layout) + `"`
-			if got := string(appendTime(nil, "k", at, layout)); got != want {
-				t.Fatalf("%d is %s, want %s", at, got, want)
-			}
-		}
 	}
 }

@@ -2,8 +2,12 @@ package api
 
 import (
 	"context"
+	"os"
 	"slices"
+	"strconv"
+	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"queend/broker"
@@ -34,18 +38,6 @@ func (g *samples) add(later samples) {
 
 func (g *samples) mean() float64 { return g.sum / float64(g.count) }
 
-// sampleSummary is how an answer shows samples.
-type sampleSummary struct {
-	Avg  two `json:"avg"`
-	Min  two `json:"min"`
-	Max  two `json:"max"`
-	Last two `json:"last"`
-}
-
-func summaryOf(g *samples) sampleSummary {
-	return sampleSummary{two(g.mean()), two(g.min), two(g.max), two(g.last)}
-}
-
 // processPoint is what the process used in one bucket of time.
 type processPoint struct {
 	at           int64   // start of the bucket, microseconds
@@ -66,7 +58,7 @@ type processHistory struct {
 // start takes samples until stop is called.
 func (h *processHistory) start(now func() int64) {
 	h.at = now()
-	h.user, h.system = processorTime()
+	h.user, h.system = cpuTime()
 	ctx, cancel := context.WithCancel(context.Background())
 	h.stop = cancel
 	go func() {
@@ -92,7 +84,7 @@ func (h *processHistory) sample(now int64) {
 	if now <= h.at || n > 0 && h.minutes[n-1].at == minute && now-h.at < broker.Second {
 		return
 	}
-	user, system := processorTime()
+	user, system := cpuTime()
 	share := func(used int64) samples { return sampleOf(float64(used) * 10_000 / float64(now-h.at)) }
 	h.minutes = addPoint(h.minutes, processPoint{minute, share(user - h.user), share(system - h.system), sampleOf(float64(residentMemory()))})
 	h.minutes = h.minutes[slices.IndexFunc(h.minutes, func(p processPoint) bool { return p.at > now-samplesKept }):]
@@ -124,4 +116,28 @@ func (h *processHistory) between(now, from, to, step int64) (points []processPoi
 		}
 	}
 	return points
+}
+
+// cpuTime is what the process has used, microseconds.
+func cpuTime() (user, system int64) {
+	var usage syscall.Rusage
+	if syscall.Getrusage(syscall.RUSAGE_SELF, &usage) != nil {
+		return 0, 0
+	}
+	return usage.Utime.Sec*broker.Second + usage.Utime.Usec, usage.Stime.Sec*broker.Second + usage.Stime.Usec
+}
+
+// residentMemory is what of the process is in RAM, bytes; 0 when the system
+// does not say.
+func residentMemory() int64 {
+	text, err := os.ReadFile("/proc/self/statm")
+	if err != nil {
+		return 0
+	}
+	fields := strings.Fields(string(text))
+	if len(fields) < 2 {
+		return 0
+	}
+	pages, _ := strconv.ParseInt(fields[1], 10, 64)
+	return pages * int64(os.Getpagesize())
 }

@@ -4,16 +4,12 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
-	"os"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/common/expfmt"
-	"github.com/valyala/fasthttp"
 
 	"queend/broker"
 )
@@ -54,7 +50,7 @@ func (m *registry) latency(operation string) prometheus.Observer {
 	return m.seconds.WithLabelValues(operation)
 }
 
-// countRefusal counts an error response. Neither label may contain text from a client, or
+// countError counts an error response. Neither label may contain text from a client, or
 // the number of series would be unbounded.
 func (m *registry) countRefusal(operation, reason string) {
 	m.refused.WithLabelValues(operation, reason).Inc()
@@ -66,7 +62,7 @@ func (m *registry) countRefusedConnection() { m.countRefusal("connect", string(b
 // Describe names the families.
 func (m *registry) Describe(to chan<- *prometheus.Desc) {
 	for _, f := range families {
-		if !f.counted {
+		if !f.live {
 			to <- f.desc
 		}
 	}
@@ -74,9 +70,9 @@ func (m *registry) Describe(to chan<- *prometheus.Desc) {
 
 // Collect reads the broker once.
 func (m *registry) Collect(to chan<- prometheus.Metric) {
-	to <- uptimeSeconds.is(m.uptime().Seconds())
-	to <- residentBytes.is(float64(residentMemory()))
-	to <- bodyBytes.is(float64(m.bodyBytes()))
+	to <- uptimeSeconds.sample(m.uptime().Seconds())
+	to <- residentBytes.sample(float64(residentMemory()))
+	to <- bodyBytes.sample(float64(m.bodyBytes()))
 	b := m.broker()
 	if b == nil {
 		return
@@ -90,24 +86,24 @@ func (m *registry) Collect(to chan<- prometheus.Metric) {
 func processMetrics(s *broker.Stats) []prometheus.Metric {
 	c := &s.Counters
 	return []prometheus.Metric{
-		processPushRequests.is(float64(c.PushRequests)), processPushMessages.is(float64(c.PushMessages)),
-		processPopRequests.is(float64(c.PopRequests)), processPopMessages.is(float64(c.PopMessages)),
-		processAckRequests.is(float64(c.AckRequests)), processAckMessages.is(float64(c.AckMessages)),
-		fillWaits.is(float64(c.FillWaits)), fillMicros.is(float64(c.FillMicros)),
-		popWildcard.is(float64(c.PopWildcard)), popTargeted.is(float64(c.PopTargeted)),
+		processPushRequests.sample(float64(c.PushRequests)), processPushMessages.sample(float64(c.PushMessages)),
+		processPopRequests.sample(float64(c.PopRequests)), processPopMessages.sample(float64(c.PopMessages)),
+		processAckRequests.sample(float64(c.AckRequests)), processAckMessages.sample(float64(c.AckMessages)),
+		fillWaits.sample(float64(c.FillWaits)), fillMicros.sample(float64(c.FillMicros)),
+		popWildcard.sample(float64(c.PopWildcard)), popTargeted.sample(float64(c.PopTargeted)),
 	}
 }
 
 func clusterMetrics(s *broker.Stats) []prometheus.Metric {
 	t := &s.Totals
 	return []prometheus.Metric{
-		clusterPushRequests.is(float64(t.PushRequests), clusterScope), clusterPushMessages.is(float64(t.PushMessages), clusterScope),
-		clusterPopRequests.is(float64(t.PopRequests), clusterScope), clusterPopMessages.is(float64(t.PopMessages), clusterScope),
-		clusterAckRequests.is(float64(t.AckRequests), clusterScope), clusterAckMessages.is(float64(t.AckMessages), clusterScope),
-		clusterTransactions.is(float64(t.Transactions), clusterScope), clusterDeadLetters.is(float64(t.DeadLetters), clusterScope),
-		clusterAcks.is(float64(t.AckMessages-min(t.AckFailed, t.AckMessages)), clusterScope, "success"),
-		clusterAcks.is(float64(t.AckFailed), clusterScope, "failed"),
-		deadLetterDepth.is(float64(s.DeadLetters), clusterScope),
+		clusterPushRequests.sample(float64(t.PushRequests), clusterScope), clusterPushMessages.sample(float64(t.PushMessages), clusterScope),
+		clusterPopRequests.sample(float64(t.PopRequests), clusterScope), clusterPopMessages.sample(float64(t.PopMessages), clusterScope),
+		clusterAckRequests.sample(float64(t.AckRequests), clusterScope), clusterAckMessages.sample(float64(t.AckMessages), clusterScope),
+		clusterTransactions.sample(float64(t.Transactions), clusterScope), clusterDeadLetters.sample(float64(t.DeadLetters), clusterScope),
+		clusterAcks.sample(float64(t.AckMessages-min(t.AckFailed, t.AckMessages)), clusterScope, "success"),
+		clusterAcks.sample(float64(t.AckFailed), clusterScope, "failed"),
+		deadLetterDepth.sample(float64(s.DeadLetters), clusterScope),
 	}
 }
 
@@ -120,28 +116,28 @@ func storeMetrics(s *broker.Stats) []prometheus.Metric {
 	// Pushes, pops and acks share the groups of the log.
 	const op = "all"
 	return []prometheus.Metric{
-		maintenanceOn.is(oneIf(s.Spool.Maintenance)), bufferPending.is(float64(s.Spool.Buffered)),
-		bufferFailed.is(float64(s.Spool.FailedFiles)), bufferHealthy.is(oneIf(s.Spool.Healthy)),
-		batchesFired.is(float64(l.Groups), op), batchItems.is(float64(l.Records), op), itemsPerBatch.is(perGroup, op),
-		storageFull.is(oneIf(s.Health.DiskFull)), admitBytes.is(float64(s.Admission.Taken)),
-		admitWaiting.is(float64(s.Admission.Waiting)), admitTotal.is(float64(s.Counters.PushRequests)),
-		fsyncSeconds.spread(&l.SyncTimes, l.Syncs, l.SyncTotal.Seconds(), 1e-6), groupRecords.spread(&l.Sizes, l.Groups, float64(l.Records), 1),
-		fsyncMax.is(l.SyncMax.Seconds()), logDisk.is(float64(l.DiskBytes)), logSpare.is(float64(l.SpareBytes)),
-		segmentFiles.is(float64(s.Storage.SegmentFiles)), segmentBytes.is(float64(s.Storage.SegmentBytes)),
-		segmentDead.is(float64(s.Storage.DeadBytes)), tailBytes.is(float64(s.Storage.TailBytes)),
-		identifierBytes.is(float64(s.Storage.FreshBytes), "tail"), identifierBytes.is(float64(s.Storage.IDCacheBytes), "segments"),
-		queuesTotal.is(float64(s.Queues)), partitionsTotal.is(float64(s.Partitions)), leasesTotal.is(float64(s.Leases)), groupsTotal.is(float64(s.Groups)), readyTotal.is(float64(s.Ready)),
-		waitingTotal.is(float64(s.Parked), "pop"), waitingTotal.is(float64(s.Fetches), "fetch"),
-		idCacheHits.is(float64(s.Storage.IDCacheHits)), idCacheMisses.is(float64(s.Storage.IDCacheMiss)),
-		checkpointsMade.is(float64(s.Storage.Checkpoints)), checkpointAge.is(seconds(s.Storage.CheckpointAge)),
-		bootSeconds.is(seconds(s.BootTime)), damageFound.is(float64(len(s.Health.Damaged))), diskUsed.is(s.Health.DiskUsedPct / 100),
-		keyMismatch.is(oneIf(s.Health.Undecryptable > 0)), undecryptable.is(float64(s.Health.Undecryptable)),
+		maintenanceOn.sample(oneIf(s.Spool.Maintenance)), bufferPending.sample(float64(s.Spool.Buffered)),
+		bufferFailed.sample(float64(s.Spool.FailedFiles)), bufferHealthy.sample(oneIf(s.Spool.Healthy)),
+		batchesFired.sample(float64(l.Groups), op), batchItems.sample(float64(l.Records), op), itemsPerBatch.sample(perGroup, op),
+		storageFull.sample(oneIf(s.Health.DiskFull)), admitBytes.sample(float64(s.Admission.Taken)),
+		admitWaiting.sample(float64(s.Admission.Waiting)), admitTotal.sample(float64(s.Counters.PushRequests)),
+		fsyncSeconds.histogramOf(&l.SyncTimes, l.Syncs, l.SyncTotal.Seconds(), 1e-6), groupRecords.histogramOf(&l.Sizes, l.Groups, float64(l.Records), 1),
+		fsyncMax.sample(l.SyncMax.Seconds()), logDisk.sample(float64(l.DiskBytes)), logSpare.sample(float64(l.SpareBytes)),
+		segmentFiles.sample(float64(s.Storage.SegmentFiles)), segmentBytes.sample(float64(s.Storage.SegmentBytes)),
+		segmentDead.sample(float64(s.Storage.DeadBytes)), tailBytes.sample(float64(s.Storage.TailBytes)),
+		identifierBytes.sample(float64(s.Storage.FreshBytes), "tail"), identifierBytes.sample(float64(s.Storage.IDCacheBytes), "segments"),
+		queuesTotal.sample(float64(s.Queues)), partitionsTotal.sample(float64(s.Partitions)), leasesTotal.sample(float64(s.Leases)), groupsTotal.sample(float64(s.Groups)), readyTotal.sample(float64(s.Ready)),
+		waitingTotal.sample(float64(s.Parked), "pop"), waitingTotal.sample(float64(s.Fetches), "fetch"),
+		idCacheHits.sample(float64(s.Storage.IDCacheHits)), idCacheMisses.sample(float64(s.Storage.IDCacheMiss)),
+		checkpointsMade.sample(float64(s.Storage.Checkpoints)), checkpointAge.sample(seconds(s.Storage.CheckpointAge)),
+		bootSeconds.sample(seconds(s.BootTime)), damageFound.sample(float64(len(s.Health.Damaged))), diskUsed.sample(s.Health.DiskUsedPct / 100),
+		keyMismatch.sample(oneIf(s.Health.Undecryptable > 0)), undecryptable.sample(float64(s.Health.Undecryptable)),
 	}
 }
 
 func jobMetrics(jobs []broker.JobStatus) (out []prometheus.Metric) {
 	for _, j := range jobs {
-		out = append(out, jobFailures.is(float64(j.Failures), j.Name), jobFailing.is(oneIf(j.Error != ""), j.Name))
+		out = append(out, jobFailures.sample(float64(j.Failures), j.Name), jobFailing.sample(oneIf(j.Error != ""), j.Name))
 	}
 	return out
 }
@@ -160,13 +156,13 @@ func oneIf(yes bool) float64 {
 func queueMetrics(all []broker.QueueStats) []prometheus.Metric {
 	all = mergeTenants(all)
 	var out []prometheus.Metric
-	for _, q := range foremost(all, func(q *broker.QueueStats) int64 { return int64(q.Parked) }) {
-		out = append(out, parkedLongPolls.is(float64(q.Parked), q.Name))
+	for _, q := range topQueues(all, func(q *broker.QueueStats) int64 { return int64(q.Parked) }) {
+		out = append(out, parkedLongPolls.sample(float64(q.Parked), q.Name))
 	}
-	for _, q := range foremost(all, func(q *broker.QueueStats) int64 { return int64(q.DeadLetters) }) {
-		out = append(out, deadLetterQueue.is(float64(q.DeadLetters), q.Name))
+	for _, q := range topQueues(all, func(q *broker.QueueStats) int64 { return int64(q.DeadLetters) }) {
+		out = append(out, deadLetterQueue.sample(float64(q.DeadLetters), q.Name))
 	}
-	active := foremost(all, func(q *broker.QueueStats) int64 {
+	active := topQueues(all, func(q *broker.QueueStats) int64 {
 		if q.Last == nil {
 			return 0
 		}
@@ -203,9 +199,9 @@ func mergeTenants(all []broker.QueueStats) []broker.QueueStats {
 	return merged
 }
 
-// foremost returns the queues with the highest weights, at most seriesCap and
+// topQueues returns the queues with the highest weights, at most seriesCap and
 // none of weight 0.
-func foremost(all []broker.QueueStats, weight func(*broker.QueueStats) int64) []*broker.QueueStats {
+func topQueues(all []broker.QueueStats, weight func(*broker.QueueStats) int64) []*broker.QueueStats {
 	var some []*broker.QueueStats
 	for i := range all {
 		if weight(&all[i]) > 0 {
@@ -221,48 +217,20 @@ func foremost(all []broker.QueueStats, weight func(*broker.QueueStats) int64) []
 func trafficMetrics(q *broker.QueueStats) []prometheus.Metric {
 	t := &q.Last.Traffic
 	out := []prometheus.Metric{
-		pushRequestsRate.is(float64(t.PushRequests), q.Name), pushMessagesRate.is(float64(t.PushMessages), q.Name),
-		popMessagesRate.is(float64(t.PopMessages), q.Name), popEmptyRate.is(float64(t.PopEmpty), q.Name),
-		transactionsRate.is(float64(t.Transactions), q.Name), conflatedRate.is(float64(t.Conflated), q.Name),
-		acksRate.is(float64(t.AckSuccess), q.Name, "success"), acksRate.is(float64(t.AckFailed), q.Name, "failed"),
-		parkedConsumers.is(float64(q.Parked), q.Name), metricsAge.is(float64(q.Idle)/float64(broker.Second), q.Name),
+		pushRequestsRate.sample(float64(t.PushRequests), q.Name), pushMessagesRate.sample(float64(t.PushMessages), q.Name),
+		popMessagesRate.sample(float64(t.PopMessages), q.Name), popEmptyRate.sample(float64(t.PopEmpty), q.Name),
+		transactionsRate.sample(float64(t.Transactions), q.Name), conflatedRate.sample(float64(t.Conflated), q.Name),
+		acksRate.sample(float64(t.AckSuccess), q.Name, "success"), acksRate.sample(float64(t.AckFailed), q.Name, "failed"),
+		parkedConsumers.sample(float64(q.Parked), q.Name), metricsAge.sample(float64(q.Idle)/float64(broker.Second), q.Name),
 	}
 	if t.LagCount > 0 {
-		out = append(out, popLag.is(float64(t.LagTotal)/float64(t.LagCount)/1000, q.Name, "avg"), popLag.is(float64(t.LagMax)/1000, q.Name, "max"))
+		out = append(out, popLag.sample(float64(t.LagTotal)/float64(t.LagCount)/1000, q.Name, "avg"), popLag.sample(float64(t.LagMax)/1000, q.Name, "max"))
 	}
 	return out
 }
 
 // uptime is how long the server has been there.
 func (m *registry) uptime() time.Duration { return time.Since(m.started) }
-
-// residentMemory is what of the process is in RAM, bytes; 0 when the system
-// does not say.
-func residentMemory() int64 {
-	text, err := os.ReadFile("/proc/self/statm")
-	if err != nil {
-		return 0
-	}
-	fields := strings.Fields(string(text))
-	if len(fields) < 2 {
-		return 0
-	}
-	pages, _ := strconv.ParseInt(fields[1], 10, 64)
-	return pages * int64(os.Getpagesize())
-}
-
-// prometheus answers GET /metrics/prometheus.
-func (r *request) prometheus() {
-	page, err := r.server.metrics.scrape()
-	if err != nil {
-		r.refuse(err, "metrics")
-		return
-	}
-	r.ctx.SetStatusCode(fasthttp.StatusOK)
-	r.ctx.SetContentType("text/plain; version=0.0.4; charset=utf-8")
-	r.setHeader("Cache-Control", "no-cache")
-	r.ctx.Response.SetBodyRaw(page)
-}
 
 // scrape writes all families; those of ours without a sample have HELP and
 // TYPE all the same.

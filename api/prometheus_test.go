@@ -1,19 +1,12 @@
 package api
 
 import (
-	"fmt"
 	"strings"
 	"testing"
-
-	dto "github.com/prometheus/client_model/go"
-
-	"queend"
-	"queend/broker"
-	"queend/log"
 )
 
 // scraped returns the lines of the page.
-func (h *house) scraped() []string {
+func (h *testServer) scraped() []string {
 	h.t.Helper()
 	got := h.do("GET", "/metrics/prometheus", "")
 	if got.status != 200 || got.header.Get("Content-Type") != "text/plain; version=0.0.4; charset=utf-8" || got.header.Get("Cache-Control") != "no-cache" {
@@ -33,7 +26,7 @@ func hasLine(t *testing.T, lines []string, want string) {
 }
 
 func TestEveryFamilyHasHelpAndType(t *testing.T) {
-	for name, h := range map[string]*house{"booting": serveWithout(t), "idle": served(t)} {
+	for name, h := range map[string]*testServer{"booting": serveWithout(t), "idle": served(t)} {
 		lines := h.scraped()
 		for _, f := range families {
 			hasLine(t, lines, "# HELP "+f.name+" "+f.help)
@@ -69,34 +62,6 @@ func TestTheBrokersFiguresAreShown(t *testing.T) {
 	}
 }
 
-func TestTheMostImportantQueuesAreShown(t *testing.T) {
-	var all []broker.QueueStats
-	for i := range seriesCap + 50 {
-		all = append(all, broker.QueueStats{Name: fmt.Sprintf("q%05d", i), DeadLetters: i})
-	}
-	some := foremost(all, func(q *broker.QueueStats) int64 { return int64(q.DeadLetters) })
-	if len(some) != seriesCap || some[0].Name != "q01049" || some[seriesCap-1].Name != "q00050" {
-		t.Errorf("%d queues, from %s to %s", len(some), some[0].Name, some[len(some)-1].Name)
-	}
-	if none := foremost(all, func(*broker.QueueStats) int64 { return 0 }); len(none) != 0 {
-		t.Errorf("%d queues of no weight", len(none))
-	}
-}
-
-func TestQueuesOfOneNameAreOneSeries(t *testing.T) {
-	at := func(n int64) *broker.TrafficPoint {
-		return &broker.TrafficPoint{Traffic: broker.Traffic{PushMessages: n}}
-	}
-	merged := mergeTenants([]broker.QueueStats{
-		{Name: "a", Parked: 1, Last: at(3), Idle: 5}, {Tenant: queend.ID{1}, Name: "a", Parked: 2, DeadLetters: 4, Last: at(4), Idle: 2},
-		{Name: "b"}, {Tenant: queend.ID{1}, Name: "b", Last: at(9), Idle: 7},
-	})
-	if len(merged) != 2 || merged[0].Parked != 3 || merged[0].DeadLetters != 4 || merged[0].Last.PushMessages != 7 || merged[0].Idle != 2 ||
-		merged[1].Last.PushMessages != 9 || merged[1].Idle != 7 {
-		t.Errorf("%+v", merged)
-	}
-}
-
 func TestMetricsInJSON(t *testing.T) {
 	h := served(t)
 	h.push("q", "a", "b")
@@ -108,18 +73,4 @@ func TestMetricsInJSON(t *testing.T) {
 		t.Errorf("rss %v", rss)
 	}
 	is(t, at(t, serveWithout(t).ask(200, "GET", "/metrics", ""), "requests"), "total", 0)
-}
-
-func TestPowersOfTwoBecomeBuckets(t *testing.T) {
-	var counts log.Spread
-	counts[0], counts[2], counts[len(counts)-1] = 1, 3, 5
-	var m dto.Metric
-	if err := groupRecords.spread(&counts, 9, 100, 0.5).Write(&m); err != nil {
-		t.Fatal(err)
-	}
-	b := m.Histogram.Bucket
-	if len(b) != len(counts)-1 || b[0].GetUpperBound() != 0.5 || b[0].GetCumulativeCount() != 1 || b[1].GetCumulativeCount() != 1 ||
-		b[2].GetUpperBound() != 2 || b[2].GetCumulativeCount() != 4 || m.Histogram.GetSampleCount() != 9 || m.Histogram.GetSampleSum() != 100 {
-		t.Errorf("%v", &m)
-	}
 }

@@ -13,23 +13,23 @@ import (
 
 // readBothWays reports whether text begins with a usual item, and fails unless the short
 // cut then gives what decodeItem does, and otherwise leaves everything as it was.
-func readBothWays(t *testing.T, text []byte) (usual bool) {
+func readBothWays(t *testing.T, text []byte) (common bool) {
 	t.Helper()
 	short, err := jsonscan.New(text)
 	if err != nil {
 		return false
 	}
 	long := short
-	got, usual := appendUsualItem(nil, &short)
+	got, common := appendCommonItem(nil, &short)
 	var want []broker.PushItem
-	if usual {
+	if common {
 		want = make([]broker.PushItem, 1)
 		want[0], err = decodeItem(&long, pushItemFields, nil)
 	}
 	if err != nil || !reflect.DeepEqual(got, want) || !reflect.DeepEqual(short, long) {
 		t.Fatalf("%q: the short cut gives %+v, want %+v, %v", text, got, want, err)
 	}
-	return usual
+	return common
 }
 
 func TestUsualItemsAreReadLikeAllOthers(t *testing.T) {

@@ -28,32 +28,19 @@ type request struct {
 	coding *coding // of the body as it was sent; nil when it has none
 	origin string  // of the web page that may read the answer; "" when none may
 
-	requestID string // see id
-	code      string // of the refusal that was answered, as clients see it
-	mayWait   int64  // how long the client has asked to wait for something, microseconds
+	requestID     string // see id
+	code          string // of the refusal that was answered, as clients see it
+	requestedWait int64  // how long the client has asked to wait for something, microseconds
 
-	values   [][]byte // segments of the path, decoded
-	segments [8][]byte
+	pathValues [][]byte // segments of the path, decoded
+	segments   [8][]byte
 
 	// Of a request that express answers, which must not wait.
-	turn     *broker.Turn
-	conn     *eventloop.Conn
-	mustWait bool          // it cannot be answered without; nothing has changed
-	leased   bool          // a long poll has claimed messages, which go back if its client has gone
-	popLimit time.Duration // how long a pop may take in all
-}
-
-// backend is what a handler asks of the broker, or of a turn of it.
-type backend interface {
-	Push(ctx context.Context, tenant queend.ID, producer *string, items []broker.PushItem) ([]broker.PushResult, error)
-	Ack(ctx context.Context, tenant queend.ID, group string, items []broker.AckItem) ([]broker.AckResult, error)
-}
-
-func (r *request) backend() backend {
-	if r.turn != nil {
-		return r.turn
-	}
-	return r.broker
+	turn       *broker.Turn
+	loopConn   *eventloop.Conn
+	mustWait   bool          // it cannot be answered without; nothing has changed
+	leased     bool          // a long poll has claimed messages, which go back if its client has gone
+	popTimeout time.Duration // how long a pop may take in all
 }
 
 // param returns the segment of the path that the route calls :name. A name that
@@ -61,7 +48,7 @@ func (r *request) backend() backend {
 func (r *request) param(name string) string {
 	for i, segment := range r.route.segments {
 		if len(segment) > 0 && segment[0] == ':' && segment[1:] == name {
-			return string(r.values[i])
+			return string(r.pathValues[i])
 		}
 	}
 	panic("api: route " + r.route.pattern + " has no parameter " + name)
@@ -92,8 +79,8 @@ func (r *request) overTLS() bool {
 	return is
 }
 
-// json answers with a JSON body, which write appends to the buffer it is given.
-func (r *request) json(status int, write func(dst []byte) []byte) {
+// writeJSON answers with a JSON body, which write appends to the buffer it is given.
+func (r *request) writeJSON(status int, write func(dst []byte) []byte) {
 	r.ctx.SetStatusCode(status)
 	r.ctx.SetContentType("application/json")
 	buffer := r.ctx.Response.SwapBody(nil)
@@ -103,7 +90,7 @@ func (r *request) json(status int, write func(dst []byte) []byte) {
 // fail answers with the error body. The code may be "", then it is left out.
 func (r *request) fail(status int, code, text string) {
 	r.code = code
-	r.json(status, func(dst []byte) []byte { return appendError(dst, code, text) })
+	r.writeJSON(status, func(dst []byte) []byte { return appendError(dst, code, text) })
 }
 
 // noContent answers 204, which has no body and no Content-Length, with headers
@@ -120,16 +107,36 @@ func (r *request) noContent(headers ...string) {
 // setHeader sets a header of the answer.
 func (r *request) setHeader(name, value string) { r.ctx.Response.Header.Set(name, value) }
 
-// watch returns a channel that is closed when the client hangs up. The handler
+// watchHangup returns a channel that is closed when the client hangs up. The handler
 // must call stop before it returns, and may watch once at a time.
-func (r *request) watch() (gone <-chan struct{}, stop func()) {
+func (r *request) watchHangup() (gone <-chan struct{}, stop func()) {
 	return r.server.hangups.Watch(r.ctx.Conn())
 }
 
-// gone reports whether the client has hung up by now.
-func (r *request) gone() bool {
-	if r.conn != nil {
-		return r.conn.HungUp()
+// clientGone reports whether the client has hung up by now.
+func (r *request) clientGone() bool {
+	if r.loopConn != nil {
+		return r.loopConn.HungUp()
 	}
 	return hungUp(r.ctx.Conn())
+}
+
+// respond answers with a value as encoding/json writes it. It is for answers
+// without payloads, which must go out byte for byte.
+func (r *request) respond(status int, value any) {
+	r.writeJSON(status, func(dst []byte) []byte {
+		o := output{buf: dst}
+		o.value(value)
+		return o.buf
+	})
+}
+
+// statementContext is the context of one management call.
+func (r *request) statementContext() (context.Context, context.CancelFunc) {
+	return context.WithTimeout(context.Background(), r.server.statementTimeout)
+}
+
+// badRequest answers 400 with a text.
+func (r *request) badRequest(text string) {
+	r.fail(fasthttp.StatusBadRequest, string(broker.CodeBadRequest), text)
 }

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"fmt"
 	"strconv"
 
 	"github.com/valyala/fasthttp"
@@ -38,15 +39,15 @@ type queuesPage struct {
 	Queues []queueRow `json:"queues"`
 }
 
-// queues answers GET /api/v1/resources/queues.
-func (r *request) queues() {
-	chosen := r.queueQuery()
-	if chosen.Page = r.query.rows(); r.badQuery() {
+// listQueues answers GET /api/v1/resources/queues.
+func listQueues(r *request) {
+	filter := r.queueQuery()
+	if filter.Page = r.query.optionalPage(); r.badQuery() {
 		return
 	}
-	ctx, cancel := r.within()
+	ctx, cancel := r.statementContext()
 	defer cancel()
-	found, err := r.broker.ListQueues(ctx, chosen)
+	found, err := r.broker.ListQueues(ctx, filter)
 	if err != nil {
 		r.refuse(err, "queues")
 		return
@@ -61,24 +62,7 @@ func (r *request) queues() {
 		m := &rows[i].Messages
 		m.Total, m.Pending, m.Processing = q.Counts.Total, q.Counts.Pending, q.Counts.Processing
 	}
-	r.answer(fasthttp.StatusOK, queuesPage{rows})
-}
-
-// counts are the six figures of messages. Failed is not measured: a failed
-// message is pending again or a dead letter.
-type counts struct {
-	Total      int64  `json:"total"`
-	Pending    int64  `json:"pending"`
-	Processing int64  `json:"processing"`
-	Completed  int64  `json:"completed"`
-	Failed     *int64 `json:"failed"`
-	DeadLetter int64  `json:"deadLetter"`
-}
-
-func countsOf(c broker.MessageCounts) counts {
-	return counts{
-		Total: c.Total, Pending: c.Pending, Processing: c.Processing, Completed: c.Completed, DeadLetter: c.DeadLetter,
-	}
+	r.respond(fasthttp.StatusOK, queuesPage{rows})
 }
 
 // queueDetailHead is what precedes the partitions in GET /api/v1/resources/queues/:queue.
@@ -99,8 +83,8 @@ type queueDetailTotals struct {
 }
 
 // queueDetail answers GET /api/v1/resources/queues/:queue.
-func (r *request) queueDetail() {
-	b, tenant, name, page := r.broker, r.tenant, r.param("queue"), r.query.rows()
+func queueDetail(r *request) {
+	b, tenant, name, page := r.broker, r.tenant, r.param("queue"), r.query.optionalPage()
 	if r.badQuery() {
 		return
 	}
@@ -127,27 +111,6 @@ func appendQueuePartition(dst []byte, p *broker.PartitionRow) []byte {
 	return closePartition(appendCounts(openPartition(dst, p), "stats", &p.Counts, true), p)
 }
 
-// openPartition and closePartition write what both listings of a queue's partitions have.
-func openPartition(dst []byte, p *broker.PartitionRow) []byte {
-	dst = append(p.ID.Append(append(dst, `{"id":"`...)), '"')
-	return appendTime(appendText(dst, "name", p.Name), "createdAt", p.Created, layoutMillis)
-}
-
-func closePartition(dst []byte, p *broker.PartitionRow) []byte {
-	return append(appendInstant(appendInstant(dst, "oldestMessage", p.Oldest), "newestMessage", p.Newest), '}')
-}
-
-// appendCounts writes a member like counts, or without failed like fiveCounts.
-func appendCounts(dst []byte, key string, c *broker.MessageCounts, failed bool) []byte {
-	dst = strconv.AppendInt(append(appendKey(dst, key), `{"total":`...), c.Total, 10)
-	dst = appendInt(dst, "pending", c.Pending)
-	dst = appendInt(dst, "processing", c.Processing)
-	if dst = appendInt(dst, "completed", c.Completed); failed {
-		dst = appendNull(dst, "failed")
-	}
-	return append(appendInt(dst, "deadLetter", c.DeadLetter), '}')
-}
-
 // options are the options of a queue by their names, in their order.
 type options []broker.OptionValue
 
@@ -156,14 +119,14 @@ func (o options) MarshalJSON() ([]byte, error) { return appendOptions(nil, o), n
 
 // overviewLag sums up how far groups are behind on partitions.
 type overviewLag struct {
-	Time   spread `json:"time"`
-	Offset spread `json:"offset"`
+	Time   distribution `json:"time"`
+	Offset distribution `json:"offset"`
 }
 
 // overviewRates are those of the last five minutes.
 type overviewRates struct {
-	Ingested  two `json:"ingestedPerSecond"`
-	Processed two `json:"processedPerSecond"`
+	Ingested  rounded `json:"ingestedPerSecond"`
+	Processed rounded `json:"processedPerSecond"`
 }
 
 // overviewPage is the answer of GET /api/v1/resources/overview.
@@ -180,51 +143,45 @@ type overviewPage struct {
 }
 
 // overview answers GET /api/v1/resources/overview.
-func (r *request) overview() {
-	ctx, cancel := r.within()
+func overview(r *request) {
+	ctx, cancel := r.statementContext()
 	defer cancel()
 	o, err := r.broker.Overview(ctx, r.tenant)
 	if err != nil {
 		r.refuse(err, "overview")
 		return
 	}
-	r.answer(fasthttp.StatusOK, overviewPage{
+	r.respond(fasthttp.StatusOK, overviewPage{
 		o.Queues, o.Partitions, o.Namespaces, o.Tasks, countsOf(o.Counts),
-		overviewLag{spreadOf(o.TimeLag), spreadOf(o.OffsetLag)}, overviewRates{two(o.Ingested), two(o.Processed)}, instant(o.At), 0,
+		overviewLag{distributionOf(o.TimeLag), distributionOf(o.OffsetLag)}, overviewRates{rounded(o.Ingested), rounded(o.Processed)}, instant(o.At), 0,
 	})
 }
 
-// two is a figure written with at most two decimals.
-type two float64
-
-// MarshalJSON rounds.
-func (v two) MarshalJSON() ([]byte, error) { return appendFloat(nil, float64(v)), nil }
-
-// spread sums up a row of figures.
-type spread struct {
-	Avg    two `json:"avg"`
-	Median two `json:"median"`
-	Min    two `json:"min"`
-	Max    two `json:"max"`
+// distribution sums up a row of figures.
+type distribution struct {
+	Avg    rounded `json:"avg"`
+	Median rounded `json:"median"`
+	Min    rounded `json:"min"`
+	Max    rounded `json:"max"`
 }
 
-func spreadOf(s broker.Spread) spread {
-	return spread{two(s.Avg), two(s.Median), two(s.Min), two(s.Max)}
+func distributionOf(s broker.Spread) distribution {
+	return distribution{rounded(s.Avg), rounded(s.Median), rounded(s.Min), rounded(s.Max)}
 }
 
-// namespaces answers GET /api/v1/resources/namespaces.
-func (r *request) namespaces() { r.labels("namespaces", "namespace", r.broker.Namespaces) }
+// listNamespaces answers GET /api/v1/resources/namespaces.
+func listNamespaces(r *request) { listLabels(r, "namespaces", "namespace", r.broker.Namespaces) }
 
-// tasks answers GET /api/v1/resources/tasks.
-func (r *request) tasks() { r.labels("tasks", "task", r.broker.Tasks) }
+// listTasks answers GET /api/v1/resources/tasks.
+func listTasks(r *request) { listLabels(r, "tasks", "task", r.broker.Tasks) }
 
-// labels answers with what carries each namespace or task.
-func (r *request) labels(list, name string, read func(context.Context, queend.ID) ([]broker.LabelRow, error)) {
-	page := r.query.rows()
+// listLabels answers with what carries each namespace or task.
+func listLabels(r *request, list, name string, read func(context.Context, queend.ID) ([]broker.LabelRow, error)) {
+	page := r.query.optionalPage()
 	if r.badQuery() {
 		return
 	}
-	ctx, cancel := r.within()
+	ctx, cancel := r.statementContext()
 	defer cancel()
 	rows, err := read(ctx, r.tenant)
 	if err != nil {
@@ -232,7 +189,7 @@ func (r *request) labels(list, name string, read func(context.Context, queend.ID
 		return
 	}
 	rows = rows[min(page.Offset, len(rows)):min(page.Offset+page.Limit, len(rows))]
-	r.json(fasthttp.StatusOK, func(dst []byte) []byte {
+	r.writeJSON(fasthttp.StatusOK, func(dst []byte) []byte {
 		dst = append(appendString(append(dst, '{'), list), ':')
 		dst = appendList(dst, len(rows), func(dst []byte, i int) []byte {
 			dst = append(appendString(append(dst, '{'), name), ':')
@@ -265,14 +222,14 @@ type busyPartitionsPage struct {
 const maxBusyPartitions = 100_000
 
 // busyPartitions answers GET /api/v1/resources/partitions.
-func (r *request) busyPartitions() {
+func busyPartitions(r *request) {
 	queue := r.query.optional("queue")
 	limit, offset := r.query.page(610, 10000)
-	r.query.notBeyond(offset+limit, maxBusyPartitions)
+	r.query.limitRanking(offset+limit, maxBusyPartitions)
 	if r.badQuery() {
 		return
 	}
-	ctx, cancel := r.within()
+	ctx, cancel := r.statementContext()
 	defer cancel()
 	found, err := r.broker.Partitions(ctx, r.tenant, queue, offset+limit)
 	if err != nil {
@@ -288,5 +245,33 @@ func (r *request) busyPartitions() {
 			rows[i].Lag = &lag
 		}
 	}
-	r.answer(fasthttp.StatusOK, busyPartitionsPage{rows})
+	r.respond(fasthttp.StatusOK, busyPartitionsPage{rows})
+}
+
+// secondsOf turns microseconds into seconds, cut to milliseconds.
+func secondsOf(micros int64) float64 { return float64(micros/1000) / 1000 }
+
+// deleteQueue answers DELETE /api/v1/resources/queues/:queue (docs/rules.md, S5).
+func deleteQueue(r *request) {
+	if !r.takesOnly() {
+		return
+	}
+	name := r.param("queue")
+	ctx, cancel := r.statementContext()
+	defer cancel()
+	existed, err := r.broker.DeleteQueue(ctx, r.tenant, name)
+	if err != nil {
+		r.refuse(err, "delete")
+		return
+	}
+	r.writeJSON(200, func(dst []byte) []byte {
+		dst = append(dst, `{"deleted":`...)
+		dst = fmt.Append(dst, existed)
+		dst = appendText(dst, "queue", name)
+		dst = appendBool(dst, "existed", existed)
+		if !existed {
+			dst = appendText(dst, "message", "Queue not found, nothing was deleted")
+		}
+		return append(dst, '}')
+	})
 }

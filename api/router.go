@@ -12,22 +12,22 @@ type level uint8
 
 const (
 	_ level = iota // zero is no level, so a forgotten one shows
-	levelPublic
-	levelReadOnly
-	levelWriteOnly
-	levelReadWrite
-	levelAdmin
+	public
+	readOnly
+	writeOnly
+	readWrite
+	adminOnly
 )
 
 // compiled maps a method and a path pattern to a handler. A segment of the pattern is a
 // literal, or :name for any one segment, even an empty one. The last may be * for one or
 // more segments. A literal takes precedence over a parameter, and a parameter over *.
 type compiled struct {
-	method  string
-	pattern string
-	level   level
-	handler func(r *request)
-	express bool // an event loop may serve the route
+	method   string
+	pattern  string
+	level    level
+	handler  func(r *request)
+	fastPath bool // an event loop may serve the route
 
 	// Set by Server.Start.
 	operation string              // label in metrics
@@ -105,7 +105,7 @@ func (rt *router) find(method string, path [][]byte) *compiled {
 
 func (c *compiled) answers(method string) bool {
 	if method == "HEAD" && c.method == "GET" {
-		return c.level == levelPublic || c.level == levelReadOnly
+		return c.level == public || c.level == readOnly
 	}
 	return method == c.method
 }

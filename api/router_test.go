@@ -9,7 +9,7 @@ func TestLiteralsWinOverParametersAndParametersOverStars(t *testing.T) {
 		{"GET", "/api/v1/consumer-groups/lagging"}, {"GET", "/api/v1/traces/:pid/:txn"}, {"GET", "/api/v1/traces/by-name/:name"},
 		{"GET", "/api/v1/*"}, {"GET", "/assets/*"}, {"GET", "/api/v1/analytics/*"}, {"GET", "/api/v1/analytics/retention"},
 	} {
-		table = append(table, compiled{method: line[0], pattern: line[1], level: levelReadOnly})
+		table = append(table, compiled{method: line[0], pattern: line[1], level: readOnly})
 	}
 	rt := newRouter(table)
 	for _, row := range []struct{ method, path, want string }{
@@ -51,14 +51,14 @@ func TestAParameterThatTheRouteLacksIsAMistake(t *testing.T) {
 			t.Error("no panic")
 		}
 	}()
-	r := request{route: &compiled{segments: []string{"pop", ":queue"}}, values: [][]byte{nil, nil}}
+	r := request{route: &compiled{segments: []string{"pop", ":queue"}}, pathValues: [][]byte{nil, nil}}
 	r.param("partition")
 }
 
 func BenchmarkFindRoute(b *testing.B) {
 	rt := newRouter([]compiled{
-		{method: "POST", pattern: "/api/v1/push", level: levelWriteOnly}, {method: "GET", pattern: "/api/v1/pop/queue/:queue", level: levelReadWrite},
-		{method: "GET", pattern: "/api/v1/pop/queue/:queue/partition/:partition", level: levelReadWrite},
+		{method: "POST", pattern: "/api/v1/push", level: writeOnly}, {method: "GET", pattern: "/api/v1/pop/queue/:queue", level: readWrite},
+		{method: "GET", pattern: "/api/v1/pop/queue/:queue/partition/:partition", level: readWrite},
 	})
 	path := []byte("/api/v1/pop/queue/bills.new/partition/acct-9")
 	var segments [8][]byte

@@ -11,8 +11,8 @@ type route struct {
 // servedDuringBoot lists the routes, besides the public ones, that work without a broker.
 var servedDuringBoot = map[string]bool{"/status": true}
 
-// expressRoutes are those that may be answered by express.
-var expressRoutes = map[string]bool{
+// fastPathRoutes are those that may be answered by express.
+var fastPathRoutes = map[string]bool{
 	"/api/v1/push": true, "/api/v1/ack": true, "/api/v1/ack/batch": true,
 	"/api/v1/pop": true, "/api/v1/pop/queue/:queue": true, "/api/v1/pop/queue/:queue/partition/:partition": true,
 }
@@ -20,7 +20,7 @@ var expressRoutes = map[string]bool{
 // compile converts the rows of a route table for the router.
 func compile(table []route) (routes []compiled) {
 	for _, r := range table {
-		routes = append(routes, compiled{method: r.method, pattern: r.pattern, level: r.level, handler: r.handler, express: expressRoutes[r.pattern]})
+		routes = append(routes, compiled{method: r.method, pattern: r.pattern, level: r.level, handler: r.handler, fastPath: fastPathRoutes[r.pattern]})
 	}
 	return routes
 }
@@ -28,20 +28,20 @@ func compile(table []route) (routes []compiled) {
 // routes is the route index (docs/api.md).
 func routes() []route {
 	table := []route{
-		{"POST", "/api/v1/push", levelWriteOnly, (*request).push},
-		{"GET", "/api/v1/pop/queue/:queue", levelReadWrite, (*request).popQueue},
-		{"GET", "/api/v1/pop/queue/:queue/partition/:partition", levelReadWrite, (*request).popPartition},
-		{"GET", "/api/v1/pop", levelReadWrite, (*request).popDiscover},
-		{"POST", "/api/v1/ack", levelReadWrite, (*request).ack},
-		{"POST", "/api/v1/ack/batch", levelReadWrite, (*request).ackBatch},
-		{"POST", "/api/v1/lease/:leaseId/extend", levelReadWrite, (*request).extendLease},
-		{"DELETE", "/api/v1/lease/:leaseId", levelReadWrite, (*request).releaseLease},
-		{"POST", "/api/v1/transaction", levelReadWrite, (*request).transaction},
-		{"POST", "/api/v1/configure", levelReadWrite, (*request).configure},
-		{"GET", "/health", levelPublic, (*request).health},
-		{"GET", "/metrics", levelPublic, (*request).metrics},
-		{"GET", "/metrics/prometheus", levelPublic, (*request).prometheus},
-		{"GET", "/openapi.json", levelPublic, (*request).openAPI},
+		{"POST", "/api/v1/push", writeOnly, push},
+		{"GET", "/api/v1/pop/queue/:queue", readWrite, popQueue},
+		{"GET", "/api/v1/pop/queue/:queue/partition/:partition", readWrite, popPartition},
+		{"GET", "/api/v1/pop", readWrite, popDiscover},
+		{"POST", "/api/v1/ack", readWrite, ack},
+		{"POST", "/api/v1/ack/batch", readWrite, ackBatch},
+		{"POST", "/api/v1/lease/:leaseId/extend", readWrite, extendLease},
+		{"DELETE", "/api/v1/lease/:leaseId", readWrite, releaseLease},
+		{"POST", "/api/v1/transaction", readWrite, transaction},
+		{"POST", "/api/v1/configure", readWrite, configure},
+		{"GET", "/health", public, health},
+		{"GET", "/metrics", public, metricsJSON},
+		{"GET", "/metrics/prometheus", public, metricsText},
+		{"GET", "/openapi.json", public, serveOpenAPI},
 	}
 	for _, more := range [][]route{resourceRoutes, messageRoutes, groupRoutes, readRoutes, traceRoutes, systemRoutes, statusRoutes} {
 		table = append(table, more...)
@@ -50,78 +50,78 @@ func routes() []route {
 }
 
 var resourceRoutes = []route{
-	{"GET", "/api/v1/resources/overview", levelReadOnly, (*request).overview},
-	{"GET", "/api/v1/resources/queues", levelReadOnly, (*request).queues},
-	{"GET", "/api/v1/resources/namespaces", levelReadOnly, (*request).namespaces},
-	{"GET", "/api/v1/resources/tasks", levelReadOnly, (*request).tasks},
-	{"GET", "/api/v1/resources/partitions", levelReadOnly, (*request).busyPartitions},
-	{"GET", "/api/v1/resources/queues/:queue", levelReadOnly, (*request).queueDetail},
-	{"GET", "/api/v1/resources/queues/:queue/depth", levelReadOnly, (*request).queueDepth},
-	{"DELETE", "/api/v1/resources/queues/:queue", levelAdmin, (*request).deleteQueue},
+	{"GET", "/api/v1/resources/overview", readOnly, overview},
+	{"GET", "/api/v1/resources/queues", readOnly, listQueues},
+	{"GET", "/api/v1/resources/namespaces", readOnly, listNamespaces},
+	{"GET", "/api/v1/resources/tasks", readOnly, listTasks},
+	{"GET", "/api/v1/resources/partitions", readOnly, busyPartitions},
+	{"GET", "/api/v1/resources/queues/:queue", readOnly, queueDetail},
+	{"GET", "/api/v1/resources/queues/:queue/depth", readOnly, queueDepth},
+	{"DELETE", "/api/v1/resources/queues/:queue", adminOnly, deleteQueue},
 }
 
 var messageRoutes = []route{
-	{"GET", "/api/v1/messages", levelReadOnly, (*request).messages},
-	{"GET", "/api/v1/messages/:pid/:txn", levelReadOnly, (*request).message},
-	{"DELETE", "/api/v1/messages/:pid/:txn", levelReadWrite, (*request).deleteMessage},
-	{"POST", "/api/v1/messages/:pid/:txn/retry", levelReadWrite, (*request).retryMessage},
-	{"GET", "/api/v1/dlq", levelReadOnly, (*request).deadLetters},
-	{"DELETE", "/api/v1/dlq", levelReadWrite, (*request).purgeDeadLetters},
-	{"DELETE", "/api/v1/dlq/:id", levelReadWrite, (*request).deleteDeadLetter},
-	{"POST", "/api/v1/dlq/replay", levelReadWrite, (*request).replayLetters},
-	{"POST", "/api/v1/dlq/:id/replay", levelReadWrite, (*request).replayLetter},
+	{"GET", "/api/v1/messages", readOnly, listMessages},
+	{"GET", "/api/v1/messages/:pid/:txn", readOnly, getMessage},
+	{"DELETE", "/api/v1/messages/:pid/:txn", readWrite, deleteMessage},
+	{"POST", "/api/v1/messages/:pid/:txn/retry", readWrite, retryMessage},
+	{"GET", "/api/v1/dlq", readOnly, listDeadLetters},
+	{"DELETE", "/api/v1/dlq", readWrite, purgeDeadLetters},
+	{"DELETE", "/api/v1/dlq/:id", readWrite, deleteDeadLetter},
+	{"POST", "/api/v1/dlq/replay", readWrite, replayDeadLetters},
+	{"POST", "/api/v1/dlq/:id/replay", readWrite, replayDeadLetter},
 }
 
 var groupRoutes = []route{
-	{"GET", "/api/v1/consumer-groups", levelReadOnly, (*request).consumerGroups},
-	{"GET", "/api/v1/consumer-groups/lagging", levelReadOnly, (*request).lagging},
-	{"GET", "/api/v1/consumer-groups/:group", levelReadOnly, (*request).consumerGroup},
-	{"POST", "/api/v1/consumer-groups/:group/subscription", levelReadWrite, (*request).setSubscription},
-	{"POST", "/api/v1/consumer-groups/:group/queues/:queue/seek", levelReadWrite, (*request).seekQueue},
-	{"POST", "/api/v1/consumer-groups/:group/queues/:queue/partitions/:partition/seek", levelReadWrite, (*request).seekPartition},
-	{"DELETE", "/api/v1/consumer-groups/:group", levelAdmin, (*request).deleteGroup},
-	{"DELETE", "/api/v1/consumer-groups/:group/queues/:queue", levelAdmin, (*request).deleteGroupOnQueue},
+	{"GET", "/api/v1/consumer-groups", readOnly, listGroups},
+	{"GET", "/api/v1/consumer-groups/lagging", readOnly, listLagging},
+	{"GET", "/api/v1/consumer-groups/:group", readOnly, getGroup},
+	{"POST", "/api/v1/consumer-groups/:group/subscription", readWrite, setSubscription},
+	{"POST", "/api/v1/consumer-groups/:group/queues/:queue/seek", readWrite, seekQueue},
+	{"POST", "/api/v1/consumer-groups/:group/queues/:queue/partitions/:partition/seek", readWrite, seekPartition},
+	{"DELETE", "/api/v1/consumer-groups/:group", adminOnly, deleteGroup},
+	{"DELETE", "/api/v1/consumer-groups/:group/queues/:queue", adminOnly, deleteGroupOnQueue},
 }
 
 // readRoutes are the reads by offset.
 var readRoutes = []route{
-	{"POST", "/api/v1/fetch", levelReadOnly, (*request).fetch},
-	{"POST", "/api/v1/fetch/offsets", levelReadOnly, (*request).fetchOffsets},
-	{"POST", "/api/v1/partitions/changed", levelReadOnly, (*request).partitionsChanged},
+	{"POST", "/api/v1/fetch", readOnly, fetch},
+	{"POST", "/api/v1/fetch/offsets", readOnly, fetchOffsets},
+	{"POST", "/api/v1/partitions/changed", readOnly, partitionsChanged},
 }
 
 var traceRoutes = []route{
-	{"POST", "/api/v1/traces", levelReadWrite, (*request).recordTrace},
-	{"GET", "/api/v1/traces/names", levelReadOnly, (*request).traceNames},
-	{"GET", "/api/v1/traces/by-name/:name", levelReadOnly, (*request).tracesByName},
-	{"GET", "/api/v1/traces/:pid/:txn", levelReadOnly, (*request).traces},
+	{"POST", "/api/v1/traces", readWrite, recordTrace},
+	{"GET", "/api/v1/traces/names", readOnly, traceNames},
+	{"GET", "/api/v1/traces/by-name/:name", readOnly, tracesByName},
+	{"GET", "/api/v1/traces/:pid/:txn", readOnly, listTraces},
 }
 
 var systemRoutes = []route{
-	{"GET", "/api/v1/system/maintenance", levelAdmin, (*request).maintenance},
-	{"POST", "/api/v1/system/maintenance", levelAdmin, (*request).setMaintenance},
-	{"GET", "/api/v1/system/maintenance/pop", levelAdmin, (*request).popMaintenance},
-	{"POST", "/api/v1/system/maintenance/pop", levelAdmin, (*request).setPopMaintenance},
-	{"GET", "/api/v1/system/shared-state", levelAdmin, (*request).sharedState},
-	{"POST", "/internal/backup", levelAdmin, (*request).backup},
-	{"POST", "/internal/import", levelAdmin, (*request).importState},
+	{"GET", "/api/v1/system/maintenance", adminOnly, getMaintenance},
+	{"POST", "/api/v1/system/maintenance", adminOnly, setMaintenance},
+	{"GET", "/api/v1/system/maintenance/pop", adminOnly, getPopMaintenance},
+	{"POST", "/api/v1/system/maintenance/pop", adminOnly, setPopMaintenance},
+	{"GET", "/api/v1/system/shared-state", adminOnly, sharedState},
+	{"POST", "/internal/backup", adminOnly, takeBackup},
+	{"POST", "/internal/import", adminOnly, importState},
 }
 
 var statusRoutes = []route{
-	{"GET", "/status", levelReadOnly, (*request).liveness},
-	{"GET", "/api/v1/status", levelReadOnly, (*request).status},
-	{"GET", "/api/v1/status/queues", levelReadOnly, (*request).statusQueues},
-	{"GET", "/api/v1/status/queues/:queue", levelReadOnly, (*request).statusQueue},
-	{"GET", "/api/v1/status/analytics", levelReadOnly, (*request).statusAnalytics},
-	{"GET", "/api/v1/status/buffers", levelReadOnly, (*request).statusBuffers},
-	{"GET", "/api/v1/analytics/queue-lag", levelReadOnly, (*request).queueLag},
-	{"GET", "/api/v1/analytics/queue-ops", levelReadOnly, (*request).queueOps},
-	{"GET", "/api/v1/analytics/queue-parked-replicas", levelReadOnly, (*request).parkedReplicas},
-	{"GET", "/api/v1/analytics/retention", levelReadOnly, (*request).retention},
-	{"GET", "/api/v1/analytics/workload", levelReadOnly, (*request).workload},
-	{"GET", "/api/v1/analytics/partition-liveness", levelReadOnly, (*request).partitionLiveness},
-	{"GET", "/api/v1/analytics/dlq-signatures", levelReadOnly, (*request).deadSignatures},
-	{"GET", "/api/v1/analytics/system-metrics", levelReadOnly, (*request).systemMetrics},
-	{"GET", "/api/v1/analytics/worker-metrics", levelReadOnly, (*request).workerMetrics},
-	{"POST", "/api/v1/stats/refresh", levelAdmin, (*request).refreshStats},
+	{"GET", "/status", readOnly, liveness},
+	{"GET", "/api/v1/status", readOnly, statusOverview},
+	{"GET", "/api/v1/status/queues", readOnly, statusQueues},
+	{"GET", "/api/v1/status/queues/:queue", readOnly, queueStatus},
+	{"GET", "/api/v1/status/analytics", readOnly, statusAnalytics},
+	{"GET", "/api/v1/status/buffers", readOnly, statusBuffers},
+	{"GET", "/api/v1/analytics/queue-lag", readOnly, queueLag},
+	{"GET", "/api/v1/analytics/queue-ops", readOnly, queueOperations},
+	{"GET", "/api/v1/analytics/queue-parked-replicas", readOnly, parkedReplicas},
+	{"GET", "/api/v1/analytics/retention", readOnly, retention},
+	{"GET", "/api/v1/analytics/workload", readOnly, workload},
+	{"GET", "/api/v1/analytics/partition-liveness", readOnly, partitionLiveness},
+	{"GET", "/api/v1/analytics/dlq-signatures", readOnly, deadLetterSignatures},
+	{"GET", "/api/v1/analytics/system-metrics", readOnly, systemMetrics},
+	{"GET", "/api/v1/analytics/worker-metrics", readOnly, workerMetrics},
+	{"POST", "/api/v1/stats/refresh", adminOnly, refreshStats},
 }

@@ -49,13 +49,13 @@ type server struct {
 	http       fasthttp.Server
 	maxConns   int
 	hostname   string
-	hangups    *hangups
+	hangups    *hangupWatcher
 	metrics    *registry
 	process    processHistory
 	pushes     sharedDeadline // of PushTimeout
 	statements sharedDeadline // of StatementTimeout
 	routes     router
-	slowLines  lineLimit
+	slowLines  logLimiter
 	idPrefix   string // of generated request ids; differs between starts
 	lastID     atomic.Uint64
 }
@@ -66,7 +66,7 @@ func (s *server) start(routes []compiled) (err error) {
 	if s.maxConns, err = connectionLimit(); err != nil {
 		return err
 	}
-	if s.hangups, err = newHangups(); err != nil {
+	if s.hangups, err = newHangupWatcher(); err != nil {
 		return fmt.Errorf("watching for clients that hang up: %w", err)
 	}
 	s.hostname, _ = os.Hostname() //nolint:errcheck // it is only displayed or compared, and may be empty
@@ -81,7 +81,7 @@ func (s *server) start(routes []compiled) (err error) {
 	s.routes = newRouter(routes)
 	s.http = fasthttp.Server{
 		Handler:        s.serve,
-		ErrorHandler:   s.malformed,
+		ErrorHandler:   s.serveMalformed,
 		HeaderReceived: hideBody,
 		Logger:         slog.NewLogLogger(s.log.Handler(), slog.LevelDebug),
 		// Otherwise errors quote the request's headers, including tokens.
@@ -127,15 +127,15 @@ func (s *server) serve(ctx *fasthttp.RequestCtx) {
 		} else if s.closing.Load() {
 			ctx.SetConnectionClose()
 		}
-		r.answered()
+		r.finish()
 		if r.route != nil {
 			a := r.timing(began)
-			s.timed(&a)
-			r.calms(&body)
+			s.observe(&a)
+			r.countStreak(&body)
 		}
 	}()
-	defer r.survive()
-	accepted := r.accepted(body.length, r.findRoute())
+	defer r.recoverPanic()
+	accepted := r.acceptHead(body.length, r.findRoute())
 	var err error
 	if accepted {
 		err = body.read(r.coding)
@@ -147,15 +147,15 @@ func (s *server) serve(ctx *fasthttp.RequestCtx) {
 		began = s.now() // the time that a body takes to arrive is the client's
 	}
 	if err != nil {
-		r.unreadable(err)
+		r.failUnreadable(err)
 	} else if accepted {
 		r.route.handler(r)
 	}
 }
 
-// survive is deferred around handlers: a panic costs its own request an answer, and
+// recoverPanic is deferred around handlers: a panic costs its own request an answer, and
 // no other one.
-func (r *request) survive() {
+func (r *request) recoverPanic() {
 	if reason := recover(); reason != nil {
 		r.server.log.Error("a handler panicked", "request", r.id(), "method", string(r.ctx.Method()),
 			"path", string(r.ctx.URI().PathOriginal()), "reason", reason, "stack", string(debug.Stack()))
@@ -166,10 +166,10 @@ func (r *request) survive() {
 
 // countStreak records whether the fast path could have served this request, which decides
 // when its connection moves to an event loop.
-func (r *request) calms(body *upload) {
+func (r *request) countStreak(body *upload) {
 	if c := underlying(r.ctx.Conn()); c != nil {
 		header := &r.ctx.Request.Header
-		c.countRequest(r.route.express && header.IsHTTP11() && !header.ConnectionClose() &&
-			body.length != chunkedLength && body.length <= expressBytes && !body.expects && r.coding == nil)
+		c.countRequest(r.route.fastPath && header.IsHTTP11() && !header.ConnectionClose() &&
+			body.length != chunkedLength && body.length <= fastPathBytes && !body.expects && r.coding == nil)
 	}
 }

@@ -76,7 +76,7 @@ type Server struct {
 func New(c Config) (*Server, error) {
 	table := routes()
 	for i, r := range table {
-		table[i].handler = withBroker(r.handler, r.level != levelPublic && !servedDuringBoot[r.pattern])
+		table[i].handler = withBroker(r.handler, r.level != public && !servedDuringBoot[r.pattern])
 	}
 	return newServer(c, table)
 }
@@ -137,7 +137,7 @@ func (c *Config) loops() int {
 
 func (s *Server) startLoops(l *listener) error {
 	for range s.loops {
-		loop, err := eventloop.New(newExpress(s.core, l, &s.handed), s.core.http.IdleTimeout)
+		loop, err := eventloop.New(newFastPath(s.core, l, &s.handed), s.core.http.IdleTimeout)
 		if err != nil {
 			return fmt.Errorf("event loop: %w", err)
 		}

@@ -15,13 +15,15 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"queend/broker"
 )
 
-// patience is how long a test waits for what must happen at once.
-const patience = 10 * time.Second
+// testTimeout is how long a test waits for what must happen at once.
+const testTimeout = 10 * time.Second
 
-// house is a server on a real socket.
-type house struct {
+// testServer is a server on a real socket.
+type testServer struct {
 	t      *testing.T
 	server *Server
 	addr   string
@@ -46,14 +48,14 @@ func (l *lockedBuffer) String() string {
 	return l.b.String()
 }
 
-func open(t *testing.T, table []route) *house {
+func open(t *testing.T, table []route) *testServer {
 	t.Helper()
 	return openWith(t, Config{MaxBodyBytes: 1000}, table)
 }
 
-func openWith(t *testing.T, c Config, table []route) *house {
+func openWith(t *testing.T, c Config, table []route) *testServer {
 	t.Helper()
-	h := &house{t: t, served: make(chan error, 1), log: &lockedBuffer{}}
+	h := &testServer{t: t, served: make(chan error, 1), log: &lockedBuffer{}}
 	var err error
 	c.Log = slog.New(slog.NewTextHandler(h.log, nil))
 	h.server, err = newServer(c, table)
@@ -69,8 +71,8 @@ func openWith(t *testing.T, c Config, table []route) *house {
 
 // shutdown ends the server. Every test of a server ends with it, so this is where a
 // leak of the budget of bodies shows.
-func (h *house) shutdown() error {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+func (h *testServer) shutdown() error {
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
 	err := h.server.Shutdown(ctx)
 	if held := h.server.core.bodies.held(); held != 0 {
@@ -88,18 +90,18 @@ func listen(t *testing.T) net.Listener {
 	return ln
 }
 
-func (h *house) dial() net.Conn {
+func (h *testServer) dial() net.Conn {
 	h.t.Helper()
 	c, err := net.Dial("tcp", h.addr)
 	if err != nil {
 		h.t.Fatal(err)
 	}
-	_ = c.SetDeadline(time.Now().Add(patience))
+	_ = c.SetDeadline(time.Now().Add(testTimeout))
 	h.t.Cleanup(func() { c.Close() })
 	return c
 }
 
-type answer struct {
+type response struct {
 	status int
 	header http.Header
 	body   string
@@ -107,16 +109,16 @@ type answer struct {
 }
 
 // exchange sends text as it is and reads one answer.
-func (h *house) exchange(text string) answer {
+func (h *testServer) exchange(text string) response {
 	h.t.Helper()
 	c := h.dial()
 	if _, err := io.WriteString(c, text); err != nil {
 		h.t.Fatal(err)
 	}
-	return readAnswer(h.t, bufio.NewReader(c))
+	return readResponse(h.t, bufio.NewReader(c))
 }
 
-func readAnswer(t *testing.T, from *bufio.Reader) answer {
+func readResponse(t *testing.T, from *bufio.Reader) response {
 	t.Helper()
 	resp, err := http.ReadResponse(from, nil)
 	if err != nil {
@@ -126,15 +128,15 @@ func readAnswer(t *testing.T, from *bufio.Reader) answer {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return answer{resp.StatusCode, resp.Header, string(body), resp.Close}
+	return response{resp.StatusCode, resp.Header, string(body), resp.Close}
 }
 
-func (h *house) get(path string) answer {
+func (h *testServer) get(path string) response {
 	h.t.Helper()
 	return h.exchange("GET " + path + " HTTP/1.1\r\nHost: x\r\n\r\n")
 }
 
-func expectError(t *testing.T, got answer, status int, code string) {
+func expectError(t *testing.T, got response, status int, code string) {
 	t.Helper()
 	var body struct{ Error, Code string }
 	if err := json.Unmarshal([]byte(got.body), &body); err != nil {
@@ -152,7 +154,7 @@ func echo(names ...string) func(*request) {
 		for _, name := range names {
 			values = append(values, r.param(name))
 		}
-		r.json(200, func(dst []byte) []byte {
+		r.writeJSON(200, func(dst []byte) []byte {
 			text, _ := json.Marshal(values)
 			return append(dst, text...)
 		})
@@ -160,7 +162,7 @@ func echo(names ...string) func(*request) {
 }
 
 func TestUnknownRoutesAre404InJSON(t *testing.T) {
-	h := open(t, []route{{"GET", "/status", levelReadOnly, echo()}})
+	h := open(t, []route{{"GET", "/status", readOnly, echo()}})
 	for _, text := range []string{"GET /nowhere", "POST /status", "GET /status/", "GET //status", "GET /", "DELETE /api/v1/x?y=1"} {
 		got := h.exchange(text + " HTTP/1.1\r\nHost: x\r\nContent-Length: 0\r\n\r\n")
 		expectError(t, got, 404, "no_such_route")
@@ -172,8 +174,8 @@ func TestUnknownRoutesAre404InJSON(t *testing.T) {
 
 func TestNamesInThePathAreData(t *testing.T) {
 	h := open(t, []route{
-		{"GET", "/api/v1/pop/queue/:queue", levelReadWrite, echo("queue")},
-		{"GET", "/api/v1/pop/queue/:queue/partition/:partition", levelReadWrite, echo("queue", "partition")},
+		{"GET", "/api/v1/pop/queue/:queue", readWrite, echo("queue")},
+		{"GET", "/api/v1/pop/queue/:queue/partition/:partition", readWrite, echo("queue", "partition")},
 	})
 	for _, row := range []struct {
 		path string
@@ -205,7 +207,7 @@ func TestNamesInThePathAreData(t *testing.T) {
 }
 
 func TestABodyOverTheLimitIs413InJSON(t *testing.T) {
-	h := open(t, []route{{"POST", "/p", levelWriteOnly, func(r *request) { r.noContent() }}})
+	h := open(t, []route{{"POST", "/p", writeOnly, func(r *request) { r.noContent() }}})
 	big := strings.Repeat("x", 200_000)
 	for _, text := range []string{
 		"Content-Length: 200000\r\n\r\n" + big,
@@ -233,10 +235,10 @@ func TestMalformedRequestsAreAnsweredInJSON(t *testing.T) {
 
 // F13: a node that could not write stayed up and answered nothing.
 func TestAPanicIsA500AndLeavesTheServerAlive(t *testing.T) {
-	h := open(t, []route{{"GET", "/panic", levelPublic, func(r *request) {
-		r.json(200, func(dst []byte) []byte { return append(dst, "half"...) })
+	h := open(t, []route{{"GET", "/panic", public, func(r *request) {
+		r.writeJSON(200, func(dst []byte) []byte { return append(dst, "half"...) })
 		panic("seventeen")
-	}}, {"GET", "/fine", levelPublic, func(r *request) { r.noContent() }}})
+	}}, {"GET", "/fine", public, func(r *request) { r.noContent() }}})
 	got := h.get("/panic")
 	if got.status != 500 || got.body != `{"error":"internal error","code":"internal"}` {
 		t.Errorf("%d %s", got.status, got.body)
@@ -250,8 +252,8 @@ func TestAPanicIsA500AndLeavesTheServerAlive(t *testing.T) {
 }
 
 func TestA204HasNeitherBodyNorLength(t *testing.T) {
-	h := open(t, []route{{"GET", "/empty", levelPublic, func(r *request) {
-		r.json(200, func(dst []byte) []byte { return append(dst, "gone"...) })
+	h := open(t, []route{{"GET", "/empty", public, func(r *request) {
+		r.writeJSON(200, func(dst []byte) []byte { return append(dst, "gone"...) })
 		r.noContent("X-Queen-Empty", "timeout")
 	}}})
 	c := h.dial()
@@ -272,9 +274,9 @@ func TestA204HasNeitherBodyNorLength(t *testing.T) {
 }
 
 func TestABodyArrivesAsItIsWhateverItsType(t *testing.T) {
-	h := open(t, []route{{"POST", "/p", levelWriteOnly, func(r *request) {
+	h := open(t, []route{{"POST", "/p", writeOnly, func(r *request) {
 		body := bytes.Clone(r.body())
-		r.json(201, func(dst []byte) []byte { return append(dst, body...) })
+		r.writeJSON(201, func(dst []byte) []byte { return append(dst, body...) })
 	}}})
 	for _, kind := range []string{"application/json", "multipart/form-data; boundary=x", "application/x-www-form-urlencoded", ""} {
 		got := h.exchange("POST /p HTTP/1.1\r\nHost: x\r\nContent-Type: " + kind + "\r\nContent-Length: 7\r\n\r\n{\"a\":1}")
@@ -285,7 +287,7 @@ func TestABodyArrivesAsItIsWhateverItsType(t *testing.T) {
 }
 
 func TestHEADNeverClaims(t *testing.T) {
-	h := open(t, []route{{"GET", "/health", levelPublic, echo()}, {"GET", "/pop", levelReadWrite, echo()}})
+	h := open(t, []route{{"GET", "/health", public, echo()}, {"GET", "/pop", readWrite, echo()}})
 	for path, want := range map[string]string{"/health": "200", "/pop": "404"} {
 		c := h.dial()
 		_, _ = io.WriteString(c, "HEAD "+path+" HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")
@@ -336,7 +338,7 @@ func TestServeEndsHoweverEarlyTheShutdownIs(t *testing.T) {
 
 func TestShutdownLetsParkedRequestsAnswer(t *testing.T) {
 	parked := make(chan struct{})
-	h := open(t, []route{{"GET", "/park", levelReadWrite, func(r *request) {
+	h := open(t, []route{{"GET", "/park", readWrite, func(r *request) {
 		close(parked)
 		<-r.ctx.Done()
 		r.noContent()
@@ -347,7 +349,7 @@ func TestShutdownLetsParkedRequestsAnswer(t *testing.T) {
 	if err := h.shutdown(); err != nil {
 		t.Fatal(err)
 	}
-	if got := readAnswer(t, bufio.NewReader(c)); got.status != 204 || !got.close {
+	if got := readResponse(t, bufio.NewReader(c)); got.status != 204 || !got.close {
 		t.Errorf("%+v", got)
 	}
 	if err := <-h.served; err != nil {
@@ -357,12 +359,12 @@ func TestShutdownLetsParkedRequestsAnswer(t *testing.T) {
 
 func TestAParkedHandlerLearnsThatItsClientHungUp(t *testing.T) {
 	parked, left := make(chan bool, 1), make(chan bool, 1)
-	h := open(t, []route{{"GET", "/park", levelReadWrite, func(r *request) {
-		gone, stop := r.watch()
+	h := open(t, []route{{"GET", "/park", readWrite, func(r *request) {
+		gone, stop := r.watchHangup()
 		defer stop()
-		parked <- r.gone()
+		parked <- r.clientGone()
 		<-gone
-		left <- r.gone()
+		left <- r.clientGone()
 	}}})
 	c := h.dial()
 	_, _ = io.WriteString(c, "GET /park HTTP/1.1\r\nHost: x\r\n\r\n")
@@ -372,5 +374,64 @@ func TestAParkedHandlerLearnsThatItsClientHungUp(t *testing.T) {
 	c.Close()
 	if !<-left {
 		t.Error("not gone after it hung up")
+	}
+}
+
+func TestAConnectionAboveTheLimitGets503InJSON(t *testing.T) {
+	inner := listen(t)
+	m := newRegistry(func() *broker.Broker { return nil }, func() int64 { return 0 })
+	l := newListener(inner, 1, m.countRefusedConnection)
+	defer l.Close()
+	accepted := make(chan net.Conn)
+	go func() {
+		for {
+			c, err := l.Accept()
+			if err != nil {
+				return
+			}
+			accepted <- c
+		}
+	}()
+	dial := func() net.Conn {
+		c, err := net.Dial("tcp", inner.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { c.Close() })
+		return c
+	}
+	dial()
+	first := <-accepted
+	got := readResponse(t, bufio.NewReader(dial()))
+	expectError(t, got, 503, "retry")
+	if got.header.Get("Retry-After") != "1" {
+		t.Errorf("%v", got.header)
+	}
+	first.Close()
+	first.Close() // counts once
+	dial()
+	(<-accepted).Close()
+	page, err := m.scrape()
+	if err != nil {
+		t.Fatal(err)
+	}
+	hasLine(t, strings.Split(string(page), "\n"), `queend_refused_total{operation="connect",reason="retry"} 1`)
+}
+
+// The client sends much more than the socket's buffers hold before it reads.
+func TestAClientStillSendingReadsItsRefusal(t *testing.T) {
+	h := open(t, nil)
+	for range 5 {
+		c := h.dial()
+		const megabytes = 20
+		_, _ = io.WriteString(c, "POST /p HTTP/1.1\r\nHost: x\r\nContent-Length: 20971520\r\n\r\n")
+		chunk := strings.Repeat("x", 1<<20)
+		for range megabytes {
+			if _, err := io.WriteString(c, chunk); err != nil {
+				t.Fatal(err)
+			}
+		}
+		expectError(t, readResponse(t, bufio.NewReader(c)), 413, "too_large")
+		c.Close()
 	}
 }

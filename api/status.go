@@ -10,29 +10,24 @@ import (
 	"queend/broker"
 )
 
-// liveness answers GET /status: it touches nothing.
-func (r *request) liveness() {
-	r.json(fasthttp.StatusOK, func(dst []byte) []byte { return append(dst, `{"status":"ok","engine":"queend"}`...) })
-}
-
 // throughput is one bucket of GET /api/v1/status.
 type throughput struct {
 	At           bucketTime `json:"timestamp"`
 	Ingested     int64      `json:"ingested"`
 	Processed    int64      `json:"processed"`
 	Popped       int64      `json:"popMessages"`
-	IngestedRate two        `json:"ingestedPerSecond"`
-	DoneRate     two        `json:"processedPerSecond"`
-	PoppedRate   two        `json:"popPerSecond"`
+	IngestedRate rounded    `json:"ingestedPerSecond"`
+	DoneRate     rounded    `json:"processedPerSecond"`
+	PoppedRate   rounded    `json:"popPerSecond"`
 	lags
 	AckFailed    int64 `json:"ackFailed"`
 	DeadLetters  int64 `json:"dlqCount"`
 	Empty        int64 `json:"popEmpty"`
 	Transactions int64 `json:"transactions"`
 	// Of the process; null before its start.
-	User     *two `json:"queenCpuUserPct"`
-	System   *two `json:"queenCpuSysPct"`
-	Resident *two `json:"queenRssMb"`
+	User     *rounded `json:"queenCpuUserPct"`
+	System   *rounded `json:"queenCpuSysPct"`
+	Resident *rounded `json:"queenRssMb"`
 }
 
 func (w *window) throughputOf(p *broker.TrafficPoint, process []processPoint) throughput {
@@ -44,8 +39,8 @@ func (w *window) throughputOf(p *broker.TrafficPoint, process []processPoint) th
 	}
 	if i, found := slices.BinarySearchFunc(process, p.At, func(x processPoint, at int64) int { return cmp.Compare(x.at, at) }); found {
 		used := &process[i]
-		out.User, out.System = new(two(used.user.mean()/100)), new(two(used.system.mean()/100))
-		out.Resident = new(two(used.resident.mean() / (1 << 20)))
+		out.User, out.System = new(rounded(used.user.mean()/100)), new(rounded(used.system.mean()/100))
+		out.Resident = new(rounded(used.resident.mean() / (1 << 20)))
 	}
 	return out
 }
@@ -60,8 +55,8 @@ type byOperation[T any] struct {
 // statusMessages are the counts with what led to them.
 type statusMessages struct {
 	counts
-	Requests   byOperation[int64] `json:"requests"`
-	Efficiency byOperation[*two]  `json:"batchEfficiency"` // messages per request
+	Requests   byOperation[int64]    `json:"requests"`
+	Efficiency byOperation[*rounded] `json:"batchEfficiency"` // messages per request
 }
 
 // queueTraffic is a queue with its traffic in the window.
@@ -81,7 +76,7 @@ func (q *queueTotal) traffic() queueTraffic {
 	return queueTraffic{q.Name, q.Namespace, q.Task, t.PushMessages, consumed(t), t.PopMessages, q.Parked, lagsOf(t)}
 }
 
-// statusQueue is a queue in GET /api/v1/status.
+// queueStatus is a queue in GET /api/v1/status.
 type statusQueue struct {
 	ID string `json:"id"`
 	queueTraffic
@@ -119,21 +114,21 @@ type statusPage struct {
 	Age         int            `json:"statsAge"` // figures are taken for the answer
 }
 
-// status answers GET /api/v1/status, the newest bucket first.
-func (r *request) status() {
-	w := r.readWindow(broker.Hour)
-	queues, points, ok := r.readTraffic(&w)
+// statusOverview answers GET /api/v1/status, the newest bucket first.
+func statusOverview(r *request) {
+	w := readWindow(r, broker.Hour)
+	queues, points, ok := readTraffic(r, &w)
 	if !ok {
 		return
 	}
-	ctx, cancel := r.within()
+	ctx, cancel := r.statementContext()
 	defer cancel()
-	rows, err := r.queuesByName(ctx)
+	rows, err := queuesByName(r, ctx)
 	if err != nil {
 		r.refuse(err, "status")
 		return
 	}
-	dead, err := r.summarizeDead(ctx)
+	dead, err := summarizeDeadLetters(r, ctx)
 	if err != nil {
 		r.refuse(err, "status")
 		return
@@ -141,9 +136,9 @@ func (r *request) status() {
 	t := totalOf(points)
 	page := statusPage{
 		TimeRange: w.timeRange(), Minutes: w.minutes, Points: len(points), Throughput: []throughput{}, Queues: []statusQueue{},
-		DeadLetters: dead, Workers: []worker{r.server.worker()}, Errors: statusErrors{AckFailed: t.AckFailed, DeadLetters: dead.Total},
+		DeadLetters: dead, Workers: []worker{currentWorker(r.server)}, Errors: statusErrors{AckFailed: t.AckFailed, DeadLetters: dead.Total},
 	}
-	process := r.server.processIn(&w)
+	process := processIn(r.server, &w)
 	for _, p := range slices.Backward(points) {
 		page.Throughput = append(page.Throughput, w.throughputOf(&p, process))
 	}
@@ -159,16 +154,16 @@ func (r *request) status() {
 	page.Leases.BatchSize, page.Leases.Acked = total.Processing, consumed(&t)
 	page.Messages = statusMessages{
 		countsOf(total), byOperation[int64]{t.PushRequests, popRequests(&t), t.AckRequests},
-		byOperation[*two]{ratio(t.PushMessages, t.PushRequests), ratio(t.PopMessages, popRequests(&t)), ratio(ackMessages(&t), t.AckRequests)},
+		byOperation[*rounded]{ratio(t.PushMessages, t.PushRequests), ratio(t.PopMessages, popRequests(&t)), ratio(ackMessages(&t), t.AckRequests)},
 	}
 	if !r.server.tenancy { // leases are counted for all tenants together
 		page.Leases.Active = new(r.broker.Stats().Leases)
 	}
-	r.answer(fasthttp.StatusOK, page)
+	r.respond(fasthttp.StatusOK, page)
 }
 
 // queuesByName adds up the queues that the parameters choose.
-func (r *request) queuesByName(ctx context.Context) (map[string]*broker.QueueRow, error) {
+func queuesByName(r *request, ctx context.Context) (map[string]*broker.QueueRow, error) {
 	rows, err := r.broker.ListQueues(ctx, r.queueQuery())
 	byName := make(map[string]*broker.QueueRow, len(rows))
 	for i := range rows {
@@ -192,11 +187,11 @@ type analyticsPage struct {
 }
 
 // statusAnalytics answers GET /api/v1/status/analytics.
-func (r *request) statusAnalytics() {
+func statusAnalytics(r *request) {
 	interval := r.query.oneOf("interval", "hour", "minute", "hour", "day")
-	w := r.readWindow(broker.Day)
+	w := readWindow(r, broker.Day)
 	w.minutes = map[string]int64{"minute": 1, "hour": 60, "day": 1440}[interval]
-	_, buckets, ok := r.readTraffic(&w)
+	_, buckets, ok := readTraffic(r, &w)
 	if !ok {
 		return
 	}
@@ -204,7 +199,7 @@ func (r *request) statusAnalytics() {
 	for i := range buckets {
 		points[i] = analyticsPoint{bucketTime(buckets[i].At), buckets[i].PushMessages}
 	}
-	r.answer(fasthttp.StatusOK, analyticsPage{points, interval, instant(w.from), instant(w.to)})
+	r.respond(fasthttp.StatusOK, analyticsPage{points, interval, instant(w.from), instant(w.to)})
 }
 
 // buffersPage is the answer of GET /api/v1/status/buffers.
@@ -216,9 +211,9 @@ type buffersPage struct {
 }
 
 // statusBuffers answers GET /api/v1/status/buffers.
-func (r *request) statusBuffers() {
+func statusBuffers(r *request) {
 	s := r.broker.Stats().Spool
-	r.answer(fasthttp.StatusOK, buffersPage{s.Buffered, s.FailedFiles, s.Healthy, 0})
+	r.respond(fasthttp.StatusOK, buffersPage{s.Buffered, s.FailedFiles, s.Healthy, 0})
 }
 
 // statsRefreshed is the answer of POST /api/v1/stats/refresh.
@@ -228,6 +223,6 @@ type statsRefreshed struct {
 }
 
 // refreshStats answers POST /api/v1/stats/refresh. Figures are always fresh.
-func (r *request) refreshStats() {
-	r.answer(fasthttp.StatusOK, statsRefreshed{true, instant(r.server.now())})
+func refreshStats(r *request) {
+	r.respond(fasthttp.StatusOK, statsRefreshed{true, instant(r.server.now())})
 }

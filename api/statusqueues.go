@@ -46,16 +46,16 @@ type statusQueuesPage struct {
 }
 
 // statusQueues answers GET /api/v1/status/queues.
-func (r *request) statusQueues() {
-	chosen := r.queueQuery()
+func statusQueues(r *request) {
+	filter := r.queueQuery()
 	limit, offset := r.query.page(100, 10000)
 	if r.badQuery() {
 		return
 	}
-	chosen.Page = broker.Page{Offset: offset, Limit: limit}
-	ctx, cancel := r.within()
+	filter.Page = broker.Page{Offset: offset, Limit: limit}
+	ctx, cancel := r.statementContext()
 	defer cancel()
-	found, err := r.broker.ListQueues(ctx, chosen)
+	found, err := r.broker.ListQueues(ctx, filter)
 	if err != nil {
 		r.refuse(err, "status")
 		return
@@ -65,7 +65,7 @@ func (r *request) statusQueues() {
 		q := &found[i]
 		rows[i] = statusQueuesRow{q.ID.String(), q.Name, q.Namespace, q.Task, instant(q.Created), q.Partitions, fiveCountsOf(q.Counts)}
 	}
-	r.answer(fasthttp.StatusOK, statusQueuesPage{rows, pagination{limit, offset}})
+	r.respond(fasthttp.StatusOK, statusQueuesPage{rows, pagination{limit, offset}})
 }
 
 // statusConfig is what of a queue's options its status shows.
@@ -95,9 +95,9 @@ type statusTotals struct {
 	counts
 }
 
-// statusQueue answers GET /api/v1/status/queues/:queue.
-func (r *request) statusQueue() {
-	b, tenant, name, page := r.broker, r.tenant, r.param("queue"), new(r.query.rows())
+// queueStatus answers GET /api/v1/status/queues/:queue.
+func queueStatus(r *request) {
+	b, tenant, name, page := r.broker, r.tenant, r.param("queue"), new(r.query.optionalPage())
 	if !r.query.flag("includePartitions", true) {
 		page = nil
 	}

@@ -17,7 +17,7 @@ import (
 )
 
 // pushWide pushes one message to each of n partitions, named p0 and so on.
-func (h *house) pushWide(queue string, n int) any {
+func (h *testServer) pushWide(queue string, n int) any {
 	h.t.Helper()
 	items := make([]string, n)
 	for i := range items {

@@ -17,9 +17,9 @@ func (q *query) only(names ...string) {
 	for key := range q.args.All() {
 		switch name := string(key); {
 		case !slices.Contains(names, name):
-			q.refuse(fmt.Sprintf("%.64s", name), "not known to this route")
+			q.reject(fmt.Sprintf("%.64s", name), "not known to this route")
 		case len(q.args.PeekMulti(name)) > 1:
-			q.refuse(name, "sent more than once")
+			q.reject(name, "sent more than once")
 		}
 		if q.bad != nil {
 			return
@@ -27,11 +27,11 @@ func (q *query) only(names ...string) {
 	}
 }
 
-// filled refuses each of the named parameters that is sent without a value.
-func (q *query) filled(names ...string) {
+// requireValues refuses each of the named parameters that is sent without a value.
+func (q *query) requireValues(names ...string) {
 	for _, name := range names {
 		if q.has(name) && len(q.args.Peek(name)) == 0 {
-			q.refuse(name, emptyFilter)
+			q.reject(name, emptyFilter)
 		}
 	}
 }
@@ -64,7 +64,7 @@ func (r *request) takesOnly(parameters ...string) bool {
 	if r.query.only(parameters...); r.badQuery() {
 		return false
 	}
-	switch string(bytes.TrimSpace(r.document())) {
+	switch string(bytes.TrimSpace(r.jsonBody())) {
 	case "null", "[]": // how some HTTP clients and PHP write "no body"
 		return true
 	}

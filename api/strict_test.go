@@ -12,7 +12,7 @@ func TestRoutesThatDeleteOrSkipRefuseWhatTheyDoNotKnow(t *testing.T) {
 	popped := h.pop("q", "batch=1&consumerGroup=g&subscriptionMode=all")
 	h.fail(popped, 0, "g", "no stock")
 	lease := fmt.Sprint("/api/v1/lease/", at(t, h.pop("q", "batch=1&consumerGroup=g"), "leaseId"))
-	letter := fmt.Sprint("/api/v1/dlq/", at(t, h.ask(200, "GET", "/api/v1/dlq", ""), "messages", 0, "id"))
+	alphanumeric := fmt.Sprint("/api/v1/dlq/", at(t, h.ask(200, "GET", "/api/v1/dlq", ""), "messages", 0, "id"))
 	address := fmt.Sprint("/api/v1/messages/", at(t, popped, "partitionId"), "/a")
 	const group, seek = "/api/v1/consumer-groups/g", "/api/v1/consumer-groups/g/queues/q/partitions/p/seek"
 
@@ -25,10 +25,10 @@ func TestRoutesThatDeleteOrSkipRefuseWhatTheyDoNotKnow(t *testing.T) {
 		{"limit", "DELETE", "/api/v1/dlq?queue=q&limit=1", ""},
 		{"queue", "DELETE", "/api/v1/dlq?queue=q&queue=other", ""},
 		{"partition", "DELETE", "/api/v1/dlq?queue=q", `{"partition":"other"}`},
-		{"dryRun", "DELETE", letter + "?dryRun=true", ""},
+		{"dryRun", "DELETE", alphanumeric + "?dryRun=true", ""},
 		{"consumerGroup", "DELETE", address + "?consumerGroup=other", ""},
 		{"payload", "POST", address + "/retry", `{"payload":2}`},
-		{"payload", "POST", letter + "/replay", `{"payload":2}`},
+		{"payload", "POST", alphanumeric + "/replay", `{"payload":2}`},
 		{"dry_run", "POST", "/api/v1/dlq/replay", `{"queue":"q","dry_run":true}`},
 		{"dryRun", "POST", "/api/v1/dlq/replay?dryRun=true", `{"queue":"q"}`},
 		{"partition", "POST", "/api/v1/dlq/replay", `{"queue":"q","partition":""}`},

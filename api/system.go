@@ -11,11 +11,11 @@ import (
 
 // failedFiles are records of the spool that were set aside, each a file.
 type failedFiles struct {
-	Count      int64 `json:"count"`
-	TotalBytes int64 `json:"totalBytes"`
-	TotalMB    two   `json:"totalMB"`
-	Failovers  int64 `json:"failoverCount"`
-	QoS0       int64 `json:"qos0Count"` // a class of messages that is not known here: always 0
+	Count      int64   `json:"count"`
+	TotalBytes int64   `json:"totalBytes"`
+	TotalMB    rounded `json:"totalMB"`
+	Failovers  int64   `json:"failoverCount"`
+	QoS0       int64   `json:"qos0Count"` // a class of messages that is not known here: always 0
 }
 
 // bufferStats is the spool in the answer of GET /system/maintenance.
@@ -28,7 +28,7 @@ type bufferStats struct {
 
 func bufferStatsOf(s *broker.MaintenanceStatus) bufferStats {
 	return bufferStats{s.Buffered, s.FailedFiles, s.Healthy, failedFiles{
-		Count: s.FailedFiles, TotalBytes: s.FailedBytes, TotalMB: two(float64(s.FailedBytes) / (1 << 20)), Failovers: s.FailedFiles,
+		Count: s.FailedFiles, TotalBytes: s.FailedBytes, TotalMB: rounded(float64(s.FailedBytes) / (1 << 20)), Failovers: s.FailedFiles,
 	}}
 }
 
@@ -41,21 +41,21 @@ type maintenancePage struct {
 	Stats    bufferStats `json:"bufferStats"`
 }
 
-// maintenance answers GET /api/v1/system/maintenance (docs/rules.md, S10).
-func (r *request) maintenance() {
-	ctx, cancel := r.within()
+// getMaintenance answers GET /api/v1/system/maintenance (docs/rules.md, S10).
+func getMaintenance(r *request) {
+	ctx, cancel := r.statementContext()
 	defer cancel()
 	s, err := r.broker.MaintenanceStatus(ctx)
 	if err != nil {
 		r.refuse(err, "maintenance")
 		return
 	}
-	r.answer(fasthttp.StatusOK, maintenancePage{s.Maintenance, s.PopMaintenance, s.Buffered, s.Healthy, bufferStatsOf(&s)})
+	r.respond(fasthttp.StatusOK, maintenancePage{s.Maintenance, s.PopMaintenance, s.Buffered, s.Healthy, bufferStatsOf(&s)})
 }
 
 // readEnabled reads the body of a switch; ok is false when it has answered
 // with a refusal.
-func (r *request) readEnabled() (on, ok bool) {
+func readEnabled(r *request) (on, ok bool) {
 	err := r.readBody(true, func(key string, v jsonscan.Value) (err error) {
 		if key == "enabled" {
 			on, err = v.Bool()
@@ -85,12 +85,12 @@ type maintenanceSet struct {
 }
 
 // setMaintenance answers POST /api/v1/system/maintenance.
-func (r *request) setMaintenance() {
-	on, ok := r.readEnabled()
+func setMaintenance(r *request) {
+	on, ok := readEnabled(r)
 	if !ok {
 		return
 	}
-	ctx, cancel := r.within()
+	ctx, cancel := r.statementContext()
 	defer cancel()
 	s, err := r.broker.SetMaintenance(ctx, on)
 	if err != nil {
@@ -101,12 +101,12 @@ func (r *request) setMaintenance() {
 	if on {
 		message = "Maintenance mode ENABLED. All PUSHes routing to file buffer."
 	}
-	r.answer(fasthttp.StatusOK, maintenanceSet{s.Maintenance, s.Buffered, s.Healthy, message})
+	r.respond(fasthttp.StatusOK, maintenanceSet{s.Maintenance, s.Buffered, s.Healthy, message})
 }
 
-// popMaintenance answers GET /api/v1/system/maintenance/pop.
-func (r *request) popMaintenance() {
-	ctx, cancel := r.within()
+// getPopMaintenance answers GET /api/v1/system/maintenance/pop.
+func getPopMaintenance(r *request) {
+	ctx, cancel := r.statementContext()
 	defer cancel()
 	s, err := r.broker.MaintenanceStatus(ctx)
 	if err != nil {
@@ -117,16 +117,16 @@ func (r *request) popMaintenance() {
 	if s.PopMaintenance {
 		message = "Pop maintenance mode is ON. All POP operations return empty arrays."
 	}
-	r.answerPopMaintenance(s.PopMaintenance, message)
+	respondPopMaintenance(r, s.PopMaintenance, message)
 }
 
 // setPopMaintenance answers POST /api/v1/system/maintenance/pop.
-func (r *request) setPopMaintenance() {
-	on, ok := r.readEnabled()
+func setPopMaintenance(r *request) {
+	on, ok := readEnabled(r)
 	if !ok {
 		return
 	}
-	ctx, cancel := r.within()
+	ctx, cancel := r.statementContext()
 	defer cancel()
 	s, err := r.broker.SetPopMaintenance(ctx, on)
 	if err != nil {
@@ -137,7 +137,7 @@ func (r *request) setPopMaintenance() {
 	if on {
 		message = "Pop maintenance mode ENABLED. All POP operations will return empty arrays."
 	}
-	r.answerPopMaintenance(s.PopMaintenance, message)
+	respondPopMaintenance(r, s.PopMaintenance, message)
 }
 
 // popMaintenancePage is the answer of GET and POST …/maintenance/pop.
@@ -146,8 +146,8 @@ type popMaintenancePage struct {
 	Message string `json:"message"`
 }
 
-func (r *request) answerPopMaintenance(on bool, message string) {
-	r.answer(fasthttp.StatusOK, popMaintenancePage{on, message})
+func respondPopMaintenance(r *request, on bool, message string) {
+	r.respond(fasthttp.StatusOK, popMaintenancePage{on, message})
 }
 
 // sharedStatePage is the answer of GET /api/v1/system/shared-state.
@@ -160,13 +160,13 @@ type sharedStatePage struct {
 
 // sharedState answers GET /api/v1/system/shared-state: a single node shares
 // nothing.
-func (r *request) sharedState() {
-	ctx, cancel := r.within()
+func sharedState(r *request) {
+	ctx, cancel := r.statementContext()
 	defer cancel()
 	s, err := r.broker.MaintenanceStatus(ctx)
 	if err != nil {
 		r.refuse(err, "shared state")
 		return
 	}
-	r.answer(fasthttp.StatusOK, sharedStatePage{false, "single_node_segments_broker", s.Maintenance, s.PopMaintenance})
+	r.respond(fasthttp.StatusOK, sharedStatePage{false, "single_node_segments_broker", s.Maintenance, s.PopMaintenance})
 }

@@ -3,7 +3,6 @@ package api
 import (
 	"context"
 	"errors"
-	"fmt"
 	"strconv"
 
 	"github.com/valyala/fasthttp"
@@ -14,7 +13,7 @@ import (
 
 // recordTrace answers POST /api/v1/traces (docs/rules.md, S8). The message
 // need not exist.
-func (r *request) recordTrace() {
+func recordTrace(r *request) {
 	var e broker.TraceEntry
 	err := r.readBody(true, func(key string, v jsonscan.Value) error {
 		switch key {
@@ -44,24 +43,16 @@ func (r *request) recordTrace() {
 		r.badRequest("data is required")
 		return
 	}
-	ctx, cancel := r.within()
+	ctx, cancel := r.statementContext()
 	defer cancel()
 	id, err := r.broker.RecordTrace(ctx, r.tenant, e)
 	if err != nil {
 		r.refuse(err, "trace")
 		return
 	}
-	r.json(fasthttp.StatusCreated, func(dst []byte) []byte {
+	r.writeJSON(fasthttp.StatusCreated, func(dst []byte) []byte {
 		return append(appendID(append(dst, `{"success":true`...), "traceId", id), '}')
 	})
-}
-
-// readPlainText reads text that is no name: it may hold anything.
-func readPlainText(key string, v jsonscan.Value, into *string) (err error) {
-	if *into, err = v.String(); err != nil {
-		return fmt.Errorf("%s is %w", key, err)
-	}
-	return nil
 }
 
 // readTraceNames reads a name or an array of names. A number, such as an order id, is a
@@ -93,9 +84,9 @@ func readTraceNames(v jsonscan.Value, names *[]string) error {
 	})
 }
 
-// traces answers GET /api/v1/traces/:pid/:txn.
-func (r *request) traces() {
-	b, tenant, pid, txn, page := r.broker, r.tenant, r.param("pid"), r.param("txn"), r.query.rows()
+// listTraces answers GET /api/v1/traces/:pid/:txn.
+func listTraces(r *request) {
+	b, tenant, pid, txn, page := r.broker, r.tenant, r.param("pid"), r.param("txn"), r.query.optionalPage()
 	if r.badQuery() {
 		return
 	}
@@ -124,7 +115,7 @@ func appendTrace(dst []byte, t *broker.Trace) []byte {
 }
 
 // tracesByName answers GET /api/v1/traces/by-name/:name.
-func (r *request) tracesByName() {
+func tracesByName(r *request) {
 	limit, offset := r.query.page(100, 10000)
 	if r.badQuery() {
 		return
@@ -159,19 +150,19 @@ func appendPage(dst []byte, total, limit, offset int) []byte {
 }
 
 // traceNames answers GET /api/v1/traces/names.
-func (r *request) traceNames() {
+func traceNames(r *request) {
 	limit, offset := r.query.page(50, 10000)
 	if r.badQuery() {
 		return
 	}
-	ctx, cancel := r.within()
+	ctx, cancel := r.statementContext()
 	defer cancel()
 	page, err := r.broker.TraceNames(ctx, r.tenant, limit, offset)
 	if err != nil {
 		r.refuse(err, "trace names")
 		return
 	}
-	r.json(fasthttp.StatusOK, func(dst []byte) []byte {
+	r.writeJSON(fasthttp.StatusOK, func(dst []byte) []byte {
 		dst = append(dst, `{"trace_names":`...)
 		dst = appendList(dst, len(page.Names), func(dst []byte, i int) []byte {
 			n := &page.Names[i]

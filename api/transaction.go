@@ -13,9 +13,9 @@ import (
 	"queend/broker"
 )
 
-// riders are parts of a transaction that this broker does not have. A body
+// unsupportedParts are parts of a transaction that this broker does not have. A body
 // that carries one is refused, never carried out in part (docs/rules.md, S17).
-var riders = map[string]bool{"kv": true, "timers": true, "positions": true}
+var unsupportedParts = map[string]bool{"kv": true, "timers": true, "positions": true}
 
 // transactionBody is a transaction as read.
 type transactionBody struct {
@@ -27,16 +27,16 @@ type transactionBody struct {
 var errOperations = errors.New("operations must be an array")
 
 // transaction answers POST /api/v1/transaction (docs/rules.md, S4).
-func (r *request) transaction() {
-	room, ok := r.server.bodies.unpack(r.document())
-	defer room.release()
+func transaction(r *request) {
+	reserved, ok := r.server.bodies.reserveItems(r.jsonBody())
+	defer reserved.release()
 	if !ok {
-		tooMany(r)
+		overBudget(r)
 		return
 	}
-	body, err := decodeTransaction(r.document())
+	body, err := decodeTransaction(r.jsonBody())
 	if err != nil {
-		r.badTransaction(err)
+		badTransaction(r, err)
 		return
 	}
 	ctx := r.server.statements.from(time.Now())
@@ -45,13 +45,13 @@ func (r *request) transaction() {
 		r.refuse(err, "transaction")
 		return
 	}
-	if r.streams(len(out.Results)) {
-		r.answerItems(200, `{"transactionId":"`+out.ID.String()+`","success":true,"results":`, "}", len(out.Results),
+	if shouldStream(r, len(out.Results)) {
+		streamResults(r, 200, `{"transactionId":"`+out.ID.String()+`","success":true,"results":`, "}", len(out.Results),
 			func(i int) *[]byte { return &out.Results[i].TxnID },
 			func(dst []byte, i int) []byte { return appendTxnResult(dst, i, &out.Results[i]) })
 		return
 	}
-	r.json(200, func(dst []byte) []byte { return appendTransaction(dst, &out) })
+	r.writeJSON(200, func(dst []byte) []byte { return appendTransaction(dst, &out) })
 }
 
 // noQueueError is an inline push without a queue, which rolls back (section
@@ -61,13 +61,13 @@ type noQueueError struct{ error }
 func (e noQueueError) Unwrap() error { return e.error }
 
 // badTransaction answers in the shape of a transaction that nothing was done.
-func (r *request) badTransaction(err error) {
+func badTransaction(r *request, err error) {
 	status := fasthttp.StatusBadRequest
 	if errors.As(err, new(noQueueError)) {
 		status = fasthttp.StatusOK
 	}
 	r.code = bodyErrorCode(err, "bad_request")
-	r.json(status, func(dst []byte) []byte {
+	r.writeJSON(status, func(dst []byte) []byte {
 		dst = append(dst, `{"transactionId":"`...)
 		dst = append(r.broker.NewID().Append(dst), '"')
 		dst = append(dst, `,"success":false,"reason":"bad_request"`...)
@@ -131,8 +131,8 @@ func decodeTransaction(body []byte) (transactionBody, error) {
 		case name == "requiredLeases":
 			t.required, err = requiredIDs(&s, name)
 			return err
-		case riders[name]:
-			return refuseRider(&s, name)
+		case unsupportedParts[name]:
+			return rejectUnsupported(&s, name)
 		}
 		return nil
 	})
@@ -145,8 +145,8 @@ func decodeTransaction(body []byte) (transactionBody, error) {
 	return t, err
 }
 
-// refuseRider accepts an absent or empty rider and refuses any other.
-func refuseRider(s *jsonscan.Scanner, name string) error {
+// rejectUnsupported accepts an absent or empty rider and refuses any other.
+func rejectUnsupported(s *jsonscan.Scanner, name string) error {
 	v, err := s.Value()
 	if err != nil || v.Kind == jsonscan.Null {
 		return err
@@ -172,7 +172,7 @@ func (t *transactionBody) readOperations(s *jsonscan.Scanner) error {
 			return err
 		}
 		if err := t.addOperation(v); err != nil {
-			return within(fmt.Sprintf("operations[%d]", i), err)
+			return errorIn(fmt.Sprintf("operations[%d]", i), err)
 		}
 		return nil
 	})
@@ -224,7 +224,7 @@ func (t *transactionBody) addPush(v jsonscan.Value) error {
 			}
 			item, err := decodeItem(&s, transactionItemFields, before)
 			if err != nil {
-				return within(fmt.Sprintf(".items[%d]", i), err)
+				return errorIn(fmt.Sprintf(".items[%d]", i), err)
 			}
 			before = &item
 			return t.add(broker.TxnOp{Push: &item})
@@ -265,4 +265,31 @@ func (t *transactionBody) add(op broker.TxnOp) error {
 	}
 	t.ops = append(t.ops, op)
 	return nil
+}
+
+// requiredIDs reads an array of strings.
+func requiredIDs(s *jsonscan.Scanner, field string) ([]string, error) {
+	if s.Kind() == jsonscan.Null {
+		return nil, nil
+	}
+	if s.Kind() != jsonscan.Array {
+		return nil, fmt.Errorf("%s must be an array of strings", field)
+	}
+	var ids []string
+	err := s.Array(func(i int) error {
+		if i == maxItems {
+			return errTooManyItems
+		}
+		v, err := s.Value()
+		if err != nil {
+			return err
+		}
+		text, err := v.String()
+		if err != nil {
+			return fmt.Errorf("%s[%d] is %w", field, i, err)
+		}
+		ids = append(ids, text)
+		return nil
+	})
+	return ids, err
 }

@@ -19,13 +19,13 @@ import (
 // conn.Read) and is told that there is no body (see hideBody), and the handler reads the
 // body from the connection once it has accepted the head.
 type upload struct {
-	bodies  *bodies
-	ctx     *fasthttp.RequestCtx
-	length  int    // announced, or chunkedLength
-	expects bool   // the client waits for 100 Continue
-	room    *share // nil while the body is small
-	refused bool   // for its head; the body is dropped
-	kept    int    // bytes that are held beside the buffer being filled
+	bodies   *bodies
+	ctx      *fasthttp.RequestCtx
+	length   int    // announced, or chunkedLength
+	expects  bool   // the client waits for 100 Continue
+	share    *share // nil while the body is small
+	rejected bool   // for its head; the body is dropped
+	kept     int    // bytes that are held beside the buffer being filled
 }
 
 // chunkedLength is what fasthttp gives as the length of a body in chunks.
@@ -62,7 +62,7 @@ func (b *bodies) newUpload(ctx *fasthttp.RequestCtx) upload {
 	return u
 }
 
-var errNoRoom = errors.New("no room for the body")
+var errOverBudget = errors.New("no room for the body")
 
 // pooledBody is the largest buffer that goes back to fasthttp's pool.
 const pooledBody = 1 << 20
@@ -78,16 +78,16 @@ func (u *upload) read(with *coding) error {
 			return err
 		}
 	}
-	most := u.length
-	if most == chunkedLength {
-		most = u.bodies.most
+	limit := u.length
+	if limit == chunkedLength {
+		limit = u.bodies.maxBytes
 	}
 	body := u.ctx.Request.SwapBody(nil)[:0]
 	if cap(body) > smallBody && (cap(body) > 2*u.length || u.length > pooledBody) {
 		body = nil // a large buffer from the pool is only for a body of about its size
 	}
 	err := u.consume(func(from io.Reader) (err error) {
-		body, err = u.fill(body, from, most)
+		body, err = u.fill(body, from, limit)
 		return err
 	})
 	if err == nil && with != nil {
@@ -107,17 +107,17 @@ func (u *upload) read(with *coding) error {
 // memory for it. Many clients read no answer before they have sent everything. It
 // reports whether the connection can be used for another request.
 func (u *upload) skip() bool {
-	most := u.bodies.most
+	limit := u.bodies.maxBytes
 	if u.length == 0 {
 		return true
 	}
-	if u.expects || u.length > most {
+	if u.expects || u.length > limit {
 		return false
 	}
-	u.refused = true
+	u.rejected = true
 	return u.consume(func(from io.Reader) error {
-		n, err := io.Copy(io.Discard, io.LimitReader(from, int64(most)+1))
-		if n > int64(most) {
+		n, err := io.Copy(io.Discard, io.LimitReader(from, int64(limit)+1))
+		if n > int64(limit) {
 			return fasthttp.ErrBodyTooLarge
 		}
 		return err
@@ -127,8 +127,8 @@ func (u *upload) skip() bool {
 // consume gives the body to use, which must read it to its end or fail.
 func (u *upload) consume(use func(from io.Reader) error) error {
 	c := underlying(u.ctx.Conn())
-	wire := &bodyReader{c: c, of: u, waited: c.paused}
-	c.paused = 0
+	wire := &bodyReader{c: c, upload: u, waited: c.loopWait}
+	c.loopWait = 0
 	if u.length != chunkedLength {
 		body := io.LimitedReader{R: wire, N: int64(u.length)}
 		return use(&body)
@@ -138,7 +138,7 @@ func (u *upload) consume(use func(from io.Reader) error) error {
 	buffered := bufio.NewReaderSize(wire, readBufferBytes)
 	var chunks fasthttp.Request
 	chunks.Header.SetContentLength(chunkedLength)
-	if err := chunks.ContinueReadBodyStream(buffered, u.bodies.most, false); err != nil {
+	if err := chunks.ContinueReadBodyStream(buffered, u.bodies.maxBytes, false); err != nil {
 		return err
 	}
 	if err := use(chunks.BodyStream()); err != nil {
@@ -151,7 +151,7 @@ func (u *upload) consume(use func(from io.Reader) error) error {
 
 // fill reads from to its end into buffer, which it doubles as needed, and charges the
 // request for each size before it is allocated. More than most bytes are an error.
-func (u *upload) fill(buffer []byte, from io.Reader, most int) ([]byte, error) {
+func (u *upload) fill(buffer []byte, from io.Reader, limit int) ([]byte, error) {
 	large := u.length > largeBody
 	if err := u.charge(cap(buffer), large); err != nil {
 		return nil, err
@@ -159,8 +159,8 @@ func (u *upload) fill(buffer []byte, from io.Reader, most int) ([]byte, error) {
 	for {
 		if len(buffer) == cap(buffer) {
 			size := max(2*cap(buffer), smallBody)
-			if size >= most || large && most == u.length && 2*size >= most { // the last doubling would be garbage at once
-				size = most + 1 // the last read finds the end, or that there is too much
+			if size >= limit || large && limit == u.length && 2*size >= limit { // the last doubling would be garbage at once
+				size = limit + 1 // the last read finds the end, or that there is too much
 			}
 			if err := u.charge(size, large || len(buffer) >= largeBody); err != nil {
 				return nil, err
@@ -170,7 +170,7 @@ func (u *upload) fill(buffer []byte, from io.Reader, most int) ([]byte, error) {
 		n, err := from.Read(buffer[len(buffer):cap(buffer)])
 		buffer = buffer[:len(buffer)+n]
 		switch {
-		case len(buffer) > most:
+		case len(buffer) > limit:
 			return nil, fasthttp.ErrBodyTooLarge
 		case err == io.EOF:
 			return buffer, nil
@@ -185,18 +185,18 @@ func (u *upload) fill(buffer []byte, from io.Reader, most int) ([]byte, error) {
 func (u *upload) charge(size int, large bool) error {
 	b := u.bodies
 	total := int64(u.kept + size)
-	before := u.room
+	before := u.share
 	switch {
 	case before == nil && total <= smallBody+1:
 		return nil
-	case large && (before == nil || before.of != &b.large):
+	case large && (before == nil || before.budget != &b.large):
 		defer before.release()
-		u.room = &share{of: &b.large}
+		u.share = &share{budget: &b.large}
 	case before == nil:
-		u.room = &share{of: &b.other}
+		u.share = &share{budget: &b.other}
 	}
-	if !b.resize(u.room, total) {
-		return errNoRoom
+	if !b.resize(u.share, total) {
+		return errOverBudget
 	}
 	return nil
 }
@@ -204,7 +204,7 @@ func (u *upload) charge(size int, large bool) error {
 // release drops the body and gives its room back.
 func (u *upload) release() {
 	u.ctx.Request.ResetBody()
-	u.room.release()
+	u.share.release()
 }
 
 // chargedProgress is what an upload that holds room must bring within each read
@@ -213,15 +213,15 @@ const chargedProgress = 4 << 10
 
 // progressed reports whether so many bytes earn the upload another read time-out.
 func (u *upload) progressed(bytes int) bool {
-	return !u.refused && (u.room == nil || bytes >= chargedProgress)
+	return !u.rejected && (u.share == nil || bytes >= chargedProgress)
 }
 
 // bodyReader reads what follows a head. A body may take any time, as long as it makes
 // progress. The reader is not asked for more than the request has announced, so the end
 // of the connection is always unexpected.
 type bodyReader struct {
-	c  *conn
-	of *upload
+	c      *conn
+	upload *upload
 
 	// Since the last progress. Time spent waiting for room is not the client's.
 	waited  time.Duration
@@ -234,11 +234,11 @@ func (r *bodyReader) Read(b []byte) (int, error) {
 		return n, nil
 	}
 	began := time.Now()
-	if err := r.c.SetReadDeadline(began.Add(r.of.bodies.readTimeout - r.waited)); err != nil {
+	if err := r.c.SetReadDeadline(began.Add(r.upload.bodies.readTimeout - r.waited)); err != nil {
 		return 0, err
 	}
 	n, err := r.c.Conn.Read(b)
-	if r.arrived += n; r.of.progressed(r.arrived) {
+	if r.arrived += n; r.upload.progressed(r.arrived) {
 		r.waited, r.arrived = 0, 0
 	} else {
 		r.waited += time.Since(began)

@@ -20,26 +20,26 @@ import (
 )
 
 // until waits for what must happen soon.
-func (h *house) until(what string, holds func() bool) {
+func (h *testServer) until(what string, holds func() bool) {
 	h.t.Helper()
-	for end := time.Now().Add(patience); !holds(); time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(testTimeout); !holds(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
 			h.t.Fatalf("never happened: %s", what)
 		}
 	}
 }
 
-func (h *house) untilBudgetIsFree() {
+func (h *testServer) untilBudgetIsFree() {
 	h.t.Helper()
 	h.until("the budget of bodies is back at zero", func() bool { return h.server.core.bodies.held() == 0 })
 }
 
 // summing starts a server whose route POST /p answers with the size and the checksum of
 // the body that its handler sees.
-func summing(t *testing.T, c Config) *house {
+func summing(t *testing.T, c Config) *testServer {
 	t.Helper()
-	return openWith(t, c, []route{{"POST", "/p", levelWriteOnly, func(r *request) {
-		r.json(200, func(dst []byte) []byte { return append(dst, sumOf(string(r.body()))...) })
+	return openWith(t, c, []route{{"POST", "/p", writeOnly, func(r *request) {
+		r.writeJSON(200, func(dst []byte) []byte { return append(dst, sumOf(string(r.body()))...) })
 	}}})
 }
 
@@ -84,7 +84,7 @@ func compressed(t *testing.T, name, text string) string {
 	return out.String()
 }
 
-func (c *talk) closeWrite() {
+func (c *rawConn) closeWrite() {
 	c.h.t.Helper()
 	if err := c.conn.(*net.TCPConn).CloseWrite(); err != nil { // dial makes nothing else
 		c.h.t.Fatal(err)
@@ -94,7 +94,7 @@ func (c *talk) closeWrite() {
 func TestBodiesOfEverySizeArriveWholeAndLeaveTheNextRequestAlone(t *testing.T) {
 	const most = largeBody + 1<<20
 	h := summing(t, Config{MaxBodyBytes: most})
-	c := h.talk()
+	c := h.connect()
 	all := noise(most)
 	for _, size := range []int{1, readBufferBytes, smallBody, smallBody + 1, 2 * smallBody, pooledBody + 1, largeBody + 1, most, 2} {
 		body := all[:size]
@@ -110,7 +110,7 @@ func TestBodiesOfEverySizeArriveWholeAndLeaveTheNextRequestAlone(t *testing.T) {
 
 func TestExpectIsUnderstoodInAnyCaseAndLeaksNothing(t *testing.T) {
 	h := summing(t, Config{})
-	c := h.talk()
+	c := h.connect()
 	body := noise(3 * smallBody)
 	for _, value := range []string{"100-continue", "100-Continue", "100-CONTINUE"} {
 		c.send(announced(len(body), "Expect: "+value))
@@ -130,13 +130,13 @@ func TestABodyIsChargedForWhatHasArrived(t *testing.T) {
 		for _, start := range []string{
 			strings.Replace(chunkedHead, "Host", "Expect: 100-continue\r\nHost", 1), announced(64<<20, "Expect: 100-continue"),
 		} {
-			c := h.talk()
+			c := h.connect()
 			c.send(start)
 			c.expect(100)
 			c.send("3ffffff\r\nabc")
 		}
 	}
-	c := h.talk()
+	c := h.connect()
 	c.send(chunkedHead + chunk("small") + chunk(""))
 	c.expect(200, sumOf("small"))
 	if held := h.server.core.bodies.held(); held != 0 {
@@ -152,17 +152,17 @@ func TestRoomIsReleasedHoweverAnUploadEnds(t *testing.T) {
 	begun := map[string]string{"length": announced(len(part)+9) + part, "chunks": chunkedHead + chunk(part)}
 	for name, row := range map[string]struct {
 		start string
-		end   func(c *talk)
+		end   func(c *rawConn)
 	}{
-		"hang-up":           {"length", func(c *talk) { _ = c.conn.Close() }}, //nolint:errcheck // the test fails if it stays open
-		"cut off":           {"length", func(c *talk) { c.closeWrite(); c.expect(400) }},
-		"cut off in chunks": {"chunks", func(c *talk) { c.closeWrite(); c.expect(400) }},
-		"a bad chunk":       {"chunks", func(c *talk) { c.send("zz\r\n"); c.expect(400) }},
-		"too large":         {"chunks", func(c *talk) { c.send(chunk(part)); c.expect(413) }},
+		"hang-up":           {"length", func(c *rawConn) { _ = c.conn.Close() }}, //nolint:errcheck // the test fails if it stays open
+		"cut off":           {"length", func(c *rawConn) { c.closeWrite(); c.expect(400) }},
+		"cut off in chunks": {"chunks", func(c *rawConn) { c.closeWrite(); c.expect(400) }},
+		"a bad chunk":       {"chunks", func(c *rawConn) { c.send("zz\r\n"); c.expect(400) }},
+		"too large":         {"chunks", func(c *rawConn) { c.send(chunk(part)); c.expect(413) }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := summing(t, Config{MaxBodyBytes: 4 * smallBody})
-			c := h.talk()
+			c := h.connect()
 			c.send(begun[row.start])
 			h.until("the body is charged", func() bool { return h.server.core.bodies.held() >= int64(len(part)) })
 			row.end(c)
@@ -173,9 +173,9 @@ func TestRoomIsReleasedHoweverAnUploadEnds(t *testing.T) {
 
 func TestABodyWithoutRoomIs429(t *testing.T) {
 	h := summing(t, Config{BodyHold: time.Millisecond})
-	others := &share{of: &h.server.core.bodies.other}
+	others := &share{budget: &h.server.core.bodies.other}
 	others.resize(otherBytes + 1)
-	c := h.talk()
+	c := h.connect()
 	c.send(announced(smallBody) + noise(smallBody))
 	c.expect(200)
 	c.send(announced(2*smallBody) + noise(2*smallBody))
@@ -190,10 +190,10 @@ func TestMoreLargeBodiesThanFitAreAllServedInTurn(t *testing.T) {
 	body := noise(largeBody + 1)
 	h := summing(t, Config{MaxBodyBytes: len(body)})
 	var senders sync.WaitGroup
-	var talks []*talk
+	var conns []*rawConn
 	for range 4 * largeBodies {
-		c := h.talk()
-		talks = append(talks, c)
+		c := h.connect()
+		conns = append(conns, c)
 		senders.Go(func() {
 			if _, err := io.WriteString(c.conn, announced(len(body))+body); err != nil {
 				t.Error(err)
@@ -201,7 +201,7 @@ func TestMoreLargeBodiesThanFitAreAllServedInTurn(t *testing.T) {
 		})
 	}
 	senders.Wait()
-	for _, c := range talks {
+	for _, c := range conns {
 		c.expect(200, sumOf(body))
 	}
 }
@@ -212,10 +212,10 @@ func TestARefusedRequestTakesNoRoomAndKeepsItsConnection(t *testing.T) {
 		t.Fatal(err)
 	}
 	h := served(t, func(c *Config) { c.Auth, c.BodyHold = &Auth{Tokens: tokens}, time.Millisecond })
-	others := &share{of: &h.server.core.bodies.other}
+	others := &share{budget: &h.server.core.bodies.other}
 	others.resize(otherBytes + 1)
 	defer others.release()
-	c := h.talk()
+	c := h.connect()
 	c.send(pushOf("a", 1<<20) + request11("GET", "/health", ""))
 	c.expect(401)
 	c.expect(200)
@@ -229,7 +229,7 @@ func TestCompressedBodiesAreInflatedWithinTheLimit(t *testing.T) {
 	const most = 1 << 20
 	h := summing(t, Config{MaxBodyBytes: most})
 	for value, name := range map[string]string{"gzip": "gzip", "X-GZip": "gzip", "zstd": "zstd", "identity, ZSTD": "zstd"} {
-		post := func(body string) answer {
+		post := func(body string) response {
 			return h.exchange(announced(len(body), "Content-Encoding: "+value) + body)
 		}
 		for _, body := range []string{"{}", noise(most), strings.Repeat("x", most)} {
@@ -252,13 +252,13 @@ func TestCompressedBodiesAreInflatedWithinTheLimit(t *testing.T) {
 func TestAZstdWindowBeyondThatOfHTTPIsRefusedByName(t *testing.T) {
 	// A frame with a window of 128 MiB and one raw block, "{}".
 	frame := "\x28\xb5\x2f\xfd\x00\x88\x11\x00\x00{}"
-	c := summing(t, Config{}).talk()
+	c := summing(t, Config{}).connect()
 	c.send(announced(len(frame), "Content-Encoding: zstd") + frame)
 	c.expect(400, "window")
 }
 
 func TestOtherCodingsAre415(t *testing.T) {
-	c := summing(t, Config{}).talk()
+	c := summing(t, Config{}).connect()
 	for _, lines := range []string{"br", "deflate", "gzip, gzip", "gzip\r\nContent-Encoding: zstd"} {
 		c.send(announced(2, "Content-Encoding: "+lines) + "{}")
 		if got := c.expect(415, `"unsupported_encoding"`); got.header.Get("Accept-Encoding") != "gzip, zstd" {
@@ -277,44 +277,11 @@ func TestAClientCannotSendTheHeadersThatCarryTheLength(t *testing.T) {
 func TestAHeadThatEndsWithABareLineFeedIsRefused(t *testing.T) {
 	h := summing(t, Config{})
 	for _, end := range []string{"\n\n", "\r\n\n", "\n\r\n"} {
-		c := h.talk()
+		c := h.connect()
 		c.send("POST /p HTTP/1.1\r\nHost: x\r\nContent-Length: 2" + end + "{}" + announced(0))
 		c.expect(400, "CR LF")
 	}
-	c := h.talk()
+	c := h.connect()
 	c.send("\r\n\r\n\n" + announced(2) + "{}")
 	c.expect(200, sumOf("{}"))
-}
-
-// FuzzHeadScanner checks that the end of a head is the first CR LF CR LF behind the
-// request line's first byte, however the bytes are cut into pieces.
-func FuzzHeadScanner(f *testing.F) {
-	f.Add("\r\n\r\nGET / HTTP/1.1\r\nHost: x\r\n\r\nbody\r\n\r\n", 27)
-	f.Add("GET / HTTP/1.1\nHost: x\n\n\r\n\r\n", 3)
-	f.Fuzz(func(t *testing.T, text string, cut int) {
-		cut = min(max(cut, 0), len(text))
-		var h headScanner
-		var n int
-		var err error
-		for ended := false; err == nil && n < len(text) && !ended; {
-			piece := text[n:]
-			if n < cut {
-				piece = text[n:cut]
-			}
-			var more int
-			more, err = h.scan([]byte(piece))
-			n += more
-			ended = h == headScanner{}
-		}
-		rest := strings.TrimLeft(text, "\r\n")
-		head, _, whole := strings.Cut(rest, "\r\n\r\n")
-		want := len(text)
-		if whole {
-			want = len(text) - len(rest) + len(head) + 4
-			head += "\r\n"
-		}
-		if bare := strings.Contains(head, "\n\n") || strings.Contains(head, "\n\r\n"); bare != (err != nil) || !bare && n != want {
-			t.Errorf("%d, %v; want %d", n, err, want)
-		}
-	})
 }

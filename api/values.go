@@ -92,3 +92,11 @@ func readTime(key string, v jsonscan.Value, into *int64) error {
 	*into = at
 	return nil
 }
+
+// readPlainText reads text that is no name: it may hold anything.
+func readPlainText(key string, v jsonscan.Value, into *string) (err error) {
+	if *into, err = v.String(); err != nil {
+		return fmt.Errorf("%s is %w", key, err)
+	}
+	return nil
+}

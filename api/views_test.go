@@ -10,7 +10,7 @@ import (
 )
 
 // servedWithClock is served with a clock that moves only when later is called.
-func servedWithClock(t *testing.T) (h *house, later func(micros int64)) {
+func servedWithClock(t *testing.T) (h *testServer, later func(micros int64)) {
 	var now atomic.Int64
 	now.Store(time.Date(2026, 1, 31, 9, 30, 10, 0, time.UTC).UnixMicro())
 	return servedAt(t, now.Load, func(c *Config) { c.Now = now.Load }), func(micros int64) { now.Add(micros) }

@@ -37,7 +37,7 @@ var widths = []struct{ window, minutes int64 }{
 }
 
 // readWindow reads from and to; span is how far back from is when absent.
-func (r *request) readWindow(span int64) window {
+func readWindow(r *request, span int64) window {
 	w := window{to: r.query.time("to", r.server.now())}
 	w.from = r.query.time("from", w.to-span)
 	for _, one := range widths {
@@ -54,28 +54,30 @@ func (w *window) timeRange() timeRange { return timeRange{instant(w.from), insta
 func (w *window) step() int64 { return w.minutes * broker.Minute }
 
 // perSecond is the mean rate of a count in one bucket.
-func (w *window) perSecond(count int64) two { return two(float64(count) / float64(w.minutes*60)) }
+func (w *window) perSecond(count int64) rounded {
+	return rounded(float64(count) / float64(w.minutes*60))
+}
 
 // start is the beginning of the first bucket.
 func (w *window) start() int64 { return w.from - w.from%w.step() }
 
 // trafficQuery asks for the traffic of the queues that the parameters choose, in the
 // buckets of the window.
-func (r *request) trafficQuery(w *window) broker.TrafficQuery {
+func trafficQuery(r *request, w *window) broker.TrafficQuery {
 	c := r.queueQuery()
 	return broker.TrafficQuery{Tenant: c.Tenant, Queue: c.Queue, Namespace: c.Namespace, Task: c.Task, From: w.start(), To: w.to, Step: w.step()}
 }
 
 // scanTraffic checks the parameters and shows visit the traffic of each queue they choose.
 // It returns false when it has answered with a failure.
-func (r *request) scanTraffic(w *window, visit func(*broker.QueueSeries)) bool {
-	chosen := r.trafficQuery(w)
+func scanTraffic(r *request, w *window, visit func(*broker.QueueSeries)) bool {
+	filter := trafficQuery(r, w)
 	if r.badQuery() {
 		return false
 	}
-	ctx, cancel := r.within()
+	ctx, cancel := r.statementContext()
 	defer cancel()
-	err := r.broker.ScanTraffic(ctx, chosen, func(q *broker.QueueSeries) error {
+	err := r.broker.ScanTraffic(ctx, filter, func(q *broker.QueueSeries) error {
 		visit(q)
 		return nil
 	})
@@ -93,9 +95,9 @@ type queueTotal struct {
 
 // readTraffic is scanTraffic added up in both directions: by queue, and by bucket with
 // the oldest first.
-func (r *request) readTraffic(w *window) (queues []queueTotal, points []broker.TrafficPoint, ok bool) {
+func readTraffic(r *request, w *window) (queues []queueTotal, points []broker.TrafficPoint, ok bool) {
 	sum := buckets{}
-	ok = r.scanTraffic(w, func(q *broker.QueueSeries) {
+	ok = scanTraffic(r, w, func(q *broker.QueueSeries) {
 		queues = append(queues, queueTotal{q.QueueStats, totalOf(q.Points)})
 		sum.add(q.Points)
 	})
@@ -133,15 +135,15 @@ func totalOf(points []broker.TrafficPoint) (t broker.Traffic) {
 // lags are the ages of messages at their delivery: null when none was
 // delivered.
 type lags struct {
-	Avg *two `json:"avgLagMs"`
-	Max *two `json:"maxLagMs"`
+	Avg *rounded `json:"avgLagMs"`
+	Max *rounded `json:"maxLagMs"`
 }
 
 func lagsOf(t *broker.Traffic) lags {
 	if t.LagCount == 0 {
 		return lags{}
 	}
-	mean, highest := two(float64(t.LagTotal)/float64(t.LagCount)/1000), two(float64(t.LagMax)/1000)
+	mean, highest := rounded(float64(t.LagTotal)/float64(t.LagCount)/1000), rounded(float64(t.LagMax)/1000)
 	return lags{&mean, &highest}
 }
 
@@ -155,15 +157,15 @@ func ackMessages(t *broker.Traffic) int64 { return t.AckSuccess + t.AckFailed }
 func popRequests(t *broker.Traffic) int64 { return t.PopRequests + t.PopEmpty }
 
 // ratio is null without a divisor.
-func ratio(a, b int64) *two {
+func ratio(a, b int64) *rounded {
 	if b == 0 {
 		return nil
 	}
-	v := two(float64(a) / float64(b))
+	v := rounded(float64(a) / float64(b))
 	return &v
 }
 
 // processIn returns the CPU and memory use of the process in the buckets of a window.
-func (s *server) processIn(w *window) []processPoint {
+func processIn(s *server, w *window) []processPoint {
 	return s.process.between(s.now(), w.start(), w.to, w.step())
 }

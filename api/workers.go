@@ -21,12 +21,12 @@ type worker struct {
 	LastSeen instant `json:"lastSeen"`
 }
 
-func (s *server) worker() worker {
+func currentWorker(s *server) worker {
 	return worker{0, s.hostname, int64(s.metrics.uptime() / time.Second), residentMemory(), instant(s.now())}
 }
 
-// systemFigures are the figures of the process in one bucket.
-type systemFigures struct {
+// systemUsage are the figures of the process in one bucket.
+type systemUsage struct {
 	CPU struct {
 		User   sampleSummary `json:"user_us"` // hundredths of a percent of one core, despite the name
 		System sampleSummary `json:"system_us"`
@@ -43,9 +43,9 @@ type systemFigures struct {
 
 // systemSample is one bucket of GET /api/v1/analytics/system-metrics.
 type systemSample struct {
-	At      bucketTime    `json:"timestamp"`
-	Count   int           `json:"sampleCount"`
-	Metrics systemFigures `json:"metrics"`
+	At      bucketTime  `json:"timestamp"`
+	Count   int         `json:"sampleCount"`
+	Metrics systemUsage `json:"metrics"`
 }
 
 // systemReplica is the one replica there is with its samples.
@@ -66,32 +66,32 @@ type systemPage struct {
 }
 
 // systemMetrics answers GET /api/v1/analytics/system-metrics, the oldest bucket first.
-func (r *request) systemMetrics() {
-	w := r.readWindow(broker.Hour)
+func systemMetrics(r *request) {
+	w := readWindow(r, broker.Hour)
 	if r.badQuery() {
 		return
 	}
-	figures := systemFigures{Resident: residentMemory(), Uptime: int64(r.server.metrics.uptime() / time.Second)}
-	figures.UserTotal, figures.SystemTotal = processorTime()
+	usage := systemUsage{Resident: residentMemory(), Uptime: int64(r.server.metrics.uptime() / time.Second)}
+	usage.UserTotal, usage.SystemTotal = cpuTime()
 	series := []systemSample{}
-	for _, p := range r.server.processIn(&w) {
-		figures.CPU.User, figures.CPU.System, figures.Memory.RSS = summaryOf(&p.user), summaryOf(&p.system), summaryOf(&p.resident)
-		series = append(series, systemSample{bucketTime(p.at), p.resident.count, figures})
+	for _, p := range processIn(r.server, &w) {
+		usage.CPU.User, usage.CPU.System, usage.Memory.RSS = summaryOf(&p.user), summaryOf(&p.system), summaryOf(&p.resident)
+		series = append(series, systemSample{bucketTime(p.at), p.resident.count, usage})
 	}
-	r.answer(fasthttp.StatusOK, systemPage{w.timeRange(), []systemReplica{{r.server.hostname, r.port(), 0, series}}, 1, w.minutes, len(series)})
+	r.respond(fasthttp.StatusOK, systemPage{w.timeRange(), []systemReplica{{r.server.hostname, r.port(), 0, series}}, 1, w.minutes, len(series)})
 }
 
 // workerPoint is one bucket of GET /api/v1/analytics/worker-metrics.
 type workerPoint struct {
 	throughput
-	PushRate     two   `json:"pushPerSecond"`
-	AckRate      two   `json:"ackPerSecond"`
-	PushMessages int64 `json:"pushMessages"`
-	AckMessages  int64 `json:"ackMessages"`
-	PushRequests int64 `json:"pushRequests"`
-	PopRequests  int64 `json:"popRequests"`
-	AckRequests  int64 `json:"ackRequests"`
-	AckSuccess   int64 `json:"ackSuccess"`
+	PushRate     rounded `json:"pushPerSecond"`
+	AckRate      rounded `json:"ackPerSecond"`
+	PushMessages int64   `json:"pushMessages"`
+	AckMessages  int64   `json:"ackMessages"`
+	PushRequests int64   `json:"pushRequests"`
+	PopRequests  int64   `json:"popRequests"`
+	AckRequests  int64   `json:"ackRequests"`
+	AckSuccess   int64   `json:"ackSuccess"`
 }
 
 // workerSummary adds the window up.
@@ -129,21 +129,21 @@ type workerPage struct {
 }
 
 // workerMetrics answers GET /api/v1/analytics/worker-metrics, the newest bucket first.
-func (r *request) workerMetrics() {
-	w := r.readWindow(broker.Hour)
-	queues, points, ok := r.readTraffic(&w)
+func workerMetrics(r *request) {
+	w := readWindow(r, broker.Hour)
+	queues, points, ok := readTraffic(r, &w)
 	if !ok {
 		return
 	}
 	t := totalOf(points)
 	page := workerPage{
-		w.timeRange(), w.minutes, len(points), []workerPoint{}, []worker{r.server.worker()}, []workerQueue{},
+		w.timeRange(), w.minutes, len(points), []workerPoint{}, []worker{currentWorker(r.server)}, []workerQueue{},
 		workerSummary{
 			t.PushMessages, consumed(&t), t.PopMessages, t.AckFailed, lagsOf(&t),
 			t.PushMessages, t.PopMessages, ackMessages(&t), t.PushRequests, popRequests(&t), t.AckRequests, t.DeadLetters,
 		},
 	}
-	process := r.server.processIn(&w)
+	process := processIn(r.server, &w)
 	for _, p := range slices.Backward(points) {
 		page.Series = append(page.Series, workerPoint{
 			w.throughputOf(&p, process), w.perSecond(p.PushMessages), w.perSecond(ackMessages(&p.Traffic)),
@@ -154,5 +154,17 @@ func (r *request) workerMetrics() {
 		q := &queues[i]
 		page.Queues = append(page.Queues, workerQueue{q.traffic(), q.Name, q.total.PopMessages})
 	}
-	r.answer(fasthttp.StatusOK, page)
+	r.respond(fasthttp.StatusOK, page)
+}
+
+// sampleSummary is how an answer shows samples.
+type sampleSummary struct {
+	Avg  rounded `json:"avg"`
+	Min  rounded `json:"min"`
+	Max  rounded `json:"max"`
+	Last rounded `json:"last"`
+}
+
+func summaryOf(g *samples) sampleSummary {
+	return sampleSummary{rounded(g.mean()), rounded(g.min), rounded(g.max), rounded(g.last)}
 }
