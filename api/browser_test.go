@@ -69,7 +69,7 @@ func TestOwnPagesProgramsAndProxiesAreServed(t *testing.T) {
 		f(popLine, "queue.test", "User-Agent: Mozilla/5.0 (Windows NT; Windows NT 10.0; en-US) WindowsPowerShell/5.1")
 		f(pushLine, "queue.test", "X-Forwarded-For: 10.0.0.2")
 		f(popLine, "10.0.0.1", "User-Agent: Mozilla/5.0")
-		for _, host := range []string{"localhost:6632", "LOCALHOST", "a.localhost", "10.0.0.1:6632", "[::1]:6632", h.server.core.hostname} {
+		for _, host := range []string{"localhost:6632", "LOCALHOST", "a.localhost", "10.0.0.1:6632", "[::1]:6632", h.server.core.Hostname} {
 			f(pushLine, host, firefox+"|Origin: http://"+host)
 			f(popLine, host, firefox+"|Referer: http://"+host+"/console")
 			f(popLine, host, firefox+"|Sec-Fetch-Site: same-origin")

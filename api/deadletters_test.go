@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"queend/api/internal/admin"
 )
 
 const rowKeys = "id transactionId partitionId queue partition consumerGroup errorMessage retryCount data producerSub createdAt failedAt " +
@@ -100,7 +102,7 @@ func TestNoDeadLetterAtAnAddress(t *testing.T) {
 	h.push("q", "live")
 	pid := at(t, h.pop("q", ""), "partitionId").(string)
 	for _, address := range []string{pid + "/live", pid + "/ghost", "nowhere/x", "/"} {
-		for method, message := range map[string]string{"DELETE": liveMessagesStay, "POST": onlyDeadLetters} {
+		for method, message := range map[string]string{"DELETE": admin.LiveMessagesStay, "POST": admin.OnlyDeadLetters} {
 			path := "/api/v1/messages/" + address
 			if method == "POST" {
 				path += "/retry"

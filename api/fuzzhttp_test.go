@@ -109,7 +109,7 @@ func (h *fuzzServer) send(t *testing.T, text string) *fasthttp.Response {
 	}
 	var ctx fasthttp.RequestCtx
 	ctx.Init(&req, &net.TCPAddr{}, nil)
-	h.server.core.serve(&ctx)
+	h.server.core.Serve(&ctx)
 	resp := &ctx.Response
 	switch status := resp.StatusCode(); {
 	case status == 204 && len(resp.Body()) == 0:

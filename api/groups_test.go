@@ -1,6 +1,10 @@
 package api
 
-import "testing"
+import (
+	"testing"
+
+	"queend/api/internal/admin"
+)
 
 func TestGroupsAreListed(t *testing.T) {
 	h := served(t)
@@ -58,8 +62,8 @@ func TestAGroupSeeks(t *testing.T) {
 		is(t, out, "seekToEnd", true, "updated", true)
 		h.ask(400, "POST", queue, body)
 	}
-	is(t, h.ask(400, "POST", part, `{"toEnd":false}`), "error", noSeekTarget)
-	is(t, h.ask(400, "POST", queue, `{"toEnd":false}`), "error", noSeekTarget)
+	is(t, h.ask(400, "POST", part, `{"toEnd":false}`), "error", admin.NoSeekTarget)
+	is(t, h.ask(400, "POST", queue, `{"toEnd":false}`), "error", admin.NoSeekTarget)
 	h.ask(400, "POST", part, `{"toEnd":"yes"}`)
 	out = h.ask(404, "POST", "/api/v1/consumer-groups/g/queues/none/seek", `{"toEnd":true}`)
 	keys(t, out, "success error consumerGroup queueName partitionsUpdated")

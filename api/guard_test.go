@@ -12,6 +12,7 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
+	"queend/api/internal/httpx"
 	"queend/auth"
 )
 
@@ -146,15 +147,15 @@ func TestEveryRouteAsksForItsRole(t *testing.T) {
 
 func TestEveryRouteIsInTheTableOfLevels(t *testing.T) {
 	listed := map[string]bool{}
-	rt := newRouter(compile(routes()))
+	rt := httpx.NewRouter(compile(routes()))
 	for _, line := range strings.Split(strings.TrimSpace(access), "\n") {
 		f := strings.Fields(line)
-		segments, err := splitPath([]byte(f[2]), nil)
+		segments, err := httpx.SplitPath([]byte(f[2]), nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if found := rt.find(f[1], segments); found != nil {
-			listed[found.method+" "+found.pattern] = true
+		if found := rt.Find(f[1], segments); found != nil {
+			listed[found.Method+" "+found.Pattern] = true
 		}
 	}
 	for _, r := range routes() {

@@ -12,8 +12,8 @@ func TestLoopsAndBudgetsFollowTheLimitsOfTheProcess(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if b := s.core.bodies; b.large.size != 16<<20 || b.other.size != 16<<20 || b.items.size != 32<<20 {
-		t.Errorf("budgets of %d, %d and %d bytes", b.large.size, b.other.size, b.items.size)
+	if b := s.core.Bodies; b.Large.Size != 16<<20 || b.Other.Size != 16<<20 || b.Items.Size != 32<<20 {
+		t.Errorf("budgets of %d, %d and %d bytes", b.Large.Size, b.Other.Size, b.Items.Size)
 	}
 	if err := s.Shutdown(t.Context()); err != nil {
 		t.Error(err)

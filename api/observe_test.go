@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"queend/api/internal/httpx"
 	"queend/broker"
 )
 
@@ -27,12 +28,12 @@ func TestEveryAnswerHasTheIDOfItsRequest(t *testing.T) {
 	if id := h.exchange("\"garbage\"\r\n\r\n").header.Get("X-Request-Id"); id == "" {
 		t.Error("a malformed request has no id")
 	}
-	for _, bad := range []string{"a b", `a"b`, "a\tb", "é", strings.Repeat("x", maxRequestID+1)} {
+	for _, bad := range []string{"a b", `a"b`, "a\tb", "é", strings.Repeat("x", httpx.MaxRequestID+1)} {
 		if id := h.do("GET", "/health", "", "X-Request-Id", bad).header.Get("X-Request-Id"); id == bad || id == "" {
 			t.Errorf("%q gives %q", bad, id)
 		}
 	}
-	if id := strings.Repeat("x", maxRequestID); h.do("GET", "/health", "", "X-Request-Id", id).header.Get("X-Request-Id") != id {
+	if id := strings.Repeat("x", httpx.MaxRequestID); h.do("GET", "/health", "", "X-Request-Id", id).header.Get("X-Request-Id") != id {
 		t.Error("the longest id is not taken")
 	}
 }

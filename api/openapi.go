@@ -2,6 +2,8 @@ package api
 
 import (
 	_ "embed" // for the document
+
+	"queend/api/internal/httpx"
 )
 
 // openAPIDocument describes every route. It is written from the table of
@@ -11,6 +13,6 @@ import (
 var openAPIDocument []byte
 
 // serveOpenAPI answers GET /openapi.json.
-func serveOpenAPI(r *request) {
-	r.writeJSON(200, func(dst []byte) []byte { return append(dst, openAPIDocument...) })
+func serveOpenAPI(r *httpx.Request) {
+	r.WriteJSON(200, func(dst []byte) []byte { return append(dst, openAPIDocument...) })
 }

@@ -20,6 +20,9 @@ import (
 	"github.com/getkin/kin-openapi/openapi3"
 
 	"queend"
+	"queend/api/internal/admin"
+	"queend/api/internal/httpx"
+	"queend/api/internal/reports"
 	"queend/broker"
 )
 
@@ -123,15 +126,15 @@ func templateOf(pattern string) string { return pathParameter.ReplaceAllString(p
 
 // roleWords are the roles that reach a level, and the word that docs/api.md
 // has for it.
-var roleWords = map[level]struct {
+var roleWords = map[httpx.Level]struct {
 	word  string
 	roles []string
 }{
-	public:    {"public", nil},
-	readOnly:  {"read", []string{"read-only", "read-write", "admin"}},
-	writeOnly: {"write", []string{"write-only", "read-write", "admin"}},
-	readWrite: {"work", []string{"read-write", "admin"}},
-	adminOnly: {"admin", []string{"admin"}},
+	httpx.Public:    {"public", nil},
+	httpx.ReadOnly:  {"read", []string{"read-only", "read-write", "admin"}},
+	httpx.WriteOnly: {"write", []string{"write-only", "read-write", "admin"}},
+	httpx.ReadWrite: {"work", []string{"read-write", "admin"}},
+	httpx.AdminOnly: {"admin", []string{"admin"}},
 }
 
 // operation describes one route.
@@ -142,7 +145,7 @@ func (s *schemas) operation(r *route, o *operation, text routeText) map[string]a
 		s.t.Errorf("%s %s: docs/api.md says [%s], the table of routes means [%s]", r.method, r.pattern, text.role, roles.word)
 	}
 	out := map[string]any{"operationId": o.id, "description": text.about, "tags": []string{text.section}}
-	if r.level == public {
+	if r.level == httpx.Public {
 		out["security"] = []any{}
 	} else {
 		out["security"] = []any{map[string]any{"token": []any{}}}
@@ -256,14 +259,14 @@ type schemas struct {
 // of returns the schema of a type: what encoding/json makes of it.
 func (s *schemas) of(t reflect.Type) map[string]any {
 	switch t {
-	case reflect.TypeFor[moment](), reflect.TypeFor[instant](), reflect.TypeFor[bucketTime]():
+	case reflect.TypeFor[moment](), reflect.TypeFor[httpx.Instant](), reflect.TypeFor[reports.BucketTime]():
 		return map[string]any{"type": "string", "format": "date-time"}
 	case reflect.TypeFor[queend.ID]():
 		return map[string]any{"type": "string", "format": "uuid"}
-	case reflect.TypeFor[rounded]():
+	case reflect.TypeFor[httpx.Rounded]():
 		return map[string]any{"type": "number"}
-	case reflect.TypeFor[options](), reflect.TypeFor[someOptions]():
-		return s.options(t == reflect.TypeFor[options]())
+	case reflect.TypeFor[admin.Options](), reflect.TypeFor[someOptions]():
+		return s.options(t == reflect.TypeFor[admin.Options]())
 	case reflect.TypeFor[anything](), reflect.TypeFor[any]():
 		return map[string]any{"nullable": true}
 	}
@@ -297,15 +300,15 @@ func (s *schemas) of(t reflect.Type) map[string]any {
 // publishedNames are the components that are not named after their Go types. Generated
 // clients use these names, so they must not change when a type is renamed.
 var publishedNames = map[reflect.Type]string{
-	reflect.TypeFor[noDeadLetter]():          "NoLetter",
-	reflect.TypeFor[noDeadLetterToDelete]():  "NoLetterToDelete",
-	reflect.TypeFor[deadLetterDeleted]():     "LetterDeleted",
-	reflect.TypeFor[deadLettersPurged]():     "LettersPurged",
-	reflect.TypeFor[deadLettersReplayed]():   "LettersReplayed",
-	reflect.TypeFor[goneDeadLetter]():        "GoneLetter",
-	reflect.TypeFor[systemUsage]():           "SystemFigures",
-	reflect.TypeFor[distribution]():          "Spread",
-	reflect.TypeFor[byOperation[*rounded]](): "ByOperationqueendapitwo",
+	reflect.TypeFor[admin.NoDeadLetter]():                  "NoLetter",
+	reflect.TypeFor[admin.NoDeadLetterToDelete]():          "NoLetterToDelete",
+	reflect.TypeFor[admin.DeadLetterDeleted]():             "LetterDeleted",
+	reflect.TypeFor[admin.DeadLettersPurged]():             "LettersPurged",
+	reflect.TypeFor[admin.DeadLettersReplayed]():           "LettersReplayed",
+	reflect.TypeFor[admin.GoneDeadLetter]():                "GoneLetter",
+	reflect.TypeFor[reports.SystemUsage]():                 "SystemFigures",
+	reflect.TypeFor[admin.Distribution]():                  "Spread",
+	reflect.TypeFor[reports.ByOperation[*httpx.Rounded]](): "ByOperationqueendapitwo",
 }
 
 var notInNames = regexp.MustCompile(`\W`)
@@ -370,7 +373,7 @@ func optionName(field string) string {
 // defaultOptions returns the options that a broker shows for a queue configured without any.
 func defaultOptions(t *testing.T) []broker.OptionValue {
 	t.Helper()
-	configured, err := served(t).server.core.broker.Load().Configure(t.Context(), broker.Configure{Queue: "q"})
+	configured, err := served(t).server.core.Broker.Load().Configure(t.Context(), broker.Configure{Queue: "q"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -425,7 +428,7 @@ func TestSchemasAreWhatEncodingMakesOfTypes(t *testing.T) {
 	if string(got) != want {
 		t.Errorf("%s, want %s", got, want)
 	}
-	if fmt.Sprint(s.of(reflect.TypeFor[rounded]())) != "map[type:number]" {
+	if fmt.Sprint(s.of(reflect.TypeFor[httpx.Rounded]())) != "map[type:number]" {
 		t.Error("a rounded number is no number")
 	}
 }

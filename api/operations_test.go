@@ -4,6 +4,9 @@ import (
 	"encoding/json"
 
 	"queend"
+	"queend/api/internal/admin"
+	"queend/api/internal/httpx"
+	"queend/api/internal/reports"
 )
 
 // operation is what the document says of a route beyond the table of routes
@@ -238,16 +241,16 @@ type configureRequest struct {
 type someOptions struct{}
 
 type configureAnswer struct {
-	Configured bool      `json:"configured"`
-	QueueID    queend.ID `json:"queueId"`
-	Partition  *string   `json:"partitionId"`
-	Queue      string    `json:"queue"`
-	Namespace  string    `json:"namespace"`
-	Task       string    `json:"task"`
-	Storage    string    `json:"storage"`
-	Options    options   `json:"options"`
-	Changed    []string  `json:"changed"`
-	Warnings   []string  `json:"warnings"`
+	Configured bool          `json:"configured"`
+	QueueID    queend.ID     `json:"queueId"`
+	Partition  *string       `json:"partitionId"`
+	Queue      string        `json:"queue"`
+	Namespace  string        `json:"namespace"`
+	Task       string        `json:"task"`
+	Storage    string        `json:"storage"`
+	Options    admin.Options `json:"options"`
+	Changed    []string      `json:"changed"`
+	Warnings   []string      `json:"warnings"`
 }
 
 type queueDeleted struct {
@@ -267,15 +270,15 @@ type depthCounts struct {
 // The types of answers that are streamed part by part.
 
 type queueDetailPage struct {
-	queueDetailHead
+	admin.QueueDetailHead
 	Partitions []queuePartition `json:"partitions"`
-	queueDetailTotals
+	admin.QueueDetailTotals
 }
 
 type statusQueuePage struct {
-	Queue      statusQueueHead   `json:"queue"`
-	Partitions []statusPartition `json:"partitions"`
-	Totals     statusTotals      `json:"totals"`
+	Queue      reports.StatusQueueHead `json:"queue"`
+	Partitions []statusPartition       `json:"partitions"`
+	Totals     reports.StatusTotals    `json:"totals"`
 }
 
 type groupQueue struct {
@@ -284,9 +287,9 @@ type groupQueue struct {
 }
 
 type queueOpsPage struct {
-	windowHead
-	Series []queueOps `json:"series"`
-	Queues []string   `json:"queues"`
+	reports.WindowHead
+	Series []reports.QueueOps `json:"series"`
+	Queues []string           `json:"queues"`
 }
 
 type depthRow struct {
@@ -425,10 +428,10 @@ type deadLetterRow struct {
 }
 
 type deadLettersAnswer struct {
-	Messages []deadLetterRow `json:"messages"`
-	Page     pagination      `json:"pagination"`
-	Total    int             `json:"total"`
-	Count    int             `json:"totalCount"`
+	Messages []deadLetterRow    `json:"messages"`
+	Page     reports.Pagination `json:"pagination"`
+	Total    int                `json:"total"`
+	Count    int                `json:"totalCount"`
 }
 
 type replayBody struct {
@@ -640,9 +643,9 @@ type namedTraceRow struct {
 }
 
 type namedTracesAnswer struct {
-	Traces []namedTraceRow `json:"traces"`
-	Total  int             `json:"total"`
-	Page   pagination      `json:"pagination"`
+	Traces []namedTraceRow    `json:"traces"`
+	Total  int                `json:"total"`
+	Page   reports.Pagination `json:"pagination"`
 }
 
 type traceNameRow struct {
@@ -653,9 +656,9 @@ type traceNameRow struct {
 }
 
 type traceNamesAnswer struct {
-	Names []traceNameRow `json:"trace_names"`
-	Total int            `json:"total"`
-	Page  pagination     `json:"pagination"`
+	Names []traceNameRow     `json:"trace_names"`
+	Total int                `json:"total"`
+	Page  reports.Pagination `json:"pagination"`
 }
 
 type healthAnswer struct {
@@ -716,38 +719,38 @@ var operations = map[string]operation{
 	"POST /api/v1/transaction":                          {id: "transaction", body: txnBody{}, ok: txnAnswer{}, failed: txnRefusal{}},
 	"POST /api/v1/configure":                            {id: "configure", body: configureRequest{}, ok: configureAnswer{}},
 	"GET /health":                                       {id: "health", ok: healthAnswer{}, also: map[int]any{503: healthAnswer{}}},
-	"GET /metrics":                                      {id: "metrics", ok: metricsPage{}},
+	"GET /metrics":                                      {id: "metrics", ok: reports.MetricsPage{}},
 	"GET /metrics/prometheus":                           {id: "prometheus", ok: "", media: "text/plain"},
 	"GET /openapi.json":                                 {id: "openAPI", ok: map[string]any{}},
-	"GET /api/v1/resources/overview":                    {id: "overview", ok: overviewPage{}},
-	"GET /api/v1/resources/queues":                      shows("queues", queuesPage{}, "queue:string namespace:string task:string"+pageQuery),
+	"GET /api/v1/resources/overview":                    {id: "overview", ok: admin.OverviewPage{}},
+	"GET /api/v1/resources/queues":                      shows("queues", admin.QueuesPage{}, "queue:string namespace:string task:string"+pageQuery),
 	"GET /api/v1/resources/namespaces":                  shows("namespaces", namespacesAnswer{}, pageQuery),
 	"GET /api/v1/resources/tasks":                       shows("tasks", tasksAnswer{}, pageQuery),
-	"GET /api/v1/resources/partitions":                  shows("busyPartitions", busyPartitionsPage{}, "queue:string"+pageQuery),
+	"GET /api/v1/resources/partitions":                  shows("busyPartitions", admin.BusyPartitionsPage{}, "queue:string"+pageQuery),
 	"GET /api/v1/resources/queues/:queue":               shows("queueDetail", queueDetailPage{}, pageQuery),
 	"GET /api/v1/resources/queues/:queue/depth":         shows("queueDepth", depthAnswer{}, "group:string"+pageQuery),
 	"DELETE /api/v1/resources/queues/:queue":            {id: "deleteQueue", ok: queueDeleted{}},
 	"GET /api/v1/messages":                              shows("messages", messagesAnswer{}, "queue:string partition:string namespace:string ns:string task:string status:string from:time to:time"+pageQuery),
 	"GET /api/v1/messages/:pid/:txn":                    {id: "message", ok: messageAnswer{}},
-	"DELETE /api/v1/messages/:pid/:txn":                 {id: "deleteMessage", ok: addressDeleted{}, also: map[int]any{404: noDeadLetter{}}},
-	"POST /api/v1/messages/:pid/:txn/retry":             {id: "retryMessage", ok: replayAnswer{}, also: map[int]any{404: noDeadLetter{}}, failed: replayRefusal{}},
+	"DELETE /api/v1/messages/:pid/:txn":                 {id: "deleteMessage", ok: admin.AddressDeleted{}, also: map[int]any{404: admin.NoDeadLetter{}}},
+	"POST /api/v1/messages/:pid/:txn/retry":             {id: "retryMessage", ok: replayAnswer{}, also: map[int]any{404: admin.NoDeadLetter{}}, failed: replayRefusal{}},
 	"GET /api/v1/dlq":                                   shows("deadLetters", deadLettersAnswer{}, deadLettersQuery+pageQuery),
-	"DELETE /api/v1/dlq":                                shows("purgeDeadLetters", deadLettersPurged{}, deadLettersQuery+" dryRun:boolean"),
-	"DELETE /api/v1/dlq/:id":                            {id: "deleteDeadLetter", ok: deadLetterDeleted{}, also: map[int]any{404: noDeadLetterToDelete{}}},
-	"POST /api/v1/dlq/replay":                           {id: "replayLetters", body: bulkReplayBody{}, ok: deadLettersReplayed{}, failed: replayRefusal{}},
-	"POST /api/v1/dlq/:id/replay":                       {id: "replayLetter", body: replayBody{}, loose: true, ok: replayAnswer{}, also: map[int]any{404: goneDeadLetter{}}, failed: replayRefusal{}},
-	"GET /api/v1/consumer-groups":                       shows("consumerGroups", []groupRow{}, pageQuery),
+	"DELETE /api/v1/dlq":                                shows("purgeDeadLetters", admin.DeadLettersPurged{}, deadLettersQuery+" dryRun:boolean"),
+	"DELETE /api/v1/dlq/:id":                            {id: "deleteDeadLetter", ok: admin.DeadLetterDeleted{}, also: map[int]any{404: admin.NoDeadLetterToDelete{}}},
+	"POST /api/v1/dlq/replay":                           {id: "replayLetters", body: bulkReplayBody{}, ok: admin.DeadLettersReplayed{}, failed: replayRefusal{}},
+	"POST /api/v1/dlq/:id/replay":                       {id: "replayLetter", body: replayBody{}, loose: true, ok: replayAnswer{}, also: map[int]any{404: admin.GoneDeadLetter{}}, failed: replayRefusal{}},
+	"GET /api/v1/consumer-groups":                       shows("consumerGroups", []admin.GroupRow{}, pageQuery),
 	"GET /api/v1/consumer-groups/lagging":               shows("lagging", []lagRow{}, "minLagSeconds:integer"+pageQuery),
 	"GET /api/v1/consumer-groups/:group":                shows("consumerGroup", map[string]groupQueue{}, pageQuery),
-	"POST /api/v1/consumer-groups/:group/subscription":  {id: "setSubscription", body: subscriptionBody{}, ok: subscriptionSet{}},
+	"POST /api/v1/consumer-groups/:group/subscription":  {id: "setSubscription", body: subscriptionBody{}, ok: admin.SubscriptionSet{}},
 	"POST /api/v1/consumer-groups/:group/queues/:queue/seek": {
-		id: "seekQueue", body: seekRequest{}, ok: queueSought{}, also: map[int]any{404: noQueueToSeek{}},
+		id: "seekQueue", body: seekRequest{}, ok: admin.QueueSought{}, also: map[int]any{404: admin.NoQueueToSeek{}},
 	},
 	"POST /api/v1/consumer-groups/:group/queues/:queue/partitions/:partition/seek": {
-		id: "seekPartition", body: seekRequest{}, loose: true, ok: partitionSought{}, also: map[int]any{404: noPartitionToSeek{}},
+		id: "seekPartition", body: seekRequest{}, loose: true, ok: admin.PartitionSought{}, also: map[int]any{404: admin.NoPartitionToSeek{}},
 	},
-	"DELETE /api/v1/consumer-groups/:group":               shows("deleteGroup", groupDeleted{}, "deleteMetadata:boolean"),
-	"DELETE /api/v1/consumer-groups/:group/queues/:queue": shows("deleteGroupOnQueue", groupDeleted{}, "deleteMetadata:boolean"),
+	"DELETE /api/v1/consumer-groups/:group":               shows("deleteGroup", admin.GroupDeleted{}, "deleteMetadata:boolean"),
+	"DELETE /api/v1/consumer-groups/:group/queues/:queue": shows("deleteGroupOnQueue", admin.GroupDeleted{}, "deleteMetadata:boolean"),
 	"POST /api/v1/fetch":                                  {id: "fetch", body: fetchBody{}, ok: fetchAnswer{}},
 	"POST /api/v1/fetch/offsets":                          {id: "fetchOffsets", body: offsetsBody{}, ok: offsetsAnswer{}},
 	"POST /api/v1/partitions/changed":                     {id: "partitionsChanged", body: changedBody{}, ok: changedAnswer{}},
@@ -755,78 +758,78 @@ var operations = map[string]operation{
 	"GET /api/v1/traces/names":                            shows("traceNames", traceNamesAnswer{}, pageQuery),
 	"GET /api/v1/traces/by-name/:name":                    shows("tracesByName", namedTracesAnswer{}, pageQuery),
 	"GET /api/v1/traces/:pid/:txn":                        shows("traces", tracesAnswer{}, pageQuery),
-	"GET /api/v1/system/maintenance":                      {id: "maintenance", ok: maintenancePage{}},
-	"POST /api/v1/system/maintenance":                     {id: "setMaintenance", body: switchBody{}, ok: maintenanceSet{}},
-	"GET /api/v1/system/maintenance/pop":                  {id: "popMaintenance", ok: popMaintenancePage{}},
-	"POST /api/v1/system/maintenance/pop":                 {id: "setPopMaintenance", body: switchBody{}, ok: popMaintenancePage{}},
-	"GET /api/v1/system/shared-state":                     {id: "sharedState", ok: sharedStatePage{}},
-	"POST /internal/backup":                               {id: "backup", body: backupRequest{}, loose: true, ok: "", media: "application/x-tar"},
-	"POST /internal/import":                               {id: "importState", body: importBody{}, ok: imported{}},
+	"GET /api/v1/system/maintenance":                      {id: "maintenance", ok: admin.MaintenancePage{}},
+	"POST /api/v1/system/maintenance":                     {id: "setMaintenance", body: switchBody{}, ok: admin.MaintenanceSet{}},
+	"GET /api/v1/system/maintenance/pop":                  {id: "popMaintenance", ok: admin.PopMaintenancePage{}},
+	"POST /api/v1/system/maintenance/pop":                 {id: "setPopMaintenance", body: switchBody{}, ok: admin.PopMaintenancePage{}},
+	"GET /api/v1/system/shared-state":                     {id: "sharedState", ok: admin.SharedStatePage{}},
+	"POST /internal/backup":                               {id: "backup", body: admin.BackupRequest{}, loose: true, ok: "", media: "application/x-tar"},
+	"POST /internal/import":                               {id: "importState", body: importBody{}, ok: admin.Imported{}},
 	"GET /status":                                         {id: "liveness", ok: livenessAnswer{}},
-	"GET /api/v1/status":                                  shows("status", statusPage{}, windowQuery),
-	"GET /api/v1/status/queues":                           shows("statusQueues", statusQueuesPage{}, windowQuery+pageQuery),
+	"GET /api/v1/status":                                  shows("status", reports.StatusPage{}, windowQuery),
+	"GET /api/v1/status/queues":                           shows("statusQueues", reports.StatusQueuesPage{}, windowQuery+pageQuery),
 	"GET /api/v1/status/queues/:queue":                    shows("statusQueue", statusQueuePage{}, "includePartitions:boolean"+pageQuery),
-	"GET /api/v1/status/analytics":                        shows("statusAnalytics", analyticsPage{}, windowQuery+" interval:string"),
-	"GET /api/v1/status/buffers":                          {id: "statusBuffers", ok: buffersPage{}},
-	"GET /api/v1/analytics/queue-lag":                     shows("queueLag", []queueLagRow{}, windowQuery),
+	"GET /api/v1/status/analytics":                        shows("statusAnalytics", reports.AnalyticsPage{}, windowQuery+" interval:string"),
+	"GET /api/v1/status/buffers":                          {id: "statusBuffers", ok: reports.BuffersPage{}},
+	"GET /api/v1/analytics/queue-lag":                     shows("queueLag", []reports.QueueLagRow{}, windowQuery),
 	"GET /api/v1/analytics/queue-ops":                     shows("queueOps", queueOpsPage{}, windowQuery),
-	"GET /api/v1/analytics/queue-parked-replicas":         shows("parkedReplicas", parkedPage{}, windowQuery),
-	"GET /api/v1/analytics/retention":                     shows("retention", retentionPage{}, windowQuery+" groupBy:string"),
-	"GET /api/v1/analytics/workload":                      shows("workload", workloadPage{}, windowQuery),
-	"GET /api/v1/analytics/partition-liveness":            shows("partitionLiveness", livenessPage{}, windowQuery),
-	"GET /api/v1/analytics/dlq-signatures":                shows("deadSignatures", signaturesPage{}, "queue:string"),
-	"GET /api/v1/analytics/system-metrics":                shows("systemMetrics", systemPage{}, "from:time to:time"),
-	"GET /api/v1/analytics/worker-metrics":                shows("workerMetrics", workerPage{}, windowQuery),
-	"POST /api/v1/stats/refresh":                          {id: "refreshStats", ok: statsRefreshed{}},
+	"GET /api/v1/analytics/queue-parked-replicas":         shows("parkedReplicas", reports.ParkedPage{}, windowQuery),
+	"GET /api/v1/analytics/retention":                     shows("retention", reports.RetentionPage{}, windowQuery+" groupBy:string"),
+	"GET /api/v1/analytics/workload":                      shows("workload", reports.WorkloadPage{}, windowQuery),
+	"GET /api/v1/analytics/partition-liveness":            shows("partitionLiveness", reports.LivenessPage{}, windowQuery),
+	"GET /api/v1/analytics/dlq-signatures":                shows("deadSignatures", reports.SignaturesPage{}, "queue:string"),
+	"GET /api/v1/analytics/system-metrics":                shows("systemMetrics", reports.SystemPage{}, "from:time to:time"),
+	"GET /api/v1/analytics/worker-metrics":                shows("workerMetrics", reports.WorkerPage{}, windowQuery),
+	"POST /api/v1/stats/refresh":                          {id: "refreshStats", ok: reports.StatsRefreshed{}},
 }
 
 // lagRow is a group on one partition as GET /consumer-groups/lagging lists it.
 type lagRow struct {
-	Group       string   `json:"consumer_group"`
-	Queue       string   `json:"queue_name"`
-	Partition   string   `json:"partition_name"`
-	PartitionID string   `json:"partition_id"`
-	Worker      *string  `json:"worker_id"`
-	Lag         int64    `json:"offset_lag"`
-	Seconds     int64    `json:"time_lag_seconds"`
-	Hours       float64  `json:"lag_hours"`
-	Oldest      *instant `json:"oldest_unconsumed_at"`
-	Consumed    *instant `json:"last_consumed_at"` // not kept: always null
+	Group       string         `json:"consumer_group"`
+	Queue       string         `json:"queue_name"`
+	Partition   string         `json:"partition_name"`
+	PartitionID string         `json:"partition_id"`
+	Worker      *string        `json:"worker_id"`
+	Lag         int64          `json:"offset_lag"`
+	Seconds     int64          `json:"time_lag_seconds"`
+	Hours       float64        `json:"lag_hours"`
+	Oldest      *httpx.Instant `json:"oldest_unconsumed_at"`
+	Consumed    *httpx.Instant `json:"last_consumed_at"` // not kept: always null
 }
 
 // groupPartition is one partition in GET /consumer-groups/:group.
 type groupPartition struct {
-	Partition    string   `json:"partition"`
-	Worker       *string  `json:"workerId"`
-	LastConsumed *instant `json:"lastConsumedAt"` // not kept: always null
-	Consumed     int64    `json:"totalConsumed"`
-	Lag          int64    `json:"offsetLag"`
-	Seconds      int64    `json:"timeLagSeconds"`
-	Leased       bool     `json:"leaseActive"`
+	Partition    string         `json:"partition"`
+	Worker       *string        `json:"workerId"`
+	LastConsumed *httpx.Instant `json:"lastConsumedAt"` // not kept: always null
+	Consumed     int64          `json:"totalConsumed"`
+	Lag          int64          `json:"offsetLag"`
+	Seconds      int64          `json:"timeLagSeconds"`
+	Leased       bool           `json:"leaseActive"`
 }
 
 // queuePartition is a partition in the detail of its queue.
 type queuePartition struct {
-	ID      string   `json:"id"`
-	Name    string   `json:"name"`
-	Created instant  `json:"createdAt"`
-	Stats   counts   `json:"stats"`
-	Oldest  *instant `json:"oldestMessage"`
-	Newest  *instant `json:"newestMessage"`
+	ID      string         `json:"id"`
+	Name    string         `json:"name"`
+	Created httpx.Instant  `json:"createdAt"`
+	Stats   admin.Counts   `json:"stats"`
+	Oldest  *httpx.Instant `json:"oldestMessage"`
+	Newest  *httpx.Instant `json:"newestMessage"`
 }
 
 // statusPartition is a partition in the status of its queue.
 type statusPartition struct {
-	ID       string     `json:"id"`
-	Name     string     `json:"name"`
-	Created  instant    `json:"createdAt"`
-	Messages fiveCounts `json:"messages"`
-	Stats    counts     `json:"stats"`
+	ID       string             `json:"id"`
+	Name     string             `json:"name"`
+	Created  httpx.Instant      `json:"createdAt"`
+	Messages reports.FiveCounts `json:"messages"`
+	Stats    admin.Counts       `json:"stats"`
 	Cursor   struct {
 		Consumed int64 `json:"totalConsumed"`
 		Batches  int64 `json:"batchesConsumed"` // not kept: always 0
 	} `json:"cursor"`
-	Activity *instant `json:"lastActivity"`
-	Oldest   *instant `json:"oldestMessage"`
-	Newest   *instant `json:"newestMessage"`
+	Activity *httpx.Instant `json:"lastActivity"`
+	Oldest   *httpx.Instant `json:"oldestMessage"`
+	Newest   *httpx.Instant `json:"newestMessage"`
 }

@@ -3,6 +3,8 @@ package api
 import (
 	"strings"
 	"testing"
+
+	"queend/api/internal/metrics"
 )
 
 // scraped returns the lines of the page.
@@ -28,9 +30,9 @@ func hasLine(t *testing.T, lines []string, want string) {
 func TestEveryFamilyHasHelpAndType(t *testing.T) {
 	for name, h := range map[string]*testServer{"booting": serveWithout(t), "idle": served(t)} {
 		lines := h.scraped()
-		for _, f := range families {
-			hasLine(t, lines, "# HELP "+f.name+" "+f.help)
-			hasLine(t, lines, "# TYPE "+f.name+" "+f.typeWord())
+		for _, f := range metrics.Families {
+			hasLine(t, lines, "# HELP "+f.Name+" "+f.Help)
+			hasLine(t, lines, "# TYPE "+f.Name+" "+f.TypeWord())
 		}
 		page := strings.Join(lines, "\n")
 		for _, family := range []string{"go_goroutines", "process_open_fds", "queen_uptime_seconds"} {

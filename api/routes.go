@@ -1,11 +1,18 @@
 package api
 
+import (
+	"queend/api/internal/admin"
+	"queend/api/internal/data"
+	"queend/api/internal/httpx"
+	"queend/api/internal/reports"
+)
+
 // route is a row of the route table; httpx.Route describes the patterns.
 type route struct {
 	method  string
 	pattern string
-	level   level
-	handler func(r *request)
+	level   httpx.Level
+	handler func(r *httpx.Request)
 }
 
 // servedDuringBoot lists the routes, besides the public ones, that work without a broker.
@@ -18,9 +25,9 @@ var fastPathRoutes = map[string]bool{
 }
 
 // compile converts the rows of a route table for the router.
-func compile(table []route) (routes []compiled) {
+func compile(table []route) (routes []httpx.Route) {
 	for _, r := range table {
-		routes = append(routes, compiled{method: r.method, pattern: r.pattern, level: r.level, handler: r.handler, fastPath: fastPathRoutes[r.pattern]})
+		routes = append(routes, httpx.Route{Method: r.method, Pattern: r.pattern, Level: r.level, Handler: r.handler, FastPath: fastPathRoutes[r.pattern]})
 	}
 	return routes
 }
@@ -28,20 +35,20 @@ func compile(table []route) (routes []compiled) {
 // routes is the route index (docs/api.md).
 func routes() []route {
 	table := []route{
-		{"POST", "/api/v1/push", writeOnly, push},
-		{"GET", "/api/v1/pop/queue/:queue", readWrite, popQueue},
-		{"GET", "/api/v1/pop/queue/:queue/partition/:partition", readWrite, popPartition},
-		{"GET", "/api/v1/pop", readWrite, popDiscover},
-		{"POST", "/api/v1/ack", readWrite, ack},
-		{"POST", "/api/v1/ack/batch", readWrite, ackBatch},
-		{"POST", "/api/v1/lease/:leaseId/extend", readWrite, extendLease},
-		{"DELETE", "/api/v1/lease/:leaseId", readWrite, releaseLease},
-		{"POST", "/api/v1/transaction", readWrite, transaction},
-		{"POST", "/api/v1/configure", readWrite, configure},
-		{"GET", "/health", public, health},
-		{"GET", "/metrics", public, metricsJSON},
-		{"GET", "/metrics/prometheus", public, metricsText},
-		{"GET", "/openapi.json", public, serveOpenAPI},
+		{"POST", "/api/v1/push", httpx.WriteOnly, data.Push},
+		{"GET", "/api/v1/pop/queue/:queue", httpx.ReadWrite, data.PopQueue},
+		{"GET", "/api/v1/pop/queue/:queue/partition/:partition", httpx.ReadWrite, data.PopPartition},
+		{"GET", "/api/v1/pop", httpx.ReadWrite, data.PopDiscover},
+		{"POST", "/api/v1/ack", httpx.ReadWrite, data.Ack},
+		{"POST", "/api/v1/ack/batch", httpx.ReadWrite, data.AckBatch},
+		{"POST", "/api/v1/lease/:leaseId/extend", httpx.ReadWrite, data.ExtendLease},
+		{"DELETE", "/api/v1/lease/:leaseId", httpx.ReadWrite, data.ReleaseLease},
+		{"POST", "/api/v1/transaction", httpx.ReadWrite, data.Transaction},
+		{"POST", "/api/v1/configure", httpx.ReadWrite, admin.Configure},
+		{"GET", "/health", httpx.Public, reports.Health},
+		{"GET", "/metrics", httpx.Public, reports.MetricsJSON},
+		{"GET", "/metrics/prometheus", httpx.Public, reports.MetricsText},
+		{"GET", "/openapi.json", httpx.Public, serveOpenAPI},
 	}
 	for _, more := range [][]route{resourceRoutes, messageRoutes, groupRoutes, readRoutes, traceRoutes, systemRoutes, statusRoutes} {
 		table = append(table, more...)
@@ -50,78 +57,78 @@ func routes() []route {
 }
 
 var resourceRoutes = []route{
-	{"GET", "/api/v1/resources/overview", readOnly, overview},
-	{"GET", "/api/v1/resources/queues", readOnly, listQueues},
-	{"GET", "/api/v1/resources/namespaces", readOnly, listNamespaces},
-	{"GET", "/api/v1/resources/tasks", readOnly, listTasks},
-	{"GET", "/api/v1/resources/partitions", readOnly, busyPartitions},
-	{"GET", "/api/v1/resources/queues/:queue", readOnly, queueDetail},
-	{"GET", "/api/v1/resources/queues/:queue/depth", readOnly, queueDepth},
-	{"DELETE", "/api/v1/resources/queues/:queue", adminOnly, deleteQueue},
+	{"GET", "/api/v1/resources/overview", httpx.ReadOnly, admin.Overview},
+	{"GET", "/api/v1/resources/queues", httpx.ReadOnly, admin.ListQueues},
+	{"GET", "/api/v1/resources/namespaces", httpx.ReadOnly, admin.ListNamespaces},
+	{"GET", "/api/v1/resources/tasks", httpx.ReadOnly, admin.ListTasks},
+	{"GET", "/api/v1/resources/partitions", httpx.ReadOnly, admin.BusyPartitions},
+	{"GET", "/api/v1/resources/queues/:queue", httpx.ReadOnly, admin.QueueDetail},
+	{"GET", "/api/v1/resources/queues/:queue/depth", httpx.ReadOnly, admin.QueueDepth},
+	{"DELETE", "/api/v1/resources/queues/:queue", httpx.AdminOnly, admin.DeleteQueue},
 }
 
 var messageRoutes = []route{
-	{"GET", "/api/v1/messages", readOnly, listMessages},
-	{"GET", "/api/v1/messages/:pid/:txn", readOnly, getMessage},
-	{"DELETE", "/api/v1/messages/:pid/:txn", readWrite, deleteMessage},
-	{"POST", "/api/v1/messages/:pid/:txn/retry", readWrite, retryMessage},
-	{"GET", "/api/v1/dlq", readOnly, listDeadLetters},
-	{"DELETE", "/api/v1/dlq", readWrite, purgeDeadLetters},
-	{"DELETE", "/api/v1/dlq/:id", readWrite, deleteDeadLetter},
-	{"POST", "/api/v1/dlq/replay", readWrite, replayDeadLetters},
-	{"POST", "/api/v1/dlq/:id/replay", readWrite, replayDeadLetter},
+	{"GET", "/api/v1/messages", httpx.ReadOnly, admin.ListMessages},
+	{"GET", "/api/v1/messages/:pid/:txn", httpx.ReadOnly, admin.GetMessage},
+	{"DELETE", "/api/v1/messages/:pid/:txn", httpx.ReadWrite, admin.DeleteMessage},
+	{"POST", "/api/v1/messages/:pid/:txn/retry", httpx.ReadWrite, admin.RetryMessage},
+	{"GET", "/api/v1/dlq", httpx.ReadOnly, admin.ListDeadLetters},
+	{"DELETE", "/api/v1/dlq", httpx.ReadWrite, admin.PurgeDeadLetters},
+	{"DELETE", "/api/v1/dlq/:id", httpx.ReadWrite, admin.DeleteDeadLetter},
+	{"POST", "/api/v1/dlq/replay", httpx.ReadWrite, admin.ReplayDeadLetters},
+	{"POST", "/api/v1/dlq/:id/replay", httpx.ReadWrite, admin.ReplayDeadLetter},
 }
 
 var groupRoutes = []route{
-	{"GET", "/api/v1/consumer-groups", readOnly, listGroups},
-	{"GET", "/api/v1/consumer-groups/lagging", readOnly, listLagging},
-	{"GET", "/api/v1/consumer-groups/:group", readOnly, getGroup},
-	{"POST", "/api/v1/consumer-groups/:group/subscription", readWrite, setSubscription},
-	{"POST", "/api/v1/consumer-groups/:group/queues/:queue/seek", readWrite, seekQueue},
-	{"POST", "/api/v1/consumer-groups/:group/queues/:queue/partitions/:partition/seek", readWrite, seekPartition},
-	{"DELETE", "/api/v1/consumer-groups/:group", adminOnly, deleteGroup},
-	{"DELETE", "/api/v1/consumer-groups/:group/queues/:queue", adminOnly, deleteGroupOnQueue},
+	{"GET", "/api/v1/consumer-groups", httpx.ReadOnly, admin.ListGroups},
+	{"GET", "/api/v1/consumer-groups/lagging", httpx.ReadOnly, admin.ListLagging},
+	{"GET", "/api/v1/consumer-groups/:group", httpx.ReadOnly, admin.GetGroup},
+	{"POST", "/api/v1/consumer-groups/:group/subscription", httpx.ReadWrite, admin.SetSubscription},
+	{"POST", "/api/v1/consumer-groups/:group/queues/:queue/seek", httpx.ReadWrite, admin.SeekQueue},
+	{"POST", "/api/v1/consumer-groups/:group/queues/:queue/partitions/:partition/seek", httpx.ReadWrite, admin.SeekPartition},
+	{"DELETE", "/api/v1/consumer-groups/:group", httpx.AdminOnly, admin.DeleteGroup},
+	{"DELETE", "/api/v1/consumer-groups/:group/queues/:queue", httpx.AdminOnly, admin.DeleteGroupOnQueue},
 }
 
 // readRoutes are the reads by offset.
 var readRoutes = []route{
-	{"POST", "/api/v1/fetch", readOnly, fetch},
-	{"POST", "/api/v1/fetch/offsets", readOnly, fetchOffsets},
-	{"POST", "/api/v1/partitions/changed", readOnly, partitionsChanged},
+	{"POST", "/api/v1/fetch", httpx.ReadOnly, data.Fetch},
+	{"POST", "/api/v1/fetch/offsets", httpx.ReadOnly, data.FetchOffsets},
+	{"POST", "/api/v1/partitions/changed", httpx.ReadOnly, data.PartitionsChanged},
 }
 
 var traceRoutes = []route{
-	{"POST", "/api/v1/traces", readWrite, recordTrace},
-	{"GET", "/api/v1/traces/names", readOnly, traceNames},
-	{"GET", "/api/v1/traces/by-name/:name", readOnly, tracesByName},
-	{"GET", "/api/v1/traces/:pid/:txn", readOnly, listTraces},
+	{"POST", "/api/v1/traces", httpx.ReadWrite, admin.RecordTrace},
+	{"GET", "/api/v1/traces/names", httpx.ReadOnly, admin.TraceNames},
+	{"GET", "/api/v1/traces/by-name/:name", httpx.ReadOnly, admin.TracesByName},
+	{"GET", "/api/v1/traces/:pid/:txn", httpx.ReadOnly, admin.ListTraces},
 }
 
 var systemRoutes = []route{
-	{"GET", "/api/v1/system/maintenance", adminOnly, getMaintenance},
-	{"POST", "/api/v1/system/maintenance", adminOnly, setMaintenance},
-	{"GET", "/api/v1/system/maintenance/pop", adminOnly, getPopMaintenance},
-	{"POST", "/api/v1/system/maintenance/pop", adminOnly, setPopMaintenance},
-	{"GET", "/api/v1/system/shared-state", adminOnly, sharedState},
-	{"POST", "/internal/backup", adminOnly, takeBackup},
-	{"POST", "/internal/import", adminOnly, importState},
+	{"GET", "/api/v1/system/maintenance", httpx.AdminOnly, admin.GetMaintenance},
+	{"POST", "/api/v1/system/maintenance", httpx.AdminOnly, admin.SetMaintenance},
+	{"GET", "/api/v1/system/maintenance/pop", httpx.AdminOnly, admin.GetPopMaintenance},
+	{"POST", "/api/v1/system/maintenance/pop", httpx.AdminOnly, admin.SetPopMaintenance},
+	{"GET", "/api/v1/system/shared-state", httpx.AdminOnly, admin.SharedState},
+	{"POST", "/internal/backup", httpx.AdminOnly, admin.TakeBackup},
+	{"POST", "/internal/import", httpx.AdminOnly, admin.ImportState},
 }
 
 var statusRoutes = []route{
-	{"GET", "/status", readOnly, liveness},
-	{"GET", "/api/v1/status", readOnly, statusOverview},
-	{"GET", "/api/v1/status/queues", readOnly, statusQueues},
-	{"GET", "/api/v1/status/queues/:queue", readOnly, queueStatus},
-	{"GET", "/api/v1/status/analytics", readOnly, statusAnalytics},
-	{"GET", "/api/v1/status/buffers", readOnly, statusBuffers},
-	{"GET", "/api/v1/analytics/queue-lag", readOnly, queueLag},
-	{"GET", "/api/v1/analytics/queue-ops", readOnly, queueOperations},
-	{"GET", "/api/v1/analytics/queue-parked-replicas", readOnly, parkedReplicas},
-	{"GET", "/api/v1/analytics/retention", readOnly, retention},
-	{"GET", "/api/v1/analytics/workload", readOnly, workload},
-	{"GET", "/api/v1/analytics/partition-liveness", readOnly, partitionLiveness},
-	{"GET", "/api/v1/analytics/dlq-signatures", readOnly, deadLetterSignatures},
-	{"GET", "/api/v1/analytics/system-metrics", readOnly, systemMetrics},
-	{"GET", "/api/v1/analytics/worker-metrics", readOnly, workerMetrics},
-	{"POST", "/api/v1/stats/refresh", adminOnly, refreshStats},
+	{"GET", "/status", httpx.ReadOnly, reports.Liveness},
+	{"GET", "/api/v1/status", httpx.ReadOnly, reports.StatusOverview},
+	{"GET", "/api/v1/status/queues", httpx.ReadOnly, reports.StatusQueues},
+	{"GET", "/api/v1/status/queues/:queue", httpx.ReadOnly, reports.QueueStatus},
+	{"GET", "/api/v1/status/analytics", httpx.ReadOnly, reports.StatusAnalytics},
+	{"GET", "/api/v1/status/buffers", httpx.ReadOnly, reports.StatusBuffers},
+	{"GET", "/api/v1/analytics/queue-lag", httpx.ReadOnly, reports.QueueLag},
+	{"GET", "/api/v1/analytics/queue-ops", httpx.ReadOnly, reports.QueueOperations},
+	{"GET", "/api/v1/analytics/queue-parked-replicas", httpx.ReadOnly, reports.ParkedReplicas},
+	{"GET", "/api/v1/analytics/retention", httpx.ReadOnly, reports.Retention},
+	{"GET", "/api/v1/analytics/workload", httpx.ReadOnly, reports.Workload},
+	{"GET", "/api/v1/analytics/partition-liveness", httpx.ReadOnly, reports.PartitionLiveness},
+	{"GET", "/api/v1/analytics/dlq-signatures", httpx.ReadOnly, reports.DeadLetterSignatures},
+	{"GET", "/api/v1/analytics/system-metrics", httpx.ReadOnly, reports.SystemMetrics},
+	{"GET", "/api/v1/analytics/worker-metrics", httpx.ReadOnly, reports.WorkerMetrics},
+	{"POST", "/api/v1/stats/refresh", httpx.AdminOnly, reports.RefreshStats},
 }

@@ -11,6 +11,9 @@ import (
 	"time"
 
 	"queend/api/eventloop"
+	"queend/api/internal/data"
+	"queend/api/internal/httpx"
+	"queend/api/internal/transport"
 	"queend/auth"
 	"queend/broker"
 )
@@ -46,29 +49,29 @@ type Auth struct {
 
 // Origins lists the origins of web pages that may call the API from another site (CORS).
 // The zero value allows none.
-type Origins struct{ list originList }
+type Origins struct{ list httpx.OriginList }
 
 // ParseOrigins parses a list of origins such as https://app.example.com, separated by
 // commas or spaces. * allows every origin.
 func ParseOrigins(list string) (Origins, error) {
-	parsed, err := parseOrigins(list)
+	parsed, err := httpx.ParseOrigins(list)
 	return Origins{parsed}, err
 }
 
 // Gone reports whether the peer of c has closed its connection. It consumes no input, so it
 // cannot detect a close that follows unread bytes.
-func Gone(c net.Conn) bool { return hungUp(c) }
+func Gone(c net.Conn) bool { return transport.HungUp(c) }
 
 // Server serves the API over HTTP/1.1. Its life cycle is New, Serve, Attach (before or after
 // Serve) and Shutdown. It does not own the broker: close that after Shutdown has returned.
 type Server struct {
-	core   *server
+	core   *httpx.Server
 	loops  int            // number of event loops
 	handed sync.WaitGroup // goroutines of the connections that have left an event loop
 
-	mu       sync.Mutex // guards the fields below
-	listener *listener  // nil before Serve
-	stopped  bool       // Shutdown has been called
+	mu       sync.Mutex          // guards the fields below
+	listener *transport.Listener // nil before Serve
+	stopped  bool                // Shutdown has been called
 }
 
 // New returns a server that responds 503 on the routes that need a broker until Attach is
@@ -76,22 +79,22 @@ type Server struct {
 func New(c Config) (*Server, error) {
 	table := routes()
 	for i, r := range table {
-		table[i].handler = withBroker(r.handler, r.level != public && !servedDuringBoot[r.pattern])
+		table[i].handler = httpx.WithBroker(r.handler, r.level != httpx.Public && !servedDuringBoot[r.pattern])
 	}
 	return newServer(c, table)
 }
 
 func newServer(c Config, table []route) (*Server, error) {
-	core := &server{
-		log: cmp.Or(c.Log, slog.Default()), now: c.Now, version: c.Version, fsync: c.Fsync,
-		auth: (*authPolicy)(c.Auth), origins: c.Origins.list, tenancy: c.Tenancy, slowRequest: c.SlowRequest,
-		pushTimeout: boundedTimeout(c.PushTimeout), statementTimeout: boundedTimeout(c.StatementTimeout),
-		bodies: newBodies(cmp.Or(c.MaxBodyBytes, 64<<20), c.MemoryBytes, cmp.Or(c.BodyHold, 15*time.Second), cmp.Or(c.readTimeout, 30*time.Second)),
+	core := &httpx.Server{
+		Log: cmp.Or(c.Log, slog.Default()), Now: c.Now, Version: c.Version, Fsync: c.Fsync,
+		Auth: (*httpx.AuthPolicy)(c.Auth), Origins: c.Origins.list, Tenancy: c.Tenancy, SlowRequest: c.SlowRequest,
+		PushTimeout: boundedTimeout(c.PushTimeout), StatementTimeout: boundedTimeout(c.StatementTimeout),
+		Bodies: transport.NewBodies(cmp.Or(c.MaxBodyBytes, 64<<20), c.MemoryBytes, cmp.Or(c.BodyHold, 15*time.Second), cmp.Or(c.readTimeout, 30*time.Second)),
 	}
-	if core.now == nil {
-		core.now = func() int64 { return time.Now().UnixMicro() }
+	if core.Now == nil {
+		core.Now = func() int64 { return time.Now().UnixMicro() }
 	}
-	if err := core.start(compile(table)); err != nil {
+	if err := core.Start(compile(table)); err != nil {
 		return nil, err
 	}
 	return &Server{core: core, loops: c.loops()}, nil
@@ -102,16 +105,16 @@ func boundedTimeout(d time.Duration) time.Duration {
 	if d <= 0 {
 		d = 30 * time.Second
 	}
-	return min(d, maxDeadline)
+	return min(d, httpx.MaxDeadline)
 }
 
 // Attach gives the server its broker, which enables the routes that need one.
-func (s *Server) Attach(b *broker.Broker) { s.core.broker.Store(b) }
+func (s *Server) Attach(b *broker.Broker) { s.core.Broker.Store(b) }
 
 // Serve answers what comes in at ln, and owns it. It returns nil once Shutdown
 // has been called.
 func (s *Server) Serve(ln net.Listener) error {
-	l := newListener(ln, s.core.maxConns, s.core.metrics.countRefusedConnection)
+	l := transport.NewListener(ln, s.core.MaxConns, s.core.Metrics.CountRefusedConnection)
 	s.mu.Lock()
 	if s.stopped {
 		s.mu.Unlock()
@@ -123,7 +126,7 @@ func (s *Server) Serve(ln net.Listener) error {
 	if err != nil {
 		return err
 	}
-	return s.core.http.Serve(l)
+	return s.core.HTTP.Serve(l)
 }
 
 // processorsPerLoop leaves most of the machine to what is better done side by side:
@@ -135,13 +138,13 @@ func (c *Config) loops() int {
 	return max(1, cmp.Or(c.Processors, runtime.NumCPU())/processorsPerLoop)
 }
 
-func (s *Server) startLoops(l *listener) error {
+func (s *Server) startLoops(l *transport.Listener) error {
 	for range s.loops {
-		loop, err := eventloop.New(newFastPath(s.core, l, &s.handed), s.core.http.IdleTimeout)
+		loop, err := eventloop.New(data.NewFastPath(s.core, l, &s.handed), s.core.HTTP.IdleTimeout)
 		if err != nil {
 			return fmt.Errorf("event loop: %w", err)
 		}
-		l.loops = append(l.loops, loop)
+		l.Loops = append(l.Loops, loop)
 	}
 	return nil
 }
@@ -150,18 +153,18 @@ func (s *Server) startLoops(l *listener) error {
 // waits until every request has its answer or ctx is done. Parked pops are
 // answered at once.
 func (s *Server) Shutdown(ctx context.Context) error {
-	s.core.beginShutdown()
+	s.core.BeginShutdown()
 	s.mu.Lock()
 	s.stopped = true
 	l := s.listener
 	s.mu.Unlock()
 	var err error
 	if l != nil {
-		for _, loop := range l.loops {
+		for _, loop := range l.Loops {
 			err = cmp.Or(err, loop.Close(ctx))
 		}
 	}
-	if err = cmp.Or(err, s.core.http.ShutdownWithContext(ctx)); err == nil {
+	if err = cmp.Or(err, s.core.HTTP.ShutdownWithContext(ctx)); err == nil {
 		err = s.awaitHanded(ctx)
 	}
 	if l != nil {
@@ -170,7 +173,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	if err != nil {
 		err = fmt.Errorf("waiting for open requests: %w", err)
 	}
-	s.core.hangups.Close()
+	s.core.Hangups.Close()
 	return err
 }
 

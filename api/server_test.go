@@ -16,6 +16,9 @@ import (
 	"testing"
 	"time"
 
+	"queend/api/internal/httpx"
+	"queend/api/internal/metrics"
+	"queend/api/internal/transport"
 	"queend/broker"
 )
 
@@ -75,7 +78,7 @@ func (h *testServer) shutdown() error {
 	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
 	err := h.server.Shutdown(ctx)
-	if held := h.server.core.bodies.held(); held != 0 {
+	if held := h.server.core.Bodies.Held(); held != 0 {
 		h.t.Errorf("%d bytes of the budget of bodies were not released", held)
 	}
 	return err
@@ -148,13 +151,13 @@ func expectError(t *testing.T, got response, status int, code string) {
 }
 
 // echo answers with the parameters named.
-func echo(names ...string) func(*request) {
-	return func(r *request) {
-		values := []string{r.route.pattern}
+func echo(names ...string) func(*httpx.Request) {
+	return func(r *httpx.Request) {
+		values := []string{r.Route.Pattern}
 		for _, name := range names {
-			values = append(values, r.param(name))
+			values = append(values, r.Param(name))
 		}
-		r.writeJSON(200, func(dst []byte) []byte {
+		r.WriteJSON(200, func(dst []byte) []byte {
 			text, _ := json.Marshal(values)
 			return append(dst, text...)
 		})
@@ -162,7 +165,7 @@ func echo(names ...string) func(*request) {
 }
 
 func TestUnknownRoutesAre404InJSON(t *testing.T) {
-	h := open(t, []route{{"GET", "/status", readOnly, echo()}})
+	h := open(t, []route{{"GET", "/status", httpx.ReadOnly, echo()}})
 	for _, text := range []string{"GET /nowhere", "POST /status", "GET /status/", "GET //status", "GET /", "DELETE /api/v1/x?y=1"} {
 		got := h.exchange(text + " HTTP/1.1\r\nHost: x\r\nContent-Length: 0\r\n\r\n")
 		expectError(t, got, 404, "no_such_route")
@@ -174,8 +177,8 @@ func TestUnknownRoutesAre404InJSON(t *testing.T) {
 
 func TestNamesInThePathAreData(t *testing.T) {
 	h := open(t, []route{
-		{"GET", "/api/v1/pop/queue/:queue", readWrite, echo("queue")},
-		{"GET", "/api/v1/pop/queue/:queue/partition/:partition", readWrite, echo("queue", "partition")},
+		{"GET", "/api/v1/pop/queue/:queue", httpx.ReadWrite, echo("queue")},
+		{"GET", "/api/v1/pop/queue/:queue/partition/:partition", httpx.ReadWrite, echo("queue", "partition")},
 	})
 	for _, row := range []struct {
 		path string
@@ -207,7 +210,7 @@ func TestNamesInThePathAreData(t *testing.T) {
 }
 
 func TestABodyOverTheLimitIs413InJSON(t *testing.T) {
-	h := open(t, []route{{"POST", "/p", writeOnly, func(r *request) { r.noContent() }}})
+	h := open(t, []route{{"POST", "/p", httpx.WriteOnly, func(r *httpx.Request) { r.NoContent() }}})
 	big := strings.Repeat("x", 200_000)
 	for _, text := range []string{
 		"Content-Length: 200000\r\n\r\n" + big,
@@ -235,10 +238,10 @@ func TestMalformedRequestsAreAnsweredInJSON(t *testing.T) {
 
 // F13: a node that could not write stayed up and answered nothing.
 func TestAPanicIsA500AndLeavesTheServerAlive(t *testing.T) {
-	h := open(t, []route{{"GET", "/panic", public, func(r *request) {
-		r.writeJSON(200, func(dst []byte) []byte { return append(dst, "half"...) })
+	h := open(t, []route{{"GET", "/panic", httpx.Public, func(r *httpx.Request) {
+		r.WriteJSON(200, func(dst []byte) []byte { return append(dst, "half"...) })
 		panic("seventeen")
-	}}, {"GET", "/fine", public, func(r *request) { r.noContent() }}})
+	}}, {"GET", "/fine", httpx.Public, func(r *httpx.Request) { r.NoContent() }}})
 	got := h.get("/panic")
 	if got.status != 500 || got.body != `{"error":"internal error","code":"internal"}` {
 		t.Errorf("%d %s", got.status, got.body)
@@ -252,9 +255,9 @@ func TestAPanicIsA500AndLeavesTheServerAlive(t *testing.T) {
 }
 
 func TestA204HasNeitherBodyNorLength(t *testing.T) {
-	h := open(t, []route{{"GET", "/empty", public, func(r *request) {
-		r.writeJSON(200, func(dst []byte) []byte { return append(dst, "gone"...) })
-		r.noContent("X-Queen-Empty", "timeout")
+	h := open(t, []route{{"GET", "/empty", httpx.Public, func(r *httpx.Request) {
+		r.WriteJSON(200, func(dst []byte) []byte { return append(dst, "gone"...) })
+		r.NoContent("X-Queen-Empty", "timeout")
 	}}})
 	c := h.dial()
 	_, _ = io.WriteString(c, "GET /empty HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")
@@ -274,9 +277,9 @@ func TestA204HasNeitherBodyNorLength(t *testing.T) {
 }
 
 func TestABodyArrivesAsItIsWhateverItsType(t *testing.T) {
-	h := open(t, []route{{"POST", "/p", writeOnly, func(r *request) {
-		body := bytes.Clone(r.body())
-		r.writeJSON(201, func(dst []byte) []byte { return append(dst, body...) })
+	h := open(t, []route{{"POST", "/p", httpx.WriteOnly, func(r *httpx.Request) {
+		body := bytes.Clone(r.Body())
+		r.WriteJSON(201, func(dst []byte) []byte { return append(dst, body...) })
 	}}})
 	for _, kind := range []string{"application/json", "multipart/form-data; boundary=x", "application/x-www-form-urlencoded", ""} {
 		got := h.exchange("POST /p HTTP/1.1\r\nHost: x\r\nContent-Type: " + kind + "\r\nContent-Length: 7\r\n\r\n{\"a\":1}")
@@ -287,7 +290,7 @@ func TestABodyArrivesAsItIsWhateverItsType(t *testing.T) {
 }
 
 func TestHEADNeverClaims(t *testing.T) {
-	h := open(t, []route{{"GET", "/health", public, echo()}, {"GET", "/pop", readWrite, echo()}})
+	h := open(t, []route{{"GET", "/health", httpx.Public, echo()}, {"GET", "/pop", httpx.ReadWrite, echo()}})
 	for path, want := range map[string]string{"/health": "200", "/pop": "404"} {
 		c := h.dial()
 		_, _ = io.WriteString(c, "HEAD "+path+" HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")
@@ -338,10 +341,10 @@ func TestServeEndsHoweverEarlyTheShutdownIs(t *testing.T) {
 
 func TestShutdownLetsParkedRequestsAnswer(t *testing.T) {
 	parked := make(chan struct{})
-	h := open(t, []route{{"GET", "/park", readWrite, func(r *request) {
+	h := open(t, []route{{"GET", "/park", httpx.ReadWrite, func(r *httpx.Request) {
 		close(parked)
-		<-r.ctx.Done()
-		r.noContent()
+		<-r.Ctx.Done()
+		r.NoContent()
 	}}})
 	c := h.dial()
 	_, _ = io.WriteString(c, "GET /park HTTP/1.1\r\nHost: x\r\n\r\n")
@@ -359,12 +362,12 @@ func TestShutdownLetsParkedRequestsAnswer(t *testing.T) {
 
 func TestAParkedHandlerLearnsThatItsClientHungUp(t *testing.T) {
 	parked, left := make(chan bool, 1), make(chan bool, 1)
-	h := open(t, []route{{"GET", "/park", readWrite, func(r *request) {
-		gone, stop := r.watchHangup()
+	h := open(t, []route{{"GET", "/park", httpx.ReadWrite, func(r *httpx.Request) {
+		gone, stop := r.WatchHangup()
 		defer stop()
-		parked <- r.clientGone()
+		parked <- r.ClientGone()
 		<-gone
-		left <- r.clientGone()
+		left <- r.ClientGone()
 	}}})
 	c := h.dial()
 	_, _ = io.WriteString(c, "GET /park HTTP/1.1\r\nHost: x\r\n\r\n")
@@ -379,8 +382,8 @@ func TestAParkedHandlerLearnsThatItsClientHungUp(t *testing.T) {
 
 func TestAConnectionAboveTheLimitGets503InJSON(t *testing.T) {
 	inner := listen(t)
-	m := newRegistry(func() *broker.Broker { return nil }, func() int64 { return 0 })
-	l := newListener(inner, 1, m.countRefusedConnection)
+	m := metrics.NewRegistry(func() *broker.Broker { return nil }, func() int64 { return 0 })
+	l := transport.NewListener(inner, 1, m.CountRefusedConnection)
 	defer l.Close()
 	accepted := make(chan net.Conn)
 	go func() {
@@ -411,7 +414,7 @@ func TestAConnectionAboveTheLimitGets503InJSON(t *testing.T) {
 	first.Close() // counts once
 	dial()
 	(<-accepted).Close()
-	page, err := m.scrape()
+	page, err := m.Scrape()
 	if err != nil {
 		t.Fatal(err)
 	}

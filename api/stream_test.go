@@ -13,6 +13,9 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"queend/api/internal/admin"
+	"queend/api/internal/data"
+	"queend/api/internal/httpx"
 	"queend/broker"
 )
 
@@ -27,7 +30,7 @@ func (h *testServer) pushWide(queue string, n int) any {
 }
 
 func TestLongListingsAreCompleteAndCanBePaged(t *testing.T) {
-	const n = depthRowsKept + 2500
+	const n = admin.DepthRowsKept + 2500
 	h := served(t)
 	is(t, at(t, h.pushWide("q", n), n-1), "transaction_id", fmt.Sprint("t", n-1))
 	h.pop("q", "consumerGroup=g&subscriptionMode=all&batch=1")
@@ -89,7 +92,7 @@ func TestListingsOfQueuesAndGroupsHonourTheirParameters(t *testing.T) {
 }
 
 func TestLongAnswersOfAcksAndTransactionsAreWhole(t *testing.T) {
-	const n = 2 * streamedItems
+	const n = 2 * data.StreamedItems
 	h := served(t)
 	items, acks := make([]string, n), make([]string, n)
 	for i := range n {
@@ -108,10 +111,10 @@ func TestAnAnswerThatFailsHalfwayDoesNotLookComplete(t *testing.T) {
 	fails := func(chunks int) *fasthttp.Response {
 		var ctx fasthttp.RequestCtx
 		ctx.Init2(h.dial(), nil, false)
-		r := &request{ctx: &ctx, server: h.server.core}
-		r.stream(http.StatusOK, "listing", func(_ context.Context, o *output) error {
-			o.text("[")
-			err := encodeEach(o, make([]int, chunks), func(*int) string { return strings.Repeat("x", streamChunk) })
+		r := &httpx.Request{Ctx: &ctx, Server: h.server.core}
+		r.Stream(http.StatusOK, "listing", func(_ context.Context, o *httpx.Output) error {
+			o.Text("[")
+			err := httpx.EncodeEach(o, make([]int, chunks), func(*int) string { return strings.Repeat("x", httpx.StreamChunk) })
 			return errors.Join(err, errors.New("the disk failed"))
 		})
 		return &ctx.Response
@@ -120,7 +123,7 @@ func TestAnAnswerThatFailsHalfwayDoesNotLookComplete(t *testing.T) {
 		t.Errorf("a failure before the first chunk: status %d", early.StatusCode())
 	}
 	late := fails(3)
-	if n, err := io.Copy(io.Discard, late.BodyStream()); err == nil || n < streamChunk {
+	if n, err := io.Copy(io.Discard, late.BodyStream()); err == nil || n < httpx.StreamChunk {
 		t.Errorf("a failure after the first chunk: %d bytes, error %v", n, err)
 	}
 	if err := late.CloseBodyStream(); err != nil {
@@ -134,9 +137,9 @@ func TestAnIOErrorThatSaysNotFoundIs500(t *testing.T) {
 		http.StatusInternalServerError: &fs.PathError{Op: "read", Path: "segments/7", Err: errors.New("sector not found")},
 		http.StatusNotFound:            fmt.Errorf("listing: %w", &broker.Refusal{Code: broker.CodeNotFound, Text: "no such queue"}),
 	} {
-		r := &request{ctx: &fasthttp.RequestCtx{}, server: h.server.core}
-		r.stream(http.StatusOK, "listing", func(context.Context, *output) error { return failure })
-		if got := r.ctx.Response.StatusCode(); got != want {
+		r := &httpx.Request{Ctx: &fasthttp.RequestCtx{}, Server: h.server.core}
+		r.Stream(http.StatusOK, "listing", func(context.Context, *httpx.Output) error { return failure })
+		if got := r.Ctx.Response.StatusCode(); got != want {
 			t.Errorf("%v: status %d, want %d", failure, got, want)
 		}
 	}

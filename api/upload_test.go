@@ -16,6 +16,8 @@ import (
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
 
+	"queend/api/internal/httpx"
+	"queend/api/internal/transport"
 	"queend/auth"
 )
 
@@ -31,15 +33,15 @@ func (h *testServer) until(what string, holds func() bool) {
 
 func (h *testServer) untilBudgetIsFree() {
 	h.t.Helper()
-	h.until("the budget of bodies is back at zero", func() bool { return h.server.core.bodies.held() == 0 })
+	h.until("the budget of bodies is back at zero", func() bool { return h.server.core.Bodies.Held() == 0 })
 }
 
 // summing starts a server whose route POST /p answers with the size and the checksum of
 // the body that its handler sees.
 func summing(t *testing.T, c Config) *testServer {
 	t.Helper()
-	return openWith(t, c, []route{{"POST", "/p", writeOnly, func(r *request) {
-		r.writeJSON(200, func(dst []byte) []byte { return append(dst, sumOf(string(r.body()))...) })
+	return openWith(t, c, []route{{"POST", "/p", httpx.WriteOnly, func(r *httpx.Request) {
+		r.WriteJSON(200, func(dst []byte) []byte { return append(dst, sumOf(string(r.Body()))...) })
 	}}})
 }
 
@@ -92,11 +94,11 @@ func (c *rawConn) closeWrite() {
 }
 
 func TestBodiesOfEverySizeArriveWholeAndLeaveTheNextRequestAlone(t *testing.T) {
-	const most = largeBody + 1<<20
+	const most = transport.LargeBody + 1<<20
 	h := summing(t, Config{MaxBodyBytes: most})
 	c := h.connect()
 	all := noise(most)
-	for _, size := range []int{1, readBufferBytes, smallBody, smallBody + 1, 2 * smallBody, pooledBody + 1, largeBody + 1, most, 2} {
+	for _, size := range []int{1, transport.ReadBufferBytes, transport.SmallBody, transport.SmallBody + 1, 2 * transport.SmallBody, transport.PooledBody + 1, transport.LargeBody + 1, most, 2} {
 		body := all[:size]
 		c.send(announced(size) + body + announced(1) + "x")
 		c.expect(200, sumOf(body))
@@ -111,7 +113,7 @@ func TestBodiesOfEverySizeArriveWholeAndLeaveTheNextRequestAlone(t *testing.T) {
 func TestExpectIsUnderstoodInAnyCaseAndLeaksNothing(t *testing.T) {
 	h := summing(t, Config{})
 	c := h.connect()
-	body := noise(3 * smallBody)
+	body := noise(3 * transport.SmallBody)
 	for _, value := range []string{"100-continue", "100-Continue", "100-CONTINUE"} {
 		c.send(announced(len(body), "Expect: "+value))
 		c.expect(100)
@@ -139,16 +141,16 @@ func TestABodyIsChargedForWhatHasArrived(t *testing.T) {
 	c := h.connect()
 	c.send(chunkedHead + chunk("small") + chunk(""))
 	c.expect(200, sumOf("small"))
-	if held := h.server.core.bodies.held(); held != 0 {
+	if held := h.server.core.Bodies.Held(); held != 0 {
 		t.Errorf("uploads of a few bytes are charged %d", held)
 	}
-	large := noise(largeBody + 1)
+	large := noise(transport.LargeBody + 1)
 	c.send(announced(len(large)) + large)
 	c.expect(200, sumOf(large))
 }
 
 func TestRoomIsReleasedHoweverAnUploadEnds(t *testing.T) {
-	part := noise(3 * smallBody)
+	part := noise(3 * transport.SmallBody)
 	begun := map[string]string{"length": announced(len(part)+9) + part, "chunks": chunkedHead + chunk(part)}
 	for name, row := range map[string]struct {
 		start string
@@ -161,10 +163,10 @@ func TestRoomIsReleasedHoweverAnUploadEnds(t *testing.T) {
 		"too large":         {"chunks", func(c *rawConn) { c.send(chunk(part)); c.expect(413) }},
 	} {
 		t.Run(name, func(t *testing.T) {
-			h := summing(t, Config{MaxBodyBytes: 4 * smallBody})
+			h := summing(t, Config{MaxBodyBytes: 4 * transport.SmallBody})
 			c := h.connect()
 			c.send(begun[row.start])
-			h.until("the body is charged", func() bool { return h.server.core.bodies.held() >= int64(len(part)) })
+			h.until("the body is charged", func() bool { return h.server.core.Bodies.Held() >= int64(len(part)) })
 			row.end(c)
 			h.untilBudgetIsFree()
 		})
@@ -173,25 +175,25 @@ func TestRoomIsReleasedHoweverAnUploadEnds(t *testing.T) {
 
 func TestABodyWithoutRoomIs429(t *testing.T) {
 	h := summing(t, Config{BodyHold: time.Millisecond})
-	others := &share{budget: &h.server.core.bodies.other}
-	others.resize(otherBytes + 1)
+	others := &transport.Share{Budget: &h.server.core.Bodies.Other}
+	others.Resize(transport.OtherBytes + 1)
 	c := h.connect()
-	c.send(announced(smallBody) + noise(smallBody))
+	c.send(announced(transport.SmallBody) + noise(transport.SmallBody))
 	c.expect(200)
-	c.send(announced(2*smallBody) + noise(2*smallBody))
+	c.send(announced(2*transport.SmallBody) + noise(2*transport.SmallBody))
 	if got := c.expect(429, `"overloaded"`); got.header.Get("Retry-After") == "" || !got.close {
 		t.Errorf("%+v", got)
 	}
-	others.release()
+	others.Release()
 	h.untilBudgetIsFree()
 }
 
 func TestMoreLargeBodiesThanFitAreAllServedInTurn(t *testing.T) {
-	body := noise(largeBody + 1)
+	body := noise(transport.LargeBody + 1)
 	h := summing(t, Config{MaxBodyBytes: len(body)})
 	var senders sync.WaitGroup
 	var conns []*rawConn
-	for range 4 * largeBodies {
+	for range 4 * transport.LargeBodies {
 		c := h.connect()
 		conns = append(conns, c)
 		senders.Go(func() {
@@ -212,9 +214,9 @@ func TestARefusedRequestTakesNoRoomAndKeepsItsConnection(t *testing.T) {
 		t.Fatal(err)
 	}
 	h := served(t, func(c *Config) { c.Auth, c.BodyHold = &Auth{Tokens: tokens}, time.Millisecond })
-	others := &share{budget: &h.server.core.bodies.other}
-	others.resize(otherBytes + 1)
-	defer others.release()
+	others := &transport.Share{Budget: &h.server.core.Bodies.Other}
+	others.Resize(transport.OtherBytes + 1)
+	defer others.Release()
 	c := h.connect()
 	c.send(pushOf("a", 1<<20) + request11("GET", "/health", ""))
 	c.expect(401)
@@ -271,7 +273,7 @@ func TestOtherCodingsAre415(t *testing.T) {
 
 func TestAClientCannotSendTheHeadersThatCarryTheLength(t *testing.T) {
 	h := summing(t, Config{})
-	expectError(t, h.exchange(announced(0, lengthHeader+": 5")+"12345"), 400, "bad_request")
+	expectError(t, h.exchange(announced(0, transport.LengthHeader+": 5")+"12345"), 400, "bad_request")
 }
 
 func TestAHeadThatEndsWithABareLineFeedIsRefused(t *testing.T) {

@@ -5,6 +5,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"queend/api/internal/data"
+	"queend/api/internal/httpx"
 )
 
 // refusedFor checks that a request is refused with 400 and an error that contains the text.
@@ -126,7 +129,7 @@ func TestConfigureWarnsOfWhatWillNotWorkAsExpected(t *testing.T) {
 
 func TestARequestHasAtMostAMillionItems(t *testing.T) {
 	h := served(t)
-	many := func(item string) string { return "[" + strings.Repeat(item+",", maxItems) + item + "]" }
+	many := func(item string) string { return "[" + strings.Repeat(item+",", httpx.MaxItems) + item + "]" }
 	for path, body := range map[string]string{
 		"/api/v1/push":        `{"items":` + many(`{"queue":"q","payload":1}`) + `}`,
 		"/api/v1/ack/batch":   `{"acknowledgments":` + many(`1`) + `}`,
@@ -142,7 +145,7 @@ func TestAnAckThatNamesAGroupDoesNotSettleQueueMode(t *testing.T) {
 	h.push("q", "a")
 	h.pop("q", "consumerGroup=g&subscriptionMode=all")
 	item := fmt.Sprintf(`{"transactionId":"a","partitionId":%q,"consumerGroup":"g"}`, at(t, h.pop("q", ""), "partitionId"))
-	is(t, at(t, h.ask(200, "POST", "/api/v1/ack/batch", `{"acknowledgments":[`+item+`]}`), 0), "success", false, "error", errGroupOfItem)
+	is(t, at(t, h.ask(200, "POST", "/api/v1/ack/batch", `{"acknowledgments":[`+item+`]}`), 0), "success", false, "error", data.ErrGroupOfItem)
 	is(t, at(t, h.ask(200, "POST", "/api/v1/ack/batch", `{"acknowledgments":[`+item+`],"consumerGroup":"g"}`), 0), "success", true)
 	is(t, h.ask(200, "GET", "/api/v1/resources/queues/q/depth?group=__QUEUE_MODE__", ""), "pending", 1)
 }

@@ -1,0 +1,184 @@
+package api
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"queend/api/internal/transport"
+)
+
+// rawConn is a connection that stays open.
+type rawConn struct {
+	h    *testServer
+	conn net.Conn
+	from *bufio.Reader
+}
+
+func (h *testServer) connect() *rawConn {
+	c := h.dial()
+	return &rawConn{h, c, bufio.NewReader(c)}
+}
+
+func (c *rawConn) send(text string) {
+	c.h.t.Helper()
+	if _, err := io.WriteString(c.conn, text); err != nil {
+		c.h.t.Fatal(err)
+	}
+}
+
+// expect reads an answer with the status that has all of these texts.
+func (c *rawConn) expect(status int, texts ...string) response {
+	c.h.t.Helper()
+	got := readResponse(c.h.t, c.from)
+	if got.status != status {
+		c.h.t.Fatalf("%d %s, want %d", got.status, got.body, status)
+	}
+	for _, text := range texts {
+		if !strings.Contains(got.body, text) {
+			c.h.t.Fatalf("%s has no %s", got.body, text)
+		}
+	}
+	return got
+}
+
+// awaitGoroutineConns waits until fasthttp has n connections: the others are with the event loop.
+func (h *testServer) awaitGoroutineConns(n int32) {
+	h.t.Helper()
+	for end := time.Now().Add(testTimeout); h.server.core.HTTP.GetOpenConnectionsCount() != n; time.Sleep(time.Millisecond) {
+		if time.Now().After(end) {
+			h.t.Fatalf("fasthttp has %d connections, want %d", h.server.core.HTTP.GetOpenConnectionsCount(), n)
+		}
+	}
+}
+
+func request11(method, path, body string, headers ...string) string {
+	head := fmt.Sprintf("%s %s HTTP/1.1\r\nHost: x\r\n", method, path)
+	for _, line := range headers {
+		head += line + "\r\n"
+	}
+	if method == "POST" {
+		head += fmt.Sprintf("Content-Length: %d\r\n", len(body))
+	}
+	return head + "\r\n" + body
+}
+
+func pushOf(id string, payload int) string {
+	return request11("POST", "/api/v1/push", fmt.Sprintf(`{"items":[{"queue":"q","transactionId":%q,"payload":%q}]}`, id, strings.Repeat("x", payload)))
+}
+
+// fast returns a connection that the event loop serves.
+func (h *testServer) fast() *rawConn {
+	h.t.Helper()
+	c := h.connect()
+	c.send(pushOf("first", 1))
+	c.expect(201, `"queued"`)
+	h.awaitGoroutineConns(0)
+	return c
+}
+
+func TestPipelinedRequestsAreAnsweredInOrderWhoeverAnswers(t *testing.T) {
+	h := served(t)
+	c := h.fast()
+	const n = 100
+	var all strings.Builder
+	for i := range n {
+		size := 10
+		if i%10 == 3 {
+			size = transport.FastPathBytes // too large for the loop
+		}
+		all.WriteString(pushOf(fmt.Sprintf("t%d", i), size))
+		if i%20 == 7 {
+			all.WriteString(request11("GET", "/health", ""))
+		}
+	}
+	go func() { _, _ = io.WriteString(c.conn, all.String()) }()
+	for i := range n {
+		c.expect(201, `"queued"`, fmt.Sprintf(`"t%d"`, i))
+		if i%20 == 7 {
+			c.expect(200, `"healthy"`)
+		}
+	}
+}
+
+func TestAConnectionReturnsToTheLoopOnceItIsCalm(t *testing.T) {
+	h := served(t)
+	c := h.fast()
+	c.send(request11("GET", "/health", ""))
+	c.expect(200)
+	h.awaitGoroutineConns(1)
+	for i := range transport.ReturnStreak + 1 {
+		c.send(pushOf(fmt.Sprint("t", i), 1))
+		c.expect(201)
+	}
+	h.awaitGoroutineConns(0)
+}
+
+func TestARequestInPiecesIsAnsweredOnce(t *testing.T) {
+	h := served(t)
+	c := h.fast()
+	for _, one := range []byte(pushOf("pieces", 10)) {
+		c.send(string(one))
+	}
+	c.expect(201, `"pieces"`)
+	if got := h.pop("q", "batch=10"); len(at(t, got, "messages").([]any)) != 2 {
+		t.Errorf("%v", got)
+	}
+}
+
+func TestWhatTheLoopCannotReadGoesToFasthttp(t *testing.T) {
+	body := `{"items":[{"queue":"q","transactionId":"other","payload":1}]}`
+	for name, text := range map[string]string{
+		"chunked":  fmt.Sprintf("POST /api/v1/push HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n%x\r\n%s\r\n0\r\n\r\n", len(body), body),
+		"expects":  request11("POST", "/api/v1/push", body, "Expect: 100-continue"),
+		"HTTP 1.0": strings.Replace(request11("POST", "/api/v1/push", body), "1.1", "1.0", 1),
+		"the last": request11("POST", "/api/v1/push", body, "Connection: close"),
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := served(t).fast()
+			c.send(text)
+			if name == "expects" {
+				if line, err := c.from.ReadString('\n'); err != nil || !strings.Contains(line, "100 Continue") {
+					t.Fatal(line, err)
+				}
+				_, _ = c.from.ReadString('\n')
+			}
+			c.expect(201, `"queued"`, `"other"`)
+		})
+	}
+}
+
+func TestALongPollOnTheLoopGetsWhatIsPushed(t *testing.T) {
+	h := served(t)
+	c := h.fast()
+	h.pop("q", "batch=10&autoAck=true")
+	c.send(request11("GET", "/api/v1/pop/queue/q?wait=true&timeout=9000&autoAck=true", "") + pushOf("behind", 1))
+	h.push("q", "awaited")
+	c.expect(200, `"awaited"`)
+	c.expect(201, `"behind"`)
+}
+
+func TestAShutdownAnswersWhatWaitsOnTheLoop(t *testing.T) {
+	h := served(t)
+	c := h.fast()
+	h.pop("q", "batch=10&autoAck=true")
+	c.send(request11("GET", "/api/v1/pop/queue/q?wait=true&timeout=60000", ""))
+	for end := time.Now().Add(testTimeout); !strings.Contains(h.do("GET", "/metrics/prometheus", "").body, `queen_parked_long_polls{queue="q"} 1`); {
+		if time.Now().After(end) {
+			t.Fatal("the poll does not park")
+		}
+	}
+	if err := h.shutdown(); err != nil {
+		t.Error(err)
+	}
+	if got := readResponse(t, c.from); !got.close {
+		t.Errorf("%d %v: the client is not told that this was the last answer", got.status, got.header)
+	}
+	if _, err := c.from.ReadByte(); err != io.EOF {
+		t.Errorf("%v, want the end", err)
+	}
+}

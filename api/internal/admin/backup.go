@@ -1,0 +1,99 @@
+package admin
+
+import (
+	"encoding/json"
+	"errors"
+	"io"
+	"net"
+	"time"
+
+	"queend/api/internal/httpx"
+	"queend/api/internal/transport"
+	"queend/backup"
+	"queend/broker"
+)
+
+// BackupRequest is the body of POST /internal/backup, which may be left out.
+type BackupRequest struct {
+	Have []string `json:"have"` // names of segment files that need not be sent
+}
+
+var errHave = errors.New("have must be an array of strings, in an object")
+
+// TakeBackup answers POST /internal/backup with a backup of everything, as package
+// backup writes it. A refusal comes before the first byte; an answer that the
+// broker could not finish ends without its manifest and without its last
+// chunk.
+func TakeBackup(r *httpx.Request) {
+	var requested BackupRequest
+	if body := r.Body(); len(body) > 0 {
+		err := json.Unmarshal(body, &requested)
+		if wrong := (*json.UnmarshalTypeError)(nil); errors.As(err, &wrong) {
+			err = errHave
+		}
+		if err != nil {
+			r.BadBody(err)
+			return
+		}
+	}
+	ctx, cancel := r.StatementContext()
+	defer cancel()
+	out, in := io.Pipe()
+	s := &backupSink{pipe: in, begun: make(chan struct{}), have: map[string]bool{}}
+	for _, name := range requested.Have {
+		s.have[name] = backup.Keepable(name)
+	}
+	failed := make(chan error, 1)
+	b := r.Broker
+	go func() {
+		err := b.Backup(ctx, s)
+		if err == nil {
+			err = s.w.Close()
+		}
+		failed <- err
+		_ = in.CloseWithError(err) // nil ends the body well
+	}()
+	select {
+	case <-s.begun:
+		r.Ctx.SetContentType("application/x-tar")
+		r.Ctx.SetBodyStream(&backupBody{out, r.Ctx.Conn()}, -1)
+	case err := <-failed:
+		r.Refuse(err, "backup")
+	}
+}
+
+// backupSink writes a backup into a pipe.
+type backupSink struct {
+	pipe  io.Writer
+	begun chan struct{}
+	have  map[string]bool // files that are only named
+	w     *backup.Writer
+}
+
+func (s *backupSink) Begin(m broker.Moment) (err error) {
+	close(s.begun)
+	s.w, err = backup.NewWriter(s.pipe, backup.Point{LSN: uint64(m.LSN), Time: m.Time})
+	return err
+}
+
+func (s *backupSink) Add(name string, size int64, r io.Reader) error {
+	if s.have[name] {
+		return s.w.Keep(name, size, r)
+	}
+	return s.w.Add(name, size, r)
+}
+
+// backupBody is the reading end of the pipe. The time for writing an answer
+// begins anew with every piece of it. The server closes it when the client is
+// gone, which ends the backup.
+type backupBody struct {
+	*io.PipeReader
+	conn net.Conn
+}
+
+func (b *backupBody) Read(p []byte) (int, error) {
+	if err := b.conn.SetWriteDeadline(time.Now().Add(transport.WriteTimeout)); err != nil {
+		return 0, err
+	}
+	return b.PipeReader.Read(p)
+}

@@ -1,0 +1,212 @@
+package admin
+
+import (
+	"errors"
+	"fmt"
+
+	"queend/api/internal/httpx"
+	"queend/api/jsonscan"
+	"queend/broker"
+)
+
+// Configure answers POST /api/v1/configure (docs/rules.md, S5).
+func Configure(r *httpx.Request) {
+	c, warnings, err := decodeConfigure(r.JsonBody())
+	if err != nil {
+		var mode *modeError
+		if errors.As(err, &mode) {
+			r.BadRequest(err.Error())
+			return
+		}
+		r.BadBody(err)
+		return
+	}
+	c.Tenant = r.Tenant
+	ctx, cancel := r.StatementContext()
+	defer cancel()
+	out, err := r.Broker.Configure(ctx, c)
+	if err != nil {
+		r.Refuse(err, "configure")
+		return
+	}
+	out.Warnings = append(out.Warnings, warnings...)
+	r.WriteJSON(200, func(dst []byte) []byte { return appendConfigured(dst, c.Queue, &out) })
+}
+
+func appendConfigured(dst []byte, queue string, out *broker.Configured) []byte {
+	dst = append(dst, `{"configured":true`...)
+	dst = httpx.AppendID(dst, "queueId", out.QueueID)
+	dst = httpx.AppendNull(dst, "partitionId")
+	dst = httpx.AppendText(dst, "queue", queue)
+	dst = httpx.AppendText(dst, "namespace", out.Namespace)
+	dst = httpx.AppendText(dst, "task", out.Task)
+	dst = httpx.AppendText(dst, "storage", "segments")
+	dst = appendOptions(httpx.AppendKey(dst, "options"), out.Options)
+	dst = httpx.AppendTexts(dst, "changed", out.Changed)
+	dst = httpx.AppendTexts(dst, "warnings", out.Warnings)
+	return append(dst, '}')
+}
+
+// appendOptions writes the options as an object.
+func appendOptions(dst []byte, options []broker.OptionValue) []byte {
+	dst = append(dst, '{')
+	for i, o := range options {
+		at := len(dst)
+		switch o.Kind {
+		case broker.OptionBool:
+			dst = httpx.AppendBool(dst, o.Name, o.Bool)
+		case broker.OptionText:
+			dst = httpx.AppendText(dst, o.Name, o.Text)
+		default:
+			dst = httpx.AppendInt(dst, o.Name, o.Int)
+		}
+		if i == 0 {
+			dst = append(dst[:at], dst[at+1:]...)
+		}
+	}
+	return append(dst, '}')
+}
+
+// modeError names a mode that does not exist.
+type modeError struct{ got string }
+
+func (e *modeError) Error() string {
+	return fmt.Sprintf("mode must be \"merge\" or \"replace\", got %s", e.got)
+}
+
+// configureBody collects what a configure says where.
+type configureBody struct {
+	c        broker.Configure
+	hasQueue bool
+	nested   []broker.Setting // of options
+	top      []broker.Setting // beside it
+	hasNest  bool
+	warnings []string // about members that are ignored
+}
+
+// maxIgnoredWarnings bounds how many ignored members an answer names.
+const maxIgnoredWarnings = 20
+
+// ignore notes that a member has no effect, and why.
+func (b *configureBody) ignore(name, reason string) {
+	if len(b.warnings) < maxIgnoredWarnings {
+		b.warnings = append(b.warnings, fmt.Sprintf("%.64s is ignored: %s", name, reason))
+	}
+}
+
+// decodeConfigure reads the body. The warnings name the members that are ignored.
+func decodeConfigure(body []byte) (c broker.Configure, warnings []string, err error) {
+	s, err := httpx.ScanObject(body, httpx.ErrObject)
+	if err != nil {
+		return c, nil, err
+	}
+	var b configureBody
+	err = s.Object(func(key []byte) error { return b.member(&s, string(key)) })
+	if err == nil {
+		err = s.End()
+	}
+	if err == nil && !b.hasQueue {
+		err = errors.New("queue must be a string")
+	}
+	c = b.resolve()
+	return c, b.warnings, err
+}
+
+func (b *configureBody) member(s *jsonscan.Scanner, key string) error {
+	if key == "options" && s.Kind() == jsonscan.Object {
+		b.hasNest = true
+		return s.Object(func(key []byte) error { return b.readSetting(s, string(key), &b.nested) })
+	}
+	if key != "queue" && key != "mode" && key != "options" {
+		return b.readSetting(s, key, &b.top)
+	}
+	v, err := s.Value()
+	if err != nil {
+		return err
+	}
+	switch key {
+	case "queue":
+		text, err := v.Name()
+		if err != nil {
+			return fmt.Errorf("queue must be a string: %w", err)
+		}
+		b.c.Queue, b.hasQueue = string(text), true
+	case "mode":
+		return b.setMode(v)
+	case "options":
+		if v.Kind != jsonscan.Null {
+			return errors.New("options must be an object")
+		}
+	}
+	return nil
+}
+
+func (b *configureBody) setMode(v jsonscan.Value) error {
+	text, err := v.String()
+	switch {
+	case v.Kind == jsonscan.Null:
+	case err == nil && text == "replace":
+	case err == nil && text == "merge":
+		b.c.Merge = true
+	default:
+		return &modeError{string(v.Raw)}
+	}
+	return nil
+}
+
+// resolve puts the settings in order: what options says wins. Namespace and
+// task beside it count when they are not empty; options there only without
+// an options object.
+func (b *configureBody) resolve() broker.Configure {
+	for _, s := range b.top {
+		label := broker.KindOf(s.Name) == broker.OptionText
+		switch {
+		case label && (s.Null || s.Text == ""):
+		case !label && b.hasNest:
+			b.ignore(s.Name, "it must be inside options")
+		default:
+			b.c.Settings = append(b.c.Settings, s)
+		}
+	}
+	b.c.Settings = append(b.c.Settings, b.nested...)
+	return b.c
+}
+
+// readSetting reads one option. An unknown one gets a warning, but from is refused: it
+// asks for a queue that is fed by other queues, and a plain one would stay empty.
+func (b *configureBody) readSetting(s *jsonscan.Scanner, name string, into *[]broker.Setting) error {
+	v, err := s.Value()
+	kind := broker.KindOf(name)
+	switch {
+	case err != nil:
+		return err
+	case kind == broker.OptionNone && v.Kind == jsonscan.Null:
+		return nil
+	case name == "from":
+		return errors.New("from is not supported by this broker")
+	case kind == broker.OptionNone:
+		b.ignore(name, "there is no such option")
+		return nil
+	}
+	set := broker.Setting{Name: name, Null: v.Kind == jsonscan.Null}
+	if !set.Null {
+		switch kind {
+		case broker.OptionInt:
+			if httpx.ReadInt(name, v, &set.Int) != nil {
+				return fmt.Errorf("%s must be a whole number", name)
+			}
+		case broker.OptionBool:
+			if set.Bool, err = v.Bool(); err != nil {
+				return fmt.Errorf("%s must be true or false", name)
+			}
+		case broker.OptionText:
+			text, err := v.Name()
+			if err != nil {
+				return fmt.Errorf("%s must be a string: %w", name, err)
+			}
+			set.Text = string(text)
+		}
+	}
+	*into = append(*into, set)
+	return nil
+}

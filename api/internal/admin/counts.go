@@ -1,0 +1,46 @@
+package admin
+
+import (
+	"strconv"
+
+	"queend/api/internal/httpx"
+	"queend/broker"
+)
+
+// Counts are the six figures of messages. Failed is not measured: a failed
+// message is pending again or a dead letter.
+type Counts struct {
+	Total      int64  `json:"total"`
+	Pending    int64  `json:"pending"`
+	Processing int64  `json:"processing"`
+	Completed  int64  `json:"completed"`
+	Failed     *int64 `json:"failed"`
+	DeadLetter int64  `json:"deadLetter"`
+}
+
+func CountsOf(c broker.MessageCounts) Counts {
+	return Counts{
+		Total: c.Total, Pending: c.Pending, Processing: c.Processing, Completed: c.Completed, DeadLetter: c.DeadLetter,
+	}
+}
+
+// OpenPartition and ClosePartition write what both listings of a queue's partitions have.
+func OpenPartition(dst []byte, p *broker.PartitionRow) []byte {
+	dst = append(p.ID.Append(append(dst, `{"id":"`...)), '"')
+	return httpx.AppendTime(httpx.AppendText(dst, "name", p.Name), "createdAt", p.Created, httpx.LayoutMillis)
+}
+
+func ClosePartition(dst []byte, p *broker.PartitionRow) []byte {
+	return append(httpx.AppendInstant(httpx.AppendInstant(dst, "oldestMessage", p.Oldest), "newestMessage", p.Newest), '}')
+}
+
+// AppendCounts writes a member like counts, or without failed like FiveCounts.
+func AppendCounts(dst []byte, key string, c *broker.MessageCounts, failed bool) []byte {
+	dst = strconv.AppendInt(append(httpx.AppendKey(dst, key), `{"total":`...), c.Total, 10)
+	dst = httpx.AppendInt(dst, "pending", c.Pending)
+	dst = httpx.AppendInt(dst, "processing", c.Processing)
+	if dst = httpx.AppendInt(dst, "completed", c.Completed); failed {
+		dst = httpx.AppendNull(dst, "failed")
+	}
+	return append(httpx.AppendInt(dst, "deadLetter", c.DeadLetter), '}')
+}

@@ -1,0 +1,414 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/valyala/fasthttp"
+
+	"queend"
+	"queend/api/internal/data"
+	"queend/api/internal/httpx"
+	"queend/api/jsonscan"
+	"queend/broker"
+)
+
+// Bounds of a page of dead letters.
+const (
+	deadLetterLimit = 100
+	maxDeadLetters  = 10000
+)
+
+// readDeadLetterFilters reads what chooses dead letters, in a listing and in a
+// purge alike (docs/rules.md, S6, A4).
+func readDeadLetterFilters(r *httpx.Request) broker.DeadLetterQuery {
+	q := &r.Query
+	return broker.DeadLetterQuery{
+		Tenant: r.Tenant, Queue: q.Optional("queue"), Group: q.Text("consumerGroup", ""),
+		Partition: q.Text("partition", ""), ErrorContains: string(q.Args.Peek("errorContains")),
+		From: q.Time("from", 0), To: q.Time("to", 0),
+	}
+}
+
+// ListDeadLetters answers GET /api/v1/dlq.
+func ListDeadLetters(r *httpx.Request) {
+	filter := readDeadLetterFilters(r)
+	filter.Limit, filter.Offset = r.Query.Page(deadLetterLimit, maxDeadLetters)
+	if r.BadQuery() {
+		return
+	}
+	ctx, cancel := r.StatementContext()
+	defer cancel()
+	page, err := r.Broker.DeadLetters(ctx, filter)
+	if err != nil {
+		r.Refuse(err, "dlq")
+		return
+	}
+	r.Stream(fasthttp.StatusOK, "dlq", func(_ context.Context, o *httpx.Output) error {
+		o.Text(`{"messages":[`)
+		err := httpx.AppendEach(o, page.Letters, appendDeadLetter)
+		o.Buf = fmt.Appendf(o.Buf, `],"pagination":{"limit":%d,"offset":%d},"total":%d,"totalCount":%d}`,
+			filter.Limit, filter.Offset, len(page.Letters), page.Total)
+		return err
+	})
+}
+
+func appendDeadLetter(dst []byte, l *broker.DeadLetter) []byte {
+	dst = append(dst, `{"id":"`...)
+	dst = append(l.ID.Append(dst), '"')
+	dst = httpx.AppendText(dst, "transactionId", string(l.TxnID))
+	dst = httpx.AppendID(dst, "partitionId", l.PartitionUUID)
+	dst = httpx.AppendText(dst, "queue", l.Queue)
+	dst = httpx.AppendText(dst, "partition", l.Partition)
+	dst = httpx.AppendText(dst, "consumerGroup", l.Group)
+	dst = httpx.AppendText(dst, "errorMessage", l.Error)
+	dst = httpx.AppendInt(dst, "retryCount", l.RetryCount)
+	dst = httpx.AppendRaw(dst, "data", l.Payload)
+	dst = httpx.AppendNull(dst, "producerSub")
+	// Clients read the time of the failure as the row's creation.
+	dst = httpx.AppendTime(dst, "createdAt", l.FailedAt, httpx.LayoutMillis)
+	dst = httpx.AppendTime(dst, "failedAt", l.FailedAt, httpx.LayoutMillis)
+	dst = httpx.AppendInt(dst, "offset", int64(l.Offset))
+	dst = httpx.AppendTime(dst, "enqueuedAt", l.EnqueuedAt, httpx.LayoutMillis)
+	dst = httpx.AppendInt(dst, "attempts", l.Attempts)
+	if l.HasProducer {
+		dst = httpx.AppendText(dst, "originalProducerSub", string(l.Producer))
+	} else {
+		dst = httpx.AppendNull(dst, "originalProducerSub")
+	}
+	if l.Headers != nil {
+		dst = httpx.AppendRaw(dst, "headers", l.Headers)
+	}
+	if l.Encrypted {
+		dst = httpx.AppendBool(dst, "isEncrypted", true)
+	}
+	return append(dst, '}')
+}
+
+// RetryMessage answers POST /api/v1/messages/:pid/:txn/retry.
+func RetryMessage(r *httpx.Request) {
+	if !r.TakesOnly() {
+		return
+	}
+	pid, txn := r.Param("pid"), r.Param("txn")
+	id, err := queend.ParseID(pid)
+	if err != nil {
+		noDeadLetterAt(r, pid, txn, OnlyDeadLetters)
+		return
+	}
+	ctx, cancel := r.StatementContext()
+	defer cancel()
+	out, err := r.Broker.ReplayByAddress(ctx, r.Tenant, id, []byte(txn), r.Producer)
+	switch {
+	case isNotFound(err):
+		noDeadLetterAt(r, pid, txn, OnlyDeadLetters)
+	case err != nil:
+		replayRefused(r, err)
+	default:
+		respondReplayed(r, &out)
+	}
+}
+
+// AddressDeleted says that the dead letters of an address are gone.
+type AddressDeleted struct {
+	Success       bool   `json:"success"`
+	PartitionID   string `json:"partitionId"`
+	TransactionID string `json:"transactionId"`
+	Message       string `json:"message"`
+}
+
+// DeleteMessage answers DELETE /api/v1/messages/:pid/:txn: the dead letters
+// of the address go, those of all groups.
+func DeleteMessage(r *httpx.Request) {
+	if !r.TakesOnly() {
+		return
+	}
+	pid, txn := r.Param("pid"), r.Param("txn")
+	removed := 0
+	if id, err := queend.ParseID(pid); err == nil {
+		ctx, cancel := r.StatementContext()
+		defer cancel()
+		if removed, err = r.Broker.DeleteAddress(ctx, r.Tenant, id, []byte(txn)); err != nil {
+			r.Refuse(err, "delete")
+			return
+		}
+	}
+	if removed == 0 {
+		noDeadLetterAt(r, pid, txn, LiveMessagesStay)
+		return
+	}
+	r.Respond(fasthttp.StatusOK, AddressDeleted{true, pid, txn, "Message deleted successfully"})
+}
+
+// What is said when there is no dead letter.
+const (
+	OnlyDeadLetters  = "No dead-letter row for this address. Only dead-lettered messages can be replayed"
+	LiveMessagesStay = "No dead-letter row for this address. Live messages live in immutable segments and cannot be deleted"
+	noSuchDeadLetter = "No dead-letter row with this id"
+	messageNotFound  = "Message not found"
+)
+
+// NoDeadLetter says that an address has no dead letter.
+type NoDeadLetter struct {
+	Success       bool   `json:"success"`
+	PartitionID   string `json:"partitionId"`
+	TransactionID string `json:"transactionId"`
+	Error         string `json:"error"`
+	Message       string `json:"message"`
+}
+
+func noDeadLetterAt(r *httpx.Request, pid, txn, message string) {
+	r.Respond(fasthttp.StatusNotFound, NoDeadLetter{false, pid, txn, messageNotFound, message})
+}
+
+func isNotFound(err error) bool {
+	var refused *broker.Refusal
+	return errors.As(err, &refused) && refused.Code == broker.CodeNotFound
+}
+
+// NoDeadLetterToDelete says that no dead letter has the id.
+type NoDeadLetterToDelete struct {
+	Success bool   `json:"success"`
+	ID      string `json:"dlqId"`
+	Error   string `json:"error"`
+	Message string `json:"message"`
+}
+
+// DeadLetterDeleted says that a dead letter is gone.
+type DeadLetterDeleted struct {
+	Success bool   `json:"success"`
+	Deleted int    `json:"deleted"`
+	ID      string `json:"dlqId"`
+}
+
+// DeleteDeadLetter answers DELETE /api/v1/dlq/:id.
+func DeleteDeadLetter(r *httpx.Request) {
+	if !r.TakesOnly() {
+		return
+	}
+	text := r.Param("id")
+	found := false
+	if id, err := queend.ParseID(text); err == nil {
+		ctx, cancel := r.StatementContext()
+		defer cancel()
+		if found, err = r.Broker.DeleteDeadLetter(ctx, r.Tenant, id); err != nil {
+			r.Refuse(err, "delete")
+			return
+		}
+	}
+	if !found {
+		r.Respond(fasthttp.StatusNotFound, NoDeadLetterToDelete{false, text, messageNotFound, noSuchDeadLetter})
+		return
+	}
+	r.Respond(fasthttp.StatusOK, DeadLetterDeleted{true, 1, text})
+}
+
+// DeadLettersPurged is the answer of DELETE /api/v1/dlq.
+type DeadLettersPurged struct {
+	Success bool    `json:"success"`
+	Deleted int     `json:"deleted"`
+	Queue   string  `json:"queue"`
+	Group   *string `json:"consumerGroup"`
+	DryRun  bool    `json:"dryRun,omitempty"`
+	Matched *int    `json:"matched,omitempty"` // what a dry run would delete
+}
+
+// deadLetterFilters are the optional filters of a purge and of a bulk replay.
+var deadLetterFilters = []string{"consumerGroup", "partition", "errorContains", "from", "to"}
+
+// PurgeDeadLetters answers DELETE /api/v1/dlq.
+func PurgeDeadLetters(r *httpx.Request) {
+	filter, dryRun := readDeadLetterFilters(r), r.Query.Flag("dryRun", false)
+	r.Query.RequireValues(deadLetterFilters...)
+	if !r.TakesOnly(append([]string{"queue", "dryRun"}, deadLetterFilters...)...) {
+		return
+	}
+	if filter.Queue == nil {
+		r.BadRequest("queue is required")
+		return
+	}
+	ctx, cancel := r.StatementContext()
+	defer cancel()
+	out := DeadLettersPurged{Success: true, Queue: *filter.Queue, DryRun: dryRun}
+	var err error
+	if dryRun {
+		var page broker.DeadLetterPage
+		page, err = r.Broker.DeadLetters(ctx, filter)
+		out.Matched = &page.Total
+	} else {
+		out.Deleted, err = r.Broker.DeleteDeadLetters(ctx, filter)
+	}
+	if err != nil {
+		r.Refuse(err, "delete")
+		return
+	}
+	if filter.Group != "" {
+		out.Group = &filter.Group
+	}
+	r.Respond(fasthttp.StatusOK, out)
+}
+
+// DeadLettersReplayed is the answer of POST /api/v1/dlq/replay.
+type DeadLettersReplayed struct {
+	Success    bool `json:"success"`
+	Matched    int  `json:"matched"`
+	Replayed   int  `json:"replayed"`
+	Duplicates int  `json:"duplicates"`
+	Failed     int  `json:"failed"`
+	Remaining  int  `json:"remaining"`
+}
+
+// ReplayDeadLetters answers POST /api/v1/dlq/replay (A4).
+func ReplayDeadLetters(r *httpx.Request) {
+	filter := broker.DeadLetterQuery{Tenant: r.Tenant}
+	limit, dryRun := int64(0), false
+	members := append([]string{"queue", "limit", "dryRun"}, deadLetterFilters...)
+	ok := r.ReadExactBody(false, members, func(key string, v jsonscan.Value) error {
+		if v.Kind == jsonscan.Null {
+			return nil
+		}
+		if slices.Contains(deadLetterFilters, key) && httpx.ScalarText(v) == "" {
+			return errors.New(key + " is " + httpx.EmptyFilter)
+		}
+		switch key {
+		case "queue":
+			filter.Queue = new(string)
+			return httpx.ReadText(key, v, filter.Queue)
+		case "consumerGroup":
+			return httpx.ReadText(key, v, &filter.Group)
+		case "partition":
+			return httpx.ReadText(key, v, &filter.Partition)
+		case "errorContains":
+			return httpx.ReadPlainText(key, v, &filter.ErrorContains)
+		case "from":
+			return httpx.ReadTime(key, v, &filter.From)
+		case "to":
+			err := httpx.ReadTime(key, v, &filter.To)
+			filter.To = httpx.TimeBound(filter.To)
+			return err
+		case "limit":
+			return httpx.ReadInt(key, v, &limit)
+		case "dryRun":
+			return httpx.ReadBool(key, v, &dryRun)
+		}
+		return nil
+	})
+	switch {
+	case !ok:
+		return
+	case filter.Queue == nil:
+		r.BadRequest("queue is required")
+		return
+	case limit < 0:
+		r.BadRequest("limit must not be negative")
+		return
+	}
+	filter.Limit = int(min(limit, 1<<31-1))
+	ctx, cancel := r.StatementContext()
+	defer cancel()
+	sum, err := r.Broker.ReplayDeadLetters(ctx, filter, dryRun, r.Producer)
+	if err != nil {
+		replayRefused(r, err)
+		return
+	}
+	r.Respond(fasthttp.StatusOK, DeadLettersReplayed{true, sum.Matched, sum.Replayed, sum.Duplicates, sum.Failed, sum.Remaining})
+}
+
+// ReplayDeadLetter answers POST /api/v1/dlq/:id/replay.
+func ReplayDeadLetter(r *httpx.Request) {
+	text := r.Param("id")
+	to, ok := readReplayTarget(r)
+	if !ok {
+		return
+	}
+	id, err := queend.ParseID(text)
+	if err != nil {
+		deadLetterGone(r, text)
+		return
+	}
+	ctx, cancel := r.StatementContext()
+	defer cancel()
+	out, err := r.Broker.ReplayByID(ctx, r.Tenant, id, to, r.Producer)
+	switch {
+	case isNotFound(err):
+		deadLetterGone(r, text)
+	case err != nil:
+		replayRefused(r, err)
+	default:
+		respondReplayed(r, &out)
+	}
+}
+
+// readReplayTarget reads where a dead letter shall go. Blanks around names
+// are cut off, and nothing may be left of a name that is blank. It returns false when it
+// has answered with a refusal.
+func readReplayTarget(r *httpx.Request) (to broker.ReplayTarget, ok bool) {
+	ok = r.ReadExactBody(true, []string{"queue", "partition"}, func(key string, v jsonscan.Value) error {
+		if v.Kind == jsonscan.Null {
+			return nil
+		}
+		name := ""
+		if err := httpx.ReadText(key, v, &name); err != nil {
+			return err
+		}
+		if name = strings.TrimSpace(name); name == "" {
+			return errors.New(key + " must not be blank")
+		}
+		if key == "queue" {
+			to.Queue = &name
+		} else {
+			to.Partition = &name
+		}
+		return nil
+	})
+	return to, ok
+}
+
+// GoneDeadLetter says that there is no dead letter to replay.
+type GoneDeadLetter struct {
+	Success bool   `json:"success"`
+	Result  string `json:"result"`
+	ID      string `json:"dlqId"`
+	Error   string `json:"error"`
+	Message string `json:"message"`
+}
+
+func deadLetterGone(r *httpx.Request, id string) {
+	r.Respond(fasthttp.StatusNotFound, GoneDeadLetter{false, "gone", id, messageNotFound, noSuchDeadLetter})
+}
+
+// replayRefused answers for a replay that the broker refused: the row stays.
+func replayRefused(r *httpx.Request, err error) {
+	status, code, text := r.Classify(err, "replay")
+	r.Code = code
+	r.WriteJSON(status, func(dst []byte) []byte {
+		dst = append(dst, `{"success":false`...)
+		if code == string(broker.CodeMaintenance) {
+			dst = httpx.AppendText(dst, "result", "maintenance")
+		}
+		dst = httpx.AppendText(dst, "error", text)
+		dst = httpx.AppendText(dst, "code", code)
+		return append(httpx.AppendBool(dst, "dlqRowRemoved", false), '}')
+	})
+}
+
+func respondReplayed(r *httpx.Request, out *broker.Replayed) {
+	r.WriteJSON(fasthttp.StatusOK, func(dst []byte) []byte {
+		dst = append(dst, `{"success":true`...)
+		dst = httpx.AppendText(dst, "queue", out.Push.Queue)
+		dst = httpx.AppendText(dst, "partition", out.Partition)
+		dst = data.AppendPushResult(httpx.AppendKey(dst, "replayedAs"), 0, &out.Push)
+		dst = httpx.AppendBool(dst, "dlqRowRemoved", !out.Duplicate)
+		if out.Duplicate {
+			dst = httpx.AppendText(dst, "result", "duplicate")
+		} else {
+			dst = httpx.AppendText(dst, "result", "moved")
+		}
+		dst = httpx.AppendText(dst, "consumerGroup", out.Group)
+		dst = httpx.AppendID(dst, "dlqId", out.LetterID)
+		return append(httpx.AppendText(dst, "originalTransactionId", string(out.OriginalTxn)), '}')
+	})
+}

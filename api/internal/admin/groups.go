@@ -1,0 +1,159 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"strconv"
+
+	"github.com/valyala/fasthttp"
+
+	"queend/api/internal/httpx"
+	"queend/broker"
+)
+
+// groupParam returns the group that the path names; an empty one is queue mode.
+func groupParam(r *httpx.Request) string {
+	if name := r.Param("group"); name != "" {
+		return name
+	}
+	return broker.QueueMode
+}
+
+// GroupRow is a group on one queue as GET /consumer-groups lists it
+// (docs/rules.md, S7).
+type GroupRow struct {
+	Name              string         `json:"name"`
+	Topics            []string       `json:"topics"`
+	Queue             string         `json:"queueName"`
+	Members           int            `json:"members"`
+	Cursors           int            `json:"partitionCursors"`
+	PartitionsWithLag int            `json:"partitionsWithLag"`
+	TotalLag          int64          `json:"totalLag"`
+	MaxTimeLag        int64          `json:"maxTimeLag"`
+	State             string         `json:"state"`
+	Storage           string         `json:"storage"`
+	Mode              string         `json:"subscriptionMode"`
+	Since             *httpx.Instant `json:"subscriptionTimestamp"`
+	Created           httpx.Instant  `json:"subscriptionCreatedAt"`
+	Conflation        bool           `json:"conflation"`
+	Consumers         int            `json:"consumers"` // parked pops; members counts cursors
+}
+
+// ListGroups answers GET /api/v1/consumer-groups.
+func ListGroups(r *httpx.Request) {
+	b, tenant, page := r.Broker, r.Tenant, r.Query.OptionalPage()
+	if r.BadQuery() {
+		return
+	}
+	r.Stream(fasthttp.StatusOK, "consumer groups", func(ctx context.Context, o *httpx.Output) error {
+		o.Text("[")
+		err := b.ScanConsumerGroups(ctx, tenant, page, func(rows []broker.GroupRow) error { return httpx.EncodeEach(o, rows, groupRowOf) })
+		o.Text("]")
+		return err
+	})
+}
+
+func groupRowOf(g *broker.GroupRow) *GroupRow {
+	row := &GroupRow{
+		Name: g.Group, Topics: []string{g.Queue}, Queue: g.Queue, Members: g.Cursors, Cursors: g.Cursors,
+		PartitionsWithLag: g.PartitionsWithLag, TotalLag: g.TotalLag, MaxTimeLag: g.MaxTimeLag / broker.Second,
+		State: string(g.State), Storage: "segments", Mode: g.Mode, Created: httpx.Instant(g.Created),
+		Conflation: g.Conflation, Consumers: g.Consumers,
+	}
+	if g.Since >= 0 {
+		row.Since = httpx.InstantOf(&g.Since)
+	}
+	return row
+}
+
+// maxLagging is how many rows of the ranking can be listed. There is one for each group
+// and partition, and they must be in memory to be sorted.
+const maxLagging = 1_000_000
+
+// ListLagging answers GET /api/v1/consumer-groups/lagging.
+func ListLagging(r *httpx.Request) {
+	least := min(max(r.Query.Int("minLagSeconds", 3600), 0), math.MaxInt64/broker.Second)
+	page := r.Query.OptionalPage()
+	if r.Query.LimitRanking(page.Offset+1, maxLagging); r.BadQuery() {
+		return
+	}
+	page.Limit = min(page.Limit, maxLagging-page.Offset)
+	ctx, cancel := r.StatementContext()
+	defer cancel()
+	rows, total, err := r.Broker.LaggingPage(ctx, r.Tenant, least*broker.Second, page)
+	if err != nil {
+		r.Refuse(err, "lagging")
+		return
+	}
+	r.SetHeader("X-Total-Count", strconv.Itoa(total))
+	r.Stream(fasthttp.StatusOK, "lagging", func(_ context.Context, o *httpx.Output) error {
+		o.Text("[")
+		for l := range rows {
+			if err := o.Next(); err != nil {
+				return err
+			}
+			o.Buf = appendLagRow(o.Buf, &l)
+		}
+		o.Text("]")
+		return nil
+	})
+}
+
+func appendLagRow(dst []byte, l *broker.LagRow) []byte {
+	seconds := *l.TimeLag / broker.Second
+	dst = httpx.AppendString(append(dst, `{"consumer_group":`...), l.Group)
+	dst = httpx.AppendText(dst, "queue_name", l.Queue)
+	dst = httpx.AppendText(dst, "partition_name", l.Partition)
+	dst = httpx.AppendID(dst, "partition_id", l.PartitionID)
+	dst = httpx.AppendIDOrNull(dst, "worker_id", l.Worker)
+	dst = httpx.AppendInt(dst, "offset_lag", l.Lag)
+	dst = httpx.AppendInt(dst, "time_lag_seconds", seconds)
+	dst = httpx.AppendFloat(httpx.AppendKey(dst, "lag_hours"), math.Round(float64(seconds)/36)/100)
+	dst = httpx.AppendInstant(dst, "oldest_unconsumed_at", l.OldestUnconsumed)
+	return append(httpx.AppendNull(dst, "last_consumed_at"), '}')
+}
+
+// GetGroup answers GET /api/v1/consumer-groups/:group.
+func GetGroup(r *httpx.Request) {
+	b, tenant, group, page := r.Broker, r.Tenant, groupParam(r), r.Query.OptionalPage()
+	if r.BadQuery() {
+		return
+	}
+	r.Stream(fasthttp.StatusOK, "consumer group", func(ctx context.Context, o *httpx.Output) error {
+		var open *string // the queue whose partitions are being written
+		o.Text("{")
+		err := b.ScanGroup(ctx, tenant, group, page, func(q *broker.QueueLag) error {
+			if open == nil || *open != q.Queue {
+				if open != nil {
+					o.Text("]}")
+				}
+				if err := o.Next(); err != nil {
+					return err
+				}
+				open = new(q.Queue)
+				o.Buf = fmt.Appendf(httpx.AppendString(o.Buf, q.Queue), `:{"conflation":%t,"partitions":[`, q.Conflation)
+			}
+			return httpx.AppendEach(o, q.Partitions, appendGroupPartition)
+		})
+		if open != nil {
+			o.Text("]}")
+		}
+		o.Text("}")
+		return err
+	})
+}
+
+func appendGroupPartition(dst []byte, l *broker.LagRow) []byte {
+	seconds := int64(0)
+	if l.TimeLag != nil {
+		seconds = *l.TimeLag / broker.Second
+	}
+	dst = httpx.AppendString(append(dst, `{"partition":`...), l.Partition)
+	dst = httpx.AppendIDOrNull(dst, "workerId", l.Worker)
+	dst = httpx.AppendNull(dst, "lastConsumedAt")
+	dst = httpx.AppendInt(dst, "totalConsumed", l.Consumed)
+	dst = httpx.AppendInt(dst, "offsetLag", l.Lag)
+	dst = httpx.AppendInt(dst, "timeLagSeconds", seconds)
+	return append(httpx.AppendBool(dst, "leaseActive", !l.Worker.IsZero()), '}')
+}

@@ -1,0 +1,163 @@
+package admin
+
+import (
+	"context"
+	"strconv"
+	"strings"
+
+	"github.com/valyala/fasthttp"
+
+	"queend/api/internal/httpx"
+	"queend/broker"
+)
+
+// Bounds of a page of messages.
+const (
+	messageLimit = 200
+	maxMessages  = 1000
+)
+
+// messageStatuses are the values of the filter status. No message is "failed", since a
+// failed one is pending again or a dead letter, but dashboards offer the word.
+var messageStatuses = []string{"pending", "processing", "completed", "dead_letter", "failed"}
+
+// ListMessages answers GET /api/v1/messages (docs/rules.md, S6).
+func ListMessages(r *httpx.Request) {
+	q := &r.Query
+	filter := broker.MessagesQuery{
+		Tenant: r.Tenant, Queue: q.Optional("queue"), Partition: q.Text("partition", ""),
+		Namespace: q.Text("namespace", q.Text("ns", "")), Task: q.Text("task", ""),
+		Status: broker.MessageStatus(q.OneOf("status", "", messageStatuses...)), From: q.Time("from", 0), To: q.Time("to", 0),
+	}
+	filter.Limit, filter.Offset = q.Page(messageLimit, maxMessages)
+	if r.BadQuery() {
+		return
+	}
+	ctx, cancel := r.StatementContext()
+	defer cancel()
+	page, err := r.Broker.Messages(ctx, filter)
+	if err != nil {
+		r.Refuse(err, "messages")
+		return
+	}
+	r.Stream(fasthttp.StatusOK, "messages", func(_ context.Context, o *httpx.Output) error {
+		o.Text(`{"messages":[`)
+		err := httpx.AppendEach(o, page.Messages, appendListed)
+		o.Text(`],"mode":`)
+		o.Buf = append(httpx.AppendInt(appendMode(o.Buf, &page.Mode), "total", int64(len(page.Messages))), '}')
+		return err
+	})
+}
+
+func appendMode(dst []byte, m *broker.MessageMode) []byte {
+	dst = strconv.AppendBool(append(dst, `{"hasQueueMode":`...), m.HasQueueMode)
+	dst = httpx.AppendInt(dst, "busGroupsCount", int64(m.Groups))
+	return append(httpx.AppendText(dst, "type", m.Type), '}')
+}
+
+// appendMessage writes the members that a message has in the listing and in
+// its detail, and leaves its object open.
+func appendMessage(dst []byte, m *broker.Message) []byte {
+	dst = append(dst, `{"id":"`...)
+	dst = append(m.ID.Append(dst), '"')
+	dst = httpx.AppendText(dst, "transactionId", string(m.TxnID))
+	dst = httpx.AppendID(dst, "partitionId", m.PartitionUUID)
+	dst = httpx.AppendText(dst, "queuePath", m.Queue+"/"+m.Partition)
+	dst = httpx.AppendText(dst, "queue", m.Queue)
+	dst = httpx.AppendText(dst, "partition", m.Partition)
+	dst = httpx.AppendText(dst, "status", string(m.Status))
+	dst = httpx.AppendIDOrNull(dst, "traceId", m.TraceID)
+	if m.HasProducer {
+		dst = httpx.AppendText(dst, "producerSub", string(m.Producer))
+	} else {
+		dst = httpx.AppendNull(dst, "producerSub")
+	}
+	dst = httpx.AppendTime(dst, "createdAt", m.Time, httpx.LayoutMillis)
+	dst = appendExpiry(dst, m.LeaseExpires)
+	dst = httpx.AppendInt(dst, "offset", int64(m.Offset))
+	dst = httpx.AppendRaw(dst, "data", m.Payload)
+	dst = httpx.AppendRaw(dst, "payload", m.Payload)
+	if m.Headers != nil {
+		dst = httpx.AppendRaw(dst, "headers", m.Headers)
+	}
+	return dst
+}
+
+func appendExpiry(dst []byte, at *int64) []byte {
+	if at == nil {
+		return httpx.AppendNull(dst, "leaseExpiresAt")
+	}
+	return httpx.AppendTime(dst, "leaseExpiresAt", *at, httpx.LayoutMicros)
+}
+
+// appendListed writes a message of the listing.
+func appendListed(dst []byte, m *broker.Message) []byte {
+	dst = appendMessage(dst, m)
+	// As text: a number of 64 bits does not survive every JSON parser.
+	dst = httpx.AppendText(dst, "txnHash", strconv.FormatUint(m.TxnHash, 10))
+	dst = httpx.AppendText(dst, "namespace", m.Namespace)
+	dst = httpx.AppendText(dst, "task", m.Task)
+	if m.QueueStatus == "" {
+		dst = httpx.AppendNull(dst, "queueStatus")
+	} else {
+		dst = httpx.AppendText(dst, "queueStatus", string(m.QueueStatus))
+	}
+	dst = strconv.AppendInt(append(dst, `,"busStatus":{"consumedBy":`...), int64(m.ConsumedBy), 10)
+	dst = append(httpx.AppendInt(dst, "totalGroups", int64(m.TotalGroups)), '}')
+	dst = httpx.AppendBool(dst, "payloadAvailable", true)
+	dst = strconv.AppendUint(append(dst, `,"segment":{"seq":`...), uint64(m.Segment), 10)
+	return append(httpx.AppendInt(dst, "frameIdx", m.FrameIndex), "}}"...)
+}
+
+// GetMessage answers GET /api/v1/messages/:pid/:txn.
+func GetMessage(r *httpx.Request) {
+	ctx, cancel := r.StatementContext()
+	defer cancel()
+	d, err := r.Broker.MessageByAddress(ctx, r.Tenant, r.Param("pid"), []byte(r.Param("txn")))
+	if err != nil {
+		r.Refuse(err, "message")
+		return
+	}
+	r.WriteJSON(fasthttp.StatusOK, func(dst []byte) []byte { return appendMessageDetail(dst, d) })
+}
+
+func appendMessageDetail(dst []byte, d *broker.MessageDetail) []byte {
+	dst = appendMessage(dst, &d.Message)
+	namespace, task := labelsOf(&d.Message)
+	dst = httpx.AppendText(dst, "namespace", namespace)
+	dst = httpx.AppendText(dst, "task", task)
+	dst = httpx.AppendBool(dst, "isEncrypted", d.WasEncrypted)
+	if d.Dead {
+		dst = httpx.AppendText(dst, "errorMessage", d.Error)
+	} else {
+		dst = httpx.AppendNull(dst, "errorMessage")
+	}
+	dst = httpx.AppendInt(dst, "retryCount", d.Retries)
+	dst = httpx.AppendKey(dst, "consumerGroups")
+	dst = httpx.AppendList(dst, len(d.Groups), func(dst []byte, i int) []byte {
+		g := &d.Groups[i]
+		dst = httpx.AppendString(append(dst, `{"name":`...), g.Group)
+		dst = httpx.AppendText(dst, "group", g.Group)
+		dst = httpx.AppendBool(dst, "consumed", g.Consumed)
+		return append(appendExpiry(dst, g.LeaseExpires), '}')
+	})
+	dst = appendMode(httpx.AppendKey(dst, "mode"), &d.Mode)
+	dst = strconv.AppendInt(append(dst, `,"queueConfig":{"leaseTime":`...), d.Options.LeaseTime, 10)
+	dst = httpx.AppendInt(dst, "retryLimit", d.Options.RetryLimit)
+	dst = httpx.AppendInt(dst, "retryDelay", d.Options.RetryDelay)
+	dst = httpx.AppendInt(dst, "ttl", d.Options.TTL)
+	return append(httpx.AppendInt(dst, "priority", d.Options.Priority), "}}"...)
+}
+
+// labelsOf returns namespace and task of a message's queue; where those are
+// empty, the parts of its name between dots stand for them.
+func labelsOf(m *broker.Message) (namespace, task string) {
+	parts := strings.SplitN(m.Queue, ".", 3)
+	if namespace = m.Namespace; namespace == "" {
+		namespace = parts[0]
+	}
+	if task = m.Task; task == "" && len(parts) > 1 {
+		task = parts[1]
+	}
+	return namespace, task
+}

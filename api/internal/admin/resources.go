@@ -1,0 +1,278 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+
+	"github.com/valyala/fasthttp"
+
+	"queend"
+	"queend/api/internal/httpx"
+	"queend/broker"
+)
+
+// queueSegments is what of a queue has left the log.
+type queueSegments struct {
+	Segments int   `json:"segments"`
+	Messages int64 `json:"messages"`
+}
+
+// queueRow is a queue in GET /api/v1/resources/queues (docs/rules.md, S5).
+type queueRow struct {
+	ID            string        `json:"id"`
+	Name          string        `json:"name"`
+	Namespace     string        `json:"namespace"`
+	Task          string        `json:"task"`
+	Created       httpx.Instant `json:"createdAt"`
+	Partitions    int           `json:"partitions"`
+	RetainedBytes int64         `json:"retainedBytes"`
+	Segments      queueSegments `json:"segments"`
+	Messages      struct {
+		Total      int64 `json:"total"`
+		Pending    int64 `json:"pending"`
+		Processing int64 `json:"processing"`
+	} `json:"messages"`
+}
+
+// QueuesPage is the answer of GET /api/v1/resources/queues.
+type QueuesPage struct {
+	Queues []queueRow `json:"queues"`
+}
+
+// ListQueues answers GET /api/v1/resources/queues.
+func ListQueues(r *httpx.Request) {
+	filter := r.QueueQuery()
+	if filter.Page = r.Query.OptionalPage(); r.BadQuery() {
+		return
+	}
+	ctx, cancel := r.StatementContext()
+	defer cancel()
+	found, err := r.Broker.ListQueues(ctx, filter)
+	if err != nil {
+		r.Refuse(err, "queues")
+		return
+	}
+	rows := make([]queueRow, len(found))
+	for i := range found {
+		q := &found[i]
+		rows[i] = queueRow{
+			ID: q.ID.String(), Name: q.Name, Namespace: q.Namespace, Task: q.Task, Created: httpx.Instant(q.Created),
+			Partitions: q.Partitions, RetainedBytes: q.RetainedBytes, Segments: queueSegments{q.Segments, q.Counts.Total},
+		}
+		m := &rows[i].Messages
+		m.Total, m.Pending, m.Processing = q.Counts.Total, q.Counts.Pending, q.Counts.Processing
+	}
+	r.Respond(fasthttp.StatusOK, QueuesPage{rows})
+}
+
+// QueueDetailHead is what precedes the partitions in GET /api/v1/resources/queues/:queue.
+type QueueDetailHead struct {
+	ID        string        `json:"id"`
+	Name      string        `json:"name"`
+	Namespace string        `json:"namespace"`
+	Task      string        `json:"task"`
+	Created   httpx.Instant `json:"createdAt"`
+	Options   Options       `json:"options"`
+}
+
+// QueueDetailTotals is what follows them.
+type QueueDetailTotals struct {
+	Totals        Counts `json:"totals"`
+	RetainedBytes int64  `json:"retainedBytes"`
+	Segments      int    `json:"segments"`
+}
+
+// QueueDetail answers GET /api/v1/resources/queues/:queue.
+func QueueDetail(r *httpx.Request) {
+	b, tenant, name, page := r.Broker, r.Tenant, r.Param("queue"), r.Query.OptionalPage()
+	if r.BadQuery() {
+		return
+	}
+	r.Stream(fasthttp.StatusOK, "queue", func(ctx context.Context, o *httpx.Output) error {
+		begun := false
+		d, err := b.ScanQueue(ctx, tenant, name, &page, func(d *broker.QueueDetail) error {
+			if !begun {
+				begun = true
+				o.Open(QueueDetailHead{d.ID.String(), d.Name, d.Namespace, d.Task, httpx.Instant(d.Created), d.Options})
+				o.Text(`,"partitions":[`)
+			}
+			return httpx.AppendEach(o, d.Partitions, appendQueuePartition)
+		})
+		if err != nil {
+			return err
+		}
+		o.Text("]")
+		o.Close(QueueDetailTotals{CountsOf(d.Counts), d.RetainedBytes, d.Segments})
+		return nil
+	})
+}
+
+func appendQueuePartition(dst []byte, p *broker.PartitionRow) []byte {
+	return ClosePartition(AppendCounts(OpenPartition(dst, p), "stats", &p.Counts, true), p)
+}
+
+// Options are the options of a queue by their names, in their order.
+type Options []broker.OptionValue
+
+// MarshalJSON writes them as an object.
+func (o Options) MarshalJSON() ([]byte, error) { return appendOptions(nil, o), nil }
+
+// overviewLag sums up how far groups are behind on partitions.
+type overviewLag struct {
+	Time   Distribution `json:"time"`
+	Offset Distribution `json:"offset"`
+}
+
+// overviewRates are those of the last five minutes.
+type overviewRates struct {
+	Ingested  httpx.Rounded `json:"ingestedPerSecond"`
+	Processed httpx.Rounded `json:"processedPerSecond"`
+}
+
+// OverviewPage is the answer of GET /api/v1/resources/overview.
+type OverviewPage struct {
+	Queues     int           `json:"queues"`
+	Partitions int           `json:"partitions"`
+	Namespaces int           `json:"namespaces"`
+	Tasks      int           `json:"tasks"`
+	Messages   Counts        `json:"messages"`
+	Lag        overviewLag   `json:"lag"`
+	Throughput overviewRates `json:"throughput"`
+	At         httpx.Instant `json:"timestamp"`
+	Age        int           `json:"statsAge"` // figures are taken for the answer
+}
+
+// Overview answers GET /api/v1/resources/overview.
+func Overview(r *httpx.Request) {
+	ctx, cancel := r.StatementContext()
+	defer cancel()
+	o, err := r.Broker.Overview(ctx, r.Tenant)
+	if err != nil {
+		r.Refuse(err, "overview")
+		return
+	}
+	r.Respond(fasthttp.StatusOK, OverviewPage{
+		o.Queues, o.Partitions, o.Namespaces, o.Tasks, CountsOf(o.Counts),
+		overviewLag{distributionOf(o.TimeLag), distributionOf(o.OffsetLag)}, overviewRates{httpx.Rounded(o.Ingested), httpx.Rounded(o.Processed)}, httpx.Instant(o.At), 0,
+	})
+}
+
+// Distribution sums up a row of figures.
+type Distribution struct {
+	Avg    httpx.Rounded `json:"avg"`
+	Median httpx.Rounded `json:"median"`
+	Min    httpx.Rounded `json:"min"`
+	Max    httpx.Rounded `json:"max"`
+}
+
+func distributionOf(s broker.Spread) Distribution {
+	return Distribution{httpx.Rounded(s.Avg), httpx.Rounded(s.Median), httpx.Rounded(s.Min), httpx.Rounded(s.Max)}
+}
+
+// ListNamespaces answers GET /api/v1/resources/namespaces.
+func ListNamespaces(r *httpx.Request) { listLabels(r, "namespaces", "namespace", r.Broker.Namespaces) }
+
+// ListTasks answers GET /api/v1/resources/tasks.
+func ListTasks(r *httpx.Request) { listLabels(r, "tasks", "task", r.Broker.Tasks) }
+
+// listLabels answers with what carries each namespace or task.
+func listLabels(r *httpx.Request, list, name string, read func(context.Context, queend.ID) ([]broker.LabelRow, error)) {
+	page := r.Query.OptionalPage()
+	if r.BadQuery() {
+		return
+	}
+	ctx, cancel := r.StatementContext()
+	defer cancel()
+	rows, err := read(ctx, r.Tenant)
+	if err != nil {
+		r.Refuse(err, list)
+		return
+	}
+	rows = rows[min(page.Offset, len(rows)):min(page.Offset+page.Limit, len(rows))]
+	r.WriteJSON(fasthttp.StatusOK, func(dst []byte) []byte {
+		dst = append(httpx.AppendString(append(dst, '{'), list), ':')
+		dst = httpx.AppendList(dst, len(rows), func(dst []byte, i int) []byte {
+			dst = append(httpx.AppendString(append(dst, '{'), name), ':')
+			dst = httpx.AppendString(dst, rows[i].Name)
+			dst = httpx.AppendInt(dst, "queues", int64(rows[i].Queues))
+			dst = httpx.AppendInt(dst, "partitions", int64(rows[i].Partitions))
+			dst = strconv.AppendInt(append(dst, `,"messages":{"total":`...), rows[i].Counts.Total, 10)
+			return append(httpx.AppendInt(dst, "pending", rows[i].Counts.Pending), "}}"...)
+		})
+		return append(dst, '}')
+	})
+}
+
+// busyPartition is one of the partitions with most pending messages.
+type busyPartition struct {
+	ID         string   `json:"id"`
+	Queue      string   `json:"queue"`
+	Partition  string   `json:"partition"`
+	Pending    int64    `json:"pending"`
+	Processing int64    `json:"processing"`
+	Lag        *float64 `json:"lagSeconds"`
+}
+
+// BusyPartitionsPage is the answer of GET /api/v1/resources/partitions.
+type BusyPartitionsPage struct {
+	Partitions []busyPartition `json:"partitions"`
+}
+
+// maxBusyPartitions is how far the ranking can be paged through.
+const maxBusyPartitions = 100_000
+
+// BusyPartitions answers GET /api/v1/resources/partitions.
+func BusyPartitions(r *httpx.Request) {
+	queue := r.Query.Optional("queue")
+	limit, offset := r.Query.Page(610, 10000)
+	r.Query.LimitRanking(offset+limit, maxBusyPartitions)
+	if r.BadQuery() {
+		return
+	}
+	ctx, cancel := r.StatementContext()
+	defer cancel()
+	found, err := r.Broker.Partitions(ctx, r.Tenant, queue, offset+limit)
+	if err != nil {
+		r.Refuse(err, "partitions")
+		return
+	}
+	found = found[min(offset, len(found)):]
+	rows := make([]busyPartition, len(found))
+	for i, p := range found {
+		rows[i] = busyPartition{p.ID.String(), p.Queue, p.Partition, p.Pending, p.Processing, nil}
+		if p.Lag != nil {
+			lag := secondsOf(*p.Lag)
+			rows[i].Lag = &lag
+		}
+	}
+	r.Respond(fasthttp.StatusOK, BusyPartitionsPage{rows})
+}
+
+// secondsOf turns microseconds into seconds, cut to milliseconds.
+func secondsOf(micros int64) float64 { return float64(micros/1000) / 1000 }
+
+// DeleteQueue answers DELETE /api/v1/resources/queues/:queue (docs/rules.md, S5).
+func DeleteQueue(r *httpx.Request) {
+	if !r.TakesOnly() {
+		return
+	}
+	name := r.Param("queue")
+	ctx, cancel := r.StatementContext()
+	defer cancel()
+	existed, err := r.Broker.DeleteQueue(ctx, r.Tenant, name)
+	if err != nil {
+		r.Refuse(err, "delete")
+		return
+	}
+	r.WriteJSON(200, func(dst []byte) []byte {
+		dst = append(dst, `{"deleted":`...)
+		dst = fmt.Append(dst, existed)
+		dst = httpx.AppendText(dst, "queue", name)
+		dst = httpx.AppendBool(dst, "existed", existed)
+		if !existed {
+			dst = httpx.AppendText(dst, "message", "Queue not found, nothing was deleted")
+		}
+		return append(dst, '}')
+	})
+}

@@ -1,0 +1,264 @@
+package data
+
+import (
+	"errors"
+	"strconv"
+	"time"
+
+	"queend/api/internal/httpx"
+	"queend/api/jsonscan"
+	"queend/broker"
+)
+
+// maxDelayMS bounds the spacing of a retry (A2): a day.
+const maxDelayMS = 86400000
+
+// Ack answers POST /api/v1/ack (docs/rules.md, S4).
+func Ack(r *httpx.Request) {
+	s, err := httpx.ScanObject(r.JsonBody(), httpx.ErrObject)
+	items := make([]broker.AckItem, 1)
+	group := ""
+	if err == nil {
+		err = decodeAck(&s, &items[0], &broker.AckItem{}, &group)
+	}
+	if err == nil {
+		err = s.End()
+	}
+	if err != nil {
+		r.BadBody(err)
+		return
+	}
+	applyAcks(r, group, items)
+}
+
+// ErrGroupOfItem refuses an item that would be settled for queue mode although it names a group.
+const ErrGroupOfItem = "consumerGroup belongs beside acknowledgments, not in an item"
+
+var errAcknowledgments = errors.New("acknowledgments must be an array")
+
+// AckBatch answers POST /api/v1/ack/batch.
+func AckBatch(r *httpx.Request) {
+	reserved, ok := r.Server.Bodies.ReserveItems(r.JsonBody())
+	defer reserved.Release()
+	if !ok {
+		httpx.OverBudget(r)
+		return
+	}
+	group, items, err := decodeAckBatch(r.JsonBody())
+	if err != nil {
+		r.BadBody(err)
+		return
+	}
+	applyAcks(r, group, items)
+}
+
+// typicalAckBytes is about what an item of a batch takes, in bytes; not more than what
+// it becomes.
+const typicalAckBytes = 160
+
+// ackCapacity is how many acks to make room for; the scanner is at their array.
+func ackCapacity(s jsonscan.Scanner, bodyBytes int) int {
+	if bodyBytes <= 1<<20 {
+		return bodyBytes/typicalAckBytes + 1
+	}
+	return httpx.CountElements(s)
+}
+
+// decodeAckBatch reads the body of a batch. The items point into it. They belong to
+// the group of the batch; if it names none, items that name one are refused.
+func decodeAckBatch(body []byte) (group string, items []broker.AckItem, err error) {
+	s, err := httpx.ScanObject(body, errAcknowledgments)
+	if err != nil {
+		return "", nil, err
+	}
+	found := false
+	var naming []int // items that name a group
+	err = s.Object(func(key []byte) error {
+		switch string(key) {
+		case "consumerGroup":
+			v, err := s.Value()
+			if err != nil {
+				return err
+			}
+			group, err = groupField(v)
+			return err
+		case "acknowledgments":
+			if s.Kind() != jsonscan.Array {
+				return errAcknowledgments
+			}
+			found = true
+			items = make([]broker.AckItem, 0, ackCapacity(s, len(body)))
+			before := &broker.AckItem{}
+			return s.Array(func(i int) error {
+				if i == httpx.MaxItems {
+					return httpx.ErrTooManyItems
+				}
+				items = append(items, broker.AckItem{})
+				it := &items[len(items)-1]
+				own := ""
+				err := decodeAck(&s, it, before, &own)
+				if group == "" && own != "" && own != broker.QueueMode {
+					naming = append(naming, i)
+				}
+				before = it
+				return err
+			})
+		}
+		return nil
+	})
+	if err == nil {
+		err = s.End()
+	}
+	if err == nil && !found {
+		err = errAcknowledgments
+	}
+	if group == "" {
+		for _, i := range naming {
+			items[i].Refused = ErrGroupOfItem
+		}
+	}
+	return group, items, err
+}
+
+// groupField reads a consumer group; null is absent.
+func groupField(v jsonscan.Value) (string, error) {
+	if v.Kind == jsonscan.Null {
+		return "", nil
+	}
+	text, err := v.Name()
+	if err != nil {
+		return "", errors.New("consumerGroup " + nameProblem(err))
+	}
+	return string(text), nil
+}
+
+// decodeAck reads one ack item, and the group it names; the scanner is at it. What is
+// wrong inside refuses the item and not the call. What it has in common with the item
+// before it shares, which most items do.
+func decodeAck(s *jsonscan.Scanner, it, before *broker.AckItem, group *string) error {
+	*it = broker.AckItem{Signal: broker.Completed, DelayMS: -1}
+	if s.Kind() != jsonscan.Object {
+		it.Refused = "must be an object"
+		_, err := s.Value()
+		return err
+	}
+	err := s.Object(func(key []byte) error {
+		v, err := s.Value()
+		if err == nil && v.Kind != jsonscan.Null {
+			setAck(it, key, v, before, group)
+		}
+		return err
+	})
+	switch {
+	case it.Refused != "":
+	case it.TxnID == nil:
+		it.Refused = "transactionId is required"
+	case it.Partition == "":
+		it.Refused = "partitionId is required"
+	}
+	return err
+}
+
+func setAck(it *broker.AckItem, key []byte, v jsonscan.Value, before *broker.AckItem, group *string) {
+	switch string(key) {
+	case "transactionId":
+		it.TxnID = ackText(it, key, v)
+	case "partitionId":
+		it.Partition = sameText(ackText(it, key, v), before.Partition)
+	case "consumerGroup":
+		*group = sameText(ackText(it, key, v), *group)
+	case "leaseId":
+		it.Lease = sameText(ackText(it, key, v), before.Lease)
+	case "status":
+		it.Signal = signalOf(v)
+	case "error":
+		if text, err := v.String(); err == nil {
+			it.Error = text
+		} else {
+			it.Error = string(v.Raw)
+		}
+	case "delayMs":
+		n, ok := httpx.ParseInteger(string(v.Raw))
+		if !ok || n < 0 || n > maxDelayMS {
+			it.Refused = "delayMs must be a whole number from 0 to 86400000"
+			return
+		}
+		it.DelayMS = n
+	}
+}
+
+// ackText reads an id; some clients send numbers for ids they took for numbers.
+// The text points into the body.
+func ackText(it *broker.AckItem, key []byte, v jsonscan.Value) []byte {
+	if v.Kind == jsonscan.Number {
+		return v.Raw
+	}
+	text, err := v.Text()
+	if err != nil {
+		it.Refused = string(key) + " " + nameProblem(err)
+		return []byte{}
+	}
+	return text
+}
+
+// signalOf reads the status words, exact and case-sensitive.
+func signalOf(v jsonscan.Value) broker.Signal {
+	text, err := v.Text()
+	if err != nil {
+		return broker.Failed
+	}
+	switch string(text) {
+	case "completed", "success", "acked", "ok":
+		return broker.Completed
+	case "retry":
+		return broker.Retry
+	case "dlq":
+		return broker.DLQ
+	}
+	return broker.Failed
+}
+
+// applyAcks has the broker carry out the items and answers.
+func applyAcks(r *httpx.Request, group string, items []broker.AckItem) {
+	ctx := r.Server.Statements.From(time.Now())
+	results, err := backendOf(r).Ack(ctx, r.Tenant, group, items)
+	if r.MustWait = err == broker.ErrMustWait; r.MustWait {
+		return
+	}
+	if err != nil {
+		r.Refuse(err, "ack")
+		return
+	}
+	if shouldStream(r, len(results)) {
+		streamResults(r, 200, "", "", len(results), func(i int) *[]byte { return &items[i].TxnID },
+			func(dst []byte, i int) []byte { return appendAck(dst, i, items[i].TxnID, &results[i]) })
+		return
+	}
+	r.WriteJSON(200, func(dst []byte) []byte {
+		return httpx.AppendList(dst, len(results), func(dst []byte, i int) []byte {
+			return appendAck(dst, i, items[i].TxnID, &results[i])
+		})
+	})
+}
+
+func appendAck(dst []byte, i int, txn []byte, a *broker.AckResult) []byte {
+	dst = append(dst, `{"index":`...)
+	dst = strconv.AppendInt(dst, int64(i), 10)
+	dst = httpx.AppendText(dst, "transactionId", txn)
+	dst = httpx.AppendBool(dst, "success", a.Success)
+	if a.Error == "" {
+		dst = httpx.AppendNull(dst, "error")
+	} else {
+		dst = httpx.AppendText(dst, "error", a.Error)
+	}
+	dst = httpx.AppendBool(dst, "leaseReleased", a.LeaseReleased)
+	dst = httpx.AppendBool(dst, "dlq", a.DLQ)
+	dst = httpx.AppendBool(dst, "noop", a.Noop)
+	if a.Dropped {
+		dst = httpx.AppendBool(dst, "dropped", true)
+	}
+	if a.Conflated > 0 {
+		dst = httpx.AppendInt(dst, "conflated", a.Conflated)
+	}
+	return append(dst, '}')
+}

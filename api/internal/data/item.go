@@ -1,0 +1,197 @@
+package data
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"queend"
+	"queend/api/internal/httpx"
+	"queend/api/jsonscan"
+	"queend/broker"
+)
+
+// last is the item before the next one, nil when there is none.
+func last(items []broker.PushItem) *broker.PushItem {
+	if len(items) == 0 {
+		return nil
+	}
+	return &items[len(items)-1]
+}
+
+// itemRules are what differs between the routes that take messages.
+type itemRules struct {
+	needPayload bool // else {} stands for a missing one
+	dataAlias   bool // data is another name of payload
+}
+
+var (
+	pushItemFields        = itemRules{needPayload: true}
+	transactionItemFields = itemRules{dataAlias: true}
+)
+
+// fieldError is about one field of a value: it prints as ".field problem".
+type fieldError struct{ text string }
+
+func (e fieldError) Error() string { return e.text }
+
+func errField(field, problem string) error { return fieldError{"." + field + " " + problem} }
+
+// errorIn says in which value of the body an error is.
+func errorIn(where string, err error) error {
+	var field fieldError
+	if errors.As(err, &field) {
+		return fmt.Errorf("%s%w", where, err)
+	}
+	return fmt.Errorf("%s: %w", where, err)
+}
+
+// nameProblem says what is wrong with a value that is to be a name.
+func nameProblem(err error) string {
+	switch {
+	case errors.Is(err, jsonscan.ErrControl):
+		return "has a control character"
+	case errors.Is(err, jsonscan.ErrSurrogate):
+		return "has half of a surrogate pair"
+	}
+	return "must be a string"
+}
+
+var errQueueRequired = errField("queue", "is required")
+
+// NameField reads a string that is a name or an id; null is absent.
+func NameField(v jsonscan.Value, field string) ([]byte, error) {
+	if v.Kind == jsonscan.Null {
+		return nil, nil
+	}
+	text, err := v.Name()
+	if err != nil {
+		return nil, errField(field, nameProblem(err))
+	}
+	if text == nil {
+		text = []byte{}
+	}
+	return text, nil
+}
+
+// decodeItem reads one message to push; the scanner is at its object. before is
+// an item whose names this one may well have, nil without one.
+func decodeItem(s *jsonscan.Scanner, rules itemRules, before *broker.PushItem) (broker.PushItem, error) {
+	var it broker.PushItem
+	if before == nil {
+		before = &it
+	}
+	var hasQueue bool
+	err := s.Object(func(key []byte) error {
+		switch string(key) {
+		case "queue", "partition", "transactionId", "payload", "data", "headers", "traceId":
+		default:
+			return nil
+		}
+		v, err := s.Value()
+		if err != nil {
+			return err
+		}
+		return setItemField(&it, &hasQueue, rules, before, string(key), v)
+	})
+	if err != nil {
+		return it, err
+	}
+	if !hasQueue {
+		return it, errQueueRequired
+	}
+	if it.Payload == nil {
+		if rules.needPayload {
+			return it, errField("payload", "is required")
+		}
+		it.Payload = []byte("{}")
+	}
+	return it, nil
+}
+
+func setItemField(it *broker.PushItem, hasQueue *bool, rules itemRules, before *broker.PushItem, key string, v jsonscan.Value) error {
+	switch key {
+	case "payload":
+		it.Payload = v.Raw
+		return nil
+	case "data":
+		if rules.dataAlias && it.Payload == nil {
+			it.Payload = v.Raw
+		}
+		return nil
+	case "headers":
+		return SetHeaders(it, v)
+	case "traceId":
+		it.TraceID = traceIDOf(httpx.ScalarText(v))
+		return nil
+	}
+	text, err := NameField(v, key)
+	if err != nil || text == nil {
+		return err
+	}
+	switch key {
+	case "queue":
+		it.Queue, *hasQueue = sameText(text, before.Queue), true
+	case "partition":
+		it.Partition = sameText(text, before.Partition)
+	case "transactionId":
+		it.TxnID = text
+	}
+	return nil
+}
+
+// traceIDOf reads a UUID, also as the 32 digits that W3C Trace Context uses. Other text
+// gives the zero id: a message can store only 16 bytes, and is not refused for its trace.
+func traceIDOf(text string) queend.ID {
+	if len(text) == 32 {
+		text = strings.Join([]string{text[:8], text[8:12], text[12:16], text[16:20], text[20:]}, "-")
+	}
+	id, err := queend.ParseID(text)
+	if err != nil {
+		return queend.ID{}
+	}
+	return id
+}
+
+// sameText is text as a string, without a copy when known is the same.
+func sameText(text []byte, known string) string {
+	if string(text) == known {
+		return known
+	}
+	return string(text)
+}
+
+// Bounds of message headers (A1).
+const (
+	maxHeaderKeys  = 64
+	maxHeaderBytes = 16 << 10
+)
+
+// SetHeaders checks and keeps the headers of a message (A1).
+func SetHeaders(it *broker.PushItem, v jsonscan.Value) error {
+	if v.Kind == jsonscan.Null {
+		return nil
+	}
+	if v.Kind != jsonscan.Object {
+		return errField("headers", "must be an object of strings")
+	}
+	if len(v.Raw) > maxHeaderBytes {
+		return errField("headers", "are larger than 16 KiB")
+	}
+	keys := 0
+	s := v.Scanner()
+	err := s.Object(func([]byte) error {
+		if keys++; s.Kind() != jsonscan.String {
+			return errField("headers", "must be an object of strings")
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	if keys > maxHeaderKeys {
+		return errField("headers", "have more than 64 keys")
+	}
+	it.Headers = v.Raw
+	return nil
+}

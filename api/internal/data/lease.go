@@ -1,0 +1,83 @@
+package data
+
+import (
+	"bytes"
+	"errors"
+	"math"
+
+	"queend/api/internal/httpx"
+	"queend/api/jsonscan"
+)
+
+// leaseSeconds reads the body of an extend. Without the member seconds it is 60, whatever
+// else the body is: SDKs send {}, [] or nothing. A fraction is rounded up, and less than 1
+// means 1.
+func leaseSeconds(r *httpx.Request) (seconds int64, err error) {
+	seconds = 60
+	if !bytes.Contains(r.JsonBody(), []byte("seconds")) {
+		return seconds, nil
+	}
+	err = r.ReadBody(true, func(key string, v jsonscan.Value) error {
+		if key != "seconds" {
+			return nil
+		}
+		n := httpx.ParseDecimal(httpx.ScalarText(v))
+		if n == nil {
+			return errors.New("seconds is not a number")
+		}
+		approximate, _ := n.Float64()
+		seconds = int64(min(max(math.Ceil(approximate), 1), 1<<62))
+		return nil
+	})
+	return seconds, err
+}
+
+// ExtendLease answers POST /api/v1/lease/:leaseId/extend (docs/rules.md, S4).
+func ExtendLease(r *httpx.Request) {
+	id := r.Param("leaseId")
+	seconds, err := leaseSeconds(r)
+	if err != nil {
+		r.BadBody(err)
+		return
+	}
+	ctx, cancel := r.StatementContext()
+	defer cancel()
+	renewed, earliest, err := r.Broker.Extend(ctx, r.Tenant, id, seconds)
+	if err != nil {
+		r.Refuse(err, "renew")
+		return
+	}
+	r.WriteJSON(200, func(dst []byte) []byte {
+		dst = httpx.AppendString(append(dst, `{"leaseId":`...), id)
+		dst = httpx.AppendBool(dst, "success", renewed > 0)
+		dst = httpx.AppendInt(dst, "renewed", int64(renewed))
+		for _, key := range []string{"newExpiresAt", "expiresAt", "lease_expires_at"} {
+			if renewed == 0 {
+				dst = httpx.AppendNull(dst, key)
+			} else {
+				dst = httpx.AppendTime(dst, key, earliest, httpx.LayoutMicros)
+			}
+		}
+		return append(dst, '}')
+	})
+}
+
+// ReleaseLease answers DELETE /api/v1/lease/:leaseId (A6).
+func ReleaseLease(r *httpx.Request) {
+	if !r.TakesOnly() {
+		return
+	}
+	id := r.Param("leaseId")
+	ctx, cancel := r.StatementContext()
+	defer cancel()
+	released, err := r.Broker.Release(ctx, r.Tenant, id)
+	if err != nil {
+		r.Refuse(err, "release")
+		return
+	}
+	r.WriteJSON(200, func(dst []byte) []byte {
+		dst = httpx.AppendString(append(dst, `{"leaseId":`...), id)
+		dst = httpx.AppendBool(dst, "success", released > 0)
+		return append(httpx.AppendInt(dst, "released", int64(released)), '}')
+	})
+}

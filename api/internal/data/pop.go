@@ -1,0 +1,290 @@
+package data
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/valyala/fasthttp"
+
+	"queend/api/internal/httpx"
+	"queend/api/internal/transport"
+	"queend/broker"
+)
+
+// PopQueue, PopPartition and PopDiscover answer the three pop routes
+// (docs/rules.md, S4).
+func PopQueue(r *httpx.Request) {
+	pop(r, broker.PopRequest{Queue: r.Param("queue")})
+}
+
+func PopPartition(r *httpx.Request) {
+	pop(r, broker.PopRequest{Queue: r.Param("queue"), Pinned: true, Partition: r.Param("partition")})
+}
+
+func PopDiscover(r *httpx.Request) {
+	pop(r, broker.PopRequest{
+		Discovery: true, Namespace: r.Query.Text("namespace", ""), Task: r.Query.Text("task", ""),
+	})
+}
+
+// popMargin is what a pop may take beyond its own time-out before its
+// deadline passes.
+const popMargin = 5 * time.Second
+
+func pop(r *httpx.Request, req broker.PopRequest) {
+	readPop(r, &req)
+	if err := r.Query.Err(); err != nil {
+		writePopError(r, fasthttp.StatusBadRequest, string(broker.CodeBadRequest), err.Error())
+		return
+	}
+	if pollAbandoned(r, &req) {
+		r.NoContent(EmptyHeader, string(broker.EmptyNothing))
+		return
+	}
+	r.PopTimeout = time.Duration(max(req.TimeoutMS, 0))*time.Millisecond + r.Server.PushTimeout + popMargin
+	if r.Turn != nil {
+		beginPoll(r, req)
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), r.PopTimeout)
+	defer cancel()
+	res, err := r.Broker.Pop(ctx, req)
+	respondPop(r, &req, res, err)
+}
+
+// beginPoll is pop for a request of express. The answer comes later if there are no
+// messages yet.
+func beginPoll(r *httpx.Request, req broker.PopRequest) {
+	q := &poll{req: req}
+	if c := r.LoopConn; req.Wait && req.AutoAck { // what it takes cannot be given back
+		q.req.StillThere = func() bool { return !c.HungUp() }
+	}
+	var err error
+	if q.Poll, err = r.Turn.Pop(&q.req, r.LoopConn.Wake); err != nil {
+		popFailed(r, err)
+		return
+	}
+	if res, done, err := r.Turn.Next(q.Poll); done {
+		respondPop(r, &q.req, res, err)
+		return
+	}
+	r.ID() // its context will be that of another request
+	q.request = *r
+	q.path = string(r.Ctx.URI().PathOriginal())
+	clientOf(r).poll = q
+}
+
+// respondPop answers with what a pop has found.
+func respondPop(r *httpx.Request, req *broker.PopRequest, res *broker.PopResult, err error) {
+	if err != nil {
+		popFailed(r, err)
+		return
+	}
+	if len(res.Messages) == 0 {
+		popEmpty(r, req, res)
+		return
+	}
+	if !res.LeaseID.IsZero() && pollAbandoned(r, req) {
+		r.Broker.GiveBack(context.Background(), res)
+		r.NoContent(EmptyHeader, string(broker.EmptyNothing))
+		return
+	}
+	r.Leased = req.Wait && !res.LeaseID.IsZero()
+	onWriteFailure(r, func() { r.Broker.GiveBack(context.Background(), res) })
+	r.WriteJSON(200, func(dst []byte) []byte { return appendPop(dst, req, res) })
+}
+
+// pollAbandoned reports whether the client of a long poll has hung up by now (R11).
+// Writing to it would not fail: the system takes the bytes all the same.
+func pollAbandoned(r *httpx.Request, req *broker.PopRequest) bool { return req.Wait && r.ClientGone() }
+
+// readPop reads the parameters. An absent and a zero batch differ: below 1
+// means 1.
+func readPop(r *httpx.Request, req *broker.PopRequest) {
+	q := &r.Query
+	req.Tenant = r.Tenant
+	if q.Has("where") { // ignoring it would deliver, and consume, what the client has filtered out
+		q.Reject("where", "filters are not supported by this broker")
+	}
+	if q.Has("batch") {
+		req.Batch = int(min(max(q.Int("batch", 1), 1), 1<<30))
+	}
+	if q.Has("partitions") {
+		req.Partitions = int(min(max(q.Int("partitions", 1), 1), 1<<30))
+	}
+	req.Wait = q.Bool("wait", false)
+	req.TimeoutMS = min(max(q.Int("timeout", 0), 0), 60000)
+	auto, commit := q.Bool("autoAck", false), q.Bool("commitOnDelivery", false)
+	req.AutoAck = auto || commit
+	req.LeaseSeconds = max(q.Int("leaseSeconds", 0), 0)
+	req.Group = q.Text("consumerGroup", "")
+	req.Mode = q.Text("subscriptionMode", "")
+	req.From = q.Text("subscriptionFrom", "")
+	req.Conflation = q.Bool("conflation", false)
+	req.Autopilot = q.Bool("autopilot", false)
+	if req.Wait && r.Turn == nil {
+		req.Watch = r.WatchHangup
+		req.StillThere = func() bool { return !r.ClientGone() }
+	}
+	if req.Wait {
+		r.RequestedWait = httpx.MaxDeadline.Microseconds()
+		if req.TimeoutMS > 0 {
+			r.RequestedWait = req.TimeoutMS * broker.Millisecond
+		}
+	}
+}
+
+// writePopError answers in the error shape of pops.
+func writePopError(r *httpx.Request, status int, code, text string) {
+	r.Code = code
+	r.WriteJSON(status, func(dst []byte) []byte {
+		dst = append(dst, `{"success":false`...)
+		dst = httpx.AppendText(dst, "error", text)
+		dst = httpx.AppendText(dst, "code", code)
+		return append(dst, `,"messages":[]}`...)
+	})
+}
+
+func popFailed(r *httpx.Request, err error) {
+	status, code, text := r.Classify(err, "pop")
+	if status == fasthttp.StatusInternalServerError {
+		text = "pop failed"
+	}
+	writePopError(r, status, code, text)
+}
+
+// popEmpty answers 204 with the reason (A8), or the bodies that conflation
+// asks for (docs/rules.md, S4 and S20).
+func popEmpty(r *httpx.Request, req *broker.PopRequest, res *broker.PopResult) {
+	switch {
+	case res.Empty == broker.EmptyPaused && req.Conflation:
+		r.SetHeader(EmptyHeader, string(res.Empty))
+		r.WriteJSON(200, func(dst []byte) []byte { return append(dst, `{"messages":[],"paused":true,"conflation":true}`...) })
+	case res.Empty != broker.EmptyPaused && (res.Conflation || res.Conflict):
+		r.SetHeader(EmptyHeader, string(res.Empty))
+		r.WriteJSON(200, func(dst []byte) []byte {
+			dst = append(dst, `{"success":true`...)
+			dst = httpx.AppendText(dst, "queue", req.Queue)
+			dst = append(dst, `,"partition":null,"partitionId":null,"leaseId":""`...)
+			dst = httpx.AppendText(dst, "consumerGroup", res.Group)
+			dst = append(dst, `,"messages":[],"partitionsClaimed":0`...)
+			return append(appendConflation(dst, res), '}')
+		})
+	default:
+		reason := res.Empty
+		if reason == "" {
+			reason = broker.EmptyNothing
+		}
+		r.NoContent(EmptyHeader, string(reason))
+	}
+}
+
+// EmptyHeader says why a pop is empty.
+const EmptyHeader = "X-Queen-Empty"
+
+func appendConflation(dst []byte, res *broker.PopResult) []byte {
+	if res.Conflation {
+		dst = httpx.AppendBool(dst, "conflation", true)
+	}
+	if res.Conflict {
+		dst = httpx.AppendBool(dst, "conflationConflict", true)
+	}
+	return dst
+}
+
+// deliveredBytes is about what a message takes in the answer beside its payload.
+const deliveredBytes = 512
+
+func appendPop(dst []byte, req *broker.PopRequest, res *broker.PopResult) []byte {
+	first := &res.Messages[0]
+	size := deliveredBytes * len(res.Messages)
+	for i := range res.Messages {
+		m := &res.Messages[i]
+		size += len(m.Payload) + len(m.Headers) + len(m.TxnID)
+	}
+	dst = slices.Grow(dst, size)
+	dst = append(dst, `{"success":true`...)
+	dst = httpx.AppendText(dst, "queue", req.Queue)
+	dst = httpx.AppendText(dst, "partition", first.Partition)
+	dst = httpx.AppendID(dst, "partitionId", first.PartitionUUID)
+	dst = httpx.AppendIDOrEmpty(dst, "leaseId", res.LeaseID)
+	dst = httpx.AppendText(dst, "consumerGroup", res.Group)
+	dst = httpx.AppendKey(dst, "messages")
+	var done previousMessage
+	dst = httpx.AppendList(dst, len(res.Messages), func(dst []byte, i int) []byte {
+		return done.appendDelivered(dst, &res.Messages[i], res)
+	})
+	dst = httpx.AppendInt(dst, "partitionsClaimed", int64(res.Claimed))
+	dst = appendConflation(dst, res)
+	if a := res.Autopilot; a != nil {
+		dst = fmt.Appendf(dst, `,"autopilot":{"partitions":%d,"batch":%d,"waitMs":%d}`, a.Partitions, a.Batch, a.WaitMS)
+	}
+	return append(dst, '}')
+}
+
+// previousMessage remembers what the message before has in the answer, for what the
+// next one has in common with it.
+type previousMessage struct {
+	message *broker.Delivered // nil: there is none before
+	origin  span              // from createdAt to partition
+	lease   span              // from leaseId to deliveryAttempt
+}
+
+// span is a part of the answer.
+type span struct{ from, to int }
+
+// appendDelivered writes a message. Of a batch, most have time, partition and
+// attempt in common.
+func (w *previousMessage) appendDelivered(dst []byte, m *broker.Delivered, res *broker.PopResult) []byte {
+	dst = append(dst, `{"id":"`...)
+	dst = append(m.ID.Append(dst), '"')
+	dst = httpx.AppendText(dst, "transactionId", m.TxnID)
+	dst = httpx.AppendIDOrNull(dst, "traceId", m.TraceID)
+	dst = httpx.AppendRaw(dst, "data", m.Payload)
+	if m.HasProducer {
+		dst = httpx.AppendText(dst, "producerSub", m.Producer)
+	} else {
+		dst = httpx.AppendNull(dst, "producerSub")
+	}
+	before := w.message
+	w.message = m
+	at := len(dst)
+	if before != nil && before.Time == m.Time && before.PartitionUUID == m.PartitionUUID {
+		dst = append(dst, dst[w.origin.from:w.origin.to]...)
+	} else {
+		dst = httpx.AppendTime(dst, "createdAt", m.Time, httpx.LayoutMicros)
+		dst = httpx.AppendText(dst, "queue", m.Queue)
+		dst = httpx.AppendID(dst, "partitionId", m.PartitionUUID)
+		dst = httpx.AppendText(dst, "partition", m.Partition)
+	}
+	w.origin = span{at, len(dst)}
+	dst = httpx.AppendInt(dst, "offset", int64(m.Offset))
+	at = len(dst)
+	if before != nil && before.Attempt == m.Attempt {
+		dst = append(dst, dst[w.lease.from:w.lease.to]...)
+	} else {
+		dst = httpx.AppendIDOrEmpty(dst, "leaseId", res.LeaseID)
+		dst = httpx.AppendText(dst, "consumerGroup", res.Group)
+		dst = httpx.AppendInt(dst, "deliveryAttempt", int64(m.Attempt))
+	}
+	w.lease = span{at, len(dst)}
+	if m.Headers != nil {
+		dst = httpx.AppendRaw(dst, "headers", m.Headers)
+	}
+	return append(dst, '}')
+}
+
+// onWriteFailure has undo called if the answer of this request cannot be written:
+// what it gave out goes back (R11). The call comes from the connection's own
+// goroutine, at most once.
+func onWriteFailure(r *httpx.Request, undo func()) {
+	if r.LoopConn != nil {
+		clientOf(r).undo = undo
+		return
+	}
+	if c := transport.Underlying(r.Ctx.Conn()); c != nil {
+		c.Undo = undo
+	}
+}

@@ -1,0 +1,137 @@
+package httpx
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+
+	"github.com/valyala/fasthttp"
+
+	"queend/api/jsonscan"
+)
+
+// JsonBody is the body without the byte order mark that Windows tools put before UTF-8.
+// RFC 8259, 8.1 allows a parser to ignore it.
+func (r *Request) JsonBody() []byte { return bytes.TrimPrefix(r.Body(), []byte("\ufeff")) }
+
+var ErrObject = errors.New("must be an object")
+
+// ScanObject returns a scanner at the start of body. If body starts with another JSON value,
+// the error is notObject.
+func ScanObject(body []byte, notObject error) (jsonscan.Scanner, error) {
+	s, err := jsonscan.New(body)
+	if err == nil && s.Kind() != jsonscan.Object {
+		if _, err = s.Value(); err == nil {
+			err = notObject
+		}
+	}
+	return s, err
+}
+
+// ReadBody shows field every member of the body, which must be an object.
+// Members that are null are left out: they are absent. An empty body has no
+// members where allowed.
+func (r *Request) ReadBody(emptyAllowed bool, field func(key string, v jsonscan.Value) error) error {
+	return r.eachMember(emptyAllowed, func(key string, v jsonscan.Value) error {
+		if v.Kind == jsonscan.Null {
+			return nil
+		}
+		return field(key, v)
+	})
+}
+
+// eachMember is ReadBody with the members that are null.
+func (r *Request) eachMember(emptyAllowed bool, field func(key string, v jsonscan.Value) error) error {
+	body := r.JsonBody()
+	if emptyAllowed && len(bytes.TrimSpace(body)) == 0 {
+		return nil
+	}
+	s, err := ScanObject(body, ErrObject)
+	if err != nil {
+		return err
+	}
+	err = s.Object(func(key []byte) error {
+		v, err := s.Value()
+		if err != nil {
+			return err
+		}
+		return field(string(key), v)
+	})
+	if err == nil {
+		err = s.End()
+	}
+	return err
+}
+
+// ReadMembers shows field the members of an object that are not null.
+func ReadMembers(v jsonscan.Value, field func(key string, v jsonscan.Value) error) error {
+	s := v.Scanner()
+	return s.Object(func(key []byte) error {
+		v, err := s.Value()
+		if err != nil || v.Kind == jsonscan.Null {
+			return err
+		}
+		return field(string(key), v)
+	})
+}
+
+// ReadObjects shows each every element of an array of objects.
+func ReadObjects(key string, v jsonscan.Value, limit int, tooMany error, each func(v jsonscan.Value) error) error {
+	if v.Kind != jsonscan.Array {
+		return fmt.Errorf("%s must be an array", key)
+	}
+	s := v.Scanner()
+	return s.Array(func(i int) error {
+		if i == limit {
+			return tooMany
+		}
+		v, err := s.Value()
+		if err == nil && v.Kind != jsonscan.Object {
+			err = ErrObject
+		}
+		if err == nil {
+			err = each(v)
+		}
+		if err != nil {
+			return fmt.Errorf("%s[%d]: %w", key, i, err)
+		}
+		return nil
+	})
+}
+
+// CountElements counts the array that a scanner is at, up to MaxItems. A long list that grew
+// step by step would take five times its memory.
+func CountElements(s jsonscan.Scanner) (n int) {
+	_ = s.Array(func(int) error { n++; return nil }) //nolint:errcheck // decoding meets the same error
+	return min(n, MaxItems)
+}
+
+// MaxItems bounds the messages, acks or operations of one request. Each takes memory
+// while the request is carried out, however short it is in the body.
+const MaxItems = 1_000_000
+
+var ErrTooManyItems = errors.New("a request may have at most 1,000,000 items")
+
+var ErrNoQueue = errors.New("queue is required")
+
+// BadBody answers 400 for a body that cannot be understood.
+func (r *Request) BadBody(err error) {
+	r.fail(fasthttp.StatusBadRequest, BodyErrorCode(err, "bad_body"), r.BodyErrorText(err))
+}
+
+// BodyErrorText is the error for a body that is refused. For UTF-16, the default of
+// Windows PowerShell, it names the encoding instead of the first byte that is not JSON.
+func (r *Request) BodyErrorText(err error) string {
+	if start := string(r.Body()[:min(2, len(r.Body()))]); start == "\xff\xfe" || start == "\xfe\xff" || start == "{\x00" {
+		return "bad body: it is UTF-16, and JSON must be UTF-8"
+	}
+	return "bad body: " + err.Error()
+}
+
+// BodyErrorCode is the code for a body that is refused, usual unless it has too many items.
+func BodyErrorCode(err error, fallback string) string {
+	if errors.Is(err, ErrTooManyItems) {
+		return "too_many_items"
+	}
+	return fallback
+}

@@ -1,0 +1,177 @@
+package httpx
+
+import (
+	"bytes"
+	"fmt"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/valyala/fasthttp"
+)
+
+// OriginList are the origins of the web pages that may call the API from another site
+// (CORS). The zero value allows none.
+type OriginList struct {
+	all     bool
+	origins []string // as browsers send them
+	hosts   []string // the names in them
+}
+
+// ParseOrigins reads a list of origins like https://app.example.com, separated by
+// commas or spaces. * stands for all.
+func ParseOrigins(list string) (OriginList, error) {
+	var o OriginList
+	for _, entry := range strings.Fields(strings.ReplaceAll(list, ",", " ")) {
+		if entry == "*" {
+			o.all = true
+			continue
+		}
+		text := strings.TrimSuffix(strings.ToLower(entry), "/")
+		u, err := url.Parse(text)
+		if err != nil || u.Hostname() == "" || text != u.Scheme+"://"+u.Host || strings.Contains(text, "*") {
+			return OriginList{}, fmt.Errorf("%q is not an origin like https://app.example.com or http://localhost:3000, nor *", entry)
+		}
+		// Browsers leave out the default port.
+		if u.Scheme == "http" && u.Port() == "80" || u.Scheme == "https" && u.Port() == "443" {
+			text = strings.TrimSuffix(text, ":"+u.Port())
+		}
+		o.origins, o.hosts = append(o.origins, text), append(o.hosts, u.Hostname())
+	}
+	return o, nil
+}
+
+func (o *OriginList) allows(origin string) bool {
+	return origin != "" && (o.all || slices.Contains(o.origins, strings.ToLower(origin)))
+}
+
+// browserAllowed keeps web pages of other sites from using the broker through their
+// visitors' browsers, and answers preflights. It returns false when it has answered.
+//
+// Sec-Fetch-Mode is no sign of a browser: the fetch of Node.js sends it too.
+func (r *Request) browserAllowed() bool {
+	header := &r.Ctx.Request.Header
+	origin, site := r.header("Origin"), r.header("Sec-Fetch-Site")
+	if origin == "" && site == "" && !browserAgent(header.UserAgent()) {
+		return true
+	}
+	switch {
+	case r.Server.Origins.allows(origin):
+		r.Origin = origin
+		if header.IsOptions() && r.header("Access-Control-Request-Method") != "" {
+			r.preflight()
+			return false
+		}
+		return true
+	case r.hasCheckedToken():
+		return true
+	case r.crossSite(origin, site):
+		r.fail(fasthttp.StatusForbidden, "cross_site",
+			"a web page of another site may not use this broker; QUEEN_CORS_ORIGINS lists the origins that may")
+		return false
+	case r.Server.Auth == nil && !r.hostTrusted(origin, site):
+		r.fail(fasthttp.StatusForbidden, "foreign_host", fmt.Sprintf("without tokens, a browser may not reach this broker "+
+			"under the name %q; use its IP address or localhost, or list the origin in QUEEN_CORS_ORIGINS", header.Host()))
+		return false
+	}
+	return true
+}
+
+// browserAgent reports whether a User-Agent is a browser's. That is the only sign on
+// a GET over plain HTTP, where browsers send neither Origin nor Sec-Fetch-Site.
+// PowerShell and monitoring services begin theirs with Mozilla too.
+func browserAgent(agent []byte) bool {
+	return bytes.HasPrefix(agent, []byte("Mozilla/")) &&
+		!bytes.Contains(agent, []byte("PowerShell")) && !bytes.Contains(agent, []byte("compatible;"))
+}
+
+// hasCheckedToken reports whether the request has a token that will be checked. A page
+// cannot borrow a token from the browser as it can a cookie, so the token decides. This
+// also keeps proxies working that answer preflights themselves.
+func (r *Request) hasCheckedToken() bool {
+	return r.Route != nil && r.needsToken(r.Route.Level) && r.header("Authorization") != ""
+}
+
+// crossSite reports whether a browser's request may come from a page of another origin.
+func (r *Request) crossSite(origin, site string) bool {
+	public := r.Route == nil || r.Route.Level == Public
+	reads, referer := public || r.Route.Level == ReadOnly, r.header("Referer")
+	switch {
+	case site == "same-origin":
+		return false
+	case site == "none":
+		// The user has typed the address, or a page has had it prefetched by speculation rules.
+		return !reads && (r.header("Sec-Purpose") != "" || referer != "" && !r.ownOrigin(referer))
+	case site != "":
+		// A link may lead to a public page; the page that links cannot read it.
+		return !public || !r.Ctx.IsGet() || r.header("Sec-Fetch-Mode") != "navigate"
+	case origin != "":
+		return !r.ownOrigin(origin)
+	case reads:
+		return false // without Origin, a page of another site cannot read the answer
+	}
+	// A pop is a GET, which <img> can send without any of the headers above. It must
+	// name its page then. Programs that borrow a browser's User-Agent send no language;
+	// a page can make that header empty, but cannot remove it.
+	if referer != "" {
+		return !r.ownOrigin(referer)
+	}
+	return len(r.Ctx.Request.Header.PeekAll("Accept-Language")) > 0
+}
+
+// ownOrigin reports whether a page is at the address that the request was sent to. A
+// page of another site cannot set X-Forwarded-Host without a preflight.
+func (r *Request) ownOrigin(page string) bool {
+	u, err := url.Parse(page)
+	if err != nil || u.Host == "" {
+		return false
+	}
+	forwarded, _, _ := strings.Cut(r.header("X-Forwarded-Host"), ",")
+	return bytes.EqualFold(r.Ctx.Request.Header.Host(), []byte(u.Host)) || strings.EqualFold(strings.TrimSpace(forwarded), u.Host)
+}
+
+// hostTrusted reports whether the name in Host cannot be one that a site has pointed at
+// this broker to make its page same-origin with it (DNS rebinding).
+func (r *Request) hostTrusted(origin, site string) bool {
+	address := url.URL{Host: strings.ToLower(string(r.Ctx.Request.Header.Host()))}
+	name := strings.TrimSuffix(address.Hostname(), ".")
+	o := &r.Server.Origins
+	if _, err := netip.ParseAddr(name); err == nil || name == "localhost" || strings.HasSuffix(name, ".localhost") ||
+		strings.EqualFold(name, r.Server.Hostname) || o.all || slices.Contains(o.hosts, name) {
+		return true
+	}
+	// A page that came over HTTPS has checked a certificate for the name, of the broker
+	// or of a proxy; browsers send Sec-Fetch-Site to a name only then. X-Forwarded-For
+	// proves nothing by itself, since a page can set it on its own origin. It cannot set Via.
+	if r.header("Via") != "" || strings.HasPrefix(origin, "https://") {
+		return true
+	}
+	proxied := r.header("X-Forwarded-For")+r.header("X-Forwarded-Proto")+r.header("X-Forwarded-Host")+r.header("Forwarded") != ""
+	return origin == "" && site != "" && proxied || r.overTLS()
+}
+
+// preflight allows what a browser asks for on behalf of an allowed origin.
+func (r *Request) preflight() {
+	r.NoContent("Access-Control-Allow-Methods", "GET, HEAD, POST, DELETE", "Access-Control-Max-Age", "600")
+	if names := r.header("Access-Control-Request-Headers"); names != "" {
+		r.SetHeader("Access-Control-Allow-Headers", names)
+	}
+	if r.header("Access-Control-Request-Private-Network") == "true" {
+		r.SetHeader("Access-Control-Allow-Private-Network", "true")
+	}
+}
+
+// setBrowserHeaders adds what browsers and caches must know of every answer, refusals too.
+func (r *Request) setBrowserHeaders() {
+	if r.Route != nil && r.Route.Operation == "pop" {
+		r.SetHeader("Cache-Control", "no-store") // a GET, but each answer is for one request
+	}
+	if o := &r.Server.Origins; o.all || len(o.origins) > 0 {
+		r.SetHeader("Vary", "Origin")
+	}
+	if r.Origin != "" {
+		r.SetHeader("Access-Control-Allow-Origin", r.Origin)
+		r.SetHeader("Access-Control-Expose-Headers", "*")
+	}
+}

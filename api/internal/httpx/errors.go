@@ -1,0 +1,117 @@
+package httpx
+
+import (
+	"errors"
+	"math/rand/v2"
+	"net"
+	"strconv"
+
+	"github.com/valyala/fasthttp"
+
+	"queend/api/internal/transport"
+	"queend/broker"
+)
+
+// appendError appends the error body, which is valid JSON whatever text holds.
+// Without a code it has only the text.
+func appendError(dst []byte, code, text string) []byte {
+	dst = append(dst, `{"error":`...)
+	dst = AppendString(dst, text)
+	if code != "" {
+		dst = append(dst, `,"code":`...)
+		dst = AppendString(dst, code)
+	}
+	return append(dst, '}')
+}
+
+// serveMalformed answers a request whose head could not be read.
+func (s *Server) serveMalformed(ctx *fasthttp.RequestCtx, err error) {
+	r := &Request{Ctx: ctx, Server: s}
+	r.failUnreadable(err)
+	r.closeUnread()
+	r.Finish()
+}
+
+// failUnreadable answers a request whose head or body could not be read.
+func (r *Request) failUnreadable(err error) {
+	var header *fasthttp.ErrSmallBuffer
+	var coding *transport.CodingError
+	var network net.Error
+	switch {
+	case errors.Is(err, transport.ErrOverBudget):
+		OverBudget(r)
+	case errors.Is(err, fasthttp.ErrBodyTooLarge):
+		tooLarge(r)
+	case errors.As(err, &coding):
+		r.BadBody(err)
+	case errors.As(err, &header):
+		r.fail(fasthttp.StatusRequestHeaderFieldsTooLarge, "bad_request", "request line and headers too large")
+	case errors.As(err, &network) && network.Timeout():
+		r.fail(fasthttp.StatusRequestTimeout, "bad_request", "the request did not arrive in time")
+	case errors.Is(err, transport.ErrLineEnd):
+		r.BadRequest("malformed HTTP request: " + transport.ErrLineEnd.Error())
+	default:
+		r.BadRequest("malformed HTTP request")
+	}
+}
+
+// closeUnread ends the connection after this answer, because the rest of the request
+// was not read.
+func (r *Request) closeUnread() {
+	r.Ctx.SetConnectionClose()
+	transport.LingerOn(r.Ctx.Conn())
+}
+
+// OverBudget answers while the bodies that are being read take all the memory for
+// them.
+func OverBudget(r *Request) {
+	r.SetHeader("Retry-After", strconv.Itoa(1+rand.IntN(5)))
+	r.fail(fasthttp.StatusTooManyRequests, string(broker.CodeOverloaded), "too many large requests at once")
+}
+
+func tooLarge(r *Request) {
+	r.fail(fasthttp.StatusRequestEntityTooLarge, "too_large", "request body too large")
+}
+
+// statusOf maps what the broker refuses to HTTP (docs/rules.md, S1).
+func statusOf(code broker.ErrorCode) int {
+	switch code {
+	case broker.CodeBadRequest:
+		return fasthttp.StatusBadRequest
+	case broker.CodeNotFound:
+		return fasthttp.StatusNotFound
+	case broker.CodeNameTooLong:
+		return fasthttp.StatusRequestEntityTooLarge
+	case broker.CodeOverloaded:
+		return fasthttp.StatusTooManyRequests
+	case broker.CodeStorageFull:
+		return fasthttp.StatusInsufficientStorage
+	case broker.CodeTimeout, broker.CodeRetry, broker.CodeMaintenance:
+		return fasthttp.StatusServiceUnavailable
+	}
+	return fasthttp.StatusInternalServerError
+}
+
+// Classify turns any error into a status, a code and a text fit for the
+// client. What is no refusal is logged and shown as a fault of ours, led by
+// the words S4 to S6 have for the operation.
+func (r *Request) Classify(err error, operation string) (status int, code, text string) {
+	var refused *broker.Refusal
+	if errors.As(err, &refused) {
+		switch refused.Code {
+		case broker.CodeOverloaded:
+			r.SetHeader("Retry-After", strconv.Itoa(1+rand.IntN(5)))
+		case broker.CodeRetry:
+			r.SetHeader("Retry-After", "1")
+		}
+		return statusOf(refused.Code), string(refused.Code), refused.Text
+	}
+	r.Server.Log.Error("a request failed", "request", r.ID(), "operation", operation, "error", err)
+	return fasthttp.StatusInternalServerError, string(broker.CodeInternal), operation + " failed: " + err.Error()
+}
+
+// Refuse answers with the error body for err.
+func (r *Request) Refuse(err error, operation string) {
+	status, code, text := r.Classify(err, operation)
+	r.fail(status, code, text)
+}

@@ -1,0 +1,198 @@
+package httpx
+
+import (
+	"encoding/binary"
+	"math"
+	"strconv"
+	"time"
+	"unicode/utf8"
+
+	"queend"
+)
+
+// The append functions write parts of an answer. Members are written with
+// their comma in front, so the first of an object is written by hand.
+
+func AppendKey(dst []byte, key string) []byte {
+	dst = append(dst, ',', '"')
+	dst = append(dst, key...)
+	return append(dst, '"', ':')
+}
+
+func AppendText[T string | []byte](dst []byte, key string, value T) []byte {
+	return AppendString(AppendKey(dst, key), value)
+}
+
+// AppendTextOrNull writes null for nil.
+func AppendTextOrNull(dst []byte, key string, value *string) []byte {
+	if value == nil {
+		return append(AppendKey(dst, key), "null"...)
+	}
+	return AppendText(dst, key, *value)
+}
+
+func AppendInt(dst []byte, key string, value int64) []byte {
+	return strconv.AppendInt(AppendKey(dst, key), value, 10)
+}
+
+func AppendBool(dst []byte, key string, value bool) []byte {
+	return strconv.AppendBool(AppendKey(dst, key), value)
+}
+
+func AppendRaw(dst []byte, key string, value []byte) []byte {
+	return append(AppendKey(dst, key), value...)
+}
+
+func AppendNull(dst []byte, key string) []byte { return append(AppendKey(dst, key), "null"...) }
+
+func AppendID(dst []byte, key string, id queend.ID) []byte {
+	dst = append(AppendKey(dst, key), '"')
+	return append(id.Append(dst), '"')
+}
+
+// AppendIDOrNull writes null for the zero id.
+func AppendIDOrNull(dst []byte, key string, id queend.ID) []byte {
+	if id.IsZero() {
+		return AppendNull(dst, key)
+	}
+	return AppendID(dst, key, id)
+}
+
+// AppendIDOrEmpty writes "" for the zero id.
+func AppendIDOrEmpty(dst []byte, key string, id queend.ID) []byte {
+	if id.IsZero() {
+		return append(AppendKey(dst, key), `""`...)
+	}
+	return AppendID(dst, key, id)
+}
+
+// Layouts of instants: microseconds on the data plane, milliseconds in
+// listings (docs/rules.md, S1).
+const (
+	LayoutMicros = "2006-01-02T15:04:05.000000Z"
+	LayoutMillis = "2006-01-02T15:04:05.000Z"
+)
+
+// AppendTime writes an instant given in microseconds since 1970.
+func AppendTime(dst []byte, key string, at int64, layout string) []byte {
+	dst = append(AppendKey(dst, key), '"')
+	t := time.UnixMicro(at).UTC()
+	year, month, day := t.Date()
+	if year < 0 || year > 9999 {
+		return append(t.AppendFormat(dst, layout), '"')
+	}
+	// By hand: every message of a pop has one.
+	hour, minute, second := t.Clock()
+	text := [len(LayoutMicros)]byte{4: '-', 7: '-', 10: 'T', 13: ':', 16: ':', 19: '.'}
+	putDigits(text[0:4], year)
+	putDigits(text[5:7], int(month))
+	putDigits(text[8:10], day)
+	putDigits(text[11:13], hour)
+	putDigits(text[14:16], minute)
+	putDigits(text[17:19], second)
+	putDigits(text[20:26], t.Nanosecond()/1000)
+	dst = append(dst, text[:len(layout)-1]...)
+	return append(dst, 'Z', '"')
+}
+
+// AppendInstant writes an instant as listings do, null for nil.
+func AppendInstant(dst []byte, key string, at *int64) []byte {
+	if at == nil {
+		return AppendNull(dst, key)
+	}
+	return AppendTime(dst, key, *at, LayoutMillis)
+}
+
+// putDigits fills dst with a number in decimal.
+func putDigits(dst []byte, n int) {
+	for i := len(dst) - 1; i >= 0; i-- {
+		dst[i] = '0' + byte(n%10)
+		n /= 10
+	}
+}
+
+// AppendList writes an array of n elements.
+func AppendList(dst []byte, n int, element func(dst []byte, i int) []byte) []byte {
+	dst = append(dst, '[')
+	for i := range n {
+		if i > 0 {
+			dst = append(dst, ',')
+		}
+		dst = element(dst, i)
+	}
+	return append(dst, ']')
+}
+
+// AppendFloat writes a number with at most two decimals.
+func AppendFloat(dst []byte, value float64) []byte {
+	return strconv.AppendFloat(dst, math.Round(value*100)/100, 'f', -1, 64)
+}
+
+func AppendTexts(dst []byte, key string, texts []string) []byte {
+	return AppendList(AppendKey(dst, key), len(texts), func(dst []byte, i int) []byte {
+		return AppendString(dst, texts[i])
+	})
+}
+
+// AppendString writes a JSON string. What is not UTF-8 becomes U+FFFD, so that
+// the answer is JSON whatever the text.
+func AppendString[T string | []byte](dst []byte, text T) []byte {
+	const hex = "0123456789abcdef"
+	dst = append(dst, '"')
+	done := 0 // everything before it is written
+	for i := plainASCII(text); i < len(text); {
+		c := text[i]
+		if c >= 0x20 && c < utf8.RuneSelf && c != '"' && c != '\\' {
+			i++
+			continue
+		}
+		dst = append(dst, text[done:i]...)
+		switch {
+		case c == '"' || c == '\\':
+			dst = append(dst, '\\', c)
+			i++
+		case c < 0x20:
+			dst = append(dst, `\u00`...)
+			dst = append(dst, hex[c>>4], hex[c&15])
+			i++
+		default:
+			r, n := utf8.DecodeRuneInString(string(text[i:min(i+utf8.UTFMax, len(text))]))
+			dst = utf8.AppendRune(dst, r)
+			i += n
+		}
+		done = i
+	}
+	dst = append(dst, text[done:]...)
+	return append(dst, '"')
+}
+
+// plainASCII returns how many bytes of ASCII that mean themselves in a JSON
+// string text begins with, as far as it can tell by eights.
+func plainASCII[T string | []byte](text T) (n int) {
+	const ones, highs = 0x0101010101010101, 0x8080808080808080
+	for ; len(text)-n >= 8; n += 8 {
+		w := binary.LittleEndian.Uint64([]byte(text[n : n+8]))
+		quote, backslash := w^'"'*ones, w^'\\'*ones
+		if (w|(w-0x20*ones)|(quote-ones)&^quote|(backslash-ones)&^backslash)&highs != 0 {
+			break
+		}
+	}
+	return n
+}
+
+// Instant is microseconds since 1970, written as in listings.
+type Instant int64
+
+// MarshalJSON writes milliseconds in UTC.
+func (at Instant) MarshalJSON() ([]byte, error) {
+	return time.UnixMicro(int64(at)).UTC().AppendFormat(nil, `"`+LayoutMillis+`"`), nil
+}
+
+// InstantOf turns a time that may be missing into one to write.
+func InstantOf(at *int64) *Instant { return (*Instant)(at) }
+
+// Rounded is a figure written with at most two decimals.
+type Rounded float64
+
+// MarshalJSON rounds.
+func (v Rounded) MarshalJSON() ([]byte, error) { return AppendFloat(nil, float64(v)), nil }

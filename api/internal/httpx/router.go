@@ -1,0 +1,120 @@
+package httpx
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+// Level is what a caller must be allowed to do.
+type Level uint8
+
+const (
+	_ Level = iota // zero is no level, so a forgotten one shows
+	Public
+	ReadOnly
+	WriteOnly
+	ReadWrite
+	AdminOnly
+)
+
+// Route maps a method and a path pattern to a handler. A segment of the pattern is a
+// literal, or :name for any one segment, even an empty one. The last may be * for one or
+// more segments. A literal takes precedence over a parameter, and a parameter over *.
+type Route struct {
+	Method   string
+	Pattern  string
+	Level    Level
+	Handler  func(r *Request)
+	FastPath bool // an event loop may serve the route
+
+	// Set by Server.Start.
+	Operation string              // label in metrics
+	seconds   prometheus.Observer // records response times
+	segments  []string
+}
+
+// maxSegments is more than any pattern has; longer paths match only *.
+const maxSegments = 16
+
+// router finds routes by the number of segments of a path.
+type router struct {
+	exact [maxSegments][]*Route // by count, the most literal first
+	open  []*Route              // those with *, longest first
+}
+
+func NewRouter(table []Route) router {
+	var rt router
+	for _, r := range table {
+		c := &r
+		c.segments = strings.Split(r.Pattern[1:], "/")
+		if last := len(c.segments) - 1; c.segments[last] == "*" {
+			c.segments = c.segments[:last]
+			rt.open = append(rt.open, c)
+			continue
+		}
+		rt.exact[len(c.segments)] = append(rt.exact[len(c.segments)], c)
+	}
+	for _, group := range rt.exact {
+		slices.SortStableFunc(group, compareLiteral)
+	}
+	slices.SortStableFunc(rt.open, func(a, b *Route) int {
+		if d := len(b.segments) - len(a.segments); d != 0 {
+			return d
+		}
+		return compareLiteral(a, b)
+	})
+	return rt
+}
+
+// compareLiteral orders patterns of one length by the first segment where one
+// is literal and the other is not.
+func compareLiteral(a, b *Route) int {
+	for i := range a.segments {
+		pa, pb := isParameter(a.segments[i]), isParameter(b.segments[i])
+		switch {
+		case pb && !pa:
+			return -1
+		case pa && !pb:
+			return 1
+		}
+	}
+	return 0
+}
+
+func isParameter(segment string) bool { return strings.HasPrefix(segment, ":") }
+
+// Find returns the route of a request, nil when there is none. HEAD is answered
+// as GET where GET only reads; a HEAD that claims messages would lose them.
+func (rt *router) Find(method string, path [][]byte) *Route {
+	if len(path) < maxSegments {
+		for _, c := range rt.exact[len(path)] {
+			if c.answers(method) && c.matches(path) {
+				return c
+			}
+		}
+	}
+	for _, c := range rt.open {
+		if len(path) > len(c.segments) && c.answers(method) && c.matches(path) {
+			return c
+		}
+	}
+	return nil
+}
+
+func (c *Route) answers(method string) bool {
+	if method == "HEAD" && c.Method == "GET" {
+		return c.Level == Public || c.Level == ReadOnly
+	}
+	return method == c.Method
+}
+
+func (c *Route) matches(path [][]byte) bool {
+	for i, segment := range c.segments {
+		if !isParameter(segment) && segment != string(path[i]) {
+			return false
+		}
+	}
+	return true
+}

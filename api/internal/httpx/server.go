@@ -1,0 +1,177 @@
+package httpx
+
+import (
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"os"
+	"runtime/debug"
+	"sync/atomic"
+	"time"
+
+	"github.com/valyala/fasthttp"
+
+	"queend/api/internal/metrics"
+	"queend/api/internal/transport"
+	"queend/broker"
+)
+
+const (
+	// writeBufferBytes holds most responses whole, so the client is woken only once. A
+	// connection has the buffer only while a response is written.
+	writeBufferBytes = 128 << 10
+
+	// idleReads is how many read timeouts a connection may stay idle between requests. That
+	// is 180 s, longer than clients keep an idle connection.
+	idleReads = 6
+
+	// MaxDeadline caps PushTimeout, StatementTimeout and the wait of a long poll.
+	MaxDeadline = 60 * time.Second
+)
+
+// Server holds the settings and services that all requests share, and dispatches the
+// requests that fasthttp reads. Set the first group of fields, then call Start. No
+// setting changes afterwards, so handlers read them without a lock.
+type Server struct {
+	Log              *slog.Logger
+	Now              func() int64 // microseconds since 1970
+	Bodies           *transport.Bodies
+	Auth             *AuthPolicy // nil disables authentication
+	Origins          OriginList
+	Tenancy          bool          // read the x-queen-tenant header
+	Version, Fsync   string        // shown by /health
+	SlowRequest      time.Duration // longer requests are logged; 0 disables that
+	PushTimeout      time.Duration // for push and pop (docs/rules.md, S1)
+	StatementTimeout time.Duration // for every other operation
+
+	Broker  atomic.Pointer[broker.Broker] // nil until the data directory has been opened
+	Closing atomic.Bool                   // every response now closes its connection
+
+	// Set by Start.
+	HTTP       fasthttp.Server
+	MaxConns   int
+	Hostname   string
+	Hangups    *transport.HangupWatcher
+	Metrics    *metrics.Registry
+	Process    metrics.ProcessHistory
+	Pushes     sharedDeadline // of PushTimeout
+	Statements sharedDeadline // of StatementTimeout
+	routes     router
+	slowLines  logLimiter
+	idPrefix   string // of generated request ids; differs between starts
+	lastID     atomic.Uint64
+}
+
+// Start prepares the server for the given routes and starts its background goroutines.
+// BeginShutdown and Hangups.Close stop them.
+func (s *Server) Start(routes []Route) (err error) {
+	if s.MaxConns, err = transport.ConnectionLimit(); err != nil {
+		return err
+	}
+	if s.Hangups, err = transport.NewHangupWatcher(); err != nil {
+		return fmt.Errorf("watching for clients that hang up: %w", err)
+	}
+	s.Hostname, _ = os.Hostname() //nolint:errcheck // it is only displayed or compared, and may be empty
+	s.idPrefix = fmt.Sprintf("%08x-", rand.Uint32())
+	s.Pushes.d, s.Statements.d = s.PushTimeout, s.StatementTimeout
+	s.Metrics = metrics.NewRegistry(s.Broker.Load, s.Bodies.Held)
+	for i := range routes {
+		r := &routes[i]
+		r.Operation = operationOf(r.Pattern)
+		r.seconds = s.Metrics.Latency(r.Operation)
+	}
+	s.routes = NewRouter(routes)
+	s.HTTP = fasthttp.Server{
+		Handler:        s.Serve,
+		ErrorHandler:   s.serveMalformed,
+		HeaderReceived: transport.HideBody,
+		Logger:         slog.NewLogLogger(s.Log.Handler(), slog.LevelDebug),
+		// Otherwise errors quote the request's headers, including tokens.
+		SecureErrorLogMessage: true,
+		// The listener enforces the limit itself, so that its response has a JSON body.
+		Concurrency:                  s.MaxConns + 1,
+		ReadBufferSize:               transport.ReadBufferBytes,
+		WriteBufferSize:              writeBufferBytes,
+		ReadTimeout:                  s.Bodies.ReadTimeout,
+		WriteTimeout:                 transport.WriteTimeout,
+		IdleTimeout:                  idleReads * s.Bodies.ReadTimeout,
+		ReduceMemoryUsage:            true,
+		NoDefaultServerHeader:        true,
+		NoDefaultContentType:         true,
+		DisablePreParseMultipartForm: true, // every body is JSON, whatever its Content-Type
+		CloseOnShutdown:              true,
+	}
+	s.Process.Start(s.Now)
+	return nil
+}
+
+// BeginShutdown ends every wait of a request, and makes each further response the last on
+// its connection.
+func (s *Server) BeginShutdown() {
+	s.Process.Stop()
+	s.Bodies.Close()
+	s.Closing.Store(true)
+	if b := s.Broker.Load(); b != nil {
+		b.StopWaiting() // after Closing is set, so that the long polls get "Connection: close"
+	}
+}
+
+// Serve answers a request on the goroutine of its connection.
+func (s *Server) Serve(ctx *fasthttp.RequestCtx) {
+	r := &Request{Ctx: ctx, Server: s, Query: Query{Args: ctx.QueryArgs()}}
+	body := s.Bodies.NewUpload(ctx)
+	defer body.Release()
+	began := s.Now()
+	consumed := false // the whole body; else it would be taken for the next request
+	defer func() {
+		if !consumed {
+			r.closeUnread()
+		} else if s.Closing.Load() {
+			ctx.SetConnectionClose()
+		}
+		r.Finish()
+		if r.Route != nil {
+			a := r.Timing(began)
+			s.Observe(&a)
+			r.countStreak(&body)
+		}
+	}()
+	defer r.RecoverPanic()
+	accepted := r.AcceptHead(body.Length, r.FindRoute())
+	var err error
+	if accepted {
+		err = body.Read(r.coding)
+		consumed = err == nil
+	} else {
+		consumed = body.Skip()
+	}
+	if body.Length != 0 {
+		began = s.Now() // the time that a body takes to arrive is the client's
+	}
+	if err != nil {
+		r.failUnreadable(err)
+	} else if accepted {
+		r.Route.Handler(r)
+	}
+}
+
+// RecoverPanic is deferred around handlers: a panic costs its own request an answer, and
+// no other one.
+func (r *Request) RecoverPanic() {
+	if reason := recover(); reason != nil {
+		r.Server.Log.Error("a handler panicked", "request", r.ID(), "method", string(r.Ctx.Method()),
+			"path", string(r.Ctx.URI().PathOriginal()), "reason", reason, "stack", string(debug.Stack()))
+		r.Ctx.Response.Reset()
+		r.fail(fasthttp.StatusInternalServerError, "internal", "internal error")
+	}
+}
+
+// countStreak records whether the fast path could have served this request, which decides
+// when its connection moves to an event loop.
+func (r *Request) countStreak(body *transport.Upload) {
+	if c := transport.Underlying(r.Ctx.Conn()); c != nil {
+		header := &r.Ctx.Request.Header
+		c.CountRequest(r.Route.FastPath && header.IsHTTP11() && !header.ConnectionClose() &&
+			body.Length != transport.ChunkedLength && body.Length <= transport.FastPathBytes && !body.Expects && r.coding == nil)
+	}
+}

@@ -1,0 +1,174 @@
+package httpx
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"net"
+	"time"
+
+	"queend/api/internal/transport"
+)
+
+// StreamChunk is how many bytes of an answer are collected before they are sent. An
+// answer that is no longer has a Content-Length, and can still become an error.
+const StreamChunk = 1 << 20
+
+// Output is a JSON answer that is sent while it is written.
+type Output struct {
+	Buf     []byte
+	send    func(chunk []byte) bool // false: the client has gone
+	encoder *json.Encoder
+}
+
+var errClientGone = errors.New("the client has gone")
+
+// Write lets encoder append to the answer.
+func (o *Output) Write(p []byte) (int, error) {
+	o.Buf = append(o.Buf, bytes.TrimSuffix(p, []byte("\n"))...)
+	return len(p), nil
+}
+
+// Text appends literal JSON.
+func (o *Output) Text(s string) { o.Buf = append(o.Buf, s...) }
+
+// Value appends a value as encoding/json writes it.
+func (o *Output) Value(v any) {
+	if o.encoder == nil {
+		o.encoder = json.NewEncoder(o)
+		o.encoder.SetEscapeHTML(false)
+	}
+	if err := o.encoder.Encode(v); err != nil {
+		panic(fmt.Sprintf("api: %T has no JSON: %v", v, err))
+	}
+}
+
+// Open appends an object without its closing brace, so that more members can follow.
+func (o *Output) Open(object any) {
+	o.Value(object)
+	o.Buf = o.Buf[:len(o.Buf)-1]
+}
+
+// Close appends the members of an object to one that is open, and closes that.
+func (o *Output) Close(object any) {
+	at := len(o.Buf)
+	o.Value(object)
+	o.Buf[at] = ','
+}
+
+// Next begins an element of an array or a member of an object, and first sends what has
+// been collected if that is enough.
+func (o *Output) Next() error {
+	last := o.Buf[len(o.Buf)-1]
+	if len(o.Buf) >= StreamChunk {
+		if !o.send(o.Buf) {
+			return errClientGone
+		}
+		o.Buf = o.Buf[:0]
+	}
+	if last != '[' && last != '{' {
+		o.Buf = append(o.Buf, ',')
+	}
+	return nil
+}
+
+// AppendEach adds an element to the open array for each row, with an append function.
+func AppendEach[T any](o *Output, rows []T, element func(dst []byte, row *T) []byte) error {
+	for i := range rows {
+		if err := o.Next(); err != nil {
+			return err
+		}
+		o.Buf = element(o.Buf, &rows[i])
+	}
+	return nil
+}
+
+// EncodeEach is AppendEach for elements that encoding/json writes.
+func EncodeEach[T, E any](o *Output, rows []T, element func(row *T) E) error {
+	for i := range rows {
+		if err := o.Next(); err != nil {
+			return err
+		}
+		o.Value(element(&rows[i]))
+	}
+	return nil
+}
+
+// Stream answers with JSON of any length in bounded memory. write runs as a coroutine,
+// and for a long answer it continues after the handler has returned: it must not use the
+// request's context, query or body.
+//
+// The deadline of management calls applies until the first chunk. An error before that is
+// answered as usual; after it, the connection is closed without the last chunk.
+func (r *Request) Stream(status int, operation string, write func(ctx context.Context, o *Output) error) {
+	ctx, cancel := context.WithCancel(context.Background())
+	deadline := time.AfterFunc(r.Server.StatementTimeout, cancel)
+	defer deadline.Stop()
+	body := &streamBody{conn: r.Ctx.Conn(), cancel: cancel}
+	body.next, body.stop = iter.Pull(func(yield func([]byte) bool) {
+		o := &Output{send: yield}
+		if body.err = write(ctx, o); body.err == nil {
+			body.err = io.EOF
+			yield(o.Buf)
+		}
+	})
+	body.chunk, _ = body.next()
+	switch body.err {
+	case nil:
+		log, id := r.Server.Log, r.ID()
+		body.failed = func(err error) { log.Error("an answer broke off", "request", id, "operation", operation, "error", err) }
+		r.Ctx.SetStatusCode(status)
+		r.Ctx.SetContentType("application/json")
+		r.Ctx.SetBodyStream(body, -1)
+		return
+	case io.EOF:
+		r.WriteJSON(status, func(dst []byte) []byte { return append(dst, body.chunk...) })
+	default:
+		r.Refuse(body.err, operation)
+	}
+	body.end()
+}
+
+// streamBody is the rest of a long answer. The server reads and closes it.
+type streamBody struct {
+	conn   net.Conn
+	next   func() ([]byte, bool)
+	stop   func()
+	cancel context.CancelFunc
+	failed func(error)
+	chunk  []byte // not read yet
+	err    error  // what follows the chunk: nil for another one, else io.EOF or a failure
+}
+
+// Read starts the write timeout anew for each chunk, so a client that keeps reading is
+// not cut off.
+func (b *streamBody) Read(p []byte) (int, error) {
+	if len(b.chunk) == 0 && b.err == nil {
+		if b.chunk, _ = b.next(); b.err != nil && b.err != io.EOF {
+			b.failed(b.err)
+		}
+		if err := b.conn.SetWriteDeadline(time.Now().Add(transport.WriteTimeout)); err != nil {
+			return 0, err
+		}
+	}
+	if len(b.chunk) == 0 {
+		return 0, b.err
+	}
+	n := copy(p, b.chunk)
+	b.chunk = b.chunk[n:]
+	return n, nil
+}
+
+func (b *streamBody) Close() error {
+	b.end()
+	return nil
+}
+
+func (b *streamBody) end() {
+	b.cancel()
+	b.stop()
+}

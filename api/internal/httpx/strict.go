@@ -1,0 +1,76 @@
+package httpx
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+
+	"queend/api/jsonscan"
+)
+
+// Most routes ignore parameters and members that they do not know, so that newer SDKs
+// keep working. Routes that delete or skip messages cannot: an ignored filter or dryRun
+// would make them destroy more than the client asked for. They use the functions here.
+
+// only refuses a parameter that is not among the names, or that is sent twice.
+func (q *Query) only(names ...string) {
+	for key := range q.Args.All() {
+		switch name := string(key); {
+		case !slices.Contains(names, name):
+			q.Reject(fmt.Sprintf("%.64s", name), "not known to this route")
+		case len(q.Args.PeekMulti(name)) > 1:
+			q.Reject(name, "sent more than once")
+		}
+		if q.bad != nil {
+			return
+		}
+	}
+}
+
+// RequireValues refuses each of the named parameters that is sent without a value.
+func (q *Query) RequireValues(names ...string) {
+	for _, name := range names {
+		if q.Has(name) && len(q.Args.Peek(name)) == 0 {
+			q.Reject(name, EmptyFilter)
+		}
+	}
+}
+
+const EmptyFilter = "empty; leave it out to choose all"
+
+func errUnknownMember(key string) error { return fmt.Errorf("%.64s is not known to this route", key) }
+
+// ReadExactBody is ReadBody for a route that takes no parameters and only the named
+// members. It returns false when it has answered with a refusal.
+func (r *Request) ReadExactBody(emptyAllowed bool, names []string, field func(key string, v jsonscan.Value) error) bool {
+	if r.Query.only(); r.BadQuery() {
+		return false
+	}
+	err := r.eachMember(emptyAllowed, func(key string, v jsonscan.Value) error {
+		if !slices.Contains(names, key) {
+			return errUnknownMember(key)
+		}
+		return field(key, v)
+	})
+	if err != nil {
+		r.BadBody(err)
+	}
+	return err == nil
+}
+
+// TakesOnly checks a request to a route that has the named parameters and no body. It
+// returns false when it has answered with a refusal.
+func (r *Request) TakesOnly(parameters ...string) bool {
+	if r.Query.only(parameters...); r.BadQuery() {
+		return false
+	}
+	switch string(bytes.TrimSpace(r.JsonBody())) {
+	case "null", "[]": // how some HTTP clients and PHP write "no body"
+		return true
+	}
+	err := r.eachMember(true, func(key string, _ jsonscan.Value) error { return errUnknownMember(key) })
+	if err != nil {
+		r.BadBody(err)
+	}
+	return err == nil
+}

@@ -1,0 +1,143 @@
+package metrics
+
+import (
+	"context"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"queend/broker"
+)
+
+// Sampling of the process for the charts of dashboards.
+const (
+	sampleInterval = 15 * time.Second
+	samplesKept    = 7 * broker.Day
+)
+
+// Samples sums up the values that one figure had.
+type Samples struct {
+	Count               int
+	sum, Min, Max, Last float64
+}
+
+func sampleOf(value float64) Samples { return Samples{1, value, value, value, value} }
+
+// add takes in later samples.
+func (g *Samples) add(later Samples) {
+	if g.Count == 0 {
+		*g = later
+		return
+	}
+	*g = Samples{g.Count + later.Count, g.sum + later.sum, min(g.Min, later.Min), max(g.Max, later.Max), later.Last}
+}
+
+func (g *Samples) Mean() float64 { return g.sum / float64(g.Count) }
+
+// ProcessPoint is what the process used in one bucket of time.
+type ProcessPoint struct {
+	At           int64   // start of the bucket, microseconds
+	User, System Samples // processor time in hundredths of a percent of one core
+	Resident     Samples // bytes
+}
+
+// ProcessHistory keeps samples of processor and memory use by the minute, in memory only.
+type ProcessHistory struct {
+	Stop func()
+
+	mu           sync.Mutex
+	minutes      []ProcessPoint
+	at           int64 // of the last sample, microseconds
+	user, system int64 // processor time used until then, microseconds
+}
+
+// Start takes samples until stop is called.
+func (h *ProcessHistory) Start(now func() int64) {
+	h.at = now()
+	h.user, h.system = CpuTime()
+	ctx, cancel := context.WithCancel(context.Background())
+	h.Stop = cancel
+	go func() {
+		ticker := time.NewTicker(sampleInterval)
+		defer ticker.Stop()
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case <-ticker.C:
+				h.sample(now())
+			}
+		}
+	}()
+}
+
+// sample adds what the process has used since the last sample. Within one minute it
+// takes at most a sample a second, since shorter ones are mostly noise.
+func (h *ProcessHistory) sample(now int64) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	minute, n := now-now%broker.Minute, len(h.minutes)
+	if now <= h.at || n > 0 && h.minutes[n-1].At == minute && now-h.at < broker.Second {
+		return
+	}
+	user, system := CpuTime()
+	share := func(used int64) Samples { return sampleOf(float64(used) * 10_000 / float64(now-h.at)) }
+	h.minutes = addPoint(h.minutes, ProcessPoint{minute, share(user - h.user), share(system - h.system), sampleOf(float64(ResidentMemory()))})
+	h.minutes = h.minutes[slices.IndexFunc(h.minutes, func(p ProcessPoint) bool { return p.At > now-samplesKept }):]
+	h.at, h.user, h.system = now, user, system
+}
+
+// addPoint adds a point to the last bucket, or as a new one.
+func addPoint(points []ProcessPoint, p ProcessPoint) []ProcessPoint {
+	if len(points) == 0 || points[len(points)-1].At != p.At {
+		return append(points, p)
+	}
+	last := &points[len(points)-1]
+	last.User.add(p.User)
+	last.System.add(p.System)
+	last.Resident.add(p.Resident)
+	return points
+}
+
+// Between takes a sample and returns the non-empty buckets of width step in [from, to),
+// oldest first.
+func (h *ProcessHistory) Between(now, from, to, step int64) (points []ProcessPoint) {
+	h.sample(now)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, p := range h.minutes {
+		if p.At >= from && p.At < to {
+			p.At -= p.At % step
+			points = addPoint(points, p)
+		}
+	}
+	return points
+}
+
+// CpuTime is what the process has used, microseconds.
+func CpuTime() (user, system int64) {
+	var usage syscall.Rusage
+	if syscall.Getrusage(syscall.RUSAGE_SELF, &usage) != nil {
+		return 0, 0
+	}
+	return usage.Utime.Sec*broker.Second + usage.Utime.Usec, usage.Stime.Sec*broker.Second + usage.Stime.Usec
+}
+
+// ResidentMemory is what of the process is in RAM, bytes; 0 when the system
+// does not say.
+func ResidentMemory() int64 {
+	text, err := os.ReadFile("/proc/self/statm")
+	if err != nil {
+		return 0
+	}
+	fields := strings.Fields(string(text))
+	if len(fields) < 2 {
+		return 0
+	}
+	pages, _ := strconv.ParseInt(fields[1], 10, 64)
+	return pages * int64(os.Getpagesize())
+}

@@ -1,0 +1,256 @@
+package metrics
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
+	"github.com/prometheus/common/expfmt"
+
+	"queend/broker"
+)
+
+// seriesCap is how many queues a family shows at most: those that matter most
+// to it. A scrape stays small however many queues there are.
+const seriesCap = 1000
+
+// clusterScope is the value of the label scope.
+const clusterScope = "cluster"
+
+// Registry holds the Prometheus metrics of one server. Request metrics are counted as
+// requests finish; all others are read from the broker and the process at each scrape.
+type Registry struct {
+	gatherer  *prometheus.Registry
+	refused   *prometheus.CounterVec   // by operation and reason
+	seconds   *prometheus.HistogramVec // by operation
+	started   time.Time
+	broker    func() *broker.Broker // returns nil during boot
+	bodyBytes func() int64
+}
+
+// NewRegistry returns a registry with queend's metrics and the standard ones of a Go process.
+func NewRegistry(currentBroker func() *broker.Broker, bodyBytes func() int64) *Registry {
+	m := &Registry{
+		gatherer: prometheus.NewRegistry(), started: time.Now(), broker: currentBroker, bodyBytes: bodyBytes,
+		refused: prometheus.NewCounterVec(prometheus.CounterOpts{Name: refusedRequests.Name, Help: refusedRequests.Help}, refusedRequests.labels),
+		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
+			Name: requestSeconds.Name, Help: requestSeconds.Help, Buckets: prometheus.ExponentialBuckets(0.0005, 2.5, 12),
+		}, requestSeconds.labels),
+	}
+	m.gatherer.MustRegister(m, m.refused, m.seconds, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	return m
+}
+
+// Latency returns the histogram of an operation's response times.
+func (m *Registry) Latency(operation string) prometheus.Observer {
+	return m.seconds.WithLabelValues(operation)
+}
+
+// countError counts an error response. Neither label may contain text from a client, or
+// the number of series would be unbounded.
+func (m *Registry) CountRefusal(operation, reason string) {
+	m.refused.WithLabelValues(operation, reason).Inc()
+}
+
+// CountRefusedConnection counts a connection that was rejected at the connection limit.
+func (m *Registry) CountRefusedConnection() { m.CountRefusal("connect", string(broker.CodeRetry)) }
+
+// Describe names the families.
+func (m *Registry) Describe(to chan<- *prometheus.Desc) {
+	for _, f := range Families {
+		if !f.live {
+			to <- f.desc
+		}
+	}
+}
+
+// Collect reads the broker once.
+func (m *Registry) Collect(to chan<- prometheus.Metric) {
+	to <- uptimeSeconds.sample(m.Uptime().Seconds())
+	to <- residentBytes.sample(float64(ResidentMemory()))
+	to <- bodyBytes.sample(float64(m.bodyBytes()))
+	b := m.broker()
+	if b == nil {
+		return
+	}
+	s := b.Stats()
+	for _, metric := range slices.Concat(processMetrics(&s), clusterMetrics(&s), storeMetrics(&s), jobMetrics(s.Health.Jobs), queueMetrics(b.QueueStats())) {
+		to <- metric
+	}
+}
+
+func processMetrics(s *broker.Stats) []prometheus.Metric {
+	c := &s.Counters
+	return []prometheus.Metric{
+		processPushRequests.sample(float64(c.PushRequests)), processPushMessages.sample(float64(c.PushMessages)),
+		processPopRequests.sample(float64(c.PopRequests)), processPopMessages.sample(float64(c.PopMessages)),
+		processAckRequests.sample(float64(c.AckRequests)), processAckMessages.sample(float64(c.AckMessages)),
+		fillWaits.sample(float64(c.FillWaits)), fillMicros.sample(float64(c.FillMicros)),
+		popWildcard.sample(float64(c.PopWildcard)), popTargeted.sample(float64(c.PopTargeted)),
+	}
+}
+
+func clusterMetrics(s *broker.Stats) []prometheus.Metric {
+	t := &s.Totals
+	return []prometheus.Metric{
+		clusterPushRequests.sample(float64(t.PushRequests), clusterScope), clusterPushMessages.sample(float64(t.PushMessages), clusterScope),
+		clusterPopRequests.sample(float64(t.PopRequests), clusterScope), clusterPopMessages.sample(float64(t.PopMessages), clusterScope),
+		clusterAckRequests.sample(float64(t.AckRequests), clusterScope), clusterAckMessages.sample(float64(t.AckMessages), clusterScope),
+		clusterTransactions.sample(float64(t.Transactions), clusterScope), clusterDeadLetters.sample(float64(t.DeadLetters), clusterScope),
+		clusterAcks.sample(float64(t.AckMessages-min(t.AckFailed, t.AckMessages)), clusterScope, "success"),
+		clusterAcks.sample(float64(t.AckFailed), clusterScope, "failed"),
+		deadLetterDepth.sample(float64(s.DeadLetters), clusterScope),
+	}
+}
+
+func storeMetrics(s *broker.Stats) []prometheus.Metric {
+	l := &s.Log
+	perGroup := 0.0
+	if l.Groups > 0 {
+		perGroup = float64(l.Records) / float64(l.Groups)
+	}
+	// Pushes, pops and acks share the groups of the log.
+	const op = "all"
+	return []prometheus.Metric{
+		maintenanceOn.sample(oneIf(s.Spool.Maintenance)), bufferPending.sample(float64(s.Spool.Buffered)),
+		bufferFailed.sample(float64(s.Spool.FailedFiles)), bufferHealthy.sample(oneIf(s.Spool.Healthy)),
+		batchesFired.sample(float64(l.Groups), op), batchItems.sample(float64(l.Records), op), itemsPerBatch.sample(perGroup, op),
+		storageFull.sample(oneIf(s.Health.DiskFull)), admitBytes.sample(float64(s.Admission.Taken)),
+		admitWaiting.sample(float64(s.Admission.Waiting)), admitTotal.sample(float64(s.Counters.PushRequests)),
+		fsyncSeconds.histogramOf(&l.SyncTimes, l.Syncs, l.SyncTotal.Seconds(), 1e-6), groupRecords.histogramOf(&l.Sizes, l.Groups, float64(l.Records), 1),
+		fsyncMax.sample(l.SyncMax.Seconds()), logDisk.sample(float64(l.DiskBytes)), logSpare.sample(float64(l.SpareBytes)),
+		segmentFiles.sample(float64(s.Storage.SegmentFiles)), segmentBytes.sample(float64(s.Storage.SegmentBytes)),
+		segmentDead.sample(float64(s.Storage.DeadBytes)), tailBytes.sample(float64(s.Storage.TailBytes)),
+		identifierBytes.sample(float64(s.Storage.FreshBytes), "tail"), identifierBytes.sample(float64(s.Storage.IDCacheBytes), "segments"),
+		queuesTotal.sample(float64(s.Queues)), partitionsTotal.sample(float64(s.Partitions)), leasesTotal.sample(float64(s.Leases)), groupsTotal.sample(float64(s.Groups)), readyTotal.sample(float64(s.Ready)),
+		waitingTotal.sample(float64(s.Parked), "pop"), waitingTotal.sample(float64(s.Fetches), "fetch"),
+		idCacheHits.sample(float64(s.Storage.IDCacheHits)), idCacheMisses.sample(float64(s.Storage.IDCacheMiss)),
+		checkpointsMade.sample(float64(s.Storage.Checkpoints)), checkpointAge.sample(seconds(s.Storage.CheckpointAge)),
+		bootSeconds.sample(seconds(s.BootTime)), damageFound.sample(float64(len(s.Health.Damaged))), diskUsed.sample(s.Health.DiskUsedPct / 100),
+		keyMismatch.sample(oneIf(s.Health.Undecryptable > 0)), undecryptable.sample(float64(s.Health.Undecryptable)),
+	}
+}
+
+func jobMetrics(jobs []broker.JobStatus) (out []prometheus.Metric) {
+	for _, j := range jobs {
+		out = append(out, jobFailures.sample(float64(j.Failures), j.Name), jobFailing.sample(oneIf(j.Error != ""), j.Name))
+	}
+	return out
+}
+
+// seconds are those of microseconds.
+func seconds(micros int64) float64 { return float64(micros) / float64(broker.Second) }
+
+func oneIf(yes bool) float64 {
+	if yes {
+		return 1
+	}
+	return 0
+}
+
+// queueMetrics shows the queues that matter most to each family.
+func queueMetrics(all []broker.QueueStats) []prometheus.Metric {
+	all = mergeTenants(all)
+	var out []prometheus.Metric
+	for _, q := range topQueues(all, func(q *broker.QueueStats) int64 { return int64(q.Parked) }) {
+		out = append(out, parkedLongPolls.sample(float64(q.Parked), q.Name))
+	}
+	for _, q := range topQueues(all, func(q *broker.QueueStats) int64 { return int64(q.DeadLetters) }) {
+		out = append(out, deadLetterQueue.sample(float64(q.DeadLetters), q.Name))
+	}
+	active := topQueues(all, func(q *broker.QueueStats) int64 {
+		if q.Last == nil {
+			return 0
+		}
+		return 1 + q.Last.PushMessages + q.Last.PopMessages
+	})
+	for _, q := range active {
+		out = append(out, trafficMetrics(q)...)
+	}
+	return out
+}
+
+// mergeTenants joins queues of one name: the page shows no tenants.
+func mergeTenants(all []broker.QueueStats) []broker.QueueStats {
+	merged := all[:0:0]
+	for _, q := range all { // in the order of their names
+		n := len(merged)
+		if n == 0 || merged[n-1].Name != q.Name {
+			merged = append(merged, q)
+			continue
+		}
+		m := &merged[n-1]
+		m.Parked += q.Parked
+		m.DeadLetters += q.DeadLetters
+		switch {
+		case q.Last == nil:
+		case m.Last == nil:
+			m.Last, m.Idle = q.Last, q.Idle
+		default:
+			sum := *m.Last
+			sum.Add(&q.Last.Traffic)
+			m.Last, m.Idle = &sum, min(m.Idle, q.Idle)
+		}
+	}
+	return merged
+}
+
+// topQueues returns the queues with the highest weights, at most seriesCap and
+// none of weight 0.
+func topQueues(all []broker.QueueStats, weight func(*broker.QueueStats) int64) []*broker.QueueStats {
+	var some []*broker.QueueStats
+	for i := range all {
+		if weight(&all[i]) > 0 {
+			some = append(some, &all[i])
+		}
+	}
+	slices.SortFunc(some, func(x, y *broker.QueueStats) int {
+		return cmp.Or(cmp.Compare(weight(y), weight(x)), cmp.Compare(x.Idle, y.Idle), cmp.Compare(x.Name, y.Name))
+	})
+	return some[:min(len(some), seriesCap)]
+}
+
+func trafficMetrics(q *broker.QueueStats) []prometheus.Metric {
+	t := &q.Last.Traffic
+	out := []prometheus.Metric{
+		pushRequestsRate.sample(float64(t.PushRequests), q.Name), pushMessagesRate.sample(float64(t.PushMessages), q.Name),
+		popMessagesRate.sample(float64(t.PopMessages), q.Name), popEmptyRate.sample(float64(t.PopEmpty), q.Name),
+		transactionsRate.sample(float64(t.Transactions), q.Name), conflatedRate.sample(float64(t.Conflated), q.Name),
+		acksRate.sample(float64(t.AckSuccess), q.Name, "success"), acksRate.sample(float64(t.AckFailed), q.Name, "failed"),
+		parkedConsumers.sample(float64(q.Parked), q.Name), metricsAge.sample(float64(q.Idle)/float64(broker.Second), q.Name),
+	}
+	if t.LagCount > 0 {
+		out = append(out, popLag.sample(float64(t.LagTotal)/float64(t.LagCount)/1000, q.Name, "avg"), popLag.sample(float64(t.LagMax)/1000, q.Name, "max"))
+	}
+	return out
+}
+
+// Uptime is how long the server has been there.
+func (m *Registry) Uptime() time.Duration { return time.Since(m.started) }
+
+// Scrape writes all families; those of ours without a sample have HELP and
+// TYPE all the same.
+func (m *Registry) Scrape() ([]byte, error) {
+	gathered, err := m.gatherer.Gather()
+	if err != nil {
+		return nil, err
+	}
+	var page bytes.Buffer
+	shown := map[string]bool{}
+	for _, f := range gathered {
+		shown[f.GetName()] = true
+		if _, err := expfmt.MetricFamilyToText(&page, f); err != nil {
+			return nil, err
+		}
+	}
+	for _, f := range Families {
+		if !shown[f.Name] {
+			fmt.Fprintf(&page, "# HELP %s %s\n# TYPE %s %s\n", f.Name, f.Help, f.Name, f.TypeWord())
+		}
+	}
+	return page.Bytes(), nil
+}

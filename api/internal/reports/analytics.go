@@ -1,0 +1,343 @@
+package reports
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/valyala/fasthttp"
+
+	"queend/api/internal/httpx"
+	"queend/broker"
+)
+
+// analytics are the pages under /api/v1/analytics. What is measured is real;
+// what is not is null.
+
+// QueueLagRow is the lag of a queue in one bucket.
+type QueueLagRow struct {
+	Queue  string `json:"queueName"`
+	Popped int64  `json:"popCount"`
+	lags
+	Minutes int64      `json:"bucketMinutes"`
+	At      BucketTime `json:"bucketTime"`
+}
+
+// QueueLag answers GET /api/v1/analytics/queue-lag, the newest bucket first.
+func QueueLag(r *httpx.Request) {
+	w := readWindow(r, broker.Hour)
+	byBucket := map[int64][]QueueLagRow{}
+	ok := scanTraffic(r, &w, func(q *broker.QueueSeries) {
+		for i := range q.Points {
+			if p := &q.Points[i]; p.PopMessages > 0 {
+				byBucket[p.At] = append(byBucket[p.At], QueueLagRow{q.Name, p.PopMessages, lagsOf(&p.Traffic), w.minutes, BucketTime(p.At)})
+			}
+		}
+	})
+	if !ok {
+		return
+	}
+	r.Stream(fasthttp.StatusOK, "history", func(_ context.Context, o *httpx.Output) error {
+		o.Text("[")
+		for _, at := range slices.Backward(slices.Sorted(maps.Keys(byBucket))) {
+			if err := httpx.EncodeEach(o, byBucket[at], func(row *QueueLagRow) *QueueLagRow { return row }); err != nil {
+				return err
+			}
+		}
+		o.Text("]")
+		return nil
+	})
+}
+
+// QueueOperations is the traffic of a queue in one bucket.
+type QueueOps struct {
+	At                BucketTime `json:"bucket"`
+	Queue             string     `json:"queueName"`
+	PushRequests      int64      `json:"pushRequests"`
+	PushMessages      int64      `json:"pushMessages"`
+	PopMessages       int64      `json:"popMessages"`
+	PopEmpty          int64      `json:"popEmpty"`
+	AckRequests       int64      `json:"ackRequests"`
+	AckSuccess        int64      `json:"ackSuccess"`
+	AckFailed         int64      `json:"ackFailed"`
+	Transactions      int64      `json:"transactions"`
+	PartitionsCreated int64      `json:"partitionsCreated"`
+	PartitionsDeleted int64      `json:"partitionsDeleted"`
+	Partitions        int        `json:"partitionCount"` // now
+	lags
+	PushRate  httpx.Rounded `json:"pushPerSecond"`
+	PopRate   httpx.Rounded `json:"popPerSecond"`
+	AckRate   httpx.Rounded `json:"ackPerSecond"`
+	EmptyRate httpx.Rounded `json:"emptyPerSecond"`
+	Parked    int           `json:"parkedCount"` // now
+}
+
+func (w *window) opsOf(q *broker.QueueSeries, p *broker.TrafficPoint) QueueOps {
+	t := &p.Traffic
+	return QueueOps{
+		At: BucketTime(p.At), Queue: q.Name, PushRequests: t.PushRequests, PushMessages: t.PushMessages, PopMessages: t.PopMessages,
+		PopEmpty: t.PopEmpty, AckRequests: t.AckRequests, AckSuccess: t.AckSuccess, AckFailed: t.AckFailed,
+		Transactions: t.Transactions, PartitionsCreated: t.PartitionsCreated, PartitionsDeleted: t.PartitionsDeleted,
+		Partitions: q.Partitions, lags: lagsOf(t), PushRate: w.perSecond(t.PushMessages), PopRate: w.perSecond(t.PopMessages),
+		AckRate: w.perSecond(ackMessages(t)), EmptyRate: w.perSecond(t.PopEmpty), Parked: q.Parked,
+	}
+}
+
+// WindowHead begins an answer about a window.
+type WindowHead struct {
+	TimeRange timeRange `json:"timeRange"`
+	Minutes   int64     `json:"bucketMinutes"`
+}
+
+// QueueOperations answers GET /api/v1/analytics/queue-ops.
+func QueueOperations(r *httpx.Request) {
+	w := readWindow(r, broker.Hour)
+	b, filter := r.Broker, trafficQuery(r, &w)
+	if r.BadQuery() {
+		return
+	}
+	r.Stream(fasthttp.StatusOK, "history", func(ctx context.Context, o *httpx.Output) error {
+		o.Open(WindowHead{w.timeRange(), w.minutes})
+		o.Text(`,"series":[`)
+		names := []string{}
+		err := b.ScanTraffic(ctx, filter, func(q *broker.QueueSeries) error {
+			names = append(names, q.Name)
+			return httpx.EncodeEach(o, q.Points, func(p *broker.TrafficPoint) QueueOps { return w.opsOf(q, p) })
+		})
+		o.Buf = append(httpx.AppendTexts(append(o.Buf, ']'), "queues", names), '}')
+		return err
+	})
+}
+
+// parkedRow is how many pops of a queue wait.
+type parkedRow struct {
+	At       BucketTime `json:"bucket"`
+	Queue    string     `json:"queueName"`
+	Hostname string     `json:"hostname"`
+	Worker   int        `json:"workerId"`
+	Parked   int        `json:"parkedCount"`
+}
+
+// replicaRow names the one replica there is.
+type replicaRow struct {
+	Hostname string `json:"hostname"`
+	Worker   int    `json:"workerId"`
+}
+
+// ParkedPage is the answer of GET /api/v1/analytics/queue-parked-replicas.
+type ParkedPage struct {
+	TimeRange timeRange    `json:"timeRange"`
+	Minutes   int64        `json:"bucketMinutes"`
+	Series    []parkedRow  `json:"series"`
+	Replicas  []replicaRow `json:"replicas"`
+}
+
+// ParkedReplicas answers GET /api/v1/analytics/queue-parked-replicas: the one
+// replica there is, and only what is parked now.
+func ParkedReplicas(r *httpx.Request) {
+	w := readWindow(r, broker.Hour)
+	series, _, ok := readTraffic(r, &w)
+	if !ok {
+		return
+	}
+	now := r.Server.Now()
+	rows := []parkedRow{}
+	for i := range series {
+		if q := &series[i]; q.Parked > 0 {
+			rows = append(rows, parkedRow{BucketTime(now - now%w.step()), q.Name, r.Server.Hostname, 0, q.Parked})
+		}
+	}
+	r.Respond(fasthttp.StatusOK, ParkedPage{w.timeRange(), w.minutes, rows, []replicaRow{{r.Server.Hostname, 0}}})
+}
+
+// removed is what retention took away, by rule.
+type removed struct {
+	Retention int64 `json:"retentionMsgs"`
+	Completed int64 `json:"completedRetentionMsgs"`
+	Evicted   int64 `json:"evictionMsgs"`
+	Total     int64 `json:"totalMsgs"`
+	Events    int64 `json:"eventCount"` // buckets in which something went
+}
+
+func removedOf(points []broker.TrafficPoint) (m removed) {
+	for i := range points {
+		t := &points[i].Traffic
+		if n := t.RetentionMessages + t.CompletedMessages + t.EvictedMessages; n > 0 {
+			m.Total += n
+			m.Events++
+		}
+		m.Retention += t.RetentionMessages
+		m.Completed += t.CompletedMessages
+		m.Evicted += t.EvictedMessages
+	}
+	return m
+}
+
+// retentionBucket is what retention took in one bucket.
+type retentionBucket struct {
+	At BucketTime `json:"bucket"`
+	removed
+}
+
+// RetentionPage is the answer of GET /api/v1/analytics/retention.
+type RetentionPage struct {
+	TimeRange timeRange         `json:"timeRange"`
+	Minutes   int64             `json:"bucketMinutes"`
+	Series    []retentionBucket `json:"series"`
+	Totals    removed           `json:"totals"`
+	Rows      []retentionRow    `json:"rows,omitzero"`
+}
+
+// Retention answers GET /api/v1/analytics/retention.
+func Retention(r *httpx.Request) {
+	label, ok := groupings[r.Query.Text("groupBy", "")]
+	if !ok {
+		r.BadRequest("bad groupBy")
+		return
+	}
+	w := readWindow(r, broker.Day)
+	sums := removals{label: label, all: buckets{}, byLabel: map[string]buckets{}}
+	ok = scanTraffic(r, &w, sums.add)
+	if !ok {
+		return
+	}
+	points := sums.all.points()
+	buckets := []retentionBucket{}
+	for i := range points {
+		buckets = append(buckets, retentionBucket{BucketTime(points[i].At), removedOf(points[i : i+1])})
+	}
+	page := RetentionPage{w.timeRange(), w.minutes, buckets, removedOf(points), nil}
+	if label != nil {
+		page.Rows = sums.rows()
+	}
+	r.Respond(fasthttp.StatusOK, page)
+}
+
+// retentionRow is what retention took from the queues with one label.
+type retentionRow struct {
+	Name string `json:"name"`
+	removed
+}
+
+// groupings are what retention may be grouped by.
+var groupings = map[string]func(*broker.QueueSeries) string{
+	"":          nil,
+	"queue":     func(q *broker.QueueSeries) string { return q.Name },
+	"namespace": func(q *broker.QueueSeries) string { return q.Namespace },
+	"task":      func(q *broker.QueueSeries) string { return q.Task },
+}
+
+// removals adds up the buckets in which retention removed something.
+type removals struct {
+	label   func(*broker.QueueSeries) string // nil: byLabel is not wanted
+	all     buckets
+	byLabel map[string]buckets
+}
+
+func (s *removals) add(q *broker.QueueSeries) {
+	for i := range q.Points {
+		point := q.Points[i : i+1]
+		if removedOf(point).Total == 0 {
+			continue
+		}
+		if s.all.add(point); s.label == nil {
+			continue
+		}
+		name := s.label(q)
+		if s.byLabel[name] == nil {
+			s.byLabel[name] = buckets{}
+		}
+		s.byLabel[name].add(point)
+	}
+}
+
+// rows lists the labels, those with the most removed messages first.
+func (s *removals) rows() []retentionRow {
+	rows := []retentionRow{}
+	for name, some := range s.byLabel {
+		rows = append(rows, retentionRow{name, removedOf(some.points())})
+	}
+	slices.SortFunc(rows, func(x, y retentionRow) int {
+		return cmp.Or(cmp.Compare(y.Total, x.Total), cmp.Compare(x.Name, y.Name))
+	})
+	return rows
+}
+
+// workloadRow is what a queue carried in the window.
+type workloadRow struct {
+	Queue     string `json:"queueName"`
+	Namespace string `json:"namespace"`
+	Task      string `json:"task"`
+	Pushed    int64  `json:"pushMessages"`
+	Popped    int64  `json:"popMessages"`
+	Acked     int64  `json:"ackMessages"`
+	lags
+	Partitions int `json:"partitionCount"`
+}
+
+// WorkloadPage is the answer of GET /api/v1/analytics/workload.
+type WorkloadPage struct {
+	TimeRange timeRange     `json:"timeRange"`
+	Minutes   int64         `json:"bucketMinutes"`
+	Queues    []workloadRow `json:"queues"`
+}
+
+// Workload answers GET /api/v1/analytics/workload: the queues by what they
+// carried in the window, the busiest first.
+func Workload(r *httpx.Request) {
+	w := readWindow(r, broker.Hour)
+	series, _, ok := readTraffic(r, &w)
+	if !ok {
+		return
+	}
+	rows := []workloadRow{}
+	for i := range series {
+		q := &series[i]
+		t := &q.total
+		rows = append(rows, workloadRow{q.Name, q.Namespace, q.Task, t.PushMessages, t.PopMessages, ackMessages(t), lagsOf(t), q.Partitions})
+	}
+	slices.SortStableFunc(rows, func(x, y workloadRow) int { return cmp.Compare(y.Pushed+y.Popped, x.Pushed+x.Popped) })
+	r.Respond(fasthttp.StatusOK, WorkloadPage{w.timeRange(), w.minutes, rows})
+}
+
+// livenessRow is the partitions of a queue.
+type livenessRow struct {
+	Queue   string `json:"queueName"`
+	Total   int    `json:"partitionCount"`
+	Ready   int    `json:"readyCount"`
+	Parked  int    `json:"parkedCount"`
+	Created int64  `json:"partitionsCreated"`
+	Deleted int64  `json:"partitionsDeleted"`
+}
+
+// LivenessPage is the answer of GET /api/v1/analytics/partition-liveness.
+type LivenessPage struct {
+	TimeRange timeRange     `json:"timeRange"`
+	Queues    []livenessRow `json:"queues"`
+}
+
+// PartitionLiveness answers GET /api/v1/analytics/partition-liveness: how many
+// partitions there are of each queue and how many some group could claim now.
+func PartitionLiveness(r *httpx.Request) {
+	w := readWindow(r, broker.Day)
+	series, _, ok := readTraffic(r, &w)
+	if !ok {
+		return
+	}
+	ctx, cancel := r.StatementContext()
+	defer cancel()
+	byName, err := queuesByName(r, ctx)
+	if err != nil {
+		r.Refuse(err, "liveness")
+		return
+	}
+	rows := []livenessRow{}
+	for i := range series {
+		q := &series[i]
+		if row := byName[q.Name]; row != nil {
+			rows = append(rows, livenessRow{q.Name, row.Partitions, row.PartitionsReady, q.Parked, q.total.PartitionsCreated, q.total.PartitionsDeleted})
+		}
+	}
+	r.Respond(fasthttp.StatusOK, LivenessPage{w.timeRange(), rows})
+}

@@ -1,0 +1,115 @@
+package reports
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/valyala/fasthttp"
+
+	"queend"
+	"queend/api/internal/httpx"
+	"queend/broker"
+)
+
+// deadLetterSample is how many dead letters, the newest, a summary looks at.
+const deadLetterSample = 500
+
+// signature sums up the dead letters with one error.
+type signature struct {
+	Error  string        `json:"error"`
+	Count  int           `json:"count"`
+	First  httpx.Instant `json:"firstSeen"`
+	Last   httpx.Instant `json:"lastSeen"`
+	Groups int           `json:"groups"`
+	Sample string        `json:"sampleId"` // newest dead letter
+}
+
+// deadSummary is the dead letters in GET /api/v1/status. Partitions is null
+// when there are too many to look at.
+type deadSummary struct {
+	Total      int         `json:"totalMessages"`
+	Partitions *int        `json:"affectedPartitions"`
+	Top        []signature `json:"topErrors"`
+}
+
+// topErrors is how many of them a summary shows.
+const topErrors = 10
+
+// summarizeDeadLetters looks at the dead letters of the queue that the parameters
+// name, or of all.
+func summarizeDeadLetters(r *httpx.Request, ctx context.Context) (deadSummary, error) {
+	page, err := sampleDeadLetters(r, ctx, r.Query.Optional("queue"))
+	if err != nil {
+		return deadSummary{}, err
+	}
+	partitions := map[queend.ID]bool{}
+	for i := range page.Letters {
+		partitions[page.Letters[i].PartitionUUID] = true
+	}
+	s := deadSummary{Total: page.Total, Top: signaturesOf(page.Letters)}
+	if len(page.Letters) == page.Total {
+		n := len(partitions)
+		s.Partitions = &n
+	}
+	s.Top = s.Top[:min(len(s.Top), topErrors)]
+	return s, nil
+}
+
+func sampleDeadLetters(r *httpx.Request, ctx context.Context, queue *string) (broker.DeadLetterPage, error) {
+	return r.Broker.DeadLetters(ctx, broker.DeadLetterQuery{Tenant: r.Tenant, Queue: queue, Limit: deadLetterSample})
+}
+
+// signaturesOf groups dead letters, the newest first, by their errors; the
+// most frequent comes first.
+func signaturesOf(deadLetters []broker.DeadLetter) []signature {
+	index := map[string]int{}
+	groups := map[string]map[string]bool{}
+	out := []signature{}
+	for i := range deadLetters {
+		l := &deadLetters[i]
+		n, known := index[l.Error]
+		if !known {
+			n = len(out)
+			index[l.Error], groups[l.Error] = n, map[string]bool{}
+			out = append(out, signature{Error: l.Error, Last: httpx.Instant(l.FailedAt), Sample: l.ID.String()})
+		}
+		out[n].Count++
+		out[n].First = httpx.Instant(l.FailedAt)
+		groups[l.Error][l.Group] = true
+		out[n].Groups = len(groups[l.Error])
+	}
+	slices.SortStableFunc(out, func(x, y signature) int {
+		return cmp.Or(cmp.Compare(y.Count, x.Count), strings.Compare(x.Error, y.Error))
+	})
+	return out
+}
+
+// SignaturesPage is the answer of GET /api/v1/analytics/dlq-signatures.
+type SignaturesPage struct {
+	Queue      string      `json:"queue"`
+	Total      int         `json:"total"`
+	Sampled    int         `json:"sampled"`
+	Signatures []signature `json:"signatures"`
+}
+
+// DeadLetterSignatures answers GET /api/v1/analytics/dlq-signatures.
+func DeadLetterSignatures(r *httpx.Request) {
+	queue := r.Query.Optional("queue")
+	if r.BadQuery() {
+		return
+	}
+	if queue == nil {
+		r.BadRequest("queue required")
+		return
+	}
+	ctx, cancel := r.StatementContext()
+	defer cancel()
+	page, err := sampleDeadLetters(r, ctx, queue)
+	if err != nil {
+		r.Refuse(err, "dlq signatures")
+		return
+	}
+	r.Respond(fasthttp.StatusOK, SignaturesPage{*queue, page.Total, len(page.Letters), signaturesOf(page.Letters)})
+}

@@ -1,0 +1,67 @@
+package reports
+
+import (
+	"runtime"
+
+	"github.com/valyala/fasthttp"
+
+	"queend/api/internal/httpx"
+	"queend/api/internal/metrics"
+)
+
+// metered is a count with its mean rate per second since the start.
+type metered struct {
+	Total uint64        `json:"total"`
+	Rate  httpx.Rounded `json:"rate"`
+}
+
+// MetricsPage is the answer of GET /metrics (docs/rules.md, S9).
+type MetricsPage struct {
+	Uptime   httpx.Rounded `json:"uptime"` // seconds
+	Requests metered       `json:"requests"`
+	Messages metered       `json:"messages"`
+	Memory   struct {
+		RSS       int64  `json:"rss"`
+		HeapUsed  uint64 `json:"heapUsed"`
+		HeapTotal uint64 `json:"heapTotal"`
+	} `json:"memory"`
+	CPU struct {
+		User   int64 `json:"user"` // microseconds
+		System int64 `json:"system"`
+		Cores  int   `json:"cores"`
+	} `json:"cpu"`
+}
+
+// MetricsJSON answers GET /metrics.
+func MetricsJSON(r *httpx.Request) {
+	seconds := r.Server.Metrics.Uptime().Seconds()
+	page := MetricsPage{Uptime: httpx.Rounded(seconds)}
+	if r.Broker != nil {
+		c := r.Broker.Stats().Counters
+		page.Requests = meteredOf(c.PushRequests+c.PopRequests+c.AckRequests, seconds)
+		page.Messages = meteredOf(c.PushMessages, seconds)
+	}
+	var memory runtime.MemStats
+	runtime.ReadMemStats(&memory)
+	page.Memory.RSS, page.Memory.HeapUsed, page.Memory.HeapTotal = metrics.ResidentMemory(), memory.HeapAlloc, memory.HeapSys
+	page.CPU.User, page.CPU.System = metrics.CpuTime()
+	page.CPU.Cores = runtime.NumCPU()
+	r.Respond(fasthttp.StatusOK, page)
+}
+
+func meteredOf(total uint64, seconds float64) metered {
+	return metered{total, httpx.Rounded(float64(total) / max(seconds, 1))}
+}
+
+// MetricsText answers GET /metrics/prometheus.
+func MetricsText(r *httpx.Request) {
+	page, err := r.Server.Metrics.Scrape()
+	if err != nil {
+		r.Refuse(err, "metrics")
+		return
+	}
+	r.Ctx.SetStatusCode(fasthttp.StatusOK)
+	r.Ctx.SetContentType("text/plain; version=0.0.4; charset=utf-8")
+	r.SetHeader("Cache-Control", "no-cache")
+	r.Ctx.Response.SetBodyRaw(page)
+}

@@ -1,0 +1,231 @@
+package reports
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/valyala/fasthttp"
+
+	"queend/api/internal/admin"
+	"queend/api/internal/httpx"
+	"queend/api/internal/metrics"
+	"queend/broker"
+)
+
+// throughput is one bucket of GET /api/v1/status.
+type throughput struct {
+	At           BucketTime    `json:"timestamp"`
+	Ingested     int64         `json:"ingested"`
+	Processed    int64         `json:"processed"`
+	Popped       int64         `json:"popMessages"`
+	IngestedRate httpx.Rounded `json:"ingestedPerSecond"`
+	DoneRate     httpx.Rounded `json:"processedPerSecond"`
+	PoppedRate   httpx.Rounded `json:"popPerSecond"`
+	lags
+	AckFailed    int64 `json:"ackFailed"`
+	DeadLetters  int64 `json:"dlqCount"`
+	Empty        int64 `json:"popEmpty"`
+	Transactions int64 `json:"transactions"`
+	// Of the process; null before its start.
+	User     *httpx.Rounded `json:"queenCpuUserPct"`
+	System   *httpx.Rounded `json:"queenCpuSysPct"`
+	Resident *httpx.Rounded `json:"queenRssMb"`
+}
+
+func (w *window) throughputOf(p *broker.TrafficPoint, process []metrics.ProcessPoint) throughput {
+	t := &p.Traffic
+	out := throughput{
+		At: BucketTime(p.At), Ingested: t.PushMessages, Processed: consumed(t), Popped: t.PopMessages,
+		IngestedRate: w.perSecond(t.PushMessages), DoneRate: w.perSecond(consumed(t)), PoppedRate: w.perSecond(t.PopMessages),
+		lags: lagsOf(t), AckFailed: t.AckFailed, DeadLetters: t.DeadLetters, Empty: t.PopEmpty, Transactions: t.Transactions,
+	}
+	if i, found := slices.BinarySearchFunc(process, p.At, func(x metrics.ProcessPoint, at int64) int { return cmp.Compare(x.At, at) }); found {
+		used := &process[i]
+		out.User, out.System = new(httpx.Rounded(used.User.Mean()/100)), new(httpx.Rounded(used.System.Mean()/100))
+		out.Resident = new(httpx.Rounded(used.Resident.Mean() / (1 << 20)))
+	}
+	return out
+}
+
+// ByOperation is a figure of each data operation.
+type ByOperation[T any] struct {
+	Push T `json:"push"`
+	Pop  T `json:"pop"`
+	Ack  T `json:"ack"`
+}
+
+// statusMessages are the counts with what led to them.
+type statusMessages struct {
+	admin.Counts
+	Requests   ByOperation[int64]          `json:"requests"`
+	Efficiency ByOperation[*httpx.Rounded] `json:"batchEfficiency"` // messages per request
+}
+
+// queueTraffic is a queue with its traffic in the window.
+type queueTraffic struct {
+	Name      string `json:"name"`
+	Namespace string `json:"namespace"`
+	Task      string `json:"task"`
+	Ingested  int64  `json:"ingested"`
+	Processed int64  `json:"processed"`
+	Popped    int64  `json:"popMessages"`
+	Parked    int    `json:"parkedCount"`
+	lags
+}
+
+func (q *queueTotal) traffic() queueTraffic {
+	t := &q.total
+	return queueTraffic{q.Name, q.Namespace, q.Task, t.PushMessages, consumed(t), t.PopMessages, q.Parked, lagsOf(t)}
+}
+
+// QueueStatus is a queue in GET /api/v1/status.
+type statusQueue struct {
+	ID string `json:"id"`
+	queueTraffic
+	Partitions int   `json:"partitions"`
+	Consumed   int64 `json:"totalConsumed"` // in the window
+}
+
+// statusLeases are the leases now; null where that is not counted.
+type statusLeases struct {
+	Active     *int  `json:"active"`
+	Partitions int   `json:"partitionsWithLeases"`
+	BatchSize  int64 `json:"totalBatchSize"`
+	Acked      int64 `json:"totalAcked"`
+}
+
+// statusErrors are what went wrong in the window, dead letters as of now.
+type statusErrors struct {
+	Store       int   `json:"dbErrors"` // a store that fails ends the process
+	AckFailed   int64 `json:"ackFailed"`
+	DeadLetters int   `json:"dlqMessages"`
+}
+
+// StatusPage is the answer of GET /api/v1/status.
+type StatusPage struct {
+	TimeRange   timeRange      `json:"timeRange"`
+	Minutes     int64          `json:"bucketMinutes"`
+	Points      int            `json:"pointCount"`
+	Throughput  []throughput   `json:"throughput"`
+	Queues      []statusQueue  `json:"queues"`
+	Messages    statusMessages `json:"messages"`
+	Leases      statusLeases   `json:"leases"`
+	DeadLetters deadSummary    `json:"deadLetterQueue"`
+	Workers     []worker       `json:"workers"`
+	Errors      statusErrors   `json:"errors"`
+	Age         int            `json:"statsAge"` // figures are taken for the answer
+}
+
+// StatusOverview answers GET /api/v1/status, the newest bucket first.
+func StatusOverview(r *httpx.Request) {
+	w := readWindow(r, broker.Hour)
+	queues, points, ok := readTraffic(r, &w)
+	if !ok {
+		return
+	}
+	ctx, cancel := r.StatementContext()
+	defer cancel()
+	rows, err := queuesByName(r, ctx)
+	if err != nil {
+		r.Refuse(err, "status")
+		return
+	}
+	dead, err := summarizeDeadLetters(r, ctx)
+	if err != nil {
+		r.Refuse(err, "status")
+		return
+	}
+	t := totalOf(points)
+	page := StatusPage{
+		TimeRange: w.timeRange(), Minutes: w.minutes, Points: len(points), Throughput: []throughput{}, Queues: []statusQueue{},
+		DeadLetters: dead, Workers: []worker{currentWorker(r.Server)}, Errors: statusErrors{AckFailed: t.AckFailed, DeadLetters: dead.Total},
+	}
+	process := processIn(r.Server, &w)
+	for _, p := range slices.Backward(points) {
+		page.Throughput = append(page.Throughput, w.throughputOf(&p, process))
+	}
+	var total broker.MessageCounts
+	for i := range queues {
+		q := &queues[i]
+		if row := rows[q.Name]; row != nil {
+			page.Queues = append(page.Queues, statusQueue{row.ID.String(), q.traffic(), row.Partitions, consumed(&q.total)})
+			page.Leases.Partitions += row.PartitionsLeased
+			total.Add(row.Counts)
+		}
+	}
+	page.Leases.BatchSize, page.Leases.Acked = total.Processing, consumed(&t)
+	page.Messages = statusMessages{
+		admin.CountsOf(total), ByOperation[int64]{t.PushRequests, popRequests(&t), t.AckRequests},
+		ByOperation[*httpx.Rounded]{ratio(t.PushMessages, t.PushRequests), ratio(t.PopMessages, popRequests(&t)), ratio(ackMessages(&t), t.AckRequests)},
+	}
+	if !r.Server.Tenancy { // leases are counted for all tenants together
+		page.Leases.Active = new(r.Broker.Stats().Leases)
+	}
+	r.Respond(fasthttp.StatusOK, page)
+}
+
+// queuesByName adds up the queues that the parameters choose.
+func queuesByName(r *httpx.Request, ctx context.Context) (map[string]*broker.QueueRow, error) {
+	rows, err := r.Broker.ListQueues(ctx, r.QueueQuery())
+	byName := make(map[string]*broker.QueueRow, len(rows))
+	for i := range rows {
+		byName[rows[i].Name] = &rows[i]
+	}
+	return byName, err
+}
+
+// analyticsPoint is what was pushed in one bucket.
+type analyticsPoint struct {
+	At       BucketTime `json:"timestamp"`
+	Messages int64      `json:"messages"`
+}
+
+// AnalyticsPage is the answer of GET /api/v1/status/analytics.
+type AnalyticsPage struct {
+	Points   []analyticsPoint `json:"dataPoints"`
+	Interval string           `json:"interval"`
+	From     httpx.Instant    `json:"from"`
+	To       httpx.Instant    `json:"to"`
+}
+
+// StatusAnalytics answers GET /api/v1/status/analytics.
+func StatusAnalytics(r *httpx.Request) {
+	interval := r.Query.OneOf("interval", "hour", "minute", "hour", "day")
+	w := readWindow(r, broker.Day)
+	w.minutes = map[string]int64{"minute": 1, "hour": 60, "day": 1440}[interval]
+	_, buckets, ok := readTraffic(r, &w)
+	if !ok {
+		return
+	}
+	points := make([]analyticsPoint, len(buckets))
+	for i := range buckets {
+		points[i] = analyticsPoint{BucketTime(buckets[i].At), buckets[i].PushMessages}
+	}
+	r.Respond(fasthttp.StatusOK, AnalyticsPage{points, interval, httpx.Instant(w.from), httpx.Instant(w.to)})
+}
+
+// BuffersPage is the answer of GET /api/v1/status/buffers.
+type BuffersPage struct {
+	Pending int64 `json:"pending"`
+	Failed  int64 `json:"failed"`
+	Healthy bool  `json:"dbHealthy"`
+	Worker  int   `json:"worker"`
+}
+
+// StatusBuffers answers GET /api/v1/status/buffers.
+func StatusBuffers(r *httpx.Request) {
+	s := r.Broker.Stats().Spool
+	r.Respond(fasthttp.StatusOK, BuffersPage{s.Buffered, s.FailedFiles, s.Healthy, 0})
+}
+
+// StatsRefreshed is the answer of POST /api/v1/stats/refresh.
+type StatsRefreshed struct {
+	Success bool          `json:"success"`
+	At      httpx.Instant `json:"timestamp"`
+}
+
+// RefreshStats answers POST /api/v1/stats/refresh. Figures are always fresh.
+func RefreshStats(r *httpx.Request) {
+	r.Respond(fasthttp.StatusOK, StatsRefreshed{true, httpx.Instant(r.Server.Now())})
+}

@@ -1,0 +1,138 @@
+package reports
+
+import (
+	"context"
+	"strconv"
+
+	"github.com/valyala/fasthttp"
+
+	"queend/api/internal/admin"
+	"queend/api/internal/httpx"
+	"queend/broker"
+)
+
+// FiveCounts are the counts without those that failed.
+type FiveCounts struct {
+	Total      int64 `json:"total"`
+	Pending    int64 `json:"pending"`
+	Processing int64 `json:"processing"`
+	Completed  int64 `json:"completed"`
+	DeadLetter int64 `json:"deadLetter"`
+}
+
+func fiveCountsOf(c broker.MessageCounts) FiveCounts {
+	return FiveCounts{c.Total, c.Pending, c.Processing, c.Completed, c.DeadLetter}
+}
+
+// statusQueuesRow is a queue in GET /api/v1/status/queues.
+type statusQueuesRow struct {
+	ID         string        `json:"id"`
+	Name       string        `json:"name"`
+	Namespace  string        `json:"namespace"`
+	Task       string        `json:"task"`
+	Created    httpx.Instant `json:"createdAt"`
+	Partitions int           `json:"partitions"`
+	Messages   FiveCounts    `json:"messages"`
+}
+
+// Pagination says which page of a listing it is.
+type Pagination struct {
+	Limit  int `json:"limit"`
+	Offset int `json:"offset"`
+}
+
+// StatusQueuesPage is the answer of GET /api/v1/status/queues.
+type StatusQueuesPage struct {
+	Queues []statusQueuesRow `json:"queues"`
+	Page   Pagination        `json:"pagination"`
+}
+
+// StatusQueues answers GET /api/v1/status/queues.
+func StatusQueues(r *httpx.Request) {
+	filter := r.QueueQuery()
+	limit, offset := r.Query.Page(100, 10000)
+	if r.BadQuery() {
+		return
+	}
+	filter.Page = broker.Page{Offset: offset, Limit: limit}
+	ctx, cancel := r.StatementContext()
+	defer cancel()
+	found, err := r.Broker.ListQueues(ctx, filter)
+	if err != nil {
+		r.Refuse(err, "status")
+		return
+	}
+	rows := make([]statusQueuesRow, len(found))
+	for i := range found {
+		q := &found[i]
+		rows[i] = statusQueuesRow{q.ID.String(), q.Name, q.Namespace, q.Task, httpx.Instant(q.Created), q.Partitions, fiveCountsOf(q.Counts)}
+	}
+	r.Respond(fasthttp.StatusOK, StatusQueuesPage{rows, Pagination{limit, offset}})
+}
+
+// statusConfig is what of a queue's options its status shows.
+type statusConfig struct {
+	LeaseTime       int64 `json:"leaseTime"`
+	RetryLimit      int64 `json:"retryLimit"`
+	RetryDelay      int64 `json:"retryDelay"`
+	TTL             int64 `json:"ttl"`
+	MaxSize         int64 `json:"maxQueueSize"`
+	DeadLetterQueue bool  `json:"deadLetterQueue"`
+}
+
+// StatusQueueHead describes the queue itself.
+type StatusQueueHead struct {
+	ID        string        `json:"id"`
+	Name      string        `json:"name"`
+	Namespace string        `json:"namespace"`
+	Task      string        `json:"task"`
+	Priority  int64         `json:"priority"`
+	Created   httpx.Instant `json:"createdAt"`
+	Config    statusConfig  `json:"config"`
+}
+
+// StatusTotals have the counts twice: clients of both ages read them.
+type StatusTotals struct {
+	Messages FiveCounts `json:"messages"`
+	admin.Counts
+}
+
+// QueueStatus answers GET /api/v1/status/queues/:queue.
+func QueueStatus(r *httpx.Request) {
+	b, tenant, name, page := r.Broker, r.Tenant, r.Param("queue"), new(r.Query.OptionalPage())
+	if !r.Query.Flag("includePartitions", true) {
+		page = nil
+	}
+	if r.BadQuery() {
+		return
+	}
+	r.Stream(fasthttp.StatusOK, "status", func(ctx context.Context, o *httpx.Output) error {
+		begun := false
+		d, err := b.ScanQueue(ctx, tenant, name, page, func(d *broker.QueueDetail) error {
+			if v := &d.Values; !begun {
+				begun = true
+				o.Text(`{"queue":`)
+				o.Value(StatusQueueHead{d.ID.String(), d.Name, d.Namespace, d.Task, d.Priority, httpx.Instant(d.Created), statusConfig{
+					v.LeaseTime, v.RetryLimit, v.RetryDelay, v.TTL, v.MaxSize, v.DeadLetterQueue || v.DLQAfterMaxRetries,
+				}})
+				o.Text(`,"partitions":[`)
+			}
+			return httpx.AppendEach(o, d.Partitions, appendStatusPartition)
+		})
+		if err != nil {
+			return err
+		}
+		o.Text(`],"totals":`)
+		o.Value(StatusTotals{fiveCountsOf(d.Counts), admin.CountsOf(d.Counts)})
+		o.Text("}")
+		return nil
+	})
+}
+
+func appendStatusPartition(dst []byte, p *broker.PartitionRow) []byte {
+	dst = admin.AppendCounts(admin.OpenPartition(dst, p), "messages", &p.Counts, false)
+	dst = admin.AppendCounts(dst, "stats", &p.Counts, true)
+	dst = strconv.AppendInt(append(dst, `,"cursor":{"totalConsumed":`...), p.Consumed, 10)
+	dst = append(dst, `,"batchesConsumed":0}`...)
+	return admin.ClosePartition(httpx.AppendInstant(dst, "lastActivity", p.LastActivity), p)
+}

@@ -1,0 +1,173 @@
+package reports
+
+import (
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"queend/api/internal/httpx"
+	"queend/api/internal/metrics"
+	"queend/broker"
+)
+
+// BucketTime is microseconds since 1970, written as whole seconds: buckets
+// begin on minutes.
+type BucketTime int64
+
+// MarshalJSON writes seconds in UTC.
+func (at BucketTime) MarshalJSON() ([]byte, error) {
+	return time.UnixMicro(int64(at)).UTC().AppendFormat(nil, `"2006-01-02T15:04:05Z"`), nil
+}
+
+// timeRange shows what time an answer is about.
+type timeRange struct {
+	From httpx.Instant `json:"from"`
+	To   httpx.Instant `json:"to"`
+}
+
+// window is the stretch of time a page of figures is about, and the width of
+// its buckets (docs/rules.md, S9).
+type window struct {
+	from, to int64 // microseconds
+	minutes  int64
+}
+
+// widths are the buckets by the longest window they are for.
+var widths = []struct{ window, minutes int64 }{
+	{broker.Hour, 1}, {6 * broker.Hour, 5}, {broker.Day, 15}, {7 * broker.Day, 60}, {math.MaxInt64, 360},
+}
+
+// readWindow reads from and to; span is how far back from is when absent.
+func readWindow(r *httpx.Request, span int64) window {
+	w := window{to: r.Query.Time("to", r.Server.Now())}
+	w.from = r.Query.Time("from", w.to-span)
+	for _, one := range widths {
+		if w.to-w.from <= one.window {
+			w.minutes = one.minutes
+			break
+		}
+	}
+	return w
+}
+
+func (w *window) timeRange() timeRange { return timeRange{httpx.Instant(w.from), httpx.Instant(w.to)} }
+
+func (w *window) step() int64 { return w.minutes * broker.Minute }
+
+// perSecond is the mean rate of a count in one bucket.
+func (w *window) perSecond(count int64) httpx.Rounded {
+	return httpx.Rounded(float64(count) / float64(w.minutes*60))
+}
+
+// start is the beginning of the first bucket.
+func (w *window) start() int64 { return w.from - w.from%w.step() }
+
+// trafficQuery asks for the traffic of the queues that the parameters choose, in the
+// buckets of the window.
+func trafficQuery(r *httpx.Request, w *window) broker.TrafficQuery {
+	c := r.QueueQuery()
+	return broker.TrafficQuery{Tenant: c.Tenant, Queue: c.Queue, Namespace: c.Namespace, Task: c.Task, From: w.start(), To: w.to, Step: w.step()}
+}
+
+// scanTraffic checks the parameters and shows visit the traffic of each queue they choose.
+// It returns false when it has answered with a failure.
+func scanTraffic(r *httpx.Request, w *window, visit func(*broker.QueueSeries)) bool {
+	filter := trafficQuery(r, w)
+	if r.BadQuery() {
+		return false
+	}
+	ctx, cancel := r.StatementContext()
+	defer cancel()
+	err := r.Broker.ScanTraffic(ctx, filter, func(q *broker.QueueSeries) error {
+		visit(q)
+		return nil
+	})
+	if err != nil {
+		r.Refuse(err, "history")
+	}
+	return err == nil
+}
+
+// queueTotal is a queue with its traffic in a whole window.
+type queueTotal struct {
+	broker.QueueStats
+	total broker.Traffic
+}
+
+// readTraffic is scanTraffic added up in both directions: by queue, and by bucket with
+// the oldest first.
+func readTraffic(r *httpx.Request, w *window) (queues []queueTotal, points []broker.TrafficPoint, ok bool) {
+	sum := buckets{}
+	ok = scanTraffic(r, w, func(q *broker.QueueSeries) {
+		queues = append(queues, queueTotal{q.QueueStats, totalOf(q.Points)})
+		sum.add(q.Points)
+	})
+	return queues, sum.points(), ok
+}
+
+// buckets add the traffic of queues up, by the start of the bucket.
+type buckets map[int64]*broker.Traffic
+
+func (b buckets) add(points []broker.TrafficPoint) {
+	for i := range points {
+		p := &points[i]
+		if b[p.At] == nil {
+			b[p.At] = &broker.Traffic{}
+		}
+		b[p.At].Add(&p.Traffic)
+	}
+}
+
+func (b buckets) points() (points []broker.TrafficPoint) {
+	for _, at := range slices.Sorted(maps.Keys(b)) {
+		points = append(points, broker.TrafficPoint{At: at, Traffic: *b[at]})
+	}
+	return points
+}
+
+// totalOf adds buckets up.
+func totalOf(points []broker.TrafficPoint) (t broker.Traffic) {
+	for i := range points {
+		t.Add(&points[i].Traffic)
+	}
+	return t
+}
+
+// lags are the ages of messages at their delivery: null when none was
+// delivered.
+type lags struct {
+	Avg *httpx.Rounded `json:"avgLagMs"`
+	Max *httpx.Rounded `json:"maxLagMs"`
+}
+
+func lagsOf(t *broker.Traffic) lags {
+	if t.LagCount == 0 {
+		return lags{}
+	}
+	mean, highest := httpx.Rounded(float64(t.LagTotal)/float64(t.LagCount)/1000), httpx.Rounded(float64(t.LagMax)/1000)
+	return lags{&mean, &highest}
+}
+
+// consumed is how many messages of a stretch were done with.
+func consumed(t *broker.Traffic) int64 { return t.AckSuccess + t.AutoAcked }
+
+// ackMessages counts the items of acks, whatever became of them.
+func ackMessages(t *broker.Traffic) int64 { return t.AckSuccess + t.AckFailed }
+
+// popRequests counts pops, the empty ones too.
+func popRequests(t *broker.Traffic) int64 { return t.PopRequests + t.PopEmpty }
+
+// ratio is null without a divisor.
+func ratio(a, b int64) *httpx.Rounded {
+	if b == 0 {
+		return nil
+	}
+	v := httpx.Rounded(float64(a) / float64(b))
+	return &v
+}
+
+// processIn returns the CPU and memory use of the process in the buckets of a window.
+func processIn(s *httpx.Server, w *window) []metrics.ProcessPoint {
+	return s.Process.Between(s.Now(), w.start(), w.to, w.step())
+}

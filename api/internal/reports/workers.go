@@ -1,0 +1,172 @@
+package reports
+
+import (
+	"slices"
+	"time"
+
+	"github.com/valyala/fasthttp"
+
+	"queend/api/internal/httpx"
+	"queend/api/internal/metrics"
+	"queend/broker"
+)
+
+// The routes here describe the one process there is in the terms of a cluster of
+// replicas and workers, which is what Queen's dashboard reads.
+
+// worker is the process.
+type worker struct {
+	ID       int           `json:"workerId"`
+	Hostname string        `json:"hostname"`
+	Uptime   int64         `json:"uptimeSeconds"`
+	RSS      int64         `json:"memoryBytes"`
+	LastSeen httpx.Instant `json:"lastSeen"`
+}
+
+func currentWorker(s *httpx.Server) worker {
+	return worker{0, s.Hostname, int64(s.Metrics.Uptime() / time.Second), metrics.ResidentMemory(), httpx.Instant(s.Now())}
+}
+
+// SystemUsage are the figures of the process in one bucket.
+type SystemUsage struct {
+	CPU struct {
+		User   sampleSummary `json:"user_us"` // hundredths of a percent of one core, despite the name
+		System sampleSummary `json:"system_us"`
+	} `json:"cpu"`
+	Memory struct {
+		RSS sampleSummary `json:"rss_bytes"`
+	} `json:"memory"`
+	// As of the answer, in every bucket.
+	Resident    int64 `json:"memoryBytes"`
+	UserTotal   int64 `json:"cpuUserMicros"`
+	SystemTotal int64 `json:"cpuSystemMicros"`
+	Uptime      int64 `json:"uptimeSeconds"`
+}
+
+// systemSample is one bucket of GET /api/v1/analytics/system-metrics.
+type systemSample struct {
+	At      BucketTime  `json:"timestamp"`
+	Count   int         `json:"sampleCount"`
+	Metrics SystemUsage `json:"metrics"`
+}
+
+// systemReplica is the one replica there is with its samples.
+type systemReplica struct {
+	Hostname string         `json:"hostname"`
+	Port     int            `json:"port"`
+	Worker   int            `json:"workerId"`
+	Series   []systemSample `json:"timeSeries"`
+}
+
+// SystemPage is the answer of GET /api/v1/analytics/system-metrics.
+type SystemPage struct {
+	TimeRange timeRange       `json:"timeRange"`
+	Replicas  []systemReplica `json:"replicas"`
+	Count     int             `json:"replicaCount"`
+	Minutes   int64           `json:"bucketMinutes"`
+	Points    int             `json:"pointCount"`
+}
+
+// SystemMetrics answers GET /api/v1/analytics/system-metrics, the oldest bucket first.
+func SystemMetrics(r *httpx.Request) {
+	w := readWindow(r, broker.Hour)
+	if r.BadQuery() {
+		return
+	}
+	usage := SystemUsage{Resident: metrics.ResidentMemory(), Uptime: int64(r.Server.Metrics.Uptime() / time.Second)}
+	usage.UserTotal, usage.SystemTotal = metrics.CpuTime()
+	series := []systemSample{}
+	for _, p := range processIn(r.Server, &w) {
+		usage.CPU.User, usage.CPU.System, usage.Memory.RSS = summaryOf(&p.User), summaryOf(&p.System), summaryOf(&p.Resident)
+		series = append(series, systemSample{BucketTime(p.At), p.Resident.Count, usage})
+	}
+	r.Respond(fasthttp.StatusOK, SystemPage{w.timeRange(), []systemReplica{{r.Server.Hostname, r.Port(), 0, series}}, 1, w.minutes, len(series)})
+}
+
+// workerPoint is one bucket of GET /api/v1/analytics/worker-metrics.
+type workerPoint struct {
+	throughput
+	PushRate     httpx.Rounded `json:"pushPerSecond"`
+	AckRate      httpx.Rounded `json:"ackPerSecond"`
+	PushMessages int64         `json:"pushMessages"`
+	AckMessages  int64         `json:"ackMessages"`
+	PushRequests int64         `json:"pushRequests"`
+	PopRequests  int64         `json:"popRequests"`
+	AckRequests  int64         `json:"ackRequests"`
+	AckSuccess   int64         `json:"ackSuccess"`
+}
+
+// workerSummary adds the window up.
+type workerSummary struct {
+	Ingested  int64 `json:"ingested"`
+	Processed int64 `json:"processed"`
+	Popped    int64 `json:"popMessages"`
+	AckFailed int64 `json:"ackFailed"`
+	lags
+	PushMessages int64 `json:"totalPushMessages"`
+	PopMessages  int64 `json:"totalPopMessages"`
+	AckMessages  int64 `json:"totalAckMessages"`
+	PushRequests int64 `json:"totalPushRequests"`
+	PopRequests  int64 `json:"totalPopRequests"`
+	AckRequests  int64 `json:"totalAckRequests"`
+	DeadLetters  int64 `json:"totalDlq"`
+}
+
+// workerQueue is the traffic of a queue in the window.
+type workerQueue struct {
+	queueTraffic
+	Queue string `json:"queueName"`
+	Pops  int64  `json:"popCount"`
+}
+
+// WorkerPage is the answer of GET /api/v1/analytics/worker-metrics.
+type WorkerPage struct {
+	TimeRange timeRange     `json:"timeRange"`
+	Minutes   int64         `json:"bucketMinutes"`
+	Points    int           `json:"pointCount"`
+	Series    []workerPoint `json:"timeSeries"`
+	Workers   []worker      `json:"workers"`
+	Queues    []workerQueue `json:"queues"`
+	Summary   workerSummary `json:"summary"`
+}
+
+// WorkerMetrics answers GET /api/v1/analytics/worker-metrics, the newest bucket first.
+func WorkerMetrics(r *httpx.Request) {
+	w := readWindow(r, broker.Hour)
+	queues, points, ok := readTraffic(r, &w)
+	if !ok {
+		return
+	}
+	t := totalOf(points)
+	page := WorkerPage{
+		w.timeRange(), w.minutes, len(points), []workerPoint{}, []worker{currentWorker(r.Server)}, []workerQueue{},
+		workerSummary{
+			t.PushMessages, consumed(&t), t.PopMessages, t.AckFailed, lagsOf(&t),
+			t.PushMessages, t.PopMessages, ackMessages(&t), t.PushRequests, popRequests(&t), t.AckRequests, t.DeadLetters,
+		},
+	}
+	process := processIn(r.Server, &w)
+	for _, p := range slices.Backward(points) {
+		page.Series = append(page.Series, workerPoint{
+			w.throughputOf(&p, process), w.perSecond(p.PushMessages), w.perSecond(ackMessages(&p.Traffic)),
+			p.PushMessages, ackMessages(&p.Traffic), p.PushRequests, popRequests(&p.Traffic), p.AckRequests, p.AckSuccess,
+		})
+	}
+	for i := range queues {
+		q := &queues[i]
+		page.Queues = append(page.Queues, workerQueue{q.traffic(), q.Name, q.total.PopMessages})
+	}
+	r.Respond(fasthttp.StatusOK, page)
+}
+
+// sampleSummary is how an answer shows samples.
+type sampleSummary struct {
+	Avg  httpx.Rounded `json:"avg"`
+	Min  httpx.Rounded `json:"min"`
+	Max  httpx.Rounded `json:"max"`
+	Last httpx.Rounded `json:"last"`
+}
+
+func summaryOf(g *metrics.Samples) sampleSummary {
+	return sampleSummary{httpx.Rounded(g.Mean()), httpx.Rounded(g.Min), httpx.Rounded(g.Max), httpx.Rounded(g.Last)}
+}

@@ -1,0 +1,83 @@
+package transport
+
+import (
+	"net"
+	"os"
+	"syscall"
+	"time"
+)
+
+const (
+	// FastPathBytes bounds the requests that an event loop serves. A larger one would hold up
+	// the loop's other connections, and its cost is decoding, which goroutines do in parallel.
+	FastPathBytes = 32 << 10
+
+	// ReturnStreak is how many eligible requests in a row a connection must make after an event
+	// loop has handed it back, so that mixed traffic does not move it back and forth.
+	ReturnStreak = 16
+)
+
+// CountRequest records whether an event loop could have served the connection's last request.
+func (c *Conn) CountRequest(eligible bool) {
+	if eligible {
+		c.streak++
+	} else {
+		c.streak = min(c.streak, 0)
+	}
+}
+
+// moveToLoop gives the socket of c to an event loop; c is to be closed then.
+func (l *Listener) moveToLoop(c *Conn) bool {
+	tcp, ok := c.Conn.(*net.TCPConn)
+	if !ok || len(l.Loops) == 0 {
+		return false
+	}
+	loop := l.Loops[int(l.next.Add(1))%len(l.Loops)]
+	raw, err := tcp.SyscallConn()
+	if err != nil {
+		return false
+	}
+	taken := false
+	_ = raw.Control(func(fd uintptr) { // it fails for a closed connection only
+		own, _, errno := syscall.Syscall(syscall.SYS_FCNTL, fd, syscall.F_DUPFD_CLOEXEC, 0)
+		if errno != 0 {
+			return
+		}
+		l.open.Add(1)
+		if taken = loop.Add(int(own)); !taken {
+			l.open.Add(-1)
+			_ = syscall.Close(int(own))
+		}
+	})
+	return taken
+}
+
+// TakeBack returns the connection for a socket that leaves an event loop, with the input that
+// the loop has not consumed and the time it has waited for more. Call Attach next.
+func (l *Listener) TakeBack(in []byte, waited time.Duration) *Conn {
+	c := &Conn{listener: l, streak: -ReturnStreak, loopWait: waited}
+	if c.ahead.have = in; len(in) == 0 {
+		c.streak = 1 // it left only to finish a write, and returns before its next request
+	}
+	return c
+}
+
+// Attach makes c a connection of package net, which takes another descriptor for a
+// moment. Without one it waits, as Accept does; false when none comes.
+func (c *Conn) Attach(fd int) bool {
+	file := os.NewFile(uintptr(fd), "connection")
+	defer file.Close()
+	for pause := firstBackoff; pause <= maxBackoff; pause *= 2 {
+		var err error
+		if c.Conn, err = net.FileConn(file); err == nil {
+			return true
+		}
+		if !isShortage(err) || !c.listener.wait(pause) {
+			return false
+		}
+	}
+	return false
+}
+
+// Uncount frees the slot of a connection that was closed without Conn.Close.
+func (l *Listener) Uncount() { l.open.Add(-1) }

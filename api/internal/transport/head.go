@@ -1,0 +1,71 @@
+package transport
+
+import (
+	"errors"
+	"io"
+)
+
+// Read gives fasthttp the head of a request and nothing behind it: the body is read by
+// upload. It also tells that the answer before is out, and it is where a connection
+// moves to the event loop.
+func (c *Conn) Read(b []byte) (int, error) {
+	c.Undo = nil
+	// fasthttp waits for the first byte of a request with a buffer of one byte.
+	idle := len(b) == 1 && !c.head.begun
+	if len(c.ahead.have) == 0 {
+		if idle && c.streak > 0 && c.listener.moveToLoop(c) {
+			return 0, io.EOF
+		}
+		if err := c.ahead.fill(c.Conn, idle); err != nil {
+			return 0, err
+		}
+	}
+	n, err := c.head.scan(c.ahead.have[:min(len(b), len(c.ahead.have))])
+	if err != nil {
+		return 0, err
+	}
+	return c.ahead.take(b[:n]), nil
+}
+
+// headScanner finds the end of a request's head in the pieces that arrive.
+type headScanner struct {
+	begun  bool   // the request line has; empty lines before it do not end a head
+	fields bool   // the request line has ended
+	last   uint32 // the last four bytes
+}
+
+// ErrLineEnd refuses a head that ends with a bare line feed. fasthttp would wait for
+// CR LF CR LF, and then take the earlier empty line for the end, so that the two of us
+// would disagree about where the body begins.
+var ErrLineEnd = errors.New("the lines of the request's head must end with CR LF")
+
+// scan returns how many bytes of piece fasthttp gets next. After the end of one head it
+// looks for that of the next.
+//
+// It also stops after the request line and before an error. fasthttp parses all that its
+// first read brings, and later only complete heads, so its answer to a malformed head
+// would otherwise depend on how the network has cut the bytes.
+func (h *headScanner) scan(piece []byte) (int, error) {
+	const crlfcrlf, lfcrlf, lflf = 0x0d0a0d0a, 0x0a0d0a, 0x0a0a
+	for i, c := range piece {
+		last := h.last<<8 | uint32(c)
+		switch {
+		case c != '\n':
+			h.begun = h.begun || c != '\r'
+		case !h.begun:
+		case !h.fields:
+			h.fields, h.last = true, last
+			return i + 1, nil
+		case last == crlfcrlf:
+			*h = headScanner{}
+			return i + 1, nil
+		case last&0xffffff == lfcrlf || last&0xffff == lflf:
+			if i > 0 {
+				return i, nil
+			}
+			return 0, ErrLineEnd
+		}
+		h.last = last
+	}
+	return len(piece), nil
+}
