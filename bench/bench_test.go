@@ -24,8 +24,12 @@ func TestMain(m *testing.M) {
 	os.Exit(build(m))
 }
 
-// build makes the binary, runs the tests and removes it.
+// build runs the tests with the broker that QUEEND_BINARY names, or with one that it builds.
+// This module does not import test/harness, because it would inherit the broker's dependencies.
 func build(m *testing.M) int {
+	if binary = os.Getenv("QUEEND_BINARY"); binary != "" {
+		return m.Run()
+	}
 	tmp, err := os.MkdirTemp("", "queend-bench-test-")
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "bench:", err)

@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"queend/test/harness"
 )
 
 // dayTime bounds the whole of a day.
@@ -29,25 +31,12 @@ func dayScript(t *testing.T) string {
 // TestADayOfOperations runs the script of operations.md as an operator would.
 func TestADayOfOperations(t *testing.T) {
 	t.Parallel()
-	for _, tool := range []string{"curl", "openssl"} {
-		if _, err := exec.LookPath(tool); err != nil {
-			t.Skip(err)
-		}
-	}
-	queend, err := program()
-	if err != nil {
-		t.Fatal(err)
-	}
+	needTools(t, "bash", "curl", "openssl")
 	dir := t.TempDir()
 	if err := os.CopyFS(filepath.Join(dir, "ops"), os.DirFS("ops")); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Mkdir(filepath.Join(dir, "bin"), 0o700); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.Symlink(queend, filepath.Join(dir, "bin", "queend")); err != nil {
-		t.Fatal(err)
-	}
+	linkProgram(t, dir)
 	want := `without a token: 401
 roles hold
 up again
@@ -60,6 +49,9 @@ identical
 		t.Errorf("it says\n%s\nnot\n%s", out, want)
 	}
 	for _, log := range []string{"vm/log", "elsewhere/log"} {
+		if _, report, found := strings.Cut(read(t, filepath.Join(dir, log)), "WARNING: DATA RACE"); found {
+			t.Errorf("data race in the broker:%.8000s", report)
+		}
 		for _, secret := range []string{"Bearer", "eyJ", `"n":1`, "day-0", "late"} {
 			if strings.Contains(read(t, filepath.Join(dir, log)), secret) {
 				t.Errorf("%s has %q in it", log, secret)
@@ -71,21 +63,14 @@ identical
 // runDay runs the script in a directory and returns what it printed.
 func runDay(t *testing.T, dir string) string {
 	t.Helper()
-	port, err := freePort()
-	if err != nil {
-		t.Fatal(err)
-	}
-	other, err := freePort()
-	if err != nil {
-		t.Fatal(err)
-	}
+	port, other := harness.Port(t), harness.Port(t)
 	ctx, cancel := context.WithTimeout(t.Context(), dayTime)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "bash", "--norc", "--noprofile", "-c", dayScript(t))
 	cmd.Dir = dir
 	cmd.Env = []string{
 		"PATH=" + os.Getenv("PATH"), "HOME=" + dir, "LC_ALL=C", "TZ=UTC", "PORT=" + port, "OTHER_PORT=" + other,
-		"QUEEN_BIND_ADDR=127.0.0.1", "QUEEN_DISK_HIGH_PCT=99", "QUEEN_DISK_LOW_PCT=98",
+		"QUEEN_BIND_ADDR=127.0.0.1", "QUEEN_DISK_HIGH_PCT=99", "QUEEN_DISK_LOW_PCT=98", noRaceDelay,
 	}
 	out, err := os.Create(filepath.Join(dir, "out"))
 	if err != nil {

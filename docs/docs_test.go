@@ -143,6 +143,7 @@ func (p *page) write() error {
 }
 
 func TestSessions(t *testing.T) {
+	t.Parallel()
 	for _, path := range pages(t) {
 		p, err := readPage(path)
 		if err != nil {
@@ -159,8 +160,13 @@ func TestSessions(t *testing.T) {
 }
 
 func (p *page) run(t *testing.T) {
-	b := startBroker(t, p.env)
-	sh := startShell(t, b)
+	needTools(t, "bash", "curl")
+	for _, tool := range []string{"openssl", "tar", "gzip"} {
+		if slices.ContainsFunc(p.parts, func(c part) bool { return strings.Contains(c.script(), tool+" ") }) {
+			needTools(t, tool)
+		}
+	}
+	sh := startShell(t, startBroker(t, p.env))
 	changed := false
 	for i := range p.parts {
 		c := &p.parts[i]
@@ -169,7 +175,7 @@ func (p *page) run(t *testing.T) {
 		}
 		got, err := sh.run(c.script())
 		if err != nil {
-			t.Fatalf("%s:%d: %s: %v\nso far: %s\nthe broker's log:\n%s", p.path, c.line, c.script(), err, got, b.log())
+			t.Fatalf("%s:%d: %s: %v\nso far: %s", p.path, c.line, c.script(), err, got)
 		}
 		want := strings.Join(c.output, "\n")
 		if masked(got) == masked(want) {

@@ -85,7 +85,7 @@ var (
 // running broker.
 func TestAlertsAndDashboardNameMetricsThereAre(t *testing.T) {
 	t.Parallel()
-	resp, err := http.Get("http://" + startBroker(t, nil).address() + "/metrics/prometheus")
+	resp, err := http.Get("http://" + startBroker(t, nil).Addr + "/metrics/prometheus")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -45,11 +45,7 @@ func TestConfigurationListsEverySetting(t *testing.T) {
 // effect.
 func settingsTable(t *testing.T) string {
 	t.Helper()
-	path, err := program()
-	if err != nil {
-		t.Fatal(err)
-	}
-	out, err := exec.Command(path, "-help").Output()
+	out, err := exec.Command(program(t), "-help").Output()
 	if err != nil {
 		t.Fatal(err)
 	}

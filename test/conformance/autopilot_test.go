@@ -66,7 +66,7 @@ func TestR78_OffAndShadowGivePlainDefaults(t *testing.T) {
 		t.Run(mode, func(t *testing.T) {
 			t.Parallel()
 			b := startBroker(t, "QUEEN_POP_AUTOPILOT="+mode)
-			e := newEnv(t, b.url)
+			e := newEnv(t, b.URL)
 			e.pop(lanes(e, 3), "autopilot=true").is("partitionsClaimed", 1).lacks("autopilot")
 		})
 	}

@@ -46,7 +46,7 @@ func own(t *testing.T, vars ...string) (*broker, *env) {
 	t.Parallel()
 	record(t)
 	b := startBroker(t, vars...)
-	return b, newEnv(t, b.url)
+	return b, newEnv(t, b.URL)
 }
 
 // with returns the same test sending one more header.

@@ -99,11 +99,11 @@ func TestR100_PayloadsAreStoredEncrypted(t *testing.T) {
 		}
 	}
 	e.get("/health").obj(http.StatusOK).is("encryption", "on")
-	if !strings.Contains(b.logText(), "encryption service initialized (AES-256-GCM)") {
+	if !strings.Contains(b.Log(), "encryption service initialized (AES-256-GCM)") {
 		t.Error("the boot log does not say that encryption is on")
 	}
 	b.Stop()
-	if holds(t, b.dir, "tomato") {
+	if holds(t, b.Dir, "tomato") {
 		t.Error("the plain text is in the data directory")
 	}
 
@@ -180,13 +180,13 @@ func TestR102_WithoutAKeyPlaintextIsStored(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			b := startBroker(t, "QUEEN_ENCRYPTION_KEY="+key)
-			e := newEnv(t, b.url)
+			e := newEnv(t, b.URL)
 			want := "QUEEN_ENCRYPTION_KEY must be 64 hex chars; encryption DISABLED"
 			if name == "nohex" {
 				want = "is not valid hex"
 			}
-			if !strings.Contains(b.logText(), want) {
-				t.Errorf("the log lacks %q:\n%s", want, b.logTail(20))
+			if !strings.Contains(b.Log(), want) {
+				t.Errorf("the log lacks %q:\n%s", want, b.LogTail(20))
 			}
 			q := e.queue()
 			if len(e.configure(q, `{"encryptionEnabled":true}`).list("warnings")) == 0 {
@@ -258,7 +258,7 @@ func TestR100_TheSpoolIsEncryptedToo(t *testing.T) {
 	e.maintenance("maintenance", true)
 	e.pushItems(item(q, "p", "a", `"courgette"`))[0].is("status", "buffered")
 	b.Stop()
-	if holds(t, b.dir, "courgette") {
+	if holds(t, b.Dir, "courgette") {
 		t.Error("the plain text is on the disk")
 	}
 	e = b.Restart(t)
@@ -267,7 +267,7 @@ func TestR100_TheSpoolIsEncryptedToo(t *testing.T) {
 		t.Errorf("data %s", got)
 	}
 	b.Stop()
-	if holds(t, b.dir, "courgette") {
+	if holds(t, b.Dir, "courgette") {
 		t.Error("the plain text is on the disk")
 	}
 }
@@ -281,8 +281,8 @@ func TestR101_AWrongKeyIsNoticedAndRotationKeepsOldMessagesReadable(t *testing.T
 
 	e = b.Restart(t, "QUEEN_ENCRYPTION_KEY="+newKey)
 	health := e.get("/health").obj(http.StatusOK).is("status", "degraded", "encryption", "wrong_key")
-	if !strings.Contains(health.str("encryptionError"), "QUEEN_ENCRYPTION_KEY") || !strings.Contains(b.logText(), "wrong or missing encryption key") {
-		t.Errorf("/health says %s, and the log:\n%s", health.text(), b.logTail(10))
+	if !strings.Contains(health.str("encryptionError"), "QUEEN_ENCRYPTION_KEY") || !strings.Contains(b.Log(), "wrong or missing encryption key") {
+		t.Errorf("/health says %s, and the log:\n%s", health.text(), b.LogTail(10))
 	}
 	if page := string(e.get("/metrics/prometheus").body); !strings.Contains(page, "\nqueend_encryption_key_mismatch 1\n") {
 		t.Error("the metric does not show the wrong key")
@@ -306,7 +306,7 @@ func TestS13_EncryptionRequired(t *testing.T) {
 	e.pushItems(item(q, "p", "a", `"cucumber"`))
 	e.pop(q).want("a")
 	b.Stop()
-	if holds(t, b.dir, "cucumber") {
+	if holds(t, b.Dir, "cucumber") {
 		t.Error("the plain text is in the data directory")
 	}
 }

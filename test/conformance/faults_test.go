@@ -15,11 +15,11 @@ func TestF26_AStalledBrokerEndsItsLeases(t *testing.T) {
 	q := e.queue()
 	e.push(q, "p", "a")
 	c := e.pop(q, "leaseSeconds=1")
-	if err := b.cmd.Process.Signal(syscall.SIGSTOP); err != nil {
+	if err := b.Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
 	time.Sleep(1500 * time.Millisecond) // the stall is what the test is about
-	if err := b.cmd.Process.Signal(syscall.SIGCONT); err != nil {
+	if err := b.Signal(syscall.SIGCONT); err != nil {
 		t.Fatal(err)
 	}
 	refused(badLease, e.ack("", c, "a=completed")...)

@@ -4,18 +4,18 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"testing"
+
+	"queend/test/harness"
 )
 
-// binary is the broker built for this run; empty when QUEEND_URL is set.
-var binary string
+// externalURL, if set, is the broker to test instead of one that the suite starts.
+var externalURL = strings.TrimRight(os.Getenv("QUEEND_URL"), "/")
 
 // sharedURL is where the broker that most tests share listens.
 var sharedURL string
@@ -24,75 +24,60 @@ var sharedURL string
 // their time waiting, so it is far above the number of cores.
 const parallelTests = 24
 
-func TestMain(m *testing.M) { os.Exit(run(m)) }
+func TestMain(m *testing.M) { os.Exit(harness.Run(parallelTests, func() int { return run(m) })) }
 
-// run prepares the broker, runs the tests and prints the table of rules.
+// run runs the tests against the external broker or against a shared one that it starts.
 func run(m *testing.M) (code int) {
-	flag.Parse()
-	given := map[string]bool{}
-	flag.Visit(func(f *flag.Flag) { given[f.Name] = true })
-	if given["test.list"] {
+	if flag.Lookup("test.list").Value.String() != "" {
 		return m.Run()
 	}
-	if !given["test.parallel"] {
-		if err := flag.Set("test.parallel", strconv.Itoa(parallelTests)); err != nil {
-			fmt.Fprintln(os.Stderr, "conformance:", err)
-			return 1
+	if sharedURL = externalURL; sharedURL != "" {
+		return runAndReport(m)
+	}
+	check := func(what string, err error) bool {
+		if err != nil {
+			fmt.Printf("conformance: %s: %v\n", what, err)
+			code = 1
 		}
+		return err == nil
 	}
-	tmp, err := os.MkdirTemp("", "queend-conformance-")
-	if err != nil {
-		fmt.Fprintln(os.Stderr, "conformance:", err)
-		return 1
+	dir, err := os.MkdirTemp("", "queend-conformance-")
+	if !check("creating a directory", err) {
+		return code
 	}
-	defer os.RemoveAll(tmp)
+	defer func() { check("removing the directory", os.RemoveAll(dir)) }()
+	b := harness.New(dir, "RETENTION_INTERVAL=250", "STATS_INTERVAL_MS=1000", "METRICS_FLUSH_MS=1000")
+	defer func() { check("the shared broker", b.Close()) }()
+	if !check("starting the shared broker", b.Start()) {
+		return code
+	}
+	sharedURL = b.URL
+	if !*throughLoop {
+		wait := startLoopRun()
+		defer func() { check("through the event loop", wait()) }()
+	}
+	code = runAndReport(m)
+	check("the shared broker", bodiesReleased(sharedURL))
+	if !b.Running() {
+		fmt.Printf("the shared broker ended by itself:\n%s\n", b.LogTail(40))
+	}
+	return code
+}
 
-	if url := os.Getenv("QUEEND_URL"); url != "" {
-		sharedURL = strings.TrimRight(url, "/")
-	} else {
-		if binary = *loopBinary; binary == "" {
-			binary = filepath.Join(tmp, "queend")
-			build := exec.Command("go", "build", "-o", binary, "./cmd/queend")
-			build.Dir = "../.."
-			if out, err := build.CombinedOutput(); err != nil {
-				fmt.Fprintf(os.Stderr, "conformance: building cmd/queend: %v\n%s", err, out)
-				return 1
-			}
-			passed := startLoopRun()
-			defer func() {
-				if !passed() {
-					code = 1
-				}
-			}()
-		}
-		b := newBroker(filepath.Join(tmp, "shared"), "RETENTION_INTERVAL=250", "STATS_INTERVAL_MS=1000", "METRICS_FLUSH_MS=1000")
-		if err := b.start(); err != nil {
-			fmt.Fprintf(os.Stderr, "conformance: starting the shared broker: %v\n", err)
-			return 1
-		}
-		defer b.end(os.Kill)
-		sharedURL = b.url
-		defer func() {
-			if b.gone() {
-				fmt.Printf("the shared broker ended by itself:\n%s\n", b.logTail(40))
-			}
-		}()
-	}
+// runAndReport runs the tests, prints the table of rules, and checks that the tests have
+// covered every route of the OpenAPI document.
+func runAndReport(m *testing.M) int {
+	var err error
 	if document, err = loadContract(sharedURL); err != nil {
 		fmt.Fprintln(os.Stderr, "conformance: /openapi.json:", err)
 		return 1
 	}
-	code = m.Run()
-	if binary != "" {
-		if err := bodiesReleased(sharedURL); err != nil {
-			fmt.Println("the shared broker:", err)
-			code = 1
-		}
-	}
-	printReport(given["test.run"])
+	code := m.Run()
+	filtered := flag.Lookup("test.run").Value.String() != ""
+	printReport(filtered)
 	if document == nil {
 		fmt.Println("the broker has no /openapi.json: answers were not held against it")
-	} else if left := document.unanswered(); len(left) > 0 && !given["test.run"] {
+	} else if left := document.unanswered(); len(left) > 0 && !filtered {
 		fmt.Println("no test had these routes of /openapi.json answered:", strings.Join(left, ", "))
 		code = 1
 	}

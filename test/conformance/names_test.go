@@ -168,13 +168,13 @@ func TestF42_NothingIsCreatedOutsideTheDirectory(t *testing.T) {
 		e.pushItems(item("q", name, name, "1"))
 	}
 	b.Stop()
-	entries, err := os.ReadDir(b.dir)
+	entries, err := os.ReadDir(b.Dir)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, entry := range entries {
 		switch entry.Name() {
-		case filepath.Base(b.dataDir()), filepath.Base(b.logPath()), "buffers":
+		case filepath.Base(b.Data), filepath.Base(b.LogPath), "buffers":
 		default:
 			t.Errorf("%s was created beside the data directory", entry.Name())
 		}

@@ -13,6 +13,8 @@ import (
 	"os/exec"
 	"regexp"
 	"time"
+
+	"queend/test/harness"
 )
 
 // The broker has two ways to serve a request. A connection begins on a goroutine, and
@@ -20,7 +22,7 @@ import (
 // way: this process sends every request on a new connection, and a second one, started
 // beside it, sends its pushes, pops and acks on connections that the loop has. Most
 // tests wait, so the two together take little longer than one.
-var loopBinary = flag.String("loop", "", "run through the event loop of this broker binary; set by the suite itself")
+var throughLoop = flag.Bool("loop", false, "send requests through the event loop; set by the suite itself")
 
 // loopRoutes are the paths that the event loop serves, for bodies up to loopBytes.
 var loopRoutes = regexp.MustCompile(`^/api/v1/(push|ack|ack/batch|pop|pop/queue/[^/]*(/partition/[^/]*)?)$`)
@@ -40,7 +42,7 @@ func newPathTransport() *pathTransport {
 // RoundTrip keeps other requests off the loop's connections, which they would send back
 // to goroutines.
 func (p *pathTransport) RoundTrip(req *http.Request) (*http.Response, error) {
-	if *loopBinary != "" && req.ContentLength <= loopBytes && loopRoutes.MatchString(req.URL.EscapedPath()) {
+	if *throughLoop && req.ContentLength <= loopBytes && loopRoutes.MatchString(req.URL.EscapedPath()) {
 		return p.loop.RoundTrip(req)
 	}
 	return p.goroutine.RoundTrip(req)
@@ -77,26 +79,30 @@ func refusedPop(conn net.Conn) error {
 	return conn.SetDeadline(time.Time{})
 }
 
-// startLoopRun starts the run through the event loop, with the tests that were chosen
-// for this one. wait reports whether it has passed, and prints its output if not.
-func startLoopRun() (wait func() bool) {
-	args := []string{"-loop", binary}
+// startLoopRun starts the second run, through the event loop, with the same selection of
+// tests and the same broker binary. If that run fails, wait returns its output in the error.
+func startLoopRun() (wait func() error) {
+	binary, err := harness.Binary()
+	if err != nil {
+		return func() error { return err }
+	}
+	args := []string{"-loop"}
 	for _, name := range []string{"test.run", "test.skip", "test.count", "test.short", "test.timeout", "test.parallel"} {
 		args = append(args, "-"+name+"="+flag.Lookup(name).Value.String())
 	}
 	var out bytes.Buffer
 	cmd := exec.Command(os.Args[0], args...)
 	cmd.Stdout, cmd.Stderr = &out, &out
-	err := cmd.Start()
-	return func() bool {
+	cmd.Env = append(os.Environ(), harness.BinaryVariable+"="+binary)
+	err = cmd.Start()
+	return func() error {
 		if err == nil {
 			err = cmd.Wait()
 		}
 		if err != nil {
-			fmt.Printf("through the event loop: %v\n%s", err, &out)
-			return false
+			return fmt.Errorf("%w\n%s", err, &out)
 		}
 		fmt.Println("through the event loop: pass")
-		return true
+		return nil
 	}
 }

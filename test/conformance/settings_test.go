@@ -21,7 +21,7 @@ import (
 func TestS13_DataDirectoryIsPrivate(t *testing.T) {
 	b, e := own(t)
 	e.push(e.queue(), "p", "a")
-	info, err := os.Stat(b.dataDir())
+	info, err := os.Stat(b.Data)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -33,7 +33,7 @@ func TestS13_DataDirectoryIsPrivate(t *testing.T) {
 func TestS13_SecretsAreMaskedInTheLog(t *testing.T) {
 	b, _ := own(t, "JWT_ENABLED=true", "JWT_SECRET=do-not-print-me", "QUEEN_ENCRYPTION_KEY="+testKey, "LOG_LEVEL=debug")
 	for _, secret := range []string{"do-not-print-me", testKey, testKey[:16]} {
-		if strings.Contains(b.logText(), secret) {
+		if strings.Contains(b.Log(), secret) {
 			t.Errorf("the log holds %q", secret)
 		}
 	}
@@ -41,7 +41,7 @@ func TestS13_SecretsAreMaskedInTheLog(t *testing.T) {
 
 func TestS13_PopWaitSettingsAreIgnoredWithANotice(t *testing.T) {
 	b, e := own(t, "POP_WAIT_INITIAL_INTERVAL_MS=100", "QUEEN_RAFT_MAX_CLOCK_SKEW_MS=500")
-	if !strings.Contains(b.logText(), "POP_WAIT") {
+	if !strings.Contains(b.Log(), "POP_WAIT") {
 		t.Error("the log does not mention the ignored setting")
 	}
 	e.get("/health").want(http.StatusOK)
@@ -112,28 +112,21 @@ func TestS1_TLS(t *testing.T) {
 	t.Parallel()
 	record(t)
 	covers(t, "S13")
-	needBinary(t)
-	dir := t.TempDir()
-	cert, key := selfSigned(t, dir)
-	b := newBroker(dir, "QUEEN_TLS_CERT="+cert, "QUEEN_TLS_KEY="+key)
-	port, err := freePort()
-	if err != nil {
+	cert, key := selfSigned(t, t.TempDir())
+	b := newBroker(t, "QUEEN_TLS_CERT="+cert, "QUEEN_TLS_KEY="+key)
+	if err := b.Spawn(); err != nil {
 		t.Fatal(err)
 	}
-	if err := b.spawn(port); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { b.end(os.Kill) })
 	client := http.Client{Timeout: 3 * time.Second, Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
 	newEnv(t, "").eventually("the broker answers over TLS", func() bool {
-		resp, err := client.Get("https://127.0.0.1:" + port + "/health")
+		resp, err := client.Get("https://" + b.Addr + "/health")
 		if err != nil {
 			return false
 		}
 		resp.Body.Close()
 		return resp.StatusCode == http.StatusOK
 	})
-	if resp, err := client.Get("http://127.0.0.1:" + port + "/health"); err == nil {
+	if resp, err := client.Get(b.URL + "/health"); err == nil {
 		resp.Body.Close()
 		if resp.StatusCode == http.StatusOK {
 			t.Error("the port also serves plain HTTP")

@@ -199,7 +199,7 @@ func TestS2_NothingSecretIsLogged(t *testing.T) {
 	e.with("Authorization", unknown).get("/api/v1/dlq").want(http.StatusServiceUnavailable)
 	rawExchange(e, "GET / HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer "+good+"\r\nContent-Length: "+payload+"\r\n\r\n")
 	b.Stop()
-	log := b.logText()
+	log := b.Log()
 	for _, want := range []string{"JWKS could not be fetched", "stopped"} {
 		if !strings.Contains(log, want) {
 			t.Errorf("the log does not say %q", want)

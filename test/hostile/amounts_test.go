@@ -31,7 +31,7 @@ const quickSync = "QUEEN_FSYNC=interval:100"
 // used is how many bytes of the disk the data directory takes.
 func (n *node) used() (bytes int64) {
 	n.t.Helper()
-	err := filepath.WalkDir(n.data, func(path string, d fs.DirEntry, err error) error {
+	err := filepath.WalkDir(n.Data, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return nil // it was deleted meanwhile
 		}
@@ -69,7 +69,7 @@ func (n *node) written() int64 {
 func (n *node) diskWrote() int64 {
 	n.t.Helper()
 	var st syscall.Stat_t
-	if err := syscall.Stat(n.data, &st); err != nil {
+	if err := syscall.Stat(n.Data, &st); err != nil {
 		n.t.Fatal(err)
 	}
 	device := fmt.Sprintf("/sys/dev/block/%d:%d/stat", st.Dev>>8&0xfff, st.Dev&0xff|st.Dev>>12&0xfff00)

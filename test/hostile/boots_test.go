@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -26,8 +27,8 @@ func TestABrokerThatStartsSaysSoAndNeverThatAQueueIsEmpty(t *testing.T) {
 	n.pushAll(count, 5000, func(i int) string {
 		return item(fmt.Sprint("q", i/5%queues), "p", fmt.Sprint(i), fmt.Sprintf(`{"n":%d}`, i))
 	})
-	n.kill()
-	if err := n.spawn(); err != nil {
+	n.Kill()
+	if err := n.Spawn(); err != nil {
 		t.Fatal(err)
 	}
 	began, starting, served := time.Now(), 0, time.Duration(0)
@@ -75,7 +76,7 @@ func TestABrokerThatStartsSaysSoAndNeverThatAQueueIsEmpty(t *testing.T) {
 func halfAcked(t *testing.T) (n *node, pending []string, stale string) {
 	t.Helper()
 	n = start(t, quickSync, "QUEEN_CHECKPOINT_MB=1", "QUEEN_CHECKPOINT_S=1", "QUEEN_SEAL_AGE_S=1")
-	stale = filepath.Join(n.dir, "stale")
+	stale = filepath.Join(n.Dir, "stale")
 	for round := range 6 {
 		var txns []string
 		for i := range 20 {
@@ -84,15 +85,15 @@ func halfAcked(t *testing.T) (n *node, pending []string, stale string) {
 		n.push("q", "p", txns...)
 		p := n.pop("q", "batch=10")
 		n.ack(p)
-		n.end(os.Interrupt) // a clean end writes a checkpoint
+		n.End(syscall.SIGINT) // a clean end writes a checkpoint
 		if round == 1 {
-			if err := os.CopyFS(stale, os.DirFS(filepath.Join(n.data, "checkpoints"))); err != nil {
+			if err := os.CopyFS(stale, os.DirFS(filepath.Join(n.Data, "checkpoints"))); err != nil {
 				t.Fatal(err)
 			}
 		}
 		n.boot()
 	}
-	n.kill()
+	n.Kill()
 	for i := 60; i < 120; i++ {
 		pending = append(pending, fmt.Sprint(i/20, "-", i%20))
 	}
@@ -102,15 +103,15 @@ func halfAcked(t *testing.T) (n *node, pending []string, stale string) {
 // on starts the broker on a copy of what n has, changed by tamper.
 func (n *node) on(name string, tamper func(data string)) *node {
 	n.t.Helper()
-	c := newNode(n.t, n.env...)
-	if err := os.CopyFS(c.data, os.DirFS(n.data)); err != nil {
+	c := newNode(n.t, n.Env...)
+	if err := os.CopyFS(c.Data, os.DirFS(n.Data)); err != nil {
 		n.t.Fatal(err)
 	}
-	tamper(c.data)
-	if err := c.spawn(); err != nil {
+	tamper(c.Data)
+	if err := c.Spawn(); err != nil {
 		n.t.Fatal(err)
 	}
-	n.t.Logf("%s: on %s", name, c.data)
+	n.t.Logf("%s: on %s", name, c.Data)
 	return c
 }
 
@@ -119,10 +120,10 @@ func (n *node) ready() bool {
 	n.t.Helper()
 	up := false
 	until(n.t, "the start ends", func() bool {
-		if n.gone() {
+		if !n.Running() {
 			return true
 		}
-		resp, err := n.client.Get(n.url + "/health")
+		resp, err := n.client.Get(n.URL + "/health")
 		if err != nil {
 			return false
 		}
@@ -180,7 +181,7 @@ func TestACheckpointThatIsNotTheRightOneMovesNothingBack(t *testing.T) {
 	n, pending, stale := halfAcked(t)
 	unchanged := n.on("nothing changed", func(string) {})
 	if !unchanged.ready() {
-		t.Fatal(unchanged.logText())
+		t.Fatal(unchanged.Log())
 	}
 	unchanged.holds("nothing changed", pending)
 
@@ -189,7 +190,7 @@ func TestACheckpointThatIsNotTheRightOneMovesNothingBack(t *testing.T) {
 		spoil(t, all[len(all)-1])
 	})
 	if !newest.ready() {
-		t.Fatal(newest.logText())
+		t.Fatal(newest.Log())
 	}
 	newest.holds("the newest damaged", pending)
 
@@ -203,7 +204,7 @@ func TestACheckpointThatIsNotTheRightOneMovesNothingBack(t *testing.T) {
 	if code := every.ended(patience); code != 3 {
 		t.Errorf("with all checkpoints damaged it ended with %d", code)
 	}
-	if text := every.logText(); !slices.ContainsFunc(names, func(path string) bool { return strings.Contains(text, path) }) {
+	if text := every.Log(); !slices.ContainsFunc(names, func(path string) bool { return strings.Contains(text, path) }) {
 		t.Errorf("no checkpoint is named in\n%s", text)
 	}
 
@@ -218,7 +219,7 @@ func TestACheckpointThatIsNotTheRightOneMovesNothingBack(t *testing.T) {
 	})
 	if old.ready() {
 		old.holds("an old one put back", pending)
-	} else if code := old.cmd.ProcessState.ExitCode(); code != 3 {
+	} else if code := old.State().ExitCode(); code != 3 {
 		t.Errorf("with an old checkpoint it ended with %d", code)
 	}
 }
@@ -244,7 +245,7 @@ func TestWhatAKillLeavesOfTheLogNeverStopsAStart(t *testing.T) {
 		pushed = append(pushed, fmt.Sprint(i))
 		n.push("q", "p", pushed[i])
 	}
-	n.kill()
+	n.Kill()
 	for _, cut := range []int64{1, 7, 4096} {
 		c := n.on(fmt.Sprint("cut by ", cut), func(data string) {
 			path := newestLog(t, data)
@@ -257,7 +258,7 @@ func TestWhatAKillLeavesOfTheLogNeverStopsAStart(t *testing.T) {
 			}
 		})
 		if !c.ready() {
-			t.Fatalf("cut by %d: %s", cut, c.logText())
+			t.Fatalf("cut by %d: %s", cut, c.Log())
 		}
 		got := c.pop("q", "batch=1000").txns()
 		// A message takes a hundred bytes or so with its group.
@@ -283,7 +284,7 @@ func TestWhatAKillLeavesOfTheLogNeverStopsAStart(t *testing.T) {
 			}
 		})
 		if !c.ready() {
-			t.Fatalf("with a next file of %d bytes: %s", header, c.logText())
+			t.Fatalf("with a next file of %d bytes: %s", header, c.Log())
 		}
 		if got := c.pop("q", "batch=1000").txns(); !slices.Equal(got, pushed) {
 			t.Errorf("with a next file of %d bytes: %d of %d are left", header, len(got), len(pushed))

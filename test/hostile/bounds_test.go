@@ -179,7 +179,7 @@ func (s *loadedBroker) observe(do func()) (m measurement) {
 }
 
 func (s *loadedBroker) pushSmall() error {
-	resp, err := s.bystander.Post(s.url+"/api/v1/push", "application/json", strings.NewReader(`{"items":[{"queue":"bystander","payload":1}]}`))
+	resp, err := s.bystander.Post(s.URL+"/api/v1/push", "application/json", strings.NewReader(`{"items":[{"queue":"bystander","payload":1}]}`))
 	if err != nil {
 		return err
 	}
@@ -204,7 +204,7 @@ func (s *loadedBroker) allocated() int64 {
 // send makes the request of a case, checks the answer, and copies its body to out.
 func (s *loadedBroker) send(c boundsCase, req boundsRequest, out io.Writer) http.Header {
 	method, _, _ := strings.Cut(c.route, " ")
-	r, err := http.NewRequest(method, s.url+req.path, bytes.NewReader(req.body))
+	r, err := http.NewRequest(method, s.URL+req.path, bytes.NewReader(req.body))
 	if err != nil {
 		s.t.Fatal(err)
 	}

@@ -6,7 +6,6 @@ import (
 	"io"
 	"net/http"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 )
@@ -68,7 +67,7 @@ func newLoadedBroker(t testing.TB, l layout, env ...string) *loadedBroker {
 		s.must(201, "POST", "/api/v1/traces", `{"partitionId":"p","transactionId":"t","traceNames":["n"],"data":`+textOf(l.bytes/1000)+`}`)
 	}
 	// After a restart nothing is cached, and the messages are read from segment files.
-	s.end(syscall.SIGTERM)
+	s.Stop()
 	s.boot()
 	return s
 }

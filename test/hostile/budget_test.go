@@ -14,7 +14,7 @@ import (
 func slowDisk(t *testing.T, delay time.Duration, env ...string) *node {
 	t.Helper()
 	n := newNode(t, env...)
-	n.wrap = []string{needStrace(t), "-f", "-qq", "-o", "/dev/null", "-e", "trace=fdatasync,fsync", "-e",
+	n.Tracer = []string{needStrace(t), "-f", "-qq", "-o", "/dev/null", "-e", "trace=fdatasync,fsync", "-e",
 		fmt.Sprintf("inject=fdatasync,fsync:delay_enter=%d", delay.Microseconds())}
 	n.boot()
 	return n

@@ -26,7 +26,7 @@ type answer struct {
 // try makes a request and returns the error of the connection, if any. Every
 // body that claims to be JSON must be.
 func (n *node) try(ctx context.Context, method, path string, body io.Reader) (answer, error) {
-	req, err := http.NewRequestWithContext(ctx, method, n.url+path, body)
+	req, err := http.NewRequestWithContext(ctx, method, n.URL+path, body)
 	if err != nil {
 		return answer{}, err
 	}
@@ -66,8 +66,8 @@ func (n *node) must(status int, method, path, body string) answer {
 // healthy fails the test when the broker does not serve others.
 func (n *node) healthy() {
 	n.t.Helper()
-	if n.gone() {
-		n.t.Fatalf("the broker is gone, code %d", n.cmd.ProcessState.ExitCode())
+	if !n.Running() {
+		n.t.Fatalf("the broker is gone, code %d", n.State().ExitCode())
 	}
 	n.must(200, "GET", "/health", "")
 }
@@ -213,7 +213,7 @@ func (n *node) dial() *raw {
 
 func (n *node) connect() *raw {
 	n.t.Helper()
-	c, err := net.DialTimeout("tcp", n.addr, patience)
+	c, err := net.DialTimeout("tcp", n.Addr, patience)
 	if err != nil {
 		n.t.Fatal(err)
 	}

@@ -111,7 +111,7 @@ const fewFiles = 256
 func TestRunningOutOfDescriptorsPasses(t *testing.T) {
 	t.Parallel()
 	n := newNode(t)
-	n.files = fewFiles
+	n.MaxFiles = fewFiles
 	n.boot()
 	var open []*raw
 	refused := 0
@@ -139,7 +139,7 @@ func TestRunningOutOfDescriptorsPasses(t *testing.T) {
 		c.Close()
 	}
 	until(t, "the listener answers again", func() bool {
-		resp, err := n.client.Get(n.url + "/health")
+		resp, err := n.client.Get(n.URL + "/health")
 		if err != nil {
 			return false
 		}
@@ -153,7 +153,7 @@ func TestRunningOutOfDescriptorsPasses(t *testing.T) {
 func TestThousandsOfQueuesFitIntoFewDescriptors(t *testing.T) {
 	t.Parallel()
 	n := newNode(t, "QUEEN_SEAL_AGE_S=1", "QUEEN_CHECKPOINT_S=1")
-	n.files = fewFiles
+	n.MaxFiles = fewFiles
 	n.boot()
 	const queues = 5000
 	name := func(i int) string { return fmt.Sprintf("queue-%d", i) }

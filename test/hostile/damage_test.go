@@ -5,7 +5,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 )
 
@@ -28,8 +27,8 @@ func TestADamagedSegmentIsServedAroundAndSaidSo(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	n.push("q", "bad", "needle")
-	n.end(syscall.SIGTERM) // with a flush
-	segments, err := filepath.Glob(filepath.Join(n.data, "segments", "*.seg"))
+	n.Stop() // with a flush
+	segments, err := filepath.Glob(filepath.Join(n.Data, "segments", "*.seg"))
 	if err != nil || len(segments) != 1 {
 		t.Fatalf("segment files: %v, %v", segments, err)
 	}

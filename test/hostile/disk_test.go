@@ -19,15 +19,15 @@ func ramDisk(t *testing.T, n *node, size int64) {
 	if os.Geteuid() != 0 {
 		t.Skip("mounting a small file system needs root, so this is not tested")
 	}
-	if err := os.MkdirAll(n.data, 0o700); err != nil {
+	if err := os.MkdirAll(n.Data, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if out, err := exec.Command("mount", "-t", "tmpfs", "-o", fmt.Sprint("size=", size), "tmpfs", n.data).CombinedOutput(); err != nil {
+	if out, err := exec.Command("mount", "-t", "tmpfs", "-o", fmt.Sprint("size=", size), "tmpfs", n.Data).CombinedOutput(); err != nil {
 		t.Skipf("a small file system cannot be mounted here, so this is not tested: %v %s", err, out)
 	}
 	t.Cleanup(func() {
-		n.kill()
-		if out, err := exec.Command("umount", n.data).CombinedOutput(); err != nil {
+		n.Kill()
+		if out, err := exec.Command("umount", n.Data).CombinedOutput(); err != nil {
 			t.Errorf("umount: %v %s", err, out)
 		}
 	})
@@ -36,7 +36,7 @@ func ramDisk(t *testing.T, n *node, size int64) {
 // ballast fills a disk up to what is left of it.
 func ballast(t *testing.T, n *node, bytes int64) (remove func()) {
 	t.Helper()
-	path := filepath.Join(n.data, "ballast")
+	path := filepath.Join(n.Data, "ballast")
 	if err := os.WriteFile(path, make([]byte, bytes), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -72,9 +72,9 @@ func TestANearlyFullDiskRefusesWhatGrowsAndNothingElse(t *testing.T) {
 	n.push("other", "p", "1")
 	n.must(200, "POST", "/api/v1/configure", `{"queue":"letters","options":{"retryLimit":0}}`)
 	n.push("letters", "p", "letter")
-	n.kill()
-	env := n.env
-	n.env = append([]string{"QUEEN_DISK_HIGH_PCT=1", "QUEEN_DISK_LOW_PCT=1"}, env...)
+	n.Kill()
+	env := n.Env
+	n.Env = append([]string{"QUEEN_DISK_HIGH_PCT=1", "QUEEN_DISK_LOW_PCT=1"}, env...)
 	n.boot()
 	if !n.full() {
 		t.Skip("less than a percent of this disk is used, so this is not tested")
@@ -101,8 +101,8 @@ func TestANearlyFullDiskRefusesWhatGrowsAndNothingElse(t *testing.T) {
 	l := n.pop("letters", "")
 	n.must(200, "POST", "/api/v1/ack", fmt.Sprintf(`{"transactionId":"letter","partitionId":%s,"leaseId":%s,"status":"dlq"}`, quote(l.Messages[0].PartitionID), quote(l.LeaseID)))
 	n.must(200, "DELETE", "/api/v1/dlq?queue=letters", "")
-	n.kill()
-	n.env = env
+	n.Kill()
+	n.Env = env
 	n.boot()
 	n.push("q", "p", "refused") // it left no trace
 	if got := n.pop("q", "batch=10").txns(); fmt.Sprint(got) != "[4 5 refused]" {
@@ -116,7 +116,7 @@ func TestPushesGoOnWhenTheDiskHasRoomAgain(t *testing.T) {
 	t.Parallel()
 	n := newNode(t)
 	ramDisk(t, n, 96*mebi)
-	n.env = []string{"QUEEN_DISK_HIGH_PCT=70", "QUEEN_DISK_LOW_PCT=60"}
+	n.Env = []string{"QUEEN_DISK_HIGH_PCT=70", "QUEEN_DISK_LOW_PCT=60"}
 	n.boot()
 	remove := ballast(t, n, 48*mebi)
 	payload := `"` + strings.Repeat("x", 200<<10) + `"`
@@ -163,7 +163,7 @@ func TestADiskThatIsFullEndsTheProcessAndNothingAnsweredIsLost(t *testing.T) {
 	t.Parallel()
 	n := newNode(t)
 	ramDisk(t, n, 64*mebi)
-	n.env = []string{"QUEEN_DISK_HIGH_PCT=101", "QUEEN_DISK_LOW_PCT=101"}
+	n.Env = []string{"QUEEN_DISK_HIGH_PCT=101", "QUEEN_DISK_LOW_PCT=101"}
 	n.boot()
 	remove := ballast(t, n, 40*mebi)
 	var mu sync.Mutex
@@ -174,7 +174,7 @@ func TestADiskThatIsFullEndsTheProcessAndNothingAnsweredIsLost(t *testing.T) {
 			payload := `"` + strings.Repeat(fmt.Sprint(w), 100<<10) + `"`
 			for i := range 1000 {
 				txn := fmt.Sprint(w, "-", i)
-				resp, err := n.client.Post(n.url+"/api/v1/push", "", strings.NewReader(`{"items":[`+item("q", fmt.Sprint("p", w), txn, payload)+`]}`))
+				resp, err := n.client.Post(n.URL+"/api/v1/push", "", strings.NewReader(`{"items":[`+item("q", fmt.Sprint("p", w), txn, payload)+`]}`))
 				if err != nil {
 					return
 				}
@@ -191,7 +191,7 @@ func TestADiskThatIsFullEndsTheProcessAndNothingAnsweredIsLost(t *testing.T) {
 	if code := n.ended(patience); code != 5 {
 		t.Fatalf("exit code %d, want 5", code)
 	}
-	if !strings.Contains(n.logText(), "no space left on device") {
+	if !strings.Contains(n.Log(), "no space left on device") {
 		t.Error("the log does not say why")
 	}
 	remove()

@@ -19,7 +19,7 @@ func failSyncs(t *testing.T, n *node) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		n.kill()
+		n.Kill()
 		_ = cmd.Wait() // it ends with the process it traces
 	})
 	until(t, "every thread is traced", func() bool {
@@ -42,7 +42,7 @@ func TestASyncThatFailsEndsTheProcessAndNothingAnsweredIsLost(t *testing.T) {
 	n := start(t)
 	n.push("q", "p", "1", "2")
 	failSyncs(t, n)
-	resp, err := n.client.Post(n.url+"/api/v1/push", "", strings.NewReader(`{"items":[`+item("q", "p", "3", "1")+`]}`))
+	resp, err := n.client.Post(n.URL+"/api/v1/push", "", strings.NewReader(`{"items":[`+item("q", "p", "3", "1")+`]}`))
 	if err == nil {
 		resp.Body.Close()
 		if resp.StatusCode < 500 {
@@ -52,8 +52,8 @@ func TestASyncThatFailsEndsTheProcessAndNothingAnsweredIsLost(t *testing.T) {
 	if code := n.ended(patience); code != 5 {
 		t.Errorf("exit code %d, want 5", code)
 	}
-	if !strings.Contains(n.logText(), "input/output error") {
-		t.Errorf("the log does not say why:\n%s", n.logTail(10))
+	if !strings.Contains(n.Log(), "input/output error") {
+		t.Errorf("the log does not say why:\n%s", n.LogTail(10))
 	}
 	n.boot()
 	if got := n.drain("q"); got["1"] != 1 || got["2"] != 1 {
@@ -68,7 +68,7 @@ func TestASyncThatFailsAtTheStopEndsWithCode5(t *testing.T) {
 	failSyncs(t, n)
 	n.signal(syscall.SIGTERM)
 	if code := n.ended(patience); code != 5 {
-		t.Errorf("exit code %d, want 5\n%s", code, n.logTail(10))
+		t.Errorf("exit code %d, want 5\n%s", code, n.LogTail(10))
 	}
 	n.boot()
 	if got := n.drain("q"); len(got) != 2 {
@@ -79,7 +79,7 @@ func TestASyncThatFailsAtTheStopEndsWithCode5(t *testing.T) {
 func TestAFailingCheckpointShowsInHealthAndMetricsUntilItSucceeds(t *testing.T) {
 	t.Parallel()
 	n := start(t, "QUEEN_CHECKPOINT_MB=1")
-	dir := filepath.Join(n.data, "checkpoints")
+	dir := filepath.Join(n.Data, "checkpoints")
 	if err := os.Remove(dir); err != nil {
 		t.Fatal(err)
 	}

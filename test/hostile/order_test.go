@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-	"syscall"
 	"testing"
 )
 
@@ -27,13 +26,13 @@ type call struct {
 func traced(t *testing.T, env ...string) (*node, func() []call) {
 	t.Helper()
 	n := newNode(t, env...)
-	out := filepath.Join(n.dir, "trace")
-	n.wrap = []string{needStrace(t), "-f", "-y", "-qq", "-s", "2000", "-o", out, "-e",
+	out := filepath.Join(n.Dir, "trace")
+	n.Tracer = []string{needStrace(t), "-f", "-y", "-qq", "-s", "2000", "-o", out, "-e",
 		"trace=openat,mkdirat,rename,renameat,renameat2,write,pwrite64,writev,pwritev,sendto,fsync,fdatasync,sync_file_range"}
 	n.boot()
 	return n, func() []call {
 		t.Helper()
-		n.end(syscall.SIGTERM)
+		n.Stop()
 		text, err := os.ReadFile(out)
 		if err != nil {
 			t.Fatal(err)
@@ -84,7 +83,7 @@ func answers(all []call, status int) []call {
 func TestAnAnswerLeavesAfterTheSyncOfItsRecord(t *testing.T) {
 	t.Parallel()
 	n, read := traced(t)
-	wal := filepath.Join(n.data, "wal")
+	wal := filepath.Join(n.Data, "wal")
 	n.must(201, "POST", "/api/v1/push", `{"items":[`+item("q", "p", "needle-push", "1")+`,`+item("q", "p", "second", "1")+`]}`)
 	p := n.pop("q", "batch=2")
 	acked := func(i int) string {
@@ -176,8 +175,8 @@ func TestANewFileIsInItsDirectoryBeforeAnAnswerRestsOnIt(t *testing.T) {
 		n.must(201, "POST", "/api/v1/push", `{"items":[`+item("q", "p", fmt.Sprint(i), payload)+`]}`)
 	}
 	until(t, "segments and checkpoints were written", func() bool {
-		segments, _ := filepath.Glob(filepath.Join(n.data, "segments", "*.seg"))
-		checkpoints, _ := os.ReadDir(filepath.Join(n.data, "checkpoints"))
+		segments, _ := filepath.Glob(filepath.Join(n.Data, "segments", "*.seg")) //nolint:errcheck // the pattern is valid
+		checkpoints, _ := os.ReadDir(filepath.Join(n.Data, "checkpoints")) //nolint:errcheck // polled until the directory has entries
 		return len(segments) > 0 && len(checkpoints) > 0
 	})
 	n.must(201, "POST", "/api/v1/push", `{"items":[`+item("q", "p", "last", "1")+`]}`)
@@ -186,7 +185,7 @@ func TestANewFileIsInItsDirectoryBeforeAnAnswerRestsOnIt(t *testing.T) {
 	if len(created) != 9 {
 		t.Fatalf("%d answers 201 in the trace", len(created))
 	}
-	wal := filepath.Join(n.data, "wal")
+	wal := filepath.Join(n.Data, "wal")
 	opened := regexp.MustCompile(`"(` + regexp.QuoteMeta(wal) + `/[^"]+)", [^)]*O_CREAT`)
 	renamed := regexp.MustCompile(`"([^"]+)"[^"]*$`)
 	files, renamings := 0, 0

@@ -97,8 +97,8 @@ func TestTenTimesWhatTheDiskTakesIsRefusedAndTheRestIsServed(t *testing.T) {
 		t.Errorf("memory went from %d to %d MiB", half[0]/mebi, half[1]/mebi)
 	}
 	n.healthy()
-	n.kill()
-	n.wrap = nil
+	n.Kill()
+	n.Tracer = nil
 	n.boot()
 	got := n.drain("flood")
 	for txn := range f.accepted {

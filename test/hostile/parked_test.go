@@ -9,7 +9,6 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 )
@@ -60,8 +59,8 @@ func TestParkedPopsIdleAndAPushWakesOnlyItsOwn(t *testing.T) {
 			t.Errorf("pop %d on q%d was answered by a push to q7", i, i%queues)
 		}
 	}
-	n.end(syscall.SIGTERM)
-	if code := n.cmd.ProcessState.ExitCode(); code != 0 {
+	n.Stop()
+	if code := n.State().ExitCode(); code != 0 {
 		t.Errorf("exit code %d", code)
 	}
 }
@@ -100,7 +99,7 @@ func TestHangingUpWhileParkedNeverLosesAMessage(t *testing.T) {
 			defer func() { <-gate }()
 			ctx, cancel := context.WithTimeout(context.Background(), after)
 			defer cancel()
-			req, _ := http.NewRequestWithContext(ctx, "GET", n.url+"/api/v1/pop/queue/q?wait=true&timeout=30000&batch=3&partitions=2&leaseSeconds=2", nil)
+			req, _ := http.NewRequestWithContext(ctx, "GET", n.URL+"/api/v1/pop/queue/q?wait=true&timeout=30000&batch=3&partitions=2&leaseSeconds=2", nil) //nolint:errcheck // the URL is valid
 			resp, err := popper.Do(req)
 			if err != nil {
 				cancelled.Add(1)

@@ -12,11 +12,11 @@ import (
 func tree(t *testing.T, n *node) string {
 	t.Helper()
 	var names []string
-	err := filepath.WalkDir(filepath.Dir(n.dir), func(path string, d fs.DirEntry, err error) error {
+	err := filepath.WalkDir(filepath.Dir(n.Dir), func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
-		if path == n.data || path == filepath.Join(n.dir, "buffers") {
+		if path == n.Data || path == filepath.Join(n.Dir, "buffers") {
 			return fs.SkipDir
 		}
 		names = append(names, path)

@@ -15,14 +15,14 @@ func TestTheSecondProcessOnADirectoryEndsWithCode4(t *testing.T) {
 	n := start(t)
 	n.push("q", "p", "1")
 	second := newNode(t)
-	second.data = n.data
-	if err := second.spawn(); err != nil {
+	second.Data = n.Data
+	if err := second.Spawn(); err != nil {
 		t.Fatal(err)
 	}
 	if code := second.ended(patience); code != 4 {
 		t.Errorf("exit code %d, want 4", code)
 	}
-	if text := second.logText(); !strings.Contains(text, n.data) || !strings.Contains(text, "another process") {
+	if text := second.Log(); !strings.Contains(text, n.Data) || !strings.Contains(text, "another process") {
 		t.Errorf("its log does not say why:\n%s", text)
 	}
 	n.push("q", "p", "2")
@@ -48,7 +48,7 @@ func TestStoppingUnderLoadLosesNothingAnswered(t *testing.T) {
 		pushers.Go(func() {
 			for i := 0; ; i++ {
 				txn := fmt.Sprint(w, "-", i)
-				resp, err := n.client.Post(n.url+"/api/v1/push", "", strings.NewReader(`{"items":[`+item("q", fmt.Sprint("p", w), txn, "1")+`]}`))
+				resp, err := n.client.Post(n.URL+"/api/v1/push", "", strings.NewReader(`{"items":[`+item("q", fmt.Sprint("p", w), txn, "1")+`]}`))
 				if err != nil {
 					return
 				}

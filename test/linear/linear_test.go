@@ -105,8 +105,8 @@ func (r *round) sleep(stop *atomic.Bool, d time.Duration, end time.Time) {
 		until = end
 	}
 	for time.Now().Before(until) && !stop.Load() {
-		if r.node.gone() {
-			r.t.Errorf("the broker ended by itself: %v", r.node.cmd.ProcessState)
+		if !r.node.Running() {
+			r.t.Errorf("the broker ended by itself: %v", r.node.State())
 			stop.Store(true)
 		}
 		time.Sleep(5 * time.Millisecond)
@@ -126,7 +126,7 @@ func (r *round) restart() {
 	r.node.end(sig)
 	r.deaths = append(r.deaths, time.Now())
 	if r.rng.IntN(4) == 0 {
-		if _, err := r.node.spawn(); err != nil {
+		if err := r.node.Spawn(); err != nil {
 			r.t.Error(err)
 			return
 		}

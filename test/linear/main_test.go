@@ -1,39 +1,16 @@
 package linear
 
 import (
-	"flag"
-	"fmt"
 	"math/rand/v2"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"strconv"
 	"testing"
 	"time"
+
+	"queend/test/harness"
 )
 
-// binary is the broker built for this run.
-var binary string
-
-func TestMain(m *testing.M) { os.Exit(testMain(m)) }
-
-func testMain(m *testing.M) int {
-	flag.Parse()
-	tmp, err := os.MkdirTemp("", "queend-linear-")
-	if err != nil {
-		fmt.Fprintln(os.Stderr, "linear:", err)
-		return 1
-	}
-	defer os.RemoveAll(tmp)
-	binary = filepath.Join(tmp, "queend")
-	build := exec.Command("go", "build", "-o", binary, "./cmd/queend")
-	build.Dir = "../.."
-	if out, err := build.CombinedOutput(); err != nil {
-		fmt.Fprintf(os.Stderr, "linear: building cmd/queend: %v\n%s", err, out)
-		return 1
-	}
-	return m.Run()
-}
+func TestMain(m *testing.M) { os.Exit(harness.Run(0, m.Run)) }
 
 // duration is what the environment says under name, else usual.
 func duration(t *testing.T, name string, usual time.Duration) time.Duration {

@@ -42,9 +42,13 @@ func (w *worker) must(t *testing.T, o op) *op {
 // freeze stops the process and returns when none of its threads runs any more.
 func (n *node) freeze() {
 	n.t.Helper()
+	pid, err := n.PID()
+	if err != nil {
+		n.t.Fatal(err)
+	}
 	n.signal(syscall.SIGSTOP)
 	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(time.Millisecond) {
-		stats, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", n.cmd.Process.Pid))
+		stats, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid))
 		if err != nil || len(stats) == 0 {
 			n.t.Fatalf("no threads: %v", err)
 		}
