@@ -1,27 +1,39 @@
-# make run and make test are all a newcomer needs.
+# To get started, use `make run` and `make test`. `make help` lists all targets.
 
 GO       ?= go
-FUZZTIME ?= 10m
-RELEASED ?= 9fb4cdf
 GOLANGCI ?= $(GO) run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
 
-# What a build is called, and the flags that make it the same everywhere.
+# Only the race detector needs a C compiler. Turning cgo off everywhere else also lets all
+# other targets share their entries in the build cache.
+export CGO_ENABLED = 0
+RACE = CGO_ENABLED=1
+
+# The version that a build reports, and the flags that make the build reproducible.
 VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 RELEASE  = -trimpath -buildvcs=false -ldflags='-s -w -X main.version=$(VERSION)'
 BIN     ?= bin
 DIST    ?= dist
 
-# The packages whose tests run programs, and are slow to answer beside each other.
-PROGRAMS = /(cmd/queend|conformance|crash|docs|hostile|linear|packaging)$$
+# The commit whose exported Go API must keep working.
+RELEASED ?= 9fb4cdf
 
-# The packages whose tests have one goroutine for each broker: the race detector would
-# find nothing, and take three times as long.
-SINGLE = /fuzz$$
+# The Go modules that contain code.
+MODULES = . bench test/compat
 
-# The tests of hostile that take an amount of something.
+# Suites that start the broker use one of these two builds (see test/harness).
+PLAIN_BROKER = QUEEND_BINARY="$(CURDIR)/bin/test/queend"
+RACE_BROKER  = QUEEND_BINARY="$(CURDIR)/bin/test/queend-race" $(RACE)
+
+GOTEST = $(GO) test -count=1 -timeout 20m
+
+# The packages with unit tests: all except the suites, which the targets below name.
+PACKAGES = $$($(GO) list ./... | grep -Ev '^queend/(docs|fuzz|packaging|test/(conformance|hostile|linear))$$')
+
+# The tests of test/hostile whose load grows to full size with QUEEND_FAULTS=1.
 FAULTS = ^Test(EmptyPops|OneUnread|IdleQueues|ManyBusy|IdlePartitions|RetentionOfAHot|ABrokerThatStarts|AConsumerAmong|TenTimes)
 
-# How long linear, stress and the load of crash run, and from which seed; empty is one from the clock.
+# Durations and random seeds of the long runs. An empty seed is taken from the clock.
+FUZZTIME    ?= 10m
 LINEAR_TIME ?= 10m
 LINEAR_SEED ?=
 STRESS_TIME ?= 10m
@@ -29,104 +41,126 @@ STRESS_SEED ?=
 CRASH_TIME  ?= 5m
 CRASH_SEED  ?=
 
-.PHONY: api-check help build release run test lint fuzz conformance faults linear stress deps crash crash-short bench-tool bench-real crash-real bench-ratio bench-bounds clean deps-bench bench bench-quick bench-soak bench-page
+.PHONY: help build release run clean test test-all test-race test-broker test-broker-race lint api-check
+.PHONY: fuzz conformance faults crash crash-short linear stress deps deps-bench
+.PHONY: bench-tool bench bench-quick bench-soak bench-page bench-real crash-real bench-ratio bench-bounds
+
+# Many tests and all benchmarks measure time, so make -j must not run two targets at once.
+.NOTPARALLEL:
 
 help: ## list the targets
 	@grep -E '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
 
 build: ## build bin/queend
-	CGO_ENABLED=0 $(GO) build $(RELEASE) -o $(BIN)/queend ./cmd/queend
+	$(GO) build $(RELEASE) -o $(BIN)/queend ./cmd/queend
 
-release: ## build dist: a static binary, an archive and an SBOM for amd64 and arm64, checksums
+release: ## build static binaries, archives, SBOMs and checksums for amd64 and arm64 in dist
 	GO="$(GO)" ./packaging/release "$(DIST)" "$(VERSION)" "$(RELEASE)"
 
-run: build ## build and start the broker on ./queen-data
+run: build ## build the broker and start it with its data in ./queen-data
 	./bin/queend
 
-test: deps ## run the whole test suite, that of the broker under the race detector
-	$(GO) test -race -count=1 -timeout 30m $$($(GO) list ./... | grep -Ev '$(PROGRAMS)|$(SINGLE)')
-	$(GO) test -count=1 -timeout 30m $$($(GO) list ./... | grep -E '$(SINGLE)')
-	$(GO) test -race -p 1 -count=1 -timeout 30m $$($(GO) list ./... | grep -E '$(PROGRAMS)')
-	$(GO) test -C test/compat -count=1 ./...
-	cd bench && $(GO) test -p 1 -count=1 -timeout 30m ./... # its peers take minutes to build with -race
+test: test-broker ## run the package tests, the conformance suite and the examples in the docs; needs only Go
+	$(PLAIN_BROKER) $(GOTEST) $(PACKAGES) ./fuzz
+	$(PLAIN_BROKER) $(GOTEST) ./test/conformance ./docs
 
-api-check: ## check that the exported Go API is compatible with that of RELEASED
+# test/hostile asserts limits on the broker's memory, CPU time and latency, so it runs alone
+# and without the race detector. The peers of bench take minutes to compile with -race.
+test-all: deps test-race test-broker ## run all that make test leaves out: race detector, hostile, linear, packaging, bench
+	$(PLAIN_BROKER) $(GOTEST) ./test/hostile
+	$(GOTEST) ./packaging
+	cd test/compat && $(GOTEST) ./...
+	cd bench && $(PLAIN_BROKER) $(GOTEST) -p 1 ./...
+
+# Package fuzz is left out: it drives each broker from one goroutine, so the race detector
+# would triple its time and find nothing. The suites on the second line use real timeouts and
+# would slow each other down, so they run one at a time.
+test-race: test-broker-race ## run the package tests, conformance, linear and docs with the race detector, also in the broker
+	$(RACE_BROKER) $(GOTEST) -race $(PACKAGES)
+	$(RACE_BROKER) $(GOTEST) -race -p 1 ./test/conformance ./test/linear ./docs
+
+test-broker:
+	$(GO) build -o bin/test/queend ./cmd/queend
+
+test-broker-race:
+	$(RACE) $(GO) build -race -o bin/test/queend-race ./cmd/queend
+
+# golangci-lint applies new-from-rev to all linters of a run, so it runs twice.
+lint: api-check ## run api-check and golangci-lint (errcheck only on lines changed since the first release)
+	set -e; for module in $(MODULES); do ( cd $$module; \
+	  $(GOLANGCI) run --new-from-rev= --disable errcheck,nolintlint ./...; \
+	  $(GOLANGCI) run --enable-only errcheck,nolintlint ./... ); done
+
+api-check: ## check that the exported Go API is compatible with that of the commit RELEASED
 	$(GO) run -C test/compat . $(RELEASED)
 
-lint: api-check ## gofmt, go vet, staticcheck, and errcheck on what is new since the first release
-	@test -z "$$(gofmt -l .)" || { echo "gofmt would change:"; gofmt -l .; exit 1; }
-	$(GO) vet ./...
-	$(GO) tool staticcheck ./...
-	$(GOLANGCI) run ./...
-	cd bench && $(GO) vet ./... && $(GO) tool staticcheck ./... && $(GOLANGCI) run ./...
+fuzz: ## run every fuzz target for FUZZTIME (a duration, or a number of runs such as 1000x)
+	@set -e; for file in $$(grep -rl --include='*_test.go' '^func Fuzz' . | sort); do \
+	  for target in $$(sed -n 's/^func \(Fuzz[A-Za-z0-9_]*\)(.*/\1/p' $$file); do \
+	    echo "== $$file $$target"; \
+	    $(GO) test -C $$(dirname $$file) -run '^$$' -fuzz "^$$target$$" -fuzztime $(FUZZTIME) -parallel 2; \
+	  done; done
 
-fuzz: ## run every fuzz target for FUZZTIME each (a duration, or a number of runs: 1000x)
-	@set -e; for module in . bench; do for pkg in $$($(GO) -C $$module list ./...); do \
-	  for target in $$($(GO) -C $$module test -list '^Fuzz' $$pkg | grep '^Fuzz' || true); do \
-	    echo "== $$pkg $$target"; \
-	    $(GO) -C $$module test -run '^$$' -fuzz "^$$target$$" -fuzztime $(FUZZTIME) -parallel 2 $$pkg; \
-	  done; done; done
+conformance: test-broker ## run the black-box suite and print the result of each rule
+	$(PLAIN_BROKER) $(GOTEST) -v ./test/conformance
 
-conformance: ## run the black-box suite and print rule by rule what passes
-	$(GO) test -count=1 -timeout 10m -v ./test/conformance
+faults: deps test-broker ## run the load tests of known faults at full size: 10 million messages, 100,000 partitions (30 minutes)
+	QUEEND_FAULTS=1 $(PLAIN_BROKER) $(GOTEST) -timeout 2h -parallel 1 -v -run '$(FAULTS)' ./test/hostile
 
-faults: deps ## do the amounts of the table of faults in full: 10 million messages, 100,000 partitions (half an hour)
-	QUEEND_FAULTS=1 $(GO) test -count=1 -timeout 2h -parallel 1 -v -run '$(FAULTS)' ./test/hostile
+crash: ## simulate a power cut after every disk operation, then under load for CRASH_TIME (needs root and /dev/fuse)
+	QUEEND_CRASH=1 CRASH_TIME=$(CRASH_TIME) CRASH_SEED=$(CRASH_SEED) $(GOTEST) -timeout 0 -v ./test/crash
 
-crash: ## cut the power behind every step of a broker, then under load for CRASH_TIME (root and /dev/fuse)
-	QUEEND_CRASH=1 CRASH_TIME=$(CRASH_TIME) CRASH_SEED=$(CRASH_SEED) $(GO) test -count=1 -timeout 0 -v ./test/crash
+crash-short: ## like crash, for a sample of the operations (about a minute)
+	QUEEND_CRASH=1 CRASH_TIME=15s CRASH_SEED=$(CRASH_SEED) $(GOTEST) -short -v ./test/crash
 
-crash-short: ## the same behind some steps, in about a minute
-	QUEEND_CRASH=1 CRASH_TIME=15s CRASH_SEED=$(CRASH_SEED) $(GO) test -short -count=1 -timeout 15m -v ./test/crash
+linear: test-broker ## check that histories of concurrent clients are linearizable, for LINEAR_TIME
+	LINEAR_TIME=$(LINEAR_TIME) LINEAR_SEED=$(LINEAR_SEED) $(PLAIN_BROKER) $(GOTEST) -timeout 0 -run '^TestLinear$$' -v ./test/linear
 
-linear: ## look for an order that explains concurrent histories, for LINEAR_TIME
-	LINEAR_TIME=$(LINEAR_TIME) LINEAR_SEED=$(LINEAR_SEED) $(GO) test -count=1 -timeout 0 -run '^TestLinear$$' -v ./test/linear
+stress: ## run all kinds of requests concurrently with the race detector, for STRESS_TIME
+	STRESS_TIME=$(STRESS_TIME) STRESS_SEED=$(STRESS_SEED) $(RACE) $(GOTEST) -race -timeout 0 -run '^TestStress$$' -v ./test/linear
 
-stress: ## run everything at once under the race detector, for STRESS_TIME
-	STRESS_TIME=$(STRESS_TIME) STRESS_SEED=$(STRESS_SEED) $(GO) test -race -count=1 -timeout 0 -run '^TestStress$$' -v ./test/linear
-
-deps: ## install the real records that tests push, strace and promtool
+deps: ## install iso-codes (test records), strace and promtool from Debian if they are missing (needs root)
 	@test -d /usr/share/iso-codes/json || { apt-get update -qq && apt-get install -y -qq iso-codes; } || \
 	  echo "iso-codes is missing: the tests that push its records are skipped"
 	@command -v strace >/dev/null || { apt-get update -qq && apt-get install -y -qq strace; } || \
-	  echo "strace is missing: the tests that read system calls are skipped"
+	  echo "strace is missing: the tests that trace system calls are skipped"
 	@command -v promtool >/dev/null || { cd $$(mktemp -d) && apt-get update -qq && apt-get download -qq -o APT::Sandbox::User=root prometheus && \
 	  dpkg-deb -x prometheus_*.deb . && install usr/bin/promtool /usr/local/bin/ && rm -rf "$$PWD"; } || \
-	  echo "promtool is missing: the test that has it check the alerts is skipped"
+	  echo "promtool is missing: the test of the alert rules is skipped"
 
-bench-tool: ## build bin/bench, a module of its own
-	CGO_ENABLED=0 $(GO) build -C bench -trimpath -o ../bin/bench .
-
-deps-bench: ## install the peers that bench compares with
+deps-bench: ## install Redis and PostgreSQL, which bench compares queend with (needs root)
 	@command -v redis-server >/dev/null && ls /usr/lib/postgresql/*/bin/postgres >/dev/null 2>&1 || \
 	  { apt-get update -qq && apt-get install -y -qq --no-install-recommends redis-server postgresql; } || \
-	  echo "redis-server or postgresql is missing: the report says so"
+	  echo "redis-server or postgresql is missing: the report will list it as not measured"
 
-bench: deps-bench build bench-tool ## measure every row of docs/benchmarks.md but the soak, in bench-report
+bench-tool: ## build bin/bench, the benchmark program
+	$(GO) build -C bench -trimpath -o ../bin/bench .
+
+bench: deps-bench build bench-tool ## run every benchmark of docs/benchmarks.md except the soak test; results go to bench-report
 	./bin/bench run -out bench-report -limit 1h
 
-bench-quick: deps-bench build bench-tool ## the same with small loads: does it work
+bench-quick: deps-bench build bench-tool ## run the benchmarks with small loads, only to check that they work
 	./bin/bench run -quick -out bench-report
 
-bench-soak: build bench-tool ## half an hour at 60 % of the ceiling, in bench-report/soak
+bench-soak: build bench-tool ## run for 30 minutes at 60 % of the maximum rate; results go to bench-report/soak
 	./bin/bench run -rows 13 -out bench-report/soak -limit 1h
 
 comma := ,
-bench-page: bench-tool ## write what bench and bench-soak have measured into docs/benchmarks.md
+bench-page: bench-tool ## write the results of bench and bench-soak into docs/benchmarks.md
 	./bin/bench report -in bench-report/results.jsonl$(addprefix $(comma),$(wildcard bench-report/soak/results.jsonl)) \
 	  -page docs/benchmarks.md -plots docs/benchmarks
 
 bench-real: deps build bench-tool ## push, consume, dead-letter and replay 13,000 real records
 	./bin/bench real
 
-crash-real: deps build bench-tool ## the same with kill -9 at random moments
+crash-real: deps build bench-tool ## like bench-real, with kill -9 at random moments
 	./bin/bench crash -kills 200
 
-bench-ratio: build bench-tool ## compare pushes with what this machine can do
+bench-ratio: build bench-tool ## compare the push rate with the limits of this machine
 	./bin/bench ratio
 
-bench-bounds: ## measure the memory and the delay that each route causes on a large state (docs/limits.md)
-	$(GO) test -run '^$$' -bench '^BenchmarkBounds$$' -benchtime 1x -timeout 1h ./test/hostile
+bench-bounds: test-broker ## measure the memory and the delay that each route causes on a large state (docs/limits.md)
+	$(PLAIN_BROKER) $(GO) test -run '^$$' -bench '^BenchmarkBounds$$' -benchtime 1x -timeout 1h ./test/hostile
 
-clean: ## remove what was built
+clean: ## remove build output and benchmark results
 	rm -rf bin bench-report dist
