@@ -11,6 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/urfave/cli/v3"
+
 	"queend/backup"
 	"queend/broker"
 	"queend/internal/config"
@@ -41,42 +43,44 @@ func (s *backupSink) Add(name string, size int64, r io.Reader) error {
 	return s.w.Add(name, size, r)
 }
 
-// makeBackup writes a backup of a stopped directory or of a running broker.
-func makeBackup(args []string, c *console) int {
-	f := newFlags(c, "backup", "DIR|URL OUT", "Writes a backup to the new file OUT, of a data directory that is not in use or of\n"+
-		"the running broker at a URL. A directory is read and must be whole before. It\n"+
-		"says of which record and time the backup is. When that of a running broker breaks\n"+
-		"off, what came is kept in OUT.part, and the same command goes on from it. Exit\n"+
-		"code 3: there is damage, no backup was made; 4: the directory is in use.")
-	token := f.String("token", "", "the token to send to the broker; QUEEND_TOKEN or QUEEND_TOKEN_FILE when not given")
-	asJSON := f.Bool("json", false, "print one JSON object")
-	if code, ok := f.parse(args, 2, 2); !ok {
-		return code
-	}
-	s := &backupSink{progress: c.progress()}
-	var err error
-	if strings.Contains(f.Arg(0), "://") {
-		if *token, err = c.token(*token); err != nil {
-			return f.misused(err)
+func backupCommand(c *console) *cli.Command {
+	cmd := c.newCommand("backup", "DIR|URL OUT", "write a verified backup of a data directory or a running broker",
+		`Writes a backup to the new file OUT, and prints the number and time of the last
+log record in it. The source is a data directory that is not in use, which is
+verified first, or the URL of a running broker. If a download is interrupted,
+the segment files received are kept in OUT.part and the same command resumes it.
+Exits with 3 and makes no backup if there is damage, and with 4 if the directory
+is in use.`)
+	var token string
+	var asJSON bool
+	cmd.stringFlag(&token, "token", tokenUsage)
+	cmd.boolFlag(&asJSON, "json", "print one JSON object")
+	return cmd.action(2, 2, func() int {
+		s := &backupSink{progress: c.progress()}
+		var err error
+		if strings.Contains(cmd.arg(0), "://") {
+			if token, err = c.token(token); err != nil {
+				return cmd.misused(err)
+			}
+			err = s.broker(c, config.CleanValue(cmd.arg(0)), cmd.arg(1), token)
+		} else {
+			err = writeNew(cmd.arg(1), func(out io.Writer) error { return s.directory(c, cmd.arg(0), out) }, nil)
 		}
-		err = s.broker(c, config.CleanValue(f.Arg(0)), f.Arg(1), *token)
-	} else {
-		err = writeNew(f.Arg(1), func(out io.Writer) error { return s.directory(c, f.Arg(0), out) }, nil)
-	}
-	s.progress.end()
-	if err != nil {
-		return c.fail("backup", err)
-	}
-	if *asJSON {
-		printJSON(c.stdout, map[string]any{"files": s.files, "kept": s.kept, "bytes": s.bytes, "point": s.point})
+		s.progress.end()
+		if err != nil {
+			return c.fail("backup", err)
+		}
+		if asJSON {
+			printJSON(c.stdout, map[string]any{"files": s.files, "kept": s.kept, "bytes": s.bytes, "point": s.point})
+			return exit.OK
+		}
+		again := ""
+		if s.kept > 0 {
+			again = fmt.Sprintf(", %d of them fetched before", s.kept)
+		}
+		fmt.Fprintf(c.stdout, "%d files%s, %d bytes, %s\n", s.files, again, s.bytes, pointText(s.point))
 		return exit.OK
-	}
-	again := ""
-	if s.kept > 0 {
-		again = fmt.Sprintf(", %d of them fetched before", s.kept)
-	}
-	fmt.Fprintf(c.stdout, "%d files%s, %d bytes, %s\n", s.files, again, s.bytes, pointText(s.point))
-	return exit.OK
+	})
 }
 
 // directory backs up a stopped directory.
@@ -156,104 +160,4 @@ func syncDir(path string) error {
 		return err
 	}
 	return errors.Join(d.Sync(), d.Close())
-}
-
-// restore makes a data directory of a backup.
-func restore(args []string, c *console) int {
-	f := newFlags(c, "restore", "BACKUP DIR", "Restores a backup into DIR, which is new or empty, like a mounted volume. The data\n"+
-		"appears only when every checksum was right and the directory is whole. Exit code\n"+
-		"3: the backup is damaged. Do not run the old broker and a restored one at once.")
-	asJSON := f.Bool("json", false, "print one JSON object")
-	check := f.Bool("check", false, "read the backup and check it, make nothing; without DIR")
-	if code, ok := f.parse(args, 1, 2); !ok {
-		return code
-	}
-	if *check != (f.NArg() == 1) || !*check && f.Arg(1) == "" {
-		fmt.Fprintln(c.stderr, "queend restore: a directory is needed, or -check without one")
-		return exit.Usage
-	}
-	p, files, err := restoreFile(f.Arg(0), f.Arg(1), c)
-	if errors.Is(err, backup.ErrDamaged) {
-		f.note("%v", err)
-		return exit.Damaged
-	}
-	if err != nil {
-		return c.fail("restore", err)
-	}
-	if *asJSON {
-		printJSON(c.stdout, map[string]any{"files": files, "point": p})
-		return exit.OK
-	}
-	fmt.Fprintf(c.stdout, "%d files, %s\n", files, pointText(p))
-	return exit.OK
-}
-
-// restoreFile reads a backup into dir, or only reads it when dir is empty.
-func restoreFile(path, dir string, c *console) (p backup.Point, files int, err error) {
-	in, err := os.Open(path)
-	if err != nil {
-		return p, 0, err
-	}
-	defer in.Close()
-	var target *restoreTarget
-	if dir != "" {
-		if target, err = newRestoreTarget(dir); err != nil {
-			return p, 0, err
-		}
-		defer func() { err = errors.Join(err, target.close()) }()
-	}
-	shown := c.progress()
-	p, err = backup.Read(bufio.NewReaderSize(in, 1<<20), func(name string, size int64, r io.Reader) error {
-		files++
-		shown.say("%d files: %s", files, name)
-		if dir == "" {
-			_, err := io.Copy(io.Discard, r)
-			return err
-		}
-		return restoreOne(filepath.Join(target.staging, filepath.FromSlash(name)), r)
-	})
-	shown.end()
-	if err != nil || dir == "" {
-		return p, files, err
-	}
-	return p, files, putInPlace(target, c)
-}
-
-// restoreOne writes one file, synced.
-func restoreOne(path string, r io.Reader) error {
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return err
-	}
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = io.Copy(f, r)
-	return errors.Join(err, f.Sync(), f.Close())
-}
-
-// putInPlace publishes the staged directory when it is whole.
-func putInPlace(target *restoreTarget, c *console) error {
-	temp, damaged := target.staging, false
-	if err := broker.Verify(temp, func(d broker.Damage) {
-		if !d.Moot {
-			damaged = true
-			printDamage(c.stderr, d)
-		}
-	}); err != nil {
-		return err
-	}
-	if damaged {
-		return fmt.Errorf("%w: what is in it is not whole", backup.ErrDamaged)
-	}
-	err := filepath.WalkDir(temp, func(path string, e fs.DirEntry, err error) error {
-		if err != nil || !e.IsDir() {
-			return err
-		}
-		return syncDir(path)
-	})
-	if err != nil {
-		return err
-	}
-	return target.publish()
 }

@@ -1,144 +1,112 @@
+// Package cli is the command line of queend. It starts the broker, inspects and
+// repairs data directories, and acts as an HTTP client of a running broker.
+//
+// The commands, their help, shell completion and the manual page are built on
+// github.com/urfave/cli. Scripts depend on the flag syntax, the standard output and
+// the exit code of every command, so those must not change: normalize keeps the
+// flag syntax where the library differs. Results go to the standard output and
+// explanations to the standard error, with control characters in user data escaped.
 package cli
 
 import (
+	"cmp"
+	"context"
 	"errors"
-	"flag"
-	"fmt"
 	"io"
+	"os"
 
-	"queend/internal/build"
+	"github.com/urfave/cli/v3"
+
 	"queend/internal/config"
 	"queend/internal/exit"
-	"queend/internal/server"
 )
 
-// Run is main with everything passed in; it returns the exit code.
-func Run(args []string, environ []string, stdout, stderr io.Writer) int {
-	c := &console{environ: environ, stdout: stdout, stderr: stderr}
-	return c.dispatch(args)
+// Run executes a command line, given without the program name, and returns the
+// exit code. environ has the form of os.Environ.
+func Run(args, environ []string, stdout, stderr io.Writer) int {
+	c := &console{environ: environ, stdin: os.Stdin, stdout: stdout, stderr: stderr}
+	return c.run(args)
 }
 
-// dispatch runs the command that the first argument names, or else the broker.
-func (c *console) dispatch(args []string) int {
-	for _, cmd := range commands() {
-		if len(args) > 0 && cmd.name == args[0] {
-			return c.execute(cmd, args[1:])
+// console holds the environment and the standard streams of one invocation.
+// Commands use it instead of package os, so that tests can run them in process.
+type console struct {
+	environ        []string
+	stdin          io.Reader
+	stdout, stderr io.Writer
+
+	args []string // the command line as it was given
+	code int      // the exit code, set by the command that ran
+}
+
+// commands returns the command tree, in the order of the help.
+func (c *console) commands() *cli.Command {
+	root := c.newCommand("queend", "", "a partitioned message broker in one binary", serveDescription)
+	var showVersion bool
+	serve := serveFlags(root)
+	root.boolFlag(&showVersion, "version", "print the version and exit")
+	root.action(0, 0, func() int {
+		if showVersion {
+			return c.printVersion()
 		}
-	}
-	return c.execute(command{run: runBroker}, args)
-}
-
-// runBroker is queend without a command.
-func runBroker(args []string, terminal *console) int {
-	environ, stdout, stderr := terminal.environ, terminal.stdout, terminal.stderr
-	var o serveOptions
-	flags := o.flags()
-	flags.SetOutput(io.Discard) // the error is printed below, with control characters escaped
-	flags.Usage = func() { usage(stdout) }
-	switch err := flags.Parse(args); {
-	case errors.Is(err, flag.ErrHelp):
-		return exit.OK
-	case err != nil:
-		terminal.say("queend", "%v", err)
-		return exit.Usage
-	case flags.NArg() > 0:
-		fmt.Fprintf(stderr, "queend: unknown argument %q; see queend -help\n", flags.Arg(0))
-		return exit.Usage
-	case o.version:
-		fmt.Fprintln(stdout, "queend", build.Describe())
-		return exit.OK
-	}
-	c, err := config.Load(environ, o.data)
-	if err != nil {
-		fmt.Fprintf(stderr, "queend: %v\n", err)
-		return exit.Usage
-	}
-	stop, err := server.StartProfile(o.profile, c.Broker.Dir)
-	if err != nil {
-		fmt.Fprintf(stderr, "queend: -profile: %v\n", err)
-		return exit.Usage
-	}
-	defer stop()
-	return server.Run(c, stderr)
-}
-
-// serveOptions are the flags of queend without a command.
-type serveOptions struct {
-	version       bool
-	data, profile string
-}
-
-// flags binds them; the usage is what -help and the manual print.
-func (o *serveOptions) flags() *flag.FlagSet {
-	f := flag.NewFlagSet("queend", flag.ContinueOnError)
-	f.BoolVar(&o.version, "version", false, "print the version and exit")
-	f.StringVar(&o.data, "data", "", "`DIR` is the data directory; wins over QUEEN_DATA_DIR")
-	f.StringVar(&o.profile, "profile", "", "write a profile of this run; `MODE` is cpu, mem, mutex, block or trace")
-	return f
-}
-
-// commands lists them in the order -help prints them.
-func commands() []command {
-	return []command{
-		{"verify", "report every damage in a data directory, change nothing", verify},
-		{"repair", "say how a damaged directory can start again; -write does it", repair},
-		{"dump", "print one file of a data directory", dump},
-		{"backup", "write a verified backup of a data directory", makeBackup},
-		{"restore", "make a data directory of a backup", restore},
-		{"queues", "list queues or partitions", queues},
-		{"groups", "list consumer groups and their lag", groups},
-		{"dlq", "list, replay or purge dead letters", dlq},
-		{"peek", "show messages without claiming them", peek},
-		{"push", "push messages", push},
-		{"pop", "claim messages", pop},
-		{"tail", "follow the messages of a queue", tail},
-		{"top", "watch the busiest queues", top},
-		{"health", "ask a broker whether it is healthy", health},
-		{"export", "print queues with their messages as JSON lines", export},
-		{"import", "push the lines of an export", importLines},
-		{"config", "print every setting and where it is from", showConfig},
-		{"completion", "print completion for bash or zsh", completion},
-		{"man", "print the manual page", manual},
-	}
-}
-
-func usage(w io.Writer) {
-	fmt.Fprint(w, `queend: a partitioned message broker in one binary, with nothing beside it.
-
-Usage:
-  queend [-data DIR]     serve the HTTP API on PORT (6632)
-  queend -version
-  queend COMMAND -help
-
-Commands:
-`)
-	for _, c := range commands() {
-		fmt.Fprintf(w, "  %-14s %s\n", c.name, c.about)
-	}
-	fmt.Fprint(w, `
-First steps, with the broker running:
-  curl -X POST localhost:6632/api/v1/push -d '{"items":[{"queue":"jobs","payload":{"n":1}}]}'
-  curl 'localhost:6632/api/v1/pop/queue/jobs?batch=1'
-
-Flags:
-`)
-	new(serveOptions).flags().VisitAll(func(f *flag.Flag) {
-		arg, about := flag.UnquoteUsage(f)
-		fmt.Fprintf(w, "  %-14s %s\n", "-"+f.Name+" "+arg, about)
+		return serve()
 	})
-	fmt.Fprintf(w, "  %-14s %s\n", "-help", "print this text")
-	fmt.Fprint(w, `
-Environment (name, default, effect):
-`)
-	for _, s := range config.Settings() {
-		def := s.Default
-		if def == "" {
-			def = "-"
+	root.spec.Commands = []*cli.Command{
+		serveCommand(c), verifyCommand(c), repairCommand(c), dumpCommand(c), backupCommand(c), restoreCommand(c),
+		queuesCommand(c), groupsCommand(c), dlqCommand(c), peekCommand(c), pushCommand(c), popCommand(c),
+		tailCommand(c), topCommand(c), healthCommand(c), exportCommand(c), importCommand(c), configCommand(c),
+		completionCommand(c, root.spec), manCommand(c), versionCommand(c), helpCommand(c),
+	}
+	root.spec.Writer, root.spec.ErrWriter = c.stdout, c.stderr
+	root.spec.UsageText = "queend [-data DIR] [-profile MODE]\nqueend COMMAND [flags] [arguments]"
+	root.spec.Metadata = map[string]any{"Settings": config.Settings(), "ExitCodes": exit.Codes}
+	// The library would add its help command at every level, where it would hide a
+	// queue or a file named "help" or "h".
+	root.spec.HideHelpCommand = true
+	// By default the library ends the process on an error.
+	root.spec.ExitErrHandler = func(context.Context, *cli.Command, error) {}
+	return root.spec
+}
+
+// run executes a command line. A command that succeeded still fails if its output
+// could not be written, for example to a full disk.
+func (c *console) run(args []string) int {
+	c.args, c.stdout = args, &checkedWriter{w: c.stdout}
+	root := c.commands()
+	cmd, rest := findCommand(root, args)
+	name := root.Name
+	if cmd != root {
+		name += " " + args[0]
+	}
+	path := append([]string{root.Name}, args[:len(args)-len(rest)]...)
+	var err error
+	if len(rest) == 0 || rest[len(rest)-1] != completionRequest {
+		rest, err = normalize(cmd, rest)
+	}
+	if err == nil {
+		err = root.Run(context.Background(), append(path, rest...))
+	}
+	if err != nil {
+		c.code = exit.Usage
+		c.say(name, "%v", err)
+		if cmd != root {
+			c.printUsage(cmd)
+		} else if !errors.Is(err, errUnknownArgument) {
+			cli.HelpPrinter(c.stdout, rootHelp, root)
 		}
-		fmt.Fprintf(w, "  %-30s %-14s %s\n", s.Name, def, s.Effect)
 	}
-	fmt.Fprint(w, "\nExit codes:\n")
-	for _, e := range exit.Codes {
-		fmt.Fprintf(w, "  %d  %s\n", e.Code, e.Meaning)
+	if err := c.outputErr(); err != nil {
+		c.say(name, "the output is incomplete: %v", err)
+		return cmp.Or(c.code, exit.Failure)
 	}
+	return c.code
+}
+
+// findCommand follows the leading words of args down the command tree. It returns
+// the command that they name and the remaining words.
+func findCommand(cmd *cli.Command, args []string) (*cli.Command, []string) {
+	for len(args) > 0 && cmd.Command(args[0]) != nil {
+		cmd, args = cmd.Command(args[0]), args[1:]
+	}
+	return cmd, args
 }

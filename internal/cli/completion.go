@@ -1,71 +1,86 @@
 package cli
 
 import (
+	"context"
 	"fmt"
+	"slices"
 	"strings"
+
+	"github.com/urfave/cli/v3"
 
 	"queend/internal/exit"
 )
 
-// bashCompletion completes commands, their flags as -help lists them, and
-// files. %s are the names of the commands.
-const bashCompletion = `# queend completion for bash: source <(queend completion bash)
-_queend() {
-  local word="${COMP_WORDS[COMP_CWORD]}" command="${COMP_WORDS[1]}"
-  if [ "$COMP_CWORD" -eq 1 ]; then
-    COMPREPLY=($(compgen -W "%s -data -help -profile -version" -- "$word"))
-  elif [[ "$word" == -* ]]; then
-    COMPREPLY=($(compgen -W "$("${COMP_WORDS[0]}" "$command" -help 2>/dev/null | grep -o '^  -[a-z-]*')" -- "$word"))
-  elif [ "$command" = dlq ] && [ "$COMP_CWORD" -eq 2 ]; then
-    COMPREPLY=($(compgen -W "list replay purge" -- "$word"))
-  elif [ "$command" = completion ]; then
-    COMPREPLY=($(compgen -W "bash zsh" -- "$word"))
-  else
-    COMPREPLY=($(compgen -f -- "$word"))
-  fi
+// completionRequest is the last word of the command line when a completion script
+// calls queend. The library then prints candidates instead of running the command.
+const completionRequest = "--generate-shell-completion"
+
+// bashOverrides replaces two functions of the library's bash script. The first needs
+// the bash-completion package, which servers often lack. The second passes the typed
+// words to eval unquoted, so that completing "queend dlq purge -yes q > f" would turn
+// completionRequest into a file name and run the purge.
+const bashOverrides = `
+__queend_init_completion() { :; }
+
+__queend_build_completion_request() {
+  local count=$COMP_CWORD
+  [[ "${COMP_WORDS[count]}" == -* ]] && count=$((count + 1))
+  printf '%q ' "${COMP_WORDS[@]:0:count}" ` + completionRequest + `
 }
-complete -o filenames -F _queend queend
 `
 
-// zshCompletion does the same for zsh.
-const zshCompletion = `#compdef queend
-# queend completion for zsh: source <(queend completion zsh)
-_queend() {
-  local -a names
-  if (( CURRENT == 2 )); then
-    names=(%s -data -help -profile -version)
-    compadd -- $names
-  elif [[ "$words[CURRENT]" == -* ]]; then
-    names=(${(f)"$($words[1] $words[2] -help 2>/dev/null | grep -o '^  -[a-z-]*' | tr -d ' ')"})
-    compadd -- $names
-  elif [[ "$words[2]" == dlq ]] && (( CURRENT == 3 )); then
-    compadd list replay purge
-  elif [[ "$words[2]" == completion ]]; then
-    compadd bash zsh
-  else
-    _files
-  fi
+// completionCommand turns on completion for root and returns the command that prints
+// the library's scripts.
+func completionCommand(c *console, root *cli.Command) *cli.Command {
+	var scripts *cli.Command // hidden; has one subcommand for each shell
+	root.EnableShellCompletion = true
+	root.ConfigureShellCompletionCommand = func(builtin *cli.Command) { scripts = builtin }
+	shells := []string{"bash", "zsh"}
+	cmd := c.newCommand("completion", "bash|zsh", "print the completion script for bash or zsh",
+		"Prints a script that makes the shell complete the commands and flags of queend:\n\n  source <(queend completion bash)")
+	cmd.spec.ShellComplete = c.complete(shells...)
+	return cmd.action(1, 1, func() int {
+		shell := cmd.arg(0)
+		if !slices.Contains(shells, shell) {
+			return cmd.misused(fmt.Errorf("%q is not bash or zsh", shell))
+		}
+		if err := scripts.Command(shell).Action(context.Background(), root); err != nil {
+			cmd.note("%v", err)
+			return exit.Failure
+		}
+		if shell == "bash" {
+			c.printf("%s", bashOverrides)
+		}
+		return exit.OK
+	})
 }
-compdef _queend queend
-`
 
-// completion prints what makes a shell complete commands and flags.
-func completion(args []string, c *console) int {
-	f := newFlags(c, "completion", "bash|zsh", "Prints what makes a shell complete the commands and flags of queend:\n\n"+
-		"  source <(queend completion bash)")
-	if code, ok := f.parse(args, 1, 1); !ok {
-		return code
+// complete returns a function that prints the completion candidates of a command:
+// its flags, or else its subcommands and the given words. The library's default
+// offers only --flag, which does not match a word that starts with one dash.
+func (c *console) complete(words ...string) cli.ShellCompleteFunc {
+	return func(_ context.Context, cmd *cli.Command) {
+		typed := c.args[max(len(c.args)-2, 0)]
+		if len(c.args) > 1 && strings.HasPrefix(typed, "-") {
+			dashes := typed[:len(typed)-len(strings.TrimLeft(typed, "-"))]
+			for _, f := range cmd.VisibleFlags() {
+				// A complete flag is followed by its value, which the shell completes as a file.
+				if name := dashes + f.Names()[0]; strings.HasPrefix(name, typed) && name != typed {
+					c.printf("%s\n", name)
+				}
+			}
+		} else if !cmd.Args().Present() {
+			c.printCommands(cmd)
+			for _, word := range words {
+				c.printf("%s\n", word)
+			}
+		}
 	}
-	scripts := map[string]string{"bash": bashCompletion, "zsh": zshCompletion}
-	script, ok := scripts[f.Arg(0)]
-	if !ok {
-		fmt.Fprintf(c.stderr, "queend completion: %q is not bash or zsh\n", f.Arg(0))
-		return exit.Usage
+}
+
+// printCommands prints the subcommands of cmd as completion candidates.
+func (c *console) printCommands(cmd *cli.Command) {
+	for _, sub := range cmd.VisibleCommands() {
+		c.printf("%s:%s\n", sub.Name, sub.Usage)
 	}
-	var names []string
-	for _, command := range commands() {
-		names = append(names, command.name)
-	}
-	fmt.Fprintf(c.stdout, script, strings.Join(names, " "))
-	return exit.OK
 }

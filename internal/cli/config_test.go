@@ -2,7 +2,6 @@ package cli
 
 import (
 	"encoding/json"
-	"os/exec"
 	"strings"
 	"testing"
 
@@ -65,32 +64,5 @@ func TestConfigNeverShowsASecret(t *testing.T) {
 func TestConfigRefusesWhatTheBrokerWould(t *testing.T) {
 	if code, _, stderr := start(t, []string{"QUEEN_HOTLIST=maybe"}, "config"); code != exit.Usage || !strings.Contains(stderr, "QUEEN_HOTLIST") {
 		t.Fatalf("exit %d, %q", code, stderr)
-	}
-}
-
-func TestBashCompletesCommandsAndFlags(t *testing.T) {
-	code, script, _ := start(t, nil, "completion", "bash")
-	if code != exit.OK {
-		t.Fatalf("exit %d", code)
-	}
-	for words, want := range map[string]string{
-		"queend ver": "verify", "queend dlq re": "replay", "queend completion z": "zsh", "fake pop -lea": "-lease",
-	} {
-		list := strings.Fields(words)
-		run := `fake() { printf '  -lease int\n    \tseconds\n  -n int\n'; }` + "\n" + script +
-			"\nCOMP_WORDS=(" + words + "); COMP_CWORD=" + string(rune('0'+len(list)-1)) + `; _queend; echo "${COMPREPLY[@]}"`
-		out, err := exec.Command("bash", "--norc", "-c", run).CombinedOutput()
-		if err != nil || strings.TrimSpace(string(out)) != want {
-			t.Errorf("%s: %q, %v", words, out, err)
-		}
-	}
-}
-
-func TestCompletionIsOnlyForShellsItKnows(t *testing.T) {
-	if code, _, stderr := start(t, nil, "completion", "fish"); code != exit.Usage || !strings.Contains(stderr, "fish") {
-		t.Fatalf("exit %d, %q", code, stderr)
-	}
-	if _, script, _ := start(t, nil, "completion", "zsh"); !strings.Contains(script, "compdef _queend queend") || !strings.Contains(script, "verify") {
-		t.Fatal(script)
 	}
 }

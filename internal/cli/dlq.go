@@ -2,41 +2,50 @@ package cli
 
 import (
 	"cmp"
-	"flag"
 	"fmt"
 	"math"
-	"slices"
+
+	"github.com/urfave/cli/v3"
 
 	"queend/client"
 	"queend/internal/exit"
 )
 
-const dlqAbout = `Dead letters of a queue.
+const dlqDescription = `Works on the dead letters of a queue. list prints them, newest failure first.
+replay moves them back to their partitions, oldest first. purge counts them, and
+deletes them if -yes is given.`
 
-  dlq list QUEUE     lists them, newest failure first
-  dlq replay QUEUE   moves them back to their partitions, oldest first
-  dlq purge QUEUE    says how many would be deleted; with -yes deletes them`
+func dlqCommand(c *console) *cli.Command {
+	// The parent has the flags only for its help.
+	parent := newLetters(c, "dlq", "list, replay or purge dead letters")
+	parent.spec.UsageText = "queend dlq list|replay|purge [flags] QUEUE"
+	add := func(name, summary string, run func(*letters) int) {
+		l := newLetters(c, "dlq "+name, summary)
+		parent.spec.Commands = append(parent.spec.Commands, l.action(1, 1, func() int {
+			if err := cmp.Or(inRange("limit", l.limit, 0, math.MaxInt32), l.fits(name)); err != nil {
+				return l.misused(err)
+			}
+			l.filter.Queue = l.arg(0)
+			return run(l)
+		}))
+	}
+	add("list", "list dead letters", (*letters).list)
+	add("replay", "move dead letters back to their partitions", (*letters).replay)
+	add("purge", "count dead letters; -yes deletes them", (*letters).purge)
+	return parent.command.action(0, 0, func() int { return c.printUsage(parent.spec) })
+}
 
-// dlq lists, replays and deletes dead letters.
-func dlq(args []string, c *console) int {
-	actions := map[string]func(*letters) int{"list": (*letters).list, "replay": (*letters).replay, "purge": (*letters).purge}
-	l := &letters{remote: newRemote(c, "dlq", "list|replay|purge [flags] QUEUE", dlqAbout)}
-	l.filters()
-	if len(args) == 0 || actions[args[0]] == nil {
-		if code, ok := l.parse(args, 0, 0); !ok {
-			return code
-		}
-		l.showUsage()
-		return exit.Usage
-	}
-	if code, ok := l.connect(args[1:], 1, 1); !ok {
-		return code
-	}
-	if err := cmp.Or(inRange("limit", l.limit, 0, math.MaxInt32), l.fits(args[0])); err != nil {
-		return l.misused(err)
-	}
-	l.filter.Queue = l.Arg(0)
-	return actions[args[0]](l)
+func newLetters(c *console, name, summary string) *letters {
+	l := &letters{remote: c.newRemote(name, "QUEUE", summary, dlqDescription)}
+	l.stringFlag(&l.filter.ConsumerGroup, "group", "select only this consumer group")
+	l.stringFlag(&l.filter.Partition, "partition", "select only this partition")
+	l.stringFlag(&l.filter.ErrorContains, "contains", "select only errors that contain this text")
+	l.stringFlag(&l.filter.From, "from", "select only failures at or after this `TIME` (ISO 8601)")
+	l.stringFlag(&l.filter.To, "to", "select only failures before this `TIME`")
+	l.intFlag(&l.limit, "limit", "list, replay: maximum number; 0 means 100 for list and all for replay")
+	l.boolFlag(&l.dryRun, "dry-run", "replay: only count the matches")
+	l.boolFlag(&l.yes, "yes", "purge: really delete")
+	return l
 }
 
 // letters is the command line of dlq.
@@ -48,31 +57,22 @@ type letters struct {
 	yes    bool
 }
 
-func (l *letters) filters() {
-	l.StringVar(&l.filter.ConsumerGroup, "group", "", "only those of this group")
-	l.StringVar(&l.filter.Partition, "partition", "", "only those of this partition")
-	l.StringVar(&l.filter.ErrorContains, "contains", "", "only those whose error contains this")
-	l.StringVar(&l.filter.From, "from", "", "only those that failed at or after this time, ISO 8601")
-	l.StringVar(&l.filter.To, "to", "", "only those that failed before this time")
-	l.IntVar(&l.limit, "limit", 0, "list, replay: at most this many; 0: 100 for list, all for replay")
-	l.BoolVar(&l.dryRun, "dry-run", false, "replay: say how many match, move none")
-	l.BoolVar(&l.yes, "yes", false, "purge: delete them")
-}
-
-// fits refuses flags that are not of an action: who gives them expects that less
-// is done.
-func (l *letters) fits(action string) (err error) {
-	others := map[string][]string{"list": {"dry-run", "yes"}, "replay": {"yes"}, "purge": {"dry-run", "limit"}}
-	l.Visit(func(f *flag.Flag) {
-		if slices.Contains(others[action], f.Name) {
-			err = fmt.Errorf("-%s is no flag of %s", f.Name, action)
+// fits rejects flags that the subcommand would ignore, because the user
+// expects them to limit what it does.
+func (l *letters) fits(action string) error {
+	foreign := map[string][]string{"list": {"dry-run", "yes"}, "replay": {"yes"}, "purge": {"dry-run", "limit"}}
+	for _, name := range foreign[action] {
+		if l.spec.IsSet(name) {
+			return fmt.Errorf("-%s is no flag of %s", name, action)
 		}
-		// An unset shell variable must not widen a purge or a replay to all.
-		if action != "list" && f.Value.String() == "" && slices.Contains([]string{"group", "partition", "contains", "from", "to"}, f.Name) {
-			err = fmt.Errorf("-%s is empty; leave it out to %s regardless of it", f.Name, action)
+	}
+	// An unset shell variable must not widen a purge or a replay to all dead letters.
+	for _, name := range []string{"group", "partition", "contains", "from", "to"} {
+		if action != "list" && l.spec.IsSet(name) && l.spec.String(name) == "" {
+			return fmt.Errorf("-%s is empty; leave it out to %s regardless of it", name, action)
 		}
-	})
-	return err
+	}
+	return nil
 }
 
 // letterPage is how many are asked for at once.
@@ -91,7 +91,7 @@ func (l *letters) list() int {
 		}
 		for i := range page.Messages {
 			d := &page.Messages[i]
-			if *l.json {
+			if l.json {
 				l.printJSON(d)
 				continue
 			}
@@ -107,7 +107,7 @@ func (l *letters) list() int {
 			break
 		}
 	}
-	if !*l.json {
+	if !l.json {
 		t.flush()
 	}
 	return exit.OK
@@ -163,7 +163,7 @@ func (l *letters) replay() int {
 		l.explainNone()
 	}
 	switch {
-	case *l.json:
+	case l.json:
 		l.printJSON(sum)
 	case l.dryRun:
 		fmt.Fprintf(l.c.stdout, "%d match\n", sum.Matched)
@@ -193,7 +193,7 @@ func (l *letters) purge() int {
 		if page.TotalCount == 0 {
 			l.explainNone()
 		}
-		if *l.json {
+		if l.json {
 			l.printJSON(map[string]any{"matched": page.TotalCount, "deleted": 0})
 		} else {
 			fmt.Fprintf(l.c.stdout, "%d would be deleted; add -yes to do it\n", page.TotalCount)
@@ -207,7 +207,7 @@ func (l *letters) purge() int {
 	if n == 0 {
 		l.explainNone()
 	}
-	if *l.json {
+	if l.json {
 		l.printJSON(map[string]any{"deleted": n})
 	} else {
 		fmt.Fprintf(l.c.stdout, "%d deleted\n", n)

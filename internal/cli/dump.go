@@ -6,42 +6,43 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/urfave/cli/v3"
+
 	"queend/broker"
 	"queend/internal/exit"
 )
 
-// dump prints one file of a data directory.
-func dump(args []string, c *console) int {
-	f := newFlags(c, "dump", "FILE", "Prints what is in a file of a data directory: a file of the log, a checkpoint, a\n"+
-		"segment file, a file of the spool, the mark of a closed log, FORMAT, or what is\n"+
-		"in quarantine. The file may be in use; its end may then be incomplete. Exit\n"+
-		"code 3: the file is damaged.")
-	asJSON := f.Bool("json", false, "print one JSON object per line")
-	if code, ok := f.parse(args, 1, 1); !ok {
-		return code
-	}
-	out := bufio.NewWriterSize(c.stdout, 64<<10)
-	damaged := false
-	var line bytes.Buffer
-	err := broker.Dump(f.Arg(0), func(i broker.Item) error {
-		damaged = damaged || i.Damaged()
-		line.Reset()
-		if *asJSON {
-			jsonItem(&line, i)
-		} else {
-			textItem(&line, i)
+func dumpCommand(c *console) *cli.Command {
+	cmd := c.newCommand("dump", "FILE", "print one file of a data directory",
+		`Prints the contents of a log file, checkpoint, segment file, spool file, the
+marker of a closed log, FORMAT, or a file in quarantine. The file may be in use,
+but its end may then be incomplete. Exits with 3 if the file is damaged.`)
+	var asJSON bool
+	cmd.boolFlag(&asJSON, "json", "print one JSON object per line")
+	return cmd.action(1, 1, func() int {
+		out := bufio.NewWriterSize(c.stdout, 64<<10)
+		damaged := false
+		var line bytes.Buffer
+		err := broker.Dump(cmd.arg(0), func(i broker.Item) error {
+			damaged = damaged || i.Damaged()
+			line.Reset()
+			if asJSON {
+				jsonItem(&line, i)
+			} else {
+				textItem(&line, i)
+			}
+			line.WriteByte('\n')
+			_, err := out.Write(line.Bytes())
+			return err
+		})
+		if err = errors.Join(err, out.Flush()); err != nil {
+			return c.fail("dump", err)
 		}
-		line.WriteByte('\n')
-		_, err := out.Write(line.Bytes())
-		return err
+		if damaged {
+			return exit.Damaged
+		}
+		return exit.OK
 	})
-	if err = errors.Join(err, out.Flush()); err != nil {
-		return c.fail("dump", err)
-	}
-	if damaged {
-		return exit.Damaged
-	}
-	return exit.OK
 }
 
 // textItem prints "byte kind name=value ...".

@@ -9,6 +9,8 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/urfave/cli/v3"
+
 	"queend/client"
 	"queend/internal/exit"
 )
@@ -66,34 +68,36 @@ type exporter struct {
 // partitionName is the full one.
 type partitionName struct{ queue, partition string }
 
-// export prints queues with their options, messages, dead letters and groups.
-func export(args []string, c *console) int {
-	e := &exporter{out: bufio.NewWriterSize(c.stdout, 1<<20), shown: c.progress(), ends: map[partitionName]int64{}}
-	e.toTerminal = isTerminal(c.stdout)
-	e.remote = newRemote(c, "export", "", "Prints queues as lines of JSON, for queend import: each queue with its options,\n"+
-		"its retained messages, partition by partition in their order, its dead letters,\n"+
-		"and in the end the groups with their cursors. It claims nothing. It covers one\n"+
-		"tenant: the one of -tenant, else the default tenant.")
-	queue := e.String("queue", "", "only this queue")
-	if code, ok := e.connect(args, 0, 0); !ok {
-		return code
-	}
-	err := e.all(*queue)
-	if err == nil {
-		err = e.finish()
-	}
-	err = cmp.Or(err, e.out.Flush())
-	e.shown.end()
-	if hasStatus(err, http.StatusNotFound) && *queue != "" {
-		return e.queueFailed(*queue, errors.Unwrap(err))
-	}
-	if err != nil {
-		return e.failed(err)
-	}
-	fmt.Fprintf(c.stderr, "%d messages exported\n", e.messages)
-	e.noteWrongKey()
-	e.noteOmissions()
-	return exit.OK
+func exportCommand(c *console) *cli.Command {
+	r := c.newRemote("export", "", "print queues and their messages as JSON lines",
+		`Prints queues as JSON lines for queend import: each queue with its options, its
+retained messages in partition order and its dead letters, then the groups with
+their cursors. Claims nothing. Covers one tenant: that of -tenant, or else the
+default tenant.`)
+	var queue string
+	r.stringFlag(&queue, "queue", "export only this queue")
+	return r.action(0, 0, func() int {
+		e := &exporter{
+			remote: r, out: bufio.NewWriterSize(c.stdout, 1<<20), shown: c.progress(),
+			toTerminal: isTerminal(c.stdout), ends: map[partitionName]int64{},
+		}
+		err := e.all(queue)
+		if err == nil {
+			err = e.finish()
+		}
+		err = cmp.Or(err, e.out.Flush())
+		e.shown.end()
+		if hasStatus(err, http.StatusNotFound) && queue != "" {
+			return e.queueFailed(queue, errors.Unwrap(err))
+		}
+		if err != nil {
+			return e.failed(err)
+		}
+		fmt.Fprintf(c.stderr, "%d messages exported\n", e.messages)
+		e.noteWrongKey()
+		e.noteOmissions()
+		return exit.OK
+	})
 }
 
 // noteWrongKey warns when the broker has met data that it cannot decrypt, which
@@ -110,7 +114,7 @@ func (e *exporter) noteWrongKey() {
 // noteOmissions says what the broker holds that the export does not.
 func (e *exporter) noteOmissions() {
 	e.notePauses()
-	if *e.tenant != "" {
+	if e.tenant != "" {
 		return
 	}
 	ctx, cancel := e.ctx(0)

@@ -10,51 +10,54 @@ import (
 	"strings"
 	"time"
 
+	"github.com/urfave/cli/v3"
+
 	"queend/internal/config"
 	"queend/internal/exit"
 )
 
-// health asks a broker whether it is healthy. It is the health check of the
-// image, which has no shell and no curl.
-func health(args []string, c *console) int {
-	f := newFlags(c, "health", "", "Asks a broker for /health. Without -url and QUEEND_URL it is the one that this\n"+
-		"environment configures (PORT, QUEEN_BIND_ADDR, QUEEN_TLS_CERT). Exit code 1: it does not\n"+
-		"answer, is starting, or cannot write.")
-	url := f.String("url", "", "the broker")
-	asJSON := f.Bool("json", false, "print the whole answer, as JSON")
-	timeout := f.Duration("timeout", 5*time.Second, "time-out of the request")
-	if code, ok := f.parse(args, 0, 0); !ok {
-		return code
-	}
-	env, caller := config.NewEnvironment(c.environ), &http.Client{Timeout: *timeout}
-	base := cmp.Or(config.CleanValue(*url), env.Get("QUEEND_URL"))
-	if base == "" {
-		// The certificate is for the broker's public name, not for this address.
-		// Nothing secret is sent, and no proxy is used.
-		base, caller.Transport = config.LocalURL(env), &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
-	}
-	code, answer, err := askHealth(caller, base)
-	if err != nil {
-		f.note("%v", err)
-		return exit.Failure
-	}
-	if *asJSON {
-		printJSON(c.stdout, answer)
-	} else {
-		c.printf("%s\n", clean(fmt.Sprint(answer["status"])))
-		for _, member := range []string{"encryptionError", "failing", "damaged"} {
-			if text, err := jsonLine(answer[member]); err == nil && answer[member] != nil {
-				f.note("%s: %s", member, text)
+// healthCommand is also the health check of the container image, which has no shell
+// and no curl.
+func healthCommand(c *console) *cli.Command {
+	cmd := c.newCommand("health", "", "check whether a broker is healthy",
+		`Requests /health. Without -url and QUEEND_URL it calls the broker that PORT,
+QUEEN_BIND_ADDR and QUEEN_TLS_CERT describe. Exits with 1 if the broker does not
+respond, is still starting, or cannot write.`)
+	url, asJSON, timeout := "", false, 5*time.Second
+	cmd.stringFlag(&url, "url", "`URL` of the broker")
+	cmd.boolFlag(&asJSON, "json", "print the whole response as JSON")
+	cmd.durationFlag(&timeout, "timeout", "timeout of the request")
+	return cmd.action(0, 0, func() int {
+		env, caller := config.NewEnvironment(c.environ), &http.Client{Timeout: timeout}
+		base := cmp.Or(config.CleanValue(url), env.Get("QUEEND_URL"))
+		if base == "" {
+			// The certificate is for the broker's public name, not for this address.
+			// Nothing secret is sent, and no proxy is used.
+			base, caller.Transport = config.LocalURL(env), &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
+		}
+		code, answer, err := askHealth(caller, base)
+		if err != nil {
+			cmd.note("%v", err)
+			return exit.Failure
+		}
+		if asJSON {
+			printJSON(c.stdout, answer)
+		} else {
+			c.printf("%s\n", clean(fmt.Sprint(answer["status"])))
+			for _, member := range []string{"encryptionError", "failing", "damaged"} {
+				if text, err := jsonLine(answer[member]); err == nil && answer[member] != nil {
+					cmd.note("%s: %s", member, text)
+				}
 			}
 		}
-	}
-	if disk, ok := answer["disk"].(map[string]any); ok && disk["full"] == true {
-		f.note("pushes are refused with 507: the disk is too full (%v %% used); see QUEEN_DISK_HIGH_PCT", disk["usedPct"])
-	}
-	if code != http.StatusOK {
-		return exit.Failure
-	}
-	return exit.OK
+		if disk, ok := answer["disk"].(map[string]any); ok && disk["full"] == true {
+			cmd.note("pushes are refused with 507: the disk is too full (%v %% used); see QUEEN_DISK_HIGH_PCT", disk["usedPct"])
+		}
+		if code != http.StatusOK {
+			return exit.Failure
+		}
+		return exit.OK
+	})
 }
 
 func askHealth(caller *http.Client, base string) (code int, answer map[string]any, err error) {

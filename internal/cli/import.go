@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/urfave/cli/v3"
+
 	"queend/client"
 	"queend/internal/exit"
 )
@@ -54,24 +56,25 @@ type origin struct {
 // cursorsAtOnce is how many cursors one request sets.
 const cursorsAtOnce = 50_000
 
-// importLines configures queues, pushes messages and makes groups and dead
-// letters from the standard input.
-func importLines(args []string, c *console) int {
+func importCommand(c *console) *cli.Command {
 	m := &importer{
-		stored: map[partitionName]spans{}, seed: maphash.MakeSeed(), options: map[string]json.RawMessage{}, sum: map[string]int{}, shown: c.progress(),
-		resumed: map[string]bool{},
+		stored: map[partitionName]spans{}, seed: maphash.MakeSeed(), options: map[string]json.RawMessage{},
+		sum: map[string]int{}, resumed: map[string]bool{},
 	}
-	m.remote = newRemote(c, "import", "", "Reads an export from the standard input: makes the queues with their options,\n"+
-		"pushes the messages in their order, under the transaction ids they had, files\n"+
-		"the dead letters and puts groups where they were. Done again after it broke off,\n"+
-		"it does what is missing, within the time in which the broker knows ids\n"+
-		"(dedupWindowSeconds). Retention is off until all is imported. Exit code 1 when a\n"+
-		"message was not stored, or the export is cut off.")
-	m.BoolVar(&m.marks.partial, "partial", false, "accept an export that lacks lines, such as a filtered one")
-	if code, ok := m.connect(args, 0, 0); !ok {
-		return code
-	}
-	err := m.all(c.stdin())
+	m.remote = c.newRemote("import", "", "load the output of export into a broker",
+		`Reads an export from the standard input. Creates the queues with their options,
+pushes the messages in order under their transaction ids, stores the dead letters
+and sets the cursors of the groups. An interrupted import can be repeated while
+the broker still remembers the ids (dedupWindowSeconds), and then adds only what
+is missing. Retention stays off until the import is complete. Exits with 1 if a
+message was not stored or the export is truncated.`)
+	m.boolFlag(&m.marks.partial, "partial", "accept an export that lacks lines, such as a filtered one")
+	return m.action(0, 0, m.run)
+}
+
+func (m *importer) run() int {
+	m.shown = m.c.progress()
+	err := m.all(m.c.stdin)
 	m.shown.end()
 	m.report()
 	if err != nil {
@@ -93,7 +96,7 @@ func importLines(args []string, c *console) int {
 }
 
 func (m *importer) report() {
-	if *m.json {
+	if m.json {
 		m.printJSON(map[string]int{
 			"queues": m.queues, "queued": m.sum["queued"], "duplicates": m.sum["duplicate"], "failed": m.sum["failed"],
 			"groups": m.made.Groups, "cursors": m.made.Cursors, "deadLetters": m.made.DeadLetters, "known": m.made.Known,

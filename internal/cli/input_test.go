@@ -126,7 +126,7 @@ func TestAFileWithAMistakeStoresNothing(t *testing.T) {
 			t.Fatal(err)
 		}
 		var out bytes.Buffer
-		code := (&console{stdout: &out, stderr: &out, in: in}).dispatch([]string{"push", "-url", s.url, "q"})
+		code := (&console{stdout: &out, stderr: &out, stdin: in}).run([]string{"push", "-url", s.url, "q"})
 		stored := len(strings.Fields(s.says(exit.OK, "tail", "-once", "-json", "-n", "9999", "-partition", "Default", "q")))
 		if err := in.Close(); err != nil || code != c.code || stored != c.stored {
 			t.Errorf("exit %d, %d stored, %v: %s", code, stored, err, &out)

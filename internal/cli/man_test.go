@@ -16,12 +16,12 @@ func TestTheManualHasEverything(t *testing.T) {
 		t.Fatalf("exit code %d: %s", code, page.String())
 	}
 	text := strings.ReplaceAll(page.String(), `\-`, "-")
-	want := []string{".TH QUEEND 1 ", ".B -data DIR\n", ".B -profile MODE\n", ".B -version\n"}
-	for _, c := range commands() {
-		want = append(want, ".SS \"queend "+c.name+"\"\n", "Usage: queend "+c.name+" ")
+	want := []string{".TH QUEEND 1 ", `\fB--data\fP`, `\fB--profile\fP`, `\fB--version\fP`}
+	for _, c := range new(console).commands().Commands {
+		want = append(want, ".SS "+c.Name+"\n", "Usage: queend "+c.Name+" ")
 	}
 	for _, s := range config.Settings() {
-		want = append(want, ".B "+s.Name+"\n"+s.Effect)
+		want = append(want, `\fB`+s.Name+"\\fP\n"+s.Effect)
 	}
 	for _, e := range exit.Codes {
 		want = append(want, e.Meaning)
@@ -38,10 +38,10 @@ func TestGroffTakesTheManual(t *testing.T) {
 	if err != nil {
 		t.Skip("groff is missing")
 	}
-	var page, shown, complaints bytes.Buffer
-	writeManual(&page)
+	var shown, complaints bytes.Buffer
+	_, page, _ := start(t, nil, "man")
 	cmd := exec.Command(groff, "-man", "-ww", "-Tascii", "-P-c")
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = &page, &shown, &complaints
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(page), &shown, &complaints
 	if err := cmd.Run(); err != nil || complaints.Len() > 0 {
 		t.Errorf("%v\n%s", err, complaints.String())
 	}
@@ -53,7 +53,10 @@ func TestGroffTakesTheManual(t *testing.T) {
 }
 
 func TestRoffHasNoRequestsInText(t *testing.T) {
-	if got, want := roff(".TH a-b\n'c\\d\n e"), "\\&.TH a\\-b\n\\&'c\\ed\n e"; got != want {
-		t.Errorf("%q, want %q", got, want)
+	root := new(console).commands()
+	root.Command("verify").Description = ".TH a-b\n'c\\d\n e"
+	page, err := manPage(root)
+	if want := "\\&.TH a-b\n\\&'c\\\\\\&d\n e"; err != nil || !strings.Contains(page, want) {
+		t.Errorf("%v: no %q in:\n%s", err, want, page)
 	}
 }

@@ -3,12 +3,14 @@ package cli
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
 	"unicode"
 	"unicode/utf8"
 
+	"queend/broker"
 	"queend/internal/exit"
 )
 
@@ -27,22 +29,6 @@ func (w *checkedWriter) Write(p []byte) (n int, err error) {
 	return n, w.err
 }
 
-// execute runs a command. It fails when the command's output could not be
-// written, for example to a full disk.
-func (c *console) execute(cmd command, args []string) int {
-	c.stdout = &checkedWriter{w: c.stdout}
-	code := cmd.run(args, c)
-	err := c.outputErr()
-	if err == nil {
-		return code
-	}
-	c.say(strings.TrimSpace("queend "+cmd.name), "the output is incomplete: %v", err)
-	if code == exit.OK {
-		return exit.Failure
-	}
-	return code
-}
-
 // outputErr is the first failed write to the standard output. Commands that
 // would otherwise go on for long stop at it.
 func (c *console) outputErr() error {
@@ -54,7 +40,7 @@ func (c *console) outputErr() error {
 
 // printf writes to the standard output.
 func (c *console) printf(format string, args ...any) {
-	fmt.Fprintf(c.stdout, format, args...) // execute reports it
+	fmt.Fprintf(c.stdout, format, args...)
 }
 
 // say writes one line to the standard error, in the name of a command. The
@@ -63,9 +49,6 @@ func (c *console) say(name, format string, args ...any) {
 	line := strings.ReplaceAll(fmt.Sprintf(format, args...), "\n", "; ") // errors.Join separates by line feeds
 	fmt.Fprintf(c.stderr, "%s: %s\n", name, clean(line))                 // there is nowhere left to report it
 }
-
-// note is say in the name of this command.
-func (f *flags) note(format string, args ...any) { f.c.say(f.Name(), format, args...) }
 
 // disturbs reports whether a terminal would act on r instead of showing it:
 // control characters, line separators, and marks that reorder text.
@@ -113,7 +96,7 @@ func printJSON(w io.Writer, v any) {
 	if err != nil {
 		panic(fmt.Sprintf("%T cannot be encoded: %v", v, err))
 	}
-	fmt.Fprintln(w, line) // execute reports it
+	fmt.Fprintln(w, line)
 }
 
 // compact puts a payload on one line; the broker stores it as it was sent.
@@ -123,4 +106,13 @@ func compact(payload json.RawMessage) string {
 		return string(payload)
 	}
 	return buf.String()
+}
+
+// fail reports why a command that looks at files could not.
+func (c *console) fail(name string, err error) int {
+	c.say("queend "+name, "%v", err)
+	if errors.Is(err, broker.ErrLocked) {
+		fmt.Fprintln(c.stderr, "A directory in use changes while it is read. Stop the broker, or look at a copy.")
+	}
+	return exit.CodeOf(err)
 }

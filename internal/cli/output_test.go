@@ -76,8 +76,8 @@ func TestEveryCommandReportsAFailedWrite(t *testing.T) {
 	endless := [][2]string{{"tail", "q"}, {"top"}, {"man"}, {"completion", "bash"}, {"-version"}, {"-help"}}
 	for _, c := range append(s.printingCommands(), endless...) {
 		var said bytes.Buffer
-		terminal := &console{environ: []string{"QUEEND_URL=" + s.url}, stdout: fullDisk{}, stderr: &said, in: strings.NewReader("")}
-		if code := terminal.dispatch(strings.Fields(c[0] + " " + c[1])); code != exit.Failure || !strings.Contains(said.String(), "no space left") {
+		terminal := &console{environ: []string{"QUEEND_URL=" + s.url}, stdout: fullDisk{}, stderr: &said, stdin: strings.NewReader("")}
+		if code := terminal.run(strings.Fields(c[0] + " " + c[1])); code != exit.Failure || !strings.Contains(said.String(), "no space left") {
 			t.Errorf("%s: exit %d, %q", c[0], code, &said)
 		}
 	}
@@ -111,24 +111,6 @@ func TestUnknownPausedAndEmptyAreToldApart(t *testing.T) {
 	s.has(s.says(exit.OK, "top", "-n", "1"), popsPaused)
 }
 
-func TestFlagsAfterArgumentsAreNotTakenForData(t *testing.T) {
-	t.Chdir(t.TempDir())
-	s := newServed(t)
-	for _, line := range []string{"push -text q hello -partition p", "push -text q --token=secret", "push q 1 -json", "restore file -check", "backup " + s.url + " -json"} {
-		if said := s.complains(exit.Usage, strings.Fields(line)...); !strings.Contains(said, "stands behind an argument") || strings.Contains(said, "secret") {
-			t.Errorf("%s: %s", line, said)
-		}
-	}
-	s.says(exit.OK, "push", "-text", "q", "-5", "-hello", "--", "-json")
-	s.says(exit.OK, "push", "-text", "--", "q", "-id", "--")
-	if got := s.payloads("q"); got != `"-5" "-hello" "-json" "-id" "--"` {
-		t.Error(got)
-	}
-	if entries, err := os.ReadDir("."); err != nil || len(entries) > 0 {
-		t.Error(entries, err)
-	}
-}
-
 func TestAnEmptyFilterDoesNotPurgeEverything(t *testing.T) {
 	s := newServed(t)
 	s.deadLetter("kept")
@@ -158,8 +140,8 @@ func TestPopSaysThatItCreatedTheQueue(t *testing.T) {
 
 func TestFlagErrorsEscapeControlCharacters(t *testing.T) {
 	lines := [][]string{nil, {"dlq", "list"}}
-	for _, c := range commands() {
-		lines = append(lines, []string{c.name})
+	for _, c := range new(console).commands().Commands {
+		lines = append(lines, []string{c.Name})
 	}
 	for _, line := range lines {
 		for _, flag := range []string{"-a\x1b[2J\nb", "---a\x1b[2J\nb"} {
@@ -168,5 +150,26 @@ func TestFlagErrorsEscapeControlCharacters(t *testing.T) {
 				t.Errorf("%q %q: exit %d, %q", line, flag, code, said)
 			}
 		}
+	}
+}
+
+func TestFlagsAfterArgumentsAreNotTakenForData(t *testing.T) {
+	t.Chdir(t.TempDir())
+	s := newServed(t)
+	s.says(exit.OK, "push", "-text", "late", "hello", "-partition", "p")
+	s.has(s.says(exit.OK, "push", "-text", "late", "--token=secret"), "nothing to push")
+	s.has(s.says(exit.OK, "push", "late", "1", "-partition=p", "-json"), `"queued"`)
+	if got := s.says(exit.OK, "tail", "late", "-once"); strings.Count(got, " p/") != 2 || strings.Count(got, "\n") != 2 {
+		t.Error(got)
+	}
+	s.has(s.complains(exit.Failure, "restore", "file", "-check"), "no such file")
+	s.says(exit.Usage, "backup", s.url, "-json")
+	s.says(exit.OK, "push", "-text", "q", "-5", "-hello", "--", "-json")
+	s.says(exit.OK, "push", "-text", "--", "q", "-id", "--")
+	if got := s.payloads("q"); got != `"-5" "-hello" "-json" "-id" "--"` {
+		t.Error(got)
+	}
+	if entries, err := os.ReadDir("."); err != nil || len(entries) > 0 {
+		t.Error(entries, err)
 	}
 }

@@ -17,10 +17,10 @@ import (
 // standard input. Arguments and regular files are checked to their end first,
 // so that a mistake in them stores nothing; a pipe can be read only once.
 func (p *pusher) payloads() (records, error) {
-	if p.NArg() > 1 {
+	if len(p.args) > 1 {
 		return p.argumentPayloads, firstError(p.argumentPayloads)
 	}
-	in := p.c.stdin()
+	in := p.c.stdin
 	if file, ok := in.(*os.File); ok {
 		if st, err := file.Stat(); err == nil && st.Mode().IsRegular() {
 			at, err := file.Seek(0, io.SeekCurrent)
@@ -45,7 +45,7 @@ func firstError(all records) error {
 }
 
 func (p *pusher) argumentPayloads(yield func(record, error) bool) {
-	for i, text := range p.arguments[1:] {
+	for i, text := range p.args[1:] {
 		rec := record{data: bytes.TrimPrefix([]byte(text), []byte(textfile.ByteOrderMark)), element: i + 1}
 		var err error
 		switch {

@@ -7,45 +7,45 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/urfave/cli/v3"
+
 	"queend/client"
 	"queend/internal/exit"
 )
 
-// queues lists the queues, or the partitions of one.
-func queues(args []string, c *console) int {
-	r := newRemote(c, "queues", "[QUEUE]", "Lists the queues, or the partitions of one.")
-	if code, ok := r.connect(args, 0, 1); !ok {
-		return code
-	}
-	if r.NArg() == 1 {
-		return r.partitions(r.Arg(0))
-	}
-	ctx, cancel := r.ctx(0)
-	defer cancel()
-	all, err := r.Queues(ctx)
-	if err != nil {
-		return r.failed(err)
-	}
-	if len(all) == 0 {
-		r.note("the broker has no queues")
-	}
-	r.notePauses()
-	if *r.json {
-		for _, q := range all {
-			r.printJSON(map[string]any{
-				"queue": q.Name, "namespace": q.Namespace, "task": q.Task, "partitions": q.Partitions,
-				"messages": q.Messages.Total, "pending": q.Messages.Pending, "processing": q.Messages.Processing,
-				"retainedBytes": q.RetainedBytes,
-			})
+func queuesCommand(c *console) *cli.Command {
+	r := c.newRemote("queues", "[QUEUE]", "list queues or partitions", "Lists all queues, or the partitions of QUEUE.")
+	return r.action(0, 1, func() int {
+		if len(r.args) == 1 {
+			return r.partitions(r.arg(0))
 		}
+		ctx, cancel := r.ctx(0)
+		defer cancel()
+		all, err := r.Queues(ctx)
+		if err != nil {
+			return r.failed(err)
+		}
+		if len(all) == 0 {
+			r.note("the broker has no queues")
+		}
+		r.notePauses()
+		if r.json {
+			for _, q := range all {
+				r.printJSON(map[string]any{
+					"queue": q.Name, "namespace": q.Namespace, "task": q.Task, "partitions": q.Partitions,
+					"messages": q.Messages.Total, "pending": q.Messages.Pending, "processing": q.Messages.Processing,
+					"retainedBytes": q.RetainedBytes,
+				})
+			}
+			return exit.OK
+		}
+		t := newTable(c.stdout, "QUEUE", "PARTITIONS", "MESSAGES", "PENDING", "PROCESSING", "SIZE")
+		for _, q := range all {
+			t.row(q.Name, q.Partitions, q.Messages.Total, q.Messages.Pending, q.Messages.Processing, size(q.RetainedBytes))
+		}
+		t.flush()
 		return exit.OK
-	}
-	t := newTable(c.stdout, "QUEUE", "PARTITIONS", "MESSAGES", "PENDING", "PROCESSING", "SIZE")
-	for _, q := range all {
-		t.row(q.Name, q.Partitions, q.Messages.Total, q.Messages.Pending, q.Messages.Processing, size(q.RetainedBytes))
-	}
-	t.flush()
-	return exit.OK
+	})
 }
 
 func (r *remote) partitions(queue string) int {
@@ -59,7 +59,7 @@ func (r *remote) partitions(queue string) int {
 		r.note("no partitions in queue %q", queue)
 	}
 	r.notePauses()
-	if *r.json {
+	if r.json {
 		for _, p := range q.Partitions {
 			r.printJSON(map[string]any{
 				"queue": q.Name, "partition": p.Name, "partitionId": p.ID, "messages": p.Stats.Total,
@@ -81,78 +81,77 @@ func (r *remote) partitions(queue string) int {
 	return exit.OK
 }
 
-// groups lists consumer groups.
-func groups(args []string, c *console) int {
-	r := newRemote(c, "groups", "", "Lists the consumer groups with their lag, one line per group and queue.")
-	queue := r.String("queue", "", "only those on this queue")
-	group := r.String("group", "", "only this group")
-	if code, ok := r.connect(args, 0, 0); !ok {
-		return code
-	}
-	ctx, cancel := r.ctx(0)
-	defer cancel()
-	all, err := r.Groups(ctx)
-	if err != nil {
-		return r.failed(err)
-	}
-	all = slices.DeleteFunc(all, func(g client.Group) bool {
-		return *queue != "" && g.QueueName != *queue || *group != "" && g.Name != *group
-	})
-	things := "groups"
-	if *group != "" {
-		things = fmt.Sprintf("group %q", *group)
-	}
-	switch {
-	case len(all) > 0:
-		r.notePauses()
-	case *queue != "":
-		r.explainEmpty(things, *queue, "")
-	default:
-		r.note("the broker has no %s", things)
-		r.notePauses()
-	}
-	t := newTable(c.stdout, "GROUP", "QUEUE", "CURSORS", "BEHIND", "LAG", "AGE", "WAITING", "STATE", "STARTS")
-	for _, g := range all {
-		if *r.json {
-			r.printJSON(map[string]any{
-				"group": g.Name, "queue": g.QueueName, "cursors": g.PartitionCursors, "partitionsBehind": g.PartitionsWithLag,
-				"lag": g.TotalLag, "lagSeconds": g.MaxTimeLag, "waiting": g.Consumers, "state": g.State,
-				"starts": g.SubscriptionMode, "conflation": g.Conflation,
-			})
-			continue
+func groupsCommand(c *console) *cli.Command {
+	r := c.newRemote("groups", "", "list consumer groups and their lag", "Lists the consumer groups with their lag, one line per group and queue.")
+	var queue, group string
+	r.stringFlag(&queue, "queue", "list only the groups of this queue")
+	r.stringFlag(&group, "group", "list only this group")
+	return r.action(0, 0, func() int {
+		ctx, cancel := r.ctx(0)
+		defer cancel()
+		all, err := r.Groups(ctx)
+		if err != nil {
+			return r.failed(err)
 		}
-		t.row(g.Name, g.QueueName, g.PartitionCursors, g.PartitionsWithLag, g.TotalLag, fmt.Sprintf("%.0fs", g.MaxTimeLag),
-			g.Consumers, g.State, g.SubscriptionMode)
-	}
-	if !*r.json {
-		t.flush()
-	}
-	return exit.OK
+		all = slices.DeleteFunc(all, func(g client.Group) bool {
+			return queue != "" && g.QueueName != queue || group != "" && g.Name != group
+		})
+		things := "groups"
+		if group != "" {
+			things = fmt.Sprintf("group %q", group)
+		}
+		switch {
+		case len(all) > 0:
+			r.notePauses()
+		case queue != "":
+			r.explainEmpty(things, queue, "")
+		default:
+			r.note("the broker has no %s", things)
+			r.notePauses()
+		}
+		t := newTable(c.stdout, "GROUP", "QUEUE", "CURSORS", "BEHIND", "LAG", "AGE", "WAITING", "STATE", "STARTS")
+		for _, g := range all {
+			if r.json {
+				r.printJSON(map[string]any{
+					"group": g.Name, "queue": g.QueueName, "cursors": g.PartitionCursors, "partitionsBehind": g.PartitionsWithLag,
+					"lag": g.TotalLag, "lagSeconds": g.MaxTimeLag, "waiting": g.Consumers, "state": g.State,
+					"starts": g.SubscriptionMode, "conflation": g.Conflation,
+				})
+				continue
+			}
+			t.row(g.Name, g.QueueName, g.PartitionCursors, g.PartitionsWithLag, g.TotalLag, fmt.Sprintf("%.0fs", g.MaxTimeLag),
+				g.Consumers, g.State, g.SubscriptionMode)
+		}
+		if !r.json {
+			t.flush()
+		}
+		return exit.OK
+	})
 }
 
-// peek shows the newest messages of a queue without claiming them.
-func peek(args []string, c *console) int {
-	r := newRemote(c, "peek", "QUEUE", "Shows the newest messages of a queue, newest first. It claims nothing and moves\n"+
-		"no cursor. Exit code 6: there are none.")
-	partition := r.String("partition", "", "only those of this partition")
-	status := r.String("status", "", "only those that are pending, processing, completed or dead_letter")
-	n := r.Int("n", 10, "how many, at most 1000")
-	if code, ok := r.connect(args, 1, 1); !ok {
-		return code
-	}
-	if err := cmp.Or(inRange("n", *n, 1, 1000), oneOf("status", *status, "pending", "processing", "completed", "dead_letter")); err != nil {
-		return r.misused(err)
-	}
-	ctx, cancel := r.ctx(0)
-	defer cancel()
-	messages, err := r.Messages(ctx, r.Arg(0), *partition, *status, *n)
-	if err != nil {
-		return r.failed(err)
-	}
-	if len(messages) == 0 {
-		r.explainEmpty(strings.TrimSpace(*status+" messages"), r.Arg(0), *partition)
-	}
-	return r.printMessages(messages, "STATUS", func(m *client.Message) any { return m.Status })
+func peekCommand(c *console) *cli.Command {
+	r := c.newRemote("peek", "QUEUE", "show messages without claiming them",
+		`Shows the newest messages of a queue, newest first. Claims nothing and moves no
+cursor. Exits with 6 if there are no messages.`)
+	partition, status, n := "", "", 10
+	r.stringFlag(&partition, "partition", "show only this partition")
+	r.stringFlag(&status, "status", "show only this status: pending, processing, completed or dead_letter")
+	r.intFlag(&n, "n", "number of messages, at most 1000")
+	return r.action(1, 1, func() int {
+		if err := cmp.Or(inRange("n", n, 1, 1000), oneOf("status", status, "pending", "processing", "completed", "dead_letter")); err != nil {
+			return r.misused(err)
+		}
+		ctx, cancel := r.ctx(0)
+		defer cancel()
+		messages, err := r.Messages(ctx, r.arg(0), partition, status, n)
+		if err != nil {
+			return r.failed(err)
+		}
+		if len(messages) == 0 {
+			r.explainEmpty(strings.TrimSpace(status+" messages"), r.arg(0), partition)
+		}
+		return r.printMessages(messages, "STATUS", func(m *client.Message) any { return m.Status })
+	})
 }
 
 // printMessages prints messages with one column of the caller's.
@@ -160,7 +159,7 @@ func (r *remote) printMessages(messages []client.Message, column string, cell fu
 	if len(messages) == 0 {
 		return exit.Empty
 	}
-	if *r.json {
+	if r.json {
 		for i := range messages {
 			r.printJSON(&messages[i])
 		}

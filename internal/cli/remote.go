@@ -4,14 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"flag"
 	"fmt"
-	"io"
-	"os"
 	"strings"
-	"text/tabwriter"
 	"time"
 	"unicode"
+
+	"github.com/urfave/cli/v3"
 
 	"queend"
 	"queend/client"
@@ -22,74 +20,78 @@ import (
 // defaultURL is where commands look for a broker.
 const defaultURL = "http://127.0.0.1:6632"
 
-// remote is a command that talks to a broker.
+// remote is a command that calls a running broker. It adds the flags that all such
+// commands share. Client is set before the action runs.
 type remote struct {
-	*flags
+	*command
 	*client.Client
-	url, token, tenant *string
-	json               *bool
-	timeout            *time.Duration
+	url, token, tenant string
+	json               bool
+	timeout            time.Duration
 }
 
-// newRemote makes the command line of one.
-func newRemote(c *console, name, args, about string) *remote {
-	r := &remote{flags: newFlags(c, name, args, about)}
-	r.url = r.String("url", "", "the broker; QUEEND_URL or "+defaultURL+" when not given")
-	r.token = r.String("token", "", "the token to send; QUEEND_TOKEN or QUEEND_TOKEN_FILE when not given, which other users cannot see")
-	r.tenant = r.String("tenant", "", "the `UUID` of the tenant to act for; the default tenant when not given")
-	r.json = r.Bool("json", false, "print JSON")
-	r.timeout = r.Duration("timeout", 30*time.Second, "time-out of a request")
+const tokenUsage = "bearer token (default: QUEEND_TOKEN or QUEEND_TOKEN_FILE, which other users cannot see)"
+
+// newRemote is newCommand for a command that calls a broker.
+func (c *console) newRemote(name, argsUsage, summary, description string) *remote {
+	r := &remote{command: c.newCommand(name, argsUsage, summary, description), timeout: 30 * time.Second}
+	r.stringFlag(&r.url, "url", "`URL` of the broker (default: QUEEND_URL or "+defaultURL+")")
+	r.stringFlag(&r.token, "token", tokenUsage)
+	r.stringFlag(&r.tenant, "tenant", "act for the tenant with this `UUID` instead of the default tenant")
+	r.boolFlag(&r.json, "json", "print JSON")
+	r.durationFlag(&r.timeout, "timeout", "timeout of each request")
 	return r
+}
+
+// action is command.action that sets up the client before it calls run.
+func (r *remote) action(least, most int, run func() int) *cli.Command {
+	return r.command.action(least, most, func() int {
+		if code := r.connect(); code != exit.OK {
+			return code
+		}
+		return run()
+	})
 }
 
 // connect parses the command line. When ok is false the command is over with
 // code.
-func (r *remote) connect(args []string, least, most int) (code int, ok bool) {
-	if code, ok := r.parse(args, least, most); !ok {
-		return code, false
-	}
-	token, err := r.c.token(*r.token)
+func (r *remote) connect() int {
+	token, err := r.c.token(r.token)
 	if err != nil {
-		return r.misused(err), false
+		return r.misused(err)
 	}
-	base, origin := config.CleanValue(*r.url), "-url"
+	base, origin := config.CleanValue(r.url), "-url"
 	if base == "" {
 		base, origin = cmp.Or(config.NewEnvironment(r.c.environ).Get("QUEEND_URL"), defaultURL), "QUEEND_URL"
 	}
 	if r.Client, err = client.New(base, token); err != nil {
-		return r.misused(fmt.Errorf("%s: %w", origin, err)), false
+		return r.misused(fmt.Errorf("%s: %w", origin, err))
 	}
-	if *r.timeout <= 0 {
-		return r.misused(fmt.Errorf("-timeout: %v is not a positive time", *r.timeout)), false
+	if r.timeout <= 0 {
+		return r.misused(fmt.Errorf("-timeout: %v is not a positive time", r.timeout))
 	}
 	return r.chooseTenant()
 }
 
 // chooseTenant applies -tenant. A broker without tenants ignores the header and
 // would act on the queues of the default tenant, so it is refused.
-func (r *remote) chooseTenant() (code int, ok bool) {
-	if !r.given("tenant") {
-		return exit.OK, true
+func (r *remote) chooseTenant() int {
+	if !r.spec.IsSet("tenant") {
+		return exit.OK
 	}
-	if _, err := queend.ParseID(*r.tenant); err != nil {
-		return r.misused(fmt.Errorf("-tenant: %q is %w", *r.tenant, err)), false
+	if _, err := queend.ParseID(r.tenant); err != nil {
+		return r.misused(fmt.Errorf("-tenant: %q is %w", r.tenant, err))
 	}
 	ctx, cancel := r.ctx(0)
 	defer cancel()
 	switch has, err := r.HasTenants(ctx); {
 	case err != nil:
-		return r.failed(err), false
+		return r.failed(err)
 	case !has:
-		return r.failed(errors.New("-tenant: this broker does not separate tenants (QUEEN_TENANCY_HEADER), or a proxy chooses them")), false
+		return r.failed(errors.New("-tenant: this broker does not separate tenants (QUEEN_TENANCY_HEADER), or a proxy chooses them"))
 	}
-	r.Client = r.WithTenant(*r.tenant)
-	return exit.OK, true
-}
-
-// given reports whether a flag is on the command line, even with an empty value.
-func (f *flags) given(name string) (found bool) {
-	f.Visit(func(set *flag.Flag) { found = found || set.Name == name })
-	return found
+	r.Client = r.WithTenant(r.tenant)
+	return exit.OK
 }
 
 // token returns the token to send: that of the flag, else that of QUEEND_TOKEN
@@ -114,7 +116,7 @@ func (c *console) token(given string) (string, error) {
 
 // ctx bounds one request, plus what the broker may wait for.
 func (r *remote) ctx(wait time.Duration) (context.Context, context.CancelFunc) {
-	return context.WithTimeout(context.Background(), *r.timeout+wait)
+	return context.WithTimeout(context.Background(), r.timeout+wait)
 }
 
 // failed reports an error of the broker or on the way to it.
@@ -125,82 +127,3 @@ func (r *remote) failed(err error) int {
 
 // printJSON prints one object on a line.
 func (r *remote) printJSON(v any) { printJSON(r.c.stdout, v) }
-
-// table prints rows of cells under a heading.
-type table struct{ w *tabwriter.Writer }
-
-func newTable(out io.Writer, heading ...any) *table {
-	t := &table{tabwriter.NewWriter(out, 0, 8, 2, ' ', 0)}
-	t.row(heading...)
-	return t
-}
-
-func (t *table) row(cells ...any) {
-	for i, cell := range cells {
-		if i > 0 {
-			fmt.Fprint(t.w, "\t")
-		}
-		fmt.Fprint(t.w, clean(fmt.Sprint(cell)))
-	}
-	fmt.Fprintln(t.w)
-}
-
-func (t *table) flush() { _ = t.w.Flush() }
-
-// short cuts text to n characters.
-func short(s string, n int) string {
-	if runes := []rune(s); len(runes) > n {
-		return string(runes[:n-1]) + "…"
-	}
-	return s
-}
-
-// size prints bytes for people.
-func size(n int64) string {
-	units := []string{"B", "KiB", "MiB", "GiB", "TiB"}
-	f, i := float64(n), 0
-	for f >= 1024 && i < len(units)-1 {
-		f, i = f/1024, i+1
-	}
-	if i == 0 {
-		return fmt.Sprintf("%d B", n)
-	}
-	return fmt.Sprintf("%.1f %s", f, units[i])
-}
-
-// isTerminal reports whether somebody sees what is written to w.
-func isTerminal(w io.Writer) bool {
-	if checked, ok := w.(*checkedWriter); ok {
-		w = checked.w
-	}
-	f, ok := w.(*os.File)
-	if !ok {
-		return false
-	}
-	st, err := f.Stat()
-	return err == nil && st.Mode()&os.ModeCharDevice != 0
-}
-
-// progress shows on a terminal how far long work is; it is silent elsewhere.
-type progress struct {
-	w     io.Writer
-	on    bool
-	shown time.Time
-}
-
-func (c *console) progress() *progress { return &progress{w: c.stderr, on: isTerminal(c.stderr)} }
-
-// say replaces what was shown before, a few times a second at most.
-func (p *progress) say(format string, args ...any) {
-	if p.on && time.Since(p.shown) > 200*time.Millisecond {
-		p.shown = time.Now()
-		fmt.Fprint(p.w, "\r\x1b[K", clean(fmt.Sprintf(format, args...))) // only a display of progress
-	}
-}
-
-// end wipes the line.
-func (p *progress) end() {
-	if p.on && !p.shown.IsZero() {
-		fmt.Fprint(p.w, "\r\x1b[K")
-	}
-}

@@ -79,8 +79,8 @@ func (s *served) complains(code int, args ...string) (stderr string) {
 func (s *served) run(code int, stdin string, args ...string) (stdout, stderr string) {
 	s.Helper()
 	var out, errs bytes.Buffer
-	c := &console{environ: []string{"QUEEND_URL=" + s.url}, stdout: &out, stderr: &errs, in: strings.NewReader(stdin)}
-	if got := c.dispatch(args); got != code {
+	c := &console{environ: []string{"QUEEND_URL=" + s.url}, stdout: &out, stderr: &errs, stdin: strings.NewReader(stdin)}
+	if got := c.run(args); got != code {
 		s.Fatalf("%v: exit %d, want %d\n%s%s", args, got, code, out.String(), errs.String())
 	}
 	return out.String(), errs.String()
@@ -162,13 +162,9 @@ func TestPushRefusesWhatIsNoJSON(t *testing.T) {
 func (s *served) deadLetter(why string) {
 	s.Helper()
 	s.says(exit.OK, "push", "-partition", "p", "q", "1")
-	r := newRemote(&console{stdout: &bytes.Buffer{}, stderr: &bytes.Buffer{}}, "test", "", "")
-	if _, ok := r.connect([]string{"-url", s.url}, 0, 0); !ok {
-		s.Fatal("no connection")
-	}
 	m := s.lines(s.says(exit.OK, "pop", "-json", "q"))[0]
 	var out []any
-	if err := r.Post(s.Context(), "/api/v1/ack", map[string]any{
+	if err := s.client().Post(s.Context(), "/api/v1/ack", map[string]any{
 		"transactionId": m["transactionId"], "partitionId": m["partitionId"], "leaseId": m["leaseId"], "status": "dlq", "error": why,
 	}, &out); err != nil {
 		s.Fatal(err)
@@ -232,7 +228,7 @@ func TestFlagsThatCannotBeAreRefused(t *testing.T) {
 		args := strings.Fields(line)
 		s.has(s.complains(exit.Usage, args...), "queend "+args[0]+": -", " is no")
 	}
-	s.has(s.complains(exit.Usage, "queues", "q", "-json"), "-json stands behind an argument", "usage: queend queues [flags] [QUEUE];")
+	s.has(s.complains(exit.Usage, "queues", "q", "-jsn"), "usage: queend queues [flags] [QUEUE];")
 	s.has(s.complains(exit.Usage, "queues", "-jsn"), "-jsn", "usage: queend queues [flags] [QUEUE];")
 	s.has(s.complains(exit.Usage, "dlq"), "usage: queend dlq list|replay|purge [flags] QUEUE;")
 	s.has(s.says(exit.OK, "dlq", "-help"), "Usage: queend dlq list|replay|purge [flags] QUEUE\n")

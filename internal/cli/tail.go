@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/urfave/cli/v3"
+
 	"queend/client"
 	"queend/internal/exit"
 )
@@ -42,22 +44,23 @@ const tailWait = 2 * time.Second
 // maxPositions is how many partitions one request may read.
 const maxPositions = 1024
 
-// tail prints the newest messages of a queue and those that come.
-func tail(args []string, c *console) int {
-	t := &tailer{places: map[string]*tailPlace{}}
-	t.remote = newRemote(c, "tail", "QUEUE", "Prints the last messages of each partition of a queue, then new ones as they\n"+
-		"come, until interrupted. It claims nothing and moves no cursor.")
-	t.StringVar(&t.partition, "partition", "", "only this partition")
-	t.IntVar(&t.n, "n", 10, "how many stored messages of each partition to begin with")
-	t.IntVar(&t.count, "count", 0, "end after so many messages; 0: never")
-	t.BoolVar(&t.once, "once", false, "end when there are no more")
-	if code, ok := t.connect(args, 1, 1); !ok {
-		return code
-	}
+func tailCommand(c *console) *cli.Command {
+	t := &tailer{places: map[string]*tailPlace{}, n: 10}
+	t.remote = c.newRemote("tail", "QUEUE", "follow the messages of a queue",
+		`Prints the last messages of each partition of a queue, then new messages as they
+arrive, until interrupted. Claims nothing and moves no cursor.`)
+	t.stringFlag(&t.partition, "partition", "follow only this partition")
+	t.intFlag(&t.n, "n", "number of stored messages of each partition to start with")
+	t.intFlag(&t.count, "count", "exit after this many messages; 0 means never")
+	t.boolFlag(&t.once, "once", "exit when there are no more messages")
+	return t.action(1, 1, t.run)
+}
+
+func (t *tailer) run() int {
 	if err := cmp.Or(inRange("n", t.n, 0, math.MaxInt32), inRange("count", t.count, 0, math.MaxInt32)); err != nil {
 		return t.misused(err)
 	}
-	t.queue = t.Arg(0)
+	t.queue = t.arg(0)
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	err := t.follow(ctx)
@@ -97,7 +100,7 @@ func (t *tailer) follow(ctx context.Context) error {
 func (t *tailer) discover(ctx context.Context, first bool) error {
 	names := []string{t.partition}
 	if t.partition == "" {
-		bounded, cancel := context.WithTimeout(ctx, *t.timeout)
+		bounded, cancel := context.WithTimeout(ctx, t.timeout)
 		q, err := t.Queue(bounded, t.queue)
 		cancel()
 		if hasStatus(err, http.StatusNotFound) && !first {
@@ -176,7 +179,7 @@ func (t *tailer) read(ctx context.Context, names []string, maxBytes int64, wait 
 	for i, name := range names {
 		from[i] = client.Position{Queue: t.queue, Partition: name, Offset: t.places[name].next, MaxBytes: maxBytes}
 	}
-	ctx, cancel := context.WithTimeout(ctx, *t.timeout+wait)
+	ctx, cancel := context.WithTimeout(ctx, t.timeout+wait)
 	defer cancel()
 	found, err := t.Fetch(ctx, from, wait)
 	if err == nil && len(found) != len(from) {
@@ -196,7 +199,7 @@ func (t *tailer) rewind(ctx context.Context, names []string) (rewound map[string
 		after := time.UnixMicro(max(t.places[name].seen.UnixMicro()+1, 0))
 		moments[i] = client.Moment{Queue: t.queue, Partition: name, Time: after.UTC().Format(time.RFC3339Nano)}
 	}
-	ctx, cancel := context.WithTimeout(ctx, *t.timeout)
+	ctx, cancel := context.WithTimeout(ctx, t.timeout)
 	defer cancel()
 	found, err := t.FindOffsets(ctx, moments)
 	if err != nil {
@@ -290,7 +293,7 @@ func (t *tailer) take(at *tailPlace, f *client.Fetched) (n int, enough bool) {
 		rec := &f.Records[i]
 		at.advance(rec)
 		t.printed++
-		if *t.json {
+		if t.json {
 			t.printJSON(struct {
 				Queue     string `json:"queue"`
 				Partition string `json:"partition"`

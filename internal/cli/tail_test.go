@@ -38,7 +38,7 @@ func TestTailFollowsAQueueThatWasMadeAnew(t *testing.T) {
 				s.reads(exit.OK, strings.Repeat("0\n", fresh), "push", "-id", "new", "q")
 			}}
 			var said bytes.Buffer
-			code := (&console{stdout: out, stderr: &said}).dispatch(strings.Fields("tail -once -n 2 -url " + s.url + " " + flags + " q"))
+			code := (&console{stdout: out, stderr: &said}).run(strings.Fields("tail -once -n 2 -url " + s.url + " " + flags + " q"))
 			want := "old-2 old-3"
 			for i := range fresh {
 				want += fmt.Sprint(" new-", i+1)

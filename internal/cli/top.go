@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/urfave/cli/v3"
+
 	"queend/client"
 	"queend/internal/exit"
 )
@@ -24,17 +26,18 @@ type topper struct {
 	n, lines int
 }
 
-// top shows the busiest queues over and over.
-func top(args []string, c *console) int {
-	t := &topper{}
-	t.remote = newRemote(c, "top", "", "Shows the queues with what they hold and carry per second, the busiest first,\n"+
-		"over and over until interrupted.")
-	t.DurationVar(&t.interval, "interval", 2*time.Second, "time between two looks")
-	t.IntVar(&t.n, "n", 0, "end after so many looks; 0: never")
-	t.IntVar(&t.lines, "lines", 20, "how many queues to show")
-	if code, ok := t.connect(args, 0, 0); !ok {
-		return code
-	}
+func topCommand(c *console) *cli.Command {
+	t := &topper{interval: 2 * time.Second, lines: 20}
+	t.remote = c.newRemote("top", "", "watch the busiest queues",
+		`Shows the size and the message rates of the queues, busiest first, and refreshes
+the display until interrupted.`)
+	t.durationFlag(&t.interval, "interval", "time between refreshes")
+	t.intFlag(&t.n, "n", "exit after this many refreshes; 0 means never")
+	t.intFlag(&t.lines, "lines", "number of queues to show")
+	return t.action(0, 0, t.run)
+}
+
+func (t *topper) run() int {
 	if err := cmp.Or(inRange("n", t.n, 0, math.MaxInt32), inRange("lines", t.lines, 1, math.MaxInt32)); err != nil {
 		return t.misused(err)
 	}
@@ -81,7 +84,7 @@ func (t *topper) loop(ctx context.Context) error {
 }
 
 func (t *topper) look(ctx context.Context, begin time.Time) (l look, err error) {
-	ctx, cancel := context.WithTimeout(ctx, *t.timeout)
+	ctx, cancel := context.WithTimeout(ctx, t.timeout)
 	defer cancel()
 	l.at = time.Now()
 	if l.overview, err = t.Overview(ctx); err != nil {
@@ -117,7 +120,7 @@ func (t *topper) show(before, now *look) {
 		}
 		return int(min(1, max(-1, b.Messages.Pending-a.Messages.Pending)))
 	})
-	if *t.json {
+	if t.json {
 		if now.pauses != "" && now.pauses != before.pauses {
 			t.note("%s", now.pauses)
 		}

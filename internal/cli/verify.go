@@ -1,9 +1,10 @@
 package cli
 
 import (
-	"errors"
 	"fmt"
 	"io"
+
+	"github.com/urfave/cli/v3"
 
 	"queend/broker"
 	"queend/internal/exit"
@@ -25,37 +26,37 @@ func newPlace(d broker.Damage) place {
 	return p
 }
 
-// verify reads a whole directory and reports what is damaged in it.
-func verify(args []string, c *console) int {
-	f := newFlags(c, "verify", "DIR", "Reads every file of a data directory and reports what is damaged. It changes\n"+
-		"nothing. Exit code 3: there is damage; 4: the directory is in use.")
-	asJSON := f.Bool("json", false, "print one JSON object per line")
-	if code, ok := f.parse(args, 1, 1); !ok {
-		return code
-	}
-	damages, moot := 0, 0
-	err := broker.Verify(f.Arg(0), func(d broker.Damage) {
-		if d.Moot {
-			moot++
-		} else {
-			damages++
+func verifyCommand(c *console) *cli.Command {
+	cmd := c.newCommand("verify", "DIR", "check a data directory for damage",
+		`Reads every file of a data directory and reports all damage. Changes nothing.
+Exits with 3 if there is damage, and with 4 if the directory is in use.`)
+	var asJSON bool
+	cmd.boolFlag(&asJSON, "json", "print one JSON object per line")
+	return cmd.action(1, 1, func() int {
+		damages, moot := 0, 0
+		err := broker.Verify(cmd.arg(0), func(d broker.Damage) {
+			if d.Moot {
+				moot++
+			} else {
+				damages++
+			}
+			if asJSON {
+				printJSON(c.stdout, newPlace(d))
+			} else {
+				printDamage(c.stdout, d)
+			}
+		})
+		if err != nil {
+			return c.fail("verify", err)
 		}
-		if *asJSON {
-			printJSON(c.stdout, newPlace(d))
-		} else {
-			printDamage(c.stdout, d)
+		if !asJSON {
+			printVerdict(c.stdout, damages, moot)
 		}
+		if damages > 0 {
+			return exit.Damaged
+		}
+		return exit.OK
 	})
-	if err != nil {
-		return c.fail("verify", err)
-	}
-	if !*asJSON {
-		printVerdict(c.stdout, damages, moot)
-	}
-	if damages > 0 {
-		return exit.Damaged
-	}
-	return exit.OK
 }
 
 func printDamage(w io.Writer, d broker.Damage) {
@@ -83,58 +84,4 @@ func printVerdict(w io.Writer, damages, moot int) {
 		return
 	}
 	fmt.Fprintf(w, "%d damaged places; queend repair says what can be done\n", damages)
-}
-
-// repair says how a damaged directory can be made to start again, and does it
-// with -write.
-func repair(args []string, c *console) int {
-	f := newFlags(c, "repair", "DIR", "Says how a damaged data directory can be made to start again and what is lost\n"+
-		"then. With -write it does so. What it takes away it keeps under quarantine/.\n"+
-		"Make a copy of the directory first. Exit code 3: no safe repair is known, or\n"+
-		"without -write, one is needed.")
-	write := f.Bool("write", false, "do it")
-	asJSON := f.Bool("json", false, "print one JSON object")
-	if code, ok := f.parse(args, 1, 1); !ok {
-		return code
-	}
-	r, err := broker.RepairDir(f.Arg(0), *write)
-	if errors.Is(err, broker.ErrNoRepair) {
-		fmt.Fprintf(c.stderr, "queend repair: %v\nNothing was changed.\n", err)
-		return exit.Damaged
-	}
-	if err != nil {
-		return c.fail("repair", err)
-	}
-	if *asJSON {
-		printJSON(c.stdout, map[string]any{"steps": r.Steps, "losses": r.Losses, "done": *write})
-	} else {
-		printRepair(c.stdout, r, *write)
-	}
-	if len(r.Steps) > 0 && !*write {
-		return exit.Damaged
-	}
-	return exit.OK
-}
-
-func printRepair(w io.Writer, r *broker.Repair, done bool) {
-	if len(r.Steps) == 0 {
-		fmt.Fprintln(w, "nothing to do: a start copes with what is there")
-		return
-	}
-	for _, text := range r.Losses {
-		fmt.Fprintf(w, "lost: %s\n", clean(text)) // execute reports it
-	}
-	if len(r.Losses) == 0 {
-		fmt.Fprintln(w, "lost: nothing")
-	}
-	verb := "would"
-	if done {
-		verb = "done"
-	}
-	for _, text := range r.Steps {
-		fmt.Fprintf(w, "%s: %s\n", verb, clean(text)) // execute reports it
-	}
-	if !done {
-		fmt.Fprintln(w, "nothing was changed; add -write to do it, on a copy first if you can")
-	}
 }

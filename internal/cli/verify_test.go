@@ -157,12 +157,12 @@ func TestEveryFileDumpsAsJSON(t *testing.T) {
 }
 
 func TestCommandsSayHowTheyAreCalled(t *testing.T) {
-	for _, c := range commands() {
-		if code, out, _ := start(t, nil, c.name, "-help"); code != exit.OK || !strings.Contains(out, "Usage: queend "+c.name) {
-			t.Errorf("%s: exit %d, %q", c.name, code, out)
+	for _, c := range new(console).commands().Commands {
+		if code, out, _ := start(t, nil, c.Name, "-help"); code != exit.OK || !strings.Contains(out, "Usage: queend "+c.Name) {
+			t.Errorf("%s: exit %d, %q", c.Name, code, out)
 		}
-		if code, out, err := start(t, nil, c.name, "-nonsense"); code != exit.Usage || out != "" || !strings.Contains(err, "nonsense") {
-			t.Errorf("%s: exit %d, %q, %q", c.name, code, out, err)
+		if code, out, err := start(t, nil, c.Name, "-nonsense"); code != exit.Usage || out != "" || !strings.Contains(err, "nonsense") {
+			t.Errorf("%s: exit %d, %q, %q", c.Name, code, out, err)
 		}
 	}
 }

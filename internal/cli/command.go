@@ -1,0 +1,106 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v3"
+
+	"queend/internal/exit"
+)
+
+// command builds one command of the library and gives its implementation the parsed
+// arguments. A command is defined by newCommand, one call for each flag, and action.
+// The whole tree is built on every start, so a definition must do no real work.
+type command struct {
+	spec *cli.Command
+	c    *console
+	args []string // positional arguments, set before the action runs
+}
+
+// newCommand starts the definition of a command. name is what follows "queend" on
+// the command line, and argsUsage shows its positional arguments in the help.
+func (c *console) newCommand(name, argsUsage, summary, description string) *command {
+	return &command{c: c, spec: &cli.Command{
+		Name:          name[strings.LastIndex(name, " ")+1:],
+		Usage:         summary,
+		UsageText:     strings.TrimSpace("queend " + name + " [flags] " + argsUsage),
+		Description:   description,
+		ShellComplete: c.complete(),
+		// Returning the error leaves the report to console.run, which escapes it.
+		OnUsageError: func(_ context.Context, _ *cli.Command, err error, _ bool) error { return err },
+	}}
+}
+
+// action completes the definition. run is called if there are least to most
+// positional arguments, and returns the exit code.
+func (cmd *command) action(least, most int, run func() int) *cli.Command {
+	cmd.spec.Action = func(_ context.Context, parsed *cli.Command) error {
+		if cmd.args = parsed.Args().Slice(); len(cmd.args) < least || len(cmd.args) > most {
+			cmd.c.code = cmd.c.printUsage(parsed)
+		} else {
+			cmd.c.code = run()
+		}
+		return nil
+	}
+	return cmd.spec
+}
+
+// The flag helpers store the flag in *p, whose current value is the default. A word
+// in backquotes in the usage names the flag's value in the help.
+
+func (cmd *command) stringFlag(p *string, name, usage string) {
+	cmd.addFlag(&cli.StringFlag{Name: name, Usage: usage, Value: *p, Destination: p, Local: true})
+}
+
+func (cmd *command) boolFlag(p *bool, name, usage string) {
+	cmd.addFlag(&cli.BoolFlag{Name: name, Usage: usage, Value: *p, Destination: p, Local: true})
+}
+
+func (cmd *command) intFlag(p *int, name, usage string) {
+	cmd.addFlag(&cli.IntFlag{Name: name, Usage: usage, Value: *p, Destination: p, Local: true, HideDefault: *p == 0})
+}
+
+func (cmd *command) durationFlag(p *time.Duration, name, usage string) {
+	cmd.addFlag(&cli.DurationFlag{Name: name, Usage: usage, Value: *p, Destination: p, Local: true, HideDefault: *p == 0})
+}
+
+func (cmd *command) addFlag(f cli.Flag) { cmd.spec.Flags = append(cmd.spec.Flags, f) }
+
+// arg returns a positional argument, or "" if there are fewer.
+func (cmd *command) arg(i int) string {
+	if i >= len(cmd.args) {
+		return ""
+	}
+	return cmd.args[i]
+}
+
+// note writes a line to the standard error. Subcommands use their parent's name.
+func (cmd *command) note(format string, args ...any) {
+	cmd.c.say(strings.Join(cmd.spec.Path()[:2], " "), format, args...)
+}
+
+// misused reports an invalid flag value and returns the exit code for it.
+func (cmd *command) misused(err error) int {
+	cmd.note("%v", err)
+	return exit.Usage
+}
+
+// inRange refuses numbers of a flag that are not from least to most.
+func inRange(name string, n, least, most int) error {
+	if n < least || n > most {
+		return fmt.Errorf("-%s: %d is not from %d to %d", name, n, least, most)
+	}
+	return nil
+}
+
+// oneOf refuses words of a flag that it does not know; none is fine.
+func oneOf(name, word string, known ...string) error {
+	if word != "" && !slices.Contains(known, word) {
+		return fmt.Errorf("-%s: %q is not one of %s", name, word, strings.Join(known, ", "))
+	}
+	return nil
+}

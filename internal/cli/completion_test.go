@@ -1,0 +1,71 @@
+package cli
+
+import (
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"queend/internal/exit"
+)
+
+// TestMain lets the test binary act as queend when a completion script calls it.
+func TestMain(m *testing.M) {
+	if os.Getenv("QUEEND_TEST_AS_PROGRAM") != "" {
+		os.Exit(Run(os.Args[1:], os.Environ(), os.Stdout, os.Stderr))
+	}
+	os.Exit(m.Run())
+}
+
+// completeInBash returns the candidates that the bash script offers for the last word.
+func (s *served) completeInBash(words ...string) string {
+	s.Helper()
+	self, err := os.Executable()
+	if err != nil {
+		s.Fatal(err)
+	}
+	script := s.says(exit.OK, "completion", "bash") + `
+queend() { "$SELF" "$@"; }
+COMP_WORDS=(queend "$@"); COMP_CWORD=$#
+__queend_bash_autocomplete; echo "${COMPREPLY[@]}"`
+	bash := exec.Command("bash", append([]string{"--norc", "-c", script, "bash"}, words...)...)
+	bash.Dir = s.TempDir()
+	bash.Env = append(os.Environ(), "SELF="+self, "QUEEND_TEST_AS_PROGRAM=1", "QUEEND_URL="+s.url)
+	out, err := bash.CombinedOutput()
+	if err != nil {
+		s.Fatalf("%q: %v: %s", words, err, out)
+	}
+	return strings.TrimSpace(string(out))
+}
+
+func TestBashCompletesCommandsAndFlags(t *testing.T) {
+	s := newServed(t)
+	for line, want := range map[string]string{
+		"veri": "verify", "dlq re": "replay", "completion z": "zsh", "pop -lea": "-lease", "pop q --lea": "--lease",
+		"-da": "-data", "help rest": "restore", "dlq purge -y": "-yes", "dump ": "", "-data ": "",
+	} {
+		if got := s.completeInBash(strings.Split(line, " ")...); got != want {
+			t.Errorf("%s: %q, want %q", line, got, want)
+		}
+	}
+}
+
+func TestCompletionNeverRunsTheCommand(t *testing.T) {
+	s := newServed(t)
+	for _, line := range []string{"push q 1 ", "push q 1 > f", "push q 1 # x", "push -- q 1 ", "push q 1 -id "} {
+		s.completeInBash(strings.Split(line, " ")...)
+	}
+	s.has(s.complains(exit.OK, "queues"), "no queues")
+}
+
+func TestCompletionIsOnlyForShellsItKnows(t *testing.T) {
+	if code, _, stderr := start(t, nil, "completion", "fish"); code != exit.Usage || !strings.Contains(stderr, "fish") {
+		t.Fatalf("exit %d, %q", code, stderr)
+	}
+	if _, script, _ := start(t, nil, "completion", "zsh"); !strings.Contains(script, "compdef _queend queend") {
+		t.Fatal(script)
+	}
+	if _, candidates, _ := start(t, nil, completionRequest); !strings.Contains(candidates, "verify:") {
+		t.Fatal(candidates)
+	}
+}
