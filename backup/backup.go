@@ -1,14 +1,14 @@
-// Package backup is the format of a backup: a tar file that says of which
-// moment it is and carries a checksum of every file. It knows nothing of what
-// the files hold.
+// Package backup reads and writes the backup format: a tar file that records its
+// position in the log and a checksum of every file. The package does not interpret
+// the files.
 //
 //	BACKUP     JSON: format, LSN and time of the last record in it
 //	...        the files, by their names in the data directory
 //	MANIFEST   JSON: name, size and SHA-256 of each
 //
-// A backup without a MANIFEST is not whole. Whoever fetches one anew after it
-// broke off may keep segment files of the attempt before, which never change:
-// what is sent then leaves them out, and its MANIFEST names them as kept.
+// A backup without a MANIFEST is incomplete. Segment files never change, so a client
+// that resumes an interrupted download can keep those it already has. The broker then
+// omits them from the stream and marks them as kept in the MANIFEST.
 package backup
 
 import (
@@ -30,14 +30,14 @@ const (
 	format       = 1
 )
 
-// Point is the moment a backup is of: everything through the record LSN, and
-// nothing behind it.
+// Point is the position in the log that a backup covers: every record up to and
+// including LSN, and none after it.
 type Point struct {
 	LSN  uint64    `json:"lsn"`
 	Time time.Time `json:"time"` // of that record
 }
 
-// ErrDamaged is wrapped by errors about a backup that is not what was written.
+// ErrDamaged is wrapped by the errors about a truncated or corrupted backup.
 var ErrDamaged = errors.New("backup is damaged")
 
 type head struct {
@@ -49,7 +49,7 @@ type file struct {
 	Name   string `json:"name"`
 	Size   int64  `json:"size"`
 	SHA256 string `json:"sha256"`
-	Kept   bool   `json:"kept,omitempty"` // left out: who reads it has it
+	Kept   bool   `json:"kept,omitempty"` // omitted, because the reader already has it
 }
 
 // Writer writes a backup.
@@ -59,7 +59,7 @@ type Writer struct {
 	files []file
 }
 
-// NewWriter begins a backup of a moment.
+// NewWriter starts a backup that covers the log up to p.
 func NewWriter(w io.Writer, p Point) (*Writer, error) {
 	b := &Writer{tar: tar.NewWriter(w), at: p.Time}
 	return b, b.json(headName, head{format, p})
@@ -81,7 +81,7 @@ func (w *Writer) header(name string, size int64) error {
 	return w.tar.WriteHeader(&tar.Header{Name: name, Size: size, Mode: 0o600, ModTime: w.at, Typeflag: tar.TypeReg})
 }
 
-// Add adds a file of size bytes. name has slashes and stays below the data
+// Add adds a file of size bytes. name is a slash-separated path inside the data
 // directory.
 func (w *Writer) Add(name string, size int64, r io.Reader) error {
 	if err := w.header(name, size); err != nil {
@@ -95,7 +95,8 @@ func (w *Writer) Add(name string, size int64, r io.Reader) error {
 	return nil
 }
 
-// Keep names a file of size bytes that the reader has, with its checksum.
+// Keep lists a file in the manifest, with its checksum, but omits its contents because
+// the reader already has them.
 func (w *Writer) Keep(name string, size int64, r io.Reader) error {
 	sum := sha256.New()
 	if n, err := io.Copy(sum, io.LimitReader(r, size)); err != nil || n != size {
@@ -105,7 +106,7 @@ func (w *Writer) Keep(name string, size int64, r io.Reader) error {
 	return nil
 }
 
-// Close ends the backup. Without it the backup is not whole.
+// Close writes the manifest. Without it the backup is incomplete.
 func (w *Writer) Close() error {
 	if err := w.json(manifestName, w.files); err != nil {
 		return err
@@ -113,22 +114,22 @@ func (w *Writer) Close() error {
 	return w.tar.Close()
 }
 
-// Sink takes what ReadTo finds.
+// Sink receives the contents of a backup from ReadTo.
 type Sink struct {
-	Begin func(Point) error // comes first; nil: nobody wants to know
+	Begin func(Point) error // called first; may be nil
 	File  func(name string, size int64, r io.Reader) error
-	// Kept gets the files that were left out, with their checksums, at the end;
-	// nil: none may be.
+	// Kept is called at the end for each omitted file. If it is nil, a backup that omits
+	// files counts as damaged.
 	Kept func(name string, size int64, sha256 string) error
 }
 
-// Read hands take every file of a backup and checks it against the manifest.
-// What take got counts only when the error is nil.
+// Read passes every file of a backup to take and verifies it against the manifest. The
+// manifest comes last, so the files can be trusted only if Read returns no error.
 func Read(r io.Reader, take func(name string, size int64, r io.Reader) error) (Point, error) {
 	return ReadTo(r, Sink{File: take})
 }
 
-// ReadTo is Read for a backup that may leave files out.
+// ReadTo is Read for a backup that may omit files.
 func ReadTo(r io.Reader, to Sink) (Point, error) {
 	t := tar.NewReader(r)
 	p, err := readHead(t)

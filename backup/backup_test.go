@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// written is a backup of two files.
+// written returns a backup of two files.
 func written(t *testing.T) ([]byte, Point) {
 	t.Helper()
 	var out bytes.Buffer
@@ -120,8 +120,8 @@ func TestWhatAReaderHasIsNamedAndNotSent(t *testing.T) {
 	}
 }
 
-// Wherever an attempt broke off, the whole segment files before that place are
-// found, once more in what is kept of them, and nothing else.
+// For every point of truncation, Parts finds exactly the complete segment files before
+// it, and finds them again after WriteParts.
 func TestPartsAreTheWholeSegmentFilesBeforeTheEnd(t *testing.T) {
 	var out bytes.Buffer
 	w, err := NewWriter(&out, Point{LSN: 3})

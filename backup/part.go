@@ -10,18 +10,19 @@ import (
 	"strings"
 )
 
-// Keepable reports whether a file of a backup never changes under its name.
+// Keepable reports whether a file is immutable, so that it can be reused when a backup
+// is resumed.
 func Keepable(name string) bool { return strings.HasPrefix(name, "segments/") }
 
-// Part is a whole file inside the beginning of a backup.
+// Part is a complete file inside an interrupted backup.
 type Part struct {
 	Name   string
 	SHA256 string
 	*io.SectionReader
 }
 
-// Parts returns the files that may be kept of what a broken-off backup has left
-// in f, which is whatever f begins with: it may end anywhere. They read from f.
+// Parts returns the complete, keepable files in f, which holds a backup that may be
+// truncated at any byte. The parts read from f.
 func Parts(f *os.File) ([]Part, error) {
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
 		return nil, err

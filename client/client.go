@@ -1,5 +1,5 @@
-// Package client talks to a broker over HTTP, for the commands of queend. It
-// knows routes and shapes of answers, and nothing of files.
+// Package client is the HTTP client that the commands of queend use. It knows the
+// routes and the shapes of their responses, and nothing about a broker's files.
 package client
 
 import (
@@ -25,8 +25,8 @@ type Client struct {
 	after  func(time.Duration) <-chan time.Time
 }
 
-// New returns a client of the broker at base, such as http://127.0.0.1:6632.
-// token may be empty. It is sent, and never part of an error.
+// New returns a client for the broker at base, such as http://127.0.0.1:6632. token
+// may be empty. It is sent with every request and never appears in an error.
 func New(base, token string) (*Client, error) {
 	u, err := url.Parse(base)
 	if err != nil {
@@ -45,7 +45,7 @@ func (c *Client) WithTenant(tenant string) *Client {
 	return &other
 }
 
-// Error is a refusal by the broker.
+// Error is an error response of the broker.
 type Error struct {
 	Status int
 	Code   string
@@ -59,24 +59,24 @@ func (e *Error) Error() string {
 	return fmt.Sprintf("%s (%d %s)", e.Text, e.Status, e.Code)
 }
 
-// maxTries bounds how often a call is made that the broker asks to repeat.
+// maxTries limits the attempts of a call that the broker asks the client to retry.
 const maxTries = 5
 
-// Call makes a request and returns the body of the answer, empty for 204. body
-// is sent as JSON; nil sends none. What the broker answers with 429, or while
-// it starts, is tried again when it says.
+// Call makes a request and returns the response body, which is empty for 204. body is
+// sent as JSON unless it is nil. After a 429, or while the broker is starting, the
+// request is retried as Retry-After says.
 func (c *Client) Call(ctx context.Context, method, path string, query url.Values, body any) ([]byte, error) {
-	answer, err := c.call(ctx, method, path, query, body)
-	return answer.body, err
+	reply, err := c.call(ctx, method, path, query, body)
+	return reply.body, err
 }
 
-// response is an answer with a status of success.
+// response is a successful response.
 type response struct {
 	header http.Header
 	body   []byte
 }
 
-// decode reads the body into out, which an empty body leaves as it is.
+// decode unmarshals the body into out. An empty body leaves out unchanged.
 func (r response) decode(method, path string, out any) error {
 	if len(r.body) == 0 {
 		return nil
@@ -99,9 +99,9 @@ func (c *Client) call(ctx context.Context, method, path string, query url.Values
 		path += "?" + query.Encode()
 	}
 	for try := 1; ; try++ {
-		answer, wait, err := c.once(ctx, method, path, data)
+		reply, wait, err := c.once(ctx, method, path, data)
 		if wait == 0 || try == maxTries {
-			return answer, err
+			return reply, err
 		}
 		select {
 		case <-c.after(wait):
@@ -111,27 +111,27 @@ func (c *Client) call(ctx context.Context, method, path string, query url.Values
 	}
 }
 
-// Get is Call that decodes the answer into out.
+// Get makes a GET request like Call and decodes the response into out.
 func (c *Client) Get(ctx context.Context, path string, query url.Values, out any) error {
 	return c.decode(ctx, http.MethodGet, path, query, nil, out)
 }
 
-// Post is Call that decodes the answer into out.
+// Post makes a POST request like Call and decodes the response into out.
 func (c *Client) Post(ctx context.Context, path string, body, out any) error {
 	return c.decode(ctx, http.MethodPost, path, nil, body, out)
 }
 
 func (c *Client) decode(ctx context.Context, method, path string, query url.Values, body, out any) error {
-	answer, err := c.call(ctx, method, path, query, body)
+	reply, err := c.call(ctx, method, path, query, body)
 	if err != nil {
 		return err
 	}
-	return answer.decode(method, path, out)
+	return reply.decode(method, path, out)
 }
 
-// once makes a request once. wait is how long the broker asks to wait before
-// the next try, 0 when there should be none.
-func (c *Client) once(ctx context.Context, method, path string, body []byte) (answer response, wait time.Duration, err error) {
+// once makes one attempt. wait is the delay before a retry, or 0 if the request should
+// not be retried.
+func (c *Client) once(ctx context.Context, method, path string, body []byte) (reply response, wait time.Duration, err error) {
 	req, err := c.request(ctx, method, path, body)
 	if err != nil {
 		return response{}, 0, err
@@ -148,12 +148,12 @@ func (c *Client) once(ctx context.Context, method, path string, body []byte) (an
 		}
 		return response{resp.Header, text}, 0, nil
 	}
-	refusal := refused(resp.StatusCode, text) // the status counts even when its body was cut off
-	if refusal.Status == http.StatusTooManyRequests || refusal.Code == "retry" {
+	failure := parseError(resp.StatusCode, text) // the status counts even when its body was cut off
+	if failure.Status == http.StatusTooManyRequests || failure.Code == "retry" {
 		seconds, _ := strconv.Atoi(resp.Header.Get("Retry-After"))
 		wait = time.Duration(min(max(seconds, 1), 5)) * time.Second
 	}
-	return response{}, wait, refusal
+	return response{}, wait, failure
 }
 
 func (c *Client) request(ctx context.Context, method, path string, body []byte) (*http.Request, error) {
@@ -170,8 +170,8 @@ func (c *Client) request(ctx context.Context, method, path string, body []byte) 
 	return req, nil
 }
 
-// Stream makes a POST with a JSON body and hands the body of the answer to take
-// as it comes.
+// Stream makes a POST request with a JSON body and passes the response body to take as
+// it arrives. It does not retry.
 func (c *Client) Stream(ctx context.Context, path string, body any, take func(io.Reader) error) error {
 	sent, err := encode(body)
 	if err != nil {
@@ -188,13 +188,13 @@ func (c *Client) Stream(ctx context.Context, path string, body any, take func(io
 	defer resp.Body.Close()
 	if resp.StatusCode >= 300 {
 		text, err := io.ReadAll(resp.Body)
-		return errors.Join(refused(resp.StatusCode, text), err)
+		return errors.Join(parseError(resp.StatusCode, text), err)
 	}
 	return take(resp.Body)
 }
 
-// refused reads the body of a refusal.
-func refused(status int, body []byte) *Error {
+// parseError decodes the body of an error response.
+func parseError(status int, body []byte) *Error {
 	e := &Error{Status: status}
 	var said struct {
 		Error, Code   string
@@ -212,7 +212,7 @@ func refused(status int, body []byte) *Error {
 	return e
 }
 
-// encode is JSON without the escapes for HTML.
+// encode marshals v without escaping HTML characters.
 func encode(v any) ([]byte, error) {
 	var buf bytes.Buffer
 	e := json.NewEncoder(&buf)
@@ -221,8 +221,8 @@ func encode(v any) ([]byte, error) {
 	return buf.Bytes(), err
 }
 
-// Path joins segments to a path, each escaped by itself: names may hold any
-// characters.
+// Path joins segments into a URL path. Each is escaped separately, because names may
+// contain any character.
 func Path(segments ...string) string {
 	var b strings.Builder
 	for _, s := range segments {

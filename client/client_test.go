@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// answering is a client of a server that answers with handler.
+// answering returns a client for a test server that runs handler.
 func answering(t *testing.T, handler http.HandlerFunc) *Client {
 	t.Helper()
 	s := httptest.NewServer(handler)

@@ -11,10 +11,10 @@ import (
 	"time"
 )
 
-// api begins the path of every route here.
+// api builds a path below /api/v1.
 func api(segments ...string) string { return "/api/v1" + Path(segments...) }
 
-// Queue is a line of the listing of queues.
+// Queue is an entry in the list of queues.
 type Queue struct {
 	Name          string
 	Namespace     string
@@ -24,7 +24,7 @@ type Queue struct {
 	Messages      struct{ Total, Pending, Processing int64 }
 }
 
-// QueueDetail is one queue.
+// QueueDetail is a queue with its options and partitions.
 type QueueDetail struct {
 	Name       string
 	Namespace  string
@@ -72,7 +72,7 @@ type Group struct {
 	SubscriptionTimestamp string // "" when it reads from the beginning
 }
 
-// GroupOnQueue is how far a group is on one queue.
+// GroupOnQueue is the progress of a group on one queue.
 type GroupOnQueue struct {
 	Partitions []struct {
 		Partition string
@@ -87,14 +87,15 @@ func (c *Client) Groups(ctx context.Context) ([]Group, error) {
 	return out, err
 }
 
-// Group reads how far a group is, by queue.
+// Group returns the progress of a group, by queue name.
 func (c *Client) Group(ctx context.Context, name string) (map[string]GroupOnQueue, error) {
 	var out map[string]GroupOnQueue
 	err := c.Get(ctx, api("consumer-groups", name), nil, &out)
 	return out, err
 }
 
-// DeadLetter is a dead letter.
+// DeadLetter is a message that a group has given up on, with the details of the
+// failure.
 type DeadLetter struct {
 	ID            string          `json:"id"`
 	TransactionID string          `json:"transactionId"`
@@ -107,21 +108,21 @@ type DeadLetter struct {
 	FailedAt      string          `json:"failedAt"`
 	Headers       json.RawMessage `json:"headers,omitempty"`
 
-	// Not every server says these.
+	// Not every server returns these fields.
 	Offset     *int64  `json:"offset,omitempty"`
 	EnqueuedAt string  `json:"enqueuedAt,omitempty"`
 	Attempts   int64   `json:"attempts,omitempty"`
 	Producer   *string `json:"originalProducerSub,omitempty"`
 }
 
-// DeadLetters is a page of them.
+// DeadLetters is one page of dead letters.
 type DeadLetters struct {
 	Messages   []DeadLetter
 	TotalCount int64
 }
 
-// Filter chooses dead letters of a queue, which may have the empty name. Other
-// empty fields choose all.
+// Filter selects dead letters. Queue always applies, because a queue may have the
+// empty name. Any other empty field matches everything.
 type Filter struct {
 	Queue         string `json:"queue"`
 	ConsumerGroup string `json:"consumerGroup,omitempty"`
@@ -182,7 +183,7 @@ func (c *Client) Purge(ctx context.Context, f Filter) (int64, error) {
 	return out.Deleted, err
 }
 
-// Import is what an import makes of a queue beside its messages.
+// Import holds the groups and dead letters to create in a queue.
 type Import struct {
 	Queue   string           `json:"queue"`
 	Groups  []ImportedGroup  `json:"groups,omitempty"`
@@ -198,13 +199,14 @@ type ImportedGroup struct {
 	Cursors    []Cursor `json:"cursors,omitempty"`
 }
 
-// Cursor is the first message of a partition that a group is not done with.
+// Cursor is the offset of the first message in a partition that a group has not
+// finished.
 type Cursor struct {
 	Partition string `json:"partition"`
 	Next      int64  `json:"next"`
 }
 
-// ImportedLetter is a dead letter.
+// ImportedLetter is a dead letter to create.
 type ImportedLetter struct {
 	ID            string          `json:"id,omitempty"`
 	Partition     string          `json:"partition"`
@@ -220,14 +222,14 @@ type ImportedLetter struct {
 	EnqueuedAt    string          `json:"enqueuedAt,omitempty"`
 }
 
-// Imported counts what an import made, and what was known already.
+// Imported counts the items that an import created and those that already existed.
 type Imported struct {
 	Groups, Cursors, DeadLetters, Known int
 
 	Missed int64 // messages ahead of the new cursors that retention had removed already
 }
 
-// Import makes groups, cursors and dead letters of a queue.
+// Import creates groups, cursors and dead letters in a queue.
 func (c *Client) Import(ctx context.Context, in Import) (Imported, error) {
 	var out Imported
 	err := c.Post(ctx, Path("internal", "import"), in, &out)
@@ -243,7 +245,7 @@ type Item struct {
 	Headers       map[string]string `json:"headers,omitempty"`
 }
 
-// Pushed is what became of an item.
+// Pushed is the result of pushing one Item.
 type Pushed struct {
 	Index         int    `json:"index"`
 	MessageID     string `json:"message_id"`
@@ -254,14 +256,14 @@ type Pushed struct {
 	Error         string `json:"error,omitempty"`
 }
 
-// Push pushes items.
+// Push stores messages and returns one result for each.
 func (c *Client) Push(ctx context.Context, items []Item) ([]Pushed, error) {
 	var out []Pushed
 	err := c.Post(ctx, api("push"), map[string]any{"items": items}, &out)
 	return out, err
 }
 
-// Message is a message as pop and the listing give it.
+// Message is a message as Pop and Messages return it.
 type Message struct {
 	ID            string          `json:"id"`
 	TransactionID string          `json:"transactionId"`
@@ -292,7 +294,7 @@ func (c *Client) Messages(ctx context.Context, queue, partition, status string, 
 	return out.Messages, err
 }
 
-// Pop says what a pop asks for. Zero values are left to the broker.
+// Pop holds the parameters of a pop. For zero values the broker uses its defaults.
 type Pop struct {
 	Queue, Partition, Group, Mode string
 	Batch, Partitions             int
@@ -307,13 +309,13 @@ func (c *Client) Pop(ctx context.Context, p Pop) ([]Message, error) {
 	return claimed.Messages, err
 }
 
-// Claimed is the answer to a pop.
+// Claimed is the response to a pop.
 type Claimed struct {
 	Messages []Message
 	Paused   bool // there are none because pop maintenance is on
 }
 
-// Claim is Pop that also tells whether the broker is paused.
+// Claim is Pop that also reports whether pops are paused.
 func (c *Client) Claim(ctx context.Context, p Pop) (Claimed, error) {
 	path := []string{"pop", "queue", p.Queue}
 	if p.Partition != "" {
@@ -346,7 +348,7 @@ func (c *Client) Claim(ctx context.Context, p Pop) (Claimed, error) {
 	return out, err
 }
 
-// Position is a place to read a partition from.
+// Position is an offset in a partition from which to read.
 type Position struct {
 	Queue     string `json:"queue"`
 	Partition string `json:"partition"`
@@ -363,7 +365,7 @@ type Record struct {
 	Headers       json.RawMessage `json:"headers,omitempty"`
 }
 
-// Fetched is what was read at a Position. Error is a word of the broker's.
+// Fetched is the result of reading at a Position. Error is the broker's error code.
 type Fetched struct {
 	Queue, Partition string
 	Records          []Record
@@ -372,7 +374,7 @@ type Fetched struct {
 	Error            string
 }
 
-// Fetch reads by offset, and waits until there is something for at most wait.
+// Fetch reads by offset. If there are no messages, it waits for at most wait.
 func (c *Client) Fetch(ctx context.Context, from []Position, wait time.Duration) ([]Fetched, error) {
 	body := map[string]any{"entries": from}
 	if wait > 0 {
@@ -383,22 +385,22 @@ func (c *Client) Fetch(ctx context.Context, from []Position, wait time.Duration)
 	return out.Entries, err
 }
 
-// Moment asks for the first retained message of a partition that was stored at
-// or after Time, an RFC 3339 text.
+// Moment is a query for the first retained message of a partition that was stored at
+// or after Time, which is in RFC 3339 format.
 type Moment struct {
 	Queue     string `json:"queue"`
 	Partition string `json:"partition,omitempty"`
 	Time      string `json:"timestamp"`
 }
 
-// FoundOffset answers a Moment. Offset is nil when there is no such message.
+// FoundOffset is the result for a Moment. Offset is nil if there is no such message.
 type FoundOffset struct {
 	Offset        *int64
 	HighWatermark int64
 	Error         string
 }
 
-// FindOffsets returns one answer for each of the moments, in their order.
+// FindOffsets returns one result for each of the moments, in the same order.
 func (c *Client) FindOffsets(ctx context.Context, moments []Moment) ([]FoundOffset, error) {
 	var out struct{ Entries []FoundOffset }
 	err := c.Post(ctx, api("fetch", "offsets"), map[string]any{"entries": moments}, &out)
@@ -423,8 +425,8 @@ func (c *Client) Maintenance(ctx context.Context) (Maintenance, error) {
 }
 
 // HasTenants reports whether the broker separates tenants by the header that
-// WithTenant sends. No route says so, but only such a broker refuses a tenant
-// that is not a UUID. The health route is asked when the token may not read.
+// WithTenant sends. No route reports this, but only such a broker rejects a tenant
+// that is not a UUID. If the token may not read, the health route is probed instead.
 func (c *Client) HasTenants(ctx context.Context) (bool, error) {
 	for _, path := range []string{api("consumer-groups", "-"), Path("health")} {
 		_, err := c.WithTenant("probe").Call(ctx, http.MethodGet, path, nil, nil)
@@ -443,27 +445,27 @@ func (c *Client) HasTenants(ctx context.Context) (bool, error) {
 	return false, nil
 }
 
-// Overview is the state of everything.
+// Overview holds the totals of the whole broker.
 type Overview struct {
 	Queues, Partitions int64
 	Messages           struct{ Total, Pending, Processing, DeadLetter int64 }
 	Throughput         struct{ IngestedPerSecond, ProcessedPerSecond float64 }
 }
 
-// Overview reads it.
+// Overview returns the totals of the broker.
 func (c *Client) Overview(ctx context.Context) (Overview, error) {
 	var out Overview
 	err := c.Get(ctx, api("resources", "overview"), nil, &out)
 	return out, err
 }
 
-// Work is what a queue carried since a time.
+// Work counts the messages pushed to and popped from a queue in a period.
 type Work struct {
 	QueueName                 string
 	PushMessages, PopMessages int64
 }
 
-// Workload reads what queues carried since a time, by name.
+// Workload returns the Work of each queue since a time, by queue name.
 func (c *Client) Workload(ctx context.Context, since time.Time) (map[string]Work, error) {
 	var out struct{ Queues []Work }
 	q := url.Values{"from": {since.UTC().Format(time.RFC3339)}}

@@ -1,6 +1,6 @@
-// Package packaging holds what makes queend a service: a unit for systemd, a
-// Dockerfile, and what make release needs. Its tests have the real programs
-// look at them.
+// Package packaging holds the files that ship queend as a service: a systemd unit, a
+// Dockerfile and the script for make release. Its tests check them with the real
+// tools.
 package packaging
 
 import (
@@ -43,7 +43,7 @@ var built string // directory of the program, to be removed
 func TestMain(m *testing.M) {
 	code := m.Run()
 	if built != "" {
-		_ = os.RemoveAll(built) // under the system's directory for such
+		_ = os.RemoveAll(built) //nolint:errcheck // a temporary directory
 	}
 	os.Exit(code)
 }
@@ -92,7 +92,7 @@ func TestTheProgramIsStaticAndKnowsItsVersion(t *testing.T) {
 	}
 }
 
-// TestAReleaseIsWhole makes one and looks at every file of it.
+// TestAReleaseIsWhole builds a release and checks every file in it.
 func TestAReleaseIsWhole(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it builds for another machine")
@@ -140,8 +140,8 @@ func TestAReleaseIsWhole(t *testing.T) {
 	}
 }
 
-// TestSystemdTakesTheUnit has systemd check the unit, with the path of the
-// program replaced by one that is there.
+// TestSystemdTakesTheUnit runs systemd's checks on the unit, with the program's path
+// replaced by one that exists.
 func TestSystemdTakesTheUnit(t *testing.T) {
 	analyze := have(t, "systemd-analyze")
 	unit := filepath.Join(t.TempDir(), "queend.service")
@@ -162,8 +162,8 @@ func TestSystemdTakesTheUnit(t *testing.T) {
 	}
 }
 
-// TestTheUnitAllowsWhatTheBrokerCalls compares the system calls of a broker
-// that does what brokers do with those that the unit allows.
+// TestTheUnitAllowsWhatTheBrokerCalls compares the system calls of a broker under a
+// typical workload with those that the unit allows.
 func TestTheUnitAllowsWhatTheBrokerCalls(t *testing.T) {
 	analyze := have(t, "systemd-analyze")
 	allowed := map[string]bool{}
@@ -185,7 +185,7 @@ func TestTheUnitAllowsWhatTheBrokerCalls(t *testing.T) {
 	}
 }
 
-// callsOf are the system calls of a set and of those within it.
+// callsOf returns the system calls of a set, including its nested sets.
 func callsOf(t *testing.T, analyze, set string) (calls []string) {
 	t.Helper()
 	out, err := exec.Command(analyze, "syscall-filter", "--no-pager", set).Output()
@@ -204,7 +204,7 @@ func callsOf(t *testing.T, analyze, set string) (calls []string) {
 	return calls
 }
 
-// traced runs a broker twice on one directory and returns what it called.
+// traced runs a broker twice on one directory and returns its system calls.
 func traced(t *testing.T) map[string]bool {
 	t.Helper()
 	strace := have(t, "strace")
@@ -230,7 +230,7 @@ func traced(t *testing.T) map[string]bool {
 	return calls
 }
 
-// running is a broker under test, behind strace or not.
+// running is a broker under test, with or without strace.
 type running struct {
 	t    *testing.T
 	cmd  *exec.Cmd
@@ -259,7 +259,7 @@ func start(t *testing.T, dir string, command ...string) *running {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// Signals must reach the broker behind strace too.
+	// Signals must reach the broker under strace too.
 	b.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if err := b.cmd.Start(); err != nil {
 		t.Fatal(err)
@@ -307,8 +307,8 @@ func (b *running) do(method, path, body string) {
 	}
 }
 
-// TestTheImageIsACopyOfAStaticProgram: the Dockerfile runs nothing, begins
-// with nothing, and gives the process no rights.
+// The Dockerfile starts from an empty image, runs no build step, and gives the process
+// no privileges.
 func TestTheImageIsACopyOfAStaticProgram(t *testing.T) {
 	may := map[string]bool{"FROM": true, "ARG": true, "COPY": true, "USER": true, "ENV": true, "VOLUME": true, "EXPOSE": true, "HEALTHCHECK": true, "ENTRYPOINT": true}
 	text := read(t, "Dockerfile")

@@ -46,8 +46,7 @@ func TestSystemdIsToldOfReadinessAndOfTheStop(t *testing.T) {
 	await("STOPPING=1")
 }
 
-// A signal that the runtime cannot recover from takes the same way out as a
-// panic or a fatal error.
+// A fatal signal ends the process in the same way as a panic or a fatal error.
 func TestACrashDoesNotLookLikeABadSetting(t *testing.T) {
 	b := start(t, t.TempDir(), queend(t))
 	if err := b.cmd.Process.Signal(syscall.SIGQUIT); err != nil {

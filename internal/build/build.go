@@ -1,11 +1,12 @@
+// Package build identifies the running binary.
 package build
 
 import "runtime/debug"
 
-// Version is set by the linker for releases.
+// Version is the name of the release. Package main sets it before anything else runs.
 var Version = "dev"
 
-// Describe is the version with the revision it was built from.
+// Describe returns Version with the VCS revision, if known, and the Go version.
 func Describe() string {
 	text := Version
 	info, ok := debug.ReadBuildInfo()

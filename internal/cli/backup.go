@@ -19,7 +19,7 @@ import (
 	"queend/internal/exit"
 )
 
-// backupSink writes a backup into a file and shows how far it is.
+// backupSink writes the files that it receives into a backup and shows the progress.
 type backupSink struct {
 	out      io.Writer
 	w        *backup.Writer
@@ -39,7 +39,7 @@ func (s *backupSink) Begin(m broker.Moment) (err error) {
 func (s *backupSink) Add(name string, size int64, r io.Reader) error {
 	s.files++
 	s.bytes += size
-	s.progress.say("%d files, %d bytes: %s", s.files, s.bytes, name)
+	s.progress.update("%d files, %d bytes: %s", s.files, s.bytes, name)
 	return s.w.Add(name, size, r)
 }
 
@@ -60,11 +60,11 @@ is in use.`)
 		var err error
 		if strings.Contains(cmd.arg(0), "://") {
 			if token, err = c.token(token); err != nil {
-				return cmd.misused(err)
+				return cmd.usageError(err)
 			}
-			err = s.broker(c, config.CleanValue(cmd.arg(0)), cmd.arg(1), token)
+			err = s.fromBroker(c, config.CleanValue(cmd.arg(0)), cmd.arg(1), token)
 		} else {
-			err = writeNew(cmd.arg(1), func(out io.Writer) error { return s.directory(c, cmd.arg(0), out) }, nil)
+			err = writeNew(cmd.arg(1), func(out io.Writer) error { return s.fromDirectory(c, cmd.arg(0), out) }, nil)
 		}
 		s.progress.end()
 		if err != nil {
@@ -83,8 +83,8 @@ is in use.`)
 	})
 }
 
-// directory backs up a stopped directory.
-func (s *backupSink) directory(c *console, dir string, out io.Writer) error {
+// fromDirectory backs up a data directory that is not in use.
+func (s *backupSink) fromDirectory(c *console, dir string, out io.Writer) error {
 	s.out = out
 	if err := broker.BackupDir(dir, s, func(d broker.Damage) { printDamage(c.stderr, d) }); err != nil {
 		return err
@@ -92,9 +92,9 @@ func (s *backupSink) directory(c *console, dir string, out io.Writer) error {
 	return s.w.Close()
 }
 
-// broker backs up a running broker. What came of an attempt that broke off is
-// kept beside out for the next one.
-func (s *backupSink) broker(c *console, url, path, token string) error {
+// fromBroker backs up a running broker. If the download fails, the complete segment
+// files are kept next to path for the next attempt.
+func (s *backupSink) fromBroker(c *console, url, path, token string) error {
 	have, err := openParts(path + partSuffix)
 	if err != nil {
 		return err
@@ -112,7 +112,7 @@ func (s *backupSink) broker(c *console, url, path, token string) error {
 	return errors.Join(err, have.close())
 }
 
-// pointText says of which moment a backup is.
+// pointText describes the point in the log that a backup covers.
 func pointText(p backup.Point) string {
 	if p.Time.IsZero() {
 		return "of an empty broker"
@@ -120,8 +120,8 @@ func pointText(p backup.Point) string {
 	return fmt.Sprintf("through record %d of %s", p.LSN, p.Time.Format(time.RFC3339Nano))
 }
 
-// writeNew makes a file that was not there appear whole and durable, or not at
-// all. broken, which may be nil, may look at what was written when it does not.
+// writeNew creates a new file atomically and durably. If writing fails and broken is
+// not nil, broken can read the temporary file before it is removed.
 func writeNew(path string, write func(io.Writer) error, broken func(temp string)) error {
 	if _, err := os.Lstat(path); err == nil {
 		return fmt.Errorf("%s is there already", path)
@@ -133,7 +133,7 @@ func writeNew(path string, write func(io.Writer) error, broken func(temp string)
 	if err != nil {
 		return err
 	}
-	defer os.Remove(temp) // gone by then when all went well
+	defer os.Remove(temp) //nolint:errcheck // already renamed after a success
 	buffered := bufio.NewWriterSize(f, 1<<20)
 	err = write(buffered)
 	if ferr := buffered.Flush(); err == nil {

@@ -11,7 +11,7 @@ import (
 	"queend/internal/exit"
 )
 
-// backedUp is a data directory and a backup of it.
+// backedUp returns a data directory and a backup of it.
 func backedUp(t *testing.T) (dir, file string) {
 	t.Helper()
 	dir, _ = dataDir(t)
@@ -72,7 +72,7 @@ func TestADamagedBackupIsNotRestored(t *testing.T) {
 
 func TestADamagedDirectoryIsNotBackedUp(t *testing.T) {
 	dir, segment := dataDir(t)
-	spoil(t, segment, 30)
+	flipBit(t, segment, 30)
 	file := filepath.Join(t.TempDir(), "backup")
 	if code, _, stderr := start(t, nil, "backup", dir, file); code != exit.Damaged || !strings.Contains(stderr, segment) {
 		t.Fatalf("exit %d, %s", code, stderr)
@@ -92,18 +92,18 @@ func TestADirectoryInUseIsNotBackedUp(t *testing.T) {
 }
 
 func TestARunningBrokerIsBackedUp(t *testing.T) {
-	s := newServed(t)
-	s.says(exit.OK, "push", "-id", "t", "q", "1", "2")
+	s := newTestBroker(t)
+	s.stdoutOf(exit.OK, "push", "-id", "t", "q", "1", "2")
 	file := filepath.Join(t.TempDir(), "backup")
-	s.has(s.says(exit.OK, "backup", s.url, file), "through record ")
-	s.says(exit.OK, "push", "q", "3")
+	s.contains(s.stdoutOf(exit.OK, "backup", s.url, file), "through record ")
+	s.stdoutOf(exit.OK, "push", "q", "3")
 	to := filepath.Join(t.TempDir(), "restored")
-	s.says(exit.OK, "restore", file, to)
+	s.stdoutOf(exit.OK, "restore", file, to)
 	b := openBroker(t, to)
 	defer b.Close(context.Background())
 	res, err := b.Pop(t.Context(), broker.PopRequest{Tenant: broker.DefaultTenant, Queue: "q", Batch: 10, Partitions: 1})
 	if err != nil || len(res.Messages) != 2 {
 		t.Fatalf("%+v, %v", res, err)
 	}
-	s.says(exit.Failure, "backup", "http://127.0.0.1:1", filepath.Join(t.TempDir(), "none"))
+	s.stdoutOf(exit.Failure, "backup", "http://127.0.0.1:1", filepath.Join(t.TempDir(), "none"))
 }

@@ -6,23 +6,26 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"queend/backup"
 	"queend/client"
 )
 
-// partSuffix names what is kept of a backup that broke off.
+// partSuffix ends the name of the file that keeps the segments of an interrupted
+// backup.
 const partSuffix = ".part"
 
-// parts are the segment files that earlier attempts have left, by name.
+// parts are the segment files that interrupted attempts have downloaded.
 type parts struct {
-	file   *os.File // nil: there are none
+	file   *os.File // nil if there are none
 	byName map[string]backup.Part
 }
 
-// openParts opens the parts at path, if there are some.
+// openParts opens the parts at path. A missing file means that there are none.
 func openParts(path string) (*parts, error) {
 	p := &parts{byName: map[string]backup.Part{}}
 	var err error
@@ -49,22 +52,14 @@ func (p *parts) close() error {
 	return p.file.Close()
 }
 
-func (p *parts) names() []string {
-	names := make([]string, 0, len(p.byName))
-	for name := range p.byName {
-		names = append(names, name)
-	}
-	return names
-}
-
-// saveParts keeps at path what can be of an attempt that broke off and has
-// written to temp, beside what was kept before.
+// saveParts writes the complete segment files of the failed attempt in temp, and those
+// kept before, to path. It returns their number.
 func saveParts(temp, path string, before *parts) (kept int, err error) {
 	f, err := os.Open(temp)
 	if err != nil {
 		return 0, err
 	}
-	defer f.Close()
+	defer f.Close() //nolint:errcheck // only read from
 	all, err := backup.Parts(f)
 	if err != nil {
 		return 0, err
@@ -85,15 +80,15 @@ func saveParts(temp, path string, before *parts) (kept int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	defer os.Remove(out.Name())
+	defer os.Remove(out.Name()) //nolint:errcheck // already renamed after a success
 	if err := errors.Join(backup.WriteParts(out, all), out.Sync(), out.Close()); err != nil {
 		return 0, err
 	}
 	return len(all), os.Rename(out.Name(), path)
 }
 
-// fetch fetches the backup of a running broker and checks it on the way. What
-// earlier attempts have is not fetched again.
+// fetch downloads the backup of a running broker and verifies it as it arrives. The
+// broker omits the files in have, which are copied from there instead.
 func (s *backupSink) fetch(url, token string, have *parts, out io.Writer) error {
 	remote, err := client.New(url, token)
 	if err != nil {
@@ -101,7 +96,7 @@ func (s *backupSink) fetch(url, token string, have *parts, out io.Writer) error 
 	}
 	request := struct {
 		Have []string `json:"have"`
-	}{have.names()}
+	}{slices.AppendSeq([]string{}, maps.Keys(have.byName))}
 	return remote.Stream(context.Background(), "/internal/backup", request, func(body io.Reader) error {
 		_, err := backup.ReadTo(body, backup.Sink{
 			Begin: func(p backup.Point) (err error) {
@@ -120,16 +115,11 @@ func (s *backupSink) fetch(url, token string, have *parts, out io.Writer) error 
 			},
 		})
 		if err == nil {
-			_, err = io.Copy(io.Discard, body) // what stands behind the manifest
+			_, err = io.Copy(io.Discard, body) // the tar trailer after the manifest
 		}
-		return errors.Join(err, s.close(err))
+		if err != nil {
+			return err
+		}
+		return s.w.Close()
 	})
-}
-
-// close ends the backup if nothing went wrong.
-func (s *backupSink) close(err error) error {
-	if err != nil {
-		return nil
-	}
-	return s.w.Close()
 }

@@ -17,7 +17,7 @@ import (
 	"queend/internal/exit"
 )
 
-// cutter passes requests on, and ends answers after so many bytes; 0: never.
+// cutter is a proxy that truncates responses after a number of bytes; 0 means never.
 type cutter struct {
 	limit, passed atomic.Int64
 }
@@ -36,7 +36,7 @@ func (c *cutter) front(t *testing.T, to string) string {
 	}
 	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		defer func() {
-			if recover() != nil { // the proxy's way to end an answer in the middle
+			if recover() != nil { // the proxy aborts a response by panicking
 				panic(http.ErrAbortHandler)
 			}
 		}()
@@ -63,7 +63,7 @@ func (b *cut) Read(p []byte) (int, error) {
 }
 
 // fill pushes some messages that do not compress.
-func (s *served) fill(rnd *rand.Rand, queue string) {
+func (s *testBroker) fill(rnd *rand.Rand, queue string) {
 	args := []string{"push", queue}
 	for range 30 {
 		text := make([]byte, 1500)
@@ -72,17 +72,17 @@ func (s *served) fill(rnd *rand.Rand, queue string) {
 		}
 		args = append(args, fmt.Sprintf("%q", text))
 	}
-	s.says(exit.OK, args...)
+	s.stdoutOf(exit.OK, args...)
 }
 
-func TestABackupThatBrokeOffGoesOn(t *testing.T) {
-	s, rnd := newServed(t), rand.New(rand.NewPCG(1, 2))
+func TestAnInterruptedBackupResumes(t *testing.T) {
+	s, rnd := newTestBroker(t), rand.New(rand.NewPCG(1, 2))
 	dir := t.TempDir()
 	var c cutter
 	front := c.front(t, s.url)
 	for _, queue := range []string{"a", "b", "c"} { // each in a segment of its own
 		s.fill(rnd, queue)
-		s.says(exit.OK, "backup", s.url, filepath.Join(dir, "of-"+queue))
+		s.stdoutOf(exit.OK, "backup", s.url, filepath.Join(dir, "of-"+queue))
 	}
 	whole, err := os.Stat(filepath.Join(dir, "of-c"))
 	if err != nil {
@@ -99,7 +99,7 @@ func TestABackupThatBrokeOffGoesOn(t *testing.T) {
 		}
 	}
 	c.limit.Store(0)
-	if said := s.says(exit.OK, "backup", front, out); !strings.Contains(said, "fetched before") {
+	if said := s.stdoutOf(exit.OK, "backup", front, out); !strings.Contains(said, "fetched before") {
 		t.Errorf("%s", said)
 	}
 	if passed := c.passed.Load(); passed > whole.Size()*7/10 {
@@ -109,9 +109,9 @@ func TestABackupThatBrokeOffGoesOn(t *testing.T) {
 	if err != nil || len(left) != 1 {
 		t.Errorf("%v left, %v", left, err)
 	}
-	s.says(exit.OK, "restore", "-check", out)
+	s.stdoutOf(exit.OK, "restore", "-check", out)
 	restored := filepath.Join(dir, "restored")
-	s.says(exit.OK, "restore", out, restored)
+	s.stdoutOf(exit.OK, "restore", out, restored)
 	b := openBroker(t, restored)
 	defer b.Close(t.Context())
 	if n := b.Stats().Storage.SegmentFiles; n != 3 {
@@ -119,14 +119,14 @@ func TestABackupThatBrokeOffGoesOn(t *testing.T) {
 	}
 }
 
-func TestWhatIsKeptOfAnotherBrokerIsRefused(t *testing.T) {
-	one, other, rnd := newServed(t), newServed(t), rand.New(rand.NewPCG(3, 4))
+func TestPartsFromAnotherBrokerAreRejected(t *testing.T) {
+	one, other, rnd := newTestBroker(t), newTestBroker(t), rand.New(rand.NewPCG(3, 4))
 	var c cutter
 	front := c.front(t, one.url)
 	one.fill(rnd, "a")
 	other.fill(rnd, "a")
 	out := filepath.Join(t.TempDir(), "out")
-	one.says(exit.OK, "backup", front, out)
+	one.stdoutOf(exit.OK, "backup", front, out)
 	c.limit.Store(c.passed.Load() - 1500)
 	if err := os.Remove(out); err != nil {
 		t.Fatal(err)
@@ -138,5 +138,5 @@ func TestWhatIsKeptOfAnotherBrokerIsRefused(t *testing.T) {
 	if err := os.Remove(out + ".part"); err != nil {
 		t.Fatal(err)
 	}
-	one.says(exit.OK, "backup", other.url, out)
+	one.stdoutOf(exit.OK, "backup", other.url, out)
 }

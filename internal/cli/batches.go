@@ -7,8 +7,8 @@ import (
 	"queend/client"
 )
 
-// batchLimit is how many items one request may carry; 0 is no limit. It adapts
-// to the body limit of the broker or of a proxy, which a client cannot ask for.
+// batchLimit is the maximum number of items in one request; 0 means no limit. It
+// adapts to the body limit of the broker or of a proxy, which a client cannot query.
 type batchLimit int
 
 // send sends n items in order, in as many requests as it takes: request sends
@@ -37,8 +37,8 @@ func (l *batchLimit) send(n int, request func(from, to int) error) (int, error) 
 	}
 }
 
-// hasStatus reports whether err is a refusal with an HTTP status.
+// hasStatus reports whether err is an error response with the given HTTP status.
 func hasStatus(err error, status int) bool {
-	var refusal *client.Error
-	return errors.As(err, &refusal) && refusal.Status == status
+	var failure *client.Error
+	return errors.As(err, &failure) && failure.Status == status
 }

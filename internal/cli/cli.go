@@ -88,7 +88,7 @@ func (c *console) run(args []string) int {
 	}
 	if err != nil {
 		c.code = exit.Usage
-		c.say(name, "%v", err)
+		c.printError(name, "%v", err)
 		if cmd != root {
 			c.printUsage(cmd)
 		} else if !errors.Is(err, errUnknownArgument) {
@@ -96,7 +96,7 @@ func (c *console) run(args []string) int {
 		}
 	}
 	if err := c.outputErr(); err != nil {
-		c.say(name, "the output is incomplete: %v", err)
+		c.printError(name, "the output is incomplete: %v", err)
 		return cmp.Or(c.code, exit.Failure)
 	}
 	return c.code

@@ -80,16 +80,16 @@ func (cmd *command) arg(i int) string {
 
 // note writes a line to the standard error. Subcommands use their parent's name.
 func (cmd *command) note(format string, args ...any) {
-	cmd.c.say(strings.Join(cmd.spec.Path()[:2], " "), format, args...)
+	cmd.c.printError(strings.Join(cmd.spec.Path()[:2], " "), format, args...)
 }
 
-// misused reports an invalid flag value and returns the exit code for it.
-func (cmd *command) misused(err error) int {
+// usageError reports an invalid flag value and returns the exit code for it.
+func (cmd *command) usageError(err error) int {
 	cmd.note("%v", err)
 	return exit.Usage
 }
 
-// inRange refuses numbers of a flag that are not from least to most.
+// inRange returns an error if the value of a flag is outside least to most.
 func inRange(name string, n, least, most int) error {
 	if n < least || n > most {
 		return fmt.Errorf("-%s: %d is not from %d to %d", name, n, least, most)
@@ -97,7 +97,7 @@ func inRange(name string, n, least, most int) error {
 	return nil
 }
 
-// oneOf refuses words of a flag that it does not know; none is fine.
+// oneOf returns an error if the value of a flag is neither empty nor one of known.
 func oneOf(name, word string, known ...string) error {
 	if word != "" && !slices.Contains(known, word) {
 		return fmt.Errorf("-%s: %q is not one of %s", name, word, strings.Join(known, ", "))

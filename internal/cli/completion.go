@@ -42,7 +42,7 @@ func completionCommand(c *console, root *cli.Command) *cli.Command {
 	return cmd.action(1, 1, func() int {
 		shell := cmd.arg(0)
 		if !slices.Contains(shells, shell) {
-			return cmd.misused(fmt.Errorf("%q is not bash or zsh", shell))
+			return cmd.usageError(fmt.Errorf("%q is not bash or zsh", shell))
 		}
 		if err := scripts.Command(shell).Action(context.Background(), root); err != nil {
 			cmd.note("%v", err)

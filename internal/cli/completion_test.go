@@ -18,13 +18,13 @@ func TestMain(m *testing.M) {
 }
 
 // completeInBash returns the candidates that the bash script offers for the last word.
-func (s *served) completeInBash(words ...string) string {
+func (s *testBroker) completeInBash(words ...string) string {
 	s.Helper()
 	self, err := os.Executable()
 	if err != nil {
 		s.Fatal(err)
 	}
-	script := s.says(exit.OK, "completion", "bash") + `
+	script := s.stdoutOf(exit.OK, "completion", "bash") + `
 queend() { "$SELF" "$@"; }
 COMP_WORDS=(queend "$@"); COMP_CWORD=$#
 __queend_bash_autocomplete; echo "${COMPREPLY[@]}"`
@@ -39,7 +39,7 @@ __queend_bash_autocomplete; echo "${COMPREPLY[@]}"`
 }
 
 func TestBashCompletesCommandsAndFlags(t *testing.T) {
-	s := newServed(t)
+	s := newTestBroker(t)
 	for line, want := range map[string]string{
 		"veri": "verify", "dlq re": "replay", "completion z": "zsh", "pop -lea": "-lease", "pop q --lea": "--lease",
 		"-da": "-data", "help rest": "restore", "dlq purge -y": "-yes", "dump ": "", "-data ": "",
@@ -51,11 +51,11 @@ func TestBashCompletesCommandsAndFlags(t *testing.T) {
 }
 
 func TestCompletionNeverRunsTheCommand(t *testing.T) {
-	s := newServed(t)
+	s := newTestBroker(t)
 	for _, line := range []string{"push q 1 ", "push q 1 > f", "push q 1 # x", "push -- q 1 ", "push q 1 -id "} {
 		s.completeInBash(strings.Split(line, " ")...)
 	}
-	s.has(s.complains(exit.OK, "queues"), "no queues")
+	s.contains(s.stderrOf(exit.OK, "queues"), "no queues")
 }
 
 func TestCompletionIsOnlyForShellsItKnows(t *testing.T) {

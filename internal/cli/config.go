@@ -26,9 +26,7 @@ default, environment, file, flag or memory limit. Secrets are masked. Exits with
 			return exit.Usage
 		}
 		for _, note := range loaded.Notices {
-			if note != "" {
-				fmt.Fprintf(c.stderr, "queend config: %s\n", note)
-			}
+			fmt.Fprintf(c.stderr, "queend config: %s\n", note)
 		}
 		if loaded.KeyWarning != "" {
 			fmt.Fprintf(c.stderr, "queend config: %s\n", loaded.KeyWarning)

@@ -17,26 +17,26 @@ deletes them if -yes is given.`
 
 func dlqCommand(c *console) *cli.Command {
 	// The parent has the flags only for its help.
-	parent := newLetters(c, "dlq", "list, replay or purge dead letters")
+	parent := newDLQOptions(c, "dlq", "list, replay or purge dead letters")
 	parent.spec.UsageText = "queend dlq list|replay|purge [flags] QUEUE"
-	add := func(name, summary string, run func(*letters) int) {
-		l := newLetters(c, "dlq "+name, summary)
+	add := func(name, summary string, run func(*dlqOptions) int) {
+		l := newDLQOptions(c, "dlq "+name, summary)
 		parent.spec.Commands = append(parent.spec.Commands, l.action(1, 1, func() int {
-			if err := cmp.Or(inRange("limit", l.limit, 0, math.MaxInt32), l.fits(name)); err != nil {
-				return l.misused(err)
+			if err := cmp.Or(inRange("limit", l.limit, 0, math.MaxInt32), l.checkFlags(name)); err != nil {
+				return l.usageError(err)
 			}
 			l.filter.Queue = l.arg(0)
 			return run(l)
 		}))
 	}
-	add("list", "list dead letters", (*letters).list)
-	add("replay", "move dead letters back to their partitions", (*letters).replay)
-	add("purge", "count dead letters; -yes deletes them", (*letters).purge)
+	add("list", "list dead letters", (*dlqOptions).list)
+	add("replay", "move dead letters back to their partitions", (*dlqOptions).replay)
+	add("purge", "count dead letters; -yes deletes them", (*dlqOptions).purge)
 	return parent.command.action(0, 0, func() int { return c.printUsage(parent.spec) })
 }
 
-func newLetters(c *console, name, summary string) *letters {
-	l := &letters{remote: c.newRemote(name, "QUEUE", summary, dlqDescription)}
+func newDLQOptions(c *console, name, summary string) *dlqOptions {
+	l := &dlqOptions{remote: c.newRemote(name, "QUEUE", summary, dlqDescription)}
 	l.stringFlag(&l.filter.ConsumerGroup, "group", "select only this consumer group")
 	l.stringFlag(&l.filter.Partition, "partition", "select only this partition")
 	l.stringFlag(&l.filter.ErrorContains, "contains", "select only errors that contain this text")
@@ -48,8 +48,8 @@ func newLetters(c *console, name, summary string) *letters {
 	return l
 }
 
-// letters is the command line of dlq.
-type letters struct {
+// dlqOptions holds the flags of a dlq subcommand.
+type dlqOptions struct {
 	*remote
 	filter client.Filter
 	limit  int
@@ -57,9 +57,9 @@ type letters struct {
 	yes    bool
 }
 
-// fits rejects flags that the subcommand would ignore, because the user
+// checkFlags rejects flags that the subcommand would ignore, because the user
 // expects them to limit what it does.
-func (l *letters) fits(action string) error {
+func (l *dlqOptions) checkFlags(action string) error {
 	foreign := map[string][]string{"list": {"dry-run", "yes"}, "replay": {"yes"}, "purge": {"dry-run", "limit"}}
 	for _, name := range foreign[action] {
 		if l.spec.IsSet(name) {
@@ -75,17 +75,17 @@ func (l *letters) fits(action string) error {
 	return nil
 }
 
-// letterPage is how many are asked for at once.
-const letterPage = 500
+// deadLetterPageSize is the number of dead letters in one request.
+const deadLetterPageSize = 500
 
-func (l *letters) list() int {
+func (l *dlqOptions) list() int {
 	left := l.limit
 	if left <= 0 {
 		left = 100
 	}
 	t := newTable(l.c.stdout, "FAILED", "PARTITION", "GROUP", "RETRIES", "TRANSACTION ID", "ERROR", "PAYLOAD")
 	for at := 0; left > 0; {
-		page, err := l.page(min(left, letterPage), at)
+		page, err := l.page(min(left, deadLetterPageSize), at)
 		if err != nil {
 			return l.failed(err)
 		}
@@ -95,7 +95,7 @@ func (l *letters) list() int {
 				l.printJSON(d)
 				continue
 			}
-			t.row(d.FailedAt, d.Partition, d.ConsumerGroup, d.RetryCount, d.TransactionID, short(d.ErrorMessage, 60), payloadText(d.Data))
+			t.row(d.FailedAt, d.Partition, d.ConsumerGroup, d.RetryCount, d.TransactionID, truncate(d.ErrorMessage, 60), payloadText(d.Data))
 		}
 		at += len(page.Messages)
 		left -= len(page.Messages)
@@ -113,8 +113,8 @@ func (l *letters) list() int {
 	return exit.OK
 }
 
-// explainNone says why no dead letter was found.
-func (l *letters) explainNone() {
+// explainNone reports why no dead letter was found.
+func (l *dlqOptions) explainNone() {
 	things := "dead letters"
 	if l.filter != (client.Filter{Queue: l.filter.Queue}) {
 		things = "matching dead letters"
@@ -122,21 +122,21 @@ func (l *letters) explainNone() {
 	l.explainEmpty(things, l.filter.Queue, "")
 }
 
-func (l *letters) page(limit, offset int) (client.DeadLetters, error) {
+func (l *dlqOptions) page(limit, offset int) (client.DeadLetters, error) {
 	ctx, cancel := l.ctx(0)
 	defer cancel()
 	return l.DeadLetters(ctx, l.filter, limit, offset)
 }
 
-// replay moves pages until as many were moved as there were at its begin, or a
-// page moves none: letters that the broker refuses stay at the head, and moved
-// ones may fail and come back.
-func (l *letters) replay() int {
+// replay moves pages until it has moved as many dead letters as matched at the start,
+// or until a page moves none. It cannot run until the list is empty: rejected dead
+// letters stay at its head, and replayed ones may fail and return.
+func (l *dlqOptions) replay() int {
 	var sum client.Replay
 	p := l.c.progress()
 	goal := int64(l.limit)
 	for first := true; first || sum.Replayed < goal; first = false {
-		limit := letterPage
+		limit := deadLetterPageSize
 		if goal > 0 {
 			limit = min(limit, int(goal-sum.Replayed))
 		}
@@ -153,7 +153,7 @@ func (l *letters) replay() int {
 		}
 		sum.Replayed += page.Replayed
 		sum.Duplicates, sum.Failed, sum.Remaining = page.Duplicates, page.Failed, page.Remaining
-		p.say("%d of %d replayed", sum.Replayed, goal)
+		p.update("%d of %d replayed", sum.Replayed, goal)
 		if l.dryRun || page.Replayed == 0 {
 			break
 		}
@@ -176,13 +176,13 @@ func (l *letters) replay() int {
 	return exit.OK
 }
 
-func (l *letters) replayPage(limit int) (client.Replay, error) {
+func (l *dlqOptions) replayPage(limit int) (client.Replay, error) {
 	ctx, cancel := l.ctx(0)
 	defer cancel()
 	return l.Replay(ctx, l.filter, limit, l.dryRun)
 }
 
-func (l *letters) purge() int {
+func (l *dlqOptions) purge() int {
 	ctx, cancel := l.ctx(0)
 	defer cancel()
 	if !l.yes {

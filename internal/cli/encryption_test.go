@@ -10,9 +10,9 @@ import (
 )
 
 // newKeyed serves a data directory with a key that repeats one byte.
-func newKeyed(t *testing.T, dir string, key byte) *served {
+func newKeyed(t *testing.T, dir string, key byte) *testBroker {
 	t.Helper()
-	return newServedWith(t, broker.Config{Dir: dir, Now: newClock(), EncryptionKey: bytes.Repeat([]byte{key}, 32)}, api.Config{})
+	return newTestBrokerWith(t, broker.Config{Dir: dir, Now: newClock(), EncryptionKey: bytes.Repeat([]byte{key}, 32)}, api.Config{})
 }
 
 // exportEncrypted stores a message of an encrypted queue in dir, stops the
@@ -21,8 +21,8 @@ func exportEncrypted(t *testing.T, dir string) (export string) {
 	t.Helper()
 	t.Run("with the right key", func(t *testing.T) {
 		s := newKeyed(t, dir, 1)
-		s.calls("/api/v1/configure", map[string]any{"queue": "q", "options": map[string]any{"encryptionEnabled": true}})
-		s.says(exit.OK, "push", "q", `"secret"`)
+		s.post("/api/v1/configure", map[string]any{"queue": "q", "options": map[string]any{"encryptionEnabled": true}})
+		s.stdoutOf(exit.OK, "push", "q", `"secret"`)
 		var said string
 		if export, said = s.run(exit.OK, "", "export"); said != "1 messages exported\n" {
 			t.Errorf("export says %q", said)
@@ -35,17 +35,17 @@ func TestCommandsReportAWrongKey(t *testing.T) {
 	dir := t.TempDir()
 	exportEncrypted(t, dir)
 	s := newKeyed(t, dir, 2)
-	s.has(s.complains(exit.OK, "export"), "may hold ciphertext", "QUEEN_ENCRYPTION_KEY")
+	s.contains(s.stderrOf(exit.OK, "export"), "may hold ciphertext", "QUEEN_ENCRYPTION_KEY")
 	out, said := s.run(exit.OK, "", "health")
-	s.has(out, "degraded")
-	s.has(said, "QUEEN_ENCRYPTION_KEY")
+	s.contains(out, "degraded")
+	s.contains(said, "QUEEN_ENCRYPTION_KEY")
 }
 
 func TestImportSaysThatABrokerWithoutAKeyStoresPlaintext(t *testing.T) {
 	export := exportEncrypted(t, t.TempDir())
-	s := newServed(t)
+	s := newTestBroker(t)
 	_, said := s.run(exit.OK, export, "import")
-	s.has(said, `queue "q"`, "plaintext")
+	s.contains(said, `queue "q"`, "plaintext")
 	if _, said := newKeyed(t, t.TempDir(), 2).run(exit.OK, export, "import"); said != "" {
 		t.Errorf("with a key: %s", said)
 	}

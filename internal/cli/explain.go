@@ -8,19 +8,19 @@ import (
 	"queend/internal/exit"
 )
 
-// The broker answers many reads of a queue that does not exist, or that it
-// holds back, like those of an empty one. The functions here find out which it
-// is and say so on the standard error. They only add to a result that has been
-// obtained, so a failed lookup, for example for lack of a role, is passed over.
+// For many reads, the broker responds in the same way whether a queue is empty, does
+// not exist, or is paused. The functions in this file find out which it is and explain
+// it on the standard error. They only add to a result that is already there, so they
+// ignore a lookup that fails, for example for lack of a role.
 
-// Errors of a read by offset.
+// The error codes of a read by offset.
 const (
 	unknownQueue = "UNKNOWN_TOPIC_OR_PARTITION"
 	outOfRange   = "OFFSET_OUT_OF_RANGE"
 )
 
-// missing says that a queue does not exist, or that a partition of it, if one
-// is given, has never had a message. It returns "" otherwise.
+// missing returns a message if the queue does not exist, or if the given partition has
+// never had a message. Otherwise it returns "".
 func (r *remote) missing(queue, partition string) string {
 	ctx, cancel := r.ctx(0)
 	defer cancel()
@@ -36,7 +36,7 @@ func (r *remote) missing(queue, partition string) string {
 	return ""
 }
 
-// endOfTime is later than every message, so that looking for it reads none.
+// endOfTime is later than every message, so a search for it reads none.
 const endOfTime = "2200-01-01T00:00:00Z"
 
 // pauses describes the maintenance modes that are on, "" when there are none.
@@ -59,14 +59,14 @@ func (r *remote) pauses() string {
 
 const popsPaused = "pops are paused: pop maintenance is on"
 
-// notePauses says which maintenance modes are on.
+// notePauses reports the maintenance modes that are on.
 func (r *remote) notePauses() {
 	if text := r.pauses(); text != "" {
 		r.note("%s", text)
 	}
 }
 
-// explainEmpty says why there are no things to show of a queue.
+// explainEmpty reports why a queue has none of the things that the user asked for.
 func (r *remote) explainEmpty(things, queue, partition string) {
 	if text := r.missing(queue, partition); text != "" {
 		r.note("%s", text)
@@ -76,7 +76,8 @@ func (r *remote) explainEmpty(things, queue, partition string) {
 	r.notePauses()
 }
 
-// queueFailed reports an error about a queue with its name.
+// queueFailed reports an error together with the name of its queue, and returns the
+// exit code.
 func (r *remote) queueFailed(queue string, err error) int {
 	if text := r.missing(queue, ""); text != "" {
 		r.note("%s: %v", text, err)

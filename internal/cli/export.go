@@ -15,8 +15,8 @@ import (
 	"queend/internal/exit"
 )
 
-// exported is a line of an export. Kind says which fields it has.
-type exported struct {
+// exportLine is one line of an export. Kind determines which fields are set.
+type exportLine struct {
 	Kind          string          `json:"kind"` // queue, message, deadLetter, group or empty
 	Queue         string          `json:"queue"`
 	Namespace     string          `json:"namespace,omitempty"`
@@ -30,7 +30,7 @@ type exported struct {
 	Time          string          `json:"time,omitempty"`
 	Group         string          `json:"group,omitempty"`
 
-	// Of a dead letter.
+	// Fields of a dead letter.
 	ID         string  `json:"id,omitempty"`
 	Error      string  `json:"error,omitempty"`
 	RetryCount int64   `json:"retryCount,omitempty"`
@@ -38,34 +38,34 @@ type exported struct {
 	EnqueuedAt string  `json:"enqueuedAt,omitempty"`
 	Producer   *string `json:"producerSub,omitempty"`
 
-	// Of a group.
+	// Fields of a group.
 	Mode       string          `json:"mode,omitempty"`
 	Start      string          `json:"start,omitempty"`
 	Conflation bool            `json:"conflation,omitempty"`
 	Cursors    []client.Cursor `json:"cursors,omitempty"`
 
-	// The first and the last line of an export are marked, so that import notices
-	// a cut. Marks, unlike lines of their own, do not disturb readers that do not
-	// know them. Only an export of nothing has a line of the kind "empty" for them.
+	// The first and the last line are marked, so that import can detect truncation. Extra
+	// fields, unlike extra lines, do not disturb readers that do not know them. Only an
+	// export without content has a line of the kind "empty" to carry the marks.
 	First bool `json:"first,omitempty"`
 	Last  bool `json:"last,omitempty"`
 	Lines int  `json:"lines,omitempty"` // on the last line: how many the export has
 }
 
-// exporter writes queues as lines. It reads what every server of this API
-// answers, so that any of them can be the source.
+// exporter writes queues as JSON lines. It needs only routes that every Queen MQ
+// server with reads by offset has, so any of them can be the source.
 type exporter struct {
 	*remote
 	out        *bufio.Writer
-	shown      *progress
+	progress   *progress
 	messages   int
 	lines      int
 	toTerminal bool
-	held       *exported               // the newest line; it is written once it is known whether it is the last
+	pending    *exportLine             // the newest line; it is written once it is known whether it is the last
 	ends       map[partitionName]int64 // next offset of the partitions that were exported
 }
 
-// partitionName is the full one.
+// partitionName identifies a partition across queues.
 type partitionName struct{ queue, partition string }
 
 func exportCommand(c *console) *cli.Command {
@@ -78,7 +78,7 @@ default tenant.`)
 	r.stringFlag(&queue, "queue", "export only this queue")
 	return r.action(0, 0, func() int {
 		e := &exporter{
-			remote: r, out: bufio.NewWriterSize(c.stdout, 1<<20), shown: c.progress(),
+			remote: r, out: bufio.NewWriterSize(c.stdout, 1<<20), progress: c.progress(),
 			toTerminal: isTerminal(c.stdout), ends: map[partitionName]int64{},
 		}
 		err := e.all(queue)
@@ -86,7 +86,7 @@ default tenant.`)
 			err = e.finish()
 		}
 		err = cmp.Or(err, e.out.Flush())
-		e.shown.end()
+		e.progress.end()
 		if hasStatus(err, http.StatusNotFound) && queue != "" {
 			return e.queueFailed(queue, errors.Unwrap(err))
 		}
@@ -100,8 +100,8 @@ default tenant.`)
 	})
 }
 
-// noteWrongKey warns when the broker has met data that it cannot decrypt, which
-// it hands out as it is stored. It runs last, since the export's own reads count.
+// noteWrongKey warns if the broker has found data that it cannot decrypt, which it
+// returns as ciphertext. It runs last, because the export's own reads may find it.
 func (e *exporter) noteWrongKey() {
 	ctx, cancel := e.ctx(0)
 	defer cancel()
@@ -111,7 +111,7 @@ func (e *exporter) noteWrongKey() {
 	}
 }
 
-// noteOmissions says what the broker holds that the export does not.
+// noteOmissions warns about data in the broker that the export does not cover.
 func (e *exporter) noteOmissions() {
 	e.notePauses()
 	if e.tenant != "" {
@@ -150,10 +150,10 @@ func (e *exporter) all(queue string) error {
 }
 
 // line adds a line to the export.
-func (e *exporter) line(v exported) error {
-	before := e.held
+func (e *exporter) line(v exportLine) error {
+	before := e.pending
 	v.First = before == nil
-	e.held = &v
+	e.pending = &v
 	e.lines++
 	if before == nil {
 		return nil
@@ -163,15 +163,15 @@ func (e *exporter) line(v exported) error {
 
 // finish writes the last line, with its mark.
 func (e *exporter) finish() error {
-	if e.held == nil {
-		e.held = &exported{Kind: "empty", First: true}
+	if e.pending == nil {
+		e.pending = &exportLine{Kind: "empty", First: true}
 	}
-	e.held.Last, e.held.Lines = true, e.lines
-	return e.write(e.held)
+	e.pending.Last, e.pending.Lines = true, e.lines
+	return e.write(e.pending)
 }
 
 // write writes payloads byte for byte, except to a terminal.
-func (e *exporter) write(v *exported) error {
+func (e *exporter) write(v *exportLine) error {
 	if e.toTerminal {
 		printJSON(e.out, v)
 		return e.c.outputErr()
@@ -188,7 +188,7 @@ func (e *exporter) queue(name string) error {
 	if err != nil {
 		return err
 	}
-	if err := e.line(exported{Kind: "queue", Queue: name, Namespace: q.Namespace, Task: q.Task, Options: q.Options}); err != nil {
+	if err := e.line(exportLine{Kind: "queue", Queue: name, Namespace: q.Namespace, Task: q.Task, Options: q.Options}); err != nil {
 		return err
 	}
 	for _, p := range q.Partitions {
@@ -196,11 +196,11 @@ func (e *exporter) queue(name string) error {
 			return fmt.Errorf("partition %q: %w", p.Name, err)
 		}
 	}
-	return e.letters(name)
+	return e.deadLetters(name)
 }
 
-// partition writes what was there when it began. What retention removes
-// meanwhile is left out.
+// partition writes the messages that the partition held at the first read, except
+// those that retention removes in the meantime.
 func (e *exporter) partition(queue, name string) error {
 	var at, end int64
 	for first := true; first || at < end; first = false {
@@ -226,14 +226,14 @@ func (e *exporter) partition(queue, name string) error {
 			}
 			e.messages++
 			at = rec.Offset + 1
-			if err := e.line(exported{
+			if err := e.line(exportLine{
 				Kind: "message", Queue: queue, Partition: name, TransactionID: rec.TransactionID,
 				Payload: rec.Payload, Headers: rec.Headers, Offset: &rec.Offset, Time: rec.Time,
 			}); err != nil {
 				return err
 			}
 		}
-		e.shown.say("%d messages exported", e.messages)
+		e.progress.update("%d messages exported", e.messages)
 		if len(f.Records) == 0 {
 			return nil
 		}
@@ -254,13 +254,14 @@ func (e *exporter) read(from client.Position) (client.Fetched, error) {
 	return found[0], nil
 }
 
-// letters writes the dead letters of a queue, the oldest failure first. A
-// listing begins with the newest, so that none is missed while others come.
-func (e *exporter) letters(queue string) error {
+// deadLetters writes the dead letters of a queue, oldest failure first. The broker
+// lists the newest first, so new failures during paging cannot cause any to be
+// skipped.
+func (e *exporter) deadLetters(queue string) error {
 	var all []client.DeadLetter
 	for {
 		ctx, cancel := e.ctx(0)
-		page, err := e.DeadLetters(ctx, client.Filter{Queue: queue}, letterPage, len(all))
+		page, err := e.DeadLetters(ctx, client.Filter{Queue: queue}, deadLetterPageSize, len(all))
 		cancel()
 		if err != nil {
 			return err
@@ -271,7 +272,7 @@ func (e *exporter) letters(queue string) error {
 		all = append(all, page.Messages...)
 	}
 	for _, d := range slices.Backward(all) {
-		if err := e.line(exported{
+		if err := e.line(exportLine{
 			Kind: "deadLetter", Queue: queue, Partition: d.Partition, TransactionID: d.TransactionID, Payload: d.Data, Headers: d.Headers,
 			Offset: d.Offset, Time: d.FailedAt, Group: d.ConsumerGroup, ID: d.ID, Error: d.ErrorMessage, RetryCount: d.RetryCount,
 			Attempts: d.Attempts, EnqueuedAt: d.EnqueuedAt, Producer: d.Producer,
@@ -302,7 +303,7 @@ func (e *exporter) groups(queues []string) error {
 				return fmt.Errorf("group %q: %w", g.Name, err)
 			}
 		}
-		if err := e.line(exported{
+		if err := e.line(exportLine{
 			Kind: "group", Queue: g.QueueName, Group: g.Name, Mode: g.SubscriptionMode, Start: g.SubscriptionTimestamp,
 			Conflation: g.Conflation, Cursors: e.cursors(g.QueueName, cursors[g.Name][g.QueueName]),
 		}); err != nil {
@@ -318,9 +319,9 @@ func (e *exporter) group(name string) (map[string]client.GroupOnQueue, error) {
 	return e.Group(ctx, name)
 }
 
-// cursors are the offsets at which a group goes on. Its lag is taken after the
-// end of the partition was: what was pushed between makes it look further
-// behind, never further ahead.
+// cursors returns the offsets at which a group resumes. The lag is read after the end
+// of the partition, so a push in between can only move a cursor back. That causes a
+// redelivery, never a skipped message.
 func (e *exporter) cursors(queue string, g client.GroupOnQueue) (out []client.Cursor) {
 	for _, p := range g.Partitions {
 		if end, exported := e.ends[partitionName{queue, p.Partition}]; exported {

@@ -5,9 +5,9 @@ import (
 	"fmt"
 )
 
-// exportMarks follows the marks on the first and the last line of exports, to
-// notice one that was cut. The input may be several exports in a row, and lines
-// without any mark, which is what earlier versions and other tools write.
+// exportMarks tracks the marks on the first and last lines of exports to detect
+// truncation. The input may hold several exports in a row, and unmarked lines from
+// earlier versions or other tools.
 type exportMarks struct {
 	partial  bool // missing marks are accepted
 	open     bool // a first line has been seen, and its last line not yet
@@ -16,8 +16,8 @@ type exportMarks struct {
 	lacking  int  // lines that are missing between a first and a last one
 }
 
-// see takes the next line.
-func (m *exportMarks) see(v *exported) error {
+// observe checks the next line.
+func (m *exportMarks) observe(v *exportLine) error {
 	switch {
 	case m.partial:
 	case v.First && m.open:
@@ -34,8 +34,8 @@ func (m *exportMarks) see(v *exported) error {
 	return nil
 }
 
-// end is called at the end of the input, with the place of its last line, ""
-// when it had none.
+// end checks the end of the input. last is the location of the last line, or "" if the
+// input was empty.
 func (m *exportMarks) end(last string) error {
 	switch {
 	case m.partial:

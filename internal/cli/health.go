@@ -35,22 +35,22 @@ respond, is still starting, or cannot write.`)
 			// Nothing secret is sent, and no proxy is used.
 			base, caller.Transport = config.LocalURL(env), &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
 		}
-		code, answer, err := askHealth(caller, base)
+		code, reply, err := getHealth(caller, base)
 		if err != nil {
 			cmd.note("%v", err)
 			return exit.Failure
 		}
 		if asJSON {
-			printJSON(c.stdout, answer)
+			printJSON(c.stdout, reply)
 		} else {
-			c.printf("%s\n", clean(fmt.Sprint(answer["status"])))
+			c.printf("%s\n", escape(fmt.Sprint(reply["status"])))
 			for _, member := range []string{"encryptionError", "failing", "damaged"} {
-				if text, err := jsonLine(answer[member]); err == nil && answer[member] != nil {
+				if text, err := jsonLine(reply[member]); err == nil && reply[member] != nil {
 					cmd.note("%s: %s", member, text)
 				}
 			}
 		}
-		if disk, ok := answer["disk"].(map[string]any); ok && disk["full"] == true {
+		if disk, ok := reply["disk"].(map[string]any); ok && disk["full"] == true {
 			cmd.note("pushes are refused with 507: the disk is too full (%v %% used); see QUEEN_DISK_HIGH_PCT", disk["usedPct"])
 		}
 		if code != http.StatusOK {
@@ -60,14 +60,14 @@ respond, is still starting, or cannot write.`)
 	})
 }
 
-func askHealth(caller *http.Client, base string) (code int, answer map[string]any, err error) {
+func getHealth(caller *http.Client, base string) (code int, reply map[string]any, err error) {
 	resp, err := caller.Get(strings.TrimRight(base, "/") + "/health")
 	if err != nil {
 		return 0, nil, err
 	}
 	defer resp.Body.Close() //nolint:errcheck // only read from
-	if err := json.NewDecoder(io.LimitReader(resp.Body, 1<<20)).Decode(&answer); err != nil || answer["status"] == nil {
+	if err := json.NewDecoder(io.LimitReader(resp.Body, 1<<20)).Decode(&reply); err != nil || reply["status"] == nil {
 		return 0, nil, fmt.Errorf("the answer (%s) is not that of a broker", resp.Status)
 	}
-	return resp.StatusCode, answer, nil
+	return resp.StatusCode, reply, nil
 }

@@ -58,7 +58,7 @@ func helpCommand(c *console) *cli.Command {
 	return cmd.action(0, 2, func() int {
 		switch topic, rest := findCommand(cmd.spec.Root(), cmd.args); {
 		case len(rest) > 0:
-			return cmd.misused(unknownCommand(topic, rest[0]))
+			return cmd.usageError(unknownCommand(topic, rest[0]))
 		case len(cmd.args) == 0:
 			cli.HelpPrinter(c.stdout, rootHelp, topic)
 		default:

@@ -16,50 +16,53 @@ import (
 	"queend/internal/exit"
 )
 
-// importer makes of the lines of an export what they say.
+// importer replays an export into a broker. Messages and dead letters are batched, and
+// at most one of the two batches holds anything, which preserves the order of the
+// input. Messages get new offsets, so stored maps the exported offsets to the new ones
+// for the cursors and dead letters that follow.
 type importer struct {
 	*remote
 	batch  []client.Item
-	from   []origin // of the items of the batch
+	from   []origin // one for each item of batch
 	bytes  int
 	stored map[partitionName]spans
 
-	// Hashes of the ids of the partition that messages are read of, to find
-	// those it has twice; true once this run has stored one with it.
-	at   partitionName
-	ids  map[uint64]bool
-	seed maphash.Seed
+	// ids holds the hashed transaction ids of the current partition, to find those that
+	// occur twice. The value is true once this run has stored a message with the id.
+	current partitionName
+	ids     map[uint64]bool
+	seed    maphash.Seed
 
-	options      map[string]json.RawMessage // by queue, as imported
-	letters      client.Import              // to be filed together
-	letterPlaces []string
-	limit        batchLimit
+	options             map[string]json.RawMessage // by queue, as imported
+	deadLetters         client.Import              // the pending batch of dead letters
+	deadLetterLocations []string
+	limit               batchLimit
 
-	place   string // of the line being imported
-	marks   exportMarks
-	held    []exported      // lines of the queues whose retention is switched off
-	resumed map[string]bool // queues that had some of their messages already
-	missed  int64           // messages that retention removed before a resumed import
+	location     string // of the line being imported
+	marks        exportMarks
+	retentionOff []exportLine    // lines of the queues whose retention is switched off
+	resumed      map[string]bool // queues that had some of their messages already
+	missed       int64           // messages that retention removed before a resumed import
 
 	queues, lines int
-	sum           map[string]int
-	made          client.Imported
-	shown         *progress
+	statusCounts  map[string]int
+	created       client.Imported
+	progress      *progress
 }
 
-// origin is where a message comes from.
+// origin locates a message in the exported broker and in the input.
 type origin struct {
-	offset int64 // in the exported partition, -1 when it is not known
-	place  string
+	offset   int64 // in the exported partition, -1 when it is not known
+	location string
 }
 
-// cursorsAtOnce is how many cursors one request sets.
-const cursorsAtOnce = 50_000
+// cursorsPerRequest is the maximum number of cursors that one request sets.
+const cursorsPerRequest = 50_000
 
 func importCommand(c *console) *cli.Command {
 	m := &importer{
 		stored: map[partitionName]spans{}, seed: maphash.MakeSeed(), options: map[string]json.RawMessage{},
-		sum: map[string]int{}, resumed: map[string]bool{},
+		statusCounts: map[string]int{}, resumed: map[string]bool{},
 	}
 	m.remote = c.newRemote("import", "", "load the output of export into a broker",
 		`Reads an export from the standard input. Creates the queues with their options,
@@ -73,20 +76,20 @@ message was not stored or the export is truncated.`)
 }
 
 func (m *importer) run() int {
-	m.shown = m.c.progress()
+	m.progress = m.c.progress()
 	err := m.all(m.c.stdin)
-	m.shown.end()
+	m.progress.end()
 	m.report()
 	if err != nil {
 		m.note("%v", err)
 	}
-	if len(m.held) > 0 {
-		m.note("retention stays off for %d queues, %q the first, until an import of them succeeds", len(m.held), m.held[0].Queue)
+	if len(m.retentionOff) > 0 {
+		m.note("retention stays off for %d queues, %q the first, until an import of them succeeds", len(m.retentionOff), m.retentionOff[0].Queue)
 	}
 	if m.missed > 0 {
 		m.note("groups miss %d messages that retention removed after an earlier import; delete the queues and import again", m.missed)
 	}
-	if err != nil || m.sum["failed"] > 0 || m.missed > 0 {
+	if err != nil || m.statusCounts["failed"] > 0 || m.missed > 0 {
 		return exit.Failure
 	}
 	if m.marks.unmarked && !m.marks.partial {
@@ -98,13 +101,13 @@ func (m *importer) run() int {
 func (m *importer) report() {
 	if m.json {
 		m.printJSON(map[string]int{
-			"queues": m.queues, "queued": m.sum["queued"], "duplicates": m.sum["duplicate"], "failed": m.sum["failed"],
-			"groups": m.made.Groups, "cursors": m.made.Cursors, "deadLetters": m.made.DeadLetters, "known": m.made.Known,
+			"queues": m.queues, "queued": m.statusCounts["queued"], "duplicates": m.statusCounts["duplicate"], "failed": m.statusCounts["failed"],
+			"groups": m.created.Groups, "cursors": m.created.Cursors, "deadLetters": m.created.DeadLetters, "known": m.created.Known,
 		})
 		return
 	}
-	m.c.printf("%d queues, %d messages queued, %d known already, %d failed\n", m.queues, m.sum["queued"], m.sum["duplicate"], m.sum["failed"])
-	m.c.printf("%d groups, %d cursors, %d dead letters, %d known already\n", m.made.Groups, m.made.Cursors, m.made.DeadLetters, m.made.Known)
+	m.c.printf("%d queues, %d messages queued, %d known already, %d failed\n", m.queues, m.statusCounts["queued"], m.statusCounts["duplicate"], m.statusCounts["failed"])
+	m.c.printf("%d groups, %d cursors, %d dead letters, %d known already\n", m.created.Groups, m.created.Cursors, m.created.DeadLetters, m.created.Known)
 }
 
 func (m *importer) all(in io.Reader) error {
@@ -113,28 +116,28 @@ func (m *importer) all(in io.Reader) error {
 			return err
 		}
 		m.lines++
-		m.place = rec.place()
+		m.location = rec.location()
 		if err := m.line(rec.data); err != nil {
-			return located(m.place, err)
+			return located(m.location, err)
 		}
-		m.shown.say("%d lines imported", m.lines)
+		m.progress.update("%d lines imported", m.lines)
 	}
 	if err := m.flush(); err != nil {
 		return err
 	}
-	if err := m.marks.end(m.place); err != nil || m.sum["failed"] > 0 {
+	if err := m.marks.end(m.location); err != nil || m.statusCounts["failed"] > 0 {
 		return err
 	}
 	return m.resumeRetention()
 }
 
-// locatedError is an error with the place in the input that caused it.
+// locatedError is an error that names the location in the input that caused it.
 type locatedError struct{ error }
 
 func (e locatedError) Unwrap() error { return e.error }
 
-// located adds the place to an error that has none. That of a batch has the
-// place of its own line, which is before the line being read.
+// located adds a location to an error that has none. The error of a batch already
+// names its own line, which precedes the line being read.
 func located(place string, err error) error {
 	if errors.As(err, new(locatedError)) {
 		return err
@@ -143,21 +146,21 @@ func located(place string, err error) error {
 }
 
 func (m *importer) line(text []byte) error {
-	var v exported
+	var v exportLine
 	if err := json.Unmarshal(text, &v); err != nil {
 		return fmt.Errorf("not a line of an export: %w", err)
 	}
-	if err := m.marks.see(&v); err != nil {
+	if err := m.marks.observe(&v); err != nil {
 		return err
 	}
 	if (v.Kind == "message" || v.Kind == "deadLetter") && v.Payload == nil {
 		return fmt.Errorf("the %s has no payload", v.Kind)
 	}
 	if v.Kind == "message" {
-		return m.message(&v, len(text))
+		return m.addMessage(&v, len(text))
 	}
 	if v.Kind == "deadLetter" {
-		return m.letter(&v, len(text))
+		return m.addDeadLetter(&v, len(text))
 	}
 	if err := m.flush(); err != nil {
 		return err
@@ -176,10 +179,10 @@ func (m *importer) line(text []byte) error {
 	return fmt.Errorf("%q is no kind of line of an export", v.Kind)
 }
 
-// queue configures a queue, with its retention switched off. Retention would
-// take the groups imported so far for all there are, and remove what a later
-// one has not read; and it would go on while an import is interrupted.
-func (m *importer) queue(v *exported) error {
+// queue configures a queue with its retention turned off. Otherwise retention would
+// treat the groups imported so far as the only ones and remove messages that a later
+// group has not read. It would also keep running while an import is interrupted.
+func (m *importer) queue(v *exportLine) error {
 	var options map[string]json.RawMessage
 	if len(v.Options) > 0 {
 		if err := json.Unmarshal(v.Options, &options); err != nil {
@@ -197,54 +200,55 @@ func (m *importer) queue(v *exported) error {
 		return err
 	}
 	for _, text := range warnings {
-		// The others applied to the exported queue as well, or are about the retention just switched off.
+		// The other warnings also applied to the source queue, or concern the retention that
+		// was just turned off.
 		if strings.Contains(text, "encryption") {
 			m.note("queue %q: %s", v.Queue, text)
 		}
 	}
 	if _, again := m.options[v.Queue]; again {
-		m.held = slices.DeleteFunc(m.held, func(earlier exported) bool { return earlier.Queue == v.Queue })
+		m.retentionOff = slices.DeleteFunc(m.retentionOff, func(earlier exportLine) bool { return earlier.Queue == v.Queue })
 	}
 	m.options[v.Queue] = v.Options
 	if hold {
-		m.held = append(m.held, *v)
+		m.retentionOff = append(m.retentionOff, *v)
 	}
 	return nil
 }
 
 // resumeRetention gives the queues the options that they were exported with.
 func (m *importer) resumeRetention() error {
-	for ; len(m.held) > 0; m.held = m.held[1:] {
-		if _, err := m.setOptions(&m.held[0], m.held[0].Options); err != nil {
-			return fmt.Errorf("queue %q: %w", m.held[0].Queue, err)
+	for ; len(m.retentionOff) > 0; m.retentionOff = m.retentionOff[1:] {
+		if _, err := m.setOptions(&m.retentionOff[0], m.retentionOff[0].Options); err != nil {
+			return fmt.Errorf("queue %q: %w", m.retentionOff[0].Queue, err)
 		}
 	}
 	return nil
 }
 
-func (m *importer) setOptions(v *exported, options any) (warnings []string, err error) {
+func (m *importer) setOptions(v *exportLine, options any) (warnings []string, err error) {
 	return m.configure(map[string]any{"queue": v.Queue, "namespace": v.Namespace, "task": v.Task, "options": options})
 }
 
 func (m *importer) configure(body map[string]any) (warnings []string, err error) {
 	ctx, cancel := m.ctx(0)
 	defer cancel()
-	var answer struct{ Warnings []string }
-	err = m.Post(ctx, "/api/v1/configure", body, &answer)
-	return answer.Warnings, err
+	var reply struct{ Warnings []string }
+	err = m.Post(ctx, "/api/v1/configure", body, &reply)
+	return reply.Warnings, err
 }
 
-// flush pushes and files what has been gathered.
+// flush sends the pending messages and dead letters.
 func (m *importer) flush() error {
 	if err := m.push(); err != nil {
 		return err
 	}
-	return m.file()
+	return m.storeDeadLetters()
 }
 
-// message takes a message into the batch.
-func (m *importer) message(v *exported, size int) error {
-	if err := m.file(); err != nil {
+// addMessage adds a message to the batch.
+func (m *importer) addMessage(v *exportLine, size int) error {
+	if err := m.storeDeadLetters(); err != nil {
 		return err
 	}
 	item := client.Item{Queue: v.Queue, Partition: v.Partition, TransactionID: v.TransactionID, Payload: v.Payload}
@@ -253,12 +257,12 @@ func (m *importer) message(v *exported, size int) error {
 			return err
 		}
 	}
-	from := origin{-1, m.place}
+	from := origin{-1, m.location}
 	if v.Offset != nil {
 		from.offset = *v.Offset
 	}
-	if at := (partitionName{v.Queue, v.Partition}); at != m.at || m.ids == nil {
-		m.at, m.ids = at, map[uint64]bool{}
+	if at := (partitionName{v.Queue, v.Partition}); at != m.current || m.ids == nil {
+		m.current, m.ids = at, map[uint64]bool{}
 	}
 	id := m.hash(v.TransactionID)
 	if _, twice := m.ids[id]; twice {
@@ -266,7 +270,7 @@ func (m *importer) message(v *exported, size int) error {
 			return err
 		}
 		if m.ids[id] {
-			return m.again(item, from)
+			return m.pushRepeatedID(item, from)
 		}
 	}
 	m.ids[id] = false
@@ -279,15 +283,16 @@ func (m *importer) message(v *exported, size int) error {
 
 func (m *importer) hash(id string) uint64 { return maphash.String(m.seed, id) }
 
-// again pushes a message whose id an earlier one of its partition has as well,
-// long enough before it not to be its duplicate. That one has just been
-// pushed, so the window is closed for this one.
-func (m *importer) again(item client.Item, from origin) (err error) {
+// pushRepeatedID pushes a message whose transaction id occurred earlier in its
+// partition. In the source the two were further apart than the deduplication window.
+// Here the earlier one was just pushed, so deduplication is turned off for this
+// request.
+func (m *importer) pushRepeatedID(item client.Item, from origin) (err error) {
 	window := func(seconds any) error {
 		_, err := m.configure(map[string]any{"queue": item.Queue, "mode": "merge", "options": map[string]any{"dedupWindowSeconds": seconds}})
 		return err
 	}
-	was := m.window(item.Queue)
+	was := m.dedupWindow(item.Queue)
 	if err := window(0); err != nil {
 		return err
 	}
@@ -296,8 +301,8 @@ func (m *importer) again(item client.Item, from origin) (err error) {
 	return m.push()
 }
 
-// window is the queue's dedupWindowSeconds as imported, nil for the default.
-func (m *importer) window(queue string) *int64 {
+// dedupWindow is the queue's dedupWindowSeconds as imported, nil for the default.
+func (m *importer) dedupWindow(queue string) *int64 {
 	var options struct{ DedupWindowSeconds *int64 }
 	if err := json.Unmarshal(m.options[queue], &options); err != nil {
 		return nil
@@ -305,7 +310,7 @@ func (m *importer) window(queue string) *int64 {
 	return options.DedupWindowSeconds
 }
 
-// push pushes the batch and notes where its messages are now.
+// push sends the batch and records the new offsets of its messages.
 func (m *importer) push() error {
 	if len(m.batch) == 0 {
 		return nil
@@ -315,49 +320,49 @@ func (m *importer) push() error {
 	at, err := m.limit.send(len(items), func(first, end int) error {
 		results, err := m.pushItems(items[first:end])
 		for i := range results {
-			if err := m.pushed(&items[first+i], from[first+i], &results[i]); err != nil {
+			if err := m.recordResult(&items[first+i], from[first+i], &results[i]); err != nil {
 				return err
 			}
 		}
 		return err
 	})
 	if err != nil {
-		return located(from[at].place, err)
+		return located(from[at].location, err)
 	}
-	if w := m.window(m.at.queue); w != nil && *w == 0 {
-		clear(m.ids) // only what is in one request is compared
+	if w := m.dedupWindow(m.current.queue); w != nil && *w == 0 {
+		clear(m.ids) // without a window, the broker compares ids only within a request
 	}
 	return nil
 }
 
-// pushed notes what became of a message that was at an offset.
-func (m *importer) pushed(item *client.Item, from origin, res *client.Pushed) error {
-	m.sum[res.Status]++
+// recordResult counts the result of one pushed message and maps its offset.
+func (m *importer) recordResult(item *client.Item, from origin, res *client.Pushed) error {
+	m.statusCounts[res.Status]++
 	at := partitionName{item.Queue, item.Partition}
 	switch {
 	case res.Error != "":
-		m.note("%s: %s: not stored: %s", from.place, res.TransactionID, res.Error)
+		m.note("%s: %s: not stored: %s", from.location, res.TransactionID, res.Error)
 	case res.Status == "buffered":
 		return errors.New("push maintenance is on: what is pushed has no place yet")
 	case res.Offset != nil && from.offset >= 0:
-		m.stored[at] = append(m.stored[at], span{from.offset, *res.Offset, 1}).joined()
+		m.stored[at] = append(m.stored[at], span{from.offset, *res.Offset, 1}).mergeLast()
 	}
 	if res.Status == "duplicate" {
 		m.resumed[item.Queue] = true
 	}
-	if res.Status == "queued" && at == m.at {
+	if res.Status == "queued" && at == m.current {
 		m.ids[m.hash(item.TransactionID)] = true
 	}
 	return nil
 }
 
-// letter gathers a dead letter.
-func (m *importer) letter(v *exported, size int) error {
+// addDeadLetter adds a dead letter to the batch.
+func (m *importer) addDeadLetter(v *exportLine, size int) error {
 	if err := m.push(); err != nil {
 		return err
 	}
-	if v.Queue != m.letters.Queue {
-		if err := m.file(); err != nil {
+	if v.Queue != m.deadLetters.Queue {
+		if err := m.storeDeadLetters(); err != nil {
 			return err
 		}
 	}
@@ -366,25 +371,25 @@ func (m *importer) letter(v *exported, size int) error {
 		Headers: v.Headers, ErrorMessage: v.Error, RetryCount: v.RetryCount, Attempts: v.Attempts, EnqueuedAt: v.EnqueuedAt,
 	}
 	if v.Offset != nil {
-		l.Offset = m.stored[partitionName{v.Queue, v.Partition}].exactly(*v.Offset)
+		l.Offset = m.stored[partitionName{v.Queue, v.Partition}].translate(*v.Offset)
 	}
-	m.letters.Queue, m.letters.Letters = v.Queue, append(m.letters.Letters, l)
-	m.letterPlaces = append(m.letterPlaces, m.place)
-	if m.bytes += size; len(m.letters.Letters) >= pushItems || m.bytes >= pushBytes {
-		return m.file()
+	m.deadLetters.Queue, m.deadLetters.Letters = v.Queue, append(m.deadLetters.Letters, l)
+	m.deadLetterLocations = append(m.deadLetterLocations, m.location)
+	if m.bytes += size; len(m.deadLetters.Letters) >= pushItems || m.bytes >= pushBytes {
+		return m.storeDeadLetters()
 	}
 	return nil
 }
 
-// file files the dead letters that were gathered.
-func (m *importer) file() error {
-	if len(m.letters.Letters) == 0 {
+// storeDeadLetters sends the pending dead letters.
+func (m *importer) storeDeadLetters() error {
+	if len(m.deadLetters.Letters) == 0 {
 		return nil
 	}
-	in, places := m.letters, m.letterPlaces
-	m.letters, m.letterPlaces, m.bytes = client.Import{}, nil, 0
+	in, places := m.deadLetters, m.deadLetterLocations
+	m.deadLetters, m.deadLetterLocations, m.bytes = client.Import{}, nil, 0
 	at, err := m.limit.send(len(in.Letters), func(from, to int) error {
-		return m.make(client.Import{Queue: in.Queue, Letters: in.Letters[from:to]})
+		return m.sendImport(client.Import{Queue: in.Queue, Letters: in.Letters[from:to]})
 	})
 	if err != nil {
 		return located(places[at], err)
@@ -392,46 +397,47 @@ func (m *importer) file() error {
 	return nil
 }
 
-// group makes a group and puts it where its cursors are now.
-func (m *importer) group(v *exported) error {
+// group creates a group and sets its cursors to the new offsets.
+func (m *importer) group(v *exportLine) error {
 	g := client.ImportedGroup{Name: v.Group, Mode: v.Mode, Start: v.Start, Conflation: v.Conflation}
 	cursors := slices.Clone(v.Cursors)
 	for i := range cursors {
 		c := &cursors[i]
-		c.Next = m.stored[partitionName{v.Queue, c.Partition}].next(c.Next)
+		c.Next = m.stored[partitionName{v.Queue, c.Partition}].translateCursor(c.Next)
 	}
-	limit := batchLimit(cursorsAtOnce)
+	limit := batchLimit(cursorsPerRequest)
 	_, err := limit.send(len(cursors), func(from, to int) error {
 		g.Cursors = cursors[from:to]
-		return m.make(client.Import{Queue: v.Queue, Groups: []client.ImportedGroup{g}})
+		return m.sendImport(client.Import{Queue: v.Queue, Groups: []client.ImportedGroup{g}})
 	})
 	return err
 }
 
-func (m *importer) make(in client.Import) error {
+func (m *importer) sendImport(in client.Import) error {
 	ctx, cancel := m.ctx(0)
 	defer cancel()
 	out, err := m.Import(ctx, in)
-	m.made.Groups += out.Groups
-	m.made.Cursors += out.Cursors
-	m.made.DeadLetters += out.DeadLetters
-	m.made.Known += out.Known
+	m.created.Groups += out.Groups
+	m.created.Cursors += out.Cursors
+	m.created.DeadLetters += out.DeadLetters
+	m.created.Known += out.Known
 	if m.resumed[in.Queue] {
 		m.missed += out.Missed
 	}
 	return err
 }
 
-// span says that messages that were at source and on are at target and on,
-// count of them.
+// span maps count consecutive offsets from source in the export to target in the
+// importing broker.
 type span struct{ source, target, count int64 }
 
-// spans are those of a partition, rising on both sides.
+// spans is the offset mapping of one partition. Both source and target ascend.
 type spans []span
 
-// joined joins the last one to the one before it where it goes on, and drops
-// it where it goes back: that message is where an earlier one is.
-func (s spans) joined() spans {
+// mergeLast merges the last span into the previous one if it continues it. It drops
+// the last span if it goes backwards, as it does for a duplicate of an earlier
+// message.
+func (s spans) mergeLast() spans {
 	if len(s) < 2 {
 		return s
 	}
@@ -447,9 +453,9 @@ func (s spans) joined() spans {
 	return s
 }
 
-// exactly is where the message is that was at source, nil where it is not
-// here.
-func (s spans) exactly(source int64) *int64 {
+// translate returns the new offset of an exported message, or nil if it was not
+// imported.
+func (s spans) translate(source int64) *int64 {
 	i, found := slices.BinarySearchFunc(s, source, func(x span, source int64) int { return cmp.Compare(x.source, source) })
 	if !found {
 		i--
@@ -461,9 +467,9 @@ func (s spans) exactly(source int64) *int64 {
 	return &at
 }
 
-// next is where a group goes on that went on at source: behind the last
-// message before it.
-func (s spans) next(source int64) int64 {
+// translateCursor returns the new offset for a cursor at source: the one after the
+// last imported message that precedes source.
+func (s spans) translateCursor(source int64) int64 {
 	i, _ := slices.BinarySearchFunc(s, source, func(x span, source int64) int { return cmp.Compare(x.source, source) })
 	switch {
 	case i > 0:

@@ -20,8 +20,8 @@ type record struct {
 	element int // its position in the array on that line, or among the arguments, from 1
 }
 
-// place says where the record is in what the user gave.
-func (r record) place() string {
+// location describes where the record is in the input, for error messages.
+func (r record) location() string {
 	switch {
 	case r.line == 0:
 		return fmt.Sprintf("payload %d", r.element)
@@ -144,9 +144,9 @@ func (l *lineReader) longValue(first []byte) (record, error) {
 	case feed.err != nil:
 		return record{}, feed.err
 	case l.number > start:
-		return record{}, fmt.Errorf("line %d: %w: the value that starts here breaks at line %d: %w: %s", start, errNotJSON, l.number, err, short(string(feed.line), 60))
+		return record{}, fmt.Errorf("line %d: %w: the value that starts here breaks at line %d: %w: %s", start, errNotJSON, l.number, err, truncate(string(feed.line), 60))
 	}
-	return record{}, fmt.Errorf("line %d: %w: %w: %s", start, errNotJSON, err, short(string(first), 60))
+	return record{}, fmt.Errorf("line %d: %w: %w: %s", start, errNotJSON, err, truncate(string(first), 60))
 }
 
 // lineFeed is an io.Reader that never returns bytes of two lines at once.
@@ -183,7 +183,7 @@ func splitArrays(values records) records {
 			}
 			var elements []json.RawMessage
 			if err := json.Unmarshal(value.data, &elements); err != nil {
-				yield(record{}, fmt.Errorf("%s: %w", value.place(), err))
+				yield(record{}, fmt.Errorf("%s: %w", value.location(), err))
 				return
 			}
 			for i, element := range elements {

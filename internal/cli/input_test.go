@@ -33,11 +33,11 @@ func savedForms(t *testing.T, text string) map[string]string {
 	}
 }
 
-// payloads returns those of a queue, separated by blanks.
-func (s *served) payloads(queue string) string {
+// payloads returns the payloads of a queue, separated by spaces.
+func (s *testBroker) payloads(queue string) string {
 	s.Helper()
 	var all []string
-	for line := range strings.Lines(s.says(exit.OK, "tail", "-once", "-n", "9999", "-json", queue)) {
+	for line := range strings.Lines(s.stdoutOf(exit.OK, "tail", "-once", "-n", "9999", "-json", queue)) {
 		var m struct{ Payload json.RawMessage }
 		if err := json.Unmarshal([]byte(line), &m); err != nil {
 			s.Fatal(err)
@@ -48,7 +48,7 @@ func (s *served) payloads(queue string) string {
 }
 
 func TestPushReadsFilesAsProgramsSaveThem(t *testing.T) {
-	s := newServed(t)
+	s := newTestBroker(t)
 	const two = `{"a":"größe 😀` + "\ufffd" + `"} [1,2]`
 	first, _ := strings.CutSuffix(two, " [1,2]")
 	for i, c := range []struct{ flags, text, want string }{
@@ -62,18 +62,18 @@ func TestPushReadsFilesAsProgramsSaveThem(t *testing.T) {
 	} {
 		for name, text := range savedForms(t, c.text) {
 			queue := fmt.Sprint(i, name)
-			s.reads(exit.OK, text, append(strings.Fields("push "+c.flags), queue)...)
+			s.stdoutWithInput(exit.OK, text, append(strings.Fields("push "+c.flags), queue)...)
 			if got := s.payloads(queue); got != c.want {
 				t.Errorf("%q as %s: %s, want %s", c.text, name, got, c.want)
 			}
 		}
 	}
 	_, said := s.run(exit.OK, "[1,2]", "push", "q")
-	s.has(said, "-arrays split")
+	s.contains(said, "-arrays split")
 }
 
 func TestPushNamesTheCauseAndTheLineOfWhatItRefuses(t *testing.T) {
-	s := newServed(t)
+	s := newTestBroker(t)
 	wide := inUTF16(t, "1\n\"😀", unicode.LittleEndian, unicode.UseBOM)
 	for text, want := range map[string]string{
 		"1\n\n\r\nnope\n":               "line 4: not JSON",
@@ -91,31 +91,31 @@ func TestPushNamesTheCauseAndTheLineOfWhatItRefuses(t *testing.T) {
 		"1\n[\n2]\n":                    "line 2: an array of several lines among other values",
 	} {
 		_, said := s.run(exit.Failure, text, "push", "q")
-		s.has(said, want)
+		s.contains(said, want)
 	}
 	_, said := s.run(exit.Failure, "fine\ngr\xf6\xdfe\n", "push", "-text", "q")
-	s.has(said, "line 2 is not valid UTF-8")
-	s.has(s.complains(exit.Failure, "push", "-text", "q", "gr\xf6\xdfe"), "payload 1 is not valid UTF-8")
-	s.has(s.complains(exit.Usage, "push", "-partition", "\xf6", "q", "1"), "not valid UTF-8")
-	s.says(exit.Failure, "queues", "q")
+	s.contains(said, "line 2 is not valid UTF-8")
+	s.contains(s.stderrOf(exit.Failure, "push", "-text", "q", "gr\xf6\xdfe"), "payload 1 is not valid UTF-8")
+	s.contains(s.stderrOf(exit.Usage, "push", "-partition", "\xf6", "q", "1"), "not valid UTF-8")
+	s.stdoutOf(exit.Failure, "queues", "q")
 }
 
 func TestUTF16WithoutAMarkOrASCIIIsRefused(t *testing.T) {
-	s := newServed(t)
+	s := newTestBroker(t)
 	for _, text := range []string{"Привет", "Да", "Привет\nмир\n", "м’яч", "Γειά", "مرحبا", "שלום", "สวัสดี"} {
 		for _, order := range []unicode.Endianness{unicode.LittleEndian, unicode.BigEndian} {
 			_, said := s.run(exit.Failure, inUTF16(t, text, order, unicode.IgnoreBOM), "push", "-text", "q")
-			s.has(said, "line 1", "UTF-16 without a byte order mark")
+			s.contains(said, "line 1", "UTF-16 without a byte order mark")
 		}
 	}
-	s.says(exit.Failure, "queues", "q")
+	s.stdoutOf(exit.Failure, "queues", "q")
 	// Control characters also occur in real text, as separators and escape sequences.
 	texts := []string{"Привет", "a\tb\tc\t", "1\x012\x013\x01", "a\x1fb\x1f", "\x1b[1mbold\x1b[m", "\x02text\x03", "end\x04", "a b c d\x04"}
-	s.has(s.reads(exit.OK, strings.Join(texts, "\n"), "push", "-text", "q"), fmt.Sprint(len(texts), " queued"))
+	s.contains(s.stdoutWithInput(exit.OK, strings.Join(texts, "\n"), "push", "-text", "q"), fmt.Sprint(len(texts), " queued"))
 }
 
 func TestAFileWithAMistakeStoresNothing(t *testing.T) {
-	s := newServed(t)
+	s := newTestBroker(t)
 	good := strings.Repeat("1\n", pushItems+1)
 	for _, c := range []struct {
 		text         string
@@ -127,7 +127,7 @@ func TestAFileWithAMistakeStoresNothing(t *testing.T) {
 		}
 		var out bytes.Buffer
 		code := (&console{stdout: &out, stderr: &out, stdin: in}).run([]string{"push", "-url", s.url, "q"})
-		stored := len(strings.Fields(s.says(exit.OK, "tail", "-once", "-json", "-n", "9999", "-partition", "Default", "q")))
+		stored := len(strings.Fields(s.stdoutOf(exit.OK, "tail", "-once", "-json", "-n", "9999", "-partition", "Default", "q")))
 		if err := in.Close(); err != nil || code != c.code || stored != c.stored {
 			t.Errorf("exit %d, %d stored, %v: %s", code, stored, err, &out)
 		}
@@ -135,28 +135,28 @@ func TestAFileWithAMistakeStoresNothing(t *testing.T) {
 }
 
 func TestBatchesShrinkToTheBodyLimit(t *testing.T) {
-	from, to := newServed(t), newServedWith(t, broker.Config{Now: newClock()}, api.Config{MaxBodyBytes: 20_000})
+	from, to := newTestBroker(t), newTestBrokerWith(t, broker.Config{Now: newClock()}, api.Config{MaxBodyBytes: 20_000})
 	var lines, letters strings.Builder
 	for i := range 600 {
 		fmt.Fprintf(&lines, "\"%d%s\"\n", i, strings.Repeat("x", 3000))
 		fmt.Fprintf(&letters, `{"kind":"deadLetter","queue":"q","partition":"p%d","transactionId":"t","payload":%[1]d}`+"\n", i)
 	}
 	want := strings.Join(strings.Fields(lines.String()), " ")
-	to.has(to.reads(exit.OK, lines.String(), "push", "pushed"), "600 queued")
-	from.reads(exit.OK, lines.String(), "push", "q")
-	to.reads(exit.OK, from.says(exit.OK, "export"), "import")
+	to.contains(to.stdoutWithInput(exit.OK, lines.String(), "push", "pushed"), "600 queued")
+	from.stdoutWithInput(exit.OK, lines.String(), "push", "q")
+	to.stdoutWithInput(exit.OK, from.stdoutOf(exit.OK, "export"), "import")
 	if to.payloads("pushed") != want || to.payloads("q") != want {
 		t.Error("messages are missing or out of order")
 	}
-	to.has(to.reads(exit.OK, letters.String(), "import"), "600 dead letters")
+	to.contains(to.stdoutWithInput(exit.OK, letters.String(), "import"), "600 dead letters")
 	cursors := strings.Repeat(`{"partition":"p1","next":0},`, 2000) + `{"partition":"p2","next":0}`
-	to.has(to.reads(exit.OK, `{"kind":"group","queue":"q","group":"g","cursors":[`+cursors+`]}`, "import"), "1 groups")
+	to.contains(to.stdoutWithInput(exit.OK, `{"kind":"group","queue":"q","group":"g","cursors":[`+cursors+`]}`, "import"), "1 groups")
 
 	large := `"` + strings.Repeat("x", 30_000) + `"`
 	_, said := to.run(exit.Failure, "1\n\n"+large+"\n2\n", "push", "large")
-	to.has(said, "line 3: ", "413", "1 messages were pushed before")
+	to.contains(said, "line 3: ", "413", "1 messages were pushed before")
 	_, said = to.run(exit.Failure, "\n"+`{"kind":"message","queue":"r","payload":`+large+"}\n"+`{"kind":"queue","queue":"s"}`, "import")
-	to.has(said, "import: line 2: ", "413")
+	to.contains(said, "import: line 2: ", "413")
 }
 
 func FuzzJSONValues(f *testing.F) {

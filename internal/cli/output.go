@@ -16,7 +16,7 @@ import (
 
 // checkedWriter remembers the first failed write and fails all later ones, so
 // that commands print without checking each call and the failure is still
-// reported, once, by console.execute.
+// reported, once, by console.run.
 type checkedWriter struct {
 	w   io.Writer
 	err error
@@ -29,8 +29,8 @@ func (w *checkedWriter) Write(p []byte) (n int, err error) {
 	return n, w.err
 }
 
-// outputErr is the first failed write to the standard output. Commands that
-// would otherwise go on for long stop at it.
+// outputErr returns the error of the first failed write to the standard output.
+// Long-running commands check it so that they stop early.
 func (c *console) outputErr() error {
 	if w, ok := c.stdout.(*checkedWriter); ok {
 		return w.err
@@ -43,24 +43,23 @@ func (c *console) printf(format string, args ...any) {
 	fmt.Fprintf(c.stdout, format, args...)
 }
 
-// say writes one line to the standard error, in the name of a command. The
-// arguments may contain users' text.
-func (c *console) say(name, format string, args ...any) {
+// printError writes one line to the standard error, prefixed with the name of a
+// command. The arguments may contain user data, which is escaped.
+func (c *console) printError(name, format string, args ...any) {
 	line := strings.ReplaceAll(fmt.Sprintf(format, args...), "\n", "; ") // errors.Join separates by line feeds
-	fmt.Fprintf(c.stderr, "%s: %s\n", name, clean(line))                 // there is nowhere left to report it
+	fmt.Fprintf(c.stderr, "%s: %s\n", name, escape(line))
 }
 
-// disturbs reports whether a terminal would act on r instead of showing it:
+// unsafeForTerminal reports whether a terminal would act on r instead of showing it:
 // control characters, line separators, and marks that reorder text.
-func disturbs(r rune) bool {
+func unsafeForTerminal(r rune) bool {
 	return unicode.In(r, unicode.Cc, unicode.Zl, unicode.Zp, unicode.Bidi_Control)
 }
 
-// clean makes users' text safe for a terminal. It writes the escapes of JSON,
-// so compact JSON stays valid and keeps its meaning. A byte that is not UTF-8
-// becomes \xNN.
-func clean(s string) string {
-	if !strings.ContainsFunc(s, disturbs) && utf8.ValidString(s) {
+// escape makes user data safe for a terminal. It uses the escapes of JSON, so compact
+// JSON stays valid and keeps its meaning. A byte that is not UTF-8 becomes \xNN.
+func escape(s string) string {
+	if !strings.ContainsFunc(s, unsafeForTerminal) && utf8.ValidString(s) {
 		return s
 	}
 	var out []byte
@@ -71,7 +70,7 @@ func clean(s string) string {
 			out = append(out, '\\', "nrt"[i])
 		case r == utf8.RuneError && size == 1:
 			out = fmt.Appendf(out, `\x%02x`, s[0])
-		case disturbs(r):
+		case unsafeForTerminal(r):
 			out = fmt.Appendf(out, `\u%04x`, r)
 		default:
 			out = append(out, s[:size]...)
@@ -87,7 +86,7 @@ func jsonLine(v any) (string, error) {
 	e := json.NewEncoder(&buf)
 	e.SetEscapeHTML(false)
 	err := e.Encode(v)
-	return clean(strings.ToValidUTF8(strings.TrimSuffix(buf.String(), "\n"), "\ufffd")), err
+	return escape(strings.ToValidUTF8(strings.TrimSuffix(buf.String(), "\n"), "\ufffd")), err
 }
 
 // printJSON prints one object on a line. w is the standard output of a console.
@@ -108,9 +107,9 @@ func compact(payload json.RawMessage) string {
 	return buf.String()
 }
 
-// fail reports why a command that looks at files could not.
+// fail reports the error of a command that works on files, and returns its exit code.
 func (c *console) fail(name string, err error) int {
-	c.say("queend "+name, "%v", err)
+	c.printError("queend "+name, "%v", err)
 	if errors.Is(err, broker.ErrLocked) {
 		fmt.Fprintln(c.stderr, "A directory in use changes while it is read. Stop the broker, or look at a copy.")
 	}

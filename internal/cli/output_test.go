@@ -20,11 +20,11 @@ func (fullDisk) Write([]byte) (int, error) { return 0, syscall.ENOSPC }
 
 // printingCommands returns command lines, without their flags, that print what
 // is in the queue q of s or in a backup of it.
-func (s *served) printingCommands() [][2]string {
+func (s *testBroker) printingCommands() [][2]string {
 	dir := s.TempDir()
 	file, data := filepath.Join(dir, "backup"), filepath.Join(dir, "data")
-	s.says(exit.OK, "backup", s.url, file)
-	s.says(exit.OK, "restore", file, data)
+	s.stdoutOf(exit.OK, "backup", s.url, file)
+	s.stdoutOf(exit.OK, "restore", file, data)
 	segments, err := filepath.Glob(filepath.Join(data, "segments", "*.seg"))
 	if err != nil || len(segments) == 0 {
 		s.Fatal(segments, err)
@@ -38,23 +38,23 @@ func (s *served) printingCommands() [][2]string {
 
 // hostileText gives s a queue q in which every text of a user has characters
 // that a terminal acts on.
-func (s *served) hostileText() {
+func (s *testBroker) hostileText() {
 	const text = "a\x1b[2J\u009b\u202e\x7f\nb"
 	const name = "a\u202eb" // the broker refuses control characters in names
 	s.deadLetter(text)
-	s.says(exit.OK, "push", name, "1")
-	s.calls("/api/v1/push", map[string]any{"items": []any{map[string]any{
+	s.stdoutOf(exit.OK, "push", name, "1")
+	s.post("/api/v1/push", map[string]any{"items": []any{map[string]any{
 		"queue": "q", "partition": name, "transactionId": name, "payload": text, "headers": map[string]string{"h": text},
 	}}})
 }
 
 func TestEveryCommandEscapesControlCharacters(t *testing.T) {
 	for _, flag := range []string{" ", " -json "} {
-		s := newServed(t)
+		s := newTestBroker(t)
 		s.hostileText()
 		for _, c := range s.printingCommands() {
 			out, said := s.run(exit.OK, "", strings.Fields(c[0]+flag+c[1])...)
-			if c[0] != "export" && strings.ContainsFunc(out+said, func(r rune) bool { return r != '\n' && disturbs(r) }) {
+			if c[0] != "export" && strings.ContainsFunc(out+said, func(r rune) bool { return r != '\n' && unsafeForTerminal(r) }) {
 				t.Errorf("%s%s: %q", c[0], flag, out+said)
 			}
 			for line := range strings.Lines(out) {
@@ -66,12 +66,12 @@ func TestEveryCommandEscapesControlCharacters(t *testing.T) {
 				t.Errorf("%s%s prints nothing", c[0], flag)
 			}
 		}
-		s.has(s.complains(exit.Failure, "push", "q", "\x1b[2J"), `\u001b[2J`)
+		s.contains(s.stderrOf(exit.Failure, "push", "q", "\x1b[2J"), `\u001b[2J`)
 	}
 }
 
 func TestEveryCommandReportsAFailedWrite(t *testing.T) {
-	s := newServed(t)
+	s := newTestBroker(t)
 	s.hostileText()
 	endless := [][2]string{{"tail", "q"}, {"top"}, {"man"}, {"completion", "bash"}, {"-version"}, {"-help"}}
 	for _, c := range append(s.printingCommands(), endless...) {
@@ -84,10 +84,10 @@ func TestEveryCommandReportsAFailedWrite(t *testing.T) {
 }
 
 func TestUnknownPausedAndEmptyAreToldApart(t *testing.T) {
-	s := newServed(t)
-	s.has(s.complains(exit.OK, "queues"), "no queues")
-	s.has(s.complains(exit.OK, "groups", "-group", "g"), `no group "g"`)
-	s.calls("/api/v1/configure", map[string]any{"queue": "idle"})
+	s := newTestBroker(t)
+	s.contains(s.stderrOf(exit.OK, "queues"), "no queues")
+	s.contains(s.stderrOf(exit.OK, "groups", "-group", "g"), `no group "g"`)
+	s.post("/api/v1/configure", map[string]any{"queue": "idle"})
 	for _, c := range []struct {
 		line           string
 		unknown, empty int
@@ -96,46 +96,46 @@ func TestUnknownPausedAndEmptyAreToldApart(t *testing.T) {
 		{"tail -once -partition p", exit.OK, exit.OK}, {"dlq list", exit.Empty, exit.Empty}, {"dlq replay", exit.OK, exit.OK},
 		{"dlq purge", exit.OK, exit.OK}, {"dlq purge -yes", exit.OK, exit.OK}, {"export -queue", exit.Failure, exit.OK},
 	} {
-		s.has(s.complains(c.unknown, strings.Fields(c.line+" typo")...), `queue "typo" does not exist`)
-		if said := s.complains(c.empty, strings.Fields(c.line+" idle")...); said == "" || strings.Contains(said, "not exist") || strings.Contains(said, "paused") {
+		s.contains(s.stderrOf(c.unknown, strings.Fields(c.line+" typo")...), `queue "typo" does not exist`)
+		if said := s.stderrOf(c.empty, strings.Fields(c.line+" idle")...); said == "" || strings.Contains(said, "not exist") || strings.Contains(said, "paused") {
 			t.Errorf("%s of an empty queue: %q", c.line, said)
 		}
 	}
-	s.calls("/api/v1/system/maintenance", map[string]any{"enabled": true})
-	s.has(s.complains(exit.OK, "push", "idle", "1"), "pushes are paused")
-	s.has(s.complains(exit.Empty, "peek", "idle"), "1 buffered messages")
-	s.has(s.complains(exit.OK, "export"), "1 buffered messages")
-	s.calls("/api/v1/system/maintenance/pop", map[string]any{"enabled": true})
-	s.has(s.complains(exit.Empty, "pop", "idle"), popsPaused)
-	s.has(s.complains(exit.OK, "queues"), popsPaused)
-	s.has(s.says(exit.OK, "top", "-n", "1"), popsPaused)
+	s.post("/api/v1/system/maintenance", map[string]any{"enabled": true})
+	s.contains(s.stderrOf(exit.OK, "push", "idle", "1"), "pushes are paused")
+	s.contains(s.stderrOf(exit.Empty, "peek", "idle"), "1 buffered messages")
+	s.contains(s.stderrOf(exit.OK, "export"), "1 buffered messages")
+	s.post("/api/v1/system/maintenance/pop", map[string]any{"enabled": true})
+	s.contains(s.stderrOf(exit.Empty, "pop", "idle"), popsPaused)
+	s.contains(s.stderrOf(exit.OK, "queues"), popsPaused)
+	s.contains(s.stdoutOf(exit.OK, "top", "-n", "1"), popsPaused)
 }
 
 func TestAnEmptyFilterDoesNotPurgeEverything(t *testing.T) {
-	s := newServed(t)
+	s := newTestBroker(t)
 	s.deadLetter("kept")
 	for _, filter := range []string{"-group", "-partition", "-contains", "-from", "-to"} {
-		s.has(s.complains(exit.Usage, "dlq", "purge", "-yes", filter, "", "q"), filter+" is empty")
-		s.has(s.complains(exit.Usage, "dlq", "replay", filter, "", "q"), filter+" is empty")
+		s.contains(s.stderrOf(exit.Usage, "dlq", "purge", "-yes", filter, "", "q"), filter+" is empty")
+		s.contains(s.stderrOf(exit.Usage, "dlq", "replay", filter, "", "q"), filter+" is empty")
 	}
-	s.has(s.says(exit.OK, "dlq", "list", "q"), "kept")
+	s.contains(s.stdoutOf(exit.OK, "dlq", "list", "q"), "kept")
 }
 
 func TestPopSaysThatItCreatedTheQueue(t *testing.T) {
-	s := newServed(t)
+	s := newTestBroker(t)
 	for i, flags := range []string{"", "-group g", "-partition p", "-group g -partition p -mode all"} {
 		queue := fmt.Sprint("typo", i)
 		line := strings.Fields("pop " + flags + " " + queue)
-		said := s.complains(exit.Empty, line...)
+		said := s.stderrOf(exit.Empty, line...)
 		want := "did not exist; this pop has created it"
-		if strings.Contains(s.complains(exit.Empty, "peek", queue), "does not exist") {
+		if strings.Contains(s.stderrOf(exit.Empty, "peek", queue), "does not exist") {
 			want = "does not exist"
 		}
-		s.has(said, queue, want)
+		s.contains(said, queue, want)
 	}
-	s.has(s.complains(exit.Empty, "pop", "typo0"), `no messages to claim in queue "typo0"`)
-	s.calls("/api/v1/system/maintenance/pop", map[string]any{"enabled": true})
-	s.has(s.complains(exit.Empty, "pop", "other"), `queue "other" does not exist`, popsPaused)
+	s.contains(s.stderrOf(exit.Empty, "pop", "typo0"), `no messages to claim in queue "typo0"`)
+	s.post("/api/v1/system/maintenance/pop", map[string]any{"enabled": true})
+	s.contains(s.stderrOf(exit.Empty, "pop", "other"), `queue "other" does not exist`, popsPaused)
 }
 
 func TestFlagErrorsEscapeControlCharacters(t *testing.T) {
@@ -155,17 +155,17 @@ func TestFlagErrorsEscapeControlCharacters(t *testing.T) {
 
 func TestFlagsAfterArgumentsAreNotTakenForData(t *testing.T) {
 	t.Chdir(t.TempDir())
-	s := newServed(t)
-	s.says(exit.OK, "push", "-text", "late", "hello", "-partition", "p")
-	s.has(s.says(exit.OK, "push", "-text", "late", "--token=secret"), "nothing to push")
-	s.has(s.says(exit.OK, "push", "late", "1", "-partition=p", "-json"), `"queued"`)
-	if got := s.says(exit.OK, "tail", "late", "-once"); strings.Count(got, " p/") != 2 || strings.Count(got, "\n") != 2 {
+	s := newTestBroker(t)
+	s.stdoutOf(exit.OK, "push", "-text", "late", "hello", "-partition", "p")
+	s.contains(s.stdoutOf(exit.OK, "push", "-text", "late", "--token=secret"), "nothing to push")
+	s.contains(s.stdoutOf(exit.OK, "push", "late", "1", "-partition=p", "-json"), `"queued"`)
+	if got := s.stdoutOf(exit.OK, "tail", "late", "-once"); strings.Count(got, " p/") != 2 || strings.Count(got, "\n") != 2 {
 		t.Error(got)
 	}
-	s.has(s.complains(exit.Failure, "restore", "file", "-check"), "no such file")
-	s.says(exit.Usage, "backup", s.url, "-json")
-	s.says(exit.OK, "push", "-text", "q", "-5", "-hello", "--", "-json")
-	s.says(exit.OK, "push", "-text", "--", "q", "-id", "--")
+	s.contains(s.stderrOf(exit.Failure, "restore", "file", "-check"), "no such file")
+	s.stdoutOf(exit.Usage, "backup", s.url, "-json")
+	s.stdoutOf(exit.OK, "push", "-text", "q", "-5", "-hello", "--", "-json")
+	s.stdoutOf(exit.OK, "push", "-text", "--", "q", "-id", "--")
 	if got := s.payloads("q"); got != `"-5" "-hello" "-json" "-id" "--"` {
 		t.Error(got)
 	}

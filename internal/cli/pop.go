@@ -27,10 +27,10 @@ delivered again when the lease expires. Exits with 6 if there are no messages.`)
 	r.durationFlag(&p.Wait, "wait", "how long to wait for messages, at most 60s")
 	r.boolFlag(&p.AutoAck, "ack", "acknowledge the messages as they are claimed")
 	return r.action(1, 1, func() int {
-		// The broker takes any other word for all.
+		// The broker would treat an unknown mode as "all".
 		if err := cmp.Or(oneOf("mode", p.Mode, "new", "all"), inRange("n", p.Batch, 1, 100_000),
 			inRange("partitions", p.Partitions, 1, 64), inRange("lease", p.LeaseSeconds, 0, math.MaxInt32)); err != nil {
-			return r.misused(err)
+			return r.usageError(err)
 		}
 		p.Queue, p.Wait = r.arg(0), min(p.Wait, time.Minute)
 		unknown := r.missing(p.Queue, "") != "" // before the pop, which may create the queue
@@ -55,7 +55,7 @@ delivered again when the lease expires. Exits with 6 if there are no messages.`)
 		}
 		code := r.printMessages(messages, "ATTEMPT", func(m *client.Message) any { return m.Attempt })
 		if code == exit.OK && !p.AutoAck && !r.json {
-			c.printf("lease %s\n", clean(messages[0].LeaseID))
+			c.printf("lease %s\n", escape(messages[0].LeaseID))
 		}
 		return code
 	})

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// isTerminal reports whether somebody sees what is written to w.
+// isTerminal reports whether w writes to a character device.
 func isTerminal(w io.Writer) bool {
 	if checked, ok := w.(*checkedWriter); ok {
 		w = checked.w
@@ -20,7 +20,7 @@ func isTerminal(w io.Writer) bool {
 	return err == nil && st.Mode()&os.ModeCharDevice != 0
 }
 
-// progress shows on a terminal how far long work is; it is silent elsewhere.
+// progress is a status line for long operations. It prints only to a terminal.
 type progress struct {
 	w     io.Writer
 	on    bool
@@ -29,15 +29,15 @@ type progress struct {
 
 func (c *console) progress() *progress { return &progress{w: c.stderr, on: isTerminal(c.stderr)} }
 
-// say replaces what was shown before, a few times a second at most.
-func (p *progress) say(format string, args ...any) {
+// update replaces the line, at most five times a second.
+func (p *progress) update(format string, args ...any) {
 	if p.on && time.Since(p.shown) > 200*time.Millisecond {
 		p.shown = time.Now()
-		fmt.Fprint(p.w, "\r\x1b[K", clean(fmt.Sprintf(format, args...))) // only a display of progress
+		fmt.Fprint(p.w, "\r\x1b[K", escape(fmt.Sprintf(format, args...)))
 	}
 }
 
-// end wipes the line.
+// end erases the line.
 func (p *progress) end() {
 	if p.on && !p.shown.IsZero() {
 		fmt.Fprint(p.w, "\r\x1b[K")

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -15,13 +16,13 @@ import (
 	"queend/internal/exit"
 )
 
-// pusher is the command line of push.
-type pusher struct {
+// pushOptions holds the flags of push and the results so far.
+type pushOptions struct {
 	*remote
 	partition, id string
 	text          bool
 	headers       map[string]string
-	sum           map[string]int
+	statusCounts  map[string]int
 	arrays        string
 	pushed        int
 	limit         batchLimit
@@ -29,7 +30,7 @@ type pusher struct {
 }
 
 func pushCommand(c *console) *cli.Command {
-	p := &pusher{sum: map[string]int{}}
+	p := &pushOptions{statusCounts: map[string]int{}}
 	p.remote = c.newRemote("push", "QUEUE [PAYLOAD...]", "push messages",
 		`Pushes each PAYLOAD, a JSON text, as a message. Without payloads it reads JSON
 values from the standard input, one per line or pretty-printed, in UTF-8 or
@@ -44,7 +45,7 @@ message. Exits with 1 if a message was not stored.`)
 	return p.action(1, math.MaxInt, p.run)
 }
 
-func (p *pusher) addHeader(pair string) error {
+func (p *pushOptions) addHeader(pair string) error {
 	name, value, ok := strings.Cut(pair, "=")
 	if !ok {
 		return fmt.Errorf("%q is not name=value", pair)
@@ -56,9 +57,9 @@ func (p *pusher) addHeader(pair string) error {
 	return nil
 }
 
-func (p *pusher) run() int {
+func (p *pushOptions) run() int {
 	if err := p.check(); err != nil {
-		return p.misused(err)
+		return p.usageError(err)
 	}
 	if err := p.pushAll(); err != nil {
 		if errors.Is(err, errNotJSON) {
@@ -69,31 +70,27 @@ func (p *pusher) run() int {
 	return p.report()
 }
 
-// check refuses flags that do not go together, and names that JSON would garble.
-func (p *pusher) check() error {
+// check rejects conflicting flags, and names that JSON encoding would corrupt.
+func (p *pushOptions) check() error {
 	if p.arrays != "" && (p.text || len(p.args) > 1) {
 		return errors.New("-arrays is for JSON in the standard input, not for -text or arguments")
 	}
-	names := []string{p.arg(0), p.partition, p.id}
-	for name, value := range p.headers {
-		names = append(names, name+"="+value)
-	}
-	for _, arg := range names {
-		if !utf8.ValidString(arg) {
+	for _, arg := range p.c.args {
+		if !utf8.ValidString(arg) && !slices.Contains(p.args[1:], arg) { // payloads have their own check
 			return fmt.Errorf("%q is not valid UTF-8", arg)
 		}
 	}
 	return oneOf("arrays", p.arrays, "split", "keep")
 }
 
-// One request holds at most so many messages and about so many bytes.
+// One request holds at most pushItems messages and about pushBytes bytes.
 const (
 	pushItems = 500
 	pushBytes = 4 << 20
 )
 
-// pushAll pushes in batches, and begins the next one when one is full.
-func (p *pusher) pushAll() error {
+// pushAll reads the payloads and pushes them in batches.
+func (p *pushOptions) pushAll() error {
 	payloads, err := p.payloads()
 	if err != nil {
 		return err
@@ -112,14 +109,14 @@ func (p *pusher) pushAll() error {
 				return err
 			}
 			batch, bytes = nil, 0
-			shown.say("%d pushed", p.pushed)
+			shown.update("%d pushed", p.pushed)
 		}
 	}
 	return p.batch(batch)
 }
 
-// item makes the n-th message of a payload.
-func (p *pusher) item(payload []byte, n int) (item client.Item, err error) {
+// item builds the n-th message, counted from 1.
+func (p *pushOptions) item(payload []byte, n int) (item client.Item, err error) {
 	item = client.Item{Queue: p.arg(0), Partition: p.partition, Headers: p.headers, TransactionID: p.id, Payload: payload}
 	if p.id != "" && len(p.args) != 2 {
 		item.TransactionID = fmt.Sprintf("%s-%d", p.id, n)
@@ -130,7 +127,7 @@ func (p *pusher) item(payload []byte, n int) (item client.Item, err error) {
 	return item, err
 }
 
-func (p *pusher) batch(payloads []record) (err error) {
+func (p *pushOptions) batch(payloads []record) (err error) {
 	if len(payloads) == 0 {
 		return nil
 	}
@@ -143,19 +140,19 @@ func (p *pusher) batch(payloads []record) (err error) {
 	at, err := p.limit.send(len(items), func(from, to int) error {
 		results, err := p.pushItems(items[from:to])
 		for i, res := range results {
-			p.sum[res.Status]++
+			p.statusCounts[res.Status]++
 			p.pushed++
 			if p.json {
 				res.Index = from + i
 				p.printJSON(res)
 			} else if res.Error != "" {
-				p.note("%s: not stored: %s", payloads[from+i].place(), res.Error)
+				p.note("%s: not stored: %s", payloads[from+i].location(), res.Error)
 			}
 		}
 		return err
 	})
 	if err != nil {
-		return fmt.Errorf("%s: %w", payloads[at].place(), err)
+		return fmt.Errorf("%s: %w", payloads[at].location(), err)
 	}
 	return nil
 }
@@ -174,11 +171,11 @@ func (r *remote) pushItems(items []client.Item) ([]client.Pushed, error) {
 	return results, nil
 }
 
-func (p *pusher) report() int {
+func (p *pushOptions) report() int {
 	if !p.json {
 		var words []string
 		for _, status := range []string{"queued", "duplicate", "buffered", "failed"} {
-			if n := p.sum[status]; n > 0 {
+			if n := p.statusCounts[status]; n > 0 {
 				words = append(words, fmt.Sprintf("%d %s", n, status))
 			}
 		}
@@ -190,10 +187,10 @@ func (p *pusher) report() int {
 	if p.soleArray {
 		p.note("the array was pushed as one message; -arrays split pushes its elements")
 	}
-	if p.sum["buffered"] > 0 {
+	if p.statusCounts["buffered"] > 0 {
 		p.note("pushes are paused by maintenance: buffered messages reach their queue when it ends")
 	}
-	if p.sum["failed"] > 0 {
+	if p.statusCounts["failed"] > 0 {
 		return exit.Failure
 	}
 	return exit.OK

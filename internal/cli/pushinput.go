@@ -13,10 +13,10 @@ import (
 	"queend/internal/textfile"
 )
 
-// payloads yields what is to be pushed: the arguments, or without any the
-// standard input. Arguments and regular files are checked to their end first,
-// so that a mistake in them stores nothing; a pipe can be read only once.
-func (p *pusher) payloads() (records, error) {
+// payloads yields the payload arguments or, if there are none, the standard input.
+// Arguments and regular files are validated completely first, so that a mistake in
+// them stores nothing. A pipe can be read only once.
+func (p *pushOptions) payloads() (records, error) {
 	if len(p.args) > 1 {
 		return p.argumentPayloads, firstError(p.argumentPayloads)
 	}
@@ -44,15 +44,15 @@ func firstError(all records) error {
 	return nil
 }
 
-func (p *pusher) argumentPayloads(yield func(record, error) bool) {
+func (p *pushOptions) argumentPayloads(yield func(record, error) bool) {
 	for i, text := range p.args[1:] {
 		rec := record{data: bytes.TrimPrefix([]byte(text), []byte(textfile.ByteOrderMark)), element: i + 1}
 		var err error
 		switch {
 		case !utf8.Valid(rec.data):
-			err = fmt.Errorf("%s is not valid UTF-8", rec.place())
+			err = fmt.Errorf("%s is not valid UTF-8", rec.location())
 		case !p.text && !json.Valid(rec.data):
-			err = fmt.Errorf("%s is %w: %s", rec.place(), errNotJSON, short(text, 60))
+			err = fmt.Errorf("%s is %w: %s", rec.location(), errNotJSON, truncate(text, 60))
 		}
 		if !yield(rec, err) || err != nil {
 			return
@@ -60,7 +60,7 @@ func (p *pusher) argumentPayloads(yield func(record, error) bool) {
 	}
 }
 
-func (p *pusher) inputPayloads(in io.Reader) records {
+func (p *pushOptions) inputPayloads(in io.Reader) records {
 	switch {
 	case p.text:
 		return textLines(in)
@@ -78,7 +78,7 @@ var errAmbiguousArray = errors.New("an array of several lines among other values
 // splitDocument decides about arrays when -arrays is not given. An array on one
 // line is a message, like every line. An array of several lines that is the
 // whole input is a list of messages. Among other values it could be either.
-func (p *pusher) splitDocument(values records) records {
+func (p *pushOptions) splitDocument(values records) records {
 	return func(yield func(record, error) bool) {
 		next, stop := iter.Pull2(values)
 		defer stop()
@@ -92,7 +92,7 @@ func (p *pusher) splitDocument(values records) records {
 				p.soleArray = false
 				_, later, more := next()
 				if err = later; more && err == nil || n > 1 {
-					err = fmt.Errorf("%s: %w", value.place(), errAmbiguousArray)
+					err = fmt.Errorf("%s: %w", value.location(), errAmbiguousArray)
 				}
 				splitArrays(func(yield func(record, error) bool) { yield(value, err) })(yield)
 				return

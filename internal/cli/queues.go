@@ -41,7 +41,7 @@ func queuesCommand(c *console) *cli.Command {
 		}
 		t := newTable(c.stdout, "QUEUE", "PARTITIONS", "MESSAGES", "PENDING", "PROCESSING", "SIZE")
 		for _, q := range all {
-			t.row(q.Name, q.Partitions, q.Messages.Total, q.Messages.Pending, q.Messages.Processing, size(q.RetainedBytes))
+			t.row(q.Name, q.Partitions, q.Messages.Total, q.Messages.Pending, q.Messages.Processing, formatBytes(q.RetainedBytes))
 		}
 		t.flush()
 		return exit.OK
@@ -139,7 +139,7 @@ cursor. Exits with 6 if there are no messages.`)
 	r.intFlag(&n, "n", "number of messages, at most 1000")
 	return r.action(1, 1, func() int {
 		if err := cmp.Or(inRange("n", n, 1, 1000), oneOf("status", status, "pending", "processing", "completed", "dead_letter")); err != nil {
-			return r.misused(err)
+			return r.usageError(err)
 		}
 		ctx, cancel := r.ctx(0)
 		defer cancel()
@@ -154,7 +154,7 @@ cursor. Exits with 6 if there are no messages.`)
 	})
 }
 
-// printMessages prints messages with one column of the caller's.
+// printMessages prints messages, with one table column that the caller supplies.
 func (r *remote) printMessages(messages []client.Message, column string, cell func(*client.Message) any) int {
 	if len(messages) == 0 {
 		return exit.Empty
@@ -174,5 +174,5 @@ func (r *remote) printMessages(messages []client.Message, column string, cell fu
 	return exit.OK
 }
 
-// payloadText is a payload for a cell.
-func payloadText(data json.RawMessage) string { return short(compact(data), 100) }
+// payloadText formats a payload for a table cell.
+func payloadText(data json.RawMessage) string { return truncate(compact(data), 100) }

@@ -17,7 +17,7 @@ import (
 	"queend/internal/exit"
 )
 
-// defaultURL is where commands look for a broker.
+// defaultURL is used if neither -url nor QUEEND_URL is given.
 const defaultURL = "http://127.0.0.1:6632"
 
 // remote is a command that calls a running broker. It adds the flags that all such
@@ -53,34 +53,33 @@ func (r *remote) action(least, most int, run func() int) *cli.Command {
 	})
 }
 
-// connect parses the command line. When ok is false the command is over with
-// code.
+// connect validates the shared flags and creates the client. It returns an exit code.
 func (r *remote) connect() int {
 	token, err := r.c.token(r.token)
 	if err != nil {
-		return r.misused(err)
+		return r.usageError(err)
 	}
 	base, origin := config.CleanValue(r.url), "-url"
 	if base == "" {
 		base, origin = cmp.Or(config.NewEnvironment(r.c.environ).Get("QUEEND_URL"), defaultURL), "QUEEND_URL"
 	}
 	if r.Client, err = client.New(base, token); err != nil {
-		return r.misused(fmt.Errorf("%s: %w", origin, err))
+		return r.usageError(fmt.Errorf("%s: %w", origin, err))
 	}
 	if r.timeout <= 0 {
-		return r.misused(fmt.Errorf("-timeout: %v is not a positive time", r.timeout))
+		return r.usageError(fmt.Errorf("-timeout: %v is not a positive time", r.timeout))
 	}
 	return r.chooseTenant()
 }
 
-// chooseTenant applies -tenant. A broker without tenants ignores the header and
-// would act on the queues of the default tenant, so it is refused.
+// chooseTenant applies -tenant. It fails if the broker has no tenants, because such a
+// broker ignores the header and would act on the default tenant's queues.
 func (r *remote) chooseTenant() int {
 	if !r.spec.IsSet("tenant") {
 		return exit.OK
 	}
 	if _, err := queend.ParseID(r.tenant); err != nil {
-		return r.misused(fmt.Errorf("-tenant: %q is %w", r.tenant, err))
+		return r.usageError(fmt.Errorf("-tenant: %q is %w", r.tenant, err))
 	}
 	ctx, cancel := r.ctx(0)
 	defer cancel()
@@ -114,12 +113,13 @@ func (c *console) token(given string) (string, error) {
 	return token, nil
 }
 
-// ctx bounds one request, plus what the broker may wait for.
+// ctx returns the context for one request in which the broker may wait for up to wait.
 func (r *remote) ctx(wait time.Duration) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(context.Background(), r.timeout+wait)
 }
 
-// failed reports an error of the broker or on the way to it.
+// failed reports an error of the broker or the network, and returns the exit code for
+// it.
 func (r *remote) failed(err error) int {
 	r.note("%v", err)
 	return exit.Failure

@@ -47,7 +47,7 @@ func printRepair(w io.Writer, r *broker.Repair, done bool) {
 		return
 	}
 	for _, text := range r.Losses {
-		fmt.Fprintf(w, "lost: %s\n", clean(text))
+		fmt.Fprintf(w, "lost: %s\n", escape(text))
 	}
 	if len(r.Losses) == 0 {
 		fmt.Fprintln(w, "lost: nothing")
@@ -57,7 +57,7 @@ func printRepair(w io.Writer, r *broker.Repair, done bool) {
 		verb = "done"
 	}
 	for _, text := range r.Steps {
-		fmt.Fprintf(w, "%s: %s\n", verb, clean(text))
+		fmt.Fprintf(w, "%s: %s\n", verb, escape(text))
 	}
 	if !done {
 		fmt.Fprintln(w, "nothing was changed; add -write to do it, on a copy first if you can")

@@ -47,13 +47,13 @@ restored one at the same time.`)
 	})
 }
 
-// restoreFile reads a backup into dir, or only reads it when dir is empty.
+// restoreFile unpacks a backup into dir, or only verifies it if dir is "".
 func restoreFile(path, dir string, c *console) (p backup.Point, files int, err error) {
 	in, err := os.Open(path)
 	if err != nil {
 		return p, 0, err
 	}
-	defer in.Close()
+	defer in.Close() //nolint:errcheck // only read from
 	var target *restoreTarget
 	if dir != "" {
 		if target, err = newRestoreTarget(dir); err != nil {
@@ -64,7 +64,7 @@ func restoreFile(path, dir string, c *console) (p backup.Point, files int, err e
 	shown := c.progress()
 	p, err = backup.Read(bufio.NewReaderSize(in, 1<<20), func(name string, size int64, r io.Reader) error {
 		files++
-		shown.say("%d files: %s", files, name)
+		shown.update("%d files: %s", files, name)
 		if dir == "" {
 			_, err := io.Copy(io.Discard, r)
 			return err
@@ -75,10 +75,10 @@ func restoreFile(path, dir string, c *console) (p backup.Point, files int, err e
 	if err != nil || dir == "" {
 		return p, files, err
 	}
-	return p, files, putInPlace(target, c)
+	return p, files, verifyAndPublish(target, c)
 }
 
-// restoreOne writes one file, synced.
+// restoreOne writes and syncs one file.
 func restoreOne(path string, r io.Reader) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err
@@ -91,8 +91,8 @@ func restoreOne(path string, r io.Reader) error {
 	return errors.Join(err, f.Sync(), f.Close())
 }
 
-// putInPlace publishes the staged directory when it is whole.
-func putInPlace(target *restoreTarget, c *console) error {
+// verifyAndPublish verifies and syncs the staging directory, then moves it into place.
+func verifyAndPublish(target *restoreTarget, c *console) error {
 	temp, damaged := target.staging, false
 	if err := broker.Verify(temp, func(d broker.Damage) {
 		if !d.Moot {

@@ -86,8 +86,8 @@ func (t *restoreTarget) publish() error {
 			}
 		}
 	}
-	// Last, because a broker refuses a directory that has data but no FORMAT:
-	// after a crash in between it does not start on a part of the backup.
+	// FORMAT moves last. A broker rejects a directory that has data but no FORMAT, so
+	// after a crash it cannot start on a partial restore.
 	return move("FORMAT")
 }
 
@@ -96,7 +96,7 @@ func (t *restoreTarget) close() error {
 	return errors.Join(os.RemoveAll(t.staging), t.unlock())
 }
 
-// unlock leaves a directory that nothing was restored into as empty as it was.
+// unlock releases the lock, and removes its file if nothing was restored.
 func (t *restoreTarget) unlock() (err error) {
 	if t.lock == nil {
 		return nil

@@ -10,9 +10,9 @@ import (
 
 func TestRestoreFillsAnEmptyDirectoryInPlace(t *testing.T) {
 	t.Chdir(t.TempDir())
-	s := newServed(t)
-	s.says(exit.OK, "push", "q", "1")
-	s.says(exit.OK, "backup", s.url, "whole")
+	s := newTestBroker(t)
+	s.stdoutOf(exit.OK, "push", "q", "1")
+	s.stdoutOf(exit.OK, "backup", s.url, "whole")
 	whole, err := os.ReadFile("whole")
 	if err != nil {
 		t.Fatal(err)
@@ -26,17 +26,17 @@ func TestRestoreFillsAnEmptyDirectoryInPlace(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s.says(exit.Damaged, "restore", "cut", dir)
-		s.says(exit.OK, "restore", "whole", dir+"/")
+		s.stdoutOf(exit.Damaged, "restore", "cut", dir)
+		s.stdoutOf(exit.OK, "restore", "whole", dir+"/")
 		if after, err := os.Stat(dir); err != nil || !os.SameFile(before, after) {
 			t.Errorf("%s was replaced, which a mount point cannot be: %v", dir, err)
 		}
 		if left, err := filepath.Glob(dir + "/.*"); err != nil || len(left) > 0 {
 			t.Errorf("%v is left, %v", left, err)
 		}
-		s.has(s.says(exit.OK, "verify", dir), "no damage")
-		s.says(exit.OK, "backup", dir, dir+".backup")
-		s.has(s.complains(exit.Failure, "restore", "whole", dir), "is not empty")
+		s.contains(s.stdoutOf(exit.OK, "verify", dir), "no damage")
+		s.stdoutOf(exit.OK, "backup", dir, dir+".backup")
+		s.contains(s.stderrOf(exit.Failure, "restore", "whole", dir), "is not empty")
 	}
-	s.says(exit.Usage, "restore", "whole", "")
+	s.stdoutOf(exit.Usage, "restore", "whole", "")
 }

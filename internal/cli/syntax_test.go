@@ -13,7 +13,7 @@ import (
 func words(line string) []string { return strings.Split(line, "|") }
 
 func TestPushStoresWhatTheCommandLineSays(t *testing.T) {
-	s := newServed(t)
+	s := newTestBroker(t)
 	for i, c := range []struct{ line, want string }{
 		{"-text|Q|a", `Default "a"`},
 		{"--text|--partition|p|Q|a", `p "a"`},
@@ -34,9 +34,9 @@ func TestPushStoresWhatTheCommandLineSays(t *testing.T) {
 		{"-header|a=1,b=2|-header=c= =|-header|d=1|-header|d=2|Q|1", `Default 1{"a":"1,b=2","c":" =","d":"2"}`},
 	} {
 		queue := fmt.Sprint("q", i)
-		s.says(exit.OK, words("push|"+strings.Replace(c.line, "Q", queue, 1))...)
+		s.stdoutOf(exit.OK, words("push|"+strings.Replace(c.line, "Q", queue, 1))...)
 		var got []string
-		for line := range strings.Lines(s.says(exit.OK, "tail", "-once", "-json", queue)) {
+		for line := range strings.Lines(s.stdoutOf(exit.OK, "tail", "-once", "-json", queue)) {
 			var m struct {
 				Partition        string
 				Payload, Headers json.RawMessage
@@ -54,10 +54,10 @@ func TestPushStoresWhatTheCommandLineSays(t *testing.T) {
 
 func TestCommandLinesKeepTheirMeaning(t *testing.T) {
 	t.Chdir(t.TempDir())
-	s := newServed(t)
+	s := newTestBroker(t)
 	s.deadLetter("kept")
 	for _, queue := range []string{"help", "h", "list", "-", "-json"} {
-		s.says(exit.OK, "push", "--", queue, `"in `+queue+`"`)
+		s.stdoutOf(exit.OK, "push", "--", queue, `"in `+queue+`"`)
 	}
 	for _, c := range []struct {
 		line string

@@ -20,23 +20,23 @@ func (t *table) row(cells ...any) {
 		if i > 0 {
 			fmt.Fprint(t.w, "\t")
 		}
-		fmt.Fprint(t.w, clean(fmt.Sprint(cell)))
+		fmt.Fprint(t.w, escape(fmt.Sprint(cell)))
 	}
 	fmt.Fprintln(t.w)
 }
 
-func (t *table) flush() { _ = t.w.Flush() }
+func (t *table) flush() { _ = t.w.Flush() } //nolint:errcheck // console.run reports a failed write
 
-// short cuts text to n characters.
-func short(s string, n int) string {
+// truncate shortens s to at most n characters.
+func truncate(s string, n int) string {
 	if runes := []rune(s); len(runes) > n {
 		return string(runes[:n-1]) + "…"
 	}
 	return s
 }
 
-// size prints bytes for people.
-func size(n int64) string {
+// formatBytes formats a size in binary units.
+func formatBytes(n int64) string {
 	units := []string{"B", "KiB", "MiB", "GiB", "TiB"}
 	f, i := float64(n), 0
 	for f >= 1024 && i < len(units)-1 {

@@ -19,33 +19,34 @@ import (
 	"queend/internal/exit"
 )
 
-// tailer follows the messages of a queue by offset.
+// tailer follows a queue with reads by offset, so it claims nothing and needs no
+// consumer group.
 type tailer struct {
 	*remote
 	queue, partition string
 	n, count         int
 	once             bool
-	places           map[string]*tailPlace // by partition
-	names            []string              // of them, in the order they were met
+	positions        map[string]*tailPosition // by partition
+	names            []string                 // the partitions, in the order of discovery
 	printed          int
 	gone             bool // the queue is known not to exist at the moment
 }
 
-// tailPlace is how far a partition has been read.
-type tailPlace struct {
-	next int64     // where to read on
+// tailPosition is the read position in one partition.
+type tailPosition struct {
+	next int64     // the next offset to read
 	seen time.Time // when the message before next was stored; zero if it is not retained
 }
 
-// tailWait is how long one request waits for new messages, and so how late a
-// new partition may be met.
+// tailWait is how long one request waits for new messages. It is also the longest
+// delay before a new partition is discovered.
 const tailWait = 2 * time.Second
 
 // maxPositions is how many partitions one request may read.
 const maxPositions = 1024
 
 func tailCommand(c *console) *cli.Command {
-	t := &tailer{places: map[string]*tailPlace{}, n: 10}
+	t := &tailer{positions: map[string]*tailPosition{}, n: 10}
 	t.remote = c.newRemote("tail", "QUEUE", "follow the messages of a queue",
 		`Prints the last messages of each partition of a queue, then new messages as they
 arrive, until interrupted. Claims nothing and moves no cursor.`)
@@ -58,7 +59,7 @@ arrive, until interrupted. Claims nothing and moves no cursor.`)
 
 func (t *tailer) run() int {
 	if err := cmp.Or(inRange("n", t.n, 0, math.MaxInt32), inRange("count", t.count, 0, math.MaxInt32)); err != nil {
-		return t.misused(err)
+		return t.usageError(err)
 	}
 	t.queue = t.arg(0)
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -95,8 +96,8 @@ func (t *tailer) follow(ctx context.Context) error {
 	}
 }
 
-// discover learns which partitions there are. Those met later are read from
-// their first message on.
+// discover finds new partitions. Those found after the first call are read from their
+// first message.
 func (t *tailer) discover(ctx context.Context, first bool) error {
 	names := []string{t.partition}
 	if t.partition == "" {
@@ -115,43 +116,44 @@ func (t *tailer) discover(ctx context.Context, first bool) error {
 	}
 	var fresh []string
 	for _, name := range names {
-		if t.places[name] == nil {
-			t.places[name] = &tailPlace{}
+		if t.positions[name] == nil {
+			t.positions[name] = &tailPosition{}
 			fresh = append(fresh, name)
 		}
 	}
 	t.names = append(t.names, fresh...)
 	for chunk := range slices.Chunk(fresh, maxPositions) {
-		if err := t.position(ctx, chunk, first); err != nil {
+		if err := t.seek(ctx, chunk, first); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// position sets where partitions are read from: their start, or their last n
-// messages, in which case it looks up the time of the message before those.
-func (t *tailer) position(ctx context.Context, names []string, lastOnly bool) error {
+// seek sets the positions of new partitions to their start or, with lastOnly, to their
+// last n messages. In that case it also reads the time of the preceding message, which
+// rewind needs.
+func (t *tailer) seek(ctx context.Context, names []string, lastOnly bool) error {
 	found, err := t.read(ctx, names, 1, 0)
 	if err != nil {
 		return err
 	}
 	var inside []string
 	for i, f := range found {
-		at := t.places[names[i]]
+		at := t.positions[names[i]]
 		at.next = f.LogStartOffset
 		if before := f.HighWatermark - int64(t.n) - 1; lastOnly && before >= at.next {
 			at.next, inside = before, append(inside, names[i])
 		}
 	}
-	// An answer is bounded in bytes, so it may leave partitions for the next one.
+	// A response is limited in bytes, so some partitions may need another request.
 	for len(inside) > 0 {
 		if found, err = t.read(ctx, inside, 1, 0); err != nil {
 			return err
 		}
 		var left []string
 		for i, f := range found {
-			if at := t.places[inside[i]]; len(f.Records) > 0 {
+			if at := t.positions[inside[i]]; len(f.Records) > 0 {
 				at.advance(&f.Records[0])
 			} else if f.Error == "" && f.HighWatermark > at.next {
 				left = append(left, inside[i])
@@ -166,18 +168,18 @@ func (t *tailer) position(ctx context.Context, names []string, lastOnly bool) er
 }
 
 // advance moves past a message.
-func (p *tailPlace) advance(rec *client.Record) {
+func (p *tailPosition) advance(rec *client.Record) {
 	p.next = rec.Offset + 1
 	if stored, err := time.Parse(time.RFC3339Nano, rec.Time); err == nil {
 		p.seen = stored
 	}
 }
 
-// read fetches from partitions at their places, and returns one result for each.
+// read fetches from the partitions at their positions and returns one result for each.
 func (t *tailer) read(ctx context.Context, names []string, maxBytes int64, wait time.Duration) ([]client.Fetched, error) {
 	from := make([]client.Position, len(names))
 	for i, name := range names {
-		from[i] = client.Position{Queue: t.queue, Partition: name, Offset: t.places[name].next, MaxBytes: maxBytes}
+		from[i] = client.Position{Queue: t.queue, Partition: name, Offset: t.positions[name].next, MaxBytes: maxBytes}
 	}
 	ctx, cancel := context.WithTimeout(ctx, t.timeout+wait)
 	defer cancel()
@@ -188,15 +190,15 @@ func (t *tailer) read(ctx context.Context, names []string, maxBytes int64, wait 
 	return found, err
 }
 
-// rewind finds the partitions that were deleted and made anew, and moves their
-// places back. Offsets cannot tell, as they start over. But a message that is
-// newer than the last one seen can lie before the place only in a new partition.
-// It runs after a read, so that no result of a new partition at an old place is
+// rewind finds the partitions that were deleted and recreated, and moves their
+// positions back. Offsets do not reveal this, because they start again at 0. But only
+// in a new partition can a message before the position be newer than the last one
+// seen. rewind runs after each read, so that results from a stale position are never
 // printed.
 func (t *tailer) rewind(ctx context.Context, names []string) (rewound map[string]bool, err error) {
 	moments := make([]client.Moment, len(names))
 	for i, name := range names {
-		after := time.UnixMicro(max(t.places[name].seen.UnixMicro()+1, 0))
+		after := time.UnixMicro(max(t.positions[name].seen.UnixMicro()+1, 0))
 		moments[i] = client.Moment{Queue: t.queue, Partition: name, Time: after.UTC().Format(time.RFC3339Nano)}
 	}
 	ctx, cancel := context.WithTimeout(ctx, t.timeout)
@@ -207,16 +209,16 @@ func (t *tailer) rewind(ctx context.Context, names []string) (rewound map[string
 	}
 	rewound = map[string]bool{}
 	for i, f := range found {
-		if at := t.places[names[i]]; f.Offset != nil && *f.Offset < at.next {
+		if at := t.positions[names[i]]; f.Offset != nil && *f.Offset < at.next {
 			t.note("partition %q was made anew; reading it from its start", names[i])
-			*at, rewound[names[i]] = tailPlace{next: *f.Offset}, true
+			*at, rewound[names[i]] = tailPosition{next: *f.Offset}, true
 		}
 	}
 	return rewound, nil
 }
 
-// round reads once from every partition and prints what came. It returns how
-// many messages and moved places that was, -1 when enough were printed.
+// round reads once from every partition and prints the messages. It returns the number
+// of messages printed plus positions moved, or -1 once -count is reached.
 func (t *tailer) round(ctx context.Context) (n int, err error) {
 	wait := tailWait
 	if t.once || len(t.names) > maxPositions {
@@ -237,7 +239,7 @@ func (t *tailer) round(ctx context.Context) (n int, err error) {
 			if rewound[names[i]] {
 				continue
 			}
-			moved, enough := t.take(t.places[names[i]], &found[i])
+			moved, enough := t.printFetched(t.positions[names[i]], &found[i])
 			if n += moved; enough {
 				return -1, nil
 			}
@@ -250,7 +252,7 @@ func (t *tailer) round(ctx context.Context) (n int, err error) {
 	return n, nil
 }
 
-// noteGone says once that the queue does not exist any more.
+// noteGone reports once that the queue no longer exists.
 func (t *tailer) noteGone() {
 	if !t.gone && !t.once {
 		t.note("queue %q was deleted; waiting for it", t.queue)
@@ -258,7 +260,7 @@ func (t *tailer) noteGone() {
 	t.gone = true
 }
 
-// pause is the wait of a round that cannot wait at the broker.
+// pause sleeps after a round in which the broker could not long-poll.
 func (t *tailer) pause(ctx context.Context) error {
 	if t.once {
 		return nil
@@ -271,22 +273,22 @@ func (t *tailer) pause(ctx context.Context) error {
 	}
 }
 
-// take prints what was read of a partition and moves its place on.
-func (t *tailer) take(at *tailPlace, f *client.Fetched) (n int, enough bool) {
+// printFetched prints the messages read from a partition and advances its position.
+func (t *tailer) printFetched(at *tailPosition, f *client.Fetched) (n int, enough bool) {
 	switch f.Error {
 	case "":
 		t.gone = false
 	case unknownQueue:
 		t.noteGone()
 		return 0, false
-	default: // retention has overtaken it, or the partition is new and shorter
+	default: // retention has passed the position, or the partition is new and shorter
 		if skipped := f.LogStartOffset - at.next; skipped > 0 {
 			t.note("partition %q: retention removed %d messages before they were read", f.Partition, skipped)
 		}
 		if f.LogStartOffset != at.next {
 			n = 1
 		}
-		*at = tailPlace{next: f.LogStartOffset}
+		*at = tailPosition{next: f.LogStartOffset}
 		return n, false
 	}
 	for i := range f.Records {
@@ -300,7 +302,7 @@ func (t *tailer) take(at *tailPlace, f *client.Fetched) (n int, enough bool) {
 				*client.Record
 			}{f.Queue, f.Partition, rec})
 		} else {
-			t.c.printf("%s\n", clean(fmt.Sprintf("%s %s/%d %s %s", rec.Time, f.Partition, rec.Offset, rec.TransactionID, compact(rec.Payload))))
+			t.c.printf("%s\n", escape(fmt.Sprintf("%s %s/%d %s %s", rec.Time, f.Partition, rec.Offset, rec.TransactionID, compact(rec.Payload))))
 		}
 		n++
 		if t.count > 0 {

@@ -23,11 +23,11 @@ func (w *hookedWriter) Write(p []byte) (int, error) {
 	return n, err
 }
 
-func TestTailFollowsAQueueThatWasMadeAnew(t *testing.T) {
+func TestTailFollowsARecreatedQueue(t *testing.T) {
 	for _, flags := range []string{"", "-partition Default"} {
 		for _, fresh := range []int{2, 3, 5} { // fewer than, as many as and more than the old queue had
-			s := newServed(t)
-			s.says(exit.OK, "push", "-id", "old", "q", "1", "2", "3")
+			s := newTestBroker(t)
+			s.stdoutOf(exit.OK, "push", "-id", "old", "q", "1", "2", "3")
 			out := &hookedWriter{after: func(text string) {
 				if !strings.HasSuffix(text, "old-3 3\n") {
 					return
@@ -35,7 +35,7 @@ func TestTailFollowsAQueueThatWasMadeAnew(t *testing.T) {
 				if _, err := s.client().Call(t.Context(), http.MethodDelete, "/api/v1/resources/queues/q", nil, nil); err != nil {
 					t.Fatal(err)
 				}
-				s.reads(exit.OK, strings.Repeat("0\n", fresh), "push", "-id", "new", "q")
+				s.stdoutWithInput(exit.OK, strings.Repeat("0\n", fresh), "push", "-id", "new", "q")
 			}}
 			var said bytes.Buffer
 			code := (&console{stdout: out, stderr: &said}).run(strings.Fields("tail -once -n 2 -url " + s.url + " " + flags + " q"))
@@ -46,17 +46,17 @@ func TestTailFollowsAQueueThatWasMadeAnew(t *testing.T) {
 			if got := strings.Join(regexp.MustCompile(`(old|new)-\d`).FindAllString(out.text.String(), -1), " "); code != exit.OK || got != want {
 				t.Errorf("%q: exit %d, %s, want %s\n%s", flags, code, got, want, &said)
 			}
-			s.has(said.String(), "made anew")
+			s.contains(said.String(), "made anew")
 		}
 	}
 }
 
 func TestTailStartsAtTheLastMessages(t *testing.T) {
-	s := newServed(t)
-	s.says(exit.OK, "push", "q", "1", "2", "3")
-	s.says(exit.OK, "push", "q", "4")
+	s := newTestBroker(t)
+	s.stdoutOf(exit.OK, "push", "q", "1", "2", "3")
+	s.stdoutOf(exit.OK, "push", "q", "4")
 	for n, want := range []int{0, 1, 2, 3, 4, 4} {
-		if got := s.lines(s.says(exit.OK, "tail", "-once", "-json", "-n", fmt.Sprint(n), "q")); len(got) != want {
+		if got := s.lines(s.stdoutOf(exit.OK, "tail", "-once", "-json", "-n", fmt.Sprint(n), "q")); len(got) != want {
 			t.Errorf("-n %d: %v", n, got)
 		}
 	}

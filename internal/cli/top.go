@@ -19,15 +19,15 @@ import (
 	"queend/internal/exit"
 )
 
-// topper is the command line of top.
-type topper struct {
+// topOptions holds the flags of top.
+type topOptions struct {
 	*remote
 	interval time.Duration
 	n, lines int
 }
 
 func topCommand(c *console) *cli.Command {
-	t := &topper{interval: 2 * time.Second, lines: 20}
+	t := &topOptions{interval: 2 * time.Second, lines: 20}
 	t.remote = c.newRemote("top", "", "watch the busiest queues",
 		`Shows the size and the message rates of the queues, busiest first, and refreshes
 the display until interrupted.`)
@@ -37,12 +37,12 @@ the display until interrupted.`)
 	return t.action(0, 0, t.run)
 }
 
-func (t *topper) run() int {
+func (t *topOptions) run() int {
 	if err := cmp.Or(inRange("n", t.n, 0, math.MaxInt32), inRange("lines", t.lines, 1, math.MaxInt32)); err != nil {
-		return t.misused(err)
+		return t.usageError(err)
 	}
 	if t.interval <= 0 {
-		return t.misused(fmt.Errorf("-interval: %v is no time to wait", t.interval))
+		return t.usageError(fmt.Errorf("-interval: %v is no time to wait", t.interval))
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -53,8 +53,8 @@ func (t *topper) run() int {
 	return exit.OK
 }
 
-// look is what is known of everything at one moment.
-type look struct {
+// sample is the state of the broker at one refresh.
+type sample struct {
 	at       time.Time
 	overview client.Overview
 	queues   []client.Queue
@@ -62,11 +62,11 @@ type look struct {
 	pauses   string
 }
 
-func (t *topper) loop(ctx context.Context) error {
+func (t *topOptions) loop(ctx context.Context) error {
 	begin := time.Now()
-	var before look
+	var before sample
 	for i := 1; ; i++ {
-		now, err := t.look(ctx, begin)
+		now, err := t.sample(ctx, begin)
 		if err != nil {
 			return err
 		}
@@ -83,7 +83,7 @@ func (t *topper) loop(ctx context.Context) error {
 	}
 }
 
-func (t *topper) look(ctx context.Context, begin time.Time) (l look, err error) {
+func (t *topOptions) sample(ctx context.Context, begin time.Time) (l sample, err error) {
 	ctx, cancel := context.WithTimeout(ctx, t.timeout)
 	defer cancel()
 	l.at = time.Now()
@@ -98,8 +98,8 @@ func (t *topper) look(ctx context.Context, begin time.Time) (l look, err error) 
 	return l, err
 }
 
-// rates are messages in and out per second between two looks.
-func rates(before, now *look, queue string) (in, out float64) {
+// rates returns the messages pushed and popped per second between two samples.
+func rates(before, now *sample, queue string) (in, out float64) {
 	seconds := now.at.Sub(before.at).Seconds()
 	if before.work == nil || seconds <= 0 {
 		return 0, 0
@@ -108,17 +108,14 @@ func rates(before, now *look, queue string) (in, out float64) {
 	return max(0, float64(b.PushMessages-a.PushMessages)/seconds), max(0, float64(b.PopMessages-a.PopMessages)/seconds)
 }
 
-func (t *topper) show(before, now *look) {
+func (t *topOptions) show(before, now *sample) {
 	queues := slices.Clone(now.queues)
 	busy := func(q client.Queue) float64 {
 		in, out := rates(before, now, q.Name)
 		return in + out
 	}
 	slices.SortStableFunc(queues, func(a, b client.Queue) int {
-		if x, y := busy(a), busy(b); x != y {
-			return int(min(1, max(-1, (y-x)*1e6)))
-		}
-		return int(min(1, max(-1, b.Messages.Pending-a.Messages.Pending)))
+		return cmp.Or(cmp.Compare(busy(b), busy(a)), cmp.Compare(b.Messages.Pending, a.Messages.Pending))
 	})
 	if t.json {
 		if now.pauses != "" && now.pauses != before.pauses {
@@ -139,7 +136,7 @@ func (t *topper) show(before, now *look) {
 	t.print(t.c.stdout, before, now, queues)
 }
 
-func (t *topper) print(w io.Writer, before, now *look, queues []client.Queue) {
+func (t *topOptions) print(w io.Writer, before, now *sample, queues []client.Queue) {
 	if isTerminal(w) {
 		fmt.Fprint(w, "\x1b[H\x1b[2J")
 	}
@@ -153,7 +150,7 @@ func (t *topper) print(w io.Writer, before, now *look, queues []client.Queue) {
 	for _, q := range queues[:min(len(queues), t.lines)] {
 		in, out := rates(before, now, q.Name)
 		rows.row(q.Name, fmt.Sprintf("%.1f", in), fmt.Sprintf("%.1f", out), q.Messages.Pending, q.Messages.Processing,
-			q.Messages.Total, size(q.RetainedBytes))
+			q.Messages.Total, formatBytes(q.RetainedBytes))
 	}
 	rows.flush()
 }

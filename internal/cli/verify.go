@@ -10,16 +10,16 @@ import (
 	"queend/internal/exit"
 )
 
-// place is a damage as -json prints it.
-type place struct {
+// damageJSON is a broker.Damage as -json prints it.
+type damageJSON struct {
 	File   string `json:"file,omitempty"`
 	Offset *int64 `json:"offset,omitempty"`
 	Text   string `json:"text"`
 	Moot   bool   `json:"moot,omitempty"`
 }
 
-func newPlace(d broker.Damage) place {
-	p := place{File: d.File, Text: d.Text, Moot: d.Moot}
+func newDamageJSON(d broker.Damage) damageJSON {
+	p := damageJSON{File: d.File, Text: d.Text, Moot: d.Moot}
 	if d.Offset >= 0 {
 		p.Offset = &d.Offset
 	}
@@ -41,7 +41,7 @@ Exits with 3 if there is damage, and with 4 if the directory is in use.`)
 				damages++
 			}
 			if asJSON {
-				printJSON(c.stdout, newPlace(d))
+				printJSON(c.stdout, newDamageJSON(d))
 			} else {
 				printDamage(c.stdout, d)
 			}
@@ -64,7 +64,7 @@ func printDamage(w io.Writer, d broker.Damage) {
 	if d.Moot {
 		kind = "note"
 	}
-	d.File, d.Text = clean(d.File), clean(d.Text)
+	d.File, d.Text = escape(d.File), escape(d.Text)
 	switch {
 	case d.File == "":
 		fmt.Fprintf(w, "%s: %s\n", kind, d.Text)

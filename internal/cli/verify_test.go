@@ -36,8 +36,8 @@ func openBroker(t *testing.T, dir string) *broker.Broker {
 	return b
 }
 
-// spoil flips a bit of a file.
-func spoil(t *testing.T, path string, at int64) {
+// flipBit flips a bit of a file.
+func flipBit(t *testing.T, path string, at int64) {
 	t.Helper()
 	data, err := os.ReadFile(path)
 	if err != nil {
@@ -54,13 +54,13 @@ func TestVerifyNamesFileByteAndDamage(t *testing.T) {
 	if code, out, _ := start(t, nil, "verify", dir); code != exit.OK || out != "no damage\n" {
 		t.Fatalf("exit %d, %q", code, out)
 	}
-	spoil(t, segment, 30)
+	flipBit(t, segment, 30)
 	code, out, _ := start(t, nil, "verify", dir)
 	if code != exit.Damaged || !strings.Contains(out, "damage: "+segment+", byte 24: ") {
 		t.Fatalf("exit %d, %q", code, out)
 	}
 	code, out, _ = start(t, nil, "verify", "-json", dir)
-	var p place
+	var p damageJSON
 	line, _, _ := strings.Cut(out, "\n")
 	if err := json.Unmarshal([]byte(line), &p); code != exit.Damaged || err != nil || p.File != segment || *p.Offset != 24 {
 		t.Fatalf("exit %d, %q, %v", code, out, err)
@@ -78,7 +78,7 @@ func TestADirectoryInUseIsLeftAlone(t *testing.T) {
 	}
 }
 
-func TestWhatIsNoDataDirectoryIsAFailure(t *testing.T) {
+func TestAPathThatIsNotADataDirectoryFails(t *testing.T) {
 	for _, dir := range []string{t.TempDir(), filepath.Join(t.TempDir(), "none")} {
 		for _, name := range []string{"verify", "repair"} {
 			if code, _, err := start(t, nil, name, dir); code != exit.Failure || err == "" {
@@ -90,7 +90,7 @@ func TestWhatIsNoDataDirectoryIsAFailure(t *testing.T) {
 
 func TestRepairIsDryUntilToldToWrite(t *testing.T) {
 	dir, segment := dataDir(t)
-	spoil(t, segment, 30)
+	flipBit(t, segment, 30)
 	code, out, _ := start(t, nil, "repair", dir)
 	if code != exit.Damaged || !strings.Contains(out, `lost: queue "q", partition "p": messages 0 to 0`) || !strings.Contains(out, "nothing was changed") {
 		t.Fatalf("exit %d, %q", code, out)
@@ -127,7 +127,7 @@ func TestDumpPrintsMessagesAsTextAndJSON(t *testing.T) {
 	if code != exit.OK || kinds["message"]["transactionId"] != "t1" || kinds["run"]["last"] != 0.0 {
 		t.Fatalf("exit %d, %v", code, kinds)
 	}
-	spoil(t, segment, 30)
+	flipBit(t, segment, 30)
 	if code, out, _ := start(t, nil, "dump", segment); code != exit.Damaged || !strings.Contains(out, "damage") {
 		t.Fatalf("exit %d, %q", code, out)
 	}

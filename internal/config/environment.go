@@ -31,8 +31,8 @@ type variable struct {
 	strayName bool   // its name had a byte order mark or blanks around it
 }
 
-// NewEnvironment takes the pairs of os.Environ. A variable with the exact name
-// wins over one whose name had to be trimmed.
+// NewEnvironment parses pairs in the form of os.Environ. A variable with the exact
+// name overrides one whose name had to be trimmed.
 func NewEnvironment(pairs []string) Environment {
 	env := Environment{}
 	for _, pair := range pairs {
@@ -66,7 +66,7 @@ func unquote(s string) string {
 // on both sides, so that "team #1" and URL fragments stay as they are.
 var commented = regexp.MustCompile(`^("[^"]*"|'[^']*'|[^"'].*?)[ \t]+#([ \t].*)?$`)
 
-// CleanValue is unquote that also removes a trailing comment.
+// CleanValue removes the blanks and quotes around a value, and a trailing comment.
 func CleanValue(s string) string {
 	s = trimBlanks(s)
 	if m := commented.FindStringSubmatch(s); m != nil {
@@ -107,7 +107,7 @@ func wholeNumber(text string) (n int64, ok bool) {
 	return exact.Num().Int64(), true
 }
 
-// FileSuffix makes the name of the variable that names a file with a secret.
+// FileSuffix turns the name of a secret's variable into that of its file's variable.
 const FileSuffix = "_FILE"
 
 // maxSecretBytes bounds a secret file, in case the path names a device.
@@ -160,7 +160,8 @@ func readSecret(path string) (string, error) {
 	return secret, nil
 }
 
-// LocalURL is where a broker started in this environment is reached on this machine.
+// LocalURL returns the URL at which this machine reaches a broker that was started
+// with env.
 func LocalURL(env Environment) string {
 	host := cmp.Or(strings.Trim(env.Get("QUEEN_BIND_ADDR"), "[]"), "0.0.0.0")
 	if addr, err := netip.ParseAddr(host); err == nil && addr.IsUnspecified() {

@@ -8,51 +8,51 @@ import (
 	"queend/auth"
 )
 
-// JWT is what the JWT_* variables say.
+// JWT holds the JWT_* settings.
 type JWT struct {
-	Enabled  bool
-	tokens   auth.Config
-	skip     []string
-	refreshS int64
-	timeout  int64 // ms
-	skewS    int64
+	Enabled   bool
+	tokens    auth.Config
+	skip      []string
+	refreshS  int64
+	timeoutMS int64 // ms
+	skewS     int64
 }
 
 var jwtSettings = []Setting{
-	{Name: "JWT_ENABLED", Default: "false", Effect: "ask for a token",
+	{Name: "JWT_ENABLED", Default: "false", Effect: "require a bearer token",
 		set: toggle(func(c *Config) *bool { return &c.JWT.Enabled })},
 	{Name: "JWT_ALGORITHM", Default: "HS256", Effect: "HS256/384/512, RS256 (all RS), RS384, RS512, PS256/384/512, ES256/384/512, EdDSA or auto (all)",
 		set: text(func(c *Config) *string { return &c.JWT.tokens.Algorithm })},
-	{Name: "JWT_SECRET", Default: "", Effect: "secret of HS*", Secret: true,
+	{Name: "JWT_SECRET", Default: "", Effect: "shared secret for the HS algorithms", Secret: true,
 		set: text(func(c *Config) *string { return &c.JWT.tokens.Secret })},
-	{Name: "JWT_PUBLIC_KEY", Default: "", Effect: "public key of RS*, PS*, ES* or EdDSA, PEM; wins over the JWKS", Secret: true,
+	{Name: "JWT_PUBLIC_KEY", Default: "", Effect: "PEM public key for RS, PS, ES or EdDSA; overrides JWT_JWKS_URL", Secret: true,
 		set: text(func(c *Config) *string { return &c.JWT.tokens.PublicKey })},
-	{Name: "JWT_JWKS_URL", Default: "", Effect: "where the public keys are published",
+	{Name: "JWT_JWKS_URL", Default: "", Effect: "URL of the public keys (JWKS)",
 		set: text(func(c *Config) *string { return &c.JWT.tokens.JWKSURL })},
-	{Name: "JWT_JWKS_REFRESH_INTERVAL", Default: "3600", Effect: "age at which they are fetched again, s",
+	{Name: "JWT_JWKS_REFRESH_INTERVAL", Default: "3600", Effect: "age at which the JWKS is fetched again, in s",
 		set: number(1, func(c *Config) *int64 { return &c.JWT.refreshS })},
-	{Name: "JWT_JWKS_TIMEOUT_MS", Default: "5000", Effect: "time-out of that, ms",
-		set: number(1, func(c *Config) *int64 { return &c.JWT.timeout })},
-	{Name: "JWT_ISSUER", Default: "", Effect: "the iss a token must have",
+	{Name: "JWT_JWKS_TIMEOUT_MS", Default: "5000", Effect: "timeout for fetching the JWKS, in ms",
+		set: number(1, func(c *Config) *int64 { return &c.JWT.timeoutMS })},
+	{Name: "JWT_ISSUER", Default: "", Effect: "required iss claim",
 		set: text(func(c *Config) *string { return &c.JWT.tokens.Issuer })},
-	{Name: "JWT_AUDIENCE", Default: "", Effect: "the aud a token must have, or several separated by commas",
+	{Name: "JWT_AUDIENCE", Default: "", Effect: "required aud claim, or several separated by commas",
 		set: text(func(c *Config) *string { return &c.JWT.tokens.Audience })},
-	{Name: "JWT_CLOCK_SKEW", Default: "30", Effect: "clocks may differ by this much, s",
+	{Name: "JWT_CLOCK_SKEW", Default: "30", Effect: "tolerated clock difference, in s",
 		set: number(0, func(c *Config) *int64 { return &c.JWT.skewS })},
-	{Name: "JWT_ROLES_CLAIM", Default: "role", Effect: "claim with one role, or scope; a nested one as a.b",
+	{Name: "JWT_ROLES_CLAIM", Default: "role", Effect: "claim that holds one role, or scope; write a nested claim as a.b",
 		set: text(func(c *Config) *string { return &c.JWT.tokens.RolesClaim })},
-	{Name: "JWT_ROLES_ARRAY_CLAIM", Default: "roles", Effect: "claim with several, such as realm_access.roles",
+	{Name: "JWT_ROLES_ARRAY_CLAIM", Default: "roles", Effect: "claim that holds a list of roles, such as realm_access.roles",
 		set: text(func(c *Config) *string { return &c.JWT.tokens.RolesArrayClaim })},
 	{Name: "JWT_ROLE_ADMIN", Default: "admin", Effect: "name of the role that may do everything",
 		set: text(func(c *Config) *string { return &c.JWT.tokens.AdminName })},
-	{Name: "JWT_ROLE_READ_WRITE", Default: "read-write", Effect: "name of the role of workers",
+	{Name: "JWT_ROLE_READ_WRITE", Default: "read-write", Effect: "name of the role for workers",
 		set: text(func(c *Config) *string { return &c.JWT.tokens.ReadWriteName })},
-	{Name: "JWT_ROLE_READ_ONLY", Default: "read-only", Effect: "name of the role that only looks",
+	{Name: "JWT_ROLE_READ_ONLY", Default: "read-only", Effect: "name of the role that may only read",
 		set: text(func(c *Config) *string { return &c.JWT.tokens.ReadOnlyName })},
-	{Name: "JWT_ROLE_WRITE_ONLY", Default: "write-only", Effect: "name of the role that only pushes",
+	{Name: "JWT_ROLE_WRITE_ONLY", Default: "write-only", Effect: "name of the role that may only push",
 		set: text(func(c *Config) *string { return &c.JWT.tokens.WriteOnlyName })},
-	{Name: "JWT_SKIP_PATHS", Default: "/health,/metrics/prometheus,/metrics,/", blank: true,
-		Effect: "paths without a token; set but empty: none", set: setSkipPaths},
+	{Name: "JWT_SKIP_PATHS", Default: "/health,/metrics/prometheus,/metrics,/", allowBlank: true,
+		Effect: "paths that need no token; an empty value means none", set: setSkipPaths},
 }
 
 func setSkipPaths(c *Config, text string) error {
@@ -65,7 +65,7 @@ func setSkipPaths(c *Config, text string) error {
 	return nil
 }
 
-// check makes the verifier: a configuration without a usable key is fatal.
+// check builds a verifier once, so that a missing or unusable key stops the start.
 func (j *JWT) check() error {
 	if !j.Enabled {
 		return nil
@@ -76,13 +76,14 @@ func (j *JWT) check() error {
 
 func (j *JWT) verifier(logger *slog.Logger) (*auth.Verifier, error) {
 	c := j.tokens
-	c.JWKSRefresh, c.JWKSTimeout = time.Duration(j.refreshS)*time.Second, time.Duration(j.timeout)*time.Millisecond
+	c.JWKSRefresh, c.JWKSTimeout = time.Duration(j.refreshS)*time.Second, time.Duration(j.timeoutMS)*time.Millisecond
 	c.ClockSkew = time.Duration(j.skewS) * time.Second
 	c.Log, c.Now = logger, time.Now
 	return auth.New(c)
 }
 
-// Auth returns what the API asks for tokens, nil when it asks for none.
+// Auth returns the authentication for the API, or nil if tokens are not required. It
+// starts fetching the public keys in the background.
 func (j *JWT) Auth(logger *slog.Logger) (*api.Auth, error) {
 	if !j.Enabled {
 		return nil, nil

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-func TestTokensAreAskedForOnlyWhenEnabled(t *testing.T) {
+func TestTokensAreRequiredOnlyWhenEnabled(t *testing.T) {
 	c, err := Parse([]string{"JWT_ALGORITHM=XX1"})
 	if err != nil {
 		t.Fatal(err)
@@ -47,7 +47,7 @@ func TestTokenSettingsAreTaken(t *testing.T) {
 		t.Fatal(err)
 	}
 	j := &c.JWT
-	if j.tokens.AdminName != "root" || j.tokens.ReadOnlyName != "read-only" || j.timeout != 250 || j.skewS != 0 || j.refreshS != 3600 ||
+	if j.tokens.AdminName != "root" || j.tokens.ReadOnlyName != "read-only" || j.timeoutMS != 250 || j.skewS != 0 || j.refreshS != 3600 ||
 		j.tokens.Audience != "queue" || j.tokens.RolesClaim != "role" || time.Duration(j.refreshS)*time.Second != time.Hour {
 		t.Errorf("%+v", *j)
 	}

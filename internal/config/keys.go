@@ -7,13 +7,13 @@ import (
 	"regexp"
 )
 
-// keyInText matches a well-formed key that stands among other text.
+// keyInText matches a well-formed key inside other text.
 var keyInText = regexp.MustCompile(`\b[[:xdigit:]]{64}\b`)
 
-// setKey takes the encryption keys: the one that encrypts, then any that only
-// decrypt, separated by commas. Without a good key the broker runs on, unless
-// QUEEN_ENCRYPTION_REQUIRED is set (R102). A good key beside a bad one or other text
-// is an error, because a typo in a rotation must not switch encryption off.
+// setKey parses a comma-separated list of encryption keys. The first encrypts and the
+// others only decrypt. Without any valid key the broker runs unencrypted, unless
+// QUEEN_ENCRYPTION_REQUIRED is set (R102). A valid key next to an invalid one or other
+// text is an error, because a typo in a rotation must not turn encryption off.
 func setKey(c *Config, text string) error {
 	var keys [][]byte
 	bad, why := 0, ""

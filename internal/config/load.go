@@ -1,3 +1,12 @@
+// Package config turns environment variables into the configuration of a broker.
+//
+// Each variable is one entry in a table (settings.go, and jwt.go for tokens) that
+// drives parsing, the help, the manual page and docs/configuration.md. To add a
+// setting, add an entry there and run the tests of internal/cli and docs with -update.
+//
+// An invalid number falls back to its default with a notice. Any other invalid value
+// is an error that names the variable, except a malformed encryption key (see setKey).
+// Errors and notices never contain a secret.
 package config
 
 import (
@@ -12,7 +21,8 @@ import (
 	"queend/broker"
 )
 
-// Config is everything the environment and the flags decide.
+// Config is the validated configuration of a broker process. Package server adds the
+// logger, the clock and the failure callback to Broker before it opens it.
 type Config struct {
 	Broker        broker.Config
 	Port          int64
@@ -27,22 +37,23 @@ type Config struct {
 	LogLevel      string
 	LogJSON       bool
 	SlowRequestMS int64
-	KeyWarning    string // what to say about the encryption key at boot
+	KeyWarning    string // why encryption is disabled although a key was given
 	hotlist       bool
 	dedupOn       bool
 	cleanup       bool
 	Fsync         string
 	JWT           JWT
-	MemoryBytes   int64    // limit of the cgroup in bytes, 0 without one
-	Notices       []string // settings that were ignored or replaced, for the boot log
-	Values        []Value  // what each setting came to, in the order of allSettings
+	MemoryBytes   int64    // memory limit of the cgroup; 0 if there is none
+	Notices       []string // warnings about settings that were ignored or replaced
+	Values        []Value  // the value of each setting, in the order of Settings
 }
 
-// pollPrefix begins the names of settings of a server that polled.
+// pollPrefix starts the names of Queen MQ's polling settings, which have no effect
+// here.
 const pollPrefix = "POP_WAIT_"
 
-// Parse reads the environment, given as os.Environ does. An unset or
-// blank variable is its default.
+// Parse builds a Config from variables in the form of os.Environ. An unset or blank
+// variable has its default.
 func Parse(environ []string) (*Config, error) {
 	c := &Config{hotlist: true, dedupOn: true, cleanup: true}
 	env := NewEnvironment(environ)
@@ -57,11 +68,11 @@ func Parse(environ []string) (*Config, error) {
 			return nil, err
 		}
 		_, present := env[s.Name]
-		set := text != "" || present && s.blank
+		set := text != "" || present && s.allowBlank
 		if s.Name == "POP_DEFAULT_TIMEOUT_MS" && env.Get("DEFAULT_TIMEOUT") != "" {
 			set = false
 		}
-		v, err := c.take(s, text, set)
+		v, err := c.apply(s, text, set)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", s.Name, err)
 		}
@@ -73,11 +84,11 @@ func Parse(environ []string) (*Config, error) {
 	if c.KeyWarning != "" && env.Get("QUEEN_ENCRYPTION_KEY"+FileSuffix) != "" {
 		return nil, errors.New("QUEEN_ENCRYPTION_KEY_FILE: the file does not hold a key of 64 hex characters")
 	}
-	return c, c.check()
+	return c, c.resolve()
 }
 
-// Load is loadConfig with the flag -data, if given, in the place of
-// QUEEN_DATA_DIR, and with defaults that fit the memory limit of this process.
+// Load is Parse for a real process. A data directory that is not empty overrides
+// QUEEN_DATA_DIR, and the defaults are lowered to fit the memory limit.
 func Load(environ []string, data string) (*Config, error) {
 	if data != "" {
 		environ = append(slices.Clone(environ), "QUEEN_DATA_DIR="+data)
@@ -93,7 +104,7 @@ func Load(environ []string, data string) (*Config, error) {
 	return c, c.fitMemory(limit)
 }
 
-// lookup returns the cleaned text of a setting and where it is from.
+// lookup returns the cleaned text of a setting and its source.
 func (c *Config) lookup(env Environment, s Setting) (text, source string, err error) {
 	v, text := env[s.Name], env.Get(s.Name)
 	if v.strayName {
@@ -110,7 +121,7 @@ func (c *Config) lookup(env Environment, s Setting) (text, source string, err er
 	case s.Path && strings.TrimSpace(v.raw) != "":
 		literal, cleaned := v.raw, cmp.Or(text, s.Default)
 		if v.strayName {
-			literal = s.Default // where a broker that overlooked the variable has its data
+			literal = s.Default // earlier versions ignored the variable and kept their data here
 		}
 		if text, err = choosePath(literal, cleaned); err != nil {
 			return "", "", fmt.Errorf("%s: %w", s.Name, err)
@@ -137,9 +148,9 @@ func (c *Config) signingSecret(raw string) string {
 	return secret
 }
 
-// take sets one setting to its text, or to its default when it is not set or
-// a bad number.
-func (c *Config) take(s Setting, text string, set bool) (Value, error) {
+// apply stores one setting in c. It uses the default if the variable is not set or is
+// an invalid number.
+func (c *Config) apply(s Setting, text string, set bool) (Value, error) {
 	if set {
 		err := s.set(c, text)
 		if _, bad := err.(errNumber); !bad {
@@ -153,8 +164,9 @@ func (c *Config) take(s Setting, text string, set bool) (Value, error) {
 	return Value{s, s.Default, FromDefault}, s.set(c, s.Default)
 }
 
-// check resolves what depends on several variables.
-func (c *Config) check() error {
+// resolve validates combinations of settings and derives the values that depend on
+// several of them.
+func (c *Config) resolve() error {
 	if c.Port > 65535 {
 		return fmt.Errorf("PORT: %d is not a port", c.Port)
 	}
@@ -170,8 +182,8 @@ func (c *Config) check() error {
 	if err := c.JWT.check(); err != nil {
 		return err
 	}
-	// The broker applies its own defaults of the disk gate, which also look at the
-	// free bytes, only where it is given no percentage.
+	// The broker's default disk thresholds also consider the free bytes, but it uses them
+	// only if it gets no percentage.
 	for _, v := range c.Values {
 		switch {
 		case v.Source != FromDefault:

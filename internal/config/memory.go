@@ -10,10 +10,10 @@ import (
 	"github.com/KimMachineGun/automemlimit/memlimit"
 )
 
-// memoryShares are the settings whose default is at most a fraction of the
-// memory limit. Together with the budgets of request bodies they leave about
-// half of it to partitions, cursors and the garbage collector. The tail counts
-// double, because it may grow to twice its size while it is flushed.
+// memoryShares caps the defaults of these settings at the memory limit divided by the
+// given number. Together with the budgets for request bodies they leave about half of
+// the limit for partitions, cursors and the garbage collector. The tail counts twice,
+// because it may double while it is flushed.
 var memoryShares = map[string]int64{"QUEEN_DEDUP_CACHE_MB": 8, "QUEEN_TAIL_MB": 16, "QUEEN_ADMIT_MAX_MB": 16}
 
 // memoryLimit returns the limit of the process's cgroup, v1 or v2, in bytes, and
@@ -26,8 +26,8 @@ func memoryLimit() (int64, error) {
 	return int64(min(limit, math.MaxInt64)), err
 }
 
-// fitMemory lowers the defaults that do not fit a memory limit in bytes. What
-// the operator has set stays.
+// fitMemory lowers the defaults that are too large for a memory limit in bytes. It
+// never changes a value that the operator has set.
 func (c *Config) fitMemory(limit int64) error {
 	c.MemoryBytes = limit
 	for i := range c.Values {

@@ -38,9 +38,8 @@ var pathMistakes = []struct {
 	{regexp.MustCompile(`\p{Cc}`), "has a control character in it"},
 }
 
-// pathMistake says why a path that does not exist is probably not the one that
-// was meant, and returns "" when nothing suggests so. The names of parent
-// directories that exist are taken as intended.
+// pathMistake returns the reason why a path that does not exist is probably a mistake,
+// or "" if there is none. Parent directories that exist are not checked.
 func pathMistake(path string) string {
 	if _, err := os.Lstat(path); err == nil {
 		return ""

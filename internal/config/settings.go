@@ -14,29 +14,28 @@ import (
 	"queend/log"
 )
 
-// Setting is one environment variable: its name, default and effect as -help
-// and the documentation print them, and how its text is taken.
+// Setting describes one environment variable.
 type Setting struct {
-	Name    string
-	Default string
-	Effect  string
-	Secret  bool // masked when shown, and can be read from the file in name_FILE
-	Path    bool // names a file or directory; see choosePath
-	blank   bool // a blank value is one, and not the default
-	set     func(c *Config, text string) error
+	Name       string
+	Default    string // as text; "" if there is none
+	Effect     string // one line for the help and the documentation
+	Secret     bool   // masked in output; can be read from the file that Name_FILE names
+	Path       bool   // names a file or directory; see choosePath
+	allowBlank bool   // a blank value is used as it is instead of the default
+	set        func(c *Config, text string) error
 }
 
-// errNumber marks a bad number: the default stands, with a warning.
+// errNumber reports an invalid number. It is not fatal: the default is used instead.
 type errNumber struct{ text string }
 
 func (e errNumber) Error() string { return fmt.Sprintf("%q is not a number in its range", e.text) }
 
-// number takes a whole number of at least low.
+// number returns a parser for a whole number of at least low.
 func number(low int64, field func(*Config) *int64) func(*Config, string) error {
 	return scaled(low, 1, field)
 }
 
-// scaled takes a whole number of at least low and stores it times unit.
+// scaled is number that stores the value multiplied by unit.
 func scaled(low, unit int64, field func(*Config) *int64) func(*Config, string) error {
 	return func(c *Config, text string) error {
 		n, ok := wholeNumber(text)
@@ -48,7 +47,7 @@ func scaled(low, unit int64, field func(*Config) *int64) func(*Config, string) e
 	}
 }
 
-// toggle takes true/false, 1/0, yes/no, on/off in any case.
+// toggle returns a parser for true/false, 1/0, yes/no and on/off, in any case.
 func toggle(field func(*Config) *bool) func(*Config, string) error {
 	return func(c *Config, text string) error {
 		switch strings.ToLower(text) {
@@ -70,10 +69,13 @@ func text(field func(*Config) *string) func(*Config, string) error {
 	}
 }
 
-// ignored accepts a variable of the original server that has no meaning here.
+// ignored returns a parser for a variable that has no effect. It adds why to the
+// notices unless that is empty.
 func ignored(why string) func(*Config, string) error {
 	return func(c *Config, _ string) error {
-		c.Notices = append(c.Notices, why)
+		if why != "" {
+			c.Notices = append(c.Notices, why)
+		}
 		return nil
 	}
 }
@@ -82,106 +84,106 @@ const mebi = 1 << 20
 
 const defaultPort = "6632"
 
-// settings lists every variable, in the order -help prints them.
+// settings lists the variables other than JWT_*, in the order of the help.
 var settings = []Setting{
 	{Name: "PORT", Default: defaultPort, Effect: "TCP port of the HTTP API",
 		set: number(0, func(c *Config) *int64 { return &c.Port })},
 	{Name: "QUEEN_BIND_ADDR", Default: "0.0.0.0", Effect: "address to listen on, without a port", set: setBind},
-	{Name: "QUEEN_DATA_DIR", Default: "./queen-data", Effect: "data directory; the flag -data wins", Path: true,
+	{Name: "QUEEN_DATA_DIR", Default: "./queen-data", Effect: "data directory; the flag -data overrides it", Path: true,
 		set: text(func(c *Config) *string { return &c.Broker.Dir })},
-	{Name: "QUEEN_FSYNC", Default: "always", Effect: "when an answered write is on disk: always, interval:<ms>, never", set: setFsync},
-	{Name: "QUEEN_MAX_BODY_BYTES", Default: "67108864", Effect: "largest request body, bytes; 413 above",
+	{Name: "QUEEN_FSYNC", Default: "always", Effect: "when acknowledged writes are synced to disk: always, interval:<ms> or never", set: setFsync},
+	{Name: "QUEEN_MAX_BODY_BYTES", Default: "67108864", Effect: "largest request body, in bytes; a larger one gets 413",
 		set: number(1, func(c *Config) *int64 { return &c.MaxBodyBytes })},
-	{Name: "DEFAULT_TIMEOUT", Default: "30000", Effect: "default long-poll time of a pop, ms",
+	{Name: "DEFAULT_TIMEOUT", Default: "30000", Effect: "default wait of a long-polling pop, in ms",
 		set: number(1, func(c *Config) *int64 { return &c.Broker.DefaultTimeoutMS })},
-	{Name: "POP_DEFAULT_TIMEOUT_MS", Default: "", Effect: "older name of DEFAULT_TIMEOUT, which wins",
+	{Name: "POP_DEFAULT_TIMEOUT_MS", Default: "", Effect: "older name of DEFAULT_TIMEOUT, used only if that is unset",
 		set: number(1, func(c *Config) *int64 { return &c.Broker.DefaultTimeoutMS })},
-	{Name: "QUEEN_STMT_TIMEOUT_MS", Default: "30000", Effect: "deadline of ack, extend and transaction, ms",
+	{Name: "QUEEN_STMT_TIMEOUT_MS", Default: "30000", Effect: "deadline of an ack, a lease extension or a transaction, in ms",
 		set: number(1, func(c *Config) *int64 { return &c.StatementMS })},
-	{Name: "QUEEN_POP_REPLY_MARGIN_MS", Default: "50", Effect: "an empty long poll is answered this much before its time, ms",
+	{Name: "QUEEN_POP_REPLY_MARGIN_MS", Default: "50", Effect: "an empty long poll returns this long before its timeout, in ms",
 		set: number(1, func(c *Config) *int64 { return &c.Broker.ReplyMarginMS })},
-	{Name: "QUEEN_POP_MAX_BYTES", Default: "", Effect: "payload bytes of one pop answer; QUEEN_MAX_BODY_BYTES when unset",
+	{Name: "QUEEN_POP_MAX_BYTES", Default: "", Effect: "payload bytes in one pop response; defaults to QUEEN_MAX_BODY_BYTES",
 		set: number(1, func(c *Config) *int64 { return &c.Broker.PopMaxBytes })},
-	{Name: "DEFAULT_SUBSCRIPTION_MODE", Default: "new", Effect: "where a new group begins: new or all", set: setMode},
-	{Name: "QUEEN_HOTLIST", Default: "on", Effect: "off: windowBuffer waits for a quiet period",
+	{Name: "DEFAULT_SUBSCRIPTION_MODE", Default: "new", Effect: "where a new consumer group starts: new or all", set: setMode},
+	{Name: "QUEEN_HOTLIST", Default: "on", Effect: "if off, the queue option windowBuffer waits for a quiet period",
 		set: toggle(func(c *Config) *bool { return &c.hotlist })},
-	{Name: "QUEEN_HOTLIST_WINDOW_BATCH", Default: "100", Effect: "messages that end a window early",
+	{Name: "QUEEN_HOTLIST_WINDOW_BATCH", Default: "100", Effect: "number of waiting messages that ends a windowBuffer early",
 		set: number(1, func(c *Config) *int64 { return &c.Broker.WindowBatch })},
-	{Name: "QUEEN_POP_AUTOPILOT", Default: "on", Effect: "on, off or shadow", set: setAutopilot},
-	{Name: "QUEEN_POP_AUTOPILOT_BATCH", Default: "100", Effect: "accepted; a cold group's batch is 100", set: ignored("")},
-	{Name: "RETENTION_INTERVAL", Default: "5000", Effect: "retention cycle, ms",
+	{Name: "QUEEN_POP_AUTOPILOT", Default: "on", Effect: "lets the broker size pops that have autopilot=true: on, off or shadow", set: setAutopilot},
+	{Name: "QUEEN_POP_AUTOPILOT_BATCH", Default: "100", Effect: "ignored: the autopilot starts a group with a batch of 100", set: ignored("")},
+	{Name: "RETENTION_INTERVAL", Default: "5000", Effect: "time between retention cycles, in ms",
 		set: number(1, func(c *Config) *int64 { return &c.Broker.RetentionMS })},
-	{Name: "PARTITION_CLEANUP_DAYS", Default: "30", Effect: "idle empty partitions older than this are deleted",
+	{Name: "PARTITION_CLEANUP_DAYS", Default: "30", Effect: "an empty partition is deleted after this many idle days",
 		set: number(1, func(c *Config) *int64 { return &c.Broker.CleanupDays })},
 	{Name: "QUEEN_PARTITION_CLEANUP_ENABLED", Default: "true", Effect: "delete idle empty partitions",
 		set: toggle(func(c *Config) *bool { return &c.cleanup })},
-	{Name: "QUEEN_TXN_WINDOW_MIN_S", Default: "900", Effect: "a transaction id stays resolvable for acks at least this long, s",
+	{Name: "QUEEN_TXN_WINDOW_MIN_S", Default: "900", Effect: "minimum time for which an ack can find a message by transaction id, in s",
 		set: number(1, func(c *Config) *int64 { return &c.Broker.TxnWindowSeconds })},
-	{Name: "QUEEN_DEDUP_CACHE", Default: "on", Effect: "off: the smallest cache; verdicts are the same",
+	{Name: "QUEEN_DEDUP_CACHE", Default: "on", Effect: "if off, the deduplication cache is minimal; the same duplicates are found",
 		set: toggle(func(c *Config) *bool { return &c.dedupOn })},
-	{Name: "QUEEN_DEDUP_CACHE_MB", Default: "512", Effect: "memory for ids and filters of stored messages, MiB",
+	{Name: "QUEEN_DEDUP_CACHE_MB", Default: "512", Effect: "memory for the ids and filters of stored messages, in MiB",
 		set: scaled(1, mebi, func(c *Config) *int64 { return &c.Broker.DedupCacheBytes })},
-	{Name: "QUEEN_ENTRY_MAX_BYTES", Default: "100663296", Effect: "largest push to one partition, bytes",
+	{Name: "QUEEN_ENTRY_MAX_BYTES", Default: "100663296", Effect: "largest push to one partition, in bytes",
 		set: number(1, func(c *Config) *int64 { return &c.Broker.EntryMaxBytes })},
-	{Name: "QUEEN_TAIL_MB", Default: "64", Effect: "messages kept in memory until they are in segments, MiB",
+	{Name: "QUEEN_TAIL_MB", Default: "64", Effect: "memory for the tail, the messages not yet in segment files, in MiB",
 		set: scaled(1, mebi, func(c *Config) *int64 { return &c.Broker.TailBytes })},
-	{Name: "QUEEN_SEGMENT_BYTES", Default: "67108864", Effect: "largest merged segment file, bytes",
+	{Name: "QUEEN_SEGMENT_BYTES", Default: "67108864", Effect: "largest merged segment file, in bytes",
 		set: number(1<<16, func(c *Config) *int64 { return &c.Broker.SegmentBytes })},
-	{Name: "QUEEN_ZSTD_LEVEL", Default: "1", Effect: "compression level, 1 (fastest) to 4", set: setLevel},
-	{Name: "QUEEN_SEAL_AGE_S", Default: "600", Effect: "age at which the tail is written to segments, s",
+	{Name: "QUEEN_ZSTD_LEVEL", Default: "1", Effect: "compression level, 1 (fastest) to 4", set: setZstdLevel},
+	{Name: "QUEEN_SEAL_AGE_S", Default: "600", Effect: "age at which the tail is flushed to segment files, in s",
 		set: number(1, func(c *Config) *int64 { return &c.Broker.SealAgeSeconds })},
-	{Name: "QUEEN_CHECKPOINT_MB", Default: "128", Effect: "log bytes after which a checkpoint is cut, MiB",
+	{Name: "QUEEN_CHECKPOINT_MB", Default: "128", Effect: "log growth after which a checkpoint is written, in MiB",
 		set: scaled(1, mebi, func(c *Config) *int64 { return &c.Broker.CheckpointBytes })},
-	{Name: "QUEEN_CHECKPOINT_S", Default: "30", Effect: "time after which a checkpoint is cut, s",
+	{Name: "QUEEN_CHECKPOINT_S", Default: "30", Effect: "time after which a checkpoint is written, in s",
 		set: number(1, func(c *Config) *int64 { return &c.Broker.CheckpointSeconds })},
-	{Name: "QUEEN_DISK_HIGH_PCT", Default: "85", Effect: "disk use at which pushes are refused with 507; when unset, only with less than 5 GiB free",
+	{Name: "QUEEN_DISK_HIGH_PCT", Default: "85", Effect: "disk usage in percent at which pushes get 507; the default applies only with less than 5 GiB free",
 		set: number(1, func(c *Config) *int64 { return &c.Broker.DiskHighPct })},
-	{Name: "QUEEN_DISK_LOW_PCT", Default: "80", Effect: "disk use below which they are accepted again; at most QUEEN_DISK_HIGH_PCT",
+	{Name: "QUEEN_DISK_LOW_PCT", Default: "80", Effect: "disk usage below which pushes are accepted again; at most QUEEN_DISK_HIGH_PCT",
 		set: number(1, func(c *Config) *int64 { return &c.Broker.DiskLowPct })},
-	{Name: "QUEEN_ADMIT_MAX_MB", Default: "128", Effect: "write budget, MiB; 0 is none",
+	{Name: "QUEEN_ADMIT_MAX_MB", Default: "128", Effect: "budget for writes in progress, in MiB; 0 means no limit",
 		set: scaled(0, mebi, func(c *Config) *int64 { return &c.Broker.AdmitBytes })},
-	{Name: "QUEEN_ADMIT_HOLD_MS", Default: "15000", Effect: "how long a push waits for the budget before 429, ms",
+	{Name: "QUEEN_ADMIT_HOLD_MS", Default: "15000", Effect: "how long a push waits for that budget before it gets 429, in ms",
 		set: number(1, func(c *Config) *int64 { return &c.Broker.AdmitHoldMS })},
-	{Name: "QUEEN_ENCRYPTION_KEY", Default: "", Effect: "64 hex characters that encrypt flagged queues; in a list, new,old, the others only decrypt", Secret: true, set: setKey},
-	{Name: "QUEEN_ENCRYPTION_REQUIRED", Default: "false", Effect: "refuse to start or to store plaintext on flagged queues without a key",
+	{Name: "QUEEN_ENCRYPTION_KEY", Default: "", Effect: "key for encrypted queues, 64 hex characters; in a list (new,old) the later keys only decrypt", Secret: true, set: setKey},
+	{Name: "QUEEN_ENCRYPTION_REQUIRED", Default: "false", Effect: "without a key, refuse to start and never store plaintext in encrypted queues",
 		set: toggle(func(c *Config) *bool { return &c.Broker.EncryptionRequired })},
-	{Name: "FILE_BUFFER_DIR", Default: "", Effect: "spool of maintenance mode; <data>/spool when unset", Path: true,
+	{Name: "FILE_BUFFER_DIR", Default: "", Effect: "spool directory for pushes during maintenance; defaults to <data>/spool", Path: true,
 		set: text(func(c *Config) *string { return &c.Broker.SpoolDir })},
-	{Name: "QUEEN_TRACE_RETENTION_S", Default: "0", Effect: "age at which traces go, s; 0 keeps them for ever",
+	{Name: "QUEEN_TRACE_RETENTION_S", Default: "0", Effect: "age at which traces are deleted, in s; 0 keeps them forever",
 		set: number(0, func(c *Config) *int64 { return &c.Broker.TraceRetentionSeconds })},
-	{Name: "METRICS_RETENTION_DAYS", Default: "90", Effect: "age at which the history of figures goes, days; 0 keeps none on disk",
+	{Name: "METRICS_RETENTION_DAYS", Default: "90", Effect: "days of metrics history to keep; 0 keeps none on disk",
 		set: number(0, func(c *Config) *int64 { return &c.Broker.HistoryDays })},
-	{Name: "METRICS_FLUSH_MS", Default: "60000", Effect: "how often the history of figures is written, ms",
+	{Name: "METRICS_FLUSH_MS", Default: "60000", Effect: "time between writes of the metrics history, in ms",
 		set: number(1000, func(c *Config) *int64 { return &c.Broker.HistoryFlushMS })},
-	{Name: "QUEEN_TENANCY_HEADER", Default: "false", Effect: "read x-queen-tenant; needs QUEEN_KV_TRUSTED_PROXY",
+	{Name: "QUEEN_TENANCY_HEADER", Default: "false", Effect: "separate tenants by the x-queen-tenant header; needs QUEEN_KV_TRUSTED_PROXY",
 		set: toggle(func(c *Config) *bool { return &c.Tenancy })},
-	{Name: "QUEEN_KV_TRUSTED_PROXY", Default: "false", Effect: "a trusted proxy sets x-queen-tenant",
+	{Name: "QUEEN_KV_TRUSTED_PROXY", Default: "false", Effect: "confirms that a trusted proxy sets x-queen-tenant",
 		set: toggle(func(c *Config) *bool { return &c.proxy })},
-	{Name: "QUEEN_TLS_CERT", Default: "", Effect: "PEM file of the certificate; with QUEEN_TLS_KEY", Path: true,
+	{Name: "QUEEN_TLS_CERT", Default: "", Effect: "PEM file of the TLS certificate; needs QUEEN_TLS_KEY", Path: true,
 		set: text(func(c *Config) *string { return &c.TLSCert })},
-	{Name: "QUEEN_TLS_KEY", Default: "", Effect: "PEM file of its key", Path: true,
+	{Name: "QUEEN_TLS_KEY", Default: "", Effect: "PEM file of the certificate's private key", Path: true,
 		set: text(func(c *Config) *string { return &c.TLSKey })},
-	{Name: "QUEEN_CORS_ORIGINS", Default: "", Effect: "origins of the web pages that may call the API, separated by commas; * is all",
+	{Name: "QUEEN_CORS_ORIGINS", Default: "", Effect: "comma-separated origins of web pages that may call the API; * allows all",
 		set: setOrigins},
 	{Name: "LOG_LEVEL", Default: "info", Effect: "debug, info, warn or error", set: setLogLevel},
 	{Name: "QUEEN_LOG_JSON", Default: "false", Effect: "log JSON instead of text",
 		set: toggle(func(c *Config) *bool { return &c.LogJSON })},
-	{Name: "QUEEN_SLOW_REQUEST_MS", Default: "1000", Effect: "a request that takes longer gets a line in the log, ms; 0: none does",
+	{Name: "QUEEN_SLOW_REQUEST_MS", Default: "1000", Effect: "log requests that take longer than this, in ms; 0 logs none",
 		set: number(0, func(c *Config) *int64 { return &c.SlowRequestMS })},
-	{Name: "RETENTION_BATCH_SIZE", Default: "", Effect: "accepted and ignored: a cycle works in bounded steps of its own",
+	{Name: "RETENTION_BATCH_SIZE", Default: "", Effect: "ignored: retention bounds its own steps",
 		set: ignored("RETENTION_BATCH_SIZE is ignored: a retention cycle works in bounded steps of its own")},
-	{Name: "STATS_INTERVAL_MS", Default: "", Effect: "accepted and ignored: figures are counted as they are asked for",
+	{Name: "STATS_INTERVAL_MS", Default: "", Effect: "ignored: statistics are computed on request",
 		set: ignored("STATS_INTERVAL_MS is ignored: figures are counted as they are asked for")},
-	{Name: "RETAINED_BYTES_INTERVAL_MS", Default: "", Effect: "accepted and ignored, likewise",
+	{Name: "RETAINED_BYTES_INTERVAL_MS", Default: "", Effect: "ignored: statistics are computed on request",
 		set: ignored("RETAINED_BYTES_INTERVAL_MS is ignored: figures are counted as they are asked for")},
-	{Name: "QUEEN_CACHE_REFRESH_INTERVAL_MS", Default: "", Effect: "accepted and ignored: options act at once",
+	{Name: "QUEEN_CACHE_REFRESH_INTERVAL_MS", Default: "", Effect: "ignored: queue options take effect immediately",
 		set: ignored("QUEEN_CACHE_REFRESH_INTERVAL_MS is ignored: options act at once")},
-	{Name: "QUEEN_RAFT_MAX_CLOCK_SKEW_MS", Default: "", Effect: "accepted and ignored: cluster only",
+	{Name: "QUEEN_RAFT_MAX_CLOCK_SKEW_MS", Default: "", Effect: "ignored: applies only to a cluster",
 		set: ignored("QUEEN_RAFT_MAX_CLOCK_SKEW_MS is ignored: this is a single node")},
 }
 
-// Settings are those above with those of tokens. Each secret is followed by
-// its _FILE form, which is read together with the secret.
+// Settings returns every variable. Each secret is followed by its _FILE form, which is
+// listed only for display: lookup reads it together with the secret.
 func Settings() (all []Setting) {
 	for _, s := range slices.Concat(settings, jwtSettings) {
 		all = append(all, s)
@@ -210,8 +212,8 @@ func setOrigins(c *Config, text string) (err error) {
 	return err
 }
 
-// setMode refuses words that it does not know, because the broker takes every
-// unknown word for all and would deliver the whole backlog to new groups.
+// setMode rejects unknown words, because the broker treats every unknown word as "all"
+// and would deliver the whole backlog to new groups.
 func setMode(c *Config, text string) error {
 	switch strings.NewReplacer("-", "", "_", "").Replace(strings.ToLower(text)) {
 	case "new", "newonly":
@@ -253,7 +255,7 @@ func setAutopilot(c *Config, text string) error {
 	return fmt.Errorf("%q is not on, off or shadow", text)
 }
 
-func setLevel(c *Config, text string) error {
+func setZstdLevel(c *Config, text string) error {
 	n, ok := wholeNumber(text)
 	if !ok || n < 1 || n > 4 {
 		return errNumber{text}

@@ -9,19 +9,20 @@ import (
 	"sync/atomic"
 )
 
-// Certificate is a TLS certificate that can be read from its files again
-// while connections are made with it.
+// Certificate is a TLS certificate that can be reloaded from its files while the
+// server accepts connections.
 type Certificate struct {
 	cert, key string // PEM files
 	current   atomic.Pointer[tls.Certificate]
 }
 
+// LoadCertificate reads a certificate and its key from PEM files.
 func LoadCertificate(cert, key string) (*Certificate, error) {
 	c := &Certificate{cert: cert, key: key}
 	return c, c.reload()
 }
 
-// reload reads the files. When they are no good the certificate stays.
+// reload reads the files again. If that fails, the current certificate stays in use.
 func (c *Certificate) reload() error {
 	pair, err := tls.LoadX509KeyPair(c.cert, c.key)
 	if err != nil {
@@ -31,7 +32,7 @@ func (c *Certificate) reload() error {
 	return nil
 }
 
-// Listen puts TLS over a listener.
+// Listen wraps a listener in TLS.
 func (c *Certificate) Listen(ln net.Listener) net.Listener {
 	return tls.NewListener(ln, &tls.Config{
 		MinVersion: tls.VersionTLS12,
@@ -42,7 +43,7 @@ func (c *Certificate) Listen(ln net.Listener) net.Listener {
 	})
 }
 
-// ReloadOn reloads at every signal, for as long as the process runs.
+// ReloadOn reloads the certificate at every signal until the channel is closed.
 func (c *Certificate) ReloadOn(signals <-chan os.Signal, logger *slog.Logger) {
 	for range signals {
 		if err := c.reload(); err != nil {

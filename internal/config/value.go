@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 )
 
-// The sources of a value.
+// The sources of a Value.
 const (
 	FromDefault     = "default"
 	FromEnvironment = "environment"
@@ -15,17 +15,17 @@ const (
 	FromFlag        = "flag"
 )
 
-// Value is what a setting came to and where that is from.
+// Value is the effective value of a setting and its source.
 type Value struct {
 	Setting
 	Text   string
 	Source string
 }
 
-// Masked is what a secret is shown as.
+// Masked replaces a secret in output.
 const Masked = "********"
 
-// Redacted is the text without secrets.
+// Redacted returns the text with secrets and URL passwords masked.
 func (v *Value) Redacted() string {
 	if v.Secret && v.Text != "" {
 		return Masked
@@ -36,7 +36,8 @@ func (v *Value) Redacted() string {
 	return v.Text
 }
 
-// Effective are the values with those filled in that follow from others.
+// Effective returns Values, completed with the values that derive from other settings.
+// data is the argument that Load was given.
 func (c *Config) Effective(data string) []Value {
 	byName := map[string]*Value{}
 	for i := range c.Values {

@@ -1,3 +1,5 @@
+// Package exit defines the exit codes of queend. Scripts and the systemd unit depend
+// on the numbers, so a code never changes its meaning.
 package exit
 
 import (
@@ -6,32 +8,32 @@ import (
 	"queend/broker"
 )
 
-// The exit codes, as documented.
+// The exit codes. Codes has their meanings.
 const (
 	OK        = 0
-	Failure   = 1 // something went wrong that none of the others names
-	Usage     = 2 // bad flag or environment variable
-	Damaged   = 3 // the data directory is damaged; nothing was changed
-	Locked    = 4 // another process has the data directory
-	LogFailed = 5 // a write or sync of the log failed; a restart recovers
-	Empty     = 6 // of commands: there are no messages to show
+	Failure   = 1
+	Usage     = 2
+	Damaged   = 3
+	Locked    = 4
+	LogFailed = 5
+	Empty     = 6
 )
 
-// Codes are what they mean, as -help and the manual print them.
+// Codes lists the exit codes for the help and the manual page.
 var Codes = []struct {
 	Code    int
 	Meaning string
 }{
-	{OK, "stopped as asked"},
-	{Failure, "failure"},
-	{Usage, "bad flag or variable"},
-	{Damaged, "damaged data directory"},
-	{Locked, "the directory belongs to another process"},
-	{LogFailed, "the log could not be written (a restart recovers)"},
+	{OK, "success, or a clean stop"},
+	{Failure, "any other failure"},
+	{Usage, "invalid flag, argument or environment variable"},
+	{Damaged, "the data directory or backup is damaged"},
+	{Locked, "the data directory is in use by another process"},
+	{LogFailed, "a write or sync of the log failed; a restart recovers"},
 	{Empty, "no messages to show"},
 }
 
-// CodeOf maps a failure to start to its exit code.
+// CodeOf returns the exit code for an error from opening or reading a data directory.
 func CodeOf(err error) int {
 	switch {
 	case errors.Is(err, broker.ErrDamaged):

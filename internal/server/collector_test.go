@@ -10,13 +10,14 @@ import (
 	"queend/internal/config"
 )
 
-// goalMB is the size at which the runtime collects once the pacer was told of a heap.
+// goalMB returns the heap size at which the runtime would collect, given these
+// statistics.
 func (p *pacer) goalMB(liveMB, scannedMB uint64) uint64 {
-	p.pace(heap{live: liveMB << 20, scanned: scannedMB << 20})
+	p.pace(heapStats{live: liveMB << 20, scanned: scannedMB << 20})
 	return liveMB * uint64(100+p.percent) / 100
 }
 
-func TestTheRoomForGarbageGoesByWhatACollectionCosts(t *testing.T) {
+func TestHeadroomFollowsTheCostOfACollection(t *testing.T) {
 	for _, c := range []struct{ live, scanned, least, most uint64 }{ // MB
 		{2, 2, 8, 10}, {32, 32, 90, 100}, {400, 200, 455, 470}, {4000, 4000, 4000, 4100}, {400, 0, 160, 170},
 	} {
@@ -24,7 +25,7 @@ func TestTheRoomForGarbageGoesByWhatACollectionCosts(t *testing.T) {
 		if garbage := p.goalMB(c.live, c.scanned) - c.live; garbage < c.least || garbage > c.most {
 			t.Errorf("%+v: up to %d MB of garbage", c, garbage)
 		}
-		if p.pace(heap{live: c.live << 20 * 21 / 20, scanned: c.scanned << 20}) != 0 {
+		if p.pace(heapStats{live: c.live << 20 * 21 / 20, scanned: c.scanned << 20}) != 0 {
 			t.Errorf("%+v: the pace is changed for 5 %% more", c)
 		}
 	}
@@ -34,16 +35,16 @@ func TestTheHeapKeepsItsSizeWhileFlushesComeAndGo(t *testing.T) {
 	for name, c := range map[string]struct {
 		allocates uint64
 		periods   int
-	}{"busy": {100 << 20, peakTime}, "quiet": {0, quietTime}} {
+	}{"busy": {100 << 20, peakPeriods}, "quiet": {0, quietPeriods}} {
 		var p, fresh pacer
-		var h heap
+		var h heapStats
 		large := p.goalMB(200, 5)
 		for i := range c.periods {
 			if goal := p.goalMB(30+40*uint64(i%4), 5); goal < large*19/20 || goal > large*21/20 {
 				t.Fatalf("%s: the goal goes from %d to %d MB in period %d", name, large, goal, i)
 			}
 			h.allocated += c.allocates
-			p.period(h)
+			p.endPeriod(h)
 		}
 		if goal, want := p.goalMB(150, 5), fresh.goalMB(150, 5); goal != want {
 			t.Errorf("%s: the goal is %d MB when the peak is long over, want %d", name, goal, want)
@@ -51,9 +52,9 @@ func TestTheHeapKeepsItsSizeWhileFlushesComeAndGo(t *testing.T) {
 	}
 }
 
-func TestEveryCollectionIsTold(t *testing.T) {
+func TestEveryCollectionIsNotified(t *testing.T) {
 	collections := make(chan struct{}, 1)
-	tellOfCollections(collections)
+	notifyCollections(collections)
 	for i := range 4 {
 		select {
 		case <-collections:
@@ -66,7 +67,7 @@ func TestEveryCollectionIsTold(t *testing.T) {
 
 func TestMemoryIsGivenBackOnceAfterABusyTime(t *testing.T) {
 	p := pacer{percent: 100}
-	h := heap{live: 300 << 20, held: 800 << 20}
+	h := heapStats{live: 300 << 20, held: 800 << 20}
 	given := 0
 	for i := range 60 {
 		if i < 20 {
@@ -74,8 +75,8 @@ func TestMemoryIsGivenBackOnceAfterABusyTime(t *testing.T) {
 		} else {
 			h.allocated += 1 << 20
 		}
-		if p.period(h) {
-			if i < 20+quietTime-1 {
+		if p.endPeriod(h) {
+			if i < 20+quietPeriods-1 {
 				t.Fatalf("given back in period %d, while it was busy or just after", i)
 			}
 			given++
@@ -89,7 +90,7 @@ func TestMemoryIsGivenBackOnceAfterABusyTime(t *testing.T) {
 func TestALittleMemoryIsNotWorthACollection(t *testing.T) {
 	p := pacer{percent: 100}
 	for range 20 {
-		if p.period(heap{live: 30 << 20, held: 80 << 20}) {
+		if p.endPeriod(heapStats{live: 30 << 20, held: 80 << 20}) {
 			t.Fatal("given back")
 		}
 	}

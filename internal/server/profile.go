@@ -12,9 +12,9 @@ var profiles = map[string]func(*profile.Profile){
 	"block": profile.BlockProfile, "trace": profile.TraceProfile,
 }
 
-// StartProfile begins a profile, to be written under dir when stop is called.
-// Signals are handled here and not by the library, which would end the
-// process before the log is closed.
+// StartProfile starts a profile that stop writes to the directory dir+"-profile". The
+// library's signal handler is turned off, because it would end the process before the
+// log is closed.
 func StartProfile(mode, dir string) (stop func(), err error) {
 	if mode == "" {
 		return func() {}, nil

@@ -1,3 +1,6 @@
+// Package server runs a broker as a process. It connects the broker to its HTTP API
+// and owns everything that is global to the process: signals, the clock, the logger,
+// systemd notifications, and the tuning of the Go runtime.
 package server
 
 import (
@@ -24,10 +27,12 @@ import (
 	"queend/internal/exit"
 )
 
-// stopTime bounds how long a stop may take in all.
-const stopTime = 5 * time.Second
+// stopTimeout bounds a whole shutdown.
+const stopTimeout = 5 * time.Second
 
-// Run runs the broker until a signal or a failure ends it.
+// Run serves until a signal or a failure ends the broker, and returns the exit code.
+// It listens before it opens the data directory, so that health checks get a response
+// during a long recovery.
 func Run(c *config.Config, stderr io.Writer) int {
 	logger := newLogger(c, stderr)
 	abortOnCrash(logger)
@@ -61,7 +66,7 @@ func Run(c *config.Config, stderr io.Writer) int {
 	if err != nil {
 		return startFailed(logger, err)
 	}
-	if ln, err = secure(c, ln, logger); err != nil {
+	if ln, err = wrapTLS(c, ln, logger); err != nil {
 		return startFailed(logger, err)
 	}
 	signals := make(chan os.Signal, 2)
@@ -71,14 +76,14 @@ func Run(c *config.Config, stderr io.Writer) int {
 			failed <- fmt.Errorf("serving HTTP: %w", err)
 		}
 	}()
-	announce(logger, c, ln)
+	logStartup(logger, c, ln)
 	began := time.Now()
 	started := extendStart(logger, startExtension/10)
 	defer started()
-	boot := make(chan booted, 1)
+	boot := make(chan openResult, 1)
 	go func() {
 		b, err := broker.Open(c.Broker)
-		boot <- booted{b, err}
+		boot <- openResult{b, err}
 	}()
 	var b *broker.Broker
 	for {
@@ -95,7 +100,7 @@ func Run(c *config.Config, stderr io.Writer) int {
 			logger.Info("stopping", "signal", s.String())
 			notifySystemd(logger, daemon.SdNotifyStopping)
 			if b == nil {
-				return exit.OK // a boot can be cut off anywhere; the next one goes on from there
+				return exit.OK // recovery is safe to interrupt; the next start repeats it
 			}
 			return stop(logger, server, b)
 		case err := <-failed:
@@ -105,11 +110,12 @@ func Run(c *config.Config, stderr io.Writer) int {
 	}
 }
 
-// addProcessors lets more goroutines run than there are processors: the commit, a flush
-// and an event loop each keep a place of the runtime's while they wait in the system. The
-// system takes turns between threads within a millisecond or less; the runtime would let
-// who comes back from the disk wait behind a flush for ten. Under a limit of processor
-// time all of them would really run at once and use it up, so there it is one more only.
+// addProcessors raises GOMAXPROCS above the number of CPUs. The commit, a flush and an
+// event loop each keep one of the runtime's processors while they block in a system
+// call. Without spare ones, a goroutine that returns from the disk can wait 10 ms for
+// a flush to be preempted, whereas the kernel switches threads within 1 ms. Under a
+// CPU quota the extra threads would really run in parallel and exhaust it, so only one
+// is added there.
 func addProcessors() {
 	switch n := runtime.GOMAXPROCS(0); {
 	case os.Getenv("GOMAXPROCS") != "":
@@ -120,14 +126,14 @@ func addProcessors() {
 	}
 }
 
-// booted is how a boot ended.
-type booted struct {
+// openResult is the result of broker.Open.
+type openResult struct {
 	broker *broker.Broker
 	err    error
 }
 
-// onFail reports the first failure of the log; the process ends at once even
-// when nobody listens any more.
+// onFail returns the callback for a failed log. It reports the first failure to Run,
+// and ends the process after stopTimeout if Run no longer receives from failed.
 func onFail(logger *slog.Logger, failed chan<- error) func(error) {
 	var once sync.Once
 	return func(err error) {
@@ -136,7 +142,7 @@ func onFail(logger *slog.Logger, failed chan<- error) func(error) {
 			case failed <- err:
 			default:
 			}
-			time.AfterFunc(stopTime, func() {
+			time.AfterFunc(stopTimeout, func() {
 				logger.Error("failed; the process did not end by itself", "error", err)
 				os.Exit(exit.LogFailed)
 			})
@@ -149,17 +155,15 @@ func startFailed(logger *slog.Logger, err error) int {
 	return exit.CodeOf(err)
 }
 
-// announce writes the boot log: where, what is on, what was ignored.
-func announce(logger *slog.Logger, c *config.Config, ln net.Listener) {
+// logStartup logs the address, the enabled features and the configuration warnings.
+func logStartup(logger *slog.Logger, c *config.Config, ln net.Listener) {
 	logger.Info("queend", "version", build.Version, "address", ln.Addr().String(), "data", c.Broker.Dir, "fsync", c.Fsync,
 		"tls", c.TLSCert != "", "auth", c.JWT.Enabled)
 	if c.Fsync != "always" {
 		logger.Warn("QUEEN_FSYNC is not always: a power cut loses answered writes", "fsync", c.Fsync)
 	}
 	for _, note := range c.Notices {
-		if note != "" {
-			logger.Warn(note)
-		}
+		logger.Warn(note)
 	}
 	switch {
 	case c.KeyWarning != "":
@@ -169,10 +173,10 @@ func announce(logger *slog.Logger, c *config.Config, ln net.Listener) {
 	}
 }
 
-// stop answers what is parked, lets requests end and closes the log. Closing
-// fails when the log does.
+// stop releases the waiting long polls, lets running requests finish and closes the
+// broker. Closing fails if the log cannot be written.
 func stop(logger *slog.Logger, server *api.Server, b *broker.Broker) int {
-	ctx, cancel := context.WithTimeout(context.Background(), stopTime-time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout-time.Second)
 	defer cancel()
 	if err := server.Shutdown(ctx); err != nil {
 		logger.Warn("some requests were cut off", "error", err)
@@ -185,8 +189,8 @@ func stop(logger *slog.Logger, server *api.Server, b *broker.Broker) int {
 	return exit.OK
 }
 
-// newClock is wall time at the start plus what a monotonic clock says since,
-// in microseconds: steps of the wall clock do not move it.
+// newClock returns a clock in microseconds that starts at the wall time and then
+// advances monotonically, so that steps of the system clock do not affect it.
 func newClock() func() int64 {
 	start := time.Now()
 	wall := start.UnixMicro()
@@ -195,7 +199,7 @@ func newClock() func() int64 {
 
 func newLogger(c *config.Config, w io.Writer) *slog.Logger {
 	var level slog.Level
-	_ = level.UnmarshalText([]byte(c.LogLevel))
+	_ = level.UnmarshalText([]byte(c.LogLevel)) //nolint:errcheck // package config accepts only valid levels
 	options := &slog.HandlerOptions{Level: level}
 	if c.LogJSON {
 		return slog.New(slog.NewJSONHandler(w, options))
@@ -203,9 +207,9 @@ func newLogger(c *config.Config, w io.Writer) *slog.Logger {
 	return slog.New(slog.NewTextHandler(w, options))
 }
 
-// secure puts TLS over a listener if a certificate is configured; SIGHUP
-// reads it again, and does nothing without one.
-func secure(c *config.Config, ln net.Listener, logger *slog.Logger) (net.Listener, error) {
+// wrapTLS wraps the listener in TLS if a certificate is configured, and reloads that
+// on SIGHUP. Without a certificate SIGHUP is ignored.
+func wrapTLS(c *config.Config, ln net.Listener, logger *slog.Logger) (net.Listener, error) {
 	if c.TLSCert == "" {
 		signal.Ignore(syscall.SIGHUP)
 		return ln, nil

@@ -33,7 +33,7 @@ func notifySystemd(logger *slog.Logger, state string) {
 	}
 }
 
-// startExtension is how much more time the broker asks systemd for at once.
+// startExtension is the extra start time that one notification requests from systemd.
 const startExtension = 90 * time.Second
 
 // extendStart keeps systemd's start time-out from expiring until stop is called.

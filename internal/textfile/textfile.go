@@ -1,3 +1,6 @@
+// Package textfile reads text as editors and Windows tools save it: in UTF-8 or
+// UTF-16, with or without a byte order mark. The input of push and import and the
+// files that hold secrets all pass through it.
 package textfile
 
 import (
@@ -16,8 +19,8 @@ import (
 // ByteOrderMark is what Windows programs put at the start of a text file.
 const ByteOrderMark = "\ufeff"
 
-// unreadable lists the first bytes of files that are given by mistake, with
-// the message that tells the user what to do.
+// unreadable lists the magic bytes of files that users pass by mistake, each with
+// advice for the error message.
 var unreadable = []struct{ magic, advice string }{
 	{"\xff\xfe\x00\x00", "UTF-32; convert it with iconv -f UTF-32 -t UTF-8"},
 	{"\x00\x00\xfe\xff", "UTF-32; convert it with iconv -f UTF-32 -t UTF-8"},
