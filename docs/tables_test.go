@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -13,6 +12,7 @@ import (
 	"testing"
 
 	queue "queend/broker"
+	"queend/internal/config"
 )
 
 // The settings stand between these lines of configuration.md.
@@ -22,7 +22,7 @@ const (
 )
 
 func TestConfigurationListsEverySetting(t *testing.T) {
-	table := settingsTable(t)
+	table := settingsTable()
 	const path = "configuration.md"
 	text := read(t, path)
 	before, rest, ok := strings.Cut(text, settingsBegin)
@@ -41,28 +41,15 @@ func TestConfigurationListsEverySetting(t *testing.T) {
 	}
 }
 
-// settingsTable is the environment as queend -help prints it: name, default,
-// effect.
-func settingsTable(t *testing.T) string {
-	t.Helper()
-	out, err := exec.Command(program(t), "-help").Output()
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, rest, _ := strings.Cut(string(out), "Environment (name, default, effect):\n")
-	lines, _, _ := strings.Cut(rest, "\n\n")
+// settingsTable returns the Markdown table of all environment variables.
+func settingsTable() string {
 	table := "| Variable | Default | Effect |\n| --- | --- | --- |\n"
-	row := regexp.MustCompile(`^  (\S+) +(\S+) +(.+)$`)
-	for line := range strings.Lines(lines + "\n") {
-		m := row.FindStringSubmatch(strings.TrimSuffix(line, "\n"))
-		if m == nil {
-			t.Fatalf("queend -help has a line of another shape: %q", line)
+	escaper := strings.NewReplacer("|", `\|`, "<", `\<`)
+	for _, s := range config.Settings() {
+		if s.Default != "" {
+			s.Default = "`" + s.Default + "`"
 		}
-		def := "`" + m[2] + "`"
-		if m[2] == "-" {
-			def = ""
-		}
-		table += fmt.Sprintf("| `%s` | %s | %s |\n", m[1], def, strings.ReplaceAll(m[3], "|", `\|`))
+		table += fmt.Sprintf("| `%s` | %s | %s |\n", s.Name, s.Default, escaper.Replace(s.Effect))
 	}
 	return table
 }
