@@ -6,13 +6,13 @@ import (
 	"queend/api/internal/httpx"
 )
 
-// openAPIDocument describes every route. It is written from the table of
-// routes and the types of the answers by go test ./api -run OpenAPI -update.
+// openAPIDocument describes every route. "go test ./api -run OpenAPI -update" generates it
+// from the route table, the response types and docs/api.md.
 //
 //go:embed openapi.json
 var openAPIDocument []byte
 
-// serveOpenAPI answers GET /openapi.json.
+// serveOpenAPI handles GET /openapi.json.
 func serveOpenAPI(r *httpx.Request) {
 	r.WriteJSON(200, func(dst []byte) []byte { return append(dst, openAPIDocument...) })
 }

@@ -18,7 +18,7 @@ type route struct {
 // servedDuringBoot lists the routes, besides the public ones, that work without a broker.
 var servedDuringBoot = map[string]bool{"/status": true}
 
-// fastPathRoutes are those that may be answered by express.
+// fastPathRoutes lists the routes that an event loop may serve.
 var fastPathRoutes = map[string]bool{
 	"/api/v1/push": true, "/api/v1/ack": true, "/api/v1/ack/batch": true,
 	"/api/v1/pop": true, "/api/v1/pop/queue/:queue": true, "/api/v1/pop/queue/:queue/partition/:partition": true,
@@ -32,7 +32,7 @@ func compile(table []route) (routes []httpx.Route) {
 	return routes
 }
 
-// routes is the route index (docs/api.md).
+// routes returns the route table. docs/api.md describes each route.
 func routes() []route {
 	table := []route{
 		{"POST", "/api/v1/push", httpx.WriteOnly, data.Push},
@@ -90,7 +90,7 @@ var groupRoutes = []route{
 	{"DELETE", "/api/v1/consumer-groups/:group/queues/:queue", httpx.AdminOnly, admin.DeleteGroupOnQueue},
 }
 
-// readRoutes are the reads by offset.
+// readRoutes read messages by offset, without a consumer group.
 var readRoutes = []route{
 	{"POST", "/api/v1/fetch", httpx.ReadOnly, data.Fetch},
 	{"POST", "/api/v1/fetch/offsets", httpx.ReadOnly, data.FetchOffsets},

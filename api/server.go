@@ -1,3 +1,7 @@
+// Package api serves the broker over HTTP. It has the server's life cycle and the route table; the
+// rest is in packages under internal, each of which imports only those before it: transport
+// (connections and request bodies), metrics, httpx (dispatch, access control, JSON) and the
+// handlers in data, admin and reports. All of them use only the public API of package broker.
 package api
 
 import (
@@ -18,25 +22,25 @@ import (
 	"queend/broker"
 )
 
-// Config is what a Server needs to know.
+// Config configures a Server. The zero value is usable.
 type Config struct {
-	MaxBodyBytes     int           // largest request body; above it 413. 0 means 64 MiB
-	BodyHold         time.Duration // how long a body waits while too many are read at once; 0 means 15 s
+	MaxBodyBytes     int           // a larger request body gets 413; 0 means 64 MiB
+	BodyHold         time.Duration // how long a body may wait for memory before it gets 429; 0 means 15 s
 	Log              *slog.Logger  // nil means slog.Default()
-	Tenancy          bool          // read x-queen-tenant
-	PushTimeout      time.Duration // of push and pop beyond its own wait; 0 means 30 s
-	StatementTimeout time.Duration // of everything else; 0 means 30 s
+	Tenancy          bool          // read the x-queen-tenant header
+	PushTimeout      time.Duration // for a push, and for a pop beyond its own wait; 0 means 30 s
+	StatementTimeout time.Duration // for every other operation; 0 means 30 s
 	Version          string        // shown by /health
 	Fsync            string        // QUEEN_FSYNC as /health shows it
-	Auth             *Auth         // nil: nobody is asked for a token
-	Now              func() int64  // the broker's clock, microseconds since 1970; nil: the system's
-	SlowRequest      time.Duration // requests that take longer get a line in the log; 0: none do
+	Auth             *Auth         // nil disables authentication
+	Now              func() int64  // the broker's clock, in microseconds since 1970; nil means the system clock
+	SlowRequest      time.Duration // longer requests are logged; 0 disables that
 	Origins          Origins       // web pages of other sites that may call the API
 
-	readTimeout time.Duration // shortened by tests; 0 means the constant
+	readTimeout time.Duration // shortened by tests; 0 means 30 s
 
-	Processors  int   // that the process may use, for the number of event loops; 0 means those of the machine
-	MemoryBytes int64 // limit of the process, which bounds the budgets of request bodies; 0: none
+	Processors  int   // CPUs available, which sets the number of event loops; 0 means all
+	MemoryBytes int64 // memory limit of the process, which bounds the budgets of request bodies; 0 means none
 }
 
 // Auth configures token authentication. A nil *Auth allows every request.
@@ -111,8 +115,7 @@ func boundedTimeout(d time.Duration) time.Duration {
 // Attach gives the server its broker, which enables the routes that need one.
 func (s *Server) Attach(b *broker.Broker) { s.core.Broker.Store(b) }
 
-// Serve answers what comes in at ln, and owns it. It returns nil once Shutdown
-// has been called.
+// Serve accepts connections on ln, which it takes ownership of. It returns nil after Shutdown.
 func (s *Server) Serve(ln net.Listener) error {
 	l := transport.NewListener(ln, s.core.MaxConns, s.core.Metrics.CountRefusedConnection)
 	s.mu.Lock()
@@ -129,11 +132,11 @@ func (s *Server) Serve(ln net.Listener) error {
 	return s.core.HTTP.Serve(l)
 }
 
-// processorsPerLoop leaves most of the machine to what is better done side by side:
-// large requests, reading, compressing.
+// processorsPerLoop leaves most CPUs to work that runs in parallel: large requests, disk reads and
+// compression.
 const processorsPerLoop = 4
 
-// loops is the number of event loops.
+// loops returns the number of event loops.
 func (c *Config) loops() int {
 	return max(1, cmp.Or(c.Processors, runtime.NumCPU())/processorsPerLoop)
 }
@@ -149,9 +152,8 @@ func (s *Server) startLoops(l *transport.Listener) error {
 	return nil
 }
 
-// Shutdown closes the listener, tells parked handlers through stopping, and
-// waits until every request has its answer or ctx is done. Parked pops are
-// answered at once.
+// Shutdown closes the listener, ends long polls at once, and waits until every request has its
+// response or ctx is done.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.core.BeginShutdown()
 	s.mu.Lock()
@@ -168,7 +170,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		err = s.awaitHanded(ctx)
 	}
 	if l != nil {
-		_ = l.Close() // Serve may have come too late for the line above
+		_ = l.Close() // Serve may not have given it to fasthttp yet
 	}
 	if err != nil {
 		err = fmt.Errorf("waiting for open requests: %w", err)
@@ -177,8 +179,8 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	return err
 }
 
-// awaitHanded waits for the connections that have left an event loop. fasthttp does
-// not know those that are still sending the loop's answers.
+// awaitHanded waits for the connections that have left an event loop. fasthttp cannot wait for
+// those that are still sending the loop's responses, because it does not know them yet.
 func (s *Server) awaitHanded(ctx context.Context) error {
 	done := make(chan struct{})
 	go func() {

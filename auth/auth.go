@@ -1,5 +1,6 @@
-// Package auth finds out who sent a request and what that caller may do, from
-// a JSON Web Token (docs/rules.md, S2). It knows no HTTP server and no route.
+// Package auth verifies JSON Web Tokens and returns the caller's subject and roles (docs/rules.md,
+// S2). Keys come from a shared secret, a PEM public key or a JWKS URL. The package knows no routes:
+// package api decides which roles each route needs.
 package auth
 
 import (
@@ -25,12 +26,11 @@ const (
 	Admin
 )
 
-// Config says which tokens are accepted. Names that are empty are the
-// defaults of S2.
+// Config determines which tokens are accepted. Empty claim and role names take the defaults of S2.
 type Config struct {
-	Algorithm   string // auto, RS256 for all RS, or one algorithm
+	Algorithm   string // one algorithm, RS256 for all RS*, or auto for all
 	Secret      string // for HS*
-	PublicKey   string // PEM for RS*, PS*, ES* and EdDSA; beats the JWKS
+	PublicKey   string // PEM for RS*, PS*, ES* and EdDSA; overrides the JWKS
 	JWKSURL     string
 	JWKSRefresh time.Duration // 0: an hour
 	JWKSTimeout time.Duration // 0: 5 s
@@ -50,27 +50,27 @@ type Config struct {
 	LiteralSecret string
 }
 
-// Caller is who a token speaks for.
+// Caller is the identity in a verified token.
 type Caller struct {
 	Subject *string // nil when the token names none
 	Roles   Roles
 }
 
-// Error refuses a token. Ours is set when the fault is in the configuration
-// of the broker and not in the token.
+// Error is the reason for rejecting a token. Ours is set if the fault is the broker's, such as a
+// missing key, and not the token's.
 type Error struct {
 	Text string
 	Ours bool
 }
 
-// Error prints the text for the client.
+// Error returns the message for the client.
 func (e *Error) Error() string { return e.Text }
 
-// ErrKeysUnavailable says that a token cannot be judged: its key is not in memory, and
-// the JWKS cannot be fetched. The same token may be accepted later.
+// ErrKeysUnavailable means that a token cannot be verified because its key is not cached and the
+// JWKS cannot be fetched. The same token may be accepted later.
 var ErrKeysUnavailable = &Error{Text: "The keys of the identity provider cannot be fetched", Ours: true}
 
-// What is wrong with a token.
+// Reasons to reject a token. Clients compare these messages.
 var (
 	errMissing   = &Error{Text: "Authentication required"}
 	errHeader    = &Error{Text: "Bad token header"}
@@ -88,7 +88,7 @@ var (
 	errEdKey    = &Error{Text: "invalid Ed public key PEM", Ours: true}
 )
 
-// accepted are the algorithms that each value of Config.Algorithm stands for.
+// accepted lists the algorithms that each value of Config.Algorithm allows.
 var accepted = map[string][]string{
 	"auto":  {"HS256", "HS384", "HS512", "RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512", "EdDSA"},
 	"RS256": {"RS256", "RS384", "RS512"},
@@ -98,19 +98,20 @@ var accepted = map[string][]string{
 	"ES256": {"ES256"}, "ES384": {"ES384"}, "ES512": {"ES512"},
 }
 
-// Verifier checks tokens. It is safe for concurrent use.
+// Verifier verifies tokens against one fixed Config. Only the cached JWKS changes after New. It is
+// safe for concurrent use.
 type Verifier struct {
 	c          Config
 	algorithms []string
 	parser     *jwt.Parser
-	pem        *publicKey // nil without one that can be used
+	pem        *publicKey // nil if none is configured or it is unusable
 	keys       *keySet    // nil without a JWKS
 }
 
-// New refuses a configuration that can accept no token: an algorithm that is not known,
-// or one without a key that fits it.
+// New returns a Verifier. It fails if the configuration could accept no token, because the
+// algorithm is unknown or no key fits it.
 func New(c Config) (*Verifier, error) {
-	c.fill()
+	c.setDefaults()
 	algorithms := accepted[c.Algorithm]
 	if algorithms == nil {
 		return nil, fmt.Errorf("JWT_ALGORITHM: %q is not known; it is auto or one of %s", c.Algorithm, strings.Join(accepted["auto"], ", "))
@@ -156,7 +157,7 @@ func New(c Config) (*Verifier, error) {
 	return v, nil
 }
 
-func (c *Config) fill() {
+func (c *Config) setDefaults() {
 	for _, d := range []struct {
 		field *string
 		value string
@@ -187,30 +188,30 @@ func (c *Config) fill() {
 	}
 }
 
-// Warm fetches the JWKS, if there is one, so that the first request need not.
-// A failure is logged: a later request tries again.
+// Warm fetches the JWKS, if one is configured, so that the first request need not wait for it. A
+// failure is logged, and a later request tries again.
 func (v *Verifier) Warm() {
 	if v.keys != nil {
 		v.keys.update()
 	}
 }
 
-// ErrMustFetch says that the key of a token is not in memory.
+// ErrMustFetch is returned by VerifyNow if the token's key is not cached.
 var ErrMustFetch = errors.New("auth: the keys must be fetched")
 
-// Verify checks the credential of an Authorization header: a token with or
-// without "Bearer" before it. The error is an *Error.
+// Verify verifies the value of an Authorization header: a token, optionally after "Bearer". It may
+// block to fetch the JWKS. The error is an *Error.
 func (v *Verifier) Verify(authorization string) (Caller, error) {
 	return v.verify(authorization, (*keySet).find)
 }
 
-// VerifyNow is Verify for who must not wait: a key that would have to be fetched is
-// ErrMustFetch.
+// VerifyNow is Verify for callers that must not block. It returns ErrMustFetch instead of fetching
+// a key.
 func (v *Verifier) VerifyNow(authorization string) (Caller, error) {
 	return v.verify(authorization, (*keySet).findNow)
 }
 
-func (v *Verifier) verify(authorization string, find finder) (Caller, error) {
+func (v *Verifier) verify(authorization string, find keyLookup) (Caller, error) {
 	text := strings.TrimSpace(authorization)
 	if scheme, rest, found := strings.Cut(text, " "); found && strings.EqualFold(scheme, "Bearer") {
 		text = strings.TrimSpace(rest)
@@ -225,12 +226,12 @@ func (v *Verifier) verify(authorization string, find finder) (Caller, error) {
 		if errors.Is(err, ErrMustFetch) {
 			return Caller{}, ErrMustFetch
 		}
-		return Caller{}, refusalOf(err)
+		return Caller{}, tokenError(err)
 	}
 	if err := v.checkTimes(claims); err != nil {
 		return Caller{}, err
 	}
-	if err := v.checkParties(claims); err != nil {
+	if err := v.checkIssuerAndAudience(claims); err != nil {
 		return Caller{}, err
 	}
 	caller := Caller{Roles: v.rolesOf(claims)}
@@ -240,8 +241,8 @@ func (v *Verifier) verify(authorization string, find finder) (Caller, error) {
 	return caller, nil
 }
 
-// refusalOf maps what the parser says to the texts of S2.
-func refusalOf(err error) *Error {
+// tokenError maps the parser's errors to the messages of S2.
+func tokenError(err error) *Error {
 	var own *Error
 	switch {
 	case errors.As(err, &own):
@@ -249,20 +250,20 @@ func refusalOf(err error) *Error {
 	case errors.Is(err, jwt.ErrTokenMalformed):
 		return errHeader
 	case errors.Is(err, jwt.ErrTokenUnverifiable):
-		return errAlgorithm // the parser does not know it
+		return errAlgorithm // the parser does not know the algorithm
 	}
 	return errSignature
 }
 
-// keyOf chooses the key by the algorithm of the token, which must be one that
-// is accepted: a public key is never taken for a secret.
-func (v *Verifier) keyOf(t *jwt.Token, find finder) (any, error) {
+// keyOf selects the key by the token's algorithm, which must be an accepted one. It never uses a
+// public key as an HMAC secret.
+func (v *Verifier) keyOf(t *jwt.Token, find keyLookup) (any, error) {
 	name := t.Method.Alg()
 	if !slices.Contains(v.algorithms, name) {
 		return nil, errAlgorithm
 	}
 	if _, critical := t.Header["crit"]; critical {
-		return nil, errHeader // extensions that must be understood, and are not
+		return nil, errHeader // "crit" lists mandatory extensions, and none is supported
 	}
 	switch {
 	case strings.HasPrefix(name, "HS"):

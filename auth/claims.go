@@ -7,11 +7,11 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 )
 
-// checkTimes refuses a token that has expired or is not valid yet (RFC 7519, 4.1.4 to
-// 4.1.6). A time that is not a number counts as the wrong one.
+// checkTimes rejects a token that has expired or is not valid yet (RFC 7519, 4.1.4 to 4.1.6). A
+// time claim that is not a number fails its check.
 //
-// The numbers are compared as they are. The library's dates would take 0 for an absent
-// claim, drop fractions of a second, and overflow for very large values.
+// It compares the raw numbers, because the library's dates treat 0 as an absent claim, drop
+// fractions of a second, and overflow for very large values.
 func (v *Verifier) checkTimes(claims jwt.MapClaims) error {
 	now, skew := float64(v.c.Now().UnixMicro())/1e6, v.c.ClockSkew.Seconds()
 	violated := func(name string, holds func(at float64) bool) bool {
@@ -31,7 +31,7 @@ func (v *Verifier) checkTimes(claims jwt.MapClaims) error {
 	return nil
 }
 
-func (v *Verifier) checkParties(claims jwt.MapClaims) error {
+func (v *Verifier) checkIssuerAndAudience(claims jwt.MapClaims) error {
 	if v.c.Issuer != "" {
 		if issuer, err := claims.GetIssuer(); err != nil || issuer != v.c.Issuer {
 			return errIssuer
@@ -78,9 +78,9 @@ func (v *Verifier) rolesOf(claims jwt.MapClaims) (roles Roles) {
 	return roles
 }
 
-// claimAt finds a claim by its name or by a path like realm_access.roles; nil when there
-// is none. Names may have dots themselves, as URLs and client ids do, so the whole path
-// is tried as a name first, and then each dot as the end of one.
+// claimAt returns the claim with the given name or path, such as realm_access.roles, or nil. Names
+// may contain dots, as URLs and client ids do, so it tries the whole path as a name first, and then
+// each dot as a separator.
 func claimAt(object map[string]any, path string) any {
 	if value, present := object[path]; present {
 		return value
@@ -119,7 +119,7 @@ func (v *Verifier) role(name string) Roles {
 	return 0
 }
 
-// Names returns what tokens call these roles, the weakest first.
+// Names returns the configured names of roles, weakest first.
 func (v *Verifier) Names(roles Roles) (names []string) {
 	for i, name := range []string{v.c.ReadOnlyName, v.c.WriteOnlyName, v.c.ReadWriteName, v.c.AdminName} {
 		if roles&(ReadOnly<<i) != 0 {

@@ -16,14 +16,14 @@ import (
 	"github.com/MicahParks/jwkset"
 )
 
-// The sizes of RSA keys, in bits. Package rsa refuses smaller ones, and a larger one
-// makes every check slow.
+// Limits of RSA key sizes, in bits. Package rsa rejects smaller keys, and a larger one would make
+// every verification slow.
 const (
 	minModulus = 1024
 	maxModulus = 8192
 )
 
-// publicKey is a key that signatures are checked with.
+// publicKey is a key that verifies signatures.
 type publicKey struct {
 	id         string
 	algorithms []string // that it may be used with
@@ -43,7 +43,7 @@ func (k *publicKey) checkFits(accepted []string) error {
 // curveAlgorithms are the algorithms of ECDSA by their curves (RFC 7518, 3.4).
 var curveAlgorithms = map[string]string{"P-256": "ES256", "P-384": "ES384", "P-521": "ES512"}
 
-// newPublicKey refuses a key that tokens are not signed with.
+// newPublicKey wraps key, or fails if it is not a supported signing key.
 func newPublicKey(key any) (*publicKey, error) {
 	switch k := key.(type) {
 	case *rsa.PublicKey:
@@ -69,8 +69,8 @@ var pemBoundary = regexp.MustCompile(`\s*(-----(?:BEGIN|END) [A-Z0-9 ]+-----)\s*
 
 // parsePEM reads a public key, or the key of a certificate.
 func parsePEM(text string) (*publicKey, error) {
-	// A variable often holds line ends as two characters, as spaces, or not at all.
-	// The decoder needs them only around the boundaries; it skips blanks in between.
+	// In an environment variable, line breaks are often escaped, replaced by spaces or missing. The
+	// decoder needs them only around the boundaries, and skips blanks in between.
 	text = strings.NewReplacer(`\n`, "\n", `\r`, "").Replace(text)
 	block, _ := pem.Decode([]byte(pemBoundary.ReplaceAllString(text, "\n$1\n")))
 	if block == nil && pemBoundary.MatchString(text) {
@@ -94,8 +94,8 @@ func parsePEM(text string) (*publicKey, error) {
 // droppedKey is a key of a JWKS that is not used, and why.
 type droppedKey struct{ id, reason string }
 
-// parseKeys reads the keys of a JWKS (RFC 7517, RFC 8037) that can check tokens of the
-// accepted algorithms. One key that is malformed does not spoil the others.
+// parseKeys returns the keys of a JWKS (RFC 7517, RFC 8037) that fit the accepted algorithms. A
+// malformed key is dropped without affecting the others.
 func parseKeys(body []byte, accepted []string) (keys []*publicKey, dropped []droppedKey, err error) {
 	var set struct {
 		Keys []json.RawMessage `json:"keys"`
@@ -134,8 +134,8 @@ func parseKey(m jwkset.JWKMarshal) (*publicKey, error) {
 	case len(m.KEYOPS) > 0 && !slices.Contains(m.KEYOPS, jwkset.KeyOpsVerify) && !slices.Contains(m.KEYOPS, jwkset.KeyOpsSign):
 		return nil, fmt.Errorf("its key_ops are %q, which are not for signatures", m.KEYOPS)
 	}
-	// Only the key itself is read. Certificates and thumbprints beside it prove nothing
-	// more than the URL does, and some providers write them in ways the library refuses.
+	// Only the key material is parsed. Certificates and thumbprints add no trust beyond the URL's,
+	// and some providers write them in ways that the library rejects.
 	bare := jwkset.JWKMarshal{KTY: m.KTY, CRV: m.CRV, X: m.X, Y: m.Y, N: m.N, E: m.E}
 	parsed, err := jwkset.NewJWKFromMarshal(bare, jwkset.JWKMarshalOptions{}, jwkset.JWKValidateOptions{SkipAll: true})
 	if err != nil {

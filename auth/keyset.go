@@ -14,15 +14,15 @@ import (
 )
 
 const (
-	// refetchPause is how long after the end of a fetch no other one begins.
+	// refetchPause is the minimum time between fetches, which tokens with unknown ids can trigger.
 	refetchPause = 5 * time.Second
 	maxKeySet    = 1 << 20
 	// maxCandidates bounds the signature checks that one token can cause.
 	maxCandidates = 8
 )
 
-// keySet holds the public keys of a JWKS, fetched when they are old or lack a
-// key that a token names.
+// keySet caches the keys of a JWKS. It fetches them again when they are stale or a token names an
+// unknown key. At most one fetch runs at a time, and a failed one keeps the old keys.
 type keySet struct {
 	url      *url.URL
 	accepted []string // algorithms
@@ -31,13 +31,13 @@ type keySet struct {
 	now      func() time.Time
 	log      *slog.Logger
 
-	dropped []droppedKey // by the last fetch that succeeded; used by the one that runs
+	dropped []droppedKey // by the last successful fetch; only the running fetch uses it
 
 	mu       sync.Mutex // guards what follows
 	keys     []*publicKey
 	fetched  time.Time     // end of the last fetch that succeeded
 	tried    time.Time     // end of the last fetch
-	failed   bool          // the last fetch did
+	failed   bool          // the last fetch failed
 	fetching chan struct{} // closed when the running fetch ends; nil when none runs
 }
 
@@ -51,11 +51,11 @@ func newKeySet(c *Config, u *url.URL, accepted []string) *keySet {
 	}
 }
 
-// finder is find or findNow.
-type finder func(s *keySet, id, alg string) (any, error)
+// keyLookup is find or findNow.
+type keyLookup func(s *keySet, id, alg string) (any, error)
 
-// find returns the keys that fit the algorithm and have the id, or any id when it is "".
-// It fetches the set when it has none.
+// find returns the keys that fit the algorithm and have the id, or any id if it is "". If no such
+// key is cached, it fetches the set first.
 func (s *keySet) find(id, alg string) (any, error) {
 	key, err := s.findNow(id, alg)
 	if err != ErrMustFetch {
@@ -68,13 +68,13 @@ func (s *keySet) find(id, alg string) (any, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.failed {
-		return nil, ErrKeysUnavailable // the provider may well have the key
+		return nil, ErrKeysUnavailable // the provider may have the key
 	}
 	return nil, errKeyID
 }
 
-// findNow is find for who must not wait: a key that is not in memory is ErrMustFetch.
-// Keys that are old are used while new ones are fetched.
+// findNow is find without blocking: it returns ErrMustFetch if the key is not cached. Stale keys
+// stay in use while a background fetch renews them.
 func (s *keySet) findNow(id, alg string) (any, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -89,7 +89,7 @@ func (s *keySet) findNow(id, alg string) (any, error) {
 		case k.fits(alg):
 			candidates = append(candidates, k.key)
 		case id != "":
-			err = errSignature // the id is that of another kind of key
+			err = errSignature // the id belongs to a key of another type
 		}
 	}
 	if len(candidates) == 0 {
@@ -98,8 +98,7 @@ func (s *keySet) findNow(id, alg string) (any, error) {
 	return jwt.VerificationKeySet{Keys: candidates[:min(len(candidates), maxCandidates)]}, nil
 }
 
-// update fetches the set, or waits for the fetch that is running. It returns at once
-// when one has ended a moment ago.
+// update fetches the set, or waits for the running fetch. Within refetchPause it does nothing.
 func (s *keySet) update() {
 	s.mu.Lock()
 	s.startFetch()
@@ -151,7 +150,7 @@ func (s *keySet) fetch() ([]*publicKey, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !slices.Equal(dropped, s.dropped) { // else it has been said
+	if !slices.Equal(dropped, s.dropped) { // log only when the list changes
 		for _, k := range dropped {
 			s.log.Warn("a key of the JWKS is not used", "kid", k.id, "reason", k.reason)
 		}

@@ -5,26 +5,26 @@ import (
 	"time"
 )
 
-// Conn is one connection of a loop. Its methods are for the handler, on the loop's
-// goroutine, but for Wake.
+// Conn is one connection of a loop. Except for Wake, its methods may be called only from the
+// Handler's methods.
 type Conn struct {
-	// State is the handler's.
+	// State is for the handler's own use.
 	State any
 
-	loop   *Loop
-	fd     int
-	in     []byte // came and was not used yet
-	out    []byte // answers of this turn
-	listed bool   // in the turn's list
-	waits  bool   // for its answer
-	muted  bool   // more has come meanwhile: the loop does not want to be told
-	hand   bool   // leaves after this turn
-	held   bool   // leaves after this turn, with its answers unsent
-	last   bool   // closes after this turn
-	closed bool
-	since  time.Time // of the last request or the last part of one
+	loop       *Loop
+	fd         int
+	in         []byte // input not yet consumed
+	out        []byte // responses of this batch
+	listed     bool   // in Loop.batch
+	waiting    bool   // a request is parked until Resume
+	muted      bool   // input arrived while waiting, so read events are disabled
+	leaving    bool   // handed off after this batch
+	held       bool   // handed off after this batch, with its responses unsent
+	closeAfter bool   // closed after this batch
+	closed     bool
+	lastActive time.Time // last input, or end of a wait
 
-	woken bool // in the loop's list, under its lock
+	woken bool // in Loop.woken; guarded by Loop.mu
 }
 
 const (
@@ -32,31 +32,30 @@ const (
 	listening = syscall.EPOLLIN | syscall.EPOLLRDHUP
 )
 
-// Append gives the next bytes of an answer to write, which appends them to what it is
-// given.
+// Append adds to the output that is sent at the end of the batch. write appends it to dst.
 func (c *Conn) Append(write func(dst []byte) []byte) {
 	if c.out == nil {
-		c.out = c.loop.room()
+		c.out = c.loop.getBuffer()
 	}
 	c.out = write(c.out)
 	c.loop.list(c)
 }
 
-// HasAnswers reports whether c has answers that are sent at the end of this turn.
+// HasAnswers reports whether c has responses to send at the end of this batch.
 func (c *Conn) HasAnswers() bool { return len(c.out) > 0 }
 
-// Hold keeps the loop from sending the answers of this turn: Leave gets them, with the
-// connection. It is for End, when that cannot make them true in time.
+// Hold stops the loop from sending c's responses of this batch; Leave receives them with the
+// connection. End calls it if the responses are not durable in time.
 func (c *Conn) Hold() {
 	c.held = true
 	c.loop.list(c)
 }
 
 // Quiet returns how long ago c last sent something or ended a wait.
-func (c *Conn) Quiet() time.Duration { return time.Since(c.since) }
+func (c *Conn) Quiet() time.Duration { return time.Since(c.lastActive) }
 
-// Wake has the handler resume the answer that c waits for. It may be called from any
-// goroutine, whatever it holds, and more than once.
+// Wake makes the loop call Handler.Resume for c. It may be called from any goroutine, with any lock
+// held, and more than once.
 func (c *Conn) Wake() {
 	l := c.loop
 	l.mu.Lock()
@@ -69,52 +68,51 @@ func (c *Conn) Wake() {
 	l.notify()
 }
 
-// HungUp reports whether the client has hung up by now, as far as it has sent nothing
-// ahead.
+// HungUp reports whether the client has hung up. It cannot detect that after unread input.
 func (c *Conn) HungUp() bool {
 	var one [1]byte
 	n, _, err := syscall.Recvfrom(c.fd, one[:], syscall.MSG_PEEK|syscall.MSG_DONTWAIT)
 	return err == nil && n == 0 || err != nil && err != syscall.EAGAIN && err != syscall.EINTR
 }
 
-// list has finish look at c at the end of the turn.
+// list schedules finish for c at the end of the batch.
 func (l *Loop) list(c *Conn) {
 	if !c.listed {
 		c.listed = true
-		l.turn = append(l.turn, c)
+		l.batch = append(l.batch, c)
 	}
 }
 
-// happened takes what epoll says of c.
-func (l *Loop) happened(c *Conn, what uint32) {
+// handleEvent handles the epoll events of c.
+func (l *Loop) handleEvent(c *Conn, events uint32) {
 	switch {
-	case c.closed || c.hand || c.last:
-	case c.waits && what&hungUp != 0:
+	case c.closed || c.leaving || c.closeAfter:
+	case c.waiting && events&hungUp != 0:
 		before := len(c.out)
 		if l.handler.Gone(c); len(c.out) > before {
 			l.proceed(c, More)
 		} else {
-			l.ended(c)
+			l.closeAfterBatch(c)
 		}
-	case c.waits:
+	case c.waiting:
 		c.muted = true
-		_ = l.control(syscall.EPOLL_CTL_MOD, c.fd, syscall.EPOLLRDHUP) // at worst it is told again
+		_ = l.control(syscall.EPOLL_CTL_MOD, c.fd, syscall.EPOLLRDHUP) //nolint:errcheck // at worst the event repeats
 	default:
 		l.read(c)
 	}
 }
 
-// ended closes a connection from which nothing more will come. Answers of this turn go
-// out first: the client may have closed only its own direction, and of one that has gone
-// altogether the handler must be told that they were not written.
-func (l *Loop) ended(c *Conn) {
-	c.waits = false
-	if c.last = true; !c.listed {
+// closeAfterBatch closes a connection whose input has ended. Its responses of this batch are sent
+// first: the client may have closed only its sending side, and if it is gone, the handler must
+// learn that the write failed.
+func (l *Loop) closeAfterBatch(c *Conn) {
+	c.waiting = false
+	if c.closeAfter = true; !c.listed {
 		l.drop(c)
 	}
 }
 
-// read takes what has come and serves it.
+// read reads the available input and serves it.
 func (l *Loop) read(c *Conn) {
 	at := copy(l.buffer, c.in)
 	n, err := syscall.Read(c.fd, l.buffer[at:])
@@ -122,17 +120,17 @@ func (l *Loop) read(c *Conn) {
 	case err == syscall.EAGAIN || err == syscall.EINTR:
 		return
 	case err == nil && n == 0 && at > 0:
-		l.next(c, Hand) // who takes it over knows what to say of a request that is cut off
+		l.next(c, Hand) // the new owner responds to the truncated request
 		return
 	case err != nil || n <= 0:
-		l.ended(c)
+		l.closeAfterBatch(c)
 		return
 	}
-	c.since = time.Now()
+	c.lastActive = time.Now()
 	l.feed(c, l.buffer[:at+n])
 }
 
-// feed serves what is in data, one request after the other.
+// feed serves the requests in data in order, and keeps the unconsumed rest.
 func (l *Loop) feed(c *Conn, data []byte) {
 	for len(data) > 0 {
 		used, next := l.handler.Serve(c, data)
@@ -147,39 +145,39 @@ func (l *Loop) feed(c *Conn, data []byte) {
 	c.in = c.in[:0]
 }
 
-// next does what the handler wants to come next.
+// next applies the handler's decision.
 func (l *Loop) next(c *Conn, next Next) {
 	switch next {
 	case Wait:
-		c.waits = true
+		c.waiting = true
 	case Hand:
-		c.hand = true
+		c.leaving = true
 		l.list(c)
 	case Close:
-		c.last = true
+		c.closeAfter = true
 		l.list(c)
 	default:
 		if len(c.in) >= len(l.buffer) {
-			c.hand = true // more than fits here
+			c.leaving = true // the request does not fit the read buffer
 			l.list(c)
 		}
 	}
 }
 
-// resume goes on with the answer that c waits for.
+// resume continues the parked request of c.
 func (l *Loop) resume(c *Conn) {
 	if next := l.handler.Resume(c); next != Wait {
 		l.proceed(c, next)
 	}
 }
 
-// proceed ends the wait of c and serves what it has sent meanwhile.
+// proceed ends the wait of c and serves the input that has been buffered meanwhile.
 func (l *Loop) proceed(c *Conn, next Next) {
-	c.waits, c.since = false, time.Now()
+	c.waiting, c.lastActive = false, time.Now()
 	if c.muted {
 		c.muted = false
 		if l.control(syscall.EPOLL_CTL_MOD, c.fd, listening) != nil && next == More {
-			next = Hand // the loop would hear nothing more of it
+			next = Hand // the loop would get no more read events
 		}
 	}
 	if next != More || len(c.in) == 0 {
@@ -189,14 +187,14 @@ func (l *Loop) proceed(c *Conn, next Next) {
 	l.feed(c, l.buffer[:copy(l.buffer, c.in)])
 }
 
-// finish sends the answers of a turn.
+// finish sends the responses of c at the end of a batch, and hands it off or closes it if due.
 func (l *Loop) finish(c *Conn) {
 	c.listed = false
 	if c.closed {
 		return
 	}
 	if c.held {
-		l.hand(c, c.in, c.out)
+		l.handOff(c, c.in, c.out)
 		return
 	}
 	if len(c.out) > 0 {
@@ -207,52 +205,51 @@ func (l *Loop) finish(c *Conn) {
 			return
 		}
 		if n = max(n, 0); n < len(c.out) {
-			l.hand(c, c.in, c.out[n:])
+			l.handOff(c, c.in, c.out[n:])
 			return
 		}
 		l.handler.Answered(c, true)
 	}
 	switch {
-	case c.hand:
-		l.hand(c, c.in, nil)
+	case c.leaving:
+		l.handOff(c, c.in, nil)
 		return
-	case c.last:
+	case c.closeAfter:
 		l.drop(c)
 		return
 	}
-	l.keep(c.out)
+	l.putBuffer(c.out)
 	c.out = nil
 }
 
-// Answers are collected in buffers that the loop keeps, so that a connection has none
-// while it is idle.
+// Output buffers are pooled, so that an idle connection holds none.
 const (
-	keepBytes = 1 << 20 // the largest that is kept
-	keepRooms = 64
+	maxPooledBytes   = 1 << 20 // larger buffers are dropped
+	maxPooledBuffers = 64
 )
 
-// room returns an empty buffer.
-func (l *Loop) room() []byte {
-	n := len(l.rooms) - 1
+// getBuffer returns an empty buffer.
+func (l *Loop) getBuffer() []byte {
+	n := len(l.buffers) - 1
 	if n < 0 {
 		return make([]byte, 0, 4<<10)
 	}
-	room := l.rooms[n]
-	l.rooms = l.rooms[:n]
-	return room[:0]
+	buffer := l.buffers[n]
+	l.buffers = l.buffers[:n]
+	return buffer[:0]
 }
 
-func (l *Loop) keep(room []byte) {
-	if room != nil && cap(room) <= keepBytes && len(l.rooms) < keepRooms {
-		l.rooms = append(l.rooms, room)
+func (l *Loop) putBuffer(buffer []byte) {
+	if buffer != nil && cap(buffer) <= maxPooledBytes && len(l.buffers) < maxPooledBuffers {
+		l.buffers = append(l.buffers, buffer)
 	}
 }
 
-// hand gives c to the handler for good.
-func (l *Loop) hand(c *Conn, in, out []byte) {
+// handOff removes c from the loop and passes it to Handler.Leave.
+func (l *Loop) handOff(c *Conn, in, out []byte) {
 	c.closed = true
 	delete(l.conns, int32(c.fd))
-	_ = l.control(syscall.EPOLL_CTL_DEL, c.fd, 0) // it is there
+	_ = l.control(syscall.EPOLL_CTL_DEL, c.fd, 0) //nolint:errcheck // it is registered, so this cannot fail
 	l.handler.Leave(c, c.fd, in, out)
 }
 

@@ -1,22 +1,22 @@
 package eventloop
 
-// luck decides whether a turn that can wait does. Waiting pays only while requests
-// come often and by themselves. On a quiet server it is for nothing, and so it is for a
-// client that sends the next request when it has the answer. So turns go on waiting as
-// long as a third of them are joined, and otherwise try now and then.
+// lingerBackoff decides whether a batch that may linger for more requests does so. Lingering pays
+// only while requests arrive often and independently. It is useless on a quiet server, or for a
+// client that sends its next request only after the response. So the loop keeps lingering while a
+// third of the waits are joined by an urgent request, and otherwise probes occasionally.
 //
-// It counts the waits in vain that are left after the next one; below 0, the turns
-// that do not wait. The zero value tries once.
-type luck int
+// Zero or more: useless waits still allowed after the next. Negative: batches to skip before
+// waiting again. The zero value tries once.
+type lingerBackoff int
 
 const (
-	luckJoined = 2   // waits in vain that one with success makes up for
-	luckMost   = 16  // waits in vain in a row, when the load has ended
-	luckPause  = 200 // turns between two tries
+	lingerCredit    = 2   // useless waits that one useful wait makes up for
+	lingerMaxMisses = 16  // most useless waits in a row
+	lingerPause     = 200 // batches between two probes
 )
 
-// try reports whether a turn that can wait should.
-func (l *luck) try() bool {
+// shouldWait reports whether this batch should linger.
+func (l *lingerBackoff) shouldWait() bool {
 	if *l < 0 {
 		*l++
 		return false
@@ -24,13 +24,13 @@ func (l *luck) try() bool {
 	return true
 }
 
-// waited is told whether a turn that has waited was joined.
-func (l *luck) waited(joined bool) {
+// record notes whether an urgent request joined the batch during its wait.
+func (l *lingerBackoff) record(joined bool) {
 	switch {
 	case joined:
-		*l = min(*l+luckJoined, luckMost-1)
+		*l = min(*l+lingerCredit, lingerMaxMisses-1)
 	case *l == 0:
-		*l = -luckPause
+		*l = -lingerPause
 	default:
 		*l--
 	}

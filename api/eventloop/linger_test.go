@@ -59,10 +59,10 @@ func TestATurnThatNobodyJoinsEnds(t *testing.T) {
 }
 
 // waits returns how many of some turns wait, when every n-th of those is joined; 0 is none.
-func (l *luck) waits(turns, n int) (waits int) {
+func (l *lingerBackoff) waits(turns, n int) (waits int) {
 	for range turns {
-		if l.try() {
-			l.waited(n > 0 && waits%n == 0)
+		if l.shouldWait() {
+			l.record(n > 0 && waits%n == 0)
 			waits++
 		}
 	}
@@ -71,16 +71,16 @@ func (l *luck) waits(turns, n int) (waits int) {
 
 func TestTurnsWaitOnlyWhileThatPays(t *testing.T) {
 	const turns = 10_000
-	var l luck
+	var l lingerBackoff
 	f := func(joinedEvery, least, most int) {
 		t.Helper()
 		if got := l.waits(turns, joinedEvery); got < least || got > most {
 			t.Errorf("%d of %d turns wait when one in %d is joined, want %d to %d", got, turns, joinedEvery, least, most)
 		}
 	}
-	f(0, 1, turns/luckPause)
-	f(2, turns-luckPause, turns)
+	f(0, 1, turns/lingerPause)
+	f(2, turns-lingerPause, turns)
 	f(1, turns, turns)
-	f(0, luckMost, luckMost+turns/luckPause)
+	f(0, lingerMaxMisses, lingerMaxMisses+turns/lingerPause)
 	f(5, 1, turns/20)
 }

@@ -1,9 +1,10 @@
-// Package eventloop serves many TCP connections on one goroutine. It knows no
-// protocol: a Handler makes answers of bytes.
+// Package eventloop serves many TCP connections on one goroutine. It knows no protocol: a Handler
+// turns input into responses. The loop works in batches: it serves all available input, lets the
+// handler commit once, and then sends all responses.
 //
-// A goroutine for each connection costs a wake, a park and some system calls for
-// every request. Here all that has come is taken in one turn, and all answers leave at
-// its end.
+// A goroutine per connection costs two context switches and twice the system calls per request, and
+// a commit on another goroutine two more switches. For small requests that is most of the CPU time.
+// Large requests are better left to goroutines, which decode them in parallel.
 package eventloop
 
 import (
@@ -15,96 +16,92 @@ import (
 	"time"
 )
 
-// Handler makes answers. Its methods are called one at a time, on the goroutine that runs
+// Handler implements the protocol. Its methods are called one at a time, on the goroutine that runs
 // the loop.
 type Handler interface {
-	// Begin comes before everything else of a turn.
+	// Begin is called at the start of each batch.
 	Begin()
-	// Serve answers what c has sent: in holds all that was not used yet. It returns
-	// how much it has used, and what to do next. in is good until it returns. It should
-	// not return Wait while c has answers: if these cannot be sent at once, c leaves, and
-	// the answer that it waits for never comes.
+	// Serve handles the unconsumed input of c, which is valid only during the call. It returns the
+	// number of bytes consumed and the next step. It should not return Wait while c has responses:
+	// if those cannot be sent at once, c is handed off and is never resumed.
 	Serve(c *Conn, in []byte) (used int, next Next)
-	// Resume goes on with an answer for which Serve or Resume returned Wait, after
-	// c.Wake was called.
+	// Resume continues a request for which Serve or Resume returned Wait, after a call of c.Wake.
 	Resume(c *Conn) Next
-	// CanWait reports whether the turn has answers, and all of them lose nothing by
-	// leaving a millisecond later. The loop may then wait for one that must leave, so
-	// that they share an End.
+	// CanWait reports whether the batch has responses and all of them may be delayed by a
+	// millisecond. The loop may then linger for an urgent request, so that they share one End.
 	CanWait() bool
-	// End makes true what the answers of the turn say. After an error they do not
-	// leave, and the loop ends.
+	// End commits the batch, before its responses are sent. If it fails, they are not sent and the
+	// loop stops.
 	End() error
-	// Answered is told that the system has the answers of the turn, or that it did not
-	// take them, since the client has gone.
+	// Answered reports whether the kernel accepted c's responses. If not, the client has gone.
 	Answered(c *Conn, written bool)
-	// Gone is told that the client has hung up while an answer waited. If it appends
-	// that answer, the loop goes on with what else the client has sent; otherwise it
-	// closes the connection.
+	// Gone is called if the client hangs up during a Wait. If it appends the response, the loop
+	// continues with the client's remaining input; otherwise it closes the connection.
 	Gone(c *Conn)
-	// Leave takes over a connection for which Next was Hand, that was held, or whose
-	// client does not read: the socket, what it has sent and was not used, and what is
-	// still to be sent, of which Answered was not told. The slices are the handler's to keep.
+	// Leave takes over a connection after Hand or Hold, or when its client does not read. It
+	// receives the socket, the unconsumed input and the unsent output, for which Answered is not
+	// called. The handler may keep both slices.
 	Leave(c *Conn, fd int, in, out []byte)
-	// Closed is told of every connection that was closed, and not of one that left.
+	// Closed is called for each connection that the loop closes, but not for one passed to Leave.
 	Closed()
 }
 
-// Next says how a connection goes on.
+// Next tells the loop how to continue with a connection.
 type Next uint8
 
-// What may come next.
+// The values of Next.
 const (
 	_     Next = iota
-	More       // the answer is written; or more has to come before there can be one
-	Wait       // the answer comes later: nothing is read until then
-	Hand       // the loop cannot serve it: Leave takes it over
-	Close      // once the answers are out
+	More       // serve the next request, or wait for the rest of this one
+	Wait       // the response comes later; read nothing until then
+	Hand       // the loop cannot serve the connection; pass it to Leave
+	Close      // close the connection once its responses are sent
 )
 
 const (
-	// readBytes is what is taken from a connection at once.
+	// readBytes is the most that is read from a connection at once.
 	readBytes = 128 << 10
-	// events of one call, and turnTime, bound what is done before answers leave.
-	events   = 256
-	turnTime = time.Millisecond
-	// sweeps is how often within the idle time the loop looks for connections that do
-	// nothing. A part of a request stays for one to two of these intervals.
+	// maxEvents (per epoll_wait) and batchTime bound the work before responses are sent.
+	maxEvents = 256
+	batchTime = time.Millisecond
+	// sweeps is how many times per idle timeout the loop looks for inactive connections. An
+	// incomplete request is handed off after one to two of these intervals.
 	sweeps = 32
 )
 
-// Loop serves connections until Close. It is safe for concurrent use, but for what
-// only the handler calls.
+// Loop serves connections until Close. Its methods are safe for concurrent use. The fields under mu
+// pass work to the loop; those after them belong to the one goroutine that runs it, which changes
+// when a commit is slow (see Committer).
 type Loop struct {
-	handler Handler
-	epoll   int
-	event   int           // an eventfd: tells the loop of what is new in mu
-	idle    time.Duration // after which a connection is closed
-	part    time.Duration // after which one with a part of a request leaves
-	done    chan struct{} // closed when the loop has ended
-	asleep  atomic.Bool
+	handler        Handler
+	epoll          int
+	event          int           // eventfd that wakes the loop
+	idle           time.Duration // an idle connection is closed after this time
+	partialTimeout time.Duration // an incomplete request is handed off after this time
+	done           chan struct{} // closed when the loop has ended
+	asleep         atomic.Bool
 
 	watchdog *time.Timer   // calls takeOver
-	blocked  atomic.Uint64 // number of the commit that the loop is waiting for; 0: none
+	blocked  atomic.Uint64 // number of the running commit, or 0
 
 	mu      sync.Mutex
-	arrived []int   // sockets
+	arrived []int   // sockets from Add
 	woken   []*Conn // to be resumed
 	closing bool
 
-	conns   map[int32]*Conn // by socket
-	turn    []*Conn         // that have something to send, or to leave
-	buffer  []byte          // for what is read
-	rooms   [][]byte        // for answers, see room
-	swept   time.Time
-	told    bool // that it is being closed
-	luck    luck
-	commits uint64 // so far
+	conns    map[int32]*Conn // by socket
+	batch    []*Conn         // connections with output to send, or to hand off or close
+	buffer   []byte          // for input
+	buffers  [][]byte        // pool of output buffers
+	swept    time.Time
+	draining bool // the loop has seen closing
+	linger   lingerBackoff
+	commits  uint64 // number of the last commit
 }
 
 // New starts a loop. Connections without a request are closed after idle.
 func New(h Handler, idle time.Duration) (*Loop, error) {
-	l := &Loop{handler: h, idle: idle, part: max(idle/sweeps, time.Millisecond), done: make(chan struct{}), conns: map[int32]*Conn{}, buffer: make([]byte, readBytes)}
+	l := &Loop{handler: h, idle: idle, partialTimeout: max(idle/sweeps, time.Millisecond), done: make(chan struct{}), conns: map[int32]*Conn{}, buffer: make([]byte, readBytes)}
 	var err error
 	if l.epoll, err = syscall.EpollCreate1(syscall.EPOLL_CLOEXEC); err != nil {
 		return nil, fmt.Errorf("epoll_create: %w", err)
@@ -115,7 +112,7 @@ func New(h Handler, idle time.Duration) (*Loop, error) {
 		return nil, fmt.Errorf("eventfd: %w", errno)
 	}
 	l.event = int(event)
-	// It counts up and is never read: each count is an edge.
+	// The counter is never read: with edge triggering, each increment is an event.
 	if err := l.control(syscall.EPOLL_CTL_ADD, l.event, syscall.EPOLLIN|edge); err != nil {
 		l.free()
 		return nil, fmt.Errorf("eventfd: %w", err)
@@ -134,12 +131,12 @@ func (l *Loop) free() {
 	_ = syscall.Close(l.event)
 }
 
-func (l *Loop) control(op, fd int, what uint32) error {
-	return syscall.EpollCtl(l.epoll, op, fd, &syscall.EpollEvent{Events: what, Fd: int32(fd)})
+func (l *Loop) control(op, fd int, events uint32) error {
+	return syscall.EpollCtl(l.epoll, op, fd, &syscall.EpollEvent{Events: events, Fd: int32(fd)})
 }
 
-// Add gives the loop a socket that does not block, and that nobody else uses. It
-// returns false, and takes nothing, when the loop is closed.
+// Add gives the loop sole ownership of a non-blocking socket. If the loop is closed, it returns
+// false and the caller keeps the socket.
 func (l *Loop) Add(fd int) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -151,8 +148,8 @@ func (l *Loop) Add(fd int) bool {
 	return true
 }
 
-// Close answers what waits, closes every connection and returns when that is done, or
-// ctx's error. The handler must see to it that answers that wait come.
+// Close waits for parked requests, closes every connection and stops the loop. It returns ctx's
+// error if ctx ends first. The handler must make sure that parked requests are resumed.
 func (l *Loop) Close(ctx context.Context) error {
 	l.mu.Lock()
 	l.closing = true
@@ -166,27 +163,27 @@ func (l *Loop) Close(ctx context.Context) error {
 	}
 }
 
-// notify makes the loop look at what is new. mu is held.
+// notify wakes the loop if it is asleep. The caller holds mu.
 func (l *Loop) notify() {
 	if l.asleep.CompareAndSwap(true, false) {
 		one := [8]byte{1}
-		_, _ = syscall.Write(l.event, one[:]) // it fails when the count is full, which is as good
+		_, _ = syscall.Write(l.event, one[:]) //nolint:errcheck // it fails only if the counter is full, which also wakes the loop
 	}
 }
 
-// run is the loop, from the end of a turn whose error is err.
+// run runs the loop. err is the result of the previous batch, for takeOver.
 func (l *Loop) run(err error) {
-	var ready [events]syscall.EpollEvent
-	for err == nil && !l.over() {
+	var ready [maxEvents]syscall.EpollEvent
+	for err == nil && !l.drained() {
 		n := l.wait(ready[:], l.untilSweep())
 		l.handler.Begin()
 		if waited := l.gather(ready[:n]); waited {
-			l.luck.waited(!l.handler.CanWait())
+			l.linger.record(!l.handler.CanWait())
 		}
 		if !l.commit() {
 			return
 		}
-		err = l.endTurn()
+		err = l.endBatch()
 	}
 	for _, c := range l.conns {
 		l.drop(c)
@@ -196,20 +193,19 @@ func (l *Loop) run(err error) {
 	close(l.done)
 }
 
-// over closes what is idle once the loop is being closed, and reports whether
-// anything is left.
-func (l *Loop) over() bool {
+// drained closes idle connections after Close was called, and reports whether none is left.
+func (l *Loop) drained() bool {
 	l.mu.Lock()
-	l.told = l.closing && len(l.arrived) == 0
+	l.draining = l.closing && len(l.arrived) == 0
 	l.mu.Unlock()
-	if !l.told {
+	if !l.draining {
 		return false
 	}
 	for _, c := range l.conns {
 		switch {
-		case c.waits:
+		case c.waiting:
 		case len(c.in) > 0:
-			l.hand(c, c.in, nil) // a request that has begun is answered
+			l.handOff(c, c.in, nil) // a request that has begun still gets its response
 		default:
 			l.drop(c)
 		}
@@ -217,68 +213,68 @@ func (l *Loop) over() bool {
 	return len(l.conns) == 0
 }
 
-// untilSweep is how long the loop may sleep, in milliseconds; -1 is for ever.
+// untilSweep returns how long the loop may sleep in milliseconds, or -1 for no limit.
 func (l *Loop) untilSweep() int {
 	if len(l.conns) == 0 {
 		return -1
 	}
-	return int(l.part.Milliseconds())
+	return int(l.partialTimeout.Milliseconds())
 }
 
-// wait returns when something has come, or after timeout milliseconds.
+// wait sleeps until there is work or timeout milliseconds have passed. It returns the number of
+// events.
 func (l *Loop) wait(ready []syscall.EpollEvent, timeout int) int {
 	l.asleep.Store(true)
 	defer l.asleep.Store(false)
 	l.mu.Lock()
-	fresh := len(l.arrived) > 0 || len(l.woken) > 0 || l.closing && !l.told
+	fresh := len(l.arrived) > 0 || len(l.woken) > 0 || l.closing && !l.draining
 	l.mu.Unlock()
 	if fresh {
 		return 0
 	}
 	n, _ := syscall.EpollWait(l.epoll, ready, timeout)
-	return max(n, 0) // a signal interrupts it
+	return max(n, 0) // -1 if a signal interrupted the call
 }
 
-// endTurn sends all answers of the turn at once.
-func (l *Loop) endTurn() error {
+// endBatch ends the batch and sends all its responses.
+func (l *Loop) endBatch() error {
 	if err := l.handler.End(); err != nil {
 		return err
 	}
-	for _, c := range l.turn {
+	for _, c := range l.batch {
 		l.finish(c)
 	}
-	clear(l.turn)
-	l.turn = l.turn[:0]
+	clear(l.batch)
+	l.batch = l.batch[:0]
 	l.sweep()
 	return nil
 }
 
-// gather serves what is ready and what comes meanwhile, for all of it shares the end of
-// the turn. It reports whether it has waited for more.
+// gather serves the ready connections, and those that become ready within batchTime, as one batch.
+// It reports whether it lingered for more.
 func (l *Loop) gather(ready []syscall.EpollEvent) (waited bool) {
 	for began := time.Now(); ; {
 		for i := range ready {
 			if c := l.conns[ready[i].Fd]; c != nil {
-				l.happened(c, ready[i].Events)
+				l.handleEvent(c, ready[i].Events)
 			}
 		}
 		again := l.admit()
-		if time.Since(began) >= turnTime {
+		if time.Since(began) >= batchTime {
 			return waited
 		}
 		n, _ := syscall.EpollWait(l.epoll, ready[:cap(ready)], 0)
 		if n <= 0 && !again {
-			if !l.handler.CanWait() || !waited && !l.luck.try() {
+			if !l.handler.CanWait() || !waited && !l.linger.shouldWait() {
 				return waited
 			}
-			n, waited = l.wait(ready[:cap(ready)], int(turnTime.Milliseconds())), true
+			n, waited = l.wait(ready[:cap(ready)], int(batchTime.Milliseconds())), true
 		}
 		ready = ready[:max(n, 0)]
 	}
 }
 
-// admit takes in new connections and resumes those that were woken. It reports
-// whether there were any of these.
+// admit registers new connections and resumes woken ones. It reports whether any was woken.
 func (l *Loop) admit() bool {
 	l.mu.Lock()
 	arrived, woken := l.arrived, l.woken
@@ -288,32 +284,32 @@ func (l *Loop) admit() bool {
 	}
 	l.mu.Unlock()
 	for _, fd := range arrived {
-		c := &Conn{loop: l, fd: fd, since: time.Now()}
+		c := &Conn{loop: l, fd: fd, lastActive: time.Now()}
 		l.conns[int32(fd)] = c
 		if err := l.control(syscall.EPOLL_CTL_ADD, fd, listening); err != nil {
 			l.drop(c)
 		}
 	}
 	for _, c := range woken {
-		if c.waits && !c.closed {
+		if c.waiting && !c.closed {
 			l.resume(c)
 		}
 	}
 	return len(woken) > 0
 }
 
-// sweep looks at connections that do nothing.
+// sweep closes idle connections and hands off those with a stalled request.
 func (l *Loop) sweep() {
 	now := time.Now()
-	if now.Sub(l.swept) < l.part {
+	if now.Sub(l.swept) < l.partialTimeout {
 		return
 	}
 	l.swept = now
 	for _, c := range l.conns {
-		switch quiet := now.Sub(c.since); {
-		case c.waits:
-		case len(c.in) > 0 && quiet >= l.part:
-			l.hand(c, c.in, nil) // who takes it over knows how long it may take
+		switch quiet := now.Sub(c.lastActive); {
+		case c.waiting:
+		case len(c.in) > 0 && quiet >= l.partialTimeout:
+			l.handOff(c, c.in, nil) // the new owner enforces the read timeout
 		case quiet >= l.idle:
 			l.drop(c)
 		}

@@ -57,7 +57,7 @@ func (h *lines) CanWait() (can bool) {
 	return can
 }
 
-func (h *lines) Commit() (call func(), patience time.Duration) {
+func (h *lines) Commit() (call func(), timeout time.Duration) {
 	h.locked(func() {
 		if hang := h.hang; h.last == "hold\n" && hang != nil {
 			call = func() { <-hang }
@@ -135,13 +135,13 @@ func (h *lines) Leave(_ *Conn, fd int, in, out []byte) {
 func (h *lines) Closed() { h.locked(func() { h.tell("closed") }) }
 
 // heard waits until the handler was told something.
-func (h *lines) heard(t *testing.T, what string) {
+func (h *lines) heard(t *testing.T, events string) {
 	t.Helper()
 	for {
 		found := false
 		h.locked(func() {
 			for _, told := range h.told {
-				found = found || told == what
+				found = found || told == events
 			}
 		})
 		if found {
@@ -150,7 +150,7 @@ func (h *lines) heard(t *testing.T, what string) {
 		select {
 		case <-h.news:
 		case <-time.After(10 * time.Second):
-			t.Fatalf("never told %q, but %q", what, h.told)
+			t.Fatalf("never told %q, but %q", events, h.told)
 		}
 	}
 }

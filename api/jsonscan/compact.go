@@ -5,10 +5,10 @@ import (
 	"math/bits"
 )
 
-// Members is a short cut for objects that come by the hundred. If the one at the scanner
-// is compact and has some of keys, each once, and no others, it passes over it and sets
-// values[i] to the value of keys[i], or to the zero Value. Otherwise it returns false and
-// stays where it is, for Object to say more. keys must be such as need no escapes.
+// Members is a fast path for long arrays of similar objects. If the object at the scanner is
+// compact and has only members among keys, each at most once, Members consumes it and sets
+// values[i] to the value of keys[i], or to the zero Value. Otherwise it returns false without
+// moving, and the caller falls back to Object. The keys must not need escapes.
 func (s *Scanner) Members(keys []string, values []Value) bool {
 	text, i := s.text, s.pos
 	clear(values)
@@ -39,18 +39,18 @@ func hasKey(text []byte, i int, key string) bool {
 	return end+1 < len(text) && text[end] == '"' && text[end+1] == ':' && text[i] == '"' && string(text[i+1:end]) == key
 }
 
-// compact returns where the value at i ends, if it is written as programs write
-// JSON: without white space, and without escapes in keys. Otherwise, and for
-// everything that is not JSON, it returns -1, and the grammar has to say.
+// compact returns the end of the value at i if it has no white space and no escapes in keys, as is
+// usual for generated JSON. For anything else, including invalid JSON, it returns -1 and the full
+// grammar decides.
 //
-// Nearly all payloads are passed over by this one loop, which keeps its place in a
-// register and makes no errors: twice as fast as function calls for each part.
+// This one loop skips nearly all payloads. It keeps its position in a register and builds no
+// errors, which makes it twice as fast as recursive descent.
 func (s *Scanner) compact(i int) int {
-	if s.depth > MaxDepth-64 { // here brackets are not counted, but there are fewer than 64
+	if s.depth > MaxDepth-64 { // this loop does not track depth, and can add up to 63 levels
 		return -1
 	}
 	text := s.text
-	open := uint64(1) // a bit for each open bracket, 1 for an object, above them a 1
+	open := uint64(1) // stack of open brackets (1 for an object), below a sentinel 1
 	for {
 		if open > 1 && open&1 == 1 {
 			if !has(text, i, '"') {
@@ -101,8 +101,8 @@ func (s *Scanner) compact(i int) int {
 // has reports whether text has c at i.
 func has(text []byte, i int, c byte) bool { return uint(i) < uint(len(text)) && text[i] == c }
 
-// plainEnd returns where the plain bytes from i on end, or a place before that among
-// the last seven of the text. It is just small enough to be inlined.
+// plainEnd returns the index of the first quote, backslash or control character from i on. It may
+// stop earlier within the last seven bytes of text. It is just small enough to be inlined.
 func plainEnd(text []byte, i int) int {
 	for ; i+8 <= len(text); i += 8 {
 		w := binary.LittleEndian.Uint64(text[i : i+8])
@@ -116,7 +116,7 @@ func plainEnd(text []byte, i int) int {
 	return i
 }
 
-// stringEnd returns what follows the string that goes on at i, -1 if it is none.
+// stringEnd returns the index after the string that continues at i, or -1 if it is invalid.
 func stringEnd(text []byte, i int) int {
 	s := Scanner{text: text}
 	if s.strFrom(i) != nil {
@@ -125,7 +125,7 @@ func stringEnd(text []byte, i int) int {
 	return s.pos
 }
 
-// compactScalar returns what follows the word or number at i, -1 if there is none.
+// compactScalar returns the index after the literal or number at i, or -1 if there is none.
 func compactScalar(text []byte, i int) int {
 	var word string
 	switch text[i] {
@@ -144,13 +144,13 @@ func compactScalar(text []byte, i int) int {
 	return i + len(word)
 }
 
-// Every byte of a word is 1, or its high bit.
+// Masks with the lowest and the highest bit of every byte set.
 const (
 	ones  = 0x0101010101010101
 	highs = 0x8080808080808080
 )
 
-// compactNumber returns what follows the number at i, which has no exponent.
+// compactNumber returns the index after the number at i, or -1 if it is invalid or has an exponent.
 func compactNumber(text []byte, i int) int {
 	if text[i] == '-' {
 		i++

@@ -2,10 +2,10 @@ package jsonscan
 
 import "bytes"
 
-// The scanner's grammar. Every function starts at the first byte of what it is
-// named after and ends behind its last.
+// This file is the full grammar. Each function starts at the first byte of the construct it is
+// named after, and stops after its last byte.
 
-// space passes over white space.
+// space skips white space.
 func (s *Scanner) space() {
 	for s.pos < len(s.text) {
 		switch s.text[s.pos] {
@@ -17,7 +17,7 @@ func (s *Scanner) space() {
 	}
 }
 
-// skip passes over one value.
+// skip skips one value.
 func (s *Scanner) skip() error {
 	switch s.Kind() {
 	case Object:
@@ -78,7 +78,7 @@ func (s *Scanner) skipArray() error {
 	}
 }
 
-// enter passes over an opening bracket.
+// enter skips an opening bracket.
 func (s *Scanner) enter(bracket byte, otherwise string) error {
 	switch {
 	case s.pos == len(s.text):
@@ -93,8 +93,8 @@ func (s *Scanner) enter(bracket byte, otherwise string) error {
 	return nil
 }
 
-// more moves to the next value or key of an object or array, or over its
-// closing bracket, when it returns false.
+// more advances to the next element or key. At the closing bracket, it consumes that and returns
+// false.
 func (s *Scanner) more(first bool, closing byte) (bool, error) {
 	s.space()
 	switch {
@@ -114,7 +114,7 @@ func (s *Scanner) more(first bool, closing byte) (bool, error) {
 	return true, nil
 }
 
-// key passes over a key and its colon, and returns the key unescaped.
+// key skips a key and its colon, and returns the key unescaped.
 func (s *Scanner) key() ([]byte, error) {
 	at := s.pos
 	if end := plainEnd(s.text, at+1); has(s.text, at, '"') && has(s.text, end, '"') && has(s.text, end+1, ':') {
@@ -150,7 +150,7 @@ func (s *Scanner) literal(word string) error {
 	return nil
 }
 
-// plain marks the bytes that mean themselves inside a string.
+// plain marks the bytes that need no escape inside a string.
 var plain = func() (table [256]bool) {
 	for c := range table {
 		table[c] = c >= 0x20 && c != '"' && c != '\\'
@@ -165,7 +165,7 @@ func (s *Scanner) str() error {
 	return s.strFrom(s.pos + 1)
 }
 
-// strFrom passes over the rest of a string, from i on.
+// strFrom skips the rest of a string, from i on.
 func (s *Scanner) strFrom(i int) error {
 	text := s.text
 	for {
@@ -208,7 +208,7 @@ func (s *Scanner) escape() error {
 	return s.fail("bad escape in a string")
 }
 
-// hex4 returns the value of four hexadecimal digits, -1 if they are not.
+// hex4 returns the value of four hexadecimal digits, or -1 if they are invalid.
 func hex4(digits []byte) rune {
 	var r rune
 	for _, c := range digits[:4] {
@@ -252,7 +252,7 @@ func (s *Scanner) number() error {
 	return nil
 }
 
-// digits passes over one digit or more and reports whether there was one.
+// digits skips one digit or more and reports whether there was one.
 func (s *Scanner) digits() bool {
 	at := s.pos
 	for s.pos < len(s.text) && '0' <= s.text[s.pos] && s.text[s.pos] <= '9' {

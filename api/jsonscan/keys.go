@@ -2,11 +2,10 @@ package jsonscan
 
 import "bytes"
 
-// keys is the set of the keys of one object. Up to fewKeys it allocates
-// nothing; more, which no request of ours has, go into a map, and beyond
-// maxKeys the object is refused.
+// keys is the set of an object's keys, for detecting duplicates. The first fewKeys, which is more
+// than any request needs, cause no allocation; further keys go into a map.
 type keys struct {
-	marks uint64 // one bit per length and first byte, roughly
+	marks uint64 // one-word Bloom filter over length and first byte
 	count int
 	few   [fewKeys][]byte
 	many  map[string]struct{}
@@ -19,7 +18,7 @@ const (
 
 func (k *keys) full() bool { return k.count == maxKeys }
 
-// add reports false if the key is there already.
+// add inserts key, and returns false if it was already present.
 func (k *keys) add(key []byte) bool {
 	mark := uint64(1)
 	if len(key) > 0 {

@@ -1,10 +1,9 @@
-// Package jsonscan reads JSON (RFC 8259) strictly and once: it gives sub-slices
-// of the text, allocates nothing but strings with escapes, and passes payloads
-// on byte for byte.
+// Package jsonscan is a strict single-pass JSON (RFC 8259) reader. It returns sub-slices of its
+// input, so payloads are preserved byte for byte, and allocates only for strings with escapes.
 //
-// A text must be valid UTF-8 as a whole. A \u escape of half a surrogate pair is
-// legal JSON and stays as it is. Objects that the caller walks may not name a
-// key twice nor have more than 65,536; what is only passed over may.
+// The whole input must be valid UTF-8. A \u escape of half a surrogate pair is legal JSON and is
+// preserved. An object that the caller iterates may not repeat a key or have more than 65,536 keys;
+// objects that are only skipped have no such limits.
 package jsonscan
 
 import (
@@ -12,10 +11,10 @@ import (
 	"unicode/utf8"
 )
 
-// MaxDepth is how many objects and arrays may stand in one another.
+// MaxDepth is the deepest allowed nesting of objects and arrays.
 const MaxDepth = 512
 
-// Error says why a text was refused, and at which byte, from 0.
+// Error describes invalid input. At is the zero-based byte offset.
 type Error struct {
 	At     int
 	Reason string
@@ -26,7 +25,7 @@ func (e *Error) Error() string { return fmt.Sprintf("%s at byte %d", e.Reason, e
 // Kind is the type of a JSON value.
 type Kind uint8
 
-// The kinds. Zero is none of them: the text does not go on with a value.
+// The kinds of values. The zero Kind means that no value starts here.
 const (
 	_ Kind = iota
 	Null
@@ -37,16 +36,17 @@ const (
 	Object
 )
 
-// Scanner is a place in a text, at the first byte of a value. It is moved by
-// Object, Array and Value. After any error it is of no more use.
+// Scanner is a position in a JSON text, at the first byte of a value. Object, Array and Value
+// advance it. A copy is an independent position, which allows lookahead. After any error a Scanner
+// must not be used again.
 type Scanner struct {
 	text  []byte
 	pos   int
 	depth int // of open objects and arrays
 }
 
-// New returns a scanner at the first value of text, whose UTF-8 it checks. All
-// that the scanner returns points into text.
+// New checks that text is UTF-8 and returns a scanner at its first value. The scanner's results
+// alias text.
 func New(text []byte) (Scanner, error) {
 	s := Scanner{text: text}
 	if !utf8.Valid(text) {
@@ -56,7 +56,7 @@ func New(text []byte) (Scanner, error) {
 	return s, nil
 }
 
-// Valid reports whether text is one JSON value with nothing after it.
+// Valid returns an error unless text is exactly one JSON value.
 func Valid(text []byte) error {
 	s, err := New(text)
 	if err != nil {
@@ -94,10 +94,10 @@ func kindOf(first byte) Kind {
 	return 0
 }
 
-// Object passes over an object and calls member for each of its members, with
-// the unescaped key and the scanner at the value. member may move over the value
-// with one call of Object, Array or Value; if it does not, the value is checked
-// and passed over. An error of member ends the walk and is returned as it is.
+// Object consumes an object and calls member for each member, with the unescaped key and the
+// scanner at the value. member may consume the value with one call of Object, Array or Value;
+// otherwise it is validated and skipped. An error from member stops the iteration and is returned
+// unchanged.
 func (s *Scanner) Object(member func(key []byte) error) error {
 	if err := s.enter('{', "not an object"); err != nil {
 		return err
@@ -129,7 +129,7 @@ func (s *Scanner) Object(member func(key []byte) error) error {
 	}
 }
 
-// Array passes over an array and calls element for each of its values, with the
+// Array consumes an array and calls element for each of its values, with the
 // scanner at the value. It is otherwise like Object.
 func (s *Scanner) Array(element func(i int) error) error {
 	if err := s.enter('[', "not an array"); err != nil {
@@ -150,7 +150,7 @@ func (s *Scanner) Array(element func(i int) error) error {
 	}
 }
 
-// Value passes over a value of any kind, checks it, and returns it.
+// Value consumes a value of any kind, checks it, and returns it.
 func (s *Scanner) Value() (Value, error) {
 	at := s.pos
 	if end := s.compact(at); end >= 0 {
@@ -170,7 +170,7 @@ func (s *Scanner) End() error {
 	return nil
 }
 
-// passed moves over the value at the byte at, unless the caller's function has.
+// passed skips the value that starts at at, unless the callback has consumed it.
 func (s *Scanner) passed(at int) error {
 	if s.pos == at {
 		return s.skip()

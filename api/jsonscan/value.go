@@ -8,7 +8,7 @@ import (
 	"unicode/utf8"
 )
 
-// What is wrong with a value for its use.
+// Errors for a value that cannot be converted as requested.
 var (
 	ErrNotString  = errors.New("not a string")
 	ErrNotInteger = errors.New("not an integer of 64 bits")
@@ -17,15 +17,14 @@ var (
 	ErrSurrogate  = errors.New("half of a surrogate pair")
 )
 
-// Value is a checked value. Raw is its text as it stood, without white space
-// around it; it points into the scanned text.
+// Value is a validated JSON value. Raw is its original text without surrounding white space, and
+// aliases the input.
 type Value struct {
 	Raw  []byte
 	Kind Kind
 }
 
-// Scanner returns a scanner at the value, for a look inside after all. It does
-// not count the depth at which the value stood.
+// Scanner returns a scanner at the value. Its depth starts again at zero.
 func (v Value) Scanner() Scanner { return Scanner{text: v.Raw} }
 
 // String returns the text of a string. Half of a surrogate pair becomes U+FFFD.
@@ -49,11 +48,9 @@ func (v Value) Text() ([]byte, error) {
 	return text, nil
 }
 
-// Name returns the text of a string that is to be a name or an id. It points
-// into the scanned text, unless the string has escapes. It refuses, with
-// ErrControl, an escaped control character, and with ErrSurrogate half of a
-// surrogate pair, for two names may not become one. Otherwise the error is
-// ErrNotString.
+// Name is like Text for a string that is used as a name or an id. It also rejects escaped control
+// characters (ErrControl) and half of a surrogate pair (ErrSurrogate), since replacing that could
+// make two different names equal.
 func (v Value) Name() ([]byte, error) {
 	if v.Kind != String {
 		return nil, ErrNotString
@@ -95,8 +92,8 @@ func (v Value) Bool() (bool, error) {
 	return v.Raw[0] == 't', nil
 }
 
-// unescape returns the text that the inside of a checked string stands for, in
-// memory of its own. whole is false if half of a surrogate pair became U+FFFD.
+// unescape decodes the content of a validated string into a new slice. whole is false if half of a
+// surrogate pair became U+FFFD.
 func unescape(inner []byte) (text []byte, whole bool) {
 	text = make([]byte, 0, len(inner))
 	whole = true

@@ -13,17 +13,16 @@ import (
 	"queend/broker"
 )
 
-// BackupRequest is the body of POST /internal/backup, which may be left out.
+// BackupRequest is the optional body of POST /internal/backup.
 type BackupRequest struct {
 	Have []string `json:"have"` // names of segment files that need not be sent
 }
 
 var errHave = errors.New("have must be an array of strings, in an object")
 
-// TakeBackup answers POST /internal/backup with a backup of everything, as package
-// backup writes it. A refusal comes before the first byte; an answer that the
-// broker could not finish ends without its manifest and without its last
-// chunk.
+// TakeBackup handles POST /internal/backup by streaming a full backup in the format of package
+// backup. A refusal is sent before the first byte. If the backup fails later, the response ends
+// without its manifest and its final chunk.
 func TakeBackup(r *httpx.Request) {
 	var requested BackupRequest
 	if body := r.Body(); len(body) > 0 {
@@ -51,7 +50,7 @@ func TakeBackup(r *httpx.Request) {
 			err = s.w.Close()
 		}
 		failed <- err
-		_ = in.CloseWithError(err) // nil ends the body well
+		_ = in.CloseWithError(err) //nolint:errcheck // always nil; a nil err ends the body normally
 	}()
 	select {
 	case <-s.begun:
@@ -66,7 +65,7 @@ func TakeBackup(r *httpx.Request) {
 type backupSink struct {
 	pipe  io.Writer
 	begun chan struct{}
-	have  map[string]bool // files that are only named
+	have  map[string]bool // files that are listed without their content
 	w     *backup.Writer
 }
 
@@ -83,9 +82,8 @@ func (s *backupSink) Add(name string, size int64, r io.Reader) error {
 	return s.w.Add(name, size, r)
 }
 
-// backupBody is the reading end of the pipe. The time for writing an answer
-// begins anew with every piece of it. The server closes it when the client is
-// gone, which ends the backup.
+// backupBody is the reading end of the pipe. Each read restarts the write timeout. fasthttp closes
+// it when the client has gone, which ends the backup.
 type backupBody struct {
 	*io.PipeReader
 	conn net.Conn

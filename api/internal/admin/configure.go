@@ -1,3 +1,6 @@
+// Package admin handles the management routes: configuring and listing queues, inspecting messages,
+// dead letters, consumer groups and traces, maintenance mode, import and backup. Its exported types
+// are response bodies, from which api/openapi.json is generated.
 package admin
 
 import (
@@ -9,9 +12,9 @@ import (
 	"queend/broker"
 )
 
-// Configure answers POST /api/v1/configure (docs/rules.md, S5).
+// Configure handles POST /api/v1/configure (docs/rules.md, S5).
 func Configure(r *httpx.Request) {
-	c, warnings, err := decodeConfigure(r.JsonBody())
+	c, warnings, err := decodeConfigure(r.JSONBody())
 	if err != nil {
 		var mode *modeError
 		if errors.As(err, &mode) {
@@ -67,24 +70,24 @@ func appendOptions(dst []byte, options []broker.OptionValue) []byte {
 	return append(dst, '}')
 }
 
-// modeError names a mode that does not exist.
+// modeError reports an unknown mode.
 type modeError struct{ got string }
 
 func (e *modeError) Error() string {
 	return fmt.Sprintf("mode must be \"merge\" or \"replace\", got %s", e.got)
 }
 
-// configureBody collects what a configure says where.
+// configureBody collects the members of a configure request.
 type configureBody struct {
 	c        broker.Configure
 	hasQueue bool
-	nested   []broker.Setting // of options
-	top      []broker.Setting // beside it
+	nested   []broker.Setting // inside "options"
+	top      []broker.Setting // at the top level
 	hasNest  bool
 	warnings []string // about members that are ignored
 }
 
-// maxIgnoredWarnings bounds how many ignored members an answer names.
+// maxIgnoredWarnings bounds how many ignored members a response names.
 const maxIgnoredWarnings = 20
 
 // ignore notes that a member has no effect, and why.
@@ -154,9 +157,8 @@ func (b *configureBody) setMode(v jsonscan.Value) error {
 	return nil
 }
 
-// resolve puts the settings in order: what options says wins. Namespace and
-// task beside it count when they are not empty; options there only without
-// an options object.
+// resolve orders the settings so that those inside "options" win. At the top level, namespace and
+// task count if they are not empty, and other options only if there is no "options" object.
 func (b *configureBody) resolve() broker.Configure {
 	for _, s := range b.top {
 		label := broker.KindOf(s.Name) == broker.OptionText
@@ -172,8 +174,8 @@ func (b *configureBody) resolve() broker.Configure {
 	return b.c
 }
 
-// readSetting reads one option. An unknown one gets a warning, but from is refused: it
-// asks for a queue that is fed by other queues, and a plain one would stay empty.
+// readSetting reads one option. An unknown one causes a warning, except that "from" is an error: it
+// requests a queue that is fed by other queues, and a plain queue would stay empty.
 func (b *configureBody) readSetting(s *jsonscan.Scanner, name string, into *[]broker.Setting) error {
 	v, err := s.Value()
 	kind := broker.KindOf(name)

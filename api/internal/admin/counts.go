@@ -7,8 +7,8 @@ import (
 	"queend/broker"
 )
 
-// Counts are the six figures of messages. Failed is not measured: a failed
-// message is pending again or a dead letter.
+// Counts are the message counts by state. Failed is always null, because a failed message is either
+// pending again or a dead letter.
 type Counts struct {
 	Total      int64  `json:"total"`
 	Pending    int64  `json:"pending"`
@@ -24,7 +24,8 @@ func CountsOf(c broker.MessageCounts) Counts {
 	}
 }
 
-// OpenPartition and ClosePartition write what both listings of a queue's partitions have.
+// OpenPartition and ClosePartition write the members that both listings of a queue's partitions
+// share.
 func OpenPartition(dst []byte, p *broker.PartitionRow) []byte {
 	dst = append(p.ID.Append(append(dst, `{"id":"`...)), '"')
 	return httpx.AppendTime(httpx.AppendText(dst, "name", p.Name), "createdAt", p.Created, httpx.LayoutMillis)
@@ -34,7 +35,7 @@ func ClosePartition(dst []byte, p *broker.PartitionRow) []byte {
 	return append(httpx.AppendInstant(httpx.AppendInstant(dst, "oldestMessage", p.Oldest), "newestMessage", p.Newest), '}')
 }
 
-// AppendCounts writes a member like counts, or without failed like FiveCounts.
+// AppendCounts writes a member in the shape of Counts, with or without "failed".
 func AppendCounts(dst []byte, key string, c *broker.MessageCounts, failed bool) []byte {
 	dst = strconv.AppendInt(append(httpx.AppendKey(dst, key), `{"total":`...), c.Total, 10)
 	dst = httpx.AppendInt(dst, "pending", c.Pending)

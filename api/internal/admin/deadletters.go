@@ -16,14 +16,13 @@ import (
 	"queend/broker"
 )
 
-// Bounds of a page of dead letters.
+// Default and maximum size of a page of dead letters.
 const (
 	deadLetterLimit = 100
 	maxDeadLetters  = 10000
 )
 
-// readDeadLetterFilters reads what chooses dead letters, in a listing and in a
-// purge alike (docs/rules.md, S6, A4).
+// readDeadLetterFilters reads the filters of a listing or a purge (docs/rules.md, S6, A4).
 func readDeadLetterFilters(r *httpx.Request) broker.DeadLetterQuery {
 	q := &r.Query
 	return broker.DeadLetterQuery{
@@ -33,7 +32,7 @@ func readDeadLetterFilters(r *httpx.Request) broker.DeadLetterQuery {
 	}
 }
 
-// ListDeadLetters answers GET /api/v1/dlq.
+// ListDeadLetters handles GET /api/v1/dlq.
 func ListDeadLetters(r *httpx.Request) {
 	filter := readDeadLetterFilters(r)
 	filter.Limit, filter.Offset = r.Query.Page(deadLetterLimit, maxDeadLetters)
@@ -68,7 +67,7 @@ func appendDeadLetter(dst []byte, l *broker.DeadLetter) []byte {
 	dst = httpx.AppendInt(dst, "retryCount", l.RetryCount)
 	dst = httpx.AppendRaw(dst, "data", l.Payload)
 	dst = httpx.AppendNull(dst, "producerSub")
-	// Clients read the time of the failure as the row's creation.
+	// Clients expect createdAt to be the time of the failure.
 	dst = httpx.AppendTime(dst, "createdAt", l.FailedAt, httpx.LayoutMillis)
 	dst = httpx.AppendTime(dst, "failedAt", l.FailedAt, httpx.LayoutMillis)
 	dst = httpx.AppendInt(dst, "offset", int64(l.Offset))
@@ -88,7 +87,7 @@ func appendDeadLetter(dst []byte, l *broker.DeadLetter) []byte {
 	return append(dst, '}')
 }
 
-// RetryMessage answers POST /api/v1/messages/:pid/:txn/retry.
+// RetryMessage handles POST /api/v1/messages/:pid/:txn/retry.
 func RetryMessage(r *httpx.Request) {
 	if !r.TakesOnly() {
 		return
@@ -112,7 +111,7 @@ func RetryMessage(r *httpx.Request) {
 	}
 }
 
-// AddressDeleted says that the dead letters of an address are gone.
+// AddressDeleted confirms that the dead letters of one message were deleted.
 type AddressDeleted struct {
 	Success       bool   `json:"success"`
 	PartitionID   string `json:"partitionId"`
@@ -120,8 +119,8 @@ type AddressDeleted struct {
 	Message       string `json:"message"`
 }
 
-// DeleteMessage answers DELETE /api/v1/messages/:pid/:txn: the dead letters
-// of the address go, those of all groups.
+// DeleteMessage handles DELETE /api/v1/messages/:pid/:txn. It deletes the message's dead letters in
+// all groups.
 func DeleteMessage(r *httpx.Request) {
 	if !r.TakesOnly() {
 		return
@@ -143,7 +142,7 @@ func DeleteMessage(r *httpx.Request) {
 	r.Respond(fasthttp.StatusOK, AddressDeleted{true, pid, txn, "Message deleted successfully"})
 }
 
-// What is said when there is no dead letter.
+// Messages of the 404 responses.
 const (
 	OnlyDeadLetters  = "No dead-letter row for this address. Only dead-lettered messages can be replayed"
 	LiveMessagesStay = "No dead-letter row for this address. Live messages live in immutable segments and cannot be deleted"
@@ -151,7 +150,7 @@ const (
 	messageNotFound  = "Message not found"
 )
 
-// NoDeadLetter says that an address has no dead letter.
+// NoDeadLetter is the 404 for a message that has no dead letter.
 type NoDeadLetter struct {
 	Success       bool   `json:"success"`
 	PartitionID   string `json:"partitionId"`
@@ -169,7 +168,7 @@ func isNotFound(err error) bool {
 	return errors.As(err, &refused) && refused.Code == broker.CodeNotFound
 }
 
-// NoDeadLetterToDelete says that no dead letter has the id.
+// NoDeadLetterToDelete is the 404 for deleting an unknown dead letter.
 type NoDeadLetterToDelete struct {
 	Success bool   `json:"success"`
 	ID      string `json:"dlqId"`
@@ -177,14 +176,14 @@ type NoDeadLetterToDelete struct {
 	Message string `json:"message"`
 }
 
-// DeadLetterDeleted says that a dead letter is gone.
+// DeadLetterDeleted confirms that one dead letter was deleted.
 type DeadLetterDeleted struct {
 	Success bool   `json:"success"`
 	Deleted int    `json:"deleted"`
 	ID      string `json:"dlqId"`
 }
 
-// DeleteDeadLetter answers DELETE /api/v1/dlq/:id.
+// DeleteDeadLetter handles DELETE /api/v1/dlq/:id.
 func DeleteDeadLetter(r *httpx.Request) {
 	if !r.TakesOnly() {
 		return
@@ -206,20 +205,20 @@ func DeleteDeadLetter(r *httpx.Request) {
 	r.Respond(fasthttp.StatusOK, DeadLetterDeleted{true, 1, text})
 }
 
-// DeadLettersPurged is the answer of DELETE /api/v1/dlq.
+// DeadLettersPurged is the response to DELETE /api/v1/dlq.
 type DeadLettersPurged struct {
 	Success bool    `json:"success"`
 	Deleted int     `json:"deleted"`
 	Queue   string  `json:"queue"`
 	Group   *string `json:"consumerGroup"`
 	DryRun  bool    `json:"dryRun,omitempty"`
-	Matched *int    `json:"matched,omitempty"` // what a dry run would delete
+	Matched *int    `json:"matched,omitempty"` // how many a dry run would delete
 }
 
 // deadLetterFilters are the optional filters of a purge and of a bulk replay.
 var deadLetterFilters = []string{"consumerGroup", "partition", "errorContains", "from", "to"}
 
-// PurgeDeadLetters answers DELETE /api/v1/dlq.
+// PurgeDeadLetters handles DELETE /api/v1/dlq.
 func PurgeDeadLetters(r *httpx.Request) {
 	filter, dryRun := readDeadLetterFilters(r), r.Query.Flag("dryRun", false)
 	r.Query.RequireValues(deadLetterFilters...)
@@ -251,7 +250,7 @@ func PurgeDeadLetters(r *httpx.Request) {
 	r.Respond(fasthttp.StatusOK, out)
 }
 
-// DeadLettersReplayed is the answer of POST /api/v1/dlq/replay.
+// DeadLettersReplayed is the response to POST /api/v1/dlq/replay.
 type DeadLettersReplayed struct {
 	Success    bool `json:"success"`
 	Matched    int  `json:"matched"`
@@ -261,7 +260,7 @@ type DeadLettersReplayed struct {
 	Remaining  int  `json:"remaining"`
 }
 
-// ReplayDeadLetters answers POST /api/v1/dlq/replay (A4).
+// ReplayDeadLetters handles POST /api/v1/dlq/replay (A4).
 func ReplayDeadLetters(r *httpx.Request) {
 	filter := broker.DeadLetterQuery{Tenant: r.Tenant}
 	limit, dryRun := int64(0), false
@@ -317,7 +316,7 @@ func ReplayDeadLetters(r *httpx.Request) {
 	r.Respond(fasthttp.StatusOK, DeadLettersReplayed{true, sum.Matched, sum.Replayed, sum.Duplicates, sum.Failed, sum.Remaining})
 }
 
-// ReplayDeadLetter answers POST /api/v1/dlq/:id/replay.
+// ReplayDeadLetter handles POST /api/v1/dlq/:id/replay.
 func ReplayDeadLetter(r *httpx.Request) {
 	text := r.Param("id")
 	to, ok := readReplayTarget(r)
@@ -342,9 +341,8 @@ func ReplayDeadLetter(r *httpx.Request) {
 	}
 }
 
-// readReplayTarget reads where a dead letter shall go. Blanks around names
-// are cut off, and nothing may be left of a name that is blank. It returns false when it
-// has answered with a refusal.
+// readReplayTarget reads the optional destination of a replay. Names are trimmed and must not be
+// blank. It returns false if it has written an error response.
 func readReplayTarget(r *httpx.Request) (to broker.ReplayTarget, ok bool) {
 	ok = r.ReadExactBody(true, []string{"queue", "partition"}, func(key string, v jsonscan.Value) error {
 		if v.Kind == jsonscan.Null {
@@ -367,7 +365,7 @@ func readReplayTarget(r *httpx.Request) (to broker.ReplayTarget, ok bool) {
 	return to, ok
 }
 
-// GoneDeadLetter says that there is no dead letter to replay.
+// GoneDeadLetter is the 404 for replaying an unknown dead letter.
 type GoneDeadLetter struct {
 	Success bool   `json:"success"`
 	Result  string `json:"result"`
@@ -380,7 +378,7 @@ func deadLetterGone(r *httpx.Request, id string) {
 	r.Respond(fasthttp.StatusNotFound, GoneDeadLetter{false, "gone", id, messageNotFound, noSuchDeadLetter})
 }
 
-// replayRefused answers for a replay that the broker refused: the row stays.
+// replayRefused writes the error response of a replay. The dead letter remains.
 func replayRefused(r *httpx.Request, err error) {
 	status, code, text := r.Classify(err, "replay")
 	r.Code = code

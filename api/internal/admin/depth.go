@@ -9,11 +9,11 @@ import (
 	"queend/broker"
 )
 
-// DepthRowsKept is how many rows of a depth are taken in the same pass as its sums, which
-// precede them in the answer. Any further rows are read in a second pass.
+// DepthRowsKept is how many partitions are buffered during the pass that computes the totals, which
+// come first in the response. Any further partitions are read in a second pass.
 const DepthRowsKept = 10_000
 
-// QueueDepth answers GET /api/v1/resources/queues/:queue/depth.
+// QueueDepth handles GET /api/v1/resources/queues/:queue/depth.
 func QueueDepth(r *httpx.Request) {
 	b, tenant, name, page := r.Broker, r.Tenant, r.Param("queue"), r.Query.OptionalPage()
 	var group *string

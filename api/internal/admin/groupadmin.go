@@ -10,7 +10,7 @@ import (
 	"queend/broker"
 )
 
-// SubscriptionSet is the answer of POST …/:group/subscription.
+// SubscriptionSet is the response to POST …/:group/subscription.
 type SubscriptionSet struct {
 	Success bool   `json:"success"`
 	Group   string `json:"consumerGroup"`
@@ -18,7 +18,7 @@ type SubscriptionSet struct {
 	Rows    int    `json:"rowsUpdated"`
 }
 
-// SetSubscription answers POST /api/v1/consumer-groups/:group/subscription.
+// SetSubscription handles POST /api/v1/consumer-groups/:group/subscription.
 func SetSubscription(r *httpx.Request) {
 	text := ""
 	ok := r.ReadExactBody(true, []string{"subscriptionTimestamp"}, func(_ string, v jsonscan.Value) error {
@@ -50,7 +50,7 @@ func SetSubscription(r *httpx.Request) {
 	r.Respond(fasthttp.StatusOK, SubscriptionSet{true, group, text, rows})
 }
 
-// seekBody is where a seek goes, as sent.
+// seekBody is the decoded target of a seek.
 type seekBody struct {
 	broker.SeekTarget
 	timestamp *string // as sent
@@ -58,9 +58,9 @@ type seekBody struct {
 
 const NoSeekTarget = "Must specify toEnd=true or a timestamp"
 
-// readSeek reads the body of a seek; one without members means the end where
-// endByDefault is set. A member that is null does not: it is usually a date that the
-// client could not format. False when it has answered with a refusal.
+// readSeek reads the body of a seek. With endByDefault, a body without members seeks to the end. A
+// null member does not, because it is usually a date that the client failed to format. ok is false
+// if readSeek has written an error response.
 func readSeek(r *httpx.Request, endByDefault bool) (seek seekBody, ok bool) {
 	requested := false
 	ok = r.ReadExactBody(endByDefault, []string{"toEnd", "timestamp"}, func(key string, v jsonscan.Value) error {
@@ -87,7 +87,7 @@ func readSeek(r *httpx.Request, endByDefault bool) (seek seekBody, ok bool) {
 	return seek, false
 }
 
-// NoQueueToSeek says that a seek found no partition.
+// NoQueueToSeek is the 404 for a seek on a queue that is missing or has no partitions.
 type NoQueueToSeek struct {
 	Success    bool   `json:"success"`
 	Error      string `json:"error"`
@@ -96,7 +96,7 @@ type NoQueueToSeek struct {
 	Partitions int    `json:"partitionsUpdated"`
 }
 
-// QueueSought is the answer of a seek on a queue.
+// QueueSought is the response to a seek on a queue.
 type QueueSought struct {
 	Success    bool    `json:"success"`
 	Group      string  `json:"consumerGroup"`
@@ -107,7 +107,7 @@ type QueueSought struct {
 	Created    bool    `json:"groupCreated,omitempty"` // true often means that the name is mistyped
 }
 
-// SeekQueue answers POST /api/v1/consumer-groups/:group/queues/:queue/seek.
+// SeekQueue handles POST /api/v1/consumer-groups/:group/queues/:queue/seek.
 func SeekQueue(r *httpx.Request) {
 	seek, ok := readSeek(r, false)
 	if !ok {
@@ -127,13 +127,13 @@ func SeekQueue(r *httpx.Request) {
 	}
 }
 
-// NoPartitionToSeek says that a seek did not find its partition.
+// NoPartitionToSeek is the 404 for a seek on an unknown partition.
 type NoPartitionToSeek struct {
 	Success bool   `json:"success"`
 	Error   string `json:"error"`
 }
 
-// PartitionSought is the answer of a seek on a partition.
+// PartitionSought is the response to a seek on a partition.
 type PartitionSought struct {
 	Success   bool    `json:"success"`
 	Group     string  `json:"consumerGroup"`
@@ -145,7 +145,7 @@ type PartitionSought struct {
 	Created   bool    `json:"groupCreated,omitempty"`
 }
 
-// SeekPartition answers POST …/queues/:queue/partitions/:partition/seek.
+// SeekPartition handles POST …/queues/:queue/partitions/:partition/seek.
 func SeekPartition(r *httpx.Request) {
 	seek, ok := readSeek(r, true)
 	if !ok {
@@ -168,16 +168,16 @@ func SeekPartition(r *httpx.Request) {
 	}
 }
 
-// DeleteGroup answers DELETE /api/v1/consumer-groups/:group.
+// DeleteGroup handles DELETE /api/v1/consumer-groups/:group.
 func DeleteGroup(r *httpx.Request) { deleteGroupOn(r, nil) }
 
-// DeleteGroupOnQueue answers DELETE …/:group/queues/:queue.
+// DeleteGroupOnQueue handles DELETE …/:group/queues/:queue.
 func DeleteGroupOnQueue(r *httpx.Request) {
 	queue := r.Param("queue")
 	deleteGroupOn(r, &queue)
 }
 
-// GroupDeleted says what of a group is gone.
+// GroupDeleted is the response to the deletion of a group.
 type GroupDeleted struct {
 	Success    bool    `json:"success"`
 	Group      string  `json:"consumerGroup"`

@@ -12,7 +12,7 @@ import (
 	"queend/broker"
 )
 
-// groupParam returns the group that the path names; an empty one is queue mode.
+// groupParam returns the group in the path. An empty name means queue mode.
 func groupParam(r *httpx.Request) string {
 	if name := r.Param("group"); name != "" {
 		return name
@@ -20,8 +20,7 @@ func groupParam(r *httpx.Request) string {
 	return broker.QueueMode
 }
 
-// GroupRow is a group on one queue as GET /consumer-groups lists it
-// (docs/rules.md, S7).
+// GroupRow is one group on one queue in GET /api/v1/consumer-groups (docs/rules.md, S7).
 type GroupRow struct {
 	Name              string         `json:"name"`
 	Topics            []string       `json:"topics"`
@@ -40,7 +39,7 @@ type GroupRow struct {
 	Consumers         int            `json:"consumers"` // parked pops; members counts cursors
 }
 
-// ListGroups answers GET /api/v1/consumer-groups.
+// ListGroups handles GET /api/v1/consumer-groups.
 func ListGroups(r *httpx.Request) {
 	b, tenant, page := r.Broker, r.Tenant, r.Query.OptionalPage()
 	if r.BadQuery() {
@@ -71,7 +70,7 @@ func groupRowOf(g *broker.GroupRow) *GroupRow {
 // and partition, and they must be in memory to be sorted.
 const maxLagging = 1_000_000
 
-// ListLagging answers GET /api/v1/consumer-groups/lagging.
+// ListLagging handles GET /api/v1/consumer-groups/lagging.
 func ListLagging(r *httpx.Request) {
 	least := min(max(r.Query.Int("minLagSeconds", 3600), 0), math.MaxInt64/broker.Second)
 	page := r.Query.OptionalPage()
@@ -114,7 +113,7 @@ func appendLagRow(dst []byte, l *broker.LagRow) []byte {
 	return append(httpx.AppendNull(dst, "last_consumed_at"), '}')
 }
 
-// GetGroup answers GET /api/v1/consumer-groups/:group.
+// GetGroup handles GET /api/v1/consumer-groups/:group.
 func GetGroup(r *httpx.Request) {
 	b, tenant, group, page := r.Broker, r.Tenant, groupParam(r), r.Query.OptionalPage()
 	if r.BadQuery() {

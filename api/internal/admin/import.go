@@ -13,7 +13,7 @@ import (
 	"queend/broker"
 )
 
-// Imported is the answer of POST /internal/import.
+// Imported is the response to POST /internal/import.
 type Imported struct {
 	Success     bool  `json:"success"`
 	Groups      int   `json:"groups"`
@@ -23,8 +23,7 @@ type Imported struct {
 	Missed      int64 `json:"missed,omitempty"`
 }
 
-// ImportState answers POST /internal/import with what it made of the groups
-// and dead letters of a queue.
+// ImportState handles POST /internal/import, which restores the groups and dead letters of a queue.
 func ImportState(r *httpx.Request) {
 	reserved, ok := r.Server.Bodies.ReserveItems(r.Body())
 	defer reserved.Release()
@@ -165,7 +164,7 @@ func readImportDeadLetter(v jsonscan.Value) (l broker.ImportLetter, err error) {
 	return l, err
 }
 
-// payloadMember is the payload of an object, which may be null.
+// payloadMember returns the required member "payload" of v, for which null is a valid value.
 func payloadMember(v jsonscan.Value) (raw []byte, err error) {
 	s := v.Scanner()
 	err = s.Object(func(key []byte) error {

@@ -11,17 +11,17 @@ import (
 	"queend/broker"
 )
 
-// Bounds of a page of messages.
+// Default and maximum size of a page of messages.
 const (
 	messageLimit = 200
 	maxMessages  = 1000
 )
 
-// messageStatuses are the values of the filter status. No message is "failed", since a
-// failed one is pending again or a dead letter, but dashboards offer the word.
+// messageStatuses are the values of the status filter. No message is "failed", since a failed one
+// is pending again or a dead letter, but dashboards offer that choice.
 var messageStatuses = []string{"pending", "processing", "completed", "dead_letter", "failed"}
 
-// ListMessages answers GET /api/v1/messages (docs/rules.md, S6).
+// ListMessages handles GET /api/v1/messages (docs/rules.md, S6).
 func ListMessages(r *httpx.Request) {
 	q := &r.Query
 	filter := broker.MessagesQuery{
@@ -55,8 +55,8 @@ func appendMode(dst []byte, m *broker.MessageMode) []byte {
 	return append(httpx.AppendText(dst, "type", m.Type), '}')
 }
 
-// appendMessage writes the members that a message has in the listing and in
-// its detail, and leaves its object open.
+// appendMessage writes the members that the listing and the detail of a message share, and leaves
+// the object open.
 func appendMessage(dst []byte, m *broker.Message) []byte {
 	dst = append(dst, `{"id":"`...)
 	dst = append(m.ID.Append(dst), '"')
@@ -93,7 +93,7 @@ func appendExpiry(dst []byte, at *int64) []byte {
 // appendListed writes a message of the listing.
 func appendListed(dst []byte, m *broker.Message) []byte {
 	dst = appendMessage(dst, m)
-	// As text: a number of 64 bits does not survive every JSON parser.
+	// A string, because some JSON parsers lose digits of a 64-bit number.
 	dst = httpx.AppendText(dst, "txnHash", strconv.FormatUint(m.TxnHash, 10))
 	dst = httpx.AppendText(dst, "namespace", m.Namespace)
 	dst = httpx.AppendText(dst, "task", m.Task)
@@ -109,7 +109,7 @@ func appendListed(dst []byte, m *broker.Message) []byte {
 	return append(httpx.AppendInt(dst, "frameIdx", m.FrameIndex), "}}"...)
 }
 
-// GetMessage answers GET /api/v1/messages/:pid/:txn.
+// GetMessage handles GET /api/v1/messages/:pid/:txn.
 func GetMessage(r *httpx.Request) {
 	ctx, cancel := r.StatementContext()
 	defer cancel()
@@ -149,8 +149,8 @@ func appendMessageDetail(dst []byte, d *broker.MessageDetail) []byte {
 	return append(httpx.AppendInt(dst, "priority", d.Options.Priority), "}}"...)
 }
 
-// labelsOf returns namespace and task of a message's queue; where those are
-// empty, the parts of its name between dots stand for them.
+// labelsOf returns the namespace and task of a message's queue. They default to the first two
+// dot-separated parts of the queue's name.
 func labelsOf(m *broker.Message) (namespace, task string) {
 	parts := strings.SplitN(m.Queue, ".", 3)
 	if namespace = m.Namespace; namespace == "" {

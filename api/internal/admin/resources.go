@@ -12,7 +12,7 @@ import (
 	"queend/broker"
 )
 
-// queueSegments is what of a queue has left the log.
+// queueSegments counts a queue's segment files and its messages.
 type queueSegments struct {
 	Segments int   `json:"segments"`
 	Messages int64 `json:"messages"`
@@ -35,12 +35,12 @@ type queueRow struct {
 	} `json:"messages"`
 }
 
-// QueuesPage is the answer of GET /api/v1/resources/queues.
+// QueuesPage is the response to GET /api/v1/resources/queues.
 type QueuesPage struct {
 	Queues []queueRow `json:"queues"`
 }
 
-// ListQueues answers GET /api/v1/resources/queues.
+// ListQueues handles GET /api/v1/resources/queues.
 func ListQueues(r *httpx.Request) {
 	filter := r.QueueQuery()
 	if filter.Page = r.Query.OptionalPage(); r.BadQuery() {
@@ -66,7 +66,7 @@ func ListQueues(r *httpx.Request) {
 	r.Respond(fasthttp.StatusOK, QueuesPage{rows})
 }
 
-// QueueDetailHead is what precedes the partitions in GET /api/v1/resources/queues/:queue.
+// QueueDetailHead has the members before "partitions" in GET /api/v1/resources/queues/:queue.
 type QueueDetailHead struct {
 	ID        string        `json:"id"`
 	Name      string        `json:"name"`
@@ -76,14 +76,14 @@ type QueueDetailHead struct {
 	Options   Options       `json:"options"`
 }
 
-// QueueDetailTotals is what follows them.
+// QueueDetailTotals has the members after "partitions".
 type QueueDetailTotals struct {
 	Totals        Counts `json:"totals"`
 	RetainedBytes int64  `json:"retainedBytes"`
 	Segments      int    `json:"segments"`
 }
 
-// QueueDetail answers GET /api/v1/resources/queues/:queue.
+// QueueDetail handles GET /api/v1/resources/queues/:queue.
 func QueueDetail(r *httpx.Request) {
 	b, tenant, name, page := r.Broker, r.Tenant, r.Param("queue"), r.Query.OptionalPage()
 	if r.BadQuery() {
@@ -112,25 +112,25 @@ func appendQueuePartition(dst []byte, p *broker.PartitionRow) []byte {
 	return ClosePartition(AppendCounts(OpenPartition(dst, p), "stats", &p.Counts, true), p)
 }
 
-// Options are the options of a queue by their names, in their order.
+// Options are the options of a queue, in the order in which responses list them.
 type Options []broker.OptionValue
 
 // MarshalJSON writes them as an object.
 func (o Options) MarshalJSON() ([]byte, error) { return appendOptions(nil, o), nil }
 
-// overviewLag sums up how far groups are behind on partitions.
+// overviewLag summarizes the lag of all groups on all partitions.
 type overviewLag struct {
 	Time   Distribution `json:"time"`
 	Offset Distribution `json:"offset"`
 }
 
-// overviewRates are those of the last five minutes.
+// overviewRates are averages over the last five minutes.
 type overviewRates struct {
 	Ingested  httpx.Rounded `json:"ingestedPerSecond"`
 	Processed httpx.Rounded `json:"processedPerSecond"`
 }
 
-// OverviewPage is the answer of GET /api/v1/resources/overview.
+// OverviewPage is the response to GET /api/v1/resources/overview.
 type OverviewPage struct {
 	Queues     int           `json:"queues"`
 	Partitions int           `json:"partitions"`
@@ -140,10 +140,10 @@ type OverviewPage struct {
 	Lag        overviewLag   `json:"lag"`
 	Throughput overviewRates `json:"throughput"`
 	At         httpx.Instant `json:"timestamp"`
-	Age        int           `json:"statsAge"` // figures are taken for the answer
+	Age        int           `json:"statsAge"` // always 0: nothing is cached
 }
 
-// Overview answers GET /api/v1/resources/overview.
+// Overview handles GET /api/v1/resources/overview.
 func Overview(r *httpx.Request) {
 	ctx, cancel := r.StatementContext()
 	defer cancel()
@@ -158,7 +158,7 @@ func Overview(r *httpx.Request) {
 	})
 }
 
-// Distribution sums up a row of figures.
+// Distribution summarizes a set of values.
 type Distribution struct {
 	Avg    httpx.Rounded `json:"avg"`
 	Median httpx.Rounded `json:"median"`
@@ -170,13 +170,13 @@ func distributionOf(s broker.Spread) Distribution {
 	return Distribution{httpx.Rounded(s.Avg), httpx.Rounded(s.Median), httpx.Rounded(s.Min), httpx.Rounded(s.Max)}
 }
 
-// ListNamespaces answers GET /api/v1/resources/namespaces.
+// ListNamespaces handles GET /api/v1/resources/namespaces.
 func ListNamespaces(r *httpx.Request) { listLabels(r, "namespaces", "namespace", r.Broker.Namespaces) }
 
-// ListTasks answers GET /api/v1/resources/tasks.
+// ListTasks handles GET /api/v1/resources/tasks.
 func ListTasks(r *httpx.Request) { listLabels(r, "tasks", "task", r.Broker.Tasks) }
 
-// listLabels answers with what carries each namespace or task.
+// listLabels responds with the totals of each namespace or task.
 func listLabels(r *httpx.Request, list, name string, read func(context.Context, queend.ID) ([]broker.LabelRow, error)) {
 	page := r.Query.OptionalPage()
 	if r.BadQuery() {
@@ -204,7 +204,7 @@ func listLabels(r *httpx.Request, list, name string, read func(context.Context, 
 	})
 }
 
-// busyPartition is one of the partitions with most pending messages.
+// busyPartition is one row of the ranking of partitions by pending messages.
 type busyPartition struct {
 	ID         string   `json:"id"`
 	Queue      string   `json:"queue"`
@@ -214,7 +214,7 @@ type busyPartition struct {
 	Lag        *float64 `json:"lagSeconds"`
 }
 
-// BusyPartitionsPage is the answer of GET /api/v1/resources/partitions.
+// BusyPartitionsPage is the response to GET /api/v1/resources/partitions.
 type BusyPartitionsPage struct {
 	Partitions []busyPartition `json:"partitions"`
 }
@@ -222,7 +222,7 @@ type BusyPartitionsPage struct {
 // maxBusyPartitions is how far the ranking can be paged through.
 const maxBusyPartitions = 100_000
 
-// BusyPartitions answers GET /api/v1/resources/partitions.
+// BusyPartitions handles GET /api/v1/resources/partitions.
 func BusyPartitions(r *httpx.Request) {
 	queue := r.Query.Optional("queue")
 	limit, offset := r.Query.Page(610, 10000)
@@ -249,10 +249,10 @@ func BusyPartitions(r *httpx.Request) {
 	r.Respond(fasthttp.StatusOK, BusyPartitionsPage{rows})
 }
 
-// secondsOf turns microseconds into seconds, cut to milliseconds.
+// secondsOf converts microseconds to seconds, truncated to milliseconds.
 func secondsOf(micros int64) float64 { return float64(micros/1000) / 1000 }
 
-// DeleteQueue answers DELETE /api/v1/resources/queues/:queue (docs/rules.md, S5).
+// DeleteQueue handles DELETE /api/v1/resources/queues/:queue (docs/rules.md, S5).
 func DeleteQueue(r *httpx.Request) {
 	if !r.TakesOnly() {
 		return

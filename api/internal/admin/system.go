@@ -10,16 +10,16 @@ import (
 	"queend/broker"
 )
 
-// failedFiles are records of the spool that were set aside, each a file.
+// failedFiles counts the spool records that were set aside, one file each.
 type failedFiles struct {
 	Count      int64         `json:"count"`
 	TotalBytes int64         `json:"totalBytes"`
 	TotalMB    httpx.Rounded `json:"totalMB"`
 	Failovers  int64         `json:"failoverCount"`
-	QoS0       int64         `json:"qos0Count"` // a class of messages that is not known here: always 0
+	QoS0       int64         `json:"qos0Count"` // always 0: this broker has no such class of messages
 }
 
-// bufferStats is the spool in the answer of GET /system/maintenance.
+// bufferStats describes the maintenance spool.
 type bufferStats struct {
 	Pending int64       `json:"pendingCount"`
 	Failed  int64       `json:"failedCount"`
@@ -33,7 +33,7 @@ func bufferStatsOf(s *broker.MaintenanceStatus) bufferStats {
 	}}
 }
 
-// MaintenancePage is the answer of GET /api/v1/system/maintenance.
+// MaintenancePage is the response to GET /api/v1/system/maintenance.
 type MaintenancePage struct {
 	On       bool        `json:"maintenanceMode"`
 	Pops     bool        `json:"popMaintenanceMode"`
@@ -42,7 +42,7 @@ type MaintenancePage struct {
 	Stats    bufferStats `json:"bufferStats"`
 }
 
-// GetMaintenance answers GET /api/v1/system/maintenance (docs/rules.md, S10).
+// GetMaintenance handles GET /api/v1/system/maintenance (docs/rules.md, S10).
 func GetMaintenance(r *httpx.Request) {
 	ctx, cancel := r.StatementContext()
 	defer cancel()
@@ -54,8 +54,7 @@ func GetMaintenance(r *httpx.Request) {
 	r.Respond(fasthttp.StatusOK, MaintenancePage{s.Maintenance, s.PopMaintenance, s.Buffered, s.Healthy, bufferStatsOf(&s)})
 }
 
-// readEnabled reads the body of a switch; ok is false when it has answered
-// with a refusal.
+// readEnabled reads the member "enabled". ok is false if it has written an error response.
 func readEnabled(r *httpx.Request) (on, ok bool) {
 	err := r.ReadBody(true, func(key string, v jsonscan.Value) (err error) {
 		if key == "enabled" {
@@ -77,7 +76,7 @@ func readEnabled(r *httpx.Request) (on, ok bool) {
 	return on, ok
 }
 
-// MaintenanceSet is the answer of POST /api/v1/system/maintenance.
+// MaintenanceSet is the response to POST /api/v1/system/maintenance.
 type MaintenanceSet struct {
 	On       bool   `json:"maintenanceMode"`
 	Buffered int64  `json:"bufferedMessages"`
@@ -85,7 +84,7 @@ type MaintenanceSet struct {
 	Message  string `json:"message"`
 }
 
-// SetMaintenance answers POST /api/v1/system/maintenance.
+// SetMaintenance handles POST /api/v1/system/maintenance.
 func SetMaintenance(r *httpx.Request) {
 	on, ok := readEnabled(r)
 	if !ok {
@@ -105,7 +104,7 @@ func SetMaintenance(r *httpx.Request) {
 	r.Respond(fasthttp.StatusOK, MaintenanceSet{s.Maintenance, s.Buffered, s.Healthy, message})
 }
 
-// GetPopMaintenance answers GET /api/v1/system/maintenance/pop.
+// GetPopMaintenance handles GET /api/v1/system/maintenance/pop.
 func GetPopMaintenance(r *httpx.Request) {
 	ctx, cancel := r.StatementContext()
 	defer cancel()
@@ -121,7 +120,7 @@ func GetPopMaintenance(r *httpx.Request) {
 	respondPopMaintenance(r, s.PopMaintenance, message)
 }
 
-// SetPopMaintenance answers POST /api/v1/system/maintenance/pop.
+// SetPopMaintenance handles POST /api/v1/system/maintenance/pop.
 func SetPopMaintenance(r *httpx.Request) {
 	on, ok := readEnabled(r)
 	if !ok {
@@ -141,7 +140,7 @@ func SetPopMaintenance(r *httpx.Request) {
 	respondPopMaintenance(r, s.PopMaintenance, message)
 }
 
-// PopMaintenancePage is the answer of GET and POST …/maintenance/pop.
+// PopMaintenancePage is the response to GET and POST …/maintenance/pop.
 type PopMaintenancePage struct {
 	On      bool   `json:"popMaintenanceMode"`
 	Message string `json:"message"`
@@ -151,7 +150,7 @@ func respondPopMaintenance(r *httpx.Request, on bool, message string) {
 	r.Respond(fasthttp.StatusOK, PopMaintenancePage{on, message})
 }
 
-// SharedStatePage is the answer of GET /api/v1/system/shared-state.
+// SharedStatePage is the response to GET /api/v1/system/shared-state.
 type SharedStatePage struct {
 	Enabled bool   `json:"enabled"`
 	Reason  string `json:"reason"`
@@ -159,8 +158,7 @@ type SharedStatePage struct {
 	Pops    bool   `json:"pop_maintenance_mode"`
 }
 
-// SharedState answers GET /api/v1/system/shared-state: a single node shares
-// nothing.
+// SharedState handles GET /api/v1/system/shared-state. A single node has no shared state.
 func SharedState(r *httpx.Request) {
 	ctx, cancel := r.StatementContext()
 	defer cancel()

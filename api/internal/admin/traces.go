@@ -12,7 +12,7 @@ import (
 	"queend/broker"
 )
 
-// RecordTrace answers POST /api/v1/traces (docs/rules.md, S8). The message
+// RecordTrace handles POST /api/v1/traces (docs/rules.md, S8). The message
 // need not exist.
 func RecordTrace(r *httpx.Request) {
 	var e broker.TraceEntry
@@ -85,7 +85,7 @@ func readTraceNames(v jsonscan.Value, names *[]string) error {
 	})
 }
 
-// ListTraces answers GET /api/v1/traces/:pid/:txn.
+// ListTraces handles GET /api/v1/traces/:pid/:txn.
 func ListTraces(r *httpx.Request) {
 	b, tenant, pid, txn, page := r.Broker, r.Tenant, r.Param("pid"), r.Param("txn"), r.Query.OptionalPage()
 	if r.BadQuery() {
@@ -115,7 +115,7 @@ func appendTrace(dst []byte, t *broker.Trace) []byte {
 	return httpx.AppendTexts(dst, "trace_names", t.Names)
 }
 
-// TracesByName answers GET /api/v1/traces/by-name/:name.
+// TracesByName handles GET /api/v1/traces/by-name/:name.
 func TracesByName(r *httpx.Request) {
 	limit, offset := r.Query.Page(100, 10000)
 	if r.BadQuery() {
@@ -143,14 +143,14 @@ func appendNamedTrace(dst []byte, t *broker.Trace) []byte {
 	return append(httpx.AppendNull(dst, "message_payload"), '}')
 }
 
-// appendPage closes a listing that has a true count.
+// appendPage appends the total and the pagination of a listing, and closes its object.
 func appendPage(dst []byte, total, limit, offset int) []byte {
 	dst = httpx.AppendInt(dst, "total", int64(total))
 	dst = strconv.AppendInt(append(dst, `,"pagination":{"limit":`...), int64(limit), 10)
 	return append(httpx.AppendInt(dst, "offset", int64(offset)), "}}"...)
 }
 
-// TraceNames answers GET /api/v1/traces/names.
+// TraceNames handles GET /api/v1/traces/names.
 func TraceNames(r *httpx.Request) {
 	limit, offset := r.Query.Page(50, 10000)
 	if r.BadQuery() {

@@ -10,12 +10,12 @@ import (
 	"queend/broker"
 )
 
-// maxDelayMS bounds the spacing of a retry (A2): a day.
+// maxDelayMS is the longest delay before a retry (A2): one day.
 const maxDelayMS = 86400000
 
-// Ack answers POST /api/v1/ack (docs/rules.md, S4).
+// Ack handles POST /api/v1/ack (docs/rules.md, S4).
 func Ack(r *httpx.Request) {
-	s, err := httpx.ScanObject(r.JsonBody(), httpx.ErrObject)
+	s, err := httpx.ScanObject(r.JSONBody(), httpx.ErrObject)
 	items := make([]broker.AckItem, 1)
 	group := ""
 	if err == nil {
@@ -31,20 +31,20 @@ func Ack(r *httpx.Request) {
 	applyAcks(r, group, items)
 }
 
-// ErrGroupOfItem refuses an item that would be settled for queue mode although it names a group.
+// ErrGroupOfItem rejects an item that names a group but would be applied to queue mode.
 const ErrGroupOfItem = "consumerGroup belongs beside acknowledgments, not in an item"
 
 var errAcknowledgments = errors.New("acknowledgments must be an array")
 
-// AckBatch answers POST /api/v1/ack/batch.
+// AckBatch handles POST /api/v1/ack/batch.
 func AckBatch(r *httpx.Request) {
-	reserved, ok := r.Server.Bodies.ReserveItems(r.JsonBody())
+	reserved, ok := r.Server.Bodies.ReserveItems(r.JSONBody())
 	defer reserved.Release()
 	if !ok {
 		httpx.OverBudget(r)
 		return
 	}
-	group, items, err := decodeAckBatch(r.JsonBody())
+	group, items, err := decodeAckBatch(r.JSONBody())
 	if err != nil {
 		r.BadBody(err)
 		return
@@ -52,11 +52,11 @@ func AckBatch(r *httpx.Request) {
 	applyAcks(r, group, items)
 }
 
-// typicalAckBytes is about what an item of a batch takes, in bytes; not more than what
-// it becomes.
+// typicalAckBytes is the approximate size of a batch item in the body. It is no larger than a
+// decoded item.
 const typicalAckBytes = 160
 
-// ackCapacity is how many acks to make room for; the scanner is at their array.
+// ackCapacity returns how many acks to preallocate for the array at s.
 func ackCapacity(s jsonscan.Scanner, bodyBytes int) int {
 	if bodyBytes <= 1<<20 {
 		return bodyBytes/typicalAckBytes + 1
@@ -64,8 +64,8 @@ func ackCapacity(s jsonscan.Scanner, bodyBytes int) int {
 	return httpx.CountElements(s)
 }
 
-// decodeAckBatch reads the body of a batch. The items point into it. They belong to
-// the group of the batch; if it names none, items that name one are refused.
+// decodeAckBatch decodes a batch; the items alias body. All items belong to the batch's group. If
+// the batch names none, items that name one are marked as refused.
 func decodeAckBatch(body []byte) (group string, items []broker.AckItem, err error) {
 	s, err := httpx.ScanObject(body, errAcknowledgments)
 	if err != nil {
@@ -132,9 +132,8 @@ func groupField(v jsonscan.Value) (string, error) {
 	return string(text), nil
 }
 
-// decodeAck reads one ack item, and the group it names; the scanner is at it. What is
-// wrong inside refuses the item and not the call. What it has in common with the item
-// before it shares, which most items do.
+// decodeAck decodes the ack item at s, and the group it names. An invalid member refuses the item,
+// not the request. Strings equal to those of before are reused to avoid allocations.
 func decodeAck(s *jsonscan.Scanner, it, before *broker.AckItem, group *string) error {
 	*it = broker.AckItem{Signal: broker.Completed, DelayMS: -1}
 	if s.Kind() != jsonscan.Object {
@@ -187,8 +186,7 @@ func setAck(it *broker.AckItem, key []byte, v jsonscan.Value, before *broker.Ack
 	}
 }
 
-// ackText reads an id; some clients send numbers for ids they took for numbers.
-// The text points into the body.
+// ackText reads an id, which some clients send as a number. The result aliases the body.
 func ackText(it *broker.AckItem, key []byte, v jsonscan.Value) []byte {
 	if v.Kind == jsonscan.Number {
 		return v.Raw
@@ -201,7 +199,7 @@ func ackText(it *broker.AckItem, key []byte, v jsonscan.Value) []byte {
 	return text
 }
 
-// signalOf reads the status words, exact and case-sensitive.
+// signalOf maps an ack status, which is case-sensitive. Anything unknown means failed.
 func signalOf(v jsonscan.Value) broker.Signal {
 	text, err := v.Text()
 	if err != nil {
@@ -218,7 +216,7 @@ func signalOf(v jsonscan.Value) broker.Signal {
 	return broker.Failed
 }
 
-// applyAcks has the broker carry out the items and answers.
+// applyAcks passes the items to the broker and writes the response.
 func applyAcks(r *httpx.Request, group string, items []broker.AckItem) {
 	ctx := r.Server.Statements.From(time.Now())
 	results, err := backendOf(r).Ack(ctx, r.Tenant, group, items)

@@ -15,35 +15,36 @@ import (
 	"queend/broker"
 )
 
-// FastPath answers pushes, pops and acks on one goroutine, as long as they are small,
-// whole, and need not wait for anything but the log: that is what most clients send
-// nearly always. What comes in one turn of the loop shares one commit.
+// FastPath is the eventloop.Handler that serves pushes, pops and acks that are small and wait for
+// nothing but the log, which is most traffic. All requests of one loop iteration form a commit
+// batch (a broker.Turn): they share one commit, and their responses are sent after it. It runs the
+// same handlers as the goroutines do.
 //
-// A connection begins with fasthttp, which serves everything. It comes here after a
-// request that could have been answered here, and goes back with the first one that
-// cannot. Whatever is unusual goes back, so that there is one place that answers it.
+// Every connection starts with fasthttp. It moves to a loop after a request that the loop could
+// have served, and moves back with the first one that it cannot. Everything unusual is handed back,
+// so that only one place has to handle it.
 type fastPath struct {
 	server   *httpx.Server
 	listener *transport.Listener
 	handed   *sync.WaitGroup // counts the goroutines of connections that have left the loop
-	maxBytes int             // bytes of a request that is answered here
-	turn     *broker.Turn    // of the broker, once a turn of the loop has needed one
+	maxBytes int             // largest body served here
+	turn     *broker.Turn    // the open commit batch; nil until a request needs one
 	ctx      fasthttp.RequestCtx
-	request  httpx.Request // the one being answered
+	request  httpx.Request // the request being served
 	head     bytes.Reader  // of the request being read
 	reader   *bufio.Reader
 	writer   *bufio.Writer
-	pending  []pendingResponse // of this turn
-	commit   *commit           // of this turn, between Commit and End
+	pending  []pendingResponse // responses of this batch
+	commit   *commit           // of this batch, between Commit and End
 }
 
-// loopClient is what belongs to a connection of the loop.
+// loopClient is the fast path's state for one connection.
 type loopClient struct {
 	conn *eventloop.Conn
 	poll *poll
-	undo func() // if the answer cannot be written
+	undo func() // runs if the response cannot be written
 
-	// Of a connection that leaves before its answers are durable.
+	// Set when the connection leaves the loop before its responses are durable.
 	held   []pendingResponse
 	commit *commit
 }
@@ -51,11 +52,11 @@ type loopClient struct {
 // clientOf returns the loop's state for the connection of a fast-path request.
 func clientOf(r *httpx.Request) *loopClient { return r.LoopConn.State.(*loopClient) } //nolint:errcheck // Serve has set it
 
-// poll is a pop that waits for messages.
+// poll is a long poll that is parked on the loop.
 type poll struct {
 	*broker.Poll
 	req     broker.PopRequest
-	request httpx.Request // its context is that of another request by now
+	request httpx.Request // a copy; its Ctx has been reused by other requests
 	path    string
 	began   int64
 }
@@ -67,11 +68,11 @@ func NewFastPath(s *httpx.Server, l *transport.Listener, handed *sync.WaitGroup)
 	return e
 }
 
-// Begin does nothing: a turn of the loop that only gives connections away, as for
-// /health, must not wait for the log.
+// Begin does nothing. The commit batch starts on demand, because an iteration that only hands
+// connections off, as for /health, must not wait for the log.
 func (e *fastPath) Begin() {}
 
-// beginTurn begins a turn of the broker unless there is one; false while it boots.
+// beginTurn starts a commit batch unless one is open. It returns false during boot.
 func (e *fastPath) beginTurn() bool {
 	if b := e.server.Broker.Load(); b != nil && e.turn == nil {
 		e.turn = b.BeginTurn()
@@ -79,10 +80,14 @@ func (e *fastPath) beginTurn() bool {
 	return e.turn != nil
 }
 
-// CanWait reports whether the commit of the turn holds up no message.
+// CanWait reports whether the batch has only acks whose delay holds up no message. When consumers
+// keep up, an ack follows each push, and committing it alone would keep the disk busy when the next
+// push arrives; so the loop may wait a millisecond for that push. An ack never waits if its
+// partition has more messages or its group has no other pop parked, because its response is what
+// lets the consumer continue.
 func (e *fastPath) CanWait() bool { return e.turn != nil && e.turn.CanWait() }
 
-// Commit returns the call that makes the turn durable.
+// Commit returns the call that makes the batch durable.
 func (e *fastPath) Commit() (call func(), patience time.Duration) {
 	if e.turn == nil {
 		return nil, 0
@@ -92,8 +97,8 @@ func (e *fastPath) Commit() (call func(), patience time.Duration) {
 	return e.commit.run, min(maxCommitWait, e.server.PushTimeout, e.server.StatementTimeout)
 }
 
-// End lets the answers of the turn leave. If its commit is still running or has failed,
-// the connections leave the loop with them instead (see sendHeld), so there is no error.
+// End releases the responses of the batch. If the commit is still running or has failed, their
+// connections leave the loop with them instead (see sendHeld), so End never fails.
 func (e *fastPath) End() error {
 	open := e.commit
 	if e.commit = nil; open != nil && open.result() == nil {
@@ -113,13 +118,13 @@ func (e *fastPath) End() error {
 	return nil
 }
 
-// headBytes is about what the head of an answer takes.
+// headBytes is the approximate size of a response head.
 const headBytes = 256
 
 var headEnd = []byte("\r\n\r\n")
 
-// Serve answers one request, if it is there as a whole. Only the rest of a body is waited
-// for here; a head in pieces is left to fasthttp, which has the time-out for it.
+// Serve handles one request if all of it has arrived. It waits for the rest of a body, but hands an
+// incomplete head to fasthttp, which enforces the timeout for it.
 func (e *fastPath) Serve(c *eventloop.Conn, in []byte) (used int, next eventloop.Next) {
 	end := bytes.Index(in, headEnd) + len(headEnd)
 	if end < len(headEnd) {
@@ -127,8 +132,8 @@ func (e *fastPath) Serve(c *eventloop.Conn, in []byte) (used int, next eventloop
 	}
 	began := e.server.Now()
 	r := e.read(in[:end])
-	// A pop must be the first answer of its connection in a turn. It may park, and its
-	// answer may be large or have to be given back, which cannot be mixed with others.
+	// A pop must be its connection's first response in a batch. It may park, and its response may
+	// be large or have to be undone, none of which works after other responses.
 	if r == nil || r.Route.Operation == "pop" && c.HasAnswers() {
 		return 0, eventloop.Hand
 	}
@@ -163,14 +168,14 @@ func (e *fastPath) Serve(c *eventloop.Conn, in []byte) (used int, next eventloop
 	return end, e.queueResponse(r, began, "")
 }
 
-// read returns the request that a head begins, nil if it is not one for express.
+// read parses a request head. It returns nil if the fast path cannot serve the request.
 func (e *fastPath) read(head []byte) *httpx.Request {
 	e.ctx.Request.Reset()
 	e.ctx.Response.Reset()
 	e.head.Reset(head)
 	e.reader.Reset(&e.head)
 	header := &e.ctx.Request.Header
-	// What is left over follows an empty line that ends with a bare line feed.
+	// Leftover input means that an empty line with a bare line feed ended the head early.
 	if header.Read(e.reader) != nil || e.reader.Buffered()+e.head.Len() > 0 {
 		return nil
 	}
@@ -180,7 +185,7 @@ func (e *fastPath) read(head []byte) *httpx.Request {
 	if length := header.ContentLength(); length == transport.ChunkedLength || length > e.maxBytes {
 		return nil
 	}
-	// ctx.URI would parse the target itself and hide the error, for which fasthttp answers 400.
+	// ctx.URI would parse the target itself and hide the error, to which fasthttp responds 400.
 	e.ctx.Request.SetURI(&noURI)
 	if e.ctx.URI().Parse(header.Host(), header.RequestURI()) != nil {
 		return nil
@@ -195,8 +200,8 @@ func (e *fastPath) read(head []byte) *httpx.Request {
 
 var noURI fasthttp.URI
 
-// queueResponse has the answer of r leave at the end of the turn. path is that of a request
-// whose context is gone, "" otherwise.
+// queueResponse serializes the response of r, to be sent at the end of the batch. path is set for a
+// resumed long poll, whose Ctx no longer has it.
 func (e *fastPath) queueResponse(r *httpx.Request, began int64, path string) eventloop.Next {
 	next := eventloop.More
 	if e.server.Closing.Load() {
@@ -211,7 +216,7 @@ func (e *fastPath) queueResponse(r *httpx.Request, began int64, path string) eve
 	r.LoopConn.Append(func(dst []byte) []byte {
 		out := appender{slices.Grow(dst, headBytes+len(e.ctx.Response.Body()))}
 		e.writer.Reset(&out)
-		_ = e.ctx.Response.Write(e.writer) //nolint:errcheck // an appender takes everything
+		_ = e.ctx.Response.Write(e.writer) //nolint:errcheck // appender never fails
 		_ = e.writer.Flush()               //nolint:errcheck // likewise
 		a.size = len(out.bytes) - len(dst)
 		return out.bytes
@@ -220,8 +225,8 @@ func (e *fastPath) queueResponse(r *httpx.Request, began int64, path string) eve
 	return next
 }
 
-// commitTimeout is how long the answer of r may wait for the log; 0 for a refusal, which
-// need not.
+// commitTimeout returns how long the response of r may wait for the log, or 0 for an error
+// response, which does not depend on it.
 func commitTimeout(r *httpx.Request) time.Duration {
 	switch {
 	case r.Ctx.Response.StatusCode() >= fasthttp.StatusBadRequest:
@@ -234,7 +239,7 @@ func commitTimeout(r *httpx.Request) time.Duration {
 	return r.Server.StatementTimeout
 }
 
-// appender collects what is written.
+// appender is an io.Writer that appends to a slice.
 type appender struct{ bytes []byte }
 
 // Write never fails.
@@ -243,7 +248,7 @@ func (a *appender) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// Resume looks for messages again.
+// Resume retries a parked long poll.
 func (e *fastPath) Resume(c *eventloop.Conn) eventloop.Next {
 	client := c.State.(*loopClient)
 	q := client.poll
@@ -268,8 +273,8 @@ func (e *fastPath) finishPoll(client *loopClient, res *broker.PopResult, err err
 	return e.queueResponse(r, q.began, q.path)
 }
 
-// Gone ends the wait of a client that has hung up. It gets an empty answer, as on a
-// goroutine, since it may have closed only its sending direction.
+// Gone ends the long poll of a client that has hung up. It gets an empty response, as on a
+// goroutine, since it may have closed only its sending side.
 func (e *fastPath) Gone(c *eventloop.Conn) {
 	if client := c.State.(*loopClient); client.poll != nil { // Serve has set it
 		client.poll.Leave()
@@ -277,7 +282,7 @@ func (e *fastPath) Gone(c *eventloop.Conn) {
 	}
 }
 
-// Answered is told what became of an answer.
+// Answered runs after a response is sent. If the write failed, it releases the claimed messages.
 func (e *fastPath) Answered(c *eventloop.Conn, written bool) {
 	client, _ := c.State.(*loopClient)
 	if client == nil || client.undo == nil {
@@ -289,10 +294,10 @@ func (e *fastPath) Answered(c *eventloop.Conn, written bool) {
 	client.undo = nil
 }
 
-// Leave gives a connection to fasthttp, with what it has sent and what it has to get.
+// Leave hands a connection to fasthttp, with its unconsumed input and unsent output.
 func (e *fastPath) Leave(c *eventloop.Conn, fd int, in, out []byte) {
 	own := e.listener.TakeBack(in, c.Quiet())
-	client, _ := c.State.(*loopClient) // nil if it has had no answer here
+	client, _ := c.State.(*loopClient) // nil if the loop has served none of its requests
 	if client != nil {
 		own.Undo = client.undo
 	}
@@ -310,12 +315,12 @@ func (e *fastPath) Leave(c *eventloop.Conn, fd int, in, out []byte) {
 			err = own.Send(out)
 		}
 		if err != nil || len(out) > 0 && s.Closing.Load() {
-			_ = own.Close() //nolint:errcheck // there is nobody left to tell
+			_ = own.Close() //nolint:errcheck // the client has gone or the server is stopping
 			return
 		}
-		_ = s.HTTP.ServeConn(own) //nolint:errcheck // it has logged what there is to say
+		_ = s.HTTP.ServeConn(own) //nolint:errcheck // it logs its own errors
 	})
 }
 
-// Closed counts a connection that is no more.
+// Closed frees the connection's slot in the listener.
 func (e *fastPath) Closed() { e.listener.Uncount() }

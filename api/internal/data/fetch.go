@@ -17,19 +17,19 @@ import (
 	"queend/segment"
 )
 
-// Bounds of the reads by offset (docs/rules.md, S11).
+// Limits of the routes that read by offset (docs/rules.md, S11).
 const (
 	maxFetchEntries = 1024
 	maxFetchBytes   = 8 << 20
-	fetchBytes      = 1 << 20 // when an entry names no MaxBytes
+	fetchBytes      = 1 << 20 // default of maxBytes
 	maxFetchWaitMS  = 30000
 	maxChanged      = 1000
 )
 
 var errTooManyEntries = fmt.Errorf("entries has more than %d elements", maxFetchEntries)
 
-// readEntries shows entry every element of the array entries of the body, and
-// other every member beside it.
+// readEntries calls entry for each element of the body's array "entries", and other for each
+// remaining member.
 func readEntries(r *httpx.Request, entry func(v jsonscan.Value) error, other func(key string, v jsonscan.Value) error) error {
 	found := false
 	err := r.ReadBody(false, func(key string, v jsonscan.Value) error {
@@ -45,7 +45,6 @@ func readEntries(r *httpx.Request, entry func(v jsonscan.Value) error, other fun
 	return err
 }
 
-// ignoreMember ignores what stands beside the entries.
 func ignoreMember(string, jsonscan.Value) error { return nil }
 
 // readQueueOrPartition reads the queue or the partition of an entry; a partition may be
@@ -62,7 +61,7 @@ func readQueueOrPartition(key string, v jsonscan.Value, queue **string, partitio
 	return httpx.ReadText(key, v, partition)
 }
 
-// Fetch answers POST /api/v1/fetch.
+// Fetch handles POST /api/v1/fetch.
 func Fetch(r *httpx.Request) {
 	q := broker.FetchRequest{Tenant: r.Tenant, MinBytes: 1}
 	err := readEntries(r, func(v jsonscan.Value) error {
@@ -134,7 +133,7 @@ func readFetchEntry(v jsonscan.Value) (e broker.FetchEntry, err error) {
 	return e, nil
 }
 
-// openEntry opens the object of an entry.
+// openEntry starts the JSON object of an entry.
 func openEntry(dst []byte, queue, partition string) []byte {
 	dst = httpx.AppendString(append(dst, `{"queue":`...), queue)
 	return httpx.AppendText(dst, "partition", partition)
@@ -170,7 +169,7 @@ func appendRecord(dst []byte, m *segment.Message) []byte {
 	return append(dst, '}')
 }
 
-// FetchOffsets answers POST /api/v1/fetch/offsets.
+// FetchOffsets handles POST /api/v1/fetch/offsets.
 func FetchOffsets(r *httpx.Request) {
 	var entries []broker.OffsetEntry
 	err := readEntries(r, func(v jsonscan.Value) error {
@@ -224,8 +223,7 @@ func readOffsetEntry(v jsonscan.Value) (e broker.OffsetEntry, err error) {
 // maxMillis is the largest number of milliseconds that fits in microseconds.
 const maxMillis = (1<<63 - 1) / 1000
 
-// readTimestamp reads a time that is a number of milliseconds since 1970, or
-// text.
+// readTimestamp reads a time, given as milliseconds since 1970 or as ISO 8601 text.
 func readTimestamp(key string, v jsonscan.Value, into *int64) error {
 	if v.Kind != jsonscan.Number {
 		return httpx.ReadTime(key, v, into)
@@ -249,7 +247,7 @@ func appendFoundOffset(dst []byte, f *broker.FoundOffset) []byte {
 	return append(appendWatermarks(dst, f.HighWatermark, f.LogStart, f.Error), '}')
 }
 
-// PartitionsChanged answers POST /api/v1/partitions/changed.
+// PartitionsChanged handles POST /api/v1/partitions/changed.
 func PartitionsChanged(r *httpx.Request) {
 	var entries []broker.ChangedEntry
 	err := readEntries(r, func(v jsonscan.Value) error {

@@ -11,7 +11,7 @@ import (
 	"queend/broker"
 )
 
-// last is the item before the next one, nil when there is none.
+// last returns the last item, or nil if there is none.
 func last(items []broker.PushItem) *broker.PushItem {
 	if len(items) == 0 {
 		return nil
@@ -19,10 +19,10 @@ func last(items []broker.PushItem) *broker.PushItem {
 	return &items[len(items)-1]
 }
 
-// itemRules are what differs between the routes that take messages.
+// itemRules are the differences between the items of a push and of a transaction.
 type itemRules struct {
-	needPayload bool // else {} stands for a missing one
-	dataAlias   bool // data is another name of payload
+	needPayload bool // if false, a missing payload is {}
+	dataAlias   bool // "data" is an alias of "payload"
 }
 
 var (
@@ -30,14 +30,14 @@ var (
 	transactionItemFields = itemRules{dataAlias: true}
 )
 
-// fieldError is about one field of a value: it prints as ".field problem".
+// fieldError is an error in one field of a value. It prints as ".field problem".
 type fieldError struct{ text string }
 
 func (e fieldError) Error() string { return e.text }
 
 func errField(field, problem string) error { return fieldError{"." + field + " " + problem} }
 
-// errorIn says in which value of the body an error is.
+// errorIn prefixes err with the location of the value in the body.
 func errorIn(where string, err error) error {
 	var field fieldError
 	if errors.As(err, &field) {
@@ -46,7 +46,7 @@ func errorIn(where string, err error) error {
 	return fmt.Errorf("%s: %w", where, err)
 }
 
-// nameProblem says what is wrong with a value that is to be a name.
+// nameProblem describes why a value is not a valid name.
 func nameProblem(err error) string {
 	switch {
 	case errors.Is(err, jsonscan.ErrControl):
@@ -59,7 +59,7 @@ func nameProblem(err error) string {
 
 var errQueueRequired = errField("queue", "is required")
 
-// NameField reads a string that is a name or an id; null is absent.
+// NameField reads a name or an id. It returns nil for null.
 func NameField(v jsonscan.Value, field string) ([]byte, error) {
 	if v.Kind == jsonscan.Null {
 		return nil, nil
@@ -74,8 +74,8 @@ func NameField(v jsonscan.Value, field string) ([]byte, error) {
 	return text, nil
 }
 
-// decodeItem reads one message to push; the scanner is at its object. before is
-// an item whose names this one may well have, nil without one.
+// decodeItem decodes the message object at s. Names equal to those of before, which may be nil, are
+// reused to avoid allocations.
 func decodeItem(s *jsonscan.Scanner, rules itemRules, before *broker.PushItem) (broker.PushItem, error) {
 	var it broker.PushItem
 	if before == nil {
@@ -140,8 +140,8 @@ func setItemField(it *broker.PushItem, hasQueue *bool, rules itemRules, before *
 	return nil
 }
 
-// traceIDOf reads a UUID, also as the 32 digits that W3C Trace Context uses. Other text
-// gives the zero id: a message can store only 16 bytes, and is not refused for its trace.
+// traceIDOf parses a UUID, also in the 32-digit form of W3C Trace Context. Other text gives the
+// zero id, because only 16 bytes can be stored and a bad trace id must not reject a message.
 func traceIDOf(text string) queend.ID {
 	if len(text) == 32 {
 		text = strings.Join([]string{text[:8], text[8:12], text[12:16], text[16:20], text[20:]}, "-")
@@ -153,7 +153,7 @@ func traceIDOf(text string) queend.ID {
 	return id
 }
 
-// sameText is text as a string, without a copy when known is the same.
+// sameText converts text to a string. It returns known, without allocating, if they are equal.
 func sameText(text []byte, known string) string {
 	if string(text) == known {
 		return known
@@ -161,13 +161,13 @@ func sameText(text []byte, known string) string {
 	return string(text)
 }
 
-// Bounds of message headers (A1).
+// Limits of message headers (A1).
 const (
 	maxHeaderKeys  = 64
 	maxHeaderBytes = 16 << 10
 )
 
-// SetHeaders checks and keeps the headers of a message (A1).
+// SetHeaders validates the headers of a message and sets them on it (A1).
 func SetHeaders(it *broker.PushItem, v jsonscan.Value) error {
 	if v.Kind == jsonscan.Null {
 		return nil

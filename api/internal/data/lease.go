@@ -9,12 +9,11 @@ import (
 	"queend/api/jsonscan"
 )
 
-// leaseSeconds reads the body of an extend. Without the member seconds it is 60, whatever
-// else the body is: SDKs send {}, [] or nothing. A fraction is rounded up, and less than 1
-// means 1.
+// leaseSeconds reads the body of an extend. Without the member "seconds" the result is 60 for any
+// body, since SDKs send {}, [] or nothing. It is rounded up, and is at least 1.
 func leaseSeconds(r *httpx.Request) (seconds int64, err error) {
 	seconds = 60
-	if !bytes.Contains(r.JsonBody(), []byte("seconds")) {
+	if !bytes.Contains(r.JSONBody(), []byte("seconds")) {
 		return seconds, nil
 	}
 	err = r.ReadBody(true, func(key string, v jsonscan.Value) error {
@@ -32,7 +31,7 @@ func leaseSeconds(r *httpx.Request) (seconds int64, err error) {
 	return seconds, err
 }
 
-// ExtendLease answers POST /api/v1/lease/:leaseId/extend (docs/rules.md, S4).
+// ExtendLease handles POST /api/v1/lease/:leaseId/extend (docs/rules.md, S4).
 func ExtendLease(r *httpx.Request) {
 	id := r.Param("leaseId")
 	seconds, err := leaseSeconds(r)
@@ -62,7 +61,7 @@ func ExtendLease(r *httpx.Request) {
 	})
 }
 
-// ReleaseLease answers DELETE /api/v1/lease/:leaseId (A6).
+// ReleaseLease handles DELETE /api/v1/lease/:leaseId (A6).
 func ReleaseLease(r *httpx.Request) {
 	if !r.TakesOnly() {
 		return

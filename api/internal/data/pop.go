@@ -13,8 +13,7 @@ import (
 	"queend/broker"
 )
 
-// PopQueue, PopPartition and PopDiscover answer the three pop routes
-// (docs/rules.md, S4).
+// PopQueue, PopPartition and PopDiscover handle the three pop routes (docs/rules.md, S4).
 func PopQueue(r *httpx.Request) {
 	pop(r, broker.PopRequest{Queue: r.Param("queue")})
 }
@@ -29,8 +28,7 @@ func PopDiscover(r *httpx.Request) {
 	})
 }
 
-// popMargin is what a pop may take beyond its own time-out before its
-// deadline passes.
+// popMargin is added to a pop's requested wait and the push timeout to give its deadline.
 const popMargin = 5 * time.Second
 
 func pop(r *httpx.Request, req broker.PopRequest) {
@@ -54,11 +52,11 @@ func pop(r *httpx.Request, req broker.PopRequest) {
 	respondPop(r, &req, res, err)
 }
 
-// beginPoll is pop for a request of express. The answer comes later if there are no
-// messages yet.
+// beginPoll is pop on the fast path. If it has to wait for messages, it parks the request and
+// FastPath.Resume responds later.
 func beginPoll(r *httpx.Request, req broker.PopRequest) {
 	q := &poll{req: req}
-	if c := r.LoopConn; req.Wait && req.AutoAck { // what it takes cannot be given back
+	if c := r.LoopConn; req.Wait && req.AutoAck { // auto-acked messages cannot be released again
 		q.req.StillThere = func() bool { return !c.HungUp() }
 	}
 	var err error
@@ -70,13 +68,13 @@ func beginPoll(r *httpx.Request, req broker.PopRequest) {
 		respondPop(r, &q.req, res, err)
 		return
 	}
-	r.ID() // its context will be that of another request
+	r.ID() // fix the id now, because other requests will reuse Ctx
 	q.request = *r
 	q.path = string(r.Ctx.URI().PathOriginal())
 	clientOf(r).poll = q
 }
 
-// respondPop answers with what a pop has found.
+// respondPop writes the response for the result of a pop.
 func respondPop(r *httpx.Request, req *broker.PopRequest, res *broker.PopResult, err error) {
 	if err != nil {
 		popFailed(r, err)
@@ -96,12 +94,12 @@ func respondPop(r *httpx.Request, req *broker.PopRequest, res *broker.PopResult,
 	r.WriteJSON(200, func(dst []byte) []byte { return appendPop(dst, req, res) })
 }
 
-// pollAbandoned reports whether the client of a long poll has hung up by now (R11).
-// Writing to it would not fail: the system takes the bytes all the same.
+// pollAbandoned reports whether the client of a long poll has hung up (R11). The write would not
+// reveal that, because the kernel accepts the bytes anyway.
 func pollAbandoned(r *httpx.Request, req *broker.PopRequest) bool { return req.Wait && r.ClientGone() }
 
-// readPop reads the parameters. An absent and a zero batch differ: below 1
-// means 1.
+// readPop reads the query parameters into req. An absent batch stays 0, which means the default; a
+// batch below 1 becomes 1.
 func readPop(r *httpx.Request, req *broker.PopRequest) {
 	q := &r.Query
 	req.Tenant = r.Tenant
@@ -136,7 +134,7 @@ func readPop(r *httpx.Request, req *broker.PopRequest) {
 	}
 }
 
-// writePopError answers in the error shape of pops.
+// writePopError writes an error response in the shape that pop clients expect.
 func writePopError(r *httpx.Request, status int, code, text string) {
 	r.Code = code
 	r.WriteJSON(status, func(dst []byte) []byte {
@@ -155,8 +153,8 @@ func popFailed(r *httpx.Request, err error) {
 	writePopError(r, status, code, text)
 }
 
-// popEmpty answers 204 with the reason (A8), or the bodies that conflation
-// asks for (docs/rules.md, S4 and S20).
+// popEmpty responds 204 with the reason (A8), or 200 with the body that conflation requires
+// (docs/rules.md, S4 and S20).
 func popEmpty(r *httpx.Request, req *broker.PopRequest, res *broker.PopResult) {
 	switch {
 	case res.Empty == broker.EmptyPaused && req.Conflation:
@@ -181,7 +179,7 @@ func popEmpty(r *httpx.Request, req *broker.PopRequest, res *broker.PopResult) {
 	}
 }
 
-// EmptyHeader says why a pop is empty.
+// EmptyHeader is the response header that gives the reason for an empty pop.
 const EmptyHeader = "X-Queen-Empty"
 
 func appendConflation(dst []byte, res *broker.PopResult) []byte {
@@ -194,7 +192,7 @@ func appendConflation(dst []byte, res *broker.PopResult) []byte {
 	return dst
 }
 
-// deliveredBytes is about what a message takes in the answer beside its payload.
+// deliveredBytes is the approximate size of a message in the response, without its payload.
 const deliveredBytes = 512
 
 func appendPop(dst []byte, req *broker.PopRequest, res *broker.PopResult) []byte {
@@ -224,19 +222,19 @@ func appendPop(dst []byte, req *broker.PopRequest, res *broker.PopResult) []byte
 	return append(dst, '}')
 }
 
-// previousMessage remembers what the message before has in the answer, for what the
-// next one has in common with it.
+// previousMessage locates the members of the last message written, so that the next message can
+// copy those that are equal instead of formatting them again.
 type previousMessage struct {
-	message *broker.Delivered // nil: there is none before
+	message *broker.Delivered // nil before the first message
 	origin  span              // from createdAt to partition
 	lease   span              // from leaseId to deliveryAttempt
 }
 
-// span is a part of the answer.
+// span is a byte range of the response.
 type span struct{ from, to int }
 
-// appendDelivered writes a message. Of a batch, most have time, partition and
-// attempt in common.
+// appendDelivered writes one message. Most messages of a batch share their time, partition and
+// attempt.
 func (w *previousMessage) appendDelivered(dst []byte, m *broker.Delivered, res *broker.PopResult) []byte {
 	dst = append(dst, `{"id":"`...)
 	dst = append(m.ID.Append(dst), '"')
@@ -276,9 +274,8 @@ func (w *previousMessage) appendDelivered(dst []byte, m *broker.Delivered, res *
 	return append(dst, '}')
 }
 
-// onWriteFailure has undo called if the answer of this request cannot be written:
-// what it gave out goes back (R11). The call comes from the connection's own
-// goroutine, at most once.
+// onWriteFailure registers undo to run if the response cannot be written, so that claimed messages
+// are released (R11). It runs at most once, on the goroutine that serves the connection.
 func onWriteFailure(r *httpx.Request, undo func()) {
 	if r.LoopConn != nil {
 		clientOf(r).undo = undo

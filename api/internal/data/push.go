@@ -1,3 +1,6 @@
+// Package data handles the routes that carry messages: push, pop, ack, leases, transactions and
+// reads by offset. This is the hot path, so bodies are decoded in place and responses are appended
+// without reflection. FastPath runs the push, pop and ack handlers on an event loop.
 package data
 
 import (
@@ -18,19 +21,19 @@ import (
 
 var errItemsRequired = errors.New("items must be an array")
 
-// pushItems are lists of items to be used again. The broker keeps none.
+// pushItems pools the item slices of pushes. The broker does not retain them.
 var pushItems = sync.Pool{New: func() any { return new([]broker.PushItem) }}
 
-// maxPooledItems keeps a rare huge push from holding its list for ever. A list that a
-// streamed answer still refers to is never pooled.
+// maxPooledItems keeps the slice of a rare huge push out of the pool. It also ensures that a slice
+// which a streamed response still uses is never pooled.
 const maxPooledItems = StreamedItems
 
-// pushResultBytes is about what one result of a push takes in the answer.
+// pushResultBytes is the approximate size of one push result in the response.
 const pushResultBytes = 192
 
-// Push answers POST /api/v1/push (docs/rules.md, S4).
+// Push handles POST /api/v1/push (docs/rules.md, S4).
 func Push(r *httpx.Request) {
-	reserved, ok := r.Server.Bodies.ReserveItems(r.JsonBody())
+	reserved, ok := r.Server.Bodies.ReserveItems(r.JSONBody())
 	defer reserved.Release()
 	if !ok {
 		httpx.OverBudget(r)
@@ -44,10 +47,10 @@ func Push(r *httpx.Request) {
 			pushItems.Put(scratch)
 		}
 	}()
-	if len(r.Body()) > 1<<20 { // growing step by step would take five times the memory
+	if len(r.Body()) > 1<<20 { // growing by append would allocate five times as much
 		*scratch = slices.Grow(*scratch, min(bytes.Count(r.Body(), []byte(`"queue"`)), httpx.MaxItems))
 	}
-	items, err := decodePush(*scratch, r.JsonBody())
+	items, err := decodePush(*scratch, r.JSONBody())
 	*scratch = items
 	if err != nil {
 		r.BadBody(err)
@@ -73,7 +76,7 @@ func Push(r *httpx.Request) {
 	})
 }
 
-// pushMany stores very many items and streams their results. It keeps the items.
+// pushMany stores a large push and streams its results. The response retains items.
 func pushMany(r *httpx.Request, ctx context.Context, items []broker.PushItem) {
 	receipts, err := r.Broker.PushMany(ctx, r.Tenant, r.Producer, items)
 	if err != nil {
@@ -90,7 +93,7 @@ func pushMany(r *httpx.Request, ctx context.Context, items []broker.PushItem) {
 	})
 }
 
-// pushStatusNames are the statuses as clients read them.
+// pushStatusNames spell each status for clients.
 var pushStatusNames = [...]string{
 	broker.PushQueued: "queued", broker.PushDuplicate: "duplicate", broker.PushBuffered: "buffered",
 	broker.PushFailed: "failed",
@@ -112,8 +115,7 @@ func AppendPushResult(dst []byte, i int, p *broker.PushResult) []byte {
 	return append(dst, '}')
 }
 
-// decodePush reads the body of a push and appends its items to those given.
-// They point into it.
+// decodePush decodes the body of a push and appends its items, which alias body.
 func decodePush(items []broker.PushItem, body []byte) ([]broker.PushItem, error) {
 	s, err := httpx.ScanObject(body, errItemsRequired)
 	if err != nil {
@@ -135,7 +137,7 @@ func decodePush(items []broker.PushItem, body []byte) ([]broker.PushItem, error)
 			if s.Kind() != jsonscan.Object {
 				return fmt.Errorf("items[%d] must be an object", i)
 			}
-			if common { // until one is not, so that no more than one is read twice
+			if common { // stop trying after the first miss, so that only one item is parsed twice
 				if items, common = appendCommonItem(items, &s); common {
 					return nil
 				}
@@ -157,11 +159,11 @@ func decodePush(items []broker.PushItem, body []byte) ([]broker.PushItem, error)
 	return items, err
 }
 
-// commonKeys are what the SDKs send of an item.
+// commonKeys are the members that the SDKs send in an item.
 var commonKeys = [...]string{"queue", "partition", "transactionId", "payload"}
 
-// appendCommonItem does what decodeItem does, faster, for an item with all of
-// commonKeys, no others, and nothing wrong. For any other it does nothing and returns false.
+// appendCommonItem is a faster decodeItem for a valid item that has exactly commonKeys. For any
+// other item it changes nothing and returns false.
 func appendCommonItem(items []broker.PushItem, s *jsonscan.Scanner) ([]broker.PushItem, bool) {
 	var v [len(commonKeys)]jsonscan.Value
 	ahead := *s
@@ -181,7 +183,7 @@ func appendCommonItem(items []broker.PushItem, s *jsonscan.Scanner) ([]broker.Pu
 	return items, true
 }
 
-// backend is what a handler asks of the broker, or of a turn of it.
+// backend is the broker, or on the fast path its current commit batch.
 type backend interface {
 	Push(ctx context.Context, tenant queend.ID, producer *string, items []broker.PushItem) ([]broker.PushResult, error)
 	Ack(ctx context.Context, tenant queend.ID, group string, items []broker.AckItem) ([]broker.AckResult, error)

@@ -6,12 +6,11 @@ import (
 	"queend/api/internal/httpx"
 )
 
-// StreamedItems is the number of results above which streamResults streams them.
+// StreamedItems is the number of results above which a response is streamed.
 const StreamedItems = 4096
 
-// streamResults answers with an array of n results of a push, an ack or a transaction, with
-// head and tail around it. The results refer to the body through their transaction ids, so
-// those are copied before an answer is streamed.
+// streamResults streams an array of the n results of a push, ack or transaction, between head and
+// tail. It first copies their transaction ids, which alias the request body.
 func streamResults(r *httpx.Request, status int, head, tail string, n int, txnID func(i int) *[]byte, result func(dst []byte, i int) []byte) {
 	var ids []byte
 	for i := range n {
@@ -35,6 +34,6 @@ func streamResults(r *httpx.Request, status int, head, tail string, n int, txnID
 	})
 }
 
-// shouldStream reports whether an answer with n results is long enough for streamResults. The
-// event loop gets only small requests and writes every answer whole.
+// shouldStream reports whether n results need streamResults. The fast path never streams; its
+// requests are small.
 func shouldStream(r *httpx.Request, n int) bool { return n > StreamedItems && r.Turn == nil }

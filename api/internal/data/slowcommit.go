@@ -10,12 +10,12 @@ import (
 	"queend/broker"
 )
 
-// maxCommitWait is how long the event loop waits for the commit of a turn. A sync can
-// hang for minutes and cannot be interrupted. After this time the connections of the turn
-// wait for it on goroutines, each until its deadline, and the loop serves the others.
+// maxCommitWait is how long the event loop waits for a commit. A sync can hang for minutes and
+// cannot be interrupted. After this time the connections of the batch wait for it on goroutines,
+// each until its own deadline, and the loop serves the other connections.
 const maxCommitWait = 50 * time.Millisecond
 
-// commit is the end of a turn, for which several goroutines may come to wait.
+// commit is the commit of one batch. Several goroutines may wait for it.
 type commit struct {
 	turn *broker.Turn
 	done chan struct{}
@@ -27,8 +27,8 @@ func (c *commit) run() {
 	close(c.done)
 }
 
-// result returns nil if the turn is durable, the failure of the log, or
-// broker.ErrDeadline while the commit is running.
+// result returns nil if the batch is durable, the log's error if it failed, or broker.ErrDeadline
+// while the commit is running.
 func (c *commit) result() error {
 	select {
 	case <-c.done:
@@ -47,19 +47,19 @@ func (c *commit) wait(limit time.Duration) error {
 	return c.result()
 }
 
-// pendingResponse is what is kept of an answer of the loop until its turn is durable: enough
-// to answer with an error instead.
+// pendingResponse describes a response of the loop until its batch is durable, with enough detail
+// to replace it by an error.
 type pendingResponse struct {
 	httpx.Timing
 	client *loopClient
 	size   int           // bytes on the wire
-	limit  time.Duration // of the request; 0 when the answer does not depend on the log
-	origin string        // see request
+	limit  time.Duration // the request's timeout; 0 if the response does not depend on the log
+	origin string        // see httpx.Request
 	leased bool          // likewise
 }
 
-// sendHeld sends the answers of a turn whose commit was not done when they left the loop.
-// Each goes out when it is true, or is replaced by the error that the request would
+// sendHeld sends the responses of a connection that left the loop before their commit had
+// succeeded. Each is sent once it is durable, or is replaced by the error that the request would
 // have got on a goroutine.
 func sendHeld(s *httpx.Server, c *transport.Conn, client *loopClient, out []byte) error {
 	for i := range client.held {
@@ -83,8 +83,8 @@ func sendHeld(s *httpx.Server, c *transport.Conn, client *loopClient, out []byte
 	return nil
 }
 
-// failHeld returns the answer that takes the place of a, and gives back what a pop has
-// claimed. Without an error, the client of a long poll has hung up meanwhile (R11).
+// failHeld returns the response that replaces a, and releases the messages that a pop has claimed.
+// A nil err means that the client of a long poll has hung up meanwhile (R11).
 func failHeld(s *httpx.Server, c *transport.Conn, a *pendingResponse, err error) []byte {
 	r := &httpx.Request{Ctx: &fasthttp.RequestCtx{}, Server: s, Route: a.Route, RequestID: a.Request, Origin: a.origin}
 	r.Ctx.Response.Header.SetNoDefaultContentType(true)

@@ -14,28 +14,28 @@ import (
 	"queend/broker"
 )
 
-// unsupportedParts are parts of a transaction that this broker does not have. A body
-// that carries one is refused, never carried out in part (docs/rules.md, S17).
+// unsupportedParts are transaction members that this broker does not implement. A transaction that
+// uses one is rejected, never applied in part (docs/rules.md, S17).
 var unsupportedParts = map[string]bool{"kv": true, "timers": true, "positions": true}
 
-// transactionBody is a transaction as read.
+// transactionBody is a decoded transaction.
 type transactionBody struct {
 	ops      []broker.TxnOp
 	required []string
-	found    bool // operations is there
+	found    bool // the member "operations" was present
 }
 
 var errOperations = errors.New("operations must be an array")
 
-// Transaction answers POST /api/v1/transaction (docs/rules.md, S4).
+// Transaction handles POST /api/v1/transaction (docs/rules.md, S4).
 func Transaction(r *httpx.Request) {
-	reserved, ok := r.Server.Bodies.ReserveItems(r.JsonBody())
+	reserved, ok := r.Server.Bodies.ReserveItems(r.JSONBody())
 	defer reserved.Release()
 	if !ok {
 		httpx.OverBudget(r)
 		return
 	}
-	body, err := decodeTransaction(r.JsonBody())
+	body, err := decodeTransaction(r.JSONBody())
 	if err != nil {
 		badTransaction(r, err)
 		return
@@ -55,13 +55,13 @@ func Transaction(r *httpx.Request) {
 	r.WriteJSON(200, func(dst []byte) []byte { return appendTransaction(dst, &out) })
 }
 
-// noQueueError is an inline push without a queue, which rolls back (section
-// 4.5) where any other mistake of shape is a 400.
+// noQueueError marks an inline push without a queue. It is reported as a rollback with status 200
+// (docs/rules.md, S4), whereas any other malformed body is a 400.
 type noQueueError struct{ error }
 
 func (e noQueueError) Unwrap() error { return e.error }
 
-// badTransaction answers in the shape of a transaction that nothing was done.
+// badTransaction reports an invalid body in the shape of a failed transaction.
 func badTransaction(r *httpx.Request, err error) {
 	status := fasthttp.StatusBadRequest
 	if errors.As(err, new(noQueueError)) {
@@ -118,7 +118,7 @@ func appendTxnResult(dst []byte, i int, t *broker.TxnResult) []byte {
 	return append(httpx.AppendBool(dst, "dlq", t.DLQ), '}')
 }
 
-// decodeTransaction reads the body. Pushes point into it.
+// decodeTransaction decodes a transaction; its operations alias body.
 func decodeTransaction(body []byte) (transactionBody, error) {
 	var t transactionBody
 	s, err := httpx.ScanObject(body, errOperations)
@@ -146,7 +146,7 @@ func decodeTransaction(body []byte) (transactionBody, error) {
 	return t, err
 }
 
-// rejectUnsupported accepts an absent or empty rider and refuses any other.
+// rejectUnsupported accepts one of unsupportedParts only if it is null or an empty array.
 func rejectUnsupported(s *jsonscan.Scanner, name string) error {
 	v, err := s.Value()
 	if err != nil || v.Kind == jsonscan.Null {

@@ -10,9 +10,9 @@ import (
 	"queend/api/jsonscan"
 )
 
-// JsonBody is the body without the byte order mark that Windows tools put before UTF-8.
-// RFC 8259, 8.1 allows a parser to ignore it.
-func (r *Request) JsonBody() []byte { return bytes.TrimPrefix(r.Body(), []byte("\ufeff")) }
+// JSONBody returns the body without the byte order mark that Windows tools put before UTF-8. RFC
+// 8259, 8.1 allows a parser to ignore it.
+func (r *Request) JSONBody() []byte { return bytes.TrimPrefix(r.Body(), []byte("\ufeff")) }
 
 var ErrObject = errors.New("must be an object")
 
@@ -28,9 +28,8 @@ func ScanObject(body []byte, notObject error) (jsonscan.Scanner, error) {
 	return s, err
 }
 
-// ReadBody shows field every member of the body, which must be an object.
-// Members that are null are left out: they are absent. An empty body has no
-// members where allowed.
+// ReadBody calls field for each member of the body, which must be an object. Null members count as
+// absent. With emptyAllowed, an empty body counts as an empty object.
 func (r *Request) ReadBody(emptyAllowed bool, field func(key string, v jsonscan.Value) error) error {
 	return r.eachMember(emptyAllowed, func(key string, v jsonscan.Value) error {
 		if v.Kind == jsonscan.Null {
@@ -40,9 +39,9 @@ func (r *Request) ReadBody(emptyAllowed bool, field func(key string, v jsonscan.
 	})
 }
 
-// eachMember is ReadBody with the members that are null.
+// eachMember is like ReadBody, but includes null members.
 func (r *Request) eachMember(emptyAllowed bool, field func(key string, v jsonscan.Value) error) error {
-	body := r.JsonBody()
+	body := r.JSONBody()
 	if emptyAllowed && len(bytes.TrimSpace(body)) == 0 {
 		return nil
 	}
@@ -63,7 +62,7 @@ func (r *Request) eachMember(emptyAllowed bool, field func(key string, v jsonsca
 	return err
 }
 
-// ReadMembers shows field the members of an object that are not null.
+// ReadMembers calls field for each member of the object v that is not null.
 func ReadMembers(v jsonscan.Value, field func(key string, v jsonscan.Value) error) error {
 	s := v.Scanner()
 	return s.Object(func(key []byte) error {
@@ -75,7 +74,7 @@ func ReadMembers(v jsonscan.Value, field func(key string, v jsonscan.Value) erro
 	})
 }
 
-// ReadObjects shows each every element of an array of objects.
+// ReadObjects calls each for every element of v, an array of at most limit objects.
 func ReadObjects(key string, v jsonscan.Value, limit int, tooMany error, each func(v jsonscan.Value) error) error {
 	if v.Kind != jsonscan.Array {
 		return fmt.Errorf("%s must be an array", key)
@@ -99,28 +98,28 @@ func ReadObjects(key string, v jsonscan.Value, limit int, tooMany error, each fu
 	})
 }
 
-// CountElements counts the array that a scanner is at, up to MaxItems. A long list that grew
-// step by step would take five times its memory.
+// CountElements returns the length of the array at s, up to MaxItems. Callers preallocate with it,
+// because appending to a long slice allocates five times its final size in total.
 func CountElements(s jsonscan.Scanner) (n int) {
 	_ = s.Array(func(int) error { n++; return nil }) //nolint:errcheck // decoding meets the same error
 	return min(n, MaxItems)
 }
 
-// MaxItems bounds the messages, acks or operations of one request. Each takes memory
-// while the request is carried out, however short it is in the body.
+// MaxItems bounds the messages, acks or operations of one request. Each needs memory during the
+// request, however short it is in the body.
 const MaxItems = 1_000_000
 
 var ErrTooManyItems = errors.New("a request may have at most 1,000,000 items")
 
 var ErrNoQueue = errors.New("queue is required")
 
-// BadBody answers 400 for a body that cannot be understood.
+// BadBody responds 400 to a body that cannot be decoded.
 func (r *Request) BadBody(err error) {
 	r.fail(fasthttp.StatusBadRequest, BodyErrorCode(err, "bad_body"), r.BodyErrorText(err))
 }
 
-// BodyErrorText is the error for a body that is refused. For UTF-16, the default of
-// Windows PowerShell, it names the encoding instead of the first byte that is not JSON.
+// BodyErrorText returns the error message for a rejected body. For UTF-16, the default of Windows
+// PowerShell, it names the encoding instead of the first invalid byte.
 func (r *Request) BodyErrorText(err error) string {
 	if start := string(r.Body()[:min(2, len(r.Body()))]); start == "\xff\xfe" || start == "\xfe\xff" || start == "{\x00" {
 		return "bad body: it is UTF-16, and JSON must be UTF-8"
@@ -128,7 +127,7 @@ func (r *Request) BodyErrorText(err error) string {
 	return "bad body: " + err.Error()
 }
 
-// BodyErrorCode is the code for a body that is refused, usual unless it has too many items.
+// BodyErrorCode returns the error code for a rejected body: fallback, unless it has too many items.
 func BodyErrorCode(err error, fallback string) string {
 	if errors.Is(err, ErrTooManyItems) {
 		return "too_many_items"

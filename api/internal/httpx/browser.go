@@ -11,16 +11,14 @@ import (
 	"github.com/valyala/fasthttp"
 )
 
-// OriginList are the origins of the web pages that may call the API from another site
-// (CORS). The zero value allows none.
+// OriginList is the CORS allowlist. The zero value allows no origin.
 type OriginList struct {
 	all     bool
 	origins []string // as browsers send them
-	hosts   []string // the names in them
+	hosts   []string // their host names
 }
 
-// ParseOrigins reads a list of origins like https://app.example.com, separated by
-// commas or spaces. * stands for all.
+// ParseOrigins implements api.ParseOrigins.
 func ParseOrigins(list string) (OriginList, error) {
 	var o OriginList
 	for _, entry := range strings.Fields(strings.ReplaceAll(list, ",", " ")) {
@@ -46,10 +44,10 @@ func (o *OriginList) allows(origin string) bool {
 	return origin != "" && (o.all || slices.Contains(o.origins, strings.ToLower(origin)))
 }
 
-// browserAllowed keeps web pages of other sites from using the broker through their
-// visitors' browsers, and answers preflights. It returns false when it has answered.
+// browserAllowed stops pages of other sites from using the broker through a visitor's browser, and
+// handles preflights. It returns false if it has written the response.
 //
-// Sec-Fetch-Mode is no sign of a browser: the fetch of Node.js sends it too.
+// Sec-Fetch-Mode does not identify a browser: fetch in Node.js sends it too.
 func (r *Request) browserAllowed() bool {
 	header := &r.Ctx.Request.Header
 	origin, site := r.header("Origin"), r.header("Sec-Fetch-Site")
@@ -86,9 +84,9 @@ func browserAgent(agent []byte) bool {
 		!bytes.Contains(agent, []byte("PowerShell")) && !bytes.Contains(agent, []byte("compatible;"))
 }
 
-// hasCheckedToken reports whether the request has a token that will be checked. A page
-// cannot borrow a token from the browser as it can a cookie, so the token decides. This
-// also keeps proxies working that answer preflights themselves.
+// hasCheckedToken reports whether the request has a token that will be verified. Unlike a cookie, a
+// browser does not add a token by itself, so the token alone decides access. This also keeps
+// proxies working that handle preflights themselves.
 func (r *Request) hasCheckedToken() bool {
 	return r.Route != nil && r.needsToken(r.Route.Level) && r.header("Authorization") != ""
 }
@@ -109,10 +107,10 @@ func (r *Request) crossSite(origin, site string) bool {
 	case origin != "":
 		return !r.ownOrigin(origin)
 	case reads:
-		return false // without Origin, a page of another site cannot read the answer
+		return false // without Origin, a page of another site cannot read the response
 	}
-	// A pop is a GET, which <img> can send without any of the headers above. It must
-	// name its page then. Programs that borrow a browser's User-Agent send no language;
+	// A pop is a GET, which <img> can send without any of the headers above, so a browser must send
+	// a same-origin Referer. Programs that imitate a browser's User-Agent send no Accept-Language;
 	// a page can make that header empty, but cannot remove it.
 	if referer != "" {
 		return !r.ownOrigin(referer)
@@ -131,8 +129,8 @@ func (r *Request) ownOrigin(page string) bool {
 	return bytes.EqualFold(r.Ctx.Request.Header.Host(), []byte(u.Host)) || strings.EqualFold(strings.TrimSpace(forwarded), u.Host)
 }
 
-// hostTrusted reports whether the name in Host cannot be one that a site has pointed at
-// this broker to make its page same-origin with it (DNS rebinding).
+// hostTrusted guards against DNS rebinding. It reports whether Host cannot be a name that another
+// site has pointed at this broker to become same-origin with it.
 func (r *Request) hostTrusted(origin, site string) bool {
 	address := url.URL{Host: strings.ToLower(string(r.Ctx.Request.Header.Host()))}
 	name := strings.TrimSuffix(address.Hostname(), ".")
@@ -151,7 +149,7 @@ func (r *Request) hostTrusted(origin, site string) bool {
 	return origin == "" && site != "" && proxied || r.overTLS()
 }
 
-// preflight allows what a browser asks for on behalf of an allowed origin.
+// preflight grants the preflight request of an allowed origin.
 func (r *Request) preflight() {
 	r.NoContent("Access-Control-Allow-Methods", "GET, HEAD, POST, DELETE", "Access-Control-Max-Age", "600")
 	if names := r.header("Access-Control-Request-Headers"); names != "" {
@@ -162,10 +160,10 @@ func (r *Request) preflight() {
 	}
 }
 
-// setBrowserHeaders adds what browsers and caches must know of every answer, refusals too.
+// setBrowserHeaders adds the CORS and cache headers that every response needs, including errors.
 func (r *Request) setBrowserHeaders() {
 	if r.Route != nil && r.Route.Operation == "pop" {
-		r.SetHeader("Cache-Control", "no-store") // a GET, but each answer is for one request
+		r.SetHeader("Cache-Control", "no-store") // a pop is a GET, but must never be served from a cache
 	}
 	if o := &r.Server.Origins; o.all || len(o.origins) > 0 {
 		r.SetHeader("Vary", "Origin")

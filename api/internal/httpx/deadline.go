@@ -6,21 +6,20 @@ import (
 	"time"
 )
 
-// sharedDeadline gives contexts to operations that may take d each. Those that
-// begin within a 64th of it share one and may take up to that much longer, so that
-// a request needs no timer of its own.
+// sharedDeadline provides contexts with timeout d without a timer per request. Operations that
+// start within d/64 of each other share one context, so each may get up to d/64 longer.
 type sharedDeadline struct {
 	d    time.Duration
-	last atomic.Pointer[begun]
+	last atomic.Pointer[sharedContext]
 }
 
-// begun is a context and until when it is given.
-type begun struct {
+// sharedContext is a context and the time until which it is handed out.
+type sharedContext struct {
 	ctx   context.Context
 	until time.Time
 }
 
-// From returns the context of an operation that begins now. It ends by itself.
+// From returns the context for an operation that starts at now. It needs no cancel call.
 func (s *sharedDeadline) From(now time.Time) context.Context {
 	if b := s.last.Load(); b != nil && now.Before(b.until) {
 		return b.ctx
@@ -28,6 +27,6 @@ func (s *sharedDeadline) From(now time.Time) context.Context {
 	spread := s.d / 64
 	ctx, cancel := context.WithTimeout(context.Background(), s.d+spread)
 	context.AfterFunc(ctx, cancel)
-	s.last.Store(&begun{ctx, now.Add(spread)})
+	s.last.Store(&sharedContext{ctx, now.Add(spread)})
 	return ctx
 }

@@ -12,8 +12,7 @@ import (
 	"queend/broker"
 )
 
-// appendError appends the error body, which is valid JSON whatever text holds.
-// Without a code it has only the text.
+// appendError appends the JSON body of an error response. An empty code is omitted.
 func appendError(dst []byte, code, text string) []byte {
 	dst = append(dst, `{"error":`...)
 	dst = AppendString(dst, text)
@@ -24,7 +23,7 @@ func appendError(dst []byte, code, text string) []byte {
 	return append(dst, '}')
 }
 
-// serveMalformed answers a request whose head could not be read.
+// serveMalformed handles a request whose head could not be read.
 func (s *Server) serveMalformed(ctx *fasthttp.RequestCtx, err error) {
 	r := &Request{Ctx: ctx, Server: s}
 	r.failUnreadable(err)
@@ -32,7 +31,7 @@ func (s *Server) serveMalformed(ctx *fasthttp.RequestCtx, err error) {
 	r.Finish()
 }
 
-// failUnreadable answers a request whose head or body could not be read.
+// failUnreadable responds to a request whose head or body could not be read.
 func (r *Request) failUnreadable(err error) {
 	var header *fasthttp.ErrSmallBuffer
 	var coding *transport.CodingError
@@ -55,15 +54,14 @@ func (r *Request) failUnreadable(err error) {
 	}
 }
 
-// closeUnread ends the connection after this answer, because the rest of the request
-// was not read.
+// closeUnread closes the connection after this response, because the rest of the request was not
+// read.
 func (r *Request) closeUnread() {
 	r.Ctx.SetConnectionClose()
 	transport.LingerOn(r.Ctx.Conn())
 }
 
-// OverBudget answers while the bodies that are being read take all the memory for
-// them.
+// OverBudget responds 429 to a request that got no memory for its body in time.
 func OverBudget(r *Request) {
 	r.SetHeader("Retry-After", strconv.Itoa(1+rand.IntN(5)))
 	r.fail(fasthttp.StatusTooManyRequests, string(broker.CodeOverloaded), "too many large requests at once")
@@ -73,7 +71,7 @@ func tooLarge(r *Request) {
 	r.fail(fasthttp.StatusRequestEntityTooLarge, "too_large", "request body too large")
 }
 
-// statusOf maps what the broker refuses to HTTP (docs/rules.md, S1).
+// statusOf maps the code of a broker.Refusal to an HTTP status (docs/rules.md, S1).
 func statusOf(code broker.ErrorCode) int {
 	switch code {
 	case broker.CodeBadRequest:
@@ -92,9 +90,9 @@ func statusOf(code broker.ErrorCode) int {
 	return fasthttp.StatusInternalServerError
 }
 
-// Classify turns any error into a status, a code and a text fit for the
-// client. What is no refusal is logged and shown as a fault of ours, led by
-// the words S4 to S6 have for the operation.
+// Classify returns the status, code and message for err, and sets Retry-After where it applies. It
+// decides by the kind of error, never by its text: anything but a broker.Refusal is logged and
+// becomes a 500 whose message starts with operation (S4 to S6).
 func (r *Request) Classify(err error, operation string) (status int, code, text string) {
 	var refused *broker.Refusal
 	if errors.As(err, &refused) {
@@ -110,7 +108,7 @@ func (r *Request) Classify(err error, operation string) (status int, code, text 
 	return fasthttp.StatusInternalServerError, string(broker.CodeInternal), operation + " failed: " + err.Error()
 }
 
-// Refuse answers with the error body for err.
+// Refuse writes the standard error response for err.
 func (r *Request) Refuse(err error, operation string) {
 	status, code, text := r.Classify(err, operation)
 	r.fail(status, code, text)

@@ -14,15 +14,13 @@ import (
 	"queend/broker"
 )
 
-// AuthPolicy says who may do what. A nil *Auth lets everybody do everything.
+// AuthPolicy has the fields of api.Auth, which converts to it.
 type AuthPolicy struct {
-	Tokens *auth.Verifier
-	// Paths that need no token. One longer than a character that ends with /
-	// stands for all below it.
+	Tokens    *auth.Verifier
 	SkipPaths []string
 }
 
-// allowedRoles are the roles of which a caller needs one (docs/rules.md, S2).
+// allowedRoles lists, for each level, the roles of which a caller needs one (docs/rules.md, S2).
 var allowedRoles = [...]auth.Roles{
 	ReadOnly:  auth.ReadOnly | auth.ReadWrite | auth.Admin,
 	WriteOnly: auth.WriteOnly | auth.ReadWrite | auth.Admin,
@@ -30,8 +28,8 @@ var allowedRoles = [...]auth.Roles{
 	AdminOnly: auth.Admin,
 }
 
-// FindRoute sets the route of the request, nil when it has none, and the segments of
-// its path. The error says that the path cannot be decoded.
+// FindRoute decodes the path and sets Route, which stays nil if no route matches. It returns an
+// error if the path cannot be decoded.
 func (r *Request) FindRoute() (err error) {
 	if r.pathValues, err = SplitPath(r.Ctx.URI().PathOriginal(), r.segments[:0]); err == nil {
 		r.Route = r.Server.routes.Find(string(r.Ctx.Method()), r.pathValues)
@@ -39,9 +37,9 @@ func (r *Request) FindRoute() (err error) {
 	return err
 }
 
-// AcceptHead judges a request by its head, so that one that is refused takes no memory
-// for its body. It returns false when it has answered. length is that of the body, and
-// badPath the error of FindRoute.
+// AcceptHead checks origin, size, route, token and encoding before the body is read, so that a
+// rejected request uses no memory for it. length is the body's, and badPath is the result of
+// FindRoute. It returns false if it has written the response or set MustWait.
 func (r *Request) AcceptHead(length int, badPath error) bool {
 	switch {
 	case !r.browserAllowed():
@@ -78,7 +76,7 @@ func (r *Request) needsToken(level Level) bool {
 	return a != nil && level != Public && !a.skips(pathOf(r.Ctx))
 }
 
-// authorize checks the token; false when it has answered with a refusal.
+// authorize verifies the token. It returns false if it has written an error or set MustWait.
 func (r *Request) authorize(level Level) bool {
 	if !r.needsToken(level) {
 		return true
@@ -104,8 +102,8 @@ func (r *Request) authorize(level Level) bool {
 	return true
 }
 
-// forbidden names the roles of which the caller needs one. They have a member of their
-// own, because clients compare the text of the error.
+// forbidden responds 403. The required roles go in a separate member, because clients compare the
+// error message.
 func (r *Request) forbidden(roles []string) {
 	r.SetHeader("WWW-Authenticate", `Bearer error="insufficient_scope"`)
 	r.WriteJSON(fasthttp.StatusForbidden, func(dst []byte) []byte {
@@ -131,8 +129,7 @@ func (r *Request) unauthorized(err error) {
 	r.fail(status, "", err.Error())
 }
 
-// pathOf is the path as it stood in the request, which is what routes are
-// found by.
+// pathOf returns the path exactly as it was sent, as the router sees it.
 func pathOf(ctx *fasthttp.RequestCtx) string {
 	path := string(ctx.URI().PathOriginal())
 	if path == "" {
@@ -150,15 +147,15 @@ func (a *AuthPolicy) skips(path string) bool {
 	return false
 }
 
-// noSuchRoute answers for a path that no route has, to those who may know.
+// noSuchRoute responds 404, but only to a caller who is authorized for that part of the API.
 func (r *Request) noSuchRoute(segments [][]byte) {
 	if r.authorize(unroutedLevel(segments)) {
 		r.fail(fasthttp.StatusNotFound, "no_such_route", "Not Found")
 	}
 }
 
-// unroutedLevel is the level of paths that are not in the table: those of a
-// web page are public, those inside the broker the administrator's.
+// unroutedLevel returns the level of a path that has no route: the paths of a web page are public,
+// and /internal is for administrators.
 func unroutedLevel(segments [][]byte) Level {
 	switch first := string(segments[0]); {
 	case first == "" && len(segments) == 1, first == "assets", strings.HasPrefix(first, "favicon"):
@@ -169,7 +166,7 @@ func unroutedLevel(segments [][]byte) Level {
 	return ReadWrite
 }
 
-// readTenant finds the tenant; false when it has answered with a refusal.
+// readTenant sets Tenant. It returns false if it has written an error response.
 func (r *Request) readTenant() bool {
 	r.Tenant = broker.DefaultTenant
 	text := ""
@@ -188,7 +185,7 @@ func (r *Request) readTenant() bool {
 	return true
 }
 
-// readCoding finds the coding of the body; false when it has answered with a refusal.
+// readCoding parses Content-Encoding. It returns false if it has written an error response.
 func (r *Request) readCoding() bool {
 	header := &r.Ctx.Request.Header
 	if len(header.Peek("Content-Encoding")) == 0 {

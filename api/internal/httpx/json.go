@@ -10,8 +10,8 @@ import (
 	"queend"
 )
 
-// The append functions write parts of an answer. Members are written with
-// their comma in front, so the first of an object is written by hand.
+// The Append functions write JSON without reflection or allocation. Each member is written with a
+// leading comma, so the caller writes the first member of an object itself.
 
 func AppendKey(dst []byte, key string) []byte {
 	dst = append(dst, ',', '"')
@@ -66,14 +66,13 @@ func AppendIDOrEmpty(dst []byte, key string, id queend.ID) []byte {
 	return AppendID(dst, key, id)
 }
 
-// Layouts of instants: microseconds on the data plane, milliseconds in
-// listings (docs/rules.md, S1).
+// Time layouts: microseconds on the data routes, milliseconds in listings (docs/rules.md, S1).
 const (
 	LayoutMicros = "2006-01-02T15:04:05.000000Z"
 	LayoutMillis = "2006-01-02T15:04:05.000Z"
 )
 
-// AppendTime writes an instant given in microseconds since 1970.
+// AppendTime writes a time that is given in microseconds since 1970.
 func AppendTime(dst []byte, key string, at int64, layout string) []byte {
 	dst = append(AppendKey(dst, key), '"')
 	t := time.UnixMicro(at).UTC()
@@ -81,7 +80,7 @@ func AppendTime(dst []byte, key string, at int64, layout string) []byte {
 	if year < 0 || year > 9999 {
 		return append(t.AppendFormat(dst, layout), '"')
 	}
-	// By hand: every message of a pop has one.
+	// This is faster than AppendFormat, and runs for every message of a pop.
 	hour, minute, second := t.Clock()
 	text := [len(LayoutMicros)]byte{4: '-', 7: '-', 10: 'T', 13: ':', 16: ':', 19: '.'}
 	putDigits(text[0:4], year)
@@ -95,7 +94,7 @@ func AppendTime(dst []byte, key string, at int64, layout string) []byte {
 	return append(dst, 'Z', '"')
 }
 
-// AppendInstant writes an instant as listings do, null for nil.
+// AppendInstant writes a time in the layout of listings, or null for nil.
 func AppendInstant(dst []byte, key string, at *int64) []byte {
 	if at == nil {
 		return AppendNull(dst, key)
@@ -134,12 +133,11 @@ func AppendTexts(dst []byte, key string, texts []string) []byte {
 	})
 }
 
-// AppendString writes a JSON string. What is not UTF-8 becomes U+FFFD, so that
-// the answer is JSON whatever the text.
+// AppendString writes a JSON string. Invalid UTF-8 becomes U+FFFD, so the result is always valid.
 func AppendString[T string | []byte](dst []byte, text T) []byte {
 	const hex = "0123456789abcdef"
 	dst = append(dst, '"')
-	done := 0 // everything before it is written
+	done := 0 // text[:done] has been written
 	for i := plainASCII(text); i < len(text); {
 		c := text[i]
 		if c >= 0x20 && c < utf8.RuneSelf && c != '"' && c != '\\' {
@@ -166,8 +164,8 @@ func AppendString[T string | []byte](dst []byte, text T) []byte {
 	return append(dst, '"')
 }
 
-// plainASCII returns how many bytes of ASCII that mean themselves in a JSON
-// string text begins with, as far as it can tell by eights.
+// plainASCII returns the length of the prefix of text that is ASCII and needs no escaping, rounded
+// down to a multiple of eight.
 func plainASCII[T string | []byte](text T) (n int) {
 	const ones, highs = 0x0101010101010101, 0x8080808080808080
 	for ; len(text)-n >= 8; n += 8 {
@@ -180,7 +178,7 @@ func plainASCII[T string | []byte](text T) (n int) {
 	return n
 }
 
-// Instant is microseconds since 1970, written as in listings.
+// Instant is a time in microseconds since 1970 that marshals in the layout of listings.
 type Instant int64
 
 // MarshalJSON writes milliseconds in UTC.
@@ -188,11 +186,11 @@ func (at Instant) MarshalJSON() ([]byte, error) {
 	return time.UnixMicro(int64(at)).UTC().AppendFormat(nil, `"`+LayoutMillis+`"`), nil
 }
 
-// InstantOf turns a time that may be missing into one to write.
+// InstantOf converts an optional time.
 func InstantOf(at *int64) *Instant { return (*Instant)(at) }
 
-// Rounded is a figure written with at most two decimals.
+// Rounded is a number that marshals with at most two decimals.
 type Rounded float64
 
-// MarshalJSON rounds.
+// MarshalJSON implements json.Marshaler.
 func (v Rounded) MarshalJSON() ([]byte, error) { return AppendFloat(nil, float64(v)), nil }

@@ -10,24 +10,23 @@ import (
 	"queend/broker"
 )
 
-// unroutedOperation is the operation of requests that no route has.
+// unroutedOperation is the metrics label of requests that match no route.
 const unroutedOperation = "none"
 
-// operationOf names a route in metrics: the part of the API it belongs to.
+// operationOf returns the metrics label of a route: its first path segment after /api/v1.
 func operationOf(pattern string) string {
 	name := strings.TrimPrefix(strings.TrimPrefix(pattern, "/"), "api/v1/")
 	name, _, _ = strings.Cut(name, "/")
 	return name
 }
 
-// requestIDHeader carries the id of a request, both ways.
+// requestIDHeader carries the request id, in both the request and the response.
 const requestIDHeader = "X-Request-Id"
 
 // MaxRequestID bounds the ids that clients may choose.
 const MaxRequestID = 128
 
-// ID returns the id of the request: the client's if it is fit for a line of
-// the log, else one of ours.
+// ID returns the request id: the client's if it is safe to log, otherwise a generated one.
 func (r *Request) ID() string {
 	if r.RequestID == "" {
 		if sent := r.Ctx.Request.Header.Peek(requestIDHeader); isSafeID(sent) {
@@ -49,26 +48,27 @@ func isSafeID(id []byte) bool {
 	return len(id) > 0 && len(id) <= MaxRequestID
 }
 
-// Finish ends a request: the answer gets the request's id and is counted if
-// it is a refusal.
+// Finish adds the headers that every response has, and counts an error response.
 func (r *Request) Finish() {
 	r.SetHeader(requestIDHeader, r.ID())
 	r.setBrowserHeaders()
 	r.countError()
 }
 
-// Timing is what the observer is told of a request that had its answer.
+// Timing holds the data for the latency metric and the slow-request log. It is a copy, because the
+// fast path records it after the commit, when the request no longer exists.
 type Timing struct {
 	Request       string
 	Route         *Route
 	Path          string
-	Began         int64 // of the server's clock, microseconds
-	requestedWait int64 // how long the client has asked to wait, microseconds
+	Began         int64 // on the server's clock, microseconds
+	requestedWait int64 // see Request.RequestedWait
 	Status        int
 	body          int // bytes
 }
 
-// Observe tells how long a request took.
+// Observe records the latency of a finished request, and logs it if it was slow. Long polls are
+// left out of the histogram, and their requested wait does not count as slow.
 func (s *Server) Observe(a *Timing) {
 	slow, took := s.SlowRequest.Microseconds(), s.Now()-a.Began
 	if a.requestedWait == 0 {
@@ -83,7 +83,7 @@ func (s *Server) Observe(a *Timing) {
 	}
 }
 
-// Timing is what the observer is told of r.
+// Timing returns the Timing of r, whose response is complete.
 func (r *Request) Timing(began int64) Timing {
 	return Timing{
 		Request: r.ID(), Route: r.Route, Path: string(r.Ctx.URI().PathOriginal()), Began: began, requestedWait: r.RequestedWait,
@@ -91,7 +91,7 @@ func (r *Request) Timing(began int64) Timing {
 	}
 }
 
-// countError counts an answer that is one by its reason.
+// countError counts the response by operation and reason if it is an error.
 func (r *Request) countError() {
 	status := r.Ctx.Response.StatusCode()
 	if status < fasthttp.StatusBadRequest {
@@ -115,20 +115,19 @@ func (r *Request) countError() {
 	default:
 		reason = string(broker.CodeInternal)
 	}
-	r.Server.Metrics.CountRefusal(operation, reason)
+	r.Server.Metrics.CountError(operation, reason)
 }
 
-// logLimiter bounds the lines about requests, so that a disk that stands still
-// does not fill the log too.
+// logLimiter rate-limits slow-request lines, so that a stalled disk does not also flood the log.
 type logLimiter struct {
 	second atomic.Int64
 	lines  atomic.Int64
-	left   atomic.Int64 // lines not written since the last one that was
+	left   atomic.Int64 // lines suppressed since the last one written
 }
 
 const linesPerSecond = 10
 
-// take says whether a line may be written now, and how many were not.
+// take reports whether a line may be written now, and how many were suppressed before it.
 func (l *logLimiter) take(now int64) (ok bool, left int64) {
 	if second := now / broker.Second; l.second.Swap(second) != second {
 		l.lines.Store(0)

@@ -6,17 +6,16 @@ import (
 	"unicode/utf8"
 )
 
-// Why a path is refused.
+// Reasons to reject a path.
 var (
 	errPathEscape  = errors.New("bad percent escape in the path")
 	errPathUTF8    = errors.New("invalid UTF-8 in the path")
 	errPathControl = errors.New("control character in the path")
 )
 
-// SplitPath cuts a path as it stood in the request at its slashes, decodes each
-// segment on its own, and appends them to dst. So %2F is data, an empty segment
-// is a name, and so are "." and "..", which nobody takes for files. Segments
-// without escapes point into the path.
+// SplitPath splits a raw path at its slashes, decodes each segment separately and appends it to
+// dst. So %2F is data, and "", "." and ".." are ordinary names, which is safe because names never
+// become file paths. Segments without escapes alias path.
 func SplitPath(path []byte, dst [][]byte) ([][]byte, error) {
 	path = bytes.TrimPrefix(path, []byte("/"))
 	for {
@@ -37,8 +36,8 @@ func SplitPath(path []byte, dst [][]byte) ([][]byte, error) {
 	}
 }
 
-// decodeSegment undoes percent escapes, once. It refuses what no name may hold:
-// a control character below 0x20, the zero byte among them.
+// decodeSegment decodes percent escapes once. It rejects invalid UTF-8 and control characters below
+// 0x20, which no name may contain.
 func decodeSegment(raw []byte) ([]byte, error) {
 	segment := raw
 	if bytes.IndexByte(raw, '%') >= 0 {

@@ -12,19 +12,18 @@ import (
 	"github.com/valyala/fasthttp"
 )
 
-// Query reads the parameters of a request. A parameter that is absent has the
-// value the caller names. The first one that is not of its type is remembered;
-// a handler reads them all and asks err once. Of a repeated parameter the first
-// counts.
+// Query reads the query parameters of a request. Each getter returns its argument absent for a
+// missing parameter, and the first value of a repeated one. Query remembers the first invalid
+// parameter, so a handler reads them all and then checks Err or Request.BadQuery once.
 type Query struct {
 	Args *fasthttp.Args
 	bad  error
 }
 
-// Has reports whether the parameter is there, be it empty.
+// Has reports whether the parameter is present, even if it is empty.
 func (q *Query) Has(name string) bool { return q.Args.Has(name) }
 
-// Text returns a parameter that is a string. It refuses what no name may hold.
+// Text returns a string parameter. It rejects invalid UTF-8 and control characters.
 func (q *Query) Text(name, absent string) string {
 	if !q.Args.Has(name) {
 		return absent
@@ -39,7 +38,7 @@ func (q *Query) Text(name, absent string) string {
 	return string(value)
 }
 
-// Int returns a parameter that is a whole number of 64 bits.
+// Int returns a 64-bit integer parameter.
 func (q *Query) Int(name string, absent int64) int64 {
 	if !q.Args.Has(name) {
 		return absent
@@ -52,7 +51,7 @@ func (q *Query) Int(name string, absent int64) int64 {
 	return n
 }
 
-// Bool returns a parameter that is true or false, and nothing else.
+// Bool returns a parameter that must be "true" or "false".
 func (q *Query) Bool(name string, absent bool) bool {
 	if !q.Args.Has(name) {
 		return absent
@@ -67,7 +66,7 @@ func (q *Query) Bool(name string, absent bool) bool {
 	return absent
 }
 
-// Flag is the bool of management routes, where 1, 0, yes and no count too.
+// Flag is like Bool, but also accepts 1, 0, yes and no, as management routes do.
 func (q *Query) Flag(name string, absent bool) bool {
 	switch string(q.Args.Peek(name)) {
 	case "1", "yes":
@@ -78,7 +77,7 @@ func (q *Query) Flag(name string, absent bool) bool {
 	return q.Bool(name, absent)
 }
 
-// Err returns what is wrong with the first bad parameter, and names it.
+// Err returns the error for the first invalid parameter, or nil.
 func (q *Query) Err() error { return q.bad }
 
 func (q *Query) Reject(name, reason string) {
@@ -87,8 +86,7 @@ func (q *Query) Reject(name, reason string) {
 	}
 }
 
-// Optional returns a parameter, nil when it is absent. Unlike text it keeps
-// "", which is the name of a queue.
+// Optional returns a string parameter, or nil if it is absent; "" is a valid queue name.
 func (q *Query) Optional(name string) *string {
 	if !q.Has(name) {
 		return nil
@@ -97,32 +95,32 @@ func (q *Query) Optional(name string) *string {
 	return &value
 }
 
-// Page reads limit and offset and brings them into their bounds.
+// Page reads limit and offset and clamps them.
 func (q *Query) Page(absent, maxLimit int64) (int, int) {
 	return int(min(max(q.Int("limit", absent), 1), maxLimit)), int(min(max(q.Int("offset", 0), 0), 1<<40))
 }
 
-// OptionalPage reads limit and offset of a listing that is complete without them.
+// OptionalPage reads limit and offset for a listing that returns everything by default.
 func (q *Query) OptionalPage() (page broker.Page) {
 	page.Limit, page.Offset = q.Page(math.MaxInt32, math.MaxInt32)
 	return page
 }
 
-// LimitRanking refuses a page of a ranking that ends after the last row that is kept.
+// LimitRanking rejects a page that ends beyond the rows that a ranking keeps.
 func (q *Query) LimitRanking(end, rows int) {
 	if end > rows {
 		q.Reject("offset", fmt.Sprintf("only the first %d rows can be listed", rows))
 	}
 }
 
-// QueueQuery reads the parameters that choose queues.
+// QueueQuery reads the parameters that select queues.
 func (r *Request) QueueQuery() broker.QueueQuery {
 	q := &r.Query
 	return broker.QueueQuery{Tenant: r.Tenant, Queue: q.Optional("queue"), Namespace: q.Text("namespace", ""), Task: q.Text("task", "")}
 }
 
-// Time returns an instant in microseconds, absent when the parameter is empty too. An
-// instant that was sent is never 0 (see TimeBound).
+// Time returns a time parameter in microseconds; an empty one counts as absent. A time that was
+// sent is never 0 (see TimeBound).
 func (q *Query) Time(name string, absent int64) int64 {
 	value := q.Text(name, "")
 	if value == "" {
@@ -136,7 +134,7 @@ func (q *Query) Time(name string, absent int64) int64 {
 	return TimeBound(at)
 }
 
-// OneOf returns a parameter that must be one of the words, absent when it is empty too.
+// OneOf returns a parameter that must be one of words; an empty one counts as absent.
 func (q *Query) OneOf(name, absent string, words ...string) string {
 	value := q.Text(name, "")
 	if value == "" {
@@ -149,7 +147,7 @@ func (q *Query) OneOf(name, absent string, words ...string) string {
 	return value
 }
 
-// BadQuery reports whether a parameter is not of its type, and answers then.
+// BadQuery responds 400 and returns true if a parameter was invalid.
 func (r *Request) BadQuery() bool {
 	err := r.Query.Err()
 	if err != nil {

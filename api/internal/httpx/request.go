@@ -14,8 +14,9 @@ import (
 	"queend/broker"
 )
 
-// Request is one request and its answer. It, and every byte slice it gives, is
-// good until the handler returns; strings may be kept.
+// Request is one HTTP request and its response. A handler must not block when Turn is set, because
+// it then runs on an event loop. The Request and every byte slice obtained from it are valid only
+// until the handler returns; strings may be kept.
 type Request struct {
 	Ctx    *fasthttp.RequestCtx
 	Server *Server
@@ -26,26 +27,25 @@ type Request struct {
 	Tenant   queend.ID
 	Producer *string // subject of the caller's token, nil without one
 
-	coding *transport.Coding // of the body as it was sent; nil when it has none
-	Origin string            // of the web page that may read the answer; "" when none may
+	coding *transport.Coding // Content-Encoding of the body; nil for none
+	Origin string            // the allowed CORS origin that sent the request, or ""
 
-	RequestID     string // see id
-	Code          string // of the refusal that was answered, as clients see it
-	RequestedWait int64  // how long the client has asked to wait for something, microseconds
+	RequestID     string // set by the first call of ID
+	Code          string // error code of the response, for metrics
+	RequestedWait int64  // how long the client asked a long poll to wait, microseconds
 
 	pathValues [][]byte // segments of the path, decoded
 	segments   [8][]byte
 
-	// Of a request that express answers, which must not wait.
+	// Used by the fast path (package data).
 	Turn       *broker.Turn
 	LoopConn   *eventloop.Conn
-	MustWait   bool          // it cannot be answered without; nothing has changed
-	Leased     bool          // a long poll has claimed messages, which go back if its client has gone
-	PopTimeout time.Duration // how long a pop may take in all
+	MustWait   bool          // the handler would have to block and changed nothing; retry on a goroutine
+	Leased     bool          // a long poll claimed messages, which are released if its client has gone
+	PopTimeout time.Duration // total time allowed for a pop
 }
 
-// Param returns the segment of the path that the route calls :name. A name that
-// the route does not have is a mistake of the handler and panics.
+// Param returns the path segment that the route calls :name. It panics if there is none.
 func (r *Request) Param(name string) string {
 	for i, segment := range r.Route.segments {
 		if len(segment) > 0 && segment[0] == ':' && segment[1:] == name {
@@ -55,14 +55,14 @@ func (r *Request) Param(name string) string {
 	panic("api: route " + r.Route.Pattern + " has no parameter " + name)
 }
 
-// Body returns the body of the request, inflated if it was sent compressed. It is
-// overwritten once the handler has returned: copy what is kept.
+// Body returns the decompressed body. It is overwritten after the handler returns, so copy whatever
+// must outlive that.
 func (r *Request) Body() []byte { return r.Ctx.PostBody() }
 
 // header returns a header of the request, "" when it is absent.
 func (r *Request) header(name string) string { return string(r.Ctx.Request.Header.Peek(name)) }
 
-// Port returns the port the request came in at.
+// Port returns the local port of the connection.
 func (r *Request) Port() int {
 	if address, ok := r.Ctx.LocalAddr().(*net.TCPAddr); ok {
 		return address.Port
@@ -80,7 +80,7 @@ func (r *Request) overTLS() bool {
 	return is
 }
 
-// WriteJSON answers with a JSON body, which write appends to the buffer it is given.
+// WriteJSON sets a JSON response, whose body write appends to dst.
 func (r *Request) WriteJSON(status int, write func(dst []byte) []byte) {
 	r.Ctx.SetStatusCode(status)
 	r.Ctx.SetContentType("application/json")
@@ -88,14 +88,14 @@ func (r *Request) WriteJSON(status int, write func(dst []byte) []byte) {
 	r.Ctx.Response.SwapBody(write(buffer[:0]))
 }
 
-// fail answers with the error body. The code may be "", then it is left out.
+// fail sets the standard error response. An empty code is omitted.
 func (r *Request) fail(status int, code, text string) {
 	r.Code = code
 	r.WriteJSON(status, func(dst []byte) []byte { return appendError(dst, code, text) })
 }
 
-// NoContent answers 204, which has no body and no Content-Length, with headers
-// given as name, value, name, value.
+// NoContent sets a 204 response, which has no body and no Content-Length. headers are pairs of name
+// and value.
 func (r *Request) NoContent(headers ...string) {
 	r.Ctx.Response.ResetBody()
 	r.Ctx.SetContentType("")
@@ -105,11 +105,11 @@ func (r *Request) NoContent(headers ...string) {
 	}
 }
 
-// SetHeader sets a header of the answer.
+// SetHeader sets a response header.
 func (r *Request) SetHeader(name, value string) { r.Ctx.Response.Header.Set(name, value) }
 
-// WatchHangup returns a channel that is closed when the client hangs up. The handler
-// must call stop before it returns, and may watch once at a time.
+// WatchHangup returns a channel that is closed when the client hangs up. A handler may have one
+// watch at a time, and must call stop before it returns.
 func (r *Request) WatchHangup() (gone <-chan struct{}, stop func()) {
 	return r.Server.Hangups.Watch(r.Ctx.Conn())
 }
@@ -122,8 +122,8 @@ func (r *Request) ClientGone() bool {
 	return transport.HungUp(r.Ctx.Conn())
 }
 
-// Respond answers with a value as encoding/json writes it. It is for answers
-// without payloads, which must go out byte for byte.
+// Respond sets a response that encoding/json marshals from value. Do not use it for message
+// payloads, which must be returned byte for byte.
 func (r *Request) Respond(status int, value any) {
 	r.WriteJSON(status, func(dst []byte) []byte {
 		o := Output{Buf: dst}
@@ -132,12 +132,12 @@ func (r *Request) Respond(status int, value any) {
 	})
 }
 
-// StatementContext is the context of one management call.
+// StatementContext returns a context that ends after StatementTimeout.
 func (r *Request) StatementContext() (context.Context, context.CancelFunc) {
 	return context.WithTimeout(context.Background(), r.Server.StatementTimeout)
 }
 
-// BadRequest answers 400 with a text.
+// BadRequest responds 400 with the given message.
 func (r *Request) BadRequest(text string) {
 	r.fail(fasthttp.StatusBadRequest, string(broker.CodeBadRequest), text)
 }

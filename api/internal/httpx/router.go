@@ -7,11 +7,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Level is what a caller must be allowed to do.
+// Level is the access that a route requires.
 type Level uint8
 
 const (
-	_ Level = iota // zero is no level, so a forgotten one shows
+	_ Level = iota // invalid, so that a forgotten level is noticed
 	Public
 	ReadOnly
 	WriteOnly
@@ -85,25 +85,25 @@ func compareLiteral(a, b *Route) int {
 
 func isParameter(segment string) bool { return strings.HasPrefix(segment, ":") }
 
-// Find returns the route of a request, nil when there is none. HEAD is answered
-// as GET where GET only reads; a HEAD that claims messages would lose them.
+// Find returns the matching route, or nil. HEAD matches only GET routes that are read-only, because
+// a HEAD that claimed messages would lose them.
 func (rt *router) Find(method string, path [][]byte) *Route {
 	if len(path) < maxSegments {
 		for _, c := range rt.exact[len(path)] {
-			if c.answers(method) && c.matches(path) {
+			if c.allows(method) && c.matches(path) {
 				return c
 			}
 		}
 	}
 	for _, c := range rt.open {
-		if len(path) > len(c.segments) && c.answers(method) && c.matches(path) {
+		if len(path) > len(c.segments) && c.allows(method) && c.matches(path) {
 			return c
 		}
 	}
 	return nil
 }
 
-func (c *Route) answers(method string) bool {
+func (c *Route) allows(method string) bool {
 	if method == "HEAD" && c.Method == "GET" {
 		return c.Level == Public || c.Level == ReadOnly
 	}

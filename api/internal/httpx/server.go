@@ -1,3 +1,6 @@
+// Package httpx is the layer between fasthttp and the handlers. It routes a request, checks its
+// origin, token and tenant, and gives the handler a Request with methods to read parameters and
+// bodies and to write JSON. It alone maps errors to HTTP statuses.
 package httpx
 
 import (
@@ -116,13 +119,13 @@ func (s *Server) BeginShutdown() {
 	}
 }
 
-// Serve answers a request on the goroutine of its connection.
+// Serve handles a request on the goroutine of its connection.
 func (s *Server) Serve(ctx *fasthttp.RequestCtx) {
 	r := &Request{Ctx: ctx, Server: s, Query: Query{Args: ctx.QueryArgs()}}
 	body := s.Bodies.NewUpload(ctx)
 	defer body.Release()
 	began := s.Now()
-	consumed := false // the whole body; else it would be taken for the next request
+	consumed := false // an unread rest of the body would be taken for the next request
 	defer func() {
 		if !consumed {
 			r.closeUnread()
@@ -146,7 +149,7 @@ func (s *Server) Serve(ctx *fasthttp.RequestCtx) {
 		consumed = body.Skip()
 	}
 	if body.Length != 0 {
-		began = s.Now() // the time that a body takes to arrive is the client's
+		began = s.Now() // upload time is not the server's latency
 	}
 	if err != nil {
 		r.failUnreadable(err)
@@ -155,8 +158,7 @@ func (s *Server) Serve(ctx *fasthttp.RequestCtx) {
 	}
 }
 
-// RecoverPanic is deferred around handlers: a panic costs its own request an answer, and
-// no other one.
+// RecoverPanic is deferred around handlers. It turns a panic into a 500 for that request alone.
 func (r *Request) RecoverPanic() {
 	if reason := recover(); reason != nil {
 		r.Server.Log.Error("a handler panicked", "request", r.ID(), "method", string(r.Ctx.Method()),

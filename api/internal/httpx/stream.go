@@ -14,20 +14,20 @@ import (
 	"queend/api/internal/transport"
 )
 
-// StreamChunk is how many bytes of an answer are collected before they are sent. An
-// answer that is no longer has a Content-Length, and can still become an error.
+// StreamChunk is how many bytes of a response are buffered before they are sent. A response that
+// fits in one chunk has a Content-Length and can still be replaced by an error.
 const StreamChunk = 1 << 20
 
-// Output is a JSON answer that is sent while it is written.
+// Output builds a JSON response that is sent in chunks while it is written.
 type Output struct {
 	Buf     []byte
-	send    func(chunk []byte) bool // false: the client has gone
+	send    func(chunk []byte) bool // returns false if the client has gone
 	encoder *json.Encoder
 }
 
 var errClientGone = errors.New("the client has gone")
 
-// Write lets encoder append to the answer.
+// Write appends the encoder's output without its trailing newline.
 func (o *Output) Write(p []byte) (int, error) {
 	o.Buf = append(o.Buf, bytes.TrimSuffix(p, []byte("\n"))...)
 	return len(p), nil
@@ -53,15 +53,14 @@ func (o *Output) Open(object any) {
 	o.Buf = o.Buf[:len(o.Buf)-1]
 }
 
-// Close appends the members of an object to one that is open, and closes that.
+// Close appends the members of object to the open object, and closes it.
 func (o *Output) Close(object any) {
 	at := len(o.Buf)
 	o.Value(object)
 	o.Buf[at] = ','
 }
 
-// Next begins an element of an array or a member of an object, and first sends what has
-// been collected if that is enough.
+// Next starts an array element or object member. It first sends the buffer if that is full.
 func (o *Output) Next() error {
 	last := o.Buf[len(o.Buf)-1]
 	if len(o.Buf) >= StreamChunk {
@@ -76,7 +75,7 @@ func (o *Output) Next() error {
 	return nil
 }
 
-// AppendEach adds an element to the open array for each row, with an append function.
+// AppendEach appends one element per row to the open array.
 func AppendEach[T any](o *Output, rows []T, element func(dst []byte, row *T) []byte) error {
 	for i := range rows {
 		if err := o.Next(); err != nil {
@@ -98,12 +97,12 @@ func EncodeEach[T, E any](o *Output, rows []T, element func(row *T) E) error {
 	return nil
 }
 
-// Stream answers with JSON of any length in bounded memory. write runs as a coroutine,
-// and for a long answer it continues after the handler has returned: it must not use the
-// request's context, query or body.
+// Stream sends a JSON response of any length in bounded memory. write runs as a coroutine, and for
+// a long response it continues after the handler has returned, so it must not use the request's
+// Ctx, query or body.
 //
-// The deadline of management calls applies until the first chunk. An error before that is
-// answered as usual; after it, the connection is closed without the last chunk.
+// StatementTimeout applies until the first chunk. An error before then becomes an error response;
+// after it, the connection is closed without the final chunk.
 func (r *Request) Stream(status int, operation string, write func(ctx context.Context, o *Output) error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	deadline := time.AfterFunc(r.Server.StatementTimeout, cancel)
@@ -133,7 +132,7 @@ func (r *Request) Stream(status int, operation string, write func(ctx context.Co
 	body.end()
 }
 
-// streamBody is the rest of a long answer. The server reads and closes it.
+// streamBody is the rest of a long response. fasthttp reads and closes it.
 type streamBody struct {
 	conn   net.Conn
 	next   func() ([]byte, bool)
@@ -141,11 +140,10 @@ type streamBody struct {
 	cancel context.CancelFunc
 	failed func(error)
 	chunk  []byte // not read yet
-	err    error  // what follows the chunk: nil for another one, else io.EOF or a failure
+	err    error  // nil if another chunk follows, otherwise io.EOF or the failure
 }
 
-// Read starts the write timeout anew for each chunk, so a client that keeps reading is
-// not cut off.
+// Read restarts the write timeout for each chunk, so a client that keeps reading is not cut off.
 func (b *streamBody) Read(p []byte) (int, error) {
 	if len(b.chunk) == 0 && b.err == nil {
 		if b.chunk, _ = b.next(); b.err != nil && b.err != io.EOF {

@@ -12,7 +12,7 @@ import (
 // keep working. Routes that delete or skip messages cannot: an ignored filter or dryRun
 // would make them destroy more than the client asked for. They use the functions here.
 
-// only refuses a parameter that is not among the names, or that is sent twice.
+// only rejects a parameter that is not among names, or that is sent twice.
 func (q *Query) only(names ...string) {
 	for key := range q.Args.All() {
 		switch name := string(key); {
@@ -27,7 +27,7 @@ func (q *Query) only(names ...string) {
 	}
 }
 
-// RequireValues refuses each of the named parameters that is sent without a value.
+// RequireValues rejects any of the named parameters that is sent empty.
 func (q *Query) RequireValues(names ...string) {
 	for _, name := range names {
 		if q.Has(name) && len(q.Args.Peek(name)) == 0 {
@@ -40,8 +40,8 @@ const EmptyFilter = "empty; leave it out to choose all"
 
 func errUnknownMember(key string) error { return fmt.Errorf("%.64s is not known to this route", key) }
 
-// ReadExactBody is ReadBody for a route that takes no parameters and only the named
-// members. It returns false when it has answered with a refusal.
+// ReadExactBody is ReadBody for a route that takes no parameters and only the named members; field
+// also sees null members. It returns false if it has written an error response.
 func (r *Request) ReadExactBody(emptyAllowed bool, names []string, field func(key string, v jsonscan.Value) error) bool {
 	if r.Query.only(); r.BadQuery() {
 		return false
@@ -58,13 +58,13 @@ func (r *Request) ReadExactBody(emptyAllowed bool, names []string, field func(ke
 	return err == nil
 }
 
-// TakesOnly checks a request to a route that has the named parameters and no body. It
-// returns false when it has answered with a refusal.
+// TakesOnly checks that the request has no body and only the named parameters. It returns false if
+// it has written an error response.
 func (r *Request) TakesOnly(parameters ...string) bool {
 	if r.Query.only(parameters...); r.BadQuery() {
 		return false
 	}
-	switch string(bytes.TrimSpace(r.JsonBody())) {
+	switch string(bytes.TrimSpace(r.JSONBody())) {
 	case "null", "[]": // how some HTTP clients and PHP write "no body"
 		return true
 	}

@@ -24,8 +24,8 @@ func ParseDecimal(text string) *big.Rat {
 	return n
 }
 
-// ParseInteger reads a whole number of 64 bits, in a query or in a body. Languages
-// without integers write 60 as 60.0 or 6e1, so those are accepted; 1.5 is not.
+// ParseInteger parses a 64-bit integer from a query or a body. Languages without integers write 60
+// as 60.0 or 6e1, so those are accepted; 1.5 is not.
 func ParseInteger(text string) (int64, bool) {
 	if n, err := strconv.ParseInt(text, 10, 64); err == nil {
 		return n, true
@@ -37,7 +37,7 @@ func ParseInteger(text string) (int64, bool) {
 	return n.Num().Int64(), true
 }
 
-// ScalarText is the content of a JSON string, or the spelling of any other value.
+// ScalarText returns the content of a JSON string, or the raw text of any other value.
 func ScalarText(v jsonscan.Value) string {
 	if text, err := v.String(); err == nil {
 		return text
@@ -57,7 +57,8 @@ func TimeBound(at int64) int64 {
 	return at
 }
 
-// ReadText, ReadInt, ReadBool and ReadTime store a member of a body, or name it in an error.
+// ReadText stores a member that must be a valid name. Its error, like those of the other Read
+// functions, names the member.
 
 func ReadText(key string, v jsonscan.Value, into *string) error {
 	text, err := v.Name()
@@ -93,7 +94,7 @@ func ReadTime(key string, v jsonscan.Value, into *int64) error {
 	return nil
 }
 
-// ReadPlainText reads text that is no name: it may hold anything.
+// ReadPlainText stores a string member that, unlike a name, may contain any character.
 func ReadPlainText(key string, v jsonscan.Value, into *string) (err error) {
 	if *into, err = v.String(); err != nil {
 		return fmt.Errorf("%s is %w", key, err)

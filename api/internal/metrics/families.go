@@ -8,17 +8,17 @@ import (
 	"queend/log"
 )
 
-// family is a family of metrics: what every scrape shows of it, with HELP and
-// TYPE also while it has no sample (docs/rules.md, S9).
+// family describes one metric family. Every scrape shows its HELP and TYPE lines, even while it has
+// no sample (docs/rules.md, S9).
 type family struct {
 	Name, Help string
-	kind       prometheus.ValueType // untyped: a histogram
+	kind       prometheus.ValueType // UntypedValue stands for a histogram
 	labels     []string
 	desc       *prometheus.Desc
-	live       bool // by the observer and not by the broker
+	live       bool // counted as requests finish, not read at a scrape
 }
 
-// Families lists all of our own, in the order they were declared.
+// Families lists queend's own metric families in declaration order.
 var Families []*family
 
 func declare(kind prometheus.ValueType, name, help string, labels ...string) *family {
@@ -39,17 +39,16 @@ func histogram(name, help string, labels ...string) *family {
 	return declare(prometheus.UntypedValue, name, help, labels...)
 }
 
-// countedLive marks a family that the observer counts.
 func countedLive(f *family) *family {
 	f.live = true
 	return f
 }
 
-// histogramOf shows counts by powers of two of a unit as a histogram.
+// histogramOf converts counts in power-of-two buckets of unit to a histogram.
 func (f *family) histogramOf(counts *log.Spread, count uint64, sum, unit float64) prometheus.Metric {
 	buckets := map[float64]uint64{}
 	below := uint64(0)
-	for i, n := range counts[:len(counts)-1] { // the last one has no bound
+	for i, n := range counts[:len(counts)-1] { // the last bucket has no upper bound
 		below += n
 		buckets[math.Ldexp(unit, i)] = below
 	}
@@ -60,7 +59,7 @@ func (f *family) sample(value float64, labels ...string) prometheus.Metric {
 	return prometheus.MustNewConstMetric(f.desc, f.kind, value, labels...)
 }
 
-// TypeWord is the kind as TYPE names it.
+// TypeWord returns the family's kind as it is spelled in the TYPE line.
 func (f *family) TypeWord() string {
 	switch f.kind {
 	case prometheus.CounterValue:
@@ -96,7 +95,7 @@ var (
 	bodyBytes       = gauge("queend_request_body_bytes", "Memory that requests are charged for their bodies and the items in them.")
 )
 
-// Since the data directory began.
+// Totals since the data directory was created.
 var (
 	clusterPushRequests = counter("queen_cluster_push_requests_total", "Pushes that stored something.", "scope")
 	clusterPushMessages = counter("queen_cluster_push_messages_total", "Messages queued.", "scope")

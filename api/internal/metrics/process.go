@@ -13,13 +13,12 @@ import (
 	"queend/broker"
 )
 
-// Sampling of the process for the charts of dashboards.
 const (
 	sampleInterval = 15 * time.Second
 	samplesKept    = 7 * broker.Day
 )
 
-// Samples sums up the values that one figure had.
+// Samples summarizes the sampled values of one metric.
 type Samples struct {
 	Count               int
 	sum, Min, Max, Last float64
@@ -27,7 +26,7 @@ type Samples struct {
 
 func sampleOf(value float64) Samples { return Samples{1, value, value, value, value} }
 
-// add takes in later samples.
+// add merges in samples that were taken later.
 func (g *Samples) add(later Samples) {
 	if g.Count == 0 {
 		*g = later
@@ -38,27 +37,28 @@ func (g *Samples) add(later Samples) {
 
 func (g *Samples) Mean() float64 { return g.sum / float64(g.Count) }
 
-// ProcessPoint is what the process used in one bucket of time.
+// ProcessPoint is the CPU and memory use of the process in one time bucket.
 type ProcessPoint struct {
 	At           int64   // start of the bucket, microseconds
-	User, System Samples // processor time in hundredths of a percent of one core
+	User, System Samples // CPU time in hundredths of a percent of one core
 	Resident     Samples // bytes
 }
 
-// ProcessHistory keeps samples of processor and memory use by the minute, in memory only.
+// ProcessHistory keeps a week of CPU and memory use in one-minute buckets, for dashboards. It is
+// not persisted. It is safe for concurrent use after Start.
 type ProcessHistory struct {
 	Stop func()
 
 	mu           sync.Mutex
 	minutes      []ProcessPoint
-	at           int64 // of the last sample, microseconds
-	user, system int64 // processor time used until then, microseconds
+	at           int64 // time of the last sample, microseconds
+	user, system int64 // CPU time used until then, microseconds
 }
 
-// Start takes samples until stop is called.
+// Start takes samples in the background until Stop is called.
 func (h *ProcessHistory) Start(now func() int64) {
 	h.at = now()
-	h.user, h.system = CpuTime()
+	h.user, h.system = CPUTime()
 	ctx, cancel := context.WithCancel(context.Background())
 	h.Stop = cancel
 	go func() {
@@ -75,8 +75,8 @@ func (h *ProcessHistory) Start(now func() int64) {
 	}()
 }
 
-// sample adds what the process has used since the last sample. Within one minute it
-// takes at most a sample a second, since shorter ones are mostly noise.
+// sample records the use since the last sample. Within one bucket it takes at most one sample a
+// second, since shorter intervals are mostly noise.
 func (h *ProcessHistory) sample(now int64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -84,14 +84,14 @@ func (h *ProcessHistory) sample(now int64) {
 	if now <= h.at || n > 0 && h.minutes[n-1].At == minute && now-h.at < broker.Second {
 		return
 	}
-	user, system := CpuTime()
+	user, system := CPUTime()
 	share := func(used int64) Samples { return sampleOf(float64(used) * 10_000 / float64(now-h.at)) }
 	h.minutes = addPoint(h.minutes, ProcessPoint{minute, share(user - h.user), share(system - h.system), sampleOf(float64(ResidentMemory()))})
 	h.minutes = h.minutes[slices.IndexFunc(h.minutes, func(p ProcessPoint) bool { return p.At > now-samplesKept }):]
 	h.at, h.user, h.system = now, user, system
 }
 
-// addPoint adds a point to the last bucket, or as a new one.
+// addPoint merges p into the last bucket, or appends it if it starts a new one.
 func addPoint(points []ProcessPoint, p ProcessPoint) []ProcessPoint {
 	if len(points) == 0 || points[len(points)-1].At != p.At {
 		return append(points, p)
@@ -118,8 +118,8 @@ func (h *ProcessHistory) Between(now, from, to, step int64) (points []ProcessPoi
 	return points
 }
 
-// CpuTime is what the process has used, microseconds.
-func CpuTime() (user, system int64) {
+// CPUTime returns the CPU time that the process has used, in microseconds.
+func CPUTime() (user, system int64) {
 	var usage syscall.Rusage
 	if syscall.Getrusage(syscall.RUSAGE_SELF, &usage) != nil {
 		return 0, 0
@@ -127,8 +127,7 @@ func CpuTime() (user, system int64) {
 	return usage.Utime.Sec*broker.Second + usage.Utime.Usec, usage.Stime.Sec*broker.Second + usage.Stime.Usec
 }
 
-// ResidentMemory is what of the process is in RAM, bytes; 0 when the system
-// does not say.
+// ResidentMemory returns the resident set size in bytes, or 0 if it cannot be read.
 func ResidentMemory() int64 {
 	text, err := os.ReadFile("/proc/self/statm")
 	if err != nil {

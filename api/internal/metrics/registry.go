@@ -1,3 +1,6 @@
+// Package metrics defines the Prometheus metrics of a server and samples the CPU and memory use of
+// the process. It has no HTTP code: package httpx counts requests here, and package reports serves
+// the results.
 package metrics
 
 import (
@@ -14,11 +17,11 @@ import (
 	"queend/broker"
 )
 
-// seriesCap is how many queues a family shows at most: those that matter most
-// to it. A scrape stays small however many queues there are.
+// seriesCap is the most queues that one family shows, so that a scrape stays small however many
+// queues exist.
 const seriesCap = 1000
 
-// clusterScope is the value of the label scope.
+// clusterScope is the only value of the label "scope".
 const clusterScope = "cluster"
 
 // Registry holds the Prometheus metrics of one server. Request metrics are counted as
@@ -50,16 +53,16 @@ func (m *Registry) Latency(operation string) prometheus.Observer {
 	return m.seconds.WithLabelValues(operation)
 }
 
-// countError counts an error response. Neither label may contain text from a client, or
-// the number of series would be unbounded.
-func (m *Registry) CountRefusal(operation, reason string) {
+// CountError counts an error response. Neither label may contain text from a client, or the number
+// of series would be unbounded.
+func (m *Registry) CountError(operation, reason string) {
 	m.refused.WithLabelValues(operation, reason).Inc()
 }
 
 // CountRefusedConnection counts a connection that was rejected at the connection limit.
-func (m *Registry) CountRefusedConnection() { m.CountRefusal("connect", string(broker.CodeRetry)) }
+func (m *Registry) CountRefusedConnection() { m.CountError("connect", string(broker.CodeRetry)) }
 
-// Describe names the families.
+// Describe implements prometheus.Collector.
 func (m *Registry) Describe(to chan<- *prometheus.Desc) {
 	for _, f := range Families {
 		if !f.live {
@@ -68,7 +71,7 @@ func (m *Registry) Describe(to chan<- *prometheus.Desc) {
 	}
 }
 
-// Collect reads the broker once.
+// Collect implements prometheus.Collector.
 func (m *Registry) Collect(to chan<- prometheus.Metric) {
 	to <- uptimeSeconds.sample(m.Uptime().Seconds())
 	to <- residentBytes.sample(float64(ResidentMemory()))
@@ -113,7 +116,7 @@ func storeMetrics(s *broker.Stats) []prometheus.Metric {
 	if l.Groups > 0 {
 		perGroup = float64(l.Records) / float64(l.Groups)
 	}
-	// Pushes, pops and acks share the groups of the log.
+	// Pushes, pops and acks share commit groups, so they cannot be counted apart.
 	const op = "all"
 	return []prometheus.Metric{
 		maintenanceOn.sample(oneIf(s.Spool.Maintenance)), bufferPending.sample(float64(s.Spool.Buffered)),
@@ -142,7 +145,6 @@ func jobMetrics(jobs []broker.JobStatus) (out []prometheus.Metric) {
 	return out
 }
 
-// seconds are those of microseconds.
 func seconds(micros int64) float64 { return float64(micros) / float64(broker.Second) }
 
 func oneIf(yes bool) float64 {
@@ -152,7 +154,7 @@ func oneIf(yes bool) float64 {
 	return 0
 }
 
-// queueMetrics shows the queues that matter most to each family.
+// queueMetrics returns the per-queue series, each family for the queues that rank highest in it.
 func queueMetrics(all []broker.QueueStats) []prometheus.Metric {
 	all = mergeTenants(all)
 	var out []prometheus.Metric
@@ -174,10 +176,10 @@ func queueMetrics(all []broker.QueueStats) []prometheus.Metric {
 	return out
 }
 
-// mergeTenants joins queues of one name: the page shows no tenants.
+// mergeTenants adds up queues of the same name, because the series have no tenant label.
 func mergeTenants(all []broker.QueueStats) []broker.QueueStats {
 	merged := all[:0:0]
-	for _, q := range all { // in the order of their names
+	for _, q := range all { // sorted by name
 		n := len(merged)
 		if n == 0 || merged[n-1].Name != q.Name {
 			merged = append(merged, q)
@@ -229,11 +231,11 @@ func trafficMetrics(q *broker.QueueStats) []prometheus.Metric {
 	return out
 }
 
-// Uptime is how long the server has been there.
+// Uptime returns the time since the server was created.
 func (m *Registry) Uptime() time.Duration { return time.Since(m.started) }
 
-// Scrape writes all families; those of ours without a sample have HELP and
-// TYPE all the same.
+// Scrape returns all metrics in the Prometheus text format, with HELP and TYPE lines for those of
+// Families that have no sample.
 func (m *Registry) Scrape() ([]byte, error) {
 	gathered, err := m.gatherer.Gather()
 	if err != nil {

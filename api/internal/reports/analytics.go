@@ -12,9 +12,6 @@ import (
 	"queend/broker"
 )
 
-// analytics are the pages under /api/v1/analytics. What is measured is real;
-// what is not is null.
-
 // QueueLagRow is the lag of a queue in one bucket.
 type QueueLagRow struct {
 	Queue  string `json:"queueName"`
@@ -24,7 +21,7 @@ type QueueLagRow struct {
 	At      BucketTime `json:"bucketTime"`
 }
 
-// QueueLag answers GET /api/v1/analytics/queue-lag, the newest bucket first.
+// QueueLag handles GET /api/v1/analytics/queue-lag, the newest bucket first.
 func QueueLag(r *httpx.Request) {
 	w := readWindow(r, broker.Hour)
 	byBucket := map[int64][]QueueLagRow{}
@@ -64,13 +61,13 @@ type QueueOps struct {
 	Transactions      int64      `json:"transactions"`
 	PartitionsCreated int64      `json:"partitionsCreated"`
 	PartitionsDeleted int64      `json:"partitionsDeleted"`
-	Partitions        int        `json:"partitionCount"` // now
+	Partitions        int        `json:"partitionCount"` // current value
 	lags
 	PushRate  httpx.Rounded `json:"pushPerSecond"`
 	PopRate   httpx.Rounded `json:"popPerSecond"`
 	AckRate   httpx.Rounded `json:"ackPerSecond"`
 	EmptyRate httpx.Rounded `json:"emptyPerSecond"`
-	Parked    int           `json:"parkedCount"` // now
+	Parked    int           `json:"parkedCount"` // current value
 }
 
 func (w *window) opsOf(q *broker.QueueSeries, p *broker.TrafficPoint) QueueOps {
@@ -84,13 +81,13 @@ func (w *window) opsOf(q *broker.QueueSeries, p *broker.TrafficPoint) QueueOps {
 	}
 }
 
-// WindowHead begins an answer about a window.
+// WindowHead has the first members of a report on a time window.
 type WindowHead struct {
 	TimeRange timeRange `json:"timeRange"`
 	Minutes   int64     `json:"bucketMinutes"`
 }
 
-// QueueOperations answers GET /api/v1/analytics/queue-ops.
+// QueueOperations handles GET /api/v1/analytics/queue-ops.
 func QueueOperations(r *httpx.Request) {
 	w := readWindow(r, broker.Hour)
 	b, filter := r.Broker, trafficQuery(r, &w)
@@ -110,7 +107,7 @@ func QueueOperations(r *httpx.Request) {
 	})
 }
 
-// parkedRow is how many pops of a queue wait.
+// parkedRow is the number of parked pops of a queue.
 type parkedRow struct {
 	At       BucketTime `json:"bucket"`
 	Queue    string     `json:"queueName"`
@@ -119,13 +116,13 @@ type parkedRow struct {
 	Parked   int        `json:"parkedCount"`
 }
 
-// replicaRow names the one replica there is.
+// replicaRow identifies this process as the only replica.
 type replicaRow struct {
 	Hostname string `json:"hostname"`
 	Worker   int    `json:"workerId"`
 }
 
-// ParkedPage is the answer of GET /api/v1/analytics/queue-parked-replicas.
+// ParkedPage is the response to GET /api/v1/analytics/queue-parked-replicas.
 type ParkedPage struct {
 	TimeRange timeRange    `json:"timeRange"`
 	Minutes   int64        `json:"bucketMinutes"`
@@ -133,8 +130,8 @@ type ParkedPage struct {
 	Replicas  []replicaRow `json:"replicas"`
 }
 
-// ParkedReplicas answers GET /api/v1/analytics/queue-parked-replicas: the one
-// replica there is, and only what is parked now.
+// ParkedReplicas handles GET /api/v1/analytics/queue-parked-replicas. It reports only the pops that
+// are parked now.
 func ParkedReplicas(r *httpx.Request) {
 	w := readWindow(r, broker.Hour)
 	series, _, ok := readTraffic(r, &w)
@@ -151,13 +148,13 @@ func ParkedReplicas(r *httpx.Request) {
 	r.Respond(fasthttp.StatusOK, ParkedPage{w.timeRange(), w.minutes, rows, []replicaRow{{r.Server.Hostname, 0}}})
 }
 
-// removed is what retention took away, by rule.
+// removed counts the messages that retention removed, by rule.
 type removed struct {
 	Retention int64 `json:"retentionMsgs"`
 	Completed int64 `json:"completedRetentionMsgs"`
 	Evicted   int64 `json:"evictionMsgs"`
 	Total     int64 `json:"totalMsgs"`
-	Events    int64 `json:"eventCount"` // buckets in which something went
+	Events    int64 `json:"eventCount"` // buckets with at least one removal
 }
 
 func removedOf(points []broker.TrafficPoint) (m removed) {
@@ -174,13 +171,13 @@ func removedOf(points []broker.TrafficPoint) (m removed) {
 	return m
 }
 
-// retentionBucket is what retention took in one bucket.
+// retentionBucket counts the removals in one bucket.
 type retentionBucket struct {
 	At BucketTime `json:"bucket"`
 	removed
 }
 
-// RetentionPage is the answer of GET /api/v1/analytics/retention.
+// RetentionPage is the response to GET /api/v1/analytics/retention.
 type RetentionPage struct {
 	TimeRange timeRange         `json:"timeRange"`
 	Minutes   int64             `json:"bucketMinutes"`
@@ -189,7 +186,7 @@ type RetentionPage struct {
 	Rows      []retentionRow    `json:"rows,omitzero"`
 }
 
-// Retention answers GET /api/v1/analytics/retention.
+// Retention handles GET /api/v1/analytics/retention.
 func Retention(r *httpx.Request) {
 	label, ok := groupings[r.Query.Text("groupBy", "")]
 	if !ok {
@@ -214,13 +211,13 @@ func Retention(r *httpx.Request) {
 	r.Respond(fasthttp.StatusOK, page)
 }
 
-// retentionRow is what retention took from the queues with one label.
+// retentionRow counts the removals from the queues that have one label.
 type retentionRow struct {
 	Name string `json:"name"`
 	removed
 }
 
-// groupings are what retention may be grouped by.
+// groupings maps each value of groupBy to the label that it groups by.
 var groupings = map[string]func(*broker.QueueSeries) string{
 	"":          nil,
 	"queue":     func(q *broker.QueueSeries) string { return q.Name },
@@ -230,7 +227,7 @@ var groupings = map[string]func(*broker.QueueSeries) string{
 
 // removals adds up the buckets in which retention removed something.
 type removals struct {
-	label   func(*broker.QueueSeries) string // nil: byLabel is not wanted
+	label   func(*broker.QueueSeries) string // nil disables byLabel
 	all     buckets
 	byLabel map[string]buckets
 }
@@ -264,7 +261,7 @@ func (s *removals) rows() []retentionRow {
 	return rows
 }
 
-// workloadRow is what a queue carried in the window.
+// workloadRow is the traffic of a queue in the window.
 type workloadRow struct {
 	Queue     string `json:"queueName"`
 	Namespace string `json:"namespace"`
@@ -276,15 +273,14 @@ type workloadRow struct {
 	Partitions int `json:"partitionCount"`
 }
 
-// WorkloadPage is the answer of GET /api/v1/analytics/workload.
+// WorkloadPage is the response to GET /api/v1/analytics/workload.
 type WorkloadPage struct {
 	TimeRange timeRange     `json:"timeRange"`
 	Minutes   int64         `json:"bucketMinutes"`
 	Queues    []workloadRow `json:"queues"`
 }
 
-// Workload answers GET /api/v1/analytics/workload: the queues by what they
-// carried in the window, the busiest first.
+// Workload handles GET /api/v1/analytics/workload. It lists the busiest queue first.
 func Workload(r *httpx.Request) {
 	w := readWindow(r, broker.Hour)
 	series, _, ok := readTraffic(r, &w)
@@ -301,7 +297,7 @@ func Workload(r *httpx.Request) {
 	r.Respond(fasthttp.StatusOK, WorkloadPage{w.timeRange(), w.minutes, rows})
 }
 
-// livenessRow is the partitions of a queue.
+// livenessRow has the partition counts of a queue.
 type livenessRow struct {
 	Queue   string `json:"queueName"`
 	Total   int    `json:"partitionCount"`
@@ -311,14 +307,14 @@ type livenessRow struct {
 	Deleted int64  `json:"partitionsDeleted"`
 }
 
-// LivenessPage is the answer of GET /api/v1/analytics/partition-liveness.
+// LivenessPage is the response to GET /api/v1/analytics/partition-liveness.
 type LivenessPage struct {
 	TimeRange timeRange     `json:"timeRange"`
 	Queues    []livenessRow `json:"queues"`
 }
 
-// PartitionLiveness answers GET /api/v1/analytics/partition-liveness: how many
-// partitions there are of each queue and how many some group could claim now.
+// PartitionLiveness handles GET /api/v1/analytics/partition-liveness. It counts each queue's
+// partitions, and those that a group could claim now.
 func PartitionLiveness(r *httpx.Request) {
 	w := readWindow(r, broker.Day)
 	series, _, ok := readTraffic(r, &w)

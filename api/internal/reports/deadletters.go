@@ -13,10 +13,10 @@ import (
 	"queend/broker"
 )
 
-// deadLetterSample is how many dead letters, the newest, a summary looks at.
+// deadLetterSample is how many of the newest dead letters a summary examines.
 const deadLetterSample = 500
 
-// signature sums up the dead letters with one error.
+// signature summarizes the dead letters that have the same error message.
 type signature struct {
 	Error  string        `json:"error"`
 	Count  int           `json:"count"`
@@ -26,19 +26,18 @@ type signature struct {
 	Sample string        `json:"sampleId"` // newest dead letter
 }
 
-// deadSummary is the dead letters in GET /api/v1/status. Partitions is null
-// when there are too many to look at.
+// deadSummary describes the dead letters in GET /api/v1/status. Partitions is null if there are
+// more than deadLetterSample.
 type deadSummary struct {
 	Total      int         `json:"totalMessages"`
 	Partitions *int        `json:"affectedPartitions"`
 	Top        []signature `json:"topErrors"`
 }
 
-// topErrors is how many of them a summary shows.
+// topErrors is how many signatures a summary shows.
 const topErrors = 10
 
-// summarizeDeadLetters looks at the dead letters of the queue that the parameters
-// name, or of all.
+// summarizeDeadLetters summarizes the dead letters of the queue in the query, or of all queues.
 func summarizeDeadLetters(r *httpx.Request, ctx context.Context) (deadSummary, error) {
 	page, err := sampleDeadLetters(r, ctx, r.Query.Optional("queue"))
 	if err != nil {
@@ -61,8 +60,7 @@ func sampleDeadLetters(r *httpx.Request, ctx context.Context, queue *string) (br
 	return r.Broker.DeadLetters(ctx, broker.DeadLetterQuery{Tenant: r.Tenant, Queue: queue, Limit: deadLetterSample})
 }
 
-// signaturesOf groups dead letters, the newest first, by their errors; the
-// most frequent comes first.
+// signaturesOf groups dead letters, given newest first, by error. The most frequent comes first.
 func signaturesOf(deadLetters []broker.DeadLetter) []signature {
 	index := map[string]int{}
 	groups := map[string]map[string]bool{}
@@ -86,7 +84,7 @@ func signaturesOf(deadLetters []broker.DeadLetter) []signature {
 	return out
 }
 
-// SignaturesPage is the answer of GET /api/v1/analytics/dlq-signatures.
+// SignaturesPage is the response to GET /api/v1/analytics/dlq-signatures.
 type SignaturesPage struct {
 	Queue      string      `json:"queue"`
 	Total      int         `json:"total"`
@@ -94,7 +92,7 @@ type SignaturesPage struct {
 	Signatures []signature `json:"signatures"`
 }
 
-// DeadLetterSignatures answers GET /api/v1/analytics/dlq-signatures.
+// DeadLetterSignatures handles GET /api/v1/analytics/dlq-signatures.
 func DeadLetterSignatures(r *httpx.Request) {
 	queue := r.Query.Optional("queue")
 	if r.BadQuery() {

@@ -9,10 +9,9 @@ import (
 	"queend/broker"
 )
 
-// Health answers GET /health (docs/rules.md, S9, A9): 200 when writes can be
-// made, 503 while booting or when the log cannot be written. A full disk is
-// healthy: acks are served. A degraded broker answers 200 too, because a
-// restart would not help and it still serves requests.
+// Health handles GET /health (docs/rules.md, S9, A9). It responds 503 during boot or when the log
+// cannot be written, and otherwise 200. A full disk is healthy, because acks still work. A degraded
+// broker responds 200 too: it still serves requests, and a restart would not help.
 func Health(r *httpx.Request) {
 	if r.Broker == nil {
 		r.WriteJSON(fasthttp.StatusServiceUnavailable, func(dst []byte) []byte {
@@ -63,7 +62,7 @@ func appendFailing(dst []byte, jobs []broker.JobStatus) []byte {
 	})
 }
 
-// Liveness answers GET /status: it touches nothing.
+// Liveness handles GET /status. It does not use the broker, so it works during boot.
 func Liveness(r *httpx.Request) {
 	r.WriteJSON(fasthttp.StatusOK, func(dst []byte) []byte { return append(dst, `{"status":"ok","engine":"queend"}`...) })
 }

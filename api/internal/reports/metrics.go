@@ -15,7 +15,7 @@ type metered struct {
 	Rate  httpx.Rounded `json:"rate"`
 }
 
-// MetricsPage is the answer of GET /metrics (docs/rules.md, S9).
+// MetricsPage is the response to GET /metrics (docs/rules.md, S9).
 type MetricsPage struct {
 	Uptime   httpx.Rounded `json:"uptime"` // seconds
 	Requests metered       `json:"requests"`
@@ -32,7 +32,7 @@ type MetricsPage struct {
 	} `json:"cpu"`
 }
 
-// MetricsJSON answers GET /metrics.
+// MetricsJSON handles GET /metrics.
 func MetricsJSON(r *httpx.Request) {
 	seconds := r.Server.Metrics.Uptime().Seconds()
 	page := MetricsPage{Uptime: httpx.Rounded(seconds)}
@@ -44,7 +44,7 @@ func MetricsJSON(r *httpx.Request) {
 	var memory runtime.MemStats
 	runtime.ReadMemStats(&memory)
 	page.Memory.RSS, page.Memory.HeapUsed, page.Memory.HeapTotal = metrics.ResidentMemory(), memory.HeapAlloc, memory.HeapSys
-	page.CPU.User, page.CPU.System = metrics.CpuTime()
+	page.CPU.User, page.CPU.System = metrics.CPUTime()
 	page.CPU.Cores = runtime.NumCPU()
 	r.Respond(fasthttp.StatusOK, page)
 }
@@ -53,7 +53,7 @@ func meteredOf(total uint64, seconds float64) metered {
 	return metered{total, httpx.Rounded(float64(total) / max(seconds, 1))}
 }
 
-// MetricsText answers GET /metrics/prometheus.
+// MetricsText handles GET /metrics/prometheus.
 func MetricsText(r *httpx.Request) {
 	page, err := r.Server.Metrics.Scrape()
 	if err != nil {

@@ -1,3 +1,6 @@
+// Package reports handles the read-only routes for monitoring and dashboards: health, metrics,
+// status and analytics. The response shapes are those of Queen MQ; a value that queend does not
+// measure is null. api/openapi.json is generated from the exported types.
 package reports
 
 import (
@@ -27,7 +30,7 @@ type throughput struct {
 	DeadLetters  int64 `json:"dlqCount"`
 	Empty        int64 `json:"popEmpty"`
 	Transactions int64 `json:"transactions"`
-	// Of the process; null before its start.
+	// Use by the process; null for buckets before its start.
 	User     *httpx.Rounded `json:"queenCpuUserPct"`
 	System   *httpx.Rounded `json:"queenCpuSysPct"`
 	Resident *httpx.Rounded `json:"queenRssMb"`
@@ -48,14 +51,14 @@ func (w *window) throughputOf(p *broker.TrafficPoint, process []metrics.ProcessP
 	return out
 }
 
-// ByOperation is a figure of each data operation.
+// ByOperation holds one value for each of push, pop and ack.
 type ByOperation[T any] struct {
 	Push T `json:"push"`
 	Pop  T `json:"pop"`
 	Ack  T `json:"ack"`
 }
 
-// statusMessages are the counts with what led to them.
+// statusMessages has the message counts and the requests of the window.
 type statusMessages struct {
 	admin.Counts
 	Requests   ByOperation[int64]          `json:"requests"`
@@ -79,7 +82,7 @@ func (q *queueTotal) traffic() queueTraffic {
 	return queueTraffic{q.Name, q.Namespace, q.Task, t.PushMessages, consumed(t), t.PopMessages, q.Parked, lagsOf(t)}
 }
 
-// QueueStatus is a queue in GET /api/v1/status.
+// statusQueue is a queue in GET /api/v1/status.
 type statusQueue struct {
 	ID string `json:"id"`
 	queueTraffic
@@ -87,7 +90,7 @@ type statusQueue struct {
 	Consumed   int64 `json:"totalConsumed"` // in the window
 }
 
-// statusLeases are the leases now; null where that is not counted.
+// statusLeases describes the current leases. Active is null with tenancy.
 type statusLeases struct {
 	Active     *int  `json:"active"`
 	Partitions int   `json:"partitionsWithLeases"`
@@ -95,14 +98,14 @@ type statusLeases struct {
 	Acked      int64 `json:"totalAcked"`
 }
 
-// statusErrors are what went wrong in the window, dead letters as of now.
+// statusErrors counts the failures in the window, and the current dead letters.
 type statusErrors struct {
-	Store       int   `json:"dbErrors"` // a store that fails ends the process
+	Store       int   `json:"dbErrors"` // always 0: a storage failure ends the process
 	AckFailed   int64 `json:"ackFailed"`
 	DeadLetters int   `json:"dlqMessages"`
 }
 
-// StatusPage is the answer of GET /api/v1/status.
+// StatusPage is the response to GET /api/v1/status.
 type StatusPage struct {
 	TimeRange   timeRange      `json:"timeRange"`
 	Minutes     int64          `json:"bucketMinutes"`
@@ -114,10 +117,10 @@ type StatusPage struct {
 	DeadLetters deadSummary    `json:"deadLetterQueue"`
 	Workers     []worker       `json:"workers"`
 	Errors      statusErrors   `json:"errors"`
-	Age         int            `json:"statsAge"` // figures are taken for the answer
+	Age         int            `json:"statsAge"` // always 0: nothing is cached
 }
 
-// StatusOverview answers GET /api/v1/status, the newest bucket first.
+// StatusOverview handles GET /api/v1/status, the newest bucket first.
 func StatusOverview(r *httpx.Request) {
 	w := readWindow(r, broker.Hour)
 	queues, points, ok := readTraffic(r, &w)
@@ -165,7 +168,7 @@ func StatusOverview(r *httpx.Request) {
 	r.Respond(fasthttp.StatusOK, page)
 }
 
-// queuesByName adds up the queues that the parameters choose.
+// queuesByName returns the totals of the queues that the query selects.
 func queuesByName(r *httpx.Request, ctx context.Context) (map[string]*broker.QueueRow, error) {
 	rows, err := r.Broker.ListQueues(ctx, r.QueueQuery())
 	byName := make(map[string]*broker.QueueRow, len(rows))
@@ -175,13 +178,13 @@ func queuesByName(r *httpx.Request, ctx context.Context) (map[string]*broker.Que
 	return byName, err
 }
 
-// analyticsPoint is what was pushed in one bucket.
+// analyticsPoint is the number of messages pushed in one bucket.
 type analyticsPoint struct {
 	At       BucketTime `json:"timestamp"`
 	Messages int64      `json:"messages"`
 }
 
-// AnalyticsPage is the answer of GET /api/v1/status/analytics.
+// AnalyticsPage is the response to GET /api/v1/status/analytics.
 type AnalyticsPage struct {
 	Points   []analyticsPoint `json:"dataPoints"`
 	Interval string           `json:"interval"`
@@ -189,7 +192,7 @@ type AnalyticsPage struct {
 	To       httpx.Instant    `json:"to"`
 }
 
-// StatusAnalytics answers GET /api/v1/status/analytics.
+// StatusAnalytics handles GET /api/v1/status/analytics.
 func StatusAnalytics(r *httpx.Request) {
 	interval := r.Query.OneOf("interval", "hour", "minute", "hour", "day")
 	w := readWindow(r, broker.Day)
@@ -205,7 +208,7 @@ func StatusAnalytics(r *httpx.Request) {
 	r.Respond(fasthttp.StatusOK, AnalyticsPage{points, interval, httpx.Instant(w.from), httpx.Instant(w.to)})
 }
 
-// BuffersPage is the answer of GET /api/v1/status/buffers.
+// BuffersPage is the response to GET /api/v1/status/buffers.
 type BuffersPage struct {
 	Pending int64 `json:"pending"`
 	Failed  int64 `json:"failed"`
@@ -213,19 +216,19 @@ type BuffersPage struct {
 	Worker  int   `json:"worker"`
 }
 
-// StatusBuffers answers GET /api/v1/status/buffers.
+// StatusBuffers handles GET /api/v1/status/buffers.
 func StatusBuffers(r *httpx.Request) {
 	s := r.Broker.Stats().Spool
 	r.Respond(fasthttp.StatusOK, BuffersPage{s.Buffered, s.FailedFiles, s.Healthy, 0})
 }
 
-// StatsRefreshed is the answer of POST /api/v1/stats/refresh.
+// StatsRefreshed is the response to POST /api/v1/stats/refresh.
 type StatsRefreshed struct {
 	Success bool          `json:"success"`
 	At      httpx.Instant `json:"timestamp"`
 }
 
-// RefreshStats answers POST /api/v1/stats/refresh. Figures are always fresh.
+// RefreshStats handles POST /api/v1/stats/refresh. It has no effect, since nothing is cached.
 func RefreshStats(r *httpx.Request) {
 	r.Respond(fasthttp.StatusOK, StatsRefreshed{true, httpx.Instant(r.Server.Now())})
 }

@@ -11,7 +11,7 @@ import (
 	"queend/broker"
 )
 
-// FiveCounts are the counts without those that failed.
+// FiveCounts is admin.Counts without "failed".
 type FiveCounts struct {
 	Total      int64 `json:"total"`
 	Pending    int64 `json:"pending"`
@@ -35,19 +35,19 @@ type statusQueuesRow struct {
 	Messages   FiveCounts    `json:"messages"`
 }
 
-// Pagination says which page of a listing it is.
+// Pagination identifies a page of a listing.
 type Pagination struct {
 	Limit  int `json:"limit"`
 	Offset int `json:"offset"`
 }
 
-// StatusQueuesPage is the answer of GET /api/v1/status/queues.
+// StatusQueuesPage is the response to GET /api/v1/status/queues.
 type StatusQueuesPage struct {
 	Queues []statusQueuesRow `json:"queues"`
 	Page   Pagination        `json:"pagination"`
 }
 
-// StatusQueues answers GET /api/v1/status/queues.
+// StatusQueues handles GET /api/v1/status/queues.
 func StatusQueues(r *httpx.Request) {
 	filter := r.QueueQuery()
 	limit, offset := r.Query.Page(100, 10000)
@@ -70,7 +70,7 @@ func StatusQueues(r *httpx.Request) {
 	r.Respond(fasthttp.StatusOK, StatusQueuesPage{rows, Pagination{limit, offset}})
 }
 
-// statusConfig is what of a queue's options its status shows.
+// statusConfig has the options that a queue's status shows.
 type statusConfig struct {
 	LeaseTime       int64 `json:"leaseTime"`
 	RetryLimit      int64 `json:"retryLimit"`
@@ -91,13 +91,13 @@ type StatusQueueHead struct {
 	Config    statusConfig  `json:"config"`
 }
 
-// StatusTotals have the counts twice: clients of both ages read them.
+// StatusTotals has the counts both nested and flat, because older and newer clients differ.
 type StatusTotals struct {
 	Messages FiveCounts `json:"messages"`
 	admin.Counts
 }
 
-// QueueStatus answers GET /api/v1/status/queues/:queue.
+// QueueStatus handles GET /api/v1/status/queues/:queue.
 func QueueStatus(r *httpx.Request) {
 	b, tenant, name, page := r.Broker, r.Tenant, r.Param("queue"), new(r.Query.OptionalPage())
 	if !r.Query.Flag("includePartitions", true) {

@@ -11,8 +11,7 @@ import (
 	"queend/broker"
 )
 
-// BucketTime is microseconds since 1970, written as whole seconds: buckets
-// begin on minutes.
+// BucketTime is the start of a bucket in microseconds since 1970. It marshals as whole seconds.
 type BucketTime int64
 
 // MarshalJSON writes seconds in UTC.
@@ -20,25 +19,24 @@ func (at BucketTime) MarshalJSON() ([]byte, error) {
 	return time.UnixMicro(int64(at)).UTC().AppendFormat(nil, `"2006-01-02T15:04:05Z"`), nil
 }
 
-// timeRange shows what time an answer is about.
+// timeRange is the period that a report covers.
 type timeRange struct {
 	From httpx.Instant `json:"from"`
 	To   httpx.Instant `json:"to"`
 }
 
-// window is the stretch of time a page of figures is about, and the width of
-// its buckets (docs/rules.md, S9).
+// window is the period of a report and the width of its buckets (docs/rules.md, S9).
 type window struct {
 	from, to int64 // microseconds
 	minutes  int64
 }
 
-// widths are the buckets by the longest window they are for.
+// widths gives the bucket width for windows up to each length.
 var widths = []struct{ window, minutes int64 }{
 	{broker.Hour, 1}, {6 * broker.Hour, 5}, {broker.Day, 15}, {7 * broker.Day, 60}, {math.MaxInt64, 360},
 }
 
-// readWindow reads from and to; span is how far back from is when absent.
+// readWindow reads the parameters from and to. span is the default length of the window.
 func readWindow(r *httpx.Request, span int64) window {
 	w := window{to: r.Query.Time("to", r.Server.Now())}
 	w.from = r.Query.Time("from", w.to-span)
@@ -63,15 +61,14 @@ func (w *window) perSecond(count int64) httpx.Rounded {
 // start is the beginning of the first bucket.
 func (w *window) start() int64 { return w.from - w.from%w.step() }
 
-// trafficQuery asks for the traffic of the queues that the parameters choose, in the
-// buckets of the window.
+// trafficQuery returns the query for the selected queues in the buckets of w.
 func trafficQuery(r *httpx.Request, w *window) broker.TrafficQuery {
 	c := r.QueueQuery()
 	return broker.TrafficQuery{Tenant: c.Tenant, Queue: c.Queue, Namespace: c.Namespace, Task: c.Task, From: w.start(), To: w.to, Step: w.step()}
 }
 
-// scanTraffic checks the parameters and shows visit the traffic of each queue they choose.
-// It returns false when it has answered with a failure.
+// scanTraffic checks the parameters and calls visit with the traffic of each selected queue. It
+// returns false if it has written an error response.
 func scanTraffic(r *httpx.Request, w *window, visit func(*broker.QueueSeries)) bool {
 	filter := trafficQuery(r, w)
 	if r.BadQuery() {
@@ -95,8 +92,7 @@ type queueTotal struct {
 	total broker.Traffic
 }
 
-// readTraffic is scanTraffic added up in both directions: by queue, and by bucket with
-// the oldest first.
+// readTraffic sums the result of scanTraffic both by queue and by bucket, oldest bucket first.
 func readTraffic(r *httpx.Request, w *window) (queues []queueTotal, points []broker.TrafficPoint, ok bool) {
 	sum := buckets{}
 	ok = scanTraffic(r, w, func(q *broker.QueueSeries) {
@@ -106,7 +102,7 @@ func readTraffic(r *httpx.Request, w *window) (queues []queueTotal, points []bro
 	return queues, sum.points(), ok
 }
 
-// buckets add the traffic of queues up, by the start of the bucket.
+// buckets sums the traffic of several queues, keyed by the start of the bucket.
 type buckets map[int64]*broker.Traffic
 
 func (b buckets) add(points []broker.TrafficPoint) {
@@ -126,7 +122,6 @@ func (b buckets) points() (points []broker.TrafficPoint) {
 	return points
 }
 
-// totalOf adds buckets up.
 func totalOf(points []broker.TrafficPoint) (t broker.Traffic) {
 	for i := range points {
 		t.Add(&points[i].Traffic)
@@ -134,8 +129,7 @@ func totalOf(points []broker.TrafficPoint) (t broker.Traffic) {
 	return t
 }
 
-// lags are the ages of messages at their delivery: null when none was
-// delivered.
+// lags has the age of messages at delivery. Both values are null if none was delivered.
 type lags struct {
 	Avg *httpx.Rounded `json:"avgLagMs"`
 	Max *httpx.Rounded `json:"maxLagMs"`
@@ -149,16 +143,16 @@ func lagsOf(t *broker.Traffic) lags {
 	return lags{&mean, &highest}
 }
 
-// consumed is how many messages of a stretch were done with.
+// consumed counts the messages that were acknowledged, explicitly or on delivery.
 func consumed(t *broker.Traffic) int64 { return t.AckSuccess + t.AutoAcked }
 
-// ackMessages counts the items of acks, whatever became of them.
+// ackMessages counts ack items, whether they succeeded or not.
 func ackMessages(t *broker.Traffic) int64 { return t.AckSuccess + t.AckFailed }
 
-// popRequests counts pops, the empty ones too.
+// popRequests counts pops, including empty ones.
 func popRequests(t *broker.Traffic) int64 { return t.PopRequests + t.PopEmpty }
 
-// ratio is null without a divisor.
+// ratio returns a/b, or nil if b is 0.
 func ratio(a, b int64) *httpx.Rounded {
 	if b == 0 {
 		return nil

@@ -11,10 +11,10 @@ import (
 	"queend/broker"
 )
 
-// The routes here describe the one process there is in the terms of a cluster of
-// replicas and workers, which is what Queen's dashboard reads.
+// Queen MQ's dashboard expects a cluster of replicas and workers. These routes present the single
+// process as one replica with one worker.
 
-// worker is the process.
+// worker describes this process.
 type worker struct {
 	ID       int           `json:"workerId"`
 	Hostname string        `json:"hostname"`
@@ -27,7 +27,7 @@ func currentWorker(s *httpx.Server) worker {
 	return worker{0, s.Hostname, int64(s.Metrics.Uptime() / time.Second), metrics.ResidentMemory(), httpx.Instant(s.Now())}
 }
 
-// SystemUsage are the figures of the process in one bucket.
+// SystemUsage is the resource use of the process in one bucket.
 type SystemUsage struct {
 	CPU struct {
 		User   sampleSummary `json:"user_us"` // hundredths of a percent of one core, despite the name
@@ -36,7 +36,7 @@ type SystemUsage struct {
 	Memory struct {
 		RSS sampleSummary `json:"rss_bytes"`
 	} `json:"memory"`
-	// As of the answer, in every bucket.
+	// Current values, repeated in every bucket.
 	Resident    int64 `json:"memoryBytes"`
 	UserTotal   int64 `json:"cpuUserMicros"`
 	SystemTotal int64 `json:"cpuSystemMicros"`
@@ -50,7 +50,7 @@ type systemSample struct {
 	Metrics SystemUsage `json:"metrics"`
 }
 
-// systemReplica is the one replica there is with its samples.
+// systemReplica is the only replica, with its samples.
 type systemReplica struct {
 	Hostname string         `json:"hostname"`
 	Port     int            `json:"port"`
@@ -58,7 +58,7 @@ type systemReplica struct {
 	Series   []systemSample `json:"timeSeries"`
 }
 
-// SystemPage is the answer of GET /api/v1/analytics/system-metrics.
+// SystemPage is the response to GET /api/v1/analytics/system-metrics.
 type SystemPage struct {
 	TimeRange timeRange       `json:"timeRange"`
 	Replicas  []systemReplica `json:"replicas"`
@@ -67,14 +67,14 @@ type SystemPage struct {
 	Points    int             `json:"pointCount"`
 }
 
-// SystemMetrics answers GET /api/v1/analytics/system-metrics, the oldest bucket first.
+// SystemMetrics handles GET /api/v1/analytics/system-metrics, the oldest bucket first.
 func SystemMetrics(r *httpx.Request) {
 	w := readWindow(r, broker.Hour)
 	if r.BadQuery() {
 		return
 	}
 	usage := SystemUsage{Resident: metrics.ResidentMemory(), Uptime: int64(r.Server.Metrics.Uptime() / time.Second)}
-	usage.UserTotal, usage.SystemTotal = metrics.CpuTime()
+	usage.UserTotal, usage.SystemTotal = metrics.CPUTime()
 	series := []systemSample{}
 	for _, p := range processIn(r.Server, &w) {
 		usage.CPU.User, usage.CPU.System, usage.Memory.RSS = summaryOf(&p.User), summaryOf(&p.System), summaryOf(&p.Resident)
@@ -96,7 +96,7 @@ type workerPoint struct {
 	AckSuccess   int64         `json:"ackSuccess"`
 }
 
-// workerSummary adds the window up.
+// workerSummary has the totals of the window.
 type workerSummary struct {
 	Ingested  int64 `json:"ingested"`
 	Processed int64 `json:"processed"`
@@ -119,7 +119,7 @@ type workerQueue struct {
 	Pops  int64  `json:"popCount"`
 }
 
-// WorkerPage is the answer of GET /api/v1/analytics/worker-metrics.
+// WorkerPage is the response to GET /api/v1/analytics/worker-metrics.
 type WorkerPage struct {
 	TimeRange timeRange     `json:"timeRange"`
 	Minutes   int64         `json:"bucketMinutes"`
@@ -130,7 +130,7 @@ type WorkerPage struct {
 	Summary   workerSummary `json:"summary"`
 }
 
-// WorkerMetrics answers GET /api/v1/analytics/worker-metrics, the newest bucket first.
+// WorkerMetrics handles GET /api/v1/analytics/worker-metrics, the newest bucket first.
 func WorkerMetrics(r *httpx.Request) {
 	w := readWindow(r, broker.Hour)
 	queues, points, ok := readTraffic(r, &w)
@@ -159,7 +159,7 @@ func WorkerMetrics(r *httpx.Request) {
 	r.Respond(fasthttp.StatusOK, page)
 }
 
-// sampleSummary is how an answer shows samples.
+// sampleSummary is the JSON form of metrics.Samples.
 type sampleSummary struct {
 	Avg  httpx.Rounded `json:"avg"`
 	Min  httpx.Rounded `json:"min"`

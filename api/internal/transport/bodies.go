@@ -6,37 +6,35 @@ import (
 	"time"
 )
 
-// Bodies bounds the memory of request bodies. A request is charged for the buffers it
-// holds, which grow as its body arrives, until it is answered. One that does not fit
-// waits, and in the end gets 429. Small bodies are free: the limit of connections
-// bounds them. Large ones are counted apart from the others, so that they cannot keep
-// those out.
+// Bodies bounds the memory of request bodies. A request is charged for its buffers, which grow as
+// the body arrives, until it has its response. A request that does not fit waits, and gets 429 if
+// the wait times out. Small bodies are not charged, since the connection limit bounds them. Large
+// bodies have their own budget, so that they cannot starve the others.
 type Bodies struct {
-	MaxBytes    int           // bytes of a body, as sent and after inflating
-	hold        time.Duration // how long a body waits for room
+	MaxBytes    int           // of one body, both as sent and after decompression
+	hold        time.Duration // how long a request may wait for memory
 	ReadTimeout time.Duration // for a request head, and for each step of progress of a body
 
 	Large budget
 	Other budget
-	Items budget        // of what bodies are made into
+	Items budget        // for the items that bodies are decoded into
 	stop  chan struct{} // closed when the server shuts down
 	once  sync.Once
 }
 
 const (
-	SmallBody = 64 << 10 // up to it a body is not counted
-	LargeBody = 4 << 20  // above it a body counts as large
+	SmallBody = 64 << 10 // bodies up to this size are not charged
+	LargeBody = 4 << 20  // bodies above this size use the budget Large
 
-	LargeBodies = 3         // of the highest size that fit at a time; the overdraft is one more
-	OtherBytes  = 128 << 20 // all others together
+	LargeBodies = 3         // bodies of MaxBytes that fit in Large; the overdraft is one more
+	OtherBytes  = 128 << 20 // size of the budget Other
 
-	itemBytes  = 1 << 10 // that an item takes while it is carried out, beyond its body
-	itemsBytes = 1 << 30 // of all requests together
+	itemBytes  = 1 << 10 // memory of one item while it is processed, beyond its bytes in the body
+	itemsBytes = 1 << 30 // size of the budget Items
 )
 
-// NewBodies returns the budgets for bodies of up to most bytes. A memory limit other than 0
-// lowers each budget to a fraction of it. A request larger than its budget is still served,
-// but alone.
+// NewBodies returns the budgets for bodies of up to limit bytes. A memory limit other than 0 lowers
+// each budget to a fraction of it. A request larger than its budget is still served, but alone.
 func NewBodies(limit int, memory int64, hold, readTimeout time.Duration) *Bodies {
 	b := &Bodies{
 		MaxBytes: limit, hold: hold, ReadTimeout: readTimeout, stop: make(chan struct{}),
@@ -52,9 +50,9 @@ func NewBodies(limit int, memory int64, hold, readTimeout time.Duration) *Bodies
 	return b
 }
 
-// ReserveItems waits for room for the items of a body, which take many times what
-// they take in it when they are small; false when there is none in time. There
-// are at most as many as opening braces. The caller must release the share.
+// ReserveItems reserves memory for the decoded items of a body, which can be many times its size.
+// The number of opening braces bounds their count. ok is false if the wait timed out. The caller
+// must release the share in either case.
 func (b *Bodies) ReserveItems(body []byte) (s *Share, ok bool) {
 	if len(body) <= SmallBody {
 		return nil, true
@@ -64,8 +62,8 @@ func (b *Bodies) ReserveItems(body []byte) (s *Share, ok bool) {
 	return s, b.resize(s, min(items*itemBytes, b.Items.Size))
 }
 
-// resize waits until s has so many bytes; false when there was no room in time. The
-// caller must release the share in either case.
+// resize waits until s holds the given total, and returns false on timeout or shutdown. The caller
+// must release the share in either case.
 func (b *Bodies) resize(s *Share, bytes int64) bool {
 	granted := s.Resize(bytes)
 	select {
@@ -84,8 +82,8 @@ func (b *Bodies) resize(s *Share, bytes int64) bool {
 	return false
 }
 
-// Held returns the bytes that all requests are charged for; 0 when there are none.
+// Held returns the bytes that all requests together are charged for.
 func (b *Bodies) Held() int64 { return b.Large.held() + b.Other.held() + b.Items.held() }
 
-// Close lets nobody wait any longer.
+// Close ends all current and future waits for memory.
 func (b *Bodies) Close() { b.once.Do(func() { close(b.stop) }) }

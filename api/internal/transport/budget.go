@@ -5,19 +5,18 @@ import (
 	"sync"
 )
 
-// budget hands out bytes of memory, first come, first served.
+// budget grants bytes of memory in FIFO order.
 //
-// Shares that grow could all hold a part of the budget and wait for each other. A
-// budget with overdraft prevents that: the first share that does not fit may take
-// what it needs until it is released, so one request can always finish. Memory is
-// then bounded by the size of the budget plus the largest share.
+// Growing shares could deadlock, each holding part of the budget and waiting for more. With
+// overdraft, the first share that does not fit may exceed the size until it is released, so one
+// request can always finish. Memory is then bounded by the size plus the largest share.
 type budget struct {
 	Size      int64
 	overdraft bool
 
 	mu        sync.Mutex
 	used      int64
-	waiting   []*Share // that wait for more
+	waiting   []*Share // in order of arrival
 	overdrawn *Share   // may exceed the size; nil when none does
 }
 
@@ -26,11 +25,11 @@ type budget struct {
 type Share struct {
 	Budget  *budget
 	bytes   int64
-	wanted  int64         // bytes in all, while it is in the line
-	granted chan struct{} // closed when it has them
+	wanted  int64         // requested total, while it waits
+	granted chan struct{} // closed when the request is granted
 }
 
-// Resize asks for so many bytes in all. The channel is closed once the share has them.
+// Resize requests a new total. The returned channel is closed once it is granted.
 func (s *Share) Resize(bytes int64) <-chan struct{} {
 	b := s.Budget
 	b.mu.Lock()
@@ -45,8 +44,8 @@ func (s *Share) Resize(bytes int64) <-chan struct{} {
 	return s.granted
 }
 
-// Release gives everything back and leaves the line. It may be called more than once,
-// and on a nil share.
+// Release returns the share's bytes and cancels its request. It may be called more than once, and
+// on a nil share.
 func (s *Share) Release() {
 	if s == nil {
 		return
@@ -65,7 +64,7 @@ func (s *Share) Release() {
 	b.advance()
 }
 
-// advance serves the line as far as the budget goes.
+// advance grants waiting requests in order until one does not fit.
 func (b *budget) advance() {
 	for len(b.waiting) > 0 {
 		s := b.waiting[0]

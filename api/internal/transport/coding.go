@@ -15,7 +15,7 @@ import (
 // Coding is a Content-Encoding that a request body may have.
 type Coding struct {
 	name     string
-	memory   int // bytes that a decoder holds at most
+	memory   int // most bytes that one decoder holds
 	decoders sync.Pool
 }
 
@@ -42,13 +42,13 @@ func newZstdDecoder() any {
 	return d
 }
 
-// CodingError says that a body is not what its Content-Encoding claims.
+// CodingError reports a body that is not valid in its Content-Encoding.
 type CodingError struct {
 	name  string
 	cause error
 }
 
-// Error prints the text for the client.
+// Error returns the message for the client.
 func (e *CodingError) Error() string {
 	if errors.Is(e.cause, zstd.ErrWindowSizeExceeded) || errors.Is(e.cause, zstd.ErrDecoderSizeExceeded) {
 		return "the zstd window is larger than 8 MiB; compress with a level of at most 19"
@@ -56,8 +56,8 @@ func (e *CodingError) Error() string {
 	return fmt.Sprintf("not valid %s, as Content-Encoding says: %v", e.name, e.cause)
 }
 
-// inflate decodes a body that has arrived. While it does, the request is charged for
-// the compressed bytes and the decoder too.
+// inflate decompresses a complete body. Meanwhile the request is also charged for the compressed
+// bytes and the decoder.
 func (u *Upload) inflate(compressed []byte, with *Coding) ([]byte, error) {
 	u.kept = cap(compressed) + with.memory
 	if err := u.charge(0, false); err != nil {

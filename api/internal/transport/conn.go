@@ -7,25 +7,26 @@ import (
 	"time"
 )
 
-// Conn is an accepted connection. It is counted until it is closed.
+// Conn is an accepted connection while fasthttp serves it on a goroutine. It counts against the
+// listener's limit until it is closed.
 type Conn struct {
 	net.Conn
 	listener *Listener
 	closed   atomic.Bool
 	linger   atomic.Bool
 
-	// What follows is used by the connection's goroutine only.
-	Undo     func() // see unwritten
+	// Only the connection's goroutine uses the fields below.
+	Undo     func() // runs if the current response cannot be written
 	ahead    readAhead
 	head     headScanner
-	streak   int           // requests in a row that express could have answered
+	streak   int           // consecutive requests fit for an event loop; it moves there when above 0
 	loopWait time.Duration // how long the event loop has waited for the rest of a body
 }
 
-// NetConn returns the connection below, as tls.Conn does.
+// NetConn returns the wrapped connection, as tls.Conn does.
 func (c *Conn) NetConn() net.Conn { return c.Conn }
 
-// Underlying finds the listener's connection under TLS and the like.
+// Underlying unwraps c to the listener's connection, or returns nil if there is none.
 func Underlying(c net.Conn) *Conn {
 	for c != nil {
 		if own, ok := c.(*Conn); ok {
@@ -40,7 +41,7 @@ func Underlying(c net.Conn) *Conn {
 	return nil
 }
 
-// Write notices that an answer did not get through.
+// Write writes to the connection, and runs Undo if that fails.
 func (c *Conn) Write(b []byte) (int, error) {
 	n, err := c.Conn.Write(b)
 	if err != nil {
@@ -49,7 +50,7 @@ func (c *Conn) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// UndoResponse takes back what an answer gave out that does not get through.
+// UndoResponse runs Undo, at most once.
 func (c *Conn) UndoResponse() {
 	if undo := c.Undo; undo != nil {
 		c.Undo = nil
@@ -57,7 +58,7 @@ func (c *Conn) UndoResponse() {
 	}
 }
 
-// Send writes answers that the loop has made.
+// Send writes bytes that do not come from fasthttp, within WriteTimeout.
 func (c *Conn) Send(responses []byte) error {
 	if err := c.SetWriteDeadline(time.Now().Add(WriteTimeout)); err != nil {
 		return err
@@ -66,22 +67,21 @@ func (c *Conn) Send(responses []byte) error {
 	return err
 }
 
-// lingerTime and lingerBytes bound what a refused request may go on sending.
+// lingerTime and lingerBytes bound how much of a rejected request Close discards.
 const (
 	lingerTime  = 2 * time.Second
 	lingerBytes = 256 << 20
 )
 
-// LingerOn makes Close read on for a while. A request that was refused before
-// it was read to its end leaves bytes behind, and closing over unread bytes
-// resets the connection, by which the client may lose the answer.
+// LingerOn makes Close discard input for a while first. Closing a socket with unread input resets
+// the connection, and the client could lose the response to its rejected request.
 func LingerOn(c net.Conn) {
 	if c, ok := c.(*Conn); ok {
 		c.linger.Store(true)
 	}
 }
 
-// Close closes the connection.
+// Close closes the connection and frees its slot in the listener.
 func (c *Conn) Close() error {
 	if !c.closed.CompareAndSwap(false, true) {
 		return net.ErrClosed

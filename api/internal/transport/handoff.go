@@ -26,7 +26,7 @@ func (c *Conn) CountRequest(eligible bool) {
 	}
 }
 
-// moveToLoop gives the socket of c to an event loop; c is to be closed then.
+// moveToLoop gives a duplicate of c's socket to an event loop. If it succeeds, c must be closed.
 func (l *Listener) moveToLoop(c *Conn) bool {
 	tcp, ok := c.Conn.(*net.TCPConn)
 	if !ok || len(l.Loops) == 0 {
@@ -38,7 +38,7 @@ func (l *Listener) moveToLoop(c *Conn) bool {
 		return false
 	}
 	taken := false
-	_ = raw.Control(func(fd uintptr) { // it fails for a closed connection only
+	_ = raw.Control(func(fd uintptr) { // it fails only for a closed connection, and taken stays false
 		own, _, errno := syscall.Syscall(syscall.SYS_FCNTL, fd, syscall.F_DUPFD_CLOEXEC, 0)
 		if errno != 0 {
 			return
@@ -62,8 +62,8 @@ func (l *Listener) TakeBack(in []byte, waited time.Duration) *Conn {
 	return c
 }
 
-// Attach makes c a connection of package net, which takes another descriptor for a
-// moment. Without one it waits, as Accept does; false when none comes.
+// Attach wraps the socket fd, which it takes ownership of. That briefly needs a second descriptor,
+// so it backs off like Accept during a shortage. It returns false if it gives up.
 func (c *Conn) Attach(fd int) bool {
 	file := os.NewFile(uintptr(fd), "connection")
 	defer file.Close()

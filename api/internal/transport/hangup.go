@@ -8,20 +8,18 @@ import (
 	"syscall"
 )
 
-// HangupWatcher tells handlers that are parked when their clients hang up: one epoll
-// instance for all connections, no goroutine for each. A client that closes
-// only its sending side counts as gone. A host that vanishes without a word is
-// found by TCP keep-alive.
+// HangupWatcher notifies parked handlers when their clients disconnect. It uses one epoll instance
+// and one goroutine for all connections. A client that closes only its sending side counts as
+// disconnected. TCP keep-alive detects a host that vanishes.
 type HangupWatcher struct {
 	epoll   *os.File
 	raw     syscall.RawConn // of epoll
 	mu      sync.Mutex
-	last    uint64                   // token given last
+	last    uint64                   // most recent token
 	waiting map[uint64]chan struct{} // by token
 }
 
-// hangupEvents asks for one event per watch. Bytes that the client has sent
-// ahead do not hide its hanging up.
+// hangupEvents requests one event per watch. Unread input does not hide EPOLLRDHUP.
 const hangupEvents = syscall.EPOLLRDHUP | syscall.EPOLLHUP | syscall.EPOLLONESHOT
 
 // NewHangupWatcher starts the watcher. Close ends it.
@@ -45,7 +43,7 @@ func NewHangupWatcher() (*HangupWatcher, error) {
 	return h, nil
 }
 
-// Close ends the watcher. Channels that are open then stay so.
+// Close stops the watcher. It does not close the channels of active watches.
 func (h *HangupWatcher) Close() { _ = h.epoll.Close() }
 
 func (h *HangupWatcher) run() {
@@ -65,9 +63,9 @@ func (h *HangupWatcher) run() {
 	}
 }
 
-// Watch returns a channel that is closed when the peer of c hangs up, or has
-// already. stop must be called before c is closed or watched again; it may be
-// called twice. Where watching is not possible, the peer is never gone.
+// Watch returns a channel that is closed once the peer of c has hung up. The caller must call stop
+// before c is closed or watched again; a second call does nothing. If c cannot be watched, the
+// channel is never closed.
 func (h *HangupWatcher) Watch(c net.Conn) (gone <-chan struct{}, stop func()) {
 	raw := descriptorOf(c)
 	ch := make(chan struct{})
@@ -84,7 +82,7 @@ func (h *HangupWatcher) Watch(c net.Conn) (gone <-chan struct{}, stop func()) {
 	}
 	return ch, sync.OnceFunc(func() {
 		h.forget(token)
-		// It fails if c was never added, or is closed, and so removed.
+		// This fails if c was never added, or if closing it has already removed it.
 		_ = h.control(raw, syscall.EPOLL_CTL_DEL, token)
 	})
 }
@@ -95,7 +93,7 @@ func (h *HangupWatcher) fire(token uint64) {
 	}
 }
 
-// forget takes a watch out; it returns nil for one that has fired.
+// forget removes a watch and returns its channel, or nil if it has already fired.
 func (h *HangupWatcher) forget(token uint64) chan struct{} {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -104,10 +102,9 @@ func (h *HangupWatcher) forget(token uint64) chan struct{} {
 	return ch
 }
 
-// control changes the instance, holding both descriptors so that neither can be
-// closed, and its number used again, meanwhile. It returns false if the
-// connection is closed. That the system refuses a watch, for want of memory, or
-// that the watcher is closed, is no sign of a client that has gone.
+// control calls epoll_ctl while it holds both descriptors, so that neither can be closed and reused
+// meanwhile. It returns false only if the connection is closed: a watch that fails for lack of
+// memory, or a closed watcher, does not mean that the client has gone.
 func (h *HangupWatcher) control(raw syscall.RawConn, op int, token uint64) (open bool) {
 	event := syscall.EpollEvent{Events: hangupEvents, Fd: int32(token), Pad: int32(token >> 32)}
 	err := raw.Control(func(fd uintptr) {
@@ -122,8 +119,8 @@ func tokenOf(event syscall.EpollEvent) uint64 {
 	return uint64(uint32(event.Fd)) | uint64(uint32(event.Pad))<<32
 }
 
-// HungUp reports whether the peer of c has hung up, without taking any byte. It
-// cannot see past bytes that were sent ahead; Watch can.
+// HungUp reports whether the peer of c has hung up, without consuming input. Unlike Watch, it
+// cannot detect a hang-up that follows unread bytes.
 func HungUp(c net.Conn) bool {
 	raw := descriptorOf(c)
 	if raw == nil {
@@ -138,7 +135,7 @@ func HungUp(c net.Conn) bool {
 	return gone || err != nil
 }
 
-// descriptorOf finds the socket under the layers of c, nil if there is none.
+// descriptorOf unwraps c to its socket, or returns nil if it has none.
 func descriptorOf(c net.Conn) syscall.RawConn {
 	for {
 		switch layer := c.(type) {

@@ -5,9 +5,9 @@ import (
 	"io"
 )
 
-// Read gives fasthttp the head of a request and nothing behind it: the body is read by
-// upload. It also tells that the answer before is out, and it is where a connection
-// moves to the event loop.
+// Read gives fasthttp the head of a request and nothing after it; Upload reads the body. A call
+// also means that the previous response was written. Between requests, Read may move the socket to
+// an event loop; it then returns io.EOF so that fasthttp lets go.
 func (c *Conn) Read(b []byte) (int, error) {
 	c.Undo = nil
 	// fasthttp waits for the first byte of a request with a buffer of one byte.
@@ -27,24 +27,24 @@ func (c *Conn) Read(b []byte) (int, error) {
 	return c.ahead.take(b[:n]), nil
 }
 
-// headScanner finds the end of a request's head in the pieces that arrive.
+// headScanner finds the end of a request head in input that arrives in pieces.
 type headScanner struct {
-	begun  bool   // the request line has; empty lines before it do not end a head
+	begun  bool   // the request line has begun; empty lines before it do not end a head
 	fields bool   // the request line has ended
 	last   uint32 // the last four bytes
 }
 
-// ErrLineEnd refuses a head that ends with a bare line feed. fasthttp would wait for
-// CR LF CR LF, and then take the earlier empty line for the end, so that the two of us
-// would disagree about where the body begins.
+// ErrLineEnd rejects a head that ends with a bare line feed. fasthttp would wait for CR LF CR LF
+// and then end the head at the earlier empty line, so it and headScanner would disagree about where
+// the body begins.
 var ErrLineEnd = errors.New("the lines of the request's head must end with CR LF")
 
-// scan returns how many bytes of piece fasthttp gets next. After the end of one head it
-// looks for that of the next.
+// scan returns how many bytes of piece fasthttp gets next. After the end of a head it resets for
+// the next request.
 //
-// It also stops after the request line and before an error. fasthttp parses all that its
-// first read brings, and later only complete heads, so its answer to a malformed head
-// would otherwise depend on how the network has cut the bytes.
+// It also stops after the request line and before an error. fasthttp parses whatever its first read
+// returns, but afterwards only complete heads, so its response to a malformed head would otherwise
+// depend on packet boundaries.
 func (h *headScanner) scan(piece []byte) (int, error) {
 	const crlfcrlf, lfcrlf, lflf = 0x0d0a0d0a, 0x0a0d0a, 0x0a0a
 	for i, c := range piece {

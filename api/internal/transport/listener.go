@@ -1,3 +1,6 @@
+// Package transport manages the connections below fasthttp: it limits their number, reads request
+// bodies within memory budgets, detects clients that hang up, and moves sockets between goroutines
+// and event loops. It knows neither routes nor the broker.
 package transport
 
 import (
@@ -22,11 +25,11 @@ const (
 	WriteTimeout = 60 * time.Second
 )
 
-// maxReserved is how many file descriptors are kept for files at most.
+// maxReserved is the most file descriptors that are reserved for files.
 const maxReserved = 1000
 
-// ConnectionLimit is how many connections the process may have open: what the
-// system allows in file descriptors, less those kept for files.
+// ConnectionLimit returns how many connections the process may have open: its limit of file
+// descriptors, less those reserved for files.
 func ConnectionLimit() (int, error) {
 	var files syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files); err != nil {
@@ -36,16 +39,16 @@ func ConnectionLimit() (int, error) {
 	return allowed - min(maxReserved, allowed/2), nil
 }
 
-// Listener accepts connections until it is closed. It waits when the system is
-// out of descriptors or memory, which passes, rather than give up, and answers
-// 503 itself above the limit of connections.
+// Listener accepts connections up to a limit, and responds 503 itself to those above it. It treats
+// a shortage of descriptors or memory as temporary and retries with backoff. The count includes the
+// sockets that event loops hold.
 type Listener struct {
 	net.Listener
 	limit   int64
 	open    atomic.Int64
-	refused func()            // told of every connection above the limit
-	Loops   []*eventloop.Loop // none: every connection stays with its goroutine
-	next    atomic.Uint32     // of loops
+	refused func()            // called for each connection above the limit
+	Loops   []*eventloop.Loop // if empty, every connection stays on its goroutine
+	next    atomic.Uint32     // round-robin index into Loops
 	closed  chan struct{}
 	once    sync.Once
 }
@@ -82,7 +85,7 @@ func (l *Listener) Accept() (net.Conn, error) {
 	}
 }
 
-// isShortage reports whether accepting may work again later.
+// isShortage reports whether err is a temporary lack of descriptors or memory.
 func isShortage(err error) bool {
 	for _, shortage := range []syscall.Errno{syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM} {
 		if errors.Is(err, shortage) {
@@ -92,7 +95,7 @@ func isShortage(err error) bool {
 	return false
 }
 
-// wait returns false when the listener was closed meanwhile.
+// wait sleeps for pause, and returns false if the listener is closed meanwhile.
 func (l *Listener) wait(pause time.Duration) bool {
 	timer := time.NewTimer(pause)
 	defer timer.Stop()
@@ -104,7 +107,7 @@ func (l *Listener) wait(pause time.Duration) bool {
 	}
 }
 
-// Close ends Accept.
+// Close closes the listener and interrupts Accept.
 func (l *Listener) Close() error {
 	l.once.Do(func() { close(l.closed) })
 	return l.Listener.Close()
@@ -113,8 +116,8 @@ func (l *Listener) Close() error {
 const overloaded = "HTTP/1.1 503 Service Unavailable\r\nContent-Type: application/json\r\nConnection: close\r\n" +
 	"Retry-After: 1\r\nContent-Length: 47\r\n\r\n" + `{"error":"too many connections","code":"retry"}`
 
-// rejectConnection answers 503 and closes. It must not hold up Accept: a fresh TCP
-// connection has room for the answer, but TLS would wait for the client first.
+// rejectConnection responds 503 and closes c. It must not block Accept: the send buffer of a new
+// TCP connection has space, but TLS would need a handshake, so it gets no response.
 func rejectConnection(c net.Conn) {
 	if tcp, ok := c.(*net.TCPConn); ok {
 		_ = tcp.SetWriteDeadline(time.Now().Add(firstBackoff))

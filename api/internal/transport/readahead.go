@@ -8,15 +8,14 @@ import (
 	"syscall"
 )
 
-// readAhead reads the beginning of a request with one system call. fasthttp waits
-// for one byte, so that a connection holds no buffer while nothing comes, and then
-// asks for the rest. Here a buffer is taken when the socket has something, filled,
-// and given back once fasthttp has asked for all of it.
+// readAhead reads the start of a request with one system call. fasthttp first reads a single byte,
+// so that an idle connection holds no buffer, and then the rest. readAhead takes a pooled buffer
+// only when the socket is readable, and returns it once fasthttp has read it all.
 type readAhead struct {
 	socket syscall.RawConn
-	try    func(fd uintptr) bool // the method of that name, made once
+	try    func(fd uintptr) bool // the method value a.read, allocated once
 	buffer *[ReadBufferBytes]byte
-	have   []byte // of buffer, not asked for yet
+	have   []byte // the part of buffer that has not been taken
 	err    error  // of the last try
 }
 
@@ -32,16 +31,15 @@ func (a *readAhead) take(b []byte) int {
 	return n
 }
 
-// unread puts bytes back in front of those that were read ahead.
+// unread puts b back in front of the bytes that were read ahead.
 func (a *readAhead) unread(b []byte) {
 	if len(b) > 0 {
 		a.have = slices.Concat(b, a.have)
 	}
 }
 
-// fill waits until c has something and reads it, as far as a buffer goes. idle says
-// that the wait may be long. Errors are those of c.Read; io.EOF when the client has
-// closed its side.
+// fill waits until c is readable and reads up to one buffer. idle means that the wait may be long.
+// It returns the errors of c.Read, including io.EOF.
 func (a *readAhead) fill(c net.Conn, idle bool) (err error) {
 	if a.socket == nil {
 		tcp, is := c.(*net.TCPConn)
@@ -59,8 +57,8 @@ func (a *readAhead) fill(c net.Conn, idle bool) (err error) {
 	return a.err
 }
 
-// fillFrom is fill for a connection that is no socket, as under TLS. There a read needs
-// its buffer while it waits, so an idle connection waits for one byte.
+// fillFrom is fill for a connection that is not a plain socket, such as TLS. There a blocked read
+// holds its buffer, so an idle connection reads only one byte.
 func (a *readAhead) fillFrom(c net.Conn, idle bool) error {
 	var into []byte
 	if idle {
@@ -74,8 +72,8 @@ func (a *readAhead) fillFrom(c net.Conn, idle bool) error {
 	return err
 }
 
-// read reads from a socket that does not block. It returns false when nothing is
-// there yet, and holds no buffer then.
+// read reads from a non-blocking socket. If there is no input yet, it returns false and holds no
+// buffer.
 func (a *readAhead) read(fd uintptr) bool {
 	buffer := readBuffers.Get().(*[ReadBufferBytes]byte)
 	n, err := syscall.Read(int(fd), buffer[:])

@@ -11,34 +11,34 @@ import (
 	"github.com/valyala/fasthttp"
 )
 
-// Upload reads the body of one request that is served by a goroutine.
+// Upload reads the body of one request that is served on a goroutine.
 //
-// fasthttp would allocate the announced length before the handler runs, and give the
-// whole body one deadline. Its streaming mode avoids both, but keeps a read buffer for
-// every idle connection and every parked pop. So fasthttp is given the head only (see
-// conn.Read) and is told that there is no body (see HideBody), and the handler reads the
-// body from the connection once it has accepted the head.
+// fasthttp would allocate the announced length before the token is checked, and give the whole body
+// one deadline. Its streaming mode avoids both, but keeps a 16 KiB buffer for every idle connection
+// and parked pop. So fasthttp gets only the head (see Conn.Read) and sees no body (see HideBody),
+// and the server reads the body itself once it has accepted the head.
 type Upload struct {
 	bodies   *Bodies
 	ctx      *fasthttp.RequestCtx
 	Length   int    // announced, or ChunkedLength
 	Expects  bool   // the client waits for 100 Continue
 	share    *Share // nil while the body is small
-	rejected bool   // for its head; the body is dropped
-	kept     int    // bytes that are held beside the buffer being filled
+	rejected bool   // the head was rejected, so the body is discarded
+	kept     int    // bytes charged in addition to the buffer being filled
 }
 
-// ChunkedLength is what fasthttp gives as the length of a body in chunks.
+// ChunkedLength is the length that fasthttp reports for a chunked body.
 const ChunkedLength = -1
 
-// These headers carry what HideBody takes out of a head. A client cannot send them,
-// because a name on the wire has no colon.
+// These headers carry the values that HideBody removes from a head. A client cannot send them,
+// because a header name on the wire cannot contain a colon.
 const (
 	LengthHeader = ":length"
 	expectHeader = ":expect"
 )
 
-// HideBody is called by fasthttp between the head of a request and its body.
+// HideBody is the fasthttp hook between the head of a request and its body. It makes the request
+// look as if it had no body.
 func HideBody(header *fasthttp.RequestHeader) fasthttp.RequestConfig {
 	if length := header.ContentLength(); length > 0 || length == ChunkedLength {
 		header.Set(LengthHeader, strconv.Itoa(length))
@@ -56,7 +56,7 @@ func HideBody(header *fasthttp.RequestHeader) fasthttp.RequestConfig {
 func (b *Bodies) NewUpload(ctx *fasthttp.RequestCtx) Upload {
 	u := Upload{bodies: b, ctx: ctx}
 	if text := ctx.Request.Header.Peek(LengthHeader); len(text) > 0 {
-		u.Length, _ = strconv.Atoi(string(text)) //nolint:errcheck // hideBody has written it
+		u.Length, _ = strconv.Atoi(string(text)) //nolint:errcheck // HideBody has written it
 		u.Expects = len(ctx.Request.Header.Peek(expectHeader)) > 0
 	}
 	return u
@@ -67,7 +67,7 @@ var ErrOverBudget = errors.New("no room for the body")
 // PooledBody is the largest buffer that goes back to fasthttp's pool.
 const PooledBody = 1 << 20
 
-// Read makes the body, inflated if it has a coding, that of the request. After an
+// Read reads the body, decompresses it if with is not nil, and sets it on the request. After an
 // error the connection cannot be used for another request.
 func (u *Upload) Read(with *Coding) error {
 	if u.Length == 0 {
@@ -84,7 +84,7 @@ func (u *Upload) Read(with *Coding) error {
 	}
 	body := u.ctx.Request.SwapBody(nil)[:0]
 	if cap(body) > SmallBody && (cap(body) > 2*u.Length || u.Length > PooledBody) {
-		body = nil // a large buffer from the pool is only for a body of about its size
+		body = nil // use a large pooled buffer only for a body of about its size
 	}
 	err := u.consume(func(from io.Reader) (err error) {
 		body, err = u.fill(body, from, limit)
@@ -103,9 +103,8 @@ func (u *Upload) Read(with *Coding) error {
 	return err
 }
 
-// Skip passes over the body of a request that was refused for its head, and takes no
-// memory for it. Many clients read no answer before they have sent everything. It
-// reports whether the connection can be used for another request.
+// Skip discards the body of a request whose head was rejected, because many clients read no
+// response until they have sent everything. It reports whether the connection can be reused.
 func (u *Upload) Skip() bool {
 	limit := u.bodies.MaxBytes
 	if u.Length == 0 {
@@ -124,7 +123,7 @@ func (u *Upload) Skip() bool {
 	}) == nil
 }
 
-// consume gives the body to use, which must read it to its end or fail.
+// consume calls use with a reader of the body. use must read to the end or return an error.
 func (u *Upload) consume(use func(from io.Reader) error) error {
 	c := Underlying(u.ctx.Conn())
 	wire := &bodyReader{c: c, upload: u, waited: c.loopWait}
@@ -133,8 +132,8 @@ func (u *Upload) consume(use func(from io.Reader) error) error {
 		body := io.LimitedReader{R: wire, N: int64(u.Length)}
 		return use(&body)
 	}
-	// Chunks are decoded by fasthttp, into a request of their own: trailers must not
-	// become headers of the request that has been accepted.
+	// fasthttp decodes the chunks into a separate request, so that trailers cannot become headers
+	// of the request that has been accepted.
 	buffered := bufio.NewReaderSize(wire, ReadBufferBytes)
 	var chunks fasthttp.Request
 	chunks.Header.SetContentLength(ChunkedLength)
@@ -149,8 +148,8 @@ func (u *Upload) consume(use func(from io.Reader) error) error {
 	return err
 }
 
-// fill reads from to its end into buffer, which it doubles as needed, and charges the
-// request for each size before it is allocated. More than most bytes are an error.
+// fill reads all of from into buffer, which it doubles as needed. It charges the request for each
+// size before allocating it. More than limit bytes is an error.
 func (u *Upload) fill(buffer []byte, from io.Reader, limit int) ([]byte, error) {
 	large := u.Length > LargeBody
 	if err := u.charge(cap(buffer), large); err != nil {
@@ -159,8 +158,8 @@ func (u *Upload) fill(buffer []byte, from io.Reader, limit int) ([]byte, error) 
 	for {
 		if len(buffer) == cap(buffer) {
 			size := max(2*cap(buffer), SmallBody)
-			if size >= limit || large && limit == u.Length && 2*size >= limit { // the last doubling would be garbage at once
-				size = limit + 1 // the last read finds the end, or that there is too much
+			if size >= limit || large && limit == u.Length && 2*size >= limit { // skip a step that would be garbage at once
+				size = limit + 1 // the spare byte detects a body that is too long
 			}
 			if err := u.charge(size, large || len(buffer) >= LargeBody); err != nil {
 				return nil, err
@@ -180,8 +179,8 @@ func (u *Upload) fill(buffer []byte, from io.Reader, limit int) ([]byte, error) 
 	}
 }
 
-// charge waits until the request may hold a buffer of this size. A request moves to the
-// budget of large bodies once, and never back.
+// charge waits until the request may hold a buffer of this size. A request can move to the budget
+// Large, but never back.
 func (u *Upload) charge(size int, large bool) error {
 	b := u.bodies
 	total := int64(u.kept + size)
@@ -201,34 +200,33 @@ func (u *Upload) charge(size int, large bool) error {
 	return nil
 }
 
-// Release drops the body and gives its room back.
+// Release drops the body and returns its memory to the budget.
 func (u *Upload) Release() {
 	u.ctx.Request.ResetBody()
 	u.share.Release()
 }
 
-// chargedProgress is what an upload that holds room must bring within each read
-// time-out. A byte now and then must not keep the room from others for ever.
+// chargedProgress is how many bytes a charged upload must deliver per read timeout, so that a
+// client that trickles cannot hold part of the budget indefinitely.
 const chargedProgress = 4 << 10
 
-// progressed reports whether so many bytes earn the upload another read time-out.
+// progressed reports whether this many new bytes restart the read timeout.
 func (u *Upload) progressed(bytes int) bool {
 	return !u.rejected && (u.share == nil || bytes >= chargedProgress)
 }
 
-// bodyReader reads what follows a head. A body may take any time, as long as it makes
-// progress. The reader is not asked for more than the request has announced, so the end
-// of the connection is always unexpected.
+// bodyReader reads the input after a head. A body may take any time as long as it makes progress.
+// Callers never read beyond the announced body, so EOF is always unexpected.
 type bodyReader struct {
 	c      *Conn
 	upload *Upload
 
-	// Since the last progress. Time spent waiting for room is not the client's.
+	// Both count since the last progress. Time spent waiting for memory is not included.
 	waited  time.Duration
 	arrived int
 }
 
-// Read returns what was read ahead, and then what the client sends.
+// Read returns the bytes that were read ahead, and then reads from the connection.
 func (r *bodyReader) Read(b []byte) (int, error) {
 	if n := r.c.ahead.take(b); n > 0 {
 		return n, nil
@@ -245,7 +243,7 @@ func (r *bodyReader) Read(b []byte) (int, error) {
 	}
 	switch {
 	case n > 0:
-		return n, nil // an error that came with these bytes comes again
+		return n, nil // the next read returns any error again
 	case err == io.EOF:
 		return 0, io.ErrUnexpectedEOF
 	}
