@@ -9,7 +9,7 @@ import (
 	"queend/backup"
 )
 
-func TestABackupIsWholeAndSaysItsMoment(t *testing.T) {
+func TestABackupIsCompleteAndRecordsItsPointInTime(t *testing.T) {
 	h := served(t)
 	h.ask(201, "POST", "/api/v1/push", `{"items":[{"queue":"q","payload":1}]}`)
 	got := h.do("POST", "/internal/backup", "")

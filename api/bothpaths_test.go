@@ -60,7 +60,7 @@ func (c *rawConn) trickle() {
 	}()
 }
 
-func TestATrickleKeepsNeitherRoomNorARefusedRequestAlive(t *testing.T) {
+func TestATrickleKeepsNeitherAChargedNorARejectedUploadAlive(t *testing.T) {
 	t.Parallel()
 	h := summing(t, Config{readTimeout: shortRead})
 	charged, refused := h.connect(), h.connect()
@@ -108,7 +108,7 @@ func TestABodyThatArrivesSteadilyMayTakeLongerThanTheTimeOut(t *testing.T) {
 	})
 }
 
-func TestALongPollBehindALargeAnswerIsAnswered(t *testing.T) {
+func TestALongPollAfterALargeResponseIsServed(t *testing.T) {
 	onBothPaths(t, asItIs, func(t *testing.T, h *testServer, c *rawConn) {
 		h.ask(201, "POST", "/api/v1/push", `{"items":[{"queue":"large","payload":"`+strings.Repeat("x", 12<<20)+`"}]}`)
 		c.send(request11("GET", "/api/v1/pop/queue/large", "") + request11("GET", "/api/v1/pop/queue/q?wait=true&timeout=9000", "") +
@@ -138,7 +138,7 @@ func TestAShutdownAnswersARequestThatHasBegun(t *testing.T) {
 	onBothPaths(t, asItIs, func(t *testing.T, h *testServer, c *rawConn) {
 		push := pushOf("begun", 1)
 		c.send(push[:len(push)-1])
-		other := h.connect() // its answer on the loop comes after the loop has read the above
+		other := h.connect() // the loop responds to it only after it has read the bytes above
 		for range 3 {
 			other.send(pushOf("other", 1))
 			other.expect(201)
@@ -180,7 +180,7 @@ type pathUnderTest struct {
 	connections int
 }
 
-// listen serves the house's server, which must be new.
+// listen starts the server, which must be new.
 func (p *pathUnderTest) listen() {
 	origins, err := httpx.ParseOrigins("http://app.test")
 	p.must(err)
@@ -195,7 +195,7 @@ func (p *pathUnderTest) listen() {
 	go func() { p.must(server.Serve(ln)) }()
 }
 
-// varying matches what differs between two brokers that were told the same.
+// varying matches the parts of a response that differ between two brokers with the same requests.
 var varying = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|"(usedPct|freeBytes)":[0-9.]+|(Date|X-Request-Id): [^\r]*`)
 
 // transcript sends text in two pieces, closes the sending side, and returns all that
@@ -214,7 +214,7 @@ func (p *pathUnderTest) transcript(t *testing.T, text string, cut int) string {
 	text = strings.ReplaceAll(text, strings.Repeat("P", len(p.pid)), p.pid)
 	cut = min(cut, len(text))
 	c.send(text[:cut])
-	// The server may have refused the first piece and closed; its answer says so.
+	// The server may have refused the first piece and closed; its response says so.
 	_, _ = io.WriteString(c.conn, text[cut:]) //nolint:errcheck // see above
 	_ = c.conn.(*net.TCPConn).CloseWrite()    //nolint:errcheck // likewise
 	got, err := io.ReadAll(c.from)
@@ -225,12 +225,12 @@ func (p *pathUnderTest) transcript(t *testing.T, text string, cut int) string {
 	return varying.ReplaceAllString(string(got), "...")
 }
 
-// unrepeatable matches requests whose answers depend on the process or on timing: a long
+// unrepeatable matches requests whose responses depend on the process or on timing: a long
 // poll races with the end of its connection.
 var unrepeatable = regexp.MustCompile(`wait|metrics|status|internal|analytics|shared-state|%[67]`)
 
-// FuzzBothPaths sends any bytes to a goroutine and to the event loop, each with a broker
-// that has been told the same so far. The answers must be the same, byte for byte.
+// FuzzBothPaths sends arbitrary bytes to a goroutine and to the event loop, each with a broker that
+// has had the same requests so far. The responses must be equal, byte for byte.
 func FuzzBothPaths(f *testing.F) {
 	goroutine, loop := &pathUnderTest{fuzzServer: newFuzzServer(f, nil)}, &pathUnderTest{fuzzServer: newFuzzServer(f, nil), loop: true}
 	goroutine.listen()
@@ -266,7 +266,7 @@ func FuzzBothPaths(f *testing.F) {
 		}
 		var got [2]string
 		complete := true
-		for i, p := range []*pathUnderTest{goroutine, loop} { // both must be told, also if one is skipped
+		for i, p := range []*pathUnderTest{goroutine, loop} { // both must get the request, even if one is skipped
 			t.Run(fmt.Sprint("loop=", p.loop), func(t *testing.T) {
 				defer func() { complete = complete && !t.Skipped() }()
 				got[i] = p.transcript(t, text, int(cut))

@@ -13,7 +13,7 @@ import (
 const firefox = "User-Agent: Mozilla/5.0 (X11; Linux x86_64; rv:140.0) Gecko/20100101 Firefox/140.0|Accept-Language: en"
 
 // browse sends a request whose headers are separated by |, and checks the code of the
-// 403 that it gets; "" for any other answer.
+// 403 that it gets; "" for any other response.
 func (c *rawConn) browse(line, host, headers, code string) response {
 	c.h.t.Helper()
 	method, path, _ := strings.Cut(line, " ")
@@ -96,7 +96,7 @@ func TestABrowserUnderAForeignNameIsRefused(t *testing.T) {
 	})
 }
 
-func TestListedOriginsMayReadEveryAnswer(t *testing.T) {
+func TestListedOriginsMayReadEveryResponse(t *testing.T) {
 	onBothPaths(t, allowOrigins(t, "HTTPS://App.test:443/, http://queue.test:6632"), func(t *testing.T, _ *testServer, c *rawConn) {
 		const from = "Origin: https://app.test|Sec-Fetch-Site: cross-site"
 		for _, line := range []string{pushLine, popLine, popLine + "?batch=x", "GET /nowhere"} {

@@ -11,8 +11,8 @@ import (
 const rowKeys = "id transactionId partitionId queue partition consumerGroup errorMessage retryCount data producerSub createdAt failedAt " +
 	"offset enqueuedAt attempts originalProducerSub"
 
-// dead files dead letters for messages of a new queue and returns the rows,
-// the oldest first, and the id of their partition.
+// dead creates dead letters for messages of a new queue. It returns them, oldest first, and the id
+// of their partition.
 func (h *testServer) dead(queue string, ids ...string) (rows []any, partition string) {
 	h.t.Helper()
 	h.push(queue, ids...)
@@ -28,8 +28,7 @@ func (h *testServer) dead(queue string, ids ...string) (rows []any, partition st
 	return rows, fmt.Sprint(at(h.t, rows[0], "partitionId"))
 }
 
-// repop takes what is left above message i, in a list where it has the same
-// place as before.
+// repop pops the messages from i on again, in a list where they keep their earlier indexes.
 func (h *testServer) repop(queue string, popped any, i int) any {
 	all := at(h.t, popped, "messages").([]any)
 	if i == len(all)-1 {

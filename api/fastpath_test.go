@@ -31,7 +31,7 @@ func (c *rawConn) send(text string) {
 	}
 }
 
-// expect reads an answer with the status that has all of these texts.
+// expect reads a response with the status that has all of these texts.
 func (c *rawConn) expect(status int, texts ...string) response {
 	c.h.t.Helper()
 	got := readResponse(c.h.t, c.from)
@@ -81,7 +81,7 @@ func (h *testServer) fast() *rawConn {
 	return c
 }
 
-func TestPipelinedRequestsAreAnsweredInOrderWhoeverAnswers(t *testing.T) {
+func TestPipelinedResponsesStayInOrderAcrossBothPaths(t *testing.T) {
 	h := served(t)
 	c := h.fast()
 	const n = 100
@@ -105,7 +105,7 @@ func TestPipelinedRequestsAreAnsweredInOrderWhoeverAnswers(t *testing.T) {
 	}
 }
 
-func TestAConnectionReturnsToTheLoopOnceItIsCalm(t *testing.T) {
+func TestAConnectionReturnsToTheFastPathAfterAStreakOfSmallRequests(t *testing.T) {
 	h := served(t)
 	c := h.fast()
 	c.send(request11("GET", "/health", ""))
@@ -130,7 +130,7 @@ func TestARequestInPiecesIsAnsweredOnce(t *testing.T) {
 	}
 }
 
-func TestWhatTheLoopCannotReadGoesToFasthttp(t *testing.T) {
+func TestRequestsThatTheFastPathCannotParseGoToFasthttp(t *testing.T) {
 	body := `{"items":[{"queue":"q","transactionId":"other","payload":1}]}`
 	for name, text := range map[string]string{
 		"chunked":  fmt.Sprintf("POST /api/v1/push HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n%x\r\n%s\r\n0\r\n\r\n", len(body), body),
@@ -162,7 +162,7 @@ func TestALongPollOnTheLoopGetsWhatIsPushed(t *testing.T) {
 	c.expect(201, `"behind"`)
 }
 
-func TestAShutdownAnswersWhatWaitsOnTheLoop(t *testing.T) {
+func TestShutdownEndsLongPollsOnTheFastPath(t *testing.T) {
 	h := served(t)
 	c := h.fast()
 	h.pop("q", "batch=10&autoAck=true")

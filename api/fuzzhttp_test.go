@@ -21,8 +21,8 @@ import (
 	"queend/log"
 )
 
-// fuzzServer is the API with a broker behind it and no socket in front. It is
-// built anew now and then, or names that a fuzzer makes up would pile up.
+// fuzzServer is the API with a broker but without a socket. It is rebuilt periodically, or the
+// names that the fuzzer invents would pile up.
 type fuzzServer struct {
 	auth     *Auth
 	parent   string
@@ -41,7 +41,7 @@ func newFuzzServer(f *testing.F, a *Auth) *fuzzServer {
 	return h
 }
 
-// must is for what a fuzzer has no hand in.
+// must is for errors that the fuzzer's input cannot cause.
 func (h *fuzzServer) must(err error) {
 	if err != nil {
 		panic(err)
@@ -62,7 +62,7 @@ func (h *fuzzServer) build() {
 	h.must(err)
 	h.server.Attach(h.broker)
 	h.seed()
-	// Nobody may park: time stands still here.
+	// No request may park, because the clock does not advance.
 	h.broker.StopWaiting()
 }
 
@@ -95,8 +95,8 @@ func (h *fuzzServer) tearDown() {
 	h.must(os.RemoveAll(h.dir))
 }
 
-// send answers a request as it stands on the wire, nil if it is none. The
-// answer has a status that a client can have earned, and its body is JSON.
+// send serves a raw request and returns the response, or nil if the text is not a request. It
+// checks that the status is not a server fault and that a JSON body is valid.
 func (h *fuzzServer) send(t *testing.T, text string) *fasthttp.Response {
 	t.Helper()
 	if h.requests++; h.requests%2000 == 0 {
@@ -121,7 +121,7 @@ func (h *fuzzServer) send(t *testing.T, text string) *fasthttp.Response {
 	return resp
 }
 
-// FuzzQuery answers every route that reads parameters with any query string.
+// FuzzQuery sends arbitrary query strings to every route that reads parameters.
 func FuzzQuery(f *testing.F) {
 	h := newFuzzServer(f, nil)
 	paths := []string{}
@@ -173,15 +173,14 @@ func FuzzPath(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, method, path string) {
 		if strings.Contains(path, "internal") && strings.Contains(path, "backup") {
-			return // it answers as a stream, to a connection
+			return // its response is a stream, which needs a connection
 		}
 		h.send(t, method+" "+path+` HTTP/1.1`+"\r\nHost: x\r\nContent-Length: 43\r\n\r\n"+`{"toEnd":true,"enabled":false,"seconds":1  }`[:43])
 	})
 }
 
-// FuzzAuthorization sends any Authorization header. Where no tokens are asked
-// for it changes nothing; where they are, only the token that was issued lets
-// anybody in.
+// FuzzAuthorization sends arbitrary Authorization headers. Without authentication they have no
+// effect; with it, only the issued token is accepted.
 func FuzzAuthorization(f *testing.F) {
 	claims := jwt.MapClaims{"role": "read-only", "exp": math.MaxInt32}
 	token, err := jwt.NewWithClaims(jwt.SigningMethodHS256, claims).SignedString([]byte("a secret that nobody guesses"))
@@ -206,7 +205,7 @@ func FuzzAuthorization(f *testing.F) {
 		if got := open.send(t, text); got != nil && got.StatusCode() != 200 {
 			t.Fatalf("without tokens %q is answered %d %s", header, got.StatusCode(), got.Body())
 		}
-		// The last character of a signature has two bits that say nothing.
+		// The last character of a signature has two unused bits.
 		issued := strings.Contains(header, token[:len(token)-1])
 		if got := guarded.send(t, text); got != nil && got.StatusCode() != 401 && !issued {
 			t.Fatalf("%q is answered %d %s", header, got.StatusCode(), got.Body())

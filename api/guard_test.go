@@ -249,7 +249,7 @@ func TestTheSubjectIsTheProducer(t *testing.T) {
 	}
 }
 
-func TestWithoutAuthNobodyIsAsked(t *testing.T) {
+func TestWithoutAuthNoTokenIsRequired(t *testing.T) {
 	h := serveWithout(t)
 	if got := h.do("GET", "/api/v1/dlq", ""); got.status != 503 || got.header.Get("Retry-After") != "1" {
 		t.Error(fmt.Sprint(got))

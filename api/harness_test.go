@@ -44,7 +44,7 @@ func servedAt(t *testing.T, now func() int64, change ...func(*Config)) *testServ
 	return h
 }
 
-// serveWithout starts the API with no broker behind it yet.
+// serveWithout starts the API without a broker.
 func serveWithout(t *testing.T, change ...func(*Config)) *testServer {
 	t.Helper()
 	h := &testServer{t: t, served: make(chan error, 1), log: &lockedBuffer{}}
@@ -63,7 +63,7 @@ func serveWithout(t *testing.T, change ...func(*Config)) *testServer {
 	return h
 }
 
-// do sends a request and returns the answer; headers are name, value pairs.
+// do sends a request and returns the response; headers are name, value pairs.
 func (h *testServer) do(method, path, body string, headers ...string) response {
 	h.t.Helper()
 	req, err := http.NewRequest(method, "http://"+h.addr+path, strings.NewReader(body))
@@ -85,7 +85,7 @@ func (h *testServer) do(method, path, body string, headers ...string) response {
 	return response{resp.StatusCode, resp.Header, string(text), resp.Close}
 }
 
-// ask is do for an answer that must have the status and be JSON.
+// ask is like do, but requires the status and decodes the JSON body.
 func (h *testServer) ask(status int, method, path, body string) any {
 	h.t.Helper()
 	got := h.do(method, path, body)
@@ -163,13 +163,13 @@ func (h *testServer) push(queue string, ids ...string) {
 	h.ask(201, "POST", "/api/v1/push", `{"items":[`+strings.Join(items, ",")+`]}`)
 }
 
-// pop takes what a queue has and returns the answer.
+// pop pops from a queue and returns the decoded response.
 func (h *testServer) pop(queue, params string) any {
 	h.t.Helper()
 	return h.ask(200, "GET", "/api/v1/pop/queue/"+queue+"?"+params, "")
 }
 
-// fail files a dead letter for one message that a pop has brought.
+// fail sends message i of a pop response to the dead-letter queue.
 func (h *testServer) fail(popped any, i int, group, reason string) {
 	h.t.Helper()
 	m := at(h.t, popped, "messages", i)

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-func TestAnImportMakesWhatAListingShows(t *testing.T) {
+func TestImportedStateAppearsInListings(t *testing.T) {
 	h := served(t)
 	h.push("q", "a", "b")
 	resp := h.ask(200, "POST", "/internal/import", `{"queue":"q",

@@ -10,7 +10,7 @@ import (
 	"queend/broker"
 )
 
-func TestEveryAnswerHasTheIDOfItsRequest(t *testing.T) {
+func TestEveryResponseHasItsRequestID(t *testing.T) {
 	h := serveWithout(t)
 	seen := map[string]bool{}
 	for _, target := range [][2]string{{"GET", "/health"}, {"GET", "/nowhere"}, {"POST", "/api/v1/push"}, {"GET", "/%zz"}} {
@@ -38,14 +38,14 @@ func TestEveryAnswerHasTheIDOfItsRequest(t *testing.T) {
 	}
 }
 
-// A test clock that goes on by a step at every look.
+// stepping returns a clock that advances by step at every call.
 func stepping(step int64) func() int64 {
 	var now atomic.Int64
 	now.Store(time.Now().UnixMicro())
 	return func() int64 { return now.Add(step) }
 }
 
-func TestASlowRequestHasALine(t *testing.T) {
+func TestASlowRequestIsLogged(t *testing.T) {
 	h := serveWithout(t, func(c *Config) {
 		c.SlowRequest, c.Now = time.Second, stepping(2*broker.Second)
 	})
@@ -61,7 +61,7 @@ func TestASlowRequestHasALine(t *testing.T) {
 	}
 }
 
-func TestAFastOrWaitingRequestHasNone(t *testing.T) {
+func TestAFastOrWaitingRequestIsNotLogged(t *testing.T) {
 	fast := serveWithout(t, func(c *Config) {
 		c.SlowRequest, c.Now = time.Second, stepping(broker.Second/2)
 	})

@@ -28,7 +28,7 @@ import (
 
 var updateDocument = flag.Bool("update", false, "write openapi.json")
 
-func TestOpenAPIDocumentIsOfTheRoutes(t *testing.T) {
+func TestOpenAPIDocumentMatchesTheRoutes(t *testing.T) {
 	want := describe(t)
 	if *updateDocument {
 		if err := os.WriteFile("openapi.json", want, 0o644); err != nil {
@@ -72,8 +72,7 @@ func TestOpenAPIDocumentIsValidAndServed(t *testing.T) {
 	}
 }
 
-// describe makes the document of the table of routes, the operations and the
-// text of docs/api.md.
+// describe generates the document from the route table, operations and docs/api.md.
 func describe(t *testing.T) []byte {
 	t.Helper()
 	s := &schemas{t: t, components: map[string]any{}, types: map[string]reflect.Type{}}
@@ -217,7 +216,9 @@ func (s *schemas) content(media mediaOf, value any) map[string]any {
 	return map[string]any{string(media): map[string]any{"schema": schema}}
 }
 
-// routeText is what docs/api.md says of a route.
+// routeText is the part of docs/api.md that the document quotes for a route. A route starts at a
+// heading "### `METHOD /pattern`". Its tag is the preceding "## " heading. The first later line
+// that starts with "[role]" gives the role, and the rest of that line is the description.
 type routeText struct{ section, role, about string }
 
 var (
@@ -256,7 +257,7 @@ type schemas struct {
 	types      map[string]reflect.Type // of components
 }
 
-// of returns the schema of a type: what encoding/json makes of it.
+// of returns the schema of a type as encoding/json marshals it.
 func (s *schemas) of(t reflect.Type) map[string]any {
 	switch t {
 	case reflect.TypeFor[moment](), reflect.TypeFor[httpx.Instant](), reflect.TypeFor[reports.BucketTime]():
@@ -323,7 +324,7 @@ func (s *schemas) structOf(t reflect.Type) map[string]any {
 		s.t.Fatalf("%v and %v would both be %s", other, t, name)
 	}
 	if s.types[name] == nil {
-		s.types[name] = t // keeps a type within itself from going on for ever
+		s.types[name] = t // set first, to stop the recursion of a type that contains itself
 		s.components[name] = s.fields(t)
 	}
 	return map[string]any{"$ref": "#/components/schemas/" + name}
@@ -409,7 +410,7 @@ func (s *schemas) options(resp bool) map[string]any {
 	return map[string]any{"$ref": "#/components/schemas/QueueOptions"}
 }
 
-func TestSchemasAreWhatEncodingMakesOfTypes(t *testing.T) {
+func TestSchemasMatchEncodingJSON(t *testing.T) {
 	s := &schemas{t: t, components: map[string]any{}, types: map[string]reflect.Type{}}
 	type inner struct {
 		B *bool `json:"b"`

@@ -9,20 +9,20 @@ import (
 	"queend/api/internal/reports"
 )
 
-// operation is what the document says of a route beyond the table of routes
-// and the text in docs/api.md. Where a handler writes its answer by hand, the
-// types below draw it; the conformance suite holds the real answers against
-// them.
+// operation has the details of a route that are neither in the route table nor in docs/api.md. The
+// types below describe the responses that handlers write without encoding/json; the conformance
+// suite validates real responses against them. Type names become the names of schemas in
+// openapi.json, so renaming one needs an entry in publishedNames.
 type operation struct {
 	id     string      // operationId, which generated clients use as a method name
 	query  string      // parameters as name:type, separated by blanks
 	body   any         // value of the type of the body; nil: none is read
 	loose  bool        // the body may be left out
-	ok     any         // value of the type of the answer with the first status
-	status int         // of it; 0 means 200
-	also   map[int]any // other answers by status; a nil one has no body
-	failed any         // shape of refusals; nil means refusal
-	media  mediaOf     // of the answer
+	ok     any         // value of the type of the response with the first status
+	status int         // status of ok; 0 means 200
+	also   map[int]any // other responses by status; a nil one has no body
+	failed any         // shape of error responses; nil means refusal
+	media  mediaOf     // of the response
 }
 
 // mediaOf is a media type; "" is JSON.
@@ -31,7 +31,7 @@ type mediaOf string
 // moment is a time as text.
 type moment struct{}
 
-// momentSent is one in a request, where a date alone will do.
+// momentSent is a time in a request, where a date alone is valid too.
 type momentSent = string
 
 // anything is any JSON value.
@@ -267,7 +267,7 @@ type depthCounts struct {
 	Delayed    int64 `json:"delayed,omitempty"`
 }
 
-// The types of answers that are streamed part by part.
+// The types of responses that are streamed part by part.
 
 type queueDetailPage struct {
 	admin.QueueDetailHead
@@ -699,14 +699,14 @@ const (
 	deadLettersQuery = "queue:string consumerGroup:string partition:string errorContains:string from:time to:time"
 )
 
-// pops are the three pop routes but for their parameters.
+// pops describes a pop route; the three differ only in their parameters.
 func pops(id, query string) operation {
 	return operation{id: id, query: query, ok: popAnswer{}, also: map[int]any{204: nil}, failed: popRefusal{}}
 }
 
 func shows(id string, ok any, query string) operation { return operation{id: id, query: query, ok: ok} }
 
-// operations are those of the table of routes.
+// operations has one entry for each row of the route table.
 var operations = map[string]operation{
 	"POST /api/v1/push":                                 {id: "push", body: pushBody{}, ok: []pushResult{}, status: 201},
 	"GET /api/v1/pop/queue/:queue":                      pops("popQueue", popQuery),

@@ -43,7 +43,7 @@ func TestEveryFamilyHasHelpAndType(t *testing.T) {
 	}
 }
 
-func TestTheBrokersFiguresAreShown(t *testing.T) {
+func TestTheBrokersMetricsAreShown(t *testing.T) {
 	h := served(t)
 	odd := `q"\` + "é"
 	h.ask(201, "POST", "/api/v1/push", `{"items":[{"queue":"q\"\\é","payload":1},{"queue":"q\"\\é","payload":2}]}`)

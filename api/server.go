@@ -170,7 +170,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		err = s.awaitHanded(ctx)
 	}
 	if l != nil {
-		_ = l.Close() // Serve may not have given it to fasthttp yet
+		_ = l.Close() //nolint:errcheck // usually closed already, unless Serve had not reached fasthttp
 	}
 	if err != nil {
 		err = fmt.Errorf("waiting for open requests: %w", err)

@@ -22,7 +22,7 @@ import (
 	"queend/broker"
 )
 
-// testTimeout is how long a test waits for what must happen at once.
+// testTimeout is how long a test waits for something that should happen at once.
 const testTimeout = 10 * time.Second
 
 // testServer is a server on a real socket.
@@ -72,8 +72,7 @@ func openWith(t *testing.T, c Config, table []route) *testServer {
 	return h
 }
 
-// shutdown ends the server. Every test of a server ends with it, so this is where a
-// leak of the budget of bodies shows.
+// shutdown stops the server. Every test ends with it, so it also checks the body budgets for leaks.
 func (h *testServer) shutdown() error {
 	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
@@ -99,7 +98,9 @@ func (h *testServer) dial() net.Conn {
 	if err != nil {
 		h.t.Fatal(err)
 	}
-	_ = c.SetDeadline(time.Now().Add(testTimeout))
+	if err := c.SetDeadline(time.Now().Add(testTimeout)); err != nil {
+		h.t.Fatal(err)
+	}
 	h.t.Cleanup(func() { c.Close() })
 	return c
 }
@@ -111,7 +112,7 @@ type response struct {
 	close  bool
 }
 
-// exchange sends text as it is and reads one answer.
+// exchange sends text as it is and reads one response.
 func (h *testServer) exchange(text string) response {
 	h.t.Helper()
 	c := h.dial()
@@ -236,7 +237,7 @@ func TestMalformedRequestsAreAnsweredInJSON(t *testing.T) {
 	expectError(t, h.exchange("GET / HTTP/1.1\r\nHost: x\r\nContent-Length: x\r\n\r\n"), 400, "bad_request")
 }
 
-// F13: a node that could not write stayed up and answered nothing.
+// F13: a failing request must get a response, and must not stop the server.
 func TestAPanicIsA500AndLeavesTheServerAlive(t *testing.T) {
 	h := open(t, []route{{"GET", "/panic", httpx.Public, func(r *httpx.Request) {
 		r.WriteJSON(200, func(dst []byte) []byte { return append(dst, "half"...) })
@@ -301,8 +302,7 @@ func TestHEADNeverClaims(t *testing.T) {
 	}
 }
 
-// TestServeEndsHoweverEarlyTheShutdownIs: it may come before Serve, or while it
-// begins.
+// Shutdown may be called before Serve, or while Serve is starting.
 func TestServeEndsHoweverEarlyTheShutdownIs(t *testing.T) {
 	for i := range 200 {
 		s, err := New(Config{})
@@ -384,7 +384,7 @@ func TestAConnectionAboveTheLimitGets503InJSON(t *testing.T) {
 	inner := listen(t)
 	m := metrics.NewRegistry(func() *broker.Broker { return nil }, func() int64 { return 0 })
 	l := transport.NewListener(inner, 1, m.CountRefusedConnection)
-	defer l.Close()
+	defer l.Close() //nolint:errcheck // test socket
 	accepted := make(chan net.Conn)
 	go func() {
 		for {
@@ -400,7 +400,7 @@ func TestAConnectionAboveTheLimitGets503InJSON(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		t.Cleanup(func() { c.Close() })
+		t.Cleanup(func() { c.Close() }) //nolint:errcheck // test socket
 		return c
 	}
 	dial()
@@ -410,10 +410,10 @@ func TestAConnectionAboveTheLimitGets503InJSON(t *testing.T) {
 	if got.header.Get("Retry-After") != "1" {
 		t.Errorf("%v", got.header)
 	}
-	first.Close()
-	first.Close() // counts once
+	first.Close() //nolint:errcheck // test socket
+	first.Close() //nolint:errcheck // a second Close must not free another slot
 	dial()
-	(<-accepted).Close()
+	(<-accepted).Close() //nolint:errcheck // test socket
 	page, err := m.Scrape()
 	if err != nil {
 		t.Fatal(err)
@@ -427,7 +427,9 @@ func TestAClientStillSendingReadsItsRefusal(t *testing.T) {
 	for range 5 {
 		c := h.dial()
 		const megabytes = 20
-		_, _ = io.WriteString(c, "POST /p HTTP/1.1\r\nHost: x\r\nContent-Length: 20971520\r\n\r\n")
+		if _, err := io.WriteString(c, "POST /p HTTP/1.1\r\nHost: x\r\nContent-Length: 20971520\r\n\r\n"); err != nil {
+			t.Fatal(err)
+		}
 		chunk := strings.Repeat("x", 1<<20)
 		for range megabytes {
 			if _, err := io.WriteString(c, chunk); err != nil {
@@ -435,6 +437,6 @@ func TestAClientStillSendingReadsItsRefusal(t *testing.T) {
 			}
 		}
 		expectError(t, readResponse(t, bufio.NewReader(c)), 413, "too_large")
-		c.Close()
+		c.Close() //nolint:errcheck // test socket
 	}
 }

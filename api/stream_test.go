@@ -91,7 +91,7 @@ func TestListingsOfQueuesAndGroupsHonourTheirParameters(t *testing.T) {
 	keys(t, h.ask(200, "GET", "/api/v1/consumer-groups/g", ""), "a.x b.y b.z")
 }
 
-func TestLongAnswersOfAcksAndTransactionsAreWhole(t *testing.T) {
+func TestLongResponsesOfAcksAndTransactionsAreComplete(t *testing.T) {
 	const n = 2 * data.StreamedItems
 	h := served(t)
 	items, acks := make([]string, n), make([]string, n)
@@ -106,7 +106,7 @@ func TestLongAnswersOfAcksAndTransactionsAreWhole(t *testing.T) {
 	is(t, at(t, h.ask(200, "POST", "/api/v1/ack/batch", `{"acknowledgments":[`+strings.Join(acks, ",")+`]}`), n-1), "transactionId", last)
 }
 
-func TestAnAnswerThatFailsHalfwayDoesNotLookComplete(t *testing.T) {
+func TestAResponseThatFailsHalfwayDoesNotLookComplete(t *testing.T) {
 	h := served(t)
 	fails := func(chunks int) *fasthttp.Response {
 		var ctx fasthttp.RequestCtx

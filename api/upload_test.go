@@ -121,7 +121,7 @@ func TestExpectIsUnderstoodInAnyCaseAndLeaksNothing(t *testing.T) {
 		c.expect(200, sumOf(body))
 		h.untilBudgetIsFree()
 	}
-	// HTTP/1.0 has no interim answers (RFC 9110, 10.1.1).
+	// HTTP/1.0 has no interim responses (RFC 9110, 10.1.1).
 	c.send(strings.Replace(announced(len(body), "Expect: 100-continue"), "1.1", "1.0", 1) + body)
 	c.expect(200, sumOf(body))
 }
@@ -149,7 +149,7 @@ func TestABodyIsChargedForWhatHasArrived(t *testing.T) {
 	c.expect(200, sumOf(large))
 }
 
-func TestRoomIsReleasedHoweverAnUploadEnds(t *testing.T) {
+func TestTheBudgetIsReleasedHoweverAnUploadEnds(t *testing.T) {
 	part := noise(3 * transport.SmallBody)
 	begun := map[string]string{"length": announced(len(part)+9) + part, "chunks": chunkedHead + chunk(part)}
 	for name, row := range map[string]struct {
@@ -173,7 +173,7 @@ func TestRoomIsReleasedHoweverAnUploadEnds(t *testing.T) {
 	}
 }
 
-func TestABodyWithoutRoomIs429(t *testing.T) {
+func TestABodyOverTheBudgetIs429(t *testing.T) {
 	h := summing(t, Config{BodyHold: time.Millisecond})
 	others := &transport.Share{Budget: &h.server.core.Bodies.Other}
 	others.Resize(transport.OtherBytes + 1)
@@ -208,7 +208,7 @@ func TestMoreLargeBodiesThanFitAreAllServedInTurn(t *testing.T) {
 	}
 }
 
-func TestARefusedRequestTakesNoRoomAndKeepsItsConnection(t *testing.T) {
+func TestARejectedRequestUsesNoBudgetAndKeepsItsConnection(t *testing.T) {
 	tokens, err := auth.New(auth.Config{Secret: "s3cret", Log: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)

@@ -72,7 +72,7 @@ func TestAMessageThatEveryGroupHasPassedIsCompleted(t *testing.T) {
 	}
 }
 
-func TestDashboardsGetTheirFiguresAndTheNewestBucketFirst(t *testing.T) {
+func TestDashboardsGetTheirMetricsAndTheNewestBucketFirst(t *testing.T) {
 	h, later := servedWithClock(t)
 	later(broker.Second)
 	h.push("q", "a")

@@ -88,7 +88,7 @@ func TestADroppedKeyIsLoggedOnceWithItsReason(t *testing.T) {
 		with("enc", map[string]any{"use": "enc"}), with("wrap", map[string]any{"key_ops": []string{"wrapKey"}}),
 		with("oaep", map[string]any{"alg": "RSA-OAEP"}), with("short", map[string]any{"n": "AQAB"}),
 		with("broken", map[string]any{"n": "%"}), with("secret", map[string]any{"kty": "oct"}),
-		// What stands beside a key does not make it unusable.
+		// Extra members of a JWK do not make the key unusable.
 		with("good", map[string]any{"x5c": []string{"not a certificate"}, "x5t": "0a1b", "x5u": "relative", "key_ops": []string{"verify", "own"}}),
 	)
 	var text bytes.Buffer

@@ -125,7 +125,7 @@ func TestVerifyNowNeverFetches(t *testing.T) {
 			t.Errorf("%v, %v, want %v", caller.Roles, err, want)
 		}
 	}
-	now(hs(t, jwt.MapClaims{"role": "admin"}), nil) // no key of the set is asked for
+	now(hs(t, jwt.MapClaims{"role": "admin"}), nil) // needs no key from the set
 	now(signed(t, a, "a"), ErrMustFetch)
 	p.fetched(0)
 	refuses(t, p.v, signed(t, a, "a"), "")
@@ -134,7 +134,7 @@ func TestVerifyNowNeverFetches(t *testing.T) {
 	p.fetched(1)
 }
 
-func TestManyWithAnUnknownIDShareOneFetch(t *testing.T) {
+func TestConcurrentTokensWithAnUnknownIDShareOneFetch(t *testing.T) {
 	a := rsaKey(t)
 	p := publish(t, "RS256", published("a", &a.PublicKey))
 	token := signed(t, a, "a")
@@ -150,7 +150,7 @@ func TestManyWithAnUnknownIDShareOneFetch(t *testing.T) {
 	p.fetched(1)
 }
 
-func TestAllWhoWaitForAProviderThatHangsShareOneFetch(t *testing.T) {
+func TestCallersShareOneFetchFromAProviderThatHangs(t *testing.T) {
 	a := rsaKey(t)
 	p := publish(t, "RS256", published("a", &a.PublicKey))
 	healthy := p.answer
@@ -203,7 +203,7 @@ func TestAStaleSetIsRenewedByUse(t *testing.T) {
 	}
 }
 
-func TestABadAnswerKeepsTheKeys(t *testing.T) {
+func TestABadResponseKeepsTheKeys(t *testing.T) {
 	a := rsaKey(t)
 	for name, answer := range map[string]func(w http.ResponseWriter){
 		"status":    func(w http.ResponseWriter) { w.WriteHeader(500) },

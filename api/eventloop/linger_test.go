@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// whenItWaits sends "later" until the loop is about to wait for more, and then does f.
-// A turn that the machine has slowed down is over before it comes to that.
+// whenItWaits sends "later" until the loop is about to linger, and then calls f. It retries because
+// on a slow machine a batch can end before it lingers.
 func (h *lines) whenItWaits(t *testing.T, c net.Conn, f func()) {
 	t.Helper()
 	done := false
@@ -25,7 +25,7 @@ func (h *lines) whenItWaits(t *testing.T, c net.Conn, f func()) {
 	t.Fatal("the loop never asked whether it can wait")
 }
 
-// untilReady returns when a connection has something for the loop, and leaves it there.
+// untilReady returns when a connection has input, without consuming it.
 func (l *Loop) untilReady() {
 	for {
 		if _, err := syscall.EpollWait(l.epoll, make([]syscall.EpollEvent, 1), 10_000); err != syscall.EINTR {
@@ -34,7 +34,7 @@ func (l *Loop) untilReady() {
 	}
 }
 
-func TestATurnThatCanWaitSharesItsEndWithWhatComesNext(t *testing.T) {
+func TestALingeringBatchSharesItsEndWithTheNextRequest(t *testing.T) {
 	h, l, connect := start(t, time.Minute)
 	first, second := connect(), connect()
 	send(t, second, "here\n")
@@ -48,19 +48,19 @@ func TestATurnThatCanWaitSharesItsEndWithWhatComesNext(t *testing.T) {
 	expect(t, second, "now\n")
 	h.locked(func() {
 		if h.ends != before+1 {
-			t.Errorf("%d turns", h.ends-before)
+			t.Errorf("%d batches", h.ends-before)
 		}
 	})
 }
 
-func TestATurnThatNobodyJoinsEnds(t *testing.T) {
+func TestALingeringBatchEndsWithoutAnotherRequest(t *testing.T) {
 	h, _, connect := start(t, time.Minute)
 	h.whenItWaits(t, connect(), func() {})
 }
 
-// waits returns how many of some turns wait, when every n-th of those is joined; 0 is none.
-func (l *lingerBackoff) waits(turns, n int) (waits int) {
-	for range turns {
+// waits returns how many batches linger if every n-th wait is joined; n = 0 means none is.
+func (l *lingerBackoff) waits(batches, n int) (waits int) {
+	for range batches {
 		if l.shouldWait() {
 			l.record(n > 0 && waits%n == 0)
 			waits++
@@ -69,18 +69,18 @@ func (l *lingerBackoff) waits(turns, n int) (waits int) {
 	return waits
 }
 
-func TestTurnsWaitOnlyWhileThatPays(t *testing.T) {
-	const turns = 10_000
+func TestLingerBacksOffAfterUselessWaits(t *testing.T) {
+	const batches = 10_000
 	var l lingerBackoff
 	f := func(joinedEvery, least, most int) {
 		t.Helper()
-		if got := l.waits(turns, joinedEvery); got < least || got > most {
-			t.Errorf("%d of %d turns wait when one in %d is joined, want %d to %d", got, turns, joinedEvery, least, most)
+		if got := l.waits(batches, joinedEvery); got < least || got > most {
+			t.Errorf("%d of %d batches wait when one in %d is joined, want %d to %d", got, batches, joinedEvery, least, most)
 		}
 	}
-	f(0, 1, turns/lingerPause)
-	f(2, turns-lingerPause, turns)
-	f(1, turns, turns)
-	f(0, lingerMaxMisses, lingerMaxMisses+turns/lingerPause)
-	f(5, 1, turns/20)
+	f(0, 1, batches/lingerPause)
+	f(2, batches-lingerPause, batches)
+	f(1, batches, batches)
+	f(0, lingerMaxMisses, lingerMaxMisses+batches/lingerPause)
+	f(5, 1, batches/20)
 }

@@ -15,20 +15,20 @@ import (
 	"time"
 )
 
-// lines answers lines: "wait" when the test says so, "hand" and "close" with the Next
-// of that name, "big" with many bytes, everything else with itself. A turn whose last
-// line is "later" can wait.
+// lines is a Handler for a line protocol. "wait" parks until the test resumes it, "hand" and
+// "close" return that Next, "big" gets a large response, and any other line is echoed. A batch
+// whose last line is "later" may linger.
 type lines struct {
 	mu      sync.Mutex
-	turns   int // begun and not ended
+	batches int // begun and not ended
 	ends    int
 	fail    error // of End
 	waiting []*Conn
 	ready   map[*Conn]bool
-	told    []string // what Answered, Gone, Leave and Closed were told
+	told    []string // the calls of Answered, Gone, Leave and Closed
 	news    chan struct{}
-	last    string        // line of this turn
-	hang    chan struct{} // the commit of a turn whose last line is "hold" waits for it
+	last    string        // last line of this batch
+	hang    chan struct{} // blocks the commit of a batch whose last line is "hold"
 	onWait  func()        // called under mu when the loop learns that it can wait
 }
 
@@ -46,7 +46,7 @@ func (h *lines) locked(f func()) {
 	f()
 }
 
-func (h *lines) Begin() { h.locked(func() { h.turns, h.last = h.turns+1, "" }) }
+func (h *lines) Begin() { h.locked(func() { h.batches, h.last = h.batches+1, "" }) }
 
 func (h *lines) CanWait() (can bool) {
 	h.locked(func() {
@@ -68,7 +68,7 @@ func (h *lines) Commit() (call func(), timeout time.Duration) {
 
 func (h *lines) End() (err error) {
 	h.locked(func() {
-		h.turns--
+		h.batches--
 		h.ends++
 		err = h.fail
 	})
@@ -134,7 +134,7 @@ func (h *lines) Leave(_ *Conn, fd int, in, out []byte) {
 
 func (h *lines) Closed() { h.locked(func() { h.tell("closed") }) }
 
-// heard waits until the handler was told something.
+// heard waits until the handler has recorded the given call.
 func (h *lines) heard(t *testing.T, events string) {
 	t.Helper()
 	for {
@@ -216,7 +216,7 @@ func expect(t *testing.T, c net.Conn, want string) {
 	}
 }
 
-func TestWhatCameTogetherIsAnsweredInOrderAndInOneTurn(t *testing.T) {
+func TestPipelinedRequestsAreServedInOrderInOneBatch(t *testing.T) {
 	h, _, connect := start(t, time.Minute)
 	c := connect()
 	text := strings.Repeat("one\ntwo\nthree\n", 50)
@@ -225,8 +225,8 @@ func TestWhatCameTogetherIsAnsweredInOrderAndInOneTurn(t *testing.T) {
 	send(t, c, text)
 	expect(t, c, text)
 	h.locked(func() {
-		if h.ends > before+2 { // one more may have ended without anything
-			t.Errorf("%d turns", h.ends-before)
+		if h.ends > before+2 { // one more batch may have ended empty
+			t.Errorf("%d batches", h.ends-before)
 		}
 	})
 }
@@ -240,7 +240,7 @@ func TestAPartOfARequestWaitsForTheRest(t *testing.T) {
 	expect(t, c, "abcd\nef\n")
 }
 
-func TestNothingLeavesAfterAFailedEnd(t *testing.T) {
+func TestNothingIsSentAfterAFailedEnd(t *testing.T) {
 	h, l, connect := start(t, time.Minute)
 	c := connect()
 	send(t, c, "a\n")
@@ -254,14 +254,14 @@ func TestNothingLeavesAfterAFailedEnd(t *testing.T) {
 	h.heard(t, "closed")
 }
 
-func TestAnAnswerThatWaitsComesWhenItIsWoken(t *testing.T) {
+func TestAParkedRequestResumesWhenItIsWoken(t *testing.T) {
 	h, _, connect := start(t, time.Minute)
 	c := connect()
 	send(t, c, "wait\n")
 	h.heard(t, "waits")
 	send(t, c, "meanwhile\n") // it is not read yet
 	h.locked(func() {
-		h.waiting[0].Wake() // for nothing
+		h.waiting[0].Wake() // a spurious wake-up
 		h.ready[h.waiting[0]] = true
 		for range 3 {
 			h.waiting[0].Wake()
@@ -272,7 +272,7 @@ func TestAnAnswerThatWaitsComesWhenItIsWoken(t *testing.T) {
 	expect(t, c, "after\n")
 }
 
-func TestOneConnectionWakesAnotherWithinItsTurn(t *testing.T) {
+func TestOneConnectionWakesAnotherWithinItsBatch(t *testing.T) {
 	h, _, connect := start(t, time.Minute)
 	first, second := connect(), connect()
 	for range 100 {
@@ -299,9 +299,9 @@ func TestAClientThatHangsUpWhileItWaitsIsNoticed(t *testing.T) {
 	h.locked(func() { h.waiting[0].Wake() }) // too late, and harmless
 }
 
-func TestAClientThatHasSentAllGetsTheAnswersOfItsTurn(t *testing.T) {
+func TestAHalfClosedClientGetsTheResponsesOfItsBatch(t *testing.T) {
 	h, _, connect := start(t, time.Minute)
-	for range 50 { // the end is often seen in the turn of the request
+	for range 50 { // the hang-up is often seen in the same batch as the request
 		for _, text := range []string{"a\n", "a\nwait\n"} {
 			c := connect()
 			h.locked(func() { // holds the loop up
@@ -315,15 +315,15 @@ func TestAClientThatHasSentAllGetsTheAnswersOfItsTurn(t *testing.T) {
 	}
 }
 
-func TestAConnectionLeavesWithWhatItSentAndWasNotUsed(t *testing.T) {
+func TestAConnectionLeavesWithItsUnconsumedInput(t *testing.T) {
 	h, _, connect := start(t, time.Minute)
 	c := connect()
 	send(t, c, "a\nhand\nrest")
-	expect(t, c, "a\n") // what was answered before is out
+	expect(t, c, "a\n") // the earlier response has been sent
 	h.heard(t, `leave "hand\nrest" false`)
 }
 
-func TestAHeldConnectionLeavesWithItsAnswersUnsent(t *testing.T) {
+func TestAHeldConnectionLeavesWithItsResponsesUnsent(t *testing.T) {
 	h, _, connect := start(t, time.Minute)
 	c := connect()
 	send(t, c, "hold\n")
@@ -372,7 +372,7 @@ func TestAClientThatDoesNotReadLeaves(t *testing.T) {
 	}
 }
 
-func TestTheLastAnswerOfAConnectionIsOutBeforeItCloses(t *testing.T) {
+func TestTheLastResponseIsSentBeforeAConnectionCloses(t *testing.T) {
 	_, _, connect := start(t, time.Minute)
 	c := connect()
 	send(t, c, "a\nclose\nnever\n")
@@ -391,7 +391,7 @@ func TestIdleConnectionsClose(t *testing.T) {
 	h.heard(t, `leave "half" false`)
 }
 
-func TestCloseWaitsForAnswersThatWait(t *testing.T) {
+func TestCloseWaitsForParkedRequests(t *testing.T) {
 	h, l, connect := start(t, time.Minute)
 	waits, idle := connect(), connect()
 	send(t, waits, "wait\n")

@@ -50,7 +50,7 @@ func TakeBackup(r *httpx.Request) {
 			err = s.w.Close()
 		}
 		failed <- err
-		_ = in.CloseWithError(err) //nolint:errcheck // always nil; a nil err ends the body normally
+		_ = in.CloseWithError(err) // a nil err ends the body normally
 	}()
 	select {
 	case <-s.begun:

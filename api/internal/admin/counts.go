@@ -32,7 +32,8 @@ func OpenPartition(dst []byte, p *broker.PartitionRow) []byte {
 }
 
 func ClosePartition(dst []byte, p *broker.PartitionRow) []byte {
-	return append(httpx.AppendInstant(httpx.AppendInstant(dst, "oldestMessage", p.Oldest), "newestMessage", p.Newest), '}')
+	dst = httpx.AppendTimeOrNull(dst, "oldestMessage", p.Oldest, httpx.LayoutMillis)
+	return append(httpx.AppendTimeOrNull(dst, "newestMessage", p.Newest, httpx.LayoutMillis), '}')
 }
 
 // AppendCounts writes a member in the shape of Counts, with or without "failed".

@@ -73,11 +73,7 @@ func appendDeadLetter(dst []byte, l *broker.DeadLetter) []byte {
 	dst = httpx.AppendInt(dst, "offset", int64(l.Offset))
 	dst = httpx.AppendTime(dst, "enqueuedAt", l.EnqueuedAt, httpx.LayoutMillis)
 	dst = httpx.AppendInt(dst, "attempts", l.Attempts)
-	if l.HasProducer {
-		dst = httpx.AppendText(dst, "originalProducerSub", string(l.Producer))
-	} else {
-		dst = httpx.AppendNull(dst, "originalProducerSub")
-	}
+	dst = httpx.AppendTextIf(dst, "originalProducerSub", l.HasProducer, l.Producer)
 	if l.Headers != nil {
 		dst = httpx.AppendRaw(dst, "headers", l.Headers)
 	}

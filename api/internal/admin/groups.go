@@ -61,7 +61,7 @@ func groupRowOf(g *broker.GroupRow) *GroupRow {
 		Conflation: g.Conflation, Consumers: g.Consumers,
 	}
 	if g.Since >= 0 {
-		row.Since = httpx.InstantOf(&g.Since)
+		row.Since = new(httpx.Instant(g.Since))
 	}
 	return row
 }
@@ -109,7 +109,7 @@ func appendLagRow(dst []byte, l *broker.LagRow) []byte {
 	dst = httpx.AppendInt(dst, "offset_lag", l.Lag)
 	dst = httpx.AppendInt(dst, "time_lag_seconds", seconds)
 	dst = httpx.AppendFloat(httpx.AppendKey(dst, "lag_hours"), math.Round(float64(seconds)/36)/100)
-	dst = httpx.AppendInstant(dst, "oldest_unconsumed_at", l.OldestUnconsumed)
+	dst = httpx.AppendTimeOrNull(dst, "oldest_unconsumed_at", l.OldestUnconsumed, httpx.LayoutMillis)
 	return append(httpx.AppendNull(dst, "last_consumed_at"), '}')
 }
 

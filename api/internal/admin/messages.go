@@ -67,13 +67,9 @@ func appendMessage(dst []byte, m *broker.Message) []byte {
 	dst = httpx.AppendText(dst, "partition", m.Partition)
 	dst = httpx.AppendText(dst, "status", string(m.Status))
 	dst = httpx.AppendIDOrNull(dst, "traceId", m.TraceID)
-	if m.HasProducer {
-		dst = httpx.AppendText(dst, "producerSub", string(m.Producer))
-	} else {
-		dst = httpx.AppendNull(dst, "producerSub")
-	}
+	dst = httpx.AppendTextIf(dst, "producerSub", m.HasProducer, m.Producer)
 	dst = httpx.AppendTime(dst, "createdAt", m.Time, httpx.LayoutMillis)
-	dst = appendExpiry(dst, m.LeaseExpires)
+	dst = httpx.AppendTimeOrNull(dst, "leaseExpiresAt", m.LeaseExpires, httpx.LayoutMicros)
 	dst = httpx.AppendInt(dst, "offset", int64(m.Offset))
 	dst = httpx.AppendRaw(dst, "data", m.Payload)
 	dst = httpx.AppendRaw(dst, "payload", m.Payload)
@@ -83,13 +79,6 @@ func appendMessage(dst []byte, m *broker.Message) []byte {
 	return dst
 }
 
-func appendExpiry(dst []byte, at *int64) []byte {
-	if at == nil {
-		return httpx.AppendNull(dst, "leaseExpiresAt")
-	}
-	return httpx.AppendTime(dst, "leaseExpiresAt", *at, httpx.LayoutMicros)
-}
-
 // appendListed writes a message of the listing.
 func appendListed(dst []byte, m *broker.Message) []byte {
 	dst = appendMessage(dst, m)
@@ -97,11 +86,7 @@ func appendListed(dst []byte, m *broker.Message) []byte {
 	dst = httpx.AppendText(dst, "txnHash", strconv.FormatUint(m.TxnHash, 10))
 	dst = httpx.AppendText(dst, "namespace", m.Namespace)
 	dst = httpx.AppendText(dst, "task", m.Task)
-	if m.QueueStatus == "" {
-		dst = httpx.AppendNull(dst, "queueStatus")
-	} else {
-		dst = httpx.AppendText(dst, "queueStatus", string(m.QueueStatus))
-	}
+	dst = httpx.AppendTextIf(dst, "queueStatus", m.QueueStatus != "", string(m.QueueStatus))
 	dst = strconv.AppendInt(append(dst, `,"busStatus":{"consumedBy":`...), int64(m.ConsumedBy), 10)
 	dst = append(httpx.AppendInt(dst, "totalGroups", int64(m.TotalGroups)), '}')
 	dst = httpx.AppendBool(dst, "payloadAvailable", true)
@@ -127,11 +112,7 @@ func appendMessageDetail(dst []byte, d *broker.MessageDetail) []byte {
 	dst = httpx.AppendText(dst, "namespace", namespace)
 	dst = httpx.AppendText(dst, "task", task)
 	dst = httpx.AppendBool(dst, "isEncrypted", d.WasEncrypted)
-	if d.Dead {
-		dst = httpx.AppendText(dst, "errorMessage", d.Error)
-	} else {
-		dst = httpx.AppendNull(dst, "errorMessage")
-	}
+	dst = httpx.AppendTextIf(dst, "errorMessage", d.Dead, d.Error)
 	dst = httpx.AppendInt(dst, "retryCount", d.Retries)
 	dst = httpx.AppendKey(dst, "consumerGroups")
 	dst = httpx.AppendList(dst, len(d.Groups), func(dst []byte, i int) []byte {
@@ -139,7 +120,7 @@ func appendMessageDetail(dst []byte, d *broker.MessageDetail) []byte {
 		dst = httpx.AppendString(append(dst, `{"name":`...), g.Group)
 		dst = httpx.AppendText(dst, "group", g.Group)
 		dst = httpx.AppendBool(dst, "consumed", g.Consumed)
-		return append(appendExpiry(dst, g.LeaseExpires), '}')
+		return append(httpx.AppendTimeOrNull(dst, "leaseExpiresAt", g.LeaseExpires, httpx.LayoutMicros), '}')
 	})
 	dst = appendMode(httpx.AppendKey(dst, "mode"), &d.Mode)
 	dst = strconv.AppendInt(append(dst, `,"queueConfig":{"leaseTime":`...), d.Options.LeaseTime, 10)

@@ -244,11 +244,7 @@ func appendAck(dst []byte, i int, txn []byte, a *broker.AckResult) []byte {
 	dst = strconv.AppendInt(dst, int64(i), 10)
 	dst = httpx.AppendText(dst, "transactionId", txn)
 	dst = httpx.AppendBool(dst, "success", a.Success)
-	if a.Error == "" {
-		dst = httpx.AppendNull(dst, "error")
-	} else {
-		dst = httpx.AppendText(dst, "error", a.Error)
-	}
+	dst = httpx.AppendTextIf(dst, "error", a.Error != "", a.Error)
 	dst = httpx.AppendBool(dst, "leaseReleased", a.LeaseReleased)
 	dst = httpx.AppendBool(dst, "dlq", a.DLQ)
 	dst = httpx.AppendBool(dst, "noop", a.Noop)

@@ -50,7 +50,7 @@ type loopClient struct {
 }
 
 // clientOf returns the loop's state for the connection of a fast-path request.
-func clientOf(r *httpx.Request) *loopClient { return r.LoopConn.State.(*loopClient) } //nolint:errcheck // Serve has set it
+func clientOf(r *httpx.Request) *loopClient { return r.LoopConn.State.(*loopClient) }
 
 // poll is a long poll that is parked on the loop.
 type poll struct {

@@ -308,16 +308,9 @@ func appendChanged(dst []byte, c *broker.Changed) []byte {
 		dst = httpx.AppendText(dst, "name", p.Name)
 		dst = httpx.AppendInt(dst, "lastOffset", int64(p.Last))
 		dst = httpx.AppendInt(dst, "logStart", int64(p.LogStart))
-		if p.LastWrite == nil {
-			return append(httpx.AppendNull(dst, "lastWriteAt"), '}')
-		}
-		return append(httpx.AppendTime(dst, "lastWriteAt", *p.LastWrite, httpx.LayoutMicros), '}')
+		return append(httpx.AppendTimeOrNull(dst, "lastWriteAt", p.LastWrite, httpx.LayoutMicros), '}')
 	})
-	if c.Next == "" {
-		dst = httpx.AppendNull(dst, "next")
-	} else {
-		dst = httpx.AppendText(dst, "next", c.Next)
-	}
+	dst = httpx.AppendTextIf(dst, "next", c.Next != "", c.Next)
 	if c.Error != "" {
 		dst = httpx.AppendText(dst, "error", string(c.Error))
 	}

@@ -241,11 +241,7 @@ func (w *previousMessage) appendDelivered(dst []byte, m *broker.Delivered, res *
 	dst = httpx.AppendText(dst, "transactionId", m.TxnID)
 	dst = httpx.AppendIDOrNull(dst, "traceId", m.TraceID)
 	dst = httpx.AppendRaw(dst, "data", m.Payload)
-	if m.HasProducer {
-		dst = httpx.AppendText(dst, "producerSub", m.Producer)
-	} else {
-		dst = httpx.AppendNull(dst, "producerSub")
-	}
+	dst = httpx.AppendTextIf(dst, "producerSub", m.HasProducer, m.Producer)
 	before := w.message
 	w.message = m
 	at := len(dst)

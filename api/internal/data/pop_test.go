@@ -10,7 +10,7 @@ import (
 	"queend/segment"
 )
 
-func TestAMessageReadsTheSameWhateverIsBeforeIt(t *testing.T) {
+func TestAMessageIsEncodedTheSameAfterAnyOther(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(3, 3))
 	res := &broker.PopResult{Group: "g", LeaseID: queend.ID{7}}
 	for range 200 {

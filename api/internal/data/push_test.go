@@ -11,8 +11,8 @@ import (
 	"queend/broker"
 )
 
-// readBothWays reports whether text begins with a usual item, and fails unless the short
-// cut then gives what decodeItem does, and otherwise leaves everything as it was.
+// readBothWays reports whether appendCommonItem accepts the item at the start of text. If so, the
+// result must equal decodeItem's; if not, nothing may have changed.
 func readBothWays(t *testing.T, text []byte) (common bool) {
 	t.Helper()
 	short, err := jsonscan.New(text)
@@ -27,12 +27,12 @@ func readBothWays(t *testing.T, text []byte) (common bool) {
 		want[0], err = decodeItem(&long, pushItemFields, nil)
 	}
 	if err != nil || !reflect.DeepEqual(got, want) || !reflect.DeepEqual(short, long) {
-		t.Fatalf("%q: the short cut gives %+v, want %+v, %v", text, got, want, err)
+		t.Fatalf("%q: appendCommonItem gives %+v, want %+v, %v", text, got, want, err)
 	}
 	return common
 }
 
-func TestUsualItemsAreReadLikeAllOthers(t *testing.T) {
+func TestCommonItemsDecodeLikeAllOthers(t *testing.T) {
 	for text, want := range map[string]bool{
 		`{"queue":"q","partition":"p","transactionId":"t","payload":{"n":[1,"\n"]}}`: true,
 		`{"payload":null,"transactionId":"","partition":"\u0041","queue":"é"},{}`:    true,

@@ -55,8 +55,8 @@ func Transaction(r *httpx.Request) {
 	r.WriteJSON(200, func(dst []byte) []byte { return appendTransaction(dst, &out) })
 }
 
-// noQueueError marks an inline push without a queue. It is reported as a rollback with status 200
-// (docs/rules.md, S4), whereas any other malformed body is a 400.
+// noQueueError marks an inline push without a queue. It is reported as a rollback with status 200,
+// whereas any other malformed body is a 400.
 type noQueueError struct{ error }
 
 func (e noQueueError) Unwrap() error { return e.error }
@@ -110,11 +110,7 @@ func appendTxnResult(dst []byte, i int, t *broker.TxnResult) []byte {
 		}
 		return append(dst, '}')
 	}
-	if t.Error == "" {
-		dst = httpx.AppendNull(dst, "error")
-	} else {
-		dst = httpx.AppendText(dst, "error", t.Error)
-	}
+	dst = httpx.AppendTextIf(dst, "error", t.Error != "", t.Error)
 	return append(httpx.AppendBool(dst, "dlq", t.DLQ), '}')
 }
 
@@ -191,7 +187,7 @@ func (t *transactionBody) addOperation(v jsonscan.Value) error {
 		if err != nil {
 			return err
 		}
-		kind, _ = word.String()
+		kind, _ = word.String() //nolint:errcheck // a type that is not a string is rejected below
 		return nil
 	})
 	if err != nil {

@@ -20,7 +20,7 @@ func TestOperationsThatBeginTogetherShareADeadline(t *testing.T) {
 	}
 	for _, ctx := range []context.Context{first, later} {
 		if at, ok := ctx.Deadline(); !ok || at.Before(begin.Add(65*time.Second)) || at.After(time.Now().Add(65*time.Second)) {
-			t.Errorf("the deadline is %v after the beginning; nobody may have less than 64 s, nor more than 65", at.Sub(begin))
+			t.Errorf("the deadline is %v after the beginning; want 64 to 65 s", at.Sub(begin))
 		}
 	}
 }

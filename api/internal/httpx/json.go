@@ -23,10 +23,18 @@ func AppendText[T string | []byte](dst []byte, key string, value T) []byte {
 	return AppendString(AppendKey(dst, key), value)
 }
 
+// AppendTextIf writes value if present is true, and null otherwise.
+func AppendTextIf[T string | []byte](dst []byte, key string, present bool, value T) []byte {
+	if dst = AppendKey(dst, key); present {
+		return AppendString(dst, value)
+	}
+	return append(dst, "null"...)
+}
+
 // AppendTextOrNull writes null for nil.
 func AppendTextOrNull(dst []byte, key string, value *string) []byte {
 	if value == nil {
-		return append(AppendKey(dst, key), "null"...)
+		return AppendNull(dst, key)
 	}
 	return AppendText(dst, key, *value)
 }
@@ -94,12 +102,12 @@ func AppendTime(dst []byte, key string, at int64, layout string) []byte {
 	return append(dst, 'Z', '"')
 }
 
-// AppendInstant writes a time in the layout of listings, or null for nil.
-func AppendInstant(dst []byte, key string, at *int64) []byte {
+// AppendTimeOrNull writes null for nil.
+func AppendTimeOrNull(dst []byte, key string, at *int64, layout string) []byte {
 	if at == nil {
 		return AppendNull(dst, key)
 	}
-	return AppendTime(dst, key, *at, LayoutMillis)
+	return AppendTime(dst, key, *at, layout)
 }
 
 // putDigits fills dst with a number in decimal.
@@ -185,9 +193,6 @@ type Instant int64
 func (at Instant) MarshalJSON() ([]byte, error) {
 	return time.UnixMicro(int64(at)).UTC().AppendFormat(nil, `"`+LayoutMillis+`"`), nil
 }
-
-// InstantOf converts an optional time.
-func InstantOf(at *int64) *Instant { return (*Instant)(at) }
 
 // Rounded is a number that marshals with at most two decimals.
 type Rounded float64

@@ -37,7 +37,7 @@ func FuzzStringsAreJSON(f *testing.F) {
 	})
 }
 
-func TestInstantsReadAsTheirLayoutSays(t *testing.T) {
+func TestAppendTimeMatchesTimeFormat(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(5, 5))
 	for i := range 10_000 {
 		at := rnd.Int64() >> rnd.IntN(64)

@@ -6,7 +6,7 @@ import (
 	"queend/broker"
 )
 
-func TestSlowLinesAreFew(t *testing.T) {
+func TestSlowRequestLinesAreRateLimited(t *testing.T) {
 	var l logLimiter
 	const now = 1000 * broker.Second
 	written := 0

@@ -2,6 +2,7 @@ package httpx
 
 import (
 	"bytes"
+	"encoding/hex"
 	"errors"
 	"unicode/utf8"
 )
@@ -65,26 +66,13 @@ func unescape(raw []byte) (segment []byte, ok bool) {
 		if i+2 >= len(raw) {
 			return nil, false
 		}
-		high, low := hexDigit(raw[i+1]), hexDigit(raw[i+2])
-		if high < 0 || low < 0 {
+		var err error
+		if segment, err = hex.AppendDecode(segment, raw[i+1:i+3]); err != nil {
 			return nil, false
 		}
-		segment = append(segment, byte(high<<4|low))
 		i += 2
 	}
 	return segment, true
-}
-
-func hexDigit(c byte) int {
-	switch {
-	case '0' <= c && c <= '9':
-		return int(c - '0')
-	case 'a' <= c && c <= 'f':
-		return int(c-'a') + 10
-	case 'A' <= c && c <= 'F':
-		return int(c-'A') + 10
-	}
-	return -1
 }
 
 func hasControl(text []byte) bool {

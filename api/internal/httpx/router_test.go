@@ -45,7 +45,7 @@ func TestLiteralsWinOverParametersAndParametersOverStars(t *testing.T) {
 	}
 }
 
-func TestAParameterThatTheRouteLacksIsAMistake(t *testing.T) {
+func TestAParameterThatTheRouteLacksPanics(t *testing.T) {
 	defer func() {
 		if recover() == nil {
 			t.Error("no panic")
@@ -64,8 +64,8 @@ func BenchmarkFindRoute(b *testing.B) {
 	var segments [8][]byte
 	b.ReportAllocs()
 	for range b.N {
-		split, _ := SplitPath(path, segments[:0])
-		if rt.Find("GET", split) == nil {
+		split, err := SplitPath(path, segments[:0])
+		if err != nil || rt.Find("GET", split) == nil {
 			b.Fatal("not found")
 		}
 	}

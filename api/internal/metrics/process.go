@@ -137,6 +137,6 @@ func ResidentMemory() int64 {
 	if len(fields) < 2 {
 		return 0
 	}
-	pages, _ := strconv.ParseInt(fields[1], 10, 64)
+	pages, _ := strconv.ParseInt(fields[1], 10, 64) //nolint:errcheck // 0 stands for unknown
 	return pages * int64(os.Getpagesize())
 }

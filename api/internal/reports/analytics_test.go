@@ -6,7 +6,7 @@ import (
 	"queend/broker"
 )
 
-func TestWhatRetentionTookIsAddedUpByRule(t *testing.T) {
+func TestRetentionRemovalsAreSummedByRule(t *testing.T) {
 	point := func(at, aged, done, evicted int64) broker.TrafficPoint {
 		return broker.TrafficPoint{At: at, Traffic: broker.Traffic{RetentionMessages: aged, CompletedMessages: done, EvictedMessages: evicted}}
 	}

@@ -134,5 +134,5 @@ func appendStatusPartition(dst []byte, p *broker.PartitionRow) []byte {
 	dst = admin.AppendCounts(dst, "stats", &p.Counts, true)
 	dst = strconv.AppendInt(append(dst, `,"cursor":{"totalConsumed":`...), p.Consumed, 10)
 	dst = append(dst, `,"batchesConsumed":0}`...)
-	return admin.ClosePartition(httpx.AppendInstant(dst, "lastActivity", p.LastActivity), p)
+	return admin.ClosePartition(httpx.AppendTimeOrNull(dst, "lastActivity", p.LastActivity, httpx.LayoutMillis), p)
 }

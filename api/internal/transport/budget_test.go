@@ -11,7 +11,7 @@ func isGranted(granted <-chan struct{}) bool {
 	}
 }
 
-func TestABudgetServesItsLineInOrder(t *testing.T) {
+func TestABudgetGrantsRequestsInOrder(t *testing.T) {
 	b := &budget{Size: 10}
 	first, second, third := &Share{Budget: b}, &Share{Budget: b}, &Share{Budget: b}
 	a, c, d := first.Resize(8), second.Resize(5), third.Resize(1)
@@ -26,7 +26,7 @@ func TestABudgetServesItsLineInOrder(t *testing.T) {
 		s.Release()
 	}
 	if b.held() != 0 {
-		t.Errorf("%d bytes are held by nobody", b.held())
+		t.Errorf("%d bytes are still held after every release", b.held())
 	}
 }
 

@@ -88,8 +88,8 @@ func (c *Conn) Close() error {
 	}
 	defer c.listener.open.Add(-1)
 	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok && c.linger.Load() && half.CloseWrite() == nil {
-		_ = c.SetReadDeadline(time.Now().Add(lingerTime))
-		_, _ = io.CopyN(io.Discard, c.Conn, lingerBytes)
+		_ = c.SetReadDeadline(time.Now().Add(lingerTime)) //nolint:errcheck // it fails only if the read fails too
+		_, _ = io.CopyN(io.Discard, c.Conn, lingerBytes)  //nolint:errcheck // the input is discarded anyway
 	}
 	return c.Conn.Close()
 }

@@ -38,7 +38,7 @@ func (l *Listener) moveToLoop(c *Conn) bool {
 		return false
 	}
 	taken := false
-	_ = raw.Control(func(fd uintptr) { // it fails only for a closed connection, and taken stays false
+	_ = raw.Control(func(fd uintptr) { //nolint:errcheck // for a closed connection, taken stays false
 		own, _, errno := syscall.Syscall(syscall.SYS_FCNTL, fd, syscall.F_DUPFD_CLOEXEC, 0)
 		if errno != 0 {
 			return
@@ -46,7 +46,7 @@ func (l *Listener) moveToLoop(c *Conn) bool {
 		l.open.Add(1)
 		if taken = loop.Add(int(own)); !taken {
 			l.open.Add(-1)
-			_ = syscall.Close(int(own))
+			_ = syscall.Close(int(own)) //nolint:errcheck // an unused duplicate
 		}
 	})
 	return taken
@@ -66,7 +66,7 @@ func (l *Listener) TakeBack(in []byte, waited time.Duration) *Conn {
 // so it backs off like Accept during a shortage. It returns false if it gives up.
 func (c *Conn) Attach(fd int) bool {
 	file := os.NewFile(uintptr(fd), "connection")
-	defer file.Close()
+	defer file.Close() //nolint:errcheck // c.Conn has its own descriptor
 	for pause := firstBackoff; pause <= maxBackoff; pause *= 2 {
 		var err error
 		if c.Conn, err = net.FileConn(file); err == nil {

@@ -44,7 +44,7 @@ func NewHangupWatcher() (*HangupWatcher, error) {
 }
 
 // Close stops the watcher. It does not close the channels of active watches.
-func (h *HangupWatcher) Close() { _ = h.epoll.Close() }
+func (h *HangupWatcher) Close() { _ = h.epoll.Close() } //nolint:errcheck // an epoll instance holds no data
 
 func (h *HangupWatcher) run() {
 	events := make([]syscall.EpollEvent, 128)

@@ -43,7 +43,7 @@ func expectGone(t *testing.T, gone <-chan struct{}) {
 	select {
 	case <-gone:
 	case <-time.After(testTimeout):
-		t.Fatal("nobody noticed")
+		t.Fatal("the hang-up was not noticed")
 	}
 }
 

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// FuzzHeadScanner checks that the end of a head is the first CR LF CR LF behind the
-// request line's first byte, however the bytes are cut into pieces.
+// FuzzHeadScanner checks that a head ends at the first CR LF CR LF after the start of the request
+// line, however the input is split.
 func FuzzHeadScanner(f *testing.F) {
 	f.Add("\r\n\r\nGET / HTTP/1.1\r\nHost: x\r\n\r\nbody\r\n\r\n", 27)
 	f.Add("GET / HTTP/1.1\nHost: x\n\n\r\n\r\n", 3)

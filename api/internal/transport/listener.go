@@ -120,8 +120,8 @@ const overloaded = "HTTP/1.1 503 Service Unavailable\r\nContent-Type: applicatio
 // TCP connection has space, but TLS would need a handshake, so it gets no response.
 func rejectConnection(c net.Conn) {
 	if tcp, ok := c.(*net.TCPConn); ok {
-		_ = tcp.SetWriteDeadline(time.Now().Add(firstBackoff))
-		_, _ = io.WriteString(tcp, overloaded)
+		_ = tcp.SetWriteDeadline(time.Now().Add(firstBackoff)) //nolint:errcheck // the response is best effort
+		_, _ = io.WriteString(tcp, overloaded)                 //nolint:errcheck // likewise
 	}
-	_ = c.Close()
+	_ = c.Close() //nolint:errcheck // likewise
 }

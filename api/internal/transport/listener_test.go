@@ -24,25 +24,25 @@ func (l *failingListener) Accept() (net.Conn, error) {
 	return l.Listener.Accept()
 }
 
-func TestAShortageOfDescriptorsPasses(t *testing.T) {
+func TestAcceptRetriesDuringAShortageOfDescriptors(t *testing.T) {
 	inner := listen(t)
 	l := NewListener(&failingListener{inner, []error{syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM}}, 10, func() {})
-	defer l.Close()
+	defer l.Close() //nolint:errcheck // test socket
 	client, err := net.Dial("tcp", inner.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer client.Close()
+	defer client.Close() //nolint:errcheck // test socket
 	c, err := l.Accept()
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.Close()
+	c.Close() //nolint:errcheck // test socket
 }
 
 func TestAnotherErrorOfAcceptIsReturned(t *testing.T) {
 	l := NewListener(&failingListener{listen(t), []error{syscall.EINVAL}}, 10, func() {})
-	defer l.Close()
+	defer l.Close() //nolint:errcheck // test socket
 	if _, err := l.Accept(); !errors.Is(err, syscall.EINVAL) {
 		t.Fatal(err)
 	}
@@ -59,7 +59,7 @@ func TestCloseEndsAnAcceptThatWaits(t *testing.T) {
 		_, err := l.Accept()
 		ended <- err
 	}()
-	l.Close()
+	l.Close() //nolint:errcheck // test socket
 	if err := <-ended; !errors.Is(err, net.ErrClosed) {
 		t.Fatal(err)
 	}

@@ -27,7 +27,7 @@ func accepted(t *testing.T) (*Conn, net.Conn) {
 	return c.(*Conn), client
 }
 
-func TestTheFirstByteBringsTheRestAlong(t *testing.T) {
+func TestReadingTheFirstByteBuffersTheRest(t *testing.T) {
 	c, client := accepted(t)
 	if _, err := client.Write([]byte("GET / HTTP")); err != nil {
 		t.Fatal(err)
