@@ -23,7 +23,7 @@ import (
 // Every connection starts with fasthttp. It moves to a loop after a request that the loop could
 // have served, and moves back with the first one that it cannot. Everything unusual is handed back,
 // so that only one place has to handle it.
-type fastPath struct {
+type FastPath struct {
 	server   *httpx.Server
 	listener *transport.Listener
 	handed   *sync.WaitGroup // counts the goroutines of connections that have left the loop
@@ -61,8 +61,9 @@ type poll struct {
 	began   int64
 }
 
-func NewFastPath(s *httpx.Server, l *transport.Listener, handed *sync.WaitGroup) *fastPath {
-	e := &fastPath{server: s, listener: l, handed: handed, maxBytes: min(transport.FastPathBytes, s.Bodies.MaxBytes), reader: bufio.NewReaderSize(nil, transport.ReadBufferBytes), writer: bufio.NewWriter(nil)}
+// NewFastPath returns the handler for one event loop of the listener l.
+func NewFastPath(s *httpx.Server, l *transport.Listener, handed *sync.WaitGroup) *FastPath {
+	e := &FastPath{server: s, listener: l, handed: handed, maxBytes: min(transport.FastPathBytes, s.Bodies.MaxBytes), reader: bufio.NewReaderSize(nil, transport.ReadBufferBytes), writer: bufio.NewWriter(nil)}
 	e.ctx.Init2(nil, s.HTTP.Logger, false)
 	e.ctx.Response.Header.SetNoDefaultContentType(true)
 	return e
@@ -70,10 +71,10 @@ func NewFastPath(s *httpx.Server, l *transport.Listener, handed *sync.WaitGroup)
 
 // Begin does nothing. The commit batch starts on demand, because an iteration that only hands
 // connections off, as for /health, must not wait for the log.
-func (e *fastPath) Begin() {}
+func (e *FastPath) Begin() {}
 
 // beginTurn starts a commit batch unless one is open. It returns false during boot.
-func (e *fastPath) beginTurn() bool {
+func (e *FastPath) beginTurn() bool {
 	if b := e.server.Broker.Load(); b != nil && e.turn == nil {
 		e.turn = b.BeginTurn()
 	}
@@ -85,10 +86,10 @@ func (e *fastPath) beginTurn() bool {
 // push arrives; so the loop may wait a millisecond for that push. An ack never waits if its
 // partition has more messages or its group has no other pop parked, because its response is what
 // lets the consumer continue.
-func (e *fastPath) CanWait() bool { return e.turn != nil && e.turn.CanWait() }
+func (e *FastPath) CanWait() bool { return e.turn != nil && e.turn.CanWait() }
 
 // Commit returns the call that makes the batch durable.
-func (e *fastPath) Commit() (call func(), patience time.Duration) {
+func (e *FastPath) Commit() (call func(), patience time.Duration) {
 	if e.turn == nil {
 		return nil, 0
 	}
@@ -99,7 +100,7 @@ func (e *fastPath) Commit() (call func(), patience time.Duration) {
 
 // End releases the responses of the batch. If the commit is still running or has failed, their
 // connections leave the loop with them instead (see sendHeld), so End never fails.
-func (e *fastPath) End() error {
+func (e *FastPath) End() error {
 	open := e.commit
 	if e.commit = nil; open != nil && open.result() == nil {
 		open = nil
@@ -125,7 +126,7 @@ var headEnd = []byte("\r\n\r\n")
 
 // Serve handles one request if all of it has arrived. It waits for the rest of a body, but hands an
 // incomplete head to fasthttp, which enforces the timeout for it.
-func (e *fastPath) Serve(c *eventloop.Conn, in []byte) (used int, next eventloop.Next) {
+func (e *FastPath) Serve(c *eventloop.Conn, in []byte) (used int, next eventloop.Next) {
 	end := bytes.Index(in, headEnd) + len(headEnd)
 	if end < len(headEnd) {
 		return 0, eventloop.Hand
@@ -169,7 +170,7 @@ func (e *fastPath) Serve(c *eventloop.Conn, in []byte) (used int, next eventloop
 }
 
 // read parses a request head. It returns nil if the fast path cannot serve the request.
-func (e *fastPath) read(head []byte) *httpx.Request {
+func (e *FastPath) read(head []byte) *httpx.Request {
 	e.ctx.Request.Reset()
 	e.ctx.Response.Reset()
 	e.head.Reset(head)
@@ -202,7 +203,7 @@ var noURI fasthttp.URI
 
 // queueResponse serializes the response of r, to be sent at the end of the batch. path is set for a
 // resumed long poll, whose Ctx no longer has it.
-func (e *fastPath) queueResponse(r *httpx.Request, began int64, path string) eventloop.Next {
+func (e *FastPath) queueResponse(r *httpx.Request, began int64, path string) eventloop.Next {
 	next := eventloop.More
 	if e.server.Closing.Load() {
 		next = eventloop.Close
@@ -249,7 +250,7 @@ func (a *appender) Write(b []byte) (int, error) {
 }
 
 // Resume retries a parked long poll.
-func (e *fastPath) Resume(c *eventloop.Conn) eventloop.Next {
+func (e *FastPath) Resume(c *eventloop.Conn) eventloop.Next {
 	client := c.State.(*loopClient)
 	q := client.poll
 	if q == nil || !e.beginTurn() {
@@ -262,7 +263,7 @@ func (e *fastPath) Resume(c *eventloop.Conn) eventloop.Next {
 	return e.finishPoll(client, res, err)
 }
 
-func (e *fastPath) finishPoll(client *loopClient, res *broker.PopResult, err error) eventloop.Next {
+func (e *FastPath) finishPoll(client *loopClient, res *broker.PopResult, err error) eventloop.Next {
 	q := client.poll
 	client.poll = nil
 	e.ctx.Request.Reset()
@@ -275,7 +276,7 @@ func (e *fastPath) finishPoll(client *loopClient, res *broker.PopResult, err err
 
 // Gone ends the long poll of a client that has hung up. It gets an empty response, as on a
 // goroutine, since it may have closed only its sending side.
-func (e *fastPath) Gone(c *eventloop.Conn) {
+func (e *FastPath) Gone(c *eventloop.Conn) {
 	if client := c.State.(*loopClient); client.poll != nil { // Serve has set it
 		client.poll.Leave()
 		e.finishPoll(client, client.poll.Empty(), nil)
@@ -283,7 +284,7 @@ func (e *fastPath) Gone(c *eventloop.Conn) {
 }
 
 // Answered runs after a response is sent. If the write failed, it releases the claimed messages.
-func (e *fastPath) Answered(c *eventloop.Conn, written bool) {
+func (e *FastPath) Answered(c *eventloop.Conn, written bool) {
 	client, _ := c.State.(*loopClient)
 	if client == nil || client.undo == nil {
 		return
@@ -295,7 +296,7 @@ func (e *fastPath) Answered(c *eventloop.Conn, written bool) {
 }
 
 // Leave hands a connection to fasthttp, with its unconsumed input and unsent output.
-func (e *fastPath) Leave(c *eventloop.Conn, fd int, in, out []byte) {
+func (e *FastPath) Leave(c *eventloop.Conn, fd int, in, out []byte) {
 	own := e.listener.TakeBack(in, c.Quiet())
 	client, _ := c.State.(*loopClient) // nil if the loop has served none of its requests
 	if client != nil {
@@ -323,4 +324,4 @@ func (e *fastPath) Leave(c *eventloop.Conn, fd int, in, out []byte) {
 }
 
 // Closed frees the connection's slot in the listener.
-func (e *fastPath) Closed() { e.listener.Uncount() }
+func (e *FastPath) Closed() { e.listener.Uncount() }

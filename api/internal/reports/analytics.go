@@ -47,7 +47,7 @@ func QueueLag(r *httpx.Request) {
 	})
 }
 
-// QueueOperations is the traffic of a queue in one bucket.
+// QueueOps is the traffic of a queue in one bucket.
 type QueueOps struct {
 	At                BucketTime `json:"bucket"`
 	Queue             string     `json:"queueName"`
