@@ -87,22 +87,23 @@ func (w *Writer) Add(name string, size int64, r io.Reader) error {
 	if err := w.header(name, size); err != nil {
 		return err
 	}
-	sum := sha256.New()
-	if n, err := io.Copy(io.MultiWriter(w.tar, sum), io.LimitReader(r, size)); err != nil || n != size {
-		return errors.Join(err, fmt.Errorf("%s: %d bytes of %d", name, n, size))
-	}
-	w.files = append(w.files, file{Name: name, Size: size, SHA256: hex.EncodeToString(sum.Sum(nil))})
-	return nil
+	return w.record(w.tar, file{Name: name, Size: size}, r)
 }
 
 // Keep lists a file in the manifest, with its checksum, but omits its contents because
 // the reader already has them.
 func (w *Writer) Keep(name string, size int64, r io.Reader) error {
+	return w.record(io.Discard, file{Name: name, Size: size, Kept: true}, r)
+}
+
+// record copies the contents of f from r to dst and adds f to the manifest.
+func (w *Writer) record(dst io.Writer, f file, r io.Reader) error {
 	sum := sha256.New()
-	if n, err := io.Copy(sum, io.LimitReader(r, size)); err != nil || n != size {
-		return errors.Join(err, fmt.Errorf("%s: %d bytes of %d", name, n, size))
+	if n, err := io.Copy(io.MultiWriter(dst, sum), io.LimitReader(r, f.Size)); err != nil || n != f.Size {
+		return errors.Join(err, fmt.Errorf("%s: %d bytes of %d", f.Name, n, f.Size))
 	}
-	w.files = append(w.files, file{Name: name, Size: size, SHA256: hex.EncodeToString(sum.Sum(nil)), Kept: true})
+	f.SHA256 = hex.EncodeToString(sum.Sum(nil))
+	w.files = append(w.files, f)
 	return nil
 }
 

@@ -11,9 +11,9 @@ import (
 // adapts to the body limit of the broker or of a proxy, which a client cannot query.
 type batchLimit int
 
-// send sends n items in order, in as many requests as it takes: request sends
-// those from index from up to to. A 413 stored nothing, so the same items are
-// sent again in halves. With an error comes the index of the first unsent item.
+// send sends n items in order, in as many requests as necessary. request sends the
+// items in [from, to). A 413 response stores nothing, so those items are sent again in
+// halves. On an error, send also returns the index of the first unsent item.
 func (l *batchLimit) send(n int, request func(from, to int) error) (int, error) {
 	// Grow again, in case only a few large items made the limit shrink.
 	if *l > 0 && int(*l) < n {

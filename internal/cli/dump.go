@@ -26,11 +26,7 @@ but its end may then be incomplete. Exits with 3 if the file is damaged.`)
 		err := broker.Dump(cmd.arg(0), func(i broker.Item) error {
 			damaged = damaged || i.Damaged()
 			line.Reset()
-			if asJSON {
-				jsonItem(&line, i)
-			} else {
-				textItem(&line, i)
-			}
+			writeItem(&line, i, asJSON)
 			line.WriteByte('\n')
 			_, err := out.Write(line.Bytes())
 			return err
@@ -45,85 +41,56 @@ but its end may then be incomplete. Exits with 3 if the file is damaged.`)
 	})
 }
 
-// textItem prints "byte kind name=value ...".
-func textItem(w *bytes.Buffer, i broker.Item) {
+// writeItem writes an item as "byte kind name=value ...", or as a JSON object with
+// the members in that order.
+func writeItem(w *bytes.Buffer, i broker.Item, asJSON bool) {
+	if asJSON {
+		writeValue(w, append([]broker.Field{{Name: "byte", Value: i.Offset}, {Name: "kind", Value: i.Kind}}, i.Fields...), true)
+		return
+	}
 	fmt.Fprintf(w, "%d %s", i.Offset, i.Kind)
 	for _, f := range i.Fields {
 		w.WriteByte(' ')
-		w.WriteString(f.Name)
-		w.WriteByte('=')
-		textValue(w, f.Value)
+		writeValue(w, f, false)
 	}
 }
 
-func textValue(w *bytes.Buffer, value any) {
+// writeValue writes a field or the value of one. The text form differs from JSON in
+// its separators, and does not quote names.
+func writeValue(w *bytes.Buffer, value any, asJSON bool) {
 	switch v := value.(type) {
 	case string:
-		jsonString(w, v)
-	case []broker.Field:
-		w.WriteByte('{')
-		for n, f := range v {
-			if n > 0 {
-				w.WriteByte(' ')
-			}
-			w.WriteString(f.Name)
-			w.WriteByte('=')
-			textValue(w, f.Value)
-		}
-		w.WriteByte('}')
-	case []any:
-		w.WriteByte('[')
-		for n, element := range v {
-			if n > 0 {
-				w.WriteByte(' ')
-			}
-			textValue(w, element)
-		}
-		w.WriteByte(']')
-	default:
-		fmt.Fprint(w, v)
-	}
-}
-
-// jsonItem prints {"byte":...,"kind":...,name:value,...}, in that order.
-func jsonItem(w *bytes.Buffer, i broker.Item) {
-	fields := append([]broker.Field{{Name: "byte", Value: i.Offset}, {Name: "kind", Value: i.Kind}}, i.Fields...)
-	jsonValue(w, fields)
-}
-
-func jsonValue(w *bytes.Buffer, value any) {
-	switch v := value.(type) {
-	case nil:
-		w.WriteString("null")
-	case string:
-		jsonString(w, v)
-	case []broker.Field:
-		w.WriteByte('{')
-		for n, f := range v {
-			if n > 0 {
-				w.WriteByte(',')
-			}
-			jsonString(w, f.Name)
+		quoted, _ := jsonLine(v) //nolint:errcheck // every string can be encoded
+		w.WriteString(quoted)
+	case broker.Field:
+		if asJSON {
+			writeValue(w, v.Name, true)
 			w.WriteByte(':')
-			jsonValue(w, f.Value)
+		} else {
+			w.WriteString(v.Name + "=")
 		}
-		w.WriteByte('}')
+		writeValue(w, v.Value, asJSON)
+	case []broker.Field:
+		writeList(w, "{}", v, asJSON)
 	case []any:
-		w.WriteByte('[')
-		for n, element := range v {
-			if n > 0 {
-				w.WriteByte(',')
-			}
-			jsonValue(w, element)
-		}
-		w.WriteByte(']')
+		writeList(w, "[]", v, asJSON)
 	default:
+		if v == nil && asJSON {
+			v = "null"
+		}
 		fmt.Fprint(w, v)
 	}
 }
 
-// jsonString writes a string as JSON, without the escapes for HTML.
-func jsonString(w *bytes.Buffer, s string) {
-	line, _ := jsonLine(s) //nolint:errcheck // every string can be encoded
-	w.WriteString(line)
+func writeList[T any](w *bytes.Buffer, brackets string, elements []T, asJSON bool) {
+	w.WriteByte(brackets[0])
+	for n, element := range elements {
+		if n > 0 && asJSON {
+			w.WriteByte(',')
+		} else if n > 0 {
+			w.WriteByte(' ')
+		}
+		writeValue(w, element, asJSON)
+	}
+	w.WriteByte(brackets[1])
 }

@@ -138,11 +138,11 @@ func (e locatedError) Unwrap() error { return e.error }
 
 // located adds a location to an error that has none. The error of a batch already
 // names its own line, which precedes the line being read.
-func located(place string, err error) error {
+func located(location string, err error) error {
 	if errors.As(err, new(locatedError)) {
 		return err
 	}
-	return locatedError{fmt.Errorf("%s: %w", place, err)}
+	return locatedError{fmt.Errorf("%s: %w", location, err)}
 }
 
 func (m *importer) line(text []byte) error {
@@ -386,13 +386,13 @@ func (m *importer) storeDeadLetters() error {
 	if len(m.deadLetters.Letters) == 0 {
 		return nil
 	}
-	in, places := m.deadLetters, m.deadLetterLocations
+	in, locations := m.deadLetters, m.deadLetterLocations
 	m.deadLetters, m.deadLetterLocations, m.bytes = client.Import{}, nil, 0
 	at, err := m.limit.send(len(in.Letters), func(from, to int) error {
 		return m.sendImport(client.Import{Queue: in.Queue, Letters: in.Letters[from:to]})
 	})
 	if err != nil {
-		return located(places[at], err)
+		return located(locations[at], err)
 	}
 	return nil
 }

@@ -171,7 +171,7 @@ func (f *lineFeed) Read(p []byte) (int, error) {
 // isArray reports whether the record is a JSON array.
 func (r record) isArray() bool { return bytes.HasPrefix(r.data, []byte("[")) }
 
-// splitArrays yields the elements of the values that are arrays in their place.
+// splitArrays replaces each value that is an array with its elements.
 func splitArrays(values records) records {
 	return func(yield func(record, error) bool) {
 		for value, err := range values {

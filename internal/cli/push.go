@@ -95,8 +95,8 @@ func (p *pushOptions) pushAll() error {
 	if err != nil {
 		return err
 	}
-	shown := p.c.progress()
-	defer shown.end()
+	progress := p.c.progress()
+	defer progress.end()
 	var batch []record
 	bytes := 0
 	for payload, err := range payloads {
@@ -109,7 +109,7 @@ func (p *pushOptions) pushAll() error {
 				return err
 			}
 			batch, bytes = nil, 0
-			shown.update("%d pushed", p.pushed)
+			progress.update("%d pushed", p.pushed)
 		}
 	}
 	return p.batch(batch)

@@ -61,17 +61,17 @@ func restoreFile(path, dir string, c *console) (p backup.Point, files int, err e
 		}
 		defer func() { err = errors.Join(err, target.close()) }()
 	}
-	shown := c.progress()
+	progress := c.progress()
 	p, err = backup.Read(bufio.NewReaderSize(in, 1<<20), func(name string, size int64, r io.Reader) error {
 		files++
-		shown.update("%d files: %s", files, name)
+		progress.update("%d files: %s", files, name)
 		if dir == "" {
 			_, err := io.Copy(io.Discard, r)
 			return err
 		}
 		return restoreOne(filepath.Join(target.staging, filepath.FromSlash(name)), r)
 	})
-	shown.end()
+	progress.end()
 	if err != nil || dir == "" {
 		return p, files, err
 	}
