@@ -73,11 +73,12 @@ test-all: deps test-race test-broker ## run all that make test leaves out: race 
 	cd bench && $(PLAIN_BROKER) $(GOTEST) -p 1 ./...
 
 # Package fuzz is left out: it drives each broker from one goroutine, so the race detector
-# would triple its time and find nothing. The suites on the second line use real timeouts and
-# would slow each other down, so they run one at a time.
+# would triple its time and find nothing. The suites use real timeouts, which expire if the
+# CPU is saturated, so they run one at a time and conformance runs fewer tests at once.
 test-race: test-broker-race ## run the package tests, conformance, linear and docs with the race detector, also in the broker
 	$(RACE_BROKER) $(GOTEST) -race $(PACKAGES)
-	$(RACE_BROKER) $(GOTEST) -race -p 1 ./test/conformance ./test/linear ./docs
+	$(RACE_BROKER) $(GOTEST) -race -parallel 8 ./test/conformance
+	$(RACE_BROKER) $(GOTEST) -race -p 1 ./test/linear ./docs
 
 test-broker:
 	$(GO) build -o bin/test/queend ./cmd/queend

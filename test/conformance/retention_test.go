@@ -85,8 +85,10 @@ func TestR91_OnlyWhatEveryGroupConsumed(t *testing.T) {
 	q, g, h := e.queue(), e.name("g"), e.name("g")
 	e.configure(q, `{"retentionEnabled":true,"completedRetentionSeconds":1}`)
 	e.push(q, "p", series(1, 10)...)
-	e.ack(g, e.pop(q, all(g)), "m8=completed")
-	e.ack(h, e.pop(q, all(h)), "m5=completed", "m6=retry")
+	// Both groups pop before either acks, or retention could run while it knows only g.
+	ofG, ofH := e.pop(q, all(g)), e.pop(q, all(h))
+	e.ack(g, ofG, "m8=completed")
+	e.ack(h, ofH, "m5=completed", "m6=retry")
 	e.eventually("the consumed part goes", func() bool { return e.retained(q) <= 5 })
 	expire(e, e.queue(), "witness")
 	if n := e.retained(q); n != 5 {

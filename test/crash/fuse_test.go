@@ -103,7 +103,7 @@ func newMount(t *testing.T, mode mountMode) *mount {
 func noDisks(t *testing.T, err error) {
 	t.Helper()
 	fmt.Fprintf(os.Stderr, "NO POWER WAS CUT: no file systems of our own here: %v\n"+
-		"The order of the system calls is still checked: go test ./test/hostile, a part of make test\n", err)
+		"The order of the system calls is still checked: go test ./test/hostile, a part of make test-all\n", err)
 	t.SkipNow()
 }
 
