@@ -7,30 +7,30 @@ import (
 	"strings"
 )
 
-// audit reads back everything after the last restart and compares it with the
-// history. No client is running any more.
+// audit reads everything back after the last restart and compares it with the history. All
+// clients have stopped by then.
 type audit struct {
 	*history
-	caller
+	apiClient
 	groups []string
 }
 
-// all returns the lanes in a fixed order.
-func (a *audit) all() []*lane {
-	lanes := make([]*lane, 0, len(a.lanes))
-	for _, l := range a.lanes {
-		lanes = append(lanes, l)
+// all returns the partitions in a fixed order.
+func (a *audit) all() []*partitionHistory {
+	partitions := make([]*partitionHistory, 0, len(a.partitions))
+	for _, l := range a.partitions {
+		partitions = append(partitions, l)
 	}
-	slices.SortFunc(lanes, func(x, y *lane) int { return strings.Compare(x.String(), y.String()) })
-	return lanes
+	slices.SortFunc(partitions, func(x, y *partitionHistory) int { return strings.Compare(x.String(), y.String()) })
+	return partitions
 }
 
-// messages checks that every partition holds exactly what was acknowledged, in
-// order, each message whole.
+// messages checks that every partition holds exactly the acknowledged messages, in order and
+// intact.
 func (a *audit) messages(ctx context.Context) (string, error) {
 	total := 0
-	lanes := a.all()
-	for _, l := range lanes {
+	partitions := a.all()
+	for _, l := range partitions {
 		rows, err := a.fetchAll(ctx, l.address)
 		if err != nil {
 			return "", err
@@ -49,10 +49,10 @@ func (a *audit) messages(ctx context.Context) (string, error) {
 		}
 		total += len(rows)
 	}
-	return fmt.Sprintf("%d messages in %d partitions, each at the one place it was acknowledged for", total, len(lanes)), nil
+	return fmt.Sprintf("%d messages in %d partitions, each at the one place it was acknowledged for", total, len(partitions)), nil
 }
 
-// duplicates pushes every id again: all must be known, and nothing be stored.
+// duplicates pushes every ID again and checks that all are reported as duplicates.
 func (a *audit) duplicates(ctx context.Context) (string, error) {
 	total := 0
 	for _, l := range a.all() {
@@ -74,9 +74,9 @@ func (a *audit) duplicates(ctx context.Context) (string, error) {
 	return fmt.Sprintf("%d ids pushed again, all duplicate with the first id and offset", total), nil
 }
 
-// letters checks that the dead letters of every group are the marked messages,
-// each once and whole.
-func (a *audit) letters(ctx context.Context, queues []string) (string, error) {
+// checkDeadLetters checks that each group's dead letters are exactly the marked messages,
+// intact and once each.
+func (a *audit) checkDeadLetters(ctx context.Context, queues []string) (string, error) {
 	type key struct {
 		group string
 		address
@@ -91,7 +91,7 @@ func (a *audit) letters(ctx context.Context, queues []string) (string, error) {
 		for _, row := range rows {
 			k := key{row.Group, address{row.Queue, row.Partition}, row.Offset}
 			what := fmt.Sprintf("dead letter %s of group %s, %s at %s offset %d", row.ID, row.Group, row.TransactionID, k.address, row.Offset)
-			l := a.lanes[k.address]
+			l := a.partitions[k.address]
 			switch {
 			case l == nil || row.Offset < 0 || row.Offset >= int64(len(l.sent)) || l.sent[row.Offset].record.id != row.TransactionID:
 				return "", fmt.Errorf("%s: no such message was sent", what)

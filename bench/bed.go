@@ -6,153 +6,151 @@ import (
 	"fmt"
 	"sync/atomic"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 )
 
-// shape is what a load looks like. Which fields count depends on the kind of the
-// row.
+// shape describes a load. The kind of the row decides which fields apply.
 type shape struct {
-	Batch       int      `json:"batch"`                 // messages of one push
-	Spread      int      `json:"spread,omitempty"`      // partitions of one push; 0 is 1
-	Connections int      `json:"connections,omitempty"` // of producers, each with one request in flight
-	Partitions  int      `json:"partitions"`            // that take messages, each from one connection
-	Rate        float64  `json:"rate,omitempty"`        // messages a second over all producers; 0 is as fast as they can
+	Batch       int      `json:"batch"`                 // messages per push
+	Spread      int      `json:"spread,omitempty"`      // partitions per push; 0 means 1
+	Connections int      `json:"connections,omitempty"` // producer connections, each with one request in flight
+	Partitions  int      `json:"partitions"`            // partitions that receive messages, each from one connection
+	Rate        float64  `json:"rate,omitempty"`        // messages per second over all producers; 0 means unlimited
 	Consumers   int      `json:"consumers,omitempty"`
-	TakeBatch   int      `json:"take_batch,omitempty"`      // messages of one pop
-	TakeFrom    int      `json:"take_partitions,omitempty"` // partitions of one pop
+	TakeBatch   int      `json:"take_batch,omitempty"`      // messages per pop
+	TakeFrom    int      `json:"take_partitions,omitempty"` // partitions per pop
 	Backlog     int      `json:"backlog,omitempty"`         // messages stored before a round of consumers
-	Messages    int      `json:"messages,omitempty"`        // stored in all
-	Traffic     int      `json:"traffic,omitempty"`         // partitions in use of those that are there
-	Again       int      `json:"again,omitempty"`           // ids pushed once more
-	IDs         string   `json:"ids,omitempty"`             // of the broker's messages: "" version 7 of now, "fixed" version 7 that can be told again, "random" version 4
-	Env         []string `json:"env,omitempty"`             // of the broker
+	Messages    int      `json:"messages,omitempty"`        // total number of messages to store
+	Traffic     int      `json:"traffic,omitempty"`         // how many of the partitions receive traffic
+	Again       int      `json:"again,omitempty"`           // how many IDs the deduplication check pushes
+	IDs         string   `json:"ids,omitempty"`             // transaction IDs: "" is UUIDv7 from the clock, "fixed" is reproducible UUIDv7, "random" is UUIDv4
+	Env         []string `json:"env,omitempty"`             // environment of the broker
 }
 
-// bed is one system under the load of one row.
-type bed struct {
+// fixture is a running system together with the record of what was pushed to it and what its
+// consumers received. Comparing the two proves that no message was lost or duplicated.
+type fixture struct {
 	system
-	name  string
-	dir   string
-	shape shape
-	clock *clock
-	sent  []uint32 // acknowledged messages by lane; a lane belongs to one feeder at a time
-	total int64    // of them
-	tally *tally   // what consumers took
+	name    string
+	dir     string
+	shape   shape
+	clock   *clock
+	sent    []uint32 // acknowledged messages by partition; only one feeder at a time writes a partition
+	total   int64    // sum of the above
+	checker *checker // checks the messages that consumers receive
 }
 
-// newBed makes the system and starts it.
-func newBed(ctx context.Context, w *workshop, name, dir string, s shape) (*bed, error) {
-	sys, err := makers[name](w, dir, s)
-	if err != nil {
-		return nil, err
-	}
-	lanes := max(s.Partitions, s.Traffic)
-	b := &bed{system: sys, name: name, dir: dir, shape: s, clock: &clock{time.Now()}, sent: make([]uint32, lanes), tally: newTally(lanes, sys.ordered())}
+// newFixture starts the system and prepares it for the load.
+func newFixture(ctx context.Context, sys system, name, dir string, s shape) (*fixture, error) {
+	partitions := max(s.Partitions, s.Traffic)
+	b := &fixture{system: sys, name: name, dir: dir, shape: s, clock: &clock{time.Now()}, sent: make([]uint32, partitions), checker: newChecker(partitions, sys.ordered())}
 	if err := sys.server().start(ctx); err != nil {
 		return nil, err
 	}
-	if err := sys.open(ctx, lanes); err != nil {
+	if err := sys.open(ctx, partitions); err != nil {
 		b.end()
 		return nil, fmt.Errorf("%w\n%s", err, sys.server().logTail(10))
 	}
 	return b, nil
 }
 
-// end kills what is still running.
-func (b *bed) end() {
+// end kills the server if it is still running.
+func (b *fixture) end() {
 	b.close()
 	b.server().kill()
 }
 
-// quit ends the server in order.
-func (b *bed) quit() error {
+// quit shuts the server down gracefully and checks its exit code.
+func (b *fixture) quit() error {
 	p := b.server()
 	if err := p.resume(); err != nil {
 		return err
 	}
 	b.close()
 	p.stop()
-	if code := p.cmd.ProcessState.ExitCode(); code != 0 {
+	if code := p.state().ExitCode(); code != 0 {
 		return fmt.Errorf("the server ended with code %d\n%s", code, p.logTail(10))
 	}
 	return nil
 }
 
-// flow is what producers do: batches for lanes first to first+lanes-1.
+// flow describes the work of producers: batches for a range of partitions that begins at first.
 type flow struct {
 	batch, spread, connections int
-	first, lanes               int
+	first, partitions          int
 }
 
-// flow is that of the shape.
+// flow returns the producer side of the load.
 func (s shape) flow() flow {
-	return flow{batch: s.Batch, spread: max(1, s.Spread), connections: s.Connections, lanes: s.Partitions}
+	return flow{batch: s.Batch, spread: max(1, s.Spread), connections: s.Connections, partitions: s.Partitions}
 }
 
-// feeder is one producer with the lanes that are its own.
+// feeder is a producer and the partitions that only it writes.
 type feeder struct {
 	producer
-	bed   *bed
-	lanes []uint32
-	at    int // in lanes
-	batch int
-	wide  bool // each item of a batch is for another lane
-	items []slot
-	fed   int64 // messages of the last run
-	asked int64 // requests of the last run
+	fixture    *fixture
+	partitions []uint32
+	at         int // position of the next push in the list of partitions
+	batch      int
+	wide       bool // each item of a batch goes to a different partition
+	items      []slot
+	fed        int64 // messages stored in the last run
+	asked      int64 // requests sent in the last run
 }
 
-// connect makes the producers of a flow.
-func (b *bed) connect(ctx context.Context, f flow) ([]*feeder, error) {
+// connect creates the feeders of a flow.
+func (b *fixture) connect(ctx context.Context, f flow) ([]*feeder, error) {
 	var feeders []*feeder
-	n := min(f.connections, f.lanes)
+	n := min(f.connections, f.partitions)
 	for i := range n {
 		p, err := b.producer(ctx, f.batch)
 		if err != nil {
-			hangUp(feeders)
+			closeFeeders(feeders)
 			return nil, err
 		}
-		d := &feeder{producer: p, bed: b, batch: f.batch, wide: f.spread > 1, items: make([]slot, f.batch)}
-		for lane := i; lane < f.lanes; lane += n {
-			d.lanes = append(d.lanes, uint32(f.first+lane))
+		d := &feeder{producer: p, fixture: b, batch: f.batch, wide: f.spread > 1, items: make([]slot, f.batch)}
+		for partition := i; partition < f.partitions; partition += n {
+			d.partitions = append(d.partitions, uint32(f.first+partition))
 		}
-		if d.wide && len(d.lanes) < f.batch {
-			hangUp(append(feeders, d))
-			return nil, fmt.Errorf("a producer has %d lanes for %d items of one push", len(d.lanes), f.batch)
+		if d.wide && len(d.partitions) < f.batch {
+			closeFeeders(append(feeders, d))
+			return nil, fmt.Errorf("a producer has %d partitions for %d items of one push", len(d.partitions), f.batch)
 		}
 		feeders = append(feeders, d)
 	}
 	return feeders, nil
 }
 
-func hangUp(feeders []*feeder) {
+func closeFeeders(feeders []*feeder) {
 	for _, d := range feeders {
 		d.close()
 	}
 }
 
-// next makes the next batch and stores it. at is when it was due.
+// next builds and pushes the next batch. at is the time when it was due.
 func (d *feeder) next(at int64) error {
-	lane := d.lanes[d.at%len(d.lanes)]
-	seq := d.bed.sent[lane]
+	partition := d.partitions[d.at%len(d.partitions)]
+	seq := d.fixture.sent[partition]
 	for i := range d.items {
 		if d.wide {
-			lane = d.lanes[(d.at+i)%len(d.lanes)]
-			seq = d.bed.sent[lane]
-			d.items[i] = slot{lane, seq}
+			partition = d.partitions[(d.at+i)%len(d.partitions)]
+			seq = d.fixture.sent[partition]
+			d.items[i] = slot{partition, seq}
 			continue
 		}
-		d.items[i] = slot{lane, seq + uint32(i)}
+		d.items[i] = slot{partition, seq + uint32(i)}
 	}
 	if err := d.producer.push(d.items, at); err != nil {
 		return err
 	}
 	if d.wide {
 		for _, s := range d.items {
-			d.bed.sent[s.lane]++
+			d.fixture.sent[s.partition]++
 		}
 		d.at += len(d.items)
 	} else {
-		d.bed.sent[lane] += uint32(len(d.items))
+		d.fixture.sent[partition] += uint32(len(d.items))
 		d.at++
 	}
 	d.fed += int64(len(d.items))
@@ -160,35 +158,35 @@ func (d *feeder) next(at int64) error {
 	return nil
 }
 
-// pace is how long and how fast producers work: for a time, until so many messages
-// are stored, or until each lane has had its turn.
+// pace sets how fast producers push and when they stop: after a time, after a number of
+// messages, or (pass) once every partition has been written.
 type pace struct {
 	time     time.Duration
 	messages int64
 	pass     bool
-	rate     float64 // messages a second over all producers; 0 is as fast as they can
+	rate     float64 // messages per second over all producers; 0 means unlimited
 }
 
-// run lets the feeders push and returns how many messages were stored.
-// Latencies count from the instant a request was due: with a rate that is its
-// place in the schedule, whatever came before it.
-func (b *bed) run(ctx context.Context, feeders []*feeder, p pace, lat *latencies) error {
+// run lets the feeders push until p says to stop. Latency counts from the time a request was
+// due. With a fixed rate that is its slot in the schedule, so a stall also counts against the
+// requests that it delayed (no coordinated omission).
+func (b *fixture) run(ctx context.Context, feeders []*feeder, p pace, lat *latencies) error {
 	var left atomic.Int64
 	left.Store(p.messages)
-	g, ctx := newCrew(ctx)
+	g, ctx := errgroup.WithContext(ctx)
 	start := b.clock.now()
 	for i, d := range feeders {
 		d.fed, d.asked = 0, 0
-		g.run(func() error { return d.work(ctx, p, start, i, len(feeders), &left, lat) })
+		g.Go(func() error { return d.work(ctx, p, start, i, len(feeders), &left, lat) })
 	}
-	err := g.wait()
+	err := g.Wait()
 	for _, d := range feeders {
 		b.total += d.fed
 	}
 	return err
 }
 
-// work is the n-th of all feeders.
+// work runs feeder number n of all.
 func (d *feeder) work(ctx context.Context, p pace, start int64, n, all int, left *atomic.Int64, lat *latencies) error {
 	interval := int64(0)
 	if p.rate > 0 {
@@ -199,20 +197,20 @@ func (d *feeder) work(ctx context.Context, p pace, start int64, n, all int, left
 		if p.time > 0 && due >= start+int64(p.time) {
 			return nil
 		}
-		if p.pass && d.at >= len(d.lanes) {
+		if p.pass && d.at >= len(d.partitions) {
 			return nil
 		}
 		if p.messages > 0 && left.Add(-int64(d.batch)) < 0 {
 			return nil
 		}
-		now := d.bed.clock.now()
+		now := d.fixture.clock.now()
 		if wait := due - now; wait > 0 {
 			time.Sleep(time.Duration(wait))
 		}
 		if err := d.next(due); err != nil {
 			return err
 		}
-		now = d.bed.clock.now()
+		now = d.fixture.clock.now()
 		if lat != nil {
 			lat.add(time.Duration(now-due), 1)
 		}
@@ -225,32 +223,32 @@ func (d *feeder) work(ctx context.Context, p pace, start int64, n, all int, left
 	return context.Cause(ctx)
 }
 
-// meter measures a stretch of time.
+// meter measures resource use over an interval.
 type meter struct {
-	bed    *bed
-	began  int64
-	before usage
-	own    time.Duration
-	host   hostCounts
+	fixture *fixture
+	began   int64
+	before  usage
+	own     time.Duration
+	host    hostCounts
 }
 
-func (b *bed) meter() (*meter, error) {
+func (b *fixture) meter() (*meter, error) {
 	u, err := b.server().usage()
 	if err != nil {
 		return nil, err
 	}
 	host, err := readHost()
-	return &meter{bed: b, began: b.clock.now(), before: u, own: ownCPU(), host: host}, err
+	return &meter{fixture: b, began: b.clock.now(), before: u, own: ownCPU(), host: host}, err
 }
 
-// stop returns the figures of n messages; end is when they were done, 0 for now.
-func (m *meter) stop(n, end int64) (figures, error) {
-	now, own := m.bed.clock.now(), ownCPU()
+// stop returns the metrics for n messages. end is when the last one completed; 0 means now.
+func (m *meter) stop(n, end int64) (metrics, error) {
+	now, own := m.fixture.clock.now(), ownCPU()
 	host, err := readHost()
 	if err != nil {
 		return nil, err
 	}
-	u, err := m.bed.server().usage()
+	u, err := m.fixture.server().usage()
 	if err != nil {
 		return nil, err
 	}
@@ -261,7 +259,7 @@ func (m *meter) stop(n, end int64) (figures, error) {
 		return nil, errors.New("not one message got through")
 	}
 	each := func(d time.Duration) float64 { return float64(d.Nanoseconds()) / 1000 / float64(n) }
-	f := figures{
+	f := metrics{
 		"messages":              float64(n),
 		"seconds":               float64(end-m.began) / 1e9,
 		"msg_per_s":             float64(n) / (float64(end-m.began) / 1e9),
@@ -276,8 +274,8 @@ func (m *meter) stop(n, end int64) (figures, error) {
 	return f, nil
 }
 
-// measurePush lets the feeders push and measures it.
-func (b *bed) measurePush(ctx context.Context, feeders []*feeder, p pace) (figures, error) {
+// measurePush runs the feeders and returns the metrics of that run.
+func (b *fixture) measurePush(ctx context.Context, feeders []*feeder, p pace) (metrics, error) {
 	m, err := b.meter()
 	if err != nil {
 		return nil, err
@@ -294,13 +292,12 @@ func (b *bed) measurePush(ctx context.Context, feeders []*feeder, p pace) (figur
 	return f, err
 }
 
-// verify reads everything that was stored and checks that it is what was
-// acknowledged.
-func (b *bed) verify(ctx context.Context) (int64, error) {
+// verify reads back all stored messages and checks that they are exactly the acknowledged ones.
+func (b *fixture) verify(ctx context.Context) (int64, error) {
 	if err := b.server().resume(); err != nil {
 		return 0, err
 	}
-	all := newTally(len(b.sent), true)
+	all := newChecker(len(b.sent), true)
 	err := b.audit(ctx, len(b.sent), func(payload []byte) error {
 		s, _, err := readPayload(payload)
 		if err != nil {

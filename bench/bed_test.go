@@ -28,25 +28,25 @@ func (c *counted) push(items []slot, _ int64) error {
 
 func (c *counted) close() {}
 
-// feed is one feeder over n lanes.
-func feed(c *counted, n, batch int, wide bool) (*bed, *feeder) {
-	b := &bed{clock: &clock{time.Now()}, sent: make([]uint32, n)}
-	d := &feeder{producer: c, bed: b, batch: batch, wide: wide, items: make([]slot, batch)}
-	for lane := range n {
-		d.lanes = append(d.lanes, uint32(lane))
+// feed is one feeder over n partitions.
+func feed(c *counted, n, batch int, wide bool) (*fixture, *feeder) {
+	b := &fixture{clock: &clock{time.Now()}, sent: make([]uint32, n)}
+	d := &feeder{producer: c, fixture: b, batch: batch, wide: wide, items: make([]slot, batch)}
+	for partition := range n {
+		d.partitions = append(d.partitions, uint32(partition))
 	}
 	return b, d
 }
 
-func TestAPassReachesEveryLane(t *testing.T) {
+func TestAPassReachesEveryPartition(t *testing.T) {
 	c := &counted{got: map[slot]bool{}}
 	b, d := feed(c, 250, 100, true)
 	if err := b.run(t.Context(), []*feeder{d}, pace{pass: true}, nil); err != nil {
 		t.Fatal(err)
 	}
-	for lane, n := range b.sent {
-		if n == 0 || !c.got[slot{uint32(lane), n - 1}] {
-			t.Errorf("lane %d has %d messages", lane, n)
+	for partition, n := range b.sent {
+		if n == 0 || !c.got[slot{uint32(partition), n - 1}] {
+			t.Errorf("partition %d has %d messages", partition, n)
 		}
 	}
 	if b.total != 300 || len(c.got) != 300 {
@@ -65,8 +65,8 @@ func TestWhatFailedIsNotCountedAsSent(t *testing.T) {
 	}
 }
 
-// A stall must be seen by every request that was due during it, not only by the
-// one that met it.
+// A stall must show in the latency of every request that was due during it, not only of the one
+// that stalled.
 func TestAStallIsSeenByAllThatWereDue(t *testing.T) {
 	c := &counted{got: map[slot]bool{}, stall: 100 * time.Millisecond}
 	b, d := feed(c, 1, 1, false)
@@ -74,7 +74,7 @@ func TestAStallIsSeenByAllThatWereDue(t *testing.T) {
 	if err := b.run(context.Background(), []*feeder{d}, pace{time: 100 * time.Millisecond, rate: 1000}, lat); err != nil {
 		t.Fatal(err)
 	}
-	f := figures{}
+	f := metrics{}
 	lat.into(f, "push")
 	if b.total != 100 {
 		t.Errorf("%d requests of 100 were due", b.total)

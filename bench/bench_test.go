@@ -3,47 +3,17 @@ package main
 import (
 	"bytes"
 	"context"
-	"errors"
-	"fmt"
-	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 )
-
-// binary is the broker built for these tests.
-var binary string
 
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && (os.Args[1] == serveFloorName || os.Args[1] == serveNATSName) {
 		main() // this process was started to be a floor or a peer
 	}
-	os.Exit(build(m))
-}
-
-// build runs the tests with the broker that QUEEND_BINARY names, or with one that it builds.
-// This module does not import test/harness, because it would inherit the broker's dependencies.
-func build(m *testing.M) int {
-	if binary = os.Getenv("QUEEND_BINARY"); binary != "" {
-		return m.Run()
-	}
-	tmp, err := os.MkdirTemp("", "queend-bench-test-")
-	if err != nil {
-		fmt.Fprintln(os.Stderr, "bench:", err)
-		return 1
-	}
-	defer os.RemoveAll(tmp)
-	binary = filepath.Join(tmp, "queend")
-	command := exec.Command("go", "build", "-o", binary, "./cmd/queend")
-	command.Dir = ".."
-	if text, err := command.CombinedOutput(); err != nil {
-		fmt.Fprintf(os.Stderr, "bench: building cmd/queend: %v\n%s", err, text)
-		return 1
-	}
-	return m.Run()
+	os.Exit(runTests(m))
 }
 
 // bench runs the command and fails the test unless it ends with code 0.
@@ -57,57 +27,14 @@ func bench(t *testing.T, args ...string) string {
 	return out.String()
 }
 
-// needRecords skips the test where the files of iso-codes are missing.
-func needRecords(t *testing.T) {
-	t.Helper()
-	if _, err := os.Stat(recordsDir); errors.Is(err, fs.ErrNotExist) {
-		t.Skipf("SKIPPED, NOT TESTED: %s does not exist; make deps installs it (Debian package iso-codes)", recordsDir)
-	}
-}
-
 func TestRealRecordsComeBackWholeInOrderAndOnce(t *testing.T) {
-	needRecords(t)
+	needRecords(t, recordsDir)
 	t.Log("\n" + bench(t, "real"))
 }
 
 func TestTwentyKillsLoseNothing(t *testing.T) {
-	needRecords(t)
+	needRecords(t, recordsDir)
 	t.Log("\n" + bench(t, "crash", "-kills", "20", "-count", "2000", "-rate", "2500", "-up", "500ms", "-limit", "60s"))
-}
-
-// forgetful returns a harm that puts the data of a broker back to what it was at its
-// first kill.
-func forgetful(t *testing.T) func(dir string) error {
-	before := t.TempDir()
-	saved := false
-	return func(dir string) error {
-		data := filepath.Join(dir, "data")
-		if !saved {
-			saved = true
-			return os.CopyFS(before, os.DirFS(data))
-		}
-		if err := os.RemoveAll(data); err != nil {
-			return err
-		}
-		return os.CopyFS(data, os.DirFS(before))
-	}
-}
-
-// A broker that forgets what it has answered must be found out.
-func TestAForgetfulBrokerIsFoundOut(t *testing.T) {
-	needRecords(t)
-	records, err := readRecords(recordsDir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	c := crashConfig{common: common{binary: binary, dir: t.TempDir(), limit: 30 * time.Second}, kills: 5, seed: 1, rate: 3000,
-		workers: 2, lease: 1, up: 300 * time.Millisecond, drain: 5 * time.Second, harm: forgetful(t)}
-	var out bytes.Buffer
-	err = c.kill(t.Context(), thin(records, 500), &out)
-	if err == nil {
-		t.Fatalf("nothing was found\n%s", out.String())
-	}
-	t.Log(err)
 }
 
 func TestRatioComparesWithTheFloor(t *testing.T) {
@@ -119,9 +46,8 @@ func TestRatioComparesWithTheFloor(t *testing.T) {
 	}
 }
 
-// Rows of pushes, and of both at once, work on the broker and on all peers that are
-// installed. They check their messages themselves; a void one is an error. make
-// bench-quick does all of them.
+// The push and push-and-consume rows work on the broker and on all installed peers. A row
+// checks its own messages and is void if they are wrong. make bench-quick runs all rows.
 func TestRowsOnEverySystem(t *testing.T) {
 	dir := t.TempDir()
 	out := bench(t, "run", "-quick", "-rows", "2,6a", "-out", dir)
@@ -202,37 +128,5 @@ func TestBadUsageIsCode2(t *testing.T) {
 		if code := run(context.Background(), args, &out, &out); code != 2 {
 			t.Errorf("%v: code %d\n%s", args, code, out.String())
 		}
-	}
-}
-
-func TestMissingRecordsAreNamed(t *testing.T) {
-	_, err := readRecords(t.TempDir())
-	if !errors.Is(err, errNoRecords) {
-		t.Fatalf("got %v", err)
-	}
-}
-
-func TestRecordsKeepTheBytesOfTheirFile(t *testing.T) {
-	needRecords(t)
-	records, err := readRecords(recordsDir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	text, err := os.ReadFile(filepath.Join(recordsDir, "iso_3166-2.json"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	n := 0
-	for _, r := range records {
-		if r.queue != "iso_3166-2" {
-			continue
-		}
-		n++
-		if !bytes.Contains(text, r.payload) || !bytes.Contains(r.payload, []byte("\n")) {
-			t.Fatalf("%s is not as it stands in the file:\n%s", r.id, r.payload)
-		}
-	}
-	if n < 1000 || len(records) < 10000 {
-		t.Errorf("%d records, %d of iso_3166-2", len(records), n)
 	}
 }

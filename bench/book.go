@@ -5,61 +5,62 @@ import (
 	"sync"
 )
 
-// book is what one group must get, and what it got, in the scenario real.
-type book struct {
+// expectedDeliveries tracks, for the command real, which messages one consumer group must
+// receive and which it has settled.
+type expectedDeliveries struct {
 	group string
-	turn  int // which records it fails
+	turn  int // selects the records that this group fails
 
 	mu       sync.Mutex
 	due      map[string]*entry // by transaction id
-	order    map[address]int64 // the offset that must be settled next
-	failures map[string]int    // of records that are not yet dead-lettered
+	order    map[address]int64 // by partition: the offset that must be settled next
+	failures map[string]int    // failures so far, by transaction ID
 	left     int               // entries that are not settled
 }
 
 // entry is one message that a group must get.
 type entry struct {
 	record
-	fails    bool // it is failed until it is dead-lettered
+	fails    bool // the group fails it until it is dead-lettered
 	replayOf string
-	settled  int // how often; once is right
+	settled  int // how often it was settled; must end at 1
 }
 
-func newBook(group string, turn int, records []record) *book {
-	b := &book{group: group, turn: turn, due: map[string]*entry{}, order: map[address]int64{}, failures: map[string]int{}, left: len(records)}
+func newExpectedDeliveries(group string, turn int, records []record) *expectedDeliveries {
+	b := &expectedDeliveries{group: group, turn: turn, due: map[string]*entry{}, order: map[address]int64{}, failures: map[string]int{}, left: len(records)}
 	for i, r := range records {
 		b.due[r.id] = &entry{record: r, fails: failsFor(turn, i)}
 	}
 	return b
 }
 
-// failsFor tells which records a group fails: no two groups fail the same one.
+// failsFor reports whether a group fails record i. No two groups fail the same record.
 func failsFor(turn, i int) bool { return i%failEvery == 7+turn*failEvery/2 }
 
 // finished reports whether the group has nothing left to get.
-func (b *book) finished() bool {
+func (b *expectedDeliveries) finished() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.left == 0
 }
 
 // settled is how many messages the group has settled.
-func (b *book) settled() int {
+func (b *expectedDeliveries) settled() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return len(b.due) - b.left
 }
 
-// verdict is what a worker answers about a run of messages.
+// verdict is the ack that a worker sends for consecutive messages of one partition.
 type verdict struct {
 	items []ackItem
 	dead  []bool // by item: this ack must dead-letter
 }
 
-// judge checks the messages of one partition, in order, up to the first that
-// fails: the ones after it come again. It counts them as settled before the ack
-// is sent, since the next worker may have the next ones before its answer.
-func (b *book) judge(run []delivered) (verdict, error) {
+// judge checks the messages of one partition in order and stops after the first that must fail,
+// because the broker redelivers the rest. It counts messages as settled before the ack is sent,
+// since another worker may receive the next ones before the ack's response arrives.
+func (b *expectedDeliveries) judge(run []delivered) (verdict, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	var v verdict
@@ -89,15 +90,15 @@ func (b *book) judge(run []delivered) (verdict, error) {
 // failure is the error text a worker sends with a failed record.
 func failure(id string) string { return "cannot book " + id }
 
-// settle counts e and moves on in its partition.
-func (b *book) settle(e *entry) {
+// settle marks e as settled and advances its partition.
+func (b *expectedDeliveries) settle(e *entry) {
 	e.settled++
 	b.left--
 	b.order[e.address]++
 }
 
-// identify finds out which entry a message is, and checks it.
-func (b *book) identify(m delivered) (*entry, error) {
+// identify returns the entry of a delivered message and checks the message against it.
+func (b *expectedDeliveries) identify(m delivered) (*entry, error) {
 	e := b.due[m.TransactionID]
 	what := fmt.Sprintf("group %s got %s at %s/%s offset %d:", b.group, m.TransactionID, m.Queue, m.Partition, m.Offset)
 	switch {
@@ -113,23 +114,23 @@ func (b *book) identify(m delivered) (*entry, error) {
 	return e, samePayload(what, m.Data, e.payload)
 }
 
-// expectReplay makes the replay of a dead letter due to the group.
-func (b *book) expectReplay(txn string, letter deadLetter) {
+// expectReplay adds the replay of a dead letter to the messages the group must receive.
+func (b *expectedDeliveries) expectReplay(txn string, deadLetter deadLetter) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	of := b.due[letter.TransactionID]
-	e := &entry{record: of.record, replayOf: letter.TransactionID}
+	of := b.due[deadLetter.TransactionID]
+	e := &entry{record: of.record, replayOf: deadLetter.TransactionID}
 	e.id = txn
 	b.due[txn] = e
 	b.left++
 }
 
-// checkLetters checks that the dead letters of the group are those it failed.
-func (b *book) checkLetters(letters []deadLetter) error {
+// checkDeadLetters checks that the group's dead letters are exactly the records it failed.
+func (b *expectedDeliveries) checkDeadLetters(deadLetters []deadLetter) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	seen := map[string]bool{}
-	for _, l := range letters {
+	for _, l := range deadLetters {
 		e := b.due[l.TransactionID]
 		what := fmt.Sprintf("dead letter %s of group %s, %s at %s/%s:", l.ID, b.group, l.TransactionID, l.Queue, l.Partition)
 		switch {
@@ -157,7 +158,7 @@ func (b *book) checkLetters(letters []deadLetter) error {
 
 // checkAll checks that each entry was settled once, and that each record the
 // group failed has one replay.
-func (b *book) checkAll() error {
+func (b *expectedDeliveries) checkAll() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	replays := map[string]int{}

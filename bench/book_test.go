@@ -6,13 +6,14 @@ import (
 	"testing"
 )
 
-// bookOf returns a book of n records of one partition; it fails number 7.
-func bookOf(n int) *book {
+// expect returns the expected deliveries of n records in one partition; the group fails number
+// 7.
+func expect(n int) *expectedDeliveries {
 	var records []record
 	for i := range n {
 		records = append(records, record{address{"q", "p"}, fmt.Sprintf("m%d", i), fmt.Appendf(nil, "%d", i)})
 	}
-	return newBook("g", 0, records)
+	return newExpectedDeliveries("g", 0, records)
 }
 
 // popped are the messages from..to as a pop delivers them.
@@ -25,7 +26,7 @@ func popped(from, to int) []delivered {
 }
 
 func TestBookSettlesUpToTheFailure(t *testing.T) {
-	b := bookOf(10)
+	b := expect(10)
 	for try := range retryLimit + 1 {
 		from := 0
 		if try > 0 {
@@ -59,7 +60,7 @@ func TestBookFindsEveryKindOfFault(t *testing.T) {
 	} {
 		run := popped(0, 5)
 		spoil(run)
-		if _, err := bookOf(10).judge(run); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := expect(10).judge(run); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v", want, err)
 		}
 	}
@@ -77,7 +78,7 @@ func TestBookFindsWrongDeadLetters(t *testing.T) {
 		"was pushed to q/p":    func(l deadLetter) []deadLetter { l.Partition = "o"; return []deadLetter{l} },
 		`errorMessage "other"`: func(l deadLetter) []deadLetter { l.Error = "other"; return []deadLetter{l} },
 	} {
-		err := bookOf(10).checkLetters(spoil(right))
+		err := expect(10).checkDeadLetters(spoil(right))
 		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v", want, err)
 		}

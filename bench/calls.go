@@ -9,63 +9,13 @@ import (
 	"strconv"
 )
 
-// statusError is an answer of another status than the one asked for.
-type statusError struct {
-	request string
-	status  int
-	body    string
-}
+// apiClient adds the typed requests of the audits to a connection. Each method checks that the
+// response has the documented shape.
+type apiClient struct{ caller }
 
-func (e *statusError) Error() string {
-	return fmt.Sprintf("%s answered %d: %.300s", e.request, e.status, e.body)
-}
+func newAPIClient(p *process) apiClient { return apiClient{caller{target: p.target}} }
 
-// uncertain reports whether a request that ended in err may have been carried
-// out all the same.
-func uncertain(err error) bool {
-	var s *statusError
-	if errors.As(err, &s) {
-		return s.status == 503
-	}
-	return errors.Is(err, errLost)
-}
-
-// ask sends a request and decodes the answer into answer.
-func (c *caller) ask(ctx context.Context, method, path string, body []byte, want int, answer any) error {
-	status, text, err := c.call(ctx, method, path, body)
-	if err != nil {
-		return fmt.Errorf("%s %s: %w", method, path, err)
-	}
-	if status != want {
-		return &statusError{method + " " + path, status, string(text)}
-	}
-	if err := json.Unmarshal(text, answer); err != nil {
-		return fmt.Errorf("%s %s: the answer is no JSON of the expected shape: %w: %.300s", method, path, err, text)
-	}
-	return nil
-}
-
-// appendQuoted appends text as a JSON string.
-func appendQuoted(dst []byte, text string) []byte {
-	quoted, err := json.Marshal(text)
-	if err != nil {
-		panic(err) // a string always has a JSON form
-	}
-	return append(dst, quoted...)
-}
-
-// configure sets options of a queue, written as a JSON object.
-func (c *caller) configure(ctx context.Context, queue, options string) error {
-	body := append(appendQuoted([]byte(`{"queue":`), queue), `,"options":`+options+`}`...)
-	var answer struct{ Configured bool }
-	err := c.ask(ctx, "POST", "/api/v1/configure", body, 200, &answer)
-	if err == nil && !answer.Configured {
-		err = fmt.Errorf("configure of %s: not configured", queue)
-	}
-	return err
-}
-
-// pushed is what a push answers about one item.
+// pushed is the result of one item of a push.
 type pushed struct {
 	Index         int    `json:"index"`
 	MessageID     string `json:"message_id"`
@@ -76,8 +26,8 @@ type pushed struct {
 	Error         string `json:"error"`
 }
 
-// push sends the records in one request. There is one answer for each.
-func (c *caller) push(ctx context.Context, records []record) ([]pushed, error) {
+// push sends the records in one request and returns one result for each.
+func (c *apiClient) push(ctx context.Context, records []record) ([]pushed, error) {
 	body := []byte(`{"items":[`)
 	for i, r := range records {
 		if i > 0 {
@@ -123,12 +73,12 @@ type delivered struct {
 type popOptions struct {
 	queue, group      string
 	batch, partitions int
-	leaseSeconds      int // 0 is the queue's own
+	leaseSeconds      int // 0 uses the queue's setting
 	waitMS            int // 0 does not wait
 }
 
-// pop takes messages; an empty answer is no message and no error.
-func (c *caller) pop(ctx context.Context, o popOptions) ([]delivered, error) {
+// pop takes messages. An empty response is not an error.
+func (c *apiClient) pop(ctx context.Context, o popOptions) ([]delivered, error) {
 	path := "/api/v1/pop/queue/" + url.PathEscape(o.queue) + "?subscriptionMode=all&consumerGroup=" + url.QueryEscape(o.group) +
 		"&batch=" + strconv.Itoa(o.batch) + "&partitions=" + strconv.Itoa(o.partitions)
 	if o.leaseSeconds > 0 {
@@ -149,7 +99,7 @@ func (c *caller) pop(ctx context.Context, o popOptions) ([]delivered, error) {
 	return answer.Messages, err
 }
 
-// byPartition cuts the messages of one pop where the partition changes.
+// byPartition splits the messages of one pop into runs of the same partition.
 func byPartition(messages []delivered) [][]delivered {
 	var runs [][]delivered
 	start := 0
@@ -162,7 +112,7 @@ func byPartition(messages []delivered) [][]delivered {
 	return runs
 }
 
-// ackItem is what a worker says about one message.
+// ackItem is one item of an ack request.
 type ackItem struct {
 	TransactionID string `json:"transactionId"`
 	PartitionID   string `json:"partitionId"`
@@ -171,7 +121,7 @@ type ackItem struct {
 	Error         string `json:"error,omitempty"`
 }
 
-// acked is what an ack answers about one item.
+// acked is the result of one item of an ack.
 type acked struct {
 	Index         int     `json:"index"`
 	TransactionID string  `json:"transactionId"`
@@ -192,8 +142,8 @@ func (a acked) String() string {
 		a.TransactionID, a.Success, text, a.LeaseReleased, a.DLQ, a.Dropped, a.Noop)
 }
 
-// ack sends the items in one request. There is one answer for each.
-func (c *caller) ack(ctx context.Context, group string, items []ackItem) ([]acked, error) {
+// ack sends the items in one request and returns one result for each.
+func (c *apiClient) ack(ctx context.Context, group string, items []ackItem) ([]acked, error) {
 	body, err := json.Marshal(struct {
 		Group string    `json:"consumerGroup"`
 		Acks  []ackItem `json:"acknowledgments"`
@@ -216,7 +166,7 @@ func (c *caller) ack(ctx context.Context, group string, items []ackItem) ([]acke
 	return answers, nil
 }
 
-// deadLetter is one row of the dead letters.
+// deadLetter is one entry of the dead-letter list.
 type deadLetter struct {
 	ID            string          `json:"id"`
 	TransactionID string          `json:"transactionId"`
@@ -229,14 +179,14 @@ type deadLetter struct {
 	Data          json.RawMessage `json:"data"`
 }
 
-// letterPage is how many dead letters one listing asks for.
-const letterPage = 500
+// deadLetterPage is the page size for listing dead letters.
+const deadLetterPage = 500
 
 // deadLetters lists all dead letters of a queue, page by page.
-func (c *caller) deadLetters(ctx context.Context, queue string) ([]deadLetter, error) {
+func (c *apiClient) deadLetters(ctx context.Context, queue string) ([]deadLetter, error) {
 	var all []deadLetter
 	for {
-		path := fmt.Sprintf("/api/v1/dlq?queue=%s&limit=%d&offset=%d", url.QueryEscape(queue), letterPage, len(all))
+		path := fmt.Sprintf("/api/v1/dlq?queue=%s&limit=%d&offset=%d", url.QueryEscape(queue), deadLetterPage, len(all))
 		var answer struct {
 			Messages []deadLetter
 			Total    int
@@ -256,7 +206,7 @@ func (c *caller) deadLetters(ctx context.Context, queue string) ([]deadLetter, e
 }
 
 // replay moves a dead letter back to its partition and returns where it is now.
-func (c *caller) replay(ctx context.Context, id string) (pushed, error) {
+func (c *apiClient) replay(ctx context.Context, id string) (pushed, error) {
 	var answer struct {
 		Success bool   `json:"success"`
 		Removed bool   `json:"dlqRowRemoved"`
@@ -271,8 +221,8 @@ func (c *caller) replay(ctx context.Context, id string) (pushed, error) {
 	return answer.As, nil
 }
 
-// pending is how many messages of the queue the group has before it.
-func (c *caller) pending(ctx context.Context, queue, group string) (int64, error) {
+// pending returns how many messages of the queue the group has not yet consumed.
+func (c *apiClient) pending(ctx context.Context, queue, group string) (int64, error) {
 	var answer struct{ Pending int64 }
 	path := "/api/v1/resources/queues/" + url.PathEscape(queue) + "/depth?group=" + url.QueryEscape(group)
 	err := c.ask(ctx, "GET", path, nil, 200, &answer)
@@ -287,7 +237,7 @@ type stored struct {
 }
 
 // fetchAll reads a whole partition by offset, without lease or cursor.
-func (c *caller) fetchAll(ctx context.Context, at address) ([]stored, error) {
+func (c *apiClient) fetchAll(ctx context.Context, at address) ([]stored, error) {
 	var all []stored
 	for {
 		body := appendQuoted([]byte(`{"entries":[{"queue":`), at.queue)

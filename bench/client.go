@@ -13,21 +13,21 @@ import (
 	"time"
 )
 
-// errLost means that no whole answer came: the request may have been carried
-// out or not.
+// errLost means that no complete response arrived, so the request may or may not have been
+// executed.
 var errLost = errors.New("the answer was lost")
 
 // callLimit bounds one request of a caller.
 const callLimit = 20 * time.Second
 
-// conn is one HTTP/1.1 connection with one request in flight. It is written by
-// hand because the load generator shares the cores with the broker.
+// conn is an HTTP/1.1 connection with one request in flight. It avoids net/http because the
+// load generator shares the CPU with the broker and must use as little of it as possible.
 type conn struct {
 	net  net.Conn
 	in   *bufio.Reader
 	out  []byte // the request being built
-	body []byte // the last answer
-	last bool   // the server will close after the last answer
+	body []byte // body of the last response
+	last bool   // the server closes the connection after the last response
 }
 
 // dial connects to addr.
@@ -37,7 +37,7 @@ func dial(ctx context.Context, addr string) (*conn, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errLost, err)
 	}
-	// A dial to a free port of this host can, rarely, meet itself.
+	// A dial to an unused local port can, rarely, connect to itself (TCP simultaneous open).
 	if c.LocalAddr().String() == c.RemoteAddr().String() {
 		_ = c.Close()
 		return nil, fmt.Errorf("%w: nobody listens at %s", errLost, addr)
@@ -47,8 +47,7 @@ func dial(ctx context.Context, addr string) (*conn, error) {
 
 func (c *conn) close() { _ = c.net.Close() }
 
-// call sends a request and returns the answer. The body is valid until the
-// next call.
+// call sends a request and returns the response. The body is valid until the next call.
 func (c *conn) call(method, path string, body []byte) (int, []byte, error) {
 	c.out = appendRequest(c.out[:0], method, path, body)
 	return c.roundTrip(c.out)
@@ -69,8 +68,8 @@ func appendRequest(dst []byte, method, path string, body []byte) []byte {
 	return append(dst, body...)
 }
 
-// roundTrip sends prepared bytes and returns the answer. The body is valid
-// until the next call.
+// roundTrip sends a prepared request and returns the response. The body is valid until the next
+// call.
 func (c *conn) roundTrip(request []byte) (status int, body []byte, err error) {
 	if err := c.send(request); err != nil {
 		return 0, nil, err
@@ -78,7 +77,7 @@ func (c *conn) roundTrip(request []byte) (status int, body []byte, err error) {
 	return c.receive()
 }
 
-// send sends prepared bytes; the answer is to be received before the next ones.
+// send sends a prepared request. Call receive before sending another.
 func (c *conn) send(request []byte) error {
 	if _, err := c.net.Write(request); err != nil {
 		return fmt.Errorf("%w: %w", errLost, err)
@@ -86,8 +85,7 @@ func (c *conn) send(request []byte) error {
 	return nil
 }
 
-// receive returns the answer to what was sent. The body is valid until the next
-// one.
+// receive reads the response to the last request. The body is valid until the next call.
 func (c *conn) receive() (status int, body []byte, err error) {
 	status, length, err := c.head()
 	if err != nil {
@@ -108,7 +106,7 @@ var (
 	closeLine  = []byte("connection: close")
 )
 
-// head reads the status line and the headers of an answer.
+// head reads the status line and the headers of a response.
 func (c *conn) head() (status, length int, err error) {
 	line, err := c.line()
 	if err != nil {
@@ -140,7 +138,7 @@ func (c *conn) head() (status, length int, err error) {
 	}
 }
 
-// header takes one header line.
+// header parses one header line.
 func (c *conn) header(line []byte, length *int) error {
 	if len(line) >= len(lengthName) && bytes.EqualFold(line[:len(lengthName)], lengthName) {
 		n, err := strconv.Atoi(string(bytes.TrimSpace(line[len(lengthName):])))
@@ -167,8 +165,8 @@ func (c *conn) line() ([]byte, error) {
 	return bytes.TrimRight(line, "\r\n"), nil
 }
 
-// target is the broker as its clients see it: an address that is another one
-// after every start, and none while it is down.
+// target publishes a server's address to its clients. The address changes with every start and
+// is empty while the server is down.
 type target struct {
 	mu   sync.Mutex
 	addr string
@@ -177,7 +175,7 @@ type target struct {
 
 func newTarget() *target { return &target{up: make(chan struct{})} }
 
-// set gives the address; an empty one says that the broker is down.
+// set publishes the address; an empty one means that the server is down.
 func (t *target) set(addr string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -207,15 +205,15 @@ func (t *target) wait(ctx context.Context) (string, error) {
 	}
 }
 
-// caller sends one request at a time to the target, wherever it is now.
+// caller sends one request at a time to the target's current address.
 type caller struct {
 	target *target
 	conn   *conn
 	addr   string // of conn
 }
 
-// call sends a request, over a new connection if need be, and never twice.
-// The body is valid until the next call.
+// call sends a request, reconnecting first if necessary. It never retries. The body is valid
+// until the next call.
 func (c *caller) call(ctx context.Context, method, path string, body []byte) (int, []byte, error) {
 	addr, err := c.target.wait(ctx)
 	if err != nil {

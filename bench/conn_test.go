@@ -4,47 +4,11 @@ import (
 	"bufio"
 	"context"
 	"errors"
-	"fmt"
 	"net"
-	"os"
-	"path/filepath"
-	"strings"
-	"sync"
 	"testing"
 )
 
-func TestFloorKeepsWhatItAnswers(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "log")
-	a, err := openAppender(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var wg sync.WaitGroup
-	for i := range 50 {
-		wg.Go(func() {
-			for j := range 4 {
-				if err := a.append(fmt.Appendf(nil, "<%02d.%d>", i, j)); err != nil {
-					t.Error(err)
-				}
-			}
-		})
-	}
-	wg.Wait()
-	a.close()
-	text, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for i := range 50 {
-		for j := range 4 {
-			if strings.Count(string(text), fmt.Sprintf("<%02d.%d>", i, j)) != 1 {
-				t.Errorf("%d.%d is not there once", i, j)
-			}
-		}
-	}
-}
-
-// served answers one request with text and returns what the client makes of it.
+// served responds to one request with text and returns what the client makes of it.
 func served(t *testing.T, text string) (int, string, error) {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")

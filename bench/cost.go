@@ -6,43 +6,45 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+
+	"golang.org/x/sync/errgroup"
 )
 
-// newcomerLanes is how many partitions a broker has that is new.
-const newcomerLanes = 64
+// baselinePartitions is the number of partitions of the fresh broker used for comparison.
+const baselinePartitions = 64
 
-// costs are what messages cost the broker on the way to a point of a plot.
-type costs struct {
+// costProbe measures the broker's CPU time per message, for one point of a plot at a time.
+type costProbe struct {
 	r        *runner
 	f        *scenarioFile
-	messages int64 // of a turn
+	messages int64 // messages per turn
 }
 
-// side is a broker of a comparison, and over how many of its partitions it works.
+// side is one broker of a comparison and the number of partitions that it is measured on.
 type side struct {
-	*bed
-	lanes int
+	*fixture
+	partitions int
 }
 
-// at returns what a message over n partitions of b costs now, beside what it costs a
-// broker that is new. Both work at the same time: the speed of a machine changes from
-// second to second by more than what is looked for.
-func (c costs) at(ctx context.Context, b *bed, n int) (figures, error) {
+// at measures the cost of a message on n partitions of b, and on a fresh broker for comparison.
+// Both run at the same time, because the machine's speed varies from second to second by more
+// than the effect being measured.
+func (c costProbe) at(ctx context.Context, b *fixture, n int) (metrics, error) {
 	shape := b.shape
-	shape.Partitions = newcomerLanes
+	shape.Partitions = baselinePartitions
 	dir := filepath.Join(c.r.dir, "new")
 	defer os.RemoveAll(dir)
-	newcomer, err := newBed(ctx, &c.r.workshop, b.name, dir, shape)
+	baseline, err := c.r.factory.start(ctx, b.name, dir, shape)
 	if err != nil {
 		return nil, err
 	}
-	defer newcomer.end()
-	own, fresh := side{b, n}, side{newcomer, newcomerLanes}
-	// One that has just started has nothing to do in the background yet.
+	defer baseline.end()
+	own, fresh := side{b, n}, side{baseline, baselinePartitions}
+	// Warm up the fresh broker, which has no background work yet.
 	if _, err := c.turn(ctx, fresh); err != nil {
 		return nil, err
 	}
-	var ofOwn, ofFresh []figures
+	var ofOwn, ofFresh []metrics
 	for range c.f.Rounds {
 		found, err := c.turn(ctx, own, fresh)
 		if err != nil {
@@ -58,41 +60,41 @@ func (c costs) at(ctx context.Context, b *bed, n int) (figures, error) {
 	}
 	c.r.say("%d partitions, %d stored: push %.2f us, pop and ack %.2f us of the broker's CPU a message, %.2f and %.2f times those of a new one",
 		n, b.total, point["push_cpu_us_per_msg"], point["pop_cpu_us_per_msg"], point["push_cost"], point["pop_cost"])
-	return point, newcomer.tally.complete(newcomer.sent)
+	return point, baseline.checker.complete(baseline.sent)
 }
 
-// turn lets each side push so many messages, and take them once all are done, and
-// stops their servers.
-func (c costs) turn(ctx context.Context, sides ...side) ([]figures, error) {
-	found := make([]figures, len(sides))
+// turn pushes c.messages to every side, consumes them once all pushes are done, and then pauses
+// the servers.
+func (c costProbe) turn(ctx context.Context, sides ...side) ([]metrics, error) {
+	found := make([]metrics, len(sides))
 	feeders := make([][]*feeder, len(sides))
 	for i, s := range sides {
 		if err := s.server().resume(); err != nil {
 			return nil, err
 		}
 		how := s.shape.flow()
-		how.lanes = s.lanes
+		how.partitions = s.partitions
 		var err error
 		if feeders[i], err = s.connect(ctx, how); err != nil {
 			return nil, err
 		}
-		defer hangUp(feeders[i])
-		found[i] = figures{}
+		defer closeFeeders(feeders[i])
+		found[i] = metrics{}
 	}
-	together := func(what string, work func(ctx context.Context, i int) (figures, error)) error {
-		crew, ctx := newCrew(ctx)
+	together := func(what string, work func(ctx context.Context, i int) (metrics, error)) error {
+		g, ctx := errgroup.WithContext(ctx)
 		for i := range sides {
-			crew.run(func() error {
-				return c.spend(sides[i].bed, found[i], what, func() (figures, error) { return work(ctx, i) })
+			g.Go(func() error {
+				return c.spend(sides[i].fixture, found[i], what, func() (metrics, error) { return work(ctx, i) })
 			})
 		}
-		return crew.wait()
+		return g.Wait()
 	}
-	err := together("push", func(ctx context.Context, i int) (figures, error) {
+	err := together("push", func(ctx context.Context, i int) (metrics, error) {
 		return sides[i].measurePush(ctx, feeders[i], pace{messages: c.messages})
 	})
 	if err == nil {
-		err = together("pop", func(ctx context.Context, i int) (figures, error) {
+		err = together("pop", func(ctx context.Context, i int) (metrics, error) {
 			return sides[i].measureDrain(ctx, sides[i].shape.consumption(drainWait))
 		})
 	}
@@ -102,8 +104,8 @@ func (c costs) turn(ctx context.Context, sides ...side) ([]figures, error) {
 	return found, err
 }
 
-// spend measures work, and what it leaves to be done in the background with it.
-func (c costs) spend(b *bed, found figures, what string, work func() (figures, error)) error {
+// spend measures the CPU time of work, including the background work that it causes.
+func (c costProbe) spend(b *fixture, found metrics, what string, work func() (metrics, error)) error {
 	before, err := b.server().usage()
 	if err != nil {
 		return err
@@ -112,7 +114,7 @@ func (c costs) spend(b *bed, found figures, what string, work func() (figures, e
 	if err != nil {
 		return err
 	}
-	after, err := b.server().calm()
+	after, err := b.server().waitIdle()
 	if err != nil {
 		return err
 	}
@@ -126,27 +128,26 @@ func (c costs) spend(b *bed, found figures, what string, work func() (figures, e
 	return nil
 }
 
-// bends makes the result of a row from its points.
-func (r *result) bends(points []figures) {
+// summarizeGrowth derives the result of a row from its points.
+func summarizeGrowth(r *result, points []metrics) {
 	last := points[len(points)-1]
-	found := figures{"push_bend": bend(points, "push_cost"), "pop_bend": bend(points, "pop_cost")}
+	found := metrics{"push_bend": bend(points, "push_cost"), "pop_bend": bend(points, "pop_cost")}
 	for name, v := range last {
 		if name != "x" {
 			found[name] = v
 		}
 	}
-	r.Rounds = []figures{found}
+	r.Rounds = []metrics{found}
 	r.Median = medians(r.Rounds)
 }
 
-// bend is how much the cost has grown at the worst point over the cheapest point
-// before it.
-func bend(points []figures, figure string) float64 {
+// bend returns the largest ratio of the cost at one point to the cost at an earlier point.
+func bend(points []metrics, metric string) float64 {
 	worst := 1.0
 	for i, p := range points {
 		for _, before := range points[:i] {
-			if before[figure] > 0 {
-				worst = max(worst, p[figure]/before[figure])
+			if before[metric] > 0 {
+				worst = max(worst, p[metric]/before[metric])
 			}
 		}
 	}

@@ -10,6 +10,8 @@ import (
 	"math/rand/v2"
 	"sync/atomic"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 )
 
 const (
@@ -19,10 +21,10 @@ const (
 
 var crashGroups = []string{"ledger", "mirror"}
 
-// tight makes a small load meet checkpoints, flushes and merges.
+// tight are broker settings that make a small load trigger checkpoints, flushes and merges.
 var tight = []string{"QUEEN_CHECKPOINT_S=1", "QUEEN_CHECKPOINT_MB=1", "QUEEN_TAIL_MB=1", "QUEEN_SEAL_AGE_S=1", "QUEEN_SEGMENT_BYTES=1048576"}
 
-// crashConfig are the flags of crash.
+// crashConfig holds the flags of the command crash.
 type crashConfig struct {
 	common
 	kills   int
@@ -33,26 +35,26 @@ type crashConfig struct {
 	up      time.Duration
 	drain   time.Duration
 	env     []string               // settings of the broker
-	harm    func(dir string) error // done to the directory after each kill, nil for none
+	harm    func(dir string) error // applied to the directory after each kill, by tests; may be nil
 }
 
-// crashRun is one run of the scenario crash.
+// crashRun is one run of the command crash.
 type crashRun struct {
 	crashConfig
 	records     []record
 	queues      []string
 	broker      *process
 	history     *history
-	report      report
+	log         phaseLog
 	stopPush    atomic.Bool
 	stopAll     atomic.Bool
 	pushersLeft atomic.Int64
 	boots       []time.Duration
 }
 
-// runCrash pushes and consumes while the broker is killed again and again, and
-// audits in the end all that was answered. A kill leaves the page cache whole:
-// this finds what the broker forgets or makes up, not a missing sync.
+// runCrash pushes and consumes while it kills the broker repeatedly, and then audits every
+// response that the clients received. A kill leaves the page cache intact, so this finds data
+// that the broker loses or invents, but not a missing sync.
 func runCrash(ctx context.Context, args []string, out io.Writer) error {
 	c := crashConfig{env: tight}
 	flags := flag.NewFlagSet("crash", flag.ContinueOnError)
@@ -82,7 +84,7 @@ func runCrash(ctx context.Context, args []string, out io.Writer) error {
 	return c.kill(ctx, thin(records, *count), out)
 }
 
-// kill makes one run with the records.
+// kill performs one run with the given records.
 func (c *crashConfig) kill(ctx context.Context, records []record, out io.Writer) error {
 	dir, remove, err := c.workspace()
 	if err != nil {
@@ -96,8 +98,8 @@ func (c *crashConfig) kill(ctx context.Context, records []record, out io.Writer)
 	defer broker.kill()
 	ctx, cancel := context.WithTimeout(ctx, c.limit)
 	defer cancel()
-	r := &crashRun{crashConfig: *c, records: records, queues: queuesOf(records), broker: broker, history: newHistory(), report: report{out}}
-	r.report.note("seed", "%d, kills %d, %d records in a loop", c.seed, c.kills, len(records))
+	r := &crashRun{crashConfig: *c, records: records, queues: queuesOf(records), broker: broker, history: newHistory(), log: phaseLog{out}}
+	r.log.note("seed", "%d, kills %d, %d records in a loop", c.seed, c.kills, len(records))
 	if err := r.run(ctx); err != nil {
 		return fmt.Errorf("seed %d: %w\nlog of the broker:\n%s", c.seed, err, broker.logTail(20))
 	}
@@ -106,7 +108,7 @@ func (c *crashConfig) kill(ctx context.Context, records []record, out io.Writer)
 
 // run goes through the phases.
 func (r *crashRun) run(ctx context.Context) error {
-	a := &audit{history: r.history, caller: caller{target: r.broker.target}, groups: crashGroups}
+	a := &audit{history: r.history, apiClient: newAPIClient(r.broker), groups: crashGroups}
 	defer a.close()
 	for _, phase := range []struct {
 		name string
@@ -117,11 +119,11 @@ func (r *crashRun) run(ctx context.Context) error {
 		{"kill", func() (string, error) { return "and start again, before the audit", r.restart(ctx) }},
 		{"messages", func() (string, error) { return a.messages(ctx) }},
 		{"duplicates", func() (string, error) { return a.duplicates(ctx) }},
-		{"dead letters", func() (string, error) { return a.letters(ctx, r.queues) }},
+		{"dead letters", func() (string, error) { return a.checkDeadLetters(ctx, r.queues) }},
 		{"nothing left", func() (string, error) { return a.nothingLeft(ctx, r.queues) }},
 		{"messages", func() (string, error) { return a.messages(ctx) }},
 	} {
-		if err := r.report.phase(phase.name, phase.step); err != nil {
+		if err := r.log.phase(phase.name, phase.step); err != nil {
 			return err
 		}
 	}
@@ -133,7 +135,7 @@ func (r *crashRun) start(ctx context.Context) error {
 	if err := r.broker.start(ctx); err != nil {
 		return err
 	}
-	c := caller{target: r.broker.target}
+	c := newAPIClient(r.broker)
 	defer c.close()
 	for _, queue := range r.queues {
 		if err := c.configure(ctx, queue, fmt.Sprintf(`{"retryLimit":%d,"leaseTime":%d}`, crashRetryLimit, r.lease)); err != nil {
@@ -149,26 +151,26 @@ func (r *crashRun) restart(ctx context.Context) error {
 	return r.broker.start(ctx)
 }
 
-// crash runs all clients and the killer, then lets the groups get the rest.
+// crash runs the clients and the killer, and then lets the groups consume the rest.
 func (r *crashRun) crash(parent context.Context) (string, error) {
-	g, ctx := newCrew(parent)
-	for i, hand := range deal(r.records, pushers) {
-		g.run(func() error { return r.produce(ctx, hand, r.random(i)) })
+	g, ctx := errgroup.WithContext(parent)
+	for i, share := range distribute(r.records, pushers) {
+		g.Go(func() error { return r.produce(ctx, share, r.random(i)) })
 	}
 	for i, group := range crashGroups {
 		for j := range r.workers {
-			g.run(func() error { return r.work(ctx, group, r.random(100+10*i+j)) })
+			g.Go(func() error { return r.work(ctx, group, r.random(100+10*i+j)) })
 		}
 	}
-	g.run(func() error {
+	g.Go(func() error {
 		defer r.stopPush.Store(true)
 		return r.killer(ctx, r.random(1000))
 	})
-	g.run(func() error {
+	g.Go(func() error {
 		defer r.stopAll.Store(true)
 		return r.watchDrain(ctx)
 	})
-	err := g.wait()
+	err := g.Wait()
 	if err == nil {
 		err = context.Cause(parent)
 	}
@@ -182,14 +184,13 @@ func (r *crashRun) random(client int) *rand.Rand {
 	return rand.New(rand.NewPCG(r.seed, uint64(client)))
 }
 
-// killer kills the broker at random moments of its life, at times while it
-// boots, and starts it again.
+// killer kills the broker at random times, sometimes during startup, and restarts it.
 func (r *crashRun) killer(ctx context.Context, rng *rand.Rand) error {
 	for kill := range r.kills {
 		pause := 20*time.Millisecond + time.Duration(rng.Int64N(int64(r.up)))
 		select {
 		case <-r.broker.exited:
-			return fmt.Errorf("the broker ended by itself: %v", r.broker.cmd.ProcessState)
+			return fmt.Errorf("the broker ended by itself: %v", r.broker.state())
 		case <-time.After(pause):
 		case <-ctx.Done():
 			return nil
@@ -214,23 +215,23 @@ func (r *crashRun) killer(ctx context.Context, rng *rand.Rand) error {
 	return nil
 }
 
-// killBooting starts the broker and kills it before anybody may know it is up.
+// killBooting starts the broker and kills it before the clients learn its address.
 func (r *crashRun) killBooting(rng *rand.Rand) error {
 	if _, err := r.broker.spawn(); err != nil {
 		return err
 	}
 	select {
 	case <-r.broker.exited:
-		return fmt.Errorf("the broker ended by itself while it booted: %v", r.broker.cmd.ProcessState)
+		return fmt.Errorf("the broker ended by itself while it booted: %v", r.broker.state())
 	case <-time.After(time.Duration(rng.Int64N(int64(40 * time.Millisecond)))):
 	}
 	r.broker.kill()
 	return nil
 }
 
-// watchDrain returns when the kills are over and the groups have everything.
+// watchDrain returns when the kills are over and the groups have consumed everything.
 func (r *crashRun) watchDrain(ctx context.Context) error {
-	c := caller{target: r.broker.target}
+	c := newAPIClient(r.broker)
 	defer c.close()
 	var until time.Time
 	for {
@@ -244,22 +245,22 @@ func (r *crashRun) watchDrain(ctx context.Context) error {
 		if until.IsZero() {
 			until = time.Now().Add(r.drain)
 		}
-		behind, err := r.behind(ctx, &c)
+		lagging, err := r.lagging(ctx, &c)
 		switch {
 		case err != nil:
 			return stopped(ctx, err)
-		case behind == "":
+		case lagging == "":
 			return nil
 		case time.Now().After(until):
-			return fmt.Errorf("not drained %s after the last kill: %s", r.drain, behind)
+			return fmt.Errorf("not drained %s after the last kill: %s", r.drain, lagging)
 		}
 	}
 }
 
-// behind says who has not settled everything, "" if nobody.
-func (r *crashRun) behind(ctx context.Context, c *caller) (string, error) {
-	if behind := r.history.behind(crashGroups); behind != "" {
-		return behind, nil
+// lagging describes a group that has not settled everything, or returns "" if there is none.
+func (r *crashRun) lagging(ctx context.Context, c *apiClient) (string, error) {
+	if lagging := r.history.lagging(crashGroups); lagging != "" {
+		return lagging, nil
 	}
 	for _, queue := range r.queues {
 		for _, group := range crashGroups {
@@ -272,8 +273,8 @@ func (r *crashRun) behind(ctx context.Context, c *caller) (string, error) {
 	return "", nil
 }
 
-// marked chooses the messages that are failed until they are dead-lettered:
-// one in 50, by its id.
+// marked selects, by a hash of the ID, the one message in 50 that workers fail until it is
+// dead-lettered.
 func marked(r record) bool {
 	sum := fnv.New32a()
 	_, _ = io.WriteString(sum, r.id) // it never fails
@@ -288,7 +289,7 @@ func longest(all []time.Duration) time.Duration {
 	return most
 }
 
-// gone reports that a client was stopped, which is no error.
-func gone(ctx context.Context, err error) bool {
+// wasCanceled reports whether err only results from the end of ctx.
+func wasCanceled(ctx context.Context, err error) bool {
 	return err != nil && ctx.Err() != nil && (errors.Is(err, ctx.Err()) || errors.Is(err, context.Cause(ctx)) || uncertain(err))
 }

@@ -7,21 +7,20 @@ import (
 	"time"
 )
 
-// produce pushes its records in a loop, each round under new ids, until the
-// last kill is over. It repeats a push until it is answered, and now and then
-// one that was answered.
-func (r *crashRun) produce(ctx context.Context, hand []record, rng *rand.Rand) error {
+// produce pushes its records in a loop, with new IDs in each round, until the last kill is
+// over. It repeats a push until it gets a response, and sometimes once more after that.
+func (r *crashRun) produce(ctx context.Context, share []record, rng *rand.Rand) error {
 	r.pushersLeft.Add(1)
 	defer r.pushersLeft.Add(-1)
-	c := caller{target: r.broker.target}
+	c := newAPIClient(r.broker)
 	defer c.close()
 	perMessage := time.Duration(pushers) * time.Second / time.Duration(r.rate)
 	for round := 0; ; round++ {
-		for start := 0; start < len(hand); start += crashPushBatch {
+		for start := 0; start < len(share); start += crashPushBatch {
 			if r.stopPush.Load() || ctx.Err() != nil {
 				return nil
 			}
-			batch := renamed(hand[start:min(start+crashPushBatch, len(hand))], round)
+			batch := renamed(share[start:min(start+crashPushBatch, len(share))], round)
 			began := time.Now()
 			if err := r.pushOnce(ctx, &c, batch, rng); err != nil {
 				return stopped(ctx, err)
@@ -41,8 +40,8 @@ func renamed(records []record, round int) []record {
 	return again
 }
 
-// pushOnce brings one batch to the broker, however often it must be sent.
-func (r *crashRun) pushOnce(ctx context.Context, c *caller, batch []record, rng *rand.Rand) error {
+// pushOnce sends one batch as often as necessary to get a response.
+func (r *crashRun) pushOnce(ctx context.Context, c *apiClient, batch []record, rng *rand.Rand) error {
 	messages := r.history.sending(batch, marked)
 	again := rng.IntN(10) == 0
 	for first := true; ; first = false {
@@ -66,9 +65,9 @@ func (r *crashRun) pushOnce(ctx context.Context, c *caller, batch []record, rng 
 
 // work takes and settles messages for one group until everything is settled.
 func (r *crashRun) work(ctx context.Context, group string, rng *rand.Rand) error {
-	c := caller{target: r.broker.target}
+	c := newAPIClient(r.broker)
 	defer c.close()
-	empty := 0 // queues in a row that had nothing
+	empty := 0 // consecutive queues that were empty
 	for at := rng.IntN(len(r.queues)); !r.stopAll.Load(); at++ {
 		asked := r.history.now()
 		leased := time.Now()
@@ -97,12 +96,12 @@ func (r *crashRun) work(ctx context.Context, group string, rng *rand.Rand) error
 	return nil
 }
 
-// settle checks the messages of one pop and acks them in one call. When the
-// answer is lost it sometimes asks again, and sometimes lets the lease expire.
-func (r *crashRun) settle(ctx context.Context, c *caller, group string, asked int64, leased time.Time, messages []delivered, rng *rand.Rand) error {
+// settle checks the messages of one pop and acks them in one request. If the response is lost,
+// it randomly either repeats the ack or lets the lease expire.
+func (r *crashRun) settle(ctx context.Context, c *apiClient, group string, asked int64, leased time.Time, messages []delivered, rng *rand.Rand) error {
 	runs := byPartition(messages)
 	var items []ackItem
-	ends := make([]int, len(runs)) // in items, of each run
+	ends := make([]int, len(runs)) // where each run ends in items
 	for i, run := range runs {
 		if err := r.history.deliveredRun(group, asked, run); err != nil {
 			return err
@@ -137,8 +136,8 @@ func (r *crashRun) settle(ctx context.Context, c *caller, group string, asked in
 	}
 }
 
-// refusedTooSoon finds an ack that was refused under a lease that must be live,
-// also after a restart.
+// refusedTooSoon reports an ack that was rejected although its lease cannot have expired.
+// Leases must survive a restart.
 func refusedTooSoon(answers []acked, since, lease time.Duration) error {
 	if since >= lease {
 		return nil
@@ -151,9 +150,9 @@ func refusedTooSoon(answers []acked, since, lease time.Duration) error {
 	return nil
 }
 
-// stopped turns the error of a client that was told to stop into none.
+// stopped returns err, or nil if err only results from the end of ctx.
 func stopped(ctx context.Context, err error) error {
-	if gone(ctx, err) {
+	if wasCanceled(ctx, err) {
 		return nil
 	}
 	return err

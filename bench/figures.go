@@ -9,16 +9,15 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// figures are what was measured, by name. The unit is the end of the name: _us
-// and _ms and _s are times, _mb are 2^20 bytes, _pct are hundredths. Without one
-// it is a count or a ratio.
-type figures map[string]float64
+// metrics are measured values by name. The suffix of a name gives its unit: _us, _ms and _s are
+// times, _mb is 2^20 bytes and _pct is percent. Other values are counts or ratios.
+type metrics map[string]float64
 
-// medians has the median of every figure over the rounds.
-func medians(rounds []figures) figures { return summary(rounds, median) }
+// medians returns the median of each metric over the rounds.
+func medians(rounds []metrics) metrics { return summary(rounds, median) }
 
-// means are those of each figure.
-func means(rounds []figures) figures {
+// means returns the mean of each metric over the rounds.
+func means(rounds []metrics) metrics {
 	return summary(rounds, func(values []float64) float64 {
 		sum := 0.0
 		for _, v := range values {
@@ -28,21 +27,21 @@ func means(rounds []figures) figures {
 	})
 }
 
-func summary(rounds []figures, of func([]float64) float64) figures {
+func summary(rounds []metrics, of func([]float64) float64) metrics {
 	all := map[string][]float64{}
 	for _, r := range rounds {
 		for name, v := range r {
 			all[name] = append(all[name], v)
 		}
 	}
-	found := figures{}
+	found := metrics{}
 	for name, values := range all {
 		found[name] = round4(of(values))
 	}
 	return found
 }
 
-// round4 keeps four digits or so: the rest is noise.
+// round4 rounds to about four significant digits; more would be noise.
 func round4(v float64) float64 {
 	if v == 0 || math.IsInf(v, 0) || math.IsNaN(v) {
 		return 0
@@ -54,7 +53,7 @@ func round4(v float64) float64 {
 	return math.Round(v/unit) / math.Round(1/unit)
 }
 
-// median is the middle value, the mean of the two for an even number.
+// median returns the middle value, or the mean of the two middle values.
 func median(values []float64) float64 {
 	if len(values) == 0 {
 		return 0
@@ -67,8 +66,8 @@ func median(values []float64) float64 {
 	return (sorted[mid-1] + sorted[mid]) / 2
 }
 
-// latencies collects durations of many goroutines, from 1 us to 2 minutes with
-// three digits.
+// latencies is a histogram of durations from 1 us to 2 minutes, with three significant digits.
+// It is safe for concurrent use.
 type latencies struct {
 	mu   sync.Mutex
 	hist *hdrhistogram.Histogram
@@ -78,7 +77,7 @@ func newLatencies() *latencies {
 	return &latencies{hist: hdrhistogram.New(1, (2 * time.Minute).Microseconds(), 3)}
 }
 
-// add notes that d was seen n times.
+// add records n occurrences of d.
 func (l *latencies) add(d time.Duration, n int64) {
 	us := min(max(d.Microseconds(), 1), l.hist.HighestTrackableValue())
 	l.mu.Lock()
@@ -86,8 +85,8 @@ func (l *latencies) add(d time.Duration, n int64) {
 	_ = l.hist.RecordValues(us, n) // us is within the range
 }
 
-// into writes the percentiles under names that begin with prefix.
-func (l *latencies) into(f figures, prefix string) {
+// into stores the percentiles in f, under names that begin with prefix.
+func (l *latencies) into(f metrics, prefix string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.hist.TotalCount() == 0 {
@@ -101,7 +100,7 @@ func (l *latencies) into(f figures, prefix string) {
 	}
 }
 
-// reset forgets everything.
+// reset clears the histogram.
 func (l *latencies) reset() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -18,15 +18,16 @@ import (
 	"github.com/valyala/fasthttp"
 )
 
-// serveFloorName is the scenario by which the command starts itself as floor.
+// serveFloorName is the hidden command with which bench starts itself as the floor.
 const serveFloorName = "serve-floor"
 
-// ground is the floor: the smallest server that could do what the broker does: the same
-// HTTP, the same bodies and answers, and the same promise.
-type ground struct{ pusherHTTP }
+// floor is the smallest server that could acknowledge pushes as the broker does: the same HTTP
+// server, the same request and response sizes, and the same durability. It shows the best push
+// rate that the machine allows.
+type floor struct{ pusherHTTP }
 
 // newFloor describes a floor on dir.
-func newFloor(w *workshop, dir string, s shape) (system, error) {
+func newFloor(w *factory, dir string, s shape) (system, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err
@@ -41,23 +42,23 @@ func newFloor(w *workshop, dir string, s shape) (system, error) {
 	p := &process{dir: dir, target: newTarget(), health: "/health", args: func(port string) (string, []string, []string) {
 		return self, []string{serveFloorName, "-port", port, "-file", filepath.Join(dir, "log"), "-answer", answer}, nil
 	}}
-	return &ground{pusherHTTP{process: p, queue: loadQueue}}, nil
+	return &floor{pusherHTTP{process: p, queue: loadQueue}}, nil
 }
 
-func (f *ground) promise() string {
+func (f *floor) promise() string {
 	return "no broker: fasthttp with the broker's settings appends the body to one file and answers after fdatasync, which requests that wait at the same moment share; parses nothing, keeps nothing in memory, answers as many bytes as the broker"
 }
 
-func (f *ground) ordered() bool { return true }
+func (f *floor) ordered() bool { return true }
 
-func (f *ground) open(context.Context, int) error { return nil }
+func (f *floor) open(context.Context, int) error { return nil }
 
-func (f *ground) consumer(context.Context, int, consumption) (consumer, error) {
+func (f *floor) consumer(context.Context, int, consumption) (consumer, error) {
 	return nil, &missingError{"a floor keeps messages and does not deliver them"}
 }
 
 // audit reads the bodies back from the file.
-func (f *ground) audit(_ context.Context, _ int, message func([]byte) error) error {
+func (f *floor) audit(_ context.Context, _ int, message func([]byte) error) error {
 	file, err := os.Open(filepath.Join(f.process.dir, "log"))
 	if err != nil {
 		return err
@@ -86,10 +87,10 @@ func (f *ground) audit(_ context.Context, _ int, message func([]byte) error) err
 	}
 }
 
-// payloadAfterP is what stands between the p of a payload's name and it.
+// payloadAfterP is the text between the p of "payload" and the payload itself.
 var payloadAfterP = []byte(`ayload":`)
 
-// runServeFloor is the process of a floor. It serves until it is told to stop.
+// runServeFloor runs the floor's server until ctx ends.
 func runServeFloor(ctx context.Context, args []string, out io.Writer) error {
 	flags := flag.NewFlagSet(serveFloorName, flag.ContinueOnError)
 	flags.SetOutput(out)
@@ -120,13 +121,13 @@ func runServeFloor(ctx context.Context, args []string, out io.Writer) error {
 	return server.Serve(ln)
 }
 
-// floorServer has the settings of the broker's HTTP server, and does nothing
-// but keep the body of a push and answer it.
+// floorServer has the settings of the broker's HTTP server. It only stores the body of a push
+// and sends a fixed response.
 func floorServer(log *appender, answer []byte) *fasthttp.Server {
 	return &fasthttp.Server{
 		Handler: func(ctx *fasthttp.RequestCtx) {
 			if ctx.IsGet() {
-				return // the check of health: 200
+				return // health check: 200
 			}
 			if err := log.append(ctx.PostBody()); err != nil {
 				ctx.Error(err.Error(), fasthttp.StatusInternalServerError)
@@ -149,18 +150,18 @@ func floorServer(log *appender, answer []byte) *fasthttp.Server {
 	}
 }
 
-// appender writes to the end of a file. What comes while a write is being synced
-// shares the next write and its sync.
+// appender appends to a file with group commit: data that arrives during a sync shares the next
+// write and sync.
 type appender struct {
 	file *os.File
 	wake chan struct{}
 
 	mu   sync.Mutex
-	next *group // takes what comes
+	next *group // collects the data for the next write
 	done chan struct{}
 }
 
-// group is what is written and synced at once.
+// group is the data of one write and sync.
 type group struct {
 	data   []byte
 	synced chan struct{} // closed when it is on disk, or failed
@@ -188,7 +189,7 @@ func (a *appender) append(data []byte) error {
 	a.mu.Unlock()
 	select {
 	case a.wake <- struct{}{}:
-	default: // the writer has been woken and takes this group with the others
+	default: // a wake-up is already pending and covers this group
 	}
 	<-g.synced
 	return g.err
@@ -211,14 +212,14 @@ func (a *appender) run() {
 	}
 }
 
-// close ends the writer. Nobody may append any more.
+// close stops the writer. No append may follow.
 func (a *appender) close() {
 	close(a.wake)
 	<-a.done
 	_ = a.file.Close()
 }
 
-// exampleAnswer has the size and shape of the broker's answer to a push.
+// exampleAnswer has the size and shape of the broker's response to a push.
 func exampleAnswer(batch int) []byte {
 	answer := []byte{'['}
 	for i := range batch {

@@ -41,5 +41,6 @@ require github.com/nats-io/nuid v1.0.1
 
 require (
 	github.com/jackc/pgx/v5 v5.13.0
+	golang.org/x/sync v0.24.0
 	gonum.org/v1/plot v0.17.0
 )

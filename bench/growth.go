@@ -2,22 +2,22 @@ package main
 
 import "context"
 
-// settleLanes is from how many new partitions on what they leave to be done in the
-// background would count as a cost of the messages that come next.
-const settleLanes = 50_000
+// After creating at least settlePartitions partitions, the run waits for the background work
+// they cause, which would otherwise count as a cost of the next messages.
+const settlePartitions = 50_000
 
 // runGrowth measures the cost of a message while the number of partitions grows
 // tenfold from point to point.
 func runGrowth(ctx context.Context, r *runner, f *scenarioFile) ([]result, error) {
-	return r.one(ctx, f, func(b *bed, found *result) error {
-		var points []figures
-		c := costs{r, f, int64(b.shape.Messages)}
+	return r.one(ctx, f, func(b *fixture, found *result) error {
+		var points []metrics
+		c := costProbe{r, f, int64(b.shape.Messages)}
 		have := 0
 		for n := 10; n <= b.shape.Partitions; n *= 10 {
-			if err := b.grow(ctx, have, n); err != nil {
+			if err := grow(ctx, b, have, n); err != nil {
 				return err
 			}
-			if n-have >= settleLanes {
+			if n-have >= settlePartitions {
 				if err := r.settle(ctx); err != nil {
 					return err
 				}
@@ -35,29 +35,29 @@ func runGrowth(ctx context.Context, r *runner, f *scenarioFile) ([]result, error
 			p["x"] = float64(n)
 			points = append(points, p)
 		}
-		found.Series = map[string][]figures{"partitions": points}
-		found.bends(points)
-		found.Checked = b.tally.total.Load()
-		return b.tally.complete(b.sent)
+		found.Series = map[string][]metrics{"partitions": points}
+		summarizeGrowth(found, points)
+		found.Checked = b.checker.total.Load()
+		return b.checker.complete(b.sent)
 	})
 }
 
-// grow makes partitions up to n, each with one message that the group has acked.
-func (b *bed) grow(ctx context.Context, have, n int) error {
+// grow creates partitions until there are n, each with one message that the group has acked.
+func grow(ctx context.Context, b *fixture, have, n int) error {
 	if err := b.server().resume(); err != nil {
 		return err
 	}
 	batch := min(b.shape.Batch, n-have)
-	feeders, err := b.connect(ctx, flow{batch: batch, spread: batch, connections: min(b.shape.Connections, max(1, (n-have)/batch)), first: have, lanes: n - have})
+	feeders, err := b.connect(ctx, flow{batch: batch, spread: batch, connections: min(b.shape.Connections, max(1, (n-have)/batch)), first: have, partitions: n - have})
 	if err != nil {
 		return err
 	}
-	defer hangUp(feeders)
+	defer closeFeeders(feeders)
 	if err := b.run(ctx, feeders, pace{pass: true}, nil); err != nil {
 		return err
 	}
 	how := b.shape.consumption(drainWait)
-	how.partitions = 64
+	how.takeFrom = 64
 	_, err = b.measureDrain(ctx, how)
 	return err
 }

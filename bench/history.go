@@ -6,18 +6,17 @@ import (
 	"sync"
 )
 
-// history is what the clients of one run have sent and what they were told. It
-// checks every answer against all that was told before, over all restarts of
-// the broker.
+// history records the requests and responses of all clients in one run. It checks each response
+// against all earlier ones, across restarts of the broker.
 //
-// One producer writes a partition and repeats a push until it is answered, so
-// the n-th message it sends belongs at offset n: there is one right state of
-// every partition, and what is unknown is only how far it has come.
+// Each partition has one producer, which repeats a push until it gets a response. The n-th
+// message it sends therefore belongs at offset n: every partition has exactly one correct
+// content, and only its current length is uncertain.
 type history struct {
-	mu     sync.Mutex
-	clock  int64 // orders what was sent and what was answered
-	lanes  map[address]*lane
-	counts counts
+	mu         sync.Mutex
+	clock      int64 // logical clock that orders requests and responses
+	partitions map[address]*partitionHistory
+	counts     counts
 }
 
 // counts are for the report.
@@ -25,15 +24,15 @@ type counts struct {
 	pushed, repeated, delivered, completed, filed, lost int
 }
 
-// lane is one partition with all its groups.
-type lane struct {
+// partitionHistory is what was sent to one partition, and each group's progress in it.
+type partitionHistory struct {
 	address
 	sent   []*message // in the order the producer sent them: by offset
 	pid    string     // partition id, once known
 	groups map[string]*progress
 }
 
-// message is one message of a lane.
+// message is one message of a partition.
 type message struct {
 	record
 	marked   bool   // every group fails it until it is dead-lettered
@@ -41,32 +40,31 @@ type message struct {
 	answered bool   // its push was answered
 }
 
-// progress is how far one group has come in one lane.
-// Invariant: what the group may get next lies between the last of floors and
-// reach.
+// progress bounds one group's position in one partition. Invariant: the next offset that the
+// group may receive lies between the last of floors and reach.
 type progress struct {
-	floors []floor       // rising: what is certainly behind the group
-	reach  int64         // no ack that was sent can have moved it further
-	fails  map[int64]int // acks sent that failed the message at this offset
+	bounds []lowerBound  // increasing lower bounds of the position
+	reach  int64         // upper bound: no ack sent so far can have moved the position further
+	fails  map[int64]int // by offset: how many acks that fail the message were sent
 }
 
-// floor says that from a moment on nothing below an offset may come again.
-type floor struct {
+// lowerBound states that, from a time on, no message below an offset may be delivered again.
+type lowerBound struct {
 	since  int64 // by the clock
 	offset int64
 }
 
-// settled is how many messages are certainly behind the group.
+// settled returns how many messages the group has certainly settled.
 func (p *progress) settled() int64 {
-	if n := len(p.floors); n > 0 {
-		return p.floors[n-1].offset
+	if n := len(p.bounds); n > 0 {
+		return p.bounds[n-1].offset
 	}
 	return 0
 }
 
-func newHistory() *history { return &history{lanes: map[address]*lane{}} }
+func newHistory() *history { return &history{partitions: map[address]*partitionHistory{}} }
 
-// now returns a moment; a later call returns a later one.
+// now advances the logical clock and returns it.
 func (h *history) now() int64 {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -74,17 +72,17 @@ func (h *history) now() int64 {
 	return h.clock
 }
 
-// lane returns the lane of at. The caller holds the lock.
-func (h *history) lane(at address) *lane {
-	l := h.lanes[at]
+// partition returns the partition of at. The caller holds the lock.
+func (h *history) partition(at address) *partitionHistory {
+	l := h.partitions[at]
 	if l == nil {
-		l = &lane{address: at, groups: map[string]*progress{}}
-		h.lanes[at] = l
+		l = &partitionHistory{address: at, groups: map[string]*progress{}}
+		h.partitions[at] = l
 	}
 	return l
 }
 
-func (l *lane) group(name string) *progress {
+func (l *partitionHistory) group(name string) *progress {
 	p := l.groups[name]
 	if p == nil {
 		p = &progress{fails: map[int64]int{}}
@@ -93,21 +91,21 @@ func (l *lane) group(name string) *progress {
 	return p
 }
 
-// sending notes messages that are about to be pushed for the first time.
+// sending records messages that are about to be pushed for the first time.
 func (h *history) sending(records []record, marked func(record) bool) []*message {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	messages := make([]*message, len(records))
 	for i, r := range records {
-		l := h.lane(r.address)
+		l := h.partition(r.address)
 		messages[i] = &message{record: r, marked: marked(r)}
 		l.sent = append(l.sent, messages[i])
 	}
 	return messages
 }
 
-// pushAnswered checks the answers of a push. first says that nothing of it can
-// have reached the broker before.
+// pushAnswered checks the results of a push. first means that no earlier attempt can have
+// reached the broker.
 func (h *history) pushAnswered(messages []*message, answers []pushed, first bool) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -120,7 +118,7 @@ func (h *history) pushAnswered(messages []*message, answers []pushed, first bool
 		case first && a.Status != "queued":
 			return fmt.Errorf("%s: %s, though it was never sent before", what, a.Status)
 		}
-		if err := h.place(h.lane(m.address), *a.Offset, m.record.id, a.MessageID); err != nil {
+		if err := h.checkPosition(h.partition(m.address), *a.Offset, m.record.id, a.MessageID); err != nil {
 			return fmt.Errorf("%s: %w", what, err)
 		}
 		if m.answered {
@@ -133,9 +131,9 @@ func (h *history) pushAnswered(messages []*message, answers []pushed, first bool
 	return nil
 }
 
-// place checks that a message was shown where it belongs, under the one id it
-// has. The caller holds the lock.
-func (h *history) place(l *lane, offset int64, txn, id string) error {
+// checkPosition checks that the broker reported a message at its correct offset and always with
+// the same message ID. The caller holds the lock.
+func (h *history) checkPosition(l *partitionHistory, offset int64, txn, id string) error {
 	if offset < 0 || offset >= int64(len(l.sent)) {
 		return fmt.Errorf("%s is shown at offset %d of %s, where only %d messages were sent", txn, offset, l.address, len(l.sent))
 	}
@@ -150,12 +148,11 @@ func (h *history) place(l *lane, offset int64, txn, id string) error {
 	return nil
 }
 
-// deliveredRun checks the messages of one partition that a pop sent at the
-// moment asked has brought.
+// deliveredRun checks the messages of one partition from a pop that was sent at the time asked.
 func (h *history) deliveredRun(group string, asked int64, run []delivered) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	l := h.lanes[address{run[0].Queue, run[0].Partition}]
+	l := h.partitions[address{run[0].Queue, run[0].Partition}]
 	what := fmt.Sprintf("group %s got %s/%s from offset %d on", group, run[0].Queue, run[0].Partition, run[0].Offset)
 	if l == nil {
 		return fmt.Errorf("%s: nothing was sent there", what)
@@ -170,7 +167,7 @@ func (h *history) deliveredRun(group string, asked int64, run []delivered) error
 		case m.Offset != run[0].Offset+int64(i):
 			return fmt.Errorf("%s: offset %d comes as number %d", what, m.Offset, i)
 		}
-		if err := h.place(l, m.Offset, m.TransactionID, m.ID); err != nil {
+		if err := h.checkPosition(l, m.Offset, m.TransactionID, m.ID); err != nil {
 			return fmt.Errorf("%s: %w", what, err)
 		}
 		if err := samePayload(m.TransactionID, m.Data, l.sent[m.Offset].payload); err != nil {
@@ -181,35 +178,35 @@ func (h *history) deliveredRun(group string, asked int64, run []delivered) error
 	return h.startsAt(l.group(group), asked, run[0].Offset, what)
 }
 
-// startsAt checks that a delivery brings back nothing that was settled before
-// the pop was sent, and passes over nothing that nobody acked.
+// startsAt checks that a delivery repeats nothing that was settled before the pop was sent, and
+// skips nothing that was never acked.
 func (h *history) startsAt(p *progress, asked, offset int64, what string) error {
-	i := sort.Search(len(p.floors), func(i int) bool { return p.floors[i].since >= asked })
-	if i > 0 && offset < p.floors[i-1].offset {
-		return fmt.Errorf("%s: everything below %d was settled before", what, p.floors[i-1].offset)
+	i := sort.Search(len(p.bounds), func(i int) bool { return p.bounds[i].since >= asked })
+	if i > 0 && offset < p.bounds[i-1].offset {
+		return fmt.Errorf("%s: everything below %d was settled before", what, p.bounds[i-1].offset)
 	}
 	if offset > p.reach {
 		return fmt.Errorf("%s: %d was never acked, nor anything above it", what, p.reach)
 	}
-	// The broker has shown where the group stands; it cannot go back.
+	// The broker has revealed the group's position, which must never move back.
 	h.raise(p, offset)
 	return nil
 }
 
-// raise notes that from now on nothing below offset may come again.
+// raise records that from now on no message below offset may be delivered again.
 func (h *history) raise(p *progress, offset int64) {
 	h.clock++
 	if p.settled() < offset {
-		p.floors = append(p.floors, floor{h.clock, offset})
+		p.bounds = append(p.bounds, lowerBound{h.clock, offset})
 	}
 }
 
-// acking chooses what to say about a run and notes that it is about to be said:
-// completed up to the first marked message, which fails.
+// acking builds the ack for a run and records that it is about to be sent. It completes the
+// messages up to the first marked one, which it fails.
 func (h *history) acking(group string, run []delivered) []ackItem {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	l := h.lanes[address{run[0].Queue, run[0].Partition}]
+	l := h.partitions[address{run[0].Queue, run[0].Partition}]
 	p := l.group(group)
 	var items []ackItem
 	for _, m := range run {
@@ -228,12 +225,12 @@ func (h *history) acking(group string, run []delivered) []ackItem {
 	return items
 }
 
-// ackAnswered checks the answers to the items that acking chose for run, and
-// learns from those that were carried out.
+// ackAnswered checks the results of the items that acking built for run, and raises the group's
+// lower bound for those that succeeded.
 func (h *history) ackAnswered(group string, run []delivered, answers []acked) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	l := h.lanes[address{run[0].Queue, run[0].Partition}]
+	l := h.partitions[address{run[0].Queue, run[0].Partition}]
 	p := l.group(group)
 	for i, a := range answers {
 		offset, marked := run[i].Offset, l.sent[run[i].Offset].marked
@@ -255,19 +252,19 @@ func (h *history) ackAnswered(group string, run []delivered, answers []acked) er
 	return nil
 }
 
-// lost counts an answer that never came.
+// lost counts a response that never arrived.
 func (h *history) lost() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.counts.lost++
 }
 
-// behind names a lane whose end a group has not acked yet, "" if none. The
-// answer to an ack may be lost, so whether it was carried out is asked elsewhere.
-func (h *history) behind(groups []string) string {
+// lagging describes a partition that a group has not acked to its end, or returns "". An ack's
+// response may have been lost, so the caller must also check the broker's pending counts.
+func (h *history) lagging(groups []string) string {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	for at, l := range h.lanes {
+	for at, l := range h.partitions {
 		for _, group := range groups {
 			if p := l.group(group); p.reach < int64(len(l.sent)) {
 				return fmt.Sprintf("group %s has acked %d of the %d messages of %s", group, p.reach, len(l.sent), at)

@@ -6,16 +6,16 @@ import (
 	"testing"
 )
 
-// told is a history of one partition with ten messages, of which m5 is marked,
-// and group g that has settled the first two.
-type told struct {
+// historyCase is a history of one partition with ten messages, of which m5 is marked, and a
+// group g that has settled the first two.
+type historyCase struct {
 	*testing.T
 	h    *history
 	msgs []*message
 }
 
-func newTold(t *testing.T) *told {
-	k := &told{T: t, h: newHistory()}
+func newTold(t *testing.T) *historyCase {
+	k := &historyCase{T: t, h: newHistory()}
 	var records []record
 	for i := range 10 {
 		records = append(records, record{address{"q", "p"}, fmt.Sprintf("m%d", i), fmt.Appendf(nil, `{"n":%d}`, i)})
@@ -28,8 +28,8 @@ func newTold(t *testing.T) *told {
 	return k
 }
 
-// push answers the pushes of the messages from..to.
-func (k *told) push(first bool, status string, from, to int) error {
+// push reports the results of pushing the messages from..to.
+func (k *historyCase) push(first bool, status string, from, to int) error {
 	var answers []pushed
 	for i := from; i < to; i++ {
 		offset := int64(i)
@@ -39,7 +39,7 @@ func (k *told) push(first bool, status string, from, to int) error {
 }
 
 // messages are the messages from..to as a pop delivers them.
-func (k *told) messages(from, to int) []delivered {
+func (k *historyCase) messages(from, to int) []delivered {
 	var run []delivered
 	for i := from; i < to; i++ {
 		run = append(run, delivered{ID: fmt.Sprintf("id%d", i), TransactionID: fmt.Sprintf("m%d", i), Queue: "q", Partition: "p",
@@ -48,8 +48,8 @@ func (k *told) messages(from, to int) []delivered {
 	return run
 }
 
-// ack settles a run; change makes the answers other than success.
-func (k *told) ack(run []delivered, change func([]acked)) error {
+// ack settles a run; change makes the responses other than success.
+func (k *historyCase) ack(run []delivered, change func([]acked)) error {
 	var answers []acked
 	for _, item := range k.h.acking("g", run) {
 		answers = append(answers, acked{TransactionID: item.TransactionID, Success: true})
@@ -61,7 +61,7 @@ func (k *told) ack(run []delivered, change func([]acked)) error {
 }
 
 // want fails unless err says what it must; "" is no error.
-func (k *told) want(text string, err error) {
+func (k *historyCase) want(text string, err error) {
 	k.Helper()
 	if (err == nil) != (text == "") || err != nil && !strings.Contains(err.Error(), text) {
 		k.Fatalf("got %v, want %q", err, text)
@@ -71,56 +71,56 @@ func (k *told) want(text string, err error) {
 func TestHistoryFindsEveryKindOfFault(t *testing.T) {
 	for name, row := range map[string]struct {
 		want string
-		do   func(k *told) error
+		do   func(k *historyCase) error
 	}{
-		"all is well": {"", func(k *told) error {
+		"all is well": {"", func(k *historyCase) error {
 			return k.h.deliveredRun("g", k.h.now(), k.messages(2, 7))
 		}},
-		"acked comes back": {"everything below 2 was settled before", func(k *told) error {
+		"acked comes back": {"everything below 2 was settled before", func(k *historyCase) error {
 			return k.h.deliveredRun("g", k.h.now(), k.messages(1, 3))
 		}},
-		"a message is passed over": {"2 was never acked", func(k *told) error {
+		"a message is passed over": {"2 was never acked", func(k *historyCase) error {
 			return k.h.deliveredRun("g", k.h.now(), k.messages(3, 5))
 		}},
-		"a hole in a batch": {"offset 4 comes as number 1", func(k *told) error {
+		"a hole in a batch": {"offset 4 comes as number 1", func(k *historyCase) error {
 			return k.h.deliveredRun("g", k.h.now(), append(k.messages(2, 3), k.messages(4, 5)...))
 		}},
-		"another message at the offset": {"where m3 belongs", func(k *told) error {
+		"another message at the offset": {"where m3 belongs", func(k *historyCase) error {
 			run := k.messages(2, 5)
 			run[1].TransactionID = "m4"
 			return k.h.deliveredRun("g", k.h.now(), run)
 		}},
-		"another message id": {"it was message id3 before", func(k *told) error {
+		"another message id": {"it was message id3 before", func(k *historyCase) error {
 			run := k.messages(2, 5)
 			run[1].ID = "id9"
 			return k.h.deliveredRun("g", k.h.now(), run)
 		}},
-		"another partition id": {"it was pid before", func(k *told) error {
+		"another partition id": {"it was pid before", func(k *historyCase) error {
 			run := k.messages(2, 5)
 			run[2].PartitionID = "pid2"
 			return k.h.deliveredRun("g", k.h.now(), run)
 		}},
-		"a changed payload": {"must have", func(k *told) error {
+		"a changed payload": {"must have", func(k *historyCase) error {
 			run := k.messages(2, 5)
 			run[0].Data = []byte(`{"n": 2}`)
 			return k.h.deliveredRun("g", k.h.now(), run)
 		}},
-		"a message nobody sent": {"only 10 messages were sent", func(k *told) error {
+		"a message nobody sent": {"only 10 messages were sent", func(k *historyCase) error {
 			return k.h.deliveredRun("g", k.h.now(), k.messages(2, 11))
 		}},
-		"an answered id is stored again": {"stored again", func(k *told) error {
+		"an answered id is stored again": {"stored again", func(k *historyCase) error {
 			return k.push(false, "queued", 3, 4)
 		}},
-		"an answered id is a duplicate": {"", func(k *told) error {
+		"an answered id is a duplicate": {"", func(k *historyCase) error {
 			return k.push(false, "duplicate", 3, 4)
 		}},
-		"a dead letter that nobody failed": {"without having failed", func(k *told) error {
+		"a dead letter that nobody failed": {"without having failed", func(k *historyCase) error {
 			return k.ack(k.messages(2, 4), func(a []acked) { a[1].DLQ = true })
 		}},
-		"a dead letter after too few failures": {"after 1 failures", func(k *told) error {
+		"a dead letter after too few failures": {"after 1 failures", func(k *historyCase) error {
 			return k.ack(k.messages(2, 6), func(a []acked) { a[3].DLQ = true })
 		}},
-		"a dead letter in time": {"", func(k *told) error {
+		"a dead letter in time": {"", func(k *historyCase) error {
 			k.want("", k.ack(k.messages(2, 7), nil))
 			k.want("", k.h.deliveredRun("g", k.h.now(), k.messages(5, 7)))
 			return k.ack(k.messages(5, 7), func(a []acked) { a[0].DLQ = true })
@@ -144,7 +144,7 @@ func TestHistoryBearsAPopThatWasSentBeforeTheAck(t *testing.T) {
 func TestHistoryBearsALostAckEitherWay(t *testing.T) {
 	for _, start := range []int{2, 5} {
 		k := newTold(t)
-		k.h.acking("g", k.messages(2, 5)) // its answer never comes
+		k.h.acking("g", k.messages(2, 5)) // its response never comes
 		k.want("", k.h.deliveredRun("g", k.h.now(), k.messages(start, 6)))
 	}
 }
@@ -158,12 +158,12 @@ func TestHistoryRemembersWhereAGroupWasShownToStand(t *testing.T) {
 
 func TestHistoryTellsWhoIsBehind(t *testing.T) {
 	k := newTold(t)
-	if got := k.h.behind([]string{"g"}); !strings.Contains(got, "acked 2 of the 10") {
+	if got := k.h.lagging([]string{"g"}); !strings.Contains(got, "acked 2 of the 10") {
 		t.Errorf("got %q", got)
 	}
-	k.h.acking("g", k.messages(2, 6)) // its answer never comes
+	k.h.acking("g", k.messages(2, 6)) // its response never comes
 	k.h.acking("g", k.messages(6, 10))
-	if got := k.h.behind([]string{"g"}); got != "" {
+	if got := k.h.lagging([]string{"g"}); got != "" {
 		t.Errorf("got %q", got)
 	}
 }

@@ -6,12 +6,12 @@ import (
 	"time"
 )
 
-// hostCounts is what the whole machine has counted since it started. It tells a slow
-// server from a virtual machine that was made to wait by its host.
+// hostCounts are counters of the whole machine since boot. They distinguish a slow server from
+// a virtual machine that its host has starved of CPU time.
 type hostCounts struct {
-	ticks  int64 // of all processors
-	stolen int64 // of these: a processor had work, and the host ran something else
-	faults int64 // of pages, in all processes
+	ticks  int64 // CPU ticks, summed over all processors
+	stolen int64 // ticks in which a processor had work but the host ran something else
+	faults int64 // page faults in all processes
 }
 
 func readHost() (hostCounts, error) {
@@ -27,8 +27,8 @@ func readHost() (hostCounts, error) {
 	return h, err
 }
 
-// parseTicks reads the first line of /proc/stat. The times of guests, which end it,
-// are a part of user and nice already.
+// parseTicks parses the first line of /proc/stat. It skips the guest times at the end, which
+// user and nice already include.
 func parseTicks(stat string) (h hostCounts, err error) {
 	var user, nice, system, idle, io, irq, soft int64
 	_, err = fmt.Sscanf(stat, "cpu %d %d %d %d %d %d %d %d", &user, &nice, &system, &idle, &io, &irq, &soft, &h.stolen)
@@ -36,8 +36,8 @@ func parseTicks(stat string) (h hostCounts, err error) {
 	return h, err
 }
 
-// into writes the figures of the time d since before was read.
-func (h hostCounts) into(f figures, before hostCounts, d time.Duration) {
+// into stores in f the metrics for the interval d since before was read.
+func (h hostCounts) into(f metrics, before hostCounts, d time.Duration) {
 	f["stolen_pct"] = 100 * float64(h.stolen-before.stolen) / float64(max(h.ticks-before.ticks, 1))
 	f["page_faults_per_s"] = float64(h.faults-before.faults) / d.Seconds()
 }

@@ -15,7 +15,7 @@ func TestStolenTimeIsAShareOfAllProcessorsInTheRound(t *testing.T) {
 		t.Fatal(err)
 	}
 	before.faults, after.faults = 1000, 1500
-	f := figures{}
+	f := metrics{}
 	after.into(f, before, 2*time.Second)
 	if f["stolen_pct"] != 15 || f["page_faults_per_s"] != 250 {
 		t.Errorf("60 of 400 ticks were stolen, and 500 faults came in 2 s: %v", f)

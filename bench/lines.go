@@ -7,8 +7,8 @@ import (
 	"slices"
 )
 
-// rowLine is one row as a line of JSON: everything the tables and plots are made
-// from.
+// rowLine is the result of one row, stored as one line of results.jsonl. Tables and plots are
+// generated from it.
 type rowLine struct {
 	Kind    string   `json:"type"` // "row"
 	Row     string   `json:"row"`
@@ -22,31 +22,31 @@ type rowLine struct {
 	Checks  []check  `json:"checks,omitempty"`
 }
 
-// result is what one entry of a row has shown.
+// result holds the measurements of one entry of a row.
 type result struct {
 	Entry   string               `json:"entry"`
 	System  string               `json:"system"`
 	Shape   shape                `json:"load"`
 	Promise string               `json:"acknowledges,omitempty"`
 	Missing string               `json:"missing,omitempty"` // why it was not measured
-	Void    string               `json:"void,omitempty"`    // why its figures do not count
+	Void    string               `json:"void,omitempty"`    // why its metrics are invalid
 	Checked int64                `json:"messages_checked"`
-	Median  figures              `json:"median,omitempty"`
-	Rounds  []figures            `json:"rounds,omitempty"`
-	Series  map[string][]figures `json:"series,omitempty"` // by what grows, which is the figure x
+	Median  metrics              `json:"median,omitempty"`
+	Rounds  []metrics            `json:"rounds,omitempty"`
+	Series  map[string][]metrics `json:"series,omitempty"` // by the quantity that grows, which each point has as the metric x
 	Profile string               `json:"profile,omitempty"`
 }
 
-// counts reports whether the result has figures that may be used.
-func (r *result) counts() bool { return r.Missing == "" && r.Void == "" && len(r.Rounds) > 0 }
+// valid reports whether the result has usable metrics.
+func (r *result) valid() bool { return r.Missing == "" && r.Void == "" && len(r.Rounds) > 0 }
 
-// check is a target and what came of it.
+// check is a target and whether it was met.
 type check struct {
 	Claim string  `json:"claim"`
 	Got   float64 `json:"got"`
 	Want  string  `json:"want"`
 	Met   bool    `json:"met"`
-	Why   string  `json:"why,omitempty"` // it could not be told
+	Why   string  `json:"why,omitempty"` // why the target could not be evaluated
 }
 
 // judge compares the results of a row with its targets.
@@ -57,7 +57,7 @@ func (l *rowLine) judge(targets []goal) {
 		if of == "" {
 			of = l.Results[0].Entry
 		}
-		if got, err := l.figure(of, t); err != nil {
+		if got, err := l.value(of, t); err != nil {
 			c.Why = err.Error()
 		} else {
 			c.Got = round4(got)
@@ -79,7 +79,7 @@ func (t goal) want() string {
 	return ""
 }
 
-// entry finds a result that counts.
+// entry returns the valid result with the given name.
 func (l *rowLine) entry(name string) (*result, error) {
 	for i := range l.Results {
 		r := &l.Results[i]
@@ -87,7 +87,7 @@ func (l *rowLine) entry(name string) (*result, error) {
 		case r.Entry != name:
 		case r.Missing != "":
 			return nil, fmt.Errorf("%s is missing: %s", name, r.Missing)
-		case !r.counts():
+		case !r.valid():
 			return nil, fmt.Errorf("%s is void: %s", name, r.Void)
 		default:
 			return r, nil
@@ -96,17 +96,17 @@ func (l *rowLine) entry(name string) (*result, error) {
 	return nil, fmt.Errorf("%s did not run", name)
 }
 
-// figure is what a target looks at: the figure itself, or the median over the
-// rounds of its ratio to that of the best other entry.
-func (l *rowLine) figure(of string, t goal) (float64, error) {
+// value returns the number that a target is checked against: the metric itself, or the median
+// over the rounds of its ratio to that of the best other entry.
+func (l *rowLine) value(of string, t goal) (float64, error) {
 	r, err := l.entry(of)
 	if err != nil {
 		return 0, err
 	}
 	if len(t.Against) == 0 {
-		v, ok := r.Median[t.Figure]
+		v, ok := r.Median[t.Metric]
 		if !ok {
-			return 0, fmt.Errorf("%s has no %s", of, t.Figure)
+			return 0, fmt.Errorf("%s has no %s", of, t.Metric)
 		}
 		return v, nil
 	}
@@ -118,10 +118,10 @@ func (l *rowLine) figure(of string, t goal) (float64, error) {
 		}
 		var each []float64
 		for i := range min(len(r.Rounds), len(other.Rounds)) {
-			a, ok1 := r.Rounds[i][t.Figure]
-			b, ok2 := other.Rounds[i][t.Figure]
+			a, ok1 := r.Rounds[i][t.Metric]
+			b, ok2 := other.Rounds[i][t.Metric]
 			if !ok1 || !ok2 || b == 0 {
-				return 0, fmt.Errorf("%s or %s has no %s", of, name, t.Figure)
+				return 0, fmt.Errorf("%s or %s has no %s", of, name, t.Metric)
 			}
 			each = append(each, a/b)
 		}
@@ -141,4 +141,15 @@ func writeLine(out io.Writer, v any) error {
 	}
 	_, err = fmt.Fprintf(out, "%s\n", line)
 	return err
+}
+
+// goal is a target for a metric: a bound on its value, or on its ratio to the same metric of
+// another entry in the same round.
+type goal struct {
+	Of      string   `json:"of,omitempty"` // name of the entry; defaults to the first
+	Metric  string   `json:"figure"`
+	Against []string `json:"against,omitempty"` // entries to compare with; the best of them counts
+	Min     *float64 `json:"min,omitempty"`
+	Max     *float64 `json:"max,omitempty"`
+	Claim   string   `json:"claim"` // the target in words, for the report
 }

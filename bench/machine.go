@@ -12,7 +12,8 @@ import (
 	"time"
 )
 
-// machineLine says where and with what a run was made. It is the first line.
+// machineLine describes the machine and the software of a run. It is the first line of
+// results.jsonl.
 type machineLine struct {
 	Kind     string            `json:"type"` // "machine"
 	Time     string            `json:"time"`
@@ -21,15 +22,15 @@ type machineLine struct {
 	MemoryMB int64             `json:"memory_mb"`
 	Kernel   string            `json:"kernel"`
 	FileSys  string            `json:"file_system"`
-	SyncUS   float64           `json:"fdatasync_p50_us"` // of 4 KiB appended
+	SyncUS   float64           `json:"fdatasync_p50_us"` // after appending 4 KiB
 	Load     string            `json:"load_average"`     // before the run
 	Versions map[string]string `json:"versions"`
 	Args     []string          `json:"args"`
 	Quick    bool              `json:"quick"`
 }
 
-// lookAround fills the line; dir is where the data will be.
-func lookAround(dir, binary string, args []string, quick bool) machineLine {
+// describeMachine collects the description; dir is where the data will be stored.
+func describeMachine(dir, binary string, args []string, quick bool) machineLine {
 	m := machineLine{Kind: "machine", Time: time.Now().UTC().Format(time.RFC3339), Cores: runtime.NumCPU(), Args: args, Quick: quick, Versions: map[string]string{}}
 	if text, err := os.ReadFile("/proc/cpuinfo"); err == nil {
 		for line := range bytes.Lines(text) {
@@ -100,8 +101,8 @@ func fileSystem(dir string) string {
 	return "unknown"
 }
 
-// syncTime is the median time of a small append with fdatasync in dir, in
-// microseconds; 0 when it cannot be told.
+// syncTime returns the median time of a small append with fdatasync in dir, in microseconds, or
+// 0 if it cannot be measured.
 func syncTime(dir string) float64 {
 	f, err := os.CreateTemp(dir, "queend-bench-sync-")
 	if err != nil {

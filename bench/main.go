@@ -1,13 +1,16 @@
-// Command bench drives a broker by its public door: HTTP on loopback, one
-// process started from -binary on a data directory of its own, which is removed
-// in the end. It knows nothing of the broker's insides.
+// Command bench measures queend and checks its guarantees under load. It uses the broker only
+// through HTTP on loopback: it starts the program named by -binary on a temporary data
+// directory, which it removes at the end.
 //
-//	bench              lists the scenarios
+//	bench              lists the commands
 //	bench real -help   shows the flags of one
+//
+// The packages under internal import only those before them in this list: cli (shared flags),
+// client (HTTP), process (server processes), load (load generator), peers (the measured
+// systems), report (results), scenario (benchmark rows) and audit (correctness runs).
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -16,20 +19,19 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
-	"time"
 )
 
-// scenario is one thing the command can do.
-type scenario struct {
+// command is a subcommand of bench.
+type command struct {
 	name    string
 	summary string
 	run     func(ctx context.Context, args []string, out io.Writer) error
 }
 
-// scenarios in the order they are listed. One without a summary is not listed:
-// it is how the command starts itself.
-func scenarios() []scenario {
-	return []scenario{
+// commands returns the subcommands in the order they are listed. Those without a summary are
+// hidden: bench uses them to start itself as a server.
+func commands() []command {
+	return []command{
 		{"real", "push the records of iso-codes, consume, dead-letter and replay them, and check every one", runReal},
 		{"crash", "the same records with kill -9 at random moments, then an audit of everything answered", runCrash},
 		{"run", "measure the rows of docs/benchmarks.md, the broker and its peers in turn, and write a report", runRows},
@@ -48,14 +50,14 @@ func main() {
 	os.Exit(code)
 }
 
-// run is main with everything passed in; it returns the exit code: 0 for a run
-// that found nothing wrong, 1 for one that did, 2 for bad usage.
+// run is main without global state. It returns the exit code: 0 if the run found nothing wrong,
+// 1 if it did, 2 for bad usage.
 func run(ctx context.Context, args []string, out, errOut io.Writer) int {
 	if len(args) == 0 {
 		printUsage(out)
 		return 0
 	}
-	for _, s := range scenarios() {
+	for _, s := range commands() {
 		if s.name != args[0] {
 			continue
 		}
@@ -78,48 +80,9 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) int {
 
 func printUsage(w io.Writer) {
 	fmt.Fprint(w, "usage: bench <scenario> [flags]\n\n")
-	for _, s := range scenarios() {
+	for _, s := range commands() {
 		if s.summary != "" {
 			fmt.Fprintf(w, "  %-7s %s\n", s.name, s.summary)
 		}
 	}
-}
-
-// usageError is a flag that cannot be taken.
-type usageError struct{ err error }
-
-func (e *usageError) Error() string { return e.err.Error() }
-
-// common are the flags that every scenario has.
-type common struct {
-	binary string
-	dir    string
-	limit  time.Duration
-}
-
-// parse reads the flags of a scenario, its own and the common ones.
-func (c *common) parse(flags *flag.FlagSet, args []string, out io.Writer) error {
-	flags.SetOutput(out)
-	flags.StringVar(&c.binary, "binary", "bin/queend", "the broker to start")
-	flags.StringVar(&c.dir, "dir", os.TempDir(), "where the data directory is made, and removed in the end")
-	flags.DurationVar(&c.limit, "limit", cmp.Or(c.limit, 10*time.Minute), "give up after this long")
-	err := flags.Parse(args)
-	switch {
-	case errors.Is(err, flag.ErrHelp):
-		return err
-	case err != nil:
-		return &usageError{err}
-	case flags.NArg() > 0:
-		return &usageError{fmt.Errorf("unexpected argument %q", flags.Arg(0))}
-	}
-	return nil
-}
-
-// workspace makes a directory for one run; remove takes it away again.
-func (c *common) workspace() (dir string, remove func(), err error) {
-	dir, err = os.MkdirTemp(c.dir, "queend-bench-")
-	if err != nil {
-		return "", nil, err
-	}
-	return dir, func() { _ = os.RemoveAll(dir) }, nil
 }

@@ -8,14 +8,14 @@ import (
 	"time"
 )
 
-// runMany makes very many partitions of one message each, lets one group ack all,
-// looks at what they cost, and then compares the traffic of a broker that has them
-// with one that has not: the second entry.
+// runMany creates a large number of partitions with one message each, lets one group ack them
+// all, and measures their memory and disk use. It then compares this broker under load with the
+// row's second entry, which has few partitions.
 func runMany(ctx context.Context, r *runner, f *scenarioFile) ([]result, error) {
-	stands := make([]*stand, 0, 2)
+	contenders := make([]*contender, 0, 2)
 	defer func() {
-		for _, s := range stands {
-			s.leave()
+		for _, s := range contenders {
+			s.release()
 		}
 	}()
 	for _, e := range f.Entries {
@@ -23,13 +23,13 @@ func runMany(ctx context.Context, r *runner, f *scenarioFile) ([]result, error) 
 		if err != nil {
 			return nil, err
 		}
-		stands = append(stands, &stand{bed: b, result: found})
+		contenders = append(contenders, &contender{fixture: b, result: found})
 	}
-	many := stands[0]
-	held := figures{}
-	err := r.fillMany(ctx, many.bed, held)
+	many := contenders[0]
+	held := metrics{}
+	err := r.fillMany(ctx, many.fixture, held)
 	if err == nil {
-		err = r.compareMany(ctx, f, stands)
+		err = r.compareMany(ctx, f, contenders)
 	}
 	if err != nil {
 		if ctx.Err() != nil {
@@ -38,10 +38,10 @@ func runMany(ctx context.Context, r *runner, f *scenarioFile) ([]result, error) 
 		many.Void = fmt.Sprintf("%v\n%s", err, many.server().logTail(5))
 	}
 	var results []result
-	for _, s := range stands {
+	for _, s := range contenders {
 		s.Median = medians(s.Rounds)
-		s.Checked = s.tally.total.Load()
-		if err := s.tally.complete(s.sent); err != nil && s.Void == "" {
+		s.Checked = s.checker.total.Load()
+		if err := s.checker.complete(s.sent); err != nil && s.Void == "" {
 			s.Void = err.Error()
 		}
 		results = append(results, s.result)
@@ -52,26 +52,26 @@ func runMany(ctx context.Context, r *runner, f *scenarioFile) ([]result, error) 
 	return results, nil
 }
 
-// fillMany makes the partitions and measures what they cost.
-func (r *runner) fillMany(ctx context.Context, b *bed, held figures) error {
+// fillMany creates the partitions and measures their cost.
+func (r *runner) fillMany(ctx context.Context, b *fixture, held metrics) error {
 	s := b.shape
 	r.say("making %d partitions", s.Partitions)
-	feeders, err := b.connect(ctx, flow{batch: s.Batch, spread: s.Batch, connections: s.Connections, lanes: s.Partitions})
+	feeders, err := b.connect(ctx, flow{batch: s.Batch, spread: s.Batch, connections: s.Connections, partitions: s.Partitions})
 	if err != nil {
 		return err
 	}
-	defer hangUp(feeders)
+	defer closeFeeders(feeders)
 	made, err := b.measurePush(ctx, feeders, pace{pass: true})
 	if err != nil {
 		return err
 	}
-	if lane := slices.Index(b.sent, 0); lane >= 0 && lane < s.Partitions {
-		return fmt.Errorf("partition %d was left out", lane)
+	if partition := slices.Index(b.sent, 0); partition >= 0 && partition < s.Partitions {
+		return fmt.Errorf("partition %d was left out", partition)
 	}
 	held["created_per_s"] = round4(made["msg_per_s"])
 	r.say("%.0f partitions a second; a group takes their messages", made["msg_per_s"])
 	how := s.consumption(drainWait)
-	how.partitions = 64
+	how.takeFrom = 64
 	acked, err := b.measureDrain(ctx, how)
 	if err != nil {
 		return err
@@ -80,27 +80,27 @@ func (r *runner) fillMany(ctx context.Context, b *bed, held figures) error {
 	if err := r.settle(ctx); err != nil {
 		return err
 	}
-	if err := b.holding(held, int64(s.Partitions), "partition"); err != nil {
+	if err := measureFootprint(b, held, int64(s.Partitions), "partition"); err != nil {
 		return err
 	}
 	held["rss_filled_mb"] = held["rss_mb"]
 	delete(held, "rss_mb")
 	r.say("starting it again")
-	return b.restart(ctx, held)
+	return measureRestart(ctx, b, held)
 }
 
-// compareMany gives both the same load in turn: batches for many of the partitions
-// of the one, and for the few that the other has.
-func (r *runner) compareMany(ctx context.Context, f *scenarioFile, stands []*stand) error {
-	for _, s := range stands {
-		s.how = s.bed.shape.consumption(drainWait)
+// compareMany gives both brokers the same load in turns: spread over many partitions for the
+// first, and over its few partitions for the second.
+func (r *runner) compareMany(ctx context.Context, f *scenarioFile, contenders []*contender) error {
+	for _, s := range contenders {
+		s.how = s.fixture.shape.consumption(drainWait)
 		if _, err := s.traffic(ctx, seconds(f.WarmUp)); err != nil {
 			return err
 		}
 	}
 	for i := range f.Rounds {
-		for j := range stands {
-			s := stands[(i+j)%len(stands)]
+		for j := range contenders {
+			s := contenders[(i+j)%len(contenders)]
 			found, err := s.traffic(ctx, seconds(f.Seconds))
 			if err != nil {
 				return err
@@ -109,7 +109,7 @@ func (r *runner) compareMany(ctx context.Context, f *scenarioFile, stands []*sta
 			r.say("round %d/%d %s %.0f msg/s, pop p99 %.1f ms", i+1, f.Rounds, s.Entry, found["msg_per_s"], found["take_p99_us"]/1000)
 		}
 	}
-	for _, s := range stands {
+	for _, s := range contenders {
 		if err := s.server().resume(); err != nil {
 			return err
 		}
@@ -117,18 +117,18 @@ func (r *runner) compareMany(ctx context.Context, f *scenarioFile, stands []*sta
 	return nil
 }
 
-// traffic pushes for a time, takes everything and stops the server until its next
+// traffic pushes for the time d, consumes everything, and pauses the server until its next
 // turn.
-func (s *stand) traffic(ctx context.Context, d time.Duration) (figures, error) {
+func (s *contender) traffic(ctx context.Context, d time.Duration) (metrics, error) {
 	if err := s.server().resume(); err != nil {
 		return nil, err
 	}
-	shape := s.bed.shape
+	shape := s.fixture.shape
 	var err error
-	if s.feeders, err = s.connect(ctx, flow{batch: shape.Batch, spread: 1, connections: shape.Connections, lanes: min(shape.Partitions, shape.Traffic)}); err != nil {
+	if s.feeders, err = s.connect(ctx, flow{batch: shape.Batch, spread: 1, connections: shape.Connections, partitions: min(shape.Partitions, shape.Traffic)}); err != nil {
 		return nil, err
 	}
-	defer s.rest()
+	defer s.disconnect()
 	found, err := s.measurePush(ctx, s.feeders, pace{time: d})
 	if err != nil {
 		return nil, err

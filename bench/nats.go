@@ -15,13 +15,13 @@ import (
 	"github.com/nats-io/nuid"
 )
 
-// natsMode is how NATS keeps and takes messages.
+// natsMode selects how NATS stores and delivers messages.
 type natsMode struct {
 	always bool // sync before the acknowledgement
 	atomic bool // a batch is one atomic batch, not many messages in flight
 
 	confirmed bool // consumers wait until the server confirms their acks
-	one       bool // all lanes are subjects of one stream
+	one       bool // all partitions are subjects of one stream
 }
 
 var (
@@ -32,8 +32,8 @@ var (
 	natsDefault = natsMode{}
 )
 
-// natsStreams is how many streams the lanes are spread over: one has one writer,
-// with eight the syncs of several overlap, and with more it gets slower again.
+// natsStreams is the number of streams that the partitions are spread over. A stream has one
+// writer, so with eight streams their syncs overlap; more streams are slower again.
 const natsStreams = 8
 
 // streams is how many there are in this mode.
@@ -105,7 +105,7 @@ func (p *natsPeer) close() {
 	}
 }
 
-// connect makes a connection of its own for a producer or consumer.
+// connect opens a separate connection for a producer or consumer.
 func (p *natsPeer) connect(ctx context.Context) (*nats.Conn, jetstream.JetStream, error) {
 	addr, err := p.process.target.wait(ctx)
 	if err != nil {
@@ -124,9 +124,9 @@ func (p *natsPeer) connect(ctx context.Context) (*nats.Conn, jetstream.JetStream
 
 func streamName(n int) string { return "bench" + strconv.Itoa(n) }
 
-// subject is where the messages of a lane go.
-func (m natsMode) subject(lane uint32) string {
-	return streamName(int(lane)%m.streams()) + "." + laneName(int(lane))
+// subject is where the messages of a partition go.
+func (m natsMode) subject(partition uint32) string {
+	return streamName(int(partition)%m.streams()) + "." + partitionName(int(partition))
 }
 
 // open makes the streams.
@@ -179,7 +179,7 @@ func (n *natsProducer) close() { n.conn.Close() }
 func (n *natsProducer) push(items []slot, at int64) error {
 	n.futures = n.futures[:0]
 	for _, s := range items {
-		f, err := n.js.PublishAsync(n.mode.subject(s.lane), newPayload(s, at))
+		f, err := n.js.PublishAsync(n.mode.subject(s.partition), newPayload(s, at))
 		if err != nil {
 			return err
 		}
@@ -201,7 +201,7 @@ type natsBatcher struct{ natsProducer }
 func (n *natsBatcher) push(items []slot, at int64) error {
 	id := nuid.Next()
 	for i, s := range items {
-		m := &nats.Msg{Subject: n.mode.subject(s.lane), Data: newPayload(s, at), Header: nats.Header{
+		m := &nats.Msg{Subject: n.mode.subject(s.partition), Data: newPayload(s, at), Header: nats.Header{
 			"Nats-Batch-Id": {id}, "Nats-Batch-Sequence": {strconv.Itoa(i + 1)},
 		}}
 		if i < len(items)-1 {
@@ -229,7 +229,7 @@ func (n *natsBatcher) push(items []slot, at int64) error {
 	return nil
 }
 
-// natsAhead is how many messages a consumer asks for ahead.
+// natsAhead is how many messages a consumer prefetches.
 const natsAhead = 1000
 
 func (p *natsPeer) consumer(ctx context.Context, n int, how consumption) (consumer, error) {
@@ -261,12 +261,12 @@ func (p *natsPeer) consumer(ctx context.Context, n int, how consumption) (consum
 	return c, nil
 }
 
-// natsConsumer takes from the streams that are its own.
+// natsConsumer consumes from the streams assigned to it.
 type natsConsumer struct {
 	conn      *nats.Conn
 	batch     int
 	wait      time.Duration
-	from      []jetstream.Consumer // asked as soon as somebody takes
+	from      []jetstream.Consumer // prefetching begins with the first take
 	arrived   chan jetstream.Msg
 	taken     []jetstream.Msg
 	confirmed bool
@@ -274,7 +274,7 @@ type natsConsumer struct {
 	answers   *nats.Subscription
 }
 
-// start asks for messages ahead.
+// start begins prefetching.
 func (c *natsConsumer) start() error {
 	for _, from := range c.from {
 		if _, err := from.Consume(func(m jetstream.Msg) { c.arrived <- m }, jetstream.PullMaxMessages(natsAhead)); err != nil {

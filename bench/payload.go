@@ -11,47 +11,47 @@ import (
 // payloadBytes is the size of every message that is measured.
 const payloadBytes = 256
 
-// slot is the place of one message: the n-th of its lane, counted from 0. A lane
-// is what the system under test calls a partition, a stream or a subject, and is
-// written by one producer at a time.
+// slot identifies a message by its partition and its sequence number there, counted from 0. A
+// partition maps to whatever the measured system offers: a partition, a stream or a subject.
+// Only one producer writes it at a time.
 type slot struct {
-	lane uint32
-	seq  uint32
+	partition uint32
+	seq       uint32
 }
 
-// The payload is an order event. Four of its values differ from message to
-// message: lane, seq, at, which is when it was due, in nanoseconds of the run, and
-// token, which follows from lane and seq and is there so that payloads have
-// something that does not compress.
+// The payload is an order event in JSON. Four values differ between messages: the partition,
+// "seq", "at" (when the message was due, in nanoseconds since the start of the run) and
+// "token". The token is derived from the slot and keeps payloads from being fully compressible.
 var (
-	payloadText = makePayload()
-	laneHole    = hole(`"lane":"`)
-	seqHole     = hole(`"seq":"`)
-	atHole      = hole(`"at":"`)
-	tokenHole   = hole(`"token":"`)
+	payloadText   = makePayload()
+	partitionHole = offsetAfter(`"lane":"`)
+	seqHole       = offsetAfter(`"seq":"`)
+	atHole        = offsetAfter(`"at":"`)
+	tokenHole     = offsetAfter(`"token":"`)
 )
 
 const (
-	laneDigits  = 7
-	seqDigits   = 10
-	atDigits    = 16 // hexadecimal
-	tokenDigits = 64 // hexadecimal
+	partitionDigits = 7
+	seqDigits       = 10
+	atDigits        = 16 // hexadecimal
+	tokenDigits     = 64 // hexadecimal
 )
 
 func makePayload() []byte {
 	zeros := func(n int) string { return strings.Repeat("0", n) }
-	text := `{"event":"order.placed","lane":"` + zeros(laneDigits) + `","seq":"` + zeros(seqDigits) + `","at":"` + zeros(atDigits) +
+	text := `{"event":"order.placed","lane":"` + zeros(partitionDigits) + `","seq":"` + zeros(seqDigits) + `","at":"` + zeros(atDigits) +
 		`","token":"` + zeros(tokenDigits) + `","currency":"EUR","lines":[{"sku":"A-1009","count":2},{"sku":"B-77","count":1}],"note":"`
 	return []byte(text + strings.Repeat("x", payloadBytes-len(text)-2) + `"}`)
 }
 
-// hole is where the value after key begins in a payload.
-func hole(key string) int { return bytes.Index(payloadText, []byte(key)) + len(key) }
+// offsetAfter returns the offset in a payload of the value that follows key.
+func offsetAfter(key string) int { return bytes.Index(payloadText, []byte(key)) + len(key) }
 
-// fillPayload writes what differs into a copy of payloadText.
+// fillPayload writes the variable parts of a payload into dst, which holds a copy of the
+// template.
 func fillPayload(dst []byte, s slot, at int64) {
 	_ = dst[payloadBytes-1]
-	putDecimal(dst[laneHole:laneHole+laneDigits], s.lane)
+	putDecimal(dst[partitionHole:partitionHole+partitionDigits], s.partition)
 	putDecimal(dst[seqHole:seqHole+seqDigits], s.seq)
 	putHex(dst[atHole:atHole+atDigits], uint64(at))
 	for i := range tokenDigits / 16 {
@@ -59,7 +59,7 @@ func fillPayload(dst []byte, s slot, at int64) {
 	}
 }
 
-// newPayload makes the payload of a message for a client that keeps it.
+// newPayload allocates a payload, for client libraries that keep the slice.
 func newPayload(s slot, at int64) []byte {
 	data := make([]byte, payloadBytes)
 	copy(data, payloadText)
@@ -69,7 +69,7 @@ func newPayload(s slot, at int64) []byte {
 
 // token is the i-th word of the token of a message.
 func token(s slot, i uint64) uint64 {
-	return mix(uint64(s.lane)<<32 | uint64(s.seq) + i*0x9e3779b97f4a7c15)
+	return mix(uint64(s.partition)<<32 | uint64(s.seq) + i*0x9e3779b97f4a7c15)
 }
 
 // mix scatters v over all 64 bits: the finalizer of splitmix64.
@@ -82,19 +82,18 @@ func mix(v uint64) uint64 {
 
 var errPayload = errors.New("a payload is not the one that was pushed")
 
-// readPayload reads a payload back. It must be one that fillPayload has made, to
-// the last byte.
+// readPayload parses a payload and checks that every byte is as it was pushed.
 func readPayload(text []byte) (s slot, at int64, err error) {
 	if len(text) != payloadBytes {
 		return s, 0, fmt.Errorf("%w: %d bytes: %.300s", errPayload, len(text), text)
 	}
-	lane, err1 := strconv.ParseUint(string(text[laneHole:laneHole+laneDigits]), 10, 32)
+	partition, err1 := strconv.ParseUint(string(text[partitionHole:partitionHole+partitionDigits]), 10, 32)
 	seq, err2 := strconv.ParseUint(string(text[seqHole:seqHole+seqDigits]), 10, 32)
 	due, err3 := strconv.ParseUint(string(text[atHole:atHole+atDigits]), 16, 63)
 	if err := errors.Join(err1, err2, err3); err != nil {
 		return s, 0, fmt.Errorf("%w: %w: %s", errPayload, err, text)
 	}
-	s = slot{uint32(lane), uint32(seq)}
+	s = slot{uint32(partition), uint32(seq)}
 	var want [payloadBytes]byte
 	copy(want[:], payloadText)
 	fillPayload(want[:], s, int64(due))
@@ -104,8 +103,8 @@ func readPayload(text []byte) (s slot, at int64, err error) {
 	return s, int64(due), nil
 }
 
-// hexPairs are the two hexadecimal digits of each byte: a message has more than a hundred,
-// and the load generator shares the processors with what it measures.
+// hexPairs holds the two hexadecimal digits of each byte. A message has more than a hundred
+// such digits, and the load generator shares the CPU with the system it measures.
 var hexPairs = func() (pairs [256][2]byte) {
 	for i := range pairs {
 		copy(pairs[i][:], fmt.Sprintf("%02x", i))
@@ -146,13 +145,13 @@ func putUUID(dst []byte, high, low uint64) {
 
 const idHole = "00000000-0000-7000-8000-000000000000"
 
-// ids says which transaction id a message has.
+// ids derives the transaction ID of a message from its slot.
 type ids struct {
-	// random gives version 4; otherwise the ids are version 7, as clients mint
-	// them, whose first half is a time.
+	// random selects UUID version 4. The default is version 7, which clients generate and which
+	// begins with a timestamp.
 	random bool
-	// fixedMS is what the time of version 7 counts from, so that the id of a
-	// message can be told again; 0 takes the time of the push.
+	// fixedMS is the base timestamp for version 7, which makes the ID of a message
+	// reproducible. 0 uses the time of the push.
 	fixedMS int64
 }
 
@@ -164,7 +163,7 @@ func (k ids) put(dst []byte, s slot, nowMS int64) {
 		return
 	}
 	if k.fixedMS != 0 {
-		nowMS = k.fixedMS + int64(s.seq/100) // a batch has one time, the next a later one
+		nowMS = k.fixedMS + int64(s.seq/100) // the timestamp advances by one per batch
 	}
 	putUUID(dst, uint64(nowMS)<<16|0x7000|uint64(s.seq)&0xfff, low)
 }

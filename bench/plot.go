@@ -26,7 +26,7 @@ func pictures(l rowLine) []picture {
 	}
 	var good []result
 	for _, r := range l.Results {
-		if r.counts() {
+		if r.valid() {
 			good = append(good, r)
 		}
 	}
@@ -72,7 +72,7 @@ func plotRow(dir string, l rowLine) error {
 	return nil
 }
 
-// palette has colours that people who see few of them can tell apart.
+// palette has colours that are distinguishable with colour blindness.
 var palette = []color.Color{
 	color.RGBA{0, 114, 178, 255}, color.RGBA{213, 94, 0, 255}, color.RGBA{0, 158, 115, 255}, color.RGBA{204, 121, 167, 255},
 	color.RGBA{230, 159, 0, 255}, color.RGBA{86, 180, 233, 255}, color.RGBA{60, 60, 60, 255},
@@ -138,7 +138,7 @@ func plotLatencies(l rowLine, kind string) (*plot.Plot, error) {
 			return nil, err
 		}
 	}
-	// A scale of logarithms has no room for a single value, or for one at its edge.
+	// A logarithmic axis cannot show a single value, or a value at its edge, so add a margin.
 	p.Y.Min, p.Y.Max = p.Y.Min/1.3, p.Y.Max*1.3
 	p.Legend.Left = true
 	p.NominalX("p50", "p90", "p99", "p99.9", "max")
@@ -158,7 +158,7 @@ func addLine(p *plot.Plot, name string, n int, points plotter.XYs) error {
 	return nil
 }
 
-// seriesPlot draws figures over what grows.
+// seriesPlot draws metrics against a growing quantity.
 type seriesPlot struct {
 	series, name string
 	x, y         string
@@ -166,9 +166,9 @@ type seriesPlot struct {
 	lines        []seriesLine
 }
 
-// seriesLine is one figure of a seriesPlot.
+// seriesLine is one metric of a seriesPlot.
 type seriesLine struct {
-	name, figure string
+	name, metric string
 	unit         float64
 }
 
@@ -182,7 +182,7 @@ var seriesPlots = []seriesPlot{
 	{"minutes", "memory", "minutes", "MB", false, []seriesLine{{"RSS", "rss_mb", 1}, {"disk", "disk_mb", 1}}},
 }
 
-func (s seriesPlot) draw(title string, series []figures) (*plot.Plot, error) {
+func (s seriesPlot) draw(title string, series []metrics) (*plot.Plot, error) {
 	p := newPlot(title, s.x, s.y)
 	p.Title.TextStyle.Font.Size = font.Length(9)
 	p.Y.Min = 0
@@ -197,8 +197,8 @@ func (s seriesPlot) draw(title string, series []figures) (*plot.Plot, error) {
 			if s.series == "stored" {
 				x /= 1e6
 			}
-			points = append(points, plotter.XY{X: x, Y: f[line.figure] / line.unit})
-			top = max(top, f[line.figure]/line.unit)
+			points = append(points, plotter.XY{X: x, Y: f[line.metric] / line.unit})
+			top = max(top, f[line.metric]/line.unit)
 		}
 		if err := addLine(p, line.name, i, points); err != nil {
 			return nil, err

@@ -60,8 +60,8 @@ func postgresPrograms() (string, error) {
 	return "", &missingError{"postgresql is not installed (make deps-bench installs it)"}
 }
 
-// unprivileged is the user to run a program as that does not run as root; nil is
-// whoever runs this.
+// unprivileged returns the user to run a program as that refuses to run as root, or nil for the
+// current user.
 func unprivileged(name string) (*syscall.Credential, error) {
 	if os.Geteuid() != 0 {
 		return nil, nil
@@ -94,8 +94,8 @@ func initPostgres(programs, data string, owner *syscall.Credential) error {
 	return nil
 }
 
-// openTo gives dir to owner and lets it pass through the directories above that
-// are ours.
+// openTo makes owner the owner of dir and lets it traverse the parent directories that bench
+// created.
 func openTo(dir string, owner *syscall.Credential) error {
 	if err := os.Chown(dir, int(owner.Uid), int(owner.Gid)); err != nil {
 		return err
@@ -174,14 +174,14 @@ func (p *postgresPeer) producer(ctx context.Context, batch int) (producer, error
 
 // postgresProducer inserts a batch with one statement.
 type postgresProducer struct {
-	conn     *pgx.Conn
-	lanes    []int32
-	payloads []string
+	conn       *pgx.Conn
+	partitions []int32
+	payloads   []string
 }
 
 func (p *postgresProducer) close() { closePostgres(p.conn) }
 
-// closePostgres says goodbye, or at least hangs up.
+// closePostgres closes the connection, gracefully if possible.
 func closePostgres(c *pgx.Conn) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
@@ -191,15 +191,15 @@ func closePostgres(c *pgx.Conn) {
 func (p *postgresProducer) push(items []slot, at int64) error {
 	ctx := context.Background()
 	if len(items) == 1 {
-		_, err := p.conn.Exec(ctx, "push", int32(items[0].lane), string(newPayload(items[0], at)))
+		_, err := p.conn.Exec(ctx, "push", int32(items[0].partition), string(newPayload(items[0], at)))
 		return err
 	}
-	p.lanes, p.payloads = p.lanes[:0], p.payloads[:0]
+	p.partitions, p.payloads = p.partitions[:0], p.payloads[:0]
 	for _, s := range items {
-		p.lanes = append(p.lanes, int32(s.lane))
+		p.partitions = append(p.partitions, int32(s.partition))
 		p.payloads = append(p.payloads, string(newPayload(s, at)))
 	}
-	tag, err := p.conn.Exec(ctx, "push", p.lanes, p.payloads)
+	tag, err := p.conn.Exec(ctx, "push", p.partitions, p.payloads)
 	if err == nil && tag.RowsAffected() != int64(len(items)) {
 		err = fmt.Errorf("an insert of %d rows made %d", len(items), tag.RowsAffected())
 	}
@@ -221,7 +221,7 @@ func (p *postgresPeer) consumer(ctx context.Context, _ int, how consumption) (co
 	return &postgresConsumer{conn: c, batch: how.batch, wait: how.wait}, nil
 }
 
-// postgresPoll is how often a consumer looks again that found nothing.
+// postgresPoll is how long a consumer waits before it queries an empty table again.
 const postgresPoll = 2 * time.Millisecond
 
 // postgresConsumer deletes rows in a transaction and commits it when it is done
@@ -244,7 +244,7 @@ func (c *postgresConsumer) take(in *intake) error {
 	}
 }
 
-// once takes what is there.
+// once takes the rows that are available now.
 func (c *postgresConsumer) once(ctx context.Context, in *intake) (n int, err error) {
 	began := in.clock.now()
 	var b pgx.Batch

@@ -17,19 +17,19 @@ import (
 // bootLimit is how long a process may take to become healthy.
 const bootLimit = 2 * time.Minute
 
-// process is one server on a directory that outlives it. It is started again
-// under another port each time.
+// process runs a server on a directory that outlives it, so it can be restarted on the same
+// data. Every start uses a new port.
 type process struct {
 	dir    string
 	target *target
 	args   func(port string) (path string, args, env []string)
-	flags  []string                                    // of a broker, beside its environment
-	health string                                      // path that answers 200 when it is ready, for a server of HTTP
-	ready  func(ctx context.Context, addr string) bool // for another one
-	user   *syscall.Credential                         // who runs it; nil is whoever runs this
-	stopBy syscall.Signal                              // what asks it to end; 0 is SIGTERM
-	killBy syscall.Signal                              // what ends it at once; 0 is SIGKILL
-	tree   bool                                        // it starts processes of its own that do the work
+	flags  []string                                    // command-line flags, for a broker
+	health string                                      // HTTP path that returns 200 when the server is ready
+	ready  func(ctx context.Context, addr string) bool // readiness check for a server without HTTP
+	user   *syscall.Credential                         // user to run as; nil for the current one
+	stopBy syscall.Signal                              // signal for a graceful stop; 0 means SIGTERM
+	killBy syscall.Signal                              // signal for an immediate stop; 0 means SIGKILL
+	tree   bool                                        // the server does its work in child processes
 
 	cmd    *exec.Cmd
 	exited chan struct{} // closed when the process has ended
@@ -54,8 +54,8 @@ func newBroker(binary, dir string, env ...string) (*process, error) {
 	return p, nil
 }
 
-// start runs the process and returns when it is healthy. A port that somebody
-// took in the meantime is replaced by another one.
+// start starts the process and waits until it is healthy. It tries another port if the chosen
+// one was taken in the meantime.
 func (p *process) start(ctx context.Context) error {
 	var err error
 	for range 4 {
@@ -93,7 +93,7 @@ func (p *process) launch(ctx context.Context) error {
 	return errors.New("the process did not become healthy")
 }
 
-// healthy asks once.
+// healthy checks once whether the server is ready.
 func (p *process) healthy(ctx context.Context, addr string) bool {
 	if p.ready != nil {
 		return p.ready(ctx, addr)
@@ -145,13 +145,14 @@ func (p *process) kill() { p.end(cmp.Or(p.killBy, syscall.SIGKILL)) }
 // stop asks the process to end and waits for it.
 func (p *process) stop() { p.end(cmp.Or(p.stopBy, syscall.SIGTERM)) }
 
-// end sends the signal, tells the clients, and waits until the process is gone.
+// end sends the signal, withdraws the address from the clients, and waits until the process has
+// exited.
 func (p *process) end(sig syscall.Signal) {
 	if p.cmd == nil {
 		return
 	}
 	_ = p.cmd.Process.Signal(sig) // it may end at this very moment
-	_ = p.resume()                // a paused process would not hear it
+	_ = p.resume()                // a paused process would not handle the signal
 	p.target.set("")
 	select {
 	case <-p.exited:
@@ -161,13 +162,13 @@ func (p *process) end(sig syscall.Signal) {
 	}
 }
 
-// pause stops the process in its tracks, so that what it does in the background
-// is not done at somebody else's cost; resume lets it go on.
+// pause suspends the server, so that its background work does not take CPU time from the system
+// being measured.
 func (p *process) pause() error { return p.signal(syscall.SIGSTOP) }
 
 func (p *process) resume() error { return p.signal(syscall.SIGCONT) }
 
-// signal tells all processes of the server.
+// signal sends sig to all processes of the server.
 func (p *process) signal(sig syscall.Signal) error {
 	for _, pid := range p.pids() {
 		if err := syscall.Kill(pid, sig); err != nil && !errors.Is(err, syscall.ESRCH) {
@@ -179,8 +180,8 @@ func (p *process) signal(sig syscall.Signal) error {
 
 func (p *process) logPath() string { return filepath.Join(p.dir, "process.log") }
 
-// logTail is the end of what the process printed, over all its starts, and how it
-// ended if it has: one that a signal ends prints nothing.
+// logTail returns the last lines of the output of all starts. If the process has ended, it adds
+// the exit status, because a process killed by a signal prints nothing.
 func (p *process) logTail(lines int) string {
 	text, err := os.ReadFile(p.logPath())
 	if err != nil {
@@ -190,13 +191,13 @@ func (p *process) logTail(lines int) string {
 	tail := all[max(0, len(all)-lines):]
 	select {
 	case <-p.exited:
-		tail = append(tail, "the process has ended: "+p.cmd.ProcessState.String())
+		tail = append(tail, "the process has ended: "+p.state().String())
 	default:
 	}
 	return strings.Join(tail, "\n")
 }
 
-// freePort asks the system for a port nobody listens on.
+// freePort returns a port that is currently unused.
 func freePort() (string, error) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -206,3 +207,9 @@ func freePort() (string, error) {
 	_, port, err := net.SplitHostPort(l.Addr().String())
 	return port, err
 }
+
+// dataDir is where the broker keeps its files.
+func (p *process) dataDir() string { return filepath.Join(p.dir, "data") }
+
+// state returns how the latest process ended. That process must have exited.
+func (p *process) state() *os.ProcessState { return p.cmd.ProcessState }

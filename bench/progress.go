@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// progressLine tells whoever waits what is going on: one line that is written over on
-// a terminal, or a line a step elsewhere.
+// progressLine shows the current step. On a terminal it overwrites one line; otherwise it
+// prints a line per step.
 type progressLine struct {
 	mu       sync.Mutex
 	out      io.Writer
@@ -42,7 +42,7 @@ func (p *progressLine) say(format string, args ...any) {
 	p.last = len(line)
 }
 
-// end leaves the line of the terminal.
+// end finishes the terminal's current line.
 func (p *progressLine) end() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

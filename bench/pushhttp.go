@@ -10,7 +10,7 @@ import (
 // loadQueue is the queue that measured messages go to.
 const loadQueue = "bench"
 
-// pusherHTTP is the part of the broker and the floor that takes pushes.
+// pusherHTTP is the producer side that the broker and the floor share.
 type pusherHTTP struct {
 	process *process
 	queue   string
@@ -40,19 +40,20 @@ func (p *pusherHTTP) producerTo(ctx context.Context, queue string, batch int) (*
 	return h, nil
 }
 
-// httpProducer is one connection with a request that has holes for what changes.
+// httpProducer pushes over one connection. It builds its request once and overwrites only the
+// parts that change.
 type httpProducer struct {
-	conn     *conn
-	ids      ids
-	request  []byte
-	lanes    []int // where the names of the partitions stand in request
-	txns     []int // the transaction ids
-	payloads []int
+	conn       *conn
+	ids        ids
+	request    []byte
+	partitions []int // offsets of the partition names in request
+	txns       []int // offsets of the transaction IDs
+	payloads   []int
 }
 
 var queuedWord = []byte(`"status":"queued"`)
 
-// prepare makes the request.
+// prepare builds the request template.
 func (h *httpProducer) prepare(queue string, batch int) {
 	body := []byte(`{"items":[`)
 	for i := range batch {
@@ -60,8 +61,8 @@ func (h *httpProducer) prepare(queue string, batch int) {
 			body = append(body, ',')
 		}
 		body = append(body, `{"queue":"`+queue+`","partition":"p`...)
-		h.lanes = append(h.lanes, len(body))
-		body = append(body, laneName(0)[1:]+`","transactionId":"`...)
+		h.partitions = append(h.partitions, len(body))
+		body = append(body, partitionName(0)[1:]+`","transactionId":"`...)
 		h.txns = append(h.txns, len(body))
 		body = append(body, idHole+`","payload":`...)
 		h.payloads = append(h.payloads, len(body))
@@ -71,7 +72,7 @@ func (h *httpProducer) prepare(queue string, batch int) {
 	h.request = appendRequest(nil, "POST", "/api/v1/push", body)
 	head := len(h.request) - len(body)
 	for i := range batch {
-		h.lanes[i] += head
+		h.partitions[i] += head
 		h.txns[i] += head
 		h.payloads[i] += head
 	}
@@ -88,14 +89,14 @@ func (h *httpProducer) push(items []slot, at int64) error {
 	return nil
 }
 
-// send pushes the items and returns the answer, which is valid until the next one.
+// send pushes the items and returns the response, which is valid until the next call.
 func (h *httpProducer) send(items []slot, at int64) (status int, body []byte, err error) {
-	if len(items) != len(h.lanes) {
-		return 0, nil, fmt.Errorf("%d items for a batch of %d", len(items), len(h.lanes))
+	if len(items) != len(h.partitions) {
+		return 0, nil, fmt.Errorf("%d items for a batch of %d", len(items), len(h.partitions))
 	}
 	nowMS := time.Now().UnixMilli()
 	for i, s := range items {
-		putDecimal(h.request[h.lanes[i]:h.lanes[i]+laneDigits], s.lane)
+		putDecimal(h.request[h.partitions[i]:h.partitions[i]+partitionDigits], s.partition)
 		h.ids.put(h.request[h.txns[i]:], s, nowMS)
 		fillPayload(h.request[h.payloads[i]:], s, at)
 	}
@@ -104,3 +105,32 @@ func (h *httpProducer) send(items []slot, at int64) (status int, body []byte, er
 }
 
 func (h *httpProducer) close() { h.conn.close() }
+
+// pushMixed pushes items that alternate between old and new, beginning with an old one, and
+// checks the status of each.
+func (h *httpProducer) pushMixed(items []slot) error {
+	status, body, err := h.send(items, 0)
+	if err != nil {
+		return err
+	}
+	if status != 201 {
+		return fmt.Errorf("status %d: %.300s", status, body)
+	}
+	for i := range items {
+		word, rest, ok := between(body, statusKey)
+		want := "duplicate"
+		if i%2 == 1 {
+			want = "queued"
+		}
+		if !ok || string(word) != want {
+			return fmt.Errorf("item %d is %q and must be %s", i, word, want)
+		}
+		body = rest
+	}
+	if bytes.Contains(body, statusKey) {
+		return fmt.Errorf("more than %d verdicts", len(items))
+	}
+	return nil
+}
+
+var statusKey = []byte(`"status":"`)

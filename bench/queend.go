@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
@@ -20,14 +19,14 @@ type queend struct {
 	env []string
 }
 
-func newQueend(w *workshop, dir string, s shape) (system, error) {
+func newQueend(w *factory, dir string, s shape) (system, error) {
 	return makeQueend(w, dir, s)
 }
 
-// beforeName is the system that is the broker as it was.
+// beforeName is the name of the older broker given with -before.
 const beforeName = "queend-before"
 
-func newBefore(w *workshop, dir string, s shape) (system, error) {
+func newBefore(w *factory, dir string, s shape) (system, error) {
 	if w.before == "" {
 		return nil, &missingError{"no other binary is named (-before)"}
 	}
@@ -37,7 +36,7 @@ func newBefore(w *workshop, dir string, s shape) (system, error) {
 }
 
 // makeQueend describes a broker on dir.
-func makeQueend(w *workshop, dir string, s shape) (*queend, error) {
+func makeQueend(w *factory, dir string, s shape) (*queend, error) {
 	env := append([]string{"QUEEN_FSYNC=always"}, s.Env...)
 	p, err := newBroker(w.binary, dir, env...)
 	if err != nil {
@@ -59,7 +58,7 @@ func (q *queend) promise() string {
 
 func (q *queend) ordered() bool { return true }
 
-// open configures the queue; partitions come with their first push.
+// open configures the queue. Partitions are created by their first push.
 func (q *queend) open(ctx context.Context, _ int) error {
 	c := caller{target: q.process.target}
 	defer c.close()
@@ -81,11 +80,11 @@ func (q *queend) consumer(ctx context.Context, n int, how consumption) (consumer
 	}
 	path := "/api/v1/pop/queue/" + q.queue
 	if how.pinned {
-		path += "/partition/" + laneName(n)
+		path += "/partition/" + partitionName(n)
 	}
 	path += "?consumerGroup=" + loadGroup + "&subscriptionMode=all&batch=" + strconv.Itoa(how.batch)
 	if !how.pinned {
-		path += "&partitions=" + strconv.Itoa(max(1, how.partitions))
+		path += "&partitions=" + strconv.Itoa(max(1, how.takeFrom))
 	}
 	if how.wait > 0 {
 		path += "&wait=true&timeout=" + strconv.FormatInt(how.wait.Milliseconds(), 10)
@@ -94,14 +93,14 @@ func (q *queend) consumer(ctx context.Context, n int, how consumption) (consumer
 	return c, nil
 }
 
-// queendConsumer pops over one connection and acks over another, so that it need
-// not wait for an ack before it asks for more.
+// queendConsumer pops over one connection and acks over another, so that it can send the next
+// pop without waiting for the ack's response.
 type queendConsumer struct {
 	pops, acks *conn
 	pop        []byte // the request
 	body       []byte // of the ack
 	ack        []byte // the request
-	sent       int    // items of the ack that is on its way, 0: none is
+	sent       int    // items of the ack in flight; 0 if there is none
 	limit      time.Duration
 }
 
@@ -140,7 +139,7 @@ func (c *queendConsumer) take(in *intake) error {
 	return c.acks.send(c.ack)
 }
 
-// settle waits for the answer of the ack that is on its way.
+// settle waits for the response to the ack in flight.
 func (c *queendConsumer) settle() error {
 	n := c.sent
 	if c.sent = 0; n == 0 {
@@ -167,8 +166,8 @@ var (
 
 var errAnswer = errors.New("a pop has an answer of another shape")
 
-// scan takes the messages of a pop and builds the body of their ack. It looks for
-// what it needs and decodes nothing: the load generator shares the cores with the
+// scan checks the messages of a pop and builds the body of their ack. It searches for the
+// fields it needs instead of decoding JSON, because the load generator shares the CPU with the
 // broker.
 func (c *queendConsumer) scan(body []byte, in *intake) (n int, err error) {
 	lease, _, ok := between(body, leaseKey)
@@ -226,11 +225,11 @@ func between(text, key []byte) (value, rest []byte, ok bool) {
 }
 
 // audit pops every partition as another group.
-func (q *queend) audit(ctx context.Context, lanes int, message func([]byte) error) error {
+func (q *queend) audit(ctx context.Context, partitions int, message func([]byte) error) error {
 	c := caller{target: q.process.target}
 	defer c.close()
-	for lane := range lanes {
-		path := "/api/v1/pop/queue/" + q.queue + "/partition/" + laneName(lane) + "?autoAck=true&batch=10000&consumerGroup=audit&subscriptionMode=all"
+	for partition := range partitions {
+		path := "/api/v1/pop/queue/" + q.queue + "/partition/" + partitionName(partition) + "?autoAck=true&batch=10000&consumerGroup=audit&subscriptionMode=all"
 		for {
 			status, body, err := c.call(ctx, "GET", path, nil)
 			if err != nil {
@@ -250,7 +249,7 @@ func (q *queend) audit(ctx context.Context, lanes int, message func([]byte) erro
 	return nil
 }
 
-// eachPayload gives the payloads of a pop in their order.
+// eachPayload calls message for each payload of a pop, in order.
 func eachPayload(body []byte, message func([]byte) error) error {
 	for {
 		at := bytes.Index(body, dataKey)
@@ -268,5 +267,15 @@ func eachPayload(body []byte, message func([]byte) error) error {
 	}
 }
 
-// dataDir is where the broker keeps its files.
-func (p *process) dataDir() string { return filepath.Join(p.dir, "data") }
+// otherQueue is the broker with its producers directed to a different queue.
+type otherQueue struct {
+	*queend
+	to string
+}
+
+// toQueue returns the same broker with its producers directed to another queue.
+func (q *queend) toQueue(queue string) system { return &otherQueue{q, queue} }
+
+func (p *otherQueue) producer(ctx context.Context, batch int) (producer, error) {
+	return p.producerTo(ctx, p.to, batch)
+}

@@ -8,26 +8,28 @@ import (
 	"io"
 	"sync/atomic"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 )
 
 // realGroups are the two groups that both get every record.
 var realGroups = []string{"ledger", "mirror"}
 
 const (
-	failEvery  = 50 // one record in so many is failed until it is dead-lettered
+	failEvery  = 50 // one record in this many is failed until it is dead-lettered
 	retryLimit = 3  // failures that only redeliver; the next one dead-letters
 	pushBatch  = 100
 	pushers    = 4
 )
 
-// realRun is one run of the scenario real.
+// realRun is one run of the command real.
 type realRun struct {
-	records []record
-	queues  []string
-	workers int
-	broker  *process
-	books   []*book // one per group
-	report  report
+	records  []record
+	queues   []string
+	workers  int
+	broker   *process
+	expected []*expectedDeliveries // one per group
+	log      phaseLog
 }
 
 // runReal pushes every record, consumes, dead-letters and replays, and checks
@@ -58,9 +60,9 @@ func runReal(ctx context.Context, args []string, out io.Writer) error {
 	ctx, cancel := context.WithTimeout(ctx, c.limit)
 	defer cancel()
 	records = thin(records, *count)
-	r := &realRun{records: records, queues: queuesOf(records), workers: *workers, broker: broker, report: report{out}}
+	r := &realRun{records: records, queues: queuesOf(records), workers: *workers, broker: broker, log: phaseLog{out}}
 	for i, group := range realGroups {
-		r.books = append(r.books, newBook(group, i, records))
+		r.expected = append(r.expected, newExpectedDeliveries(group, i, records))
 	}
 	if err := r.run(ctx); err != nil {
 		return fmt.Errorf("%w\nlog of the broker:\n%s", err, broker.logTail(10))
@@ -70,7 +72,7 @@ func runReal(ctx context.Context, args []string, out io.Writer) error {
 
 // run goes through the phases.
 func (r *realRun) run(ctx context.Context) error {
-	letters := map[string][]deadLetter{} // by group
+	deadLetters := map[string][]deadLetter{} // by group
 	for _, phase := range []struct {
 		name string
 		step func() (string, error)
@@ -79,31 +81,31 @@ func (r *realRun) run(ctx context.Context) error {
 		{"push", func() (string, error) { return r.push(ctx, "queued") }},
 		{"push again", func() (string, error) { return r.push(ctx, "duplicate") }},
 		{"consume", func() (string, error) { return r.consume(ctx) }},
-		{"dead letters", func() (string, error) { return r.list(ctx, letters) }},
+		{"dead letters", func() (string, error) { return r.list(ctx, deadLetters) }},
 		{"restart", func() (string, error) { return r.restart(ctx) }},
-		{"replay", func() (string, error) { return r.replay(ctx, letters) }},
+		{"replay", func() (string, error) { return r.replay(ctx, deadLetters) }},
 		{"consume again", func() (string, error) { return r.consume(ctx) }},
 		{"check", func() (string, error) { return r.check(ctx) }},
 	} {
-		if err := r.report.phase(phase.name, phase.step); err != nil {
+		if err := r.log.phase(phase.name, phase.step); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// push sends all records, each partition over one connection, and expects the
-// same verdict for all. Offsets follow the order of pushing.
+// push sends all records, each partition over one connection, and expects the status verdict
+// for every one. Offsets must follow the order of the pushes.
 func (r *realRun) push(ctx context.Context, verdict string) (string, error) {
 	began := time.Now()
-	g, ctx := newCrew(ctx)
-	for _, hand := range deal(r.records, pushers) {
-		g.run(func() error {
-			c := caller{target: r.broker.target}
+	g, ctx := errgroup.WithContext(ctx)
+	for _, share := range distribute(r.records, pushers) {
+		g.Go(func() error {
+			c := newAPIClient(r.broker)
 			defer c.close()
 			next := map[address]int64{}
-			for start := 0; start < len(hand); start += pushBatch {
-				batch := hand[start:min(start+pushBatch, len(hand))]
+			for start := 0; start < len(share); start += pushBatch {
+				batch := share[start:min(start+pushBatch, len(share))]
 				answers, err := c.push(ctx, batch)
 				if err != nil {
 					return err
@@ -120,41 +122,40 @@ func (r *realRun) push(ctx context.Context, verdict string) (string, error) {
 			return nil
 		})
 	}
-	err := g.wait()
+	err := g.Wait()
 	return fmt.Sprintf("%d records to %d queues, all %s, %s", len(r.records), len(r.queues), verdict,
 		perSecond(len(r.records), time.Since(began))), err
 }
 
-// consume lets the workers of all groups run until every group has settled all
-// that is due to it.
+// consume runs the workers until every group has settled all messages it must receive.
 func (r *realRun) consume(ctx context.Context) (string, error) {
 	began := time.Now()
 	var settled atomic.Int64
-	g, ctx := newCrew(ctx)
-	for _, b := range r.books {
+	g, ctx := errgroup.WithContext(ctx)
+	for _, b := range r.expected {
 		before := b.settled()
-		g.run(func() error {
-			workers, ctx := newCrew(ctx)
+		g.Go(func() error {
+			workers, ctx := errgroup.WithContext(ctx)
 			for i := range r.workers {
-				workers.run(func() error {
-					w := worker{caller: caller{target: r.broker.target}, book: b, queues: r.queues, at: i}
+				workers.Go(func() error {
+					w := worker{apiClient: newAPIClient(r.broker), expected: b, queues: r.queues, at: i}
 					defer w.close()
 					return w.run(ctx)
 				})
 			}
-			err := workers.wait()
+			err := workers.Wait()
 			settled.Add(int64(b.settled() - before))
 			return err
 		})
 	}
-	err := g.wait()
-	return fmt.Sprintf("%d messages settled by %d groups of %d workers, %s", settled.Load(), len(r.books), r.workers,
+	err := g.Wait()
+	return fmt.Sprintf("%d messages settled by %d groups of %d workers, %s", settled.Load(), len(r.expected), r.workers,
 		perSecond(int(settled.Load()), time.Since(began))), err
 }
 
 // list reads the dead letters and checks that they are the failed records.
-func (r *realRun) list(ctx context.Context, letters map[string][]deadLetter) (string, error) {
-	c := caller{target: r.broker.target}
+func (r *realRun) list(ctx context.Context, deadLetters map[string][]deadLetter) (string, error) {
+	c := newAPIClient(r.broker)
 	defer c.close()
 	total := 0
 	for _, queue := range r.queues {
@@ -163,27 +164,27 @@ func (r *realRun) list(ctx context.Context, letters map[string][]deadLetter) (st
 			return "", err
 		}
 		for _, row := range rows {
-			letters[row.Group] = append(letters[row.Group], row)
+			deadLetters[row.Group] = append(deadLetters[row.Group], row)
 		}
 		total += len(rows)
 	}
-	for _, b := range r.books {
-		if err := b.checkLetters(letters[b.group]); err != nil {
+	for _, b := range r.expected {
+		if err := b.checkDeadLetters(deadLetters[b.group]); err != nil {
 			return "", err
 		}
-		total -= len(letters[b.group])
+		total -= len(deadLetters[b.group])
 	}
 	if total != 0 {
 		return "", fmt.Errorf("%d dead letters are of no known group", total)
 	}
-	return fmt.Sprintf("%d of %s, %d of %s, each with its payload", len(letters[realGroups[0]]), realGroups[0],
-		len(letters[realGroups[1]]), realGroups[1]), nil
+	return fmt.Sprintf("%d of %s, %d of %s, each with its payload", len(deadLetters[realGroups[0]]), realGroups[0],
+		len(deadLetters[realGroups[1]]), realGroups[1]), nil
 }
 
 // restart stops the broker as an operator would, and starts it again.
 func (r *realRun) restart(ctx context.Context) (string, error) {
 	r.broker.stop()
-	if code := r.broker.cmd.ProcessState.ExitCode(); code != 0 {
+	if code := r.broker.state().ExitCode(); code != 0 {
 		return "", fmt.Errorf("the broker ended with code %d", code)
 	}
 	stopped := time.Now()
@@ -192,21 +193,21 @@ func (r *realRun) restart(ctx context.Context) (string, error) {
 }
 
 // replay moves every dead letter back. The replay reaches all groups.
-func (r *realRun) replay(ctx context.Context, letters map[string][]deadLetter) (string, error) {
-	c := caller{target: r.broker.target}
+func (r *realRun) replay(ctx context.Context, deadLetters map[string][]deadLetter) (string, error) {
+	c := newAPIClient(r.broker)
 	defer c.close()
 	total := 0
 	for _, group := range realGroups {
-		for _, letter := range letters[group] {
-			as, err := c.replay(ctx, letter.ID)
+		for _, deadLetter := range deadLetters[group] {
+			as, err := c.replay(ctx, deadLetter.ID)
 			if err != nil {
 				return "", err
 			}
-			if as.TransactionID != "dlq:"+letter.ID {
-				return "", fmt.Errorf("dead letter %s was replayed as %s", letter.ID, as.TransactionID)
+			if as.TransactionID != "dlq:"+deadLetter.ID {
+				return "", fmt.Errorf("dead letter %s was replayed as %s", deadLetter.ID, as.TransactionID)
 			}
-			for _, b := range r.books {
-				b.expectReplay(as.TransactionID, letter)
+			for _, b := range r.expected {
+				b.expectReplay(as.TransactionID, deadLetter)
 			}
 			total++
 		}
@@ -216,14 +217,14 @@ func (r *realRun) replay(ctx context.Context, letters map[string][]deadLetter) (
 
 // check makes sure that everything is settled and nothing is left.
 func (r *realRun) check(ctx context.Context) (string, error) {
-	c := caller{target: r.broker.target}
+	c := newAPIClient(r.broker)
 	defer c.close()
 	for _, queue := range r.queues {
 		rows, err := c.deadLetters(ctx, queue)
 		if err != nil || len(rows) > 0 {
 			return "", fmt.Errorf("queue %s: %d dead letters after all were replayed (%v)", queue, len(rows), err)
 		}
-		for _, b := range r.books {
+		for _, b := range r.expected {
 			pending, err := c.pending(ctx, queue, b.group)
 			if err != nil || pending != 0 {
 				return "", fmt.Errorf("queue %s, group %s: %d pending after all was acked (%v)", queue, b.group, pending, err)
@@ -234,7 +235,7 @@ func (r *realRun) check(ctx context.Context) (string, error) {
 			}
 		}
 	}
-	for _, b := range r.books {
+	for _, b := range r.expected {
 		if err := b.checkAll(); err != nil {
 			return "", err
 		}
@@ -244,17 +245,17 @@ func (r *realRun) check(ctx context.Context) (string, error) {
 
 // worker takes messages for one group and settles them.
 type worker struct {
-	caller
-	book   *book
-	queues []string
-	at     int // the queue it asks next
+	apiClient
+	expected *expectedDeliveries
+	queues   []string
+	at       int // index of the queue to pop next
 }
 
 // run works until its group has settled everything.
 func (w *worker) run(ctx context.Context) error {
-	empty := 0 // queues in a row that had nothing
-	for !w.book.finished() {
-		o := popOptions{queue: w.queues[w.at%len(w.queues)], group: w.book.group, batch: 200, partitions: 16}
+	empty := 0 // consecutive queues that were empty
+	for !w.expected.finished() {
+		o := popOptions{queue: w.queues[w.at%len(w.queues)], group: w.expected.group, batch: 200, partitions: 16}
 		if empty >= len(w.queues) {
 			o.waitMS = 100
 		}
@@ -278,7 +279,7 @@ func (w *worker) settle(ctx context.Context, messages []delivered) error {
 	var items []ackItem
 	var dead []bool // by item: this ack must dead-letter
 	for _, run := range byPartition(messages) {
-		verdict, err := w.book.judge(run)
+		verdict, err := w.expected.judge(run)
 		if err != nil {
 			return err
 		}
@@ -287,13 +288,13 @@ func (w *worker) settle(ctx context.Context, messages []delivered) error {
 	if len(items) == 0 {
 		return nil
 	}
-	answers, err := w.ack(ctx, w.book.group, items)
+	answers, err := w.ack(ctx, w.expected.group, items)
 	if err != nil {
 		return err
 	}
 	for i, a := range answers {
 		if !a.Success || a.Dropped || a.Noop || a.DLQ != dead[i] {
-			return fmt.Errorf("group %s, status %s, to be dead-lettered %v: %v", w.book.group, items[i].Status, dead[i], a)
+			return fmt.Errorf("group %s, status %s, to be dead-lettered %v: %v", w.expected.group, items[i].Status, dead[i], a)
 		}
 	}
 	return nil

@@ -13,7 +13,7 @@ import (
 // recordsDir is where Debian's package iso-codes puts its files.
 const recordsDir = "/usr/share/iso-codes/json"
 
-// errNoRecords says how to get the files.
+// errNoRecords explains how to install the files.
 var errNoRecords = errors.New("the package iso-codes is not installed (make deps installs it)")
 
 // address is a partition of a queue.
@@ -25,10 +25,10 @@ func (a address) String() string { return a.queue + "/" + a.partition }
 type record struct {
 	address
 	id      string // unique among all records
-	payload []byte // as it stands in the file, white space and all
+	payload []byte // exactly as in the file, including white space
 }
 
-// codeFields are the members that name an entry.
+// codeFields are the JSON fields that identify an entry.
 type codeFields struct {
 	Code   string `json:"code"`
 	Alpha2 string `json:"alpha_2"`
@@ -36,8 +36,8 @@ type codeFields struct {
 	Alpha4 string `json:"alpha_4"`
 }
 
-// kinds tell for each file what names an entry and what it is kept together
-// with: its country, its language family, or its first letter.
+// kinds gives, for each file, the field that identifies an entry and the key that it is
+// partitioned by: its country, its language family, or its first letter.
 var kinds = []struct {
 	file      string
 	name      func(codeFields) string
@@ -91,7 +91,7 @@ func readRecords(dir string) ([]record, error) {
 	return all, nil
 }
 
-// checkUnique refuses two records of one id.
+// checkUnique rejects two records with the same ID.
 func checkUnique(all []record) error {
 	seen := make(map[string]bool, len(all))
 	for _, r := range all {
@@ -128,18 +128,18 @@ func queuesOf(records []record) []string {
 	return queues
 }
 
-// deal gives every partition to one of n hands and returns what each has, in
-// order.
-func deal(records []record, n int) [][]record {
-	hands := make([][]record, n)
+// distribute assigns each partition to one of n producers and returns the records of each
+// producer, in order.
+func distribute(records []record, n int) [][]record {
+	shares := make([][]record, n)
 	owner := map[address]int{}
 	for _, r := range records {
-		hand, known := owner[r.address]
+		share, known := owner[r.address]
 		if !known {
-			hand = len(owner) % n
-			owner[r.address] = hand
+			share = len(owner) % n
+			owner[r.address] = share
 		}
-		hands[hand] = append(hands[hand], r)
+		shares[share] = append(shares[share], r)
 	}
-	return hands
+	return shares
 }

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// redisPeer is Redis with a stream per lane.
+// redisPeer is Redis with a stream per partition.
 type redisPeer struct{ process *process }
 
 func newRedis(dir string) (system, error) {
@@ -59,17 +59,17 @@ func (r *redisPeer) dial(ctx context.Context) (*respConn, error) {
 }
 
 // open makes the streams with their group.
-func (r *redisPeer) open(ctx context.Context, lanes int) error {
+func (r *redisPeer) open(ctx context.Context, partitions int) error {
 	c, err := r.dial(ctx)
 	if err != nil {
 		return err
 	}
 	defer c.close()
-	for first := 0; first < lanes; first += 1000 {
+	for first := 0; first < partitions; first += 1000 {
 		var out []byte
-		n := min(1000, lanes-first)
-		for lane := first; lane < first+n; lane++ {
-			out = appendCommand(out, "XGROUP", "CREATE", laneName(lane), loadGroup, "0", "MKSTREAM")
+		n := min(1000, partitions-first)
+		for partition := first; partition < first+n; partition++ {
+			out = appendCommand(out, "XGROUP", "CREATE", partitionName(partition), loadGroup, "0", "MKSTREAM")
 		}
 		if _, err := c.net.Write(out); err != nil {
 			return err
@@ -99,25 +99,25 @@ func (r *redisPeer) producer(ctx context.Context, batch int) (producer, error) {
 	}
 	p := &redisProducer{conn: c}
 	for range batch {
-		p.request = appendCommand(p.request, "XADD", laneName(0), "*", "d", string(payloadText))
+		p.request = appendCommand(p.request, "XADD", partitionName(0), "*", "d", string(payloadText))
 		p.payloads = append(p.payloads, len(p.request)-payloadBytes-2)
-		p.lanes = append(p.lanes, bytes.LastIndex(p.request, []byte(laneName(0)+"\r\n"))+1)
+		p.partitions = append(p.partitions, bytes.LastIndex(p.request, []byte(partitionName(0)+"\r\n"))+1)
 	}
 	return p, nil
 }
 
-// redisProducer sends a pipeline with holes for what changes.
+// redisProducer sends a pipeline that it builds once, overwriting only the parts that change.
 type redisProducer struct {
-	conn            *respConn
-	request         []byte
-	lanes, payloads []int
+	conn                 *respConn
+	request              []byte
+	partitions, payloads []int
 }
 
 func (p *redisProducer) close() { p.conn.close() }
 
 func (p *redisProducer) push(items []slot, at int64) error {
 	for i, s := range items {
-		putDecimal(p.request[p.lanes[i]:p.lanes[i]+laneDigits], s.lane)
+		putDecimal(p.request[p.partitions[i]:p.partitions[i]+partitionDigits], s.partition)
 		fillPayload(p.request[p.payloads[i]:], s, at)
 	}
 	_ = p.conn.net.SetDeadline(time.Now().Add(callLimit)) // fails on a closed connection only, as the write then does
@@ -138,8 +138,8 @@ func (r *redisPeer) consumer(ctx context.Context, n int, how consumption) (consu
 		return nil, err
 	}
 	var keys []string
-	for lane, step := how.own(n); lane < how.lanes; lane += step {
-		keys = append(keys, laneName(lane))
+	for partition, step := how.own(n); partition < how.partitions; partition += step {
+		keys = append(keys, partitionName(partition))
 	}
 	words := []string{"XREADGROUP", "GROUP", loadGroup, "c" + strconv.Itoa(n), "COUNT", strconv.Itoa(max(1, (how.batch+len(keys)-1)/len(keys)))}
 	if how.wait > 0 {
@@ -152,7 +152,7 @@ func (r *redisPeer) consumer(ctx context.Context, n int, how consumption) (consu
 	return &redisConsumer{conn: c, read: appendCommand(nil, words...), limit: callLimit + how.wait}, nil
 }
 
-// redisConsumer reads the streams that are its own.
+// redisConsumer reads the streams assigned to it.
 type redisConsumer struct {
 	conn  *respConn
 	read  []byte
@@ -189,7 +189,7 @@ func (c *redisConsumer) take(in *intake) error {
 	return nil
 }
 
-// settle sends the acks that no further read has taken along.
+// settle sends the acks that were held back for the next read.
 func (c *redisConsumer) settle() error {
 	if c.acks == 0 {
 		return nil
@@ -206,7 +206,7 @@ func (c *redisConsumer) settle() error {
 	return nil
 }
 
-// stream takes the messages of one stream of an answer and prepares their ack.
+// stream checks the messages of one stream in a reply and prepares their ack.
 func (c *redisConsumer) stream(in *intake) error {
 	if n, err := c.conn.number('*'); err != nil || n != 2 {
 		return errors.Join(err, errRESP)
@@ -249,17 +249,17 @@ func (c *redisConsumer) stream(in *intake) error {
 }
 
 // audit reads every stream with XRANGE.
-func (r *redisPeer) audit(ctx context.Context, lanes int, message func([]byte) error) error {
+func (r *redisPeer) audit(ctx context.Context, partitions int, message func([]byte) error) error {
 	c, err := r.dial(ctx)
 	if err != nil {
 		return err
 	}
 	defer c.close()
-	for lane := range lanes {
+	for partition := range partitions {
 		from := "-"
 		for from != "" {
-			if from, err = c.rangeFrom(laneName(lane), from, message); err != nil {
-				return fmt.Errorf("stream %s: %w", laneName(lane), err)
+			if from, err = c.rangeFrom(partitionName(partition), from, message); err != nil {
+				return fmt.Errorf("stream %s: %w", partitionName(partition), err)
 			}
 		}
 	}
@@ -299,8 +299,8 @@ func (c *respConn) rangeFrom(key, from string, message func([]byte) error) (next
 	return "(" + string(last), nil
 }
 
-// respConn is one connection to Redis. Like conn it is written by hand, so that
-// both cost the load generator about as much.
+// respConn is a connection to Redis. It is as minimal as the HTTP client, so that both cost the
+// load generator about the same.
 type respConn struct {
 	net net.Conn
 	in  *bufio.Reader
@@ -319,7 +319,7 @@ func dialRESP(ctx context.Context, addr string) (*respConn, error) {
 
 func (c *respConn) close() { _ = c.net.Close() }
 
-// line reads one line; an error that Redis answers is an error.
+// line reads one line and returns an error reply of Redis as an error.
 func (c *respConn) line() ([]byte, error) {
 	line, err := c.in.ReadSlice('\n')
 	if err != nil {
@@ -332,7 +332,7 @@ func (c *respConn) line() ([]byte, error) {
 	return line, nil
 }
 
-// number reads a line of the given kind; no array is one of -1.
+// number reads a line of the given type and returns its number; a null array has length -1.
 func (c *respConn) number(kind byte) (int, error) {
 	line, err := c.line()
 	if err != nil {
@@ -344,7 +344,7 @@ func (c *respConn) number(kind byte) (int, error) {
 	return strconv.Atoi(string(line[1:]))
 }
 
-// appendBytes appends n bytes and drops the end of the line behind them.
+// appendBytes appends the next n bytes and skips the line ending after them.
 func (c *respConn) appendBytes(dst []byte, n int) ([]byte, error) {
 	text, err := c.in.Peek(n + 2)
 	if err != nil {
@@ -373,7 +373,7 @@ func (c *respConn) skipBulk() error {
 	return err
 }
 
-// payload gives a string to message without copying it.
+// payload passes a bulk string to message without copying it.
 func (c *respConn) payload(message func([]byte) error) error {
 	n, err := c.number('$')
 	if err != nil {

@@ -6,11 +6,11 @@ import (
 	"time"
 )
 
-// report prints what a run did, one line a step.
-type report struct{ out io.Writer }
+// phaseLog prints the progress of an audit, one line per phase.
+type phaseLog struct{ out io.Writer }
 
 // phase runs one step and prints what it did and how long it took.
-func (r report) phase(name string, step func() (done string, err error)) error {
+func (r phaseLog) phase(name string, step func() (done string, err error)) error {
 	began := time.Now()
 	done, err := step()
 	if err != nil {
@@ -21,11 +21,11 @@ func (r report) phase(name string, step func() (done string, err error)) error {
 }
 
 // note prints a line without a time.
-func (r report) note(name, format string, args ...any) {
+func (r phaseLog) note(name, format string, args ...any) {
 	fmt.Fprintf(r.out, "%-14s %s\n", name, fmt.Sprintf(format, args...))
 }
 
-// short prints a duration with three digits or so.
+// short formats a duration with about three significant digits.
 func short(d time.Duration) string {
 	switch {
 	case d < time.Millisecond:
@@ -36,7 +36,7 @@ func short(d time.Duration) string {
 	return d.Round(time.Second / 100).String()
 }
 
-// perSecond is a rate as people read it.
+// perSecond formats a rate.
 func perSecond(n int, d time.Duration) string {
 	return fmt.Sprintf("%.0f/s", float64(n)/max(d.Seconds(), 1e-9))
 }

@@ -15,7 +15,7 @@ import (
 	"strings"
 )
 
-// The results stand between these lines of a page.
+// These lines delimit the generated part of a page.
 const (
 	resultsBegin = "<!-- results, written by bench report -->\n"
 	resultsEnd   = "<!-- end of results -->\n"
@@ -34,7 +34,7 @@ func runReport(_ context.Context, args []string, out io.Writer) error {
 	case err != nil:
 		return &usageError{err}
 	}
-	d := &reportData{}
+	d := &data{}
 	for path := range strings.SplitSeq(*in, ",") {
 		if err := d.read(path); err != nil {
 			return fmt.Errorf("%s: %w", path, err)
@@ -44,7 +44,7 @@ func runReport(_ context.Context, args []string, out io.Writer) error {
 }
 
 // read adds the lines of a file.
-func (d *reportData) read(path string) error {
+func (d *data) read(path string) error {
 	file, err := os.Open(path)
 	if err != nil {
 		return err
@@ -79,8 +79,8 @@ func (d *reportData) read(path string) error {
 	return lines.Err()
 }
 
-// put adds a row, or takes it for one that is there.
-func (d *reportData) put(row rowLine) {
+// put adds a row, replacing an earlier result of the same row.
+func (d *data) put(row rowLine) {
 	if i := slices.IndexFunc(d.rows, func(r rowLine) bool { return r.Name == row.Name }); i >= 0 {
 		d.rows[i] = row
 		return
@@ -101,8 +101,9 @@ func (l rowLine) number() int {
 	return n
 }
 
-// publish writes tables and plots to where they are wanted.
-func (d *reportData) publish(page, plots string, out io.Writer) error {
+// publish writes the tables to page, or to out if page is empty, and the plots to the directory
+// plots.
+func (d *data) publish(page, plots string, out io.Writer) error {
 	if plots != "" {
 		if err := os.MkdirAll(plots, 0o755); err != nil {
 			return err

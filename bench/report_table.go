@@ -10,14 +10,14 @@ import (
 	"strings"
 )
 
-// reportData is what a report is made from: the lines of a run.
-type reportData struct {
+// data holds the result lines that a report is generated from.
+type data struct {
 	machines []machineLine
 	rows     []rowLine
 }
 
-// void is an error when figures of a row do not count.
-func (d *reportData) void() error {
+// void returns an error if a result is invalid.
+func (d *data) void() error {
 	var errs []error
 	for _, row := range d.rows {
 		for _, r := range row.Results {
@@ -30,7 +30,7 @@ func (d *reportData) void() error {
 }
 
 // write writes the page and its plots into dir.
-func (d *reportData) write(dir string) error {
+func (d *data) write(dir string) error {
 	if err := d.plot(dir); err != nil {
 		return err
 	}
@@ -38,7 +38,7 @@ func (d *reportData) write(dir string) error {
 }
 
 // plot writes the plots of all rows into dir.
-func (d *reportData) plot(dir string) error {
+func (d *data) plot(dir string) error {
 	for _, row := range d.rows {
 		if err := plotRow(dir, row); err != nil {
 			return fmt.Errorf("plot of row %s: %w", row.Row, err)
@@ -47,10 +47,10 @@ func (d *reportData) plot(dir string) error {
 	return nil
 }
 
-// column is one figure of a table.
+// column is one metric of a table.
 type column struct {
-	title, figure string
-	unit          float64 // what the figure is divided by
+	title, metric string
+	unit          float64 // what the metric is divided by
 	digits        int
 }
 
@@ -72,7 +72,7 @@ var columns = []column{
 }
 
 // markdown is the report as a page; plots are linked below dir, unless it is empty.
-func (d *reportData) markdown(dir string) string {
+func (d *data) markdown(dir string) string {
 	var b strings.Builder
 	for _, m := range d.machines {
 		m.markdown(&b)
@@ -85,7 +85,7 @@ func (d *reportData) markdown(dir string) string {
 	return b.String()
 }
 
-// markdown says where and with what a run was made.
+// markdown describes the machine and the software of a run.
 func (m machineLine) markdown(b *strings.Builder) {
 	fmt.Fprintf(b, "Run of %s, `bench run %s`: %s, %d cores, %d MB, Linux %s, %s; one append of 4 KiB with fdatasync takes %.0f us (p50); load average before the run %s. ",
 		m.Time, strings.Join(m.Args, " "), m.CPU, m.Cores, m.MemoryMB, m.Kernel, m.FileSys, m.SyncUS, m.Load)
@@ -101,7 +101,7 @@ func (m machineLine) markdown(b *strings.Builder) {
 }
 
 // summary lists all targets.
-func (d *reportData) summary(b *strings.Builder) {
+func (d *data) summary(b *strings.Builder) {
 	b.WriteString("| Row | Target | Wanted | Measured | |\n| --- | --- | --- | --- | --- |\n")
 	for _, row := range d.rows {
 		for _, c := range row.Checks {
@@ -118,7 +118,7 @@ func (d *reportData) summary(b *strings.Builder) {
 	b.WriteString("\n")
 }
 
-// markdown writes the row with its figures.
+// markdown writes the row with its metrics.
 func (l *rowLine) markdown(b *strings.Builder, dir string) {
 	fmt.Fprintf(b, "### Row %s: %s\n\n`%s`: medians of %d rounds", l.Row, l.Title, l.Command, l.Rounds)
 	if l.Seconds > 0 {
@@ -134,11 +134,11 @@ func (l *rowLine) markdown(b *strings.Builder, dir string) {
 	}
 }
 
-// table has a line per entry and the columns that some entry has.
+// table writes one line per entry, with the columns for which any entry has a value.
 func (l *rowLine) table(b *strings.Builder) {
 	var shown []column
 	for _, c := range columns {
-		if slices.ContainsFunc(l.Results, func(r result) bool { _, ok := r.Median[c.figure]; return ok }) {
+		if slices.ContainsFunc(l.Results, func(r result) bool { _, ok := r.Median[c.metric]; return ok }) {
 			shown = append(shown, c)
 		}
 	}
@@ -159,7 +159,7 @@ func (l *rowLine) table(b *strings.Builder) {
 			continue
 		}
 		for _, c := range shown {
-			if v, ok := r.Median[c.figure]; ok {
+			if v, ok := r.Median[c.metric]; ok {
 				fmt.Fprintf(b, " %.*f |", c.digits, v/c.unit)
 			} else {
 				b.WriteString(" |")
@@ -170,27 +170,27 @@ func (l *rowLine) table(b *strings.Builder) {
 	b.WriteString("\n")
 }
 
-// others lists the figures that have no column.
+// others lists the metrics that have no column.
 func (l *rowLine) others(b *strings.Builder) {
 	for _, r := range l.Results {
 		var parts []string
 		for _, name := range slices.Sorted(maps.Keys(r.Median)) {
-			known := slices.ContainsFunc(columns, func(c column) bool { return c.figure == name })
-			if !known && !slices.ContainsFunc(everywhere, func(s string) bool { return strings.HasSuffix(name, s) }) {
+			known := slices.ContainsFunc(columns, func(c column) bool { return c.metric == name })
+			if !known && !slices.ContainsFunc(jsonOnlySuffixes, func(s string) bool { return strings.HasSuffix(name, s) }) {
 				parts = append(parts, fmt.Sprintf("%s %g", name, r.Median[name]))
 			}
 		}
-		if len(parts) > 0 && r.counts() {
+		if len(parts) > 0 && r.valid() {
 			fmt.Fprintf(b, "%s: %s.\n\n", r.Entry, strings.Join(parts, ", "))
 		}
 	}
 }
 
-// everywhere are the ends of figures that are in the lines of JSON only.
-var everywhere = []string{"_p90_us", "_p999_us", "_max_us", "_cpu_s", "seconds", "messages", "page_faults_per_s"}
+// jsonOnlySuffixes select the metrics that appear only in results.jsonl.
+var jsonOnlySuffixes = []string{"_p90_us", "_p999_us", "_max_us", "_cpu_s", "seconds", "messages", "page_faults_per_s"}
 
-// promises says of every system what it acknowledges.
-func (d *reportData) promises(b *strings.Builder) {
+// promises describes what each system's acknowledgement guarantees.
+func (d *data) promises(b *strings.Builder) {
 	said := map[string]bool{}
 	b.WriteString("### What each system acknowledges, and how it was set up\n\n")
 	for _, row := range d.rows {

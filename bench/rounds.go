@@ -8,35 +8,35 @@ import (
 	"time"
 )
 
-// stand is one entry of a row at work.
-type stand struct {
-	*bed
+// contender is a running entry of a row with its results so far.
+type contender struct {
+	*fixture
 	result
-	feeders []*feeder // while it is at work
+	feeders []*feeder // connected only during the contender's turn
 	how     consumption
 }
 
-// measureRounds measures the rows in which all systems get the same load: pushes,
-// a backlog, or both at once. Rounds are interleaved, so that whatever else the
-// machine does hits all, and those that wait are stopped.
+// measureRounds measures the rows in which all systems get the same load: pushing, draining a
+// backlog, or both at once. The systems take turns in each round, so that other activity on the
+// machine affects all of them alike. A system is paused outside its turn.
 func measureRounds(ctx context.Context, r *runner, f *scenarioFile) ([]result, error) {
-	stands := make([]*stand, 0, len(f.Entries))
+	contenders := make([]*contender, 0, len(f.Entries))
 	defer func() {
-		for _, s := range stands {
-			s.leave()
+		for _, s := range contenders {
+			s.release()
 		}
 	}()
 	for _, e := range f.Entries {
 		r.say("starting %s", e.name())
-		s, err := r.stand(ctx, f, e)
+		s, err := r.newContender(ctx, f, e)
 		if err != nil {
 			return nil, err
 		}
-		stands = append(stands, s)
+		contenders = append(contenders, s)
 	}
 	for i := range f.Rounds {
-		for j := range stands {
-			s := stands[(i+j)%len(stands)]
+		for j := range contenders {
+			s := contenders[(i+j)%len(contenders)]
 			if s.Missing != "" || s.Void != "" {
 				continue
 			}
@@ -46,14 +46,14 @@ func measureRounds(ctx context.Context, r *runner, f *scenarioFile) ([]result, e
 				}
 				s.Void = fmt.Sprintf("round %d: %v\n%s", i+1, err, s.server().logTail(5))
 				r.say("%s is void: %s", s.Entry, s.Void)
-				_ = s.server().pause() // it may be gone; the others must not pay for it
+				_ = s.server().pause() // it may have exited; if not, it must not take CPU time from the others
 				continue
 			}
 			r.say("round %d/%d %s %.0f msg/s", i+1, f.Rounds, s.Entry, s.Rounds[len(s.Rounds)-1]["msg_per_s"])
 		}
 	}
-	results := make([]result, 0, len(stands))
-	for _, s := range stands {
+	results := make([]result, 0, len(contenders))
+	for _, s := range contenders {
 		if err := s.finish(ctx, r, f); err != nil {
 			return nil, fmt.Errorf("%s: %w", s.Entry, err)
 		}
@@ -62,10 +62,10 @@ func measureRounds(ctx context.Context, r *runner, f *scenarioFile) ([]result, e
 	return results, nil
 }
 
-// stand starts an entry, warms it up and stops it until its turn.
-func (r *runner) stand(ctx context.Context, f *scenarioFile, e rowEntry) (*stand, error) {
+// newContender starts an entry, warms it up and pauses it until its turn.
+func (r *runner) newContender(ctx context.Context, f *scenarioFile, e rowEntry) (*contender, error) {
 	b, found, err := r.setUp(ctx, f, e)
-	s := &stand{bed: b, result: found}
+	s := &contender{fixture: b, result: found}
 	if err != nil || b == nil {
 		return s, err
 	}
@@ -76,7 +76,7 @@ func (r *runner) stand(ctx context.Context, f *scenarioFile, e rowEntry) (*stand
 	if s.feeders, err = b.connect(ctx, b.shape.flow()); err != nil {
 		return s, err
 	}
-	defer s.rest()
+	defer s.disconnect()
 	if err := b.run(ctx, s.feeders, pace{time: seconds(f.WarmUp), rate: b.shape.Rate}, nil); err != nil {
 		s.Void = fmt.Sprintf("warming up: %v", err)
 		return s, nil
@@ -90,25 +90,25 @@ func (r *runner) stand(ctx context.Context, f *scenarioFile, e rowEntry) (*stand
 	return s, b.server().pause()
 }
 
-// rest ends the connections of the producers: while the others have their turns
-// they would be idle for longer than a server has to bear.
-func (s *stand) rest() {
-	hangUp(s.feeders)
+// disconnect closes the producers' connections. Between turns they would be idle for longer
+// than a server must keep them open.
+func (s *contender) disconnect() {
+	closeFeeders(s.feeders)
 	s.feeders = nil
 }
 
-// turn is one round of an entry. What the others have left to be written is written
-// before it.
-func (s *stand) turn(ctx context.Context, f *scenarioFile, d time.Duration) error {
+// turn measures one round. It first syncs all file systems, so that the entry does not pay for
+// the dirty pages of the previous one.
+func (s *contender) turn(ctx context.Context, f *scenarioFile, d time.Duration) error {
 	syscall.Sync()
 	if err := s.server().resume(); err != nil {
 		return err
 	}
 	var err error
-	if s.feeders, err = s.connect(ctx, s.bed.shape.flow()); err != nil {
+	if s.feeders, err = s.connect(ctx, s.fixture.shape.flow()); err != nil {
 		return err
 	}
-	defer s.rest()
+	defer s.disconnect()
 	found, err := s.measure(ctx, f, d)
 	if err != nil {
 		return err
@@ -117,23 +117,23 @@ func (s *stand) turn(ctx context.Context, f *scenarioFile, d time.Duration) erro
 	return s.server().pause()
 }
 
-// measure does what the kind of the row asks for.
-func (s *stand) measure(ctx context.Context, f *scenarioFile, d time.Duration) (figures, error) {
+// measure applies the load that the kind of the row calls for.
+func (s *contender) measure(ctx context.Context, f *scenarioFile, d time.Duration) (metrics, error) {
 	switch f.Kind {
 	case "consume":
-		if err := s.run(ctx, s.feeders, pace{messages: int64(s.bed.shape.Backlog)}, nil); err != nil {
+		if err := s.run(ctx, s.feeders, pace{messages: int64(s.fixture.shape.Backlog)}, nil); err != nil {
 			return nil, err
 		}
 		return s.measureDrain(ctx, s.how)
 	case "both":
-		return s.measureBoth(ctx, s.feeders, pace{time: d, rate: s.bed.shape.Rate}, s.how)
+		return s.measureBoth(ctx, s.feeders, pace{time: d, rate: s.fixture.shape.Rate}, s.how)
 	}
 	return s.measurePush(ctx, s.feeders, pace{time: d})
 }
 
-// finish checks what the entry has stored or given out and ends it.
-func (s *stand) finish(ctx context.Context, r *runner, f *scenarioFile) error {
-	if s.bed == nil || s.Missing != "" || s.Void != "" {
+// finish verifies the messages that the entry stored or delivered, and shuts it down.
+func (s *contender) finish(ctx context.Context, r *runner, f *scenarioFile) error {
+	if s.fixture == nil || s.Missing != "" || s.Void != "" {
 		return nil
 	}
 	r.say("checking %s", s.Entry)
@@ -141,15 +141,15 @@ func (s *stand) finish(ctx context.Context, r *runner, f *scenarioFile) error {
 	if f.Kind == "push" {
 		s.Checked, err = s.verify(ctx)
 	} else {
-		err = s.tally.complete(s.sent)
-		s.Checked = s.tally.total.Load()
+		err = s.checker.complete(s.sent)
+		s.Checked = s.checker.total.Load()
 	}
 	if err != nil {
 		s.Void = err.Error()
 		return ctx.Err()
 	}
 	s.Median = medians(s.Rounds)
-	size, files, err := diskUse(s.bed.dir)
+	size, files, err := diskUse(s.fixture.dir)
 	if err != nil {
 		return err
 	}
@@ -162,10 +162,10 @@ func (s *stand) finish(ctx context.Context, r *runner, f *scenarioFile) error {
 	return err
 }
 
-// leave ends what is still there.
-func (s *stand) leave() {
-	s.rest()
-	if s.bed != nil {
+// release closes the connections and kills the server if it is still running.
+func (s *contender) release() {
+	s.disconnect()
+	if s.fixture != nil {
 		s.end()
 	}
 }

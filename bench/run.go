@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// rowKinds are the ways to measure a row.
+// rowKinds maps the kind of a row to the function that measures it.
 var rowKinds = map[string]func(ctx context.Context, r *runner, f *scenarioFile) ([]result, error){
 	"push":    measureRounds,
 	"consume": measureRounds,
@@ -26,19 +26,19 @@ var rowKinds = map[string]func(ctx context.Context, r *runner, f *scenarioFile) 
 	"soak":    runSoak,
 }
 
-// runner is one run of the command run.
+// runner holds the flags and state of one invocation of run, ratio or floor.
 type runner struct {
 	common
-	workshop
+	factory
 	out      string // directory of the report
-	files    string // directory of scenario files; empty is those that come along
+	files    string // directory of scenario files; empty for the built-in ones
 	rows     string
 	systems  string
 	quick    bool
 	rounds   int
 	seconds  float64
 	progress *progressLine
-	at       string // which row it is, for the progress
+	at       string // the current row, for the progress line
 }
 
 // runRows measures rows and writes a report.
@@ -56,7 +56,7 @@ func runFloor(ctx context.Context, args []string, out io.Writer) error {
 	return (&runner{rows: "1,2", systems: "floor", seconds: 3, rounds: 1}).main(ctx, "floor", args, out)
 }
 
-// main reads the flags, measures and reports. What r has already are the defaults.
+// main parses the flags, measures and reports. The initial values of r are the defaults.
 func (r *runner) main(ctx context.Context, name string, args []string, out io.Writer) error {
 	flags := flag.NewFlagSet(name, flag.ContinueOnError)
 	flags.StringVar(&r.out, "out", "", "directory for the report: results.jsonl, report.md and plots; none if empty")
@@ -81,7 +81,7 @@ func (r *runner) main(ctx context.Context, name string, args []string, out io.Wr
 	if _, err := newBroker(r.common.binary, r.dir); err != nil {
 		return err
 	}
-	r.workshop.binary = r.common.binary
+	r.factory.binary = r.common.binary
 	ctx, cancel := context.WithTimeout(ctx, r.limit)
 	defer cancel()
 	debug.SetGCPercent(400) // the load generator shares the cores with what it measures
@@ -123,7 +123,7 @@ func (r *runner) measure(ctx context.Context, rows []*scenarioFile, args []strin
 		return err
 	}
 	defer remove()
-	machine := lookAround(dir, r.common.binary, args, r.quick)
+	machine := describeMachine(dir, r.common.binary, args, r.quick)
 	lines := io.Discard
 	if r.out != "" {
 		if err := os.MkdirAll(r.out, 0o755); err != nil {
@@ -139,7 +139,7 @@ func (r *runner) measure(ctx context.Context, rows []*scenarioFile, args []strin
 	if err := writeLine(io.MultiWriter(lines, out), machine); err != nil {
 		return err
 	}
-	found := &reportData{machines: []machineLine{machine}}
+	found := &data{machines: []machineLine{machine}}
 	for i, f := range rows {
 		line, err := r.row(ctx, f, filepath.Join(dir, f.Name), fmt.Sprintf("row %d/%d %s", i+1, len(rows), f.Name))
 		if err != nil {
@@ -189,8 +189,7 @@ func (r *runner) say(format string, args ...any) {
 	r.progress.say("%s: %s", r.at, fmt.Sprintf(format, args...))
 }
 
-// keepProfile copies what the broker wrote about itself and returns its name in
-// the report.
+// keepProfile copies the broker's profile into the report directory and returns its file name.
 func (r *runner) keepProfile(p *process, row, entry string) (string, error) {
 	if r.profile == "" || len(p.flags) == 0 {
 		return "", nil
@@ -207,15 +206,15 @@ func (r *runner) keepProfile(p *process, row, entry string) (string, error) {
 	return name, os.WriteFile(filepath.Join(r.out, name), text, 0o644)
 }
 
-// setUp makes a bed for an entry. What is missing is said in the result, and so is
-// what does not start.
-func (r *runner) setUp(ctx context.Context, f *scenarioFile, e rowEntry) (*bed, result, error) {
+// setUp starts the system of an entry. If the system is not available, it returns no fixture,
+// and the result gives the reason.
+func (r *runner) setUp(ctx context.Context, f *scenarioFile, e rowEntry) (*fixture, result, error) {
 	s, err := f.shapeOf(e)
 	if err != nil {
 		return nil, result{}, err
 	}
 	found := result{Entry: e.name(), System: e.System, Shape: s}
-	b, err := newBed(ctx, &r.workshop, e.System, filepath.Join(r.dir, e.name()), s)
+	b, err := r.factory.start(ctx, e.System, filepath.Join(r.dir, e.name()), s)
 	var missing *missingError
 	switch {
 	case errors.As(err, &missing):

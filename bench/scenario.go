@@ -12,13 +12,13 @@ import (
 	"strings"
 )
 
-// scenarioFiles are the rows that come with the command.
+// scenarioFiles are the built-in rows.
 //
 //go:embed scenarios/*.json
 var scenarioFiles embed.FS
 
-// scenarioFile is one row: a load, the systems it is put on and what is asked of
-// the result.
+// scenarioFile defines one row of the benchmark: a load, the systems that receive it, and the
+// targets for the results.
 type scenarioFile struct {
 	Row     string  `json:"row"`
 	Name    string  `json:"name"`
@@ -31,7 +31,7 @@ type scenarioFile struct {
 	Entries []rowEntry      `json:"entries"`
 	Targets []goal          `json:"targets,omitempty"`
 	Quick   json.RawMessage `json:"quick,omitempty"` // replaces fields for a quick run
-	Apart   bool            `json:"apart,omitempty"` // runs only when it is asked for by name
+	Apart   bool            `json:"apart,omitempty"` // runs only when selected with -rows
 }
 
 // interleaved reports whether all systems of the row get the same load in turns.
@@ -39,14 +39,14 @@ func (f *scenarioFile) interleaved() bool {
 	return slices.Contains([]string{"push", "consume", "both"}, f.Kind)
 }
 
-// rowEntry is one system of a row, perhaps with another load than the others.
+// rowEntry is one system in a row. It may override parts of the row's load.
 type rowEntry struct {
 	System string          `json:"system"`
-	As     string          `json:"as,omitempty"` // name in the results; that of the system if empty
+	As     string          `json:"as,omitempty"` // name in the results; defaults to System
 	Shape  json.RawMessage `json:"shape,omitempty"`
 }
 
-// name is how the entry is called in the results.
+// name returns the entry's name in the results.
 func (e rowEntry) name() string {
 	if e.As != "" {
 		return e.As
@@ -54,7 +54,7 @@ func (e rowEntry) name() string {
 	return e.System
 }
 
-// shapeOf is the load of an entry.
+// shapeOf returns the row's load with the entry's overrides applied.
 func (f *scenarioFile) shapeOf(e rowEntry) (shape, error) {
 	s := f.shape
 	s.Env = slices.Clone(s.Env)
@@ -65,18 +65,7 @@ func (f *scenarioFile) shapeOf(e rowEntry) (shape, error) {
 	return s, err
 }
 
-// goal is what a figure must be: by itself, or as a ratio to that of another
-// entry in the same round.
-type goal struct {
-	Of      string   `json:"of,omitempty"` // entry; the first if empty
-	Figure  string   `json:"figure"`
-	Against []string `json:"against,omitempty"` // entries; the best of them counts
-	Min     *float64 `json:"min,omitempty"`
-	Max     *float64 `json:"max,omitempty"`
-	Claim   string   `json:"claim"` // in words
-}
-
-// strict decodes JSON that may have no unknown field.
+// strict decodes JSON and rejects unknown fields.
 func strict(text []byte, into any) error {
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.DisallowUnknownFields()
@@ -109,8 +98,8 @@ func readScenario(text []byte, quick bool) (*scenarioFile, error) {
 	return f, nil
 }
 
-// readScenarios reads all rows of a directory, or those that come with the
-// command, in the order of their file names.
+// readScenarios reads the rows in dir, or the built-in ones if dir is empty, in the order of
+// their file names.
 func readScenarios(dir string, quick bool) ([]*scenarioFile, error) {
 	files, err := fs.Sub(scenarioFiles, "scenarios")
 	if err != nil {
@@ -148,8 +137,8 @@ func (f *scenarioFile) is(word string) bool {
 	})
 }
 
-// pick keeps the rows that are asked for, by number or name; without any those
-// that are not apart.
+// pick keeps the rows that asked lists by number or name. If asked is empty, it keeps all rows
+// that are not marked Apart.
 func pick(rows []*scenarioFile, asked string) ([]*scenarioFile, error) {
 	if asked == "" {
 		return slices.DeleteFunc(rows, func(f *scenarioFile) bool { return f.Apart }), nil

@@ -47,29 +47,6 @@ func TestBadScenariosAreRefused(t *testing.T) {
 	}
 }
 
-func TestTargetsAreJudged(t *testing.T) {
-	half, two := 0.5, 2.0
-	l := rowLine{Results: []result{
-		{Entry: "a", Rounds: []figures{{"x": 1}, {"x": 9}, {"x": 2}}, Median: figures{"x": 2}},
-		{Entry: "b", Rounds: []figures{{"x": 2}, {"x": 2}, {"x": 2}}, Median: figures{"x": 2}},
-		{Entry: "c", Missing: "not installed"},
-		{Entry: "d", Void: "gap"},
-	}}
-	l.judge([]goal{
-		{Figure: "x", Max: &two}, {Figure: "x", Max: &half}, {Figure: "x", Against: []string{"b"}, Min: &two},
-		{Figure: "x", Of: "b", Against: []string{"a"}, Min: &half}, {Figure: "x", Against: []string{"c"}, Min: &half},
-		{Figure: "x", Against: []string{"d"}, Min: &half}, {Figure: "y", Max: &two},
-	})
-	want := []string{"2 true", "2 false", "1 false", "1 true", "missing", "void", "no y"}
-	for i, c := range l.Checks {
-		got := strings.TrimSpace(c.Why + " " + map[bool]string{true: "true", false: "false"}[c.Met])
-		if c.Why == "" && (got != strings.Fields(want[i])[1] || strings.Fields(want[i])[0] != map[float64]string{1: "1", 2: "2"}[c.Got]) ||
-			c.Why != "" && (c.Met || !strings.Contains(c.Why, want[i])) {
-			t.Errorf("target %d: %+v, want %s", i, c, want[i])
-		}
-	}
-}
-
 func TestASoakThatFallsIsNoMoreFlatThanOneThatRises(t *testing.T) {
 	rows, err := readScenarios("", false)
 	if err == nil {
@@ -79,8 +56,8 @@ func TestASoakThatFallsIsNoMoreFlatThanOneThatRises(t *testing.T) {
 		t.Fatal(err)
 	}
 	for drift, flat := range map[float64]bool{0.21: false, 0.84: false, 0.86: true, 1.14: true, 1.16: false} {
-		found := figures{"rss_mb_drift": drift, "disk_mb_drift": drift, "e2e_p99_us_drift": drift}
-		l := rowLine{Results: []result{{Rounds: []figures{found}, Median: found}}}
+		found := metrics{"rss_mb_drift": drift, "disk_mb_drift": drift, "e2e_p99_us_drift": drift}
+		l := rowLine{Results: []result{{Rounds: []metrics{found}, Median: found}}}
 		if l.judge(rows[0].Targets); len(l.Checks) != len(found) {
 			t.Fatalf("%d targets", len(l.Checks))
 		}

@@ -12,11 +12,10 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 )
 
-// serveNATSName is the scenario by which the command starts itself as NATS.
+// serveNATSName is the hidden command with which bench starts itself as a NATS server.
 const serveNATSName = "serve-nats"
 
-// runServeNATS is the process of a NATS server, made from its Go module. It serves
-// until it is told to stop.
+// runServeNATS runs an embedded NATS server until ctx ends.
 func runServeNATS(ctx context.Context, args []string, out io.Writer) error {
 	flags := flag.NewFlagSet(serveNATSName, flag.ContinueOnError)
 	flags.SetOutput(out)
@@ -26,7 +25,7 @@ func runServeNATS(ctx context.Context, args []string, out io.Writer) error {
 	if err := flags.Parse(args); err != nil {
 		return &usageError{err}
 	}
-	// A taken port is said at once, so that whoever started this takes another.
+	// Fail at once if the port is taken, so that the parent process can try another.
 	ln, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(*port)))
 	if err != nil {
 		return err

@@ -7,16 +7,16 @@ import (
 )
 
 const (
-	soakShare  = 0.6 // of what the broker can do
-	soakSlices = 30  // of the time, each a point
-	soakTops   = 18  // measurements of the ceiling
+	soakShare    = 0.6 // fraction of the maximum rate at which the soak runs
+	soakSlices   = 30  // the soak is divided into this many intervals, one point each
+	soakCeilings = 18  // how often the maximum rate is measured
 )
 
-// runSoak finds how fast the broker can push and give out at once, lets it do 60 %
-// of that for long, with retention on, and compares the end with the beginning.
+// runSoak finds the maximum rate of simultaneous pushing and consuming, runs at 60 % of it for
+// a long time with retention on, and compares the end with the beginning.
 func runSoak(ctx context.Context, r *runner, f *scenarioFile) ([]result, error) {
-	return r.one(ctx, f, func(b *bed, found *result) error {
-		if err := b.retainBriefly(ctx); err != nil {
+	return r.one(ctx, f, func(b *fixture, found *result) error {
+		if err := retainBriefly(ctx, b); err != nil {
 			return err
 		}
 		slice := seconds(f.Seconds) / soakSlices
@@ -25,20 +25,20 @@ func runSoak(ctx context.Context, r *runner, f *scenarioFile) ([]result, error) 
 		if err != nil {
 			return err
 		}
-		defer hangUp(feeders)
-		tops, err := b.tops(ctx, r, feeders, seconds(f.WarmUp), how)
+		defer closeFeeders(feeders)
+		tops, err := measureCeilings(ctx, b, r, feeders, seconds(f.WarmUp), how)
 		if err != nil {
 			return err
 		}
 		ceiling := median(tops)
 		rate := soakShare * ceiling
-		var points []figures
+		var points []metrics
 		for i := range soakSlices {
 			p, err := b.measureBoth(ctx, feeders, pace{time: slice, rate: rate}, how)
 			if err != nil {
 				return err
 			}
-			if err := b.holding(p, b.total, "message"); err != nil {
+			if err := measureFootprint(b, p, b.total, "message"); err != nil {
 				return err
 			}
 			delete(p, "disk_bytes_per_message") // retention has deleted most of them
@@ -47,7 +47,7 @@ func runSoak(ctx context.Context, r *runner, f *scenarioFile) ([]result, error) 
 			r.say("%d/%d at %.0f msg/s: end-to-end p99 %.1f ms, RSS %.0f MB, disk %.0f MB, %.1f %% stolen",
 				i+1, soakSlices, rate, p["e2e_p99_us"]/1000, p["rss_mb"], p["disk_mb"], p["stolen_pct"])
 		}
-		found.Series = map[string][]figures{"minutes": points}
+		found.Series = map[string][]metrics{"minutes": points}
 		found.Rounds = points
 		found.Median = medians(points)
 		delete(found.Median, "x")
@@ -60,23 +60,24 @@ func runSoak(ctx context.Context, r *runner, f *scenarioFile) ([]result, error) 
 		if err := r.againstYoung(ctx, b, slice, rate, found.Median); err != nil {
 			return err
 		}
-		found.Checked = b.tally.total.Load()
-		return b.tally.complete(b.sent)
+		found.Checked = b.checker.total.Load()
+		return b.checker.complete(b.sent)
 	})
 }
 
-// retainBriefly lets the queue come to its full size within two minutes.
-func (b *bed) retainBriefly(ctx context.Context) error {
+// retainBriefly configures retention so that the queue reaches its steady size within two
+// minutes.
+func retainBriefly(ctx context.Context, b *fixture) error {
 	c := caller{target: b.server().target}
 	defer c.close()
 	return c.configure(ctx, loadQueue, `{"leaseTime":60,"dedupWindowSeconds":120,"retentionEnabled":true,"completedRetentionSeconds":60}`)
 }
 
-// tops measures several times, each for the given time, how many messages a second can
-// be pushed and given out at once.
-func (b *bed) tops(ctx context.Context, r *runner, feeders []*feeder, each time.Duration, how consumption) ([]float64, error) {
+// measureCeilings measures the maximum rate of simultaneous pushing and consuming several
+// times, each for the given duration.
+func measureCeilings(ctx context.Context, b *fixture, r *runner, feeders []*feeder, each time.Duration, how consumption) ([]float64, error) {
 	var found []float64
-	for i := range 1 + soakTops {
+	for i := range 1 + soakCeilings {
 		top, err := b.measureBoth(ctx, feeders, pace{time: each}, how)
 		if err != nil {
 			return nil, err
@@ -89,9 +90,9 @@ func (b *bed) tops(ctx context.Context, r *runner, feeders []*feeder, each time.
 	return found, nil
 }
 
-// drift is the last sixth of the points over the second sixth: of half an hour the
-// last five minutes over minutes five to ten.
-func drift(points []figures, name string) float64 {
+// drift returns the ratio of the last sixth of the points to the second sixth. In a 30-minute
+// soak, that compares the last five minutes with minutes five to ten.
+func drift(points []metrics, name string) float64 {
 	n := len(points) / 6
 	var early, late []float64
 	for i := range n {

@@ -6,11 +6,11 @@ import (
 	"time"
 )
 
-// settleTime is how long a broker is left alone before its memory and its files
-// are looked at: longer than the time between two of its checkpoints.
+// settleTime is how long a broker stays idle before its memory and files are measured. It is
+// longer than the interval between checkpoints.
 const settleTime = 40 * time.Second
 
-// settle waits so long; a quick run does not.
+// settle waits for settleTime, or for one second in a quick run.
 func (r *runner) settle(ctx context.Context) error {
 	d := settleTime
 	if r.quick {
@@ -25,9 +25,9 @@ func (r *runner) settle(ctx context.Context) error {
 	}
 }
 
-// holding writes what the server holds: memory, files and bytes of the disk for
-// each of n things.
-func (b *bed) holding(f figures, n int64, thing string) error {
+// measureFootprint stores in f the server's memory, number of files and disk use, the last also
+// divided by n things.
+func measureFootprint(b *fixture, f metrics, n int64, thing string) error {
 	u, err := b.server().usage()
 	if err != nil {
 		return err
@@ -43,9 +43,9 @@ func (b *bed) holding(f figures, n int64, thing string) error {
 	return nil
 }
 
-// restart measures how long the server takes from its start to health, after an
-// orderly end and after kill -9, and what it holds in memory then.
-func (b *bed) restart(ctx context.Context, f figures) error {
+// measureRestart measures the time from start until healthy, and the memory in use then, after
+// a graceful shutdown and after kill -9.
+func measureRestart(ctx context.Context, b *fixture, f metrics) error {
 	p := b.server()
 	for _, way := range []struct {
 		name string
@@ -66,8 +66,8 @@ func (b *bed) restart(ctx context.Context, f figures) error {
 	return nil
 }
 
-// one runs a row that is about the broker alone: its first entry.
-func (r *runner) one(ctx context.Context, f *scenarioFile, work func(b *bed, found *result) error) ([]result, error) {
+// one runs a row that measures only the broker, which is the row's first entry.
+func (r *runner) one(ctx context.Context, f *scenarioFile, work func(b *fixture, found *result) error) ([]result, error) {
 	b, found, err := r.setUp(ctx, f, f.Entries[0])
 	if err != nil {
 		return nil, err

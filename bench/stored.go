@@ -2,18 +2,18 @@ package main
 
 import "context"
 
-// storedPoints is how many times the cost is measured while messages pile up.
+// storedPoints is how many times the cost is measured while messages accumulate.
 const storedPoints = 10
 
-// runStored stores and acks very many messages, measures what one costs on the way
-// and looks at what they take in the end.
+// runStored stores and acks a large number of messages, measures the cost per message along the
+// way, and measures memory and disk use at the end.
 func runStored(ctx context.Context, r *runner, f *scenarioFile) ([]result, error) {
-	return r.one(ctx, f, func(b *bed, found *result) error {
-		c := costs{r, f, int64(b.shape.Messages / storedPoints / f.Rounds)}
+	return r.one(ctx, f, func(b *fixture, found *result) error {
+		c := costProbe{r, f, int64(b.shape.Messages / storedPoints / f.Rounds)}
 		if _, err := c.turn(ctx, side{b, b.shape.Partitions}); err != nil { // warm up
 			return err
 		}
-		var points []figures
+		var points []metrics
 		for b.total < int64(b.shape.Messages) {
 			x := b.total
 			p, err := c.at(ctx, b, b.shape.Partitions)
@@ -23,21 +23,21 @@ func runStored(ctx context.Context, r *runner, f *scenarioFile) ([]result, error
 			p["x"] = float64(x)
 			points = append(points, p)
 		}
-		found.Series = map[string][]figures{"stored": points}
-		found.bends(points)
+		found.Series = map[string][]metrics{"stored": points}
+		summarizeGrowth(found, points)
 		if err := b.server().resume(); err != nil {
 			return err
 		}
 		if err := r.settle(ctx); err != nil {
 			return err
 		}
-		if err := b.holding(found.Median, b.total, "message"); err != nil {
+		if err := measureFootprint(b, found.Median, b.total, "message"); err != nil {
 			return err
 		}
-		found.Checked = b.tally.total.Load()
-		if err := b.tally.complete(b.sent); err != nil {
+		found.Checked = b.checker.total.Load()
+		if err := b.checker.complete(b.sent); err != nil {
 			return err
 		}
-		return b.restart(ctx, found.Median)
+		return measureRestart(ctx, b, found.Median)
 	})
 }

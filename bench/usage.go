@@ -12,11 +12,11 @@ import (
 	"time"
 )
 
-// usage is what a server has used so far.
+// usage is the resources that a server has used so far.
 type usage struct {
 	cpu     time.Duration // in user and kernel mode, over all its processes
 	memory  int64         // resident bytes; shared pages count once
-	written int64         // bytes that the disk below its directory has written, for anybody
+	written int64         // bytes written to the disk that holds its directory, by any process
 }
 
 // usage adds up the processes of the server.
@@ -35,15 +35,15 @@ func (p *process) usage() (usage, error) {
 	return sum, err
 }
 
-// While a server is calm it takes no more than calmCPU in calmTime.
+// A server counts as idle when it uses at most calmCPU within calmTime.
 const (
 	calmTime = 150 * time.Millisecond
 	calmCPU  = 10 * time.Millisecond
-	calmMost = 5 * time.Second // to wait for it
+	calmMost = 5 * time.Second // longest wait for that
 )
 
-// calm waits until the server has nothing to do, and returns its usage then.
-func (p *process) calm() (usage, error) {
+// waitIdle waits until the server is idle and returns its usage at that time.
+func (p *process) waitIdle() (usage, error) {
 	now, err := p.usage()
 	for range calmMost / calmTime {
 		if err != nil {
@@ -58,9 +58,9 @@ func (p *process) calm() (usage, error) {
 	return now, err
 }
 
-// diskWrote is how much the disk of a directory has written since the system
-// started; 0 where no disk counts. What the system says of a process counts whole
-// runs of pages for each byte that changes in them.
+// diskWrote returns the bytes written since boot to the disk that holds dir, or 0 if that disk
+// has no counters. The per-process counter is not used, because it counts a whole run of pages
+// for each byte that changes in it.
 func diskWrote(dir string) (int64, error) {
 	var st syscall.Stat_t
 	if err := syscall.Stat(dir, &st); err != nil {
@@ -77,7 +77,7 @@ func diskWrote(dir string) (int64, error) {
 	return sectors * 512, err
 }
 
-// usageOf reads what one process has used; single says that it has one thread.
+// usageOf returns the usage of one process. single means that it has only one thread.
 func usageOf(pid int, single bool) (u usage, err error) {
 	if u.cpu, err = cpuOf(pid, single); err != nil {
 		return u, err
@@ -90,9 +90,9 @@ func usageOf(pid int, single bool) (u usage, err error) {
 	return u, nil
 }
 
-// cpuOf is the processor time of one process. That of one thread is known to the
-// nanosecond; else it comes in ticks, which many short-lived parts of a tree would
-// lose.
+// cpuOf returns the CPU time of one process. For a single thread it is available in
+// nanoseconds. Otherwise it comes in ticks, which would be too coarse for a tree of many
+// short-lived processes.
 func cpuOf(pid int, single bool) (time.Duration, error) {
 	if single {
 		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/schedstat", pid))
@@ -118,13 +118,14 @@ func cpuOf(pid int, single bool) (time.Duration, error) {
 	return time.Duration(ticks) * (time.Second / 100), nil // USER_HZ is 100 everywhere
 }
 
-// statOf has the fields of /proc/<pid>/stat from the third on.
+// statOf returns the fields of /proc/<pid>/stat, from the third on.
 func statOf(pid int) ([][]byte, error) {
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
 		return nil, err
 	}
-	// The name in brackets may hold anything; field 3 follows the last bracket.
+	// The command name in parentheses may contain anything, so start after the last
+	// parenthesis.
 	fields := bytes.Fields(stat[bytes.LastIndexByte(stat, ')')+1:])
 	if len(fields) < 13 {
 		return nil, fmt.Errorf("/proc/%d/stat has %d fields", pid, len(fields))
@@ -132,7 +133,7 @@ func statOf(pid int) ([][]byte, error) {
 	return fields, nil
 }
 
-// procNumber is the number behind a name in a file of /proc.
+// procNumber returns the number that follows name in a file of /proc.
 func procNumber(path, name string) (int64, error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -150,7 +151,7 @@ func procNumber(path, name string) (int64, error) {
 	return 0, fmt.Errorf("%s has no %s", path, name)
 }
 
-// pids are the process and all that descend from it.
+// pids returns the IDs of the process and its descendants.
 func (p *process) pids() []int {
 	found := []int{p.cmd.Process.Pid}
 	if !p.tree {
@@ -180,7 +181,7 @@ func (p *process) pids() []int {
 	return found
 }
 
-// diskUse is what a directory takes on the disk.
+// diskUse returns the allocated bytes and the number of files under dir.
 func diskUse(dir string) (size int64, files int, err error) {
 	err = filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
@@ -199,7 +200,7 @@ func diskUse(dir string) (size int64, files int, err error) {
 	return size, files, err
 }
 
-// ignoreGone lets a file be removed while its directory is walked.
+// ignoreGone tolerates a file that is removed during the walk.
 func ignoreGone(err error) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil

@@ -1,0 +1,41 @@
+package main
+
+import (
+	"bytes"
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+func TestMissingRecordsAreNamed(t *testing.T) {
+	_, err := readRecords(t.TempDir())
+	if !errors.Is(err, errNoRecords) {
+		t.Fatalf("got %v", err)
+	}
+}
+
+func TestRecordsKeepTheBytesOfTheirFile(t *testing.T) {
+	needRecords(t, recordsDir)
+	records, err := readRecords(recordsDir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	text, err := os.ReadFile(filepath.Join(recordsDir, "iso_3166-2.json"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	n := 0
+	for _, r := range records {
+		if r.queue != "iso_3166-2" {
+			continue
+		}
+		n++
+		if !bytes.Contains(text, r.payload) || !bytes.Contains(r.payload, []byte("\n")) {
+			t.Fatalf("%s is not as it stands in the file:\n%s", r.id, r.payload)
+		}
+	}
+	if n < 1000 || len(records) < 10000 {
+		t.Errorf("%d records, %d of iso_3166-2", len(records), n)
+	}
+}
