@@ -7,20 +7,25 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"queend/bench/internal/audit"
+	"queend/bench/internal/benchtest"
+	"queend/bench/internal/peers"
+	"queend/bench/internal/report"
 )
 
 func TestMain(m *testing.M) {
-	if len(os.Args) > 1 && (os.Args[1] == serveFloorName || os.Args[1] == serveNATSName) {
+	if len(os.Args) > 1 && (os.Args[1] == peers.ServeFloorName || os.Args[1] == peers.ServeNATSName) {
 		main() // this process was started to be a floor or a peer
 	}
-	os.Exit(runTests(m))
+	os.Exit(benchtest.Run(m))
 }
 
 // bench runs the command and fails the test unless it ends with code 0.
 func bench(t *testing.T, args ...string) string {
 	t.Helper()
 	var out, errOut bytes.Buffer
-	args = append(args, "-binary", binary, "-dir", t.TempDir())
+	args = append(args, "-binary", benchtest.Binary, "-dir", t.TempDir())
 	if code := run(t.Context(), args, &out, &errOut); code != 0 {
 		t.Fatalf("bench %s ended with code %d\n%s%s", strings.Join(args, " "), code, out.String(), errOut.String())
 	}
@@ -28,12 +33,12 @@ func bench(t *testing.T, args ...string) string {
 }
 
 func TestRealRecordsComeBackWholeInOrderAndOnce(t *testing.T) {
-	needRecords(t, recordsDir)
+	benchtest.NeedRecords(t, audit.RecordsDir)
 	t.Log("\n" + bench(t, "real"))
 }
 
 func TestTwentyKillsLoseNothing(t *testing.T) {
-	needRecords(t, recordsDir)
+	benchtest.NeedRecords(t, audit.RecordsDir)
 	t.Log("\n" + bench(t, "crash", "-kills", "20", "-count", "2000", "-rate", "2500", "-up", "500ms", "-limit", "60s"))
 }
 
@@ -55,7 +60,7 @@ func TestRowsOnEverySystem(t *testing.T) {
 		t.Errorf("a row is void:\n%s", out)
 	}
 	again := filepath.Join(dir, "page.md")
-	if err := os.WriteFile(again, []byte("before\n"+resultsBegin+"old\n"+resultsEnd+"after\n"), 0o600); err != nil {
+	if err := os.WriteFile(again, []byte("before\n"+report.ResultsBegin+"old\n"+report.ResultsEnd+"after\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	var errOut bytes.Buffer

@@ -19,6 +19,12 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
+
+	"queend/bench/internal/audit"
+	"queend/bench/internal/cli"
+	"queend/bench/internal/peers"
+	"queend/bench/internal/report"
+	"queend/bench/internal/scenario"
 )
 
 // command is a subcommand of bench.
@@ -32,14 +38,14 @@ type command struct {
 // hidden: bench uses them to start itself as a server.
 func commands() []command {
 	return []command{
-		{"real", "push the records of iso-codes, consume, dead-letter and replay them, and check every one", runReal},
-		{"crash", "the same records with kill -9 at random moments, then an audit of everything answered", runCrash},
-		{"run", "measure the rows of docs/benchmarks.md, the broker and its peers in turn, and write a report", runRows},
-		{"report", "make tables and plots from the results of earlier runs", runReport},
-		{"ratio", "rounds of broker and floor in turn, and how far the broker is from the floor", runRatio},
-		{"floor", "what this machine can do: the same HTTP and the same fdatasync, and no broker", runFloor},
-		{serveFloorName, "", runServeFloor},
-		{serveNATSName, "", runServeNATS},
+		{"real", "push the records of iso-codes, consume, dead-letter and replay them, and check every one", audit.RunReal},
+		{"crash", "the same records with kill -9 at random moments, then an audit of everything answered", audit.RunCrash},
+		{"run", "measure the rows of docs/benchmarks.md, the broker and its peers in turn, and write a report", scenario.RunRows},
+		{"report", "make tables and plots from the results of earlier runs", report.Run},
+		{"ratio", "rounds of broker and floor in turn, and how far the broker is from the floor", scenario.RunRatio},
+		{"floor", "what this machine can do: the same HTTP and the same fdatasync, and no broker", scenario.RunFloor},
+		{peers.ServeFloorName, "", peers.RunServeFloor},
+		{peers.ServeNATSName, "", peers.RunServeNATS},
 	}
 }
 
@@ -62,7 +68,7 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) int {
 			continue
 		}
 		err := s.run(ctx, args[1:], out)
-		var bad *usageError
+		var bad *cli.UsageError
 		switch {
 		case err == nil, errors.Is(err, flag.ErrHelp):
 			return 0

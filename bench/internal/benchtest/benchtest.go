@@ -1,0 +1,49 @@
+package benchtest
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+)
+
+// Binary is the broker built for these tests.
+var Binary string
+
+// Run runs the tests with the broker that QUEEND_BINARY names, or with one that it builds.
+// This module does not import test/harness, because it would inherit the broker's dependencies.
+func Run(m *testing.M) int {
+	if Binary = os.Getenv("QUEEND_BINARY"); Binary != "" {
+		return m.Run()
+	}
+	tmp, err := os.MkdirTemp("", "queend-bench-test-")
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "bench:", err)
+		return 1
+	}
+	defer os.RemoveAll(tmp) //nolint:errcheck // a leftover temporary file does not affect the result
+	Binary = filepath.Join(tmp, "queend")
+	goMod, err := exec.Command("go", "env", "GOMOD").Output()
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "bench: finding the module:", err)
+		return 1
+	}
+	cmd := exec.Command("go", "build", "-o", Binary, "./cmd/queend")
+	cmd.Dir = filepath.Join(filepath.Dir(string(goMod)), "..")
+	if text, err := cmd.CombinedOutput(); err != nil {
+		fmt.Fprintf(os.Stderr, "bench: building cmd/queend: %v\n%s", err, text)
+		return 1
+	}
+	return m.Run()
+}
+
+// NeedRecords skips the test if dir, the directory of the iso-codes files, is missing.
+func NeedRecords(t *testing.T, dir string) {
+	t.Helper()
+	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
+		t.Skipf("SKIPPED, NOT TESTED: %s does not exist; make deps installs it (Debian package iso-codes)", dir)
+	}
+}

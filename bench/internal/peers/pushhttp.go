@@ -1,0 +1,140 @@
+package peers
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"time"
+
+	"queend/bench/internal/client"
+	"queend/bench/internal/load"
+	"queend/bench/internal/process"
+)
+
+// Queue is the queue that measured messages go to.
+const Queue = "bench"
+
+// pusherHTTP is the producer side that the broker and the floor share.
+type pusherHTTP struct {
+	process *process.Process
+	queue   string
+	ids     load.IDs
+}
+
+func (p *pusherHTTP) Server() *process.Process { return p.process }
+
+func (p *pusherHTTP) Close() {}
+
+func (p *pusherHTTP) Producer(ctx context.Context, batch int) (load.Producer, error) {
+	return p.producerTo(ctx, p.queue, batch)
+}
+
+// producerTo connects a producer that pushes to a queue.
+func (p *pusherHTTP) producerTo(ctx context.Context, queue string, batch int) (*HttpProducer, error) {
+	addr, err := p.process.Target.Wait(ctx)
+	if err != nil {
+		return nil, err
+	}
+	c, err := client.Dial(ctx, addr)
+	if err != nil {
+		return nil, err
+	}
+	h := &HttpProducer{conn: c, ids: p.ids}
+	h.prepare(queue, batch)
+	return h, nil
+}
+
+// HttpProducer pushes over one connection. It builds its request once and overwrites only the
+// parts that change.
+type HttpProducer struct {
+	conn       *client.Conn
+	ids        load.IDs
+	request    []byte
+	partitions []int // offsets of the partition names in request
+	txns       []int // offsets of the transaction IDs
+	payloads   []int
+}
+
+var queuedWord = []byte(`"status":"queued"`)
+
+// prepare builds the request template.
+func (h *HttpProducer) prepare(queue string, batch int) {
+	body := []byte(`{"items":[`)
+	for i := range batch {
+		if i > 0 {
+			body = append(body, ',')
+		}
+		body = append(body, `{"queue":"`+queue+`","partition":"p`...)
+		h.partitions = append(h.partitions, len(body))
+		body = append(body, load.PartitionName(0)[1:]+`","transactionId":"`...)
+		h.txns = append(h.txns, len(body))
+		body = append(body, load.IdHole+`","payload":`...)
+		h.payloads = append(h.payloads, len(body))
+		body = append(append(body, load.PayloadText...), '}')
+	}
+	body = append(body, "]}"...)
+	h.request = client.AppendRequest(nil, "POST", "/api/v1/push", body)
+	head := len(h.request) - len(body)
+	for i := range batch {
+		h.partitions[i] += head
+		h.txns[i] += head
+		h.payloads[i] += head
+	}
+}
+
+func (h *HttpProducer) Push(items []load.Slot, at int64) error {
+	status, body, err := h.send(items, at)
+	if err != nil {
+		return err
+	}
+	if status != 201 || bytes.Count(body, queuedWord) != len(items) {
+		return fmt.Errorf("a push of %d was answered %d: %.300s", len(items), status, body)
+	}
+	return nil
+}
+
+// send pushes the items and returns the response, which is valid until the next call.
+func (h *HttpProducer) send(items []load.Slot, at int64) (status int, body []byte, err error) {
+	if len(items) != len(h.partitions) {
+		return 0, nil, fmt.Errorf("%d items for a batch of %d", len(items), len(h.partitions))
+	}
+	nowMS := time.Now().UnixMilli()
+	for i, s := range items {
+		load.PutDecimal(h.request[h.partitions[i]:h.partitions[i]+load.PartitionDigits], s.Partition)
+		h.ids.Put(h.request[h.txns[i]:], s, nowMS)
+		load.FillPayload(h.request[h.payloads[i]:], s, at)
+	}
+	_ = h.conn.Net.SetDeadline(time.Now().Add(client.CallLimit)) // fails on a closed connection only, as the push then does
+	return h.conn.RoundTrip(h.request)
+}
+
+func (h *HttpProducer) Close() { h.conn.Close() }
+
+// PushMixed pushes items that alternate between old and new, beginning with an old one, and
+// checks the status of each.
+func (h *HttpProducer) PushMixed(items []load.Slot) error {
+	status, body, err := h.send(items, 0)
+	if err != nil {
+		return err
+	}
+	if status != 201 {
+		return fmt.Errorf("status %d: %.300s", status, body)
+	}
+	for i := range items {
+		word, rest, ok := between(body, statusKey)
+		want := "duplicate"
+		if i%2 == 1 {
+			want = "queued"
+		}
+		if !ok || string(word) != want {
+			return fmt.Errorf("item %d is %q and must be %s", i, word, want)
+		}
+		body = rest
+	}
+	if bytes.Contains(body, statusKey) {
+		return fmt.Errorf("more than %d verdicts", len(items))
+	}
+	return nil
+}
+
+var statusKey = []byte(`"status":"`)

@@ -1,0 +1,285 @@
+package peers
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"queend/bench/internal/client"
+	"queend/bench/internal/load"
+	"queend/bench/internal/process"
+)
+
+// loadGroup is the consumer group of measured consumers.
+const loadGroup = "workers"
+
+// Queend is the broker under test.
+type Queend struct {
+	pusherHTTP
+	env []string
+}
+
+func newQueend(w *Factory, dir string, s load.Shape) (load.System, error) {
+	return makeQueend(w, dir, s)
+}
+
+// BeforeName is the name of the older broker given with -before.
+const BeforeName = "queend-before"
+
+func newBefore(w *Factory, dir string, s load.Shape) (load.System, error) {
+	if w.Before == "" {
+		return nil, &load.MissingError{Why: "no other binary is named (-before)"}
+	}
+	then := *w
+	then.Binary = w.Before
+	return makeQueend(&then, dir, s)
+}
+
+// makeQueend describes a broker on dir.
+func makeQueend(w *Factory, dir string, s load.Shape) (*Queend, error) {
+	env := append([]string{"QUEEN_FSYNC=always"}, s.Env...)
+	p, err := process.NewBroker(w.Binary, dir, env...)
+	if err != nil {
+		return nil, err
+	}
+	q := &Queend{pusherHTTP: pusherHTTP{process: p, queue: Queue, ids: load.IDs{Random: s.IDs == "random"}}, env: env}
+	if s.IDs == "fixed" {
+		q.ids.FixedMS = time.Now().UnixMilli()
+	}
+	if w.Profile != "" {
+		p.Flags = []string{"-profile", w.Profile}
+	}
+	return q, nil
+}
+
+func (q *Queend) Promise() string {
+	return "a push is answered after fdatasync (shared by requests that wait at the same moment), a batch whole or not at all, its transaction ids checked against 3600 s of ids, unless the row says otherwise; a claim and an ack likewise; a consumer has the next pop and the ack of the last one on their way at the same time, over two connections; " + strings.Join(q.env, " ")
+}
+
+func (q *Queend) Ordered() bool { return true }
+
+// Open configures the queue. Partitions are created by their first push.
+func (q *Queend) Open(ctx context.Context, _ int) error {
+	c := client.Caller{Target: q.process.Target}
+	defer c.Close()
+	return c.Configure(ctx, q.queue, `{"leaseTime":60,"dedupWindowSeconds":3600}`)
+}
+
+func (q *Queend) Consumer(ctx context.Context, n int, how load.Consumption) (load.Consumer, error) {
+	addr, err := q.process.Target.Wait(ctx)
+	if err != nil {
+		return nil, err
+	}
+	c := &queendConsumer{limit: client.CallLimit + how.Wait}
+	if c.pops, err = client.Dial(ctx, addr); err != nil {
+		return nil, err
+	}
+	if c.acks, err = client.Dial(ctx, addr); err != nil {
+		c.pops.Close()
+		return nil, err
+	}
+	path := "/api/v1/pop/queue/" + q.queue
+	if how.Pinned {
+		path += "/partition/" + load.PartitionName(n)
+	}
+	path += "?consumerGroup=" + loadGroup + "&subscriptionMode=all&batch=" + strconv.Itoa(how.Batch)
+	if !how.Pinned {
+		path += "&partitions=" + strconv.Itoa(max(1, how.TakeFrom))
+	}
+	if how.Wait > 0 {
+		path += "&wait=true&timeout=" + strconv.FormatInt(how.Wait.Milliseconds(), 10)
+	}
+	c.pop = client.AppendRequest(nil, "GET", path, nil)
+	return c, nil
+}
+
+// queendConsumer pops over one connection and acks over another, so that it can send the next
+// pop without waiting for the ack's response.
+type queendConsumer struct {
+	pops, acks *client.Conn
+	pop        []byte // the request
+	body       []byte // of the ack
+	ack        []byte // the request
+	sent       int    // items of the ack in flight; 0 if there is none
+	limit      time.Duration
+}
+
+func (c *queendConsumer) Close() {
+	c.pops.Close()
+	c.acks.Close()
+}
+
+func (c *queendConsumer) Take(in *load.Intake) error {
+	_ = c.pops.Net.SetDeadline(time.Now().Add(c.limit)) // fails on a closed connection only, as the pop then does
+	began := in.Clock.Now()
+	if err := c.pops.Send(c.pop); err != nil {
+		return err
+	}
+	if err := c.Settle(); err != nil {
+		return err
+	}
+	status, body, err := c.pops.Receive()
+	switch {
+	case err != nil:
+		return err
+	case status == 204:
+		return nil
+	case status != 200:
+		return fmt.Errorf("a pop was answered %d: %.300s", status, body)
+	}
+	in.Arrived(began)
+	n, err := c.scan(body, in)
+	if err != nil {
+		return err
+	}
+	in.Flush()
+	c.ack = client.AppendRequest(c.ack[:0], "POST", "/api/v1/ack/batch", c.body)
+	c.sent = n
+	_ = c.acks.Net.SetDeadline(time.Now().Add(client.CallLimit)) // fails on a closed connection only, as the ack then does
+	return c.acks.Send(c.ack)
+}
+
+// Settle waits for the response to the ack in flight.
+func (c *queendConsumer) Settle() error {
+	n := c.sent
+	if c.sent = 0; n == 0 {
+		return nil
+	}
+	_ = c.acks.Net.SetDeadline(time.Now().Add(client.CallLimit)) // fails on a closed connection only, as the ack then does
+	status, body, err := c.acks.Receive()
+	if err != nil {
+		return err
+	}
+	if status != 200 || bytes.Count(body, successWord) != n {
+		return fmt.Errorf("an ack of %d was answered %d: %.300s", n, status, body)
+	}
+	return nil
+}
+
+var (
+	txnKey         = []byte(`"transactionId":"`)
+	dataKey        = []byte(`"data":`)
+	partitionIDKey = []byte(`"partitionId":"`)
+	leaseKey       = []byte(`"leaseId":"`)
+	successWord    = []byte(`"success":true`)
+)
+
+var errAnswer = errors.New("a pop has an answer of another shape")
+
+// scan checks the messages of a pop and builds the body of their ack. It searches for the
+// fields it needs instead of decoding JSON, because the load generator shares the CPU with the
+// broker.
+func (c *queendConsumer) scan(body []byte, in *load.Intake) (n int, err error) {
+	lease, _, ok := between(body, leaseKey)
+	if !ok {
+		return 0, fmt.Errorf("%w: %.300s", errAnswer, body)
+	}
+	c.body = append(c.body[:0], `{"consumerGroup":"`+loadGroup+`","acknowledgments":[`...)
+	for {
+		txn, rest, ok := between(body, txnKey)
+		if !ok {
+			break
+		}
+		data := bytes.Index(rest, dataKey)
+		if data < 0 || len(rest) < data+len(dataKey)+load.PayloadBytes {
+			return 0, fmt.Errorf("%w: %.300s", errAnswer, body)
+		}
+		rest = rest[data+len(dataKey):]
+		payload := rest[:load.PayloadBytes]
+		partition, rest, ok := between(rest[load.PayloadBytes:], partitionIDKey)
+		if !ok {
+			return 0, fmt.Errorf("%w: %.300s", errAnswer, body)
+		}
+		if err := in.Message(payload); err != nil {
+			return 0, err
+		}
+		if n > 0 {
+			c.body = append(c.body, ',')
+		}
+		c.body = append(append(c.body, `{"transactionId":"`...), txn...)
+		c.body = append(append(c.body, `","partitionId":"`...), partition...)
+		c.body = append(append(c.body, `","leaseId":"`...), lease...)
+		c.body = append(c.body, `","status":"completed"}`...)
+		n++
+		body = rest
+	}
+	c.body = append(c.body, "]}"...)
+	if n == 0 {
+		return 0, fmt.Errorf("%w: %.300s", errAnswer, body)
+	}
+	return n, nil
+}
+
+// between returns the text from key to the next quote, and what follows.
+func between(text, key []byte) (value, rest []byte, ok bool) {
+	at := bytes.Index(text, key)
+	if at < 0 {
+		return nil, nil, false
+	}
+	text = text[at+len(key):]
+	end := bytes.IndexByte(text, '"')
+	if end < 0 {
+		return nil, nil, false
+	}
+	return text[:end], text[end:], true
+}
+
+// Audit pops every partition as another group.
+func (q *Queend) Audit(ctx context.Context, partitions int, message func([]byte) error) error {
+	c := client.Caller{Target: q.process.Target}
+	defer c.Close()
+	for partition := range partitions {
+		path := "/api/v1/pop/queue/" + q.queue + "/partition/" + load.PartitionName(partition) + "?autoAck=true&batch=10000&consumerGroup=audit&subscriptionMode=all"
+		for {
+			status, body, err := c.Call(ctx, "GET", path, nil)
+			if err != nil {
+				return err
+			}
+			if status == 204 {
+				break
+			}
+			if status != 200 {
+				return &client.StatusError{Request: "GET " + path, Status: status, Body: string(body)}
+			}
+			if err := eachPayload(body, message); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// eachPayload calls message for each payload of a pop, in order.
+func eachPayload(body []byte, message func([]byte) error) error {
+	for {
+		at := bytes.Index(body, dataKey)
+		if at < 0 {
+			return nil
+		}
+		body = body[at+len(dataKey):]
+		if len(body) < load.PayloadBytes {
+			return fmt.Errorf("%w: %.300s", errAnswer, body)
+		}
+		if err := message(body[:load.PayloadBytes]); err != nil {
+			return err
+		}
+		body = body[load.PayloadBytes:]
+	}
+}
+
+// otherQueue is the broker with its producers directed to a different queue.
+type otherQueue struct {
+	*Queend
+	to string
+}
+
+// ToQueue returns the same broker with its producers directed to another queue.
+func (q *Queend) ToQueue(queue string) load.System { return &otherQueue{q, queue} }
+
+func (p *otherQueue) Producer(ctx context.Context, batch int) (load.Producer, error) {
+	return p.producerTo(ctx, p.to, batch)
+}

@@ -1,0 +1,157 @@
+package report
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"slices"
+
+	"queend/bench/internal/load"
+)
+
+// RowLine is the result of one row, stored as one line of results.jsonl. Tables and plots are
+// generated from it.
+type RowLine struct {
+	Kind    string   `json:"type"` // "row"
+	Row     string   `json:"row"`
+	Name    string   `json:"name"`
+	Title   string   `json:"title"`
+	Command string   `json:"command"`
+	Rounds  int      `json:"rounds"`
+	Seconds float64  `json:"seconds_per_round,omitempty"`
+	Took    float64  `json:"took_s"`
+	Results []Result `json:"results"`
+	Checks  []check  `json:"checks,omitempty"`
+}
+
+// Result holds the measurements of one entry of a row.
+type Result struct {
+	Entry   string                    `json:"entry"`
+	System  string                    `json:"system"`
+	Shape   load.Shape                `json:"load"`
+	Promise string                    `json:"acknowledges,omitempty"`
+	Missing string                    `json:"missing,omitempty"` // why it was not measured
+	Void    string                    `json:"void,omitempty"`    // why its metrics are invalid
+	Checked int64                     `json:"messages_checked"`
+	Median  load.Metrics              `json:"median,omitempty"`
+	Rounds  []load.Metrics            `json:"rounds,omitempty"`
+	Series  map[string][]load.Metrics `json:"series,omitempty"` // by the quantity that grows, which each point has as the metric x
+	Profile string                    `json:"profile,omitempty"`
+}
+
+// valid reports whether the result has usable metrics.
+func (r *Result) valid() bool { return r.Missing == "" && r.Void == "" && len(r.Rounds) > 0 }
+
+// check is a target and whether it was met.
+type check struct {
+	Claim string  `json:"claim"`
+	Got   float64 `json:"got"`
+	Want  string  `json:"want"`
+	Met   bool    `json:"met"`
+	Why   string  `json:"why,omitempty"` // why the target could not be evaluated
+}
+
+// Judge compares the results of a row with its targets.
+func (l *RowLine) Judge(targets []Goal) {
+	for _, t := range targets {
+		c := check{Claim: t.Claim, Want: t.want()}
+		of := t.Of
+		if of == "" {
+			of = l.Results[0].Entry
+		}
+		if got, err := l.value(of, t); err != nil {
+			c.Why = err.Error()
+		} else {
+			c.Got = load.Round4(got)
+			c.Met = (t.Min == nil || got >= *t.Min) && (t.Max == nil || got <= *t.Max)
+		}
+		l.Checks = append(l.Checks, c)
+	}
+}
+
+func (t Goal) want() string {
+	switch {
+	case t.Min != nil && t.Max != nil:
+		return fmt.Sprintf("%g to %g", *t.Min, *t.Max)
+	case t.Min != nil:
+		return fmt.Sprintf(">= %g", *t.Min)
+	case t.Max != nil:
+		return fmt.Sprintf("<= %g", *t.Max)
+	}
+	return ""
+}
+
+// entry returns the valid result with the given name.
+func (l *RowLine) entry(name string) (*Result, error) {
+	for i := range l.Results {
+		r := &l.Results[i]
+		switch {
+		case r.Entry != name:
+		case r.Missing != "":
+			return nil, fmt.Errorf("%s is missing: %s", name, r.Missing)
+		case !r.valid():
+			return nil, fmt.Errorf("%s is void: %s", name, r.Void)
+		default:
+			return r, nil
+		}
+	}
+	return nil, fmt.Errorf("%s did not run", name)
+}
+
+// value returns the number that a target is checked against: the metric itself, or the median
+// over the rounds of its ratio to that of the best other entry.
+func (l *RowLine) value(of string, t Goal) (float64, error) {
+	r, err := l.entry(of)
+	if err != nil {
+		return 0, err
+	}
+	if len(t.Against) == 0 {
+		v, ok := r.Median[t.Metric]
+		if !ok {
+			return 0, fmt.Errorf("%s has no %s", of, t.Metric)
+		}
+		return v, nil
+	}
+	var ratios []float64
+	for _, name := range t.Against {
+		other, err := l.entry(name)
+		if err != nil {
+			return 0, err
+		}
+		var each []float64
+		for i := range min(len(r.Rounds), len(other.Rounds)) {
+			a, ok1 := r.Rounds[i][t.Metric]
+			b, ok2 := other.Rounds[i][t.Metric]
+			if !ok1 || !ok2 || b == 0 {
+				return 0, fmt.Errorf("%s or %s has no %s", of, name, t.Metric)
+			}
+			each = append(each, a/b)
+		}
+		ratios = append(ratios, load.Median(each))
+	}
+	if t.Min != nil {
+		return slices.Min(ratios), nil
+	}
+	return slices.Max(ratios), nil
+}
+
+// WriteLine writes one line of JSON.
+func WriteLine(out io.Writer, v any) error {
+	line, err := json.Marshal(v)
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(out, "%s\n", line)
+	return err
+}
+
+// Goal is a target for a metric: a bound on its value, or on its ratio to the same metric of
+// another entry in the same round.
+type Goal struct {
+	Of      string   `json:"of,omitempty"` // name of the entry; defaults to the first
+	Metric  string   `json:"figure"`
+	Against []string `json:"against,omitempty"` // entries to compare with; the best of them counts
+	Min     *float64 `json:"min,omitempty"`
+	Max     *float64 `json:"max,omitempty"`
+	Claim   string   `json:"claim"` // the target in words, for the report
+}

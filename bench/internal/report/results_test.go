@@ -1,0 +1,31 @@
+package report
+
+import (
+	"strings"
+	"testing"
+
+	"queend/bench/internal/load"
+)
+
+func TestTargetsAreJudged(t *testing.T) {
+	half, two := 0.5, 2.0
+	l := RowLine{Results: []Result{
+		{Entry: "a", Rounds: []load.Metrics{{"x": 1}, {"x": 9}, {"x": 2}}, Median: load.Metrics{"x": 2}},
+		{Entry: "b", Rounds: []load.Metrics{{"x": 2}, {"x": 2}, {"x": 2}}, Median: load.Metrics{"x": 2}},
+		{Entry: "c", Missing: "not installed"},
+		{Entry: "d", Void: "gap"},
+	}}
+	l.Judge([]Goal{
+		{Metric: "x", Max: &two}, {Metric: "x", Max: &half}, {Metric: "x", Against: []string{"b"}, Min: &two},
+		{Metric: "x", Of: "b", Against: []string{"a"}, Min: &half}, {Metric: "x", Against: []string{"c"}, Min: &half},
+		{Metric: "x", Against: []string{"d"}, Min: &half}, {Metric: "y", Max: &two},
+	})
+	want := []string{"2 true", "2 false", "1 false", "1 true", "missing", "void", "no y"}
+	for i, c := range l.Checks {
+		got := strings.TrimSpace(c.Why + " " + map[bool]string{true: "true", false: "false"}[c.Met])
+		if c.Why == "" && (got != strings.Fields(want[i])[1] || strings.Fields(want[i])[0] != map[float64]string{1: "1", 2: "2"}[c.Got]) ||
+			c.Why != "" && (c.Met || !strings.Contains(c.Why, want[i])) {
+			t.Errorf("target %d: %+v, want %s", i, c, want[i])
+		}
+	}
+}

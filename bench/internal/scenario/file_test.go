@@ -1,0 +1,101 @@
+package scenario
+
+import (
+	"strings"
+	"testing"
+
+	"queend/bench/internal/load"
+	"queend/bench/internal/report"
+)
+
+func TestScenarioFilesAreWhole(t *testing.T) {
+	for _, quick := range []bool{false, true} {
+		rows, err := readScenarios("", quick)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, f := range rows {
+			names := map[string]bool{}
+			for _, e := range f.Entries {
+				names[e.name()] = true
+			}
+			for _, goal := range f.Targets {
+				for _, name := range append([]string{f.Entries[0].name(), goal.Of}, goal.Against...) {
+					if name != "" && !names[name] {
+						t.Errorf("row %s: %q looks at %s, which does not run", f.Row, goal.Claim, name)
+					}
+				}
+				if goal.Min == nil && goal.Max == nil {
+					t.Errorf("row %s: %q has no bound", f.Row, goal.Claim)
+				}
+				if goal.Min != nil && goal.Max != nil && len(goal.Against) > 0 {
+					t.Errorf("row %s: %q has two bounds, so none of the other entries is the best", f.Row, goal.Claim)
+				}
+			}
+		}
+	}
+}
+
+func TestBadScenariosAreRefused(t *testing.T) {
+	for text, want := range map[string]string{
+		`{"kind":"push","nosuchfield":1}`:                                       "nosuchfield",
+		`{"kind":"nosuchkind"}`:                                                 "nosuchkind",
+		`{"kind":"push","entries":[{"system":"nosuchsystem"}]}`:                 "nosuchsystem",
+		`{"kind":"push","entries":[{"system":"queend","shape":{"bathc":1}}]}`:   "bathc",
+		`{"kind":"push","entries":[{"system":"queend"}],"quick":{"secnods":1}}`: "secnods",
+	} {
+		if _, err := readScenario([]byte(text), true); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v", text, err)
+		}
+	}
+}
+
+func TestASoakThatFallsIsNoMoreFlatThanOneThatRises(t *testing.T) {
+	rows, err := readScenarios("", false)
+	if err == nil {
+		rows, err = pick(rows, "soak")
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	for drift, flat := range map[float64]bool{0.21: false, 0.84: false, 0.86: true, 1.14: true, 1.16: false} {
+		found := load.Metrics{"rss_mb_drift": drift, "disk_mb_drift": drift, "e2e_p99_us_drift": drift}
+		l := report.RowLine{Results: []report.Result{{Rounds: []load.Metrics{found}, Median: found}}}
+		if l.Judge(rows[0].Targets); len(l.Checks) != len(found) {
+			t.Fatalf("%d targets", len(l.Checks))
+		}
+		for _, c := range l.Checks {
+			if c.Met != flat || c.Want != "0.85 to 1.15" {
+				t.Errorf("a drift of %g: %+v", drift, c)
+			}
+		}
+	}
+}
+
+func TestRowsArePickedByNumberAndName(t *testing.T) {
+	for asked, want := range map[string]string{
+		"6": "both-20k both-50k", "9": "many", "12,1": "push-1 stored growth", "6b": "both-50k", "soak": "soak", "11": "dedup-one dedup-wide",
+	} {
+		rows, err := readScenarios("", false)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if rows, err = pick(rows, asked); err != nil {
+			t.Fatal(err)
+		}
+		var names []string
+		for _, f := range rows {
+			names = append(names, f.Name)
+		}
+		if got := strings.Join(names, " "); got != want {
+			t.Errorf("%s: %s, want %s", asked, got, want)
+		}
+	}
+	rows, err := readScenarios("", false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if rows, err = pick(rows, ""); err != nil || len(rows) == 0 || rows[len(rows)-1].Name == "soak" {
+		t.Errorf("all rows: %d, %v", len(rows), err)
+	}
+}

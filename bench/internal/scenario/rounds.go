@@ -1,0 +1,175 @@
+package scenario
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"syscall"
+	"time"
+
+	"queend/bench/internal/load"
+	"queend/bench/internal/process"
+	"queend/bench/internal/report"
+)
+
+// contender is a running entry of a row with its results so far.
+type contender struct {
+	*load.Fixture
+	report.Result
+	feeders []*load.Feeder // connected only during the contender's turn
+	how     load.Consumption
+}
+
+// measureRounds measures the rows in which all systems get the same load: pushing, draining a
+// backlog, or both at once. The systems take turns in each round, so that other activity on the
+// machine affects all of them alike. A system is paused outside its turn.
+func measureRounds(ctx context.Context, r *runner, f *scenarioFile) ([]report.Result, error) {
+	contenders := make([]*contender, 0, len(f.Entries))
+	defer func() {
+		for _, s := range contenders {
+			s.release()
+		}
+	}()
+	for _, e := range f.Entries {
+		r.say("starting %s", e.name())
+		s, err := r.newContender(ctx, f, e)
+		if err != nil {
+			return nil, err
+		}
+		contenders = append(contenders, s)
+	}
+	for i := range f.Rounds {
+		for j := range contenders {
+			s := contenders[(i+j)%len(contenders)]
+			if s.Missing != "" || s.Void != "" {
+				continue
+			}
+			if err := s.turn(ctx, f, seconds(f.Seconds)); err != nil {
+				if ctx.Err() != nil {
+					return nil, errors.Join(err, context.Cause(ctx))
+				}
+				s.Void = fmt.Sprintf("round %d: %v\n%s", i+1, err, s.Server().LogTail(5))
+				r.say("%s is void: %s", s.Entry, s.Void)
+				_ = s.Server().Pause() // it may have exited; if not, it must not take CPU time from the others
+				continue
+			}
+			r.say("round %d/%d %s %.0f msg/s", i+1, f.Rounds, s.Entry, s.Rounds[len(s.Rounds)-1]["msg_per_s"])
+		}
+	}
+	results := make([]report.Result, 0, len(contenders))
+	for _, s := range contenders {
+		if err := s.finish(ctx, r, f); err != nil {
+			return nil, fmt.Errorf("%s: %w", s.Entry, err)
+		}
+		results = append(results, s.Result)
+	}
+	return results, nil
+}
+
+// newContender starts an entry, warms it up and pauses it until its turn.
+func (r *runner) newContender(ctx context.Context, f *scenarioFile, e rowEntry) (*contender, error) {
+	b, found, err := r.setUp(ctx, f, e)
+	s := &contender{Fixture: b, Result: found}
+	if err != nil || b == nil {
+		return s, err
+	}
+	s.how = b.Shape.Consumption(load.DrainWait)
+	if f.Kind == "both" {
+		s.how.Wait = time.Second
+	}
+	if s.feeders, err = b.Connect(ctx, b.Shape.Flow()); err != nil {
+		return s, err
+	}
+	defer s.disconnect()
+	if err := b.Run(ctx, s.feeders, load.Pace{Time: seconds(f.WarmUp), Rate: b.Shape.Rate}, nil); err != nil {
+		s.Void = fmt.Sprintf("warming up: %v", err)
+		return s, nil
+	}
+	if f.Kind != "push" {
+		if _, err := b.MeasureDrain(ctx, s.how); err != nil {
+			s.Void = fmt.Sprintf("warming up: %v", err)
+			return s, nil
+		}
+	}
+	return s, b.Server().Pause()
+}
+
+// disconnect closes the producers' connections. Between turns they would be idle for longer
+// than a server must keep them open.
+func (s *contender) disconnect() {
+	load.CloseFeeders(s.feeders)
+	s.feeders = nil
+}
+
+// turn measures one round. It first syncs all file systems, so that the entry does not pay for
+// the dirty pages of the previous one.
+func (s *contender) turn(ctx context.Context, f *scenarioFile, d time.Duration) error {
+	syscall.Sync()
+	if err := s.Server().Resume(); err != nil {
+		return err
+	}
+	var err error
+	if s.feeders, err = s.Connect(ctx, s.Fixture.Shape.Flow()); err != nil {
+		return err
+	}
+	defer s.disconnect()
+	found, err := s.measure(ctx, f, d)
+	if err != nil {
+		return err
+	}
+	s.Rounds = append(s.Rounds, found)
+	return s.Server().Pause()
+}
+
+// measure applies the load that the kind of the row calls for.
+func (s *contender) measure(ctx context.Context, f *scenarioFile, d time.Duration) (load.Metrics, error) {
+	switch f.Kind {
+	case "consume":
+		if err := s.Run(ctx, s.feeders, load.Pace{Messages: int64(s.Fixture.Shape.Backlog)}, nil); err != nil {
+			return nil, err
+		}
+		return s.MeasureDrain(ctx, s.how)
+	case "both":
+		return s.MeasureBoth(ctx, s.feeders, load.Pace{Time: d, Rate: s.Fixture.Shape.Rate}, s.how)
+	}
+	return s.MeasurePush(ctx, s.feeders, load.Pace{Time: d})
+}
+
+// finish verifies the messages that the entry stored or delivered, and shuts it down.
+func (s *contender) finish(ctx context.Context, r *runner, f *scenarioFile) error {
+	if s.Fixture == nil || s.Missing != "" || s.Void != "" {
+		return nil
+	}
+	r.say("checking %s", s.Entry)
+	var err error
+	if f.Kind == "push" {
+		s.Checked, err = s.Verify(ctx)
+	} else {
+		err = s.Checker.Complete(s.Sent)
+		s.Checked = s.Checker.Total.Load()
+	}
+	if err != nil {
+		s.Void = err.Error()
+		return ctx.Err()
+	}
+	s.Median = load.Medians(s.Rounds)
+	size, files, err := process.DiskUse(s.Fixture.Dir)
+	if err != nil {
+		return err
+	}
+	s.Median["disk_mb"] = load.Round4(float64(size) / (1 << 20))
+	s.Median["files"] = float64(files)
+	if err := s.Quit(); err != nil {
+		return err
+	}
+	s.Profile, err = r.keepProfile(s.Server(), f.Row, s.Entry)
+	return err
+}
+
+// release closes the connections and kills the server if it is still running.
+func (s *contender) release() {
+	s.disconnect()
+	if s.Fixture != nil {
+		s.End()
+	}
+}
