@@ -61,14 +61,14 @@ run: build ## build the broker and start it with its data in ./queen-data
 	./bin/queend
 
 test: test-broker ## run the package tests, the conformance suite and the examples in the docs; needs only Go
-	$(PLAIN_BROKER) $(GOTEST) $(PACKAGES) ./fuzz
+	$(PLAIN_BROKER) $(GOTEST) $(PACKAGES)
 	$(PLAIN_BROKER) $(GOTEST) ./test/conformance ./docs
 
 # test/hostile asserts limits on the broker's memory, CPU time and latency, so it runs alone
 # and without the race detector. The peers of bench take minutes to compile with -race.
-test-all: deps test-race test-broker ## run all that make test leaves out: race detector, hostile, linear, packaging, bench
+test-all: deps test-race test-broker ## run all that make test leaves out: race detector, hostile, linear, fuzz, packaging, bench
 	$(PLAIN_BROKER) $(GOTEST) ./test/hostile
-	$(GOTEST) ./packaging
+	$(GOTEST) ./fuzz ./packaging
 	cd test/compat && $(GOTEST) ./...
 	cd bench && $(PLAIN_BROKER) $(GOTEST) -p 1 ./...
 
