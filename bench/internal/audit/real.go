@@ -1,3 +1,8 @@
+// Package audit checks the broker's guarantees end to end with real records from the iso-codes
+// package. The command real takes each record through push, deduplication, consumption, dead-
+// lettering, restart and replay. The command crash pushes and consumes while it kills the
+// broker at random, and then compares the stored data with every response that the clients
+// received.
 package audit
 
 import (

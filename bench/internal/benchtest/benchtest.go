@@ -1,3 +1,4 @@
+// Package benchtest provides the broker binary for the tests of this module.
 package benchtest
 
 import (
@@ -10,7 +11,7 @@ import (
 	"testing"
 )
 
-// Binary is the broker built for these tests.
+// Binary is the path of the broker. Run sets it.
 var Binary string
 
 // Run runs the tests with the broker that QUEEND_BINARY names, or with one that it builds.

@@ -1,3 +1,4 @@
+// Package cli holds the flags and the usage error that the commands of bench share.
 package cli
 
 import (

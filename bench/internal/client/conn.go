@@ -1,3 +1,6 @@
+// Package client is a minimal HTTP/1.1 client for the broker. It uses little CPU time, follows
+// a server to its new address after a restart, and never retries, so a caller always knows
+// whether a request may have been executed.
 package client
 
 import (

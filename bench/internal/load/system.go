@@ -1,3 +1,7 @@
+// Package load generates load for any [System] and measures the response. A [Fixture] wraps one
+// running system; its feeders push numbered messages and its consumers take them. Every payload
+// carries its partition and sequence number, so each measurement also checks that no message
+// was lost, duplicated, reordered or changed.
 package load
 
 import (

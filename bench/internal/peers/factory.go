@@ -1,3 +1,6 @@
+// Package peers implements [load.System] for everything that bench measures: queend itself, the
+// floor (an HTTP server that only appends and syncs), NATS JetStream, Redis Streams and
+// PostgreSQL. To add a system, write its constructor and list it in [Makers].
 package peers
 
 import (

@@ -1,3 +1,5 @@
+// Package process starts, pauses and kills the servers that bench measures, and reads their CPU
+// time, memory and disk use from /proc and /sys. It works only on Linux.
 package process
 
 import (

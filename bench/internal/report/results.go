@@ -1,3 +1,6 @@
+// Package report defines the lines of results.jsonl, checks results against their targets, and
+// turns them into Markdown tables and SVG plots. A report depends only on those lines, so it
+// can be generated again without measuring.
 package report
 
 import (

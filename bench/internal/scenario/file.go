@@ -1,3 +1,6 @@
+// Package scenario runs the rows of the benchmark. A row is a JSON file that names a kind of
+// measurement, a load, the systems to compare and the targets. Each kind is one function in
+// rowKinds. A system that loses or duplicates a message gets a void result instead of metrics.
 package scenario
 
 import (
