@@ -47,5 +47,5 @@ func (c *Common) Workspace() (dir string, remove func(), err error) {
 	if err != nil {
 		return "", nil, err
 	}
-	return dir, func() { _ = os.RemoveAll(dir) }, nil
+	return dir, func() { _ = os.RemoveAll(dir) }, nil //nolint:errcheck // a leftover directory does not affect the result
 }

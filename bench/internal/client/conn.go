@@ -48,7 +48,7 @@ func Dial(ctx context.Context, addr string) (*Conn, error) {
 	return &Conn{Net: c, in: bufio.NewReaderSize(c, 16<<10)}, nil
 }
 
-func (c *Conn) Close() { _ = c.Net.Close() }
+func (c *Conn) Close() { _ = c.Net.Close() } //nolint:errcheck // no response is awaited any more
 
 // Call sends a request and returns the response. The body is valid until the next call.
 func (c *Conn) Call(method, path string, body []byte) (int, []byte, error) {
@@ -231,7 +231,7 @@ func (c *Caller) Call(ctx context.Context, method, path string, body []byte) (in
 		}
 		c.addr = addr
 	}
-	_ = c.conn.Net.SetDeadline(time.Now().Add(CallLimit)) // fails on a closed connection only, as the call then does
+	_ = c.conn.Net.SetDeadline(time.Now().Add(CallLimit)) //nolint:errcheck // if it fails, so does the call
 	status, answer, err := c.conn.Call(method, path, body)
 	if err != nil {
 		c.Close()

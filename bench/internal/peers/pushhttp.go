@@ -104,7 +104,7 @@ func (h *HttpProducer) send(items []load.Slot, at int64) (status int, body []byt
 		h.ids.Put(h.request[h.txns[i]:], s, nowMS)
 		load.FillPayload(h.request[h.payloads[i]:], s, at)
 	}
-	_ = h.conn.Net.SetDeadline(time.Now().Add(client.CallLimit)) // fails on a closed connection only, as the push then does
+	_ = h.conn.Net.SetDeadline(time.Now().Add(client.CallLimit)) //nolint:errcheck // if it fails, so does the push
 	return h.conn.RoundTrip(h.request)
 }
 

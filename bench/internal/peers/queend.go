@@ -114,7 +114,7 @@ func (c *queendConsumer) Close() {
 }
 
 func (c *queendConsumer) Take(in *load.Intake) error {
-	_ = c.pops.Net.SetDeadline(time.Now().Add(c.limit)) // fails on a closed connection only, as the pop then does
+	_ = c.pops.Net.SetDeadline(time.Now().Add(c.limit)) //nolint:errcheck // if it fails, so does the pop
 	began := in.Clock.Now()
 	if err := c.pops.Send(c.pop); err != nil {
 		return err
@@ -139,7 +139,7 @@ func (c *queendConsumer) Take(in *load.Intake) error {
 	in.Flush()
 	c.ack = client.AppendRequest(c.ack[:0], "POST", "/api/v1/ack/batch", c.body)
 	c.sent = n
-	_ = c.acks.Net.SetDeadline(time.Now().Add(client.CallLimit)) // fails on a closed connection only, as the ack then does
+	_ = c.acks.Net.SetDeadline(time.Now().Add(client.CallLimit)) //nolint:errcheck // if it fails, so does the ack
 	return c.acks.Send(c.ack)
 }
 
@@ -149,7 +149,7 @@ func (c *queendConsumer) Settle() error {
 	if c.sent = 0; n == 0 {
 		return nil
 	}
-	_ = c.acks.Net.SetDeadline(time.Now().Add(client.CallLimit)) // fails on a closed connection only, as the ack then does
+	_ = c.acks.Net.SetDeadline(time.Now().Add(client.CallLimit)) //nolint:errcheck // if it fails, so does the ack
 	status, body, err := c.acks.Receive()
 	if err != nil {
 		return err

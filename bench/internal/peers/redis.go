@@ -124,7 +124,7 @@ func (p *redisProducer) Push(items []load.Slot, at int64) error {
 		load.PutDecimal(p.request[p.partitions[i]:p.partitions[i]+load.PartitionDigits], s.Partition)
 		load.FillPayload(p.request[p.payloads[i]:], s, at)
 	}
-	_ = p.conn.net.SetDeadline(time.Now().Add(client.CallLimit)) // fails on a closed connection only, as the write then does
+	_ = p.conn.net.SetDeadline(time.Now().Add(client.CallLimit)) //nolint:errcheck // if it fails, so does the write
 	if _, err := p.conn.net.Write(p.request); err != nil {
 		return err
 	}
@@ -168,7 +168,7 @@ type redisConsumer struct {
 func (c *redisConsumer) Close() { c.conn.close() }
 
 func (c *redisConsumer) Take(in *load.Intake) error {
-	_ = c.conn.net.SetDeadline(time.Now().Add(c.limit)) // fails on a closed connection only, as the write then does
+	_ = c.conn.net.SetDeadline(time.Now().Add(c.limit)) //nolint:errcheck // if it fails, so does the write
 	began := in.Clock.Now()
 	if _, err := c.conn.net.Write(append(c.out, c.read...)); err != nil {
 		return err

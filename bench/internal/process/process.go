@@ -108,7 +108,7 @@ func (p *Process) healthy(ctx context.Context, addr string) bool {
 		return false
 	}
 	defer c.Close()
-	_ = c.Net.SetDeadline(time.Now().Add(2 * time.Second))
+	_ = c.Net.SetDeadline(time.Now().Add(2 * time.Second)) //nolint:errcheck // if it fails, so does the call
 	status, _, err := c.Call("GET", p.Health, nil)
 	return err == nil && status == 200
 }
@@ -126,7 +126,7 @@ func (p *Process) Spawn() (addr string, err error) {
 	if err != nil {
 		return "", err
 	}
-	defer log.Close()
+	defer log.Close() //nolint:errcheck // only the child writes to it
 	path, args, env := p.Args(port)
 	cmd := exec.Command(path, args...)
 	cmd.Dir = p.Dir
@@ -139,7 +139,7 @@ func (p *Process) Spawn() (addr string, err error) {
 	p.cmd, p.Exited = cmd, make(chan struct{})
 	go func(done chan struct{}) {
 		defer close(done)
-		_ = cmd.Wait() // how it ended is read from ProcessState
+		_ = cmd.Wait() //nolint:errcheck // State reports how the process ended
 	}(p.Exited)
 	return "127.0.0.1:" + port, nil
 }
@@ -156,13 +156,13 @@ func (p *Process) end(sig syscall.Signal) {
 	if p.cmd == nil {
 		return
 	}
-	_ = p.cmd.Process.Signal(sig) // it may end at this very moment
-	_ = p.Resume()                // a paused process would not handle the signal
+	_ = p.cmd.Process.Signal(sig) //nolint:errcheck // it may have exited just now
+	_ = p.Resume()                //nolint:errcheck // a paused process would not handle the signal
 	p.Target.Set("")
 	select {
 	case <-p.Exited:
 	case <-time.After(15 * time.Second):
-		_ = p.cmd.Process.Kill()
+		_ = p.cmd.Process.Kill() //nolint:errcheck // it may have exited just now
 		<-p.Exited
 	}
 }
@@ -208,7 +208,7 @@ func freePort() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	defer l.Close()
+	defer l.Close() //nolint:errcheck // never accepted a connection
 	_, port, err := net.SplitHostPort(l.Addr().String())
 	return port, err
 }

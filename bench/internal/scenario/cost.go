@@ -36,7 +36,7 @@ func (c costProbe) at(ctx context.Context, b *load.Fixture, n int) (load.Metrics
 	shape := b.Shape
 	shape.Partitions = baselinePartitions
 	dir := filepath.Join(c.r.Dir, "new")
-	defer os.RemoveAll(dir)
+	defer os.RemoveAll(dir) //nolint:errcheck // the run's directory is removed at the end
 	baseline, err := c.r.Factory.Start(ctx, b.Name, dir, shape)
 	if err != nil {
 		return nil, err

@@ -50,7 +50,7 @@ func measureRounds(ctx context.Context, r *runner, f *scenarioFile) ([]report.Re
 				}
 				s.Void = fmt.Sprintf("round %d: %v\n%s", i+1, err, s.Server().LogTail(5))
 				r.say("%s is void: %s", s.Entry, s.Void)
-				_ = s.Server().Pause() // it may have exited; if not, it must not take CPU time from the others
+				_ = s.Server().Pause() //nolint:errcheck // it may have exited; if not, it must not take CPU time from the others
 				continue
 			}
 			r.say("round %d/%d %s %.0f msg/s", i+1, f.Rounds, s.Entry, s.Rounds[len(s.Rounds)-1]["msg_per_s"])

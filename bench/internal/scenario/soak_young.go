@@ -24,7 +24,7 @@ const (
 func (r *runner) againstYoung(ctx context.Context, old *load.Fixture, slice time.Duration, rate float64, into load.Metrics) error {
 	r.say("taking turns with a young broker for %v", (youngWarmUp+youngSlices)*slice)
 	dir := filepath.Join(r.Dir, "young")
-	defer os.RemoveAll(dir)
+	defer os.RemoveAll(dir) //nolint:errcheck // the run's directory is removed at the end
 	young, err := r.Factory.Start(ctx, old.Name, dir, old.Shape)
 	if err != nil {
 		return err
