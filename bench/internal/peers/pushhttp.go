@@ -30,7 +30,7 @@ func (p *pusherHTTP) Producer(ctx context.Context, batch int) (load.Producer, er
 }
 
 // producerTo connects a producer that pushes to a queue.
-func (p *pusherHTTP) producerTo(ctx context.Context, queue string, batch int) (*HttpProducer, error) {
+func (p *pusherHTTP) producerTo(ctx context.Context, queue string, batch int) (*HTTPProducer, error) {
 	addr, err := p.process.Target.Wait(ctx)
 	if err != nil {
 		return nil, err
@@ -39,14 +39,14 @@ func (p *pusherHTTP) producerTo(ctx context.Context, queue string, batch int) (*
 	if err != nil {
 		return nil, err
 	}
-	h := &HttpProducer{conn: c, ids: p.ids}
+	h := &HTTPProducer{conn: c, ids: p.ids}
 	h.prepare(queue, batch)
 	return h, nil
 }
 
-// HttpProducer pushes over one connection. It builds its request once and overwrites only the
+// HTTPProducer pushes over one connection. It builds its request once and overwrites only the
 // parts that change.
-type HttpProducer struct {
+type HTTPProducer struct {
 	conn       *client.Conn
 	ids        load.IDs
 	request    []byte
@@ -58,7 +58,7 @@ type HttpProducer struct {
 var queuedWord = []byte(`"status":"queued"`)
 
 // prepare builds the request template.
-func (h *HttpProducer) prepare(queue string, batch int) {
+func (h *HTTPProducer) prepare(queue string, batch int) {
 	body := []byte(`{"items":[`)
 	for i := range batch {
 		if i > 0 {
@@ -82,7 +82,7 @@ func (h *HttpProducer) prepare(queue string, batch int) {
 	}
 }
 
-func (h *HttpProducer) Push(items []load.Slot, at int64) error {
+func (h *HTTPProducer) Push(items []load.Slot, at int64) error {
 	status, body, err := h.send(items, at)
 	if err != nil {
 		return err
@@ -94,7 +94,7 @@ func (h *HttpProducer) Push(items []load.Slot, at int64) error {
 }
 
 // send pushes the items and returns the response, which is valid until the next call.
-func (h *HttpProducer) send(items []load.Slot, at int64) (status int, body []byte, err error) {
+func (h *HTTPProducer) send(items []load.Slot, at int64) (status int, body []byte, err error) {
 	if len(items) != len(h.partitions) {
 		return 0, nil, fmt.Errorf("%d items for a batch of %d", len(items), len(h.partitions))
 	}
@@ -108,11 +108,11 @@ func (h *HttpProducer) send(items []load.Slot, at int64) (status int, body []byt
 	return h.conn.RoundTrip(h.request)
 }
 
-func (h *HttpProducer) Close() { h.conn.Close() }
+func (h *HTTPProducer) Close() { h.conn.Close() }
 
 // PushMixed pushes items that alternate between old and new, beginning with an old one, and
 // checks the status of each.
-func (h *HttpProducer) PushMixed(items []load.Slot) error {
+func (h *HTTPProducer) PushMixed(items []load.Slot) error {
 	status, body, err := h.send(items, 0)
 	if err != nil {
 		return err

@@ -99,7 +99,7 @@ func pushMixed(ctx context.Context, b *load.Fixture, f load.Metrics) error {
 	if err != nil {
 		return err
 	}
-	h := p.(*peers.HttpProducer)
+	h := p.(*peers.HTTPProducer)
 	defer h.Close()
 	rng := rand.New(rand.NewPCG(1, 2))
 	items := make([]load.Slot, b.Shape.Batch)
