@@ -1,3 +1,11 @@
-// Package fuzz runs random sequences of commands against a broker and a small
-// model of its rules, and compares every answer. The tests are all there is.
+// Package fuzz checks the broker against a model of docs/rules.md. It generates random
+// sequences of commands, including restarts and clock changes, runs them on an in-process
+// broker and on the model, and compares every response. A failing sequence is shrunk and
+// printed as the source of a regression test. The package contains only tests.
+//
+//	go test ./fuzz                          # also a part of make test-all
+//	QUEEND_SEQUENCES=20000 go test ./fuzz   # a longer run
+//
+// QUEEND_OPS sets the length of a sequence and QUEEND_SEED the seed of the first one. The Fuzz
+// functions that make fuzz runs are not here, but next to the decoders that they test.
 package fuzz

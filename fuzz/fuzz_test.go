@@ -59,8 +59,7 @@ func check(t *testing.T, seed uint64, length int) {
 	t.Errorf("seed %d: %v\nshortest sequence: %v\n%s", seed, err, least, trace(s, ops))
 }
 
-// TestAWrongRuleShows breaks one rule of the model, so that a comparison that
-// compares nothing does not pass for a broker without faults.
+// TestAWrongRuleShows breaks one rule of the model, to prove that the comparison can fail.
 func TestAWrongRuleShows(t *testing.T) {
 	for seed := range uint64(200) {
 		if _, _, err := generate(seed, 60, func(s *setup) { s.Canary = true }); err != nil {
@@ -106,7 +105,7 @@ func replay(s setup, ops []op) error {
 	})
 }
 
-// with opens a harness in a directory of its own.
+// with calls run with a harness in a temporary directory.
 func with(s setup, run func(*harness) error) error {
 	dir, err := os.MkdirTemp("", "queend-fuzz-")
 	if err != nil {

@@ -5,10 +5,10 @@ import "queend/broker"
 // ack makes an ack call: the whole batch, a part of it, a wild mix, or the
 // repetition of one that settled a batch.
 func (g *gen) ack() op {
-	if done := g.lanes(func(r *mRow) bool { return !r.settled.IsZero() }); len(done) > 0 && g.oneIn(10) {
+	if done := g.groupPartitions(func(r *mCursor) bool { return !r.settled.IsZero() }); len(done) > 0 && g.oneIn(10) {
 		return g.repeated(pick(g.Rand, done...))
 	}
-	l, found := g.lane()
+	l, found := g.groupPartition()
 	if !found {
 		return ackOp{Group: g.group(), Items: []ackItem{{Queue: g.queues[0], Off: g.IntN(4), Signal: broker.Completed}}}
 	}
@@ -17,7 +17,7 @@ func (g *gen) ack() op {
 		o.Group = g.group()
 	}
 	id := l.g.cursor(l.p).lease
-	for _, other := range g.lanes(func(r *mRow) bool { return r.lease == id && !id.IsZero() }) {
+	for _, other := range g.groupPartitions(func(r *mCursor) bool { return r.lease == id && !id.IsZero() }) {
 		if other.p != l.p && other.g.name == l.g.name {
 			o.Items = append(o.Items, g.items(other)...)
 		}
@@ -28,8 +28,8 @@ func (g *gen) ack() op {
 	return o
 }
 
-// items acks some of what a lane was given.
-func (g *gen) items(l lane) (items []ackItem) {
+// items builds acks for some of the messages delivered to a group on a partition.
+func (g *gen) items(l groupPartition) (items []ackItem) {
 	r := l.g.cursor(l.p)
 	from, to := r.committed+1, r.lastSpan()
 	if r.conflated {
@@ -91,7 +91,7 @@ func (g *gen) signal() broker.Signal {
 }
 
 // repeated acks a settled batch again (R34).
-func (g *gen) repeated(l lane) op {
+func (g *gen) repeated(l groupPartition) op {
 	r := l.g.cursor(l.p)
 	o := ackOp{Group: l.g.name}
 	for off := r.settledFrom; off <= r.settledTo+1; off++ {
@@ -112,7 +112,7 @@ func (g *gen) repeated(l lane) op {
 func (g *gen) txn() op {
 	o := txnOp{Producer: g.producer()}
 	for range g.IntN(3) {
-		l, found := g.lane()
+		l, found := g.groupPartition()
 		if !found {
 			break
 		}
@@ -133,7 +133,7 @@ func (g *gen) txn() op {
 	for range g.IntN(4) {
 		it := g.item()
 		if g.oneIn(2) && it.Txn != "" {
-			it.Txn += itoa(g.n) // else most are duplicates
+			it.Txn += itoa(g.n) // otherwise most would be duplicates
 		}
 		o.Parts = append(o.Parts, txnPartOp{Push: &it})
 		if g.oneIn(6) {

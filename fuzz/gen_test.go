@@ -8,7 +8,7 @@ import (
 	"queend/broker"
 )
 
-// The world of a sequence: few names, so that commands meet.
+// A sequence uses few names, so that its commands affect each other.
 var (
 	queueNames = []string{"orders.eu", "orders.us", "jobs"}
 	partNames  = []string{"", "p1", "p2"}
@@ -17,14 +17,13 @@ var (
 	errTexts   = []string{"", "", "boom", "smtp 550"}
 )
 
-// gen makes commands that mean something in the present state of the model.
-// A sequence uses some of the names only, at times few, so that its commands
-// bear on the same rows.
+// gen generates commands that are meaningful in the current state of the model. Each sequence
+// uses a random subset of the names, so that its commands touch the same cursors.
 type gen struct {
 	*rand.Rand
 	h                     *harness
 	n                     int // payloads made
-	early                 int // commands that configure before all others
+	early                 int // number of configure commands that start the sequence
 	queues, parts, groups []string
 }
 
@@ -83,7 +82,7 @@ func (g *gen) next() op {
 		{1, func() op { return subscribeOp{g.group(), g.instant()} }},
 		{3, func() op { return g.replay() }},
 		{1, func() op { return g.letters() }},
-		{1, func() op { return deleteLetterOp{g.IntN(9), g.oneIn(2)} }},
+		{1, func() op { return deleteDeadLetterOp{g.IntN(9), g.oneIn(2)} }},
 		{2, func() op { return restartOp{g.oneIn(2), pick(g.Rand, int64(0), 0, 7*second, 400*second)} }},
 		{1, func() op { return setBackOp{pick(g.Rand, 300*millisecond, 90*second)} }},
 		{1, func() op { return hangUpOp{g.IntN(9)} }},
@@ -112,8 +111,8 @@ func (g *gen) item() pushItem {
 	}
 	switch {
 	case g.oneIn(3):
-	case g.oneIn(20) && len(g.h.m.letters) > 0:
-		it.Txn = "dlq:" + pick(g.Rand, g.h.m.letters...).id.String()
+	case g.oneIn(20) && len(g.h.m.deadLetters) > 0:
+		it.Txn = "dlq:" + pick(g.Rand, g.h.m.deadLetters...).id.String()
 	default:
 		it.Txn = pick(g.Rand, txnNames...)
 	}
@@ -141,7 +140,7 @@ func (g *gen) push() op {
 	return o
 }
 
-// instant is a time that has to do with the messages there are.
+// instant returns a time related to the timestamps of the stored messages.
 func (g *gen) instant() int64 {
 	at := g.h.m.clock()
 	if p := g.part(); p != nil && p.end() > 0 && g.oneIn(2) {
@@ -162,8 +161,8 @@ func (g *gen) part() *mPart {
 	return pick(g.Rand, all...)
 }
 
-// usual is how a group subscribes when nothing else is said. Pops that wait
-// always do: when two of them register anew, either may be first.
+// usual returns a group's default subscription. Waiting pops always use it, because either of
+// two waiting pops may be the one that registers the group again.
 func usual(group string) (s subscription, conflation bool) {
 	switch group {
 	case "all", "time":
@@ -208,7 +207,7 @@ func (g *gen) pop() op {
 	return popOp{c}
 }
 
-// unusual lets a pop say something else about its subscription.
+// unusual gives a pop a different subscription.
 func (g *gen) unusual(c *popCall) {
 	c.Sub = subscription{Mode: pick(g.Rand, "", " NEW-only ", "from_beginning")}
 	switch g.IntN(4) {
@@ -236,8 +235,8 @@ func (g *gen) advance() op {
 	return advanceOp{ms}
 }
 
-// lanes lists rows that are leased, or else were.
-func (g *gen) lanes(wanted func(*mRow) bool) (all []lane) {
+// groupPartitions lists the group-partitions whose cursor satisfies wanted.
+func (g *gen) groupPartitions(wanted func(*mCursor) bool) (all []groupPartition) {
 	for _, name := range g.h.m.names() {
 		q := g.h.m.queues[name]
 		var groups []string
@@ -247,8 +246,8 @@ func (g *gen) lanes(wanted func(*mRow) bool) (all []lane) {
 		slices.Sort(groups)
 		for _, p := range q.order {
 			for _, group := range groups {
-				if r := p.rows[q.groups[group]]; r != nil && wanted(r) {
-					all = append(all, lane{q.groups[group], p})
+				if r := p.cursors[q.groups[group]]; r != nil && wanted(r) {
+					all = append(all, groupPartition{q.groups[group], p})
 				}
 			}
 		}
@@ -256,11 +255,11 @@ func (g *gen) lanes(wanted func(*mRow) bool) (all []lane) {
 	return all
 }
 
-// lane is a lane to ack on: mostly one with a live lease.
-func (g *gen) lane() (l lane, found bool) {
-	all := g.lanes(func(r *mRow) bool { return r.live(g.h.m.clock()) })
+// groupPartition picks a group-partition to ack on, usually one with a live lease.
+func (g *gen) groupPartition() (l groupPartition, found bool) {
+	all := g.groupPartitions(func(r *mCursor) bool { return r.live(g.h.m.clock()) })
 	if len(all) == 0 || g.oneIn(5) {
-		all = g.lanes(func(r *mRow) bool { return true })
+		all = g.groupPartitions(func(r *mCursor) bool { return true })
 	}
 	if len(all) == 0 {
 		return l, false
@@ -269,7 +268,7 @@ func (g *gen) lane() (l lane, found bool) {
 }
 
 func (g *gen) leaseRef(kind string) leaseRef {
-	l, found := g.lane()
+	l, found := g.groupPartition()
 	if !found {
 		return leaseRef{Kind: "bogus"}
 	}
@@ -364,7 +363,7 @@ func (g *gen) replay() op {
 }
 
 func (g *gen) letters() op {
-	o := lettersOp{Group: pick(g.Rand, "", "", "all"), Part: pick(g.Rand, "", "", "p1"), Text: pick(g.Rand, "", "", "smtp", "limit"),
+	o := deadLettersOp{Group: pick(g.Rand, "", "", "all"), Part: pick(g.Rand, "", "", "p1"), Text: pick(g.Rand, "", "", "smtp", "limit"),
 		Limit: pick(g.Rand, 0, 2), Replay: g.oneIn(2)}
 	if g.oneIn(2) {
 		o.Queue = ptr(pick(g.Rand, g.queues...))

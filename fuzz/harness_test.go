@@ -35,7 +35,7 @@ type harness struct {
 	failed atomic.Value // error of the log
 
 	b       *broker.Broker
-	ctx     context.Context // of the command that runs: ends when it hangs
+	ctx     context.Context // of the current command; canceled if it hangs
 	m       *model
 	parked  []*parkedPop
 	answers chan *parkedPop
@@ -84,8 +84,7 @@ func (h *harness) open() error {
 	return nil
 }
 
-// do runs one command, lets parked pops have their answers and compares what
-// can be read.
+// do runs one command, lets waiting pops respond, and compares all readable state.
 func (h *harness) do(o op) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -127,8 +126,8 @@ func (h *harness) close() error {
 	return err
 }
 
-// advance moves the clock. The broker's goes on from where it was however far
-// the wall clock was set back.
+// advance moves the clock forward. The broker's clock continues from its last value, however
+// far the wall clock was set back.
 func (h *harness) advance(d int64) {
 	h.wall.Add(d)
 	h.m.now += d
@@ -149,7 +148,7 @@ func (o restartOp) run(h *harness) error {
 			return nil // its claim would race with the end
 		}
 	}
-	// The newest stamp is the clock the next broker begins with.
+	// The next broker starts its clock from the newest stored timestamp.
 	if err := (pushOp{Items: []pushItem{{Queue: "scratch"}}}).run(h); err != nil {
 		return err
 	}
@@ -234,7 +233,7 @@ func listed(d *broker.QueueDetail, name string) bool {
 	return false
 }
 
-// refusal returns the code of a refusal, "" for none.
+// refusal returns the code of a rejection, or "" if err is not one.
 func refusal(err error) broker.ErrorCode {
 	var r *broker.Refusal
 	if errors.As(err, &r) {

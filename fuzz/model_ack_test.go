@@ -18,24 +18,24 @@ const (
 
 // ackCall is the items of one (partition, lease) of a call.
 type ackCall struct {
-	lane
+	groupPartition
 	own      []bool // by item: names the live lease
 	items    []broker.AckItem
 	fallback string // first error text of the call (R30)
 }
 
-// filing is a message to be dead-lettered.
-type filing struct {
+// pendingDeadLetter is a message that must be dead-lettered.
+type pendingDeadLetter struct {
 	off      int
 	text     string
 	retries  int64
 	attempts int64
 }
 
-// settled is what an ack call comes to; nothing has changed yet.
+// settled is the outcome of an ack call, before it is applied.
 type settled struct {
-	row     *mRow // nil: unchanged
-	filings []filing
+	cursor  *mCursor // nil: unchanged
+	filings []pendingDeadLetter
 	results []broker.AckResult
 }
 
@@ -45,9 +45,9 @@ func (m *model) ackLease(p *mPart, group, lease string, items []broker.AckItem, 
 	if g == nil || !g.hasCursor(p) {
 		return refuseAll(items, errNoConsumer)
 	}
-	now := m.stamp()
+	now := m.timestamp()
 	r := g.cursor(p)
-	c := ackCall{lane: lane{g, p}, own: make([]bool, len(items)), items: items, fallback: fallback}
+	c := ackCall{groupPartition: groupPartition{g, p}, own: make([]bool, len(items)), items: items, fallback: fallback}
 	if lease == "" {
 		if p.q.opts.RequireLease {
 			return refuseAll(items, errLeaseRequired)
@@ -78,16 +78,16 @@ func refuseAll(items []broker.AckItem, text string) []broker.AckResult {
 // apply puts the outcome of a call into the model.
 func (m *model) apply(c *ackCall, s settled, now int64) []broker.AckResult {
 	for _, f := range s.filings {
-		m.file(c.lane, f.off, f.text, f.retries, f.attempts)
+		m.file(c.groupPartition, f.off, f.text, f.retries, f.attempts)
 	}
-	if s.row != nil {
-		c.g.set(c.p, s.row, now)
+	if s.cursor != nil {
+		c.g.set(c.p, s.cursor, now)
 	}
 	return s.results
 }
 
 // repeat answers acks under a lease that was settled whole (R34).
-func (m *model) repeat(c *ackCall, r *mRow, now int64) []broker.AckResult {
+func (m *model) repeat(c *ackCall, r *mCursor, now int64) []broker.AckResult {
 	results := refuseAll(c.items, errBadLease)
 	released := false
 	for i, it := range c.items {
@@ -122,9 +122,8 @@ func delayRefusal(it *broker.AckItem) string {
 	return ""
 }
 
-// place finds the offset an item is about, or says why it counts for nothing
-// (R21 and the decided readings).
-func (m *model) place(c *ackCall, i int, r *mRow, now int64) (off int, refused string) {
+// offsetOf finds the offset that an item refers to, or the reason for rejecting it (R21).
+func (m *model) offsetOf(c *ackCall, i int, r *mCursor, now int64) (off int, refused string) {
 	it := &c.items[i]
 	if text := delayRefusal(it); text != "" {
 		return -1, text
@@ -168,7 +167,7 @@ func (m *model) place(c *ackCall, i int, r *mRow, now int64) (off int, refused s
 	return -1, errUnresolvable
 }
 
-// verdict is what the items on one offset ask for together (R22).
+// verdict is the combined signal of all items for one offset (R22).
 type verdict struct {
 	signal broker.Signal
 	text   string
@@ -183,7 +182,7 @@ func (m *model) settle(c *ackCall, now int64) settled {
 	ownLease := false
 	for i := range c.items {
 		ownLease = ownLease || c.own[i]
-		offs[i], results[i].Error = m.place(c, i, r, now)
+		offs[i], results[i].Error = m.offsetOf(c, i, r, now)
 		switch {
 		case results[i].Error != "":
 		case offs[i] > r.committed:
@@ -215,7 +214,7 @@ func (m *model) settle(c *ackCall, now int64) settled {
 			results[i].Conflated = int64(r.batchEnd-r.committed) - 1
 		}
 	}
-	return settled{row: next, filings: w.filings, results: results}
+	return settled{cursor: next, filings: w.filings, results: results}
 }
 
 // note adds an item to the verdict on its offset: dlq > failed > retry >

@@ -6,14 +6,14 @@ import (
 	"queend/broker"
 )
 
-// subscription is what a pop says about where its group begins.
+// subscription is the starting position that a pop requests for its group.
 type subscription struct {
 	Mode string // subscriptionMode as sent
 	From string // subscriptionFrom as sent
 	At   int64  // what From means, when it is a time
 }
 
-// seed is where a new group begins: messages stamped at or after it.
+// seed returns the time from which a new group receives messages.
 func (s subscription) seed(group string, now int64) int64 {
 	switch {
 	case group == broker.QueueMode:
@@ -34,7 +34,7 @@ func (m *model) register(queue, group string, s subscription, conflation bool) *
 	g := q.groups[group]
 	switch {
 	case g == nil:
-		seed := s.seed(group, m.stamp())
+		seed := s.seed(group, m.timestamp())
 		g = &mGroup{name: group, q: q, conflation: conflation, seed: seed, start: seed, seedMax: m.parts, popped: true}
 		q.groups[group] = g
 	case !g.popped:
@@ -47,7 +47,7 @@ func (m *model) register(queue, group string, s subscription, conflation bool) *
 func (m *model) registerLabel(k mLabelKey, s subscription, conflation bool) *mLabel {
 	l := m.labels[k]
 	if l == nil {
-		l = &mLabel{mLabelKey: k, conflation: conflation, seed: s.seed(k.group, m.stamp()), stale: true}
+		l = &mLabel{mLabelKey: k, conflation: conflation, seed: s.seed(k.group, m.timestamp()), stale: true}
 		m.labels[k] = l
 	}
 	unused := slices.ContainsFunc(m.covered(k), func(g *mGroup) bool { return !g.popped })
@@ -99,7 +99,7 @@ func (m *model) covered(k mLabelKey) (all []*mGroup) {
 
 // configure sets options; settings are checked ones.
 func (m *model) configure(queue string, merge bool, set []broker.Setting) *mQueue {
-	m.stamp()
+	m.timestamp()
 	q := m.queues[queue]
 	isNew := q == nil
 	if isNew {
@@ -131,10 +131,10 @@ func (m *model) configure(queue string, merge bool, set []broker.Setting) *mQueu
 	return q
 }
 
-// endDelays offers every lane of a queue again (A2).
+// endDelays offers every group-partition of a queue again (A2).
 func (m *model) endDelays(q *mQueue) {
 	for _, p := range q.order {
-		for g, r := range p.rows {
+		for g, r := range p.cursors {
 			if r.notBefore != 0 {
 				r = r.clone()
 				r.notBefore = 0
@@ -156,7 +156,7 @@ func (m *model) deleteQueue(name string) bool {
 		}
 	}
 	delete(m.queues, name)
-	m.letters = slices.DeleteFunc(m.letters, func(l *mLetter) bool { return l.q == q })
+	m.deadLetters = slices.DeleteFunc(m.deadLetters, func(l *mDeadLetter) bool { return l.q == q })
 	return true
 }
 
@@ -164,7 +164,7 @@ func (m *model) deleteQueue(name string) bool {
 // means everywhere. It returns the number of cursors.
 func (m *model) deleteGroup(group string, queue *string, metadata bool) int {
 	n := 0
-	m.stamp()
+	m.timestamp()
 	for _, name := range m.names() {
 		q := m.queues[name]
 		g := q.groups[group]
@@ -183,7 +183,7 @@ func (m *model) deleteGroup(group string, queue *string, metadata bool) int {
 			if g.hasCursor(p) {
 				n++
 			}
-			delete(p.rows, g)
+			delete(p.cursors, g)
 		}
 		if !metadata {
 			q.groups[group] = &kept
@@ -197,10 +197,10 @@ func (m *model) deleteGroup(group string, queue *string, metadata bool) int {
 	return n
 }
 
-// setSubscription changes where a group begins on partitions it has not met.
+// setSubscription changes where a group starts on partitions on which it has no cursor yet.
 func (m *model) setSubscription(group string, at int64) int {
 	n := 0
-	m.stamp()
+	m.timestamp()
 	for _, q := range m.queues {
 		if g := q.groups[group]; g != nil {
 			n++
@@ -225,7 +225,7 @@ func (m *model) seek(queue, group string, part *string, toEnd bool, at int64) in
 	if q == nil {
 		return 0
 	}
-	now := m.stamp()
+	now := m.timestamp()
 	var parts []*mPart
 	for _, p := range q.order {
 		if part == nil || p.name == *part {
@@ -249,14 +249,14 @@ func (m *model) seek(queue, group string, part *string, toEnd bool, at int64) in
 	}
 	g.popped = true
 	for _, p := range parts {
-		r := &mRow{committed: p.end() - 1}
+		r := &mCursor{committed: p.end() - 1}
 		if !toEnd {
 			r.committed = p.firstAt(at) - 1
 		}
-		if old := p.rows[g]; old != nil {
+		if old := p.cursors[g]; old != nil {
 			r.lastDelivery = old.lastDelivery
 		}
-		if old := p.rows[g]; old == nil || *old != *r { // else nothing happened (R94)
+		if old := p.cursors[g]; old == nil || *old != *r { // else nothing happened (R94)
 			g.set(p, r, now)
 		}
 		delete(g.unsure, p)
@@ -310,10 +310,10 @@ func (m *model) poppedGroups(q *mQueue) (all []*mGroup) {
 
 // mayGo reports whether cleanup may remove the partition (R94).
 func (m *model) mayGo(p *mPart) bool {
-	if m.rules.CleanupDays == 0 || p.start < p.end() || m.hasLetters(p) {
+	if m.rules.CleanupDays == 0 || p.start < p.end() || m.hasDeadLetters(p) {
 		return false
 	}
-	for _, r := range p.rows {
+	for _, r := range p.cursors {
 		if r.live(m.clock()) {
 			return false
 		}
@@ -321,8 +321,8 @@ func (m *model) mayGo(p *mPart) bool {
 	return max(p.created, p.lastTime(), p.lastUse)+m.rules.CleanupDays*broker.Day < m.clock()+second
 }
 
-func (m *model) hasLetters(p *mPart) bool {
-	return slices.ContainsFunc(m.letters, func(l *mLetter) bool { return l.part == p })
+func (m *model) hasDeadLetters(p *mPart) bool {
+	return slices.ContainsFunc(m.deadLetters, func(l *mDeadLetter) bool { return l.part == p })
 }
 
 // dropPart removes a partition.

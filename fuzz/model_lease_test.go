@@ -7,16 +7,16 @@ import (
 	"queend/broker"
 )
 
-// holders lists the lanes whose live lease this is.
-func (m *model) holders(lease queend.ID, now int64) (all []lane) {
+// holders lists the group-partitions that hold this lease while it is live.
+func (m *model) holders(lease queend.ID, now int64) (all []groupPartition) {
 	if lease.IsZero() {
 		return nil
 	}
 	for _, q := range m.queues {
 		for _, p := range q.order {
 			for _, g := range q.groups {
-				if r := p.rows[g]; r != nil && r.lease == lease && r.live(now) {
-					all = append(all, lane{g, p})
+				if r := p.cursors[g]; r != nil && r.lease == lease && r.live(now) {
+					all = append(all, groupPartition{g, p})
 				}
 			}
 		}
@@ -24,13 +24,13 @@ func (m *model) holders(lease queend.ID, now int64) (all []lane) {
 	return all
 }
 
-// extend renews a lease and returns the rows and their earliest end (R16).
+// extend renews a lease and returns the cursors and their earliest end (R16).
 func (m *model) extend(lease queend.ID, seconds int64) (renewed int, earliest int64) {
-	now := m.stamp()
+	now := m.timestamp()
 	for _, l := range m.holders(lease, now) {
-		r := l.p.rows[l.g].clone()
+		r := l.p.cursors[l.g].clone()
 		r.until = max(r.until, now+max(seconds, 1)*second)
-		if r.until != l.p.rows[l.g].until {
+		if r.until != l.p.cursors[l.g].until {
 			l.g.set(l.p, r, now)
 		}
 		if renewed == 0 || r.until < earliest {
@@ -43,26 +43,26 @@ func (m *model) extend(lease queend.ID, seconds int64) (renewed int, earliest in
 
 // release gives a lease back without a charge (A6).
 func (m *model) release(lease queend.ID) int {
-	now := m.stamp()
+	now := m.timestamp()
 	all := m.holders(lease, now)
 	for _, l := range all {
-		r := l.p.rows[l.g].clone()
+		r := l.p.cursors[l.g].clone()
 		r.endLease()
 		l.g.set(l.p, r, now)
 	}
 	return len(all)
 }
 
-// file makes a message a dead letter (R30).
-func (m *model) file(l lane, off int, text string, retries, attempts int64) {
-	m.letters = append(m.letters, &mLetter{
+// file dead-letters a message (R30).
+func (m *model) file(l groupPartition, off int, text string, retries, attempts int64) {
+	m.deadLetters = append(m.deadLetters, &mDeadLetter{
 		q: l.p.q, group: l.g.name, part: l.p, msg: l.p.msgs[off], text: text, retries: retries, attempts: attempts,
 		failedAt: m.clock(), command: m.command,
 	})
 }
 
 // matches compares a dead letter with what the broker shows.
-func (l *mLetter) matches(d *broker.DeadLetter) error {
+func (l *mDeadLetter) matches(d *broker.DeadLetter) error {
 	switch {
 	case !l.id.IsZero() && l.id != d.ID:
 		return fmt.Errorf("id %s, want %s", d.ID, l.id)
@@ -74,8 +74,8 @@ func (l *mLetter) matches(d *broker.DeadLetter) error {
 			l.msg.id, l.msg.txn, l.msg.payload, l.msg.headers)
 	case d.Error != l.text || d.RetryCount != l.retries || d.Attempts != l.attempts:
 		return fmt.Errorf("error %q, %d retries, %d attempts, want %q, %d, %d", d.Error, d.RetryCount, d.Attempts, l.text, l.retries, l.attempts)
-	case d.Encrypted != l.msg.sealed:
-		return fmt.Errorf("encrypted %v, want %v", d.Encrypted, l.msg.sealed)
+	case d.Encrypted != l.msg.encrypted:
+		return fmt.Errorf("encrypted %v, want %v", d.Encrypted, l.msg.encrypted)
 	case d.EnqueuedAt < l.msg.time-millisecond || d.EnqueuedAt > l.msg.time+millisecond:
 		return fmt.Errorf("enqueued at %d, want %d", d.EnqueuedAt, l.msg.time)
 	case d.FailedAt < l.failedAt-millisecond || d.FailedAt > l.failedAt+millisecond:
@@ -85,9 +85,9 @@ func (l *mLetter) matches(d *broker.DeadLetter) error {
 	return nil
 }
 
-// chosen lists the dead letters of a query, the oldest first.
-func (m *model) chosen(queue *string, group, part, text string) (all []*mLetter) {
-	for _, l := range m.letters {
+// chosen lists the dead letters that match a query, oldest first.
+func (m *model) chosen(queue *string, group, part, text string) (all []*mDeadLetter) {
+	for _, l := range m.deadLetters {
 		if (queue == nil || l.q.name == *queue) && (group == "" || l.group == group) && (part == "" || l.part.name == part) && contains(l.text, text) {
 			all = append(all, l)
 		}
@@ -95,18 +95,18 @@ func (m *model) chosen(queue *string, group, part, text string) (all []*mLetter)
 	return all
 }
 
-// dropLetters removes dead letters.
-func (m *model) dropLetters(gone []*mLetter) {
-	kept := m.letters[:0:0]
-	for _, l := range m.letters {
-		if !containsLetter(gone, l) {
+// dropDeadLetters removes dead letters.
+func (m *model) dropDeadLetters(gone []*mDeadLetter) {
+	kept := m.deadLetters[:0:0]
+	for _, l := range m.deadLetters {
+		if !containsDeadLetter(gone, l) {
 			kept = append(kept, l)
 		}
 	}
-	m.letters = kept
+	m.deadLetters = kept
 }
 
-func containsLetter(all []*mLetter, l *mLetter) bool {
+func containsDeadLetter(all []*mDeadLetter, l *mDeadLetter) bool {
 	for _, x := range all {
 		if x == l {
 			return true
@@ -117,9 +117,9 @@ func containsLetter(all []*mLetter, l *mLetter) bool {
 
 // replay pushes a dead letter again and removes it; nil when the destination
 // holds its id already. txn "" takes the message id.
-func (m *model) replay(l *mLetter, queue, part, txn string, producer *string) *mMsg {
+func (m *model) replay(l *mDeadLetter, queue, part, txn string, producer *string) *mMsg {
 	it := pushItem{Queue: queue, Part: part, Txn: txn}
-	now := m.stamp()
+	now := m.timestamp()
 	if txn != "" {
 		if dup, _ := m.inWindow(it, now); dup != nil {
 			return nil
@@ -127,6 +127,6 @@ func (m *model) replay(l *mLetter, queue, part, txn string, producer *string) *m
 	}
 	msg := m.store(it, producer, now)
 	msg.payload, msg.headers, msg.trace = l.msg.payload, l.msg.headers, l.msg.trace
-	m.dropLetters([]*mLetter{l})
+	m.dropDeadLetters([]*mDeadLetter{l})
 	return msg
 }

@@ -8,7 +8,7 @@ import (
 	"queend/broker"
 )
 
-// popCall is what a pop asks for, resolved.
+// popCall holds the resolved parameters of a pop.
 type popCall struct {
 	Discovery    bool
 	NS, Task     string
@@ -27,22 +27,22 @@ type popCall struct {
 	TimeoutMS    int64
 }
 
-// lane is a group on a partition.
-type lane struct {
+// groupPartition is one consumer group on one partition.
+type groupPartition struct {
 	g *mGroup
 	p *mPart
 }
 
-// offer is what a lane can give now: heads are first taken out of the way
-// because they had all their deliveries (A3), then offs are deliverable.
+// offer lists what a group-partition can deliver now. heads have reached their delivery limit
+// and are removed first (A3); offs are then deliverable.
 type offer struct {
-	lane
+	groupPartition
 	heads []int
 	offs  []int
 }
 
-// prepare registers the group of a pop and returns the lanes it may claim.
-func (m *model) prepare(c *popCall) []lane {
+// prepare registers the group of a pop and returns the group-partitions it may claim.
+func (m *model) prepare(c *popCall) []groupPartition {
 	var groups []*mGroup
 	if c.Discovery {
 		m.registerLabel(mLabelKey{c.NS, c.Task, c.Group}, c.Sub, c.Conflation)
@@ -50,20 +50,20 @@ func (m *model) prepare(c *popCall) []lane {
 	} else {
 		groups = append(groups, m.register(c.Queue, c.Group, c.Sub, c.Conflation))
 	}
-	var lanes []lane
+	var gps []groupPartition
 	for _, g := range groups {
 		for _, p := range g.q.order {
 			if !c.Pinned || p.name == c.Part {
-				lanes = append(lanes, lane{g, p})
+				gps = append(gps, groupPartition{g, p})
 			}
 		}
 	}
-	return lanes
+	return gps
 }
 
-// offers lists what the lanes have.
-func (m *model) offers(lanes []lane) (all []offer) {
-	for _, l := range lanes {
+// offers returns the offers of the group-partitions.
+func (m *model) offers(gps []groupPartition) (all []offer) {
+	for _, l := range gps {
 		if o := m.offer(l); len(o.offs)+len(o.heads) > 0 {
 			all = append(all, o)
 		}
@@ -71,9 +71,9 @@ func (m *model) offers(lanes []lane) (all []offer) {
 	return all
 }
 
-// offer says what a lane can give (R2, R3, R50, R51, R71, A2, A3).
-func (m *model) offer(l lane) offer {
-	o := offer{lane: l}
+// offer computes what a group-partition can deliver (R2, R3, R50, R51, R71, A2, A3).
+func (m *model) offer(l groupPartition) offer {
+	o := offer{groupPartition: l}
 	r := l.g.cursor(l.p).clone()
 	if r.live(m.clock()) {
 		return o
@@ -101,8 +101,8 @@ func (m *model) offer(l lane) offer {
 	return o
 }
 
-// ready reports whether delays and windows let a lane go.
-func (m *model) ready(l lane, r *mRow) bool {
+// ready reports whether delays and windows allow a delivery.
+func (m *model) ready(l groupPartition, r *mCursor) bool {
 	next := max(r.committed+1, l.p.start)
 	if next >= l.p.end() || r.notBefore > m.clock() {
 		return false
@@ -128,10 +128,10 @@ func (m *model) visible(p *mPart, next int) (offs []int) {
 	return offs
 }
 
-func (r *mRow) redelivers(next int) bool { return r.attempts > 0 && next <= r.spanEnd }
+func (r *mCursor) redelivers(next int) bool { return r.attempts > 0 && next <= r.spanEnd }
 
-// withoutHead is the row after a message at its delivery limit went.
-func (m *model) withoutHead(r *mRow, off int) *mRow {
+// withoutHead returns the cursor after the removal of a message at its delivery limit.
+func (m *model) withoutHead(r *mCursor, off int) *mCursor {
 	next := r.clone()
 	next.committed = off
 	next.endLease()
@@ -144,19 +144,19 @@ func (m *model) withoutHead(r *mRow, off int) *mRow {
 	return next
 }
 
-// fileHead takes a head out of the way.
-func (m *model) fileHead(l lane, off int) {
+// fileHead removes the first message, which has reached its delivery limit.
+func (m *model) fileHead(l groupPartition, off int) {
 	r := l.g.cursor(l.p)
 	if l.p.q.opts.DeadLetterQueue || l.p.q.opts.DLQAfterMaxRetries {
 		m.file(l, off, "delivery limit reached", r.retry, r.headCount)
 	}
-	l.g.set(l.p, m.withoutHead(r, off), m.stamp())
+	l.g.set(l.p, m.withoutHead(r, off), m.timestamp())
 }
 
-// seal puts the cursors of lanes without messages at their ends (R9). A pop
-// that got something need not have looked at all of them: sure is false.
-func (m *model) seal(lanes []lane, sure bool) {
-	for _, l := range lanes {
+// skipTrimmed moves the cursors of partitions without retained messages to their ends (R9). A
+// pop that returned messages may not have visited all of them; sure is then false.
+func (m *model) skipTrimmed(gps []groupPartition, sure bool) {
+	for _, l := range gps {
 		r := l.g.cursor(l.p).clone()
 		switch {
 		case r.live(m.clock()) || l.p.start < l.p.end() || r.committed >= l.p.end()-1:
@@ -200,13 +200,13 @@ func (c *popCall) limits(conflation bool) (batch, partitions int) {
 	return batch, partitions
 }
 
-// claim is a lane's part of an answer.
+// claim is the part of a response that comes from one group-partition.
 type claim struct {
 	offer
 	msgs []broker.Delivered
 }
 
-// split matches the messages of an answer to the lanes they come from.
+// split matches the messages of an answer to the group-partitions they come from.
 func split(offers []offer, msgs []broker.Delivered) ([]claim, error) {
 	var claims []claim
 	for i := range msgs {
@@ -218,7 +218,7 @@ func split(offers []offer, msgs []broker.Delivered) ([]claim, error) {
 		}
 		at := slices.IndexFunc(offers, func(o offer) bool { return o.p.name == d.Partition && o.p.q.name == d.Queue })
 		if at < 0 {
-			return nil, fmt.Errorf("%s/%s offset %d: this lane has nothing to deliver", d.Queue, d.Partition, d.Offset)
+			return nil, fmt.Errorf("%s/%s offset %d: this group-partition has nothing to deliver", d.Queue, d.Partition, d.Offset)
 		}
 		if slices.ContainsFunc(claims, func(c claim) bool { return c.p == offers[at].p }) {
 			return nil, fmt.Errorf("%s/%s is in two pieces", d.Queue, d.Partition)
@@ -229,7 +229,7 @@ func split(offers []offer, msgs []broker.Delivered) ([]claim, error) {
 }
 
 // checkAnswer reports whether an answer of these claims is legal.
-func (m *model) checkAnswer(lanes []lane, offers []offer, claims []claim, batch, partitions int) error {
+func (m *model) checkAnswer(gps []groupPartition, offers []offer, claims []claim, batch, partitions int) error {
 	total, bytes, partial := 0, int64(0), 0
 	for _, c := range claims {
 		if len(c.msgs) > len(c.offs) {
@@ -246,7 +246,7 @@ func (m *model) checkAnswer(lanes []lane, offers []offer, claims []claim, batch,
 			partial++
 		}
 	}
-	full := total >= batch || m.rules.PopMaxBytes > 0 && (bytes >= m.rules.PopMaxBytes-200 || total > 0 && m.readsMuch(lanes))
+	full := total >= batch || m.rules.PopMaxBytes > 0 && (bytes >= m.rules.PopMaxBytes-200 || total > 0 && m.readsMuch(gps))
 	switch {
 	case total > batch:
 		return fmt.Errorf("%d messages, batch %d", total, batch)
@@ -261,23 +261,23 @@ func (m *model) checkAnswer(lanes []lane, offers []offer, claims []claim, batch,
 	}
 	for _, o := range offers {
 		if len(o.heads) > 0 && total > 0 {
-			return nil // a lane whose head went counts as one of the partitions
+			return nil // a group-partition whose head went counts as one of the partitions
 		}
 	}
 	for _, o := range offers {
-		taken := slices.ContainsFunc(claims, func(c claim) bool { return c.lane == o.lane })
-		if !taken && len(o.offs) > 0 && !(total > 0 && m.looksFull(lanes, o.lane, batch, partitions)) {
+		taken := slices.ContainsFunc(claims, func(c claim) bool { return c.groupPartition == o.groupPartition })
+		if !taken && len(o.offs) > 0 && !(total > 0 && m.looksFull(gps, o.groupPartition, batch, partitions)) {
 			return fmt.Errorf("%s/%s has offsets %v and was left out", o.p.q.name, o.p.name, o.offs)
 		}
 	}
 	return nil
 }
 
-// readsMuch reports whether the retained messages of the lanes are more than a
-// pop reads at once: what is hidden counts as well, for it is read to be seen.
-func (m *model) readsMuch(lanes []lane) bool {
+// readsMuch reports whether the partitions retain more messages than a pop reads at once.
+// Messages that are not yet visible count too, because they must be read to find that out.
+func (m *model) readsMuch(gps []groupPartition) bool {
 	bytes := 0
-	for _, l := range lanes {
+	for _, l := range gps {
 		for _, msg := range l.p.msgs[l.p.start:] {
 			bytes += len(msg.payload)
 		}
@@ -285,13 +285,12 @@ func (m *model) readsMuch(lanes []lane) bool {
 	return int64(bytes) >= m.rules.PopMaxBytes-200
 }
 
-// looksFull reports whether the lanes but one seem to fill a batch, or to be as
-// many as asked for, as long as nobody has read what is on disk: then one may
-// be left out for once.
-func (m *model) looksFull(lanes []lane, but lane, batch, partitions int) bool {
+// looksFull reports whether, judging by metadata alone, all group-partitions except one could
+// fill the batch or the partition limit. A single pop may then skip that one.
+func (m *model) looksFull(gps []groupPartition, but groupPartition, batch, partitions int) bool {
 	n, giving := 0, 0
-	for _, l := range lanes {
-		r := l.p.rows[l.g]
+	for _, l := range gps {
+		r := l.p.cursors[l.g]
 		pending := l.p.end() - l.p.start
 		if r != nil {
 			pending = l.p.pending(r.committed)
@@ -304,17 +303,17 @@ func (m *model) looksFull(lanes []lane, but lane, batch, partitions int) bool {
 	return n >= batch || giving >= partitions
 }
 
-// claimed is a lane and its row before a claim, for a give back.
+// claimed is a group-partition with its cursor before a claim, for undoing the claim.
 type claimed struct {
-	lane
-	before *mRow
+	groupPartition
+	before *mCursor
 	had    bool
 }
 
 // take applies a claim (R2, R5, R7, R10) and checks what the messages say.
 func (m *model) take(c *popCall, cl claim, lease queend.ID, now int64) (claimed, error) {
 	for _, head := range cl.heads {
-		m.fileHead(cl.lane, head)
+		m.fileHead(cl.groupPartition, head)
 	}
 	old := cl.g.cursor(cl.p)
 	r := old.clone()
@@ -339,11 +338,11 @@ func (m *model) take(c *popCall, cl claim, lease queend.ID, now int64) (claimed,
 			return claimed{}, fmt.Errorf("%s/%s offset %d: %w", cl.p.q.name, cl.p.name, cl.offs[i], err)
 		}
 	}
-	return claimed{cl.lane, old, true}, nil
+	return claimed{cl.groupPartition, old, true}, nil
 }
 
 // countDelivery counts an attempt of the span and of its head (R10, A3).
-func (m *model) countDelivery(p *mPart, r *mRow, from, last int, conflated bool) {
+func (m *model) countDelivery(p *mPart, r *mCursor, from, last int, conflated bool) {
 	again := r.attempts > 0 && from >= r.spanStart && from <= r.spanEnd
 	if p.q.opts.MaxDeliveries > 0 {
 		if again {
@@ -402,9 +401,9 @@ func (msg *mMsg) matches(d *broker.Delivered, attempt int64) error {
 
 // giveBack undoes claims (R11).
 func (m *model) giveBack(all []claimed, lease queend.ID) {
-	now := m.stamp()
+	now := m.timestamp()
 	for _, c := range all {
-		r := c.p.rows[c.g]
+		r := c.p.cursors[c.g]
 		if c.p.q.parts[c.p.name] != c.p || m.queues[c.p.q.name] != c.p.q || c.p.q.groups[c.g.name] != c.g || r == nil || r.lease != lease {
 			continue
 		}

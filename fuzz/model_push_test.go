@@ -28,18 +28,18 @@ func (it pushItem) headers() string {
 	return `{"h":"` + itoa(it.N) + `"}`
 }
 
-// mPushed is what must become of an item.
+// mPushed is the expected result of a pushed item.
 type mPushed struct {
 	status broker.PushStatus
 	msg    *mMsg // stored, or the original
-	gone   bool  // the original is removed: its id is not told
+	gone   bool  // the original was removed, so its message ID is not reported
 	repeat bool  // of an id of the same request
 }
 
-// push stores items by R80-R82. ids of what is stored come later, from the
-// answer.
+// push stores items according to R80-R82. The message IDs are filled in later, from the
+// broker's response.
 func (m *model) push(items []pushItem, producer *string) []mPushed {
-	now := m.stamp()
+	now := m.timestamp()
 	inCall := map[string]map[string]*mMsg{} // queue and partition, id
 	out := make([]mPushed, len(items))
 	for i, it := range items {
@@ -86,18 +86,18 @@ func (m *model) store(it pushItem, producer *string, now int64) *mMsg {
 	m.passOver(p, now)
 	msg := &mMsg{
 		off: p.end(), time: now, txn: it.Txn, payload: it.payload(), headers: it.headers(), producer: producer,
-		sealed: q.opts.EncryptionEnabled && m.rules.Encrypts,
+		encrypted: q.opts.EncryptionEnabled && m.rules.Encrypts,
 	}
 	p.msgs = append(p.msgs, msg)
 	return msg
 }
 
-// passOver gives a row to groups that begin in the future and meet the
-// partition now (R40).
+// passOver creates cursors for the groups whose start time is in the future when they first
+// meet the partition (R40).
 func (m *model) passOver(p *mPart, now int64) {
 	for _, g := range p.q.groups {
-		if p.rows[g] == nil && p.end() > 0 && p.lastTime() < g.seedOn(p) && now >= g.seedOn(p) {
-			p.rows[g] = &mRow{committed: p.end() - 1}
+		if p.cursors[g] == nil && p.end() > 0 && p.lastTime() < g.seedOn(p) && now >= g.seedOn(p) {
+			p.cursors[g] = &mCursor{committed: p.end() - 1}
 		}
 	}
 }

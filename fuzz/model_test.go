@@ -8,18 +8,18 @@ import (
 	"queend/broker"
 )
 
-// model says what a broker must answer by docs/rules.md, S12, S19 and S20. It
-// keeps every message for ever and looks at all of them each time: slow and
-// obvious. Times are microseconds; its stamps rise in the same
-// order as the broker's, and differ from them by less than a millisecond.
+// model computes the responses that docs/rules.md requires (S12, S19 and S20). It keeps every
+// message forever and scans all of them each time, which is slow but easy to verify. Times are
+// in microseconds. Its timestamps have the same order as the broker's and differ from them by
+// less than a millisecond.
 type model struct {
-	now, last int64
-	rules     settings
-	queues    map[string]*mQueue
-	labels    map[mLabelKey]*mLabel
-	letters   []*mLetter // in order of filing
-	parts     int        // partitions ever made
-	command   int        // number of the present command
+	now, last   int64
+	rules       settings
+	queues      map[string]*mQueue
+	labels      map[mLabelKey]*mLabel
+	deadLetters []*mDeadLetter // in order of creation
+	parts       int            // partitions ever made
+	command     int            // number of the present command
 }
 
 // settings are those of the broker that the rules depend on.
@@ -30,7 +30,7 @@ type settings struct {
 	PopMaxBytes int64
 	Encrypts    bool
 	CleanupDays int64 // 0: off
-	Canary      bool  // the model has one rule wrong, to see that this shows
+	Canary      bool  // breaks one rule of the model, to test the comparison
 }
 
 type mQueue struct {
@@ -46,24 +46,24 @@ type mPart struct {
 	n       int // order of creation among all
 	q       *mQueue
 	name    string
-	uuid    queend.ID // zero until the broker has told
+	uuid    queend.ID // zero until the broker has reported it
 	created int64
 	msgs    []*mMsg
 	start   int // first retained
-	rows    map[*mGroup]*mRow
+	cursors map[*mGroup]*mCursor
 	lastUse int64
 }
 
 type mMsg struct {
-	off      int
-	time     int64
-	id       queend.ID
-	txn      string
-	payload  string
-	headers  string
-	trace    queend.ID
-	producer *string
-	sealed   bool
+	off       int
+	time      int64
+	id        queend.ID
+	txn       string
+	payload   string
+	headers   string
+	trace     queend.ID
+	producer  *string
+	encrypted bool
 }
 
 type mGroup struct {
@@ -85,8 +85,8 @@ type mLabel struct {
 	stale      bool
 }
 
-// mRow is how far a group is on a partition.
-type mRow struct {
+// mCursor is the position and the lease of one group on one partition.
+type mCursor struct {
 	committed              int
 	lastDelivery           int64
 	settled                queend.ID
@@ -103,8 +103,8 @@ type mRow struct {
 	headCount              int64
 }
 
-type mLetter struct {
-	id       queend.ID // zero until the broker has told
+type mDeadLetter struct {
+	id       queend.ID // zero until the broker has reported it
 	q        *mQueue
 	group    string
 	part     *mPart
@@ -113,27 +113,27 @@ type mLetter struct {
 	retries  int64
 	attempts int64
 	failedAt int64
-	command  int // number of the one that filed it
+	command  int // number of the command that created it
 }
 
 const (
 	always       = int64(-1) << 62
 	second       = broker.Second
 	millisecond  = broker.Millisecond
-	implicitTime = 60 // seconds of a lease nobody configured
+	implicitTime = 60 // default lease time in seconds, for a queue that was never configured
 )
 
 func newModel(now int64, s settings) *model {
 	return &model{now: now, rules: s, queues: map[string]*mQueue{}, labels: map[mLabelKey]*mLabel{}}
 }
 
-// stamp is the time of the next record.
-func (m *model) stamp() int64 {
+// timestamp returns the time of the next record.
+func (m *model) timestamp() int64 {
 	m.last = max(m.now, m.last+1)
 	return m.last
 }
 
-// clock is the present: never before what was stamped.
+// clock returns the current time, which is never before the last timestamp.
 func (m *model) clock() int64 { return max(m.now, m.last) }
 
 // queue finds or makes a queue, as a push or a pop does.
@@ -157,7 +157,7 @@ func (m *model) part(q *mQueue, name string, now int64) *mPart {
 		return p
 	}
 	m.parts++
-	p := &mPart{n: m.parts, q: q, name: name, created: now, lastUse: now, rows: map[*mGroup]*mRow{}}
+	p := &mPart{n: m.parts, q: q, name: name, created: now, lastUse: now, cursors: map[*mGroup]*mCursor{}}
 	q.parts[name] = p
 	q.order = append(q.order, p)
 	return p
@@ -187,7 +187,7 @@ func (p *mPart) lastTime() int64 {
 	return p.msgs[len(p.msgs)-1].time
 }
 
-// firstAt is the first retained message stamped at or after t, end when none.
+// firstAt is the first retained message timestamped at or after t, end when none.
 func (p *mPart) firstAt(t int64) int {
 	for off := p.start; off < p.end(); off++ {
 		if p.msgs[off].time >= t {
@@ -197,10 +197,10 @@ func (p *mPart) firstAt(t int64) int {
 	return p.end()
 }
 
-// cursor is the group's row on a partition, or what its registration implies
-// there (R40, R41).
-func (g *mGroup) cursor(p *mPart) *mRow {
-	if r := p.rows[g]; r != nil {
+// cursor returns the group's cursor on a partition, or the one that its registration implies
+// (R40, R41).
+func (g *mGroup) cursor(p *mPart) *mCursor {
+	if r := p.cursors[g]; r != nil {
 		return r
 	}
 	seed := g.start
@@ -208,42 +208,42 @@ func (g *mGroup) cursor(p *mPart) *mRow {
 		seed = g.seed
 	}
 	if seed <= p.created {
-		return &mRow{committed: -1}
+		return &mCursor{committed: -1}
 	}
-	return &mRow{committed: p.firstAt(seed) - 1}
+	return &mCursor{committed: p.firstAt(seed) - 1}
 }
 
-// hasCursor reports whether the group stands somewhere on the partition.
+// hasCursor reports whether the group has a position on the partition.
 func (g *mGroup) hasCursor(p *mPart) bool {
-	return g.popped && (p.n <= g.seedMax || p.rows[g] != nil)
+	return g.popped && (p.n <= g.seedMax || p.cursors[g] != nil)
 }
 
-// set puts the group's row.
-func (g *mGroup) set(p *mPart, r *mRow, now int64) {
+// set puts the group's cursor.
+func (g *mGroup) set(p *mPart, r *mCursor, now int64) {
 	if r.isolate <= r.committed {
 		r.isolate = 0
 	}
 	if r.headOff <= r.committed {
 		r.headOff, r.headCount = 0, 0
 	}
-	p.rows[g] = r
+	p.cursors[g] = r
 	p.lastUse = now
 }
 
-func (r *mRow) clone() *mRow { c := *r; return &c }
+func (r *mCursor) clone() *mCursor { c := *r; return &c }
 
-func (r *mRow) live(now int64) bool { return r != nil && !r.lease.IsZero() && now < r.until }
+func (r *mCursor) live(now int64) bool { return r != nil && !r.lease.IsZero() && now < r.until }
 
-// endLease ends the lease and leaves what was charged and delivered.
-func (r *mRow) endLease() {
+// endLease clears the lease but keeps the retry count and the delivered span.
+func (r *mCursor) endLease() {
 	r.lease, r.until, r.batchEnd, r.conflated = queend.ID{}, 0, 0, false
 }
 
-func (r *mRow) forgetSpan() { r.attempts, r.spanStart, r.spanEnd = 0, 0, 0 }
+func (r *mCursor) forgetSpan() { r.attempts, r.spanStart, r.spanEnd = 0, 0, 0 }
 
 // lastSpan is the last offset of the leased or last delivered batch, -1
 // without one.
-func (r *mRow) lastSpan() int {
+func (r *mCursor) lastSpan() int {
 	switch {
 	case !r.lease.IsZero():
 		return r.batchEnd
@@ -256,12 +256,12 @@ func (r *mRow) lastSpan() int {
 // pending counts the retained messages above a cursor.
 func (p *mPart) pending(committed int) int { return max(p.end()-max(committed+1, p.start), 0) }
 
-// ackWindow is how long ids resolve (R85).
+// ackWindow returns how long an ack can refer to a transaction ID (R85).
 func (m *model) ackWindow(q *mQueue) int64 {
 	return max(q.opts.DedupWindowSeconds, q.opts.CompletedRetentionSeconds, m.rules.TxnWindow) * second
 }
 
-// lookup finds the lowest offset in [lo, hi] with the id, stamped since.
+// lookup finds the lowest offset in [lo, hi] with the id, timestamped since.
 func (p *mPart) lookup(txn string, since int64, lo, hi int) (int, bool) {
 	for off := max(lo, 0); off <= hi && off < p.end(); off++ {
 		if p.msgs[off].txn == txn && p.msgs[off].time >= since {

@@ -15,7 +15,7 @@ type txnPart struct {
 	group string
 }
 
-// mOutcome is what must become of a transaction.
+// mOutcome is the expected result of a transaction.
 type mOutcome struct {
 	reason     string // "" when committed
 	unresolved bool   // the error is that of an unknown id
@@ -23,7 +23,7 @@ type mOutcome struct {
 	dlq        []bool // by operation
 }
 
-// txnCall is the acks of a transaction on one lane.
+// txnCall is the acks of a transaction on one group-partition.
 type txnCall struct {
 	ackCall
 	at []int
@@ -31,7 +31,7 @@ type txnCall struct {
 
 // transaction carries out everything or nothing (R110-R114).
 func (m *model) transaction(parts []txnPart, required []string, producer *string) mOutcome {
-	now := m.stamp()
+	now := m.timestamp()
 	out := mOutcome{dlq: make([]bool, len(parts))}
 	if len(parts) == 0 {
 		out.reason = "bad_request"
@@ -81,7 +81,7 @@ func (m *model) anyDuplicate(items []pushItem, now int64) bool {
 	})
 }
 
-// fenceAll gathers the acks by lane and notes those refused at once.
+// fenceAll gathers the acks by group-partition and notes those refused at once.
 func (m *model) fenceAll(parts []txnPart, required []string, results []broker.AckResult, now int64) (calls []*txnCall) {
 	fallback := ""
 	for i := range parts {
@@ -104,15 +104,15 @@ func (m *model) fenceAll(parts []txnPart, required []string, results []broker.Ac
 			results[i].Error = errNoConsumer
 			continue
 		}
-		own, refused := m.fence(lane{g, p}, it.Lease, required, now)
+		own, refused := m.fence(groupPartition{g, p}, it.Lease, required, now)
 		if refused != "" {
 			results[i].Error = refused
 			continue
 		}
-		at := slices.IndexFunc(calls, func(c *txnCall) bool { return c.lane == lane{g, p} })
+		at := slices.IndexFunc(calls, func(c *txnCall) bool { return c.groupPartition == groupPartition{g, p} })
 		if at < 0 {
 			at = len(calls)
-			calls = append(calls, &txnCall{ackCall: ackCall{lane: lane{g, p}, fallback: fallback}})
+			calls = append(calls, &txnCall{ackCall: ackCall{groupPartition: groupPartition{g, p}, fallback: fallback}})
 		}
 		c := calls[at]
 		c.items, c.own, c.at = append(c.items, *it), append(c.own, own), append(c.at, i)
@@ -121,7 +121,7 @@ func (m *model) fenceAll(parts []txnPart, required []string, results []broker.Ac
 }
 
 // fence checks the lease of an ack in a transaction (R113).
-func (m *model) fence(l lane, lease string, required []string, now int64) (own bool, refused string) {
+func (m *model) fence(l groupPartition, lease string, required []string, now int64) (own bool, refused string) {
 	r := l.g.cursor(l.p)
 	holds := func(text string) bool {
 		id, err := queend.ParseID(text)

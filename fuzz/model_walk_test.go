@@ -5,15 +5,15 @@ import "queend/broker"
 // walk takes the cursor through one ack call, offset by offset (R22-R31).
 type walk struct {
 	p        *mPart
-	r        *mRow
+	r        *mCursor
 	o        *broker.Options
 	verdicts map[int]*verdict
 	fallback string
 
 	cursor   int
 	terminal map[int]bool // offset of a filed (true) or dropped message
-	filings  []filing
-	back     *verdict // what comes back
+	filings  []pendingDeadLetter
+	back     *verdict // the signal that causes a redelivery
 	rejected int      // could not be filed (R31), -1: none
 	whole    bool     // reached the end of the batch without a signal
 }
@@ -35,7 +35,7 @@ func (w *walk) run() {
 		passed := max(w.cursor, min(highest, off-1)) // everything up to it is completed
 		switch {
 		case len(w.terminal) > 0 && passed < off-1:
-			w.cursor = passed // silent ones above a filed one are not implied
+			w.cursor = passed // unmentioned messages above a dead-lettered one are not completed
 			return
 		case !w.ends(v):
 			w.cursor, w.back = passed, v
@@ -47,7 +47,7 @@ func (w *walk) run() {
 		w.cursor = off
 		w.terminal[off] = w.files(v)
 		if w.files(v) {
-			w.filings = append(w.filings, filing{off, orText(orText(v.text, w.fallback), "Retries exhausted"), w.r.retry, max(w.r.attempts, 1)})
+			w.filings = append(w.filings, pendingDeadLetter{off, orText(orText(v.text, w.fallback), "Retries exhausted"), w.r.retry, max(w.r.attempts, 1)})
 		}
 	}
 	w.cursor = max(w.cursor, highest)
@@ -62,8 +62,8 @@ func (w *walk) files(v *verdict) bool {
 	return v.signal == broker.DLQ || w.o.DeadLetterQueue || w.o.DLQAfterMaxRetries
 }
 
-// next is the row after the walk, nil when nothing changed.
-func (w *walk) next(own bool, now int64) *mRow {
+// next is the cursor after the walk, nil when nothing changed.
+func (w *walk) next(own bool, now int64) *mCursor {
 	r := w.r.clone()
 	end := r.lastSpan()
 	r.committed = w.cursor
@@ -100,7 +100,7 @@ func (w *walk) next(own bool, now int64) *mRow {
 }
 
 // interrupt releases the lease after a signal (R25, R26, A2).
-func (w *walk) interrupt(r *mRow, now int64) {
+func (w *walk) interrupt(r *mCursor, now int64) {
 	r.endLease()
 	r.notBefore = 0
 	if len(w.terminal) > 0 {
@@ -126,7 +126,7 @@ func (w *walk) interrupt(r *mRow, now int64) {
 	}
 }
 
-// spacing is the delay of the n-th charge in a row, in milliseconds (A2).
+// spacing returns the delay after the n-th consecutive failure, in milliseconds (A2).
 func spacing(o *broker.Options, n int64) int64 {
 	d := o.RedeliveryDelayMS
 	for ; n > 1 && d > 0 && d < o.RedeliveryDelayMaxMS; n-- {

@@ -8,8 +8,8 @@ import (
 	"queend/broker"
 )
 
-// ackItem names a message by its place; Off -1 is an id that never was.
-// Delay is delayMs, 0: not sent.
+// ackItem names a message by its position. Off -1 stands for an unknown ID. Delay is delayMs; 0
+// omits it.
 type ackItem struct {
 	Queue, Part string
 	Off         int
@@ -25,8 +25,8 @@ type ackOp struct {
 	Items []ackItem
 }
 
-// resolve makes the item the broker is sent. ok is false when what must be
-// answered depends on what the rules leave open.
+// resolve builds the item to send to the broker. ok is false if the rules allow more than one
+// response.
 func (h *harness) resolve(it ackItem, group string) (item broker.AckItem, p *mPart, ok bool) {
 	item = broker.AckItem{
 		TxnID: []byte("ghost"), Partition: bogusID, Lease: h.lease(it.Lease), Signal: it.Signal, Error: it.Error, DelayMS: -1,
@@ -48,7 +48,7 @@ func (h *harness) resolve(it ackItem, group string) (item broker.AckItem, p *mPa
 		return item, p, false // where the cursor is
 	}
 	for off := 0; off < p.start && g != nil; off++ {
-		if p.msgs[off].txn == string(item.TxnID) && p.rows[g] == nil {
+		if p.msgs[off].txn == string(item.TxnID) && p.cursors[g] == nil {
 			return item, p, false // whether it was at registration
 		}
 	}

@@ -36,8 +36,8 @@ func (o configureOp) run(h *harness) error {
 	return nil
 }
 
-// bringsBack reports whether ids that may be forgotten would count again: the
-// rules leave open whether they do.
+// bringsBack reports whether the new options would make IDs count again that the broker may
+// have forgotten. The rules leave that case open.
 func (h *harness) bringsBack(o configureOp) bool {
 	q := h.m.queues[o.Queue]
 	if q == nil {
@@ -170,19 +170,19 @@ type replayOp struct {
 }
 
 func (o replayOp) run(h *harness) error {
-	if len(h.m.letters) == 0 {
+	if len(h.m.deadLetters) == 0 {
 		_, err := h.b.ReplayByID(h.ctx, broker.DefaultTenant, queend.ID{1}, broker.ReplayTarget{}, nil)
 		if refusal(err) != broker.CodeNotFound {
 			return fmt.Errorf("replay of nothing: %v", err)
 		}
 		return nil
 	}
-	l := h.m.letters[o.N%len(h.m.letters)]
+	l := h.m.deadLetters[o.N%len(h.m.deadLetters)]
 	var got broker.Replayed
 	var err error
 	queue, part, txn := l.q.name, l.part.name, "dlq:"+l.id.String()
 	if o.Address {
-		for _, other := range h.m.letters { // the newest of the address goes
+		for _, other := range h.m.deadLetters { // the newest of the address goes
 			if other.part == l.part && other.msg.txn == l.msg.txn {
 				l = other
 			}
@@ -204,7 +204,7 @@ func (o replayOp) run(h *harness) error {
 	return h.replayed(l, &got, queue, part, txn, o.Producer)
 }
 
-func (h *harness) replayed(l *mLetter, got *broker.Replayed, queue, part, txn string, producer *string) error {
+func (h *harness) replayed(l *mDeadLetter, got *broker.Replayed, queue, part, txn string, producer *string) error {
 	if got.LetterID != l.id || got.Group != l.group || string(got.OriginalTxn) != l.msg.txn {
 		return fmt.Errorf("replay answers letter %s of %q, %q, want %s of %q, %q", got.LetterID, got.Group, got.OriginalTxn, l.id, l.group, l.msg.txn)
 	}
@@ -222,8 +222,8 @@ func (h *harness) replayed(l *mLetter, got *broker.Replayed, queue, part, txn st
 	return want.matches(&got.Push, queue)
 }
 
-// lettersOp replays or deletes the dead letters of a query.
-type lettersOp struct {
+// deadLettersOp replays or deletes the dead letters of a query.
+type deadLettersOp struct {
 	Queue       *string
 	Group, Part string
 	Text        string
@@ -231,7 +231,7 @@ type lettersOp struct {
 	Replay      bool
 }
 
-func (o lettersOp) run(h *harness) error {
+func (o deadLettersOp) run(h *harness) error {
 	ctx := h.ctx
 	query := broker.DeadLetterQuery{
 		Tenant: broker.DefaultTenant, Queue: o.Queue, Group: o.Group, Partition: o.Part, ErrorContains: o.Text, Limit: o.Limit,
@@ -242,7 +242,7 @@ func (o lettersOp) run(h *harness) error {
 		if err != nil || n != len(chosen) {
 			return fmt.Errorf("delete dead letters: %d, %v, want %d", n, err, len(chosen))
 		}
-		h.m.dropLetters(chosen)
+		h.m.dropDeadLetters(chosen)
 		return nil
 	}
 	got, err := h.b.ReplayDeadLetters(ctx, query, false, nil)
@@ -284,28 +284,28 @@ func (h *harness) learnID(p *mPart, msg *mMsg) error {
 	return nil
 }
 
-// deleteLetterOp removes one dead letter, or those of its address.
-type deleteLetterOp struct {
+// deleteDeadLetterOp removes one dead letter, or those of its address.
+type deleteDeadLetterOp struct {
 	N       int
 	Address bool
 }
 
-func (o deleteLetterOp) run(h *harness) error {
-	if len(h.m.letters) == 0 {
+func (o deleteDeadLetterOp) run(h *harness) error {
+	if len(h.m.deadLetters) == 0 {
 		return nil
 	}
-	l := h.m.letters[o.N%len(h.m.letters)]
-	gone := []*mLetter{l}
+	l := h.m.deadLetters[o.N%len(h.m.deadLetters)]
+	gone := []*mDeadLetter{l}
 	if !o.Address {
 		found, err := h.b.DeleteDeadLetter(h.ctx, broker.DefaultTenant, l.id)
 		if err != nil || !found {
 			return fmt.Errorf("delete dead letter: %v, %v", found, err)
 		}
-		h.m.dropLetters(gone)
+		h.m.dropDeadLetters(gone)
 		return nil
 	}
 	gone = gone[:0]
-	for _, other := range h.m.letters {
+	for _, other := range h.m.deadLetters {
 		if other.part == l.part && other.msg.txn == l.msg.txn {
 			gone = append(gone, other)
 		}
@@ -314,7 +314,7 @@ func (o deleteLetterOp) run(h *harness) error {
 	if err != nil || n != len(gone) {
 		return fmt.Errorf("delete address: %d, %v, want %d", n, err, len(gone))
 	}
-	h.m.dropLetters(gone)
+	h.m.dropDeadLetters(gone)
 	return nil
 }
 

@@ -10,9 +10,9 @@ import (
 	"queend/broker"
 )
 
-// op is one command. It names leases, messages and dead letters by where they
-// are, so that it means something when commands before it are left out. run
-// returns how broker and model disagree.
+// op is one command. It refers to leases, messages and dead letters by position, so it stays
+// meaningful when shrinking removes earlier commands. run returns an error if the broker and
+// the model disagree.
 type op interface{ run(h *harness) error }
 
 // literal prints a value as Go source, without what is zero.
@@ -52,9 +52,9 @@ func ptr[T any](v T) *T { return &v }
 
 func offset(off int) queend.Offset { return queend.Offset(off) }
 
-// leaseRef names a lease: "" none, "row" what the row holds, dead or alive,
-// "settled" the last one settled whole, "bogus" one that never was, "text" no
-// id at all.
+// leaseRef names a lease by its Kind: "" for none, "row" for the one in the cursor (live or
+// expired), "settled" for the last one that was acked completely, "bogus" for an unknown ID,
+// and "text" for a malformed one.
 type leaseRef struct{ Kind, Queue, Part, Group string }
 
 const bogusID = "0199aa00-0000-7000-8000-000000000001"
@@ -173,20 +173,20 @@ func (o popOp) run(h *harness) error {
 // unreadableTime is a subscriptionFrom that is refused when it would register a group.
 const unreadableTime = "no time"
 
-// legal reports whether an answer may be given in the state of the model: by
-// which lanes there are, what they offer and what was taken.
+// legal checks that the state of the model allows a response, given the offers of the
+// group-partitions and the messages that were taken.
 func (h *harness) legal(c *popCall, res *broker.PopResult) (offers []offer, claims []claim, err error) {
-	lanes := h.m.prepare(c)
-	offers = h.m.offers(lanes)
+	gps := h.m.prepare(c)
+	offers = h.m.offers(gps)
 	if claims, err = split(offers, res.Messages); err != nil {
 		return nil, nil, err
 	}
-	conflation := len(lanes) > 0 && !c.Discovery && lanes[0].g.conflation
+	conflation := len(gps) > 0 && !c.Discovery && gps[0].g.conflation
 	batch, partitions := c.limits(conflation)
 	if res.Autopilot != nil {
 		batch, partitions = res.Autopilot.Batch, res.Autopilot.Partitions
 	}
-	if err := h.m.checkAnswer(lanes, offers, claims, batch, partitions); err != nil {
+	if err := h.m.checkAnswer(gps, offers, claims, batch, partitions); err != nil {
 		return nil, nil, err
 	}
 	if len(claims) != res.Claimed || (len(claims) > 0 && !c.AutoAck) == res.LeaseID.IsZero() {
@@ -201,8 +201,8 @@ func (h *harness) compare(c *popCall, res *broker.PopResult) error {
 	if err != nil {
 		return err
 	}
-	lanes := h.m.prepare(c)
-	now := h.m.stamp()
+	gps := h.m.prepare(c)
+	now := h.m.timestamp()
 	rec := &popped{res: res}
 	left := offers[:0:0]
 	for _, cl := range claims {
@@ -211,21 +211,21 @@ func (h *harness) compare(c *popCall, res *broker.PopResult) error {
 			return err
 		}
 		rec.claims = append(rec.claims, undo)
-		lanes = dropLane(lanes, cl.lane)
+		gps = dropGroupPartition(gps, cl.groupPartition)
 	}
 	for _, o := range offers {
-		if containsLane(lanes, o.lane) {
+		if containsGroupPartition(gps, o.groupPartition) {
 			left = append(left, o)
 		}
 	}
 	if len(claims) > 0 && !c.AutoAck {
 		h.last = rec
 	}
-	h.m.seal(lanes, len(claims) == 0)
+	h.m.skipTrimmed(gps, len(claims) == 0)
 	return h.followHeads(left)
 }
 
-func dropLane(all []lane, gone lane) (kept []lane) {
+func dropGroupPartition(all []groupPartition, gone groupPartition) (kept []groupPartition) {
 	for _, l := range all {
 		if l != gone {
 			kept = append(kept, l)
@@ -234,10 +234,12 @@ func dropLane(all []lane, gone lane) (kept []lane) {
 	return kept
 }
 
-func containsLane(all []lane, l lane) bool { return len(dropLane(all, l)) < len(all) }
+func containsGroupPartition(all []groupPartition, l groupPartition) bool {
+	return len(dropGroupPartition(all, l)) < len(all)
+}
 
-// followHeads sees how many heads at their delivery limit the broker took out
-// of the way on lanes that it may or may not have looked at.
+// followHeads updates the model with the messages at their delivery limit that the broker
+// removed. The rules leave open which partitions a pop visits.
 func (h *harness) followHeads(offers []offer) error {
 	for _, o := range offers {
 		if len(o.heads) == 0 {
@@ -251,7 +253,7 @@ func (h *harness) followHeads(offers []offer) error {
 			if rows[o.p.name].Pending > int64(o.p.pending(head)) {
 				break
 			}
-			h.m.fileHead(o.lane, head)
+			h.m.fileHead(o.groupPartition, head)
 		}
 	}
 	return nil

@@ -51,7 +51,7 @@ func (h *harness) park(c popCall) error {
 	h.m.prepare(&p.call)
 	p.slept = !p.filling(h.m)
 	if p.slept && len(h.m.offers(h.m.prepare(&p.call))) == 0 {
-		h.m.seal(h.m.prepare(&p.call), true)
+		h.m.skipTrimmed(h.m.prepare(&p.call), true)
 	}
 	h.parked = append(h.parked, p)
 	go func() {
@@ -68,8 +68,8 @@ func (h *harness) park(c popCall) error {
 	}
 }
 
-// filling reports whether minPopWaitTime holds the pop back (R52). Only
-// pinned ones wait for that here: what a queue has ready is an estimate.
+// filling reports whether minPopWaitTime holds the pop back (R52). Only pops of a single
+// partition are modelled, because the ready count of a queue is an estimate.
 func (p *parkedPop) filling(m *model) bool {
 	q := m.queues[p.call.Queue]
 	if p.slept || q == nil || !p.call.Pinned {
@@ -81,14 +81,13 @@ func (p *parkedPop) filling(m *model) bool {
 	if q.opts.MinPopWaitTime == 0 || batch <= 1 || m.clock() >= until || part == nil || g == nil {
 		return false
 	}
-	o := m.offer(lane{g, part})
+	o := m.offer(groupPartition{g, part})
 	n := len(o.offs) + len(o.heads) // heads at their delivery limit count until they are filed
 	return n > 0 && n < batch
 }
 
-// settle lets parked pops take what they must, and checks that the others
-// stay where they are. Answers that come together may come in any order: each
-// is compared as soon as it is legal.
+// settle waits for the parked pops that must respond, and checks that the others keep waiting.
+// Simultaneous responses may arrive in any order, so each is compared as soon as it is legal.
 func (h *harness) settle() error {
 	for end := time.Now().Add(patience); ; runtime.Gosched() {
 		if err := h.compareArrived(); err != nil {
@@ -165,16 +164,16 @@ func (h *harness) stranded() error {
 	return nil
 }
 
-// mustAnswer reports whether a parked pop has something to say now.
+// mustAnswer reports whether a parked pop must respond now.
 func (h *harness) mustAnswer(p *parkedPop) bool {
-	lanes := h.m.prepare(&p.call)
+	gps := h.m.prepare(&p.call)
 	if h.m.clock() >= p.due {
 		return true
 	}
 	if p.unsure {
 		return false
 	}
-	for _, o := range h.m.offers(lanes) {
+	for _, o := range h.m.offers(gps) {
 		if len(o.offs) > 0 {
 			return !p.filling(h.m)
 		}
@@ -183,7 +182,7 @@ func (h *harness) mustAnswer(p *parkedPop) bool {
 	return false
 }
 
-// quiesce waits until every parked pop is back in its line.
+// quiesce waits until every parked pop is registered as a waiter again.
 func (h *harness) quiesce() error {
 	if len(h.parked) == 0 {
 		return nil
@@ -245,8 +244,9 @@ func (h *harness) unparked() (string, error) {
 	return "", nil
 }
 
-// syncHeads follows the broker in what parked pops filed and sealed on their
-// way (A3, R9), and names a lane whose head none of them has filed yet.
+// syncHeads updates the model with the dead letters and cursor moves that parked pops caused
+// (A3, R9). It names a group-partition whose first message should have been dead-lettered but
+// was not yet.
 func (h *harness) syncHeads() (wrong string, err error) {
 	for _, p := range h.parked {
 		if err := h.followHeads(h.m.offers(h.m.prepare(&p.call))); err != nil {
@@ -255,7 +255,7 @@ func (h *harness) syncHeads() (wrong string, err error) {
 		if p.filling(h.m) || p.unsure {
 			continue
 		}
-		h.m.seal(h.m.prepare(&p.call), true)
+		h.m.skipTrimmed(h.m.prepare(&p.call), true)
 		for _, o := range h.m.offers(h.m.prepare(&p.call)) {
 			if len(o.heads) > 0 {
 				return fmt.Sprint(o.p.q.name, "/", o.p.name), nil

@@ -50,7 +50,7 @@ func pinned(part string) func(*popCall) {
 	return func(c *popCall) { c.Pinned, c.Part = true, part }
 }
 
-// acks settles one message of a partition of q under the row's lease.
+// acks settles one message of a partition of q under the cursor's lease.
 func acks(group, part string, signal broker.Signal, offs ...int) op {
 	o := ackOp{Group: group}
 	for _, off := range offs {
@@ -73,14 +73,14 @@ func TestR51_WindowOnDiskHoldsAConflatingGroup(t *testing.T) {
 		advanceOp{6000}, popping("conf"))
 }
 
-func TestR2_ALaneThatNeedsTheDiskTwiceIsNotLeftOut(t *testing.T) {
+func TestR2_APartitionThatNeedsTheDiskTwiceIsNotLeftOut(t *testing.T) {
 	past := subscription{From: "2026-01-01T00:00:00.001Z", At: startTime + millisecond}
 	agrees(t, onDisk,
 		pushes("p1", 1), advanceOp{3000}, pushes("p1", 2), maintainOp{}, pushes("p2", 2),
 		popping("time", func(c *popCall) { c.Sub = past }))
 }
 
-func TestR2_AHiddenLaneLeavesItsShareToTheNext(t *testing.T) {
+func TestR2_AHiddenPartitionLeavesItsShareToTheNext(t *testing.T) {
 	agrees(t, onDisk,
 		pushes("p1", 1), pushes("p2", 2), popping("all", pinned("p1"), func(c *popCall) { c.AutoAck = true }), advanceOp{3000},
 		pushes("p1", 1), maintainOp{}, options(number("delayedProcessing", 2)),
@@ -177,8 +177,8 @@ func TestPartitionsAreListedInTheOrderOfTheirCreation(t *testing.T) {
 	agrees(t, onDisk, pushes("p2", 3), maintainOp{}, pushes("p1", 1), maintainOp{}, pushes("", 2))
 }
 
-// seedsThatFoundSomething are of sequences that once failed, with the
-// generator of their day; they cost little to keep.
+// seedsThatFoundSomething are seeds that once failed. The generator has changed since, but they
+// are cheap to keep.
 var seedsThatFoundSomething = []uint64{
 	1, 2, 3, 7, 9, 26, 27, 44, 79, 204, 230, 313, 647, 707, 712, 946, 956, 1187, 1291, 1875, 1881, 2546, 10238, 11043,
 }

@@ -25,7 +25,7 @@ func (h *harness) verify() error {
 			return fmt.Errorf("queue %q: %w", name, err)
 		}
 	}
-	return h.verifyLetters()
+	return h.verifyDeadLetters()
 }
 
 func (h *harness) verifyQueue(q *mQueue) error {
@@ -78,7 +78,7 @@ func (m *model) counts(p *mPart) (c broker.MessageCounts) {
 	c.Pending = int64(p.pending(lowest))
 	c.Completed = c.Total - c.Pending
 	c.Processing = int64(len(leased))
-	for _, l := range m.letters {
+	for _, l := range m.deadLetters {
 		if l.part == p {
 			c.DeadLetter++
 		}
@@ -112,7 +112,7 @@ func (h *harness) verifyDepth(g *mGroup) error {
 		if r.live(h.m.clock()) {
 			want.Processing = int64(max(r.batchEnd-max(r.committed+1, p.start)+1, 0))
 		}
-		if next := max(r.committed+1, p.start); want.Pending > 0 && (r.live(h.m.clock()) || h.m.ready(lane{g, p}, r)) {
+		if next := max(r.committed+1, p.start); want.Pending > 0 && (r.live(h.m.clock()) || h.m.ready(groupPartition{g, p}, r)) {
 			want.Ready = max(int64(len(h.m.visible(p, next)))-want.Processing, 0)
 		}
 		want.Delayed = want.Pending - want.Processing - want.Ready
@@ -123,8 +123,8 @@ func (h *harness) verifyDepth(g *mGroup) error {
 	return nil
 }
 
-// verifyLetters compares all dead letters, the newest first.
-func (h *harness) verifyLetters() error {
+// verifyDeadLetters compares all dead letters, the newest first.
+func (h *harness) verifyDeadLetters() error {
 	var got []broker.DeadLetter
 	for {
 		page, err := h.b.DeadLetters(h.ctx, broker.DeadLetterQuery{
@@ -138,11 +138,11 @@ func (h *harness) verifyLetters() error {
 			break
 		}
 	}
-	if len(got) != len(h.m.letters) {
-		return fmt.Errorf("%d dead letters, want %d", len(got), len(h.m.letters))
+	if len(got) != len(h.m.deadLetters) {
+		return fmt.Errorf("%d dead letters, want %d", len(got), len(h.m.deadLetters))
 	}
 	h.m.reorder(got)
-	for i, l := range h.m.letters {
+	for i, l := range h.m.deadLetters {
 		if err := l.matches(&got[len(got)-1-i]); err != nil {
 			return fmt.Errorf("dead letter %d: %w", i, err)
 		}
@@ -150,16 +150,16 @@ func (h *harness) verifyLetters() error {
 	return nil
 }
 
-// reorder puts dead letters that one command filed at one instant into the
-// order of the broker, which chose it.
+// reorder sorts dead letters that one command created at the same time into the broker's order,
+// which the rules leave open.
 func (m *model) reorder(got []broker.DeadLetter) {
-	for i := range m.letters {
-		for j := i; j < len(m.letters) && m.letters[j].command == m.letters[i].command; j++ {
-			l, d := m.letters[j], &got[len(got)-1-i]
+	for i := range m.deadLetters {
+		for j := i; j < len(m.deadLetters) && m.deadLetters[j].command == m.deadLetters[i].command; j++ {
+			l, d := m.deadLetters[j], &got[len(got)-1-i]
 			if l.matches(d) != nil {
 				continue
 			}
-			m.letters[i], m.letters[j] = m.letters[j], m.letters[i]
+			m.deadLetters[i], m.deadLetters[j] = m.deadLetters[j], m.deadLetters[i]
 			break
 		}
 	}

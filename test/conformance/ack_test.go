@@ -168,7 +168,7 @@ func TestR20_LeaseOfAnotherGroupIsWrong(t *testing.T) {
 
 func TestR20_GroupsOfOneCallAreIndependent(t *testing.T) {
 	e := shared(t, "S12")
-	q := lanes(e, 2)
+	q := queueWithPartitions(e, 2)
 	b := e.pop(q, "partitions=2")
 	out := e.ackItems("",
 		ackItem("m0", b.pidOf("m0"), "wrong-lease", "completed"),
@@ -336,7 +336,7 @@ func TestR25_FailedIsChargedOncePerCall(t *testing.T) {
 
 func TestS20_EachPartitionOfACallIsCharged(t *testing.T) {
 	e := shared(t, "R25", "R29")
-	q := lanes(e, 2)
+	q := queueWithPartitions(e, 2)
 	b := e.pop(q, "partitions=2")
 	e.ack("", b, "m0=failed", "m1=failed")
 	b = e.pop(q, "partitions=2").attempt(2)
@@ -410,7 +410,7 @@ func TestR29_RetryLimitZeroDeadLettersAtOnce(t *testing.T) {
 	e.dlq(q)[0].is("retryCount", 0)
 }
 
-func TestR29_TheBudgetBelongsToTheLane(t *testing.T) {
+func TestR29_TheBudgetBelongsToTheGroupAndPartition(t *testing.T) {
 	e := shared(t)
 	q := e.queue()
 	e.configure(q, `{"retryLimit":2}`)

@@ -242,7 +242,7 @@ func TestR32_LeaselessAckWorksAfterExpiry(t *testing.T) {
 	q := e.queue()
 	e.push(q, "p", "a", "b")
 	b := e.pop(q, "leaseSeconds=1")
-	e.ack("", e.popSoon(q), "a=retry") // the first lease is over, and nobody holds one
+	e.ack("", e.popSoon(q), "a=retry") // the first lease has ended, and there is no other
 	accepted(e.ackAs("", b, "", "a=completed")...)
 	e.depth(q, "").is("pending", 1, "processing", 0)
 	e.pop(q).want("b")

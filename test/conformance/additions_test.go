@@ -243,7 +243,7 @@ func TestA3_DroppedWithTheQueueOff(t *testing.T) {
 
 func TestA6_LeaseIsGivenBack(t *testing.T) {
 	e := shared(t, "R12")
-	q := lanes(e, 3)
+	q := queueWithPartitions(e, 3)
 	b := e.pop(q, "partitions=3")
 	p := e.park(q, "partitions=3")
 	p.stillParked()

@@ -7,7 +7,7 @@ import (
 
 func TestR78_AutopilotResolvesTheOmittedKnobs(t *testing.T) {
 	e := shared(t, "S4")
-	q, g := lanes(e, 4), e.name("g")
+	q, g := queueWithPartitions(e, 4), e.name("g")
 	b := e.pop(q, all(g), "autopilot=true")
 	b.onlyKeys(popKeys + " autopilot")
 	a := b.at("autopilot").onlyKeys("partitions batch waitMs").is("partitions", 4, "batch", 100)
@@ -19,29 +19,29 @@ func TestR78_AutopilotResolvesTheOmittedKnobs(t *testing.T) {
 
 func TestR78_AutopilotInQueueMode(t *testing.T) {
 	e := shared(t)
-	b := e.pop(lanes(e, 3), "autopilot=true")
+	b := e.pop(queueWithPartitions(e, 3), "autopilot=true")
 	b.is("partitionsClaimed", 3).at("autopilot").is("partitions", 3, "batch", 100)
 }
 
 func TestR78_SentValuesAreNeverChanged(t *testing.T) {
 	e := shared(t)
-	b := e.pop(lanes(e, 4), "autopilot=true", "partitions=2", "batch=1")
+	b := e.pop(queueWithPartitions(e, 4), "autopilot=true", "partitions=2", "batch=1")
 	b.is("partitionsClaimed", 1).lacks("autopilot")
-	b = e.pop(lanes(e, 4), "autopilot=true", "partitions=2")
+	b = e.pop(queueWithPartitions(e, 4), "autopilot=true", "partitions=2")
 	b.is("partitionsClaimed", 2).at("autopilot").is("batch", 100)
-	b = e.pop(lanes(e, 4), "autopilot=true", "batch=3")
+	b = e.pop(queueWithPartitions(e, 4), "autopilot=true", "batch=3")
 	b.is("partitionsClaimed", 3).at("autopilot").is("partitions", 4)
 }
 
 func TestR78_NoAutopilotUnlessAsked(t *testing.T) {
 	e := shared(t)
-	e.pop(lanes(e, 2)).is("partitionsClaimed", 1).lacks("autopilot")
-	e.pop(lanes(e, 2), "autopilot=false").is("partitionsClaimed", 1).lacks("autopilot")
+	e.pop(queueWithPartitions(e, 2)).is("partitionsClaimed", 1).lacks("autopilot")
+	e.pop(queueWithPartitions(e, 2), "autopilot=false").is("partitionsClaimed", 1).lacks("autopilot")
 }
 
 func TestR78_OnlyOnTheQueueRoute(t *testing.T) {
 	e := shared(t)
-	q := lanes(e, 3)
+	q := queueWithPartitions(e, 3)
 	e.pin(q, "p0", "autopilot=true").lacks("autopilot")
 	ns := e.name("n")
 	e.push(ns+".a", "p1", "a")
@@ -51,13 +51,13 @@ func TestR78_OnlyOnTheQueueRoute(t *testing.T) {
 
 func TestR78_InertWithConflation(t *testing.T) {
 	e := shared(t)
-	q, g := lanes(e, 3), e.name("g")
+	q, g := queueWithPartitions(e, 3), e.name("g")
 	e.pop(q, newest(g), "autopilot=true").is("partitionsClaimed", 3, "conflation", true).lacks("autopilot")
 }
 
 func TestR78_NoMoreThan64Partitions(t *testing.T) {
 	e := shared(t)
-	q := lanes(e, 70)
+	q := queueWithPartitions(e, 70)
 	e.pop(q, "autopilot=true").is("partitionsClaimed", 64).at("autopilot").is("partitions", 64)
 }
 
@@ -67,7 +67,7 @@ func TestR78_OffAndShadowGivePlainDefaults(t *testing.T) {
 			t.Parallel()
 			b := startBroker(t, "QUEEN_POP_AUTOPILOT="+mode)
 			e := newEnv(t, b.URL)
-			e.pop(lanes(e, 3), "autopilot=true").is("partitionsClaimed", 1).lacks("autopilot")
+			e.pop(queueWithPartitions(e, 3), "autopilot=true").is("partitionsClaimed", 1).lacks("autopilot")
 		})
 	}
 	record(t)

@@ -47,8 +47,8 @@ func startBroker(t *testing.T, env ...string) *broker {
 	return b
 }
 
-// bodiesReleased waits until no request of a broker is charged for its body. That must
-// come soon after the last answer, or the budget has a leak.
+// bodiesReleased waits until no request body is charged to the broker's memory budget. If that
+// does not happen soon after the last response, the budget leaks.
 func bodiesReleased(base string) error {
 	for end := time.Now().Add(bootLimit); ; time.Sleep(25 * time.Millisecond) {
 		resp, err := httpClient.Get(base + "/metrics/prometheus")

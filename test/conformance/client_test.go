@@ -21,7 +21,7 @@ var httpClient = &http.Client{
 	Timeout:       70 * time.Second,
 }
 
-// env is what one test works with: the test and the broker it talks to.
+// env is a test together with the broker it uses.
 type env struct {
 	*testing.T
 	base    string
@@ -86,7 +86,7 @@ type pending struct {
 	result chan outcomeOf
 }
 
-// outcomeOf is what came of a request.
+// outcomeOf is the response or the error of a request.
 type outcomeOf struct {
 	reply reply
 	err   error

@@ -1,16 +1,17 @@
-// Package conformance is a black-box test suite for docs/rules.md. It knows
-// only the URL of a broker and how to restart one: it never imports another
-// package of this module.
+// Package conformance is a black-box test suite for docs/rules.md. It uses the broker only
+// through HTTP and process signals, and imports none of the broker's packages. It contains only
+// tests.
 //
-// go test ./test/conformance builds cmd/queend once, starts one broker on a free
-// port and a temporary directory, and runs almost every test against it, each
-// on queues and groups of its own. Tests that need a restart or an unusual
-// environment start a broker of their own.
+//	go test ./test/conformance   # also a part of make test
+//	make conformance             # prints the result of each rule
 //
-// With QUEEND_URL set, the tests run against that broker instead; those that
-// need a broker of their own then fail and say so.
+// Most tests share one broker and use their own queues and groups. Tests that need a restart or
+// special settings start their own. A second process runs the suite again through the broker's
+// event loop; see paths_test.go.
 //
-// A test is named after what it guards in docs/rules.md: R for a rule of the
-// state machine, A for an addition, S for a section, F for a known fault. At
-// the end a table tells, one by one, whether all of their tests passed.
+// With QUEEND_URL set, the tests run against that broker instead, and those that need their own
+// broker fail with an explanation.
+//
+// A test's name begins with the item of docs/rules.md that it checks: R for a rule of the state
+// machine, A for an addition, S for a section, F for a known fault.
 package conformance

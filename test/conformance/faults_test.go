@@ -29,7 +29,7 @@ func TestF26_AStalledBrokerEndsItsLeases(t *testing.T) {
 func TestF34_AckAtTheInstantOfExpiry(t *testing.T) {
 	e := shared(t, "R15", "R20")
 	const n = 24
-	q := lanes(e, n)
+	q := queueWithPartitions(e, n)
 	begun := time.Now()
 	b := e.pop(q, fmt.Sprint("partitions=", n), "leaseSeconds=1")
 	second := map[string]bool{}

@@ -77,7 +77,7 @@ func TestS11_FetchFromTheMiddleAndTheEnd(t *testing.T) {
 	}
 }
 
-func TestS11_FetchBehindTheLogStart(t *testing.T) {
+func TestS11_FetchBelowTheLogStart(t *testing.T) {
 	e := shared(t, "R90")
 	q := e.queue()
 	expire(e, q, "a", "b")
@@ -169,7 +169,7 @@ func TestS11_FetchOffsets(t *testing.T) {
 
 func TestS11_PartitionsChanged(t *testing.T) {
 	e := shared(t)
-	q := lanes(e, 5)
+	q := queueWithPartitions(e, 5)
 	ask := func(more string) node {
 		return e.post("/api/v1/partitions/changed", `{"entries":[{"queue":`+quote(q)+more+`}]}`).obj(http.StatusOK)
 	}
@@ -207,7 +207,7 @@ func TestS11_PartitionsChanged(t *testing.T) {
 
 func TestS11_PartitionsChangedErrors(t *testing.T) {
 	e := shared(t)
-	q := lanes(e, 1)
+	q := queueWithPartitions(e, 1)
 	n := e.post("/api/v1/partitions/changed", `{"entries":[{"queue":"`+e.queue()+`"},{"queue":`+quote(q)+`,"after":"nonsense"}]}`).obj(http.StatusOK)
 	n.at("entries", 0).is("error", "UNKNOWN_TOPIC_OR_PARTITION")
 	n.at("entries", 1).is("error", "BAD_CURSOR")

@@ -19,7 +19,7 @@ type node struct {
 	raw  json.RawMessage
 }
 
-// parse decodes the bytes, numbers as text. Anything behind the value fails.
+// parse decodes JSON and keeps numbers as text. Trailing data is an error.
 func (n node) parse() any {
 	n.t.Helper()
 	d := json.NewDecoder(bytes.NewReader(n.raw))
@@ -201,7 +201,7 @@ func find(t testing.TB, list []node, key, value string) node {
 	return node{}
 }
 
-// zeroID stands for an original nobody knows any more.
+// zeroID is reported for a duplicate whose original message is no longer stored.
 const zeroID = "00000000-0000-0000-0000-000000000000"
 
 var (

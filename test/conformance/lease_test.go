@@ -116,7 +116,7 @@ func TestR10_ExpiryCountsUp(t *testing.T) {
 	e.popSoon(q).want("a").attempt(3)
 }
 
-func TestR10_ExpiryBehindAPartialAckCountsUp(t *testing.T) {
+func TestR10_ExpiryAfterAPartialAckCountsUp(t *testing.T) {
 	e := shared(t, "R15")
 	q := e.queue()
 	e.push(q, "p", "a", "b", "c", "d")
@@ -417,7 +417,7 @@ func TestR16_ExtendNeverShortens(t *testing.T) {
 
 func TestR16_ExtendRenewsEveryRowOfTheLease(t *testing.T) {
 	e := shared(t, "S20")
-	q := lanes(e, 3)
+	q := queueWithPartitions(e, 3)
 	b := e.pop(q, "partitions=3", "leaseSeconds=40")
 	e.extend(b.lease, 90).is("renewed", 3)
 	accepted(e.ack("", b, b.ids()[0]+"=completed")...)

@@ -84,8 +84,8 @@ func TestS4_BatchBelowOneIsOne(t *testing.T) {
 	}
 }
 
-// lanes pushes one message to each of n partitions of a fresh queue.
-func lanes(e *env, n int) string {
+// queueWithPartitions creates a queue and pushes one message to each of n partitions.
+func queueWithPartitions(e *env, n int) string {
 	e.Helper()
 	q := e.queue()
 	var items []string
@@ -98,14 +98,14 @@ func lanes(e *env, n int) string {
 
 func TestS4_PartitionsDefaultsToOne(t *testing.T) {
 	e := shared(t, "S20")
-	e.pop(lanes(e, 3)).is("partitionsClaimed", 1)
-	e.pop(lanes(e, 3), "partitions=0").is("partitionsClaimed", 1)
-	e.pop(lanes(e, 3), "partitions=-3").is("partitionsClaimed", 1)
+	e.pop(queueWithPartitions(e, 3)).is("partitionsClaimed", 1)
+	e.pop(queueWithPartitions(e, 3), "partitions=0").is("partitionsClaimed", 1)
+	e.pop(queueWithPartitions(e, 3), "partitions=-3").is("partitionsClaimed", 1)
 }
 
 func TestS4_PartitionsAbove64IsClamped(t *testing.T) {
 	e := shared(t, "S20")
-	q := lanes(e, 70)
+	q := queueWithPartitions(e, 70)
 	b := e.pop(q, "partitions=1000").is("partitionsClaimed", 64)
 	if n := len(b.list("messages")); n != 64 {
 		t.Errorf("%d messages", n)
@@ -114,13 +114,13 @@ func TestS4_PartitionsAbove64IsClamped(t *testing.T) {
 
 func TestS4_PinnedPopIgnoresPartitions(t *testing.T) {
 	e := shared(t)
-	q := lanes(e, 3)
+	q := queueWithPartitions(e, 3)
 	e.pin(q, "p1", "partitions=3").want("m1").is("partitionsClaimed", 1)
 }
 
 func TestS4_FirstClaimedPartitionOnTop(t *testing.T) {
 	e := shared(t)
-	b := e.pop(lanes(e, 4), "partitions=4")
+	b := e.pop(queueWithPartitions(e, 4), "partitions=4")
 	b.is("partitionsClaimed", 4, "partition", b.msgs[0].str("partition"), "partitionId", b.pid())
 	seen := map[string]bool{}
 	for _, m := range b.msgs {
@@ -320,7 +320,7 @@ func TestR3_NothingPassesALeaseAfterExtendOrPush(t *testing.T) {
 
 func TestR3_ConcurrentPopsShareOutThePartitions(t *testing.T) {
 	e := shared(t)
-	q, g := lanes(e, 6), e.name("g")
+	q, g := queueWithPartitions(e, 6), e.name("g")
 	var parked []*pending
 	for range 12 {
 		parked = append(parked, e.start("GET", popPath(q, all(g), patiently(1500)), ""))
@@ -346,7 +346,7 @@ func TestR3_ConcurrentPopsShareOutThePartitions(t *testing.T) {
 
 func TestR4_OnePopOneLease(t *testing.T) {
 	e := shared(t)
-	q := lanes(e, 3)
+	q := queueWithPartitions(e, 3)
 	b := e.pop(q, "partitions=3")
 	for _, m := range b.msgs {
 		m.is("leaseId", b.lease)
@@ -354,7 +354,7 @@ func TestR4_OnePopOneLease(t *testing.T) {
 	e.extend(b.lease, 90).is("renewed", 3)
 	var seen []string
 	for range 2 {
-		c := e.pop(lanes(e, 1), "leaseId=mine")
+		c := e.pop(queueWithPartitions(e, 1), "leaseId=mine")
 		seen = append(seen, c.matches(uuid7, "leaseId"))
 	}
 	if seen[0] == seen[1] || seen[0] == b.lease {

@@ -154,9 +154,9 @@ func TestS4_PushAnswersInRequestOrder(t *testing.T) {
 	}
 	next := map[string]int{}
 	for i, n := range e.pushItems(items...) {
-		lane := fmt.Sprint(i%2, i%3)
-		n.is("index", i, "transaction_id", fmt.Sprint(i), "queueName", []string{q1, q2}[i%2], "offset", next[lane])
-		next[lane]++
+		key := fmt.Sprint(i%2, i%3)
+		n.is("index", i, "transaction_id", fmt.Sprint(i), "queueName", []string{q1, q2}[i%2], "offset", next[key])
+		next[key]++
 	}
 }
 

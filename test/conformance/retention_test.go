@@ -48,7 +48,7 @@ func TestR90_NeedsTheSwitch(t *testing.T) {
 	}
 }
 
-func TestR8_DeliveryResumesBehindAGap(t *testing.T) {
+func TestR8_DeliveryResumesAfterAGap(t *testing.T) {
 	e := shared(t)
 	q, g := e.queue(), e.name("g")
 	e.push(q, "p", series(0, 3)...)
@@ -208,7 +208,7 @@ func TestR94_AnEmptiedPartitionKeepsItsPlace(t *testing.T) {
 	}
 }
 
-func TestR8_GroupThatStartsAtTheOldestStartsBehindTheGap(t *testing.T) {
+func TestR8_GroupThatStartsAtTheOldestStartsAfterTheGap(t *testing.T) {
 	e := shared(t, "R40")
 	q, g := e.queue(), e.name("g")
 	expire(e, q, "a", "b")

@@ -17,7 +17,7 @@ const farPast = `{"timestamp":"2001-01-01T00:00:00Z"}`
 
 func TestS7_QueueSeekShape(t *testing.T) {
 	e := shared(t, "R44")
-	q, g := lanes(e, 3), e.name("g")
+	q, g := queueWithPartitions(e, 3), e.name("g")
 	e.pop(q, all(g))
 	n := e.seek(g, q, `{"toEnd":true}`).obj(http.StatusOK)
 	n.onlyKeys("success consumerGroup queueName seekToEnd targetTimestamp partitionsUpdated")
@@ -152,7 +152,7 @@ func TestR44_SeekMovesOneGroupOnly(t *testing.T) {
 
 func TestR44_PartitionSeekMovesOnePartitionOnly(t *testing.T) {
 	e := shared(t)
-	q, g := lanes(e, 2), e.name("g")
+	q, g := queueWithPartitions(e, 2), e.name("g")
 	e.finish(g, e.pop(q, all(g), "partitions=2"))
 	e.pinSeek(g, q, "p1", farPast).want(http.StatusOK)
 	e.pop(q, group(g), "partitions=2").want("m1").is("partitionsClaimed", 1)

@@ -76,7 +76,7 @@ func TestS1_FullDiskRefusesGrowingWritesOnly(t *testing.T) {
 	q := e.queue()
 	row := e.deadLetter(q, "p", "dead")
 	e.push(q, "p", "a", "b")
-	// The first figure may take a moment to come.
+	// The first measurement may take a moment to appear.
 	used := 0.0
 	for end := time.Now().Add(8 * time.Second); used < 3 && time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
 		var err error

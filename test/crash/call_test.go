@@ -33,10 +33,10 @@ type call struct {
 	Of    string    // replay: id of the dead letter
 }
 
-// item is a message to push. Its payload is its id, in quotes and repeated.
+// item is a message to push. Its payload is derived from its transaction ID.
 type item struct{ Queue, Part, Txn string }
 
-// payload is what is stored under a transaction id. Sizes differ.
+// payload returns the payload for a transaction ID. Sizes vary with the ID.
 func payload(txn string) string {
 	if strings.HasPrefix(txn, largePrefix) {
 		return largePayload(txn)
@@ -72,13 +72,13 @@ type ackItem struct {
 
 type reply struct {
 	ID       int
-	Err      string // nothing is known of what happened
-	Refused  string // nothing happened
+	Err      string // the outcome is unknown
+	Refused  string // the request was rejected and had no effect
 	Pushed   []pushed
 	Messages []message
 	Lease    string
 	Acked    []acked
-	Letters  []letter
+	Letters  []deadLetter
 	N        int64              // configure: leaseTime
 	Failing  []broker.JobStatus // health
 }
@@ -98,7 +98,7 @@ type acked struct {
 	Err          string
 }
 
-type letter struct {
+type deadLetter struct {
 	ID, Queue, Part, Group, Txn, Payload string
 	Offset                               int64
 }
@@ -116,17 +116,17 @@ func config(dir string, ahead *atomic.Int64) broker.Config {
 	}
 }
 
-// rig is a broker with its clock.
+// rig is a broker whose clock the test can advance.
 type rig struct {
 	b     *broker.Broker
-	ahead *atomic.Int64 // of the clock, microseconds
+	ahead *atomic.Int64 // offset of the clock, in microseconds
 }
 
 const patience = 20 * time.Second
 
-// flushFailed is what an ack is told when the log could not be written: like
-// any failure of the broker's it says nothing of what a start will find. The
-// time between a cut and the end of the process is enough for such an answer.
+// flushFailed is the error of an ack when the log could not be written. Like any internal
+// failure, it leaves open what a restart will find. The broker can send it between a power cut
+// and the end of its process.
 const flushFailed = "ack flush failed; lease will expire and redeliver"
 
 // do carries out a call.
@@ -181,7 +181,7 @@ func (r *rig) run(ctx context.Context, c *call, out *reply) (err error) {
 		page, err := r.b.DeadLetters(ctx, broker.DeadLetterQuery{Tenant: tenant, Limit: 100000})
 		for i := range page.Letters {
 			l := &page.Letters[i]
-			out.Letters = append(out.Letters, letter{
+			out.Letters = append(out.Letters, deadLetter{
 				l.ID.String(), l.Queue, l.Partition, l.Group, string(l.TxnID), string(l.Payload), int64(l.Offset),
 			})
 		}

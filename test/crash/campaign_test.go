@@ -9,20 +9,20 @@ import (
 	"queend/log"
 )
 
-// campaign checks images of cuts, two at a time.
+// campaign checks disk images in the background, two at a time, and skips duplicates.
 type campaign struct {
 	t      *testing.T
 	sync   log.SyncMode
 	work   chan func()
 	done   sync.WaitGroup
-	cuts   atomic.Int64 // images looked at
-	opened atomic.Int64 // of them, those not seen before
+	cuts   atomic.Int64 // images submitted
+	opened atomic.Int64 // images that were not duplicates
 	failed atomic.Int64
 	mu     sync.Mutex // guards seen
 	seen   map[[3]uint64]bool
 }
 
-// maxFailures ends a campaign that has found enough.
+// maxFailures is the number of failures after which a campaign stops.
 const maxFailures = 12
 
 func newCampaign(t *testing.T, sync log.SyncMode) *campaign {
@@ -46,14 +46,14 @@ func (c *campaign) end() {
 	close(c.work)
 	c.done.Wait()
 	c.t.Logf("%d cuts, %d different images opened and checked, %d wrong", c.cuts.Load(), c.opened.Load(), c.failed.Load())
-	total.add(tallyImages, "opened and checked", int(c.opened.Load()))
-	total.add(tallyImages, "the same as another", int(c.cuts.Load()-c.opened.Load()))
+	total.add(countImages, "opened and checked", int(c.opened.Load()))
+	total.add(countImages, "the same as another", int(c.cuts.Load()-c.opened.Load()))
 	if n := c.failed.Load(); n > 0 {
-		total.add(tallyViolations, c.t.Name(), int(n))
+		total.add(countViolations, c.t.Name(), int(n))
 	}
 }
 
-// check has an image checked, unless the same was.
+// check queues an image for checking, unless an identical one was checked before.
 func (c *campaign) check(name string, image *snap, h past, ahead int64) {
 	c.cuts.Add(1)
 	key := [3]uint64{image.sum(), uint64(h.certain.answered()), uint64(len(h.certain.events))}
@@ -73,11 +73,11 @@ func (c *campaign) check(name string, image *snap, h past, ahead int64) {
 	}
 }
 
-// everywhere cuts a disk behind every step, in all variants; with -short behind
-// every seventh. each, when not nil, is shown each image.
-func (c *campaign) everywhere(name string, d *disk, h *history, ahead int64, each func(k, i int, image *snap)) {
+// cutEverywhere simulates a power cut after every step of a disk, in all variants; with -short
+// after every seventh. If each is not nil, it is called with every image.
+func (c *campaign) cutEverywhere(name string, d *disk, h *history, ahead int64, each func(k, i int, image *snap)) {
 	ops := d.trace()
-	w := newWorld(d.base, ops)
+	w := newDiskState(d.base, ops)
 	stride := 1
 	if testing.Short() {
 		stride = 7
@@ -85,7 +85,7 @@ func (c *campaign) everywhere(name string, d *disk, h *history, ahead int64, eac
 	first := int(seed() % uint64(stride))
 	for k := 0; ; k++ {
 		if k%stride == first || k == len(ops) {
-			c.here(name, w, d, h, ahead, each)
+			c.cutHere(name, w, d, h, ahead, each)
 		}
 		if k == len(ops) {
 			return
@@ -94,19 +94,19 @@ func (c *campaign) everywhere(name string, d *disk, h *history, ahead int64, eac
 	}
 }
 
-// here cuts a disk where a world stands, in all variants.
-func (c *campaign) here(name string, w *world, d *disk, h *history, ahead int64, each func(k, i int, image *snap)) {
+// cutHere simulates a power cut at the current step of w, in all variants.
+func (c *campaign) cutHere(name string, w *diskState, d *disk, h *history, ahead int64, each func(k, i int, image *snap)) {
 	k := w.at
 	past := c.past(d, h, k)
-	total.add(tallyCuts, stepKind(w.ops, k), 1)
+	total.add(countCuts, stepKind(w.ops, k), 1)
 	for i := range variants {
 		if c.failed.Load() >= maxFailures {
 			return
 		}
 		v := &variants[i]
 		image := w.image(v, seed()+uint64(i))
-		total.add(tallyVariants, v.name, 1)
-		c.check(fmt.Sprintf("%scut behind step %d of %d (%s), %s", name, k, len(w.ops), stepName(w.ops, k), v.name), image, past, ahead)
+		total.add(countVariants, v.name, 1)
+		c.check(fmt.Sprintf("%scut after step %d of %d (%s), %s", name, k, len(w.ops), stepName(w.ops, k), v.name), image, past, ahead)
 		if each != nil {
 			each(k, i, image)
 		}

@@ -15,15 +15,15 @@ import (
 	"queend/segment"
 )
 
-// checker compares a data directory with facts.
+// checker compares a recovered data directory with the expected state.
 type checker struct {
-	*facts
+	*expectedState
 	r      *rig
-	stored map[place]*stored
+	stored map[partitionKey]*stored
 	cursor map[reader]int64
-	listed map[address]letter
+	listed map[address]deadLetter
 	wrong  []error
-	told   *history // with the answers that a cut may take back
+	told   *history // includes the responses that a cut may undo
 }
 
 // stored is what a partition holds.
@@ -33,11 +33,11 @@ type stored struct {
 	byID       map[string]int64
 }
 
-// leasesOver is later than any lease, and before ids are forgotten.
+// leasesOver is longer than any lease and shorter than the deduplication window.
 const leasesOver = 90 * broker.Second
 
-// checkImage opens what a power cut left in dir and reports what is not as
-// the history says. ahead is where the clock stood.
+// checkImage opens the image in dir with a broker and reports where it contradicts the history.
+// ahead is the offset of the clock at the time of the cut.
 func checkImage(dir string, h past, ahead int64, whole bool) error {
 	r := &rig{ahead: &atomic.Int64{}}
 	r.ahead.Store(ahead + leasesOver)
@@ -50,8 +50,8 @@ func checkImage(dir string, h past, ahead int64, whole bool) error {
 		return fmt.Errorf("open: %w", err)
 	}
 	c := &checker{
-		facts: h.certain.facts(), told: h.told, r: r,
-		stored: map[place]*stored{}, cursor: map[reader]int64{}, listed: map[address]letter{},
+		expectedState: h.certain.expectedState(), told: h.told, r: r,
+		stored: map[partitionKey]*stored{}, cursor: map[reader]int64{}, listed: map[address]deadLetter{},
 	}
 	c.run()
 	ctx, cancel := context.WithCancel(context.Background())
@@ -73,8 +73,8 @@ func checkImage(dir string, h past, ahead int64, whole bool) error {
 	return errors.Join(c.wrong...)
 }
 
-// verify waits for the lock of a closed directory: a process that is being
-// started meanwhile has our files, and with them the lock, until its exec.
+// verify runs the offline check, retrying while the directory is locked. A child process that
+// is being started inherits our open files, and so the lock, until its exec.
 func verify(dir string, report func(broker.Damage)) (err error) {
 	for range 500 {
 		if err = broker.Verify(dir, report); !errors.Is(err, broker.ErrLocked) {
@@ -91,7 +91,7 @@ func (c *checker) fail(format string, args ...any) {
 	}
 }
 
-// call does what must succeed.
+// call makes a call that must succeed.
 func (c *checker) call(what call) reply {
 	out := c.r.do(&what)
 	if out.Err != "" || out.Refused != "" {
@@ -107,25 +107,25 @@ func (c *checker) run() {
 	c.call(call{Op: "spool", On: false})
 	c.call(call{Op: "drain"})
 	c.r.b.Tick()
-	for _, p := range c.places() {
+	for _, p := range c.partitions() {
 		c.read(p)
 		c.checkStored(p)
 	}
-	c.checkWholes()
+	c.checkAtomic()
 	for r := range c.readers {
 		c.drain(r)
 	}
-	c.checkLetters()
+	c.checkDeadLetters()
 	c.checkTransactions()
 	c.checkOptions()
-	c.checkEnd()
-	for _, p := range c.places() {
+	c.checkSuffixLost()
+	for _, p := range c.partitions() {
 		c.checkDedup(p)
 	}
 }
 
 // read reads a partition by offset.
-func (c *checker) read(p place) {
+func (c *checker) read(p partitionKey) {
 	s := &stored{at: map[int64]segment.Message{}, byID: map[string]int64{}}
 	c.stored[p] = s
 	ctx, done := context.WithTimeout(context.Background(), patience)
@@ -174,7 +174,7 @@ func (c *checker) read(p place) {
 }
 
 // checkStored looks for messages that are missing, changed or made up.
-func (c *checker) checkStored(p place) {
+func (c *checker) checkStored(p partitionKey) {
 	s := c.stored[p]
 	if s.start > 0 && p.queue != retainedQueue {
 		c.fail("%v begins at %d", p, s.start)
@@ -198,21 +198,21 @@ func (c *checker) checkStored(p place) {
 		}
 	}
 	for _, o := range c.after {
-		if at, ok := s.byID[o.txn]; ok && o.place == p && p.queue != spooledQueue && at <= o.offset {
+		if at, ok := s.byID[o.txn]; ok && o.partitionKey == p && p.queue != spooledQueue && at <= o.offset {
 			c.fail("%v: %s is at %d, before what was stored earlier at %d", p, o.txn, at, o.offset)
 		}
 	}
 }
 
-// checkWholes makes sure that no request was stored in part.
-func (c *checker) checkWholes() {
-	for _, items := range c.wholes {
+// checkAtomic checks that no request was stored only in part.
+func (c *checker) checkAtomic() {
+	for _, items := range c.atomic {
 		n := 0
 		for _, it := range items {
 			if it.Queue == retainedQueue {
 				n = -len(items)
 			}
-			if _, ok := c.stored[place{it.Queue, it.Part}].byID[it.Txn]; ok {
+			if _, ok := c.stored[partitionKey{it.Queue, it.Part}].byID[it.Txn]; ok {
 				n++
 			}
 		}
@@ -222,28 +222,28 @@ func (c *checker) checkWholes() {
 	}
 }
 
-// drain pops everything a group has before it.
+// drain pops all messages that a group has not consumed.
 func (c *checker) drain(r reader) {
 	if _, ok := c.cursor[r]; ok {
 		return
 	}
-	got := map[place][]message{}
+	got := map[partitionKey][]message{}
 	for range 1000 {
 		out := c.call(call{Op: "pop", Queue: r.queue, Group: r.group, Batch: 1 << 20})
 		if len(out.Messages) == 0 {
 			break
 		}
 		for _, m := range out.Messages {
-			got[place{m.Queue, m.Part}] = append(got[place{m.Queue, m.Part}], m)
+			got[partitionKey{m.Queue, m.Part}] = append(got[partitionKey{m.Queue, m.Part}], m)
 		}
 	}
 	for other := range c.readers { // all partitions of the queue were popped
 		if other.group != r.group || other.queue != r.queue {
 			continue
 		}
-		s, p := c.stored[other.place], c.readers[other]
+		s, p := c.stored[other.partitionKey], c.readers[other]
 		next := s.end
-		if list := got[other.place]; len(list) > 0 {
+		if list := got[other.partitionKey]; len(list) > 0 {
 			next = list[0].Offset
 			for i, m := range list {
 				if m.Offset != next+int64(i) || string(s.at[m.Offset].TxnID) != m.Txn || m.Payload != string(s.at[m.Offset].Payload) {
@@ -257,21 +257,21 @@ func (c *checker) drain(r reader) {
 		}
 		c.cursor[other] = next - 1
 		if !p.may(next-1, s.start) {
-			c.fail("%v: the group is behind %d; certain: %d, possible: %v", other, next-1, p.floor, p.maybe)
+			c.fail("%v: the group is after %d; certain: %d, possible: %v", other, next-1, p.floor, p.maybe)
 		}
 	}
 }
 
-// checkLetters compares the dead letters.
-func (c *checker) checkLetters() {
+// checkDeadLetters compares the dead letters.
+func (c *checker) checkDeadLetters() {
 	ids := map[string]bool{}
 	for _, l := range c.call(call{Op: "letters"}).Letters {
-		at := address{reader{place{l.Queue, l.Part}, l.Group}, l.Txn}
+		at := address{reader{partitionKey{l.Queue, l.Part}, l.Group}, l.Txn}
 		if _, twice := c.listed[at]; twice {
 			c.fail("%v is a dead letter twice", at)
 		}
 		c.listed[at], ids[l.ID] = l, true
-		f := c.letters[at]
+		f := c.deadLetters[at]
 		if f == nil {
 			c.fail("%v is a dead letter and never was one", at)
 			continue
@@ -286,16 +286,16 @@ func (c *checker) checkLetters() {
 			c.fail("%v is a dead letter and is delivered", at)
 		}
 	}
-	for at, f := range c.letters {
+	for at, f := range c.deadLetters {
 		if _, ok := c.listed[at]; !ok && f.replayed == 0 && (f.certain || c.cursor[at.reader] == f.offset) {
-			c.fail("%v is no dead letter, the group is behind %d", at, c.cursor[at.reader])
+			c.fail("%v is no dead letter, the group is after %d", at, c.cursor[at.reader])
 		}
 	}
 	for _, e := range c.replays {
 		it := e.Items[0]
-		_, ok := c.stored[place{it.Queue, it.Part}].byID[replayed+e.Of]
-		if f := c.letters[address{reader{place{it.Queue, it.Part}, e.Group}, it.Txn}]; !ok && (f == nil || !f.certain) {
-			continue // it may never have been filed
+		_, ok := c.stored[partitionKey{it.Queue, it.Part}].byID[replayed+e.Of]
+		if f := c.deadLetters[address{reader{partitionKey{it.Queue, it.Part}, e.Group}, it.Txn}]; !ok && (f == nil || !f.certain) {
+			continue // it may never have been dead-lettered
 		}
 		if ok == ids[e.Of] && it.Queue != retainedQueue {
 			c.fail("the replay of %s as %s%s: message there: %v, dead letter there: %v", it.Txn, replayed, e.Of, ok, ids[e.Of])
@@ -310,9 +310,9 @@ func (c *checker) checkTransactions() {
 			continue // there was nothing to ack
 		}
 		it, a := e.Items[0], e.Acks[len(e.Acks)-1]
-		_, pushed := c.stored[place{it.Queue, it.Part}].byID[it.Txn]
-		r := reader{place{a.Queue, a.Part}, e.Group}
-		others := -1 // besides this one, that may have acked as much
+		_, pushed := c.stored[partitionKey{it.Queue, it.Part}].byID[it.Txn]
+		r := reader{partitionKey{a.Queue, a.Part}, e.Group}
+		others := -1 // other transactions that may have acked as far
 		for _, m := range c.readers[r].maybe {
 			if m >= a.Offset {
 				others++
@@ -320,7 +320,7 @@ func (c *checker) checkTransactions() {
 		}
 		behind := c.cursor[r] >= a.Offset
 		if pushed && !behind || !pushed && behind && others == 0 && c.readers[r].floor < a.Offset && !c.readers[r].unsure {
-			c.fail("transaction with push %s: pushed: %v, group %v behind %d after acking %d", it.Txn, pushed, r, c.cursor[r], a.Offset)
+			c.fail("transaction with push %s: pushed: %v, group %v after %d after acking %d", it.Txn, pushed, r, c.cursor[r], a.Offset)
 		}
 	}
 }
@@ -337,7 +337,7 @@ func (c *checker) checkOptions() {
 }
 
 // checkDedup pushes everything again.
-func (c *checker) checkDedup(p place) {
+func (c *checker) checkDedup(p partitionKey) {
 	s := c.stored[p]
 	for ids := range slices.Chunk(sortedIDs(c.ids[p]), 200) {
 		var items []item
@@ -369,17 +369,17 @@ func sortedIDs(ids map[string]bool) []string {
 	return out
 }
 
-// shelf is where images are written to be checked: memory, if there is some.
-func shelf() string {
+// scratchDir returns the directory for images under check: a RAM disk, if there is one.
+func scratchDir() string {
 	if st, err := os.Stat("/dev/shm"); err == nil && st.IsDir() {
 		return "/dev/shm"
 	}
 	return os.TempDir()
 }
 
-// checkSnap writes an image out and checks it. A check that hangs is wrong.
+// checkSnap writes an image to a directory and checks it. A check that hangs is a failure.
 func checkSnap(image *snap, h past, ahead int64, whole bool) (err error) {
-	dir, err := os.MkdirTemp(shelf(), "queend-image-")
+	dir, err := os.MkdirTemp(scratchDir(), "queend-image-")
 	if err != nil {
 		return err
 	}

@@ -19,7 +19,7 @@ import (
 	"queend/log"
 )
 
-// childSettings is what a broker's process is told.
+// childSettings configures the broker in a child process.
 type childSettings struct {
 	Dir    string
 	Manual bool
@@ -30,7 +30,7 @@ type childSettings struct {
 // syncInterval is that of log.SyncInterval.
 const syncInterval = 30 * time.Millisecond
 
-// How the broker ends when its log fails, and when it does not start.
+// Exit codes of the child when its log fails and when it cannot start.
 const (
 	exitFailed  = 5
 	exitRefused = 1 // it did not start
@@ -64,7 +64,7 @@ func childMain(settings string) int {
 	answer := func(a reply) {
 		mu.Lock()
 		defer mu.Unlock()
-		_ = out.Encode(a) // nobody is there to be told
+		_ = out.Encode(a) // the parent is gone if this fails
 	}
 	answer(reply{})
 	in := json.NewDecoder(bufio.NewReader(os.Stdin))
@@ -90,7 +90,7 @@ type child struct {
 	t    *testing.T
 	cmd  *exec.Cmd
 	in   io.WriteCloser
-	said bytes.Buffer // what it wrote to stderr, to be read when it is gone
+	said bytes.Buffer // its standard error; read only after it has exited
 	gone chan struct{}
 
 	mu      sync.Mutex
@@ -130,8 +130,8 @@ func startChild(t *testing.T, s childSettings) (c *child, ok bool) {
 	return c, ok
 }
 
-// childLog is where brokers write to: nowhere, since those that are to fail
-// say a lot.
+// childLog returns the destination of the children's logs. They are discarded by default,
+// because brokers on a failing disk log a lot.
 func childLog() io.Writer {
 	if os.Getenv("CRASH_LOG") != "" {
 		return os.Stderr
@@ -151,7 +151,7 @@ func (c *child) expect(id int) chan reply {
 	return ch
 }
 
-// listen hands replies out until the process is gone.
+// listen dispatches replies to their callers until the process exits.
 func (c *child) listen(out io.Reader) {
 	dec := json.NewDecoder(bufio.NewReader(out))
 	for {
@@ -203,8 +203,8 @@ func (c *child) do(what call) (reply, bool) {
 	}
 }
 
-// ended waits for the end of the process and returns its exit code and what
-// it said; code is -1 when it was killed.
+// ended waits for the process to exit and returns its exit code and standard error. The code is
+// -1 if it was killed.
 func (c *child) ended() (code int, said string) {
 	select {
 	case <-c.gone:

@@ -14,7 +14,7 @@ type nodeID int
 
 const rootNode nodeID = 1
 
-// snap is a file or a directory as it is at one moment.
+// snap is a snapshot of a file or a directory tree.
 type snap struct {
 	id   nodeID
 	dir  map[string]*snap // nil: a file
@@ -33,7 +33,7 @@ const (
 	opUnlink
 	opRename
 	opSync
-	opSyncFailed // what it was to cover is never safe, whatever is synced later
+	opSyncFailed // the data it should have covered never becomes durable, even after later syncs
 
 	// Calls that change nothing. They can fail, but are not recorded as steps.
 	opOpen
@@ -59,10 +59,10 @@ type op struct {
 	path      string // for messages
 }
 
-// disk is a file system in memory that notes every step.
+// disk is an in-memory file system that records every step.
 type disk struct {
 	slow func(path string) time.Duration // how long a sync takes; nil: no time
-	// fail is asked before every step, under mu, and may fail it; nil: never.
+	// fail is called before every step, with mu held, and may make it fail. It may be nil.
 	fail func(kind opKind, path string) syscall.Errno
 
 	mu    sync.Mutex
@@ -81,7 +81,7 @@ type fileNode struct {
 	data []byte
 }
 
-// newDisk is a disk that holds what image says, all of it synced.
+// newDisk returns a disk with the contents of image, all of it synced.
 func newDisk(image *snap) *disk {
 	d := &disk{nodes: map[nodeID]*fileNode{}, off: make(chan struct{})}
 	d.base = d.load(image, "")
@@ -113,14 +113,14 @@ func (d *disk) add(path string, isDir bool) *fileNode {
 	return n
 }
 
-// steps is how many there were.
+// steps returns the number of steps so far.
 func (d *disk) steps() int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return len(d.ops)
 }
 
-// cut turns the power off: nothing can be done any more.
+// cut simulates the power cut: all further operations fail.
 func (d *disk) cut() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -130,7 +130,7 @@ func (d *disk) cut() {
 	}
 }
 
-// trace is the steps so far. Nobody changes them.
+// trace returns the steps so far. The caller must not modify them.
 func (d *disk) trace() []op {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -147,7 +147,7 @@ func (d *disk) with(id nodeID, fn func(*fileNode) syscall.Errno) syscall.Errno {
 	return fn(d.nodes[id])
 }
 
-// refuses asks whether a step is to fail. The caller holds d.mu.
+// refuses returns the error with which a step must fail, or 0. The caller holds d.mu.
 func (d *disk) refuses(kind opKind, path string) syscall.Errno {
 	if d.fail == nil {
 		return 0
@@ -155,8 +155,8 @@ func (d *disk) refuses(kind opKind, path string) syscall.Errno {
 	return d.fail(kind, path)
 }
 
-// ask lets a call that changes nothing fail. name is "" for the node itself, else
-// an entry of that directory.
+// ask injects a fault into a call that changes nothing. name is an entry of the directory id,
+// or "" for the node itself.
 func (d *disk) ask(kind opKind, id nodeID, name string) syscall.Errno {
 	return d.with(id, func(n *fileNode) syscall.Errno { return d.refuses(kind, path.Join("/", n.path, name)) })
 }
@@ -225,7 +225,7 @@ func (d *disk) rename(dir nodeID, name string, dir2 nodeID, to string) syscall.E
 	})
 }
 
-// write overwrites a part of a file. A write that fails has done half of it.
+// write overwrites part of a file. A failed write stores half of its data.
 func (d *disk) write(id nodeID, data []byte, off int64) syscall.Errno {
 	return d.with(id, func(n *fileNode) syscall.Errno {
 		errno := d.refuses(opWrite, n.path)
@@ -260,7 +260,7 @@ func (d *disk) read(id nodeID, into []byte, off int64) (got int, errno syscall.E
 	return got, errno
 }
 
-// sync makes durable what was done to a file or a directory before.
+// sync makes the earlier changes of a file or directory durable.
 func (d *disk) sync(id nodeID) syscall.Errno {
 	var begin int
 	var wait time.Duration
@@ -289,8 +289,8 @@ func (d *disk) sync(id nodeID) syscall.Errno {
 	})
 }
 
-// now is what the broker sees, and with it what it leaves when it is killed
-// while the power stays.
+// now returns the contents that the broker sees. They are also what remains if it is killed
+// without a power cut.
 func (d *disk) now() *snap {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -60,7 +60,7 @@ func (f *callFault) mayPassUnreported() bool {
 		f.kind == opStat // the kernel and os.ReadFile make some on their own, and do without the answer
 }
 
-// scenario is what a broker is asked to do while a call fails.
+// scenario is the work that a broker does while one call fails.
 type scenario struct {
 	name  string
 	mode  mountMode
@@ -89,7 +89,7 @@ func emptyDisk(t *testing.T, _ *mount) *session {
 	return &session{t: t, d: newDisk(emptyDir()), h: &history{}}
 }
 
-// killedDisk is what a broker leaves that is killed with pushes in its spool.
+// killedDisk returns the disk of a broker that was killed with pushes in its spool.
 func killedDisk(t *testing.T, m *mount) *session {
 	s := emptyDisk(t, m)
 	if !s.open(m, true) {
@@ -183,8 +183,8 @@ func (c *campaign) failCall(m *mount, sc *scenario, before *session, f *callFaul
 		}
 		return
 	}
-	total.add(tallyRounds, sc.name+" with a fault", 1)
-	total.add(tallyFaults, syscall.EIO.Error()+" at "+f.class, 1)
+	total.add(countRounds, sc.name+" with a fault", 1)
+	total.add(countFaults, syscall.EIO.Error()+" at "+f.class, 1)
 	name := fmt.Sprintf("%s number %d (%s): ", f.class, f.nth, f.path)
 	fail := func(format string, args ...any) {
 		c.failed.Add(1)
@@ -210,11 +210,11 @@ func (c *campaign) failCall(m *mount, sc *scenario, before *session, f *callFaul
 func (c *campaign) checkAfter(name string, s *session, step int) {
 	ops := s.d.trace()
 	c.check(name+"the power stayed", s.d.now(), c.past(s.d, s.h, len(ops)), s.ahead)
-	w := newWorld(s.d.base, ops)
+	w := newDiskState(s.d.base, ops)
 	for _, k := range []int{min(step+10, len(ops)), len(ops)} {
 		for w.at < k {
 			w.step()
 		}
-		c.check(fmt.Sprintf("%scut behind step %d", name, k), w.image(&variants[allLost], seed()), c.past(s.d, s.h, k), s.ahead)
+		c.check(fmt.Sprintf("%scut after step %d", name, k), w.image(&variants[allLost], seed()), c.past(s.d, s.h, k), s.ahead)
 	}
 }

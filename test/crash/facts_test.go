@@ -8,30 +8,30 @@ import (
 	"queend/broker"
 )
 
-// place is a partition; reader is a group on it.
-type place struct{ queue, part string }
+// partitionKey names a partition, and reader a consumer group on it.
+type partitionKey struct{ queue, part string }
 
 type reader struct {
-	place
+	partitionKey
 	group string
 }
 
-// facts is what a history says about the state it left. Retained queues may
-// have lost what was consumed; spooled ones have no order with the rest.
-type facts struct {
-	seen    map[place]map[int64]string // offsets that an answer has shown, with their ids
-	ids     map[place]map[string]bool  // all ids that were sent; true: stored for certain
-	wholes  [][]item                   // stored all or none
-	readers map[reader]*progress
-	letters map[address]*filing
-	replays []*event
-	txns    []*event // without an answer
-	leases  []int64  // leaseTime of the configured queue: what it may be
-	after   []ordered
-	clash   []string // offsets that had two ids
+// expectedState is what a history implies about the stored state. Queues with retention may
+// have lost consumed messages, and spooled messages have no order relative to others.
+type expectedState struct {
+	seen        map[partitionKey]map[int64]string // offsets that a response has revealed, with their IDs
+	ids         map[partitionKey]map[string]bool  // all ids that were sent; true: stored for certain
+	atomic      [][]item                          // requests that must be stored atomically
+	readers     map[reader]*progress
+	deadLetters map[address]*expectedDeadLetter
+	replays     []*event
+	txns        []*event // without an answer
+	leases      []int64  // possible values of the configured queue's leaseTime
+	after       []ordered
+	clash       []string // offsets that had two ids
 }
 
-// progress is how far a group has come.
+// progress lists the possible committed offsets of a group.
 type progress struct {
 	floor  int64   // committed for certain
 	maybe  []int64 // or through one of these
@@ -44,17 +44,17 @@ type address struct {
 	txn string
 }
 
-// filing is a message that a group gave up.
-type filing struct {
+// expectedDeadLetter is a message that a group dead-lettered, or may have.
+type expectedDeadLetter struct {
 	offset   int64
 	certain  bool
 	replayed int // 0: no, 1: perhaps, 2: certainly
 }
 
-// ordered says that id, sent after the answer that stored another message
-// at offset, stands behind it.
+// ordered states that the message txn must be stored after offset, because it was sent after
+// the response that reported that offset.
 type ordered struct {
-	place
+	partitionKey
 	txn    string
 	offset int64
 }
@@ -65,10 +65,10 @@ const (
 	optionsQueue  = "conf"
 )
 
-func (h *history) facts() *facts {
-	f := &facts{
-		seen: map[place]map[int64]string{}, ids: map[place]map[string]bool{},
-		readers: map[reader]*progress{}, letters: map[address]*filing{},
+func (h *history) expectedState() *expectedState {
+	f := &expectedState{
+		seen: map[partitionKey]map[int64]string{}, ids: map[partitionKey]map[string]bool{},
+		readers: map[reader]*progress{}, deadLetters: map[address]*expectedDeadLetter{},
 	}
 	for _, e := range h.events {
 		f.add(h, e)
@@ -76,11 +76,11 @@ func (h *history) facts() *facts {
 	return f
 }
 
-func (f *facts) add(h *history, e *event) {
+func (f *expectedState) add(h *history, e *event) {
 	done := e.done != never
 	if done && e.Refused != "" {
 		for _, it := range e.Items { // not stored by this one
-			f.id(place{it.Queue, it.Part}, it.Txn, false)
+			f.id(partitionKey{it.Queue, it.Part}, it.Txn, false)
 		}
 		return
 	}
@@ -93,16 +93,16 @@ func (f *facts) add(h *history, e *event) {
 		f.addAcks(e, done)
 	case "transaction":
 		for _, it := range e.Items {
-			f.id(place{it.Queue, it.Part}, it.Txn, done)
+			f.id(partitionKey{it.Queue, it.Part}, it.Txn, done)
 		}
 		f.addAcks(e, done)
 		if !done {
-			f.wholes = append(f.wholes, e.Items)
+			f.atomic = append(f.atomic, e.Items)
 			f.txns = append(f.txns, e)
 		}
 	case "letters":
 		for _, l := range e.Letters {
-			f.see(place{l.Queue, l.Part}, l.Offset, l.Txn)
+			f.see(partitionKey{l.Queue, l.Part}, l.Offset, l.Txn)
 		}
 	case "replay":
 		f.addReplay(e, done)
@@ -117,14 +117,14 @@ func (f *facts) add(h *history, e *event) {
 	}
 }
 
-func (f *facts) id(p place, txn string, certain bool) {
+func (f *expectedState) id(p partitionKey, txn string, certain bool) {
 	if f.ids[p] == nil {
 		f.ids[p] = map[string]bool{}
 	}
 	f.ids[p][txn] = f.ids[p][txn] || certain
 }
 
-func (f *facts) see(p place, offset int64, txn string) {
+func (f *expectedState) see(p partitionKey, offset int64, txn string) {
 	if f.seen[p] == nil {
 		f.seen[p] = map[int64]string{}
 	}
@@ -135,9 +135,9 @@ func (f *facts) see(p place, offset int64, txn string) {
 	f.id(p, txn, true)
 }
 
-func (f *facts) addPush(h *history, e *event, done bool) {
+func (f *expectedState) addPush(h *history, e *event, done bool) {
 	for i, it := range e.Items {
-		p := place{it.Queue, it.Part}
+		p := partitionKey{it.Queue, it.Part}
 		f.id(p, it.Txn, done)
 		if done && e.Pushed[i].Status != broker.PushBuffered && e.Pushed[i].Offset >= 0 {
 			f.see(p, e.Pushed[i].Offset, it.Txn)
@@ -146,16 +146,16 @@ func (f *facts) addPush(h *history, e *event, done bool) {
 	if done {
 		return
 	}
-	f.addWhole(e.Items)
+	f.addAtomic(e.Items)
 	for _, it := range e.Items {
-		p := place{it.Queue, it.Part}
+		p := partitionKey{it.Queue, it.Part}
 		last := int64(-1)
 		for _, before := range h.events {
 			if before.Op != "push" || before.done > e.sent {
 				continue
 			}
 			for i, other := range before.Items {
-				if (place{other.Queue, other.Part}) == p && before.Refused == "" {
+				if (partitionKey{other.Queue, other.Part}) == p && before.Refused == "" {
 					last = max(last, before.Pushed[i].Offset)
 				}
 			}
@@ -164,22 +164,22 @@ func (f *facts) addPush(h *history, e *event, done bool) {
 	}
 }
 
-// addWhole notes a request that is stored whole or not at all; the spool
-// promises that of each message only.
-func (f *facts) addWhole(items []item) {
+// addAtomic records a request that is stored completely or not at all. The spool guarantees
+// this only for each single message.
+func (f *expectedState) addAtomic(items []item) {
 	if items[0].Queue != spooledQueue {
-		f.wholes = append(f.wholes, items)
+		f.atomic = append(f.atomic, items)
 	}
 }
 
-func (f *facts) reader(r reader) *progress {
+func (f *expectedState) reader(r reader) *progress {
 	if f.readers[r] == nil {
 		f.readers[r] = &progress{floor: -1}
 	}
 	return f.readers[r]
 }
 
-func (f *facts) addPop(e *event, done bool) {
+func (f *expectedState) addPop(e *event, done bool) {
 	if e.Auto && !done {
 		for p := range f.ids {
 			if p.queue == e.Queue {
@@ -188,7 +188,7 @@ func (f *facts) addPop(e *event, done bool) {
 		}
 	}
 	for _, m := range e.Messages {
-		p := place{m.Queue, m.Part}
+		p := partitionKey{m.Queue, m.Part}
 		f.see(p, m.Offset, m.Txn)
 		r := f.reader(reader{p, e.Group})
 		if e.Auto {
@@ -197,11 +197,11 @@ func (f *facts) addPop(e *event, done bool) {
 	}
 }
 
-// addAcks takes the acks of a call. Those of a partition are all of one kind.
-func (f *facts) addAcks(e *event, done bool) {
+// addAcks records the acks of a call. Those for one partition all have the same signal.
+func (f *expectedState) addAcks(e *event, done bool) {
 	targets := map[reader]int64{}
 	for i, a := range e.Acks {
-		r := reader{place{a.Queue, a.Part}, e.Group}
+		r := reader{partitionKey{a.Queue, a.Part}, e.Group}
 		f.reader(r)
 		if done && e.Op == "ack" && !e.Acked[i].Success {
 			continue
@@ -212,10 +212,10 @@ func (f *facts) addAcks(e *event, done bool) {
 		}
 		if filed {
 			at := address{r, a.Txn}
-			if f.letters[at] == nil {
-				f.letters[at] = &filing{offset: a.Offset}
+			if f.deadLetters[at] == nil {
+				f.deadLetters[at] = &expectedDeadLetter{offset: a.Offset}
 			}
-			f.letters[at].certain = f.letters[at].certain || done
+			f.deadLetters[at].certain = f.deadLetters[at].certain || done
 		}
 		targets[r] = max(targets[r], a.Offset)
 	}
@@ -228,13 +228,13 @@ func (f *facts) addAcks(e *event, done bool) {
 	}
 }
 
-func (f *facts) addReplay(e *event, done bool) {
+func (f *expectedState) addReplay(e *event, done bool) {
 	it := e.Items[0]
-	p := place{it.Queue, it.Part}
+	p := partitionKey{it.Queue, it.Part}
 	at := address{reader{p, e.Group}, it.Txn}
 	again := replayed + e.Of
 	f.id(p, again, done)
-	if l := f.letters[at]; l != nil {
+	if l := f.deadLetters[at]; l != nil {
 		l.replayed = max(l.replayed, 1)
 		if done {
 			l.replayed = 2
@@ -250,7 +250,7 @@ func (f *facts) addReplay(e *event, done bool) {
 const replayed = "dlq:"
 
 // original is the id that a payload was made from.
-func (f *facts) original(txn string) string {
+func (f *expectedState) original(txn string) string {
 	id, again := strings.CutPrefix(txn, replayed)
 	if !again {
 		return txn
@@ -263,15 +263,15 @@ func (f *facts) original(txn string) string {
 	return txn
 }
 
-// may reports whether a group may have come through offset.
+// may reports whether the group's committed offset can be offset.
 func (p *progress) may(offset, start int64) bool {
 	return p.unsure && offset >= p.floor || offset == max(p.floor, start-1) ||
 		slices.ContainsFunc(p.maybe, func(m int64) bool { return m > p.floor && offset == max(m, start-1) })
 }
 
-// places lists the partitions in a fixed order.
-func (f *facts) places() []place {
-	return slices.SortedFunc(maps.Keys(f.ids), func(a, b place) int {
+// partitions lists the partitions in a fixed order.
+func (f *expectedState) partitions() []partitionKey {
+	return slices.SortedFunc(maps.Keys(f.ids), func(a, b partitionKey) int {
 		return strings.Compare(a.queue+"\x00"+a.part, b.queue+"\x00"+b.part)
 	})
 }

@@ -25,19 +25,19 @@ type fault struct {
 	paths  []string
 }
 
-// oneFault lets one step fail, whatever it is.
+// oneFault makes a single step of any kind fail.
 func oneFault(errno syscall.Errno, after int) *fault {
 	return &fault{errno: errno, after: after, times: 1, only: func(opKind) bool { return true }}
 }
 
-// fullDisk lets everything fail that needs room, for some steps.
+// fullDisk makes every step that needs disk space fail, for a number of steps.
 func fullDisk(after int) *fault {
 	return &fault{errno: syscall.ENOSPC, after: after, times: 30, only: func(kind opKind) bool {
 		return kind == opWrite || kind == opLink || kind == opRename
 	}}
 }
 
-// strike makes a disk fail.
+// strike installs a fault on a disk.
 func (d *disk) strike(f *fault) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -46,8 +46,8 @@ func (d *disk) strike(f *fault) {
 
 func (f *fault) step(kind opKind, path string) syscall.Errno {
 	f.seen++
-	// A write over several pages that fails behind the first is a short one for
-	// the process, which tries the rest again: the block is still bad.
+	// If a write of several pages fails after the first, the process sees a short write and
+	// retries the rest. That retry must fail too, because the block is still bad.
 	again := kind == opWrite && f.last == f.seen-1 && f.last > 0 && f.paths[len(f.paths)-1] == path
 	if !again && (f.seen <= f.after || len(f.struck) >= f.times || !f.only(kind)) {
 		return 0
@@ -56,18 +56,18 @@ func (f *fault) step(kind opKind, path string) syscall.Errno {
 	o := op{kind: kind, path: path}
 	what := o.kindOf()
 	f.struck, f.paths = append(f.struck, what), append(f.paths, path)
-	total.add(tallyFaults, f.errno.Error()+" at "+what, 1)
+	total.add(countFaults, f.errno.Error()+" at "+what, 1)
 	return f.errno
 }
 
-// faultRounds is how long the script is of which every step fails once.
+// faultRounds is the number of rounds of the script in which every step fails once.
 const faultRounds = 4
 
-// TestEveryStepFailsOnce: a write, sync or renaming number k fails, for all k
-// until a run has no such step. What of the log fails ends the process with
-// its own code and a message; what else fails is done again later or
-// answered as failed. Whether the process or the power goes afterwards,
-// nothing that was answered is lost, and the next start is clean.
+// TestEveryStepFailsOnce fails the k-th write, sync or rename, for every k until a run has
+// fewer steps. A failure in the log must end the process with its own exit code and a message.
+// Any other failure must be retried later or reported to the client. Whether the process is
+// then killed or the power is cut, no acknowledged data may be lost, and the next start must be
+// clean.
 func TestEveryStepFailsOnce(t *testing.T) {
 	m := newMount(t, changesOnly)
 	t.Logf("CRASH_SEED=%d", seed())
@@ -97,7 +97,7 @@ func TestEveryStepFailsOnce(t *testing.T) {
 	}
 }
 
-// slots bound how many runs there are at once, until one has come to the end.
+// slots limits the number of concurrent runs and stops new ones once a run has had no fault.
 type slots struct {
 	room chan struct{}
 	done chan struct{}
@@ -130,24 +130,24 @@ func (c *campaign) fails(m *mount, f *fault) bool {
 	ops := d.trace()
 	total.calls(s.h)
 	if len(f.struck) == 0 {
-		total.add(tallyRounds, "script without a fault", 1)
+		total.add(countRounds, "script without a fault", 1)
 		return false
 	}
-	total.add(tallyRounds, "script with a fault", 1)
+	total.add(countRounds, "script with a fault", 1)
 	name := fmt.Sprintf("%v at step %d, %s (%s): ", f.errno, f.after, f.struck[0], f.paths[0])
 	switch {
 	case code == exitFailed && strings.Contains(said, f.errno.Error()):
-		total.add(tallyEnds, "log: ended with its code", 1)
+		total.add(countEnds, "log: ended with its code", 1)
 	case ended && code == exitRefused && len(s.h.events) == 0:
-		total.add(tallyEnds, "start: refused", 1)
+		total.add(countEnds, "start: refused", 1)
 	case !ended && code == 0 && !f.ofLog():
-		total.add(tallyEnds, "went on", 1)
+		total.add(countEnds, "went on", 1)
 	default:
 		c.failed.Add(1)
 		c.t.Errorf("%sended %v, code %d: %s", name, ended, code, said)
 		return true
 	}
-	w := newWorld(d.base, ops)
+	w := newDiskState(d.base, ops)
 	for w.at < len(ops) {
 		w.step()
 	}
@@ -155,15 +155,15 @@ func (c *campaign) fails(m *mount, f *fault) bool {
 	c.check(name+"the power stayed", d.now(), past, s.ahead)
 	for i := range variants {
 		if i == allLost || i == allKept || i == f.after%len(variants) {
-			total.add(tallyVariants, variants[i].name, 1)
+			total.add(countVariants, variants[i].name, 1)
 			c.check(name+variants[i].name, w.image(&variants[i], seed()), past, s.ahead)
 		}
 	}
-	total.add(tallyCuts, "failed "+f.struck[0], 1)
+	total.add(countCuts, "failed "+f.struck[0], 1)
 	return true
 }
 
-// ofLog reports whether a step failed that the log cannot do without.
+// ofLog reports whether the failed step is one that the log depends on.
 func (f *fault) ofLog() bool {
 	for _, what := range f.struck {
 		if strings.HasSuffix(what, " of log file") && !strings.HasPrefix(what, "remove") {

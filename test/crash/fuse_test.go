@@ -99,7 +99,7 @@ func newMount(t *testing.T, mode mountMode) *mount {
 	return m
 }
 
-// noDisks skips a test, and says so where nobody can overlook it.
+// noDisks skips a test and prints a prominent warning.
 func noDisks(t *testing.T, err error) {
 	t.Helper()
 	fmt.Fprintf(os.Stderr, "NO POWER WAS CUT: no file systems of our own here: %v\n"+
@@ -141,7 +141,7 @@ type fuseNode struct {
 // handle is an open file.
 type handle struct{ written atomic.Bool }
 
-// ask lets a call that changes nothing fail, if the mount passes those on.
+// ask injects a fault into a call that changes nothing, if the mount passes such calls on.
 func (n *fuseNode) ask(kind opKind, name string) syscall.Errno {
 	if n.mode != everyCall {
 		return 0
@@ -313,7 +313,7 @@ func (n *fuseNode) Write(_ context.Context, f fs.FileHandle, data []byte, off in
 	if h, ok := f.(*handle); ok {
 		h.written.Store(true)
 	}
-	return uint32(len(data)), n.d.write(n.id, data, off) // of a failed write nobody counts the bytes
+	return uint32(len(data)), n.d.write(n.id, data, off) // the kernel ignores the count if the write failed
 }
 
 // Fsync syncs a file or a directory.
@@ -335,7 +335,7 @@ func (n *fuseNode) Setlk(context.Context, fs.FileHandle, uint64, *fuse.FileLock,
 	return n.ask(opLock, "")
 }
 
-// Statfs shows a disk with plenty of room.
+// Statfs reports plenty of free space.
 func (n *fuseNode) Statfs(_ context.Context, out *fuse.StatfsOut) syscall.Errno {
 	out.Bsize, out.Frsize, out.Blocks, out.Bfree, out.Bavail = 4096, 4096, 1<<24, 1<<24, 1<<24
 	out.Files, out.Ffree, out.NameLen = 1<<20, 1<<20, 255

@@ -5,18 +5,18 @@ import (
 	"sync"
 )
 
-// never is the step at which an answer that did not come came.
+// never is the completion step of a call that got no response.
 const never = math.MaxInt
 
-// event is a call and what is known of it. Steps are those of the disk.
+// event is a call and its outcome. Time is measured in steps of the disk.
 type event struct {
 	call
 	reply
 	sent int // steps when it was sent
-	done int // steps when the answer was there, or never
+	done int // steps when the response arrived, or never
 }
 
-// history is everything that was asked of a broker and what it answered.
+// history is all calls to a broker and their responses.
 type history struct {
 	mu     sync.Mutex
 	events []*event
@@ -38,8 +38,8 @@ func (h *history) do(d *disk, c *child, what call) (reply, bool) {
 	return r, false
 }
 
-// until is the history as it was when the power went behind step k: later
-// calls never happened, later answers never came.
+// until returns the history at a power cut after step k: without later calls, and without
+// responses that arrived later.
 func (h *history) until(k int) *history {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -57,8 +57,8 @@ func (h *history) until(k int) *history {
 	return past
 }
 
-// rebase makes all of it the past of a new disk, which goes on where the power
-// went behind step k. The order of the steps stays.
+// rebase returns the history as the past of a new disk that continues from a power cut after
+// step k. The order of events is preserved.
 func (h *history) rebase(k int) *history {
 	for _, e := range h.events {
 		e.sent -= k + 1

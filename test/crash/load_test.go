@@ -13,15 +13,16 @@ import (
 	"queend/log"
 )
 
-// life is how many rounds a disk lives: what is checked grows with each.
+// life is the number of rounds on one disk. It is limited because each round adds data to
+// check.
 const life = 5
 
-// lives are the modes of disks that follow each other.
+// lives are the sync modes of successive disks.
 var lives = []log.SyncMode{log.SyncAlways, log.SyncAlways, log.SyncInterval, log.SyncAlways, log.SyncNever}
 
-// TestPowerCutUnderLoad cuts the power at random moments of concurrent load,
-// looks at many images of each round, and goes on with one of them. In every
-// third round something on the disk fails before that.
+// TestPowerCutUnderLoad cuts the power at random moments of a concurrent load, checks many
+// images of each round, and continues with one of them. In every third round, a disk operation
+// fails before the cut.
 func TestPowerCutUnderLoad(t *testing.T) {
 	m := newMount(t, changesOnly)
 	t.Logf("CRASH_SEED=%d", seed())
@@ -37,7 +38,7 @@ func TestPowerCutUnderLoad(t *testing.T) {
 	}
 }
 
-// live is the life of one disk.
+// live runs all rounds on one disk.
 func (c *campaign) live(m *mount, n int, end time.Time, r *rand.Rand) {
 	image, h, ahead := emptyDir(), &history{}, int64(0)
 	for i := range life {
@@ -58,9 +59,9 @@ func (c *campaign) live(m *mount, n int, end time.Time, r *rand.Rand) {
 			s.d.strike(oneFault(syscall.EIO, 20+r.IntN(200)))
 		}
 		s.load(round, time.Duration(300+r.IntN(1700))*time.Millisecond)
-		total.add(tallyRounds, "load, "+modeName(c.sync), 1)
+		total.add(countRounds, "load, "+modeName(c.sync), 1)
 		total.calls(s.h)
-		image, h = c.looks(round, s, r)
+		image, h = c.checkRound(round, s, r)
 	}
 }
 
@@ -73,7 +74,7 @@ func modeName(sync log.SyncMode) string {
 	panic(sync)
 }
 
-// slowness are disks on which some syncs take their time.
+// slowness lists ways to delay some of a disk's syncs.
 var slowness = []func(string) time.Duration{
 	nil,
 	slowIn("/segments/", 60*time.Millisecond),
@@ -91,26 +92,26 @@ func slowIn(part string, d time.Duration) func(string) time.Duration {
 	}
 }
 
-// looks checks images at random cuts of a round, and all of its end. It
-// returns one of them to go on with.
-func (c *campaign) looks(round int, s *session, r *rand.Rand) (*snap, *history) {
+// checkRound checks images for random cuts within a round, and all variants for its end. It
+// returns one image to continue with.
+func (c *campaign) checkRound(round int, s *session, r *rand.Rand) (*snap, *history) {
 	ops := s.d.trace()
 	at := map[int]bool{len(ops): true}
 	for range 20 {
 		at[r.IntN(len(ops)+1)] = true
 	}
 	next := r.IntN(len(variants))
-	w := newWorld(s.d.base, ops)
+	w := newDiskState(s.d.base, ops)
 	for k := 0; ; k++ {
 		if at[k] {
 			past := c.past(s.d, s.h, k)
-			total.add(tallyCuts, stepKind(ops, k), 1)
+			total.add(countCuts, stepKind(ops, k), 1)
 			for i := range variants {
 				if k < len(ops) && r.IntN(3) > 0 {
 					continue
 				}
-				name := fmt.Sprintf("round %d, cut behind step %d of %d (%s), %s", round, k, len(ops), stepName(ops, k), variants[i].name)
-				total.add(tallyVariants, variants[i].name, 1)
+				name := fmt.Sprintf("round %d, cut after step %d of %d (%s), %s", round, k, len(ops), stepName(ops, k), variants[i].name)
+				total.add(countVariants, variants[i].name, 1)
 				c.check(name, w.image(&variants[i], r.Uint64()), past, s.ahead)
 			}
 		}
@@ -122,7 +123,7 @@ func (c *campaign) looks(round int, s *session, r *rand.Rand) (*snap, *history) 
 	}
 }
 
-// load works on the broker with many workers until the power goes.
+// load runs many workers against the broker until the power is cut.
 func (s *session) load(round int, d time.Duration) {
 	if r, ok := s.h.do(s.d, s.c, call{Op: "configure", Queue: retainedQueue, Keep: 1, N: 60}); !ok {
 		s.t.Errorf("configure: %s", r.Err)
@@ -130,7 +131,7 @@ func (s *session) load(round int, d time.Duration) {
 	var all sync.WaitGroup
 	for i, work := range []func(*worker) bool{
 		(*worker).produce, (*worker).produce, (*worker).produce, (*worker).consume, (*worker).consume,
-		(*worker).read, (*worker).move, (*worker).bury, (*worker).retained, (*worker).configure,
+		(*worker).read, (*worker).move, (*worker).deadLetterAndReplay, (*worker).retained, (*worker).configure,
 	} {
 		all.Add(1)
 		go func() {
@@ -145,7 +146,7 @@ func (s *session) load(round int, d time.Duration) {
 	case <-s.c.gone: // its log failed
 	}
 	s.d.cut()
-	// The broker may be there a little longer, with a disk that is gone.
+	// Let the broker run a little longer without its disk.
 	time.Sleep(time.Duration(round%3) * 10 * time.Millisecond)
 	s.c.kill()
 	all.Wait()
@@ -204,8 +205,8 @@ func (w *worker) move() bool {
 	return ok
 }
 
-// bury makes dead letters and replays some.
-func (w *worker) bury() bool {
+// deadLetterAndReplay creates dead letters and replays some.
+func (w *worker) deadLetterAndReplay() bool {
 	if _, ok := w.try(call{Op: "push", Items: []item{{"bad", fmt.Sprintf("p%d", w.r.IntN(3)), w.id()}}}); !ok {
 		return false
 	}
@@ -229,7 +230,7 @@ func (w *worker) bury() bool {
 	return ok
 }
 
-// retained feeds and consumes a queue whose messages go.
+// retained pushes to and consumes from the queue with retention.
 func (w *worker) retained() bool {
 	if _, ok := w.try(call{Op: "push", Items: []item{{retainedQueue, "p", w.id()}, {retainedQueue, "p", w.id()}}}); !ok {
 		return false

@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// Variables that tell a copy of the test binary what it is for.
+// These environment variables select the role of a copy of the test binary.
 const (
 	childVariable = "QUEEND_CRASH_CHILD" // the broker's process; its settings
 	innerVariable = "QUEEND_CRASH_INNER" // the tests, with mounts of their own
@@ -31,9 +31,8 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// runInner runs the tests in a process with a mount table of its own: what it
-// mounts is gone with it, however it ends. Where that is not allowed, ok is
-// false.
+// runInner runs the tests in a process with a private mount namespace, so that its mounts
+// disappear however it ends. ok is false if that is not permitted.
 func runInner() (code int, ok bool) {
 	runtime.LockOSThread() // Pdeathsig is about the thread
 	cmd := exec.Command(os.Args[0], os.Args[1:]...)

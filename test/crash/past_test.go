@@ -7,19 +7,18 @@ import (
 	"queend/log"
 )
 
-// past is what is known of a broker when the power goes.
+// past is the history of a broker at a power cut, with the responses that must survive it.
 //
-// With log.SyncAlways every answer is certain. In the other modes an answer is
-// certain once the log was synced behind it; a push that went to the spool is
-// certain at once with log.SyncInterval, which syncs the spool. Of all other
-// answers a cut may take back the newest ones: those that were asked for after
-// something that is gone must be gone too.
+// With log.SyncAlways every response is certain. In the other modes a response is certain once
+// the log has been synced after it; with log.SyncInterval a spooled push is certain at once,
+// because the spool is synced. Unsynced writes may be lost, but only as a suffix: if one is
+// gone, so is every request that was sent after its response.
 type past struct {
-	certain *history // an answer that may be taken back counts as none
+	certain *history // without the responses that the cut may undo
 	told    *history // with all answers
 }
 
-// past is what is known when the power goes behind step k of a disk.
+// past returns the history for a power cut after step k of a disk.
 func (c *campaign) past(d *disk, h *history, k int) past {
 	told := h.until(k)
 	if c.sync == log.SyncAlways {
@@ -28,9 +27,9 @@ func (c *campaign) past(d *disk, h *history, k int) past {
 	return past{told.through(syncedThrough(d.trace()[:k]), c.sync), told}
 }
 
-// syncedThrough is the step through which all answers are in log files that
-// were synced since. A log file is finished, with a sync, before the next one
-// is written to. One that is synced because zeros have made it a spare holds no answer.
+// syncedThrough returns the last step up to which all responses are covered by a sync of the
+// log. A log file is synced before the next one is written. The sync of a zero-filled spare
+// file covers no response.
 func syncedThrough(ops []op) int {
 	through := -1
 	blank := map[nodeID]bool{}
@@ -45,7 +44,7 @@ func syncedThrough(ops []op) int {
 	return through
 }
 
-// through is the history without the answers that came behind a step.
+// through returns the history without the responses that arrived after step.
 func (h *history) through(step int, sync log.SyncMode) *history {
 	out := &history{}
 	for _, e := range h.events {
@@ -63,9 +62,9 @@ func (e *event) spooled() bool {
 	return e.Op == "push" && len(e.Pushed) > 0 && e.Pushed[0].Status == broker.PushBuffered
 }
 
-// checkEnd makes sure that what is gone is the end: whoever was asked for
-// after an answer that is gone is gone too.
-func (c *checker) checkEnd() {
+// checkSuffixLost checks that only a suffix of the history was lost: no surviving request may
+// have been sent after the response of a lost one.
+func (c *checker) checkSuffixLost() {
 	newest, because := -1, ""
 	for _, e := range c.told.events {
 		if there, _ := c.traceOf(e); there && e.sent > newest {
@@ -79,8 +78,8 @@ func (c *checker) checkEnd() {
 	}
 }
 
-// traceOf looks for what a call left. Both answers can be no: what another call
-// may have done too shows nothing.
+// traceOf reports whether the effect of a call is certainly present or certainly lost. Both can
+// be false, because an effect that another call could also have had proves nothing.
 func (c *checker) traceOf(e *event) (there, gone bool) {
 	if e.done != never && e.Refused != "" || len(e.Items) > 0 && (e.Items[0].Queue == spooledQueue || e.spooled()) {
 		return false, false
@@ -91,12 +90,12 @@ func (c *checker) traceOf(e *event) (there, gone bool) {
 			if it.Queue == retainedQueue {
 				continue
 			}
-			_, ok := c.stored[place{it.Queue, it.Part}].byID[it.Txn]
+			_, ok := c.stored[partitionKey{it.Queue, it.Part}].byID[it.Txn]
 			there, gone = there || ok, gone || !ok
 		}
 	case "ack":
 		for i, a := range e.Acks {
-			at, known := c.cursor[reader{place{a.Queue, a.Part}, e.Group}]
+			at, known := c.cursor[reader{partitionKey{a.Queue, a.Part}, e.Group}]
 			moved := e.done != never && e.Acked[i].Success && (a.Signal == broker.Completed || e.Acked[i].DLQ)
 			if known && moved && a.Queue != retainedQueue {
 				gone = gone || at < a.Offset
@@ -104,13 +103,13 @@ func (c *checker) traceOf(e *event) (there, gone bool) {
 		}
 	case "replay":
 		it := e.Items[0]
-		_, there = c.stored[place{it.Queue, it.Part}].byID[replayed+e.Of]
+		_, there = c.stored[partitionKey{it.Queue, it.Part}].byID[replayed+e.Of]
 		gone = !there
 	}
 	return there, gone && e.done != never
 }
 
-// what names a call.
+// what describes a call for an error message.
 func (e *event) what() string {
 	if len(e.Items) > 0 {
 		return e.Op + " of " + e.Items[0].Txn

@@ -12,8 +12,8 @@ import (
 // scriptRounds is how often the script does everything.
 const scriptRounds = 12
 
-// script does one of everything, rounds times, and what the small limits make
-// due: flushes, merges, checkpoints, dropped logs, retention.
+// script performs every kind of request, rounds times. With the small limits, that triggers
+// flushes, merges, checkpoints, log truncation and retention.
 func script(s *session, rounds int) {
 	work(s, rounds)
 	s.do(call{Op: "close"})
@@ -73,7 +73,7 @@ func work(s *session, rounds int) {
 	}
 }
 
-// TestPowerCutAtEveryStep cuts the power behind each step of the script, and
+// TestPowerCutAtEveryStep cuts the power after each step of the script, and
 // of the starts that follow.
 func TestPowerCutAtEveryStep(t *testing.T) {
 	m := newMount(t, changesOnly)
@@ -98,7 +98,7 @@ func cutEverywhere(t *testing.T, m *mount, sync log.SyncMode) {
 	s.c.kill()
 	d.cut()
 	logSteps(t, d)
-	total.add(tallyRounds, "script, "+t.Name(), 1)
+	total.add(countRounds, "script, "+t.Name(), 1)
 	total.calls(s.h)
 
 	c := newCampaign(t, sync)
@@ -110,7 +110,7 @@ func cutEverywhere(t *testing.T, m *mount, sync log.SyncMode) {
 	}
 	var second []again
 	next := 0
-	c.everywhere("", d, s.h, s.ahead, func(k, i int, image *snap) {
+	c.cutEverywhere("", d, s.h, s.ahead, func(k, i int, image *snap) {
 		if k >= next && i == k/secondEvery()%len(variants) {
 			next = k + secondEvery()
 			second = append(second, again{fmt.Sprintf("step %d, %s; ", k, variants[i].name), image, c.past(d, s.h, k).certain.rebase(k)})
@@ -124,10 +124,10 @@ func cutEverywhere(t *testing.T, m *mount, sync log.SyncMode) {
 		c.bootAgain(m, a.name, a.image, a.past, s.ahead)
 	}
 	c.end()
-	t.Logf("%d steps, %d starts cut behind every step", len(d.trace()), boots)
+	t.Logf("%d steps, %d starts cut after every step", len(d.trace()), boots)
 }
 
-// secondEvery is how many cuts there are to one whose start is cut again.
+// secondEvery returns n such that the recovery after every n-th cut is itself cut.
 func secondEvery() int {
 	if testing.Short() {
 		return 200
@@ -135,8 +135,8 @@ func secondEvery() int {
 	return 20
 }
 
-// bootAgain starts a broker on an image, asks it about all whose fate was
-// open, and cuts the power behind every step of that.
+// bootAgain starts a broker on an image, repeats the requests whose outcome was unknown, and
+// cuts the power after every step of that run.
 func (c *campaign) bootAgain(m *mount, name string, image *snap, h *history, ahead int64) {
 	d := newDisk(image)
 	s := &session{t: c.t, d: d, h: h, ahead: ahead, sync: c.sync}
@@ -154,7 +154,7 @@ func (c *campaign) bootAgain(m *mount, name string, image *snap, h *history, ahe
 	s.do(call{Op: "pop", Queue: "work", Group: "g", Batch: 5})
 	s.c.kill()
 	d.cut()
-	c.everywhere(name, d, s.h, ahead, nil)
+	c.cutEverywhere(name, d, s.h, ahead, nil)
 }
 
 // logSteps counts the steps by kind and place.

@@ -7,15 +7,15 @@ import (
 	"queend/log"
 )
 
-// session is a broker on a disk, and what was asked of it.
+// session is a broker on a disk and the history of calls to it.
 type session struct {
 	t     *testing.T
 	d     *disk
 	c     *child
 	h     *history
-	ahead int64 // of the clock, microseconds
+	ahead int64 // offset of the clock, in microseconds
 	sync  log.SyncMode
-	errs  []string // that calls were answered with
+	errs  []string // errors that calls returned
 }
 
 // open starts a broker on a disk that was not used yet. It reports whether it
@@ -27,8 +27,8 @@ func (s *session) open(m *mount, manual bool) (ok bool) {
 	return ok
 }
 
-// do makes a call that must be answered, unless the disk is to fail: then it
-// may also end the script.
+// do makes a call that must get a response. If the disk has a fault, the call may instead end
+// the script.
 func (s *session) do(c call) reply {
 	s.t.Helper()
 	r, ok := s.h.do(s.d, s.c, c)
@@ -41,11 +41,11 @@ func (s *session) do(c call) reply {
 	return r
 }
 
-// gone ends a script whose broker is gone.
+// gone is the panic value that ends a script when its broker has exited.
 type gone struct{}
 
-// despite is the answer of a broker whose disk fails. What is not known to have
-// happened is as good as an empty answer for a script.
+// despite handles a reply from a broker on a failing disk. The script treats a call with an
+// unknown outcome like an empty response.
 func (s *session) despite(r reply, ok bool) reply {
 	if ok || r.Err != "" {
 		s.errs = append(s.errs, r.Err)
@@ -54,8 +54,7 @@ func (s *session) despite(r reply, ok bool) reply {
 	panic(gone{})
 }
 
-// through carries out a script and reports whether the broker was there to
-// its end.
+// through runs a script and reports whether the broker survived to its end.
 func (s *session) through(script func(*session)) (whole bool) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -74,7 +73,7 @@ func (s *session) advance(seconds int64) {
 	s.do(call{Op: "advance", N: seconds})
 }
 
-// acks settles messages of a pop, all in one way.
+// acks builds acks with the same signal for all messages of a pop.
 func acks(r reply, signal broker.Signal) []ackItem {
 	var out []ackItem
 	for _, m := range r.Messages {

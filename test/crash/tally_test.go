@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// seed is where chance begins: CRASH_SEED, or else one from the clock.
+// seed is the random seed: CRASH_SEED, or one taken from the clock.
 var seed = sync.OnceValue(func() uint64 {
 	if n, err := strconv.ParseUint(os.Getenv("CRASH_SEED"), 10, 64); err == nil {
 		return n
@@ -22,7 +22,7 @@ var seed = sync.OnceValue(func() uint64 {
 	return uint64(time.Now().UnixNano())
 })
 
-// span is how long each test that could go on for ever does: CRASH_TIME.
+// span returns the duration of the open-ended tests: CRASH_TIME, or a minute.
 func span(t *testing.T) time.Duration {
 	t.Helper()
 	text := os.Getenv("CRASH_TIME")
@@ -36,27 +36,27 @@ func span(t *testing.T) time.Duration {
 	return d
 }
 
-// tally counts what all tests of a run did.
-type tally struct {
+// counters count what the tests of a run did, for the summary at the end.
+type counters struct {
 	mu     sync.Mutex
 	counts map[string]map[string]int // by heading and kind
 }
 
-var total = tally{counts: map[string]map[string]int{}}
+var total = counters{counts: map[string]map[string]int{}}
 
-// What is counted.
+// The headings of the summary.
 const (
-	tallyRounds     = "rounds"
-	tallyCuts       = "cuts behind"
-	tallyVariants   = "images of cuts"
-	tallyFaults     = "faults"
-	tallyEnds       = "processes with a fault"
-	tallyCalls      = "calls"
-	tallyImages     = "images"
-	tallyViolations = "violations"
+	countRounds     = "rounds"
+	countCuts       = "cuts after"
+	countVariants   = "images of cuts"
+	countFaults     = "faults"
+	countEnds       = "processes with a fault"
+	countCalls      = "calls"
+	countImages     = "images"
+	countViolations = "violations"
 )
 
-func (c *tally) add(heading, kind string, n int) {
+func (c *counters) add(heading, kind string, n int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.counts[heading] == nil {
@@ -66,14 +66,14 @@ func (c *tally) add(heading, kind string, n int) {
 }
 
 // print shows a line per heading.
-func (c *tally) print(to io.Writer) {
+func (c *counters) print(to io.Writer) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.counts) == 0 {
 		return
 	}
 	fmt.Fprintf(to, "seed %d (CRASH_SEED)\n", seed())
-	for _, heading := range []string{tallyRounds, tallyCuts, tallyVariants, tallyFaults, tallyEnds, tallyCalls, tallyImages, tallyViolations} {
+	for _, heading := range []string{countRounds, countCuts, countVariants, countFaults, countEnds, countCalls, countImages, countViolations} {
 		all, parts := 0, []string{}
 		for _, kind := range slices.Sorted(maps.Keys(c.counts[heading])) {
 			n := c.counts[heading][kind]
@@ -88,18 +88,18 @@ func (c *tally) print(to io.Writer) {
 	}
 }
 
-// calls counts what a history says was answered.
-func (c *tally) calls(h *history) {
+// calls counts the calls of a history by outcome.
+func (c *counters) calls(h *history) {
 	for _, e := range h.events {
 		if e.done == never {
-			c.add(tallyCalls, "without an answer", 1)
+			c.add(countCalls, "without an answer", 1)
 		} else if e.done >= 0 { // of this disk
-			c.add(tallyCalls, "answered", 1)
+			c.add(countCalls, "answered", 1)
 		}
 	}
 }
 
-// filesOf says what kind of file is at a path of a disk.
+// filesOf returns the kind of file at a path of a disk.
 func filesOf(p string) string {
 	dir, name := path.Split(strings.TrimSuffix(p, ".tmp"))
 	switch parts := strings.Split(p, "/"); {
@@ -125,7 +125,7 @@ func filesOf(p string) string {
 	return "directory"
 }
 
-// kindOf says what a step did to which kind of file.
+// kindOf describes a step by its operation and its kind of file.
 func (o *op) kindOf() string {
 	what, _, _ := strings.Cut(o.where(), " of ")
 	kind := filesOf(o.path)

@@ -12,31 +12,31 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// world is what a disk holds safely, and what it may hold, behind a number of
-// steps.
-type world struct {
+// diskState replays the steps of a disk. After each step it knows which data is durable and
+// which changes are still pending.
+type diskState struct {
 	ops   []op
 	at    int // steps that have been done
-	nodes map[nodeID]*safeNode
+	nodes map[nodeID]*durableNode
 }
 
-// safeNode is what is synced of a file or directory, and what is not.
-type safeNode struct {
+// durableNode is the synced content of a file or directory, and its pending changes.
+type durableNode struct {
 	entries map[string]nodeID // nil: a file
 	data    []byte
 	pending []int // steps that no sync covers, in order
-	doomed  int   // steps below: a sync that was to cover them failed
+	doomed  int   // steps before this one were covered by a sync that failed
 }
 
-// newWorld begins before the first step of a disk.
-func newWorld(base *snap, ops []op) *world {
-	w := &world{ops: ops, nodes: map[nodeID]*safeNode{}}
+// newDiskState begins before the first step of a disk.
+func newDiskState(base *snap, ops []op) *diskState {
+	w := &diskState{ops: ops, nodes: map[nodeID]*durableNode{}}
 	w.load(base)
 	return w
 }
 
-func (w *world) load(s *snap) {
-	n := &safeNode{data: slices.Clone(s.data)}
+func (w *diskState) load(s *snap) {
+	n := &durableNode{data: slices.Clone(s.data)}
 	w.nodes[s.id] = n
 	if s.dir == nil {
 		return
@@ -49,14 +49,14 @@ func (w *world) load(s *snap) {
 }
 
 // step does the next step.
-func (w *world) step() {
+func (w *diskState) step() {
 	i, o := w.at, &w.ops[w.at]
 	w.at++
 	switch o.kind {
 	case opWrite, opTruncate:
 		w.nodes[o.node].pending = append(w.nodes[o.node].pending, i)
 	case opLink:
-		n := &safeNode{}
+		n := &durableNode{}
 		if o.isDir {
 			n.entries = map[string]nodeID{}
 		}
@@ -76,9 +76,9 @@ func (w *world) step() {
 	}
 }
 
-// settle makes the steps of a node below begin safe, and forgets those whose
-// own sync failed: the system took their pages for clean then.
-func (w *world) settle(id nodeID, begin int) {
+// settle makes the steps of a node before begin durable. It drops those whose own sync failed,
+// because the kernel then marked their pages as clean.
+func (w *diskState) settle(id nodeID, begin int) {
 	n := w.nodes[id]
 	for len(n.pending) > 0 && n.pending[0] < begin {
 		i := n.pending[0]
@@ -93,8 +93,8 @@ func (w *world) settle(id nodeID, begin int) {
 		}
 		o.relink(id, n.entries)
 		if o.kind == opRename && o.dir != o.dir2 {
-			// A rename happens in both directories or in none, and with it
-			// whatever brought the name to where it was.
+			// A rename is atomic across both directories. It also makes durable the steps that
+			// gave the file its old name.
 			other := o.dir + o.dir2 - id
 			w.settleNode(other, o.node, i)
 		}
@@ -103,7 +103,7 @@ func (w *world) settle(id nodeID, begin int) {
 
 // settleNode makes the steps of a directory that concern one node safe,
 // through step i.
-func (w *world) settleNode(dir, node nodeID, i int) {
+func (w *diskState) settleNode(dir, node nodeID, i int) {
 	d := w.nodes[dir]
 	rest := d.pending[:0:0]
 	for _, j := range d.pending {
@@ -138,7 +138,7 @@ func (o *op) relink(dir nodeID, entries map[string]nodeID) {
 	}
 }
 
-// fate is what becomes of a step that was not synced.
+// fate is what a power cut does to a step that was not synced.
 type fate uint8
 
 const (
@@ -149,18 +149,18 @@ const (
 	garbled // of a write: the length, and anything
 )
 
-// variant is one of the things a disk may hold behind a cut.
+// variant is a rule for which unsynced changes survive a power cut.
 type variant struct {
 	name    string
 	shuffle bool // writes arrive in any order
-	// fate decides about one step. last: no write is newer.
+	// fate decides about one step. last is set for the newest write.
 	fate func(r *rand.Rand, o *op, last bool) fate
 }
 
 // isWrite tells changes of files from those of directories.
 func (o *op) isWrite() bool { return o.kind == opWrite || o.kind == opTruncate }
 
-// torn keeps all but the last write, which meets its fate.
+// torn keeps all steps except the last write, which gets the fate f.
 func torn(f fate) func(*rand.Rand, *op, bool) fate {
 	return func(_ *rand.Rand, o *op, last bool) fate {
 		if last && o.kind == opWrite {
@@ -213,9 +213,9 @@ var variants = []variant{
 	}},
 }
 
-// image is what the disk holds when the power goes now. The same number of
-// steps, variant and seed give the same image.
-func (w *world) image(v *variant, seed uint64) *snap {
+// image returns the contents of the disk after a power cut now. It is deterministic for a given
+// step, variant and seed.
+func (w *diskState) image(v *variant, seed uint64) *snap {
 	im := imager{w: w, v: v, r: rand.New(rand.NewPCG(seed, uint64(w.at))), fates: map[int]fate{}, last: -1}
 	for _, n := range w.nodes {
 		for _, i := range n.pending {
@@ -235,7 +235,7 @@ func (w *world) image(v *variant, seed uint64) *snap {
 }
 
 type imager struct {
-	w     *world
+	w     *diskState
 	v     *variant
 	r     *rand.Rand
 	fates map[int]fate
@@ -261,7 +261,7 @@ func (im *imager) node(id nodeID) *snap {
 }
 
 // file is the content of a file. Truncates stay in their place.
-func (im *imager) file(n *safeNode) []byte {
+func (im *imager) file(n *durableNode) []byte {
 	steps := slices.DeleteFunc(slices.Clone(n.pending), func(i int) bool { return im.fates[i] == lost })
 	onlyWrites := !slices.ContainsFunc(steps, func(i int) bool { return im.w.ops[i].kind != opWrite })
 	if im.v.shuffle && onlyWrites {
@@ -279,12 +279,12 @@ func (im *imager) file(n *safeNode) []byte {
 	return data
 }
 
-// blockBytes is the least that is written to a disk.
+// blockBytes is the smallest unit that a disk writes.
 const blockBytes = 4 << 10
 
-// repeats is the beginning of a write from a block on that says again what is synced in
-// that block. The page cache puts the same in front of every other write, where this
-// file system does not see it. In both cases a disk is taken to keep these bytes.
+// repeats returns the prefix of a block-aligned write that only rewrites bytes already synced
+// in that block. The page cache adds the same prefix to every other write, invisibly to this
+// file system. In both cases the model assumes that the disk preserves these bytes.
 func (o *op) repeats(synced []byte) []byte {
 	if o.off%blockBytes != 0 {
 		return nil
@@ -297,7 +297,7 @@ func (o *op) repeats(synced []byte) []byte {
 	return o.data[:n]
 }
 
-// torn is what arrives of a write.
+// torn returns the part of a write that reaches the disk.
 func (im *imager) torn(o *op, f fate) []byte {
 	switch data := o.data; f {
 	case prefix:
@@ -315,7 +315,7 @@ func (im *imager) torn(o *op, f fate) []byte {
 	}
 }
 
-// sum tells images apart.
+// sum returns a hash of the image.
 func (s *snap) sum() uint64 {
 	h := xxhash.New()
 	s.addTo(h)

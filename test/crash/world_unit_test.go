@@ -25,9 +25,9 @@ func (s *snap) shape(path string) string {
 	return out
 }
 
-// after is the world behind all steps of a disk.
-func (d *disk) after() *world {
-	w := newWorld(d.base, d.trace())
+// after is the disk state after all steps of a disk.
+func (d *disk) after() *diskState {
+	w := newDiskState(d.base, d.trace())
 	for w.at < len(w.ops) {
 		w.step()
 	}
@@ -128,7 +128,7 @@ func TestASyncCoversOnlyWhatWasThereWhenItBegan(t *testing.T) {
 	d.shows(t, allKept, "/a=onetwo")
 }
 
-func TestNothingHappensBehindACut(t *testing.T) {
+func TestNothingHappensAfterACut(t *testing.T) {
 	d := newDisk(emptyDir())
 	id := file(t, d, rootNode, "a", "one")
 	d.cut()
@@ -143,8 +143,8 @@ func TestNothingHappensBehindACut(t *testing.T) {
 	}
 }
 
-// Random steps, and a simple rule for each image: what a variant keeps is
-// made of what was ever there.
+// This test performs random steps and checks one simple rule for each image: a variant contains
+// only data that was written at some time.
 func TestImagesAreTheSameEachTimeAndLoadAsTheyAre(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 1))
 	d := newDisk(emptyDir())
@@ -174,16 +174,16 @@ func TestImagesAreTheSameEachTimeAndLoadAsTheyAre(t *testing.T) {
 			}
 		}
 	}
-	w := newWorld(d.base, d.trace())
+	w := newDiskState(d.base, d.trace())
 	for w.at < len(w.ops) {
 		w.step()
 		for i := range variants {
 			image := w.image(&variants[i], 7)
 			if again := w.image(&variants[i], 7); again.sum() != image.sum() {
-				t.Fatalf("%s differs behind step %d", variants[i].name, w.at)
+				t.Fatalf("%s differs after step %d", variants[i].name, w.at)
 			}
 			next := newDisk(image)
-			if got := newWorld(next.base, nil).image(&variants[allLost], 0); got.sum() != image.sum() {
+			if got := newDiskState(next.base, nil).image(&variants[allLost], 0); got.sum() != image.sum() {
 				t.Fatalf("%s loads as another", variants[i].name)
 			}
 		}
@@ -237,7 +237,7 @@ func TestOnlyWhatAWriteRepeatsOfItsFirstBlockIsSpared(t *testing.T) {
 		"less than a block":      {op{data: synced}, blockBytes - 1},
 		"not from a block on":    {op{data: changed, off: 1}, 0},
 		"half done":              {op{data: changed[:blockBytes/2]}, 10},
-		"behind what is synced":  {op{data: synced, off: 4 * blockBytes}, 0},
+		"after what is synced":   {op{data: synced, off: 4 * blockBytes}, 0},
 	} {
 		if got := len(c.write.repeats(synced)); got != c.want {
 			t.Errorf("%s: %d bytes, want %d", name, got, c.want)
@@ -262,7 +262,7 @@ func TestTheSyncOfAFileThatBecomesASpareMakesNoAnswerCertain(t *testing.T) {
 	}
 	for steps, want := range map[int]int{5: 1, 6: 5, 8: 7} {
 		if got := syncedThrough(ops[:steps]); got != want {
-			t.Errorf("behind %d steps the log is synced through %d, want %d", steps, got, want)
+			t.Errorf("after %d steps the log is synced through %d, want %d", steps, got, want)
 		}
 	}
 }

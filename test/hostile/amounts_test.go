@@ -16,8 +16,8 @@ import (
 	"time"
 )
 
-// scaled is how much of something a test does: little, or with QUEEND_FAULTS
-// set as much as the fault took that the test is about.
+// scaled returns the size of a test's load: little by default, or with QUEEND_FAULTS set, the
+// size at which the known fault appeared.
 func scaled(little, much int) int {
 	if os.Getenv("QUEEND_FAULTS") != "" {
 		return much
@@ -25,7 +25,7 @@ func scaled(little, much int) int {
 	return little
 }
 
-// quickSync is for tests that are about amounts and not about the disk's speed.
+// quickSync is for tests about data volume, which should not depend on the disk's speed.
 const quickSync = "QUEEN_FSYNC=interval:100"
 
 // used is how many bytes of the disk the data directory takes.
@@ -63,9 +63,9 @@ func (n *node) written() int64 {
 	return bytes
 }
 
-// diskWrote is how many bytes the disk below the data directory has written, for
-// whomever; 0 where there is none. What a process is said to write counts whole
-// runs of pages for each byte that changes in them.
+// diskWrote returns the bytes that all processes have written to the disk of the data
+// directory, or 0 if that disk has no counters. The per-process counter counts a whole run of
+// pages for each byte that changes in it.
 func (n *node) diskWrote() int64 {
 	n.t.Helper()
 	var st syscall.Stat_t
@@ -84,8 +84,7 @@ func (n *node) diskWrote() int64 {
 	return sectors * 512
 }
 
-// pushAll pushes messages 0 to count-1 as they are made, many in a request and
-// a few requests at once.
+// pushAll pushes count generated messages, each per request, with a few requests in flight.
 func (n *node) pushAll(count, each int, make func(i int) string) {
 	n.t.Helper()
 	atOnce((count+each-1)/each, func(k int) {
@@ -127,7 +126,7 @@ func TestEmptyPopsOverFreshConnectionsWriteNothing(t *testing.T) {
 	}
 }
 
-// F9 (b): one message that nobody reads kept the disk space of all others.
+// F9 (b): one unread message kept the disk space of all other messages in use.
 func TestOneUnreadMessagePinsNobodyElsesData(t *testing.T) {
 	t.Parallel()
 	n := start(t, quickSync, "RETENTION_INTERVAL=250", "QUEEN_TAIL_MB="+fmt.Sprint(scaled(4, 64)), "QUEEN_CHECKPOINT_MB="+fmt.Sprint(scaled(8, 64)),
@@ -188,11 +187,11 @@ func TestIdleQueuesTakeLittleOfTheDisk(t *testing.T) {
 
 // F10: what is written grew with queues times messages. The clients send one
 // message in a request, each to another queue.
-func TestManyBusyQueuesWriteInProportion(t *testing.T) { // alone: the disk counts for everybody
+func TestManyBusyQueuesWriteInProportion(t *testing.T) { // not parallel: the disk counter includes all processes
 	settings := []string{}
 	if os.Getenv("QUEEND_FAULTS") == "" {
-		// Each sync writes whole pages, so how much a few messages on a busy
-		// machine write is a matter of how many of them meet in a group.
+		// Each sync writes whole pages, so with few messages on a busy machine the bytes
+		// written would depend on how many messages share a commit.
 		settings = append(settings, quickSync)
 	}
 	n := start(t, settings...)
@@ -219,14 +218,14 @@ func TestManyBusyQueuesWriteInProportion(t *testing.T) { // alone: the disk coun
 	if n.diskWrote() == 0 {
 		t.Skip("this file system is on no disk that counts")
 	}
-	const ahead = 8 * mebi // of files that the log fills once before it needs them
+	const ahead = 8 * mebi // the log preallocates its files
 	if wrote > 4*stored.Load()+ahead {
 		t.Errorf("%d bytes were written for %d of payload", wrote, stored.Load())
 	}
 }
 
-// F16: memory went with the number of partitions that nobody used. The bound
-// is what a partition with one message and its id takes.
+// F16: memory grew with the number of idle partitions. The bound is the size of a partition
+// with one message and its ID.
 func TestIdlePartitionsTakeBoundedMemory(t *testing.T) {
 	t.Parallel()
 	n := start(t, quickSync, "QUEEN_CHECKPOINT_S=5", "QUEEN_SEAL_AGE_S=1")
@@ -264,8 +263,8 @@ func TestRetentionOfAHotQueueKeepsUpBesideIdlePartitions(t *testing.T) {
 		time.Sleep(time.Until(began.Add(time.Duration(sent+1) * 10 * time.Millisecond))) // 50 MB a second
 	}
 	rate := int64(sent) * bytesEach / int64(time.Since(began)/time.Millisecond) * 1000
-	// What is young enough to stay, twice over for the log, and what is being
-	// merged and checkpointed.
+	// The limit covers the messages that are too young to expire, twice because of the log,
+	// plus merges and checkpoints in progress.
 	limit := rate*int64(scaled(1, 5)+8)*2 + int64(scaled(64, 600))*mebi
 	t.Logf("%d MiB at %d MiB/s beside %d idle partitions: at most %d MiB of disk, bound %d, slowest push %v",
 		int64(sent)*bytesEach/mebi, rate/mebi, idle, most/mebi, limit/mebi, slowest)
@@ -282,8 +281,8 @@ func TestRetentionOfAHotQueueKeepsUpBesideIdlePartitions(t *testing.T) {
 	}
 }
 
-// F17: under concurrent pushes a message was committed behind a cursor that
-// had already passed its place, and nobody ever saw it.
+// F17: under concurrent pushes, a message was committed at a position that a cursor had already
+// passed, so it was never delivered.
 func TestAConsumerAmongManyProducersSkipsNothing(t *testing.T) {
 	t.Parallel()
 	n := start(t, quickSync)

@@ -85,7 +85,8 @@ func TestChunkedBodiesAreReadWholeOrRefused(t *testing.T) {
 		}
 		a.refused(t, a.status)
 	}
-	// Length and chunks together are a way to smuggle; whatever is read, it is one request.
+	// Content-Length together with chunked encoding allows request smuggling. However the
+	// broker reads it, it must see one request.
 	c := n.dial()
 	c.send("POST /api/v1/push HTTP/1.1\r\nHost: x\r\nContent-Length: 4\r\nTransfer-Encoding: chunked\r\n\r\n2\r\n{}\r\n0\r\n\r\n")
 	if a := c.answer(); a.status != 400 {
@@ -97,7 +98,7 @@ func TestChunkedBodiesAreReadWholeOrRefused(t *testing.T) {
 	}
 }
 
-func TestSlowAndHalfOpenConnectionsHoldUpNobody(t *testing.T) {
+func TestSlowAndHalfOpenConnectionsDoNotDelayOthers(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	var slow []*raw
@@ -131,10 +132,11 @@ func TestSlowAndHalfOpenConnectionsHoldUpNobody(t *testing.T) {
 	n.healthy()
 }
 
-func TestLargeBodiesBeyondTheRoomAre429(t *testing.T) {
+func TestLargeBodiesBeyondTheBudgetAre429(t *testing.T) {
 	t.Parallel()
 	n := start(t, "QUEEN_ADMIT_HOLD_MS=300", fmt.Sprint("QUEEN_MAX_BODY_BYTES=", 8*mebi))
-	// Room is taken by what has arrived: each of these holds a buffer of the highest size.
+	// The budget is charged for bytes received, so each of these uploads holds a buffer of the
+	// maximum size.
 	upload := func() *raw {
 		c := n.dial()
 		c.send(fmt.Sprintf("POST /api/v1/push HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\n\r\n", 8*mebi) + strings.Repeat(" ", 7*mebi))

@@ -15,8 +15,7 @@ import (
 	"time"
 )
 
-// F12: a start took as long as the history, and pops meanwhile were told that
-// there is nothing.
+// F12: startup time grew with the history, and pops during startup reported an empty queue.
 func TestABrokerThatStartsSaysSoAndNeverThatAQueueIsEmpty(t *testing.T) {
 	t.Parallel()
 	// Without checkpoints all of it is in the log, as long as it fits.
@@ -59,7 +58,7 @@ func TestABrokerThatStartsSaysSoAndNeverThatAQueueIsEmpty(t *testing.T) {
 	n.healthy()
 	worked := n.cpu()
 	t.Logf("%d messages: ready after %v and %v of work, %d pops were told to wait", count, served, worked, starting)
-	// On a machine that has other things to do the work says more.
+	// On a busy machine, CPU time is a better measure than elapsed time.
 	if served > 10*time.Second && worked > 10*time.Second {
 		t.Errorf("the start took %v, of them %v of work", served, worked)
 	}
@@ -100,7 +99,7 @@ func halfAcked(t *testing.T) (n *node, pending []string, stale string) {
 	return n, pending, stale
 }
 
-// on starts the broker on a copy of what n has, changed by tamper.
+// on starts a broker on a copy of n's data that tamper has modified.
 func (n *node) on(name string, tamper func(data string)) *node {
 	n.t.Helper()
 	c := newNode(n.t, n.Env...)
@@ -115,7 +114,7 @@ func (n *node) on(name string, tamper func(data string)) *node {
 	return c
 }
 
-// ready waits for the end of a start; false is an end of the process.
+// ready waits for startup to finish. It returns false if the process exited instead.
 func (n *node) ready() bool {
 	n.t.Helper()
 	up := false
@@ -134,8 +133,8 @@ func (n *node) ready() bool {
 	return up
 }
 
-// holds checks that the broker has exactly these messages to give, in order,
-// and knows the ids of all that were ever pushed.
+// holds checks that the broker delivers exactly these messages, in order, and still knows all
+// IDs that were pushed.
 func (n *node) holds(what string, pending []string) {
 	n.t.Helper()
 	for _, txn := range []string{"0-0", "5-19"} {
@@ -174,8 +173,8 @@ func spoil(t *testing.T, path string) {
 	}
 }
 
-// F2: a derived file was believed over the data. F3: cursors came back from
-// another moment than the data.
+// F2: a derived file was trusted over the data. F3: cursors were restored from a different
+// point in time than the data.
 func TestACheckpointThatIsNotTheRightOneMovesNothingBack(t *testing.T) {
 	t.Parallel()
 	n, pending, stale := halfAcked(t)

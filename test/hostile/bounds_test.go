@@ -122,8 +122,8 @@ func (s *loadedBroker) settle() {
 	}
 }
 
-// tableRow shows the first run, and the wait of every run. Memory is judged by what was
-// allocated: the resident size may not grow at all while earlier requests have left room.
+// tableRow shows the first run, and the wait of every run. Memory is judged by allocated bytes,
+// because the resident size may not grow at all if earlier requests left free heap.
 func tableRow(name string, runs []measurement) string {
 	m, shortest := runs[0], runs[0].wait
 	var waits, missed []string
@@ -145,7 +145,7 @@ func tableRow(name string, runs []measurement) string {
 // the other to a queue of its own.
 func (s *loadedBroker) observe(do func()) (m measurement) {
 	allocated := s.allocated()
-	scrape := s.allocated() - allocated // reading the figure allocates too
+	scrape := s.allocated() - allocated // reading the metric allocates too
 	allocated += 2 * scrape
 	// Writing 5 resets the peak resident size to the current one, see proc_pid_clear_refs(5).
 	if err := os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", s.pid()), []byte("5"), 0); err != nil {

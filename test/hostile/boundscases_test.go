@@ -233,7 +233,7 @@ func (s *loadedBroker) atomicCases() []boundsCase {
 func (s *loadedBroker) letterCases() []boundsCase {
 	one := func(route, want string, byID bool) boundsCase {
 		return boundsCase{route: route, prepare: func() boundsRequest {
-			id, address := s.newestLetter()
+			id, address := s.newestDeadLetter()
 			if !byID {
 				id = strings.Replace(address, "/", " ", 1)
 			}
@@ -242,12 +242,12 @@ func (s *loadedBroker) letterCases() []boundsCase {
 	}
 	all := func(route, target, body, member string) boundsCase {
 		return boundsCase{route: route, form: "all", prepare: func() boundsRequest {
-			s.fileLetters()
-			return boundsRequest{pathOf(route, target), []byte(body), fmt.Sprintf(`"%s":%d,`, member, s.letters), 1}
+			s.refillDeadLetters()
+			return boundsRequest{pathOf(route, target), []byte(body), fmt.Sprintf(`"%s":%d,`, member, s.deadLetters), 1}
 		}}
 	}
 	return []boundsCase{
-		fixed("GET /api/v1/dlq", "largest page, deep offset", fmt.Sprint("?limit=10000&offset=", s.letters/2), "", `"failedAt"`, min(10000, s.letters/2)),
+		fixed("GET /api/v1/dlq", "largest page, deep offset", fmt.Sprint("?limit=10000&offset=", s.deadLetters/2), "", `"failedAt"`, min(10000, s.deadLetters/2)),
 		{route: "GET /api/v1/dlq", form: "new search in the error texts", prepare: func() boundsRequest {
 			return boundsRequest{"/api/v1/dlq?errorContains=" + s.fresh(), nil, `"totalCount":0`, 1}
 		}},

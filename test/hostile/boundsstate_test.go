@@ -12,15 +12,15 @@ import (
 
 // layout is the size of the state and of the requests in BenchmarkBounds.
 type layout struct {
-	wide    int // partitions of the queue "wide", which has wideGroups groups and two messages in each
-	fan     int // partitions of the queue "fan"
-	groups  int // of the queue "fan"
-	queues  int // in the namespace "many", with manyPartitions partitions each
-	letters int // dead letters of the queue "dead"
-	items   int // of the requests with the most items
-	batch   int // of the largest pop
-	bytes   int // of the largest payload
-	traces  int // of one message, with bytes/1000 of data each
+	wide        int // partitions of the queue "wide", which has wideGroups groups and two messages in each
+	fan         int // partitions of the queue "fan"
+	groups      int // of the queue "fan"
+	queues      int // in the namespace "many", with manyPartitions partitions each
+	deadLetters int // dead letters of the queue "dead"
+	items       int // of the requests with the most items
+	batch       int // of the largest pop
+	bytes       int // of the largest payload
+	traces      int // of one message, with bytes/1000 of data each
 }
 
 const (
@@ -30,10 +30,10 @@ const (
 
 var (
 	fullLayout = layout{
-		wide: 900_000, fan: 4000, groups: 1000, queues: 10_000, letters: 1_000_000,
+		wide: 900_000, fan: 4000, groups: 1000, queues: 10_000, deadLetters: 1_000_000,
 		items: 1_000_000, batch: 100_000, bytes: 60 * mebi, traces: 5000,
 	}
-	smallLayout = layout{wide: 300, fan: 20, groups: 12, queues: 15, letters: 300, items: 400, batch: 100, bytes: 64 << 10, traces: 20}
+	smallLayout = layout{wide: 300, fan: 20, groups: 12, queues: 15, deadLetters: 300, items: 400, batch: 100, bytes: 64 << 10, traces: 20}
 )
 
 // loadedBroker is a broker that holds the state of a layout.
@@ -62,7 +62,7 @@ func newLoadedBroker(t testing.TB, l layout, env ...string) *loadedBroker {
 		s.pop("fan", fmt.Sprint("batch=1&subscriptionMode=all&consumerGroup=f", g))
 	}
 	s.must(200, "GET", "/api/v1/pop?namespace=many&subscriptionMode=all&consumerGroup=everywhere", "")
-	s.fileLetters()
+	s.refillDeadLetters()
 	for range l.traces {
 		s.must(201, "POST", "/api/v1/traces", `{"partitionId":"p","transactionId":"t","traceNames":["n"],"data":`+textOf(l.bytes/1000)+`}`)
 	}
@@ -113,14 +113,14 @@ func letter(i int) string {
 	return fmt.Sprintf(`{"partition":"%d","consumerGroup":"g%d","transactionId":"t%d","offset":%d,"errorMessage":"e%d","payload":1}`, i%100, i%10, i, i/100, i%7)
 }
 
-// fileLetters brings the queue "dead" back to its number of dead letters.
-func (s *loadedBroker) fileLetters() {
+// refillDeadLetters brings the queue "dead" back to its number of dead letters.
+func (s *loadedBroker) refillDeadLetters() {
 	s.must(200, "POST", "/api/v1/configure", `{"queue":"dead"}`)
 	var page struct {
 		Total int `json:"totalCount"`
 	}
 	s.get("/api/v1/dlq?queue=dead&limit=1", &page)
-	s.post("/internal/import", `{"queue":"dead","deadLetters":`, s.letters-page.Total, 10_000, letter)
+	s.post("/internal/import", `{"queue":"dead","deadLetters":`, s.deadLetters-page.Total, 10_000, letter)
 }
 
 func (s *loadedBroker) get(path string, into any) {
@@ -129,8 +129,8 @@ func (s *loadedBroker) get(path string, into any) {
 	}
 }
 
-// newestLetter returns the id of a dead letter, and its address as a path.
-func (s *loadedBroker) newestLetter() (id, address string) {
+// newestDeadLetter returns the id of a dead letter, and its address as a path.
+func (s *loadedBroker) newestDeadLetter() (id, address string) {
 	var page struct {
 		Messages []struct{ ID, PartitionID, TransactionID string }
 	}

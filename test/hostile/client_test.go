@@ -130,7 +130,7 @@ func (p popped) txns() []string {
 	return out
 }
 
-// pop takes messages; query goes behind the question mark.
+// pop takes messages; query is the query string.
 func (n *node) pop(queue, query string) popped {
 	n.t.Helper()
 	a := n.do("GET", "/api/v1/pop/queue/"+url.PathEscape(queue)+"?"+query, "")
@@ -189,15 +189,15 @@ func (n *node) drain(queue string) map[string]int {
 	}
 }
 
-// raw is a connection on which a test writes what it likes.
+// raw is a connection on which a test writes arbitrary bytes.
 type raw struct {
 	t testing.TB
 	net.Conn
 	in *bufio.Reader
 }
 
-// dial connects. With QUEEND_WARM the connection has had a request that its event loop
-// answers: everything else is tried from there then.
+// dial connects. With QUEEND_WARM set, it first moves the connection to the event loop, so that
+// the test exercises that path.
 func (n *node) dial() *raw {
 	n.t.Helper()
 	r := n.connect()
@@ -222,7 +222,8 @@ func (n *node) connect() *raw {
 	return &raw{n.t, c, bufio.NewReader(c)}
 }
 
-// send writes text and ignores that the peer may have closed: the answer says.
+// send writes text. It ignores errors, because the broker may already have closed the
+// connection; the test checks the response instead.
 func (r *raw) send(text string) { _, _ = io.WriteString(r.Conn, text) }
 
 // answer reads one answer.

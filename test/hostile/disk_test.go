@@ -33,7 +33,7 @@ func ramDisk(t *testing.T, n *node, size int64) {
 	})
 }
 
-// ballast fills a disk up to what is left of it.
+// ballast takes up disk space with a file.
 func ballast(t *testing.T, n *node, bytes int64) (remove func()) {
 	t.Helper()
 	path := filepath.Join(n.Data, "ballast")
@@ -57,7 +57,7 @@ func (n *node) full() bool {
 	return h.Disk.Full
 }
 
-// growing are requests that need disk space to be carried out.
+// growing returns requests that need disk space.
 func growing(txn string) map[string]string {
 	return map[string]string{
 		"/api/v1/push":        `{"items":[` + item("q", "p", txn, "1") + `]}`,

@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// underWay makes one request and serves others until it is answered. It
-// returns the answer and the longest that another one had to wait.
+// underWay makes one request and sends others until it completes. It returns the response and
+// the longest wait of those other requests.
 func underWay(n *node, method, path string, body []byte) (a answer, longest time.Duration) {
 	n.t.Helper()
 	done := make(chan error, 1)

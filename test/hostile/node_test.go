@@ -14,8 +14,8 @@ import (
 	"queend/test/harness"
 )
 
-// patience is how long anything may take that should take no time. It is only
-// spent when something is broken.
+// patience is the timeout for operations that should be immediate. It only expires when
+// something is broken.
 const patience = 30 * time.Second
 
 // node is the broker of one test, with an HTTP client for it. Its methods fail the test on

@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// kill -9 keeps what the system has in memory, so only the order of the system
-// calls shows that an answer waits for the disk.
+// kill -9 leaves the page cache intact, so only the order of the system calls can show that a
+// response waits for the disk.
 
 // call is one system call of the broker: begun and ended are its places in the
 // trace.
@@ -21,8 +21,8 @@ type call struct {
 	failed       bool
 }
 
-// traced starts a broker whose calls about files and sockets are written down,
-// and returns what reads them once it has ended.
+// traced starts a broker under strace, which records its file and socket calls. The returned
+// function reads them after the broker has exited.
 func traced(t *testing.T, env ...string) (*node, func() []call) {
 	t.Helper()
 	n := newNode(t, env...)
@@ -101,7 +101,7 @@ func TestAnAnswerLeavesAfterTheSyncOfItsRecord(t *testing.T) {
 		{"DELETE", "/api/v1/resources/queues/q", ""},
 	}
 	for _, s := range steps {
-		// A number that nobody else sends tells the answers apart.
+		// A unique number identifies each response.
 		if a := n.do(s.method, s.path, s.body); a.status != 200 {
 			t.Fatalf("%s %s: %d %s", s.method, s.path, a.status, a.body)
 		}
@@ -147,8 +147,8 @@ func TestAnAnswerLeavesAfterTheSyncOfItsRecord(t *testing.T) {
 	}
 }
 
-// restsOn looks for the first answer after something was written to a path, or below
-// it, and for the first sync of its directory; -1 is none.
+// restsOn returns the positions of the first response after a write to path or below it, and of
+// the first sync of its directory; -1 means none.
 func restsOn(after []call, path string) (answered, synced int) {
 	answered, synced = -1, -1
 	written := false
@@ -176,7 +176,7 @@ func TestANewFileIsInItsDirectoryBeforeAnAnswerRestsOnIt(t *testing.T) {
 	}
 	until(t, "segments and checkpoints were written", func() bool {
 		segments, _ := filepath.Glob(filepath.Join(n.Data, "segments", "*.seg")) //nolint:errcheck // the pattern is valid
-		checkpoints, _ := os.ReadDir(filepath.Join(n.Data, "checkpoints")) //nolint:errcheck // polled until the directory has entries
+		checkpoints, _ := os.ReadDir(filepath.Join(n.Data, "checkpoints"))       //nolint:errcheck // polled until the directory has entries
 		return len(segments) > 0 && len(checkpoints) > 0
 	})
 	n.must(201, "POST", "/api/v1/push", `{"items":[`+item("q", "p", "last", "1")+`]}`)
@@ -202,8 +202,8 @@ func TestANewFileIsInItsDirectoryBeforeAnAnswerRestsOnIt(t *testing.T) {
 			m = renamed.FindStringSubmatch(c.text)
 			renamings++
 		}
-		// What has another name in the making counts from its renaming on, and names
-		// of spares mean nothing after a start.
+		// A temporary file counts from its rename on, and the names of spare files do not
+		// matter after a restart.
 		if m == nil || strings.Contains(m[1], ".tmp") || filepath.Base(filepath.Dir(m[1])) == "spare" {
 			continue
 		}

@@ -44,9 +44,9 @@ func (f *flood) push(ctx context.Context, n *node, worker, bytes int) {
 	}
 }
 
-// F16: with more coming in than the disk takes, memory grew until the end. Ten
-// times as much comes in here. What is not stored is refused in so many words,
-// consumers are served, and memory stays where it is.
+// F16: when pushes arrived faster than the disk could write, memory grew without bound. Here
+// they arrive ten times as fast. The excess must be rejected explicitly, consumers must still
+// be served, and memory must stay flat.
 func TestTenTimesWhatTheDiskTakesIsRefusedAndTheRestIsServed(t *testing.T) {
 	t.Parallel()
 	n := slowDisk(t, 400*time.Millisecond, "QUEEN_ADMIT_MAX_MB=1", "QUEEN_ADMIT_HOLD_MS=100", "QUEEN_TAIL_MB=8")

@@ -28,7 +28,7 @@ func (r *raw) answered() bool {
 	return err == nil
 }
 
-// F25: idle queues used the processor; one push woke everybody.
+// F25: idle queues used CPU time, and one push woke every waiting pop.
 func TestParkedPopsIdleAndAPushWakesOnlyItsOwn(t *testing.T) {
 	t.Parallel()
 	n := start(t)
@@ -119,7 +119,8 @@ func TestHangingUpWhileParkedNeverLosesAMessage(t *testing.T) {
 	if cancelled.Load() == 0 {
 		t.Error("no pop was cancelled")
 	}
-	// What was answered is leased to somebody who never acks: it comes after 2 s.
+	// Messages that were delivered are never acked, so they return when their 2 s lease
+	// expires.
 	seen := map[string]int{}
 	until(t, "everything is drained", func() bool {
 		for txn, times := range n.drain("q") {
@@ -159,7 +160,7 @@ func TestAnAnswerThatCannotBeWrittenIsGivenBack(t *testing.T) {
 	for i := range 24 {
 		n.must(201, "POST", "/api/v1/push", `{"items":[`+item("q", "p", fmt.Sprint(i), payload)+`]}`)
 	}
-	// 24 MiB do not fit into the buffers of a socket that nobody reads.
+	// 24 MiB do not fit into the buffers of a socket whose client does not read.
 	c := n.dial()
 	c.send("GET /api/v1/pop/queue/q?batch=24&leaseSeconds=3600 HTTP/1.1\r\nHost: x\r\n\r\n")
 	if _, err := c.in.Peek(1); err != nil {

@@ -8,8 +8,8 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// canary is a history written by hand: calls one after the other unless a call
-// is given the time of the one before.
+// canary is a fixed history for testing the model. Its calls are sequential unless together
+// makes them overlap.
 type canary struct {
 	ops []*op
 	at  int64
@@ -33,7 +33,7 @@ func (c *canary) together() *canary {
 func (c *canary) push(first int32, msgs ...int) *canary {
 	o := op{kind: opPush, msgs: msgs}
 	for i := range msgs {
-		o.pushed = append(o.pushed, pushSaid{offset: first + int32(i)})
+		o.pushed = append(o.pushed, pushResult{offset: first + int32(i)})
 	}
 	return c.add(0, o)
 }
@@ -50,28 +50,28 @@ func (c *canary) pop(gap time.Duration, lease, first, attempt int32, msgs ...int
 	return c.add(gap, o)
 }
 
-func (c *canary) ack(gap time.Duration, lease int32, msg int, s signal, said ackSaid) *canary {
-	return c.add(gap, op{kind: opAck, items: []ackOne{{msgRef{0, msg}, s, lease}}, said: []ackSaid{said}})
+func (c *canary) ack(gap time.Duration, lease int32, msg int, s signal, said ackResult) *canary {
+	return c.add(gap, op{kind: opAck, items: []ackOne{{msgRef{0, msg}, s, lease}}, said: []ackResult{said}})
 }
 
 func (c *canary) extend(gap time.Duration, lease int32, renewed int) *canary {
 	return c.add(gap, op{kind: opExtend, lease: lease, seconds: 1, count: renewed})
 }
 
-// lose takes the answer of the last call away: it may have its effect later.
+// lose removes the response of the last call, which may then take effect at any later time.
 func (c *canary) lose() *canary {
 	o := c.ops[len(c.ops)-1]
 	o.lost, o.got = true, -1
 	return c
 }
 
-// TestModelTellsRightFromWrong: the model allows what the rules allow, and
-// nothing else. Otherwise TestLinear would prove nothing.
+// TestModelTellsRightFromWrong checks that the model accepts exactly the histories that the
+// rules allow. Otherwise TestLinear would prove nothing.
 func TestModelTellsRightFromWrong(t *testing.T) {
 	const soon, late = 0, 1200 * time.Millisecond
-	released := ackSaid{ok: true, released: true}
-	held := ackSaid{ok: true}
-	refused := ackSaid{text: saidLease}
+	released := ackResult{ok: true, released: true}
+	held := ackResult{ok: true}
+	refused := ackResult{text: saidLease}
 	two := func() *canary { return new(canary).push(0, 1, 2).pop(soon, 1, 0, 1, 1, 2) }
 	for name, c := range map[string]*canary{
 		"ok: an ack of all":                 two().ack(soon, 1, 2, completed, released).pop(soon, 0, 0, 0),
@@ -90,7 +90,7 @@ func TestModelTellsRightFromWrong(t *testing.T) {
 		"ok: too late to extend":            two().extend(late, 1, 0),
 		"ok: a nack that charges":           two().ack(soon, 1, 1, failed, released).pop(soon, 2, 0, 2, 1, 2),
 		"ok: the budget is spent": two().ack(soon, 1, 1, failed, released).pop(soon, 2, 0, 2, 1, 2).
-			ack(soon, 2, 1, failed, ackSaid{ok: true, released: true, dlq: true}).pop(soon, 3, 1, 1, 2),
+			ack(soon, 2, 1, failed, ackResult{ok: true, released: true, dlq: true}).pop(soon, 3, 1, 1, 2),
 		"no: a lost message":              new(canary).push(0, 1, 2).pop(soon, 1, 1, 1, 2),
 		"no: an empty pop":                new(canary).push(0, 1).pop(soon, 0, 0, 0),
 		"no: two leases at once":          two().pop(soon, 2, 0, 2, 1, 2),
@@ -107,14 +107,14 @@ func TestModelTellsRightFromWrong(t *testing.T) {
 		"no: extended after the end":      two().extend(late, 1, 1),
 		"no: the first delivery, twice":   two().pop(late, 2, 0, 1, 1, 2),
 		"no: an answered push forgotten":  two().add(soon, op{kind: opRead, log: number("", 1)}),
-		"no: filed with budget":           two().ack(soon, 1, 1, failed, ackSaid{ok: true, released: true, dlq: true}),
-		"no: a dead letter from nowhere":  two().add(soon, op{kind: opLetters, sum: letterKey(0, 0, 0)}),
+		"no: filed with budget":           two().ack(soon, 1, 1, failed, ackResult{ok: true, released: true, dlq: true}),
+		"no: a dead letter from nowhere":  two().add(soon, op{kind: opDeadLetters, sum: deadLetterKey(0, 0, 0)}),
 		"no: a duplicate that was queued": new(canary).push(0, 1).push(1, 1),
 		"no: half a transaction": new(canary).push(0, 1).
 			add(soon, op{kind: opTxn, ok: true, pushes: []msgRef{{0, 2}, {1, 3}}}).
 			add(soon, op{kind: opRead, part: 1}),
 		"no: a transaction under a dead lease": two().
-			add(late, op{kind: opTxn, ok: true, items: []ackOne{{msgRef{0, 2}, completed, 1}}, said: []ackSaid{held}}),
+			add(late, op{kind: opTxn, ok: true, items: []ackOne{{msgRef{0, 2}, completed, 1}}, said: []ackResult{held}}),
 	} {
 		model := cellModel{retryLimit: 1, dlqOn: true}
 		// A lost call may have its effect until the end.

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// cell is one queue and the history of the calls on it.
+// cell is one queue and the history of the calls on it. Each cell is checked separately.
 type cell struct {
 	queue string
 	model cellModel
@@ -20,13 +20,13 @@ type cell struct {
 	ops    []*op
 	leases map[string]int32 // number by text
 	texts  []string         // text by number
-	partID [parts]string    // as pops told
+	partID [parts]string    // as reported by pops
 	msgs   int              // numbers given
 	grants []grant          // of all clients, for wrong and late acks
 	ghosts int32            // leases of lost pops
 }
 
-// grant is what a client got with a lease, or has from somebody else.
+// grant is a lease with its messages. A client may also use another client's grant.
 type grant struct {
 	lease int32
 	group int
@@ -46,7 +46,7 @@ func txnText(msg int) string { return "m" + strconv.Itoa(msg) }
 
 func txnNumber(text string) (int, error) { return strconv.Atoi(strings.TrimPrefix(text, "m")) }
 
-// newMsg gives a number that no message has.
+// newMsg returns an unused message number.
 func (c *cell) newMsg() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -73,15 +73,14 @@ func (c *cell) leaseText(n int32) string {
 	return c.texts[n]
 }
 
-// partitionID is the id of a partition, as a pop told it.
+// partitionID returns the ID of a partition as a pop reported it.
 func (c *cell) partitionID(part int) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.partID[part]
 }
 
-// do carries out an operation and records it. An error says that an answer
-// cannot be understood.
+// do performs an operation and records it. It returns an error if the response is malformed.
 func (c *cell) do(h *httpClient, o *op, leave time.Duration) error {
 	if err := h.connect(); err != nil {
 		return err
@@ -158,7 +157,7 @@ func (c *cell) push(h *httpClient, o *op) error {
 		if a.Offset == nil || a.Status != "queued" && a.Status != "duplicate" {
 			return fmt.Errorf("push answered %+v", answer)
 		}
-		o.pushed = append(o.pushed, pushSaid{a.Status == "duplicate", *a.Offset})
+		o.pushed = append(o.pushed, pushResult{a.Status == "duplicate", *a.Offset})
 	}
 	return nil
 }
@@ -216,14 +215,14 @@ func (c *cell) pop(h *httpClient, o *op, leave time.Duration) error {
 	return nil
 }
 
-// said is an ack item as the broker answers it.
-type said struct {
+// wireAck is the result of one ack item in the broker's response.
+type wireAck struct {
 	Success, LeaseReleased, DLQ, Dropped, Noop bool
 	Error                                      *string
 }
 
-func (s *said) read() ackSaid {
-	a := ackSaid{ok: s.Success, released: s.LeaseReleased, dlq: s.DLQ, dropped: s.Dropped, noop: s.Noop}
+func (s *wireAck) read() ackResult {
+	a := ackResult{ok: s.Success, released: s.LeaseReleased, dlq: s.DLQ, dropped: s.Dropped, noop: s.Noop}
 	if s.Error == nil {
 		return a
 	}
@@ -253,7 +252,7 @@ func (c *cell) ack(h *httpClient, o *op) error {
 	for _, it := range o.items {
 		items = append(items, c.ackItem(it))
 	}
-	var answer []said
+	var answer []wireAck
 	body := map[string]any{"consumerGroup": groupNames[o.group], "acknowledgments": items}
 	if _, err := h.call("POST", "/api/v1/ack/batch", body, 0, &answer); err != nil {
 		return err
@@ -290,7 +289,7 @@ func (c *cell) txn(h *httpClient, o *op) error {
 	var answer struct {
 		Success bool
 		Reason  string
-		Results []said
+		Results []wireAck
 	}
 	if _, err := h.call("POST", "/api/v1/transaction", body, 0, &answer); err != nil {
 		return err
@@ -359,7 +358,7 @@ func (c *cell) letters(h *httpClient, o *op) error {
 		if l.ConsumerGroup == groupNames[1] {
 			group = 1
 		}
-		o.sum += letterKey(part, group, l.Offset)
+		o.sum += deadLetterKey(part, group, l.Offset)
 	}
 	return nil
 }

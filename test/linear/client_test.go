@@ -13,9 +13,9 @@ import (
 )
 
 var (
-	// errUnsent: the broker was not there, so it cannot have done anything.
+	// errUnsent means that the broker was down, so the request had no effect.
 	errUnsent = errors.New("not sent")
-	// errLost: no answer came, or one that leaves open what was done.
+	// errLost means that the outcome of the request is unknown.
 	errLost = errors.New("the answer was lost")
 )
 
@@ -42,7 +42,7 @@ func (c *httpClient) connect() error {
 	if err != nil {
 		return errUnsent
 	}
-	// A dial to a free port of this host can, rarely, meet itself.
+	// A dial to an unused local port can, rarely, connect to itself.
 	if conn.LocalAddr().String() == conn.RemoteAddr().String() {
 		_ = conn.Close()
 		return errUnsent
@@ -58,9 +58,9 @@ func (c *httpClient) close() {
 	}
 }
 
-// call sends a request and decodes the answer, if there is one, into answer.
-// It hangs up after leave, 0 meaning that it stays. The error is errUnsent,
-// errLost or says what is wrong with the answer.
+// call sends a request and decodes the response body, if any, into answer. If leave is not 0,
+// it closes the connection after that time. The error is errUnsent, errLost, or a description
+// of a malformed response.
 func (c *httpClient) call(method, path string, body any, leave time.Duration, answer any) (status int, err error) {
 	if c.net == nil {
 		return 0, errUnsent

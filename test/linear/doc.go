@@ -1,11 +1,15 @@
-// Package linear checks what many clients at once see of a broker. TestLinear
-// records histories of concurrent calls over HTTP, with kills and restarts in
-// the middle, and looks for an order of them that a sequential model allows.
-// TestStress runs the broker of this module in-process, as hard as it can, and
-// checks what must hold for every interleaving. The tests named by a rule hold
-// the clock still, move it or stop the process.
+// Package linear checks the broker under concurrent clients. It contains only tests.
 //
-// LINEAR_TIME, LINEAR_SEED, STRESS_TIME and STRESS_SEED change how long the
-// two run and from which seed; LINEAR_OUT is a directory for drawings of the
-// histories that no order explains.
+// TestLinear records histories of concurrent HTTP calls, with kills and restarts in between,
+// and uses porcupine to check that they are linearizable with respect to a sequential model.
+// TestStress loads an in-process broker with every kind of request and checks the invariants
+// that must hold for any interleaving. The other tests freeze or move the clock, or suspend the
+// process.
+//
+//	go test ./test/linear   # short runs; make test-all runs them with the race detector
+//	make linear             # TestLinear for LINEAR_TIME
+//	make stress             # TestStress for STRESS_TIME, with the race detector
+//
+// LINEAR_SEED and STRESS_SEED set the random seeds. LINEAR_OUT names a directory for
+// visualizations of the histories that are not linearizable.
 package linear

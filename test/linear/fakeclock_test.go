@@ -11,16 +11,16 @@ import (
 	"queend/log"
 )
 
-// still is a broker in this process whose clock only a test moves.
-type still struct {
+// frozenBroker is an in-process broker whose clock moves only when the test moves it.
+type frozenBroker struct {
 	*testing.T
 	b   *broker.Broker
 	cfg broker.Config
 	now atomic.Int64
 }
 
-func newStill(t *testing.T) *still {
-	s := &still{T: t}
+func newStill(t *testing.T) *frozenBroker {
+	s := &frozenBroker{T: t}
 	s.now.Store(1_700_000_000 * broker.Second)
 	s.cfg = broker.Config{
 		Dir: t.TempDir(), Now: s.now.Load, Manual: true, Sync: log.SyncNever, DiskHighPct: 99, DiskLowPct: 98,
@@ -31,21 +31,21 @@ func newStill(t *testing.T) *still {
 	return s
 }
 
-func (s *still) must(err error) {
+func (s *frozenBroker) must(err error) {
 	s.Helper()
 	if err != nil {
 		s.Fatal(err)
 	}
 }
 
-func (s *still) open() {
+func (s *frozenBroker) open() {
 	s.Helper()
 	b, err := broker.Open(s.cfg)
 	s.must(err)
 	s.b = b
 }
 
-func (s *still) close() {
+func (s *frozenBroker) close() {
 	s.Helper()
 	if s.b != nil {
 		s.must(s.b.Close(context.Background()))
@@ -54,7 +54,7 @@ func (s *still) close() {
 }
 
 // restart closes the broker and opens it again with the clock moved by d.
-func (s *still) restart(d int64) {
+func (s *frozenBroker) restart(d int64) {
 	s.Helper()
 	s.close()
 	s.now.Add(d)
@@ -62,14 +62,14 @@ func (s *still) restart(d int64) {
 }
 
 // step moves the clock, on or back, and carries out what is due.
-func (s *still) step(d int64) {
+func (s *frozenBroker) step(d int64) {
 	s.Helper()
 	s.now.Add(d)
 	s.b.Tick()
 	s.must(s.b.Maintain())
 }
 
-func (s *still) configure(settings ...broker.Setting) {
+func (s *frozenBroker) configure(settings ...broker.Setting) {
 	s.Helper()
 	_, err := s.b.Configure(context.Background(), broker.Configure{Tenant: broker.DefaultTenant, Queue: "q", Settings: settings})
 	s.must(err)
@@ -77,7 +77,7 @@ func (s *still) configure(settings ...broker.Setting) {
 
 func number64(name string, n int64) broker.Setting { return broker.Setting{Name: name, Int: n} }
 
-func (s *still) push(ids ...string) {
+func (s *frozenBroker) push(ids ...string) {
 	s.Helper()
 	var items []broker.PushItem
 	for _, id := range ids {
@@ -87,8 +87,8 @@ func (s *still) push(ids ...string) {
 	s.must(err)
 }
 
-// pop claims all there is for two seconds and checks what that is.
-func (s *still) pop(want string) *broker.PopResult {
+// pop leases all messages for two seconds and compares them with want.
+func (s *frozenBroker) pop(want string) *broker.PopResult {
 	s.Helper()
 	res, err := s.b.Pop(context.Background(), broker.PopRequest{
 		Tenant: broker.DefaultTenant, Queue: "q", Batch: 100, LeaseSeconds: 2, Mode: "all",
@@ -112,7 +112,7 @@ func popped(res *broker.PopResult) string {
 }
 
 // ack completes all of a pop and reports whether that was accepted.
-func (s *still) ack(res *broker.PopResult) bool {
+func (s *frozenBroker) ack(res *broker.PopResult) bool {
 	s.Helper()
 	last := &res.Messages[len(res.Messages)-1]
 	said, err := s.b.Ack(context.Background(), broker.DefaultTenant, "", []broker.AckItem{{
@@ -122,8 +122,8 @@ func (s *still) ack(res *broker.PopResult) bool {
 	return said[0].Success
 }
 
-// rising checks that stamps rise with offsets and returns how many there are.
-func (s *still) rising() int {
+// rising checks that timestamps increase with offsets and returns the number of messages.
+func (s *frozenBroker) rising() int {
 	s.Helper()
 	got, err := s.b.Fetch(context.Background(), broker.FetchRequest{
 		Tenant: broker.DefaultTenant, Entries: []broker.FetchEntry{{Queue: "q", MaxBytes: 1 << 20}},
@@ -139,16 +139,16 @@ func (s *still) rising() int {
 	return len(got[0].Records)
 }
 
-// Every place a clock can jump to: an hour on, an hour back, and an hour back
-// while the broker is down.
+// jumps are the clock changes to test: an hour forward, an hour back, and an hour back while
+// the broker is down.
 var jumps = []struct {
 	name string
-	do   func(*still)
+	do   func(*frozenBroker)
 }{
-	{"back while it runs", func(s *still) { s.step(-broker.Hour) }},
-	{"back while it is down", func(s *still) { s.restart(-broker.Hour) }},
-	{"on and back", func(s *still) { s.step(broker.Hour); s.step(-broker.Hour) }},
-	{"on, then back while it is down", func(s *still) { s.step(broker.Hour); s.push("x"); s.restart(-broker.Hour) }},
+	{"back while it runs", func(s *frozenBroker) { s.step(-broker.Hour) }},
+	{"back while it is down", func(s *frozenBroker) { s.restart(-broker.Hour) }},
+	{"on and back", func(s *frozenBroker) { s.step(broker.Hour); s.step(-broker.Hour) }},
+	{"on, then back while it is down", func(s *frozenBroker) { s.step(broker.Hour); s.push("x"); s.restart(-broker.Hour) }},
 }
 
 // TestLeaseEndsAfterTheClockWentBack: time goes on from where it was (F26).
@@ -171,15 +171,15 @@ func TestLeaseEndsAfterTheClockWentBack(t *testing.T) {
 }
 
 // popAll is what is there to be popped.
-func popAll(s *still) string {
+func popAll(s *frozenBroker) string {
 	if s.rising() == 2 {
 		return "a x"
 	}
 	return "a"
 }
 
-// TestLeaseHeldOverAStepBackKeepsItsLength: what was left of a lease is left
-// afterwards, no more.
+// TestLeaseHeldOverAStepBackKeepsItsLength: a backward jump does not change the remaining time
+// of a lease.
 func TestLeaseHeldOverAStepBackKeepsItsLength(t *testing.T) {
 	for _, jump := range jumps[:2] {
 		t.Run(jump.name, func(t *testing.T) {
@@ -198,7 +198,7 @@ func TestLeaseHeldOverAStepBackKeepsItsLength(t *testing.T) {
 	}
 }
 
-// TestLeaseEndsWhenTheClockGoesOn: an hour on is an hour gone.
+// TestLeaseEndsWhenTheClockGoesOn: a forward jump of the clock counts as elapsed time.
 func TestLeaseEndsWhenTheClockGoesOn(t *testing.T) {
 	for _, restart := range []bool{false, true} {
 		s := newStill(t)
@@ -257,7 +257,7 @@ func TestRetentionGoesOnAfterTheClockWentBack(t *testing.T) {
 }
 
 // left checks how many messages are retained.
-func (s *still) left(want int64) {
+func (s *frozenBroker) left(want int64) {
 	s.Helper()
 	d, err := s.b.QueueDetail(context.Background(), broker.DefaultTenant, "q")
 	s.must(err)
@@ -289,8 +289,8 @@ func TestDedupWindowEndsAfterTheClockWentBack(t *testing.T) {
 	}
 }
 
-// TestStampsNeverGoBack: not when the clock does, nor over restarts (F26).
-func TestStampsNeverGoBack(t *testing.T) {
+// TestTimestampsNeverGoBack: timestamps increase across backward jumps and restarts (F26).
+func TestTimestampsNeverGoBack(t *testing.T) {
 	s := newStill(t)
 	n := 0
 	push := func() {
@@ -314,8 +314,8 @@ func TestStampsNeverGoBack(t *testing.T) {
 	}
 }
 
-// TestPopFindsWhatIsDueBeforeTheTimerDoes: what became deliverable by time
-// alone does not wait for the timer to be told so (R15, R50).
+// TestPopFindsWhatIsDueBeforeTheTimerDoes: a pop delivers messages that have become due even if
+// the timer has not fired yet (R15, R50).
 func TestPopFindsWhatIsDueBeforeTheTimerDoes(t *testing.T) {
 	s := newStill(t)
 	s.push("a")
@@ -330,7 +330,7 @@ func TestPopFindsWhatIsDueBeforeTheTimerDoes(t *testing.T) {
 }
 
 // retry sends all of a pop back, to be delivered again after some seconds.
-func (s *still) retry(res *broker.PopResult, seconds int64) {
+func (s *frozenBroker) retry(res *broker.PopResult, seconds int64) {
 	s.Helper()
 	last := &res.Messages[len(res.Messages)-1]
 	said, err := s.b.Ack(context.Background(), broker.DefaultTenant, "", []broker.AckItem{{
@@ -359,12 +359,12 @@ func TestSpacedRetriesPassAfterTheClockWentBack(t *testing.T) {
 	}
 }
 
-// TestAnHourOnIsAnHourGone: what waits for a time is due when the clock has
-// passed it, however it got there.
+// TestAnHourOnIsAnHourGone: everything that waits for a time becomes due when the clock jumps
+// past that time.
 func TestAnHourOnIsAnHourGone(t *testing.T) {
-	on := map[string]func(*still){
-		"while it runs":    func(s *still) { s.step(broker.Hour) },
-		"while it is down": func(s *still) { s.restart(broker.Hour); s.step(0) },
+	on := map[string]func(*frozenBroker){
+		"while it runs":    func(s *frozenBroker) { s.step(broker.Hour) },
+		"while it is down": func(s *frozenBroker) { s.restart(broker.Hour); s.step(0) },
 	}
 	for name, jump := range on {
 		for _, option := range []string{"delayedProcessing", "windowBuffer"} {

@@ -12,8 +12,8 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// history is what the checker gets. A call without an answer can have had its
-// effect until the broker that got it was dead.
+// history returns the input of the checker. A call without a response may take effect at any
+// time until the broker that received it has died.
 func (c *cell) history(deaths []time.Time) []porcupine.Operation {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -41,8 +41,8 @@ func operations(ops []*op) []porcupine.Operation {
 	return history
 }
 
-// cut is a history up to a moment: what has not been answered by then may or
-// may not have happened.
+// cut returns the prefix of a history up to a time. Calls without a response by then may or may
+// not have taken effect.
 func cut(history []porcupine.Operation, at int64) []porcupine.Operation {
 	var ops []*op
 	for _, h := range history {
@@ -51,7 +51,7 @@ func cut(history []porcupine.Operation, at int64) []porcupine.Operation {
 		case o.call > at:
 			continue
 		case o.ret > at && !o.lost:
-			if o.kind == opRead || o.kind == opLetters {
+			if o.kind == opRead || o.kind == opDeadLetters {
 				continue
 			}
 			o.lost, o.ret, o.got = true, at, math.MinInt32+int32(len(ops))
@@ -63,8 +63,7 @@ func cut(history []porcupine.Operation, at int64) []porcupine.Operation {
 	return operations(ops)
 }
 
-// explain shrinks a history that no order explains to the shortest beginning
-// of which that is true, and prints its end.
+// explain finds the shortest prefix of a history that is not linearizable, and prints its end.
 func explain(model porcupine.Model, history []porcupine.Operation, drawing string) string {
 	const shown = 25
 	var answered []int64

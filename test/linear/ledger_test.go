@@ -7,42 +7,42 @@ import (
 	"queend/broker"
 )
 
-// lineKey is a partition, and a group on it.
-type lineKey struct{ queue, part, group string }
+// groupKey names a consumer group on a partition.
+type groupKey struct{ queue, part, group string }
 
-// hold is a batch that somebody may hold.
+// hold is a batch that a client may still hold under a lease.
 type hold struct {
 	res    *broker.PopResult
 	got    int64 // when the pop was answered
-	until  int64 // its lease cannot be over before
-	ending bool  // something was begun that may end it
+	until  int64 // the lease cannot expire before this time
+	ending bool  // a call that may end the lease has started
 }
 
-// line is what is known of one group on one partition.
-type line struct {
+// groupRecord is the known deliveries of one group on one partition.
+type groupRecord struct {
 	holds     []*hold
 	delivered map[string]int64  // id: offset
-	done      map[string]string // id: how it was settled, of what must never come again
+	done      map[string]string // by ID: how it was settled; it must never be delivered again
 }
 
-// ledger is what all clients of a stress run know.
+// ledger records what all clients of a stress run have observed.
 type ledger struct {
-	mu     sync.Mutex
-	ids    int
-	pushed map[string]lineKey
-	places map[lineKey]map[int64]string // offset: id
-	lines  map[lineKey]*line
-	upset  map[lineKey]*upset // by queue and group
+	mu          sync.Mutex
+	ids         int
+	pushed      map[string]groupKey
+	places      map[groupKey]map[int64]string // offset: id
+	groups      map[groupKey]*groupRecord
+	disruptions map[groupKey]*disruption // by queue and group
 }
 
-// upset is what ends leases of a group on a queue from outside.
-type upset struct {
+// disruption tracks administrative calls that can end a group's leases on a queue.
+type disruption struct {
 	running int
 	ended   int64 // when the last one was over
 }
 
 func newLedger() *ledger {
-	return &ledger{pushed: map[string]lineKey{}, places: map[lineKey]map[int64]string{}, lines: map[lineKey]*line{}, upset: map[lineKey]*upset{}}
+	return &ledger{pushed: map[string]groupKey{}, places: map[groupKey]map[int64]string{}, groups: map[groupKey]*groupRecord{}, disruptions: map[groupKey]*disruption{}}
 }
 
 func (l *ledger) newID() string {
@@ -58,9 +58,8 @@ func (l *ledger) size() int {
 	return l.ids
 }
 
-// stored notes a message that an exact queue must deliver; at -1 its offset
-// is not known.
-func (l *ledger) stored(id string, at lineKey, offset int64) {
+// stored records a message that an exact queue must deliver. offset is -1 if it is unknown.
+func (l *ledger) stored(id string, at groupKey, offset int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.pushed[id] = at
@@ -70,7 +69,7 @@ func (l *ledger) stored(id string, at lineKey, offset int64) {
 }
 
 // place notes which message has an offset.
-func (l *ledger) place(at lineKey, offset int64, id string) (was string, fits bool) {
+func (l *ledger) place(at groupKey, offset int64, id string) (was string, fits bool) {
 	if l.places[at] == nil {
 		l.places[at] = map[int64]string{}
 	}
@@ -81,30 +80,30 @@ func (l *ledger) place(at lineKey, offset int64, id string) (was string, fits bo
 	return was, !known || was == id
 }
 
-func (l *ledger) line(k lineKey) *line {
-	if l.lines[k] == nil {
-		l.lines[k] = &line{delivered: map[string]int64{}, done: map[string]string{}}
+func (l *ledger) line(k groupKey) *groupRecord {
+	if l.groups[k] == nil {
+		l.groups[k] = &groupRecord{delivered: map[string]int64{}, done: map[string]string{}}
 	}
-	return l.lines[k]
+	return l.groups[k]
 }
 
-// byLine cuts the messages of a pop by partition.
-func byLine(res *broker.PopResult) map[lineKey][]*broker.Delivered {
-	all := map[lineKey][]*broker.Delivered{}
+// byPartition groups the messages of a pop by partition.
+func byPartition(res *broker.PopResult) map[groupKey][]*broker.Delivered {
+	all := map[groupKey][]*broker.Delivered{}
 	for i := range res.Messages {
 		m := &res.Messages[i]
-		k := lineKey{m.Queue, m.Partition, res.Group}
+		k := groupKey{m.Queue, m.Partition, res.Group}
 		all[k] = append(all[k], m)
 	}
 	return all
 }
 
-// delivered checks and notes what a pop got that was asked at one time and
-// answered at another.
+// delivered checks and records the result of a pop, given the times of its request and
+// response.
 func (l *ledger) delivered(res *broker.PopResult, req *broker.PopRequest, asked, answered int64) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for k, messages := range byLine(res) {
+	for k, messages := range byPartition(res) {
 		n := l.line(k)
 		for _, h := range n.holds {
 			// It was held before the pop began and is held still.
@@ -136,7 +135,7 @@ func (l *ledger) delivered(res *broker.PopResult, req *broker.PopRequest, asked,
 			if how := n.done[id]; how != "" {
 				return fmt.Errorf("%v: %s at %d comes again after it was %s", k, id, m.Offset, how)
 			}
-			if was, fits := l.place(lineKey{k.queue, k.part, ""}, int64(m.Offset), id); !fits {
+			if was, fits := l.place(groupKey{k.queue, k.part, ""}, int64(m.Offset), id); !fits {
 				return fmt.Errorf("%v: offset %d is %s and was %s", k, m.Offset, id, was)
 			}
 			n.delivered[id] = int64(m.Offset)
@@ -152,27 +151,27 @@ func (l *ledger) delivered(res *broker.PopResult, req *broker.PopRequest, asked,
 func (l *ledger) ending(res *broker.PopResult) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for k := range byLine(res) {
+	for k := range byPartition(res) {
 		for _, h := range l.line(k).holds {
 			h.ending = h.ending || h.res == res
 		}
 	}
 }
 
-func (l *ledger) upsetOf(queue, group string) *upset {
-	k := lineKey{queue, "", group}
-	if l.upset[k] == nil {
-		l.upset[k] = &upset{}
+func (l *ledger) upsetOf(queue, group string) *disruption {
+	k := groupKey{queue, "", group}
+	if l.disruptions[k] == nil {
+		l.disruptions[k] = &disruption{}
 	}
-	return l.upset[k]
+	return l.disruptions[k]
 }
 
-// upsetting carries out what may end every lease of some groups on a queue.
-func (l *ledger) upsetting(queue string, groups []string, now func() int64, do func() error) error {
+// disrupt runs a call that may end every lease of some groups on a queue.
+func (l *ledger) disrupt(queue string, groups []string, now func() int64, do func() error) error {
 	l.mu.Lock()
 	for _, group := range groups {
 		l.upsetOf(queue, group).running++
-		for k, n := range l.lines {
+		for k, n := range l.groups {
 			if k.queue != queue || k.group != group {
 				continue
 			}
@@ -193,15 +192,15 @@ func (l *ledger) upsetting(queue string, groups []string, now func() int64, do f
 	return err
 }
 
-// settled notes what must never come again: what was completed below the
-// lowest signal of an accepted call (R23, R28).
+// settled records the messages that must never be delivered again: those completed below the
+// lowest other signal of an accepted call (R23, R28).
 func (l *ledger) settled(res *broker.PopResult, items []broker.AckItem, said []broker.AckResult) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	stopped := map[lineKey]bool{}
+	stopped := map[groupKey]bool{}
 	for i := range items {
 		m := &res.Messages[i]
-		k := lineKey{m.Queue, m.Partition, res.Group}
+		k := groupKey{m.Queue, m.Partition, res.Group}
 		if items[i].Signal != broker.Completed {
 			stopped[k] = true
 		}
@@ -217,7 +216,7 @@ func (l *ledger) missing() (all []string) {
 	defer l.mu.Unlock()
 	for id, at := range l.pushed {
 		for _, group := range stressGroups {
-			if _, ok := l.line(lineKey{at.queue, at.part, group}).delivered[id]; !ok {
+			if _, ok := l.line(groupKey{at.queue, at.part, group}).delivered[id]; !ok {
 				all = append(all, fmt.Sprintf("%s of %s/%s for %s", id, at.queue, at.part, group))
 			}
 		}

@@ -15,19 +15,18 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// TestLinear: whatever many clients do at once, killed broker or not, some
-// order of their calls explains every answer.
-// Against F14.
+// TestLinear checks that for any concurrent calls, with or without kills of the broker, some
+// sequential order of the calls explains every response (F14).
 func TestLinear(t *testing.T) {
 	total := duration(t, "LINEAR_TIME", 4*time.Second)
 	first := seed(t, "LINEAR_SEED")
 	n := startNode(t, tight...)
-	var sum tally
+	var sum counters
 	for i, end := 0, time.Now().Add(total); i == 0 || time.Now().Before(end); i++ {
 		s := first + uint64(i)
 		r := &round{t: t, node: n, seed: s, rng: random(s, 0)}
 		r.run(min(4*time.Second, total))
-		sum.add(r.tally)
+		sum.add(r.counters)
 		if t.Failed() {
 			t.Fatalf("round %d: LINEAR_SEED=%d", i, s)
 		}
@@ -35,10 +34,10 @@ func TestLinear(t *testing.T) {
 	t.Logf("%d histories, %d calls, %d lost, %d kills, %d stops, %d not decided in time", sum.cells, sum.calls, sum.lost, sum.kills, sum.stops, sum.unknown)
 }
 
-// tally counts what was checked.
-type tally struct{ cells, calls, lost, kills, stops, unknown int }
+// counters counts what was checked.
+type counters struct{ cells, calls, lost, kills, stops, unknown int }
 
-func (t *tally) add(o tally) {
+func (t *counters) add(o counters) {
 	t.cells += o.cells
 	t.calls += o.calls
 	t.lost += o.lost
@@ -64,7 +63,7 @@ type round struct {
 	rng    *rand.Rand
 	cells  []*cell
 	deaths []time.Time
-	tally
+	counters
 }
 
 func (r *round) run(length time.Duration) {
@@ -139,8 +138,7 @@ func (r *round) restart() {
 	}
 }
 
-// setUp makes the queues, with a message in each partition, and lets each
-// group meet them.
+// setUp creates the queues, with a message in each partition, and registers each group.
 func (r *round) setUp() {
 	for i := range roundCells {
 		c := &cell{
@@ -180,7 +178,7 @@ func (w *worker) begin() error {
 	return err
 }
 
-// drain lets each group have what is left, and reads what there is.
+// drain lets each group consume the rest, and reads the final state.
 func (r *round) drain() {
 	var all sync.WaitGroup
 	for _, c := range r.cells {
@@ -236,10 +234,10 @@ func (w *worker) finish() error {
 			return err
 		}
 	}
-	return w.c.do(w.http, &op{client: w.id, kind: opLetters}, 0)
+	return w.c.do(w.http, &op{client: w.id, kind: opDeadLetters}, 0)
 }
 
-// pending is how many messages a group has before it.
+// pending returns how many messages a group has not consumed.
 func (w *worker) pending(group int) (int, error) {
 	if err := w.http.connect(); err != nil {
 		return 0, err
@@ -253,7 +251,7 @@ func (w *worker) pending(group int) (int, error) {
 	return answer.Pending, err
 }
 
-// check looks for an order of each history.
+// check checks that each history is linearizable.
 func (r *round) check() {
 	var all sync.WaitGroup
 	var unknown, lost, calls atomic.Int64
@@ -276,10 +274,10 @@ func (r *round) check() {
 		})
 	}
 	all.Wait()
-	r.tally.cells, r.calls, r.lost, r.unknown = len(r.cells), int(calls.Load()), int(lost.Load()), int(unknown.Load())
+	r.counters.cells, r.calls, r.lost, r.unknown = len(r.cells), int(calls.Load()), int(lost.Load()), int(unknown.Load())
 }
 
-// drawing is where the picture of a history goes, "" when nobody wants it.
+// drawing returns the path for the visualization of a history, or "" without LINEAR_OUT.
 func drawing(name string) string {
 	if dir := os.Getenv("LINEAR_OUT"); dir != "" {
 		return filepath.Join(dir, name+".html")

@@ -12,7 +12,7 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(harness.Run(0, m.Run)) }
 
-// duration is what the environment says under name, else usual.
+// duration returns the duration in the environment variable name, or usual.
 func duration(t *testing.T, name string, usual time.Duration) time.Duration {
 	t.Helper()
 	text := os.Getenv(name)
@@ -26,8 +26,8 @@ func duration(t *testing.T, name string, usual time.Duration) time.Duration {
 	return d
 }
 
-// seed is what the environment says under name, else one from the clock. It is
-// printed, since a run can only be looked at again with it.
+// seed returns the seed in the environment variable name, or one taken from the clock. It logs
+// the seed, which is needed to reproduce a run.
 func seed(t *testing.T, name string) uint64 {
 	t.Helper()
 	n := uint64(time.Now().UnixNano())
@@ -43,6 +43,6 @@ func seed(t *testing.T, name string) uint64 {
 
 func random(seed uint64, stream int) *rand.Rand { return rand.New(rand.NewPCG(seed, uint64(stream))) }
 
-// patience is how long anything may take that should take no time. It is only
-// spent when something is broken.
+// patience is the timeout for operations that should be immediate. It only expires when
+// something is broken.
 const patience = 30 * time.Second

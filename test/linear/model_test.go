@@ -12,13 +12,13 @@ const (
 	groups = 2
 )
 
-// slack is added on both sides of what the clients know about the end of a
-// lease, microseconds: stamps are rounded.
+// slack, in microseconds, widens the interval in which a lease may expire, because timestamps
+// are rounded.
 const slack = 2000
 
-// lane is a group on a partition. What expired leaves no trace in it: that a
-// lease is over follows from the time of the operation that looks.
-type lane struct {
+// cursor is the state of one group on one partition. Expiry is not stored: each operation
+// derives it from its own time.
+type cursor struct {
 	committed int32
 	lease     int32 // 0: none; negative: of a pop whose answer was lost
 	batchEnd  int32
@@ -33,9 +33,9 @@ type lane struct {
 
 // state is one queue. It is comparable: logs are two bytes per message.
 type state struct {
-	log     [parts]string
-	lanes   [parts][groups]lane
-	letters uint64 // sum of letterKey over the dead letters
+	log         [parts]string
+	cursors     [parts][groups]cursor
+	deadLetters uint64 // sum of letterKey over the dead letters
 }
 
 // cellModel is a queue with its options as porcupine wants it.
@@ -44,7 +44,7 @@ type cellModel struct {
 	dlqOn      bool
 }
 
-// number appends a message to a log, numbers lists them.
+// number appends a message number to a log.
 func number(log string, msg int) string { return log + string([]byte{byte(msg >> 8), byte(msg)}) }
 
 func numbers(log string) []int {
@@ -66,8 +66,8 @@ func find(log string, msg int) int32 {
 	return -1
 }
 
-// letterKey is what a dead letter adds to the sum.
-func letterKey(part, group int, offset int32) uint64 {
+// deadLetterKey is what a dead letter adds to the sum.
+func deadLetterKey(part, group int, offset int32) uint64 {
 	x := uint64(part)<<40 | uint64(group)<<32 | uint64(uint32(offset)) + 1
 	x *= 0x9E3779B97F4A7C15
 	return x ^ x>>29
@@ -75,9 +75,9 @@ func letterKey(part, group int, offset int32) uint64 {
 
 func newState() state {
 	var s state
-	for p := range s.lanes {
-		for g := range s.lanes[p] {
-			s.lanes[p][g].committed = -1
+	for p := range s.cursors {
+		for g := range s.cursors[p] {
+			s.cursors[p][g].committed = -1
 		}
 	}
 	return s
@@ -106,9 +106,9 @@ func (m *cellModel) porcupine() porcupine.Model {
 
 func (s state) String() string {
 	text := ""
-	for p := range s.lanes {
+	for p := range s.cursors {
 		text += fmt.Sprintf("p%d end=%d", p, s.end(p))
-		for g, l := range s.lanes[p] {
+		for g, l := range s.cursors[p] {
 			text += fmt.Sprintf(" g%d{c=%d L%d..%d ends %d-%d r=%d a=%d@%d-%d settled L%d %d-%d}",
 				g, l.committed, l.lease, l.batchEnd, l.lo/1000, l.hi/1000, l.retry, l.attempts, l.start, l.end, l.settled, l.settledFrom, l.settledTo)
 		}
@@ -142,25 +142,25 @@ func (m *cellModel) step(s state, o *op) []state {
 		if s.log[o.part] == o.log {
 			out = append(out, s)
 		}
-	case opLetters:
-		if s.letters == o.sum {
+	case opDeadLetters:
+		if s.deadLetters == o.sum {
 			out = append(out, s)
 		}
 	}
 	return out
 }
 
-// mayLive and mayDead say what the lane's lease can be while o is carried out.
-func (l *lane) mayLive(o *op) bool { return l.lease != 0 && o.call < l.hi }
-func (l *lane) mayDead(o *op) bool { return l.lease == 0 || o.ret >= l.lo }
+// mayLive and mayDead report whether the lease can be live, or expired, while o runs.
+func (l *cursor) mayLive(o *op) bool { return l.lease != 0 && o.call < l.hi }
+func (l *cursor) mayDead(o *op) bool { return l.lease == 0 || o.ret >= l.lo }
 
-// seenLive and seenDead narrow when the lease ends, after o found it so.
-func (l lane) seenLive(o *op) lane {
+// seenLive and seenDead narrow the expiry interval after o has found the lease live or expired.
+func (l cursor) seenLive(o *op) cursor {
 	l.lo = max(l.lo, o.call)
 	return l
 }
 
-func (l lane) seenDead(o *op) lane {
+func (l cursor) seenDead(o *op) cursor {
 	l.hi = min(l.hi, o.ret)
 	return l
 }
@@ -169,7 +169,7 @@ func (l lane) seenDead(o *op) lane {
 func (s state) push(o *op) []state {
 	for i, msg := range o.msgs {
 		at := find(s.log[o.part], msg)
-		want := pushSaid{at >= 0, at}
+		want := pushResult{at >= 0, at}
 		if at < 0 {
 			want.offset = s.end(o.part)
 			s.log[o.part] = number(s.log[o.part], msg)
@@ -191,7 +191,7 @@ func (s state) pop(o *op) []state {
 	}
 	left := int32(o.batch)
 	for _, r := range o.runs {
-		l := s.lanes[r.part][o.group]
+		l := s.cursors[r.part][o.group]
 		n := int32(len(r.msgs) / 2)
 		first := l.committed + 1
 		if !l.mayDead(o) || o.part >= 0 && o.part != r.part || r.first != first || n != min(left, s.end(r.part)-first) || n == 0 ||
@@ -203,16 +203,16 @@ func (s state) pop(o *op) []state {
 		if want := l.attempts; r.attempt != max(want, 1) {
 			return nil
 		}
-		s.lanes[r.part][o.group] = l
+		s.cursors[r.part][o.group] = l
 	}
 	return []state{s}
 }
 
-// claim is the lane after a claim of n messages.
-func (l lane) claim(o *op, lease int32, n int32) lane {
+// claim is the cursor after a claim of n messages.
+func (l cursor) claim(o *op, lease int32, n int32) cursor {
 	from, last := l.committed+1, l.committed+n
 	if o.auto {
-		l = lane{committed: last, retry: l.retry, settled: l.settled, settledFrom: l.settledFrom, settledTo: l.settledTo}
+		l = cursor{committed: last, retry: l.retry, settled: l.settled, settledFrom: l.settledFrom, settledTo: l.settledTo}
 		return l
 	}
 	if l.attempts > 0 && from >= l.start && from <= l.end {
@@ -231,7 +231,7 @@ func (s state) emptyPop(o *op) []state {
 		if o.part >= 0 && o.part != p {
 			continue
 		}
-		l := &s.lanes[p][o.group]
+		l := &s.cursors[p][o.group]
 		if l.committed+1 >= s.end(p) {
 			continue
 		}
@@ -243,8 +243,8 @@ func (s state) emptyPop(o *op) []state {
 	return []state{s}
 }
 
-// lostPop claims under a lease that nobody knows. Where the client hung up the
-// claim may also be given back, at any time (R11).
+// lostPop models a pop whose response was lost, so its lease ID is unknown. If the client
+// disconnected, the broker may also undo the claim at any time (R11).
 func (s state) lostPop(o *op) []state {
 	orders := [][]int{{0}, {1}, {0, 1}, {1, 0}}
 	var out []state
@@ -255,7 +255,7 @@ func (s state) lostPop(o *op) []state {
 		kept, back, possible := s, s, true
 		left := int32(o.batch)
 		for _, p := range order {
-			l := s.lanes[p][o.group]
+			l := s.cursors[p][o.group]
 			n := min(left, s.end(p)-l.committed-1)
 			if !l.mayDead(o) || n == 0 {
 				possible = false
@@ -263,11 +263,11 @@ func (s state) lostPop(o *op) []state {
 			}
 			left -= n
 			claimed := l.claim(o, o.got, n)
-			kept.lanes[p][o.group] = claimed
+			kept.cursors[p][o.group] = claimed
 			// Until it is given back it is live; afterwards the span
 			// delivered last is the one before.
 			claimed.lo, claimed.start, claimed.end, claimed.attempts = 0, l.start, l.end, l.attempts
-			back.lanes[p][o.group] = claimed
+			back.cursors[p][o.group] = claimed
 		}
 		if !possible {
 			continue
@@ -280,7 +280,7 @@ func (s state) lostPop(o *op) []state {
 	return out
 }
 
-// renew extends or releases the live rows of a lease (R16, A6).
+// renew extends or releases the live cursors of a lease (R16, A6).
 func (s state) renew(o *op) []state {
 	type fork struct {
 		s     state
@@ -289,7 +289,7 @@ func (s state) renew(o *op) []state {
 	forks := []fork{{s, 0}}
 	for p := range parts {
 		for g := range groups {
-			l := s.lanes[p][g]
+			l := s.cursors[p][g]
 			if l.lease != o.lease {
 				continue
 			}
@@ -297,12 +297,12 @@ func (s state) renew(o *op) []state {
 			for _, f := range forks {
 				if l.mayDead(o) {
 					dead := f
-					dead.s.lanes[p][g] = l.seenDead(o)
+					dead.s.cursors[p][g] = l.seenDead(o)
 					next = append(next, dead)
 				}
 				if l.mayLive(o) {
 					f.count++
-					f.s.lanes[p][g] = l.renewed(o)
+					f.s.cursors[p][g] = l.renewed(o)
 					next = append(next, f)
 				}
 			}
@@ -318,7 +318,7 @@ func (s state) renew(o *op) []state {
 	return out
 }
 
-func (l lane) renewed(o *op) lane {
+func (l cursor) renewed(o *op) cursor {
 	if o.kind == opRelease {
 		l.lease, l.batchEnd, l.lo, l.hi = 0, 0, 0, 0
 		return l

@@ -9,13 +9,13 @@ const (
 	saidUnresolvable = "unresolvable"
 )
 
-// settled is what the items on one lane come to, if its lease is live or not.
+// settled is the outcome of the items for one cursor, assuming a live or an expired lease.
 type settled struct {
-	lane    lane
-	said    []ackSaid
+	lane    cursor
+	said    []ackResult
 	letters []int32
-	// vague says that leaseReleased may be either: an expired lease was still
-	// there to be removed, which nobody is promised to be told.
+	// vague means that leaseReleased may have either value: an expired lease may still have
+	// been stored, and the rules do not say whether its removal is reported.
 	vague bool
 }
 
@@ -28,11 +28,11 @@ func (m *cellModel) ack(s state, o *op) []state {
 	}
 	type fork struct {
 		s    state
-		said []ackSaid
+		said []ackResult
 		// vague marks items whose leaseReleased is not compared.
 		vague []bool
 	}
-	forks := []fork{{s, make([]ackSaid, len(o.items)), make([]bool, len(o.items))}}
+	forks := []fork{{s, make([]ackResult, len(o.items)), make([]bool, len(o.items))}}
 	var done []call
 	for _, first := range o.items {
 		c := call{first.part, first.lease}
@@ -49,7 +49,7 @@ func (m *cellModel) ack(s state, o *op) []state {
 		}
 		var next []fork
 		for _, f := range forks {
-			for _, r := range m.ackLease(f.s.lanes[c.part][o.group], f.s.log[c.part], o, c.lease, items) {
+			for _, r := range m.ackLease(f.s.cursors[c.part][o.group], f.s.log[c.part], o, c.lease, items) {
 				n := fork{f.s, slices.Clone(f.said), slices.Clone(f.vague)}
 				n.s.take(c.part, o.group, r)
 				for i, said := range r.said {
@@ -69,7 +69,7 @@ func (m *cellModel) ack(s state, o *op) []state {
 	return out
 }
 
-func sameSaid(got, want []ackSaid, vague []bool) bool {
+func sameSaid(got, want []ackResult, vague []bool) bool {
 	for i := range got {
 		w := want[i]
 		if vague[i] {
@@ -82,17 +82,17 @@ func sameSaid(got, want []ackSaid, vague []bool) bool {
 	return true
 }
 
-// take puts the outcome for one lane into the state.
+// take puts the outcome for one cursor into the state.
 func (s *state) take(part, group int, r settled) {
-	s.lanes[part][group] = r.lane
+	s.cursors[part][group] = r.lane
 	for _, off := range r.letters {
-		s.letters += letterKey(part, group, off)
+		s.deadLetters += deadLetterKey(part, group, off)
 	}
 }
 
-// ackLease settles items that name one lease or none (R20, R32, R34), for each
-// thing the lease may be.
-func (m *cellModel) ackLease(l lane, log string, o *op, lease int32, items []ackOne) []settled {
+// ackLease settles items that name one lease or none (R20, R32, R34). It returns an outcome for
+// each possible state of the lease.
+func (m *cellModel) ackLease(l cursor, log string, o *op, lease int32, items []ackOne) []settled {
 	var out []settled
 	if lease == 0 {
 		if l.mayLive(o) {
@@ -115,16 +115,16 @@ func (m *cellModel) ackLease(l lane, log string, o *op, lease int32, items []ack
 	return out
 }
 
-// again answers under a lease that is not live: as the first time for a batch
-// that was settled whole, else with a refusal.
-func (l lane) again(log string, lease int32, items []ackOne) settled {
-	r := settled{lane: l, said: make([]ackSaid, len(items))}
+// again handles acks under a lease that is not live. It repeats the first response for a batch
+// that was settled completely, and rejects the items otherwise.
+func (l cursor) again(log string, lease int32, items []ackOne) settled {
+	r := settled{lane: l, said: make([]ackResult, len(items))}
 	released := false
 	for i, it := range items {
 		r.said[i].text = saidLease
 		at := find(log, it.msg)
 		if l.settled == lease && it.signal == completed && at > l.settledFrom && at <= l.settledTo {
-			r.said[i] = ackSaid{ok: true}
+			r.said[i] = ackResult{ok: true}
 			released = released || at == l.settledTo
 		}
 	}
@@ -134,9 +134,9 @@ func (l lane) again(log string, lease int32, items []ackOne) settled {
 	return r
 }
 
-// place is where an item's message is (R21 and S20), -1 when it cannot
-// be resolved.
-func (l *lane) place(log string, it ackOne, live bool) int32 {
+// offsetOf returns the offset of an item's message (R21 and S20), or -1 if it cannot be
+// resolved.
+func (l *cursor) offsetOf(log string, it ackOne, live bool) int32 {
 	at := find(log, it.msg)
 	lo, hi := l.committed+1, int32(len(log)/2)-1
 	switch {
@@ -154,14 +154,14 @@ func (l *lane) place(log string, it ackOne, live bool) int32 {
 	return -1
 }
 
-// settle applies R21-R32 to the items of one call on a lane.
-func (m *cellModel) settle(l lane, log string, items []ackOne, live, own bool) settled {
-	r := settled{lane: l, said: make([]ackSaid, len(items)), vague: !live && l.lease != 0}
+// settle applies R21-R32 to the items of one call on a cursor.
+func (m *cellModel) settle(l cursor, log string, items []ackOne, live, own bool) settled {
+	r := settled{lane: l, said: make([]ackResult, len(items)), vague: !live && l.lease != 0}
 	asked := map[int32]signal{}
 	top := int32(-1)
 	offs := make([]int32, len(items))
 	for i, it := range items {
-		at := l.place(log, it, live)
+		at := l.offsetOf(log, it, live)
 		offs[i] = at
 		switch {
 		case at < 0:
@@ -203,7 +203,7 @@ type walk struct {
 	cursor int32
 	spent  bool    // no budget is left for a failed
 	ended  []int32 // filed or dropped
-	back   signal  // what comes back, 0: nothing
+	back   signal  // the signal that causes a redelivery; 0 for none
 }
 
 func (w *walk) through(asked map[int32]signal, top int32) {
@@ -233,9 +233,9 @@ func (w *walk) through(asked map[int32]signal, top int32) {
 	w.cursor = max(w.cursor, highest)
 }
 
-// settle changes the lane as the walk says and reports whether a lease ended
+// settle changes the cursor as the walk says and reports whether a lease ended
 // (R24-R26).
-func (w *walk) settle(next *lane, l lane, live, own bool) (released bool) {
+func (w *walk) settle(next *cursor, l cursor, live, own bool) (released bool) {
 	end := int32(-1)
 	switch {
 	case live:
@@ -253,7 +253,7 @@ func (w *walk) settle(next *lane, l lane, live, own bool) (released bool) {
 			next.retry++
 		}
 	case w.cursor >= end:
-		*next = lane{committed: w.cursor, settled: l.settled, settledFrom: l.settledFrom, settledTo: l.settledTo}
+		*next = cursor{committed: w.cursor, settled: l.settled, settledFrom: l.settledFrom, settledTo: l.settledTo}
 		if own {
 			next.settled, next.settledFrom, next.settledTo = l.lease, l.committed, end
 			if l.attempts > 0 {
@@ -287,7 +287,7 @@ func (m *cellModel) txn(s state, o *op) []state {
 		}
 		var next []fork
 		for _, f := range forks {
-			for _, r := range m.txnLane(f.s.lanes[p][o.group], f.s.log[p], o, items) {
+			for _, r := range m.txnAcks(f.s.cursors[p][o.group], f.s.log[p], o, items) {
 				n := fork{s: f.s, refused: f.refused || r == nil, dlqs: map[int]bool{}}
 				for k := range f.dlqs {
 					n.dlqs[k] = true
@@ -333,7 +333,7 @@ func (m *cellModel) txn(s state, o *op) []state {
 	return out
 }
 
-func sameDLQ(got []ackSaid, want map[int]bool) bool {
+func sameDLQ(got []ackResult, want map[int]bool) bool {
 	for i := range got {
 		if got[i].dlq != want[i] {
 			return false
@@ -342,12 +342,12 @@ func sameDLQ(got []ackSaid, want map[int]bool) bool {
 	return true
 }
 
-// txnLane settles the acks of a transaction on one lane, for each thing its
-// lease may be; nil is a refusal. Items with a lease of their own, or under
-// required ones, need that lease live.
-func (m *cellModel) txnLane(l lane, log string, o *op, items []ackOne) []*settled {
+// txnAcks settles the acks of a transaction for one cursor. It returns an outcome for each
+// possible state of the lease; nil is a rejection. Items that name a lease, or are under
+// required leases, need that lease to be live.
+func (m *cellModel) txnAcks(l cursor, log string, o *op, items []ackOne) []*settled {
 	fenced := func(it ackOne) bool { return it.lease != 0 || len(o.required) > 0 }
-	try := func(l lane, live bool) *settled {
+	try := func(l cursor, live bool) *settled {
 		own := false
 		for _, it := range items {
 			if !fenced(it) {

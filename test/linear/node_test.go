@@ -8,7 +8,7 @@ import (
 	"queend/test/harness"
 )
 
-// tight makes a small load meet flushes, merges and checkpoints.
+// tight are settings that make a small load trigger flushes, merges and checkpoints.
 var tight = []string{
 	"QUEEN_CHECKPOINT_S=1", "QUEEN_CHECKPOINT_MB=1", "QUEEN_TAIL_MB=1", "QUEEN_SEAL_AGE_S=1", "QUEEN_SEGMENT_BYTES=1048576",
 }
@@ -20,7 +20,7 @@ type node struct {
 	target target
 }
 
-// target is where clients find the broker: nowhere while it is down.
+// target publishes the broker's address to the clients. It is empty while the broker is down.
 type target struct {
 	mu   sync.Mutex
 	addr string

@@ -16,13 +16,13 @@ const (
 	opExtend
 	opRelease
 	opTxn
-	opRead    // the whole log of one partition
-	opLetters // all dead letters
+	opRead        // the whole log of one partition
+	opDeadLetters // all dead letters
 )
 
 var kindNames = [...]string{"?", "push", "pop", "ack", "extend", "release", "txn", "read", "letters"}
 
-// signal is a word of an ack. Higher ones win at one offset.
+// signal is the status of an ack item. For the same offset, the higher one wins.
 type signal uint8
 
 const (
@@ -46,15 +46,15 @@ type ackOne struct {
 	lease  int32
 }
 
-// ackSaid is the answer to one item. text is the reason of a refusal, reduced
+// ackResult is the answer to one item. text is the reason of a refusal, reduced
 // to one word.
-type ackSaid struct {
+type ackResult struct {
 	ok, released, dlq, dropped, noop bool
 	text                             string
 }
 
-// pushSaid is the answer to one pushed item.
-type pushSaid struct {
+// pushResult is the answer to one pushed item.
+type pushResult struct {
 	duplicate bool
 	offset    int32
 }
@@ -67,13 +67,13 @@ type run struct {
 	attempt int32
 }
 
-// op is one call of a client and what came of it. Times are microseconds since
-// the test began. The model reads all of it and changes nothing.
+// op is one call of a client and its result. Times are microseconds since the start of the
+// test. The model only reads it.
 type op struct {
 	kind   kind
 	client int
 	call   int64
-	ret    int64 // of a lost call: when it can have had no effect any more
+	ret    int64 // for a lost call: the latest time at which it can have taken effect
 	lost   bool  // no answer came
 
 	group int
@@ -91,11 +91,11 @@ type op struct {
 	required          []int32
 
 	// The answer.
-	pushed []pushSaid
+	pushed []pushResult
 	runs   []run
 	got    int32 // lease id of the pop
-	said   []ackSaid
-	count  int // rows renewed or released
+	said   []ackResult
+	count  int // cursors renewed or released
 	ok     bool
 	reason string
 	log    string
@@ -155,7 +155,7 @@ func (o *op) answer() string {
 		return fmt.Sprintf("%t %s", o.ok, o.reason)
 	case opRead:
 		return fmt.Sprint(numbers(o.log))
-	case opLetters:
+	case opDeadLetters:
 		return fmt.Sprintf("%016x", o.sum)
 	}
 	return fmt.Sprint(o.count)

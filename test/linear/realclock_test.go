@@ -10,12 +10,11 @@ import (
 	"time"
 )
 
-// No process here can be given another wall clock of its own: time namespaces
-// move the monotonic clocks only, a program without libc asks the kernel past
-// any preloaded library, and setting the clock of the machine is not for a
-// test. A running broker does not look at the wall clock anyway: it reads it
-// once, at its start. So the step is put there: the directory is written at
-// a time that is an hour away, and the real program starts on it.
+// A test cannot give a process its own wall clock: time namespaces move only the monotonic
+// clocks, a program without libc bypasses preloaded libraries, and a test must not set the
+// machine's clock. The broker reads the wall clock only once, at startup, so this test puts the
+// jump there: it writes the directory with a clock that is an hour off, and starts the real
+// program on it.
 func TestTheRealProgramStartsAfterAStepOfTheClock(t *testing.T) {
 	for _, step := range []struct {
 		name    string
@@ -48,7 +47,7 @@ func TestTheRealProgramStartsAfterAStepOfTheClock(t *testing.T) {
 				t.Errorf("the message came after %v, under a lease of %v", took, 2*time.Second)
 			}
 
-			// A message of today stands behind it, with a later stamp.
+			// A new message is stored after it, with a later timestamp.
 			resp, err = c.Post("http://"+addr+"/api/v1/push", "", strings.NewReader(`{"items":[{"queue":"q","transactionId":"x","payload":1}]}`))
 			s.must(err)
 			resp.Body.Close()

@@ -64,9 +64,8 @@ func (n *node) freeze() {
 	n.t.Fatal("the process does not stop")
 }
 
-// TestLeaseIsOverAfterAStopLongerThanIt: the very first pop after the process
-// goes on finds what the lease held, on every route, and the old lease is
-// worth nothing (F26).
+// TestLeaseIsOverAfterAStopLongerThanIt: after the process resumes, the very first pop on every
+// route gets the messages of the expired lease, and that lease is no longer accepted (F26).
 func TestLeaseIsOverAfterAStopLongerThanIt(t *testing.T) {
 	n := startNode(t)
 	for _, part := range []int{-1, 0} {

@@ -28,9 +28,9 @@ var shapes = []shape{
 	{"few clients, many partitions", 6, 3, 60},
 }
 
-// TestStress: whatever happens at once, nothing is lost, nothing is delivered
-// twice under live leases, no pop is left standing, and the broker opens again
-// as it was closed.
+// TestStress checks that under any concurrent load no message is lost or delivered twice under
+// live leases, no waiting pop is forgotten, and the broker reopens with the state it had when
+// it was closed.
 func TestStress(t *testing.T) {
 	total := duration(t, "STRESS_TIME", 4*time.Second)
 	first := seed(t, "STRESS_SEED")
@@ -61,8 +61,8 @@ type stress struct {
 	breaks  atomic.Int64
 }
 
-// Exact queues keep everything, so what was pushed can be asked for. On the
-// others everything goes: seeks, retention, deletion of groups and queues.
+// Exact queues keep every message, so all pushes can be accounted for. The other queues also
+// get seeks, retention, and deletion of groups and queues.
 const (
 	exactQueue = "exact"
 	wildQueue  = "wild"
@@ -161,7 +161,7 @@ func (x *stress) configure(ctx context.Context, queue string, settings []broker.
 	return err
 }
 
-// exactOptions change when a message comes, never whether.
+// exactOptions affect when a message is delivered, but never whether.
 func exactOptions(rng *rand.Rand) []broker.Setting {
 	s := []broker.Setting{number64("retryLimit", 1<<40), number64("leaseTime", 1)}
 	seldom := func(n int64) int64 { return max(0, rng.Int64N(6*n)-5*n) }
@@ -180,7 +180,7 @@ func wildOptions(rng *rand.Rand) []broker.Setting {
 		number64("maxWaitTimeSeconds", rng.Int64N(4)), number64("dedupWindowSeconds", rng.Int64N(5)), number64("maxDeliveries", rng.Int64N(4)))
 }
 
-// chaos changes the queues under everybody's hands.
+// chaos reconfigures, seeks and deletes while the clients are working.
 func (x *stress) chaos(rng *rand.Rand) {
 	ctx := context.Background()
 	for !x.stop.Load() {
@@ -194,19 +194,19 @@ func (x *stress) chaos(rng *rand.Rand) {
 		case n < 6:
 			err = x.configure(ctx, wild, wildOptions(rng))
 		case n < 8:
-			err = x.ledger.upsetting(wild, []string{group}, x.cfg.Now, func() error {
+			err = x.ledger.disrupt(wild, []string{group}, x.cfg.Now, func() error {
 				_, err := x.b.SeekQueue(ctx, broker.DefaultTenant, group, wild, broker.SeekTarget{
 					ToEnd: rng.IntN(2) == 0, At: x.cfg.Now() - rng.Int64N(5*broker.Second),
 				})
 				return err
 			})
 		case n < 10:
-			err = x.ledger.upsetting(wild, []string{group}, x.cfg.Now, func() error {
+			err = x.ledger.disrupt(wild, []string{group}, x.cfg.Now, func() error {
 				_, err := x.b.DeleteGroup(ctx, broker.DefaultTenant, group, &wild, rng.IntN(2) == 0)
 				return err
 			})
 		case n < 11:
-			err = x.ledger.upsetting(wild, stressGroups, x.cfg.Now, func() error {
+			err = x.ledger.disrupt(wild, stressGroups, x.cfg.Now, func() error {
 				_, err := x.b.DeleteQueue(ctx, broker.DefaultTenant, wild)
 				return err
 			})

@@ -14,9 +14,8 @@ import (
 // exact queues last a second.
 const stranded = 10 * time.Second
 
-// watcher finds pops that are parked although there is something for them: it
-// parks one of its own on every exact queue and group, again and again, and
-// asks how much is ready all the while.
+// watcher detects pops that keep waiting although messages are ready. It repeatedly parks a pop
+// of its own on every exact queue and group, and polls the ready count meanwhile.
 func (x *stress) watcher() {
 	for i := range x.queues {
 		for _, group := range stressGroups {
@@ -78,9 +77,9 @@ func (x *stress) watch(queue, group string) {
 	}
 }
 
-// settleDown consumes what is left, by the queue alone: a partition that the
-// broker forgot to offer is not found in any other way (F21). One consumer
-// per queue and group is enough.
+// settleDown consumes the rest, popping only by queue, because a pop that names the partition
+// would hide that the broker forgot to offer it (F21). One consumer per queue and group is
+// enough.
 func (x *stress) settleDown() {
 	x.Helper()
 	ctx := context.Background()
@@ -142,10 +141,10 @@ func (x *stress) takeAll(queue, group string) {
 func (x *stress) reopens() {
 	x.Helper()
 	for range 2 {
-		before := x.picture()
+		before := x.dumpState()
 		x.must(x.b.Close(context.Background()))
 		x.open()
-		if after := x.picture(); after != before {
+		if after := x.dumpState(); after != before {
 			x.Fatalf("after a restart:\n%s", differences(before, after))
 		}
 	}
@@ -166,8 +165,8 @@ func differences(before, after string) string {
 	return strings.Join(out[:min(len(out), 20)], "\n")
 }
 
-// picture prints everything but ages.
-func (x *stress) picture() string {
+// dumpState prints all readable state except ages.
+func (x *stress) dumpState() string {
 	x.Helper()
 	ctx := context.Background()
 	var out strings.Builder

@@ -63,7 +63,7 @@ func (x *stress) push(rng *rand.Rand, queue string) error {
 			return fmt.Errorf("push of a new id: %+v", s)
 		}
 		if isExact(queue) {
-			x.ledger.stored(string(items[i].TxnID), lineKey{queue, items[i].Partition, ""}, int64(s.Offset))
+			x.ledger.stored(string(items[i].TxnID), groupKey{queue, items[i].Partition, ""}, int64(s.Offset))
 		}
 	}
 	return nil
@@ -82,7 +82,7 @@ func (x *stress) pushInTxn(queue string, items []broker.PushItem) error {
 	}
 	for i := range items {
 		if isExact(queue) {
-			x.ledger.stored(string(items[i].TxnID), lineKey{queue, items[i].Partition, ""}, -1)
+			x.ledger.stored(string(items[i].TxnID), groupKey{queue, items[i].Partition, ""}, -1)
 		}
 	}
 	return nil
@@ -177,15 +177,15 @@ func (x *stress) settle(rng *rand.Rand, res *broker.PopResult) error {
 	return nil
 }
 
-// cancelStorm leaves a backlog, on disk for the most part, to pops whose
-// clients are gone at once. Nobody pushes meanwhile: what a pop does not give
-// back is offered to nobody any more (F21).
+// cancelStorm sends pops whose clients disconnect at once to a backlog that is mostly on disk.
+// There are no pushes meanwhile, so a claim that a pop fails to undo would never be offered
+// again (F21).
 func (x *stress) cancelStorm() {
 	x.Helper()
 	ctx := context.Background()
 	for i := range x.queues {
 		for p := range x.parts {
-			at := lineKey{queueName(exactQueue, i), fmt.Sprint("p", p), ""}
+			at := groupKey{queueName(exactQueue, i), fmt.Sprint("p", p), ""}
 			for range 5 {
 				id := x.ledger.newID()
 				said, err := x.b.Push(ctx, broker.DefaultTenant, nil, []broker.PushItem{{

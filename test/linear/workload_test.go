@@ -99,8 +99,8 @@ func (w *worker) pop(o *op) (leave time.Duration) {
 	return 0
 }
 
-// take removes one of the client's grants. At times it leaves it in place, so
-// that it is settled twice or after its end.
+// take removes one of the client's grants. Sometimes it keeps it, so that it is settled twice
+// or after its lease has ended.
 func (w *worker) take() grant {
 	i := w.rng.IntN(len(w.mine))
 	g := w.mine[i]
@@ -185,7 +185,7 @@ func (w *worker) txn(o *op, g grant) {
 	}
 }
 
-// foreign is a grant of any client, of now or of long ago.
+// foreign returns a current or old grant of any client.
 func (w *worker) foreign() (grant, bool) {
 	w.c.mu.Lock()
 	defer w.c.mu.Unlock()
@@ -196,7 +196,7 @@ func (w *worker) foreign() (grant, bool) {
 	return w.c.grants[n-1-w.rng.IntN(min(n, 12))], true
 }
 
-// wrong acks what is somebody else's, or was settled, or is not there.
+// wrong acks messages that belong to another client, are already settled, or do not exist.
 func (w *worker) wrong(o *op) {
 	g, ok := w.foreign()
 	if !ok {
