@@ -64,7 +64,7 @@ func childMain(settings string) int {
 	answer := func(a reply) {
 		mu.Lock()
 		defer mu.Unlock()
-		_ = out.Encode(a) // the parent is gone if this fails
+		_ = out.Encode(a) //nolint:errcheck // it fails only if the parent is gone
 	}
 	answer(reply{})
 	in := json.NewDecoder(bufio.NewReader(os.Stdin))
