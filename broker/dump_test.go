@@ -127,7 +127,7 @@ func TestDumpOfTheSampleDirectoryNeverChanges(t *testing.T) {
 		for _, path := range paths {
 			fmt.Fprintln(&got, strings.TrimPrefix(path, dir))
 			if err := Dump(path, func(i Item) error {
-				fmt.Fprintf(&got, "\t%d %s %v\n", i.Offset, i.Kind, i.Fields)
+				fmt.Fprintf(&got, "\t%d %s %q\n", i.Offset, i.Kind, fmt.Sprint(i.Fields))
 				return nil
 			}); err != nil {
 				t.Fatal(err)
