@@ -209,12 +209,6 @@ func (a *acker) lane(p *partition, group string) (*ackLane, bool) {
 	return l, true
 }
 
-// hasCursor reports whether the group stands somewhere on the partition
-// already: one it registered before it was created, or has a row on.
-func (g *group) hasCursor(p *partition) bool {
-	return g.popped && (p.id <= g.seedMax || p.rows.find(g.id) != nil)
-}
-
 // settle settles entries of one lane together; own says that one of them
 // names the live lease.
 func (a *acker) settle(l *ackLane, own bool, entries []ackEntry) []AckResult {
@@ -365,4 +359,19 @@ func (a *acker) look(l *ackLane, txn []byte, since int64, lo, hi queend.Offset) 
 		return lo, true
 	}
 	return m.off, m.found
+}
+
+// acked counts the items of an ack call on one partition.
+func (t *Traffic) acked(items []settleItem, results []AckResult) {
+	t.AckRequests++
+	skipped := int64(0)
+	for i := range results {
+		if !results[i].Success || items[i].signal == Failed || items[i].signal == DLQ {
+			t.AckFailed++
+		} else {
+			t.AckSuccess++
+		}
+		skipped = max(skipped, results[i].Conflated)
+	}
+	t.Conflated += skipped
 }

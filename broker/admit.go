@@ -113,3 +113,16 @@ func (a *admission) advance() {
 
 // tailOver is how many bytes the tail has beyond twice its size.
 func (b *Broker) tailOver() int64 { return max(b.state.tailBytes.Load()-2*b.cfg.TailBytes, 0) }
+
+// AdmissionStats are figures of the write budget, bytes.
+type AdmissionStats struct {
+	Budget  int64 // negative: none
+	Taken   int64
+	Waiting int // pushes in line
+}
+
+func (a *admission) stats() AdmissionStats {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return AdmissionStats{Budget: a.budget, Taken: a.taken, Waiting: len(a.waiters)}
+}

@@ -1,12 +1,5 @@
 package broker
 
-import (
-	"slices"
-
-	"queend"
-	"queend/index"
-)
-
 // Apply changes memory and nothing else. It cannot fail: plan has checked,
 // and an event about something deleted meanwhile does nothing. Boot runs the
 // same functions on the records of the log.
@@ -115,18 +108,6 @@ func (b *Broker) dropPartition(p *partition) {
 	p.ord = -1
 }
 
-// unplaceRuns takes runs off the counts of their files.
-func (b *Broker) unplaceRuns(runs index.Runs) {
-	for i := range runs {
-		b.storage.ids.forget(&runs[i])
-		if f := b.state.files[runs[i].File]; f != nil {
-			b.touchFile(f)
-			f.runs--
-			f.dead += int64(runs[i].Bytes)
-		}
-	}
-}
-
 func (v *groupSet) apply(b *Broker, _ int64) {
 	s := &b.state
 	q := s.queues[v.queue]
@@ -218,15 +199,6 @@ func (b *Broker) seedRows(p *partition, stamp int64) {
 	}
 }
 
-// seedFor is the time from which the group wants messages of a partition it
-// has no row on.
-func (g *group) seedFor(p *partition) int64 {
-	if p.id <= g.seedMax {
-		return g.seed
-	}
-	return g.start
-}
-
 func (v *rowSet) apply(b *Broker, stamp int64) {
 	p := b.state.partitions.get(v.partition)
 	g := b.state.groups[v.row.group]
@@ -303,106 +275,6 @@ func (b *Broker) removeLetter(l *deadLetter) {
 	}
 }
 
-func (v *fileNew) apply(b *Broker, _ int64) {
-	s := &b.state
-	s.lastFile = max(s.lastFile, v.id)
-	f := s.files[v.id]
-	if f == nil {
-		f = &file{id: v.id}
-		s.files[v.id] = f
-	}
-	b.touchFile(f)
-	f.bytes = v.bytes
-	for _, id := range v.gone {
-		b.retireFile(id)
-	}
-}
-
-// retireFile takes a file off the live ones; the storage loop unlinks it once
-// that is durable and nobody reads it.
-func (b *Broker) retireFile(id queend.FileID) {
-	f := b.state.files[id]
-	if f == nil {
-		return
-	}
-	b.touchFile(f)
-	delete(b.state.files, id)
-	b.fileRetired(id)
-}
-
-func (v *fileRuns) apply(b *Broker, _ int64) {
-	s := &b.state
-	f := s.files[v.id]
-	if f == nil {
-		f = &file{id: v.id}
-		s.files[v.id] = f
-		s.lastFile = max(s.lastFile, v.id)
-	}
-	b.touchFile(f)
-	for i := range v.runs {
-		p := s.partitions.get(v.runs[i].partition)
-		if p == nil {
-			f.dead += int64(v.runs[i].run.Bytes)
-			continue
-		}
-		b.touchPartition(p)
-		if len(v.replaces) == 0 {
-			b.placeFlushed(p, f, v.runs[i].run)
-		} else {
-			b.placeMerged(p, f, v.runs[i].run, v.replaces)
-		}
-	}
-}
-
-// placeFlushed adds a run that takes over the lowest part of the tail.
-func (b *Broker) placeFlushed(p *partition, f *file, run index.Run) {
-	if run.Last < p.flushed {
-		return
-	}
-	b.state.shortenTail(p, run.Last+1)
-	p.flushed = run.Last + 1
-	p.end = max(p.end, p.flushed)
-	p.place(p.runs().Insert(run))
-	f.runs++
-	b.countDead(p, &run)
-}
-
-// placeMerged puts a run in the place of those it was made from: the runs in
-// the files it replaces, up to its last offset. When all of them were dropped
-// meanwhile there is no place for it.
-func (b *Broker) placeMerged(p *partition, f *file, run index.Run, replaces []queend.FileID) {
-	old := 0
-	for i := range p.runs() {
-		if p.runs()[i].First <= run.Last && slices.Contains(replaces, p.runs()[i].File) {
-			b.unplaceRuns(p.runs()[i : i+1])
-			old++
-		}
-	}
-	if old == 0 {
-		f.dead += int64(run.Bytes)
-		return
-	}
-	p.place(p.runs().Replace(replaces, run))
-	f.runs++
-	b.countDead(p, &run)
-}
-
-func (v *idsGone) apply(b *Broker, _ int64) {
-	p := b.state.partitions.get(v.partition)
-	if p == nil {
-		return
-	}
-	n := p.runs().At(min(v.below, p.start))
-	if n == 0 {
-		return
-	}
-	b.touchPartition(p)
-	b.unplaceRuns(p.runs()[:n])
-	p.place(slices.Clone(p.runs()[n:]))
-}
-
-func (v *fileGone) apply(b *Broker, _ int64) { b.retireFile(v.id) }
-
 func (v *flagsSet) apply(b *Broker, _ int64) {
 	b.state.maintenance, b.state.popMaintenance = v.maintenance, v.popMaintenance
 	b.flagsChanged()
@@ -414,3 +286,5 @@ func (v *counted) apply(b *Broker, _ int64) {
 		*mine[i] += *add[i]
 	}
 }
+
+func (v *spoolDrained) apply(b *Broker, _ int64) { b.state.spool = v.spoolPlace }

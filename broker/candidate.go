@@ -249,3 +249,37 @@ func (c *candidate) release() {
 	}
 	c.got = nil
 }
+
+// inspect learns what the disk knows about a candidate whose first pending
+// message is next, and looks at the lane once more with it.
+func (p *popper) inspect(c *candidate, next queend.Offset) finding {
+	b, o := p.b, &c.p.q.opts
+	s := sight{seed: c.g.seedFor(c.p), committed: c.cur.committed, first: queend.NoOffset}
+	news := false
+	if c.cur.row == nil {
+		_, known := b.implied(c.g, c.p, nil)
+		news = !known
+	}
+	newest := c.p.lastTime + max(o.DelayedProcessing, o.WindowBuffer)*Second
+	if next < min(c.p.end, c.p.tailFrom()) && newest > b.now() {
+		at, known := c.g.timeSeen(c.p, next)
+		if !known {
+			if at, known = p.f.timeAt(c.p, next); !known {
+				return findDisk
+			}
+		}
+		s.first, s.time, news = next, at, true
+	}
+	if !news {
+		return findReady
+	}
+	if c.g.d.sights == nil {
+		c.g.d.sights = map[queend.PartitionID]sight{}
+	}
+	c.g.d.sights[c.p.id] = s
+	state, due := b.lookAt(c.p, c.g, b.now())
+	if state == laneWaits {
+		b.arm(c.p, c.g, due)
+	}
+	return findingIf(state == laneReady)
+}

@@ -1,31 +1,15 @@
 package broker
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"sync/atomic"
-	"time"
 
 	"queend"
 )
-
-// chain is a base and its deltas: together the state at one LSN.
-type chain struct{ files []chainFileInfo }
-
-func (c *chain) newest() *chainFileInfo { return &c.files[len(c.files)-1] }
-func (c *chain) lsn() queend.LSN        { return c.newest().lsn }
-
-// deltaBytes is the size of all but the base.
-func (c *chain) deltaBytes() (n int64) {
-	for i := range c.files[1:] {
-		n += c.files[1+i].size
-	}
-	return n
-}
 
 // checkpoints is what the storage knows of them.
 // Invariant: at most two chains, older first, that share no file. The log
@@ -297,38 +281,6 @@ func (b *Broker) secure(lsn queend.LSN) (queend.LSN, error) {
 	return lsn, b.awaitSynced(lsn)
 }
 
-// syncPoll is how often the log is asked whether it has synced, in the modes
-// in which nobody waits for that.
-const syncPoll = 2 * time.Millisecond
-
-// awaitSynced returns when records through lsn survive a power cut, in every
-// mode of syncing.
-func (b *Broker) awaitSynced(lsn queend.LSN) error {
-	if err := b.log.Wait(context.Background(), lsn); err != nil {
-		return err
-	}
-	if b.log.Stats().Synced >= lsn {
-		return nil
-	}
-	b.log.Roll() // syncs what is before it
-	tick := time.NewTicker(syncPoll)
-	defer tick.Stop()
-	for b.log.Stats().Synced < lsn {
-		// A failed or closed log says so here.
-		if err := b.log.Wait(context.Background(), lsn); err != nil {
-			return err
-		}
-		select {
-		case <-tick.C:
-		case <-b.storage.stopped:
-			return errStopped
-		}
-	}
-	return nil
-}
-
-var errStopped = errors.New("the broker is closing")
-
 // adopt adds a finished checkpoint to the chains.
 func (b *Broker) adopt(info chainFileInfo) {
 	c := &b.storage.checkpoints
@@ -365,4 +317,21 @@ func (b *Broker) dropChains() error {
 		return err
 	}
 	return b.log.DropThrough(c.chains[0].lsn())
+}
+
+// cutPoint is where a checkpoint is sharp.
+type cutPoint struct {
+	lsn  queend.LSN
+	misc []byte // the image of what belongs to no record
+}
+
+// cut begins a checkpoint of everything through the newest record.
+func (b *Broker) cut() cutPoint {
+	b.tracker.cut()
+	c := cutPoint{lsn: b.log.Last()}
+	b.log.Roll()
+	var e encoder
+	b.state.miscImage(&e)
+	c.misc = e.buf
+	return c
 }

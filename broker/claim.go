@@ -392,3 +392,47 @@ func (p *popper) decrypt() {
 		p.b.openMessage(p.result.Messages[i].Message)
 	}
 }
+
+// deliveryLimit is the error of a dead letter that nobody acked (A3).
+const deliveryLimit = "delivery limit reached"
+
+// fileHead takes the message a claim would begin with, at head above the
+// cursor of r, out of the way because it was delivered as often as the queue
+// allows (A3): filed, or dropped with the dead letter queue off. It
+// adds the events to the bundle; ready is false when the message must be
+// loaded first. r has no live lease; it is not changed.
+func (b *Broker) fileHead(t *bundle, messages *fetcher, p *partition, g *group, r *row, head queend.Offset) (ready bool) {
+	next := r.clone()
+	next.committed = head
+	next.lane.release()
+	next.lane.retry, next.lane.notBefore = 0, 0
+	next.lane.resetAttempts()
+	if p.q.opts.filesDeadLetters() {
+		m, found, ready := messages.get(p, head)
+		if !ready {
+			return false
+		}
+		if found {
+			b.fileLetter(t, g, p, &letterFiling{
+				filing: filing{at: head, text: deliveryLimit, retries: r.lane.retry, attempts: r.lane.headAttempts}, m: m,
+			})
+		}
+	}
+	next.tidy()
+	t.add(&rowSet{partition: p.id, row: *next})
+	return true
+}
+
+// delivered counts messages that a pop takes at now.
+func (t *Traffic) delivered(now int64, msgs []segment.Message, autoAck bool) {
+	t.PopMessages += int64(len(msgs))
+	if autoAck {
+		t.AutoAcked += int64(len(msgs))
+	}
+	for i := range msgs {
+		lag := max(now-msgs[i].Time, 0)
+		t.LagCount++
+		t.LagTotal += lag
+		t.LagMax = max(t.LagMax, lag)
+	}
+}

@@ -94,15 +94,6 @@ func (d *decoder) int() int64 {
 	return v
 }
 
-// partition reads the number of a partition that the state is to have.
-func (d *decoder) partition() queend.PartitionID {
-	id := queend.PartitionID(d.uint())
-	if d.err == nil && (id == 0 || id > maxPartitionID) {
-		d.fail(fmt.Sprintf("partition %d", id))
-	}
-	return id
-}
-
 func (d *decoder) offset() queend.Offset { return queend.Offset(d.int()) }
 
 func (d *decoder) fixed64() uint64 {
@@ -156,4 +147,12 @@ func (d *decoder) since(before []byte) []byte {
 	}
 	n := len(before) - len(d.buf)
 	return before[:n:n]
+}
+
+// entry appends what fn writes, with its length in front.
+func (e *encoder) entry(fn func(*encoder)) {
+	at := len(e.buf)
+	e.buf = append(e.buf, 0, 0, 0, 0)
+	fn(e)
+	binary.LittleEndian.PutUint32(e.buf[at:], uint32(len(e.buf)-at-4))
 }

@@ -2,82 +2,12 @@ package broker
 
 import (
 	"context"
-	"slices"
 
 	"queend"
 )
 
-// OptionKind is the JSON type an option takes.
-type OptionKind uint8
-
-// The kinds of options.
-const (
-	OptionNone OptionKind = iota // no such option
-	OptionInt                    // a whole number
-	OptionBool
-	OptionText
-)
-
-// option ties a name to its place.
-type option struct {
-	name   string
-	number func(*Options) *int64
-	toggle func(*Options) *bool
-	hidden bool // an addition of ours: echoed only when sent or not at its default
-}
-
-// optionTable lists every option in the order of the answer (docs/rules.md, S5).
-var optionTable = []option{
-	{name: "leaseTime", number: func(o *Options) *int64 { return &o.LeaseTime }},
-	{name: "retryLimit", number: func(o *Options) *int64 { return &o.RetryLimit }},
-	{name: "deadLetterQueue", toggle: func(o *Options) *bool { return &o.DeadLetterQueue }},
-	{name: "dlqAfterMaxRetries", toggle: func(o *Options) *bool { return &o.DLQAfterMaxRetries }},
-	{name: "delayedProcessing", number: func(o *Options) *int64 { return &o.DelayedProcessing }},
-	{name: "windowBuffer", number: func(o *Options) *int64 { return &o.WindowBuffer }},
-	{name: "retentionEnabled", toggle: func(o *Options) *bool { return &o.RetentionEnabled }},
-	{name: "retentionSeconds", number: func(o *Options) *int64 { return &o.RetentionSeconds }},
-	{name: "completedRetentionSeconds", number: func(o *Options) *int64 { return &o.CompletedRetentionSeconds }},
-	{name: "maxWaitTimeSeconds", number: func(o *Options) *int64 { return &o.MaxWaitTimeSeconds }},
-	{name: "minPopWaitTime", number: func(o *Options) *int64 { return &o.MinPopWaitTime }},
-	{name: "encryptionEnabled", toggle: func(o *Options) *bool { return &o.EncryptionEnabled }},
-	{name: "dedupWindowSeconds", number: func(o *Options) *int64 { return &o.DedupWindowSeconds }},
-	{name: "priority", number: func(o *Options) *int64 { return &o.Priority }},
-	{name: "maxSize", number: func(o *Options) *int64 { return &o.MaxSize }},
-	{name: "retryDelay", number: func(o *Options) *int64 { return &o.RetryDelay }},
-	{name: "ttl", number: func(o *Options) *int64 { return &o.TTL }},
-	{name: "redeliveryDelayMs", number: func(o *Options) *int64 { return &o.RedeliveryDelayMS }, hidden: true},
-	{name: "redeliveryDelayMaxMs", number: func(o *Options) *int64 { return &o.RedeliveryDelayMaxMS }, hidden: true},
-	{name: "maxDeliveries", number: func(o *Options) *int64 { return &o.MaxDeliveries }, hidden: true},
-	{name: "requireLease", toggle: func(o *Options) *bool { return &o.RequireLease }, hidden: true},
-}
-
 // maxOptionSeconds keeps sums of instants and options far from overflow.
 const maxOptionSeconds = 1 << 40
-
-// KindOf says what type an option takes, OptionNone for an unknown name.
-func KindOf(name string) OptionKind {
-	if name == "namespace" || name == "task" {
-		return OptionText
-	}
-	for _, o := range optionTable {
-		if o.name == name && o.number != nil {
-			return OptionInt
-		}
-		if o.name == name {
-			return OptionBool
-		}
-	}
-	return OptionNone
-}
-
-// Setting is one option as sent. Null stands for its default.
-type Setting struct {
-	Name string
-	Null bool
-	Int  int64
-	Bool bool
-	Text string
-}
 
 // Configure is a request to set the options of a queue.
 type Configure struct {
@@ -85,15 +15,6 @@ type Configure struct {
 	Queue    string
 	Merge    bool // keep what is not sent
 	Settings []Setting
-}
-
-// OptionValue is one resolved option of an answer.
-type OptionValue struct {
-	Name string
-	Kind OptionKind
-	Int  int64
-	Bool bool
-	Text string
 }
 
 // Configured is the answer.
@@ -175,14 +96,6 @@ func (b *Broker) planConfigure(c *Configure) (*plannedConfigure, *queueSet, erro
 	return ev, &before, nil
 }
 
-// event is the queue as it stands.
-func (q *queue) event() *queueSet {
-	return &queueSet{
-		id: q.id, uuid: q.uuid, tenant: q.tenant, name: q.name, created: q.created, namespace: q.namespace,
-		task: q.task, implicit: q.implicit, opts: q.opts,
-	}
-}
-
 // apply1 puts one setting into the planned queue.
 func (v *queueSet) apply1(s *Setting) error {
 	switch s.Name {
@@ -244,40 +157,4 @@ func (b *Broker) configured(c *Configure, ev *plannedConfigure, before *queueSet
 	}
 	out.Warnings = b.configWarnings(c, &before.opts, &ev.set.opts)
 	return out
-}
-
-// values lists the options, the additions only when they were sent or are not
-// at their default (docs/rules.md, S19).
-func (v *queueSet) values(sent []Setting) []OptionValue {
-	o, defaults := &v.opts, DefaultOptions()
-	out := []OptionValue{
-		{Name: "namespace", Kind: OptionText, Text: v.namespace}, {Name: "task", Kind: OptionText, Text: v.task},
-	}
-	for _, d := range optionTable {
-		v := OptionValue{Name: d.name, Kind: OptionInt}
-		atDefault := false
-		if d.toggle != nil {
-			v.Kind, v.Bool = OptionBool, *d.toggle(o)
-			atDefault = v.Bool == *d.toggle(&defaults)
-		} else {
-			v.Int = *d.number(o)
-			atDefault = v.Int == *d.number(&defaults)
-		}
-		wasSent := slices.ContainsFunc(sent, func(s Setting) bool { return s.Name == d.name })
-		if !d.hidden || !atDefault || wasSent {
-			out = append(out, v)
-		}
-	}
-	return out
-}
-
-// changedOptions names the options whose values differ.
-func changedOptions(a, b *Options) []string {
-	changed := []string{}
-	for _, d := range optionTable {
-		if d.toggle != nil && *d.toggle(a) != *d.toggle(b) || d.number != nil && *d.number(a) != *d.number(b) {
-			changed = append(changed, d.name)
-		}
-	}
-	return changed
 }

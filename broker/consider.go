@@ -96,14 +96,6 @@ func leaseLook(until, now int64) int64 {
 	return until
 }
 
-// timeInTail is the stamp of a message that is in memory.
-func (p *partition) timeInTail(off queend.Offset) (int64, bool) {
-	if !p.inMemory().holds(off) {
-		return 0, false
-	}
-	return p.tail.timeAt(off), true
-}
-
 // visibleAt is when the first pending message may be delivered (R50, R51,
 // A2). When its stamp is not known the answer is a time that is not too late.
 func (b *Broker) visibleAt(p *partition, c cursor, first int64, known bool) int64 {

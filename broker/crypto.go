@@ -5,8 +5,9 @@ import (
 	"crypto/aes"
 	"crypto/cipher"
 	"encoding/base64"
-	"encoding/json"
+	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -20,18 +21,6 @@ const (
 	nonceBytes = 12 // the first bytes of the iv
 	tagBytes   = 16
 )
-
-// An encrypted payload is stored as a JSON object (R100):
-//
-//	{"encrypted":"<base64>","iv":"<base64, 16 bytes>","authTag":"<base64, 16 bytes>"}
-//
-// AES-256-GCM without additional data. An object with exactly these three
-// string members is taken for one when it is read (R101).
-type envelope struct {
-	Encrypted string
-	IV        string
-	AuthTag   string
-}
 
 // vault is the state of encryption.
 type vault struct {
@@ -65,16 +54,6 @@ func newGCM(key []byte) (cipher.AEAD, error) {
 		return nil, err
 	}
 	return cipher.NewGCM(block)
-}
-
-// checkOldKeys refuses keys that could never decrypt anything.
-func (c *Config) checkOldKeys() error {
-	for i, key := range c.OldEncryptionKeys {
-		if len(key) != keyBytes || len(c.EncryptionKey) != keyBytes {
-			return fmt.Errorf("broker: OldEncryptionKeys[%d] and EncryptionKey must have %d bytes each", i, keyBytes)
-		}
-	}
-	return nil
 }
 
 // seal returns the stored form of a payload for a queue that encrypts. It
@@ -140,40 +119,59 @@ func (b *Broker) openMessage(m *segment.Message) (opened bool) {
 	return opened
 }
 
-// isSealed reports whether a payload has the shape of an encrypted one.
-func isSealed(stored []byte) bool {
-	var e envelope
-	return e.parse(stored)
+// ErrEncryptionKey is wrapped by the error about a data directory that holds
+// messages which no configured key decrypts, when Config.EncryptionRequired is
+// set.
+var ErrEncryptionKey = errors.New("stored data cannot be decrypted")
+
+// keyError says what is wrong with the keys, given that something does not
+// decrypt.
+func (b *Broker) keyError() error {
+	if b.cfg.EncryptionKey == nil {
+		return fmt.Errorf("%w: QUEEN_ENCRYPTION_KEY is missing or malformed", ErrEncryptionKey)
+	}
+	return fmt.Errorf("%w: it was encrypted with a key that is not in QUEEN_ENCRYPTION_KEY, which takes a list: new,old", ErrEncryptionKey)
 }
 
-// parse reads an object with exactly the three members of an envelope, each a
-// string and each once, in any order.
-func (e *envelope) parse(stored []byte) bool {
-	// Most payloads are told apart here, without parsing.
-	stored = bytes.TrimLeft(stored, " \t\r\n")
-	if len(stored) == 0 || stored[0] != '{' || !bytes.Contains(stored, []byte(`"authTag"`)) {
-		return false
+// noteUndecryptable counts stored data that no key decrypts, and logs the first
+// case. where says what it is.
+func (b *Broker) noteUndecryptable(where string) {
+	if b.vault.undecryptable.Add(1) == 1 {
+		b.cfg.Log.Error("wrong or missing encryption key: consumers receive ciphertext", "found", where, "error", b.keyError())
 	}
-	d := json.NewDecoder(bytes.NewReader(stored))
-	if t, err := d.Token(); err != nil || t != json.Delim('{') {
-		return false
+}
+
+// encryptedHere reports whether the broker itself encrypted a message. The shape
+// of a payload does not tell, because clients may push envelopes of their own.
+// Stored data may have the flag on such an envelope too, if it is a replayed dead
+// letter.
+func encryptedHere(m *segment.Message) bool {
+	return m.Encrypted && !m.Gone && !bytes.HasPrefix(m.TxnID, []byte("dlq:"))
+}
+
+// textWithheld is stored for an error text that must be encrypted and cannot be.
+// The dead letter itself must be filed in any case.
+const textWithheld = "the error text was not stored because it could not be encrypted"
+
+// sealText returns the stored form of the error text in an encrypted queue: an
+// envelope, or without a key the text itself, as for payloads (R102).
+func (b *Broker) sealText(text string) string {
+	if text == "" || b.cfg.EncryptionKey == nil && !b.cfg.EncryptionRequired {
+		return text
 	}
-	seen := map[string]*string{"encrypted": &e.Encrypted, "iv": &e.IV, "authTag": &e.AuthTag}
-	for d.More() {
-		name, err := d.Token()
-		if err != nil {
-			return false
-		}
-		key, _ := name.(string)
-		to := seen[key]
-		value, err := d.Token()
-		text, isText := value.(string)
-		if err != nil || to == nil || !isText {
-			return false
-		}
-		*to = text
-		delete(seen, key)
+	sealed, err := b.seal([]byte(text))
+	if err != nil {
+		return textWithheld
 	}
-	_, err := d.Token()
-	return err == nil && len(seen) == 0
+	return string(sealed)
+}
+
+// openText returns the error text of a dead letter. Like a payload, it is
+// decrypted by its shape, and returned as stored when no key opens it (R101).
+func (b *Broker) openText(stored string) string {
+	if !strings.HasPrefix(stored, "{") {
+		return stored
+	}
+	text, _ := b.open([]byte(stored))
+	return string(text)
 }

@@ -27,9 +27,6 @@ const (
 // which had been acknowledged. Nothing in it was changed.
 var ErrDamaged = errors.New("data directory is damaged")
 
-// ErrLocked is wrapped by the error about a directory in use.
-var ErrLocked = errors.New("data directory is in use by another process")
-
 // ErrFormat is wrapped by the error about a directory of a later version.
 var ErrFormat = errors.New("data directory was written by a newer version of queend")
 
@@ -68,15 +65,6 @@ func openDataDir(path string) (*dataDir, error) {
 		return nil, err
 	}
 	return d, nil
-}
-
-// lockError explains a failed flock. Only EWOULDBLOCK means that another
-// process holds the lock.
-func lockError(dir string, err error) error {
-	if errors.Is(err, syscall.EWOULDBLOCK) {
-		return fmt.Errorf("%w: %s", ErrLocked, dir)
-	}
-	return fmt.Errorf("data directory %s: lock: %w", dir, err)
 }
 
 // close releases the lock.
@@ -130,118 +118,6 @@ func checkFormat(path string) error {
 		return fmt.Errorf("%w: %s: format %d, this program knows up to %d", ErrFormat, path, version, formatVersion)
 	}
 	return nil
-}
-
-// makeDir creates a directory and what is missing above it. The name of each
-// is synced before the next is made, that of the last also when it was there:
-// who made it may have died before it could. Where the directory above may not
-// be read, somebody else has made it.
-func makeDir(path string) error {
-	path, err := filepath.Abs(path)
-	if err != nil {
-		return err
-	}
-	parent := filepath.Dir(path)
-	there, err := exists(parent)
-	if err == nil && !there {
-		err = makeDir(parent)
-	}
-	if err != nil {
-		return err
-	}
-	err = os.Mkdir(path, 0o700)
-	created := err == nil
-	if !created && !errors.Is(err, os.ErrExist) {
-		return err
-	}
-	if err = syncDir(parent); err == nil || errors.Is(err, os.ErrPermission) {
-		return nil
-	}
-	if created {
-		// A second sync would prove nothing about this name, so the next attempt
-		// has to create it again.
-		return errors.Join(err, os.Remove(path))
-	}
-	return err
-}
-
-// exists reports whether a name is taken. An error means that this is not known.
-func exists(path string) (bool, error) {
-	_, err := os.Lstat(path)
-	if errors.Is(err, os.ErrNotExist) {
-		return false, nil
-	}
-	return err == nil, err
-}
-
-// isEmpty reports whether a directory has nothing in it or is not there.
-func isEmpty(dir string) (bool, error) {
-	names, err := os.ReadDir(dir)
-	if errors.Is(err, os.ErrNotExist) {
-		return true, nil
-	}
-	return len(names) == 0, err
-}
-
-// removeIfThere deletes a file that may be gone already.
-func removeIfThere(path string) error {
-	if err := os.Remove(path); !errors.Is(err, os.ErrNotExist) {
-		return err
-	}
-	return nil
-}
-
-// syncDir makes the names in a directory durable.
-func syncDir(path string) error {
-	f, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	return f.Sync()
-}
-
-// writeFile makes a small file appear whole and durable, or not at all.
-func writeFile(path string, data []byte) error {
-	temp := path + ".tmp"
-	f, err := os.OpenFile(temp, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(data)
-	if err == nil {
-		err = f.Sync()
-	}
-	if cerr := f.Close(); err == nil {
-		err = cerr
-	}
-	if err == nil {
-		err = os.Rename(temp, path)
-	}
-	if err != nil {
-		return err
-	}
-	return syncDir(filepath.Dir(path))
-}
-
-// numbered lists the files in dir that are called <20 digits><suffix>, by
-// number. Others are in rest.
-func numbered(dir, suffix string) (byNumber map[uint64]os.DirEntry, rest []string, err error) {
-	names, err := os.ReadDir(dir)
-	if err != nil {
-		return nil, nil, err
-	}
-	byNumber = map[uint64]os.DirEntry{}
-	for _, e := range names {
-		digits, ok := strings.CutSuffix(e.Name(), suffix)
-		n, err := strconv.ParseUint(digits, 10, 64)
-		if ok && err == nil && len(digits) == 20 {
-			byNumber[n] = e
-		} else {
-			rest = append(rest, e.Name())
-		}
-	}
-	return byNumber, rest, nil
 }
 
 // setAside moves a file to quarantine under a name not yet taken there.

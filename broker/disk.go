@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"sync/atomic"
-	"syscall"
 )
 
 // The defaults of the disk gate. A percentage alone would refuse pushes on a
@@ -23,18 +22,6 @@ type diskGate struct {
 	full atomic.Bool
 	used atomic.Int64  // percent
 	free atomic.Uint64 // bytes
-}
-
-// statDisk is how full the file system of a directory is, in bytes.
-func statDisk(path string) (used, total uint64, err error) {
-	var st syscall.Statfs_t
-	if err := syscall.Statfs(path, &st); err != nil {
-		return 0, 0, fmt.Errorf("statfs %s: %w", path, err)
-	}
-	size := uint64(cmp.Or(st.Frsize, st.Bsize)) // blocks are counted in fragments
-	// Bavail is what is left for us, as df counts it.
-	usedBlocks := st.Blocks - st.Bfree
-	return usedBlocks * size, (usedBlocks + st.Bavail) * size, nil
 }
 
 // diskMarks returns the percentage at which the gate closes, and the one below

@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"queend"
-	"queend/index"
 )
 
 // A record of the log is one bundle: a stamp and the events that happen at
@@ -89,29 +88,6 @@ func eventName(ev event) string {
 	return eventKinds[e.buf[0]].name
 }
 
-// decodeRecord hands the events of a record to visit, in order. It returns
-// the stamp. Slices inside the events alias rec, and an event is valid until the
-// next one is decoded.
-func decodeRecord(rec []byte, visit func(event)) (int64, error) {
-	d := decoder{buf: rec}
-	stamp := int64(d.fixed64())
-	var ev event
-	for d.err == nil && len(d.buf) > 0 {
-		kind := d.byte()
-		if _, again := ev.(*pushed); !again || kind != kindPushed { // there is one for each partition
-			ev = newEvent(kind)
-		}
-		if ev == nil {
-			return stamp, fmt.Errorf("%w: unknown event kind %d", errDamagedRecord, kind)
-		}
-		ev.decode(&d)
-		if d.err == nil {
-			visit(ev)
-		}
-	}
-	return stamp, d.err
-}
-
 // queueSet creates a queue or replaces its options and labels.
 type queueSet struct {
 	id        queend.QueueID `dump:"id"`
@@ -148,49 +124,6 @@ func (v *queueSet) decode(d *decoder) {
 	v.task = d.string()
 	v.implicit = d.bool()
 	v.opts.decode(d)
-}
-
-// numbers lists the numeric options in their order on disk.
-func (o *Options) numbers() []*int64 {
-	return []*int64{
-		&o.LeaseTime, &o.RetryLimit, &o.DelayedProcessing, &o.WindowBuffer, &o.RetentionSeconds,
-		&o.CompletedRetentionSeconds, &o.MaxWaitTimeSeconds, &o.MinPopWaitTime, &o.DedupWindowSeconds,
-		&o.Priority, &o.MaxSize, &o.RetryDelay, &o.TTL, &o.RedeliveryDelayMS, &o.RedeliveryDelayMaxMS,
-		&o.MaxDeliveries,
-	}
-}
-
-// switches lists the boolean options in their order on disk.
-func (o *Options) switches() []*bool {
-	return []*bool{&o.DeadLetterQueue, &o.DLQAfterMaxRetries, &o.RetentionEnabled, &o.EncryptionEnabled, &o.RequireLease}
-}
-
-// encode writes the numbers and switches with their counts in front, so that
-// options added at the end can be read from older records as zero.
-func (o *Options) encode(e *encoder) {
-	e.uint(uint64(len(o.numbers())))
-	for _, v := range o.numbers() {
-		e.int(*v)
-	}
-	e.uint(uint64(len(o.switches())))
-	for _, v := range o.switches() {
-		e.bool(*v)
-	}
-}
-
-func (o *Options) decode(d *decoder) {
-	numbers := o.numbers()
-	for i := range d.count(1) {
-		if v := d.int(); i < len(numbers) {
-			*numbers[i] = v
-		}
-	}
-	switches := o.switches()
-	for i := range d.count(1) {
-		if v := d.bool(); i < len(switches) {
-			*switches[i] = v
-		}
-	}
 }
 
 // queueGone removes a queue with everything in it.
@@ -353,118 +286,6 @@ func (v *pushed) decode(d *decoder) {
 	v.raw = d.since(before)
 }
 
-// rowSet puts the row of a group on a partition: the result of a claim, an
-// ack, an extend, a release or a seek.
-type rowSet struct {
-	partition queend.PartitionID `dump:"partition"`
-	row       row                `dump:"row"`
-}
-
-func (v *rowSet) encode(e *encoder) {
-	e.byte(kindRowSet)
-	e.uint(uint64(v.partition))
-	v.row.encode(e)
-}
-
-func (v *rowSet) decode(d *decoder) {
-	v.partition = queend.PartitionID(d.uint())
-	v.row.decode(d)
-}
-
-// The parts of a row that are there, as bits in front of it on disk.
-const (
-	rowSettled byte = 1 << iota
-	rowLane
-	rowLease
-	rowConflated
-	rowAttempts
-	rowIsolate
-)
-
-func (r *row) encode(e *encoder) {
-	e.uint(uint64(r.group))
-	at := len(e.buf)
-	e.byte(0)
-	var has byte
-	e.offset(r.committed)
-	e.int(r.lastDelivery)
-	if !r.settled.IsZero() {
-		has |= rowSettled
-		e.id(r.settled)
-		e.offset(r.settledFrom)
-		e.offset(r.settledTo)
-	}
-	if l := r.lane; l != nil {
-		has |= rowLane | l.encode(e)
-	}
-	e.buf[at] = has
-}
-
-func (l *lane) encode(e *encoder) (has byte) {
-	if !l.lease.IsZero() {
-		has |= rowLease
-		e.id(l.lease)
-		e.int(l.leaseUntil)
-		e.int(l.claimed)
-	}
-	e.offset(l.batchEnd)
-	if l.conflated {
-		has |= rowConflated
-	}
-	e.int(l.retry)
-	e.int(l.notBefore)
-	if l.attempts > 0 {
-		has |= rowAttempts
-		e.offset(l.attemptStart)
-		e.offset(l.attemptEnd)
-		e.int(l.attempts)
-	}
-	if l.isolate != 0 || l.headAttempts != 0 {
-		has |= rowIsolate
-		e.offset(l.isolate)
-		e.offset(l.headOffset)
-		e.int(l.headAttempts)
-	}
-	return has
-}
-
-func (r *row) decode(d *decoder) {
-	r.group = queend.GroupID(d.uint())
-	has := d.byte()
-	r.committed = d.offset()
-	r.lastDelivery = d.int()
-	if has&rowSettled != 0 {
-		r.settled = d.id()
-		r.settledFrom = d.offset()
-		r.settledTo = d.offset()
-	}
-	if has&rowLane != 0 {
-		r.lane = &lane{conflated: has&rowConflated != 0}
-		r.lane.decode(d, has)
-	}
-}
-
-func (l *lane) decode(d *decoder, has byte) {
-	if has&rowLease != 0 {
-		l.lease = d.id()
-		l.leaseUntil = d.int()
-		l.claimed = d.int()
-	}
-	l.batchEnd = d.offset()
-	l.retry = d.int()
-	l.notBefore = d.int()
-	if has&rowAttempts != 0 {
-		l.attemptStart = d.offset()
-		l.attemptEnd = d.offset()
-		l.attempts = d.int()
-	}
-	if has&rowIsolate != 0 {
-		l.isolate = d.offset()
-		l.headOffset = d.offset()
-		l.headAttempts = d.int()
-	}
-}
-
 // logStart moves the first retained message of a partition up.
 type logStart struct {
 	partition queend.PartitionID `dump:"partition"`
@@ -520,124 +341,6 @@ type deadLetterGone struct {
 func (v *deadLetterGone) encode(e *encoder) { e.byte(kindDeadLetterGone); e.id(v.id) }
 func (v *deadLetterGone) decode(d *decoder) { v.id = d.id() }
 
-// fileNew names a finished, synced segment file live and retires the files
-// it replaces.
-type fileNew struct {
-	id    queend.FileID   `dump:"id"`
-	bytes int64           `dump:"bytes"`
-	gone  []queend.FileID `dump:"gone"`
-}
-
-func (v *fileNew) encode(e *encoder) {
-	e.byte(kindFileNew)
-	e.uint(uint64(v.id))
-	e.int(v.bytes)
-	e.uint(uint64(len(v.gone)))
-	for _, id := range v.gone {
-		e.uint(uint64(id))
-	}
-}
-
-func (v *fileNew) decode(d *decoder) {
-	v.id = queend.FileID(d.uint())
-	v.bytes = d.int()
-	for range d.count(1) {
-		v.gone = append(v.gone, queend.FileID(d.uint()))
-	}
-}
-
-// fileRuns tells partitions that a file holds runs of theirs. replaces names
-// the files whose runs of these partitions it takes the place of; none for a
-// flush, whose runs leave the tail.
-type fileRuns struct {
-	id       queend.FileID   `dump:"id"`
-	replaces []queend.FileID `dump:"replaces"`
-	runs     []placedRun     `dump:"runs"`
-}
-
-// placedRun is a run and whose it is.
-type placedRun struct {
-	partition queend.PartitionID `dump:"partition"`
-	run       index.Run          `dump:"run"`
-}
-
-func (v *fileRuns) encode(e *encoder) {
-	e.byte(kindFileRuns)
-	e.uint(uint64(v.id))
-	e.uint(uint64(len(v.replaces)))
-	for _, id := range v.replaces {
-		e.uint(uint64(id))
-	}
-	e.uint(uint64(len(v.runs)))
-	for i := range v.runs {
-		e.uint(uint64(v.runs[i].partition))
-		encodeRun(e, &v.runs[i].run)
-	}
-}
-
-func (v *fileRuns) decode(d *decoder) {
-	v.id = queend.FileID(d.uint())
-	for range d.count(1) {
-		v.replaces = append(v.replaces, queend.FileID(d.uint()))
-	}
-	n := d.count(8)
-	v.runs = make([]placedRun, n)
-	for i := range v.runs {
-		v.runs[i].partition = queend.PartitionID(d.uint())
-		v.runs[i].run = decodeRun(d, v.id)
-	}
-}
-
-// encodeRun writes all of a run but its file.
-func encodeRun(e *encoder, r *index.Run) {
-	e.offset(r.First)
-	e.uint(uint64(r.Last - r.First))
-	e.offset(r.PayloadFrom)
-	e.uint(r.Pos)
-	e.uint(uint64(r.Size))
-	e.uint(r.Bytes)
-	e.int(r.LastTime)
-}
-
-func decodeRun(d *decoder, id queend.FileID) index.Run {
-	r := index.Run{File: id}
-	r.First = d.offset()
-	r.Last = r.First + queend.Offset(d.uint())
-	r.PayloadFrom = d.offset()
-	r.Pos = d.uint()
-	r.Size = uint32(d.uint())
-	r.Bytes = d.uint()
-	r.LastTime = d.int()
-	return r
-}
-
-// fileGone retires a file that no partition needs any more. Runs in it stop
-// to exist.
-type fileGone struct {
-	id queend.FileID `dump:"id"`
-}
-
-func (v *fileGone) encode(e *encoder) { e.byte(kindFileGone); e.uint(uint64(v.id)) }
-func (v *fileGone) decode(d *decoder) { v.id = queend.FileID(d.uint()) }
-
-// idsGone lets a partition forget the runs whose every offset is below the
-// given one: their messages are removed and their ids too old to matter.
-type idsGone struct {
-	partition queend.PartitionID `dump:"partition"`
-	below     queend.Offset      `dump:"below"`
-}
-
-func (v *idsGone) encode(e *encoder) {
-	e.byte(kindIDsGone)
-	e.uint(uint64(v.partition))
-	e.offset(v.below)
-}
-
-func (v *idsGone) decode(d *decoder) {
-	v.partition = queend.PartitionID(d.uint())
-	v.below = d.offset()
-}
-
 // flagsSet sets the maintenance switches.
 type flagsSet struct {
 	maintenance    bool `dump:"maintenance"`
@@ -686,4 +389,35 @@ func (t *totals) decode(d *decoder) {
 			*fields[i] = v
 		}
 	}
+}
+
+// spoolPlace is how far the spool is drained: files below file are, and in
+// file everything below pos. It changes in the record that stores what was
+// drained, so nothing is drained twice or left out, whatever the dedup window.
+type spoolPlace struct {
+	file uint64 `dump:"file"`
+	pos  int64  `dump:"pos"` // bytes
+}
+
+// spoolDrained says how far the spool is drained.
+type spoolDrained struct{ spoolPlace }
+
+func (v *spoolDrained) encode(e *encoder) {
+	e.byte(kindSpoolDrained)
+	e.uint(v.file)
+	e.int(v.pos)
+}
+
+func (v *spoolDrained) decode(d *decoder) {
+	v.file = d.uint()
+	v.pos = d.int()
+}
+
+// partition reads the number of a partition that the state is to have.
+func (d *decoder) partition() queend.PartitionID {
+	id := queend.PartitionID(d.uint())
+	if d.err == nil && (id == 0 || id > maxPartitionID) {
+		d.fail(fmt.Sprintf("partition %d", id))
+	}
+	return id
 }

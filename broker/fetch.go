@@ -66,12 +66,6 @@ type fetching struct {
 	lines []fetchLine
 }
 
-// fetchLine names a partition that fetches wait for; it need not exist yet.
-type fetchLine struct {
-	q    *queue
-	name string
-}
-
 // Fetch reads messages by offset. With MaxWaitMS it waits until the entries
 // together have MinBytes of payload, an entry fails, or the time is over.
 // Messages that delays or windows hold back are there too. The whole answer
@@ -196,35 +190,4 @@ func (x *fetching) leaveLines() {
 		x.b.delivery.fetches.remove(line, x.w)
 	}
 	x.lines = x.lines[:0]
-}
-
-// fetchLines are the fetches that wait, by what they wait for. A push wakes
-// all of them: unlike pops they take nothing away.
-type fetchLines map[fetchLine]map[*waiter]bool
-
-func (l *fetchLines) add(at fetchLine, w *waiter) {
-	if *l == nil {
-		*l = fetchLines{}
-	}
-	if (*l)[at] == nil {
-		(*l)[at] = map[*waiter]bool{}
-	}
-	(*l)[at][w] = true
-}
-
-func (l fetchLines) remove(at fetchLine, w *waiter) {
-	delete(l[at], w)
-	if len(l[at]) == 0 {
-		delete(l, at)
-	}
-}
-
-// arrived tells those who wait for p.
-func (l fetchLines) arrived(p *partition) {
-	if len(l) == 0 || p.ord < 0 {
-		return
-	}
-	for w := range l[fetchLine{p.q, p.name}] {
-		w.rouse()
-	}
 }

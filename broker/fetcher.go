@@ -8,16 +8,6 @@ import (
 	"queend/segment"
 )
 
-// place names a message.
-type place struct {
-	partition queend.PartitionID
-	off       queend.Offset
-}
-
-func (x place) compare(y place) int {
-	return cmp.Or(cmp.Compare(x.partition, y.partition), cmp.Compare(x.off, y.off))
-}
-
 // fetcher brings whole messages to a plan, as the finder brings ids: the plan
 // asks under the lock, what is not in memory is read outside of it, and the
 // plan runs again. A message never changes, so what was read stays right; only

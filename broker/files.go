@@ -224,36 +224,6 @@ func (s *segmentFiles) sweep(synced queend.LSN, pace func(int)) error {
 	return errors.Join(errs...)
 }
 
-// deleteStep is how many bytes of a file are given back at once. On a file system that
-// tells the disk (mount option discard), a commit waits until the disk has forgotten
-// them: behind 64 MiB for 30 to 130 ms.
-const deleteStep = 4 << 20
-
-// deleteFile takes its name from a file at once, and its bytes step by step. They stay
-// when the file has another name: a copy made of links is none of ours.
-func deleteFile(path string, pace func(int)) error {
-	f, err := os.OpenFile(path, os.O_WRONLY, 0)
-	if err != nil {
-		return err
-	}
-	// Once the name is gone, closing frees whatever a failed truncation has left.
-	defer f.Close() //nolint:errcheck // nothing was written, and the file is deleted
-	if err := os.Remove(path); err != nil {
-		return err
-	}
-	info, err := f.Stat()
-	if err != nil || info.Sys().(*syscall.Stat_t).Nlink > 0 {
-		return nil // it is deleted
-	}
-	for size := info.Size() - deleteStep; size > 0; size -= deleteStep {
-		if f.Truncate(size) != nil {
-			return nil
-		}
-		pace(deleteStep)
-	}
-	return nil
-}
-
 func (s *segmentFiles) closeFile(id queend.FileID) {
 	s.opening.Lock()
 	defer s.opening.Unlock()

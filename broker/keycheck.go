@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"iter"
@@ -16,11 +15,6 @@ import (
 // start, and everything that is read later. That needs no new format, and a key
 // stops being needed when the last message encrypted with it is deleted.
 
-// ErrEncryptionKey is wrapped by the error about a data directory that holds
-// messages which no configured key decrypts, when Config.EncryptionRequired is
-// set.
-var ErrEncryptionKey = errors.New("stored data cannot be decrypted")
-
 // Bounds of the sample, which is taken once of the queues that encrypt and once
 // of the others.
 const (
@@ -29,31 +23,6 @@ const (
 	samplePerPartition = 32       // when they are few
 	sampleBytes        = 64 << 20 // of payloads
 )
-
-// keyError says what is wrong with the keys, given that something does not
-// decrypt.
-func (b *Broker) keyError() error {
-	if b.cfg.EncryptionKey == nil {
-		return fmt.Errorf("%w: QUEEN_ENCRYPTION_KEY is missing or malformed", ErrEncryptionKey)
-	}
-	return fmt.Errorf("%w: it was encrypted with a key that is not in QUEEN_ENCRYPTION_KEY, which takes a list: new,old", ErrEncryptionKey)
-}
-
-// noteUndecryptable counts stored data that no key decrypts, and logs the first
-// case. where says what it is.
-func (b *Broker) noteUndecryptable(where string) {
-	if b.vault.undecryptable.Add(1) == 1 {
-		b.cfg.Log.Error("wrong or missing encryption key: consumers receive ciphertext", "found", where, "error", b.keyError())
-	}
-}
-
-// encryptedHere reports whether the broker itself encrypted a message. The shape
-// of a payload does not tell, because clients may push envelopes of their own.
-// Stored data may have the flag on such an envelope too, if it is a replayed dead
-// letter.
-func encryptedHere(m *segment.Message) bool {
-	return m.Encrypted && !m.Gone && !bytes.HasPrefix(m.TxnID, []byte("dlq:"))
-}
 
 // checkKeys decrypts a sample of the stored messages. It runs during boot,
 // before anything is changed on disk.

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sort"
 
+	"queend"
+
 	"github.com/tidwall/btree"
 )
 
@@ -117,4 +119,14 @@ func (x *letterIndex) remove(l *deadLetter) {
 	for _, s := range x.searches {
 		s.matches.remove(l)
 	}
+}
+
+// letterFilter is a DeadLetterQuery without its times and its page, with numbers in place
+// of names. A zero field matches everything.
+type letterFilter struct {
+	tenant        queend.ID
+	queue         queend.QueueID
+	partition     string
+	group         string
+	errorContains string
 }

@@ -10,16 +10,6 @@ import (
 	"queend"
 )
 
-// letterFilter is a DeadLetterQuery without its times and its page, with numbers in place
-// of names. A zero field matches everything.
-type letterFilter struct {
-	tenant        queend.ID
-	queue         queend.QueueID
-	partition     string
-	group         string
-	errorContains string
-}
-
 // letterSelection is the dead letters that a query chooses: those of a list that failed
 // in [from, to).
 type letterSelection struct {

@@ -66,13 +66,3 @@ func (b *Broker) setFlags(ctx context.Context, change func(*flagsSet)) error {
 	})
 	return b.await(ctx, lsn)
 }
-
-// flagsChanged lets parked pops find out that pop maintenance has begun or ended.
-func (b *Broker) flagsChanged() {
-	if !b.live {
-		return
-	}
-	for _, w := range b.delivery.waiters {
-		w.rouse()
-	}
-}

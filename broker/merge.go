@@ -66,9 +66,6 @@ func (b *Broker) dropUnused() {
 	b.commit(t)
 }
 
-// live is about how many bytes a merge of the file would keep.
-func (f *file) live() int64 { return max(f.bytes-f.dead, 0) }
-
 // chooseMerge returns the files that should be merged next: those that are
 // half dead, else a row of about the same size; none when nothing is due.
 func (b *Broker) chooseMerge() []queend.FileID {
@@ -371,4 +368,12 @@ func firstNeeded(r *segment.Reader, s *source, m *mergePart) (queend.Offset, err
 func (b *Broker) sweepFiles() {
 	b.report(jobDelete, b.storage.files.sweep(b.log.Stats().Synced, b.pacer().pace))
 	b.storage.step("swept")
+}
+
+// idWindow is how long an id of the partition outlives its message.
+func (b *Broker) idWindow(p *partition) int64 {
+	if p.ord < 0 {
+		return 0
+	}
+	return p.q.opts.ackWindow(b.cfg.TxnWindowSeconds * Second)
 }

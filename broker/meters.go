@@ -12,27 +12,22 @@ type meters struct {
 	fillWaits, fillMicros      atomic.Uint64
 }
 
-// pushed counts a push that was answered.
-func (m *meters) pushed(results []PushResult) {
-	m.pushRequests.Add(1)
-	for i := range results {
-		if results[i].Status == PushQueued {
-			m.pushMessages.Add(1)
-		}
-	}
+// Counters count since the process began.
+type Counters struct {
+	PushRequests, PushMessages uint64
+	PopRequests, PopMessages   uint64
+	PopEmpty                   uint64
+	AckRequests, AckMessages   uint64
+	PopWildcard, PopTargeted   uint64 // pops of queues and labels, and of one partition
+	FillWaits, FillMicros      uint64 // claims held for their batch to fill (R52), microseconds
 }
 
-// popped counts a pop that was answered.
-func (m *meters) popped(p *popper) {
-	m.popRequests.Add(1)
-	if n := len(p.result.Messages); n > 0 {
-		m.popMessages.Add(uint64(n))
-	} else {
-		m.popEmpty.Add(1)
-	}
-	if p.r.Pinned {
-		m.popTargeted.Add(1)
-	} else {
-		m.popWildcard.Add(1)
+func (m *meters) counters() Counters {
+	return Counters{
+		PushRequests: m.pushRequests.Load(), PushMessages: m.pushMessages.Load(),
+		PopRequests: m.popRequests.Load(), PopMessages: m.popMessages.Load(), PopEmpty: m.popEmpty.Load(),
+		AckRequests: m.ackRequests.Load(), AckMessages: m.ackMessages.Load(),
+		PopWildcard: m.popWildcard.Load(), PopTargeted: m.popTargeted.Load(),
+		FillWaits: m.fillWaits.Load(), FillMicros: m.fillMicros.Load(),
 	}
 }

@@ -45,19 +45,108 @@ func implicitOptions() Options {
 // discovery pops, and of leaseTime 0 (R5, S20).
 const implicitLeaseSeconds = 60
 
-// Micros per unit: all broker time is int64 microseconds since 1970.
-const (
-	Millisecond int64 = 1000
-	Second      int64 = 1000 * Millisecond
-	Minute      int64 = 60 * Second
-	Hour        int64 = 60 * Minute
-	Day         int64 = 24 * Hour
-)
-
 // filesDeadLetters reports whether a terminal failure is filed (R26).
 func (o *Options) filesDeadLetters() bool { return o.DeadLetterQueue || o.DLQAfterMaxRetries }
 
 // ackWindow is how long an id stays resolvable, in microseconds (R85).
 func (o *Options) ackWindow(floor int64) int64 {
 	return max(o.DedupWindowSeconds*Second, o.CompletedRetentionSeconds*Second, floor)
+}
+
+// option ties a name to its place.
+type option struct {
+	name   string
+	number func(*Options) *int64
+	toggle func(*Options) *bool
+	hidden bool // an addition of ours: echoed only when sent or not at its default
+}
+
+// optionTable lists every option in the order of the answer (docs/rules.md, S5).
+var optionTable = []option{
+	{name: "leaseTime", number: func(o *Options) *int64 { return &o.LeaseTime }},
+	{name: "retryLimit", number: func(o *Options) *int64 { return &o.RetryLimit }},
+	{name: "deadLetterQueue", toggle: func(o *Options) *bool { return &o.DeadLetterQueue }},
+	{name: "dlqAfterMaxRetries", toggle: func(o *Options) *bool { return &o.DLQAfterMaxRetries }},
+	{name: "delayedProcessing", number: func(o *Options) *int64 { return &o.DelayedProcessing }},
+	{name: "windowBuffer", number: func(o *Options) *int64 { return &o.WindowBuffer }},
+	{name: "retentionEnabled", toggle: func(o *Options) *bool { return &o.RetentionEnabled }},
+	{name: "retentionSeconds", number: func(o *Options) *int64 { return &o.RetentionSeconds }},
+	{name: "completedRetentionSeconds", number: func(o *Options) *int64 { return &o.CompletedRetentionSeconds }},
+	{name: "maxWaitTimeSeconds", number: func(o *Options) *int64 { return &o.MaxWaitTimeSeconds }},
+	{name: "minPopWaitTime", number: func(o *Options) *int64 { return &o.MinPopWaitTime }},
+	{name: "encryptionEnabled", toggle: func(o *Options) *bool { return &o.EncryptionEnabled }},
+	{name: "dedupWindowSeconds", number: func(o *Options) *int64 { return &o.DedupWindowSeconds }},
+	{name: "priority", number: func(o *Options) *int64 { return &o.Priority }},
+	{name: "maxSize", number: func(o *Options) *int64 { return &o.MaxSize }},
+	{name: "retryDelay", number: func(o *Options) *int64 { return &o.RetryDelay }},
+	{name: "ttl", number: func(o *Options) *int64 { return &o.TTL }},
+	{name: "redeliveryDelayMs", number: func(o *Options) *int64 { return &o.RedeliveryDelayMS }, hidden: true},
+	{name: "redeliveryDelayMaxMs", number: func(o *Options) *int64 { return &o.RedeliveryDelayMaxMS }, hidden: true},
+	{name: "maxDeliveries", number: func(o *Options) *int64 { return &o.MaxDeliveries }, hidden: true},
+	{name: "requireLease", toggle: func(o *Options) *bool { return &o.RequireLease }, hidden: true},
+}
+
+// numbers lists the numeric options in their order on disk.
+func (o *Options) numbers() []*int64 {
+	return []*int64{
+		&o.LeaseTime, &o.RetryLimit, &o.DelayedProcessing, &o.WindowBuffer, &o.RetentionSeconds,
+		&o.CompletedRetentionSeconds, &o.MaxWaitTimeSeconds, &o.MinPopWaitTime, &o.DedupWindowSeconds,
+		&o.Priority, &o.MaxSize, &o.RetryDelay, &o.TTL, &o.RedeliveryDelayMS, &o.RedeliveryDelayMaxMS,
+		&o.MaxDeliveries,
+	}
+}
+
+// switches lists the boolean options in their order on disk.
+func (o *Options) switches() []*bool {
+	return []*bool{&o.DeadLetterQueue, &o.DLQAfterMaxRetries, &o.RetentionEnabled, &o.EncryptionEnabled, &o.RequireLease}
+}
+
+// encode writes the numbers and switches with their counts in front, so that
+// options added at the end can be read from older records as zero.
+func (o *Options) encode(e *encoder) {
+	e.uint(uint64(len(o.numbers())))
+	for _, v := range o.numbers() {
+		e.int(*v)
+	}
+	e.uint(uint64(len(o.switches())))
+	for _, v := range o.switches() {
+		e.bool(*v)
+	}
+}
+
+func (o *Options) decode(d *decoder) {
+	numbers := o.numbers()
+	for i := range d.count(1) {
+		if v := d.int(); i < len(numbers) {
+			*numbers[i] = v
+		}
+	}
+	switches := o.switches()
+	for i := range d.count(1) {
+		if v := d.bool(); i < len(switches) {
+			*switches[i] = v
+		}
+	}
+}
+
+// limits are ages in microseconds beyond which messages go; 0: never.
+type limits struct {
+	any       int64 // consumed or not (R90, R92)
+	completed int64 // when every group has consumed it (R91)
+}
+
+func (o *Options) retention() (l limits) {
+	if o.MaxWaitTimeSeconds > 0 {
+		l.any = o.MaxWaitTimeSeconds * Second
+	}
+	if !o.RetentionEnabled {
+		return l
+	}
+	if o.RetentionSeconds > 0 && (l.any == 0 || o.RetentionSeconds*Second < l.any) {
+		l.any = o.RetentionSeconds * Second
+	}
+	if o.CompletedRetentionSeconds > 0 {
+		l.completed = o.CompletedRetentionSeconds * Second
+	}
+	return l
 }

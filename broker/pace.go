@@ -3,7 +3,6 @@ package broker
 import (
 	"slices"
 	"syscall"
-	"time"
 )
 
 // Flushes and merges want a whole processor for a quarter of a second every few
@@ -78,14 +77,6 @@ func (p *pacer) giveWay(n int) {
 // yieldThread puts the thread behind the others that wait for its processor, if any do.
 func yieldThread() {
 	_, _, _ = syscall.RawSyscall(syscall.SYS_SCHED_YIELD, 0, 0, 0) // it cannot fail
-}
-
-// wait returns after so many microseconds, or when the broker closes.
-func (b *Broker) wait(microseconds int64) {
-	select {
-	case <-b.quit:
-	case <-time.After(time.Duration(microseconds) * time.Microsecond):
-	}
 }
 
 // tempo is how fast tails have grown of late.

@@ -122,9 +122,6 @@ func (s *staging) reserve(at []int32) {
 	s.e.buf = make([]byte, stagingHeadroom, stagingHeadroom+min(size, int(s.b.cfg.EntryMaxBytes))+stagingTailroom)
 }
 
-// envelopeOverhead bounds what an envelope has besides the encrypted text, in bytes.
-const envelopeOverhead = 96
-
 // add plans and encodes the next items, whose transaction ids all differ. valid is false
 // after an error, and when the basis has changed.
 func (s *staging) add(at []int32) (valid bool, err error) {

@@ -57,25 +57,3 @@ func readEach[K, T any](b *Broker, keys []K, read func(*finder, *fetcher, K) (va
 	}
 	return nil
 }
-
-// pageBudget ends a page of messages, dead letters or traces early when it gets too large.
-type pageBudget struct {
-	payload, other int64 // bytes that are left
-	started        bool
-}
-
-// maxPageOtherBytes bounds what a page holds besides payloads: ids, headers and errors.
-const maxPageOtherBytes = 32 << 20
-
-func (b *Broker) newPageBudget() pageBudget {
-	return pageBudget{payload: b.cfg.PopMaxBytes, other: maxPageOtherBytes}
-}
-
-// fits charges a row and reports whether the page takes it. The first one always fits.
-func (p *pageBudget) fits(payload, other int) bool {
-	p.payload -= int64(payload)
-	p.other -= int64(other)
-	first := !p.started
-	p.started = true
-	return first || p.payload >= 0 && p.other >= 0
-}

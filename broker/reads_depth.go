@@ -28,22 +28,6 @@ type Depth struct {
 	Partitions        []DepthRow // in the order of their creation
 }
 
-// Depth measures a queue for a group, or from the lowest cursor among its
-// groups when group is nil. A group that is not registered owes all that is
-// retained. Without the queue it is a *Refusal CodeNotFound.
-func (b *Broker) Depth(ctx context.Context, tenant queend.ID, name string, group *string) (*Depth, error) {
-	all := []DepthRow{}
-	d, err := b.ScanDepth(ctx, tenant, name, group, Page{}, func(part *Depth) error {
-		all = append(all, part.Partitions...)
-		return nil
-	})
-	if err != nil {
-		return nil, err
-	}
-	d.Partitions = all
-	return d, nil
-}
-
 // ScanDepth is Depth in bounded memory, for a page of the partitions. It calls visit with
 // the next partitions, which visit must not keep, and returns the sums of the page.
 func (b *Broker) ScanDepth(ctx context.Context, tenant queend.ID, name string, group *string, page Page, visit func(*Depth) error) (*Depth, error) {

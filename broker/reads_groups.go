@@ -35,16 +35,6 @@ type GroupRow struct {
 	Consumers         int // parked pops of the group on this queue
 }
 
-// ConsumerGroups lists every group that has popped, by name and queue.
-func (b *Broker) ConsumerGroups(ctx context.Context, tenant queend.ID) ([]GroupRow, error) {
-	rows := []GroupRow{}
-	err := b.ScanConsumerGroups(ctx, tenant, Page{}, func(some []GroupRow) error {
-		rows = append(rows, some...)
-		return nil
-	})
-	return rows, err
-}
-
 // ScanConsumerGroups is ConsumerGroups in bounded memory, for a page. It calls visit with
 // the next rows, which visit must not keep.
 func (b *Broker) ScanConsumerGroups(ctx context.Context, tenant queend.ID, page Page, visit func([]GroupRow) error) error {
@@ -120,15 +110,6 @@ func (b *Broker) groupRow(ctx context.Context, g *group) (GroupRow, error) {
 	return row, err
 }
 
-// parked counts the pops that wait for messages of the group's queue.
-func (g *group) parked() int {
-	n := len(g.d.waiters.waiters)
-	for _, list := range g.d.pinned {
-		n += len(list.waiters)
-	}
-	return n
-}
-
 // oldestSearch finds the stamp of the oldest unconsumed message of a group
 // over many partitions, reading the disk only where the answer can lie: the
 // run of a message and the run before it bound its stamp from both sides.
@@ -173,15 +154,6 @@ func (o *oldestSearch) keep(b *Broker) (err error) {
 		o.rest = nil
 	}
 	return err
-}
-
-// leastStamp is a bound from below on the stamp of a message in a segment.
-func (p *partition) leastStamp(off queend.Offset) int64 {
-	i := p.runs().At(off)
-	if i > 0 && i <= len(p.runs()) {
-		return p.runs()[i-1].LastTime
-	}
-	return p.created
 }
 
 // searchStep is how many partitions are looked up on disk at a time.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"iter"
-	"slices"
 	"strings"
 
 	"queend"
@@ -63,15 +62,6 @@ func byAge(x, y lagEntry) int {
 		return cmp.Compare(x.oldest, y.oldest)
 	}
 	return cmp.Or(strings.Compare(x.g.q.name, y.g.q.name), strings.Compare(x.p.name, y.p.name), strings.Compare(x.g.name, y.g.name))
-}
-
-// Lagging is LaggingPage for all rows, however many there are.
-func (b *Broker) Lagging(ctx context.Context, tenant queend.ID, minAge int64) ([]LagRow, error) {
-	rows, _, err := b.LaggingPage(ctx, tenant, minAge, Page{})
-	if err != nil {
-		return nil, err
-	}
-	return slices.AppendSeq([]LagRow{}, rows), nil
 }
 
 // LaggingPage lists the groups and partitions whose oldest unconsumed message is at least
@@ -148,38 +138,11 @@ func (s *lagSearch) keep() error {
 	return nil
 }
 
-// earliest bounds the stamp of a retained message from below, from memory.
-func (p *partition) earliest(off queend.Offset) int64 {
-	switch {
-	case off == p.end-1:
-		return p.lastTime
-	case off >= p.flushed:
-		at, _ := p.timeInTail(off)
-		return at
-	}
-	return p.leastStamp(off)
-}
-
 // QueueLag is a group on one queue, by partition.
 type QueueLag struct {
 	Queue      string
 	Conflation bool
 	Partitions []LagRow // in the order of their creation
-}
-
-// GroupDetail describes a group on every queue it has popped, by queue; none
-// for an unknown group. See ScanGroup for queues with very many partitions.
-func (b *Broker) GroupDetail(ctx context.Context, tenant queend.ID, name string) ([]QueueLag, error) {
-	out := []QueueLag{}
-	err := b.ScanGroup(ctx, tenant, name, Page{}, func(part *QueueLag) error {
-		if len(out) == 0 || out[len(out)-1].Queue != part.Queue {
-			out = append(out, QueueLag{Queue: part.Queue, Conflation: part.Conflation, Partitions: []LagRow{}})
-		}
-		last := &out[len(out)-1]
-		last.Partitions = append(last.Partitions, part.Partitions...)
-		return nil
-	})
-	return out, err
 }
 
 // ScanGroup is GroupDetail in bounded memory, for a page of the partitions of each queue.

@@ -115,22 +115,6 @@ func (b *Broker) Overview(ctx context.Context, tenant queend.ID) (*Overview, err
 	return o, b.settled(ctx)
 }
 
-// seconds turns microseconds into seconds.
-func seconds(micros int64) float64 { return float64(micros) / float64(Second) }
-
-// roughStamp is when a retained message was pushed, or somewhat later: a
-// message in a segment counts as if it were the last of its run.
-func (p *partition) roughStamp(off queend.Offset) int64 {
-	if off >= p.flushed {
-		at, _ := p.timeInTail(off)
-		return at
-	}
-	if i := p.runs().At(off); i < len(p.runs()) {
-		return p.runs()[i].LastTime
-	}
-	return p.lastTime
-}
-
 // BusyPartition is one of the partitions with the most pending messages.
 type BusyPartition struct {
 	Queue, Partition string

@@ -29,11 +29,6 @@ type QueueQuery struct {
 	Page            Page
 }
 
-// Queues lists the queues of a tenant by name.
-func (b *Broker) Queues(ctx context.Context, tenant queend.ID) ([]QueueRow, error) {
-	return b.ListQueues(ctx, QueueQuery{Tenant: tenant})
-}
-
 // ListQueues lists queues by name. Only those on the page are added up.
 func (b *Broker) ListQueues(ctx context.Context, c QueueQuery) ([]QueueRow, error) {
 	rows := []QueueRow{}
@@ -47,13 +42,6 @@ func (b *Broker) ListQueues(ctx context.Context, c QueueQuery) ([]QueueRow, erro
 		}
 	}
 	return rows, b.settled(ctx)
-}
-
-// labelled matches queues by name, namespace and task; nil and "" match all.
-func labelled(name *string, namespace, task string) func(*queue) bool {
-	return func(q *queue) bool {
-		return (name == nil || q.name == *name) && (namespace == "" || q.namespace == namespace) && (task == "" || q.task == task)
-	}
 }
 
 // row describes the queue without its figures. The caller holds the lock.
@@ -112,21 +100,6 @@ type QueueDetail struct {
 	Partitions []PartitionRow // in the order of their creation
 }
 
-// QueueDetail describes a queue, a *Refusal CodeNotFound when there is none. See ScanQueue
-// for one with very many partitions.
-func (b *Broker) QueueDetail(ctx context.Context, tenant queend.ID, name string) (*QueueDetail, error) {
-	all := []PartitionRow{}
-	d, err := b.ScanQueue(ctx, tenant, name, &Page{}, func(part *QueueDetail) error {
-		all = append(all, part.Partitions...)
-		return nil
-	})
-	if err != nil {
-		return nil, err
-	}
-	d.Partitions = all
-	return d, nil
-}
-
 // ScanQueue is QueueDetail in bounded memory. It lists a page of the partitions, none if
 // page is nil, and returns the figures of the whole queue. visit is called at least once,
 // with the description of the queue and the next partitions, which it must not keep.
@@ -166,15 +139,4 @@ func (b *Broker) partitionRow(f *finder, p *partition, v *glance) (row Partition
 	oldest, ready := b.stampOf(f, p, p.start)
 	row.Oldest, row.Newest = &oldest, &newest
 	return row, ready
-}
-
-// stampOf is the stamp of a retained message, microseconds.
-func (b *Broker) stampOf(f *finder, p *partition, off queend.Offset) (at int64, ready bool) {
-	switch {
-	case off == p.end-1:
-		return p.lastTime, true
-	case off >= p.flushed:
-		return p.timeInTail(off)
-	}
-	return f.timeAt(p, off)
 }

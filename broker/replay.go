@@ -28,9 +28,6 @@ type Replayed struct {
 // errLetterGone refuses a replay of what is no dead letter (any more).
 var errLetterGone = refuse(CodeNotFound, "Message not found")
 
-// errReplayMaintenance refuses replays while pushes go to the spool (R120).
-var errReplayMaintenance = refuse(CodeMaintenance, "push maintenance is on")
-
 // replay moves one dead letter: it is pushed and its row goes in one record,
 // or nothing happens. The message starts a new life at the end of its
 // partition, without a trace of its failures.

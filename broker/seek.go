@@ -28,18 +28,6 @@ type SeekResult struct {
 	GroupCreated bool // the group was not registered on the queue before
 }
 
-// SeekQueue is Seek for every partition of a queue. It returns how many there are.
-func (b *Broker) SeekQueue(ctx context.Context, tenant queend.ID, group, name string, to SeekTarget) (int, error) {
-	res, err := b.Seek(ctx, SeekRequest{Tenant: tenant, Group: group, Queue: name, To: to})
-	return res.Partitions, err
-}
-
-// SeekPartition is Seek for one partition, by name; found is false when there is none.
-func (b *Broker) SeekPartition(ctx context.Context, tenant queend.ID, group, name, part string, to SeekTarget) (found bool, err error) {
-	res, err := b.Seek(ctx, SeekRequest{Tenant: tenant, Group: group, Queue: name, Partition: &part, To: to})
-	return res.Partitions > 0, err
-}
-
 // Seek moves the cursors of a group. Live leases end, budgets and attempts are reset, and
 // parked pops look again. A group that never popped is registered, from there on.
 //
@@ -56,9 +44,6 @@ func (b *Broker) Seek(ctx context.Context, r SeekRequest) (SeekResult, error) {
 	}
 	return s.result, b.await(ctx, s.lsn)
 }
-
-// bulkStep is how many partitions or dead letters one record of a bulk change covers.
-const bulkStep = 4096
 
 // seeker is a seek in progress.
 type seeker struct {

@@ -54,14 +54,6 @@ type settlement struct {
 	results []AckResult // one per item
 }
 
-// filing is a message that becomes a dead letter.
-type filing struct {
-	at       queend.Offset
-	text     string // errorMessage (R30)
-	retries  int64  // the budget's counter at filing
-	attempts int64  // deliveries of the span it was in
-}
-
 // verdict is what the items that name one offset ask for together (R22).
 type verdict struct {
 	at     queend.Offset

@@ -11,20 +11,11 @@ import (
 	"io/fs"
 	"maps"
 	"os"
-	"path/filepath"
 	"slices"
 
 	"queend"
 	"queend/segment"
 )
-
-// spoolPlace is how far the spool is drained: files below file are, and in
-// file everything below pos. It changes in the record that stores what was
-// drained, so nothing is drained twice or left out, whatever the dedup window.
-type spoolPlace struct {
-	file uint64 `dump:"file"`
-	pos  int64  `dump:"pos"` // bytes
-}
 
 // from is where draining file n begins.
 func (s spoolPlace) from(n uint64) int64 {
@@ -33,22 +24,6 @@ func (s spoolPlace) from(n uint64) int64 {
 	}
 	return int64(len(spoolMagic))
 }
-
-// spoolDrained says how far the spool is drained.
-type spoolDrained struct{ spoolPlace }
-
-func (v *spoolDrained) encode(e *encoder) {
-	e.byte(kindSpoolDrained)
-	e.uint(v.file)
-	e.int(v.pos)
-}
-
-func (v *spoolDrained) decode(d *decoder) {
-	v.file = d.uint()
-	v.pos = d.int()
-}
-
-func (v *spoolDrained) apply(b *Broker, _ int64) { b.state.spool = v.spoolPlace }
 
 // spoolFiles lists the numbers of the files, rising.
 func (b *Broker) spoolFiles() ([]uint64, error) {
@@ -240,37 +215,42 @@ func decodeSpooled(body []byte) (*spooled, error) {
 	return r, d.err
 }
 
-// keepFailed puts bytes that could not be drained into a file of their own,
-// under failed, and reports why.
-func (b *Broker) keepFailed(n uint64, pos int64, raw []byte, why string) error {
-	s := &b.spool
-	dir := filepath.Join(s.dir, "failed")
-	if err := makeDir(dir); err != nil {
+// readSpool hands visit what is in a spool file, in order: records, and bytes
+// that are none.
+func readSpool(path string, visit func(at int64, damaged []byte, rec *spooled)) error {
+	r, err := openSpool(path, 0)
+	if err != nil {
 		return err
 	}
-	path := filepath.Join(dir, fmt.Sprintf("%020d-%d.bin", n, pos))
-	b.cfg.Log.Error("spool: a record was set aside", "file", s.path(n), "at", pos, "kept", path, "why", why)
-	if err := writeFile(path, raw); err != nil {
+	defer r.f.Close()
+	head, err := r.in.Peek(len(spoolMagic))
+	if notEOF(err) != nil {
 		return err
 	}
-	return s.countFailed()
+	magic := r.take(len(head))
+	if string(magic) != spoolMagic {
+		visit(0, magic, nil)
+	}
+	for {
+		at := r.pos
+		rec, damaged, err := r.next()
+		switch {
+		case err == io.EOF:
+			return nil
+		case errors.Is(err, errSpoolDamaged):
+			visit(at, damaged, nil)
+		case err != nil:
+			return err
+		default:
+			visit(at, nil, rec)
+		}
+	}
 }
 
-// countFailed takes stock of what was set aside.
-func (s *spool) countFailed() error {
-	entries, err := os.ReadDir(filepath.Join(s.dir, "failed"))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
+// spoolDamage says what damaged bytes of a spool are.
+func spoolDamage(raw []byte) string {
+	if bytes.HasPrefix([]byte(spoolMagic), raw) || len(raw) < spoolHead {
+		return fmt.Sprintf("%d bytes are no whole record", len(raw))
 	}
-	var bytes int64
-	for _, e := range entries {
-		info, err := e.Info()
-		if err != nil {
-			return err
-		}
-		bytes += info.Size()
-	}
-	s.failed.Store(int64(len(entries)))
-	s.failedBy.Store(bytes)
-	return nil
+	return fmt.Sprintf("%d bytes are no record, or one that does not match its checksum", len(raw))
 }

@@ -11,16 +11,6 @@ import (
 // Totals count since the data directory began.
 type Totals = totals
 
-// Counters count since the process began.
-type Counters struct {
-	PushRequests, PushMessages uint64
-	PopRequests, PopMessages   uint64
-	PopEmpty                   uint64
-	AckRequests, AckMessages   uint64
-	PopWildcard, PopTargeted   uint64 // pops of queues and labels, and of one partition
-	FillWaits, FillMicros      uint64 // claims held for their batch to fill (R52), microseconds
-}
-
 // StorageStats are figures of what is on disk and of the caches before it.
 type StorageStats struct {
 	SegmentFiles int
@@ -37,13 +27,6 @@ type StorageStats struct {
 	// CheckpointAge is how long ago the newest checkpoint was cut, or the
 	// broker started; microseconds.
 	CheckpointAge int64
-}
-
-// AdmissionStats are figures of the write budget, bytes.
-type AdmissionStats struct {
-	Budget  int64 // negative: none
-	Taken   int64
-	Waiting int // pushes in line
 }
 
 // Stats is a snapshot for metrics. Counts of different parts may be some
@@ -113,33 +96,6 @@ func (b *Broker) storageStats() StorageStats {
 		s.DeadBytes += f.dead
 	}
 	return s
-}
-
-func (m *meters) counters() Counters {
-	return Counters{
-		PushRequests: m.pushRequests.Load(), PushMessages: m.pushMessages.Load(),
-		PopRequests: m.popRequests.Load(), PopMessages: m.popMessages.Load(), PopEmpty: m.popEmpty.Load(),
-		AckRequests: m.ackRequests.Load(), AckMessages: m.ackMessages.Load(),
-		PopWildcard: m.popWildcard.Load(), PopTargeted: m.popTargeted.Load(),
-		FillWaits: m.fillWaits.Load(), FillMicros: m.fillMicros.Load(),
-	}
-}
-
-func (a *admission) stats() AdmissionStats {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return AdmissionStats{Budget: a.budget, Taken: a.taken, Waiting: len(a.waiters)}
-}
-
-// count is how many fetches wait.
-func (l fetchLines) count() int {
-	waiting := map[*waiter]bool{}
-	for _, line := range l {
-		for w := range line {
-			waiting[w] = true
-		}
-	}
-	return len(waiting)
 }
 
 // QueueStats are the present figures of a queue.

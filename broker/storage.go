@@ -94,23 +94,6 @@ func (b *Broker) deriveStorage() {
 	}
 }
 
-// Maintain does one round of all background work that is due now. The broker
-// does it by itself unless it was opened with Manual.
-func (b *Broker) Maintain() error {
-	b.checkDisk()
-	err := b.flushIfDue()
-	b.retain()
-	if merr := b.mergeIfDue(); err == nil {
-		err = merr
-	}
-	if cerr := b.checkpointIfDue(b.cfg.Now()); err == nil {
-		err = cerr
-	}
-	b.sweepFiles()
-	b.maintainHistory()
-	return err
-}
-
 // startStorage starts the goroutines.
 func (b *Broker) startStorage() {
 	b.done.Add(6)
@@ -133,34 +116,4 @@ func (b *Broker) startStorage() {
 	})
 	go b.loop(time.Second, nil, b.mergeIfDue)
 	go b.loop(time.Second, nil, func() error { return b.checkpointIfDue(b.cfg.Now()) })
-}
-
-// loop runs work once per interval, and when woken, until the broker closes.
-// The work reports its own failures (see report). After a failure the loop
-// waits for the interval even if it is woken: a failed flush wakes itself, and
-// would otherwise retry without a pause.
-func (b *Broker) loop(every time.Duration, wake <-chan struct{}, work func() error) {
-	defer b.done.Done()
-	tick := time.NewTicker(every)
-	defer tick.Stop()
-	for woken := wake; ; {
-		select {
-		case <-b.quit:
-			return
-		case <-woken:
-		case <-tick.C:
-		}
-		if woken = wake; work() != nil {
-			woken = nil
-		}
-	}
-}
-
-// maintainHistory saves the traffic history, and checks whether a history that
-// could not be read is readable again.
-func (b *Broker) maintainHistory() {
-	b.saveHistory(false)
-	if b.storage.jobs.failing(jobHistory) {
-		b.report(jobHistory, b.readHistory(b.cfg.Now()-minutesKept*Minute, func([]queuePoint) {}))
-	}
 }

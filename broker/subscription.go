@@ -7,13 +7,6 @@ import (
 	"strings"
 )
 
-// subscription is where a new group begins: messages stamped at or after
-// seed. mode is the word listings show.
-type subscription struct {
-	mode string
-	seed int64
-}
-
 // newModes are the spellings of the mode "new". Any other mode means "all", because SDKs
 // send words such as from_beginning for it.
 var newModes = []string{"new", "new-only", "new_only", "newonly"}

@@ -1,7 +1,5 @@
 package broker
 
-import "slices"
-
 // sweep examines every partition of a queue after a change that may affect all of them:
 // a new or changed group, or new options. A small sweep ends within the record that starts
 // it. A large one goes on in short holds of the lock, driven by the timer loop and by pops
@@ -86,18 +84,4 @@ func (b *Broker) advanceSweeps() (more bool) {
 		}
 	}
 	return len(all.pending) > 0
-}
-
-// unfinishedSweep returns a sweep that may still find a partition for the pop, or nil.
-func (p *popper) unfinishedSweep() *sweep {
-	switch {
-	case len(p.b.delivery.sweeps.pending) == 0 || p.r.Pinned:
-		return nil
-	case p.label == nil:
-		return p.group.d.sweep
-	}
-	if i := slices.IndexFunc(p.label.d.groups, func(g *group) bool { return g.d.sweep != nil }); i >= 0 {
-		return p.label.d.groups[i].d.sweep
-	}
-	return nil
 }

@@ -45,16 +45,3 @@ func (s *state) indexTail(p *partition, n int) {
 		}
 	}
 }
-
-// advanceIndex does one step of the indexing that was put off, and reports whether any is left.
-func (b *Broker) advanceIndex() (more bool) {
-	d := &b.delivery
-	if len(d.unindexed) == 0 {
-		return false
-	}
-	p := d.unindexed[0]
-	if b.state.indexTail(p, indexStep); p.tail.indexed() {
-		d.unindexed[0], d.unindexed = nil, d.unindexed[1:]
-	}
-	return len(d.unindexed) > 0
-}

@@ -127,14 +127,6 @@ type TracePage struct {
 	Total  int
 }
 
-// TracesByName returns a page of the traces with a name, the newest first.
-// See ScanTracesByName for large traces.
-func (b *Broker) TracesByName(ctx context.Context, tenant queend.ID, name string, limit, offset int) (page TracePage, err error) {
-	page.Traces = []Trace{}
-	page.Total, err = b.ScanTracesByName(ctx, tenant, name, limit, offset, collectTraces(&page.Traces))
-	return page, err
-}
-
 // ScanTracesByName is TracesByName in bounded memory. visit ends it by returning an error.
 func (b *Broker) ScanTracesByName(ctx context.Context, tenant queend.ID, name string, limit, offset int, visit func(*Trace) error) (total int, err error) {
 	p, at, total, err := b.tracesNamed(tenant, name, limit, offset)

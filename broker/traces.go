@@ -4,24 +4,10 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"strings"
 
 	"queend"
 	"queend/segment"
 )
-
-// Traces are messages of a queue that no client can name: its name is longer
-// than names may be. There is one per tenant, with one partition; a trace's
-// transaction id is the address it is about, so the traces of a message are
-// found as any id is. They are logged, flushed, checkpointed and retained as
-// other messages are, and nothing of them is state of its own.
-var (
-	tracesQueue     = "\x00traces" + strings.Repeat("\x00", maxNameBytes)
-	tracesPartition = "traces"
-)
-
-// isHidden reports whether the queue is the broker's own.
-func (q *queue) isHidden() bool { return q.name == tracesQueue || q.name == historyQueue }
 
 // TraceEntry is a trace to be recorded (docs/rules.md, S8).
 type TraceEntry struct {
@@ -208,20 +194,6 @@ func (b *Broker) tracesOf(tenant queend.ID) *partition {
 		return b.state.partition(q, tracesPartition)
 	}
 	return nil
-}
-
-// TracesOf returns the traces of a message, the oldest first. See ScanTraces for very many.
-func (b *Broker) TracesOf(ctx context.Context, tenant queend.ID, partitionID, txn string) ([]Trace, error) {
-	all := []Trace{}
-	err := b.ScanTraces(ctx, tenant, partitionID, txn, Page{}, collectTraces(&all))
-	return all, err
-}
-
-func collectTraces(all *[]Trace) func(*Trace) error {
-	return func(t *Trace) error {
-		*all = append(*all, *t)
-		return nil
-	}
 }
 
 // ScanTraces is TracesOf in bounded memory, for a page. visit ends it by returning an error.

@@ -286,3 +286,47 @@ func (x *transaction) planPushes(p *pusher) (reason, text string) {
 	}
 	return "", ""
 }
+
+// TxnOp is one flattened operation of a transaction: a push or an ack.
+type TxnOp struct {
+	Push  *PushItem
+	Ack   *AckItem
+	Group string // of the ack; "" is QueueMode
+}
+
+// TxnResult answers one flattened operation.
+type TxnResult struct {
+	Push      bool
+	Success   bool
+	TxnID     []byte
+	MessageID queend.ID
+	Queue     string
+	Duplicate bool
+	DLQ       bool
+	Error     string
+}
+
+// TxnOutcome is the answer of a transaction.
+type TxnOutcome struct {
+	ID      queend.ID // minted for the call
+	Success bool
+	Reason  string // "" when committed: duplicate, rejected_ack, too_large, name_too_long
+	Error   string
+	Results []TxnResult
+}
+
+// noteTraffic counts a committed transaction on every queue it is about.
+func (x *transaction) noteTraffic(p *pusher) {
+	queues := map[*queue]bool{}
+	for _, l := range x.order {
+		queues[l.p.q] = true
+	}
+	for _, tg := range p.targets.all {
+		if q := x.b.state.queues[tg.q.id]; q != nil {
+			queues[q] = true
+		}
+	}
+	for q := range queues {
+		x.b.note(q, x.t.stamp, &Traffic{Transactions: 1})
+	}
+}

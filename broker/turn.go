@@ -2,9 +2,7 @@ package broker
 
 import (
 	"context"
-	"errors"
 	"slices"
-	"sync/atomic"
 
 	"queend"
 )
@@ -28,14 +26,6 @@ type turnCount struct {
 	pushes, queued, acks, acked uint64
 	pops                        []*popper
 }
-
-// ErrMustWait says that an operation cannot be carried out without waiting for the
-// disk or for room. Nothing has changed; the method of Broker with the same name waits.
-var ErrMustWait = errors.New("broker: the operation must wait")
-
-// ErrDeadline is the refusal for an operation that was not durable at its deadline. End
-// has no deadline: it is for the caller who stops waiting for it.
-var ErrDeadline = refuse(CodeTimeout, "deadline passed; the write may have happened")
 
 // BeginTurn begins a turn. The caller must end it, and use it on one goroutine at a time.
 func (b *Broker) BeginTurn() *Turn {
@@ -72,13 +62,6 @@ func (t *Turn) CanWait() (can bool) {
 	}
 	t.b.locked(func() { can = !slices.ContainsFunc(t.acked, laneRef.needsItsConsumer) })
 	return can
-}
-
-// needsItsConsumer reports whether a message of the lane may have to wait until the
-// consumer that has acked asks again.
-func (l laneRef) needsItsConsumer() bool {
-	r := l.p.rows.find(l.g.id)
-	return r == nil || r.committed+1 < l.p.end || l.g.waiterFor(l.p) == nil
 }
 
 // Push is Broker.Push within the turn. Errors are a *Refusal or ErrMustWait.
@@ -135,22 +118,6 @@ func (t *Turn) Ack(_ context.Context, tenant queend.ID, group string, items []Ac
 	return results, nil
 }
 
-// Poll is a pop that turns carry out. It may take several: it waits for messages, or
-// for what is read from the disk, between them.
-type Poll struct {
-	p    *popper
-	look func()
-	disk atomic.Uint32 // diskIdle ...
-	err  error         // of the last reading
-}
-
-// What the goroutine that reads for a poll is up to.
-const (
-	diskIdle uint32 = iota // there is none
-	diskReads
-	diskLeft // it reads, and nobody waits for it any more
-)
-
 // Pop begins a pop. look is called, from any goroutine and with locks held, when a
 // turn should call Next again; it must only take a note of that.
 func (t *Turn) Pop(req *PopRequest, look func()) (*Poll, error) {
@@ -196,33 +163,4 @@ func (t *Turn) Next(q *Poll) (res *PopResult, done bool, err error) {
 	p.decrypt()
 	t.count.pops = append(t.count.pops, p)
 	return &p.result, true, nil
-}
-
-// read reads what the last look asked for.
-func (q *Poll) read() {
-	q.err = q.p.read()
-	if q.disk.CompareAndSwap(diskReads, diskIdle) {
-		q.look()
-		return
-	}
-	q.end()
-}
-
-// Leave ends a poll that is not done: its client has gone. A wake that it did not use
-// goes on.
-func (q *Poll) Leave() {
-	if !q.disk.CompareAndSwap(diskReads, diskLeft) {
-		q.end()
-	}
-}
-
-// Empty returns the result of a poll that was left: no messages.
-func (q *Poll) Empty() *PopResult {
-	r := &q.p.result
-	return &PopResult{Group: r.Group, Empty: r.Empty, Conflation: r.Conflation, Conflict: r.Conflict}
-}
-
-func (q *Poll) end() {
-	q.p.b.locked(q.p.finish)
-	q.p.f.release()
 }

@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"syscall"
 
 	"queend"
 	"queend/log"
@@ -22,17 +21,6 @@ type Damage struct {
 	// loses nothing that was answered.
 	Moot bool
 }
-
-// ErrNoData is wrapped by the error about a directory that no broker wrote.
-var ErrNoData = errors.New("this is no data directory")
-
-// placed is an error about a byte of a file.
-type placed struct {
-	at int64
-	error
-}
-
-func (p *placed) Unwrap() error { return p.error }
 
 // Verify reads every byte of a data directory and reports what is damaged:
 // checkpoints, log, segments, spool, and whether together they hold
@@ -62,37 +50,6 @@ func (v *verifier) all() error {
 		}
 	}
 	return v.whole()
-}
-
-// isData makes sure that there is something of a broker's in a directory.
-func isData(dir string) error {
-	if _, err := os.Stat(dir); err != nil {
-		return err
-	}
-	for _, name := range []string{"FORMAT", "LOCK", "wal", "checkpoints", "segments"} {
-		if there, err := exists(filepath.Join(dir, name)); there || err != nil && !errors.Is(err, syscall.ENOTDIR) {
-			return err
-		}
-	}
-	return fmt.Errorf("%s: %w", dir, ErrNoData)
-}
-
-// lockForReading makes sure that no broker uses the directory meanwhile.
-func lockForReading(dir string) (unlock func(), err error) {
-	if err := isData(dir); err != nil {
-		return nil, err
-	}
-	f, err := os.Open(filepath.Join(dir, "LOCK"))
-	if errors.Is(err, os.ErrNotExist) {
-		return func() {}, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
-		return nil, errors.Join(lockError(dir, err), f.Close())
-	}
-	return func() { f.Close() }, nil
 }
 
 type verifier struct {
@@ -211,12 +168,4 @@ func (v *verifier) wrongFiles() (n int, err error) {
 		v.report(Damage{File: f.path, Offset: -1, Text: "segment file " + f.why})
 	}
 	return len(wrong), err
-}
-
-// fits is what a start asks of the state.
-func (b *Broker) fits() error {
-	if err := b.checkHoles(); err != nil {
-		return err
-	}
-	return b.checkFiles()
 }

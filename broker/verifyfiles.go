@@ -1,10 +1,8 @@
 package broker
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"maps"
 	"os"
@@ -152,44 +150,4 @@ func (v *verifier) spool() error {
 		}
 	}
 	return nil
-}
-
-// spoolDamage says what damaged bytes of a spool are.
-func spoolDamage(raw []byte) string {
-	if bytes.HasPrefix([]byte(spoolMagic), raw) || len(raw) < spoolHead {
-		return fmt.Sprintf("%d bytes are no whole record", len(raw))
-	}
-	return fmt.Sprintf("%d bytes are no record, or one that does not match its checksum", len(raw))
-}
-
-// readSpool hands visit what is in a spool file, in order: records, and bytes
-// that are none.
-func readSpool(path string, visit func(at int64, damaged []byte, rec *spooled)) error {
-	r, err := openSpool(path, 0)
-	if err != nil {
-		return err
-	}
-	defer r.f.Close()
-	head, err := r.in.Peek(len(spoolMagic))
-	if notEOF(err) != nil {
-		return err
-	}
-	magic := r.take(len(head))
-	if string(magic) != spoolMagic {
-		visit(0, magic, nil)
-	}
-	for {
-		at := r.pos
-		rec, damaged, err := r.next()
-		switch {
-		case err == io.EOF:
-			return nil
-		case errors.Is(err, errSpoolDamaged):
-			visit(at, damaged, nil)
-		case err != nil:
-			return err
-		default:
-			visit(at, nil, rec)
-		}
-	}
 }

@@ -43,9 +43,6 @@ func (b *Broker) viewSpan(p *partition, from queend.Offset, limit int64) *view {
 	return v
 }
 
-// inTail reports whether the message at from and all after it are in memory.
-func (p *partition) inTail(from queend.Offset) bool { return from >= p.flushed }
-
 // release lets the files go. The view must not be read after it.
 func (v *view) release() {
 	for i := range v.runs {
@@ -156,3 +153,6 @@ func runOf(id queend.FileID, e *segment.Entry) placedRun {
 		Pos: e.Pos, Size: e.Size, Bytes: e.Bytes, LastTime: e.LastTime, Low: e.IDs.Low, High: e.IDs.High,
 	}}
 }
+
+// maxPageOtherBytes bounds what a page holds besides payloads: ids, headers and errors.
+const maxPageOtherBytes = 32 << 20

@@ -176,3 +176,21 @@ func (g *group) pinned(name string) *waitList {
 	}
 	return list
 }
+
+func (b *Broker) rouseAll(l *waitList) {
+	for _, w := range l.waiters {
+		w.parked = nil
+		w.rouse()
+	}
+	l.waiters = nil
+	l.left()
+}
+
+// parked counts the pops that wait for messages of the group's queue.
+func (g *group) parked() int {
+	n := len(g.d.waiters.waiters)
+	for _, list := range g.d.pinned {
+		n += len(list.waiters)
+	}
+	return n
+}

@@ -1,0 +1,32 @@
+package broker
+
+// ackSpeed estimates how many messages per second a group acks: counts of
+// the current second and of the one before.
+type ackSpeed struct {
+	second        int64
+	count, before int64
+}
+
+// add counts n acked messages at now, microseconds.
+func (s *ackSpeed) add(now, n int64) {
+	s.turn(now / Second)
+	s.count += n
+}
+
+func (s *ackSpeed) turn(second int64) {
+	switch second - s.second {
+	case 0:
+		return
+	case 1:
+		s.before = s.count
+	default:
+		s.before = 0
+	}
+	s.second, s.count = second, 0
+}
+
+// perSecond is the higher of the two counts; 0 when cold.
+func (s *ackSpeed) perSecond(now int64) int64 {
+	s.turn(now / Second)
+	return max(s.count, s.before)
+}

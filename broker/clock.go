@@ -1,0 +1,68 @@
+package broker
+
+import (
+	"encoding/binary"
+
+	"queend"
+)
+
+// timekeeper is what the broker knows about time; under its lock.
+type timekeeper struct {
+	now  int64 // highest value given
+	read int64 // last value of Config.Now
+	lead int64 // what has to be added to it, since it went back
+}
+
+// burstLead is how far stamps of records that follow each other within
+// microseconds may run ahead of the clock without it having gone back.
+const burstLead = 10 * Millisecond
+
+// now is the broker's clock: it never goes back, not even over a restart, and
+// it never stands still. Where Config.Now goes back, or starts below the stamp
+// of the newest record, time goes on from where it was.
+func (b *Broker) now() int64 {
+	c, read := &b.clock, b.cfg.Now()
+	if read < c.read {
+		c.lead += c.read - read
+	}
+	c.read = read
+	if behind := b.state.lastStamp - (read + c.lead); behind > burstLead {
+		c.lead += behind
+	}
+	c.now = max(c.now, read+c.lead, b.state.lastStamp)
+	return c.now
+}
+
+// newID mints a UUIDv7 for the millisecond of now. The caller holds the lock.
+func (b *Broker) newID(now int64) queend.ID {
+	var id queend.ID
+	ms := uint64(now / Millisecond)
+	binary.BigEndian.PutUint64(id[0:8], ms<<16)
+	binary.BigEndian.PutUint16(id[6:8], 0x7000|uint16(b.cfg.Rand.Uint32())&0x0fff)
+	binary.BigEndian.PutUint64(id[8:16], 0x8000000000000000|b.cfg.Rand.Uint64()>>2)
+	return id
+}
+
+// nextID mints the id of a message that follows the one with id last in the same
+// push, or of the first one when last is zero; only that needs the lock.
+//
+// Ids rise with offsets, because stream clients sort by them. The first id of a push has
+// the microsecond of its record after the millisecond (RFC 9562, 6.2, method 3), and
+// stamps rise from record to record. The others count on in the random bits, so that a
+// segment stores one id for all of them. Such ids are easy to guess.
+func (b *Broker) nextID(last queend.ID, stamp int64) queend.ID {
+	if !last.IsZero() {
+		binary.BigEndian.PutUint64(last[8:], binary.BigEndian.Uint64(last[8:])+1)
+		return last
+	}
+	id := b.newID(stamp)
+	binary.BigEndian.PutUint16(id[6:8], 0x7000|uint16(stamp%Millisecond*4096/Millisecond))
+	id[8] &^= 0x20 // the count cannot overflow into the variant
+	return id
+}
+
+// NewID mints a UUIDv7 that names nothing in the state.
+func (b *Broker) NewID() (id queend.ID) {
+	b.locked(func() { id = b.newID(b.now()) })
+	return id
+}

@@ -1,0 +1,63 @@
+package broker
+
+import (
+	"strings"
+
+	"queend"
+)
+
+// checkNames refuses names over their limit; QueueMode does not count.
+func checkNames(queue, partition, group string) error {
+	longer := len(partition)
+	if group != QueueMode {
+		longer = max(longer, len(group))
+	}
+	if len(queue)+longer > maxNameBytes {
+		return refuse(CodeNameTooLong, "name too long: queue plus the longer of partition and consumerGroup may have 411 bytes")
+	}
+	return nil
+}
+
+// addQueue adds the events of a queue that a push, pop or configure creates,
+// with the groups that discovery labels register on it.
+func (b *Broker) addQueue(t *bundle, tenant queend.ID, name string) *queueSet {
+	ev := &queueSet{
+		id: b.reserveQueue(t), uuid: b.newID(t.stamp), tenant: tenant, name: name, created: t.stamp,
+		implicit: true, opts: implicitOptions(),
+	}
+	ev.namespace, ev.task = splitName(name)
+	return ev
+}
+
+// splitName derives namespace and task of a queue nobody configured: the text
+// before the first dot, and that between the first and the second.
+func splitName(name string) (namespace, task string) {
+	namespace, rest, _ := strings.Cut(name, ".")
+	task, _, _ = strings.Cut(rest, ".")
+	return namespace, task
+}
+
+// addLabelGroups registers the groups of every label that covers a queue and
+// is not registered on it yet.
+func (b *Broker) addLabelGroups(t *bundle, ev *queueSet) {
+	probe := &queue{queueKey: queueKey{ev.tenant, ev.name}, namespace: ev.namespace, task: ev.task}
+	existing := b.state.queues[ev.id]
+	added := map[string]bool{}
+	for _, l := range b.state.labels {
+		if !l.covers(probe) || added[l.group] || (existing != nil && existing.groups[l.group] != nil) {
+			continue
+		}
+		added[l.group] = true
+		t.add(b.groupOf(t, ev.id, l))
+	}
+}
+
+// groupOf is the registration a label makes on a queue. Queues that exist
+// when the label is registered and those that come later are seeded by the
+// same instant.
+func (b *Broker) groupOf(t *bundle, q queend.QueueID, l *label) *groupSet {
+	return &groupSet{
+		id: b.reserveGroup(t), queue: q, name: l.group, created: t.stamp, mode: l.mode,
+		conflation: l.conflation, seed: l.seed, start: l.seed, seedMax: b.state.lastPartition, popped: true,
+	}
+}

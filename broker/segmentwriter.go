@@ -1,0 +1,108 @@
+package broker
+
+import (
+	"errors"
+	"os"
+
+	"queend"
+	"queend/segment"
+)
+
+// writtenFile is a synced segment file that no event names yet.
+type writtenFile struct {
+	id    queend.FileID
+	bytes int64
+	runs  []placedRun
+}
+
+// writeSegment writes and syncs one segment file; the directory is for the
+// caller to sync. After a failure it writes the file anew under a new number,
+// since what a failed sync left behind is not known. pace is told the bytes
+// of every write. Attempts that are repeated are reported as failures of j; the
+// caller reports the last one.
+func (b *Broker) writeSegment(j job, pace func(int), fill func(*segment.Writer) error) (writtenFile, error) {
+	for try := 1; ; try++ {
+		f, err := b.trySegment(pace, fill)
+		permanent := errors.Is(err, segment.ErrDamaged) || errors.Is(err, segment.ErrMessage) || errors.Is(err, errStopped)
+		if err == nil || permanent || try == writeTries {
+			return f, err
+		}
+		b.report(j, err)
+	}
+}
+
+// discard deletes segment files that will never be announced, so that a job
+// which keeps failing does not fill the disk. A file that cannot be deleted now
+// is left to sweepFiles.
+func (b *Broker) discard(files ...writtenFile) {
+	for i := range files {
+		if err := os.Remove(b.storage.dir.segment(files[i].id)); err != nil {
+			b.report(jobDelete, err)
+			b.storage.files.retire(files[i].id, 0)
+		}
+	}
+}
+
+func (b *Broker) trySegment(pace func(int), fill func(*segment.Writer) error) (out writtenFile, err error) {
+	b.locked(func() {
+		b.storage.nextFile++
+		out.id = b.storage.nextFile
+	})
+	path := b.storage.dir.segment(out.id)
+	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+	if err != nil {
+		return out, err
+	}
+	defer func() {
+		if cerr := f.Close(); err == nil {
+			err = cerr
+		}
+		if err != nil {
+			b.discard(out)
+		}
+	}()
+	back := newBackWriter(f, pace)
+	w := segment.NewWriter(back, out.id, segment.Config{Level: b.cfg.ZstdLevel})
+	if err := fill(w); err != nil {
+		return out, err
+	}
+	entries, err := w.Finish()
+	if err != nil {
+		return out, err
+	}
+	if err := f.Sync(); err != nil {
+		return out, err
+	}
+	out.bytes = back.at
+	out.runs = make([]placedRun, len(entries))
+	for i := range entries {
+		out.runs[i] = runOf(out.id, &entries[i])
+	}
+	return out, nil
+}
+
+// announce makes a written file live, and its runs those of their partitions, in the
+// place of runs in the files that it replaces. The files of gone are retired with the
+// last record, whose LSN it returns. After a crash in between the file holds some
+// partitions, and the others are where they were.
+func (b *Broker) announce(f *writtenFile, replaces, gone []queend.FileID) (lsn queend.LSN) {
+	step := b.storage.announceStep
+	for from, last := 0, false; !last; from += step {
+		last = from+step >= len(f.runs)
+		part := f.runs[from:min(from+step, len(f.runs))]
+		b.locked(func() {
+			t := b.begin()
+			if from == 0 {
+				t.add(&fileNew{id: f.id, bytes: f.bytes})
+			}
+			t.add(&fileRuns{id: f.id, replaces: replaces, runs: part})
+			if last && len(gone) > 0 {
+				t.add(&fileNew{id: f.id, bytes: f.bytes, gone: gone})
+			}
+			lsn = b.commit(t)
+			b.noteRuns(part, len(replaces) == 0)
+		})
+		b.storage.step("runs announced")
+	}
+	return lsn
+}

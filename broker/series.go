@@ -1,0 +1,82 @@
+package broker
+
+import (
+	"context"
+
+	"queend"
+)
+
+// TrafficQuery chooses traffic of a tenant's queues.
+type TrafficQuery struct {
+	Tenant          queend.ID
+	Queue           *string // nil: every queue
+	Namespace, Task string  // "": any
+	From, To        int64   // buckets that begin in [From, To), microseconds
+	Step            int64   // width of a bucket, microseconds, a multiple of a minute; 0: a minute
+}
+
+// QueueSeries is the traffic of one queue in rising buckets, without those in
+// which nothing happened.
+type QueueSeries struct {
+	QueueStats
+	Points []TrafficPoint
+	id     queend.QueueID
+}
+
+// add adds rising points to the buckets of the query.
+func (s *QueueSeries) add(points []TrafficPoint, query *TrafficQuery) {
+	for i := range points {
+		if p := &points[i]; p.At >= query.From && p.At < query.To {
+			bucketAt(&s.Points, p.At-p.At%query.Step, len(s.Points)+1).Add(&p.Traffic)
+		}
+	}
+}
+
+// ScanTraffic is Traffic one queue at a time, so that the minutes of all queues are never
+// copied at once.
+func (b *Broker) ScanTraffic(ctx context.Context, query TrafficQuery, visit func(*QueueSeries) error) error {
+	query.Step = max(query.Step-query.Step%Minute, Minute)
+	queues := b.queuesOf(query.Tenant, labelled(query.Queue, query.Namespace, query.Task))
+	all := make([]QueueSeries, len(queues))
+	for i, q := range queues {
+		all[i].id = q.id
+	}
+	var cut int64
+	b.locked(func() { cut = b.inMemory() })
+	if query.From < cut {
+		if err := b.addHistory(all, query, cut); err != nil {
+			return err
+		}
+	}
+	if err := b.settled(ctx); err != nil {
+		return err
+	}
+	for i, q := range queues {
+		s := all[i]
+		all[i].Points = nil
+		b.locked(func() {
+			s.QueueStats = q.stats(b.now())
+			s.add(since(q.d.traffic.minutes, max(query.From, cut)), &query)
+		})
+		if err := visit(&s); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// addHistory adds the traffic before cut.
+func (b *Broker) addHistory(all []QueueSeries, query TrafficQuery, cut int64) error {
+	at := map[queend.QueueID]*QueueSeries{}
+	for i := range all {
+		at[all[i].id] = &all[i]
+	}
+	query.To = min(query.To, cut)
+	return b.readHistory(query.From, func(points []queuePoint) {
+		for i := range points {
+			if s := at[points[i].queue]; s != nil {
+				s.add([]TrafficPoint{points[i].TrafficPoint}, &query)
+			}
+		}
+	})
+}

@@ -1,0 +1,44 @@
+package broker
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+)
+
+// keepFailed puts bytes that could not be drained into a file of their own,
+// under failed, and reports why.
+func (b *Broker) keepFailed(n uint64, pos int64, raw []byte, why string) error {
+	s := &b.spool
+	dir := filepath.Join(s.dir, "failed")
+	if err := makeDir(dir); err != nil {
+		return err
+	}
+	path := filepath.Join(dir, fmt.Sprintf("%020d-%d.bin", n, pos))
+	b.cfg.Log.Error("spool: a record was set aside", "file", s.path(n), "at", pos, "kept", path, "why", why)
+	if err := writeFile(path, raw); err != nil {
+		return err
+	}
+	return s.countFailed()
+}
+
+// countFailed takes stock of what was set aside.
+func (s *spool) countFailed() error {
+	entries, err := os.ReadDir(filepath.Join(s.dir, "failed"))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	var bytes int64
+	for _, e := range entries {
+		info, err := e.Info()
+		if err != nil {
+			return err
+		}
+		bytes += info.Size()
+	}
+	s.failed.Store(int64(len(entries)))
+	s.failedBy.Store(bytes)
+	return nil
+}

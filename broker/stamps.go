@@ -1,0 +1,37 @@
+package broker
+
+import "queend"
+
+// roughStamp is when a retained message was pushed, or somewhat later: a
+// message in a segment counts as if it were the last of its run.
+func (p *partition) roughStamp(off queend.Offset) int64 {
+	if off >= p.flushed {
+		at, _ := p.timeInTail(off)
+		return at
+	}
+	if i := p.runs().At(off); i < len(p.runs()) {
+		return p.runs()[i].LastTime
+	}
+	return p.lastTime
+}
+
+// leastStamp is a bound from below on the stamp of a message in a segment.
+func (p *partition) leastStamp(off queend.Offset) int64 {
+	i := p.runs().At(off)
+	if i > 0 && i <= len(p.runs()) {
+		return p.runs()[i-1].LastTime
+	}
+	return p.created
+}
+
+// earliest bounds the stamp of a retained message from below, from memory.
+func (p *partition) earliest(off queend.Offset) int64 {
+	switch {
+	case off == p.end-1:
+		return p.lastTime
+	case off >= p.flushed:
+		at, _ := p.timeInTail(off)
+		return at
+	}
+	return p.leastStamp(off)
+}
