@@ -20,7 +20,7 @@ const maxDelayMS = 86400000
 //
 // Errors are a *Refusal: the deadline passed and the write may have happened.
 func (b *Broker) Ack(ctx context.Context, tenant queend.ID, group string, items []AckItem) ([]AckResult, error) {
-	a := b.newAcker(tenant, ackError(items))
+	a := b.newAckPlan(tenant, ackError(items))
 	defer a.release()
 	settle := a.run
 	if len(items) > partItems {
@@ -38,7 +38,7 @@ func (b *Broker) Ack(ctx context.Context, tenant queend.ID, group string, items 
 }
 
 // run settles items in one hold of the lock, after reading what that needs.
-func (a *acker) run(group string, items []AckItem) ([]AckResult, queend.LSN, error) {
+func (a *ackPlan) run(group string, items []AckItem) ([]AckResult, queend.LSN, error) {
 	for {
 		if results, lsn := a.try(group, items); results != nil {
 			return results, lsn, nil
@@ -49,12 +49,12 @@ func (a *acker) run(group string, items []AckItem) ([]AckResult, queend.LSN, err
 	}
 }
 
-// partLanes is how many partitions one part of a large ack names at most.
-const partLanes = 512
+// partPartitions is how many partitions one part of a large ack names at most.
+const partPartitions = 512
 
 // runParts is run for a large batch, some partitions at a time. After a failed read, the
 // parts before it stay settled.
-func (a *acker) runParts(group string, items []AckItem) (results []AckResult, lsn queend.LSN, err error) {
+func (a *ackPlan) runParts(group string, items []AckItem) (results []AckResult, lsn queend.LSN, err error) {
 	left := groupBy(len(items), func(i int) (key ackPartKey) {
 		if items[i].Refused == "" {
 			key.partition, _ = queend.ParseID(items[i].Partition) //nolint:errcheck // the plan refuses the item
@@ -70,7 +70,7 @@ func (a *acker) runParts(group string, items []AckItem) (results []AckResult, ls
 	results = make([]AckResult, len(items))
 	var part []AckItem
 	for len(left.order) > 0 {
-		at, _ := left.take(partLanes, partItems, func(int32) int { return 1 })
+		at, _ := left.take(partPartitions, partItems, func(int32) int { return 1 })
 		part = slices.Grow(part[:0], len(at))
 		for _, i := range at {
 			part = append(part, items[i])
@@ -83,8 +83,8 @@ func (a *acker) runParts(group string, items []AckItem) (results []AckResult, ls
 			results[i] = got[k]
 		}
 		a.counted = true
-		a.f.release()
-		a.messages.forget()
+		a.lookup.release()
+		a.messages.reset()
 	}
 	return results, lsn, nil
 }
@@ -99,7 +99,7 @@ func orQueueMode(group string) string { return cmp.Or(group, QueueMode) }
 
 // try plans the items and carries that out, unless it needs the disk: then the results
 // are nil and load knows what to read.
-func (a *acker) try(group string, items []AckItem) (results []AckResult, lsn queend.LSN) {
+func (a *ackPlan) try(group string, items []AckItem) (results []AckResult, lsn queend.LSN) {
 	a.b.locked(func() {
 		a.begin()
 		planned := a.ack(group, items)
@@ -164,14 +164,14 @@ type ackCall struct {
 }
 
 // ack plans a call. The results stand when a.ready is still true.
-func (a *acker) ack(group string, items []AckItem) []AckResult {
+func (a *ackPlan) ack(group string, items []AckItem) []AckResult {
 	results := make([]AckResult, len(items))
 	for _, c := range a.calls(items, results) {
-		entries := slices.Grow(a.room.entries[:0], len(c.at))
+		entries := slices.Grow(a.buffers.entries[:0], len(c.at))
 		for _, at := range c.at {
 			entries = append(entries, ackEntry{item: &items[at], refused: itemRefusal(&items[at])})
 		}
-		a.room.entries = entries
+		a.buffers.entries = entries
 		for i, r := range a.settleLease(c.p, group, c.lease, entries) {
 			results[c.at[i]] = r
 		}
@@ -181,7 +181,7 @@ func (a *acker) ack(group string, items []AckItem) []AckResult {
 
 // calls groups the items by partition and lease, in order of first
 // appearance. Items that were refused or name no partition of the tenant are answered.
-func (a *acker) calls(items []AckItem, results []AckResult) []*ackCall {
+func (a *ackPlan) calls(items []AckItem, results []AckResult) []*ackCall {
 	type key struct {
 		p     *partition
 		lease string
@@ -234,13 +234,13 @@ func itemRefusal(it *AckItem) string {
 
 // settleLease settles the items that named one lease, "" for none, on one
 // partition (R20, R33, R34, A7).
-func (a *acker) settleLease(p *partition, group, lease string, entries []ackEntry) []AckResult {
-	l, found := a.lane(p, group)
+func (a *ackPlan) settleLease(p *partition, group, lease string, entries []ackEntry) []AckResult {
+	l, found := a.target(p, group)
 	if !found {
 		return refuseAll(len(entries), errNoConsumer)
 	}
 	if lease == "" {
-		if p.q.opts.RequireLease {
+		if p.queue.options.RequireLease {
 			return refuseAll(len(entries), errLeaseRequired)
 		}
 		return a.settle(l, false, entries)
@@ -248,12 +248,12 @@ func (a *acker) settleLease(p *partition, group, lease string, entries []ackEntr
 	id, err := queend.ParseID(lease)
 	switch {
 	case err != nil || id.IsZero():
-	case l.row.live(a.t.stamp) && l.row.lane.lease == id:
+	case l.cursor.leased(a.rec.timestamp) && l.cursor.inflight.lease == id:
 		for i := range entries {
 			entries[i].own = true
 		}
 		return a.settle(l, true, entries)
-	case l.row.settled == id:
+	case l.cursor.settled == id:
 		return a.repeat(l, entries)
 	}
 	return refuseAll(len(entries), errBadLease)
@@ -269,8 +269,8 @@ func refuseAll(n int, text string) []AckResult {
 
 // repeat answers a completed ack whose first commit released the lease as it
 // was answered then (R34). It changes nothing.
-func (a *acker) repeat(l *ackLane, entries []ackEntry) []AckResult {
-	r := l.row
+func (a *ackPlan) repeat(l *ackTarget, entries []ackEntry) []AckResult {
+	cur := l.cursor
 	results := make([]AckResult, len(entries))
 	released := false
 	for i, e := range entries {
@@ -278,19 +278,19 @@ func (a *acker) repeat(l *ackLane, entries []ackEntry) []AckResult {
 		if e.refused != "" || e.item.Signal != Completed {
 			continue
 		}
-		lo := r.settledFrom + 1
-		if l.g.conflation {
-			lo = r.settledTo
+		lo := cur.settledFrom + 1
+		if l.group.conflation {
+			lo = cur.settledTo
 		}
-		at, found := a.look(l, e.item.TxnID, a.since(l.p), lo, r.settledTo)
+		at, found := a.findOffset(l, e.item.TxnID, a.since(l.partition), lo, cur.settledTo)
 		if !found {
 			continue
 		}
 		results[i] = AckResult{Success: true}
-		if l.g.conflation {
-			results[i].Conflated = int64(r.settledTo-r.settledFrom) - 1
+		if l.group.conflation {
+			results[i].Conflated = int64(cur.settledTo-cur.settledFrom) - 1
 		}
-		released = released || at == r.settledTo
+		released = released || at == cur.settledTo
 	}
 	for i := range results {
 		results[i].LeaseReleased = released

@@ -7,32 +7,32 @@ import (
 	"queend"
 )
 
-// acker plans acks into a bundle: those of an ack call, or those of a
+// ackPlan plans acks into a bundle: those of an ack call, or those of a
 // transaction. Several calls on one row see each other's result.
-type acker struct {
+type ackPlan struct {
 	b        *Broker
 	tenant   queend.ID
 	fallback string // error text for dead letters whose items have none (R30)
-	f        *finder
-	messages *fetcher
-	room     *ackRoom
+	lookup   *idLookup
+	messages *messageLoader
+	buffers  *ackBuffers
 	counted  bool // an earlier part has added the request to the totals
 
-	t     *bundle
-	ready bool // nothing needs the disk
-	lanes map[laneRef]*ackLane
-	order []*ackLane
+	rec     *record
+	ready   bool // nothing needs the disk
+	targets map[groupPartition]*ackTarget
+	order   []*ackTarget
 }
 
-// ackLane is a row that acks are planned on.
-type ackLane struct {
-	laneRef
-	row     *row      // as the plan stands
-	before  *row      // as the state has it, or as the registration implies it
-	batch   *batchIDs // of what it was given last; nil: not kept
-	filings []letterFiling
-	done    int64 // accepted items
-	traffic Traffic
+// ackTarget is a row that acks are planned on.
+type ackTarget struct {
+	groupPartition
+	cursor      *cursor   // as the plan stands
+	before      *cursor   // as the state has it, or as the registration implies it
+	batch       *batchIDs // of what it was given last; nil: not kept
+	deadLetters []deadLetterEntry
+	done        int64 // accepted items
+	traffic     Traffic
 }
 
 // ackEntry is an item on its way: own says that it names the live lease.
@@ -42,138 +42,138 @@ type ackEntry struct {
 	refused string
 }
 
-// newAcker returns an acker that must be released.
-func (b *Broker) newAcker(tenant queend.ID, fallback string) *acker {
-	return &acker{
-		b: b, tenant: tenant, fallback: fallback, f: b.newFinder(), messages: b.newFetcher(),
-		room: ackRooms.Get().(*ackRoom),
+// newAckPlan returns an acker that must be released.
+func (b *Broker) newAckPlan(tenant queend.ID, fallback string) *ackPlan {
+	return &ackPlan{
+		b: b, tenant: tenant, fallback: fallback, lookup: b.newLookup(), messages: b.newLoader(),
+		buffers: ackBufferPool.Get().(*ackBuffers),
 	}
 }
 
-func (a *acker) release() {
-	a.f.release()
-	a.room.release()
+func (a *ackPlan) release() {
+	a.lookup.release()
+	a.buffers.release()
 }
 
-// ackRoom is memory that one lane after the other is settled in.
-type ackRoom struct {
+// ackBuffers is memory that one lane after the other is settled in.
+type ackBuffers struct {
 	entries  []ackEntry
 	items    []settleItem
 	verdicts []verdict
 }
 
-var ackRooms = sync.Pool{New: func() any { return new(ackRoom) }}
+var ackBufferPool = sync.Pool{New: func() any { return new(ackBuffers) }}
 
-// keptRoom is for how many items room is kept.
-const keptRoom = 1000
+// maxPooledItems is for how many items room is kept.
+const maxPooledItems = 1000
 
-func (r *ackRoom) release() {
-	if cap(r.entries) > keptRoom || cap(r.items) > keptRoom || cap(r.verdicts) > keptRoom {
+func (r *ackBuffers) release() {
+	if cap(r.entries) > maxPooledItems || cap(r.items) > maxPooledItems || cap(r.verdicts) > maxPooledItems {
 		return
 	}
 	// What it points to must not live on in it.
 	clear(r.entries[:cap(r.entries)])
 	clear(r.items[:cap(r.items)])
 	clear(r.verdicts[:cap(r.verdicts)])
-	ackRooms.Put(r)
+	ackBufferPool.Put(r)
 }
 
 // begin starts a plan anew, under the lock.
-func (a *acker) begin() {
-	a.t = a.b.begin()
+func (a *ackPlan) begin() {
+	a.rec = a.b.begin()
 	a.ready = true
-	a.lanes, a.order = map[laneRef]*ackLane{}, nil
+	a.targets, a.order = map[groupPartition]*ackTarget{}, nil
 }
 
 // load reads what the last plan needed, outside the lock.
-func (a *acker) load() error {
-	if err := a.f.load(); err != nil {
+func (a *ackPlan) load() error {
+	if err := a.lookup.load(); err != nil {
 		return err
 	}
 	return a.messages.load()
 }
 
 // finish adds the events of the plan to the bundle.
-func (a *acker) finish() {
-	a.t.e.grow(a.letterBytes())
+func (a *ackPlan) finish() {
+	a.rec.encoder.grow(a.deadLetterBytes())
 	for _, l := range a.order {
 		a.emit(l)
 	}
 }
 
-func (a *acker) emit(l *ackLane) {
-	if l.row != l.before {
-		a.t.add(&rowSet{partition: l.p.id, row: *l.row})
+func (a *ackPlan) emit(l *ackTarget) {
+	if l.cursor != l.before {
+		a.rec.add(&cursorSet{partition: l.partition.id, cursor: *l.cursor})
 	}
-	if l.batch != nil && !l.row.live(a.t.stamp) {
-		a.b.storage.batches.Drop(laneKey{l.p.id, l.g.id})
+	if l.batch != nil && !l.cursor.leased(a.rec.timestamp) {
+		a.b.storage.batches.Drop(cursorKey{l.partition.id, l.group.id})
 	}
-	for i := range l.filings {
-		a.b.fileLetter(a.t, l.g, l.p, &l.filings[i])
+	for i := range l.deadLetters {
+		a.b.fileDeadLetter(a.rec, l.group, l.partition, &l.deadLetters[i])
 	}
-	l.g.d.speed.add(a.t.stamp, l.done)
-	a.b.note(l.p.q, a.t.stamp, &l.traffic)
+	l.group.d.ackRate.add(a.rec.timestamp, l.done)
+	a.b.recordTraffic(l.partition.queue, a.rec.timestamp, &l.traffic)
 }
 
-// letterBytes is about what the dead letters of the plan take in a record, and not less.
-func (a *acker) letterBytes() (n int) {
+// deadLetterBytes is about what the dead letters of the plan take in a record, and not less.
+func (a *ackPlan) deadLetterBytes() (n int) {
 	for _, l := range a.order {
-		n += l.letterBytes()
+		n += l.deadLetterBytes()
 	}
 	return n
 }
 
-func (l *ackLane) letterBytes() (n int) {
-	for i := range l.filings {
-		f := &l.filings[i]
+func (l *ackTarget) deadLetterBytes() (n int) {
+	for i := range l.deadLetters {
+		f := &l.deadLetters[i]
 		text := len(f.text)
-		if f.m.Encrypted || l.p.q.opts.EncryptionEnabled {
+		if f.m.Encrypted || l.partition.queue.options.EncryptionEnabled {
 			text += text/3 + envelopeOverhead
 		}
-		n += len(f.m.Payload) + len(f.m.TxnID) + len(f.m.Headers) + len(f.m.Producer) + len(l.g.name) + text + 3*messageOverhead
+		n += len(f.m.Payload) + len(f.m.TxnID) + len(f.m.Headers) + len(f.m.Producer) + len(l.group.name) + text + 3*messageOverhead
 	}
 	return n
 }
 
 // commit is finish for an ack, which is atomic for each lane only: large dead letters of
 // several lanes are spread over several records.
-func (a *acker) commit() queend.LSN {
+func (a *ackPlan) commit() queend.LSN {
 	for _, l := range a.order {
-		size := l.letterBytes()
-		if a.t.size()+size > recordBytes && !a.t.empty() {
-			a.b.commit(a.t)
-			a.t = a.b.begin()
+		size := l.deadLetterBytes()
+		if a.rec.size()+size > recordBytes && !a.rec.empty() {
+			a.b.commit(a.rec)
+			a.rec = a.b.begin()
 		}
-		a.t.e.grow(size)
+		a.rec.encoder.grow(size)
 		a.emit(l)
 	}
-	return a.b.commit(a.t)
+	return a.b.commit(a.rec)
 }
 
 // count adds the call to the cumulative totals, without what was refused before.
-func (a *acker) count(items []AckItem, results []AckResult) {
+func (a *ackPlan) count(items []AckItem, results []AckResult) {
 	if !a.counted {
-		a.t.count.AckRequests++
+		a.rec.totals.AckRequests++
 	}
 	for i := range results {
 		if items[i].Refused != "" {
 			continue
 		}
-		a.t.count.AckMessages++
+		a.rec.totals.AckMessages++
 		if !results[i].Success || items[i].Signal == Failed || items[i].Signal == DLQ {
-			a.t.count.AckFailed++
+			a.rec.totals.AckFailed++
 		}
 	}
 }
 
 // partition finds the partition an item names. Another tenant's is answered
 // like one that does not exist.
-func (a *acker) partition(public string) (*partition, string) {
+func (a *ackPlan) partition(public string) (*partition, string) {
 	id, err := queend.ParseID(public)
 	if err != nil {
 		return nil, "malformed partitionId"
 	}
-	if p := a.b.state.byUUID(id); p != nil && p.q.tenant == a.tenant {
+	if p := a.b.state.partitionByUUID(id); p != nil && p.queue.tenant == a.tenant {
 		return p, ""
 	}
 	if a.tenant != DefaultTenant {
@@ -182,47 +182,47 @@ func (a *acker) partition(public string) (*partition, string) {
 	return nil, "unknown partitionId"
 }
 
-// lane finds the row of a group, planned, stored or implied. A group has a
+// target finds the row of a group, planned, stored or implied. A group has a
 // cursor on a partition once it was delivered from it, and on all that
 // existed when it registered (R40); found is false without one (R33).
-func (a *acker) lane(p *partition, group string) (*ackLane, bool) {
-	g := p.q.groups[group]
-	if g == nil || !g.hasCursor(p) {
+func (a *ackPlan) target(p *partition, group string) (*ackTarget, bool) {
+	g := p.queue.groups[group]
+	if g == nil || !g.hasPosition(p) {
 		return nil, false
 	}
-	ref := laneRef{p, g}
-	if l := a.lanes[ref]; l != nil {
+	ref := groupPartition{p, g}
+	if l := a.targets[ref]; l != nil {
 		return l, true
 	}
-	l := &ackLane{laneRef: ref, row: p.rows.find(g.id)}
-	if l.row == nil {
-		committed, ready := a.b.implied(g, p, a.f)
+	l := &ackTarget{groupPartition: ref, cursor: p.cursors.find(g.id)}
+	if l.cursor == nil {
+		committed, ready := a.b.impliedOffset(g, p, a.lookup)
 		a.ready = a.ready && ready
-		l.row = &row{group: g.id, committed: committed}
+		l.cursor = &cursor{group: g.id, committed: committed}
 	}
-	l.before = l.row
-	if l.row.live(a.t.stamp) {
-		l.batch, _ = a.b.storage.batches.Get(laneKey{p.id, g.id})
+	l.before = l.cursor
+	if l.cursor.leased(a.rec.timestamp) {
+		l.batch, _ = a.b.storage.batches.Get(cursorKey{p.id, g.id})
 	}
-	a.lanes[ref] = l
+	a.targets[ref] = l
 	a.order = append(a.order, l)
 	return l, true
 }
 
 // settle settles entries of one lane together; own says that one of them
 // names the live lease.
-func (a *acker) settle(l *ackLane, own bool, entries []ackEntry) []AckResult {
+func (a *ackPlan) settle(l *ackTarget, own bool, entries []ackEntry) []AckResult {
 	s := settling{
-		row: l.row, opts: &l.p.q.opts, now: a.t.stamp, own: own, fallback: a.fallback,
-		items: slices.Grow(a.room.items[:0], len(entries)), room: a.room.verdicts,
+		cursor: l.cursor, opts: &l.partition.queue.options, now: a.rec.timestamp, own: own, fallback: a.fallback,
+		items: slices.Grow(a.buffers.items[:0], len(entries)), scratch: a.buffers.verdicts,
 	}
 	for _, e := range entries {
 		s.items = append(s.items, settleItem{signal: e.item.Signal, text: e.item.Error, delayMS: e.item.DelayMS, refused: e.refused})
 		if e.refused == "" {
-			a.place(l, e, &s.items[len(s.items)-1])
+			a.resolve(l, e, &s.items[len(s.items)-1])
 		}
 	}
-	defer func() { a.room.items, a.room.verdicts = s.items, s.room }()
+	defer func() { a.buffers.items, a.buffers.verdicts = s.items, s.scratch }()
 	if !a.ready {
 		return make([]AckResult, len(entries))
 	}
@@ -234,11 +234,11 @@ func (a *acker) settle(l *ackLane, own bool, entries []ackEntry) []AckResult {
 	if len(s.gone) > 0 {
 		out = s.settle() // what cannot be filed bounds the cursor
 	}
-	l.row = out.row
-	if l.filings == nil {
-		l.filings = filings
+	l.cursor = out.cursor
+	if l.deadLetters == nil {
+		l.deadLetters = filings
 	} else {
-		l.filings = append(l.filings, filings...)
+		l.deadLetters = append(l.deadLetters, filings...)
 	}
 	l.traffic.acked(s.items, out.results)
 	for i := range out.results {
@@ -251,10 +251,10 @@ func (a *acker) settle(l *ackLane, own bool, entries []ackEntry) []AckResult {
 
 // gather fetches the messages to be filed up to the first one that retention
 // has taken (R31), which it notes. ok is false when some must be loaded.
-func (a *acker) gather(l *ackLane, s *settling, filed []filing) (filings []letterFiling, ok bool) {
+func (a *ackPlan) gather(l *ackTarget, s *settling, filed []failure) (filings []deadLetterEntry, ok bool) {
 	filings, ok = slices.Grow(filings, len(filed)), true
 	for _, f := range filed {
-		m, found, ready := a.messages.get(l.p, f.at)
+		m, found, ready := a.messages.get(l.partition, f.at)
 		if !ready {
 			a.ready, ok = false, false
 			continue
@@ -266,47 +266,47 @@ func (a *acker) gather(l *ackLane, s *settling, filed []filing) (filings []lette
 			s.gone[f.at] = true
 			break
 		}
-		filings = append(filings, letterFiling{filing: f, m: m})
+		filings = append(filings, deadLetterEntry{failure: f, m: m})
 	}
 	return filings, ok
 }
 
-// place finds the message an item is about (R21) and notes in it where that
+// resolve finds the message an item is about (R21) and notes in it where that
 // is, or why it counts for nothing.
-func (a *acker) place(l *ackLane, e ackEntry, it *settleItem) {
-	r, txn := l.row, e.item.TxnID
-	since := a.since(l.p)
-	lo, hi := r.committed+1, a.reach(l, e.item.Signal)
+func (a *ackPlan) resolve(l *ackTarget, e ackEntry, it *settleItem) {
+	cur, txn := l.cursor, e.item.TxnID
+	since := a.since(l.partition)
+	lo, hi := cur.committed+1, a.reach(l, e.item.Signal)
 	within := since
 	if e.own {
 		within = 0 // an id under one's own lease resolves however old it is
 	}
-	if only := l.delivered(); only > r.committed {
-		if at, found := a.look(l, txn, within, only, only); found {
+	if only := l.delivered(); only > cur.committed {
+		if at, found := a.findOffset(l, txn, within, only, only); found {
 			it.at = at
 			return
 		}
-		if e.item.Signal != Completed || r.live(a.t.stamp) {
+		if e.item.Signal != Completed || cur.leased(a.rec.timestamp) {
 			hi = queend.NoOffset // what a conflated batch skipped was not delivered
 		}
 	}
-	if e.item.Signal != Completed && !r.live(a.t.stamp) && r.lane != nil {
-		lo = max(lo, r.lane.attemptStart)
+	if e.item.Signal != Completed && !cur.leased(a.rec.timestamp) && cur.inflight != nil {
+		lo = max(lo, cur.inflight.attemptStart)
 	}
 	var at queend.Offset
 	found := false
-	if r.live(a.t.stamp) && lo < r.lane.attemptStart && r.lane.attemptStart <= hi {
+	if cur.leased(a.rec.timestamp) && lo < cur.inflight.attemptStart && cur.inflight.attemptStart <= hi {
 		// What lies between the cursor and the batch was removed before it: an
 		// id that was used again means the message that was delivered.
-		if at, found = a.look(l, txn, within, r.lane.attemptStart, hi); !found {
-			within, hi = since, r.lane.attemptStart-1
+		if at, found = a.findOffset(l, txn, within, cur.inflight.attemptStart, hi); !found {
+			within, hi = since, cur.inflight.attemptStart-1
 		}
 	}
 	if !found {
-		at, found = a.look(l, txn, within, lo, hi)
+		at, found = a.findOffset(l, txn, within, lo, hi)
 	}
 	if !found {
-		at, found = a.look(l, txn, since, 0, r.committed)
+		at, found = a.findOffset(l, txn, since, 0, cur.committed)
 	}
 	it.at = at
 	if !found {
@@ -317,48 +317,48 @@ func (a *acker) place(l *ackLane, e ackEntry, it *settleItem) {
 // reach is the last offset an item may name: the end of the live batch; with
 // no live lease a completed may name anything and the other words only the
 // last delivered span (docs/rules.md, S20).
-func (a *acker) reach(l *ackLane, signal Signal) queend.Offset {
+func (a *ackPlan) reach(l *ackTarget, signal Signal) queend.Offset {
 	switch {
-	case l.row.live(a.t.stamp):
-		return l.row.lane.batchEnd
+	case l.cursor.leased(a.rec.timestamp):
+		return l.cursor.inflight.batchEnd
 	case signal == Completed:
-		return l.p.end - 1
-	case l.row.lane != nil && l.row.lane.attempts > 0:
-		return l.row.lane.attemptEnd
+		return l.partition.end - 1
+	case l.cursor.inflight != nil && l.cursor.inflight.attempts > 0:
+		return l.cursor.inflight.attemptEnd
 	}
 	return queend.NoOffset
 }
 
 // delivered is the one message that a conflating group was given last (R71),
 // NoOffset for other groups.
-func (l *ackLane) delivered() queend.Offset {
-	if !l.g.conflation {
+func (l *ackTarget) delivered() queend.Offset {
+	if !l.group.conflation {
 		return queend.NoOffset
 	}
-	return l.row.lane.spanEnd()
+	return l.cursor.inflight.spanEnd()
 }
 
 // since is how far back an id resolves that is not under the acker's own
 // lease (R85).
-func (a *acker) since(p *partition) int64 {
-	return a.t.stamp - p.q.opts.ackWindow(a.b.cfg.TxnWindowSeconds*Second)
+func (a *ackPlan) since(p *partition) int64 {
+	return a.rec.timestamp - p.queue.options.ackWindow(a.b.cfg.TxnWindowSeconds*Second)
 }
 
-// look finds an id; when only the disk knows it notes that and says found, so
+// findOffset finds an id; when only the disk knows it notes that and says found, so
 // that the plan asks no further for this item.
-func (a *acker) look(l *ackLane, txn []byte, since int64, lo, hi queend.Offset) (queend.Offset, bool) {
+func (a *ackPlan) findOffset(l *ackTarget, txn []byte, since int64, lo, hi queend.Offset) (queend.Offset, bool) {
 	if lo > hi {
 		return queend.NoOffset, false
 	}
 	if l.batch.covers(since, lo, hi) {
 		return l.batch.find(txn, lo, hi)
 	}
-	m, ready := a.f.lookup(l.p, txn, since, lo, hi)
+	m, ready := a.lookup.find(l.partition, txn, since, lo, hi)
 	if !ready {
 		a.ready = false
 		return lo, true
 	}
-	return m.off, m.found
+	return m.offset, m.found
 }
 
 // acked counts the items of an ack call on one partition.

@@ -1,19 +1,19 @@
 package broker
 
-// ackSpeed estimates how many messages per second a group acks: counts of
+// ackRate estimates how many messages per second a group acks: counts of
 // the current second and of the one before.
-type ackSpeed struct {
+type ackRate struct {
 	second        int64
 	count, before int64
 }
 
 // add counts n acked messages at now, microseconds.
-func (s *ackSpeed) add(now, n int64) {
-	s.turn(now / Second)
+func (s *ackRate) add(now, n int64) {
+	s.advance(now / Second)
 	s.count += n
 }
 
-func (s *ackSpeed) turn(second int64) {
+func (s *ackRate) advance(second int64) {
 	switch second - s.second {
 	case 0:
 		return
@@ -26,7 +26,7 @@ func (s *ackSpeed) turn(second int64) {
 }
 
 // perSecond is the higher of the two counts; 0 when cold.
-func (s *ackSpeed) perSecond(now int64) int64 {
-	s.turn(now / Second)
+func (s *ackRate) perSecond(now int64) int64 {
+	s.advance(now / Second)
 	return max(s.count, s.before)
 }

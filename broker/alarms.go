@@ -49,8 +49,8 @@ func (a *alarms) mute(ord int32) {
 	}
 }
 
-// goOff takes an entry of the wheel at now, and reports whether to look at the lane.
-func (a *alarms) goOff(ord int32, now int64) (look bool) {
+// fire takes an entry of the wheel at now, and reports whether to look at the lane.
+func (a *alarms) fire(ord int32, now int64) (look bool) {
 	at := a.slot(ord)
 	if at == nil {
 		return false

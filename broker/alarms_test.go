@@ -12,7 +12,7 @@ func TestAlarmsKeepTheTimeOfEachLane(t *testing.T) {
 	for _, ord := range []int32{700_000, 0, 63, 64, 5} {
 		a.set(ord, int64(ord)+10)
 	}
-	a.goOff(5, 15)
+	a.fire(5, 15)
 	a.mute(1_000_000)
 	if got := slices.Collect(a.all()); !slices.Equal(got, lanes) {
 		t.Errorf("alarms of %v", got)
@@ -37,7 +37,7 @@ func TestAMutedAlarmAsksForNoLookUnlessItIsSetAgain(t *testing.T) {
 	if a.set(1, 20) {
 		t.Error("a second entry for a lane that has one in time")
 	}
-	if a.goOff(0, 10) || !a.goOff(1, 10) {
+	if a.fire(0, 10) || !a.fire(1, 10) {
 		t.Error("only the lane that was set again is to be looked at")
 	}
 	if !a.set(0, 20) {
@@ -70,7 +70,7 @@ func TestR3_ALeaseAfterAnAckedOneEndsAtItsMicrosecond(t *testing.T) {
 		r.pass(between)
 		r.push("b")
 		r.pop(1).want("b")
-		r.pass(r.part("p").rows.first.lane.leaseUntil - 1 - r.now)
+		r.pass(r.part("p").cursors.first.inflight.leaseUntil - 1 - r.now)
 		r.pop(1).want("")
 		r.pass(1)
 		r.pop(1).want("b").attempt(2)
@@ -82,7 +82,7 @@ func TestALaneThatAnAckLeftIdleIsNotLookedAtAgain(t *testing.T) {
 	r.push("a")
 	r.said(r.pop(1).ack("a=completed"), "ok")
 	p := r.part("p")
-	if g := r.b.state.groups[p.rows.first.group]; g.d.armed.goOff(p.ord, r.now+Hour) {
+	if g := r.b.state.groups[p.cursors.first.group]; g.d.alarms.fire(p.ordinal, r.now+Hour) {
 		t.Error("the alarm of its lease asks for a look")
 	}
 }

@@ -17,7 +17,7 @@ func (v *queueSet) apply(b *Broker, _ int64) {
 	}
 	b.touchQueue(q)
 	q.uuid, q.created, q.namespace, q.task = v.uuid, v.created, v.namespace, v.task
-	q.implicit, q.opts = v.implicit, v.opts
+	q.implicit, q.options = v.implicit, v.options
 	b.label(q, true)
 	b.optionsChanged(q)
 }
@@ -37,15 +37,15 @@ func (v *queueGone) apply(b *Broker, _ int64) {
 		b.dropPartition(p)
 	}
 	q.order = nil
-	if q.dlq != nil {
-		b.dropPartition(q.dlq)
+	if q.deadLetterPartition != nil {
+		b.dropPartition(q.deadLetterPartition)
 	}
-	for l := range q.letters.all() {
-		b.touchLetter(l)
-		delete(s.dead, l.id)
-		s.letters.remove(l)
+	for l := range q.deadLetters.all() {
+		b.touchDeadLetter(l)
+		delete(s.deadLetters, l.id)
+		s.deadLetterIndex.remove(l)
 	}
-	q.letters = letterList{}
+	q.deadLetters = deadLetterList{}
 	delete(s.queues, q.id)
 	if s.names[q.queueKey] == q {
 		delete(s.names, q.queueKey)
@@ -59,7 +59,7 @@ func (v *partitionNew) apply(b *Broker, _ int64) {
 	if q == nil || s.partitions.get(v.id) != nil {
 		return
 	}
-	p := b.insertPartition(partition{q: q, name: v.name}, facts{
+	p := b.insertPartition(partition{queue: q, name: v.name}, partitionMeta{
 		id: v.id, uuid: v.uuid, created: v.created, lastUse: v.created,
 	}, v.internal)
 	b.touchPartition(p)
@@ -67,17 +67,17 @@ func (v *partitionNew) apply(b *Broker, _ int64) {
 }
 
 // insertPartition makes a partition findable and returns where it is.
-func (b *Broker) insertPartition(made partition, f facts, internal bool) *partition {
-	s, q := &b.state, made.q
-	p := s.partitions.put(made, f)
+func (b *Broker) insertPartition(made partition, meta partitionMeta, internal bool) *partition {
+	s, q := &b.state, made.queue
+	p := s.partitions.put(made, meta)
 	if internal {
-		p.ord = -1
-		q.dlq = p
+		p.ordinal = -1
+		q.deadLetterPartition = p
 		return p
 	}
-	p.ord = int32(len(q.order))
+	p.ordinal = int32(len(q.order))
 	q.order = append(q.order, p.id)
-	q.parts.add(s.hashName(p.name), p.id)
+	q.byName.add(s.hashName(p.name), p.id)
 	s.publicIDs.add(s.hashID(p.uuid), p.id)
 	return p
 }
@@ -95,17 +95,17 @@ func (b *Broker) dropPartition(p *partition) {
 	b.tracker.changed.gone = append(b.tracker.changed.gone, p)
 	b.notePartition(p, Traffic{PartitionsDeleted: 1})
 	b.forgetLeases(p)
-	s.tailBytes.Add(-p.inMemory().bytes)
+	s.tailBytes.Add(-p.currentTail().bytes)
 	b.unplaceRuns(p.runs())
-	p.tail, p.many, p.rows = nil, nil, rows{} // its neighbours may keep it in memory
+	p.tail, p.many, p.cursors = nil, nil, cursorList{} // its neighbours may keep it in memory
 	s.partitions.delete(p.id)
-	if p.ord < 0 {
+	if p.ordinal < 0 {
 		return
 	}
 	s.publicIDs.remove(s.hashID(p.uuid), p.id)
-	p.q.parts.remove(s.hashName(p.name), p.id)
-	p.q.order[p.ord] = 0
-	p.ord = -1
+	p.queue.byName.remove(s.hashName(p.name), p.id)
+	p.queue.order[p.ordinal] = 0
+	p.ordinal = -1
 }
 
 func (v *groupSet) apply(b *Broker, _ int64) {
@@ -118,7 +118,7 @@ func (v *groupSet) apply(b *Broker, _ int64) {
 	g := s.groups[v.id]
 	isNew := g == nil
 	if isNew {
-		g = &group{id: v.id, q: q, name: v.name}
+		g = &group{id: v.id, queue: q, name: v.name}
 		s.groups[v.id] = g
 		q.groups[v.name] = g
 	}
@@ -144,8 +144,8 @@ func (b *Broker) dropGroup(g *group) {
 	b.touchGroup(g)
 	b.groupVanished(g)
 	delete(b.state.groups, g.id)
-	if g.q.groups[g.name] == g {
-		delete(g.q.groups, g.name)
+	if g.queue.groups[g.name] == g {
+		delete(g.queue.groups, g.name)
 	}
 }
 
@@ -170,52 +170,52 @@ func (v *labelSet) apply(b *Broker, _ int64) {
 	l.mode, l.conflation, l.seed = v.mode, v.conflation, v.seed
 }
 
-func (v *pushed) apply(b *Broker, stamp int64) {
+func (v *pushed) apply(b *Broker, timestamp int64) {
 	s := &b.state
 	p := s.partitions.get(v.partition)
 	if p == nil || v.first != p.end {
 		return
 	}
 	b.touchPartition(p)
-	b.seedRows(p, stamp)
+	b.seedCursors(p, timestamp)
 	later := b.live && v.count > indexStep
-	if s.extendTail(p, v.raw, v.count, stamp, !later); later {
+	if s.extendTail(p, v.raw, v.count, timestamp, !later); later {
 		b.indexLater(p, v.count)
 	}
-	p.lastTime = stamp
+	p.lastPush = timestamp
 	b.pushArrived(p, v.count)
 }
 
-// seedRows gives a row to every group that wants what is pushed at stamp but
+// seedCursors gives a row to every group that wants what is pushed at stamp but
 // nothing before: its implied cursor is the end of the partition now, and
 // later only the disk could tell where that was.
-func (b *Broker) seedRows(p *partition, stamp int64) {
-	for _, g := range p.q.groups {
+func (b *Broker) seedCursors(p *partition, timestamp int64) {
+	for _, g := range p.queue.groups {
 		seed := g.seedFor(p)
-		if p.ord < 0 || p.end == 0 || p.lastTime >= seed || stamp < seed || p.rows.find(g.id) != nil {
+		if p.ordinal < 0 || p.end == 0 || p.lastPush >= seed || timestamp < seed || p.cursors.find(g.id) != nil {
 			continue
 		}
-		p.rows.put(&row{group: g.id, committed: p.end - 1})
+		p.cursors.put(&cursor{group: g.id, committed: p.end - 1})
 	}
 }
 
-func (v *rowSet) apply(b *Broker, stamp int64) {
+func (v *cursorSet) apply(b *Broker, timestamp int64) {
 	p := b.state.partitions.get(v.partition)
-	g := b.state.groups[v.row.group]
+	g := b.state.groups[v.cursor.group]
 	if p == nil || g == nil {
 		return
 	}
 	b.touchPartition(p)
-	if old := p.rows.find(g.id); old != nil && old.lane != nil {
+	if old := p.cursors.find(g.id); old != nil && old.inflight != nil {
 		b.leaseDropped(p, g, old)
 	}
-	r := v.row
-	p.rows.put(&r)
-	p.lastUse = stamp
-	if r.lane != nil && !r.lane.lease.IsZero() {
-		b.leaseHeld(p, g, &r)
+	cur := v.cursor
+	p.cursors.put(&cur)
+	p.lastUse = timestamp
+	if cur.inflight != nil && !cur.inflight.lease.IsZero() {
+		b.leaseHeld(p, g, &cur)
 	}
-	b.rowChanged(p, g)
+	b.cursorChanged(p, g)
 }
 
 func (v *logStart) apply(b *Broker, _ int64) {
@@ -231,47 +231,47 @@ func (v *logStart) apply(b *Broker, _ int64) {
 	b.startMoved(p)
 }
 
-func (v *deadLettered) apply(b *Broker, stamp int64) {
+func (v *deadLettered) apply(b *Broker, timestamp int64) {
 	s := &b.state
 	q := s.queues[v.queue]
 	if q == nil {
 		return
 	}
 	l := &deadLetter{
-		id: v.id, q: q, group: v.group, part: v.partition, offset: v.offset, at: v.at, failedAt: stamp,
+		id: v.id, queue: q, group: v.group, partition: v.partition, offset: v.offset, storedAt: v.storedAt, failedAt: timestamp,
 	}
-	b.touchLetter(l)
-	b.insertLetter(l)
-	b.note(q, stamp, &Traffic{DeadLetters: 1})
+	b.touchDeadLetter(l)
+	b.insertDeadLetter(l)
+	b.recordTraffic(q, timestamp, &Traffic{DeadLetters: 1})
 }
 
-// insertLetter makes a dead letter findable.
-func (b *Broker) insertLetter(l *deadLetter) {
-	if old := b.state.dead[l.id]; old != nil { // a later file of a checkpoint replaces it
-		b.removeLetter(old)
+// insertDeadLetter makes a dead letter findable.
+func (b *Broker) insertDeadLetter(l *deadLetter) {
+	if old := b.state.deadLetters[l.id]; old != nil { // a later file of a checkpoint replaces it
+		b.removeDeadLetter(old)
 	}
-	b.state.dead[l.id] = l
-	b.state.letters.add(l)
-	l.q.letters.add(l)
-	if p := b.state.partitions.get(l.part); p != nil {
-		p.letters++
+	b.state.deadLetters[l.id] = l
+	b.state.deadLetterIndex.add(l)
+	l.queue.deadLetters.add(l)
+	if p := b.state.partitions.get(l.partition); p != nil {
+		p.deadLetters++
 	}
 }
 
 func (v *deadLetterGone) apply(b *Broker, _ int64) {
-	if l := b.state.dead[v.id]; l != nil {
-		b.touchLetter(l)
-		b.removeLetter(l)
+	if l := b.state.deadLetters[v.id]; l != nil {
+		b.touchDeadLetter(l)
+		b.removeDeadLetter(l)
 	}
 }
 
-func (b *Broker) removeLetter(l *deadLetter) {
+func (b *Broker) removeDeadLetter(l *deadLetter) {
 	s := &b.state
-	delete(s.dead, l.id)
-	s.letters.remove(l)
-	l.q.letters.remove(l)
-	if p := s.partitions.get(l.part); p != nil {
-		p.letters--
+	delete(s.deadLetters, l.id)
+	s.deadLetterIndex.remove(l)
+	l.queue.deadLetters.remove(l)
+	if p := s.partitions.get(l.partition); p != nil {
+		p.deadLetters--
 	}
 }
 
@@ -287,4 +287,4 @@ func (v *counted) apply(b *Broker, _ int64) {
 	}
 }
 
-func (v *spoolDrained) apply(b *Broker, _ int64) { b.state.spool = v.spoolPlace }
+func (v *spoolDrained) apply(b *Broker, _ int64) { b.state.spoolPosition = v.spoolPosition }

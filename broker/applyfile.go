@@ -79,7 +79,7 @@ func (b *Broker) placeFlushed(p *partition, f *file, run index.Run) {
 	b.state.shortenTail(p, run.Last+1)
 	p.flushed = run.Last + 1
 	p.end = max(p.end, p.flushed)
-	p.place(p.runs().Insert(run))
+	p.setRuns(p.runs().Insert(run))
 	f.runs++
 	b.countDead(p, &run)
 }
@@ -99,7 +99,7 @@ func (b *Broker) placeMerged(p *partition, f *file, run index.Run, replaces []qu
 		f.dead += int64(run.Bytes)
 		return
 	}
-	p.place(p.runs().Replace(replaces, run))
+	p.setRuns(p.runs().Replace(replaces, run))
 	f.runs++
 	b.countDead(p, &run)
 }
@@ -127,7 +127,7 @@ func (v *idsGone) apply(b *Broker, _ int64) {
 	}
 	b.touchPartition(p)
 	b.unplaceRuns(p.runs()[:n])
-	p.place(slices.Clone(p.runs()[n:]))
+	p.setRuns(slices.Clone(p.runs()[n:]))
 }
 
 func (v *fileGone) apply(b *Broker, _ int64) { b.retireFile(v.id) }
@@ -152,7 +152,7 @@ func (b *Broker) countDead(p *partition, r *index.Run) {
 // noteRuns notes of runs that were just announced, by a flush or else by a merge, which
 // ids they hold and whether merging them would be of use. It is not logged: after a start
 // the ids are learned when they are first asked for.
-func (b *Broker) noteRuns(placed []placedRun, flushed bool) {
+func (b *Broker) noteRuns(placed []partitionRun, flushed bool) {
 	for k := range placed {
 		p, from := b.state.partitions.get(placed[k].partition), &placed[k].run
 		if p == nil {

@@ -10,18 +10,18 @@ const (
 
 // autopilot resolves the knobs that the request left out: the batch from the
 // group's speed, the partitions from what is ready and who waits (R78).
-func (p *popper) autopilot(l *popLimits) {
+func (p *popPlan) autopilot(l *popLimits) {
 	choice := AutopilotChoice{Partitions: l.partitions, Batch: l.batch}
-	if p.r.Batch == 0 {
-		perSpan := p.group.d.speed.perSecond(p.b.now()) * autopilotSpan / Second
+	if p.req.Batch == 0 {
+		perSpan := p.group.d.ackRate.perSecond(p.b.now()) * autopilotSpan / Second
 		choice.Batch = int(min(max(perSpan, autopilotMinBatch), autopilotMaxBatch))
 	}
-	if p.r.Partitions == 0 {
+	if p.req.Partitions == 0 {
 		waiting := len(p.group.d.waiters.waiters) + 1
-		share := (p.group.d.ring.len() + waiting - 1) / waiting
+		share := (p.group.d.ready.len() + waiting - 1) / waiting
 		choice.Partitions = min(max(share, 1), maxPopPartitions)
 	}
-	if p.r.Batch != 0 && p.r.Partitions != 0 {
+	if p.req.Batch != 0 && p.req.Partitions != 0 {
 		return
 	}
 	l.batch, l.partitions = choice.Batch, choice.Partitions

@@ -26,10 +26,10 @@ type BackupSink interface {
 }
 
 // momentOf is the moment of a record.
-func momentOf(lsn queend.LSN, stamp int64) Moment {
+func momentOf(lsn queend.LSN, timestamp int64) Moment {
 	m := Moment{LSN: lsn}
-	if stamp > 0 {
-		m.Time = time.UnixMicro(stamp).UTC()
+	if timestamp > 0 {
+		m.Time = time.UnixMicro(timestamp).UTC()
 	}
 	return m
 }

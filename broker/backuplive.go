@@ -35,10 +35,10 @@ type liveBackup struct {
 // Backup gives the files of a running broker as of one record to a sink. An
 // error before Begin is a refusal, later ones leave the backup incomplete.
 func (b *Broker) Backup(ctx context.Context, to BackupSink) error {
-	if !b.storage.backing.TryLock() {
+	if !b.storage.backingUp.TryLock() {
 		return errBackupBusy
 	}
-	defer b.storage.backing.Unlock()
+	defer b.storage.backingUp.Unlock()
 	l := &liveBackup{b: b, log: filepath.Join(b.storage.dir.path, "backup.tmp")}
 	defer l.release()
 	if err := l.prepare(ctx); err != nil {
@@ -72,7 +72,7 @@ func (l *liveBackup) prepare(ctx context.Context) error {
 	b.locked(func() {
 		spooled = b.state.maintenance || b.spool.pending.Load() > 0
 		lsn = b.log.Last()
-		l.moment = momentOf(lsn, b.state.lastStamp)
+		l.moment = momentOf(lsn, b.state.lastTimestamp)
 		for id := range b.state.files {
 			b.storage.files.pin(id)
 			l.pinned = append(l.pinned, id)

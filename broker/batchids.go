@@ -19,8 +19,8 @@ type batchIDs struct {
 	slots []uint32
 }
 
-// laneKey names a lane, also one that is gone: numbers are not used twice.
-type laneKey struct {
+// cursorKey names a lane, also one that is gone: numbers are not used twice.
+type cursorKey struct {
 	partition queend.PartitionID
 	group     queend.GroupID
 }
@@ -93,8 +93,8 @@ func (b *batchIDs) id(i uint32) []byte {
 	return b.text[from:b.ends[i]]
 }
 
-// remember keeps the ids that a pop gives out under a lease, for their acks.
-func (p *popper) remember() {
+// cacheBatchIDs keeps the ids that a pop gives out under a lease, for their acks.
+func (p *popPlan) cacheBatchIDs() {
 	if p.result.LeaseID.IsZero() {
 		return
 	}
@@ -102,7 +102,7 @@ func (p *popper) remember() {
 	for i := range p.result.giveBack {
 		c := &p.result.giveBack[i]
 		if ids := batchIDsOf(rest[:c.messages]); ids != nil {
-			p.b.storage.batches.Put(laneKey{c.p.id, c.g.id}, ids, ids.size())
+			p.b.storage.batches.Put(cursorKey{c.p.id, c.g.id}, ids, ids.size())
 		}
 		rest = rest[c.messages:]
 	}

@@ -26,7 +26,7 @@ func Open(cfg Config) (*Broker, error) {
 		return nil, err
 	}
 	b := &Broker{
-		cfg: cfg, state: newState(), alarm: make(chan struct{}, 1), quit: make(chan struct{}),
+		cfg: cfg, state: newState(), timerSignal: make(chan struct{}, 1), quit: make(chan struct{}),
 	}
 	b.storage.init(b, dir)
 	b.spool.dir = cmp.Or(cfg.SpoolDir, filepath.Join(cfg.Dir, "spool"))
@@ -61,7 +61,7 @@ func (b *Broker) start() {
 	}
 	b.done.Add(2)
 	go b.timerLoop()
-	go b.loop(time.Second, b.spool.wake, b.DrainSpool)
+	go b.loop(time.Second, b.spool.signal, b.DrainSpool)
 	b.startStorage()
 }
 
@@ -85,7 +85,7 @@ func (b *Broker) Close(ctx context.Context) error {
 	b.StopWaiting()
 	close(b.quit)
 	b.done.Wait()
-	if err := b.spool.seal(); err != nil {
+	if err := b.spool.rotate(); err != nil {
 		b.report(jobSpool, err)
 	}
 	if ctx.Err() == nil {

@@ -63,7 +63,7 @@ func TestADamagedLaneIsLookedAtAgainLater(t *testing.T) {
 	if err := pop(); err != nil {
 		t.Fatal(err)
 	}
-	r.pass(brokenPause)
+	r.pass(damagePause)
 	if err := pop(); !isDamage(err) {
 		t.Errorf("after the pause: %v", err)
 	}

@@ -22,9 +22,9 @@ type Broker struct {
 	wheel    *sched.Wheel
 	delivery delivery
 	storage  storage
-	tracker  tracker
+	tracker  dirtyTracker
 	meters   meters
-	vault    vault
+	keys     keyring
 	spool    spool
 
 	spareTargets targetSet // empty, with the room of earlier pushes
@@ -33,7 +33,7 @@ type Broker struct {
 	history    history
 	bootTime   int64 // that the start took, microseconds
 
-	alarm chan struct{} // told when the wheel's next entry may have come nearer
-	quit  chan struct{}
-	done  sync.WaitGroup
+	timerSignal chan struct{} // told when the wheel's next entry may have come nearer
+	quit        chan struct{}
+	done        sync.WaitGroup
 }

@@ -20,7 +20,7 @@ type browser struct {
 	q      *MessagesQuery
 	from   int64 // stamps of the page: from <= stamp < to, microseconds
 	to     int64
-	dead   []place // messages with a dead letter, sorted
+	dead   []address // messages with a dead letter, sorted
 	heads  headHeap
 	skip   int
 	picked []picked // the page, without payloads
@@ -71,39 +71,39 @@ func (w *browser) pick(ctx context.Context, queues []*queue) error {
 		return err
 	}
 	if w.q.Status != "" {
-		w.findDead(queues, func(place) bool { return true })
+		w.findDead(queues, func(address) bool { return true })
 		return w.run(ctx)
 	}
 	if err := w.run(ctx); err != nil {
 		return err
 	}
 	// Without a filter, only the dead letters of the page matter.
-	onPage, withLetters := map[place]bool{}, map[*queue]bool{}
+	onPage, withLetters := map[address]bool{}, map[*queue]bool{}
 	w.b.locked(func() {
 		for _, m := range w.picked {
-			if m.p.letters > 0 {
-				onPage[place{m.p.id, m.off}], withLetters[m.p.q] = true, true
+			if m.p.deadLetters > 0 {
+				onPage[address{m.p.id, m.off}], withLetters[m.p.queue] = true, true
 			}
 		}
 	})
-	w.findDead(slices.Collect(maps.Keys(withLetters)), func(at place) bool { return onPage[at] })
+	w.findDead(slices.Collect(maps.Keys(withLetters)), func(at address) bool { return onPage[at] })
 	return nil
 }
 
 // findDead notes the messages of the queues that have a dead letter and are wanted.
-func (w *browser) findDead(queues []*queue, wanted func(place) bool) {
+func (w *browser) findDead(queues []*queue, wanted func(address) bool) {
 	for _, q := range queues {
-		selection := w.b.lettersOf(q)
+		selection := w.b.deadLettersOf(q)
 		selection.from = w.from // a message fails after it is pushed
 		for some := range selection.batches() {
 			for _, l := range some {
-				if at := (place{l.part, l.offset}); wanted(at) {
+				if at := (address{l.partition, l.offset}); wanted(at) {
 					w.dead = append(doubled(w.dead), at)
 				}
 			}
 		}
 	}
-	slices.SortFunc(w.dead, place.compare)
+	slices.SortFunc(w.dead, address.compare)
 }
 
 // gather collects the heads of all partitions the query names. Without a filter by status
@@ -114,11 +114,11 @@ func (w *browser) gather(ctx context.Context, queues []*queue) error {
 		newest.limit = math.MaxInt
 	}
 	var found, bounded []head
-	visit := func(_ *finder, p *partition) bool {
+	visit := func(_ *idLookup, p *partition) bool {
 		switch {
-		case p.empty() || p.lastTime < w.from:
-		case p.lastTime < w.to:
-			found = append(found, head{p: p, off: p.end - 1, time: p.lastTime, exact: true, placed: true})
+		case p.empty() || p.lastPush < w.from:
+		case p.lastPush < w.to:
+			found = append(found, head{p: p, off: p.end - 1, time: p.lastPush, exact: true, placed: true})
 		case p.created < w.to:
 			found = append(found, head{p: p, time: w.to - 1})
 		}
@@ -142,7 +142,7 @@ func (w *browser) gather(ctx context.Context, queues []*queue) error {
 					visit(nil, p)
 				}
 			})
-		} else if err := w.b.survey(ctx, q, Page{}, visit, keep); err != nil {
+		} else if err := w.b.scanPartitions(ctx, q, Page{}, visit, keep); err != nil {
 			return err
 		}
 	}
@@ -159,14 +159,14 @@ func (w *browser) run(ctx context.Context) error {
 			return errDeadline
 		}
 		work := 0
-		err := w.b.planLoading(func(f *finder) bool {
-			for ; work < surveyCursors && !w.done(); work += surveyCursors / surveyHold {
-				work += len(w.heads[0].p.q.groups)
-				if !w.step(f) {
+		err := w.b.planWithLookup(func(lookup *idLookup) bool {
+			for ; work < scanCursors && !w.done(); work += scanCursors / scanStep {
+				work += len(w.heads[0].p.queue.groups)
+				if !w.step(lookup) {
 					work = 0 // the step must be repeated with this finder
 					return false
 				}
-				if len(f.held)+len(f.stamps) > maxBrowseChunks {
+				if len(lookup.parts)+len(lookup.timestamps) > maxBrowseChunks {
 					break
 				}
 			}
@@ -187,22 +187,22 @@ func (w *browser) done() bool {
 }
 
 // step looks at the newest head: it learns its stamp, or passes it.
-func (w *browser) step(f *finder) (ready bool) {
+func (w *browser) step(lookup *idLookup) (ready bool) {
 	h := &w.heads[0]
 	p := h.p
 	switch {
-	case p.ord < 0 || p.empty() || h.placed && h.off < p.start:
+	case p.ordinal < 0 || p.empty() || h.placed && h.off < p.start:
 		heap.Pop(&w.heads)
 		return true
 	case !h.placed:
-		first, ready := f.firstAt(p, h.time+1)
+		first, ready := lookup.firstAt(p, h.time+1)
 		if !ready {
 			return false
 		}
 		h.off, h.placed = first-1, true
 		return true
 	case w.q.Status != "":
-		v, ready := w.statusOf(f, p)
+		v, ready := w.statusOf(lookup, p)
 		if !ready {
 			return false
 		}
@@ -213,7 +213,7 @@ func (w *browser) step(f *finder) (ready bool) {
 		}
 	}
 	if !h.exact {
-		at, ready := w.b.stampOf(f, p, h.off)
+		at, ready := w.b.timestampOf(lookup, p, h.off)
 		if !ready {
 			return false // and the bound stands
 		}
@@ -227,8 +227,8 @@ func (w *browser) step(f *finder) (ready bool) {
 }
 
 // statusOf is Broker.statusOf with the dead letters that the browser has found.
-func (w *browser) statusOf(f *finder, p *partition) (statusView, bool) {
-	v, ready := w.b.statusOf(f, p)
+func (w *browser) statusOf(lookup *idLookup, p *partition) (statusView, bool) {
+	v, ready := w.b.statusOf(lookup, p)
 	v.dead = w.dead
 	return v, ready
 }

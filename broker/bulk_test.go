@@ -178,7 +178,7 @@ func TestALargeAckIsSettledInPartsAndAnsweredInOrder(t *testing.T) {
 	if i := slices.IndexFunc(results, func(res AckResult) bool { return !res.Success || !res.LeaseReleased }); i != n || results[n].Error != "no" || results[n+1].Error != "malformed partitionId" {
 		t.Errorf("result %d: %+v", i, results[i:])
 	}
-	if records := r.b.log.Last() - before; records < n/partLanes || r.b.state.totals.AckRequests != 1 {
+	if records := r.b.log.Last() - before; records < n/partPartitions || r.b.state.totals.AckRequests != 1 {
 		t.Errorf("%d records count as %d requests", records, r.b.state.totals.AckRequests)
 	}
 }
@@ -213,7 +213,7 @@ func TestOneLongErrorIsNotCopiedWholeIntoEveryDeadLetter(t *testing.T) {
 }
 
 func TestAPopLooksPastMoreStaleEntriesThanOneHoldExamines(t *testing.T) {
-	const n = 2*maxLooks + 1
+	const n = 2*maxExamined + 1
 	r := newRig(t)
 	r.pushWide(n)
 	r.pop(1)

@@ -13,9 +13,9 @@ import (
 )
 
 // chain is a base and its deltas: together the state at one LSN.
-type chain struct{ files []chainFileInfo }
+type chain struct{ files []checkpointInfo }
 
-func (c *chain) newest() *chainFileInfo { return &c.files[len(c.files)-1] }
+func (c *chain) newest() *checkpointInfo { return &c.files[len(c.files)-1] }
 
 func (c *chain) lsn() queend.LSN { return c.newest().lsn }
 
@@ -39,7 +39,7 @@ type foundChains struct {
 // before its first file that is damaged or missing.
 func findChains(dir string) (foundChains, error) {
 	var found foundChains
-	infos := map[uint64]chainFileInfo{}
+	infos := map[uint64]checkpointInfo{}
 	for _, suffix := range []string{".base", ".delta"} {
 		files, _, err := numbered(dir, suffix)
 		if err != nil {
@@ -48,7 +48,7 @@ func findChains(dir string) (foundChains, error) {
 		for n, e := range files {
 			found.serial = max(found.serial, n)
 			path := filepath.Join(dir, e.Name())
-			info, err := readChainFile(path, nil)
+			info, err := readCheckpoint(path, nil)
 			if err == nil && (info.serial != n || info.isBase() != (suffix == ".base")) {
 				err = fmt.Errorf("%w: checkpoint %s is another one's content", ErrDamaged, path)
 			}
@@ -68,12 +68,12 @@ func findChains(dir string) (foundChains, error) {
 
 // join puts files into chains; files that no chain reaches are bad, and so is
 // a delta when a newer one stands on the same checkpoint: it had failed.
-func (found *foundChains) join(infos map[uint64]chainFileInfo) {
-	next := map[uint64]chainFileInfo{}
+func (found *foundChains) join(infos map[uint64]checkpointInfo) {
+	next := map[uint64]checkpointInfo{}
 	for _, serial := range slices.Sorted(maps.Keys(infos)) {
 		info := infos[serial]
 		if info.isBase() {
-			found.chains = append(found.chains, chain{files: []chainFileInfo{info}})
+			found.chains = append(found.chains, chain{files: []checkpointInfo{info}})
 			continue
 		}
 		if older, ok := next[info.prev]; ok {

@@ -45,15 +45,15 @@ const (
 
 var crcTable = crc32.MakeTable(crc32.Castagnoli)
 
-// chainLink is what the header of a checkpoint says.
-type chainLink struct {
+// checkpointHeader is what the header of a checkpoint says.
+type checkpointHeader struct {
 	serial, base, prev uint64
 	lsn                queend.LSN
 }
 
-func (l *chainLink) isBase() bool { return l.prev == 0 }
+func (l *checkpointHeader) isBase() bool { return l.prev == 0 }
 
-func (l *chainLink) encode() []byte {
+func (l *checkpointHeader) encode() []byte {
 	b := append(make([]byte, 0, chainHeader), chainMagic...)
 	b = binary.LittleEndian.AppendUint32(b, chainVersion)
 	for _, v := range []uint64{l.serial, l.base, l.prev, uint64(l.lsn)} {
@@ -62,27 +62,27 @@ func (l *chainLink) encode() []byte {
 	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, crcTable))
 }
 
-// chainWriter writes one checkpoint file.
-type chainWriter struct {
+// checkpointWriter writes one checkpoint file.
+type checkpointWriter struct {
 	f      *os.File
 	w      io.Writer
-	link   chainLink
+	link   checkpointHeader
 	zstd   *zstd.Encoder
 	frames uint32
 	size   int64
 	out    []byte
 }
 
-func newChainWriter(f *os.File, link chainLink, pace func(int)) (*chainWriter, error) {
+func newCheckpointWriter(f *os.File, header checkpointHeader, pace func(int)) (*checkpointWriter, error) {
 	enc, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1))
 	if err != nil {
 		return nil, err
 	}
-	w := &chainWriter{f: f, w: newBackWriter(f, pace), link: link, zstd: enc}
-	return w, w.write(link.encode())
+	w := &checkpointWriter{f: f, w: newBackWriter(f, pace), link: header, zstd: enc}
+	return w, w.write(header.encode())
 }
 
-func (w *chainWriter) write(b []byte) error {
+func (w *checkpointWriter) write(b []byte) error {
 	n, err := w.w.Write(b)
 	w.size += int64(n)
 	return err
@@ -92,7 +92,7 @@ func (w *chainWriter) write(b []byte) error {
 const frameBytes = 1 << 20
 
 // add appends whole entries, in as many frames as they need.
-func (w *chainWriter) add(entries []byte) error {
+func (w *checkpointWriter) add(entries []byte) error {
 	for len(entries) > 0 {
 		n := 0
 		for n < len(entries) && n < frameBytes {
@@ -106,7 +106,7 @@ func (w *chainWriter) add(entries []byte) error {
 	return nil
 }
 
-func (w *chainWriter) frame(entries []byte) error {
+func (w *checkpointWriter) frame(entries []byte) error {
 	if len(entries) > maxFrame {
 		return fmt.Errorf("checkpoint entry of %d bytes, at most %d", len(entries), maxFrame)
 	}
@@ -128,7 +128,7 @@ func frameSum(serial uint64, number uint32, lengths, stored []byte) uint32 {
 }
 
 // finish writes the trailer and syncs the file.
-func (w *chainWriter) finish(durable queend.LSN) error {
+func (w *checkpointWriter) finish(durable queend.LSN) error {
 	b := binary.LittleEndian.AppendUint32(nil, 0)
 	b = binary.LittleEndian.AppendUint32(b, w.frames)
 	b = binary.LittleEndian.AppendUint64(b, uint64(durable))
@@ -140,9 +140,9 @@ func (w *chainWriter) finish(durable queend.LSN) error {
 	return w.f.Sync()
 }
 
-// chainFileInfo is a checkpoint file that has been read through and is whole.
-type chainFileInfo struct {
-	chainLink
+// checkpointInfo is a checkpoint file that has been read through and is whole.
+type checkpointInfo struct {
+	checkpointHeader
 	path    string
 	durable queend.LSN
 	size    int64
@@ -151,29 +151,29 @@ type chainFileInfo struct {
 // errCheckpointVersion is wrapped by the error about a later format.
 var errCheckpointVersion = errors.New("checkpoint format is newer than this program")
 
-// readChainFile reads a checkpoint file and hands every entry to visit, which
+// readCheckpoint reads a checkpoint file and hands every entry to visit, which
 // may be nil. The info counts only when the error is nil: what visit saw
 // before is to be thrown away then. Errors of damage wrap ErrDamaged.
-func readChainFile(path string, visit func(entry []byte) error) (chainFileInfo, error) {
+func readCheckpoint(path string, visit func(entry []byte) error) (checkpointInfo, error) {
 	f, err := os.Open(path)
 	if err != nil {
-		return chainFileInfo{}, err
+		return checkpointInfo{}, err
 	}
 	defer f.Close()
-	r := &chainReader{r: bufio.NewReaderSize(f, 1<<20), path: path, visit: visit}
+	r := &checkpointReader{r: bufio.NewReaderSize(f, 1<<20), path: path, visit: visit}
 	info, err := r.read()
 	if err != nil {
-		return chainFileInfo{}, err
+		return checkpointInfo{}, err
 	}
 	if st, err := f.Stat(); err != nil {
-		return chainFileInfo{}, err
+		return checkpointInfo{}, err
 	} else if st.Size() != info.size || r.at != info.size {
-		return chainFileInfo{}, r.damage("the file has %d bytes, its trailer says %d", st.Size(), info.size)
+		return checkpointInfo{}, r.damage("the file has %d bytes, its trailer says %d", st.Size(), info.size)
 	}
 	return info, nil
 }
 
-type chainReader struct {
+type checkpointReader struct {
 	r     io.Reader
 	path  string
 	at    int64
@@ -183,12 +183,12 @@ type chainReader struct {
 	stored, raw []byte // memory of the frame before
 }
 
-func (r *chainReader) damage(format string, args ...any) error {
-	return &placed{r.at, fmt.Errorf("%w: checkpoint %s: byte %d: %s", ErrDamaged, r.path, r.at, fmt.Sprintf(format, args...))}
+func (r *checkpointReader) damage(format string, args ...any) error {
+	return &offsetError{r.at, fmt.Errorf("%w: checkpoint %s: byte %d: %s", ErrDamaged, r.path, r.at, fmt.Sprintf(format, args...))}
 }
 
 // fill reads len(b) bytes.
-func (r *chainReader) fill(b []byte) error {
+func (r *checkpointReader) fill(b []byte) error {
 	n, err := io.ReadFull(r.r, b)
 	if err == io.EOF || err == io.ErrUnexpectedEOF {
 		return r.damage("ends early")
@@ -197,10 +197,10 @@ func (r *chainReader) fill(b []byte) error {
 	return err
 }
 
-func (r *chainReader) read() (chainFileInfo, error) {
-	info := chainFileInfo{path: r.path}
+func (r *checkpointReader) read() (checkpointInfo, error) {
+	info := checkpointInfo{path: r.path}
 	var err error
-	if info.chainLink, err = r.header(); err != nil {
+	if info.checkpointHeader, err = r.header(); err != nil {
 		return info, err
 	}
 	r.zstd, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(maxFrame),
@@ -227,7 +227,7 @@ func (r *chainReader) read() (chainFileInfo, error) {
 	}
 }
 
-func (r *chainReader) header() (l chainLink, err error) {
+func (r *checkpointReader) header() (l checkpointHeader, err error) {
 	var b [chainHeader]byte
 	if err := r.fill(b[:]); err != nil {
 		return l, err
@@ -245,7 +245,7 @@ func (r *chainReader) header() (l chainLink, err error) {
 	return l, nil
 }
 
-func (r *chainReader) frame(serial uint64, number uint32, lengths []byte, stored, raw uint32) error {
+func (r *checkpointReader) frame(serial uint64, number uint32, lengths []byte, stored, raw uint32) error {
 	if stored > maxFrame || raw > maxFrame {
 		return r.damage("frame of %d bytes is out of range", max(stored, raw))
 	}
@@ -260,11 +260,11 @@ func (r *chainReader) frame(serial uint64, number uint32, lengths []byte, stored
 	if frameSum(serial, number, lengths, data) != binary.LittleEndian.Uint32(sum[:]) {
 		return r.damage("frame %d does not match its checksum", number)
 	}
-	room := r.raw[:0]
-	if r.visit != nil || cap(room) < int(raw) { // visit may keep what it sees
-		room = make([]byte, 0, raw)
+	buf := r.raw[:0]
+	if r.visit != nil || cap(buf) < int(raw) { // visit may keep what it sees
+		buf = make([]byte, 0, raw)
 	}
-	entries, err := r.zstd.DecodeAll(data, room)
+	entries, err := r.zstd.DecodeAll(data, buf)
 	if err != nil || len(entries) != int(raw) {
 		return r.damage("frame %d does not decode", number)
 	}
@@ -274,7 +274,7 @@ func (r *chainReader) frame(serial uint64, number uint32, lengths []byte, stored
 
 // take reads n bytes in steps, so that a damaged length allocates little more
 // than the file has.
-func (r *chainReader) take(n uint32) ([]byte, error) {
+func (r *checkpointReader) take(n uint32) ([]byte, error) {
 	data := r.stored[:0]
 	for left := int(n); left > 0; {
 		step := min(left, 1<<20)
@@ -290,7 +290,7 @@ func (r *chainReader) take(n uint32) ([]byte, error) {
 }
 
 // entries takes a frame apart.
-func (r *chainReader) entries(b []byte) error {
+func (r *checkpointReader) entries(b []byte) error {
 	for len(b) > 0 {
 		if len(b) < 4 || int64(binary.LittleEndian.Uint32(b)) > int64(len(b)-4) {
 			return r.damage("an entry runs past its frame")
@@ -306,7 +306,7 @@ func (r *chainReader) entries(b []byte) error {
 	return nil
 }
 
-func (r *chainReader) trailer(info *chainFileInfo, head []byte) error {
+func (r *checkpointReader) trailer(info *checkpointInfo, head []byte) error {
 	var b [chainTrailer]byte
 	copy(b[:], head)
 	if err := r.fill(b[8:]); err != nil {

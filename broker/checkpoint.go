@@ -147,7 +147,7 @@ func (b *Broker) checkpoint(base, settle bool) error {
 		return err
 	}
 	b.storage.step("checkpoint")
-	b.adopt(info)
+	b.addToChain(info)
 	if info.isBase() {
 		err = b.dropChains()
 		b.report(jobCleanup, err)
@@ -156,105 +156,105 @@ func (b *Broker) checkpoint(base, settle bool) error {
 }
 
 // nextCheckpoint writes the checkpoint that follows the newest one.
-func (b *Broker) nextCheckpoint(base, settle bool) (chainFileInfo, error) {
+func (b *Broker) nextCheckpoint(base, settle bool) (checkpointInfo, error) {
 	c := &b.storage.checkpoints
 	base = base || b.wantsBase()
 	if settle {
 		if _, err := b.flush(); err != nil {
-			return chainFileInfo{}, err
+			return checkpointInfo{}, err
 		}
 	}
 	c.serial++
-	link := chainLink{serial: c.serial, base: c.serial}
+	header := checkpointHeader{serial: c.serial, base: c.serial}
 	if !base {
 		newest := &c.chains[len(c.chains)-1]
-		link.base, link.prev = newest.files[0].serial, newest.newest().serial
+		header.base, header.prev = newest.files[0].serial, newest.newest().serial
 	}
 	c.cutBytes, c.cutAt = b.log.Stats().Bytes, b.cfg.Now()
-	info, err := b.writeCheckpoint(link)
+	info, err := b.writeCheckpoint(header)
 	b.locked(func() { b.tracker.finish(err == nil) })
 	if err != nil {
-		return info, fmt.Errorf("checkpoint %d: %w", link.serial, err)
+		return info, fmt.Errorf("checkpoint %d: %w", header.serial, err)
 	}
 	return info, nil
 }
 
 // writeCheckpoint cuts, writes and verifies a checkpoint file. It appears
 // under its name only when everything it stands for is safe.
-func (b *Broker) writeCheckpoint(link chainLink) (_ chainFileInfo, err error) {
+func (b *Broker) writeCheckpoint(header checkpointHeader) (_ checkpointInfo, err error) {
 	suffix := ".delta"
-	if link.isBase() {
+	if header.isBase() {
 		suffix = ".base"
 	}
-	path := filepath.Join(b.storage.dir.checkpoints(), fmt.Sprintf("%020d%s", link.serial, suffix))
+	path := filepath.Join(b.storage.dir.checkpoints(), fmt.Sprintf("%020d%s", header.serial, suffix))
 	temp := path + ".tmp"
 	f, err := os.OpenFile(temp, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
 	if err != nil {
-		return chainFileInfo{}, err
+		return checkpointInfo{}, err
 	}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, removeIfThere(temp), removeIfThere(path))
 		}
 	}()
-	if err := errors.Join(b.fillCheckpoint(f, link), f.Close()); err != nil {
-		return chainFileInfo{}, err
+	if err := errors.Join(b.fillCheckpoint(f, header), f.Close()); err != nil {
+		return checkpointInfo{}, err
 	}
-	info, err := readChainFile(temp, nil)
+	info, err := readCheckpoint(temp, nil)
 	if err != nil {
-		return chainFileInfo{}, err
+		return checkpointInfo{}, err
 	}
 	b.storage.step("checkpoint written")
 	if err := os.Rename(temp, path); err != nil {
-		return chainFileInfo{}, err
+		return checkpointInfo{}, err
 	}
 	if err := syncDir(filepath.Dir(path)); err != nil {
-		return chainFileInfo{}, err
+		return checkpointInfo{}, err
 	}
 	info.path = path
 	return info, nil
 }
 
 // fillCheckpoint cuts the state, writes it to f and syncs f.
-func (b *Broker) fillCheckpoint(f *os.File, link chainLink) error {
+func (b *Broker) fillCheckpoint(f *os.File, header checkpointHeader) error {
 	var cut cutPoint
 	b.locked(func() { cut = b.cut() })
-	link.lsn = cut.lsn
-	w, err := newChainWriter(f, link, b.pacer().spread)
+	header.lsn = cut.lsn
+	w, err := newCheckpointWriter(f, header, b.pacer().spread)
 	if err != nil {
 		return err
 	}
-	if err := w.add(cut.misc); err != nil {
+	if err := w.add(cut.globals); err != nil {
 		return err
 	}
-	if err := b.saveImages(w); err != nil {
+	if err := b.writeEntries(w); err != nil {
 		return err
 	}
 	b.storage.step("images")
-	durable, err := b.secure(cut.lsn)
+	durable, err := b.persistThrough(cut.lsn)
 	if err != nil {
 		return err
 	}
 	return w.finish(durable)
 }
 
-// saveImages walks over the state and writes the images, its own and those
+// writeEntries walks over the state and writes the images, its own and those
 // that apply saved. The lock is given up between short holds.
-func (b *Broker) saveImages(w *chainWriter) error {
+func (b *Broker) writeEntries(w *checkpointWriter) error {
 	var err error
-	write := func(images []byte) {
+	write := func(entries []byte) {
 		if err == nil {
-			err = w.add(images)
+			err = w.add(entries)
 		}
 	}
-	var room, rest []byte
+	var buf, rest []byte
 	b.locked(func() {
 		walk := &walk{b: b, every: b.storage.walkStep, pause: func() {
-			images := b.tracker.take(room)
+			entries := b.tracker.take(buf)
 			b.mu.Unlock()
 			defer b.mu.Lock()
-			write(images)
-			room = images
+			write(entries)
+			buf = entries
 			b.storage.step("walking")
 		}}
 		if w.link.isBase() {
@@ -269,10 +269,10 @@ func (b *Broker) saveImages(w *chainWriter) error {
 	return err
 }
 
-// secure returns when all messages and ids through lsn are in synced segment
+// persistThrough returns when all messages and ids through lsn are in synced segment
 // files and the events that say so, and lsn, are synced. It returns an LSN
 // that is.
-func (b *Broker) secure(lsn queend.LSN) (queend.LSN, error) {
+func (b *Broker) persistThrough(lsn queend.LSN) (queend.LSN, error) {
 	flushed, err := b.flush()
 	if err != nil {
 		return 0, err
@@ -281,8 +281,8 @@ func (b *Broker) secure(lsn queend.LSN) (queend.LSN, error) {
 	return lsn, b.awaitSynced(lsn)
 }
 
-// adopt adds a finished checkpoint to the chains.
-func (b *Broker) adopt(info chainFileInfo) {
+// addToChain adds a finished checkpoint to the chains.
+func (b *Broker) addToChain(info checkpointInfo) {
 	c := &b.storage.checkpoints
 	b.storage.made.count.Add(1)
 	b.storage.made.cutAt.Store(c.cutAt)
@@ -291,7 +291,7 @@ func (b *Broker) adopt(info chainFileInfo) {
 		newest.files = append(newest.files, info)
 		return
 	}
-	c.chains = append(c.chains, chain{files: []chainFileInfo{info}})
+	c.chains = append(c.chains, chain{files: []checkpointInfo{info}})
 }
 
 // dropChains keeps the two newest chains, and the log from the older one on.
@@ -321,8 +321,8 @@ func (b *Broker) dropChains() error {
 
 // cutPoint is where a checkpoint is sharp.
 type cutPoint struct {
-	lsn  queend.LSN
-	misc []byte // the image of what belongs to no record
+	lsn     queend.LSN
+	globals []byte // the image of what belongs to no record
 }
 
 // cut begins a checkpoint of everything through the newest record.
@@ -331,7 +331,7 @@ func (b *Broker) cut() cutPoint {
 	c := cutPoint{lsn: b.log.Last()}
 	b.log.Roll()
 	var e encoder
-	b.state.miscImage(&e)
-	c.misc = e.buf
+	b.state.snapshotGlobals(&e)
+	c.globals = e.buf
 	return c
 }

@@ -7,30 +7,30 @@ import (
 	"queend/segment"
 )
 
-// maxSeals bounds the empty lanes one look seals, so that a pop after a large
+// maxSkips bounds the empty lanes one look seals, so that a pop after a large
 // retention cycle does not hold the lock for long.
-const maxSeals = 256
+const maxSkips = 256
 
-// maxLooks bounds the ring entries that a pop examines in one hold of the lock. After a seek
+// maxExamined bounds the ring entries that a pop examines in one hold of the lock. After a seek
 // to the end, a ring may have a million that offer nothing.
-const maxLooks = 4096
+const maxExamined = 4096
 
 // claimed is a lane of a pop's result and the row before the claim.
 type claimed struct {
 	p        *partition
 	g        *group
-	before   *row
+	before   *cursor
 	messages int // of the result, in its order
 }
 
 // collect takes candidates out of the rings, oldest ready first, until what
 // they look good for fills the pop.
-func (p *popper) collect() {
+func (p *popPlan) collect() {
 	left := p.limits.batch
 	switch {
-	case p.r.Pinned:
-		if p.pin != nil {
-			p.pick(p.pin, p.group, &left)
+	case p.req.Pinned:
+		if p.pinned != nil {
+			p.pick(p.pinned, p.group, &left)
 		}
 	case p.label != nil:
 		l := p.label
@@ -46,10 +46,10 @@ func (p *popper) collect() {
 	}
 }
 
-func (p *popper) collectFrom(g *group, left *int) {
-	for n := g.d.ring.len(); n > 0 && *left > 0 && p.wanted() && p.looks < maxLooks; n-- {
-		p.looks++
-		part := g.d.ring.take()
+func (p *popPlan) collectFrom(g *group, left *int) {
+	for n := g.d.ready.len(); n > 0 && *left > 0 && p.wanted() && p.examined < maxExamined; n-- {
+		p.examined++
+		part := g.d.ready.take()
 		if part == nil {
 			return
 		}
@@ -59,30 +59,30 @@ func (p *popper) collectFrom(g *group, left *int) {
 
 // wanted reports whether another partition may be picked. Lanes that are only
 // sealed give nothing, so they do not count as partitions.
-func (p *popper) wanted() bool {
+func (p *popPlan) wanted() bool {
 	giving := 0
 	for _, c := range p.picked {
-		if !c.seal {
+		if !c.skipTrimmed {
 			giving++
 		}
 	}
-	return giving < p.limits.partitions && len(p.picked) < p.limits.partitions+maxSeals
+	return giving < p.limits.partitions && len(p.picked) < p.limits.partitions+maxSkips
 }
 
 // pick keeps a lane as a candidate if it looks good.
-func (p *popper) pick(part *partition, g *group, left *int) {
+func (p *popPlan) pick(part *partition, g *group, left *int) {
 	c := p.spare
 	if c == nil {
 		c = new(candidate)
 	}
 	*c, p.spare = candidate{p: part, g: g, max: *left}, nil
 	switch p.prepare(c, p.b.cfg.PopMaxBytes) {
-	case findNothing:
+	case outcomeNone:
 		p.spare = c
 		return
-	case findDisk:
+	case outcomeLoad:
 		*left -= min(*left, c.atMost())
-	case findReady:
+	case outcomeReady:
 		*left -= len(c.msgs)
 	}
 	p.picked = append(p.picked, c)
@@ -92,10 +92,10 @@ func (p *popper) pick(part *partition, g *group, left *int) {
 // its other candidates.
 const maxRounds = 3
 
-// deepen is a claim on trial: it notes what candidates need next, now that the
+// requestMoreReads is a claim on trial: it notes what candidates need next, now that the
 // first answers of the disk are there, so that one which needs more is not left
 // out when the others could claim.
-func (p *popper) deepen() {
+func (p *popPlan) requestMoreReads() {
 	if p.rounds >= maxRounds {
 		return
 	}
@@ -106,7 +106,7 @@ func (p *popper) deepen() {
 			return
 		}
 		c.max = left
-		if p.prepare(c, p.b.cfg.PopMaxBytes) == findReady {
+		if p.prepare(c, p.b.cfg.PopMaxBytes) == outcomeReady {
 			left -= len(c.msgs)
 		}
 	}
@@ -117,12 +117,12 @@ func (c *candidate) atMost() int {
 	if c.g.conflation {
 		return 1
 	}
-	return int(c.p.pending(c.cur.committed))
+	return int(c.p.pending(c.pos.committed))
 }
 
 // needsDisk reports whether a candidate cannot go on without reading.
-func (p *popper) needsDisk() bool {
-	if p.f.waiting() || p.heads.waiting() {
+func (p *popPlan) needsDisk() bool {
+	if p.lookup.pending() || p.heads.pending() {
 		return true
 	}
 	for _, c := range p.picked {
@@ -134,7 +134,7 @@ func (p *popper) needsDisk() bool {
 }
 
 // read reads what the candidates and the finder need, outside the lock.
-func (p *popper) read() error {
+func (p *popPlan) read() error {
 	if s := p.sweep; s != nil {
 		p.sweep = nil
 		p.b.locked(func() {
@@ -143,7 +143,7 @@ func (p *popper) read() error {
 			}
 		})
 	}
-	if err := p.f.load(); err != nil {
+	if err := p.lookup.load(); err != nil {
 		return err
 	}
 	if err := p.heads.load(); err != nil {
@@ -157,9 +157,9 @@ func (p *popper) read() error {
 		c.view.other = other
 		msgs, err := p.readOn(c, max(bytes, 0))
 		other = c.view.other
-		if isDamage(err) && !p.r.Pinned {
+		if isDamage(err) && !p.req.Pinned {
 			// The other lanes are served.
-			c.got, c.broken = []segment.Message{}, err
+			c.got, c.damage = []segment.Message{}, err
 			continue
 		}
 		if err != nil {
@@ -175,8 +175,8 @@ func (p *popper) read() error {
 
 // readOn reads what a candidate needs, from where the pop before it on the same
 // lane has stopped if that is still known.
-func (p *popper) readOn(c *candidate, maxBytes int64) ([]segment.Message, error) {
-	key := laneKey{c.p.id, c.g.id}
+func (p *popPlan) readOn(c *candidate, maxBytes int64) ([]segment.Message, error) {
+	key := cursorKey{c.p.id, c.g.id}
 	if at, known := p.b.storage.bookmarks.Take(key); known {
 		c.view.at = at
 	}
@@ -189,11 +189,11 @@ func (p *popper) readOn(c *candidate, maxBytes int64) ([]segment.Message, error)
 }
 
 // drop gives the candidates back: each lane is looked at again.
-func (p *popper) drop() {
+func (p *popPlan) drop() {
 	for _, c := range p.picked {
 		c.release()
-		if c.p.ord >= 0 && p.b.state.groups[c.g.id] == c.g {
-			p.b.consider(c.p, c.g)
+		if c.p.ordinal >= 0 && p.b.state.groups[c.g.id] == c.g {
+			p.b.updateReadiness(c.p, c.g)
 		}
 	}
 	p.picked = p.picked[:0]
@@ -201,10 +201,10 @@ func (p *popper) drop() {
 
 // claim turns candidates into a result, in one record. It reports whether
 // the pop has its answer.
-func (p *popper) claim() bool {
+func (p *popPlan) claim() bool {
 	b := p.b
-	t := b.begin()
-	lease := b.newID(t.stamp)
+	rec := b.begin()
+	lease := b.newID(rec.timestamp)
 	left, bytes, other := p.limits.batch, b.cfg.PopMaxBytes, int64(maxPageOtherBytes)
 	rest := p.picked[:0]
 	var taken []*candidate
@@ -215,33 +215,33 @@ func (p *popper) claim() bool {
 		}
 		c.max = left
 		v := p.prepare(c, bytes)
-		if v == findReady && c.head {
+		if v == outcomeReady && c.head {
 			var ready bool
-			if ready = b.fileHead(t, p.heads, c.p, c.g, c.cur.row, c.headAt); ready {
+			if ready = b.deadLetterHead(rec, p.heads, c.p, c.g, c.pos.cursor, c.headAt); ready {
 				p.acted = true
 				c.release()
 				continue
 			}
-			v = findDisk
+			v = outcomeLoad
 		}
 		switch v {
-		case findDisk:
+		case outcomeLoad:
 			rest = append(rest, c)
-		case findReady:
+		case outcomeReady:
 			taken = append(taken, c)
 			c.msgs = chargeOther(c.msgs, &other)
-			p.add(t, c, lease)
+			p.add(rec, c, lease)
 			left -= len(c.msgs)
 			for i := range c.msgs {
 				bytes -= int64(len(c.msgs[i].Payload))
 			}
 		}
-		if v == findNothing {
+		if v == outcomeNone {
 			c.release()
 		}
 	}
 	p.picked = rest
-	p.conclude(t, lease)
+	p.conclude(rec, lease)
 	for _, c := range taken {
 		c.release()
 	}
@@ -253,87 +253,87 @@ func (p *popper) claim() bool {
 }
 
 // add plans the claim of a candidate.
-func (p *popper) add(t *bundle, c *candidate, lease queend.ID) {
-	if c.seal {
+func (p *popPlan) add(rec *record, c *candidate, lease queend.ID) {
+	if c.skipTrimmed {
 		p.acted = true
-		r := c.copyRow()
-		r.committed = c.p.end - 1
-		t.add(&rowSet{partition: c.p.id, row: r})
+		cur := c.copyCursor()
+		cur.committed = c.p.end - 1
+		rec.add(&cursorSet{partition: c.p.id, cursor: cur})
 		return
 	}
-	r := p.claimedRow(t.stamp, c, lease)
-	t.add(&rowSet{partition: c.p.id, row: r})
-	t.count.PopMessages += uint64(len(c.msgs))
+	cur := p.claimedCursor(rec.timestamp, c, lease)
+	rec.add(&cursorSet{partition: c.p.id, cursor: cur})
+	rec.totals.PopMessages += uint64(len(c.msgs))
 	var traffic Traffic
-	traffic.delivered(t.stamp, c.msgs, p.r.AutoAck)
-	if !slices.ContainsFunc(p.result.giveBack, func(x claimed) bool { return x.p.q == c.p.q }) {
+	traffic.delivered(rec.timestamp, c.msgs, p.req.AutoAck)
+	if !slices.ContainsFunc(p.result.giveBack, func(x claimed) bool { return x.p.queue == c.p.queue }) {
 		traffic.PopRequests = 1
 	}
-	p.b.note(c.p.q, t.stamp, &traffic)
+	p.b.recordTraffic(c.p.queue, rec.timestamp, &traffic)
 	attempt := 1
-	if !p.r.AutoAck {
-		attempt = int(r.lane.attempts)
+	if !p.req.AutoAck {
+		attempt = int(cur.inflight.attempts)
 	}
-	from := &DeliveredFrom{Queue: c.p.q.name, Partition: c.p.name, PartitionUUID: c.p.uuid, Attempt: attempt}
+	from := &DeliveredFrom{Queue: c.p.queue.name, Partition: c.p.name, PartitionUUID: c.p.uuid, Attempt: attempt}
 	p.result.Messages = slices.Grow(p.result.Messages, len(c.msgs))
 	for i := range c.msgs {
 		p.result.Messages = append(p.result.Messages, Delivered{&c.msgs[i], from})
 	}
-	delete(c.g.d.sights, c.p.id)
-	delete(c.g.d.broken, c.p.id)
+	delete(c.g.d.hints, c.p.id)
+	delete(c.g.d.damaged, c.p.id)
 	p.result.Claimed++
-	p.result.giveBack = append(p.result.giveBack, claimed{c.p, c.g, c.cur.row, len(c.msgs)})
-	if p.w != nil && p.w.token == c.p && p.w.tokenGroup == c.g {
-		p.w.token, p.w.tokenGroup = nil, nil
+	p.result.giveBack = append(p.result.giveBack, claimed{c.p, c.g, c.pos.cursor, len(c.msgs)})
+	if p.waiter != nil && p.waiter.wokenFor == c.p && p.waiter.wokenGroup == c.g {
+		p.waiter.wokenFor, p.waiter.wokenGroup = nil, nil
 	}
 }
 
-// copyRow is a row of its own with what the candidate's row holds.
-func (c *candidate) copyRow() row {
-	r := row{group: c.g.id, committed: c.cur.committed}
-	if c.cur.row != nil {
-		r = *c.cur.row
-		if r.lane != nil {
-			l := *r.lane
-			r.lane = &l
+// copyCursor is a row of its own with what the candidate's row holds.
+func (c *candidate) copyCursor() cursor {
+	cur := cursor{group: c.g.id, committed: c.pos.committed}
+	if c.pos.cursor != nil {
+		cur = *c.pos.cursor
+		if cur.inflight != nil {
+			l := *cur.inflight
+			cur.inflight = &l
 		}
 	}
-	return r
+	return cur
 }
 
-// claimedRow is the row after the claim (R2, R7, R10).
-func (p *popper) claimedRow(now int64, c *candidate, lease queend.ID) row {
-	r := c.copyRow()
-	r.lastDelivery = now
+// claimedCursor is the row after the claim (R2, R7, R10).
+func (p *popPlan) claimedCursor(now int64, c *candidate, lease queend.ID) cursor {
+	cur := c.copyCursor()
+	cur.lastDelivery = now
 	last := c.msgs[len(c.msgs)-1].Offset
-	if p.r.AutoAck {
-		r.committed = last
-		if r.lane != nil {
-			r.lane = &lane{retry: r.lane.retry}
-			if r.lane.retry == 0 {
-				r.lane = nil
+	if p.req.AutoAck {
+		cur.committed = last
+		if cur.inflight != nil {
+			cur.inflight = &inflight{retry: cur.inflight.retry}
+			if cur.inflight.retry == 0 {
+				cur.inflight = nil
 			}
 		}
-		return r
+		return cur
 	}
-	if r.lane == nil {
-		r.lane = &lane{}
+	if cur.inflight == nil {
+		cur.inflight = &inflight{}
 	}
-	l := r.lane
+	l := cur.inflight
 	p.countAttempt(l, c, last)
-	l.lease, l.leaseUntil, l.claimed = lease, now+p.leaseLength(c.p.q), now
+	l.lease, l.leaseUntil, l.claimed = lease, now+p.leaseLength(c.p.queue), now
 	l.batchEnd = last
 	l.conflated = c.g.conflation
 	l.notBefore = 0
-	return r
+	return cur
 }
 
 // countAttempt counts a delivery: one higher when it begins where the last
 // one began or inside its span (R10), and per head message on queues with a
 // delivery limit (A3).
-func (p *popper) countAttempt(l *lane, c *candidate, last queend.Offset) {
+func (p *popPlan) countAttempt(l *inflight, c *candidate, last queend.Offset) {
 	again := l.attempts > 0 && c.from >= l.attemptStart && c.from <= l.attemptEnd
-	if c.p.q.opts.MaxDeliveries > 0 {
+	if c.p.queue.options.MaxDeliveries > 0 {
 		if again {
 			l.isolate = max(l.isolate, l.attemptEnd)
 		}
@@ -347,7 +347,7 @@ func (p *popper) countAttempt(l *lane, c *candidate, last queend.Offset) {
 		}
 	}
 	// A conflated claim delivers only the newest message, but it begins at the cursor.
-	if again || c.g.conflation && c.cur.redelivers(c.p) {
+	if again || c.g.conflation && c.pos.redelivers(c.p) {
 		l.attempts++
 	} else {
 		l.attempts = 1
@@ -356,10 +356,10 @@ func (p *popper) countAttempt(l *lane, c *candidate, last queend.Offset) {
 }
 
 // leaseLength is how long the lease of a claim lasts (R5), in microseconds.
-func (p *popper) leaseLength(q *queue) int64 {
-	seconds := p.r.LeaseSeconds
-	if seconds <= 0 && !p.r.Discovery {
-		seconds = q.opts.LeaseTime
+func (p *popPlan) leaseLength(q *queue) int64 {
+	seconds := p.req.LeaseSeconds
+	if seconds <= 0 && !p.req.Discovery {
+		seconds = q.options.LeaseTime
 	}
 	if seconds <= 0 {
 		seconds = implicitLeaseSeconds
@@ -371,55 +371,55 @@ func (p *popper) leaseLength(q *queue) int64 {
 const maxLeaseSeconds = 100 * 365 * 24 * 3600
 
 // conclude commits what was planned and completes the result.
-func (p *popper) conclude(t *bundle, lease queend.ID) {
+func (p *popPlan) conclude(rec *record, lease queend.ID) {
 	if len(p.result.Messages) > 0 {
-		t.count.PopRequests++
-		if !p.r.AutoAck {
+		rec.totals.PopRequests++
+		if !p.req.AutoAck {
 			p.result.LeaseID = lease
 		}
 		if p.label != nil {
 			g := p.result.giveBack[0].g
 			p.result.Conflation = g.conflation
-			p.result.Conflict = p.r.Conflation && !g.conflation
+			p.result.Conflict = p.req.Conflation && !g.conflation
 		}
 	}
-	p.lsn = p.b.commit(t)
+	p.lsn = p.b.commit(rec)
 }
 
 // decrypt opens the payloads of the result, outside the lock (R101).
-func (p *popper) decrypt() {
+func (p *popPlan) decrypt() {
 	for i := range p.result.Messages {
-		p.b.openMessage(p.result.Messages[i].Message)
+		p.b.decryptMessage(p.result.Messages[i].Message)
 	}
 }
 
 // deliveryLimit is the error of a dead letter that nobody acked (A3).
 const deliveryLimit = "delivery limit reached"
 
-// fileHead takes the message a claim would begin with, at head above the
+// deadLetterHead takes the message a claim would begin with, at head above the
 // cursor of r, out of the way because it was delivered as often as the queue
 // allows (A3): filed, or dropped with the dead letter queue off. It
 // adds the events to the bundle; ready is false when the message must be
 // loaded first. r has no live lease; it is not changed.
-func (b *Broker) fileHead(t *bundle, messages *fetcher, p *partition, g *group, r *row, head queend.Offset) (ready bool) {
-	next := r.clone()
+func (b *Broker) deadLetterHead(rec *record, messages *messageLoader, p *partition, g *group, cur *cursor, head queend.Offset) (ready bool) {
+	next := cur.clone()
 	next.committed = head
-	next.lane.release()
-	next.lane.retry, next.lane.notBefore = 0, 0
-	next.lane.resetAttempts()
-	if p.q.opts.filesDeadLetters() {
+	next.inflight.release()
+	next.inflight.retry, next.inflight.notBefore = 0, 0
+	next.inflight.resetAttempts()
+	if p.queue.options.filesDeadLetters() {
 		m, found, ready := messages.get(p, head)
 		if !ready {
 			return false
 		}
 		if found {
-			b.fileLetter(t, g, p, &letterFiling{
-				filing: filing{at: head, text: deliveryLimit, retries: r.lane.retry, attempts: r.lane.headAttempts}, m: m,
+			b.fileDeadLetter(rec, g, p, &deadLetterEntry{
+				failure: failure{at: head, text: deliveryLimit, retries: cur.inflight.retry, attempts: cur.inflight.headAttempts}, m: m,
 			})
 		}
 	}
-	next.tidy()
-	t.add(&rowSet{partition: p.id, row: *next})
+	next.normalize()
+	rec.add(&cursorSet{partition: p.id, cursor: *next})
 	return true
 }
 

@@ -26,10 +26,10 @@ func (b *Broker) now() int64 {
 		c.lead += c.read - read
 	}
 	c.read = read
-	if behind := b.state.lastStamp - (read + c.lead); behind > burstLead {
+	if behind := b.state.lastTimestamp - (read + c.lead); behind > burstLead {
 		c.lead += behind
 	}
-	c.now = max(c.now, read+c.lead, b.state.lastStamp)
+	c.now = max(c.now, read+c.lead, b.state.lastTimestamp)
 	return c.now
 }
 
@@ -50,13 +50,13 @@ func (b *Broker) newID(now int64) queend.ID {
 // the microsecond of its record after the millisecond (RFC 9562, 6.2, method 3), and
 // stamps rise from record to record. The others count on in the random bits, so that a
 // segment stores one id for all of them. Such ids are easy to guess.
-func (b *Broker) nextID(last queend.ID, stamp int64) queend.ID {
+func (b *Broker) nextID(last queend.ID, timestamp int64) queend.ID {
 	if !last.IsZero() {
 		binary.BigEndian.PutUint64(last[8:], binary.BigEndian.Uint64(last[8:])+1)
 		return last
 	}
-	id := b.newID(stamp)
-	binary.BigEndian.PutUint16(id[6:8], 0x7000|uint16(stamp%Millisecond*4096/Millisecond))
+	id := b.newID(timestamp)
+	binary.BigEndian.PutUint16(id[6:8], 0x7000|uint16(timestamp%Millisecond*4096/Millisecond))
 	id[8] &^= 0x20 // the count cannot overflow into the variant
 	return id
 }

@@ -35,7 +35,7 @@ func (e *encoder) bytes(v []byte) {
 // framedBytes is how much bytes appends for v.
 func framedBytes(v []byte) int { return (bits.Len(uint(len(v))|1)+6)/7 + len(v) }
 
-func (e *encoder) string(v string) {
+func (e *encoder) text(v string) {
 	e.uint(uint64(len(v)))
 	e.buf = append(e.buf, v...)
 }
@@ -127,7 +127,7 @@ func (d *decoder) bytes() []byte {
 	return v
 }
 
-func (d *decoder) string() string { return string(d.bytes()) }
+func (d *decoder) text() string { return string(d.bytes()) }
 
 // count reads the number of things that follow, each at least size bytes, so
 // that a damaged number cannot make the caller allocate.

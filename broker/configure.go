@@ -44,15 +44,15 @@ func (b *Broker) Configure(ctx context.Context, c Configure) (Configured, error)
 			refused = err
 			return
 		}
-		t := ev.bundle
+		rec := ev.rec
 		if ev.changed(before) {
-			t.add(ev.set)
+			rec.add(ev.set)
 			if ev.isNew || ev.set.namespace != before.namespace || ev.set.task != before.task {
-				b.addLabelGroups(t, ev.set)
+				b.addLabelGroups(rec, ev.set)
 			}
-			b.endDelays(t, before, ev.set)
+			b.endDelays(rec, before, ev.set)
 		}
-		lsn = b.commit(t)
+		lsn = b.commit(rec)
 		out = b.configured(&c, ev, before)
 	})
 	if refused != nil {
@@ -63,9 +63,9 @@ func (b *Broker) Configure(ctx context.Context, c Configure) (Configured, error)
 
 // plannedConfigure is the queue as it will be.
 type plannedConfigure struct {
-	bundle *bundle
-	set    *queueSet
-	isNew  bool
+	rec   *record
+	set   *queueSet
+	isNew bool
 }
 
 func (ev *plannedConfigure) changed(before *queueSet) bool {
@@ -74,30 +74,30 @@ func (ev *plannedConfigure) changed(before *queueSet) bool {
 
 // planConfigure resolves what is sent against the queue as it is.
 func (b *Broker) planConfigure(c *Configure) (*plannedConfigure, *queueSet, error) {
-	t := b.begin()
-	ev := &plannedConfigure{bundle: t}
+	rec := b.begin()
+	ev := &plannedConfigure{rec: rec}
 	if q := b.state.queue(c.Tenant, c.Queue); q != nil {
 		ev.set = q.event()
 	} else {
 		ev.isNew = true
-		ev.set = b.addQueue(t, c.Tenant, c.Queue)
-		ev.set.opts, ev.set.namespace, ev.set.task = DefaultOptions(), "", ""
+		ev.set = b.addQueue(rec, c.Tenant, c.Queue)
+		ev.set.options, ev.set.namespace, ev.set.task = DefaultOptions(), "", ""
 	}
 	before := *ev.set
 	ev.set.implicit = false
 	if !c.Merge {
-		ev.set.opts, ev.set.namespace, ev.set.task = DefaultOptions(), "", ""
+		ev.set.options, ev.set.namespace, ev.set.task = DefaultOptions(), "", ""
 	}
 	for i := range c.Settings {
-		if err := ev.set.apply1(&c.Settings[i]); err != nil {
+		if err := ev.set.applySetting(&c.Settings[i]); err != nil {
 			return nil, nil, err
 		}
 	}
 	return ev, &before, nil
 }
 
-// apply1 puts one setting into the planned queue.
-func (v *queueSet) apply1(s *Setting) error {
+// applySetting puts one setting into the planned queue.
+func (v *queueSet) applySetting(s *Setting) error {
 	switch s.Name {
 	case "namespace":
 		v.namespace = s.Text
@@ -113,17 +113,17 @@ func (v *queueSet) apply1(s *Setting) error {
 		}
 		switch {
 		case o.toggle != nil && s.Null:
-			*o.toggle(&v.opts) = *o.toggle(&defaults)
+			*o.toggle(&v.options) = *o.toggle(&defaults)
 		case o.toggle != nil:
-			*o.toggle(&v.opts) = s.Bool
+			*o.toggle(&v.options) = s.Bool
 		case s.Null:
-			*o.number(&v.opts) = *o.number(&defaults)
+			*o.number(&v.options) = *o.number(&defaults)
 		default:
 			n, err := checkNumber(s)
 			if err != nil {
 				return err
 			}
-			*o.number(&v.opts) = n
+			*o.number(&v.options) = n
 		}
 	}
 	return nil
@@ -147,7 +147,7 @@ func checkNumber(s *Setting) (int64, error) {
 func (b *Broker) configured(c *Configure, ev *plannedConfigure, before *queueSet) Configured {
 	out := Configured{
 		QueueID: ev.set.uuid, Namespace: ev.set.namespace, Task: ev.set.task,
-		Options: ev.set.values(c.Settings), Changed: changedOptions(&before.opts, &ev.set.opts),
+		Options: ev.set.values(c.Settings), Changed: changedOptions(&before.options, &ev.set.options),
 	}
 	if before.namespace != ev.set.namespace {
 		out.Changed = append(out.Changed, "namespace")
@@ -155,6 +155,6 @@ func (b *Broker) configured(c *Configure, ev *plannedConfigure, before *queueSet
 	if before.task != ev.set.task {
 		out.Changed = append(out.Changed, "task")
 	}
-	out.Warnings = b.configWarnings(c, &before.opts, &ev.set.opts)
+	out.Warnings = b.configWarnings(c, &before.options, &ev.set.options)
 	return out
 }

@@ -20,10 +20,10 @@ func checkNames(queue, partition, group string) error {
 
 // addQueue adds the events of a queue that a push, pop or configure creates,
 // with the groups that discovery labels register on it.
-func (b *Broker) addQueue(t *bundle, tenant queend.ID, name string) *queueSet {
+func (b *Broker) addQueue(rec *record, tenant queend.ID, name string) *queueSet {
 	ev := &queueSet{
-		id: b.reserveQueue(t), uuid: b.newID(t.stamp), tenant: tenant, name: name, created: t.stamp,
-		implicit: true, opts: implicitOptions(),
+		id: b.reserveQueue(rec), uuid: b.newID(rec.timestamp), tenant: tenant, name: name, created: rec.timestamp,
+		implicit: true, options: implicitOptions(),
 	}
 	ev.namespace, ev.task = splitName(name)
 	return ev
@@ -39,7 +39,7 @@ func splitName(name string) (namespace, task string) {
 
 // addLabelGroups registers the groups of every label that covers a queue and
 // is not registered on it yet.
-func (b *Broker) addLabelGroups(t *bundle, ev *queueSet) {
+func (b *Broker) addLabelGroups(rec *record, ev *queueSet) {
 	probe := &queue{queueKey: queueKey{ev.tenant, ev.name}, namespace: ev.namespace, task: ev.task}
 	existing := b.state.queues[ev.id]
 	added := map[string]bool{}
@@ -48,16 +48,16 @@ func (b *Broker) addLabelGroups(t *bundle, ev *queueSet) {
 			continue
 		}
 		added[l.group] = true
-		t.add(b.groupOf(t, ev.id, l))
+		rec.add(b.groupOf(rec, ev.id, l))
 	}
 }
 
 // groupOf is the registration a label makes on a queue. Queues that exist
 // when the label is registered and those that come later are seeded by the
 // same instant.
-func (b *Broker) groupOf(t *bundle, q queend.QueueID, l *label) *groupSet {
+func (b *Broker) groupOf(rec *record, q queend.QueueID, l *label) *groupSet {
 	return &groupSet{
-		id: b.reserveGroup(t), queue: q, name: l.group, created: t.stamp, mode: l.mode,
+		id: b.reserveGroup(rec), queue: q, name: l.group, created: rec.timestamp, mode: l.mode,
 		conflation: l.conflation, seed: l.seed, start: l.seed, seedMax: b.state.lastPartition, popped: true,
 	}
 }

@@ -22,18 +22,18 @@ const (
 	tagBytes   = 16
 )
 
-// vault is the state of encryption.
-type vault struct {
-	once sync.Once
-	keys []cipher.AEAD // the first one encrypts, all decrypt; none without a key of 32 bytes
-	ivs  ivSource
+// keyring is the state of encryption.
+type keyring struct {
+	once    sync.Once
+	ciphers []cipher.AEAD // the first one encrypts, all decrypt; none without a key of 32 bytes
+	ivs     ivSource
 
 	undecryptable atomic.Uint64 // times that encrypted data was read which no key opens
 }
 
-// ciphers returns those of Config.EncryptionKey and Config.OldEncryptionKeys.
-func (b *Broker) ciphers() []cipher.AEAD {
-	b.vault.once.Do(func() {
+// loadCiphers returns those of Config.EncryptionKey and Config.OldEncryptionKeys.
+func (b *Broker) loadCiphers() []cipher.AEAD {
+	b.keys.once.Do(func() {
 		if len(b.cfg.EncryptionKey) != keyBytes {
 			return
 		}
@@ -42,10 +42,10 @@ func (b *Broker) ciphers() []cipher.AEAD {
 			if err != nil { // the length is right, so the runtime forbids GCM: seal refuses to store
 				return
 			}
-			b.vault.keys = append(b.vault.keys, aead)
+			b.keys.ciphers = append(b.keys.ciphers, aead)
 		}
 	})
-	return b.vault.keys
+	return b.keys.ciphers
 }
 
 func newGCM(key []byte) (cipher.AEAD, error) {
@@ -56,19 +56,19 @@ func newGCM(key []byte) (cipher.AEAD, error) {
 	return cipher.NewGCM(block)
 }
 
-// seal returns the stored form of a payload for a queue that encrypts. It
+// encryptPayload returns the stored form of a payload for a queue that encrypts. It
 // needs a key; an error means that the payload must not be stored.
-func (b *Broker) seal(payload []byte) ([]byte, error) {
-	keys := b.ciphers()
+func (b *Broker) encryptPayload(payload []byte) ([]byte, error) {
+	keys := b.loadCiphers()
 	if len(keys) == 0 {
 		return nil, fmt.Errorf("broker: no encryption key")
 	}
-	iv, err := b.vault.ivs.next(b.cfg.IV)
+	iv, err := b.keys.ivs.next(b.cfg.IV)
 	if err != nil {
 		return nil, err
 	}
-	sealed := keys[0].Seal(nil, iv[:nonceBytes], payload, nil)
-	text, tag := sealed[:len(payload)], sealed[len(payload):]
+	encrypted := keys[0].Seal(nil, iv[:nonceBytes], payload, nil)
+	text, tag := encrypted[:len(payload)], encrypted[len(payload):]
 	stored := make([]byte, 0, base64.StdEncoding.EncodedLen(len(payload))+96)
 	stored = append(stored, `{"encrypted":"`...)
 	stored = base64.StdEncoding.AppendEncode(stored, text)
@@ -79,11 +79,11 @@ func (b *Broker) seal(payload []byte) ([]byte, error) {
 	return append(stored, `"}`...), nil
 }
 
-// open returns the payload as it was pushed. What has no envelope's shape and
+// decryptPayload returns the payload as it was pushed. What has no envelope's shape and
 // what does not open (no key, another key, wrong sizes, changed bytes) comes
 // back as stored, with opened false (R101).
-func (b *Broker) open(stored []byte) (payload []byte, opened bool) {
-	keys := b.ciphers()
+func (b *Broker) decryptPayload(stored []byte) (payload []byte, decrypted bool) {
+	keys := b.loadCiphers()
 	if len(keys) == 0 {
 		return stored, false
 	}
@@ -97,26 +97,26 @@ func (b *Broker) open(stored []byte) (payload []byte, opened bool) {
 	if err1 != nil || err2 != nil || err3 != nil || len(iv) != ivBytes || len(tag) != tagBytes {
 		return stored, false
 	}
-	sealed := append(text, tag...)
+	encrypted := append(text, tag...)
 	for i, key := range keys {
 		var into []byte
 		if i == len(keys)-1 {
-			into = sealed[:0] // a failed attempt wipes its output, so only the last may work in place
+			into = encrypted[:0] // a failed attempt wipes its output, so only the last may work in place
 		}
-		if payload, err := key.Open(into, iv[:nonceBytes], sealed, nil); err == nil {
+		if payload, err := key.Open(into, iv[:nonceBytes], encrypted, nil); err == nil {
 			return payload, true
 		}
 	}
 	return stored, false
 }
 
-// openMessage is open for the payload of a stored message, which it replaces. It
+// decryptMessage is open for the payload of a stored message, which it replaces. It
 // takes note of a message that the broker encrypted and cannot decrypt.
-func (b *Broker) openMessage(m *segment.Message) (opened bool) {
-	if m.Payload, opened = b.open(m.Payload); !opened && encryptedHere(m) {
+func (b *Broker) decryptMessage(m *segment.Message) (decrypted bool) {
+	if m.Payload, decrypted = b.decryptPayload(m.Payload); !decrypted && encryptedByBroker(m) {
 		b.noteUndecryptable("message " + m.ID.String())
 	}
-	return opened
+	return decrypted
 }
 
 // ErrEncryptionKey is wrapped by the error about a data directory that holds
@@ -136,16 +136,16 @@ func (b *Broker) keyError() error {
 // noteUndecryptable counts stored data that no key decrypts, and logs the first
 // case. where says what it is.
 func (b *Broker) noteUndecryptable(where string) {
-	if b.vault.undecryptable.Add(1) == 1 {
+	if b.keys.undecryptable.Add(1) == 1 {
 		b.cfg.Log.Error("wrong or missing encryption key: consumers receive ciphertext", "found", where, "error", b.keyError())
 	}
 }
 
-// encryptedHere reports whether the broker itself encrypted a message. The shape
+// encryptedByBroker reports whether the broker itself encrypted a message. The shape
 // of a payload does not tell, because clients may push envelopes of their own.
 // Stored data may have the flag on such an envelope too, if it is a replayed dead
 // letter.
-func encryptedHere(m *segment.Message) bool {
+func encryptedByBroker(m *segment.Message) bool {
 	return m.Encrypted && !m.Gone && !bytes.HasPrefix(m.TxnID, []byte("dlq:"))
 }
 
@@ -153,25 +153,25 @@ func encryptedHere(m *segment.Message) bool {
 // The dead letter itself must be filed in any case.
 const textWithheld = "the error text was not stored because it could not be encrypted"
 
-// sealText returns the stored form of the error text in an encrypted queue: an
+// encryptText returns the stored form of the error text in an encrypted queue: an
 // envelope, or without a key the text itself, as for payloads (R102).
-func (b *Broker) sealText(text string) string {
+func (b *Broker) encryptText(text string) string {
 	if text == "" || b.cfg.EncryptionKey == nil && !b.cfg.EncryptionRequired {
 		return text
 	}
-	sealed, err := b.seal([]byte(text))
+	encrypted, err := b.encryptPayload([]byte(text))
 	if err != nil {
 		return textWithheld
 	}
-	return string(sealed)
+	return string(encrypted)
 }
 
-// openText returns the error text of a dead letter. Like a payload, it is
+// decryptText returns the error text of a dead letter. Like a payload, it is
 // decrypted by its shape, and returned as stored when no key opens it (R101).
-func (b *Broker) openText(stored string) string {
+func (b *Broker) decryptText(stored string) string {
 	if !strings.HasPrefix(stored, "{") {
 		return stored
 	}
-	text, _ := b.open([]byte(stored))
+	text, _ := b.decryptPayload([]byte(stored))
 	return string(text)
 }

@@ -15,7 +15,7 @@ func sealing(key byte) *Broker {
 }
 
 func TestR100_TheStoredFormIsAES256GCMUnderThePublishedShape(t *testing.T) {
-	stored, err := sealing(7).seal([]byte(`{"eur":12}`))
+	stored, err := sealing(7).encryptPayload([]byte(`{"eur":12}`))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,19 +42,19 @@ func TestR100_TheStoredFormIsAES256GCMUnderThePublishedShape(t *testing.T) {
 
 func TestR101_ReadingDecidesByShape(t *testing.T) {
 	b := sealing(7)
-	stored, err := b.seal([]byte("null"))
+	stored, err := b.encryptPayload([]byte("null"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if plain, opened := b.open(stored); !opened || string(plain) != "null" {
-		t.Fatalf("%s, %v", plain, opened)
+	if plain, decrypted := b.decryptPayload(stored); !decrypted || string(plain) != "null" {
+		t.Fatalf("%s, %v", plain, decrypted)
 	}
 	var parts map[string]string
 	if err := json.Unmarshal(stored, &parts); err != nil {
 		t.Fatal(err)
 	}
 	reordered := `{ "authTag" : "` + parts["authTag"] + `", "iv":"` + parts["iv"] + `","encrypted":"` + parts["encrypted"] + `" }`
-	if plain, opened := b.open([]byte(reordered)); !opened || string(plain) != "null" {
+	if plain, decrypted := b.decryptPayload([]byte(reordered)); !decrypted || string(plain) != "null" {
 		t.Errorf("members in another order: %s", plain)
 	}
 	text := string(stored)
@@ -73,24 +73,24 @@ func TestR101_ReadingDecidesByShape(t *testing.T) {
 		"other tag":      strings.Replace(text, parts["authTag"], parts["iv"], 1),
 		"cut":            text[:len(text)-2],
 	} {
-		if plain, opened := b.open([]byte(other)); opened || string(plain) != other {
+		if plain, decrypted := b.decryptPayload([]byte(other)); decrypted || string(plain) != other {
 			t.Errorf("%s: opened as %s", name, plain)
 		}
 	}
 	for name, other := range map[string]*Broker{"another key": sealing(8), "no key": {}} {
-		if plain, opened := other.open(stored); opened || !bytes.Equal(plain, stored) {
+		if plain, decrypted := other.decryptPayload(stored); decrypted || !bytes.Equal(plain, stored) {
 			t.Errorf("%s: opened as %s", name, plain)
 		}
 	}
 }
 
 func TestAnEnvelopeIsNeverMadeWithoutAKeyOrRandomness(t *testing.T) {
-	if _, err := (&Broker{}).seal([]byte("1")); err == nil {
+	if _, err := (&Broker{}).encryptPayload([]byte("1")); err == nil {
 		t.Error("sealed without a key")
 	}
 	b := sealing(1)
 	b.cfg.IV = strings.NewReader("short")
-	if _, err := b.seal([]byte("1")); err == nil {
+	if _, err := b.encryptPayload([]byte("1")); err == nil {
 		t.Error("sealed without an iv")
 	}
 }

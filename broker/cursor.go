@@ -2,55 +2,55 @@ package broker
 
 import "queend"
 
-// row is how far one group is on one partition (docs/rules.md, S12).
+// cursor is how far one group is on one partition (docs/rules.md, S12).
 // A row without a lease, budget or delay has a nil lane, so that a million
 // idle ones stay small.
-type row struct {
+type cursor struct {
 	group        queend.GroupID `dump:"group"`
 	committed    queend.Offset  `dump:"committed"`    // every message at or below it is done
 	lastDelivery int64          `dump:"lastDelivery"` // microseconds, for windowBuffer
 	settled      queend.ID      `dump:"settled"`      // the lease whose ack settled its whole batch last (R34)
 	settledFrom  queend.Offset  `dump:"settledFrom"`  // cursor before that ack; the batch was (settledFrom, settledTo]
 	settledTo    queend.Offset  `dump:"settledTo"`
-	lane         *lane          `dump:"lane"`
+	inflight     *inflight      `dump:"lane"`
 }
 
-// live reports whether the row is leased at now (R3).
-func (r *row) live(now int64) bool {
-	return r != nil && r.lane != nil && !r.lane.lease.IsZero() && now < r.lane.leaseUntil
+// leased reports whether the row is leased at now (R3).
+func (c *cursor) leased(now int64) bool {
+	return c != nil && c.inflight != nil && !c.inflight.lease.IsZero() && now < c.inflight.leaseUntil
 }
 
 // clone copies a row for a change, with a lane that may be written to. Rows
 // that are in the state are never written to outside apply.
-func (r *row) clone() *row {
-	c := *r
-	c.lane = &lane{}
-	if r.lane != nil {
-		*c.lane = *r.lane
+func (c *cursor) clone() *cursor {
+	next := *c
+	next.inflight = &inflight{}
+	if c.inflight != nil {
+		*next.inflight = *c.inflight
 	}
-	return &c
+	return &next
 }
 
-// tidy ends a change: counters about messages at or below the cursor go, and
+// normalize ends a change: counters about messages at or below the cursor go, and
 // so does a lane that holds nothing.
-func (r *row) tidy() {
-	l := r.lane
+func (c *cursor) normalize() {
+	l := c.inflight
 	if l == nil {
 		return
 	}
-	if l.isolate <= r.committed {
+	if l.isolate <= c.committed {
 		l.isolate = 0
 	}
-	if l.headOffset <= r.committed {
+	if l.headOffset <= c.committed {
 		l.headOffset, l.headAttempts = 0, 0
 	}
-	if *l == (lane{}) {
-		r.lane = nil
+	if *l == (inflight{}) {
+		c.inflight = nil
 	}
 }
 
-// lane is what a row holds while work is in flight or was interrupted.
-type lane struct {
+// inflight is what a row holds while work is in flight or was interrupted.
+type inflight struct {
 	lease      queend.ID     `dump:"lease"`      // zero: none. A lease in the past is dead but remembered
 	leaseUntil int64         `dump:"leaseUntil"` // microseconds
 	batchEnd   queend.Offset `dump:"batchEnd"`
@@ -71,28 +71,28 @@ type lane struct {
 }
 
 // release ends the lease; what was delivered and charged stays.
-func (l *lane) release() {
-	l.lease = queend.ID{}
-	l.leaseUntil, l.claimed = 0, 0
-	l.batchEnd, l.conflated = 0, false
+func (f *inflight) release() {
+	f.lease = queend.ID{}
+	f.leaseUntil, f.claimed = 0, 0
+	f.batchEnd, f.conflated = 0, false
 }
 
 // resetAttempts forgets the last delivered span.
-func (l *lane) resetAttempts() { l.attemptStart, l.attemptEnd, l.attempts = 0, 0, 0 }
+func (f *inflight) resetAttempts() { f.attemptStart, f.attemptEnd, f.attempts = 0, 0, 0 }
 
 // spanEnd is the last offset of the leased batch, or of the last delivered
 // one once its lease has ended. Without either there is nothing whose end
 // could be missed: it is before every message.
-func (l *lane) spanEnd() queend.Offset {
+func (f *inflight) spanEnd() queend.Offset {
 	switch {
-	case l == nil:
+	case f == nil:
 		return queend.NoOffset
-	case !l.lease.IsZero():
-		return l.batchEnd
-	case l.attempts > 0:
-		return l.attemptEnd
+	case !f.lease.IsZero():
+		return f.batchEnd
+	case f.attempts > 0:
+		return f.attemptEnd
 	}
 	return queend.NoOffset
 }
 
-func (l *lane) isConflated() bool { return l != nil && l.conflated }
+func (f *inflight) isConflated() bool { return f != nil && f.conflated }

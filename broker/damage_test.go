@@ -252,7 +252,7 @@ func TestIDsInTheTailAreFoundAfterARestart(t *testing.T) {
 	l.push(10, "c", "b")
 	l.b = reopened(t, b, c)
 	for txn, want := range map[string]queend.Offset{"a": 0, "b": 1, "c": 2} {
-		if m := l.lookup(txn, 0, 0, 3); !m.found || m.off != want {
+		if m := l.lookup(txn, 0, 0, 3); !m.found || m.offset != want {
 			t.Fatalf("%s: %+v", txn, m)
 		}
 	}

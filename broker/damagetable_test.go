@@ -326,7 +326,7 @@ func (c *damageCase) served(b *Broker, want string, said *bytes.Buffer) string {
 func (c *damageCase) readable(b *Broker, p *partition) bool {
 	for from := p.start; from < p.end; {
 		out, err := b.Fetch(context.Background(), FetchRequest{Tenant: DefaultTenant, Entries: []FetchEntry{{
-			Queue: p.q.name, Partition: p.name, Offset: from, MaxBytes: 1 << 20,
+			Queue: p.queue.name, Partition: p.name, Offset: from, MaxBytes: 1 << 20,
 		}}})
 		if err != nil {
 			if !isDamage(err) {
@@ -359,7 +359,7 @@ func (c *damageCase) spool(b *Broker) string {
 	}
 	found := 0
 	for p := range b.state.partitions.all() {
-		if p.q.name == "later" {
+		if p.queue.name == "later" {
 			found += int(p.end - p.start)
 			c.readable(b, p)
 		}

@@ -120,8 +120,8 @@ func checkFormat(path string) error {
 	return nil
 }
 
-// setAside moves a file to quarantine under a name not yet taken there.
-func (d *dataDir) setAside(path string) error {
+// moveToQuarantine moves a file to quarantine under a name not yet taken there.
+func (d *dataDir) moveToQuarantine(path string) error {
 	to := filepath.Join(d.quarantine(), filepath.Base(path))
 	for i := 1; ; i++ {
 		taken, err := exists(to)

@@ -51,13 +51,13 @@ type DeadLetterPage struct {
 // DeadLetters lists dead letters, the newest failure first. A page ends
 // early, after at least one row, at Config.PopMaxBytes of payload.
 func (b *Broker) DeadLetters(ctx context.Context, q DeadLetterQuery) (DeadLetterPage, error) {
-	selection, err := b.selectLetters(ctx, &q)
+	selection, err := b.selectDeadLetters(ctx, &q)
 	if err != nil {
 		return DeadLetterPage{}, err
 	}
 	chosen, total := selection.page(q.Limit, q.Offset)
 	page, budget := DeadLetterPage{Total: total}, b.newPageBudget()
-	err = b.readLetters(chosen, func(l DeadLetter) bool {
+	err = b.readDeadLetters(chosen, func(l DeadLetter) bool {
 		if !budget.fits(len(l.Payload), len(l.Error)+len(l.TxnID)+len(l.Headers)) {
 			return false
 		}
@@ -67,71 +67,71 @@ func (b *Broker) DeadLetters(ctx context.Context, q DeadLetterQuery) (DeadLetter
 	if err != nil {
 		return page, err
 	}
-	return page, b.settled(ctx)
+	return page, b.awaitAll(ctx)
 }
 
-// readLetters reads dead letters in order and hands them to visit until that
+// readDeadLetters reads dead letters in order and hands them to visit until that
 // returns false. Those removed meanwhile are left out. It holds some at a
 // time in memory, and payloads are opened outside the lock.
-func (b *Broker) readLetters(all []*deadLetter, visit func(DeadLetter) bool) error {
-	return readEach(b, all, b.storedLetter, func(d DeadLetter) bool {
-		d.Payload, d.Encrypted = b.open(d.Payload)
-		d.Error = b.openText(d.Error)
+func (b *Broker) readDeadLetters(all []*deadLetter, visit func(DeadLetter) bool) error {
+	return readEach(b, all, b.storedDeadLetter, func(d DeadLetter) bool {
+		d.Payload, d.Encrypted = b.decryptPayload(d.Payload)
+		d.Error = b.decryptText(d.Error)
 		return visit(d)
 	})
 }
 
-// storedLetter is letter for readEach.
-func (b *Broker) storedLetter(_ *finder, messages *fetcher, l *deadLetter) (d DeadLetter, found, ready bool) {
-	if b.state.dead[l.id] != l {
+// storedDeadLetter is letter for readEach.
+func (b *Broker) storedDeadLetter(_ *idLookup, messages *messageLoader, l *deadLetter) (d DeadLetter, found, ready bool) {
+	if b.state.deadLetters[l.id] != l {
 		return d, false, true
 	}
-	d, _, found, ready = b.letter(messages, l)
+	d, _, found, ready = b.readDeadLetter(messages, l)
 	return d, found, ready
 }
 
-// letter reads one dead letter as far as memory or the fetcher has it, with
+// readDeadLetter reads one dead letter as far as memory or the fetcher has it, with
 // the payload and the error as stored. found is false when its queue goes away.
-func (b *Broker) letter(messages *fetcher, l *deadLetter) (d DeadLetter, m segment.Message, found, ready bool) {
-	p := b.state.partitions.get(l.part)
-	if l.q.dlq == nil || p == nil {
+func (b *Broker) readDeadLetter(messages *messageLoader, l *deadLetter) (d DeadLetter, m segment.Message, found, ready bool) {
+	p := b.state.partitions.get(l.partition)
+	if l.queue.deadLetterPartition == nil || p == nil {
 		return d, m, false, true
 	}
-	m, found, ready = messages.get(l.q.dlq, l.at)
+	m, found, ready = messages.get(l.queue.deadLetterPartition, l.storedAt)
 	if !found || !ready {
 		return d, m, false, ready
 	}
-	var body letterBody
+	var body deadLetterBody
 	if err := body.decode(m.Payload); err != nil {
 		panic("broker: dead letter " + l.id.String() + ": " + err.Error())
 	}
 	return DeadLetter{
-		ID: l.id, MessageID: body.id, TxnID: m.TxnID, Queue: l.q.name, Partition: p.name, PartitionUUID: p.uuid,
+		ID: l.id, MessageID: body.id, TxnID: m.TxnID, Queue: l.queue.name, Partition: p.name, PartitionUUID: p.uuid,
 		Offset: l.offset, Group: l.group, Error: body.text, RetryCount: body.retries, Attempts: body.attempts,
 		FailedAt: l.failedAt, EnqueuedAt: body.enqueued, Producer: m.Producer, HasProducer: m.HasProducer,
 		TraceID: m.TraceID, Headers: m.Headers, Payload: body.payload,
 	}, m, true, true
 }
 
-// lettersAt finds the dead letters of an address, the oldest first: the
+// deadLettersAt finds the dead letters of an address, the oldest first: the
 // internal partition keeps every message under its original transaction id.
-func (b *Broker) lettersAt(f *finder, p *partition, txn []byte) (found []*deadLetter, ready bool) {
-	box := p.q.dlq
-	if box == nil || p.letters == 0 {
+func (b *Broker) deadLettersAt(lookup *idLookup, p *partition, txn []byte) (found []*deadLetter, ready bool) {
+	box := p.queue.deadLetterPartition
+	if box == nil || p.deadLetters == 0 {
 		return nil, true
 	}
 	for lo := box.start; lo < box.end; {
-		m, ready := f.lookup(box, txn, 0, lo, box.end-1)
+		m, ready := lookup.find(box, txn, 0, lo, box.end-1)
 		if !ready {
 			return nil, false
 		}
 		if !m.found {
 			break
 		}
-		if l := b.state.dead[m.id]; l != nil && l.part == p.id {
+		if l := b.state.deadLetters[m.id]; l != nil && l.partition == p.id {
 			found = append(found, l)
 		}
-		lo = m.off + 1
+		lo = m.offset + 1
 	}
 	return found, true
 }

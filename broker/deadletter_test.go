@@ -25,7 +25,7 @@ func TestR30_ADeadLetterKeepsTheMessage(t *testing.T) {
 	item := PushItem{Queue: "q", Partition: "p", TxnID: []byte("a"), TraceID: trace, Headers: []byte(`{"h":"1"}`), Payload: []byte(`{"n": 1}`)}
 	pushed, err := r.b.Push(t.Context(), DefaultTenant, &producer, []PushItem{item})
 	r.must(err)
-	enqueued := r.part("p").lastTime
+	enqueued := r.part("p").lastPush
 	for range 3 {
 		r.said(r.popAs("g", 1).ack("a=failed"), "ok")
 	}
@@ -328,7 +328,7 @@ func TestR103_DeadLettersOfAnEncryptedQueue(t *testing.T) {
 	r.options(func(o *Options) { o.EncryptionEnabled = true })
 	r.deadLetter("a", "b")
 	raw := r.part("p").tail.message(0).Payload
-	if !isSealed(raw) || bytes.Contains(raw, []byte(`"a"`)) {
+	if !isEnvelope(raw) || bytes.Contains(raw, []byte(`"a"`)) {
 		t.Fatalf("stored as %s", raw)
 	}
 	l := r.page().Letters[1]
@@ -347,7 +347,7 @@ func TestR103_DeadLettersOfAnEncryptedQueue(t *testing.T) {
 	r.cfg.EncryptionKey = bytes.Repeat([]byte{2}, 32)
 	r.open()
 	l = r.page().Letters[0]
-	if !isSealed(l.Payload) || l.Encrypted {
+	if !isEnvelope(l.Payload) || l.Encrypted {
 		t.Fatalf("%+v", l)
 	}
 	_, err = r.b.ReplayByID(t.Context(), DefaultTenant, l.ID, ReplayTarget{}, nil)

@@ -11,12 +11,12 @@ func (b *Broker) rebuild() {
 		if p.end > p.flushed {
 			b.tailGrew(p)
 		}
-		for r := range p.rows.all() {
-			if g := b.state.groups[r.group]; g != nil && r.lane != nil && !r.lane.lease.IsZero() {
-				b.leaseHeld(p, g, r)
+		for cur := range p.cursors.all() {
+			if g := b.state.groups[cur.group]; g != nil && cur.inflight != nil && !cur.inflight.lease.IsZero() {
+				b.leaseHeld(p, g, cur)
 			}
 		}
-		b.considerAll(p)
+		b.updateAllGroups(p)
 		b.watchRetention(p)
 	}
 }
@@ -26,7 +26,7 @@ func (b *Broker) groupAppeared(g *group) {
 		return
 	}
 	b.linkLabels(g)
-	b.startSweep(g.q, g)
+	b.startSweep(g.queue, g)
 }
 
 // groupVanished lets the parked pops of a group look again: they register
@@ -37,17 +37,17 @@ func (b *Broker) groupVanished(g *group) {
 	}
 	for _, l := range g.d.labels {
 		l.d.stale = true
-		b.rouseAll(&l.d.waiters)
+		b.wakeAll(&l.d.waiters)
 	}
 	unlinkLabels(g)
 	for _, p := range b.maybeLeased(g) {
-		if r := p.rows.find(g.id); r != nil && r.lane != nil {
-			b.leaseDropped(p, g, r)
+		if cur := p.cursors.find(g.id); cur != nil && cur.inflight != nil {
+			b.leaseDropped(p, g, cur)
 		}
 	}
-	b.rouseAll(&g.d.waiters)
+	b.wakeAll(&g.d.waiters)
 	for _, list := range g.d.pinned {
-		b.rouseAll(list)
+		b.wakeAll(list)
 	}
 }
 
@@ -59,19 +59,19 @@ func (b *Broker) pushArrived(p *partition, n int) {
 	b.notePush(p, n)
 	b.tailGrew(p)
 	b.watchRetention(p)
-	b.considerAll(p)
+	b.updateAllGroups(p)
 	b.delivery.fetches.arrived(p)
 }
 
-func (b *Broker) rowChanged(p *partition, g *group) {
+func (b *Broker) cursorChanged(p *partition, g *group) {
 	if b.live {
-		b.consider(p, g)
+		b.updateReadiness(p, g)
 	}
 }
 
 func (b *Broker) startMoved(p *partition) {
 	if b.live {
-		b.considerAll(p)
+		b.updateAllGroups(p)
 	}
 }
 
@@ -90,6 +90,6 @@ func (b *Broker) flagsChanged() {
 		return
 	}
 	for _, w := range b.delivery.waiters {
-		w.rouse()
+		w.wake()
 	}
 }

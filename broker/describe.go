@@ -154,16 +154,16 @@ func describeEntry(entry []byte) (kind string, fields []Field, err error) {
 	b.storage.init(b, &dataDir{})
 	b.tracker.epoch = loadedEpoch
 	switch entry[0] {
-	case kindPartitionImage:
+	case kindPartitionSnapshot:
 		d := decoder{buf: entry[1:]}
 		d.uint()
 		b.anyQueue(queend.QueueID(d.uint()))
-	case kindLetterImage:
+	case kindDeadLetterSnapshot:
 		d := decoder{buf: entry[1:]}
 		d.id()
 		b.anyQueue(queend.QueueID(d.uint()))
 	}
-	if err := b.load(entry); err != nil {
+	if err := b.loadEntry(entry); err != nil {
 		return "", nil, err
 	}
 	kind, fields = b.describeLoaded(entry[0])
@@ -182,24 +182,24 @@ func (b *Broker) describeLoaded(kind byte) (string, []Field) {
 	s := &b.state
 	for p := range s.partitions.all() {
 		return "partition", []Field{
-			{"id", uint64(p.id)}, {"queue", uint64(p.q.id)}, {"uuid", p.uuid.String()}, {"name", p.name},
-			{"internal", p.ord < 0}, {"created", p.created}, {"lastTime", p.lastTime}, {"lastUse", p.lastUse},
+			{"id", uint64(p.id)}, {"queue", uint64(p.queue.id)}, {"uuid", p.uuid.String()}, {"name", p.name},
+			{"internal", p.ordinal < 0}, {"created", p.created}, {"lastTime", p.lastPush}, {"lastUse", p.lastUse},
 			{"start", int64(p.start)}, {"end", int64(p.end)}, {"flushed", int64(p.flushed)},
-			{"runs", plainValue(reflect.ValueOf(p.runs()))}, {"rows", plainValue(reflect.ValueOf(slices.Collect(p.rows.all())))},
+			{"runs", plainValue(reflect.ValueOf(p.runs()))}, {"rows", plainValue(reflect.ValueOf(slices.Collect(p.cursors.all())))},
 		}
 	}
-	for _, l := range s.dead {
+	for _, l := range s.deadLetters {
 		return "deadLetter", []Field{
-			{"id", l.id.String()}, {"queue", uint64(l.q.id)}, {"group", l.group}, {"partition", uint64(l.part)},
-			{"offset", int64(l.offset)}, {"at", int64(l.at)}, {"failedAt", l.failedAt},
+			{"id", l.id.String()}, {"queue", uint64(l.queue.id)}, {"group", l.group}, {"partition", uint64(l.partition)},
+			{"offset", int64(l.offset)}, {"at", int64(l.storedAt)}, {"failedAt", l.failedAt},
 		}
 	}
-	if kind != kindMiscImage {
+	if kind != kindGlobalsSnapshot {
 		return "nothing", nil
 	}
 	return "numbers", append([]Field{
 		{"lastQueue", uint64(s.lastQueue)}, {"lastPartition", uint64(s.lastPartition)},
-		{"lastGroup", uint64(s.lastGroup)}, {"lastFile", uint64(s.lastFile)}, {"lastStamp", s.lastStamp},
+		{"lastGroup", uint64(s.lastGroup)}, {"lastFile", uint64(s.lastFile)}, {"lastStamp", s.lastTimestamp},
 		{"maintenance", s.maintenance}, {"popMaintenance", s.popMaintenance},
 	}, describe(reflect.ValueOf(s.totals))...)
 }

@@ -153,13 +153,13 @@ func deleteFile(path string, pace func(int)) error {
 	return nil
 }
 
-// placed is an error about a byte of a file.
-type placed struct {
+// offsetError is an error about a byte of a file.
+type offsetError struct {
 	at int64
 	error
 }
 
-func (p *placed) Unwrap() error { return p.error }
+func (p *offsetError) Unwrap() error { return p.error }
 
 // statDisk is how full the file system of a directory is, in bytes.
 func statDisk(path string) (used, total uint64, err error) {

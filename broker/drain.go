@@ -32,7 +32,7 @@ func (b *Broker) drainAll() error {
 	if err != nil || len(files) == 0 || !b.mayDrain() {
 		return err
 	}
-	if err := b.spool.seal(); err != nil {
+	if err := b.spool.rotate(); err != nil {
 		return err
 	}
 	// Files that began since then are for the next time.
@@ -67,8 +67,8 @@ func (b *Broker) mayDrain() (yes bool) {
 // drainFile pushes a file from where it is drained to. done is false when
 // maintenance or the end of the broker came between.
 func (b *Broker) drainFile(n uint64) (done bool, err error) {
-	var at spoolPlace
-	b.locked(func() { at = b.state.spool })
+	var at spoolPosition
+	b.locked(func() { at = b.state.spoolPosition })
 	if n < at.file {
 		return true, nil
 	}
@@ -141,7 +141,7 @@ func (d *drain) next() (*spooled, error) {
 			}
 		case err != nil:
 			return nil, err
-		case !d.unseal(rec):
+		case !d.decrypt(rec):
 			if err := d.keepRecord(rec, "encrypted with a key that is not the one configured"); err != nil {
 				return nil, err
 			}
@@ -151,19 +151,19 @@ func (d *drain) next() (*spooled, error) {
 	}
 }
 
-// unseal decrypts the payload of a record, which the push encrypts again by
+// decrypt decrypts the payload of a record, which the push encrypts again by
 // the flag that the queue has then. Without a key it stays as it is: so it is
 // stored, and with the key again it can be read.
-func (d *drain) unseal(rec *spooled) bool {
+func (d *drain) decrypt(rec *spooled) bool {
 	if !rec.m.Encrypted {
 		return true
 	}
-	payload, opened := d.b.open(rec.m.Payload)
-	if !opened {
+	payload, decrypted := d.b.decryptPayload(rec.m.Payload)
+	if !decrypted {
 		d.b.noteUndecryptable("a spooled push")
 	}
-	rec.item.Payload, rec.item.sealed = payload, !opened
-	return opened || d.b.cfg.EncryptionKey == nil
+	rec.item.Payload, rec.item.encrypted = payload, !decrypted
+	return decrypted || d.b.cfg.EncryptionKey == nil
 }
 
 // size is what the record takes up, in bytes.
@@ -195,7 +195,7 @@ func (d *drain) push(all []*spooled, size int64) error {
 		for i, rec := range all {
 			items[i] = rec.item
 		}
-		results, _, err := d.b.storePush(ctx, tenant, producer, items, &spoolDrained{spoolPlace{d.n, last.end}})
+		results, _, err := d.b.storePush(ctx, tenant, producer, items, &spoolDrained{spoolPosition{d.n, last.end}})
 		if err != nil {
 			return err
 		}
@@ -232,7 +232,7 @@ func (d *drain) keepRecord(rec *spooled, why string) error {
 
 // keep sets bytes of the file aside that hold some items.
 func (d *drain) keep(at int64, raw []byte, items int, why string) error {
-	if err := d.b.keepFailed(d.n, at, raw, why); err != nil {
+	if err := d.b.saveFailed(d.n, at, raw, why); err != nil {
 		return err
 	}
 	d.b.spool.pending.Add(-int64(items))

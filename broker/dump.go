@@ -73,7 +73,7 @@ func (d *dumper) damage(err error) error {
 	if !errors.Is(err, ErrDamaged) && !errors.Is(err, segment.ErrDamaged) && !errors.Is(err, errDamagedRecord) {
 		return err
 	}
-	return d.item(max(placeOf(err), 0), damageKind, []Field{{"text", err.Error()}})
+	return d.item(max(errorOffset(err), 0), damageKind, []Field{{"text", err.Error()}})
 }
 
 // log dumps a file of the log, or the mark.
@@ -114,13 +114,13 @@ func (d *dumper) group(g log.Group) error {
 	}); err != nil {
 		return err
 	}
-	for lsn, rec := range g.Records() {
-		stamp, _ := recordStamp(rec)
-		if err := d.item(g.Offset, "record", []Field{{"lsn", uint64(lsn)}, {"time", timeText(stamp)}}); err != nil {
+	for lsn, raw := range g.Records() {
+		timestamp, _ := recordTimestamp(raw)
+		if err := d.item(g.Offset, "record", []Field{{"lsn", uint64(lsn)}, {"time", timeText(timestamp)}}); err != nil {
 			return err
 		}
 		var failed error
-		_, err := decodeRecord(rec, func(ev event) {
+		_, err := decodeRecord(raw, func(ev event) {
 			if failed == nil {
 				failed = d.event(g.Offset, ev)
 			}
@@ -158,17 +158,17 @@ func (d *dumper) checkpoint() error {
 		return err
 	}
 	defer f.Close()
-	link, err := (&chainReader{r: f, path: d.path}).header()
+	header, err := (&checkpointReader{r: f, path: d.path}).header()
 	if err != nil {
 		return d.damage(err)
 	}
 	if err := d.item(0, "checkpoint", []Field{
-		{"serial", link.serial}, {"base", link.base}, {"prev", link.prev}, {"lsn", uint64(link.lsn)},
+		{"serial", header.serial}, {"base", header.base}, {"prev", header.prev}, {"lsn", uint64(header.lsn)},
 	}); err != nil {
 		return err
 	}
 	var failed error
-	info, err := readChainFile(d.path, func(entry []byte) error {
+	info, err := readCheckpoint(d.path, func(entry []byte) error {
 		kind, fields, err := describeEntry(entry)
 		if err == nil {
 			failed = d.item(0, kind, fields)

@@ -148,7 +148,7 @@ func TestAReadNoticesWhatTheStartDidNotLookAt(t *testing.T) {
 }
 
 func TestAClientsOwnEnvelopeIsNoWrongKey(t *testing.T) {
-	foreign, err := sealing(9).seal([]byte("1"))
+	foreign, err := sealing(9).encryptPayload([]byte("1"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -216,7 +216,7 @@ func TestErrorTextsAndTracesOfAnEncryptedQueueAreEncrypted(t *testing.T) {
 		}
 		r.useKeys()
 		r.reopen()
-		if tr := r.tracesOf(part, "a")[0]; isSealed(tr.Data) != encrypted || isSealed([]byte(r.page().Letters[0].Error)) != encrypted {
+		if tr := r.tracesOf(part, "a")[0]; isEnvelope(tr.Data) != encrypted || isEnvelope([]byte(r.page().Letters[0].Error)) != encrypted {
 			t.Errorf("encrypted %v, read without a key: %+v, %s", encrypted, tr, r.letters())
 		}
 	}
@@ -243,12 +243,12 @@ func FuzzEncryptedTrace(f *testing.F) {
 	f.Add([]byte("\xff"), []byte{})
 	b := sealing(1)
 	f.Fuzz(func(t *testing.T, labels, data []byte) {
-		labels, labelsErr := b.seal(labels)
-		sealed, dataErr := b.seal(data)
+		labels, labelsErr := b.encryptPayload(labels)
+		encrypted, dataErr := b.encryptPayload(data)
 		if err := errors.Join(labelsErr, dataErr); err != nil {
 			t.Fatal(err)
 		}
-		stored := Trace{EventType: sealedEventType, Names: []string{string(labels)}, Data: sealed}
+		stored := Trace{EventType: encryptedEventType, Names: []string{string(labels)}, Data: encrypted}
 		tr, err := b.traceOf(&segment.Message{Encrypted: true, Payload: stored.encode()})
 		if err == nil && !bytes.Equal(tr.Data, data) {
 			t.Errorf("data %q, want %q", tr.Data, data)

@@ -5,31 +5,31 @@ import "context"
 // endsDelays reports whether a change of options ends the waits for spaced retries: it
 // does when the queue's redelivery delay is set to 0 (A2).
 func endsDelays(before, after *queueSet) bool {
-	return before.opts.RedeliveryDelayMS != 0 && after.opts.RedeliveryDelayMS == 0
+	return before.options.RedeliveryDelayMS != 0 && after.options.RedeliveryDelayMS == 0
 }
 
 // endDelays adds the rows of the lanes whose wait a change of options ends.
-func (b *Broker) endDelays(t *bundle, before, after *queueSet) {
+func (b *Broker) endDelays(rec *record, before, after *queueSet) {
 	q := b.state.queues[after.id]
 	if q == nil || !endsDelays(before, after) {
 		return
 	}
 	for _, g := range q.groups {
-		for ord := range g.d.armed.all() {
+		for ord := range g.d.alarms.all() {
 			if p := b.state.partitions.get(q.order[ord]); p != nil {
-				endDelay(t, p, p.rows.find(g.id))
+				endDelay(rec, p, p.cursors.find(g.id))
 			}
 		}
 	}
 }
 
 // endDelay adds a row, which may be nil, without its delay if it has one.
-func endDelay(t *bundle, p *partition, r *row) {
-	if r != nil && r.lane != nil && r.lane.notBefore > 0 {
-		next := r.clone()
-		next.lane.notBefore = 0
-		next.tidy()
-		t.add(&rowSet{partition: p.id, row: *next})
+func endDelay(rec *record, p *partition, cur *cursor) {
+	if cur != nil && cur.inflight != nil && cur.inflight.notBefore > 0 {
+		next := cur.clone()
+		next.inflight.notBefore = 0
+		next.normalize()
+		rec.add(&cursorSet{partition: p.id, cursor: *next})
 	}
 }
 
@@ -44,7 +44,7 @@ func (b *Broker) endManyDelays(ctx context.Context, c *Configure) error {
 	var large *queue
 	b.locked(func() {
 		q := b.state.queue(c.Tenant, c.Queue)
-		if q == nil || q.opts.RedeliveryDelayMS == 0 {
+		if q == nil || q.options.RedeliveryDelayMS == 0 {
 			return
 		}
 		if ev, before, err := b.planConfigure(c); err == nil && endsDelays(before, ev.set) && q.waitsInMoreThan(maxAtomicDelays) {
@@ -54,12 +54,12 @@ func (b *Broker) endManyDelays(ctx context.Context, c *Configure) error {
 	if large == nil {
 		return nil
 	}
-	return b.survey(ctx, large, Page{}, func(_ *finder, p *partition) bool {
-		t := b.begin()
-		for r := range p.rows.all() {
-			endDelay(t, p, r)
+	return b.scanPartitions(ctx, large, Page{}, func(_ *idLookup, p *partition) bool {
+		rec := b.begin()
+		for cur := range p.cursors.all() {
+			endDelay(rec, p, cur)
 		}
-		b.commit(t)
+		b.commit(rec)
 		return true
 	}, nil)
 }
@@ -67,7 +67,7 @@ func (b *Broker) endManyDelays(ctx context.Context, c *Configure) error {
 // waitsInMoreThan reports whether more than n lanes of the queue have an alarm.
 func (q *queue) waitsInMoreThan(n int) bool {
 	for _, g := range q.groups {
-		for range g.d.armed.all() {
+		for range g.d.alarms.all() {
 			if n--; n < 0 {
 				return true
 			}

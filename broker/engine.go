@@ -24,24 +24,24 @@ func (b *Broker) locked(fn func()) {
 
 // begin starts a record stamped now. Stamps rise by at least a microsecond,
 // so a stamp tells which record a message came with.
-func (b *Broker) begin() *bundle {
-	t := &bundle{stamp: max(b.now(), b.state.lastStamp+1)}
-	t.e.fixed64(uint64(t.stamp))
-	return t
+func (b *Broker) begin() *record {
+	rec := &record{timestamp: max(b.now(), b.state.lastTimestamp+1)}
+	rec.encoder.fixed64(uint64(rec.timestamp))
+	return rec
 }
 
 // commit appends the record to the log and applies it, by decoding what was
 // encoded: live and replayed state come from the same bytes. The caller holds
 // the lock and answers only after await(lsn). An empty bundle changes nothing.
-func (b *Broker) commit(t *bundle) queend.LSN {
-	if t.empty() {
+func (b *Broker) commit(rec *record) queend.LSN {
+	if rec.empty() {
 		return b.log.Last()
 	}
-	if t.count != (totals{}) {
-		t.add(&counted{t.count})
+	if rec.totals != (totals{}) {
+		rec.add(&counted{rec.totals})
 	}
-	lsn := b.log.Append(t.e.buf)
-	b.applyRecord(t.e.buf)
+	lsn := b.log.Append(rec.encoder.buf)
+	b.applyRecord(rec.encoder.buf)
 	return lsn
 }
 
@@ -58,5 +58,5 @@ func (b *Broker) await(ctx context.Context, lsn queend.LSN) error {
 	return nil
 }
 
-// settled waits until everything an answer read so far is durable.
-func (b *Broker) settled(ctx context.Context) error { return b.await(ctx, b.log.Last()) }
+// awaitAll waits until everything an answer read so far is durable.
+func (b *Broker) awaitAll(ctx context.Context) error { return b.await(ctx, b.log.Last()) }

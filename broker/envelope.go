@@ -20,8 +20,8 @@ type envelope struct {
 // envelopeOverhead bounds what an envelope has besides the encrypted text, in bytes.
 const envelopeOverhead = 96
 
-// isSealed reports whether a payload has the shape of an encrypted one.
-func isSealed(stored []byte) bool {
+// isEnvelope reports whether a payload has the shape of an encrypted one.
+func isEnvelope(stored []byte) bool {
 	var e envelope
 	return e.parse(stored)
 }

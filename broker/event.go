@@ -18,7 +18,7 @@ import (
 type event interface {
 	encode(e *encoder)
 	decode(d *decoder)
-	apply(b *Broker, stamp int64)
+	apply(b *Broker, timestamp int64)
 }
 
 // The kinds of events; zero is none, so that zeroed bytes show.
@@ -60,7 +60,7 @@ var eventKinds = [...]struct {
 	kindGroupGone:      {"groupGone", func() event { return new(groupGone) }},
 	kindLabelSet:       {"labelSet", func() event { return new(labelSet) }},
 	kindPushed:         {"pushed", func() event { return new(pushed) }},
-	kindRowSet:         {"rowSet", func() event { return new(rowSet) }},
+	kindRowSet:         {"rowSet", func() event { return new(cursorSet) }},
 	kindLogStart:       {"logStart", func() event { return new(logStart) }},
 	kindDeadLetter:     {"deadLettered", func() event { return new(deadLettered) }},
 	kindDeadLetterGone: {"deadLetterGone", func() event { return new(deadLetterGone) }},
@@ -98,7 +98,7 @@ type queueSet struct {
 	namespace string         `dump:"namespace"`
 	task      string         `dump:"task"`
 	implicit  bool           `dump:"implicit"`
-	opts      Options        `dump:"opts"`
+	options   Options        `dump:"opts"`
 }
 
 func (v *queueSet) encode(e *encoder) {
@@ -106,24 +106,24 @@ func (v *queueSet) encode(e *encoder) {
 	e.uint(uint64(v.id))
 	e.id(v.uuid)
 	e.id(v.tenant)
-	e.string(v.name)
+	e.text(v.name)
 	e.int(v.created)
-	e.string(v.namespace)
-	e.string(v.task)
+	e.text(v.namespace)
+	e.text(v.task)
 	e.bool(v.implicit)
-	v.opts.encode(e)
+	v.options.encode(e)
 }
 
 func (v *queueSet) decode(d *decoder) {
 	v.id = queend.QueueID(d.uint())
 	v.uuid = d.id()
 	v.tenant = d.id()
-	v.name = d.string()
+	v.name = d.text()
 	v.created = d.int()
-	v.namespace = d.string()
-	v.task = d.string()
+	v.namespace = d.text()
+	v.task = d.text()
 	v.implicit = d.bool()
-	v.opts.decode(d)
+	v.options.decode(d)
 }
 
 // queueGone removes a queue with everything in it.
@@ -149,7 +149,7 @@ func (v *partitionNew) encode(e *encoder) {
 	e.uint(uint64(v.id))
 	e.uint(uint64(v.queue))
 	e.id(v.uuid)
-	e.string(v.name)
+	e.text(v.name)
 	e.int(v.created)
 	e.bool(v.internal)
 }
@@ -158,7 +158,7 @@ func (v *partitionNew) decode(d *decoder) {
 	v.id = d.partition()
 	v.queue = queend.QueueID(d.uint())
 	v.uuid = d.id()
-	v.name = d.string()
+	v.name = d.text()
 	v.created = d.int()
 	v.internal = d.bool()
 }
@@ -189,9 +189,9 @@ func (v *groupSet) encode(e *encoder) {
 	e.byte(kindGroupSet)
 	e.uint(uint64(v.id))
 	e.uint(uint64(v.queue))
-	e.string(v.name)
+	e.text(v.name)
 	e.int(v.created)
-	e.string(v.mode)
+	e.text(v.mode)
 	e.bool(v.conflation)
 	e.int(v.seed)
 	e.int(v.start)
@@ -202,9 +202,9 @@ func (v *groupSet) encode(e *encoder) {
 func (v *groupSet) decode(d *decoder) {
 	v.id = queend.GroupID(d.uint())
 	v.queue = queend.QueueID(d.uint())
-	v.name = d.string()
+	v.name = d.text()
 	v.created = d.int()
-	v.mode = d.string()
+	v.mode = d.text()
 	v.conflation = d.bool()
 	v.seed = d.int()
 	v.start = d.int()
@@ -233,10 +233,10 @@ type labelSet struct {
 func (v *labelSet) encode(e *encoder) {
 	e.byte(kindLabelSet)
 	e.id(v.tenant)
-	e.string(v.namespace)
-	e.string(v.task)
-	e.string(v.group)
-	e.string(v.mode)
+	e.text(v.namespace)
+	e.text(v.task)
+	e.text(v.group)
+	e.text(v.mode)
 	e.bool(v.conflation)
 	e.int(v.seed)
 	e.bool(v.gone)
@@ -244,10 +244,10 @@ func (v *labelSet) encode(e *encoder) {
 
 func (v *labelSet) decode(d *decoder) {
 	v.tenant = d.id()
-	v.namespace = d.string()
-	v.task = d.string()
-	v.group = d.string()
-	v.mode = d.string()
+	v.namespace = d.text()
+	v.task = d.text()
+	v.group = d.text()
+	v.mode = d.text()
 	v.conflation = d.bool()
 	v.seed = d.int()
 	v.gone = d.bool()
@@ -311,26 +311,26 @@ type deadLettered struct {
 	group     string             `dump:"group"`
 	partition queend.PartitionID `dump:"partition"`
 	offset    queend.Offset      `dump:"offset"`
-	at        queend.Offset      `dump:"at"`
+	storedAt  queend.Offset      `dump:"at"`
 }
 
 func (v *deadLettered) encode(e *encoder) {
 	e.byte(kindDeadLetter)
 	e.id(v.id)
 	e.uint(uint64(v.queue))
-	e.string(v.group)
+	e.text(v.group)
 	e.uint(uint64(v.partition))
 	e.offset(v.offset)
-	e.offset(v.at)
+	e.offset(v.storedAt)
 }
 
 func (v *deadLettered) decode(d *decoder) {
 	v.id = d.id()
 	v.queue = queend.QueueID(d.uint())
-	v.group = d.string()
+	v.group = d.text()
 	v.partition = queend.PartitionID(d.uint())
 	v.offset = d.offset()
-	v.at = d.offset()
+	v.storedAt = d.offset()
 }
 
 // deadLetterGone removes a dead letter.
@@ -391,26 +391,26 @@ func (t *totals) decode(d *decoder) {
 	}
 }
 
-// spoolPlace is how far the spool is drained: files below file are, and in
+// spoolPosition is how far the spool is drained: files below file are, and in
 // file everything below pos. It changes in the record that stores what was
 // drained, so nothing is drained twice or left out, whatever the dedup window.
-type spoolPlace struct {
-	file uint64 `dump:"file"`
-	pos  int64  `dump:"pos"` // bytes
+type spoolPosition struct {
+	file   uint64 `dump:"file"`
+	offset int64  `dump:"pos"` // bytes
 }
 
 // spoolDrained says how far the spool is drained.
-type spoolDrained struct{ spoolPlace }
+type spoolDrained struct{ spoolPosition }
 
 func (v *spoolDrained) encode(e *encoder) {
 	e.byte(kindSpoolDrained)
 	e.uint(v.file)
-	e.int(v.pos)
+	e.int(v.offset)
 }
 
 func (v *spoolDrained) decode(d *decoder) {
 	v.file = d.uint()
-	v.pos = d.int()
+	v.offset = d.int()
 }
 
 // partition reads the number of a partition that the state is to have.

@@ -28,34 +28,34 @@ func exampleEvents() []event {
 	options := DefaultOptions()
 	options.MaxDeliveries, options.RequireLease = 9, true
 	return []event{
-		&queueSet{id: 1, uuid: id(4), tenant: DefaultTenant, name: "q.t", created: 5, namespace: "q", task: "t", implicit: true, opts: options},
+		&queueSet{id: 1, uuid: id(4), tenant: DefaultTenant, name: "q.t", created: 5, namespace: "q", task: "t", implicit: true, options: options},
 		&queueGone{id: 1},
 		&partitionNew{id: 2, queue: 1, uuid: id(5), name: "p", created: 6, internal: true},
 		&partitionGone{id: 2},
 		&groupSet{id: 3, queue: 1, name: "g", created: 7, mode: "new", conflation: true, seed: 8, start: 9, seedMax: 2, popped: true},
 		&groupGone{id: 3},
-		&labelSet{labelKey: labelKey{tenant: DefaultTenant, namespace: "n", task: "t", group: "g"}, mode: "all", conflation: true, seed: always, gone: true},
+		&labelSet{labelKey: labelKey{tenant: DefaultTenant, namespace: "n", task: "t", group: "g"}, mode: "all", conflation: true, seed: beforeAll, gone: true},
 		&pushed{partition: 2, first: 10, count: 2, raw: append(message.buf, minted.buf...)},
-		&rowSet{partition: 2, row: row{group: 3, committed: queend.NoOffset, lastDelivery: 11}},
-		&rowSet{partition: 2, row: row{
+		&cursorSet{partition: 2, cursor: cursor{group: 3, committed: queend.NoOffset, lastDelivery: 11}},
+		&cursorSet{partition: 2, cursor: cursor{
 			group: 3, committed: 12, lastDelivery: 13, settled: id(6), settledFrom: 14, settledTo: 15,
-			lane: &lane{
+			inflight: &inflight{
 				lease: id(7), leaseUntil: 16, batchEnd: 17, conflated: true, claimed: 18, retry: 19, notBefore: 20,
 				attemptStart: 21, attemptEnd: 22, attempts: 23, isolate: 24, headOffset: 25, headAttempts: 26,
 			},
 		}},
 		&logStart{partition: 2, start: 27},
-		&deadLettered{id: id(8), queue: 1, group: "g", partition: 2, offset: 28, at: 29},
+		&deadLettered{id: id(8), queue: 1, group: "g", partition: 2, offset: 28, storedAt: 29},
 		&deadLetterGone{id: id(8)},
 		&fileNew{id: 4, bytes: 30, gone: []queend.FileID{1, 2}},
-		&fileRuns{id: 4, replaces: []queend.FileID{1}, runs: []placedRun{{partition: 2, run: index.Run{
+		&fileRuns{id: 4, replaces: []queend.FileID{1}, runs: []partitionRun{{partition: 2, run: index.Run{
 			File: 4, First: 31, Last: 32, PayloadFrom: 33, Pos: 34, Size: 35, Bytes: 36, LastTime: 37,
 		}}}},
 		&fileGone{id: 4},
 		&flagsSet{maintenance: true, popMaintenance: true},
 		&counted{totals{1, 2, 3, 4, 5, 6, 7, 8, 9}},
 		&idsGone{partition: 2, below: 38},
-		&spoolDrained{spoolPlace{file: 5, pos: 39}},
+		&spoolDrained{spoolPosition{file: 5, offset: 39}},
 	}
 }
 
@@ -87,9 +87,9 @@ func TestEveryKindOfEventHasAnExample(t *testing.T) {
 
 func TestEventsDecodeToWhatWasEncoded(t *testing.T) {
 	for _, ev := range exampleEvents() {
-		rec := append(make([]byte, 8), encodeEvent(ev)...)
+		raw := append(make([]byte, 8), encodeEvent(ev)...)
 		var got []event
-		if _, err := decodeRecord(rec, func(ev event) { got = append(got, ev) }); err != nil {
+		if _, err := decodeRecord(raw, func(ev event) { got = append(got, ev) }); err != nil {
 			t.Errorf("%T: %v", ev, err)
 			continue
 		}
@@ -101,10 +101,10 @@ func TestEventsDecodeToWhatWasEncoded(t *testing.T) {
 
 func TestCutRecordIsAnError(t *testing.T) {
 	for _, ev := range exampleEvents() {
-		rec := append(make([]byte, 8), encodeEvent(ev)...)
-		for n := 9; n < len(rec); n++ {
-			if _, err := decodeRecord(rec[:n], func(event) {}); err == nil {
-				t.Errorf("%T cut to %d of %d bytes decodes", ev, n, len(rec))
+		raw := append(make([]byte, 8), encodeEvent(ev)...)
+		for n := 9; n < len(raw); n++ {
+			if _, err := decodeRecord(raw[:n], func(event) {}); err == nil {
+				t.Errorf("%T cut to %d of %d bytes decodes", ev, n, len(raw))
 			}
 		}
 	}

@@ -2,114 +2,114 @@ package broker
 
 import "queend"
 
-// rowSet puts the row of a group on a partition: the result of a claim, an
+// cursorSet puts the row of a group on a partition: the result of a claim, an
 // ack, an extend, a release or a seek.
-type rowSet struct {
+type cursorSet struct {
 	partition queend.PartitionID `dump:"partition"`
-	row       row                `dump:"row"`
+	cursor    cursor             `dump:"row"`
 }
 
-func (v *rowSet) encode(e *encoder) {
+func (v *cursorSet) encode(e *encoder) {
 	e.byte(kindRowSet)
 	e.uint(uint64(v.partition))
-	v.row.encode(e)
+	v.cursor.encode(e)
 }
 
-func (v *rowSet) decode(d *decoder) {
+func (v *cursorSet) decode(d *decoder) {
 	v.partition = queend.PartitionID(d.uint())
-	v.row.decode(d)
+	v.cursor.decode(d)
 }
 
 // The parts of a row that are there, as bits in front of it on disk.
 const (
-	rowSettled byte = 1 << iota
-	rowLane
-	rowLease
-	rowConflated
-	rowAttempts
-	rowIsolate
+	hasSettled byte = 1 << iota
+	hasInflight
+	hasLease
+	hasConflated
+	hasAttempts
+	hasIsolate
 )
 
-func (r *row) encode(e *encoder) {
-	e.uint(uint64(r.group))
+func (c *cursor) encode(e *encoder) {
+	e.uint(uint64(c.group))
 	at := len(e.buf)
 	e.byte(0)
 	var has byte
-	e.offset(r.committed)
-	e.int(r.lastDelivery)
-	if !r.settled.IsZero() {
-		has |= rowSettled
-		e.id(r.settled)
-		e.offset(r.settledFrom)
-		e.offset(r.settledTo)
+	e.offset(c.committed)
+	e.int(c.lastDelivery)
+	if !c.settled.IsZero() {
+		has |= hasSettled
+		e.id(c.settled)
+		e.offset(c.settledFrom)
+		e.offset(c.settledTo)
 	}
-	if l := r.lane; l != nil {
-		has |= rowLane | l.encode(e)
+	if l := c.inflight; l != nil {
+		has |= hasInflight | l.encode(e)
 	}
 	e.buf[at] = has
 }
 
-func (l *lane) encode(e *encoder) (has byte) {
-	if !l.lease.IsZero() {
-		has |= rowLease
-		e.id(l.lease)
-		e.int(l.leaseUntil)
-		e.int(l.claimed)
+func (f *inflight) encode(e *encoder) (has byte) {
+	if !f.lease.IsZero() {
+		has |= hasLease
+		e.id(f.lease)
+		e.int(f.leaseUntil)
+		e.int(f.claimed)
 	}
-	e.offset(l.batchEnd)
-	if l.conflated {
-		has |= rowConflated
+	e.offset(f.batchEnd)
+	if f.conflated {
+		has |= hasConflated
 	}
-	e.int(l.retry)
-	e.int(l.notBefore)
-	if l.attempts > 0 {
-		has |= rowAttempts
-		e.offset(l.attemptStart)
-		e.offset(l.attemptEnd)
-		e.int(l.attempts)
+	e.int(f.retry)
+	e.int(f.notBefore)
+	if f.attempts > 0 {
+		has |= hasAttempts
+		e.offset(f.attemptStart)
+		e.offset(f.attemptEnd)
+		e.int(f.attempts)
 	}
-	if l.isolate != 0 || l.headAttempts != 0 {
-		has |= rowIsolate
-		e.offset(l.isolate)
-		e.offset(l.headOffset)
-		e.int(l.headAttempts)
+	if f.isolate != 0 || f.headAttempts != 0 {
+		has |= hasIsolate
+		e.offset(f.isolate)
+		e.offset(f.headOffset)
+		e.int(f.headAttempts)
 	}
 	return has
 }
 
-func (r *row) decode(d *decoder) {
-	r.group = queend.GroupID(d.uint())
+func (c *cursor) decode(d *decoder) {
+	c.group = queend.GroupID(d.uint())
 	has := d.byte()
-	r.committed = d.offset()
-	r.lastDelivery = d.int()
-	if has&rowSettled != 0 {
-		r.settled = d.id()
-		r.settledFrom = d.offset()
-		r.settledTo = d.offset()
+	c.committed = d.offset()
+	c.lastDelivery = d.int()
+	if has&hasSettled != 0 {
+		c.settled = d.id()
+		c.settledFrom = d.offset()
+		c.settledTo = d.offset()
 	}
-	if has&rowLane != 0 {
-		r.lane = &lane{conflated: has&rowConflated != 0}
-		r.lane.decode(d, has)
+	if has&hasInflight != 0 {
+		c.inflight = &inflight{conflated: has&hasConflated != 0}
+		c.inflight.decode(d, has)
 	}
 }
 
-func (l *lane) decode(d *decoder, has byte) {
-	if has&rowLease != 0 {
-		l.lease = d.id()
-		l.leaseUntil = d.int()
-		l.claimed = d.int()
+func (f *inflight) decode(d *decoder, has byte) {
+	if has&hasLease != 0 {
+		f.lease = d.id()
+		f.leaseUntil = d.int()
+		f.claimed = d.int()
 	}
-	l.batchEnd = d.offset()
-	l.retry = d.int()
-	l.notBefore = d.int()
-	if has&rowAttempts != 0 {
-		l.attemptStart = d.offset()
-		l.attemptEnd = d.offset()
-		l.attempts = d.int()
+	f.batchEnd = d.offset()
+	f.retry = d.int()
+	f.notBefore = d.int()
+	if has&hasAttempts != 0 {
+		f.attemptStart = d.offset()
+		f.attemptEnd = d.offset()
+		f.attempts = d.int()
 	}
-	if has&rowIsolate != 0 {
-		l.isolate = d.offset()
-		l.headOffset = d.offset()
-		l.headAttempts = d.int()
+	if has&hasIsolate != 0 {
+		f.isolate = d.offset()
+		f.headOffset = d.offset()
+		f.headAttempts = d.int()
 	}
 }

@@ -37,7 +37,7 @@ func (v *fileNew) decode(d *decoder) {
 type fileRuns struct {
 	id       queend.FileID   `dump:"id"`
 	replaces []queend.FileID `dump:"replaces"`
-	runs     []placedRun     `dump:"runs"`
+	runs     []partitionRun  `dump:"runs"`
 }
 
 func (v *fileRuns) encode(e *encoder) {
@@ -60,15 +60,15 @@ func (v *fileRuns) decode(d *decoder) {
 		v.replaces = append(v.replaces, queend.FileID(d.uint()))
 	}
 	n := d.count(8)
-	v.runs = make([]placedRun, n)
+	v.runs = make([]partitionRun, n)
 	for i := range v.runs {
 		v.runs[i].partition = queend.PartitionID(d.uint())
 		v.runs[i].run = decodeRun(d, v.id)
 	}
 }
 
-// placedRun is a run and whose it is.
-type placedRun struct {
+// partitionRun is a run and whose it is.
+type partitionRun struct {
 	partition queend.PartitionID `dump:"partition"`
 	run       index.Run          `dump:"run"`
 }

@@ -62,7 +62,7 @@ func (r *rig) rewriteRun(change func(*index.Run)) {
 	b.cfg.fill()
 	b.storage.init(b, &dataDir{path: r.cfg.Dir})
 	b.tracker.epoch = loadedEpoch
-	info, err := readChainFile(r.newest(), b.load)
+	info, err := readCheckpoint(r.newest(), b.loadEntry)
 	r.must(err)
 	b.tracker.loaded()
 	for p := range b.state.partitions.all() {
@@ -72,15 +72,15 @@ func (r *rig) rewriteRun(change func(*index.Run)) {
 		change(&p.runs()[1])
 	}
 	b.tracker.cut()
-	b.state.miscImage(&b.tracker.images)
+	b.state.snapshotGlobals(&b.tracker.entries)
 	for _, q := range b.state.queues {
-		q.image(&b.tracker.images) // before what refers to it
+		q.snapshot(&b.tracker.entries) // before what refers to it
 	}
 	(&walk{b: b, every: 1 << 30}).everything()
 	f, err := os.Create(r.newest())
 	r.must(err)
 	defer f.Close()
-	w, err := newChainWriter(f, info.chainLink, func(int) {})
+	w, err := newCheckpointWriter(f, info.checkpointHeader, func(int) {})
 	r.must(err)
 	r.must(w.add(b.tracker.take(nil)))
 	r.must(w.finish(info.durable))
@@ -88,7 +88,7 @@ func (r *rig) rewriteRun(change func(*index.Run)) {
 
 // same checks that a start is refused, or that what is delivered afterwards is
 // what was pushed, as far as it is delivered. No segment file may be gone.
-func (r *rig) same() (opened, whole bool) {
+func (r *rig) same() (decrypted, whole bool) {
 	r.Helper()
 	before := byName(r.T, filepath.Join(r.cfg.Dir, "segments"))
 	b, err := Open(r.cfg)
@@ -147,8 +147,8 @@ func TestF8AWrongPlaceOfARunIsNeverReadAsMessages(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r := r.copied(t)
 			r.rewriteRun(change)
-			opened, whole := r.same()
-			t.Logf("opened %v, everything delivered %v", opened, whole)
+			decrypted, whole := r.same()
+			t.Logf("opened %v, everything delivered %v", decrypted, whole)
 			if name == "nothing" && !whole {
 				t.Error("a checkpoint written anew does not do")
 			}
@@ -164,12 +164,12 @@ func TestF8AWrongPlaceOfACheckpointLosesNothing(t *testing.T) {
 	fields := map[string]int{"serial": 12, "base": 20, "prev": 28, "lsn": 36, "durable": -20, "size": -12}
 	for name, at := range fields {
 		for _, by := range []uint64{3, 30, 0} {
-			for _, sealed := range []bool{false, true} {
-				t.Run(fmt.Sprint(name, " by ", by, " sealed ", sealed), func(t *testing.T) {
+			for _, encrypted := range []bool{false, true} {
+				t.Run(fmt.Sprint(name, " by ", by, " sealed ", encrypted), func(t *testing.T) {
 					r := r.copied(t)
-					moveField(t, r.newest(), at, by, sealed)
-					if opened, whole := r.same(); opened && !whole || !opened && !sealed {
-						t.Errorf("opened %v, everything delivered %v", opened, whole)
+					moveField(t, r.newest(), at, by, encrypted)
+					if decrypted, whole := r.same(); decrypted && !whole || !decrypted && !encrypted {
+						t.Errorf("opened %v, everything delivered %v", decrypted, whole)
 					}
 				})
 			}
@@ -179,7 +179,7 @@ func TestF8AWrongPlaceOfACheckpointLosesNothing(t *testing.T) {
 
 // moveField raises a number of 64 bits of a checkpoint, or makes it 0; its place
 // is counted from the end when at is negative.
-func moveField(t *testing.T, path string, at int, by uint64, sealed bool) {
+func moveField(t *testing.T, path string, at int, by uint64, encrypted bool) {
 	t.Helper()
 	b, err := os.ReadFile(path)
 	if err != nil {
@@ -199,7 +199,7 @@ func moveField(t *testing.T, path string, at int, by uint64, sealed bool) {
 		t.Skip("it has this value")
 	}
 	binary.LittleEndian.PutUint64(field, n)
-	if sealed {
+	if encrypted {
 		end := len(whole) - 4
 		binary.LittleEndian.PutUint32(whole[end:], crc32.Checksum(whole[:end], crcTable))
 	}
@@ -241,11 +241,11 @@ func TestF45AStartRemovesAllThatIsOldWithinTwoCycles(t *testing.T) {
 	for p := range r.b.state.partitions.all() {
 		want := int64(0)
 		switch {
-		case p.name == "hot" || p.q.name == "kept":
+		case p.name == "hot" || p.queue.name == "kept":
 			want = 1
 		}
 		if p.retained() != want {
-			t.Errorf("%s of %s retains %d messages", p.name, p.q.name, p.retained())
+			t.Errorf("%s of %s retains %d messages", p.name, p.queue.name, p.retained())
 		}
 	}
 	if got := r.part("hot").start; got != queend.Offset(1) {
@@ -275,7 +275,7 @@ func TestF8RepairDoesWithoutAMisplacedCheckpoint(t *testing.T) {
 	if len(repair.Losses) > 0 {
 		t.Errorf("it costs %v", repair.Losses)
 	}
-	if opened, whole := r.same(); !opened || !whole {
-		t.Errorf("after the repair: opened %v, everything delivered %v", opened, whole)
+	if decrypted, whole := r.same(); !decrypted || !whole {
+		t.Errorf("after the repair: opened %v, everything delivered %v", decrypted, whole)
 	}
 }

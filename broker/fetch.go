@@ -55,15 +55,15 @@ type Fetched struct {
 
 // fetching is a fetch on its way.
 type fetching struct {
-	b     *Broker
-	r     *FetchRequest
-	out   []Fetched
-	views []*view // by entry; nil: nothing to read
-	bytes int64   // of payload read
-	bad   bool    // an entry has an error
-	due   int64   // microseconds
-	w     *waiter // nil until it waits
-	lines []fetchLine
+	b      *Broker
+	req    *FetchRequest
+	out    []Fetched
+	views  []*view // by entry; nil: nothing to read
+	bytes  int64   // of payload read
+	bad    bool    // an entry has an error
+	due    int64   // microseconds
+	waiter *waiter // nil until it waits
+	keys   []fetchKey
 }
 
 // Fetch reads messages by offset. With MaxWaitMS it waits until the entries
@@ -71,7 +71,7 @@ type fetching struct {
 // Messages that delays or windows hold back are there too. The whole answer
 // stops at Config.PopMaxBytes of payload, after at least one message.
 func (b *Broker) Fetch(ctx context.Context, r FetchRequest) ([]Fetched, error) {
-	x := &fetching{b: b, r: &r}
+	x := &fetching{b: b, req: &r}
 	b.locked(func() { x.due = b.now() + min(max(r.MaxWaitMS, 0), maxFetchWaitMS)*Millisecond })
 	defer b.locked(x.leave)
 	for {
@@ -84,12 +84,12 @@ func (b *Broker) Fetch(ctx context.Context, r FetchRequest) ([]Fetched, error) {
 			break
 		}
 		select {
-		case <-x.w.wake:
+		case <-x.waiter.signal:
 		case <-ctx.Done():
 			return nil, errDeadline
 		}
 	}
-	return x.out, b.settled(ctx)
+	return x.out, b.awaitAll(ctx)
 }
 
 // look takes views of what is there and joins the waiting lines, both under
@@ -97,24 +97,24 @@ func (b *Broker) Fetch(ctx context.Context, r FetchRequest) ([]Fetched, error) {
 // fetch may wait for more.
 func (x *fetching) look() (waits bool) {
 	b := x.b
-	x.leaveLines()
-	x.out = make([]Fetched, len(x.r.Entries))
-	x.views = make([]*view, len(x.r.Entries))
+	x.unregister()
+	x.out = make([]Fetched, len(x.req.Entries))
+	x.views = make([]*view, len(x.req.Entries))
 	x.bad, x.bytes = false, 0
-	for i := range x.r.Entries {
-		x.views[i] = x.entry(&x.r.Entries[i], &x.out[i])
+	for i := range x.req.Entries {
+		x.views[i] = x.entry(&x.req.Entries[i], &x.out[i])
 	}
-	if x.bad || x.w != nil && x.w.expired || b.delivery.stopping || b.now() >= x.due {
+	if x.bad || x.waiter != nil && x.waiter.expired || b.delivery.stopping || b.now() >= x.due {
 		return false
 	}
-	if x.w == nil {
-		x.w = b.newWaiter(x.due)
-		b.armWaiter(x.w)
+	if x.waiter == nil {
+		x.waiter = b.newWaiter(x.due)
+		b.armWaiter(x.waiter)
 	}
 	for i := range x.out {
-		line := fetchLine{b.state.queue(x.r.Tenant, x.out[i].Queue), x.out[i].Partition}
-		b.delivery.fetches.add(line, x.w)
-		x.lines = append(x.lines, line)
+		line := fetchKey{b.state.queue(x.req.Tenant, x.out[i].Queue), x.out[i].Partition}
+		b.delivery.fetches.add(line, x.waiter)
+		x.keys = append(x.keys, line)
 	}
 	return true
 }
@@ -126,7 +126,7 @@ func (x *fetching) entry(e *FetchEntry, out *Fetched) *view {
 		out.Partition = DefaultPartition
 	}
 	out.Records = []segment.Message{}
-	q := x.b.state.queue(x.r.Tenant, e.Queue)
+	q := x.b.state.queue(x.req.Tenant, e.Queue)
 	if q == nil {
 		out.Error, x.bad = FetchUnknown, true
 		return nil
@@ -160,7 +160,7 @@ func (x *fetching) read() error {
 		if v == nil || left <= 0 || other <= 0 {
 			continue
 		}
-		want := min(max(x.r.Entries[i].MaxBytes, 1), maxFetchBytes, left)
+		want := min(max(x.req.Entries[i].MaxBytes, 1), maxFetchBytes, left)
 		v.other = other
 		msgs, err := v.read(want)
 		other = v.other
@@ -168,7 +168,7 @@ func (x *fetching) read() error {
 			return err
 		}
 		for k := range msgs {
-			x.b.openMessage(&msgs[k])
+			x.b.decryptMessage(&msgs[k])
 			x.bytes += int64(max(len(msgs[k].Payload), 1))
 			left -= int64(len(msgs[k].Payload)) + fetchOverhead
 		}
@@ -179,15 +179,15 @@ func (x *fetching) read() error {
 
 // leave ends the waiting. The caller holds the lock.
 func (x *fetching) leave() {
-	x.leaveLines()
-	if x.w != nil {
-		x.b.leave(x.w)
+	x.unregister()
+	if x.waiter != nil {
+		x.b.removeWaiter(x.waiter)
 	}
 }
 
-func (x *fetching) leaveLines() {
-	for _, line := range x.lines {
-		x.b.delivery.fetches.remove(line, x.w)
+func (x *fetching) unregister() {
+	for _, line := range x.keys {
+		x.b.delivery.fetches.remove(line, x.waiter)
 	}
-	x.lines = x.lines[:0]
+	x.keys = x.keys[:0]
 }

@@ -31,27 +31,27 @@ type FoundOffset struct {
 // FetchOffsets finds offsets by time (docs/rules.md, S11).
 func (b *Broker) FetchOffsets(ctx context.Context, tenant queend.ID, entries []OffsetEntry) ([]FoundOffset, error) {
 	out := make([]FoundOffset, len(entries))
-	f := b.newFinder()
-	defer f.release()
+	lookup := b.newLookup()
+	defer lookup.release()
 	for {
 		ready := true
 		b.locked(func() {
 			for i := range entries {
 				var ok bool
-				out[i], ok = b.findOffset(f, tenant, &entries[i])
+				out[i], ok = b.findOffset(lookup, tenant, &entries[i])
 				ready = ready && ok
 			}
 		})
 		if ready {
-			return out, b.settled(ctx)
+			return out, b.awaitAll(ctx)
 		}
-		if err := f.load(); err != nil {
+		if err := lookup.load(); err != nil {
 			return nil, err
 		}
 	}
 }
 
-func (b *Broker) findOffset(f *finder, tenant queend.ID, e *OffsetEntry) (out FoundOffset, ready bool) {
+func (b *Broker) findOffset(lookup *idLookup, tenant queend.ID, e *OffsetEntry) (out FoundOffset, ready bool) {
 	out.Queue, out.Partition = e.Queue, e.Partition
 	if out.Partition == "" {
 		out.Partition = DefaultPartition
@@ -66,13 +66,13 @@ func (b *Broker) findOffset(f *finder, tenant queend.ID, e *OffsetEntry) (out Fo
 		return out, true
 	}
 	out.HighWatermark, out.LogStart = p.end, p.start
-	if p.empty() || p.lastTime < e.Time {
+	if p.empty() || p.lastPush < e.Time {
 		return out, true
 	}
-	if out.Offset, ready = f.firstAt(p, e.Time); !ready {
+	if out.Offset, ready = lookup.firstAt(p, e.Time); !ready {
 		return out, false
 	}
-	out.Time, ready = b.stampOf(f, p, out.Offset)
+	out.Time, ready = b.timestampOf(lookup, p, out.Offset)
 	out.Found = ready
 	return out, ready
 }
@@ -107,12 +107,12 @@ type Changed struct {
 // the next Since.
 func (b *Broker) PartitionsChanged(ctx context.Context, tenant queend.ID, entries []ChangedEntry) (safe int64, out []Changed, err error) {
 	// Records to come are stamped after the newest one and not before now.
-	b.locked(func() { safe = max(b.state.lastStamp, b.now()-1) })
+	b.locked(func() { safe = max(b.state.lastTimestamp, b.now()-1) })
 	out = make([]Changed, len(entries))
 	for i := range entries {
 		out[i] = b.changed(tenant, &entries[i])
 	}
-	return safe, out, b.settled(ctx)
+	return safe, out, b.awaitAll(ctx)
 }
 
 // cursorPrefix tells a cursor of ours from other text.
@@ -141,11 +141,11 @@ func (b *Broker) changed(tenant queend.ID, e *ChangedEntry) Changed {
 	}
 	for at, more := 0, true; more; {
 		b.locked(func() {
-			if p := b.state.partitions.get(queend.PartitionID(after)); p != nil && p.q == q && p.ord >= 0 {
-				at = max(at, int(p.ord)+1)
+			if p := b.state.partitions.get(queend.PartitionID(after)); p != nil && p.queue == q && p.ordinal >= 0 {
+				at = max(at, int(p.ordinal)+1)
 			}
 			at = q.after(at, queend.PartitionID(after))
-			for range surveyHold {
+			for range scanStep {
 				if more = at < len(q.order) && out.Next == ""; !more {
 					return
 				}
@@ -170,12 +170,12 @@ func (q *queue) after(from int, id queend.PartitionID) int {
 
 // add takes a partition into the page if it was written to.
 func (c *Changed) add(p *partition, since *int64, limit int) {
-	if p == nil || since != nil && p.lastTime <= *since {
+	if p == nil || since != nil && p.lastPush <= *since {
 		return
 	}
 	one := ChangedPartition{ID: p.uuid, Name: p.name, Last: p.end - 1, LogStart: p.start}
-	if p.lastTime > 0 {
-		at := p.lastTime
+	if p.lastPush > 0 {
+		at := p.lastPush
 		one.LastWrite = &at
 	}
 	c.Partitions = append(c.Partitions, one)

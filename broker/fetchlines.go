@@ -1,18 +1,18 @@
 package broker
 
-// fetchLine names a partition that fetches wait for; it need not exist yet.
-type fetchLine struct {
+// fetchKey names a partition that fetches wait for; it need not exist yet.
+type fetchKey struct {
 	q    *queue
 	name string
 }
 
-// fetchLines are the fetches that wait, by what they wait for. A push wakes
+// fetchWaiters are the fetches that wait, by what they wait for. A push wakes
 // all of them: unlike pops they take nothing away.
-type fetchLines map[fetchLine]map[*waiter]bool
+type fetchWaiters map[fetchKey]map[*waiter]bool
 
-func (l *fetchLines) add(at fetchLine, w *waiter) {
+func (l *fetchWaiters) add(at fetchKey, w *waiter) {
 	if *l == nil {
-		*l = fetchLines{}
+		*l = fetchWaiters{}
 	}
 	if (*l)[at] == nil {
 		(*l)[at] = map[*waiter]bool{}
@@ -20,7 +20,7 @@ func (l *fetchLines) add(at fetchLine, w *waiter) {
 	(*l)[at][w] = true
 }
 
-func (l fetchLines) remove(at fetchLine, w *waiter) {
+func (l fetchWaiters) remove(at fetchKey, w *waiter) {
 	delete(l[at], w)
 	if len(l[at]) == 0 {
 		delete(l, at)
@@ -28,17 +28,17 @@ func (l fetchLines) remove(at fetchLine, w *waiter) {
 }
 
 // arrived tells those who wait for p.
-func (l fetchLines) arrived(p *partition) {
-	if len(l) == 0 || p.ord < 0 {
+func (l fetchWaiters) arrived(p *partition) {
+	if len(l) == 0 || p.ordinal < 0 {
 		return
 	}
-	for w := range l[fetchLine{p.q, p.name}] {
-		w.rouse()
+	for w := range l[fetchKey{p.queue, p.name}] {
+		w.wake()
 	}
 }
 
 // count is how many fetches wait.
-func (l fetchLines) count() int {
+func (l fetchWaiters) count() int {
 	waiting := map[*waiter]bool{}
 	for _, line := range l {
 		for w := range line {

@@ -32,12 +32,12 @@ func newLane(t *testing.T, b *Broker, c *clock, opts Options) *lane1 {
 	t.Helper()
 	l := &lane1{t: t, b: b, c: c}
 	b.locked(func() {
-		t := b.begin()
+		rec := b.begin()
 		q := b.state.lastQueue + 1
 		l.id = b.state.lastPartition + 1
-		t.add(&queueSet{id: q, uuid: b.newID(t.stamp), name: fmt.Sprint("q", q), created: t.stamp, opts: opts})
-		t.add(&partitionNew{id: l.id, queue: q, uuid: b.newID(t.stamp), name: "Default", created: t.stamp})
-		b.commit(t)
+		rec.add(&queueSet{id: q, uuid: b.newID(rec.timestamp), name: fmt.Sprint("q", q), created: rec.timestamp, options: opts})
+		rec.add(&partitionNew{id: l.id, queue: q, uuid: b.newID(rec.timestamp), name: "Default", created: rec.timestamp})
+		b.commit(rec)
 	})
 	return l
 }
@@ -47,20 +47,20 @@ func (l *lane1) p() *partition { return l.b.state.partitions.get(l.id) }
 // push appends messages with these transaction ids and payload sizes.
 func (l *lane1) push(size int, txns ...string) {
 	l.b.locked(func() {
-		t := l.b.begin()
+		rec := l.b.begin()
 		v := &pushed{partition: l.id, first: l.p().end, count: len(txns)}
 		for _, txn := range txns {
-			m := segment.Message{ID: l.b.newID(t.stamp), TxnID: []byte(txn), Payload: make([]byte, size)}
+			m := segment.Message{ID: l.b.newID(rec.timestamp), TxnID: []byte(txn), Payload: make([]byte, size)}
 			for i := range m.Payload {
 				m.Payload[i] = byte(l.b.cfg.Rand.Uint32())
 			}
 			var e encoder
 			appendMessage(&e, &m)
 			v.raw = append(v.raw, e.buf...)
-			l.all = append(l.all, known{txn, m.ID, t.stamp})
+			l.all = append(l.all, known{txn, m.ID, rec.timestamp})
 		}
-		t.add(v)
-		l.b.commit(t)
+		rec.add(v)
+		l.b.commit(rec)
 	})
 }
 
@@ -73,27 +73,27 @@ func (l *lane1) flush() {
 
 func (l *lane1) setStart(off queend.Offset) {
 	l.b.locked(func() {
-		t := l.b.begin()
-		t.add(&logStart{l.id, off})
-		l.b.commit(t)
+		rec := l.b.begin()
+		rec.add(&logStart{l.id, off})
+		l.b.commit(rec)
 	})
 }
 
 // find asks until the finder is ready. It fails when that takes too long.
-func (l *lane1) find(ask func(f *finder) bool) {
+func (l *lane1) find(ask func(lookup *idLookup) bool) {
 	l.t.Helper()
-	f := l.b.newFinder()
-	defer f.release()
+	lookup := l.b.newLookup()
+	defer lookup.release()
 	for range 20 {
 		ready := false
-		l.b.locked(func() { ready = ask(f) })
+		l.b.locked(func() { ready = ask(lookup) })
 		if ready {
 			return
 		}
-		if !f.waiting() {
+		if !lookup.pending() {
 			l.t.Fatal("not ready and nothing to load")
 		}
-		if err := f.load(); err != nil {
+		if err := lookup.load(); err != nil {
 			l.t.Fatal(err)
 		}
 	}
@@ -102,13 +102,13 @@ func (l *lane1) find(ask func(f *finder) bool) {
 
 func (l *lane1) lookup(txn string, since int64, lo, hi queend.Offset) (m match) {
 	l.t.Helper()
-	l.find(func(f *finder) (ready bool) {
-		m, ready = f.lookup(l.p(), []byte(txn), since, lo, hi)
+	l.find(func(lookup *idLookup) (ready bool) {
+		m, ready = lookup.find(l.p(), []byte(txn), since, lo, hi)
 		return ready
 	})
 	var again match
-	l.find(func(f *finder) (ready bool) {
-		again, ready = f.lookupNew(l.p(), []byte(txn), segment.Hash([]byte(txn)), since, lo, hi)
+	l.find(func(lookup *idLookup) (ready bool) {
+		again, ready = lookup.findNew(l.p(), []byte(txn), segment.Hash([]byte(txn)), since, lo, hi)
 		return ready
 	})
 	if again != m {
@@ -201,7 +201,7 @@ func (l *lane1) compare(r *rand.Rand) {
 		want++
 	}
 	var first queend.Offset
-	l.find(func(f *finder) (ready bool) { first, ready = f.firstAt(p, at); return ready })
+	l.find(func(lookup *idLookup) (ready bool) { first, ready = lookup.firstAt(p, at); return ready })
 	if first != want {
 		l.t.Fatalf("firstAt(%d) = %d, want %d", at, first, want)
 	}
@@ -209,8 +209,8 @@ func (l *lane1) compare(r *rand.Rand) {
 		return
 	}
 	off := p.start + queend.Offset(r.Int64N(p.retained()))
-	l.find(func(f *finder) bool {
-		at, ready := f.timeAt(p, off)
+	l.find(func(lookup *idLookup) bool {
+		at, ready := lookup.timeAt(p, off)
 		if ready && at != l.all[off].time {
 			l.t.Fatalf("offset %d: time %d, want %+v", off, at, l.all[off])
 		}
@@ -300,11 +300,11 @@ func TestAnIDFromLaterIsLookedForNowhere(t *testing.T) {
 	}
 	l.push(5, minted(500))
 	needs := func(txn string) (n int) {
-		f := b.newFinder()
-		defer f.release()
+		lookup := b.newLookup()
+		defer lookup.release()
 		b.locked(func() {
-			f.lookupNew(l.p(), []byte(txn), segment.Hash([]byte(txn)), 0, 0, l.p().end-1)
-			n = len(f.needs) + len(f.finding)
+			lookup.findNew(l.p(), []byte(txn), segment.Hash([]byte(txn)), 0, 0, l.p().end-1)
+			n = len(lookup.partReads) + len(lookup.findReads)
 		})
 		return n
 	}
@@ -314,8 +314,8 @@ func TestAnIDFromLaterIsLookedForNowhere(t *testing.T) {
 	if n := needs(minted(81)); n != 1 {
 		t.Errorf("an id from between asks for %d parts, want the filter of one run", n)
 	}
-	if m := l.lookup(minted(500), 0, 0, l.p().end-1); m.off != 200 {
-		t.Errorf("the highest id is found at %d", m.off)
+	if m := l.lookup(minted(500), 0, 0, l.p().end-1); m.offset != 200 {
+		t.Errorf("the highest id is found at %d", m.offset)
 	}
 }
 
@@ -343,8 +343,8 @@ func TestAPopOfTheNewestMessageGivesWhatCameWhileItRead(t *testing.T) {
 	l.flush()
 	l.c.tick.Store(1)
 	req := PopRequest{Queue: "q1", Group: "g", Mode: "all", Conflation: true}
-	p := &popper{b: l.b, ctx: t.Context(), r: &req, f: l.b.newFinder(), heads: l.b.newFetcher(), unwatch: func() {}}
-	defer p.f.release()
+	p := &popPlan{b: l.b, ctx: t.Context(), req: &req, lookup: l.b.newLookup(), heads: l.b.newLoader(), unwatch: func() {}}
+	defer p.lookup.release()
 	defer l.b.locked(p.finish)
 	var s step
 	l.b.locked(func() {
@@ -383,9 +383,9 @@ func TestNothingStaysCachedOfRunsThatAreGone(t *testing.T) {
 	}
 	l.setStart(end)
 	b.locked(func() {
-		t := b.begin()
-		t.add(&idsGone{l.id, end})
-		b.commit(t)
+		rec := b.begin()
+		rec.add(&idsGone{l.id, end})
+		b.commit(rec)
 	})
 	if parts, chunks := cache.parts.Bytes(), cache.chunks.Bytes(); parts+chunks > 0 {
 		t.Errorf("%d bytes of filters and hashes and %d of ids are still cached", parts, chunks)
@@ -403,11 +403,11 @@ func TestTheRangeOfAShortRunIsLearnedAfterAStart(t *testing.T) {
 		t.Fatal(err)
 	}
 	l.b = openTest(t, testConfig(dir, c))
-	if l.lookup(uuid(10), 0, 0, 0).found || l.p().topPlace(0) != 9 {
-		t.Errorf("ids above place %d need not be looked up, want 9", l.p().topPlace(0))
+	if l.lookup(uuid(10), 0, 0, 0).found || l.p().maxSortKey(0) != 9 {
+		t.Errorf("ids above place %d need not be looked up, want 9", l.p().maxSortKey(0))
 	}
 	for i, txn := range txns {
-		if m := l.lookup(txn, 0, 0, 3); !m.found || m.off != queend.Offset(i) {
+		if m := l.lookup(txn, 0, 0, 3); !m.found || m.offset != queend.Offset(i) {
 			t.Errorf("%s is at %+v, want offset %d", txn, m, i)
 		}
 	}
@@ -420,7 +420,7 @@ func TestTheTopPlaceCoversAWindowThatIsWidenedOrFlushed(t *testing.T) {
 	check := func(since int64, want uint64) {
 		t.Helper()
 		for range 2 { // the second answer is remembered
-			if got := l.p().topPlace(since); got != want {
+			if got := l.p().maxSortKey(since); got != want {
 				t.Errorf("the top place is %d, want %d", got, want)
 			}
 		}

@@ -17,13 +17,13 @@ type runFilters struct {
 // inRuns searches the runs that overlap [lo, hi] and end at or after since.
 // Needs of all of them are noted at once; the answer stands only when no run
 // below it is open.
-func (f *finder) inRuns(p *partition, w wanted, lo, hi queend.Offset) (m match, ready bool) {
+func (l *idLookup) inRuns(p *partition, w wanted, lo, hi queend.Offset) (m match, ready bool) {
 	runs := p.runs()
 	first := max(runs.At(lo), runs.SinceTime(w.since))
 	if first >= len(runs) {
 		return m, true
 	}
-	if f == nil {
+	if l == nil {
 		return m, false
 	}
 	var filters *runFilters // most pushes have ids that no run can hold
@@ -33,13 +33,13 @@ func (f *finder) inRuns(p *partition, w wanted, lo, hi queend.Offset) (m match, 
 		if w.excludedBy(r) {
 			continue
 		}
-		search := f.inChunks
+		search := l.inChunks
 		if min(hi, r.Last)-max(lo, r.First) >= w.few {
-			search = f.inRun
+			search = l.inRun
 			if filters == nil {
-				filters = f.filtersOf(p)
+				filters = l.filtersOf(p)
 			}
-			if filter := filters.at(f, p, i); filter == nil {
+			if filter := filters.at(l, p, i); filter == nil {
 				ready = false
 				continue
 			} else if !filter.MayHold(w.txn, w.hash) {
@@ -57,13 +57,13 @@ func (f *finder) inRuns(p *partition, w wanted, lo, hi queend.Offset) (m match, 
 }
 
 // inChunks searches a part of a run that is a few ids long by comparing them.
-func (f *finder) inChunks(p *partition, r *index.Run, w wanted, lo, hi queend.Offset) (m match, ready bool) {
+func (l *idLookup) inChunks(p *partition, r *index.Run, w wanted, lo, hi queend.Offset) (m match, ready bool) {
 	for off := max(lo, r.First); off <= min(hi, r.Last); {
-		ids, i, ok := f.chunk(p, r, off)
+		ids, i, ok := l.chunk(p, r, off)
 		if !ok {
 			return m, false
 		}
-		if n := r.Last - r.First + 1; w.placed && r.High == 0 && n <= fewIDs && ids.Len() == int(n) {
+		if n := r.Last - r.First + 1; w.hasSortKey && r.High == 0 && n <= fewIDs && ids.Len() == int(n) {
 			all := ids.Range() // longer runs learn it from their filter
 			r.Low, r.High = all.Low, all.High
 		}
@@ -82,17 +82,17 @@ func (f *finder) inChunks(p *partition, r *index.Run, w wanted, lo, hi queend.Of
 // of all its ids when memory has them or room for them, else by looking for
 // this one id in the file. So a cache that is full is not turned over for ids
 // that are not there.
-func (f *finder) inRun(p *partition, r *index.Run, w wanted, lo, hi queend.Offset) (m match, ready bool) {
+func (l *idLookup) inRun(p *partition, r *index.Run, w wanted, lo, hi queend.Offset) (m match, ready bool) {
 	key := keyOf(r, partHashes, 0)
-	part, ok := f.peek(key)
+	part, ok := l.peek(key)
 	if !ok {
-		if m, ready := f.inFile(r, w, lo, hi); ready {
+		if m, ready := l.inFile(r, w, lo, hi); ready {
 			return m, true
 		}
-		if f.b.storage.ids.wantsHashes(r) {
-			f.note(p, r, key)
+		if l.b.storage.ids.wantsHashes(r) {
+			l.requestPart(p, r, key)
 		} else {
-			f.noteFind(p, r, w.txn)
+			l.requestFind(p, r, w.txn)
 		}
 		return m, false
 	}
@@ -104,7 +104,7 @@ func (f *finder) inRun(p *partition, r *index.Run, w wanted, lo, hi queend.Offse
 		if off > hi {
 			return false
 		}
-		ids, i, ok := f.chunk(p, r, off)
+		ids, i, ok := l.chunk(p, r, off)
 		if !ok {
 			ready = false
 			return false
@@ -118,8 +118,8 @@ func (f *finder) inRun(p *partition, r *index.Run, w wanted, lo, hi queend.Offse
 }
 
 // inFile is inRun by what was found in the file.
-func (f *finder) inFile(r *index.Run, w wanted, lo, hi queend.Offset) (m match, ready bool) {
-	all, ready := f.matches[findKey{keyOf(r, 0, 0), string(w.txn)}]
+func (l *idLookup) inFile(r *index.Run, w wanted, lo, hi queend.Offset) (m match, ready bool) {
+	all, ready := l.matches[findKey{keyOf(r, 0, 0), string(w.txn)}]
 	for _, x := range all {
 		if x.Offset >= lo && x.Offset <= hi && x.Time >= w.since {
 			return match{true, x.Offset, x.ID}, true
@@ -128,28 +128,28 @@ func (f *finder) inFile(r *index.Run, w wanted, lo, hi queend.Offset) (m match, 
 	return m, ready
 }
 
-// noteFind asks for one id of a run to be looked for in its file.
-func (f *finder) noteFind(p *partition, r *index.Run, txn []byte) {
+// requestFind asks for one id of a run to be looked for in its file.
+func (l *idLookup) requestFind(p *partition, r *index.Run, txn []byte) {
 	key := findKey{keyOf(r, 0, 0), string(txn)}
-	if _, ok := f.finding[key]; ok {
+	if _, ok := l.findReads[key]; ok {
 		return
 	}
-	if f.finding == nil {
-		f.finding = map[findKey]need{}
+	if l.findReads == nil {
+		l.findReads = map[findKey]runRead{}
 	}
-	f.finding[key] = f.need(p, r, key.run)
+	l.findReads[key] = l.newRead(p, r, key.run)
 }
 
 // filtersOf returns the filters of a partition as far as this finder met
 // them. They are looked up by place: a batch of ids asks for each many times.
-func (f *finder) filtersOf(p *partition) *runFilters {
-	if f.filters == nil {
-		f.filters = map[*partition]*runFilters{}
+func (l *idLookup) filtersOf(p *partition) *runFilters {
+	if l.filters == nil {
+		l.filters = map[*partition]*runFilters{}
 	}
-	s := f.filters[p]
+	s := l.filters[p]
 	if s == nil {
 		s = &runFilters{}
-		f.filters[p] = s
+		l.filters[p] = s
 	}
 	for len(s.runs) < len(p.runs()) {
 		s.runs, s.filters = append(s.runs, idKey{}), append(s.filters, nil)
@@ -158,12 +158,12 @@ func (f *finder) filtersOf(p *partition) *runFilters {
 }
 
 // at returns the filter of run i, nil when it has to be read.
-func (s *runFilters) at(f *finder, p *partition, i int) *segment.Filter {
+func (s *runFilters) at(lookup *idLookup, p *partition, i int) *segment.Filter {
 	r := &p.runs()[i]
 	if s.filters[i] != nil && s.runs[i].file == r.File && s.runs[i].pos == r.Pos {
 		return s.filters[i]
 	}
-	part, ok := f.part(p, r, partFilter, 0)
+	part, ok := lookup.part(p, r, partFilter, 0)
 	if !ok {
 		return nil
 	}
@@ -174,8 +174,8 @@ func (s *runFilters) at(f *finder, p *partition, i int) *segment.Filter {
 }
 
 // chunk returns the ids around a flushed offset, and its place in them.
-func (f *finder) chunk(p *partition, r *index.Run, off queend.Offset) (*segment.IDs, int, bool) {
-	part, ok := f.part(p, r, partChunk, uint32((off-r.First)/idChunk))
+func (l *idLookup) chunk(p *partition, r *index.Run, off queend.Offset) (*segment.IDs, int, bool) {
+	part, ok := l.part(p, r, partChunk, uint32((off-r.First)/idChunk))
 	if !ok {
 		return nil, 0, false
 	}

@@ -10,7 +10,7 @@ import (
 
 // firstInRun finds the first message of a run stamped at or after a time, by
 // halving: stamps rise with offsets. It is Last+1 when there is none.
-func firstInRun(r *segment.Reader, n *need, at int64) (queend.Offset, error) {
+func firstInRun(r *segment.Reader, n *runRead, at int64) (queend.Offset, error) {
 	e := entryOf(n.queue, n.owner, &n.run)
 	lo, hi := n.run.First, n.run.Last+1 // the answer is in [lo, hi]
 	for lo < hi {
@@ -33,41 +33,41 @@ func firstInRun(r *segment.Reader, n *need, at int64) (queend.Offset, error) {
 
 // firstAt finds the first retained offset stamped at or after t, p.end when
 // there is none.
-func (f *finder) firstAt(p *partition, t int64) (off queend.Offset, ready bool) {
+func (l *idLookup) firstAt(p *partition, t int64) (off queend.Offset, ready bool) {
 	i := max(p.runs().SinceTime(t), p.runs().At(p.start))
 	if i < len(p.runs()) {
-		off, ready = f.firstIn(p, &p.runs()[i], t)
+		off, ready = l.firstIn(p, &p.runs()[i], t)
 		return max(off, p.start), ready
 	}
-	return max(p.inMemory().firstAt(t), p.start), true
+	return max(p.currentTail().firstAt(t), p.start), true
 }
 
 // firstIn is firstAt within the run that has the answer.
-func (f *finder) firstIn(p *partition, r *index.Run, t int64) (queend.Offset, bool) {
-	if f == nil {
+func (l *idLookup) firstIn(p *partition, r *index.Run, t int64) (queend.Offset, bool) {
+	if l == nil {
 		return 0, false
 	}
 	if r.First == r.Last { // the run ends at or after t
 		return r.First, true
 	}
 	key := timeKey{keyOf(r, 0, 0), t}
-	if off, ok := f.times[key]; ok {
+	if off, ok := l.times[key]; ok {
 		return off, true
 	}
-	if part, ok := f.b.storage.ids.get(keyOf(r, partFilter, 0)); ok && part.(*segment.Filter).FirstTime >= t {
+	if part, ok := l.b.storage.ids.get(keyOf(r, partFilter, 0)); ok && part.(*segment.Filter).FirstTime >= t {
 		return r.First, true
 	}
-	if _, ok := f.timing[key]; !ok {
-		if f.timing == nil {
-			f.timing = map[timeKey]need{}
+	if _, ok := l.timeReads[key]; !ok {
+		if l.timeReads == nil {
+			l.timeReads = map[timeKey]runRead{}
 		}
-		f.timing[key] = f.need(p, r, key.run)
+		l.timeReads[key] = l.newRead(p, r, key.run)
 	}
 	return 0, false
 }
 
 // timeAt returns the stamp of the message at off, which must be retained.
-func (f *finder) timeAt(p *partition, off queend.Offset) (t int64, ready bool) {
+func (l *idLookup) timeAt(p *partition, off queend.Offset) (t int64, ready bool) {
 	if off >= p.tailFrom() {
 		return p.tail.timeAt(off), true
 	}
@@ -75,36 +75,36 @@ func (f *finder) timeAt(p *partition, off queend.Offset) (t int64, ready bool) {
 	switch {
 	case off == r.Last:
 		return r.LastTime, true
-	case f != nil && r.Last-r.First < fewIDs:
-		return f.stampInShortRun(p, r, off)
+	case l != nil && r.Last-r.First < fewIDs:
+		return l.timestampInShortRun(p, r, off)
 	}
-	ids, i, ok := f.chunk(p, r, off)
+	ids, i, ok := l.chunk(p, r, off)
 	if !ok {
 		return 0, false
 	}
 	return ids.Time(i), true
 }
 
-// stampInShortRun is timeAt without the cache of ids, which a listing of a million small
+// timestampInShortRun is timeAt without the cache of ids, which a listing of a million small
 // partitions would fill with entries that are used once.
-func (f *finder) stampInShortRun(p *partition, r *index.Run, off queend.Offset) (t int64, ready bool) {
-	at := place{p.id, off}
-	if t, ready = f.stamps[at]; !ready {
-		if f.stamping == nil {
-			f.stamping = map[place]need{}
+func (l *idLookup) timestampInShortRun(p *partition, r *index.Run, off queend.Offset) (t int64, ready bool) {
+	at := address{p.id, off}
+	if t, ready = l.timestamps[at]; !ready {
+		if l.timestampReads == nil {
+			l.timestampReads = map[address]runRead{}
 		}
-		f.stamping[at] = f.need(p, r, keyOf(r, 0, 0))
+		l.timestampReads[at] = l.newRead(p, r, keyOf(r, 0, 0))
 	}
 	return t, ready
 }
 
-// stampOf is the stamp of a retained message, microseconds.
-func (b *Broker) stampOf(f *finder, p *partition, off queend.Offset) (at int64, ready bool) {
+// timestampOf is the stamp of a retained message, microseconds.
+func (b *Broker) timestampOf(lookup *idLookup, p *partition, off queend.Offset) (at int64, ready bool) {
 	switch {
 	case off == p.end-1:
-		return p.lastTime, true
+		return p.lastPush, true
 	case off >= p.flushed:
 		return p.timeInTail(off)
 	}
-	return f.timeAt(p, off)
+	return lookup.timeAt(p, off)
 }

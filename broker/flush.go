@@ -16,16 +16,16 @@ import (
 const (
 	// ownFileBytes is how much a partition must have to get a file of its own.
 	ownFileBytes = 16 << 20
-	// announceStep is how many runs one record announces: applying it is a hold of
+	// installStep is how many runs one record announces: applying it is a hold of
 	// the lock, which should take a millisecond or less.
-	announceStep = 500
+	installStep = 500
 	// snapshotStep is how many partitions one hold of the lock looks at.
 	snapshotStep = 1000
 	writeTries   = 3
 )
 
-// span is the tail of a partition at one moment.
-type span struct {
+// tailSpan is the tail of a partition at one moment.
+type tailSpan struct {
 	p     *partition
 	queue queend.QueueID
 	id    queend.PartitionID
@@ -36,8 +36,8 @@ type span struct {
 // tailGrew notes that a partition has a tail. The caller holds the lock.
 func (b *Broker) tailGrew(p *partition) {
 	s := &b.storage
-	if !p.queued {
-		p.queued = true
+	if !p.awaitsFlush {
+		p.awaitsFlush = true
 		if len(s.tails) == 0 {
 			s.tailSince = b.now()
 		}
@@ -77,22 +77,22 @@ func (b *Broker) flush() (lsn queend.LSN, err error) {
 	defer func() { b.report(jobFlush, err) }()
 	spans, drop := b.takeTails()
 	if len(spans) == 0 {
-		b.locked(func() { b.dropFresh(drop) })
-		return s.announced, nil
+		b.locked(func() { b.dropTailIDs(drop) })
+		return s.lastFlush, nil
 	}
 	p := b.pacer()
 	files, err := b.writeSpans(p, spans)
 	if err != nil {
-		b.giveBack(spans, drop)
+		b.restoreTails(spans, drop)
 		return 0, fmt.Errorf("flush: %w", err)
 	}
 	p.flushed()
 	s.step("segments written")
 	for i := range files {
-		lsn = b.announce(&files[i], nil, nil)
+		lsn = b.install(&files[i], nil, nil)
 	}
-	b.locked(func() { b.dropFresh(drop) })
-	s.announced = lsn
+	b.locked(func() { b.dropTailIDs(drop) })
+	s.lastFlush = lsn
 	s.step("flushed")
 	s.admit.changed()
 	return lsn, nil
@@ -101,34 +101,34 @@ func (b *Broker) flush() (lsn queend.LSN, err error) {
 // takeTails empties the list of partitions with a tail and returns what they
 // hold, and the generations of fresh ids that are in it. Messages pushed
 // meanwhile are in it or in the next flush.
-func (b *Broker) takeTails() (spans []span, drop []uint64) {
+func (b *Broker) takeTails() (spans []tailSpan, drop []uint64) {
 	s := &b.storage
 	var list []*partition
 	b.locked(func() {
 		list, s.tails = s.tails, nil
-		drop, s.sealed = append(s.sealed, b.state.fresh.Seal()), nil
+		drop, s.sealedIDs = append(s.sealedIDs, b.state.tailIDs.Seal()), nil
 	})
-	spans = make([]span, 0, len(list))
+	spans = make([]tailSpan, 0, len(list))
 	for part := range slices.Chunk(list, snapshotStep) {
 		b.locked(func() {
 			for _, p := range part {
-				p.queued = false
+				p.awaitsFlush = false
 				if b.state.partitions.get(p.id) == p && p.tail != nil {
-					spans = append(spans, span{
-						p: p, queue: p.q.id, id: p.id, start: p.start, tail: p.inMemory(),
+					spans = append(spans, tailSpan{
+						p: p, queue: p.queue.id, id: p.id, start: p.start, tail: p.currentTail(),
 					})
 				}
 			}
 		})
 	}
-	slices.SortFunc(spans, func(a, b span) int { return cmp.Compare(a.id, b.id) })
+	slices.SortFunc(spans, func(a, b tailSpan) int { return cmp.Compare(a.id, b.id) })
 	return spans, drop
 }
 
-// giveBack undoes takeTails.
-func (b *Broker) giveBack(spans []span, drop []uint64) {
+// restoreTails undoes takeTails.
+func (b *Broker) restoreTails(spans []tailSpan, drop []uint64) {
 	b.locked(func() {
-		b.storage.sealed = append(b.storage.sealed, drop...)
+		b.storage.sealedIDs = append(b.storage.sealedIDs, drop...)
 		for i := range spans {
 			if p := spans[i].p; b.state.partitions.get(p.id) == p && p.tail != nil {
 				b.tailGrew(p)
@@ -137,22 +137,22 @@ func (b *Broker) giveBack(spans []span, drop []uint64) {
 	})
 }
 
-// dropFresh forgets ids that are found through runs from now on.
-func (b *Broker) dropFresh(generations []uint64) {
+// dropTailIDs forgets ids that are found through runs from now on.
+func (b *Broker) dropTailIDs(generations []uint64) {
 	for _, g := range generations {
-		b.state.fresh.Drop(g)
+		b.state.tailIDs.Drop(g)
 	}
 }
 
 // writeSpans writes the files of a flush and syncs them and their directory.
-func (b *Broker) writeSpans(p *pacer, spans []span) (_ []writtenFile, err error) {
+func (b *Broker) writeSpans(p *pacer, spans []tailSpan) (_ []writtenFile, err error) {
 	var files []writtenFile
 	defer func() {
 		if err != nil {
 			b.discard(files...)
 		}
 	}()
-	write := func(spans []span) error {
+	write := func(spans []tailSpan) error {
 		if len(spans) == 0 {
 			return nil
 		}
@@ -162,7 +162,7 @@ func (b *Broker) writeSpans(p *pacer, spans []span) (_ []writtenFile, err error)
 		}
 		return err
 	}
-	var shared []span
+	var shared []tailSpan
 	for i := range spans {
 		if spans[i].tail.bytes < ownFileBytes {
 			shared = append(shared, spans[i])
@@ -178,7 +178,7 @@ func (b *Broker) writeSpans(p *pacer, spans []span) (_ []writtenFile, err error)
 	return files, syncDir(b.storage.dir.segments())
 }
 
-func addSpans(w *segment.Writer, p *pacer, spans []span) error {
+func addSpans(w *segment.Writer, p *pacer, spans []tailSpan) error {
 	for i := range spans {
 		s := &spans[i]
 		w.Begin(s.queue, s.id)
@@ -189,7 +189,7 @@ func addSpans(w *segment.Writer, p *pacer, spans []span) error {
 			if err := w.Add(&m); err != nil {
 				return err
 			}
-			p.giveWay(messageHead + len(m.TxnID) + len(m.Headers) + len(m.Payload))
+			p.yield(messageHead + len(m.TxnID) + len(m.Headers) + len(m.Payload))
 		}
 		if err := w.End(); err != nil {
 			return err

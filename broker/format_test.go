@@ -50,9 +50,9 @@ func (r *rig) inventory() []string {
 	s := &r.b.state
 	for _, q := range s.queues {
 		add("queue %q of %v id %v namespace %q task %q created %d implicit %v dead letters %d",
-			q.name, q.tenant, q.uuid, q.namespace, q.task, q.created, q.implicit, q.letters.len())
+			q.name, q.tenant, q.uuid, q.namespace, q.task, q.created, q.implicit, q.deadLetters.len())
 		for _, o := range optionTable {
-			add("%s", optionLine(q.name, &o, &q.opts))
+			add("%s", optionLine(q.name, &o, &q.options))
 		}
 		for _, g := range q.groups {
 			add("group %q on %q created %d mode %q conflation %v seed %d start %d popped %v",
@@ -60,25 +60,25 @@ func (r *rig) inventory() []string {
 		}
 	}
 	for p := range s.partitions.all() {
-		at := fmt.Sprintf("%q/%q", p.q.name, p.name)
+		at := fmt.Sprintf("%q/%q", p.queue.name, p.name)
 		add("partition %s id %v internal %v created %d last push %d last use %d from %d to %d",
-			at, p.uuid, p.ord < 0, p.created, p.lastTime, p.lastUse, p.start, p.end)
+			at, p.uuid, p.ordinal < 0, p.created, p.lastPush, p.lastUse, p.start, p.end)
 		for _, m := range readAll(r.T, r.b, p) {
 			add("message %s/%d id %v txn %q trace %v producer %v %q headers %q encrypted %v pushed %d payload %q",
 				at, m.Offset, m.ID, m.TxnID, m.TraceID, m.HasProducer, m.Producer, m.Headers, m.Encrypted, m.Time, m.Payload)
 		}
-		for row := range p.rows.all() {
+		for row := range p.cursors.all() {
 			if g := s.groups[row.group]; g != nil {
-				add("%s", rowLine(fmt.Sprintf("%s of %q", at, g.name), row))
+				add("%s", cursorLine(fmt.Sprintf("%s of %q", at, g.name), row))
 			}
 		}
 	}
 	for _, l := range s.labels {
 		add("label %v %q %q %q mode %q conflation %v seed %d", l.tenant, l.namespace, l.task, l.group, l.mode, l.conflation, l.seed)
 	}
-	for _, l := range s.dead {
+	for _, l := range s.deadLetters {
 		add("dead letter %v of %q/%q offset %d group %q failed %d, stored at %d",
-			l.id, l.q.name, s.partitions.get(l.part).name, l.offset, l.group, l.failedAt, l.at)
+			l.id, l.queue.name, s.partitions.get(l.partition).name, l.offset, l.group, l.failedAt, l.storedAt)
 	}
 	add("switches: pushes %v pops %v, spooled %d", s.maintenance, s.popMaintenance, r.b.spoolStatus().Buffered)
 	t := s.totals
@@ -99,9 +99,9 @@ func optionLine(queue string, o *option, in *Options) string {
 	return fmt.Sprintf("option %q %s=%v", queue, o.name, *o.toggle(in))
 }
 
-func rowLine(of string, r *row) string {
-	line := fmt.Sprintf("cursor %s at %d delivered %d settled %v %d %d", of, r.committed, r.lastDelivery, r.settled, r.settledFrom, r.settledTo)
-	if l := r.lane; l != nil {
+func cursorLine(of string, cur *cursor) string {
+	line := fmt.Sprintf("cursor %s at %d delivered %d settled %v %d %d", of, cur.committed, cur.lastDelivery, cur.settled, cur.settledFrom, cur.settledTo)
+	if l := cur.inflight; l != nil {
 		line += fmt.Sprintf(" lease %v until %d since %d end %d conflated %v retry %d not before %d attempt %d to %d: %d isolate %d head %d: %d",
 			l.lease, l.leaseUntil, l.claimed, l.batchEnd, l.conflated, l.retry, l.notBefore, l.attemptStart, l.attemptEnd, l.attempts,
 			l.isolate, l.headOffset, l.headAttempts)

@@ -129,9 +129,9 @@ func sealChain(file []byte) {
 func FuzzCheckpointFile(f *testing.F) {
 	h := newChainHouse(f)
 	f.Add([]byte{}, false)
-	f.Fuzz(func(t *testing.T, file []byte, sealed bool) {
+	f.Fuzz(func(t *testing.T, file []byte, encrypted bool) {
 		file = bytes.Clone(file)
-		if sealed {
+		if encrypted {
 			sealChain(file)
 		}
 		_ = h.load(t, file)
@@ -141,7 +141,7 @@ func FuzzCheckpointFile(f *testing.F) {
 // chainFileOf is the base checkpoint with these entries, in one frame.
 func chainFileOf(t testing.TB, entries []byte) []byte {
 	var file bytes.Buffer
-	w := &chainWriter{w: &file, link: chainLink{serial: 1, base: 1}, zstd: chainEncoder()}
+	w := &checkpointWriter{w: &file, link: checkpointHeader{serial: 1, base: 1}, zstd: chainEncoder()}
 	if err := errors.Join(w.write(w.link.encode()), w.frame(entries), w.write(make([]byte, chainTrailer))); err != nil {
 		t.Fatal(err)
 	}
@@ -216,21 +216,21 @@ func exampleImages() []byte {
 	id := func(n byte) queend.ID { return queend.ID{0: 1, 6: 0x70, 15: n} }
 	run := index.Run{File: 1, First: 0, Last: 4, PayloadFrom: 1, Pos: 24, Size: 35, Bytes: 36, LastTime: 37}
 	for _, ev := range []event{
-		&queueSet{id: 1, uuid: id(1), tenant: DefaultTenant, name: "q.t", namespace: "q", task: "t", opts: DefaultOptions()},
+		&queueSet{id: 1, uuid: id(1), tenant: DefaultTenant, name: "q.t", namespace: "q", task: "t", options: DefaultOptions()},
 		&partitionNew{id: 1, queue: 1, uuid: id(2), name: "p", created: 6},
 		&partitionNew{id: 2, queue: 1, uuid: id(3), created: 6, internal: true},
-		&groupSet{id: 1, queue: 1, name: "g", mode: "all", seed: always, start: always, seedMax: 2, popped: true},
+		&groupSet{id: 1, queue: 1, name: "g", mode: "all", seed: beforeAll, start: beforeAll, seedMax: 2, popped: true},
 		&fileNew{id: 1, bytes: exampleSegment},
-		&fileRuns{id: 1, runs: []placedRun{{partition: 1, run: run}}},
-		&rowSet{partition: 1, row: row{group: 1, committed: 1, lane: &lane{lease: id(4), leaseUntil: 16, batchEnd: 3, attemptEnd: 3, attempts: 1}}},
-		&labelSet{labelKey: labelKey{tenant: DefaultTenant, namespace: "q", group: "g"}, mode: "all", seed: always},
-		&deadLettered{id: id(5), queue: 1, group: "g", partition: 1, offset: 0, at: 0},
-		&spoolDrained{spoolPlace{file: 5, pos: 39}},
+		&fileRuns{id: 1, runs: []partitionRun{{partition: 1, run: run}}},
+		&cursorSet{partition: 1, cursor: cursor{group: 1, committed: 1, inflight: &inflight{lease: id(4), leaseUntil: 16, batchEnd: 3, attemptEnd: 3, attempts: 1}}},
+		&labelSet{labelKey: labelKey{tenant: DefaultTenant, namespace: "q", group: "g"}, mode: "all", seed: beforeAll},
+		&deadLettered{id: id(5), queue: 1, group: "g", partition: 1, offset: 0, storedAt: 0},
+		&spoolDrained{spoolPosition{file: 5, offset: 39}},
 	} {
 		ev.apply(b, int64(Second))
 	}
 	b.tracker.cut()
-	b.state.miscImage(&b.tracker.images)
+	b.state.snapshotGlobals(&b.tracker.entries)
 	(&walk{b: b, every: 1 << 30}).everything()
 	return b.tracker.take(nil)
 }

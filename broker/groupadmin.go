@@ -20,18 +20,18 @@ func (b *Broker) DeleteGroup(ctx context.Context, tenant queend.ID, group string
 	}
 	var lsn queend.LSN
 	b.locked(func() {
-		t := b.begin()
+		rec := b.begin()
 		for _, g := range b.groupsNamed(tenant, group, name) {
-			b.planDeleteGroup(t, g, deleteMetadata)
+			b.planDeleteGroup(rec, g, deleteMetadata)
 		}
 		if deleteMetadata && name == nil {
 			for key := range b.state.labels {
 				if key.tenant == tenant && key.group == group {
-					t.add(&labelSet{labelKey: key, gone: true})
+					rec.add(&labelSet{labelKey: key, gone: true})
 				}
 			}
 		}
-		lsn = b.commit(t)
+		lsn = b.commit(rec)
 	})
 	return deletedPartitions, b.await(ctx, lsn)
 }
@@ -39,13 +39,13 @@ func (b *Broker) DeleteGroup(ctx context.Context, tenant queend.ID, group string
 // planDeleteGroup drops a group's number, and with it every row that names
 // it. A registration that is kept goes on under a new number, and holds
 // nothing back until somebody pops.
-func (b *Broker) planDeleteGroup(t *bundle, g *group, deleteMetadata bool) {
-	t.add(&groupGone{id: g.id})
+func (b *Broker) planDeleteGroup(rec *record, g *group, deleteMetadata bool) {
+	rec.add(&groupGone{id: g.id})
 	if deleteMetadata {
 		return
 	}
-	t.add(g.event(func(ev *groupSet) {
-		ev.id = b.reserveGroup(t)
+	rec.add(g.event(func(ev *groupSet) {
+		ev.id = b.reserveGroup(rec)
 		ev.popped = false
 	}))
 }
@@ -71,8 +71,8 @@ func (b *Broker) countCursors(ctx context.Context, tenant queend.ID, groupName s
 	var groups []*group
 	b.locked(func() { groups = b.groupsNamed(tenant, groupName, queueName) })
 	for _, g := range groups {
-		err := b.survey(ctx, g.q, Page{}, func(_ *finder, p *partition) bool {
-			if g.hasCursor(p) {
+		err := b.scanPartitions(ctx, g.queue, Page{}, func(_ *idLookup, p *partition) bool {
+			if g.hasPosition(p) {
 				n++
 			}
 			return true
@@ -95,10 +95,10 @@ func (b *Broker) SetSubscription(ctx context.Context, tenant queend.ID, group st
 	}
 	var lsn queend.LSN
 	b.locked(func() {
-		t := b.begin()
+		rec := b.begin()
 		for _, g := range b.groupsNamed(tenant, group, nil) {
 			rows++
-			t.add(g.event(func(ev *groupSet) {
+			rec.add(g.event(func(ev *groupSet) {
 				ev.start = at
 				if !ev.popped {
 					ev.seed = at // it has no cursor that this could move
@@ -108,10 +108,10 @@ func (b *Broker) SetSubscription(ctx context.Context, tenant queend.ID, group st
 		for _, l := range b.state.labels {
 			if l.tenant == tenant && l.group == group {
 				rows++
-				t.add(&labelSet{labelKey: l.labelKey, mode: l.mode, conflation: l.conflation, seed: at})
+				rec.add(&labelSet{labelKey: l.labelKey, mode: l.mode, conflation: l.conflation, seed: at})
 			}
 		}
-		lsn = b.commit(t)
+		lsn = b.commit(rec)
 	})
 	return rows, b.await(ctx, lsn)
 }

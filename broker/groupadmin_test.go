@@ -24,7 +24,7 @@ func TestR45_ADeletedGroupBeginsAfresh(t *testing.T) {
 	}
 	// F29: the old lease is refused and brings no group back.
 	r.said(p.ack("a=completed"), errNoConsumer)
-	if len(r.part("p").q.groups) != 0 {
+	if len(r.part("p").queue.groups) != 0 {
 		t.Error("a group is left")
 	}
 	for range 2 {
@@ -50,7 +50,7 @@ func TestR45_AKeptRegistrationSeedsTheNextPop(t *testing.T) {
 	if n := r.deleteGroup("g", nil, false); n != 1 {
 		t.Fatalf("deleted %d cursors", n)
 	}
-	g := r.part("p").q.groups["g"]
+	g := r.part("p").queue.groups["g"]
 	cursors, err := r.b.countCursors(context.Background(), DefaultTenant, "g", nil)
 	if r.must(err); g.popped || cursors != 0 {
 		t.Errorf("popped %v, %d cursors", g.popped, cursors)

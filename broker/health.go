@@ -29,7 +29,7 @@ func (b *Broker) Health() Health {
 		Writable: b.log.Err() == nil, Encryption: "off", Jobs: b.storage.jobs.statuses(),
 		DiskUsedPct: float64(b.storage.disk.used.Load()), DiskFull: b.storage.disk.full.Load(), Damaged: b.storage.files.damaged(),
 	}
-	if h.Undecryptable = b.vault.undecryptable.Load(); h.Undecryptable > 0 {
+	if h.Undecryptable = b.keys.undecryptable.Load(); h.Undecryptable > 0 {
 		h.EncryptionError = b.keyError().Error()
 	}
 	if b.cfg.EncryptionKey != nil {
@@ -40,7 +40,7 @@ func (b *Broker) Health() Health {
 	}
 	b.locked(func() {
 		for _, q := range b.state.queues {
-			if q.opts.EncryptionEnabled {
+			if q.options.EncryptionEnabled {
 				h.Encryption = "plaintext"
 			}
 		}

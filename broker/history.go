@@ -29,14 +29,14 @@ func (b *Broker) saveHistory(end bool) {
 	}
 	item := PushItem{Queue: historyQueue, Partition: historyPartition, Payload: encodeHistory(points)}
 	b.locked(func() {
-		b.ensureOwn(DefaultTenant, historyQueue, b.historySeconds())
-		t := b.begin()
-		p := b.newPusher(t, nil, DefaultTenant, nil)
+		b.ensureInternalQueue(DefaultTenant, historyQueue, b.historySeconds())
+		rec := b.begin()
+		p := b.newPushPlan(rec, nil, DefaultTenant, nil)
 		// Without a dedup window and a flag to encrypt, this cannot be refused.
 		p.add(&item)
 		p.finish()
-		t.count = totals{}
-		b.commit(t)
+		rec.totals = totals{}
+		b.commit(rec)
 	})
 }
 
@@ -48,7 +48,7 @@ func (b *Broker) initHistory() {
 	var now int64
 	b.locked(func() {
 		if now = b.now(); b.state.queue(DefaultTenant, historyQueue) != nil && b.cfg.HistoryDays > 0 {
-			b.ensureOwn(DefaultTenant, historyQueue, b.historySeconds())
+			b.ensureInternalQueue(DefaultTenant, historyQueue, b.historySeconds())
 		}
 	})
 	from := now - now%Minute - minutesKept*Minute
@@ -106,19 +106,19 @@ func (b *Broker) readHistory(from int64, take func(points []queuePoint)) error {
 
 // historySince is the offset of the first message written at or after a time.
 func (b *Broker) historySince(from int64) (off queend.Offset, err error) {
-	f := b.newFinder()
-	defer f.release()
+	lookup := b.newLookup()
+	defer lookup.release()
 	for {
 		ready := true
 		b.locked(func() {
 			if p := b.historyOf(); p != nil {
-				off, ready = f.firstAt(p, from)
+				off, ready = lookup.firstAt(p, from)
 			}
 		})
 		if ready {
 			return off, nil
 		}
-		if err := f.load(); err != nil {
+		if err := lookup.load(); err != nil {
 			return 0, err
 		}
 	}

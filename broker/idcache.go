@@ -143,8 +143,8 @@ func (c *idCache) wantsHashes(r *index.Run) bool {
 	return true
 }
 
-// need is a part that has to be read: where it is, and in whose run.
-type need struct {
+// runRead is a part that has to be read: where it is, and in whose run.
+type runRead struct {
 	key   idKey
 	queue queend.QueueID
 	owner queend.PartitionID
@@ -153,7 +153,7 @@ type need struct {
 
 // read reads the part from its file and says how many bytes of memory it
 // takes.
-func (n *need) read(r *segment.Reader) (part any, size int, err error) {
+func (n *runRead) read(r *segment.Reader) (part any, size int, err error) {
 	e := entryOf(n.queue, n.owner, &n.run)
 	switch n.key.part {
 	case partFilter:

@@ -48,7 +48,7 @@ func TestIDsThatShareHalfOfTheirHashAreToldApart(t *testing.T) {
 	l.push(1, slices.Repeat([]string{"other"}, 2*idChunk)...) // too many to compare one by one
 	l.flush()
 	for i, txn := range []string{a, b} {
-		if m := l.lookup(txn, 0, 0, l.p().end-1); !m.found || m.off != queend.Offset(i) {
+		if m := l.lookup(txn, 0, 0, l.p().end-1); !m.found || m.offset != queend.Offset(i) {
 			t.Errorf("%s is at %+v, want offset %d", txn, m, i)
 		}
 	}

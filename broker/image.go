@@ -9,59 +9,59 @@ package broker
 // them, tombstones as the event that would remove the record. The rest has
 // kinds of its own. Kinds are on disk: never reuse one.
 const (
-	kindPartitionImage byte = 128 + iota
-	kindLetterImage
-	kindMiscImage
+	kindPartitionSnapshot byte = 128 + iota
+	kindDeadLetterSnapshot
+	kindGlobalsSnapshot
 )
 
-func (q *queue) image(e *encoder) {
+func (q *queue) snapshot(e *encoder) {
 	e.entry((&queueSet{
 		id: q.id, uuid: q.uuid, tenant: q.tenant, name: q.name, created: q.created,
-		namespace: q.namespace, task: q.task, implicit: q.implicit, opts: q.opts,
+		namespace: q.namespace, task: q.task, implicit: q.implicit, options: q.options,
 	}).encode)
 }
 
-func (g *group) image(e *encoder) {
+func (g *group) snapshot(e *encoder) {
 	e.entry((&groupSet{
-		id: g.id, queue: g.q.id, name: g.name, created: g.created, mode: g.mode,
+		id: g.id, queue: g.queue.id, name: g.name, created: g.created, mode: g.mode,
 		conflation: g.conflation, seed: g.seed, seedMax: g.seedMax, start: g.start, popped: g.popped,
 	}).encode)
 }
 
-func (l *label) image(e *encoder) {
+func (l *label) snapshot(e *encoder) {
 	e.entry((&labelSet{labelKey: l.labelKey, mode: l.mode, conflation: l.conflation, seed: l.seed}).encode)
 }
 
-func (f *file) image(e *encoder) {
+func (f *file) snapshot(e *encoder) {
 	e.entry((&fileNew{id: f.id, bytes: f.bytes}).encode)
 }
 
-func (l *deadLetter) image(e *encoder) {
+func (l *deadLetter) snapshot(e *encoder) {
 	e.entry(func(e *encoder) {
-		e.byte(kindLetterImage)
+		e.byte(kindDeadLetterSnapshot)
 		e.id(l.id)
-		e.uint(uint64(l.q.id))
-		e.string(l.group)
-		e.uint(uint64(l.part))
+		e.uint(uint64(l.queue.id))
+		e.text(l.group)
+		e.uint(uint64(l.partition))
 		e.offset(l.offset)
-		e.offset(l.at)
+		e.offset(l.storedAt)
 		e.int(l.failedAt)
 	})
 }
 
-// partitionImage writes a partition with its rows and runs. The tail is not
+// snapshotPartition writes a partition with its rows and runs. The tail is not
 // in it: a checkpoint is finished only when segments hold the tail. Rows of
 // groups that are gone are left out.
-func (b *Broker) partitionImage(e *encoder, p *partition) {
+func (b *Broker) snapshotPartition(e *encoder, p *partition) {
 	e.entry(func(e *encoder) {
-		e.byte(kindPartitionImage)
+		e.byte(kindPartitionSnapshot)
 		e.uint(uint64(p.id))
-		e.uint(uint64(p.q.id))
+		e.uint(uint64(p.queue.id))
 		e.id(p.uuid)
-		e.string(p.name)
-		e.bool(p.ord < 0)
+		e.text(p.name)
+		e.bool(p.ordinal < 0)
 		e.int(p.created)
-		e.int(p.lastTime)
+		e.int(p.lastPush)
 		e.int(p.lastUse)
 		e.offset(p.start)
 		e.offset(p.end)
@@ -71,28 +71,28 @@ func (b *Broker) partitionImage(e *encoder, p *partition) {
 			e.uint(uint64(p.runs()[i].File))
 			encodeRun(e, &p.runs()[i])
 		}
-		for r := range p.rows.all() {
-			if b.state.groups[r.group] != nil {
-				r.encode(e)
+		for cur := range p.cursors.all() {
+			if b.state.groups[cur.group] != nil {
+				cur.encode(e)
 			}
 		}
 	})
 }
 
-// miscImage writes what belongs to no record; every checkpoint has it.
-func (s *state) miscImage(e *encoder) {
+// snapshotGlobals writes what belongs to no record; every checkpoint has it.
+func (s *state) snapshotGlobals(e *encoder) {
 	e.entry(func(e *encoder) {
-		e.byte(kindMiscImage)
+		e.byte(kindGlobalsSnapshot)
 		e.uint(uint64(s.lastQueue))
 		e.uint(uint64(s.lastPartition))
 		e.uint(uint64(s.lastGroup))
 		e.uint(uint64(s.lastFile))
-		e.int(s.lastStamp)
+		e.int(s.lastTimestamp)
 		e.bool(s.maintenance)
 		e.bool(s.popMaintenance)
 		s.totals.encode(e)
 	})
-	if s.spool != (spoolPlace{}) {
-		e.entry((&spoolDrained{s.spool}).encode)
+	if s.spoolPosition != (spoolPosition{}) {
+		e.entry((&spoolDrained{s.spoolPosition}).encode)
 	}
 }

@@ -81,13 +81,13 @@ func (b *Broker) Import(ctx context.Context, in Import) (Imported, error) {
 		switch {
 		case b.state.maintenance:
 			err = errReplayMaintenance
-		case q == nil || q.isHidden():
+		case q == nil || q.isInternal():
 			err = refuse(CodeNotFound, "Queue not found")
 		default:
-			p := importing{b: b, t: b.begin(), q: q, made: map[string]*partition{}, letters: map[queend.ID]bool{}}
-			p.t.e.grow(int(min(size, maxAtomicRecord)))
+			p := importing{b: b, rec: b.begin(), q: q, made: map[string]*partition{}, deadLetters: map[queend.ID]bool{}}
+			p.rec.encoder.grow(int(min(size, maxAtomicRecord)))
 			if out, err = p.plan(&in); err == nil {
-				lsn = b.commit(p.t)
+				lsn = b.commit(p.rec)
 			}
 		}
 	})
@@ -133,12 +133,12 @@ func (in *Import) check() (size int64, err error) {
 
 // importing plans an import into a bundle.
 type importing struct {
-	b       *Broker
-	t       *bundle
-	q       *queue
-	made    map[string]*partition // by the bundle
-	letters map[queend.ID]bool    // filed by the bundle
-	out     Imported
+	b           *Broker
+	rec         *record
+	q           *queue
+	made        map[string]*partition // by the bundle
+	deadLetters map[queend.ID]bool    // filed by the bundle
+	out         Imported
 }
 
 func (p *importing) plan(in *Import) (Imported, error) {
@@ -148,11 +148,11 @@ func (p *importing) plan(in *Import) (Imported, error) {
 		}
 	}
 	for i := range in.Letters {
-		if err := p.letter(&in.Letters[i]); err != nil {
+		if err := p.deadLetter(&in.Letters[i]); err != nil {
 			return p.out, err
 		}
 	}
-	if p.t.size() > maxAtomicRecord {
+	if p.rec.size() > maxAtomicRecord {
 		return p.out, refuse(CodeBadRequest, "too large: what an import stores must fit into 255 MiB")
 	}
 	return p.out, nil
@@ -169,9 +169,9 @@ func (p *importing) partition(name string) *partition {
 	if planned := p.made[name]; planned != nil {
 		return planned
 	}
-	planned := &partition{q: p.q, name: name, facts: &facts{id: p.b.reservePartition(p.t)}}
+	planned := &partition{queue: p.q, name: name, partitionMeta: &partitionMeta{id: p.b.reservePartition(p.rec)}}
 	p.made[name] = planned
-	p.t.add(&partitionNew{id: planned.id, queue: p.q.id, uuid: p.b.newID(p.t.stamp), name: name, created: p.t.stamp})
+	p.rec.add(&partitionNew{id: planned.id, queue: p.q.id, uuid: p.b.newID(p.rec.timestamp), name: name, created: p.rec.timestamp})
 	return planned
 }
 
@@ -182,7 +182,7 @@ func (p *importing) group(in *ImportGroup) error {
 		id = p.register(in)
 	case !known.popped:
 		id = known.id
-		p.t.add(known.event(func(ev *groupSet) { ev.popped = true }))
+		p.rec.add(known.event(func(ev *groupSet) { ev.popped = true }))
 	default:
 		id = known.id
 	}
@@ -191,15 +191,15 @@ func (p *importing) group(in *ImportGroup) error {
 		if c.Next < 0 || c.Next > at.end {
 			return refuse(CodeBadRequest, fmt.Sprintf("partition %q has no place %d for a cursor, it ends at %d", at.name, c.Next, at.end))
 		}
-		if at.rows.find(id) != nil {
+		if at.cursors.find(id) != nil {
 			p.out.Known++
 			continue
 		}
-		r := row{group: id, committed: c.Next - 1}
+		cur := cursor{group: id, committed: c.Next - 1}
 		if c.Next > at.start {
-			r.lastDelivery = p.t.stamp // it has consumed something, and is not listed as dead
+			cur.lastDelivery = p.rec.timestamp // it has consumed something, and is not listed as dead
 		}
-		p.t.add(&rowSet{partition: at.id, row: r})
+		p.rec.add(&cursorSet{partition: at.id, cursor: cur})
 		p.out.Cursors++
 		p.out.Missed += int64(max(at.start-c.Next, 0))
 	}
@@ -211,39 +211,39 @@ func (p *importing) register(in *ImportGroup) queend.GroupID {
 	sub := subscription{in.Mode, in.Start}
 	switch {
 	case in.Name == QueueMode || in.Start < 0:
-		sub = subscription{"all", always}
+		sub = subscription{"all", beforeAll}
 	case in.Mode != "new" && in.Mode != "all":
 		sub.mode = "timestamp"
 	}
 	ev := &groupSet{
-		id: p.b.reserveGroup(p.t), queue: p.q.id, name: in.Name, created: p.t.stamp, mode: sub.mode,
+		id: p.b.reserveGroup(p.rec), queue: p.q.id, name: in.Name, created: p.rec.timestamp, mode: sub.mode,
 		conflation: in.Conflation && in.Name != QueueMode, seed: sub.seed, start: sub.seed, seedMax: p.b.state.lastPartition, popped: true,
 	}
-	p.t.add(ev)
+	p.rec.add(ev)
 	p.out.Groups++
 	return ev.id
 }
 
-func (p *importing) letter(in *ImportLetter) error {
+func (p *importing) deadLetter(in *ImportLetter) error {
 	if in.ID.IsZero() {
-		in.ID = p.b.newID(p.t.stamp)
+		in.ID = p.b.newID(p.rec.timestamp)
 	}
-	if p.letters[in.ID] || p.b.state.dead[in.ID] != nil {
+	if p.deadLetters[in.ID] || p.b.state.deadLetters[in.ID] != nil {
 		p.out.Known++
 		return nil
 	}
 	item := plannedItem{payload: in.Payload}
-	if reason := p.b.encrypt(&p.q.opts, &item); reason != "" {
+	if reason := p.b.encryptItem(&p.q.options, &item); reason != "" {
 		return refuse(CodeBadRequest, reason)
 	}
-	m := segment.Message{ID: in.ID, TxnID: in.TxnID, Headers: in.Headers, Encrypted: item.sealed}
+	m := segment.Message{ID: in.ID, TxnID: in.TxnID, Headers: in.Headers, Encrypted: item.encrypted}
 	if in.Producer != nil {
 		m.Producer, m.HasProducer = []byte(*in.Producer), true
 	}
-	p.b.addLetter(p.t, p.partition(in.Partition), in.Group, in.Offset, &m, &letterBody{
+	p.b.addDeadLetter(p.rec, p.partition(in.Partition), in.Group, in.Offset, &m, &deadLetterBody{
 		retries: in.Retries, attempts: in.Attempts, enqueued: in.Enqueued, text: in.Error, payload: item.payload,
 	})
-	p.letters[in.ID] = true
+	p.deadLetters[in.ID] = true
 	p.out.Letters++
 	return nil
 }

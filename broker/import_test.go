@@ -36,7 +36,7 @@ func TestAnImportPutsGroupsWhereTheyWere(t *testing.T) {
 	if res := r.popReq(func(q *PopRequest) { q.Group = "latest" }); len(res.Messages) != 1 || string(res.Messages[0].TxnID) != "c" {
 		t.Errorf("the conflating group gets %+v", res.Messages)
 	}
-	if g := r.part("empty").q.groups["audit"]; g.mode != "new" || g.start != begun {
+	if g := r.part("empty").queue.groups["audit"]; g.mode != "new" || g.start != begun {
 		t.Errorf("group %+v", g)
 	}
 	// Again: nothing that moved on goes back.

@@ -181,7 +181,7 @@ func TestDeltasExtendTheNewestStateAndNotAFailedBase(t *testing.T) {
 	r.checkpointed(true)
 	r.b.storage.checkpoints.serial++
 	serial := r.b.storage.checkpoints.serial
-	_, err := r.b.writeCheckpoint(chainLink{serial: serial, base: serial})
+	_, err := r.b.writeCheckpoint(checkpointHeader{serial: serial, base: serial})
 	r.must(err)
 	r.b.locked(func() { r.b.tracker.finish(false) })
 	r.push("b")

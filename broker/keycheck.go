@@ -29,7 +29,7 @@ const (
 func (b *Broker) checkKeys() error {
 	wanted := b.cfg.EncryptionKey != nil
 	for _, q := range b.state.queues {
-		wanted = wanted || q.opts.EncryptionEnabled
+		wanted = wanted || q.options.EncryptionEnabled
 	}
 	if !wanted {
 		return nil // a broker that does not use encryption starts without these reads
@@ -69,7 +69,7 @@ func (b *Broker) sampleQueues(encrypting bool) (where string) {
 			}
 			for k := range msgs {
 				if !b.decrypts(p, &msgs[k]) {
-					return p.describePlace(off)
+					return p.describeMessageAt(off)
 				}
 				if budget -= len(msgs[k].Payload); budget < 0 {
 					return ""
@@ -86,14 +86,14 @@ func (b *Broker) chooseSample(encrypting bool) []*partition {
 	var all []*partition
 	var oldest, newest *partition
 	for p := range b.state.partitions.all() {
-		if p.empty() || p.q.name == historyQueue || (p.q.opts.EncryptionEnabled || p.q.name == tracesQueue) != encrypting {
+		if p.empty() || p.queue.name == historyQueue || (p.queue.options.EncryptionEnabled || p.queue.name == tracesQueue) != encrypting {
 			continue
 		}
 		all = append(all, p)
 		if oldest == nil || p.oldestBound() < oldest.oldestBound() {
 			oldest = p
 		}
-		if newest == nil || p.lastTime > newest.lastTime {
+		if newest == nil || p.lastPush > newest.lastPush {
 			newest = p
 		}
 	}
@@ -118,15 +118,15 @@ func (p *partition) oldestBound() int64 {
 	return p.runs()[p.runs().At(p.start)].LastTime
 }
 
-// describePlace names a message for an operator.
-func (p *partition) describePlace(off queend.Offset) string {
+// describeMessageAt names a message for an operator.
+func (p *partition) describeMessageAt(off queend.Offset) string {
 	switch {
-	case p.q.name == tracesQueue:
+	case p.queue.name == tracesQueue:
 		return "a trace"
-	case p == p.q.dlq:
-		return fmt.Sprintf("a dead letter of queue %q", p.q.name)
+	case p == p.queue.deadLetterPartition:
+		return fmt.Sprintf("a dead letter of queue %q", p.queue.name)
 	}
-	return fmt.Sprintf("queue %q, partition %q, offset %d", p.q.name, p.name, off)
+	return fmt.Sprintf("queue %q, partition %q, offset %d", p.queue.name, p.name, off)
 }
 
 // evenly yields at most count numbers below n, evenly spaced. The first and the
@@ -148,42 +148,42 @@ func evenly(n, count int64) iter.Seq[int64] {
 // decrypts reports whether the keys open all that the broker has encrypted of a
 // stored message of p.
 func (b *Broker) decrypts(p *partition, m *segment.Message) bool {
-	if !encryptedHere(m) {
+	if !encryptedByBroker(m) {
 		return true
 	}
 	stored := m.Payload
 	switch {
-	case p.q.name == tracesQueue:
+	case p.queue.name == tracesQueue:
 		var tr Trace
 		if tr.decode(stored) != nil {
 			return true // not a matter of keys
 		}
 		stored = tr.Data
-	case p == p.q.dlq:
-		var body letterBody
-		if b.state.dead[m.ID] == nil || body.decode(stored) != nil {
+	case p == p.queue.deadLetterPartition:
+		var body deadLetterBody
+		if b.state.deadLetters[m.ID] == nil || body.decode(stored) != nil {
 			return true // deleted letters stay in the partition for a while
 		}
-		if isSealed([]byte(b.openText(body.text))) {
+		if isEnvelope([]byte(b.decryptText(body.text))) {
 			return false // filed under another key than the message was pushed with
 		}
 		stored = body.payload
 	}
-	_, opened := b.open(stored)
-	return opened
+	_, decrypted := b.decryptPayload(stored)
+	return decrypted
 }
 
 // sampleSpool looks at what is not drained of the first and the last spool file.
 func (b *Broker) sampleSpool() (where string) {
 	files, err := b.spoolFiles()
-	files = slices.DeleteFunc(files, func(n uint64) bool { return n < b.state.spool.file })
+	files = slices.DeleteFunc(files, func(n uint64) bool { return n < b.state.spoolPosition.file })
 	for i := range evenly(int64(len(files)), 2) {
-		path, from := b.spool.path(files[i]), b.state.spool.from(files[i])
+		path, from := b.spool.path(files[i]), b.state.spoolPosition.from(files[i])
 		err = errors.Join(err, readSpool(path, func(at int64, _ []byte, rec *spooled) {
 			if where != "" || rec == nil || at < from || !rec.m.Encrypted {
 				return
 			}
-			if _, opened := b.open(rec.m.Payload); !opened {
+			if _, decrypted := b.decryptPayload(rec.m.Payload); !decrypted {
 				where = fmt.Sprintf("a spooled push to queue %q", rec.item.Queue)
 			}
 		}))

@@ -16,7 +16,7 @@ func (b *Broker) linkLabels(g *group) {
 	if len(b.state.labels) == 0 {
 		return
 	}
-	q := g.q
+	q := g.queue
 	keys := []labelKey{{q.tenant, q.namespace, q.task, g.name}, {q.tenant, q.namespace, "", g.name}, {q.tenant, "", q.task, g.name}}
 	for _, key := range keys {
 		if l := b.state.labels[key]; l != nil && !slices.Contains(g.d.labels, l) {
@@ -61,7 +61,7 @@ func (b *Broker) labelAppeared(l *label) {
 		return
 	}
 	for _, g := range b.state.groups {
-		if l.group == g.name && l.covers(g.q) {
+		if l.group == g.name && l.covers(g.queue) {
 			g.d.labels = append(g.d.labels, l)
 			l.d.groups = append(l.d.groups, g)
 		}
@@ -71,6 +71,6 @@ func (b *Broker) labelAppeared(l *label) {
 // labelVanished lets the parked pops of a label look again.
 func (b *Broker) labelVanished(l *label) {
 	if b.live {
-		b.rouseAll(&l.d.waiters)
+		b.wakeAll(&l.d.waiters)
 	}
 }

@@ -98,7 +98,7 @@ func TestALargeQueueIsSoughtAndDeletedInSeveralRecords(t *testing.T) {
 			t.Fatalf("existed %v, %v", existed, err)
 		}
 	})
-	if s := r.b.Stats(); s.Queues+s.Partitions+s.DeadLetters+r.b.state.letters.len() != 0 {
+	if s := r.b.Stats(); s.Queues+s.Partitions+s.DeadLetters+r.b.state.deadLetterIndex.len() != 0 {
 		t.Errorf("%d queues, %d partitions and %d dead letters are left", s.Queues, s.Partitions, s.DeadLetters)
 	}
 }
@@ -164,7 +164,7 @@ func TestLargeMessagesAreReadAFewAtATime(t *testing.T) {
 	}
 	r.flushed()
 	seen := 0
-	r.must(readEach(r.b, keys, func(_ *finder, messages *fetcher, p *partition) (segment.Message, bool, bool) {
+	r.must(readEach(r.b, keys, func(_ *idLookup, messages *messageLoader, p *partition) (segment.Message, bool, bool) {
 		if messages.loaded > readChunkBytes+size {
 			t.Errorf("%d bytes are loaded at once", messages.loaded)
 		}
@@ -183,7 +183,7 @@ func TestLargeMessagesAreReadAFewAtATime(t *testing.T) {
 
 func TestASurveyEndsAtItsDeadline(t *testing.T) {
 	r := newRig(t)
-	r.pushWide(2 * surveyHold)
+	r.pushWide(2 * scanStep)
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	seen := 0
@@ -192,7 +192,7 @@ func TestASurveyEndsAtItsDeadline(t *testing.T) {
 		cancel()
 		return nil
 	})
-	if r.wantCode(err, CodeTimeout); seen != surveyHold {
+	if r.wantCode(err, CodeTimeout); seen != scanStep {
 		t.Errorf("%d partitions were listed", seen)
 	}
 }

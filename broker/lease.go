@@ -15,20 +15,20 @@ func (b *Broker) Extend(ctx context.Context, tenant queend.ID, lease string, sec
 	seconds = min(max(seconds, 1), maxLeaseSeconds)
 	var lsn queend.LSN
 	b.locked(func() {
-		t := b.begin()
-		b.eachLive(t.stamp, tenant, lease, func(p *partition, r *row) {
-			until := max(r.lane.leaseUntil, t.stamp+seconds*Second)
-			if until != r.lane.leaseUntil {
-				next := r.clone()
-				next.lane.leaseUntil = until
-				t.add(&rowSet{partition: p.id, row: *next})
+		rec := b.begin()
+		b.eachLive(rec.timestamp, tenant, lease, func(p *partition, cur *cursor) {
+			until := max(cur.inflight.leaseUntil, rec.timestamp+seconds*Second)
+			if until != cur.inflight.leaseUntil {
+				next := cur.clone()
+				next.inflight.leaseUntil = until
+				rec.add(&cursorSet{partition: p.id, cursor: *next})
 			}
 			if renewed == 0 || until < earliest {
 				earliest = until
 			}
 			renewed++
 		})
-		lsn = b.commit(t)
+		lsn = b.commit(rec)
 	})
 	return renewed, earliest, b.await(ctx, lsn)
 }
@@ -39,31 +39,31 @@ func (b *Broker) Extend(ctx context.Context, tenant queend.ID, lease string, sec
 func (b *Broker) Release(ctx context.Context, tenant queend.ID, lease string) (released int, err error) {
 	var lsn queend.LSN
 	b.locked(func() {
-		t := b.begin()
-		b.eachLive(t.stamp, tenant, lease, func(p *partition, r *row) {
-			next := r.clone()
-			next.lane.release()
-			next.tidy()
-			t.add(&rowSet{partition: p.id, row: *next})
+		rec := b.begin()
+		b.eachLive(rec.timestamp, tenant, lease, func(p *partition, cur *cursor) {
+			next := cur.clone()
+			next.inflight.release()
+			next.normalize()
+			rec.add(&cursorSet{partition: p.id, cursor: *next})
 			released++
 		})
-		lsn = b.commit(t)
+		lsn = b.commit(rec)
 	})
 	return released, b.await(ctx, lsn)
 }
 
 // eachLive calls do for the rows that hold the lease and are live at now.
-func (b *Broker) eachLive(now int64, tenant queend.ID, lease string, do func(*partition, *row)) {
+func (b *Broker) eachLive(now int64, tenant queend.ID, lease string, do func(*partition, *cursor)) {
 	id, err := queend.ParseID(lease)
 	if err != nil || id.IsZero() {
 		return
 	}
-	for _, ref := range b.leaseLanes(id) {
-		if ref.p.q.tenant != tenant {
+	for _, ref := range b.leasedBy(id) {
+		if ref.partition.queue.tenant != tenant {
 			continue
 		}
-		if r := ref.p.rows.find(ref.g.id); r.live(now) && r.lane.lease == id {
-			do(ref.p, r)
+		if cur := ref.partition.cursors.find(ref.group.id); cur.leased(now) && cur.inflight.lease == id {
+			do(ref.partition, cur)
 		}
 	}
 }
@@ -77,37 +77,37 @@ func (b *Broker) GiveBack(_ context.Context, res *PopResult) {
 		return
 	}
 	b.locked(func() {
-		t := b.begin()
+		rec := b.begin()
 		for i := range res.giveBack {
 			c := &res.giveBack[i]
 			if b.state.partitions.get(c.p.id) != c.p || b.state.groups[c.g.id] != c.g {
 				continue
 			}
-			r := c.p.rows.find(c.g.id)
-			if r == nil || r.lane == nil || r.lane.lease != res.LeaseID {
+			cur := c.p.cursors.find(c.g.id)
+			if cur == nil || cur.inflight == nil || cur.inflight.lease != res.LeaseID {
 				continue
 			}
-			t.add(&rowSet{partition: c.p.id, row: *unclaimed(r, c.before)})
+			rec.add(&cursorSet{partition: c.p.id, cursor: *unclaimed(cur, c.before)})
 		}
-		b.commit(t)
+		b.commit(rec)
 	})
 }
 
 // unclaimed is the row before a claim, but for what acks have done since
 // under its lease.
-func unclaimed(r, before *row) *row {
-	next := r.clone()
-	next.lastDelivery, next.lane = 0, &lane{}
+func unclaimed(cur, before *cursor) *cursor {
+	next := cur.clone()
+	next.lastDelivery, next.inflight = 0, &inflight{}
 	if before != nil {
 		next.lastDelivery = before.lastDelivery
-		if before.lane != nil {
-			*next.lane = *before.lane
+		if before.inflight != nil {
+			*next.inflight = *before.inflight
 		}
 	}
-	next.lane.retry = 0
-	if r.lane != nil {
-		next.lane.retry = r.lane.retry
+	next.inflight.retry = 0
+	if cur.inflight != nil {
+		next.inflight.retry = cur.inflight.retry
 	}
-	next.tidy()
+	next.normalize()
 	return next
 }

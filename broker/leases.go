@@ -6,22 +6,22 @@ import (
 	"queend"
 )
 
-// laneRef is one row of a lease.
-type laneRef struct {
-	p *partition
-	g *group
+// groupPartition is one row of a lease.
+type groupPartition struct {
+	partition *partition
+	group     *group
 }
 
 // maybeLeased returns partitions among which are all that the group has a lease on. It
 // searches the leases or the queue, whichever is shorter.
 func (b *Broker) maybeLeased(g *group) (parts []*partition) {
-	if len(g.q.order) <= len(b.delivery.leases) {
-		return b.state.partitionsAt(g.q, 0, len(g.q.order))
+	if len(g.queue.order) <= len(b.delivery.leases) {
+		return b.state.partitionsAt(g.queue, 0, len(g.queue.order))
 	}
 	for _, lanes := range b.delivery.leases {
 		for _, l := range lanes {
-			if l.g == g {
-				parts = append(parts, l.p)
+			if l.group == g {
+				parts = append(parts, l.partition)
 			}
 		}
 	}
@@ -30,26 +30,26 @@ func (b *Broker) maybeLeased(g *group) (parts []*partition) {
 
 // forgetLeases ends the leases on a partition that goes.
 func (b *Broker) forgetLeases(p *partition) {
-	for r := range p.rows.all() {
-		if g := b.state.groups[r.group]; g != nil && r.lane != nil {
-			b.leaseDropped(p, g, r)
+	for cur := range p.cursors.all() {
+		if g := b.state.groups[cur.group]; g != nil && cur.inflight != nil {
+			b.leaseDropped(p, g, cur)
 		}
 	}
 }
 
-func (b *Broker) leaseHeld(p *partition, g *group, r *row) {
+func (b *Broker) leaseHeld(p *partition, g *group, cur *cursor) {
 	if !b.live {
 		return
 	}
-	b.delivery.leases[r.lane.lease] = append(b.delivery.leases[r.lane.lease], laneRef{p, g})
+	b.delivery.leases[cur.inflight.lease] = append(b.delivery.leases[cur.inflight.lease], groupPartition{p, g})
 }
 
-func (b *Broker) leaseDropped(p *partition, g *group, r *row) {
-	if !b.live || r.lane.lease.IsZero() {
+func (b *Broker) leaseDropped(p *partition, g *group, cur *cursor) {
+	if !b.live || cur.inflight.lease.IsZero() {
 		return
 	}
-	lease := r.lane.lease
-	rest := slices.DeleteFunc(b.delivery.leases[lease], func(x laneRef) bool { return x.p == p && x.g == g })
+	lease := cur.inflight.lease
+	rest := slices.DeleteFunc(b.delivery.leases[lease], func(x groupPartition) bool { return x.partition == p && x.group == g })
 	if len(rest) == 0 {
 		delete(b.delivery.leases, lease)
 	} else {
@@ -57,6 +57,6 @@ func (b *Broker) leaseDropped(p *partition, g *group, r *row) {
 	}
 }
 
-// leaseLanes returns the rows that hold a lease, dead or alive. The slice is
+// leasedBy returns the rows that hold a lease, dead or alive. The slice is
 // the index's own.
-func (b *Broker) leaseLanes(lease queend.ID) []laneRef { return b.delivery.leases[lease] }
+func (b *Broker) leasedBy(lease queend.ID) []groupPartition { return b.delivery.leases[lease] }

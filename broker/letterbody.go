@@ -9,10 +9,10 @@ import "queend"
 //	| version u8 = 1 | message id 16 | retries | attempts | enqueued, microseconds
 //	| error: length, bytes | payload as stored: the rest |
 //
-// In an encrypted queue the error is an envelope too (see sealText).
+// In an encrypted queue the error is an envelope too (see encryptText).
 // Where the original was and whose dead letter it is stands in the event
 // deadLettered. Versions are on disk: add, never change.
-type letterBody struct {
+type deadLetterBody struct {
 	id       queend.ID // of the original message
 	retries  int64
 	attempts int64
@@ -21,30 +21,30 @@ type letterBody struct {
 	payload  []byte
 }
 
-func (l *letterBody) encode() []byte {
+func (l *deadLetterBody) encode() []byte {
 	e := encoder{buf: make([]byte, 0, 64+len(l.text)+len(l.payload))}
-	e.byte(letterVersion)
+	e.byte(bodyVersion)
 	e.id(l.id)
 	e.int(l.retries)
 	e.int(l.attempts)
 	e.int(l.enqueued)
-	e.string(l.text)
+	e.text(l.text)
 	return append(e.buf, l.payload...)
 }
 
 // decode reads a body; its payload aliases raw.
-func (l *letterBody) decode(raw []byte) error {
+func (l *deadLetterBody) decode(raw []byte) error {
 	d := decoder{buf: raw}
-	if v := d.byte(); d.err == nil && v != letterVersion {
+	if v := d.byte(); d.err == nil && v != bodyVersion {
 		d.fail("unknown version of a dead letter")
 	}
 	l.id = d.id()
 	l.retries = d.int()
 	l.attempts = d.int()
 	l.enqueued = d.int()
-	l.text = d.string()
+	l.text = d.text()
 	l.payload = d.buf
 	return d.err
 }
 
-const letterVersion = 1
+const bodyVersion = 1

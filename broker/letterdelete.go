@@ -11,12 +11,12 @@ func (b *Broker) DeleteDeadLetter(ctx context.Context, tenant, id queend.ID) (bo
 	var lsn queend.LSN
 	found := false
 	b.locked(func() {
-		t := b.begin()
-		if l := b.state.dead[id]; l != nil && l.q.tenant == tenant {
+		rec := b.begin()
+		if l := b.state.deadLetters[id]; l != nil && l.queue.tenant == tenant {
 			found = true
-			t.add(&deadLetterGone{id: id})
+			rec.add(&deadLetterGone{id: id})
 		}
-		lsn = b.commit(t)
+		lsn = b.commit(rec)
 	})
 	return found, b.await(ctx, lsn)
 }
@@ -24,31 +24,31 @@ func (b *Broker) DeleteDeadLetter(ctx context.Context, tenant, id queend.ID) (bo
 // DeleteAddress removes the dead letters of an address, those of all groups,
 // and returns how many there were (docs/rules.md, S6).
 func (b *Broker) DeleteAddress(ctx context.Context, tenant, partitionUUID queend.ID, txn []byte) (int, error) {
-	f := b.newFinder()
-	defer f.release()
+	lookup := b.newLookup()
+	defer lookup.release()
 	var lsn queend.LSN
 	n := 0
 	for ready := false; !ready; {
 		b.locked(func() {
-			t := b.begin()
+			rec := b.begin()
 			var all []*deadLetter
 			ready = true
-			if p := b.state.byUUID(partitionUUID); p != nil && p.q.tenant == tenant {
-				all, ready = b.lettersAt(f, p, txn)
+			if p := b.state.partitionByUUID(partitionUUID); p != nil && p.queue.tenant == tenant {
+				all, ready = b.deadLettersAt(lookup, p, txn)
 			}
 			if !ready {
 				return
 			}
 			for _, l := range all {
-				t.add(&deadLetterGone{id: l.id})
+				rec.add(&deadLetterGone{id: l.id})
 			}
 			n = len(all)
-			lsn = b.commit(t)
+			lsn = b.commit(rec)
 		})
 		if ready {
 			break
 		}
-		if err := f.load(); err != nil {
+		if err := lookup.load(); err != nil {
 			return 0, err
 		}
 	}
@@ -58,25 +58,25 @@ func (b *Broker) DeleteAddress(ctx context.Context, tenant, partitionUUID queend
 // DeleteDeadLetters removes the dead letters a query chooses, whatever its
 // Limit and Offset, and returns how many those were (A4).
 func (b *Broker) DeleteDeadLetters(ctx context.Context, query DeadLetterQuery) (int, error) {
-	selection, err := b.selectLetters(ctx, &query)
+	selection, err := b.selectDeadLetters(ctx, &query)
 	if err != nil {
 		return 0, err
 	}
-	return b.deleteLetters(selection), b.settled(ctx)
+	return b.deleteSelection(selection), b.awaitAll(ctx)
 }
 
-// deleteLetters removes a selection, a batch in each record, and returns its size.
-func (b *Broker) deleteLetters(selection letterSelection) (n int) {
+// deleteSelection removes a selection, a batch in each record, and returns its size.
+func (b *Broker) deleteSelection(selection deadLetterSelection) (n int) {
 	for some := range selection.batches() {
 		b.locked(func() {
-			t := b.begin()
+			rec := b.begin()
 			for _, l := range some {
-				if b.state.dead[l.id] == l {
+				if b.state.deadLetters[l.id] == l {
 					n++
-					t.add(&deadLetterGone{id: l.id})
+					rec.add(&deadLetterGone{id: l.id})
 				}
 			}
-			b.commit(t)
+			b.commit(rec)
 		})
 	}
 	return n

@@ -10,33 +10,33 @@ import (
 	"queend"
 )
 
-// letterSelection is the dead letters that a query chooses: those of a list that failed
+// deadLetterSelection is the dead letters that a query chooses: those of a list that failed
 // in [from, to).
-type letterSelection struct {
+type deadLetterSelection struct {
 	b        *Broker
-	list     *letterList
+	list     *deadLetterList
 	from, to int64
 }
 
-// selectLetters resolves a query. Dead letters that are filed later are not part of it.
-func (b *Broker) selectLetters(ctx context.Context, query *DeadLetterQuery) (letterSelection, error) {
-	s := letterSelection{b: b, list: &b.state.letters.letterList, from: query.From, to: query.To}
-	filter := letterFilter{tenant: query.Tenant, partition: query.Partition, group: query.Group, errorContains: query.ErrorContains}
-	var search *letterSearch
+// selectDeadLetters resolves a query. Dead letters that are filed later are not part of it.
+func (b *Broker) selectDeadLetters(ctx context.Context, query *DeadLetterQuery) (deadLetterSelection, error) {
+	s := deadLetterSelection{b: b, list: &b.state.deadLetterIndex.deadLetterList, from: query.From, to: query.To}
+	filter := deadLetterFilter{tenant: query.Tenant, partition: query.Partition, group: query.Group, errorContains: query.ErrorContains}
+	var search *deadLetterSearch
 	b.locked(func() {
-		if s.to == 0 || s.to > b.state.lastStamp {
-			s.to = b.state.lastStamp + 1
+		if s.to == 0 || s.to > b.state.lastTimestamp {
+			s.to = b.state.lastTimestamp + 1
 		}
 		if query.Queue != nil {
 			q := b.state.queue(query.Tenant, *query.Queue)
 			if q == nil {
-				s.list = &letterList{}
+				s.list = &deadLetterList{}
 				return
 			}
-			s.list, filter.queue = &q.letters, q.id
+			s.list, filter.queue = &q.deadLetters, q.id
 		}
-		if filter.queue == 0 || filter != (letterFilter{tenant: query.Tenant, queue: filter.queue}) {
-			search = b.state.letters.search(filter)
+		if filter.queue == 0 || filter != (deadLetterFilter{tenant: query.Tenant, queue: filter.queue}) {
+			search = b.state.deadLetterIndex.search(filter)
 		}
 	})
 	if search == nil {
@@ -49,7 +49,7 @@ func (b *Broker) selectLetters(ctx context.Context, query *DeadLetterQuery) (let
 
 // extendSearch examines the dead letters of source that a search has not seen, up to a
 // time. Several requests may extend one search at once; they then repeat some work.
-func (b *Broker) extendSearch(ctx context.Context, s *letterSearch, source *letterList, until int64) error {
+func (b *Broker) extendSearch(ctx context.Context, s *deadLetterSearch, source *deadLetterList, until int64) error {
 	for ctx.Err() == nil {
 		var some []*deadLetter
 		var last *deadLetter
@@ -68,7 +68,7 @@ func (b *Broker) extendSearch(ctx context.Context, s *letterSearch, source *lett
 		}
 		b.locked(func() {
 			for _, l := range some {
-				if b.state.dead[l.id] == l {
+				if b.state.deadLetters[l.id] == l {
 					s.matches.add(l)
 				}
 			}
@@ -81,14 +81,14 @@ func (b *Broker) extendSearch(ctx context.Context, s *letterSearch, source *lett
 }
 
 // matches applies the part of a filter that memory can answer.
-func (b *Broker) matches(f *letterFilter, l *deadLetter) bool {
-	if l.q.tenant != f.tenant || f.group != "" && l.group != f.group {
+func (b *Broker) matches(f *deadLetterFilter, l *deadLetter) bool {
+	if l.queue.tenant != f.tenant || f.group != "" && l.group != f.group {
 		return false
 	}
 	if f.partition == "" {
 		return true
 	}
-	p := b.state.partitions.get(l.part)
+	p := b.state.partitions.get(l.partition)
 	return p != nil && p.name == f.partition
 }
 
@@ -98,8 +98,8 @@ func (b *Broker) keepByError(some []*deadLetter, text string) ([]*deadLetter, er
 		return some, nil
 	}
 	matching := map[queend.ID]bool{}
-	err := readEach(b, some, b.storedLetter, func(l DeadLetter) bool {
-		if strings.Contains(b.openText(l.Error), text) {
+	err := readEach(b, some, b.storedDeadLetter, func(l DeadLetter) bool {
+		if strings.Contains(b.decryptText(l.Error), text) {
 			matching[l.ID] = true
 		}
 		return true
@@ -108,7 +108,7 @@ func (b *Broker) keepByError(some []*deadLetter, text string) ([]*deadLetter, er
 }
 
 // page returns a page of the selection, the newest first, and the size of the selection.
-func (s *letterSelection) page(limit, offset int) (some []*deadLetter, total int) {
+func (s *deadLetterSelection) page(limit, offset int) (some []*deadLetter, total int) {
 	s.b.locked(func() {
 		first, end := s.list.countBefore(s.from), s.list.countBefore(s.to)
 		total = max(end-first, 0)
@@ -121,9 +121,9 @@ func (s *letterSelection) page(limit, offset int) (some []*deadLetter, total int
 
 // batches yields the selection, the oldest first, without the lock. A dead letter that is
 // yielded may have been removed by then.
-func (s *letterSelection) batches() iter.Seq[[]*deadLetter] {
+func (s *deadLetterSelection) batches() iter.Seq[[]*deadLetter] {
 	return func(yield func([]*deadLetter) bool) {
-		last := &deadLetter{failedAt: s.from, at: math.MinInt64}
+		last := &deadLetter{failedAt: s.from, storedAt: math.MinInt64}
 		for {
 			var some []*deadLetter
 			s.b.locked(func() { some = s.list.after(last, bulkStep) })
@@ -138,9 +138,9 @@ func (s *letterSelection) batches() iter.Seq[[]*deadLetter] {
 	}
 }
 
-// lettersOf selects the dead letters that a queue has now.
-func (b *Broker) lettersOf(q *queue) letterSelection {
-	s := letterSelection{b: b, list: &q.letters, from: always}
-	b.locked(func() { s.to = b.state.lastStamp + 1 })
+// deadLettersOf selects the dead letters that a queue has now.
+func (b *Broker) deadLettersOf(q *queue) deadLetterSelection {
+	s := deadLetterSelection{b: b, list: &q.deadLetters, from: beforeAll}
+	b.locked(func() { s.to = b.state.lastTimestamp + 1 })
 	return s
 }

@@ -120,16 +120,16 @@ func TestNothingIsLostWhileTheStorageWorks(t *testing.T) {
 	b := openTest(t, cfg)
 	l := &load{t: t, b: b, stop: make(chan struct{}), sent: map[string]queend.ID{}, got: map[string]int{}}
 	b.locked(func() {
-		t := b.begin()
+		rec := b.begin()
 		for q := range loadQueues {
 			opts := DefaultOptions()
 			opts.RetentionEnabled, opts.CompletedRetentionSeconds = true, 1
-			t.add(&queueSet{
-				id: queend.QueueID(q + 1), uuid: b.newID(t.stamp), tenant: DefaultTenant, name: fmt.Sprint("q", q),
-				created: t.stamp, opts: opts,
+			rec.add(&queueSet{
+				id: queend.QueueID(q + 1), uuid: b.newID(rec.timestamp), tenant: DefaultTenant, name: fmt.Sprint("q", q),
+				created: rec.timestamp, options: opts,
 			})
 		}
-		b.commit(t)
+		b.commit(rec)
 	})
 	var producers, others sync.WaitGroup
 	for who := range 4 {

@@ -20,14 +20,14 @@ type MaintenanceStatus struct {
 func (b *Broker) MaintenanceStatus(ctx context.Context) (MaintenanceStatus, error) {
 	s := b.spoolStatus()
 	b.locked(func() { s.Maintenance, s.PopMaintenance = b.state.maintenance, b.state.popMaintenance })
-	return s, b.settled(ctx)
+	return s, b.awaitAll(ctx)
 }
 
 func (b *Broker) spoolStatus() MaintenanceStatus {
 	s := &b.spool
 	return MaintenanceStatus{
 		Buffered: max(s.pending.Load(), 0), Healthy: !b.storage.jobs.failing(jobSpool), FailedFiles: s.failed.Load(),
-		FailedBytes: s.failedBy.Load(),
+		FailedBytes: s.failedBytes.Load(),
 	}
 }
 
@@ -38,7 +38,7 @@ func (b *Broker) SetMaintenance(ctx context.Context, on bool) (MaintenanceStatus
 	if err != nil {
 		return MaintenanceStatus{}, err
 	}
-	b.spool.rouse()
+	b.spool.wakeDrain()
 	return b.MaintenanceStatus(ctx)
 }
 
@@ -58,11 +58,11 @@ func (b *Broker) setFlags(ctx context.Context, change func(*flagsSet)) error {
 		before := flagsSet{b.state.maintenance, b.state.popMaintenance}
 		ev := before
 		change(&ev)
-		t := b.begin()
+		rec := b.begin()
 		if ev != before {
-			t.add(&ev)
+			rec.add(&ev)
 		}
-		lsn = b.commit(t)
+		lsn = b.commit(rec)
 	})
 	return b.await(ctx, lsn)
 }

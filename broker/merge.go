@@ -57,13 +57,13 @@ func (b *Broker) mergeIfDue() (err error) {
 
 // dropUnused retires files that no partition names.
 func (b *Broker) dropUnused() {
-	t := b.begin()
+	rec := b.begin()
 	for _, id := range slices.Sorted(maps.Keys(b.state.files)) {
 		if b.state.files[id].runs == 0 {
-			t.add(&fileGone{id})
+			rec.add(&fileGone{id})
 		}
 	}
-	b.commit(t)
+	b.commit(rec)
 }
 
 // chooseMerge returns the files that should be merged next: those that are
@@ -83,7 +83,7 @@ func (b *Broker) chooseMerge() []queend.FileID {
 		}
 	}
 	if len(dead) > 0 {
-		return b.fitting(dead)
+		return b.fitOneMerge(dead)
 	}
 	fan := mergeFan
 	s := &b.storage
@@ -92,7 +92,7 @@ func (b *Broker) chooseMerge() []queend.FileID {
 	}
 	for _, tier := range slices.Sorted(maps.Keys(tiers)) {
 		if len(tiers[tier]) >= fan {
-			if files := b.fitting(tiers[tier]); len(files) > 1 {
+			if files := b.fitOneMerge(tiers[tier]); len(files) > 1 {
 				return files
 			}
 		}
@@ -103,8 +103,8 @@ func (b *Broker) chooseMerge() []queend.FileID {
 	return nil
 }
 
-// fitting returns the oldest of the files that fit one merge, at least one.
-func (b *Broker) fitting(files []*file) (ids []queend.FileID) {
+// fitOneMerge returns the oldest of the files that fit one merge, at least one.
+func (b *Broker) fitOneMerge(files []*file) (ids []queend.FileID) {
 	slices.SortFunc(files, func(a, b *file) int { return cmp.Compare(a.id, b.id) })
 	sum := int64(0)
 	for _, f := range files {
@@ -154,7 +154,7 @@ func (b *Broker) merge(files []queend.FileID) error {
 	}
 	if err == nil {
 		b.storage.step("merge written")
-		err = b.announceMerge(files, written, alive)
+		err = b.installMerge(files, written, alive)
 	}
 	if err != nil {
 		for i := range written {
@@ -190,10 +190,10 @@ func (b *Broker) primeMerged(parts []mergePart, written []writtenFile) error {
 }
 
 // prime caches filter and hashes of a run.
-func (b *Broker) prime(q queend.QueueID, placed placedRun) error {
+func (b *Broker) prime(q queend.QueueID, placed partitionRun) error {
 	return b.storage.files.use(placed.run.File, func(r *segment.Reader) error {
 		for _, part := range []idPart{partFilter, partHashes} {
-			n := need{key: keyOf(&placed.run, part, 0), queue: q, owner: placed.partition, run: placed.run}
+			n := runRead{key: keyOf(&placed.run, part, 0), queue: q, owner: placed.partition, run: placed.run}
 			v, size, err := n.read(r)
 			if err != nil {
 				return err
@@ -204,9 +204,9 @@ func (b *Broker) prime(q queend.QueueID, placed placedRun) error {
 	})
 }
 
-// announceMerge logs a merge. Memory must not name more runs of the files
+// installMerge logs a merge. Memory must not name more runs of the files
 // than the merge has read.
-func (b *Broker) announceMerge(files []queend.FileID, written []writtenFile, alive map[queend.FileID]int) error {
+func (b *Broker) installMerge(files []queend.FileID, written []writtenFile, alive map[queend.FileID]int) error {
 	var err error
 	b.locked(func() {
 		for _, id := range files {
@@ -220,11 +220,11 @@ func (b *Broker) announceMerge(files []queend.FileID, written []writtenFile, ali
 	}
 	if len(written) == 0 {
 		b.locked(func() {
-			t := b.begin()
+			rec := b.begin()
 			for _, id := range files {
-				t.add(&fileGone{id})
+				rec.add(&fileGone{id})
 			}
-			b.commit(t)
+			b.commit(rec)
 		})
 	}
 	for i := range written {
@@ -232,7 +232,7 @@ func (b *Broker) announceMerge(files []queend.FileID, written []writtenFile, ali
 		if i == len(written)-1 {
 			gone = files
 		}
-		b.announce(&written[i], files, gone)
+		b.install(&written[i], files, gone)
 	}
 	return nil
 }
@@ -359,7 +359,7 @@ func (b *Broker) copyPart(w *segment.Writer, m *mergePart) error {
 func firstNeeded(r *segment.Reader, s *source, m *mergePart) (queend.Offset, error) {
 	e := &s.entry
 	placed := runOf(s.file, e)
-	n := need{queue: e.Queue, owner: e.Partition, run: placed.run}
+	n := runRead{queue: e.Queue, owner: e.Partition, run: placed.run}
 	from, err := firstInRun(r, &n, m.cutoff)
 	return max(min(from, m.start, m.leased, e.Last), e.First), err
 }
@@ -372,8 +372,8 @@ func (b *Broker) sweepFiles() {
 
 // idWindow is how long an id of the partition outlives its message.
 func (b *Broker) idWindow(p *partition) int64 {
-	if p.ord < 0 {
+	if p.ordinal < 0 {
 		return 0
 	}
-	return p.q.opts.ackWindow(b.cfg.TxnWindowSeconds * Second)
+	return p.queue.options.ackWindow(b.cfg.TxnWindowSeconds * Second)
 }

@@ -131,9 +131,9 @@ const messageHead = 1 + len(queend.ID{})
 
 // txnOf returns the transaction id of a message that skipMessage has returned. One
 // that is made from the message id is appended to room.
-func txnOf(raw, room []byte) []byte {
+func txnOf(raw, buf []byte) []byte {
 	if raw[0]&flagTxn == 0 {
-		return queend.ID(raw[1:messageHead]).Append(room)
+		return queend.ID(raw[1:messageHead]).Append(buf)
 	}
 	d := decoder{buf: raw[messageHead:]}
 	return d.bytes()

@@ -25,30 +25,30 @@ type statusView struct {
 	p      *partition
 	done   queend.Offset // messages up to here are completed
 	leased []heldLease
-	dead   []place // sorted; may include other partitions
+	dead   []address // sorted; may include other partitions
 }
 
 // heldLease is what a live lease holds.
 type heldLease struct {
-	stretch
+	offsetRange
 	until int64 // microseconds
 	g     *group
 }
 
 // statusOf reads the partition's cursors, not its dead letters. Messages are completed up
 // to the cursor of queue mode, or without one up to that of the slowest group.
-func (b *Broker) statusOf(f *finder, p *partition) (v statusView, ready bool) {
+func (b *Broker) statusOf(lookup *idLookup, p *partition) (v statusView, ready bool) {
 	v, ready = statusView{p: p, done: queend.NoOffset}, true
 	now, first := b.now(), true
-	plain := p.q.groups[QueueMode]
-	for _, g := range p.q.groups {
+	plain := p.queue.groups[QueueMode]
+	for _, g := range p.queue.groups {
 		if !g.popped {
 			continue
 		}
-		s, ok := b.standing(f, g, p, now)
+		s, ok := b.progressOf(lookup, g, p, now)
 		ready = ready && ok
 		if s.held.size() > 0 && ok {
-			v.leased = append(v.leased, heldLease{s.held, s.row.lane.leaseUntil, g})
+			v.leased = append(v.leased, heldLease{s.held, s.cursor.inflight.leaseUntil, g})
 		}
 		if (plain == nil || !plain.popped || g == plain) && (first || s.committed < v.done) {
 			v.done, first = s.committed, false
@@ -74,7 +74,7 @@ func (v *statusView) status(off queend.Offset) MessageStatus {
 }
 
 func (v *statusView) isDead(off queend.Offset) bool {
-	_, found := slices.BinarySearchFunc(v.dead, place{v.p.id, off}, place.compare)
+	_, found := slices.BinarySearchFunc(v.dead, address{v.p.id, off}, address.compare)
 	return found
 }
 
@@ -103,8 +103,8 @@ func (v *statusView) below(off queend.Offset) queend.Offset {
 		}
 	}
 	edge(v.done)
-	if i, _ := slices.BinarySearchFunc(v.dead, place{v.p.id, off}, place.compare); i > 0 && v.dead[i-1].partition == v.p.id {
-		edge(v.dead[i-1].off)
+	if i, _ := slices.BinarySearchFunc(v.dead, address{v.p.id, off}, address.compare); i > 0 && v.dead[i-1].partition == v.p.id {
+		edge(v.dead[i-1].offset)
 	}
 	for i := range v.leased {
 		edge(v.leased[i].to)

@@ -18,9 +18,9 @@ var DefaultTenant = queend.ID{15: 1}
 // maxNameBytes bounds queue + the longer of partition and group (docs/rules.md, S1).
 const maxNameBytes = 411
 
-// internalPartition is the name of the partition that holds a queue's dead
+// deadLetterPartitionName is the name of the partition that holds a queue's dead
 // letters. No client can see it.
-const internalPartition = "\x00dlq"
+const deadLetterPartitionName = "\x00dlq"
 
 // Traces are messages of a queue that no client can name: its name is longer
 // than names may be. There is one per tenant, with one partition; a trace's
@@ -41,5 +41,5 @@ var (
 	historyPartition = "history"
 )
 
-// isHidden reports whether the queue is the broker's own.
-func (q *queue) isHidden() bool { return q.name == tracesQueue || q.name == historyQueue }
+// isInternal reports whether the queue is the broker's own.
+func (q *queue) isInternal() bool { return q.name == tracesQueue || q.name == historyQueue }

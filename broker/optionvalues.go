@@ -50,7 +50,7 @@ type OptionValue struct {
 // values lists the options, the additions only when they were sent or are not
 // at their default (docs/rules.md, S19).
 func (v *queueSet) values(sent []Setting) []OptionValue {
-	o, defaults := &v.opts, DefaultOptions()
+	o, defaults := &v.options, DefaultOptions()
 	out := []OptionValue{
 		{Name: "namespace", Kind: OptionText, Text: v.namespace}, {Name: "task", Kind: OptionText, Text: v.task},
 	}

@@ -38,7 +38,7 @@ type pacer struct {
 func (b *Broker) pacer() *pacer {
 	now := b.cfg.Now()
 	p := &pacer{b: b, began: now, rested: now}
-	b.locked(func() { p.rest = b.storage.tempo.rest })
+	b.locked(func() { p.rest = b.storage.flushRate.rest })
 	return p
 }
 
@@ -52,7 +52,7 @@ func (p *pacer) pace(n int) { p.pause(int64(n) * Second / paceBytes) }
 func (p *pacer) pause(least int64) {
 	worked := p.b.cfg.Now() - p.rested
 	p.worked += worked
-	rest := max(int64(p.rest*p.b.leisure()*float64(min(worked, longStep))), least)
+	rest := max(int64(p.rest*p.b.headroom()*float64(min(worked, longStep))), least)
 	// A full disk takes no pushes, and these jobs are what makes room.
 	if rest > 0 && !p.b.storage.disk.full.Load() {
 		p.b.storage.wait(rest)
@@ -60,16 +60,16 @@ func (p *pacer) pause(least int64) {
 	p.rested = p.b.cfg.Now()
 }
 
-// giveWay is told the bytes of each message that is compressed, and now and then lets
+// yield is told the bytes of each message that is compressed, and now and then lets
 // other threads have the processor. A sync sleeps two or three times, and each time the
 // system may leave it behind a busy thread for milliseconds, with every client waiting.
 // A flush that is behind keeps the processor: beside busy neighbours it would get little.
-func (p *pacer) giveWay(n int) {
+func (p *pacer) yield(n int) {
 	if p.bytes += n; p.bytes < yieldBytes {
 		return
 	}
 	p.bytes = 0
-	if p.b.leisure() > 0 && !p.b.storage.disk.full.Load() {
+	if p.b.headroom() > 0 && !p.b.storage.disk.full.Load() {
 		p.b.storage.yield()
 	}
 }
@@ -79,8 +79,8 @@ func yieldThread() {
 	_, _, _ = syscall.RawSyscall(syscall.SYS_SCHED_YIELD, 0, 0, 0) // it cannot fail
 }
 
-// tempo is how fast tails have grown of late.
-type tempo struct {
+// flushRate is how fast tails have grown of late.
+type flushRate struct {
 	flushed int64    // when the last flush began
 	between [4]int64 // the last flushes, the newest first
 	rest    float64  // of jobs, for each microsecond that they work
@@ -88,7 +88,7 @@ type tempo struct {
 
 // flushed ends the job of a flush and sets how much the next jobs rest.
 func (p *pacer) flushed() {
-	t := &p.b.storage.tempo
+	t := &p.b.storage.flushRate
 	rest := t.next(p.began, p.worked+p.b.cfg.Now()-p.rested)
 	p.b.locked(func() { t.rest = rest })
 }
@@ -97,7 +97,7 @@ func (p *pacer) flushed() {
 // which its tail has grown. Under full load that is nothing, and the tail stays as
 // small as it can be. The load of a moment ago can be back at once, so the fastest of
 // the last tails counts.
-func (t *tempo) next(began, worked int64) float64 {
+func (t *flushRate) next(began, worked int64) float64 {
 	copy(t.between[1:], t.between[:])
 	t.between[0] = began - t.flushed
 	t.flushed = began
@@ -105,9 +105,9 @@ func (t *tempo) next(began, worked int64) float64 {
 	return min(max(float64(spare)/float64(max(worked, 1)), 0), maxRest)
 }
 
-// leisure is 1 while the tail is not larger than when a flush begins, and goes down to
+// headroom is 1 while the tail is not larger than when a flush begins, and goes down to
 // 0 at its full size: pushes must not come to wait for a flush that rests.
-func (b *Broker) leisure() float64 {
+func (b *Broker) headroom() float64 {
 	tail := b.state.tailBytes.Load()
 	return min(max(2-2*float64(tail)/float64(b.cfg.TailBytes), 0), 1)
 }

@@ -8,7 +8,7 @@ import (
 )
 
 func TestAFlushTakesHalfTheTimeOfItsTail(t *testing.T) {
-	var tempo tempo
+	var tempo flushRate
 	now := 1000 * Second
 	flushes := func(n int, every, worked int64) (rest float64) {
 		for range n {
@@ -45,7 +45,7 @@ func TestAFullTailLeavesNoTimeToRest(t *testing.T) {
 		want float64
 	}{{0, 1}, {size / 2, 1}, {size * 3 / 4, 0.5}, {size, 0}, {3 * size, 0}} {
 		rig.b.state.tailBytes.Store(c.tail)
-		if got := rig.b.leisure(); got != c.want {
+		if got := rig.b.headroom(); got != c.want {
 			t.Errorf("a tail of %d of %d bytes leaves %v, want %v", c.tail, size, got, c.want)
 		}
 	}
@@ -71,7 +71,7 @@ func TestJobsRestAfterTheirWritesUnlessTheDiskIsFull(t *testing.T) {
 	} {
 		for _, full := range []bool{false, true} {
 			rig.push(fmt.Sprint(job.name, full))
-			s.tempo.rest, rests = 2, nil
+			s.flushRate.rest, rests = 2, nil
 			s.disk.full.Store(full)
 			job.work()
 			s.disk.full.Store(false)
@@ -104,7 +104,7 @@ func TestAJobThatWasHeldUpDoesNotRestForThat(t *testing.T) {
 	rig := newRig(t)
 	var rest int64
 	rig.b.storage.wait = func(d int64) { rest += d }
-	rig.b.storage.tempo.rest = maxRest
+	rig.b.storage.flushRate.rest = maxRest
 	job := rig.b.pacer()
 	rig.later(Minute)
 	job.spread(0)

@@ -15,37 +15,37 @@ import (
 // boot replays, when it may begin above flushed; runs hold a contiguous span
 // that ends at flushed and covers [start, flushed).
 type partition struct {
-	q    *queue
-	name string
-	rows rows
-	tail *tail       // nil: empty
-	many *index.Runs // see runs
-	*facts
+	queue   *queue
+	name    string
+	cursors cursorList
+	tail    *tail       // nil: empty
+	many    *index.Runs // see runs
+	*partitionMeta
 }
 
-// facts are the fields of a partition without pointers.
-type facts struct {
-	id       queend.PartitionID
-	uuid     queend.ID
-	created  int64
-	lastTime int64         // stamp of the newest message ever, 0 before the first
-	lastUse  int64         // stamp of the last group activity (R94)
-	start    queend.Offset // first retained message
-	end      queend.Offset // next offset to be given
-	flushed  queend.Offset // first offset that is only in the log and the tail
-	ord      int32         // in queue.order; -1 for an internal partition
-	letters  int32         // dead letters whose original is in this partition
-	epoch    uint32        // see tracker
+// partitionMeta are the fields of a partition without pointers.
+type partitionMeta struct {
+	id          queend.PartitionID
+	uuid        queend.ID
+	created     int64
+	lastPush    int64         // stamp of the newest message ever, 0 before the first
+	lastUse     int64         // stamp of the last group activity (R94)
+	start       queend.Offset // first retained message
+	end         queend.Offset // next offset to be given
+	flushed     queend.Offset // first offset that is only in the log and the tail
+	ordinal     int32         // in queue.order; -1 for an internal partition
+	deadLetters int32         // dead letters whose original is in this partition
+	epoch       uint32        // see tracker
 
 	// What retention and flushes remember of the partition; all of it is derived.
-	queued  bool // in the list of partitions with a tail
-	watched bool // the wheel has an entry for R94
-	listed  bool // in retention.due
-	// blocked: messages are past completedRetention, but a group has not
+	awaitsFlush  bool // in the list of partitions with a tail
+	cleanupArmed bool // the wheel has an entry for R94
+	retentionDue bool // in retention.due
+	// retentionBlocked: messages are past completedRetention, but a group has not
 	// consumed them. A change of the partition or its groups lists it.
-	blocked bool
-	oldest  int64 // at or before the stamp of the first retained message
-	lookAt  int64 // the instant of the wheel's next entry for retention; 0: none
+	retentionBlocked bool
+	oldest           int64 // at or before the stamp of the first retained message
+	retentionAt      int64 // the instant of the wheel's next entry for retention; 0: none
 
 	one [1]index.Run // see runs
 }
@@ -74,8 +74,8 @@ func (p *partition) runs() index.Runs {
 	return p.one[:]
 }
 
-// place replaces the runs.
-func (p *partition) place(runs index.Runs) {
+// setRuns replaces the runs.
+func (p *partition) setRuns(runs index.Runs) {
 	p.many, p.one = nil, [1]index.Run{}
 	switch len(runs) {
 	case 0:
@@ -92,7 +92,7 @@ func (p *partition) inTail(from queend.Offset) bool { return from >= p.flushed }
 
 // timeInTail is the stamp of a message that is in memory.
 func (p *partition) timeInTail(off queend.Offset) (int64, bool) {
-	if !p.inMemory().holds(off) {
+	if !p.currentTail().holds(off) {
 		return 0, false
 	}
 	return p.tail.timeAt(off), true
@@ -103,24 +103,24 @@ func (p *partition) timeInTail(off queend.Offset) (int64, bool) {
 // however old they are (docs/rules.md, S20).
 func (p *partition) leasedIDs(now int64) (low queend.Offset, until int64) {
 	low, until = p.end, never
-	for r := range p.rows.all() {
-		if r.live(now) {
-			low, until = min(low, max(r.committed+1, r.lane.attemptStart)), min(until, r.lane.leaseUntil)
+	for cur := range p.cursors.all() {
+		if cur.leased(now) {
+			low, until = min(low, max(cur.committed+1, cur.inflight.attemptStart)), min(until, cur.inflight.leaseUntil)
 		}
 	}
 	return low, until
 }
 
-// topPlace bounds the places (segment.Place) of the ids stamped at or after since. A
+// maxSortKey bounds the places (segment.Place) of the ids stamped at or after since. A
 // push asks once for all its items, and the tail remembers the answer until the next
 // flush: ids that rise with time then cost the same however many runs the window has.
-func (p *partition) topPlace(since int64) (top uint64) {
+func (p *partition) maxSortKey(since int64) (top uint64) {
 	t := p.tail
 	if !t.indexed() {
 		return math.MaxUint64
 	}
 	if t != nil {
-		if top = t.top; t.topSince != 0 && t.topSince <= since {
+		if top = t.maxKey; t.maxKeySince != 0 && t.maxKeySince <= since {
 			return top
 		}
 	}
@@ -132,17 +132,17 @@ func (p *partition) topPlace(since int64) (top uint64) {
 		top = max(top, runs[i].High)
 	}
 	if t != nil {
-		t.top, t.topSince = top, since
+		t.maxKey, t.maxKeySince = top, since
 	}
 	return top
 }
 
-// place names a message.
-type place struct {
+// address names a message.
+type address struct {
 	partition queend.PartitionID
-	off       queend.Offset
+	offset    queend.Offset
 }
 
-func (x place) compare(y place) int {
-	return cmp.Or(cmp.Compare(x.partition, y.partition), cmp.Compare(x.off, y.off))
+func (x address) compare(y address) int {
+	return cmp.Or(cmp.Compare(x.partition, y.partition), cmp.Compare(x.offset, y.offset))
 }

@@ -33,7 +33,7 @@ const pageSlots = 64
 type partitionPage struct {
 	slots [pageSlots]partition
 	live  uint64 // a bit for every slot whose partition lives
-	facts [pageSlots]facts
+	meta  [pageSlots]partitionMeta
 }
 
 // get returns a partition, nil when there is none of that number.
@@ -47,18 +47,18 @@ func (t *partitionTable) get(id queend.PartitionID) *partition {
 
 // put takes in a partition under its number, which must be new, and returns
 // where it is from now on.
-func (t *partitionTable) put(p partition, f facts) *partition {
+func (t *partitionTable) put(p partition, meta partitionMeta) *partition {
 	if t.pages == nil {
 		t.pages = map[uint64]*partitionPage{}
 	}
-	at, slot := uint64(f.id)/pageSlots, uint64(f.id)%pageSlots
+	at, slot := uint64(meta.id)/pageSlots, uint64(meta.id)%pageSlots
 	page := t.pages[at]
 	if page == nil {
 		page = new(partitionPage)
 		t.pages[at] = page
 	}
-	page.facts[slot] = f
-	p.name, p.facts = t.names.keep(p.name), &page.facts[slot]
+	page.meta[slot] = meta
+	p.name, p.partitionMeta = t.names.keep(p.name), &page.meta[slot]
 	page.live |= 1 << slot
 	t.count++
 	page.slots[slot] = p

@@ -28,7 +28,7 @@ func TestPartitionTableIsLikeAMap(t *testing.T) {
 		if rnd.IntN(5) < 3 {
 			last++
 			name := strings.Repeat("n", rnd.IntN(300)) + fmt.Sprint(last)
-			if p := table.put(partition{name: name}, facts{id: last}); p != table.get(last) || p.name != name {
+			if p := table.put(partition{name: name}, partitionMeta{id: last}); p != table.get(last) || p.name != name {
 				t.Fatalf("partition %d is not where it was put", last)
 			}
 			model[last] = name
@@ -60,7 +60,7 @@ func TestPartitionTableMayChangeUnderAWalk(t *testing.T) {
 	var table partitionTable
 	const n = 5 * pageSlots
 	for id := queend.PartitionID(1); id <= n; id++ {
-		table.put(partition{}, facts{id: id})
+		table.put(partition{}, partitionMeta{id: id})
 	}
 	rnd := rand.New(rand.NewPCG(3, 4))
 	met, gone := map[queend.PartitionID]int{}, map[queend.PartitionID]bool{}
@@ -75,7 +75,7 @@ func TestPartitionTableMayChangeUnderAWalk(t *testing.T) {
 			gone[id] = true
 		}
 		if last++; last < 2*n {
-			table.put(partition{}, facts{id: last})
+			table.put(partition{}, partitionMeta{id: last})
 		}
 	}
 	for id := queend.PartitionID(1); id <= n; id++ {
@@ -88,10 +88,10 @@ func TestPartitionTableMayChangeUnderAWalk(t *testing.T) {
 // A pop that is answering may still look at a partition that went.
 func TestAPartitionThatWentStaysAsItWas(t *testing.T) {
 	var table partitionTable
-	p := table.put(partition{name: "seven"}, facts{id: 7, ord: 3})
+	p := table.put(partition{name: "seven"}, partitionMeta{id: 7, ordinal: 3})
 	table.delete(7)
-	table.put(partition{name: "eight"}, facts{id: 8})
-	if p.id != 7 || p.name != "seven" || p.ord != 3 || table.get(7) != nil {
+	table.put(partition{name: "eight"}, partitionMeta{id: 8})
+	if p.id != 7 || p.name != "seven" || p.ordinal != 3 || table.get(7) != nil {
 		t.Errorf("%+v", p)
 	}
 }
@@ -107,16 +107,16 @@ func TestAPageOfPartitionsFillsItsSizeClass(t *testing.T) {
 func TestRowsAreByGroup(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(5, 6))
 	for range 200 {
-		var all rows
-		model := map[queend.GroupID]*row{}
+		var all cursorList
+		model := map[queend.GroupID]*cursor{}
 		for range rnd.IntN(12) {
-			r := &row{group: queend.GroupID(rnd.IntN(8))}
-			all.put(r)
-			model[r.group] = r
+			cur := &cursor{group: queend.GroupID(rnd.IntN(8))}
+			all.put(cur)
+			model[cur.group] = cur
 		}
 		var groups []queend.GroupID
-		for r := range all.all() {
-			groups = append(groups, r.group)
+		for cur := range all.all() {
+			groups = append(groups, cur.group)
 		}
 		if len(groups) != len(model) || !slices.IsSorted(groups) {
 			t.Fatalf("groups %v of %v", groups, model)
@@ -141,7 +141,7 @@ func TestNumbersThatThePartitionIndexCannotHoldAreDamage(t *testing.T) {
 }
 
 func TestRunsArePlacedAsTheyAre(t *testing.T) {
-	p := partition{facts: &facts{}}
+	p := partition{partitionMeta: &partitionMeta{}}
 	for n := range 4 {
 		for _, before := range []int{0, 1, 2, 3} {
 			for _, count := range []int{before, n} {
@@ -149,7 +149,7 @@ func TestRunsArePlacedAsTheyAre(t *testing.T) {
 				for i := range runs {
 					runs[i] = index.Run{File: queend.FileID(i + 1), First: queend.Offset(10 * i)}
 				}
-				p.place(runs)
+				p.setRuns(runs)
 				if got := p.runs(); !slices.Equal(got, runs) {
 					t.Errorf("%d runs are %v", count, got)
 				}

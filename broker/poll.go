@@ -5,17 +5,17 @@ import "sync/atomic"
 // Poll is a pop that turns carry out. It may take several: it waits for messages, or
 // for what is read from the disk, between them.
 type Poll struct {
-	p    *popper
-	look func()
-	disk atomic.Uint32 // diskIdle ...
-	err  error         // of the last reading
+	p      *popPlan
+	onWake func()
+	disk   atomic.Uint32 // diskIdle ...
+	err    error         // of the last reading
 }
 
 // read reads what the last look asked for.
 func (q *Poll) read() {
 	q.err = q.p.read()
 	if q.disk.CompareAndSwap(diskReads, diskIdle) {
-		q.look()
+		q.onWake()
 		return
 	}
 	q.end()
@@ -37,7 +37,7 @@ func (q *Poll) Empty() *PopResult {
 
 func (q *Poll) end() {
 	q.p.b.locked(q.p.finish)
-	q.p.f.release()
+	q.p.lookup.release()
 }
 
 // What the goroutine that reads for a poll is up to.
@@ -49,7 +49,7 @@ const (
 
 // needsItsConsumer reports whether a message of the lane may have to wait until the
 // consumer that has acked asks again.
-func (l laneRef) needsItsConsumer() bool {
-	r := l.p.rows.find(l.g.id)
-	return r == nil || r.committed+1 < l.p.end || l.g.waiterFor(l.p) == nil
+func (l groupPartition) needsItsConsumer() bool {
+	cur := l.partition.cursors.find(l.group.id)
+	return cur == nil || cur.committed+1 < l.partition.end || l.group.waiterFor(l.partition) == nil
 }

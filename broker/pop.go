@@ -21,39 +21,39 @@ const maxPopBatch = 100_000
 // maxPopTimeoutMS caps a long poll.
 const maxPopTimeoutMS = 60000
 
-// popper is one pop on its way: look, read what is on disk, claim, or park
+// popPlan is one pop on its way: look, read what is on disk, claim, or park
 // and look again.
-type popper struct {
-	b     *Broker
-	ctx   context.Context
-	r     *PopRequest
-	f     *finder
-	heads *fetcher // messages at their delivery limit (A3)
+type popPlan struct {
+	b      *Broker
+	ctx    context.Context
+	req    *PopRequest
+	lookup *idLookup
+	heads  *messageLoader // messages at their delivery limit (A3)
 
 	hangup  <-chan struct{} // closed when the client hangs up; nil before it is watched
 	unwatch func()
-	rouse   func() // tells a turn to look again; nil outside of turns
+	onWake  func() // tells a turn to look again; nil outside of turns
 
-	w       *waiter
-	due     int64 // microseconds: answer empty then
-	look    int64 // the first look, for minPopWaitTime
-	slept   bool  // was parked on an empty queue: served at once (R52)
-	filled  bool  // waited, or waits, for its batch to fill
-	fillEnd int64 // at the latest until then, microseconds
-	group   *group
-	pin     *partition
-	label   *label
-	limits  popLimits
-	picked  []*candidate
-	spare   *candidate // that offered nothing; its memory serves the next one
-	sweep   *sweep     // must advance before the pop may find nothing
-	reading bool       // candidates wait for the disk
-	rounds  int        // readings that only some candidates needed
-	failed  error      // it was refused, or found nothing while a lane cannot be read
-	acted   bool       // lanes were sealed or heads filed: look again
-	looks   int        // lanes taken from rings in this hold of the lock
-	lsn     queend.LSN
-	result  PopResult
+	waiter    *waiter
+	due       int64 // microseconds: answer empty then
+	startedAt int64 // the first look, for minPopWaitTime
+	slept     bool  // was parked on an empty queue: served at once (R52)
+	filled    bool  // waited, or waits, for its batch to fill
+	fillEnd   int64 // at the latest until then, microseconds
+	group     *group
+	pinned    *partition
+	label     *label
+	limits    popLimits
+	picked    []*candidate
+	spare     *candidate // that offered nothing; its memory serves the next one
+	sweep     *sweep     // must advance before the pop may find nothing
+	reading   bool       // candidates wait for the disk
+	rounds    int        // readings that only some candidates needed
+	failed    error      // it was refused, or found nothing while a lane cannot be read
+	acted     bool       // lanes were sealed or heads filed: look again
+	examined  int        // lanes taken from rings in this hold of the lock
+	lsn       queend.LSN
+	result    PopResult
 }
 
 // popLimits is what one look may take.
@@ -76,15 +76,15 @@ const (
 // result has no messages and says why. Errors are a *Refusal or a failure of
 // the log. The claim is durable when Pop returns.
 func (b *Broker) Pop(ctx context.Context, req PopRequest) (*PopResult, error) {
-	p, err := b.newPopper(ctx, &req)
+	p, err := b.newPopPlan(ctx, &req)
 	if err != nil {
 		return nil, err
 	}
-	defer p.f.release()
+	defer p.lookup.release()
 	if err := p.run(); err != nil {
 		return nil, err
 	}
-	p.remember()
+	p.cacheBatchIDs()
 	if err := b.await(ctx, p.lsn); err != nil {
 		b.GiveBack(context.WithoutCancel(ctx), &p.result)
 		return nil, err
@@ -94,8 +94,8 @@ func (b *Broker) Pop(ctx context.Context, req PopRequest) (*PopResult, error) {
 	return &p.result, nil
 }
 
-// newPopper fills in what the request leaves out; the error is a *Refusal.
-func (b *Broker) newPopper(ctx context.Context, req *PopRequest) (*popper, error) {
+// newPopPlan fills in what the request leaves out; the error is a *Refusal.
+func (b *Broker) newPopPlan(ctx context.Context, req *PopRequest) (*popPlan, error) {
 	if req.Group == "" {
 		req.Group = QueueMode
 	}
@@ -105,7 +105,7 @@ func (b *Broker) newPopper(ctx context.Context, req *PopRequest) (*popper, error
 	if err := checkPop(req); err != nil {
 		return nil, err
 	}
-	return &popper{b: b, ctx: ctx, r: req, f: b.newFinder(), heads: b.newFetcher(), unwatch: func() {}}, nil
+	return &popPlan{b: b, ctx: ctx, req: req, lookup: b.newLookup(), heads: b.newLoader(), unwatch: func() {}}, nil
 }
 
 // checkPop refuses what no state can make right.
@@ -127,7 +127,7 @@ func checkPop(r *PopRequest) error {
 
 // run loops until the pop has its result. Whatever way it ends, candidates
 // go back and a wake that was not used goes on.
-func (p *popper) run() error {
+func (p *popPlan) run() error {
 	defer p.b.locked(p.finish)
 	defer func() { p.unwatch() }()
 	p.b.locked(p.start)
@@ -144,7 +144,7 @@ func (p *popper) run() error {
 		case stepPark:
 			p.watch()
 			select {
-			case <-p.w.wake:
+			case <-p.waiter.signal:
 			case <-p.hangup:
 				return nil
 			case <-p.ctx.Done():
@@ -155,22 +155,22 @@ func (p *popper) run() error {
 }
 
 // watch begins to look out for a client that hangs up.
-func (p *popper) watch() {
-	if p.r.Watch != nil && p.hangup == nil {
-		p.hangup, p.unwatch = p.r.Watch()
+func (p *popPlan) watch() {
+	if p.req.Watch != nil && p.hangup == nil {
+		p.hangup, p.unwatch = p.req.Watch()
 	}
 }
 
 // start sets the pop's deadline and waiter.
-func (p *popper) start() {
+func (p *popPlan) start() {
 	now := p.b.now()
-	p.look = now
-	p.result.Group = p.r.Group
+	p.startedAt = now
+	p.result.Group = p.req.Group
 	p.due = now
-	if !p.r.Wait {
+	if !p.req.Wait {
 		return
 	}
-	timeout := p.r.TimeoutMS
+	timeout := p.req.TimeoutMS
 	if timeout <= 0 {
 		timeout = p.b.cfg.DefaultTimeoutMS
 	}
@@ -179,30 +179,30 @@ func (p *popper) start() {
 		timeout -= p.b.cfg.ReplyMarginMS
 	}
 	p.due = now + timeout*Millisecond
-	if p.rouse != nil {
-		p.w = p.b.addWaiter(p.due)
-		p.w.look = p.rouse
+	if p.onWake != nil {
+		p.waiter = p.b.addWaiter(p.due)
+		p.waiter.onWake = p.onWake
 		return
 	}
-	p.w = p.b.newWaiter(p.due)
+	p.waiter = p.b.newWaiter(p.due)
 }
 
 // finish gives candidates back and leaves the waiting line.
-func (p *popper) finish() {
+func (p *popPlan) finish() {
 	p.drop()
 	if p.filled {
-		p.b.meters.fillMicros.Add(uint64(min(p.b.now(), p.fillEnd) - p.look))
+		p.b.meters.fillMicros.Add(uint64(min(p.b.now(), p.fillEnd) - p.startedAt))
 	}
-	if p.w != nil {
-		p.b.leave(p.w)
+	if p.waiter != nil {
+		p.b.removeWaiter(p.waiter)
 	}
 }
 
 // attempt takes one look: it claims what it can, or says what is needed.
-func (p *popper) attempt() step {
+func (p *popPlan) attempt() step {
 	b := p.b
 	b.catchUp()
-	p.looks = 0
+	p.examined = 0
 	p.lsn = b.log.Last()
 	if b.state.popMaintenance {
 		return p.paused()
@@ -216,30 +216,30 @@ func (p *popper) attempt() step {
 		return stepDone
 	}
 	if !p.reading {
-		p.limits = p.plan()
+		p.limits = p.resolveLimits()
 		if p.fillWaits() {
 			return p.park()
 		}
 	}
 	switch p.take() {
-	case findReady:
+	case outcomeReady:
 		return stepDone
-	case findDisk:
+	case outcomeLoad:
 		return stepRead
 	}
-	if p.sweep = p.unfinishedSweep(); p.sweep != nil || p.looks >= maxLooks {
+	if p.sweep = p.unfinishedSweep(); p.sweep != nil || p.examined >= maxExamined {
 		return stepRead
 	}
-	if p.r.Wait && !p.w.expired && !b.delivery.stopping && b.now() < p.due {
+	if p.req.Wait && !p.waiter.expired && !b.delivery.stopping && b.now() < p.due {
 		p.slept = true
 		return p.park()
 	}
-	if p.failed = p.broken(); p.failed != nil {
+	if p.failed = p.damageError(); p.failed != nil {
 		return stepDone
 	}
 	p.noteEmpty()
 	p.result.Empty = EmptyNothing
-	if p.r.Wait {
+	if p.req.Wait {
 		p.result.Empty = EmptyTimeout
 	}
 	return stepDone
@@ -251,26 +251,26 @@ const pausedHold = Second
 
 // paused is the look of a pop under pop maintenance (R121). A held pop is in no waiting
 // line: the wheel wakes it, or the end of the maintenance.
-func (p *popper) paused() step {
+func (p *popPlan) paused() step {
 	b := p.b
-	if end := min(p.look+pausedHold, p.due); p.r.Wait && !p.w.expired && !b.delivery.stopping && b.now() < end {
+	if end := min(p.startedAt+pausedHold, p.due); p.req.Wait && !p.waiter.expired && !b.delivery.stopping && b.now() < end {
 		p.drop()
 		p.reading, p.slept = false, true
-		if p.w.parked != nil {
-			p.w.parked.remove(p.w)
+		if p.waiter.parked != nil {
+			p.waiter.parked.remove(p.waiter)
 		}
-		b.passOn(p.w)
-		b.at(end, sched.Key{Kind: wheelFill, A: p.w.arrival})
+		b.passWake(p.waiter)
+		b.schedule(end, sched.Key{Kind: timerWake, A: p.waiter.arrival})
 		return stepPark
 	}
 	p.result.Empty = EmptyPaused
-	p.result.Conflation = p.r.Conflation
+	p.result.Conflation = p.req.Conflation
 	return stepDone
 }
 
 // take collects and claims until it has messages, needs the disk, or has
 // found the rings empty in this very hold of the lock.
-func (p *popper) take() finding {
+func (p *popPlan) take() outcome {
 	for {
 		fresh := !p.reading
 		if fresh {
@@ -278,27 +278,27 @@ func (p *popper) take() finding {
 		}
 		p.reading = false
 		if !fresh {
-			p.deepen()
+			p.requestMoreReads()
 		}
 		if !p.needsDisk() {
 			if p.claim() {
-				return findReady
+				return outcomeReady
 			}
 		}
 		if p.needsDisk() {
 			p.reading = true
-			return findDisk
+			return outcomeLoad
 		}
 		p.drop()
 		if fresh && !p.acted {
-			return findNothing
+			return outcomeNone
 		}
 		p.acted = false
 	}
 }
 
 // gone reports whether nobody is there to take an answer (R11).
-func (p *popper) gone() bool {
+func (p *popPlan) gone() bool {
 	select {
 	case <-p.hangup:
 		return true
@@ -306,77 +306,77 @@ func (p *popper) gone() bool {
 		return true
 	default:
 	}
-	return p.slept && p.r.StillThere != nil && !p.r.StillThere()
+	return p.slept && p.req.StillThere != nil && !p.req.StillThere()
 }
 
 // resolve finds the group, the partition or the label the pop is about. They
 // may have been deleted while it was parked.
-func (p *popper) resolve() (err error) {
+func (p *popPlan) resolve() (err error) {
 	b := p.b
-	if p.r.Discovery {
+	if p.req.Discovery {
 		if p.label == nil || b.state.labels[p.label.labelKey] != p.label {
-			p.label, err = b.registerLabel(p.r)
+			p.label, err = b.registerLabel(p.req)
 		} else if p.label.d.stale {
 			b.revive(p.label)
 		}
 		return err
 	}
 	if p.group == nil || b.state.groups[p.group.id] != p.group {
-		if p.group, err = b.register(p.r); err != nil {
+		if p.group, err = b.register(p.req); err != nil {
 			return err
 		}
 	}
-	p.pin = nil
-	if p.r.Pinned {
-		p.pin = b.state.partition(p.group.q, p.r.Partition)
+	p.pinned = nil
+	if p.req.Pinned {
+		p.pinned = b.state.partition(p.group.queue, p.req.Partition)
 	}
 	p.result.Conflation = p.group.conflation
-	p.result.Conflict = p.r.Conflation && !p.group.conflation
+	p.result.Conflict = p.req.Conflation && !p.group.conflation
 	return nil
 }
 
 // park puts the pop into its waiting line; looking and parking happen under
 // one hold of the lock, so no wake is lost.
-func (p *popper) park() step {
-	p.b.passOn(p.w)
-	p.b.armWaiter(p.w)
+func (p *popPlan) park() step {
+	p.b.passWake(p.waiter)
+	p.b.armWaiter(p.waiter)
 	switch {
-	case p.w.parked != nil:
+	case p.waiter.parked != nil:
 	case p.label != nil:
-		p.label.d.waiters.add(p.w)
-	case p.r.Pinned:
-		p.group.pinned(p.r.Partition).add(p.w)
+		p.label.d.waiters.add(p.waiter)
+	case p.req.Pinned:
+		p.group.pinnedWaiters(p.req.Partition).add(p.waiter)
 	default:
-		p.group.d.waiters.add(p.w)
+		p.group.d.waiters.add(p.waiter)
 	}
 	return stepPark
 }
 
-// plan resolves the knobs of the call (S4, R71, R78).
-func (p *popper) plan() popLimits {
+// resolveLimits resolves the knobs of the call (S4, R71, R78).
+func (p *popPlan) resolveLimits() popLimits {
 	l := popLimits{batch: defaultPopBatch, partitions: 1}
-	if p.r.Batch != 0 {
-		l.batch = min(max(p.r.Batch, 1), maxPopBatch)
+	if p.req.Batch != 0 {
+		l.batch = min(max(p.req.Batch, 1), maxPopBatch)
 	}
-	if p.r.Partitions != 0 {
-		l.partitions = min(max(p.r.Partitions, 1), maxPopPartitions)
+	if p.req.Partitions != 0 {
+		l.partitions = min(max(p.req.Partitions, 1), maxPopPartitions)
 	} else if p.group != nil && p.group.conflation {
 		l.partitions = min(l.batch, maxPopPartitions)
 	}
-	if p.r.Pinned {
+	if p.req.Pinned {
 		l.partitions = 1
 		return l
 	}
-	if p.r.Autopilot && p.group != nil && !p.group.conflation && p.b.cfg.Autopilot == "on" {
+	if p.req.Autopilot && p.group != nil && !p.group.conflation && p.b.cfg.Autopilot == "on" {
 		p.autopilot(&l)
 	}
 	return l
 }
 
 // unfinishedSweep returns a sweep that may still find a partition for the pop, or nil.
-func (p *popper) unfinishedSweep() *sweep {
+func (p *popPlan) unfinishedSweep() *sweep {
 	switch {
-	case len(p.b.delivery.sweeps.pending) == 0 || p.r.Pinned:
+	case len(p.b.delivery.sweeps.pending) == 0 || p.req.Pinned:
 		return nil
 	case p.label == nil:
 		return p.group.d.sweep
@@ -388,21 +388,21 @@ func (p *popper) unfinishedSweep() *sweep {
 }
 
 // noteEmpty counts a pop that goes away with nothing.
-func (p *popper) noteEmpty() {
+func (p *popPlan) noteEmpty() {
 	if p.group != nil {
-		p.b.note(p.group.q, p.b.now(), &Traffic{PopEmpty: 1})
+		p.b.recordTraffic(p.group.queue, p.b.now(), &Traffic{PopEmpty: 1})
 	}
 }
 
 // popped counts a pop that was answered.
-func (m *meters) popped(p *popper) {
+func (m *meters) popped(p *popPlan) {
 	m.popRequests.Add(1)
 	if n := len(p.result.Messages); n > 0 {
 		m.popMessages.Add(uint64(n))
 	} else {
 		m.popEmpty.Add(1)
 	}
-	if p.r.Pinned {
+	if p.req.Pinned {
 		m.popTargeted.Add(1)
 	} else {
 		m.popWildcard.Add(1)

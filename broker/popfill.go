@@ -7,13 +7,13 @@ import (
 
 // fillWaits reports whether the pop should wait for its batch to fill (R52).
 // A pop that was woken from an empty queue is served at once.
-func (p *popper) fillWaits() bool {
-	if !p.r.Wait || p.group == nil || p.limits.batch <= 1 || p.slept || p.w.expired {
+func (p *popPlan) fillWaits() bool {
+	if !p.req.Wait || p.group == nil || p.limits.batch <= 1 || p.slept || p.waiter.expired {
 		return false
 	}
-	m := p.group.q.opts.MinPopWaitTime * Millisecond
+	m := p.group.queue.options.MinPopWaitTime * Millisecond
 	now := p.b.now()
-	if m <= 0 || now >= p.look+m || now >= p.due {
+	if m <= 0 || now >= p.startedAt+m || now >= p.due {
 		return false
 	}
 	estimate := p.estimate()
@@ -21,9 +21,9 @@ func (p *popper) fillWaits() bool {
 		return false
 	}
 	if !p.filled {
-		p.filled, p.fillEnd = true, min(p.look+m, p.due)
+		p.filled, p.fillEnd = true, min(p.startedAt+m, p.due)
 		p.b.meters.fillWaits.Add(1)
-		p.b.at(p.fillEnd, sched.Key{Kind: wheelFill, A: p.w.arrival})
+		p.b.schedule(p.fillEnd, sched.Key{Kind: timerWake, A: p.waiter.arrival})
 	}
 	return true
 }
@@ -31,36 +31,36 @@ func (p *popper) fillWaits() bool {
 // visibleEnd is the offset after the last message stamped at or before a
 // time, as far as memory knows: what is only on disk counts as old.
 func (p *partition) visibleEnd(at int64) queend.Offset {
-	if p.lastTime <= at {
+	if p.lastPush <= at {
 		return p.end
 	}
-	return p.inMemory().firstAt(at + 1)
+	return p.currentTail().firstAt(at + 1)
 }
 
 // estimate counts messages that look ready to this pop.
-func (p *popper) estimate() int64 {
+func (p *popPlan) estimate() int64 {
 	var n int64
 	count := func(part *partition) {
 		committed, known := queend.NoOffset, false
-		if r := part.rows.find(p.group.id); r != nil {
-			committed = r.committed
-		} else if committed, known = p.b.impliedSeen(p.group, part); !known {
+		if cur := part.cursors.find(p.group.id); cur != nil {
+			committed = cur.committed
+		} else if committed, known = p.b.knownImpliedOffset(p.group, part); !known {
 			return
 		}
-		end := part.visibleEnd(p.b.now() - part.q.opts.DelayedProcessing*Second)
+		end := part.visibleEnd(p.b.now() - part.queue.options.DelayedProcessing*Second)
 		n += int64(max(end-max(committed+1, part.start), 0))
 	}
-	if p.r.Pinned {
-		if p.pin != nil {
-			if state, _ := p.b.lookAt(p.pin, p.group, p.b.now()); state == laneReady {
-				count(p.pin)
+	if p.req.Pinned {
+		if p.pinned != nil {
+			if state, _ := p.b.readinessOf(p.pinned, p.group, p.b.now()); state == partitionReady {
+				count(p.pinned)
 			}
 		}
 		return n
 	}
 	seen := 0
-	p.group.d.ring.each(func(part *partition) bool {
-		if state, _ := p.b.lookAt(part, p.group, p.b.now()); state == laneReady {
+	p.group.d.ready.each(func(part *partition) bool {
+		if state, _ := p.b.readinessOf(part, p.group, p.b.now()); state == partitionReady {
 			count(part)
 			seen++
 		}

@@ -12,8 +12,8 @@ type PushItem struct {
 	Headers   []byte    // a JSON object, checked; nil: none
 	Payload   []byte    // JSON, verbatim
 	id        queend.ID // of the message; zero: minted
-	sealed    bool      // Payload is encrypted already and is stored as it is
-	foreign   bool      // with sealed: it was the client that encrypted it
+	encrypted bool      // Payload is encrypted already and is stored as it is
+	byClient  bool      // with sealed: it was the client that encrypted it
 }
 
 // PushStatus says what became of one pushed item.

@@ -19,7 +19,7 @@ const recordBytes = 16 << 20
 const (
 	errTooLarge = "too large: the items for one partition exceed QUEEN_ENTRY_MAX_BYTES"
 	errNoKey    = "encryption required: no key is configured"
-	errSeal     = "encryption failed"
+	errEncrypt  = "encryption failed"
 )
 
 // Push stores items, each (queue, partition) group whole or not at all, and
@@ -98,22 +98,22 @@ func (b *Broker) storePush(ctx context.Context, tenant queend.ID, producer *stri
 // planPush does the work of storePush but for waiting until lsn is durable.
 // first is set for the first part of a request, by which it is counted.
 func (b *Broker) planPush(tenant queend.ID, producer *string, items []PushItem, results []PushResult, drained *spoolDrained, first bool) (lsn queend.LSN, spool bool, err error) {
-	f := b.newFinder()
-	defer f.release()
+	lookup := b.newLookup()
+	defer lookup.release()
 	for {
 		var ready bool
 		b.locked(func() {
 			if spool = b.state.maintenance && drained == nil; !spool {
-				lsn, ready = b.tryPush(f, tenant, producer, items, results, drained, first)
+				lsn, ready = b.tryPush(lookup, tenant, producer, items, results, drained, first)
 			}
 		})
 		if spool || ready {
 			return lsn, spool, nil
 		}
-		if !f.waiting() {
+		if !lookup.pending() {
 			return 0, false, errTooWide
 		}
-		if err := f.load(); err != nil {
+		if err := lookup.load(); err != nil {
 			return 0, false, err
 		}
 	}
@@ -122,11 +122,11 @@ func (b *Broker) planPush(tenant queend.ID, producer *string, items []PushItem, 
 // tryPush plans the items and stores them, unless a verdict needs the disk: then
 // ready is false and f knows what to load. It is false too, with nothing to load, for a
 // plan that is too wide. The caller holds the lock.
-func (b *Broker) tryPush(f *finder, tenant queend.ID, producer *string, items []PushItem, results []PushResult, drained *spoolDrained, first bool) (lsn queend.LSN, ready bool) {
-	t := b.begin()
-	p := b.newPusher(t, f, tenant, producer)
+func (b *Broker) tryPush(lookup *idLookup, tenant queend.ID, producer *string, items []PushItem, results []PushResult, drained *spoolDrained, first bool) (lsn queend.LSN, ready bool) {
+	rec := b.begin()
+	p := b.newPushPlan(rec, lookup, tenant, producer)
 	p.targets = b.spareTargets
-	defer func() { b.spareTargets = p.targets.emptied() }()
+	defer func() { b.spareTargets = p.targets.reset() }()
 	if !p.addAll(items, results) || drained == nil && p.tooWide() {
 		return 0, false
 	}
@@ -135,7 +135,7 @@ func (b *Broker) tryPush(f *finder, tenant queend.ID, producer *string, items []
 		return 0, true
 	}
 	if first {
-		t.count.PushRequests++
+		rec.totals.PushRequests++
 	}
 	return p.commit(drained), true
 }

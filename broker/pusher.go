@@ -8,13 +8,13 @@ import (
 	"queend/segment"
 )
 
-// pusher plans messages into a bundle. Nothing changes before commit or
+// pushPlan plans messages into a bundle. Nothing changes before commit or
 // finish: a plan that turns out to need the disk is thrown away. The items
 // are read again then, so they must stay as they are.
-type pusher struct {
+type pushPlan struct {
 	b           *Broker
-	t           *bundle
-	f           *finder
+	rec         *record
+	lookup      *idLookup
 	tenant      queend.ID
 	producer    []byte
 	hasProducer bool
@@ -43,8 +43,8 @@ type pushOutcome struct {
 	repeat bool
 }
 
-func (b *Broker) newPusher(t *bundle, f *finder, tenant queend.ID, producer *string) *pusher {
-	p := &pusher{b: b, t: t, f: f, tenant: tenant}
+func (b *Broker) newPushPlan(rec *record, lookup *idLookup, tenant queend.ID, producer *string) *pushPlan {
+	p := &pushPlan{b: b, rec: rec, lookup: lookup, tenant: tenant}
 	if producer != nil {
 		p.producer, p.hasProducer = []byte(*producer), true
 	}
@@ -53,12 +53,12 @@ func (b *Broker) newPusher(t *bundle, f *finder, tenant queend.ID, producer *str
 
 // add plans one item; ready is false when the verdict on its id needs the
 // disk. The verdict comes before an offset is taken (R80).
-func (p *pusher) add(it *PushItem) (out pushOutcome, ready bool) {
+func (p *pushPlan) add(it *PushItem) (out pushOutcome, ready bool) {
 	tg := p.target(it)
 	out.Queue, out.Offset = it.Queue, queend.NoOffset
-	item := plannedItem{PushItem: it, txn: it.TxnID, id: it.id, payload: it.Payload, sealed: it.sealed}
+	item := plannedItem{PushItem: it, txn: it.TxnID, id: it.id, payload: it.Payload, encrypted: it.encrypted}
 	if item.id.IsZero() {
-		tg.minted = p.b.nextID(tg.minted, p.t.stamp)
+		tg.minted = p.b.nextID(tg.minted, p.rec.timestamp)
 		item.id = tg.minted
 	}
 	if len(item.txn) == 0 {
@@ -79,7 +79,7 @@ func (p *pusher) add(it *PushItem) (out pushOutcome, ready bool) {
 		}
 	}
 	out.TxnID = item.txn
-	if reason := p.b.encrypt(tg.q.opts, &item); reason != "" {
+	if reason := p.b.encryptItem(tg.q.opts, &item); reason != "" {
 		out.Status, out.Error = PushFailed, reason
 		return out, true
 	}
@@ -98,7 +98,7 @@ func (p *pusher) add(it *PushItem) (out pushOutcome, ready bool) {
 
 // addAll plans items and fills in their results; ready is false when some verdict needs
 // the disk.
-func (p *pusher) addAll(items []PushItem, results []PushResult) (ready bool) {
+func (p *pushPlan) addAll(items []PushItem, results []PushResult) (ready bool) {
 	p.size, ready = len(items), true
 	for i := range items {
 		out, ok := p.add(&items[i])
@@ -109,7 +109,7 @@ func (p *pusher) addAll(items []PushItem, results []PushResult) (ready bool) {
 }
 
 // textOf returns the text of an id, in memory that it shares with the others of the plan.
-func (p *pusher) textOf(id queend.ID) []byte {
+func (p *pushPlan) textOf(id queend.ID) []byte {
 	const length = 36
 	if cap(p.texts)-len(p.texts) < length {
 		p.texts = make([]byte, 0, length*min(max(p.size, 1), partItems))
@@ -121,7 +121,7 @@ func (p *pusher) textOf(id queend.ID) []byte {
 // refuseOver fails every item that would have been stored in a partition whose
 // items are too large together, also those that were planned before that was
 // known: each partition's part of a push is whole or nothing.
-func (p *pusher) refuseOver(items []PushItem, results []PushResult) {
+func (p *pushPlan) refuseOver(items []PushItem, results []PushResult) {
 	if !p.over {
 		return
 	}
@@ -144,10 +144,10 @@ func (p *pusher) refuseOver(items []PushItem, results []PushResult) {
 // messageOverhead bounds what the encoding of a message adds to its parts.
 const messageOverhead = 64
 
-// encrypt replaces the payload by its stored form on a flagged queue (R100);
+// encryptItem replaces the payload by its stored form on a flagged queue (R100);
 // the reason says why it may not be stored at all.
-func (b *Broker) encrypt(opts *Options, item *plannedItem) (reason string) {
-	if !opts.EncryptionEnabled || item.sealed {
+func (b *Broker) encryptItem(opts *Options, item *plannedItem) (reason string) {
+	if !opts.EncryptionEnabled || item.encrypted {
 		return ""
 	}
 	if b.cfg.EncryptionKey == nil {
@@ -156,40 +156,40 @@ func (b *Broker) encrypt(opts *Options, item *plannedItem) (reason string) {
 		}
 		return ""
 	}
-	stored, err := b.seal(item.payload)
+	stored, err := b.encryptPayload(item.payload)
 	if err != nil {
-		return errSeal
+		return errEncrypt
 	}
-	item.payload, item.sealed = stored, true
+	item.payload, item.encrypted = stored, true
 	return ""
 }
 
 // inWindow looks an id up in the dedup window of its partition (R80-R83).
-func (p *pusher) inWindow(tg *target, item *plannedItem, out *pushOutcome) (dup, ready bool) {
+func (p *pushPlan) inWindow(tg *target, item *plannedItem, out *pushOutcome) (dup, ready bool) {
 	if tg.live == nil || tg.q.opts.DedupWindowSeconds <= 0 {
 		return false, true
 	}
-	if place, ok := segment.Place(item.txn); ok && place > tg.top {
+	if place, ok := segment.Place(item.txn); ok && place > tg.maxKey {
 		return false, true
 	}
-	m, ready := p.f.lookupNew(tg.live, item.txn, item.hash, p.windowStart(tg), 0, tg.live.end-1)
+	m, ready := p.lookup.findNew(tg.live, item.txn, item.hash, p.windowStart(tg), 0, tg.live.end-1)
 	if !ready || !m.found {
 		return false, ready
 	}
-	out.PushResult = PushResult{Status: PushDuplicate, ID: m.id, TxnID: item.txn, Queue: out.Queue, Offset: m.off}
-	if m.off < tg.live.start {
+	out.PushResult = PushResult{Status: PushDuplicate, ID: m.id, TxnID: item.txn, Queue: out.Queue, Offset: m.offset}
+	if m.offset < tg.live.start {
 		out.ID = queend.ID{}
 	}
 	return true, true
 }
 
 // windowStart is the stamp from which on ids count as duplicates.
-func (p *pusher) windowStart(tg *target) int64 {
-	return p.t.stamp - tg.q.opts.DedupWindowSeconds*Second
+func (p *pushPlan) windowStart(tg *target) int64 {
+	return p.rec.timestamp - tg.q.opts.DedupWindowSeconds*Second
 }
 
 // target finds the partition of an item, planning what does not exist.
-func (p *pusher) target(it *PushItem) *target {
+func (p *pushPlan) target(it *PushItem) *target {
 	name := cmp.Or(it.Partition, DefaultPartition)
 	if tg := p.last; tg != nil && tg.name == name && tg.q.name == it.Queue {
 		return tg
@@ -202,7 +202,7 @@ func (p *pusher) target(it *PushItem) *target {
 	return p.last
 }
 
-func (p *pusher) plan(key targetKey) *target {
+func (p *pushPlan) plan(key targetKey) *target {
 	tg := p.targets.add(key)
 	tg.factor = p.b.cfg.Rand.Uint64() | 1
 	if len(p.targets.all) == 1 {
@@ -213,16 +213,16 @@ func (p *pusher) plan(key targetKey) *target {
 	}
 	if tg.live != nil {
 		tg.id, tg.first = tg.live.id, tg.live.end
-		tg.top = tg.live.topPlace(p.windowStart(tg))
+		tg.maxKey = tg.live.maxSortKey(p.windowStart(tg))
 	} else {
-		tg.id = p.b.reservePartition(p.t)
+		tg.id = p.b.reservePartition(p.rec)
 	}
 	return tg
 }
 
 // queue finds the queue of an item, planning what does not exist. Most
 // requests name one.
-func (p *pusher) queue(name string) *plannedQueue {
+func (p *pushPlan) queue(name string) *plannedQueue {
 	if p.queue1 != nil && p.queue1.name == name {
 		return p.queue1
 	}
@@ -231,10 +231,10 @@ func (p *pusher) queue(name string) *plannedQueue {
 	}
 	q := &plannedQueue{name: name, live: p.b.state.queue(p.tenant, name)}
 	if q.live != nil {
-		q.id, q.opts = q.live.id, &q.live.opts
+		q.id, q.opts = q.live.id, &q.live.options
 	} else {
-		q.set = p.b.addQueue(p.t, p.tenant, name)
-		q.id, q.opts = q.set.id, &q.set.opts
+		q.set = p.b.addQueue(p.rec, p.tenant, name)
+		q.id, q.opts = q.set.id, &q.set.options
 	}
 	switch {
 	case p.queue1 == nil:
@@ -249,18 +249,18 @@ func (p *pusher) queue(name string) *plannedQueue {
 
 // finish adds the events of everything planned to the bundle. What got no
 // message is not created.
-func (p *pusher) finish() {
-	p.t.e.grow(p.recordSize())
+func (p *pushPlan) finish() {
+	p.rec.encoder.grow(p.recordSize())
 	for _, tg := range p.targets.all {
 		p.emit(tg)
 	}
 }
 
 // grow makes room in the record, so that it is laid out once.
-func (p *pusher) grow() { p.t.e.grow(min(p.recordSize(), recordBytes)) }
+func (p *pushPlan) grow() { p.rec.encoder.grow(min(p.recordSize(), recordBytes)) }
 
 // recordSize is about what the plan takes in a record, and not less.
-func (p *pusher) recordSize() int {
+func (p *pushPlan) recordSize() int {
 	size := 64
 	for _, tg := range p.targets.all {
 		size += messageOverhead
@@ -276,7 +276,7 @@ func (p *pusher) recordSize() int {
 
 // encodedBytes bounds what appendMessage makes of an item, closely: a record stays in
 // memory, with all its room, as long as its messages are in the tail.
-func (p *pusher) encodedBytes(it *plannedItem) int {
+func (p *pushPlan) encodedBytes(it *plannedItem) int {
 	size := messageHead + framedBytes(it.txn) + framedBytes(p.producer) + framedBytes(it.Headers) + framedBytes(it.payload)
 	if !it.TraceID.IsZero() {
 		size += len(it.TraceID)
@@ -284,56 +284,56 @@ func (p *pusher) encodedBytes(it *plannedItem) int {
 	return size
 }
 
-func (p *pusher) emit(tg *target) {
+func (p *pushPlan) emit(tg *target) {
 	if len(tg.items) == 0 {
 		return
 	}
 	p.create(tg)
-	appendPushed(&p.t.e, tg.id, tg.first, len(tg.items))
-	p.encode(&p.t.e, tg)
-	p.t.count.PushMessages += uint64(len(tg.items))
+	appendPushed(&p.rec.encoder, tg.id, tg.first, len(tg.items))
+	p.encode(&p.rec.encoder, tg)
+	p.rec.totals.PushMessages += uint64(len(tg.items))
 }
 
 // create adds the events that make the queue and the partition of a target, if they are new.
-func (p *pusher) create(tg *target) {
+func (p *pushPlan) create(tg *target) {
 	if tg.q.set != nil && !tg.q.added {
-		p.t.add(tg.q.set)
-		p.b.addLabelGroups(p.t, tg.q.set)
+		p.rec.add(tg.q.set)
+		p.b.addLabelGroups(p.rec, tg.q.set)
 		tg.q.added = true
 	}
 	if tg.live == nil {
-		p.t.add(&partitionNew{
-			id: tg.id, queue: tg.q.id, uuid: p.b.newID(p.t.stamp), name: tg.name, created: p.t.stamp,
+		p.rec.add(&partitionNew{
+			id: tg.id, queue: tg.q.id, uuid: p.b.newID(p.rec.timestamp), name: tg.name, created: p.rec.timestamp,
 		})
 	}
 }
 
 // encode appends the messages of a target. It does not need the lock.
-func (p *pusher) encode(e *encoder, tg *target) {
+func (p *pushPlan) encode(e *encoder, tg *target) {
 	for i := range tg.items {
 		it := &tg.items[i]
 		appendMessage(e, &segment.Message{
 			ID: it.id, TxnID: it.txn, TraceID: it.TraceID, Producer: p.producer, HasProducer: p.hasProducer,
-			Headers: it.Headers, Encrypted: it.sealed && !it.foreign, Payload: it.payload,
+			Headers: it.Headers, Encrypted: it.encrypted && !it.byClient, Payload: it.payload,
 		})
 	}
 }
 
 // commit is finish for a push, which is atomic per partition only: a very
 // large one is spread over several records.
-func (p *pusher) commit(drained *spoolDrained) queend.LSN {
+func (p *pushPlan) commit(drained *spoolDrained) queend.LSN {
 	p.grow()
 	for _, tg := range p.targets.all {
-		if p.t.size()+tg.bytes > recordBytes && !p.t.empty() {
-			p.b.commit(p.t)
-			reserved := *p.t
-			p.t = p.b.begin()
-			p.t.queues, p.t.partitions, p.t.groups = reserved.queues, reserved.partitions, reserved.groups
+		if p.rec.size()+tg.bytes > recordBytes && !p.rec.empty() {
+			p.b.commit(p.rec)
+			reserved := *p.rec
+			p.rec = p.b.begin()
+			p.rec.queues, p.rec.partitions, p.rec.groups = reserved.queues, reserved.partitions, reserved.groups
 		}
 		p.emit(tg)
 	}
 	if drained != nil {
-		p.t.add(drained)
+		p.rec.add(drained)
 	}
-	return p.b.commit(p.t)
+	return p.b.commit(p.rec)
 }

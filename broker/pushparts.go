@@ -37,11 +37,11 @@ type receipt struct {
 
 // At returns the result of item i. A transaction id that the broker has made is appended
 // to room.
-func (r *PushReceipts) At(i int, room []byte) PushResult {
+func (r *PushReceipts) At(i int, buf []byte) PushResult {
 	it, got := &r.items[i], &r.receipts[i]
 	out := PushResult{Status: got.status, ID: got.id, TxnID: it.TxnID, Queue: it.Queue, Offset: got.offset, Error: r.errors[got.error]}
 	if len(it.TxnID) == 0 {
-		out.TxnID = got.id.Append(room)
+		out.TxnID = got.id.Append(buf)
 	}
 	if out.failed() {
 		out.ID = queend.ID{}
@@ -167,7 +167,7 @@ func (x *largePush) store(ctx context.Context, at []int32) error {
 
 // tooWide reports whether applying the plan would hold the lock for too long, and its
 // partitions can be stored apart.
-func (p *pusher) tooWide() bool {
+func (p *pushPlan) tooWide() bool {
 	if len(p.targets.all) <= 1 {
 		return false
 	}

@@ -20,7 +20,7 @@ type staging struct {
 	targets targetSet
 	texts   []byte // see pusher.texts
 
-	e      encoder   // stagingHeadroom bytes, then the messages
+	e      encoder   // stagingPrefix bytes, then the messages
 	count  int       // messages in e
 	bytes  int       // that they count towards Config.EntryMaxBytes
 	minted queend.ID // the last message id
@@ -38,8 +38,8 @@ type stagingBasis struct {
 
 // Room in the record for the events before and after the messages, in bytes.
 const (
-	stagingHeadroom = 4 << 10
-	stagingTailroom = 128
+	stagingPrefix = 4 << 10
+	stagingSuffix = 128
 )
 
 // stage stores the items at some indexes, which are all for one partition. Nothing has
@@ -65,7 +65,7 @@ func (x *largePush) stage(at []int32) (stored bool, err error) {
 		}
 	}
 	if len(s.e.buf) < cap(s.e.buf)/2 { // the tail keeps the record with all its room
-		s.e.buf = append(make([]byte, 0, len(s.e.buf)+stagingTailroom), s.e.buf...)
+		s.e.buf = append(make([]byte, 0, len(s.e.buf)+stagingSuffix), s.e.buf...)
 	}
 	if x.b.locked(func() { stored = s.commit(like) }); stored {
 		s.conclude(at, firsts)
@@ -77,8 +77,8 @@ func (x *largePush) stage(at []int32) (stored bool, err error) {
 }
 
 // begin starts a plan for the partition of an item. The caller holds the lock.
-func (s *staging) begin(f *finder, it *PushItem) (*pusher, *target, stagingBasis) {
-	p := s.b.newPusher(s.b.begin(), f, s.tenant, s.producer)
+func (s *staging) begin(lookup *idLookup, it *PushItem) (*pushPlan, *target, stagingBasis) {
+	p := s.b.newPushPlan(s.b.begin(), lookup, s.tenant, s.producer)
 	p.targets = targetSet{all: s.targets.all[:0]}
 	for _, tg := range s.targets.all {
 		*tg = target{items: tg.items[:0], seen: tg.seen[:0]}
@@ -111,7 +111,7 @@ func (s *staging) encrypts() bool {
 
 // reserve makes room for the record, so that it is laid out once.
 func (s *staging) reserve(at []int32) {
-	p, size := s.b.newPusher(nil, nil, s.tenant, s.producer), 0
+	p, size := s.b.newPushPlan(nil, nil, s.tenant, s.producer), 0
 	for _, i := range at {
 		it := &s.items[i]
 		size += p.encodedBytes(&plannedItem{PushItem: it, txn: it.TxnID, payload: it.Payload})
@@ -119,7 +119,7 @@ func (s *staging) reserve(at []int32) {
 			size += base64.StdEncoding.EncodedLen(len(it.Payload)) - len(it.Payload) + envelopeOverhead
 		}
 	}
-	s.e.buf = make([]byte, stagingHeadroom, stagingHeadroom+min(size, int(s.b.cfg.EntryMaxBytes))+stagingTailroom)
+	s.e.buf = make([]byte, stagingPrefix, stagingPrefix+min(size, int(s.b.cfg.EntryMaxBytes))+stagingSuffix)
 }
 
 // add plans and encodes the next items, whose transaction ids all differ. valid is false
@@ -130,17 +130,17 @@ func (s *staging) add(at []int32) (valid bool, err error) {
 	}
 	s.gather(at)
 	for i := 0; i < len(s.part) && s.encrypts(); i++ {
-		if it := &s.part[i]; !it.sealed {
-			if stored, err := s.b.seal(it.Payload); err == nil { // else the plan tries again, and fails the item
-				it.Payload, it.sealed = stored, true
+		if it := &s.part[i]; !it.encrypted {
+			if stored, err := s.b.encryptPayload(it.Payload); err == nil { // else the plan tries again, and fails the item
+				it.Payload, it.encrypted = stored, true
 			}
 		}
 	}
-	var p *pusher
+	var p *pushPlan
 	var tg *target
-	err = s.b.planLoading(func(f *finder) bool {
+	err = s.b.planWithLookup(func(lookup *idLookup) bool {
 		var basis stagingBasis
-		if p, tg, basis = s.begin(f, &s.part[0]); basis != s.basis {
+		if p, tg, basis = s.begin(lookup, &s.part[0]); basis != s.basis {
 			valid = false
 			return true
 		}
@@ -167,22 +167,22 @@ func (s *staging) commit(like *PushItem) (valid bool) {
 	if basis != s.basis {
 		return false
 	}
-	t := p.t
+	rec := p.rec
 	if s.count > 0 && !s.over {
 		p.create(tg)
-		appendPushed(&t.e, tg.id, tg.first, s.count)
-		if from := stagingHeadroom - t.size(); from >= 0 {
-			copy(s.e.buf[from:], t.e.buf)
-			t.e.buf = s.e.buf[from:]
+		appendPushed(&rec.encoder, tg.id, tg.first, s.count)
+		if from := stagingPrefix - rec.size(); from >= 0 {
+			copy(s.e.buf[from:], rec.encoder.buf)
+			rec.encoder.buf = s.e.buf[from:]
 		} else { // a new queue with very many groups
-			t.e.buf = append(t.e.buf, s.e.buf[stagingHeadroom:]...)
+			rec.encoder.buf = append(rec.encoder.buf, s.e.buf[stagingPrefix:]...)
 		}
-		t.count.PushMessages = uint64(s.count)
+		rec.totals.PushMessages = uint64(s.count)
 	}
 	if !s.counted {
-		t.count.PushRequests++
+		rec.totals.PushRequests++
 	}
-	s.lsn = s.b.commit(t)
+	s.lsn = s.b.commit(rec)
 	return true
 }
 

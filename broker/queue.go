@@ -17,29 +17,29 @@ type queue struct {
 	namespace string
 	task      string
 	implicit  bool // made by a push or pop and never configured (R5)
-	opts      Options
+	options   Options
 
-	parts   partitionIndex       // by name
-	order   []queend.PartitionID // by ord, rising; 0 where one was deleted
-	groups  map[string]*group
-	dlq     *partition // internal, holds the dead letters of this queue; nil until the first
-	letters letterList
-	epoch   uint32 // see tracker
-	d       queueDelivery
+	byName              partitionIndex       // by name
+	order               []queend.PartitionID // by ord, rising; 0 where one was deleted
+	groups              map[string]*group
+	deadLetterPartition *partition // internal, holds the dead letters of this queue; nil until the first
+	deadLetters         deadLetterList
+	epoch               uint32 // see tracker
+	d                   queueDelivery
 }
 
 // event is the queue as it stands.
 func (q *queue) event() *queueSet {
 	return &queueSet{
 		id: q.id, uuid: q.uuid, tenant: q.tenant, name: q.name, created: q.created, namespace: q.namespace,
-		task: q.task, implicit: q.implicit, opts: q.opts,
+		task: q.task, implicit: q.implicit, options: q.options,
 	}
 }
 
 // group is a consumer group on one queue, from its first pop on (R40).
 type group struct {
 	id         queend.GroupID
-	q          *queue
+	queue      *queue
 	name       string
 	created    int64
 	mode       string // as stored: "new", "all" or "timestamp"
@@ -60,7 +60,7 @@ type group struct {
 // event is the registration of a group as it stands, with a change.
 func (g *group) event(change func(*groupSet)) *groupSet {
 	ev := &groupSet{
-		id: g.id, queue: g.q.id, name: g.name, created: g.created, mode: g.mode, conflation: g.conflation,
+		id: g.id, queue: g.queue.id, name: g.name, created: g.created, mode: g.mode, conflation: g.conflation,
 		seed: g.seed, start: g.start, seedMax: g.seedMax, popped: g.popped,
 	}
 	change(ev)
@@ -76,10 +76,10 @@ func (g *group) seedFor(p *partition) int64 {
 	return g.start
 }
 
-// hasCursor reports whether the group stands somewhere on the partition
+// hasPosition reports whether the group stands somewhere on the partition
 // already: one it registered before it was created, or has a row on.
-func (g *group) hasCursor(p *partition) bool {
-	return g.popped && (p.id <= g.seedMax || p.rows.find(g.id) != nil)
+func (g *group) hasPosition(p *partition) bool {
+	return g.popped && (p.id <= g.seedMax || p.cursors.find(g.id) != nil)
 }
 
 // subscription is where a new group begins: messages stamped at or after
@@ -117,12 +117,12 @@ type label struct {
 // deadLetter is the small row of a dead letter; its message and error are at
 // offset at of the queue's internal partition.
 type deadLetter struct {
-	id       queend.ID
-	q        *queue
-	group    string
-	part     queend.PartitionID // original partition
-	offset   queend.Offset      // original offset
-	at       queend.Offset
-	failedAt int64 // microseconds
-	epoch    uint32
+	id        queend.ID
+	queue     *queue
+	group     string
+	partition queend.PartitionID // original partition
+	offset    queend.Offset      // original offset
+	storedAt  queend.Offset
+	failedAt  int64 // microseconds
+	epoch     uint32
 }

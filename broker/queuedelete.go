@@ -19,7 +19,7 @@ const maxAtomicDelete = 20_000
 func (b *Broker) DeleteQueue(ctx context.Context, tenant queend.ID, name string) (existed bool, err error) {
 	var large *queue
 	b.locked(func() {
-		if q := b.state.queue(tenant, name); q != nil && q.parts.len()+q.letters.len() > maxAtomicDelete {
+		if q := b.state.queue(tenant, name); q != nil && q.byName.len()+q.deadLetters.len() > maxAtomicDelete {
 			large = q
 		}
 	})
@@ -28,12 +28,12 @@ func (b *Broker) DeleteQueue(ctx context.Context, tenant queend.ID, name string)
 	}
 	var lsn queend.LSN
 	b.locked(func() {
-		t := b.begin()
-		if q := b.state.queue(tenant, name); q != nil && !q.isHidden() {
+		rec := b.begin()
+		if q := b.state.queue(tenant, name); q != nil && !q.isInternal() {
 			existed = true
-			t.add(&queueGone{q.id})
+			rec.add(&queueGone{q.id})
 		}
-		lsn = b.commit(t)
+		lsn = b.commit(rec)
 	})
 	return existed, b.await(ctx, lsn)
 }
@@ -41,18 +41,18 @@ func (b *Broker) DeleteQueue(ctx context.Context, tenant queend.ID, name string)
 // emptyQueue removes the dead letters and partitions that a queue has now. A partition
 // that gets another dead letter meanwhile stays, since a dead letter needs its partition.
 func (b *Broker) emptyQueue(q *queue) {
-	b.deleteLetters(b.lettersOf(q))
+	b.deleteSelection(b.deadLettersOf(q))
 	var end int
 	b.locked(func() { end = len(q.order) })
 	for next := 0; next < end; {
 		b.locked(func() {
-			t, from := b.begin(), next
-			next += q.holdSize()
+			rec, from := b.begin(), next
+			next += q.scanStepFor()
 			parts := b.state.partitionsAt(q, from, next)
-			for _, p := range slices.DeleteFunc(parts, func(p *partition) bool { return p.letters > 0 }) {
-				t.add(&partitionGone{p.id})
+			for _, p := range slices.DeleteFunc(parts, func(p *partition) bool { return p.deadLetters > 0 }) {
+				rec.add(&partitionGone{p.id})
 			}
-			b.commit(t)
+			b.commit(rec)
 		})
 	}
 }

@@ -19,7 +19,7 @@ func TestALargeQueueIsDeletedWhileItIsInUse(t *testing.T) {
 	next := func(random *rand.Rand) (name string) {
 		r.b.locked(func() {
 			if q := r.b.state.queue(DefaultTenant, "q"); q != nil {
-				name = fmt.Sprint("p", max(n-q.parts.len(), 0)+random.IntN(surveyHold))
+				name = fmt.Sprint("p", max(n-q.byName.len(), 0)+random.IntN(scanStep))
 			}
 		})
 		return name

@@ -13,9 +13,9 @@ const (
 //
 // The size of a message is not known before it is read, so a chunk that turns out too
 // large is dropped and read again in smaller ones.
-func readEach[K, T any](b *Broker, keys []K, read func(*finder, *fetcher, K) (value T, found, ready bool), visit func(T) bool) error {
-	f, messages := b.newFinder(), b.newFetcher()
-	defer f.release()
+func readEach[K, T any](b *Broker, keys []K, read func(*idLookup, *messageLoader, K) (value T, found, ready bool), visit func(T) bool) error {
+	lookup, messages := b.newLookup(), b.newLoader()
+	defer lookup.release()
 	messages.budget = readChunkBytes
 	got := make([]T, 0, min(len(keys), readChunk))
 	for n := readChunk; len(keys) > 0; {
@@ -24,7 +24,7 @@ func readEach[K, T any](b *Broker, keys []K, read func(*finder, *fetcher, K) (va
 		ready := true
 		b.locked(func() {
 			for _, key := range keys[:n] {
-				value, found, ok := read(f, messages, key)
+				value, found, ok := read(lookup, messages, key)
 				if ready = ready && ok; found && ok {
 					got = append(got, value)
 				}
@@ -41,16 +41,16 @@ func readEach[K, T any](b *Broker, keys []K, read func(*finder, *fetcher, K) (va
 			if messages.loaded < readChunkBytes/4 {
 				n = min(2*n, readChunk)
 			}
-			messages.forget()
-			f.release()
+			messages.reset()
+			lookup.release()
 		case messages.full() && n > 1:
 			n = max(n/4, 1)
-			messages.forget()
+			messages.reset()
 		default:
 			if err := messages.load(); err != nil {
 				return err
 			}
-			if err := f.load(); err != nil {
+			if err := lookup.load(); err != nil {
 				return err
 			}
 		}

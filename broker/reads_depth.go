@@ -38,14 +38,14 @@ func (b *Broker) ScanDepth(ctx context.Context, tenant queend.ID, name string, g
 	d := &Depth{Queue: name, Group: group}
 	var began int64
 	b.locked(func() { began = b.now() })
-	err = b.survey(ctx, q, page, func(f *finder, p *partition) bool {
-		row, conflated, ready := b.depthOf(f, p, group, began)
+	err = b.scanPartitions(ctx, q, page, func(lookup *idLookup, p *partition) bool {
+		row, conflated, ready := b.depthOf(lookup, p, group, began)
 		if ready {
 			d.Conflation = conflated
 			d.add(row)
 		}
 		return ready
-	}, func() error { return handOver(ctx, b, d, &d.Partitions, visit) })
+	}, func() error { return emitRows(ctx, b, d, &d.Partitions, visit) })
 	if err != nil {
 		return nil, err
 	}
@@ -70,17 +70,17 @@ func (d *Depth) add(row DepthRow) {
 	d.Partitions = append(d.Partitions, row)
 }
 
-func (b *Broker) depthOf(f *finder, p *partition, group *string, began int64) (row DepthRow, conflated, ready bool) {
+func (b *Broker) depthOf(lookup *idLookup, p *partition, group *string, began int64) (row DepthRow, conflated, ready bool) {
 	now := b.now()
 	s, ready := p.unread(), true
 	switch {
 	case group == nil:
-		var v glance
-		v, ready = b.glance(f, p, now)
+		var v partitionSummary
+		v, ready = b.summarize(lookup, p, now)
 		s, row.Processing = v.slowest, v.Processing
-	case p.q.groups[*group] != nil:
-		g := p.q.groups[*group]
-		s, ready = b.standing(f, g, p, now)
+	case p.queue.groups[*group] != nil:
+		g := p.queue.groups[*group]
+		s, ready = b.progressOf(lookup, g, p, now)
 		// A conflated lease settles its whole partition's delivery.
 		conflated, row.Processing = g.conflation, s.held.size()
 	}
@@ -88,7 +88,7 @@ func (b *Broker) depthOf(f *finder, p *partition, group *string, began int64) (r
 		return row, false, false
 	}
 	row.Partition, row.Pending = p.name, s.pending
-	row.Delayed, ready = b.delayed(f, p, &s, now, began)
+	row.Delayed, ready = b.delayed(lookup, p, &s, now, began)
 	row.Delayed = min(row.Delayed, row.Pending-row.Processing)
 	row.Ready = row.Pending - row.Processing - row.Delayed
 	return row, conflated, ready
@@ -97,26 +97,26 @@ func (b *Broker) depthOf(f *finder, p *partition, group *string, began int64) (r
 // delayed counts the pending messages that a pop would not get yet although nobody holds
 // them (R50, R51, A2). The end of what is visible is searched as of began, because the
 // finder must be asked about the same instant in every round.
-func (b *Broker) delayed(f *finder, p *partition, s *standing, now, began int64) (n int64, ready bool) {
+func (b *Broker) delayed(lookup *idLookup, p *partition, s *progress, now, began int64) (n int64, ready bool) {
 	if s.pending == 0 {
 		return 0, true
 	}
-	o := &p.q.opts
-	if !s.row.live(now) {
+	o := &p.queue.options
+	if !s.cursor.leased(now) {
 		first, known := int64(0), o.DelayedProcessing > 0 || o.WindowBuffer > 0
 		if known {
-			if first, ready = b.stampOf(f, p, s.next(p)); !ready {
+			if first, ready = b.timestampOf(lookup, p, s.next(p)); !ready {
 				return 0, false
 			}
 		}
-		if b.visibleAt(p, cursor{s.row, s.committed}, first, known) > now {
+		if b.visibleAt(p, position{s.cursor, s.committed}, first, known) > now {
 			return s.pending, true
 		}
 	}
 	visible := began - o.DelayedProcessing*Second
-	if o.DelayedProcessing == 0 || p.lastTime <= visible {
+	if o.DelayedProcessing == 0 || p.lastPush <= visible {
 		return 0, true
 	}
-	hidden, ready := f.firstAt(p, visible+1)
+	hidden, ready := lookup.firstAt(p, visible+1)
 	return int64(p.end - hidden), ready
 }

@@ -39,7 +39,7 @@ type GroupRow struct {
 // the next rows, which visit must not keep.
 func (b *Broker) ScanConsumerGroups(ctx context.Context, tenant queend.ID, page Page, visit func([]GroupRow) error) error {
 	var rows []GroupRow
-	for some := range slices.Chunk(within(b.groupsOfTenant(tenant, nil), page), surveyHold) {
+	for some := range slices.Chunk(within(b.groupsOfTenant(tenant, nil), page), scanStep) {
 		for _, g := range some {
 			row, err := b.groupRow(ctx, g)
 			if err != nil {
@@ -47,11 +47,11 @@ func (b *Broker) ScanConsumerGroups(ctx context.Context, tenant queend.ID, page 
 			}
 			rows = append(rows, row)
 		}
-		if err := handOver(ctx, b, rows, &rows, visit); err != nil {
+		if err := emitRows(ctx, b, rows, &rows, visit); err != nil {
 			return err
 		}
 	}
-	return b.settled(ctx)
+	return b.awaitAll(ctx)
 }
 
 // groupsOfTenant returns the groups that have popped, by name and queue; with a name only
@@ -67,20 +67,22 @@ func (b *Broker) groupsOfTenant(tenant queend.ID, name *string) []*group {
 			}
 		})
 	}
-	slices.SortFunc(all, func(x, y *group) int { return cmp.Or(cmp.Compare(x.name, y.name), cmp.Compare(x.q.name, y.q.name)) })
+	slices.SortFunc(all, func(x, y *group) int {
+		return cmp.Or(cmp.Compare(x.name, y.name), cmp.Compare(x.queue.name, y.queue.name))
+	})
 	return all
 }
 
 // groupRow adds a group up over the partitions of its queue.
 func (b *Broker) groupRow(ctx context.Context, g *group) (GroupRow, error) {
-	row := GroupRow{Group: g.name, Queue: g.q.name, State: GroupDead}
+	row := GroupRow{Group: g.name, Queue: g.queue.name, State: GroupDead}
 	oldest := oldestSearch{g: g}
-	err := b.survey(ctx, g.q, Page{}, func(f *finder, p *partition) bool {
-		s, ready := b.standing(f, g, p, b.now())
+	err := b.scanPartitions(ctx, g.queue, Page{}, func(lookup *idLookup, p *partition) bool {
+		s, ready := b.progressOf(lookup, g, p, b.now())
 		if !ready {
 			return false
 		}
-		if g.hasCursor(p) {
+		if g.hasPosition(p) {
 			row.Cursors++
 		}
 		row.TotalLag += s.pending
@@ -88,7 +90,7 @@ func (b *Broker) groupRow(ctx context.Context, g *group) (GroupRow, error) {
 			row.PartitionsWithLag++
 			oldest.add(p, s.next(p))
 		}
-		if s.row != nil && s.row.lastDelivery > 0 {
+		if s.cursor != nil && s.cursor.lastDelivery > 0 {
 			row.State = GroupStable
 		}
 		return true
@@ -99,7 +101,7 @@ func (b *Broker) groupRow(ctx context.Context, g *group) (GroupRow, error) {
 	at, found, err := oldest.run(b)
 	b.locked(func() {
 		row.Mode, row.Since, row.Created, row.Conflation = g.mode, g.start, g.created, g.conflation
-		row.Consumers = g.parked()
+		row.Consumers = g.countParked()
 		if found {
 			row.MaxTimeLag = max(b.now()-at, 0)
 		}
@@ -138,18 +140,18 @@ func (o *oldestSearch) reach(at int64) {
 // lock.
 func (o *oldestSearch) add(p *partition, off queend.Offset) {
 	if off >= p.flushed || off == p.end-1 {
-		o.reach(p.roughStamp(off))
+		o.reach(p.latestTimestamp(off))
 		return
 	}
-	o.reach(p.roughStamp(off))
-	o.fresh = append(o.fresh, bounded{p, p.leastStamp(off)})
+	o.reach(p.latestTimestamp(off))
+	o.fresh = append(o.fresh, bounded{p, p.runStartBound(off)})
 }
 
 // keep adds the partitions of the last hold that may have the oldest message to the rest.
 // Once those are many it reads them, and their exact stamps rule most later ones out.
 func (o *oldestSearch) keep(b *Broker) (err error) {
 	o.rest = append(o.rest, slices.DeleteFunc(o.fresh, func(x bounded) bool { return x.least >= o.best })...)
-	if o.fresh = o.fresh[:0]; len(o.rest) > 4*surveyHold {
+	if o.fresh = o.fresh[:0]; len(o.rest) > 4*scanStep {
 		_, _, err = o.run(b)
 		o.rest = nil
 	}
@@ -171,8 +173,8 @@ func (o *oldestSearch) run(b *Broker) (at int64, found bool, err error) {
 			some[i] = o.rest[i].p
 		}
 		o.rest = o.rest[n:]
-		err = b.planLoading(func(f *finder) bool {
-			some = slices.DeleteFunc(some, func(p *partition) bool { return p.ord < 0 || o.look(b, f, p) })
+		err = b.planWithLookup(func(lookup *idLookup) bool {
+			some = slices.DeleteFunc(some, func(p *partition) bool { return p.ordinal < 0 || o.look(b, lookup, p) })
 			return len(some) == 0
 		})
 		if err != nil {
@@ -182,12 +184,12 @@ func (o *oldestSearch) run(b *Broker) (at int64, found bool, err error) {
 	return o.best, o.found, nil
 }
 
-func (o *oldestSearch) look(b *Broker, f *finder, p *partition) (ready bool) {
-	s, ready := b.standing(f, o.g, p, b.now())
+func (o *oldestSearch) look(b *Broker, lookup *idLookup, p *partition) (ready bool) {
+	s, ready := b.progressOf(lookup, o.g, p, b.now())
 	if !ready || s.pending == 0 {
 		return ready
 	}
-	at, ready := b.stampOf(f, p, s.next(p))
+	at, ready := b.timestampOf(lookup, p, s.next(p))
 	if ready {
 		o.reach(at)
 	}

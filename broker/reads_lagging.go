@@ -31,24 +31,24 @@ type lagEntry struct {
 }
 
 // lagOf reads the entry of a group on a partition. The caller holds the lock.
-func (b *Broker) lagOf(f *finder, g *group, p *partition, s *standing, now int64) (e lagEntry, ready bool) {
+func (b *Broker) lagOf(lookup *idLookup, g *group, p *partition, s *progress, now int64) (e lagEntry, ready bool) {
 	e = lagEntry{g: g, p: p, lag: s.pending}
-	if s.row.live(now) {
-		e.worker = s.row.lane.lease
+	if s.cursor.leased(now) {
+		e.worker = s.cursor.inflight.lease
 	}
-	if s.row != nil && s.row.lastDelivery > 0 {
+	if s.cursor != nil && s.cursor.lastDelivery > 0 {
 		e.consumed = int64(s.committed + 1)
 	}
 	if s.pending == 0 {
 		return e, true
 	}
-	e.oldest, ready = b.stampOf(f, p, s.next(p))
+	e.oldest, ready = b.timestampOf(lookup, p, s.next(p))
 	return e, ready
 }
 
 func (e *lagEntry) row(now int64) LagRow {
 	r := LagRow{
-		Group: e.g.name, Queue: e.g.q.name, Partition: e.p.name, PartitionID: e.p.uuid, Worker: e.worker,
+		Group: e.g.name, Queue: e.g.queue.name, Partition: e.p.name, PartitionID: e.p.uuid, Worker: e.worker,
 		Consumed: e.consumed, Lag: e.lag,
 	}
 	if e.lag > 0 {
@@ -61,7 +61,7 @@ func byAge(x, y lagEntry) int {
 	if x.oldest != y.oldest {
 		return cmp.Compare(x.oldest, y.oldest)
 	}
-	return cmp.Or(strings.Compare(x.g.q.name, y.g.q.name), strings.Compare(x.p.name, y.p.name), strings.Compare(x.g.name, y.g.name))
+	return cmp.Or(strings.Compare(x.g.queue.name, y.g.queue.name), strings.Compare(x.p.name, y.p.name), strings.Compare(x.g.name, y.g.name))
 }
 
 // LaggingPage lists the groups and partitions whose oldest unconsumed message is at least
@@ -70,7 +70,7 @@ func byAge(x, y lagEntry) int {
 func (b *Broker) LaggingPage(ctx context.Context, tenant queend.ID, minAge int64, page Page) (rows iter.Seq[LagRow], total int, err error) {
 	s := lagSearch{b: b, minAge: minAge, oldest: top[lagEntry]{limit: page.end(), compare: byAge}}
 	for _, q := range b.queuesOf(tenant, func(q *queue) bool { return len(q.groups) > 0 }) {
-		if err := b.survey(ctx, q, Page{}, s.visitAll, s.keep); err != nil {
+		if err := b.scanPartitions(ctx, q, Page{}, s.visitAll, s.keep); err != nil {
 			return nil, 0, err
 		}
 	}
@@ -80,7 +80,7 @@ func (b *Broker) LaggingPage(ctx context.Context, tenant queend.ID, minAge int64
 	return func(yield func(LagRow) bool) {
 		for i := 0; i < len(entries) && yield(entries[i].row(now)); i++ {
 		}
-	}, s.total, b.settled(ctx)
+	}, s.total, b.awaitAll(ctx)
 }
 
 // lagSearch collects the rows of LaggingPage.
@@ -94,10 +94,10 @@ type lagSearch struct {
 
 // visitAll examines all groups on a partition together, since they mostly need the same
 // stamps from the disk.
-func (s *lagSearch) visitAll(f *finder, p *partition) bool {
+func (s *lagSearch) visitAll(lookup *idLookup, p *partition) bool {
 	total, found, ready, now := s.total, len(s.found), true, s.b.now()
-	for _, g := range p.q.groups {
-		if g.popped && !s.visit(f, g, p, now) {
+	for _, g := range p.queue.groups {
+		if g.popped && !s.visit(lookup, g, p, now) {
 			ready = false
 		}
 	}
@@ -109,20 +109,20 @@ func (s *lagSearch) visitAll(f *finder, p *partition) bool {
 
 // visit examines a group on a partition. It reads the disk only if the bounds that memory
 // has of the stamp leave open whether the row counts, or whether it is on the page.
-func (s *lagSearch) visit(f *finder, g *group, p *partition, now int64) (ready bool) {
-	at, ready := s.b.standing(f, g, p, now)
+func (s *lagSearch) visit(lookup *idLookup, g *group, p *partition, now int64) (ready bool) {
+	at, ready := s.b.progressOf(lookup, g, p, now)
 	if !ready || at.pending == 0 {
 		return ready
 	}
-	earliest := p.earliest(at.next(p))
+	earliest := p.earliestTimestamp(at.next(p))
 	if now-earliest < s.minAge {
 		return true
 	}
-	if last, full := s.oldest.last(); full && earliest > last.oldest && now-p.roughStamp(at.next(p)) >= s.minAge {
+	if last, full := s.oldest.last(); full && earliest > last.oldest && now-p.latestTimestamp(at.next(p)) >= s.minAge {
 		s.total++
 		return true
 	}
-	e, ready := s.b.lagOf(f, g, p, &at, now)
+	e, ready := s.b.lagOf(lookup, g, p, &at, now)
 	if ready && now-e.oldest >= s.minAge {
 		s.total++
 		s.found = append(s.found, e)
@@ -150,23 +150,23 @@ type QueueLag struct {
 // keep them, and ends the scan by returning an error.
 func (b *Broker) ScanGroup(ctx context.Context, tenant queend.ID, name string, page Page, visit func(*QueueLag) error) error {
 	for _, g := range b.groupsOfTenant(tenant, &name) {
-		part := QueueLag{Queue: g.q.name}
+		part := QueueLag{Queue: g.queue.name}
 		b.locked(func() { part.Conflation = g.conflation })
-		err := b.survey(ctx, g.q, page, func(f *finder, p *partition) bool {
+		err := b.scanPartitions(ctx, g.queue, page, func(lookup *idLookup, p *partition) bool {
 			now := b.now()
-			s, ready := b.standing(f, g, p, now)
+			s, ready := b.progressOf(lookup, g, p, now)
 			if !ready {
 				return false
 			}
-			e, ready := b.lagOf(f, g, p, &s, now)
+			e, ready := b.lagOf(lookup, g, p, &s, now)
 			if ready {
 				part.Partitions = append(part.Partitions, e.row(now))
 			}
 			return ready
-		}, func() error { return handOver(ctx, b, &part, &part.Partitions, visit) })
+		}, func() error { return emitRows(ctx, b, &part, &part.Partitions, visit) })
 		if err != nil {
 			return err
 		}
 	}
-	return b.settled(ctx)
+	return b.awaitAll(ctx)
 }

@@ -58,7 +58,7 @@ type MessagesPage struct {
 // page, not on how much newer or older data there is. A page ends early,
 // after at least one message, at Config.PopMaxBytes of payload.
 func (b *Broker) Messages(ctx context.Context, q MessagesQuery) (*MessagesPage, error) {
-	queues := b.queuesOf(q.Tenant, labelled(q.Queue, q.Namespace, q.Task))
+	queues := b.queuesOf(q.Tenant, matchQueues(q.Queue, q.Namespace, q.Task))
 	w := &browser{b: b, q: &q, skip: max(q.Offset, 0)}
 	page := &MessagesPage{Messages: []Message{}}
 	b.locked(func() {
@@ -66,14 +66,14 @@ func (b *Broker) Messages(ctx context.Context, q MessagesQuery) (*MessagesPage, 
 		page.Mode = modeOf(queues)
 	})
 	if q.Limit <= 0 {
-		return page, b.settled(ctx)
+		return page, b.awaitAll(ctx)
 	}
 	if err := w.pick(ctx, queues); err != nil {
 		return nil, err
 	}
 	budget := b.newPageBudget()
 	err := readEach(b, w.picked, w.detail, func(m Message) bool {
-		m.WasEncrypted = b.openMessage(&m.Message)
+		m.WasEncrypted = b.decryptMessage(&m.Message)
 		if !budget.fits(len(m.Payload), len(m.TxnID)+len(m.Headers)) {
 			return false
 		}
@@ -83,7 +83,7 @@ func (b *Broker) Messages(ctx context.Context, q MessagesQuery) (*MessagesPage, 
 	if err != nil {
 		return nil, err
 	}
-	return page, b.settled(ctx)
+	return page, b.awaitAll(ctx)
 }
 
 // bounds are the stamps the query asks for, the upper one excluded.
@@ -129,34 +129,34 @@ func modeOf(queues []*queue) MessageMode {
 }
 
 // detail reads a message of the page, unless it has been removed meanwhile.
-func (w *browser) detail(f *finder, messages *fetcher, at picked) (full Message, found, ready bool) {
-	if at.p.ord < 0 {
+func (w *browser) detail(lookup *idLookup, messages *messageLoader, at picked) (full Message, found, ready bool) {
+	if at.p.ordinal < 0 {
 		return full, false, true
 	}
 	m, found, ready := messages.get(at.p, at.off)
 	if !ready || !found {
 		return full, false, ready
 	}
-	v, ready := w.statusOf(f, at.p)
+	v, ready := w.statusOf(lookup, at.p)
 	if ready {
-		full, ready = w.b.describe(f, at.p, &v, m)
+		full, ready = w.b.describe(lookup, at.p, &v, m)
 	}
 	return full, true, ready
 }
 
 // describe adds to a message where it is and how far. The caller holds the
 // lock.
-func (b *Broker) describe(f *finder, p *partition, v *statusView, m segment.Message) (full Message, ready bool) {
+func (b *Broker) describe(lookup *idLookup, p *partition, v *statusView, m segment.Message) (full Message, ready bool) {
 	full = Message{
-		Message: m, TxnHash: segment.Hash(m.TxnID), Queue: p.q.name, Partition: p.name, PartitionUUID: p.uuid,
-		Namespace: p.q.namespace, Task: p.q.task, Status: v.status(m.Offset),
+		Message: m, TxnHash: segment.Hash(m.TxnID), Queue: p.queue.name, Partition: p.name, PartitionUUID: p.uuid,
+		Namespace: p.queue.namespace, Task: p.queue.task, Status: v.status(m.Offset),
 	}
 	ready = true
-	for _, g := range p.q.groups {
+	for _, g := range p.queue.groups {
 		if !g.popped {
 			continue
 		}
-		s, ok := b.standing(f, g, p, b.now())
+		s, ok := b.progressOf(lookup, g, p, b.now())
 		ready = ready && ok
 		switch {
 		case g.name == QueueMode:
@@ -171,12 +171,12 @@ func (b *Broker) describe(f *finder, p *partition, v *statusView, m segment.Mess
 	if l := v.lease(m.Offset); l != nil {
 		full.LeaseExpires = &l.until
 	}
-	full.Segment, full.FrameIndex = p.placeOf(m.Offset)
+	full.Segment, full.FrameIndex = p.locate(m.Offset)
 	return full, ready
 }
 
 // plainStatus is the status of a message as the plain queue sees it.
-func plainStatus(s *standing, off queend.Offset) MessageStatus {
+func plainStatus(s *progress, off queend.Offset) MessageStatus {
 	switch {
 	case off <= s.committed:
 		return StatusCompleted
@@ -186,8 +186,8 @@ func plainStatus(s *standing, off queend.Offset) MessageStatus {
 	return StatusPending
 }
 
-// placeOf says in which file a message is and at which place of its run.
-func (p *partition) placeOf(off queend.Offset) (queend.FileID, int64) {
+// locate says in which file a message is and at which place of its run.
+func (p *partition) locate(off queend.Offset) (queend.FileID, int64) {
 	if i := p.runs().At(off); i < len(p.runs()) {
 		return p.runs()[i].File, int64(off - p.runs()[i].First)
 	}
@@ -220,67 +220,67 @@ func (b *Broker) MessageByAddress(ctx context.Context, tenant queend.ID, partiti
 	if err != nil {
 		return nil, refuse(CodeNotFound, "Message not found")
 	}
-	f, messages := b.newFinder(), b.newFetcher()
-	defer f.release()
+	lookup, messages := b.newLookup(), b.newLoader()
+	defer lookup.release()
 	var d *MessageDetail
 	for ready := false; !ready; {
-		b.locked(func() { d, ready = b.lookUp(f, messages, tenant, id, txn) })
+		b.locked(func() { d, ready = b.lookUp(lookup, messages, tenant, id, txn) })
 		if ready {
 			break
 		}
 		if err := messages.load(); err != nil {
 			return nil, err
 		}
-		if err := f.load(); err != nil {
+		if err := lookup.load(); err != nil {
 			return nil, err
 		}
 	}
-	if err := b.settled(ctx); err != nil {
+	if err := b.awaitAll(ctx); err != nil {
 		return nil, err
 	}
 	if d == nil {
 		return nil, refuse(CodeNotFound, "Message not found")
 	}
-	d.Error = b.openText(d.Error)
-	d.WasEncrypted = b.openMessage(&d.Message.Message)
+	d.Error = b.decryptText(d.Error)
+	d.WasEncrypted = b.decryptMessage(&d.Message.Message)
 	return d, nil
 }
 
 // lookUp finds and describes a message; nil when there is none.
-func (b *Broker) lookUp(f *finder, messages *fetcher, tenant, id queend.ID, txn []byte) (d *MessageDetail, ready bool) {
-	p := b.state.byUUID(id)
-	if p == nil || p.q.tenant != tenant || p.empty() {
+func (b *Broker) lookUp(lookup *idLookup, messages *messageLoader, tenant, id queend.ID, txn []byte) (d *MessageDetail, ready bool) {
+	p := b.state.partitionByUUID(id)
+	if p == nil || p.queue.tenant != tenant || p.empty() {
 		return nil, true
 	}
-	at, ready := f.lookup(p, txn, always, p.start, p.end-1)
+	at, ready := lookup.find(p, txn, beforeAll, p.start, p.end-1)
 	if !ready || !at.found {
 		return nil, ready
 	}
-	m, found, ready := messages.get(p, at.off)
+	m, found, ready := messages.get(p, at.offset)
 	if !ready || !found {
 		return nil, ready
 	}
-	d = &MessageDetail{Mode: modeOf([]*queue{p.q}), Options: p.q.opts}
-	if ready = b.deadLetterOf(f, messages, p, txn, at.off, d); !ready {
+	d = &MessageDetail{Mode: modeOf([]*queue{p.queue}), Options: p.queue.options}
+	if ready = b.deadLetterOf(lookup, messages, p, txn, at.offset, d); !ready {
 		return nil, false
 	}
-	v, ready := b.statusOf(f, p)
+	v, ready := b.statusOf(lookup, p)
 	if !ready {
 		return nil, false
 	}
 	if d.Dead {
-		v.dead = []place{{p.id, at.off}}
+		v.dead = []address{{p.id, at.offset}}
 	}
-	if d.Message, ready = b.describe(f, p, &v, m); !ready {
+	if d.Message, ready = b.describe(lookup, p, &v, m); !ready {
 		return nil, false
 	}
-	ready = b.groupsOf(f, p, at.off, d)
+	ready = b.groupsOf(lookup, p, at.offset, d)
 	return d, ready
 }
 
 // deadLetterOf adds what the newest dead letter of the message says.
-func (b *Broker) deadLetterOf(f *finder, messages *fetcher, p *partition, txn []byte, off queend.Offset, d *MessageDetail) (ready bool) {
-	letters, ready := b.lettersAt(f, p, txn)
+func (b *Broker) deadLetterOf(lookup *idLookup, messages *messageLoader, p *partition, txn []byte, off queend.Offset, d *MessageDetail) (ready bool) {
+	letters, ready := b.deadLettersAt(lookup, p, txn)
 	if !ready {
 		return false
 	}
@@ -288,7 +288,7 @@ func (b *Broker) deadLetterOf(f *finder, messages *fetcher, p *partition, txn []
 		if l.offset != off {
 			continue
 		}
-		letter, _, found, ready := b.letter(messages, l)
+		letter, _, found, ready := b.readDeadLetter(messages, l)
 		if ready && found {
 			d.Dead, d.Error, d.Retries = true, letter.Error, letter.RetryCount
 		}
@@ -298,20 +298,20 @@ func (b *Broker) deadLetterOf(f *finder, messages *fetcher, p *partition, txn []
 }
 
 // groupsOf adds how far every group is with the message.
-func (b *Broker) groupsOf(f *finder, p *partition, off queend.Offset, d *MessageDetail) (ready bool) {
+func (b *Broker) groupsOf(lookup *idLookup, p *partition, off queend.Offset, d *MessageDetail) (ready bool) {
 	now := b.now()
-	for _, name := range slices.Sorted(maps.Keys(p.q.groups)) {
-		g := p.q.groups[name]
+	for _, name := range slices.Sorted(maps.Keys(p.queue.groups)) {
+		g := p.queue.groups[name]
 		if !g.popped {
 			continue
 		}
-		s, ready := b.standing(f, g, p, now)
+		s, ready := b.progressOf(lookup, g, p, now)
 		if !ready {
 			return false
 		}
 		one := GroupStanding{Group: name, Consumed: off <= s.committed}
 		if s.held.from <= off && off <= s.held.to {
-			until := s.row.lane.leaseUntil
+			until := s.cursor.inflight.leaseUntil
 			one.LeaseExpires = &until
 		}
 		d.Groups = append(d.Groups, one)

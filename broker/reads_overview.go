@@ -53,17 +53,17 @@ func (b *Broker) labelRows(ctx context.Context, tenant queend.ID, of func(*Queue
 type Spread struct{ Avg, Median, Min, Max float64 }
 
 // spreadOf sorts the figures.
-func spreadOf(figures []float64) Spread {
-	if len(figures) == 0 {
+func spreadOf(values []float64) Spread {
+	if len(values) == 0 {
 		return Spread{}
 	}
-	slices.Sort(figures)
+	slices.Sort(values)
 	sum := 0.0
-	for _, v := range figures {
+	for _, v := range values {
 		sum += v
 	}
-	n := len(figures)
-	return Spread{Avg: sum / float64(n), Median: (figures[n/2] + figures[(n-1)/2]) / 2, Min: figures[0], Max: figures[n-1]}
+	n := len(values)
+	return Spread{Avg: sum / float64(n), Median: (values[n/2] + values[(n-1)/2]) / 2, Min: values[0], Max: values[n-1]}
 }
 
 // Overview sums up everything a tenant has (docs/rules.md, S5).
@@ -85,10 +85,10 @@ func (b *Broker) Overview(ctx context.Context, tenant queend.ID) (*Overview, err
 	var ages, lags, newAges, newLags []float64 // the long slices grow outside the lock
 	namespaces, tasks := map[string]bool{}, map[string]bool{}
 	for _, q := range b.queuesOf(tenant, nil) {
-		row, err := b.queueRow(ctx, q, func(_ *finder, p *partition, v *glance) bool {
+		row, err := b.queueRow(ctx, q, func(_ *idLookup, p *partition, v *partitionSummary) bool {
 			if v.Pending > 0 {
 				newLags = append(newLags, float64(v.Pending))
-				newAges = append(newAges, seconds(max(b.now()-p.roughStamp(max(v.lowest+1, p.start)), 0)))
+				newAges = append(newAges, seconds(max(b.now()-p.latestTimestamp(max(v.lowest+1, p.start)), 0)))
 			}
 			return true
 		}, func() error {
@@ -112,7 +112,7 @@ func (b *Broker) Overview(ctx context.Context, tenant queend.ID) (*Overview, err
 	o.Namespaces, o.Tasks = len(namespaces), len(tasks)
 	o.TimeLag, o.OffsetLag = spreadOf(ages), spreadOf(lags)
 	b.locked(func() { o.At = b.now() })
-	return o, b.settled(ctx)
+	return o, b.awaitAll(ctx)
 }
 
 // BusyPartition is one of the partitions with the most pending messages.
@@ -131,9 +131,9 @@ func (b *Broker) Partitions(ctx context.Context, tenant queend.ID, name *string,
 	busiest := top[busy]{limit: max(limit, 0), compare: func(x, y busy) int {
 		return cmp.Or(cmp.Compare(y.pending, x.pending), cmp.Compare(x.p.id, y.p.id))
 	}}
-	for _, q := range b.queuesOf(tenant, labelled(name, "", "")) {
-		err := b.survey(ctx, q, Page{}, func(f *finder, p *partition) bool {
-			v, ready := b.glance(f, p, b.now())
+	for _, q := range b.queuesOf(tenant, matchQueues(name, "", "")) {
+		err := b.scanPartitions(ctx, q, Page{}, func(lookup *idLookup, p *partition) bool {
+			v, ready := b.summarize(lookup, p, b.now())
 			if ready {
 				busiest.add(busy{p, v.Pending})
 			}
@@ -145,11 +145,11 @@ func (b *Broker) Partitions(ctx context.Context, tenant queend.ID, name *string,
 	}
 	rows := []BusyPartition{}
 	for _, x := range busiest.items {
-		err := b.planLoading(func(f *finder) bool {
-			if x.p.ord < 0 {
+		err := b.planWithLookup(func(lookup *idLookup) bool {
+			if x.p.ordinal < 0 {
 				return true
 			}
-			row, ready := b.busyPartition(f, x.p)
+			row, ready := b.busyPartition(lookup, x.p)
 			if ready {
 				rows = append(rows, row)
 			}
@@ -162,18 +162,18 @@ func (b *Broker) Partitions(ctx context.Context, tenant queend.ID, name *string,
 	slices.SortFunc(rows, func(x, y BusyPartition) int {
 		return cmp.Or(cmp.Compare(y.Pending, x.Pending), cmp.Compare(x.Queue, y.Queue), cmp.Compare(x.Partition, y.Partition))
 	})
-	return rows, b.settled(ctx)
+	return rows, b.awaitAll(ctx)
 }
 
-func (b *Broker) busyPartition(f *finder, p *partition) (BusyPartition, bool) {
+func (b *Broker) busyPartition(lookup *idLookup, p *partition) (BusyPartition, bool) {
 	now := b.now()
-	v, ready := b.glance(f, p, now)
+	v, ready := b.summarize(lookup, p, now)
 	row := BusyPartition{
-		Queue: p.q.name, Partition: p.name, ID: p.uuid, Pending: v.Pending, Processing: v.Processing,
+		Queue: p.queue.name, Partition: p.name, ID: p.uuid, Pending: v.Pending, Processing: v.Processing,
 	}
 	if v.Pending > 0 && ready {
 		var at int64
-		at, ready = b.stampOf(f, p, max(v.lowest+1, p.start))
+		at, ready = b.timestampOf(lookup, p, max(v.lowest+1, p.start))
 		lag := max(now-at, 0)
 		row.Lag = &lag
 	}

@@ -32,33 +32,33 @@ type QueueQuery struct {
 // ListQueues lists queues by name. Only those on the page are added up.
 func (b *Broker) ListQueues(ctx context.Context, c QueueQuery) ([]QueueRow, error) {
 	rows := []QueueRow{}
-	for _, q := range within(b.queuesOf(c.Tenant, labelled(c.Queue, c.Namespace, c.Task)), c.Page) {
+	for _, q := range within(b.queuesOf(c.Tenant, matchQueues(c.Queue, c.Namespace, c.Task)), c.Page) {
 		row, err := b.queueRow(ctx, q, nil, nil)
 		if err != nil {
 			return nil, err
 		}
-		if b.lives(q) {
+		if b.queueExists(q) {
 			rows = append(rows, row)
 		}
 	}
-	return rows, b.settled(ctx)
+	return rows, b.awaitAll(ctx)
 }
 
 // row describes the queue without its figures. The caller holds the lock.
 func (q *queue) row() QueueRow {
-	return QueueRow{ID: q.uuid, Name: q.name, Created: q.created, Namespace: q.namespace, Task: q.task, Priority: q.opts.Priority}
+	return QueueRow{ID: q.uuid, Name: q.name, Created: q.created, Namespace: q.namespace, Task: q.task, Priority: q.options.Priority}
 }
 
 // queueRow adds a queue up. each, if not nil, is shown every partition too,
 // under the lock; it returns false when the finder must load. afterHold is that of survey.
-func (b *Broker) queueRow(ctx context.Context, q *queue, each func(*finder, *partition, *glance) bool, afterHold func() error) (QueueRow, error) {
+func (b *Broker) queueRow(ctx context.Context, q *queue, each func(*idLookup, *partition, *partitionSummary) bool, afterHold func() error) (QueueRow, error) {
 	var row QueueRow
-	var v glance // here, so that it is allocated once
+	var v partitionSummary // here, so that it is allocated once
 	b.locked(func() { row = q.row() })
-	err := b.survey(ctx, q, Page{}, func(f *finder, p *partition) (ready bool) {
-		v, ready = b.glance(f, p, b.now())
+	err := b.scanPartitions(ctx, q, Page{}, func(lookup *idLookup, p *partition) (ready bool) {
+		v, ready = b.summarize(lookup, p, b.now())
 		if ready && each != nil {
-			ready = each(f, p, &v)
+			ready = each(lookup, p, &v)
 		}
 		if !ready {
 			return false
@@ -109,11 +109,11 @@ func (b *Broker) ScanQueue(ctx context.Context, tenant queend.ID, name string, p
 		return nil, err
 	}
 	d := &QueueDetail{}
-	b.locked(func() { d.QueueRow, d.Values, d.Options = q.row(), q.opts, q.event().values(nil) })
+	b.locked(func() { d.QueueRow, d.Values, d.Options = q.row(), q.options, q.event().values(nil) })
 	seen := 0
-	totals, err := b.queueRow(ctx, q, func(f *finder, p *partition, v *glance) bool {
+	totals, err := b.queueRow(ctx, q, func(lookup *idLookup, p *partition, v *partitionSummary) bool {
 		if page != nil && seen >= page.Offset && seen < page.end() {
-			row, ready := b.partitionRow(f, p, v)
+			row, ready := b.partitionRow(lookup, p, v)
 			if !ready {
 				return false
 			}
@@ -121,22 +121,22 @@ func (b *Broker) ScanQueue(ctx context.Context, tenant queend.ID, name string, p
 		}
 		seen++
 		return true
-	}, func() error { return handOver(ctx, b, d, &d.Partitions, visit) })
+	}, func() error { return emitRows(ctx, b, d, &d.Partitions, visit) })
 	d.QueueRow = totals
 	return d, err
 }
 
-func (b *Broker) partitionRow(f *finder, p *partition, v *glance) (row PartitionRow, ready bool) {
+func (b *Broker) partitionRow(lookup *idLookup, p *partition, v *partitionSummary) (row PartitionRow, ready bool) {
 	row = PartitionRow{ID: p.uuid, Name: p.name, Created: p.created, Counts: v.MessageCounts}
 	row.Consumed = int64(v.lowest + 1)
-	if at := max(p.lastTime, p.lastUse); at > 0 {
+	if at := max(p.lastPush, p.lastUse); at > 0 {
 		row.LastActivity = &at
 	}
 	if p.empty() {
 		return row, true
 	}
-	newest := p.lastTime
-	oldest, ready := b.stampOf(f, p, p.start)
+	newest := p.lastPush
+	oldest, ready := b.timestampOf(lookup, p, p.start)
 	row.Oldest, row.Newest = &oldest, &newest
 	return row, ready
 }

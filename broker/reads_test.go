@@ -145,7 +145,7 @@ func TestLagIsExactInMessagesAndTime(t *testing.T) {
 		for i := range 5 {
 			r.pushTo("q", "p", fmt.Sprint("a", i))
 			r.pushTo("q", "o", fmt.Sprint("b", i))
-			stamps = append(stamps, r.part("p").lastTime)
+			stamps = append(stamps, r.part("p").lastPush)
 			r.later(100 * Second)
 		}
 		if flushed {
@@ -239,7 +239,7 @@ func TestTheWholeMinuteOfToBelongsToAPage(t *testing.T) {
 	var at []int64
 	for i := range 4 {
 		r.push(fmt.Sprint("a", i))
-		at = append(at, r.part("p").lastTime)
+		at = append(at, r.part("p").lastPush)
 		r.later(30 * Second)
 	}
 	r.browses("a1 a0", func(q *MessagesQuery) { q.To = at[0] })
@@ -261,7 +261,7 @@ func TestBrowsingMergesPartitionsByTime(t *testing.T) {
 		name := fmt.Sprint("p", rnd.IntN(7))
 		id := fmt.Sprint("m", i)
 		r.pushTo("q", name, id)
-		all = append(all, sent{id, r.part(name).lastTime, r.part(name).id})
+		all = append(all, sent{id, r.part(name).lastPush, r.part(name).id})
 		r.later(int64(rnd.IntN(3)) * Millisecond)
 		if rnd.IntN(40) == 0 {
 			r.flushed()

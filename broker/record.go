@@ -8,29 +8,29 @@ import (
 	"queend"
 )
 
-// bundle collects the events of one record.
-type bundle struct {
-	e     encoder
-	stamp int64
-	count totals
+// record collects the events of one record.
+type record struct {
+	encoder   encoder
+	timestamp int64
+	totals    totals
 	// How many numbers of each kind its events have taken (reserve).
 	queues, partitions, groups uint64
-	boxes                      map[queend.QueueID]*letterBox
+	deadLetterSlots            map[queend.QueueID]*deadLetterSlot
 }
 
 // add encodes an event into the record.
-func (t *bundle) add(ev event) { ev.encode(&t.e) }
+func (r *record) add(ev event) { ev.encode(&r.encoder) }
 
 // empty reports whether nothing was added.
-func (t *bundle) empty() bool { return len(t.e.buf) == 8 }
+func (r *record) empty() bool { return len(r.encoder.buf) == 8 }
 
 // size is the bytes collected so far.
-func (t *bundle) size() int { return len(t.e.buf) }
+func (r *record) size() int { return len(r.encoder.buf) }
 
-// letterBox is where the dead letters of a queue go within one bundle: its
+// deadLetterSlot is where the dead letters of a queue go within one bundle: its
 // internal partition may be made by the same bundle, and several letters of
 // the bundle follow one another.
-type letterBox struct {
+type deadLetterSlot struct {
 	partition queend.PartitionID
 	next      queend.Offset
 }
@@ -38,9 +38,9 @@ type letterBox struct {
 // decodeRecord hands the events of a record to visit, in order. It returns
 // the stamp. Slices inside the events alias rec, and an event is valid until the
 // next one is decoded.
-func decodeRecord(rec []byte, visit func(event)) (int64, error) {
-	d := decoder{buf: rec}
-	stamp := int64(d.fixed64())
+func decodeRecord(raw []byte, visit func(event)) (int64, error) {
+	d := decoder{buf: raw}
+	timestamp := int64(d.fixed64())
 	var ev event
 	for d.err == nil && len(d.buf) > 0 {
 		kind := d.byte()
@@ -48,64 +48,64 @@ func decodeRecord(rec []byte, visit func(event)) (int64, error) {
 			ev = newEvent(kind)
 		}
 		if ev == nil {
-			return stamp, fmt.Errorf("%w: unknown event kind %d", errDamagedRecord, kind)
+			return timestamp, fmt.Errorf("%w: unknown event kind %d", errDamagedRecord, kind)
 		}
 		ev.decode(&d)
 		if d.err == nil {
 			visit(ev)
 		}
 	}
-	return stamp, d.err
+	return timestamp, d.err
 }
 
-// recordStamp reads the stamp in front of a record.
-func recordStamp(rec []byte) (int64, error) {
-	d := decoder{buf: rec}
-	stamp := int64(d.fixed64())
-	return stamp, d.err
+// recordTimestamp reads the stamp in front of a record.
+func recordTimestamp(raw []byte) (int64, error) {
+	d := decoder{buf: raw}
+	timestamp := int64(d.fixed64())
+	return timestamp, d.err
 }
 
 // reserveQueue takes the next queue number for an event of the bundle.
-func (b *Broker) reserveQueue(t *bundle) queend.QueueID {
-	t.queues++
-	return b.state.lastQueue + queend.QueueID(t.queues)
+func (b *Broker) reserveQueue(rec *record) queend.QueueID {
+	rec.queues++
+	return b.state.lastQueue + queend.QueueID(rec.queues)
 }
 
 // reservePartition takes the next partition number for an event of the bundle.
-func (b *Broker) reservePartition(t *bundle) queend.PartitionID {
-	t.partitions++
-	return b.state.lastPartition + queend.PartitionID(t.partitions)
+func (b *Broker) reservePartition(rec *record) queend.PartitionID {
+	rec.partitions++
+	return b.state.lastPartition + queend.PartitionID(rec.partitions)
 }
 
 // reserveGroup takes the next group number for an event of the bundle.
-func (b *Broker) reserveGroup(t *bundle) queend.GroupID {
-	t.groups++
-	return b.state.lastGroup + queend.GroupID(t.groups)
+func (b *Broker) reserveGroup(rec *record) queend.GroupID {
+	rec.groups++
+	return b.state.lastGroup + queend.GroupID(rec.groups)
 }
 
 // applyRecord applies a record the broker wrote itself.
-func (b *Broker) applyRecord(rec []byte) {
-	stamp := int64(binary.LittleEndian.Uint64(rec))
-	if _, err := decodeRecord(rec, func(ev event) { ev.apply(b, stamp) }); err != nil {
+func (b *Broker) applyRecord(raw []byte) {
+	timestamp := int64(binary.LittleEndian.Uint64(raw))
+	if _, err := decodeRecord(raw, func(ev event) { ev.apply(b, timestamp) }); err != nil {
 		panic("broker: own record does not decode: " + err.Error())
 	}
-	b.state.lastStamp = max(b.state.lastStamp, stamp)
+	b.state.lastTimestamp = max(b.state.lastTimestamp, timestamp)
 }
 
 // replay applies one record of the log.
-func (b *Broker) replay(lsn queend.LSN, rec []byte) error {
-	stamp, err := recordStamp(rec)
+func (b *Broker) replay(lsn queend.LSN, raw []byte) error {
+	timestamp, err := recordTimestamp(raw)
 	var gap error
 	if err == nil {
-		_, err = decodeRecord(rec, func(ev event) {
+		_, err = decodeRecord(raw, func(ev event) {
 			gap = cmp.Or(gap, b.follows(ev))
-			ev.apply(b, stamp)
+			ev.apply(b, timestamp)
 		})
 	}
 	if err = cmp.Or(err, gap); err != nil {
 		return fmt.Errorf("%w: log record %d: %w", ErrDamaged, lsn, err)
 	}
-	b.state.lastStamp = max(b.state.lastStamp, stamp)
+	b.state.lastTimestamp = max(b.state.lastTimestamp, timestamp)
 	return nil
 }
 
@@ -117,7 +117,7 @@ func (b *Broker) follows(ev event) error {
 		return nil
 	}
 	if p := b.state.partitions.get(v.partition); p != nil && v.first > p.end {
-		return fmt.Errorf("queue %q, partition %q: messages %d to %d are missing", p.q.name, p.name, p.end, v.first-1)
+		return fmt.Errorf("queue %q, partition %q: messages %d to %d are missing", p.queue.name, p.name, p.end, v.first-1)
 	}
 	return nil
 }

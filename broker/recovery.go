@@ -30,7 +30,7 @@ func (b *Broker) boot() error {
 	if err != nil {
 		return err
 	}
-	if err := b.setAside(found); err != nil {
+	if err := b.quarantineOrphans(found); err != nil {
 		return err
 	}
 	c := &b.storage.checkpoints
@@ -102,7 +102,7 @@ func (b *Broker) loadChain(found foundChains) (after, proven queend.LSN, err err
 			return 0, 0, err
 		}
 	}
-	b.state.settle()
+	b.state.finishLoad()
 	b.storage.files.forgetRetired()
 	b.tracker.loaded()
 	return best.lsn(), proven, nil
@@ -113,17 +113,17 @@ func (b *Broker) loadChain(found foundChains) (after, proven queend.LSN, err err
 // have a new one of the same name.
 func (b *Broker) loadFile(path string) error {
 	isQueue := func(entry []byte) bool { return len(entry) > 0 && entry[0] == kindQueueSet }
-	if _, err := readChainFile(path, func(entry []byte) error {
+	if _, err := readCheckpoint(path, func(entry []byte) error {
 		if !isQueue(entry) {
 			return nil
 		}
-		return b.load(entry)
+		return b.loadEntry(entry)
 	}); err != nil {
 		return err
 	}
 	made := map[labelKey]bool{}
 	gone := map[labelKey][]byte{}
-	if _, err := readChainFile(path, func(entry []byte) error {
+	if _, err := readCheckpoint(path, func(entry []byte) error {
 		if isQueue(entry) {
 			return nil
 		}
@@ -136,13 +136,13 @@ func (b *Broker) loadFile(path string) error {
 			}
 			made[l.labelKey] = true
 		}
-		return b.load(entry)
+		return b.loadEntry(entry)
 	}); err != nil {
 		return err
 	}
 	for key, entry := range gone {
 		if !made[key] {
-			if err := b.load(entry); err != nil {
+			if err := b.loadEntry(entry); err != nil {
 				return fmt.Errorf("%w: checkpoint %s: %w", ErrDamaged, path, err)
 			}
 		}
@@ -150,10 +150,10 @@ func (b *Broker) loadFile(path string) error {
 	return nil
 }
 
-// setAside clears away what is no part of the state: files that the log says
+// quarantineOrphans clears away what is no part of the state: files that the log says
 // are retired go, files that nobody names move to quarantine, and so do
 // checkpoints that cannot be used.
-func (b *Broker) setAside(found foundChains) error {
+func (b *Broker) quarantineOrphans(found foundChains) error {
 	s := &b.storage
 	segments, rest, err := numbered(s.dir.segments(), ".seg")
 	if err != nil {
@@ -165,17 +165,17 @@ func (b *Broker) setAside(found foundChains) error {
 			continue
 		}
 		b.cfg.Log.Warn("a segment file that nothing names was moved to quarantine", "file", s.dir.segment(id))
-		if err := s.dir.setAside(s.dir.segment(id)); err != nil {
+		if err := s.dir.moveToQuarantine(s.dir.segment(id)); err != nil {
 			return fmt.Errorf("segments: %w", err)
 		}
 	}
 	for _, name := range rest {
-		if err := s.dir.setAside(filepath.Join(s.dir.segments(), name)); err != nil {
+		if err := s.dir.moveToQuarantine(filepath.Join(s.dir.segments(), name)); err != nil {
 			return fmt.Errorf("segments: %w", err)
 		}
 	}
 	for _, path := range found.bad {
-		if err := s.dir.setAside(path); err != nil {
+		if err := s.dir.moveToQuarantine(path); err != nil {
 			return fmt.Errorf("checkpoints: %w", err)
 		}
 	}

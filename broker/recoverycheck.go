@@ -10,8 +10,8 @@ import (
 	"queend"
 )
 
-// fits is what a start asks of the state.
-func (b *Broker) fits() error {
+// checkConsistent is what a start asks of the state.
+func (b *Broker) checkConsistent() error {
 	if err := b.checkHoles(); err != nil {
 		return err
 	}
@@ -22,14 +22,14 @@ func (b *Broker) fits() error {
 func (b *Broker) checkHoles() error {
 	for p := range b.state.partitions.all() {
 		if why := b.hole(p); why != "" {
-			return fmt.Errorf("%w: queue %q, partition %q: %s", ErrDamaged, p.q.name, p.name, why)
+			return fmt.Errorf("%w: queue %q, partition %q: %s", ErrDamaged, p.queue.name, p.name, why)
 		}
 	}
 	return nil
 }
 
 func (b *Broker) hole(p *partition) string {
-	if t := p.inMemory(); t.from != p.flushed || t.end != p.end {
+	if t := p.currentTail(); t.from != p.flushed || t.end != p.end {
 		return fmt.Sprintf("messages from %d on are neither in segments nor in the log, which has %d to %d",
 			p.flushed, t.from, t.end-1)
 	}

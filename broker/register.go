@@ -10,32 +10,32 @@ func (b *Broker) register(r *PopRequest) (*group, error) {
 			return g, nil
 		}
 	}
-	t := b.begin()
+	rec := b.begin()
 	if q == nil {
-		if _, err := b.subscribe(r, t.stamp); err != nil {
+		if _, err := b.subscribe(r, rec.timestamp); err != nil {
 			return nil, err // before the queue is created
 		}
-		ev := b.addQueue(t, r.Tenant, r.Queue)
-		t.add(ev)
-		b.addLabelGroups(t, ev)
-		b.commit(t)
+		ev := b.addQueue(rec, r.Tenant, r.Queue)
+		rec.add(ev)
+		b.addLabelGroups(rec, ev)
+		b.commit(rec)
 		q = b.state.queue(r.Tenant, r.Queue)
-		t = b.begin()
+		rec = b.begin()
 	}
 	g := q.groups[r.Group]
 	if g == nil {
-		sub, err := b.subscribe(r, t.stamp)
+		sub, err := b.subscribe(r, rec.timestamp)
 		if err != nil {
 			return nil, err
 		}
-		t.add(&groupSet{
-			id: b.reserveGroup(t), queue: q.id, name: r.Group, created: t.stamp, mode: sub.mode,
+		rec.add(&groupSet{
+			id: b.reserveGroup(rec), queue: q.id, name: r.Group, created: rec.timestamp, mode: sub.mode,
 			conflation: r.Conflation, seed: sub.seed, start: sub.seed, seedMax: b.state.lastPartition, popped: true,
 		})
 	} else if !g.popped {
-		t.add(g.event(func(ev *groupSet) { ev.popped = true }))
+		rec.add(g.event(func(ev *groupSet) { ev.popped = true }))
 	}
-	b.commit(t)
+	b.commit(rec)
 	return q.groups[r.Group], nil
 }
 
@@ -49,25 +49,25 @@ func (b *Broker) registerLabel(r *PopRequest) (*label, error) {
 		}
 		return l, nil
 	}
-	t := b.begin()
-	sub, err := b.subscribe(r, t.stamp)
+	rec := b.begin()
+	sub, err := b.subscribe(r, rec.timestamp)
 	if err != nil {
 		return nil, err
 	}
 	ev := &labelSet{labelKey: key, mode: sub.mode, conflation: r.Conflation, seed: sub.seed}
-	t.add(ev)
+	rec.add(ev)
 	probe := &label{labelKey: key, mode: ev.mode, conflation: ev.conflation, seed: ev.seed}
 	for _, q := range b.state.queues {
 		if !key.covers(q) {
 			continue
 		}
 		if g := q.groups[r.Group]; g == nil {
-			t.add(b.groupOf(t, q.id, probe))
+			rec.add(b.groupOf(rec, q.id, probe))
 		} else if !g.popped {
-			t.add(g.event(func(ev *groupSet) { ev.popped = true }))
+			rec.add(g.event(func(ev *groupSet) { ev.popped = true }))
 		}
 	}
-	b.commit(t)
+	b.commit(rec)
 	return b.state.labels[key], nil
 }
 
@@ -75,16 +75,16 @@ func (b *Broker) registerLabel(r *PopRequest) (*label, error) {
 // deleted since.
 func (b *Broker) revive(l *label) {
 	l.d.stale = false
-	t := b.begin()
+	rec := b.begin()
 	for _, q := range b.state.queues {
 		if !l.covers(q) {
 			continue
 		}
 		if g := q.groups[l.group]; g == nil {
-			t.add(b.groupOf(t, q.id, l))
+			rec.add(b.groupOf(rec, q.id, l))
 		} else if !g.popped {
-			t.add(g.event(func(ev *groupSet) { ev.popped = true }))
+			rec.add(g.event(func(ev *groupSet) { ev.popped = true }))
 		}
 	}
-	b.commit(t)
+	b.commit(rec)
 }

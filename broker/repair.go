@@ -94,7 +94,7 @@ func (r *Repair) format() error {
 	}
 	name := filepath.Join(r.dir.path, "FORMAT")
 	r.step("write FORMAT anew", func() error {
-		if err := r.dir.setAside(name); err != nil && !errors.Is(err, os.ErrNotExist) {
+		if err := r.dir.moveToQuarantine(name); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err
 		}
 		return writeFile(name, []byte(fmt.Sprintf("%s %d\n", formatName, formatVersion)))
@@ -192,7 +192,7 @@ func (r *Repair) try(t *trial) error {
 	if err := t.findLost(); err != nil {
 		return err
 	}
-	return b.fits()
+	return b.checkConsistent()
 }
 
 // replay reads the log behind the checkpoint until a record is missing.
@@ -200,10 +200,10 @@ func (t *trial) replay(dir string) error {
 	var err error
 	t.report, err = log.ScanProven(dir, t.known, func(g log.Group) error {
 		t.known = max(t.known, g.Last)
-		for lsn, rec := range g.Records() {
+		for lsn, raw := range g.Records() {
 			switch {
 			case lsn == t.last+1:
-				if err := t.b.replay(lsn, slices.Clone(rec)); err != nil {
+				if err := t.b.replay(lsn, slices.Clone(raw)); err != nil {
 					return err
 				}
 				t.last++
@@ -230,7 +230,7 @@ func (r *Repair) checkpoints(found foundChains, t *trial) {
 	}
 	for _, path := range aside {
 		r.step("move checkpoints/"+filepath.Base(path)+" to quarantine", func() error {
-			err := r.dir.setAside(path)
+			err := r.dir.moveToQuarantine(path)
 			if errors.Is(err, os.ErrNotExist) {
 				return nil
 			}

@@ -18,12 +18,12 @@ import (
 // partitionLoss is what a partition loses with damaged runs: everything below
 // an offset, for offsets have no gaps.
 type partitionLoss struct {
-	p       *partition
-	start   queend.Offset // first retained before
-	below   queend.Offset
-	bad     []damagedRun
-	gone    []index.Run // all runs below
-	letters int
+	p           *partition
+	start       queend.Offset // first retained before
+	below       queend.Offset
+	bad         []damagedRun
+	gone        []index.Run // all runs below
+	deadLetters int
 }
 
 // findLost reads all segment files of the state, takes the damaged runs out of
@@ -47,7 +47,7 @@ func (t *trial) findLost() error {
 		}
 	}
 	rec := encoder{}
-	rec.fixed64(uint64(b.state.lastStamp + 1))
+	rec.fixed64(uint64(b.state.lastTimestamp + 1))
 	for _, n := range slices.Sorted(maps.Keys(byPartition)) {
 		l := byPartition[n]
 		l.gone = slices.Clone(l.p.runs()[:l.p.runs().At(l.below)])
@@ -87,22 +87,22 @@ func (l *partitionLoss) encode(e *encoder) {
 		(&logStart{l.p.id, l.below}).encode(e)
 	}
 	(&idsGone{l.p.id, l.below}).encode(e)
-	if l.p != l.p.q.dlq {
+	if l.p != l.p.queue.deadLetterPartition {
 		return
 	}
-	for d := range l.p.q.letters.all() {
-		if d.at < l.below {
+	for d := range l.p.queue.deadLetters.all() {
+		if d.storedAt < l.below {
 			(&deadLetterGone{d.id}).encode(e)
-			l.letters++
+			l.deadLetters++
 		}
 	}
 }
 
 // text says what is lost, "" for ids of messages that retention has removed.
 func (l *partitionLoss) text() string {
-	where := fmt.Sprintf("queue %q, partition %q", l.p.q.name, l.p.name)
-	if l.p == l.p.q.dlq {
-		return fmt.Sprintf("queue %q: %d dead letters", l.p.q.name, l.letters)
+	where := fmt.Sprintf("queue %q, partition %q", l.p.queue.name, l.p.name)
+	if l.p == l.p.queue.deadLetterPartition {
+		return fmt.Sprintf("queue %q: %d dead letters", l.p.queue.name, l.deadLetters)
 	}
 	if l.below <= l.start {
 		return ""
@@ -135,7 +135,7 @@ func (r *Repair) segments(t *trial) {
 		delete(copies, id)
 		path := r.dir.segment(id)
 		if there, err := exists(path); there || err != nil { // the step itself reports a lasting error
-			r.step("move segments/"+filepath.Base(path)+" to quarantine", func() error { return r.dir.setAside(path) })
+			r.step("move segments/"+filepath.Base(path)+" to quarantine", func() error { return r.dir.moveToQuarantine(path) })
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(copies)) {

@@ -25,8 +25,8 @@ type Replayed struct {
 	OriginalTxn []byte
 }
 
-// errLetterGone refuses a replay of what is no dead letter (any more).
-var errLetterGone = refuse(CodeNotFound, "Message not found")
+// errDeadLetterGone refuses a replay of what is no dead letter (any more).
+var errDeadLetterGone = refuse(CodeNotFound, "Message not found")
 
 // replay moves one dead letter: it is pushed and its row goes in one record,
 // or nothing happens. The message starts a new life at the end of its
@@ -37,10 +37,10 @@ type replay struct {
 	producer *string
 	to       ReplayTarget
 	fresh    bool // under the new message's own id, else under dlq:<id>
-	find     func(f *finder) (l *deadLetter, ready bool)
+	find     func(lookup *idLookup) (l *deadLetter, ready bool)
 
-	f        *finder
-	messages *fetcher
+	lookup   *idLookup
+	messages *messageLoader
 	chosen   *deadLetter // the one item was made from
 	item     PushItem
 	admitted func() // gives the write budget back
@@ -64,12 +64,12 @@ func (b *Broker) ReplayByID(ctx context.Context, tenant, id queend.ID, to Replay
 // Refusals are those of ReplayByID.
 func (b *Broker) ReplayByAddress(ctx context.Context, tenant, partitionUUID queend.ID, txn []byte, producer *string) (Replayed, error) {
 	r := &replay{b: b, tenant: tenant, producer: producer, fresh: true}
-	r.find = func(f *finder) (*deadLetter, bool) {
-		p := b.state.byUUID(partitionUUID)
-		if p == nil || p.q.tenant != tenant {
+	r.find = func(lookup *idLookup) (*deadLetter, bool) {
+		p := b.state.partitionByUUID(partitionUUID)
+		if p == nil || p.queue.tenant != tenant {
 			return nil, true
 		}
-		all, ready := b.lettersAt(f, p, txn)
+		all, ready := b.deadLettersAt(lookup, p, txn)
 		if len(all) == 0 {
 			return nil, ready
 		}
@@ -79,9 +79,9 @@ func (b *Broker) ReplayByAddress(ctx context.Context, tenant, partitionUUID quee
 }
 
 func (b *Broker) replayOf(tenant, id queend.ID, producer *string) *replay {
-	return &replay{b: b, tenant: tenant, producer: producer, find: func(*finder) (*deadLetter, bool) {
-		l := b.state.dead[id]
-		if l == nil || l.q.tenant != tenant {
+	return &replay{b: b, tenant: tenant, producer: producer, find: func(*idLookup) (*deadLetter, bool) {
+		l := b.state.deadLetters[id]
+		if l == nil || l.queue.tenant != tenant {
 			return nil, true
 		}
 		return l, true
@@ -98,10 +98,10 @@ func (r *replay) answer(ctx context.Context) (Replayed, error) {
 
 // run carries the replay out; what it wrote is durable with r.lsn.
 func (r *replay) run(ctx context.Context) error {
-	if r.f = r.b.newFinder(); r.messages == nil {
-		r.messages = r.b.newFetcher()
+	if r.lookup = r.b.newLookup(); r.messages == nil {
+		r.messages = r.b.newLoader()
 	}
-	defer r.f.release()
+	defer r.lookup.release()
 	defer func() {
 		if r.admitted != nil {
 			r.admitted()
@@ -120,7 +120,7 @@ func (r *replay) run(ctx context.Context) error {
 		case step == replayPrepare:
 			err = r.prepare(ctx, stored)
 		case step == replayRead:
-			if err = r.f.load(); err == nil {
+			if err = r.lookup.load(); err == nil {
 				err = r.messages.load()
 			}
 		}
@@ -148,19 +148,19 @@ func (r *replay) plan() (replayStep, []byte, error) {
 	if b.state.maintenance {
 		return 0, nil, errReplayMaintenance
 	}
-	l, ready := r.find(r.f)
+	l, ready := r.find(r.lookup)
 	if !ready {
 		return replayRead, nil, nil
 	}
 	if l == nil {
-		return 0, nil, errLetterGone
+		return 0, nil, errDeadLetterGone
 	}
-	letter, m, found, ready := b.letter(r.messages, l)
+	letter, m, found, ready := b.readDeadLetter(r.messages, l)
 	switch {
 	case !ready:
 		return replayRead, nil, nil
 	case !found:
-		return 0, nil, errLetterGone
+		return 0, nil, errDeadLetterGone
 	case r.chosen != l:
 		r.describe(l, &letter, &m)
 		return replayPrepare, letter.Payload, checkNames(r.item.Queue, r.item.Partition, "")
@@ -171,7 +171,7 @@ func (r *replay) plan() (replayStep, []byte, error) {
 // describe makes the item that the dead letter is pushed as.
 func (r *replay) describe(l *deadLetter, letter *DeadLetter, m *segment.Message) {
 	r.chosen = l
-	r.item = PushItem{Queue: letter.Queue, Partition: letter.Partition, TraceID: m.TraceID, Headers: m.Headers, foreign: !m.Encrypted}
+	r.item = PushItem{Queue: letter.Queue, Partition: letter.Partition, TraceID: m.TraceID, Headers: m.Headers, byClient: !m.Encrypted}
 	if r.to.Queue != nil {
 		r.item.Queue = *r.to.Queue
 	}
@@ -188,10 +188,10 @@ func (r *replay) describe(l *deadLetter, letter *DeadLetter, m *segment.Message)
 // outside the lock. What does not open is stored again as it is (R103,
 // S20).
 func (r *replay) prepare(ctx context.Context, stored []byte) error {
-	payload, opened := r.b.open(stored)
+	payload, decrypted := r.b.decryptPayload(stored)
 	r.item.Payload = payload
-	r.item.sealed = !opened && isSealed(stored)
-	r.item.foreign = r.item.foreign && r.item.sealed
+	r.item.encrypted = !decrypted && isEnvelope(stored)
+	r.item.byClient = r.item.byClient && r.item.encrypted
 	if r.admitted != nil {
 		r.admitted()
 		r.admitted = nil
@@ -203,10 +203,10 @@ func (r *replay) prepare(ctx context.Context, stored []byte) error {
 
 // move pushes the item and removes the row, in one record.
 func (r *replay) move() (replayStep, []byte, error) {
-	t := r.b.begin()
-	p := r.b.newPusher(t, r.f, r.tenant, r.producer)
+	rec := r.b.begin()
+	p := r.b.newPushPlan(rec, r.lookup, r.tenant, r.producer)
 	p.targets = r.b.spareTargets
-	defer func() { r.b.spareTargets = p.targets.emptied() }()
+	defer func() { r.b.spareTargets = p.targets.reset() }()
 	out, ready := p.add(&r.item)
 	if !ready {
 		return replayRead, nil, nil
@@ -221,8 +221,8 @@ func (r *replay) move() (replayStep, []byte, error) {
 		return 0, nil, refuse(CodeBadRequest, out.Error)
 	}
 	p.finish()
-	t.add(&deadLetterGone{id: r.chosen.id})
-	r.lsn = r.b.commit(t)
+	rec.add(&deadLetterGone{id: r.chosen.id})
+	r.lsn = r.b.commit(rec)
 	return replayDone, nil, nil
 }
 
@@ -244,7 +244,7 @@ const defaultReplayLimit = 1000
 // With dryRun it only counts. A write budget or a disk that is full ends it;
 // that is an error only when nothing was moved.
 func (b *Broker) ReplayDeadLetters(ctx context.Context, query DeadLetterQuery, dryRun bool, producer *string) (ReplaySummary, error) {
-	selection, err := b.selectLetters(ctx, &query)
+	selection, err := b.selectDeadLetters(ctx, &query)
 	if err != nil {
 		return ReplaySummary{}, err
 	}
@@ -254,9 +254,9 @@ func (b *Broker) ReplayDeadLetters(ctx context.Context, query DeadLetterQuery, d
 		left = defaultReplayLimit
 	}
 	if dryRun {
-		return sum, b.settled(ctx)
+		return sum, b.awaitAll(ctx)
 	}
-	messages := b.newFetcher()
+	messages := b.newLoader()
 	for some := range selection.batches() {
 		some = some[:min(len(some), left)]
 		for i, l := range some {
@@ -269,31 +269,31 @@ func (b *Broker) ReplayDeadLetters(ctx context.Context, query DeadLetterQuery, d
 			if stop := sum.note(r, err); stop && sum.Replayed == 0 {
 				return sum, err
 			} else if stop {
-				return sum, b.settled(ctx)
+				return sum, b.awaitAll(ctx)
 			}
 		}
 		if left -= len(some); left <= 0 {
 			break
 		}
 	}
-	return sum, b.settled(ctx)
+	return sum, b.awaitAll(ctx)
 }
 
 // readAhead sees to it that a fetcher has the first of some dead letters. It reads those
 // that follow with it, because they mostly share a compressed block.
-func (b *Broker) readAhead(messages *fetcher, some []*deadLetter) error {
+func (b *Broker) readAhead(messages *messageLoader, some []*deadLetter) error {
 	b.locked(func() {
-		box := some[0].q.dlq
+		box := some[0].queue.deadLetterPartition
 		if box == nil {
 			return
 		}
-		if _, have := messages.have[place{box.id, some[0].at}]; have || box.inTail(some[0].at) {
+		if _, have := messages.have[address{box.id, some[0].storedAt}]; have || box.inTail(some[0].storedAt) {
 			return
 		}
-		messages.forget()
+		messages.reset()
 		for _, l := range some[:min(len(some), readChunk)] {
-			if l.q == box.q && !box.inTail(l.at) {
-				messages.get(box, l.at)
+			if l.queue == box.queue && !box.inTail(l.storedAt) {
+				messages.get(box, l.storedAt)
 			}
 		}
 	})
@@ -311,7 +311,7 @@ func (s *ReplaySummary) note(r *replay, err error) (stop bool) {
 	case err == nil:
 		s.Replayed++
 		s.Remaining--
-	case err == errLetterGone:
+	case err == errDeadLetterGone:
 		s.Remaining-- // somebody else was faster
 	case errors.As(err, &refusal) && refusal.Code == CodeBadRequest:
 		s.Failed++

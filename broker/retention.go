@@ -16,14 +16,14 @@ import (
 
 // retention is what the next round looks at; under the broker's lock.
 type retention struct {
-	due     []*partition
-	idle    []*partition    // may have been idle for long enough
-	groups  map[*queue]bool // a group came or went: blocked ones may be free
-	letters map[*queue]bool // dead letters changed
+	due         []*partition
+	idle        []*partition    // may have been idle for long enough
+	groups      map[*queue]bool // a group came or went: blocked ones may be free
+	deadLetters map[*queue]bool // dead letters changed
 }
 
 func (r *retention) init() {
-	r.groups, r.letters = map[*queue]bool{}, map[*queue]bool{}
+	r.groups, r.deadLetters = map[*queue]bool{}, map[*queue]bool{}
 }
 
 // retainStep is how many partitions one hold of the lock, and one record,
@@ -32,26 +32,26 @@ const retainStep = 256
 
 // noteTouch is called before a partition changes.
 func (b *Broker) noteTouch(p *partition) {
-	if p.blocked && b.live {
+	if p.retentionBlocked && b.live {
 		b.listDue(p)
 	}
 }
 
 func (b *Broker) noteGroup(g *group) {
 	if b.live {
-		b.storage.retention.groups[g.q] = true
+		b.storage.retention.groups[g.queue] = true
 	}
 }
 
 func (b *Broker) noteLetter(l *deadLetter) {
 	if b.live {
-		b.storage.retention.letters[l.q] = true
+		b.storage.retention.deadLetters[l.queue] = true
 	}
 }
 
 func (b *Broker) listDue(p *partition) {
-	if !p.listed {
-		p.listed = true
+	if !p.retentionDue {
+		p.retentionDue = true
 		b.storage.retention.due = append(b.storage.retention.due, p)
 	}
 }
@@ -59,20 +59,20 @@ func (b *Broker) listDue(p *partition) {
 // watchRetention sees to it that the wheel looks at a partition in time. It
 // is called when messages came and when options changed.
 func (b *Broker) watchRetention(p *partition) {
-	if p.ord < 0 {
-		b.storage.retention.letters[p.q] = true
+	if p.ordinal < 0 {
+		b.storage.retention.deadLetters[p.queue] = true
 		return
 	}
-	if !p.watched && !b.cfg.CleanupOff {
-		p.watched = true
-		b.at(b.idleUntil(p), sched.Key{Kind: wheelCleanup, A: uint64(p.id)})
+	if !p.cleanupArmed && !b.cfg.CleanupOff {
+		p.cleanupArmed = true
+		b.schedule(b.idleUntil(p), sched.Key{Kind: timerCleanup, A: uint64(p.id)})
 	}
 	due := b.retainDue(p)
-	if due == never || p.lookAt != 0 && p.lookAt <= due {
+	if due == never || p.retentionAt != 0 && p.retentionAt <= due {
 		return
 	}
-	p.lookAt = due
-	b.at(due, sched.Key{Kind: wheelRetention, A: uint64(p.id)})
+	p.retentionAt = due
+	b.schedule(due, sched.Key{Kind: timerRetention, A: uint64(p.id)})
 }
 
 // retentionDue takes an entry of the wheel.
@@ -80,12 +80,12 @@ func (b *Broker) retentionDue(k sched.Key) {
 	p := b.state.partitions.get(queend.PartitionID(k.A))
 	switch {
 	case p == nil:
-	case k.Kind == wheelRetention:
-		if p.lookAt <= b.now() {
-			p.lookAt = 0
+	case k.Kind == timerRetention:
+		if p.retentionAt <= b.now() {
+			p.retentionAt = 0
 		}
 		b.listDue(p)
-	case k.Kind == wheelCleanup:
+	case k.Kind == timerCleanup:
 		b.storage.retention.idle = append(b.storage.retention.idle, p)
 	}
 }
@@ -99,9 +99,9 @@ func (b *Broker) retainDue(p *partition) int64 {
 			p.oldest = at
 		}
 		p.oldest = max(p.oldest, p.created)
-		limits := p.q.opts.retention()
+		limits := p.queue.options.retention()
 		for _, limit := range []int64{limits.any, limits.completed} {
-			if limit > 0 && !(limit == limits.completed && p.blocked) {
+			if limit > 0 && !(limit == limits.completed && p.retentionBlocked) {
 				due = min(due, p.oldest+limit+1)
 			}
 		}
@@ -135,12 +135,12 @@ func (b *Broker) retain() {
 	}
 	b.locked(func() {
 		r := &b.storage.retention
-		for q := range r.letters {
-			if q.dlq != nil {
-				b.listDue(q.dlq)
+		for q := range r.deadLetters {
+			if q.deadLetterPartition != nil {
+				b.listDue(q.deadLetterPartition)
 			}
 		}
-		clear(r.letters)
+		clear(r.deadLetters)
 		due, idle = r.due, r.idle
 		r.due, r.idle = nil, nil
 	})
@@ -162,7 +162,7 @@ func (b *Broker) listBlocked(q *queue) {
 				if more = i < len(q.order); !more {
 					return
 				}
-				if p := b.state.partitions.get(q.order[i]); p != nil && p.blocked {
+				if p := b.state.partitions.get(q.order[i]); p != nil && p.retentionBlocked {
 					b.listDue(p)
 				}
 				i++

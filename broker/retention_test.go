@@ -20,22 +20,22 @@ func (l *lane1) start() queend.Offset { return l.p().start }
 func (l *lane1) group(name string, popped bool, next queend.Offset) queend.GroupID {
 	var id queend.GroupID
 	l.b.locked(func() {
-		t := l.b.begin()
+		rec := l.b.begin()
 		id = l.b.state.lastGroup + 1
-		t.add(&groupSet{id: id, queue: l.p().q.id, name: name, created: t.stamp, mode: "all", seedMax: l.id, popped: popped})
+		rec.add(&groupSet{id: id, queue: l.p().queue.id, name: name, created: rec.timestamp, mode: "all", seedMax: l.id, popped: popped})
 		if next >= 0 {
-			t.add(&rowSet{l.id, row{group: id, committed: next - 1}})
+			rec.add(&cursorSet{l.id, cursor{group: id, committed: next - 1}})
 		}
-		l.b.commit(t)
+		l.b.commit(rec)
 	})
 	return id
 }
 
 func (l *lane1) commitRow(g queend.GroupID, next queend.Offset) {
 	l.b.locked(func() {
-		t := l.b.begin()
-		t.add(&rowSet{l.id, row{group: g, committed: next - 1}})
-		l.b.commit(t)
+		rec := l.b.begin()
+		rec.add(&cursorSet{l.id, cursor{group: g, committed: next - 1}})
+		l.b.commit(rec)
 	})
 }
 
@@ -143,9 +143,9 @@ func TestCompletedRetentionStopsAtTheSlowestGroup(t *testing.T) {
 			t.Fatalf("start %d after the slowest moved to 7", l.start())
 		}
 		l.b.locked(func() {
-			t := l.b.begin()
-			t.add(&groupGone{slow})
-			l.b.commit(t)
+			rec := l.b.begin()
+			rec.add(&groupGone{slow})
+			l.b.commit(rec)
 		})
 		l.cycle(Second)
 		if l.start() != 10 {
@@ -159,10 +159,10 @@ func TestCompletedRetentionCountsImpliedCursors(t *testing.T) {
 	l := tenSeconds(t, options(func(o *Options) { o.RetentionEnabled, o.CompletedRetentionSeconds = true, 5 }), true)
 	var seed int64
 	l.b.locked(func() {
-		t := l.b.begin()
+		rec := l.b.begin()
 		seed = l.all[6].time
-		t.add(&groupSet{id: 1, queue: l.p().q.id, name: "g", created: t.stamp, seed: seed, seedMax: l.id, start: t.stamp, popped: true})
-		l.b.commit(t)
+		rec.add(&groupSet{id: 1, queue: l.p().queue.id, name: "g", created: rec.timestamp, seed: seed, seedMax: l.id, start: rec.timestamp, popped: true})
+		l.b.commit(rec)
 	})
 	l.cycle(Minute)
 	if l.start() != 6 {
@@ -174,9 +174,9 @@ func TestOptionsThatMakeMessagesOldActFromTheNextCycle(t *testing.T) {
 	l := tenSeconds(t, DefaultOptions(), true)
 	l.cycle(Hour)
 	l.b.locked(func() {
-		t, q := l.b.begin(), l.p().q
-		t.add(&queueSet{id: q.id, uuid: q.uuid, name: q.name, created: q.created, opts: options(func(o *Options) { o.MaxWaitTimeSeconds = 60 })})
-		l.b.commit(t)
+		rec, q := l.b.begin(), l.p().queue
+		rec.add(&queueSet{id: q.id, uuid: q.uuid, name: q.name, created: q.created, options: options(func(o *Options) { o.MaxWaitTimeSeconds = 60 })})
+		l.b.commit(rec)
 	})
 	l.cycle(Second)
 	if l.start() != 10 {
@@ -208,7 +208,7 @@ func TestIDsOutliveMessagesByTheAckWindow(t *testing.T) {
 	if l.start() != 10 {
 		t.Fatalf("start %d", l.start())
 	}
-	if m := l.lookup("3", 0, 0, 9); !m.found || m.off != 3 {
+	if m := l.lookup("3", 0, 0, 9); !m.found || m.offset != 3 {
 		t.Fatalf("an id within 900 s of its push is gone: %+v", m)
 	}
 	l.cycle(900 * Second)
@@ -242,7 +242,7 @@ func TestMergesDropPayloadOfRemovedMessages(t *testing.T) {
 	if after := liveBytes(b); after > before/20 {
 		t.Fatalf("%d bytes live, %d before", after, before)
 	}
-	if m := l.lookup("7", 0, 0, 19); !m.found || m.off != 7 || m.id != l.all[7].id {
+	if m := l.lookup("7", 0, 0, 19); !m.found || m.offset != 7 || m.id != l.all[7].id {
 		t.Fatalf("id 7: %+v", m)
 	}
 	again := reopened(t, b, c)
@@ -287,23 +287,23 @@ func TestTheInternalPartitionStartsAtItsLowestDeadLetter(t *testing.T) {
 	var ids []queend.ID
 	l.b.locked(func() {
 		for at := range queend.Offset(4) {
-			t := l.b.begin()
+			rec := l.b.begin()
 			box := l.id + 1
 			if at == 0 {
-				t.add(&partitionNew{id: box, queue: l.p().q.id, uuid: l.b.newID(t.stamp), created: t.stamp, internal: true})
+				rec.add(&partitionNew{id: box, queue: l.p().queue.id, uuid: l.b.newID(rec.timestamp), created: rec.timestamp, internal: true})
 			}
-			ids = append(ids, l.b.newID(t.stamp))
-			t.add(&pushed{partition: box, first: at, count: 1, raw: w.messages(t, 1)})
-			t.add(&deadLettered{id: ids[at], queue: l.p().q.id, group: "g", partition: l.id, offset: at, at: at})
-			l.b.commit(t)
+			ids = append(ids, l.b.newID(rec.timestamp))
+			rec.add(&pushed{partition: box, first: at, count: 1, raw: w.messages(rec, 1)})
+			rec.add(&deadLettered{id: ids[at], queue: l.p().queue.id, group: "g", partition: l.id, offset: at, storedAt: at})
+			l.b.commit(rec)
 		}
 	})
 	box := l.b.state.partitions.get(l.id + 1)
 	drop := func(i int) {
 		l.b.locked(func() {
-			t := l.b.begin()
-			t.add(&deadLetterGone{ids[i]})
-			l.b.commit(t)
+			rec := l.b.begin()
+			rec.add(&deadLetterGone{ids[i]})
+			l.b.commit(rec)
 		})
 		l.cycle(Second)
 	}

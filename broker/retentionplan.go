@@ -4,27 +4,27 @@ import "queend"
 
 // retainStep looks at some partitions and logs what is due in one record.
 func (b *Broker) retainStep(step []*partition) error {
-	f := b.newFinder()
-	defer f.release()
+	lookup := b.newLookup()
+	defer lookup.release()
 	now := int64(0) // of the first round: the others ask about the same instants
 	for done := false; !done; {
 		b.locked(func() {
-			t := b.begin()
+			rec := b.begin()
 			if now == 0 {
-				now = t.stamp
+				now = rec.timestamp
 			}
 			done = true
 			for _, p := range step {
 				if b.state.partitions.get(p.id) == p {
-					done = b.planRetention(t, now, f, p) && done
+					done = b.planRetention(rec, now, lookup, p) && done
 				}
 			}
 			if !done {
 				return
 			}
-			b.commit(t)
+			b.commit(rec)
 			for _, p := range step {
-				p.listed = false
+				p.retentionDue = false
 				if b.state.partitions.get(p.id) == p {
 					b.watchRetention(p)
 				}
@@ -33,7 +33,7 @@ func (b *Broker) retainStep(step []*partition) error {
 		if done {
 			break
 		}
-		if err := f.load(); err != nil {
+		if err := lookup.load(); err != nil {
 			b.locked(func() { b.storage.retention.due = append(b.storage.retention.due, step...) })
 			return err
 		}
@@ -43,18 +43,18 @@ func (b *Broker) retainStep(step []*partition) error {
 
 // planRetention adds to a record what is due for a partition at now. It reports
 // false when that needs the disk.
-func (b *Broker) planRetention(t *bundle, now int64, f *finder, p *partition) (ready bool) {
-	start, ready := b.newStart(now, f, p)
+func (b *Broker) planRetention(rec *record, now int64, lookup *idLookup, p *partition) (ready bool) {
+	start, ready := b.newStart(now, lookup, p)
 	if !ready {
 		return false
 	}
-	if start < p.end && p.ord >= 0 {
-		if p.oldest, ready = f.timeAt(p, start); !ready {
+	if start < p.end && p.ordinal >= 0 {
+		if p.oldest, ready = lookup.timeAt(p, start); !ready {
 			return false
 		}
 	}
 	if start > p.start {
-		t.add(&logStart{partition: p.id, start: start})
+		rec.add(&logStart{partition: p.id, start: start})
 	}
 	cutoff := now - b.idWindow(p)
 	n := 0
@@ -63,59 +63,59 @@ func (b *Broker) planRetention(t *bundle, now int64, f *finder, p *partition) (r
 		n++
 	}
 	if n > 0 {
-		t.add(&idsGone{partition: p.id, below: p.runs()[n-1].Last + 1})
+		rec.add(&idsGone{partition: p.id, below: p.runs()[n-1].Last + 1})
 	}
 	return true
 }
 
 // newStart is where a partition should start at now.
-func (b *Broker) newStart(now int64, f *finder, p *partition) (start queend.Offset, ready bool) {
-	if p.ord < 0 {
-		return p.lowestLetter(), true
+func (b *Broker) newStart(now int64, lookup *idLookup, p *partition) (start queend.Offset, ready bool) {
+	if p.ordinal < 0 {
+		return p.lowestDeadLetter(), true
 	}
 	start = p.start
 	if p.empty() {
-		p.blocked = false
+		p.retentionBlocked = false
 		return start, true
 	}
-	l := p.q.opts.retention()
+	l := p.queue.options.retention()
 	if l.any > 0 {
-		if start, ready = f.firstAt(p, now-l.any); !ready {
+		if start, ready = lookup.firstAt(p, now-l.any); !ready {
 			return 0, false
 		}
 	}
 	if l.completed == 0 {
-		p.blocked = false
+		p.retentionBlocked = false
 		return start, true
 	}
-	old, ready := f.firstAt(p, now-l.completed)
+	old, ready := lookup.firstAt(p, now-l.completed)
 	if !ready {
 		return 0, false
 	}
-	consumed, ready := b.consumedByAll(f, p)
+	consumed, ready := b.consumedByAll(lookup, p)
 	if !ready {
 		return 0, false
 	}
-	p.blocked = consumed < old
+	p.retentionBlocked = consumed < old
 	return max(start, min(old, consumed)), true
 }
 
 // consumedByAll is the offset below which every group that ever popped is
 // done; 0 when there is no such group.
-func (b *Broker) consumedByAll(f *finder, p *partition) (low queend.Offset, ready bool) {
+func (b *Broker) consumedByAll(lookup *idLookup, p *partition) (low queend.Offset, ready bool) {
 	low = p.end
 	popped := false
 	ready = true
-	for _, g := range p.q.groups {
+	for _, g := range p.queue.groups {
 		if !g.popped {
 			continue
 		}
 		popped = true
-		if r := p.rows.find(g.id); r != nil {
-			low = min(low, r.committed+1)
+		if cur := p.cursors.find(g.id); cur != nil {
+			low = min(low, cur.committed+1)
 			continue
 		}
-		committed, ok := b.implied(g, p, f)
+		committed, ok := b.impliedOffset(g, p, lookup)
 		if !ok {
 			ready = false
 			continue
@@ -128,11 +128,11 @@ func (b *Broker) consumedByAll(f *finder, p *partition) (low queend.Offset, read
 	return low, ready
 }
 
-// lowestLetter is where an internal partition starts: at its lowest dead
+// lowestDeadLetter is where an internal partition starts: at its lowest dead
 // letter that is still there.
-func (p *partition) lowestLetter() queend.Offset {
-	if p.q.letters.len() == 0 {
+func (p *partition) lowestDeadLetter() queend.Offset {
+	if p.queue.deadLetters.len() == 0 {
 		return p.end
 	}
-	return max(p.q.letters.at(0).at, p.start) // they are filed in the order of their offsets
+	return max(p.queue.deadLetters.at(0).storedAt, p.start) // they are filed in the order of their offsets
 }

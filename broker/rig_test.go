@@ -106,19 +106,19 @@ func (r *rig) options(change func(*Options)) {
 	r.b.locked(func() {
 		q := r.b.state.queue(DefaultTenant, "q")
 		if q == nil {
-			t := r.b.begin()
-			t.add(r.b.addQueue(t, DefaultTenant, "q"))
-			r.b.commit(t)
+			rec := r.b.begin()
+			rec.add(r.b.addQueue(rec, DefaultTenant, "q"))
+			r.b.commit(rec)
 			q = r.b.state.queue(DefaultTenant, "q")
 		}
-		t := r.b.begin()
+		rec := r.b.begin()
 		ev := &queueSet{
 			id: q.id, uuid: q.uuid, tenant: q.tenant, name: q.name, created: q.created,
-			namespace: q.namespace, task: q.task, implicit: q.implicit, opts: q.opts,
+			namespace: q.namespace, task: q.task, implicit: q.implicit, options: q.options,
 		}
-		change(&ev.opts)
-		t.add(ev)
-		r.b.commit(t)
+		change(&ev.options)
+		rec.add(ev)
+		r.b.commit(rec)
 	})
 }
 
@@ -228,7 +228,7 @@ func (r *rig) part(name string) *partition {
 func (r *rig) cursor(group string) queend.Offset {
 	r.Helper()
 	p := r.part("p")
-	row := p.rows.find(p.q.groups[group].id)
+	row := p.cursors.find(p.queue.groups[group].id)
 	if row == nil {
 		r.Fatalf("%s has no row", group)
 	}

@@ -8,58 +8,58 @@ import (
 	"queend"
 )
 
-// rows are those of one partition, by rising group number. Most partitions
+// cursorList are those of one partition, by rising group number. Most partitions
 // have one or none, which needs no array.
 // Invariant: rest is nil or holds rows of higher groups than first.
-type rows struct {
-	first *row
-	rest  *[]*row
+type cursorList struct {
+	first *cursor
+	rest  *[]*cursor
 }
 
 // find returns the row of a group, nil when there is none.
-func (r *rows) find(g queend.GroupID) *row {
-	if r.first == nil || r.first.group == g {
-		return r.first
+func (l *cursorList) find(g queend.GroupID) *cursor {
+	if l.first == nil || l.first.group == g {
+		return l.first
 	}
-	if r.rest == nil {
+	if l.rest == nil {
 		return nil
 	}
-	if i, found := slices.BinarySearchFunc(*r.rest, g, byGroup); found {
-		return (*r.rest)[i]
+	if i, found := slices.BinarySearchFunc(*l.rest, g, byGroup); found {
+		return (*l.rest)[i]
 	}
 	return nil
 }
 
 // put inserts or replaces the row of a group.
-func (r *rows) put(x *row) {
+func (l *cursorList) put(x *cursor) {
 	switch {
-	case r.first == nil || r.first.group == x.group:
-		r.first = x
+	case l.first == nil || l.first.group == x.group:
+		l.first = x
 		return
-	case x.group < r.first.group:
-		r.first, x = x, r.first
+	case x.group < l.first.group:
+		l.first, x = x, l.first
 	}
-	if r.rest == nil {
-		r.rest = &[]*row{x}
+	if l.rest == nil {
+		l.rest = &[]*cursor{x}
 		return
 	}
-	i, found := slices.BinarySearchFunc(*r.rest, x.group, byGroup)
+	i, found := slices.BinarySearchFunc(*l.rest, x.group, byGroup)
 	if found {
-		(*r.rest)[i] = x
+		(*l.rest)[i] = x
 		return
 	}
-	*r.rest = slices.Insert(*r.rest, i, x)
+	*l.rest = slices.Insert(*l.rest, i, x)
 }
 
-func byGroup(r *row, g queend.GroupID) int { return cmp.Compare(r.group, g) }
+func byGroup(cur *cursor, g queend.GroupID) int { return cmp.Compare(cur.group, g) }
 
 // all yields the rows by rising group number. They must not change meanwhile.
-func (r *rows) all() iter.Seq[*row] {
-	return func(yield func(*row) bool) {
-		if r.first == nil || !yield(r.first) || r.rest == nil {
+func (l *cursorList) all() iter.Seq[*cursor] {
+	return func(yield func(*cursor) bool) {
+		if l.first == nil || !yield(l.first) || l.rest == nil {
 			return
 		}
-		for _, x := range *r.rest {
+		for _, x := range *l.rest {
 			if !yield(x) {
 				return
 			}

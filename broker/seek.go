@@ -35,10 +35,10 @@ type SeekResult struct {
 // requests. A crash before the answer can leave such a queue partly moved; repeating the
 // seek completes it.
 func (b *Broker) Seek(ctx context.Context, r SeekRequest) (SeekResult, error) {
-	s := seeker{b: b, r: r}
-	s.r.Group = orQueueMode(r.Group)
-	for f := b.newFinder(); !s.done; {
-		if err := f.plan(s.step); err != nil {
+	s := seeker{b: b, req: r}
+	s.req.Group = orQueueMode(r.Group)
+	for lookup := b.newLookup(); !s.done; {
+		if err := lookup.plan(s.step); err != nil {
 			return SeekResult{}, err
 		}
 	}
@@ -48,7 +48,7 @@ func (b *Broker) Seek(ctx context.Context, r SeekRequest) (SeekResult, error) {
 // seeker is a seek in progress.
 type seeker struct {
 	b      *Broker
-	r      SeekRequest
+	req    SeekRequest
 	q      *queue // nil before the first step
 	next   int    // position in q.order
 	done   bool
@@ -57,27 +57,27 @@ type seeker struct {
 }
 
 // step moves the group on the next partitions, unless the finder must load first.
-func (s *seeker) step(f *finder) (ready bool) {
+func (s *seeker) step(lookup *idLookup) (ready bool) {
 	b := s.b
 	s.lsn = b.log.Last()
-	q := b.state.queue(s.r.Tenant, s.r.Queue)
+	q := b.state.queue(s.req.Tenant, s.req.Queue)
 	if q == nil || s.q != nil && s.q != q { // deleted meanwhile
 		s.done = true
 		return true
 	}
 	var parts []*partition
 	end := min(s.next+bulkStep, len(q.order))
-	if s.r.Partition == nil {
+	if s.req.Partition == nil {
 		parts = b.state.partitionsAt(q, s.next, end)
-	} else if end = len(q.order); b.state.partition(q, *s.r.Partition) != nil {
-		parts = append(parts, b.state.partition(q, *s.r.Partition))
+	} else if end = len(q.order); b.state.partition(q, *s.req.Partition) != nil {
+		parts = append(parts, b.state.partition(q, *s.req.Partition))
 	}
 	if len(parts) > 0 {
-		t, created := b.begin(), q.groups[s.r.Group] == nil
-		if !s.plan(t, f, q, parts) {
+		rec, created := b.begin(), q.groups[s.req.Group] == nil
+		if !s.plan(rec, lookup, q, parts) {
 			return false
 		}
-		s.lsn = b.commit(t)
+		s.lsn = b.commit(rec)
 		s.result.Partitions += len(parts)
 		s.result.GroupCreated = s.result.GroupCreated || created
 	}
@@ -86,27 +86,27 @@ func (s *seeker) step(f *finder) (ready bool) {
 }
 
 // plan adds the registration, if one is needed, and the rows that change.
-func (s *seeker) plan(t *bundle, f *finder, q *queue, parts []*partition) (ready bool) {
-	id, registration := s.b.seekGroup(t, q, s.r.Group, s.r.To)
+func (s *seeker) plan(rec *record, lookup *idLookup, q *queue, parts []*partition) (ready bool) {
+	id, registration := s.b.seekGroup(rec, q, s.req.Group, s.req.To)
 	if registration != nil {
-		t.add(registration)
+		rec.add(registration)
 	}
 	ready = true
-	var ev rowSet // here, so that it is allocated once
+	var ev cursorSet // here, so that it is allocated once
 	for _, p := range parts {
-		next := row{group: id, committed: p.end - 1}
-		if !s.r.To.ToEnd {
-			off, known := f.firstAt(p, s.r.To.At)
+		next := cursor{group: id, committed: p.end - 1}
+		if !s.req.To.ToEnd {
+			off, known := lookup.firstAt(p, s.req.To.At)
 			ready = ready && known
 			next.committed = max(off, p.start) - 1
 		}
-		old := p.rows.find(id)
+		old := p.cursors.find(id)
 		if old != nil {
 			next.lastDelivery = old.lastDelivery
 		}
 		if ready && (old == nil || *old != next) {
-			ev = rowSet{partition: p.id, row: next}
-			t.add(&ev)
+			ev = cursorSet{partition: p.id, cursor: next}
+			rec.add(&ev)
 		}
 	}
 	return ready
@@ -115,7 +115,7 @@ func (s *seeker) plan(t *bundle, f *finder, q *queue, parts []*partition) (ready
 // seekGroup returns the number of the group that seeks, and the event that
 // registers it where it never popped or its cursors were deleted: a cursor
 // that was set is in use (R45).
-func (b *Broker) seekGroup(t *bundle, q *queue, name string, to SeekTarget) (queend.GroupID, *groupSet) {
+func (b *Broker) seekGroup(rec *record, q *queue, name string, to SeekTarget) (queend.GroupID, *groupSet) {
 	if g := q.groups[name]; g != nil {
 		if g.popped {
 			return g.id, nil
@@ -124,13 +124,13 @@ func (b *Broker) seekGroup(t *bundle, q *queue, name string, to SeekTarget) (que
 	}
 	sub := subscription{"timestamp", to.At}
 	if to.ToEnd {
-		sub = subscription{"new", t.stamp + 1}
+		sub = subscription{"new", rec.timestamp + 1}
 	}
 	if name == QueueMode {
-		sub = subscription{"all", always}
+		sub = subscription{"all", beforeAll}
 	}
 	ev := &groupSet{
-		id: b.reserveGroup(t), queue: q.id, name: name, created: t.stamp, mode: sub.mode,
+		id: b.reserveGroup(rec), queue: q.id, name: name, created: rec.timestamp, mode: sub.mode,
 		seed: sub.seed, start: sub.seed, seedMax: b.state.lastPartition, popped: true,
 	}
 	return ev.id, ev

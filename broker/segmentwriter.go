@@ -12,7 +12,7 @@ import (
 type writtenFile struct {
 	id    queend.FileID
 	bytes int64
-	runs  []placedRun
+	runs  []partitionRun
 }
 
 // writeSegment writes and syncs one segment file; the directory is for the
@@ -74,32 +74,32 @@ func (b *Broker) trySegment(pace func(int), fill func(*segment.Writer) error) (o
 		return out, err
 	}
 	out.bytes = back.at
-	out.runs = make([]placedRun, len(entries))
+	out.runs = make([]partitionRun, len(entries))
 	for i := range entries {
 		out.runs[i] = runOf(out.id, &entries[i])
 	}
 	return out, nil
 }
 
-// announce makes a written file live, and its runs those of their partitions, in the
+// install makes a written file live, and its runs those of their partitions, in the
 // place of runs in the files that it replaces. The files of gone are retired with the
 // last record, whose LSN it returns. After a crash in between the file holds some
 // partitions, and the others are where they were.
-func (b *Broker) announce(f *writtenFile, replaces, gone []queend.FileID) (lsn queend.LSN) {
-	step := b.storage.announceStep
+func (b *Broker) install(f *writtenFile, replaces, gone []queend.FileID) (lsn queend.LSN) {
+	step := b.storage.installStep
 	for from, last := 0, false; !last; from += step {
 		last = from+step >= len(f.runs)
 		part := f.runs[from:min(from+step, len(f.runs))]
 		b.locked(func() {
-			t := b.begin()
+			rec := b.begin()
 			if from == 0 {
-				t.add(&fileNew{id: f.id, bytes: f.bytes})
+				rec.add(&fileNew{id: f.id, bytes: f.bytes})
 			}
-			t.add(&fileRuns{id: f.id, replaces: replaces, runs: part})
+			rec.add(&fileRuns{id: f.id, replaces: replaces, runs: part})
 			if last && len(gone) > 0 {
-				t.add(&fileNew{id: f.id, bytes: f.bytes, gone: gone})
+				rec.add(&fileNew{id: f.id, bytes: f.bytes, gone: gone})
 			}
-			lsn = b.commit(t)
+			lsn = b.commit(rec)
 			b.noteRuns(part, len(replaces) == 0)
 		})
 		b.storage.step("runs announced")

@@ -36,19 +36,19 @@ func (s *QueueSeries) add(points []TrafficPoint, query *TrafficQuery) {
 // copied at once.
 func (b *Broker) ScanTraffic(ctx context.Context, query TrafficQuery, visit func(*QueueSeries) error) error {
 	query.Step = max(query.Step-query.Step%Minute, Minute)
-	queues := b.queuesOf(query.Tenant, labelled(query.Queue, query.Namespace, query.Task))
+	queues := b.queuesOf(query.Tenant, matchQueues(query.Queue, query.Namespace, query.Task))
 	all := make([]QueueSeries, len(queues))
 	for i, q := range queues {
 		all[i].id = q.id
 	}
 	var cut int64
-	b.locked(func() { cut = b.inMemory() })
+	b.locked(func() { cut = b.memoryStart() })
 	if query.From < cut {
 		if err := b.addHistory(all, query, cut); err != nil {
 			return err
 		}
 	}
-	if err := b.settled(ctx); err != nil {
+	if err := b.awaitAll(ctx); err != nil {
 		return err
 	}
 	for i, q := range queues {

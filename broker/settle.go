@@ -35,7 +35,7 @@ type settleItem struct {
 // settling is one ack call on one row. Settling is arithmetic: it reads
 // nothing else, and the row it returns is a new one.
 type settling struct {
-	row      *row
+	cursor   *cursor
 	opts     *Options
 	now      int64        // microseconds
 	own      bool         // the call names the row's live lease
@@ -43,14 +43,14 @@ type settling struct {
 	fallback string       // first error text of the whole call (R30)
 	// gone holds offsets whose payload retention has removed (R31). The caller
 	// finds out about the offsets in settlement.filed and settles again.
-	gone map[queend.Offset]bool
-	room []verdict // to work in, may be nil
+	gone    map[queend.Offset]bool
+	scratch []verdict // to work in, may be nil
 }
 
 // settlement is what a call comes to.
 type settlement struct {
-	row     *row // the new row; the one given when nothing changed
-	filed   []filing
+	cursor  *cursor // the new row; the one given when nothing changed
+	filed   []failure
 	results []AckResult // one per item
 }
 
@@ -76,13 +76,13 @@ func (s *settling) settle() settlement {
 	verdicts := s.verdicts()
 	w := s.advance(verdicts)
 	next, released, whole := s.next(&w, verdicts)
-	out := settlement{row: next, results: s.results(&w, released)}
+	out := settlement{cursor: next, results: s.results(&w, released)}
 	for _, v := range w.terminal {
 		if s.files(v) {
-			out.filed = append(out.filed, filing{at: v.at, text: s.errorText(v), retries: s.retry(), attempts: s.attempts()})
+			out.filed = append(out.filed, failure{at: v.at, text: s.errorText(v), retries: s.retry(), attempts: s.attempts()})
 		}
 	}
-	if whole && s.row.lane != nil && s.row.lane.conflated {
+	if whole && s.cursor.inflight != nil && s.cursor.inflight.conflated {
 		s.markConflated(out.results)
 	}
 	return out
@@ -90,10 +90,10 @@ func (s *settling) settle() settlement {
 
 // verdicts gathers the items above the cursor by offset, rising.
 func (s *settling) verdicts() []verdict {
-	all := slices.Grow(s.room[:0], len(s.items))
+	all := slices.Grow(s.scratch[:0], len(s.items))
 	for i := range s.items {
 		it := &s.items[i]
-		if it.refused != "" || it.at <= s.row.committed {
+		if it.refused != "" || it.at <= s.cursor.committed {
 			continue
 		}
 		v := verdict{at: it.at, signal: it.signal, text: it.text, delay: -1}
@@ -106,7 +106,7 @@ func (s *settling) verdicts() []verdict {
 	if !slices.IsSortedFunc(all, byOffset) {
 		slices.SortStableFunc(all, byOffset)
 	}
-	s.room = all
+	s.scratch = all
 	merged := all[:0]
 	for i := range all {
 		if n := len(merged); n > 0 && merged[n-1].at == all[i].at {
@@ -133,7 +133,7 @@ func (v *verdict) join(other *verdict) {
 // or dropped does not come back, so the walk goes on above it for as long as
 // every offset is named or lies below a completed one.
 func (s *settling) advance(verdicts []verdict) advance {
-	w := advance{cursor: s.row.committed, highest: queend.NoOffset}
+	w := advance{cursor: s.cursor.committed, highest: queend.NoOffset}
 	for i := range verdicts {
 		if verdicts[i].signal == Completed {
 			w.highest = verdicts[i].at
@@ -175,17 +175,17 @@ func (s *settling) files(v *verdict) bool {
 }
 
 func (s *settling) retry() int64 {
-	if s.row.lane == nil {
+	if s.cursor.inflight == nil {
 		return 0
 	}
-	return s.row.lane.retry
+	return s.cursor.inflight.retry
 }
 
 func (s *settling) attempts() int64 {
-	if s.row.lane == nil {
+	if s.cursor.inflight == nil {
 		return 1
 	}
-	return max(s.row.lane.attempts, 1)
+	return max(s.cursor.inflight.attempts, 1)
 }
 
 // errorText is the errorMessage of a dead letter (R30).
@@ -195,18 +195,18 @@ func (s *settling) errorText(v *verdict) string {
 
 // next is the row after the walk. released says that its lease ended, whole
 // that every message of the leased or last delivered batch was completed.
-func (s *settling) next(w *advance, verdicts []verdict) (r *row, released, whole bool) {
+func (s *settling) next(w *advance, verdicts []verdict) (cur *cursor, released, whole bool) {
 	if len(verdicts) == 0 {
-		return s.row, false, false
+		return s.cursor, false, false
 	}
-	r = s.row.clone()
-	l := r.lane
+	cur = s.cursor.clone()
+	l := cur.inflight
 	end := l.spanEnd()
 	held := !l.lease.IsZero()
-	r.committed = w.cursor
+	cur.committed = w.cursor
 	switch {
-	case w.rejected != nil && w.cursor == s.row.committed:
-		return s.row, false, false
+	case w.rejected != nil && w.cursor == s.cursor.committed:
+		return s.cursor, false, false
 	case w.rejected != nil:
 		// The lease is left to expire (R31).
 		if len(w.terminal) > 0 {
@@ -215,25 +215,25 @@ func (s *settling) next(w *advance, verdicts []verdict) (r *row, released, whole
 		}
 	case len(w.terminal) > 0 || w.back != nil:
 		s.interrupt(l, w, verdicts)
-		if w.cursor < end && s.opts.MaxDeliveries > 0 && !s.row.lane.isConflated() {
+		if w.cursor < end && s.opts.MaxDeliveries > 0 && !s.cursor.inflight.isConflated() {
 			l.isolate = max(l.isolate, end)
 		}
 		released = held
 	case w.cursor >= end:
 		if s.own {
-			r.settled, r.settledFrom, r.settledTo = l.lease, s.batchStart(), end
+			cur.settled, cur.settledFrom, cur.settledTo = l.lease, s.batchStart(), end
 		}
-		*l = lane{isolate: l.isolate, headOffset: l.headOffset, headAttempts: l.headAttempts}
+		*l = inflight{isolate: l.isolate, headOffset: l.headOffset, headAttempts: l.headAttempts}
 		released, whole = held, true
 	case !s.own:
 		l.notBefore = 0 // a lease-less completed ends a delay (A2)
 	}
-	r.tidy()
-	return r, released, whole
+	cur.normalize()
+	return cur, released, whole
 }
 
 // interrupt releases the lane after a signal (R25, R26, A2).
-func (s *settling) interrupt(l *lane, w *advance, verdicts []verdict) {
+func (s *settling) interrupt(l *inflight, w *advance, verdicts []verdict) {
 	l.release()
 	l.notBefore = 0
 	if len(w.terminal) > 0 {
@@ -279,11 +279,11 @@ func (o *Options) redeliveryDelay(charges int64) int64 {
 // batchStart is the cursor below the batch of the row's lease: earlier acks
 // may have taken the cursor into the batch.
 func (s *settling) batchStart() queend.Offset {
-	l := s.row.lane
+	l := s.cursor.inflight
 	if l.conflated || l.attempts == 0 {
-		return s.row.committed
+		return s.cursor.committed
 	}
-	return min(s.row.committed, l.attemptStart-1)
+	return min(s.cursor.committed, l.attemptStart-1)
 }
 
 // results answers the items (R27, R28, S20).
@@ -302,9 +302,9 @@ func (s *settling) results(w *advance, released bool) []AckResult {
 		switch {
 		case it.refused != "":
 			r.Error = it.refused
-		case it.at <= s.row.committed && it.signal == Completed:
+		case it.at <= s.cursor.committed && it.signal == Completed:
 			r.Success, r.Noop = true, true
-		case it.at <= s.row.committed:
+		case it.at <= s.cursor.committed:
 			r.Error = errPassed
 		case w.rejected != nil && w.rejected.at == it.at:
 			r.Error = errRejected
@@ -320,7 +320,7 @@ func (s *settling) results(w *advance, released bool) []AckResult {
 // markConflated tells the items of a clean ack how many positions the leased
 // message stood for besides itself (R72).
 func (s *settling) markConflated(results []AckResult) {
-	skipped := int64(s.row.lane.batchEnd-s.row.committed) - 1
+	skipped := int64(s.cursor.inflight.batchEnd-s.cursor.committed) - 1
 	for i := range results {
 		if results[i].Success && !results[i].Noop {
 			results[i].Conflated = skipped

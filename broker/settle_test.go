@@ -11,8 +11,8 @@ import (
 )
 
 // leasedTenToNineteen is a row whose live lease holds offsets 10 to 19.
-func leasedTenToNineteen(charged int64) *row {
-	return &row{group: 1, committed: 9, lane: &lane{
+func leasedTenToNineteen(charged int64) *cursor {
+	return &cursor{group: 1, committed: 9, inflight: &inflight{
 		lease: queend.ID{7}, leaseUntil: 1000 * Second, claimed: 1, batchEnd: 19, retry: charged,
 		attemptStart: 10, attemptEnd: 19, attempts: 2,
 	}}
@@ -153,13 +153,13 @@ func TestSettlingFollowsTheWorkedTable(t *testing.T) {
 			opts := DefaultOptions()
 			opts.DeadLetterQueue, opts.DLQAfterMaxRetries = !c.dlqOff, !c.dlqOff
 			before := leasedTenToNineteen(c.charged)
-			untouched := *before.lane
-			s := settling{row: before, opts: &opts, now: Second, own: true, items: ackItems(t, c.call), gone: map[queend.Offset]bool{}}
+			untouched := *before.inflight
+			s := settling{cursor: before, opts: &opts, now: Second, own: true, items: ackItems(t, c.call), gone: map[queend.Offset]bool{}}
 			for _, off := range c.gone {
 				s.gone[off] = true
 			}
 			out := s.settle()
-			if *before.lane != untouched || before.committed != 9 {
+			if *before.inflight != untouched || before.committed != 9 {
 				t.Error("settling wrote to the row it was given")
 			}
 			checkSettlement(t, out, c.committed, c.kept, c.counter)
@@ -187,68 +187,68 @@ func TestSettlingFollowsTheWorkedTable(t *testing.T) {
 
 func checkSettlement(t *testing.T, out settlement, committed queend.Offset, kept bool, counter int64) {
 	t.Helper()
-	r := out.row
-	if r.committed != committed {
-		t.Errorf("cursor %v, want %v", r.committed, committed)
+	cur := out.cursor
+	if cur.committed != committed {
+		t.Errorf("cursor %v, want %v", cur.committed, committed)
 	}
-	if held := r.lane != nil && !r.lane.lease.IsZero(); held != kept {
+	if held := cur.inflight != nil && !cur.inflight.lease.IsZero(); held != kept {
 		t.Errorf("lease kept %v, want %v", held, kept)
 	}
 	retry := int64(0)
-	if r.lane != nil {
-		retry = r.lane.retry
+	if cur.inflight != nil {
+		retry = cur.inflight.retry
 	}
 	if retry != counter {
 		t.Errorf("counter %d, want %d", retry, counter)
 	}
-	if r.lane != nil && *r.lane == (lane{}) {
+	if cur.inflight != nil && *cur.inflight == (inflight{}) {
 		t.Error("an empty lane was kept")
 	}
 }
 
 // settleOne settles a call on a row with default options.
-func settleOne(t *testing.T, r *row, own bool, call string, change ...func(*Options)) settlement {
+func settleOne(t *testing.T, cur *cursor, own bool, call string, change ...func(*Options)) settlement {
 	t.Helper()
 	opts := DefaultOptions()
 	for _, f := range change {
 		f(&opts)
 	}
-	s := settling{row: r, opts: &opts, now: 50 * Second, own: own, items: ackItems(t, call)}
+	s := settling{cursor: cur, opts: &opts, now: 50 * Second, own: own, items: ackItems(t, call)}
 	return s.settle()
 }
 
 func TestR24_SettlingTheBatchIsRemembered(t *testing.T) {
-	r := settleOne(t, leasedTenToNineteen(2), true, "14=completed").row
-	if !r.settled.IsZero() {
+	cur := settleOne(t, leasedTenToNineteen(2), true, "14=completed").cursor
+	if !cur.settled.IsZero() {
 		t.Error("a partial ack was remembered")
 	}
-	r = settleOne(t, r, true, "19=completed").row
-	if r.settled != (queend.ID{7}) || r.settledFrom != 9 || r.settledTo != 19 {
-		t.Errorf("settled %v (%v, %v], want the whole batch (9, 19]", r.settled, r.settledFrom, r.settledTo)
+	cur = settleOne(t, cur, true, "19=completed").cursor
+	if cur.settled != (queend.ID{7}) || cur.settledFrom != 9 || cur.settledTo != 19 {
+		t.Errorf("settled %v (%v, %v], want the whole batch (9, 19]", cur.settled, cur.settledFrom, cur.settledTo)
 	}
-	if r.lane != nil {
-		t.Errorf("lane %+v is left", *r.lane)
+	if cur.inflight != nil {
+		t.Errorf("lane %+v is left", *cur.inflight)
 	}
 }
 
 func TestR34_NothingIsRememberedAfterASignalOrALeaselessAck(t *testing.T) {
 	for _, call := range []string{"19=dlq", "10=dlq " + completions(11, 19), "10=retry", "19=failed"} {
-		if r := settleOne(t, leasedTenToNineteen(0), true, call).row; !r.settled.IsZero() {
+		if cur := settleOne(t, leasedTenToNineteen(0), true, call).cursor; !cur.settled.IsZero() {
 			t.Errorf("%s was remembered", call)
 		}
 	}
-	if r := settleOne(t, leasedTenToNineteen(0), false, "19=completed").row; !r.settled.IsZero() {
+	if cur := settleOne(t, leasedTenToNineteen(0), false, "19=completed").cursor; !cur.settled.IsZero() {
 		t.Error("a lease-less ack was remembered")
 	}
 }
 
 func TestR10_ANackKeepsTheSpanAndASettledBatchForgetsIt(t *testing.T) {
-	r := settleOne(t, leasedTenToNineteen(0), true, "10=completed 12=failed").row
-	if l := r.lane; l.attempts != 2 || l.attemptStart != 10 || l.attemptEnd != 19 || l.batchEnd != 0 || l.leaseUntil != 0 {
+	cur := settleOne(t, leasedTenToNineteen(0), true, "10=completed 12=failed").cursor
+	if l := cur.inflight; l.attempts != 2 || l.attemptStart != 10 || l.attemptEnd != 19 || l.batchEnd != 0 || l.leaseUntil != 0 {
 		t.Errorf("after a nack: %+v", *l)
 	}
-	if r := settleOne(t, leasedTenToNineteen(0), true, "10=dlq").row; r.lane != nil {
-		t.Errorf("after a dead letter: %+v", *r.lane)
+	if cur := settleOne(t, leasedTenToNineteen(0), true, "10=dlq").cursor; cur.inflight != nil {
+		t.Errorf("after a dead letter: %+v", *cur.inflight)
 	}
 }
 
@@ -261,7 +261,7 @@ func TestR30_TheErrorTextOfADeadLetter(t *testing.T) {
 		{"10=dlq:first 10=dlq:second", "first", "first"},
 	} {
 		opts := DefaultOptions()
-		s := settling{row: leasedTenToNineteen(0), opts: &opts, items: ackItems(t, c.call), fallback: c.fallback}
+		s := settling{cursor: leasedTenToNineteen(0), opts: &opts, items: ackItems(t, c.call), fallback: c.fallback}
 		if got := s.settle().filed[0].text; got != c.want {
 			t.Errorf("%s, fallback %q: %q, want %q", c.call, c.fallback, got, c.want)
 		}
@@ -270,13 +270,13 @@ func TestR30_TheErrorTextOfADeadLetter(t *testing.T) {
 
 func TestS20_LeaselessAckOfTheEndResetsAfterExpiry(t *testing.T) {
 	expired := leasedTenToNineteen(2)
-	expired.lane.leaseUntil = 1
+	expired.inflight.leaseUntil = 1
 	out := settleOne(t, expired, false, "19=completed")
 	checkSettlement(t, out, 19, false, 0)
 	if !out.results[0].LeaseReleased {
 		t.Error("leaseReleased is not set")
 	}
-	released := &row{committed: 9, lane: &lane{retry: 2, attemptStart: 10, attemptEnd: 19, attempts: 1}}
+	released := &cursor{committed: 9, inflight: &inflight{retry: 2, attemptStart: 10, attemptEnd: 19, attempts: 1}}
 	out = settleOne(t, released, false, "25=completed")
 	checkSettlement(t, out, 25, false, 0)
 	if out.results[0].LeaseReleased {
@@ -294,15 +294,15 @@ func TestS20_LeaselessNackReleasesTheLiveLease(t *testing.T) {
 }
 
 func TestR72_CleanAckOfAConflatedBatchCountsWhatItSkipped(t *testing.T) {
-	r := leasedTenToNineteen(0)
-	r.lane.conflated, r.lane.attemptStart = true, 19
-	out := settleOne(t, r, true, "19=completed")
+	cur := leasedTenToNineteen(0)
+	cur.inflight.conflated, cur.inflight.attemptStart = true, 19
+	out := settleOne(t, cur, true, "19=completed")
 	checkSettlement(t, out, 19, false, 0)
-	if out.results[0].Conflated != 9 || out.row.settledFrom != 9 {
-		t.Errorf("conflated %d from %v, want 9 from 9", out.results[0].Conflated, out.row.settledFrom)
+	if out.results[0].Conflated != 9 || out.cursor.settledFrom != 9 {
+		t.Errorf("conflated %d from %v, want 9 from 9", out.results[0].Conflated, out.cursor.settledFrom)
 	}
 	for _, call := range []string{"19=retry", "19=dlq"} {
-		if out := settleOne(t, r, true, call); out.results[0].Conflated != 0 {
+		if out := settleOne(t, cur, true, call); out.results[0].Conflated != 0 {
 			t.Errorf("%s is no clean ack", call)
 		}
 	}
@@ -335,13 +335,13 @@ func TestA2_DelayOfWhatComesBack(t *testing.T) {
 		{call: "10=failed~500", charged: 3},
 		{call: "19=completed"},
 	} {
-		r := settleOne(t, leasedTenToNineteen(c.charged), true, c.call, spaced(c.base, c.most)).row
+		cur := settleOne(t, leasedTenToNineteen(c.charged), true, c.call, spaced(c.base, c.most)).cursor
 		want, got := int64(0), int64(0)
 		if c.want > 0 {
 			want = 50*Second + c.want*Millisecond
 		}
-		if r.lane != nil {
-			got = r.lane.notBefore
+		if cur.inflight != nil {
+			got = cur.inflight.notBefore
 		}
 		if got != want {
 			t.Errorf("%s, charged %d, %d/%d: not before %d, want %d", c.call, c.charged, c.base, c.most, got, want)
@@ -350,32 +350,32 @@ func TestA2_DelayOfWhatComesBack(t *testing.T) {
 }
 
 func TestA2_LeaselessCompletedEndsADelay(t *testing.T) {
-	waiting := &row{committed: 9, lane: &lane{retry: 1, notBefore: 99 * Second, attemptStart: 10, attemptEnd: 19, attempts: 1}}
-	if r := settleOne(t, waiting, false, "12=completed").row; r.lane.notBefore != 0 || r.lane.retry != 1 {
-		t.Errorf("%+v", *r.lane)
+	waiting := &cursor{committed: 9, inflight: &inflight{retry: 1, notBefore: 99 * Second, attemptStart: 10, attemptEnd: 19, attempts: 1}}
+	if cur := settleOne(t, waiting, false, "12=completed").cursor; cur.inflight.notBefore != 0 || cur.inflight.retry != 1 {
+		t.Errorf("%+v", *cur.inflight)
 	}
-	if r := settleOne(t, waiting, false, "5=completed").row; r != waiting {
+	if cur := settleOne(t, waiting, false, "5=completed").cursor; cur != waiting {
 		t.Error("a noop changed the row")
 	}
 }
 
 func TestA3_WhatIsLeftOfASpanGoesOutOneByOne(t *testing.T) {
 	limited := func(o *Options) { o.MaxDeliveries = 3 }
-	r := leasedTenToNineteen(0)
-	r.lane.headOffset, r.lane.headAttempts = 10, 2
-	if l := settleOne(t, r, true, "10=failed", limited).row.lane; l.isolate != 19 || l.headOffset != 10 || l.headAttempts != 2 {
+	cur := leasedTenToNineteen(0)
+	cur.inflight.headOffset, cur.inflight.headAttempts = 10, 2
+	if l := settleOne(t, cur, true, "10=failed", limited).cursor.inflight; l.isolate != 19 || l.headOffset != 10 || l.headAttempts != 2 {
 		t.Errorf("after a nack of the head: %+v", *l)
 	}
-	if l := settleOne(t, r, true, "11=completed 12=failed", limited).row.lane; l.isolate != 19 || l.headAttempts != 0 {
+	if l := settleOne(t, cur, true, "11=completed 12=failed", limited).cursor.inflight; l.isolate != 19 || l.headAttempts != 0 {
 		t.Errorf("after the head has passed: %+v", *l)
 	}
-	if l := settleOne(t, r, true, "15=dlq", limited).row.lane; l == nil || l.isolate != 19 {
+	if l := settleOne(t, cur, true, "15=dlq", limited).cursor.inflight; l == nil || l.isolate != 19 {
 		t.Errorf("after a dead letter: %+v", l)
 	}
-	if l := settleOne(t, r, true, "19=completed", limited).row.lane; l != nil {
+	if l := settleOne(t, cur, true, "19=completed", limited).cursor.inflight; l != nil {
 		t.Errorf("after the whole span: %+v", *l)
 	}
-	if l := settleOne(t, r, true, "10=failed").row.lane; l.isolate != 0 {
+	if l := settleOne(t, cur, true, "10=failed").cursor.inflight; l.isolate != 0 {
 		t.Errorf("without a limit: %+v", *l)
 	}
 }
@@ -386,7 +386,7 @@ func stepwise(s *settling) (cursor queend.Offset, terminal []queend.Offset) {
 	words := map[queend.Offset]Signal{}
 	highest, lowest := queend.NoOffset, queend.Offset(1000)
 	for _, it := range s.items {
-		if it.refused == "" && it.at > s.row.committed {
+		if it.refused == "" && it.at > s.cursor.committed {
 			words[it.at] = max(words[it.at], it.signal)
 		}
 	}
@@ -400,7 +400,7 @@ func stepwise(s *settling) (cursor queend.Offset, terminal []queend.Offset) {
 	ends := func(at queend.Offset) bool {
 		return words[at] == DLQ || words[at] == Failed && s.retry() >= s.opts.RetryLimit
 	}
-	cursor = s.row.committed
+	cursor = s.cursor.committed
 	for at := cursor + 1; ; at++ {
 		switch word := words[at]; {
 		case word == Completed, word == 0 && at < highest:
@@ -419,7 +419,7 @@ func TestSettlingAgreesWithTheRulesToldOffsetByOffset(t *testing.T) {
 	for range 20000 {
 		opts := DefaultOptions()
 		opts.RetryLimit = rng.Int64N(3)
-		s := settling{row: leasedTenToNineteen(rng.Int64N(4)), opts: &opts, own: true, gone: map[queend.Offset]bool{}}
+		s := settling{cursor: leasedTenToNineteen(rng.Int64N(4)), opts: &opts, own: true, gone: map[queend.Offset]bool{}}
 		for range rng.IntN(8) {
 			it := settleItem{at: queend.Offset(8 + rng.IntN(12)), signal: Completed, delayMS: -1}
 			if rng.IntN(2) == 0 {
@@ -436,9 +436,9 @@ func TestSettlingAgreesWithTheRulesToldOffsetByOffset(t *testing.T) {
 		for _, f := range out.filed {
 			filed = append(filed, f.at)
 		}
-		if out.row.committed != cursor || !slices.Equal(filed, terminal) {
+		if out.cursor.committed != cursor || !slices.Equal(filed, terminal) {
 			t.Fatalf("%+v, counter %d, limit %d, gone %v: cursor %v filed %v, want %v %v",
-				s.items, s.row.lane.retry, opts.RetryLimit, s.gone, out.row.committed, filed, cursor, terminal)
+				s.items, s.cursor.inflight.retry, opts.RetryLimit, s.gone, out.cursor.committed, filed, cursor, terminal)
 		}
 	}
 }

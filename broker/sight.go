@@ -2,30 +2,30 @@ package broker
 
 import "queend"
 
-// sight is what only the disk could tell about a lane: pops note it, so that
+// readinessHint is what only the disk could tell about a lane: pops note it, so that
 // looking at the lane from memory does not call it ready again and again. It
 // is a hint that is checked against what it is about.
-type sight struct {
+type readinessHint struct {
 	seed      int64         // it was implied by this registration
 	committed queend.Offset // cursor of a lane without a row
 	first     queend.Offset // a message that may have to wait, NoOffset: none
 	time      int64         // its stamp
 }
 
-// impliedSeen is implied, or what a pop has read.
-func (b *Broker) impliedSeen(g *group, p *partition) (committed queend.Offset, ready bool) {
-	if committed, ready = b.implied(g, p, nil); ready {
+// knownImpliedOffset is implied, or what a pop has read.
+func (b *Broker) knownImpliedOffset(g *group, p *partition) (committed queend.Offset, ready bool) {
+	if committed, ready = b.impliedOffset(g, p, nil); ready {
 		return committed, true
 	}
-	s, seen := g.d.sights[p.id]
+	s, seen := g.d.hints[p.id]
 	return s.committed, seen && s.seed == g.seedFor(p)
 }
 
-// timeSeen is the stamp of a message that is in memory or that a pop has read.
-func (g *group) timeSeen(p *partition, off queend.Offset) (int64, bool) {
+// knownTimestamp is the stamp of a message that is in memory or that a pop has read.
+func (g *group) knownTimestamp(p *partition, off queend.Offset) (int64, bool) {
 	if at, known := p.timeInTail(off); known {
 		return at, true
 	}
-	s, seen := g.d.sights[p.id]
+	s, seen := g.d.hints[p.id]
 	return s.time, seen && s.first == off
 }

@@ -11,7 +11,7 @@ type walk struct {
 
 func (w *walk) step() {
 	w.steps++
-	if w.steps%w.every == 0 || len(w.b.tracker.images.buf) > 256<<10 {
+	if w.steps%w.every == 0 || len(w.b.tracker.entries.buf) > 256<<10 {
 		w.pause()
 	}
 }
@@ -22,41 +22,41 @@ func (w *walk) step() {
 func (w *walk) everything() {
 	t, s := &w.b.tracker, &w.b.state
 	for _, q := range s.queues {
-		if t.due(&q.epoch) {
-			q.image(&t.images)
+		if t.markSaved(&q.epoch) {
+			q.snapshot(&t.entries)
 		}
 		w.step()
 	}
 	for p := range s.partitions.all() {
-		if t.due(&p.epoch) {
-			w.b.partitionImage(&t.images, p)
+		if t.markSaved(&p.epoch) {
+			w.b.snapshotPartition(&t.entries, p)
 		}
 		w.step()
 	}
 	for _, g := range s.groups {
-		if t.due(&g.epoch) {
-			g.image(&t.images)
+		if t.markSaved(&g.epoch) {
+			g.snapshot(&t.entries)
 		}
 		w.step()
 	}
 	for _, l := range s.labels {
-		if t.due(&l.epoch) {
-			l.image(&t.images)
+		if t.markSaved(&l.epoch) {
+			l.snapshot(&t.entries)
 		}
 		w.step()
 	}
 	// In order, because that is how a start rebuilds the index fastest.
-	for some := s.letters.after(nil, walkStep); len(some) > 0; some = s.letters.after(some[len(some)-1], walkStep) {
+	for some := s.deadLetterIndex.after(nil, walkStep); len(some) > 0; some = s.deadLetterIndex.after(some[len(some)-1], walkStep) {
 		for _, l := range some {
-			if t.due(&l.epoch) {
-				l.image(&t.images)
+			if t.markSaved(&l.epoch) {
+				l.snapshot(&t.entries)
 			}
 			w.step()
 		}
 	}
 	for _, f := range s.files {
-		if t.due(&f.epoch) {
-			f.image(&t.images)
+		if t.markSaved(&f.epoch) {
+			f.snapshot(&t.entries)
 		}
 		w.step()
 	}
@@ -68,28 +68,28 @@ func (w *walk) difference() {
 	b := w.b
 	s, c := &b.state, &b.tracker.held
 	for _, q := range c.queues {
-		save(w, &q.epoch, s.queues[q.id] == q, q.image, &queueGone{q.id})
+		save(w, &q.epoch, s.queues[q.id] == q, q.snapshot, &queueGone{q.id})
 	}
 	for _, id := range c.partitions {
 		// One that is gone is in c.gone, or went after the cut and was saved then.
 		if p := s.partitions.get(id); p != nil {
-			save(w, &p.epoch, true, func(e *encoder) { b.partitionImage(e, p) }, nil)
+			save(w, &p.epoch, true, func(e *encoder) { b.snapshotPartition(e, p) }, nil)
 		}
 	}
 	for _, p := range c.gone {
 		save(w, &p.epoch, false, nil, &partitionGone{p.id})
 	}
 	for _, g := range c.groups {
-		save(w, &g.epoch, s.groups[g.id] == g, g.image, &groupGone{g.id})
+		save(w, &g.epoch, s.groups[g.id] == g, g.snapshot, &groupGone{g.id})
 	}
 	for _, l := range c.labels {
-		save(w, &l.epoch, s.labels[l.labelKey] == l, l.image, &labelSet{labelKey: l.labelKey, gone: true})
+		save(w, &l.epoch, s.labels[l.labelKey] == l, l.snapshot, &labelSet{labelKey: l.labelKey, gone: true})
 	}
-	for _, l := range c.letters {
-		save(w, &l.epoch, s.dead[l.id] == l, l.image, &deadLetterGone{l.id})
+	for _, l := range c.deadLetters {
+		save(w, &l.epoch, s.deadLetters[l.id] == l, l.snapshot, &deadLetterGone{l.id})
 	}
 	for _, f := range c.files {
-		save(w, &f.epoch, s.files[f.id] == f, f.image, &fileGone{f.id})
+		save(w, &f.epoch, s.files[f.id] == f, f.snapshot, &fileGone{f.id})
 	}
 }
 
@@ -97,13 +97,13 @@ func (w *walk) difference() {
 const walkStep = 512
 
 // save writes the image of a record that lives, or its tombstone.
-func save(w *walk, epoch *uint32, lives bool, image func(*encoder), gone event) {
+func save(w *walk, epoch *uint32, lives bool, snapshot func(*encoder), gone event) {
 	t := &w.b.tracker
-	if t.due(epoch) {
+	if t.markSaved(epoch) {
 		if lives {
-			image(&t.images)
+			snapshot(&t.entries)
 		} else {
-			t.images.entry(gone.encode)
+			t.entries.entry(gone.encode)
 		}
 	}
 	w.step()

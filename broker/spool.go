@@ -43,9 +43,9 @@ type spool struct {
 	ordering sync.Mutex
 	minted   int64 // the time in the last ids, microseconds
 
-	dir  string
-	sync bool // wait for the disk
-	wake chan struct{}
+	dir    string
+	sync   bool // wait for the disk
+	signal chan struct{}
 
 	mu   sync.Mutex // guards next
 	next *spoolGroup
@@ -56,9 +56,9 @@ type spool struct {
 	items   int        // in file
 	size    int64      // of file
 
-	pending  atomic.Int64 // items not drained yet
-	failed   atomic.Int64 // files set aside
-	failedBy atomic.Int64 // their bytes
+	pending     atomic.Int64 // items not drained yet
+	failed      atomic.Int64 // files set aside
+	failedBytes atomic.Int64 // their bytes
 }
 
 // spoolGroup collects records that share one write and one sync.
@@ -155,17 +155,17 @@ func (s *spool) end() error {
 	return err
 }
 
-// seal ends the file that is being written, so that it can be drained.
-func (s *spool) seal() error {
+// rotate ends the file that is being written, so that it can be drained.
+func (s *spool) rotate() error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
 	return s.end()
 }
 
-// rouse tells the drain to look.
-func (s *spool) rouse() {
+// wakeDrain tells the drain to look.
+func (s *spool) wakeDrain() {
 	select {
-	case s.wake <- struct{}{}:
+	case s.signal <- struct{}{}:
 	default:
 	}
 }
@@ -175,8 +175,8 @@ func spoolRecord(dst []byte, tenant queend.ID, it *PushItem, m *segment.Message)
 	at := len(dst)
 	e := encoder{buf: append(dst, spoolMark+"\x00\x00\x00\x00\x00\x00\x00\x00"...)}
 	e.id(tenant)
-	e.string(it.Queue)
-	e.string(it.Partition)
+	e.text(it.Queue)
+	e.text(it.Partition)
 	appendMessage(&e, m)
 	body := e.buf[at+spoolHead:]
 	binary.LittleEndian.PutUint32(e.buf[at+4:], uint32(len(body)))

@@ -8,9 +8,9 @@ import (
 	"path/filepath"
 )
 
-// keepFailed puts bytes that could not be drained into a file of their own,
+// saveFailed puts bytes that could not be drained into a file of their own,
 // under failed, and reports why.
-func (b *Broker) keepFailed(n uint64, pos int64, raw []byte, why string) error {
+func (b *Broker) saveFailed(n uint64, pos int64, raw []byte, why string) error {
 	s := &b.spool
 	dir := filepath.Join(s.dir, "failed")
 	if err := makeDir(dir); err != nil {
@@ -39,6 +39,6 @@ func (s *spool) countFailed() error {
 		bytes += info.Size()
 	}
 	s.failed.Store(int64(len(entries)))
-	s.failedBy.Store(bytes)
+	s.failedBytes.Store(bytes)
 	return nil
 }

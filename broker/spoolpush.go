@@ -21,9 +21,9 @@ func (b *Broker) spoolPush(ctx context.Context, tenant queend.ID, producer *stri
 		}
 	}
 	// Maintenance may have ended since it was looked at.
-	b.spool.rouse()
+	b.spool.wakeDrain()
 	b.meters.pushed(results)
-	return results, b.settled(ctx)
+	return results, b.awaitAll(ctx)
 }
 
 // spoolItems gives the items their ids and adds them to a group of the spool, which is
@@ -34,11 +34,11 @@ func (b *Broker) spoolItems(tenant queend.ID, producer *string, items []PushItem
 	var id queend.ID
 	encrypts := make([]bool, len(items))
 	b.locked(func() {
-		b.spool.minted = max(b.begin().stamp, b.spool.minted+1)
+		b.spool.minted = max(b.begin().timestamp, b.spool.minted+1)
 		id = b.nextID(id, b.spool.minted)
 		for i := range items {
 			if q := b.state.queue(tenant, items[i].Queue); q != nil {
-				encrypts[i] = q.opts.EncryptionEnabled
+				encrypts[i] = q.options.EncryptionEnabled
 			}
 		}
 	})
@@ -85,19 +85,19 @@ func (b *Broker) spoolable(m *segment.Message, encrypts bool) (reason string) {
 	if b.cfg.EncryptionKey == nil {
 		return errNoKey
 	}
-	sealed, err := b.seal(m.Payload)
+	encrypted, err := b.encryptPayload(m.Payload)
 	if err != nil {
-		return errSeal
+		return errEncrypt
 	}
-	m.Payload, m.Encrypted = sealed, true
+	m.Payload, m.Encrypted = encrypted, true
 	return ""
 }
 
 // initSpool finds out what an earlier run has left in the spool.
 func (b *Broker) initSpool() {
 	s := &b.spool
-	s.sync, s.wake = b.cfg.Sync != log.SyncNever, make(chan struct{}, 1)
-	s.number = b.state.spool.file
+	s.sync, s.signal = b.cfg.Sync != log.SyncNever, make(chan struct{}, 1)
+	s.number = b.state.spoolPosition.file
 	files, err := b.spoolFiles()
 	if err != nil {
 		b.report(jobSpool, err)
@@ -105,10 +105,10 @@ func (b *Broker) initSpool() {
 	}
 	for _, n := range files {
 		s.number = max(s.number, n)
-		if n < b.state.spool.file {
+		if n < b.state.spoolPosition.file {
 			continue // drained; the drain removes it
 		}
-		items, err := countSpool(s.path(n), b.state.spool.from(n))
+		items, err := countSpool(s.path(n), b.state.spoolPosition.from(n))
 		if err != nil {
 			b.report(jobSpool, err)
 		}
@@ -117,5 +117,5 @@ func (b *Broker) initSpool() {
 	if err := s.countFailed(); err != nil {
 		b.report(jobSpool, err)
 	}
-	s.rouse()
+	s.wakeDrain()
 }

@@ -18,9 +18,9 @@ import (
 )
 
 // from is where draining file n begins.
-func (s spoolPlace) from(n uint64) int64 {
+func (s spoolPosition) from(n uint64) int64 {
 	if n == s.file {
-		return max(s.pos, int64(len(spoolMagic)))
+		return max(s.offset, int64(len(spoolMagic)))
 	}
 	return int64(len(spoolMagic))
 }
@@ -204,8 +204,8 @@ func (r *spoolReader) resync() (skipped []byte, err error) {
 func decodeSpooled(body []byte) (*spooled, error) {
 	d := decoder{buf: body}
 	r := &spooled{tenant: d.id()}
-	r.item.Queue = d.string()
-	r.item.Partition = d.string()
+	r.item.Queue = d.text()
+	r.item.Partition = d.text()
 	readMessage(&d, &r.m)
 	if d.err == nil && len(d.buf) > 0 {
 		d.fail("bytes behind the message")

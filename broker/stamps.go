@@ -2,9 +2,9 @@ package broker
 
 import "queend"
 
-// roughStamp is when a retained message was pushed, or somewhat later: a
+// latestTimestamp is when a retained message was pushed, or somewhat later: a
 // message in a segment counts as if it were the last of its run.
-func (p *partition) roughStamp(off queend.Offset) int64 {
+func (p *partition) latestTimestamp(off queend.Offset) int64 {
 	if off >= p.flushed {
 		at, _ := p.timeInTail(off)
 		return at
@@ -12,11 +12,11 @@ func (p *partition) roughStamp(off queend.Offset) int64 {
 	if i := p.runs().At(off); i < len(p.runs()) {
 		return p.runs()[i].LastTime
 	}
-	return p.lastTime
+	return p.lastPush
 }
 
-// leastStamp is a bound from below on the stamp of a message in a segment.
-func (p *partition) leastStamp(off queend.Offset) int64 {
+// runStartBound is a bound from below on the stamp of a message in a segment.
+func (p *partition) runStartBound(off queend.Offset) int64 {
 	i := p.runs().At(off)
 	if i > 0 && i <= len(p.runs()) {
 		return p.runs()[i-1].LastTime
@@ -24,14 +24,14 @@ func (p *partition) leastStamp(off queend.Offset) int64 {
 	return p.created
 }
 
-// earliest bounds the stamp of a retained message from below, from memory.
-func (p *partition) earliest(off queend.Offset) int64 {
+// earliestTimestamp bounds the stamp of a retained message from below, from memory.
+func (p *partition) earliestTimestamp(off queend.Offset) int64 {
 	switch {
 	case off == p.end-1:
-		return p.lastTime
+		return p.lastPush
 	case off >= p.flushed:
 		at, _ := p.timeInTail(off)
 		return at
 	}
-	return p.leastStamp(off)
+	return p.runStartBound(off)
 }

@@ -25,62 +25,62 @@ func (c *MessageCounts) Add(o MessageCounts) {
 	c.DeadLetter += o.DeadLetter
 }
 
-// standing is how far one group is on a partition, at one instant.
-type standing struct {
-	row       *row // nil: implied
+// progress is how far one group is on a partition, at one instant.
+type progress struct {
+	cursor    *cursor // nil: implied
 	committed queend.Offset
-	pending   int64   // retained messages above the cursor
-	held      stretch // leased part of them; empty without a live lease
+	pending   int64       // retained messages above the cursor
+	held      offsetRange // leased part of them; empty without a live lease
 }
 
 // next is the first message the group has not consumed, if pending > 0.
-func (s *standing) next(p *partition) queend.Offset { return max(s.committed+1, p.start) }
+func (s *progress) next(p *partition) queend.Offset { return max(s.committed+1, p.start) }
 
 // slowerThan orders groups by their cursors, and at one cursor by the end of their retry
 // delay, so that the slowest does not depend on the order of a map.
-func (s *standing) slowerThan(o *standing) bool {
+func (s *progress) slowerThan(o *progress) bool {
 	if s.committed != o.committed {
 		return s.committed < o.committed
 	}
 	return s.notBefore() > o.notBefore()
 }
 
-func (s *standing) notBefore() int64 {
-	if s.row == nil || s.row.lane == nil {
+func (s *progress) notBefore() int64 {
+	if s.cursor == nil || s.cursor.inflight == nil {
 		return 0
 	}
-	return s.row.lane.notBefore
+	return s.cursor.inflight.notBefore
 }
 
 // unread is the standing of a group that has consumed nothing that is retained.
-func (p *partition) unread() standing {
-	return standing{committed: p.start - 1, pending: p.retained(), held: stretch{0, -1}}
+func (p *partition) unread() progress {
+	return progress{committed: p.start - 1, pending: p.retained(), held: offsetRange{0, -1}}
 }
 
-// standing reads how far a group is. The caller holds the lock.
-func (b *Broker) standing(f *finder, g *group, p *partition, now int64) (s standing, ready bool) {
-	if s.row = p.rows.find(g.id); s.row != nil {
-		s.committed = s.row.committed
-	} else if s.committed, ready = b.implied(g, p, f); !ready {
+// progressOf reads how far a group is. The caller holds the lock.
+func (b *Broker) progressOf(lookup *idLookup, g *group, p *partition, now int64) (s progress, ready bool) {
+	if s.cursor = p.cursors.find(g.id); s.cursor != nil {
+		s.committed = s.cursor.committed
+	} else if s.committed, ready = b.impliedOffset(g, p, lookup); !ready {
 		return s, false
 	}
 	s.pending = p.pending(s.committed)
-	s.held = stretch{0, -1}
-	if s.row.live(now) {
-		s.held = stretch{s.next(p), min(s.row.lane.batchEnd, p.end-1)}
+	s.held = offsetRange{0, -1}
+	if s.cursor.leased(now) {
+		s.held = offsetRange{s.next(p), min(s.cursor.inflight.batchEnd, p.end-1)}
 	}
 	return s, true
 }
 
-// stretch is a run of offsets, both ends included; empty when to is below from.
-type stretch struct{ from, to queend.Offset }
+// offsetRange is a run of offsets, both ends included; empty when to is below from.
+type offsetRange struct{ from, to queend.Offset }
 
-func (s stretch) size() int64 { return int64(max(s.to-s.from+1, 0)) }
+func (s offsetRange) size() int64 { return int64(max(s.to-s.from+1, 0)) }
 
 // covered counts the offsets that are in at least one of the spans, which it
 // sorts.
-func covered(spans []stretch) (n int64) {
-	slices.SortFunc(spans, func(x, y stretch) int { return cmp.Compare(x.from, y.from) })
+func covered(spans []offsetRange) (n int64) {
+	slices.SortFunc(spans, func(x, y offsetRange) int { return cmp.Compare(x.from, y.from) })
 	end := queend.NoOffset
 	for _, s := range spans {
 		s.from = max(s.from, end+1)
@@ -90,28 +90,28 @@ func covered(spans []stretch) (n int64) {
 	return n
 }
 
-// glance is what a partition shows at one instant, whoever looks: measured
+// partitionSummary is what a partition shows at one instant, whoever looks: measured
 // from its slowest group.
-type glance struct {
+type partitionSummary struct {
 	MessageCounts
 	lowest queend.Offset // cursor of the slowest group; before everything without groups
 
-	slowest   standing // of that group
+	slowest   progress // of that group
 	claimable bool     // a pop of some group would get messages, as far as memory knows
 }
 
-// glance counts the messages of a partition. Registrations that nobody uses
+// summarize counts the messages of a partition. Registrations that nobody uses
 // do not count (R45). The caller holds the lock.
-func (b *Broker) glance(f *finder, p *partition, now int64) (v glance, ready bool) {
+func (b *Broker) summarize(lookup *idLookup, p *partition, now int64) (v partitionSummary, ready bool) {
 	groups := 0
-	var room [4]stretch
-	held := room[:0]
+	var buf [4]offsetRange
+	held := buf[:0]
 	ready = true
-	for _, g := range p.q.groups {
+	for _, g := range p.queue.groups {
 		if !g.popped {
 			continue
 		}
-		s, ok := b.standing(f, g, p, now)
+		s, ok := b.progressOf(lookup, g, p, now)
 		if !ok {
 			ready = false
 			continue
@@ -120,8 +120,8 @@ func (b *Broker) glance(f *finder, p *partition, now int64) (v glance, ready boo
 			v.slowest = s
 		}
 		if !v.claimable && s.pending > 0 {
-			state, _ := b.lookAt(p, g, now)
-			v.claimable = state == laneReady
+			state, _ := b.readinessOf(p, g, now)
+			v.claimable = state == partitionReady
 		}
 		if s.held.size() > 0 {
 			held = append(held, s.held)
@@ -135,7 +135,7 @@ func (b *Broker) glance(f *finder, p *partition, now int64) (v glance, ready boo
 	v.Pending = p.pending(v.lowest)
 	v.Processing = covered(held)
 	v.Completed = v.Total - v.Pending
-	v.DeadLetter = int64(p.letters)
+	v.DeadLetter = int64(p.deadLetters)
 	return v, ready
 }
 
@@ -147,5 +147,5 @@ func (p *partition) bytes() (n int64, runs int) {
 		n += int64(p.runs()[i].Bytes)
 		runs++
 	}
-	return n + p.inMemory().bytes, runs
+	return n + p.currentTail().bytes, runs
 }

@@ -14,29 +14,29 @@ import (
 // state is the fold of the log. Only apply changes it, and only what is in
 // here goes into checkpoints; everything derived from it lives in delivery.
 type state struct {
-	queues     map[queend.QueueID]*queue
-	names      map[queueKey]*queue
-	partitions partitionTable
-	publicIDs  partitionIndex // by UUID; without internal ones
-	groups     map[queend.GroupID]*group
-	labels     map[labelKey]*label
-	dead       map[queend.ID]*deadLetter
-	letters    letterIndex
-	files      map[queend.FileID]*file
+	queues          map[queend.QueueID]*queue
+	names           map[queueKey]*queue
+	partitions      partitionTable
+	publicIDs       partitionIndex // by UUID; without internal ones
+	groups          map[queend.GroupID]*group
+	labels          map[labelKey]*label
+	deadLetters     map[queend.ID]*deadLetter
+	deadLetterIndex deadLetterIndex
+	files           map[queend.FileID]*file
 
 	lastQueue     queend.QueueID
 	lastPartition queend.PartitionID
 	lastGroup     queend.GroupID
 	lastFile      queend.FileID
-	lastStamp     int64 // of the last applied record, microseconds; stamps only rise
+	lastTimestamp int64 // of the last applied record, microseconds; stamps only rise
 
 	maintenance    bool // pushes go to the spool (R120)
 	popMaintenance bool // pops are empty (R121)
-	spool          spoolPlace
+	spoolPosition  spoolPosition
 	totals         totals
 
 	seed      maphash.Seed // of publicIDs and queue.parts; says where things are, never which
-	fresh     dedup.Table  // hashes of ids that are in no segment yet
+	tailIDs   dedup.Table  // hashes of ids that are in no segment yet
 	tailBytes atomic.Int64 // of messages that are in no segment yet; may be read without the lock
 }
 
@@ -51,13 +51,13 @@ type totals struct {
 
 func newState() state {
 	return state{
-		queues: map[queend.QueueID]*queue{},
-		names:  map[queueKey]*queue{},
-		groups: map[queend.GroupID]*group{},
-		labels: map[labelKey]*label{},
-		dead:   map[queend.ID]*deadLetter{},
-		files:  map[queend.FileID]*file{},
-		seed:   maphash.MakeSeed(),
+		queues:      map[queend.QueueID]*queue{},
+		names:       map[queueKey]*queue{},
+		groups:      map[queend.GroupID]*group{},
+		labels:      map[labelKey]*label{},
+		deadLetters: map[queend.ID]*deadLetter{},
+		files:       map[queend.FileID]*file{},
+		seed:        maphash.MakeSeed(),
 	}
 }
 
@@ -66,9 +66,9 @@ func (s *state) queue(tenant queend.ID, name string) *queue {
 	return s.names[queueKey{tenant, name}]
 }
 
-// byUUID looks a partition up, nil when there is none; internal ones are not
+// partitionByUUID looks a partition up, nil when there is none; internal ones are not
 // found.
-func (s *state) byUUID(id queend.ID) *partition {
+func (s *state) partitionByUUID(id queend.ID) *partition {
 	for number := range s.publicIDs.all(s.hashID(id)) {
 		if p := s.partitions.get(number); p.uuid == id {
 			return p
@@ -79,7 +79,7 @@ func (s *state) byUUID(id queend.ID) *partition {
 
 // partition looks a partition of a queue up by name, nil when there is none.
 func (s *state) partition(q *queue, name string) *partition {
-	for number := range q.parts.all(s.hashName(name)) {
+	for number := range q.byName.all(s.hashName(name)) {
 		if p := s.partitions.get(number); p.name == name {
 			return p
 		}

@@ -8,16 +8,16 @@ import (
 	"queend/index"
 )
 
-// load puts the entry of a checkpoint into the state.
-func (b *Broker) load(entry []byte) error {
+// loadEntry puts the entry of a checkpoint into the state.
+func (b *Broker) loadEntry(entry []byte) error {
 	d := decoder{buf: entry}
 	switch kind := d.byte(); kind {
-	case kindPartitionImage:
+	case kindPartitionSnapshot:
 		return b.loadPartition(&d)
-	case kindLetterImage:
-		b.loadLetter(&d)
-	case kindMiscImage:
-		b.state.loadMisc(&d)
+	case kindDeadLetterSnapshot:
+		b.loadDeadLetter(&d)
+	case kindGlobalsSnapshot:
+		b.state.loadGlobals(&d)
 	default:
 		ev := newEvent(kind)
 		if ev == nil {
@@ -32,37 +32,37 @@ func (b *Broker) load(entry []byte) error {
 
 func (b *Broker) loadPartition(d *decoder) error {
 	id, q := d.partition(), b.state.queues[queend.QueueID(d.uint())]
-	uuid, name := d.id(), d.string()
+	uuid, name := d.id(), d.text()
 	internal := d.bool()
-	f := facts{
-		id: id, uuid: uuid, epoch: loadedEpoch, created: d.int(), lastTime: d.int(), lastUse: d.int(),
+	meta := partitionMeta{
+		id: id, uuid: uuid, epoch: loadedEpoch, created: d.int(), lastPush: d.int(), lastUse: d.int(),
 		start: d.offset(), end: d.offset(), flushed: d.offset(),
 	}
 	runs := decodeRuns(d)
-	var all rows
+	var all cursorList
 	for d.err == nil && len(d.buf) > 0 {
-		r := new(row)
-		r.decode(d)
-		all.put(r)
+		cur := new(cursor)
+		cur.decode(d)
+		all.put(cur)
 	}
 	if d.err == nil && q == nil {
 		d.fail(fmt.Sprintf("partition %d is of no queue", id))
 	}
 	p := b.state.partitions.get(id)
-	if p != nil && (p.uuid != uuid || p.name != name || p.q != q) {
+	if p != nil && (p.uuid != uuid || p.name != name || p.queue != q) {
 		d.fail(fmt.Sprintf("partition %d is called %q, and %q in the file before", id, name, p.name))
 	}
 	if d.err != nil {
 		return d.err
 	}
 	if p == nil {
-		p = b.insertPartition(partition{q: q, name: name}, f, internal)
+		p = b.insertPartition(partition{queue: q, name: name}, meta, internal)
 	} else {
-		f.ord = p.ord
-		*p.facts = f
+		meta.ordinal = p.ordinal
+		*p.partitionMeta = meta
 	}
-	p.rows, p.tail = all, nil
-	p.place(runs)
+	p.cursors, p.tail = all, nil
+	p.setRuns(runs)
 	return nil
 }
 
@@ -79,56 +79,56 @@ func decodeRuns(d *decoder) index.Runs {
 	return runs
 }
 
-func (b *Broker) loadLetter(d *decoder) {
-	l := &deadLetter{id: d.id(), q: b.state.queues[queend.QueueID(d.uint())], epoch: loadedEpoch}
-	l.group = d.string()
-	l.part = queend.PartitionID(d.uint())
+func (b *Broker) loadDeadLetter(d *decoder) {
+	l := &deadLetter{id: d.id(), queue: b.state.queues[queend.QueueID(d.uint())], epoch: loadedEpoch}
+	l.group = d.text()
+	l.partition = queend.PartitionID(d.uint())
 	l.offset = d.offset()
-	l.at = d.offset()
+	l.storedAt = d.offset()
 	l.failedAt = d.int()
-	if d.err == nil && l.q == nil {
+	if d.err == nil && l.queue == nil {
 		d.fail("dead letter " + l.id.String() + " is of no queue")
 	}
 	if d.err == nil {
-		b.insertLetter(l)
+		b.insertDeadLetter(l)
 	}
 }
 
-func (s *state) loadMisc(d *decoder) {
+func (s *state) loadGlobals(d *decoder) {
 	s.lastQueue = queend.QueueID(d.uint())
 	s.lastPartition = queend.PartitionID(d.uint())
 	s.lastGroup = queend.GroupID(d.uint())
 	s.lastFile = queend.FileID(d.uint())
-	s.lastStamp = d.int()
+	s.lastTimestamp = d.int()
 	s.maintenance = d.bool()
 	s.popMaintenance = d.bool()
 	s.totals = totals{}
 	s.totals.decode(d)
 }
 
-// settle derives what images leave out: counts and the order of partitions.
-func (s *state) settle() {
+// finishLoad derives what images leave out: counts and the order of partitions.
+func (s *state) finishLoad() {
 	for _, f := range s.files {
 		f.runs, f.dead = 0, 0
 	}
 	for p := range s.partitions.all() {
-		p.letters = 0
+		p.deadLetters = 0
 		for i := range p.runs() {
 			if f := s.files[p.runs()[i].File]; f != nil {
 				f.runs++
 			}
 		}
 	}
-	for _, l := range s.dead {
-		if p := s.partitions.get(l.part); p != nil {
-			p.letters++
+	for _, l := range s.deadLetters {
+		if p := s.partitions.get(l.partition); p != nil {
+			p.deadLetters++
 		}
 	}
 	for _, q := range s.queues {
 		q.order = slices.DeleteFunc(q.order, func(id queend.PartitionID) bool { return id == 0 })
 		slices.Sort(q.order)
 		for i, id := range q.order {
-			s.partitions.get(id).ord = int32(i)
+			s.partitions.get(id).ordinal = int32(i)
 		}
 	}
 }

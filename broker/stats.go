@@ -61,13 +61,13 @@ func (b *Broker) Stats() Stats {
 		st := &b.state
 		s.Totals = st.totals
 		s.Queues, s.Partitions, s.Groups = len(st.queues), st.partitions.len(), len(st.groups)
-		s.DeadLetters, s.Leases = len(st.dead), len(b.delivery.leases)
+		s.DeadLetters, s.Leases = len(st.deadLetters), len(b.delivery.leases)
 		for _, q := range st.queues {
-			if q.isHidden() {
+			if q.isInternal() {
 				s.Queues--
 			}
 			for _, g := range q.groups {
-				s.Ready += g.d.ring.len()
+				s.Ready += g.d.ready.len()
 			}
 		}
 		for _, w := range b.delivery.waiters {
@@ -86,7 +86,7 @@ func (b *Broker) Stats() Stats {
 func (b *Broker) storageStats() StorageStats {
 	st := &b.state
 	s := StorageStats{
-		SegmentFiles: len(st.files), TailBytes: st.tailBytes.Load(), FreshIDs: st.fresh.Len(), FreshBytes: st.fresh.Bytes(),
+		SegmentFiles: len(st.files), TailBytes: st.tailBytes.Load(), FreshIDs: st.tailIDs.Len(), FreshBytes: st.tailIDs.Bytes(),
 		IDCacheBytes: b.storage.ids.parts.Bytes(), WheelEntries: b.wheel.Len(),
 		Checkpoints: b.storage.made.count.Load(), CheckpointAge: max(b.cfg.Now()-b.storage.made.cutAt.Load(), 0),
 	}
@@ -121,7 +121,7 @@ func (b *Broker) QueueStats() []QueueStats {
 		now := b.now()
 		all = make([]QueueStats, 0, len(b.state.queues))
 		for _, q := range b.state.queues {
-			if !q.isHidden() {
+			if !q.isInternal() {
 				all = append(all, q.stats(now))
 			}
 		}
@@ -137,12 +137,12 @@ const idleAway = 5 * Minute
 
 func (q *queue) stats(now int64) QueueStats {
 	s := QueueStats{
-		Tenant: q.tenant, Name: q.name, Namespace: q.namespace, Task: q.task, Partitions: q.parts.len(),
-		DeadLetters: q.letters.len(),
+		Tenant: q.tenant, Name: q.name, Namespace: q.namespace, Task: q.task, Partitions: q.byName.len(),
+		DeadLetters: q.deadLetters.len(),
 	}
 	for _, g := range q.groups {
-		s.Parked += g.parked()
-		s.Ready += g.d.ring.len()
+		s.Parked += g.countParked()
+		s.Ready += g.d.ready.len()
 	}
 	minutes := q.d.traffic.minutes
 	n := len(minutes)

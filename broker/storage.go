@@ -17,30 +17,30 @@ type storage struct {
 	dir       *dataDir
 	files     *segmentFiles
 	ids       *idCache
-	batches   *dedup.Cache[laneKey, *batchIDs]
-	bookmarks *dedup.Cache[laneKey, *segment.Bookmark] // where pops of a lane have stopped to read
-	stopped   chan struct{}                            // closed when the broker has ended
-	wake      chan struct{}                            // the tail is large enough to be flushed
-	tempo     tempo                                    // under flushing, its rest under the broker's lock
-	wait      func(microseconds int64)                 // how jobs rest
-	yield     func()                                   // how they give way
+	batches   *dedup.Cache[cursorKey, *batchIDs]
+	bookmarks *dedup.Cache[cursorKey, *segment.Bookmark] // where pops of a lane have stopped to read
+	stopped   chan struct{}                              // closed when the broker has ended
+	wake      chan struct{}                              // the tail is large enough to be flushed
+	flushRate flushRate                                  // under flushing, its rest under the broker's lock
+	wait      func(microseconds int64)                   // how jobs rest
+	yield     func()                                     // how they give way
 	onStep    func(name string)
 
-	walkStep     int // records that a checkpoint saves in one hold of the lock
-	announceStep int // runs that are announced in one
+	walkStep    int // records that a checkpoint saves in one hold of the lock
+	installStep int // runs that are announced in one
 
 	// One of each at a time.
-	checkpointing, flushing, merging, retaining, backing sync.Mutex
+	checkpointing, flushing, merging, retaining, backingUp sync.Mutex
 
 	checkpoints checkpoints // under checkpointing
-	announced   queend.LSN  // the record of the last flush, 0: none since the start; under flushing
+	lastFlush   queend.LSN  // the record of the last flush, 0: none since the start; under flushing
 	made        checkpointsMade
 
 	// Under the broker's lock:
 	nextFile  queend.FileID // highest number given
 	tails     []*partition  // those with a tail that no flush has taken, by their queued bit
 	tailSince int64         // when the first of them joined
-	sealed    []uint64      // generations of state.fresh that the next flush may drop
+	sealedIDs []uint64      // generations of state.fresh that the next flush may drop
 	retention retention
 	sweptAt   int64 // when old small files were last merged
 
@@ -52,10 +52,10 @@ type storage struct {
 func (s *storage) init(b *Broker, dir *dataDir) {
 	s.dir, s.files = dir, newSegmentFiles(dir)
 	s.ids = newIDCache(b.cfg.DedupCacheBytes)
-	s.batches = dedup.NewCache[laneKey, *batchIDs](batchIDBytes)
-	s.bookmarks = dedup.NewCache[laneKey, *segment.Bookmark](bookmarkBytes)
+	s.batches = dedup.NewCache[cursorKey, *batchIDs](batchIDBytes)
+	s.bookmarks = dedup.NewCache[cursorKey, *segment.Bookmark](bookmarkBytes)
 	s.stopped, s.wake = make(chan struct{}), make(chan struct{}, 1)
-	s.walkStep, s.announceStep = walkStep, announceStep
+	s.walkStep, s.installStep = walkStep, installStep
 	if s.wait, s.yield = b.wait, yieldThread; b.cfg.Manual {
 		s.wait, s.yield = func(int64) {}, func() {}
 	}

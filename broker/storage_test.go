@@ -48,7 +48,7 @@ func openTest(t *testing.T, cfg Config) *Broker {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b.storage.walkStep, b.storage.announceStep = 3, 2
+	b.storage.walkStep, b.storage.installStep = 3, 2
 	t.Cleanup(func() {
 		select {
 		case <-b.storage.stopped:
@@ -109,12 +109,12 @@ func dump(t *testing.T, b *Broker) string {
 	s := &b.state
 	for _, q := range s.queues {
 		dlq := queend.PartitionID(0)
-		if q.dlq != nil {
-			dlq = q.dlq.id
+		if q.deadLetterPartition != nil {
+			dlq = q.deadLetterPartition.id
 		}
 		add("queue %d %v %v created %d labels %q %q implicit %v opts %+v named %v groups %d parts %d letters %d dlq %d",
-			q.id, q.uuid, q.queueKey, q.created, q.namespace, q.task, q.implicit, q.opts,
-			s.names[q.queueKey] == q, len(q.groups), q.parts.len(), q.letters.len(), dlq)
+			q.id, q.uuid, q.queueKey, q.created, q.namespace, q.task, q.implicit, q.options,
+			s.names[q.queueKey] == q, len(q.groups), q.byName.len(), q.deadLetters.len(), dlq)
 	}
 	for p := range s.partitions.all() {
 		runs := slices.Clone(p.runs())
@@ -122,16 +122,16 @@ func dump(t *testing.T, b *Broker) string {
 			runs[i].Low, runs[i].High = 0, 0 // learned, not logged
 		}
 		add("partition %d %v of %d name %q internal %v created %d lastTime %d lastUse %d start %d end %d flushed %d letters %d runs %v",
-			p.id, p.uuid, p.q.id, p.name, p.ord < 0, p.created, p.lastTime, p.lastUse, p.start, p.end, p.flushed, p.letters, runs)
-		for r := range p.rows.all() {
-			if s.groups[r.group] != nil {
-				var l lane
-				if r.lane != nil {
-					l = *r.lane
+			p.id, p.uuid, p.queue.id, p.name, p.ordinal < 0, p.created, p.lastPush, p.lastUse, p.start, p.end, p.flushed, p.deadLetters, runs)
+		for cur := range p.cursors.all() {
+			if s.groups[cur.group] != nil {
+				var l inflight
+				if cur.inflight != nil {
+					l = *cur.inflight
 				}
-				flat := *r
-				flat.lane = nil
-				add("row %d/%d %+v lane %v %+v", p.id, r.group, flat, r.lane != nil, l)
+				flat := *cur
+				flat.inflight = nil
+				add("row %d/%d %+v lane %v %+v", p.id, cur.group, flat, cur.inflight != nil, l)
 			}
 		}
 		for _, m := range readAll(t, b, p) {
@@ -140,21 +140,21 @@ func dump(t *testing.T, b *Broker) string {
 		}
 	}
 	for _, g := range s.groups {
-		add("group %d %q of %d created %d mode %q %v seed %d %d %d popped %v", g.id, g.name, g.q.id, g.created, g.mode,
+		add("group %d %q of %d created %d mode %q %v seed %d %d %d popped %v", g.id, g.name, g.queue.id, g.created, g.mode,
 			g.conflation, g.seed, g.seedMax, g.start, g.popped)
 	}
 	for _, l := range s.labels {
 		add("label %+v mode %q %v seed %d", l.labelKey, l.mode, l.conflation, l.seed)
 	}
-	for _, l := range s.dead {
-		add("letter %v of %d group %q part %d off %d at %d failed %d", l.id, l.q.id, l.group, l.part, l.offset, l.at, l.failedAt)
+	for _, l := range s.deadLetters {
+		add("letter %v of %d group %q part %d off %d at %d failed %d", l.id, l.queue.id, l.group, l.partition, l.offset, l.storedAt, l.failedAt)
 	}
 	for _, f := range s.files {
 		add("file %d bytes %d runs %d", f.id, f.bytes, f.runs)
 	}
 	slices.Sort(lines)
 	add("last %d %d %d %d stamp %d flags %v %v totals %+v tail %d", s.lastQueue, s.lastPartition, s.lastGroup, s.lastFile,
-		s.lastStamp, s.maintenance, s.popMaintenance, s.totals, s.tailBytes.Load())
+		s.lastTimestamp, s.maintenance, s.popMaintenance, s.totals, s.tailBytes.Load())
 	return strings.Join(lines, "\n")
 }
 
@@ -229,103 +229,103 @@ func (w *world) partition() *partition {
 }
 
 func (w *world) letter() *deadLetter {
-	return pick(w, maps.Values(w.b.state.dead), func(a, b *deadLetter) int { return strings.Compare(a.id.String(), b.id.String()) })
+	return pick(w, maps.Values(w.b.state.deadLetters), func(a, b *deadLetter) int { return strings.Compare(a.id.String(), b.id.String()) })
 }
 
 // act commits one random bundle of one or two events.
 func (w *world) act() {
 	w.b.locked(func() {
-		t := w.b.begin()
+		rec := w.b.begin()
 		w.n++
 		switch k := w.r.IntN(100); {
 		case k < 4:
-			w.newQueue(t)
+			w.newQueue(rec)
 		case k < 5:
 			if q := w.queue(); q != nil {
-				t.add(&queueGone{q.id})
+				rec.add(&queueGone{q.id})
 			}
 		case k < 12:
-			w.newPartition(t)
+			w.newPartition(rec)
 		case k < 13:
-			if p := w.partition(); p != nil && p.ord >= 0 {
-				t.add(&partitionGone{p.id})
+			if p := w.partition(); p != nil && p.ordinal >= 0 {
+				rec.add(&partitionGone{p.id})
 			}
 		case k < 17:
-			w.newGroup(t)
+			w.newGroup(rec)
 		case k < 18:
 			if g := w.group(); g != nil {
-				t.add(&groupGone{g.id})
+				rec.add(&groupGone{g.id})
 			}
 		case k < 20:
 			key := labelKey{namespace: fmt.Sprint(w.r.IntN(3)), group: fmt.Sprint(w.r.IntN(3))}
-			t.add(&labelSet{labelKey: key, mode: "all", seed: t.stamp, gone: w.r.IntN(3) == 0})
+			rec.add(&labelSet{labelKey: key, mode: "all", seed: rec.timestamp, gone: w.r.IntN(3) == 0})
 		case k < 60:
-			w.push(t)
+			w.push(rec)
 		case k < 85:
-			w.row(t)
+			w.row(rec)
 		case k < 90:
-			if p := w.partition(); p != nil && !p.empty() && p.ord >= 0 {
-				t.add(&logStart{p.id, p.start + queend.Offset(w.r.Int64N(p.retained()+1))})
+			if p := w.partition(); p != nil && !p.empty() && p.ordinal >= 0 {
+				rec.add(&logStart{p.id, p.start + queend.Offset(w.r.Int64N(p.retained()+1))})
 			}
 		case k < 95:
-			w.deadLetter(t)
+			w.deadLetter(rec)
 		case k < 97:
 			if l := w.letter(); l != nil {
-				t.add(&deadLetterGone{l.id})
+				rec.add(&deadLetterGone{l.id})
 			}
 		case k < 98:
-			t.add(&flagsSet{w.r.IntN(2) == 0, w.r.IntN(2) == 0})
+			rec.add(&flagsSet{w.r.IntN(2) == 0, w.r.IntN(2) == 0})
 		}
-		t.count.PushRequests++
-		w.b.commit(t)
+		rec.totals.PushRequests++
+		w.b.commit(rec)
 	})
 }
 
-func (w *world) newQueue(t *bundle) {
+func (w *world) newQueue(rec *record) {
 	o := DefaultOptions()
 	o.LeaseTime = w.r.Int64N(100)
 	id := w.b.state.lastQueue + 1
 	if q := w.queue(); q != nil && w.r.IntN(2) == 0 {
-		t.add(&queueSet{id: q.id, uuid: q.uuid, name: q.name, created: q.created, namespace: fmt.Sprint(w.n), opts: o})
+		rec.add(&queueSet{id: q.id, uuid: q.uuid, name: q.name, created: q.created, namespace: fmt.Sprint(w.n), options: o})
 		return
 	}
 	name := fmt.Sprint("q", w.r.IntN(20))
 	if w.b.state.names[queueKey{name: name}] == nil {
-		t.add(&queueSet{id: id, uuid: w.b.newID(t.stamp), name: name, created: t.stamp, opts: o})
+		rec.add(&queueSet{id: id, uuid: w.b.newID(rec.timestamp), name: name, created: rec.timestamp, options: o})
 	}
 }
 
-func (w *world) newPartition(t *bundle) {
+func (w *world) newPartition(rec *record) {
 	q := w.queue()
 	if q == nil {
 		return
 	}
 	name := fmt.Sprint("p", w.r.IntN(30))
 	if w.b.state.partition(q, name) == nil {
-		t.add(&partitionNew{
-			id: w.b.state.lastPartition + 1, queue: q.id, uuid: w.b.newID(t.stamp), name: name, created: t.stamp,
+		rec.add(&partitionNew{
+			id: w.b.state.lastPartition + 1, queue: q.id, uuid: w.b.newID(rec.timestamp), name: name, created: rec.timestamp,
 		})
 	}
 }
 
-func (w *world) newGroup(t *bundle) {
+func (w *world) newGroup(rec *record) {
 	q := w.queue()
 	if q == nil {
 		return
 	}
 	name := fmt.Sprint("g", w.r.IntN(4))
 	if q.groups[name] == nil {
-		t.add(&groupSet{
-			id: w.b.state.lastGroup + 1, queue: q.id, name: name, created: t.stamp, mode: "new",
-			seed: t.stamp - w.r.Int64N(100), seedMax: w.b.state.lastPartition, start: t.stamp, popped: w.r.IntN(2) == 0,
+		rec.add(&groupSet{
+			id: w.b.state.lastGroup + 1, queue: q.id, name: name, created: rec.timestamp, mode: "new",
+			seed: rec.timestamp - w.r.Int64N(100), seedMax: w.b.state.lastPartition, start: rec.timestamp, popped: w.r.IntN(2) == 0,
 		})
 	}
 }
 
-func (w *world) messages(t *bundle, count int) []byte {
+func (w *world) messages(rec *record, count int) []byte {
 	var e encoder
 	for range count {
-		id := w.b.newID(t.stamp)
+		id := w.b.newID(rec.timestamp)
 		m := segment.Message{ID: id, TxnID: id.Append(nil), Payload: make([]byte, w.r.IntN(300))}
 		for i := range m.Payload {
 			m.Payload[i] = 'a' + byte(w.r.IntN(26))
@@ -341,43 +341,43 @@ func (w *world) messages(t *bundle, count int) []byte {
 	return e.buf
 }
 
-func (w *world) push(t *bundle) {
-	if p := w.partition(); p != nil && p.ord >= 0 {
+func (w *world) push(rec *record) {
+	if p := w.partition(); p != nil && p.ordinal >= 0 {
 		n := 1 + w.r.IntN(20)
-		t.add(&pushed{partition: p.id, first: p.end, count: n, raw: w.messages(t, n)})
+		rec.add(&pushed{partition: p.id, first: p.end, count: n, raw: w.messages(rec, n)})
 	}
 }
 
-func (w *world) row(t *bundle) {
+func (w *world) row(rec *record) {
 	p := w.partition()
-	if p == nil || len(p.q.groups) == 0 || p.ord < 0 {
+	if p == nil || len(p.queue.groups) == 0 || p.ordinal < 0 {
 		return
 	}
-	g := pick(w, maps.Values(p.q.groups), func(a, b *group) int { return int(a.id) - int(b.id) })
-	r := row{group: g.id, committed: queend.Offset(w.r.Int64N(int64(p.end)+1)) - 1, lastDelivery: t.stamp}
+	g := pick(w, maps.Values(p.queue.groups), func(a, b *group) int { return int(a.id) - int(b.id) })
+	cur := cursor{group: g.id, committed: queend.Offset(w.r.Int64N(int64(p.end)+1)) - 1, lastDelivery: rec.timestamp}
 	if w.r.IntN(2) == 0 {
-		r.lane = &lane{lease: w.b.newID(t.stamp), leaseUntil: t.stamp + w.r.Int64N(Second), batchEnd: p.end, claimed: t.stamp, retry: w.r.Int64N(3)}
+		cur.inflight = &inflight{lease: w.b.newID(rec.timestamp), leaseUntil: rec.timestamp + w.r.Int64N(Second), batchEnd: p.end, claimed: rec.timestamp, retry: w.r.Int64N(3)}
 	}
 	if w.r.IntN(3) == 0 {
-		r.settled, r.settledFrom, r.settledTo = w.b.newID(t.stamp), 1, 2
+		cur.settled, cur.settledFrom, cur.settledTo = w.b.newID(rec.timestamp), 1, 2
 	}
-	t.add(&rowSet{p.id, r})
+	rec.add(&cursorSet{p.id, cur})
 }
 
-func (w *world) deadLetter(t *bundle) {
+func (w *world) deadLetter(rec *record) {
 	p := w.partition()
-	if p == nil || p.end == 0 || p.ord < 0 {
+	if p == nil || p.end == 0 || p.ordinal < 0 {
 		return
 	}
 	box, at := queend.PartitionID(0), queend.Offset(0)
-	if d := p.q.dlq; d != nil {
+	if d := p.queue.deadLetterPartition; d != nil {
 		box, at = d.id, d.end
 	} else {
 		box = w.b.state.lastPartition + 1
-		t.add(&partitionNew{id: box, queue: p.q.id, uuid: w.b.newID(t.stamp), created: t.stamp, internal: true})
+		rec.add(&partitionNew{id: box, queue: p.queue.id, uuid: w.b.newID(rec.timestamp), created: rec.timestamp, internal: true})
 	}
-	t.add(&pushed{partition: box, first: at, count: 1, raw: w.messages(t, 1)})
-	t.add(&deadLettered{id: w.b.newID(t.stamp), queue: p.q.id, group: "g", partition: p.id, offset: p.end - 1, at: at})
+	rec.add(&pushed{partition: box, first: at, count: 1, raw: w.messages(rec, 1)})
+	rec.add(&deadLettered{id: w.b.newID(rec.timestamp), queue: p.queue.id, group: "g", partition: p.id, offset: p.end - 1, storedAt: at})
 }
 
 func (w *world) acts(n int) {

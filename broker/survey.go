@@ -10,17 +10,17 @@ import (
 
 // Bounds of one hold of the lock in a survey.
 const (
-	surveyHold    = 2000   // partitions
-	surveyCursors = 50_000 // partitions times groups
+	scanStep    = 2000   // partitions
+	scanCursors = 50_000 // partitions times groups
 )
 
-// holdSize is how many partitions of the queue one hold of the lock may examine for all
+// scanStepFor is how many partitions of the queue one hold of the lock may examine for all
 // of its groups.
-func (q *queue) holdSize() int {
-	return min(surveyHold, max(1, surveyCursors/max(1, len(q.groups))))
+func (q *queue) scanStepFor() int {
+	return min(scanStep, max(1, scanCursors/max(1, len(q.groups))))
 }
 
-// survey shows visit a page of the partitions of a queue, in the order of their
+// scanPartitions shows visit a page of the partitions of a queue, in the order of their
 // creation. It gives the lock up between holds, so figures of different
 // partitions may be of different instants; those of one partition are of one
 // (F47). visit runs under the lock; it returns false, having kept nothing,
@@ -28,25 +28,25 @@ func (q *queue) holdSize() int {
 // Partitions deleted meanwhile are left out.
 //
 // afterHold, which may be nil, runs without the lock after each hold, at least once.
-func (b *Broker) survey(ctx context.Context, q *queue, page Page, visit func(*finder, *partition) (ready bool), afterHold func() error) error {
+func (b *Broker) scanPartitions(ctx context.Context, q *queue, page Page, visit func(*idLookup, *partition) (ready bool), afterHold func() error) error {
 	next, left := b.positionOf(q, page.Offset), page.end()-max(page.Offset, 0)
-	var room []*partition
-	reused := b.newFinder()
+	var buf []*partition
+	reused := b.newLookup()
 	for more := true; more; {
 		if ctx.Err() != nil {
 			return errDeadline
 		}
 		var parts []*partition
 		begun := false
-		err := reused.plan(func(f *finder) bool {
+		err := reused.plan(func(lookup *idLookup) bool {
 			if !begun {
-				end := next + min(q.holdSize(), left)
-				room = b.state.appendPartitions(room[:0], q, next, end)
-				parts, begun = room, true
+				end := next + min(q.scanStepFor(), left)
+				buf = b.state.appendPartitions(buf[:0], q, next, end)
+				parts, begun = buf, true
 				next, left = end, left-len(parts)
 				more = left > 0 && end < len(q.order)
 			}
-			for len(parts) > 0 && (parts[0].ord < 0 || visit(f, parts[0])) {
+			for len(parts) > 0 && (parts[0].ordinal < 0 || visit(lookup, parts[0])) {
 				parts = parts[1:]
 			}
 			return len(parts) == 0
@@ -76,10 +76,10 @@ func (b *Broker) positionOf(q *queue, n int) (at int) {
 	return at
 }
 
-// handOver gives visit the rows that a hold of the lock has collected in a part of an
+// emitRows gives visit the rows that a hold of the lock has collected in a part of an
 // answer, once what they rest on is durable, and empties them for the next hold.
-func handOver[P, R any](ctx context.Context, b *Broker, part P, rows *[]R, visit func(P) error) error {
-	if err := b.settled(ctx); err != nil {
+func emitRows[P, R any](ctx context.Context, b *Broker, part P, rows *[]R, visit func(P) error) error {
+	if err := b.awaitAll(ctx); err != nil {
 		return err
 	}
 	err := visit(part)
@@ -92,7 +92,7 @@ func (b *Broker) queuesOf(tenant queend.ID, keep func(*queue) bool) []*queue {
 	var all []*queue
 	b.locked(func() {
 		for _, q := range b.state.queues {
-			if q.tenant == tenant && !q.isHidden() && (keep == nil || keep(q)) {
+			if q.tenant == tenant && !q.isInternal() && (keep == nil || keep(q)) {
 				all = append(all, q)
 			}
 		}
@@ -105,20 +105,20 @@ func (b *Broker) queuesOf(tenant queend.ID, keep func(*queue) bool) []*queue {
 // queueNamed finds a queue.
 func (b *Broker) queueNamed(tenant queend.ID, name string) (q *queue, err error) {
 	b.locked(func() { q = b.state.queue(tenant, name) })
-	if q == nil || q.isHidden() {
+	if q == nil || q.isInternal() {
 		return nil, refuse(CodeNotFound, "Queue not found")
 	}
 	return q, nil
 }
 
-// lives reports whether a queue still exists.
-func (b *Broker) lives(q *queue) (yes bool) {
+// queueExists reports whether a queue still exists.
+func (b *Broker) queueExists(q *queue) (yes bool) {
 	b.locked(func() { yes = b.state.queues[q.id] == q })
 	return yes
 }
 
-// labelled matches queues by name, namespace and task; nil and "" match all.
-func labelled(name *string, namespace, task string) func(*queue) bool {
+// matchQueues matches queues by name, namespace and task; nil and "" match all.
+func matchQueues(name *string, namespace, task string) func(*queue) bool {
 	return func(q *queue) bool {
 		return (name == nil || q.name == *name) && (namespace == "" || q.namespace == namespace) && (task == "" || q.task == task)
 	}

@@ -39,8 +39,8 @@ func (b *Broker) startSweep(q *queue, g *group) {
 		pending.next = 0
 		return
 	}
-	if all.at != b.state.lastStamp {
-		all.at, all.spent = b.state.lastStamp, 0
+	if all.at != b.state.lastTimestamp {
+		all.at, all.spent = b.state.lastTimestamp, 0
 	}
 	*s.slot() = s
 	if all.spent += b.advance(s, sweepStep-all.spent); !s.done() {
@@ -59,7 +59,7 @@ func (b *Broker) advance(s *sweep, n int) int {
 	end := min(s.next+n, len(s.q.order))
 	for _, p := range b.state.partitionsAt(s.q, s.next, end) {
 		if s.g != nil {
-			b.consider(p, s.g)
+			b.updateReadiness(p, s.g)
 		} else {
 			b.watchRetention(p)
 		}

@@ -16,10 +16,10 @@ type tail struct {
 	pieces    []piece
 	bytes     int64 // of the encodings of all messages
 
-	// top bounds the places (segment.Place) of the ids in here and, unless topSince is 0,
-	// of those in runs that are stamped at or after it. See topPlace.
-	top      uint64
-	topSince int64
+	// maxKey bounds the places (segment.Place) of the ids in here and, unless maxKeySince is 0,
+	// of those in runs that are stamped at or after it. See maxSortKey.
+	maxKey      uint64
+	maxKeySince int64
 
 	// The ids of the messages in [indexFrom, indexEnd) are not indexed yet, see indexStep.
 	indexFrom, indexEnd queend.Offset
@@ -38,8 +38,8 @@ type piece struct {
 // pointers that the collector follows.
 const pieceMessages = 16
 
-// inMemory returns the tail as it is now; an empty one is at the end of the partition.
-func (p *partition) inMemory() tail {
+// currentTail returns the tail as it is now; an empty one is at the end of the partition.
+func (p *partition) currentTail() tail {
 	if p.tail == nil {
 		return tail{from: p.end, end: p.end}
 	}
@@ -142,7 +142,7 @@ func (t tail) firstAt(time int64) queend.Offset {
 // rest is the tail without the messages before off.
 func (t tail) rest(off queend.Offset) tail {
 	off = min(max(off, t.from), t.end)
-	rest := tail{from: off, end: t.end, top: t.top, indexFrom: t.indexFrom, indexEnd: t.indexEnd}
+	rest := tail{from: off, end: t.end, maxKey: t.maxKey, indexFrom: t.indexFrom, indexEnd: t.indexEnd}
 	if t.holds(off) {
 		rest.pieces = slices.Clone(t.pieces[t.pieceOf(off):]) // the old array would hold what left
 		rest.pieces[0] = rest.pieces[0].from(off)
@@ -154,18 +154,18 @@ func (t tail) rest(off queend.Offset) tail {
 }
 
 // append adds n encoded messages as one piece.
-func (t *tail) append(raw []byte, n int, stamp int64) {
+func (t *tail) append(raw []byte, n int, timestamp int64) {
 	if had := len(t.pieces); had == cap(t.pieces) {
 		t.pieces = slices.Grow(t.pieces, max(had, 1)) // append would copy a long tail four times over
 	}
-	t.pieces = append(t.pieces, piece{first: t.end, time: stamp, raw: raw})
+	t.pieces = append(t.pieces, piece{first: t.end, time: timestamp, raw: raw})
 	t.end += queend.Offset(n)
 	t.bytes += int64(len(raw))
 }
 
 // extendTail appends messages that are known to decode to a partition, and with index
 // makes their ids known.
-func (s *state) extendTail(p *partition, raw []byte, count int, stamp int64, index bool) {
+func (s *state) extendTail(p *partition, raw []byte, count int, timestamp int64, index bool) {
 	if p.tail == nil {
 		p.tail = &tail{from: p.end, end: p.end}
 	}
@@ -180,7 +180,7 @@ func (s *state) extendTail(p *partition, raw []byte, count int, stamp int64, ind
 				s.indexID(p, p.end+queend.Offset(n), message)
 			}
 		}
-		p.tail.append(d.since(before), n, stamp)
+		p.tail.append(d.since(before), n, timestamp)
 		p.end += queend.Offset(n)
 	}
 	s.tailBytes.Add(int64(len(raw)))
@@ -189,11 +189,11 @@ func (s *state) extendTail(p *partition, raw []byte, count int, stamp int64, ind
 // shortenTail lets go of the messages before an offset. One beyond the end
 // leaves a tail that does not reach it, for boot to see.
 func (s *state) shortenTail(p *partition, to queend.Offset) {
-	old := p.inMemory()
+	old := p.currentTail()
 	p.tail = nil
 	if to > p.end || max(to, old.from) < old.end {
 		rest := old.rest(to)
 		p.tail = &rest
 	}
-	s.tailBytes.Add(p.inMemory().bytes - old.bytes)
+	s.tailBytes.Add(p.currentTail().bytes - old.bytes)
 }

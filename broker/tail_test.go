@@ -27,7 +27,7 @@ func knownOf(m segment.Message) known { return known{string(m.TxnID), m.ID, m.Ti
 
 func TestATailFindsEveryMessageByOffsetAndByTime(t *testing.T) {
 	l := unevenLane(t)
-	all := l.p().inMemory()
+	all := l.p().currentTail()
 	for i, want := range l.all {
 		off := queend.Offset(i)
 		if m := all.message(off); m.Offset != off || knownOf(m) != want || all.timeAt(off) != want.time {
@@ -38,18 +38,18 @@ func TestATailFindsEveryMessageByOffsetAndByTime(t *testing.T) {
 			t.Fatalf("the push of offset %d begins at %d, want %d", off, got, first)
 		}
 	}
-	if got := all.firstAt(l.p().lastTime + 1); got != l.p().end {
+	if got := all.firstAt(l.p().lastPush + 1); got != l.p().end {
 		t.Errorf("a time behind the last push is at %d, want the end", got)
 	}
 }
 
 func TestATailCutAnywhereKeepsTheRestAndLeavesItsCopiesAlone(t *testing.T) {
 	l := unevenLane(t)
-	p, whole := l.p(), l.p().inMemory()
+	p, whole := l.p(), l.p().currentTail()
 	defer func() { p.tail = &whole }() // for the flush at the close
 	for cut := range p.end + 1 {
 		l.b.state.shortenTail(p, cut)
-		for _, read := range []tail{p.inMemory(), whole} {
+		for _, read := range []tail{p.currentTail(), whole} {
 			var got []known
 			var e encoder
 			for m := range read.messages(cut) {
@@ -63,7 +63,7 @@ func TestATailCutAnywhereKeepsTheRestAndLeavesItsCopiesAlone(t *testing.T) {
 				t.Fatalf("cut at %d: %d bytes are counted as %d, of %v", cut, len(e.buf), counted, got)
 			}
 		}
-		if knownOf(whole.message(0)) != l.all[0] || p.inMemory().holds(cut-1) {
+		if knownOf(whole.message(0)) != l.all[0] || p.currentTail().holds(cut-1) {
 			t.Fatalf("cut at %d: the copy has changed, or the tail has not", cut)
 		}
 	}

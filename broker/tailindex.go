@@ -15,9 +15,9 @@ const indexStep = 16384
 func (s *state) indexID(p *partition, off queend.Offset, message []byte) {
 	var text [36]byte
 	txn := txnOf(message, text[:0])
-	s.fresh.Add(off, dedup.Hash(p.id, segment.Hash(txn)))
+	s.tailIDs.Add(off, dedup.Hash(p.id, segment.Hash(txn)))
 	if place, ok := segment.Place(txn); ok {
-		p.tail.top = max(p.tail.top, place)
+		p.tail.maxKey = max(p.tail.maxKey, place)
 	}
 }
 

@@ -19,7 +19,7 @@ type target struct {
 	id     queend.PartitionID
 	live   *partition    // nil: new
 	first  queend.Offset // of the first item
-	top    uint64        // no id in its dedup window has a place above it (topPlace)
+	maxKey uint64        // no id in its dedup window has a place above it (maxSortKey)
 	minted queend.ID     // the last message id that was minted for it
 	items  []plannedItem
 	one    [1]plannedItem // room for the first of them
@@ -35,11 +35,11 @@ type target struct {
 // plannedItem is an item that will be stored, at first plus its place.
 type plannedItem struct {
 	*PushItem
-	txn     []byte
-	hash    uint64 // of txn, as segment.Hash has it
-	id      queend.ID
-	payload []byte // as stored
-	sealed  bool
+	txn       []byte
+	hash      uint64 // of txn, as segment.Hash has it
+	id        queend.ID
+	payload   []byte // as stored
+	encrypted bool
 }
 
 // fewItems is how many are looked through for a repeated id.
@@ -140,9 +140,9 @@ const (
 	maxSpareItems   = 256 // of each
 )
 
-// emptied returns an empty set with the room of this one, which nobody may use any more.
+// reset returns an empty set with the room of this one, which nobody may use any more.
 // Plans are made under the state lock, where all wait for one who touches fresh memory.
-func (s *targetSet) emptied() targetSet {
+func (s *targetSet) reset() targetSet {
 	if len(s.all) > maxSpareTargets {
 		return targetSet{}
 	}

@@ -22,7 +22,7 @@ func TestATargetUsedAgainKeepsItsRoomAndNothingOfTheLastPush(t *testing.T) {
 	used := set.filled(100)
 	old := slices.Clone(used.items)
 	set.filled(1)
-	set = set.emptied()
+	set = set.reset()
 	if !reflect.DeepEqual(*used, target{items: []plannedItem{}, seen: []int32{}}) ||
 		!reflect.DeepEqual(used.items[:100], make([]plannedItem, 100)) {
 		t.Fatalf("something is left of the push: %+v", used)
@@ -49,20 +49,20 @@ func TestASetFindsItsTargetsAndNoneOfTheLastPush(t *testing.T) {
 				t.Errorf("target %d of %d is %p, want %p", i, n, got, want[i])
 			}
 		}
-		set = set.emptied()
+		set = set.reset()
 	}
 }
 
 func TestSpareTargetsAreFewAndSmall(t *testing.T) {
 	var set targetSet
 	large := set.filled(maxSpareItems + 1)
-	if set = set.emptied(); set.filled(1) == large {
+	if set = set.reset(); set.filled(1) == large {
 		t.Error("the room of a large push is kept")
 	}
 	for range 2 * maxSpareTargets {
 		set.filled(1)
 	}
-	if set = set.emptied(); cap(set.all) > maxSpareTargets {
+	if set = set.reset(); cap(set.all) > maxSpareTargets {
 		t.Errorf("%d targets are kept", cap(set.all))
 	}
 }

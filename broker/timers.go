@@ -9,25 +9,25 @@ import (
 // The kinds of entries on the timing wheel.
 const (
 	_              uint8 = iota
-	wheelLane            // A ord of a partition, B group: look whether it is ready now
-	wheelWaiter          // A arrival: the time of a parked pop is over
-	wheelRetention       // A partition: messages may be past their retention
-	wheelCleanup         // A partition: may have been idle for long enough (R94)
-	wheelFill            // A arrival: a pop has waited long enough for its batch to fill (R52), or under maintenance (R121)
+	timerReadiness       // A ord of a partition, B group: look whether it is ready now
+	timerDeadline        // A arrival: the time of a parked pop is over
+	timerRetention       // A partition: messages may be past their retention
+	timerCleanup         // A partition: may have been idle for long enough (R94)
+	timerWake            // A arrival: a pop has waited long enough for its batch to fill (R52), or under maintenance (R121)
 )
 
-// at puts an entry on the wheel and sees to it that its driver wakes in time.
-func (b *Broker) at(due int64, k sched.Key) {
+// schedule puts an entry on the wheel and sees to it that its driver wakes in time.
+func (b *Broker) schedule(due int64, k sched.Key) {
 	b.wheel.Add(due, k)
-	if due < b.delivery.alarmAt {
-		b.delivery.alarmAt = due
+	if due < b.delivery.nextTimer {
+		b.delivery.nextTimer = due
 		b.wakeTimerLoop()
 	}
 }
 
 func (b *Broker) wakeTimerLoop() {
 	select {
-	case b.alarm <- struct{}{}:
+	case b.timerSignal <- struct{}{}:
 	default:
 	}
 }
@@ -52,14 +52,14 @@ func (b *Broker) fireDue() (next int64) {
 	if !ok {
 		next = now + Hour
 	}
-	b.delivery.alarmAt = next
+	b.delivery.nextTimer = next
 	return next
 }
 
 // catchUp carries out what is due if the wheel's driver has not come to it
 // yet: after a stop of the process a pop may be there before it.
 func (b *Broker) catchUp() {
-	if b.now() >= b.delivery.alarmAt {
+	if b.now() >= b.delivery.nextTimer {
 		b.fireDue()
 	}
 }
@@ -73,7 +73,7 @@ func (b *Broker) timerLoop() {
 		select {
 		case <-b.quit:
 			return
-		case <-b.alarm:
+		case <-b.timerSignal:
 		case <-timer.C:
 		}
 		wait := b.Tick()

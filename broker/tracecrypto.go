@@ -3,29 +3,29 @@ package broker
 import "queend/segment"
 
 // The trace of a message in an encrypted queue is stored with its data as an
-// envelope, with sealedEventType as its event type, and with a single name: the
+// envelope, with encryptedEventType as its event type, and with a single name: the
 // envelope of the true event type and names, each after its length. Its message has
 // the encryption flag. The layout is that of any other trace, so a broker
 // without the key can still list it.
-const sealedEventType = "encrypted"
+const encryptedEventType = "encrypted"
 
 // protectTrace replaces the parts of a trace that hold the client's content by
 // their stored form, if the queue of its message encrypts.
-func (b *Broker) protectTrace(encrypts bool, tr *Trace) (sealed bool, err error) {
+func (b *Broker) protectTrace(encrypts bool, tr *Trace) (encrypted bool, err error) {
 	if !encrypts || b.cfg.EncryptionKey == nil && !b.cfg.EncryptionRequired {
 		return false, nil
 	}
 	var e encoder
-	e.string(tr.EventType)
+	e.text(tr.EventType)
 	for _, name := range tr.Names {
-		e.string(name)
+		e.text(name)
 	}
-	labels, err := b.seal(e.buf)
+	labels, err := b.encryptPayload(e.buf)
 	if err != nil {
 		return false, err
 	}
-	tr.EventType, tr.Names = sealedEventType, []string{string(labels)}
-	tr.Data, err = b.seal(tr.Data)
+	tr.EventType, tr.Names = encryptedEventType, []string{string(labels)}
+	tr.Data, err = b.encryptPayload(tr.Data)
 	return true, err
 }
 
@@ -36,17 +36,17 @@ func (b *Broker) traceOf(m *segment.Message) (Trace, error) {
 	if err := tr.decode(m.Payload); err != nil || !m.Encrypted || len(tr.Names) != 1 {
 		return tr, err
 	}
-	plain, opened := b.open([]byte(tr.Names[0]))
+	plain, decrypted := b.decryptPayload([]byte(tr.Names[0]))
 	tr.Names = nil
-	if !opened {
+	if !decrypted {
 		b.noteUndecryptable("a trace")
 		return tr, nil
 	}
 	d := decoder{buf: plain}
-	tr.EventType = d.string()
+	tr.EventType = d.text()
 	for len(d.buf) > 0 && d.err == nil {
-		tr.Names = append(tr.Names, d.string())
+		tr.Names = append(tr.Names, d.text())
 	}
-	tr.Data, _ = b.open(tr.Data)
+	tr.Data, _ = b.decryptPayload(tr.Data)
 	return tr, d.err
 }

@@ -131,7 +131,7 @@ type TracePage struct {
 func (b *Broker) ScanTracesByName(ctx context.Context, tenant queend.ID, name string, limit, offset int, visit func(*Trace) error) (total int, err error) {
 	p, at, total, err := b.tracesNamed(tenant, name, limit, offset)
 	if err == nil {
-		err = b.settled(ctx)
+		err = b.awaitAll(ctx)
 	}
 	if err != nil {
 		return 0, err
@@ -180,7 +180,7 @@ func (b *Broker) TraceNames(ctx context.Context, tenant queend.ID, limit, offset
 	if err != nil {
 		return TraceNamePage{}, err
 	}
-	return TraceNamePage{names, total}, b.settled(ctx)
+	return TraceNamePage{names, total}, b.awaitAll(ctx)
 }
 
 func (b *Broker) namesInUse(tenant queend.ID, limit, offset int) (names []TraceName, total int, err error) {

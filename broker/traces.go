@@ -47,11 +47,11 @@ func (t *Trace) encode() []byte {
 	e := encoder{buf: make([]byte, 0, 256+len(t.Data))}
 	e.byte(traceVersion)
 	for _, s := range t.texts() {
-		e.string(*s)
+		e.text(*s)
 	}
 	e.uint(uint64(len(t.Names)))
 	for _, name := range t.Names {
-		e.string(name)
+		e.text(name)
 	}
 	return append(e.buf, t.Data...)
 }
@@ -62,10 +62,10 @@ func (t *Trace) decode(raw []byte) error {
 		d.fail("unknown version of a trace")
 	}
 	for _, s := range t.texts() {
-		*s = d.string()
+		*s = d.text()
 	}
 	for range d.count(1) {
-		t.Names = append(t.Names, d.string())
+		t.Names = append(t.Names, d.text())
 	}
 	t.Data = d.buf
 	return d.err
@@ -78,7 +78,7 @@ func (t *Trace) texts() []*string {
 // traceAddress is the transaction id of the traces of a message.
 func traceAddress(partitionID, txn string) []byte {
 	e := encoder{}
-	e.string(partitionID)
+	e.text(partitionID)
 	return append(e.buf, txn...)
 }
 
@@ -103,27 +103,27 @@ func (b *Broker) RecordTrace(ctx context.Context, tenant queend.ID, in TraceEntr
 	var encrypts bool
 	b.locked(func() {
 		q := b.locate(tenant, &tr)
-		encrypts = q != nil && q.opts.EncryptionEnabled
-		b.ensureOwn(tenant, tracesQueue, max(b.cfg.TraceRetentionSeconds, 0))
+		encrypts = q != nil && q.options.EncryptionEnabled
+		b.ensureInternalQueue(tenant, tracesQueue, max(b.cfg.TraceRetentionSeconds, 0))
 		tr.ID = b.newID(b.now())
 	})
-	sealed, err := b.protectTrace(encrypts, &tr)
+	encrypted, err := b.protectTrace(encrypts, &tr)
 	if err != nil {
 		return queend.ID{}, err
 	}
-	item := &PushItem{Queue: tracesQueue, Partition: tracesPartition, id: tr.ID, TxnID: address, Payload: tr.encode(), sealed: sealed}
+	item := &PushItem{Queue: tracesQueue, Partition: tracesPartition, id: tr.ID, TxnID: address, Payload: tr.encode(), encrypted: encrypted}
 	var lsn queend.LSN
 	b.locked(func() {
-		t := b.begin()
-		p := b.newPusher(t, nil, tenant, nil)
+		rec := b.begin()
+		p := b.newPushPlan(rec, nil, tenant, nil)
 		// Without a dedup window and a flag to encrypt, only its size can be refused.
 		if out, _ := p.add(item); out.Status == PushFailed {
 			err = refuse(CodeBadRequest, "trace: "+out.Error)
 			return
 		}
 		p.finish()
-		t.count = totals{}
-		lsn = b.commit(t)
+		rec.totals = totals{}
+		lsn = b.commit(rec)
 	})
 	if err != nil {
 		return queend.ID{}, err
@@ -138,38 +138,38 @@ func (b *Broker) locate(tenant queend.ID, tr *Trace) *queue {
 	if err != nil {
 		return nil
 	}
-	p := b.state.byUUID(id)
-	if p == nil || p.q.tenant != tenant {
+	p := b.state.partitionByUUID(id)
+	if p == nil || p.queue.tenant != tenant {
 		return nil
 	}
-	tr.Queue, tr.Partition = p.q.name, p.name
-	if g := p.q.groups[tr.Group]; g != nil {
-		if r := p.rows.find(g.id); r.live(b.now()) {
-			tr.Worker = r.lane.lease.String()
+	tr.Queue, tr.Partition = p.queue.name, p.name
+	if g := p.queue.groups[tr.Group]; g != nil {
+		if cur := p.cursors.find(g.id); cur.leased(b.now()) {
+			tr.Worker = cur.inflight.lease.String()
 		}
 	}
-	return p.q
+	return p.queue
 }
 
-// ensureOwn makes a queue of the broker's own, or brings its retention to so
+// ensureInternalQueue makes a queue of the broker's own, or brings its retention to so
 // many seconds; 0 is for ever.
-func (b *Broker) ensureOwn(tenant queend.ID, name string, keep int64) {
+func (b *Broker) ensureInternalQueue(tenant queend.ID, name string, keep int64) {
 	q := b.state.queue(tenant, name)
-	if q != nil && q.opts.MaxWaitTimeSeconds == keep {
+	if q != nil && q.options.MaxWaitTimeSeconds == keep {
 		return
 	}
-	t := b.begin()
+	rec := b.begin()
 	var ev *queueSet
 	if q != nil {
 		ev = q.event()
 	} else {
-		ev = b.addQueue(t, tenant, name)
-		ev.namespace, ev.task, ev.opts = "", "", DefaultOptions()
-		ev.opts.DedupWindowSeconds = 0
+		ev = b.addQueue(rec, tenant, name)
+		ev.namespace, ev.task, ev.options = "", "", DefaultOptions()
+		ev.options.DedupWindowSeconds = 0
 	}
-	ev.opts.MaxWaitTimeSeconds = keep
-	t.add(ev)
-	b.commit(t)
+	ev.options.MaxWaitTimeSeconds = keep
+	rec.add(ev)
+	b.commit(rec)
 }
 
 // initTraces brings the retention of recorded traces to the configuration,
@@ -183,7 +183,7 @@ func (b *Broker) initTraces() {
 			}
 		}
 		for _, tenant := range tenants {
-			b.ensureOwn(tenant, tracesQueue, max(b.cfg.TraceRetentionSeconds, 0))
+			b.ensureInternalQueue(tenant, tracesQueue, max(b.cfg.TraceRetentionSeconds, 0))
 		}
 	})
 }
@@ -205,7 +205,7 @@ func (b *Broker) ScanTraces(ctx context.Context, tenant queend.ID, partitionID, 
 			end = p.end
 		}
 	})
-	if err := b.settled(ctx); err != nil || p == nil {
+	if err := b.awaitAll(ctx); err != nil || p == nil {
 		return err
 	}
 	s := traceSearch{p: p, address: traceAddress(partitionID, txn), end: end}
@@ -214,7 +214,7 @@ func (b *Broker) ScanTraces(ctx context.Context, tenant queend.ID, partitionID, 
 			return errDeadline
 		}
 		s.found = s.found[:0]
-		if err := b.planLoading(s.step); err != nil {
+		if err := b.planWithLookup(s.step); err != nil {
 			return err
 		}
 		from, to := max(page.Offset-seen, 0), min(page.end()-seen, len(s.found))
@@ -237,14 +237,14 @@ type traceSearch struct {
 // costs as much as there are traces with that address.
 const traceSearchStep = 16
 
-func (s *traceSearch) step(f *finder) (ready bool) {
+func (s *traceSearch) step(lookup *idLookup) (ready bool) {
 	for s.next < s.end && len(s.found) < traceSearchStep {
-		m, ready := f.lookup(s.p, s.address, 0, max(s.next, s.p.start), s.end-1)
+		m, ready := lookup.find(s.p, s.address, 0, max(s.next, s.p.start), s.end-1)
 		switch {
 		case !ready:
 			return false
 		case m.found:
-			s.found, s.next = append(s.found, m.off), m.off+1
+			s.found, s.next = append(s.found, m.offset), m.offset+1
 		default:
 			s.next = s.end
 		}
@@ -256,7 +256,7 @@ func (s *traceSearch) step(f *finder) (ready bool) {
 // has removed meanwhile is left out.
 func (b *Broker) readTraces(p *partition, at []queend.Offset, visit func(*Trace) error) error {
 	var stopped error
-	err := readEach(b, at, func(_ *finder, messages *fetcher, off queend.Offset) (segment.Message, bool, bool) {
+	err := readEach(b, at, func(_ *idLookup, messages *messageLoader, off queend.Offset) (segment.Message, bool, bool) {
 		return messages.get(p, off)
 	}, func(m segment.Message) bool {
 		if tr, err := b.traceOf(&m); err != nil {

@@ -2,7 +2,7 @@ package broker
 
 import "queend"
 
-// tracker makes checkpoints sharp: what it collects is the state exactly as
+// dirtyTracker makes checkpoints sharp: what it collects is the state exactly as
 // it was after the record of one LSN, though the state goes on changing.
 //
 // Epochs are even numbers. A record carries the epoch in which it last
@@ -11,10 +11,10 @@ import "queend"
 // boot loaded. cut begins a new epoch. From then on the image of a record
 // goes to the checkpoint either when it is first touched, before it changes,
 // or when the walker comes by, whichever is first.
-type tracker struct {
+type dirtyTracker struct {
 	epoch   uint32  // current, even
 	cutting bool    // records of older epochs still have to be saved
-	images  encoder // saved and not yet fetched by the writer of the checkpoint
+	entries encoder // saved and not yet fetched by the writer of the checkpoint
 	changed changes // what changed since the last finished checkpoint, or is gone
 	held    changes // the same up to the cut, while a checkpoint is made
 }
@@ -22,13 +22,13 @@ type tracker struct {
 // changes lists records. One that changed in several epochs is listed in
 // each.
 type changes struct {
-	queues     []*queue
-	partitions []queend.PartitionID
-	gone       []*partition // of them
-	groups     []*group
-	labels     []*label
-	letters    []*deadLetter
-	files      []*file
+	queues      []*queue
+	partitions  []queend.PartitionID
+	gone        []*partition // of them
+	groups      []*group
+	labels      []*label
+	deadLetters []*deadLetter
+	files       []*file
 }
 
 // append adds all of other.
@@ -38,7 +38,7 @@ func (c *changes) append(other *changes) {
 	c.gone = append(c.gone, other.gone...)
 	c.groups = append(c.groups, other.groups...)
 	c.labels = append(c.labels, other.labels...)
-	c.letters = append(c.letters, other.letters...)
+	c.deadLetters = append(c.deadLetters, other.deadLetters...)
 	c.files = append(c.files, other.files...)
 }
 
@@ -47,10 +47,10 @@ const (
 	firstEpoch  uint32 = 2
 )
 
-// stale reports whether a record is about to change for the first time in
+// markChanged reports whether a record is about to change for the first time in
 // this epoch, and moves it to it. save says that its image has to be saved
 // before.
-func (t *tracker) stale(epoch *uint32) (first, save bool) {
+func (t *dirtyTracker) markChanged(epoch *uint32) (first, save bool) {
 	if *epoch == t.epoch {
 		return false, false
 	}
@@ -59,8 +59,8 @@ func (t *tracker) stale(epoch *uint32) (first, save bool) {
 	return true, save
 }
 
-// due reports whether the walker still has to save a record, and marks it.
-func (t *tracker) due(epoch *uint32) bool {
+// markSaved reports whether the walker still has to save a record, and marks it.
+func (t *dirtyTracker) markSaved(epoch *uint32) bool {
 	if *epoch > t.epoch-2 {
 		return false
 	}
@@ -69,19 +69,19 @@ func (t *tracker) due(epoch *uint32) bool {
 }
 
 // cut ends the epoch: what changes from now on is not in the checkpoint.
-func (t *tracker) cut() {
+func (t *dirtyTracker) cut() {
 	t.epoch += 2
 	t.cutting = true
-	t.images = encoder{}
+	t.entries = encoder{}
 	t.held.append(&t.changed)
 	t.changed = changes{}
 }
 
 // finish ends a checkpoint. After one that failed its changes count as not
 // saved.
-func (t *tracker) finish(saved bool) {
+func (t *dirtyTracker) finish(saved bool) {
 	t.cutting = false
-	t.images = encoder{}
+	t.entries = encoder{}
 	if !saved {
 		t.held.append(&t.changed)
 		t.changed = t.held
@@ -91,23 +91,23 @@ func (t *tracker) finish(saved bool) {
 
 // loaded starts the tracking after a checkpoint was loaded: what it brought
 // is clean.
-func (t *tracker) loaded() { *t = tracker{epoch: firstEpoch} }
+func (t *dirtyTracker) loaded() { *t = dirtyTracker{epoch: firstEpoch} }
 
 // take returns the images saved so far. The slice is the caller's; in exchange
 // the memory of room is used for the next ones.
-func (t *tracker) take(room []byte) []byte {
-	buf := t.images.buf
-	t.images = encoder{room[:0]}
-	return buf
+func (t *dirtyTracker) take(buf []byte) []byte {
+	taken := t.entries.buf
+	t.entries = encoder{buf[:0]}
+	return taken
 }
 
 // The touch functions are called by apply before it changes a record, also
 // when it creates or deletes one.
 
 func (b *Broker) touchQueue(q *queue) {
-	first, save := b.tracker.stale(&q.epoch)
+	first, save := b.tracker.markChanged(&q.epoch)
 	if save {
-		q.image(&b.tracker.images)
+		q.snapshot(&b.tracker.entries)
 	}
 	if first {
 		b.tracker.changed.queues = append(b.tracker.changed.queues, q)
@@ -115,9 +115,9 @@ func (b *Broker) touchQueue(q *queue) {
 }
 
 func (b *Broker) touchPartition(p *partition) {
-	first, save := b.tracker.stale(&p.epoch)
+	first, save := b.tracker.markChanged(&p.epoch)
 	if save {
-		b.partitionImage(&b.tracker.images, p)
+		b.snapshotPartition(&b.tracker.entries, p)
 	}
 	if first {
 		b.tracker.changed.partitions = append(b.tracker.changed.partitions, p.id)
@@ -126,9 +126,9 @@ func (b *Broker) touchPartition(p *partition) {
 }
 
 func (b *Broker) touchGroup(g *group) {
-	first, save := b.tracker.stale(&g.epoch)
+	first, save := b.tracker.markChanged(&g.epoch)
 	if save {
-		g.image(&b.tracker.images)
+		g.snapshot(&b.tracker.entries)
 	}
 	if first {
 		b.tracker.changed.groups = append(b.tracker.changed.groups, g)
@@ -137,30 +137,30 @@ func (b *Broker) touchGroup(g *group) {
 }
 
 func (b *Broker) touchLabel(l *label) {
-	first, save := b.tracker.stale(&l.epoch)
+	first, save := b.tracker.markChanged(&l.epoch)
 	if save {
-		l.image(&b.tracker.images)
+		l.snapshot(&b.tracker.entries)
 	}
 	if first {
 		b.tracker.changed.labels = append(b.tracker.changed.labels, l)
 	}
 }
 
-func (b *Broker) touchLetter(l *deadLetter) {
-	first, save := b.tracker.stale(&l.epoch)
+func (b *Broker) touchDeadLetter(l *deadLetter) {
+	first, save := b.tracker.markChanged(&l.epoch)
 	if save {
-		l.image(&b.tracker.images)
+		l.snapshot(&b.tracker.entries)
 	}
 	if first {
-		b.tracker.changed.letters = append(b.tracker.changed.letters, l)
+		b.tracker.changed.deadLetters = append(b.tracker.changed.deadLetters, l)
 	}
 	b.noteLetter(l)
 }
 
 func (b *Broker) touchFile(f *file) {
-	first, save := b.tracker.stale(&f.epoch)
+	first, save := b.tracker.markChanged(&f.epoch)
 	if save {
-		f.image(&b.tracker.images)
+		f.snapshot(&b.tracker.entries)
 	}
 	if first {
 		b.tracker.changed.files = append(b.tracker.changed.files, f)

@@ -12,9 +12,9 @@ const minutesKept = 120
 
 // queueTraffic is what a queue remembers of its traffic.
 type queueTraffic struct {
-	minutes   []TrafficPoint // rising
-	unsaved   []TrafficPoint // rising; not in the history yet
-	pushStamp int64          // of the last record counted as a push request
+	minutes        []TrafficPoint // rising
+	unsaved        []TrafficPoint // rising; not in the history yet
+	lastPushRecord int64          // of the last record counted as a push request
 }
 
 // history is what of the traffic is not written yet; under the broker's lock.
@@ -23,9 +23,9 @@ type history struct {
 	from int64    // minutes from here on are complete in memory, microseconds
 }
 
-// note counts traffic of a queue. Replay counts nothing: the history has it.
-func (b *Broker) note(q *queue, now int64, t *Traffic) {
-	if !b.live || q.isHidden() {
+// recordTraffic counts traffic of a queue. Replay counts nothing: the history has it.
+func (b *Broker) recordTraffic(q *queue, now int64, t *Traffic) {
+	if !b.live || q.isInternal() {
 		return
 	}
 	d := &q.d.traffic
@@ -42,41 +42,41 @@ func (b *Broker) note(q *queue, now int64, t *Traffic) {
 
 // notePush counts n messages that a record brought.
 func (b *Broker) notePush(p *partition, n int) {
-	if p.ord < 0 {
+	if p.ordinal < 0 {
 		return
 	}
 	t := Traffic{PushMessages: int64(n)}
-	q := &p.q.d.traffic
-	if q.pushStamp != p.lastTime {
-		q.pushStamp = p.lastTime
+	q := &p.queue.d.traffic
+	if q.lastPushRecord != p.lastPush {
+		q.lastPushRecord = p.lastPush
 		t.PushRequests = 1
 	}
-	b.note(p.q, p.lastTime, &t)
+	b.recordTraffic(p.queue, p.lastPush, &t)
 }
 
 // notePartition counts a partition that comes or goes.
 func (b *Broker) notePartition(p *partition, t Traffic) {
-	if b.live && p.ord >= 0 {
-		b.note(p.q, b.now(), &t)
+	if b.live && p.ordinal >= 0 {
+		b.recordTraffic(p.queue, b.now(), &t)
 	}
 }
 
 // noteRemoved counts messages that retention has removed, for the rule with
 // the shortest limit of those the queue has.
 func (b *Broker) noteRemoved(p *partition, from queend.Offset) {
-	if !b.live || p.ord < 0 {
+	if !b.live || p.ordinal < 0 {
 		return
 	}
 	n := int64(p.start - from)
-	o := &p.q.opts
+	o := &p.queue.options
 	l := o.retention()
 	switch {
 	case l.completed > 0 && (l.any == 0 || l.completed < l.any):
-		b.note(p.q, b.now(), &Traffic{CompletedMessages: n})
+		b.recordTraffic(p.queue, b.now(), &Traffic{CompletedMessages: n})
 	case l.any == o.MaxWaitTimeSeconds*Second:
-		b.note(p.q, b.now(), &Traffic{EvictedMessages: n})
+		b.recordTraffic(p.queue, b.now(), &Traffic{EvictedMessages: n})
 	default:
-		b.note(p.q, b.now(), &Traffic{RetentionMessages: n})
+		b.recordTraffic(p.queue, b.now(), &Traffic{RetentionMessages: n})
 	}
 }
 
@@ -100,11 +100,11 @@ func (b *Broker) takeUnsaved(until int64) (points []queuePoint) {
 	return points
 }
 
-// inMemory is from when on memory has every minute, microseconds. The caller
+// memoryStart is from when on memory has every minute, microseconds. The caller
 // holds the lock.
-func (b *Broker) inMemory() int64 {
+func (b *Broker) memoryStart() int64 {
 	if b.cfg.HistoryDays <= 0 {
-		return always
+		return beforeAll
 	}
 	now := b.now()
 	return max(b.history.from, now-now%Minute-minutesKept*Minute)

@@ -49,7 +49,7 @@ func (b *Broker) Transaction(ctx context.Context, tenant queend.ID, producer *st
 		}
 		defer release()
 	}
-	x.acker = b.newAcker(tenant, fallback)
+	x.ackPlan = b.newAckPlan(tenant, fallback)
 	defer x.release()
 	if err := x.run(); err != nil {
 		return TxnOutcome{}, err
@@ -59,7 +59,7 @@ func (b *Broker) Transaction(ctx context.Context, tenant queend.ID, producer *st
 
 // transaction is one transaction on its way.
 type transaction struct {
-	*acker
+	*ackPlan
 	producer *string
 	ops      []TxnOp
 	required map[queend.ID]bool // zero id: something that is no lease
@@ -104,7 +104,7 @@ func (x *transaction) plan() (done bool, err error) {
 		return false, refuse(CodeMaintenance, "push maintenance is on: transactions with a push are refused")
 	}
 	x.begin()
-	x.out = TxnOutcome{ID: x.b.newID(x.t.stamp), Results: make([]TxnResult, len(x.ops))}
+	x.out = TxnOutcome{ID: x.b.newID(x.rec.timestamp), Results: make([]TxnResult, len(x.ops))}
 	reason, text := x.checkShape()
 	if reason == "" {
 		reason, text = x.planAcks()
@@ -112,19 +112,19 @@ func (x *transaction) plan() (done bool, err error) {
 	if !x.ready {
 		return false, nil
 	}
-	p := x.b.newPusher(x.t, x.f, x.tenant, x.producer)
+	p := x.b.newPushPlan(x.rec, x.lookup, x.tenant, x.producer)
 	if p.size = x.pushes; reason == "" {
 		reason, text = x.planPushes(p)
 	}
 	if !x.ready {
 		return false, nil
 	}
-	if reason == "" && x.letterBytes()+p.recordSize() > maxAtomicRecord {
+	if reason == "" && x.deadLetterBytes()+p.recordSize() > maxAtomicRecord {
 		reason, text = reasonTooLarge, txnTooLarge // before the record is made
 	}
 	if reason == "" {
 		x.finish()
-		if p.finish(); x.t.size() > maxAtomicRecord { // with its rows, queues and groups
+		if p.finish(); x.rec.size() > maxAtomicRecord { // with its rows, queues and groups
 			reason, text = reasonTooLarge, txnTooLarge
 		}
 	}
@@ -132,10 +132,10 @@ func (x *transaction) plan() (done bool, err error) {
 		x.out.Reason, x.out.Error, x.out.Results = reason, text, nil
 		return true, nil
 	}
-	x.t.count.Transactions++
-	x.t.count.AckMessages += uint64(len(x.ops) - x.pushes)
+	x.rec.totals.Transactions++
+	x.rec.totals.AckMessages += uint64(len(x.ops) - x.pushes)
 	x.out.Success = true
-	x.lsn = x.b.commit(x.t)
+	x.lsn = x.b.commit(x.rec)
 	x.noteTraffic(p)
 	return true, nil
 }
@@ -163,7 +163,7 @@ func (x *transaction) checkShape() (reason, text string) {
 
 // txnCall is the acks of a transaction on one (partition, group).
 type txnCall struct {
-	lane    *ackLane
+	target  *ackTarget
 	own     bool
 	entries []ackEntry
 	at      []int // indexes of the operations
@@ -177,7 +177,7 @@ func (x *transaction) planAcks() (reason, text string) {
 	}
 	results := make([]AckResult, len(x.ops))
 	for _, c := range x.group(results) {
-		for i, r := range x.settle(c.lane, c.own, c.entries) {
+		for i, r := range x.settle(c.target, c.own, c.entries) {
 			results[c.at[i]] = r
 		}
 	}
@@ -202,7 +202,7 @@ func (x *transaction) planAcks() (reason, text string) {
 // refusals that need no look at a message.
 func (x *transaction) group(results []AckResult) []*txnCall {
 	var calls []*txnCall
-	found := map[*ackLane]*txnCall{}
+	found := map[*ackTarget]*txnCall{}
 	for i := range x.ops {
 		it := x.ops[i].Ack
 		if it == nil {
@@ -217,7 +217,7 @@ func (x *transaction) group(results []AckResult) []*txnCall {
 			results[i].Error = problem
 			continue
 		}
-		lane, known := x.lane(p, group)
+		lane, known := x.target(p, group)
 		if !known {
 			results[i].Error = errNoConsumer
 			continue
@@ -228,7 +228,7 @@ func (x *transaction) group(results []AckResult) []*txnCall {
 		}
 		c := found[lane]
 		if c == nil {
-			c = &txnCall{lane: lane}
+			c = &txnCall{target: lane}
 			found[lane] = c
 			calls = append(calls, c)
 		}
@@ -240,20 +240,20 @@ func (x *transaction) group(results []AckResult) []*txnCall {
 
 // fence checks the lease of an ack (R113): its own, else one of the required
 // ones, which must be the live one; else none. own says that it holds it.
-func (x *transaction) fence(l *ackLane, lease string) (refusal string, own bool) {
-	live := l.row.live(x.t.stamp)
+func (x *transaction) fence(l *ackTarget, lease string) (refusal string, own bool) {
+	live := l.cursor.leased(x.rec.timestamp)
 	switch {
 	case lease != "":
-		if id, err := queend.ParseID(lease); err == nil && live && l.row.lane.lease == id {
+		if id, err := queend.ParseID(lease); err == nil && live && l.cursor.inflight.lease == id {
 			return "", true
 		}
 		return errBadLease, false
 	case len(x.required) > 0:
-		if live && x.required[l.row.lane.lease] {
+		if live && x.required[l.cursor.inflight.lease] {
 			return "", true
 		}
 		return errBadLease, false
-	case l.p.q.opts.RequireLease:
+	case l.partition.queue.options.RequireLease:
 		return errLeaseRequired, false
 	}
 	return "", false
@@ -261,7 +261,7 @@ func (x *transaction) fence(l *ackLane, lease string) (refusal string, own bool)
 
 // planPushes plans every push. An id that is in its window already rolls
 // everything back; one repeated inside the transaction does not (R111).
-func (x *transaction) planPushes(p *pusher) (reason, text string) {
+func (x *transaction) planPushes(p *pushPlan) (reason, text string) {
 	for i := range x.ops {
 		it := x.ops[i].Push
 		if it == nil {
@@ -316,10 +316,10 @@ type TxnOutcome struct {
 }
 
 // noteTraffic counts a committed transaction on every queue it is about.
-func (x *transaction) noteTraffic(p *pusher) {
+func (x *transaction) noteTraffic(p *pushPlan) {
 	queues := map[*queue]bool{}
 	for _, l := range x.order {
-		queues[l.p.q] = true
+		queues[l.partition.queue] = true
 	}
 	for _, tg := range p.targets.all {
 		if q := x.b.state.queues[tg.q.id]; q != nil {
@@ -327,6 +327,6 @@ func (x *transaction) noteTraffic(p *pusher) {
 		}
 	}
 	for q := range queues {
-		x.b.note(q, x.t.stamp, &Traffic{Transactions: 1})
+		x.b.recordTraffic(q, x.rec.timestamp, &Traffic{Transactions: 1})
 	}
 }

@@ -18,13 +18,13 @@ type Turn struct {
 	b      *Broker
 	pushed int64 // bytes, for the write budget
 	count  turnCount
-	acked  []laneRef // by its acks
+	acked  []groupPartition // by its acks
 }
 
 // turnCount is what a turn has answered; it counts once that is durable.
 type turnCount struct {
 	pushes, queued, acks, acked uint64
-	pops                        []*popper
+	pops                        []*popPlan
 }
 
 // BeginTurn begins a turn. The caller must end it, and use it on one goroutine at a time.
@@ -60,7 +60,7 @@ func (t *Turn) CanWait() (can bool) {
 	if len(t.acked) == 0 || t.count.pushes > 0 || len(t.count.pops) > 0 {
 		return false
 	}
-	t.b.locked(func() { can = !slices.ContainsFunc(t.acked, laneRef.needsItsConsumer) })
+	t.b.locked(func() { can = !slices.ContainsFunc(t.acked, groupPartition.needsItsConsumer) })
 	return can
 }
 
@@ -76,13 +76,13 @@ func (t *Turn) Push(_ context.Context, tenant queend.ID, producer *string, items
 	case len(items) > partItems:
 		return nil, ErrMustWait
 	}
-	f := b.newFinder()
-	defer f.release()
+	lookup := b.newLookup()
+	defer lookup.release()
 	results := make([]PushResult, len(items))
 	ready := false
 	b.locked(func() {
 		if !b.state.maintenance && b.storage.admit.fits(t.pushed+size) {
-			_, ready = b.tryPush(f, tenant, producer, items, results, nil, true)
+			_, ready = b.tryPush(lookup, tenant, producer, items, results, nil, true)
 		}
 	})
 	if !ready {
@@ -100,14 +100,14 @@ func (t *Turn) Push(_ context.Context, tenant queend.ID, producer *string, items
 
 // Ack is Broker.Ack within the turn. The error is ErrMustWait.
 func (t *Turn) Ack(_ context.Context, tenant queend.ID, group string, items []AckItem) ([]AckResult, error) {
-	a := t.b.newAcker(tenant, ackError(items))
+	a := t.b.newAckPlan(tenant, ackError(items))
 	defer a.release()
 	results, _ := a.try(orQueueMode(group), items)
 	if results == nil {
 		return nil, ErrMustWait
 	}
 	for _, l := range a.order {
-		t.acked = append(t.acked, l.laneRef)
+		t.acked = append(t.acked, l.groupPartition)
 	}
 	t.count.acks++
 	for i := range results {
@@ -120,14 +120,14 @@ func (t *Turn) Ack(_ context.Context, tenant queend.ID, group string, items []Ac
 
 // Pop begins a pop. look is called, from any goroutine and with locks held, when a
 // turn should call Next again; it must only take a note of that.
-func (t *Turn) Pop(req *PopRequest, look func()) (*Poll, error) {
-	p, err := t.b.newPopper(context.Background(), req)
+func (t *Turn) Pop(req *PopRequest, onWake func()) (*Poll, error) {
+	p, err := t.b.newPopPlan(context.Background(), req)
 	if err != nil {
 		return nil, err
 	}
-	p.rouse = look
+	p.onWake = onWake
 	t.b.locked(p.start)
-	return &Poll{p: p, look: look}, nil
+	return &Poll{p: p, onWake: onWake}, nil
 }
 
 // Next looks for messages. done is false when look will be called later. Errors are
@@ -155,11 +155,11 @@ func (t *Turn) Next(q *Poll) (res *PopResult, done bool, err error) {
 		go q.read()
 		return nil, false, nil
 	}
-	p.f.release()
+	p.lookup.release()
 	if p.failed != nil {
 		return nil, true, p.failed
 	}
-	p.remember()
+	p.cacheBatchIDs()
 	p.decrypt()
 	t.count.pops = append(t.count.pops, p)
 	return &p.result, true, nil

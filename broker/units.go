@@ -11,8 +11,8 @@ const (
 	Day         int64 = 24 * Hour
 )
 
-// always is a seed before every message.
-const always = math.MinInt64
+// beforeAll is a seed before every message.
+const beforeAll = math.MinInt64
 
 // never is a stamp that no clock reaches.
 const never = int64(1)<<62 - 1

@@ -65,13 +65,13 @@ type verifier struct {
 
 // file reports an error about a file.
 func (v *verifier) file(path string, err error) {
-	v.report(Damage{File: path, Offset: placeOf(err), Text: err.Error()})
+	v.report(Damage{File: path, Offset: errorOffset(err), Text: err.Error()})
 }
 
-// placeOf is the byte that an error about a file speaks of, -1 when it names
+// errorOffset is the byte that an error about a file speaks of, -1 when it names
 // none.
-func placeOf(err error) int64 {
-	var p *placed
+func errorOffset(err error) int64 {
+	var p *offsetError
 	var d *segment.Damage
 	switch {
 	case errors.As(err, &p):
@@ -108,11 +108,11 @@ func (v *verifier) log() error {
 	next := v.after + 1
 	defer func() { v.last = next - 1 }()
 	r, err := log.ScanProven(v.dir.wal(), v.proven, func(g log.Group) error {
-		for lsn, rec := range g.Records() {
+		for lsn, raw := range g.Records() {
 			if lsn != next || v.broken != nil {
 				continue
 			}
-			v.broken = v.broker.replay(lsn, slices.Clone(rec)) // the tail keeps it
+			v.broken = v.broker.replay(lsn, slices.Clone(raw)) // the tail keeps it
 			next++
 		}
 		return nil

@@ -47,10 +47,10 @@ func (v *verifier) segment(id queend.FileID) error {
 	if openErr != nil {
 		return openErr
 	}
-	v.report(Damage{File: path, Offset: placeOf(err), Text: err.Error(), Moot: v.broken == nil && len(bad) == 0})
+	v.report(Damage{File: path, Offset: errorOffset(err), Text: err.Error(), Moot: v.broken == nil && len(bad) == 0})
 	for _, r := range bad {
 		text := fmt.Sprintf("%s cannot be read: %v", r.name(), r.why)
-		v.report(Damage{File: path, Offset: placeOf(r.why), Text: text})
+		v.report(Damage{File: path, Offset: errorOffset(r.why), Text: text})
 	}
 	return nil
 }
@@ -82,7 +82,7 @@ type damagedRun struct {
 
 // name says what is in it.
 func (r *damagedRun) name() string {
-	return fmt.Sprintf("queue %q, partition %q, offsets %d to %d", r.p.q.name, r.p.name, r.run.First, r.run.Last)
+	return fmt.Sprintf("queue %q, partition %q, offsets %d to %d", r.p.queue.name, r.p.name, r.run.First, r.run.Last)
 }
 
 // damagedRuns reads all runs that partitions have in a file, and returns those
@@ -98,7 +98,7 @@ func (b *Broker) damagedRuns(id queend.FileID, path string) (bad []damagedRun, e
 			if run.File != id {
 				continue
 			}
-			why := check(entryOf(p.q.id, p.id, run))
+			why := check(entryOf(p.queue.id, p.id, run))
 			switch {
 			case why == nil:
 			case errors.Is(why, segment.ErrDamaged), errors.Is(why, fs.ErrNotExist):
@@ -139,8 +139,8 @@ func (v *verifier) spool() error {
 	}
 	for _, n := range slices.Sorted(maps.Keys(files)) {
 		path := filepath.Join(dir, files[n].Name())
-		drained := n < v.broker.state.spool.file
-		from := v.broker.state.spool.from(n)
+		drained := n < v.broker.state.spoolPosition.file
+		from := v.broker.state.spoolPosition.from(n)
 		if err := readSpool(path, func(at int64, damaged []byte, _ *spooled) {
 			if damaged != nil {
 				v.report(Damage{File: path, Offset: at, Text: spoolDamage(damaged), Moot: drained || at < from})

@@ -26,7 +26,7 @@ type view struct {
 // it begins at the first one retained if from is below it. The caller holds
 // the lock, and releases the view.
 func (b *Broker) viewSpan(p *partition, from queend.Offset, limit int64) *view {
-	v := &view{files: b.storage.files, queue: p.q.id, part: p.id, from: max(from, p.start), at: &segment.Bookmark{}, other: maxPageOtherBytes}
+	v := &view{files: b.storage.files, queue: p.queue.id, part: p.id, from: max(from, p.start), at: &segment.Bookmark{}, other: maxPageOtherBytes}
 	limit = min(limit, int64(max(p.end-v.from, 0)))
 	v.left = limit
 	end := v.from + queend.Offset(limit)
@@ -38,7 +38,7 @@ func (b *Broker) viewSpan(p *partition, from queend.Offset, limit int64) *view {
 		}
 	}
 	if end > p.tailFrom() {
-		v.tail = p.inMemory()
+		v.tail = p.currentTail()
 	}
 	return v
 }
@@ -58,8 +58,8 @@ func (v *view) release() {
 func (v *view) read(maxBytes int64) ([]segment.Message, error) { return v.readInto(nil, maxBytes) }
 
 // readInto is read in the memory of an earlier result.
-func (v *view) readInto(room []segment.Message, maxBytes int64) ([]segment.Message, error) {
-	out := slices.Grow(room[:0], int(min(v.left, roomAhead)))
+func (v *view) readInto(buf []segment.Message, maxBytes int64) ([]segment.Message, error) {
+	out := slices.Grow(buf[:0], int(min(v.left, maxPrealloc)))
 	if out == nil {
 		out = []segment.Message{} // a pop tells what it has read from nil
 	}
@@ -101,8 +101,8 @@ func (v *view) readInto(room []segment.Message, maxBytes int64) ([]segment.Messa
 	return v.readTail(out, maxBytes), nil
 }
 
-// roomAhead bounds the messages that room is made for before they are read.
-const roomAhead = 1000
+// maxPrealloc bounds the messages that room is made for before they are read.
+const maxPrealloc = 1000
 
 // readStep is how many messages of a run are read before their other bytes are counted.
 const readStep = 1000
@@ -147,8 +147,8 @@ func entryOf(q queend.QueueID, p queend.PartitionID, r *index.Run) segment.Entry
 }
 
 // runOf is a run as the writer of a file placed it.
-func runOf(id queend.FileID, e *segment.Entry) placedRun {
-	return placedRun{partition: e.Partition, run: index.Run{
+func runOf(id queend.FileID, e *segment.Entry) partitionRun {
+	return partitionRun{partition: e.Partition, run: index.Run{
 		File: id, First: e.First, Last: e.Last, PayloadFrom: e.PayloadFrom,
 		Pos: e.Pos, Size: e.Size, Bytes: e.Bytes, LastTime: e.LastTime, Low: e.IDs.Low, High: e.IDs.High,
 	}}

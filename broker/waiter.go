@@ -11,22 +11,22 @@ import (
 // its whole life: a pop that was woken and got nothing keeps its place.
 type waiter struct {
 	arrival uint64
-	wake    chan struct{} // one token; told when woken or timed out; nil with look
-	look    func()        // called instead, under the lock; see Turn.Pop
+	signal  chan struct{} // one token; told when woken or timed out; nil with look
+	onWake  func()        // called instead, under the lock; see Turn.Pop
 	due     int64         // microseconds: its time is over
 	armed   bool          // the wheel knows due
 	expired bool          // the wheel says its time is over
 	parked  *waitList     // where it waits, nil while it runs
-	// token is the partition it was woken for: until it claims that partition
+	// wokenFor is the partition it was woken for: until it claims that partition
 	// it must pass the wake on when it leaves.
-	token      *partition
-	tokenGroup *group
+	wokenFor   *partition
+	wokenGroup *group
 }
 
 // waitList holds parked pops in the order of their arrival.
 type waitList struct {
 	waiters []*waiter
-	emptied func() // called when the last one left; may be nil
+	onEmpty func() // called when the last one left; may be nil
 }
 
 func byArrival(w *waiter, arrival uint64) int { return cmp.Compare(w.arrival, arrival) }
@@ -42,13 +42,13 @@ func (l *waitList) remove(w *waiter) {
 		l.waiters = slices.Delete(l.waiters, i, i+1)
 	}
 	w.parked = nil
-	l.left()
+	l.cleanUpIfEmpty()
 }
 
-// left lets go of what an empty list holds.
-func (l *waitList) left() {
-	if len(l.waiters) == 0 && l.emptied != nil {
-		l.emptied()
+// cleanUpIfEmpty lets go of what an empty list holds.
+func (l *waitList) cleanUpIfEmpty() {
+	if len(l.waiters) == 0 && l.onEmpty != nil {
+		l.onEmpty()
 	}
 }
 
@@ -63,7 +63,7 @@ func (l *waitList) first() *waiter {
 // newWaiter registers a pop that may have to wait until due.
 func (b *Broker) newWaiter(due int64) *waiter {
 	w := b.addWaiter(due)
-	w.wake = make(chan struct{}, 1)
+	w.signal = make(chan struct{}, 1)
 	return w
 }
 
@@ -84,18 +84,18 @@ const waiterGrain = 8 * Millisecond
 func (b *Broker) armWaiter(w *waiter) {
 	if !w.armed {
 		w.armed = true
-		b.at((w.due+waiterGrain-1)/waiterGrain*waiterGrain, sched.Key{Kind: wheelWaiter, A: w.arrival})
+		b.schedule((w.due+waiterGrain-1)/waiterGrain*waiterGrain, sched.Key{Kind: timerDeadline, A: w.arrival})
 	}
 }
 
-// rouse tells a waiter to look again. It is safe to tell it twice.
-func (w *waiter) rouse() {
-	if w.look != nil {
-		w.look()
+// wake tells a waiter to look again. It is safe to tell it twice.
+func (w *waiter) wake() {
+	if w.onWake != nil {
+		w.onWake()
 		return
 	}
 	select {
-	case w.wake <- struct{}{}:
+	case w.signal <- struct{}{}:
 	default:
 	}
 }
@@ -124,29 +124,29 @@ func (b *Broker) wakeFor(g *group, p *partition) {
 		return
 	}
 	oldest.parked.remove(oldest)
-	oldest.token, oldest.tokenGroup = p, g
-	oldest.rouse()
+	oldest.wokenFor, oldest.wokenGroup = p, g
+	oldest.wake()
 }
 
-// leave ends a waiter: it waits no more, and a wake it did not use goes on.
-func (b *Broker) leave(w *waiter) {
+// removeWaiter ends a waiter: it waits no more, and a wake it did not use goes on.
+func (b *Broker) removeWaiter(w *waiter) {
 	if w.parked != nil {
 		w.parked.remove(w)
 	}
 	delete(b.delivery.waiters, w.arrival)
-	b.passOn(w)
+	b.passWake(w)
 }
 
-// passOn hands the wake of a waiter to the next one, if what it was woken
+// passWake hands the wake of a waiter to the next one, if what it was woken
 // for is still there to be claimed.
-func (b *Broker) passOn(w *waiter) {
-	p, g := w.token, w.tokenGroup
-	w.token, w.tokenGroup = nil, nil
-	if p == nil || p.ord < 0 || !g.d.ring.has(p) {
+func (b *Broker) passWake(w *waiter) {
+	p, g := w.wokenFor, w.wokenGroup
+	w.wokenFor, w.wokenGroup = nil, nil
+	if p == nil || p.ordinal < 0 || !g.d.ready.has(p) {
 		return
 	}
 	// The ring may be out of date: two pops would then wake each other for ever.
-	if state, _ := b.lookAt(p, g, b.now()); state == laneReady {
+	if state, _ := b.readinessOf(p, g, b.now()); state == partitionReady {
 		b.wakeFor(g, p)
 	}
 }
@@ -158,17 +158,17 @@ func (b *Broker) StopWaiting() {
 		b.delivery.stopping = true
 		for _, w := range b.delivery.waiters {
 			w.expired = true
-			w.rouse()
+			w.wake()
 		}
 	})
 }
 
-// pinned returns the line of pops that want one partition, by its name: it
+// pinnedWaiters returns the line of pops that want one partition, by its name: it
 // need not exist yet. The caller adds a pop to it; it is gone with its last one.
-func (g *group) pinned(name string) *waitList {
+func (g *group) pinnedWaiters(name string) *waitList {
 	list := g.d.pinned[name]
 	if list == nil {
-		list = &waitList{emptied: func() { delete(g.d.pinned, name) }}
+		list = &waitList{onEmpty: func() { delete(g.d.pinned, name) }}
 		if g.d.pinned == nil {
 			g.d.pinned = map[string]*waitList{}
 		}
@@ -177,17 +177,17 @@ func (g *group) pinned(name string) *waitList {
 	return list
 }
 
-func (b *Broker) rouseAll(l *waitList) {
+func (b *Broker) wakeAll(l *waitList) {
 	for _, w := range l.waiters {
 		w.parked = nil
-		w.rouse()
+		w.wake()
 	}
 	l.waiters = nil
-	l.left()
+	l.cleanUpIfEmpty()
 }
 
-// parked counts the pops that wait for messages of the group's queue.
-func (g *group) parked() int {
+// countParked counts the pops that wait for messages of the group's queue.
+func (g *group) countParked() int {
 	n := len(g.d.waiters.waiters)
 	for _, list := range g.d.pinned {
 		n += len(list.waiters)
