@@ -33,20 +33,19 @@ func (b *Broker) Ack(ctx context.Context, tenant queend.ID, group string, items 
 	if err := b.await(ctx, lsn); err != nil {
 		return failFlush(results, err)
 	}
-	b.meters.acked(results)
+	var batch consumeBatch
+	batch.addAck(results)
+	b.countBatch(&batch)
 	return results, nil
 }
 
 // run settles items in one hold of the lock, after reading what that needs.
-func (a *ackPlan) run(group string, items []AckItem) ([]AckResult, queend.LSN, error) {
-	for {
-		if results, lsn := a.try(group, items); results != nil {
-			return results, lsn, nil
-		}
-		if err := a.load(); err != nil {
-			return nil, 0, err
-		}
-	}
+func (a *ackPlan) run(group string, items []AckItem) (results []AckResult, lsn queend.LSN, err error) {
+	err = a.b.plan(func() bool {
+		results, lsn = a.try(group, items)
+		return results != nil
+	}, a.load)
+	return results, lsn, err
 }
 
 // partPartitions is how many partitions one part of a large ack names at most.
@@ -98,17 +97,14 @@ type ackPartKey struct {
 func orQueueMode(group string) string { return cmp.Or(group, QueueMode) }
 
 // try plans the items and carries that out, unless it needs the disk: then the results
-// are nil and load knows what to read.
+// are nil and load knows what to read. The caller holds the lock.
 func (a *ackPlan) try(group string, items []AckItem) (results []AckResult, lsn queend.LSN) {
-	a.b.locked(func() {
-		a.begin()
-		planned := a.ack(group, items)
-		if a.ready {
-			a.count(items, planned)
-			results, lsn = planned, a.commit()
-		}
-	})
-	return results, lsn
+	a.begin()
+	if results = a.ack(group, items); !a.ready {
+		return nil, 0
+	}
+	a.count(items, results)
+	return results, a.commit()
 }
 
 // failFlush turns a failure of the log into item errors (docs/rules.md, S4); a
@@ -144,16 +140,6 @@ func sharedError(text string, n int) string {
 		return strings.ToValidUTF8(text[:most], "")
 	}
 	return text
-}
-
-// acked counts an ack that was answered.
-func (m *meters) acked(results []AckResult) {
-	m.ackRequests.Add(1)
-	for i := range results {
-		if results[i].Success {
-			m.ackMessages.Add(1)
-		}
-	}
 }
 
 // ackCall is the items of one call that settle together.

@@ -106,12 +106,12 @@ func (a *ackPlan) emit(l *ackTarget) {
 		a.rec.add(&cursorSet{partition: l.partition.id, cursor: *l.cursor})
 	}
 	if l.batch != nil && !l.cursor.leased(a.rec.timestamp) {
-		a.b.storage.batches.Drop(cursorKey{l.partition.id, l.group.id})
+		a.b.batches.Drop(cursorKey{l.partition.id, l.group.id})
 	}
 	for i := range l.deadLetters {
 		a.b.fileDeadLetter(a.rec, l.group, l.partition, &l.deadLetters[i])
 	}
-	l.group.d.ackRate.add(a.rec.timestamp, l.done)
+	deliveryOf(l.group).ackRate.add(a.rec.timestamp, l.done)
 	a.b.recordTraffic(l.partition.queue, a.rec.timestamp, &l.traffic)
 }
 
@@ -202,7 +202,7 @@ func (a *ackPlan) target(p *partition, group string) (*ackTarget, bool) {
 	}
 	l.before = l.cursor
 	if l.cursor.leased(a.rec.timestamp) {
-		l.batch, _ = a.b.storage.batches.Get(cursorKey{p.id, g.id})
+		l.batch, _ = a.b.batches.Get(cursorKey{p.id, g.id})
 	}
 	a.targets[ref] = l
 	a.order = append(a.order, l)
@@ -240,7 +240,7 @@ func (a *ackPlan) settle(l *ackTarget, own bool, entries []ackEntry) []AckResult
 	} else {
 		l.deadLetters = append(l.deadLetters, filings...)
 	}
-	l.traffic.acked(s.items, out.results)
+	countAcks(&l.traffic, s.items, out.results)
 	for i := range out.results {
 		if out.results[i].Success {
 			l.done++
@@ -341,7 +341,7 @@ func (l *ackTarget) delivered() queend.Offset {
 // since is how far back an id resolves that is not under the acker's own
 // lease (R85).
 func (a *ackPlan) since(p *partition) int64 {
-	return a.rec.timestamp - p.queue.options.ackWindow(a.b.cfg.TxnWindowSeconds*Second)
+	return a.rec.timestamp - ackWindow(&p.queue.options, a.b.cfg.TxnWindowSeconds*Second)
 }
 
 // findOffset finds an id; when only the disk knows it notes that and says found, so
@@ -361,8 +361,8 @@ func (a *ackPlan) findOffset(l *ackTarget, txn []byte, since int64, lo, hi queen
 	return m.offset, m.found
 }
 
-// acked counts the items of an ack call on one partition.
-func (t *Traffic) acked(items []settleItem, results []AckResult) {
+// countAcks counts the items of an ack call on one partition.
+func countAcks(t *Traffic, items []settleItem, results []AckResult) {
 	t.AckRequests++
 	skipped := int64(0)
 	for i := range results {

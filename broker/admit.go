@@ -29,8 +29,8 @@ type admitted struct {
 // gives them back and must be called once the push is durable or has failed.
 // The error is a *Refusal.
 func (b *Broker) admit(ctx context.Context, bytes int64) (release func(), err error) {
-	a := &b.storage.admit
-	if b.storage.disk.full.Load() {
+	a := &b.admission
+	if b.disk.full.Load() {
 		return nil, b.diskRefusal()
 	}
 	if a.budget < 0 {

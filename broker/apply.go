@@ -4,8 +4,7 @@ package broker
 // and an event about something deleted meanwhile does nothing. Boot runs the
 // same functions on the records of the log.
 
-func (v *queueSet) apply(b *Broker, _ int64) {
-	s := &b.state
+func (v *queueSet) apply(s *state, _ int64) {
 	q := s.queues[v.id]
 	if q == nil {
 		q = &queue{id: v.id, queueKey: queueKey{v.tenant, v.name}, groups: map[string]*group{}}
@@ -13,35 +12,33 @@ func (v *queueSet) apply(b *Broker, _ int64) {
 		s.names[q.queueKey] = q
 		s.lastQueue = max(s.lastQueue, v.id)
 	} else {
-		b.label(q, false)
+		s.observer.QueueChanging(q)
 	}
-	b.touchQueue(q)
+	s.touchQueue(q)
 	q.uuid, q.created, q.namespace, q.task = v.uuid, v.created, v.namespace, v.task
 	q.implicit, q.options = v.implicit, v.options
-	b.label(q, true)
-	b.optionsChanged(q)
+	s.observer.QueueChanged(q)
 }
 
-func (v *queueGone) apply(b *Broker, _ int64) {
-	s := &b.state
+func (v *queueGone) apply(s *state, _ int64) {
 	q := s.queues[v.id]
 	if q == nil {
 		return
 	}
-	b.touchQueue(q)
-	b.label(q, false)
+	s.touchQueue(q)
+	s.observer.QueueChanging(q)
 	for _, g := range q.groups {
-		b.dropGroup(g)
+		s.dropGroup(g)
 	}
 	for p := range s.partitionsOf(q) {
-		b.dropPartition(p)
+		s.dropPartition(p)
 	}
 	q.order = nil
 	if q.deadLetterPartition != nil {
-		b.dropPartition(q.deadLetterPartition)
+		s.dropPartition(q.deadLetterPartition)
 	}
 	for l := range q.deadLetters.all() {
-		b.touchDeadLetter(l)
+		s.touchDeadLetter(l)
 		delete(s.deadLetters, l.id)
 		s.deadLetterIndex.remove(l)
 	}
@@ -52,23 +49,22 @@ func (v *queueGone) apply(b *Broker, _ int64) {
 	}
 }
 
-func (v *partitionNew) apply(b *Broker, _ int64) {
-	s := &b.state
+func (v *partitionNew) apply(s *state, _ int64) {
 	q := s.queues[v.queue]
 	s.lastPartition = max(s.lastPartition, v.id)
 	if q == nil || s.partitions.get(v.id) != nil {
 		return
 	}
-	p := b.insertPartition(partition{queue: q, name: v.name}, partitionMeta{
+	p := s.insertPartition(partition{queue: q, name: v.name}, partitionMeta{
 		id: v.id, uuid: v.uuid, created: v.created, lastUse: v.created,
 	}, v.internal)
-	b.touchPartition(p)
-	b.notePartition(p, Traffic{PartitionsCreated: 1})
+	s.touchPartition(p)
+	s.observer.PartitionAdded(p)
 }
 
 // insertPartition makes a partition findable and returns where it is.
-func (b *Broker) insertPartition(made partition, meta partitionMeta, internal bool) *partition {
-	s, q := &b.state, made.queue
+func (s *state) insertPartition(made partition, meta partitionMeta, internal bool) *partition {
+	q := made.queue
 	p := s.partitions.put(made, meta)
 	if internal {
 		p.ordinal = -1
@@ -82,21 +78,19 @@ func (b *Broker) insertPartition(made partition, meta partitionMeta, internal bo
 	return p
 }
 
-func (v *partitionGone) apply(b *Broker, _ int64) {
-	if p := b.state.partitions.get(v.id); p != nil {
-		b.dropPartition(p)
+func (v *partitionGone) apply(s *state, _ int64) {
+	if p := s.partitions.get(v.id); p != nil {
+		s.dropPartition(p)
 	}
 }
 
 // dropPartition forgets a partition; its files are freed by the storage loop.
-func (b *Broker) dropPartition(p *partition) {
-	s := &b.state
-	b.touchPartition(p)
-	b.tracker.changed.gone = append(b.tracker.changed.gone, p)
-	b.notePartition(p, Traffic{PartitionsDeleted: 1})
-	b.forgetLeases(p)
+func (s *state) dropPartition(p *partition) {
+	s.touchPartition(p)
+	s.tracker.changed.gone = append(s.tracker.changed.gone, p)
+	s.observer.PartitionRemoving(p)
 	s.tailBytes.Add(-p.currentTail().bytes)
-	b.unplaceRuns(p.runs())
+	s.dropRuns(p.runs())
 	p.tail, p.many, p.cursors = nil, nil, cursorList{} // its neighbours may keep it in memory
 	s.partitions.delete(p.id)
 	if p.ordinal < 0 {
@@ -108,8 +102,7 @@ func (b *Broker) dropPartition(p *partition) {
 	p.ordinal = -1
 }
 
-func (v *groupSet) apply(b *Broker, _ int64) {
-	s := &b.state
+func (v *groupSet) apply(s *state, _ int64) {
 	q := s.queues[v.queue]
 	s.lastGroup = max(s.lastGroup, v.id)
 	if q == nil {
@@ -122,74 +115,67 @@ func (v *groupSet) apply(b *Broker, _ int64) {
 		s.groups[v.id] = g
 		q.groups[v.name] = g
 	}
-	b.touchGroup(g)
+	s.touchGroup(g)
 	g.created, g.mode, g.conflation = v.created, v.mode, v.conflation
 	g.seed, g.seedMax, g.start, g.popped = v.seed, v.seedMax, v.start, v.popped
-	if isNew {
-		b.groupAppeared(g)
-	} else {
-		b.startSweep(q, g)
-	}
+	s.observer.GroupChanged(g, isNew)
 }
 
-func (v *groupGone) apply(b *Broker, _ int64) {
-	if g := b.state.groups[v.id]; g != nil {
-		b.dropGroup(g)
+func (v *groupGone) apply(s *state, _ int64) {
+	if g := s.groups[v.id]; g != nil {
+		s.dropGroup(g)
 	}
 }
 
 // dropGroup forgets a group. Rows that name it stay in their partitions and
 // count for nothing: numbers are never reused.
-func (b *Broker) dropGroup(g *group) {
-	b.touchGroup(g)
-	b.groupVanished(g)
-	delete(b.state.groups, g.id)
+func (s *state) dropGroup(g *group) {
+	s.touchGroup(g)
+	s.observer.GroupRemoving(g)
+	delete(s.groups, g.id)
 	if g.queue.groups[g.name] == g {
 		delete(g.queue.groups, g.name)
 	}
 }
 
-func (v *labelSet) apply(b *Broker, _ int64) {
-	s := &b.state
+func (v *labelSet) apply(s *state, _ int64) {
 	l := s.labels[v.labelKey]
 	if v.gone {
 		if l != nil {
-			b.touchLabel(l)
+			s.touchLabel(l)
 			delete(s.labels, v.labelKey)
-			b.labelVanished(l)
+			s.observer.LabelRemoved(l)
 		}
 		return
 	}
 	if l == nil {
 		l = &label{labelKey: v.labelKey}
-		l.d.stale = !b.live // its groups may have been deleted since
 		s.labels[v.labelKey] = l
-		b.labelAppeared(l)
+		s.observer.LabelAdded(l)
 	}
-	b.touchLabel(l)
+	s.touchLabel(l)
 	l.mode, l.conflation, l.seed = v.mode, v.conflation, v.seed
 }
 
-func (v *pushed) apply(b *Broker, timestamp int64) {
-	s := &b.state
+func (v *pushed) apply(s *state, timestamp int64) {
 	p := s.partitions.get(v.partition)
 	if p == nil || v.first != p.end {
 		return
 	}
-	b.touchPartition(p)
-	b.seedCursors(p, timestamp)
-	later := b.live && v.count > indexStep
+	s.touchPartition(p)
+	s.seedCursors(p, timestamp)
+	later := v.count > indexStep && s.observer != observer(noObserver{}) // replay blocks no request
 	if s.extendTail(p, v.raw, v.count, timestamp, !later); later {
-		b.indexLater(p, v.count)
+		s.indexLater(p, v.count)
 	}
 	p.lastPush = timestamp
-	b.pushArrived(p, v.count)
+	s.observer.Appended(p, v.count)
 }
 
 // seedCursors gives a row to every group that wants what is pushed at stamp but
 // nothing before: its implied cursor is the end of the partition now, and
 // later only the disk could tell where that was.
-func (b *Broker) seedCursors(p *partition, timestamp int64) {
+func (s *state) seedCursors(p *partition, timestamp int64) {
 	for _, g := range p.queue.groups {
 		seed := g.seedFor(p)
 		if p.ordinal < 0 || p.end == 0 || p.lastPush >= seed || timestamp < seed || p.cursors.find(g.id) != nil {
@@ -199,40 +185,32 @@ func (b *Broker) seedCursors(p *partition, timestamp int64) {
 	}
 }
 
-func (v *cursorSet) apply(b *Broker, timestamp int64) {
-	p := b.state.partitions.get(v.partition)
-	g := b.state.groups[v.cursor.group]
+func (v *cursorSet) apply(s *state, timestamp int64) {
+	p := s.partitions.get(v.partition)
+	g := s.groups[v.cursor.group]
 	if p == nil || g == nil {
 		return
 	}
-	b.touchPartition(p)
-	if old := p.cursors.find(g.id); old != nil && old.inflight != nil {
-		b.leaseDropped(p, g, old)
-	}
-	cur := v.cursor
+	s.touchPartition(p)
+	old, cur := p.cursors.find(g.id), v.cursor
 	p.cursors.put(&cur)
 	p.lastUse = timestamp
-	if cur.inflight != nil && !cur.inflight.lease.IsZero() {
-		b.leaseHeld(p, g, &cur)
-	}
-	b.cursorChanged(p, g)
+	s.observer.CursorChanged(p, g, old, &cur)
 }
 
-func (v *logStart) apply(b *Broker, _ int64) {
-	p := b.state.partitions.get(v.partition)
+func (v *logStart) apply(s *state, _ int64) {
+	p := s.partitions.get(v.partition)
 	if p == nil || v.start <= p.start {
 		return
 	}
-	b.touchPartition(p)
+	s.touchPartition(p)
 	from := p.start
 	p.start = min(v.start, p.end)
-	b.payloadDied(p, from)
-	b.noteRemoved(p, from)
-	b.startMoved(p)
+	s.catalog.Trim(p.runs(), from, p.start)
+	s.observer.Trimmed(p, from)
 }
 
-func (v *deadLettered) apply(b *Broker, timestamp int64) {
-	s := &b.state
+func (v *deadLettered) apply(s *state, timestamp int64) {
 	q := s.queues[v.queue]
 	if q == nil {
 		return
@@ -240,33 +218,33 @@ func (v *deadLettered) apply(b *Broker, timestamp int64) {
 	l := &deadLetter{
 		id: v.id, queue: q, group: v.group, partition: v.partition, offset: v.offset, storedAt: v.storedAt, failedAt: timestamp,
 	}
-	b.touchDeadLetter(l)
-	b.insertDeadLetter(l)
-	b.recordTraffic(q, timestamp, &Traffic{DeadLetters: 1})
+	s.touchDeadLetter(l)
+	s.insertDeadLetter(l)
+	s.observer.DeadLetterAdded(l)
 }
 
 // insertDeadLetter makes a dead letter findable.
-func (b *Broker) insertDeadLetter(l *deadLetter) {
-	if old := b.state.deadLetters[l.id]; old != nil { // a later file of a checkpoint replaces it
-		b.removeDeadLetter(old)
+func (s *state) insertDeadLetter(l *deadLetter) {
+	if old := s.deadLetters[l.id]; old != nil { // a later file of a checkpoint replaces it
+		s.removeDeadLetter(old)
 	}
-	b.state.deadLetters[l.id] = l
-	b.state.deadLetterIndex.add(l)
+	s.deadLetters[l.id] = l
+	s.deadLetterIndex.add(l)
 	l.queue.deadLetters.add(l)
-	if p := b.state.partitions.get(l.partition); p != nil {
+	if p := s.partitions.get(l.partition); p != nil {
 		p.deadLetters++
 	}
 }
 
-func (v *deadLetterGone) apply(b *Broker, _ int64) {
-	if l := b.state.deadLetters[v.id]; l != nil {
-		b.touchDeadLetter(l)
-		b.removeDeadLetter(l)
+func (v *deadLetterGone) apply(s *state, _ int64) {
+	if l := s.deadLetters[v.id]; l != nil {
+		s.touchDeadLetter(l)
+		s.removeDeadLetter(l)
+		s.observer.DeadLetterRemoved(l)
 	}
 }
 
-func (b *Broker) removeDeadLetter(l *deadLetter) {
-	s := &b.state
+func (s *state) removeDeadLetter(l *deadLetter) {
 	delete(s.deadLetters, l.id)
 	s.deadLetterIndex.remove(l)
 	l.queue.deadLetters.remove(l)
@@ -275,16 +253,16 @@ func (b *Broker) removeDeadLetter(l *deadLetter) {
 	}
 }
 
-func (v *flagsSet) apply(b *Broker, _ int64) {
-	b.state.maintenance, b.state.popMaintenance = v.maintenance, v.popMaintenance
-	b.flagsChanged()
+func (v *flagsSet) apply(s *state, _ int64) {
+	s.maintenance, s.popMaintenance = v.maintenance, v.popMaintenance
+	s.observer.FlagsChanged()
 }
 
-func (v *counted) apply(b *Broker, _ int64) {
-	mine, add := b.state.totals.fields(), v.totals.fields()
+func (v *counted) apply(s *state, _ int64) {
+	mine, add := s.totals.fields(), v.totals.fields()
 	for i := range mine {
 		*mine[i] += *add[i]
 	}
 }
 
-func (v *spoolDrained) apply(b *Broker, _ int64) { b.state.spoolPosition = v.spoolPosition }
+func (v *spoolDrained) apply(s *state, _ int64) { s.spoolPosition = v.spoolPosition }

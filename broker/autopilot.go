@@ -13,12 +13,12 @@ const (
 func (p *popPlan) autopilot(l *popLimits) {
 	choice := AutopilotChoice{Partitions: l.partitions, Batch: l.batch}
 	if p.req.Batch == 0 {
-		perSpan := p.group.d.ackRate.perSecond(p.b.now()) * autopilotSpan / Second
+		perSpan := deliveryOf(p.group).ackRate.perSecond(p.b.now()) * autopilotSpan / Second
 		choice.Batch = int(min(max(perSpan, autopilotMinBatch), autopilotMaxBatch))
 	}
 	if p.req.Partitions == 0 {
-		waiting := len(p.group.d.waiters.waiters) + 1
-		share := (p.group.d.ready.len() + waiting - 1) / waiting
+		waiting := len(deliveryOf(p.group).waiters.waiters) + 1
+		share := (deliveryOf(p.group).ready.len() + waiting - 1) / waiting
 		choice.Partitions = min(max(share, 1), maxPopPartitions)
 	}
 	if p.req.Batch != 0 && p.req.Partitions != 0 {

@@ -8,25 +8,51 @@ import (
 	"queend"
 )
 
-// loop runs work once per interval, and when woken, until the broker closes.
+// every starts a goroutine that runs work once per interval, and when woken, until the broker closes.
 // The work reports its own failures (see report). After a failure the loop
 // waits for the interval even if it is woken: a failed flush wakes itself, and
 // would otherwise retry without a pause.
-func (b *Broker) loop(every time.Duration, wake <-chan struct{}, work func() error) {
-	defer b.done.Done()
-	tick := time.NewTicker(every)
-	defer tick.Stop()
-	for woken := wake; ; {
-		select {
-		case <-b.quit:
-			return
-		case <-woken:
-		case <-tick.C:
+func (b *Broker) every(interval time.Duration, wake <-chan struct{}, work func() error) {
+	b.done.Go(func() {
+		tick := time.NewTicker(interval)
+		defer tick.Stop()
+		for woken := wake; ; {
+			select {
+			case <-b.quit:
+				return
+			case <-woken:
+			case <-tick.C:
+			}
+			if woken = wake; work() != nil {
+				woken = nil
+			}
 		}
-		if woken = wake; work() != nil {
-			woken = nil
-		}
+	})
+}
+
+// startTimers starts the goroutine that fires timers.
+func (b *Broker) startTimers() { b.done.Go(b.timerLoop) }
+
+// stopBackground ends the goroutines of every and startTimers, and waits for them.
+func (b *Broker) stopBackground() {
+	close(b.quit)
+	b.done.Wait()
+}
+
+// stopping reports whether stopBackground has been called.
+func (b *Broker) stopping() bool {
+	select {
+	case <-b.quit:
+		return true
+	default:
+		return false
 	}
+}
+
+// closeLog ends all waits for the log and closes it.
+func (b *Broker) closeLog() error {
+	close(b.stopped)
+	return b.log.Close()
 }
 
 // wait returns after so many microseconds, or when the broker closes.
@@ -62,7 +88,7 @@ func (b *Broker) awaitSynced(lsn queend.LSN) error {
 		}
 		select {
 		case <-tick.C:
-		case <-b.storage.stopped:
+		case <-b.stopped:
 			return errStopped
 		}
 	}

@@ -27,7 +27,7 @@ func BackupDir(dir string, to BackupSink, report func(Damage)) error {
 	if damaged {
 		return fmt.Errorf("%w: %s: no backup was made", ErrDamaged, dir)
 	}
-	if err := to.Begin(momentOf(v.last, v.broker.state.lastTimestamp)); err != nil {
+	if err := to.Begin(momentOf(v.last, v.recovered.state.lastTimestamp)); err != nil {
 		return err
 	}
 	return addFiles(dir, to)

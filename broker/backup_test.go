@@ -76,8 +76,8 @@ func TestALiveBackupIsTheStateAtItsMoment(t *testing.T) {
 	if _, err := os.Stat(filepath.Join(b.cfg.Dir, "backup.tmp")); !errors.Is(err, os.ErrNotExist) {
 		t.Fatalf("the copied log is left: %v", err)
 	}
-	if len(b.storage.files.pins) != 0 {
-		t.Fatalf("pinned: %v", b.storage.files.pins)
+	if b.storage.files.Pinned() != 0 {
+		t.Fatalf("pinned: %v", b.storage.files.Pinned())
 	}
 	kill(t, b)
 }
@@ -112,8 +112,8 @@ func TestABrokenBackupHoldsNothing(t *testing.T) {
 	if err := r.b.Backup(t.Context(), broken{}); !errors.Is(err, errSink) {
 		t.Fatal(err)
 	}
-	if _, err := os.Stat(filepath.Join(r.cfg.Dir, "backup.tmp")); len(r.b.storage.files.pins) != 0 || !errors.Is(err, os.ErrNotExist) {
-		t.Fatalf("pinned %v, %v", r.b.storage.files.pins, err)
+	if _, err := os.Stat(filepath.Join(r.cfg.Dir, "backup.tmp")); r.b.storage.files.Pinned() != 0 || !errors.Is(err, os.ErrNotExist) {
+		t.Fatalf("pinned %v, %v", r.b.storage.files.Pinned(), err)
 	}
 	r.must(r.b.Backup(t.Context(), &folder{dir: t.TempDir()}))
 }

@@ -73,8 +73,8 @@ func (l *liveBackup) prepare(ctx context.Context) error {
 		spooled = b.state.maintenance || b.spool.pending.Load() > 0
 		lsn = b.log.Last()
 		l.moment = momentOf(lsn, b.state.lastTimestamp)
-		for id := range b.state.files {
-			b.storage.files.pin(id)
+		for id := range b.state.catalog.Files {
+			b.storage.files.Pin(id)
 			l.pinned = append(l.pinned, id)
 		}
 	})
@@ -127,7 +127,7 @@ func (l *liveBackup) release() {
 		errs = append(errs, f.Close())
 	}
 	for _, id := range l.pinned {
-		l.b.storage.files.unpin(id)
+		l.b.storage.files.Unpin(id)
 	}
 	errs = append(errs, os.RemoveAll(l.log))
 	if err := errors.Join(errs...); err != nil {

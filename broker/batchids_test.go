@@ -53,7 +53,7 @@ func TestAnAckOfWhatWasJustGivenReadsNoIDs(t *testing.T) {
 	if h, m := r.b.storage.ids.asked(); h != hits || m != misses {
 		t.Fatalf("ids of files were asked for %d times", h-hits+m-misses)
 	}
-	if n := r.b.storage.batches.Bytes(); n != 0 {
+	if n := r.b.batches.Bytes(); n != 0 {
 		t.Fatalf("%d bytes are kept of a batch that is settled", n)
 	}
 }

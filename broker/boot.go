@@ -6,7 +6,10 @@ import (
 	"path/filepath"
 	"time"
 
-	"queend/sched"
+	"queend"
+	"queend/dedup"
+	"queend/log"
+	"queend/segment"
 )
 
 // Open opens a data directory and makes it if there is none: the newest
@@ -16,65 +19,85 @@ import (
 // Errors wrap ErrLocked, ErrFormat, ErrDamaged, ErrEncryptionKey or what the system said.
 // After an error nothing in the directory has changed but for the lock.
 func Open(cfg Config) (*Broker, error) {
-	cfg.fill()
-	if err := cfg.checkOldKeys(); err != nil {
-		return nil, err
-	}
 	began := cfg.Now()
-	dir, err := openDataDir(cfg.Dir)
+	b, err := newBroker(cfg)
 	if err != nil {
 		return nil, err
 	}
-	b := &Broker{
-		cfg: cfg, state: newState(), timerSignal: make(chan struct{}, 1), quit: make(chan struct{}),
-	}
-	b.storage.init(b, dir)
-	b.spool.dir = cmp.Or(cfg.SpoolDir, filepath.Join(cfg.Dir, "spool"))
-	if err := b.boot(); err != nil {
+	if err := b.recoverState(b.checkKeys); err != nil {
 		if b.log != nil {
-			_ = b.log.Close() // the first error is the one that counts
+			_ = b.log.Close() //nolint:errcheck // the first error is the cause
 		}
-		b.storage.files.close()
-		dir.close()
+		b.closeStorage()
 		return nil, err
 	}
-	b.start()
+	b.restore()
+	if !cfg.Manual {
+		b.startBackground()
+	}
 	b.bootTime = cfg.Now() - began
 	return b, nil
 }
 
-// start makes the broker live.
-func (b *Broker) start() {
-	now := b.now()
-	b.wheel = sched.New(now)
-	b.storage.checkpoints.cutAt = b.cfg.Now()
-	b.storage.made.cutAt.Store(b.storage.checkpoints.cutAt)
-	b.deriveStorage()
-	b.live = true
-	b.checkDisk()
-	b.rebuild()
-	b.initSpool()
-	b.initTraces()
-	b.initHistory()
-	if b.cfg.Manual {
-		return
+func newBroker(cfg Config) (*Broker, error) {
+	cfg.fill()
+	keys, err := newKeyring(cfg.EncryptionKey, cfg.OldEncryptionKeys, cfg.EncryptionRequired, cfg.IV, cfg.Log)
+	if err != nil {
+		return nil, err
 	}
-	b.done.Add(2)
-	go b.timerLoop()
-	go b.loop(time.Second, b.spool.signal, b.DrainSpool)
-	b.startStorage()
+	dir, err := openDataDir(cfg.Dir)
+	if err != nil {
+		return nil, err
+	}
+	b := &Broker{cfg: cfg, keys: keys, state: newState(), timerSignal: make(chan struct{}, 1), quit: make(chan struct{}), stopped: make(chan struct{})}
+	b.sweeps.byOwner = map[any]*sweep{}
+	b.admission.budget, b.admission.over = b.cfg.AdmitBytes, b.tailOver
+	b.spool = newSpool(cmp.Or(cfg.SpoolDir, filepath.Join(cfg.Dir, "spool")), cfg.Sync != log.SyncNever, cfg.Log)
+	s := &b.storage
+	s.dir, s.files, s.ids, s.wake = dir, newSegmentFiles(dir), newIDCache(b.cfg.DedupCacheBytes), make(chan struct{}, 1)
+	s.walkStep, s.installStep = walkStep, installStep
+	if s.wait, s.yield = b.wait, yieldThread; b.cfg.Manual {
+		s.wait, s.yield = func(int64) {}, func() {}
+	}
+	b.batches = dedup.NewCache[cursorKey, *batchIDs](batchIDBytes)
+	b.bookmarks = dedup.NewCache[cursorKey, *segment.Bookmark](bookmarkBytes)
+	b.retention.groups, b.retention.deadLetters = map[*queue]bool{}, map[*queue]bool{}
+	b.retention.expiryTimer, b.retention.cleanupTimer = b.registerTimer(b.onRetentionTimer), b.registerTimer(b.onRetentionTimer)
+	b.delivery = delivery{leases: map[queend.ID][]groupPartition{}, waiters: map[uint64]*waiter{}}
+	b.delivery.readinessTimer = b.registerTimer(b.onReadinessTimer)
+	b.delivery.deadlineTimer, b.delivery.wakeTimer = b.registerTimer(b.onWaiterTimer), b.registerTimer(b.onWaiterTimer)
+	return b, nil
 }
 
-// checkWhole refuses a state that the files do not hold or the keys do not
-// decrypt, before anything is changed on disk.
-func (b *Broker) checkWhole() error {
-	if err := b.checkHoles(); err != nil {
-		return err
+// restore derives everything that is not logged from the recovered state. From here on
+// the observers keep it up to date.
+func (b *Broker) restore() {
+	b.startWheel()
+	b.deriveStorage()
+	b.restoreDelivery()
+	for p := range b.state.partitions.all() {
+		b.watchRetention(p)
 	}
-	if err := b.checkFiles(); err != nil {
-		return err
-	}
-	return b.checkKeys()
+	b.state.observer = observers{b}
+	b.checkDisk()
+	b.spool.recover(b.state.spoolPosition, func(err error) { b.report(jobSpool, err) })
+	b.initTraces()
+	b.initHistory()
+}
+
+// startBackground starts the goroutines that do what Tick, Maintain and DrainSpool do.
+func (b *Broker) startBackground() {
+	b.startTimers()
+	b.startStorage()
+	b.every(time.Second, b.spool.signal, b.DrainSpool)
+	b.every(time.Duration(b.cfg.RetentionMS)*time.Millisecond, nil, func() error {
+		b.retain()
+		return nil
+	})
+	b.every(time.Duration(b.cfg.HistoryFlushMS)*time.Millisecond, nil, func() error {
+		b.maintainHistory()
+		return nil
+	})
 }
 
 // Close ends the broker: parked pops are answered, the tail is flushed, a
@@ -83,24 +106,18 @@ func (b *Broker) checkWhole() error {
 // there was one.
 func (b *Broker) Close(ctx context.Context) error {
 	b.StopWaiting()
-	close(b.quit)
-	b.done.Wait()
+	b.stopBackground()
 	if err := b.spool.rotate(); err != nil {
 		b.report(jobSpool, err)
 	}
 	if ctx.Err() == nil {
 		b.saveHistory(true)
-		b.storage.checkpointing.Lock()
-		if err := b.checkpoint(false, true); err != nil {
+		if err := b.finalCheckpoint(); err != nil {
 			b.cfg.Log.Error("no checkpoint at the end", "error", err)
 		}
-		b.storage.checkpointing.Unlock()
 	}
-	close(b.storage.stopped)
-	err := b.log.Close()
-	b.storage.files.close()
-	b.storage.dir.close()
-	return err
+	defer b.closeStorage()
+	return b.closeLog()
 }
 
 // Maintain does one round of all background work that is due now. The broker
@@ -109,12 +126,7 @@ func (b *Broker) Maintain() error {
 	b.checkDisk()
 	err := b.flushIfDue()
 	b.retain()
-	if merr := b.mergeIfDue(); err == nil {
-		err = merr
-	}
-	if cerr := b.checkpointIfDue(b.cfg.Now()); err == nil {
-		err = cerr
-	}
+	err = cmp.Or(err, b.mergeIfDue(), b.checkpointIfDue(b.cfg.Now()))
 	b.sweepFiles()
 	b.maintainHistory()
 	return err

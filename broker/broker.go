@@ -3,37 +3,43 @@ package broker
 import (
 	"sync"
 
+	"queend/dedup"
 	"queend/log"
 	"queend/sched"
+	"queend/segment"
 )
 
 // Broker is an open data directory. Its methods are safe for concurrent use.
-//
-// One lock guards the state: plan, append and apply happen under it, disk and
-// network never. What waits for the disk waits outside, on the log.
 type Broker struct {
 	cfg Config
 
-	mu       sync.Mutex
-	clock    timekeeper
-	state    state
-	live     bool // replay has ended; derived structures are kept up to date
-	log      *log.Log
-	wheel    *sched.Wheel
-	delivery delivery
-	storage  storage
-	tracker  dirtyTracker
-	meters   meters
-	keys     keyring
-	spool    spool
-
-	spareTargets targetSet // empty, with the room of earlier pushes
-
-	traceNames traceNames
-	history    history
-	bootTime   int64 // that the start took, microseconds
-
-	timerSignal chan struct{} // told when the wheel's next entry may have come nearer
-	quit        chan struct{}
-	done        sync.WaitGroup
+	mu           sync.Mutex
+	clock        timekeeper
+	state        *state
+	log          *log.Log
+	wheel        *sched.Wheel
+	delivery     delivery
+	storage      storage
+	retention    retention
+	meters       meters
+	keys         *keyring
+	spool        *spool
+	jobs         jobTable
+	disk         diskGate
+	admission    admission
+	stopped      chan struct{}
+	timers       []func(now int64, k sched.Key)
+	nextTimer    int64
+	sweeps       sweeps
+	batches      *dedup.Cache[cursorKey, *batchIDs]
+	bookmarks    *dedup.Cache[cursorKey, *segment.Bookmark]
+	spoolOrder   sync.Mutex
+	lastSpooled  int64
+	spareTargets targetSet
+	traceNames   traceNames
+	history      history
+	bootTime     int64
+	timerSignal  chan struct{}
+	quit         chan struct{}
+	done         sync.WaitGroup
 }

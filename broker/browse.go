@@ -109,7 +109,7 @@ func (w *browser) findDead(queues []*queue, wanted func(address) bool) {
 // gather collects the heads of all partitions the query names. Without a filter by status
 // every exact head is a row, so only the newest up to the end of the page are needed.
 func (w *browser) gather(ctx context.Context, queues []*queue) error {
-	newest := top[head]{limit: Page{w.skip, w.q.Limit}.end(), compare: newestFirst}
+	newest := top[head]{limit: pageEnd(Page{w.skip, w.q.Limit}), compare: newestFirst}
 	if w.q.Status != "" {
 		newest.limit = math.MaxInt
 	}

@@ -288,7 +288,7 @@ func TestPagesOfTracesFollowEachOther(t *testing.T) {
 func TestDeadLettersThatExceedARecordAreSplitOrRefused(t *testing.T) {
 	const n, size = 5, 52 << 20
 	r, ctx, payload := newRig(t), context.Background(), make([]byte, size)
-	r.b.storage.admit.budget = -1
+	r.b.admission.budget = -1
 	for i := range n {
 		r.pushItems([]PushItem{{Queue: "q", Partition: fmt.Sprint(i), Payload: payload}})
 	}

@@ -41,24 +41,20 @@ const (
 const damagePause = 5 * Second
 
 // markDamaged remembers that a lane cannot be read, until it gives something.
-func (g *group) markDamaged(p *partition, err error) {
-	if g.d.damaged == nil {
-		g.d.damaged = map[queend.PartitionID]error{}
+func markDamaged(g *group, p *partition, err error) {
+	if deliveryOf(g).damaged == nil {
+		deliveryOf(g).damaged = map[queend.PartitionID]error{}
 	}
-	g.d.damaged[p.id] = err
+	deliveryOf(g).damaged[p.id] = err
 }
 
 // damageError is why a pop that found nothing may not say that there is nothing:
 // one of its lanes cannot be read.
 func (p *popPlan) damageError() error {
-	groups := []*group{p.group}
-	if p.label != nil {
-		groups = p.label.d.groups
-	}
-	for _, g := range groups {
-		for id, err := range g.d.damaged {
+	for _, g := range p.groups() {
+		for id, err := range deliveryOf(g).damaged {
 			if lost := p.b.state.partitions.get(id); lost == nil || lost.retained() == 0 {
-				delete(g.d.damaged, id)
+				delete(deliveryOf(g).damaged, id)
 				continue
 			}
 			if p.pinned == nil || p.pinned.id == id {
@@ -78,7 +74,7 @@ func (p *popPlan) prepare(c *candidate, maxBytes int64) outcome {
 		return outcomeNone
 	}
 	if c.damage != nil {
-		c.g.markDamaged(c.p, c.damage)
+		markDamaged(c.g, c.p, c.damage)
 		b.arm(c.p, c.g, now+damagePause)
 		return outcomeNone
 	}
@@ -163,7 +159,7 @@ func (p *popPlan) gather(c *candidate, next queend.Offset, maxBytes int64) outco
 	limit = min(limit, int(c.p.end-from))
 	switch {
 	case c.p.inTail(from):
-		c.msgs = c.p.fromTail(from, limit, maxBytes)
+		c.msgs = readFromTail(c.p, from, limit, maxBytes)
 	case c.got != nil && c.from == from && c.seen == c.pos.cursor && limit <= c.want:
 		c.msgs = c.got[:min(limit, len(c.got))]
 	default:
@@ -227,9 +223,9 @@ func (p *popPlan) visibleOnly(c *candidate, visible int64) outcome {
 	return readyIf(len(c.msgs) > 0)
 }
 
-// fromTail decodes up to limit messages that are in memory, and stops at
+// readFromTail decodes up to limit messages that are in memory, and stops at
 // maxBytes of payload after at least one.
-func (p *partition) fromTail(from queend.Offset, limit int, maxBytes int64) []segment.Message {
+func readFromTail(p *partition, from queend.Offset, limit int, maxBytes int64) []segment.Message {
 	msgs := make([]segment.Message, 0, limit)
 	for m := range p.currentTail().messages(from) {
 		maxBytes -= int64(len(m.Payload))
@@ -262,7 +258,7 @@ func (p *popPlan) inspect(c *candidate, next queend.Offset) outcome {
 	}
 	newest := c.p.lastPush + max(o.DelayedProcessing, o.WindowBuffer)*Second
 	if next < min(c.p.end, c.p.tailFrom()) && newest > b.now() {
-		at, known := c.g.knownTimestamp(c.p, next)
+		at, known := knownTimestamp(c.g, c.p, next)
 		if !known {
 			if at, known = p.lookup.timeAt(c.p, next); !known {
 				return outcomeLoad
@@ -273,10 +269,10 @@ func (p *popPlan) inspect(c *candidate, next queend.Offset) outcome {
 	if !news {
 		return outcomeReady
 	}
-	if c.g.d.hints == nil {
-		c.g.d.hints = map[queend.PartitionID]readinessHint{}
+	if deliveryOf(c.g).hints == nil {
+		deliveryOf(c.g).hints = map[queend.PartitionID]readinessHint{}
 	}
-	c.g.d.hints[c.p.id] = s
+	deliveryOf(c.g).hints[c.p.id] = s
 	state, due := b.readinessOf(c.p, c.g, b.now())
 	if state == partitionWaiting {
 		b.arm(c.p, c.g, due)

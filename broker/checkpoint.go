@@ -50,7 +50,7 @@ func (b *Broker) checkpointDue(now int64) (due, idle bool) {
 	if last != c.seenLSN {
 		c.seenLSN, c.seenAt = last, now
 	}
-	if b.storage.jobs.failing(jobCheckpoint) {
+	if b.jobs.failing(jobCheckpoint) {
 		return now-c.cutAt >= retryAfter, false
 	}
 	if last == 0 {
@@ -58,7 +58,7 @@ func (b *Broker) checkpointDue(now int64) (due, idle bool) {
 	}
 	st := b.log.Stats()
 	grown := int64(st.Bytes - c.cutBytes)
-	if grown >= b.cfg.CheckpointBytes || grown > 0 && b.storage.disk.full.Load() && b.logTooLong() {
+	if grown >= b.cfg.CheckpointBytes || grown > 0 && b.diskIsFull() && b.logTooLong() {
 		return true, false
 	}
 	if now-c.cutAt >= b.cfg.CheckpointSeconds*Second && grown >= b.cfg.CheckpointBytes/16 {
@@ -85,7 +85,7 @@ func (b *Broker) logEmpty(last queend.LSN) bool {
 func (b *Broker) checkpointIfDue(now int64) error {
 	b.storage.checkpointing.Lock()
 	defer b.storage.checkpointing.Unlock()
-	if b.storage.jobs.failing(jobCleanup) {
+	if b.jobs.failing(jobCleanup) {
 		b.report(jobCleanup, b.dropChains())
 	}
 	for range 4 {
@@ -102,6 +102,14 @@ func (b *Broker) checkpointIfDue(now int64) error {
 		b.storage.checkpoints.seenLSN = b.log.Last()
 	}
 	return nil
+}
+
+// finalCheckpoint flushes the tails and writes a checkpoint, so that the next start has
+// nothing to replay.
+func (b *Broker) finalCheckpoint() error {
+	b.storage.checkpointing.Lock()
+	defer b.storage.checkpointing.Unlock()
+	return b.checkpoint(false, true)
 }
 
 // wantsBase reports whether the next checkpoint should be a base: there is
@@ -132,7 +140,7 @@ func (b *Broker) logTooLong() bool {
 	}
 	base := chains[len(chains)-1].files[0].size
 	most := 4 * max(b.cfg.CheckpointBytes, base)
-	if !b.storage.disk.full.Load() {
+	if !b.diskIsFull() {
 		most = max(most, logPerBase*base)
 	}
 	return b.log.Stats().DiskBytes > most
@@ -172,7 +180,7 @@ func (b *Broker) nextCheckpoint(base, settle bool) (checkpointInfo, error) {
 	}
 	c.cutBytes, c.cutAt = b.log.Stats().Bytes, b.cfg.Now()
 	info, err := b.writeCheckpoint(header)
-	b.locked(func() { b.tracker.finish(err == nil) })
+	b.locked(func() { b.state.endSnapshot(err == nil) })
 	if err != nil {
 		return info, fmt.Errorf("checkpoint %d: %w", header.serial, err)
 	}
@@ -217,21 +225,23 @@ func (b *Broker) writeCheckpoint(header checkpointHeader) (_ checkpointInfo, err
 
 // fillCheckpoint cuts the state, writes it to f and syncs f.
 func (b *Broker) fillCheckpoint(f *os.File, header checkpointHeader) error {
-	var cut cutPoint
-	b.locked(func() { cut = b.cut() })
-	header.lsn = cut.lsn
+	var globals []byte
+	b.locked(func() {
+		globals, header.lsn = b.state.beginSnapshot(), b.log.Last()
+		b.log.Roll()
+	})
 	w, err := newCheckpointWriter(f, header, b.pacer().spread)
 	if err != nil {
 		return err
 	}
-	if err := w.add(cut.globals); err != nil {
+	if err := w.add(globals); err != nil {
 		return err
 	}
 	if err := b.writeEntries(w); err != nil {
 		return err
 	}
 	b.storage.step("images")
-	durable, err := b.persistThrough(cut.lsn)
+	durable, err := b.persistThrough(header.lsn)
 	if err != nil {
 		return err
 	}
@@ -247,23 +257,14 @@ func (b *Broker) writeEntries(w *checkpointWriter) error {
 			err = w.add(entries)
 		}
 	}
-	var buf, rest []byte
+	var rest []byte
 	b.locked(func() {
-		walk := &walk{b: b, every: b.storage.walkStep, pause: func() {
-			entries := b.tracker.take(buf)
-			b.mu.Unlock()
-			defer b.mu.Lock()
-			write(entries)
-			buf = entries
-			b.storage.step("walking")
-		}}
-		if w.link.isBase() {
-			walk.everything()
-		} else {
-			walk.difference()
-		}
-		b.tracker.cutting = false // all is saved
-		rest = b.tracker.take(nil)
+		rest = b.state.walkSnapshot(w.link.isBase(), b.storage.walkStep, func(entries []byte) {
+			b.unlocked(func() {
+				write(entries)
+				b.storage.step("walking")
+			})
+		})
 	})
 	write(rest)
 	return err
@@ -317,21 +318,4 @@ func (b *Broker) dropChains() error {
 		return err
 	}
 	return b.log.DropThrough(c.chains[0].lsn())
-}
-
-// cutPoint is where a checkpoint is sharp.
-type cutPoint struct {
-	lsn     queend.LSN
-	globals []byte // the image of what belongs to no record
-}
-
-// cut begins a checkpoint of everything through the newest record.
-func (b *Broker) cut() cutPoint {
-	b.tracker.cut()
-	c := cutPoint{lsn: b.log.Last()}
-	b.log.Roll()
-	var e encoder
-	b.state.snapshotGlobals(&e)
-	c.globals = e.buf
-	return c
 }

@@ -34,12 +34,12 @@ func (p *popPlan) collect() {
 		}
 	case p.label != nil:
 		l := p.label
-		for range l.d.groups {
+		for range labelDeliveryOf(l).groups {
 			if left <= 0 || len(p.picked) >= p.limits.partitions {
 				return
 			}
-			l.d.next = (l.d.next + 1) % len(l.d.groups)
-			p.collectFrom(l.d.groups[l.d.next], &left)
+			labelDeliveryOf(l).next = (labelDeliveryOf(l).next + 1) % len(labelDeliveryOf(l).groups)
+			p.collectFrom(labelDeliveryOf(l).groups[labelDeliveryOf(l).next], &left)
 		}
 	default:
 		p.collectFrom(p.group, &left)
@@ -47,9 +47,9 @@ func (p *popPlan) collect() {
 }
 
 func (p *popPlan) collectFrom(g *group, left *int) {
-	for n := g.d.ready.len(); n > 0 && *left > 0 && p.wanted() && p.examined < maxExamined; n-- {
+	for n := deliveryOf(g).ready.len(); n > 0 && *left > 0 && p.wanted() && p.examined < maxExamined; n-- {
 		p.examined++
-		part := g.d.ready.take()
+		part := deliveryOf(g).ready.take()
 		if part == nil {
 			return
 		}
@@ -135,13 +135,9 @@ func (p *popPlan) needsDisk() bool {
 
 // read reads what the candidates and the finder need, outside the lock.
 func (p *popPlan) read() error {
-	if s := p.sweep; s != nil {
-		p.sweep = nil
-		p.b.locked(func() {
-			if !s.done() {
-				p.b.advance(s, sweepStep)
-			}
-		})
+	if g := p.unswept; g != nil {
+		p.unswept = nil
+		p.b.locked(func() { p.b.continueSweep(g) })
 	}
 	if err := p.lookup.load(); err != nil {
 		return err
@@ -177,12 +173,12 @@ func (p *popPlan) read() error {
 // lane has stopped if that is still known.
 func (p *popPlan) readOn(c *candidate, maxBytes int64) ([]segment.Message, error) {
 	key := cursorKey{c.p.id, c.g.id}
-	if at, known := p.b.storage.bookmarks.Take(key); known {
+	if at, known := p.b.bookmarks.Take(key); known {
 		c.view.at = at
 	}
 	msgs, err := c.view.read(maxBytes)
 	if at := c.view.at; at.Inside() {
-		p.b.storage.bookmarks.Put(key, at, at.Size())
+		p.b.bookmarks.Put(key, at, at.Size())
 		c.view.at = &segment.Bookmark{}
 	}
 	return msgs, err
@@ -265,7 +261,7 @@ func (p *popPlan) add(rec *record, c *candidate, lease queend.ID) {
 	rec.add(&cursorSet{partition: c.p.id, cursor: cur})
 	rec.totals.PopMessages += uint64(len(c.msgs))
 	var traffic Traffic
-	traffic.delivered(rec.timestamp, c.msgs, p.req.AutoAck)
+	countDelivered(&traffic, rec.timestamp, c.msgs, p.req.AutoAck)
 	if !slices.ContainsFunc(p.result.giveBack, func(x claimed) bool { return x.p.queue == c.p.queue }) {
 		traffic.PopRequests = 1
 	}
@@ -279,8 +275,8 @@ func (p *popPlan) add(rec *record, c *candidate, lease queend.ID) {
 	for i := range c.msgs {
 		p.result.Messages = append(p.result.Messages, Delivered{&c.msgs[i], from})
 	}
-	delete(c.g.d.hints, c.p.id)
-	delete(c.g.d.damaged, c.p.id)
+	delete(deliveryOf(c.g).hints, c.p.id)
+	delete(deliveryOf(c.g).damaged, c.p.id)
 	p.result.Claimed++
 	p.result.giveBack = append(p.result.giveBack, claimed{c.p, c.g, c.pos.cursor, len(c.msgs)})
 	if p.waiter != nil && p.waiter.wokenFor == c.p && p.waiter.wokenGroup == c.g {
@@ -389,7 +385,7 @@ func (p *popPlan) conclude(rec *record, lease queend.ID) {
 // decrypt opens the payloads of the result, outside the lock (R101).
 func (p *popPlan) decrypt() {
 	for i := range p.result.Messages {
-		p.b.decryptMessage(p.result.Messages[i].Message)
+		p.b.keys.decryptMessage(p.result.Messages[i].Message)
 	}
 }
 
@@ -407,7 +403,7 @@ func (b *Broker) deadLetterHead(rec *record, messages *messageLoader, p *partiti
 	next.inflight.release()
 	next.inflight.retry, next.inflight.notBefore = 0, 0
 	next.inflight.resetAttempts()
-	if p.queue.options.filesDeadLetters() {
+	if filesDeadLetters(&p.queue.options) {
 		m, found, ready := messages.get(p, head)
 		if !ready {
 			return false
@@ -423,8 +419,8 @@ func (b *Broker) deadLetterHead(rec *record, messages *messageLoader, p *partiti
 	return true
 }
 
-// delivered counts messages that a pop takes at now.
-func (t *Traffic) delivered(now int64, msgs []segment.Message, autoAck bool) {
+// countDelivered counts messages that a pop takes at now.
+func countDelivered(t *Traffic, now int64, msgs []segment.Message, autoAck bool) {
 	t.PopMessages += int64(len(msgs))
 	if autoAck {
 		t.AutoAcked += int64(len(msgs))
@@ -436,3 +432,7 @@ func (t *Traffic) delivered(now int64, msgs []segment.Message, autoAck bool) {
 		t.LagMax = max(t.LagMax, lag)
 	}
 }
+
+// bookmarkBytes bounds the decoded segment data that pops keep for the next pop of the
+// same group and partition.
+const bookmarkBytes = 32 << 20

@@ -2,7 +2,6 @@ package broker
 
 import (
 	crand "crypto/rand"
-	"fmt"
 	"io"
 	"log/slog"
 	"math/rand/v2"
@@ -111,14 +110,4 @@ func (c *Config) fill() {
 	if c.OnFail == nil {
 		c.OnFail = func(error) {}
 	}
-}
-
-// checkOldKeys refuses keys that could never decrypt anything.
-func (c *Config) checkOldKeys() error {
-	for i, key := range c.OldEncryptionKeys {
-		if len(key) != keyBytes || len(c.EncryptionKey) != keyBytes {
-			return fmt.Errorf("broker: OldEncryptionKeys[%d] and EncryptionKey must have %d bytes each", i, keyBytes)
-		}
-	}
-	return nil
 }

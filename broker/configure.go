@@ -89,7 +89,7 @@ func (b *Broker) planConfigure(c *Configure) (*plannedConfigure, *queueSet, erro
 		ev.set.options, ev.set.namespace, ev.set.task = DefaultOptions(), "", ""
 	}
 	for i := range c.Settings {
-		if err := ev.set.applySetting(&c.Settings[i]); err != nil {
+		if err := applySetting(ev.set, &c.Settings[i]); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -97,7 +97,7 @@ func (b *Broker) planConfigure(c *Configure) (*plannedConfigure, *queueSet, erro
 }
 
 // applySetting puts one setting into the planned queue.
-func (v *queueSet) applySetting(s *Setting) error {
+func applySetting(v *queueSet, s *Setting) error {
 	switch s.Name {
 	case "namespace":
 		v.namespace = s.Text

@@ -27,7 +27,7 @@ func (b *Broker) configWarnings(c *Configure, before, after *Options) []string {
 
 	warn(!after.RetentionEnabled && after.RetentionSeconds > 0, "retentionSeconds has no effect without retentionEnabled")
 	warn(!after.RetentionEnabled && after.CompletedRetentionSeconds > 0, "completedRetentionSeconds has no effect without retentionEnabled")
-	warn(after.RetentionEnabled && !after.retains(), "retentionEnabled has no effect without retentionSeconds or completedRetentionSeconds")
+	warn(after.RetentionEnabled && !retains(after), "retentionEnabled has no effect without retentionSeconds or completedRetentionSeconds")
 	warn(after.RedeliveryDelayMaxMS > 0 && after.RedeliveryDelayMS == 0, "redeliveryDelayMaxMs has no effect without redeliveryDelayMs")
 	warn(sent("deadLetterQueue") && !after.DeadLetterQueue && after.DLQAfterMaxRetries,
 		"deadLetterQueue false has no effect while dlqAfterMaxRetries is true")
@@ -37,13 +37,13 @@ func (b *Broker) configWarnings(c *Configure, before, after *Options) []string {
 	if !c.Merge {
 		const remedy = `: configure replaces all options unless "mode" is "merge"`
 		warn(before.EncryptionEnabled && !after.EncryptionEnabled, "encryptionEnabled is now off"+remedy)
-		warn(before.retains() && !after.retains(), "retention is now off (retentionEnabled, retentionSeconds, completedRetentionSeconds)"+remedy)
+		warn(retains(before) && !retains(after), "retention is now off (retentionEnabled, retentionSeconds, completedRetentionSeconds)"+remedy)
 		warn(before.MaxWaitTimeSeconds > 0 && after.MaxWaitTimeSeconds == 0, "maxWaitTimeSeconds is now off"+remedy)
 	}
 	return warnings
 }
 
 // retains reports whether one of the two rules that retentionEnabled gates is in force.
-func (o *Options) retains() bool {
+func retains(o *Options) bool {
 	return o.RetentionEnabled && (o.RetentionSeconds > 0 || o.CompletedRetentionSeconds > 0)
 }

@@ -32,12 +32,12 @@ func (b *Broker) updateReadinessAt(p *partition, g *group, now int64) {
 	}
 	switch state, due := b.readinessOf(p, g, now); state {
 	case partitionReady:
-		g.d.ready.add(p)
+		deliveryOf(g).ready.add(p)
 		b.wakeFor(g, p)
 	case partitionWaiting:
 		b.arm(p, g, due)
 	case partitionIdle:
-		g.d.alarms.mute(p.ordinal)
+		deliveryOf(g).alarms.mute(p.ordinal)
 	}
 }
 
@@ -74,7 +74,7 @@ func (b *Broker) readinessOf(p *partition, g *group, now int64) (readiness, int6
 		}
 		return partitionIdle, 0
 	}
-	first, known := g.knownTimestamp(p, next)
+	first, known := knownTimestamp(g, p, next)
 	due := b.visibleAt(p, pos, first, known)
 	if due > now {
 		return partitionWaiting, due

@@ -22,7 +22,7 @@ func checkNames(queue, partition, group string) error {
 // with the groups that discovery labels register on it.
 func (b *Broker) addQueue(rec *record, tenant queend.ID, name string) *queueSet {
 	ev := &queueSet{
-		id: b.reserveQueue(rec), uuid: b.newID(rec.timestamp), tenant: tenant, name: name, created: rec.timestamp,
+		id: b.state.reserveQueue(rec), uuid: b.newID(rec.timestamp), tenant: tenant, name: name, created: rec.timestamp,
 		implicit: true, options: implicitOptions(),
 	}
 	ev.namespace, ev.task = splitName(name)
@@ -48,16 +48,20 @@ func (b *Broker) addLabelGroups(rec *record, ev *queueSet) {
 			continue
 		}
 		added[l.group] = true
-		rec.add(b.groupOf(rec, ev.id, l))
+		rec.add(b.newLabelGroup(rec, ev.id, l))
 	}
 }
 
-// groupOf is the registration a label makes on a queue. Queues that exist
-// when the label is registered and those that come later are seeded by the
-// same instant.
-func (b *Broker) groupOf(rec *record, q queend.QueueID, l *label) *groupSet {
+// newGroup returns the event that registers a group on a queue.
+func (b *Broker) newGroup(rec *record, q queend.QueueID, name string, sub subscription, conflation bool) *groupSet {
 	return &groupSet{
-		id: b.reserveGroup(rec), queue: q, name: l.group, created: rec.timestamp, mode: l.mode,
-		conflation: l.conflation, seed: l.seed, start: l.seed, seedMax: b.state.lastPartition, popped: true,
+		id: b.state.reserveGroup(rec), queue: q, name: name, created: rec.timestamp, mode: sub.mode,
+		conflation: conflation, seed: sub.seed, start: sub.seed, seedMax: b.state.lastPartition, popped: true,
 	}
+}
+
+// newLabelGroup is newGroup for a discovery label. Queues that exist when the label is
+// registered and those that are created later start at the same instant.
+func (b *Broker) newLabelGroup(rec *record, q queend.QueueID, l *label) *groupSet {
+	return b.newGroup(rec, q, l.group, subscription{l.mode, l.seed}, l.conflation)
 }

@@ -7,8 +7,9 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"io"
+	"log/slog"
 	"strings"
-	"sync"
 	"sync/atomic"
 
 	"queend/segment"
@@ -22,31 +23,39 @@ const (
 	tagBytes   = 16
 )
 
-// keyring is the state of encryption.
+// keyring holds the configured keys. It is safe for concurrent use.
 type keyring struct {
-	once    sync.Once
-	ciphers []cipher.AEAD // the first one encrypts, all decrypt; none without a key of 32 bytes
-	ivs     ivSource
+	hasKey   bool
+	required bool          // data of encrypted queues must not be stored without a key
+	ciphers  []cipher.AEAD // the first one encrypts, and all decrypt
+	ivs      ivSource
+	random   io.Reader
+	logger   *slog.Logger
 
-	undecryptable atomic.Uint64 // times that encrypted data was read which no key opens
+	undecryptable atomic.Uint64 // how often stored data was read that no key decrypts
 }
 
-// loadCiphers returns those of Config.EncryptionKey and Config.OldEncryptionKeys.
-func (b *Broker) loadCiphers() []cipher.AEAD {
-	b.keys.once.Do(func() {
-		if len(b.cfg.EncryptionKey) != keyBytes {
-			return
+// newKeyring returns a keyring that encrypts with key, which may be nil, and also decrypts
+// with the old keys.
+func newKeyring(key []byte, old [][]byte, required bool, random io.Reader, logger *slog.Logger) (*keyring, error) {
+	for i := range old {
+		if len(old[i]) != keyBytes || len(key) != keyBytes {
+			return nil, fmt.Errorf("broker: OldEncryptionKeys[%d] and EncryptionKey must have %d bytes each", i, keyBytes)
 		}
-		for _, key := range append([][]byte{b.cfg.EncryptionKey}, b.cfg.OldEncryptionKeys...) {
-			aead, err := newGCM(key)
-			if err != nil { // the length is right, so the runtime forbids GCM: seal refuses to store
-				return
-			}
-			b.keys.ciphers = append(b.keys.ciphers, aead)
+	}
+	k := &keyring{hasKey: key != nil, required: required, random: random, logger: logger}
+	for _, key := range append([][]byte{key}, old...) {
+		// Without a usable key, or where the runtime forbids GCM, encryptPayload fails.
+		if aead, err := newGCM(key); err == nil && len(key) == keyBytes {
+			k.ciphers = append(k.ciphers, aead)
 		}
-	})
-	return b.keys.ciphers
+	}
+	return k, nil
 }
+
+// allowsPlaintext reports whether queues that ask for encryption store plaintext, because
+// there is no key and none is required (R102).
+func (k *keyring) allowsPlaintext() bool { return !k.hasKey && !k.required }
 
 func newGCM(key []byte) (cipher.AEAD, error) {
 	block, err := aes.NewCipher(key)
@@ -58,12 +67,12 @@ func newGCM(key []byte) (cipher.AEAD, error) {
 
 // encryptPayload returns the stored form of a payload for a queue that encrypts. It
 // needs a key; an error means that the payload must not be stored.
-func (b *Broker) encryptPayload(payload []byte) ([]byte, error) {
-	keys := b.loadCiphers()
+func (k *keyring) encryptPayload(payload []byte) ([]byte, error) {
+	keys := k.ciphers
 	if len(keys) == 0 {
 		return nil, fmt.Errorf("broker: no encryption key")
 	}
-	iv, err := b.keys.ivs.next(b.cfg.IV)
+	iv, err := k.ivs.next(k.random)
 	if err != nil {
 		return nil, err
 	}
@@ -82,8 +91,8 @@ func (b *Broker) encryptPayload(payload []byte) ([]byte, error) {
 // decryptPayload returns the payload as it was pushed. What has no envelope's shape and
 // what does not open (no key, another key, wrong sizes, changed bytes) comes
 // back as stored, with opened false (R101).
-func (b *Broker) decryptPayload(stored []byte) (payload []byte, decrypted bool) {
-	keys := b.loadCiphers()
+func (k *keyring) decryptPayload(stored []byte) (payload []byte, decrypted bool) {
+	keys := k.ciphers
 	if len(keys) == 0 {
 		return stored, false
 	}
@@ -112,9 +121,9 @@ func (b *Broker) decryptPayload(stored []byte) (payload []byte, decrypted bool) 
 
 // decryptMessage is open for the payload of a stored message, which it replaces. It
 // takes note of a message that the broker encrypted and cannot decrypt.
-func (b *Broker) decryptMessage(m *segment.Message) (decrypted bool) {
-	if m.Payload, decrypted = b.decryptPayload(m.Payload); !decrypted && encryptedByBroker(m) {
-		b.noteUndecryptable("message " + m.ID.String())
+func (k *keyring) decryptMessage(m *segment.Message) (decrypted bool) {
+	if m.Payload, decrypted = k.decryptPayload(m.Payload); !decrypted && encryptedByBroker(m) {
+		k.noteUndecryptable("message " + m.ID.String())
 	}
 	return decrypted
 }
@@ -126,8 +135,8 @@ var ErrEncryptionKey = errors.New("stored data cannot be decrypted")
 
 // keyError says what is wrong with the keys, given that something does not
 // decrypt.
-func (b *Broker) keyError() error {
-	if b.cfg.EncryptionKey == nil {
+func (k *keyring) keyError() error {
+	if !k.hasKey {
 		return fmt.Errorf("%w: QUEEN_ENCRYPTION_KEY is missing or malformed", ErrEncryptionKey)
 	}
 	return fmt.Errorf("%w: it was encrypted with a key that is not in QUEEN_ENCRYPTION_KEY, which takes a list: new,old", ErrEncryptionKey)
@@ -135,9 +144,9 @@ func (b *Broker) keyError() error {
 
 // noteUndecryptable counts stored data that no key decrypts, and logs the first
 // case. where says what it is.
-func (b *Broker) noteUndecryptable(where string) {
-	if b.keys.undecryptable.Add(1) == 1 {
-		b.cfg.Log.Error("wrong or missing encryption key: consumers receive ciphertext", "found", where, "error", b.keyError())
+func (k *keyring) noteUndecryptable(where string) {
+	if k.undecryptable.Add(1) == 1 {
+		k.logger.Error("wrong or missing encryption key: consumers receive ciphertext", "found", where, "error", k.keyError())
 	}
 }
 
@@ -155,11 +164,11 @@ const textWithheld = "the error text was not stored because it could not be encr
 
 // encryptText returns the stored form of the error text in an encrypted queue: an
 // envelope, or without a key the text itself, as for payloads (R102).
-func (b *Broker) encryptText(text string) string {
-	if text == "" || b.cfg.EncryptionKey == nil && !b.cfg.EncryptionRequired {
+func (k *keyring) encryptText(text string) string {
+	if text == "" || k.allowsPlaintext() {
 		return text
 	}
-	encrypted, err := b.encryptPayload([]byte(text))
+	encrypted, err := k.encryptPayload([]byte(text))
 	if err != nil {
 		return textWithheld
 	}
@@ -168,10 +177,10 @@ func (b *Broker) encryptText(text string) string {
 
 // decryptText returns the error text of a dead letter. Like a payload, it is
 // decrypted by its shape, and returned as stored when no key opens it (R101).
-func (b *Broker) decryptText(stored string) string {
+func (k *keyring) decryptText(stored string) string {
 	if !strings.HasPrefix(stored, "{") {
 		return stored
 	}
-	text, _ := b.decryptPayload([]byte(stored))
+	text, _ := k.decryptPayload([]byte(stored))
 	return string(text)
 }

@@ -10,12 +10,21 @@ import (
 	"testing"
 )
 
-func sealing(key byte) *Broker {
-	return &Broker{cfg: Config{EncryptionKey: bytes.Repeat([]byte{key}, 32), IV: strings.NewReader(strings.Repeat("0123456789abcdef", 100))}}
+// keyringOf returns a keyring whose key repeats one byte; 0 gives one without a key.
+func keyringOf(t testing.TB, fill byte) *keyring {
+	var key []byte
+	if fill != 0 {
+		key = bytes.Repeat([]byte{fill}, 32)
+	}
+	k, err := newKeyring(key, nil, false, strings.NewReader(strings.Repeat("0123456789abcdef", 100)), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return k
 }
 
 func TestR100_TheStoredFormIsAES256GCMUnderThePublishedShape(t *testing.T) {
-	stored, err := sealing(7).encryptPayload([]byte(`{"eur":12}`))
+	stored, err := keyringOf(t, 7).encryptPayload([]byte(`{"eur":12}`))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -41,7 +50,7 @@ func TestR100_TheStoredFormIsAES256GCMUnderThePublishedShape(t *testing.T) {
 }
 
 func TestR101_ReadingDecidesByShape(t *testing.T) {
-	b := sealing(7)
+	b := keyringOf(t, 7)
 	stored, err := b.encryptPayload([]byte("null"))
 	if err != nil {
 		t.Fatal(err)
@@ -77,7 +86,7 @@ func TestR101_ReadingDecidesByShape(t *testing.T) {
 			t.Errorf("%s: opened as %s", name, plain)
 		}
 	}
-	for name, other := range map[string]*Broker{"another key": sealing(8), "no key": {}} {
+	for name, other := range map[string]*keyring{"another key": keyringOf(t, 8), "no key": keyringOf(t, 0)} {
 		if plain, decrypted := other.decryptPayload(stored); decrypted || !bytes.Equal(plain, stored) {
 			t.Errorf("%s: opened as %s", name, plain)
 		}
@@ -85,11 +94,11 @@ func TestR101_ReadingDecidesByShape(t *testing.T) {
 }
 
 func TestAnEnvelopeIsNeverMadeWithoutAKeyOrRandomness(t *testing.T) {
-	if _, err := (&Broker{}).encryptPayload([]byte("1")); err == nil {
+	if _, err := keyringOf(t, 0).encryptPayload([]byte("1")); err == nil {
 		t.Error("sealed without a key")
 	}
-	b := sealing(1)
-	b.cfg.IV = strings.NewReader("short")
+	b := keyringOf(t, 1)
+	b.random = strings.NewReader("short")
 	if _, err := b.encryptPayload([]byte("1")); err == nil {
 		t.Error("sealed without an iv")
 	}

@@ -15,10 +15,12 @@ type cursor struct {
 	inflight     *inflight      `dump:"lane"`
 }
 
-// leased reports whether the row is leased at now (R3).
-func (c *cursor) leased(now int64) bool {
-	return c != nil && c.inflight != nil && !c.inflight.lease.IsZero() && now < c.inflight.leaseUntil
-}
+// hasLease reports whether the cursor, which may be nil, has a lease, live or expired.
+func (c *cursor) hasLease() bool { return c != nil && c.inflight != nil && !c.inflight.lease.IsZero() }
+
+// leased reports whether the cursor has a live lease at now (R3). A lease expires by this
+// comparison alone. No event records it, and the delivery package sets a timer for it.
+func (c *cursor) leased(now int64) bool { return c.hasLease() && now < c.inflight.leaseUntil }
 
 // clone copies a row for a change, with a lane that may be written to. Rows
 // that are in the state are never written to outside apply.

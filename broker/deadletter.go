@@ -75,8 +75,8 @@ func (b *Broker) DeadLetters(ctx context.Context, q DeadLetterQuery) (DeadLetter
 // time in memory, and payloads are opened outside the lock.
 func (b *Broker) readDeadLetters(all []*deadLetter, visit func(DeadLetter) bool) error {
 	return readEach(b, all, b.storedDeadLetter, func(d DeadLetter) bool {
-		d.Payload, d.Encrypted = b.decryptPayload(d.Payload)
-		d.Error = b.decryptText(d.Error)
+		d.Payload, d.Encrypted = b.keys.decryptPayload(d.Payload)
+		d.Error = b.keys.decryptText(d.Error)
 		return visit(d)
 	})
 }

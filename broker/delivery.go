@@ -5,24 +5,16 @@ import (
 	"queend/sched"
 )
 
-// delivery is everything derived from the state that decides who gets what
-// next. Boot rebuilds it; nothing in it is trusted over the state.
 type delivery struct {
-	leases    map[queend.ID][]groupPartition
-	waiters   map[uint64]*waiter
-	arrivals  uint64
-	nextTimer int64 // the wheel's driver sleeps no longer than until then
-	stopping  bool
-	fetches   fetchWaiters
-	sweeps    sweeps
+	leases   map[queend.ID][]groupPartition
+	waiters  map[uint64]*waiter // by arrival
+	arrivals uint64
+	closing  bool // no request may park any more
+	fetches  fetchWaiters
 
-	unindexed []*partition // whose tails may have ids that are not indexed, see indexStep
-}
-
-// queueDelivery is what is derived per queue.
-type queueDelivery struct {
-	traffic queueTraffic
-	sweep   *sweep // of its retention, while that is unfinished
+	readinessTimer uint8 // A: ordinal of a partition, B: group
+	deadlineTimer  uint8 // A: arrival of a waiter whose time is over
+	wakeTimer      uint8 // A: arrival of a waiter that must try again
 }
 
 // groupDelivery is what is derived per group.
@@ -35,42 +27,42 @@ type groupDelivery struct {
 	labels  []*label
 	ackRate ackRate
 	damaged map[queend.PartitionID]error // lanes that cannot be read for damage
-	sweep   *sweep                       // while it is unfinished, the ring may lack ready partitions
-}
-
-func newDelivery() delivery {
-	return delivery{leases: map[queend.ID][]groupPartition{}, waiters: map[uint64]*waiter{}}
 }
 
 // arm has the wheel look at a lane at the latest at due. One that was deleted
 // meanwhile needs no look.
 func (b *Broker) arm(p *partition, g *group, due int64) {
-	if p.ordinal >= 0 && g.d.alarms.set(p.ordinal, due) {
-		b.schedule(due, sched.Key{Kind: timerReadiness, A: uint64(p.ordinal), B: uint64(g.id)})
+	if p.ordinal >= 0 && deliveryOf(g).alarms.set(p.ordinal, due) {
+		b.schedule(due, sched.Key{Kind: b.delivery.readinessTimer, A: uint64(p.ordinal), B: uint64(g.id)})
 	}
 }
 
-// fire looks at what an entry of the wheel is about. Entries are hints.
-func (b *Broker) fire(now, due int64, k sched.Key) {
-	switch k.Kind {
-	case timerDeadline:
-		if w := b.delivery.waiters[k.A]; w != nil {
-			w.expired = true
-			w.wake()
-		}
-	case timerWake:
-		if w := b.delivery.waiters[k.A]; w != nil {
-			w.wake()
-		}
-	case timerReadiness:
-		g := b.state.groups[queend.GroupID(k.B)]
-		if g == nil || !g.d.alarms.fire(int32(k.A), now) {
-			return
-		}
-		if p := b.state.partitions.get(g.queue.order[k.A]); p != nil {
-			b.updateReadiness(p, g)
-		}
-	default:
-		b.retentionDue(k)
+// deliveryOf returns the delivery state of a group.
+func deliveryOf(g *group) *groupDelivery {
+	if g.local == nil {
+		g.local = new(groupDelivery)
 	}
+	return g.local.(*groupDelivery)
+}
+
+// onReadinessTimer examines a partition whose lease or delay may have ended. This is
+// where a lease expires: no event is written, the partition just becomes ready again.
+func (b *Broker) onReadinessTimer(now int64, k sched.Key) {
+	g := b.state.groups[queend.GroupID(k.B)]
+	if g == nil || !deliveryOf(g).alarms.fire(int32(k.A), now) {
+		return
+	}
+	if p := b.state.partitions.get(g.queue.order[k.A]); p != nil {
+		b.updateReadiness(p, g)
+	}
+}
+
+// countWaiting counts the parked pops, the parked fetches and the leases, expired ones included.
+func (b *Broker) countWaiting() (pops, fetches, leases int) {
+	for _, w := range b.delivery.waiters {
+		if w.parked != nil {
+			pops++
+		}
+	}
+	return pops, b.delivery.fetches.count(), len(b.delivery.leases)
 }

@@ -1,94 +1,87 @@
 package broker
 
-// rebuild derives everything from the state. The caller has the broker to
-// itself; it happens once, at the end of boot.
-func (b *Broker) rebuild() {
-	b.delivery = newDelivery()
+// restoreDelivery derives the delivery state from the state, once after recovery.
+func (b *Broker) restoreDelivery() {
+	for _, l := range b.state.labels {
+		labelDeliveryOf(l).stale = true // its groups may have been deleted before the restart
+	}
 	for _, g := range b.state.groups {
 		b.linkLabels(g)
 	}
 	for p := range b.state.partitions.all() {
-		if p.end > p.flushed {
-			b.tailGrew(p)
-		}
 		for cur := range p.cursors.all() {
-			if g := b.state.groups[cur.group]; g != nil && cur.inflight != nil && !cur.inflight.lease.IsZero() {
+			if g := b.state.groups[cur.group]; g != nil {
 				b.leaseHeld(p, g, cur)
 			}
 		}
 		b.updateAllGroups(p)
-		b.watchRetention(p)
 	}
 }
 
-func (b *Broker) groupAppeared(g *group) {
-	if !b.live {
-		return
-	}
-	b.linkLabels(g)
-	b.startSweep(g.queue, g)
-}
-
-// groupVanished lets the parked pops of a group look again: they register
-// afresh. Its leases end.
-func (b *Broker) groupVanished(g *group) {
-	if !b.live {
-		return
-	}
-	for _, l := range g.d.labels {
-		l.d.stale = true
-		b.wakeAll(&l.d.waiters)
-	}
-	unlinkLabels(g)
-	for _, p := range b.maybeLeased(g) {
-		if cur := p.cursors.find(g.id); cur != nil && cur.inflight != nil {
-			b.leaseDropped(p, g, cur)
-		}
-	}
-	b.wakeAll(&g.d.waiters)
-	for _, list := range g.d.pinned {
-		b.wakeAll(list)
+// queueChanging unlinks the groups of a queue from their labels, because its namespace
+// or task may change.
+func (b *Broker) queueChanging(q *queue) {
+	for _, g := range q.groups {
+		unlinkLabels(g)
 	}
 }
 
-// pushArrived lets n new messages be found, counted and waited for.
-func (b *Broker) pushArrived(p *partition, n int) {
-	if !b.live {
-		return
+// queueChanged examines every partition again. A delay may now end earlier, and with
+// other labels other pops may want what is ready.
+func (b *Broker) queueChanged(q *queue) {
+	for _, g := range q.groups {
+		b.linkLabels(g)
 	}
-	b.notePush(p, n)
-	b.tailGrew(p)
-	b.watchRetention(p)
+	for _, g := range q.groups {
+		b.sweepGroup(g)
+	}
+}
+
+// groupChanged examines every partition for a group that is new or has a new start.
+func (b *Broker) groupChanged(g *group, isNew bool) {
+	if isNew {
+		b.linkLabels(g)
+	}
+	b.sweepGroup(g)
+}
+
+func (b *Broker) sweepGroup(g *group) {
+	b.startSweep(g, g.queue, func(p *partition) { b.updateReadiness(p, g) })
+}
+
+// appended offers new messages to every group, and wakes the fetches that wait for them.
+func (b *Broker) appended(p *partition) {
 	b.updateAllGroups(p)
 	b.delivery.fetches.arrived(p)
 }
 
-func (b *Broker) cursorChanged(p *partition, g *group) {
-	if b.live {
-		b.updateReadiness(p, g)
-	}
+// cursorChanged updates the index of leases and the readiness of the partition.
+func (b *Broker) cursorChanged(p *partition, g *group, old, cur *cursor) {
+	b.leaseDropped(p, g, old)
+	b.leaseHeld(p, g, cur)
+	b.updateReadiness(p, g)
 }
 
-func (b *Broker) startMoved(p *partition) {
-	if b.live {
-		b.updateAllGroups(p)
+// groupRemoving lets the parked pops of a group look again: they register
+// afresh. Its leases end.
+func (b *Broker) groupRemoving(g *group) {
+	for _, l := range deliveryOf(g).labels {
+		labelDeliveryOf(l).stale = true
+		b.wakeAll(&labelDeliveryOf(l).waiters)
 	}
-}
-
-// optionsChanged examines every partition again: what waits for a time may be due
-// earlier, and with new labels other pops may want what is ready.
-func (b *Broker) optionsChanged(q *queue) {
-	for _, g := range q.groups {
-		b.startSweep(q, g)
+	unlinkLabels(g)
+	b.stopSweep(g)
+	for _, p := range b.maybeLeased(g) {
+		b.leaseDropped(p, g, p.cursors.find(g.id))
 	}
-	b.startSweep(q, nil)
+	b.wakeAll(&deliveryOf(g).waiters)
+	for _, list := range deliveryOf(g).pinned {
+		b.wakeAll(list)
+	}
 }
 
 // flagsChanged lets parked pops find out that pop maintenance has begun or ended.
 func (b *Broker) flagsChanged() {
-	if !b.live {
-		return
-	}
 	for _, w := range b.delivery.waiters {
 		w.wake()
 	}

@@ -149,37 +149,33 @@ func describeEntry(entry []byte) (kind string, fields []Field, err error) {
 		kind, fields, _ = describeEvent(ev)
 		return kind, fields, d.err
 	}
-	b := &Broker{state: newState()}
-	b.cfg.fill()
-	b.storage.init(b, &dataDir{})
-	b.tracker.epoch = loadedEpoch
+	s := newState()
 	switch entry[0] {
 	case kindPartitionSnapshot:
 		d := decoder{buf: entry[1:]}
 		d.uint()
-		b.anyQueue(queend.QueueID(d.uint()))
+		anyQueue(s, queend.QueueID(d.uint()))
 	case kindDeadLetterSnapshot:
 		d := decoder{buf: entry[1:]}
 		d.id()
-		b.anyQueue(queend.QueueID(d.uint()))
+		anyQueue(s, queend.QueueID(d.uint()))
 	}
-	if err := b.loadEntry(entry); err != nil {
+	if err := s.loadEntry(entry); err != nil {
 		return "", nil, err
 	}
-	kind, fields = b.describeLoaded(entry[0])
+	kind, fields = describeLoaded(s, entry[0])
 	return kind, fields, nil
 }
 
 // anyQueue makes a queue of which only the number is known.
-func (b *Broker) anyQueue(id queend.QueueID) {
-	b.state.queues[id] = &queue{
+func anyQueue(s *state, id queend.QueueID) {
+	s.queues[id] = &queue{
 		id: id, groups: map[string]*group{},
 	}
 }
 
 // describeLoaded gives what loading one image has made.
-func (b *Broker) describeLoaded(kind byte) (string, []Field) {
-	s := &b.state
+func describeLoaded(s *state, kind byte) (string, []Field) {
 	for p := range s.partitions.all() {
 		return "partition", []Field{
 			{"id", uint64(p.id)}, {"queue", uint64(p.queue.id)}, {"uuid", p.uuid.String()}, {"name", p.name},
@@ -199,7 +195,7 @@ func (b *Broker) describeLoaded(kind byte) (string, []Field) {
 	}
 	return "numbers", append([]Field{
 		{"lastQueue", uint64(s.lastQueue)}, {"lastPartition", uint64(s.lastPartition)},
-		{"lastGroup", uint64(s.lastGroup)}, {"lastFile", uint64(s.lastFile)}, {"lastStamp", s.lastTimestamp},
+		{"lastGroup", uint64(s.lastGroup)}, {"lastFile", uint64(s.catalog.LastFile)}, {"lastStamp", s.lastTimestamp},
 		{"maintenance", s.maintenance}, {"popMaintenance", s.popMaintenance},
 	}, describe(reflect.ValueOf(s.totals))...)
 }

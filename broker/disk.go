@@ -26,7 +26,7 @@ type diskGate struct {
 
 // diskMarks returns the percentage at which the gate closes, and the one below
 // which it opens, which counts as no higher.
-func (c *Config) diskMarks() (high, low int64) {
+func diskMarks(c *Config) (high, low int64) {
 	high = cmp.Or(c.DiskHighPct, defaultHighPct)
 	return high, min(cmp.Or(c.DiskLowPct, defaultLowPct), high)
 }
@@ -34,15 +34,15 @@ func (c *Config) diskMarks() (high, low int64) {
 // checkDisk measures the disk and closes or opens the gate. A mark that was set
 // explicitly is a plain percentage, whatever the free space.
 func (b *Broker) checkDisk() {
-	used, total, err := b.cfg.StatDisk(b.storage.dir.path)
+	used, total, err := b.cfg.StatDisk(b.cfg.Dir)
 	if b.report(jobDiskCheck, err); err != nil || total == 0 {
 		return // some FUSE file systems report no size: the gate stays as it is
 	}
-	g := &b.storage.disk
+	g := &b.disk
 	pct, free := int64(used*100/total), total-min(used, total)
 	g.used.Store(pct)
 	g.free.Store(free)
-	high, low := b.cfg.diskMarks()
+	high, low := diskMarks(&b.cfg)
 	closes := pct >= high && (b.cfg.DiskHighPct != 0 || free < reserveBytes)
 	opens := pct < low || b.cfg.DiskHighPct == 0 && b.cfg.DiskLowPct == 0 && free >= reopenBytes
 	switch was := g.full.Load(); {
@@ -53,12 +53,12 @@ func (b *Broker) checkDisk() {
 		g.full.Store(false)
 		b.cfg.Log.Info("disk has room again: pushes are taken", "percent", pct, "freeBytes", free)
 	}
-	b.storage.admit.changed()
+	b.admission.changed()
 }
 
 // diskRefusal tells a client why the gate is closed and what opens it.
 func (b *Broker) diskRefusal() error {
-	high, low := b.cfg.diskMarks()
+	high, low := diskMarks(&b.cfg)
 	closed := fmt.Sprintf("QUEEN_DISK_HIGH_PCT=%d", high)
 	opens := fmt.Sprintf("below QUEEN_DISK_LOW_PCT=%d", low)
 	if b.cfg.DiskHighPct == 0 {
@@ -67,7 +67,7 @@ func (b *Broker) diskRefusal() error {
 			opens += fmt.Sprintf(" or with %d GiB free", reopenBytes>>30)
 		}
 	}
-	g := &b.storage.disk
+	g := &b.disk
 	free := g.free.Load()
 	return refuse(CodeStorageFull, fmt.Sprintf(
 		"disk is nearly full: pushes are refused until space is freed; %d%% is used and %d bytes (%.1f GiB) are free; pushes stop at %s and resume %s",
@@ -77,5 +77,8 @@ func (b *Broker) diskRefusal() error {
 // DiskFull reports whether pushes are refused for lack of space, and how much
 // of the disk is used, in percent.
 func (b *Broker) DiskFull() (full bool, percent int64) {
-	return b.storage.disk.full.Load(), b.storage.disk.used.Load()
+	return b.disk.full.Load(), b.disk.used.Load()
 }
+
+// diskIsFull reports whether the disk gate is closed.
+func (b *Broker) diskIsFull() bool { return b.disk.full.Load() }

@@ -162,7 +162,7 @@ func TestAPushThatFindsNoRoomIsRefusedAfterTheHold(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
-	b.storage.admit.enter(1) // so that the next one has to wait
+	b.admission.enter(1) // so that the next one has to wait
 	_, err = b.admit(ctx, 80)
 	refusedWith(t, CodeTimeout, err)
 	release()

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"os"
 )
 
 // Bounds of what is drained with one record of the log.
@@ -28,7 +27,7 @@ func (b *Broker) DrainSpool() error {
 }
 
 func (b *Broker) drainAll() error {
-	files, err := b.spoolFiles()
+	files, err := b.spool.files()
 	if err != nil || len(files) == 0 || !b.mayDrain() {
 		return err
 	}
@@ -46,7 +45,7 @@ func (b *Broker) drainAll() error {
 		if err := b.awaitSynced(b.log.Last()); err != nil {
 			return err
 		}
-		if err := errors.Join(os.Remove(b.spool.path(n)), syncDir(b.spool.dir)); err != nil {
+		if err := b.spool.remove(n); err != nil {
 			return err
 		}
 	}
@@ -55,10 +54,8 @@ func (b *Broker) drainAll() error {
 
 // mayDrain reports whether pushes go in again.
 func (b *Broker) mayDrain() (yes bool) {
-	select {
-	case <-b.quit:
+	if b.stopping() {
 		return false
-	default:
 	}
 	b.locked(func() { yes = !b.state.maintenance })
 	return yes
@@ -72,11 +69,11 @@ func (b *Broker) drainFile(n uint64) (done bool, err error) {
 	if n < at.file {
 		return true, nil
 	}
-	r, err := openSpool(b.spool.path(n), at.from(n))
+	r, err := openSpool(b.spool.path(n), resumeOffset(at, n))
 	if err != nil {
 		return false, err
 	}
-	defer r.f.Close()
+	defer r.close()
 	d := &drain{b: b, n: n, r: r}
 	for b.mayDrain() {
 		err := d.batch()
@@ -95,13 +92,26 @@ type drain struct {
 	b    *Broker
 	n    uint64
 	r    *spoolReader
-	held *spooled // read, and for the next batch
+	held *spooledItem // read, and for the next batch
+}
+
+// spooledItem is a record of the spool, and the item that it is pushed as.
+type spooledItem struct {
+	*spooled
+	item PushItem
+}
+
+func itemOf(rec *spooled) *spooledItem {
+	return &spooledItem{rec, PushItem{
+		Queue: rec.queue, Partition: rec.partition, id: rec.m.ID, TxnID: rec.m.TxnID, TraceID: rec.m.TraceID,
+		Headers: rec.m.Headers, Payload: rec.m.Payload,
+	}}
 }
 
 // batch pushes some records of one tenant and producer, in order; io.EOF says
 // that there are none left.
 func (d *drain) batch() error {
-	var all []*spooled
+	var all []*spooledItem
 	size := 0
 	for len(all) < drainItems && size < drainBytes {
 		rec, err := d.next()
@@ -126,7 +136,7 @@ func (d *drain) batch() error {
 
 // next returns the next record that can be pushed, and sets aside what
 // cannot.
-func (d *drain) next() (*spooled, error) {
+func (d *drain) next() (*spooledItem, error) {
 	if rec := d.held; rec != nil {
 		d.held = nil
 		return rec, nil
@@ -141,12 +151,14 @@ func (d *drain) next() (*spooled, error) {
 			}
 		case err != nil:
 			return nil, err
-		case !d.decrypt(rec):
-			if err := d.keepRecord(rec, "encrypted with a key that is not the one configured"); err != nil {
+		default:
+			it := itemOf(rec)
+			if d.decrypt(it) {
+				return it, nil
+			}
+			if err := d.keepRecord(it, "encrypted with a key that is not the one configured"); err != nil {
 				return nil, err
 			}
-		default:
-			return rec, nil
 		}
 	}
 }
@@ -154,30 +166,30 @@ func (d *drain) next() (*spooled, error) {
 // decrypt decrypts the payload of a record, which the push encrypts again by
 // the flag that the queue has then. Without a key it stays as it is: so it is
 // stored, and with the key again it can be read.
-func (d *drain) decrypt(rec *spooled) bool {
+func (d *drain) decrypt(rec *spooledItem) bool {
 	if !rec.m.Encrypted {
 		return true
 	}
-	payload, decrypted := d.b.decryptPayload(rec.m.Payload)
+	payload, decrypted := d.b.keys.decryptPayload(rec.m.Payload)
 	if !decrypted {
-		d.b.noteUndecryptable("a spooled push")
+		d.b.keys.noteUndecryptable("a spooled push")
 	}
 	rec.item.Payload, rec.item.encrypted = payload, !decrypted
 	return decrypted || d.b.cfg.EncryptionKey == nil
 }
 
 // size is what the record takes up, in bytes.
-func (r *spooled) size() int { return int(r.end - r.at) }
+func (r *spooledItem) size() int { return int(r.end - r.at) }
 
 // joins reports whether two records can be pushed by one call.
-func (r *spooled) joins(o *spooled) bool {
+func (r *spooledItem) joins(o *spooledItem) bool {
 	return r.tenant == o.tenant && r.m.HasProducer == o.m.HasProducer && string(r.m.Producer) == string(o.m.Producer)
 }
 
 // push stores records and how far the file is drained, in one record of the
 // log, and waits until that is durable. What the queue does not take is set
 // aside first.
-func (d *drain) push(all []*spooled, size int64) error {
+func (d *drain) push(all []*spooledItem, size int64) error {
 	ctx := context.Background()
 	release, err := d.b.admit(ctx, size)
 	if err != nil {
@@ -213,7 +225,7 @@ func (d *drain) push(all []*spooled, size int64) error {
 
 // keepRefused sets aside what the push refused, and with it stored nothing of
 // the rest, which it returns.
-func (d *drain) keepRefused(all []*spooled, results []PushResult) (rest []*spooled, err error) {
+func (d *drain) keepRefused(all []*spooledItem, results []PushResult) (rest []*spooledItem, err error) {
 	for i, rec := range all {
 		if results[i].Status != PushFailed {
 			rest = append(rest, rec)
@@ -225,14 +237,13 @@ func (d *drain) keepRefused(all []*spooled, results []PushResult) (rest []*spool
 }
 
 // keepRecord sets aside a record that is whole, as it was.
-func (d *drain) keepRecord(rec *spooled, why string) error {
-	item := rec.item
-	return d.keep(rec.at, spoolRecord(nil, rec.tenant, &item, &rec.m), 1, why)
+func (d *drain) keepRecord(rec *spooledItem, why string) error {
+	return d.keep(rec.at, spoolRecord(nil, rec.tenant, rec.queue, rec.partition, &rec.m), 1, why)
 }
 
 // keep sets bytes of the file aside that hold some items.
 func (d *drain) keep(at int64, raw []byte, items int, why string) error {
-	if err := d.b.saveFailed(d.n, at, raw, why); err != nil {
+	if err := d.b.spool.saveFailed(d.n, at, raw, why); err != nil {
 		return err
 	}
 	d.b.spool.pending.Add(-int64(items))

@@ -196,7 +196,7 @@ func (d *dumper) spool() error {
 		default:
 			m := describeMessage(&rec.m)[1:] // it has no offset yet
 			failed = d.item(at, "spooled", append([]Field{
-				{"tenant", rec.tenant.String()}, {"queue", rec.item.Queue}, {"partition", rec.item.Partition},
+				{"tenant", rec.tenant.String()}, {"queue", rec.queue}, {"partition", rec.partition},
 			}, m...))
 		}
 	})

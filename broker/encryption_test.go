@@ -148,7 +148,7 @@ func TestAReadNoticesWhatTheStartDidNotLookAt(t *testing.T) {
 }
 
 func TestAClientsOwnEnvelopeIsNoWrongKey(t *testing.T) {
-	foreign, err := sealing(9).encryptPayload([]byte("1"))
+	foreign, err := keyringOf(t, 9).encryptPayload([]byte("1"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -241,10 +241,10 @@ func TestNoncesCountUpFromOneRandomDraw(t *testing.T) {
 func FuzzEncryptedTrace(f *testing.F) {
 	f.Add([]byte("\x04info\x01a"), []byte(`{"step":1}`))
 	f.Add([]byte("\xff"), []byte{})
-	b := sealing(1)
+	b := &Broker{keys: keyringOf(f, 1)}
 	f.Fuzz(func(t *testing.T, labels, data []byte) {
-		labels, labelsErr := b.encryptPayload(labels)
-		encrypted, dataErr := b.encryptPayload(data)
+		labels, labelsErr := b.keys.encryptPayload(labels)
+		encrypted, dataErr := b.keys.encryptPayload(data)
 		if err := errors.Join(labelsErr, dataErr); err != nil {
 			t.Fatal(err)
 		}

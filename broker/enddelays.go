@@ -15,7 +15,7 @@ func (b *Broker) endDelays(rec *record, before, after *queueSet) {
 		return
 	}
 	for _, g := range q.groups {
-		for ord := range g.d.alarms.all() {
+		for ord := range deliveryOf(g).alarms.all() {
 			if p := b.state.partitions.get(q.order[ord]); p != nil {
 				endDelay(rec, p, p.cursors.find(g.id))
 			}
@@ -47,7 +47,7 @@ func (b *Broker) endManyDelays(ctx context.Context, c *Configure) error {
 		if q == nil || q.options.RedeliveryDelayMS == 0 {
 			return
 		}
-		if ev, before, err := b.planConfigure(c); err == nil && endsDelays(before, ev.set) && q.waitsInMoreThan(maxAtomicDelays) {
+		if ev, before, err := b.planConfigure(c); err == nil && endsDelays(before, ev.set) && waitsInMoreThan(q, maxAtomicDelays) {
 			large = q
 		}
 	})
@@ -65,9 +65,9 @@ func (b *Broker) endManyDelays(ctx context.Context, c *Configure) error {
 }
 
 // waitsInMoreThan reports whether more than n lanes of the queue have an alarm.
-func (q *queue) waitsInMoreThan(n int) bool {
+func waitsInMoreThan(q *queue, n int) bool {
 	for _, g := range q.groups {
-		for range g.d.alarms.all() {
+		for range deliveryOf(g).alarms.all() {
 			if n--; n < 0 {
 				return true
 			}

@@ -22,13 +22,9 @@ func (b *Broker) locked(fn func()) {
 	sound = true
 }
 
-// begin starts a record stamped now. Stamps rise by at least a microsecond,
-// so a stamp tells which record a message came with.
-func (b *Broker) begin() *record {
-	rec := &record{timestamp: max(b.now(), b.state.lastTimestamp+1)}
-	rec.encoder.fixed64(uint64(rec.timestamp))
-	return rec
-}
+// begin starts a record with the current time. Timestamps rise by at least a microsecond
+// from record to record, so the timestamp of a message identifies its record.
+func (b *Broker) begin() *record { return newRecord(max(b.now(), b.state.lastTimestamp+1)) }
 
 // commit appends the record to the log and applies it, by decoding what was
 // encoded: live and replayed state come from the same bytes. The caller holds
@@ -41,8 +37,41 @@ func (b *Broker) commit(rec *record) queend.LSN {
 		rec.add(&counted{rec.totals})
 	}
 	lsn := b.log.Append(rec.encoder.buf)
-	b.applyRecord(rec.encoder.buf)
+	b.state.applyRecord(rec.encoder.buf)
+	if b.state.indexPending() {
+		b.wakeTimerLoop()
+	}
 	return lsn
+}
+
+// commitLocal is commit for a record that describes only the segment files of this node.
+// A single node keeps such records in the same log as all others. They have their own
+// entry point because they must never reach another node.
+func (b *Broker) commitLocal(rec *record) queend.LSN { return b.commit(rec) }
+
+// plan is the loop of every request that may need the disk. It calls step under the state
+// lock until step is done, and in between calls load without the lock.
+//
+// A step that needs something which is not in memory must change nothing, note what it
+// needs, and return false. load reads that and keeps it, so each round gets further.
+func (b *Broker) plan(step func() (done bool), load func() error) error {
+	for {
+		var done bool
+		b.locked(func() { done = step() })
+		if done {
+			return nil
+		}
+		if err := load(); err != nil {
+			return err
+		}
+	}
+}
+
+// unlocked releases the state lock, which the caller holds, while fn runs.
+func (b *Broker) unlocked(fn func()) {
+	b.mu.Unlock()
+	defer b.mu.Lock()
+	fn()
 }
 
 // await returns when everything up to lsn is durable. An answer that wrote
@@ -51,7 +80,7 @@ func (b *Broker) commit(rec *record) queend.LSN {
 func (b *Broker) await(ctx context.Context, lsn queend.LSN) error {
 	if err := b.log.Wait(ctx, lsn); err != nil {
 		if ctx.Err() != nil {
-			return refuse(CodeTimeout, "deadline passed; the write may have happened")
+			return ErrDeadline
 		}
 		return err
 	}

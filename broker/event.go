@@ -18,7 +18,7 @@ import (
 type event interface {
 	encode(e *encoder)
 	decode(d *decoder)
-	apply(b *Broker, timestamp int64)
+	apply(s *state, timestamp int64)
 }
 
 // The kinds of events; zero is none, so that zeroed bytes show.
@@ -155,7 +155,7 @@ func (v *partitionNew) encode(e *encoder) {
 }
 
 func (v *partitionNew) decode(d *decoder) {
-	v.id = d.partition()
+	v.id = decodePartitionID(d)
 	v.queue = queend.QueueID(d.uint())
 	v.uuid = d.id()
 	v.name = d.text()
@@ -413,8 +413,8 @@ func (v *spoolDrained) decode(d *decoder) {
 	v.offset = d.int()
 }
 
-// partition reads the number of a partition that the state is to have.
-func (d *decoder) partition() queend.PartitionID {
+// decodePartitionID reads the number of a partition that the state is to have.
+func decodePartitionID(d *decoder) queend.PartitionID {
 	id := queend.PartitionID(d.uint())
 	if d.err == nil && (id == 0 || id > maxPartitionID) {
 		d.fail(fmt.Sprintf("partition %d", id))

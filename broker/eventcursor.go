@@ -24,7 +24,7 @@ func (v *cursorSet) decode(d *decoder) {
 const (
 	hasSettled byte = 1 << iota
 	hasInflight
-	hasLease
+	hasLeaseID
 	hasConflated
 	hasAttempts
 	hasIsolate
@@ -51,7 +51,7 @@ func (c *cursor) encode(e *encoder) {
 
 func (f *inflight) encode(e *encoder) (has byte) {
 	if !f.lease.IsZero() {
-		has |= hasLease
+		has |= hasLeaseID
 		e.id(f.lease)
 		e.int(f.leaseUntil)
 		e.int(f.claimed)
@@ -94,7 +94,7 @@ func (c *cursor) decode(d *decoder) {
 }
 
 func (f *inflight) decode(d *decoder, has byte) {
-	if has&hasLease != 0 {
+	if has&hasLeaseID != 0 {
 		f.lease = d.id()
 		f.leaseUntil = d.int()
 		f.claimed = d.int()

@@ -58,37 +58,31 @@ func (r *rig) newest() string {
 // rewriteRun changes a run in the newest checkpoint, which is written anew.
 func (r *rig) rewriteRun(change func(*index.Run)) {
 	r.Helper()
-	b := &Broker{state: newState()}
-	b.cfg.fill()
-	b.storage.init(b, &dataDir{path: r.cfg.Dir})
-	b.tracker.epoch = loadedEpoch
-	info, err := readCheckpoint(r.newest(), b.loadEntry)
-	r.must(err)
-	b.tracker.loaded()
-	for p := range b.state.partitions.all() {
+	s := newState()
+	var info checkpointInfo
+	r.must(s.loadCheckpoint(func(visit func([]byte) error) (err error) {
+		info, err = readCheckpoint(r.newest(), visit)
+		return err
+	}))
+	s.finishLoad()
+	for p := range s.partitions.all() {
 		if len(p.runs()) != 2 {
 			r.Fatalf("%d runs", len(p.runs()))
 		}
 		change(&p.runs()[1])
 	}
-	b.tracker.cut()
-	b.state.snapshotGlobals(&b.tracker.entries)
-	for _, q := range b.state.queues {
-		q.snapshot(&b.tracker.entries) // before what refers to it
-	}
-	(&walk{b: b, every: 1 << 30}).everything()
 	f, err := os.Create(r.newest())
 	r.must(err)
 	defer f.Close()
 	w, err := newCheckpointWriter(f, info.checkpointHeader, func(int) {})
 	r.must(err)
-	r.must(w.add(b.tracker.take(nil)))
+	r.must(w.add(entriesOf(s)))
 	r.must(w.finish(info.durable))
 }
 
 // same checks that a start is refused, or that what is delivered afterwards is
 // what was pushed, as far as it is delivered. No segment file may be gone.
-func (r *rig) same() (decrypted, whole bool) {
+func (r *rig) same() (opened, whole bool) {
 	r.Helper()
 	before := byName(r.T, filepath.Join(r.cfg.Dir, "segments"))
 	b, err := Open(r.cfg)
@@ -147,8 +141,8 @@ func TestF8AWrongPlaceOfARunIsNeverReadAsMessages(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r := r.copied(t)
 			r.rewriteRun(change)
-			decrypted, whole := r.same()
-			t.Logf("opened %v, everything delivered %v", decrypted, whole)
+			opened, whole := r.same()
+			t.Logf("opened %v, everything delivered %v", opened, whole)
 			if name == "nothing" && !whole {
 				t.Error("a checkpoint written anew does not do")
 			}
@@ -164,12 +158,12 @@ func TestF8AWrongPlaceOfACheckpointLosesNothing(t *testing.T) {
 	fields := map[string]int{"serial": 12, "base": 20, "prev": 28, "lsn": 36, "durable": -20, "size": -12}
 	for name, at := range fields {
 		for _, by := range []uint64{3, 30, 0} {
-			for _, encrypted := range []bool{false, true} {
-				t.Run(fmt.Sprint(name, " by ", by, " sealed ", encrypted), func(t *testing.T) {
+			for _, resummed := range []bool{false, true} {
+				t.Run(fmt.Sprint(name, " by ", by, " sealed ", resummed), func(t *testing.T) {
 					r := r.copied(t)
-					moveField(t, r.newest(), at, by, encrypted)
-					if decrypted, whole := r.same(); decrypted && !whole || !decrypted && !encrypted {
-						t.Errorf("opened %v, everything delivered %v", decrypted, whole)
+					moveField(t, r.newest(), at, by, resummed)
+					if opened, whole := r.same(); opened && !whole || !opened && !resummed {
+						t.Errorf("opened %v, everything delivered %v", opened, whole)
 					}
 				})
 			}
@@ -179,7 +173,7 @@ func TestF8AWrongPlaceOfACheckpointLosesNothing(t *testing.T) {
 
 // moveField raises a number of 64 bits of a checkpoint, or makes it 0; its place
 // is counted from the end when at is negative.
-func moveField(t *testing.T, path string, at int, by uint64, encrypted bool) {
+func moveField(t *testing.T, path string, at int, by uint64, resummed bool) {
 	t.Helper()
 	b, err := os.ReadFile(path)
 	if err != nil {
@@ -199,7 +193,7 @@ func moveField(t *testing.T, path string, at int, by uint64, encrypted bool) {
 		t.Skip("it has this value")
 	}
 	binary.LittleEndian.PutUint64(field, n)
-	if encrypted {
+	if resummed {
 		end := len(whole) - 4
 		binary.LittleEndian.PutUint32(whole[end:], crc32.Checksum(whole[:end], crcTable))
 	}
@@ -231,7 +225,7 @@ func TestF45AStartRemovesAllThatIsOldWithinTwoCycles(t *testing.T) {
 	r.pushTo("q", "hot", "younger")
 	r.later(2 * Second)
 	r.b.Tick()
-	if n := len(r.b.storage.retention.due); n > 201 {
+	if n := len(r.b.retention.due); n > 201 {
 		t.Errorf("%d partitions are listed beside %d idle ones", n, idle)
 	}
 	for range 2 {
@@ -275,7 +269,7 @@ func TestF8RepairDoesWithoutAMisplacedCheckpoint(t *testing.T) {
 	if len(repair.Losses) > 0 {
 		t.Errorf("it costs %v", repair.Losses)
 	}
-	if decrypted, whole := r.same(); !decrypted || !whole {
-		t.Errorf("after the repair: opened %v, everything delivered %v", decrypted, whole)
+	if opened, whole := r.same(); !opened || !whole {
+		t.Errorf("after the repair: opened %v, everything delivered %v", opened, whole)
 	}
 }

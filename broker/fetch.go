@@ -104,7 +104,7 @@ func (x *fetching) look() (waits bool) {
 	for i := range x.req.Entries {
 		x.views[i] = x.entry(&x.req.Entries[i], &x.out[i])
 	}
-	if x.bad || x.waiter != nil && x.waiter.expired || b.delivery.stopping || b.now() >= x.due {
+	if x.bad || x.waiter != nil && x.waiter.expired || b.delivery.closing || b.now() >= x.due {
 		return false
 	}
 	if x.waiter == nil {
@@ -168,7 +168,7 @@ func (x *fetching) read() error {
 			return err
 		}
 		for k := range msgs {
-			x.b.decryptMessage(&msgs[k])
+			x.b.keys.decryptMessage(&msgs[k])
 			x.bytes += int64(max(len(msgs[k].Payload), 1))
 			left -= int64(len(msgs[k].Payload)) + fetchOverhead
 		}

@@ -31,24 +31,19 @@ type FoundOffset struct {
 // FetchOffsets finds offsets by time (docs/rules.md, S11).
 func (b *Broker) FetchOffsets(ctx context.Context, tenant queend.ID, entries []OffsetEntry) ([]FoundOffset, error) {
 	out := make([]FoundOffset, len(entries))
-	lookup := b.newLookup()
-	defer lookup.release()
-	for {
+	err := b.planWithLookup(func(lookup *idLookup) bool {
 		ready := true
-		b.locked(func() {
-			for i := range entries {
-				var ok bool
-				out[i], ok = b.findOffset(lookup, tenant, &entries[i])
-				ready = ready && ok
-			}
-		})
-		if ready {
-			return out, b.awaitAll(ctx)
+		for i := range entries {
+			var ok bool
+			out[i], ok = b.findOffset(lookup, tenant, &entries[i])
+			ready = ready && ok
 		}
-		if err := lookup.load(); err != nil {
-			return nil, err
-		}
+		return ready
+	})
+	if err != nil {
+		return nil, err
 	}
+	return out, b.awaitAll(ctx)
 }
 
 func (b *Broker) findOffset(lookup *idLookup, tenant queend.ID, e *OffsetEntry) (out FoundOffset, ready bool) {
@@ -144,7 +139,7 @@ func (b *Broker) changed(tenant queend.ID, e *ChangedEntry) Changed {
 			if p := b.state.partitions.get(queend.PartitionID(after)); p != nil && p.queue == q && p.ordinal >= 0 {
 				at = max(at, int(p.ordinal)+1)
 			}
-			at = q.after(at, queend.PartitionID(after))
+			at = positionAfter(q, at, queend.PartitionID(after))
 			for range scanStep {
 				if more = at < len(q.order) && out.Next == ""; !more {
 					return
@@ -157,9 +152,9 @@ func (b *Broker) changed(tenant queend.ID, e *ChangedEntry) Changed {
 	return out
 }
 
-// after is the place in q.order, from on, of the first partition with a number
+// positionAfter is the place in q.order, from on, of the first partition with a number
 // above id: they are in the order of their numbers, with gaps.
-func (q *queue) after(from int, id queend.PartitionID) int {
+func positionAfter(q *queue, from int, id queend.PartitionID) int {
 	rest := q.order[min(from, len(q.order)):]
 	i := slices.IndexFunc(rest, func(there queend.PartitionID) bool { return there > id })
 	if i < 0 {

@@ -10,6 +10,7 @@ import (
 	"syscall"
 
 	"queend"
+	"queend/index"
 	"queend/segment"
 )
 
@@ -24,10 +25,10 @@ type segmentFiles struct {
 	open    map[queend.FileID]*openFile
 	recent  list.List // of *openFile, the one used last in front
 
-	mu      sync.Mutex
-	damage  []string // what was found damaged while reading, the first maxDamage of it
-	pins    map[queend.FileID]int
-	retired map[queend.FileID]queend.LSN // to delete once that is synced
+	index.Pins
+
+	mu     sync.Mutex
+	damage []string // the first maxDamage errors about damaged files
 }
 
 // openFile is a file with its reader.
@@ -51,23 +52,6 @@ func newSegmentFiles(dir *dataDir) *segmentFiles {
 	}
 	return &segmentFiles{
 		dir: dir, limit: int(max(limit, 4)), open: map[queend.FileID]*openFile{},
-		pins: map[queend.FileID]int{}, retired: map[queend.FileID]queend.LSN{},
-	}
-}
-
-// pin keeps a live file from being deleted until unpin. The caller holds the
-// broker's lock, so the file cannot have been retired before.
-func (s *segmentFiles) pin(id queend.FileID) {
-	s.mu.Lock()
-	s.pins[id]++
-	s.mu.Unlock()
-}
-
-func (s *segmentFiles) unpin(id queend.FileID) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.pins[id]--; s.pins[id] == 0 {
-		delete(s.pins, id)
 	}
 }
 
@@ -179,46 +163,15 @@ func (s *segmentFiles) drop(f *openFile) {
 	}
 }
 
-// retire notes that a file is not live any more after lsn.
-func (s *segmentFiles) retire(id queend.FileID, lsn queend.LSN) {
-	s.mu.Lock()
-	s.retired[id] = lsn
-	s.mu.Unlock()
-}
-
-func (s *segmentFiles) isRetired(id queend.FileID) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	_, ok := s.retired[id]
-	return ok
-}
-
-// forgetRetired is for boot, which does not trust an old checkpoint with
-// deleting files.
-func (s *segmentFiles) forgetRetired() {
-	s.mu.Lock()
-	clear(s.retired)
-	s.mu.Unlock()
-}
-
 // sweep deletes retired files that nobody reads and whose retirement is
 // synced. pace is told of the bytes that go.
 func (s *segmentFiles) sweep(synced queend.LSN, pace func(int)) error {
-	s.mu.Lock()
-	var gone []queend.FileID
-	for id, lsn := range s.retired {
-		if lsn <= synced && s.pins[id] == 0 {
-			gone = append(gone, id)
-			delete(s.retired, id)
-		}
-	}
-	s.mu.Unlock()
 	var errs []error
-	for _, id := range gone {
+	for _, id := range s.TakeDeletable(synced) {
 		s.closeFile(id)
 		if err := deleteFile(s.dir.segment(id), pace); err != nil && !errors.Is(err, os.ErrNotExist) {
 			errs = append(errs, err)
-			s.retire(id, 0)
+			s.Retire(id, 0)
 		}
 	}
 	return errors.Join(errs...)
@@ -241,12 +194,16 @@ func (s *segmentFiles) close() {
 	}
 }
 
-// fileRetired is called by apply when a file stops to be live. Its record is
-// at most the newest in the log; while boot replays, every record is synced.
-func (b *Broker) fileRetired(id queend.FileID) {
-	lsn := queend.LSN(0)
-	if b.live {
+// FileRetired marks a file for deletion once the record that retires it is synced. That
+// record is the newest in the log. During replay the log is not open yet, and every record
+// counts as synced.
+func (b *Broker) FileRetired(id queend.FileID) {
+	var lsn queend.LSN
+	if b.log != nil {
 		lsn = b.log.Last()
 	}
-	b.storage.files.retire(id, lsn)
+	b.storage.files.Retire(id, lsn)
 }
+
+// RunDropped evicts what is cached of a run that is no longer used.
+func (b *Broker) RunDropped(run *index.Run) { b.storage.ids.forget(run) }

@@ -13,13 +13,13 @@ func TestLargeFilesAreDeletedStepByStep(t *testing.T) {
 	const steps = 5
 	for _, linked := range []bool{false, true} {
 		dir := t.TempDir()
-		path, header := filepath.Join(dir, "1.seg"), filepath.Join(dir, "copy")
+		path, link := filepath.Join(dir, "1.seg"), filepath.Join(dir, "copy")
 		if err := os.WriteFile(path, make([]byte, steps*deleteStep+1), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		want := steps
 		if linked {
-			if err := os.Link(path, header); err != nil {
+			if err := os.Link(path, link); err != nil {
 				t.Fatal(err)
 			}
 			want = 0
@@ -37,7 +37,7 @@ func TestLargeFilesAreDeletedStepByStep(t *testing.T) {
 		if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
 			t.Errorf("linked %v: it is there still: %v", linked, err)
 		}
-		if info, err := os.Stat(header); linked && (err != nil || info.Size() != steps*deleteStep+1) {
+		if info, err := os.Stat(link); linked && (err != nil || info.Size() != steps*deleteStep+1) {
 			t.Errorf("what a copy has in common was cut: %v", err)
 		}
 	}

@@ -64,7 +64,7 @@ func (l *idLookup) release() {
 
 func (l *idLookup) unpin() {
 	for _, id := range l.pinned {
-		l.b.storage.files.unpin(id)
+		l.b.storage.files.Unpin(id)
 	}
 	l.pinned = l.pinned[:0]
 }
@@ -200,7 +200,7 @@ func (l *idLookup) requestPart(p *partition, r *index.Run, key idKey) {
 // newRead describes a part and pins its file.
 func (l *idLookup) newRead(p *partition, r *index.Run, key idKey) runRead {
 	if n := len(l.pinned); n == 0 || l.pinned[n-1] != r.File {
-		l.b.storage.files.pin(r.File)
+		l.b.storage.files.Pin(r.File)
 		l.pinned = append(l.pinned, r.File)
 	}
 	return runRead{key: key, queue: p.queue.id, owner: p.id, run: *r}
@@ -280,14 +280,5 @@ func (b *Broker) planWithLookup(step func(lookup *idLookup) (ready bool)) error 
 // plan is planWithLookup with a finder that is used again, and so makes its maps only once.
 func (l *idLookup) plan(step func(lookup *idLookup) (ready bool)) error {
 	defer l.reset()
-	for {
-		var ready bool
-		l.b.locked(func() { ready = step(l) })
-		if ready {
-			return nil
-		}
-		if err := l.load(); err != nil {
-			return err
-		}
-	}
+	return l.b.plan(func() bool { return step(l) }, l.load)
 }

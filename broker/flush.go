@@ -59,7 +59,7 @@ func (b *Broker) flushIfDue() error {
 		old := len(s.tails) > 0 && b.now()-s.tailSince >= b.cfg.SealAgeSeconds*Second
 		due = old || b.state.tailBytes.Load() > b.cfg.TailBytes/2
 	})
-	if !due && !b.storage.jobs.failing(jobFlush) {
+	if !due && !b.jobs.failing(jobFlush) {
 		return nil
 	}
 	_, err := b.flush()
@@ -94,7 +94,7 @@ func (b *Broker) flush() (lsn queend.LSN, err error) {
 	b.locked(func() { b.dropTailIDs(drop) })
 	s.lastFlush = lsn
 	s.step("flushed")
-	s.admit.changed()
+	b.admission.changed()
 	return lsn, nil
 }
 

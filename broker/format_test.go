@@ -47,7 +47,7 @@ func (r *rig) inventory() []string {
 	r.Helper()
 	var lines []string
 	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
-	s := &r.b.state
+	s := r.b.state
 	for _, q := range s.queues {
 		add("queue %q of %v id %v namespace %q task %q created %d implicit %v dead letters %d",
 			q.name, q.tenant, q.uuid, q.namespace, q.task, q.created, q.implicit, q.deadLetters.len())

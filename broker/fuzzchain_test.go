@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"hash/crc32"
+	"math"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -15,7 +16,6 @@ import (
 
 	"queend"
 	"queend/index"
-	"queend/sched"
 )
 
 // chainHouse is where a fuzzer puts checkpoints: a directory without a log.
@@ -31,12 +31,12 @@ const chainPrev = 28
 const exampleSegment = 1000
 
 func newChainHouse(t testing.TB) chainHouse {
-	h := chainHouse{&dataDir{path: t.TempDir()}, chainFileOf(t, exampleImages())}
-	for _, dir := range []string{h.dir.checkpoints(), h.dir.segments()} {
-		if err := os.MkdirAll(dir, 0o700); err != nil {
-			t.Fatal(err)
-		}
+	dir, err := openDataDir(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
 	}
+	dir.close()
+	h := chainHouse{dir, chainFileOf(t, exampleImages())}
 	if err := os.WriteFile(h.dir.segment(1), make([]byte, exampleSegment), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -66,21 +66,22 @@ func (h chainHouse) load(t testing.TB, file []byte) error {
 	if err != nil {
 		return err
 	}
-	b := &Broker{state: newState()}
-	b.cfg.Dir, b.cfg.StatDisk, b.cfg.Now = h.dir.path, roomy, func() int64 { return 1_700_000_000 * Second }
-	b.cfg.fill()
-	b.storage.init(b, h.dir)
-	if _, _, err := b.loadChain(found); err != nil {
+	b, err := newBroker(Config{Dir: h.dir.path, StatDisk: roomy, Now: func() int64 { return 1_700_000_000 * Second }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer b.closeStorage()
+	r := &recovery{state: b.state, dir: h.dir, logger: b.cfg.Log}
+	if _, _, err := r.loadChain(found); err != nil {
 		return err
 	}
-	if err := b.checkWhole(); err != nil {
+	if err := r.checkConsistent(); err != nil {
 		return err
 	}
-	b.wheel = sched.New(b.now())
-	b.deriveStorage()
-	b.live = true
-	b.rebuild()
-	b.initTraces()
+	if err := b.checkKeys(); err != nil {
+		return err
+	}
+	b.restore()
 	return nil
 }
 
@@ -129,9 +130,9 @@ func sealChain(file []byte) {
 func FuzzCheckpointFile(f *testing.F) {
 	h := newChainHouse(f)
 	f.Add([]byte{}, false)
-	f.Fuzz(func(t *testing.T, file []byte, encrypted bool) {
+	f.Fuzz(func(t *testing.T, file []byte, resummed bool) {
 		file = bytes.Clone(file)
-		if encrypted {
+		if resummed {
 			sealChain(file)
 		}
 		_ = h.load(t, file)
@@ -209,10 +210,7 @@ func exampleEntries() [][]byte {
 
 // exampleImages are the entries of a checkpoint that has one of every record.
 func exampleImages() []byte {
-	b := &Broker{state: newState()}
-	b.cfg.fill()
-	b.storage.init(b, &dataDir{})
-	b.tracker.loaded()
+	rec := newRecord(Second)
 	id := func(n byte) queend.ID { return queend.ID{0: 1, 6: 0x70, 15: n} }
 	run := index.Run{File: 1, First: 0, Last: 4, PayloadFrom: 1, Pos: 24, Size: 35, Bytes: 36, LastTime: 37}
 	for _, ev := range []event{
@@ -227,19 +225,16 @@ func exampleImages() []byte {
 		&deadLettered{id: id(5), queue: 1, group: "g", partition: 1, offset: 0, storedAt: 0},
 		&spoolDrained{spoolPosition{file: 5, offset: 39}},
 	} {
-		ev.apply(b, int64(Second))
+		rec.add(ev)
 	}
-	b.tracker.cut()
-	b.state.snapshotGlobals(&b.tracker.entries)
-	(&walk{b: b, every: 1 << 30}).everything()
-	return b.tracker.take(nil)
+	s := newState()
+	s.applyRecord(rec.encoder.buf)
+	return entriesOf(s)
 }
 
-// A world that the fuzzer starts from must be one that loads, or it fuzzes
-// nothing but refusals.
-func TestTheExampleCheckpointLoads(t *testing.T) {
-	h := newChainHouse(t)
-	if err := h.load(t, chainFileOf(t, exampleImages())); err != nil {
-		t.Fatal(err)
-	}
+// entriesOf returns the entries of a base checkpoint of a state.
+func entriesOf(s *state) []byte {
+	entries := s.beginSnapshot()
+	rest := s.walkSnapshot(true, math.MaxInt, func(some []byte) { entries = append(entries, some...) })
+	return append(entries, rest...)
 }

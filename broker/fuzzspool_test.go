@@ -67,7 +67,7 @@ func spoolOf(p *pushed) []byte {
 	for range p.count {
 		var m segment.Message
 		readMessage(&d, &m)
-		file = spoolRecord(file, DefaultTenant, &PushItem{Queue: "q", Partition: "p"}, &m)
+		file = spoolRecord(file, DefaultTenant, "q", "p", &m)
 	}
 	return file
 }

@@ -45,7 +45,7 @@ func (b *Broker) planDeleteGroup(rec *record, g *group, deleteMetadata bool) {
 		return
 	}
 	rec.add(g.event(func(ev *groupSet) {
-		ev.id = b.reserveGroup(rec)
+		ev.id = b.state.reserveGroup(rec)
 		ev.popped = false
 	}))
 }

@@ -25,12 +25,13 @@ func (h *Health) Degraded() bool {
 
 // Health looks at the broker without waiting for anything durable.
 func (b *Broker) Health() Health {
+	full, percent := b.DiskFull()
 	h := Health{
-		Writable: b.log.Err() == nil, Encryption: "off", Jobs: b.storage.jobs.statuses(),
-		DiskUsedPct: float64(b.storage.disk.used.Load()), DiskFull: b.storage.disk.full.Load(), Damaged: b.storage.files.damaged(),
+		Writable: b.log.Err() == nil, Encryption: "off", Jobs: b.jobs.statuses(),
+		DiskUsedPct: float64(percent), DiskFull: full, Damaged: b.storage.files.damaged(),
 	}
 	if h.Undecryptable = b.keys.undecryptable.Load(); h.Undecryptable > 0 {
-		h.EncryptionError = b.keyError().Error()
+		h.EncryptionError = b.keys.keyError().Error()
 	}
 	if b.cfg.EncryptionKey != nil {
 		if h.Encryption = "on"; h.Undecryptable > 0 {

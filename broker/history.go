@@ -13,7 +13,7 @@ const historyStep = 1024
 // saveHistory writes what was counted in minutes that are over, at the end
 // also the running one's. While the disk is full it waits.
 func (b *Broker) saveHistory(end bool) {
-	if b.storage.disk.full.Load() {
+	if b.diskIsFull() {
 		return
 	}
 	var points []queuePoint
@@ -27,16 +27,10 @@ func (b *Broker) saveHistory(end bool) {
 	if len(points) == 0 {
 		return
 	}
-	item := PushItem{Queue: historyQueue, Partition: historyPartition, Payload: encodeHistory(points)}
+	m := &segment.Message{Payload: encodeHistory(points)}
 	b.locked(func() {
 		b.ensureInternalQueue(DefaultTenant, historyQueue, b.historySeconds())
-		rec := b.begin()
-		p := b.newPushPlan(rec, nil, DefaultTenant, nil)
-		// Without a dedup window and a flag to encrypt, this cannot be refused.
-		p.add(&item)
-		p.finish()
-		rec.totals = totals{}
-		b.commit(rec)
+		b.pushInternal(DefaultTenant, historyQueue, historyPartition, m)
 	})
 }
 
@@ -57,7 +51,7 @@ func (b *Broker) initHistory() {
 			for i := range points {
 				p := &points[i]
 				if q := b.state.queues[p.queue]; q != nil && p.At >= from {
-					bucketAt(&q.d.traffic.minutes, p.At, minutesKept).Add(&p.Traffic)
+					bucketAt(&trafficOf(q).minutes, p.At, minutesKept).Add(&p.Traffic)
 				}
 			}
 		})
@@ -106,22 +100,14 @@ func (b *Broker) readHistory(from int64, take func(points []queuePoint)) error {
 
 // historySince is the offset of the first message written at or after a time.
 func (b *Broker) historySince(from int64) (off queend.Offset, err error) {
-	lookup := b.newLookup()
-	defer lookup.release()
-	for {
-		ready := true
-		b.locked(func() {
-			if p := b.historyOf(); p != nil {
-				off, ready = lookup.firstAt(p, from)
-			}
-		})
-		if ready {
-			return off, nil
+	err = b.planWithLookup(func(lookup *idLookup) (ready bool) {
+		if p := b.historyOf(); p != nil {
+			off, ready = lookup.firstAt(p, from)
+			return ready
 		}
-		if err := lookup.load(); err != nil {
-			return 0, err
-		}
-	}
+		return true
+	})
+	return off, err
 }
 
 // historyOf returns where the history is, nil before the first.
@@ -136,7 +122,7 @@ func (b *Broker) historyOf() *partition {
 // could not be read is readable again.
 func (b *Broker) maintainHistory() {
 	b.saveHistory(false)
-	if b.storage.jobs.failing(jobHistory) {
+	if b.jobs.failing(jobHistory) {
 		b.report(jobHistory, b.readHistory(b.cfg.Now()-minutesKept*Minute, func([]queuePoint) {}))
 	}
 }

@@ -101,7 +101,7 @@ func TestOldTrafficIsReadFromTheHistoryUntilItsDaysAreOver(t *testing.T) {
 	check()
 	r.reopen()
 	check()
-	if n := len(r.b.state.queue(DefaultTenant, "q").d.traffic.minutes); n > 2*minutesKept {
+	if n := len(trafficOf(r.b.state.queue(DefaultTenant, "q")).minutes); n > 2*minutesKept {
 		t.Errorf("%d minutes are in memory", n)
 	}
 	r.later(Day)
@@ -166,12 +166,12 @@ func TestAFullDiskPutsTheHistoryOff(t *testing.T) {
 	r := historyRig(t, withHistory(90))
 	r.push("a")
 	r.later(Minute)
-	r.b.storage.disk.full.Store(true)
+	r.b.disk.full.Store(true)
 	r.b.saveHistory(false)
 	if r.b.historyOf() != nil {
 		t.Error("written on a full disk")
 	}
-	r.b.storage.disk.full.Store(false)
+	r.b.disk.full.Store(false)
 	r.b.saveHistory(false)
 	r.reopen()
 	r.wantPushed(Hour, Minute, "1:1 ")

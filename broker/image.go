@@ -1,5 +1,7 @@
 package broker
 
+import "queend/index"
+
 // A checkpoint holds entries: images of records, and tombstones of records
 // that an earlier checkpoint of the chain has.
 //
@@ -14,27 +16,15 @@ const (
 	kindGlobalsSnapshot
 )
 
-func (q *queue) snapshot(e *encoder) {
-	e.entry((&queueSet{
-		id: q.id, uuid: q.uuid, tenant: q.tenant, name: q.name, created: q.created,
-		namespace: q.namespace, task: q.task, implicit: q.implicit, options: q.options,
-	}).encode)
-}
+func (q *queue) snapshot(e *encoder) { e.entry(q.event().encode) }
 
-func (g *group) snapshot(e *encoder) {
-	e.entry((&groupSet{
-		id: g.id, queue: g.queue.id, name: g.name, created: g.created, mode: g.mode,
-		conflation: g.conflation, seed: g.seed, seedMax: g.seedMax, start: g.start, popped: g.popped,
-	}).encode)
-}
+func (g *group) snapshot(e *encoder) { e.entry(g.event(func(*groupSet) {}).encode) }
 
 func (l *label) snapshot(e *encoder) {
 	e.entry((&labelSet{labelKey: l.labelKey, mode: l.mode, conflation: l.conflation, seed: l.seed}).encode)
 }
 
-func (f *file) snapshot(e *encoder) {
-	e.entry((&fileNew{id: f.id, bytes: f.bytes}).encode)
-}
+func snapshotFile(e *encoder, f *index.File) { e.entry((&fileNew{id: f.ID, bytes: f.Bytes}).encode) }
 
 func (l *deadLetter) snapshot(e *encoder) {
 	e.entry(func(e *encoder) {
@@ -52,7 +42,7 @@ func (l *deadLetter) snapshot(e *encoder) {
 // snapshotPartition writes a partition with its rows and runs. The tail is not
 // in it: a checkpoint is finished only when segments hold the tail. Rows of
 // groups that are gone are left out.
-func (b *Broker) snapshotPartition(e *encoder, p *partition) {
+func (s *state) snapshotPartition(e *encoder, p *partition) {
 	e.entry(func(e *encoder) {
 		e.byte(kindPartitionSnapshot)
 		e.uint(uint64(p.id))
@@ -72,7 +62,7 @@ func (b *Broker) snapshotPartition(e *encoder, p *partition) {
 			encodeRun(e, &p.runs()[i])
 		}
 		for cur := range p.cursors.all() {
-			if b.state.groups[cur.group] != nil {
+			if s.groups[cur.group] != nil {
 				cur.encode(e)
 			}
 		}
@@ -86,7 +76,7 @@ func (s *state) snapshotGlobals(e *encoder) {
 		e.uint(uint64(s.lastQueue))
 		e.uint(uint64(s.lastPartition))
 		e.uint(uint64(s.lastGroup))
-		e.uint(uint64(s.lastFile))
+		e.uint(uint64(s.catalog.LastFile))
 		e.int(s.lastTimestamp)
 		e.bool(s.maintenance)
 		e.bool(s.popMaintenance)

@@ -169,7 +169,7 @@ func (p *importing) partition(name string) *partition {
 	if planned := p.made[name]; planned != nil {
 		return planned
 	}
-	planned := &partition{queue: p.q, name: name, partitionMeta: &partitionMeta{id: p.b.reservePartition(p.rec)}}
+	planned := &partition{queue: p.q, name: name, partitionMeta: &partitionMeta{id: p.b.state.reservePartition(p.rec)}}
 	p.made[name] = planned
 	p.rec.add(&partitionNew{id: planned.id, queue: p.q.id, uuid: p.b.newID(p.rec.timestamp), name: name, created: p.rec.timestamp})
 	return planned
@@ -182,7 +182,7 @@ func (p *importing) group(in *ImportGroup) error {
 		id = p.register(in)
 	case !known.popped:
 		id = known.id
-		p.rec.add(known.event(func(ev *groupSet) { ev.popped = true }))
+		p.rec.add(known.activation())
 	default:
 		id = known.id
 	}
@@ -215,10 +215,7 @@ func (p *importing) register(in *ImportGroup) queend.GroupID {
 	case in.Mode != "new" && in.Mode != "all":
 		sub.mode = "timestamp"
 	}
-	ev := &groupSet{
-		id: p.b.reserveGroup(p.rec), queue: p.q.id, name: in.Name, created: p.rec.timestamp, mode: sub.mode,
-		conflation: in.Conflation && in.Name != QueueMode, seed: sub.seed, start: sub.seed, seedMax: p.b.state.lastPartition, popped: true,
-	}
+	ev := p.b.newGroup(p.rec, p.q.id, in.Name, sub, in.Conflation && in.Name != QueueMode)
 	p.rec.add(ev)
 	p.out.Groups++
 	return ev.id
@@ -232,16 +229,16 @@ func (p *importing) deadLetter(in *ImportLetter) error {
 		p.out.Known++
 		return nil
 	}
-	item := plannedItem{payload: in.Payload}
-	if reason := p.b.encryptItem(&p.q.options, &item); reason != "" {
+	payload, encrypted, reason := p.b.protect(p.q.options.EncryptionEnabled, in.Payload)
+	if reason != "" {
 		return refuse(CodeBadRequest, reason)
 	}
-	m := segment.Message{ID: in.ID, TxnID: in.TxnID, Headers: in.Headers, Encrypted: item.encrypted}
+	m := segment.Message{ID: in.ID, TxnID: in.TxnID, Headers: in.Headers, Encrypted: encrypted}
 	if in.Producer != nil {
 		m.Producer, m.HasProducer = []byte(*in.Producer), true
 	}
 	p.b.addDeadLetter(p.rec, p.partition(in.Partition), in.Group, in.Offset, &m, &deadLetterBody{
-		retries: in.Retries, attempts: in.Attempts, enqueued: in.Enqueued, text: in.Error, payload: item.payload,
+		retries: in.Retries, attempts: in.Attempts, enqueued: in.Enqueued, text: in.Error, payload: payload,
 	})
 	p.deadLetters[in.ID] = true
 	p.out.Letters++

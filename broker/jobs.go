@@ -50,7 +50,7 @@ func (b *Broker) report(j job, err error) {
 	if errors.Is(err, errStopped) {
 		return
 	}
-	t := &b.storage.jobs
+	t := &b.jobs
 	t.mu.Lock()
 	before := t.last[j]
 	if t.last[j] = err; err != nil {

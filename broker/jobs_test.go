@@ -156,7 +156,7 @@ func TestAFailedFlushLeavesNoFiles(t *testing.T) {
 // A spool file is deleted once it has been read to its end, and damaged records
 // are set aside. A read error must be taken for neither.
 func TestASpoolReadErrorIsNeitherTheEndNorDamage(t *testing.T) {
-	record := spoolRecord(nil, DefaultTenant, &PushItem{Queue: "q"}, &segment.Message{Payload: []byte("1")})
+	record := spoolRecord(nil, DefaultTenant, "q", "", &segment.Message{Payload: []byte("1")})
 	file := slices.Concat(record, record)
 	for good := range len(file) {
 		in := io.MultiReader(bytes.NewReader(file[:good]), iotest.ErrReader(syscall.EIO))
@@ -183,7 +183,7 @@ func TestDeltasExtendTheNewestStateAndNotAFailedBase(t *testing.T) {
 	serial := r.b.storage.checkpoints.serial
 	_, err := r.b.writeCheckpoint(checkpointHeader{serial: serial, base: serial})
 	r.must(err)
-	r.b.locked(func() { r.b.tracker.finish(false) })
+	r.b.locked(func() { r.b.state.endSnapshot(false) })
 	r.push("b")
 	r.reopen()
 	r.reopen()

@@ -44,9 +44,9 @@ func (b *Broker) checkKeys() error {
 	switch {
 	case where == "":
 	case b.cfg.EncryptionRequired:
-		return fmt.Errorf("QUEEN_ENCRYPTION_REQUIRED is set, but %w (found in %s)", b.keyError(), where)
+		return fmt.Errorf("QUEEN_ENCRYPTION_REQUIRED is set, but %w (found in %s)", b.keys.keyError(), where)
 	default:
-		b.noteUndecryptable(where)
+		b.keys.noteUndecryptable(where)
 	}
 	return nil
 }
@@ -69,7 +69,7 @@ func (b *Broker) sampleQueues(encrypting bool) (where string) {
 			}
 			for k := range msgs {
 				if !b.decrypts(p, &msgs[k]) {
-					return p.describeMessageAt(off)
+					return describeMessageAt(p, off)
 				}
 				if budget -= len(msgs[k].Payload); budget < 0 {
 					return ""
@@ -90,7 +90,7 @@ func (b *Broker) chooseSample(encrypting bool) []*partition {
 			continue
 		}
 		all = append(all, p)
-		if oldest == nil || p.oldestBound() < oldest.oldestBound() {
+		if oldest == nil || oldestBound(p) < oldestBound(oldest) {
 			oldest = p
 		}
 		if newest == nil || p.lastPush > newest.lastPush {
@@ -111,7 +111,7 @@ func (b *Broker) chooseSample(encrypting bool) []*partition {
 
 // oldestBound is a stamp at or after that of the first retained message, known
 // without reading the disk. The partition must not be empty.
-func (p *partition) oldestBound() int64 {
+func oldestBound(p *partition) int64 {
 	if p.inTail(p.start) {
 		return p.tail.timeAt(p.start)
 	}
@@ -119,7 +119,7 @@ func (p *partition) oldestBound() int64 {
 }
 
 // describeMessageAt names a message for an operator.
-func (p *partition) describeMessageAt(off queend.Offset) string {
+func describeMessageAt(p *partition, off queend.Offset) string {
 	switch {
 	case p.queue.name == tracesQueue:
 		return "a trace"
@@ -155,7 +155,7 @@ func (b *Broker) decrypts(p *partition, m *segment.Message) bool {
 	switch {
 	case p.queue.name == tracesQueue:
 		var tr Trace
-		if tr.decode(stored) != nil {
+		if decodeTrace(&tr, stored) != nil {
 			return true // not a matter of keys
 		}
 		stored = tr.Data
@@ -164,27 +164,27 @@ func (b *Broker) decrypts(p *partition, m *segment.Message) bool {
 		if b.state.deadLetters[m.ID] == nil || body.decode(stored) != nil {
 			return true // deleted letters stay in the partition for a while
 		}
-		if isEnvelope([]byte(b.decryptText(body.text))) {
+		if isEnvelope([]byte(b.keys.decryptText(body.text))) {
 			return false // filed under another key than the message was pushed with
 		}
 		stored = body.payload
 	}
-	_, decrypted := b.decryptPayload(stored)
+	_, decrypted := b.keys.decryptPayload(stored)
 	return decrypted
 }
 
 // sampleSpool looks at what is not drained of the first and the last spool file.
 func (b *Broker) sampleSpool() (where string) {
-	files, err := b.spoolFiles()
+	files, err := b.spool.files()
 	files = slices.DeleteFunc(files, func(n uint64) bool { return n < b.state.spoolPosition.file })
 	for i := range evenly(int64(len(files)), 2) {
-		path, from := b.spool.path(files[i]), b.state.spoolPosition.from(files[i])
+		path, from := b.spool.path(files[i]), resumeOffset(b.state.spoolPosition, files[i])
 		err = errors.Join(err, readSpool(path, func(at int64, _ []byte, rec *spooled) {
 			if where != "" || rec == nil || at < from || !rec.m.Encrypted {
 				return
 			}
-			if _, decrypted := b.decryptPayload(rec.m.Payload); !decrypted {
-				where = fmt.Sprintf("a spooled push to queue %q", rec.item.Queue)
+			if _, decrypted := b.keys.decryptPayload(rec.m.Payload); !decrypted {
+				where = fmt.Sprintf("a spooled push to queue %q", rec.queue)
 			}
 		}))
 	}

@@ -12,65 +12,52 @@ type labelDelivery struct {
 
 // linkLabels finds the labels that cover a group.
 func (b *Broker) linkLabels(g *group) {
-	g.d.labels = nil
+	deliveryOf(g).labels = nil
 	if len(b.state.labels) == 0 {
 		return
 	}
 	q := g.queue
 	keys := []labelKey{{q.tenant, q.namespace, q.task, g.name}, {q.tenant, q.namespace, "", g.name}, {q.tenant, "", q.task, g.name}}
 	for _, key := range keys {
-		if l := b.state.labels[key]; l != nil && !slices.Contains(g.d.labels, l) {
-			g.d.labels = append(g.d.labels, l)
-			l.d.groups = append(l.d.groups, g)
+		if l := b.state.labels[key]; l != nil && !slices.Contains(deliveryOf(g).labels, l) {
+			deliveryOf(g).labels = append(deliveryOf(g).labels, l)
+			labelDeliveryOf(l).groups = append(labelDeliveryOf(l).groups, g)
 			if !g.popped {
-				l.d.stale = true // its next pop puts the kept registration to use
+				labelDeliveryOf(l).stale = true // its next pop puts the kept registration to use
 			}
 		}
 	}
 }
 
 func unlinkLabels(g *group) {
-	for _, l := range g.d.labels {
+	for _, l := range deliveryOf(g).labels {
 		// The last group takes its place: deleting a group on every queue would move the
 		// others again and again.
-		if i, last := slices.Index(l.d.groups, g), len(l.d.groups)-1; i >= 0 {
-			l.d.groups[i] = l.d.groups[last]
-			l.d.groups = slices.Delete(l.d.groups, last, last+1)
+		if i, last := slices.Index(labelDeliveryOf(l).groups, g), len(labelDeliveryOf(l).groups)-1; i >= 0 {
+			labelDeliveryOf(l).groups[i] = labelDeliveryOf(l).groups[last]
+			labelDeliveryOf(l).groups = slices.Delete(labelDeliveryOf(l).groups, last, last+1)
 		}
 	}
-	g.d.labels = nil
+	deliveryOf(g).labels = nil
 }
 
-// label links (on) or unlinks a queue's groups and its labels, around a
-// change of namespace or task.
-func (b *Broker) label(q *queue, on bool) {
-	if !b.live {
-		return
+// labelDeliveryOf returns the delivery state of a discovery label.
+func labelDeliveryOf(l *label) *labelDelivery {
+	if l.local == nil {
+		l.local = new(labelDelivery)
 	}
-	for _, g := range q.groups {
-		if !on {
-			unlinkLabels(g)
-			continue
-		}
-		b.linkLabels(g)
-	}
+	return l.local.(*labelDelivery)
 }
 
-func (b *Broker) labelAppeared(l *label) {
-	if !b.live {
-		return
-	}
+// labelAdded links a new label to the groups that it covers.
+func (b *Broker) labelAdded(l *label) {
 	for _, g := range b.state.groups {
 		if l.group == g.name && l.covers(g.queue) {
-			g.d.labels = append(g.d.labels, l)
-			l.d.groups = append(l.d.groups, g)
+			deliveryOf(g).labels = append(deliveryOf(g).labels, l)
+			labelDeliveryOf(l).groups = append(labelDeliveryOf(l).groups, g)
 		}
 	}
 }
 
-// labelVanished lets the parked pops of a label look again.
-func (b *Broker) labelVanished(l *label) {
-	if b.live {
-		b.wakeAll(&l.d.waiters)
-	}
-}
+// labelRemoved wakes the parked pops of a label, which register it again.
+func (b *Broker) labelRemoved(l *label) { b.wakeAll(&labelDeliveryOf(l).waiters) }

@@ -61,7 +61,7 @@ func TestChangedOptionsReachEveryPartitionOfALargeQueue(t *testing.T) {
 	if ready() != sweepStep {
 		t.Fatalf("%d partitions were examined within the record, want %d", ready(), sweepStep)
 	}
-	for len(r.b.delivery.sweeps.pending) > 0 {
+	for len(r.b.sweeps.pending) > 0 {
 		r.b.Tick()
 	}
 	if ready() != n {

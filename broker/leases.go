@@ -31,21 +31,20 @@ func (b *Broker) maybeLeased(g *group) (parts []*partition) {
 // forgetLeases ends the leases on a partition that goes.
 func (b *Broker) forgetLeases(p *partition) {
 	for cur := range p.cursors.all() {
-		if g := b.state.groups[cur.group]; g != nil && cur.inflight != nil {
+		if g := b.state.groups[cur.group]; g != nil {
 			b.leaseDropped(p, g, cur)
 		}
 	}
 }
 
 func (b *Broker) leaseHeld(p *partition, g *group, cur *cursor) {
-	if !b.live {
-		return
+	if cur.hasLease() {
+		b.delivery.leases[cur.inflight.lease] = append(b.delivery.leases[cur.inflight.lease], groupPartition{p, g})
 	}
-	b.delivery.leases[cur.inflight.lease] = append(b.delivery.leases[cur.inflight.lease], groupPartition{p, g})
 }
 
 func (b *Broker) leaseDropped(p *partition, g *group, cur *cursor) {
-	if !b.live || cur.inflight.lease.IsZero() {
+	if !cur.hasLease() {
 		return
 	}
 	lease := cur.inflight.lease

@@ -21,7 +21,7 @@ func (b *Broker) nextDeadLetterSlot(rec *record, q *queue) *deadLetterSlot {
 	if q.deadLetterPartition != nil {
 		box.partition, box.next = q.deadLetterPartition.id, q.deadLetterPartition.end
 	} else {
-		box.partition = b.reservePartition(rec)
+		box.partition = b.state.reservePartition(rec)
 		rec.add(&partitionNew{
 			id: box.partition, queue: q.id, uuid: b.newID(rec.timestamp), name: deadLetterPartitionName,
 			created: rec.timestamp, internal: true,
@@ -51,7 +51,7 @@ func (b *Broker) fileDeadLetter(rec *record, g *group, p *partition, f *deadLett
 func (b *Broker) addDeadLetter(rec *record, p *partition, group string, original queend.Offset, m *segment.Message, body *deadLetterBody) {
 	box := b.nextDeadLetterSlot(rec, p.queue)
 	if m.Encrypted || p.queue.options.EncryptionEnabled {
-		body.text = b.encryptText(body.text)
+		body.text = b.keys.encryptText(body.text)
 	}
 	m.Payload = body.encode()
 	appendPushed(&rec.encoder, box.partition, box.next, 1)

@@ -24,33 +24,24 @@ func (b *Broker) DeleteDeadLetter(ctx context.Context, tenant, id queend.ID) (bo
 // DeleteAddress removes the dead letters of an address, those of all groups,
 // and returns how many there were (docs/rules.md, S6).
 func (b *Broker) DeleteAddress(ctx context.Context, tenant, partitionUUID queend.ID, txn []byte) (int, error) {
-	lookup := b.newLookup()
-	defer lookup.release()
 	var lsn queend.LSN
 	n := 0
-	for ready := false; !ready; {
-		b.locked(func() {
-			rec := b.begin()
-			var all []*deadLetter
-			ready = true
-			if p := b.state.partitionByUUID(partitionUUID); p != nil && p.queue.tenant == tenant {
-				all, ready = b.deadLettersAt(lookup, p, txn)
+	err := b.planWithLookup(func(lookup *idLookup) (ready bool) {
+		var all []*deadLetter
+		if p := b.state.partitionByUUID(partitionUUID); p != nil && p.queue.tenant == tenant {
+			if all, ready = b.deadLettersAt(lookup, p, txn); !ready {
+				return false
 			}
-			if !ready {
-				return
-			}
-			for _, l := range all {
-				rec.add(&deadLetterGone{id: l.id})
-			}
-			n = len(all)
-			lsn = b.commit(rec)
-		})
-		if ready {
-			break
 		}
-		if err := lookup.load(); err != nil {
-			return 0, err
+		rec := b.begin()
+		for _, l := range all {
+			rec.add(&deadLetterGone{id: l.id})
 		}
+		n, lsn = len(all), b.commit(rec)
+		return true
+	})
+	if err != nil {
+		return 0, err
 	}
 	return n, b.await(ctx, lsn)
 }

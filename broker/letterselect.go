@@ -99,7 +99,7 @@ func (b *Broker) keepByError(some []*deadLetter, text string) ([]*deadLetter, er
 	}
 	matching := map[queend.ID]bool{}
 	err := readEach(b, some, b.storedDeadLetter, func(l DeadLetter) bool {
-		if strings.Contains(b.decryptText(l.Error), text) {
+		if strings.Contains(b.keys.decryptText(l.Error), text) {
 			matching[l.ID] = true
 		}
 		return true

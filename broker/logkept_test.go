@@ -38,7 +38,7 @@ func TestALargeStateIsWrittenWholeSeldomUnlessTheDiskIsFull(t *testing.T) {
 		if serial, _, _ := grow(logPerBase / 2 * base); serial != first {
 			t.Fatal("a base is written for half of the log that is worth one")
 		}
-		b.storage.disk.full.Store(full)
+		b.disk.full.Store(full)
 		more := base
 		if full {
 			more = 1

@@ -24,9 +24,9 @@ func (b *Broker) MaintenanceStatus(ctx context.Context) (MaintenanceStatus, erro
 }
 
 func (b *Broker) spoolStatus() MaintenanceStatus {
-	s := &b.spool
+	s := b.spool
 	return MaintenanceStatus{
-		Buffered: max(s.pending.Load(), 0), Healthy: !b.storage.jobs.failing(jobSpool), FailedFiles: s.failed.Load(),
+		Buffered: max(s.pending.Load(), 0), Healthy: !b.jobs.failing(jobSpool), FailedFiles: s.failed.Load(),
 		FailedBytes: s.failedBytes.Load(),
 	}
 }

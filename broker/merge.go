@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"queend"
+	"queend/index"
 	"queend/segment"
 )
 
@@ -37,7 +38,7 @@ func (b *Broker) mergeIfDue() (err error) {
 			b.dropUnused()
 			files = b.chooseMerge()
 			for _, id := range files {
-				b.storage.files.pin(id)
+				b.storage.files.Pin(id)
 			}
 		})
 		if len(files) == 0 {
@@ -45,7 +46,7 @@ func (b *Broker) mergeIfDue() (err error) {
 		}
 		err := b.merge(files)
 		for _, id := range files {
-			b.storage.files.unpin(id)
+			b.storage.files.Unpin(id)
 		}
 		if err != nil {
 			return fmt.Errorf("merge of segment files %v: %w", files, err)
@@ -58,27 +59,27 @@ func (b *Broker) mergeIfDue() (err error) {
 // dropUnused retires files that no partition names.
 func (b *Broker) dropUnused() {
 	rec := b.begin()
-	for _, id := range slices.Sorted(maps.Keys(b.state.files)) {
-		if b.state.files[id].runs == 0 {
+	for _, id := range b.state.catalog.IDs() {
+		if b.state.catalog.Files[id].Runs == 0 {
 			rec.add(&fileGone{id})
 		}
 	}
-	b.commit(rec)
+	b.commitLocal(rec)
 }
 
 // chooseMerge returns the files that should be merged next: those that are
 // half dead, else a row of about the same size; none when nothing is due.
 func (b *Broker) chooseMerge() []queend.FileID {
-	var dead []*file
-	tiers := map[int][]*file{}
-	for _, f := range b.state.files {
+	var dead []*index.File
+	tiers := map[int][]*index.File{}
+	for _, f := range b.state.catalog.Files {
 		switch {
-		case 2*f.dead >= f.bytes:
+		case 2*f.Dead >= f.Bytes:
 			dead = append(dead, f)
-		case f.live() >= b.cfg.SegmentBytes/16 && 8*f.whole >= 7*f.runs:
+		case f.LiveBytes() >= b.cfg.SegmentBytes/16 && 8*f.Whole >= 7*f.Runs:
 			// It would be copied for nothing.
-		case f.live() < b.cfg.SegmentBytes/2:
-			tier := bits.Len64(uint64(max(f.live(), smallestTier)/smallestTier)) / 3
+		case f.LiveBytes() < b.cfg.SegmentBytes/2:
+			tier := bits.Len64(uint64(max(f.LiveBytes(), smallestTier)/smallestTier)) / 3
 			tiers[tier] = append(tiers[tier], f)
 		}
 	}
@@ -104,15 +105,15 @@ func (b *Broker) chooseMerge() []queend.FileID {
 }
 
 // fitOneMerge returns the oldest of the files that fit one merge, at least one.
-func (b *Broker) fitOneMerge(files []*file) (ids []queend.FileID) {
-	slices.SortFunc(files, func(a, b *file) int { return cmp.Compare(a.id, b.id) })
+func (b *Broker) fitOneMerge(files []*index.File) (ids []queend.FileID) {
+	slices.SortFunc(files, func(a, b *index.File) int { return cmp.Compare(a.ID, b.ID) })
 	sum := int64(0)
 	for _, f := range files {
-		if len(ids) > 0 && (sum+f.live() > b.cfg.SegmentBytes || len(ids) == mergeFiles) {
+		if len(ids) > 0 && (sum+f.LiveBytes() > b.cfg.SegmentBytes || len(ids) == mergeFiles) {
 			break
 		}
-		sum += f.live()
-		ids = append(ids, f.id)
+		sum += f.LiveBytes()
+		ids = append(ids, f.ID)
 	}
 	return ids
 }
@@ -210,7 +211,7 @@ func (b *Broker) installMerge(files []queend.FileID, written []writtenFile, aliv
 	var err error
 	b.locked(func() {
 		for _, id := range files {
-			if f := b.state.files[id]; f == nil || f.runs > alive[id] {
+			if f := b.state.catalog.Files[id]; f == nil || f.Runs > alive[id] {
 				err = fmt.Errorf("segment file %d has not the runs that partitions name", id)
 			}
 		}
@@ -224,7 +225,7 @@ func (b *Broker) installMerge(files []queend.FileID, written []writtenFile, aliv
 			for _, id := range files {
 				rec.add(&fileGone{id})
 			}
-			b.commit(rec)
+			b.commitLocal(rec)
 		})
 	}
 	for i := range written {
@@ -375,5 +376,5 @@ func (b *Broker) idWindow(p *partition) int64 {
 	if p.ordinal < 0 {
 		return 0
 	}
-	return p.queue.options.ackWindow(b.cfg.TxnWindowSeconds * Second)
+	return ackWindow(&p.queue.options, b.cfg.TxnWindowSeconds*Second)
 }

@@ -54,7 +54,7 @@ func TestFilesAreNotMergedForNothing(t *testing.T) {
 				rig.flushed()
 			}
 			rig.must(rig.b.mergeIfDue())
-			if files := len(rig.b.state.files); (files < flushes) != row.merged {
+			if files := len(rig.b.state.catalog.Files); (files < flushes) != row.merged {
 				t.Errorf("%d files after %d flushes", files, flushes)
 			}
 			got := 0

@@ -46,10 +46,10 @@ func implicitOptions() Options {
 const implicitLeaseSeconds = 60
 
 // filesDeadLetters reports whether a terminal failure is filed (R26).
-func (o *Options) filesDeadLetters() bool { return o.DeadLetterQueue || o.DLQAfterMaxRetries }
+func filesDeadLetters(o *Options) bool { return o.DeadLetterQueue || o.DLQAfterMaxRetries }
 
 // ackWindow is how long an id stays resolvable, in microseconds (R85).
-func (o *Options) ackWindow(floor int64) int64 {
+func ackWindow(o *Options, floor int64) int64 {
 	return max(o.DedupWindowSeconds*Second, o.CompletedRetentionSeconds*Second, floor)
 }
 
@@ -61,7 +61,9 @@ type option struct {
 	hidden bool // an addition of ours: echoed only when sent or not at its default
 }
 
-// optionTable lists every option in the order of the answer (docs/rules.md, S5).
+// optionTable lists every option. Its order is that of the configure response (S5) and of
+// the encoding on disk, so a new option goes at the end. Its default must be zero, because
+// that is what queues in existing data directories will have.
 var optionTable = []option{
 	{name: "leaseTime", number: func(o *Options) *int64 { return &o.LeaseTime }},
 	{name: "retryLimit", number: func(o *Options) *int64 { return &o.RetryLimit }},
@@ -86,42 +88,38 @@ var optionTable = []option{
 	{name: "requireLease", toggle: func(o *Options) *bool { return &o.RequireLease }, hidden: true},
 }
 
-// numbers lists the numeric options in their order on disk.
-func (o *Options) numbers() []*int64 {
-	return []*int64{
-		&o.LeaseTime, &o.RetryLimit, &o.DelayedProcessing, &o.WindowBuffer, &o.RetentionSeconds,
-		&o.CompletedRetentionSeconds, &o.MaxWaitTimeSeconds, &o.MinPopWaitTime, &o.DedupWindowSeconds,
-		&o.Priority, &o.MaxSize, &o.RetryDelay, &o.TTL, &o.RedeliveryDelayMS, &o.RedeliveryDelayMaxMS,
-		&o.MaxDeliveries,
-	}
-}
-
-// switches lists the boolean options in their order on disk.
-func (o *Options) switches() []*bool {
-	return []*bool{&o.DeadLetterQueue, &o.DLQAfterMaxRetries, &o.RetentionEnabled, &o.EncryptionEnabled, &o.RequireLease}
-}
-
-// encode writes the numbers and switches with their counts in front, so that
-// options added at the end can be read from older records as zero.
+// encode writes the numbers and then the switches, each in the order of optionTable and
+// with their count in front. An option that is added later reads as zero from older records.
 func (o *Options) encode(e *encoder) {
-	e.uint(uint64(len(o.numbers())))
-	for _, v := range o.numbers() {
+	numbers, switches := o.fields()
+	e.uint(uint64(len(numbers)))
+	for _, v := range numbers {
 		e.int(*v)
 	}
-	e.uint(uint64(len(o.switches())))
-	for _, v := range o.switches() {
+	e.uint(uint64(len(switches)))
+	for _, v := range switches {
 		e.bool(*v)
 	}
 }
 
+func (o *Options) fields() (numbers []*int64, switches []*bool) {
+	for _, option := range optionTable {
+		if option.number != nil {
+			numbers = append(numbers, option.number(o))
+		} else {
+			switches = append(switches, option.toggle(o))
+		}
+	}
+	return numbers, switches
+}
+
 func (o *Options) decode(d *decoder) {
-	numbers := o.numbers()
+	numbers, switches := o.fields()
 	for i := range d.count(1) {
 		if v := d.int(); i < len(numbers) {
 			*numbers[i] = v
 		}
 	}
-	switches := o.switches()
 	for i := range d.count(1) {
 		if v := d.bool(); i < len(switches) {
 			*switches[i] = v
@@ -135,7 +133,7 @@ type limits struct {
 	completed int64 // when every group has consumed it (R91)
 }
 
-func (o *Options) retention() (l limits) {
+func retentionLimits(o *Options) (l limits) {
 	if o.MaxWaitTimeSeconds > 0 {
 		l.any = o.MaxWaitTimeSeconds * Second
 	}

@@ -54,7 +54,7 @@ func (p *pacer) pause(least int64) {
 	p.worked += worked
 	rest := max(int64(p.rest*p.b.headroom()*float64(min(worked, longStep))), least)
 	// A full disk takes no pushes, and these jobs are what makes room.
-	if rest > 0 && !p.b.storage.disk.full.Load() {
+	if rest > 0 && !p.b.diskIsFull() {
 		p.b.storage.wait(rest)
 	}
 	p.rested = p.b.cfg.Now()
@@ -69,7 +69,7 @@ func (p *pacer) yield(n int) {
 		return
 	}
 	p.bytes = 0
-	if p.b.headroom() > 0 && !p.b.storage.disk.full.Load() {
+	if p.b.headroom() > 0 && !p.b.diskIsFull() {
 		p.b.storage.yield()
 	}
 }

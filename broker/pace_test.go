@@ -72,9 +72,9 @@ func TestJobsRestAfterTheirWritesUnlessTheDiskIsFull(t *testing.T) {
 		for _, full := range []bool{false, true} {
 			rig.push(fmt.Sprint(job.name, full))
 			s.flushRate.rest, rests = 2, nil
-			s.disk.full.Store(full)
+			rig.b.disk.full.Store(full)
 			job.work()
-			s.disk.full.Store(false)
+			rig.b.disk.full.Store(false)
 			if full && rests != nil || !full && (rests == nil || rests[0] < job.least) {
 				t.Errorf("%s, disk full %v: rests of %v us, want %d or more of the first unless it is", job.name, full, rests, job.least)
 			}
@@ -92,7 +92,7 @@ func TestAFlushGivesWayUnlessItIsBehindOrTheDiskIsFull(t *testing.T) {
 		yields := 0
 		rig.b.storage.yield = func() { yields++ }
 		rig.push(series(strings.Repeat("x", yieldBytes/2), c.messages)...) // as id and as payload
-		rig.b.storage.disk.full.Store(c.full)
+		rig.b.disk.full.Store(c.full)
 		rig.flushed()
 		if yields != c.want {
 			t.Errorf("%+v: it gave way %d times", c, yields)

@@ -8,8 +8,8 @@ type Page struct {
 	Limit  int // rows at most; 0: no limit
 }
 
-// end is the number of rows up to the end of the page.
-func (p Page) end() int {
+// pageEnd is the number of rows up to the end of the page.
+func pageEnd(p Page) int {
 	if p.Limit <= 0 {
 		return math.MaxInt
 	}
@@ -18,7 +18,7 @@ func (p Page) end() int {
 
 // within returns the rows of a page.
 func within[T any](all []T, p Page) []T {
-	return all[min(max(p.Offset, 0), len(all)):min(p.end(), len(all))]
+	return all[min(max(p.Offset, 0), len(all)):min(pageEnd(p), len(all))]
 }
 
 // pageBudget ends a page of messages, dead letters or traces early when it gets too large.

@@ -1,6 +1,9 @@
 package broker
 
-import "sync/atomic"
+import (
+	"context"
+	"sync/atomic"
+)
 
 // Poll is a pop that turns carry out. It may take several: it waits for messages, or
 // for what is read from the disk, between them.
@@ -47,9 +50,48 @@ const (
 	diskLeft // it reads, and nobody waits for it any more
 )
 
-// needsItsConsumer reports whether a message of the lane may have to wait until the
-// consumer that has acked asks again.
-func (l groupPartition) needsItsConsumer() bool {
-	cur := l.partition.cursors.find(l.group.id)
-	return cur == nil || cur.committed+1 < l.partition.end || l.group.waiterFor(l.partition) == nil
+// beginPoll begins a pop that commit batches carry out.
+func (b *Broker) beginPoll(req *PopRequest, onWake func()) (*Poll, error) {
+	p, err := b.newPopPlan(context.Background(), req)
+	if err != nil {
+		return nil, err
+	}
+	p.onWake = onWake
+	b.locked(p.start)
+	return &Poll{p: p, onWake: onWake}, nil
+}
+
+// pollInBatch makes one attempt to claim messages, without any waiting. If done is false,
+// the poll's onWake will be called later.
+func (b *Broker) pollInBatch(batch *consumeBatch, q *Poll) (res *PopResult, done bool, err error) {
+	p := q.p
+	if q.disk.Load() != diskIdle {
+		return nil, false, nil // woken for something else
+	}
+	if q.err != nil {
+		q.end()
+		return nil, true, q.err
+	}
+	var s step
+	b.locked(func() {
+		if s = p.attempt(); s == stepDone {
+			p.finish()
+		}
+	})
+	switch s {
+	case stepPark:
+		return nil, false, nil
+	case stepRead:
+		q.disk.Store(diskReads)
+		go q.read()
+		return nil, false, nil
+	}
+	p.lookup.release()
+	if p.failed != nil {
+		return nil, true, p.failed
+	}
+	p.cacheBatchIDs()
+	p.decrypt()
+	batch.pops = append(batch.pops, p)
+	return &p.result, true, nil
 }

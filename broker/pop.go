@@ -1,11 +1,11 @@
 package broker
 
 import (
+	"cmp"
 	"context"
-	"slices"
+	"errors"
 
 	"queend"
-	"queend/sched"
 )
 
 // maxPopPartitions bounds how many partitions one pop may claim (docs/rules.md, S4).
@@ -46,7 +46,7 @@ type popPlan struct {
 	limits    popLimits
 	picked    []*candidate
 	spare     *candidate // that offered nothing; its memory serves the next one
-	sweep     *sweep     // must advance before the pop may find nothing
+	unswept   *group     // its sweep must advance before the pop may find nothing
 	reading   bool       // candidates wait for the disk
 	rounds    int        // readings that only some candidates needed
 	failed    error      // it was refused, or found nothing while a lane cannot be read
@@ -90,7 +90,7 @@ func (b *Broker) Pop(ctx context.Context, req PopRequest) (*PopResult, error) {
 		return nil, err
 	}
 	p.decrypt()
-	b.meters.popped(p)
+	b.countPop(p)
 	return &p.result, nil
 }
 
@@ -131,27 +131,35 @@ func (p *popPlan) run() error {
 	defer p.b.locked(p.finish)
 	defer func() { p.unwatch() }()
 	p.b.locked(p.start)
-	for {
-		var s step
-		p.b.locked(func() { s = p.attempt() })
-		switch s {
-		case stepDone:
-			return p.failed
-		case stepRead:
-			if err := p.read(); err != nil {
-				return err
-			}
-		case stepPark:
-			p.watch()
-			select {
-			case <-p.waiter.signal:
-			case <-p.hangup:
-				return nil
-			case <-p.ctx.Done():
-				return nil
-			}
+	var s step
+	err := p.b.plan(func() bool {
+		s = p.attempt()
+		return s == stepDone
+	}, func() error {
+		if s == stepRead {
+			return p.read()
 		}
+		return p.wait()
+	})
+	if err == errClientGone {
+		return nil
 	}
+	return cmp.Or(err, p.failed)
+}
+
+// errClientGone ends a pop whose client no longer waits for it.
+var errClientGone = errors.New("the client is gone")
+
+// wait blocks until the parked pop is woken.
+func (p *popPlan) wait() error {
+	p.watch()
+	select {
+	case <-p.waiter.signal:
+		return nil
+	case <-p.hangup:
+	case <-p.ctx.Done():
+	}
+	return errClientGone
 }
 
 // watch begins to look out for a client that hangs up.
@@ -227,10 +235,10 @@ func (p *popPlan) attempt() step {
 	case outcomeLoad:
 		return stepRead
 	}
-	if p.sweep = p.unfinishedSweep(); p.sweep != nil || p.examined >= maxExamined {
+	if p.unswept = p.unsweptGroup(); p.unswept != nil || p.examined >= maxExamined {
 		return stepRead
 	}
-	if p.req.Wait && !p.waiter.expired && !b.delivery.stopping && b.now() < p.due {
+	if p.req.Wait && !p.waiter.expired && !b.delivery.closing && b.now() < p.due {
 		p.slept = true
 		return p.park()
 	}
@@ -253,14 +261,14 @@ const pausedHold = Second
 // line: the wheel wakes it, or the end of the maintenance.
 func (p *popPlan) paused() step {
 	b := p.b
-	if end := min(p.startedAt+pausedHold, p.due); p.req.Wait && !p.waiter.expired && !b.delivery.stopping && b.now() < end {
+	if end := min(p.startedAt+pausedHold, p.due); p.req.Wait && !p.waiter.expired && !b.delivery.closing && b.now() < end {
 		p.drop()
 		p.reading, p.slept = false, true
 		if p.waiter.parked != nil {
 			p.waiter.parked.remove(p.waiter)
 		}
 		b.passWake(p.waiter)
-		b.schedule(end, sched.Key{Kind: timerWake, A: p.waiter.arrival})
+		b.wakeAt(p.waiter, end)
 		return stepPark
 	}
 	p.result.Empty = EmptyPaused
@@ -316,7 +324,7 @@ func (p *popPlan) resolve() (err error) {
 	if p.req.Discovery {
 		if p.label == nil || b.state.labels[p.label.labelKey] != p.label {
 			p.label, err = b.registerLabel(p.req)
-		} else if p.label.d.stale {
+		} else if labelDeliveryOf(p.label).stale {
 			b.revive(p.label)
 		}
 		return err
@@ -343,11 +351,11 @@ func (p *popPlan) park() step {
 	switch {
 	case p.waiter.parked != nil:
 	case p.label != nil:
-		p.label.d.waiters.add(p.waiter)
+		labelDeliveryOf(p.label).waiters.add(p.waiter)
 	case p.req.Pinned:
-		p.group.pinnedWaiters(p.req.Partition).add(p.waiter)
+		pinnedWaiters(p.group, p.req.Partition).add(p.waiter)
 	default:
-		p.group.d.waiters.add(p.waiter)
+		deliveryOf(p.group).waiters.add(p.waiter)
 	}
 	return stepPark
 }
@@ -373,18 +381,26 @@ func (p *popPlan) resolveLimits() popLimits {
 	return l
 }
 
-// unfinishedSweep returns a sweep that may still find a partition for the pop, or nil.
-func (p *popPlan) unfinishedSweep() *sweep {
-	switch {
-	case len(p.b.delivery.sweeps.pending) == 0 || p.req.Pinned:
+// unsweptGroup returns a group of the pop whose ready queue may still be incomplete, or
+// nil. A pop may report that there is nothing only after the sweeps of its groups have ended.
+func (p *popPlan) unsweptGroup() *group {
+	if !p.b.anySweep() || p.req.Pinned {
 		return nil
-	case p.label == nil:
-		return p.group.d.sweep
 	}
-	if i := slices.IndexFunc(p.label.d.groups, func(g *group) bool { return g.d.sweep != nil }); i >= 0 {
-		return p.label.d.groups[i].d.sweep
+	for _, g := range p.groups() {
+		if p.b.isSweeping(g) {
+			return g
+		}
 	}
 	return nil
+}
+
+// groups returns the groups that the pop claims for: one, or all of its label.
+func (p *popPlan) groups() []*group {
+	if p.label != nil {
+		return labelDeliveryOf(p.label).groups
+	}
+	return []*group{p.group}
 }
 
 // noteEmpty counts a pop that goes away with nothing.
@@ -394,8 +410,9 @@ func (p *popPlan) noteEmpty() {
 	}
 }
 
-// popped counts a pop that was answered.
-func (m *meters) popped(p *popPlan) {
+// countPop counts a pop that was answered.
+func (b *Broker) countPop(p *popPlan) {
+	m := &b.meters
 	m.popRequests.Add(1)
 	if n := len(p.result.Messages); n > 0 {
 		m.popMessages.Add(uint64(n))

@@ -2,7 +2,6 @@ package broker
 
 import (
 	"queend"
-	"queend/sched"
 )
 
 // fillWaits reports whether the pop should wait for its batch to fill (R52).
@@ -23,14 +22,14 @@ func (p *popPlan) fillWaits() bool {
 	if !p.filled {
 		p.filled, p.fillEnd = true, min(p.startedAt+m, p.due)
 		p.b.meters.fillWaits.Add(1)
-		p.b.schedule(p.fillEnd, sched.Key{Kind: timerWake, A: p.waiter.arrival})
+		p.b.wakeAt(p.waiter, p.fillEnd)
 	}
 	return true
 }
 
 // visibleEnd is the offset after the last message stamped at or before a
 // time, as far as memory knows: what is only on disk counts as old.
-func (p *partition) visibleEnd(at int64) queend.Offset {
+func visibleEnd(p *partition, at int64) queend.Offset {
 	if p.lastPush <= at {
 		return p.end
 	}
@@ -47,7 +46,7 @@ func (p *popPlan) estimate() int64 {
 		} else if committed, known = p.b.knownImpliedOffset(p.group, part); !known {
 			return
 		}
-		end := part.visibleEnd(p.b.now() - part.queue.options.DelayedProcessing*Second)
+		end := visibleEnd(part, p.b.now()-part.queue.options.DelayedProcessing*Second)
 		n += int64(max(end-max(committed+1, part.start), 0))
 	}
 	if p.req.Pinned {
@@ -59,7 +58,7 @@ func (p *popPlan) estimate() int64 {
 		return n
 	}
 	seen := 0
-	p.group.d.ready.each(func(part *partition) bool {
+	deliveryOf(p.group).ready.each(func(part *partition) bool {
 		if state, _ := p.b.readinessOf(part, p.group, p.b.now()); state == partitionReady {
 			count(part)
 			seen++

@@ -16,6 +16,10 @@ type PushItem struct {
 	byClient  bool      // with sealed: it was the client that encrypted it
 }
 
+// markEncrypted makes a push store the payload of an item as it is, because it is an
+// envelope already. byBroker says that the broker made the envelope, and not a client.
+func markEncrypted(it *PushItem, byBroker bool) { it.encrypted, it.byClient = true, !byBroker }
+
 // PushStatus says what became of one pushed item.
 type PushStatus uint8
 
@@ -39,13 +43,3 @@ type PushResult struct {
 }
 
 func (r PushResult) failed() bool { return r.Status == PushFailed }
-
-// pushed counts a push that was answered.
-func (m *meters) pushed(results []PushResult) {
-	m.pushRequests.Add(1)
-	for i := range results {
-		if results[i].Status == PushQueued {
-			m.pushMessages.Add(1)
-		}
-	}
-}

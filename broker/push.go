@@ -91,7 +91,7 @@ func (b *Broker) storePush(ctx context.Context, tenant queend.ID, producer *stri
 	if err := b.await(ctx, lsn); err != nil {
 		return nil, false, err
 	}
-	b.meters.pushed(results)
+	b.countPush(results)
 	return results, false, nil
 }
 
@@ -100,23 +100,17 @@ func (b *Broker) storePush(ctx context.Context, tenant queend.ID, producer *stri
 func (b *Broker) planPush(tenant queend.ID, producer *string, items []PushItem, results []PushResult, drained *spoolDrained, first bool) (lsn queend.LSN, spool bool, err error) {
 	lookup := b.newLookup()
 	defer lookup.release()
-	for {
-		var ready bool
-		b.locked(func() {
-			if spool = b.state.maintenance && drained == nil; !spool {
-				lsn, ready = b.tryPush(lookup, tenant, producer, items, results, drained, first)
-			}
-		})
-		if spool || ready {
-			return lsn, spool, nil
+	var ready bool
+	err = b.plan(func() bool {
+		if spool = b.state.maintenance && drained == nil; !spool {
+			lsn, ready = b.tryPush(lookup, tenant, producer, items, results, drained, first)
 		}
-		if !lookup.pending() {
-			return 0, false, errTooWide
-		}
-		if err := lookup.load(); err != nil {
-			return 0, false, err
-		}
+		return spool || ready || !lookup.pending()
+	}, lookup.load)
+	if err == nil && !spool && !ready {
+		err = errTooWide
 	}
+	return lsn, spool, err
 }
 
 // tryPush plans the items and stores them, unless a verdict needs the disk: then

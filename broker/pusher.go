@@ -2,6 +2,7 @@ package broker
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 
 	"queend"
@@ -79,9 +80,11 @@ func (p *pushPlan) add(it *PushItem) (out pushOutcome, ready bool) {
 		}
 	}
 	out.TxnID = item.txn
-	if reason := p.b.encryptItem(tg.q.opts, &item); reason != "" {
-		out.Status, out.Error = PushFailed, reason
-		return out, true
+	if tg.q.opts.EncryptionEnabled && !item.encrypted {
+		if item.payload, item.encrypted, out.Error = p.b.protect(true, item.payload); out.Error != "" {
+			out.Status = PushFailed
+			return out, true
+		}
 	}
 	size := len(item.payload) + len(item.txn) + len(it.Headers) + len(p.producer) + messageOverhead
 	if int64(tg.bytes+size) > p.b.cfg.EntryMaxBytes {
@@ -144,24 +147,20 @@ func (p *pushPlan) refuseOver(items []PushItem, results []PushResult) {
 // messageOverhead bounds what the encoding of a message adds to its parts.
 const messageOverhead = 64
 
-// encryptItem replaces the payload by its stored form on a flagged queue (R100);
-// the reason says why it may not be stored at all.
-func (b *Broker) encryptItem(opts *Options, item *plannedItem) (reason string) {
-	if !opts.EncryptionEnabled || item.encrypted {
-		return ""
+// protect returns the form in which a payload is stored, which is encrypted if its queue
+// asks for that (R100). A reason says why the payload must not be stored at all.
+func (b *Broker) protect(encrypts bool, payload []byte) (stored []byte, encrypted bool, reason string) {
+	switch {
+	case !encrypts || b.keys.allowsPlaintext():
+		return payload, false, ""
+	case !b.keys.hasKey:
+		return nil, false, errNoKey
 	}
-	if b.cfg.EncryptionKey == nil {
-		if b.cfg.EncryptionRequired {
-			return errNoKey
-		}
-		return ""
-	}
-	stored, err := b.encryptPayload(item.payload)
+	stored, err := b.keys.encryptPayload(payload)
 	if err != nil {
-		return errEncrypt
+		return nil, false, errEncrypt
 	}
-	item.payload, item.encrypted = stored, true
-	return ""
+	return stored, true, ""
 }
 
 // inWindow looks an id up in the dedup window of its partition (R80-R83).
@@ -215,7 +214,7 @@ func (p *pushPlan) plan(key targetKey) *target {
 		tg.id, tg.first = tg.live.id, tg.live.end
 		tg.maxKey = tg.live.maxSortKey(p.windowStart(tg))
 	} else {
-		tg.id = p.b.reservePartition(p.rec)
+		tg.id = p.b.state.reservePartition(p.rec)
 	}
 	return tg
 }
@@ -336,4 +335,15 @@ func (p *pushPlan) commit(drained *spoolDrained) queend.LSN {
 		p.rec.add(drained)
 	}
 	return p.b.commit(p.rec)
+}
+
+// targetQueues yields the queue of every partition of a committed plan.
+func (p *pushPlan) targetQueues() iter.Seq[*queue] {
+	return func(yield func(*queue) bool) {
+		for _, tg := range p.targets.all {
+			if q := p.b.state.queues[tg.q.id]; q != nil && !yield(q) {
+				return
+			}
+		}
+	}
 }

@@ -53,7 +53,7 @@ func TestPinnedPopsThatLeftHoldNoNames(t *testing.T) {
 	names := func() (n int) {
 		r.b.locked(func() {
 			for _, g := range r.b.state.groups {
-				n += len(g.d.pinned)
+				n += len(deliveryOf(g).pinned)
 			}
 		})
 		return n

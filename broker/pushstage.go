@@ -71,7 +71,7 @@ func (x *largePush) stage(at []int32) (stored bool, err error) {
 		s.conclude(at, firsts)
 	}
 	for more := stored; more; { // while the log writes, and before the client can ask for the ids
-		x.b.locked(func() { more = x.b.advanceIndex() })
+		x.b.locked(func() { more = x.b.state.advanceIndex() })
 	}
 	return stored, nil
 }
@@ -131,7 +131,7 @@ func (s *staging) add(at []int32) (valid bool, err error) {
 	s.gather(at)
 	for i := 0; i < len(s.part) && s.encrypts(); i++ {
 		if it := &s.part[i]; !it.encrypted {
-			if stored, err := s.b.encryptPayload(it.Payload); err == nil { // else the plan tries again, and fails the item
+			if stored, err := s.b.keys.encryptPayload(it.Payload); err == nil { // else the plan tries again, and fails the item
 				it.Payload, it.encrypted = stored, true
 			}
 		}

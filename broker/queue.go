@@ -25,7 +25,7 @@ type queue struct {
 	deadLetterPartition *partition // internal, holds the dead letters of this queue; nil until the first
 	deadLetters         deadLetterList
 	epoch               uint32 // see tracker
-	d                   queueDelivery
+	local               any    // the traffic counters; not logged
 }
 
 // event is the queue as it stands.
@@ -54,7 +54,7 @@ type group struct {
 	// and for one nobody used yet: it holds nothing back (R45).
 	popped bool
 	epoch  uint32 // see tracker
-	d      groupDelivery
+	local  any    // the delivery state; not logged
 }
 
 // event is the registration of a group as it stands, with a change.
@@ -66,6 +66,9 @@ func (g *group) event(change func(*groupSet)) *groupSet {
 	change(ev)
 	return ev
 }
+
+// activation returns the event that puts a kept or unused registration to use (R45).
+func (g *group) activation() *groupSet { return g.event(func(ev *groupSet) { ev.popped = true }) }
 
 // seedFor is the time from which the group wants messages of a partition it
 // has no row on.
@@ -111,7 +114,7 @@ type label struct {
 	conflation bool
 	seed       int64
 	epoch      uint32
-	d          labelDelivery
+	local      any // the delivery state; not logged
 }
 
 // deadLetter is the small row of a dead letter; its message and error are at

@@ -47,7 +47,7 @@ func (b *Broker) emptyQueue(q *queue) {
 	for next := 0; next < end; {
 		b.locked(func() {
 			rec, from := b.begin(), next
-			next += q.scanStepFor()
+			next += scanStepFor(q)
 			parts := b.state.partitionsAt(q, from, next)
 			for _, p := range slices.DeleteFunc(parts, func(p *partition) bool { return p.deadLetters > 0 }) {
 				rec.add(&partitionGone{p.id})

@@ -1,5 +1,7 @@
 package broker
 
+import "cmp"
+
 // Bounds of what readEach holds in memory at a time.
 const (
 	readChunk      = 256      // messages
@@ -18,42 +20,41 @@ func readEach[K, T any](b *Broker, keys []K, read func(*idLookup, *messageLoader
 	defer lookup.release()
 	messages.budget = readChunkBytes
 	got := make([]T, 0, min(len(keys), readChunk))
-	for n := readChunk; len(keys) > 0; {
-		n = min(n, len(keys))
-		got = got[:0]
+	n := readChunk
+	step := func() bool {
+		n, got = min(n, len(keys)), got[:0]
 		ready := true
-		b.locked(func() {
-			for _, key := range keys[:n] {
-				value, found, ok := read(lookup, messages, key)
-				if ready = ready && ok; found && ok {
-					got = append(got, value)
-				}
-			}
-		})
-		switch {
-		case ready:
-			for _, value := range got {
-				if !visit(value) {
-					return nil
-				}
-			}
-			keys = keys[n:]
-			if messages.loaded < readChunkBytes/4 {
-				n = min(2*n, readChunk)
-			}
-			messages.reset()
-			lookup.release()
-		case messages.full() && n > 1:
-			n = max(n/4, 1)
-			messages.reset()
-		default:
-			if err := messages.load(); err != nil {
-				return err
-			}
-			if err := lookup.load(); err != nil {
-				return err
+		for _, key := range keys[:n] {
+			value, found, ok := read(lookup, messages, key)
+			if ready = ready && ok; found && ok {
+				got = append(got, value)
 			}
 		}
+		return ready
+	}
+	load := func() error {
+		if messages.full() && n > 1 {
+			n = max(n/4, 1)
+			messages.reset()
+			return nil
+		}
+		return cmp.Or(messages.load(), lookup.load())
+	}
+	for len(keys) > 0 {
+		if err := b.plan(step, load); err != nil {
+			return err
+		}
+		for _, value := range got {
+			if !visit(value) {
+				return nil
+			}
+		}
+		keys = keys[n:]
+		if messages.loaded < readChunkBytes/4 {
+			n = min(2*n, readChunk)
+		}
+		messages.reset()
+		lookup.release()
 	}
 	return nil
 }

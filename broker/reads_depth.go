@@ -72,7 +72,7 @@ func (d *Depth) add(row DepthRow) {
 
 func (b *Broker) depthOf(lookup *idLookup, p *partition, group *string, began int64) (row DepthRow, conflated, ready bool) {
 	now := b.now()
-	s, ready := p.unread(), true
+	s, ready := unread(p), true
 	switch {
 	case group == nil:
 		var v partitionSummary

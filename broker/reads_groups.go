@@ -101,7 +101,7 @@ func (b *Broker) groupRow(ctx context.Context, g *group) (GroupRow, error) {
 	at, found, err := oldest.run(b)
 	b.locked(func() {
 		row.Mode, row.Since, row.Created, row.Conflation = g.mode, g.start, g.created, g.conflation
-		row.Consumers = g.countParked()
+		row.Consumers = countParked(g)
 		if found {
 			row.MaxTimeLag = max(b.now()-at, 0)
 		}
@@ -140,11 +140,11 @@ func (o *oldestSearch) reach(at int64) {
 // lock.
 func (o *oldestSearch) add(p *partition, off queend.Offset) {
 	if off >= p.flushed || off == p.end-1 {
-		o.reach(p.latestTimestamp(off))
+		o.reach(latestTimestamp(p, off))
 		return
 	}
-	o.reach(p.latestTimestamp(off))
-	o.fresh = append(o.fresh, bounded{p, p.runStartBound(off)})
+	o.reach(latestTimestamp(p, off))
+	o.fresh = append(o.fresh, bounded{p, runStartBound(p, off)})
 }
 
 // keep adds the partitions of the last hold that may have the oldest message to the rest.

@@ -68,7 +68,7 @@ func byAge(x, y lagEntry) int {
 // minAge microseconds old, the oldest first, and counts them all. It takes 56 bytes for each
 // row up to the end of the page.
 func (b *Broker) LaggingPage(ctx context.Context, tenant queend.ID, minAge int64, page Page) (rows iter.Seq[LagRow], total int, err error) {
-	s := lagSearch{b: b, minAge: minAge, oldest: top[lagEntry]{limit: page.end(), compare: byAge}}
+	s := lagSearch{b: b, minAge: minAge, oldest: top[lagEntry]{limit: pageEnd(page), compare: byAge}}
 	for _, q := range b.queuesOf(tenant, func(q *queue) bool { return len(q.groups) > 0 }) {
 		if err := b.scanPartitions(ctx, q, Page{}, s.visitAll, s.keep); err != nil {
 			return nil, 0, err
@@ -114,11 +114,11 @@ func (s *lagSearch) visit(lookup *idLookup, g *group, p *partition, now int64) (
 	if !ready || at.pending == 0 {
 		return ready
 	}
-	earliest := p.earliestTimestamp(at.next(p))
+	earliest := earliestTimestamp(p, at.next(p))
 	if now-earliest < s.minAge {
 		return true
 	}
-	if last, full := s.oldest.last(); full && earliest > last.oldest && now-p.latestTimestamp(at.next(p)) >= s.minAge {
+	if last, full := s.oldest.last(); full && earliest > last.oldest && now-latestTimestamp(p, at.next(p)) >= s.minAge {
 		s.total++
 		return true
 	}

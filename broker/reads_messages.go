@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -73,7 +74,7 @@ func (b *Broker) Messages(ctx context.Context, q MessagesQuery) (*MessagesPage, 
 	}
 	budget := b.newPageBudget()
 	err := readEach(b, w.picked, w.detail, func(m Message) bool {
-		m.WasEncrypted = b.decryptMessage(&m.Message)
+		m.WasEncrypted = b.keys.decryptMessage(&m.Message)
 		if !budget.fits(len(m.Payload), len(m.TxnID)+len(m.Headers)) {
 			return false
 		}
@@ -171,7 +172,7 @@ func (b *Broker) describe(lookup *idLookup, p *partition, v *statusView, m segme
 	if l := v.lease(m.Offset); l != nil {
 		full.LeaseExpires = &l.until
 	}
-	full.Segment, full.FrameIndex = p.locate(m.Offset)
+	full.Segment, full.FrameIndex = locateMessage(p, m.Offset)
 	return full, ready
 }
 
@@ -186,8 +187,8 @@ func plainStatus(s *progress, off queend.Offset) MessageStatus {
 	return StatusPending
 }
 
-// locate says in which file a message is and at which place of its run.
-func (p *partition) locate(off queend.Offset) (queend.FileID, int64) {
+// locateMessage says in which file a message is and at which place of its run.
+func locateMessage(p *partition, off queend.Offset) (queend.FileID, int64) {
 	if i := p.runs().At(off); i < len(p.runs()) {
 		return p.runs()[i].File, int64(off - p.runs()[i].First)
 	}
@@ -223,17 +224,11 @@ func (b *Broker) MessageByAddress(ctx context.Context, tenant queend.ID, partiti
 	lookup, messages := b.newLookup(), b.newLoader()
 	defer lookup.release()
 	var d *MessageDetail
-	for ready := false; !ready; {
-		b.locked(func() { d, ready = b.lookUp(lookup, messages, tenant, id, txn) })
-		if ready {
-			break
-		}
-		if err := messages.load(); err != nil {
-			return nil, err
-		}
-		if err := lookup.load(); err != nil {
-			return nil, err
-		}
+	if err := b.plan(func() (ready bool) {
+		d, ready = b.lookUp(lookup, messages, tenant, id, txn)
+		return ready
+	}, func() error { return cmp.Or(messages.load(), lookup.load()) }); err != nil {
+		return nil, err
 	}
 	if err := b.awaitAll(ctx); err != nil {
 		return nil, err
@@ -241,8 +236,8 @@ func (b *Broker) MessageByAddress(ctx context.Context, tenant queend.ID, partiti
 	if d == nil {
 		return nil, refuse(CodeNotFound, "Message not found")
 	}
-	d.Error = b.decryptText(d.Error)
-	d.WasEncrypted = b.decryptMessage(&d.Message.Message)
+	d.Error = b.keys.decryptText(d.Error)
+	d.WasEncrypted = b.keys.decryptMessage(&d.Message.Message)
 	return d, nil
 }
 

@@ -27,7 +27,7 @@ func (b *Broker) Tasks(ctx context.Context, tenant queend.ID) ([]LabelRow, error
 }
 
 func (b *Broker) labelRows(ctx context.Context, tenant queend.ID, of func(*QueueRow) string) ([]LabelRow, error) {
-	queues, err := b.Queues(ctx, tenant)
+	queues, err := b.ListQueues(ctx, QueueQuery{Tenant: tenant})
 	if err != nil {
 		return nil, err
 	}
@@ -88,7 +88,7 @@ func (b *Broker) Overview(ctx context.Context, tenant queend.ID) (*Overview, err
 		row, err := b.queueRow(ctx, q, func(_ *idLookup, p *partition, v *partitionSummary) bool {
 			if v.Pending > 0 {
 				newLags = append(newLags, float64(v.Pending))
-				newAges = append(newAges, seconds(max(b.now()-p.latestTimestamp(max(v.lowest+1, p.start)), 0)))
+				newAges = append(newAges, seconds(max(b.now()-latestTimestamp(p, max(v.lowest+1, p.start)), 0)))
 			}
 			return true
 		}, func() error {

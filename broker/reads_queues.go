@@ -44,8 +44,8 @@ func (b *Broker) ListQueues(ctx context.Context, c QueueQuery) ([]QueueRow, erro
 	return rows, b.awaitAll(ctx)
 }
 
-// row describes the queue without its figures. The caller holds the lock.
-func (q *queue) row() QueueRow {
+// describeQueue describes the queue without its figures. The caller holds the lock.
+func describeQueue(q *queue) QueueRow {
 	return QueueRow{ID: q.uuid, Name: q.name, Created: q.created, Namespace: q.namespace, Task: q.task, Priority: q.options.Priority}
 }
 
@@ -54,7 +54,7 @@ func (q *queue) row() QueueRow {
 func (b *Broker) queueRow(ctx context.Context, q *queue, each func(*idLookup, *partition, *partitionSummary) bool, afterHold func() error) (QueueRow, error) {
 	var row QueueRow
 	var v partitionSummary // here, so that it is allocated once
-	b.locked(func() { row = q.row() })
+	b.locked(func() { row = describeQueue(q) })
 	err := b.scanPartitions(ctx, q, Page{}, func(lookup *idLookup, p *partition) (ready bool) {
 		v, ready = b.summarize(lookup, p, b.now())
 		if ready && each != nil {
@@ -63,7 +63,7 @@ func (b *Broker) queueRow(ctx context.Context, q *queue, each func(*idLookup, *p
 		if !ready {
 			return false
 		}
-		bytes, runs := p.bytes()
+		bytes, runs := retainedBytes(p)
 		row.Partitions++
 		row.RetainedBytes += bytes
 		row.Segments += runs
@@ -109,10 +109,10 @@ func (b *Broker) ScanQueue(ctx context.Context, tenant queend.ID, name string, p
 		return nil, err
 	}
 	d := &QueueDetail{}
-	b.locked(func() { d.QueueRow, d.Values, d.Options = q.row(), q.options, q.event().values(nil) })
+	b.locked(func() { d.QueueRow, d.Values, d.Options = describeQueue(q), q.options, q.event().values(nil) })
 	seen := 0
 	totals, err := b.queueRow(ctx, q, func(lookup *idLookup, p *partition, v *partitionSummary) bool {
-		if page != nil && seen >= page.Offset && seen < page.end() {
+		if page != nil && seen >= page.Offset && seen < pageEnd(*page) {
 			row, ready := b.partitionRow(lookup, p, v)
 			if !ready {
 				return false

@@ -18,6 +18,13 @@ type record struct {
 	deadLetterSlots            map[queend.QueueID]*deadLetterSlot
 }
 
+// newRecord starts a record whose events happen at a timestamp.
+func newRecord(timestamp int64) *record {
+	r := &record{timestamp: timestamp}
+	r.encoder.fixed64(uint64(timestamp))
+	return r
+}
+
 // add encodes an event into the record.
 func (r *record) add(ev event) { ev.encode(&r.encoder) }
 
@@ -66,57 +73,57 @@ func recordTimestamp(raw []byte) (int64, error) {
 }
 
 // reserveQueue takes the next queue number for an event of the bundle.
-func (b *Broker) reserveQueue(rec *record) queend.QueueID {
+func (s *state) reserveQueue(rec *record) queend.QueueID {
 	rec.queues++
-	return b.state.lastQueue + queend.QueueID(rec.queues)
+	return s.lastQueue + queend.QueueID(rec.queues)
 }
 
 // reservePartition takes the next partition number for an event of the bundle.
-func (b *Broker) reservePartition(rec *record) queend.PartitionID {
+func (s *state) reservePartition(rec *record) queend.PartitionID {
 	rec.partitions++
-	return b.state.lastPartition + queend.PartitionID(rec.partitions)
+	return s.lastPartition + queend.PartitionID(rec.partitions)
 }
 
 // reserveGroup takes the next group number for an event of the bundle.
-func (b *Broker) reserveGroup(rec *record) queend.GroupID {
+func (s *state) reserveGroup(rec *record) queend.GroupID {
 	rec.groups++
-	return b.state.lastGroup + queend.GroupID(rec.groups)
+	return s.lastGroup + queend.GroupID(rec.groups)
 }
 
 // applyRecord applies a record the broker wrote itself.
-func (b *Broker) applyRecord(raw []byte) {
+func (s *state) applyRecord(raw []byte) {
 	timestamp := int64(binary.LittleEndian.Uint64(raw))
-	if _, err := decodeRecord(raw, func(ev event) { ev.apply(b, timestamp) }); err != nil {
+	if _, err := decodeRecord(raw, func(ev event) { ev.apply(s, timestamp) }); err != nil {
 		panic("broker: own record does not decode: " + err.Error())
 	}
-	b.state.lastTimestamp = max(b.state.lastTimestamp, timestamp)
+	s.lastTimestamp = max(s.lastTimestamp, timestamp)
 }
 
-// replay applies one record of the log.
-func (b *Broker) replay(lsn queend.LSN, raw []byte) error {
+// replay applies a record that was read from the log. An error means that the record is
+// damaged, or that records before it are missing.
+func (s *state) replay(raw []byte) error {
 	timestamp, err := recordTimestamp(raw)
 	var gap error
 	if err == nil {
 		_, err = decodeRecord(raw, func(ev event) {
-			gap = cmp.Or(gap, b.follows(ev))
-			ev.apply(b, timestamp)
+			gap = cmp.Or(gap, s.follows(ev))
+			ev.apply(s, timestamp)
 		})
 	}
-	if err = cmp.Or(err, gap); err != nil {
-		return fmt.Errorf("%w: log record %d: %w", ErrDamaged, lsn, err)
+	if err = cmp.Or(err, gap); err == nil {
+		s.lastTimestamp = max(s.lastTimestamp, timestamp)
 	}
-	b.state.lastTimestamp = max(b.state.lastTimestamp, timestamp)
-	return nil
+	return err
 }
 
 // follows refuses messages that do not begin where their partition ends: then
 // records before them are missing, and apply would leave them out unsaid.
-func (b *Broker) follows(ev event) error {
+func (s *state) follows(ev event) error {
 	v, ok := ev.(*pushed)
 	if !ok {
 		return nil
 	}
-	if p := b.state.partitions.get(v.partition); p != nil && v.first > p.end {
+	if p := s.partitions.get(v.partition); p != nil && v.first > p.end {
 		return fmt.Errorf("queue %q, partition %q: messages %d to %d are missing", p.queue.name, p.name, p.end, v.first-1)
 	}
 	return nil

@@ -3,9 +3,9 @@ package broker
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"queend"
@@ -16,37 +16,60 @@ import (
 // begin one while the next is being made.
 const sparesAhead = 2
 
-// boot brings memory to where the disk is.
-func (b *Broker) boot() error {
-	found, err := findChains(b.storage.dir.checkpoints())
+// recovery rebuilds the state from a data directory, and checks it against the files. It
+// changes nothing on disk, so the offline tools use it too.
+type recovery struct {
+	state  *state
+	dir    *dataDir
+	logger *slog.Logger
+
+	highestFile queend.FileID // in the catalog, on disk or in quarantine; set by checkFiles
+}
+
+// recoverState loads the newest checkpoint, replays the log after it and opens the log for
+// writing. Nothing on disk changes until the state has passed its own checks and check.
+func (b *Broker) recoverState(check func() error) error {
+	r := &recovery{state: b.state, dir: b.storage.dir, logger: b.cfg.Log}
+	found, err := findChains(r.dir.checkpoints())
 	if err != nil {
 		return err
 	}
-	after, proven, err := b.loadChain(found)
+	after, proven, err := r.loadChain(found)
 	if err != nil {
 		return err
 	}
-	b.log, err = b.openLog(after, proven)
+	b.state.fileObserver = b // only now: an old checkpoint is no reason to delete a file
+	b.log, err = b.openLog(after, proven, r.replay, func() error {
+		if err := r.checkConsistent(); err != nil {
+			return err
+		}
+		return check()
+	})
 	if err != nil {
 		return err
 	}
-	if err := b.quarantineOrphans(found); err != nil {
-		return err
+	b.storage.nextFile = r.highestFile
+	b.storage.checkpoints.chains, b.storage.checkpoints.serial = found.chains, found.serial
+	return b.quarantineOrphans(found)
+}
+
+// replay applies one record of the log.
+func (r *recovery) replay(lsn queend.LSN, raw []byte) error {
+	if err := r.state.replay(raw); err != nil {
+		return fmt.Errorf("%w: log record %d: %w", ErrDamaged, lsn, err)
 	}
-	c := &b.storage.checkpoints
-	c.chains, c.serial = found.chains, found.serial
 	return nil
 }
 
 // openLog replays the log after an LSN.
-func (b *Broker) openLog(after, proven queend.LSN) (*log.Log, error) {
+func (b *Broker) openLog(after, proven queend.LSN, replay func(queend.LSN, []byte) error, check func() error) (*log.Log, error) {
 	var refused error // it speaks of other files than those of the log
 	c := log.Config{
 		Dir: b.storage.dir.wal(), SegmentBytes: b.cfg.LogSegmentBytes, Sync: b.cfg.Sync, SyncInterval: b.cfg.SyncInterval, Proven: proven,
 		Quarantine: b.storage.dir.quarantine(), OnFail: b.cfg.OnFail,
 		OnSpare: func(err error) { b.report(jobLogSpare, err) },
 		Check: func() error {
-			refused = b.checkWhole()
+			refused = check()
 			return refused
 		},
 		Now: func() time.Time { return time.UnixMicro(b.cfg.Now()) },
@@ -54,7 +77,7 @@ func (b *Broker) openLog(after, proven queend.LSN) (*log.Log, error) {
 	if !b.cfg.Manual {
 		c.SparesAhead = sparesAhead
 	}
-	l, rec, err := log.Open(c, after, b.replay)
+	l, rec, err := log.Open(c, after, replay)
 	if refused != nil {
 		return nil, refused
 	}
@@ -74,7 +97,7 @@ func (b *Broker) openLog(after, proven queend.LSN) (*log.Log, error) {
 // loadChain loads the newest chain and says after which LSN the log goes on,
 // and which one was durable. Checkpoints of which none can be used are
 // damage: the log before them is gone.
-func (b *Broker) loadChain(found foundChains) (after, proven queend.LSN, err error) {
+func (r *recovery) loadChain(found foundChains) (after, proven queend.LSN, err error) {
 	if len(found.chains) == 0 {
 		if unread := (*os.PathError)(nil); errors.As(errors.Join(found.why...), &unread) {
 			return 0, 0, fmt.Errorf("no checkpoint can be read: %w", unread) // its bytes may be intact
@@ -82,11 +105,10 @@ func (b *Broker) loadChain(found foundChains) (after, proven queend.LSN, err err
 		if len(found.bad) > 0 {
 			return 0, 0, fmt.Errorf("%w: no checkpoint can be used: %w", ErrDamaged, errors.Join(found.why...))
 		}
-		b.tracker.loaded()
 		return 0, 0, nil
 	}
 	for _, why := range found.why {
-		b.cfg.Log.Error("a checkpoint cannot be used, an older one is", "error", why)
+		r.logger.Error("a checkpoint cannot be used, an older one is", "error", why)
 	}
 	best := &found.chains[0]
 	for i := range found.chains {
@@ -96,58 +118,16 @@ func (b *Broker) loadChain(found foundChains) (after, proven queend.LSN, err err
 			best = c
 		}
 	}
-	b.tracker.epoch = loadedEpoch
-	for i := range best.files {
-		if err := b.loadFile(best.files[i].path); err != nil {
+	for _, file := range best.files {
+		if err := r.state.loadCheckpoint(func(visit func([]byte) error) error {
+			_, err := readCheckpoint(file.path, visit)
+			return err
+		}); err != nil {
 			return 0, 0, err
 		}
 	}
-	b.state.finishLoad()
-	b.storage.files.forgetRetired()
-	b.tracker.loaded()
+	r.state.finishLoad()
 	return best.lsn(), proven, nil
-}
-
-// loadFile puts a checkpoint file into the state: queues first, since the
-// rest refers to them, and labels that are gone last, since a file may also
-// have a new one of the same name.
-func (b *Broker) loadFile(path string) error {
-	isQueue := func(entry []byte) bool { return len(entry) > 0 && entry[0] == kindQueueSet }
-	if _, err := readCheckpoint(path, func(entry []byte) error {
-		if !isQueue(entry) {
-			return nil
-		}
-		return b.loadEntry(entry)
-	}); err != nil {
-		return err
-	}
-	made := map[labelKey]bool{}
-	gone := map[labelKey][]byte{}
-	if _, err := readCheckpoint(path, func(entry []byte) error {
-		if isQueue(entry) {
-			return nil
-		}
-		if len(entry) > 0 && entry[0] == kindLabelSet {
-			var l labelSet
-			l.decode(&decoder{buf: entry[1:]})
-			if l.gone {
-				gone[l.labelKey] = slices.Clone(entry)
-				return nil
-			}
-			made[l.labelKey] = true
-		}
-		return b.loadEntry(entry)
-	}); err != nil {
-		return err
-	}
-	for key, entry := range gone {
-		if !made[key] {
-			if err := b.loadEntry(entry); err != nil {
-				return fmt.Errorf("%w: checkpoint %s: %w", ErrDamaged, path, err)
-			}
-		}
-	}
-	return nil
 }
 
 // quarantineOrphans clears away what is no part of the state: files that the log says
@@ -161,7 +141,7 @@ func (b *Broker) quarantineOrphans(found foundChains) error {
 	}
 	for n := range segments {
 		id := queend.FileID(n)
-		if b.state.files[id] != nil || s.files.isRetired(id) {
+		if b.state.catalog.Files[id] != nil || s.files.IsRetired(id) {
 			continue
 		}
 		b.cfg.Log.Warn("a segment file that nothing names was moved to quarantine", "file", s.dir.segment(id))

@@ -28,12 +28,9 @@ func (b *Broker) register(r *PopRequest) (*group, error) {
 		if err != nil {
 			return nil, err
 		}
-		rec.add(&groupSet{
-			id: b.reserveGroup(rec), queue: q.id, name: r.Group, created: rec.timestamp, mode: sub.mode,
-			conflation: r.Conflation, seed: sub.seed, start: sub.seed, seedMax: b.state.lastPartition, popped: true,
-		})
+		rec.add(b.newGroup(rec, q.id, r.Group, sub, r.Conflation))
 	} else if !g.popped {
-		rec.add(g.event(func(ev *groupSet) { ev.popped = true }))
+		rec.add(g.activation())
 	}
 	b.commit(rec)
 	return q.groups[r.Group], nil
@@ -44,7 +41,7 @@ func (b *Broker) register(r *PopRequest) (*group, error) {
 func (b *Broker) registerLabel(r *PopRequest) (*label, error) {
 	key := labelKey{tenant: r.Tenant, namespace: r.Namespace, task: r.Task, group: r.Group}
 	if l := b.state.labels[key]; l != nil {
-		if l.d.stale {
+		if labelDeliveryOf(l).stale {
 			b.revive(l)
 		}
 		return l, nil
@@ -56,17 +53,7 @@ func (b *Broker) registerLabel(r *PopRequest) (*label, error) {
 	}
 	ev := &labelSet{labelKey: key, mode: sub.mode, conflation: r.Conflation, seed: sub.seed}
 	rec.add(ev)
-	probe := &label{labelKey: key, mode: ev.mode, conflation: ev.conflation, seed: ev.seed}
-	for _, q := range b.state.queues {
-		if !key.covers(q) {
-			continue
-		}
-		if g := q.groups[r.Group]; g == nil {
-			rec.add(b.groupOf(rec, q.id, probe))
-		} else if !g.popped {
-			rec.add(g.event(func(ev *groupSet) { ev.popped = true }))
-		}
-	}
+	b.registerOnQueues(rec, &label{labelKey: key, mode: ev.mode, conflation: ev.conflation, seed: ev.seed})
 	b.commit(rec)
 	return b.state.labels[key], nil
 }
@@ -74,17 +61,22 @@ func (b *Broker) registerLabel(r *PopRequest) (*label, error) {
 // revive registers a label's group anew on covered queues where its group was
 // deleted since.
 func (b *Broker) revive(l *label) {
-	l.d.stale = false
+	labelDeliveryOf(l).stale = false
 	rec := b.begin()
+	b.registerOnQueues(rec, l)
+	b.commit(rec)
+}
+
+// registerOnQueues adds the events that register a label's group on every queue it covers.
+func (b *Broker) registerOnQueues(rec *record, l *label) {
 	for _, q := range b.state.queues {
 		if !l.covers(q) {
 			continue
 		}
 		if g := q.groups[l.group]; g == nil {
-			rec.add(b.groupOf(rec, q.id, l))
+			rec.add(b.newLabelGroup(rec, q.id, l))
 		} else if !g.popped {
-			rec.add(g.event(func(ev *groupSet) { ev.popped = true }))
+			rec.add(g.activation())
 		}
 	}
-	b.commit(rec)
 }

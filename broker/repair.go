@@ -105,16 +105,16 @@ func (r *Repair) format() error {
 // trial is a state to start from: a chain, or a part of one from its base on,
 // or none, with the log behind it as far as it can be read.
 type trial struct {
-	chain   *chain // nil: the log alone
-	b       *Broker
-	after   queend.LSN // what the chain holds
-	last    queend.LSN // what chain and log hold
-	known   queend.LSN // the highest record there ever was, as far as anything says
-	beyond  int64      // records behind last that can be read
-	report  log.Report
-	lost    []partitionLoss
-	record  []byte // takes damaged runs out of service; nil: there are none
-	missing []queend.FileID
+	chain     *chain // nil: the log alone
+	recovered *recovery
+	after     queend.LSN // what the chain holds
+	last      queend.LSN // what chain and log hold
+	known     queend.LSN // the highest record there ever was, as far as anything says
+	beyond    int64      // records behind last that can be read
+	report    log.Report
+	lost      []partitionLoss
+	record    []byte // takes damaged runs out of service; nil: there are none
+	missing   []queend.FileID
 }
 
 // plan finds the newest state that fits.
@@ -164,15 +164,12 @@ func (t *trial) name() string {
 // try builds the state of a trial in memory. An error that wraps ErrDamaged
 // says why there is none.
 func (r *Repair) try(t *trial) error {
-	b := &Broker{state: newState()}
-	b.cfg.fill()
-	b.storage.init(b, r.dir)
-	t.b = b
+	t.recovered = newRecovery(r.dir)
 	var chains []chain
 	if t.chain != nil {
 		chains = []chain{*t.chain}
 	}
-	after, proven, err := b.loadChain(foundChains{chains: chains})
+	after, proven, err := t.recovered.loadChain(foundChains{chains: chains})
 	if err != nil {
 		return err
 	}
@@ -186,13 +183,13 @@ func (r *Repair) try(t *trial) error {
 	case t.last < proven:
 		return fmt.Errorf("%w: the log can be read to record %d, it is needed to %d", ErrDamaged, t.last, proven)
 	}
-	if err := b.checkHoles(); err != nil {
+	if err := t.recovered.checkHoles(); err != nil {
 		return err
 	}
 	if err := t.findLost(); err != nil {
 		return err
 	}
-	return b.checkConsistent()
+	return t.recovered.checkConsistent()
 }
 
 // replay reads the log behind the checkpoint until a record is missing.
@@ -203,7 +200,7 @@ func (t *trial) replay(dir string) error {
 		for lsn, raw := range g.Records() {
 			switch {
 			case lsn == t.last+1:
-				if err := t.b.replay(lsn, slices.Clone(raw)); err != nil {
+				if err := t.recovered.replay(lsn, slices.Clone(raw)); err != nil {
 					return err
 				}
 				t.last++

@@ -29,9 +29,8 @@ type partitionLoss struct {
 // findLost reads all segment files of the state, takes the damaged runs out of
 // it, and makes the record that says so.
 func (t *trial) findLost() error {
-	b := t.b
 	byPartition := map[queend.PartitionID]*partitionLoss{}
-	for _, id := range slices.Sorted(maps.Keys(b.state.files)) {
+	for _, id := range t.recovered.state.catalog.IDs() {
 		bad, err := t.damagedIn(id)
 		if err != nil {
 			return err
@@ -47,7 +46,7 @@ func (t *trial) findLost() error {
 		}
 	}
 	rec := encoder{}
-	rec.fixed64(uint64(b.state.lastTimestamp + 1))
+	rec.fixed64(uint64(t.recovered.state.lastTimestamp + 1))
 	for _, n := range slices.Sorted(maps.Keys(byPartition)) {
 		l := byPartition[n]
 		l.gone = slices.Clone(l.p.runs()[:l.p.runs().At(l.below)])
@@ -61,13 +60,13 @@ func (t *trial) findLost() error {
 		return nil
 	}
 	t.record = rec.buf
-	return b.replay(t.last+1, slices.Clone(rec.buf))
+	return t.recovered.replay(t.last+1, slices.Clone(rec.buf))
 }
 
 // damagedIn returns the damaged runs of a file, and notes one that cannot be
 // opened.
 func (t *trial) damagedIn(id queend.FileID) ([]damagedRun, error) {
-	path := t.b.storage.dir.segment(id)
+	path := t.recovered.dir.segment(id)
 	err := readSegment(path, (*segment.Reader).Verify)
 	if err == nil {
 		return nil, nil
@@ -78,7 +77,7 @@ func (t *trial) damagedIn(id queend.FileID) ([]damagedRun, error) {
 	if err := readSegment(path, func(*segment.Reader) error { return nil }); err != nil {
 		t.missing = append(t.missing, id)
 	}
-	return t.b.damagedRuns(id, path)
+	return damagedRuns(t.recovered.state, id, path)
 }
 
 // encode adds the events of the loss to a record.

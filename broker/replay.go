@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -42,6 +43,7 @@ type replay struct {
 	lookup   *idLookup
 	messages *messageLoader
 	chosen   *deadLetter // the one item was made from
+	byBroker bool        // it was the broker that encrypted its payload
 	item     PushItem
 	admitted func() // gives the write budget back
 	out      Replayed
@@ -107,27 +109,19 @@ func (r *replay) run(ctx context.Context) error {
 			r.admitted()
 		}
 	}()
-	for {
-		var step replayStep
-		var stored []byte
-		var err error
-		r.b.locked(func() { step, stored, err = r.plan() })
-		switch {
-		case err != nil:
-			return err
-		case step == replayDone:
-			return nil
-		case step == replayPrepare:
-			err = r.prepare(ctx, stored)
-		case step == replayRead:
-			if err = r.lookup.load(); err == nil {
-				err = r.messages.load()
-			}
+	var step replayStep
+	var stored []byte
+	var refused error
+	err := r.b.plan(func() bool {
+		step, stored, refused = r.plan()
+		return refused != nil || step == replayDone
+	}, func() error {
+		if step == replayPrepare {
+			return r.prepare(ctx, stored)
 		}
-		if err != nil {
-			return err
-		}
-	}
+		return cmp.Or(r.lookup.load(), r.messages.load())
+	})
+	return cmp.Or(err, refused)
 }
 
 // replayStep is what a look at a replay led to.
@@ -170,8 +164,8 @@ func (r *replay) plan() (replayStep, []byte, error) {
 
 // describe makes the item that the dead letter is pushed as.
 func (r *replay) describe(l *deadLetter, letter *DeadLetter, m *segment.Message) {
-	r.chosen = l
-	r.item = PushItem{Queue: letter.Queue, Partition: letter.Partition, TraceID: m.TraceID, Headers: m.Headers, byClient: !m.Encrypted}
+	r.chosen, r.byBroker = l, m.Encrypted
+	r.item = PushItem{Queue: letter.Queue, Partition: letter.Partition, TraceID: m.TraceID, Headers: m.Headers}
 	if r.to.Queue != nil {
 		r.item.Queue = *r.to.Queue
 	}
@@ -188,10 +182,11 @@ func (r *replay) describe(l *deadLetter, letter *DeadLetter, m *segment.Message)
 // outside the lock. What does not open is stored again as it is (R103,
 // S20).
 func (r *replay) prepare(ctx context.Context, stored []byte) error {
-	payload, decrypted := r.b.decryptPayload(stored)
+	payload, decrypted := r.b.keys.decryptPayload(stored)
 	r.item.Payload = payload
-	r.item.encrypted = !decrypted && isEnvelope(stored)
-	r.item.byClient = r.item.byClient && r.item.encrypted
+	if !decrypted && isEnvelope(stored) {
+		markEncrypted(&r.item, r.byBroker)
+	}
 	if r.admitted != nil {
 		r.admitted()
 		r.admitted = nil
@@ -204,14 +199,11 @@ func (r *replay) prepare(ctx context.Context, stored []byte) error {
 // move pushes the item and removes the row, in one record.
 func (r *replay) move() (replayStep, []byte, error) {
 	rec := r.b.begin()
-	p := r.b.newPushPlan(rec, r.lookup, r.tenant, r.producer)
-	p.targets = r.b.spareTargets
-	defer func() { r.b.spareTargets = p.targets.reset() }()
-	out, ready := p.add(&r.item)
+	out, ready := r.b.planOne(rec, r.lookup, r.tenant, r.producer, &r.item)
 	if !ready {
 		return replayRead, nil, nil
 	}
-	r.out.Push = out.PushResult
+	r.out.Push = out
 	switch out.Status {
 	case PushDuplicate:
 		r.out.Duplicate = true
@@ -220,7 +212,6 @@ func (r *replay) move() (replayStep, []byte, error) {
 	case PushFailed:
 		return 0, nil, refuse(CodeBadRequest, out.Error)
 	}
-	p.finish()
 	rec.add(&deadLetterGone{id: r.chosen.id})
 	r.lsn = r.b.commit(rec)
 	return replayDone, nil, nil

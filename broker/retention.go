@@ -3,6 +3,7 @@ package broker
 import (
 	"cmp"
 	"slices"
+	"sync"
 
 	"queend"
 	"queend/sched"
@@ -16,43 +17,56 @@ import (
 
 // retention is what the next round looks at; under the broker's lock.
 type retention struct {
+	running sync.Mutex // held during a round
+
+	expiryTimer  uint8 // A: a partition whose messages may have expired
+	cleanupTimer uint8 // A: a partition that may have been idle for long enough (R94)
+
 	due         []*partition
 	idle        []*partition    // may have been idle for long enough
 	groups      map[*queue]bool // a group came or went: blocked ones may be free
 	deadLetters map[*queue]bool // dead letters changed
 }
 
-func (r *retention) init() {
-	r.groups, r.deadLetters = map[*queue]bool{}, map[*queue]bool{}
-}
-
 // retainStep is how many partitions one hold of the lock, and one record,
 // deals with.
 const retainStep = 256
 
-// noteTouch is called before a partition changes.
-func (b *Broker) noteTouch(p *partition) {
-	if p.retentionBlocked && b.live {
+// partitionChanging lists a partition that a group holds back, because the change may
+// be that this group has moved on.
+func (b *Broker) partitionChanging(p *partition) {
+	if p.retentionBlocked {
 		b.listDue(p)
 	}
 }
 
-func (b *Broker) noteGroup(g *group) {
-	if b.live {
-		b.storage.retention.groups[g.queue] = true
-	}
-}
+// groupsChanged notes that a group of a queue was added, changed or removed.
+func (b *Broker) groupsChanged(q *queue) { b.retention.groups[q] = true }
 
-func (b *Broker) noteLetter(l *deadLetter) {
-	if b.live {
-		b.storage.retention.deadLetters[l.queue] = true
+// deadLettersChanged notes that a dead letter of a queue was added or removed.
+func (b *Broker) deadLettersChanged(q *queue) { b.retention.deadLetters[q] = true }
+
+// optionsChanged sets the timers of a queue's partitions for its new limits.
+func (b *Broker) optionsChanged(q *queue) { b.startSweep(q, q, b.watchRetention) }
+
+func (b *Broker) onRetentionTimer(_ int64, k sched.Key) {
+	p := b.state.partitions.get(queend.PartitionID(k.A))
+	switch {
+	case p == nil:
+	case k.Kind == b.retention.cleanupTimer:
+		b.retention.idle = append(b.retention.idle, p)
+	default:
+		if p.retentionAt <= b.now() {
+			p.retentionAt = 0
+		}
+		b.listDue(p)
 	}
 }
 
 func (b *Broker) listDue(p *partition) {
 	if !p.retentionDue {
 		p.retentionDue = true
-		b.storage.retention.due = append(b.storage.retention.due, p)
+		b.retention.due = append(b.retention.due, p)
 	}
 }
 
@@ -60,34 +74,19 @@ func (b *Broker) listDue(p *partition) {
 // is called when messages came and when options changed.
 func (b *Broker) watchRetention(p *partition) {
 	if p.ordinal < 0 {
-		b.storage.retention.deadLetters[p.queue] = true
+		b.retention.deadLetters[p.queue] = true
 		return
 	}
 	if !p.cleanupArmed && !b.cfg.CleanupOff {
 		p.cleanupArmed = true
-		b.schedule(b.idleUntil(p), sched.Key{Kind: timerCleanup, A: uint64(p.id)})
+		b.schedule(b.idleUntil(p), sched.Key{Kind: b.retention.cleanupTimer, A: uint64(p.id)})
 	}
 	due := b.retainDue(p)
 	if due == never || p.retentionAt != 0 && p.retentionAt <= due {
 		return
 	}
 	p.retentionAt = due
-	b.schedule(due, sched.Key{Kind: timerRetention, A: uint64(p.id)})
-}
-
-// retentionDue takes an entry of the wheel.
-func (b *Broker) retentionDue(k sched.Key) {
-	p := b.state.partitions.get(queend.PartitionID(k.A))
-	switch {
-	case p == nil:
-	case k.Kind == timerRetention:
-		if p.retentionAt <= b.now() {
-			p.retentionAt = 0
-		}
-		b.listDue(p)
-	case k.Kind == timerCleanup:
-		b.storage.retention.idle = append(b.storage.retention.idle, p)
-	}
+	b.schedule(due, sched.Key{Kind: b.retention.expiryTimer, A: uint64(p.id)})
 }
 
 // retainDue is the earliest instant at which retention may have something to
@@ -99,7 +98,7 @@ func (b *Broker) retainDue(p *partition) int64 {
 			p.oldest = at
 		}
 		p.oldest = max(p.oldest, p.created)
-		limits := p.queue.options.retention()
+		limits := retentionLimits(&p.queue.options)
 		for _, limit := range []int64{limits.any, limits.completed} {
 			if limit > 0 && !(limit == limits.completed && p.retentionBlocked) {
 				due = min(due, p.oldest+limit+1)
@@ -118,13 +117,13 @@ func (b *Broker) retainDue(p *partition) int64 {
 
 // retain does one round: everything that is due now, in bounded steps.
 func (b *Broker) retain() {
-	b.storage.retaining.Lock()
-	defer b.storage.retaining.Unlock()
+	b.retention.running.Lock()
+	defer b.retention.running.Unlock()
 	b.Tick()
 	var due, idle []*partition
 	var queues []*queue
 	b.locked(func() {
-		r := &b.storage.retention
+		r := &b.retention
 		for q := range r.groups {
 			queues = append(queues, q)
 		}
@@ -134,7 +133,7 @@ func (b *Broker) retain() {
 		b.listBlocked(q)
 	}
 	b.locked(func() {
-		r := &b.storage.retention
+		r := &b.retention
 		for q := range r.deadLetters {
 			if q.deadLetterPartition != nil {
 				b.listDue(q.deadLetterPartition)

@@ -192,7 +192,7 @@ func TestRetentionLooksAtNothingThatIsNotDue(t *testing.T) {
 	l.cycle(Minute)
 	for range 100 {
 		l.cycle(5 * Second)
-		if n := len(l.b.storage.retention.due); n > 0 {
+		if n := len(l.b.retention.due); n > 0 {
 			t.Fatalf("%d partitions are listed", n)
 		}
 	}
@@ -250,8 +250,8 @@ func TestMergesDropPayloadOfRemovedMessages(t *testing.T) {
 }
 
 func liveBytes(b *Broker) (n int64) {
-	for _, f := range b.state.files {
-		n += f.bytes
+	for _, f := range b.state.catalog.Files {
+		n += f.Bytes
 	}
 	return n
 }

@@ -17,18 +17,18 @@ func (b *Broker) cleanUp(step []*partition) {
 				continue
 			}
 			due := b.idleUntil(p)
-			if due < rec.timestamp && p.unused(rec.timestamp) {
+			if due < rec.timestamp && isUnused(p, rec.timestamp) {
 				rec.add(&partitionGone{p.id})
 				continue
 			}
-			b.schedule(max(due, rec.timestamp+Day), sched.Key{Kind: timerCleanup, A: uint64(p.id)})
+			b.schedule(max(due, rec.timestamp+Day), sched.Key{Kind: b.retention.cleanupTimer, A: uint64(p.id)})
 		}
 		b.commit(rec)
 	})
 }
 
-// unused reports whether nothing on the partition is worth keeping.
-func (p *partition) unused(now int64) bool {
+// isUnused reports whether nothing on the partition is worth keeping.
+func isUnused(p *partition, now int64) bool {
 	if !p.empty() || p.deadLetters > 0 {
 		return false
 	}

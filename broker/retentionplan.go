@@ -1,44 +1,38 @@
 package broker
 
-import "queend"
+import (
+	"cmp"
+
+	"queend"
+)
 
 // retainStep looks at some partitions and logs what is due in one record.
 func (b *Broker) retainStep(step []*partition) error {
-	lookup := b.newLookup()
-	defer lookup.release()
-	now := int64(0) // of the first round: the others ask about the same instants
-	for done := false; !done; {
-		b.locked(func() {
-			rec := b.begin()
-			if now == 0 {
-				now = rec.timestamp
+	now := int64(0) // of the first round, so that every round asks about the same instants
+	err := b.planWithLookup(func(lookup *idLookup) bool {
+		rec, ready := b.begin(), true
+		now = cmp.Or(now, rec.timestamp)
+		for _, p := range step {
+			if b.state.partitions.get(p.id) == p {
+				ready = b.planRetention(rec, now, lookup, p) && ready
 			}
-			done = true
-			for _, p := range step {
-				if b.state.partitions.get(p.id) == p {
-					done = b.planRetention(rec, now, lookup, p) && done
-				}
-			}
-			if !done {
-				return
-			}
-			b.commit(rec)
-			for _, p := range step {
-				p.retentionDue = false
-				if b.state.partitions.get(p.id) == p {
-					b.watchRetention(p)
-				}
-			}
-		})
-		if done {
-			break
 		}
-		if err := lookup.load(); err != nil {
-			b.locked(func() { b.storage.retention.due = append(b.storage.retention.due, step...) })
-			return err
+		if !ready {
+			return false
 		}
+		b.commit(rec)
+		for _, p := range step {
+			p.retentionDue = false
+			if b.state.partitions.get(p.id) == p {
+				b.watchRetention(p)
+			}
+		}
+		return true
+	})
+	if err != nil {
+		b.locked(func() { b.retention.due = append(b.retention.due, step...) })
 	}
-	return nil
+	return err
 }
 
 // planRetention adds to a record what is due for a partition at now. It reports
@@ -71,14 +65,14 @@ func (b *Broker) planRetention(rec *record, now int64, lookup *idLookup, p *part
 // newStart is where a partition should start at now.
 func (b *Broker) newStart(now int64, lookup *idLookup, p *partition) (start queend.Offset, ready bool) {
 	if p.ordinal < 0 {
-		return p.lowestDeadLetter(), true
+		return lowestDeadLetter(p), true
 	}
 	start = p.start
 	if p.empty() {
 		p.retentionBlocked = false
 		return start, true
 	}
-	l := p.queue.options.retention()
+	l := retentionLimits(&p.queue.options)
 	if l.any > 0 {
 		if start, ready = lookup.firstAt(p, now-l.any); !ready {
 			return 0, false
@@ -130,7 +124,7 @@ func (b *Broker) consumedByAll(lookup *idLookup, p *partition) (low queend.Offse
 
 // lowestDeadLetter is where an internal partition starts: at its lowest dead
 // letter that is still there.
-func (p *partition) lowestDeadLetter() queend.Offset {
+func lowestDeadLetter(p *partition) queend.Offset {
 	if p.queue.deadLetters.len() == 0 {
 		return p.end
 	}

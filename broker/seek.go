@@ -120,7 +120,7 @@ func (b *Broker) seekGroup(rec *record, q *queue, name string, to SeekTarget) (q
 		if g.popped {
 			return g.id, nil
 		}
-		return g.id, g.event(func(ev *groupSet) { ev.popped = true })
+		return g.id, g.activation()
 	}
 	sub := subscription{"timestamp", to.At}
 	if to.ToEnd {
@@ -129,9 +129,6 @@ func (b *Broker) seekGroup(rec *record, q *queue, name string, to SeekTarget) (q
 	if name == QueueMode {
 		sub = subscription{"all", beforeAll}
 	}
-	ev := &groupSet{
-		id: b.reserveGroup(rec), queue: q.id, name: name, created: rec.timestamp, mode: sub.mode,
-		seed: sub.seed, start: sub.seed, seedMax: b.state.lastPartition, popped: true,
-	}
+	ev := b.newGroup(rec, q.id, name, sub, false)
 	return ev.id, ev
 }

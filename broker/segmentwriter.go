@@ -38,7 +38,7 @@ func (b *Broker) discard(files ...writtenFile) {
 	for i := range files {
 		if err := os.Remove(b.storage.dir.segment(files[i].id)); err != nil {
 			b.report(jobDelete, err)
-			b.storage.files.retire(files[i].id, 0)
+			b.storage.files.Retire(files[i].id, 0)
 		}
 	}
 }
@@ -99,7 +99,7 @@ func (b *Broker) install(f *writtenFile, replaces, gone []queend.FileID) (lsn qu
 			if last && len(gone) > 0 {
 				rec.add(&fileNew{id: f.id, bytes: f.bytes, gone: gone})
 			}
-			lsn = b.commit(rec)
+			lsn = b.commitLocal(rec)
 			b.noteRuns(part, len(replaces) == 0)
 		})
 		b.storage.step("runs announced")

@@ -55,8 +55,8 @@ func (b *Broker) ScanTraffic(ctx context.Context, query TrafficQuery, visit func
 		s := all[i]
 		all[i].Points = nil
 		b.locked(func() {
-			s.QueueStats = q.stats(b.now())
-			s.add(since(q.d.traffic.minutes, max(query.From, cut)), &query)
+			s.QueueStats = statsOf(q, b.now())
+			s.add(since(trafficOf(q).minutes, max(query.From, cut)), &query)
 		})
 		if err := visit(&s); err != nil {
 			return err

@@ -171,7 +171,7 @@ func (s *settling) isTerminal(v *verdict) bool {
 
 // files reports whether a terminal signal leaves a dead letter behind.
 func (s *settling) files(v *verdict) bool {
-	return v.signal == DLQ || s.opts.filesDeadLetters()
+	return v.signal == DLQ || filesDeadLetters(s.opts)
 }
 
 func (s *settling) retry() int64 {
@@ -256,7 +256,7 @@ func (s *settling) interrupt(l *inflight, w *advance, verdicts []verdict) {
 func (s *settling) delay(w *advance, verdicts []verdict, charges int64) int64 {
 	delay := int64(0)
 	if w.back.signal == Failed && w.back.delay < 0 {
-		delay = s.opts.redeliveryDelay(charges)
+		delay = redeliveryDelay(s.opts, charges)
 	}
 	for i := range verdicts {
 		if verdicts[i].at > w.cursor {
@@ -268,7 +268,7 @@ func (s *settling) delay(w *advance, verdicts []verdict, charges int64) int64 {
 
 // redeliveryDelay is the delay after the charges-th failed in a row, in
 // milliseconds (A2).
-func (o *Options) redeliveryDelay(charges int64) int64 {
+func redeliveryDelay(o *Options, charges int64) int64 {
 	d := o.RedeliveryDelayMS
 	for ; charges > 1 && d > 0 && d < o.RedeliveryDelayMaxMS; charges-- {
 		d = min(2*d, o.RedeliveryDelayMaxMS)

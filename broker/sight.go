@@ -17,15 +17,15 @@ func (b *Broker) knownImpliedOffset(g *group, p *partition) (committed queend.Of
 	if committed, ready = b.impliedOffset(g, p, nil); ready {
 		return committed, true
 	}
-	s, seen := g.d.hints[p.id]
+	s, seen := deliveryOf(g).hints[p.id]
 	return s.committed, seen && s.seed == g.seedFor(p)
 }
 
 // knownTimestamp is the stamp of a message that is in memory or that a pop has read.
-func (g *group) knownTimestamp(p *partition, off queend.Offset) (int64, bool) {
+func knownTimestamp(g *group, p *partition, off queend.Offset) (int64, bool) {
 	if at, known := p.timeInTail(off); known {
 		return at, true
 	}
-	s, seen := g.d.hints[p.id]
+	s, seen := deliveryOf(g).hints[p.id]
 	return s.time, seen && s.first == off
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"sync"
@@ -38,14 +39,10 @@ var spoolCRC = crc32.MakeTable(crc32.Castagnoli)
 
 // spool is the writing side of the spool and its figures.
 type spool struct {
-	// ordering is held from minting the ids of a push until it has joined a group, so that
-	// ids rise in the order of the spool. It is taken before the state lock.
-	ordering sync.Mutex
-	minted   int64 // the time in the last ids, microseconds
-
 	dir    string
-	sync   bool // wait for the disk
-	signal chan struct{}
+	sync   bool          // wait for the disk
+	signal chan struct{} // receives a value when there may be something to drain
+	logger *slog.Logger
 
 	mu   sync.Mutex // guards next
 	next *spoolGroup
@@ -60,6 +57,41 @@ type spool struct {
 	failed      atomic.Int64 // files set aside
 	failedBytes atomic.Int64 // their bytes
 }
+
+// newSpool returns the spool in a directory, which is created by the first write. Call
+// recover before writing.
+func newSpool(dir string, sync bool, logger *slog.Logger) *spool {
+	return &spool{dir: dir, sync: sync, signal: make(chan struct{}, 1), logger: logger}
+}
+
+// recover counts what an earlier run has left in the spool after the drained position.
+// It passes errors to report and continues, because they must not prevent a start.
+func (s *spool) recover(drained spoolPosition, report func(error)) {
+	s.number = drained.file
+	files, err := s.files()
+	if err != nil {
+		report(err)
+		return
+	}
+	for _, n := range files {
+		s.number = max(s.number, n)
+		if n < drained.file {
+			continue // the drain deletes it
+		}
+		items, err := countSpool(s.path(n), resumeOffset(drained, n))
+		if err != nil {
+			report(err)
+		}
+		s.pending.Add(items)
+	}
+	if err := s.countFailed(); err != nil {
+		report(err)
+	}
+	s.wakeDrain()
+}
+
+// remove deletes a file that has been drained.
+func (s *spool) remove(n uint64) error { return errors.Join(os.Remove(s.path(n)), syncDir(s.dir)) }
 
 // spoolGroup collects records that share one write and one sync.
 type spoolGroup struct {
@@ -171,12 +203,12 @@ func (s *spool) wakeDrain() {
 }
 
 // spoolRecord appends an item as a record.
-func spoolRecord(dst []byte, tenant queend.ID, it *PushItem, m *segment.Message) []byte {
+func spoolRecord(dst []byte, tenant queend.ID, queue, partition string, m *segment.Message) []byte {
 	at := len(dst)
 	e := encoder{buf: append(dst, spoolMark+"\x00\x00\x00\x00\x00\x00\x00\x00"...)}
 	e.id(tenant)
-	e.text(it.Queue)
-	e.text(it.Partition)
+	e.text(queue)
+	e.text(partition)
 	appendMessage(&e, m)
 	body := e.buf[at+spoolHead:]
 	binary.LittleEndian.PutUint32(e.buf[at+4:], uint32(len(body)))

@@ -72,7 +72,7 @@ func TestSpooledPushesComeInOrderOnceMaintenanceEnds(t *testing.T) {
 	if m := got.Messages[3]; m.ID != minted.ID || string(m.Producer) != "me" || string(m.Payload) != `""` {
 		t.Errorf("the minted message came as %+v, want id %s", m, minted.ID)
 	}
-	if files, _ := r.b.spoolFiles(); len(files) != 0 {
+	if files, _ := r.b.spool.files(); len(files) != 0 {
 		t.Errorf("spool files %v are left", files)
 	}
 }

@@ -10,14 +10,13 @@ import (
 
 // saveFailed puts bytes that could not be drained into a file of their own,
 // under failed, and reports why.
-func (b *Broker) saveFailed(n uint64, pos int64, raw []byte, why string) error {
-	s := &b.spool
+func (s *spool) saveFailed(n uint64, pos int64, raw []byte, why string) error {
 	dir := filepath.Join(s.dir, "failed")
 	if err := makeDir(dir); err != nil {
 		return err
 	}
 	path := filepath.Join(dir, fmt.Sprintf("%020d-%d.bin", n, pos))
-	b.cfg.Log.Error("spool: a record was set aside", "file", s.path(n), "at", pos, "kept", path, "why", why)
+	s.logger.Error("spool: a record was set aside", "file", s.path(n), "at", pos, "kept", path, "why", why)
 	if err := writeFile(path, raw); err != nil {
 		return err
 	}

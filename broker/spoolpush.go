@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"queend"
-	"queend/log"
 	"queend/segment"
 )
 
@@ -22,20 +21,20 @@ func (b *Broker) spoolPush(ctx context.Context, tenant queend.ID, producer *stri
 	}
 	// Maintenance may have ended since it was looked at.
 	b.spool.wakeDrain()
-	b.meters.pushed(results)
+	b.countPush(results)
 	return results, b.awaitAll(ctx)
 }
 
 // spoolItems gives the items their ids and adds them to a group of the spool, which is
 // nil when all of them have failed.
 func (b *Broker) spoolItems(tenant queend.ID, producer *string, items []PushItem) ([]PushResult, *spoolGroup) {
-	b.spool.ordering.Lock()
-	defer b.spool.ordering.Unlock()
+	b.spoolOrder.Lock()
+	defer b.spoolOrder.Unlock()
 	var id queend.ID
 	encrypts := make([]bool, len(items))
 	b.locked(func() {
-		b.spool.minted = max(b.begin().timestamp, b.spool.minted+1)
-		id = b.nextID(id, b.spool.minted)
+		b.lastSpooled = max(b.begin().timestamp, b.lastSpooled+1)
+		id = b.nextID(id, b.lastSpooled)
 		for i := range items {
 			if q := b.state.queue(tenant, items[i].Queue); q != nil {
 				encrypts[i] = q.options.EncryptionEnabled
@@ -53,7 +52,7 @@ func (b *Broker) spoolItems(tenant queend.ID, producer *string, items []PushItem
 			results[i].Status, results[i].ID, results[i].Error = PushFailed, queend.ID{}, reason
 			continue
 		}
-		recs = spoolRecord(recs, tenant, it, m)
+		recs = spoolRecord(recs, tenant, it.Queue, it.Partition, m)
 		spooled++
 	}
 	if spooled == 0 {
@@ -79,43 +78,6 @@ func (b *Broker) spoolable(m *segment.Message, encrypts bool) (reason string) {
 	if int64(len(m.Payload)+len(m.TxnID)) > b.cfg.EntryMaxBytes {
 		return errTooLarge
 	}
-	if !encrypts || b.cfg.EncryptionKey == nil && !b.cfg.EncryptionRequired {
-		return ""
-	}
-	if b.cfg.EncryptionKey == nil {
-		return errNoKey
-	}
-	encrypted, err := b.encryptPayload(m.Payload)
-	if err != nil {
-		return errEncrypt
-	}
-	m.Payload, m.Encrypted = encrypted, true
-	return ""
-}
-
-// initSpool finds out what an earlier run has left in the spool.
-func (b *Broker) initSpool() {
-	s := &b.spool
-	s.sync, s.signal = b.cfg.Sync != log.SyncNever, make(chan struct{}, 1)
-	s.number = b.state.spoolPosition.file
-	files, err := b.spoolFiles()
-	if err != nil {
-		b.report(jobSpool, err)
-		return
-	}
-	for _, n := range files {
-		s.number = max(s.number, n)
-		if n < b.state.spoolPosition.file {
-			continue // drained; the drain removes it
-		}
-		items, err := countSpool(s.path(n), b.state.spoolPosition.from(n))
-		if err != nil {
-			b.report(jobSpool, err)
-		}
-		s.pending.Add(items)
-	}
-	if err := s.countFailed(); err != nil {
-		b.report(jobSpool, err)
-	}
-	s.wakeDrain()
+	m.Payload, m.Encrypted, reason = b.protect(encrypts, m.Payload)
+	return reason
 }

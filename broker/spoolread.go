@@ -17,17 +17,17 @@ import (
 	"queend/segment"
 )
 
-// from is where draining file n begins.
-func (s spoolPosition) from(n uint64) int64 {
+// resumeOffset is where draining file n begins.
+func resumeOffset(s spoolPosition, n uint64) int64 {
 	if n == s.file {
 		return max(s.offset, int64(len(spoolMagic)))
 	}
 	return int64(len(spoolMagic))
 }
 
-// spoolFiles lists the numbers of the files, rising.
-func (b *Broker) spoolFiles() ([]uint64, error) {
-	byNumber, _, err := numbered(b.spool.dir, spoolSuffix)
+// files lists the numbers of the files, rising.
+func (s *spool) files() ([]uint64, error) {
+	byNumber, _, err := numbered(s.dir, spoolSuffix)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -63,11 +63,12 @@ func notEOF(err error) error {
 
 // spooled is one record of the spool.
 type spooled struct {
-	tenant queend.ID
-	item   PushItem
-	m      segment.Message
-	at     int64 // of the record in the file, and where it ends
-	end    int64
+	tenant    queend.ID
+	queue     string
+	partition string
+	m         segment.Message
+	at        int64 // of the record in the file, and where it ends
+	end       int64
 }
 
 // spoolReader reads the records of a file.
@@ -99,6 +100,11 @@ func openSpool(path string, from int64) (*spoolReader, error) {
 		return nil, errors.Join(err, f.Close())
 	}
 	return &spoolReader{f: f, in: bufio.NewReaderSize(f, 1<<20), pos: from, size: st.Size()}, nil
+}
+
+// close closes the file.
+func (r *spoolReader) close() {
+	_ = r.f.Close() //nolint:errcheck // only read from
 }
 
 // isSpoolVersion reports whether a file begins like one of any version. A
@@ -204,14 +210,12 @@ func (r *spoolReader) resync() (skipped []byte, err error) {
 func decodeSpooled(body []byte) (*spooled, error) {
 	d := decoder{buf: body}
 	r := &spooled{tenant: d.id()}
-	r.item.Queue = d.text()
-	r.item.Partition = d.text()
+	r.queue = d.text()
+	r.partition = d.text()
 	readMessage(&d, &r.m)
 	if d.err == nil && len(d.buf) > 0 {
 		d.fail("bytes behind the message")
 	}
-	r.item.id, r.item.TxnID, r.item.TraceID = r.m.ID, r.m.TxnID, r.m.TraceID
-	r.item.Headers, r.item.Payload = r.m.Headers, r.m.Payload
 	return r, d.err
 }
 
@@ -222,7 +226,7 @@ func readSpool(path string, visit func(at int64, damaged []byte, rec *spooled)) 
 	if err != nil {
 		return err
 	}
-	defer r.f.Close()
+	defer r.close()
 	head, err := r.in.Peek(len(spoolMagic))
 	if notEOF(err) != nil {
 		return err

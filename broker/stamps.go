@@ -4,7 +4,7 @@ import "queend"
 
 // latestTimestamp is when a retained message was pushed, or somewhat later: a
 // message in a segment counts as if it were the last of its run.
-func (p *partition) latestTimestamp(off queend.Offset) int64 {
+func latestTimestamp(p *partition, off queend.Offset) int64 {
 	if off >= p.flushed {
 		at, _ := p.timeInTail(off)
 		return at
@@ -16,7 +16,7 @@ func (p *partition) latestTimestamp(off queend.Offset) int64 {
 }
 
 // runStartBound is a bound from below on the stamp of a message in a segment.
-func (p *partition) runStartBound(off queend.Offset) int64 {
+func runStartBound(p *partition, off queend.Offset) int64 {
 	i := p.runs().At(off)
 	if i > 0 && i <= len(p.runs()) {
 		return p.runs()[i-1].LastTime
@@ -25,7 +25,7 @@ func (p *partition) runStartBound(off queend.Offset) int64 {
 }
 
 // earliestTimestamp bounds the stamp of a retained message from below, from memory.
-func (p *partition) earliestTimestamp(off queend.Offset) int64 {
+func earliestTimestamp(p *partition, off queend.Offset) int64 {
 	switch {
 	case off == p.end-1:
 		return p.lastPush
@@ -33,5 +33,5 @@ func (p *partition) earliestTimestamp(off queend.Offset) int64 {
 		at, _ := p.timeInTail(off)
 		return at
 	}
-	return p.runStartBound(off)
+	return runStartBound(p, off)
 }

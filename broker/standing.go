@@ -53,7 +53,7 @@ func (s *progress) notBefore() int64 {
 }
 
 // unread is the standing of a group that has consumed nothing that is retained.
-func (p *partition) unread() progress {
+func unread(p *partition) progress {
 	return progress{committed: p.start - 1, pending: p.retained(), held: offsetRange{0, -1}}
 }
 
@@ -128,7 +128,7 @@ func (b *Broker) summarize(lookup *idLookup, p *partition, now int64) (v partiti
 		}
 	}
 	if groups == 0 {
-		v.slowest = p.unread()
+		v.slowest = unread(p)
 	}
 	v.lowest = v.slowest.committed
 	v.Total = p.retained()
@@ -139,10 +139,10 @@ func (b *Broker) summarize(lookup *idLookup, p *partition, now int64) (v partiti
 	return v, ready
 }
 
-// bytes is what the retained messages take up, in segments as stored and in
+// retainedBytes is what the retained messages take up, in segments as stored and in
 // memory; a segment run counts whole while any of it is retained. runs counts
 // those.
-func (p *partition) bytes() (n int64, runs int) {
+func retainedBytes(p *partition) (n int64, runs int) {
 	for i := p.runs().At(p.start); i < len(p.runs()); i++ {
 		n += int64(p.runs()[i].Bytes)
 		runs++

@@ -9,35 +9,48 @@ import (
 
 	"queend"
 	"queend/dedup"
+	"queend/index"
 )
 
-// state is the fold of the log. Only apply changes it, and only what is in
-// here goes into checkpoints; everything derived from it lives in delivery.
+// state is the result of applying every record of the log in order. It has three parts:
+//
+//   - Logical state: queues, partitions, groups, cursors, dead letters, switches and totals.
+//     Only events change it, and every node that applies the same log has the same.
+//   - Local state: the catalog of segment files and the runs of each partition. Events
+//     change it too (see applyfile.go), but it describes the disk of this node.
+//   - Derived data, such as indexes, which is neither logged nor checkpointed.
+//
+// It is not safe for concurrent use. The engine's lock guards it.
 type state struct {
-	queues          map[queend.QueueID]*queue
-	names           map[queueKey]*queue
-	partitions      partitionTable
-	publicIDs       partitionIndex // by UUID; without internal ones
-	groups          map[queend.GroupID]*group
-	labels          map[labelKey]*label
-	deadLetters     map[queend.ID]*deadLetter
-	deadLetterIndex deadLetterIndex
-	files           map[queend.FileID]*file
+	queues         map[queend.QueueID]*queue
+	partitions     partitionTable
+	groups         map[queend.GroupID]*group
+	labels         map[labelKey]*label
+	deadLetters    map[queend.ID]*deadLetter
+	maintenance    bool // pushes go to the spool (R120)
+	popMaintenance bool // pops return nothing (R121)
+	totals         totals
 
+	// The highest numbers given so far. Numbers are never reused.
 	lastQueue     queend.QueueID
 	lastPartition queend.PartitionID
 	lastGroup     queend.GroupID
-	lastFile      queend.FileID
-	lastTimestamp int64 // of the last applied record, microseconds; stamps only rise
+	lastTimestamp int64 // of the last applied record; timestamps only rise
 
-	maintenance    bool // pushes go to the spool (R120)
-	popMaintenance bool // pops are empty (R121)
-	spoolPosition  spoolPosition
-	totals         totals
+	catalog       index.Catalog
+	spoolPosition spoolPosition
 
-	seed      maphash.Seed // of publicIDs and queue.parts; says where things are, never which
-	tailIDs   dedup.Table  // hashes of ids that are in no segment yet
-	tailBytes atomic.Int64 // of messages that are in no segment yet; may be read without the lock
+	names           map[queueKey]*queue
+	publicIDs       partitionIndex // partitions by UUID, without dead-letter partitions
+	deadLetterIndex deadLetterIndex
+	seed            maphash.Seed // of publicIDs and queue.byName; it affects no result
+	tailIDs         dedup.Table  // hashes of the transaction ids that are in no segment yet
+	unindexed       []*partition // partitions with ids that are not in tailIDs yet, see indexStep
+	tailBytes       atomic.Int64 // size of all tails; may be read without the lock
+	tracker         dirtyTracker
+
+	observer     observer
+	fileObserver fileObserver
 }
 
 // totals count since the data directory began; they survive a restart.
@@ -49,15 +62,18 @@ type totals struct {
 	Transactions, DeadLetters  uint64
 }
 
-func newState() state {
-	return state{
-		queues:      map[queend.QueueID]*queue{},
-		names:       map[queueKey]*queue{},
-		groups:      map[queend.GroupID]*group{},
-		labels:      map[labelKey]*label{},
-		deadLetters: map[queend.ID]*deadLetter{},
-		files:       map[queend.FileID]*file{},
-		seed:        maphash.MakeSeed(),
+// newState returns an empty state without observers.
+func newState() *state {
+	return &state{
+		queues:       map[queend.QueueID]*queue{},
+		names:        map[queueKey]*queue{},
+		groups:       map[queend.GroupID]*group{},
+		labels:       map[labelKey]*label{},
+		deadLetters:  map[queend.ID]*deadLetter{},
+		seed:         maphash.MakeSeed(),
+		tracker:      dirtyTracker{epoch: firstEpoch},
+		observer:     noObserver{},
+		fileObserver: noObserver{},
 	}
 }
 

@@ -8,30 +8,71 @@ import (
 	"queend/index"
 )
 
+// loadCheckpoint adds one checkpoint file to the state. read must pass every entry of the
+// file to visit, and is called twice, because other entries refer to queues and so queues
+// are loaded first. finishLoad must follow the last file of a chain.
+func (s *state) loadCheckpoint(read func(visit func(entry []byte) error) error) error {
+	s.tracker.epoch = loadedEpoch
+	isKind := func(entry []byte, kind byte) bool { return len(entry) > 0 && entry[0] == kind }
+	if err := read(func(entry []byte) error {
+		if !isKind(entry, kindQueueSet) {
+			return nil
+		}
+		return s.loadEntry(entry)
+	}); err != nil {
+		return err
+	}
+	// A file may have both the tombstone of a label and a new label with the same key.
+	created := map[labelKey]bool{}
+	var tombstones []labelSet
+	if err := read(func(entry []byte) error {
+		if isKind(entry, kindQueueSet) {
+			return nil
+		}
+		if isKind(entry, kindLabelSet) {
+			var l labelSet
+			if l.decode(&decoder{buf: entry[1:]}); l.gone {
+				tombstones = append(tombstones, l)
+				return nil
+			}
+			created[l.labelKey] = true
+		}
+		return s.loadEntry(entry)
+	}); err != nil {
+		return err
+	}
+	for _, l := range tombstones {
+		if !created[l.labelKey] {
+			l.apply(s, 0)
+		}
+	}
+	return nil
+}
+
 // loadEntry puts the entry of a checkpoint into the state.
-func (b *Broker) loadEntry(entry []byte) error {
+func (s *state) loadEntry(entry []byte) error {
 	d := decoder{buf: entry}
 	switch kind := d.byte(); kind {
 	case kindPartitionSnapshot:
-		return b.loadPartition(&d)
+		return s.loadPartition(&d)
 	case kindDeadLetterSnapshot:
-		b.loadDeadLetter(&d)
+		s.loadDeadLetter(&d)
 	case kindGlobalsSnapshot:
-		b.state.loadGlobals(&d)
+		s.loadGlobals(&d)
 	default:
 		ev := newEvent(kind)
 		if ev == nil {
 			return fmt.Errorf("%w: unknown entry kind %d", errDamagedRecord, kind)
 		}
 		if ev.decode(&d); d.err == nil {
-			ev.apply(b, 0)
+			ev.apply(s, 0)
 		}
 	}
 	return d.err
 }
 
-func (b *Broker) loadPartition(d *decoder) error {
-	id, q := d.partition(), b.state.queues[queend.QueueID(d.uint())]
+func (s *state) loadPartition(d *decoder) error {
+	id, q := decodePartitionID(d), s.queues[queend.QueueID(d.uint())]
 	uuid, name := d.id(), d.text()
 	internal := d.bool()
 	meta := partitionMeta{
@@ -48,7 +89,7 @@ func (b *Broker) loadPartition(d *decoder) error {
 	if d.err == nil && q == nil {
 		d.fail(fmt.Sprintf("partition %d is of no queue", id))
 	}
-	p := b.state.partitions.get(id)
+	p := s.partitions.get(id)
 	if p != nil && (p.uuid != uuid || p.name != name || p.queue != q) {
 		d.fail(fmt.Sprintf("partition %d is called %q, and %q in the file before", id, name, p.name))
 	}
@@ -56,7 +97,7 @@ func (b *Broker) loadPartition(d *decoder) error {
 		return d.err
 	}
 	if p == nil {
-		p = b.insertPartition(partition{queue: q, name: name}, meta, internal)
+		p = s.insertPartition(partition{queue: q, name: name}, meta, internal)
 	} else {
 		meta.ordinal = p.ordinal
 		*p.partitionMeta = meta
@@ -79,8 +120,8 @@ func decodeRuns(d *decoder) index.Runs {
 	return runs
 }
 
-func (b *Broker) loadDeadLetter(d *decoder) {
-	l := &deadLetter{id: d.id(), queue: b.state.queues[queend.QueueID(d.uint())], epoch: loadedEpoch}
+func (s *state) loadDeadLetter(d *decoder) {
+	l := &deadLetter{id: d.id(), queue: s.queues[queend.QueueID(d.uint())], epoch: loadedEpoch}
 	l.group = d.text()
 	l.partition = queend.PartitionID(d.uint())
 	l.offset = d.offset()
@@ -90,7 +131,7 @@ func (b *Broker) loadDeadLetter(d *decoder) {
 		d.fail("dead letter " + l.id.String() + " is of no queue")
 	}
 	if d.err == nil {
-		b.insertDeadLetter(l)
+		s.insertDeadLetter(l)
 	}
 }
 
@@ -98,7 +139,7 @@ func (s *state) loadGlobals(d *decoder) {
 	s.lastQueue = queend.QueueID(d.uint())
 	s.lastPartition = queend.PartitionID(d.uint())
 	s.lastGroup = queend.GroupID(d.uint())
-	s.lastFile = queend.FileID(d.uint())
+	s.catalog.LastFile = queend.FileID(d.uint())
 	s.lastTimestamp = d.int()
 	s.maintenance = d.bool()
 	s.popMaintenance = d.bool()
@@ -108,14 +149,15 @@ func (s *state) loadGlobals(d *decoder) {
 
 // finishLoad derives what images leave out: counts and the order of partitions.
 func (s *state) finishLoad() {
-	for _, f := range s.files {
-		f.runs, f.dead = 0, 0
+	s.tracker = dirtyTracker{epoch: firstEpoch} // what was loaded is clean
+	for _, f := range s.catalog.Files {
+		f.Runs, f.Dead = 0, 0
 	}
 	for p := range s.partitions.all() {
 		p.deadLetters = 0
 		for i := range p.runs() {
-			if f := s.files[p.runs()[i].File]; f != nil {
-				f.runs++
+			if f := s.catalog.Files[p.runs()[i].File]; f != nil {
+				f.Runs++
 			}
 		}
 	}

@@ -54,28 +54,23 @@ type Stats struct {
 func (b *Broker) Stats() Stats {
 	s := Stats{
 		Counters: b.meters.counters(), Log: b.log.Stats(), LogLast: b.log.Last(), LogDurable: b.log.Durable(),
-		Admission: b.storage.admit.stats(), Spool: b.spoolStatus(), Health: b.Health(), Sync: b.cfg.Sync,
+		Admission: b.admission.stats(), Spool: b.spoolStatus(), Health: b.Health(), Sync: b.cfg.Sync,
 		BootTime: b.bootTime,
 	}
 	b.locked(func() {
-		st := &b.state
+		st := b.state
 		s.Totals = st.totals
 		s.Queues, s.Partitions, s.Groups = len(st.queues), st.partitions.len(), len(st.groups)
-		s.DeadLetters, s.Leases = len(st.deadLetters), len(b.delivery.leases)
+		s.DeadLetters = len(st.deadLetters)
 		for _, q := range st.queues {
 			if q.isInternal() {
 				s.Queues--
 			}
 			for _, g := range q.groups {
-				s.Ready += g.d.ready.len()
+				s.Ready += deliveryOf(g).ready.len()
 			}
 		}
-		for _, w := range b.delivery.waiters {
-			if w.parked != nil {
-				s.Parked++
-			}
-		}
-		s.Fetches = b.delivery.fetches.count()
+		s.Parked, s.Fetches, s.Leases = b.countWaiting()
 		s.Spool.Maintenance, s.Spool.PopMaintenance = st.maintenance, st.popMaintenance
 		s.Storage = b.storageStats()
 	})
@@ -84,16 +79,16 @@ func (b *Broker) Stats() Stats {
 
 // storageStats reads the figures; the caller holds the lock.
 func (b *Broker) storageStats() StorageStats {
-	st := &b.state
+	st := b.state
 	s := StorageStats{
-		SegmentFiles: len(st.files), TailBytes: st.tailBytes.Load(), FreshIDs: st.tailIDs.Len(), FreshBytes: st.tailIDs.Bytes(),
+		SegmentFiles: len(st.catalog.Files), TailBytes: st.tailBytes.Load(), FreshIDs: st.tailIDs.Len(), FreshBytes: st.tailIDs.Bytes(),
 		IDCacheBytes: b.storage.ids.parts.Bytes(), WheelEntries: b.wheel.Len(),
 		Checkpoints: b.storage.made.count.Load(), CheckpointAge: max(b.cfg.Now()-b.storage.made.cutAt.Load(), 0),
 	}
 	s.IDCacheHits, s.IDCacheMiss = b.storage.ids.asked()
-	for _, f := range st.files {
-		s.SegmentBytes += f.bytes
-		s.DeadBytes += f.dead
+	for _, f := range st.catalog.Files {
+		s.SegmentBytes += f.Bytes
+		s.DeadBytes += f.Dead
 	}
 	return s
 }
@@ -122,7 +117,7 @@ func (b *Broker) QueueStats() []QueueStats {
 		all = make([]QueueStats, 0, len(b.state.queues))
 		for _, q := range b.state.queues {
 			if !q.isInternal() {
-				all = append(all, q.stats(now))
+				all = append(all, statsOf(q, now))
 			}
 		}
 	})
@@ -135,16 +130,16 @@ func (b *Broker) QueueStats() []QueueStats {
 // idleAway is how long a queue without traffic stays in the rates.
 const idleAway = 5 * Minute
 
-func (q *queue) stats(now int64) QueueStats {
+func statsOf(q *queue, now int64) QueueStats {
 	s := QueueStats{
 		Tenant: q.tenant, Name: q.name, Namespace: q.namespace, Task: q.task, Partitions: q.byName.len(),
 		DeadLetters: q.deadLetters.len(),
 	}
 	for _, g := range q.groups {
-		s.Parked += g.countParked()
-		s.Ready += g.d.ready.len()
+		s.Parked += countParked(g)
+		s.Ready += deliveryOf(g).ready.len()
 	}
-	minutes := q.d.traffic.minutes
+	minutes := trafficOf(q).minutes
 	n := len(minutes)
 	if n == 0 || now-minutes[n-1].At >= idleAway+Minute {
 		return s

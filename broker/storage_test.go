@@ -51,7 +51,7 @@ func openTest(t *testing.T, cfg Config) *Broker {
 	b.storage.walkStep, b.storage.installStep = 3, 2
 	t.Cleanup(func() {
 		select {
-		case <-b.storage.stopped:
+		case <-b.stopped:
 		default:
 			kill(t, b)
 		}
@@ -106,7 +106,7 @@ func dump(t *testing.T, b *Broker) string {
 	t.Helper()
 	var lines []string
 	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
-	s := &b.state
+	s := b.state
 	for _, q := range s.queues {
 		dlq := queend.PartitionID(0)
 		if q.deadLetterPartition != nil {
@@ -149,11 +149,11 @@ func dump(t *testing.T, b *Broker) string {
 	for _, l := range s.deadLetters {
 		add("letter %v of %d group %q part %d off %d at %d failed %d", l.id, l.queue.id, l.group, l.partition, l.offset, l.storedAt, l.failedAt)
 	}
-	for _, f := range s.files {
-		add("file %d bytes %d runs %d", f.id, f.bytes, f.runs)
+	for _, f := range s.catalog.Files {
+		add("file %d bytes %d runs %d", f.ID, f.Bytes, f.Runs)
 	}
 	slices.Sort(lines)
-	add("last %d %d %d %d stamp %d flags %v %v totals %+v tail %d", s.lastQueue, s.lastPartition, s.lastGroup, s.lastFile,
+	add("last %d %d %d %d stamp %d flags %v %v totals %+v tail %d", s.lastQueue, s.lastPartition, s.lastGroup, s.catalog.LastFile,
 		s.lastTimestamp, s.maintenance, s.popMaintenance, s.totals, s.tailBytes.Load())
 	return strings.Join(lines, "\n")
 }

@@ -16,7 +16,7 @@ const (
 
 // scanStepFor is how many partitions of the queue one hold of the lock may examine for all
 // of its groups.
-func (q *queue) scanStepFor() int {
+func scanStepFor(q *queue) int {
 	return min(scanStep, max(1, scanCursors/max(1, len(q.groups))))
 }
 
@@ -29,7 +29,7 @@ func (q *queue) scanStepFor() int {
 //
 // afterHold, which may be nil, runs without the lock after each hold, at least once.
 func (b *Broker) scanPartitions(ctx context.Context, q *queue, page Page, visit func(*idLookup, *partition) (ready bool), afterHold func() error) error {
-	next, left := b.positionOf(q, page.Offset), page.end()-max(page.Offset, 0)
+	next, left := b.positionOf(q, page.Offset), pageEnd(page)-max(page.Offset, 0)
 	var buf []*partition
 	reused := b.newLookup()
 	for more := true; more; {
@@ -40,7 +40,7 @@ func (b *Broker) scanPartitions(ctx context.Context, q *queue, page Page, visit 
 		begun := false
 		err := reused.plan(func(lookup *idLookup) bool {
 			if !begun {
-				end := next + min(q.scanStepFor(), left)
+				end := next + min(scanStepFor(q), left)
 				buf = b.state.appendPartitions(buf[:0], q, next, end)
 				parts, begun = buf, true
 				next, left = end, left-len(parts)

@@ -1,85 +1,88 @@
 package broker
 
-// sweep examines every partition of a queue after a change that may affect all of them:
-// a new or changed group, or new options. A small sweep ends within the record that starts
-// it. A large one goes on in short holds of the lock, driven by the timer loop and by pops
-// that find nothing, because a pop may answer "empty" only once its group's sweep is over.
+// sweep visits every partition of a queue after a change that may affect all of them, such
+// as a new group or new options. A small sweep ends within the record that starts it. A
+// large one continues in short holds of the lock, driven by the timer loop.
 type sweep struct {
-	q    *queue
-	g    *group // whose readiness is examined; nil: the queue's retention is
-	next int    // position in q.order
+	owner any
+	queue *queue
+	visit func(*partition)
+	next  int // position in queue.order
+	done  bool
 }
 
-// sweepStep is how many partitions all sweeps together examine in one hold of the lock.
+// sweepStep is how many partitions all sweeps together visit in one hold of the lock.
 const sweepStep = 8192
 
-// sweeps are the unfinished ones, the oldest first.
+// sweeps holds the unfinished sweeps.
 type sweeps struct {
-	pending []*sweep
-	// spent is how many partitions were examined for the record after the one stamped at.
+	pending []*sweep // the oldest first; may contain finished ones
+	byOwner map[any]*sweep
+	// spent is how many partitions were visited for the record after the timestamp at.
 	spent int
 	at    int64
 }
 
-// slot is where the group or the queue of a sweep refers to it while it is unfinished.
-func (s *sweep) slot() **sweep {
-	if s.g != nil {
-		return &s.g.d.sweep
-	}
-	return &s.q.d.sweep
-}
-
-// startSweep starts the sweep of a group, or with g nil of a queue, or starts it over.
-func (b *Broker) startSweep(q *queue, g *group) {
-	if !b.live {
-		return
-	}
-	s, all := &sweep{q: q, g: g}, &b.delivery.sweeps
-	if pending := *s.slot(); pending != nil {
-		pending.next = 0
+// startSweep starts a sweep for an owner, such as a group, or restarts the one it has.
+func (b *Broker) startSweep(owner any, q *queue, visit func(*partition)) {
+	all := &b.sweeps
+	if s := all.byOwner[owner]; s != nil {
+		s.next = 0
 		return
 	}
 	if all.at != b.state.lastTimestamp {
 		all.at, all.spent = b.state.lastTimestamp, 0
 	}
-	*s.slot() = s
-	if all.spent += b.advance(s, sweepStep-all.spent); !s.done() {
-		all.pending = append(all.pending, s)
+	s := &sweep{owner: owner, queue: q, visit: visit}
+	if all.spent += b.advance(s, sweepStep-all.spent); !s.done {
+		all.byOwner[owner], all.pending = s, append(all.pending, s)
 		b.wakeTimerLoop()
 	}
 }
 
-func (s *sweep) done() bool { return *s.slot() != s }
-
-// advance examines at most n more partitions and returns how many that were.
-func (b *Broker) advance(s *sweep, n int) int {
-	if s.g != nil && b.state.groups[s.g.id] != s.g {
-		s.next = len(s.q.order)
+// stopSweep ends the sweep of an owner, if it has one.
+func (b *Broker) stopSweep(owner any) {
+	if s := b.sweeps.byOwner[owner]; s != nil {
+		s.done = true
+		delete(b.sweeps.byOwner, owner)
 	}
-	end := min(s.next+n, len(s.q.order))
-	for _, p := range b.state.partitionsAt(s.q, s.next, end) {
-		if s.g != nil {
-			b.updateReadiness(p, s.g)
-		} else {
-			b.watchRetention(p)
-		}
+}
+
+// anySweep reports whether any sweep is unfinished.
+func (b *Broker) anySweep() bool { return len(b.sweeps.byOwner) > 0 }
+
+// isSweeping reports whether an owner has an unfinished sweep.
+func (b *Broker) isSweeping(owner any) bool { return b.sweeps.byOwner[owner] != nil }
+
+// continueSweep does one step of an owner's sweep, for a request that must wait for its end.
+func (b *Broker) continueSweep(owner any) {
+	if s := b.sweeps.byOwner[owner]; s != nil {
+		b.advance(s, sweepStep)
+	}
+}
+
+// advance visits at most n more partitions, and returns how many it visited.
+func (b *Broker) advance(s *sweep, n int) int {
+	end := min(s.next+n, len(s.queue.order))
+	for _, p := range b.state.partitionsAt(s.queue, s.next, end) {
+		s.visit(p)
 	}
 	n, s.next = max(end-s.next, 0), end
-	if end == len(s.q.order) {
-		*s.slot() = nil
+	if s.done = end == len(s.queue.order); s.done {
+		delete(b.sweeps.byOwner, s.owner)
 	}
 	return n
 }
 
-// advanceSweeps does one step of the oldest sweeps and reports whether any is left.
+// advanceSweeps does one step of the oldest sweeps, and reports whether any is left.
 func (b *Broker) advanceSweeps() (more bool) {
-	all := &b.delivery.sweeps
+	all := &b.sweeps
 	for left := sweepStep; left > 0 && len(all.pending) > 0; {
 		s := all.pending[0]
-		if !s.done() {
+		if !s.done {
 			left -= b.advance(s, left)
 		}
-		if s.done() {
+		if s.done {
 			all.pending[0], all.pending = nil, all.pending[1:]
 		}
 	}

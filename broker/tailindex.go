@@ -25,11 +25,10 @@ func (s *state) indexID(p *partition, off queend.Offset, message []byte) {
 func (t *tail) indexed() bool { return t == nil || max(t.indexFrom, t.from) >= t.indexEnd }
 
 // indexLater notes that the last n messages of a partition were not indexed.
-func (b *Broker) indexLater(p *partition, n int) {
+func (s *state) indexLater(p *partition, n int) {
 	if p.tail.indexed() {
 		p.tail.indexFrom = p.end - queend.Offset(n)
-		b.delivery.unindexed = append(b.delivery.unindexed, p)
-		b.wakeTimerLoop()
+		s.unindexed = append(s.unindexed, p)
 	}
 	p.tail.indexEnd = p.end
 }
@@ -44,4 +43,19 @@ func (s *state) indexTail(p *partition, n int) {
 			t.indexFrom++
 		}
 	}
+}
+
+// indexPending reports whether advanceIndex has work to do.
+func (s *state) indexPending() bool { return len(s.unindexed) > 0 }
+
+// advanceIndex does one step of the deferred indexing, and reports whether any is left.
+func (s *state) advanceIndex() (more bool) {
+	if !s.indexPending() {
+		return false
+	}
+	p := s.unindexed[0]
+	if s.indexTail(p, indexStep); p.tail.indexed() {
+		s.unindexed[0], s.unindexed = nil, s.unindexed[1:]
+	}
+	return s.indexPending()
 }

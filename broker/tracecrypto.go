@@ -12,7 +12,7 @@ const encryptedEventType = "encrypted"
 // protectTrace replaces the parts of a trace that hold the client's content by
 // their stored form, if the queue of its message encrypts.
 func (b *Broker) protectTrace(encrypts bool, tr *Trace) (encrypted bool, err error) {
-	if !encrypts || b.cfg.EncryptionKey == nil && !b.cfg.EncryptionRequired {
+	if !encrypts || b.keys.allowsPlaintext() {
 		return false, nil
 	}
 	var e encoder
@@ -20,12 +20,12 @@ func (b *Broker) protectTrace(encrypts bool, tr *Trace) (encrypted bool, err err
 	for _, name := range tr.Names {
 		e.text(name)
 	}
-	labels, err := b.encryptPayload(e.buf)
+	labels, err := b.keys.encryptPayload(e.buf)
 	if err != nil {
 		return false, err
 	}
 	tr.EventType, tr.Names = encryptedEventType, []string{string(labels)}
-	tr.Data, err = b.encryptPayload(tr.Data)
+	tr.Data, err = b.keys.encryptPayload(tr.Data)
 	return true, err
 }
 
@@ -33,13 +33,13 @@ func (b *Broker) protectTrace(encrypts bool, tr *Trace) (encrypted bool, err err
 // the envelope as its data, and has no names.
 func (b *Broker) traceOf(m *segment.Message) (Trace, error) {
 	tr := Trace{ID: m.ID, At: m.Time}
-	if err := tr.decode(m.Payload); err != nil || !m.Encrypted || len(tr.Names) != 1 {
+	if err := decodeTrace(&tr, m.Payload); err != nil || !m.Encrypted || len(tr.Names) != 1 {
 		return tr, err
 	}
-	plain, decrypted := b.decryptPayload([]byte(tr.Names[0]))
+	plain, decrypted := b.keys.decryptPayload([]byte(tr.Names[0]))
 	tr.Names = nil
 	if !decrypted {
-		b.noteUndecryptable("a trace")
+		b.keys.noteUndecryptable("a trace")
 		return tr, nil
 	}
 	d := decoder{buf: plain}
@@ -47,6 +47,6 @@ func (b *Broker) traceOf(m *segment.Message) (Trace, error) {
 	for len(d.buf) > 0 && d.err == nil {
 		tr.Names = append(tr.Names, d.text())
 	}
-	tr.Data, _ = b.decryptPayload(tr.Data)
+	tr.Data, _ = b.keys.decryptPayload(tr.Data)
 	return tr, d.err
 }

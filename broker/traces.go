@@ -56,7 +56,7 @@ func (t *Trace) encode() []byte {
 	return append(e.buf, t.Data...)
 }
 
-func (t *Trace) decode(raw []byte) error {
+func decodeTrace(t *Trace, raw []byte) error {
 	d := decoder{buf: raw}
 	if v := d.byte(); d.err == nil && v != traceVersion {
 		d.fail("unknown version of a trace")
@@ -90,11 +90,9 @@ func (b *Broker) RecordTrace(ctx context.Context, tenant queend.ID, in TraceEntr
 		return queend.ID{}, refuse(CodeBadRequest, "partitionId and transactionId are too long")
 	}
 	tr := Trace{
-		PartitionID: in.PartitionID, TxnID: in.TxnID, Data: in.Data, Group: in.Group, EventType: in.EventType,
-		Names: in.Names,
+		PartitionID: in.PartitionID, TxnID: in.TxnID, Data: in.Data, Group: cmp.Or(in.Group, QueueMode),
+		EventType: cmp.Or(in.EventType, "info"), Names: in.Names,
 	}
-	orDefault(&tr.Group, QueueMode)
-	orDefault(&tr.EventType, "info")
 	release, err := b.admit(ctx, int64(len(in.Data)+len(address)+64))
 	if err != nil {
 		return queend.ID{}, err
@@ -111,22 +109,12 @@ func (b *Broker) RecordTrace(ctx context.Context, tenant queend.ID, in TraceEntr
 	if err != nil {
 		return queend.ID{}, err
 	}
-	item := &PushItem{Queue: tracesQueue, Partition: tracesPartition, id: tr.ID, TxnID: address, Payload: tr.encode(), encrypted: encrypted}
+	m := &segment.Message{ID: tr.ID, TxnID: address, Payload: tr.encode(), Encrypted: encrypted}
 	var lsn queend.LSN
-	b.locked(func() {
-		rec := b.begin()
-		p := b.newPushPlan(rec, nil, tenant, nil)
-		// Without a dedup window and a flag to encrypt, only its size can be refused.
-		if out, _ := p.add(item); out.Status == PushFailed {
-			err = refuse(CodeBadRequest, "trace: "+out.Error)
-			return
-		}
-		p.finish()
-		rec.totals = totals{}
-		lsn = b.commit(rec)
-	})
-	if err != nil {
-		return queend.ID{}, err
+	var reason string
+	b.locked(func() { lsn, reason = b.pushInternal(tenant, tracesQueue, tracesPartition, m) })
+	if reason != "" {
+		return queend.ID{}, refuse(CodeBadRequest, "trace: "+reason)
 	}
 	return tr.ID, b.await(ctx, lsn)
 }
@@ -209,7 +197,7 @@ func (b *Broker) ScanTraces(ctx context.Context, tenant queend.ID, partitionID, 
 		return err
 	}
 	s := traceSearch{p: p, address: traceAddress(partitionID, txn), end: end}
-	for seen := 0; s.next < end && seen < page.end(); seen += len(s.found) {
+	for seen := 0; s.next < end && seen < pageEnd(page); seen += len(s.found) {
 		if ctx.Err() != nil {
 			return errDeadline
 		}
@@ -217,7 +205,7 @@ func (b *Broker) ScanTraces(ctx context.Context, tenant queend.ID, partitionID, 
 		if err := b.planWithLookup(s.step); err != nil {
 			return err
 		}
-		from, to := max(page.Offset-seen, 0), min(page.end()-seen, len(s.found))
+		from, to := max(page.Offset-seen, 0), min(pageEnd(page)-seen, len(s.found))
 		if err := b.readTraces(p, s.found[min(from, to):to], visit); err != nil {
 			return err
 		}

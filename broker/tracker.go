@@ -1,6 +1,9 @@
 package broker
 
-import "queend"
+import (
+	"queend"
+	"queend/index"
+)
 
 // dirtyTracker makes checkpoints sharp: what it collects is the state exactly as
 // it was after the record of one LSN, though the state goes on changing.
@@ -28,7 +31,7 @@ type changes struct {
 	groups      []*group
 	labels      []*label
 	deadLetters []*deadLetter
-	files       []*file
+	files       []*index.File
 }
 
 // append adds all of other.
@@ -89,10 +92,6 @@ func (t *dirtyTracker) finish(saved bool) {
 	t.held = changes{}
 }
 
-// loaded starts the tracking after a checkpoint was loaded: what it brought
-// is clean.
-func (t *dirtyTracker) loaded() { *t = dirtyTracker{epoch: firstEpoch} }
-
 // take returns the images saved so far. The slice is the caller's; in exchange
 // the memory of room is used for the next ones.
 func (t *dirtyTracker) take(buf []byte) []byte {
@@ -104,65 +103,63 @@ func (t *dirtyTracker) take(buf []byte) []byte {
 // The touch functions are called by apply before it changes a record, also
 // when it creates or deletes one.
 
-func (b *Broker) touchQueue(q *queue) {
-	first, save := b.tracker.markChanged(&q.epoch)
+func (s *state) touchQueue(q *queue) {
+	first, save := s.tracker.markChanged(&q.epoch)
 	if save {
-		q.snapshot(&b.tracker.entries)
+		q.snapshot(&s.tracker.entries)
 	}
 	if first {
-		b.tracker.changed.queues = append(b.tracker.changed.queues, q)
+		s.tracker.changed.queues = append(s.tracker.changed.queues, q)
 	}
 }
 
-func (b *Broker) touchPartition(p *partition) {
-	first, save := b.tracker.markChanged(&p.epoch)
+func (s *state) touchPartition(p *partition) {
+	first, save := s.tracker.markChanged(&p.epoch)
 	if save {
-		b.snapshotPartition(&b.tracker.entries, p)
+		s.snapshotPartition(&s.tracker.entries, p)
 	}
 	if first {
-		b.tracker.changed.partitions = append(b.tracker.changed.partitions, p.id)
+		s.tracker.changed.partitions = append(s.tracker.changed.partitions, p.id)
 	}
-	b.noteTouch(p)
+	s.observer.PartitionChanging(p)
 }
 
-func (b *Broker) touchGroup(g *group) {
-	first, save := b.tracker.markChanged(&g.epoch)
+func (s *state) touchGroup(g *group) {
+	first, save := s.tracker.markChanged(&g.epoch)
 	if save {
-		g.snapshot(&b.tracker.entries)
+		g.snapshot(&s.tracker.entries)
 	}
 	if first {
-		b.tracker.changed.groups = append(b.tracker.changed.groups, g)
-	}
-	b.noteGroup(g)
-}
-
-func (b *Broker) touchLabel(l *label) {
-	first, save := b.tracker.markChanged(&l.epoch)
-	if save {
-		l.snapshot(&b.tracker.entries)
-	}
-	if first {
-		b.tracker.changed.labels = append(b.tracker.changed.labels, l)
+		s.tracker.changed.groups = append(s.tracker.changed.groups, g)
 	}
 }
 
-func (b *Broker) touchDeadLetter(l *deadLetter) {
-	first, save := b.tracker.markChanged(&l.epoch)
+func (s *state) touchLabel(l *label) {
+	first, save := s.tracker.markChanged(&l.epoch)
 	if save {
-		l.snapshot(&b.tracker.entries)
+		l.snapshot(&s.tracker.entries)
 	}
 	if first {
-		b.tracker.changed.deadLetters = append(b.tracker.changed.deadLetters, l)
+		s.tracker.changed.labels = append(s.tracker.changed.labels, l)
 	}
-	b.noteLetter(l)
 }
 
-func (b *Broker) touchFile(f *file) {
-	first, save := b.tracker.markChanged(&f.epoch)
+func (s *state) touchDeadLetter(l *deadLetter) {
+	first, save := s.tracker.markChanged(&l.epoch)
 	if save {
-		f.snapshot(&b.tracker.entries)
+		l.snapshot(&s.tracker.entries)
 	}
 	if first {
-		b.tracker.changed.files = append(b.tracker.changed.files, f)
+		s.tracker.changed.deadLetters = append(s.tracker.changed.deadLetters, l)
+	}
+}
+
+func (s *state) touchFile(f *index.File) {
+	first, save := s.tracker.markChanged(&f.Epoch)
+	if save {
+		snapshotFile(&s.tracker.entries, f)
+	}
+	if first {
+		s.tracker.changed.files = append(s.tracker.changed.files, f)
 	}
 }

@@ -17,18 +17,26 @@ type queueTraffic struct {
 	lastPushRecord int64          // of the last record counted as a push request
 }
 
+// trafficOf returns the counters of a queue.
+func trafficOf(q *queue) *queueTraffic {
+	if q.local == nil {
+		q.local = new(queueTraffic)
+	}
+	return q.local.(*queueTraffic)
+}
+
 // history is what of the traffic is not written yet; under the broker's lock.
 type history struct {
 	busy []*queue // those with something unsaved
 	from int64    // minutes from here on are complete in memory, microseconds
 }
 
-// recordTraffic counts traffic of a queue. Replay counts nothing: the history has it.
+// recordTraffic counts traffic of a queue.
 func (b *Broker) recordTraffic(q *queue, now int64, t *Traffic) {
-	if !b.live || q.isInternal() {
+	if q.isInternal() {
 		return
 	}
-	d := &q.d.traffic
+	d := trafficOf(q)
 	minute := now - now%Minute
 	bucketAt(&d.minutes, minute, minutesKept).Add(t)
 	if b.cfg.HistoryDays <= 0 {
@@ -46,7 +54,7 @@ func (b *Broker) notePush(p *partition, n int) {
 		return
 	}
 	t := Traffic{PushMessages: int64(n)}
-	q := &p.queue.d.traffic
+	q := trafficOf(p.queue)
 	if q.lastPushRecord != p.lastPush {
 		q.lastPushRecord = p.lastPush
 		t.PushRequests = 1
@@ -56,7 +64,7 @@ func (b *Broker) notePush(p *partition, n int) {
 
 // notePartition counts a partition that comes or goes.
 func (b *Broker) notePartition(p *partition, t Traffic) {
-	if b.live && p.ordinal >= 0 {
+	if p.ordinal >= 0 {
 		b.recordTraffic(p.queue, b.now(), &t)
 	}
 }
@@ -64,12 +72,12 @@ func (b *Broker) notePartition(p *partition, t Traffic) {
 // noteRemoved counts messages that retention has removed, for the rule with
 // the shortest limit of those the queue has.
 func (b *Broker) noteRemoved(p *partition, from queend.Offset) {
-	if !b.live || p.ordinal < 0 {
+	if p.ordinal < 0 {
 		return
 	}
 	n := int64(p.start - from)
 	o := &p.queue.options
-	l := o.retention()
+	l := retentionLimits(o)
 	switch {
 	case l.completed > 0 && (l.any == 0 || l.completed < l.any):
 		b.recordTraffic(p.queue, b.now(), &Traffic{CompletedMessages: n})
@@ -83,7 +91,7 @@ func (b *Broker) noteRemoved(p *partition, from queend.Offset) {
 // takeUnsaved takes out what was counted before a time and is not written.
 func (b *Broker) takeUnsaved(until int64) (points []queuePoint) {
 	b.history.busy = slices.DeleteFunc(b.history.busy, func(q *queue) bool {
-		d := &q.d.traffic
+		d := trafficOf(q)
 		n := 0
 		for n < len(d.unsaved) && d.unsaved[n].At < until {
 			if b.state.queues[q.id] == q {
@@ -120,7 +128,7 @@ func (b *Broker) rates(q *queue) (ingested, processed float64) {
 	b.locked(func() {
 		from := b.now() - rateSpan
 		span += from % Minute
-		for _, p := range since(q.d.traffic.minutes, from-from%Minute) {
+		for _, p := range since(trafficOf(q).minutes, from-from%Minute) {
 			ingested += float64(p.PushMessages)
 			processed += float64(p.AckSuccess + p.AutoAcked)
 		}

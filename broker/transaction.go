@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strings"
@@ -83,17 +84,12 @@ func (x *transaction) measure() (fallback string, size int64) {
 }
 
 func (x *transaction) run() error {
-	for {
-		var done bool
-		var err error
-		x.b.locked(func() { done, err = x.plan() })
-		if done || err != nil {
-			return err
-		}
-		if err := x.load(); err != nil {
-			return err
-		}
-	}
+	var refused error
+	err := x.b.plan(func() (done bool) {
+		done, refused = x.plan()
+		return done || refused != nil
+	}, x.load)
+	return cmp.Or(err, refused)
 }
 
 // plan decides and commits, or asks for the disk. Guards are acks, then
@@ -321,10 +317,8 @@ func (x *transaction) noteTraffic(p *pushPlan) {
 	for _, l := range x.order {
 		queues[l.partition.queue] = true
 	}
-	for _, tg := range p.targets.all {
-		if q := x.b.state.queues[tg.q.id]; q != nil {
-			queues[q] = true
-		}
+	for q := range p.targetQueues() {
+		queues[q] = true
 	}
 	for q := range queues {
 		x.b.recordTraffic(q, x.rec.timestamp, &Traffic{Transactions: 1})

@@ -194,7 +194,7 @@ func TestAPollThatLeavesWhileItReadsHoldsNothing(t *testing.T) {
 	for held := 1; held > 0; { // until the last reading has ended
 		runtime.Gosched()
 		files.mu.Lock()
-		held = len(files.pins)
+		held = files.Pinned()
 		files.mu.Unlock()
 	}
 }

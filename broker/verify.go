@@ -3,6 +3,7 @@ package broker
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -53,14 +54,14 @@ func (v *verifier) all() error {
 }
 
 type verifier struct {
-	dir    *dataDir
-	report func(Damage)
-	found  foundChains
-	broker *Broker // what the newest chain and the log after it make
-	after  queend.LSN
-	proven queend.LSN // durable, as the checkpoints say
-	last   queend.LSN // the last record that was replayed
-	broken error      // why the records could not be replayed
+	dir       *dataDir
+	report    func(Damage)
+	found     foundChains
+	recovered *recovery // what the newest chain and the log after it make
+	after     queend.LSN
+	proven    queend.LSN // durable, as the checkpoints say
+	last      queend.LSN // the last record that was replayed
+	broken    error      // why the records could not be replayed
 }
 
 // file reports an error about a file.
@@ -84,12 +85,8 @@ func errorOffset(err error) int64 {
 
 // checkpoints reads all of them and loads the newest chain.
 func (v *verifier) checkpoints() error {
-	b := &Broker{state: newState()}
-	b.cfg.fill()
-	b.storage.init(b, v.dir)
-	v.broker = b
+	v.recovered = newRecovery(v.dir)
 	if _, err := os.Stat(v.dir.checkpoints()); errors.Is(err, os.ErrNotExist) {
-		b.tracker.loaded()
 		return nil
 	}
 	var err error
@@ -99,7 +96,7 @@ func (v *verifier) checkpoints() error {
 	for i, path := range v.found.bad {
 		v.file(path, v.found.why[i])
 	}
-	v.after, v.proven, v.broken = b.loadChain(v.found)
+	v.after, v.proven, v.broken = v.recovered.loadChain(v.found)
 	return nil
 }
 
@@ -112,7 +109,7 @@ func (v *verifier) log() error {
 			if lsn != next || v.broken != nil {
 				continue
 			}
-			v.broken = v.broker.replay(lsn, slices.Clone(raw)) // the tail keeps it
+			v.broken = v.recovered.replay(lsn, slices.Clone(raw)) // the tail keeps it
 			next++
 		}
 		return nil
@@ -137,7 +134,7 @@ func (v *verifier) log() error {
 func (v *verifier) whole() error {
 	err := v.broken
 	if err == nil {
-		err = v.broker.checkHoles()
+		err = v.recovered.checkHoles()
 	}
 	if err == nil {
 		var wrong int
@@ -146,7 +143,7 @@ func (v *verifier) whole() error {
 		}
 	}
 	if err == nil {
-		err = v.broker.checkFiles()
+		err = v.recovered.checkFiles()
 	}
 	if err != nil && !errors.Is(err, ErrDamaged) {
 		return err
@@ -163,9 +160,14 @@ func (v *verifier) wrongFiles() (n int, err error) {
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return 0, err
 	}
-	wrong, err := v.broker.wrongFiles(onDisk)
+	wrong, err := v.recovered.wrongFiles(onDisk)
 	for _, f := range wrong {
 		v.report(Damage{File: f.path, Offset: -1, Text: "segment file " + f.why})
 	}
 	return len(wrong), err
+}
+
+// newRecovery returns a recovery that starts from an empty state and logs nothing.
+func newRecovery(dir *dataDir) *recovery {
+	return &recovery{state: newState(), dir: dir, logger: slog.New(slog.DiscardHandler)}
 }

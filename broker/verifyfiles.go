@@ -43,7 +43,7 @@ func (v *verifier) segment(id queend.FileID) error {
 	if err == nil || !errors.Is(err, segment.ErrDamaged) {
 		return err
 	}
-	bad, openErr := v.broker.damagedRuns(id, path)
+	bad, openErr := damagedRuns(v.recovered.state, id, path)
 	if openErr != nil {
 		return openErr
 	}
@@ -88,11 +88,11 @@ func (r *damagedRun) name() string {
 // damagedRuns reads all runs that partitions have in a file, and returns those
 // that are damaged, by partition and offset. A file that is missing or cannot
 // be opened damages all of them.
-func (b *Broker) damagedRuns(id queend.FileID, path string) (bad []damagedRun, err error) {
+func damagedRuns(s *state, id queend.FileID, path string) (bad []damagedRun, err error) {
 	check := func(e segment.Entry) error {
 		return readSegment(path, func(r *segment.Reader) error { return r.VerifyRun(e) })
 	}
-	for p := range b.state.partitions.all() {
+	for p := range s.partitions.all() {
 		for i := range p.runs() {
 			run := &p.runs()[i]
 			if run.File != id {
@@ -139,8 +139,8 @@ func (v *verifier) spool() error {
 	}
 	for _, n := range slices.Sorted(maps.Keys(files)) {
 		path := filepath.Join(dir, files[n].Name())
-		drained := n < v.broker.state.spoolPosition.file
-		from := v.broker.state.spoolPosition.from(n)
+		drained := n < v.recovered.state.spoolPosition.file
+		from := resumeOffset(v.recovered.state.spoolPosition, n)
 		if err := readSpool(path, func(at int64, damaged []byte, _ *spooled) {
 			if damaged != nil {
 				v.report(Damage{File: path, Offset: at, Text: spoolDamage(damaged), Moot: drained || at < from})

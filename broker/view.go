@@ -34,7 +34,7 @@ func (b *Broker) viewSpan(p *partition, from queend.Offset, limit int64) *view {
 		// A copy: merges change the slice in place.
 		v.runs = append(index.Runs(nil), p.runs().Overlapping(v.from, min(end, p.flushed)-1)...)
 		for i := range v.runs {
-			v.files.pin(v.runs[i].File)
+			v.files.Pin(v.runs[i].File)
 		}
 	}
 	if end > p.tailFrom() {
@@ -46,7 +46,7 @@ func (b *Broker) viewSpan(p *partition, from queend.Offset, limit int64) *view {
 // release lets the files go. The view must not be read after it.
 func (v *view) release() {
 	for i := range v.runs {
-		v.files.unpin(v.runs[i].File)
+		v.files.Unpin(v.runs[i].File)
 	}
 	v.at.Release()
 	v.runs, v.tail = nil, tail{}

@@ -84,7 +84,19 @@ const waiterGrain = 8 * Millisecond
 func (b *Broker) armWaiter(w *waiter) {
 	if !w.armed {
 		w.armed = true
-		b.schedule((w.due+waiterGrain-1)/waiterGrain*waiterGrain, sched.Key{Kind: timerDeadline, A: w.arrival})
+		b.schedule((w.due+waiterGrain-1)/waiterGrain*waiterGrain, sched.Key{Kind: b.delivery.deadlineTimer, A: w.arrival})
+	}
+}
+
+// wakeAt wakes a waiter at a time before its deadline.
+func (b *Broker) wakeAt(w *waiter, due int64) {
+	b.schedule(due, sched.Key{Kind: b.delivery.wakeTimer, A: w.arrival})
+}
+
+func (b *Broker) onWaiterTimer(_ int64, k sched.Key) {
+	if w := b.delivery.waiters[k.A]; w != nil {
+		w.expired = w.expired || k.Kind == b.delivery.deadlineTimer
+		w.wake()
 	}
 }
 
@@ -103,23 +115,23 @@ func (w *waiter) wake() {
 // waiterFor returns the oldest parked pop that may claim p, nil when there is none:
 // those on the queue, on the partition and on a label that covers the queue share one
 // order.
-func (g *group) waiterFor(p *partition) *waiter {
-	oldest := g.d.waiters.first()
+func waiterFor(g *group, p *partition) *waiter {
+	oldest := deliveryOf(g).waiters.first()
 	consider := func(w *waiter) {
 		if w != nil && (oldest == nil || w.arrival < oldest.arrival) {
 			oldest = w
 		}
 	}
-	consider(g.d.pinned[p.name].first())
-	for _, l := range g.d.labels {
-		consider(l.d.waiters.first())
+	consider(deliveryOf(g).pinned[p.name].first())
+	for _, l := range deliveryOf(g).labels {
+		consider(labelDeliveryOf(l).waiters.first())
 	}
 	return oldest
 }
 
 // wakeFor wakes the oldest pop that may claim p for g.
 func (b *Broker) wakeFor(g *group, p *partition) {
-	oldest := g.waiterFor(p)
+	oldest := waiterFor(g, p)
 	if oldest == nil {
 		return
 	}
@@ -142,7 +154,7 @@ func (b *Broker) removeWaiter(w *waiter) {
 func (b *Broker) passWake(w *waiter) {
 	p, g := w.wokenFor, w.wokenGroup
 	w.wokenFor, w.wokenGroup = nil, nil
-	if p == nil || p.ordinal < 0 || !g.d.ready.has(p) {
+	if p == nil || p.ordinal < 0 || !deliveryOf(g).ready.has(p) {
 		return
 	}
 	// The ring may be out of date: two pops would then wake each other for ever.
@@ -155,7 +167,7 @@ func (b *Broker) passWake(w *waiter) {
 // the broker is about to close.
 func (b *Broker) StopWaiting() {
 	b.locked(func() {
-		b.delivery.stopping = true
+		b.delivery.closing = true
 		for _, w := range b.delivery.waiters {
 			w.expired = true
 			w.wake()
@@ -165,14 +177,14 @@ func (b *Broker) StopWaiting() {
 
 // pinnedWaiters returns the line of pops that want one partition, by its name: it
 // need not exist yet. The caller adds a pop to it; it is gone with its last one.
-func (g *group) pinnedWaiters(name string) *waitList {
-	list := g.d.pinned[name]
+func pinnedWaiters(g *group, name string) *waitList {
+	list := deliveryOf(g).pinned[name]
 	if list == nil {
-		list = &waitList{onEmpty: func() { delete(g.d.pinned, name) }}
-		if g.d.pinned == nil {
-			g.d.pinned = map[string]*waitList{}
+		list = &waitList{onEmpty: func() { delete(deliveryOf(g).pinned, name) }}
+		if deliveryOf(g).pinned == nil {
+			deliveryOf(g).pinned = map[string]*waitList{}
 		}
-		g.d.pinned[name] = list
+		deliveryOf(g).pinned[name] = list
 	}
 	return list
 }
@@ -187,9 +199,9 @@ func (b *Broker) wakeAll(l *waitList) {
 }
 
 // countParked counts the pops that wait for messages of the group's queue.
-func (g *group) countParked() int {
-	n := len(g.d.waiters.waiters)
-	for _, list := range g.d.pinned {
+func countParked(g *group) int {
+	n := len(deliveryOf(g).waiters.waiters)
+	for _, list := range deliveryOf(g).pinned {
 		n += len(list.waiters)
 	}
 	return n

@@ -1,6 +1,8 @@
-// Package index knows what is where: which runs of which segment files hold
-// the messages of a partition, and which files are live, pinned or dead. It
-// is rebuilt from the log and its checkpoints, never the only copy.
+// Package index describes the segment files of one node. [Runs] says which parts of which
+// files hold the messages of a partition, [Catalog] lists the live files and how much of
+// each is in use, and [Pins] keeps a retired file until its last reader is done.
+//
+// The package does no I/O. The broker rebuilds all of it from the log and the checkpoints.
 package index
 
 import (
@@ -21,8 +23,8 @@ type Run struct {
 	Size        uint32        // of the descriptor, bytes
 	Bytes       uint64        // stored bytes of the run
 	LastTime    int64         // of the last message, microseconds
-	// Low and High bound the ids of the run as the package that reads it has
-	// them. They are no part of what is logged: 0 and 0 until somebody looked.
+	// Low and High bound the sort keys of the run's transaction ids (see segment.Place).
+	// They are not logged, and are both 0 until the run has been written or read.
 	Low, High uint64
 }
 

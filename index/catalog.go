@@ -1,0 +1,79 @@
+package index
+
+import (
+	"maps"
+	"slices"
+
+	"queend"
+)
+
+// Catalog lists the live segment files of this node, and counts how much of each is still
+// in use. It describes one disk, not the queues: another node with the same messages would
+// have another catalog.
+//
+// The zero value is empty. It is not safe for concurrent use.
+type Catalog struct {
+	Files    map[queend.FileID]*File
+	LastFile queend.FileID // the highest number that was ever live
+}
+
+// File is a live segment file. Only ID and Bytes are logged. The counts are derived from
+// the runs of the partitions.
+type File struct {
+	ID    queend.FileID
+	Bytes int64
+	Runs  int    // runs that partitions still reference; at 0 the file can be retired
+	Dead  int64  // bytes known to be unused
+	Whole int    // runs that a merge would not improve; 0 after a restart
+	Epoch uint32 // the checkpoint epoch in which the file last changed
+}
+
+// LiveBytes estimates how many bytes a merge of the file would keep.
+func (f *File) LiveBytes() int64 { return max(f.Bytes-f.Dead, 0) }
+
+// Add returns the file with a number, and makes it live if it is not yet.
+func (c *Catalog) Add(id queend.FileID) *File {
+	if c.Files == nil {
+		c.Files = map[queend.FileID]*File{}
+	}
+	if c.Files[id] == nil {
+		c.Files[id] = &File{ID: id}
+	}
+	c.LastFile = max(c.LastFile, id)
+	return c.Files[id]
+}
+
+// IDs returns the numbers of the live files in ascending order.
+func (c *Catalog) IDs() []queend.FileID { return slices.Sorted(maps.Keys(c.Files)) }
+
+// Reference counts a run that a partition now uses. start is the first retained offset
+// of that partition. The file of the run must be live.
+func (c *Catalog) Reference(run *Run, start queend.Offset) {
+	c.Files[run.File].Runs++
+	c.countExpired(run, start)
+}
+
+// Release counts a run as unused.
+func (c *Catalog) Release(run *Run) {
+	if f := c.Files[run.File]; f != nil {
+		f.Runs--
+		f.Dead += int64(run.Bytes)
+	}
+}
+
+// Trim counts the payloads that become unused when the first retained offset of a
+// partition moves from one offset up to another.
+func (c *Catalog) Trim(runs Runs, from, to queend.Offset) {
+	for i := runs.At(from); i < len(runs) && runs[i].Last < to; i++ {
+		c.countExpired(&runs[i], to)
+	}
+}
+
+// countExpired counts the payloads of a run as dead if all its messages are below start.
+// Their ids stay for duplicate detection, and take about idBytes each.
+func (c *Catalog) countExpired(run *Run, start queend.Offset) {
+	const idBytes = 24
+	if f := c.Files[run.File]; f != nil && run.Last < start && run.PayloadFrom <= run.Last {
+		f.Dead += max(int64(run.Bytes)-idBytes*int64(run.Last-run.First+1), 0)
+	}
+}
