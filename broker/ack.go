@@ -19,8 +19,8 @@ const maxDelayMS = 86400000
 // others (docs/rules.md, S12). Items that are refused say so in their result.
 //
 // Errors are a *Refusal: the deadline passed and the write may have happened.
-func (b *Broker) Ack(ctx context.Context, tenant queend.ID, group string, items []AckItem) ([]AckResult, error) {
-	a := b.newAckPlan(tenant, ackError(items))
+func (svc *consumeService) Ack(ctx context.Context, tenant queend.ID, group string, items []AckItem) ([]AckResult, error) {
+	a := svc.newAckPlan(tenant, ackError(items))
 	defer a.release()
 	settle := a.run
 	if len(items) > partItems {
@@ -30,18 +30,18 @@ func (b *Broker) Ack(ctx context.Context, tenant queend.ID, group string, items 
 	if err != nil {
 		return nil, err
 	}
-	if err := b.await(ctx, lsn); err != nil {
+	if err := svc.await(ctx, lsn); err != nil {
 		return failFlush(results, err)
 	}
 	var batch consumeBatch
 	batch.addAck(results)
-	b.countBatch(&batch)
+	svc.countBatch(&batch)
 	return results, nil
 }
 
 // run settles items in one hold of the lock, after reading what that needs.
 func (a *ackPlan) run(group string, items []AckItem) (results []AckResult, lsn queend.LSN, err error) {
-	err = a.b.plan(func() bool {
+	err = a.svc.plan(func() bool {
 		results, lsn = a.try(group, items)
 		return results != nil
 	}, a.load)

@@ -33,7 +33,7 @@ func TestR21_AnIDIsTheLowestMatchAboveTheCursorInTheBatch(t *testing.T) {
 		}
 		p := r.popAs(group, 4).want("x x y x")
 		if i%2 == 1 {
-			r.b.batches.Drop(cursorKey{r.part("p").id, r.part("p").queue.groups[group].id})
+			r.b.consumer.batches.Drop(cursorKey{r.part("p").id, r.part("p").queue.groups[group].id})
 		}
 		r.said(p.ack("z=completed ghost=failed"), "ghost")
 		r.said(p.ack("x=completed"), "ok")
@@ -65,9 +65,9 @@ func TestAnItemThatWasRefusedBeforeCountsForNothing(t *testing.T) {
 	r.push("a", "b")
 	items := ackCallOf(t, r.part("p").uuid, r.pop(2).LeaseID.String(), "a=completed a=dlq b=completed")
 	items[1].Refused, items[1].Error = "no", "not for anybody's dead letter"
-	before := r.b.state.totals
+	before := r.b.engine.state.totals
 	r.said(r.ackItems("", items), "ok no ok")
-	if now := r.b.state.totals; now.AckMessages-before.AckMessages != 2 || now.AckFailed != before.AckFailed {
+	if now := r.b.engine.state.totals; now.AckMessages-before.AckMessages != 2 || now.AckFailed != before.AckFailed {
 		t.Errorf("%+v after %+v", now, before)
 	}
 }

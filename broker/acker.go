@@ -10,7 +10,7 @@ import (
 // ackPlan plans acks into a bundle: those of an ack call, or those of a
 // transaction. Several calls on one row see each other's result.
 type ackPlan struct {
-	b        *Broker
+	svc      *consumeService
 	tenant   queend.ID
 	fallback string // error text for dead letters whose items have none (R30)
 	lookup   *idLookup
@@ -43,9 +43,9 @@ type ackEntry struct {
 }
 
 // newAckPlan returns an acker that must be released.
-func (b *Broker) newAckPlan(tenant queend.ID, fallback string) *ackPlan {
+func (svc *consumeService) newAckPlan(tenant queend.ID, fallback string) *ackPlan {
 	return &ackPlan{
-		b: b, tenant: tenant, fallback: fallback, lookup: b.newLookup(), messages: b.newLoader(),
+		svc: svc, tenant: tenant, fallback: fallback, lookup: svc.store.newLookup(), messages: svc.store.newLoader(),
 		buffers: ackBufferPool.Get().(*ackBuffers),
 	}
 }
@@ -80,7 +80,7 @@ func (r *ackBuffers) release() {
 
 // begin starts a plan anew, under the lock.
 func (a *ackPlan) begin() {
-	a.rec = a.b.begin()
+	a.rec = a.svc.begin()
 	a.ready = true
 	a.targets, a.order = map[groupPartition]*ackTarget{}, nil
 }
@@ -106,13 +106,13 @@ func (a *ackPlan) emit(l *ackTarget) {
 		a.rec.add(&cursorSet{partition: l.partition.id, cursor: *l.cursor})
 	}
 	if l.batch != nil && !l.cursor.leased(a.rec.timestamp) {
-		a.b.batches.Drop(cursorKey{l.partition.id, l.group.id})
+		a.svc.batches.Drop(cursorKey{l.partition.id, l.group.id})
 	}
 	for i := range l.deadLetters {
-		a.b.fileDeadLetter(a.rec, l.group, l.partition, &l.deadLetters[i])
+		a.svc.deadLetters.fileDeadLetter(a.rec, l.group, l.partition, &l.deadLetters[i])
 	}
 	deliveryOf(l.group).ackRate.add(a.rec.timestamp, l.done)
-	a.b.recordTraffic(l.partition.queue, a.rec.timestamp, &l.traffic)
+	a.svc.traffic.recordTraffic(l.partition.queue, a.rec.timestamp, &l.traffic)
 }
 
 // deadLetterBytes is about what the dead letters of the plan take in a record, and not less.
@@ -141,13 +141,13 @@ func (a *ackPlan) commit() queend.LSN {
 	for _, l := range a.order {
 		size := l.deadLetterBytes()
 		if a.rec.size()+size > recordBytes && !a.rec.empty() {
-			a.b.commit(a.rec)
-			a.rec = a.b.begin()
+			a.svc.commit(a.rec)
+			a.rec = a.svc.begin()
 		}
 		a.rec.encoder.grow(size)
 		a.emit(l)
 	}
-	return a.b.commit(a.rec)
+	return a.svc.commit(a.rec)
 }
 
 // count adds the call to the cumulative totals, without what was refused before.
@@ -173,7 +173,7 @@ func (a *ackPlan) partition(public string) (*partition, string) {
 	if err != nil {
 		return nil, "malformed partitionId"
 	}
-	if p := a.b.state.partitionByUUID(id); p != nil && p.queue.tenant == a.tenant {
+	if p := a.svc.state.partitionByUUID(id); p != nil && p.queue.tenant == a.tenant {
 		return p, ""
 	}
 	if a.tenant != DefaultTenant {
@@ -196,13 +196,13 @@ func (a *ackPlan) target(p *partition, group string) (*ackTarget, bool) {
 	}
 	l := &ackTarget{groupPartition: ref, cursor: p.cursors.find(g.id)}
 	if l.cursor == nil {
-		committed, ready := a.b.impliedOffset(g, p, a.lookup)
+		committed, ready := a.svc.store.impliedOffset(g, p, a.lookup)
 		a.ready = a.ready && ready
 		l.cursor = &cursor{group: g.id, committed: committed}
 	}
 	l.before = l.cursor
 	if l.cursor.leased(a.rec.timestamp) {
-		l.batch, _ = a.b.batches.Get(cursorKey{p.id, g.id})
+		l.batch, _ = a.svc.batches.Get(cursorKey{p.id, g.id})
 	}
 	a.targets[ref] = l
 	a.order = append(a.order, l)
@@ -341,7 +341,7 @@ func (l *ackTarget) delivered() queend.Offset {
 // since is how far back an id resolves that is not under the acker's own
 // lease (R85).
 func (a *ackPlan) since(p *partition) int64 {
-	return a.rec.timestamp - ackWindow(&p.queue.options, a.b.cfg.TxnWindowSeconds*Second)
+	return a.rec.timestamp - ackWindow(&p.queue.options, a.svc.cfg.TxnWindowSeconds*Second)
 }
 
 // findOffset finds an id; when only the disk knows it notes that and says found, so

@@ -28,10 +28,10 @@ type admitted struct {
 // admit reserves bytes of the write budget, waiting up to AdmitHoldMS. release
 // gives them back and must be called once the push is durable or has failed.
 // The error is a *Refusal.
-func (b *Broker) admit(ctx context.Context, bytes int64) (release func(), err error) {
-	a := &b.admission
-	if b.disk.full.Load() {
-		return nil, b.diskRefusal()
+func (e *engine) admit(ctx context.Context, bytes int64) (release func(), err error) {
+	a := &e.admission
+	if e.disk.full.Load() {
+		return nil, e.diskRefusal()
 	}
 	if a.budget < 0 {
 		return func() {}, nil
@@ -43,7 +43,7 @@ func (b *Broker) admit(ctx context.Context, bytes int64) (release func(), err er
 		return release, nil
 	default:
 	}
-	hold := time.NewTimer(time.Duration(b.cfg.AdmitHoldMS) * time.Millisecond)
+	hold := time.NewTimer(time.Duration(e.cfg.AdmitHoldMS) * time.Millisecond)
 	defer hold.Stop()
 	select {
 	case <-w.in:
@@ -54,7 +54,7 @@ func (b *Broker) admit(ctx context.Context, bytes int64) (release func(), err er
 	case <-hold.C:
 		release()
 		return nil, refuse(CodeOverloaded, "the write budget is full")
-	case <-b.quit:
+	case <-e.quit:
 		release()
 		return nil, refuse(CodeTimeout, "the broker is closing; nothing was stored")
 	}
@@ -112,7 +112,7 @@ func (a *admission) advance() {
 }
 
 // tailOver is how many bytes the tail has beyond twice its size.
-func (b *Broker) tailOver() int64 { return max(b.state.tailBytes.Load()-2*b.cfg.TailBytes, 0) }
+func (e *engine) tailOver() int64 { return max(e.state.tailBytes.Load()-2*e.cfg.TailBytes, 0) }
 
 // AdmissionStats are figures of the write budget, bytes.
 type AdmissionStats struct {

@@ -82,7 +82,7 @@ func TestALaneThatAnAckLeftIdleIsNotLookedAtAgain(t *testing.T) {
 	r.push("a")
 	r.said(r.pop(1).ack("a=completed"), "ok")
 	p := r.part("p")
-	if g := r.b.state.groups[p.cursors.first.group]; deliveryOf(g).alarms.fire(p.ordinal, r.now+Hour) {
+	if g := r.b.engine.state.groups[p.cursors.first.group]; deliveryOf(g).alarms.fire(p.ordinal, r.now+Hour) {
 		t.Error("the alarm of its lease asks for a look")
 	}
 }

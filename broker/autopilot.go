@@ -13,7 +13,7 @@ const (
 func (p *popPlan) autopilot(l *popLimits) {
 	choice := AutopilotChoice{Partitions: l.partitions, Batch: l.batch}
 	if p.req.Batch == 0 {
-		perSpan := deliveryOf(p.group).ackRate.perSecond(p.b.now()) * autopilotSpan / Second
+		perSpan := deliveryOf(p.group).ackRate.perSecond(p.svc.now()) * autopilotSpan / Second
 		choice.Batch = int(min(max(perSpan, autopilotMinBatch), autopilotMaxBatch))
 	}
 	if p.req.Partitions == 0 {

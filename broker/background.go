@@ -12,13 +12,13 @@ import (
 // The work reports its own failures (see report). After a failure the loop
 // waits for the interval even if it is woken: a failed flush wakes itself, and
 // would otherwise retry without a pause.
-func (b *Broker) every(interval time.Duration, wake <-chan struct{}, work func() error) {
-	b.done.Go(func() {
+func (e *engine) every(interval time.Duration, wake <-chan struct{}, work func() error) {
+	e.done.Go(func() {
 		tick := time.NewTicker(interval)
 		defer tick.Stop()
 		for woken := wake; ; {
 			select {
-			case <-b.quit:
+			case <-e.quit:
 				return
 			case <-woken:
 			case <-tick.C:
@@ -31,18 +31,18 @@ func (b *Broker) every(interval time.Duration, wake <-chan struct{}, work func()
 }
 
 // startTimers starts the goroutine that fires timers.
-func (b *Broker) startTimers() { b.done.Go(b.timerLoop) }
+func (e *engine) startTimers() { e.done.Go(e.timerLoop) }
 
 // stopBackground ends the goroutines of every and startTimers, and waits for them.
-func (b *Broker) stopBackground() {
-	close(b.quit)
-	b.done.Wait()
+func (e *engine) stopBackground() {
+	close(e.quit)
+	e.done.Wait()
 }
 
 // stopping reports whether stopBackground has been called.
-func (b *Broker) stopping() bool {
+func (e *engine) stopping() bool {
 	select {
-	case <-b.quit:
+	case <-e.quit:
 		return true
 	default:
 		return false
@@ -50,15 +50,15 @@ func (b *Broker) stopping() bool {
 }
 
 // closeLog ends all waits for the log and closes it.
-func (b *Broker) closeLog() error {
-	close(b.stopped)
-	return b.log.Close()
+func (e *engine) closeLog() error {
+	close(e.stopped)
+	return e.log.Close()
 }
 
 // wait returns after so many microseconds, or when the broker closes.
-func (b *Broker) wait(microseconds int64) {
+func (e *engine) wait(microseconds int64) {
 	select {
-	case <-b.quit:
+	case <-e.quit:
 	case <-time.After(time.Duration(microseconds) * time.Microsecond):
 	}
 }
@@ -71,24 +71,24 @@ const syncPoll = 2 * time.Millisecond
 
 // awaitSynced returns when records through lsn survive a power cut, in every
 // mode of syncing.
-func (b *Broker) awaitSynced(lsn queend.LSN) error {
-	if err := b.log.Wait(context.Background(), lsn); err != nil {
+func (e *engine) awaitSynced(lsn queend.LSN) error {
+	if err := e.log.Wait(context.Background(), lsn); err != nil {
 		return err
 	}
-	if b.log.Stats().Synced >= lsn {
+	if e.log.Stats().Synced >= lsn {
 		return nil
 	}
-	b.log.Roll() // syncs what is before it
+	e.log.Roll() // syncs what is before it
 	tick := time.NewTicker(syncPoll)
 	defer tick.Stop()
-	for b.log.Stats().Synced < lsn {
+	for e.log.Stats().Synced < lsn {
 		// A failed or closed log says so here.
-		if err := b.log.Wait(context.Background(), lsn); err != nil {
+		if err := e.log.Wait(context.Background(), lsn); err != nil {
 			return err
 		}
 		select {
 		case <-tick.C:
-		case <-b.stopped:
+		case <-e.stopped:
 			return errStopped
 		}
 	}

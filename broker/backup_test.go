@@ -50,12 +50,12 @@ func TestALiveBackupIsTheStateAtItsMoment(t *testing.T) {
 		to := &folder{dir: t.TempDir()}
 		var lsn queend.LSN
 		to.begun = func() {
-			want, lsn = dump(t, b), b.log.Last()
+			want, lsn = dump(t, b), b.engine.log.Last()
 			w.acts(150)
-			b.storage.checkpointing.Lock()
-			defer b.storage.checkpointing.Unlock()
+			b.store.checkpointing.Lock()
+			defer b.store.checkpointing.Unlock()
 			for range 3 {
-				if err := b.checkpoint(true, true); err != nil {
+				if err := b.store.checkpoint(true, true); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -73,11 +73,11 @@ func TestALiveBackupIsTheStateAtItsMoment(t *testing.T) {
 		sameDump(t, "restored", want, dump(t, restored))
 		kill(t, restored)
 	}
-	if _, err := os.Stat(filepath.Join(b.cfg.Dir, "backup.tmp")); !errors.Is(err, os.ErrNotExist) {
+	if _, err := os.Stat(filepath.Join(b.engine.cfg.Dir, "backup.tmp")); !errors.Is(err, os.ErrNotExist) {
 		t.Fatalf("the copied log is left: %v", err)
 	}
-	if b.storage.files.Pinned() != 0 {
-		t.Fatalf("pinned: %v", b.storage.files.Pinned())
+	if b.store.files.Pinned() != 0 {
+		t.Fatalf("pinned: %v", b.store.files.Pinned())
 	}
 	kill(t, b)
 }
@@ -112,8 +112,8 @@ func TestABrokenBackupHoldsNothing(t *testing.T) {
 	if err := r.b.Backup(t.Context(), broken{}); !errors.Is(err, errSink) {
 		t.Fatal(err)
 	}
-	if _, err := os.Stat(filepath.Join(r.cfg.Dir, "backup.tmp")); r.b.storage.files.Pinned() != 0 || !errors.Is(err, os.ErrNotExist) {
-		t.Fatalf("pinned %v, %v", r.b.storage.files.Pinned(), err)
+	if _, err := os.Stat(filepath.Join(r.cfg.Dir, "backup.tmp")); r.b.store.files.Pinned() != 0 || !errors.Is(err, os.ErrNotExist) {
+		t.Fatalf("pinned %v, %v", r.b.store.files.Pinned(), err)
 	}
 	r.must(r.b.Backup(t.Context(), &folder{dir: t.TempDir()}))
 }

@@ -25,7 +25,7 @@ var (
 
 // liveBackup is what is held for one.
 type liveBackup struct {
-	b      *Broker
+	store  *storage
 	moment Moment
 	chain  []*os.File
 	pinned []queend.FileID
@@ -34,12 +34,12 @@ type liveBackup struct {
 
 // Backup gives the files of a running broker as of one record to a sink. An
 // error before Begin is a refusal, later ones leave the backup incomplete.
-func (b *Broker) Backup(ctx context.Context, to BackupSink) error {
-	if !b.storage.backingUp.TryLock() {
+func (s *storage) Backup(ctx context.Context, to BackupSink) error {
+	if !s.backingUp.TryLock() {
 		return errBackupBusy
 	}
-	defer b.storage.backingUp.Unlock()
-	l := &liveBackup{b: b, log: filepath.Join(b.storage.dir.path, "backup.tmp")}
+	defer s.backingUp.Unlock()
+	l := &liveBackup{store: s, log: filepath.Join(s.dir.path, "backup.tmp")}
 	defer l.release()
 	if err := l.prepare(ctx); err != nil {
 		return err
@@ -52,13 +52,13 @@ func (b *Broker) Backup(ctx context.Context, to BackupSink) error {
 
 // prepare makes a checkpoint and holds everything the backup needs.
 func (l *liveBackup) prepare(ctx context.Context) error {
-	b := l.b
-	b.storage.checkpointing.Lock()
-	defer b.storage.checkpointing.Unlock()
-	if err := b.checkpoint(false, true); err != nil {
+	s := l.store
+	s.checkpointing.Lock()
+	defer s.checkpointing.Unlock()
+	if err := s.checkpoint(false, true); err != nil {
 		return err
 	}
-	chains := b.storage.checkpoints.chains
+	chains := s.checkpoints.chains
 	newest := &chains[len(chains)-1]
 	for i := range newest.files {
 		f, err := os.Open(newest.files[i].path)
@@ -69,19 +69,19 @@ func (l *liveBackup) prepare(ctx context.Context) error {
 	}
 	spooled := false
 	var lsn queend.LSN
-	b.locked(func() {
-		spooled = b.state.maintenance || b.spool.pending.Load() > 0
-		lsn = b.log.Last()
-		l.moment = momentOf(lsn, b.state.lastTimestamp)
-		for id := range b.state.catalog.Files {
-			b.storage.files.Pin(id)
+	s.locked(func() {
+		spooled = s.state.maintenance || s.spool.pending.Load() > 0
+		lsn = s.log.Last()
+		l.moment = momentOf(lsn, s.state.lastTimestamp)
+		for id := range s.state.catalog.Files {
+			s.files.Pin(id)
 			l.pinned = append(l.pinned, id)
 		}
 	})
 	if spooled {
 		return errBackupSpool
 	}
-	if err := b.awaitSynced(lsn); err != nil {
+	if err := s.awaitSynced(lsn); err != nil {
 		return err
 	}
 	if err := ctx.Err(); err != nil {
@@ -90,12 +90,12 @@ func (l *liveBackup) prepare(ctx context.Context) error {
 	if err := os.RemoveAll(l.log); err != nil {
 		return err
 	}
-	return log.Copy(b.storage.dir.wal(), log.Span{First: newest.lsn() + 1, Last: lsn}, filepath.Join(l.log, "wal"))
+	return log.Copy(s.dir.wal(), log.Span{First: newest.lsn() + 1, Last: lsn}, filepath.Join(l.log, "wal"))
 }
 
 // send gives everything to the sink.
 func (l *liveBackup) send(to BackupSink) error {
-	dir := l.b.storage.dir
+	dir := l.store.dir
 	if err := addFile(dir.path, filepath.Join(dir.path, "FORMAT"), to); err != nil {
 		return err
 	}
@@ -115,7 +115,7 @@ func (l *liveBackup) send(to BackupSink) error {
 		if err := addFile(dir.path, dir.segment(id), to); err != nil {
 			return err
 		}
-		l.b.storage.step("backup file")
+		l.store.step("backup file")
 	}
 	return nil
 }
@@ -127,10 +127,10 @@ func (l *liveBackup) release() {
 		errs = append(errs, f.Close())
 	}
 	for _, id := range l.pinned {
-		l.b.storage.files.Unpin(id)
+		l.store.files.Unpin(id)
 	}
 	errs = append(errs, os.RemoveAll(l.log))
 	if err := errors.Join(errs...); err != nil {
-		l.b.cfg.Log.Warn("backup: not everything was cleaned up", "error", err)
+		l.store.cfg.Log.Warn("backup: not everything was cleaned up", "error", err)
 	}
 }

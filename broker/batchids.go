@@ -102,7 +102,7 @@ func (p *popPlan) cacheBatchIDs() {
 	for i := range p.result.giveBack {
 		c := &p.result.giveBack[i]
 		if ids := batchIDsOf(rest[:c.messages]); ids != nil {
-			p.b.batches.Put(cursorKey{c.p.id, c.g.id}, ids, ids.size())
+			p.svc.batches.Put(cursorKey{c.p.id, c.g.id}, ids, ids.size())
 		}
 		rest = rest[c.messages:]
 	}

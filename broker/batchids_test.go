@@ -47,13 +47,13 @@ func TestAnAckOfWhatWasJustGivenReadsNoIDs(t *testing.T) {
 	r.push("a", "b", "c")
 	r.flushed()
 	p := r.pop(10).want("a b c")
-	hits, misses := r.b.storage.ids.asked()
+	hits, misses := r.b.store.ids.asked()
 	r.said(p.ack("b=completed"), "ok")
 	r.said(p.ack("c=completed"), "ok")
-	if h, m := r.b.storage.ids.asked(); h != hits || m != misses {
+	if h, m := r.b.store.ids.asked(); h != hits || m != misses {
 		t.Fatalf("ids of files were asked for %d times", h-hits+m-misses)
 	}
-	if n := r.b.batches.Bytes(); n != 0 {
+	if n := r.b.consumer.batches.Bytes(); n != 0 {
 		t.Fatalf("%d bytes are kept of a batch that is settled", n)
 	}
 }

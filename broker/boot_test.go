@@ -18,7 +18,7 @@ func TestStateSurvivesAKillAtAnyStepOfTheStorage(t *testing.T) {
 		b := openTest(t, testConfig(t.TempDir(), c))
 		w := &world{b: b, r: rand.New(rand.NewPCG(seed, 7))}
 		steps, inside := 0, false
-		b.storage.onStep = func(name string) {
+		b.store.onStep = func(name string) {
 			if inside {
 				return
 			}
@@ -54,16 +54,16 @@ func (w *world) storageWork(t *testing.T) {
 	var err error
 	switch w.r.IntN(6) {
 	case 0:
-		_, err = b.flush()
+		_, err = b.store.flush()
 	case 1, 2:
-		b.storage.checkpointing.Lock()
-		err = b.checkpoint(w.r.IntN(4) == 0, w.r.IntN(2) == 0)
-		b.storage.checkpointing.Unlock()
+		b.store.checkpointing.Lock()
+		err = b.store.checkpoint(w.r.IntN(4) == 0, w.r.IntN(2) == 0)
+		b.store.checkpointing.Unlock()
 	case 3:
-		err = b.mergeIfDue()
+		err = b.store.mergeIfDue()
 	case 4:
-		b.retain()
-		b.sweepFiles()
+		b.retention.retain()
+		b.store.sweepFiles()
 	case 5:
 		err = b.Maintain()
 	}
@@ -110,9 +110,9 @@ func TestADeltaAfterAFailedCheckpointHoldsWhatThatOneMissed(t *testing.T) {
 	b := openTest(t, cfg)
 	w := &world{b: b, r: rand.New(rand.NewPCG(3, 3))}
 	checkpoint := func(base bool) error {
-		b.storage.checkpointing.Lock()
-		defer b.storage.checkpointing.Unlock()
-		return b.checkpoint(base, false)
+		b.store.checkpointing.Lock()
+		defer b.store.checkpointing.Unlock()
+		return b.store.checkpoint(base, false)
 	}
 	w.acts(2000) // so that the deltas stay small beside it
 	if err := checkpoint(true); err != nil {
@@ -120,7 +120,7 @@ func TestADeltaAfterAFailedCheckpointHoldsWhatThatOneMissed(t *testing.T) {
 	}
 	for range 3 {
 		w.acts(10)
-		b.storage.onStep = func(name string) {
+		b.store.onStep = func(name string) {
 			w.acts(1)
 			if name == "checkpoint written" {
 				for _, path := range filesOf(t, b, "checkpoints") {
@@ -133,13 +133,13 @@ func TestADeltaAfterAFailedCheckpointHoldsWhatThatOneMissed(t *testing.T) {
 		if err := checkpoint(false); err == nil {
 			t.Fatal("the checkpoint was to fail")
 		}
-		b.storage.onStep = nil
+		b.store.onStep = nil
 	}
 	w.acts(10)
 	if err := checkpoint(false); err != nil {
 		t.Fatal(err)
 	}
-	if newest := b.storage.checkpoints.chains[0].newest(); newest.isBase() {
+	if newest := b.store.checkpoints.chains[0].newest(); newest.isBase() {
 		t.Fatal("a delta was to be tested")
 	}
 	w.acts(10)
@@ -156,16 +156,16 @@ func TestADeltaThatDidNotCountIsNotTakenForItsSuccessor(t *testing.T) {
 	b := openTest(t, cfg)
 	w := &world{b: b, r: rand.New(rand.NewPCG(3, 3))}
 	checkpoint := func(base bool) error {
-		b.storage.checkpointing.Lock()
-		defer b.storage.checkpointing.Unlock()
-		return b.checkpoint(base, false)
+		b.store.checkpointing.Lock()
+		defer b.store.checkpointing.Unlock()
+		return b.store.checkpoint(base, false)
 	}
 	w.acts(2000) // so that the deltas stay small beside it
 	if err := checkpoint(true); err != nil {
 		t.Fatal(err)
 	}
 	w.acts(10)
-	b.storage.onStep = func(name string) {
+	b.store.onStep = func(name string) {
 		if name != "checkpoint written" {
 			return
 		}
@@ -180,18 +180,18 @@ func TestADeltaThatDidNotCountIsNotTakenForItsSuccessor(t *testing.T) {
 	if err := checkpoint(false); err == nil {
 		t.Fatal("the checkpoint was to fail")
 	}
-	b.storage.onStep = nil
+	b.store.onStep = nil
 	w.acts(10)
 	if err := checkpoint(false); err != nil {
 		t.Fatal(err)
 	}
-	want, newest := dump(t, b), b.storage.checkpoints.chains[0].newest()
+	want, newest := dump(t, b), b.store.checkpoints.chains[0].newest()
 	if newest.isBase() || newest.prev != newest.serial-2 {
 		t.Fatalf("%+v stands on what failed", newest)
 	}
 	for range 8 { // the order of a map must not matter
 		again := reopened(t, b, c)
-		if got := again.storage.checkpoints.chains[0].newest().serial; got != newest.serial {
+		if got := again.store.checkpoints.chains[0].newest().serial; got != newest.serial {
 			t.Fatalf("it starts from checkpoint %d, not from %d", got, newest.serial)
 		}
 		sameDump(t, "with a checkpoint too many", want, dump(t, again))
@@ -210,25 +210,25 @@ func TestACheckpointWaitsForAFlushThatIsNotItsOwn(t *testing.T) {
 		w := &world{b: b, r: rand.New(rand.NewPCG(3, 3))}
 		w.acts(100)
 		var announced queend.LSN
-		b.storage.onStep = func(name string) {
+		b.store.onStep = func(name string) {
 			if name != "images" {
 				return
 			}
 			var err error
-			if announced, err = b.flush(); err != nil || announced == 0 {
+			if announced, err = b.store.flush(); err != nil || announced == 0 {
 				t.Fatalf("flush: record %d, %v", announced, err)
 			}
 		}
-		b.storage.checkpointing.Lock()
-		err := b.checkpoint(true, false)
-		b.storage.checkpointing.Unlock()
+		b.store.checkpointing.Lock()
+		err := b.store.checkpoint(true, false)
+		b.store.checkpointing.Unlock()
 		if err != nil {
 			t.Fatal(err)
 		}
-		if info := b.storage.checkpoints.chains[0].newest(); info.lsn >= announced || info.durable < announced {
+		if info := b.store.checkpoints.chains[0].newest(); info.lsn >= announced || info.durable < announced {
 			t.Errorf("mode %d: the checkpoint at %d counts record %d as durable, the flush is record %d", mode, info.lsn, info.durable, announced)
 		}
-		if got := b.log.Stats().Synced; got < announced {
+		if got := b.engine.log.Stats().Synced; got < announced {
 			t.Errorf("mode %d: synced through %d, the flush is record %d", mode, got, announced)
 		}
 	}

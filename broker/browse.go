@@ -16,7 +16,7 @@ import (
 // a time without looking at anything newer, and reads from the disk only the
 // stamps it needs to know.
 type browser struct {
-	b      *Broker
+	svc    *queryService
 	q      *MessagesQuery
 	from   int64 // stamps of the page: from <= stamp < to, microseconds
 	to     int64
@@ -79,7 +79,7 @@ func (w *browser) pick(ctx context.Context, queues []*queue) error {
 	}
 	// Without a filter, only the dead letters of the page matter.
 	onPage, withLetters := map[address]bool{}, map[*queue]bool{}
-	w.b.locked(func() {
+	w.svc.locked(func() {
 		for _, m := range w.picked {
 			if m.p.deadLetters > 0 {
 				onPage[address{m.p.id, m.off}], withLetters[m.p.queue] = true, true
@@ -93,7 +93,7 @@ func (w *browser) pick(ctx context.Context, queues []*queue) error {
 // findDead notes the messages of the queues that have a dead letter and are wanted.
 func (w *browser) findDead(queues []*queue, wanted func(address) bool) {
 	for _, q := range queues {
-		selection := w.b.deadLettersOf(q)
+		selection := w.svc.deadLetters.deadLettersOf(q)
 		selection.from = w.from // a message fails after it is pushed
 		for some := range selection.batches() {
 			for _, l := range some {
@@ -137,12 +137,12 @@ func (w *browser) gather(ctx context.Context, queues []*queue) error {
 	}
 	for _, q := range queues {
 		if w.q.Partition != "" {
-			w.b.locked(func() {
-				if p := w.b.state.partition(q, w.q.Partition); p != nil {
+			w.svc.locked(func() {
+				if p := w.svc.state.partition(q, w.q.Partition); p != nil {
 					visit(nil, p)
 				}
 			})
-		} else if err := w.b.scanPartitions(ctx, q, Page{}, visit, keep); err != nil {
+		} else if err := w.svc.scanner.scanPartitions(ctx, q, Page{}, visit, keep); err != nil {
 			return err
 		}
 	}
@@ -159,7 +159,7 @@ func (w *browser) run(ctx context.Context) error {
 			return errDeadline
 		}
 		work := 0
-		err := w.b.planWithLookup(func(lookup *idLookup) bool {
+		err := w.svc.store.planWithLookup(func(lookup *idLookup) bool {
 			for ; work < scanCursors && !w.done(); work += scanCursors / scanStep {
 				work += len(w.heads[0].p.queue.groups)
 				if !w.step(lookup) {
@@ -213,7 +213,7 @@ func (w *browser) step(lookup *idLookup) (ready bool) {
 		}
 	}
 	if !h.exact {
-		at, ready := w.b.timestampOf(lookup, p, h.off)
+		at, ready := w.svc.store.timestampOf(lookup, p, h.off)
 		if !ready {
 			return false // and the bound stands
 		}
@@ -228,7 +228,7 @@ func (w *browser) step(lookup *idLookup) (ready bool) {
 
 // statusOf is Broker.statusOf with the dead letters that the browser has found.
 func (w *browser) statusOf(lookup *idLookup, p *partition) (statusView, bool) {
-	v, ready := w.b.statusOf(lookup, p)
+	v, ready := w.svc.statusOf(lookup, p)
 	v.dead = w.dead
 	return v, ready
 }

@@ -64,7 +64,7 @@ func TestAStagedPushIsOneRecordWithTheVerdictsOfASmallOne(t *testing.T) {
 			}
 			return fmt.Sprint(random.IntN(8 * indexStep))
 		})
-		before := r.b.log.Last()
+		before := r.b.engine.log.Last()
 		for i, res := range r.pushItems(items) {
 			first, repeated := known[string(items[i].TxnID)]
 			switch {
@@ -76,7 +76,7 @@ func TestAStagedPushIsOneRecordWithTheVerdictsOfASmallOne(t *testing.T) {
 				known[string(res.TxnID)], next, lastID = res, next+1, res.ID.String()
 			}
 		}
-		if records := r.b.log.Last() - before; records != 1 {
+		if records := r.b.engine.log.Last() - before; records != 1 {
 			t.Errorf("round %d took %d records", round, records)
 		}
 		if round == 0 {
@@ -97,7 +97,7 @@ func TestAStagedPushIsOneRecordWithTheVerdictsOfASmallOne(t *testing.T) {
 
 func TestAStagedPushThatIsTooLargeStoresNothing(t *testing.T) {
 	r := newRig(t)
-	r.b.cfg.EntryMaxBytes = 2 * partItems * messageOverhead
+	r.b.engine.cfg.EntryMaxBytes = 2 * partItems * messageOverhead
 	r.push("old")
 	items := itemsWithIDs(3*partItems, func(i int) string { return []string{"", "old", "again", fmt.Sprint(i)}[min(i%100, 3)] })
 	for i, res := range r.pushItems(items) {
@@ -159,9 +159,9 @@ func TestAPushToManyPartitionsWithManyGroupsTakesSeveralRecords(t *testing.T) {
 	for g := range partWork/partitions + 1 {
 		r.popReq(func(q *PopRequest) { q.Group = fmt.Sprint("g", g) })
 	}
-	before := r.b.log.Last()
+	before := r.b.engine.log.Last()
 	r.pushWide(partitions)
-	if records := r.b.log.Last() - before; records < partitions/maxSpareTargets || r.b.Stats().Partitions != partitions {
+	if records := r.b.engine.log.Last() - before; records < partitions/maxSpareTargets || r.b.Stats().Partitions != partitions {
 		t.Errorf("%d records made %d partitions", records, r.b.Stats().Partitions)
 	}
 }
@@ -172,14 +172,14 @@ func TestALargeAckIsSettledInPartsAndAnsweredInOrder(t *testing.T) {
 	r.pushWide(n)
 	items := r.leaseAll(n, Completed)
 	items = append(items, AckItem{Refused: "no"}, AckItem{Partition: "what", DelayMS: -1})
-	before := r.b.log.Last()
+	before := r.b.engine.log.Last()
 	results, err := r.b.Ack(context.Background(), DefaultTenant, "", items)
 	r.must(err)
 	if i := slices.IndexFunc(results, func(res AckResult) bool { return !res.Success || !res.LeaseReleased }); i != n || results[n].Error != "no" || results[n+1].Error != "malformed partitionId" {
 		t.Errorf("result %d: %+v", i, results[i:])
 	}
-	if records := r.b.log.Last() - before; records < n/partPartitions || r.b.state.totals.AckRequests != 1 {
-		t.Errorf("%d records count as %d requests", records, r.b.state.totals.AckRequests)
+	if records := r.b.engine.log.Last() - before; records < n/partPartitions || r.b.engine.state.totals.AckRequests != 1 {
+		t.Errorf("%d records count as %d requests", records, r.b.engine.state.totals.AckRequests)
 	}
 }
 
@@ -251,10 +251,10 @@ func TestConfigureEndsVeryManyDelaysInSeveralRecords(t *testing.T) {
 	_, err := r.b.Ack(ctx, DefaultTenant, "", r.leaseAll(n, Failed))
 	r.must(err)
 	r.pop(1).want("")
-	before := r.b.log.Last()
+	before := r.b.engine.log.Last()
 	_, err = r.b.Configure(ctx, Configure{Tenant: DefaultTenant, Queue: "q"})
 	r.must(err)
-	if records := r.b.log.Last() - before; records < 2 {
+	if records := r.b.engine.log.Last() - before; records < 2 {
 		t.Errorf("%d records", records)
 	}
 	r.reopen()
@@ -288,7 +288,7 @@ func TestPagesOfTracesFollowEachOther(t *testing.T) {
 func TestDeadLettersThatExceedARecordAreSplitOrRefused(t *testing.T) {
 	const n, size = 5, 52 << 20
 	r, ctx, payload := newRig(t), context.Background(), make([]byte, size)
-	r.b.admission.budget = -1
+	r.b.engine.admission.budget = -1
 	for i := range n {
 		r.pushItems([]PushItem{{Queue: "q", Partition: fmt.Sprint(i), Payload: payload}})
 	}

@@ -53,7 +53,7 @@ func markDamaged(g *group, p *partition, err error) {
 func (p *popPlan) damageError() error {
 	for _, g := range p.groups() {
 		for id, err := range deliveryOf(g).damaged {
-			if lost := p.b.state.partitions.get(id); lost == nil || lost.retained() == 0 {
+			if lost := p.svc.state.partitions.get(id); lost == nil || lost.retained() == 0 {
 				delete(deliveryOf(g).damaged, id)
 				continue
 			}
@@ -68,19 +68,19 @@ func (p *popPlan) damageError() error {
 // prepare looks closely at a candidate. maxBytes bounds the payload it may
 // give, after one message.
 func (p *popPlan) prepare(c *candidate, maxBytes int64) outcome {
-	b, now := p.b, p.b.now()
+	svc, now := p.svc, p.svc.now()
 	c.msgs, c.skipTrimmed, c.head = nil, false, false
-	if c.p.ordinal < 0 || b.state.groups[c.g.id] != c.g {
+	if c.p.ordinal < 0 || svc.state.groups[c.g.id] != c.g {
 		return outcomeNone
 	}
 	if c.damage != nil {
 		markDamaged(c.g, c.p, c.damage)
-		b.arm(c.p, c.g, now+damagePause)
+		svc.delivery.arm(c.p, c.g, now+damagePause)
 		return outcomeNone
 	}
-	if state, due := b.readinessOf(c.p, c.g, now); state != partitionReady {
+	if state, due := svc.delivery.readinessOf(c.p, c.g, now); state != partitionReady {
 		if state == partitionWaiting {
-			b.arm(c.p, c.g, due)
+			svc.delivery.arm(c.p, c.g, due)
 		}
 		return outcomeNone
 	}
@@ -89,7 +89,7 @@ func (p *popPlan) prepare(c *candidate, maxBytes int64) outcome {
 		c.pos.committed = c.pos.cursor.committed
 	} else {
 		var known bool
-		if c.pos.committed, known = b.impliedOffset(c.g, c.p, p.lookup); !known {
+		if c.pos.committed, known = svc.store.impliedOffset(c.g, c.p, p.lookup); !known {
 			return outcomeLoad
 		}
 	}
@@ -132,7 +132,7 @@ func (c *candidate) overDelivered(first queend.Offset) bool {
 // gather collects the messages of the claim from the tail or from what was
 // read, and cuts them at the first one that is not visible yet.
 func (p *popPlan) gather(c *candidate, next queend.Offset, maxBytes int64) outcome {
-	visible := p.b.now() // of a queue without a delay everything is
+	visible := p.svc.now() // of a queue without a delay everything is
 	if delay := c.p.queue.options.DelayedProcessing * Second; delay > 0 {
 		if c.asOf == 0 {
 			c.asOf = visible
@@ -165,7 +165,7 @@ func (p *popPlan) gather(c *candidate, next queend.Offset, maxBytes int64) outco
 	default:
 		c.release()
 		c.from, c.seen, c.want = from, c.pos.cursor, limit
-		c.view = p.b.viewSpan(c.p, from, int64(limit))
+		c.view = p.svc.store.viewSpan(c.p, from, int64(limit))
 		return outcomeLoad
 	}
 	c.from = from
@@ -198,7 +198,7 @@ func (p *popPlan) hidden(c *candidate, first queend.Offset) outcome {
 	if !known {
 		return outcomeLoad
 	}
-	p.b.arm(c.p, c.g, at+c.p.queue.options.DelayedProcessing*Second)
+	p.svc.delivery.arm(c.p, c.g, at+c.p.queue.options.DelayedProcessing*Second)
 	return outcomeNone
 }
 
@@ -209,8 +209,8 @@ func (p *popPlan) visibleOnly(c *candidate, visible int64) outcome {
 		return outcomeNone
 	}
 	if !c.g.conflation {
-		if due := p.b.visibleAt(c.p, c.pos, c.msgs[0].Time, true); due > p.b.now() {
-			p.b.arm(c.p, c.g, due)
+		if due := p.svc.delivery.visibleAt(c.p, c.pos, c.msgs[0].Time, true); due > p.svc.now() {
+			p.svc.delivery.arm(c.p, c.g, due)
 			return outcomeNone
 		}
 	}
@@ -249,15 +249,15 @@ func (c *candidate) release() {
 // inspect learns what the disk knows about a candidate whose first pending
 // message is next, and looks at the lane once more with it.
 func (p *popPlan) inspect(c *candidate, next queend.Offset) outcome {
-	b, o := p.b, &c.p.queue.options
+	svc, o := p.svc, &c.p.queue.options
 	s := readinessHint{seed: c.g.seedFor(c.p), committed: c.pos.committed, first: queend.NoOffset}
 	news := false
 	if c.pos.cursor == nil {
-		_, known := b.impliedOffset(c.g, c.p, nil)
+		_, known := svc.store.impliedOffset(c.g, c.p, nil)
 		news = !known
 	}
 	newest := c.p.lastPush + max(o.DelayedProcessing, o.WindowBuffer)*Second
-	if next < min(c.p.end, c.p.tailFrom()) && newest > b.now() {
+	if next < min(c.p.end, c.p.tailFrom()) && newest > svc.now() {
 		at, known := knownTimestamp(c.g, c.p, next)
 		if !known {
 			if at, known = p.lookup.timeAt(c.p, next); !known {
@@ -273,9 +273,9 @@ func (p *popPlan) inspect(c *candidate, next queend.Offset) outcome {
 		deliveryOf(c.g).hints = map[queend.PartitionID]readinessHint{}
 	}
 	deliveryOf(c.g).hints[c.p.id] = s
-	state, due := b.readinessOf(c.p, c.g, b.now())
+	state, due := svc.delivery.readinessOf(c.p, c.g, svc.now())
 	if state == partitionWaiting {
-		b.arm(c.p, c.g, due)
+		svc.delivery.arm(c.p, c.g, due)
 	}
 	return readyIf(state == partitionReady)
 }

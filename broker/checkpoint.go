@@ -44,27 +44,27 @@ const (
 
 // checkpointDue says whether a checkpoint is due at now, and whether the
 // broker is idle. The caller holds b.storage.checkpointing.
-func (b *Broker) checkpointDue(now int64) (due, idle bool) {
-	c := &b.storage.checkpoints
-	last := b.log.Last()
+func (s *storage) checkpointDue(now int64) (due, idle bool) {
+	c := &s.checkpoints
+	last := s.log.Last()
 	if last != c.seenLSN {
 		c.seenLSN, c.seenAt = last, now
 	}
-	if b.jobs.failing(jobCheckpoint) {
+	if s.jobs.failing(jobCheckpoint) {
 		return now-c.cutAt >= retryAfter, false
 	}
 	if last == 0 {
 		return false, false
 	}
-	st := b.log.Stats()
+	st := s.log.Stats()
 	grown := int64(st.Bytes - c.cutBytes)
-	if grown >= b.cfg.CheckpointBytes || grown > 0 && b.diskIsFull() && b.logTooLong() {
+	if grown >= s.cfg.CheckpointBytes || grown > 0 && s.diskIsFull() && s.logTooLong() {
 		return true, false
 	}
-	if now-c.cutAt >= b.cfg.CheckpointSeconds*Second && grown >= b.cfg.CheckpointBytes/16 {
+	if now-c.cutAt >= s.cfg.CheckpointSeconds*Second && grown >= s.cfg.CheckpointBytes/16 {
 		return true, false
 	}
-	if now-c.seenAt < idleAfter || b.logEmpty(last) {
+	if now-c.seenAt < idleAfter || s.logEmpty(last) {
 		return false, false
 	}
 	base := int64(0)
@@ -76,54 +76,54 @@ func (b *Broker) checkpointDue(now int64) (due, idle bool) {
 }
 
 // logEmpty reports whether both chains hold everything through last.
-func (b *Broker) logEmpty(last queend.LSN) bool {
-	c := &b.storage.checkpoints
+func (s *storage) logEmpty(last queend.LSN) bool {
+	c := &s.checkpoints
 	return len(c.chains) == 2 && c.chains[0].lsn() == last && c.chains[1].lsn() == last
 }
 
 // checkpointIfDue makes one checkpoint, or when idle as many as it takes.
-func (b *Broker) checkpointIfDue(now int64) error {
-	b.storage.checkpointing.Lock()
-	defer b.storage.checkpointing.Unlock()
-	if b.jobs.failing(jobCleanup) {
-		b.report(jobCleanup, b.dropChains())
+func (s *storage) checkpointIfDue(now int64) error {
+	s.checkpointing.Lock()
+	defer s.checkpointing.Unlock()
+	if s.jobs.failing(jobCleanup) {
+		s.report(jobCleanup, s.dropChains())
 	}
 	for range 4 {
-		due, idle := b.checkpointDue(now)
+		due, idle := s.checkpointDue(now)
 		if !due {
 			return nil
 		}
-		if err := b.checkpoint(idle, idle); err != nil {
+		if err := s.checkpoint(idle, idle); err != nil {
 			return err
 		}
 		if !idle {
 			return nil
 		}
-		b.storage.checkpoints.seenLSN = b.log.Last()
+		s.checkpoints.seenLSN = s.log.Last()
 	}
 	return nil
 }
 
 // finalCheckpoint flushes the tails and writes a checkpoint, so that the next start has
 // nothing to replay.
-func (b *Broker) finalCheckpoint() error {
-	b.storage.checkpointing.Lock()
-	defer b.storage.checkpointing.Unlock()
-	return b.checkpoint(false, true)
+func (s *storage) finalCheckpoint() error {
+	s.checkpointing.Lock()
+	defer s.checkpointing.Unlock()
+	return s.checkpoint(false, true)
 }
 
 // wantsBase reports whether the next checkpoint should be a base: there is
 // none, the deltas have grown, or the log that is kept has. Where a base is next to
 // nothing beside the log that it replaces, every checkpoint is one: then less of the log
 // is kept, and its files can be written over sooner.
-func (b *Broker) wantsBase() bool {
-	c := &b.storage.checkpoints
+func (s *storage) wantsBase() bool {
+	c := &s.checkpoints
 	if len(c.chains) == 0 {
 		return true
 	}
 	newest := &c.chains[len(c.chains)-1]
 	base := newest.files[0].size
-	return base <= b.cfg.CheckpointBytes/256 || 2*newest.deltaBytes() > base || b.logTooLong()
+	return base <= s.cfg.CheckpointBytes/256 || 2*newest.deltaBytes() > base || s.logTooLong()
 }
 
 // logPerBase is how many times the size of a base the log may grow to. With 4, the bases
@@ -133,42 +133,42 @@ const logPerBase = 64
 
 // logTooLong reports whether the log that is kept is worth a base. On a full disk it is
 // so much sooner.
-func (b *Broker) logTooLong() bool {
-	chains := b.storage.checkpoints.chains
+func (s *storage) logTooLong() bool {
+	chains := s.checkpoints.chains
 	if len(chains) == 0 {
 		return false
 	}
 	base := chains[len(chains)-1].files[0].size
-	most := 4 * max(b.cfg.CheckpointBytes, base)
-	if !b.diskIsFull() {
+	most := 4 * max(s.cfg.CheckpointBytes, base)
+	if !s.diskIsFull() {
 		most = max(most, logPerBase*base)
 	}
-	return b.log.Stats().DiskBytes > most
+	return s.log.Stats().DiskBytes > most
 }
 
 // checkpoint makes one checkpoint and drops what it makes superfluous. With
 // settle the tail is flushed before the cut, so that nothing of the log is
 // left after it. The caller holds b.storage.checkpointing.
-func (b *Broker) checkpoint(base, settle bool) error {
-	info, err := b.nextCheckpoint(base, settle)
-	if b.report(jobCheckpoint, err); err != nil {
+func (s *storage) checkpoint(base, settle bool) error {
+	info, err := s.nextCheckpoint(base, settle)
+	if s.report(jobCheckpoint, err); err != nil {
 		return err
 	}
-	b.storage.step("checkpoint")
-	b.addToChain(info)
+	s.step("checkpoint")
+	s.addToChain(info)
 	if info.isBase() {
-		err = b.dropChains()
-		b.report(jobCleanup, err)
+		err = s.dropChains()
+		s.report(jobCleanup, err)
 	}
 	return err
 }
 
 // nextCheckpoint writes the checkpoint that follows the newest one.
-func (b *Broker) nextCheckpoint(base, settle bool) (checkpointInfo, error) {
-	c := &b.storage.checkpoints
-	base = base || b.wantsBase()
+func (s *storage) nextCheckpoint(base, settle bool) (checkpointInfo, error) {
+	c := &s.checkpoints
+	base = base || s.wantsBase()
 	if settle {
-		if _, err := b.flush(); err != nil {
+		if _, err := s.flush(); err != nil {
 			return checkpointInfo{}, err
 		}
 	}
@@ -178,9 +178,9 @@ func (b *Broker) nextCheckpoint(base, settle bool) (checkpointInfo, error) {
 		newest := &c.chains[len(c.chains)-1]
 		header.base, header.prev = newest.files[0].serial, newest.newest().serial
 	}
-	c.cutBytes, c.cutAt = b.log.Stats().Bytes, b.cfg.Now()
-	info, err := b.writeCheckpoint(header)
-	b.locked(func() { b.state.endSnapshot(err == nil) })
+	c.cutBytes, c.cutAt = s.log.Stats().Bytes, s.cfg.Now()
+	info, err := s.writeCheckpoint(header)
+	s.locked(func() { s.state.endSnapshot(err == nil) })
 	if err != nil {
 		return info, fmt.Errorf("checkpoint %d: %w", header.serial, err)
 	}
@@ -189,12 +189,12 @@ func (b *Broker) nextCheckpoint(base, settle bool) (checkpointInfo, error) {
 
 // writeCheckpoint cuts, writes and verifies a checkpoint file. It appears
 // under its name only when everything it stands for is safe.
-func (b *Broker) writeCheckpoint(header checkpointHeader) (_ checkpointInfo, err error) {
+func (s *storage) writeCheckpoint(header checkpointHeader) (_ checkpointInfo, err error) {
 	suffix := ".delta"
 	if header.isBase() {
 		suffix = ".base"
 	}
-	path := filepath.Join(b.storage.dir.checkpoints(), fmt.Sprintf("%020d%s", header.serial, suffix))
+	path := filepath.Join(s.dir.checkpoints(), fmt.Sprintf("%020d%s", header.serial, suffix))
 	temp := path + ".tmp"
 	f, err := os.OpenFile(temp, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
 	if err != nil {
@@ -205,14 +205,14 @@ func (b *Broker) writeCheckpoint(header checkpointHeader) (_ checkpointInfo, err
 			err = errors.Join(err, removeIfThere(temp), removeIfThere(path))
 		}
 	}()
-	if err := errors.Join(b.fillCheckpoint(f, header), f.Close()); err != nil {
+	if err := errors.Join(s.fillCheckpoint(f, header), f.Close()); err != nil {
 		return checkpointInfo{}, err
 	}
 	info, err := readCheckpoint(temp, nil)
 	if err != nil {
 		return checkpointInfo{}, err
 	}
-	b.storage.step("checkpoint written")
+	s.step("checkpoint written")
 	if err := os.Rename(temp, path); err != nil {
 		return checkpointInfo{}, err
 	}
@@ -224,24 +224,24 @@ func (b *Broker) writeCheckpoint(header checkpointHeader) (_ checkpointInfo, err
 }
 
 // fillCheckpoint cuts the state, writes it to f and syncs f.
-func (b *Broker) fillCheckpoint(f *os.File, header checkpointHeader) error {
+func (s *storage) fillCheckpoint(f *os.File, header checkpointHeader) error {
 	var globals []byte
-	b.locked(func() {
-		globals, header.lsn = b.state.beginSnapshot(), b.log.Last()
-		b.log.Roll()
+	s.locked(func() {
+		globals, header.lsn = s.state.beginSnapshot(), s.log.Last()
+		s.log.Roll()
 	})
-	w, err := newCheckpointWriter(f, header, b.pacer().spread)
+	w, err := newCheckpointWriter(f, header, s.pacer().spread)
 	if err != nil {
 		return err
 	}
 	if err := w.add(globals); err != nil {
 		return err
 	}
-	if err := b.writeEntries(w); err != nil {
+	if err := s.writeEntries(w); err != nil {
 		return err
 	}
-	b.storage.step("images")
-	durable, err := b.persistThrough(header.lsn)
+	s.step("images")
+	durable, err := s.persistThrough(header.lsn)
 	if err != nil {
 		return err
 	}
@@ -250,7 +250,7 @@ func (b *Broker) fillCheckpoint(f *os.File, header checkpointHeader) error {
 
 // writeEntries walks over the state and writes the images, its own and those
 // that apply saved. The lock is given up between short holds.
-func (b *Broker) writeEntries(w *checkpointWriter) error {
+func (s *storage) writeEntries(w *checkpointWriter) error {
 	var err error
 	write := func(entries []byte) {
 		if err == nil {
@@ -258,11 +258,11 @@ func (b *Broker) writeEntries(w *checkpointWriter) error {
 		}
 	}
 	var rest []byte
-	b.locked(func() {
-		rest = b.state.walkSnapshot(w.link.isBase(), b.storage.walkStep, func(entries []byte) {
-			b.unlocked(func() {
+	s.locked(func() {
+		rest = s.state.walkSnapshot(w.link.isBase(), s.walkStep, func(entries []byte) {
+			s.unlocked(func() {
 				write(entries)
-				b.storage.step("walking")
+				s.step("walking")
 			})
 		})
 	})
@@ -273,20 +273,20 @@ func (b *Broker) writeEntries(w *checkpointWriter) error {
 // persistThrough returns when all messages and ids through lsn are in synced segment
 // files and the events that say so, and lsn, are synced. It returns an LSN
 // that is.
-func (b *Broker) persistThrough(lsn queend.LSN) (queend.LSN, error) {
-	flushed, err := b.flush()
+func (s *storage) persistThrough(lsn queend.LSN) (queend.LSN, error) {
+	flushed, err := s.flush()
 	if err != nil {
 		return 0, err
 	}
 	lsn = max(lsn, flushed)
-	return lsn, b.awaitSynced(lsn)
+	return lsn, s.awaitSynced(lsn)
 }
 
 // addToChain adds a finished checkpoint to the chains.
-func (b *Broker) addToChain(info checkpointInfo) {
-	c := &b.storage.checkpoints
-	b.storage.made.count.Add(1)
-	b.storage.made.cutAt.Store(c.cutAt)
+func (s *storage) addToChain(info checkpointInfo) {
+	c := &s.checkpoints
+	s.made.count.Add(1)
+	s.made.cutAt.Store(c.cutAt)
 	if !info.isBase() {
 		newest := &c.chains[len(c.chains)-1]
 		newest.files = append(newest.files, info)
@@ -296,8 +296,8 @@ func (b *Broker) addToChain(info checkpointInfo) {
 }
 
 // dropChains keeps the two newest chains, and the log from the older one on.
-func (b *Broker) dropChains() error {
-	c := &b.storage.checkpoints
+func (s *storage) dropChains() error {
+	c := &s.checkpoints
 	for len(c.chains) > 2 {
 		// Deltas first: what is left of a chain after a crash is a shorter one.
 		for _, f := range slices.Backward(c.chains[0].files) {
@@ -309,13 +309,13 @@ func (b *Broker) dropChains() error {
 		if err := removeIfThere(c.obsolete[0]); err != nil {
 			return err
 		}
-		b.storage.step("chain file dropped")
+		s.step("chain file dropped")
 	}
 	if len(c.chains) < 2 {
 		return nil
 	}
-	if err := syncDir(b.storage.dir.checkpoints()); err != nil {
+	if err := syncDir(s.dir.checkpoints()); err != nil {
 		return err
 	}
-	return b.log.DropThrough(c.chains[0].lsn())
+	return s.log.DropThrough(c.chains[0].lsn())
 }

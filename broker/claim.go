@@ -76,7 +76,7 @@ func (p *popPlan) pick(part *partition, g *group, left *int) {
 		c = new(candidate)
 	}
 	*c, p.spare = candidate{p: part, g: g, max: *left}, nil
-	switch p.prepare(c, p.b.cfg.PopMaxBytes) {
+	switch p.prepare(c, p.svc.cfg.PopMaxBytes) {
 	case outcomeNone:
 		p.spare = c
 		return
@@ -106,7 +106,7 @@ func (p *popPlan) requestMoreReads() {
 			return
 		}
 		c.max = left
-		if p.prepare(c, p.b.cfg.PopMaxBytes) == outcomeReady {
+		if p.prepare(c, p.svc.cfg.PopMaxBytes) == outcomeReady {
 			left -= len(c.msgs)
 		}
 	}
@@ -137,7 +137,7 @@ func (p *popPlan) needsDisk() bool {
 func (p *popPlan) read() error {
 	if g := p.unswept; g != nil {
 		p.unswept = nil
-		p.b.locked(func() { p.b.continueSweep(g) })
+		p.svc.locked(func() { p.svc.continueSweep(g) })
 	}
 	if err := p.lookup.load(); err != nil {
 		return err
@@ -145,7 +145,7 @@ func (p *popPlan) read() error {
 	if err := p.heads.load(); err != nil {
 		return err
 	}
-	bytes, other := p.b.cfg.PopMaxBytes, int64(maxPageOtherBytes)
+	bytes, other := p.svc.cfg.PopMaxBytes, int64(maxPageOtherBytes)
 	for _, c := range p.picked {
 		if c.view == nil || c.got != nil {
 			continue
@@ -173,12 +173,12 @@ func (p *popPlan) read() error {
 // lane has stopped if that is still known.
 func (p *popPlan) readOn(c *candidate, maxBytes int64) ([]segment.Message, error) {
 	key := cursorKey{c.p.id, c.g.id}
-	if at, known := p.b.bookmarks.Take(key); known {
+	if at, known := p.svc.bookmarks.Take(key); known {
 		c.view.at = at
 	}
 	msgs, err := c.view.read(maxBytes)
 	if at := c.view.at; at.Inside() {
-		p.b.bookmarks.Put(key, at, at.Size())
+		p.svc.bookmarks.Put(key, at, at.Size())
 		c.view.at = &segment.Bookmark{}
 	}
 	return msgs, err
@@ -188,8 +188,8 @@ func (p *popPlan) readOn(c *candidate, maxBytes int64) ([]segment.Message, error
 func (p *popPlan) drop() {
 	for _, c := range p.picked {
 		c.release()
-		if c.p.ordinal >= 0 && p.b.state.groups[c.g.id] == c.g {
-			p.b.updateReadiness(c.p, c.g)
+		if c.p.ordinal >= 0 && p.svc.state.groups[c.g.id] == c.g {
+			p.svc.delivery.updateReadiness(c.p, c.g)
 		}
 	}
 	p.picked = p.picked[:0]
@@ -198,10 +198,10 @@ func (p *popPlan) drop() {
 // claim turns candidates into a result, in one record. It reports whether
 // the pop has its answer.
 func (p *popPlan) claim() bool {
-	b := p.b
-	rec := b.begin()
-	lease := b.newID(rec.timestamp)
-	left, bytes, other := p.limits.batch, b.cfg.PopMaxBytes, int64(maxPageOtherBytes)
+	svc := p.svc
+	rec := svc.begin()
+	lease := svc.newID(rec.timestamp)
+	left, bytes, other := p.limits.batch, svc.cfg.PopMaxBytes, int64(maxPageOtherBytes)
 	rest := p.picked[:0]
 	var taken []*candidate
 	for _, c := range p.picked {
@@ -213,7 +213,7 @@ func (p *popPlan) claim() bool {
 		v := p.prepare(c, bytes)
 		if v == outcomeReady && c.head {
 			var ready bool
-			if ready = b.deadLetterHead(rec, p.heads, c.p, c.g, c.pos.cursor, c.headAt); ready {
+			if ready = svc.deadLetterHead(rec, p.heads, c.p, c.g, c.pos.cursor, c.headAt); ready {
 				p.acted = true
 				c.release()
 				continue
@@ -265,7 +265,7 @@ func (p *popPlan) add(rec *record, c *candidate, lease queend.ID) {
 	if !slices.ContainsFunc(p.result.giveBack, func(x claimed) bool { return x.p.queue == c.p.queue }) {
 		traffic.PopRequests = 1
 	}
-	p.b.recordTraffic(c.p.queue, rec.timestamp, &traffic)
+	p.svc.traffic.recordTraffic(c.p.queue, rec.timestamp, &traffic)
 	attempt := 1
 	if !p.req.AutoAck {
 		attempt = int(cur.inflight.attempts)
@@ -379,13 +379,13 @@ func (p *popPlan) conclude(rec *record, lease queend.ID) {
 			p.result.Conflict = p.req.Conflation && !g.conflation
 		}
 	}
-	p.lsn = p.b.commit(rec)
+	p.lsn = p.svc.commit(rec)
 }
 
 // decrypt opens the payloads of the result, outside the lock (R101).
 func (p *popPlan) decrypt() {
 	for i := range p.result.Messages {
-		p.b.keys.decryptMessage(p.result.Messages[i].Message)
+		p.svc.keys.decryptMessage(p.result.Messages[i].Message)
 	}
 }
 
@@ -397,7 +397,7 @@ const deliveryLimit = "delivery limit reached"
 // allows (A3): filed, or dropped with the dead letter queue off. It
 // adds the events to the bundle; ready is false when the message must be
 // loaded first. r has no live lease; it is not changed.
-func (b *Broker) deadLetterHead(rec *record, messages *messageLoader, p *partition, g *group, cur *cursor, head queend.Offset) (ready bool) {
+func (svc *consumeService) deadLetterHead(rec *record, messages *messageLoader, p *partition, g *group, cur *cursor, head queend.Offset) (ready bool) {
 	next := cur.clone()
 	next.committed = head
 	next.inflight.release()
@@ -409,7 +409,7 @@ func (b *Broker) deadLetterHead(rec *record, messages *messageLoader, p *partiti
 			return false
 		}
 		if found {
-			b.fileDeadLetter(rec, g, p, &deadLetterEntry{
+			svc.deadLetters.fileDeadLetter(rec, g, p, &deadLetterEntry{
 				failure: failure{at: head, text: deliveryLimit, retries: cur.inflight.retry, attempts: cur.inflight.headAttempts}, m: m,
 			})
 		}

@@ -20,26 +20,26 @@ const burstLead = 10 * Millisecond
 // now is the broker's clock: it never goes back, not even over a restart, and
 // it never stands still. Where Config.Now goes back, or starts below the stamp
 // of the newest record, time goes on from where it was.
-func (b *Broker) now() int64 {
-	c, read := &b.clock, b.cfg.Now()
+func (e *engine) now() int64 {
+	c, read := &e.clock, e.cfg.Now()
 	if read < c.read {
 		c.lead += c.read - read
 	}
 	c.read = read
-	if behind := b.state.lastTimestamp - (read + c.lead); behind > burstLead {
+	if behind := e.state.lastTimestamp - (read + c.lead); behind > burstLead {
 		c.lead += behind
 	}
-	c.now = max(c.now, read+c.lead, b.state.lastTimestamp)
+	c.now = max(c.now, read+c.lead, e.state.lastTimestamp)
 	return c.now
 }
 
 // newID mints a UUIDv7 for the millisecond of now. The caller holds the lock.
-func (b *Broker) newID(now int64) queend.ID {
+func (e *engine) newID(now int64) queend.ID {
 	var id queend.ID
 	ms := uint64(now / Millisecond)
 	binary.BigEndian.PutUint64(id[0:8], ms<<16)
-	binary.BigEndian.PutUint16(id[6:8], 0x7000|uint16(b.cfg.Rand.Uint32())&0x0fff)
-	binary.BigEndian.PutUint64(id[8:16], 0x8000000000000000|b.cfg.Rand.Uint64()>>2)
+	binary.BigEndian.PutUint16(id[6:8], 0x7000|uint16(e.cfg.Rand.Uint32())&0x0fff)
+	binary.BigEndian.PutUint64(id[8:16], 0x8000000000000000|e.cfg.Rand.Uint64()>>2)
 	return id
 }
 
@@ -50,19 +50,19 @@ func (b *Broker) newID(now int64) queend.ID {
 // the microsecond of its record after the millisecond (RFC 9562, 6.2, method 3), and
 // stamps rise from record to record. The others count on in the random bits, so that a
 // segment stores one id for all of them. Such ids are easy to guess.
-func (b *Broker) nextID(last queend.ID, timestamp int64) queend.ID {
+func (e *engine) nextID(last queend.ID, timestamp int64) queend.ID {
 	if !last.IsZero() {
 		binary.BigEndian.PutUint64(last[8:], binary.BigEndian.Uint64(last[8:])+1)
 		return last
 	}
-	id := b.newID(timestamp)
+	id := e.newID(timestamp)
 	binary.BigEndian.PutUint16(id[6:8], 0x7000|uint16(timestamp%Millisecond*4096/Millisecond))
 	id[8] &^= 0x20 // the count cannot overflow into the variant
 	return id
 }
 
 // NewID mints a UUIDv7 that names nothing in the state.
-func (b *Broker) NewID() (id queend.ID) {
-	b.locked(func() { id = b.newID(b.now()) })
+func (e *engine) NewID() (id queend.ID) {
+	e.locked(func() { id = e.newID(e.now()) })
 	return id
 }

@@ -28,18 +28,18 @@ type Configured struct {
 
 // Configure creates a queue or sets its options, at once and whole. Errors
 // are a *Refusal, which changed nothing, or a failure of the log.
-func (b *Broker) Configure(ctx context.Context, c Configure) (Configured, error) {
+func (svc *adminService) Configure(ctx context.Context, c Configure) (Configured, error) {
 	if err := checkNames(c.Queue, "", ""); err != nil {
 		return Configured{}, err
 	}
-	if err := b.endManyDelays(ctx, &c); err != nil {
+	if err := svc.endManyDelays(ctx, &c); err != nil {
 		return Configured{}, err
 	}
 	var out Configured
 	var lsn queend.LSN
 	var refused error
-	b.locked(func() {
-		ev, before, err := b.planConfigure(&c)
+	svc.locked(func() {
+		ev, before, err := svc.planConfigure(&c)
 		if err != nil {
 			refused = err
 			return
@@ -48,17 +48,17 @@ func (b *Broker) Configure(ctx context.Context, c Configure) (Configured, error)
 		if ev.changed(before) {
 			rec.add(ev.set)
 			if ev.isNew || ev.set.namespace != before.namespace || ev.set.task != before.task {
-				b.addLabelGroups(rec, ev.set)
+				svc.addLabelGroups(rec, ev.set)
 			}
-			b.endDelays(rec, before, ev.set)
+			svc.endDelays(rec, before, ev.set)
 		}
-		lsn = b.commit(rec)
-		out = b.configured(&c, ev, before)
+		lsn = svc.commit(rec)
+		out = svc.configured(&c, ev, before)
 	})
 	if refused != nil {
 		return Configured{}, refused
 	}
-	return out, b.await(ctx, lsn)
+	return out, svc.await(ctx, lsn)
 }
 
 // plannedConfigure is the queue as it will be.
@@ -73,14 +73,14 @@ func (ev *plannedConfigure) changed(before *queueSet) bool {
 }
 
 // planConfigure resolves what is sent against the queue as it is.
-func (b *Broker) planConfigure(c *Configure) (*plannedConfigure, *queueSet, error) {
-	rec := b.begin()
+func (svc *adminService) planConfigure(c *Configure) (*plannedConfigure, *queueSet, error) {
+	rec := svc.begin()
 	ev := &plannedConfigure{rec: rec}
-	if q := b.state.queue(c.Tenant, c.Queue); q != nil {
+	if q := svc.state.queue(c.Tenant, c.Queue); q != nil {
 		ev.set = q.event()
 	} else {
 		ev.isNew = true
-		ev.set = b.addQueue(rec, c.Tenant, c.Queue)
+		ev.set = svc.addQueue(rec, c.Tenant, c.Queue)
 		ev.set.options, ev.set.namespace, ev.set.task = DefaultOptions(), "", ""
 	}
 	before := *ev.set
@@ -144,7 +144,7 @@ func checkNumber(s *Setting) (int64, error) {
 }
 
 // configured completes the answer: every option resolved, what changed (A10).
-func (b *Broker) configured(c *Configure, ev *plannedConfigure, before *queueSet) Configured {
+func (svc *adminService) configured(c *Configure, ev *plannedConfigure, before *queueSet) Configured {
 	out := Configured{
 		QueueID: ev.set.uuid, Namespace: ev.set.namespace, Task: ev.set.task,
 		Options: ev.set.values(c.Settings), Changed: changedOptions(&before.options, &ev.set.options),
@@ -155,6 +155,6 @@ func (b *Broker) configured(c *Configure, ev *plannedConfigure, before *queueSet
 	if before.task != ev.set.task {
 		out.Changed = append(out.Changed, "task")
 	}
-	out.Warnings = b.configWarnings(c, &before.options, &ev.set.options)
+	out.Warnings = svc.configWarnings(c, &before.options, &ev.set.options)
 	return out
 }

@@ -4,7 +4,7 @@ import "slices"
 
 // configWarnings explains where the options of a queue will not do what the request
 // seems to expect (A10). before holds the options that the request replaces.
-func (b *Broker) configWarnings(c *Configure, before, after *Options) []string {
+func (svc *adminService) configWarnings(c *Configure, before, after *Options) []string {
 	var warnings []string
 	warn := func(applies bool, text string) {
 		if applies {
@@ -14,10 +14,10 @@ func (b *Broker) configWarnings(c *Configure, before, after *Options) []string {
 	sent := func(name string) bool {
 		return slices.ContainsFunc(c.Settings, func(s Setting) bool { return s.Name == name })
 	}
-	noKey, defaults := after.EncryptionEnabled && b.cfg.EncryptionKey == nil, DefaultOptions()
-	warn(noKey && !b.cfg.EncryptionRequired,
+	noKey, defaults := after.EncryptionEnabled && svc.cfg.EncryptionKey == nil, DefaultOptions()
+	warn(noKey && !svc.cfg.EncryptionRequired,
 		"encryptionEnabled has no effect: no QUEEN_ENCRYPTION_KEY is configured, payloads are stored as plaintext")
-	warn(noKey && b.cfg.EncryptionRequired, "encryption is required but no key is configured: pushes fail")
+	warn(noKey && svc.cfg.EncryptionRequired, "encryption is required but no key is configured: pushes fail")
 
 	// SDKs send the defaults of these options with every request, which needs no warning.
 	warn(sent("priority") && after.Priority != defaults.Priority, "priority has no effect: all queues are served alike")

@@ -24,37 +24,37 @@ func (pos position) next(p *partition) queend.Offset { return max(pos.committed+
 
 // updateReadiness looks at a lane and puts it where it belongs: into the ring, on
 // the wheel, or nowhere.
-func (b *Broker) updateReadiness(p *partition, g *group) { b.updateReadinessAt(p, g, b.now()) }
+func (d *dispatcher) updateReadiness(p *partition, g *group) { d.updateReadinessAt(p, g, d.now()) }
 
-func (b *Broker) updateReadinessAt(p *partition, g *group, now int64) {
+func (d *dispatcher) updateReadinessAt(p *partition, g *group, now int64) {
 	if p.ordinal < 0 {
 		return
 	}
-	switch state, due := b.readinessOf(p, g, now); state {
+	switch state, due := d.readinessOf(p, g, now); state {
 	case partitionReady:
 		deliveryOf(g).ready.add(p)
-		b.wakeFor(g, p)
+		d.wakeFor(g, p)
 	case partitionWaiting:
-		b.arm(p, g, due)
+		d.arm(p, g, due)
 	case partitionIdle:
 		deliveryOf(g).alarms.mute(p.ordinal)
 	}
 }
 
-func (b *Broker) updateAllGroups(p *partition) {
+func (d *dispatcher) updateAllGroups(p *partition) {
 	if len(p.queue.groups) == 0 {
 		return
 	}
-	now := b.now() // once: reading the clock costs as much as the rest
+	now := d.now() // once: reading the clock costs as much as the rest
 	for _, g := range p.queue.groups {
-		b.updateReadinessAt(p, g, now)
+		d.updateReadinessAt(p, g, now)
 	}
 }
 
 // readinessOf says what a lane can offer at now, and when it may offer more, from
 // memory alone. Where only the disk could tell it says ready; the claim,
 // which reads, finds out.
-func (b *Broker) readinessOf(p *partition, g *group, now int64) (readiness, int64) {
+func (d *dispatcher) readinessOf(p *partition, g *group, now int64) (readiness, int64) {
 	pos := position{cursor: p.cursors.find(g.id)}
 	if pos.cursor != nil {
 		pos.committed = pos.cursor.committed
@@ -63,7 +63,7 @@ func (b *Broker) readinessOf(p *partition, g *group, now int64) (readiness, int6
 		}
 	} else {
 		var ready bool
-		if pos.committed, ready = b.knownImpliedOffset(g, p); !ready {
+		if pos.committed, ready = d.knownImpliedOffset(g, p); !ready {
 			return partitionReady, 0
 		}
 	}
@@ -75,7 +75,7 @@ func (b *Broker) readinessOf(p *partition, g *group, now int64) (readiness, int6
 		return partitionIdle, 0
 	}
 	first, known := knownTimestamp(g, p, next)
-	due := b.visibleAt(p, pos, first, known)
+	due := d.visibleAt(p, pos, first, known)
 	if due > now {
 		return partitionWaiting, due
 	}
@@ -98,7 +98,7 @@ func nextLeaseCheck(until, now int64) int64 {
 
 // visibleAt is when the first pending message may be delivered (R50, R51,
 // A2). When its stamp is not known the answer is a time that is not too late.
-func (b *Broker) visibleAt(p *partition, pos position, first int64, known bool) int64 {
+func (d *dispatcher) visibleAt(p *partition, pos position, first int64, known bool) int64 {
 	o := &p.queue.options
 	due := int64(0)
 	if pos.cursor != nil && pos.cursor.inflight != nil {
@@ -106,7 +106,7 @@ func (b *Broker) visibleAt(p *partition, pos position, first int64, known bool) 
 	}
 	if !known {
 		// Not the newest message, so at most as new as it.
-		if p.lastPush+max(o.DelayedProcessing, o.WindowBuffer)*Second > b.now() {
+		if p.lastPush+max(o.DelayedProcessing, o.WindowBuffer)*Second > d.now() {
 			first = 0
 		} else {
 			first = p.lastPush
@@ -116,7 +116,7 @@ func (b *Broker) visibleAt(p *partition, pos position, first int64, known bool) 
 		due = max(due, first+o.DelayedProcessing*Second)
 	}
 	if o.WindowBuffer > 0 && !pos.redelivers(p) {
-		due = max(due, b.windowEnd(p, pos, first))
+		due = max(due, d.windowEnd(p, pos, first))
 	}
 	return due
 }
@@ -124,12 +124,12 @@ func (b *Broker) visibleAt(p *partition, pos position, first int64, known bool) 
 // windowEnd is when windowBuffer lets the lane go (R51): a window after its
 // first pending message or the last delivery, at once with a full batch; in
 // quiet mode a window after the newest message.
-func (b *Broker) windowEnd(p *partition, pos position, first int64) int64 {
+func (d *dispatcher) windowEnd(p *partition, pos position, first int64) int64 {
 	window := p.queue.options.WindowBuffer * Second
-	if b.cfg.QuietWindow {
+	if d.cfg.QuietWindow {
 		return p.lastPush + window
 	}
-	if int64(p.end-pos.next(p)) >= b.cfg.WindowBatch {
+	if int64(p.end-pos.next(p)) >= d.cfg.WindowBatch {
 		return 0
 	}
 	if pos.cursor != nil {

@@ -2,8 +2,31 @@ package broker
 
 import (
 	"queend"
+	"queend/dedup"
 	"queend/segment"
 )
+
+// consumeService carries out pops, acks, leases and transactions.
+type consumeService struct {
+	*engine
+	store       *storage
+	traffic     *trafficRecorder
+	delivery    *dispatcher
+	producer    *produceService
+	deadLetters *deadLetterService
+
+	batches   *dedup.Cache[cursorKey, *batchIDs]         // the ids of leased batches, for their acks
+	bookmarks *dedup.Cache[cursorKey, *segment.Bookmark] // where the last pop stopped reading a segment
+}
+
+// newConsumeService returns a consumeService.
+func newConsumeService(e *engine, st *storage, tr *trafficRecorder, dl *dispatcher, producer *produceService, deadLetters *deadLetterService) *consumeService {
+	return &consumeService{
+		engine: e, store: st, traffic: tr, delivery: dl, producer: producer, deadLetters: deadLetters,
+		batches:   dedup.NewCache[cursorKey, *batchIDs](batchIDBytes),
+		bookmarks: dedup.NewCache[cursorKey, *segment.Bookmark](bookmarkBytes),
+	}
+}
 
 // PopRequest asks for messages. Exactly one of the three routes is meant:
 // Discovery, a pinned partition (Pinned), or a queue.

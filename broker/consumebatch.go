@@ -15,10 +15,10 @@ type consumeBatch struct {
 
 // ackInBatch is Ack without any waiting. It returns ErrMustWait, and changes nothing, if
 // the ack needs the disk. The caller makes the batch durable.
-func (b *Broker) ackInBatch(batch *consumeBatch, tenant queend.ID, group string, items []AckItem) (results []AckResult, err error) {
-	a := b.newAckPlan(tenant, ackError(items))
+func (svc *consumeService) ackInBatch(batch *consumeBatch, tenant queend.ID, group string, items []AckItem) (results []AckResult, err error) {
+	a := svc.newAckPlan(tenant, ackError(items))
 	defer a.release()
-	b.locked(func() { results, _ = a.try(orQueueMode(group), items) })
+	svc.locked(func() { results, _ = a.try(orQueueMode(group), items) })
 	if results == nil {
 		return nil, ErrMustWait
 	}
@@ -39,20 +39,20 @@ func (batch *consumeBatch) addAck(results []AckResult) {
 }
 
 // countBatch adds a batch to the metrics once it is durable.
-func (b *Broker) countBatch(batch *consumeBatch) {
-	b.meters.ackRequests.Add(batch.ackRequests)
-	b.meters.ackMessages.Add(batch.ackMessages)
+func (svc *consumeService) countBatch(batch *consumeBatch) {
+	svc.traffic.meters.ackRequests.Add(batch.ackRequests)
+	svc.traffic.meters.ackMessages.Add(batch.ackMessages)
 	for _, p := range batch.pops {
-		b.countPop(p)
+		svc.countPop(p)
 	}
 }
 
 // canDelay reports whether a batch holds only acks whose responses no message waits for.
-func (b *Broker) canDelay(batch *consumeBatch) (can bool) {
+func (svc *consumeService) canDelay(batch *consumeBatch) (can bool) {
 	if len(batch.acked) == 0 || len(batch.pops) > 0 {
 		return false
 	}
-	b.locked(func() { can = !slices.ContainsFunc(batch.acked, needsItsConsumer) })
+	svc.locked(func() { can = !slices.ContainsFunc(batch.acked, needsItsConsumer) })
 	return can
 }
 

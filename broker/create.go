@@ -20,9 +20,9 @@ func checkNames(queue, partition, group string) error {
 
 // addQueue adds the events of a queue that a push, pop or configure creates,
 // with the groups that discovery labels register on it.
-func (b *Broker) addQueue(rec *record, tenant queend.ID, name string) *queueSet {
+func (e *engine) addQueue(rec *record, tenant queend.ID, name string) *queueSet {
 	ev := &queueSet{
-		id: b.state.reserveQueue(rec), uuid: b.newID(rec.timestamp), tenant: tenant, name: name, created: rec.timestamp,
+		id: e.state.reserveQueue(rec), uuid: e.newID(rec.timestamp), tenant: tenant, name: name, created: rec.timestamp,
 		implicit: true, options: implicitOptions(),
 	}
 	ev.namespace, ev.task = splitName(name)
@@ -39,29 +39,29 @@ func splitName(name string) (namespace, task string) {
 
 // addLabelGroups registers the groups of every label that covers a queue and
 // is not registered on it yet.
-func (b *Broker) addLabelGroups(rec *record, ev *queueSet) {
+func (e *engine) addLabelGroups(rec *record, ev *queueSet) {
 	probe := &queue{queueKey: queueKey{ev.tenant, ev.name}, namespace: ev.namespace, task: ev.task}
-	existing := b.state.queues[ev.id]
+	existing := e.state.queues[ev.id]
 	added := map[string]bool{}
-	for _, l := range b.state.labels {
+	for _, l := range e.state.labels {
 		if !l.covers(probe) || added[l.group] || (existing != nil && existing.groups[l.group] != nil) {
 			continue
 		}
 		added[l.group] = true
-		rec.add(b.newLabelGroup(rec, ev.id, l))
+		rec.add(e.newLabelGroup(rec, ev.id, l))
 	}
 }
 
 // newGroup returns the event that registers a group on a queue.
-func (b *Broker) newGroup(rec *record, q queend.QueueID, name string, sub subscription, conflation bool) *groupSet {
+func (e *engine) newGroup(rec *record, q queend.QueueID, name string, sub subscription, conflation bool) *groupSet {
 	return &groupSet{
-		id: b.state.reserveGroup(rec), queue: q, name: name, created: rec.timestamp, mode: sub.mode,
-		conflation: conflation, seed: sub.seed, start: sub.seed, seedMax: b.state.lastPartition, popped: true,
+		id: e.state.reserveGroup(rec), queue: q, name: name, created: rec.timestamp, mode: sub.mode,
+		conflation: conflation, seed: sub.seed, start: sub.seed, seedMax: e.state.lastPartition, popped: true,
 	}
 }
 
 // newLabelGroup is newGroup for a discovery label. Queues that exist when the label is
 // registered and those that are created later start at the same instant.
-func (b *Broker) newLabelGroup(rec *record, q queend.QueueID, l *label) *groupSet {
-	return b.newGroup(rec, q, l.group, subscription{l.mode, l.seed}, l.conflation)
+func (e *engine) newLabelGroup(rec *record, q queend.QueueID, l *label) *groupSet {
+	return e.newGroup(rec, q, l.group, subscription{l.mode, l.seed}, l.conflation)
 }

@@ -22,9 +22,9 @@ func storedWorld(t *testing.T, c *clock) (dir, want string) {
 	w := &world{b: b, r: rand.New(rand.NewPCG(5, 5))}
 	for _, base := range []bool{true, false, true, false, false} {
 		w.acts(150)
-		b.storage.checkpointing.Lock()
-		err := b.checkpoint(base, false)
-		b.storage.checkpointing.Unlock()
+		b.store.checkpointing.Lock()
+		err := b.store.checkpoint(base, false)
+		b.store.checkpointing.Unlock()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -122,11 +122,11 @@ func TestAnOldCheckpointPutBackNeverMovesAnythingBack(t *testing.T) {
 	w.acts(100)
 	old := filepath.Join(t.TempDir(), "old")
 	for i := range 5 {
-		b.storage.checkpointing.Lock()
-		if err := b.checkpoint(true, false); err != nil {
+		b.store.checkpointing.Lock()
+		if err := b.store.checkpoint(true, false); err != nil {
 			t.Fatal(err)
 		}
-		b.storage.checkpointing.Unlock()
+		b.store.checkpointing.Unlock()
 		if i == 0 {
 			if err := os.CopyFS(old, os.DirFS(filepath.Join(dir, "checkpoints"))); err != nil {
 				t.Fatal(err)
@@ -193,8 +193,8 @@ func TestASegmentNobodyNamesIsSetAsideAndItsNumberNotUsedAgain(t *testing.T) {
 		if _, err := os.Stat(stray); !errors.Is(err, os.ErrNotExist) {
 			t.Fatalf("the file is still there: %v", err)
 		}
-		if b.storage.nextFile < 999 {
-			t.Fatalf("the next number is %d", b.storage.nextFile+1)
+		if b.store.nextFile < 999 {
+			t.Fatalf("the next number is %d", b.store.nextFile+1)
 		}
 		kill(t, b)
 	}
@@ -203,11 +203,11 @@ func TestASegmentNobodyNamesIsSetAsideAndItsNumberNotUsedAgain(t *testing.T) {
 func TestASecondProcessIsRefused(t *testing.T) {
 	c := newClock()
 	b := openTest(t, testConfig(t.TempDir(), c))
-	if _, err := Open(b.cfg); !errors.Is(err, ErrLocked) {
+	if _, err := Open(b.engine.cfg); !errors.Is(err, ErrLocked) {
 		t.Fatal(err)
 	}
 	kill(t, b)
-	openTest(t, b.cfg)
+	openTest(t, b.engine.cfg)
 }
 
 // F9: idle or consumed data stayed on disk for ever; idling wrote.
@@ -222,22 +222,22 @@ func TestAnIdleBrokerEmptiesItsLog(t *testing.T) {
 		}
 		c.advance(11 * Second)
 	}
-	last := b.log.Last()
-	for _, chain := range b.storage.checkpoints.chains {
+	last := b.engine.log.Last()
+	for _, chain := range b.store.checkpoints.chains {
 		if chain.lsn() != last {
 			t.Fatalf("a chain ends at %d, the log at %d", chain.lsn(), last)
 		}
 	}
-	serial := b.storage.checkpoints.serial
+	serial := b.store.checkpoints.serial
 	c.advance(Hour)
 	if err := b.Maintain(); err != nil {
 		t.Fatal(err)
 	}
-	if b.storage.checkpoints.serial != serial {
+	if b.store.checkpoints.serial != serial {
 		t.Fatal("an idle broker with an empty log made a checkpoint")
 	}
 	again := reopened(t, b, c)
-	if got := again.log.Stats(); got.Records != 0 {
+	if got := again.engine.log.Stats(); got.Records != 0 {
 		t.Fatalf("%+v", got)
 	}
 	sameDump(t, "idle", dump(t, b), dump(t, again))
@@ -267,7 +267,7 @@ func TestClosingLeavesNothingToReplay(t *testing.T) {
 	if err := b.Close(context.Background()); err != nil {
 		t.Fatal(err)
 	}
-	if newest := b.storage.checkpoints.chains[0].newest(); newest.lsn != b.log.Last() {
-		t.Fatalf("the checkpoint ends at %d, the log at %d", newest.lsn, b.log.Last())
+	if newest := b.store.checkpoints.chains[0].newest(); newest.lsn != b.engine.log.Last() {
+		t.Fatalf("the checkpoint ends at %d, the log at %d", newest.lsn, b.engine.log.Last())
 	}
 }

@@ -26,9 +26,9 @@ func everyKind(t *testing.T) (r *rig, want string) {
 	r.cfg.LogSegmentBytes, r.cfg.CheckpointBytes = 4<<10, 64<<10 // so little that deltas are worth it
 	r.open()
 	cut := func(base bool) {
-		r.b.storage.checkpointing.Lock()
-		defer r.b.storage.checkpointing.Unlock()
-		r.must(r.b.checkpoint(base, false))
+		r.b.store.checkpointing.Lock()
+		defer r.b.store.checkpointing.Unlock()
+		r.must(r.b.store.checkpoint(base, false))
 	}
 	n := 0
 	push := func(count int) {
@@ -272,7 +272,7 @@ func (c *damageCase) repair(cfg Config, want string) string {
 		return "wrong"
 	}
 	defer kill(c.t, b)
-	for p := range b.state.partitions.all() {
+	for p := range b.engine.state.partitions.all() {
 		if !c.readable(b, p) {
 			c.t.Errorf("%s: after %q partition %s cannot be read", c.name, done.Steps, p.name)
 		}
@@ -301,7 +301,7 @@ func (c *damageCase) names(text string) bool {
 // served reads everything that the broker has.
 func (c *damageCase) served(b *Broker, want string, said *bytes.Buffer) string {
 	unreadable := 0
-	for p := range b.state.partitions.all() {
+	for p := range b.engine.state.partitions.all() {
 		if !c.readable(b, p) {
 			unreadable++
 		}
@@ -358,7 +358,7 @@ func (c *damageCase) spool(b *Broker) string {
 		c.t.Errorf("%s: drain: %v", c.name, err)
 	}
 	found := 0
-	for p := range b.state.partitions.all() {
+	for p := range b.engine.state.partitions.all() {
 		if p.queue.name == "later" {
 			found += int(p.end - p.start)
 			c.readable(b, p)

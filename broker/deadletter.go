@@ -50,14 +50,14 @@ type DeadLetterPage struct {
 
 // DeadLetters lists dead letters, the newest failure first. A page ends
 // early, after at least one row, at Config.PopMaxBytes of payload.
-func (b *Broker) DeadLetters(ctx context.Context, q DeadLetterQuery) (DeadLetterPage, error) {
-	selection, err := b.selectDeadLetters(ctx, &q)
+func (svc *deadLetterService) DeadLetters(ctx context.Context, q DeadLetterQuery) (DeadLetterPage, error) {
+	selection, err := svc.selectDeadLetters(ctx, &q)
 	if err != nil {
 		return DeadLetterPage{}, err
 	}
 	chosen, total := selection.page(q.Limit, q.Offset)
-	page, budget := DeadLetterPage{Total: total}, b.newPageBudget()
-	err = b.readDeadLetters(chosen, func(l DeadLetter) bool {
+	page, budget := DeadLetterPage{Total: total}, svc.scanner.newPageBudget()
+	err = svc.readDeadLetters(chosen, func(l DeadLetter) bool {
 		if !budget.fits(len(l.Payload), len(l.Error)+len(l.TxnID)+len(l.Headers)) {
 			return false
 		}
@@ -67,33 +67,33 @@ func (b *Broker) DeadLetters(ctx context.Context, q DeadLetterQuery) (DeadLetter
 	if err != nil {
 		return page, err
 	}
-	return page, b.awaitAll(ctx)
+	return page, svc.awaitAll(ctx)
 }
 
 // readDeadLetters reads dead letters in order and hands them to visit until that
 // returns false. Those removed meanwhile are left out. It holds some at a
 // time in memory, and payloads are opened outside the lock.
-func (b *Broker) readDeadLetters(all []*deadLetter, visit func(DeadLetter) bool) error {
-	return readEach(b, all, b.storedDeadLetter, func(d DeadLetter) bool {
-		d.Payload, d.Encrypted = b.keys.decryptPayload(d.Payload)
-		d.Error = b.keys.decryptText(d.Error)
+func (svc *deadLetterService) readDeadLetters(all []*deadLetter, visit func(DeadLetter) bool) error {
+	return readEach(svc.scanner, all, svc.storedDeadLetter, func(d DeadLetter) bool {
+		d.Payload, d.Encrypted = svc.keys.decryptPayload(d.Payload)
+		d.Error = svc.keys.decryptText(d.Error)
 		return visit(d)
 	})
 }
 
 // storedDeadLetter is letter for readEach.
-func (b *Broker) storedDeadLetter(_ *idLookup, messages *messageLoader, l *deadLetter) (d DeadLetter, found, ready bool) {
-	if b.state.deadLetters[l.id] != l {
+func (svc *deadLetterService) storedDeadLetter(_ *idLookup, messages *messageLoader, l *deadLetter) (d DeadLetter, found, ready bool) {
+	if svc.state.deadLetters[l.id] != l {
 		return d, false, true
 	}
-	d, _, found, ready = b.readDeadLetter(messages, l)
+	d, _, found, ready = svc.readDeadLetter(messages, l)
 	return d, found, ready
 }
 
 // readDeadLetter reads one dead letter as far as memory or the fetcher has it, with
 // the payload and the error as stored. found is false when its queue goes away.
-func (b *Broker) readDeadLetter(messages *messageLoader, l *deadLetter) (d DeadLetter, m segment.Message, found, ready bool) {
-	p := b.state.partitions.get(l.partition)
+func (svc *deadLetterService) readDeadLetter(messages *messageLoader, l *deadLetter) (d DeadLetter, m segment.Message, found, ready bool) {
+	p := svc.state.partitions.get(l.partition)
 	if l.queue.deadLetterPartition == nil || p == nil {
 		return d, m, false, true
 	}
@@ -115,7 +115,7 @@ func (b *Broker) readDeadLetter(messages *messageLoader, l *deadLetter) (d DeadL
 
 // deadLettersAt finds the dead letters of an address, the oldest first: the
 // internal partition keeps every message under its original transaction id.
-func (b *Broker) deadLettersAt(lookup *idLookup, p *partition, txn []byte) (found []*deadLetter, ready bool) {
+func (svc *deadLetterService) deadLettersAt(lookup *idLookup, p *partition, txn []byte) (found []*deadLetter, ready bool) {
 	box := p.queue.deadLetterPartition
 	if box == nil || p.deadLetters == 0 {
 		return nil, true
@@ -128,7 +128,7 @@ func (b *Broker) deadLettersAt(lookup *idLookup, p *partition, txn []byte) (foun
 		if !m.found {
 			break
 		}
-		if l := b.state.deadLetters[m.id]; l != nil && l.partition == p.id {
+		if l := svc.state.deadLetters[m.id]; l != nil && l.partition == p.id {
 			found = append(found, l)
 		}
 		lo = m.offset + 1

@@ -64,10 +64,10 @@ func TestR31_WhatRetentionRemovedIsNotFiled(t *testing.T) {
 	r := newRig(t)
 	r.push("a", "b", "c")
 	p := r.pop(3)
-	r.b.locked(func() {
-		b := r.b.begin()
+	r.b.engine.locked(func() {
+		b := r.b.engine.begin()
 		b.add(&logStart{partition: r.part("p").id, start: 2})
-		r.b.commit(b)
+		r.b.engine.commit(b)
 	})
 	out := p.ack("a=completed b=dlq")
 	r.said(out, "ok rejected")
@@ -238,10 +238,10 @@ func TestR120_MaintenanceRefusesReplays(t *testing.T) {
 	r := newRig(t)
 	r.deadLetter("a")
 	id := r.page().Letters[0].ID
-	r.b.locked(func() {
-		b := r.b.begin()
+	r.b.engine.locked(func() {
+		b := r.b.engine.begin()
 		b.add(&flagsSet{maintenance: true})
-		r.b.commit(b)
+		r.b.engine.commit(b)
 	})
 	_, err := r.b.ReplayByID(t.Context(), DefaultTenant, id, ReplayTarget{}, nil)
 	r.wantCode(err, CodeMaintenance)
@@ -339,7 +339,7 @@ func TestR103_DeadLettersOfAnEncryptedQueue(t *testing.T) {
 	plain := "plain"
 	_, err := r.b.ReplayByID(t.Context(), DefaultTenant, l.ID, ReplayTarget{Queue: &plain}, nil)
 	r.must(err)
-	if got := r.b.state.partition(r.b.state.queue(DefaultTenant, plain), "p").tail.message(0).Payload; string(got) != `"a"` {
+	if got := r.b.engine.state.partition(r.b.engine.state.queue(DefaultTenant, plain), "p").tail.message(0).Payload; string(got) != `"a"` {
 		t.Fatalf("stored as %s", got)
 	}
 	// Without the key it goes as it is, and is not encrypted again.

@@ -33,41 +33,41 @@ func diskMarks(c *Config) (high, low int64) {
 
 // checkDisk measures the disk and closes or opens the gate. A mark that was set
 // explicitly is a plain percentage, whatever the free space.
-func (b *Broker) checkDisk() {
-	used, total, err := b.cfg.StatDisk(b.cfg.Dir)
-	if b.report(jobDiskCheck, err); err != nil || total == 0 {
+func (e *engine) checkDisk() {
+	used, total, err := e.cfg.StatDisk(e.cfg.Dir)
+	if e.report(jobDiskCheck, err); err != nil || total == 0 {
 		return // some FUSE file systems report no size: the gate stays as it is
 	}
-	g := &b.disk
+	g := &e.disk
 	pct, free := int64(used*100/total), total-min(used, total)
 	g.used.Store(pct)
 	g.free.Store(free)
-	high, low := diskMarks(&b.cfg)
-	closes := pct >= high && (b.cfg.DiskHighPct != 0 || free < reserveBytes)
-	opens := pct < low || b.cfg.DiskHighPct == 0 && b.cfg.DiskLowPct == 0 && free >= reopenBytes
+	high, low := diskMarks(&e.cfg)
+	closes := pct >= high && (e.cfg.DiskHighPct != 0 || free < reserveBytes)
+	opens := pct < low || e.cfg.DiskHighPct == 0 && e.cfg.DiskLowPct == 0 && free >= reopenBytes
 	switch was := g.full.Load(); {
 	case !was && closes:
 		g.full.Store(true)
-		b.cfg.Log.Error("disk is nearly full: pushes are refused", "percent", pct, "freeBytes", free)
+		e.cfg.Log.Error("disk is nearly full: pushes are refused", "percent", pct, "freeBytes", free)
 	case was && opens:
 		g.full.Store(false)
-		b.cfg.Log.Info("disk has room again: pushes are taken", "percent", pct, "freeBytes", free)
+		e.cfg.Log.Info("disk has room again: pushes are taken", "percent", pct, "freeBytes", free)
 	}
-	b.admission.changed()
+	e.admission.changed()
 }
 
 // diskRefusal tells a client why the gate is closed and what opens it.
-func (b *Broker) diskRefusal() error {
-	high, low := diskMarks(&b.cfg)
+func (e *engine) diskRefusal() error {
+	high, low := diskMarks(&e.cfg)
 	closed := fmt.Sprintf("QUEEN_DISK_HIGH_PCT=%d", high)
 	opens := fmt.Sprintf("below QUEEN_DISK_LOW_PCT=%d", low)
-	if b.cfg.DiskHighPct == 0 {
+	if e.cfg.DiskHighPct == 0 {
 		closed = fmt.Sprintf("%d%% with less than %d GiB free (the default of QUEEN_DISK_HIGH_PCT)", high, reserveBytes>>30)
-		if b.cfg.DiskLowPct == 0 {
+		if e.cfg.DiskLowPct == 0 {
 			opens += fmt.Sprintf(" or with %d GiB free", reopenBytes>>30)
 		}
 	}
-	g := &b.disk
+	g := &e.disk
 	free := g.free.Load()
 	return refuse(CodeStorageFull, fmt.Sprintf(
 		"disk is nearly full: pushes are refused until space is freed; %d%% is used and %d bytes (%.1f GiB) are free; pushes stop at %s and resume %s",
@@ -76,9 +76,9 @@ func (b *Broker) diskRefusal() error {
 
 // DiskFull reports whether pushes are refused for lack of space, and how much
 // of the disk is used, in percent.
-func (b *Broker) DiskFull() (full bool, percent int64) {
-	return b.disk.full.Load(), b.disk.used.Load()
+func (e *engine) DiskFull() (full bool, percent int64) {
+	return e.disk.full.Load(), e.disk.used.Load()
 }
 
 // diskIsFull reports whether the disk gate is closed.
-func (b *Broker) diskIsFull() bool { return b.disk.full.Load() }
+func (e *engine) diskIsFull() bool { return e.disk.full.Load() }

@@ -17,35 +17,35 @@ const (
 // is on (R120). It returns when the spool is empty, maintenance is switched
 // on, the broker closes or something fails; what is left is drained the next
 // time. Pushes that arrive meanwhile go straight in. Dedup applies now.
-func (b *Broker) DrainSpool() error {
-	err := b.drainAll()
+func (svc *produceService) DrainSpool() error {
+	err := svc.drainAll()
 	// Under maintenance nothing was drained, so a failed write stays reported.
-	if err != nil || b.mayDrain() {
-		b.report(jobSpool, err)
+	if err != nil || svc.mayDrain() {
+		svc.report(jobSpool, err)
 	}
 	return err
 }
 
-func (b *Broker) drainAll() error {
-	files, err := b.spool.files()
-	if err != nil || len(files) == 0 || !b.mayDrain() {
+func (svc *produceService) drainAll() error {
+	files, err := svc.spool.files()
+	if err != nil || len(files) == 0 || !svc.mayDrain() {
 		return err
 	}
-	if err := b.spool.rotate(); err != nil {
+	if err := svc.spool.rotate(); err != nil {
 		return err
 	}
 	// Files that began since then are for the next time.
 	for _, n := range files {
-		done, err := b.drainFile(n)
+		done, err := svc.drainFile(n)
 		if err != nil || !done {
 			return err
 		}
 		// Where answers do not wait for a sync of the log, the messages are safe
 		// in the file alone until then.
-		if err := b.awaitSynced(b.log.Last()); err != nil {
+		if err := svc.awaitSynced(svc.log.Last()); err != nil {
 			return err
 		}
-		if err := b.spool.remove(n); err != nil {
+		if err := svc.spool.remove(n); err != nil {
 			return err
 		}
 	}
@@ -53,29 +53,29 @@ func (b *Broker) drainAll() error {
 }
 
 // mayDrain reports whether pushes go in again.
-func (b *Broker) mayDrain() (yes bool) {
-	if b.stopping() {
+func (svc *produceService) mayDrain() (yes bool) {
+	if svc.stopping() {
 		return false
 	}
-	b.locked(func() { yes = !b.state.maintenance })
+	svc.locked(func() { yes = !svc.state.maintenance })
 	return yes
 }
 
 // drainFile pushes a file from where it is drained to. done is false when
 // maintenance or the end of the broker came between.
-func (b *Broker) drainFile(n uint64) (done bool, err error) {
+func (svc *produceService) drainFile(n uint64) (done bool, err error) {
 	var at spoolPosition
-	b.locked(func() { at = b.state.spoolPosition })
+	svc.locked(func() { at = svc.state.spoolPosition })
 	if n < at.file {
 		return true, nil
 	}
-	r, err := openSpool(b.spool.path(n), resumeOffset(at, n))
+	r, err := openSpool(svc.spool.path(n), resumeOffset(at, n))
 	if err != nil {
 		return false, err
 	}
 	defer r.close()
-	d := &drain{b: b, n: n, r: r}
-	for b.mayDrain() {
+	d := &drain{svc: svc, n: n, r: r}
+	for svc.mayDrain() {
 		err := d.batch()
 		if errors.Is(err, io.EOF) {
 			return true, nil
@@ -89,7 +89,7 @@ func (b *Broker) drainFile(n uint64) (done bool, err error) {
 
 // drain is a file on its way into the log.
 type drain struct {
-	b    *Broker
+	svc  *produceService
 	n    uint64
 	r    *spoolReader
 	held *spooledItem // read, and for the next batch
@@ -170,12 +170,12 @@ func (d *drain) decrypt(rec *spooledItem) bool {
 	if !rec.m.Encrypted {
 		return true
 	}
-	payload, decrypted := d.b.keys.decryptPayload(rec.m.Payload)
+	payload, decrypted := d.svc.keys.decryptPayload(rec.m.Payload)
 	if !decrypted {
-		d.b.keys.noteUndecryptable("a spooled push")
+		d.svc.keys.noteUndecryptable("a spooled push")
 	}
 	rec.item.Payload, rec.item.encrypted = payload, !decrypted
-	return decrypted || d.b.cfg.EncryptionKey == nil
+	return decrypted || d.svc.cfg.EncryptionKey == nil
 }
 
 // size is what the record takes up, in bytes.
@@ -191,7 +191,7 @@ func (r *spooledItem) joins(o *spooledItem) bool {
 // aside first.
 func (d *drain) push(all []*spooledItem, size int64) error {
 	ctx := context.Background()
-	release, err := d.b.admit(ctx, size)
+	release, err := d.svc.admit(ctx, size)
 	if err != nil {
 		return err
 	}
@@ -207,7 +207,7 @@ func (d *drain) push(all []*spooledItem, size int64) error {
 		for i, rec := range all {
 			items[i] = rec.item
 		}
-		results, _, err := d.b.storePush(ctx, tenant, producer, items, &spoolDrained{spoolPosition{d.n, last.end}})
+		results, _, err := d.svc.storePush(ctx, tenant, producer, items, &spoolDrained{spoolPosition{d.n, last.end}})
 		if err != nil {
 			return err
 		}
@@ -216,7 +216,7 @@ func (d *drain) push(all []*spooledItem, size int64) error {
 			return err
 		}
 		if len(taken) == len(all) {
-			d.b.spool.pending.Add(-int64(len(all)))
+			d.svc.spool.pending.Add(-int64(len(all)))
 			return nil
 		}
 		all = taken
@@ -243,9 +243,9 @@ func (d *drain) keepRecord(rec *spooledItem, why string) error {
 
 // keep sets bytes of the file aside that hold some items.
 func (d *drain) keep(at int64, raw []byte, items int, why string) error {
-	if err := d.b.spool.saveFailed(d.n, at, raw, why); err != nil {
+	if err := d.svc.spool.saveFailed(d.n, at, raw, why); err != nil {
 		return err
 	}
-	d.b.spool.pending.Add(-int64(items))
+	d.svc.spool.pending.Add(-int64(items))
 	return nil
 }

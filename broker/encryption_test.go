@@ -37,7 +37,7 @@ func encryptedRig(t *testing.T) *rig {
 func (r *rig) expire() {
 	r.options(func(o *Options) { o.MaxWaitTimeSeconds = 1 })
 	r.later(2 * Second)
-	r.b.retain()
+	r.b.retention.retain()
 }
 
 // wantKeysFit closes the broker and starts it with the keys, first under
@@ -130,7 +130,7 @@ func TestAnOldKeyIsNeededUntilItsLastMessageIsGone(t *testing.T) {
 	r.wantKeysFit(false, 1)
 	r.wantKeysFit(false, 2)
 	r.options(func(o *Options) { o.MaxWaitTimeSeconds = 600 })
-	r.b.retain()
+	r.b.retention.retain()
 	r.wantKeysFit(true, 2)
 }
 
@@ -241,15 +241,16 @@ func TestNoncesCountUpFromOneRandomDraw(t *testing.T) {
 func FuzzEncryptedTrace(f *testing.F) {
 	f.Add([]byte("\x04info\x01a"), []byte(`{"step":1}`))
 	f.Add([]byte("\xff"), []byte{})
-	b := &Broker{keys: keyringOf(f, 1)}
+	b := &Broker{engine: &engine{keys: keyringOf(f, 1)}}
+	b.telemetry = &telemetryService{engine: b.engine}
 	f.Fuzz(func(t *testing.T, labels, data []byte) {
-		labels, labelsErr := b.keys.encryptPayload(labels)
-		encrypted, dataErr := b.keys.encryptPayload(data)
+		labels, labelsErr := b.engine.keys.encryptPayload(labels)
+		encrypted, dataErr := b.engine.keys.encryptPayload(data)
 		if err := errors.Join(labelsErr, dataErr); err != nil {
 			t.Fatal(err)
 		}
 		stored := Trace{EventType: encryptedEventType, Names: []string{string(labels)}, Data: encrypted}
-		tr, err := b.traceOf(&segment.Message{Encrypted: true, Payload: stored.encode()})
+		tr, err := b.telemetry.traceOf(&segment.Message{Encrypted: true, Payload: stored.encode()})
 		if err == nil && !bytes.Equal(tr.Data, data) {
 			t.Errorf("data %q, want %q", tr.Data, data)
 		}

@@ -9,14 +9,14 @@ func endsDelays(before, after *queueSet) bool {
 }
 
 // endDelays adds the rows of the lanes whose wait a change of options ends.
-func (b *Broker) endDelays(rec *record, before, after *queueSet) {
-	q := b.state.queues[after.id]
+func (svc *adminService) endDelays(rec *record, before, after *queueSet) {
+	q := svc.state.queues[after.id]
 	if q == nil || !endsDelays(before, after) {
 		return
 	}
 	for _, g := range q.groups {
 		for ord := range deliveryOf(g).alarms.all() {
-			if p := b.state.partitions.get(q.order[ord]); p != nil {
+			if p := svc.state.partitions.get(q.order[ord]); p != nil {
 				endDelay(rec, p, p.cursors.find(g.id))
 			}
 		}
@@ -40,26 +40,26 @@ const maxAtomicDelays = 20_000
 // endManyDelays ends the delays that a configure is about to end, in several records, if
 // they are too many for one hold of the lock. It comes before the options change, so that
 // repeating the request after a crash completes it. The error is a *Refusal.
-func (b *Broker) endManyDelays(ctx context.Context, c *Configure) error {
+func (svc *adminService) endManyDelays(ctx context.Context, c *Configure) error {
 	var large *queue
-	b.locked(func() {
-		q := b.state.queue(c.Tenant, c.Queue)
+	svc.locked(func() {
+		q := svc.state.queue(c.Tenant, c.Queue)
 		if q == nil || q.options.RedeliveryDelayMS == 0 {
 			return
 		}
-		if ev, before, err := b.planConfigure(c); err == nil && endsDelays(before, ev.set) && waitsInMoreThan(q, maxAtomicDelays) {
+		if ev, before, err := svc.planConfigure(c); err == nil && endsDelays(before, ev.set) && waitsInMoreThan(q, maxAtomicDelays) {
 			large = q
 		}
 	})
 	if large == nil {
 		return nil
 	}
-	return b.scanPartitions(ctx, large, Page{}, func(_ *idLookup, p *partition) bool {
-		rec := b.begin()
+	return svc.scanner.scanPartitions(ctx, large, Page{}, func(_ *idLookup, p *partition) bool {
+		rec := svc.begin()
 		for cur := range p.cursors.all() {
 			endDelay(rec, p, cur)
 		}
-		b.commit(rec)
+		svc.commit(rec)
 		return true
 	}, nil)
 }

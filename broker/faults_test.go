@@ -24,9 +24,9 @@ func positions(t *testing.T) *rig {
 		ids = append(ids, fmt.Sprintf("%02d", i))
 	}
 	cut := func() {
-		r.b.storage.checkpointing.Lock()
-		defer r.b.storage.checkpointing.Unlock()
-		r.must(r.b.checkpoint(true, false))
+		r.b.store.checkpointing.Lock()
+		defer r.b.store.checkpointing.Unlock()
+		r.must(r.b.store.checkpoint(true, false))
 	}
 	r.push(ids[:10]...)
 	r.flushed()
@@ -232,7 +232,7 @@ func TestF45AStartRemovesAllThatIsOldWithinTwoCycles(t *testing.T) {
 		r.must(r.b.Maintain())
 		r.pass(Second)
 	}
-	for p := range r.b.state.partitions.all() {
+	for p := range r.b.engine.state.partitions.all() {
 		want := int64(0)
 		switch {
 		case p.name == "hot" || p.queue.name == "kept":

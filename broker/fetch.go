@@ -55,7 +55,7 @@ type Fetched struct {
 
 // fetching is a fetch on its way.
 type fetching struct {
-	b      *Broker
+	svc    *queryService
 	req    *FetchRequest
 	out    []Fetched
 	views  []*view // by entry; nil: nothing to read
@@ -70,13 +70,13 @@ type fetching struct {
 // together have MinBytes of payload, an entry fails, or the time is over.
 // Messages that delays or windows hold back are there too. The whole answer
 // stops at Config.PopMaxBytes of payload, after at least one message.
-func (b *Broker) Fetch(ctx context.Context, r FetchRequest) ([]Fetched, error) {
-	x := &fetching{b: b, req: &r}
-	b.locked(func() { x.due = b.now() + min(max(r.MaxWaitMS, 0), maxFetchWaitMS)*Millisecond })
-	defer b.locked(x.leave)
+func (svc *queryService) Fetch(ctx context.Context, r FetchRequest) ([]Fetched, error) {
+	x := &fetching{svc: svc, req: &r}
+	svc.locked(func() { x.due = svc.now() + min(max(r.MaxWaitMS, 0), maxFetchWaitMS)*Millisecond })
+	defer svc.locked(x.leave)
 	for {
 		var waits bool
-		b.locked(func() { waits = x.look() })
+		svc.locked(func() { waits = x.look() })
 		if err := x.read(); err != nil {
 			return nil, err
 		}
@@ -89,14 +89,14 @@ func (b *Broker) Fetch(ctx context.Context, r FetchRequest) ([]Fetched, error) {
 			return nil, errDeadline
 		}
 	}
-	return x.out, b.awaitAll(ctx)
+	return x.out, svc.awaitAll(ctx)
 }
 
 // look takes views of what is there and joins the waiting lines, both under
 // one hold of the lock, so that no push is missed. It reports whether the
 // fetch may wait for more.
 func (x *fetching) look() (waits bool) {
-	b := x.b
+	svc := x.svc
 	x.unregister()
 	x.out = make([]Fetched, len(x.req.Entries))
 	x.views = make([]*view, len(x.req.Entries))
@@ -104,16 +104,16 @@ func (x *fetching) look() (waits bool) {
 	for i := range x.req.Entries {
 		x.views[i] = x.entry(&x.req.Entries[i], &x.out[i])
 	}
-	if x.bad || x.waiter != nil && x.waiter.expired || b.delivery.closing || b.now() >= x.due {
+	if x.bad || x.waiter != nil && x.waiter.expired || svc.delivery.closing || svc.now() >= x.due {
 		return false
 	}
 	if x.waiter == nil {
-		x.waiter = b.newWaiter(x.due)
-		b.armWaiter(x.waiter)
+		x.waiter = svc.delivery.newWaiter(x.due)
+		svc.delivery.armWaiter(x.waiter)
 	}
 	for i := range x.out {
-		line := fetchKey{b.state.queue(x.req.Tenant, x.out[i].Queue), x.out[i].Partition}
-		b.delivery.fetches.add(line, x.waiter)
+		line := fetchKey{svc.state.queue(x.req.Tenant, x.out[i].Queue), x.out[i].Partition}
+		svc.delivery.fetches.add(line, x.waiter)
 		x.keys = append(x.keys, line)
 	}
 	return true
@@ -126,12 +126,12 @@ func (x *fetching) entry(e *FetchEntry, out *Fetched) *view {
 		out.Partition = DefaultPartition
 	}
 	out.Records = []segment.Message{}
-	q := x.b.state.queue(x.req.Tenant, e.Queue)
+	q := x.svc.state.queue(x.req.Tenant, e.Queue)
 	if q == nil {
 		out.Error, x.bad = FetchUnknown, true
 		return nil
 	}
-	p := x.b.state.partition(q, out.Partition)
+	p := x.svc.state.partition(q, out.Partition)
 	if p == nil {
 		return nil
 	}
@@ -143,7 +143,7 @@ func (x *fetching) entry(e *FetchEntry, out *Fetched) *view {
 	if e.Offset == p.end {
 		return nil
 	}
-	return x.b.viewSpan(p, e.Offset, fetchCount)
+	return x.svc.store.viewSpan(p, e.Offset, fetchCount)
 }
 
 // read reads the views and lets them go, outside the lock.
@@ -155,7 +155,7 @@ func (x *fetching) read() error {
 			}
 		}
 	}()
-	left, other := x.b.cfg.PopMaxBytes, int64(maxPageOtherBytes)
+	left, other := x.svc.cfg.PopMaxBytes, int64(maxPageOtherBytes)
 	for i, v := range x.views {
 		if v == nil || left <= 0 || other <= 0 {
 			continue
@@ -168,7 +168,7 @@ func (x *fetching) read() error {
 			return err
 		}
 		for k := range msgs {
-			x.b.keys.decryptMessage(&msgs[k])
+			x.svc.keys.decryptMessage(&msgs[k])
 			x.bytes += int64(max(len(msgs[k].Payload), 1))
 			left -= int64(len(msgs[k].Payload)) + fetchOverhead
 		}
@@ -181,13 +181,13 @@ func (x *fetching) read() error {
 func (x *fetching) leave() {
 	x.unregister()
 	if x.waiter != nil {
-		x.b.removeWaiter(x.waiter)
+		x.svc.delivery.removeWaiter(x.waiter)
 	}
 }
 
 func (x *fetching) unregister() {
 	for _, line := range x.keys {
-		x.b.delivery.fetches.remove(line, x.waiter)
+		x.svc.delivery.fetches.remove(line, x.waiter)
 	}
 	x.keys = x.keys[:0]
 }

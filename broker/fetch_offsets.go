@@ -29,13 +29,13 @@ type FoundOffset struct {
 }
 
 // FetchOffsets finds offsets by time (docs/rules.md, S11).
-func (b *Broker) FetchOffsets(ctx context.Context, tenant queend.ID, entries []OffsetEntry) ([]FoundOffset, error) {
+func (svc *queryService) FetchOffsets(ctx context.Context, tenant queend.ID, entries []OffsetEntry) ([]FoundOffset, error) {
 	out := make([]FoundOffset, len(entries))
-	err := b.planWithLookup(func(lookup *idLookup) bool {
+	err := svc.store.planWithLookup(func(lookup *idLookup) bool {
 		ready := true
 		for i := range entries {
 			var ok bool
-			out[i], ok = b.findOffset(lookup, tenant, &entries[i])
+			out[i], ok = svc.findOffset(lookup, tenant, &entries[i])
 			ready = ready && ok
 		}
 		return ready
@@ -43,20 +43,20 @@ func (b *Broker) FetchOffsets(ctx context.Context, tenant queend.ID, entries []O
 	if err != nil {
 		return nil, err
 	}
-	return out, b.awaitAll(ctx)
+	return out, svc.awaitAll(ctx)
 }
 
-func (b *Broker) findOffset(lookup *idLookup, tenant queend.ID, e *OffsetEntry) (out FoundOffset, ready bool) {
+func (svc *queryService) findOffset(lookup *idLookup, tenant queend.ID, e *OffsetEntry) (out FoundOffset, ready bool) {
 	out.Queue, out.Partition = e.Queue, e.Partition
 	if out.Partition == "" {
 		out.Partition = DefaultPartition
 	}
-	q := b.state.queue(tenant, e.Queue)
+	q := svc.state.queue(tenant, e.Queue)
 	if q == nil {
 		out.Error = FetchUnknown
 		return out, true
 	}
-	p := b.state.partition(q, out.Partition)
+	p := svc.state.partition(q, out.Partition)
 	if p == nil {
 		return out, true
 	}
@@ -67,7 +67,7 @@ func (b *Broker) findOffset(lookup *idLookup, tenant queend.ID, e *OffsetEntry) 
 	if out.Offset, ready = lookup.firstAt(p, e.Time); !ready {
 		return out, false
 	}
-	out.Time, ready = b.timestampOf(lookup, p, out.Offset)
+	out.Time, ready = svc.store.timestampOf(lookup, p, out.Offset)
 	out.Found = ready
 	return out, ready
 }
@@ -100,21 +100,21 @@ type Changed struct {
 // PartitionsChanged lists partitions by what was written since. Everything
 // stamped at or before safe can be read by the time it returns, so safe is
 // the next Since.
-func (b *Broker) PartitionsChanged(ctx context.Context, tenant queend.ID, entries []ChangedEntry) (safe int64, out []Changed, err error) {
+func (svc *queryService) PartitionsChanged(ctx context.Context, tenant queend.ID, entries []ChangedEntry) (safe int64, out []Changed, err error) {
 	// Records to come are stamped after the newest one and not before now.
-	b.locked(func() { safe = max(b.state.lastTimestamp, b.now()-1) })
+	svc.locked(func() { safe = max(svc.state.lastTimestamp, svc.now()-1) })
 	out = make([]Changed, len(entries))
 	for i := range entries {
-		out[i] = b.changed(tenant, &entries[i])
+		out[i] = svc.changed(tenant, &entries[i])
 	}
-	return safe, out, b.awaitAll(ctx)
+	return safe, out, svc.awaitAll(ctx)
 }
 
 // cursorPrefix tells a cursor of ours from other text.
 const cursorPrefix = "after-"
 
 // changed answers one entry, in bounded holds of the lock.
-func (b *Broker) changed(tenant queend.ID, e *ChangedEntry) Changed {
+func (svc *queryService) changed(tenant queend.ID, e *ChangedEntry) Changed {
 	out := Changed{Queue: e.Queue, Partitions: []ChangedPartition{}}
 	var after uint64
 	if e.After != "" {
@@ -125,7 +125,7 @@ func (b *Broker) changed(tenant queend.ID, e *ChangedEntry) Changed {
 			return out
 		}
 	}
-	q, err := b.queueNamed(tenant, e.Queue)
+	q, err := svc.scanner.queueNamed(tenant, e.Queue)
 	if err != nil {
 		out.Error = FetchUnknown
 		return out
@@ -135,8 +135,8 @@ func (b *Broker) changed(tenant queend.ID, e *ChangedEntry) Changed {
 		limit = 1000
 	}
 	for at, more := 0, true; more; {
-		b.locked(func() {
-			if p := b.state.partitions.get(queend.PartitionID(after)); p != nil && p.queue == q && p.ordinal >= 0 {
+		svc.locked(func() {
+			if p := svc.state.partitions.get(queend.PartitionID(after)); p != nil && p.queue == q && p.ordinal >= 0 {
 				at = max(at, int(p.ordinal)+1)
 			}
 			at = positionAfter(q, at, queend.PartitionID(after))
@@ -144,7 +144,7 @@ func (b *Broker) changed(tenant queend.ID, e *ChangedEntry) Changed {
 				if more = at < len(q.order) && out.Next == ""; !more {
 					return
 				}
-				out.add(b.state.partitions.get(q.order[at]), e.Since, limit)
+				out.add(svc.state.partitions.get(q.order[at]), e.Since, limit)
 				at++
 			}
 		})

@@ -13,10 +13,10 @@ import (
 // plan runs again. A message never changes, so what was read stays right; only
 // its removal is looked at anew.
 type messageLoader struct {
-	b    *Broker
-	want []address
-	have map[address]int   // index in kept; -1: it was looked for and is gone
-	kept []segment.Message // apart, because a map allocates each value of this size
+	store *storage
+	want  []address
+	have  map[address]int   // index in kept; -1: it was looked for and is gone
+	kept  []segment.Message // apart, because a map allocates each value of this size
 
 	scratch []segment.Message // that stretches are read into
 
@@ -24,8 +24,8 @@ type messageLoader struct {
 	loaded int64 // bytes in have
 }
 
-func (b *Broker) newLoader() *messageLoader {
-	return &messageLoader{b: b}
+func (s *storage) newLoader() *messageLoader {
+	return &messageLoader{store: s}
 }
 
 // get returns the message at off with its payload as stored. found is false
@@ -82,10 +82,10 @@ func (l *messageLoader) load() error {
 			}
 		}
 	}()
-	l.b.locked(func() {
+	l.store.locked(func() {
 		for i := range fetches {
-			if p := l.b.state.partitions.get(fetches[i].partition); p != nil {
-				fetches[i].v = l.b.viewSpan(p, fetches[i].offset, fetches[i].count)
+			if p := l.store.state.partitions.get(fetches[i].partition); p != nil {
+				fetches[i].v = l.store.viewSpan(p, fetches[i].offset, fetches[i].count)
 			}
 		}
 	})
@@ -118,7 +118,7 @@ func (l *messageLoader) read(s *loadRange) error {
 	var messages []segment.Message
 	if s.v != nil {
 		var err error
-		if messages, err = s.v.readInto(l.scratch, cmp.Or(l.budget, l.b.cfg.PopMaxBytes)); err != nil {
+		if messages, err = s.v.readInto(l.scratch, cmp.Or(l.budget, l.store.cfg.PopMaxBytes)); err != nil {
 			return err
 		}
 		l.scratch = messages

@@ -197,13 +197,13 @@ func (s *segmentFiles) close() {
 // FileRetired marks a file for deletion once the record that retires it is synced. That
 // record is the newest in the log. During replay the log is not open yet, and every record
 // counts as synced.
-func (b *Broker) FileRetired(id queend.FileID) {
+func (s *storage) FileRetired(id queend.FileID) {
 	var lsn queend.LSN
-	if b.log != nil {
-		lsn = b.log.Last()
+	if s.log != nil {
+		lsn = s.log.Last()
 	}
-	b.storage.files.Retire(id, lsn)
+	s.files.Retire(id, lsn)
 }
 
 // RunDropped evicts what is cached of a run that is no longer used.
-func (b *Broker) RunDropped(run *index.Run) { b.storage.ids.forget(run) }
+func (s *storage) RunDropped(run *index.Run) { s.ids.forget(run) }

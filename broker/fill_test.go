@@ -25,7 +25,7 @@ func filling(r *rig, group string) (parked bool, done chan *PopResult) {
 			return false, done
 		default:
 		}
-		r.b.locked(func() {
+		r.b.engine.locked(func() {
 			for _, w := range r.b.delivery.waiters {
 				parked = parked || w.parked != nil
 			}

@@ -22,7 +22,7 @@ import (
 // The questions need the lock, load and release must not have it. A nil
 // finder answers from memory alone and notes nothing.
 type idLookup struct {
-	b              *Broker
+	store          *storage
 	parts          map[idKey]any
 	partReads      map[idKey]runRead
 	times          map[timeKey]queend.Offset
@@ -54,17 +54,17 @@ type findKey struct {
 	txn string
 }
 
-func (b *Broker) newLookup() *idLookup { return &idLookup{b: b} }
+func (s *storage) newLookup() *idLookup { return &idLookup{store: s} }
 
 // release lets the files go that needs had pinned.
 func (l *idLookup) release() {
 	l.unpin()
-	*l = idLookup{b: l.b}
+	*l = idLookup{store: l.store}
 }
 
 func (l *idLookup) unpin() {
 	for _, id := range l.pinned {
-		l.b.storage.files.Unpin(id)
+		l.store.files.Unpin(id)
 	}
 	l.pinned = l.pinned[:0]
 }
@@ -148,10 +148,10 @@ func (l *idLookup) inTail(p *partition, w wanted, lo, hi queend.Offset) (m match
 	if lo > hi {
 		return m
 	}
-	if l.b.state.indexTail(p, math.MaxInt); w.hasSortKey && w.sortKey > p.tail.maxKey {
+	if l.store.state.indexTail(p, math.MaxInt); w.hasSortKey && w.sortKey > p.tail.maxKey {
 		return m
 	}
-	l.b.state.tailIDs.Lookup(dedup.Hash(p.id, w.hash), func(off queend.Offset) bool {
+	l.store.state.tailIDs.Lookup(dedup.Hash(p.id, w.hash), func(off queend.Offset) bool {
 		if off < lo || off > hi || m.found && off > m.offset {
 			return true
 		}
@@ -185,7 +185,7 @@ func (l *idLookup) peek(key idKey) (any, bool) {
 	if v, ok := l.parts[key]; ok {
 		return v, true
 	}
-	return l.b.storage.ids.get(key)
+	return l.store.ids.get(key)
 }
 
 func (l *idLookup) requestPart(p *partition, r *index.Run, key idKey) {
@@ -200,7 +200,7 @@ func (l *idLookup) requestPart(p *partition, r *index.Run, key idKey) {
 // newRead describes a part and pins its file.
 func (l *idLookup) newRead(p *partition, r *index.Run, key idKey) runRead {
 	if n := len(l.pinned); n == 0 || l.pinned[n-1] != r.File {
-		l.b.storage.files.Pin(r.File)
+		l.store.files.Pin(r.File)
 		l.pinned = append(l.pinned, r.File)
 	}
 	return runRead{key: key, queue: p.queue.id, owner: p.id, run: *r}
@@ -214,7 +214,7 @@ func (l *idLookup) load() error {
 		l.matches, l.timestamps = map[findKey][]segment.Match{}, map[address]int64{}
 	}
 	for key, n := range l.partReads {
-		part, err := l.b.storage.ids.load(key, func() (part any, size int, err error) {
+		part, err := l.store.ids.load(key, func() (part any, size int, err error) {
 			err = l.read(n, func(r *segment.Reader) error {
 				part, size, err = n.read(r)
 				return err
@@ -259,7 +259,7 @@ func (l *idLookup) load() error {
 }
 
 func (l *idLookup) read(n runRead, fn func(*segment.Reader) error) error {
-	err := l.b.storage.files.use(n.key.file, fn)
+	err := l.store.files.use(n.key.file, fn)
 	if err != nil && !errors.Is(err, segment.ErrDamaged) {
 		return fmt.Errorf("segment file %d: %w", n.key.file, err)
 	}
@@ -273,12 +273,12 @@ func (l *idLookup) pending() bool {
 
 // planWithLookup calls step under the lock until it is ready, and in between loads what it
 // asked the finder for.
-func (b *Broker) planWithLookup(step func(lookup *idLookup) (ready bool)) error {
-	return b.newLookup().plan(step)
+func (s *storage) planWithLookup(step func(lookup *idLookup) (ready bool)) error {
+	return s.newLookup().plan(step)
 }
 
 // plan is planWithLookup with a finder that is used again, and so makes its maps only once.
 func (l *idLookup) plan(step func(lookup *idLookup) (ready bool)) error {
 	defer l.reset()
-	return l.b.plan(func() bool { return step(l) }, l.load)
+	return l.store.plan(func() bool { return step(l) }, l.load)
 }

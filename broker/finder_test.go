@@ -31,28 +31,28 @@ type lane1 struct {
 func newLane(t *testing.T, b *Broker, c *clock, opts Options) *lane1 {
 	t.Helper()
 	l := &lane1{t: t, b: b, c: c}
-	b.locked(func() {
-		rec := b.begin()
-		q := b.state.lastQueue + 1
-		l.id = b.state.lastPartition + 1
-		rec.add(&queueSet{id: q, uuid: b.newID(rec.timestamp), name: fmt.Sprint("q", q), created: rec.timestamp, options: opts})
-		rec.add(&partitionNew{id: l.id, queue: q, uuid: b.newID(rec.timestamp), name: "Default", created: rec.timestamp})
-		b.commit(rec)
+	b.engine.locked(func() {
+		rec := b.engine.begin()
+		q := b.engine.state.lastQueue + 1
+		l.id = b.engine.state.lastPartition + 1
+		rec.add(&queueSet{id: q, uuid: b.engine.newID(rec.timestamp), name: fmt.Sprint("q", q), created: rec.timestamp, options: opts})
+		rec.add(&partitionNew{id: l.id, queue: q, uuid: b.engine.newID(rec.timestamp), name: "Default", created: rec.timestamp})
+		b.engine.commit(rec)
 	})
 	return l
 }
 
-func (l *lane1) p() *partition { return l.b.state.partitions.get(l.id) }
+func (l *lane1) p() *partition { return l.b.engine.state.partitions.get(l.id) }
 
 // push appends messages with these transaction ids and payload sizes.
 func (l *lane1) push(size int, txns ...string) {
-	l.b.locked(func() {
-		rec := l.b.begin()
+	l.b.engine.locked(func() {
+		rec := l.b.engine.begin()
 		v := &pushed{partition: l.id, first: l.p().end, count: len(txns)}
 		for _, txn := range txns {
-			m := segment.Message{ID: l.b.newID(rec.timestamp), TxnID: []byte(txn), Payload: make([]byte, size)}
+			m := segment.Message{ID: l.b.engine.newID(rec.timestamp), TxnID: []byte(txn), Payload: make([]byte, size)}
 			for i := range m.Payload {
-				m.Payload[i] = byte(l.b.cfg.Rand.Uint32())
+				m.Payload[i] = byte(l.b.engine.cfg.Rand.Uint32())
 			}
 			var e encoder
 			appendMessage(&e, &m)
@@ -60,33 +60,33 @@ func (l *lane1) push(size int, txns ...string) {
 			l.all = append(l.all, known{txn, m.ID, rec.timestamp})
 		}
 		rec.add(v)
-		l.b.commit(rec)
+		l.b.engine.commit(rec)
 	})
 }
 
 func (l *lane1) flush() {
 	l.t.Helper()
-	if _, err := l.b.flush(); err != nil {
+	if _, err := l.b.store.flush(); err != nil {
 		l.t.Fatal(err)
 	}
 }
 
 func (l *lane1) setStart(off queend.Offset) {
-	l.b.locked(func() {
-		rec := l.b.begin()
+	l.b.engine.locked(func() {
+		rec := l.b.engine.begin()
 		rec.add(&logStart{l.id, off})
-		l.b.commit(rec)
+		l.b.engine.commit(rec)
 	})
 }
 
 // find asks until the finder is ready. It fails when that takes too long.
 func (l *lane1) find(ask func(lookup *idLookup) bool) {
 	l.t.Helper()
-	lookup := l.b.newLookup()
+	lookup := l.b.store.newLookup()
 	defer lookup.release()
 	for range 20 {
 		ready := false
-		l.b.locked(func() { ready = ask(lookup) })
+		l.b.engine.locked(func() { ready = ask(lookup) })
 		if ready {
 			return
 		}
@@ -146,7 +146,7 @@ func TestAFinderAgreesWithAPlainList(t *testing.T) {
 				case 0, 1:
 					l.flush()
 				case 2:
-					if err := b.mergeIfDue(); err != nil {
+					if err := b.store.mergeIfDue(); err != nil {
 						t.Fatal(err)
 					}
 				case 3:
@@ -229,16 +229,16 @@ func TestAViewReadsWhatWasThereWhenItWasTaken(t *testing.T) {
 		}
 	}
 	var v *view
-	b.locked(func() { v = b.viewSpan(l.p(), 4, 28) })
+	b.engine.locked(func() { v = b.store.viewSpan(l.p(), 4, 28) })
 	l.push(10, "later")
 	l.flush()
 	l.setStart(30)
-	b.locked(func() { b.storage.sweptAt = c.read() - Hour })
-	if err := b.mergeIfDue(); err != nil {
+	b.engine.locked(func() { b.store.sweptAt = c.read() - Hour })
+	if err := b.store.mergeIfDue(); err != nil {
 		t.Fatal(err)
 	}
 	settled(t, b)
-	b.sweepFiles()
+	b.store.sweepFiles()
 	var got []segment.Message
 	for {
 		part, err := v.read(120)
@@ -264,7 +264,7 @@ func TestAViewReadsWhatWasThereWhenItWasTaken(t *testing.T) {
 	}
 	before := len(filesOf(t, b, "segments"))
 	v.release()
-	b.sweepFiles()
+	b.store.sweepFiles()
 	if after := len(filesOf(t, b, "segments")); after >= before {
 		t.Fatalf("%d segment files with the view, %d without", before, after)
 	}
@@ -273,14 +273,14 @@ func TestAViewReadsWhatWasThereWhenItWasTaken(t *testing.T) {
 func TestReadingAFewFilesManyTimesKeepsFewOpen(t *testing.T) {
 	c := newClock()
 	b := openTest(t, testConfig(t.TempDir(), c))
-	b.storage.files.limit = 4
+	b.store.files.limit = 4
 	l := newLane(t, b, c, DefaultOptions())
 	for i := range 20 {
 		l.push(10, fmt.Sprint(i))
 		l.flush()
 	}
 	readAll(t, b, l.p())
-	if n := len(b.storage.files.open); n > 4 {
+	if n := len(b.store.files.open); n > 4 {
 		t.Fatalf("%d files open", n)
 	}
 }
@@ -300,9 +300,9 @@ func TestAnIDFromLaterIsLookedForNowhere(t *testing.T) {
 	}
 	l.push(5, minted(500))
 	needs := func(txn string) (n int) {
-		lookup := b.newLookup()
+		lookup := b.store.newLookup()
 		defer lookup.release()
-		b.locked(func() {
+		b.engine.locked(func() {
 			lookup.findNew(l.p(), []byte(txn), segment.Hash([]byte(txn)), 0, 0, l.p().end-1)
 			n = len(lookup.partReads) + len(lookup.findReads)
 		})
@@ -343,11 +343,11 @@ func TestAPopOfTheNewestMessageGivesWhatCameWhileItRead(t *testing.T) {
 	l.flush()
 	l.c.tick.Store(1)
 	req := PopRequest{Queue: "q1", Group: "g", Mode: "all", Conflation: true}
-	p := &popPlan{b: l.b, ctx: t.Context(), req: &req, lookup: l.b.newLookup(), heads: l.b.newLoader(), unwatch: func() {}}
+	p := &popPlan{svc: l.b.consumer, ctx: t.Context(), req: &req, lookup: l.b.store.newLookup(), heads: l.b.store.newLoader(), unwatch: func() {}}
 	defer p.lookup.release()
-	defer l.b.locked(p.finish)
+	defer l.b.engine.locked(p.finish)
 	var s step
-	l.b.locked(func() {
+	l.b.engine.locked(func() {
 		p.start()
 		s = p.attempt()
 	})
@@ -358,7 +358,7 @@ func TestAPopOfTheNewestMessageGivesWhatCameWhileItRead(t *testing.T) {
 	if err := p.read(); err != nil {
 		t.Fatal(err)
 	}
-	l.b.locked(func() { s = p.attempt() })
+	l.b.engine.locked(func() { s = p.attempt() })
 	if s != stepDone || len(p.result.Messages) != 1 || p.result.Messages[0].Offset != 10 {
 		t.Fatalf("step %d, %+v; want the message at offset 10", s, p.result.Messages)
 	}
@@ -374,7 +374,7 @@ func TestNothingStaysCachedOfRunsThatAreGone(t *testing.T) {
 	}
 	l.push(1, txns...)
 	l.flush()
-	end, cache := l.p().end, b.storage.ids
+	end, cache := l.p().end, b.store.ids
 	for _, txn := range txns {
 		l.lookup(txn, 0, 0, end-1)
 	}
@@ -382,10 +382,10 @@ func TestNothingStaysCachedOfRunsThatAreGone(t *testing.T) {
 		t.Fatal("the lookups have cached nothing")
 	}
 	l.setStart(end)
-	b.locked(func() {
-		rec := b.begin()
+	b.engine.locked(func() {
+		rec := b.engine.begin()
 		rec.add(&idsGone{l.id, end})
-		b.commit(rec)
+		b.engine.commit(rec)
 	})
 	if parts, chunks := cache.parts.Bytes(), cache.chunks.Bytes(); parts+chunks > 0 {
 		t.Errorf("%d bytes of filters and hashes and %d of ids are still cached", parts, chunks)

@@ -89,7 +89,7 @@ func (l *idLookup) inRun(p *partition, r *index.Run, w wanted, lo, hi queend.Off
 		if m, ready := l.inFile(r, w, lo, hi); ready {
 			return m, true
 		}
-		if l.b.storage.ids.wantsHashes(r) {
+		if l.store.ids.wantsHashes(r) {
 			l.requestPart(p, r, key)
 		} else {
 			l.requestFind(p, r, w.txn)

@@ -54,7 +54,7 @@ func (l *idLookup) firstIn(p *partition, r *index.Run, t int64) (queend.Offset, 
 	if off, ok := l.times[key]; ok {
 		return off, true
 	}
-	if part, ok := l.b.storage.ids.get(keyOf(r, partFilter, 0)); ok && part.(*segment.Filter).FirstTime >= t {
+	if part, ok := l.store.ids.get(keyOf(r, partFilter, 0)); ok && part.(*segment.Filter).FirstTime >= t {
 		return r.First, true
 	}
 	if _, ok := l.timeReads[key]; !ok {
@@ -99,7 +99,7 @@ func (l *idLookup) timestampInShortRun(p *partition, r *index.Run, off queend.Of
 }
 
 // timestampOf is the stamp of a retained message, microseconds.
-func (b *Broker) timestampOf(lookup *idLookup, p *partition, off queend.Offset) (at int64, ready bool) {
+func (s *storage) timestampOf(lookup *idLookup, p *partition, off queend.Offset) (at int64, ready bool) {
 	switch {
 	case off == p.end-1:
 		return p.lastPush, true

@@ -34,16 +34,15 @@ type tailSpan struct {
 }
 
 // tailGrew notes that a partition has a tail. The caller holds the lock.
-func (b *Broker) tailGrew(p *partition) {
-	s := &b.storage
+func (s *storage) tailGrew(p *partition) {
 	if !p.awaitsFlush {
 		p.awaitsFlush = true
 		if len(s.tails) == 0 {
-			s.tailSince = b.now()
+			s.tailSince = s.now()
 		}
 		s.tails = append(s.tails, p)
 	}
-	if b.state.tailBytes.Load() > b.cfg.TailBytes/2 {
+	if s.state.tailBytes.Load() > s.cfg.TailBytes/2 {
 		select {
 		case s.wake <- struct{}{}:
 		default:
@@ -52,17 +51,16 @@ func (b *Broker) tailGrew(p *partition) {
 }
 
 // flushIfDue flushes when the tail is large or old, or the last flush failed.
-func (b *Broker) flushIfDue() error {
+func (s *storage) flushIfDue() error {
 	due := false
-	b.locked(func() {
-		s := &b.storage
-		old := len(s.tails) > 0 && b.now()-s.tailSince >= b.cfg.SealAgeSeconds*Second
-		due = old || b.state.tailBytes.Load() > b.cfg.TailBytes/2
+	s.locked(func() {
+		old := len(s.tails) > 0 && s.now()-s.tailSince >= s.cfg.SealAgeSeconds*Second
+		due = old || s.state.tailBytes.Load() > s.cfg.TailBytes/2
 	})
-	if !due && !b.jobs.failing(jobFlush) {
+	if !due && !s.jobs.failing(jobFlush) {
 		return nil
 	}
-	_, err := b.flush()
+	_, err := s.flush()
 	return err
 }
 
@@ -70,50 +68,48 @@ func (b *Broker) flushIfDue() error {
 // segment files, and returns the LSN of the last record that says so: of an
 // earlier flush when there was nothing to do, and 0 when there was none since
 // the start.
-func (b *Broker) flush() (lsn queend.LSN, err error) {
-	s := &b.storage
+func (s *storage) flush() (lsn queend.LSN, err error) {
 	s.flushing.Lock()
 	defer s.flushing.Unlock()
-	defer func() { b.report(jobFlush, err) }()
-	spans, drop := b.takeTails()
+	defer func() { s.report(jobFlush, err) }()
+	spans, drop := s.takeTails()
 	if len(spans) == 0 {
-		b.locked(func() { b.dropTailIDs(drop) })
+		s.locked(func() { s.dropTailIDs(drop) })
 		return s.lastFlush, nil
 	}
-	p := b.pacer()
-	files, err := b.writeSpans(p, spans)
+	p := s.pacer()
+	files, err := s.writeSpans(p, spans)
 	if err != nil {
-		b.restoreTails(spans, drop)
+		s.restoreTails(spans, drop)
 		return 0, fmt.Errorf("flush: %w", err)
 	}
 	p.flushed()
 	s.step("segments written")
 	for i := range files {
-		lsn = b.install(&files[i], nil, nil)
+		lsn = s.install(&files[i], nil, nil)
 	}
-	b.locked(func() { b.dropTailIDs(drop) })
+	s.locked(func() { s.dropTailIDs(drop) })
 	s.lastFlush = lsn
 	s.step("flushed")
-	b.admission.changed()
+	s.admission.changed()
 	return lsn, nil
 }
 
 // takeTails empties the list of partitions with a tail and returns what they
 // hold, and the generations of fresh ids that are in it. Messages pushed
 // meanwhile are in it or in the next flush.
-func (b *Broker) takeTails() (spans []tailSpan, drop []uint64) {
-	s := &b.storage
+func (s *storage) takeTails() (spans []tailSpan, drop []uint64) {
 	var list []*partition
-	b.locked(func() {
+	s.locked(func() {
 		list, s.tails = s.tails, nil
-		drop, s.sealedIDs = append(s.sealedIDs, b.state.tailIDs.Seal()), nil
+		drop, s.sealedIDs = append(s.sealedIDs, s.state.tailIDs.Seal()), nil
 	})
 	spans = make([]tailSpan, 0, len(list))
 	for part := range slices.Chunk(list, snapshotStep) {
-		b.locked(func() {
+		s.locked(func() {
 			for _, p := range part {
 				p.awaitsFlush = false
-				if b.state.partitions.get(p.id) == p && p.tail != nil {
+				if s.state.partitions.get(p.id) == p && p.tail != nil {
 					spans = append(spans, tailSpan{
 						p: p, queue: p.queue.id, id: p.id, start: p.start, tail: p.currentTail(),
 					})
@@ -126,37 +122,37 @@ func (b *Broker) takeTails() (spans []tailSpan, drop []uint64) {
 }
 
 // restoreTails undoes takeTails.
-func (b *Broker) restoreTails(spans []tailSpan, drop []uint64) {
-	b.locked(func() {
-		b.storage.sealedIDs = append(b.storage.sealedIDs, drop...)
+func (s *storage) restoreTails(spans []tailSpan, drop []uint64) {
+	s.locked(func() {
+		s.sealedIDs = append(s.sealedIDs, drop...)
 		for i := range spans {
-			if p := spans[i].p; b.state.partitions.get(p.id) == p && p.tail != nil {
-				b.tailGrew(p)
+			if p := spans[i].p; s.state.partitions.get(p.id) == p && p.tail != nil {
+				s.tailGrew(p)
 			}
 		}
 	})
 }
 
 // dropTailIDs forgets ids that are found through runs from now on.
-func (b *Broker) dropTailIDs(generations []uint64) {
+func (s *storage) dropTailIDs(generations []uint64) {
 	for _, g := range generations {
-		b.state.tailIDs.Drop(g)
+		s.state.tailIDs.Drop(g)
 	}
 }
 
 // writeSpans writes the files of a flush and syncs them and their directory.
-func (b *Broker) writeSpans(p *pacer, spans []tailSpan) (_ []writtenFile, err error) {
+func (s *storage) writeSpans(p *pacer, spans []tailSpan) (_ []writtenFile, err error) {
 	var files []writtenFile
 	defer func() {
 		if err != nil {
-			b.discard(files...)
+			s.discard(files...)
 		}
 	}()
 	write := func(spans []tailSpan) error {
 		if len(spans) == 0 {
 			return nil
 		}
-		f, err := b.writeSegment(jobFlush, p.spread, func(w *segment.Writer) error { return addSpans(w, p, spans) })
+		f, err := s.writeSegment(jobFlush, p.spread, func(w *segment.Writer) error { return addSpans(w, p, spans) })
 		if err == nil {
 			files = append(files, f)
 		}
@@ -175,7 +171,7 @@ func (b *Broker) writeSpans(p *pacer, spans []tailSpan) (_ []writtenFile, err er
 	if err := write(shared); err != nil {
 		return nil, err
 	}
-	return files, syncDir(b.storage.dir.segments())
+	return files, syncDir(s.dir.segments())
 }
 
 func addSpans(w *segment.Writer, p *pacer, spans []tailSpan) error {

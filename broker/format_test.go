@@ -47,7 +47,7 @@ func (r *rig) inventory() []string {
 	r.Helper()
 	var lines []string
 	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
-	s := r.b.state
+	s := r.b.engine.state
 	for _, q := range s.queues {
 		add("queue %q of %v id %v namespace %q task %q created %d implicit %v dead letters %d",
 			q.name, q.tenant, q.uuid, q.namespace, q.task, q.created, q.implicit, q.deadLetters.len())
@@ -80,7 +80,7 @@ func (r *rig) inventory() []string {
 		add("dead letter %v of %q/%q offset %d group %q failed %d, stored at %d",
 			l.id, l.queue.name, s.partitions.get(l.partition).name, l.offset, l.group, l.failedAt, l.storedAt)
 	}
-	add("switches: pushes %v pops %v, spooled %d", s.maintenance, s.popMaintenance, r.b.spoolStatus().Buffered)
+	add("switches: pushes %v pops %v, spooled %d", s.maintenance, s.popMaintenance, r.b.admin.spoolStatus().Buffered)
 	t := s.totals
 	add("totals push %d %d pop %d %d ack %d %d failed %d transactions %d dead letters %d", t.PushRequests, t.PushMessages,
 		t.PopRequests, t.PopMessages, t.AckRequests, t.AckMessages, t.AckFailed, t.Transactions, t.DeadLetters)
@@ -166,8 +166,8 @@ func (r *rig) populate() {
 	r.checkpointed(true)
 
 	r.later(61 * Second)
-	r.b.saveHistory(false)
-	r.b.retain()
+	r.b.telemetry.saveHistory(false)
+	r.b.retention.retain()
 	r.pushTo("brief", "p", "b3")
 	r.push("g", "h")
 	r.said(r.popP("audit", 4).ack("c=dlq:poison d=retry~60000"), "dlq ok")
@@ -186,7 +186,7 @@ func (r *rig) populate() {
 	r.must(err)
 	r.maintenance(true)
 	r.spoolTo("q", "spooled", "s1", "s2")
-	r.b.saveHistory(true)
+	r.b.telemetry.saveHistory(true)
 }
 
 // popP claims messages of partition p of q.
@@ -225,9 +225,9 @@ func (r *rig) settings(queue string, options ...string) {
 
 func (r *rig) checkpointed(base bool) {
 	r.Helper()
-	r.b.storage.checkpointing.Lock()
-	defer r.b.storage.checkpointing.Unlock()
-	r.must(r.b.checkpoint(base, false))
+	r.b.store.checkpointing.Lock()
+	defer r.b.store.checkpointing.Unlock()
+	r.must(r.b.store.checkpoint(base, false))
 }
 
 // writeFormat makes the archives of the format of this program.
@@ -342,7 +342,7 @@ func opensWhole(t *testing.T, path string) {
 	r.must(r.b.DrainSpool())
 	spooled := r.popReq(func(q *PopRequest) { q.Pinned, q.Partition, q.Group = true, "spooled", "g" })
 	(&popped{r, spooled}).want("s1 s2")
-	r.b.saveHistory(true)
+	r.b.telemetry.saveHistory(true)
 	later := r.inventory()
 	r.reopen()
 	r.wantInventory("after some work", later)

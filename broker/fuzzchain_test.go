@@ -70,8 +70,8 @@ func (h chainHouse) load(t testing.TB, file []byte) error {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer b.closeStorage()
-	r := &recovery{state: b.state, dir: h.dir, logger: b.cfg.Log}
+	defer b.store.closeStorage()
+	r := &recovery{state: b.engine.state, dir: h.dir, logger: b.engine.cfg.Log}
 	if _, _, err := r.loadChain(found); err != nil {
 		return err
 	}

@@ -51,7 +51,7 @@ func TestR45_AKeptRegistrationSeedsTheNextPop(t *testing.T) {
 		t.Fatalf("deleted %d cursors", n)
 	}
 	g := r.part("p").queue.groups["g"]
-	cursors, err := r.b.countCursors(context.Background(), DefaultTenant, "g", nil)
+	cursors, err := r.b.admin.countCursors(context.Background(), DefaultTenant, "g", nil)
 	if r.must(err); g.popped || cursors != 0 {
 		t.Errorf("popped %v, %d cursors", g.popped, cursors)
 	}
@@ -93,8 +93,8 @@ func TestDeletingADiscoveryGroupRemovesItsLabels(t *testing.T) {
 	if rows, err := r.b.SetSubscription(t.Context(), DefaultTenant, "g", 1); rows != 2 || err != nil {
 		t.Fatalf("%d rows, %v", rows, err)
 	}
-	if n := r.deleteGroup("g", nil, true); n != 1 || len(r.b.state.labels) != 0 {
-		t.Fatalf("deleted %d cursors, %d labels left", n, len(r.b.state.labels))
+	if n := r.deleteGroup("g", nil, true); n != 1 || len(r.b.engine.state.labels) != 0 {
+		t.Fatalf("deleted %d cursors, %d labels left", n, len(r.b.engine.state.labels))
 	}
 	if res := r.popReq(discover); len(res.Messages) != 1 {
 		t.Errorf("popped %d", len(res.Messages))
@@ -105,7 +105,7 @@ func TestDeletingADiscoveryGroupRemovesItsLabels(t *testing.T) {
 func (r *rig) parked(n int) {
 	for {
 		found := 0
-		r.b.locked(func() {
+		r.b.engine.locked(func() {
 			for _, w := range r.b.delivery.waiters {
 				if w.parked != nil {
 					found++
@@ -139,12 +139,12 @@ func TestS20_ADeletedGroupWakesItsParkedPopsWhichRegisterAfresh(t *testing.T) {
 				done <- res
 			}()
 			r.parked(1)
-			before := r.b.state.queue(DefaultTenant, "ns.x").groups["g"]
+			before := r.b.engine.state.queue(DefaultTenant, "ns.x").groups["g"]
 			queue := "ns.x"
 			r.deleteGroup("g", &queue, true)
 			for registered := false; !registered; runtime.Gosched() {
-				r.b.locked(func() {
-					g := r.b.state.queue(DefaultTenant, "ns.x").groups["g"]
+				r.b.engine.locked(func() {
+					g := r.b.engine.state.queue(DefaultTenant, "ns.x").groups["g"]
 					registered = g != nil && g != before
 				})
 			}

@@ -24,23 +24,23 @@ func (h *Health) Degraded() bool {
 }
 
 // Health looks at the broker without waiting for anything durable.
-func (b *Broker) Health() Health {
-	full, percent := b.DiskFull()
+func (svc *telemetryService) Health() Health {
+	full, percent := svc.DiskFull()
 	h := Health{
-		Writable: b.log.Err() == nil, Encryption: "off", Jobs: b.jobs.statuses(),
-		DiskUsedPct: float64(percent), DiskFull: full, Damaged: b.storage.files.damaged(),
+		Writable: svc.log.Err() == nil, Encryption: "off", Jobs: svc.jobs.statuses(),
+		DiskUsedPct: float64(percent), DiskFull: full, Damaged: svc.store.files.damaged(),
 	}
-	if h.Undecryptable = b.keys.undecryptable.Load(); h.Undecryptable > 0 {
-		h.EncryptionError = b.keys.keyError().Error()
+	if h.Undecryptable = svc.keys.undecryptable.Load(); h.Undecryptable > 0 {
+		h.EncryptionError = svc.keys.keyError().Error()
 	}
-	if b.cfg.EncryptionKey != nil {
+	if svc.cfg.EncryptionKey != nil {
 		if h.Encryption = "on"; h.Undecryptable > 0 {
 			h.Encryption = "wrong_key"
 		}
 		return h
 	}
-	b.locked(func() {
-		for _, q := range b.state.queues {
+	svc.locked(func() {
+		for _, q := range svc.state.queues {
 			if q.options.EncryptionEnabled {
 				h.Encryption = "plaintext"
 			}

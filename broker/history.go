@@ -12,73 +12,73 @@ const historyStep = 1024
 
 // saveHistory writes what was counted in minutes that are over, at the end
 // also the running one's. While the disk is full it waits.
-func (b *Broker) saveHistory(end bool) {
-	if b.diskIsFull() {
+func (svc *telemetryService) saveHistory(end bool) {
+	if svc.diskIsFull() {
 		return
 	}
 	var points []queuePoint
-	b.locked(func() {
-		until := b.now() + 1
-		if !end && b.cfg.HistoryFlushMS*Millisecond >= Minute {
+	svc.locked(func() {
+		until := svc.now() + 1
+		if !end && svc.cfg.HistoryFlushMS*Millisecond >= Minute {
 			until -= until % Minute
 		}
-		points = b.takeUnsaved(until)
+		points = svc.traffic.takeUnsaved(until)
 	})
 	if len(points) == 0 {
 		return
 	}
 	m := &segment.Message{Payload: encodeHistory(points)}
-	b.locked(func() {
-		b.ensureInternalQueue(DefaultTenant, historyQueue, b.historySeconds())
-		b.pushInternal(DefaultTenant, historyQueue, historyPartition, m)
+	svc.locked(func() {
+		svc.ensureInternalQueue(DefaultTenant, historyQueue, svc.historySeconds())
+		svc.producer.pushInternal(DefaultTenant, historyQueue, historyPartition, m)
 	})
 }
 
-func (b *Broker) historySeconds() int64 { return b.cfg.HistoryDays * int64(Day/Second) }
+func (svc *telemetryService) historySeconds() int64 { return svc.cfg.HistoryDays * int64(Day/Second) }
 
 // initHistory puts the last minutes back into memory. It is the last step of a
 // start. A history that cannot be read does not keep the broker from starting.
-func (b *Broker) initHistory() {
+func (svc *telemetryService) initHistory() {
 	var now int64
-	b.locked(func() {
-		if now = b.now(); b.state.queue(DefaultTenant, historyQueue) != nil && b.cfg.HistoryDays > 0 {
-			b.ensureInternalQueue(DefaultTenant, historyQueue, b.historySeconds())
+	svc.locked(func() {
+		if now = svc.now(); svc.state.queue(DefaultTenant, historyQueue) != nil && svc.cfg.HistoryDays > 0 {
+			svc.ensureInternalQueue(DefaultTenant, historyQueue, svc.historySeconds())
 		}
 	})
 	from := now - now%Minute - minutesKept*Minute
-	err := b.readHistory(from, func(points []queuePoint) {
-		b.locked(func() {
+	err := svc.readHistory(from, func(points []queuePoint) {
+		svc.locked(func() {
 			for i := range points {
 				p := &points[i]
-				if q := b.state.queues[p.queue]; q != nil && p.At >= from {
+				if q := svc.state.queues[p.queue]; q != nil && p.At >= from {
 					bucketAt(&trafficOf(q).minutes, p.At, minutesKept).Add(&p.Traffic)
 				}
 			}
 		})
 	})
 	if err != nil {
-		b.report(jobHistory, err)
+		svc.report(jobHistory, err)
 		from = now
 	}
-	b.history.from = from
+	svc.traffic.completeFrom = from
 }
 
 // readHistory shows take the points that were written at or after a time, in
 // the order of their writing. It is called without the lock.
-func (b *Broker) readHistory(from int64, take func(points []queuePoint)) error {
-	next, err := b.historySince(from)
+func (svc *telemetryService) readHistory(from int64, take func(points []queuePoint)) error {
+	next, err := svc.historySince(from)
 	for err == nil {
 		var v *view
-		b.locked(func() {
-			if p := b.historyOf(); p != nil && next < p.end {
-				v = b.viewSpan(p, next, historyStep)
+		svc.locked(func() {
+			if p := svc.historyOf(); p != nil && next < p.end {
+				v = svc.store.viewSpan(p, next, historyStep)
 			}
 		})
 		if v == nil {
 			return nil
 		}
 		var msgs []segment.Message
-		msgs, err = v.read(b.cfg.PopMaxBytes)
+		msgs, err = v.read(svc.cfg.PopMaxBytes)
 		v.release()
 		if err != nil || len(msgs) == 0 {
 			break
@@ -99,9 +99,9 @@ func (b *Broker) readHistory(from int64, take func(points []queuePoint)) error {
 }
 
 // historySince is the offset of the first message written at or after a time.
-func (b *Broker) historySince(from int64) (off queend.Offset, err error) {
-	err = b.planWithLookup(func(lookup *idLookup) (ready bool) {
-		if p := b.historyOf(); p != nil {
+func (svc *telemetryService) historySince(from int64) (off queend.Offset, err error) {
+	err = svc.store.planWithLookup(func(lookup *idLookup) (ready bool) {
+		if p := svc.historyOf(); p != nil {
 			off, ready = lookup.firstAt(p, from)
 			return ready
 		}
@@ -111,18 +111,18 @@ func (b *Broker) historySince(from int64) (off queend.Offset, err error) {
 }
 
 // historyOf returns where the history is, nil before the first.
-func (b *Broker) historyOf() *partition {
-	if q := b.state.queue(DefaultTenant, historyQueue); q != nil {
-		return b.state.partition(q, historyPartition)
+func (svc *telemetryService) historyOf() *partition {
+	if q := svc.state.queue(DefaultTenant, historyQueue); q != nil {
+		return svc.state.partition(q, historyPartition)
 	}
 	return nil
 }
 
 // maintainHistory saves the traffic history, and checks whether a history that
 // could not be read is readable again.
-func (b *Broker) maintainHistory() {
-	b.saveHistory(false)
-	if b.jobs.failing(jobHistory) {
-		b.report(jobHistory, b.readHistory(b.cfg.Now()-minutesKept*Minute, func([]queuePoint) {}))
+func (svc *telemetryService) maintainHistory() {
+	svc.saveHistory(false)
+	if svc.jobs.failing(jobHistory) {
+		svc.report(jobHistory, svc.readHistory(svc.cfg.Now()-minutesKept*Minute, func([]queuePoint) {}))
 	}
 }

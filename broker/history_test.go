@@ -101,15 +101,15 @@ func TestOldTrafficIsReadFromTheHistoryUntilItsDaysAreOver(t *testing.T) {
 	check()
 	r.reopen()
 	check()
-	if n := len(trafficOf(r.b.state.queue(DefaultTenant, "q")).minutes); n > 2*minutesKept {
+	if n := len(trafficOf(r.b.engine.state.queue(DefaultTenant, "q")).minutes); n > 2*minutesKept {
 		t.Errorf("%d minutes are in memory", n)
 	}
 	r.later(Day)
-	r.b.retain()
+	r.b.retention.retain()
 	r.wantPushed(4*Day, Day, "4320:72 2880:72 ")
 	r.cfg.HistoryDays = 2
 	r.reopen()
-	r.b.retain()
+	r.b.retention.retain()
 	r.wantPushed(4*Day, Day, "2880:72 ")
 }
 
@@ -118,15 +118,15 @@ func TestAnIdleBrokerWritesNoHistory(t *testing.T) {
 	r.push("a")
 	r.later(Minute)
 	r.must(r.b.Maintain())
-	last := r.b.log.Last()
+	last := r.b.engine.log.Last()
 	for range 10 {
 		r.later(Minute)
-		r.b.saveHistory(false)
+		r.b.telemetry.saveHistory(false)
 	}
-	if got := r.b.log.Last(); got != last {
+	if got := r.b.engine.log.Last(); got != last {
 		t.Errorf("%d records were written", got-last)
 	}
-	if len(r.b.history.busy) != 0 {
+	if len(r.b.traffic.unsaved) != 0 {
 		t.Error("a queue is still busy")
 	}
 }
@@ -134,18 +134,18 @@ func TestAnIdleBrokerWritesNoHistory(t *testing.T) {
 func TestTheHistoryIsNoQueueAndHasNoFigures(t *testing.T) {
 	r := historyRig(t, withHistory(90))
 	r.push("a")
-	totals := r.b.state.totals
+	totals := r.b.engine.state.totals
 	r.later(Minute)
 	r.must(r.b.Maintain())
-	if r.b.historyOf() == nil {
+	if r.b.telemetry.historyOf() == nil {
 		t.Fatal("nothing was written")
 	}
 	queues, err := r.b.Queues(r.Context(), DefaultTenant)
 	r.must(err)
-	if len(queues) != 1 || r.b.state.totals != totals || len(r.b.QueueStats()) != 1 {
-		t.Errorf("queues %+v, totals %+v", queues, r.b.state.totals)
+	if len(queues) != 1 || r.b.engine.state.totals != totals || len(r.b.QueueStats()) != 1 {
+		t.Errorf("queues %+v, totals %+v", queues, r.b.engine.state.totals)
 	}
-	if len(r.b.history.busy) != 0 {
+	if len(r.b.traffic.unsaved) != 0 {
 		t.Error("writing the history is counted")
 	}
 }
@@ -166,13 +166,13 @@ func TestAFullDiskPutsTheHistoryOff(t *testing.T) {
 	r := historyRig(t, withHistory(90))
 	r.push("a")
 	r.later(Minute)
-	r.b.disk.full.Store(true)
-	r.b.saveHistory(false)
-	if r.b.historyOf() != nil {
+	r.b.engine.disk.full.Store(true)
+	r.b.telemetry.saveHistory(false)
+	if r.b.telemetry.historyOf() != nil {
 		t.Error("written on a full disk")
 	}
-	r.b.disk.full.Store(false)
-	r.b.saveHistory(false)
+	r.b.engine.disk.full.Store(false)
+	r.b.telemetry.saveHistory(false)
 	r.reopen()
 	r.wantPushed(Hour, Minute, "1:1 ")
 }

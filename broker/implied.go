@@ -6,7 +6,7 @@ import "queend"
 // before the first message stamped at or after what its registration wants
 // there (R40, R41). ready is false when only the disk can tell; f, which may
 // be nil, then knows what to read.
-func (b *Broker) impliedOffset(g *group, p *partition, lookup *idLookup) (committed queend.Offset, ready bool) {
+func (s *storage) impliedOffset(g *group, p *partition, lookup *idLookup) (committed queend.Offset, ready bool) {
 	seed := g.seedFor(p)
 	switch {
 	case seed <= p.created:

@@ -64,37 +64,37 @@ type Imported struct {
 //
 // A *Refusal changes nothing: CodeNotFound without the queue,
 // CodeMaintenance, those of a push.
-func (b *Broker) Import(ctx context.Context, in Import) (Imported, error) {
+func (svc *adminService) Import(ctx context.Context, in Import) (Imported, error) {
 	size, err := in.check()
 	if err != nil {
 		return Imported{}, err
 	}
-	release, err := b.admit(ctx, size)
+	release, err := svc.admit(ctx, size)
 	if err != nil {
 		return Imported{}, err
 	}
 	defer release()
 	var lsn queend.LSN
 	var out Imported
-	b.locked(func() {
-		q := b.state.queue(in.Tenant, in.Queue)
+	svc.locked(func() {
+		q := svc.state.queue(in.Tenant, in.Queue)
 		switch {
-		case b.state.maintenance:
+		case svc.state.maintenance:
 			err = errReplayMaintenance
 		case q == nil || q.isInternal():
 			err = refuse(CodeNotFound, "Queue not found")
 		default:
-			p := importing{b: b, rec: b.begin(), q: q, made: map[string]*partition{}, deadLetters: map[queend.ID]bool{}}
+			p := importing{svc: svc, rec: svc.begin(), q: q, made: map[string]*partition{}, deadLetters: map[queend.ID]bool{}}
 			p.rec.encoder.grow(int(min(size, maxAtomicRecord)))
 			if out, err = p.plan(&in); err == nil {
-				lsn = b.commit(p.rec)
+				lsn = svc.commit(p.rec)
 			}
 		}
 	})
 	if err != nil {
 		return Imported{}, err
 	}
-	return out, b.await(ctx, lsn)
+	return out, svc.await(ctx, lsn)
 }
 
 // check refuses names and ids that are too long, and returns the bytes that
@@ -133,7 +133,7 @@ func (in *Import) check() (size int64, err error) {
 
 // importing plans an import into a bundle.
 type importing struct {
-	b           *Broker
+	svc         *adminService
 	rec         *record
 	q           *queue
 	made        map[string]*partition // by the bundle
@@ -163,15 +163,15 @@ func (p *importing) partition(name string) *partition {
 	if name == "" {
 		name = DefaultPartition
 	}
-	if found := p.b.state.partition(p.q, name); found != nil {
+	if found := p.svc.state.partition(p.q, name); found != nil {
 		return found
 	}
 	if planned := p.made[name]; planned != nil {
 		return planned
 	}
-	planned := &partition{queue: p.q, name: name, partitionMeta: &partitionMeta{id: p.b.state.reservePartition(p.rec)}}
+	planned := &partition{queue: p.q, name: name, partitionMeta: &partitionMeta{id: p.svc.state.reservePartition(p.rec)}}
 	p.made[name] = planned
-	p.rec.add(&partitionNew{id: planned.id, queue: p.q.id, uuid: p.b.newID(p.rec.timestamp), name: name, created: p.rec.timestamp})
+	p.rec.add(&partitionNew{id: planned.id, queue: p.q.id, uuid: p.svc.newID(p.rec.timestamp), name: name, created: p.rec.timestamp})
 	return planned
 }
 
@@ -215,7 +215,7 @@ func (p *importing) register(in *ImportGroup) queend.GroupID {
 	case in.Mode != "new" && in.Mode != "all":
 		sub.mode = "timestamp"
 	}
-	ev := p.b.newGroup(p.rec, p.q.id, in.Name, sub, in.Conflation && in.Name != QueueMode)
+	ev := p.svc.newGroup(p.rec, p.q.id, in.Name, sub, in.Conflation && in.Name != QueueMode)
 	p.rec.add(ev)
 	p.out.Groups++
 	return ev.id
@@ -223,13 +223,13 @@ func (p *importing) register(in *ImportGroup) queend.GroupID {
 
 func (p *importing) deadLetter(in *ImportLetter) error {
 	if in.ID.IsZero() {
-		in.ID = p.b.newID(p.rec.timestamp)
+		in.ID = p.svc.newID(p.rec.timestamp)
 	}
-	if p.deadLetters[in.ID] || p.b.state.deadLetters[in.ID] != nil {
+	if p.deadLetters[in.ID] || p.svc.state.deadLetters[in.ID] != nil {
 		p.out.Known++
 		return nil
 	}
-	payload, encrypted, reason := p.b.protect(p.q.options.EncryptionEnabled, in.Payload)
+	payload, encrypted, reason := p.svc.producer.protect(p.q.options.EncryptionEnabled, in.Payload)
 	if reason != "" {
 		return refuse(CodeBadRequest, reason)
 	}
@@ -237,7 +237,7 @@ func (p *importing) deadLetter(in *ImportLetter) error {
 	if in.Producer != nil {
 		m.Producer, m.HasProducer = []byte(*in.Producer), true
 	}
-	p.b.addDeadLetter(p.rec, p.partition(in.Partition), in.Group, in.Offset, &m, &deadLetterBody{
+	p.svc.deadLetters.addDeadLetter(p.rec, p.partition(in.Partition), in.Group, in.Offset, &m, &deadLetterBody{
 		retries: in.Retries, attempts: in.Attempts, enqueued: in.Enqueued, text: in.Error, payload: payload,
 	})
 	p.deadLetters[in.ID] = true

@@ -76,7 +76,7 @@ func TestAnImportedDeadLetterIsOneLikeAnyOther(t *testing.T) {
 			t.Fatalf("%+v", l)
 		}
 	}
-	if got := r.b.state.totals.DeadLetters; got != 0 {
+	if got := r.b.engine.state.totals.DeadLetters; got != 0 {
 		t.Errorf("%d failures are counted", got)
 	}
 	if got := r.imports(Import{Letters: in.Letters[1:]}); got != (Imported{Known: 1}) {

@@ -46,11 +46,11 @@ type jobTable struct {
 
 // report records the outcome of one attempt at a job. Work that was
 // interrupted by Close neither failed nor succeeded.
-func (b *Broker) report(j job, err error) {
+func (e *engine) report(j job, err error) {
 	if errors.Is(err, errStopped) {
 		return
 	}
-	t := &b.jobs
+	t := &e.jobs
 	t.mu.Lock()
 	before := t.last[j]
 	if t.last[j] = err; err != nil {
@@ -59,9 +59,9 @@ func (b *Broker) report(j job, err error) {
 	t.mu.Unlock()
 	switch {
 	case err != nil:
-		b.cfg.Log.Error("storage: "+jobNames[j]+" failed and will be tried again", "error", err)
+		e.cfg.Log.Error("storage: "+jobNames[j]+" failed and will be tried again", "error", err)
 	case before != nil:
-		b.cfg.Log.Info("storage: " + jobNames[j] + " works again")
+		e.cfg.Log.Info("storage: " + jobNames[j] + " works again")
 	}
 }
 

@@ -24,7 +24,7 @@ func (r *rig) jobStatus(j job) JobStatus { return r.b.Health().Jobs[j] }
 // hide makes every access below dir fail, even for root, until restore is called.
 func (r *rig) hide(dir string) (restore func()) {
 	r.Helper()
-	r.b.storage.files.close()
+	r.b.store.files.close()
 	r.must(os.Rename(dir, dir+".away"))
 	r.must(os.WriteFile(dir, nil, 0o600))
 	return func() {
@@ -40,32 +40,32 @@ func TestAFailedJobIsReportedUntilItsRetrySucceeds(t *testing.T) {
 	}{
 		{jobFlush, func(r *rig) func() {
 			r.push("a")
-			r.later(r.b.cfg.SealAgeSeconds * Second)
-			return r.hide(r.b.storage.dir.segments())
+			r.later(r.b.engine.cfg.SealAgeSeconds * Second)
+			return r.hide(r.b.store.dir.segments())
 		}},
 		{jobMerge, func(r *rig) func() {
 			for _, id := range series("m", mergeFan) {
 				r.push(id)
 				r.flushed()
 			}
-			return r.hide(r.b.storage.dir.segments())
+			return r.hide(r.b.store.dir.segments())
 		}},
 		{jobCheckpoint, func(r *rig) func() {
-			r.b.cfg.CheckpointBytes = 1
+			r.b.engine.cfg.CheckpointBytes = 1
 			r.push("a")
-			restore := r.hide(r.b.storage.dir.checkpoints())
+			restore := r.hide(r.b.store.dir.checkpoints())
 			return func() {
 				restore()
-				r.b.cfg.CheckpointBytes = 1 << 30 // only the failure makes it due now
+				r.b.engine.cfg.CheckpointBytes = 1 << 30 // only the failure makes it due now
 			}
 		}},
 		{jobCleanup, func(r *rig) func() {
 			r.checkpointed(true)
-			oldest := r.b.storage.checkpoints.chains[0].files[0].path
+			oldest := r.b.store.checkpoints.chains[0].files[0].path
 			r.checkpointed(true)
 			r.must(os.Remove(oldest))
 			r.must(os.MkdirAll(filepath.Join(oldest, "busy"), 0o700))
-			if err := r.b.checkpoint(true, false); err == nil {
+			if err := r.b.store.checkpoint(true, false); err == nil {
 				r.Fatal("the oldest checkpoint was deleted")
 			}
 			return func() { r.must(os.Remove(filepath.Join(oldest, "busy"))) }
@@ -77,16 +77,16 @@ func TestAFailedJobIsReportedUntilItsRetrySucceeds(t *testing.T) {
 			r.push("b")
 			r.reopen()
 			r.later(11 * Second)
-			return r.hide(r.b.storage.dir.segments())
+			return r.hide(r.b.store.dir.segments())
 		}},
 		{jobDelete, func(r *rig) func() {
 			r.push("a")
 			r.flushed()
 			_, err := r.b.DeleteQueue(r.Context(), DefaultTenant, "q")
 			r.must(err)
-			r.must(r.b.mergeIfDue())
-			r.must(r.b.awaitSynced(r.b.log.Last()))
-			return r.hide(r.b.storage.dir.segments())
+			r.must(r.b.store.mergeIfDue())
+			r.must(r.b.engine.awaitSynced(r.b.engine.log.Last()))
+			return r.hide(r.b.store.dir.segments())
 		}},
 		{jobSpool, func(r *rig) func() {
 			r.maintenance(true)
@@ -99,14 +99,14 @@ func TestAFailedJobIsReportedUntilItsRetrySucceeds(t *testing.T) {
 			r.reopen()
 			r.push("a")
 			r.reopen()
-			restore := r.hide(r.b.storage.dir.segments())
-			r.b.initHistory()
+			restore := r.hide(r.b.store.dir.segments())
+			r.b.telemetry.initHistory()
 			return restore
 		}},
 		{jobDiskCheck, func(r *rig) func() {
-			before := r.b.cfg.StatDisk
-			r.b.cfg.StatDisk = func(string) (uint64, uint64, error) { return 0, 0, syscall.EIO }
-			return func() { r.b.cfg.StatDisk = before }
+			before := r.b.engine.cfg.StatDisk
+			r.b.engine.cfg.StatDisk = func(string) (uint64, uint64, error) { return 0, 0, syscall.EIO }
+			return func() { r.b.engine.cfg.StatDisk = before }
 		}},
 	} {
 		t.Run(jobNames[c.job], func(t *testing.T) {
@@ -140,12 +140,12 @@ func TestAFailedFlushLeavesNoFiles(t *testing.T) {
 	r.must(err)
 	// The large partition gets file 1. Every attempt at the shared file finds its name taken.
 	for id := range queend.FileID(writeTries) {
-		r.must(os.Mkdir(r.b.storage.dir.segment(id+2), 0o700))
+		r.must(os.Mkdir(r.b.store.dir.segment(id+2), 0o700))
 	}
-	if _, err := r.b.flush(); !errors.Is(err, os.ErrExist) {
+	if _, err := r.b.store.flush(); !errors.Is(err, os.ErrExist) {
 		t.Fatalf("flush: %v", err)
 	}
-	if _, err := os.Stat(r.b.storage.dir.segment(1)); !errors.Is(err, os.ErrNotExist) {
+	if _, err := os.Stat(r.b.store.dir.segment(1)); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("the file of the failed flush: %v", err)
 	}
 	if got := r.jobStatus(jobFlush).Failures; got != writeTries {
@@ -179,11 +179,11 @@ func TestDeltasExtendTheNewestStateAndNotAFailedBase(t *testing.T) {
 		r.pushTo(name, "p", "a") // a base that is worth deltas
 	}
 	r.checkpointed(true)
-	r.b.storage.checkpoints.serial++
-	serial := r.b.storage.checkpoints.serial
-	_, err := r.b.writeCheckpoint(checkpointHeader{serial: serial, base: serial})
+	r.b.store.checkpoints.serial++
+	serial := r.b.store.checkpoints.serial
+	_, err := r.b.store.writeCheckpoint(checkpointHeader{serial: serial, base: serial})
 	r.must(err)
-	r.b.locked(func() { r.b.state.endSnapshot(false) })
+	r.b.engine.locked(func() { r.b.engine.state.endSnapshot(false) })
 	r.push("b")
 	r.reopen()
 	r.reopen()

@@ -24,51 +24,58 @@ const (
 	sampleBytes        = 64 << 20 // of payloads
 )
 
-// checkKeys decrypts a sample of the stored messages. It runs during boot,
+type keyChecker struct {
+	*engine
+	store *storage
+	spool *spool
+}
+
+// checkStoredKeys decrypts a sample of the stored messages. It runs during boot,
 // before anything is changed on disk.
-func (b *Broker) checkKeys() error {
-	wanted := b.cfg.EncryptionKey != nil
-	for _, q := range b.state.queues {
+func checkStoredKeys(e *engine, st *storage, sp *spool) error {
+	c := &keyChecker{e, st, sp}
+	wanted := c.cfg.EncryptionKey != nil
+	for _, q := range c.state.queues {
 		wanted = wanted || q.options.EncryptionEnabled
 	}
 	if !wanted {
 		return nil // a broker that does not use encryption starts without these reads
 	}
-	where := b.sampleQueues(true)
+	where := c.sampleQueues(true)
 	if where == "" {
-		where = b.sampleQueues(false) // the option may have been switched off since
+		where = c.sampleQueues(false) // the option may have been switched off since
 	}
 	if where == "" {
-		where = b.sampleSpool()
+		where = c.sampleSpool()
 	}
 	switch {
 	case where == "":
-	case b.cfg.EncryptionRequired:
-		return fmt.Errorf("QUEEN_ENCRYPTION_REQUIRED is set, but %w (found in %s)", b.keys.keyError(), where)
+	case c.cfg.EncryptionRequired:
+		return fmt.Errorf("QUEEN_ENCRYPTION_REQUIRED is set, but %w (found in %s)", c.keys.keyError(), where)
 	default:
-		b.keys.noteUndecryptable(where)
+		c.keys.noteUndecryptable(where)
 	}
 	return nil
 }
 
 // sampleQueues looks at the queues that encrypt, and the traces, or at the
 // others. It names the first message that does not decrypt, or returns "".
-func (b *Broker) sampleQueues(encrypting bool) (where string) {
-	parts := b.chooseSample(encrypting)
+func (c *keyChecker) sampleQueues(encrypting bool) (where string) {
+	parts := c.chooseSample(encrypting)
 	budget := sampleBytes
 	for _, p := range parts {
 		count := min(sampleMessages/len(parts), samplePerPartition)
 		for i := range evenly(int64(p.end-p.start), int64(count)) {
 			off := p.start + queend.Offset(i)
-			v := b.viewSpan(p, off, 1)
+			v := c.store.viewSpan(p, off, 1)
 			msgs, err := v.read(0)
 			v.release()
 			if err != nil { // damage does not keep the broker from starting
-				b.cfg.Log.Warn("a message could not be read to check the encryption key", "error", err)
+				c.cfg.Log.Warn("a message could not be read to check the encryption key", "error", err)
 				break
 			}
 			for k := range msgs {
-				if !b.decrypts(p, &msgs[k]) {
+				if !c.decrypts(p, &msgs[k]) {
 					return describeMessageAt(p, off)
 				}
 				if budget -= len(msgs[k].Payload); budget < 0 {
@@ -82,10 +89,10 @@ func (b *Broker) sampleQueues(encrypting bool) (where string) {
 
 // chooseSample returns the partitions to look at. Keys change with time, so the
 // ones with the oldest and the newest message come first.
-func (b *Broker) chooseSample(encrypting bool) []*partition {
+func (c *keyChecker) chooseSample(encrypting bool) []*partition {
 	var all []*partition
 	var oldest, newest *partition
-	for p := range b.state.partitions.all() {
+	for p := range c.state.partitions.all() {
 		if p.empty() || p.queue.name == historyQueue || (p.queue.options.EncryptionEnabled || p.queue.name == tracesQueue) != encrypting {
 			continue
 		}
@@ -147,7 +154,7 @@ func evenly(n, count int64) iter.Seq[int64] {
 
 // decrypts reports whether the keys open all that the broker has encrypted of a
 // stored message of p.
-func (b *Broker) decrypts(p *partition, m *segment.Message) bool {
+func (c *keyChecker) decrypts(p *partition, m *segment.Message) bool {
 	if !encryptedByBroker(m) {
 		return true
 	}
@@ -161,35 +168,35 @@ func (b *Broker) decrypts(p *partition, m *segment.Message) bool {
 		stored = tr.Data
 	case p == p.queue.deadLetterPartition:
 		var body deadLetterBody
-		if b.state.deadLetters[m.ID] == nil || body.decode(stored) != nil {
+		if c.state.deadLetters[m.ID] == nil || body.decode(stored) != nil {
 			return true // deleted letters stay in the partition for a while
 		}
-		if isEnvelope([]byte(b.keys.decryptText(body.text))) {
+		if isEnvelope([]byte(c.keys.decryptText(body.text))) {
 			return false // filed under another key than the message was pushed with
 		}
 		stored = body.payload
 	}
-	_, decrypted := b.keys.decryptPayload(stored)
+	_, decrypted := c.keys.decryptPayload(stored)
 	return decrypted
 }
 
 // sampleSpool looks at what is not drained of the first and the last spool file.
-func (b *Broker) sampleSpool() (where string) {
-	files, err := b.spool.files()
-	files = slices.DeleteFunc(files, func(n uint64) bool { return n < b.state.spoolPosition.file })
+func (c *keyChecker) sampleSpool() (where string) {
+	files, err := c.spool.files()
+	files = slices.DeleteFunc(files, func(n uint64) bool { return n < c.state.spoolPosition.file })
 	for i := range evenly(int64(len(files)), 2) {
-		path, from := b.spool.path(files[i]), resumeOffset(b.state.spoolPosition, files[i])
+		path, from := c.spool.path(files[i]), resumeOffset(c.state.spoolPosition, files[i])
 		err = errors.Join(err, readSpool(path, func(at int64, _ []byte, rec *spooled) {
 			if where != "" || rec == nil || at < from || !rec.m.Encrypted {
 				return
 			}
-			if _, decrypted := b.keys.decryptPayload(rec.m.Payload); !decrypted {
+			if _, decrypted := c.keys.decryptPayload(rec.m.Payload); !decrypted {
 				where = fmt.Sprintf("a spooled push to queue %q", rec.queue)
 			}
 		}))
 	}
 	if err != nil {
-		b.cfg.Log.Warn("the spool could not be read to check the encryption key", "error", err)
+		c.cfg.Log.Warn("the spool could not be read to check the encryption key", "error", err)
 	}
 	return where
 }

@@ -11,15 +11,15 @@ type labelDelivery struct {
 }
 
 // linkLabels finds the labels that cover a group.
-func (b *Broker) linkLabels(g *group) {
+func (d *dispatcher) linkLabels(g *group) {
 	deliveryOf(g).labels = nil
-	if len(b.state.labels) == 0 {
+	if len(d.state.labels) == 0 {
 		return
 	}
 	q := g.queue
 	keys := []labelKey{{q.tenant, q.namespace, q.task, g.name}, {q.tenant, q.namespace, "", g.name}, {q.tenant, "", q.task, g.name}}
 	for _, key := range keys {
-		if l := b.state.labels[key]; l != nil && !slices.Contains(deliveryOf(g).labels, l) {
+		if l := d.state.labels[key]; l != nil && !slices.Contains(deliveryOf(g).labels, l) {
 			deliveryOf(g).labels = append(deliveryOf(g).labels, l)
 			labelDeliveryOf(l).groups = append(labelDeliveryOf(l).groups, g)
 			if !g.popped {
@@ -50,8 +50,8 @@ func labelDeliveryOf(l *label) *labelDelivery {
 }
 
 // labelAdded links a new label to the groups that it covers.
-func (b *Broker) labelAdded(l *label) {
-	for _, g := range b.state.groups {
+func (d *dispatcher) labelAdded(l *label) {
+	for _, g := range d.state.groups {
 		if l.group == g.name && l.covers(g.queue) {
 			deliveryOf(g).labels = append(deliveryOf(g).labels, l)
 			labelDeliveryOf(l).groups = append(labelDeliveryOf(l).groups, g)
@@ -60,4 +60,4 @@ func (b *Broker) labelAdded(l *label) {
 }
 
 // labelRemoved wakes the parked pops of a label, which register it again.
-func (b *Broker) labelRemoved(l *label) { b.wakeAll(&labelDeliveryOf(l).waiters) }
+func (d *dispatcher) labelRemoved(l *label) { d.wakeAll(&labelDeliveryOf(l).waiters) }

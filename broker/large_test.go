@@ -61,7 +61,7 @@ func TestChangedOptionsReachEveryPartitionOfALargeQueue(t *testing.T) {
 	if ready() != sweepStep {
 		t.Fatalf("%d partitions were examined within the record, want %d", ready(), sweepStep)
 	}
-	for len(r.b.sweeps.pending) > 0 {
+	for len(r.b.engine.sweeps.pending) > 0 {
 		r.b.Tick()
 	}
 	if ready() != n {
@@ -81,9 +81,9 @@ func TestALargeQueueIsSoughtAndDeletedInSeveralRecords(t *testing.T) {
 	first := r.pop(1)
 	first.ack(string(first.Messages[0].TxnID) + "=dlq")
 	inSeveralRecords := func(what string, do func()) {
-		before := r.b.log.Last()
-		if do(); r.b.log.Last()-before < n/bulkStep {
-			t.Errorf("%s took %d records", what, r.b.log.Last()-before)
+		before := r.b.engine.log.Last()
+		if do(); r.b.engine.log.Last()-before < n/bulkStep {
+			t.Errorf("%s took %d records", what, r.b.engine.log.Last()-before)
 		}
 		r.reopen()
 	}
@@ -98,7 +98,7 @@ func TestALargeQueueIsSoughtAndDeletedInSeveralRecords(t *testing.T) {
 			t.Fatalf("existed %v, %v", existed, err)
 		}
 	})
-	if s := r.b.Stats(); s.Queues+s.Partitions+s.DeadLetters+r.b.state.deadLetterIndex.len() != 0 {
+	if s := r.b.Stats(); s.Queues+s.Partitions+s.DeadLetters+r.b.engine.state.deadLetterIndex.len() != 0 {
 		t.Errorf("%d queues, %d partitions and %d dead letters are left", s.Queues, s.Partitions, s.DeadLetters)
 	}
 }
@@ -164,7 +164,7 @@ func TestLargeMessagesAreReadAFewAtATime(t *testing.T) {
 	}
 	r.flushed()
 	seen := 0
-	r.must(readEach(r.b, keys, func(_ *idLookup, messages *messageLoader, p *partition) (segment.Message, bool, bool) {
+	r.must(readEach(newScanner(r.b.engine, r.b.store), keys, func(_ *idLookup, messages *messageLoader, p *partition) (segment.Message, bool, bool) {
 		if messages.loaded > readChunkBytes+size {
 			t.Errorf("%d bytes are loaded at once", messages.loaded)
 		}

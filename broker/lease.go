@@ -11,12 +11,12 @@ import (
 // seconds below 1 counts as 1. It returns how many rows are live and the
 // earliest of their ends, in microseconds; 0 and 0 for a lease that is
 // unknown, over or another tenant's. Errors are those of the write.
-func (b *Broker) Extend(ctx context.Context, tenant queend.ID, lease string, seconds int64) (renewed int, earliest int64, err error) {
+func (svc *consumeService) Extend(ctx context.Context, tenant queend.ID, lease string, seconds int64) (renewed int, earliest int64, err error) {
 	seconds = min(max(seconds, 1), maxLeaseSeconds)
 	var lsn queend.LSN
-	b.locked(func() {
-		rec := b.begin()
-		b.eachLive(rec.timestamp, tenant, lease, func(p *partition, cur *cursor) {
+	svc.locked(func() {
+		rec := svc.begin()
+		svc.eachLive(rec.timestamp, tenant, lease, func(p *partition, cur *cursor) {
 			until := max(cur.inflight.leaseUntil, rec.timestamp+seconds*Second)
 			if until != cur.inflight.leaseUntil {
 				next := cur.clone()
@@ -28,37 +28,37 @@ func (b *Broker) Extend(ctx context.Context, tenant queend.ID, lease string, sec
 			}
 			renewed++
 		})
-		lsn = b.commit(rec)
+		lsn = svc.commit(rec)
 	})
-	return renewed, earliest, b.await(ctx, lsn)
+	return renewed, earliest, svc.await(ctx, lsn)
 }
 
 // Release gives every live row of a lease back at once, as a retry does: no
 // charge, redelivery from above the cursor (A6). It returns how many rows
 // there were.
-func (b *Broker) Release(ctx context.Context, tenant queend.ID, lease string) (released int, err error) {
+func (svc *consumeService) Release(ctx context.Context, tenant queend.ID, lease string) (released int, err error) {
 	var lsn queend.LSN
-	b.locked(func() {
-		rec := b.begin()
-		b.eachLive(rec.timestamp, tenant, lease, func(p *partition, cur *cursor) {
+	svc.locked(func() {
+		rec := svc.begin()
+		svc.eachLive(rec.timestamp, tenant, lease, func(p *partition, cur *cursor) {
 			next := cur.clone()
 			next.inflight.release()
 			next.normalize()
 			rec.add(&cursorSet{partition: p.id, cursor: *next})
 			released++
 		})
-		lsn = b.commit(rec)
+		lsn = svc.commit(rec)
 	})
-	return released, b.await(ctx, lsn)
+	return released, svc.await(ctx, lsn)
 }
 
 // eachLive calls do for the rows that hold the lease and are live at now.
-func (b *Broker) eachLive(now int64, tenant queend.ID, lease string, do func(*partition, *cursor)) {
+func (svc *consumeService) eachLive(now int64, tenant queend.ID, lease string, do func(*partition, *cursor)) {
 	id, err := queend.ParseID(lease)
 	if err != nil || id.IsZero() {
 		return
 	}
-	for _, ref := range b.leasedBy(id) {
+	for _, ref := range svc.delivery.leasedBy(id) {
 		if ref.partition.queue.tenant != tenant {
 			continue
 		}
@@ -72,15 +72,15 @@ func (b *Broker) eachLive(now int64, tenant queend.ID, lease string, do func(*pa
 // (R11): its rows stand as before, attempts included, where the lease is
 // still the claim's. It is for pops with a lease; what autoAck delivered is
 // lost (R7). Nobody waits for the record, which is as durable as the next.
-func (b *Broker) GiveBack(_ context.Context, res *PopResult) {
+func (svc *consumeService) GiveBack(_ context.Context, res *PopResult) {
 	if res.LeaseID.IsZero() {
 		return
 	}
-	b.locked(func() {
-		rec := b.begin()
+	svc.locked(func() {
+		rec := svc.begin()
 		for i := range res.giveBack {
 			c := &res.giveBack[i]
-			if b.state.partitions.get(c.p.id) != c.p || b.state.groups[c.g.id] != c.g {
+			if svc.state.partitions.get(c.p.id) != c.p || svc.state.groups[c.g.id] != c.g {
 				continue
 			}
 			cur := c.p.cursors.find(c.g.id)
@@ -89,7 +89,7 @@ func (b *Broker) GiveBack(_ context.Context, res *PopResult) {
 			}
 			rec.add(&cursorSet{partition: c.p.id, cursor: *unclaimed(cur, c.before)})
 		}
-		b.commit(rec)
+		svc.commit(rec)
 	})
 }
 

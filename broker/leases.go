@@ -14,11 +14,11 @@ type groupPartition struct {
 
 // maybeLeased returns partitions among which are all that the group has a lease on. It
 // searches the leases or the queue, whichever is shorter.
-func (b *Broker) maybeLeased(g *group) (parts []*partition) {
-	if len(g.queue.order) <= len(b.delivery.leases) {
-		return b.state.partitionsAt(g.queue, 0, len(g.queue.order))
+func (d *dispatcher) maybeLeased(g *group) (parts []*partition) {
+	if len(g.queue.order) <= len(d.leases) {
+		return d.state.partitionsAt(g.queue, 0, len(g.queue.order))
 	}
-	for _, lanes := range b.delivery.leases {
+	for _, lanes := range d.leases {
 		for _, l := range lanes {
 			if l.group == g {
 				parts = append(parts, l.partition)
@@ -29,33 +29,33 @@ func (b *Broker) maybeLeased(g *group) (parts []*partition) {
 }
 
 // forgetLeases ends the leases on a partition that goes.
-func (b *Broker) forgetLeases(p *partition) {
+func (d *dispatcher) forgetLeases(p *partition) {
 	for cur := range p.cursors.all() {
-		if g := b.state.groups[cur.group]; g != nil {
-			b.leaseDropped(p, g, cur)
+		if g := d.state.groups[cur.group]; g != nil {
+			d.leaseDropped(p, g, cur)
 		}
 	}
 }
 
-func (b *Broker) leaseHeld(p *partition, g *group, cur *cursor) {
+func (d *dispatcher) leaseHeld(p *partition, g *group, cur *cursor) {
 	if cur.hasLease() {
-		b.delivery.leases[cur.inflight.lease] = append(b.delivery.leases[cur.inflight.lease], groupPartition{p, g})
+		d.leases[cur.inflight.lease] = append(d.leases[cur.inflight.lease], groupPartition{p, g})
 	}
 }
 
-func (b *Broker) leaseDropped(p *partition, g *group, cur *cursor) {
+func (d *dispatcher) leaseDropped(p *partition, g *group, cur *cursor) {
 	if !cur.hasLease() {
 		return
 	}
 	lease := cur.inflight.lease
-	rest := slices.DeleteFunc(b.delivery.leases[lease], func(x groupPartition) bool { return x.partition == p && x.group == g })
+	rest := slices.DeleteFunc(d.leases[lease], func(x groupPartition) bool { return x.partition == p && x.group == g })
 	if len(rest) == 0 {
-		delete(b.delivery.leases, lease)
+		delete(d.leases, lease)
 	} else {
-		b.delivery.leases[lease] = rest
+		d.leases[lease] = rest
 	}
 }
 
 // leasedBy returns the rows that hold a lease, dead or alive. The slice is
 // the index's own.
-func (b *Broker) leasedBy(lease queend.ID) []groupPartition { return b.delivery.leases[lease] }
+func (d *dispatcher) leasedBy(lease queend.ID) []groupPartition { return d.leases[lease] }

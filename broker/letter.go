@@ -13,7 +13,7 @@ type deadLetterEntry struct {
 
 // nextDeadLetterSlot returns the box of a queue and plans the internal partition when
 // there is none.
-func (b *Broker) nextDeadLetterSlot(rec *record, q *queue) *deadLetterSlot {
+func (svc *deadLetterService) nextDeadLetterSlot(rec *record, q *queue) *deadLetterSlot {
 	if box := rec.deadLetterSlots[q.id]; box != nil {
 		return box
 	}
@@ -21,9 +21,9 @@ func (b *Broker) nextDeadLetterSlot(rec *record, q *queue) *deadLetterSlot {
 	if q.deadLetterPartition != nil {
 		box.partition, box.next = q.deadLetterPartition.id, q.deadLetterPartition.end
 	} else {
-		box.partition = b.state.reservePartition(rec)
+		box.partition = svc.state.reservePartition(rec)
 		rec.add(&partitionNew{
-			id: box.partition, queue: q.id, uuid: b.newID(rec.timestamp), name: deadLetterPartitionName,
+			id: box.partition, queue: q.id, uuid: svc.newID(rec.timestamp), name: deadLetterPartitionName,
 			created: rec.timestamp, internal: true,
 		})
 	}
@@ -37,10 +37,10 @@ func (b *Broker) nextDeadLetterSlot(rec *record, q *queue) *deadLetterSlot {
 // fileDeadLetter adds the events that make a message of p a dead letter of the
 // group (R30): its copy and its row. The row of the group is the caller's, in
 // the same bundle.
-func (b *Broker) fileDeadLetter(rec *record, g *group, p *partition, f *deadLetterEntry) {
+func (svc *deadLetterService) fileDeadLetter(rec *record, g *group, p *partition, f *deadLetterEntry) {
 	m := f.m
-	m.ID = b.newID(rec.timestamp)
-	b.addDeadLetter(rec, p, g.name, f.m.Offset, &m, &deadLetterBody{
+	m.ID = svc.newID(rec.timestamp)
+	svc.addDeadLetter(rec, p, g.name, f.m.Offset, &m, &deadLetterBody{
 		id: f.m.ID, retries: f.retries, attempts: f.attempts, enqueued: f.m.Time, text: f.text, payload: f.m.Payload,
 	})
 	rec.totals.DeadLetters++
@@ -48,10 +48,10 @@ func (b *Broker) fileDeadLetter(rec *record, g *group, p *partition, f *deadLett
 
 // addDeadLetter adds the events of a dead letter of p. m is its message but for
 // the payload, which is the body.
-func (b *Broker) addDeadLetter(rec *record, p *partition, group string, original queend.Offset, m *segment.Message, body *deadLetterBody) {
-	box := b.nextDeadLetterSlot(rec, p.queue)
+func (svc *deadLetterService) addDeadLetter(rec *record, p *partition, group string, original queend.Offset, m *segment.Message, body *deadLetterBody) {
+	box := svc.nextDeadLetterSlot(rec, p.queue)
 	if m.Encrypted || p.queue.options.EncryptionEnabled {
-		body.text = b.keys.encryptText(body.text)
+		body.text = svc.keys.encryptText(body.text)
 	}
 	m.Payload = body.encode()
 	appendPushed(&rec.encoder, box.partition, box.next, 1)

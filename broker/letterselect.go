@@ -13,22 +13,22 @@ import (
 // deadLetterSelection is the dead letters that a query chooses: those of a list that failed
 // in [from, to).
 type deadLetterSelection struct {
-	b        *Broker
+	svc      *deadLetterService
 	list     *deadLetterList
 	from, to int64
 }
 
 // selectDeadLetters resolves a query. Dead letters that are filed later are not part of it.
-func (b *Broker) selectDeadLetters(ctx context.Context, query *DeadLetterQuery) (deadLetterSelection, error) {
-	s := deadLetterSelection{b: b, list: &b.state.deadLetterIndex.deadLetterList, from: query.From, to: query.To}
+func (svc *deadLetterService) selectDeadLetters(ctx context.Context, query *DeadLetterQuery) (deadLetterSelection, error) {
+	s := deadLetterSelection{svc: svc, list: &svc.state.deadLetterIndex.deadLetterList, from: query.From, to: query.To}
 	filter := deadLetterFilter{tenant: query.Tenant, partition: query.Partition, group: query.Group, errorContains: query.ErrorContains}
 	var search *deadLetterSearch
-	b.locked(func() {
-		if s.to == 0 || s.to > b.state.lastTimestamp {
-			s.to = b.state.lastTimestamp + 1
+	svc.locked(func() {
+		if s.to == 0 || s.to > svc.state.lastTimestamp {
+			s.to = svc.state.lastTimestamp + 1
 		}
 		if query.Queue != nil {
-			q := b.state.queue(query.Tenant, *query.Queue)
+			q := svc.state.queue(query.Tenant, *query.Queue)
 			if q == nil {
 				s.list = &deadLetterList{}
 				return
@@ -36,7 +36,7 @@ func (b *Broker) selectDeadLetters(ctx context.Context, query *DeadLetterQuery) 
 			s.list, filter.queue = &q.deadLetters, q.id
 		}
 		if filter.queue == 0 || filter != (deadLetterFilter{tenant: query.Tenant, queue: filter.queue}) {
-			search = b.state.deadLetterIndex.search(filter)
+			search = svc.state.deadLetterIndex.search(filter)
 		}
 	})
 	if search == nil {
@@ -44,31 +44,31 @@ func (b *Broker) selectDeadLetters(ctx context.Context, query *DeadLetterQuery) 
 	}
 	source := s.list
 	s.list = &search.matches
-	return s, b.extendSearch(ctx, search, source, s.to)
+	return s, svc.extendSearch(ctx, search, source, s.to)
 }
 
 // extendSearch examines the dead letters of source that a search has not seen, up to a
 // time. Several requests may extend one search at once; they then repeat some work.
-func (b *Broker) extendSearch(ctx context.Context, s *deadLetterSearch, source *deadLetterList, until int64) error {
+func (svc *deadLetterService) extendSearch(ctx context.Context, s *deadLetterSearch, source *deadLetterList, until int64) error {
 	for ctx.Err() == nil {
 		var some []*deadLetter
 		var last *deadLetter
-		b.locked(func() {
+		svc.locked(func() {
 			if some = source.after(s.examined, bulkStep); len(some) > 0 && some[0].failedAt < until {
 				last = some[len(some)-1]
-				some = slices.DeleteFunc(some, func(l *deadLetter) bool { return !b.matches(&s.filter, l) })
+				some = slices.DeleteFunc(some, func(l *deadLetter) bool { return !svc.matches(&s.filter, l) })
 			}
 		})
 		if last == nil {
 			return nil
 		}
-		some, err := b.keepByError(some, s.filter.errorContains)
+		some, err := svc.keepByError(some, s.filter.errorContains)
 		if err != nil {
 			return err
 		}
-		b.locked(func() {
+		svc.locked(func() {
 			for _, l := range some {
-				if b.state.deadLetters[l.id] == l {
+				if svc.state.deadLetters[l.id] == l {
 					s.matches.add(l)
 				}
 			}
@@ -81,25 +81,25 @@ func (b *Broker) extendSearch(ctx context.Context, s *deadLetterSearch, source *
 }
 
 // matches applies the part of a filter that memory can answer.
-func (b *Broker) matches(f *deadLetterFilter, l *deadLetter) bool {
+func (svc *deadLetterService) matches(f *deadLetterFilter, l *deadLetter) bool {
 	if l.queue.tenant != f.tenant || f.group != "" && l.group != f.group {
 		return false
 	}
 	if f.partition == "" {
 		return true
 	}
-	p := b.state.partitions.get(l.partition)
+	p := svc.state.partitions.get(l.partition)
 	return p != nil && p.name == f.partition
 }
 
 // keepByError keeps the dead letters whose error contains the text.
-func (b *Broker) keepByError(some []*deadLetter, text string) ([]*deadLetter, error) {
+func (svc *deadLetterService) keepByError(some []*deadLetter, text string) ([]*deadLetter, error) {
 	if text == "" {
 		return some, nil
 	}
 	matching := map[queend.ID]bool{}
-	err := readEach(b, some, b.storedDeadLetter, func(l DeadLetter) bool {
-		if strings.Contains(b.keys.decryptText(l.Error), text) {
+	err := readEach(svc.scanner, some, svc.storedDeadLetter, func(l DeadLetter) bool {
+		if strings.Contains(svc.keys.decryptText(l.Error), text) {
 			matching[l.ID] = true
 		}
 		return true
@@ -109,7 +109,7 @@ func (b *Broker) keepByError(some []*deadLetter, text string) ([]*deadLetter, er
 
 // page returns a page of the selection, the newest first, and the size of the selection.
 func (s *deadLetterSelection) page(limit, offset int) (some []*deadLetter, total int) {
-	s.b.locked(func() {
+	s.svc.locked(func() {
 		first, end := s.list.countBefore(s.from), s.list.countBefore(s.to)
 		total = max(end-first, 0)
 		for i := end - 1 - max(offset, 0); i >= first && len(some) < limit; i-- {
@@ -126,7 +126,7 @@ func (s *deadLetterSelection) batches() iter.Seq[[]*deadLetter] {
 		last := &deadLetter{failedAt: s.from, storedAt: math.MinInt64}
 		for {
 			var some []*deadLetter
-			s.b.locked(func() { some = s.list.after(last, bulkStep) })
+			s.svc.locked(func() { some = s.list.after(last, bulkStep) })
 			some = slices.DeleteFunc(some, func(l *deadLetter) bool { return l.failedAt >= s.to })
 			if len(some) == 0 {
 				return
@@ -139,8 +139,8 @@ func (s *deadLetterSelection) batches() iter.Seq[[]*deadLetter] {
 }
 
 // deadLettersOf selects the dead letters that a queue has now.
-func (b *Broker) deadLettersOf(q *queue) deadLetterSelection {
-	s := deadLetterSelection{b: b, list: &q.deadLetters, from: beforeAll}
-	b.locked(func() { s.to = b.state.lastTimestamp + 1 })
+func (svc *deadLetterService) deadLettersOf(q *queue) deadLetterSelection {
+	s := deadLetterSelection{svc: svc, list: &q.deadLetters, from: beforeAll}
+	svc.locked(func() { s.to = svc.state.lastTimestamp + 1 })
 	return s
 }

@@ -119,17 +119,17 @@ func TestNothingIsLostWhileTheStorageWorks(t *testing.T) {
 	cfg.TailBytes, cfg.AdmitBytes = 16<<10, -1
 	b := openTest(t, cfg)
 	l := &load{t: t, b: b, stop: make(chan struct{}), sent: map[string]queend.ID{}, got: map[string]int{}}
-	b.locked(func() {
-		rec := b.begin()
+	b.engine.locked(func() {
+		rec := b.engine.begin()
 		for q := range loadQueues {
 			opts := DefaultOptions()
 			opts.RetentionEnabled, opts.CompletedRetentionSeconds = true, 1
 			rec.add(&queueSet{
-				id: queend.QueueID(q + 1), uuid: b.newID(rec.timestamp), tenant: DefaultTenant, name: fmt.Sprint("q", q),
+				id: queend.QueueID(q + 1), uuid: b.engine.newID(rec.timestamp), tenant: DefaultTenant, name: fmt.Sprint("q", q),
 				created: rec.timestamp, options: opts,
 			})
 		}
-		b.commit(rec)
+		b.engine.commit(rec)
 	})
 	var producers, others sync.WaitGroup
 	for who := range 4 {

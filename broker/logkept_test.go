@@ -23,22 +23,22 @@ func TestALargeStateIsWrittenWholeSeldomUnlessTheDiskIsFull(t *testing.T) {
 		// grow adds bytes to the log, and returns the newest base and the size of the log after that.
 		grow := func(bytes int64) (serial uint64, base, log int64) {
 			l.push(int(bytes), fmt.Sprint(len(l.all)))
-			if err := b.await(context.Background(), b.log.Last()); err != nil {
+			if err := b.engine.await(context.Background(), b.engine.log.Last()); err != nil {
 				t.Fatal(err)
 			}
-			if err := b.checkpointIfDue(cfg.Now()); err != nil {
+			if err := b.store.checkpointIfDue(cfg.Now()); err != nil {
 				t.Fatal(err)
 			}
-			chains := b.storage.checkpoints.chains
+			chains := b.store.checkpoints.chains
 			newest := chains[len(chains)-1].files[0]
-			return newest.serial, newest.size, b.log.Stats().DiskBytes
+			return newest.serial, newest.size, b.engine.log.Stats().DiskBytes
 		}
 		l.flush()
 		first, base, _ := grow(1)
 		if serial, _, _ := grow(logPerBase / 2 * base); serial != first {
 			t.Fatal("a base is written for half of the log that is worth one")
 		}
-		b.disk.full.Store(full)
+		b.engine.disk.full.Store(full)
 		more := base
 		if full {
 			more = 1

@@ -17,52 +17,52 @@ type MaintenanceStatus struct {
 }
 
 // MaintenanceStatus reads the switches and the spool.
-func (b *Broker) MaintenanceStatus(ctx context.Context) (MaintenanceStatus, error) {
-	s := b.spoolStatus()
-	b.locked(func() { s.Maintenance, s.PopMaintenance = b.state.maintenance, b.state.popMaintenance })
-	return s, b.awaitAll(ctx)
+func (svc *adminService) MaintenanceStatus(ctx context.Context) (MaintenanceStatus, error) {
+	s := svc.spoolStatus()
+	svc.locked(func() { s.Maintenance, s.PopMaintenance = svc.state.maintenance, svc.state.popMaintenance })
+	return s, svc.awaitAll(ctx)
 }
 
-func (b *Broker) spoolStatus() MaintenanceStatus {
-	s := b.spool
+func (svc *adminService) spoolStatus() MaintenanceStatus {
+	s := svc.spool
 	return MaintenanceStatus{
-		Buffered: max(s.pending.Load(), 0), Healthy: !b.jobs.failing(jobSpool), FailedFiles: s.failed.Load(),
+		Buffered: max(s.pending.Load(), 0), Healthy: !svc.jobs.failing(jobSpool), FailedFiles: s.failed.Load(),
 		FailedBytes: s.failedBytes.Load(),
 	}
 }
 
 // SetMaintenance switches push maintenance (R120), durably. Switched off, the
 // spool is drained in the background.
-func (b *Broker) SetMaintenance(ctx context.Context, on bool) (MaintenanceStatus, error) {
-	err := b.setFlags(ctx, func(f *flagsSet) { f.maintenance = on })
+func (svc *adminService) SetMaintenance(ctx context.Context, on bool) (MaintenanceStatus, error) {
+	err := svc.setFlags(ctx, func(f *flagsSet) { f.maintenance = on })
 	if err != nil {
 		return MaintenanceStatus{}, err
 	}
-	b.spool.wakeDrain()
-	return b.MaintenanceStatus(ctx)
+	svc.spool.wakeDrain()
+	return svc.MaintenanceStatus(ctx)
 }
 
 // SetPopMaintenance switches pop maintenance (R121), durably. Switched on, it
 // answers every parked pop at once.
-func (b *Broker) SetPopMaintenance(ctx context.Context, on bool) (MaintenanceStatus, error) {
-	err := b.setFlags(ctx, func(f *flagsSet) { f.popMaintenance = on })
+func (svc *adminService) SetPopMaintenance(ctx context.Context, on bool) (MaintenanceStatus, error) {
+	err := svc.setFlags(ctx, func(f *flagsSet) { f.popMaintenance = on })
 	if err != nil {
 		return MaintenanceStatus{}, err
 	}
-	return b.MaintenanceStatus(ctx)
+	return svc.MaintenanceStatus(ctx)
 }
 
-func (b *Broker) setFlags(ctx context.Context, change func(*flagsSet)) error {
+func (svc *adminService) setFlags(ctx context.Context, change func(*flagsSet)) error {
 	var lsn queend.LSN
-	b.locked(func() {
-		before := flagsSet{b.state.maintenance, b.state.popMaintenance}
+	svc.locked(func() {
+		before := flagsSet{svc.state.maintenance, svc.state.popMaintenance}
 		ev := before
 		change(&ev)
-		rec := b.begin()
+		rec := svc.begin()
 		if ev != before {
 			rec.add(&ev)
 		}
-		lsn = b.commit(rec)
+		lsn = svc.commit(rec)
 	})
-	return b.await(ctx, lsn)
+	return svc.await(ctx, lsn)
 }

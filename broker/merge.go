@@ -28,88 +28,87 @@ const (
 )
 
 // mergeIfDue merges until nothing is worth it.
-func (b *Broker) mergeIfDue() (err error) {
-	b.storage.merging.Lock()
-	defer b.storage.merging.Unlock()
-	defer func() { b.report(jobMerge, err) }()
+func (s *storage) mergeIfDue() (err error) {
+	s.merging.Lock()
+	defer s.merging.Unlock()
+	defer func() { s.report(jobMerge, err) }()
 	for range mergesPerRound {
 		var files []queend.FileID
-		b.locked(func() {
-			b.dropUnused()
-			files = b.chooseMerge()
+		s.locked(func() {
+			s.dropUnused()
+			files = s.chooseMerge()
 			for _, id := range files {
-				b.storage.files.Pin(id)
+				s.files.Pin(id)
 			}
 		})
 		if len(files) == 0 {
 			return nil
 		}
-		err := b.merge(files)
+		err := s.merge(files)
 		for _, id := range files {
-			b.storage.files.Unpin(id)
+			s.files.Unpin(id)
 		}
 		if err != nil {
 			return fmt.Errorf("merge of segment files %v: %w", files, err)
 		}
-		b.storage.step("merged")
+		s.step("merged")
 	}
 	return nil
 }
 
 // dropUnused retires files that no partition names.
-func (b *Broker) dropUnused() {
-	rec := b.begin()
-	for _, id := range b.state.catalog.IDs() {
-		if b.state.catalog.Files[id].Runs == 0 {
+func (s *storage) dropUnused() {
+	rec := s.begin()
+	for _, id := range s.state.catalog.IDs() {
+		if s.state.catalog.Files[id].Runs == 0 {
 			rec.add(&fileGone{id})
 		}
 	}
-	b.commitLocal(rec)
+	s.commitLocal(rec)
 }
 
 // chooseMerge returns the files that should be merged next: those that are
 // half dead, else a row of about the same size; none when nothing is due.
-func (b *Broker) chooseMerge() []queend.FileID {
+func (s *storage) chooseMerge() []queend.FileID {
 	var dead []*index.File
 	tiers := map[int][]*index.File{}
-	for _, f := range b.state.catalog.Files {
+	for _, f := range s.state.catalog.Files {
 		switch {
 		case 2*f.Dead >= f.Bytes:
 			dead = append(dead, f)
-		case f.LiveBytes() >= b.cfg.SegmentBytes/16 && 8*f.Whole >= 7*f.Runs:
+		case f.LiveBytes() >= s.cfg.SegmentBytes/16 && 8*f.Whole >= 7*f.Runs:
 			// It would be copied for nothing.
-		case f.LiveBytes() < b.cfg.SegmentBytes/2:
+		case f.LiveBytes() < s.cfg.SegmentBytes/2:
 			tier := bits.Len64(uint64(max(f.LiveBytes(), smallestTier)/smallestTier)) / 3
 			tiers[tier] = append(tiers[tier], f)
 		}
 	}
 	if len(dead) > 0 {
-		return b.fitOneMerge(dead)
+		return s.fitOneMerge(dead)
 	}
 	fan := mergeFan
-	s := &b.storage
-	if b.now()-s.sweptAt >= b.cfg.SealAgeSeconds*Second {
+	if s.now()-s.sweptAt >= s.cfg.SealAgeSeconds*Second {
 		fan = 2 // old small files are merged even when there are few
 	}
 	for _, tier := range slices.Sorted(maps.Keys(tiers)) {
 		if len(tiers[tier]) >= fan {
-			if files := b.fitOneMerge(tiers[tier]); len(files) > 1 {
+			if files := s.fitOneMerge(tiers[tier]); len(files) > 1 {
 				return files
 			}
 		}
 	}
 	if fan == 2 {
-		s.sweptAt = b.now()
+		s.sweptAt = s.now()
 	}
 	return nil
 }
 
 // fitOneMerge returns the oldest of the files that fit one merge, at least one.
-func (b *Broker) fitOneMerge(files []*index.File) (ids []queend.FileID) {
+func (s *storage) fitOneMerge(files []*index.File) (ids []queend.FileID) {
 	slices.SortFunc(files, func(a, b *index.File) int { return cmp.Compare(a.ID, b.ID) })
 	sum := int64(0)
 	for _, f := range files {
-		if len(ids) > 0 && (sum+f.LiveBytes() > b.cfg.SegmentBytes || len(ids) == mergeFiles) {
+		if len(ids) > 0 && (sum+f.LiveBytes() > s.cfg.SegmentBytes || len(ids) == mergeFiles) {
 			break
 		}
 		sum += f.LiveBytes()
@@ -138,50 +137,50 @@ type mergePart struct {
 
 // merge writes the live runs of some files anew and puts the new files in
 // their place. The files are pinned.
-func (b *Broker) merge(files []queend.FileID) error {
-	parts, err := b.mergeParts(files)
+func (s *storage) merge(files []queend.FileID) error {
+	parts, err := s.mergeParts(files)
 	if err != nil {
 		return err
 	}
 	alive := map[queend.FileID]int{}
 	for i := range parts {
-		for _, s := range parts[i].sources {
-			alive[s.file]++
+		for _, src := range parts[i].sources {
+			alive[src.file]++
 		}
 	}
-	written, err := b.writeMerged(parts)
+	written, err := s.writeMerged(parts)
 	if err == nil {
-		err = b.primeMerged(parts, written)
+		err = s.primeMerged(parts, written)
 	}
 	if err == nil {
-		b.storage.step("merge written")
-		err = b.installMerge(files, written, alive)
+		s.step("merge written")
+		err = s.installMerge(files, written, alive)
 	}
 	if err != nil {
 		for i := range written {
-			b.storage.files.closeFile(written[i].id)
+			s.files.closeFile(written[i].id)
 		}
-		b.discard(written...)
+		s.discard(written...)
 	}
 	return err
 }
 
 // primeMerged caches the hashes of merged runs if those of their sources were
 // cached, so that no push has to wait for a large run to be read.
-func (b *Broker) primeMerged(parts []mergePart, written []writtenFile) error {
+func (s *storage) primeMerged(parts []mergePart, written []writtenFile) error {
 	hot := map[queend.PartitionID]queend.QueueID{}
 	for i := range parts {
-		for _, s := range parts[i].sources {
-			placed := runOf(s.file, &s.entry)
-			if _, ok := b.storage.ids.get(keyOf(&placed.run, partHashes, 0)); ok {
-				hot[parts[i].id] = s.entry.Queue
+		for _, src := range parts[i].sources {
+			placed := runOf(src.file, &src.entry)
+			if _, ok := s.ids.get(keyOf(&placed.run, partHashes, 0)); ok {
+				hot[parts[i].id] = src.entry.Queue
 			}
 		}
 	}
 	for i := range written {
 		for _, placed := range written[i].runs {
 			if q, ok := hot[placed.partition]; ok {
-				if err := b.prime(q, placed); err != nil {
+				if err := s.prime(q, placed); err != nil {
 					return err
 				}
 			}
@@ -191,15 +190,15 @@ func (b *Broker) primeMerged(parts []mergePart, written []writtenFile) error {
 }
 
 // prime caches filter and hashes of a run.
-func (b *Broker) prime(q queend.QueueID, placed partitionRun) error {
-	return b.storage.files.use(placed.run.File, func(r *segment.Reader) error {
+func (s *storage) prime(q queend.QueueID, placed partitionRun) error {
+	return s.files.use(placed.run.File, func(r *segment.Reader) error {
 		for _, part := range []idPart{partFilter, partHashes} {
 			n := runRead{key: keyOf(&placed.run, part, 0), queue: q, owner: placed.partition, run: placed.run}
 			v, size, err := n.read(r)
 			if err != nil {
 				return err
 			}
-			b.storage.ids.put(n.key, v, size)
+			s.ids.put(n.key, v, size)
 		}
 		return nil
 	})
@@ -207,11 +206,11 @@ func (b *Broker) prime(q queend.QueueID, placed partitionRun) error {
 
 // installMerge logs a merge. Memory must not name more runs of the files
 // than the merge has read.
-func (b *Broker) installMerge(files []queend.FileID, written []writtenFile, alive map[queend.FileID]int) error {
+func (s *storage) installMerge(files []queend.FileID, written []writtenFile, alive map[queend.FileID]int) error {
 	var err error
-	b.locked(func() {
+	s.locked(func() {
 		for _, id := range files {
-			if f := b.state.catalog.Files[id]; f == nil || f.Runs > alive[id] {
+			if f := s.state.catalog.Files[id]; f == nil || f.Runs > alive[id] {
 				err = fmt.Errorf("segment file %d has not the runs that partitions name", id)
 			}
 		}
@@ -220,12 +219,12 @@ func (b *Broker) installMerge(files []queend.FileID, written []writtenFile, aliv
 		return err
 	}
 	if len(written) == 0 {
-		b.locked(func() {
-			rec := b.begin()
+		s.locked(func() {
+			rec := s.begin()
 			for _, id := range files {
 				rec.add(&fileGone{id})
 			}
-			b.commitLocal(rec)
+			s.commitLocal(rec)
 		})
 	}
 	for i := range written {
@@ -233,16 +232,16 @@ func (b *Broker) installMerge(files []queend.FileID, written []writtenFile, aliv
 		if i == len(written)-1 {
 			gone = files
 		}
-		b.install(&written[i], files, gone)
+		s.install(&written[i], files, gone)
 	}
 	return nil
 }
 
 // mergeParts reads what the files hold and keeps what partitions still name.
-func (b *Broker) mergeParts(files []queend.FileID) ([]mergePart, error) {
+func (s *storage) mergeParts(files []queend.FileID) ([]mergePart, error) {
 	byID := map[queend.PartitionID][]source{}
 	for _, id := range files {
-		err := b.storage.files.use(id, func(r *segment.Reader) error {
+		err := s.files.use(id, func(r *segment.Reader) error {
 			return r.Entries(func(e segment.Entry) error {
 				byID[e.Partition] = append(byID[e.Partition], source{id, e})
 				return nil
@@ -254,10 +253,10 @@ func (b *Broker) mergeParts(files []queend.FileID) ([]mergePart, error) {
 	}
 	var parts []mergePart
 	for step := range slices.Chunk(slices.Sorted(maps.Keys(byID)), snapshotStep) {
-		b.locked(func() {
+		s.locked(func() {
 			for _, id := range step {
-				if p := b.state.partitions.get(id); p != nil {
-					if m := b.mergePart(p, byID[id]); len(m.sources) > 0 {
+				if p := s.state.partitions.get(id); p != nil {
+					if m := s.mergePart(p, byID[id]); len(m.sources) > 0 {
 						parts = append(parts, m)
 					}
 				}
@@ -267,20 +266,20 @@ func (b *Broker) mergeParts(files []queend.FileID) ([]mergePart, error) {
 	return parts, nil
 }
 
-func (b *Broker) mergePart(p *partition, all []source) mergePart {
+func (s *storage) mergePart(p *partition, all []source) mergePart {
 	m := mergePart{id: p.id, start: p.start}
-	m.leased, _ = p.leasedIDs(b.now())
-	for _, s := range all {
-		i := p.runs().At(s.entry.First)
-		if i == len(p.runs()) || p.runs()[i].File != s.file || p.runs()[i].Pos != s.entry.Pos {
+	m.leased, _ = p.leasedIDs(s.now())
+	for _, src := range all {
+		i := p.runs().At(src.entry.First)
+		if i == len(p.runs()) || p.runs()[i].File != src.file || p.runs()[i].Pos != src.entry.Pos {
 			continue // dropped, or merged already
 		}
-		m.sources = append(m.sources, s)
-		if s.entry.Last >= p.start {
-			m.bytes += int64(s.entry.Bytes)
+		m.sources = append(m.sources, src)
+		if src.entry.Last >= p.start {
+			m.bytes += int64(src.entry.Bytes)
 		}
 		if i == 0 {
-			m.cutoff = b.now() - b.idWindow(p)
+			m.cutoff = s.now() - s.idWindow(p)
 		}
 	}
 	slices.SortFunc(m.sources, func(a, b source) int { return cmp.Compare(a.entry.First, b.entry.First) })
@@ -289,16 +288,16 @@ func (b *Broker) mergePart(p *partition, all []source) mergePart {
 
 // writeMerged writes the files of a merge and syncs them and their directory.
 // With an error it returns the files that were complete by then.
-func (b *Broker) writeMerged(parts []mergePart) ([]writtenFile, error) {
-	p := b.pacer()
+func (s *storage) writeMerged(parts []mergePart) ([]writtenFile, error) {
+	p := s.pacer()
 	var files []writtenFile
 	write := func(parts []mergePart) error {
 		if len(parts) == 0 {
 			return nil
 		}
-		f, err := b.writeSegment(jobMerge, p.pace, func(w *segment.Writer) error {
+		f, err := s.writeSegment(jobMerge, p.pace, func(w *segment.Writer) error {
 			for i := range parts {
-				if err := b.copyPart(w, &parts[i]); err != nil {
+				if err := s.copyPart(w, &parts[i]); err != nil {
 					return err
 				}
 			}
@@ -320,33 +319,33 @@ func (b *Broker) writeMerged(parts []mergePart) ([]writtenFile, error) {
 	if err := write(shared); err != nil {
 		return files, err
 	}
-	return files, syncDir(b.storage.dir.segments())
+	return files, syncDir(s.dir.segments())
 }
 
 // copyPart copies the runs of a partition; neighbours become one run.
-func (b *Broker) copyPart(w *segment.Writer, m *mergePart) error {
+func (s *storage) copyPart(w *segment.Writer, m *mergePart) error {
 	joins := func(i int) bool { // source i goes on where the one before it ends
 		return i > 0 && i < len(m.sources) && m.sources[i-1].entry.Last+1 == m.sources[i].entry.First
 	}
 	for i := range m.sources {
-		s := &m.sources[i]
+		src := &m.sources[i]
 		if !joins(i) {
 			if i > 0 {
 				if err := w.End(); err != nil {
 					return err
 				}
 			}
-			w.Begin(s.entry.Queue, s.entry.Partition)
+			w.Begin(src.entry.Queue, src.entry.Partition)
 		}
-		err := b.storage.files.use(s.file, func(r *segment.Reader) error {
-			from := s.entry.First
+		err := s.files.use(src.file, func(r *segment.Reader) error {
+			from := src.entry.First
 			if i == 0 && m.cutoff > 0 {
 				var err error
-				if from, err = firstNeeded(r, s, m); err != nil {
+				if from, err = firstNeeded(r, src, m); err != nil {
 					return err
 				}
 			}
-			return w.Copy(r, s.entry, from, m.start, !joins(i) && !joins(i+1))
+			return w.Copy(r, src.entry, from, m.start, !joins(i) && !joins(i+1))
 		})
 		if err != nil {
 			return err
@@ -357,24 +356,24 @@ func (b *Broker) copyPart(w *segment.Writer, m *mergePart) error {
 
 // firstNeeded is the first offset of a run whose id still matters. At least
 // the last one does: a run that is gone altogether is for retention to drop.
-func firstNeeded(r *segment.Reader, s *source, m *mergePart) (queend.Offset, error) {
-	e := &s.entry
-	placed := runOf(s.file, e)
+func firstNeeded(r *segment.Reader, src *source, m *mergePart) (queend.Offset, error) {
+	e := &src.entry
+	placed := runOf(src.file, e)
 	n := runRead{queue: e.Queue, owner: e.Partition, run: placed.run}
 	from, err := firstInRun(r, &n, m.cutoff)
 	return max(min(from, m.start, m.leased, e.Last), e.First), err
 }
 
 // sweepFiles deletes the files that are retired for good.
-func (b *Broker) sweepFiles() {
-	b.report(jobDelete, b.storage.files.sweep(b.log.Stats().Synced, b.pacer().pace))
-	b.storage.step("swept")
+func (s *storage) sweepFiles() {
+	s.report(jobDelete, s.files.sweep(s.log.Stats().Synced, s.pacer().pace))
+	s.step("swept")
 }
 
 // idWindow is how long an id of the partition outlives its message.
-func (b *Broker) idWindow(p *partition) int64 {
+func (s *storage) idWindow(p *partition) int64 {
 	if p.ordinal < 0 {
 		return 0
 	}
-	return ackWindow(&p.queue.options, b.cfg.TxnWindowSeconds*Second)
+	return ackWindow(&p.queue.options, s.cfg.TxnWindowSeconds*Second)
 }

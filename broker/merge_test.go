@@ -53,8 +53,8 @@ func TestFilesAreNotMergedForNothing(t *testing.T) {
 				rig.must(err)
 				rig.flushed()
 			}
-			rig.must(rig.b.mergeIfDue())
-			if files := len(rig.b.state.catalog.Files); (files < flushes) != row.merged {
+			rig.must(rig.b.store.mergeIfDue())
+			if files := len(rig.b.engine.state.catalog.Files); (files < flushes) != row.merged {
 				t.Errorf("%d files after %d flushes", files, flushes)
 			}
 			got := 0

@@ -37,15 +37,15 @@ type heldLease struct {
 
 // statusOf reads the partition's cursors, not its dead letters. Messages are completed up
 // to the cursor of queue mode, or without one up to that of the slowest group.
-func (b *Broker) statusOf(lookup *idLookup, p *partition) (v statusView, ready bool) {
+func (svc *queryService) statusOf(lookup *idLookup, p *partition) (v statusView, ready bool) {
 	v, ready = statusView{p: p, done: queend.NoOffset}, true
-	now, first := b.now(), true
+	now, first := svc.now(), true
 	plain := p.queue.groups[QueueMode]
 	for _, g := range p.queue.groups {
 		if !g.popped {
 			continue
 		}
-		s, ok := b.progressOf(lookup, g, p, now)
+		s, ok := svc.progressOf(lookup, g, p, now)
 		ready = ready && ok
 		if s.held.size() > 0 && ok {
 			v.leased = append(v.leased, heldLease{s.held, s.cursor.inflight.leaseUntil, g})

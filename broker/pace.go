@@ -26,7 +26,7 @@ const (
 
 // pacer spreads one job of the background. Times are microseconds.
 type pacer struct {
-	b      *Broker
+	store  *storage
 	began  int64
 	rested int64   // when the last rest ended
 	worked int64   // before it
@@ -35,10 +35,10 @@ type pacer struct {
 }
 
 // pacer is for a job that begins now.
-func (b *Broker) pacer() *pacer {
-	now := b.cfg.Now()
-	p := &pacer{b: b, began: now, rested: now}
-	b.locked(func() { p.rest = b.storage.flushRate.rest })
+func (s *storage) pacer() *pacer {
+	now := s.cfg.Now()
+	p := &pacer{store: s, began: now, rested: now}
+	s.locked(func() { p.rest = s.flushRate.rest })
 	return p
 }
 
@@ -50,14 +50,14 @@ func (p *pacer) spread(int) { p.pause(0) }
 func (p *pacer) pace(n int) { p.pause(int64(n) * Second / paceBytes) }
 
 func (p *pacer) pause(least int64) {
-	worked := p.b.cfg.Now() - p.rested
+	worked := p.store.cfg.Now() - p.rested
 	p.worked += worked
-	rest := max(int64(p.rest*p.b.headroom()*float64(min(worked, longStep))), least)
+	rest := max(int64(p.rest*p.store.headroom()*float64(min(worked, longStep))), least)
 	// A full disk takes no pushes, and these jobs are what makes room.
-	if rest > 0 && !p.b.diskIsFull() {
-		p.b.storage.wait(rest)
+	if rest > 0 && !p.store.diskIsFull() {
+		p.store.rest(rest)
 	}
-	p.rested = p.b.cfg.Now()
+	p.rested = p.store.cfg.Now()
 }
 
 // yield is told the bytes of each message that is compressed, and now and then lets
@@ -69,8 +69,8 @@ func (p *pacer) yield(n int) {
 		return
 	}
 	p.bytes = 0
-	if p.b.headroom() > 0 && !p.b.diskIsFull() {
-		p.b.storage.yield()
+	if p.store.headroom() > 0 && !p.store.diskIsFull() {
+		p.store.yield()
 	}
 }
 
@@ -88,9 +88,9 @@ type flushRate struct {
 
 // flushed ends the job of a flush and sets how much the next jobs rest.
 func (p *pacer) flushed() {
-	t := &p.b.storage.flushRate
-	rest := t.next(p.began, p.worked+p.b.cfg.Now()-p.rested)
-	p.b.locked(func() { t.rest = rest })
+	t := &p.store.flushRate
+	rest := t.next(p.began, p.worked+p.store.cfg.Now()-p.rested)
+	p.store.locked(func() { t.rest = rest })
 }
 
 // next is how much jobs rest after a flush: so much that it takes half of the time in
@@ -107,7 +107,7 @@ func (t *flushRate) next(began, worked int64) float64 {
 
 // headroom is 1 while the tail is not larger than when a flush begins, and goes down to
 // 0 at its full size: pushes must not come to wait for a flush that rests.
-func (b *Broker) headroom() float64 {
-	tail := b.state.tailBytes.Load()
-	return min(max(2-2*float64(tail)/float64(b.cfg.TailBytes), 0), 1)
+func (s *storage) headroom() float64 {
+	tail := s.state.tailBytes.Load()
+	return min(max(2-2*float64(tail)/float64(s.cfg.TailBytes), 0), 1)
 }

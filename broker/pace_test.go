@@ -39,17 +39,17 @@ func TestAFlushTakesHalfTheTimeOfItsTail(t *testing.T) {
 
 func TestAFullTailLeavesNoTimeToRest(t *testing.T) {
 	rig := newRig(t)
-	size := rig.b.cfg.TailBytes
+	size := rig.b.engine.cfg.TailBytes
 	for _, c := range []struct {
 		tail int64
 		want float64
 	}{{0, 1}, {size / 2, 1}, {size * 3 / 4, 0.5}, {size, 0}, {3 * size, 0}} {
-		rig.b.state.tailBytes.Store(c.tail)
-		if got := rig.b.headroom(); got != c.want {
+		rig.b.engine.state.tailBytes.Store(c.tail)
+		if got := rig.b.store.headroom(); got != c.want {
 			t.Errorf("a tail of %d of %d bytes leaves %v, want %v", c.tail, size, got, c.want)
 		}
 	}
-	rig.b.state.tailBytes.Store(0)
+	rig.b.engine.state.tailBytes.Store(0)
 }
 
 func TestJobsRestAfterTheirWritesUnlessTheDiskIsFull(t *testing.T) {
@@ -57,24 +57,24 @@ func TestJobsRestAfterTheirWritesUnlessTheDiskIsFull(t *testing.T) {
 		still, ticks := c.Now, new(atomic.Int64)
 		c.Now = func() int64 { return still() + ticks.Add(Millisecond) }
 	})
-	s := &rig.b.storage
+	s := rig.b.store
 	var rests []int64
-	s.wait = func(d int64) { rests = append(rests, d) }
+	s.rest = func(d int64) { rests = append(rests, d) }
 	for _, job := range []struct {
 		name  string
 		work  func()
 		least int64
 	}{
 		{"flush", rig.flushed, 2 * Millisecond},
-		{"checkpoint", func() { rig.must(rig.b.checkpoint(true, false)) }, 2 * Millisecond},
-		{"merge or deletion", func() { rig.b.pacer().pace(paceBytes) }, Second},
+		{"checkpoint", func() { rig.must(rig.b.store.checkpoint(true, false)) }, 2 * Millisecond},
+		{"merge or deletion", func() { rig.b.store.pacer().pace(paceBytes) }, Second},
 	} {
 		for _, full := range []bool{false, true} {
 			rig.push(fmt.Sprint(job.name, full))
 			s.flushRate.rest, rests = 2, nil
-			rig.b.disk.full.Store(full)
+			rig.b.engine.disk.full.Store(full)
 			job.work()
-			rig.b.disk.full.Store(false)
+			rig.b.engine.disk.full.Store(false)
 			if full && rests != nil || !full && (rests == nil || rests[0] < job.least) {
 				t.Errorf("%s, disk full %v: rests of %v us, want %d or more of the first unless it is", job.name, full, rests, job.least)
 			}
@@ -90,9 +90,9 @@ func TestAFlushGivesWayUnlessItIsBehindOrTheDiskIsFull(t *testing.T) {
 	}{{4, false, 4}, {4, true, 0}, {8, false, 0}} {
 		rig := newRig(t, func(c *Config) { c.TailBytes = 8 * yieldBytes })
 		yields := 0
-		rig.b.storage.yield = func() { yields++ }
+		rig.b.store.yield = func() { yields++ }
 		rig.push(series(strings.Repeat("x", yieldBytes/2), c.messages)...) // as id and as payload
-		rig.b.disk.full.Store(c.full)
+		rig.b.engine.disk.full.Store(c.full)
 		rig.flushed()
 		if yields != c.want {
 			t.Errorf("%+v: it gave way %d times", c, yields)
@@ -103,9 +103,9 @@ func TestAFlushGivesWayUnlessItIsBehindOrTheDiskIsFull(t *testing.T) {
 func TestAJobThatWasHeldUpDoesNotRestForThat(t *testing.T) {
 	rig := newRig(t)
 	var rest int64
-	rig.b.storage.wait = func(d int64) { rest += d }
-	rig.b.storage.flushRate.rest = maxRest
-	job := rig.b.pacer()
+	rig.b.store.rest = func(d int64) { rest += d }
+	rig.b.store.flushRate.rest = maxRest
+	job := rig.b.store.pacer()
 	rig.later(Minute)
 	job.spread(0)
 	if rest > Second/2 {

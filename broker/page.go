@@ -27,8 +27,8 @@ type pageBudget struct {
 	started        bool
 }
 
-func (b *Broker) newPageBudget() pageBudget {
-	return pageBudget{payload: b.cfg.PopMaxBytes, other: maxPageOtherBytes}
+func (s *scanner) newPageBudget() pageBudget {
+	return pageBudget{payload: s.cfg.PopMaxBytes, other: maxPageOtherBytes}
 }
 
 // fits charges a row and reports whether the page takes it. The first one always fits.

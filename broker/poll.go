@@ -39,7 +39,7 @@ func (q *Poll) Empty() *PopResult {
 }
 
 func (q *Poll) end() {
-	q.p.b.locked(q.p.finish)
+	q.p.svc.locked(q.p.finish)
 	q.p.lookup.release()
 }
 
@@ -51,19 +51,19 @@ const (
 )
 
 // beginPoll begins a pop that commit batches carry out.
-func (b *Broker) beginPoll(req *PopRequest, onWake func()) (*Poll, error) {
-	p, err := b.newPopPlan(context.Background(), req)
+func (svc *consumeService) beginPoll(req *PopRequest, onWake func()) (*Poll, error) {
+	p, err := svc.newPopPlan(context.Background(), req)
 	if err != nil {
 		return nil, err
 	}
 	p.onWake = onWake
-	b.locked(p.start)
+	svc.locked(p.start)
 	return &Poll{p: p, onWake: onWake}, nil
 }
 
 // pollInBatch makes one attempt to claim messages, without any waiting. If done is false,
 // the poll's onWake will be called later.
-func (b *Broker) pollInBatch(batch *consumeBatch, q *Poll) (res *PopResult, done bool, err error) {
+func (svc *consumeService) pollInBatch(batch *consumeBatch, q *Poll) (res *PopResult, done bool, err error) {
 	p := q.p
 	if q.disk.Load() != diskIdle {
 		return nil, false, nil // woken for something else
@@ -73,7 +73,7 @@ func (b *Broker) pollInBatch(batch *consumeBatch, q *Poll) (res *PopResult, done
 		return nil, true, q.err
 	}
 	var s step
-	b.locked(func() {
+	svc.locked(func() {
 		if s = p.attempt(); s == stepDone {
 			p.finish()
 		}

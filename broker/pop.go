@@ -24,7 +24,7 @@ const maxPopTimeoutMS = 60000
 // popPlan is one pop on its way: look, read what is on disk, claim, or park
 // and look again.
 type popPlan struct {
-	b      *Broker
+	svc    *consumeService
 	ctx    context.Context
 	req    *PopRequest
 	lookup *idLookup
@@ -75,8 +75,8 @@ const (
 // Pop claims messages for a group, waiting for them when asked. An empty
 // result has no messages and says why. Errors are a *Refusal or a failure of
 // the log. The claim is durable when Pop returns.
-func (b *Broker) Pop(ctx context.Context, req PopRequest) (*PopResult, error) {
-	p, err := b.newPopPlan(ctx, &req)
+func (svc *consumeService) Pop(ctx context.Context, req PopRequest) (*PopResult, error) {
+	p, err := svc.newPopPlan(ctx, &req)
 	if err != nil {
 		return nil, err
 	}
@@ -85,17 +85,17 @@ func (b *Broker) Pop(ctx context.Context, req PopRequest) (*PopResult, error) {
 		return nil, err
 	}
 	p.cacheBatchIDs()
-	if err := b.await(ctx, p.lsn); err != nil {
-		b.GiveBack(context.WithoutCancel(ctx), &p.result)
+	if err := svc.await(ctx, p.lsn); err != nil {
+		svc.GiveBack(context.WithoutCancel(ctx), &p.result)
 		return nil, err
 	}
 	p.decrypt()
-	b.countPop(p)
+	svc.countPop(p)
 	return &p.result, nil
 }
 
 // newPopPlan fills in what the request leaves out; the error is a *Refusal.
-func (b *Broker) newPopPlan(ctx context.Context, req *PopRequest) (*popPlan, error) {
+func (svc *consumeService) newPopPlan(ctx context.Context, req *PopRequest) (*popPlan, error) {
 	if req.Group == "" {
 		req.Group = QueueMode
 	}
@@ -105,7 +105,7 @@ func (b *Broker) newPopPlan(ctx context.Context, req *PopRequest) (*popPlan, err
 	if err := checkPop(req); err != nil {
 		return nil, err
 	}
-	return &popPlan{b: b, ctx: ctx, req: req, lookup: b.newLookup(), heads: b.newLoader(), unwatch: func() {}}, nil
+	return &popPlan{svc: svc, ctx: ctx, req: req, lookup: svc.store.newLookup(), heads: svc.store.newLoader(), unwatch: func() {}}, nil
 }
 
 // checkPop refuses what no state can make right.
@@ -128,11 +128,11 @@ func checkPop(r *PopRequest) error {
 // run loops until the pop has its result. Whatever way it ends, candidates
 // go back and a wake that was not used goes on.
 func (p *popPlan) run() error {
-	defer p.b.locked(p.finish)
+	defer p.svc.locked(p.finish)
 	defer func() { p.unwatch() }()
-	p.b.locked(p.start)
+	p.svc.locked(p.start)
 	var s step
-	err := p.b.plan(func() bool {
+	err := p.svc.plan(func() bool {
 		s = p.attempt()
 		return s == stepDone
 	}, func() error {
@@ -171,7 +171,7 @@ func (p *popPlan) watch() {
 
 // start sets the pop's deadline and waiter.
 func (p *popPlan) start() {
-	now := p.b.now()
+	now := p.svc.now()
 	p.startedAt = now
 	p.result.Group = p.req.Group
 	p.due = now
@@ -180,45 +180,45 @@ func (p *popPlan) start() {
 	}
 	timeout := p.req.TimeoutMS
 	if timeout <= 0 {
-		timeout = p.b.cfg.DefaultTimeoutMS
+		timeout = p.svc.cfg.DefaultTimeoutMS
 	}
 	timeout = min(timeout, maxPopTimeoutMS)
-	if timeout > 2*p.b.cfg.ReplyMarginMS {
-		timeout -= p.b.cfg.ReplyMarginMS
+	if timeout > 2*p.svc.cfg.ReplyMarginMS {
+		timeout -= p.svc.cfg.ReplyMarginMS
 	}
 	p.due = now + timeout*Millisecond
 	if p.onWake != nil {
-		p.waiter = p.b.addWaiter(p.due)
+		p.waiter = p.svc.delivery.addWaiter(p.due)
 		p.waiter.onWake = p.onWake
 		return
 	}
-	p.waiter = p.b.newWaiter(p.due)
+	p.waiter = p.svc.delivery.newWaiter(p.due)
 }
 
 // finish gives candidates back and leaves the waiting line.
 func (p *popPlan) finish() {
 	p.drop()
 	if p.filled {
-		p.b.meters.fillMicros.Add(uint64(min(p.b.now(), p.fillEnd) - p.startedAt))
+		p.svc.traffic.meters.fillMicros.Add(uint64(min(p.svc.now(), p.fillEnd) - p.startedAt))
 	}
 	if p.waiter != nil {
-		p.b.removeWaiter(p.waiter)
+		p.svc.delivery.removeWaiter(p.waiter)
 	}
 }
 
 // attempt takes one look: it claims what it can, or says what is needed.
 func (p *popPlan) attempt() step {
-	b := p.b
-	b.catchUp()
+	svc := p.svc
+	svc.catchUp()
 	p.examined = 0
-	p.lsn = b.log.Last()
-	if b.state.popMaintenance {
+	p.lsn = svc.log.Last()
+	if svc.state.popMaintenance {
 		return p.paused()
 	}
 	if p.failed = p.resolve(); p.failed != nil {
 		return stepDone
 	}
-	p.lsn = b.log.Last()
+	p.lsn = svc.log.Last()
 	if p.gone() {
 		p.result.Empty = EmptyNothing
 		return stepDone
@@ -238,7 +238,7 @@ func (p *popPlan) attempt() step {
 	if p.unswept = p.unsweptGroup(); p.unswept != nil || p.examined >= maxExamined {
 		return stepRead
 	}
-	if p.req.Wait && !p.waiter.expired && !b.delivery.closing && b.now() < p.due {
+	if p.req.Wait && !p.waiter.expired && !svc.delivery.closing && svc.now() < p.due {
 		p.slept = true
 		return p.park()
 	}
@@ -260,15 +260,15 @@ const pausedHold = Second
 // paused is the look of a pop under pop maintenance (R121). A held pop is in no waiting
 // line: the wheel wakes it, or the end of the maintenance.
 func (p *popPlan) paused() step {
-	b := p.b
-	if end := min(p.startedAt+pausedHold, p.due); p.req.Wait && !p.waiter.expired && !b.delivery.closing && b.now() < end {
+	svc := p.svc
+	if end := min(p.startedAt+pausedHold, p.due); p.req.Wait && !p.waiter.expired && !svc.delivery.closing && svc.now() < end {
 		p.drop()
 		p.reading, p.slept = false, true
 		if p.waiter.parked != nil {
 			p.waiter.parked.remove(p.waiter)
 		}
-		b.passWake(p.waiter)
-		b.wakeAt(p.waiter, end)
+		svc.delivery.passWake(p.waiter)
+		svc.delivery.wakeAt(p.waiter, end)
 		return stepPark
 	}
 	p.result.Empty = EmptyPaused
@@ -320,23 +320,23 @@ func (p *popPlan) gone() bool {
 // resolve finds the group, the partition or the label the pop is about. They
 // may have been deleted while it was parked.
 func (p *popPlan) resolve() (err error) {
-	b := p.b
+	svc := p.svc
 	if p.req.Discovery {
-		if p.label == nil || b.state.labels[p.label.labelKey] != p.label {
-			p.label, err = b.registerLabel(p.req)
+		if p.label == nil || svc.state.labels[p.label.labelKey] != p.label {
+			p.label, err = svc.registerLabel(p.req)
 		} else if labelDeliveryOf(p.label).stale {
-			b.revive(p.label)
+			svc.revive(p.label)
 		}
 		return err
 	}
-	if p.group == nil || b.state.groups[p.group.id] != p.group {
-		if p.group, err = b.register(p.req); err != nil {
+	if p.group == nil || svc.state.groups[p.group.id] != p.group {
+		if p.group, err = svc.register(p.req); err != nil {
 			return err
 		}
 	}
 	p.pinned = nil
 	if p.req.Pinned {
-		p.pinned = b.state.partition(p.group.queue, p.req.Partition)
+		p.pinned = svc.state.partition(p.group.queue, p.req.Partition)
 	}
 	p.result.Conflation = p.group.conflation
 	p.result.Conflict = p.req.Conflation && !p.group.conflation
@@ -346,8 +346,8 @@ func (p *popPlan) resolve() (err error) {
 // park puts the pop into its waiting line; looking and parking happen under
 // one hold of the lock, so no wake is lost.
 func (p *popPlan) park() step {
-	p.b.passWake(p.waiter)
-	p.b.armWaiter(p.waiter)
+	p.svc.delivery.passWake(p.waiter)
+	p.svc.delivery.armWaiter(p.waiter)
 	switch {
 	case p.waiter.parked != nil:
 	case p.label != nil:
@@ -375,7 +375,7 @@ func (p *popPlan) resolveLimits() popLimits {
 		l.partitions = 1
 		return l
 	}
-	if p.req.Autopilot && p.group != nil && !p.group.conflation && p.b.cfg.Autopilot == "on" {
+	if p.req.Autopilot && p.group != nil && !p.group.conflation && p.svc.cfg.Autopilot == "on" {
 		p.autopilot(&l)
 	}
 	return l
@@ -384,11 +384,11 @@ func (p *popPlan) resolveLimits() popLimits {
 // unsweptGroup returns a group of the pop whose ready queue may still be incomplete, or
 // nil. A pop may report that there is nothing only after the sweeps of its groups have ended.
 func (p *popPlan) unsweptGroup() *group {
-	if !p.b.anySweep() || p.req.Pinned {
+	if !p.svc.anySweep() || p.req.Pinned {
 		return nil
 	}
 	for _, g := range p.groups() {
-		if p.b.isSweeping(g) {
+		if p.svc.isSweeping(g) {
 			return g
 		}
 	}
@@ -406,13 +406,13 @@ func (p *popPlan) groups() []*group {
 // noteEmpty counts a pop that goes away with nothing.
 func (p *popPlan) noteEmpty() {
 	if p.group != nil {
-		p.b.recordTraffic(p.group.queue, p.b.now(), &Traffic{PopEmpty: 1})
+		p.svc.traffic.recordTraffic(p.group.queue, p.svc.now(), &Traffic{PopEmpty: 1})
 	}
 }
 
 // countPop counts a pop that was answered.
-func (b *Broker) countPop(p *popPlan) {
-	m := &b.meters
+func (svc *consumeService) countPop(p *popPlan) {
+	m := &svc.traffic.meters
 	m.popRequests.Add(1)
 	if n := len(p.result.Messages); n > 0 {
 		m.popMessages.Add(uint64(n))

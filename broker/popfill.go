@@ -11,7 +11,7 @@ func (p *popPlan) fillWaits() bool {
 		return false
 	}
 	m := p.group.queue.options.MinPopWaitTime * Millisecond
-	now := p.b.now()
+	now := p.svc.now()
 	if m <= 0 || now >= p.startedAt+m || now >= p.due {
 		return false
 	}
@@ -21,8 +21,8 @@ func (p *popPlan) fillWaits() bool {
 	}
 	if !p.filled {
 		p.filled, p.fillEnd = true, min(p.startedAt+m, p.due)
-		p.b.meters.fillWaits.Add(1)
-		p.b.wakeAt(p.waiter, p.fillEnd)
+		p.svc.traffic.meters.fillWaits.Add(1)
+		p.svc.delivery.wakeAt(p.waiter, p.fillEnd)
 	}
 	return true
 }
@@ -43,15 +43,15 @@ func (p *popPlan) estimate() int64 {
 		committed, known := queend.NoOffset, false
 		if cur := part.cursors.find(p.group.id); cur != nil {
 			committed = cur.committed
-		} else if committed, known = p.b.knownImpliedOffset(p.group, part); !known {
+		} else if committed, known = p.svc.delivery.knownImpliedOffset(p.group, part); !known {
 			return
 		}
-		end := visibleEnd(part, p.b.now()-part.queue.options.DelayedProcessing*Second)
+		end := visibleEnd(part, p.svc.now()-part.queue.options.DelayedProcessing*Second)
 		n += int64(max(end-max(committed+1, part.start), 0))
 	}
 	if p.req.Pinned {
 		if p.pinned != nil {
-			if state, _ := p.b.readinessOf(p.pinned, p.group, p.b.now()); state == partitionReady {
+			if state, _ := p.svc.delivery.readinessOf(p.pinned, p.group, p.svc.now()); state == partitionReady {
 				count(p.pinned)
 			}
 		}
@@ -59,7 +59,7 @@ func (p *popPlan) estimate() int64 {
 	}
 	seen := 0
 	deliveryOf(p.group).ready.each(func(part *partition) bool {
-		if state, _ := p.b.readinessOf(part, p.group, p.b.now()); state == partitionReady {
+		if state, _ := p.svc.delivery.readinessOf(part, p.group, p.svc.now()); state == partitionReady {
 			count(part)
 			seen++
 		}

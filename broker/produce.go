@@ -1,6 +1,30 @@
 package broker
 
-import "queend"
+import (
+	"sync"
+
+	"queend"
+)
+
+// produceService stores pushed messages.
+type produceService struct {
+	*engine
+	spool   *spool
+	store   *storage
+	traffic *trafficRecorder
+
+	spareTargets targetSet // the memory of the last plan, for the next; under the state lock
+
+	// spoolOrder is held from minting the ids of a push until it is queued in the spool, so
+	// that ids rise in the order of the spool. It is taken before the state lock.
+	spoolOrder  sync.Mutex
+	lastSpooled int64 // the time in the last of those ids
+}
+
+// newProduceService returns a produceService.
+func newProduceService(e *engine, sp *spool, st *storage, tr *trafficRecorder) *produceService {
+	return &produceService{engine: e, spool: sp, store: st, traffic: tr}
+}
 
 // PushItem is one message to store. Its byte slices are read until Push
 // returns and not kept.

@@ -27,26 +27,26 @@ const (
 // the caller's token, nil without one.
 //
 // Errors are a *Refusal, which stored nothing, or a failure of the log.
-func (b *Broker) Push(ctx context.Context, tenant queend.ID, producer *string, items []PushItem) ([]PushResult, error) {
+func (svc *produceService) Push(ctx context.Context, tenant queend.ID, producer *string, items []PushItem) ([]PushResult, error) {
 	size, err := checkItems(items)
 	if err != nil {
 		return nil, err
 	}
-	release, err := b.admit(ctx, size)
+	release, err := svc.admit(ctx, size)
 	if err != nil {
 		return nil, err
 	}
 	defer release()
 	if len(items) <= partItems && size <= partBytes {
-		results, spool, err := b.storePush(ctx, tenant, producer, items, nil)
+		results, spool, err := svc.storePush(ctx, tenant, producer, items, nil)
 		if spool {
-			return b.spoolPush(ctx, tenant, producer, items)
+			return svc.spoolPush(ctx, tenant, producer, items)
 		}
 		if err != errTooWide {
 			return results, err
 		}
 	}
-	receipts, err := b.pushParts(ctx, tenant, producer, items)
+	receipts, err := svc.pushParts(ctx, tenant, producer, items)
 	if err != nil {
 		return nil, err
 	}
@@ -82,28 +82,28 @@ var errTooWide = errors.New("broker: too many partitions and groups for one reco
 // storePush stores items, or says that maintenance wants them spooled. Items
 // from the spool are stored in any case, all or none, and with them, in the
 // same record, how far the spool is drained; they must fit into one record.
-func (b *Broker) storePush(ctx context.Context, tenant queend.ID, producer *string, items []PushItem, drained *spoolDrained) (results []PushResult, spool bool, err error) {
+func (svc *produceService) storePush(ctx context.Context, tenant queend.ID, producer *string, items []PushItem, drained *spoolDrained) (results []PushResult, spool bool, err error) {
 	results = make([]PushResult, len(items))
-	lsn, spool, err := b.planPush(tenant, producer, items, results, drained, true)
+	lsn, spool, err := svc.planPush(tenant, producer, items, results, drained, true)
 	if spool || err != nil {
 		return nil, spool, err
 	}
-	if err := b.await(ctx, lsn); err != nil {
+	if err := svc.await(ctx, lsn); err != nil {
 		return nil, false, err
 	}
-	b.countPush(results)
+	svc.countPush(results)
 	return results, false, nil
 }
 
 // planPush does the work of storePush but for waiting until lsn is durable.
 // first is set for the first part of a request, by which it is counted.
-func (b *Broker) planPush(tenant queend.ID, producer *string, items []PushItem, results []PushResult, drained *spoolDrained, first bool) (lsn queend.LSN, spool bool, err error) {
-	lookup := b.newLookup()
+func (svc *produceService) planPush(tenant queend.ID, producer *string, items []PushItem, results []PushResult, drained *spoolDrained, first bool) (lsn queend.LSN, spool bool, err error) {
+	lookup := svc.store.newLookup()
 	defer lookup.release()
 	var ready bool
-	err = b.plan(func() bool {
-		if spool = b.state.maintenance && drained == nil; !spool {
-			lsn, ready = b.tryPush(lookup, tenant, producer, items, results, drained, first)
+	err = svc.plan(func() bool {
+		if spool = svc.state.maintenance && drained == nil; !spool {
+			lsn, ready = svc.tryPush(lookup, tenant, producer, items, results, drained, first)
 		}
 		return spool || ready || !lookup.pending()
 	}, lookup.load)
@@ -116,11 +116,11 @@ func (b *Broker) planPush(tenant queend.ID, producer *string, items []PushItem, 
 // tryPush plans the items and stores them, unless a verdict needs the disk: then
 // ready is false and f knows what to load. It is false too, with nothing to load, for a
 // plan that is too wide. The caller holds the lock.
-func (b *Broker) tryPush(lookup *idLookup, tenant queend.ID, producer *string, items []PushItem, results []PushResult, drained *spoolDrained, first bool) (lsn queend.LSN, ready bool) {
-	rec := b.begin()
-	p := b.newPushPlan(rec, lookup, tenant, producer)
-	p.targets = b.spareTargets
-	defer func() { b.spareTargets = p.targets.reset() }()
+func (svc *produceService) tryPush(lookup *idLookup, tenant queend.ID, producer *string, items []PushItem, results []PushResult, drained *spoolDrained, first bool) (lsn queend.LSN, ready bool) {
+	rec := svc.begin()
+	p := svc.newPushPlan(rec, lookup, tenant, producer)
+	p.targets = svc.spareTargets
+	defer func() { svc.spareTargets = p.targets.reset() }()
 	if !p.addAll(items, results) || drained == nil && p.tooWide() {
 		return 0, false
 	}

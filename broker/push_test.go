@@ -60,9 +60,9 @@ func isUUIDv7(id queend.ID) bool { return id[6]>>4 == 7 && id[8]>>6 == 0b10 }
 func TestAMessageIDDoesNotCountIntoItsVariant(t *testing.T) {
 	r := newRig(t)
 	for range 100 {
-		id := r.b.nextID(queend.ID{}, r.now)
+		id := r.b.engine.nextID(queend.ID{}, r.now)
 		binary.BigEndian.PutUint64(id[8:], binary.BigEndian.Uint64(id[8:])+1<<60) // more than any push has
-		if next := r.b.nextID(id, r.now); !isUUIDv7(next) || next == id {
+		if next := r.b.engine.nextID(id, r.now); !isUUIDv7(next) || next == id {
 			t.Fatalf("%s follows %s", next, id)
 		}
 	}

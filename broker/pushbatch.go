@@ -10,23 +10,23 @@ type pushBatch struct {
 
 // pushInBatch is Push without any waiting. It returns ErrMustWait, and changes nothing, if
 // the push needs the disk or the write budget. The caller makes the batch durable.
-func (b *Broker) pushInBatch(batch *pushBatch, tenant queend.ID, producer *string, items []PushItem) ([]PushResult, error) {
+func (svc *produceService) pushInBatch(batch *pushBatch, tenant queend.ID, producer *string, items []PushItem) ([]PushResult, error) {
 	size, err := checkItems(items)
 	switch {
 	case err != nil:
 		return nil, err
-	case b.diskIsFull():
-		return nil, b.diskRefusal()
+	case svc.diskIsFull():
+		return nil, svc.diskRefusal()
 	case len(items) > partItems:
 		return nil, ErrMustWait
 	}
-	lookup := b.newLookup()
+	lookup := svc.store.newLookup()
 	defer lookup.release()
 	results := make([]PushResult, len(items))
 	ready := false
-	b.locked(func() {
-		if !b.state.maintenance && b.admission.fits(batch.bytes+size) {
-			_, ready = b.tryPush(lookup, tenant, producer, items, results, nil, true)
+	svc.locked(func() {
+		if !svc.state.maintenance && svc.admission.fits(batch.bytes+size) {
+			_, ready = svc.tryPush(lookup, tenant, producer, items, results, nil, true)
 		}
 	})
 	if !ready {
@@ -47,14 +47,14 @@ func (batch *pushBatch) add(results []PushResult) {
 }
 
 // countPushes adds a batch to the metrics once it is durable.
-func (b *Broker) countPushes(batch *pushBatch) {
-	b.meters.pushRequests.Add(batch.requests)
-	b.meters.pushMessages.Add(batch.messages)
+func (svc *produceService) countPushes(batch *pushBatch) {
+	svc.traffic.meters.pushRequests.Add(batch.requests)
+	svc.traffic.meters.pushMessages.Add(batch.messages)
 }
 
 // countPush is countPushes for a single request.
-func (b *Broker) countPush(results []PushResult) {
+func (svc *produceService) countPush(results []PushResult) {
 	var batch pushBatch
 	batch.add(results)
-	b.countPushes(&batch)
+	svc.countPushes(&batch)
 }

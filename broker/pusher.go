@@ -13,7 +13,7 @@ import (
 // finish: a plan that turns out to need the disk is thrown away. The items
 // are read again then, so they must stay as they are.
 type pushPlan struct {
-	b           *Broker
+	svc         *produceService
 	rec         *record
 	lookup      *idLookup
 	tenant      queend.ID
@@ -44,8 +44,8 @@ type pushOutcome struct {
 	repeat bool
 }
 
-func (b *Broker) newPushPlan(rec *record, lookup *idLookup, tenant queend.ID, producer *string) *pushPlan {
-	p := &pushPlan{b: b, rec: rec, lookup: lookup, tenant: tenant}
+func (svc *produceService) newPushPlan(rec *record, lookup *idLookup, tenant queend.ID, producer *string) *pushPlan {
+	p := &pushPlan{svc: svc, rec: rec, lookup: lookup, tenant: tenant}
 	if producer != nil {
 		p.producer, p.hasProducer = []byte(*producer), true
 	}
@@ -59,7 +59,7 @@ func (p *pushPlan) add(it *PushItem) (out pushOutcome, ready bool) {
 	out.Queue, out.Offset = it.Queue, queend.NoOffset
 	item := plannedItem{PushItem: it, txn: it.TxnID, id: it.id, payload: it.Payload, encrypted: it.encrypted}
 	if item.id.IsZero() {
-		tg.minted = p.b.nextID(tg.minted, p.rec.timestamp)
+		tg.minted = p.svc.nextID(tg.minted, p.rec.timestamp)
 		item.id = tg.minted
 	}
 	if len(item.txn) == 0 {
@@ -81,13 +81,13 @@ func (p *pushPlan) add(it *PushItem) (out pushOutcome, ready bool) {
 	}
 	out.TxnID = item.txn
 	if tg.q.opts.EncryptionEnabled && !item.encrypted {
-		if item.payload, item.encrypted, out.Error = p.b.protect(true, item.payload); out.Error != "" {
+		if item.payload, item.encrypted, out.Error = p.svc.protect(true, item.payload); out.Error != "" {
 			out.Status = PushFailed
 			return out, true
 		}
 	}
 	size := len(item.payload) + len(item.txn) + len(it.Headers) + len(p.producer) + messageOverhead
-	if int64(tg.bytes+size) > p.b.cfg.EntryMaxBytes {
+	if int64(tg.bytes+size) > p.svc.cfg.EntryMaxBytes {
 		tg.over, p.over = true, true
 	}
 	if tg.over {
@@ -149,14 +149,14 @@ const messageOverhead = 64
 
 // protect returns the form in which a payload is stored, which is encrypted if its queue
 // asks for that (R100). A reason says why the payload must not be stored at all.
-func (b *Broker) protect(encrypts bool, payload []byte) (stored []byte, encrypted bool, reason string) {
+func (svc *produceService) protect(encrypts bool, payload []byte) (stored []byte, encrypted bool, reason string) {
 	switch {
-	case !encrypts || b.keys.allowsPlaintext():
+	case !encrypts || svc.keys.allowsPlaintext():
 		return payload, false, ""
-	case !b.keys.hasKey:
+	case !svc.keys.hasKey:
 		return nil, false, errNoKey
 	}
-	stored, err := b.keys.encryptPayload(payload)
+	stored, err := svc.keys.encryptPayload(payload)
 	if err != nil {
 		return nil, false, errEncrypt
 	}
@@ -203,18 +203,18 @@ func (p *pushPlan) target(it *PushItem) *target {
 
 func (p *pushPlan) plan(key targetKey) *target {
 	tg := p.targets.add(key)
-	tg.factor = p.b.cfg.Rand.Uint64() | 1
+	tg.factor = p.svc.cfg.Rand.Uint64() | 1
 	if len(p.targets.all) == 1 {
 		tg.items = slices.Grow(tg.items, p.size) // most requests name one partition
 	}
 	if key.q.live != nil {
-		tg.live = p.b.state.partition(key.q.live, key.name)
+		tg.live = p.svc.state.partition(key.q.live, key.name)
 	}
 	if tg.live != nil {
 		tg.id, tg.first = tg.live.id, tg.live.end
 		tg.maxKey = tg.live.maxSortKey(p.windowStart(tg))
 	} else {
-		tg.id = p.b.state.reservePartition(p.rec)
+		tg.id = p.svc.state.reservePartition(p.rec)
 	}
 	return tg
 }
@@ -228,11 +228,11 @@ func (p *pushPlan) queue(name string) *plannedQueue {
 	if q := p.queues[name]; q != nil {
 		return q
 	}
-	q := &plannedQueue{name: name, live: p.b.state.queue(p.tenant, name)}
+	q := &plannedQueue{name: name, live: p.svc.state.queue(p.tenant, name)}
 	if q.live != nil {
 		q.id, q.opts = q.live.id, &q.live.options
 	} else {
-		q.set = p.b.addQueue(p.rec, p.tenant, name)
+		q.set = p.svc.addQueue(p.rec, p.tenant, name)
 		q.id, q.opts = q.set.id, &q.set.options
 	}
 	switch {
@@ -297,12 +297,12 @@ func (p *pushPlan) emit(tg *target) {
 func (p *pushPlan) create(tg *target) {
 	if tg.q.set != nil && !tg.q.added {
 		p.rec.add(tg.q.set)
-		p.b.addLabelGroups(p.rec, tg.q.set)
+		p.svc.addLabelGroups(p.rec, tg.q.set)
 		tg.q.added = true
 	}
 	if tg.live == nil {
 		p.rec.add(&partitionNew{
-			id: tg.id, queue: tg.q.id, uuid: p.b.newID(p.rec.timestamp), name: tg.name, created: p.rec.timestamp,
+			id: tg.id, queue: tg.q.id, uuid: p.svc.newID(p.rec.timestamp), name: tg.name, created: p.rec.timestamp,
 		})
 	}
 }
@@ -324,9 +324,9 @@ func (p *pushPlan) commit(drained *spoolDrained) queend.LSN {
 	p.grow()
 	for _, tg := range p.targets.all {
 		if p.rec.size()+tg.bytes > recordBytes && !p.rec.empty() {
-			p.b.commit(p.rec)
+			p.svc.commit(p.rec)
 			reserved := *p.rec
-			p.rec = p.b.begin()
+			p.rec = p.svc.begin()
 			p.rec.queues, p.rec.partitions, p.rec.groups = reserved.queues, reserved.partitions, reserved.groups
 		}
 		p.emit(tg)
@@ -334,14 +334,14 @@ func (p *pushPlan) commit(drained *spoolDrained) queend.LSN {
 	if drained != nil {
 		p.rec.add(drained)
 	}
-	return p.b.commit(p.rec)
+	return p.svc.commit(p.rec)
 }
 
 // targetQueues yields the queue of every partition of a committed plan.
 func (p *pushPlan) targetQueues() iter.Seq[*queue] {
 	return func(yield func(*queue) bool) {
 		for _, tg := range p.targets.all {
-			if q := p.b.state.queues[tg.q.id]; q != nil && !yield(q) {
+			if q := p.svc.state.queues[tg.q.id]; q != nil && !yield(q) {
 				return
 			}
 		}

@@ -66,23 +66,23 @@ func (r *PushReceipts) errorIndex(text string) int32 {
 }
 
 // PushMany is Push for very many items, for whose results it takes less memory.
-func (b *Broker) PushMany(ctx context.Context, tenant queend.ID, producer *string, items []PushItem) (*PushReceipts, error) {
+func (svc *produceService) PushMany(ctx context.Context, tenant queend.ID, producer *string, items []PushItem) (*PushReceipts, error) {
 	size, err := checkItems(items)
 	if err != nil {
 		return nil, err
 	}
-	release, err := b.admit(ctx, size)
+	release, err := svc.admit(ctx, size)
 	if err != nil {
 		return nil, err
 	}
 	defer release()
-	return b.pushParts(ctx, tenant, producer, items)
+	return svc.pushParts(ctx, tenant, producer, items)
 }
 
 // largePush is a push that is stored part by part.
 type largePush struct {
 	*PushReceipts
-	b        *Broker
+	svc      *produceService
 	tenant   queend.ID
 	producer *string
 	counted  bool       // the request is in the totals
@@ -100,8 +100,8 @@ func (it *PushItem) partWeight() int {
 }
 
 // pushParts stores the items of a large push.
-func (b *Broker) pushParts(ctx context.Context, tenant queend.ID, producer *string, items []PushItem) (*PushReceipts, error) {
-	x := largePush{b: b, tenant: tenant, producer: producer}
+func (svc *produceService) pushParts(ctx context.Context, tenant queend.ID, producer *string, items []PushItem) (*PushReceipts, error) {
+	x := largePush{svc: svc, tenant: tenant, producer: producer}
 	x.PushReceipts = &PushReceipts{items: items, receipts: make([]receipt, len(items)), errors: []string{""}}
 	left := groupBy(len(items), func(i int) [2]string { return [2]string{items[i].Queue, items[i].Partition} })
 	most := maxSpareTargets // partitions of a part, so that all parts are planned in the same memory
@@ -127,13 +127,13 @@ func (b *Broker) pushParts(ctx context.Context, tenant queend.ID, producer *stri
 		}
 		x.counted = true
 	}
-	if err := b.await(ctx, x.lsn); err != nil {
+	if err := svc.await(ctx, x.lsn); err != nil {
 		return nil, err
 	}
-	b.meters.pushRequests.Add(1)
+	svc.traffic.meters.pushRequests.Add(1)
 	for i := range x.receipts {
 		if x.receipts[i].status == PushQueued {
-			b.meters.pushMessages.Add(1)
+			svc.traffic.meters.pushMessages.Add(1)
 		}
 	}
 	return x.PushReceipts, nil
@@ -151,9 +151,9 @@ func (x *largePush) gather(at []int32) {
 func (x *largePush) store(ctx context.Context, at []int32) error {
 	x.gather(at)
 	results := x.results
-	lsn, spool, err := x.b.planPush(x.tenant, x.producer, x.part, results, nil, !x.counted)
+	lsn, spool, err := x.svc.planPush(x.tenant, x.producer, x.part, results, nil, !x.counted)
 	if x.spooling = spool; spool {
-		results, err = x.b.spoolPush(ctx, x.tenant, x.producer, x.part)
+		results, err = x.svc.spoolPush(ctx, x.tenant, x.producer, x.part)
 	}
 	if err != nil {
 		return err
@@ -176,7 +176,7 @@ func (p *pushPlan) tooWide() bool {
 		if q := tg.q.live; q != nil {
 			work += len(q.groups)
 		} else {
-			work += len(p.b.state.labels) // each may register a group on the new queue
+			work += len(p.svc.state.labels) // each may register a group on the new queue
 		}
 	}
 	return work > partWork

@@ -32,7 +32,7 @@ func TestALargePushKeepsTheOrderOfItsAnswersAndOfEachPartition(t *testing.T) {
 			t.Errorf("a repeated id was %v", res.Status)
 		}
 	}
-	if got := r.b.state.totals.PushRequests; got != 1 {
+	if got := r.b.engine.state.totals.PushRequests; got != 1 {
 		t.Errorf("one push counts as %d", got)
 	}
 }
@@ -51,8 +51,8 @@ func TestPinnedPopsThatLeftHoldNoNames(t *testing.T) {
 		}()
 	}
 	names := func() (n int) {
-		r.b.locked(func() {
-			for _, g := range r.b.state.groups {
+		r.b.engine.locked(func() {
+			for _, g := range r.b.engine.state.groups {
 				n += len(deliveryOf(g).pinned)
 			}
 		})

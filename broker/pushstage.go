@@ -46,7 +46,7 @@ const (
 // changed when stored is false.
 func (x *largePush) stage(at []int32) (stored bool, err error) {
 	s, like := staging{largePush: x}, &x.items[at[0]]
-	x.b.locked(func() { _, _, s.basis = s.begin(nil, like) })
+	x.svc.locked(func() { _, _, s.basis = s.begin(nil, like) })
 	if s.basis.maintenance {
 		return false, nil
 	}
@@ -67,25 +67,25 @@ func (x *largePush) stage(at []int32) (stored bool, err error) {
 	if len(s.e.buf) < cap(s.e.buf)/2 { // the tail keeps the record with all its room
 		s.e.buf = append(make([]byte, 0, len(s.e.buf)+stagingSuffix), s.e.buf...)
 	}
-	if x.b.locked(func() { stored = s.commit(like) }); stored {
+	if x.svc.locked(func() { stored = s.commit(like) }); stored {
 		s.conclude(at, firsts)
 	}
 	for more := stored; more; { // while the log writes, and before the client can ask for the ids
-		x.b.locked(func() { more = x.b.state.advanceIndex() })
+		x.svc.locked(func() { more = x.svc.state.advanceIndex() })
 	}
 	return stored, nil
 }
 
 // begin starts a plan for the partition of an item. The caller holds the lock.
 func (s *staging) begin(lookup *idLookup, it *PushItem) (*pushPlan, *target, stagingBasis) {
-	p := s.b.newPushPlan(s.b.begin(), lookup, s.tenant, s.producer)
+	p := s.svc.newPushPlan(s.svc.begin(), lookup, s.tenant, s.producer)
 	p.targets = targetSet{all: s.targets.all[:0]}
 	for _, tg := range s.targets.all {
 		*tg = target{items: tg.items[:0], seen: tg.seen[:0]}
 	}
 	tg := p.target(it)
 	s.targets = p.targets
-	return p, tg, stagingBasis{tg.q.live, tg.live, *tg.q.opts, tg.first, s.b.state.maintenance}
+	return p, tg, stagingBasis{tg.q.live, tg.live, *tg.q.opts, tg.first, s.svc.state.maintenance}
 }
 
 // firstOfEachID is firstEqual for the transaction ids; nil when no item has one.
@@ -106,12 +106,12 @@ func (s *staging) firstOfEachID(at []int32) []int32 {
 }
 
 func (s *staging) encrypts() bool {
-	return s.basis.opts.EncryptionEnabled && s.b.cfg.EncryptionKey != nil
+	return s.basis.opts.EncryptionEnabled && s.svc.cfg.EncryptionKey != nil
 }
 
 // reserve makes room for the record, so that it is laid out once.
 func (s *staging) reserve(at []int32) {
-	p, size := s.b.newPushPlan(nil, nil, s.tenant, s.producer), 0
+	p, size := s.svc.newPushPlan(nil, nil, s.tenant, s.producer), 0
 	for _, i := range at {
 		it := &s.items[i]
 		size += p.encodedBytes(&plannedItem{PushItem: it, txn: it.TxnID, payload: it.Payload})
@@ -119,7 +119,7 @@ func (s *staging) reserve(at []int32) {
 			size += base64.StdEncoding.EncodedLen(len(it.Payload)) - len(it.Payload) + envelopeOverhead
 		}
 	}
-	s.e.buf = make([]byte, stagingPrefix, stagingPrefix+min(size, int(s.b.cfg.EntryMaxBytes))+stagingSuffix)
+	s.e.buf = make([]byte, stagingPrefix, stagingPrefix+min(size, int(s.svc.cfg.EntryMaxBytes))+stagingSuffix)
 }
 
 // add plans and encodes the next items, whose transaction ids all differ. valid is false
@@ -131,14 +131,14 @@ func (s *staging) add(at []int32) (valid bool, err error) {
 	s.gather(at)
 	for i := 0; i < len(s.part) && s.encrypts(); i++ {
 		if it := &s.part[i]; !it.encrypted {
-			if stored, err := s.b.keys.encryptPayload(it.Payload); err == nil { // else the plan tries again, and fails the item
+			if stored, err := s.svc.keys.encryptPayload(it.Payload); err == nil { // else the plan tries again, and fails the item
 				it.Payload, it.encrypted = stored, true
 			}
 		}
 	}
 	var p *pushPlan
 	var tg *target
-	err = s.b.planWithLookup(func(lookup *idLookup) bool {
+	err = s.svc.store.planWithLookup(func(lookup *idLookup) bool {
 		var basis stagingBasis
 		if p, tg, basis = s.begin(lookup, &s.part[0]); basis != s.basis {
 			valid = false
@@ -182,7 +182,7 @@ func (s *staging) commit(like *PushItem) (valid bool) {
 	if !s.counted {
 		rec.totals.PushRequests++
 	}
-	s.lsn = s.b.commit(rec)
+	s.lsn = s.svc.commit(rec)
 	return true
 }
 

@@ -16,43 +16,43 @@ const maxAtomicDelete = 20_000
 //
 // A large queue is emptied in several records first, so that it does not block other
 // requests. A crash before the answer can leave a part of it; deleting again removes that.
-func (b *Broker) DeleteQueue(ctx context.Context, tenant queend.ID, name string) (existed bool, err error) {
+func (svc *adminService) DeleteQueue(ctx context.Context, tenant queend.ID, name string) (existed bool, err error) {
 	var large *queue
-	b.locked(func() {
-		if q := b.state.queue(tenant, name); q != nil && q.byName.len()+q.deadLetters.len() > maxAtomicDelete {
+	svc.locked(func() {
+		if q := svc.state.queue(tenant, name); q != nil && q.byName.len()+q.deadLetters.len() > maxAtomicDelete {
 			large = q
 		}
 	})
 	if large != nil {
-		b.emptyQueue(large)
+		svc.emptyQueue(large)
 	}
 	var lsn queend.LSN
-	b.locked(func() {
-		rec := b.begin()
-		if q := b.state.queue(tenant, name); q != nil && !q.isInternal() {
+	svc.locked(func() {
+		rec := svc.begin()
+		if q := svc.state.queue(tenant, name); q != nil && !q.isInternal() {
 			existed = true
 			rec.add(&queueGone{q.id})
 		}
-		lsn = b.commit(rec)
+		lsn = svc.commit(rec)
 	})
-	return existed, b.await(ctx, lsn)
+	return existed, svc.await(ctx, lsn)
 }
 
 // emptyQueue removes the dead letters and partitions that a queue has now. A partition
 // that gets another dead letter meanwhile stays, since a dead letter needs its partition.
-func (b *Broker) emptyQueue(q *queue) {
-	b.deleteSelection(b.deadLettersOf(q))
+func (svc *adminService) emptyQueue(q *queue) {
+	svc.deadLetters.deleteSelection(svc.deadLetters.deadLettersOf(q))
 	var end int
-	b.locked(func() { end = len(q.order) })
+	svc.locked(func() { end = len(q.order) })
 	for next := 0; next < end; {
-		b.locked(func() {
-			rec, from := b.begin(), next
+		svc.locked(func() {
+			rec, from := svc.begin(), next
 			next += scanStepFor(q)
-			parts := b.state.partitionsAt(q, from, next)
+			parts := svc.state.partitionsAt(q, from, next)
 			for _, p := range slices.DeleteFunc(parts, func(p *partition) bool { return p.deadLetters > 0 }) {
 				rec.add(&partitionGone{p.id})
 			}
-			b.commit(rec)
+			svc.commit(rec)
 		})
 	}
 }

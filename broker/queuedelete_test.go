@@ -17,8 +17,8 @@ func TestALargeQueueIsDeletedWhileItIsInUse(t *testing.T) {
 	r.flushed()
 	// Partitions are deleted in order, so each request goes to one of the next.
 	next := func(random *rand.Rand) (name string) {
-		r.b.locked(func() {
-			if q := r.b.state.queue(DefaultTenant, "q"); q != nil {
+		r.b.engine.locked(func() {
+			if q := r.b.engine.state.queue(DefaultTenant, "q"); q != nil {
 				name = fmt.Sprint("p", max(n-q.byName.len(), 0)+random.IntN(scanStep))
 			}
 		})

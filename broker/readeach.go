@@ -15,8 +15,8 @@ const (
 //
 // The size of a message is not known before it is read, so a chunk that turns out too
 // large is dropped and read again in smaller ones.
-func readEach[K, T any](b *Broker, keys []K, read func(*idLookup, *messageLoader, K) (value T, found, ready bool), visit func(T) bool) error {
-	lookup, messages := b.newLookup(), b.newLoader()
+func readEach[K, T any](s *scanner, keys []K, read func(*idLookup, *messageLoader, K) (value T, found, ready bool), visit func(T) bool) error {
+	lookup, messages := s.store.newLookup(), s.store.newLoader()
 	defer lookup.release()
 	messages.budget = readChunkBytes
 	got := make([]T, 0, min(len(keys), readChunk))
@@ -41,7 +41,7 @@ func readEach[K, T any](b *Broker, keys []K, read func(*idLookup, *messageLoader
 		return cmp.Or(messages.load(), lookup.load())
 	}
 	for len(keys) > 0 {
-		if err := b.plan(step, load); err != nil {
+		if err := s.plan(step, load); err != nil {
 			return err
 		}
 		for _, value := range got {

@@ -30,22 +30,22 @@ type Depth struct {
 
 // ScanDepth is Depth in bounded memory, for a page of the partitions. It calls visit with
 // the next partitions, which visit must not keep, and returns the sums of the page.
-func (b *Broker) ScanDepth(ctx context.Context, tenant queend.ID, name string, group *string, page Page, visit func(*Depth) error) (*Depth, error) {
-	q, err := b.queueNamed(tenant, name)
+func (svc *queryService) ScanDepth(ctx context.Context, tenant queend.ID, name string, group *string, page Page, visit func(*Depth) error) (*Depth, error) {
+	q, err := svc.scanner.queueNamed(tenant, name)
 	if err != nil {
 		return nil, err
 	}
 	d := &Depth{Queue: name, Group: group}
 	var began int64
-	b.locked(func() { began = b.now() })
-	err = b.scanPartitions(ctx, q, page, func(lookup *idLookup, p *partition) bool {
-		row, conflated, ready := b.depthOf(lookup, p, group, began)
+	svc.locked(func() { began = svc.now() })
+	err = svc.scanner.scanPartitions(ctx, q, page, func(lookup *idLookup, p *partition) bool {
+		row, conflated, ready := svc.depthOf(lookup, p, group, began)
 		if ready {
 			d.Conflation = conflated
 			d.add(row)
 		}
 		return ready
-	}, func() error { return emitRows(ctx, b, d, &d.Partitions, visit) })
+	}, func() error { return emitRows(ctx, svc.scanner, d, &d.Partitions, visit) })
 	if err != nil {
 		return nil, err
 	}
@@ -70,17 +70,17 @@ func (d *Depth) add(row DepthRow) {
 	d.Partitions = append(d.Partitions, row)
 }
 
-func (b *Broker) depthOf(lookup *idLookup, p *partition, group *string, began int64) (row DepthRow, conflated, ready bool) {
-	now := b.now()
+func (svc *queryService) depthOf(lookup *idLookup, p *partition, group *string, began int64) (row DepthRow, conflated, ready bool) {
+	now := svc.now()
 	s, ready := unread(p), true
 	switch {
 	case group == nil:
 		var v partitionSummary
-		v, ready = b.summarize(lookup, p, now)
+		v, ready = svc.summarize(lookup, p, now)
 		s, row.Processing = v.slowest, v.Processing
 	case p.queue.groups[*group] != nil:
 		g := p.queue.groups[*group]
-		s, ready = b.progressOf(lookup, g, p, now)
+		s, ready = svc.progressOf(lookup, g, p, now)
 		// A conflated lease settles its whole partition's delivery.
 		conflated, row.Processing = g.conflation, s.held.size()
 	}
@@ -88,7 +88,7 @@ func (b *Broker) depthOf(lookup *idLookup, p *partition, group *string, began in
 		return row, false, false
 	}
 	row.Partition, row.Pending = p.name, s.pending
-	row.Delayed, ready = b.delayed(lookup, p, &s, now, began)
+	row.Delayed, ready = svc.delayed(lookup, p, &s, now, began)
 	row.Delayed = min(row.Delayed, row.Pending-row.Processing)
 	row.Ready = row.Pending - row.Processing - row.Delayed
 	return row, conflated, ready
@@ -97,7 +97,7 @@ func (b *Broker) depthOf(lookup *idLookup, p *partition, group *string, began in
 // delayed counts the pending messages that a pop would not get yet although nobody holds
 // them (R50, R51, A2). The end of what is visible is searched as of began, because the
 // finder must be asked about the same instant in every round.
-func (b *Broker) delayed(lookup *idLookup, p *partition, s *progress, now, began int64) (n int64, ready bool) {
+func (svc *queryService) delayed(lookup *idLookup, p *partition, s *progress, now, began int64) (n int64, ready bool) {
 	if s.pending == 0 {
 		return 0, true
 	}
@@ -105,11 +105,11 @@ func (b *Broker) delayed(lookup *idLookup, p *partition, s *progress, now, began
 	if !s.cursor.leased(now) {
 		first, known := int64(0), o.DelayedProcessing > 0 || o.WindowBuffer > 0
 		if known {
-			if first, ready = b.timestampOf(lookup, p, s.next(p)); !ready {
+			if first, ready = svc.store.timestampOf(lookup, p, s.next(p)); !ready {
 				return 0, false
 			}
 		}
-		if b.visibleAt(p, position{s.cursor, s.committed}, first, known) > now {
+		if svc.delivery.visibleAt(p, position{s.cursor, s.committed}, first, known) > now {
 			return s.pending, true
 		}
 	}

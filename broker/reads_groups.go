@@ -37,29 +37,29 @@ type GroupRow struct {
 
 // ScanConsumerGroups is ConsumerGroups in bounded memory, for a page. It calls visit with
 // the next rows, which visit must not keep.
-func (b *Broker) ScanConsumerGroups(ctx context.Context, tenant queend.ID, page Page, visit func([]GroupRow) error) error {
+func (svc *queryService) ScanConsumerGroups(ctx context.Context, tenant queend.ID, page Page, visit func([]GroupRow) error) error {
 	var rows []GroupRow
-	for some := range slices.Chunk(within(b.groupsOfTenant(tenant, nil), page), scanStep) {
+	for some := range slices.Chunk(within(svc.groupsOfTenant(tenant, nil), page), scanStep) {
 		for _, g := range some {
-			row, err := b.groupRow(ctx, g)
+			row, err := svc.groupRow(ctx, g)
 			if err != nil {
 				return err
 			}
 			rows = append(rows, row)
 		}
-		if err := emitRows(ctx, b, rows, &rows, visit); err != nil {
+		if err := emitRows(ctx, svc.scanner, rows, &rows, visit); err != nil {
 			return err
 		}
 	}
-	return b.awaitAll(ctx)
+	return svc.awaitAll(ctx)
 }
 
 // groupsOfTenant returns the groups that have popped, by name and queue; with a name only
 // those that have it.
-func (b *Broker) groupsOfTenant(tenant queend.ID, name *string) []*group {
+func (svc *queryService) groupsOfTenant(tenant queend.ID, name *string) []*group {
 	var all []*group
-	for _, q := range b.queuesOf(tenant, func(q *queue) bool { return len(q.groups) > 0 && (name == nil || q.groups[*name] != nil) }) {
-		b.locked(func() {
+	for _, q := range svc.scanner.queuesOf(tenant, func(q *queue) bool { return len(q.groups) > 0 && (name == nil || q.groups[*name] != nil) }) {
+		svc.locked(func() {
 			for _, g := range q.groups {
 				if g.popped && (name == nil || g.name == *name) {
 					all = append(all, g)
@@ -74,11 +74,11 @@ func (b *Broker) groupsOfTenant(tenant queend.ID, name *string) []*group {
 }
 
 // groupRow adds a group up over the partitions of its queue.
-func (b *Broker) groupRow(ctx context.Context, g *group) (GroupRow, error) {
+func (svc *queryService) groupRow(ctx context.Context, g *group) (GroupRow, error) {
 	row := GroupRow{Group: g.name, Queue: g.queue.name, State: GroupDead}
 	oldest := oldestSearch{g: g}
-	err := b.scanPartitions(ctx, g.queue, Page{}, func(lookup *idLookup, p *partition) bool {
-		s, ready := b.progressOf(lookup, g, p, b.now())
+	err := svc.scanner.scanPartitions(ctx, g.queue, Page{}, func(lookup *idLookup, p *partition) bool {
+		s, ready := svc.progressOf(lookup, g, p, svc.now())
 		if !ready {
 			return false
 		}
@@ -94,16 +94,16 @@ func (b *Broker) groupRow(ctx context.Context, g *group) (GroupRow, error) {
 			row.State = GroupStable
 		}
 		return true
-	}, func() error { return oldest.keep(b) })
+	}, func() error { return oldest.keep(svc) })
 	if err != nil {
 		return row, err
 	}
-	at, found, err := oldest.run(b)
-	b.locked(func() {
+	at, found, err := oldest.run(svc)
+	svc.locked(func() {
 		row.Mode, row.Since, row.Created, row.Conflation = g.mode, g.start, g.created, g.conflation
 		row.Consumers = countParked(g)
 		if found {
-			row.MaxTimeLag = max(b.now()-at, 0)
+			row.MaxTimeLag = max(svc.now()-at, 0)
 		}
 	})
 	if row.MaxTimeLag > laggingAfter {
@@ -149,10 +149,10 @@ func (o *oldestSearch) add(p *partition, off queend.Offset) {
 
 // keep adds the partitions of the last hold that may have the oldest message to the rest.
 // Once those are many it reads them, and their exact stamps rule most later ones out.
-func (o *oldestSearch) keep(b *Broker) (err error) {
+func (o *oldestSearch) keep(svc *queryService) (err error) {
 	o.rest = append(o.rest, slices.DeleteFunc(o.fresh, func(x bounded) bool { return x.least >= o.best })...)
 	if o.fresh = o.fresh[:0]; len(o.rest) > 4*scanStep {
-		_, _, err = o.run(b)
+		_, _, err = o.run(svc)
 		o.rest = nil
 	}
 	return err
@@ -164,7 +164,7 @@ const searchStep = 64
 // run returns the oldest stamp, microseconds; found is false without any
 // unconsumed message. Partitions are read in the order of their bounds until
 // none that is left can be older.
-func (o *oldestSearch) run(b *Broker) (at int64, found bool, err error) {
+func (o *oldestSearch) run(svc *queryService) (at int64, found bool, err error) {
 	slices.SortFunc(o.rest, func(x, y bounded) int { return cmp.Compare(x.least, y.least) })
 	for len(o.rest) > 0 && o.rest[0].least < o.best {
 		n := min(len(o.rest), searchStep)
@@ -173,8 +173,8 @@ func (o *oldestSearch) run(b *Broker) (at int64, found bool, err error) {
 			some[i] = o.rest[i].p
 		}
 		o.rest = o.rest[n:]
-		err = b.planWithLookup(func(lookup *idLookup) bool {
-			some = slices.DeleteFunc(some, func(p *partition) bool { return p.ordinal < 0 || o.look(b, lookup, p) })
+		err = svc.store.planWithLookup(func(lookup *idLookup) bool {
+			some = slices.DeleteFunc(some, func(p *partition) bool { return p.ordinal < 0 || o.look(svc, lookup, p) })
 			return len(some) == 0
 		})
 		if err != nil {
@@ -184,12 +184,12 @@ func (o *oldestSearch) run(b *Broker) (at int64, found bool, err error) {
 	return o.best, o.found, nil
 }
 
-func (o *oldestSearch) look(b *Broker, lookup *idLookup, p *partition) (ready bool) {
-	s, ready := b.progressOf(lookup, o.g, p, b.now())
+func (o *oldestSearch) look(svc *queryService, lookup *idLookup, p *partition) (ready bool) {
+	s, ready := svc.progressOf(lookup, o.g, p, svc.now())
 	if !ready || s.pending == 0 {
 		return ready
 	}
-	at, ready := b.timestampOf(lookup, p, s.next(p))
+	at, ready := svc.store.timestampOf(lookup, p, s.next(p))
 	if ready {
 		o.reach(at)
 	}

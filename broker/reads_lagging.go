@@ -31,7 +31,7 @@ type lagEntry struct {
 }
 
 // lagOf reads the entry of a group on a partition. The caller holds the lock.
-func (b *Broker) lagOf(lookup *idLookup, g *group, p *partition, s *progress, now int64) (e lagEntry, ready bool) {
+func (svc *queryService) lagOf(lookup *idLookup, g *group, p *partition, s *progress, now int64) (e lagEntry, ready bool) {
 	e = lagEntry{g: g, p: p, lag: s.pending}
 	if s.cursor.leased(now) {
 		e.worker = s.cursor.inflight.lease
@@ -42,7 +42,7 @@ func (b *Broker) lagOf(lookup *idLookup, g *group, p *partition, s *progress, no
 	if s.pending == 0 {
 		return e, true
 	}
-	e.oldest, ready = b.timestampOf(lookup, p, s.next(p))
+	e.oldest, ready = svc.store.timestampOf(lookup, p, s.next(p))
 	return e, ready
 }
 
@@ -67,25 +67,25 @@ func byAge(x, y lagEntry) int {
 // LaggingPage lists the groups and partitions whose oldest unconsumed message is at least
 // minAge microseconds old, the oldest first, and counts them all. It takes 56 bytes for each
 // row up to the end of the page.
-func (b *Broker) LaggingPage(ctx context.Context, tenant queend.ID, minAge int64, page Page) (rows iter.Seq[LagRow], total int, err error) {
-	s := lagSearch{b: b, minAge: minAge, oldest: top[lagEntry]{limit: pageEnd(page), compare: byAge}}
-	for _, q := range b.queuesOf(tenant, func(q *queue) bool { return len(q.groups) > 0 }) {
-		if err := b.scanPartitions(ctx, q, Page{}, s.visitAll, s.keep); err != nil {
+func (svc *queryService) LaggingPage(ctx context.Context, tenant queend.ID, minAge int64, page Page) (rows iter.Seq[LagRow], total int, err error) {
+	s := lagSearch{svc: svc, minAge: minAge, oldest: top[lagEntry]{limit: pageEnd(page), compare: byAge}}
+	for _, q := range svc.scanner.queuesOf(tenant, func(q *queue) bool { return len(q.groups) > 0 }) {
+		if err := svc.scanner.scanPartitions(ctx, q, Page{}, s.visitAll, s.keep); err != nil {
 			return nil, 0, err
 		}
 	}
 	var now int64
-	b.locked(func() { now = b.now() })
+	svc.locked(func() { now = svc.now() })
 	entries := within(s.oldest.sorted(), page)
 	return func(yield func(LagRow) bool) {
 		for i := 0; i < len(entries) && yield(entries[i].row(now)); i++ {
 		}
-	}, s.total, b.awaitAll(ctx)
+	}, s.total, svc.awaitAll(ctx)
 }
 
 // lagSearch collects the rows of LaggingPage.
 type lagSearch struct {
-	b      *Broker
+	svc    *queryService
 	minAge int64
 	total  int
 	found  []lagEntry // in the current hold of the lock
@@ -95,7 +95,7 @@ type lagSearch struct {
 // visitAll examines all groups on a partition together, since they mostly need the same
 // stamps from the disk.
 func (s *lagSearch) visitAll(lookup *idLookup, p *partition) bool {
-	total, found, ready, now := s.total, len(s.found), true, s.b.now()
+	total, found, ready, now := s.total, len(s.found), true, s.svc.now()
 	for _, g := range p.queue.groups {
 		if g.popped && !s.visit(lookup, g, p, now) {
 			ready = false
@@ -110,7 +110,7 @@ func (s *lagSearch) visitAll(lookup *idLookup, p *partition) bool {
 // visit examines a group on a partition. It reads the disk only if the bounds that memory
 // has of the stamp leave open whether the row counts, or whether it is on the page.
 func (s *lagSearch) visit(lookup *idLookup, g *group, p *partition, now int64) (ready bool) {
-	at, ready := s.b.progressOf(lookup, g, p, now)
+	at, ready := s.svc.progressOf(lookup, g, p, now)
 	if !ready || at.pending == 0 {
 		return ready
 	}
@@ -122,7 +122,7 @@ func (s *lagSearch) visit(lookup *idLookup, g *group, p *partition, now int64) (
 		s.total++
 		return true
 	}
-	e, ready := s.b.lagOf(lookup, g, p, &at, now)
+	e, ready := s.svc.lagOf(lookup, g, p, &at, now)
 	if ready && now-e.oldest >= s.minAge {
 		s.total++
 		s.found = append(s.found, e)
@@ -148,25 +148,25 @@ type QueueLag struct {
 // ScanGroup is GroupDetail in bounded memory, for a page of the partitions of each queue.
 // It calls visit at least once for each queue, with the next partitions. visit must not
 // keep them, and ends the scan by returning an error.
-func (b *Broker) ScanGroup(ctx context.Context, tenant queend.ID, name string, page Page, visit func(*QueueLag) error) error {
-	for _, g := range b.groupsOfTenant(tenant, &name) {
+func (svc *queryService) ScanGroup(ctx context.Context, tenant queend.ID, name string, page Page, visit func(*QueueLag) error) error {
+	for _, g := range svc.groupsOfTenant(tenant, &name) {
 		part := QueueLag{Queue: g.queue.name}
-		b.locked(func() { part.Conflation = g.conflation })
-		err := b.scanPartitions(ctx, g.queue, page, func(lookup *idLookup, p *partition) bool {
-			now := b.now()
-			s, ready := b.progressOf(lookup, g, p, now)
+		svc.locked(func() { part.Conflation = g.conflation })
+		err := svc.scanner.scanPartitions(ctx, g.queue, page, func(lookup *idLookup, p *partition) bool {
+			now := svc.now()
+			s, ready := svc.progressOf(lookup, g, p, now)
 			if !ready {
 				return false
 			}
-			e, ready := b.lagOf(lookup, g, p, &s, now)
+			e, ready := svc.lagOf(lookup, g, p, &s, now)
 			if ready {
 				part.Partitions = append(part.Partitions, e.row(now))
 			}
 			return ready
-		}, func() error { return emitRows(ctx, b, &part, &part.Partitions, visit) })
+		}, func() error { return emitRows(ctx, svc.scanner, &part, &part.Partitions, visit) })
 		if err != nil {
 			return err
 		}
 	}
-	return b.awaitAll(ctx)
+	return svc.awaitAll(ctx)
 }

@@ -58,23 +58,23 @@ type MessagesPage struct {
 // Messages lists retained messages, the newest first. The cost depends on the
 // page, not on how much newer or older data there is. A page ends early,
 // after at least one message, at Config.PopMaxBytes of payload.
-func (b *Broker) Messages(ctx context.Context, q MessagesQuery) (*MessagesPage, error) {
-	queues := b.queuesOf(q.Tenant, matchQueues(q.Queue, q.Namespace, q.Task))
-	w := &browser{b: b, q: &q, skip: max(q.Offset, 0)}
+func (svc *queryService) Messages(ctx context.Context, q MessagesQuery) (*MessagesPage, error) {
+	queues := svc.scanner.queuesOf(q.Tenant, matchQueues(q.Queue, q.Namespace, q.Task))
+	w := &browser{svc: svc, q: &q, skip: max(q.Offset, 0)}
 	page := &MessagesPage{Messages: []Message{}}
-	b.locked(func() {
-		w.from, w.to = q.bounds(b.now())
+	svc.locked(func() {
+		w.from, w.to = q.bounds(svc.now())
 		page.Mode = modeOf(queues)
 	})
 	if q.Limit <= 0 {
-		return page, b.awaitAll(ctx)
+		return page, svc.awaitAll(ctx)
 	}
 	if err := w.pick(ctx, queues); err != nil {
 		return nil, err
 	}
-	budget := b.newPageBudget()
-	err := readEach(b, w.picked, w.detail, func(m Message) bool {
-		m.WasEncrypted = b.keys.decryptMessage(&m.Message)
+	budget := svc.scanner.newPageBudget()
+	err := readEach(svc.scanner, w.picked, w.detail, func(m Message) bool {
+		m.WasEncrypted = svc.keys.decryptMessage(&m.Message)
 		if !budget.fits(len(m.Payload), len(m.TxnID)+len(m.Headers)) {
 			return false
 		}
@@ -84,7 +84,7 @@ func (b *Broker) Messages(ctx context.Context, q MessagesQuery) (*MessagesPage, 
 	if err != nil {
 		return nil, err
 	}
-	return page, b.awaitAll(ctx)
+	return page, svc.awaitAll(ctx)
 }
 
 // bounds are the stamps the query asks for, the upper one excluded.
@@ -140,14 +140,14 @@ func (w *browser) detail(lookup *idLookup, messages *messageLoader, at picked) (
 	}
 	v, ready := w.statusOf(lookup, at.p)
 	if ready {
-		full, ready = w.b.describe(lookup, at.p, &v, m)
+		full, ready = w.svc.describe(lookup, at.p, &v, m)
 	}
 	return full, true, ready
 }
 
 // describe adds to a message where it is and how far. The caller holds the
 // lock.
-func (b *Broker) describe(lookup *idLookup, p *partition, v *statusView, m segment.Message) (full Message, ready bool) {
+func (svc *queryService) describe(lookup *idLookup, p *partition, v *statusView, m segment.Message) (full Message, ready bool) {
 	full = Message{
 		Message: m, TxnHash: segment.Hash(m.TxnID), Queue: p.queue.name, Partition: p.name, PartitionUUID: p.uuid,
 		Namespace: p.queue.namespace, Task: p.queue.task, Status: v.status(m.Offset),
@@ -157,7 +157,7 @@ func (b *Broker) describe(lookup *idLookup, p *partition, v *statusView, m segme
 		if !g.popped {
 			continue
 		}
-		s, ok := b.progressOf(lookup, g, p, b.now())
+		s, ok := svc.progressOf(lookup, g, p, svc.now())
 		ready = ready && ok
 		switch {
 		case g.name == QueueMode:
@@ -216,34 +216,34 @@ type MessageDetail struct {
 // MessageByAddress finds a retained message by the public id of its partition
 // and its transaction id; of several the first. Without it, also when
 // retention has removed it, the error is a *Refusal CodeNotFound.
-func (b *Broker) MessageByAddress(ctx context.Context, tenant queend.ID, partitionID string, txn []byte) (*MessageDetail, error) {
+func (svc *queryService) MessageByAddress(ctx context.Context, tenant queend.ID, partitionID string, txn []byte) (*MessageDetail, error) {
 	id, err := queend.ParseID(partitionID)
 	if err != nil {
 		return nil, refuse(CodeNotFound, "Message not found")
 	}
-	lookup, messages := b.newLookup(), b.newLoader()
+	lookup, messages := svc.store.newLookup(), svc.store.newLoader()
 	defer lookup.release()
 	var d *MessageDetail
-	if err := b.plan(func() (ready bool) {
-		d, ready = b.lookUp(lookup, messages, tenant, id, txn)
+	if err := svc.plan(func() (ready bool) {
+		d, ready = svc.lookUp(lookup, messages, tenant, id, txn)
 		return ready
 	}, func() error { return cmp.Or(messages.load(), lookup.load()) }); err != nil {
 		return nil, err
 	}
-	if err := b.awaitAll(ctx); err != nil {
+	if err := svc.awaitAll(ctx); err != nil {
 		return nil, err
 	}
 	if d == nil {
 		return nil, refuse(CodeNotFound, "Message not found")
 	}
-	d.Error = b.keys.decryptText(d.Error)
-	d.WasEncrypted = b.keys.decryptMessage(&d.Message.Message)
+	d.Error = svc.keys.decryptText(d.Error)
+	d.WasEncrypted = svc.keys.decryptMessage(&d.Message.Message)
 	return d, nil
 }
 
 // lookUp finds and describes a message; nil when there is none.
-func (b *Broker) lookUp(lookup *idLookup, messages *messageLoader, tenant, id queend.ID, txn []byte) (d *MessageDetail, ready bool) {
-	p := b.state.partitionByUUID(id)
+func (svc *queryService) lookUp(lookup *idLookup, messages *messageLoader, tenant, id queend.ID, txn []byte) (d *MessageDetail, ready bool) {
+	p := svc.state.partitionByUUID(id)
 	if p == nil || p.queue.tenant != tenant || p.empty() {
 		return nil, true
 	}
@@ -256,26 +256,26 @@ func (b *Broker) lookUp(lookup *idLookup, messages *messageLoader, tenant, id qu
 		return nil, ready
 	}
 	d = &MessageDetail{Mode: modeOf([]*queue{p.queue}), Options: p.queue.options}
-	if ready = b.deadLetterOf(lookup, messages, p, txn, at.offset, d); !ready {
+	if ready = svc.deadLetterOf(lookup, messages, p, txn, at.offset, d); !ready {
 		return nil, false
 	}
-	v, ready := b.statusOf(lookup, p)
+	v, ready := svc.statusOf(lookup, p)
 	if !ready {
 		return nil, false
 	}
 	if d.Dead {
 		v.dead = []address{{p.id, at.offset}}
 	}
-	if d.Message, ready = b.describe(lookup, p, &v, m); !ready {
+	if d.Message, ready = svc.describe(lookup, p, &v, m); !ready {
 		return nil, false
 	}
-	ready = b.groupsOf(lookup, p, at.offset, d)
+	ready = svc.groupsOf(lookup, p, at.offset, d)
 	return d, ready
 }
 
 // deadLetterOf adds what the newest dead letter of the message says.
-func (b *Broker) deadLetterOf(lookup *idLookup, messages *messageLoader, p *partition, txn []byte, off queend.Offset, d *MessageDetail) (ready bool) {
-	letters, ready := b.deadLettersAt(lookup, p, txn)
+func (svc *queryService) deadLetterOf(lookup *idLookup, messages *messageLoader, p *partition, txn []byte, off queend.Offset, d *MessageDetail) (ready bool) {
+	letters, ready := svc.deadLetters.deadLettersAt(lookup, p, txn)
 	if !ready {
 		return false
 	}
@@ -283,7 +283,7 @@ func (b *Broker) deadLetterOf(lookup *idLookup, messages *messageLoader, p *part
 		if l.offset != off {
 			continue
 		}
-		letter, _, found, ready := b.readDeadLetter(messages, l)
+		letter, _, found, ready := svc.deadLetters.readDeadLetter(messages, l)
 		if ready && found {
 			d.Dead, d.Error, d.Retries = true, letter.Error, letter.RetryCount
 		}
@@ -293,14 +293,14 @@ func (b *Broker) deadLetterOf(lookup *idLookup, messages *messageLoader, p *part
 }
 
 // groupsOf adds how far every group is with the message.
-func (b *Broker) groupsOf(lookup *idLookup, p *partition, off queend.Offset, d *MessageDetail) (ready bool) {
-	now := b.now()
+func (svc *queryService) groupsOf(lookup *idLookup, p *partition, off queend.Offset, d *MessageDetail) (ready bool) {
+	now := svc.now()
 	for _, name := range slices.Sorted(maps.Keys(p.queue.groups)) {
 		g := p.queue.groups[name]
 		if !g.popped {
 			continue
 		}
-		s, ready := b.progressOf(lookup, g, p, now)
+		s, ready := svc.progressOf(lookup, g, p, now)
 		if !ready {
 			return false
 		}

@@ -17,17 +17,17 @@ type LabelRow struct {
 }
 
 // Namespaces lists the namespaces of a tenant's queues, by name.
-func (b *Broker) Namespaces(ctx context.Context, tenant queend.ID) ([]LabelRow, error) {
-	return b.labelRows(ctx, tenant, func(r *QueueRow) string { return r.Namespace })
+func (svc *queryService) Namespaces(ctx context.Context, tenant queend.ID) ([]LabelRow, error) {
+	return svc.labelRows(ctx, tenant, func(r *QueueRow) string { return r.Namespace })
 }
 
 // Tasks lists the tasks of a tenant's queues, by name.
-func (b *Broker) Tasks(ctx context.Context, tenant queend.ID) ([]LabelRow, error) {
-	return b.labelRows(ctx, tenant, func(r *QueueRow) string { return r.Task })
+func (svc *queryService) Tasks(ctx context.Context, tenant queend.ID) ([]LabelRow, error) {
+	return svc.labelRows(ctx, tenant, func(r *QueueRow) string { return r.Task })
 }
 
-func (b *Broker) labelRows(ctx context.Context, tenant queend.ID, of func(*QueueRow) string) ([]LabelRow, error) {
-	queues, err := b.ListQueues(ctx, QueueQuery{Tenant: tenant})
+func (svc *queryService) labelRows(ctx context.Context, tenant queend.ID, of func(*QueueRow) string) ([]LabelRow, error) {
+	queues, err := svc.ListQueues(ctx, QueueQuery{Tenant: tenant})
 	if err != nil {
 		return nil, err
 	}
@@ -80,15 +80,15 @@ type Overview struct {
 }
 
 // Overview takes the figures of all queues of a tenant.
-func (b *Broker) Overview(ctx context.Context, tenant queend.ID) (*Overview, error) {
+func (svc *queryService) Overview(ctx context.Context, tenant queend.ID) (*Overview, error) {
 	o := &Overview{}
 	var ages, lags, newAges, newLags []float64 // the long slices grow outside the lock
 	namespaces, tasks := map[string]bool{}, map[string]bool{}
-	for _, q := range b.queuesOf(tenant, nil) {
-		row, err := b.queueRow(ctx, q, func(_ *idLookup, p *partition, v *partitionSummary) bool {
+	for _, q := range svc.scanner.queuesOf(tenant, nil) {
+		row, err := svc.queueRow(ctx, q, func(_ *idLookup, p *partition, v *partitionSummary) bool {
 			if v.Pending > 0 {
 				newLags = append(newLags, float64(v.Pending))
-				newAges = append(newAges, seconds(max(b.now()-latestTimestamp(p, max(v.lowest+1, p.start)), 0)))
+				newAges = append(newAges, seconds(max(svc.now()-latestTimestamp(p, max(v.lowest+1, p.start)), 0)))
 			}
 			return true
 		}, func() error {
@@ -103,7 +103,7 @@ func (b *Broker) Overview(ctx context.Context, tenant queend.ID) (*Overview, err
 		o.Partitions += row.Partitions
 		o.Counts.Add(row.Counts)
 		namespaces[row.Namespace], tasks[row.Task] = true, true
-		ingested, processed := b.rates(q)
+		ingested, processed := svc.traffic.rates(q)
 		o.Ingested += ingested
 		o.Processed += processed
 	}
@@ -111,8 +111,8 @@ func (b *Broker) Overview(ctx context.Context, tenant queend.ID) (*Overview, err
 	delete(tasks, "")
 	o.Namespaces, o.Tasks = len(namespaces), len(tasks)
 	o.TimeLag, o.OffsetLag = spreadOf(ages), spreadOf(lags)
-	b.locked(func() { o.At = b.now() })
-	return o, b.awaitAll(ctx)
+	svc.locked(func() { o.At = svc.now() })
+	return o, svc.awaitAll(ctx)
 }
 
 // BusyPartition is one of the partitions with the most pending messages.
@@ -127,13 +127,13 @@ type BusyPartition struct {
 // Partitions lists the partitions with the most pending messages first, at
 // most limit, of one queue or of all when name is nil. An unknown queue has
 // none.
-func (b *Broker) Partitions(ctx context.Context, tenant queend.ID, name *string, limit int) ([]BusyPartition, error) {
+func (svc *queryService) Partitions(ctx context.Context, tenant queend.ID, name *string, limit int) ([]BusyPartition, error) {
 	busiest := top[busy]{limit: max(limit, 0), compare: func(x, y busy) int {
 		return cmp.Or(cmp.Compare(y.pending, x.pending), cmp.Compare(x.p.id, y.p.id))
 	}}
-	for _, q := range b.queuesOf(tenant, matchQueues(name, "", "")) {
-		err := b.scanPartitions(ctx, q, Page{}, func(lookup *idLookup, p *partition) bool {
-			v, ready := b.summarize(lookup, p, b.now())
+	for _, q := range svc.scanner.queuesOf(tenant, matchQueues(name, "", "")) {
+		err := svc.scanner.scanPartitions(ctx, q, Page{}, func(lookup *idLookup, p *partition) bool {
+			v, ready := svc.summarize(lookup, p, svc.now())
 			if ready {
 				busiest.add(busy{p, v.Pending})
 			}
@@ -145,11 +145,11 @@ func (b *Broker) Partitions(ctx context.Context, tenant queend.ID, name *string,
 	}
 	rows := []BusyPartition{}
 	for _, x := range busiest.items {
-		err := b.planWithLookup(func(lookup *idLookup) bool {
+		err := svc.store.planWithLookup(func(lookup *idLookup) bool {
 			if x.p.ordinal < 0 {
 				return true
 			}
-			row, ready := b.busyPartition(lookup, x.p)
+			row, ready := svc.busyPartition(lookup, x.p)
 			if ready {
 				rows = append(rows, row)
 			}
@@ -162,18 +162,18 @@ func (b *Broker) Partitions(ctx context.Context, tenant queend.ID, name *string,
 	slices.SortFunc(rows, func(x, y BusyPartition) int {
 		return cmp.Or(cmp.Compare(y.Pending, x.Pending), cmp.Compare(x.Queue, y.Queue), cmp.Compare(x.Partition, y.Partition))
 	})
-	return rows, b.awaitAll(ctx)
+	return rows, svc.awaitAll(ctx)
 }
 
-func (b *Broker) busyPartition(lookup *idLookup, p *partition) (BusyPartition, bool) {
-	now := b.now()
-	v, ready := b.summarize(lookup, p, now)
+func (svc *queryService) busyPartition(lookup *idLookup, p *partition) (BusyPartition, bool) {
+	now := svc.now()
+	v, ready := svc.summarize(lookup, p, now)
 	row := BusyPartition{
 		Queue: p.queue.name, Partition: p.name, ID: p.uuid, Pending: v.Pending, Processing: v.Processing,
 	}
 	if v.Pending > 0 && ready {
 		var at int64
-		at, ready = b.timestampOf(lookup, p, max(v.lowest+1, p.start))
+		at, ready = svc.store.timestampOf(lookup, p, max(v.lowest+1, p.start))
 		lag := max(now-at, 0)
 		row.Lag = &lag
 	}

@@ -30,18 +30,18 @@ type QueueQuery struct {
 }
 
 // ListQueues lists queues by name. Only those on the page are added up.
-func (b *Broker) ListQueues(ctx context.Context, c QueueQuery) ([]QueueRow, error) {
+func (svc *queryService) ListQueues(ctx context.Context, c QueueQuery) ([]QueueRow, error) {
 	rows := []QueueRow{}
-	for _, q := range within(b.queuesOf(c.Tenant, matchQueues(c.Queue, c.Namespace, c.Task)), c.Page) {
-		row, err := b.queueRow(ctx, q, nil, nil)
+	for _, q := range within(svc.scanner.queuesOf(c.Tenant, matchQueues(c.Queue, c.Namespace, c.Task)), c.Page) {
+		row, err := svc.queueRow(ctx, q, nil, nil)
 		if err != nil {
 			return nil, err
 		}
-		if b.queueExists(q) {
+		if svc.scanner.queueExists(q) {
 			rows = append(rows, row)
 		}
 	}
-	return rows, b.awaitAll(ctx)
+	return rows, svc.awaitAll(ctx)
 }
 
 // describeQueue describes the queue without its figures. The caller holds the lock.
@@ -51,12 +51,12 @@ func describeQueue(q *queue) QueueRow {
 
 // queueRow adds a queue up. each, if not nil, is shown every partition too,
 // under the lock; it returns false when the finder must load. afterHold is that of survey.
-func (b *Broker) queueRow(ctx context.Context, q *queue, each func(*idLookup, *partition, *partitionSummary) bool, afterHold func() error) (QueueRow, error) {
+func (svc *queryService) queueRow(ctx context.Context, q *queue, each func(*idLookup, *partition, *partitionSummary) bool, afterHold func() error) (QueueRow, error) {
 	var row QueueRow
 	var v partitionSummary // here, so that it is allocated once
-	b.locked(func() { row = describeQueue(q) })
-	err := b.scanPartitions(ctx, q, Page{}, func(lookup *idLookup, p *partition) (ready bool) {
-		v, ready = b.summarize(lookup, p, b.now())
+	svc.locked(func() { row = describeQueue(q) })
+	err := svc.scanner.scanPartitions(ctx, q, Page{}, func(lookup *idLookup, p *partition) (ready bool) {
+		v, ready = svc.summarize(lookup, p, svc.now())
 		if ready && each != nil {
 			ready = each(lookup, p, &v)
 		}
@@ -103,17 +103,17 @@ type QueueDetail struct {
 // ScanQueue is QueueDetail in bounded memory. It lists a page of the partitions, none if
 // page is nil, and returns the figures of the whole queue. visit is called at least once,
 // with the description of the queue and the next partitions, which it must not keep.
-func (b *Broker) ScanQueue(ctx context.Context, tenant queend.ID, name string, page *Page, visit func(*QueueDetail) error) (*QueueDetail, error) {
-	q, err := b.queueNamed(tenant, name)
+func (svc *queryService) ScanQueue(ctx context.Context, tenant queend.ID, name string, page *Page, visit func(*QueueDetail) error) (*QueueDetail, error) {
+	q, err := svc.scanner.queueNamed(tenant, name)
 	if err != nil {
 		return nil, err
 	}
 	d := &QueueDetail{}
-	b.locked(func() { d.QueueRow, d.Values, d.Options = describeQueue(q), q.options, q.event().values(nil) })
+	svc.locked(func() { d.QueueRow, d.Values, d.Options = describeQueue(q), q.options, q.event().values(nil) })
 	seen := 0
-	totals, err := b.queueRow(ctx, q, func(lookup *idLookup, p *partition, v *partitionSummary) bool {
+	totals, err := svc.queueRow(ctx, q, func(lookup *idLookup, p *partition, v *partitionSummary) bool {
 		if page != nil && seen >= page.Offset && seen < pageEnd(*page) {
-			row, ready := b.partitionRow(lookup, p, v)
+			row, ready := svc.partitionRow(lookup, p, v)
 			if !ready {
 				return false
 			}
@@ -121,12 +121,12 @@ func (b *Broker) ScanQueue(ctx context.Context, tenant queend.ID, name string, p
 		}
 		seen++
 		return true
-	}, func() error { return emitRows(ctx, b, d, &d.Partitions, visit) })
+	}, func() error { return emitRows(ctx, svc.scanner, d, &d.Partitions, visit) })
 	d.QueueRow = totals
 	return d, err
 }
 
-func (b *Broker) partitionRow(lookup *idLookup, p *partition, v *partitionSummary) (row PartitionRow, ready bool) {
+func (svc *queryService) partitionRow(lookup *idLookup, p *partition, v *partitionSummary) (row PartitionRow, ready bool) {
 	row = PartitionRow{ID: p.uuid, Name: p.name, Created: p.created, Counts: v.MessageCounts}
 	row.Consumed = int64(v.lowest + 1)
 	if at := max(p.lastPush, p.lastUse); at > 0 {
@@ -136,7 +136,7 @@ func (b *Broker) partitionRow(lookup *idLookup, p *partition, v *partitionSummar
 		return row, true
 	}
 	newest := p.lastPush
-	oldest, ready := b.timestampOf(lookup, p, p.start)
+	oldest, ready := svc.store.timestampOf(lookup, p, p.start)
 	row.Oldest, row.Newest = &oldest, &newest
 	return row, ready
 }

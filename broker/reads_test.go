@@ -64,7 +64,7 @@ func TestF47RetentionBehindASlowGroupLeavesNoDepth(t *testing.T) {
 	r.popAs("g", 1).ack("a=completed")
 	r.options(func(o *Options) { o.RetentionEnabled, o.RetentionSeconds = true, 10 })
 	r.later(11 * Second)
-	r.b.retain()
+	r.b.retention.retain()
 	r.owes("g", 0, 0)
 	groups, err := r.b.ConsumerGroups(background, DefaultTenant)
 	r.must(err)
@@ -134,7 +134,7 @@ func TestListingsAddUp(t *testing.T) {
 
 // clock is the broker's clock, which stamps may have taken ahead of r.now.
 func (r *rig) clock() (now int64) {
-	r.b.locked(func() { now = r.b.now() })
+	r.b.engine.locked(func() { now = r.b.engine.now() })
 	return now
 }
 

@@ -28,8 +28,8 @@ type recovery struct {
 
 // recoverState loads the newest checkpoint, replays the log after it and opens the log for
 // writing. Nothing on disk changes until the state has passed its own checks and check.
-func (b *Broker) recoverState(check func() error) error {
-	r := &recovery{state: b.state, dir: b.storage.dir, logger: b.cfg.Log}
+func (s *storage) recoverState(check func() error) error {
+	r := &recovery{state: s.state, dir: s.dir, logger: s.cfg.Log}
 	found, err := findChains(r.dir.checkpoints())
 	if err != nil {
 		return err
@@ -38,8 +38,8 @@ func (b *Broker) recoverState(check func() error) error {
 	if err != nil {
 		return err
 	}
-	b.state.fileObserver = b // only now: an old checkpoint is no reason to delete a file
-	b.log, err = b.openLog(after, proven, r.replay, func() error {
+	s.state.fileObserver = s // only now: an old checkpoint is no reason to delete a file
+	s.log, err = s.openLog(after, proven, r.replay, func() error {
 		if err := r.checkConsistent(); err != nil {
 			return err
 		}
@@ -48,9 +48,9 @@ func (b *Broker) recoverState(check func() error) error {
 	if err != nil {
 		return err
 	}
-	b.storage.nextFile = r.highestFile
-	b.storage.checkpoints.chains, b.storage.checkpoints.serial = found.chains, found.serial
-	return b.quarantineOrphans(found)
+	s.nextFile = r.highestFile
+	s.checkpoints.chains, s.checkpoints.serial = found.chains, found.serial
+	return s.quarantineOrphans(found)
 }
 
 // replay applies one record of the log.
@@ -62,19 +62,19 @@ func (r *recovery) replay(lsn queend.LSN, raw []byte) error {
 }
 
 // openLog replays the log after an LSN.
-func (b *Broker) openLog(after, proven queend.LSN, replay func(queend.LSN, []byte) error, check func() error) (*log.Log, error) {
+func (s *storage) openLog(after, proven queend.LSN, replay func(queend.LSN, []byte) error, check func() error) (*log.Log, error) {
 	var refused error // it speaks of other files than those of the log
 	c := log.Config{
-		Dir: b.storage.dir.wal(), SegmentBytes: b.cfg.LogSegmentBytes, Sync: b.cfg.Sync, SyncInterval: b.cfg.SyncInterval, Proven: proven,
-		Quarantine: b.storage.dir.quarantine(), OnFail: b.cfg.OnFail,
-		OnSpare: func(err error) { b.report(jobLogSpare, err) },
+		Dir: s.dir.wal(), SegmentBytes: s.cfg.LogSegmentBytes, Sync: s.cfg.Sync, SyncInterval: s.cfg.SyncInterval, Proven: proven,
+		Quarantine: s.dir.quarantine(), OnFail: s.cfg.OnFail,
+		OnSpare: func(err error) { s.report(jobLogSpare, err) },
 		Check: func() error {
 			refused = check()
 			return refused
 		},
-		Now: func() time.Time { return time.UnixMicro(b.cfg.Now()) },
+		Now: func() time.Time { return time.UnixMicro(s.cfg.Now()) },
 	}
-	if !b.cfg.Manual {
+	if !s.cfg.Manual {
 		c.SparesAhead = sparesAhead
 	}
 	l, rec, err := log.Open(c, after, replay)
@@ -88,9 +88,9 @@ func (b *Broker) openLog(after, proven queend.LSN, replay func(queend.LSN, []byt
 		return nil, err
 	}
 	if rec.Cut > 0 {
-		b.cfg.Log.Warn("log: the tail was torn and has been cut", "bytes", rec.Cut, "kept", rec.CutFile)
+		s.cfg.Log.Warn("log: the tail was torn and has been cut", "bytes", rec.Cut, "kept", rec.CutFile)
 	}
-	b.cfg.Log.Info("log replayed", "after", after, "last", rec.Last, "records", rec.Records, "clean", rec.Clean)
+	s.cfg.Log.Info("log replayed", "after", after, "last", rec.Last, "records", rec.Records, "clean", rec.Clean)
 	return l, nil
 }
 
@@ -133,18 +133,17 @@ func (r *recovery) loadChain(found foundChains) (after, proven queend.LSN, err e
 // quarantineOrphans clears away what is no part of the state: files that the log says
 // are retired go, files that nobody names move to quarantine, and so do
 // checkpoints that cannot be used.
-func (b *Broker) quarantineOrphans(found foundChains) error {
-	s := &b.storage
+func (s *storage) quarantineOrphans(found foundChains) error {
 	segments, rest, err := numbered(s.dir.segments(), ".seg")
 	if err != nil {
 		return fmt.Errorf("segments: %w", err)
 	}
 	for n := range segments {
 		id := queend.FileID(n)
-		if b.state.catalog.Files[id] != nil || s.files.IsRetired(id) {
+		if s.state.catalog.Files[id] != nil || s.files.IsRetired(id) {
 			continue
 		}
-		b.cfg.Log.Warn("a segment file that nothing names was moved to quarantine", "file", s.dir.segment(id))
+		s.cfg.Log.Warn("a segment file that nothing names was moved to quarantine", "file", s.dir.segment(id))
 		if err := s.dir.moveToQuarantine(s.dir.segment(id)); err != nil {
 			return fmt.Errorf("segments: %w", err)
 		}

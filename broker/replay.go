@@ -33,7 +33,7 @@ var errDeadLetterGone = refuse(CodeNotFound, "Message not found")
 // or nothing happens. The message starts a new life at the end of its
 // partition, without a trace of its failures.
 type replay struct {
-	b        *Broker
+	svc      *deadLetterService
 	tenant   queend.ID
 	producer *string
 	to       ReplayTarget
@@ -55,8 +55,8 @@ type replay struct {
 // the caller's token.
 //
 // A *Refusal leaves the row: CodeNotFound, CodeMaintenance, those of a push.
-func (b *Broker) ReplayByID(ctx context.Context, tenant, id queend.ID, to ReplayTarget, producer *string) (Replayed, error) {
-	r := b.replayOf(tenant, id, producer)
+func (svc *deadLetterService) ReplayByID(ctx context.Context, tenant, id queend.ID, to ReplayTarget, producer *string) (Replayed, error) {
+	r := svc.replayOf(tenant, id, producer)
 	r.to = to
 	return r.answer(ctx)
 }
@@ -64,14 +64,14 @@ func (b *Broker) ReplayByID(ctx context.Context, tenant, id queend.ID, to Replay
 // ReplayByAddress moves the newest dead letter of an address to the end of
 // its own partition under a fresh transaction id, its new message id.
 // Refusals are those of ReplayByID.
-func (b *Broker) ReplayByAddress(ctx context.Context, tenant, partitionUUID queend.ID, txn []byte, producer *string) (Replayed, error) {
-	r := &replay{b: b, tenant: tenant, producer: producer, fresh: true}
+func (svc *deadLetterService) ReplayByAddress(ctx context.Context, tenant, partitionUUID queend.ID, txn []byte, producer *string) (Replayed, error) {
+	r := &replay{svc: svc, tenant: tenant, producer: producer, fresh: true}
 	r.find = func(lookup *idLookup) (*deadLetter, bool) {
-		p := b.state.partitionByUUID(partitionUUID)
+		p := svc.state.partitionByUUID(partitionUUID)
 		if p == nil || p.queue.tenant != tenant {
 			return nil, true
 		}
-		all, ready := b.deadLettersAt(lookup, p, txn)
+		all, ready := svc.deadLettersAt(lookup, p, txn)
 		if len(all) == 0 {
 			return nil, ready
 		}
@@ -80,9 +80,9 @@ func (b *Broker) ReplayByAddress(ctx context.Context, tenant, partitionUUID quee
 	return r.answer(ctx)
 }
 
-func (b *Broker) replayOf(tenant, id queend.ID, producer *string) *replay {
-	return &replay{b: b, tenant: tenant, producer: producer, find: func(*idLookup) (*deadLetter, bool) {
-		l := b.state.deadLetters[id]
+func (svc *deadLetterService) replayOf(tenant, id queend.ID, producer *string) *replay {
+	return &replay{svc: svc, tenant: tenant, producer: producer, find: func(*idLookup) (*deadLetter, bool) {
+		l := svc.state.deadLetters[id]
 		if l == nil || l.queue.tenant != tenant {
 			return nil, true
 		}
@@ -95,13 +95,13 @@ func (r *replay) answer(ctx context.Context) (Replayed, error) {
 	if err := r.run(ctx); err != nil {
 		return r.out, err
 	}
-	return r.out, r.b.await(ctx, r.lsn)
+	return r.out, r.svc.await(ctx, r.lsn)
 }
 
 // run carries the replay out; what it wrote is durable with r.lsn.
 func (r *replay) run(ctx context.Context) error {
-	if r.lookup = r.b.newLookup(); r.messages == nil {
-		r.messages = r.b.newLoader()
+	if r.lookup = r.svc.store.newLookup(); r.messages == nil {
+		r.messages = r.svc.store.newLoader()
 	}
 	defer r.lookup.release()
 	defer func() {
@@ -112,7 +112,7 @@ func (r *replay) run(ctx context.Context) error {
 	var step replayStep
 	var stored []byte
 	var refused error
-	err := r.b.plan(func() bool {
+	err := r.svc.plan(func() bool {
 		step, stored, refused = r.plan()
 		return refused != nil || step == replayDone
 	}, func() error {
@@ -137,9 +137,9 @@ const (
 // plan looks at the dead letter and moves it once its payload is prepared.
 // With replayPrepare it returns the payload as stored.
 func (r *replay) plan() (replayStep, []byte, error) {
-	b := r.b
-	r.lsn = b.log.Last()
-	if b.state.maintenance {
+	svc := r.svc
+	r.lsn = svc.log.Last()
+	if svc.state.maintenance {
 		return 0, nil, errReplayMaintenance
 	}
 	l, ready := r.find(r.lookup)
@@ -149,7 +149,7 @@ func (r *replay) plan() (replayStep, []byte, error) {
 	if l == nil {
 		return 0, nil, errDeadLetterGone
 	}
-	letter, m, found, ready := b.readDeadLetter(r.messages, l)
+	letter, m, found, ready := svc.readDeadLetter(r.messages, l)
 	switch {
 	case !ready:
 		return replayRead, nil, nil
@@ -182,7 +182,7 @@ func (r *replay) describe(l *deadLetter, letter *DeadLetter, m *segment.Message)
 // outside the lock. What does not open is stored again as it is (R103,
 // S20).
 func (r *replay) prepare(ctx context.Context, stored []byte) error {
-	payload, decrypted := r.b.keys.decryptPayload(stored)
+	payload, decrypted := r.svc.keys.decryptPayload(stored)
 	r.item.Payload = payload
 	if !decrypted && isEnvelope(stored) {
 		markEncrypted(&r.item, r.byBroker)
@@ -191,15 +191,15 @@ func (r *replay) prepare(ctx context.Context, stored []byte) error {
 		r.admitted()
 		r.admitted = nil
 	}
-	release, err := r.b.admit(ctx, int64(len(payload)+len(r.item.Headers)+len(r.item.TxnID)+64))
+	release, err := r.svc.admit(ctx, int64(len(payload)+len(r.item.Headers)+len(r.item.TxnID)+64))
 	r.admitted = release
 	return err
 }
 
 // move pushes the item and removes the row, in one record.
 func (r *replay) move() (replayStep, []byte, error) {
-	rec := r.b.begin()
-	out, ready := r.b.planOne(rec, r.lookup, r.tenant, r.producer, &r.item)
+	rec := r.svc.begin()
+	out, ready := r.svc.producer.planOne(rec, r.lookup, r.tenant, r.producer, &r.item)
 	if !ready {
 		return replayRead, nil, nil
 	}
@@ -213,7 +213,7 @@ func (r *replay) move() (replayStep, []byte, error) {
 		return 0, nil, refuse(CodeBadRequest, out.Error)
 	}
 	rec.add(&deadLetterGone{id: r.chosen.id})
-	r.lsn = r.b.commit(rec)
+	r.lsn = r.svc.commit(rec)
 	return replayDone, nil, nil
 }
 
@@ -234,8 +234,8 @@ const defaultReplayLimit = 1000
 // failure first, each as ReplayByID does and at most Limit of them (0: 1000).
 // With dryRun it only counts. A write budget or a disk that is full ends it;
 // that is an error only when nothing was moved.
-func (b *Broker) ReplayDeadLetters(ctx context.Context, query DeadLetterQuery, dryRun bool, producer *string) (ReplaySummary, error) {
-	selection, err := b.selectDeadLetters(ctx, &query)
+func (svc *deadLetterService) ReplayDeadLetters(ctx context.Context, query DeadLetterQuery, dryRun bool, producer *string) (ReplaySummary, error) {
+	selection, err := svc.selectDeadLetters(ctx, &query)
 	if err != nil {
 		return ReplaySummary{}, err
 	}
@@ -245,35 +245,35 @@ func (b *Broker) ReplayDeadLetters(ctx context.Context, query DeadLetterQuery, d
 		left = defaultReplayLimit
 	}
 	if dryRun {
-		return sum, b.awaitAll(ctx)
+		return sum, svc.awaitAll(ctx)
 	}
-	messages := b.newLoader()
+	messages := svc.store.newLoader()
 	for some := range selection.batches() {
 		some = some[:min(len(some), left)]
 		for i, l := range some {
-			r := b.replayOf(query.Tenant, l.id, producer)
+			r := svc.replayOf(query.Tenant, l.id, producer)
 			r.messages = messages
-			err := b.readAhead(messages, some[i:])
+			err := svc.readAhead(messages, some[i:])
 			if err == nil {
 				err = r.run(ctx)
 			}
 			if stop := sum.note(r, err); stop && sum.Replayed == 0 {
 				return sum, err
 			} else if stop {
-				return sum, b.awaitAll(ctx)
+				return sum, svc.awaitAll(ctx)
 			}
 		}
 		if left -= len(some); left <= 0 {
 			break
 		}
 	}
-	return sum, b.awaitAll(ctx)
+	return sum, svc.awaitAll(ctx)
 }
 
 // readAhead sees to it that a fetcher has the first of some dead letters. It reads those
 // that follow with it, because they mostly share a compressed block.
-func (b *Broker) readAhead(messages *messageLoader, some []*deadLetter) error {
-	b.locked(func() {
+func (svc *deadLetterService) readAhead(messages *messageLoader, some []*deadLetter) error {
+	svc.locked(func() {
 		box := some[0].queue.deadLetterPartition
 		if box == nil {
 			return

@@ -11,7 +11,7 @@ import (
 // cycle is one retention round a while later.
 func (l *lane1) cycle(d int64) {
 	l.c.advance(d)
-	l.b.retain()
+	l.b.retention.retain()
 }
 
 func (l *lane1) start() queend.Offset { return l.p().start }
@@ -19,23 +19,23 @@ func (l *lane1) start() queend.Offset { return l.p().start }
 // group registers a group that popped and consumed everything below next.
 func (l *lane1) group(name string, popped bool, next queend.Offset) queend.GroupID {
 	var id queend.GroupID
-	l.b.locked(func() {
-		rec := l.b.begin()
-		id = l.b.state.lastGroup + 1
+	l.b.engine.locked(func() {
+		rec := l.b.engine.begin()
+		id = l.b.engine.state.lastGroup + 1
 		rec.add(&groupSet{id: id, queue: l.p().queue.id, name: name, created: rec.timestamp, mode: "all", seedMax: l.id, popped: popped})
 		if next >= 0 {
 			rec.add(&cursorSet{l.id, cursor{group: id, committed: next - 1}})
 		}
-		l.b.commit(rec)
+		l.b.engine.commit(rec)
 	})
 	return id
 }
 
 func (l *lane1) commitRow(g queend.GroupID, next queend.Offset) {
-	l.b.locked(func() {
-		rec := l.b.begin()
+	l.b.engine.locked(func() {
+		rec := l.b.engine.begin()
 		rec.add(&cursorSet{l.id, cursor{group: g, committed: next - 1}})
-		l.b.commit(rec)
+		l.b.engine.commit(rec)
 	})
 }
 
@@ -142,10 +142,10 @@ func TestCompletedRetentionStopsAtTheSlowestGroup(t *testing.T) {
 		if l.start() != 7 {
 			t.Fatalf("start %d after the slowest moved to 7", l.start())
 		}
-		l.b.locked(func() {
-			rec := l.b.begin()
+		l.b.engine.locked(func() {
+			rec := l.b.engine.begin()
 			rec.add(&groupGone{slow})
-			l.b.commit(rec)
+			l.b.engine.commit(rec)
 		})
 		l.cycle(Second)
 		if l.start() != 10 {
@@ -158,11 +158,11 @@ func TestCompletedRetentionStopsAtTheSlowestGroup(t *testing.T) {
 func TestCompletedRetentionCountsImpliedCursors(t *testing.T) {
 	l := tenSeconds(t, options(func(o *Options) { o.RetentionEnabled, o.CompletedRetentionSeconds = true, 5 }), true)
 	var seed int64
-	l.b.locked(func() {
-		rec := l.b.begin()
+	l.b.engine.locked(func() {
+		rec := l.b.engine.begin()
 		seed = l.all[6].time
 		rec.add(&groupSet{id: 1, queue: l.p().queue.id, name: "g", created: rec.timestamp, seed: seed, seedMax: l.id, start: rec.timestamp, popped: true})
-		l.b.commit(rec)
+		l.b.engine.commit(rec)
 	})
 	l.cycle(Minute)
 	if l.start() != 6 {
@@ -173,10 +173,10 @@ func TestCompletedRetentionCountsImpliedCursors(t *testing.T) {
 func TestOptionsThatMakeMessagesOldActFromTheNextCycle(t *testing.T) {
 	l := tenSeconds(t, DefaultOptions(), true)
 	l.cycle(Hour)
-	l.b.locked(func() {
-		rec, q := l.b.begin(), l.p().queue
+	l.b.engine.locked(func() {
+		rec, q := l.b.engine.begin(), l.p().queue
 		rec.add(&queueSet{id: q.id, uuid: q.uuid, name: q.name, created: q.created, options: options(func(o *Options) { o.MaxWaitTimeSeconds = 60 })})
-		l.b.commit(rec)
+		l.b.engine.commit(rec)
 	})
 	l.cycle(Second)
 	if l.start() != 10 {
@@ -196,7 +196,7 @@ func TestRetentionLooksAtNothingThatIsNotDue(t *testing.T) {
 			t.Fatalf("%d partitions are listed", n)
 		}
 	}
-	if n := l.b.wheel.Len(); n > 3 {
+	if n := l.b.engine.wheel.Len(); n > 3 {
 		t.Fatalf("%d entries on the wheel for one partition", n)
 	}
 }
@@ -219,7 +219,7 @@ func TestIDsOutliveMessagesByTheAckWindow(t *testing.T) {
 		t.Fatal(err)
 	}
 	settled(t, l.b)
-	l.b.sweepFiles()
+	l.b.store.sweepFiles()
 	if files := filesOf(t, l.b, "segments"); len(files) != 0 {
 		t.Fatalf("files are left: %v", files)
 	}
@@ -250,7 +250,7 @@ func TestMergesDropPayloadOfRemovedMessages(t *testing.T) {
 }
 
 func liveBytes(b *Broker) (n int64) {
-	for _, f := range b.state.catalog.Files {
+	for _, f := range b.engine.state.catalog.Files {
 		n += f.Bytes
 	}
 	return n
@@ -283,27 +283,27 @@ func TestPartitionsWithMessagesOrDeadLettersStay(t *testing.T) {
 
 func TestTheInternalPartitionStartsAtItsLowestDeadLetter(t *testing.T) {
 	l := tenSeconds(t, DefaultOptions(), true)
-	w := &world{b: l.b, r: l.b.cfg.Rand}
+	w := &world{b: l.b, r: l.b.engine.cfg.Rand}
 	var ids []queend.ID
-	l.b.locked(func() {
+	l.b.engine.locked(func() {
 		for at := range queend.Offset(4) {
-			rec := l.b.begin()
+			rec := l.b.engine.begin()
 			box := l.id + 1
 			if at == 0 {
-				rec.add(&partitionNew{id: box, queue: l.p().queue.id, uuid: l.b.newID(rec.timestamp), created: rec.timestamp, internal: true})
+				rec.add(&partitionNew{id: box, queue: l.p().queue.id, uuid: l.b.engine.newID(rec.timestamp), created: rec.timestamp, internal: true})
 			}
-			ids = append(ids, l.b.newID(rec.timestamp))
+			ids = append(ids, l.b.engine.newID(rec.timestamp))
 			rec.add(&pushed{partition: box, first: at, count: 1, raw: w.messages(rec, 1)})
 			rec.add(&deadLettered{id: ids[at], queue: l.p().queue.id, group: "g", partition: l.id, offset: at, storedAt: at})
-			l.b.commit(rec)
+			l.b.engine.commit(rec)
 		}
 	})
-	box := l.b.state.partitions.get(l.id + 1)
+	box := l.b.engine.state.partitions.get(l.id + 1)
 	drop := func(i int) {
-		l.b.locked(func() {
-			rec := l.b.begin()
+		l.b.engine.locked(func() {
+			rec := l.b.engine.begin()
 			rec.add(&deadLetterGone{ids[i]})
-			l.b.commit(rec)
+			l.b.engine.commit(rec)
 		})
 		l.cycle(Second)
 	}

@@ -7,38 +7,38 @@ import (
 )
 
 // retainStep looks at some partitions and logs what is due in one record.
-func (b *Broker) retainStep(step []*partition) error {
+func (svc *retentionService) retainStep(step []*partition) error {
 	now := int64(0) // of the first round, so that every round asks about the same instants
-	err := b.planWithLookup(func(lookup *idLookup) bool {
-		rec, ready := b.begin(), true
+	err := svc.store.planWithLookup(func(lookup *idLookup) bool {
+		rec, ready := svc.begin(), true
 		now = cmp.Or(now, rec.timestamp)
 		for _, p := range step {
-			if b.state.partitions.get(p.id) == p {
-				ready = b.planRetention(rec, now, lookup, p) && ready
+			if svc.state.partitions.get(p.id) == p {
+				ready = svc.planRetention(rec, now, lookup, p) && ready
 			}
 		}
 		if !ready {
 			return false
 		}
-		b.commit(rec)
+		svc.commit(rec)
 		for _, p := range step {
 			p.retentionDue = false
-			if b.state.partitions.get(p.id) == p {
-				b.watchRetention(p)
+			if svc.state.partitions.get(p.id) == p {
+				svc.watchRetention(p)
 			}
 		}
 		return true
 	})
 	if err != nil {
-		b.locked(func() { b.retention.due = append(b.retention.due, step...) })
+		svc.locked(func() { svc.due = append(svc.due, step...) })
 	}
 	return err
 }
 
 // planRetention adds to a record what is due for a partition at now. It reports
 // false when that needs the disk.
-func (b *Broker) planRetention(rec *record, now int64, lookup *idLookup, p *partition) (ready bool) {
-	start, ready := b.newStart(now, lookup, p)
+func (svc *retentionService) planRetention(rec *record, now int64, lookup *idLookup, p *partition) (ready bool) {
+	start, ready := svc.newStart(now, lookup, p)
 	if !ready {
 		return false
 	}
@@ -50,7 +50,7 @@ func (b *Broker) planRetention(rec *record, now int64, lookup *idLookup, p *part
 	if start > p.start {
 		rec.add(&logStart{partition: p.id, start: start})
 	}
-	cutoff := now - b.idWindow(p)
+	cutoff := now - svc.store.idWindow(p)
 	n := 0
 	kept, _ := p.leasedIDs(now)
 	for n < len(p.runs()) && p.runs()[n].Last < min(start, kept) && p.runs()[n].LastTime < cutoff {
@@ -63,7 +63,7 @@ func (b *Broker) planRetention(rec *record, now int64, lookup *idLookup, p *part
 }
 
 // newStart is where a partition should start at now.
-func (b *Broker) newStart(now int64, lookup *idLookup, p *partition) (start queend.Offset, ready bool) {
+func (svc *retentionService) newStart(now int64, lookup *idLookup, p *partition) (start queend.Offset, ready bool) {
 	if p.ordinal < 0 {
 		return lowestDeadLetter(p), true
 	}
@@ -86,7 +86,7 @@ func (b *Broker) newStart(now int64, lookup *idLookup, p *partition) (start quee
 	if !ready {
 		return 0, false
 	}
-	consumed, ready := b.consumedByAll(lookup, p)
+	consumed, ready := svc.consumedByAll(lookup, p)
 	if !ready {
 		return 0, false
 	}
@@ -96,7 +96,7 @@ func (b *Broker) newStart(now int64, lookup *idLookup, p *partition) (start quee
 
 // consumedByAll is the offset below which every group that ever popped is
 // done; 0 when there is no such group.
-func (b *Broker) consumedByAll(lookup *idLookup, p *partition) (low queend.Offset, ready bool) {
+func (svc *retentionService) consumedByAll(lookup *idLookup, p *partition) (low queend.Offset, ready bool) {
 	low = p.end
 	popped := false
 	ready = true
@@ -109,7 +109,7 @@ func (b *Broker) consumedByAll(lookup *idLookup, p *partition) (low queend.Offse
 			low = min(low, cur.committed+1)
 			continue
 		}
-		committed, ok := b.impliedOffset(g, p, lookup)
+		committed, ok := svc.store.impliedOffset(g, p, lookup)
 		if !ok {
 			ready = false
 			continue

@@ -76,7 +76,7 @@ func (r *rig) pass(d int64) {
 // flushed moves every message from memory into segment files.
 func (r *rig) flushed() {
 	r.Helper()
-	_, err := r.b.flush()
+	_, err := r.b.store.flush()
 	r.must(err)
 }
 
@@ -103,22 +103,22 @@ func (r *rig) pushTo(queue, part string, ids ...string) {
 // options changes the options of q, which is made when it is not there.
 func (r *rig) options(change func(*Options)) {
 	r.Helper()
-	r.b.locked(func() {
-		q := r.b.state.queue(DefaultTenant, "q")
+	r.b.engine.locked(func() {
+		q := r.b.engine.state.queue(DefaultTenant, "q")
 		if q == nil {
-			rec := r.b.begin()
-			rec.add(r.b.addQueue(rec, DefaultTenant, "q"))
-			r.b.commit(rec)
-			q = r.b.state.queue(DefaultTenant, "q")
+			rec := r.b.engine.begin()
+			rec.add(r.b.engine.addQueue(rec, DefaultTenant, "q"))
+			r.b.engine.commit(rec)
+			q = r.b.engine.state.queue(DefaultTenant, "q")
 		}
-		rec := r.b.begin()
+		rec := r.b.engine.begin()
 		ev := &queueSet{
 			id: q.id, uuid: q.uuid, tenant: q.tenant, name: q.name, created: q.created,
 			namespace: q.namespace, task: q.task, implicit: q.implicit, options: q.options,
 		}
 		change(&ev.options)
 		rec.add(ev)
-		r.b.commit(rec)
+		r.b.engine.commit(rec)
 	})
 }
 
@@ -217,7 +217,7 @@ func (r *rig) leaseless(group, call string) []AckResult {
 
 func (r *rig) part(name string) *partition {
 	r.Helper()
-	p := r.b.state.partition(r.b.state.queue(DefaultTenant, "q"), name)
+	p := r.b.engine.state.partition(r.b.engine.state.queue(DefaultTenant, "q"), name)
 	if p == nil {
 		r.Fatalf("no partition %q", name)
 	}

@@ -5,9 +5,9 @@ import "queend/index"
 // noteRuns notes of runs that were just announced, by a flush or else by a merge, which
 // ids they hold and whether merging them would be of use. It is not logged: after a start
 // the ids are learned when they are first asked for.
-func (b *Broker) noteRuns(placed []partitionRun, flushed bool) {
+func (s *storage) noteRuns(placed []partitionRun, flushed bool) {
 	for k := range placed {
-		p, from := b.state.partitions.get(placed[k].partition), &placed[k].run
+		p, from := s.state.partitions.get(placed[k].partition), &placed[k].run
 		if p == nil {
 			continue
 		}
@@ -18,7 +18,7 @@ func (b *Broker) noteRuns(placed []partitionRun, flushed bool) {
 		}
 		runs[i].Low, runs[i].High = from.Low, from.High
 		if isWhole(runs, i) || flushed && isAlone(runs, i) {
-			b.state.catalog.Files[from.File].Whole++
+			s.state.catalog.Files[from.File].Whole++
 		}
 	}
 }

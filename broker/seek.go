@@ -34,20 +34,20 @@ type SeekResult struct {
 // Each bulkStep partitions are one record, so that a large queue does not block other
 // requests. A crash before the answer can leave such a queue partly moved; repeating the
 // seek completes it.
-func (b *Broker) Seek(ctx context.Context, r SeekRequest) (SeekResult, error) {
-	s := seeker{b: b, req: r}
+func (svc *adminService) Seek(ctx context.Context, r SeekRequest) (SeekResult, error) {
+	s := seeker{svc: svc, req: r}
 	s.req.Group = orQueueMode(r.Group)
-	for lookup := b.newLookup(); !s.done; {
+	for lookup := svc.store.newLookup(); !s.done; {
 		if err := lookup.plan(s.step); err != nil {
 			return SeekResult{}, err
 		}
 	}
-	return s.result, b.await(ctx, s.lsn)
+	return s.result, svc.await(ctx, s.lsn)
 }
 
 // seeker is a seek in progress.
 type seeker struct {
-	b      *Broker
+	svc    *adminService
 	req    SeekRequest
 	q      *queue // nil before the first step
 	next   int    // position in q.order
@@ -58,9 +58,9 @@ type seeker struct {
 
 // step moves the group on the next partitions, unless the finder must load first.
 func (s *seeker) step(lookup *idLookup) (ready bool) {
-	b := s.b
-	s.lsn = b.log.Last()
-	q := b.state.queue(s.req.Tenant, s.req.Queue)
+	svc := s.svc
+	s.lsn = svc.log.Last()
+	q := svc.state.queue(s.req.Tenant, s.req.Queue)
 	if q == nil || s.q != nil && s.q != q { // deleted meanwhile
 		s.done = true
 		return true
@@ -68,16 +68,16 @@ func (s *seeker) step(lookup *idLookup) (ready bool) {
 	var parts []*partition
 	end := min(s.next+bulkStep, len(q.order))
 	if s.req.Partition == nil {
-		parts = b.state.partitionsAt(q, s.next, end)
-	} else if end = len(q.order); b.state.partition(q, *s.req.Partition) != nil {
-		parts = append(parts, b.state.partition(q, *s.req.Partition))
+		parts = svc.state.partitionsAt(q, s.next, end)
+	} else if end = len(q.order); svc.state.partition(q, *s.req.Partition) != nil {
+		parts = append(parts, svc.state.partition(q, *s.req.Partition))
 	}
 	if len(parts) > 0 {
-		rec, created := b.begin(), q.groups[s.req.Group] == nil
+		rec, created := svc.begin(), q.groups[s.req.Group] == nil
 		if !s.plan(rec, lookup, q, parts) {
 			return false
 		}
-		s.lsn = b.commit(rec)
+		s.lsn = svc.commit(rec)
 		s.result.Partitions += len(parts)
 		s.result.GroupCreated = s.result.GroupCreated || created
 	}
@@ -87,7 +87,7 @@ func (s *seeker) step(lookup *idLookup) (ready bool) {
 
 // plan adds the registration, if one is needed, and the rows that change.
 func (s *seeker) plan(rec *record, lookup *idLookup, q *queue, parts []*partition) (ready bool) {
-	id, registration := s.b.seekGroup(rec, q, s.req.Group, s.req.To)
+	id, registration := s.svc.seekGroup(rec, q, s.req.Group, s.req.To)
 	if registration != nil {
 		rec.add(registration)
 	}
@@ -115,7 +115,7 @@ func (s *seeker) plan(rec *record, lookup *idLookup, q *queue, parts []*partitio
 // seekGroup returns the number of the group that seeks, and the event that
 // registers it where it never popped or its cursors were deleted: a cursor
 // that was set is in use (R45).
-func (b *Broker) seekGroup(rec *record, q *queue, name string, to SeekTarget) (queend.GroupID, *groupSet) {
+func (svc *adminService) seekGroup(rec *record, q *queue, name string, to SeekTarget) (queend.GroupID, *groupSet) {
 	if g := q.groups[name]; g != nil {
 		if g.popped {
 			return g.id, nil
@@ -129,6 +129,6 @@ func (b *Broker) seekGroup(rec *record, q *queue, name string, to SeekTarget) (q
 	if name == QueueMode {
 		sub = subscription{"all", beforeAll}
 	}
-	ev := b.newGroup(rec, q.id, name, sub, false)
+	ev := svc.newGroup(rec, q.id, name, sub, false)
 	return ev.id, ev
 }

@@ -20,35 +20,35 @@ type writtenFile struct {
 // since what a failed sync left behind is not known. pace is told the bytes
 // of every write. Attempts that are repeated are reported as failures of j; the
 // caller reports the last one.
-func (b *Broker) writeSegment(j job, pace func(int), fill func(*segment.Writer) error) (writtenFile, error) {
+func (s *storage) writeSegment(j job, pace func(int), fill func(*segment.Writer) error) (writtenFile, error) {
 	for try := 1; ; try++ {
-		f, err := b.trySegment(pace, fill)
+		f, err := s.trySegment(pace, fill)
 		permanent := errors.Is(err, segment.ErrDamaged) || errors.Is(err, segment.ErrMessage) || errors.Is(err, errStopped)
 		if err == nil || permanent || try == writeTries {
 			return f, err
 		}
-		b.report(j, err)
+		s.report(j, err)
 	}
 }
 
 // discard deletes segment files that will never be announced, so that a job
 // which keeps failing does not fill the disk. A file that cannot be deleted now
 // is left to sweepFiles.
-func (b *Broker) discard(files ...writtenFile) {
+func (s *storage) discard(files ...writtenFile) {
 	for i := range files {
-		if err := os.Remove(b.storage.dir.segment(files[i].id)); err != nil {
-			b.report(jobDelete, err)
-			b.storage.files.Retire(files[i].id, 0)
+		if err := os.Remove(s.dir.segment(files[i].id)); err != nil {
+			s.report(jobDelete, err)
+			s.files.Retire(files[i].id, 0)
 		}
 	}
 }
 
-func (b *Broker) trySegment(pace func(int), fill func(*segment.Writer) error) (out writtenFile, err error) {
-	b.locked(func() {
-		b.storage.nextFile++
-		out.id = b.storage.nextFile
+func (s *storage) trySegment(pace func(int), fill func(*segment.Writer) error) (out writtenFile, err error) {
+	s.locked(func() {
+		s.nextFile++
+		out.id = s.nextFile
 	})
-	path := b.storage.dir.segment(out.id)
+	path := s.dir.segment(out.id)
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if err != nil {
 		return out, err
@@ -58,11 +58,11 @@ func (b *Broker) trySegment(pace func(int), fill func(*segment.Writer) error) (o
 			err = cerr
 		}
 		if err != nil {
-			b.discard(out)
+			s.discard(out)
 		}
 	}()
 	back := newBackWriter(f, pace)
-	w := segment.NewWriter(back, out.id, segment.Config{Level: b.cfg.ZstdLevel})
+	w := segment.NewWriter(back, out.id, segment.Config{Level: s.cfg.ZstdLevel})
 	if err := fill(w); err != nil {
 		return out, err
 	}
@@ -85,13 +85,13 @@ func (b *Broker) trySegment(pace func(int), fill func(*segment.Writer) error) (o
 // place of runs in the files that it replaces. The files of gone are retired with the
 // last record, whose LSN it returns. After a crash in between the file holds some
 // partitions, and the others are where they were.
-func (b *Broker) install(f *writtenFile, replaces, gone []queend.FileID) (lsn queend.LSN) {
-	step := b.storage.installStep
+func (s *storage) install(f *writtenFile, replaces, gone []queend.FileID) (lsn queend.LSN) {
+	step := s.installStep
 	for from, last := 0, false; !last; from += step {
 		last = from+step >= len(f.runs)
 		part := f.runs[from:min(from+step, len(f.runs))]
-		b.locked(func() {
-			rec := b.begin()
+		s.locked(func() {
+			rec := s.begin()
 			if from == 0 {
 				rec.add(&fileNew{id: f.id, bytes: f.bytes})
 			}
@@ -99,10 +99,10 @@ func (b *Broker) install(f *writtenFile, replaces, gone []queend.FileID) (lsn qu
 			if last && len(gone) > 0 {
 				rec.add(&fileNew{id: f.id, bytes: f.bytes, gone: gone})
 			}
-			lsn = b.commitLocal(rec)
-			b.noteRuns(part, len(replaces) == 0)
+			lsn = s.commitLocal(rec)
+			s.noteRuns(part, len(replaces) == 0)
 		})
-		b.storage.step("runs announced")
+		s.step("runs announced")
 	}
 	return lsn
 }

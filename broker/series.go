@@ -34,28 +34,28 @@ func (s *QueueSeries) add(points []TrafficPoint, query *TrafficQuery) {
 
 // ScanTraffic is Traffic one queue at a time, so that the minutes of all queues are never
 // copied at once.
-func (b *Broker) ScanTraffic(ctx context.Context, query TrafficQuery, visit func(*QueueSeries) error) error {
+func (svc *telemetryService) ScanTraffic(ctx context.Context, query TrafficQuery, visit func(*QueueSeries) error) error {
 	query.Step = max(query.Step-query.Step%Minute, Minute)
-	queues := b.queuesOf(query.Tenant, matchQueues(query.Queue, query.Namespace, query.Task))
+	queues := svc.scanner.queuesOf(query.Tenant, matchQueues(query.Queue, query.Namespace, query.Task))
 	all := make([]QueueSeries, len(queues))
 	for i, q := range queues {
 		all[i].id = q.id
 	}
 	var cut int64
-	b.locked(func() { cut = b.memoryStart() })
+	svc.locked(func() { cut = svc.traffic.memoryStart() })
 	if query.From < cut {
-		if err := b.addHistory(all, query, cut); err != nil {
+		if err := svc.addHistory(all, query, cut); err != nil {
 			return err
 		}
 	}
-	if err := b.awaitAll(ctx); err != nil {
+	if err := svc.awaitAll(ctx); err != nil {
 		return err
 	}
 	for i, q := range queues {
 		s := all[i]
 		all[i].Points = nil
-		b.locked(func() {
-			s.QueueStats = statsOf(q, b.now())
+		svc.locked(func() {
+			s.QueueStats = statsOf(q, svc.now())
 			s.add(since(trafficOf(q).minutes, max(query.From, cut)), &query)
 		})
 		if err := visit(&s); err != nil {
@@ -66,13 +66,13 @@ func (b *Broker) ScanTraffic(ctx context.Context, query TrafficQuery, visit func
 }
 
 // addHistory adds the traffic before cut.
-func (b *Broker) addHistory(all []QueueSeries, query TrafficQuery, cut int64) error {
+func (svc *telemetryService) addHistory(all []QueueSeries, query TrafficQuery, cut int64) error {
 	at := map[queend.QueueID]*QueueSeries{}
 	for i := range all {
 		at[all[i].id] = &all[i]
 	}
 	query.To = min(query.To, cut)
-	return b.readHistory(query.From, func(points []queuePoint) {
+	return svc.readHistory(query.From, func(points []queuePoint) {
 		for i := range points {
 			if s := at[points[i].queue]; s != nil {
 				s.add([]TrafficPoint{points[i].TrafficPoint}, &query)

@@ -13,8 +13,8 @@ type readinessHint struct {
 }
 
 // knownImpliedOffset is implied, or what a pop has read.
-func (b *Broker) knownImpliedOffset(g *group, p *partition) (committed queend.Offset, ready bool) {
-	if committed, ready = b.impliedOffset(g, p, nil); ready {
+func (d *dispatcher) knownImpliedOffset(g *group, p *partition) (committed queend.Offset, ready bool) {
+	if committed, ready = d.store.impliedOffset(g, p, nil); ready {
 		return committed, true
 	}
 	s, seen := deliveryOf(g).hints[p.id]

@@ -283,8 +283,8 @@ func TestASpoolFileStaysUntilTheLogIsSynced(t *testing.T) {
 		if left := byName(t, r.b.spool.dir); len(left) > 0 {
 			t.Fatalf("the spool has %v", left)
 		}
-		if st := r.b.log.Stats(); st.Synced < r.b.log.Last() {
-			t.Errorf("mode %d: the file is gone, the log is synced to record %d of %d", mode, st.Synced, r.b.log.Last())
+		if st := r.b.engine.log.Stats(); st.Synced < r.b.engine.log.Last() {
+			t.Errorf("mode %d: the file is gone, the log is synced to record %d of %d", mode, st.Synced, r.b.engine.log.Last())
 		}
 	}
 }

@@ -58,10 +58,10 @@ func unread(p *partition) progress {
 }
 
 // progressOf reads how far a group is. The caller holds the lock.
-func (b *Broker) progressOf(lookup *idLookup, g *group, p *partition, now int64) (s progress, ready bool) {
+func (svc *queryService) progressOf(lookup *idLookup, g *group, p *partition, now int64) (s progress, ready bool) {
 	if s.cursor = p.cursors.find(g.id); s.cursor != nil {
 		s.committed = s.cursor.committed
-	} else if s.committed, ready = b.impliedOffset(g, p, lookup); !ready {
+	} else if s.committed, ready = svc.store.impliedOffset(g, p, lookup); !ready {
 		return s, false
 	}
 	s.pending = p.pending(s.committed)
@@ -102,7 +102,7 @@ type partitionSummary struct {
 
 // summarize counts the messages of a partition. Registrations that nobody uses
 // do not count (R45). The caller holds the lock.
-func (b *Broker) summarize(lookup *idLookup, p *partition, now int64) (v partitionSummary, ready bool) {
+func (svc *queryService) summarize(lookup *idLookup, p *partition, now int64) (v partitionSummary, ready bool) {
 	groups := 0
 	var buf [4]offsetRange
 	held := buf[:0]
@@ -111,7 +111,7 @@ func (b *Broker) summarize(lookup *idLookup, p *partition, now int64) (v partiti
 		if !g.popped {
 			continue
 		}
-		s, ok := b.progressOf(lookup, g, p, now)
+		s, ok := svc.progressOf(lookup, g, p, now)
 		if !ok {
 			ready = false
 			continue
@@ -120,7 +120,7 @@ func (b *Broker) summarize(lookup *idLookup, p *partition, now int64) (v partiti
 			v.slowest = s
 		}
 		if !v.claimable && s.pending > 0 {
-			state, _ := b.readinessOf(p, g, now)
+			state, _ := svc.delivery.readinessOf(p, g, now)
 			v.claimable = state == partitionReady
 		}
 		if s.held.size() > 0 {

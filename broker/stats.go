@@ -51,14 +51,14 @@ type Stats struct {
 }
 
 // Stats takes the snapshot. It waits for nothing durable.
-func (b *Broker) Stats() Stats {
+func (svc *telemetryService) Stats() Stats {
 	s := Stats{
-		Counters: b.meters.counters(), Log: b.log.Stats(), LogLast: b.log.Last(), LogDurable: b.log.Durable(),
-		Admission: b.admission.stats(), Spool: b.spoolStatus(), Health: b.Health(), Sync: b.cfg.Sync,
-		BootTime: b.bootTime,
+		Counters: svc.traffic.meters.counters(), Log: svc.log.Stats(), LogLast: svc.log.Last(), LogDurable: svc.log.Durable(),
+		Admission: svc.admission.stats(), Spool: svc.admin.spoolStatus(), Health: svc.Health(), Sync: svc.cfg.Sync,
+		BootTime: svc.bootTime,
 	}
-	b.locked(func() {
-		st := b.state
+	svc.locked(func() {
+		st := svc.state
 		s.Totals = st.totals
 		s.Queues, s.Partitions, s.Groups = len(st.queues), st.partitions.len(), len(st.groups)
 		s.DeadLetters = len(st.deadLetters)
@@ -70,22 +70,22 @@ func (b *Broker) Stats() Stats {
 				s.Ready += deliveryOf(g).ready.len()
 			}
 		}
-		s.Parked, s.Fetches, s.Leases = b.countWaiting()
+		s.Parked, s.Fetches, s.Leases = svc.delivery.countWaiting()
 		s.Spool.Maintenance, s.Spool.PopMaintenance = st.maintenance, st.popMaintenance
-		s.Storage = b.storageStats()
+		s.Storage = svc.storageStats()
 	})
 	return s
 }
 
 // storageStats reads the figures; the caller holds the lock.
-func (b *Broker) storageStats() StorageStats {
-	st := b.state
+func (svc *telemetryService) storageStats() StorageStats {
+	st := svc.state
 	s := StorageStats{
 		SegmentFiles: len(st.catalog.Files), TailBytes: st.tailBytes.Load(), FreshIDs: st.tailIDs.Len(), FreshBytes: st.tailIDs.Bytes(),
-		IDCacheBytes: b.storage.ids.parts.Bytes(), WheelEntries: b.wheel.Len(),
-		Checkpoints: b.storage.made.count.Load(), CheckpointAge: max(b.cfg.Now()-b.storage.made.cutAt.Load(), 0),
+		IDCacheBytes: svc.store.ids.parts.Bytes(), WheelEntries: svc.wheel.Len(),
+		Checkpoints: svc.store.made.count.Load(), CheckpointAge: max(svc.cfg.Now()-svc.store.made.cutAt.Load(), 0),
 	}
-	s.IDCacheHits, s.IDCacheMiss = b.storage.ids.asked()
+	s.IDCacheHits, s.IDCacheMiss = svc.store.ids.asked()
 	for _, f := range st.catalog.Files {
 		s.SegmentBytes += f.Bytes
 		s.DeadBytes += f.Dead
@@ -110,12 +110,12 @@ type QueueStats struct {
 }
 
 // QueueStats lists the figures of every queue of every tenant, by name.
-func (b *Broker) QueueStats() []QueueStats {
+func (svc *telemetryService) QueueStats() []QueueStats {
 	var all []QueueStats
-	b.locked(func() {
-		now := b.now()
-		all = make([]QueueStats, 0, len(b.state.queues))
-		for _, q := range b.state.queues {
+	svc.locked(func() {
+		now := svc.now()
+		all = make([]QueueStats, 0, len(svc.state.queues))
+		for _, q := range svc.state.queues {
 			if !q.isInternal() {
 				all = append(all, statsOf(q, now))
 			}

@@ -12,12 +12,14 @@ import (
 // take the broker's lock for short steps only and never while they read or
 // write.
 type storage struct {
+	*engine
+	spool     *spool
 	dir       *dataDir
 	files     *segmentFiles
 	ids       *idCache
 	wake      chan struct{}            // the tail is large enough to be flushed
 	flushRate flushRate                // under flushing, its rest under the broker's lock
-	wait      func(microseconds int64) // how jobs rest
+	rest      func(microseconds int64) // how jobs rest
 	yield     func()                   // how they give way
 	onStep    func(name string)
 
@@ -40,6 +42,18 @@ type storage struct {
 
 }
 
+// newStorage returns the store of a locked data directory. Call recoverState next.
+func newStorage(e *engine, dir *dataDir, spool *spool) *storage {
+	s := &storage{
+		engine: e, spool: spool, dir: dir, files: newSegmentFiles(dir), ids: newIDCache(e.cfg.DedupCacheBytes),
+		wake: make(chan struct{}, 1), rest: e.wait, yield: yieldThread, walkStep: walkStep, installStep: installStep,
+	}
+	if e.cfg.Manual {
+		s.rest, s.yield = func(int64) {}, func() {}
+	}
+	return s
+}
+
 // step tells a test that one step towards the disk is done.
 func (s *storage) step(name string) {
 	if s.onStep != nil {
@@ -52,42 +66,42 @@ const fileFrame = 64
 
 // deriveStorage derives from the state what replay did not keep up to date.
 // It happens once, at the end of boot.
-func (b *Broker) deriveStorage() {
-	b.storage.sweptAt, b.storage.checkpoints.cutAt = b.now(), b.cfg.Now()
-	b.storage.made.cutAt.Store(b.storage.checkpoints.cutAt)
-	for _, f := range b.state.catalog.Files {
+func (s *storage) deriveStorage() {
+	s.sweptAt, s.checkpoints.cutAt = s.now(), s.cfg.Now()
+	s.made.cutAt.Store(s.checkpoints.cutAt)
+	for _, f := range s.state.catalog.Files {
 		f.Dead = f.Bytes - fileFrame
 	}
-	for p := range b.state.partitions.all() {
+	for p := range s.state.partitions.all() {
 		for i := range p.runs() {
-			if f := b.state.catalog.Files[p.runs()[i].File]; f != nil {
+			if f := s.state.catalog.Files[p.runs()[i].File]; f != nil {
 				f.Dead -= int64(p.runs()[i].Bytes)
 			}
 		}
-		b.state.catalog.Trim(p.runs(), 0, p.start)
+		s.state.catalog.Trim(p.runs(), 0, p.start)
 		if p.end > p.flushed {
-			b.tailGrew(p)
+			s.tailGrew(p)
 		}
 	}
 }
 
 // startStorage starts the background jobs.
-func (b *Broker) startStorage() {
-	b.every(time.Second, b.storage.wake, func() error {
-		b.checkDisk()
-		return b.flushIfDue()
+func (s *storage) startStorage() {
+	s.every(time.Second, s.wake, func() error {
+		s.checkDisk()
+		return s.flushIfDue()
 	})
-	b.every(time.Second, nil, b.mergeIfDue)
-	b.every(time.Second, nil, func() error { return b.checkpointIfDue(b.cfg.Now()) })
+	s.every(time.Second, nil, s.mergeIfDue)
+	s.every(time.Second, nil, func() error { return s.checkpointIfDue(s.cfg.Now()) })
 	// Deleting has a goroutine of its own, because a large file takes many paced steps.
-	b.every(time.Duration(b.cfg.RetentionMS)*time.Millisecond, nil, func() error {
-		b.sweepFiles()
+	s.every(time.Duration(s.cfg.RetentionMS)*time.Millisecond, nil, func() error {
+		s.sweepFiles()
 		return nil
 	})
 }
 
 // closeStorage closes the segment files and unlocks the data directory.
-func (b *Broker) closeStorage() {
-	b.storage.files.close()
-	b.storage.dir.close()
+func (s *storage) closeStorage() {
+	s.files.close()
+	s.dir.close()
 }

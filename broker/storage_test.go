@@ -48,10 +48,10 @@ func openTest(t *testing.T, cfg Config) *Broker {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b.storage.walkStep, b.storage.installStep = 3, 2
+	b.store.walkStep, b.store.installStep = 3, 2
 	t.Cleanup(func() {
 		select {
-		case <-b.stopped:
+		case <-b.engine.stopped:
 		default:
 			kill(t, b)
 		}
@@ -72,7 +72,7 @@ func kill(t *testing.T, b *Broker) {
 // settled waits until everything that memory has is durable.
 func settled(t *testing.T, b *Broker) {
 	t.Helper()
-	if err := b.log.Wait(context.Background(), b.log.Last()); err != nil {
+	if err := b.engine.log.Wait(context.Background(), b.engine.log.Last()); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -97,7 +97,7 @@ func copyDir(t *testing.T, from string) string {
 func reopened(t *testing.T, b *Broker, c *clock) *Broker {
 	t.Helper()
 	settled(t, b)
-	return openTest(t, testConfig(copyDir(t, b.cfg.Dir), c))
+	return openTest(t, testConfig(copyDir(t, b.engine.cfg.Dir), c))
 }
 
 // dump writes everything the state holds, with every retained message, one
@@ -106,7 +106,7 @@ func dump(t *testing.T, b *Broker) string {
 	t.Helper()
 	var lines []string
 	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
-	s := b.state
+	s := b.engine.state
 	for _, q := range s.queues {
 		dlq := queend.PartitionID(0)
 		if q.deadLetterPartition != nil {
@@ -161,7 +161,7 @@ func dump(t *testing.T, b *Broker) string {
 // readAll reads every retained message of a partition.
 func readAll(t *testing.T, b *Broker, p *partition) []segment.Message {
 	t.Helper()
-	v := b.viewSpan(p, p.start, 1<<40)
+	v := b.store.viewSpan(p, p.start, 1<<40)
 	defer v.release()
 	var all []segment.Message
 	for {
@@ -217,25 +217,25 @@ func pick[V any](w *world, from iter.Seq[V], less func(a, b V) int) (v V) {
 }
 
 func (w *world) queue() *queue {
-	return pick(w, maps.Values(w.b.state.queues), func(a, b *queue) int { return int(a.id) - int(b.id) })
+	return pick(w, maps.Values(w.b.engine.state.queues), func(a, b *queue) int { return int(a.id) - int(b.id) })
 }
 
 func (w *world) group() *group {
-	return pick(w, maps.Values(w.b.state.groups), func(a, b *group) int { return int(a.id) - int(b.id) })
+	return pick(w, maps.Values(w.b.engine.state.groups), func(a, b *group) int { return int(a.id) - int(b.id) })
 }
 
 func (w *world) partition() *partition {
-	return pick(w, w.b.state.partitions.all(), func(a, b *partition) int { return int(a.id) - int(b.id) })
+	return pick(w, w.b.engine.state.partitions.all(), func(a, b *partition) int { return int(a.id) - int(b.id) })
 }
 
 func (w *world) letter() *deadLetter {
-	return pick(w, maps.Values(w.b.state.deadLetters), func(a, b *deadLetter) int { return strings.Compare(a.id.String(), b.id.String()) })
+	return pick(w, maps.Values(w.b.engine.state.deadLetters), func(a, b *deadLetter) int { return strings.Compare(a.id.String(), b.id.String()) })
 }
 
 // act commits one random bundle of one or two events.
 func (w *world) act() {
-	w.b.locked(func() {
-		rec := w.b.begin()
+	w.b.engine.locked(func() {
+		rec := w.b.engine.begin()
 		w.n++
 		switch k := w.r.IntN(100); {
 		case k < 4:
@@ -277,21 +277,21 @@ func (w *world) act() {
 			rec.add(&flagsSet{w.r.IntN(2) == 0, w.r.IntN(2) == 0})
 		}
 		rec.totals.PushRequests++
-		w.b.commit(rec)
+		w.b.engine.commit(rec)
 	})
 }
 
 func (w *world) newQueue(rec *record) {
 	o := DefaultOptions()
 	o.LeaseTime = w.r.Int64N(100)
-	id := w.b.state.lastQueue + 1
+	id := w.b.engine.state.lastQueue + 1
 	if q := w.queue(); q != nil && w.r.IntN(2) == 0 {
 		rec.add(&queueSet{id: q.id, uuid: q.uuid, name: q.name, created: q.created, namespace: fmt.Sprint(w.n), options: o})
 		return
 	}
 	name := fmt.Sprint("q", w.r.IntN(20))
-	if w.b.state.names[queueKey{name: name}] == nil {
-		rec.add(&queueSet{id: id, uuid: w.b.newID(rec.timestamp), name: name, created: rec.timestamp, options: o})
+	if w.b.engine.state.names[queueKey{name: name}] == nil {
+		rec.add(&queueSet{id: id, uuid: w.b.engine.newID(rec.timestamp), name: name, created: rec.timestamp, options: o})
 	}
 }
 
@@ -301,9 +301,9 @@ func (w *world) newPartition(rec *record) {
 		return
 	}
 	name := fmt.Sprint("p", w.r.IntN(30))
-	if w.b.state.partition(q, name) == nil {
+	if w.b.engine.state.partition(q, name) == nil {
 		rec.add(&partitionNew{
-			id: w.b.state.lastPartition + 1, queue: q.id, uuid: w.b.newID(rec.timestamp), name: name, created: rec.timestamp,
+			id: w.b.engine.state.lastPartition + 1, queue: q.id, uuid: w.b.engine.newID(rec.timestamp), name: name, created: rec.timestamp,
 		})
 	}
 }
@@ -316,8 +316,8 @@ func (w *world) newGroup(rec *record) {
 	name := fmt.Sprint("g", w.r.IntN(4))
 	if q.groups[name] == nil {
 		rec.add(&groupSet{
-			id: w.b.state.lastGroup + 1, queue: q.id, name: name, created: rec.timestamp, mode: "new",
-			seed: rec.timestamp - w.r.Int64N(100), seedMax: w.b.state.lastPartition, start: rec.timestamp, popped: w.r.IntN(2) == 0,
+			id: w.b.engine.state.lastGroup + 1, queue: q.id, name: name, created: rec.timestamp, mode: "new",
+			seed: rec.timestamp - w.r.Int64N(100), seedMax: w.b.engine.state.lastPartition, start: rec.timestamp, popped: w.r.IntN(2) == 0,
 		})
 	}
 }
@@ -325,7 +325,7 @@ func (w *world) newGroup(rec *record) {
 func (w *world) messages(rec *record, count int) []byte {
 	var e encoder
 	for range count {
-		id := w.b.newID(rec.timestamp)
+		id := w.b.engine.newID(rec.timestamp)
 		m := segment.Message{ID: id, TxnID: id.Append(nil), Payload: make([]byte, w.r.IntN(300))}
 		for i := range m.Payload {
 			m.Payload[i] = 'a' + byte(w.r.IntN(26))
@@ -356,10 +356,10 @@ func (w *world) row(rec *record) {
 	g := pick(w, maps.Values(p.queue.groups), func(a, b *group) int { return int(a.id) - int(b.id) })
 	cur := cursor{group: g.id, committed: queend.Offset(w.r.Int64N(int64(p.end)+1)) - 1, lastDelivery: rec.timestamp}
 	if w.r.IntN(2) == 0 {
-		cur.inflight = &inflight{lease: w.b.newID(rec.timestamp), leaseUntil: rec.timestamp + w.r.Int64N(Second), batchEnd: p.end, claimed: rec.timestamp, retry: w.r.Int64N(3)}
+		cur.inflight = &inflight{lease: w.b.engine.newID(rec.timestamp), leaseUntil: rec.timestamp + w.r.Int64N(Second), batchEnd: p.end, claimed: rec.timestamp, retry: w.r.Int64N(3)}
 	}
 	if w.r.IntN(3) == 0 {
-		cur.settled, cur.settledFrom, cur.settledTo = w.b.newID(rec.timestamp), 1, 2
+		cur.settled, cur.settledFrom, cur.settledTo = w.b.engine.newID(rec.timestamp), 1, 2
 	}
 	rec.add(&cursorSet{p.id, cur})
 }
@@ -373,11 +373,11 @@ func (w *world) deadLetter(rec *record) {
 	if d := p.queue.deadLetterPartition; d != nil {
 		box, at = d.id, d.end
 	} else {
-		box = w.b.state.lastPartition + 1
-		rec.add(&partitionNew{id: box, queue: p.queue.id, uuid: w.b.newID(rec.timestamp), created: rec.timestamp, internal: true})
+		box = w.b.engine.state.lastPartition + 1
+		rec.add(&partitionNew{id: box, queue: p.queue.id, uuid: w.b.engine.newID(rec.timestamp), created: rec.timestamp, internal: true})
 	}
 	rec.add(&pushed{partition: box, first: at, count: 1, raw: w.messages(rec, 1)})
-	rec.add(&deadLettered{id: w.b.newID(rec.timestamp), queue: p.queue.id, group: "g", partition: p.id, offset: p.end - 1, storedAt: at})
+	rec.add(&deadLettered{id: w.b.engine.newID(rec.timestamp), queue: p.queue.id, group: "g", partition: p.id, offset: p.end - 1, storedAt: at})
 }
 
 func (w *world) acts(n int) {
@@ -389,7 +389,7 @@ func (w *world) acts(n int) {
 // filesOf lists the names in a part of a data directory.
 func filesOf(t *testing.T, b *Broker, dir string) []string {
 	t.Helper()
-	names, err := filepath.Glob(filepath.Join(b.cfg.Dir, dir, "*"))
+	names, err := filepath.Glob(filepath.Join(b.engine.cfg.Dir, dir, "*"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,7 +17,7 @@ var misleadingModes = []string{"latest", "last", "next", "now", "end", "tail", "
 
 // subscribe reads the two parameters of a pop (docs/rules.md, S4). stamp is that of
 // the registration's record: later pushes carry higher stamps. The error is a *Refusal.
-func (b *Broker) subscribe(r *PopRequest, timestamp int64) (subscription, error) {
+func (svc *consumeService) subscribe(r *PopRequest, timestamp int64) (subscription, error) {
 	from, mode := strings.TrimSpace(r.From), strings.ToLower(strings.TrimSpace(r.Mode))
 	switch {
 	case r.Group == QueueMode:
@@ -33,7 +33,7 @@ func (b *Broker) subscribe(r *PopRequest, timestamp int64) (subscription, error)
 		return subscription{"timestamp", at}, nil
 	case slices.Contains(misleadingModes, strings.ReplaceAll(mode, "-", "_")):
 		return subscription{}, refuse(CodeBadRequest, fmt.Sprintf("subscriptionMode %q is not known: use new or all", mode))
-	case slices.Contains(newModes, cmp.Or(mode, strings.ToLower(b.cfg.DefaultMode))):
+	case slices.Contains(newModes, cmp.Or(mode, strings.ToLower(svc.cfg.DefaultMode))):
 		return subscription{"new", timestamp + 1}, nil
 	}
 	return subscription{"all", beforeAll}, nil

@@ -8,6 +8,17 @@ import (
 	"queend"
 )
 
+// scanner walks over many partitions or messages without holding the state lock for long.
+type scanner struct {
+	*engine
+	store *storage
+}
+
+// newScanner returns a scanner.
+func newScanner(e *engine, st *storage) *scanner {
+	return &scanner{engine: e, store: st}
+}
+
 // Bounds of one hold of the lock in a survey.
 const (
 	scanStep    = 2000   // partitions
@@ -28,10 +39,10 @@ func scanStepFor(q *queue) int {
 // Partitions deleted meanwhile are left out.
 //
 // afterHold, which may be nil, runs without the lock after each hold, at least once.
-func (b *Broker) scanPartitions(ctx context.Context, q *queue, page Page, visit func(*idLookup, *partition) (ready bool), afterHold func() error) error {
-	next, left := b.positionOf(q, page.Offset), pageEnd(page)-max(page.Offset, 0)
+func (s *scanner) scanPartitions(ctx context.Context, q *queue, page Page, visit func(*idLookup, *partition) (ready bool), afterHold func() error) error {
+	next, left := s.positionOf(q, page.Offset), pageEnd(page)-max(page.Offset, 0)
 	var buf []*partition
-	reused := b.newLookup()
+	reused := s.store.newLookup()
 	for more := true; more; {
 		if ctx.Err() != nil {
 			return errDeadline
@@ -41,7 +52,7 @@ func (b *Broker) scanPartitions(ctx context.Context, q *queue, page Page, visit 
 		err := reused.plan(func(lookup *idLookup) bool {
 			if !begun {
 				end := next + min(scanStepFor(q), left)
-				buf = b.state.appendPartitions(buf[:0], q, next, end)
+				buf = s.state.appendPartitions(buf[:0], q, next, end)
 				parts, begun = buf, true
 				next, left = end, left-len(parts)
 				more = left > 0 && end < len(q.order)
@@ -62,11 +73,11 @@ func (b *Broker) scanPartitions(ctx context.Context, q *queue, page Page, visit 
 }
 
 // positionOf is the position in q.order after the first n partitions.
-func (b *Broker) positionOf(q *queue, n int) (at int) {
+func (s *scanner) positionOf(q *queue, n int) (at int) {
 	if n <= 0 {
 		return 0
 	}
-	b.locked(func() {
+	s.locked(func() {
 		for ; at < len(q.order) && n > 0; at++ {
 			if q.order[at] != 0 {
 				n--
@@ -78,8 +89,8 @@ func (b *Broker) positionOf(q *queue, n int) (at int) {
 
 // emitRows gives visit the rows that a hold of the lock has collected in a part of an
 // answer, once what they rest on is durable, and empties them for the next hold.
-func emitRows[P, R any](ctx context.Context, b *Broker, part P, rows *[]R, visit func(P) error) error {
-	if err := b.awaitAll(ctx); err != nil {
+func emitRows[P, R any](ctx context.Context, s *scanner, part P, rows *[]R, visit func(P) error) error {
+	if err := s.awaitAll(ctx); err != nil {
 		return err
 	}
 	err := visit(part)
@@ -88,10 +99,10 @@ func emitRows[P, R any](ctx context.Context, b *Broker, part P, rows *[]R, visit
 }
 
 // queuesOf returns the queues of a tenant that keep accepts, by name.
-func (b *Broker) queuesOf(tenant queend.ID, keep func(*queue) bool) []*queue {
+func (s *scanner) queuesOf(tenant queend.ID, keep func(*queue) bool) []*queue {
 	var all []*queue
-	b.locked(func() {
-		for _, q := range b.state.queues {
+	s.locked(func() {
+		for _, q := range s.state.queues {
 			if q.tenant == tenant && !q.isInternal() && (keep == nil || keep(q)) {
 				all = append(all, q)
 			}
@@ -103,8 +114,8 @@ func (b *Broker) queuesOf(tenant queend.ID, keep func(*queue) bool) []*queue {
 }
 
 // queueNamed finds a queue.
-func (b *Broker) queueNamed(tenant queend.ID, name string) (q *queue, err error) {
-	b.locked(func() { q = b.state.queue(tenant, name) })
+func (s *scanner) queueNamed(tenant queend.ID, name string) (q *queue, err error) {
+	s.locked(func() { q = s.state.queue(tenant, name) })
 	if q == nil || q.isInternal() {
 		return nil, refuse(CodeNotFound, "Queue not found")
 	}
@@ -112,8 +123,8 @@ func (b *Broker) queueNamed(tenant queend.ID, name string) (q *queue, err error)
 }
 
 // queueExists reports whether a queue still exists.
-func (b *Broker) queueExists(q *queue) (yes bool) {
-	b.locked(func() { yes = b.state.queues[q.id] == q })
+func (s *scanner) queueExists(q *queue) (yes bool) {
+	s.locked(func() { yes = s.state.queues[q.id] == q })
 	return yes
 }
 

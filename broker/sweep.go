@@ -24,63 +24,63 @@ type sweeps struct {
 }
 
 // startSweep starts a sweep for an owner, such as a group, or restarts the one it has.
-func (b *Broker) startSweep(owner any, q *queue, visit func(*partition)) {
-	all := &b.sweeps
+func (e *engine) startSweep(owner any, q *queue, visit func(*partition)) {
+	all := &e.sweeps
 	if s := all.byOwner[owner]; s != nil {
 		s.next = 0
 		return
 	}
-	if all.at != b.state.lastTimestamp {
-		all.at, all.spent = b.state.lastTimestamp, 0
+	if all.at != e.state.lastTimestamp {
+		all.at, all.spent = e.state.lastTimestamp, 0
 	}
 	s := &sweep{owner: owner, queue: q, visit: visit}
-	if all.spent += b.advance(s, sweepStep-all.spent); !s.done {
+	if all.spent += e.advance(s, sweepStep-all.spent); !s.done {
 		all.byOwner[owner], all.pending = s, append(all.pending, s)
-		b.wakeTimerLoop()
+		e.wakeTimerLoop()
 	}
 }
 
 // stopSweep ends the sweep of an owner, if it has one.
-func (b *Broker) stopSweep(owner any) {
-	if s := b.sweeps.byOwner[owner]; s != nil {
+func (e *engine) stopSweep(owner any) {
+	if s := e.sweeps.byOwner[owner]; s != nil {
 		s.done = true
-		delete(b.sweeps.byOwner, owner)
+		delete(e.sweeps.byOwner, owner)
 	}
 }
 
 // anySweep reports whether any sweep is unfinished.
-func (b *Broker) anySweep() bool { return len(b.sweeps.byOwner) > 0 }
+func (e *engine) anySweep() bool { return len(e.sweeps.byOwner) > 0 }
 
 // isSweeping reports whether an owner has an unfinished sweep.
-func (b *Broker) isSweeping(owner any) bool { return b.sweeps.byOwner[owner] != nil }
+func (e *engine) isSweeping(owner any) bool { return e.sweeps.byOwner[owner] != nil }
 
 // continueSweep does one step of an owner's sweep, for a request that must wait for its end.
-func (b *Broker) continueSweep(owner any) {
-	if s := b.sweeps.byOwner[owner]; s != nil {
-		b.advance(s, sweepStep)
+func (e *engine) continueSweep(owner any) {
+	if s := e.sweeps.byOwner[owner]; s != nil {
+		e.advance(s, sweepStep)
 	}
 }
 
 // advance visits at most n more partitions, and returns how many it visited.
-func (b *Broker) advance(s *sweep, n int) int {
+func (e *engine) advance(s *sweep, n int) int {
 	end := min(s.next+n, len(s.queue.order))
-	for _, p := range b.state.partitionsAt(s.queue, s.next, end) {
+	for _, p := range e.state.partitionsAt(s.queue, s.next, end) {
 		s.visit(p)
 	}
 	n, s.next = max(end-s.next, 0), end
 	if s.done = end == len(s.queue.order); s.done {
-		delete(b.sweeps.byOwner, s.owner)
+		delete(e.sweeps.byOwner, s.owner)
 	}
 	return n
 }
 
 // advanceSweeps does one step of the oldest sweeps, and reports whether any is left.
-func (b *Broker) advanceSweeps() (more bool) {
-	all := &b.sweeps
+func (e *engine) advanceSweeps() (more bool) {
+	all := &e.sweeps
 	for left := sweepStep; left > 0 && len(all.pending) > 0; {
 		s := all.pending[0]
 		if !s.done {
-			left -= b.advance(s, left)
+			left -= e.advance(s, left)
 		}
 		if s.done {
 			all.pending[0], all.pending = nil, all.pending[1:]

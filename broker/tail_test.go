@@ -48,7 +48,7 @@ func TestATailCutAnywhereKeepsTheRestAndLeavesItsCopiesAlone(t *testing.T) {
 	p, whole := l.p(), l.p().currentTail()
 	defer func() { p.tail = &whole }() // for the flush at the close
 	for cut := range p.end + 1 {
-		l.b.state.shortenTail(p, cut)
+		l.b.engine.state.shortenTail(p, cut)
 		for _, read := range []tail{p.currentTail(), whole} {
 			var got []known
 			var e encoder
@@ -59,7 +59,7 @@ func TestATailCutAnywhereKeepsTheRestAndLeavesItsCopiesAlone(t *testing.T) {
 				got = append(got, knownOf(m))
 				appendMessage(&e, &m)
 			}
-			if counted := l.b.state.tailBytes.Load(); !slices.Equal(got, l.all[cut:]) || counted != int64(len(e.buf)) {
+			if counted := l.b.engine.state.tailBytes.Load(); !slices.Equal(got, l.all[cut:]) || counted != int64(len(e.buf)) {
 				t.Fatalf("cut at %d: %d bytes are counted as %d, of %v", cut, len(e.buf), counted, got)
 			}
 		}

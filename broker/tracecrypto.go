@@ -11,8 +11,8 @@ const encryptedEventType = "encrypted"
 
 // protectTrace replaces the parts of a trace that hold the client's content by
 // their stored form, if the queue of its message encrypts.
-func (b *Broker) protectTrace(encrypts bool, tr *Trace) (encrypted bool, err error) {
-	if !encrypts || b.keys.allowsPlaintext() {
+func (svc *telemetryService) protectTrace(encrypts bool, tr *Trace) (encrypted bool, err error) {
+	if !encrypts || svc.keys.allowsPlaintext() {
 		return false, nil
 	}
 	var e encoder
@@ -20,26 +20,26 @@ func (b *Broker) protectTrace(encrypts bool, tr *Trace) (encrypted bool, err err
 	for _, name := range tr.Names {
 		e.text(name)
 	}
-	labels, err := b.keys.encryptPayload(e.buf)
+	labels, err := svc.keys.encryptPayload(e.buf)
 	if err != nil {
 		return false, err
 	}
 	tr.EventType, tr.Names = encryptedEventType, []string{string(labels)}
-	tr.Data, err = b.keys.encryptPayload(tr.Data)
+	tr.Data, err = svc.keys.encryptPayload(tr.Data)
 	return true, err
 }
 
 // traceOf decodes a stored trace and decrypts it. One that no key opens keeps
 // the envelope as its data, and has no names.
-func (b *Broker) traceOf(m *segment.Message) (Trace, error) {
+func (svc *telemetryService) traceOf(m *segment.Message) (Trace, error) {
 	tr := Trace{ID: m.ID, At: m.Time}
 	if err := decodeTrace(&tr, m.Payload); err != nil || !m.Encrypted || len(tr.Names) != 1 {
 		return tr, err
 	}
-	plain, decrypted := b.keys.decryptPayload([]byte(tr.Names[0]))
+	plain, decrypted := svc.keys.decryptPayload([]byte(tr.Names[0]))
 	tr.Names = nil
 	if !decrypted {
-		b.keys.noteUndecryptable("a trace")
+		svc.keys.noteUndecryptable("a trace")
 		return tr, nil
 	}
 	d := decoder{buf: plain}
@@ -47,6 +47,6 @@ func (b *Broker) traceOf(m *segment.Message) (Trace, error) {
 	for len(d.buf) > 0 && d.err == nil {
 		tr.Names = append(tr.Names, d.text())
 	}
-	tr.Data, _ = b.keys.decryptPayload(tr.Data)
+	tr.Data, _ = svc.keys.decryptPayload(tr.Data)
 	return tr, d.err
 }

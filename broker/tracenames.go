@@ -42,15 +42,15 @@ const (
 
 // catalog brings a tenant's catalog up to date; nil without traces. The
 // caller holds mu, not the broker's lock.
-func (b *Broker) catalog(tenant queend.ID) (*traceCatalog, error) {
-	n := &b.traceNames
+func (svc *telemetryService) catalog(tenant queend.ID) (*traceCatalog, error) {
+	n := &svc.traceNames
 	for {
 		var v *view
 		var p *partition
 		var c *traceCatalog
 		var start queend.Offset
-		b.locked(func() {
-			if p = b.tracesOf(tenant); p == nil {
+		svc.locked(func() {
+			if p = svc.tracesOf(tenant); p == nil {
 				return
 			}
 			if c = n.catalogs[tenant]; c == nil || c.p != p {
@@ -58,7 +58,7 @@ func (b *Broker) catalog(tenant queend.ID) (*traceCatalog, error) {
 			}
 			start = p.start
 			if c.next = max(c.next, p.start); c.next < p.end {
-				v = b.viewSpan(p, c.next, catalogStep)
+				v = svc.store.viewSpan(p, c.next, catalogStep)
 			}
 		})
 		if p == nil {
@@ -78,21 +78,21 @@ func (b *Broker) catalog(tenant queend.ID) (*traceCatalog, error) {
 		if err != nil {
 			return nil, err
 		}
-		if err := c.add(b, msgs); err != nil {
+		if err := c.add(svc, msgs); err != nil {
 			return nil, err
 		}
 	}
 }
 
 // add takes in the next traces.
-func (c *traceCatalog) add(b *Broker, msgs []segment.Message) error {
+func (c *traceCatalog) add(svc *telemetryService, msgs []segment.Message) error {
 	for i := range msgs {
 		m := &msgs[i]
 		c.next = m.Offset + 1
 		if m.Gone {
 			continue
 		}
-		tr, err := b.traceOf(m)
+		tr, err := svc.traceOf(m)
 		if err != nil {
 			return err
 		}
@@ -128,15 +128,15 @@ type TracePage struct {
 }
 
 // ScanTracesByName is TracesByName in bounded memory. visit ends it by returning an error.
-func (b *Broker) ScanTracesByName(ctx context.Context, tenant queend.ID, name string, limit, offset int, visit func(*Trace) error) (total int, err error) {
-	p, at, total, err := b.tracesNamed(tenant, name, limit, offset)
+func (svc *telemetryService) ScanTracesByName(ctx context.Context, tenant queend.ID, name string, limit, offset int, visit func(*Trace) error) (total int, err error) {
+	p, at, total, err := svc.tracesNamed(tenant, name, limit, offset)
 	if err == nil {
-		err = b.awaitAll(ctx)
+		err = svc.awaitAll(ctx)
 	}
 	if err != nil {
 		return 0, err
 	}
-	return total, b.readTraces(p, at, visit)
+	return total, svc.readTraces(p, at, visit)
 }
 
 // pageOf cuts a page out of a list.
@@ -146,10 +146,10 @@ func pageOf[T any](all []T, limit, offset int) []T {
 }
 
 // tracesNamed finds a page of the traces with a name, the newest first, and counts them all.
-func (b *Broker) tracesNamed(tenant queend.ID, name string, limit, offset int) (p *partition, at []queend.Offset, total int, err error) {
-	b.traceNames.mu.Lock()
-	defer b.traceNames.mu.Unlock()
-	c, err := b.catalog(tenant)
+func (svc *telemetryService) tracesNamed(tenant queend.ID, name string, limit, offset int) (p *partition, at []queend.Offset, total int, err error) {
+	svc.traceNames.mu.Lock()
+	defer svc.traceNames.mu.Unlock()
+	c, err := svc.catalog(tenant)
 	if c == nil || err != nil {
 		return nil, nil, 0, err
 	}
@@ -175,18 +175,18 @@ type TraceNamePage struct {
 }
 
 // TraceNames returns a page of the names of traces, the last used first.
-func (b *Broker) TraceNames(ctx context.Context, tenant queend.ID, limit, offset int) (TraceNamePage, error) {
-	names, total, err := b.namesInUse(tenant, limit, offset)
+func (svc *telemetryService) TraceNames(ctx context.Context, tenant queend.ID, limit, offset int) (TraceNamePage, error) {
+	names, total, err := svc.namesInUse(tenant, limit, offset)
 	if err != nil {
 		return TraceNamePage{}, err
 	}
-	return TraceNamePage{names, total}, b.awaitAll(ctx)
+	return TraceNamePage{names, total}, svc.awaitAll(ctx)
 }
 
-func (b *Broker) namesInUse(tenant queend.ID, limit, offset int) (names []TraceName, total int, err error) {
-	b.traceNames.mu.Lock()
-	defer b.traceNames.mu.Unlock()
-	c, err := b.catalog(tenant)
+func (svc *telemetryService) namesInUse(tenant queend.ID, limit, offset int) (names []TraceName, total int, err error) {
+	svc.traceNames.mu.Lock()
+	defer svc.traceNames.mu.Unlock()
+	c, err := svc.catalog(tenant)
 	if c == nil || err != nil {
 		return []TraceName{}, 0, err
 	}

@@ -84,7 +84,7 @@ func traceAddress(partitionID, txn string) []byte {
 
 // RecordTrace records a trace, also in push maintenance. Errors are a
 // *Refusal or a failure of the log.
-func (b *Broker) RecordTrace(ctx context.Context, tenant queend.ID, in TraceEntry) (queend.ID, error) {
+func (svc *telemetryService) RecordTrace(ctx context.Context, tenant queend.ID, in TraceEntry) (queend.ID, error) {
 	address := traceAddress(in.PartitionID, in.TxnID)
 	if len(address) > maxTxnBytes {
 		return queend.ID{}, refuse(CodeBadRequest, "partitionId and transactionId are too long")
@@ -93,46 +93,46 @@ func (b *Broker) RecordTrace(ctx context.Context, tenant queend.ID, in TraceEntr
 		PartitionID: in.PartitionID, TxnID: in.TxnID, Data: in.Data, Group: cmp.Or(in.Group, QueueMode),
 		EventType: cmp.Or(in.EventType, "info"), Names: in.Names,
 	}
-	release, err := b.admit(ctx, int64(len(in.Data)+len(address)+64))
+	release, err := svc.admit(ctx, int64(len(in.Data)+len(address)+64))
 	if err != nil {
 		return queend.ID{}, err
 	}
 	defer release()
 	var encrypts bool
-	b.locked(func() {
-		q := b.locate(tenant, &tr)
+	svc.locked(func() {
+		q := svc.locate(tenant, &tr)
 		encrypts = q != nil && q.options.EncryptionEnabled
-		b.ensureInternalQueue(tenant, tracesQueue, max(b.cfg.TraceRetentionSeconds, 0))
-		tr.ID = b.newID(b.now())
+		svc.ensureInternalQueue(tenant, tracesQueue, max(svc.cfg.TraceRetentionSeconds, 0))
+		tr.ID = svc.newID(svc.now())
 	})
-	encrypted, err := b.protectTrace(encrypts, &tr)
+	encrypted, err := svc.protectTrace(encrypts, &tr)
 	if err != nil {
 		return queend.ID{}, err
 	}
 	m := &segment.Message{ID: tr.ID, TxnID: address, Payload: tr.encode(), Encrypted: encrypted}
 	var lsn queend.LSN
 	var reason string
-	b.locked(func() { lsn, reason = b.pushInternal(tenant, tracesQueue, tracesPartition, m) })
+	svc.locked(func() { lsn, reason = svc.producer.pushInternal(tenant, tracesQueue, tracesPartition, m) })
 	if reason != "" {
 		return queend.ID{}, refuse(CodeBadRequest, "trace: "+reason)
 	}
-	return tr.ID, b.await(ctx, lsn)
+	return tr.ID, svc.await(ctx, lsn)
 }
 
 // locate adds what is known of the partition and the group of a trace, and
 // returns the queue; nil when the partition does not exist.
-func (b *Broker) locate(tenant queend.ID, tr *Trace) *queue {
+func (svc *telemetryService) locate(tenant queend.ID, tr *Trace) *queue {
 	id, err := queend.ParseID(tr.PartitionID)
 	if err != nil {
 		return nil
 	}
-	p := b.state.partitionByUUID(id)
+	p := svc.state.partitionByUUID(id)
 	if p == nil || p.queue.tenant != tenant {
 		return nil
 	}
 	tr.Queue, tr.Partition = p.queue.name, p.name
 	if g := p.queue.groups[tr.Group]; g != nil {
-		if cur := p.cursors.find(g.id); cur.leased(b.now()) {
+		if cur := p.cursors.find(g.id); cur.leased(svc.now()) {
 			tr.Worker = cur.inflight.lease.String()
 		}
 	}
@@ -141,59 +141,59 @@ func (b *Broker) locate(tenant queend.ID, tr *Trace) *queue {
 
 // ensureInternalQueue makes a queue of the broker's own, or brings its retention to so
 // many seconds; 0 is for ever.
-func (b *Broker) ensureInternalQueue(tenant queend.ID, name string, keep int64) {
-	q := b.state.queue(tenant, name)
+func (svc *telemetryService) ensureInternalQueue(tenant queend.ID, name string, keep int64) {
+	q := svc.state.queue(tenant, name)
 	if q != nil && q.options.MaxWaitTimeSeconds == keep {
 		return
 	}
-	rec := b.begin()
+	rec := svc.begin()
 	var ev *queueSet
 	if q != nil {
 		ev = q.event()
 	} else {
-		ev = b.addQueue(rec, tenant, name)
+		ev = svc.addQueue(rec, tenant, name)
 		ev.namespace, ev.task, ev.options = "", "", DefaultOptions()
 		ev.options.DedupWindowSeconds = 0
 	}
 	ev.options.MaxWaitTimeSeconds = keep
 	rec.add(ev)
-	b.commit(rec)
+	svc.commit(rec)
 }
 
 // initTraces brings the retention of recorded traces to the configuration,
 // which may have changed since the last run.
-func (b *Broker) initTraces() {
-	b.locked(func() {
+func (svc *telemetryService) initTraces() {
+	svc.locked(func() {
 		var tenants []queend.ID
-		for _, q := range b.state.queues {
+		for _, q := range svc.state.queues {
 			if q.name == tracesQueue {
 				tenants = append(tenants, q.tenant)
 			}
 		}
 		for _, tenant := range tenants {
-			b.ensureInternalQueue(tenant, tracesQueue, max(b.cfg.TraceRetentionSeconds, 0))
+			svc.ensureInternalQueue(tenant, tracesQueue, max(svc.cfg.TraceRetentionSeconds, 0))
 		}
 	})
 }
 
 // tracesOf returns where the traces of a tenant are, nil before the first.
-func (b *Broker) tracesOf(tenant queend.ID) *partition {
-	if q := b.state.queue(tenant, tracesQueue); q != nil {
-		return b.state.partition(q, tracesPartition)
+func (svc *telemetryService) tracesOf(tenant queend.ID) *partition {
+	if q := svc.state.queue(tenant, tracesQueue); q != nil {
+		return svc.state.partition(q, tracesPartition)
 	}
 	return nil
 }
 
 // ScanTraces is TracesOf in bounded memory, for a page. visit ends it by returning an error.
-func (b *Broker) ScanTraces(ctx context.Context, tenant queend.ID, partitionID, txn string, page Page, visit func(*Trace) error) error {
+func (svc *telemetryService) ScanTraces(ctx context.Context, tenant queend.ID, partitionID, txn string, page Page, visit func(*Trace) error) error {
 	var p *partition
 	var end queend.Offset
-	b.locked(func() {
-		if p = b.tracesOf(tenant); p != nil {
+	svc.locked(func() {
+		if p = svc.tracesOf(tenant); p != nil {
 			end = p.end
 		}
 	})
-	if err := b.awaitAll(ctx); err != nil || p == nil {
+	if err := svc.awaitAll(ctx); err != nil || p == nil {
 		return err
 	}
 	s := traceSearch{p: p, address: traceAddress(partitionID, txn), end: end}
@@ -202,11 +202,11 @@ func (b *Broker) ScanTraces(ctx context.Context, tenant queend.ID, partitionID, 
 			return errDeadline
 		}
 		s.found = s.found[:0]
-		if err := b.planWithLookup(s.step); err != nil {
+		if err := svc.store.planWithLookup(s.step); err != nil {
 			return err
 		}
 		from, to := max(page.Offset-seen, 0), min(pageEnd(page)-seen, len(s.found))
-		if err := b.readTraces(p, s.found[min(from, to):to], visit); err != nil {
+		if err := svc.readTraces(p, s.found[min(from, to):to], visit); err != nil {
 			return err
 		}
 	}
@@ -242,12 +242,12 @@ func (s *traceSearch) step(lookup *idLookup) (ready bool) {
 
 // readTraces shows visit the traces at some offsets, in that order; what retention
 // has removed meanwhile is left out.
-func (b *Broker) readTraces(p *partition, at []queend.Offset, visit func(*Trace) error) error {
+func (svc *telemetryService) readTraces(p *partition, at []queend.Offset, visit func(*Trace) error) error {
 	var stopped error
-	err := readEach(b, at, func(_ *idLookup, messages *messageLoader, off queend.Offset) (segment.Message, bool, bool) {
+	err := readEach(svc.scanner, at, func(_ *idLookup, messages *messageLoader, off queend.Offset) (segment.Message, bool, bool) {
 		return messages.get(p, off)
 	}, func(m segment.Message) bool {
-		if tr, err := b.traceOf(&m); err != nil {
+		if tr, err := svc.traceOf(&m); err != nil {
 			stopped = fmt.Errorf("trace %v: %w", m.ID, err)
 		} else {
 			stopped = visit(&tr)

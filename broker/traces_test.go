@@ -103,7 +103,7 @@ func TestTracesGoWithTheirRetention(t *testing.T) {
 	r.later(30 * Second)
 	r.trace("p", "b", "2", "x", "y")
 	r.later(31 * Second)
-	r.b.retain()
+	r.b.retention.retain()
 	if got := r.tracesOf("p", "a"); len(got) != 0 {
 		t.Errorf("an old trace is left: %+v", got)
 	}
@@ -111,7 +111,7 @@ func TestTracesGoWithTheirRetention(t *testing.T) {
 		t.Errorf("names: %s, want %s", got, want)
 	}
 	r.later(Minute)
-	r.b.retain()
+	r.b.retention.retain()
 	if got, want := r.traceNames(), " of 0"; got != want {
 		t.Errorf("names: %s, want %s", got, want)
 	}

@@ -36,7 +36,7 @@ const txnUnknown = "QTXN ack references unknown transactionId; transaction rolle
 //
 // A rollback is an outcome, not an error. Errors are a *Refusal, which did
 // nothing (or CodeTimeout, where that is not known), or a failure of the log.
-func (b *Broker) Transaction(ctx context.Context, tenant queend.ID, producer *string, ops []TxnOp, requiredLeases []string) (TxnOutcome, error) {
+func (svc *consumeService) Transaction(ctx context.Context, tenant queend.ID, producer *string, ops []TxnOp, requiredLeases []string) (TxnOutcome, error) {
 	x := &transaction{producer: producer, ops: ops, required: map[queend.ID]bool{}}
 	for _, lease := range requiredLeases {
 		id, _ := queend.ParseID(lease) // what is no id is nobody's lease
@@ -44,18 +44,18 @@ func (b *Broker) Transaction(ctx context.Context, tenant queend.ID, producer *st
 	}
 	fallback, size := x.measure()
 	if x.pushes > 0 {
-		release, err := b.admit(ctx, size)
+		release, err := svc.admit(ctx, size)
 		if err != nil {
 			return TxnOutcome{}, err
 		}
 		defer release()
 	}
-	x.ackPlan = b.newAckPlan(tenant, fallback)
+	x.ackPlan = svc.newAckPlan(tenant, fallback)
 	defer x.release()
 	if err := x.run(); err != nil {
 		return TxnOutcome{}, err
 	}
-	return x.out, b.await(ctx, x.lsn)
+	return x.out, svc.await(ctx, x.lsn)
 }
 
 // transaction is one transaction on its way.
@@ -85,7 +85,7 @@ func (x *transaction) measure() (fallback string, size int64) {
 
 func (x *transaction) run() error {
 	var refused error
-	err := x.b.plan(func() (done bool) {
+	err := x.svc.plan(func() (done bool) {
 		done, refused = x.plan()
 		return done || refused != nil
 	}, x.load)
@@ -95,12 +95,12 @@ func (x *transaction) run() error {
 // plan decides and commits, or asks for the disk. Guards are acks, then
 // pushes; the first refusal names the reason (R114).
 func (x *transaction) plan() (done bool, err error) {
-	x.lsn = x.b.log.Last()
-	if x.pushes > 0 && x.b.state.maintenance {
+	x.lsn = x.svc.log.Last()
+	if x.pushes > 0 && x.svc.state.maintenance {
 		return false, refuse(CodeMaintenance, "push maintenance is on: transactions with a push are refused")
 	}
 	x.begin()
-	x.out = TxnOutcome{ID: x.b.newID(x.rec.timestamp), Results: make([]TxnResult, len(x.ops))}
+	x.out = TxnOutcome{ID: x.svc.newID(x.rec.timestamp), Results: make([]TxnResult, len(x.ops))}
 	reason, text := x.checkShape()
 	if reason == "" {
 		reason, text = x.planAcks()
@@ -108,7 +108,7 @@ func (x *transaction) plan() (done bool, err error) {
 	if !x.ready {
 		return false, nil
 	}
-	p := x.b.newPushPlan(x.rec, x.lookup, x.tenant, x.producer)
+	p := x.svc.producer.newPushPlan(x.rec, x.lookup, x.tenant, x.producer)
 	if p.size = x.pushes; reason == "" {
 		reason, text = x.planPushes(p)
 	}
@@ -131,7 +131,7 @@ func (x *transaction) plan() (done bool, err error) {
 	x.rec.totals.Transactions++
 	x.rec.totals.AckMessages += uint64(len(x.ops) - x.pushes)
 	x.out.Success = true
-	x.lsn = x.b.commit(x.rec)
+	x.lsn = x.svc.commit(x.rec)
 	x.noteTraffic(p)
 	return true, nil
 }
@@ -321,6 +321,6 @@ func (x *transaction) noteTraffic(p *pushPlan) {
 		queues[q] = true
 	}
 	for q := range queues {
-		x.b.recordTraffic(q, x.rec.timestamp, &Traffic{Transactions: 1})
+		x.svc.traffic.recordTraffic(q, x.rec.timestamp, &Traffic{Transactions: 1})
 	}
 }

@@ -64,7 +64,7 @@ func TestR111_APushedIDInItsWindowRollsBack(t *testing.T) {
 	if out.Reason != "duplicate" || !strings.HasPrefix(out.Error, "QDUP") {
 		t.Fatalf("%+v", out)
 	}
-	if r.b.state.queue(DefaultTenant, "fresh") != nil || r.cursor(QueueMode) != -1 {
+	if r.b.engine.state.queue(DefaultTenant, "fresh") != nil || r.cursor(QueueMode) != -1 {
 		t.Error("a rolled back transaction did something")
 	}
 }
@@ -99,7 +99,7 @@ func TestR112_ARefusedAckRollsBack(t *testing.T) {
 	if out := r.transact(r.txnAcks(lease, "a=completed b=retry")); !out.Success {
 		t.Errorf("%+v", out)
 	}
-	if r.b.state.queue(DefaultTenant, "out") != nil {
+	if r.b.engine.state.queue(DefaultTenant, "out") != nil {
 		t.Error("a rolled back transaction pushed")
 	}
 	r.pop(10).want("b c").attempt(2)
@@ -179,10 +179,10 @@ func TestTransactionShapesAreRefused(t *testing.T) {
 	}
 	r.push("a")
 	r.pop(1)
-	r.b.locked(func() {
-		b := r.b.begin()
+	r.b.engine.locked(func() {
+		b := r.b.engine.begin()
 		b.add(&flagsSet{maintenance: true})
-		r.b.commit(b)
+		r.b.engine.commit(b)
 	})
 	_, err := r.b.Transaction(t.Context(), DefaultTenant, nil, []TxnOp{txnPush("q", "p", "1")}, nil)
 	r.wantCode(err, CodeMaintenance)

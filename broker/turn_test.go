@@ -190,7 +190,7 @@ func TestAPollThatLeavesWhileItReadsHoldsNothing(t *testing.T) {
 	if res, err := other.wait(); err != nil || len(res.Messages) != 1 {
 		t.Fatalf("%+v, %v", res, err)
 	}
-	files := r.b.storage.files
+	files := r.b.store.files
 	for held := 1; held > 0; { // until the last reading has ended
 		runtime.Gosched()
 		files.mu.Lock()

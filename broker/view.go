@@ -25,8 +25,8 @@ type view struct {
 // viewSpan returns a view of at most limit messages from the offset from on;
 // it begins at the first one retained if from is below it. The caller holds
 // the lock, and releases the view.
-func (b *Broker) viewSpan(p *partition, from queend.Offset, limit int64) *view {
-	v := &view{files: b.storage.files, queue: p.queue.id, part: p.id, from: max(from, p.start), at: &segment.Bookmark{}, other: maxPageOtherBytes}
+func (s *storage) viewSpan(p *partition, from queend.Offset, limit int64) *view {
+	v := &view{files: s.files, queue: p.queue.id, part: p.id, from: max(from, p.start), at: &segment.Bookmark{}, other: maxPageOtherBytes}
 	limit = min(limit, int64(max(p.end-v.from, 0)))
 	v.left = limit
 	end := v.from + queend.Offset(limit)

@@ -61,16 +61,16 @@ func (l *waitList) first() *waiter {
 }
 
 // newWaiter registers a pop that may have to wait until due.
-func (b *Broker) newWaiter(due int64) *waiter {
-	w := b.addWaiter(due)
+func (d *dispatcher) newWaiter(due int64) *waiter {
+	w := d.addWaiter(due)
 	w.signal = make(chan struct{}, 1)
 	return w
 }
 
-func (b *Broker) addWaiter(due int64) *waiter {
-	b.delivery.arrivals++
-	w := &waiter{arrival: b.delivery.arrivals, due: due}
-	b.delivery.waiters[w.arrival] = w
+func (d *dispatcher) addWaiter(due int64) *waiter {
+	d.arrivals++
+	w := &waiter{arrival: d.arrivals, due: due}
+	d.waiters[w.arrival] = w
 	return w
 }
 
@@ -81,21 +81,21 @@ const waiterGrain = 8 * Millisecond
 
 // armWaiter has the wheel end a wait in time. Most pops are served at once
 // and never come to it.
-func (b *Broker) armWaiter(w *waiter) {
+func (d *dispatcher) armWaiter(w *waiter) {
 	if !w.armed {
 		w.armed = true
-		b.schedule((w.due+waiterGrain-1)/waiterGrain*waiterGrain, sched.Key{Kind: b.delivery.deadlineTimer, A: w.arrival})
+		d.schedule((w.due+waiterGrain-1)/waiterGrain*waiterGrain, sched.Key{Kind: d.deadlineTimer, A: w.arrival})
 	}
 }
 
 // wakeAt wakes a waiter at a time before its deadline.
-func (b *Broker) wakeAt(w *waiter, due int64) {
-	b.schedule(due, sched.Key{Kind: b.delivery.wakeTimer, A: w.arrival})
+func (d *dispatcher) wakeAt(w *waiter, due int64) {
+	d.schedule(due, sched.Key{Kind: d.wakeTimer, A: w.arrival})
 }
 
-func (b *Broker) onWaiterTimer(_ int64, k sched.Key) {
-	if w := b.delivery.waiters[k.A]; w != nil {
-		w.expired = w.expired || k.Kind == b.delivery.deadlineTimer
+func (d *dispatcher) onWaiterTimer(_ int64, k sched.Key) {
+	if w := d.waiters[k.A]; w != nil {
+		w.expired = w.expired || k.Kind == d.deadlineTimer
 		w.wake()
 	}
 }
@@ -130,7 +130,7 @@ func waiterFor(g *group, p *partition) *waiter {
 }
 
 // wakeFor wakes the oldest pop that may claim p for g.
-func (b *Broker) wakeFor(g *group, p *partition) {
+func (d *dispatcher) wakeFor(g *group, p *partition) {
 	oldest := waiterFor(g, p)
 	if oldest == nil {
 		return
@@ -141,34 +141,34 @@ func (b *Broker) wakeFor(g *group, p *partition) {
 }
 
 // removeWaiter ends a waiter: it waits no more, and a wake it did not use goes on.
-func (b *Broker) removeWaiter(w *waiter) {
+func (d *dispatcher) removeWaiter(w *waiter) {
 	if w.parked != nil {
 		w.parked.remove(w)
 	}
-	delete(b.delivery.waiters, w.arrival)
-	b.passWake(w)
+	delete(d.waiters, w.arrival)
+	d.passWake(w)
 }
 
 // passWake hands the wake of a waiter to the next one, if what it was woken
 // for is still there to be claimed.
-func (b *Broker) passWake(w *waiter) {
+func (d *dispatcher) passWake(w *waiter) {
 	p, g := w.wokenFor, w.wokenGroup
 	w.wokenFor, w.wokenGroup = nil, nil
 	if p == nil || p.ordinal < 0 || !deliveryOf(g).ready.has(p) {
 		return
 	}
 	// The ring may be out of date: two pops would then wake each other for ever.
-	if state, _ := b.readinessOf(p, g, b.now()); state == partitionReady {
-		b.wakeFor(g, p)
+	if state, _ := d.readinessOf(p, g, d.now()); state == partitionReady {
+		d.wakeFor(g, p)
 	}
 }
 
 // StopWaiting answers every parked pop at once and lets none park any more:
 // the broker is about to close.
-func (b *Broker) StopWaiting() {
-	b.locked(func() {
-		b.delivery.closing = true
-		for _, w := range b.delivery.waiters {
+func (d *dispatcher) StopWaiting() {
+	d.locked(func() {
+		d.closing = true
+		for _, w := range d.waiters {
 			w.expired = true
 			w.wake()
 		}
@@ -189,7 +189,7 @@ func pinnedWaiters(g *group, name string) *waitList {
 	return list
 }
 
-func (b *Broker) wakeAll(l *waitList) {
+func (d *dispatcher) wakeAll(l *waitList) {
 	for _, w := range l.waiters {
 		w.parked = nil
 		w.wake()
