@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -93,8 +92,6 @@ type ackPartKey struct {
 	partition queend.ID
 	alone     int // spreads the items that name no partition
 }
-
-func orQueueMode(group string) string { return cmp.Or(group, QueueMode) }
 
 // try plans the items and carries that out, unless it needs the disk: then the results
 // are nil and load knows what to read. The caller holds the lock.

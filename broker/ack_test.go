@@ -33,7 +33,8 @@ func TestR21_AnIDIsTheLowestMatchAboveTheCursorInTheBatch(t *testing.T) {
 		}
 		p := r.popAs(group, 4).want("x x y x")
 		if i%2 == 1 {
-			r.b.consumer.batches.Drop(cursorKey{r.part("p").id, r.part("p").queue.groups[group].id})
+			kill(t, r.b) // the restart forgets the ids of the batch, and flushes nothing
+			r.open()
 		}
 		r.said(p.ack("z=completed ghost=failed"), "ghost")
 		r.said(p.ack("x=completed"), "ok")
@@ -224,5 +225,21 @@ func TestR72_AckOfAConflatingGroup(t *testing.T) {
 	q := &popped{r, r.popReq(conflating)}
 	if out := q.want("z").ack("z=completed"); out[0].Conflated != 0 {
 		t.Fatalf("%+v", out)
+	}
+}
+
+func TestAnAckOfWhatWasJustGivenReadsNoIDs(t *testing.T) {
+	r := newRig(t)
+	r.push("a", "b", "c")
+	r.flushed()
+	p := r.pop(10).want("a b c")
+	before := r.b.Stats().Storage
+	r.said(p.ack("b=completed"), "ok")
+	r.said(p.ack("c=completed"), "ok")
+	if after := r.b.Stats().Storage; after.IDCacheHits != before.IDCacheHits || after.IDCacheMiss != before.IDCacheMiss {
+		t.Fatalf("the ack looked for ids in files: %+v, before it %+v", after, before)
+	}
+	if n := r.b.consumer.batches.Bytes(); n != 0 {
+		t.Fatalf("%d bytes are kept of a batch that is settled", n)
 	}
 }

@@ -2,48 +2,8 @@ package broker
 
 import (
 	"fmt"
-	"slices"
 	"testing"
 )
-
-func TestAlarmsKeepTheTimeOfEachLane(t *testing.T) {
-	var a alarms
-	lanes := []int32{0, 63, 64, 700_000}
-	for _, ord := range []int32{700_000, 0, 63, 64, 5} {
-		a.set(ord, int64(ord)+10)
-	}
-	a.fire(5, 15)
-	a.mute(1_000_000)
-	if got := slices.Collect(a.all()); !slices.Equal(got, lanes) {
-		t.Errorf("alarms of %v", got)
-	}
-	for _, ord := range lanes {
-		if a.set(ord, int64(ord)+10) || !a.set(ord, int64(ord)+9) {
-			t.Errorf("lane %d: only an earlier time needs another entry", ord)
-		}
-	}
-	for range a.all() {
-		return // a caller may stop early
-	}
-}
-
-func TestAMutedAlarmAsksForNoLookUnlessItIsSetAgain(t *testing.T) {
-	var a alarms
-	for ord := range int32(2) {
-		a.set(ord, 10)
-		a.mute(ord)
-		a.mute(ord)
-	}
-	if a.set(1, 20) {
-		t.Error("a second entry for a lane that has one in time")
-	}
-	if a.fire(0, 10) || !a.fire(1, 10) {
-		t.Error("only the lane that was set again is to be looked at")
-	}
-	if !a.set(0, 20) {
-		t.Error("no entry for a lane whose muted one is spent")
-	}
-}
 
 func TestAckedLeasesDoNotEachWakeTheBrokerWhenTheyWouldHaveEnded(t *testing.T) {
 	const leases = 200
@@ -70,7 +30,7 @@ func TestR3_ALeaseAfterAnAckedOneEndsAtItsMicrosecond(t *testing.T) {
 		r.pass(between)
 		r.push("b")
 		r.pop(1).want("b")
-		r.pass(r.part("p").cursors.first.inflight.leaseUntil - 1 - r.now)
+		r.pass(r.part("p").cursors.find(r.part("p").queue.groups[QueueMode].id).inflight.leaseUntil - 1 - r.now)
 		r.pop(1).want("")
 		r.pass(1)
 		r.pop(1).want("b").attempt(2)
@@ -82,7 +42,7 @@ func TestALaneThatAnAckLeftIdleIsNotLookedAtAgain(t *testing.T) {
 	r.push("a")
 	r.said(r.pop(1).ack("a=completed"), "ok")
 	p := r.part("p")
-	if g := r.b.engine.state.groups[p.cursors.first.group]; deliveryOf(g).alarms.fire(p.ordinal, r.now+Hour) {
+	if g := p.queue.groups[QueueMode]; deliveryOf(g).alarms.fire(p.ordinal, r.now+Hour) {
 		t.Error("the alarm of its lease asks for a look")
 	}
 }

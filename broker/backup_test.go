@@ -52,10 +52,8 @@ func TestALiveBackupIsTheStateAtItsMoment(t *testing.T) {
 		to.begun = func() {
 			want, lsn = dump(t, b), b.engine.log.Last()
 			w.acts(150)
-			b.store.checkpointing.Lock()
-			defer b.store.checkpointing.Unlock()
 			for range 3 {
-				if err := b.store.checkpoint(true, true); err != nil {
+				if err := b.store.checkpointNow(true, true); err != nil {
 					t.Fatal(err)
 				}
 			}

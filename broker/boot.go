@@ -80,7 +80,7 @@ func (b *Broker) Close(ctx context.Context) error {
 	}
 	if ctx.Err() == nil {
 		b.telemetry.saveHistory(true)
-		if err := b.store.finalCheckpoint(); err != nil {
+		if err := b.store.checkpointNow(false, true); err != nil {
 			b.engine.cfg.Log.Error("no checkpoint at the end", "error", err)
 		}
 	}

@@ -56,9 +56,7 @@ func (w *world) storageWork(t *testing.T) {
 	case 0:
 		_, err = b.store.flush()
 	case 1, 2:
-		b.store.checkpointing.Lock()
-		err = b.store.checkpoint(w.r.IntN(4) == 0, w.r.IntN(2) == 0)
-		b.store.checkpointing.Unlock()
+		err = b.store.checkpointNow(w.r.IntN(4) == 0, w.r.IntN(2) == 0)
 	case 3:
 		err = b.store.mergeIfDue()
 	case 4:
@@ -110,9 +108,7 @@ func TestADeltaAfterAFailedCheckpointHoldsWhatThatOneMissed(t *testing.T) {
 	b := openTest(t, cfg)
 	w := &world{b: b, r: rand.New(rand.NewPCG(3, 3))}
 	checkpoint := func(base bool) error {
-		b.store.checkpointing.Lock()
-		defer b.store.checkpointing.Unlock()
-		return b.store.checkpoint(base, false)
+		return b.store.checkpointNow(base, false)
 	}
 	w.acts(2000) // so that the deltas stay small beside it
 	if err := checkpoint(true); err != nil {
@@ -139,7 +135,7 @@ func TestADeltaAfterAFailedCheckpointHoldsWhatThatOneMissed(t *testing.T) {
 	if err := checkpoint(false); err != nil {
 		t.Fatal(err)
 	}
-	if newest := b.store.checkpoints.chains[0].newest(); newest.isBase() {
+	if newest := b.store.chains()[0].newest(); newest.isBase() {
 		t.Fatal("a delta was to be tested")
 	}
 	w.acts(10)
@@ -156,9 +152,7 @@ func TestADeltaThatDidNotCountIsNotTakenForItsSuccessor(t *testing.T) {
 	b := openTest(t, cfg)
 	w := &world{b: b, r: rand.New(rand.NewPCG(3, 3))}
 	checkpoint := func(base bool) error {
-		b.store.checkpointing.Lock()
-		defer b.store.checkpointing.Unlock()
-		return b.store.checkpoint(base, false)
+		return b.store.checkpointNow(base, false)
 	}
 	w.acts(2000) // so that the deltas stay small beside it
 	if err := checkpoint(true); err != nil {
@@ -185,13 +179,13 @@ func TestADeltaThatDidNotCountIsNotTakenForItsSuccessor(t *testing.T) {
 	if err := checkpoint(false); err != nil {
 		t.Fatal(err)
 	}
-	want, newest := dump(t, b), b.store.checkpoints.chains[0].newest()
+	want, newest := dump(t, b), b.store.chains()[0].newest()
 	if newest.isBase() || newest.prev != newest.serial-2 {
 		t.Fatalf("%+v stands on what failed", newest)
 	}
 	for range 8 { // the order of a map must not matter
 		again := reopened(t, b, c)
-		if got := again.store.checkpoints.chains[0].newest().serial; got != newest.serial {
+		if got := again.store.chains()[0].newest().serial; got != newest.serial {
 			t.Fatalf("it starts from checkpoint %d, not from %d", got, newest.serial)
 		}
 		sameDump(t, "with a checkpoint too many", want, dump(t, again))
@@ -219,13 +213,11 @@ func TestACheckpointWaitsForAFlushThatIsNotItsOwn(t *testing.T) {
 				t.Fatalf("flush: record %d, %v", announced, err)
 			}
 		}
-		b.store.checkpointing.Lock()
-		err := b.store.checkpoint(true, false)
-		b.store.checkpointing.Unlock()
+		err := b.store.checkpointNow(true, false)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if info := b.store.checkpoints.chains[0].newest(); info.lsn >= announced || info.durable < announced {
+		if info := b.store.chains()[0].newest(); info.lsn >= announced || info.durable < announced {
 			t.Errorf("mode %d: the checkpoint at %d counts record %d as durable, the flush is record %d", mode, info.lsn, info.durable, announced)
 		}
 		if got := b.engine.log.Stats().Synced; got < announced {

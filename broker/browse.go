@@ -166,7 +166,7 @@ func (w *browser) run(ctx context.Context) error {
 					work = 0 // the step must be repeated with this finder
 					return false
 				}
-				if len(lookup.parts)+len(lookup.timestamps) > maxBrowseChunks {
+				if lookup.loadedItems() > maxBrowseChunks {
 					break
 				}
 			}

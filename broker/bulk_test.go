@@ -145,7 +145,7 @@ func TestAnIDIsFoundBeforeTheTimerLoopHasIndexedIt(t *testing.T) {
 	}
 	_, err := r.b.Transaction(context.Background(), DefaultTenant, nil, ops, nil)
 	r.must(err)
-	if r.part("p").tail.indexed() {
+	if !r.b.engine.state.indexPending() {
 		t.Fatal("the ids were indexed within the record")
 	}
 	if res := r.pushItems(items[indexStep:])[0]; res.Status != PushDuplicate || res.Offset != indexStep {
@@ -287,8 +287,8 @@ func TestPagesOfTracesFollowEachOther(t *testing.T) {
 // Each dead letter is a copy of its message, so a small request can ask for a huge record.
 func TestDeadLettersThatExceedARecordAreSplitOrRefused(t *testing.T) {
 	const n, size = 5, 52 << 20
-	r, ctx, payload := newRig(t), context.Background(), make([]byte, size)
-	r.b.engine.admission.budget = -1
+	r := newRig(t, func(c *Config) { c.AdmitBytes = -1 })
+	ctx, payload := context.Background(), make([]byte, size)
 	for i := range n {
 		r.pushItems([]PushItem{{Queue: "q", Partition: fmt.Sprint(i), Payload: payload}})
 	}

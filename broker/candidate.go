@@ -78,8 +78,8 @@ func (p *popPlan) prepare(c *candidate, maxBytes int64) outcome {
 		svc.delivery.arm(c.p, c.g, now+damagePause)
 		return outcomeNone
 	}
-	if state, due := svc.delivery.readinessOf(c.p, c.g, now); state != partitionReady {
-		if state == partitionWaiting {
+	if status, due := svc.delivery.readinessOf(c.p, c.g, now); status != partitionReady {
+		if status == partitionWaiting {
 			svc.delivery.arm(c.p, c.g, due)
 		}
 		return outcomeNone
@@ -273,9 +273,9 @@ func (p *popPlan) inspect(c *candidate, next queend.Offset) outcome {
 		deliveryOf(c.g).hints = map[queend.PartitionID]readinessHint{}
 	}
 	deliveryOf(c.g).hints[c.p.id] = s
-	state, due := svc.delivery.readinessOf(c.p, c.g, svc.now())
-	if state == partitionWaiting {
+	status, due := svc.delivery.readinessOf(c.p, c.g, svc.now())
+	if status == partitionWaiting {
 		svc.delivery.arm(c.p, c.g, due)
 	}
-	return readyIf(state == partitionReady)
+	return readyIf(status == partitionReady)
 }

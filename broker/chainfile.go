@@ -173,6 +173,16 @@ func readCheckpoint(path string, visit func(entry []byte) error) (checkpointInfo
 	return info, nil
 }
 
+// readCheckpointHeader reads only the header of a checkpoint file.
+func readCheckpointHeader(path string) (checkpointHeader, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return checkpointHeader{}, err
+	}
+	defer f.Close() //nolint:errcheck // only read from
+	return (&checkpointReader{r: f, path: path}).header()
+}
+
 type checkpointReader struct {
 	r     io.Reader
 	path  string

@@ -104,12 +104,19 @@ func (s *storage) checkpointIfDue(now int64) error {
 	return nil
 }
 
-// finalCheckpoint flushes the tails and writes a checkpoint, so that the next start has
-// nothing to replay.
-func (s *storage) finalCheckpoint() error {
+// checkpointNow writes a checkpoint whether or not one is due: a base if base is set, or
+// else whichever kind is best. With flushFirst the next start has nothing to replay.
+func (s *storage) checkpointNow(base, flushFirst bool) error {
 	s.checkpointing.Lock()
 	defer s.checkpointing.Unlock()
-	return s.checkpoint(false, true)
+	return s.checkpoint(base, flushFirst)
+}
+
+// chains returns the checkpoint chains that are kept, the older first.
+func (s *storage) chains() []chain {
+	s.checkpointing.Lock()
+	defer s.checkpointing.Unlock()
+	return s.checkpoints.chains
 }
 
 // wantsBase reports whether the next checkpoint should be a base: there is
@@ -237,7 +244,7 @@ func (s *storage) fillCheckpoint(f *os.File, header checkpointHeader) error {
 	if err := w.add(globals); err != nil {
 		return err
 	}
-	if err := s.writeEntries(w); err != nil {
+	if err := s.writeEntries(w, header.isBase()); err != nil {
 		return err
 	}
 	s.step("images")
@@ -250,7 +257,7 @@ func (s *storage) fillCheckpoint(f *os.File, header checkpointHeader) error {
 
 // writeEntries walks over the state and writes the images, its own and those
 // that apply saved. The lock is given up between short holds.
-func (s *storage) writeEntries(w *checkpointWriter) error {
+func (s *storage) writeEntries(w *checkpointWriter, base bool) error {
 	var err error
 	write := func(entries []byte) {
 		if err == nil {
@@ -259,7 +266,7 @@ func (s *storage) writeEntries(w *checkpointWriter) error {
 	}
 	var rest []byte
 	s.locked(func() {
-		rest = s.state.walkSnapshot(w.link.isBase(), s.walkStep, func(entries []byte) {
+		rest = s.state.walkSnapshot(base, s.walkStep, func(entries []byte) {
 			s.unlocked(func() {
 				write(entries)
 				s.step("walking")

@@ -19,7 +19,7 @@ func TestTheLogIsKeptForTwoCheckpointsWhileTheStateIsSmall(t *testing.T) {
 			t.Fatalf("after %d pushes the log has %d bytes", 2*i+2, kept)
 		}
 	}
-	chains := r.b.store.checkpoints.chains
+	chains := r.b.store.chains()
 	if len(chains) != 2 || len(chains[0].files) != 1 || len(chains[1].files) != 1 {
 		t.Errorf("%d checkpoints stand on others: %+v", len(chains), chains)
 	}

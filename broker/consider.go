@@ -30,7 +30,7 @@ func (d *dispatcher) updateReadinessAt(p *partition, g *group, now int64) {
 	if p.ordinal < 0 {
 		return
 	}
-	switch state, due := d.readinessOf(p, g, now); state {
+	switch status, due := d.readinessOf(p, g, now); status {
 	case partitionReady:
 		deliveryOf(g).ready.add(p)
 		d.wakeFor(g, p)

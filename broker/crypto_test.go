@@ -103,3 +103,13 @@ func TestAnEnvelopeIsNeverMadeWithoutAKeyOrRandomness(t *testing.T) {
 		t.Error("sealed without an iv")
 	}
 }
+
+func TestNoncesCountUpFromOneRandomDraw(t *testing.T) {
+	random := strings.NewReader("012345678\xff\xff\xfetail")
+	var s ivSource
+	for _, want := range []string{"012345678\xff\xff\xfetail", "012345678\xff\xff\xfftail", "012345679\x00\x00\x00tail"} {
+		if iv, err := s.next(random); err != nil || string(iv[:]) != want {
+			t.Errorf("iv %q, %v; want %q", iv, err, want)
+		}
+	}
+}

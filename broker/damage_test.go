@@ -22,9 +22,7 @@ func storedWorld(t *testing.T, c *clock) (dir, want string) {
 	w := &world{b: b, r: rand.New(rand.NewPCG(5, 5))}
 	for _, base := range []bool{true, false, true, false, false} {
 		w.acts(150)
-		b.store.checkpointing.Lock()
-		err := b.store.checkpoint(base, false)
-		b.store.checkpointing.Unlock()
+		err := b.store.checkpointNow(base, false)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -122,11 +120,9 @@ func TestAnOldCheckpointPutBackNeverMovesAnythingBack(t *testing.T) {
 	w.acts(100)
 	old := filepath.Join(t.TempDir(), "old")
 	for i := range 5 {
-		b.store.checkpointing.Lock()
-		if err := b.store.checkpoint(true, false); err != nil {
+		if err := b.store.checkpointNow(true, false); err != nil {
 			t.Fatal(err)
 		}
-		b.store.checkpointing.Unlock()
 		if i == 0 {
 			if err := os.CopyFS(old, os.DirFS(filepath.Join(dir, "checkpoints"))); err != nil {
 				t.Fatal(err)
@@ -193,10 +189,13 @@ func TestASegmentNobodyNamesIsSetAsideAndItsNumberNotUsedAgain(t *testing.T) {
 		if _, err := os.Stat(stray); !errors.Is(err, os.ErrNotExist) {
 			t.Fatalf("the file is still there: %v", err)
 		}
-		if b.store.nextFile < 999 {
-			t.Fatalf("the next number is %d", b.store.nextFile+1)
-		}
 		kill(t, b)
+	}
+	b := openTest(t, testConfig(dir, c))
+	l := newLane(t, b, c, DefaultOptions())
+	l.push(1, "new")
+	if l.flush(); l.p().runs()[0].File <= 999 {
+		t.Fatalf("the next file has the number %d", l.p().runs()[0].File)
 	}
 }
 
@@ -223,17 +222,17 @@ func TestAnIdleBrokerEmptiesItsLog(t *testing.T) {
 		c.advance(11 * Second)
 	}
 	last := b.engine.log.Last()
-	for _, chain := range b.store.checkpoints.chains {
+	for _, chain := range b.store.chains() {
 		if chain.lsn() != last {
 			t.Fatalf("a chain ends at %d, the log at %d", chain.lsn(), last)
 		}
 	}
-	serial := b.store.checkpoints.serial
+	written := b.Stats().Storage.Checkpoints
 	c.advance(Hour)
 	if err := b.Maintain(); err != nil {
 		t.Fatal(err)
 	}
-	if b.store.checkpoints.serial != serial {
+	if b.Stats().Storage.Checkpoints != written {
 		t.Fatal("an idle broker with an empty log made a checkpoint")
 	}
 	again := reopened(t, b, c)
@@ -267,7 +266,7 @@ func TestClosingLeavesNothingToReplay(t *testing.T) {
 	if err := b.Close(context.Background()); err != nil {
 		t.Fatal(err)
 	}
-	if newest := b.store.checkpoints.chains[0].newest(); newest.lsn != b.engine.log.Last() {
+	if newest := b.store.chains()[0].newest(); newest.lsn != b.engine.log.Last() {
 		t.Fatalf("the checkpoint ends at %d, the log at %d", newest.lsn, b.engine.log.Last())
 	}
 }

@@ -26,9 +26,7 @@ func everyKind(t *testing.T) (r *rig, want string) {
 	r.cfg.LogSegmentBytes, r.cfg.CheckpointBytes = 4<<10, 64<<10 // so little that deltas are worth it
 	r.open()
 	cut := func(base bool) {
-		r.b.store.checkpointing.Lock()
-		defer r.b.store.checkpointing.Unlock()
-		r.must(r.b.store.checkpoint(base, false))
+		r.must(r.b.store.checkpointNow(base, false))
 	}
 	n := 0
 	push := func(count int) {

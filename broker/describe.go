@@ -143,11 +143,9 @@ func describeEntry(entry []byte) (kind string, fields []Field, err error) {
 	if len(entry) == 0 {
 		return "", nil, fmt.Errorf("%w: empty entry", errDamagedRecord)
 	}
-	if ev := newEvent(entry[0]); ev != nil {
-		d := decoder{buf: entry[1:]}
-		ev.decode(&d)
+	if ev, err := decodeEvent(entry); ev != nil {
 		kind, fields, _ = describeEvent(ev)
-		return kind, fields, d.err
+		return kind, fields, err
 	}
 	s := newState()
 	switch entry[0] {

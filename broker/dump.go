@@ -153,12 +153,7 @@ func (d *dumper) event(at int64, ev event) error {
 
 // checkpoint dumps what a checkpoint says of itself, and its entries.
 func (d *dumper) checkpoint() error {
-	f, err := os.Open(d.path)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	header, err := (&checkpointReader{r: f, path: d.path}).header()
+	header, err := readCheckpointHeader(d.path)
 	if err != nil {
 		return d.damage(err)
 	}

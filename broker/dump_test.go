@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"gotest.tools/v3/golden"
+
 	"errors"
 	"fmt"
 	"os"
@@ -51,7 +53,7 @@ func TestEveryKindOfFileCanBeDumped(t *testing.T) {
 	all := map[string]int{}
 	for _, path := range everyFile(t) {
 		kinds := dumped(t, path)
-		if kinds[damageKind] != 0 {
+		if kinds["damage"] != 0 {
 			t.Errorf("%s: %v", path, kinds)
 		}
 		for kind, n := range kinds {
@@ -80,7 +82,7 @@ func TestADumpShowsDamageAndGoesOn(t *testing.T) {
 		whole := dumped(t, path)
 		flip(t, path, st.Size()/2)
 		kinds := dumped(t, path)
-		if kinds[damageKind] == 0 || len(whole) > 1 && whole["group"] != 1 && len(kinds) < 2 {
+		if kinds["damage"] == 0 || len(whole) > 1 && whole["group"] != 1 && len(kinds) < 2 {
 			t.Errorf("%s: %v, whole it was %v", path, kinds, whole)
 		}
 	}
@@ -96,26 +98,8 @@ func TestADumpOfAnotherFileIsRefused(t *testing.T) {
 	}
 }
 
-// wantGolden compares text with a file in testdata, which -update rewrites.
-func wantGolden(t *testing.T, name, got string) {
-	t.Helper()
-	path := filepath.Join("testdata", name)
-	if *update {
-		if err := os.WriteFile(path, []byte(got), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	want, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got != string(want) {
-		t.Fatalf("the output differs from %s; run the test with -update and look at the diff", path)
-	}
-}
-
 // Scripts read the output of queend dump, so the names in it must not follow the names
-// in the code. The first test covers every kind of file, the second every kind of event.
+// in the code. Package fsck has the same test for every kind of event.
 func TestDumpOfTheSampleDirectoryNeverChanges(t *testing.T) {
 	dir := unpack(t, filepath.Join(formats, "1", "killed.tar.gz"))
 	var got strings.Builder
@@ -134,14 +118,5 @@ func TestDumpOfTheSampleDirectoryNeverChanges(t *testing.T) {
 			}
 		}
 	}
-	wantGolden(t, "dump.golden", got.String())
-}
-
-func TestDumpOfAnEventNeverChanges(t *testing.T) {
-	var got strings.Builder
-	for _, ev := range exampleEvents() {
-		kind, fields, _ := describeEvent(ev)
-		fmt.Fprintf(&got, "%s %v\n", kind, fields)
-	}
-	wantGolden(t, "dump-events.golden", got.String())
+	golden.Assert(t, got.String(), "dump.golden")
 }

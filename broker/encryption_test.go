@@ -10,8 +10,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"queend/segment"
 )
 
 // useKeys sets the keys of the next start: the one that encrypts, then old ones.
@@ -148,7 +146,8 @@ func TestAReadNoticesWhatTheStartDidNotLookAt(t *testing.T) {
 }
 
 func TestAClientsOwnEnvelopeIsNoWrongKey(t *testing.T) {
-	foreign, err := keyringOf(t, 9).encryptPayload([]byte("1"))
+	client := newRig(t, func(c *Config) { c.EncryptionKey = bytes.Repeat([]byte{9}, 32) })
+	foreign, err := client.b.engine.keys.encryptPayload([]byte("1"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -226,33 +225,4 @@ func TestATraceThatIsTooLargeIsRefused(t *testing.T) {
 	r := newRig(t, func(c *Config) { c.EntryMaxBytes = 1000 })
 	_, err := r.b.RecordTrace(r.Context(), DefaultTenant, TraceEntry{PartitionID: "p", TxnID: "a", Data: bytes.Repeat([]byte("1"), 1000)})
 	r.wantCode(err, CodeBadRequest)
-}
-
-func TestNoncesCountUpFromOneRandomDraw(t *testing.T) {
-	random := strings.NewReader("012345678\xff\xff\xfetail")
-	var s ivSource
-	for _, want := range []string{"012345678\xff\xff\xfetail", "012345678\xff\xff\xfftail", "012345679\x00\x00\x00tail"} {
-		if iv, err := s.next(random); err != nil || string(iv[:]) != want {
-			t.Errorf("iv %q, %v; want %q", iv, err, want)
-		}
-	}
-}
-
-func FuzzEncryptedTrace(f *testing.F) {
-	f.Add([]byte("\x04info\x01a"), []byte(`{"step":1}`))
-	f.Add([]byte("\xff"), []byte{})
-	b := &Broker{engine: &engine{keys: keyringOf(f, 1)}}
-	b.telemetry = &telemetryService{engine: b.engine}
-	f.Fuzz(func(t *testing.T, labels, data []byte) {
-		labels, labelsErr := b.engine.keys.encryptPayload(labels)
-		encrypted, dataErr := b.engine.keys.encryptPayload(data)
-		if err := errors.Join(labelsErr, dataErr); err != nil {
-			t.Fatal(err)
-		}
-		stored := Trace{EventType: encryptedEventType, Names: []string{string(labels)}, Data: encrypted}
-		tr, err := b.telemetry.traceOf(&segment.Message{Encrypted: true, Payload: stored.encode()})
-		if err == nil && !bytes.Equal(tr.Data, data) {
-			t.Errorf("data %q, want %q", tr.Data, data)
-		}
-	})
 }

@@ -142,3 +142,6 @@ func (e *engine) await(ctx context.Context, lsn queend.LSN) error {
 
 // awaitAll waits until everything an answer read so far is durable.
 func (e *engine) awaitAll(ctx context.Context) error { return e.await(ctx, e.log.Last()) }
+
+// maxAtomicRecord bounds the record of a transaction or an import, below what the log takes.
+const maxAtomicRecord = log.MaxRecord - 1<<20

@@ -81,6 +81,16 @@ func newEvent(kind byte) event {
 	return eventKinds[kind].new()
 }
 
+// decodeEvent decodes bytes that hold one event. It returns nil if their kind is no event.
+func decodeEvent(raw []byte) (event, error) {
+	d := decoder{buf: raw}
+	ev := newEvent(d.byte())
+	if ev != nil {
+		ev.decode(&d)
+	}
+	return ev, d.err
+}
+
 // eventName returns the name that queend dump prints for an event.
 func eventName(ev event) string {
 	var e encoder

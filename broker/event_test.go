@@ -1,8 +1,9 @@
 package broker
 
 import (
+	"gotest.tools/v3/golden"
+
 	"encoding/hex"
-	"flag"
 	"fmt"
 	"reflect"
 	"strings"
@@ -12,8 +13,6 @@ import (
 	"queend/index"
 	"queend/segment"
 )
-
-var update = flag.Bool("update", false, "rewrite golden files")
 
 // exampleEvents has one event of every kind, with every part set.
 func exampleEvents() []event {
@@ -70,7 +69,7 @@ func TestBytesOfAnEventNeverChange(t *testing.T) {
 	for _, ev := range exampleEvents() {
 		fmt.Fprintf(&got, "%s %s\n", eventName(ev), hex.EncodeToString(encodeEvent(ev)))
 	}
-	wantGolden(t, "events.golden", got.String())
+	golden.Assert(t, got.String(), "events.golden")
 }
 
 func TestEveryKindOfEventHasAnExample(t *testing.T) {

@@ -24,9 +24,7 @@ func positions(t *testing.T) *rig {
 		ids = append(ids, fmt.Sprintf("%02d", i))
 	}
 	cut := func() {
-		r.b.store.checkpointing.Lock()
-		defer r.b.store.checkpointing.Unlock()
-		r.must(r.b.store.checkpoint(true, false))
+		r.must(r.b.store.checkpointNow(true, false))
 	}
 	r.push(ids[:10]...)
 	r.flushed()

@@ -50,6 +50,12 @@ func (l *messageLoader) get(p *partition, off queend.Offset) (m segment.Message,
 	return l.kept[i], !l.kept[i].Gone, true
 }
 
+// has reports whether the message at off has been loaded.
+func (l *messageLoader) has(p *partition, off queend.Offset) bool {
+	_, ok := l.have[address{p.id, off}]
+	return ok
+}
+
 // reset drops what was read, to bound the memory of a long command.
 func (l *messageLoader) reset() {
 	clear(l.have)

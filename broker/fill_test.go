@@ -25,12 +25,7 @@ func filling(r *rig, group string) (parked bool, done chan *PopResult) {
 			return false, done
 		default:
 		}
-		r.b.engine.locked(func() {
-			for _, w := range r.b.delivery.waiters {
-				parked = parked || w.parked != nil
-			}
-		})
-		if parked {
+		if r.b.Stats().Parked > 0 {
 			return true, done
 		}
 	}

@@ -266,6 +266,9 @@ func (l *idLookup) read(n runRead, fn func(*segment.Reader) error) error {
 	return err
 }
 
+// loadedItems counts what the lookup keeps in memory of what it has read.
+func (l *idLookup) loadedItems() int { return len(l.parts) + len(l.timestamps) }
+
 // pending reports whether questions were noted since the last load.
 func (l *idLookup) pending() bool {
 	return len(l.partReads)+len(l.timeReads)+len(l.timestampReads)+len(l.findReads) > 0

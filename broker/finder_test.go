@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"testing"
@@ -233,7 +234,7 @@ func TestAViewReadsWhatWasThereWhenItWasTaken(t *testing.T) {
 	l.push(10, "later")
 	l.flush()
 	l.setStart(30)
-	b.engine.locked(func() { b.store.sweptAt = c.read() - Hour })
+	c.advance(11 * Minute) // old small files are merged even when they are few
 	if err := b.store.mergeIfDue(); err != nil {
 		t.Fatal(err)
 	}
@@ -270,55 +271,6 @@ func TestAViewReadsWhatWasThereWhenItWasTaken(t *testing.T) {
 	}
 }
 
-func TestReadingAFewFilesManyTimesKeepsFewOpen(t *testing.T) {
-	c := newClock()
-	b := openTest(t, testConfig(t.TempDir(), c))
-	b.store.files.limit = 4
-	l := newLane(t, b, c, DefaultOptions())
-	for i := range 20 {
-		l.push(10, fmt.Sprint(i))
-		l.flush()
-	}
-	readAll(t, b, l.p())
-	if n := len(b.store.files.open); n > 4 {
-		t.Fatalf("%d files open", n)
-	}
-}
-
-// An id that a client mints after all others of a partition is looked for in no
-// run and not in the tail's table; one from between the others is.
-func TestAnIDFromLaterIsLookedForNowhere(t *testing.T) {
-	c := newClock()
-	b := openTest(t, testConfig(t.TempDir(), c))
-	l := newLane(t, b, c, DefaultOptions())
-	minted := func(n int) string { return queend.ID{1, 2, 3, byte(n >> 8), byte(n)}.String() }
-	for run := range 5 {
-		for n := range 40 {
-			l.push(5, minted(2*(run*40+n)))
-		}
-		l.flush()
-	}
-	l.push(5, minted(500))
-	needs := func(txn string) (n int) {
-		lookup := b.store.newLookup()
-		defer lookup.release()
-		b.engine.locked(func() {
-			lookup.findNew(l.p(), []byte(txn), segment.Hash([]byte(txn)), 0, 0, l.p().end-1)
-			n = len(lookup.partReads) + len(lookup.findReads)
-		})
-		return n
-	}
-	if n := needs(minted(501)); n != 0 {
-		t.Errorf("a later id asks for %d parts of runs", n)
-	}
-	if n := needs(minted(81)); n != 1 {
-		t.Errorf("an id from between asks for %d parts, want the filter of one run", n)
-	}
-	if m := l.lookup(minted(500), 0, 0, l.p().end-1); m.offset != 200 {
-		t.Errorf("the highest id is found at %d", m.offset)
-	}
-}
-
 // A pop looks at one instant however often it has to read, though the clock goes
 // on: what became visible meanwhile is for the next pop.
 func TestAPopOfTheNewestVisibleMessageEndsThoughTimeGoesOn(t *testing.T) {
@@ -343,52 +295,20 @@ func TestAPopOfTheNewestMessageGivesWhatCameWhileItRead(t *testing.T) {
 	l.flush()
 	l.c.tick.Store(1)
 	req := PopRequest{Queue: "q1", Group: "g", Mode: "all", Conflation: true}
-	p := &popPlan{svc: l.b.consumer, ctx: t.Context(), req: &req, lookup: l.b.store.newLookup(), heads: l.b.store.newLoader(), unwatch: func() {}}
-	defer p.lookup.release()
-	defer l.b.engine.locked(p.finish)
-	var s step
-	l.b.engine.locked(func() {
-		p.start()
-		s = p.attempt()
-	})
-	if s != stepRead {
-		t.Fatalf("step %d, the newest message is in a file", s)
-	}
-	l.push(10, "meanwhile")
-	if err := p.read(); err != nil {
+	loaded := make(chan struct{}, 1)
+	turn := l.b.BeginTurn()
+	poll, err := turn.Pop(&req, func() { loaded <- struct{}{} })
+	if err != nil {
 		t.Fatal(err)
 	}
-	l.b.engine.locked(func() { s = p.attempt() })
-	if s != stepDone || len(p.result.Messages) != 1 || p.result.Messages[0].Offset != 10 {
-		t.Fatalf("step %d, %+v; want the message at offset 10", s, p.result.Messages)
+	if _, done, err := turn.Next(poll); done || err != nil {
+		t.Fatalf("done %v, %v; but the newest message is in a file", done, err)
 	}
-}
-
-func TestNothingStaysCachedOfRunsThatAreGone(t *testing.T) {
-	c := newClock()
-	b := openTest(t, testConfig(t.TempDir(), c))
-	l := newLane(t, b, c, DefaultOptions())
-	txns := make([]string, 2*idChunk+1)
-	for i := range txns {
-		txns[i] = fmt.Sprint("txn-", i)
-	}
-	l.push(1, txns...)
-	l.flush()
-	end, cache := l.p().end, b.store.ids
-	for _, txn := range txns {
-		l.lookup(txn, 0, 0, end-1)
-	}
-	if cache.parts.Bytes() == 0 || cache.chunks.Bytes() == 0 {
-		t.Fatal("the lookups have cached nothing")
-	}
-	l.setStart(end)
-	b.engine.locked(func() {
-		rec := b.engine.begin()
-		rec.add(&idsGone{l.id, end})
-		b.engine.commit(rec)
-	})
-	if parts, chunks := cache.parts.Bytes(), cache.chunks.Bytes(); parts+chunks > 0 {
-		t.Errorf("%d bytes of filters and hashes and %d of ids are still cached", parts, chunks)
+	l.push(10, "meanwhile")
+	<-loaded
+	res, done, err := turn.Next(poll)
+	if err := errors.Join(err, turn.End()); err != nil || !done || len(res.Messages) != 1 || res.Messages[0].Offset != 10 {
+		t.Fatalf("done %v, %v, %+v; want the message at offset 10", done, err, res)
 	}
 }
 

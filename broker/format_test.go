@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"gotest.tools/v3/golden"
+
 	"archive/tar"
 	"bytes"
 	"compress/gzip"
@@ -225,9 +227,7 @@ func (r *rig) settings(queue string, options ...string) {
 
 func (r *rig) checkpointed(base bool) {
 	r.Helper()
-	r.b.store.checkpointing.Lock()
-	defer r.b.store.checkpointing.Unlock()
-	r.must(r.b.store.checkpoint(base, false))
+	r.must(r.b.store.checkpointNow(base, false))
 }
 
 // writeFormat makes the archives of the format of this program.
@@ -295,7 +295,7 @@ func unpack(t *testing.T, path string) (dir string) {
 func TestDirectoriesOfEveryFormatOpenWithAllThatIsInThem(t *testing.T) {
 	for version := 1; version <= formatVersion; version++ {
 		dir := filepath.Join(formats, fmt.Sprint(version))
-		if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) && *update && version == formatVersion {
+		if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) && golden.FlagUpdate() && version == formatVersion {
 			writeFormat(t, dir)
 		}
 		archives, err := filepath.Glob(filepath.Join(dir, "*.tar.gz"))

@@ -3,12 +3,14 @@ package broker
 import (
 	"bytes"
 	"encoding/binary"
-	"errors"
+	"encoding/hex"
 	"hash/crc32"
 	"math"
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
+	"strings"
 	"sync"
 	"testing"
 
@@ -36,7 +38,7 @@ func newChainHouse(t testing.TB) chainHouse {
 		t.Fatal(err)
 	}
 	dir.close()
-	h := chainHouse{dir, chainFileOf(t, exampleImages())}
+	h := chainHouse{dir, chainFileOf(exampleImages())}
 	if err := os.WriteFile(h.dir.segment(1), make([]byte, exampleSegment), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -140,14 +142,15 @@ func FuzzCheckpointFile(f *testing.F) {
 }
 
 // chainFileOf is the base checkpoint with these entries, in one frame.
-func chainFileOf(t testing.TB, entries []byte) []byte {
-	var file bytes.Buffer
-	w := &checkpointWriter{w: &file, link: checkpointHeader{serial: 1, base: 1}, zstd: chainEncoder()}
-	if err := errors.Join(w.write(w.link.encode()), w.frame(entries), w.write(make([]byte, chainTrailer))); err != nil {
-		t.Fatal(err)
-	}
-	sealChain(file.Bytes())
-	return file.Bytes()
+func chainFileOf(entries []byte) []byte {
+	file := append([]byte(chainMagic), 1, 0, 0, 0) // version 1
+	file = append(file, make([]byte, chainHeader-len(file))...)
+	stored := chainEncoder().EncodeAll(entries, nil)
+	file = binary.LittleEndian.AppendUint32(file, uint32(len(stored)))
+	file = binary.LittleEndian.AppendUint32(file, uint32(len(entries)))
+	file = slices.Concat(file, make([]byte, 4), stored, make([]byte, chainTrailer))
+	sealChain(file)
+	return file
 }
 
 // chainEncoder is made once: that takes longer than what a fuzzer does with it.
@@ -178,7 +181,7 @@ func cutEntries(b []byte) []byte {
 // its frames: an error or a state, and memory in proportion.
 func FuzzCheckpointEntries(f *testing.F) {
 	h := newChainHouse(f)
-	for _, entries := range exampleEntries() {
+	for _, entries := range exampleEntries(f) {
 		f.Add(entries)
 	}
 	f.Fuzz(func(t *testing.T, entries []byte) {
@@ -186,7 +189,7 @@ func FuzzCheckpointEntries(f *testing.F) {
 		if len(entries) == 0 || len(entries) > frameBytes {
 			return
 		}
-		file := chainFileOf(t, entries)
+		file := chainFileOf(entries)
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
 		_ = h.load(t, file)
@@ -198,11 +201,11 @@ func FuzzCheckpointEntries(f *testing.F) {
 }
 
 // exampleEntries are the image of a small world, and each event alone.
-func exampleEntries() [][]byte {
+func exampleEntries(t testing.TB) [][]byte {
 	all := [][]byte{exampleImages()}
-	for _, ev := range exampleEvents() {
+	for _, raw := range goldenEvents(t) {
 		var e encoder
-		e.entry(ev.encode)
+		e.entry(func(e *encoder) { e.buf = append(e.buf, raw...) })
 		all = append(all, e.buf)
 	}
 	return all
@@ -237,4 +240,20 @@ func entriesOf(s *state) []byte {
 	entries := s.beginSnapshot()
 	rest := s.walkSnapshot(true, math.MaxInt, func(some []byte) { entries = append(entries, some...) })
 	return append(entries, rest...)
+}
+
+// goldenEvents returns the bytes of an example of every kind of event.
+func goldenEvents(t testing.TB) (all [][]byte) {
+	examples, err := os.ReadFile("../internal/state/testdata/events.golden")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for line := range strings.Lines(string(examples)) {
+		raw, err := hex.DecodeString(strings.Fields(line)[1])
+		if err != nil {
+			t.Fatal(err)
+		}
+		all = append(all, raw)
+	}
+	return all
 }

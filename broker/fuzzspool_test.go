@@ -1,12 +1,18 @@
 package broker
 
 import (
+	"bufio"
 	"bytes"
 	"errors"
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
+	"syscall"
 	"testing"
+	"testing/iotest"
+
+	"queend"
 
 	"queend/segment"
 )
@@ -17,12 +23,8 @@ func FuzzSpoolFile(f *testing.F) {
 	path := filepath.Join(f.TempDir(), "1"+spoolSuffix)
 	f.Add([]byte(spoolMagic))
 	f.Add([]byte("QSPOOL02"))
-	for _, ev := range exampleEvents() {
-		if p, ok := ev.(*pushed); ok {
-			f.Add(spoolOf(p))
-			f.Add(append(spoolOf(p)[:60], spoolOf(p)[20:]...))
-		}
-	}
+	f.Add(exampleFile())
+	f.Add(append(exampleFile()[:60], exampleFile()[20:]...))
 	f.Fuzz(func(t *testing.T, file []byte) {
 		if err := os.WriteFile(path, file, 0o600); err != nil {
 			t.Fatal(err)
@@ -60,14 +62,30 @@ func FuzzSpoolFile(f *testing.F) {
 	})
 }
 
-// spoolOf is a spool file with the messages of an event.
-func spoolOf(p *pushed) []byte {
-	file := []byte(spoolMagic)
-	d := decoder{buf: p.raw}
-	for range p.count {
-		var m segment.Message
-		readMessage(&d, &m)
-		file = spoolRecord(file, DefaultTenant, "q", "p", &m)
+// exampleFile is a spool file with one message that has every part, and one that has none.
+func exampleFile() []byte {
+	id := queend.ID{0: 1, 6: 0x70, 15: 1}
+	file := spoolRecord([]byte(spoolMagic), DefaultTenant, "q", "p", &segment.Message{
+		ID: id, TxnID: []byte("txn"), TraceID: id, Producer: []byte("sub"), HasProducer: true,
+		Headers: []byte(`{"h":"v"}`), Encrypted: true, Payload: []byte(`{"n":1}`),
+	})
+	return spoolRecord(file, DefaultTenant, "q", "p", &segment.Message{ID: id, TxnID: id.Append(nil), Payload: []byte(`null`)})
+}
+
+// A spool file is deleted once it has been read to its end, and damaged records
+// are set aside. A read error must be taken for neither.
+func TestASpoolReadErrorIsNeitherTheEndNorDamage(t *testing.T) {
+	record := spoolRecord(nil, DefaultTenant, "q", "", &segment.Message{Payload: []byte("1")})
+	file := slices.Concat(record, record)
+	for good := range len(file) {
+		in := io.MultiReader(bytes.NewReader(file[:good]), iotest.ErrReader(syscall.EIO))
+		r := &spoolReader{in: bufio.NewReader(in), size: int64(len(file))}
+		var err error
+		for err == nil {
+			_, _, err = r.next()
+		}
+		if !errors.Is(err, syscall.EIO) || errors.Is(err, errSpoolDamaged) {
+			t.Fatalf("a read error after %d bytes: %v", good, err)
+		}
 	}
-	return file
 }

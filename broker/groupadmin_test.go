@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"context"
 	"runtime"
 	"testing"
 )
@@ -51,8 +50,7 @@ func TestR45_AKeptRegistrationSeedsTheNextPop(t *testing.T) {
 		t.Fatalf("deleted %d cursors", n)
 	}
 	g := r.part("p").queue.groups["g"]
-	cursors, err := r.b.admin.countCursors(context.Background(), DefaultTenant, "g", nil)
-	if r.must(err); g.popped || cursors != 0 {
+	if cursors := r.deleteGroup("g", nil, false); g.popped || cursors != 0 {
 		t.Errorf("popped %v, %d cursors", g.popped, cursors)
 	}
 	r.said(r.leaseless("g", "a=completed"), errNoConsumer)
@@ -101,20 +99,9 @@ func TestDeletingADiscoveryGroupRemovesItsLabels(t *testing.T) {
 	}
 }
 
-// parked waits until a number of pops are parked.
+// parked waits until n pops are parked.
 func (r *rig) parked(n int) {
-	for {
-		found := 0
-		r.b.engine.locked(func() {
-			for _, w := range r.b.delivery.waiters {
-				if w.parked != nil {
-					found++
-				}
-			}
-		})
-		if found == n {
-			return
-		}
+	for r.b.Stats().Parked != n {
 		runtime.Gosched()
 	}
 }

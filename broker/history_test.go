@@ -2,11 +2,7 @@ package broker
 
 import (
 	"fmt"
-	"math/rand/v2"
-	"reflect"
 	"testing"
-
-	"queend"
 )
 
 // withHistory keeps the history of traffic for some days.
@@ -137,7 +133,7 @@ func TestTheHistoryIsNoQueueAndHasNoFigures(t *testing.T) {
 	totals := r.b.engine.state.totals
 	r.later(Minute)
 	r.must(r.b.Maintain())
-	if r.b.telemetry.historyOf() == nil {
+	if r.b.engine.state.queue(DefaultTenant, historyQueue) == nil {
 		t.Fatal("nothing was written")
 	}
 	queues, err := r.b.Queues(r.Context(), DefaultTenant)
@@ -166,46 +162,13 @@ func TestAFullDiskPutsTheHistoryOff(t *testing.T) {
 	r := historyRig(t, withHistory(90))
 	r.push("a")
 	r.later(Minute)
-	r.b.engine.disk.full.Store(true)
+	setDiskFull(r.b.engine, true)
 	r.b.telemetry.saveHistory(false)
-	if r.b.telemetry.historyOf() != nil {
+	if r.b.engine.state.queue(DefaultTenant, historyQueue) != nil {
 		t.Error("written on a full disk")
 	}
-	r.b.engine.disk.full.Store(false)
+	setDiskFull(r.b.engine, false)
 	r.b.telemetry.saveHistory(false)
 	r.reopen()
 	r.wantPushed(Hour, Minute, "1:1 ")
-}
-
-func TestAMessageOfTheHistoryIsBounded(t *testing.T) {
-	var points []queuePoint
-	for q := range queend.QueueID(100_000) {
-		p := queuePoint{q, TrafficPoint{At: 1_700_000_040 * Second}}
-		for i, f := range p.fields() {
-			*f = int64(q) << i
-		}
-		points = append(points, p)
-	}
-	rand.Shuffle(len(points), func(i, k int) { points[i], points[k] = points[k], points[i] })
-	raw := encodeHistory(points)
-	if len(raw) > historyBytes+16 {
-		t.Errorf("%d bytes", len(raw))
-	}
-	got, err := decodeHistory(raw)
-	if err != nil || len(got) < 50 || got[0].queue != 99_999 {
-		t.Fatalf("%d points, %v", len(got), err)
-	}
-	for i := range got {
-		if want := points[i]; !reflect.DeepEqual(got[i], want) {
-			t.Fatalf("%+v, want %+v", got[i], want)
-		}
-	}
-	for n := range raw {
-		if _, err := decodeHistory(raw[:n]); err == nil {
-			t.Fatalf("%d bytes of it decode", n)
-		}
-	}
-	if n := reflect.TypeOf(Traffic{}).NumField(); n != len(new(Traffic).fields()) {
-		t.Errorf("%d fields of %d are kept", len(new(Traffic).fields()), n)
-	}
 }

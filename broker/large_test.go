@@ -24,20 +24,6 @@ func (r *rig) pushWide(n int) {
 	r.must(err)
 }
 
-func TestTopKeepsTheFirstItemsInOrder(t *testing.T) {
-	random := rand.New(rand.NewPCG(1, 2))
-	for range 200 {
-		all, first := random.Perm(random.IntN(60)), top[int]{limit: random.IntN(40), compare: cmp.Compare[int]}
-		for _, n := range all {
-			first.add(n)
-		}
-		slices.Sort(all)
-		if got, want := first.sorted(), all[:min(len(all), first.limit)]; !slices.Equal(got, want) {
-			t.Fatalf("%v, want %v", got, want)
-		}
-	}
-}
-
 func TestAPopFindsAMessageThatTheSweepOfItsGroupHasNotReached(t *testing.T) {
 	const n = 2*sweepStep + 5
 	r := newRig(t)
@@ -61,7 +47,7 @@ func TestChangedOptionsReachEveryPartitionOfALargeQueue(t *testing.T) {
 	if ready() != sweepStep {
 		t.Fatalf("%d partitions were examined within the record, want %d", ready(), sweepStep)
 	}
-	for len(r.b.engine.sweeps.pending) > 0 {
+	for r.b.engine.anySweep() {
 		r.b.Tick()
 	}
 	if ready() != n {

@@ -29,7 +29,7 @@ func TestALargeStateIsWrittenWholeSeldomUnlessTheDiskIsFull(t *testing.T) {
 			if err := b.store.checkpointIfDue(cfg.Now()); err != nil {
 				t.Fatal(err)
 			}
-			chains := b.store.checkpoints.chains
+			chains := b.store.chains()
 			newest := chains[len(chains)-1].files[0]
 			return newest.serial, newest.size, b.engine.log.Stats().DiskBytes
 		}
@@ -38,7 +38,7 @@ func TestALargeStateIsWrittenWholeSeldomUnlessTheDiskIsFull(t *testing.T) {
 		if serial, _, _ := grow(logPerBase / 2 * base); serial != first {
 			t.Fatal("a base is written for half of the log that is worth one")
 		}
-		b.engine.disk.full.Store(full)
+		setDiskFull(b.engine, full)
 		more := base
 		if full {
 			more = 1

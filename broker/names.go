@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"strings"
 
 	"queend"
@@ -43,3 +44,5 @@ var (
 
 // isInternal reports whether the queue is the broker's own.
 func (q *queue) isInternal() bool { return q.name == tracesQueue || q.name == historyQueue }
+
+func orQueueMode(group string) string { return cmp.Or(group, QueueMode) }

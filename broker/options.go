@@ -148,3 +148,6 @@ func retentionLimits(o *Options) (l limits) {
 	}
 	return l
 }
+
+// maxPopTimeoutMS caps a long poll.
+const maxPopTimeoutMS = 60000

@@ -21,7 +21,7 @@ func TestMessageIDsRiseWithOffsetsWithinOneMillisecond(t *testing.T) {
 	push()
 	_, err = r.b.SetMaintenance(context.Background(), false)
 	r.must(err)
-	r.must(r.b.producer.drainAll())
+	r.must(r.b.DrainSpool())
 
 	messages := r.pop(200).Messages
 	if len(messages) != 120 {

@@ -2,7 +2,6 @@ package broker
 
 import (
 	"fmt"
-	"strings"
 	"sync/atomic"
 	"testing"
 )
@@ -38,26 +37,26 @@ func TestAFlushTakesHalfTheTimeOfItsTail(t *testing.T) {
 }
 
 func TestAFullTailLeavesNoTimeToRest(t *testing.T) {
-	rig := newRig(t)
-	size := rig.b.engine.cfg.TailBytes
+	rig := newStoreRig(t)
+	size := rig.cfg.TailBytes
 	for _, c := range []struct {
 		tail int64
 		want float64
 	}{{0, 1}, {size / 2, 1}, {size * 3 / 4, 0.5}, {size, 0}, {3 * size, 0}} {
-		rig.b.engine.state.tailBytes.Store(c.tail)
-		if got := rig.b.store.headroom(); got != c.want {
+		rig.state.tailBytes.Store(c.tail)
+		if got := rig.headroom(); got != c.want {
 			t.Errorf("a tail of %d of %d bytes leaves %v, want %v", c.tail, size, got, c.want)
 		}
 	}
-	rig.b.engine.state.tailBytes.Store(0)
+	rig.state.tailBytes.Store(0)
 }
 
 func TestJobsRestAfterTheirWritesUnlessTheDiskIsFull(t *testing.T) {
-	rig := newRig(t, func(c *Config) {
+	rig := newStoreRig(t, func(c *Config) {
 		still, ticks := c.Now, new(atomic.Int64)
 		c.Now = func() int64 { return still() + ticks.Add(Millisecond) }
 	})
-	s := rig.b.store
+	s := rig.storage
 	var rests []int64
 	s.rest = func(d int64) { rests = append(rests, d) }
 	for _, job := range []struct {
@@ -65,16 +64,16 @@ func TestJobsRestAfterTheirWritesUnlessTheDiskIsFull(t *testing.T) {
 		work  func()
 		least int64
 	}{
-		{"flush", rig.flushed, 2 * Millisecond},
-		{"checkpoint", func() { rig.must(rig.b.store.checkpoint(true, false)) }, 2 * Millisecond},
-		{"merge or deletion", func() { rig.b.store.pacer().pace(paceBytes) }, Second},
+		{"flush", rig.mustFlush, 2 * Millisecond},
+		{"checkpoint", func() { rig.must(rig.checkpoint(true, false)) }, 2 * Millisecond},
+		{"merge or deletion", func() { rig.pacer().pace(paceBytes) }, Second},
 	} {
 		for _, full := range []bool{false, true} {
-			rig.push(fmt.Sprint(job.name, full))
+			rig.push("q", 10, fmt.Sprint(job.name, full))
 			s.flushRate.rest, rests = 2, nil
-			rig.b.engine.disk.full.Store(full)
+			rig.setDiskFull(full)
 			job.work()
-			rig.b.engine.disk.full.Store(false)
+			rig.setDiskFull(false)
 			if full && rests != nil || !full && (rests == nil || rests[0] < job.least) {
 				t.Errorf("%s, disk full %v: rests of %v us, want %d or more of the first unless it is", job.name, full, rests, job.least)
 			}
@@ -88,12 +87,12 @@ func TestAFlushGivesWayUnlessItIsBehindOrTheDiskIsFull(t *testing.T) {
 		full     bool
 		want     int
 	}{{4, false, 4}, {4, true, 0}, {8, false, 0}} {
-		rig := newRig(t, func(c *Config) { c.TailBytes = 8 * yieldBytes })
+		rig := newStoreRig(t, func(c *Config) { c.TailBytes = 8 * yieldBytes })
 		yields := 0
-		rig.b.store.yield = func() { yields++ }
-		rig.push(series(strings.Repeat("x", yieldBytes/2), c.messages)...) // as id and as payload
-		rig.b.engine.disk.full.Store(c.full)
-		rig.flushed()
+		rig.yield = func() { yields++ }
+		rig.push("q", yieldBytes, numberedIDs("m", c.messages)...)
+		rig.setDiskFull(c.full)
+		rig.mustFlush()
 		if yields != c.want {
 			t.Errorf("%+v: it gave way %d times", c, yields)
 		}
@@ -101,12 +100,12 @@ func TestAFlushGivesWayUnlessItIsBehindOrTheDiskIsFull(t *testing.T) {
 }
 
 func TestAJobThatWasHeldUpDoesNotRestForThat(t *testing.T) {
-	rig := newRig(t)
+	rig := newStoreRig(t)
 	var rest int64
-	rig.b.store.rest = func(d int64) { rest += d }
-	rig.b.store.flushRate.rest = maxRest
-	job := rig.b.store.pacer()
-	rig.later(Minute)
+	rig.rest = func(d int64) { rest += d }
+	rig.flushRate.rest = maxRest
+	job := rig.pacer()
+	rig.time.Add(Minute)
 	job.spread(0)
 	if rest > Second/2 {
 		t.Errorf("it rests for %d us, and the tail fills meanwhile", rest)

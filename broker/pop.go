@@ -18,9 +18,6 @@ const defaultPopBatch = 200
 // bounded only by the number of its messages, and so is what acks them.
 const maxPopBatch = 100_000
 
-// maxPopTimeoutMS caps a long poll.
-const maxPopTimeoutMS = 60000
-
 // popPlan is one pop on its way: look, read what is on disk, claim, or park
 // and look again.
 type popPlan struct {

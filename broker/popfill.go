@@ -51,7 +51,7 @@ func (p *popPlan) estimate() int64 {
 	}
 	if p.req.Pinned {
 		if p.pinned != nil {
-			if state, _ := p.svc.delivery.readinessOf(p.pinned, p.group, p.svc.now()); state == partitionReady {
+			if status, _ := p.svc.delivery.readinessOf(p.pinned, p.group, p.svc.now()); status == partitionReady {
 				count(p.pinned)
 			}
 		}
@@ -59,7 +59,7 @@ func (p *popPlan) estimate() int64 {
 	}
 	seen := 0
 	deliveryOf(p.group).ready.each(func(part *partition) bool {
-		if state, _ := p.svc.delivery.readinessOf(part, p.group, p.svc.now()); state == partitionReady {
+		if status, _ := p.svc.delivery.readinessOf(part, p.group, p.svc.now()); status == partitionReady {
 			count(part)
 			seen++
 		}

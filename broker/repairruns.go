@@ -45,22 +45,21 @@ func (t *trial) findLost() error {
 			l.below = max(l.below, run.run.Last+1)
 		}
 	}
-	rec := encoder{}
-	rec.fixed64(uint64(t.recovered.state.lastTimestamp + 1))
+	rec := newRecord(t.recovered.state.lastTimestamp + 1)
 	for _, n := range slices.Sorted(maps.Keys(byPartition)) {
 		l := byPartition[n]
 		l.gone = slices.Clone(l.p.runs()[:l.p.runs().At(l.below)])
-		l.encode(&rec)
+		l.addEvents(rec)
 		t.lost = append(t.lost, *l)
 	}
 	for _, id := range t.missing {
-		(&fileGone{id}).encode(&rec)
+		rec.add(&fileGone{id})
 	}
 	if len(t.lost)+len(t.missing) == 0 {
 		return nil
 	}
-	t.record = rec.buf
-	return t.recovered.replay(t.last+1, slices.Clone(rec.buf))
+	t.record = rec.encoder.buf
+	return t.recovered.replay(t.last+1, slices.Clone(rec.encoder.buf))
 }
 
 // damagedIn returns the damaged runs of a file, and notes one that cannot be
@@ -80,18 +79,18 @@ func (t *trial) damagedIn(id queend.FileID) ([]damagedRun, error) {
 	return damagedRuns(t.recovered.state, id, path)
 }
 
-// encode adds the events of the loss to a record.
-func (l *partitionLoss) encode(e *encoder) {
+// addEvents adds the events of the loss to a record.
+func (l *partitionLoss) addEvents(rec *record) {
 	if l.below > l.p.start {
-		(&logStart{l.p.id, l.below}).encode(e)
+		rec.add(&logStart{l.p.id, l.below})
 	}
-	(&idsGone{l.p.id, l.below}).encode(e)
+	rec.add(&idsGone{l.p.id, l.below})
 	if l.p != l.p.queue.deadLetterPartition {
 		return
 	}
 	for d := range l.p.queue.deadLetters.all() {
 		if d.storedAt < l.below {
-			(&deadLetterGone{d.id}).encode(e)
+			rec.add(&deadLetterGone{d.id})
 			l.deadLetters++
 		}
 	}

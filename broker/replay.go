@@ -278,7 +278,7 @@ func (svc *deadLetterService) readAhead(messages *messageLoader, some []*deadLet
 		if box == nil {
 			return
 		}
-		if _, have := messages.have[address{box.id, some[0].storedAt}]; have || box.inTail(some[0].storedAt) {
+		if messages.has(box, some[0].storedAt) || box.inTail(some[0].storedAt) {
 			return
 		}
 		messages.reset()

@@ -85,7 +85,7 @@ func TestADrainThatStopsGoesOnWhereItWas(t *testing.T) {
 	r.maintenance(false)
 	// The file of a drained part is kept, as after a crash before it was
 	// removed, and has more behind it.
-	path := r.b.spool.path(r.b.spool.number)
+	path := r.b.spool.path(r.newestSpoolFile())
 	whole, err := os.ReadFile(path)
 	r.must(err)
 	r.must(r.b.DrainSpool())
@@ -109,7 +109,7 @@ func TestADamagedSpoolRecordIsSetAsideAlone(t *testing.T) {
 			r.spoolTo("q", "p", "first")
 			r.spoolTo("q", "p", "second")
 			r.spoolTo("q", "p", "third")
-			path := r.b.spool.path(r.b.spool.number)
+			path := r.b.spool.path(r.newestSpoolFile())
 			r.close()
 			raw, err := os.ReadFile(path)
 			r.must(err)
@@ -129,7 +129,7 @@ func TestATornSpoolRecordIsSetAside(t *testing.T) {
 	r := newRig(t)
 	r.maintenance(true)
 	r.spoolTo("q", "p", "a", "b")
-	path := r.b.spool.path(r.b.spool.number)
+	path := r.b.spool.path(r.newestSpoolFile())
 	r.close()
 	st, err := os.Stat(path)
 	r.must(err)
@@ -151,7 +151,7 @@ func TestATornBeginningOfASpoolFileStopsNothing(t *testing.T) {
 			r := newRig(t)
 			r.maintenance(true)
 			r.spoolTo("q", "p", "a")
-			torn := r.b.spool.path(r.b.spool.number + 1)
+			torn := r.b.spool.path(r.newestSpoolFile() + 1)
 			r.close()
 			r.must(os.WriteFile(torn, []byte(row.magic), 0o600))
 			r.open()
@@ -170,7 +170,7 @@ func TestTheSpoolEncryptsByTheQueuesFlag(t *testing.T) {
 	r.options(func(o *Options) { o.EncryptionEnabled = true })
 	r.maintenance(true)
 	r.spoolTo("q", "p", "secret-text")
-	raw, err := os.ReadFile(r.b.spool.path(r.b.spool.number))
+	raw, err := os.ReadFile(r.b.spool.path(r.newestSpoolFile()))
 	r.must(err)
 	if strings.Contains(string(raw), `"secret-text"`) {
 		t.Error("the spool holds the payload as plain text")
@@ -280,11 +280,21 @@ func TestASpoolFileStaysUntilTheLogIsSynced(t *testing.T) {
 		r.maintenance(false)
 		r.must(r.b.DrainSpool())
 		r.buffered(0)
-		if left := byName(t, r.b.spool.dir); len(left) > 0 {
+		if left := byName(t, filepath.Join(r.cfg.Dir, "spool")); len(left) > 0 {
 			t.Fatalf("the spool has %v", left)
 		}
 		if st := r.b.engine.log.Stats(); st.Synced < r.b.engine.log.Last() {
 			t.Errorf("mode %d: the file is gone, the log is synced to record %d of %d", mode, st.Synced, r.b.engine.log.Last())
 		}
 	}
+}
+
+// newestSpoolFile returns the number of the spool file that was written last.
+func (r *rig) newestSpoolFile() uint64 {
+	r.Helper()
+	files, err := r.b.spool.files()
+	if r.must(err); len(files) == 0 {
+		return 0
+	}
+	return files[len(files)-1]
 }

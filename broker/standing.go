@@ -120,8 +120,8 @@ func (svc *queryService) summarize(lookup *idLookup, p *partition, now int64) (v
 			v.slowest = s
 		}
 		if !v.claimable && s.pending > 0 {
-			state, _ := svc.delivery.readinessOf(p, g, now)
-			v.claimable = state == partitionReady
+			status, _ := svc.delivery.readinessOf(p, g, now)
+			v.claimable = status == partitionReady
 		}
 		if s.held.size() > 0 {
 			held = append(held, s.held)

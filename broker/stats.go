@@ -8,32 +8,11 @@ import (
 	"queend/log"
 )
 
-// Totals count since the data directory began.
-type Totals = totals
-
-// StorageStats are figures of what is on disk and of the caches before it.
-type StorageStats struct {
-	SegmentFiles int
-	SegmentBytes int64
-	DeadBytes    int64 // of these, needed no more
-	TailBytes    int64 // of messages that are in no segment yet
-	FreshIDs     int   // ids of the tail in the dedup table
-	FreshBytes   int   // the table's memory
-	IDCacheBytes int   // of ids, hashes and filters read from segments
-	IDCacheHits  uint64
-	IDCacheMiss  uint64 // what was asked for and had to be read
-	WheelEntries int
-	Checkpoints  uint64 // made since the start
-	// CheckpointAge is how long ago the newest checkpoint was cut, or the
-	// broker started; microseconds.
-	CheckpointAge int64
-}
-
 // Stats is a snapshot for metrics. Counts of different parts may be some
 // moments apart.
 type Stats struct {
 	Counters                   Counters
-	Totals                     Totals
+	Totals                     totals
 	Queues, Partitions, Groups int
 	Parked                     int // pops that wait
 	Ready                      int // partitions in the rings of groups, hints included
@@ -72,24 +51,8 @@ func (svc *telemetryService) Stats() Stats {
 		}
 		s.Parked, s.Fetches, s.Leases = svc.delivery.countWaiting()
 		s.Spool.Maintenance, s.Spool.PopMaintenance = st.maintenance, st.popMaintenance
-		s.Storage = svc.storageStats()
+		s.Storage = svc.store.storageStats()
 	})
-	return s
-}
-
-// storageStats reads the figures; the caller holds the lock.
-func (svc *telemetryService) storageStats() StorageStats {
-	st := svc.state
-	s := StorageStats{
-		SegmentFiles: len(st.catalog.Files), TailBytes: st.tailBytes.Load(), FreshIDs: st.tailIDs.Len(), FreshBytes: st.tailIDs.Bytes(),
-		IDCacheBytes: svc.store.ids.parts.Bytes(), WheelEntries: svc.wheel.Len(),
-		Checkpoints: svc.store.made.count.Load(), CheckpointAge: max(svc.cfg.Now()-svc.store.made.cutAt.Load(), 0),
-	}
-	s.IDCacheHits, s.IDCacheMiss = svc.store.ids.asked()
-	for _, f := range st.catalog.Files {
-		s.SegmentBytes += f.Bytes
-		s.DeadBytes += f.Dead
-	}
 	return s
 }
 

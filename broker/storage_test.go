@@ -50,9 +50,7 @@ func openTest(t *testing.T, cfg Config) *Broker {
 	}
 	b.store.walkStep, b.store.installStep = 3, 2
 	t.Cleanup(func() {
-		select {
-		case <-b.engine.stopped:
-		default:
+		if !b.engine.stopping() {
 			kill(t, b)
 		}
 	})
@@ -394,4 +392,12 @@ func filesOf(t *testing.T, b *Broker, dir string) []string {
 		t.Fatal(err)
 	}
 	return names
+}
+
+// setDiskFull closes or opens the disk gate.
+func setDiskFull(e *engine, full bool) {
+	if e.cfg.StatDisk = roomy; full {
+		e.cfg.StatDisk = func(string) (uint64, uint64, error) { return 99, 100, nil }
+	}
+	e.checkDisk()
 }

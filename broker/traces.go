@@ -43,7 +43,7 @@ type Trace struct {
 // never change.
 const traceVersion = 1
 
-func (t *Trace) encode() []byte {
+func encodeTrace(t *Trace) []byte {
 	e := encoder{buf: make([]byte, 0, 256+len(t.Data))}
 	e.byte(traceVersion)
 	for _, s := range t.texts() {
@@ -109,7 +109,7 @@ func (svc *telemetryService) RecordTrace(ctx context.Context, tenant queend.ID, 
 	if err != nil {
 		return queend.ID{}, err
 	}
-	m := &segment.Message{ID: tr.ID, TxnID: address, Payload: tr.encode(), Encrypted: encrypted}
+	m := &segment.Message{ID: tr.ID, TxnID: address, Payload: encodeTrace(&tr), Encrypted: encrypted}
 	var lsn queend.LSN
 	var reason string
 	svc.locked(func() { lsn, reason = svc.producer.pushInternal(tenant, tracesQueue, tracesPartition, m) })

@@ -30,7 +30,7 @@ func (p *queuePoint) encode(e *encoder) {
 	e.uint(uint64(p.queue))
 	e.uint(uint64(p.At / Minute))
 	mask := uint64(0)
-	fields := p.fields()
+	fields := trafficFields(&p.Traffic)
 	for i, v := range fields {
 		if *v != 0 {
 			mask |= 1 << i
@@ -48,7 +48,7 @@ func (p *queuePoint) encode(e *encoder) {
 func (p *queuePoint) decode(d *decoder) {
 	p.queue = queend.QueueID(d.uint())
 	p.At = int64(d.uint()) * Minute
-	fields := p.fields()
+	fields := trafficFields(&p.Traffic)
 	for mask := d.uint(); mask != 0 && d.err == nil; mask &= mask - 1 {
 		v := d.int()
 		if i := bits.TrailingZeros64(mask); i < len(fields) {
@@ -57,8 +57,8 @@ func (p *queuePoint) decode(d *decoder) {
 	}
 }
 
-// fields lists what is counted. They are on disk: add at the end.
-func (t *Traffic) fields() []*int64 {
+// trafficFields lists what is counted. They are on disk: add at the end.
+func trafficFields(t *Traffic) []*int64 {
 	return []*int64{
 		&t.PushRequests, &t.PushMessages, &t.PopMessages, &t.PopEmpty, &t.AutoAcked, &t.AckRequests, &t.AckSuccess,
 		&t.AckFailed, &t.Transactions, &t.Conflated, &t.PartitionsCreated, &t.PartitionsDeleted, &t.RetentionMessages,

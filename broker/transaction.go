@@ -4,10 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"strings"
 
 	"queend"
-	"queend/log"
 )
 
 // The reasons for which a transaction is rolled back (docs/rules.md, S4).
@@ -18,9 +16,6 @@ const (
 	reasonTooLarge    = "too_large"
 	reasonNameTooLong = "name_too_long"
 )
-
-// maxAtomicRecord bounds the record of a transaction or an import, below what the log takes.
-const maxAtomicRecord = log.MaxRecord - 1<<20
 
 const txnTooLarge = "too large: what a transaction stores must fit into 255 MiB"
 
@@ -269,7 +264,7 @@ func (x *transaction) planPushes(p *pushPlan) (reason, text string) {
 			continue
 		}
 		switch {
-		case out.Status == PushFailed && strings.HasPrefix(out.Error, "too large"):
+		case out.Status == PushFailed && out.Error == errTooLarge:
 			return reasonTooLarge, out.Error
 		case out.Status == PushFailed:
 			return reasonBadRequest, out.Error

@@ -193,9 +193,7 @@ func TestAPollThatLeavesWhileItReadsHoldsNothing(t *testing.T) {
 	files := r.b.store.files
 	for held := 1; held > 0; { // until the last reading has ended
 		runtime.Gosched()
-		files.mu.Lock()
 		held = files.Pinned()
-		files.mu.Unlock()
 	}
 }
 

@@ -158,7 +158,7 @@ func (d *dispatcher) passWake(w *waiter) {
 		return
 	}
 	// The ring may be out of date: two pops would then wake each other for ever.
-	if state, _ := d.readinessOf(p, g, d.now()); state == partitionReady {
+	if status, _ := d.readinessOf(p, g, d.now()); status == partitionReady {
 		d.wakeFor(g, p)
 	}
 }

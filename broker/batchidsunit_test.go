@@ -41,19 +41,3 @@ func TestBatchIDsAgreeWithALookAtEveryMessage(t *testing.T) {
 		}
 	}
 }
-
-func TestAnAckOfWhatWasJustGivenReadsNoIDs(t *testing.T) {
-	r := newRig(t)
-	r.push("a", "b", "c")
-	r.flushed()
-	p := r.pop(10).want("a b c")
-	hits, misses := r.b.store.ids.asked()
-	r.said(p.ack("b=completed"), "ok")
-	r.said(p.ack("c=completed"), "ok")
-	if h, m := r.b.store.ids.asked(); h != hits || m != misses {
-		t.Fatalf("ids of files were asked for %d times", h-hits+m-misses)
-	}
-	if n := r.b.consumer.batches.Bytes(); n != 0 {
-		t.Fatalf("%d bytes are kept of a batch that is settled", n)
-	}
-}
