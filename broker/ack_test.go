@@ -11,7 +11,7 @@ func TestR20_OnlyTheLiveLeaseAcks(t *testing.T) {
 	r.push("a", "b")
 	first := r.pop(10).want("a b")
 	for _, lease := range []string{queend.ID{1}.String(), queend.ID{}.String(), "x", first.LeaseID.String() + "0"} {
-		r.said(r.ackItems("", ackCallOf(t, r.part("p").uuid, lease, "a=completed b=failed")), errBadLease)
+		r.said(r.ackItems("", ackCallOf(t, r.part("p").UUID, lease, "a=completed b=failed")), errBadLease)
 	}
 	r.pass(61 * Second)
 	r.said(first.ack("a=completed"), errBadLease)
@@ -54,9 +54,9 @@ func TestGroupsOfOneCallSettleApart(t *testing.T) {
 	r.pushTo("q", "p2", "b")
 	p := r.pop(10)
 	lease := p.LeaseID.String()
-	items := ackCallOf(t, r.part("p").uuid, lease, "a=completed")
-	items = append(items, ackCallOf(t, r.part("p2").uuid, "wrong", "b=failed")...)
-	items = append(items, ackCallOf(t, r.part("p2").uuid, lease, "b=dlq")...)
+	items := ackCallOf(t, r.part("p").UUID, lease, "a=completed")
+	items = append(items, ackCallOf(t, r.part("p2").UUID, "wrong", "b=failed")...)
+	items = append(items, ackCallOf(t, r.part("p2").UUID, lease, "b=dlq")...)
 	items = append(items, AckItem{Partition: "nonsense", DelayMS: -1, Signal: Completed}, AckItem{Partition: queend.ID{9}.String(), DelayMS: -1, Signal: Completed})
 	r.said(r.ackItems("", items), "ok "+errBadLease+" dlq malformed partitionId unknown partitionId")
 }
@@ -64,11 +64,11 @@ func TestGroupsOfOneCallSettleApart(t *testing.T) {
 func TestAnItemThatWasRefusedBeforeCountsForNothing(t *testing.T) {
 	r := newRig(t)
 	r.push("a", "b")
-	items := ackCallOf(t, r.part("p").uuid, r.pop(2).LeaseID.String(), "a=completed a=dlq b=completed")
+	items := ackCallOf(t, r.part("p").UUID, r.pop(2).LeaseID.String(), "a=completed a=dlq b=completed")
 	items[1].Refused, items[1].Error = "no", "not for anybody's dead letter"
-	before := r.b.engine.state.totals
+	before := r.b.engine.State.Totals
 	r.said(r.ackItems("", items), "ok no ok")
-	if now := r.b.engine.state.totals; now.AckMessages-before.AckMessages != 2 || now.AckFailed != before.AckFailed {
+	if now := r.b.engine.State.Totals; now.AckMessages-before.AckMessages != 2 || now.AckFailed != before.AckFailed {
 		t.Errorf("%+v after %+v", now, before)
 	}
 }
@@ -77,7 +77,7 @@ func TestForeignPartitionsAreAnsweredLikeMissingOnes(t *testing.T) {
 	r := newRig(t)
 	r.push("a")
 	r.pop(1)
-	for _, part := range []queend.ID{r.part("p").uuid, {9}} {
+	for _, part := range []queend.ID{r.part("p").UUID, {9}} {
 		out, err := r.b.Ack(t.Context(), queend.ID{5}, "", ackCallOf(t, part, "", "a=completed"))
 		r.must(err)
 		r.said(out, "partition not owned by tenant")
@@ -93,7 +93,7 @@ func TestR33_AGroupThatNeverPoppedIsNoConsumer(t *testing.T) {
 	// It registered for every partition of the time, so it stands on p (R40).
 	r.said(r.leaseless("g", "a=completed"), "ok")
 	r.pushTo("q", "later", "c")
-	r.said(r.ackItems("g", ackCallOf(t, r.part("later").uuid, "", "c=completed")), errNoConsumer)
+	r.said(r.ackItems("g", ackCallOf(t, r.part("later").UUID, "", "c=completed")), errNoConsumer)
 }
 
 func TestR34_RepeatOfASettlingAckAnswersAlike(t *testing.T) {
@@ -239,7 +239,7 @@ func TestAnAckOfWhatWasJustGivenReadsNoIDs(t *testing.T) {
 	if after := r.b.Stats().Storage; after.IDCacheHits != before.IDCacheHits || after.IDCacheMiss != before.IDCacheMiss {
 		t.Fatalf("the ack looked for ids in files: %+v, before it %+v", after, before)
 	}
-	if n := r.b.consumer.batches.Bytes(); n != 0 {
+	if n := r.b.consumer.Batches.Bytes(); n != 0 {
 		t.Fatalf("%d bytes are kept of a batch that is settled", n)
 	}
 }

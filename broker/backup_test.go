@@ -50,10 +50,10 @@ func TestALiveBackupIsTheStateAtItsMoment(t *testing.T) {
 		to := &folder{dir: t.TempDir()}
 		var lsn queend.LSN
 		to.begun = func() {
-			want, lsn = dump(t, b), b.engine.log.Last()
+			want, lsn = dump(t, b), b.engine.Log.Last()
 			w.acts(150)
 			for range 3 {
-				if err := b.store.checkpointNow(true, true); err != nil {
+				if err := b.store.CheckpointNow(true, true); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -71,11 +71,11 @@ func TestALiveBackupIsTheStateAtItsMoment(t *testing.T) {
 		sameDump(t, "restored", want, dump(t, restored))
 		kill(t, restored)
 	}
-	if _, err := os.Stat(filepath.Join(b.engine.cfg.Dir, "backup.tmp")); !errors.Is(err, os.ErrNotExist) {
+	if _, err := os.Stat(filepath.Join(b.engine.Config.Dir, "backup.tmp")); !errors.Is(err, os.ErrNotExist) {
 		t.Fatalf("the copied log is left: %v", err)
 	}
-	if b.store.files.Pinned() != 0 {
-		t.Fatalf("pinned: %v", b.store.files.Pinned())
+	if b.store.Files.Pinned() != 0 {
+		t.Fatalf("pinned: %v", b.store.Files.Pinned())
 	}
 	kill(t, b)
 }
@@ -110,8 +110,8 @@ func TestABrokenBackupHoldsNothing(t *testing.T) {
 	if err := r.b.Backup(t.Context(), broken{}); !errors.Is(err, errSink) {
 		t.Fatal(err)
 	}
-	if _, err := os.Stat(filepath.Join(r.cfg.Dir, "backup.tmp")); r.b.store.files.Pinned() != 0 || !errors.Is(err, os.ErrNotExist) {
-		t.Fatalf("pinned %v, %v", r.b.store.files.Pinned(), err)
+	if _, err := os.Stat(filepath.Join(r.cfg.Dir, "backup.tmp")); r.b.store.Files.Pinned() != 0 || !errors.Is(err, os.ErrNotExist) {
+		t.Fatalf("pinned %v, %v", r.b.store.Files.Pinned(), err)
 	}
 	r.must(r.b.Backup(t.Context(), &folder{dir: t.TempDir()}))
 }

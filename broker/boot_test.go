@@ -18,7 +18,7 @@ func TestStateSurvivesAKillAtAnyStepOfTheStorage(t *testing.T) {
 		b := openTest(t, testConfig(t.TempDir(), c))
 		w := &world{b: b, r: rand.New(rand.NewPCG(seed, 7))}
 		steps, inside := 0, false
-		b.store.onStep = func(name string) {
+		b.store.OnStep = func(name string) {
 			if inside {
 				return
 			}
@@ -54,14 +54,14 @@ func (w *world) storageWork(t *testing.T) {
 	var err error
 	switch w.r.IntN(6) {
 	case 0:
-		_, err = b.store.flush()
+		_, err = b.store.Flush()
 	case 1, 2:
-		err = b.store.checkpointNow(w.r.IntN(4) == 0, w.r.IntN(2) == 0)
+		err = b.store.CheckpointNow(w.r.IntN(4) == 0, w.r.IntN(2) == 0)
 	case 3:
-		err = b.store.mergeIfDue()
+		err = b.store.MergeIfDue()
 	case 4:
-		b.retention.retain()
-		b.store.sweepFiles()
+		b.retention.Run()
+		b.store.DeleteRetiredFiles()
 	case 5:
 		err = b.Maintain()
 	}
@@ -108,7 +108,7 @@ func TestADeltaAfterAFailedCheckpointHoldsWhatThatOneMissed(t *testing.T) {
 	b := openTest(t, cfg)
 	w := &world{b: b, r: rand.New(rand.NewPCG(3, 3))}
 	checkpoint := func(base bool) error {
-		return b.store.checkpointNow(base, false)
+		return b.store.CheckpointNow(base, false)
 	}
 	w.acts(2000) // so that the deltas stay small beside it
 	if err := checkpoint(true); err != nil {
@@ -116,7 +116,7 @@ func TestADeltaAfterAFailedCheckpointHoldsWhatThatOneMissed(t *testing.T) {
 	}
 	for range 3 {
 		w.acts(10)
-		b.store.onStep = func(name string) {
+		b.store.OnStep = func(name string) {
 			w.acts(1)
 			if name == "checkpoint written" {
 				for _, path := range filesOf(t, b, "checkpoints") {
@@ -129,13 +129,13 @@ func TestADeltaAfterAFailedCheckpointHoldsWhatThatOneMissed(t *testing.T) {
 		if err := checkpoint(false); err == nil {
 			t.Fatal("the checkpoint was to fail")
 		}
-		b.store.onStep = nil
+		b.store.OnStep = nil
 	}
 	w.acts(10)
 	if err := checkpoint(false); err != nil {
 		t.Fatal(err)
 	}
-	if newest := b.store.chains()[0].newest(); newest.isBase() {
+	if newest := b.store.Chains()[0].Newest(); newest.IsBase() {
 		t.Fatal("a delta was to be tested")
 	}
 	w.acts(10)
@@ -152,14 +152,14 @@ func TestADeltaThatDidNotCountIsNotTakenForItsSuccessor(t *testing.T) {
 	b := openTest(t, cfg)
 	w := &world{b: b, r: rand.New(rand.NewPCG(3, 3))}
 	checkpoint := func(base bool) error {
-		return b.store.checkpointNow(base, false)
+		return b.store.CheckpointNow(base, false)
 	}
 	w.acts(2000) // so that the deltas stay small beside it
 	if err := checkpoint(true); err != nil {
 		t.Fatal(err)
 	}
 	w.acts(10)
-	b.store.onStep = func(name string) {
+	b.store.OnStep = func(name string) {
 		if name != "checkpoint written" {
 			return
 		}
@@ -174,19 +174,19 @@ func TestADeltaThatDidNotCountIsNotTakenForItsSuccessor(t *testing.T) {
 	if err := checkpoint(false); err == nil {
 		t.Fatal("the checkpoint was to fail")
 	}
-	b.store.onStep = nil
+	b.store.OnStep = nil
 	w.acts(10)
 	if err := checkpoint(false); err != nil {
 		t.Fatal(err)
 	}
-	want, newest := dump(t, b), b.store.chains()[0].newest()
-	if newest.isBase() || newest.prev != newest.serial-2 {
+	want, newest := dump(t, b), b.store.Chains()[0].Newest()
+	if newest.IsBase() || newest.Prev != newest.Serial-2 {
 		t.Fatalf("%+v stands on what failed", newest)
 	}
 	for range 8 { // the order of a map must not matter
 		again := reopened(t, b, c)
-		if got := again.store.chains()[0].newest().serial; got != newest.serial {
-			t.Fatalf("it starts from checkpoint %d, not from %d", got, newest.serial)
+		if got := again.store.Chains()[0].Newest().Serial; got != newest.Serial {
+			t.Fatalf("it starts from checkpoint %d, not from %d", got, newest.Serial)
 		}
 		sameDump(t, "with a checkpoint too many", want, dump(t, again))
 		kill(t, again)
@@ -204,23 +204,23 @@ func TestACheckpointWaitsForAFlushThatIsNotItsOwn(t *testing.T) {
 		w := &world{b: b, r: rand.New(rand.NewPCG(3, 3))}
 		w.acts(100)
 		var announced queend.LSN
-		b.store.onStep = func(name string) {
+		b.store.OnStep = func(name string) {
 			if name != "images" {
 				return
 			}
 			var err error
-			if announced, err = b.store.flush(); err != nil || announced == 0 {
+			if announced, err = b.store.Flush(); err != nil || announced == 0 {
 				t.Fatalf("flush: record %d, %v", announced, err)
 			}
 		}
-		err := b.store.checkpointNow(true, false)
+		err := b.store.CheckpointNow(true, false)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if info := b.store.chains()[0].newest(); info.lsn >= announced || info.durable < announced {
-			t.Errorf("mode %d: the checkpoint at %d counts record %d as durable, the flush is record %d", mode, info.lsn, info.durable, announced)
+		if info := b.store.Chains()[0].Newest(); info.LSN >= announced || info.Durable < announced {
+			t.Errorf("mode %d: the checkpoint at %d counts record %d as durable, the flush is record %d", mode, info.LSN, info.Durable, announced)
 		}
-		if got := b.engine.log.Stats().Synced; got < announced {
+		if got := b.engine.Log.Stats().Synced; got < announced {
 			t.Errorf("mode %d: synced through %d, the flush is record %d", mode, got, announced)
 		}
 	}

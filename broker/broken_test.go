@@ -5,6 +5,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"queend/internal/consume"
+	"queend/internal/store"
 )
 
 // brokenLane flushes two partitions and damages the run of the first one.
@@ -42,7 +45,7 @@ func TestAPopWithNothingButDamageFails(t *testing.T) {
 		for range 3 { // the good lane may come first
 			res, err := r.b.Pop(context.Background(), req)
 			if err != nil {
-				if !isDamage(err) {
+				if !store.IsDamage(err) {
 					t.Errorf("%v", err)
 				}
 				break
@@ -63,8 +66,8 @@ func TestADamagedLaneIsLookedAtAgainLater(t *testing.T) {
 	if err := pop(); err != nil {
 		t.Fatal(err)
 	}
-	r.pass(damagePause)
-	if err := pop(); !isDamage(err) {
+	r.pass(consume.DamagePause)
+	if err := pop(); !store.IsDamage(err) {
 		t.Errorf("after the pause: %v", err)
 	}
 }

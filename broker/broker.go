@@ -4,6 +4,20 @@ import (
 	"cmp"
 	"path/filepath"
 
+	"queend/internal/admin"
+	"queend/internal/consume"
+	"queend/internal/datadir"
+	"queend/internal/deadletter"
+	"queend/internal/delivery"
+	"queend/internal/engine"
+	"queend/internal/produce"
+	"queend/internal/query"
+	"queend/internal/retention"
+	"queend/internal/scan"
+	"queend/internal/spool"
+	"queend/internal/store"
+	"queend/internal/telemetry"
+	"queend/internal/traffic"
 	"queend/log"
 )
 
@@ -12,42 +26,42 @@ import (
 // It only connects the internal packages and forwards calls to them. They are listed here
 // in the order of their imports: each may use those above it.
 type Broker struct {
-	engine      *engine
-	spool       *spool
-	store       *storage
-	traffic     *trafficRecorder
-	delivery    *dispatcher
-	retention   *retentionService
-	producer    *produceService
-	deadLetters *deadLetterService
-	consumer    *consumeService
-	query       *queryService
-	admin       *adminService
-	telemetry   *telemetryService
+	engine      *engine.Engine
+	spool       *spool.Spool
+	store       *store.Store
+	traffic     *traffic.Recorder
+	delivery    *delivery.Dispatcher
+	retention   *retention.Service
+	producer    *produce.Service
+	deadLetters *deadletter.Service
+	consumer    *consume.Service
+	query       *query.Service
+	admin       *admin.Service
+	telemetry   *telemetry.Service
 }
 
 // newBroker locks the data directory and connects the parts. It does not read the state.
 func newBroker(cfg Config) (*Broker, error) {
-	e, err := newEngine(cfg)
+	e, err := engine.New(cfg)
 	if err != nil {
 		return nil, err
 	}
-	dir, err := openDataDir(cfg.Dir)
+	dir, err := datadir.Open(cfg.Dir)
 	if err != nil {
 		return nil, err
 	}
 	b := &Broker{engine: e}
-	b.spool = newSpool(cmp.Or(cfg.SpoolDir, filepath.Join(cfg.Dir, "spool")), cfg.Sync != log.SyncNever, e.cfg.Log)
-	b.store = newStorage(e, dir, b.spool)
-	scanner := newScanner(e, b.store)
-	b.traffic = newTrafficRecorder(e)
-	b.delivery = newDispatcher(e, b.store)
-	b.retention = newRetentionService(e, b.store)
-	b.producer = newProduceService(e, b.spool, b.store, b.traffic)
-	b.deadLetters = newDeadLetterService(e, b.store, scanner, b.producer)
-	b.consumer = newConsumeService(e, b.store, b.traffic, b.delivery, b.producer, b.deadLetters)
-	b.query = newQueryService(e, b.store, scanner, b.traffic, b.delivery, b.deadLetters)
-	b.admin = newAdminService(e, b.spool, b.store, scanner, b.producer, b.deadLetters)
-	b.telemetry = newTelemetryService(e, b.store, scanner, b.traffic, b.delivery, b.producer, b.admin)
+	b.spool = spool.New(cmp.Or(cfg.SpoolDir, filepath.Join(cfg.Dir, "spool")), cfg.Sync != log.SyncNever, e.Config.Log)
+	b.store = store.New(e, dir, b.spool)
+	scanner := scan.New(e, b.store)
+	b.traffic = traffic.New(e)
+	b.delivery = delivery.New(e, b.store)
+	b.retention = retention.New(e, b.store)
+	b.producer = produce.New(e, b.spool, b.store, b.traffic)
+	b.deadLetters = deadletter.New(e, b.store, scanner, b.producer)
+	b.consumer = consume.New(e, b.store, b.traffic, b.delivery, b.producer, b.deadLetters)
+	b.query = query.New(e, b.store, scanner, b.traffic, b.delivery, b.deadLetters)
+	b.admin = admin.New(e, b.spool, b.store, scanner, b.producer, b.deadLetters)
+	b.telemetry = telemetry.New(e, b.store, scanner, b.traffic, b.delivery, b.producer, b.admin)
 	return b, nil
 }

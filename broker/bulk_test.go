@@ -10,6 +10,14 @@ import (
 	"testing"
 
 	"queend"
+	"queend/internal/admin"
+	"queend/internal/consume"
+	"queend/internal/grouping"
+	"queend/internal/produce"
+	"queend/internal/scan"
+	"queend/internal/state"
+	"queend/internal/store"
+	"queend/internal/telemetry"
 )
 
 func itemsWithIDs(n int, id func(i int) string) []PushItem {
@@ -39,8 +47,8 @@ func TestGroupsKeepTheOrderOfTheirElements(t *testing.T) {
 			want = append(want, int32(i))
 		}
 		slices.SortStableFunc(want, func(x, y int32) int { return slices.Index(keys, keys[x]) - slices.Index(keys, keys[y]) })
-		for left := groupBy(len(keys), func(i int) int { return keys[i] }); len(left.order) > 0; {
-			part, weight := left.take(3, 10, func(int32) int { return 1 })
+		for left := grouping.By(len(keys), func(i int) int { return keys[i] }); len(left.Order) > 0; {
+			part, weight := left.Take(3, 10, func(int32) int { return 1 })
 			single := keys[part[0]] == keys[part[len(part)-1]]
 			if weight != len(part) || weight > 10 && !single || len(got) > 0 && keys[got[len(got)-1]] == keys[part[0]] {
 				t.Fatalf("part %v after %v of %v", part, got, keys)
@@ -58,13 +66,13 @@ func TestAStagedPushIsOneRecordWithTheVerdictsOfASmallOne(t *testing.T) {
 	known := map[string]PushResult{}
 	next, lastID := queend.Offset(0), ""
 	for round := range 3 { // the ids of the first round are on the disk, those of the second in the tail
-		items := itemsWithIDs(2*indexStep, func(int) string {
+		items := itemsWithIDs(2*state.IndexStep, func(int) string {
 			if random.IntN(4) == 0 {
 				return ""
 			}
-			return fmt.Sprint(random.IntN(8 * indexStep))
+			return fmt.Sprint(random.IntN(8 * state.IndexStep))
 		})
-		before := r.b.engine.log.Last()
+		before := r.b.engine.Log.Last()
 		for i, res := range r.pushItems(items) {
 			first, repeated := known[string(items[i].TxnID)]
 			switch {
@@ -76,7 +84,7 @@ func TestAStagedPushIsOneRecordWithTheVerdictsOfASmallOne(t *testing.T) {
 				known[string(res.TxnID)], next, lastID = res, next+1, res.ID.String()
 			}
 		}
-		if records := r.b.engine.log.Last() - before; records != 1 {
+		if records := r.b.engine.Log.Last() - before; records != 1 {
 			t.Errorf("round %d took %d records", round, records)
 		}
 		if round == 0 {
@@ -84,7 +92,7 @@ func TestAStagedPushIsOneRecordWithTheVerdictsOfASmallOne(t *testing.T) {
 		}
 	}
 	r.reopen()
-	for _, m := range r.pop(maxPopBatch).Messages {
+	for _, m := range r.pop(consume.MaxPopBatch).Messages {
 		if want := known[string(m.TxnID)]; m.ID != want.ID || m.Offset != want.Offset {
 			t.Fatalf("message %+v was answered with %+v", m.Message, want)
 		}
@@ -97,11 +105,11 @@ func TestAStagedPushIsOneRecordWithTheVerdictsOfASmallOne(t *testing.T) {
 
 func TestAStagedPushThatIsTooLargeStoresNothing(t *testing.T) {
 	r := newRig(t)
-	r.b.engine.cfg.EntryMaxBytes = 2 * partItems * messageOverhead
+	r.b.engine.Config.EntryMaxBytes = 2 * produce.PartItems * produce.MessageOverhead
 	r.push("old")
-	items := itemsWithIDs(3*partItems, func(i int) string { return []string{"", "old", "again", fmt.Sprint(i)}[min(i%100, 3)] })
+	items := itemsWithIDs(3*produce.PartItems, func(i int) string { return []string{"", "old", "again", fmt.Sprint(i)}[min(i%100, 3)] })
 	for i, res := range r.pushItems(items) {
-		if old := i%100 == 1; old && res.Status != PushDuplicate || !old && (res.Error != errTooLarge || !res.ID.IsZero() || len(res.TxnID) == 0) {
+		if old := i%100 == 1; old && res.Status != PushDuplicate || !old && (res.Error != produce.ReasonTooLarge || !res.ID.IsZero() || len(res.TxnID) == 0) {
 			t.Fatalf("item %d: %+v", i, res)
 		}
 	}
@@ -109,7 +117,7 @@ func TestAStagedPushThatIsTooLargeStoresNothing(t *testing.T) {
 }
 
 func TestStagedPushesToOnePartitionDoNotMix(t *testing.T) {
-	const pushers, n = 4, 2*partItems + 1
+	const pushers, n = 4, 2*produce.PartItems + 1
 	r := newRig(t)
 	results := make([][]PushResult, pushers)
 	var all sync.WaitGroup
@@ -123,7 +131,7 @@ func TestStagedPushesToOnePartitionDoNotMix(t *testing.T) {
 		})
 	}
 	all.Wait()
-	messages := r.pop(maxPopBatch).Messages
+	messages := r.pop(consume.MaxPopBatch).Messages
 	if len(messages) != pushers*(n-1)+1 {
 		t.Fatalf("%d messages are stored", len(messages))
 	}
@@ -138,17 +146,17 @@ func TestStagedPushesToOnePartitionDoNotMix(t *testing.T) {
 
 func TestAnIDIsFoundBeforeTheTimerLoopHasIndexedIt(t *testing.T) {
 	r := newRig(t)
-	items := itemsWithIDs(indexStep+1, func(i int) string { return queend.ID{0: 1, 6: 0x70, 8: 0x80, 14: byte(i >> 8), 15: byte(i)}.String() })
+	items := itemsWithIDs(state.IndexStep+1, func(i int) string { return queend.ID{0: 1, 6: 0x70, 8: 0x80, 14: byte(i >> 8), 15: byte(i)}.String() })
 	ops := make([]TxnOp, len(items))
 	for i := range ops {
 		ops[i].Push = &items[i]
 	}
 	_, err := r.b.Transaction(context.Background(), DefaultTenant, nil, ops, nil)
 	r.must(err)
-	if !r.b.engine.state.indexPending() {
+	if !r.b.engine.State.IndexPending() {
 		t.Fatal("the ids were indexed within the record")
 	}
-	if res := r.pushItems(items[indexStep:])[0]; res.Status != PushDuplicate || res.Offset != indexStep {
+	if res := r.pushItems(items[state.IndexStep:])[0]; res.Status != PushDuplicate || res.Offset != state.IndexStep {
 		t.Errorf("%+v, want a duplicate", res)
 	}
 }
@@ -156,37 +164,37 @@ func TestAnIDIsFoundBeforeTheTimerLoopHasIndexedIt(t *testing.T) {
 func TestAPushToManyPartitionsWithManyGroupsTakesSeveralRecords(t *testing.T) {
 	const partitions = 1000
 	r := newRig(t)
-	for g := range partWork/partitions + 1 {
+	for g := range produce.PartWork/partitions + 1 {
 		r.popReq(func(q *PopRequest) { q.Group = fmt.Sprint("g", g) })
 	}
-	before := r.b.engine.log.Last()
+	before := r.b.engine.Log.Last()
 	r.pushWide(partitions)
-	if records := r.b.engine.log.Last() - before; records < partitions/maxSpareTargets || r.b.Stats().Partitions != partitions {
+	if records := r.b.engine.Log.Last() - before; records < partitions/produce.MaxSpareTargets || r.b.Stats().Partitions != partitions {
 		t.Errorf("%d records made %d partitions", records, r.b.Stats().Partitions)
 	}
 }
 
 func TestALargeAckIsSettledInPartsAndAnsweredInOrder(t *testing.T) {
-	const n = partItems + 1
+	const n = produce.PartItems + 1
 	r := newRig(t)
 	r.pushWide(n)
 	items := r.leaseAll(n, Completed)
 	items = append(items, AckItem{Refused: "no"}, AckItem{Partition: "what", DelayMS: -1})
-	before := r.b.engine.log.Last()
+	before := r.b.engine.Log.Last()
 	results, err := r.b.Ack(context.Background(), DefaultTenant, "", items)
 	r.must(err)
 	if i := slices.IndexFunc(results, func(res AckResult) bool { return !res.Success || !res.LeaseReleased }); i != n || results[n].Error != "no" || results[n+1].Error != "malformed partitionId" {
 		t.Errorf("result %d: %+v", i, results[i:])
 	}
-	if records := r.b.engine.log.Last() - before; records < n/partPartitions || r.b.engine.state.totals.AckRequests != 1 {
-		t.Errorf("%d records count as %d requests", records, r.b.engine.state.totals.AckRequests)
+	if records := r.b.engine.Log.Last() - before; records < n/consume.PartPartitions || r.b.engine.State.Totals.AckRequests != 1 {
+		t.Errorf("%d records count as %d requests", records, r.b.engine.State.Totals.AckRequests)
 	}
 }
 
 // leaseAll pops n messages and returns acks for them.
 func (r *rig) leaseAll(n int, signal Signal) (items []AckItem) {
 	for len(items) < n {
-		res := r.popReq(func(q *PopRequest) { q.Partitions, q.Batch = maxPopPartitions, n })
+		res := r.popReq(func(q *PopRequest) { q.Partitions, q.Batch = consume.MaxPopPartitions, n })
 		if len(res.Messages) == 0 {
 			r.Fatalf("%d messages were leased, want %d", len(items), n)
 		}
@@ -205,7 +213,7 @@ func TestOneLongErrorIsNotCopiedWholeIntoEveryDeadLetter(t *testing.T) {
 	items[0].Error = strings.Repeat("e", 1<<20)
 	_, err := r.b.Ack(context.Background(), DefaultTenant, "", items)
 	r.must(err)
-	for offset, want := range map[int]int{0: sharedErrorBytes / n, n - 1: 1 << 20} {
+	for offset, want := range map[int]int{0: consume.SharedErrorBytes / n, n - 1: 1 << 20} {
 		if got := len(r.page(func(q *DeadLetterQuery) { q.Offset, q.Limit = offset, 1 }).Letters[0].Error); got != want {
 			t.Errorf("dead letter %d has an error of %d bytes, want %d", offset, got, want)
 		}
@@ -213,7 +221,7 @@ func TestOneLongErrorIsNotCopiedWholeIntoEveryDeadLetter(t *testing.T) {
 }
 
 func TestAPopLooksPastMoreStaleEntriesThanOneHoldExamines(t *testing.T) {
-	const n = 2*maxExamined + 1
+	const n = 2*consume.MaxExamined + 1
 	r := newRig(t)
 	r.pushWide(n)
 	r.pop(1)
@@ -224,7 +232,7 @@ func TestAPopLooksPastMoreStaleEntriesThanOneHoldExamines(t *testing.T) {
 }
 
 func TestHeadersBoundAPopAsPayloadsDo(t *testing.T) {
-	const size, n = 16 << 10, 2 * maxPageOtherBytes / (16 << 10)
+	const size, n = 16 << 10, 2 * store.MaxPageOtherBytes / (16 << 10)
 	r := newRig(t)
 	items := itemsWithIDs(n, func(int) string { return "" })
 	for i := range items {
@@ -244,17 +252,17 @@ func TestHeadersBoundAPopAsPayloadsDo(t *testing.T) {
 }
 
 func TestConfigureEndsVeryManyDelaysInSeveralRecords(t *testing.T) {
-	const n = maxAtomicDelays + 1
+	const n = admin.MaxAtomicDelays + 1
 	r, ctx := newRig(t), context.Background()
 	r.options(func(o *Options) { o.RedeliveryDelayMS = 3_600_000 })
 	r.pushWide(n)
 	_, err := r.b.Ack(ctx, DefaultTenant, "", r.leaseAll(n, Failed))
 	r.must(err)
 	r.pop(1).want("")
-	before := r.b.engine.log.Last()
+	before := r.b.engine.Log.Last()
 	_, err = r.b.Configure(ctx, Configure{Tenant: DefaultTenant, Queue: "q"})
 	r.must(err)
-	if records := r.b.engine.log.Last() - before; records < 2 {
+	if records := r.b.engine.Log.Last() - before; records < 2 {
 		t.Errorf("%d records", records)
 	}
 	r.reopen()
@@ -262,7 +270,7 @@ func TestConfigureEndsVeryManyDelaysInSeveralRecords(t *testing.T) {
 }
 
 func TestPagesOfTracesFollowEachOther(t *testing.T) {
-	const n = 3*traceSearchStep + 1
+	const n = 3*telemetry.TraceSearchStep + 1
 	r, ctx := newRig(t), context.Background()
 	var all []string
 	for i := range n {
@@ -272,13 +280,13 @@ func TestPagesOfTracesFollowEachOther(t *testing.T) {
 			r.flushed()
 		}
 	}
-	for _, page := range []Page{{}, {Limit: 1}, {Offset: 3, Limit: 20}, {Offset: 2 * traceSearchStep}, {Offset: n, Limit: 5}} {
+	for _, page := range []Page{{}, {Limit: 1}, {Offset: 3, Limit: 20}, {Offset: 2 * telemetry.TraceSearchStep}, {Offset: n, Limit: 5}} {
 		var got []string
 		r.must(r.b.ScanTraces(ctx, DefaultTenant, "p", "t", page, func(tr *Trace) error {
 			got = append(got, string(tr.Data))
 			return nil
 		}))
-		if !slices.Equal(got, within(all, page)) {
+		if !slices.Equal(got, scan.Within(all, page)) {
 			t.Errorf("%+v: %v", page, got)
 		}
 	}

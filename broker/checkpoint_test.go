@@ -15,12 +15,12 @@ func TestTheLogIsKeptForTwoCheckpointsWhileTheStateIsSmall(t *testing.T) {
 		r.push(fmt.Sprint(i, strings.Repeat("x", 60_000)))
 		r.push(fmt.Sprint(i, strings.Repeat("y", 60_000)))
 		r.must(r.b.Maintain())
-		if kept := r.b.engine.log.Stats().DiskBytes; kept > 3*grown {
+		if kept := r.b.engine.Log.Stats().DiskBytes; kept > 3*grown {
 			t.Fatalf("after %d pushes the log has %d bytes", 2*i+2, kept)
 		}
 	}
-	chains := r.b.store.chains()
-	if len(chains) != 2 || len(chains[0].files) != 1 || len(chains[1].files) != 1 {
+	chains := r.b.store.Chains()
+	if len(chains) != 2 || len(chains[0].Files) != 1 || len(chains[1].Files) != 1 {
 		t.Errorf("%d checkpoints stand on others: %+v", len(chains), chains)
 	}
 }

@@ -22,7 +22,7 @@ func storedWorld(t *testing.T, c *clock) (dir, want string) {
 	w := &world{b: b, r: rand.New(rand.NewPCG(5, 5))}
 	for _, base := range []bool{true, false, true, false, false} {
 		w.acts(150)
-		err := b.store.checkpointNow(base, false)
+		err := b.store.CheckpointNow(base, false)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -32,7 +32,7 @@ func storedWorld(t *testing.T, c *clock) (dir, want string) {
 	return dir, dump(t, b)
 }
 
-// byName lists the files of a directory, sorted.
+// ByName lists the files of a directory, sorted.
 func byName(t *testing.T, dir string) []string {
 	t.Helper()
 	names, err := filepath.Glob(filepath.Join(dir, "*"))
@@ -120,7 +120,7 @@ func TestAnOldCheckpointPutBackNeverMovesAnythingBack(t *testing.T) {
 	w.acts(100)
 	old := filepath.Join(t.TempDir(), "old")
 	for i := range 5 {
-		if err := b.store.checkpointNow(true, false); err != nil {
+		if err := b.store.CheckpointNow(true, false); err != nil {
 			t.Fatal(err)
 		}
 		if i == 0 {
@@ -194,19 +194,19 @@ func TestASegmentNobodyNamesIsSetAsideAndItsNumberNotUsedAgain(t *testing.T) {
 	b := openTest(t, testConfig(dir, c))
 	l := newLane(t, b, c, DefaultOptions())
 	l.push(1, "new")
-	if l.flush(); l.p().runs()[0].File <= 999 {
-		t.Fatalf("the next file has the number %d", l.p().runs()[0].File)
+	if l.flush(); l.p().Runs()[0].File <= 999 {
+		t.Fatalf("the next file has the number %d", l.p().Runs()[0].File)
 	}
 }
 
 func TestASecondProcessIsRefused(t *testing.T) {
 	c := newClock()
 	b := openTest(t, testConfig(t.TempDir(), c))
-	if _, err := Open(b.engine.cfg); !errors.Is(err, ErrLocked) {
+	if _, err := Open(b.engine.Config); !errors.Is(err, ErrLocked) {
 		t.Fatal(err)
 	}
 	kill(t, b)
-	openTest(t, b.engine.cfg)
+	openTest(t, b.engine.Config)
 }
 
 // F9: idle or consumed data stayed on disk for ever; idling wrote.
@@ -221,10 +221,10 @@ func TestAnIdleBrokerEmptiesItsLog(t *testing.T) {
 		}
 		c.advance(11 * Second)
 	}
-	last := b.engine.log.Last()
-	for _, chain := range b.store.chains() {
-		if chain.lsn() != last {
-			t.Fatalf("a chain ends at %d, the log at %d", chain.lsn(), last)
+	last := b.engine.Log.Last()
+	for _, chain := range b.store.Chains() {
+		if chain.LSN() != last {
+			t.Fatalf("a chain ends at %d, the log at %d", chain.LSN(), last)
 		}
 	}
 	written := b.Stats().Storage.Checkpoints
@@ -236,7 +236,7 @@ func TestAnIdleBrokerEmptiesItsLog(t *testing.T) {
 		t.Fatal("an idle broker with an empty log made a checkpoint")
 	}
 	again := reopened(t, b, c)
-	if got := again.engine.log.Stats(); got.Records != 0 {
+	if got := again.engine.Log.Stats(); got.Records != 0 {
 		t.Fatalf("%+v", got)
 	}
 	sameDump(t, "idle", dump(t, b), dump(t, again))
@@ -251,7 +251,7 @@ func TestIDsInTheTailAreFoundAfterARestart(t *testing.T) {
 	l.push(10, "c", "b")
 	l.b = reopened(t, b, c)
 	for txn, want := range map[string]queend.Offset{"a": 0, "b": 1, "c": 2} {
-		if m := l.lookup(txn, 0, 0, 3); !m.found || m.offset != want {
+		if m := l.lookup(txn, 0, 0, 3); !m.Found || m.Offset != want {
 			t.Fatalf("%s: %+v", txn, m)
 		}
 	}
@@ -266,7 +266,7 @@ func TestClosingLeavesNothingToReplay(t *testing.T) {
 	if err := b.Close(context.Background()); err != nil {
 		t.Fatal(err)
 	}
-	if newest := b.store.chains()[0].newest(); newest.lsn != b.engine.log.Last() {
-		t.Fatalf("the checkpoint ends at %d, the log at %d", newest.lsn, b.engine.log.Last())
+	if newest := b.store.Chains()[0].Newest(); newest.LSN != b.engine.Log.Last() {
+		t.Fatalf("the checkpoint ends at %d, the log at %d", newest.LSN, b.engine.Log.Last())
 	}
 }

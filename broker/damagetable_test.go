@@ -14,6 +14,8 @@ import (
 	"testing"
 
 	"queend"
+	"queend/internal/state"
+	"queend/internal/store"
 )
 
 // everyKind is a stopped directory with a file of every kind, several where
@@ -26,7 +28,7 @@ func everyKind(t *testing.T) (r *rig, want string) {
 	r.cfg.LogSegmentBytes, r.cfg.CheckpointBytes = 4<<10, 64<<10 // so little that deltas are worth it
 	r.open()
 	cut := func(base bool) {
-		r.must(r.b.store.checkpointNow(base, false))
+		r.must(r.b.store.CheckpointNow(base, false))
 	}
 	n := 0
 	push := func(count int) {
@@ -270,9 +272,9 @@ func (c *damageCase) repair(cfg Config, want string) string {
 		return "wrong"
 	}
 	defer kill(c.t, b)
-	for p := range b.engine.state.partitions.all() {
+	for p := range b.engine.State.Partitions.All() {
 		if !c.readable(b, p) {
-			c.t.Errorf("%s: after %q partition %s cannot be read", c.name, done.Steps, p.name)
+			c.t.Errorf("%s: after %q partition %s cannot be read", c.name, done.Steps, p.Name)
 		}
 	}
 	if len(done.Losses) > 0 {
@@ -299,7 +301,7 @@ func (c *damageCase) names(text string) bool {
 // served reads everything that the broker has.
 func (c *damageCase) served(b *Broker, want string, said *bytes.Buffer) string {
 	unreadable := 0
-	for p := range b.engine.state.partitions.all() {
+	for p := range b.engine.State.Partitions.All() {
 		if !c.readable(b, p) {
 			unreadable++
 		}
@@ -321,13 +323,13 @@ func (c *damageCase) served(b *Broker, want string, said *bytes.Buffer) string {
 
 // readable reads a partition, and makes sure that every message has the payload
 // that its id stands for.
-func (c *damageCase) readable(b *Broker, p *partition) bool {
-	for from := p.start; from < p.end; {
+func (c *damageCase) readable(b *Broker, p *state.Partition) bool {
+	for from := p.Start; from < p.End; {
 		out, err := b.Fetch(context.Background(), FetchRequest{Tenant: DefaultTenant, Entries: []FetchEntry{{
-			Queue: p.queue.name, Partition: p.name, Offset: from, MaxBytes: 1 << 20,
+			Queue: p.Queue.Name, Partition: p.Name, Offset: from, MaxBytes: 1 << 20,
 		}}})
 		if err != nil {
-			if !isDamage(err) {
+			if !store.IsDamage(err) {
 				c.t.Errorf("%s: %v", c.name, err)
 			}
 			return false
@@ -356,9 +358,9 @@ func (c *damageCase) spool(b *Broker) string {
 		c.t.Errorf("%s: drain: %v", c.name, err)
 	}
 	found := 0
-	for p := range b.engine.state.partitions.all() {
-		if p.queue.name == "later" {
-			found += int(p.end - p.start)
+	for p := range b.engine.State.Partitions.All() {
+		if p.Queue.Name == "later" {
+			found += int(p.End - p.Start)
 			c.readable(b, p)
 		}
 	}

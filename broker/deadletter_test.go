@@ -6,9 +6,11 @@ import (
 	"testing"
 
 	"queend"
+	"queend/internal/encryption"
+	"queend/internal/state"
 )
 
-// deadLetter pushes ids and files them, each with the error "bad <id>".
+// state.DeadLetter pushes ids and files them, each with the error "bad <id>".
 func (r *rig) deadLetter(ids ...string) {
 	r.Helper()
 	r.push(ids...)
@@ -25,7 +27,7 @@ func TestR30_ADeadLetterKeepsTheMessage(t *testing.T) {
 	item := PushItem{Queue: "q", Partition: "p", TxnID: []byte("a"), TraceID: trace, Headers: []byte(`{"h":"1"}`), Payload: []byte(`{"n": 1}`)}
 	pushed, err := r.b.Push(t.Context(), DefaultTenant, &producer, []PushItem{item})
 	r.must(err)
-	enqueued := r.part("p").lastPush
+	enqueued := r.part("p").LastPush
 	for range 3 {
 		r.said(r.popAs("g", 1).ack("a=failed"), "ok")
 	}
@@ -40,7 +42,7 @@ func TestR30_ADeadLetterKeepsTheMessage(t *testing.T) {
 		l := page.Letters[0]
 		if l.MessageID != pushed[0].ID || string(l.TxnID) != "a" || l.Group != "g" || l.Error != "boom" || l.RetryCount != 3 || l.Attempts != 4 ||
 			string(l.Payload) != `{"n": 1}` || string(l.Headers) != `{"h":"1"}` || !l.HasProducer || string(l.Producer) != producer || l.TraceID != trace ||
-			l.Queue != "q" || l.Partition != "p" || l.PartitionUUID != r.part("p").uuid || l.Offset != 0 || l.EnqueuedAt != enqueued ||
+			l.Queue != "q" || l.Partition != "p" || l.PartitionUUID != r.part("p").UUID || l.Offset != 0 || l.EnqueuedAt != enqueued ||
 			l.FailedAt < enqueued+Second || l.Encrypted || l.ID.IsZero() || l.ID == l.MessageID {
 			t.Fatalf("%+v", l)
 		}
@@ -64,10 +66,10 @@ func TestR31_WhatRetentionRemovedIsNotFiled(t *testing.T) {
 	r := newRig(t)
 	r.push("a", "b", "c")
 	p := r.pop(3)
-	r.b.engine.locked(func() {
-		b := r.b.engine.begin()
-		b.add(&logStart{partition: r.part("p").id, start: 2})
-		r.b.engine.commit(b)
+	r.b.engine.Locked(func() {
+		b := r.b.engine.Begin()
+		b.Add(&state.LogStart{Partition: r.part("p").ID, Start: 2})
+		r.b.engine.Commit(b)
 	})
 	out := p.ack("a=completed b=dlq")
 	r.said(out, "ok rejected")
@@ -216,7 +218,7 @@ func TestReplayByAddressTakesTheNewestUnderAFreshID(t *testing.T) {
 	r.popAs("g", 3).ack("a=dlq:newest")
 	r.flushed()
 	r.reopen()
-	part := r.part("p").uuid
+	part := r.part("p").UUID
 	out, err := r.b.ReplayByAddress(t.Context(), DefaultTenant, part, []byte("a"), nil)
 	r.must(err)
 	if out.Group != "g" || string(out.Push.TxnID) != out.Push.ID.String() || string(out.OriginalTxn) != "a" {
@@ -238,14 +240,14 @@ func TestR120_MaintenanceRefusesReplays(t *testing.T) {
 	r := newRig(t)
 	r.deadLetter("a")
 	id := r.page().Letters[0].ID
-	r.b.engine.locked(func() {
-		b := r.b.engine.begin()
-		b.add(&flagsSet{maintenance: true})
-		r.b.engine.commit(b)
+	r.b.engine.Locked(func() {
+		b := r.b.engine.Begin()
+		b.Add(&state.FlagsSet{Maintenance: true})
+		r.b.engine.Commit(b)
 	})
 	_, err := r.b.ReplayByID(t.Context(), DefaultTenant, id, ReplayTarget{}, nil)
 	r.wantCode(err, CodeMaintenance)
-	_, err = r.b.ReplayByAddress(t.Context(), DefaultTenant, r.part("p").uuid, []byte("a"), nil)
+	_, err = r.b.ReplayByAddress(t.Context(), DefaultTenant, r.part("p").UUID, []byte("a"), nil)
 	r.wantCode(err, CodeMaintenance)
 	queue := "q"
 	_, err = r.b.ReplayDeadLetters(t.Context(), DeadLetterQuery{Tenant: DefaultTenant, Queue: &queue}, false, nil)
@@ -299,7 +301,7 @@ func TestDeadLettersAreDeletedByIDAddressAndFilter(t *testing.T) {
 		}
 	}
 	for _, want := range []int{2, 0} {
-		n, err := r.b.DeleteAddress(t.Context(), DefaultTenant, r.part("p").uuid, []byte("a"))
+		n, err := r.b.DeleteAddress(t.Context(), DefaultTenant, r.part("p").UUID, []byte("a"))
 		r.must(err)
 		if n != want {
 			t.Fatalf("deleted %d, want %d", n, want)
@@ -327,8 +329,8 @@ func TestR103_DeadLettersOfAnEncryptedQueue(t *testing.T) {
 	r := newRig(t, withKey(1))
 	r.options(func(o *Options) { o.EncryptionEnabled = true })
 	r.deadLetter("a", "b")
-	raw := r.part("p").tail.message(0).Payload
-	if !isEnvelope(raw) || bytes.Contains(raw, []byte(`"a"`)) {
+	raw := r.part("p").Tail.Message(0).Payload
+	if !encryption.IsEnvelope(raw) || bytes.Contains(raw, []byte(`"a"`)) {
 		t.Fatalf("stored as %s", raw)
 	}
 	l := r.page().Letters[1]
@@ -339,7 +341,7 @@ func TestR103_DeadLettersOfAnEncryptedQueue(t *testing.T) {
 	plain := "plain"
 	_, err := r.b.ReplayByID(t.Context(), DefaultTenant, l.ID, ReplayTarget{Queue: &plain}, nil)
 	r.must(err)
-	if got := r.b.engine.state.partition(r.b.engine.state.queue(DefaultTenant, plain), "p").tail.message(0).Payload; string(got) != `"a"` {
+	if got := r.b.engine.State.Partition(r.b.engine.State.Queue(DefaultTenant, plain), "p").Tail.Message(0).Payload; string(got) != `"a"` {
 		t.Fatalf("stored as %s", got)
 	}
 	// Without the key it goes as it is, and is not encrypted again.
@@ -347,7 +349,7 @@ func TestR103_DeadLettersOfAnEncryptedQueue(t *testing.T) {
 	r.cfg.EncryptionKey = bytes.Repeat([]byte{2}, 32)
 	r.open()
 	l = r.page().Letters[0]
-	if !isEnvelope(l.Payload) || l.Encrypted {
+	if !encryption.IsEnvelope(l.Payload) || l.Encrypted {
 		t.Fatalf("%+v", l)
 	}
 	_, err = r.b.ReplayByID(t.Context(), DefaultTenant, l.ID, ReplayTarget{}, nil)

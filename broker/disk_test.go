@@ -26,11 +26,11 @@ func TestPushesAreRefusedWhileTheDiskIsNearlyFull(t *testing.T) {
 		full bool
 	}{{50, false}, {84, false}, {85, true}, {99, true}, {82, true}, {80, true}, {79, false}, {84, false}} {
 		used = step.used
-		b.engine.checkDisk()
+		b.engine.CheckDisk()
 		if full, _ := b.DiskFull(); full != step.full {
 			t.Fatalf("at %d percent full is %v", used, full)
 		}
-		release, err := b.engine.admit(context.Background(), 10)
+		release, err := b.engine.Admit(context.Background(), 10)
 		if step.full {
 			refusedWith(t, CodeStorageFull, err)
 			continue
@@ -55,7 +55,7 @@ func TestAHighMarkBelowTheLowOneIsBoth(t *testing.T) {
 		full bool
 	}{{49, false}, {60, true}, {60, true}, {60, true}, {50, true}, {49, false}, {49, false}} {
 		used = step.used
-		b.engine.checkDisk()
+		b.engine.CheckDisk()
 		if full, _ := b.DiskFull(); full != step.full {
 			t.Fatalf("at %d percent full is %v", used, full)
 		}
@@ -74,8 +74,8 @@ func TestTheDefaultGateAlsoNeedsLittleFreeSpace(t *testing.T) {
 		var got []string
 		said := ""
 		for _, left = range free {
-			b.engine.checkDisk()
-			release, err := b.engine.admit(context.Background(), 1)
+			b.engine.CheckDisk()
+			release, err := b.engine.Admit(context.Background(), 1)
 			if err == nil {
 				release()
 				got = append(got, "open")
@@ -98,19 +98,19 @@ func TestAPushThatFindsNoRoomIsRefusedAfterTheHold(t *testing.T) {
 	cfg := testConfig(t.TempDir(), newClock())
 	cfg.AdmitBytes, cfg.AdmitHoldMS = 100, 1
 	b := openTest(t, cfg)
-	release, err := b.engine.admit(context.Background(), 80)
+	release, err := b.engine.Admit(context.Background(), 80)
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = b.engine.admit(context.Background(), 80)
+	_, err = b.engine.Admit(context.Background(), 80)
 	refusedWith(t, CodeOverloaded, err)
 	release()
-	if release, err = b.engine.admit(context.Background(), 80); err != nil {
+	if release, err = b.engine.Admit(context.Background(), 80); err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
-	_, err = b.engine.admit(ctx, 80)
+	_, err = b.engine.Admit(ctx, 80)
 	refusedWith(t, CodeTimeout, err)
 	release()
 }

@@ -1,14 +1,14 @@
 package broker
 
 import (
-	"gotest.tools/v3/golden"
-
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"gotest.tools/v3/golden"
 )
 
 // dumped counts the items of a file by kind.

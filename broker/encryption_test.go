@@ -10,6 +10,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"queend/internal/encryption"
+	"queend/internal/keycheck"
 )
 
 // useKeys sets the keys of the next start: the one that encrypts, then old ones.
@@ -17,16 +20,16 @@ func (r *rig) useKeys(keys ...byte) {
 	r.cfg.EncryptionKey, r.cfg.OldEncryptionKeys = nil, nil
 	for i, key := range keys {
 		if i == 0 {
-			r.cfg.EncryptionKey = bytes.Repeat([]byte{key}, keyBytes)
+			r.cfg.EncryptionKey = bytes.Repeat([]byte{key}, 32)
 		} else {
-			r.cfg.OldEncryptionKeys = append(r.cfg.OldEncryptionKeys, bytes.Repeat([]byte{key}, keyBytes))
+			r.cfg.OldEncryptionKeys = append(r.cfg.OldEncryptionKeys, bytes.Repeat([]byte{key}, 32))
 		}
 	}
 }
 
 // encryptedRig has key 1, and its queue q encrypts.
 func encryptedRig(t *testing.T) *rig {
-	r := newRig(t, func(c *Config) { c.EncryptionKey = bytes.Repeat([]byte{1}, keyBytes) })
+	r := newRig(t, func(c *Config) { c.EncryptionKey = bytes.Repeat([]byte{1}, 32) })
 	r.options(func(o *Options) { o.EncryptionEnabled = true })
 	return r
 }
@@ -35,7 +38,7 @@ func encryptedRig(t *testing.T) *rig {
 func (r *rig) expire() {
 	r.options(func(o *Options) { o.MaxWaitTimeSeconds = 1 })
 	r.later(2 * Second)
-	r.b.retention.retain()
+	r.b.retention.Run()
 }
 
 // wantKeysFit closes the broker and starts it with the keys, first under
@@ -80,7 +83,7 @@ func TestAWrongOrMissingKeyIsNoticedAtTheStart(t *testing.T) {
 		},
 		"trace": func(r *rig) {
 			r.push("a")
-			r.trace(r.part("p").uuid.String(), "a", `1`)
+			r.trace(r.part("p").UUID.String(), "a", `1`)
 			r.expire()
 		},
 		"spool": func(r *rig) {
@@ -103,7 +106,7 @@ func TestAWrongKeyIsNoticedInDirectoriesOfFormat1(t *testing.T) {
 	for _, name := range []string{"killed", "closed"} {
 		cfg := Config{
 			Dir: unpack(t, filepath.Join(formats, "1", name+".tar.gz")), Now: func() int64 { return formatClock }, Manual: true,
-			EncryptionKey: bytes.Repeat([]byte{8}, keyBytes), EncryptionRequired: true,
+			EncryptionKey: bytes.Repeat([]byte{8}, 32), EncryptionRequired: true,
 		}
 		if _, err := Open(cfg); !errors.Is(err, ErrEncryptionKey) || !strings.Contains(err.Error(), `queue "secret"`) {
 			t.Errorf("%s: %v", name, err)
@@ -116,7 +119,7 @@ func TestAnOldKeyIsNeededUntilItsLastMessageIsGone(t *testing.T) {
 	r.push("old")
 	r.later(Hour)
 	r.wantKeysFit(true, 2, 1)
-	for _, name := range series("p", 2*samplePartitions) {
+	for _, name := range series("p", 2*keycheck.SamplePartitions) {
 		r.pushTo("q", name, "x")
 	}
 	r.push("new")
@@ -128,7 +131,7 @@ func TestAnOldKeyIsNeededUntilItsLastMessageIsGone(t *testing.T) {
 	r.wantKeysFit(false, 1)
 	r.wantKeysFit(false, 2)
 	r.options(func(o *Options) { o.MaxWaitTimeSeconds = 600 })
-	r.b.retention.retain()
+	r.b.retention.Run()
 	r.wantKeysFit(true, 2)
 }
 
@@ -147,7 +150,7 @@ func TestAReadNoticesWhatTheStartDidNotLookAt(t *testing.T) {
 
 func TestAClientsOwnEnvelopeIsNoWrongKey(t *testing.T) {
 	client := newRig(t, func(c *Config) { c.EncryptionKey = bytes.Repeat([]byte{9}, 32) })
-	foreign, err := client.b.engine.keys.encryptPayload([]byte("1"))
+	foreign, err := client.b.engine.Keys.Encrypt([]byte("1"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -189,7 +192,7 @@ func TestErrorTextsAndTracesOfAnEncryptedQueueAreEncrypted(t *testing.T) {
 		r.push("a")
 		r.pop(1).ack("a=failed:secret-first")
 		r.pop(1).ack("a=failed:secret-error")
-		part := r.part("p").uuid.String()
+		part := r.part("p").UUID.String()
 		_, err := r.b.RecordTrace(r.Context(), DefaultTenant, TraceEntry{
 			PartitionID: part, TxnID: "a", Data: []byte(`"secret-data"`), EventType: "secret-type", Names: []string{"secret-name", ""},
 		})
@@ -215,7 +218,7 @@ func TestErrorTextsAndTracesOfAnEncryptedQueueAreEncrypted(t *testing.T) {
 		}
 		r.useKeys()
 		r.reopen()
-		if tr := r.tracesOf(part, "a")[0]; isEnvelope(tr.Data) != encrypted || isEnvelope([]byte(r.page().Letters[0].Error)) != encrypted {
+		if tr := r.tracesOf(part, "a")[0]; encryption.IsEnvelope(tr.Data) != encrypted || encryption.IsEnvelope([]byte(r.page().Letters[0].Error)) != encrypted {
 			t.Errorf("encrypted %v, read without a key: %+v, %s", encrypted, tr, r.letters())
 		}
 	}

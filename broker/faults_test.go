@@ -13,6 +13,8 @@ import (
 
 	"queend"
 	"queend/index"
+	"queend/internal/checkpoint"
+	"queend/internal/state"
 )
 
 // positions is a broker that has messages 0 to 19 in two runs of segment files,
@@ -24,7 +26,7 @@ func positions(t *testing.T) *rig {
 		ids = append(ids, fmt.Sprintf("%02d", i))
 	}
 	cut := func() {
-		r.must(r.b.store.checkpointNow(true, false))
+		r.must(r.b.store.CheckpointNow(true, false))
 	}
 	r.push(ids[:10]...)
 	r.flushed()
@@ -56,26 +58,26 @@ func (r *rig) newest() string {
 // rewriteRun changes a run in the newest checkpoint, which is written anew.
 func (r *rig) rewriteRun(change func(*index.Run)) {
 	r.Helper()
-	s := newState()
-	var info checkpointInfo
-	r.must(s.loadCheckpoint(func(visit func([]byte) error) (err error) {
-		info, err = readCheckpoint(r.newest(), visit)
+	s := state.New()
+	var info checkpoint.Info
+	r.must(s.LoadCheckpoint(func(visit func([]byte) error) (err error) {
+		info, err = checkpoint.Read(r.newest(), visit)
 		return err
 	}))
-	s.finishLoad()
-	for p := range s.partitions.all() {
-		if len(p.runs()) != 2 {
-			r.Fatalf("%d runs", len(p.runs()))
+	s.FinishLoad()
+	for p := range s.Partitions.All() {
+		if len(p.Runs()) != 2 {
+			r.Fatalf("%d runs", len(p.Runs()))
 		}
-		change(&p.runs()[1])
+		change(&p.Runs()[1])
 	}
 	f, err := os.Create(r.newest())
 	r.must(err)
 	defer f.Close()
-	w, err := newCheckpointWriter(f, info.checkpointHeader, func(int) {})
+	w, err := checkpoint.NewWriter(f, info.Header, func(int) {})
 	r.must(err)
-	r.must(w.add(entriesOf(s)))
-	r.must(w.finish(info.durable))
+	r.must(w.Add(entriesOf(s)))
+	r.must(w.Finish(info.Durable))
 }
 
 // same checks that a start is refused, or that what is delivered afterwards is
@@ -177,10 +179,10 @@ func moveField(t *testing.T, path string, at int, by uint64, resummed bool) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	whole := b[:chainHeader]
+	whole := b[:checkpoint.HeaderSize]
 	if at < 0 {
-		whole = b[len(b)-chainTrailer:]
-		at += chainTrailer
+		whole = b[len(b)-checkpoint.TrailerSize:]
+		at += checkpoint.TrailerSize
 	}
 	field := whole[at : at+8]
 	n := binary.LittleEndian.Uint64(field) + by
@@ -223,24 +225,24 @@ func TestF45AStartRemovesAllThatIsOldWithinTwoCycles(t *testing.T) {
 	r.pushTo("q", "hot", "younger")
 	r.later(2 * Second)
 	r.b.Tick()
-	if n := len(r.b.retention.due); n > 201 {
+	if n := len(r.b.retention.Due); n > 201 {
 		t.Errorf("%d partitions are listed beside %d idle ones", n, idle)
 	}
 	for range 2 {
 		r.must(r.b.Maintain())
 		r.pass(Second)
 	}
-	for p := range r.b.engine.state.partitions.all() {
+	for p := range r.b.engine.State.Partitions.All() {
 		want := int64(0)
 		switch {
-		case p.name == "hot" || p.queue.name == "kept":
+		case p.Name == "hot" || p.Queue.Name == "kept":
 			want = 1
 		}
-		if p.retained() != want {
-			t.Errorf("%s of %s retains %d messages", p.name, p.queue.name, p.retained())
+		if p.Retained() != want {
+			t.Errorf("%s of %s retains %d messages", p.Name, p.Queue.Name, p.Retained())
 		}
 	}
-	if got := r.part("hot").start; got != queend.Offset(1) {
+	if got := r.part("hot").Start; got != queend.Offset(1) {
 		t.Errorf("hot begins at %d", got)
 	}
 }

@@ -83,7 +83,7 @@ func TestOffsetsAreFoundByTime(t *testing.T) {
 	var at []int64
 	for i := range 4 {
 		r.push(fmt.Sprint("a", i))
-		at = append(at, r.part("p").lastPush)
+		at = append(at, r.part("p").LastPush)
 		if i == 1 {
 			r.flushed()
 		}

@@ -1,8 +1,6 @@
 package broker
 
 import (
-	"gotest.tools/v3/golden"
-
 	"archive/tar"
 	"bytes"
 	"compress/gzip"
@@ -18,7 +16,11 @@ import (
 	"strings"
 	"testing"
 
+	"gotest.tools/v3/golden"
+
 	"queend"
+	"queend/internal/datadir"
+	"queend/internal/state"
 )
 
 // testdata/formats has, for every version that FORMAT has named, archives of
@@ -27,7 +29,7 @@ import (
 //
 //	<version>/killed.tar.gz closed.tar.gz contents.txt
 //
-// They are written once and never again. With -update those of formatVersion
+// They are written once and never again. With -update those of datadir.FormatVersion
 // are made when there are none.
 const formats = "testdata/formats"
 
@@ -49,44 +51,44 @@ func (r *rig) inventory() []string {
 	r.Helper()
 	var lines []string
 	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
-	s := r.b.engine.state
-	for _, q := range s.queues {
+	s := r.b.engine.State
+	for _, q := range s.Queues {
 		add("queue %q of %v id %v namespace %q task %q created %d implicit %v dead letters %d",
-			q.name, q.tenant, q.uuid, q.namespace, q.task, q.created, q.implicit, q.deadLetters.len())
-		for _, o := range optionTable {
-			add("%s", optionLine(q.name, &o, &q.options))
+			q.Name, q.Tenant, q.UUID, q.Namespace, q.Task, q.Created, q.Implicit, q.DeadLetters.Len())
+		for _, o := range state.OptionTable {
+			add("%s", optionLine(q.Name, &o, &q.Options))
 		}
-		for _, g := range q.groups {
+		for _, g := range q.Groups {
 			add("group %q on %q created %d mode %q conflation %v seed %d start %d popped %v",
-				g.name, q.name, g.created, g.mode, g.conflation, g.seed, g.start, g.popped)
+				g.Name, q.Name, g.Created, g.Mode, g.Conflation, g.Seed, g.Start, g.Popped)
 		}
 	}
-	for p := range s.partitions.all() {
-		at := fmt.Sprintf("%q/%q", p.queue.name, p.name)
+	for p := range s.Partitions.All() {
+		at := fmt.Sprintf("%q/%q", p.Queue.Name, p.Name)
 		add("partition %s id %v internal %v created %d last push %d last use %d from %d to %d",
-			at, p.uuid, p.ordinal < 0, p.created, p.lastPush, p.lastUse, p.start, p.end)
+			at, p.UUID, p.Ordinal < 0, p.Created, p.LastPush, p.LastUse, p.Start, p.End)
 		for _, m := range readAll(r.T, r.b, p) {
 			add("message %s/%d id %v txn %q trace %v producer %v %q headers %q encrypted %v pushed %d payload %q",
 				at, m.Offset, m.ID, m.TxnID, m.TraceID, m.HasProducer, m.Producer, m.Headers, m.Encrypted, m.Time, m.Payload)
 		}
-		for row := range p.cursors.all() {
-			if g := s.groups[row.group]; g != nil {
-				add("%s", cursorLine(fmt.Sprintf("%s of %q", at, g.name), row))
+		for row := range p.Cursors.All() {
+			if g := s.Groups[row.Group]; g != nil {
+				add("%s", cursorLine(fmt.Sprintf("%s of %q", at, g.Name), row))
 			}
 		}
 	}
-	for _, l := range s.labels {
-		add("label %v %q %q %q mode %q conflation %v seed %d", l.tenant, l.namespace, l.task, l.group, l.mode, l.conflation, l.seed)
+	for _, l := range s.Labels {
+		add("label %v %q %q %q mode %q conflation %v seed %d", l.Tenant, l.Namespace, l.Task, l.Group, l.Mode, l.Conflation, l.Seed)
 	}
-	for _, l := range s.deadLetters {
+	for _, l := range s.DeadLetters {
 		add("dead letter %v of %q/%q offset %d group %q failed %d, stored at %d",
-			l.id, l.queue.name, s.partitions.get(l.partition).name, l.offset, l.group, l.failedAt, l.storedAt)
+			l.ID, l.Queue.Name, s.Partitions.Get(l.Partition).Name, l.Offset, l.Group, l.FailedAt, l.StoredAt)
 	}
-	add("switches: pushes %v pops %v, spooled %d", s.maintenance, s.popMaintenance, r.b.admin.spoolStatus().Buffered)
-	t := s.totals
+	add("switches: pushes %v pops %v, spooled %d", s.Maintenance, s.PopMaintenance, r.b.admin.SpoolStatus().Buffered)
+	t := s.Totals
 	add("totals push %d %d pop %d %d ack %d %d failed %d transactions %d dead letters %d", t.PushRequests, t.PushMessages,
 		t.PopRequests, t.PopMessages, t.AckRequests, t.AckMessages, t.AckFailed, t.Transactions, t.DeadLetters)
-	own := strings.NewReplacer(fmt.Sprintf("%q", tracesQueue), "traces", fmt.Sprintf("%q", historyQueue), "history")
+	own := strings.NewReplacer(fmt.Sprintf("%q", state.TracesQueue), "traces", fmt.Sprintf("%q", state.HistoryQueue), "history")
 	for i := range lines {
 		lines[i] = own.Replace(lines[i])
 	}
@@ -94,19 +96,19 @@ func (r *rig) inventory() []string {
 	return lines
 }
 
-func optionLine(queue string, o *option, in *Options) string {
-	if o.number != nil {
-		return fmt.Sprintf("option %q %s=%d", queue, o.name, *o.number(in))
+func optionLine(queue string, o *state.Option, in *Options) string {
+	if o.Number != nil {
+		return fmt.Sprintf("option %q %s=%d", queue, o.Name, *o.Number(in))
 	}
-	return fmt.Sprintf("option %q %s=%v", queue, o.name, *o.toggle(in))
+	return fmt.Sprintf("option %q %s=%v", queue, o.Name, *o.Toggle(in))
 }
 
-func cursorLine(of string, cur *cursor) string {
-	line := fmt.Sprintf("cursor %s at %d delivered %d settled %v %d %d", of, cur.committed, cur.lastDelivery, cur.settled, cur.settledFrom, cur.settledTo)
-	if l := cur.inflight; l != nil {
+func cursorLine(of string, cur *state.Cursor) string {
+	line := fmt.Sprintf("cursor %s at %d delivered %d settled %v %d %d", of, cur.Committed, cur.LastDelivery, cur.Settled, cur.SettledFrom, cur.SettledTo)
+	if l := cur.Inflight; l != nil {
 		line += fmt.Sprintf(" lease %v until %d since %d end %d conflated %v retry %d not before %d attempt %d to %d: %d isolate %d head %d: %d",
-			l.lease, l.leaseUntil, l.claimed, l.batchEnd, l.conflated, l.retry, l.notBefore, l.attemptStart, l.attemptEnd, l.attempts,
-			l.isolate, l.headOffset, l.headAttempts)
+			l.Lease, l.LeaseUntil, l.Claimed, l.BatchEnd, l.Conflated, l.Retry, l.NotBefore, l.AttemptStart, l.AttemptEnd, l.Attempts,
+			l.Isolate, l.HeadOffset, l.HeadAttempts)
 	}
 	return line
 }
@@ -122,9 +124,9 @@ func compareInventories(want, got []string) (missing, surplus []string) {
 	}
 	defaults := DefaultOptions()
 	for _, line := range got {
-		later := slices.ContainsFunc(optionTable, func(o option) bool {
-			at, now, _ := strings.Cut(line, " "+o.name+"=")
-			known := slices.ContainsFunc(want, func(w string) bool { return strings.HasPrefix(w, at+" "+o.name+"=") })
+		later := slices.ContainsFunc(state.OptionTable, func(o state.Option) bool {
+			at, now, _ := strings.Cut(line, " "+o.Name+"=")
+			known := slices.ContainsFunc(want, func(w string) bool { return strings.HasPrefix(w, at+" "+o.Name+"=") })
 			_, standard, _ := strings.Cut(optionLine("", &o, &defaults), "=")
 			return strings.HasPrefix(line, "option ") && !known && now == standard
 		})
@@ -163,13 +165,13 @@ func (r *rig) populate() {
 	r.popReq(func(q *PopRequest) { q.Group, q.Conflation, q.Pinned, q.Partition = "latest", true, true, "other" })
 	r.popP("", 3).ack("a=completed b=failed:no-such-customer c=completed")
 	r.said(r.popP("", 3).ack("b=failed:still-none"), "dlq")
-	r.trace(r.part("p").uuid.String(), "a", `{"step":1}`, "order-7")
+	r.trace(r.part("p").UUID.String(), "a", `{"step":1}`, "order-7")
 	r.flushed()
 	r.checkpointed(true)
 
 	r.later(61 * Second)
-	r.b.telemetry.saveHistory(false)
-	r.b.retention.retain()
+	r.b.telemetry.SaveHistory(false)
+	r.b.retention.Run()
 	r.pushTo("brief", "p", "b3")
 	r.push("g", "h")
 	r.said(r.popP("audit", 4).ack("c=dlq:poison d=retry~60000"), "dlq ok")
@@ -183,12 +185,12 @@ func (r *rig) populate() {
 	r.pushTo("secret", "p", "hidden too")
 	r.popP("", 2).ack("c=completed")
 	r.said(r.popP("side", 1).ack("a=dlq:side"), "dlq")
-	r.trace(r.part("p").uuid.String(), "b", `{"step":2}`, "order-7", "order-8")
+	r.trace(r.part("p").UUID.String(), "b", `{"step":2}`, "order-7", "order-8")
 	_, err = r.b.SetSubscription(r.Context(), DefaultTenant, "live", formatClock)
 	r.must(err)
 	r.maintenance(true)
 	r.spoolTo("q", "spooled", "s1", "s2")
-	r.b.telemetry.saveHistory(true)
+	r.b.telemetry.SaveHistory(true)
 }
 
 // popP claims messages of partition p of q.
@@ -227,7 +229,7 @@ func (r *rig) settings(queue string, options ...string) {
 
 func (r *rig) checkpointed(base bool) {
 	r.Helper()
-	r.must(r.b.store.checkpointNow(base, false))
+	r.must(r.b.store.CheckpointNow(base, false))
 }
 
 // writeFormat makes the archives of the format of this program.
@@ -293,9 +295,9 @@ func unpack(t *testing.T, path string) (dir string) {
 }
 
 func TestDirectoriesOfEveryFormatOpenWithAllThatIsInThem(t *testing.T) {
-	for version := 1; version <= formatVersion; version++ {
+	for version := 1; version <= datadir.FormatVersion; version++ {
 		dir := filepath.Join(formats, fmt.Sprint(version))
-		if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) && golden.FlagUpdate() && version == formatVersion {
+		if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) && golden.FlagUpdate() && version == datadir.FormatVersion {
 			writeFormat(t, dir)
 		}
 		archives, err := filepath.Glob(filepath.Join(dir, "*.tar.gz"))
@@ -321,7 +323,7 @@ func opensWhole(t *testing.T, path string) {
 	}
 	r := formatRig(t, dir)
 	r.wantInventory("opened", want)
-	if got := r.tracesOf(r.part("p").uuid.String(), "b"); len(got) != 1 || string(got[0].Data) != `{"step":2}` || got[0].Queue != "q" {
+	if got := r.tracesOf(r.part("p").UUID.String(), "b"); len(got) != 1 || string(got[0].Data) != `{"step":2}` || got[0].Queue != "q" {
 		t.Errorf("traces of b: %+v", got)
 	}
 	if got := r.traceNames(); !strings.Contains(got, "order-7:2/2") || !strings.HasSuffix(got, "of 2") {
@@ -342,7 +344,7 @@ func opensWhole(t *testing.T, path string) {
 	r.must(r.b.DrainSpool())
 	spooled := r.popReq(func(q *PopRequest) { q.Pinned, q.Partition, q.Group = true, "spooled", "g" })
 	(&popped{r, spooled}).want("s1 s2")
-	r.b.telemetry.saveHistory(true)
+	r.b.telemetry.SaveHistory(true)
 	later := r.inventory()
 	r.reopen()
 	r.wantInventory("after some work", later)
@@ -351,7 +353,7 @@ func opensWhole(t *testing.T, path string) {
 func TestALaterFormatIsRefusedSayingSoAndNothingIsChanged(t *testing.T) {
 	c := newClock()
 	dir, _ := storedWorld(t, c)
-	text := fmt.Sprintf("queend %d\n", formatVersion+1)
+	text := fmt.Sprintf("queend %d\n", datadir.FormatVersion+1)
 	if err := os.WriteFile(filepath.Join(dir, "FORMAT"), []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -360,14 +362,14 @@ func TestALaterFormatIsRefusedSayingSoAndNothingIsChanged(t *testing.T) {
 	if !errors.Is(err, ErrFormat) || errors.Is(err, ErrDamaged) {
 		t.Fatal(err)
 	}
-	want := fmt.Sprintf("newer version of queend: %s: format %d, this program knows up to %d", dir, formatVersion+1, formatVersion)
+	want := fmt.Sprintf("newer version of queend: %s: format %d, this program knows up to %d", dir, datadir.FormatVersion+1, datadir.FormatVersion)
 	if !strings.HasSuffix(err.Error(), want) {
 		t.Errorf("it says %q", err)
 	}
 	if !maps.Equal(before, contents(t, dir)) {
 		t.Error("the directory was changed")
 	}
-	if err := os.WriteFile(filepath.Join(dir, "FORMAT"), []byte(fmt.Sprintf("queend %d\n", formatVersion)), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, "FORMAT"), []byte(fmt.Sprintf("queend %d\n", datadir.FormatVersion)), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	r, err := Open(testConfig(dir, c))

@@ -18,11 +18,16 @@ import (
 
 	"queend"
 	"queend/index"
+	"queend/internal/checkpoint"
+	"queend/internal/codec"
+	"queend/internal/datadir"
+	"queend/internal/state"
+	"queend/internal/store"
 )
 
 // chainHouse is where a fuzzer puts checkpoints: a directory without a log.
 type chainHouse struct {
-	dir  *dataDir
+	dir  *datadir.Dir
 	base []byte // a checkpoint that is whole
 }
 
@@ -33,13 +38,13 @@ const chainPrev = 28
 const exampleSegment = 1000
 
 func newChainHouse(t testing.TB) chainHouse {
-	dir, err := openDataDir(t.TempDir())
+	dir, err := datadir.Open(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
-	dir.close()
+	dir.Close()
 	h := chainHouse{dir, chainFileOf(exampleImages())}
-	if err := os.WriteFile(h.dir.segment(1), make([]byte, exampleSegment), 0o600); err != nil {
+	if err := os.WriteFile(h.dir.Segment(1), make([]byte, exampleSegment), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	return h
@@ -47,7 +52,7 @@ func newChainHouse(t testing.TB) chainHouse {
 
 // put writes a checkpoint. The one who calls it removes it.
 func (h chainHouse) put(t testing.TB, name string, file []byte) (path string) {
-	path = filepath.Join(h.dir.checkpoints(), name)
+	path = filepath.Join(h.dir.Checkpoints(), name)
 	if err := os.WriteFile(path, file, 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -59,25 +64,25 @@ func (h chainHouse) put(t testing.TB, name string, file []byte) (path string) {
 // go on from.
 func (h chainHouse) load(t testing.TB, file []byte) error {
 	name := "00000000000000000001.base"
-	if len(file) >= chainHeader && binary.LittleEndian.Uint64(file[chainPrev:]) != 0 {
+	if len(file) >= checkpoint.HeaderSize && binary.LittleEndian.Uint64(file[chainPrev:]) != 0 {
 		name = "00000000000000000002.delta"
 		defer os.Remove(h.put(t, "00000000000000000001.base", h.base))
 	}
 	defer os.Remove(h.put(t, name, file))
-	found, err := findChains(h.dir.checkpoints())
+	found, err := checkpoint.FindChains(h.dir.Checkpoints())
 	if err != nil {
 		return err
 	}
-	b, err := newBroker(Config{Dir: h.dir.path, StatDisk: roomy, Now: func() int64 { return 1_700_000_000 * Second }})
+	b, err := newBroker(Config{Dir: h.dir.Path, StatDisk: roomy, Now: func() int64 { return 1_700_000_000 * Second }})
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer b.store.closeStorage()
-	r := &recovery{state: b.engine.state, dir: h.dir, logger: b.engine.cfg.Log}
-	if _, _, err := r.loadChain(found); err != nil {
+	defer b.store.Close()
+	r := &store.Recovery{State: b.engine.State, Dir: h.dir, Logger: b.engine.Config.Log}
+	if _, _, err := r.LoadChain(found); err != nil {
 		return err
 	}
-	if err := r.checkConsistent(); err != nil {
+	if err := r.CheckConsistent(); err != nil {
 		return err
 	}
 	if err := b.checkKeys(); err != nil {
@@ -91,7 +96,7 @@ func (h chainHouse) load(t testing.TB, file []byte) error {
 // leads, and makes it the first base or a delta of it. It leaves frames alone
 // that claim more than a MiB, which is not worth a fuzzer's time.
 func sealChain(file []byte) {
-	if len(file) < chainHeader {
+	if len(file) < checkpoint.HeaderSize {
 		return
 	}
 	sum := func(b []byte) {
@@ -104,25 +109,25 @@ func sealChain(file []byte) {
 	}
 	binary.LittleEndian.PutUint64(file[12:], serial)
 	binary.LittleEndian.PutUint64(file[20:], 1)
-	sum(file[:chainHeader])
-	pos, frames := chainHeader, uint32(0)
-	for len(file)-pos >= chainFrame {
+	sum(file[:checkpoint.HeaderSize])
+	pos, frames := checkpoint.HeaderSize, uint32(0)
+	for len(file)-pos >= checkpoint.FrameHeaderSize {
 		b := file[pos:]
 		stored := binary.LittleEndian.Uint32(b)
 		if stored == 0 {
-			if len(b) >= chainTrailer {
+			if len(b) >= checkpoint.TrailerSize {
 				binary.LittleEndian.PutUint32(b[4:], frames)
 				binary.LittleEndian.PutUint64(b[16:], uint64(len(file)))
-				sum(b[:chainTrailer])
+				sum(b[:checkpoint.TrailerSize])
 			}
 			return
 		}
-		if uint64(stored) > uint64(len(b)-chainFrame) || binary.LittleEndian.Uint32(b[4:]) > 1<<20 {
+		if uint64(stored) > uint64(len(b)-checkpoint.FrameHeaderSize) || binary.LittleEndian.Uint32(b[4:]) > 1<<20 {
 			return
 		}
-		data := b[chainFrame : chainFrame+stored]
+		data := b[checkpoint.FrameHeaderSize : checkpoint.FrameHeaderSize+stored]
 		binary.LittleEndian.PutUint32(b[8:], frameSum(serial, frames, b[:8], data))
-		pos += chainFrame + int(stored)
+		pos += checkpoint.FrameHeaderSize + int(stored)
 		frames++
 	}
 }
@@ -143,12 +148,12 @@ func FuzzCheckpointFile(f *testing.F) {
 
 // chainFileOf is the base checkpoint with these entries, in one frame.
 func chainFileOf(entries []byte) []byte {
-	file := append([]byte(chainMagic), 1, 0, 0, 0) // version 1
-	file = append(file, make([]byte, chainHeader-len(file))...)
+	file := append([]byte(checkpoint.Magic), 1, 0, 0, 0) // version 1
+	file = append(file, make([]byte, checkpoint.HeaderSize-len(file))...)
 	stored := chainEncoder().EncodeAll(entries, nil)
 	file = binary.LittleEndian.AppendUint32(file, uint32(len(stored)))
 	file = binary.LittleEndian.AppendUint32(file, uint32(len(entries)))
-	file = slices.Concat(file, make([]byte, 4), stored, make([]byte, chainTrailer))
+	file = slices.Concat(file, make([]byte, 4), stored, make([]byte, checkpoint.TrailerSize))
 	sealChain(file)
 	return file
 }
@@ -186,7 +191,7 @@ func FuzzCheckpointEntries(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, entries []byte) {
 		entries = cutEntries(entries)
-		if len(entries) == 0 || len(entries) > frameBytes {
+		if len(entries) == 0 || len(entries) > checkpoint.FrameBytes {
 			return
 		}
 		file := chainFileOf(entries)
@@ -204,41 +209,41 @@ func FuzzCheckpointEntries(f *testing.F) {
 func exampleEntries(t testing.TB) [][]byte {
 	all := [][]byte{exampleImages()}
 	for _, raw := range goldenEvents(t) {
-		var e encoder
-		e.entry(func(e *encoder) { e.buf = append(e.buf, raw...) })
-		all = append(all, e.buf)
+		var e codec.Encoder
+		e.Entry(func(e *codec.Encoder) { e.Buf = append(e.Buf, raw...) })
+		all = append(all, e.Buf)
 	}
 	return all
 }
 
 // exampleImages are the entries of a checkpoint that has one of every record.
 func exampleImages() []byte {
-	rec := newRecord(Second)
+	rec := state.NewRecord(Second)
 	id := func(n byte) queend.ID { return queend.ID{0: 1, 6: 0x70, 15: n} }
 	run := index.Run{File: 1, First: 0, Last: 4, PayloadFrom: 1, Pos: 24, Size: 35, Bytes: 36, LastTime: 37}
-	for _, ev := range []event{
-		&queueSet{id: 1, uuid: id(1), tenant: DefaultTenant, name: "q.t", namespace: "q", task: "t", options: DefaultOptions()},
-		&partitionNew{id: 1, queue: 1, uuid: id(2), name: "p", created: 6},
-		&partitionNew{id: 2, queue: 1, uuid: id(3), created: 6, internal: true},
-		&groupSet{id: 1, queue: 1, name: "g", mode: "all", seed: beforeAll, start: beforeAll, seedMax: 2, popped: true},
-		&fileNew{id: 1, bytes: exampleSegment},
-		&fileRuns{id: 1, runs: []partitionRun{{partition: 1, run: run}}},
-		&cursorSet{partition: 1, cursor: cursor{group: 1, committed: 1, inflight: &inflight{lease: id(4), leaseUntil: 16, batchEnd: 3, attemptEnd: 3, attempts: 1}}},
-		&labelSet{labelKey: labelKey{tenant: DefaultTenant, namespace: "q", group: "g"}, mode: "all", seed: beforeAll},
-		&deadLettered{id: id(5), queue: 1, group: "g", partition: 1, offset: 0, storedAt: 0},
-		&spoolDrained{spoolPosition{file: 5, offset: 39}},
+	for _, ev := range []state.Event{
+		&state.QueueSet{ID: 1, UUID: id(1), Tenant: DefaultTenant, Name: "q.t", Namespace: "q", Task: "t", Options: DefaultOptions()},
+		&state.PartitionNew{ID: 1, Queue: 1, UUID: id(2), Name: "p", Created: 6},
+		&state.PartitionNew{ID: 2, Queue: 1, UUID: id(3), Created: 6, Internal: true},
+		&state.GroupSet{ID: 1, Queue: 1, Name: "g", Mode: "all", Seed: state.BeforeAll, Start: state.BeforeAll, SeedMax: 2, Popped: true},
+		&state.FileNew{ID: 1, Bytes: exampleSegment},
+		&state.FileRuns{ID: 1, Runs: []state.PartitionRun{{Partition: 1, Run: run}}},
+		&state.CursorSet{Partition: 1, Cursor: state.Cursor{Group: 1, Committed: 1, Inflight: &state.Inflight{Lease: id(4), LeaseUntil: 16, BatchEnd: 3, AttemptEnd: 3, Attempts: 1}}},
+		&state.LabelSet{LabelKey: state.LabelKey{Tenant: DefaultTenant, Namespace: "q", Group: "g"}, Mode: "all", Seed: state.BeforeAll},
+		&state.DeadLettered{ID: id(5), Queue: 1, Group: "g", Partition: 1, Offset: 0, StoredAt: 0},
+		&state.SpoolDrained{SpoolPosition: state.SpoolPosition{File: 5, Offset: 39}},
 	} {
-		rec.add(ev)
+		rec.Add(ev)
 	}
-	s := newState()
-	s.applyRecord(rec.encoder.buf)
+	s := state.New()
+	s.ApplyRecord(rec.Encoder.Buf)
 	return entriesOf(s)
 }
 
 // entriesOf returns the entries of a base checkpoint of a state.
-func entriesOf(s *state) []byte {
-	entries := s.beginSnapshot()
-	rest := s.walkSnapshot(true, math.MaxInt, func(some []byte) { entries = append(entries, some...) })
+func entriesOf(s *state.State) []byte {
+	entries := s.BeginSnapshot()
+	rest := s.WalkSnapshot(true, math.MaxInt, func(some []byte) { entries = append(entries, some...) })
 	return append(entries, rest...)
 }
 
@@ -256,4 +261,12 @@ func goldenEvents(t testing.TB) (all [][]byte) {
 		all = append(all, raw)
 	}
 	return all
+}
+
+var crcTable = crc32.MakeTable(crc32.Castagnoli)
+
+// frameSum is the checksum of a frame, as the format defines it.
+func frameSum(serial uint64, number uint32, lengths, stored []byte) uint32 {
+	prefix := binary.LittleEndian.AppendUint32(binary.LittleEndian.AppendUint64(nil, serial), number)
+	return crc32.Checksum(slices.Concat(prefix, lengths, stored), crcTable)
 }

@@ -23,7 +23,7 @@ func TestR45_ADeletedGroupBeginsAfresh(t *testing.T) {
 	}
 	// F29: the old lease is refused and brings no group back.
 	r.said(p.ack("a=completed"), errNoConsumer)
-	if len(r.part("p").queue.groups) != 0 {
+	if len(r.part("p").Queue.Groups) != 0 {
 		t.Error("a group is left")
 	}
 	for range 2 {
@@ -49,9 +49,9 @@ func TestR45_AKeptRegistrationSeedsTheNextPop(t *testing.T) {
 	if n := r.deleteGroup("g", nil, false); n != 1 {
 		t.Fatalf("deleted %d cursors", n)
 	}
-	g := r.part("p").queue.groups["g"]
-	if cursors := r.deleteGroup("g", nil, false); g.popped || cursors != 0 {
-		t.Errorf("popped %v, %d cursors", g.popped, cursors)
+	g := r.part("p").Queue.Groups["g"]
+	if cursors := r.deleteGroup("g", nil, false); g.Popped || cursors != 0 {
+		t.Errorf("popped %v, %d cursors", g.Popped, cursors)
 	}
 	r.said(r.leaseless("g", "a=completed"), errNoConsumer)
 	r.reopen()
@@ -91,8 +91,8 @@ func TestDeletingADiscoveryGroupRemovesItsLabels(t *testing.T) {
 	if rows, err := r.b.SetSubscription(t.Context(), DefaultTenant, "g", 1); rows != 2 || err != nil {
 		t.Fatalf("%d rows, %v", rows, err)
 	}
-	if n := r.deleteGroup("g", nil, true); n != 1 || len(r.b.engine.state.labels) != 0 {
-		t.Fatalf("deleted %d cursors, %d labels left", n, len(r.b.engine.state.labels))
+	if n := r.deleteGroup("g", nil, true); n != 1 || len(r.b.engine.State.Labels) != 0 {
+		t.Fatalf("deleted %d cursors, %d labels left", n, len(r.b.engine.State.Labels))
 	}
 	if res := r.popReq(discover); len(res.Messages) != 1 {
 		t.Errorf("popped %d", len(res.Messages))
@@ -126,12 +126,12 @@ func TestS20_ADeletedGroupWakesItsParkedPopsWhichRegisterAfresh(t *testing.T) {
 				done <- res
 			}()
 			r.parked(1)
-			before := r.b.engine.state.queue(DefaultTenant, "ns.x").groups["g"]
+			before := r.b.engine.State.Queue(DefaultTenant, "ns.x").Groups["g"]
 			queue := "ns.x"
 			r.deleteGroup("g", &queue, true)
 			for registered := false; !registered; runtime.Gosched() {
-				r.b.engine.locked(func() {
-					g := r.b.engine.state.queue(DefaultTenant, "ns.x").groups["g"]
+				r.b.engine.Locked(func() {
+					g := r.b.engine.State.Queue(DefaultTenant, "ns.x").Groups["g"]
 					registered = g != nil && g != before
 				})
 			}

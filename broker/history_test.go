@@ -3,6 +3,9 @@ package broker
 import (
 	"fmt"
 	"testing"
+
+	"queend/internal/state"
+	"queend/internal/traffic"
 )
 
 // withHistory keeps the history of traffic for some days.
@@ -97,15 +100,15 @@ func TestOldTrafficIsReadFromTheHistoryUntilItsDaysAreOver(t *testing.T) {
 	check()
 	r.reopen()
 	check()
-	if n := len(trafficOf(r.b.engine.state.queue(DefaultTenant, "q")).minutes); n > 2*minutesKept {
+	if n := len(traffic.Of(r.b.engine.State.Queue(DefaultTenant, "q")).Minutes); n > 2*traffic.MinutesKept {
 		t.Errorf("%d minutes are in memory", n)
 	}
 	r.later(Day)
-	r.b.retention.retain()
+	r.b.retention.Run()
 	r.wantPushed(4*Day, Day, "4320:72 2880:72 ")
 	r.cfg.HistoryDays = 2
 	r.reopen()
-	r.b.retention.retain()
+	r.b.retention.Run()
 	r.wantPushed(4*Day, Day, "2880:72 ")
 }
 
@@ -114,15 +117,15 @@ func TestAnIdleBrokerWritesNoHistory(t *testing.T) {
 	r.push("a")
 	r.later(Minute)
 	r.must(r.b.Maintain())
-	last := r.b.engine.log.Last()
+	last := r.b.engine.Log.Last()
 	for range 10 {
 		r.later(Minute)
-		r.b.telemetry.saveHistory(false)
+		r.b.telemetry.SaveHistory(false)
 	}
-	if got := r.b.engine.log.Last(); got != last {
+	if got := r.b.engine.Log.Last(); got != last {
 		t.Errorf("%d records were written", got-last)
 	}
-	if len(r.b.traffic.unsaved) != 0 {
+	if len(r.b.traffic.Unsaved) != 0 {
 		t.Error("a queue is still busy")
 	}
 }
@@ -130,18 +133,18 @@ func TestAnIdleBrokerWritesNoHistory(t *testing.T) {
 func TestTheHistoryIsNoQueueAndHasNoFigures(t *testing.T) {
 	r := historyRig(t, withHistory(90))
 	r.push("a")
-	totals := r.b.engine.state.totals
+	totals := r.b.engine.State.Totals
 	r.later(Minute)
 	r.must(r.b.Maintain())
-	if r.b.engine.state.queue(DefaultTenant, historyQueue) == nil {
+	if r.b.engine.State.Queue(DefaultTenant, state.HistoryQueue) == nil {
 		t.Fatal("nothing was written")
 	}
 	queues, err := r.b.Queues(r.Context(), DefaultTenant)
 	r.must(err)
-	if len(queues) != 1 || r.b.engine.state.totals != totals || len(r.b.QueueStats()) != 1 {
-		t.Errorf("queues %+v, totals %+v", queues, r.b.engine.state.totals)
+	if len(queues) != 1 || r.b.engine.State.Totals != totals || len(r.b.QueueStats()) != 1 {
+		t.Errorf("queues %+v, totals %+v", queues, r.b.engine.State.Totals)
 	}
-	if len(r.b.traffic.unsaved) != 0 {
+	if len(r.b.traffic.Unsaved) != 0 {
 		t.Error("writing the history is counted")
 	}
 }
@@ -163,12 +166,12 @@ func TestAFullDiskPutsTheHistoryOff(t *testing.T) {
 	r.push("a")
 	r.later(Minute)
 	setDiskFull(r.b.engine, true)
-	r.b.telemetry.saveHistory(false)
-	if r.b.engine.state.queue(DefaultTenant, historyQueue) != nil {
+	r.b.telemetry.SaveHistory(false)
+	if r.b.engine.State.Queue(DefaultTenant, state.HistoryQueue) != nil {
 		t.Error("written on a full disk")
 	}
 	setDiskFull(r.b.engine, false)
-	r.b.telemetry.saveHistory(false)
+	r.b.telemetry.SaveHistory(false)
 	r.reopen()
 	r.wantPushed(Hour, Minute, "1:1 ")
 }

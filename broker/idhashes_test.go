@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"queend"
+	"queend/internal/store"
 	"queend/segment"
 )
 
@@ -14,7 +15,7 @@ func twins() (a, b string) {
 	seen := map[uint64]string{}
 	for i := 0; a == ""; i++ {
 		b = fmt.Sprint("id-", i)
-		half := segment.Hash([]byte(b)) >> hashHalf
+		half := segment.Hash([]byte(b)) >> store.HashHalf
 		a, seen[half] = seen[half], b
 	}
 	return a, b
@@ -25,10 +26,10 @@ func TestIDsThatShareHalfOfTheirHashAreToldApart(t *testing.T) {
 	l := newLane(t, openTest(t, testConfig(t.TempDir(), c)), c, DefaultOptions())
 	a, b := twins()
 	l.push(1, a, b)
-	l.push(1, slices.Repeat([]string{"other"}, 2*idChunk)...) // too many to compare one by one
+	l.push(1, slices.Repeat([]string{"other"}, 2*store.IDChunk)...) // too many to compare one by one
 	l.flush()
 	for i, txn := range []string{a, b} {
-		if m := l.lookup(txn, 0, 0, l.p().end-1); !m.found || m.offset != queend.Offset(i) {
+		if m := l.lookup(txn, 0, 0, l.p().End-1); !m.Found || m.Offset != queend.Offset(i) {
 			t.Errorf("%s is at %+v, want offset %d", txn, m, i)
 		}
 	}

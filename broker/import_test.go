@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"queend"
+	"queend/internal/engine"
+	"queend/internal/state"
 )
 
 func (r *rig) imports(in Import) Imported {
@@ -23,9 +25,9 @@ func TestAnImportPutsGroupsWhereTheyWere(t *testing.T) {
 	r.flushed()
 	begun := r.now - Hour
 	in := Import{Groups: []ImportGroup{
-		{Name: "audit", Mode: "new", Start: begun, Cursors: []ImportCursor{{"p", 2}, {"empty", 0}}},
-		{Name: "latest", Mode: "all", Start: -1, Conflation: true, Cursors: []ImportCursor{{"p", 1}}},
-		{Cursors: []ImportCursor{{"p", 3}}},
+		{Name: "audit", Mode: "new", Start: begun, Cursors: []ImportCursor{{Partition: "p", Next: 2}, {Partition: "empty", Next: 0}}},
+		{Name: "latest", Mode: "all", Start: -1, Conflation: true, Cursors: []ImportCursor{{Partition: "p", Next: 1}}},
+		{Cursors: []ImportCursor{{Partition: "p", Next: 3}}},
 	}}
 	if got := r.imports(in); got != (Imported{Groups: 3, Cursors: 4}) {
 		t.Fatalf("%+v", got)
@@ -36,7 +38,7 @@ func TestAnImportPutsGroupsWhereTheyWere(t *testing.T) {
 	if res := r.popReq(func(q *PopRequest) { q.Group = "latest" }); len(res.Messages) != 1 || string(res.Messages[0].TxnID) != "c" {
 		t.Errorf("the conflating group gets %+v", res.Messages)
 	}
-	if g := r.part("empty").queue.groups["audit"]; g.mode != "new" || g.start != begun {
+	if g := r.part("empty").Queue.Groups["audit"]; g.Mode != "new" || g.Start != begun {
 		t.Errorf("group %+v", g)
 	}
 	// Again: nothing that moved on goes back.
@@ -76,7 +78,7 @@ func TestAnImportedDeadLetterIsOneLikeAnyOther(t *testing.T) {
 			t.Fatalf("%+v", l)
 		}
 	}
-	if got := r.b.engine.state.totals.DeadLetters; got != 0 {
+	if got := r.b.engine.State.Totals.DeadLetters; got != 0 {
 		t.Errorf("%d failures are counted", got)
 	}
 	if got := r.imports(Import{Letters: in.Letters[1:]}); got != (Imported{Known: 1}) {
@@ -97,9 +99,9 @@ func TestARefusedImportChangesNothing(t *testing.T) {
 		queue string
 		next  queend.Offset
 		code  ErrorCode
-	}{{"nowhere", 1, CodeNotFound}, {tracesQueue, 1, CodeNameTooLong}, {"q", 2, CodeBadRequest}, {"q", -1, CodeBadRequest}} {
+	}{{"nowhere", 1, CodeNotFound}, {state.TracesQueue, 1, CodeNameTooLong}, {"q", 2, CodeBadRequest}, {"q", -1, CodeBadRequest}} {
 		_, err := r.b.Import(t.Context(), Import{Tenant: DefaultTenant, Queue: c.queue, Letters: []ImportLetter{{TxnID: []byte("x"), Payload: []byte("1")}},
-			Groups: []ImportGroup{{Name: "g", Cursors: []ImportCursor{{"new", 0}, {"p", c.next}}}}})
+			Groups: []ImportGroup{{Name: "g", Cursors: []ImportCursor{{Partition: "new", Next: 0}, {Partition: "p", Next: c.next}}}}})
 		r.wantCode(err, c.code)
 	}
 	sameDump(t, "after refusals", before, dump(t, r.b))
@@ -113,7 +115,7 @@ func TestAnImportThatExceedsARecordIsRefused(t *testing.T) {
 	r.push("a")
 	letter := ImportLetter{Partition: "p", Offset: queend.NoOffset, TxnID: []byte("t"), Payload: make([]byte, 16<<20)}
 	_, err := r.b.Import(context.Background(), Import{
-		Tenant: DefaultTenant, Queue: "q", Letters: slices.Repeat([]ImportLetter{letter}, maxAtomicRecord/len(letter.Payload)+1),
+		Tenant: DefaultTenant, Queue: "q", Letters: slices.Repeat([]ImportLetter{letter}, engine.MaxAtomicRecord/len(letter.Payload)+1),
 	})
 	if r.wantCode(err, CodeBadRequest); !strings.Contains(err.Error(), "too large") || r.letters() != "" {
 		t.Errorf("%v, with the dead letters %q", err, r.letters())

@@ -9,15 +9,18 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"queend/internal/engine"
+	"queend/internal/store"
 )
 
 // jobStatus returns what Health says of a job.
-func (r *rig) jobStatus(j job) JobStatus { return r.b.Health().Jobs[j] }
+func (r *rig) jobStatus(j engine.Job) JobStatus { return r.b.Health().Jobs[j] }
 
 // hide makes every access below dir fail, even for root, until restore is called.
 func (r *rig) hide(dir string) (restore func()) {
 	r.Helper()
-	r.b.store.files.close()
+	r.b.store.Files.Close()
 	r.must(os.Rename(dir, dir+".away"))
 	r.must(os.WriteFile(dir, nil, 0o600))
 	return func() {
@@ -29,42 +32,42 @@ func (r *rig) hide(dir string) (restore func()) {
 func TestAFailedJobIsReportedUntilItsRetrySucceeds(t *testing.T) {
 	names := newRig(t).b.Health().Jobs
 	for _, c := range []struct {
-		job  job
+		job  engine.Job
 		fail func(r *rig) (restore func()) // makes the job due, and the disk fail
 	}{
-		{jobFlush, func(r *rig) func() {
+		{engine.JobFlush, func(r *rig) func() {
 			r.push("a")
-			r.later(r.b.engine.cfg.SealAgeSeconds * Second)
+			r.later(r.b.engine.Config.SealAgeSeconds * Second)
 			return r.hide(filepath.Join(r.cfg.Dir, "segments"))
 		}},
-		{jobMerge, func(r *rig) func() {
-			for _, id := range series("m", mergeFan) {
+		{engine.JobMerge, func(r *rig) func() {
+			for _, id := range series("m", store.MergeFan) {
 				r.push(id)
 				r.flushed()
 			}
 			return r.hide(filepath.Join(r.cfg.Dir, "segments"))
 		}},
-		{jobCheckpoint, func(r *rig) func() {
-			r.b.engine.cfg.CheckpointBytes = 1
+		{engine.JobCheckpoint, func(r *rig) func() {
+			r.b.engine.Config.CheckpointBytes = 1
 			r.push("a")
 			restore := r.hide(filepath.Join(r.cfg.Dir, "checkpoints"))
 			return func() {
 				restore()
-				r.b.engine.cfg.CheckpointBytes = 1 << 30 // only the failure makes it due now
+				r.b.engine.Config.CheckpointBytes = 1 << 30 // only the failure makes it due now
 			}
 		}},
-		{jobCleanup, func(r *rig) func() {
+		{engine.JobCleanup, func(r *rig) func() {
 			r.checkpointed(true)
-			oldest := r.b.store.chains()[0].files[0].path
+			oldest := r.b.store.Chains()[0].Files[0].Path
 			r.checkpointed(true)
 			r.must(os.Remove(oldest))
 			r.must(os.MkdirAll(filepath.Join(oldest, "busy"), 0o700))
-			if err := r.b.store.checkpointNow(true, false); err == nil {
+			if err := r.b.store.CheckpointNow(true, false); err == nil {
 				r.Fatal("the oldest checkpoint was deleted")
 			}
 			return func() { r.must(os.Remove(filepath.Join(oldest, "busy"))) }
 		}},
-		{jobRetention, func(r *rig) func() {
+		{engine.JobRetention, func(r *rig) func() {
 			r.options(func(o *Options) { o.MaxWaitTimeSeconds = 60 })
 			r.push("a")
 			r.later(50 * Second)
@@ -73,34 +76,34 @@ func TestAFailedJobIsReportedUntilItsRetrySucceeds(t *testing.T) {
 			r.later(11 * Second)
 			return r.hide(filepath.Join(r.cfg.Dir, "segments"))
 		}},
-		{jobDelete, func(r *rig) func() {
+		{engine.JobDelete, func(r *rig) func() {
 			r.push("a")
 			r.flushed()
 			_, err := r.b.DeleteQueue(r.Context(), DefaultTenant, "q")
 			r.must(err)
-			r.must(r.b.store.mergeIfDue())
-			r.must(r.b.engine.awaitSynced(r.b.engine.log.Last()))
+			r.must(r.b.store.MergeIfDue())
+			r.must(r.b.engine.AwaitSynced(r.b.engine.Log.Last()))
 			return r.hide(filepath.Join(r.cfg.Dir, "segments"))
 		}},
-		{jobSpool, func(r *rig) func() {
+		{engine.JobSpool, func(r *rig) func() {
 			r.maintenance(true)
 			r.spoolTo("q", "p", "a")
 			r.maintenance(false)
 			return r.hide(filepath.Join(r.cfg.Dir, "spool"))
 		}},
-		{jobHistory, func(r *rig) func() {
+		{engine.JobHistory, func(r *rig) func() {
 			r.cfg.HistoryDays = 1
 			r.reopen()
 			r.push("a")
 			r.reopen()
 			restore := r.hide(filepath.Join(r.cfg.Dir, "segments"))
-			r.b.telemetry.initHistory()
+			r.b.telemetry.InitHistory()
 			return restore
 		}},
-		{jobDiskCheck, func(r *rig) func() {
-			before := r.b.engine.cfg.StatDisk
-			r.b.engine.cfg.StatDisk = func(string) (uint64, uint64, error) { return 0, 0, syscall.EIO }
-			return func() { r.b.engine.cfg.StatDisk = before }
+		{engine.JobDiskCheck, func(r *rig) func() {
+			before := r.b.engine.Config.StatDisk
+			r.b.engine.Config.StatDisk = func(string) (uint64, uint64, error) { return 0, 0, syscall.EIO }
+			return func() { r.b.engine.Config.StatDisk = before }
 		}},
 	} {
 		t.Run(names[c.job].Name, func(t *testing.T) {
@@ -116,7 +119,7 @@ func TestAFailedJobIsReportedUntilItsRetrySucceeds(t *testing.T) {
 				t.Errorf("the log says:\n%s", &logged)
 			}
 			restore()
-			r.later(retryAfter)
+			r.later(store.RetryAfter)
 			r.must(errors.Join(r.b.Maintain(), r.b.DrainSpool()))
 			if h := r.b.Health(); h.Degraded() || h.Jobs[c.job].Failures != failed.Failures {
 				t.Errorf("after the repair: %+v", h.Jobs)

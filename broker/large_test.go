@@ -10,6 +10,11 @@ import (
 	"testing"
 
 	"queend"
+	"queend/internal/admin"
+	"queend/internal/engine"
+	"queend/internal/scan"
+	"queend/internal/state"
+	"queend/internal/store"
 	"queend/segment"
 )
 
@@ -25,7 +30,7 @@ func (r *rig) pushWide(n int) {
 }
 
 func TestAPopFindsAMessageThatTheSweepOfItsGroupHasNotReached(t *testing.T) {
-	const n = 2*sweepStep + 5
+	const n = 2*engine.SweepStep + 5
 	r := newRig(t)
 	r.pushWide(n)
 	r.later(Second)
@@ -37,17 +42,17 @@ func TestAPopFindsAMessageThatTheSweepOfItsGroupHasNotReached(t *testing.T) {
 }
 
 func TestChangedOptionsReachEveryPartitionOfALargeQueue(t *testing.T) {
-	const n = 2*sweepStep + 5
+	const n = 2*engine.SweepStep + 5
 	r := newRig(t)
 	r.options(func(o *Options) { o.DelayedProcessing = 3600 })
 	r.pushWide(n)
 	r.pop(1).want("")
 	r.options(func(o *Options) { o.DelayedProcessing, o.MaxWaitTimeSeconds = 0, 60 })
 	ready := func() int { return r.b.Stats().Ready }
-	if ready() != sweepStep {
-		t.Fatalf("%d partitions were examined within the record, want %d", ready(), sweepStep)
+	if ready() != engine.SweepStep {
+		t.Fatalf("%d partitions were examined within the record, want %d", ready(), engine.SweepStep)
 	}
-	for r.b.engine.anySweep() {
+	for r.b.engine.AnySweep() {
 		r.b.Tick()
 	}
 	if ready() != n {
@@ -61,15 +66,15 @@ func TestChangedOptionsReachEveryPartitionOfALargeQueue(t *testing.T) {
 }
 
 func TestALargeQueueIsSoughtAndDeletedInSeveralRecords(t *testing.T) {
-	const n = maxAtomicDelete + 1
+	const n = admin.MaxAtomicDelete + 1
 	r, ctx := newRig(t), context.Background()
 	r.pushWide(n)
 	first := r.pop(1)
 	first.ack(string(first.Messages[0].TxnID) + "=dlq")
 	inSeveralRecords := func(what string, do func()) {
-		before := r.b.engine.log.Last()
-		if do(); r.b.engine.log.Last()-before < n/bulkStep {
-			t.Errorf("%s took %d records", what, r.b.engine.log.Last()-before)
+		before := r.b.engine.Log.Last()
+		if do(); r.b.engine.Log.Last()-before < n/scan.BulkStep {
+			t.Errorf("%s took %d records", what, r.b.engine.Log.Last()-before)
 		}
 		r.reopen()
 	}
@@ -84,7 +89,7 @@ func TestALargeQueueIsSoughtAndDeletedInSeveralRecords(t *testing.T) {
 			t.Fatalf("existed %v, %v", existed, err)
 		}
 	})
-	if s := r.b.Stats(); s.Queues+s.Partitions+s.DeadLetters+r.b.engine.state.deadLetterIndex.len() != 0 {
+	if s := r.b.Stats(); s.Queues+s.Partitions+s.DeadLetters+r.b.engine.State.DeadLetterIndex.Len() != 0 {
 		t.Errorf("%d queues, %d partitions and %d dead letters are left", s.Queues, s.Partitions, s.DeadLetters)
 	}
 }
@@ -131,7 +136,7 @@ func TestPagesOfDeadLettersEqualThoseOfAPlainList(t *testing.T) {
 		}
 		page, err := r.b.DeadLetters(ctx, query)
 		r.must(err)
-		same := slices.EqualFunc(page.Letters, within(want, Page{query.Offset, query.Limit}), func(l DeadLetter, id queend.ID) bool { return l.ID == id })
+		same := slices.EqualFunc(page.Letters, scan.Within(want, Page{Offset: query.Offset, Limit: query.Limit}), func(l DeadLetter, id queend.ID) bool { return l.ID == id })
 		if !same || page.Total != len(want) {
 			t.Fatalf("step %d, %+v: %d of %d dead letters, want others of %d", step, query, len(page.Letters), page.Total, len(want))
 		}
@@ -139,9 +144,9 @@ func TestPagesOfDeadLettersEqualThoseOfAPlainList(t *testing.T) {
 }
 
 func TestLargeMessagesAreReadAFewAtATime(t *testing.T) {
-	const n, size = 12, readChunkBytes / 4
+	const n, size = 12, scan.ReadChunkBytes / 4
 	r := newRig(t)
-	var keys []*partition
+	var keys []*state.Partition
 	for i := range n {
 		name := fmt.Sprint("p", i)
 		_, err := r.b.Push(context.Background(), DefaultTenant, nil, []PushItem{{Queue: "q", Partition: name, TxnID: []byte(name), Payload: make([]byte, size)}})
@@ -150,13 +155,13 @@ func TestLargeMessagesAreReadAFewAtATime(t *testing.T) {
 	}
 	r.flushed()
 	seen := 0
-	r.must(readEach(newScanner(r.b.engine, r.b.store), keys, func(_ *idLookup, messages *messageLoader, p *partition) (segment.Message, bool, bool) {
-		if messages.loaded > readChunkBytes+size {
-			t.Errorf("%d bytes are loaded at once", messages.loaded)
+	r.must(scan.ReadEach(scan.New(r.b.engine, r.b.store), keys, func(_ *store.IDLookup, messages *store.MessageLoader, p *state.Partition) (segment.Message, bool, bool) {
+		if messages.Loaded > scan.ReadChunkBytes+size {
+			t.Errorf("%d bytes are loaded at once", messages.Loaded)
 		}
-		return messages.get(p, 0)
+		return messages.Get(p, 0)
 	}, func(m segment.Message) bool {
-		if string(m.TxnID) != keys[seen].name {
+		if string(m.TxnID) != keys[seen].Name {
 			t.Errorf("message %d is %s", seen, m.TxnID)
 		}
 		seen++
@@ -169,7 +174,7 @@ func TestLargeMessagesAreReadAFewAtATime(t *testing.T) {
 
 func TestASurveyEndsAtItsDeadline(t *testing.T) {
 	r := newRig(t)
-	r.pushWide(2 * scanStep)
+	r.pushWide(2 * scan.Step)
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	seen := 0
@@ -178,7 +183,7 @@ func TestASurveyEndsAtItsDeadline(t *testing.T) {
 		cancel()
 		return nil
 	})
-	if r.wantCode(err, CodeTimeout); seen != scanStep {
+	if r.wantCode(err, CodeTimeout); seen != scan.Step {
 		t.Errorf("%d partitions were listed", seen)
 	}
 }

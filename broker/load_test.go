@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"queend"
+	"queend/internal/state"
 )
 
 // load is producers and consumers on a broker whose storage works without
@@ -119,17 +120,17 @@ func TestNothingIsLostWhileTheStorageWorks(t *testing.T) {
 	cfg.TailBytes, cfg.AdmitBytes = 16<<10, -1
 	b := openTest(t, cfg)
 	l := &load{t: t, b: b, stop: make(chan struct{}), sent: map[string]queend.ID{}, got: map[string]int{}}
-	b.engine.locked(func() {
-		rec := b.engine.begin()
+	b.engine.Locked(func() {
+		rec := b.engine.Begin()
 		for q := range loadQueues {
 			opts := DefaultOptions()
 			opts.RetentionEnabled, opts.CompletedRetentionSeconds = true, 1
-			rec.add(&queueSet{
-				id: queend.QueueID(q + 1), uuid: b.engine.newID(rec.timestamp), tenant: DefaultTenant, name: fmt.Sprint("q", q),
-				created: rec.timestamp, options: opts,
+			rec.Add(&state.QueueSet{
+				ID: queend.QueueID(q + 1), UUID: b.engine.MintID(rec.Timestamp), Tenant: DefaultTenant, Name: fmt.Sprint("q", q),
+				Created: rec.Timestamp, Options: opts,
 			})
 		}
-		b.engine.commit(rec)
+		b.engine.Commit(rec)
 	})
 	var producers, others sync.WaitGroup
 	for who := range 4 {

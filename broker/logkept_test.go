@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"testing"
+
+	"queend/internal/store"
 )
 
 func TestALargeStateIsWrittenWholeSeldomUnlessTheDiskIsFull(t *testing.T) {
@@ -23,19 +25,19 @@ func TestALargeStateIsWrittenWholeSeldomUnlessTheDiskIsFull(t *testing.T) {
 		// grow adds bytes to the log, and returns the newest base and the size of the log after that.
 		grow := func(bytes int64) (serial uint64, base, log int64) {
 			l.push(int(bytes), fmt.Sprint(len(l.all)))
-			if err := b.engine.await(context.Background(), b.engine.log.Last()); err != nil {
+			if err := b.engine.Await(context.Background(), b.engine.Log.Last()); err != nil {
 				t.Fatal(err)
 			}
-			if err := b.store.checkpointIfDue(cfg.Now()); err != nil {
+			if err := b.store.CheckpointIfDue(cfg.Now()); err != nil {
 				t.Fatal(err)
 			}
-			chains := b.store.chains()
-			newest := chains[len(chains)-1].files[0]
-			return newest.serial, newest.size, b.engine.log.Stats().DiskBytes
+			chains := b.store.Chains()
+			newest := chains[len(chains)-1].Files[0]
+			return newest.Serial, newest.Size, b.engine.Log.Stats().DiskBytes
 		}
 		l.flush()
 		first, base, _ := grow(1)
-		if serial, _, _ := grow(logPerBase / 2 * base); serial != first {
+		if serial, _, _ := grow(store.LogPerBase / 2 * base); serial != first {
 			t.Fatal("a base is written for half of the log that is worth one")
 		}
 		setDiskFull(b.engine, full)
@@ -44,7 +46,7 @@ func TestALargeStateIsWrittenWholeSeldomUnlessTheDiskIsFull(t *testing.T) {
 			more = 1
 		}
 		serial, _, log := grow(more)
-		for i := 0; !full && serial == first && i < logPerBase/2; i++ {
+		for i := 0; !full && serial == first && i < store.LogPerBase/2; i++ {
 			serial, _, log = grow(more)
 		}
 		if log > 4*base {

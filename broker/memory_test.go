@@ -73,7 +73,7 @@ func TestF16IdleThingsTakeWhatIsDocumented(t *testing.T) {
 		ids[i] = fmt.Sprint("id", i)
 	}
 	r.pushTo("ids", "p", ids...)
-	if fresh := &r.b.engine.state.tailIDs; fresh.Len() < len(ids) || fresh.Bytes() > 32*fresh.Len() {
+	if fresh := &r.b.engine.State.TailIDs; fresh.Len() < len(ids) || fresh.Bytes() > 32*fresh.Len() {
 		t.Errorf("%d ids in no segment take %d bytes, at most 32 each are documented", fresh.Len(), fresh.Bytes())
 	} else {
 		t.Logf("an id in no segment: %d bytes", fresh.Bytes()/fresh.Len())

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"queend"
+	"queend/internal/store"
 )
 
 // A merge makes runs longer, and ids quicker to find. It must not copy what has
@@ -38,12 +39,12 @@ func TestFilesAreNotMergedForNothing(t *testing.T) {
 		"random ids":                               {random, 20_000, 1, true},
 		"few bytes at a time":                      {rising, 500, 1, true},
 		"partitions written often":                 {random, 30_000, 2, true},
-		"partitions written seldom":                {random, 30_000, mergeFan, false},
-		"small files of partitions written seldom": {random, 500, mergeFan, true},
+		"partitions written seldom":                {random, 30_000, store.MergeFan, false},
+		"small files of partitions written seldom": {random, 500, store.MergeFan, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			rig := newRig(t, func(c *Config) { c.SegmentBytes = 2 << 20 })
-			const flushes = 2 * mergeFan
+			const flushes = 2 * store.MergeFan
 			for flush := range flushes {
 				var items []PushItem
 				for i := range 10 {
@@ -53,8 +54,8 @@ func TestFilesAreNotMergedForNothing(t *testing.T) {
 				rig.must(err)
 				rig.flushed()
 			}
-			rig.must(rig.b.store.mergeIfDue())
-			if files := len(rig.b.engine.state.catalog.Files); (files < flushes) != row.merged {
+			rig.must(rig.b.store.MergeIfDue())
+			if files := len(rig.b.engine.State.Catalog.Files); (files < flushes) != row.merged {
 				t.Errorf("%d files after %d flushes", files, flushes)
 			}
 			got := 0

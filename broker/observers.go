@@ -1,63 +1,66 @@
 package broker
 
-import "queend"
+import (
+	"queend"
+	"queend/internal/state"
+)
 
 // observers passes the changes of the state on to the packages that derive something from it.
 type observers struct{ b *Broker }
 
-func (o observers) QueueChanging(q *queue) { o.b.delivery.queueChanging(q) }
+func (o observers) QueueChanging(q *state.Queue) { o.b.delivery.QueueChanging(q) }
 
-func (o observers) QueueChanged(q *queue) {
-	o.b.delivery.queueChanged(q)
-	o.b.retention.optionsChanged(q)
+func (o observers) QueueChanged(q *state.Queue) {
+	o.b.delivery.QueueChanged(q)
+	o.b.retention.OptionsChanged(q)
 }
 
-func (o observers) PartitionAdded(p *partition) {
-	o.b.traffic.notePartition(p, Traffic{PartitionsCreated: 1})
+func (o observers) PartitionAdded(p *state.Partition) {
+	o.b.traffic.NotePartition(p, Traffic{PartitionsCreated: 1})
 }
 
-func (o observers) PartitionChanging(p *partition) { o.b.retention.partitionChanging(p) }
+func (o observers) PartitionChanging(p *state.Partition) { o.b.retention.PartitionChanging(p) }
 
-func (o observers) PartitionRemoving(p *partition) {
-	o.b.traffic.notePartition(p, Traffic{PartitionsDeleted: 1})
-	o.b.delivery.forgetLeases(p)
+func (o observers) PartitionRemoving(p *state.Partition) {
+	o.b.traffic.NotePartition(p, Traffic{PartitionsDeleted: 1})
+	o.b.delivery.PartitionRemoving(p)
 }
 
-func (o observers) Appended(p *partition, n int) {
-	o.b.traffic.notePush(p, n)
-	o.b.store.tailGrew(p)
-	o.b.retention.watchRetention(p)
-	o.b.delivery.appended(p)
+func (o observers) Appended(p *state.Partition, n int) {
+	o.b.traffic.NotePush(p, n)
+	o.b.store.TailGrew(p)
+	o.b.retention.Watch(p)
+	o.b.delivery.Appended(p)
 }
 
-func (o observers) Trimmed(p *partition, from queend.Offset) {
-	o.b.traffic.noteRemoved(p, from)
-	o.b.delivery.updateAllGroups(p)
+func (o observers) Trimmed(p *state.Partition, from queend.Offset) {
+	o.b.traffic.NoteRemoved(p, from)
+	o.b.delivery.UpdateAllGroups(p)
 }
 
-func (o observers) GroupChanged(g *group, isNew bool) {
-	o.b.retention.groupsChanged(g.queue)
-	o.b.delivery.groupChanged(g, isNew)
+func (o observers) GroupChanged(g *state.Group, isNew bool) {
+	o.b.retention.GroupsChanged(g.Queue)
+	o.b.delivery.GroupChanged(g, isNew)
 }
 
-func (o observers) GroupRemoving(g *group) {
-	o.b.retention.groupsChanged(g.queue)
-	o.b.delivery.groupRemoving(g)
+func (o observers) GroupRemoving(g *state.Group) {
+	o.b.retention.GroupsChanged(g.Queue)
+	o.b.delivery.GroupRemoving(g)
 }
 
-func (o observers) LabelAdded(l *label) { o.b.delivery.labelAdded(l) }
+func (o observers) LabelAdded(l *state.Label) { o.b.delivery.LabelAdded(l) }
 
-func (o observers) LabelRemoved(l *label) { o.b.delivery.labelRemoved(l) }
+func (o observers) LabelRemoved(l *state.Label) { o.b.delivery.LabelRemoved(l) }
 
-func (o observers) CursorChanged(p *partition, g *group, old, cur *cursor) {
-	o.b.delivery.cursorChanged(p, g, old, cur)
+func (o observers) CursorChanged(p *state.Partition, g *state.Group, old, cur *state.Cursor) {
+	o.b.delivery.CursorChanged(p, g, old, cur)
 }
 
-func (o observers) DeadLetterAdded(l *deadLetter) {
-	o.b.retention.deadLettersChanged(l.queue)
-	o.b.traffic.recordTraffic(l.queue, l.failedAt, &Traffic{DeadLetters: 1})
+func (o observers) DeadLetterAdded(l *state.DeadLetter) {
+	o.b.retention.DeadLettersChanged(l.Queue)
+	o.b.traffic.Record(l.Queue, l.FailedAt, &Traffic{DeadLetters: 1})
 }
 
-func (o observers) DeadLetterRemoved(l *deadLetter) { o.b.retention.deadLettersChanged(l.queue) }
+func (o observers) DeadLetterRemoved(l *state.DeadLetter) { o.b.retention.DeadLettersChanged(l.Queue) }
 
-func (o observers) FlagsChanged() { o.b.delivery.flagsChanged() }
+func (o observers) FlagsChanged() { o.b.delivery.FlagsChanged() }

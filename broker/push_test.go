@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"queend"
+	"queend/internal/produce"
 )
 
 func TestAPushTooLargeForOnePartitionStoresNoneOfItsItemsThere(t *testing.T) {
@@ -24,7 +25,7 @@ func TestAPushTooLargeForOnePartitionStoresNoneOfItsItemsThere(t *testing.T) {
 		if results[i].Status != want {
 			t.Errorf("item %d: %+v", i, results[i])
 		}
-		if want == PushFailed && (results[i].Error != errTooLarge || results[i].Offset != queend.NoOffset || !results[i].ID.IsZero()) {
+		if want == PushFailed && (results[i].Error != produce.ReasonTooLarge || results[i].Offset != queend.NoOffset || !results[i].ID.IsZero()) {
 			t.Errorf("item %d: %+v", i, results[i])
 		}
 	}
@@ -60,9 +61,9 @@ func isUUIDv7(id queend.ID) bool { return id[6]>>4 == 7 && id[8]>>6 == 0b10 }
 func TestAMessageIDDoesNotCountIntoItsVariant(t *testing.T) {
 	r := newRig(t)
 	for range 100 {
-		id := r.b.engine.nextID(queend.ID{}, r.now)
+		id := r.b.engine.NextMessageID(queend.ID{}, r.now)
 		binary.BigEndian.PutUint64(id[8:], binary.BigEndian.Uint64(id[8:])+1<<60) // more than any push has
-		if next := r.b.engine.nextID(id, r.now); !isUUIDv7(next) || next == id {
+		if next := r.b.engine.NextMessageID(id, r.now); !isUUIDv7(next) || next == id {
 			t.Fatalf("%s follows %s", next, id)
 		}
 	}

@@ -5,18 +5,21 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"queend/internal/delivery"
+	"queend/internal/produce"
 )
 
 func TestALargePushKeepsTheOrderOfItsAnswersAndOfEachPartition(t *testing.T) {
 	r := newRig(t)
-	const count, partitions = 3 * partItems, 700
+	const count, partitions = 3 * produce.PartItems, 700
 	var items []PushItem
 	for i := range count {
 		items = append(items, PushItem{
 			Queue: fmt.Sprint("q", i%2), Partition: fmt.Sprint("p", i%partitions), TxnID: fmt.Append(nil, i), Payload: fmt.Append(nil, i),
 		})
 	}
-	items = append(items, items[5], items[partItems+5]) // again, far from the first ones
+	items = append(items, items[5], items[produce.PartItems+5]) // again, far from the first ones
 	results, err := r.b.Push(context.Background(), DefaultTenant, nil, items)
 	r.must(err)
 	next := map[string]int64{}
@@ -32,7 +35,7 @@ func TestALargePushKeepsTheOrderOfItsAnswersAndOfEachPartition(t *testing.T) {
 			t.Errorf("a repeated id was %v", res.Status)
 		}
 	}
-	if got := r.b.engine.state.totals.PushRequests; got != 1 {
+	if got := r.b.engine.State.Totals.PushRequests; got != 1 {
 		t.Errorf("one push counts as %d", got)
 	}
 }
@@ -51,9 +54,9 @@ func TestPinnedPopsThatLeftHoldNoNames(t *testing.T) {
 		}()
 	}
 	names := func() (n int) {
-		r.b.engine.locked(func() {
-			for _, g := range r.b.engine.state.groups {
-				n += len(deliveryOf(g).pinned)
+		r.b.engine.Locked(func() {
+			for _, g := range r.b.engine.State.Groups {
+				n += len(delivery.Of(g).Pinned)
 			}
 		})
 		return n

@@ -6,20 +6,23 @@ import (
 	"math/rand/v2"
 	"sync"
 	"testing"
+
+	"queend/internal/admin"
+	"queend/internal/scan"
 )
 
 // A large queue loses its partitions while it still exists, so requests and background
 // jobs meet partitions that had messages and leases a moment ago.
 func TestALargeQueueIsDeletedWhileItIsInUse(t *testing.T) {
-	const n = maxAtomicDelete + 1
+	const n = admin.MaxAtomicDelete + 1
 	r, ctx := newRig(t), context.Background()
 	r.pushWide(n)
 	r.flushed()
 	// Partitions are deleted in order, so each request goes to one of the next.
 	next := func(random *rand.Rand) (name string) {
-		r.b.engine.locked(func() {
-			if q := r.b.engine.state.queue(DefaultTenant, "q"); q != nil {
-				name = fmt.Sprint("p", max(n-q.byName.len(), 0)+random.IntN(scanStep))
+		r.b.engine.Locked(func() {
+			if q := r.b.engine.State.Queue(DefaultTenant, "q"); q != nil {
+				name = fmt.Sprint("p", max(n-q.ByName.Len(), 0)+random.IntN(scan.Step))
 			}
 		})
 		return name

@@ -64,7 +64,7 @@ func TestF47RetentionBehindASlowGroupLeavesNoDepth(t *testing.T) {
 	r.popAs("g", 1).ack("a=completed")
 	r.options(func(o *Options) { o.RetentionEnabled, o.RetentionSeconds = true, 10 })
 	r.later(11 * Second)
-	r.b.retention.retain()
+	r.b.retention.Run()
 	r.owes("g", 0, 0)
 	groups, err := r.b.ConsumerGroups(background, DefaultTenant)
 	r.must(err)
@@ -134,7 +134,7 @@ func TestListingsAddUp(t *testing.T) {
 
 // clock is the broker's clock, which stamps may have taken ahead of r.now.
 func (r *rig) clock() (now int64) {
-	r.b.engine.locked(func() { now = r.b.engine.now() })
+	r.b.engine.Locked(func() { now = r.b.engine.Now() })
 	return now
 }
 
@@ -145,7 +145,7 @@ func TestLagIsExactInMessagesAndTime(t *testing.T) {
 		for i := range 5 {
 			r.pushTo("q", "p", fmt.Sprint("a", i))
 			r.pushTo("q", "o", fmt.Sprint("b", i))
-			stamps = append(stamps, r.part("p").lastPush)
+			stamps = append(stamps, r.part("p").LastPush)
 			r.later(100 * Second)
 		}
 		if flushed {
@@ -239,7 +239,7 @@ func TestTheWholeMinuteOfToBelongsToAPage(t *testing.T) {
 	var at []int64
 	for i := range 4 {
 		r.push(fmt.Sprint("a", i))
-		at = append(at, r.part("p").lastPush)
+		at = append(at, r.part("p").LastPush)
 		r.later(30 * Second)
 	}
 	r.browses("a1 a0", func(q *MessagesQuery) { q.To = at[0] })
@@ -261,7 +261,7 @@ func TestBrowsingMergesPartitionsByTime(t *testing.T) {
 		name := fmt.Sprint("p", rnd.IntN(7))
 		id := fmt.Sprint("m", i)
 		r.pushTo("q", name, id)
-		all = append(all, sent{id, r.part(name).lastPush, r.part(name).id})
+		all = append(all, sent{id, r.part(name).LastPush, r.part(name).ID})
 		r.later(int64(rnd.IntN(3)) * Millisecond)
 		if rnd.IntN(40) == 0 {
 			r.flushed()
@@ -298,7 +298,7 @@ func TestAMessageIsFoundByItsAddress(t *testing.T) {
 		if flushed {
 			r.flushed()
 		}
-		pid := r.part("p").uuid.String()
+		pid := r.part("p").UUID.String()
 		d, err := r.b.MessageByAddress(background, DefaultTenant, pid, []byte("a"))
 		r.must(err)
 		if d.Status != StatusDeadLetter || d.Error != "broken" || d.Retries != 0 || len(d.Groups) != 1 || !d.Groups[0].Consumed ||

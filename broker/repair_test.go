@@ -155,7 +155,7 @@ func TestRepairCutsADamagedLogAndCountsWhatFollows(t *testing.T) {
 	r := newRig(t)
 	for _, id := range []string{"a", "b", "c", "d"} {
 		r.push(id)
-		r.must(r.b.engine.awaitAll(t.Context()))
+		r.must(r.b.engine.AwaitAll(t.Context()))
 	}
 	kill(t, r.b)
 	r.b = nil

@@ -6,36 +6,37 @@ import (
 	"time"
 
 	"queend"
+	"queend/internal/state"
 )
 
 // cycle is one retention round a while later.
 func (l *lane1) cycle(d int64) {
 	l.c.advance(d)
-	l.b.retention.retain()
+	l.b.retention.Run()
 }
 
-func (l *lane1) start() queend.Offset { return l.p().start }
+func (l *lane1) start() queend.Offset { return l.p().Start }
 
 // group registers a group that popped and consumed everything below next.
 func (l *lane1) group(name string, popped bool, next queend.Offset) queend.GroupID {
 	var id queend.GroupID
-	l.b.engine.locked(func() {
-		rec := l.b.engine.begin()
-		id = l.b.engine.state.lastGroup + 1
-		rec.add(&groupSet{id: id, queue: l.p().queue.id, name: name, created: rec.timestamp, mode: "all", seedMax: l.id, popped: popped})
+	l.b.engine.Locked(func() {
+		rec := l.b.engine.Begin()
+		id = l.b.engine.State.LastGroup + 1
+		rec.Add(&state.GroupSet{ID: id, Queue: l.p().Queue.ID, Name: name, Created: rec.Timestamp, Mode: "all", SeedMax: l.id, Popped: popped})
 		if next >= 0 {
-			rec.add(&cursorSet{l.id, cursor{group: id, committed: next - 1}})
+			rec.Add(&state.CursorSet{Partition: l.id, Cursor: state.Cursor{Group: id, Committed: next - 1}})
 		}
-		l.b.engine.commit(rec)
+		l.b.engine.Commit(rec)
 	})
 	return id
 }
 
 func (l *lane1) commitRow(g queend.GroupID, next queend.Offset) {
-	l.b.engine.locked(func() {
-		rec := l.b.engine.begin()
-		rec.add(&cursorSet{l.id, cursor{group: g, committed: next - 1}})
-		l.b.engine.commit(rec)
+	l.b.engine.Locked(func() {
+		rec := l.b.engine.Begin()
+		rec.Add(&state.CursorSet{Partition: l.id, Cursor: state.Cursor{Group: g, Committed: next - 1}})
+		l.b.engine.Commit(rec)
 	})
 }
 
@@ -142,10 +143,10 @@ func TestCompletedRetentionStopsAtTheSlowestGroup(t *testing.T) {
 		if l.start() != 7 {
 			t.Fatalf("start %d after the slowest moved to 7", l.start())
 		}
-		l.b.engine.locked(func() {
-			rec := l.b.engine.begin()
-			rec.add(&groupGone{slow})
-			l.b.engine.commit(rec)
+		l.b.engine.Locked(func() {
+			rec := l.b.engine.Begin()
+			rec.Add(&state.GroupGone{ID: slow})
+			l.b.engine.Commit(rec)
 		})
 		l.cycle(Second)
 		if l.start() != 10 {
@@ -158,11 +159,11 @@ func TestCompletedRetentionStopsAtTheSlowestGroup(t *testing.T) {
 func TestCompletedRetentionCountsImpliedCursors(t *testing.T) {
 	l := tenSeconds(t, options(func(o *Options) { o.RetentionEnabled, o.CompletedRetentionSeconds = true, 5 }), true)
 	var seed int64
-	l.b.engine.locked(func() {
-		rec := l.b.engine.begin()
+	l.b.engine.Locked(func() {
+		rec := l.b.engine.Begin()
 		seed = l.all[6].time
-		rec.add(&groupSet{id: 1, queue: l.p().queue.id, name: "g", created: rec.timestamp, seed: seed, seedMax: l.id, start: rec.timestamp, popped: true})
-		l.b.engine.commit(rec)
+		rec.Add(&state.GroupSet{ID: 1, Queue: l.p().Queue.ID, Name: "g", Created: rec.Timestamp, Seed: seed, SeedMax: l.id, Start: rec.Timestamp, Popped: true})
+		l.b.engine.Commit(rec)
 	})
 	l.cycle(Minute)
 	if l.start() != 6 {
@@ -173,10 +174,10 @@ func TestCompletedRetentionCountsImpliedCursors(t *testing.T) {
 func TestOptionsThatMakeMessagesOldActFromTheNextCycle(t *testing.T) {
 	l := tenSeconds(t, DefaultOptions(), true)
 	l.cycle(Hour)
-	l.b.engine.locked(func() {
-		rec, q := l.b.engine.begin(), l.p().queue
-		rec.add(&queueSet{id: q.id, uuid: q.uuid, name: q.name, created: q.created, options: options(func(o *Options) { o.MaxWaitTimeSeconds = 60 })})
-		l.b.engine.commit(rec)
+	l.b.engine.Locked(func() {
+		rec, q := l.b.engine.Begin(), l.p().Queue
+		rec.Add(&state.QueueSet{ID: q.ID, UUID: q.UUID, Name: q.Name, Created: q.Created, Options: options(func(o *Options) { o.MaxWaitTimeSeconds = 60 })})
+		l.b.engine.Commit(rec)
 	})
 	l.cycle(Second)
 	if l.start() != 10 {
@@ -192,11 +193,11 @@ func TestRetentionLooksAtNothingThatIsNotDue(t *testing.T) {
 	l.cycle(Minute)
 	for range 100 {
 		l.cycle(5 * Second)
-		if n := len(l.b.retention.due); n > 0 {
+		if n := len(l.b.retention.Due); n > 0 {
 			t.Fatalf("%d partitions are listed", n)
 		}
 	}
-	if n := l.b.engine.wheel.Len(); n > 3 {
+	if n := l.b.engine.Wheel.Len(); n > 3 {
 		t.Fatalf("%d entries on the wheel for one partition", n)
 	}
 }
@@ -208,18 +209,18 @@ func TestIDsOutliveMessagesByTheAckWindow(t *testing.T) {
 	if l.start() != 10 {
 		t.Fatalf("start %d", l.start())
 	}
-	if m := l.lookup("3", 0, 0, 9); !m.found || m.offset != 3 {
+	if m := l.lookup("3", 0, 0, 9); !m.Found || m.Offset != 3 {
 		t.Fatalf("an id within 900 s of its push is gone: %+v", m)
 	}
 	l.cycle(900 * Second)
-	if len(l.p().runs()) != 0 {
-		t.Fatalf("runs %v after the window", l.p().runs())
+	if len(l.p().Runs()) != 0 {
+		t.Fatalf("runs %v after the window", l.p().Runs())
 	}
 	if err := l.b.Maintain(); err != nil {
 		t.Fatal(err)
 	}
 	settled(t, l.b)
-	l.b.store.sweepFiles()
+	l.b.store.DeleteRetiredFiles()
 	if files := filesOf(t, l.b, "segments"); len(files) != 0 {
 		t.Fatalf("files are left: %v", files)
 	}
@@ -242,7 +243,7 @@ func TestMergesDropPayloadOfRemovedMessages(t *testing.T) {
 	if after := liveBytes(b); after > before/20 {
 		t.Fatalf("%d bytes live, %d before", after, before)
 	}
-	if m := l.lookup("7", 0, 0, 19); !m.found || m.offset != 7 || m.id != l.all[7].id {
+	if m := l.lookup("7", 0, 0, 19); !m.Found || m.Offset != 7 || m.ID != l.all[7].id {
 		t.Fatalf("id 7: %+v", m)
 	}
 	again := reopened(t, b, c)
@@ -250,7 +251,7 @@ func TestMergesDropPayloadOfRemovedMessages(t *testing.T) {
 }
 
 func liveBytes(b *Broker) (n int64) {
-	for _, f := range b.engine.state.catalog.Files {
+	for _, f := range b.engine.State.Catalog.Files {
 		n += f.Bytes
 	}
 	return n
@@ -283,34 +284,34 @@ func TestPartitionsWithMessagesOrDeadLettersStay(t *testing.T) {
 
 func TestTheInternalPartitionStartsAtItsLowestDeadLetter(t *testing.T) {
 	l := tenSeconds(t, DefaultOptions(), true)
-	w := &world{b: l.b, r: l.b.engine.cfg.Rand}
+	w := &world{b: l.b, r: l.b.engine.Config.Rand}
 	var ids []queend.ID
-	l.b.engine.locked(func() {
+	l.b.engine.Locked(func() {
 		for at := range queend.Offset(4) {
-			rec := l.b.engine.begin()
+			rec := l.b.engine.Begin()
 			box := l.id + 1
 			if at == 0 {
-				rec.add(&partitionNew{id: box, queue: l.p().queue.id, uuid: l.b.engine.newID(rec.timestamp), created: rec.timestamp, internal: true})
+				rec.Add(&state.PartitionNew{ID: box, Queue: l.p().Queue.ID, UUID: l.b.engine.MintID(rec.Timestamp), Created: rec.Timestamp, Internal: true})
 			}
-			ids = append(ids, l.b.engine.newID(rec.timestamp))
-			rec.add(&pushed{partition: box, first: at, count: 1, raw: w.messages(rec, 1)})
-			rec.add(&deadLettered{id: ids[at], queue: l.p().queue.id, group: "g", partition: l.id, offset: at, storedAt: at})
-			l.b.engine.commit(rec)
+			ids = append(ids, l.b.engine.MintID(rec.Timestamp))
+			rec.Add(&state.Pushed{Partition: box, First: at, Count: 1, Raw: w.messages(rec, 1)})
+			rec.Add(&state.DeadLettered{ID: ids[at], Queue: l.p().Queue.ID, Group: "g", Partition: l.id, Offset: at, StoredAt: at})
+			l.b.engine.Commit(rec)
 		}
 	})
-	box := l.b.engine.state.partitions.get(l.id + 1)
+	box := l.b.engine.State.Partitions.Get(l.id + 1)
 	drop := func(i int) {
-		l.b.engine.locked(func() {
-			rec := l.b.engine.begin()
-			rec.add(&deadLetterGone{ids[i]})
-			l.b.engine.commit(rec)
+		l.b.engine.Locked(func() {
+			rec := l.b.engine.Begin()
+			rec.Add(&state.DeadLetterGone{ID: ids[i]})
+			l.b.engine.Commit(rec)
 		})
 		l.cycle(Second)
 	}
 	for i, want := range []queend.Offset{0: 1, 1: 1, 2: 3, 3: 4} {
 		drop([]int{0, 2, 1, 3}[i])
-		if box.start != want {
-			t.Fatalf("start %d after %d deletions, want %d", box.start, i+1, want)
+		if box.Start != want {
+			t.Fatalf("start %d after %d deletions, want %d", box.Start, i+1, want)
 		}
 	}
 }

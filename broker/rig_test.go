@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"queend"
+	"queend/internal/state"
 	"queend/log"
 )
 
@@ -76,7 +77,7 @@ func (r *rig) pass(d int64) {
 // flushed moves every message from memory into segment files.
 func (r *rig) flushed() {
 	r.Helper()
-	_, err := r.b.store.flush()
+	_, err := r.b.store.Flush()
 	r.must(err)
 }
 
@@ -103,22 +104,22 @@ func (r *rig) pushTo(queue, part string, ids ...string) {
 // options changes the options of q, which is made when it is not there.
 func (r *rig) options(change func(*Options)) {
 	r.Helper()
-	r.b.engine.locked(func() {
-		q := r.b.engine.state.queue(DefaultTenant, "q")
+	r.b.engine.Locked(func() {
+		q := r.b.engine.State.Queue(DefaultTenant, "q")
 		if q == nil {
-			rec := r.b.engine.begin()
-			rec.add(r.b.engine.addQueue(rec, DefaultTenant, "q"))
-			r.b.engine.commit(rec)
-			q = r.b.engine.state.queue(DefaultTenant, "q")
+			rec := r.b.engine.Begin()
+			rec.Add(r.b.engine.AddQueue(rec, DefaultTenant, "q"))
+			r.b.engine.Commit(rec)
+			q = r.b.engine.State.Queue(DefaultTenant, "q")
 		}
-		rec := r.b.engine.begin()
-		ev := &queueSet{
-			id: q.id, uuid: q.uuid, tenant: q.tenant, name: q.name, created: q.created,
-			namespace: q.namespace, task: q.task, implicit: q.implicit, options: q.options,
+		rec := r.b.engine.Begin()
+		ev := &state.QueueSet{
+			ID: q.ID, UUID: q.UUID, Tenant: q.Tenant, Name: q.Name, Created: q.Created,
+			Namespace: q.Namespace, Task: q.Task, Implicit: q.Implicit, Options: q.Options,
 		}
-		change(&ev.options)
-		rec.add(ev)
-		r.b.engine.commit(rec)
+		change(&ev.Options)
+		rec.Add(ev)
+		r.b.engine.Commit(rec)
 	})
 }
 
@@ -212,12 +213,12 @@ func (p *popped) ack(call string) []AckResult {
 // leaseless settles messages of p without a lease.
 func (r *rig) leaseless(group, call string) []AckResult {
 	r.Helper()
-	return r.ackItems(group, ackCallOf(r.T, r.part("p").uuid, "", call))
+	return r.ackItems(group, ackCallOf(r.T, r.part("p").UUID, "", call))
 }
 
-func (r *rig) part(name string) *partition {
+func (r *rig) part(name string) *state.Partition {
 	r.Helper()
-	p := r.b.engine.state.partition(r.b.engine.state.queue(DefaultTenant, "q"), name)
+	p := r.b.engine.State.Partition(r.b.engine.State.Queue(DefaultTenant, "q"), name)
 	if p == nil {
 		r.Fatalf("no partition %q", name)
 	}
@@ -228,11 +229,11 @@ func (r *rig) part(name string) *partition {
 func (r *rig) cursor(group string) queend.Offset {
 	r.Helper()
 	p := r.part("p")
-	row := p.cursors.find(p.queue.groups[group].id)
+	row := p.Cursors.Find(p.Queue.Groups[group].ID)
 	if row == nil {
 		r.Fatalf("%s has no row", group)
 	}
-	return row.committed
+	return row.Committed
 }
 
 // said checks the answers to an ack, see answers.

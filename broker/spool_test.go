@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"queend"
+	"queend/internal/consume"
+	"queend/internal/spool"
 	"queend/log"
 )
 
@@ -72,7 +74,7 @@ func TestSpooledPushesComeInOrderOnceMaintenanceEnds(t *testing.T) {
 	if m := got.Messages[3]; m.ID != minted.ID || string(m.Producer) != "me" || string(m.Payload) != `""` {
 		t.Errorf("the minted message came as %+v, want id %s", m, minted.ID)
 	}
-	if files, _ := r.b.spool.files(); len(files) != 0 {
+	if files, _ := r.b.spool.Files(); len(files) != 0 {
 		t.Errorf("spool files %v are left", files)
 	}
 }
@@ -85,12 +87,12 @@ func TestADrainThatStopsGoesOnWhereItWas(t *testing.T) {
 	r.maintenance(false)
 	// The file of a drained part is kept, as after a crash before it was
 	// removed, and has more behind it.
-	path := r.b.spool.path(r.newestSpoolFile())
+	path := r.b.spool.Path(r.newestSpoolFile())
 	whole, err := os.ReadFile(path)
 	r.must(err)
 	r.must(r.b.DrainSpool())
 	r.reopen()
-	r.must(os.WriteFile(path, append(whole, whole[len(spoolMagic):]...), 0o600))
+	r.must(os.WriteFile(path, append(whole, whole[len(spool.Magic):]...), 0o600))
 	r.reopen()
 	r.buffered(2)
 	r.must(r.b.DrainSpool())
@@ -100,8 +102,8 @@ func TestADrainThatStopsGoesOnWhereItWas(t *testing.T) {
 func TestADamagedSpoolRecordIsSetAsideAlone(t *testing.T) {
 	for name, damage := range map[string]func([]byte) []byte{
 		"a bit of the body": func(b []byte) []byte { b[bytes.LastIndex(b, []byte("second"))] ^= 1; return b },
-		"a length":          func(b []byte) []byte { b[bytes.Index(b[20:], []byte(spoolMark))+20+5] ^= 1; return b },
-		"a mark":            func(b []byte) []byte { b[bytes.Index(b[20:], []byte(spoolMark))+20] ^= 1; return b },
+		"a length":          func(b []byte) []byte { b[bytes.Index(b[20:], []byte(spool.Mark))+20+5] ^= 1; return b },
+		"a mark":            func(b []byte) []byte { b[bytes.Index(b[20:], []byte(spool.Mark))+20] ^= 1; return b },
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t)
@@ -109,7 +111,7 @@ func TestADamagedSpoolRecordIsSetAsideAlone(t *testing.T) {
 			r.spoolTo("q", "p", "first")
 			r.spoolTo("q", "p", "second")
 			r.spoolTo("q", "p", "third")
-			path := r.b.spool.path(r.newestSpoolFile())
+			path := r.b.spool.Path(r.newestSpoolFile())
 			r.close()
 			raw, err := os.ReadFile(path)
 			r.must(err)
@@ -129,7 +131,7 @@ func TestATornSpoolRecordIsSetAside(t *testing.T) {
 	r := newRig(t)
 	r.maintenance(true)
 	r.spoolTo("q", "p", "a", "b")
-	path := r.b.spool.path(r.newestSpoolFile())
+	path := r.b.spool.Path(r.newestSpoolFile())
 	r.close()
 	st, err := os.Stat(path)
 	r.must(err)
@@ -151,7 +153,7 @@ func TestATornBeginningOfASpoolFileStopsNothing(t *testing.T) {
 			r := newRig(t)
 			r.maintenance(true)
 			r.spoolTo("q", "p", "a")
-			torn := r.b.spool.path(r.newestSpoolFile() + 1)
+			torn := r.b.spool.Path(r.newestSpoolFile() + 1)
 			r.close()
 			r.must(os.WriteFile(torn, []byte(row.magic), 0o600))
 			r.open()
@@ -170,7 +172,7 @@ func TestTheSpoolEncryptsByTheQueuesFlag(t *testing.T) {
 	r.options(func(o *Options) { o.EncryptionEnabled = true })
 	r.maintenance(true)
 	r.spoolTo("q", "p", "secret-text")
-	raw, err := os.ReadFile(r.b.spool.path(r.newestSpoolFile()))
+	raw, err := os.ReadFile(r.b.spool.Path(r.newestSpoolFile()))
 	r.must(err)
 	if strings.Contains(string(raw), `"secret-text"`) {
 		t.Error("the spool holds the payload as plain text")
@@ -223,7 +225,7 @@ func TestPopMaintenanceAnswersParkedPops(t *testing.T) {
 		done <- res
 	}()
 	r.parked(1)
-	r.later(pausedHold)
+	r.later(consume.PausedHold)
 	_, err := r.b.SetPopMaintenance(context.Background(), true)
 	r.must(err)
 	if res := <-done; res == nil || res.Empty != EmptyPaused {
@@ -283,8 +285,8 @@ func TestASpoolFileStaysUntilTheLogIsSynced(t *testing.T) {
 		if left := byName(t, filepath.Join(r.cfg.Dir, "spool")); len(left) > 0 {
 			t.Fatalf("the spool has %v", left)
 		}
-		if st := r.b.engine.log.Stats(); st.Synced < r.b.engine.log.Last() {
-			t.Errorf("mode %d: the file is gone, the log is synced to record %d of %d", mode, st.Synced, r.b.engine.log.Last())
+		if st := r.b.engine.Log.Stats(); st.Synced < r.b.engine.Log.Last() {
+			t.Errorf("mode %d: the file is gone, the log is synced to record %d of %d", mode, st.Synced, r.b.engine.Log.Last())
 		}
 	}
 }
@@ -292,7 +294,7 @@ func TestASpoolFileStaysUntilTheLogIsSynced(t *testing.T) {
 // newestSpoolFile returns the number of the spool file that was written last.
 func (r *rig) newestSpoolFile() uint64 {
 	r.Helper()
-	files, err := r.b.spool.files()
+	files, err := r.b.spool.Files()
 	if r.must(err); len(files) == 0 {
 		return 0
 	}

@@ -15,6 +15,9 @@ import (
 	"testing"
 
 	"queend"
+	"queend/internal/codec"
+	"queend/internal/engine"
+	"queend/internal/state"
 	"queend/segment"
 )
 
@@ -48,9 +51,9 @@ func openTest(t *testing.T, cfg Config) *Broker {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b.store.walkStep, b.store.installStep = 3, 2
+	b.store.WalkStep, b.store.InstallStep = 3, 2
 	t.Cleanup(func() {
-		if !b.engine.stopping() {
+		if !b.engine.Stopping() {
 			kill(t, b)
 		}
 	})
@@ -70,7 +73,7 @@ func kill(t *testing.T, b *Broker) {
 // settled waits until everything that memory has is durable.
 func settled(t *testing.T, b *Broker) {
 	t.Helper()
-	if err := b.engine.log.Wait(context.Background(), b.engine.log.Last()); err != nil {
+	if err := b.engine.Log.Wait(context.Background(), b.engine.Log.Last()); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -95,7 +98,7 @@ func copyDir(t *testing.T, from string) string {
 func reopened(t *testing.T, b *Broker, c *clock) *Broker {
 	t.Helper()
 	settled(t, b)
-	return openTest(t, testConfig(copyDir(t, b.engine.cfg.Dir), c))
+	return openTest(t, testConfig(copyDir(t, b.engine.Config.Dir), c))
 }
 
 // dump writes everything the state holds, with every retained message, one
@@ -104,66 +107,66 @@ func dump(t *testing.T, b *Broker) string {
 	t.Helper()
 	var lines []string
 	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
-	s := b.engine.state
-	for _, q := range s.queues {
+	s := b.engine.State
+	for _, q := range s.Queues {
 		dlq := queend.PartitionID(0)
-		if q.deadLetterPartition != nil {
-			dlq = q.deadLetterPartition.id
+		if q.DeadLetterPartition != nil {
+			dlq = q.DeadLetterPartition.ID
 		}
 		add("queue %d %v %v created %d labels %q %q implicit %v opts %+v named %v groups %d parts %d letters %d dlq %d",
-			q.id, q.uuid, q.queueKey, q.created, q.namespace, q.task, q.implicit, q.options,
-			s.names[q.queueKey] == q, len(q.groups), q.byName.len(), q.deadLetters.len(), dlq)
+			q.ID, q.UUID, q.QueueKey, q.Created, q.Namespace, q.Task, q.Implicit, q.Options,
+			s.Names[q.QueueKey] == q, len(q.Groups), q.ByName.Len(), q.DeadLetters.Len(), dlq)
 	}
-	for p := range s.partitions.all() {
-		runs := slices.Clone(p.runs())
+	for p := range s.Partitions.All() {
+		runs := slices.Clone(p.Runs())
 		for i := range runs {
 			runs[i].Low, runs[i].High = 0, 0 // learned, not logged
 		}
 		add("partition %d %v of %d name %q internal %v created %d lastTime %d lastUse %d start %d end %d flushed %d letters %d runs %v",
-			p.id, p.uuid, p.queue.id, p.name, p.ordinal < 0, p.created, p.lastPush, p.lastUse, p.start, p.end, p.flushed, p.deadLetters, runs)
-		for cur := range p.cursors.all() {
-			if s.groups[cur.group] != nil {
-				var l inflight
-				if cur.inflight != nil {
-					l = *cur.inflight
+			p.ID, p.UUID, p.Queue.ID, p.Name, p.Ordinal < 0, p.Created, p.LastPush, p.LastUse, p.Start, p.End, p.Flushed, p.DeadLetters, runs)
+		for cur := range p.Cursors.All() {
+			if s.Groups[cur.Group] != nil {
+				var l state.Inflight
+				if cur.Inflight != nil {
+					l = *cur.Inflight
 				}
 				flat := *cur
-				flat.inflight = nil
-				add("row %d/%d %+v lane %v %+v", p.id, cur.group, flat, cur.inflight != nil, l)
+				flat.Inflight = nil
+				add("row %d/%d %+v lane %v %+v", p.ID, cur.Group, flat, cur.Inflight != nil, l)
 			}
 		}
 		for _, m := range readAll(t, b, p) {
-			add("message %d/%08d %v %q %v %q %v %q %v %q at %d", p.id, m.Offset, m.ID, m.TxnID, m.TraceID, m.Producer,
+			add("message %d/%08d %v %q %v %q %v %q %v %q at %d", p.ID, m.Offset, m.ID, m.TxnID, m.TraceID, m.Producer,
 				m.HasProducer, m.Headers, m.Encrypted, m.Payload, m.Time)
 		}
 	}
-	for _, g := range s.groups {
-		add("group %d %q of %d created %d mode %q %v seed %d %d %d popped %v", g.id, g.name, g.queue.id, g.created, g.mode,
-			g.conflation, g.seed, g.seedMax, g.start, g.popped)
+	for _, g := range s.Groups {
+		add("group %d %q of %d created %d mode %q %v seed %d %d %d popped %v", g.ID, g.Name, g.Queue.ID, g.Created, g.Mode,
+			g.Conflation, g.Seed, g.SeedMax, g.Start, g.Popped)
 	}
-	for _, l := range s.labels {
-		add("label %+v mode %q %v seed %d", l.labelKey, l.mode, l.conflation, l.seed)
+	for _, l := range s.Labels {
+		add("label %+v mode %q %v seed %d", l.LabelKey, l.Mode, l.Conflation, l.Seed)
 	}
-	for _, l := range s.deadLetters {
-		add("letter %v of %d group %q part %d off %d at %d failed %d", l.id, l.queue.id, l.group, l.partition, l.offset, l.storedAt, l.failedAt)
+	for _, l := range s.DeadLetters {
+		add("letter %v of %d group %q part %d off %d at %d failed %d", l.ID, l.Queue.ID, l.Group, l.Partition, l.Offset, l.StoredAt, l.FailedAt)
 	}
-	for _, f := range s.catalog.Files {
+	for _, f := range s.Catalog.Files {
 		add("file %d bytes %d runs %d", f.ID, f.Bytes, f.Runs)
 	}
 	slices.Sort(lines)
-	add("last %d %d %d %d stamp %d flags %v %v totals %+v tail %d", s.lastQueue, s.lastPartition, s.lastGroup, s.catalog.LastFile,
-		s.lastTimestamp, s.maintenance, s.popMaintenance, s.totals, s.tailBytes.Load())
+	add("last %d %d %d %d stamp %d flags %v %v totals %+v tail %d", s.LastQueue, s.LastPartition, s.LastGroup, s.Catalog.LastFile,
+		s.LastTimestamp, s.Maintenance, s.PopMaintenance, s.Totals, s.TailBytes.Load())
 	return strings.Join(lines, "\n")
 }
 
 // readAll reads every retained message of a partition.
-func readAll(t *testing.T, b *Broker, p *partition) []segment.Message {
+func readAll(t *testing.T, b *Broker, p *state.Partition) []segment.Message {
 	t.Helper()
-	v := b.store.viewSpan(p, p.start, 1<<40)
-	defer v.release()
+	v := b.store.View(p, p.Start, 1<<40)
+	defer v.Release()
 	var all []segment.Message
 	for {
-		got, err := v.read(10_000)
+		got, err := v.Read(10_000)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -172,8 +175,8 @@ func readAll(t *testing.T, b *Broker, p *partition) []segment.Message {
 		}
 		all = append(all, got...)
 	}
-	if int64(len(all)) != p.retained() {
-		t.Fatalf("partition %d: %d messages read, %d are retained", p.id, len(all), p.retained())
+	if int64(len(all)) != p.Retained() {
+		t.Fatalf("partition %d: %d messages read, %d are retained", p.ID, len(all), p.Retained())
 	}
 	return all
 }
@@ -214,116 +217,116 @@ func pick[V any](w *world, from iter.Seq[V], less func(a, b V) int) (v V) {
 	return all[w.r.IntN(len(all))]
 }
 
-func (w *world) queue() *queue {
-	return pick(w, maps.Values(w.b.engine.state.queues), func(a, b *queue) int { return int(a.id) - int(b.id) })
+func (w *world) queue() *state.Queue {
+	return pick(w, maps.Values(w.b.engine.State.Queues), func(a, b *state.Queue) int { return int(a.ID) - int(b.ID) })
 }
 
-func (w *world) group() *group {
-	return pick(w, maps.Values(w.b.engine.state.groups), func(a, b *group) int { return int(a.id) - int(b.id) })
+func (w *world) group() *state.Group {
+	return pick(w, maps.Values(w.b.engine.State.Groups), func(a, b *state.Group) int { return int(a.ID) - int(b.ID) })
 }
 
-func (w *world) partition() *partition {
-	return pick(w, w.b.engine.state.partitions.all(), func(a, b *partition) int { return int(a.id) - int(b.id) })
+func (w *world) partition() *state.Partition {
+	return pick(w, w.b.engine.State.Partitions.All(), func(a, b *state.Partition) int { return int(a.ID) - int(b.ID) })
 }
 
-func (w *world) letter() *deadLetter {
-	return pick(w, maps.Values(w.b.engine.state.deadLetters), func(a, b *deadLetter) int { return strings.Compare(a.id.String(), b.id.String()) })
+func (w *world) letter() *state.DeadLetter {
+	return pick(w, maps.Values(w.b.engine.State.DeadLetters), func(a, b *state.DeadLetter) int { return strings.Compare(a.ID.String(), b.ID.String()) })
 }
 
 // act commits one random bundle of one or two events.
 func (w *world) act() {
-	w.b.engine.locked(func() {
-		rec := w.b.engine.begin()
+	w.b.engine.Locked(func() {
+		rec := w.b.engine.Begin()
 		w.n++
 		switch k := w.r.IntN(100); {
 		case k < 4:
 			w.newQueue(rec)
 		case k < 5:
 			if q := w.queue(); q != nil {
-				rec.add(&queueGone{q.id})
+				rec.Add(&state.QueueGone{ID: q.ID})
 			}
 		case k < 12:
 			w.newPartition(rec)
 		case k < 13:
-			if p := w.partition(); p != nil && p.ordinal >= 0 {
-				rec.add(&partitionGone{p.id})
+			if p := w.partition(); p != nil && p.Ordinal >= 0 {
+				rec.Add(&state.PartitionGone{ID: p.ID})
 			}
 		case k < 17:
 			w.newGroup(rec)
 		case k < 18:
 			if g := w.group(); g != nil {
-				rec.add(&groupGone{g.id})
+				rec.Add(&state.GroupGone{ID: g.ID})
 			}
 		case k < 20:
-			key := labelKey{namespace: fmt.Sprint(w.r.IntN(3)), group: fmt.Sprint(w.r.IntN(3))}
-			rec.add(&labelSet{labelKey: key, mode: "all", seed: rec.timestamp, gone: w.r.IntN(3) == 0})
+			key := state.LabelKey{Namespace: fmt.Sprint(w.r.IntN(3)), Group: fmt.Sprint(w.r.IntN(3))}
+			rec.Add(&state.LabelSet{LabelKey: key, Mode: "all", Seed: rec.Timestamp, Gone: w.r.IntN(3) == 0})
 		case k < 60:
 			w.push(rec)
 		case k < 85:
 			w.row(rec)
 		case k < 90:
-			if p := w.partition(); p != nil && !p.empty() && p.ordinal >= 0 {
-				rec.add(&logStart{p.id, p.start + queend.Offset(w.r.Int64N(p.retained()+1))})
+			if p := w.partition(); p != nil && !p.Empty() && p.Ordinal >= 0 {
+				rec.Add(&state.LogStart{Partition: p.ID, Start: p.Start + queend.Offset(w.r.Int64N(p.Retained()+1))})
 			}
 		case k < 95:
 			w.deadLetter(rec)
 		case k < 97:
 			if l := w.letter(); l != nil {
-				rec.add(&deadLetterGone{l.id})
+				rec.Add(&state.DeadLetterGone{ID: l.ID})
 			}
 		case k < 98:
-			rec.add(&flagsSet{w.r.IntN(2) == 0, w.r.IntN(2) == 0})
+			rec.Add(&state.FlagsSet{Maintenance: w.r.IntN(2) == 0, PopMaintenance: w.r.IntN(2) == 0})
 		}
-		rec.totals.PushRequests++
-		w.b.engine.commit(rec)
+		rec.Totals.PushRequests++
+		w.b.engine.Commit(rec)
 	})
 }
 
-func (w *world) newQueue(rec *record) {
+func (w *world) newQueue(rec *state.Record) {
 	o := DefaultOptions()
 	o.LeaseTime = w.r.Int64N(100)
-	id := w.b.engine.state.lastQueue + 1
+	id := w.b.engine.State.LastQueue + 1
 	if q := w.queue(); q != nil && w.r.IntN(2) == 0 {
-		rec.add(&queueSet{id: q.id, uuid: q.uuid, name: q.name, created: q.created, namespace: fmt.Sprint(w.n), options: o})
+		rec.Add(&state.QueueSet{ID: q.ID, UUID: q.UUID, Name: q.Name, Created: q.Created, Namespace: fmt.Sprint(w.n), Options: o})
 		return
 	}
 	name := fmt.Sprint("q", w.r.IntN(20))
-	if w.b.engine.state.names[queueKey{name: name}] == nil {
-		rec.add(&queueSet{id: id, uuid: w.b.engine.newID(rec.timestamp), name: name, created: rec.timestamp, options: o})
+	if w.b.engine.State.Names[state.QueueKey{Name: name}] == nil {
+		rec.Add(&state.QueueSet{ID: id, UUID: w.b.engine.MintID(rec.Timestamp), Name: name, Created: rec.Timestamp, Options: o})
 	}
 }
 
-func (w *world) newPartition(rec *record) {
+func (w *world) newPartition(rec *state.Record) {
 	q := w.queue()
 	if q == nil {
 		return
 	}
 	name := fmt.Sprint("p", w.r.IntN(30))
-	if w.b.engine.state.partition(q, name) == nil {
-		rec.add(&partitionNew{
-			id: w.b.engine.state.lastPartition + 1, queue: q.id, uuid: w.b.engine.newID(rec.timestamp), name: name, created: rec.timestamp,
+	if w.b.engine.State.Partition(q, name) == nil {
+		rec.Add(&state.PartitionNew{
+			ID: w.b.engine.State.LastPartition + 1, Queue: q.ID, UUID: w.b.engine.MintID(rec.Timestamp), Name: name, Created: rec.Timestamp,
 		})
 	}
 }
 
-func (w *world) newGroup(rec *record) {
+func (w *world) newGroup(rec *state.Record) {
 	q := w.queue()
 	if q == nil {
 		return
 	}
 	name := fmt.Sprint("g", w.r.IntN(4))
-	if q.groups[name] == nil {
-		rec.add(&groupSet{
-			id: w.b.engine.state.lastGroup + 1, queue: q.id, name: name, created: rec.timestamp, mode: "new",
-			seed: rec.timestamp - w.r.Int64N(100), seedMax: w.b.engine.state.lastPartition, start: rec.timestamp, popped: w.r.IntN(2) == 0,
+	if q.Groups[name] == nil {
+		rec.Add(&state.GroupSet{
+			ID: w.b.engine.State.LastGroup + 1, Queue: q.ID, Name: name, Created: rec.Timestamp, Mode: "new",
+			Seed: rec.Timestamp - w.r.Int64N(100), SeedMax: w.b.engine.State.LastPartition, Start: rec.Timestamp, Popped: w.r.IntN(2) == 0,
 		})
 	}
 }
 
-func (w *world) messages(rec *record, count int) []byte {
-	var e encoder
+func (w *world) messages(rec *state.Record, count int) []byte {
+	var e codec.Encoder
 	for range count {
-		id := w.b.engine.newID(rec.timestamp)
+		id := w.b.engine.MintID(rec.Timestamp)
 		m := segment.Message{ID: id, TxnID: id.Append(nil), Payload: make([]byte, w.r.IntN(300))}
 		for i := range m.Payload {
 			m.Payload[i] = 'a' + byte(w.r.IntN(26))
@@ -334,48 +337,48 @@ func (w *world) messages(rec *record, count int) []byte {
 		if w.r.IntN(5) == 0 {
 			m.Producer, m.HasProducer, m.Headers, m.TraceID, m.Encrypted = []byte("me"), true, []byte("{}"), id, true
 		}
-		appendMessage(&e, &m)
+		codec.AppendMessage(&e, &m)
 	}
-	return e.buf
+	return e.Buf
 }
 
-func (w *world) push(rec *record) {
-	if p := w.partition(); p != nil && p.ordinal >= 0 {
+func (w *world) push(rec *state.Record) {
+	if p := w.partition(); p != nil && p.Ordinal >= 0 {
 		n := 1 + w.r.IntN(20)
-		rec.add(&pushed{partition: p.id, first: p.end, count: n, raw: w.messages(rec, n)})
+		rec.Add(&state.Pushed{Partition: p.ID, First: p.End, Count: n, Raw: w.messages(rec, n)})
 	}
 }
 
-func (w *world) row(rec *record) {
+func (w *world) row(rec *state.Record) {
 	p := w.partition()
-	if p == nil || len(p.queue.groups) == 0 || p.ordinal < 0 {
+	if p == nil || len(p.Queue.Groups) == 0 || p.Ordinal < 0 {
 		return
 	}
-	g := pick(w, maps.Values(p.queue.groups), func(a, b *group) int { return int(a.id) - int(b.id) })
-	cur := cursor{group: g.id, committed: queend.Offset(w.r.Int64N(int64(p.end)+1)) - 1, lastDelivery: rec.timestamp}
+	g := pick(w, maps.Values(p.Queue.Groups), func(a, b *state.Group) int { return int(a.ID) - int(b.ID) })
+	cur := state.Cursor{Group: g.ID, Committed: queend.Offset(w.r.Int64N(int64(p.End)+1)) - 1, LastDelivery: rec.Timestamp}
 	if w.r.IntN(2) == 0 {
-		cur.inflight = &inflight{lease: w.b.engine.newID(rec.timestamp), leaseUntil: rec.timestamp + w.r.Int64N(Second), batchEnd: p.end, claimed: rec.timestamp, retry: w.r.Int64N(3)}
+		cur.Inflight = &state.Inflight{Lease: w.b.engine.MintID(rec.Timestamp), LeaseUntil: rec.Timestamp + w.r.Int64N(Second), BatchEnd: p.End, Claimed: rec.Timestamp, Retry: w.r.Int64N(3)}
 	}
 	if w.r.IntN(3) == 0 {
-		cur.settled, cur.settledFrom, cur.settledTo = w.b.engine.newID(rec.timestamp), 1, 2
+		cur.Settled, cur.SettledFrom, cur.SettledTo = w.b.engine.MintID(rec.Timestamp), 1, 2
 	}
-	rec.add(&cursorSet{p.id, cur})
+	rec.Add(&state.CursorSet{Partition: p.ID, Cursor: cur})
 }
 
-func (w *world) deadLetter(rec *record) {
+func (w *world) deadLetter(rec *state.Record) {
 	p := w.partition()
-	if p == nil || p.end == 0 || p.ordinal < 0 {
+	if p == nil || p.End == 0 || p.Ordinal < 0 {
 		return
 	}
 	box, at := queend.PartitionID(0), queend.Offset(0)
-	if d := p.queue.deadLetterPartition; d != nil {
-		box, at = d.id, d.end
+	if d := p.Queue.DeadLetterPartition; d != nil {
+		box, at = d.ID, d.End
 	} else {
-		box = w.b.engine.state.lastPartition + 1
-		rec.add(&partitionNew{id: box, queue: p.queue.id, uuid: w.b.engine.newID(rec.timestamp), created: rec.timestamp, internal: true})
+		box = w.b.engine.State.LastPartition + 1
+		rec.Add(&state.PartitionNew{ID: box, Queue: p.Queue.ID, UUID: w.b.engine.MintID(rec.Timestamp), Created: rec.Timestamp, Internal: true})
 	}
-	rec.add(&pushed{partition: box, first: at, count: 1, raw: w.messages(rec, 1)})
-	rec.add(&deadLettered{id: w.b.engine.newID(rec.timestamp), queue: p.queue.id, group: "g", partition: p.id, offset: p.end - 1, storedAt: at})
+	rec.Add(&state.Pushed{Partition: box, First: at, Count: 1, Raw: w.messages(rec, 1)})
+	rec.Add(&state.DeadLettered{ID: w.b.engine.MintID(rec.Timestamp), Queue: p.Queue.ID, Group: "g", Partition: p.ID, Offset: p.End - 1, StoredAt: at})
 }
 
 func (w *world) acts(n int) {
@@ -387,7 +390,7 @@ func (w *world) acts(n int) {
 // filesOf lists the names in a part of a data directory.
 func filesOf(t *testing.T, b *Broker, dir string) []string {
 	t.Helper()
-	names, err := filepath.Glob(filepath.Join(b.engine.cfg.Dir, dir, "*"))
+	names, err := filepath.Glob(filepath.Join(b.engine.Config.Dir, dir, "*"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -395,9 +398,9 @@ func filesOf(t *testing.T, b *Broker, dir string) []string {
 }
 
 // setDiskFull closes or opens the disk gate.
-func setDiskFull(e *engine, full bool) {
-	if e.cfg.StatDisk = roomy; full {
-		e.cfg.StatDisk = func(string) (uint64, uint64, error) { return 99, 100, nil }
+func setDiskFull(e *engine.Engine, full bool) {
+	if e.Config.StatDisk = roomy; full {
+		e.Config.StatDisk = func(string) (uint64, uint64, error) { return 99, 100, nil }
 	}
-	e.checkDisk()
+	e.CheckDisk()
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"queend"
+	"queend/internal/state"
 )
 
 func (r *rig) trace(pid, txn, data string, names ...string) queend.ID {
@@ -88,7 +89,7 @@ func TestATraceKnowsTheLeaseOfItsGroup(t *testing.T) {
 	r := newRig(t)
 	r.push("a")
 	pop := r.pop(1)
-	pid := r.part("p").uuid.String()
+	pid := r.part("p").UUID.String()
 	r.trace(pid, "a", "1")
 	if got := r.tracesOf(pid, "a")[0]; got.Worker != pop.LeaseID.String() || got.Queue != "q" || got.Partition != "p" {
 		t.Errorf("trace %+v", got)
@@ -103,7 +104,7 @@ func TestTracesGoWithTheirRetention(t *testing.T) {
 	r.later(30 * Second)
 	r.trace("p", "b", "2", "x", "y")
 	r.later(31 * Second)
-	r.b.retention.retain()
+	r.b.retention.Run()
 	if got := r.tracesOf("p", "a"); len(got) != 0 {
 		t.Errorf("an old trace is left: %+v", got)
 	}
@@ -111,7 +112,7 @@ func TestTracesGoWithTheirRetention(t *testing.T) {
 		t.Errorf("names: %s, want %s", got, want)
 	}
 	r.later(Minute)
-	r.b.retention.retain()
+	r.b.retention.Run()
 	if got, want := r.traceNames(), " of 0"; got != want {
 		t.Errorf("names: %s, want %s", got, want)
 	}
@@ -131,7 +132,7 @@ func TestTracesAreNoQueue(t *testing.T) {
 	if o.Counts.Total != 1 {
 		t.Errorf("overview %+v", o)
 	}
-	if _, err := r.b.QueueDetail(context.Background(), DefaultTenant, tracesQueue); err == nil {
+	if _, err := r.b.QueueDetail(context.Background(), DefaultTenant, state.TracesQueue); err == nil {
 		t.Error("the queue of the traces has a detail")
 	}
 	if res := r.popReq(); len(res.Messages) != 1 {

@@ -1,11 +1,15 @@
 package broker
 
-import "testing"
+import (
+	"testing"
+
+	"queend/internal/state"
+)
 
 // traffic adds up what q remembers.
 func (r *rig) traffic() (sum Traffic) {
 	r.Helper()
-	all, err := r.b.Traffic(r.Context(), TrafficQuery{Tenant: DefaultTenant, To: never, Step: Hour})
+	all, err := r.b.Traffic(r.Context(), TrafficQuery{Tenant: DefaultTenant, To: state.Never, Step: Hour})
 	r.must(err)
 	for i := range all {
 		for k := range all[i].Points {

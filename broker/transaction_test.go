@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"queend"
+	"queend/internal/state"
 )
 
 func txnPush(queue, part, id string) TxnOp {
@@ -15,7 +16,7 @@ func txnPush(queue, part, id string) TxnOp {
 func (r *rig) txnAcks(lease, call string) []TxnOp {
 	r.Helper()
 	var ops []TxnOp
-	for _, it := range ackCallOf(r.T, r.part("p").uuid, lease, call) {
+	for _, it := range ackCallOf(r.T, r.part("p").UUID, lease, call) {
 		ops = append(ops, TxnOp{Ack: &it})
 	}
 	return ops
@@ -64,7 +65,7 @@ func TestR111_APushedIDInItsWindowRollsBack(t *testing.T) {
 	if out.Reason != "duplicate" || !strings.HasPrefix(out.Error, "QDUP") {
 		t.Fatalf("%+v", out)
 	}
-	if r.b.engine.state.queue(DefaultTenant, "fresh") != nil || r.cursor(QueueMode) != -1 {
+	if r.b.engine.State.Queue(DefaultTenant, "fresh") != nil || r.cursor(QueueMode) != -1 {
 		t.Error("a rolled back transaction did something")
 	}
 }
@@ -99,7 +100,7 @@ func TestR112_ARefusedAckRollsBack(t *testing.T) {
 	if out := r.transact(r.txnAcks(lease, "a=completed b=retry")); !out.Success {
 		t.Errorf("%+v", out)
 	}
-	if r.b.engine.state.queue(DefaultTenant, "out") != nil {
+	if r.b.engine.State.Queue(DefaultTenant, "out") != nil {
 		t.Error("a rolled back transaction pushed")
 	}
 	r.pop(10).want("b c").attempt(2)
@@ -179,10 +180,10 @@ func TestTransactionShapesAreRefused(t *testing.T) {
 	}
 	r.push("a")
 	r.pop(1)
-	r.b.engine.locked(func() {
-		b := r.b.engine.begin()
-		b.add(&flagsSet{maintenance: true})
-		r.b.engine.commit(b)
+	r.b.engine.Locked(func() {
+		b := r.b.engine.Begin()
+		b.Add(&state.FlagsSet{Maintenance: true})
+		r.b.engine.Commit(b)
 	})
 	_, err := r.b.Transaction(t.Context(), DefaultTenant, nil, []TxnOp{txnPush("q", "p", "1")}, nil)
 	r.wantCode(err, CodeMaintenance)

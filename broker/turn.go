@@ -4,6 +4,8 @@ import (
 	"context"
 
 	"queend"
+	"queend/internal/consume"
+	"queend/internal/produce"
 )
 
 // Turn is a commit batch. It carries out operations of many clients on one goroutine
@@ -15,13 +17,13 @@ import (
 // append meanwhile is committed with it.
 type Turn struct {
 	b      *Broker
-	pushes pushBatch
-	others consumeBatch
+	pushes produce.Batch
+	others consume.Batch
 }
 
 // BeginTurn begins a turn. The caller must end it, and use it on one goroutine at a time.
 func (b *Broker) BeginTurn() *Turn {
-	b.engine.log.BeginTurn()
+	b.engine.Log.BeginTurn()
 	return &Turn{b: b}
 }
 
@@ -30,11 +32,11 @@ func (b *Broker) BeginTurn() *Turn {
 // that still points to it keeps no messages in memory.
 func (t *Turn) End() error {
 	defer func() { *t = Turn{} }()
-	if err := t.b.engine.log.EndTurn(); err != nil {
+	if err := t.b.engine.Log.EndTurn(); err != nil {
 		return err
 	}
-	t.b.producer.countPushes(&t.pushes)
-	t.b.consumer.countBatch(&t.others)
+	t.b.producer.CountPushes(&t.pushes)
+	t.b.consumer.CountBatch(&t.others)
 	return nil
 }
 
@@ -42,27 +44,27 @@ func (t *Turn) End() error {
 // delaying any message. Such a turn should share the commit of the next push, instead of
 // making that push wait for a commit of its own.
 func (t *Turn) CanWait() (can bool) {
-	return t.pushes.requests == 0 && t.b.consumer.canDelay(&t.others)
+	return t.pushes.Requests == 0 && t.b.consumer.CanDelay(&t.others)
 }
 
 // Push is Broker.Push within the turn. Errors are a *Refusal or ErrMustWait.
 func (t *Turn) Push(_ context.Context, tenant queend.ID, producer *string, items []PushItem) ([]PushResult, error) {
-	return t.b.producer.pushInBatch(&t.pushes, tenant, producer, items)
+	return t.b.producer.PushInBatch(&t.pushes, tenant, producer, items)
 }
 
 // Ack is Broker.Ack within the turn. The error is ErrMustWait.
 func (t *Turn) Ack(_ context.Context, tenant queend.ID, group string, items []AckItem) ([]AckResult, error) {
-	return t.b.consumer.ackInBatch(&t.others, tenant, group, items)
+	return t.b.consumer.AckInBatch(&t.others, tenant, group, items)
 }
 
-// Pop begins a pop. onWake is called when a turn should call Next again. It may run on any
+// Pop begins a pop. OnWake is called when a turn should call Next again. It may run on any
 // goroutine and with locks held, so it must only take note of that.
 func (t *Turn) Pop(req *PopRequest, onWake func()) (*Poll, error) {
-	return t.b.consumer.beginPoll(req, onWake)
+	return t.b.consumer.BeginPoll(req, onWake)
 }
 
-// Next tries to claim messages. If done is false, onWake will be called later. Errors are
+// Next tries to claim messages. If done is false, OnWake will be called later. Errors are
 // those of Broker.Pop.
 func (t *Turn) Next(q *Poll) (res *PopResult, done bool, err error) {
-	return t.b.consumer.pollInBatch(&t.others, q)
+	return t.b.consumer.PollInBatch(&t.others, q)
 }

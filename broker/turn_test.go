@@ -190,7 +190,7 @@ func TestAPollThatLeavesWhileItReadsHoldsNothing(t *testing.T) {
 	if res, err := other.wait(); err != nil || len(res.Messages) != 1 {
 		t.Fatalf("%+v, %v", res, err)
 	}
-	files := r.b.store.files
+	files := r.b.store.Files
 	for held := 1; held > 0; { // until the last reading has ended
 		runtime.Gosched()
 		held = files.Pinned()
@@ -253,7 +253,7 @@ func TestATurnCanWaitOnlyWhenItsAcksHoldUpNoMessage(t *testing.T) {
 				t.Fatalf("done %v, %v", done, err)
 			}
 			r.turn(func(turn *Turn) {
-				items := ackCallOf(t, r.part("p").uuid, got.LeaseID.String(), call)
+				items := ackCallOf(t, r.part("p").UUID, got.LeaseID.String(), call)
 				_, err := turn.Ack(context.Background(), DefaultTenant, got.Group, items)
 				r.must(err)
 				if also != nil {

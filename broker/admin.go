@@ -1,0 +1,94 @@
+package broker
+
+import (
+	"context"
+
+	"queend/internal/admin"
+	"queend/internal/state"
+	"queend/internal/store"
+
+	"queend"
+)
+
+// Queue options, and the requests and results of administrative changes.
+type (
+	Options           = state.Options
+	OptionKind        = state.OptionKind
+	Setting           = state.Setting
+	OptionValue       = state.OptionValue
+	Configure         = admin.Configure
+	Configured        = admin.Configured
+	Import            = admin.Import
+	ImportGroup       = admin.ImportGroup
+	ImportCursor      = admin.ImportCursor
+	ImportLetter      = admin.ImportLetter
+	Imported          = admin.Imported
+	MaintenanceStatus = admin.MaintenanceStatus
+	SeekTarget        = admin.SeekTarget
+	SeekRequest       = admin.SeekRequest
+	SeekResult        = admin.SeekResult
+	Moment            = store.Moment
+	BackupSink        = store.BackupSink
+)
+
+// The values of OptionKind.
+const (
+	OptionNone = state.OptionNone
+	OptionInt  = state.OptionInt
+	OptionBool = state.OptionBool
+	OptionText = state.OptionText
+)
+
+// DefaultOptions returns the options of a queue that was configured without any.
+func DefaultOptions() Options { return state.DefaultOptions() }
+
+// KindOf returns the type of an option, or OptionNone for an unknown name.
+func KindOf(name string) OptionKind { return state.KindOf(name) }
+
+// Configure creates a queue or sets its options.
+func (b *Broker) Configure(ctx context.Context, c Configure) (Configured, error) {
+	return b.admin.Configure(ctx, c)
+}
+
+// DeleteQueue removes a queue with everything in it.
+func (b *Broker) DeleteQueue(ctx context.Context, tenant queend.ID, name string) (existed bool, err error) {
+	return b.admin.DeleteQueue(ctx, tenant, name)
+}
+
+// DeleteGroup removes the cursors of a group on one queue, or on all if name is nil.
+func (b *Broker) DeleteGroup(ctx context.Context, tenant queend.ID, group string, name *string, deleteMetadata bool) (deletedPartitions int, err error) {
+	return b.admin.DeleteGroup(ctx, tenant, group, name, deleteMetadata)
+}
+
+// SetSubscription changes where a group starts in partitions that it has not read yet.
+func (b *Broker) SetSubscription(ctx context.Context, tenant queend.ID, group string, at int64) (rows int, err error) {
+	return b.admin.SetSubscription(ctx, tenant, group, at)
+}
+
+// Seek moves the cursors of a group to a time or to the end.
+func (b *Broker) Seek(ctx context.Context, r SeekRequest) (SeekResult, error) {
+	return b.admin.Seek(ctx, r)
+}
+
+// Import creates the groups, cursors and dead letters that an export holds, atomically.
+func (b *Broker) Import(ctx context.Context, in Import) (Imported, error) {
+	return b.admin.Import(ctx, in)
+}
+
+// MaintenanceStatus returns the maintenance switches and the state of the spool.
+func (b *Broker) MaintenanceStatus(ctx context.Context) (MaintenanceStatus, error) {
+	return b.admin.MaintenanceStatus(ctx)
+}
+
+// SetMaintenance switches push maintenance, during which pushes go to the spool.
+func (b *Broker) SetMaintenance(ctx context.Context, on bool) (MaintenanceStatus, error) {
+	return b.admin.SetMaintenance(ctx, on)
+}
+
+// SetPopMaintenance switches pop maintenance, during which pops return nothing.
+func (b *Broker) SetPopMaintenance(ctx context.Context, on bool) (MaintenanceStatus, error) {
+	return b.admin.SetPopMaintenance(ctx, on)
+}
+
+// Backup passes a consistent copy of the running broker's files to a sink.
+func (b *Broker) Backup(ctx context.Context, to BackupSink) error { return b.store.Backup(ctx, to) }

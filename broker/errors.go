@@ -1,0 +1,44 @@
+package broker
+
+import (
+	"queend/internal/datadir"
+	"queend/internal/encryption"
+	"queend/internal/engine"
+	"queend/internal/fsck"
+)
+
+// A Refusal is an error that the client may see. Its ErrorCode is the word in the response.
+type (
+	ErrorCode = engine.ErrorCode
+	Refusal   = engine.Refusal
+)
+
+// The values of ErrorCode.
+const (
+	CodeBadRequest  = engine.CodeBadRequest
+	CodeNameTooLong = engine.CodeNameTooLong
+	CodeOverloaded  = engine.CodeOverloaded
+	CodeStorageFull = engine.CodeStorageFull
+	CodeTimeout     = engine.CodeTimeout
+	CodeRetry       = engine.CodeRetry
+	CodeMaintenance = engine.CodeMaintenance
+	CodeNotFound    = engine.CodeNotFound
+	CodeInternal    = engine.CodeInternal
+)
+
+// The errors of a Turn: an operation must be repeated outside of it, or has timed out.
+var (
+	ErrMustWait = engine.ErrMustWait
+	ErrDeadline = engine.ErrDeadline
+)
+
+// Errors that Open and the offline tools wrap.
+var (
+	ErrDamaged       = datadir.ErrDamaged
+	ErrFormat        = datadir.ErrFormat
+	ErrLocked        = datadir.ErrLocked
+	ErrNoData        = datadir.ErrNoData
+	ErrEncryptionKey = encryption.ErrEncryptionKey
+	ErrUnknownFile   = fsck.ErrUnknownFile
+	ErrNoRepair      = fsck.ErrNoRepair
+)

@@ -1,0 +1,116 @@
+package broker
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"queend"
+	"queend/internal/engine"
+	"queend/internal/keycheck"
+)
+
+// Config holds the settings of a broker. Dir and Now are required.
+type Config = engine.Config
+
+// Open opens a data directory and makes it if there is none: the newest
+// checkpoint that is whole, the log after it, and a check that nothing which
+// was acknowledged is missing. The broker runs until Close.
+//
+// Errors wrap ErrLocked, ErrFormat, ErrDamaged, ErrEncryptionKey or what the system said.
+// After an error nothing in the directory has changed but for the lock.
+func Open(cfg Config) (*Broker, error) {
+	began := cfg.Now()
+	b, err := newBroker(cfg)
+	if err != nil {
+		return nil, err
+	}
+	if err := b.store.Recover(b.checkKeys); err != nil {
+		if b.engine.Log != nil {
+			_ = b.engine.Log.Close() //nolint:errcheck // the first error is the cause
+		}
+		b.store.Close()
+		return nil, err
+	}
+	b.restore()
+	if !cfg.Manual {
+		b.startBackground()
+	}
+	b.telemetry.BootTime = cfg.Now() - began
+	return b, nil
+}
+
+func (b *Broker) checkKeys() error { return keycheck.Check(b.engine, b.store, b.spool) }
+
+// restore derives everything that is not logged from the recovered state. From here on
+// the observers keep it up to date.
+func (b *Broker) restore() {
+	b.engine.StartWheel()
+	b.store.Restore()
+	b.delivery.Restore()
+	for p := range b.engine.State.Partitions.All() {
+		b.retention.Watch(p)
+	}
+	b.engine.State.Observer = observers{b}
+	b.engine.CheckDisk()
+	b.spool.Recover(b.engine.State.SpoolPosition, func(err error) { b.engine.Report(engine.JobSpool, err) })
+	b.telemetry.InitTraces()
+	b.telemetry.InitHistory()
+}
+
+// startBackground starts the goroutines that do what Tick, Maintain and DrainSpool do.
+func (b *Broker) startBackground() {
+	b.engine.StartTimers()
+	b.store.Start()
+	b.engine.Every(time.Second, b.spool.Signal, b.DrainSpool)
+	b.engine.Every(time.Duration(b.engine.Config.RetentionMS)*time.Millisecond, nil, func() error {
+		b.retention.Run()
+		return nil
+	})
+	b.engine.Every(time.Duration(b.engine.Config.HistoryFlushMS)*time.Millisecond, nil, func() error {
+		b.telemetry.MaintainHistory()
+		return nil
+	})
+}
+
+// Close ends the broker: parked pops are answered, the tail is flushed, a
+// checkpoint is made unless ctx is over, and the log is closed with a mark
+// that says so. Calls after it fail. It returns the failure of the log, if
+// there was one.
+func (b *Broker) Close(ctx context.Context) error {
+	b.StopWaiting()
+	b.engine.StopBackground()
+	if err := b.spool.Rotate(); err != nil {
+		b.engine.Report(engine.JobSpool, err)
+	}
+	if ctx.Err() == nil {
+		b.telemetry.SaveHistory(true)
+		if err := b.store.CheckpointNow(false, true); err != nil {
+			b.engine.Config.Log.Error("no checkpoint at the end", "error", err)
+		}
+	}
+	defer b.store.Close()
+	return b.engine.CloseLog()
+}
+
+// Maintain does one round of all background work that is due now. The broker
+// does it by itself unless it was opened with Manual.
+func (b *Broker) Maintain() error {
+	b.engine.CheckDisk()
+	err := b.store.FlushIfDue()
+	b.retention.Run()
+	err = cmp.Or(err, b.store.MergeIfDue(), b.store.CheckpointIfDue(b.engine.Config.Now()))
+	b.store.DeleteRetiredFiles()
+	b.telemetry.MaintainHistory()
+	return err
+}
+
+// StopWaiting ends every long poll, and keeps new ones from waiting. Call it before Close.
+func (b *Broker) StopWaiting() { b.delivery.StopWaiting() }
+
+// Tick fires the timers that are due, and returns the time of the next one. The broker calls
+// it by itself unless Config.Manual is set.
+func (b *Broker) Tick() (next int64) { return b.engine.Tick() }
+
+// NewID returns a new UUIDv7.
+func (b *Broker) NewID() (id queend.ID) { return b.engine.NewID() }

@@ -1,0 +1,84 @@
+package admin
+
+import (
+	"context"
+
+	"queend/internal/delivery"
+	"queend/internal/scan"
+	"queend/internal/state"
+	"queend/internal/store"
+)
+
+// endsDelays reports whether a change of options ends the waits for spaced retries: it
+// does when the queue's redelivery delay is set to 0 (A2).
+func endsDelays(before, after *state.QueueSet) bool {
+	return before.Options.RedeliveryDelayMS != 0 && after.Options.RedeliveryDelayMS == 0
+}
+
+// endDelays adds the rows of the lanes whose wait a change of options ends.
+func (svc *Service) endDelays(rec *state.Record, before, after *state.QueueSet) {
+	q := svc.State.Queues[after.ID]
+	if q == nil || !endsDelays(before, after) {
+		return
+	}
+	for _, g := range q.Groups {
+		for ord := range delivery.Of(g).Alarms.All() {
+			if p := svc.State.Partitions.Get(q.Order[ord]); p != nil {
+				endDelay(rec, p, p.Cursors.Find(g.ID))
+			}
+		}
+	}
+}
+
+// endDelay adds a row, which may be nil, without its delay if it has one.
+func endDelay(rec *state.Record, p *state.Partition, cur *state.Cursor) {
+	if cur != nil && cur.Inflight != nil && cur.Inflight.NotBefore > 0 {
+		next := cur.Clone()
+		next.Inflight.NotBefore = 0
+		next.Normalize()
+		rec.Add(&state.CursorSet{Partition: p.ID, Cursor: *next})
+	}
+}
+
+// MaxAtomicDelays is how many lanes of a queue may wait for a time, and still have their
+// delays ended in the record that changes the options.
+const MaxAtomicDelays = 20_000
+
+// endManyDelays ends the delays that a configure is about to end, in several records, if
+// they are too many for one hold of the lock. It comes before the options change, so that
+// repeating the request after a crash completes it. The error is a *Refusal.
+func (svc *Service) endManyDelays(ctx context.Context, c *Configure) error {
+	var large *state.Queue
+	svc.Locked(func() {
+		q := svc.State.Queue(c.Tenant, c.Queue)
+		if q == nil || q.Options.RedeliveryDelayMS == 0 {
+			return
+		}
+		if ev, before, err := svc.planConfigure(c); err == nil && endsDelays(before, ev.set) && waitsInMoreThan(q, MaxAtomicDelays) {
+			large = q
+		}
+	})
+	if large == nil {
+		return nil
+	}
+	return svc.scanner.Partitions(ctx, large, scan.Page{}, func(_ *store.IDLookup, p *state.Partition) bool {
+		rec := svc.Begin()
+		for cur := range p.Cursors.All() {
+			endDelay(rec, p, cur)
+		}
+		svc.Commit(rec)
+		return true
+	}, nil)
+}
+
+// waitsInMoreThan reports whether more than n lanes of the queue have an alarm.
+func waitsInMoreThan(q *state.Queue, n int) bool {
+	for _, g := range q.Groups {
+		for range delivery.Of(g).Alarms.All() {
+			if n--; n < 0 {
+				return true
+			}
+		}
+	}
+	return false
+}

@@ -1,0 +1,250 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+
+	"queend"
+	"queend/internal/deadletter"
+	"queend/internal/engine"
+	"queend/internal/produce"
+	"queend/internal/state"
+	"queend/segment"
+)
+
+// Import is what of a queue another broker had and a push cannot bring: where
+// its groups are, and its dead letters. The queue is there, and its messages
+// have been pushed.
+type Import struct {
+	Tenant  queend.ID
+	Queue   string
+	Groups  []ImportGroup
+	Letters []ImportLetter // oldest failure first
+}
+
+// ImportGroup is a group with its cursors.
+type ImportGroup struct {
+	Name       string
+	Mode       string // as listings show it
+	Start      int64  // microseconds; partitions without a cursor are read from then, negative: from their beginning
+	Conflation bool
+	Cursors    []ImportCursor
+}
+
+// ImportCursor is where a group goes on in a partition.
+type ImportCursor struct {
+	Partition string
+	Next      queend.Offset // first message that is not done
+}
+
+// ImportLetter is a dead letter.
+type ImportLetter struct {
+	ID        queend.ID // as it was: whoever imports it again finds it known
+	Partition string
+	Group     string
+	Offset    queend.Offset // of the message in its partition here, queend.NoOffset when it is not there
+	TxnID     []byte
+	Producer  *string
+	Headers   []byte // a JSON object, checked; nil: none
+	Payload   []byte // JSON, verbatim
+	Error     string
+	Retries   int64
+	Attempts  int64
+	Enqueued  int64 // microseconds
+}
+
+// Imported counts what an import made. Known is what was there already and
+// stayed as it is: cursors of groups that are at work, and dead letters.
+type Imported struct {
+	Groups, Cursors, Letters, Known int
+
+	Missed int64 // messages ahead of the new cursors that retention had removed already
+}
+
+// Import makes groups, cursors and dead letters, all or nothing. Partitions
+// that are missing are made, a group that exists keeps its registration, and
+// a cursor that exists stays. Dead letters are filed now, that is their
+// failure's time.
+//
+// A *Refusal changes nothing: CodeNotFound without the queue,
+// CodeMaintenance, those of a push.
+func (svc *Service) Import(ctx context.Context, in Import) (Imported, error) {
+	size, err := in.check()
+	if err != nil {
+		return Imported{}, err
+	}
+	release, err := svc.Admit(ctx, size)
+	if err != nil {
+		return Imported{}, err
+	}
+	defer release()
+	var lsn queend.LSN
+	var out Imported
+	svc.Locked(func() {
+		q := svc.State.Queue(in.Tenant, in.Queue)
+		switch {
+		case svc.State.Maintenance:
+			err = engine.ErrPushMaintenance
+		case q == nil || q.IsInternal():
+			err = engine.Refuse(engine.CodeNotFound, "Queue not found")
+		default:
+			p := importing{svc: svc, rec: svc.Begin(), q: q, made: map[string]*state.Partition{}, deadLetters: map[queend.ID]bool{}}
+			p.rec.Encoder.Grow(int(min(size, engine.MaxAtomicRecord)))
+			if out, err = p.plan(&in); err == nil {
+				lsn = svc.Commit(p.rec)
+			}
+		}
+	})
+	if err != nil {
+		return Imported{}, err
+	}
+	return out, svc.Await(ctx, lsn)
+}
+
+// check refuses names and ids that are too long, and returns the bytes that
+// the import takes of the write budget.
+func (in *Import) check() (size int64, err error) {
+	for i := range in.Groups {
+		g := &in.Groups[i]
+		if g.Name == "" {
+			g.Name = state.QueueMode
+		}
+		if err := engine.CheckNames(in.Queue, "", g.Name); err != nil {
+			return 0, err
+		}
+		for k := range g.Cursors {
+			if err := engine.CheckNames(in.Queue, g.Cursors[k].Partition, g.Name); err != nil {
+				return 0, err
+			}
+		}
+		size += int64(64 * (1 + len(g.Cursors)))
+	}
+	for i := range in.Letters {
+		l := &in.Letters[i]
+		if l.Group == "" {
+			l.Group = state.QueueMode
+		}
+		if err := engine.CheckNames(in.Queue, l.Partition, l.Group); err != nil {
+			return 0, err
+		}
+		if len(l.TxnID) > produce.MaxTxnBytes {
+			return 0, engine.Refuse(engine.CodeBadRequest, "transactionId is longer than 65535 bytes")
+		}
+		size += int64(len(l.Payload) + len(l.Headers) + len(l.TxnID) + len(l.Error) + 128)
+	}
+	return size, nil
+}
+
+// importing plans an import into a bundle.
+type importing struct {
+	svc         *Service
+	rec         *state.Record
+	q           *state.Queue
+	made        map[string]*state.Partition // by the bundle
+	deadLetters map[queend.ID]bool          // filed by the bundle
+	out         Imported
+}
+
+func (p *importing) plan(in *Import) (Imported, error) {
+	for i := range in.Groups {
+		if err := p.group(&in.Groups[i]); err != nil {
+			return p.out, err
+		}
+	}
+	for i := range in.Letters {
+		if err := p.deadLetter(&in.Letters[i]); err != nil {
+			return p.out, err
+		}
+	}
+	if p.rec.Size() > engine.MaxAtomicRecord {
+		return p.out, engine.Refuse(engine.CodeBadRequest, "too large: what an import stores must fit into 255 MiB")
+	}
+	return p.out, nil
+}
+
+// partition finds a partition, or plans it.
+func (p *importing) partition(name string) *state.Partition {
+	if name == "" {
+		name = state.DefaultPartition
+	}
+	if found := p.svc.State.Partition(p.q, name); found != nil {
+		return found
+	}
+	if planned := p.made[name]; planned != nil {
+		return planned
+	}
+	planned := &state.Partition{Queue: p.q, Name: name, PartitionMeta: &state.PartitionMeta{ID: p.svc.State.ReservePartition(p.rec)}}
+	p.made[name] = planned
+	p.rec.Add(&state.PartitionNew{ID: planned.ID, Queue: p.q.ID, UUID: p.svc.MintID(p.rec.Timestamp), Name: name, Created: p.rec.Timestamp})
+	return planned
+}
+
+func (p *importing) group(in *ImportGroup) error {
+	id := queend.GroupID(0)
+	switch known := p.q.Groups[in.Name]; {
+	case known == nil:
+		id = p.register(in)
+	case !known.Popped:
+		id = known.ID
+		p.rec.Add(known.Activation())
+	default:
+		id = known.ID
+	}
+	for _, c := range in.Cursors {
+		at := p.partition(c.Partition)
+		if c.Next < 0 || c.Next > at.End {
+			return engine.Refuse(engine.CodeBadRequest, fmt.Sprintf("partition %q has no place %d for a cursor, it ends at %d", at.Name, c.Next, at.End))
+		}
+		if at.Cursors.Find(id) != nil {
+			p.out.Known++
+			continue
+		}
+		cur := state.Cursor{Group: id, Committed: c.Next - 1}
+		if c.Next > at.Start {
+			cur.LastDelivery = p.rec.Timestamp // it has consumed something, and is not listed as dead
+		}
+		p.rec.Add(&state.CursorSet{Partition: at.ID, Cursor: cur})
+		p.out.Cursors++
+		p.out.Missed += int64(max(at.Start-c.Next, 0))
+	}
+	return nil
+}
+
+// register plans a group that the queue does not have.
+func (p *importing) register(in *ImportGroup) queend.GroupID {
+	sub := state.Subscription{Mode: in.Mode, Seed: in.Start}
+	switch {
+	case in.Name == state.QueueMode || in.Start < 0:
+		sub = state.Subscription{Mode: "all", Seed: state.BeforeAll}
+	case in.Mode != "new" && in.Mode != "all":
+		sub.Mode = "timestamp"
+	}
+	ev := p.svc.NewGroup(p.rec, p.q.ID, in.Name, sub, in.Conflation && in.Name != state.QueueMode)
+	p.rec.Add(ev)
+	p.out.Groups++
+	return ev.ID
+}
+
+func (p *importing) deadLetter(in *ImportLetter) error {
+	if in.ID.IsZero() {
+		in.ID = p.svc.MintID(p.rec.Timestamp)
+	}
+	if p.deadLetters[in.ID] || p.svc.State.DeadLetters[in.ID] != nil {
+		p.out.Known++
+		return nil
+	}
+	payload, encrypted, reason := p.svc.producer.Protect(p.q.Options.EncryptionEnabled, in.Payload)
+	if reason != "" {
+		return engine.Refuse(engine.CodeBadRequest, reason)
+	}
+	m := segment.Message{ID: in.ID, TxnID: in.TxnID, Headers: in.Headers, Encrypted: encrypted}
+	if in.Producer != nil {
+		m.Producer, m.HasProducer = []byte(*in.Producer), true
+	}
+	p.svc.deadLetters.Add(p.rec, p.partition(in.Partition), in.Group, in.Offset, &m, &deadletter.Body{
+		Retries: in.Retries, Attempts: in.Attempts, Enqueued: in.Enqueued, Text: in.Error, Payload: payload,
+	})
+	p.deadLetters[in.ID] = true
+	p.out.Letters++
+	return nil
+}

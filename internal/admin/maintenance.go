@@ -1,0 +1,70 @@
+package admin
+
+import (
+	"context"
+
+	"queend"
+	"queend/internal/engine"
+	"queend/internal/state"
+)
+
+// MaintenanceStatus is how the maintenance switches stand (docs/rules.md, S10).
+type MaintenanceStatus struct {
+	Maintenance    bool // pushes go to the spool
+	PopMaintenance bool // pops are empty
+	Buffered       int64
+	Healthy        bool  // the last write to the spool, or from it, went well
+	FailedFiles    int64 // records set aside, each a file
+	FailedBytes    int64
+}
+
+// MaintenanceStatus reads the switches and the spool.
+func (svc *Service) MaintenanceStatus(ctx context.Context) (MaintenanceStatus, error) {
+	s := svc.SpoolStatus()
+	svc.Locked(func() { s.Maintenance, s.PopMaintenance = svc.State.Maintenance, svc.State.PopMaintenance })
+	return s, svc.AwaitAll(ctx)
+}
+
+func (svc *Service) SpoolStatus() MaintenanceStatus {
+	s := svc.spool
+	return MaintenanceStatus{
+		Buffered: max(s.Pending.Load(), 0), Healthy: !svc.Jobs.Failing(engine.JobSpool), FailedFiles: s.Failed.Load(),
+		FailedBytes: s.FailedBytes.Load(),
+	}
+}
+
+// SetMaintenance switches push maintenance (R120), durably. Switched off, the
+// spool is drained in the background.
+func (svc *Service) SetMaintenance(ctx context.Context, on bool) (MaintenanceStatus, error) {
+	err := svc.setFlags(ctx, func(f *state.FlagsSet) { f.Maintenance = on })
+	if err != nil {
+		return MaintenanceStatus{}, err
+	}
+	svc.spool.WakeDrain()
+	return svc.MaintenanceStatus(ctx)
+}
+
+// SetPopMaintenance switches pop maintenance (R121), durably. Switched on, it
+// answers every parked pop at once.
+func (svc *Service) SetPopMaintenance(ctx context.Context, on bool) (MaintenanceStatus, error) {
+	err := svc.setFlags(ctx, func(f *state.FlagsSet) { f.PopMaintenance = on })
+	if err != nil {
+		return MaintenanceStatus{}, err
+	}
+	return svc.MaintenanceStatus(ctx)
+}
+
+func (svc *Service) setFlags(ctx context.Context, change func(*state.FlagsSet)) error {
+	var lsn queend.LSN
+	svc.Locked(func() {
+		before := state.FlagsSet{Maintenance: svc.State.Maintenance, PopMaintenance: svc.State.PopMaintenance}
+		ev := before
+		change(&ev)
+		rec := svc.Begin()
+		if ev != before {
+			rec.Add(&ev)
+		}
+		lsn = svc.Commit(rec)
+	})
+	return svc.Await(ctx, lsn)
+}

@@ -1,0 +1,158 @@
+package codec
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math/bits"
+	"slices"
+
+	"queend"
+)
+
+// ErrDamagedRecord is wrapped by every error of the decoder.
+var ErrDamagedRecord = errors.New("damaged record")
+
+// Encoder appends values to a byte slice. Integers are uvarints, signed ones
+// zigzag; byte strings carry their length in front.
+type Encoder struct{ Buf []byte }
+
+func (e *Encoder) Byte(v byte)            { e.Buf = append(e.Buf, v) }
+func (e *Encoder) Uint(v uint64)          { e.Buf = binary.AppendUvarint(e.Buf, v) }
+func (e *Encoder) Int(v int64)            { e.Buf = binary.AppendVarint(e.Buf, v) }
+func (e *Encoder) ID(v queend.ID)         { e.Buf = append(e.Buf, v[:]...) }
+func (e *Encoder) Fixed64(v uint64)       { e.Buf = binary.LittleEndian.AppendUint64(e.Buf, v) }
+func (e *Encoder) Offset(v queend.Offset) { e.Int(int64(v)) }
+
+// Grow makes room for n more bytes.
+func (e *Encoder) Grow(n int) { e.Buf = slices.Grow(e.Buf, n) }
+
+func (e *Encoder) bytes(v []byte) {
+	e.Uint(uint64(len(v)))
+	e.Buf = append(e.Buf, v...)
+}
+
+// FramedBytes is how much bytes appends for v.
+func FramedBytes(v []byte) int { return (bits.Len(uint(len(v))|1)+6)/7 + len(v) }
+
+func (e *Encoder) Text(v string) {
+	e.Uint(uint64(len(v)))
+	e.Buf = append(e.Buf, v...)
+}
+
+func (e *Encoder) Bool(v bool) {
+	if v {
+		e.Byte(1)
+	} else {
+		e.Byte(0)
+	}
+}
+
+// Decoder reads what encoder wrote. After the first error every read gives
+// zero; err says what was wrong. Slices it returns alias its input.
+type Decoder struct {
+	Buf []byte
+	Err error
+}
+
+func (d *Decoder) Fail(what string) {
+	if d.Err == nil {
+		d.Err = fmt.Errorf("%w: %s", ErrDamagedRecord, what)
+	}
+	d.Buf = nil
+}
+
+func (d *Decoder) Byte() byte {
+	if len(d.Buf) < 1 {
+		d.Fail("ends inside a byte")
+		return 0
+	}
+	v := d.Buf[0]
+	d.Buf = d.Buf[1:]
+	return v
+}
+
+func (d *Decoder) Bool() bool { return d.Byte() != 0 }
+
+func (d *Decoder) Uint() uint64 {
+	v, n := binary.Uvarint(d.Buf)
+	if n <= 0 {
+		d.Fail("bad number")
+		return 0
+	}
+	d.Buf = d.Buf[n:]
+	return v
+}
+
+func (d *Decoder) Int() int64 {
+	v, n := binary.Varint(d.Buf)
+	if n <= 0 {
+		d.Fail("bad number")
+		return 0
+	}
+	d.Buf = d.Buf[n:]
+	return v
+}
+
+func (d *Decoder) Offset() queend.Offset { return queend.Offset(d.Int()) }
+
+func (d *Decoder) Fixed64() uint64 {
+	if len(d.Buf) < 8 {
+		d.Fail("ends inside a number")
+		return 0
+	}
+	v := binary.LittleEndian.Uint64(d.Buf)
+	d.Buf = d.Buf[8:]
+	return v
+}
+
+func (d *Decoder) ID() queend.ID {
+	if len(d.Buf) < 16 {
+		d.Fail("ends inside an id")
+		return queend.ID{}
+	}
+	v := queend.ID(d.Buf[:16])
+	d.Buf = d.Buf[16:]
+	return v
+}
+
+func (d *Decoder) bytes() []byte {
+	n := d.Uint()
+	if n > uint64(len(d.Buf)) {
+		d.Fail("a length runs past the end")
+		return nil
+	}
+	v := d.Buf[:n:n]
+	d.Buf = d.Buf[n:]
+	return v
+}
+
+func (d *Decoder) Text() string { return string(d.bytes()) }
+
+// Count reads the number of things that follow, each at least size bytes, so
+// that a damaged number cannot make the caller allocate.
+func (d *Decoder) Count(size int) int {
+	n := d.Uint()
+	if n > uint64(len(d.Buf)/size) {
+		d.Fail("a count runs past the end")
+		return 0
+	}
+	return int(n)
+}
+
+// Since returns the bytes that were read since buf was before; nil after an error.
+func (d *Decoder) Since(before []byte) []byte {
+	if d.Err != nil {
+		return nil
+	}
+	n := len(before) - len(d.Buf)
+	return before[:n:n]
+}
+
+// Entry appends what fn writes, with its length in front.
+func (e *Encoder) Entry(fn func(*Encoder)) {
+	at := len(e.Buf)
+	e.Buf = append(e.Buf, 0, 0, 0, 0)
+	fn(e)
+	binary.LittleEndian.PutUint32(e.Buf[at:], uint32(len(e.Buf)-at-4))
+}

@@ -1,0 +1,443 @@
+package consume
+
+import (
+	"slices"
+
+	"queend"
+	"queend/internal/deadletter"
+	"queend/internal/delivery"
+	"queend/internal/state"
+	"queend/internal/store"
+	"queend/internal/traffic"
+	"queend/segment"
+)
+
+// maxSkips bounds the empty lanes one look seals, so that a pop after a large
+// retention cycle does not hold the lock for long.
+const maxSkips = 256
+
+// MaxExamined bounds the ring entries that a pop examines in one hold of the lock. After a seek
+// to the end, a ring may have a million that offer nothing.
+const MaxExamined = 4096
+
+// claimed is a lane of a pop's result and the row before the claim.
+type claimed struct {
+	p        *state.Partition
+	g        *state.Group
+	before   *state.Cursor
+	messages int // of the result, in its order
+}
+
+// collect takes candidates out of the rings, oldest ready first, until what
+// they look good for fills the pop.
+func (p *popPlan) collect() {
+	left := p.limits.batch
+	switch {
+	case p.req.Pinned:
+		if p.pinned != nil {
+			p.pick(p.pinned, p.group, &left)
+		}
+	case p.label != nil:
+		l := p.label
+		for range delivery.OfLabel(l).Groups {
+			if left <= 0 || len(p.picked) >= p.limits.partitions {
+				return
+			}
+			delivery.OfLabel(l).Next = (delivery.OfLabel(l).Next + 1) % len(delivery.OfLabel(l).Groups)
+			p.collectFrom(delivery.OfLabel(l).Groups[delivery.OfLabel(l).Next], &left)
+		}
+	default:
+		p.collectFrom(p.group, &left)
+	}
+}
+
+func (p *popPlan) collectFrom(g *state.Group, left *int) {
+	for n := delivery.Of(g).Ready.Len(); n > 0 && *left > 0 && p.wanted() && p.examined < MaxExamined; n-- {
+		p.examined++
+		part := delivery.Of(g).Ready.Take()
+		if part == nil {
+			return
+		}
+		p.pick(part, g, left)
+	}
+}
+
+// wanted reports whether another partition may be picked. Lanes that are only
+// sealed give nothing, so they do not count as partitions.
+func (p *popPlan) wanted() bool {
+	giving := 0
+	for _, c := range p.picked {
+		if !c.skipTrimmed {
+			giving++
+		}
+	}
+	return giving < p.limits.partitions && len(p.picked) < p.limits.partitions+maxSkips
+}
+
+// pick keeps a lane as a candidate if it looks good.
+func (p *popPlan) pick(part *state.Partition, g *state.Group, left *int) {
+	c := p.spare
+	if c == nil {
+		c = new(candidate)
+	}
+	*c, p.spare = candidate{p: part, g: g, max: *left}, nil
+	switch p.prepare(c, p.svc.Config.PopMaxBytes) {
+	case outcomeNone:
+		p.spare = c
+		return
+	case outcomeLoad:
+		*left -= min(*left, c.atMost())
+	case outcomeReady:
+		*left -= len(c.msgs)
+	}
+	p.picked = append(p.picked, c)
+}
+
+// maxRounds bounds how often a pop that could claim something reads more for
+// its other candidates.
+const maxRounds = 3
+
+// requestMoreReads is a claim on trial: it notes what candidates need next, now that the
+// first answers of the disk are there, so that one which needs more is not left
+// out when the others could claim.
+func (p *popPlan) requestMoreReads() {
+	if p.rounds >= maxRounds {
+		return
+	}
+	p.rounds++
+	left := p.limits.batch
+	for _, c := range p.picked {
+		if left <= 0 {
+			return
+		}
+		c.max = left
+		if p.prepare(c, p.svc.Config.PopMaxBytes) == outcomeReady {
+			left -= len(c.msgs)
+		}
+	}
+}
+
+// atMost bounds what a candidate may give once it has been read.
+func (c *candidate) atMost() int {
+	if c.g.Conflation {
+		return 1
+	}
+	return int(c.p.Pending(c.pos.Committed))
+}
+
+// needsDisk reports whether a candidate cannot go on without reading.
+func (p *popPlan) needsDisk() bool {
+	if p.lookup.Pending() || p.heads.Pending() {
+		return true
+	}
+	for _, c := range p.picked {
+		if c.view != nil && c.got == nil {
+			return true
+		}
+	}
+	return false
+}
+
+// read reads what the candidates and the finder need, outside the lock.
+func (p *popPlan) read() error {
+	if g := p.unswept; g != nil {
+		p.unswept = nil
+		p.svc.Locked(func() { p.svc.ContinueSweep(g) })
+	}
+	if err := p.lookup.Load(); err != nil {
+		return err
+	}
+	if err := p.heads.Load(); err != nil {
+		return err
+	}
+	bytes, other := p.svc.Config.PopMaxBytes, int64(store.MaxPageOtherBytes)
+	for _, c := range p.picked {
+		if c.view == nil || c.got != nil {
+			continue
+		}
+		c.view.OtherBudget = other
+		msgs, err := p.readOn(c, max(bytes, 0))
+		other = c.view.OtherBudget
+		if store.IsDamage(err) && !p.req.Pinned {
+			// The other lanes are served.
+			c.got, c.damage = []segment.Message{}, err
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		for i := range msgs {
+			bytes -= int64(len(msgs[i].Payload))
+		}
+		c.got = msgs
+	}
+	return nil
+}
+
+// readOn reads what a candidate needs, from where the pop before it on the same
+// lane has stopped if that is still known.
+func (p *popPlan) readOn(c *candidate, maxBytes int64) ([]segment.Message, error) {
+	key := cursorKey{c.p.ID, c.g.ID}
+	if at, known := p.svc.bookmarks.Take(key); known {
+		c.view.Bookmark = at
+	}
+	msgs, err := c.view.Read(maxBytes)
+	if at := c.view.Bookmark; at.Inside() {
+		p.svc.bookmarks.Put(key, at, at.Size())
+		c.view.Bookmark = &segment.Bookmark{}
+	}
+	return msgs, err
+}
+
+// drop gives the candidates back: each lane is looked at again.
+func (p *popPlan) drop() {
+	for _, c := range p.picked {
+		c.release()
+		if c.p.Ordinal >= 0 && p.svc.State.Groups[c.g.ID] == c.g {
+			p.svc.delivery.UpdateReadiness(c.p, c.g)
+		}
+	}
+	p.picked = p.picked[:0]
+}
+
+// claim turns candidates into a result, in one record. It reports whether
+// the pop has its answer.
+func (p *popPlan) claim() bool {
+	svc := p.svc
+	rec := svc.Begin()
+	lease := svc.MintID(rec.Timestamp)
+	left, bytes, other := p.limits.batch, svc.Config.PopMaxBytes, int64(store.MaxPageOtherBytes)
+	rest := p.picked[:0]
+	var taken []*candidate
+	for _, c := range p.picked {
+		if left <= 0 || bytes <= 0 || other <= 0 {
+			rest = append(rest, c)
+			continue
+		}
+		c.max = left
+		v := p.prepare(c, bytes)
+		if v == outcomeReady && c.head {
+			var ready bool
+			if ready = svc.deadLetterHead(rec, p.heads, c.p, c.g, c.pos.Cursor, c.headAt); ready {
+				p.acted = true
+				c.release()
+				continue
+			}
+			v = outcomeLoad
+		}
+		switch v {
+		case outcomeLoad:
+			rest = append(rest, c)
+		case outcomeReady:
+			taken = append(taken, c)
+			c.msgs = store.ChargeOther(c.msgs, &other)
+			p.add(rec, c, lease)
+			left -= len(c.msgs)
+			for i := range c.msgs {
+				bytes -= int64(len(c.msgs[i].Payload))
+			}
+		}
+		if v == outcomeNone {
+			c.release()
+		}
+	}
+	p.picked = rest
+	p.conclude(rec, lease)
+	for _, c := range taken {
+		c.release()
+	}
+	if len(p.result.Messages) > 0 {
+		p.drop()
+		return true
+	}
+	return false
+}
+
+// add plans the claim of a candidate.
+func (p *popPlan) add(rec *state.Record, c *candidate, lease queend.ID) {
+	if c.skipTrimmed {
+		p.acted = true
+		cur := c.copyCursor()
+		cur.Committed = c.p.End - 1
+		rec.Add(&state.CursorSet{Partition: c.p.ID, Cursor: cur})
+		return
+	}
+	cur := p.claimedCursor(rec.Timestamp, c, lease)
+	rec.Add(&state.CursorSet{Partition: c.p.ID, Cursor: cur})
+	rec.Totals.PopMessages += uint64(len(c.msgs))
+	var traffic traffic.Traffic
+	countDelivered(&traffic, rec.Timestamp, c.msgs, p.req.AutoAck)
+	if !slices.ContainsFunc(p.result.giveBack, func(x claimed) bool { return x.p.Queue == c.p.Queue }) {
+		traffic.PopRequests = 1
+	}
+	p.svc.traffic.Record(c.p.Queue, rec.Timestamp, &traffic)
+	attempt := 1
+	if !p.req.AutoAck {
+		attempt = int(cur.Inflight.Attempts)
+	}
+	from := &DeliveredFrom{Queue: c.p.Queue.Name, Partition: c.p.Name, PartitionUUID: c.p.UUID, Attempt: attempt}
+	p.result.Messages = slices.Grow(p.result.Messages, len(c.msgs))
+	for i := range c.msgs {
+		p.result.Messages = append(p.result.Messages, Delivered{&c.msgs[i], from})
+	}
+	delete(delivery.Of(c.g).Hints, c.p.ID)
+	delete(delivery.Of(c.g).Damaged, c.p.ID)
+	p.result.Claimed++
+	p.result.giveBack = append(p.result.giveBack, claimed{c.p, c.g, c.pos.Cursor, len(c.msgs)})
+	if p.waiter != nil && p.waiter.WokenFor == c.p && p.waiter.WokenGroup == c.g {
+		p.waiter.WokenFor, p.waiter.WokenGroup = nil, nil
+	}
+}
+
+// copyCursor is a row of its own with what the candidate's row holds.
+func (c *candidate) copyCursor() state.Cursor {
+	cur := state.Cursor{Group: c.g.ID, Committed: c.pos.Committed}
+	if c.pos.Cursor != nil {
+		cur = *c.pos.Cursor
+		if cur.Inflight != nil {
+			l := *cur.Inflight
+			cur.Inflight = &l
+		}
+	}
+	return cur
+}
+
+// claimedCursor is the row after the claim (R2, R7, R10).
+func (p *popPlan) claimedCursor(now int64, c *candidate, lease queend.ID) state.Cursor {
+	cur := c.copyCursor()
+	cur.LastDelivery = now
+	last := c.msgs[len(c.msgs)-1].Offset
+	if p.req.AutoAck {
+		cur.Committed = last
+		if cur.Inflight != nil {
+			cur.Inflight = &state.Inflight{Retry: cur.Inflight.Retry}
+			if cur.Inflight.Retry == 0 {
+				cur.Inflight = nil
+			}
+		}
+		return cur
+	}
+	if cur.Inflight == nil {
+		cur.Inflight = &state.Inflight{}
+	}
+	l := cur.Inflight
+	p.countAttempt(l, c, last)
+	l.Lease, l.LeaseUntil, l.Claimed = lease, now+p.leaseLength(c.p.Queue), now
+	l.BatchEnd = last
+	l.Conflated = c.g.Conflation
+	l.NotBefore = 0
+	return cur
+}
+
+// countAttempt counts a delivery: one higher when it begins where the last
+// one began or inside its span (R10), and per head message on queues with a
+// delivery limit (A3).
+func (p *popPlan) countAttempt(l *state.Inflight, c *candidate, last queend.Offset) {
+	again := l.Attempts > 0 && c.from >= l.AttemptStart && c.from <= l.AttemptEnd
+	if c.p.Queue.Options.MaxDeliveries > 0 {
+		if again {
+			l.Isolate = max(l.Isolate, l.AttemptEnd)
+		}
+		if l.Isolate < c.from {
+			l.Isolate = 0
+		}
+		if l.HeadOffset == c.from {
+			l.HeadAttempts++
+		} else {
+			l.HeadOffset, l.HeadAttempts = c.from, 1
+		}
+	}
+	// A conflated claim delivers only the newest message, but it begins at the cursor.
+	if again || c.g.Conflation && c.pos.Redelivers(c.p) {
+		l.Attempts++
+	} else {
+		l.Attempts = 1
+	}
+	l.AttemptStart, l.AttemptEnd = c.from, last
+}
+
+// leaseLength is how long the lease of a claim lasts (R5), in microseconds.
+func (p *popPlan) leaseLength(q *state.Queue) int64 {
+	seconds := p.req.LeaseSeconds
+	if seconds <= 0 && !p.req.Discovery {
+		seconds = q.Options.LeaseTime
+	}
+	if seconds <= 0 {
+		seconds = state.ImplicitLeaseSeconds
+	}
+	return min(seconds, maxLeaseSeconds) * state.Second
+}
+
+// maxLeaseSeconds keeps instants far from overflow: a hundred years.
+const maxLeaseSeconds = 100 * 365 * 24 * 3600
+
+// conclude commits what was planned and completes the result.
+func (p *popPlan) conclude(rec *state.Record, lease queend.ID) {
+	if len(p.result.Messages) > 0 {
+		rec.Totals.PopRequests++
+		if !p.req.AutoAck {
+			p.result.LeaseID = lease
+		}
+		if p.label != nil {
+			g := p.result.giveBack[0].g
+			p.result.Conflation = g.Conflation
+			p.result.Conflict = p.req.Conflation && !g.Conflation
+		}
+	}
+	p.lsn = p.svc.Commit(rec)
+}
+
+// decrypt opens the payloads of the result, outside the lock (R101).
+func (p *popPlan) decrypt() {
+	for i := range p.result.Messages {
+		p.svc.Keys.DecryptMessage(p.result.Messages[i].Message)
+	}
+}
+
+// deliveryLimit is the error of a dead letter that nobody acked (A3).
+const deliveryLimit = "delivery limit reached"
+
+// deadLetterHead takes the message a claim would begin with, at head above the
+// cursor of r, out of the way because it was delivered as often as the queue
+// allows (A3): filed, or dropped with the dead letter queue off. It
+// adds the events to the bundle; ready is false when the message must be
+// loaded first. r has no live lease; it is not changed.
+func (svc *Service) deadLetterHead(rec *state.Record, messages *store.MessageLoader, p *state.Partition, g *state.Group, cur *state.Cursor, head queend.Offset) (ready bool) {
+	next := cur.Clone()
+	next.Committed = head
+	next.Inflight.Release()
+	next.Inflight.Retry, next.Inflight.NotBefore = 0, 0
+	next.Inflight.ResetAttempts()
+	if state.FilesDeadLetters(&p.Queue.Options) {
+		m, found, ready := messages.Get(p, head)
+		if !ready {
+			return false
+		}
+		if found {
+			svc.deadLetters.File(rec, g, p, &deadletter.Entry{
+				Failure: deadletter.Failure{At: head, Text: deliveryLimit, Retries: cur.Inflight.Retry, Attempts: cur.Inflight.HeadAttempts}, Message: m,
+			})
+		}
+	}
+	next.Normalize()
+	rec.Add(&state.CursorSet{Partition: p.ID, Cursor: *next})
+	return true
+}
+
+// countDelivered counts messages that a pop takes at now.
+func countDelivered(t *traffic.Traffic, now int64, msgs []segment.Message, autoAck bool) {
+	t.PopMessages += int64(len(msgs))
+	if autoAck {
+		t.AutoAcked += int64(len(msgs))
+	}
+	for i := range msgs {
+		lag := max(now-msgs[i].Time, 0)
+		t.LagCount++
+		t.LagTotal += lag
+		t.LagMax = max(t.LagMax, lag)
+	}
+}
+
+// bookmarkBytes bounds the decoded segment data that pops keep for the next pop of the
+// same group and partition.
+const bookmarkBytes = 32 << 20

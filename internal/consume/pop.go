@@ -1,0 +1,429 @@
+package consume
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"queend"
+	"queend/internal/delivery"
+	"queend/internal/engine"
+	"queend/internal/state"
+	"queend/internal/store"
+	"queend/internal/traffic"
+)
+
+// MaxPopPartitions bounds how many partitions one pop may claim (docs/rules.md, S4).
+const MaxPopPartitions = 64
+
+// defaultPopBatch is the batch of a pop that names none.
+const defaultPopBatch = 200
+
+// MaxPopBatch caps the batch of a pop. What an answer holds besides payloads is
+// bounded only by the number of its messages, and so is what acks them.
+const MaxPopBatch = 100_000
+
+// popPlan is one pop on its way: look, read what is on disk, claim, or park
+// and look again.
+type popPlan struct {
+	svc    *Service
+	ctx    context.Context
+	req    *PopRequest
+	lookup *store.IDLookup
+	heads  *store.MessageLoader // messages at their delivery limit (A3)
+
+	hangup  <-chan struct{} // closed when the client hangs up; nil before it is watched
+	unwatch func()
+	onWake  func() // tells a turn to look again; nil outside of turns
+
+	waiter    *delivery.Waiter
+	due       int64 // microseconds: answer empty then
+	startedAt int64 // the first look, for minPopWaitTime
+	slept     bool  // was parked on an empty queue: served at once (R52)
+	filled    bool  // waited, or waits, for its batch to fill
+	fillEnd   int64 // at the latest until then, microseconds
+	group     *state.Group
+	pinned    *state.Partition
+	label     *state.Label
+	limits    popLimits
+	picked    []*candidate
+	spare     *candidate   // that offered nothing; its memory serves the next one
+	unswept   *state.Group // its sweep must advance before the pop may find nothing
+	reading   bool         // candidates wait for the disk
+	rounds    int          // readings that only some candidates needed
+	failed    error        // it was refused, or found nothing while a lane cannot be read
+	acted     bool         // lanes were sealed or heads filed: look again
+	examined  int          // lanes taken from rings in this hold of the lock
+	lsn       queend.LSN
+	result    PopResult
+}
+
+// popLimits is what one look may take.
+type popLimits struct {
+	batch      int
+	partitions int
+}
+
+// step is what a look at the state led to.
+type step uint8
+
+const (
+	_        step = iota
+	stepDone      // the result stands
+	stepRead      // candidates or lookups need the disk, or the lock must be given up
+	stepPark      // nothing to be had: wait
+)
+
+// Pop claims messages for a group, waiting for them when asked. An empty
+// result has no messages and says why. Errors are a *Refusal or a failure of
+// the log. The claim is durable when Pop returns.
+func (svc *Service) Pop(ctx context.Context, req PopRequest) (*PopResult, error) {
+	p, err := svc.newPopPlan(ctx, &req)
+	if err != nil {
+		return nil, err
+	}
+	defer p.lookup.Release()
+	if err := p.run(); err != nil {
+		return nil, err
+	}
+	p.cacheBatchIDs()
+	if err := svc.Await(ctx, p.lsn); err != nil {
+		svc.GiveBack(context.WithoutCancel(ctx), &p.result)
+		return nil, err
+	}
+	p.decrypt()
+	svc.countPop(p)
+	return &p.result, nil
+}
+
+// newPopPlan fills in what the request leaves out; the error is a *Refusal.
+func (svc *Service) newPopPlan(ctx context.Context, req *PopRequest) (*popPlan, error) {
+	if req.Group == "" {
+		req.Group = state.QueueMode
+	}
+	if req.Pinned && req.Partition == "" {
+		req.Partition = state.DefaultPartition
+	}
+	if err := checkPop(req); err != nil {
+		return nil, err
+	}
+	return &popPlan{svc: svc, ctx: ctx, req: req, lookup: svc.store.NewLookup(), heads: svc.store.NewLoader(), unwatch: func() {}}, nil
+}
+
+// checkPop refuses what no state can make right.
+func checkPop(r *PopRequest) error {
+	if r.Discovery && r.Namespace == "" && r.Task == "" {
+		return engine.Refuse(engine.CodeBadRequest, "namespace or task is required")
+	}
+	if r.Conflation && r.Group == state.QueueMode {
+		return engine.Refuse(engine.CodeBadRequest, "conflation requires a consumerGroup")
+	}
+	if r.Conflation && r.AutoAck {
+		return engine.Refuse(engine.CodeBadRequest, "conflation cannot be combined with autoAck (commitOnDelivery)")
+	}
+	if r.Discovery {
+		return engine.CheckNames("", "", r.Group)
+	}
+	return engine.CheckNames(r.Queue, r.Partition, r.Group)
+}
+
+// run loops until the pop has its result. Whatever way it ends, candidates
+// go back and a wake that was not used goes on.
+func (p *popPlan) run() error {
+	defer p.svc.Locked(p.finish)
+	defer func() { p.unwatch() }()
+	p.svc.Locked(p.start)
+	var s step
+	err := p.svc.Plan(func() bool {
+		s = p.attempt()
+		return s == stepDone
+	}, func() error {
+		if s == stepRead {
+			return p.read()
+		}
+		return p.wait()
+	})
+	if err == errClientGone {
+		return nil
+	}
+	return cmp.Or(err, p.failed)
+}
+
+// errClientGone ends a pop whose client no longer waits for it.
+var errClientGone = errors.New("the client is gone")
+
+// wait blocks until the parked pop is woken.
+func (p *popPlan) wait() error {
+	p.watch()
+	select {
+	case <-p.waiter.Signal:
+		return nil
+	case <-p.hangup:
+	case <-p.ctx.Done():
+	}
+	return errClientGone
+}
+
+// watch begins to look out for a client that hangs up.
+func (p *popPlan) watch() {
+	if p.req.Watch != nil && p.hangup == nil {
+		p.hangup, p.unwatch = p.req.Watch()
+	}
+}
+
+// start sets the pop's deadline and waiter.
+func (p *popPlan) start() {
+	now := p.svc.Now()
+	p.startedAt = now
+	p.result.Group = p.req.Group
+	p.due = now
+	if !p.req.Wait {
+		return
+	}
+	timeout := p.req.TimeoutMS
+	if timeout <= 0 {
+		timeout = p.svc.Config.DefaultTimeoutMS
+	}
+	timeout = min(timeout, state.MaxPopTimeoutMS)
+	if timeout > 2*p.svc.Config.ReplyMarginMS {
+		timeout -= p.svc.Config.ReplyMarginMS
+	}
+	p.due = now + timeout*state.Millisecond
+	if p.onWake != nil {
+		p.waiter = p.svc.delivery.AddWaiter(p.due)
+		p.waiter.OnWake = p.onWake
+		return
+	}
+	p.waiter = p.svc.delivery.NewWaiter(p.due)
+}
+
+// finish gives candidates back and leaves the waiting line.
+func (p *popPlan) finish() {
+	p.drop()
+	if p.filled {
+		p.svc.traffic.Meters.FillMicros.Add(uint64(min(p.svc.Now(), p.fillEnd) - p.startedAt))
+	}
+	if p.waiter != nil {
+		p.svc.delivery.RemoveWaiter(p.waiter)
+	}
+}
+
+// attempt takes one look: it claims what it can, or says what is needed.
+func (p *popPlan) attempt() step {
+	svc := p.svc
+	svc.CatchUp()
+	p.examined = 0
+	p.lsn = svc.Log.Last()
+	if svc.State.PopMaintenance {
+		return p.paused()
+	}
+	if p.failed = p.resolve(); p.failed != nil {
+		return stepDone
+	}
+	p.lsn = svc.Log.Last()
+	if p.gone() {
+		p.result.Empty = EmptyNothing
+		return stepDone
+	}
+	if !p.reading {
+		p.limits = p.resolveLimits()
+		if p.fillWaits() {
+			return p.park()
+		}
+	}
+	switch p.take() {
+	case outcomeReady:
+		return stepDone
+	case outcomeLoad:
+		return stepRead
+	}
+	if p.unswept = p.unsweptGroup(); p.unswept != nil || p.examined >= MaxExamined {
+		return stepRead
+	}
+	if p.req.Wait && !p.waiter.Expired && !svc.delivery.Closing && svc.Now() < p.due {
+		p.slept = true
+		return p.park()
+	}
+	if p.failed = p.damageError(); p.failed != nil {
+		return stepDone
+	}
+	p.noteEmpty()
+	p.result.Empty = EmptyNothing
+	if p.req.Wait {
+		p.result.Empty = EmptyTimeout
+	}
+	return stepDone
+}
+
+// PausedHold is how long pop maintenance holds a long poll, in microseconds. The consume
+// loops of the SDKs ask again at once after an empty answer, and would spin without it.
+const PausedHold = state.Second
+
+// paused is the look of a pop under pop maintenance (R121). A held pop is in no waiting
+// line: the wheel wakes it, or the end of the maintenance.
+func (p *popPlan) paused() step {
+	svc := p.svc
+	if end := min(p.startedAt+PausedHold, p.due); p.req.Wait && !p.waiter.Expired && !svc.delivery.Closing && svc.Now() < end {
+		p.drop()
+		p.reading, p.slept = false, true
+		if p.waiter.Parked != nil {
+			p.waiter.Parked.Remove(p.waiter)
+		}
+		svc.delivery.PassWake(p.waiter)
+		svc.delivery.WakeAt(p.waiter, end)
+		return stepPark
+	}
+	p.result.Empty = EmptyPaused
+	p.result.Conflation = p.req.Conflation
+	return stepDone
+}
+
+// take collects and claims until it has messages, needs the disk, or has
+// found the rings empty in this very hold of the lock.
+func (p *popPlan) take() outcome {
+	for {
+		fresh := !p.reading
+		if fresh {
+			p.collect()
+		}
+		p.reading = false
+		if !fresh {
+			p.requestMoreReads()
+		}
+		if !p.needsDisk() {
+			if p.claim() {
+				return outcomeReady
+			}
+		}
+		if p.needsDisk() {
+			p.reading = true
+			return outcomeLoad
+		}
+		p.drop()
+		if fresh && !p.acted {
+			return outcomeNone
+		}
+		p.acted = false
+	}
+}
+
+// gone reports whether nobody is there to take an answer (R11).
+func (p *popPlan) gone() bool {
+	select {
+	case <-p.hangup:
+		return true
+	case <-p.ctx.Done():
+		return true
+	default:
+	}
+	return p.slept && p.req.StillThere != nil && !p.req.StillThere()
+}
+
+// resolve finds the group, the partition or the label the pop is about. They
+// may have been deleted while it was parked.
+func (p *popPlan) resolve() (err error) {
+	svc := p.svc
+	if p.req.Discovery {
+		if p.label == nil || svc.State.Labels[p.label.LabelKey] != p.label {
+			p.label, err = svc.registerLabel(p.req)
+		} else if delivery.OfLabel(p.label).Stale {
+			svc.revive(p.label)
+		}
+		return err
+	}
+	if p.group == nil || svc.State.Groups[p.group.ID] != p.group {
+		if p.group, err = svc.register(p.req); err != nil {
+			return err
+		}
+	}
+	p.pinned = nil
+	if p.req.Pinned {
+		p.pinned = svc.State.Partition(p.group.Queue, p.req.Partition)
+	}
+	p.result.Conflation = p.group.Conflation
+	p.result.Conflict = p.req.Conflation && !p.group.Conflation
+	return nil
+}
+
+// park puts the pop into its waiting line; looking and parking happen under
+// one hold of the lock, so no wake is lost.
+func (p *popPlan) park() step {
+	p.svc.delivery.PassWake(p.waiter)
+	p.svc.delivery.ArmWaiter(p.waiter)
+	switch {
+	case p.waiter.Parked != nil:
+	case p.label != nil:
+		delivery.OfLabel(p.label).Waiters.Add(p.waiter)
+	case p.req.Pinned:
+		delivery.PinnedWaiters(p.group, p.req.Partition).Add(p.waiter)
+	default:
+		delivery.Of(p.group).Waiters.Add(p.waiter)
+	}
+	return stepPark
+}
+
+// resolveLimits resolves the knobs of the call (S4, R71, R78).
+func (p *popPlan) resolveLimits() popLimits {
+	l := popLimits{batch: defaultPopBatch, partitions: 1}
+	if p.req.Batch != 0 {
+		l.batch = min(max(p.req.Batch, 1), MaxPopBatch)
+	}
+	if p.req.Partitions != 0 {
+		l.partitions = min(max(p.req.Partitions, 1), MaxPopPartitions)
+	} else if p.group != nil && p.group.Conflation {
+		l.partitions = min(l.batch, MaxPopPartitions)
+	}
+	if p.req.Pinned {
+		l.partitions = 1
+		return l
+	}
+	if p.req.Autopilot && p.group != nil && !p.group.Conflation && p.svc.Config.Autopilot == "on" {
+		p.autopilot(&l)
+	}
+	return l
+}
+
+// unsweptGroup returns a group of the pop whose ready queue may still be incomplete, or
+// nil. A pop may report that there is nothing only after the sweeps of its groups have ended.
+func (p *popPlan) unsweptGroup() *state.Group {
+	if !p.svc.AnySweep() || p.req.Pinned {
+		return nil
+	}
+	for _, g := range p.groups() {
+		if p.svc.IsSweeping(g) {
+			return g
+		}
+	}
+	return nil
+}
+
+// groups returns the groups that the pop claims for: one, or all of its label.
+func (p *popPlan) groups() []*state.Group {
+	if p.label != nil {
+		return delivery.OfLabel(p.label).Groups
+	}
+	return []*state.Group{p.group}
+}
+
+// noteEmpty counts a pop that goes away with nothing.
+func (p *popPlan) noteEmpty() {
+	if p.group != nil {
+		p.svc.traffic.Record(p.group.Queue, p.svc.Now(), &traffic.Traffic{PopEmpty: 1})
+	}
+}
+
+// countPop counts a pop that was answered.
+func (svc *Service) countPop(p *popPlan) {
+	m := &svc.traffic.Meters
+	m.PopRequests.Add(1)
+	if n := len(p.result.Messages); n > 0 {
+		m.PopMessages.Add(uint64(n))
+	} else {
+		m.PopEmpty.Add(1)
+	}
+	if p.req.Pinned {
+		m.PopTargeted.Add(1)
+	} else {
+		m.PopWildcard.Add(1)
+	}
+}

@@ -1,0 +1,71 @@
+package consume
+
+import (
+	"queend"
+	"queend/internal/delivery"
+	"queend/internal/state"
+)
+
+// FillWaits reports whether the pop should wait for its batch to fill (R52).
+// A pop that was woken from an empty queue is served at once.
+func (p *popPlan) fillWaits() bool {
+	if !p.req.Wait || p.group == nil || p.limits.batch <= 1 || p.slept || p.waiter.Expired {
+		return false
+	}
+	m := p.group.Queue.Options.MinPopWaitTime * state.Millisecond
+	now := p.svc.Now()
+	if m <= 0 || now >= p.startedAt+m || now >= p.due {
+		return false
+	}
+	estimate := p.estimate()
+	if estimate == 0 || estimate >= int64(p.limits.batch) {
+		return false
+	}
+	if !p.filled {
+		p.filled, p.fillEnd = true, min(p.startedAt+m, p.due)
+		p.svc.traffic.Meters.FillWaits.Add(1)
+		p.svc.delivery.WakeAt(p.waiter, p.fillEnd)
+	}
+	return true
+}
+
+// visibleEnd is the offset after the last message stamped at or before a
+// time, as far as memory knows: what is only on disk counts as old.
+func visibleEnd(p *state.Partition, at int64) queend.Offset {
+	if p.LastPush <= at {
+		return p.End
+	}
+	return p.CurrentTail().FirstAt(at + 1)
+}
+
+// estimate counts messages that look ready to this pop.
+func (p *popPlan) estimate() int64 {
+	var n int64
+	count := func(part *state.Partition) {
+		committed, known := queend.NoOffset, false
+		if cur := part.Cursors.Find(p.group.ID); cur != nil {
+			committed = cur.Committed
+		} else if committed, known = p.svc.delivery.KnownImpliedOffset(p.group, part); !known {
+			return
+		}
+		end := visibleEnd(part, p.svc.Now()-part.Queue.Options.DelayedProcessing*state.Second)
+		n += int64(max(end-max(committed+1, part.Start), 0))
+	}
+	if p.req.Pinned {
+		if p.pinned != nil {
+			if status, _ := p.svc.delivery.ReadinessOf(p.pinned, p.group, p.svc.Now()); status == delivery.Ready {
+				count(p.pinned)
+			}
+		}
+		return n
+	}
+	seen := 0
+	delivery.Of(p.group).Ready.Each(func(part *state.Partition) bool {
+		if status, _ := p.svc.delivery.ReadinessOf(part, p.group, p.svc.Now()); status == delivery.Ready {
+			count(part)
+			seen++
+		}
+		return seen < p.limits.partitions && n < int64(p.limits.batch)
+	})
+	return n
+}

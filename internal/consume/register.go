@@ -1,0 +1,87 @@
+package consume
+
+import (
+	"queend/internal/delivery"
+	"queend/internal/state"
+)
+
+// register finds or makes the queue and the group of a pop on one queue, on
+// every route alike (R40, R43). It commits what it makes. A subscription that is not
+// understood is refused only here, where it would decide where the group begins.
+func (svc *Service) register(r *PopRequest) (*state.Group, error) {
+	q := svc.State.Queue(r.Tenant, r.Queue)
+	if q != nil {
+		if g := q.Groups[r.Group]; g != nil && g.Popped {
+			return g, nil
+		}
+	}
+	rec := svc.Begin()
+	if q == nil {
+		if _, err := svc.subscribe(r, rec.Timestamp); err != nil {
+			return nil, err // before the queue is created
+		}
+		ev := svc.AddQueue(rec, r.Tenant, r.Queue)
+		rec.Add(ev)
+		svc.AddLabelGroups(rec, ev)
+		svc.Commit(rec)
+		q = svc.State.Queue(r.Tenant, r.Queue)
+		rec = svc.Begin()
+	}
+	g := q.Groups[r.Group]
+	if g == nil {
+		sub, err := svc.subscribe(r, rec.Timestamp)
+		if err != nil {
+			return nil, err
+		}
+		rec.Add(svc.NewGroup(rec, q.ID, r.Group, sub, r.Conflation))
+	} else if !g.Popped {
+		rec.Add(g.Activation())
+	}
+	svc.Commit(rec)
+	return q.Groups[r.Group], nil
+}
+
+// registerLabel finds or makes the label of a discovery pop, and with it the
+// group on every queue the label covers (R46). It commits what it makes.
+func (svc *Service) registerLabel(r *PopRequest) (*state.Label, error) {
+	key := state.LabelKey{Tenant: r.Tenant, Namespace: r.Namespace, Task: r.Task, Group: r.Group}
+	if l := svc.State.Labels[key]; l != nil {
+		if delivery.OfLabel(l).Stale {
+			svc.revive(l)
+		}
+		return l, nil
+	}
+	rec := svc.Begin()
+	sub, err := svc.subscribe(r, rec.Timestamp)
+	if err != nil {
+		return nil, err
+	}
+	ev := &state.LabelSet{LabelKey: key, Mode: sub.Mode, Conflation: r.Conflation, Seed: sub.Seed}
+	rec.Add(ev)
+	svc.registerOnQueues(rec, &state.Label{LabelKey: key, Mode: ev.Mode, Conflation: ev.Conflation, Seed: ev.Seed})
+	svc.Commit(rec)
+	return svc.State.Labels[key], nil
+}
+
+// revive registers a label's group anew on covered queues where its group was
+// deleted since.
+func (svc *Service) revive(l *state.Label) {
+	delivery.OfLabel(l).Stale = false
+	rec := svc.Begin()
+	svc.registerOnQueues(rec, l)
+	svc.Commit(rec)
+}
+
+// registerOnQueues adds the events that register a label's group on every queue it covers.
+func (svc *Service) registerOnQueues(rec *state.Record, l *state.Label) {
+	for _, q := range svc.State.Queues {
+		if !l.Covers(q) {
+			continue
+		}
+		if g := q.Groups[l.Group]; g == nil {
+			rec.Add(svc.NewLabelGroup(rec, q.ID, l))
+		} else if !g.Popped {
+			rec.Add(g.Activation())
+		}
+	}
+}

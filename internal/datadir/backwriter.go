@@ -1,0 +1,62 @@
+package datadir
+
+import (
+	"os"
+	"syscall"
+)
+
+// backChunk is how much of a file is written before the kernel is asked to
+// begin writing it out: one large sync at the end would hold up the log's.
+const backChunk = 256 << 10
+
+// BackWriter writes a file from its start and keeps the disk busy with it.
+// After an error the file must be discarded, even if a later fsync succeeds.
+type BackWriter struct {
+	f         *os.File
+	At        int64 // bytes written
+	started   int64 // bytes whose writing out has begun
+	pace      func(n int)
+	syncRange func(fd int, off, n int64, flags int) error // sync_file_range(2)
+}
+
+func NewBackWriter(f *os.File, pace func(n int)) *BackWriter {
+	return &BackWriter{f: f, pace: pace, syncRange: syscall.SyncFileRange}
+}
+
+// The flags of sync_file_range: wait for what is under way in the range, then
+// begin writing it out.
+const (
+	rangeWaitBefore = 1
+	rangeWrite      = 2
+)
+
+// Write appends to the file.
+func (w *BackWriter) Write(b []byte) (int, error) {
+	n, err := w.f.Write(b)
+	w.At += int64(n)
+	for err == nil && w.At-w.started >= backChunk {
+		err = w.writeBack()
+	}
+	w.pace(n)
+	return n, err
+}
+
+// writeBack waits for the previous chunk to reach the disk and starts the next.
+//
+// The kernel reports a failed write-back once per open file, to the first call
+// that waits for it. When that call is this one, the final fsync succeeds
+// although the data is gone, so the error must not be dropped.
+func (w *BackWriter) writeBack() error {
+	from := max(w.started-backChunk, 0)
+	switch err := w.syncRange(int(w.f.Fd()), from, w.started+backChunk-from, rangeWaitBefore|rangeWrite); err {
+	case syscall.EINTR:
+		return nil // the caller repeats the chunk
+	case nil, syscall.ENOSYS, syscall.EOPNOTSUPP, syscall.EPERM:
+		// A kernel or a seccomp filter that refuses the call has not waited for
+		// anything, so the final fsync still reports every error.
+		w.started += backChunk
+		return nil
+	default:
+		return &os.PathError{Op: "sync_file_range", Path: w.f.Name(), Err: err}
+	}
+}

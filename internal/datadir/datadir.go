@@ -1,0 +1,137 @@
+package datadir
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"queend"
+)
+
+// A data directory:
+//
+//	LOCK  FORMAT  wal/  checkpoints/  segments/<n>.seg  quarantine/
+//
+// Numbers in names have 20 digits. LOCK is locked while a process has the
+// directory; FORMAT names the layout of all of it.
+const (
+	FormatName    = "queend"
+	FormatVersion = 1
+)
+
+// ErrDamaged is wrapped by errors about a data directory that lost something
+// which had been acknowledged. Nothing in it was changed.
+var ErrDamaged = errors.New("data directory is damaged")
+
+// ErrFormat is wrapped by the error about a directory of a later version.
+var ErrFormat = errors.New("data directory was written by a newer version of queend")
+
+// Dir is an opened data directory.
+type Dir struct {
+	Path string
+	lock *os.File
+}
+
+func (d *Dir) WAL() string         { return filepath.Join(d.Path, "wal") }
+func (d *Dir) Checkpoints() string { return filepath.Join(d.Path, "checkpoints") }
+func (d *Dir) Segments() string    { return filepath.Join(d.Path, "segments") }
+func (d *Dir) Quarantine() string  { return filepath.Join(d.Path, "quarantine") }
+
+func (d *Dir) Segment(id queend.FileID) string {
+	return filepath.Join(d.Segments(), fmt.Sprintf("%020d.seg", id))
+}
+
+// Open creates what is missing, locks the directory and checks that
+// this program knows its format.
+func Open(path string) (*Dir, error) {
+	d := &Dir{Path: path}
+	if err := MakeDir(path); err != nil {
+		return nil, fmt.Errorf("data directory: %w", err)
+	}
+	lock, err := os.OpenFile(filepath.Join(path, "LOCK"), os.O_CREATE|os.O_RDWR, 0o600)
+	if err != nil {
+		return nil, fmt.Errorf("data directory: %w", err)
+	}
+	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
+		return nil, errors.Join(lockError(path, err), lock.Close())
+	}
+	d.lock = lock
+	if err := d.prepare(); err != nil {
+		d.Close()
+		return nil, err
+	}
+	return d, nil
+}
+
+// Close releases the lock.
+func (d *Dir) Close() { d.lock.Close() }
+
+// prepare checks FORMAT and makes the directories.
+func (d *Dir) prepare() error {
+	if err := CheckFormat(d.Path); err != nil {
+		return err
+	}
+	for _, dir := range []string{d.Checkpoints(), d.Segments(), d.Quarantine()} {
+		if err := os.MkdirAll(dir, 0o700); err != nil {
+			return fmt.Errorf("data directory: %w", err)
+		}
+	}
+	name := filepath.Join(d.Path, "FORMAT")
+	switch there, err := Exists(name); {
+	case err != nil:
+		return fmt.Errorf("data directory: %w", err)
+	case there:
+		return SyncDir(d.Path)
+	}
+	return WriteFile(name, []byte(fmt.Sprintf("%s %d\n", FormatName, FormatVersion)))
+}
+
+// CheckFormat refuses a directory that this program does not know. One
+// without a FORMAT file must have nothing in it that a broker wrote.
+func CheckFormat(path string) error {
+	text, err := os.ReadFile(filepath.Join(path, "FORMAT"))
+	if errors.Is(err, os.ErrNotExist) {
+		for _, dir := range []string{"wal", "checkpoints", "segments"} {
+			empty, err := IsEmpty(filepath.Join(path, dir))
+			if err != nil {
+				return fmt.Errorf("data directory: %w", err)
+			}
+			if !empty {
+				return fmt.Errorf("%w: %s has no FORMAT file but files in %s", ErrDamaged, path, dir)
+			}
+		}
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("data directory: %w", err)
+	}
+	name, number, _ := strings.Cut(strings.TrimSpace(string(text)), " ")
+	version, err := strconv.Atoi(number)
+	if name != FormatName || err != nil || version < 1 {
+		return fmt.Errorf("%w: %s: FORMAT does not name a format", ErrDamaged, path)
+	}
+	if version > FormatVersion {
+		return fmt.Errorf("%w: %s: format %d, this program knows up to %d", ErrFormat, path, version, FormatVersion)
+	}
+	return nil
+}
+
+// MoveToQuarantine moves a file to quarantine under a name not yet taken there.
+func (d *Dir) MoveToQuarantine(path string) error {
+	to := filepath.Join(d.Quarantine(), filepath.Base(path))
+	for i := 1; ; i++ {
+		taken, err := Exists(to)
+		if err != nil {
+			return err
+		}
+		if !taken {
+			break
+		}
+		to = filepath.Join(d.Quarantine(), fmt.Sprintf("%s.%d", filepath.Base(path), i))
+	}
+	return os.Rename(path, to)
+}

@@ -1,0 +1,53 @@
+package deadletter
+
+import (
+	"queend"
+	"queend/internal/codec"
+)
+
+// A dead letter is a message of the queue's internal partition: message id =
+// dead letter id, transaction id, trace id, producer, headers and the
+// encryption flag as the original's, and as payload what else has to be kept:
+//
+//	| version u8 = 1 | message id 16 | retries | attempts | enqueued, microseconds
+//	| error: length, bytes | payload as stored: the rest |
+//
+// In an encrypted queue the error is an envelope too (see EncryptText).
+// Where the original was and whose dead letter it is stands in the event
+// state.DeadLettered. Versions are on disk: add, never change.
+type Body struct {
+	id       queend.ID // of the original message
+	Retries  int64
+	Attempts int64
+	Enqueued int64
+	Text     string
+	Payload  []byte
+}
+
+func (l *Body) encode() []byte {
+	e := codec.Encoder{Buf: make([]byte, 0, 64+len(l.Text)+len(l.Payload))}
+	e.Byte(bodyVersion)
+	e.ID(l.id)
+	e.Int(l.Retries)
+	e.Int(l.Attempts)
+	e.Int(l.Enqueued)
+	e.Text(l.Text)
+	return append(e.Buf, l.Payload...)
+}
+
+// Decode reads a body; its payload aliases raw.
+func (l *Body) Decode(raw []byte) error {
+	d := codec.Decoder{Buf: raw}
+	if v := d.Byte(); d.Err == nil && v != bodyVersion {
+		d.Fail("unknown version of a dead letter")
+	}
+	l.id = d.ID()
+	l.Retries = d.Int()
+	l.Attempts = d.Int()
+	l.Enqueued = d.Int()
+	l.Text = d.Text()
+	l.Payload = d.Buf
+	return d.Err
+}
+
+const bodyVersion = 1

@@ -1,0 +1,76 @@
+package deadletter
+
+import (
+	"context"
+
+	"queend"
+	"queend/internal/state"
+	"queend/internal/store"
+)
+
+// DeleteDeadLetter removes one dead letter and reports whether it was there.
+func (svc *Service) DeleteDeadLetter(ctx context.Context, tenant, id queend.ID) (bool, error) {
+	var lsn queend.LSN
+	found := false
+	svc.Locked(func() {
+		rec := svc.Begin()
+		if l := svc.State.DeadLetters[id]; l != nil && l.Queue.Tenant == tenant {
+			found = true
+			rec.Add(&state.DeadLetterGone{ID: id})
+		}
+		lsn = svc.Commit(rec)
+	})
+	return found, svc.Await(ctx, lsn)
+}
+
+// DeleteAddress removes the dead letters of an address, those of all groups,
+// and returns how many there were (docs/rules.md, S6).
+func (svc *Service) DeleteAddress(ctx context.Context, tenant, partitionUUID queend.ID, txn []byte) (int, error) {
+	var lsn queend.LSN
+	n := 0
+	err := svc.store.PlanWithLookup(func(lookup *store.IDLookup) (ready bool) {
+		var all []*state.DeadLetter
+		if p := svc.State.PartitionByUUID(partitionUUID); p != nil && p.Queue.Tenant == tenant {
+			if all, ready = svc.At(lookup, p, txn); !ready {
+				return false
+			}
+		}
+		rec := svc.Begin()
+		for _, l := range all {
+			rec.Add(&state.DeadLetterGone{ID: l.ID})
+		}
+		n, lsn = len(all), svc.Commit(rec)
+		return true
+	})
+	if err != nil {
+		return 0, err
+	}
+	return n, svc.Await(ctx, lsn)
+}
+
+// DeleteDeadLetters removes the dead letters a query chooses, whatever its
+// Limit and Offset, and returns how many those were (A4).
+func (svc *Service) DeleteDeadLetters(ctx context.Context, query DeadLetterQuery) (int, error) {
+	selection, err := svc.selectDeadLetters(ctx, &query)
+	if err != nil {
+		return 0, err
+	}
+	return svc.DeleteSelection(selection), svc.AwaitAll(ctx)
+}
+
+// DeleteSelection removes a selection, a batch in each record, and returns its size.
+func (svc *Service) DeleteSelection(selection Selection) (n int) {
+	for some := range selection.Batches() {
+		svc.Locked(func() {
+			rec := svc.Begin()
+			for _, l := range some {
+				if svc.State.DeadLetters[l.ID] == l {
+					n++
+					rec.Add(&state.DeadLetterGone{ID: l.ID})
+				}
+			}
+			svc.Commit(rec)
+		})
+	}
+	return n
+}

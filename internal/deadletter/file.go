@@ -1,0 +1,71 @@
+package deadletter
+
+import (
+	"queend"
+	"queend/internal/codec"
+	"queend/internal/state"
+	"queend/segment"
+)
+
+// Entry is a message about to become a dead letter, and the message.
+type Entry struct {
+	Failure
+	Message segment.Message
+}
+
+// nextDeadLetterSlot returns the box of a queue and plans the internal partition when
+// there is none.
+func (svc *Service) nextDeadLetterSlot(rec *state.Record, q *state.Queue) *state.DeadLetterSlot {
+	if box := rec.DeadLetterSlots[q.ID]; box != nil {
+		return box
+	}
+	box := &state.DeadLetterSlot{}
+	if q.DeadLetterPartition != nil {
+		box.Partition, box.Next = q.DeadLetterPartition.ID, q.DeadLetterPartition.End
+	} else {
+		box.Partition = svc.State.ReservePartition(rec)
+		rec.Add(&state.PartitionNew{
+			ID: box.Partition, Queue: q.ID, UUID: svc.MintID(rec.Timestamp), Name: state.DeadLetterPartitionName,
+			Created: rec.Timestamp, Internal: true,
+		})
+	}
+	if rec.DeadLetterSlots == nil {
+		rec.DeadLetterSlots = map[queend.QueueID]*state.DeadLetterSlot{}
+	}
+	rec.DeadLetterSlots[q.ID] = box
+	return box
+}
+
+// File adds the events that make a message of p a dead letter of the
+// group (R30): its copy and its row. The row of the group is the caller's, in
+// the same bundle.
+func (svc *Service) File(rec *state.Record, g *state.Group, p *state.Partition, f *Entry) {
+	m := f.Message
+	m.ID = svc.MintID(rec.Timestamp)
+	svc.Add(rec, p, g.Name, f.Message.Offset, &m, &Body{
+		id: f.Message.ID, Retries: f.Retries, Attempts: f.Attempts, Enqueued: f.Message.Time, Text: f.Text, Payload: f.Message.Payload,
+	})
+	rec.Totals.DeadLetters++
+}
+
+// Add adds the events of a dead letter of p. m is its message but for
+// the payload, which is the body.
+func (svc *Service) Add(rec *state.Record, p *state.Partition, group string, original queend.Offset, m *segment.Message, body *Body) {
+	box := svc.nextDeadLetterSlot(rec, p.Queue)
+	if m.Encrypted || p.Queue.Options.EncryptionEnabled {
+		body.Text = svc.Keys.EncryptText(body.Text)
+	}
+	m.Payload = body.encode()
+	state.AppendPushed(&rec.Encoder, box.Partition, box.Next, 1)
+	codec.AppendMessage(&rec.Encoder, m)
+	rec.Add(&state.DeadLettered{ID: m.ID, Queue: p.Queue.ID, Group: group, Partition: p.ID, Offset: original, StoredAt: box.Next})
+	box.Next++
+}
+
+// Failure is a message that becomes a dead letter.
+type Failure struct {
+	At       queend.Offset
+	Text     string // errorMessage (R30)
+	Retries  int64  // the budget's counter at filing
+	Attempts int64  // deliveries of the span it was in
+}

@@ -1,0 +1,319 @@
+package deadletter
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"queend"
+	"queend/internal/encryption"
+	"queend/internal/engine"
+	"queend/internal/produce"
+	"queend/internal/scan"
+	"queend/internal/state"
+	"queend/internal/store"
+	"queend/segment"
+)
+
+// ReplayTarget says where a dead letter goes. What is nil is where its
+// message came from.
+type ReplayTarget struct {
+	Queue     *string
+	Partition *string
+}
+
+// Replayed is what became of a dead letter that was pushed again.
+type Replayed struct {
+	Duplicate   bool // the destination's window holds the id already: nothing written
+	Push        produce.PushResult
+	Partition   string // destination
+	Group       string
+	LetterID    queend.ID
+	OriginalTxn []byte
+}
+
+// errDeadLetterGone refuses a replay of what is no dead letter (any more).
+var errDeadLetterGone = engine.Refuse(engine.CodeNotFound, "Message not found")
+
+// replay moves one dead letter: it is pushed and its row goes in one record,
+// or nothing happens. The message starts a new life at the end of its
+// partition, without a trace of its failures.
+type replay struct {
+	svc      *Service
+	tenant   queend.ID
+	producer *string
+	to       ReplayTarget
+	fresh    bool // under the new message's own id, else under dlq:<id>
+	find     func(lookup *store.IDLookup) (l *state.DeadLetter, ready bool)
+
+	lookup   *store.IDLookup
+	messages *store.MessageLoader
+	chosen   *state.DeadLetter // the one item was made from
+	byBroker bool              // it was the broker that encrypted its payload
+	item     produce.PushItem
+	admitted func() // gives the write budget back
+	out      Replayed
+	lsn      queend.LSN
+}
+
+// ReplayByID moves the dead letter with this id, as transaction id
+// "dlq:<id>", to its own place or to the target's. producer is the subject of
+// the caller's token.
+//
+// A *Refusal leaves the row: CodeNotFound, CodeMaintenance, those of a push.
+func (svc *Service) ReplayByID(ctx context.Context, tenant, id queend.ID, to ReplayTarget, producer *string) (Replayed, error) {
+	r := svc.replayOf(tenant, id, producer)
+	r.to = to
+	return r.answer(ctx)
+}
+
+// ReplayByAddress moves the newest dead letter of an address to the end of
+// its own partition under a fresh transaction id, its new message id.
+// Refusals are those of ReplayByID.
+func (svc *Service) ReplayByAddress(ctx context.Context, tenant, partitionUUID queend.ID, txn []byte, producer *string) (Replayed, error) {
+	r := &replay{svc: svc, tenant: tenant, producer: producer, fresh: true}
+	r.find = func(lookup *store.IDLookup) (*state.DeadLetter, bool) {
+		p := svc.State.PartitionByUUID(partitionUUID)
+		if p == nil || p.Queue.Tenant != tenant {
+			return nil, true
+		}
+		all, ready := svc.At(lookup, p, txn)
+		if len(all) == 0 {
+			return nil, ready
+		}
+		return all[len(all)-1], ready
+	}
+	return r.answer(ctx)
+}
+
+func (svc *Service) replayOf(tenant, id queend.ID, producer *string) *replay {
+	return &replay{svc: svc, tenant: tenant, producer: producer, find: func(*store.IDLookup) (*state.DeadLetter, bool) {
+		l := svc.State.DeadLetters[id]
+		if l == nil || l.Queue.Tenant != tenant {
+			return nil, true
+		}
+		return l, true
+	}}
+}
+
+// answer carries the replay out and waits until it is durable.
+func (r *replay) answer(ctx context.Context) (Replayed, error) {
+	if err := r.run(ctx); err != nil {
+		return r.out, err
+	}
+	return r.out, r.svc.Await(ctx, r.lsn)
+}
+
+// run carries the replay out; what it wrote is durable with r.lsn.
+func (r *replay) run(ctx context.Context) error {
+	if r.lookup = r.svc.store.NewLookup(); r.messages == nil {
+		r.messages = r.svc.store.NewLoader()
+	}
+	defer r.lookup.Release()
+	defer func() {
+		if r.admitted != nil {
+			r.admitted()
+		}
+	}()
+	var step replayStep
+	var stored []byte
+	var refused error
+	err := r.svc.Plan(func() bool {
+		step, stored, refused = r.plan()
+		return refused != nil || step == replayDone
+	}, func() error {
+		if step == replayPrepare {
+			return r.prepare(ctx, stored)
+		}
+		return cmp.Or(r.lookup.Load(), r.messages.Load())
+	})
+	return cmp.Or(err, refused)
+}
+
+// replayStep is what a look at a replay led to.
+type replayStep uint8
+
+const (
+	_             replayStep = iota
+	replayDone               // it is in the log, or is a duplicate
+	replayRead               // something must be read from disk
+	replayPrepare            // the payload is there and not opened yet
+)
+
+// plan looks at the dead letter and moves it once its payload is prepared.
+// With replayPrepare it returns the payload as stored.
+func (r *replay) plan() (replayStep, []byte, error) {
+	svc := r.svc
+	r.lsn = svc.Log.Last()
+	if svc.State.Maintenance {
+		return 0, nil, engine.ErrPushMaintenance
+	}
+	l, ready := r.find(r.lookup)
+	if !ready {
+		return replayRead, nil, nil
+	}
+	if l == nil {
+		return 0, nil, errDeadLetterGone
+	}
+	letter, m, found, ready := svc.Read(r.messages, l)
+	switch {
+	case !ready:
+		return replayRead, nil, nil
+	case !found:
+		return 0, nil, errDeadLetterGone
+	case r.chosen != l:
+		r.describe(l, &letter, &m)
+		return replayPrepare, letter.Payload, engine.CheckNames(r.item.Queue, r.item.Partition, "")
+	}
+	return r.move()
+}
+
+// describe makes the item that the dead letter is pushed as.
+func (r *replay) describe(l *state.DeadLetter, letter *DeadLetter, m *segment.Message) {
+	r.chosen, r.byBroker = l, m.Encrypted
+	r.item = produce.PushItem{Queue: letter.Queue, Partition: letter.Partition, TraceID: m.TraceID, Headers: m.Headers}
+	if r.to.Queue != nil {
+		r.item.Queue = *r.to.Queue
+	}
+	if r.to.Partition != nil {
+		r.item.Partition = *r.to.Partition
+	}
+	if !r.fresh {
+		r.item.TxnID = append([]byte("dlq:"), l.ID.String()...)
+	}
+	r.out = Replayed{Partition: r.item.Partition, Group: l.Group, LetterID: l.ID, OriginalTxn: letter.TxnID}
+}
+
+// prepare opens the payload and reserves its bytes in the write budget,
+// outside the lock. What does not open is stored again as it is (R103,
+// S20).
+func (r *replay) prepare(ctx context.Context, stored []byte) error {
+	payload, decrypted := r.svc.Keys.Decrypt(stored)
+	r.item.Payload = payload
+	if !decrypted && encryption.IsEnvelope(stored) {
+		produce.MarkEncrypted(&r.item, r.byBroker)
+	}
+	if r.admitted != nil {
+		r.admitted()
+		r.admitted = nil
+	}
+	release, err := r.svc.Admit(ctx, int64(len(payload)+len(r.item.Headers)+len(r.item.TxnID)+64))
+	r.admitted = release
+	return err
+}
+
+// move pushes the item and removes the row, in one record.
+func (r *replay) move() (replayStep, []byte, error) {
+	rec := r.svc.Begin()
+	out, ready := r.svc.producer.PlanOne(rec, r.lookup, r.tenant, r.producer, &r.item)
+	if !ready {
+		return replayRead, nil, nil
+	}
+	r.out.Push = out
+	switch out.Status {
+	case produce.PushDuplicate:
+		r.out.Duplicate = true
+		r.out.Push.ID = queend.ID{}
+		return replayDone, nil, nil
+	case produce.PushFailed:
+		return 0, nil, engine.Refuse(engine.CodeBadRequest, out.Error)
+	}
+	rec.Add(&state.DeadLetterGone{ID: r.chosen.ID})
+	r.lsn = r.svc.Commit(rec)
+	return replayDone, nil, nil
+}
+
+// ReplaySummary is the outcome of a bulk replay (A4).
+type ReplaySummary struct {
+	Matched    int // dead letters the query chooses, whatever the limit
+	Replayed   int
+	Duplicates int
+	Failed     int
+	Remaining  int // matched ones that are still there
+}
+
+// defaultReplayLimit is how many dead letters a bulk replay moves when it
+// names no limit.
+const defaultReplayLimit = 1000
+
+// ReplayDeadLetters moves the dead letters a query chooses, the oldest
+// failure first, each as ReplayByID does and at most Limit of them (0: 1000).
+// With dryRun it only counts. A write budget or a disk that is full ends it;
+// that is an error only when nothing was moved.
+func (svc *Service) ReplayDeadLetters(ctx context.Context, query DeadLetterQuery, dryRun bool, producer *string) (ReplaySummary, error) {
+	selection, err := svc.selectDeadLetters(ctx, &query)
+	if err != nil {
+		return ReplaySummary{}, err
+	}
+	_, matched := selection.page(0, 0)
+	sum, left := ReplaySummary{Matched: matched, Remaining: matched}, query.Limit
+	if left <= 0 {
+		left = defaultReplayLimit
+	}
+	if dryRun {
+		return sum, svc.AwaitAll(ctx)
+	}
+	messages := svc.store.NewLoader()
+	for some := range selection.Batches() {
+		some = some[:min(len(some), left)]
+		for i, l := range some {
+			r := svc.replayOf(query.Tenant, l.ID, producer)
+			r.messages = messages
+			err := svc.readAhead(messages, some[i:])
+			if err == nil {
+				err = r.run(ctx)
+			}
+			if stop := sum.note(r, err); stop && sum.Replayed == 0 {
+				return sum, err
+			} else if stop {
+				return sum, svc.AwaitAll(ctx)
+			}
+		}
+		if left -= len(some); left <= 0 {
+			break
+		}
+	}
+	return sum, svc.AwaitAll(ctx)
+}
+
+// readAhead sees to it that a fetcher has the first of some dead letters. It reads those
+// that follow with it, because they mostly share a compressed block.
+func (svc *Service) readAhead(messages *store.MessageLoader, some []*state.DeadLetter) error {
+	svc.Locked(func() {
+		box := some[0].Queue.DeadLetterPartition
+		if box == nil {
+			return
+		}
+		if messages.Has(box, some[0].StoredAt) || box.InTail(some[0].StoredAt) {
+			return
+		}
+		messages.Reset()
+		for _, l := range some[:min(len(some), scan.ReadChunk)] {
+			if l.Queue == box.Queue && !box.InTail(l.StoredAt) {
+				messages.Get(box, l.StoredAt)
+			}
+		}
+	})
+	messages.Budget = scan.ReadChunkBytes
+	defer func() { messages.Budget = 0 }() // the replay must be able to load its own
+	return messages.Load()
+}
+
+// note counts one replay; stop says that the others would fare no better.
+func (s *ReplaySummary) note(r *replay, err error) (stop bool) {
+	var refusal *engine.Refusal
+	switch {
+	case err == nil && r.out.Duplicate:
+		s.Duplicates++
+	case err == nil:
+		s.Replayed++
+		s.Remaining--
+	case err == errDeadLetterGone:
+		s.Remaining-- // somebody else was faster
+	case errors.As(err, &refusal) && refusal.Code == engine.CodeBadRequest:
+		s.Failed++
+	default:
+		return true
+	}
+	return false
+}

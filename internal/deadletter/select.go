@@ -1,0 +1,149 @@
+package deadletter
+
+import (
+	"context"
+	"iter"
+	"math"
+	"slices"
+	"strings"
+
+	"queend"
+	"queend/internal/engine"
+	"queend/internal/scan"
+	"queend/internal/state"
+)
+
+// Selection is the dead letters that a query chooses: those of a list that failed
+// in [from, to).
+type Selection struct {
+	svc      *Service
+	list     *state.DeadLetterList
+	From, to int64
+}
+
+// selectDeadLetters resolves a query. Dead letters that are filed later are not part of it.
+func (svc *Service) selectDeadLetters(ctx context.Context, query *DeadLetterQuery) (Selection, error) {
+	s := Selection{svc: svc, list: &svc.State.DeadLetterIndex.DeadLetterList, From: query.From, to: query.To}
+	filter := state.DeadLetterFilter{Tenant: query.Tenant, Partition: query.Partition, Group: query.Group, ErrorContains: query.ErrorContains}
+	var search *state.DeadLetterSearch
+	svc.Locked(func() {
+		if s.to == 0 || s.to > svc.State.LastTimestamp {
+			s.to = svc.State.LastTimestamp + 1
+		}
+		if query.Queue != nil {
+			q := svc.State.Queue(query.Tenant, *query.Queue)
+			if q == nil {
+				s.list = &state.DeadLetterList{}
+				return
+			}
+			s.list, filter.Queue = &q.DeadLetters, q.ID
+		}
+		if filter.Queue == 0 || filter != (state.DeadLetterFilter{Tenant: query.Tenant, Queue: filter.Queue}) {
+			search = svc.State.DeadLetterIndex.Search(filter)
+		}
+	})
+	if search == nil {
+		return s, nil
+	}
+	source := s.list
+	s.list = &search.Matches
+	return s, svc.extendSearch(ctx, search, source, s.to)
+}
+
+// extendSearch examines the dead letters of source that a search has not seen, up to a
+// time. Several requests may extend one search at once; they then repeat some work.
+func (svc *Service) extendSearch(ctx context.Context, s *state.DeadLetterSearch, source *state.DeadLetterList, until int64) error {
+	for ctx.Err() == nil {
+		var some []*state.DeadLetter
+		var last *state.DeadLetter
+		svc.Locked(func() {
+			if some = source.After(s.Examined, scan.BulkStep); len(some) > 0 && some[0].FailedAt < until {
+				last = some[len(some)-1]
+				some = slices.DeleteFunc(some, func(l *state.DeadLetter) bool { return !svc.matches(&s.Filter, l) })
+			}
+		})
+		if last == nil {
+			return nil
+		}
+		some, err := svc.keepByError(some, s.Filter.ErrorContains)
+		if err != nil {
+			return err
+		}
+		svc.Locked(func() {
+			for _, l := range some {
+				if svc.State.DeadLetters[l.ID] == l {
+					s.Matches.Add(l)
+				}
+			}
+			if s.Examined == nil || state.FiledBefore(s.Examined, last) {
+				s.Examined = last
+			}
+		})
+	}
+	return engine.ErrReadDeadline
+}
+
+// matches applies the part of a filter that memory can answer.
+func (svc *Service) matches(f *state.DeadLetterFilter, l *state.DeadLetter) bool {
+	if l.Queue.Tenant != f.Tenant || f.Group != "" && l.Group != f.Group {
+		return false
+	}
+	if f.Partition == "" {
+		return true
+	}
+	p := svc.State.Partitions.Get(l.Partition)
+	return p != nil && p.Name == f.Partition
+}
+
+// keepByError keeps the dead letters whose error contains the text.
+func (svc *Service) keepByError(some []*state.DeadLetter, text string) ([]*state.DeadLetter, error) {
+	if text == "" {
+		return some, nil
+	}
+	matching := map[queend.ID]bool{}
+	err := scan.ReadEach(svc.scanner, some, svc.storedDeadLetter, func(l DeadLetter) bool {
+		if strings.Contains(svc.Keys.DecryptText(l.Error), text) {
+			matching[l.ID] = true
+		}
+		return true
+	})
+	return slices.DeleteFunc(some, func(l *state.DeadLetter) bool { return !matching[l.ID] }), err
+}
+
+// page returns a page of the selection, the newest first, and the size of the selection.
+func (s *Selection) page(limit, offset int) (some []*state.DeadLetter, total int) {
+	s.svc.Locked(func() {
+		first, end := s.list.CountBefore(s.From), s.list.CountBefore(s.to)
+		total = max(end-first, 0)
+		for i := end - 1 - max(offset, 0); i >= first && len(some) < limit; i-- {
+			some = append(some, s.list.At(i))
+		}
+	})
+	return some, total
+}
+
+// Batches yields the selection, the oldest first, without the lock. A dead letter that is
+// yielded may have been removed by then.
+func (s *Selection) Batches() iter.Seq[[]*state.DeadLetter] {
+	return func(yield func([]*state.DeadLetter) bool) {
+		last := &state.DeadLetter{FailedAt: s.From, StoredAt: math.MinInt64}
+		for {
+			var some []*state.DeadLetter
+			s.svc.Locked(func() { some = s.list.After(last, scan.BulkStep) })
+			some = slices.DeleteFunc(some, func(l *state.DeadLetter) bool { return l.FailedAt >= s.to })
+			if len(some) == 0 {
+				return
+			}
+			if last = some[len(some)-1]; !yield(some) {
+				return
+			}
+		}
+	}
+}
+
+// OfQueue selects the dead letters that a queue has now.
+func (svc *Service) OfQueue(q *state.Queue) Selection {
+	s := Selection{svc: svc, list: &q.DeadLetters, From: state.BeforeAll}
+	svc.Locked(func() { s.to = svc.State.LastTimestamp + 1 })
+	return s
+}

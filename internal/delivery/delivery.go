@@ -1,0 +1,88 @@
+package delivery
+
+import (
+	"queend"
+	"queend/internal/engine"
+	"queend/internal/state"
+	"queend/internal/store"
+	"queend/sched"
+)
+
+// Dispatcher decides which partitions are ready for which group, and wakes the requests that
+// wait for them. The state lock guards it. All of it is derived from the state and rebuilt
+// after a restart, and a pop checks everything that it takes from here against the state.
+type Dispatcher struct {
+	*engine.Engine
+	store *store.Store
+
+	leases   map[queend.ID][]GroupPartition
+	waiters  map[uint64]*Waiter // by arrival
+	arrivals uint64
+	Fetches  fetchWaiters
+	Closing  bool // no request may park any more
+
+	readinessTimer uint8 // A: ordinal of a partition, B: group
+	deadlineTimer  uint8 // A: arrival of a waiter whose time is over
+	wakeTimer      uint8 // A: arrival of a waiter that must try again
+}
+
+// New returns a dispatcher.
+func New(e *engine.Engine, st *store.Store) *Dispatcher {
+	d := &Dispatcher{
+		Engine: e, store: st,
+		leases: map[queend.ID][]GroupPartition{}, waiters: map[uint64]*Waiter{},
+	}
+	d.readinessTimer = e.RegisterTimer(d.onReadinessTimer)
+	d.deadlineTimer, d.wakeTimer = e.RegisterTimer(d.onWaiterTimer), e.RegisterTimer(d.onWaiterTimer)
+	return d
+}
+
+// Group is what is derived per group.
+type Group struct {
+	Ready   ReadyQueue
+	Alarms  alarms                      // the wheel looks at the lane then or earlier
+	Hints   map[queend.PartitionID]Hint // what pops read about lanes that wait
+	Waiters WaitList                    // pops of the whole queue
+	Pinned  map[string]*WaitList
+	labels  []*state.Label
+	AckRate ackRate
+	Damaged map[queend.PartitionID]error // lanes that cannot be read for damage
+}
+
+// Arm has the wheel look at a lane at the latest at due. One that was deleted
+// meanwhile needs no look.
+func (d *Dispatcher) Arm(p *state.Partition, g *state.Group, due int64) {
+	if p.Ordinal >= 0 && Of(g).Alarms.set(p.Ordinal, due) {
+		d.Schedule(due, sched.Key{Kind: d.readinessTimer, A: uint64(p.Ordinal), B: uint64(g.ID)})
+	}
+}
+
+// Of returns the delivery state of a group.
+func Of(g *state.Group) *Group {
+	if g.Local == nil {
+		g.Local = new(Group)
+	}
+	return g.Local.(*Group)
+}
+
+// onReadinessTimer examines a partition whose lease or delay may have ended. This is
+// where a lease expires: no event is written, the partition just becomes ready again.
+func (d *Dispatcher) onReadinessTimer(now int64, k sched.Key) {
+	g := d.State.Groups[queend.GroupID(k.B)]
+	if g == nil || !Of(g).Alarms.Fire(int32(k.A), now) {
+		return
+	}
+	if p := d.State.Partitions.Get(g.Queue.Order[k.A]); p != nil {
+		d.UpdateReadiness(p, g)
+	}
+}
+
+// CountWaiting counts the parked pops, the parked fetches and the leases, expired ones included.
+func (d *Dispatcher) CountWaiting() (pops, fetches, leases int) {
+	for _, w := range d.waiters {
+		if w.Parked != nil {
+			pops++
+		}
+	}
+	return pops, d.Fetches.count(), len(d.leases)
+}

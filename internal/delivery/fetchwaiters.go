@@ -1,0 +1,51 @@
+package delivery
+
+import "queend/internal/state"
+
+// FetchKey names a partition that fetches wait for; it need not exist yet.
+type FetchKey struct {
+	Queue     *state.Queue
+	Partition string
+}
+
+// fetchWaiters are the fetches that wait, by what they wait for. A push wakes
+// all of them: unlike pops they take nothing away.
+type fetchWaiters map[FetchKey]map[*Waiter]bool
+
+func (l *fetchWaiters) Add(at FetchKey, w *Waiter) {
+	if *l == nil {
+		*l = fetchWaiters{}
+	}
+	if (*l)[at] == nil {
+		(*l)[at] = map[*Waiter]bool{}
+	}
+	(*l)[at][w] = true
+}
+
+func (l fetchWaiters) Remove(at FetchKey, w *Waiter) {
+	delete(l[at], w)
+	if len(l[at]) == 0 {
+		delete(l, at)
+	}
+}
+
+// arrived tells those who wait for p.
+func (l fetchWaiters) arrived(p *state.Partition) {
+	if len(l) == 0 || p.Ordinal < 0 {
+		return
+	}
+	for w := range l[FetchKey{p.Queue, p.Name}] {
+		w.wake()
+	}
+}
+
+// count is how many fetches wait.
+func (l fetchWaiters) count() int {
+	waiting := map[*Waiter]bool{}
+	for _, line := range l {
+		for w := range line {
+			waiting[w] = true
+		}
+	}
+	return len(waiting)
+}

@@ -1,0 +1,90 @@
+package delivery
+
+import "queend/internal/state"
+
+// Restore derives the delivery state from the state, once after recovery.
+func (d *Dispatcher) Restore() {
+	for _, l := range d.State.Labels {
+		OfLabel(l).Stale = true // its groups may have been deleted before the restart
+	}
+	for _, g := range d.State.Groups {
+		d.linkLabels(g)
+	}
+	for p := range d.State.Partitions.All() {
+		for cur := range p.Cursors.All() {
+			if g := d.State.Groups[cur.Group]; g != nil {
+				d.leaseHeld(p, g, cur)
+			}
+		}
+		d.UpdateAllGroups(p)
+	}
+}
+
+// QueueChanging unlinks the groups of a queue from their labels, because its namespace
+// or task may change.
+func (d *Dispatcher) QueueChanging(q *state.Queue) {
+	for _, g := range q.Groups {
+		unlinkLabels(g)
+	}
+}
+
+// QueueChanged examines every partition again. A delay may now end earlier, and with
+// other labels other pops may want what is ready.
+func (d *Dispatcher) QueueChanged(q *state.Queue) {
+	for _, g := range q.Groups {
+		d.linkLabels(g)
+	}
+	for _, g := range q.Groups {
+		d.sweepGroup(g)
+	}
+}
+
+// GroupChanged examines every partition for a group that is new or has a new start.
+func (d *Dispatcher) GroupChanged(g *state.Group, isNew bool) {
+	if isNew {
+		d.linkLabels(g)
+	}
+	d.sweepGroup(g)
+}
+
+func (d *Dispatcher) sweepGroup(g *state.Group) {
+	d.StartSweep(g, g.Queue, func(p *state.Partition) { d.UpdateReadiness(p, g) })
+}
+
+// Appended offers new messages to every group, and wakes the fetches that wait for them.
+func (d *Dispatcher) Appended(p *state.Partition) {
+	d.UpdateAllGroups(p)
+	d.Fetches.arrived(p)
+}
+
+// CursorChanged updates the index of leases and the readiness of the partition.
+func (d *Dispatcher) CursorChanged(p *state.Partition, g *state.Group, old, cur *state.Cursor) {
+	d.leaseDropped(p, g, old)
+	d.leaseHeld(p, g, cur)
+	d.UpdateReadiness(p, g)
+}
+
+// GroupRemoving lets the parked pops of a group look again: they register
+// afresh. Its leases end.
+func (d *Dispatcher) GroupRemoving(g *state.Group) {
+	for _, l := range Of(g).labels {
+		OfLabel(l).Stale = true
+		d.wakeAll(&OfLabel(l).Waiters)
+	}
+	unlinkLabels(g)
+	d.StopSweep(g)
+	for _, p := range d.maybeLeased(g) {
+		d.leaseDropped(p, g, p.Cursors.Find(g.ID))
+	}
+	d.wakeAll(&Of(g).Waiters)
+	for _, list := range Of(g).Pinned {
+		d.wakeAll(list)
+	}
+}
+
+// FlagsChanged lets parked pops find out that pop maintenance has begun or ended.
+func (d *Dispatcher) FlagsChanged() {
+	for _, w := range d.waiters {
+		w.wake()
+	}
+}

@@ -1,0 +1,96 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"queend"
+)
+
+// Every starts a goroutine that runs work once per interval, and when woken, until the broker closes.
+// The work reports its own failures (see report). After a failure the loop
+// waits for the interval even if it is woken: a failed flush wakes itself, and
+// would otherwise retry without a pause.
+func (e *Engine) Every(interval time.Duration, wake <-chan struct{}, work func() error) {
+	e.done.Go(func() {
+		tick := time.NewTicker(interval)
+		defer tick.Stop()
+		for woken := wake; ; {
+			select {
+			case <-e.quit:
+				return
+			case <-woken:
+			case <-tick.C:
+			}
+			if woken = wake; work() != nil {
+				woken = nil
+			}
+		}
+	})
+}
+
+// StartTimers starts the goroutine that fires timers.
+func (e *Engine) StartTimers() { e.done.Go(e.timerLoop) }
+
+// StopBackground ends the goroutines of every and StartTimers, and waits for them.
+func (e *Engine) StopBackground() {
+	close(e.quit)
+	e.done.Wait()
+}
+
+// Stopping reports whether StopBackground has been called.
+func (e *Engine) Stopping() bool {
+	select {
+	case <-e.quit:
+		return true
+	default:
+		return false
+	}
+}
+
+// CloseLog ends all waits for the log and closes it.
+func (e *Engine) CloseLog() error {
+	close(e.stopped)
+	return e.Log.Close()
+}
+
+// Sleep returns after so many microseconds, or when the broker closes.
+func (e *Engine) Sleep(microseconds int64) {
+	select {
+	case <-e.quit:
+	case <-time.After(time.Duration(microseconds) * time.Microsecond):
+	}
+}
+
+var ErrStopped = errors.New("the broker is closing")
+
+// syncPoll is how often the log is asked whether it has synced, in the modes
+// in which nobody waits for that.
+const syncPoll = 2 * time.Millisecond
+
+// AwaitSynced returns when records through lsn survive a power cut, in every
+// mode of syncing.
+func (e *Engine) AwaitSynced(lsn queend.LSN) error {
+	if err := e.Log.Wait(context.Background(), lsn); err != nil {
+		return err
+	}
+	if e.Log.Stats().Synced >= lsn {
+		return nil
+	}
+	e.Log.Roll() // syncs what is before it
+	tick := time.NewTicker(syncPoll)
+	defer tick.Stop()
+	for e.Log.Stats().Synced < lsn {
+		// A failed or closed log says so here.
+		if err := e.Log.Wait(context.Background(), lsn); err != nil {
+			return err
+		}
+		select {
+		case <-tick.C:
+		case <-e.stopped:
+			return ErrStopped
+		}
+	}
+	return nil
+}

@@ -1,0 +1,115 @@
+package engine
+
+import (
+	crand "crypto/rand"
+	"io"
+	"log/slog"
+	"math/rand/v2"
+	"time"
+
+	"queend/internal/datadir"
+	"queend/internal/state"
+	"queend/log"
+)
+
+// Config is what a broker is opened with. Zero values mean the defaults of
+// docs/configuration.md, but for Dir and Now, which must be set.
+type Config struct {
+	Dir  string       // data directory
+	Now  func() int64 // microseconds since 1970; monotonic while the process runs
+	Rand *rand.Rand   // for ids; used under the broker's lock only; nil: seeded by the system
+	Log  *slog.Logger // nil: discards
+
+	Sync         log.SyncMode
+	SyncInterval time.Duration
+
+	DefaultTimeoutMS   int64    // DEFAULT_TIMEOUT, 0: 30000
+	ReplyMarginMS      int64    // QUEEN_POP_REPLY_MARGIN_MS, 0: 50
+	DefaultMode        string   // DEFAULT_SUBSCRIPTION_MODE, "": new
+	PopMaxBytes        int64    // QUEEN_POP_MAX_BYTES, 0: 64 MiB
+	EntryMaxBytes      int64    // QUEEN_ENTRY_MAX_BYTES, 0: 96 MiB
+	QuietWindow        bool     // QUEEN_HOTLIST off (R51)
+	WindowBatch        int64    // QUEEN_HOTLIST_WINDOW_BATCH, 0: 100
+	Autopilot          string   // QUEEN_POP_AUTOPILOT: on, off, shadow; "": on
+	AutopilotBatch     int      // 0: 100
+	TxnWindowSeconds   int64    // QUEEN_TXN_WINDOW_MIN_S, 0: 900
+	DedupCacheBytes    int64    // 0: 512 MiB
+	TailBytes          int64    // QUEEN_TAIL_MB, 0: 64 MiB
+	SegmentBytes       int64    // QUEEN_SEGMENT_BYTES, 0: 64 MiB
+	ZstdLevel          int      // 0: 1
+	SealAgeSeconds     int64    // QUEEN_SEAL_AGE_S, 0: 600
+	CheckpointBytes    int64    // QUEEN_CHECKPOINT_MB, 0: 128 MiB
+	CheckpointSeconds  int64    // QUEEN_CHECKPOINT_S, 0: 30
+	RetentionMS        int64    // RETENTION_INTERVAL, 0: 5000
+	CleanupDays        int64    // PARTITION_CLEANUP_DAYS, 0: 30
+	CleanupOff         bool     // QUEEN_PARTITION_CLEANUP_ENABLED=false
+	EncryptionKey      []byte   // 32 bytes; nil: none
+	OldEncryptionKeys  [][]byte // 32 bytes each; they only decrypt
+	EncryptionRequired bool
+	IV                 io.Reader // randomness of encryption; nil: crypto/rand
+	DiskHighPct        int64     // 0: 85, and only with less than 5 GiB free
+	DiskLowPct         int64     // 0: 80; with both at 0, 6 GiB free are enough too
+	AdmitBytes         int64     // QUEEN_ADMIT_MAX_MB, 0: 128 MiB; negative: no budget
+	AdmitHoldMS        int64     // 0: 15000
+	LogSegmentBytes    int       // size of a file of the log, 0: 4 MiB
+	SpoolDir           string    // of push maintenance, "": spool in Dir
+	// TraceRetentionSeconds is QUEEN_TRACE_RETENTION_S; 0: for ever.
+	TraceRetentionSeconds int64
+	HistoryDays           int64 // METRICS_RETENTION_DAYS; 0: no history of traffic is kept
+	HistoryFlushMS        int64 // METRICS_FLUSH_MS, 0: 60000, at most an hour
+	// Manual opens without goroutines: Tick and Maintain do their work.
+	Manual bool
+	// StatDisk measures the file system of a directory, in bytes; nil: the
+	// system's answer.
+	StatDisk func(dir string) (used, total uint64, err error)
+	// OnFail is called once when the log failed: the process must end.
+	OnFail func(error)
+}
+
+func orDefault[T comparable](v *T, d T) {
+	var zero T
+	if *v == zero {
+		*v = d
+	}
+}
+
+func (c *Config) fill() {
+	orDefault(&c.DefaultTimeoutMS, 30000)
+	orDefault(&c.ReplyMarginMS, 50)
+	orDefault(&c.DefaultMode, "new")
+	orDefault(&c.PopMaxBytes, 64<<20)
+	orDefault(&c.EntryMaxBytes, 96<<20)
+	orDefault(&c.WindowBatch, 100)
+	orDefault(&c.Autopilot, "on")
+	orDefault(&c.AutopilotBatch, 100)
+	orDefault(&c.TxnWindowSeconds, 900)
+	orDefault(&c.DedupCacheBytes, 512<<20)
+	orDefault(&c.TailBytes, 64<<20)
+	orDefault(&c.SegmentBytes, 64<<20)
+	orDefault(&c.ZstdLevel, 1)
+	orDefault(&c.SealAgeSeconds, 600)
+	orDefault(&c.CheckpointBytes, 128<<20)
+	orDefault(&c.CheckpointSeconds, 30)
+	orDefault(&c.RetentionMS, 5000)
+	orDefault(&c.CleanupDays, 30)
+	orDefault(&c.AdmitBytes, 128<<20)
+	orDefault(&c.AdmitHoldMS, 15000)
+	orDefault(&c.HistoryFlushMS, 60000)
+	c.HistoryFlushMS = min(c.HistoryFlushMS, state.Hour/state.Millisecond)
+	c.HistoryDays = min(c.HistoryDays, 36500)
+	if c.Log == nil {
+		c.Log = slog.New(slog.DiscardHandler)
+	}
+	if c.Rand == nil {
+		c.Rand = rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
+	}
+	if c.IV == nil {
+		c.IV = crand.Reader
+	}
+	if c.StatDisk == nil {
+		c.StatDisk = datadir.StatDisk
+	}
+	if c.OnFail == nil {
+		c.OnFail = func(error) {}
+	}
+}

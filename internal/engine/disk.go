@@ -1,0 +1,84 @@
+package engine
+
+import (
+	"cmp"
+	"fmt"
+	"sync/atomic"
+)
+
+// The defaults of the disk gate. A percentage alone would refuse pushes on a
+// large disk with plenty of room, so the default also needs little free space.
+// The reserve covers the log that a large broker keeps, its checkpoints and a
+// merge, with room for acks while the queues are worked off.
+const (
+	defaultHighPct = 85
+	defaultLowPct  = 80
+	reserveBytes   = 5 << 30 // the gate closes only with less free space than this
+	reopenBytes    = 6 << 30 // and opens again with this much
+)
+
+// diskGate refuses pushes while the disk is nearly full.
+type diskGate struct {
+	full atomic.Bool
+	used atomic.Int64  // percent
+	free atomic.Uint64 // bytes
+}
+
+// diskMarks returns the percentage at which the gate closes, and the one below
+// which it opens, which counts as no higher.
+func diskMarks(c *Config) (high, low int64) {
+	high = cmp.Or(c.DiskHighPct, defaultHighPct)
+	return high, min(cmp.Or(c.DiskLowPct, defaultLowPct), high)
+}
+
+// CheckDisk measures the disk and closes or opens the gate. A mark that was set
+// explicitly is a plain percentage, whatever the free space.
+func (e *Engine) CheckDisk() {
+	used, total, err := e.Config.StatDisk(e.Config.Dir)
+	if e.Report(JobDiskCheck, err); err != nil || total == 0 {
+		return // some FUSE file systems report no size: the gate stays as it is
+	}
+	g := &e.disk
+	pct, free := int64(used*100/total), total-min(used, total)
+	g.used.Store(pct)
+	g.free.Store(free)
+	high, low := diskMarks(&e.Config)
+	closes := pct >= high && (e.Config.DiskHighPct != 0 || free < reserveBytes)
+	opens := pct < low || e.Config.DiskHighPct == 0 && e.Config.DiskLowPct == 0 && free >= reopenBytes
+	switch was := g.full.Load(); {
+	case !was && closes:
+		g.full.Store(true)
+		e.Config.Log.Error("disk is nearly full: pushes are refused", "percent", pct, "freeBytes", free)
+	case was && opens:
+		g.full.Store(false)
+		e.Config.Log.Info("disk has room again: pushes are taken", "percent", pct, "freeBytes", free)
+	}
+	e.Admission.Changed()
+}
+
+// DiskRefusal tells a client why the gate is closed and what opens it.
+func (e *Engine) DiskRefusal() error {
+	high, low := diskMarks(&e.Config)
+	closed := fmt.Sprintf("QUEEN_DISK_HIGH_PCT=%d", high)
+	opens := fmt.Sprintf("below QUEEN_DISK_LOW_PCT=%d", low)
+	if e.Config.DiskHighPct == 0 {
+		closed = fmt.Sprintf("%d%% with less than %d GiB free (the default of QUEEN_DISK_HIGH_PCT)", high, reserveBytes>>30)
+		if e.Config.DiskLowPct == 0 {
+			opens += fmt.Sprintf(" or with %d GiB free", reopenBytes>>30)
+		}
+	}
+	g := &e.disk
+	free := g.free.Load()
+	return Refuse(CodeStorageFull, fmt.Sprintf(
+		"disk is nearly full: pushes are refused until space is freed; %d%% is used and %d bytes (%.1f GiB) are free; pushes stop at %s and resume %s",
+		g.used.Load(), free, float64(free)/(1<<30), closed, opens))
+}
+
+// DiskFull reports whether pushes are refused for lack of space, and how much
+// of the disk is used, in percent.
+func (e *Engine) DiskFull() (full bool, percent int64) {
+	return e.disk.full.Load(), e.disk.used.Load()
+}
+
+// DiskIsFull reports whether the disk gate is closed.
+func (e *Engine) DiskIsFull() bool { return e.disk.full.Load() }

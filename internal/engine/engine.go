@@ -1,0 +1,148 @@
+package engine
+
+import (
+	"context"
+	"fmt"
+	"sync"
+
+	"queend"
+	"queend/internal/encryption"
+	"queend/internal/state"
+	"queend/log"
+	"queend/sched"
+)
+
+// Engine owns the state, its lock and the log. Every change follows the same steps:
+//
+//	e.locked(func() {
+//		rec := e.begin()
+//		rec.add(event) // decided by looking at e.state
+//		lsn = e.commit(rec)
+//	})
+//	return e.await(ctx, lsn)
+//
+// Nothing reads the disk or the network under the lock (see plan). Between commit and
+// await, memory is ahead of the disk, and no response may depend on it yet.
+type Engine struct {
+	Config Config // with the defaults filled in; never changes
+	Keys   *encryption.Keyring
+	Log    *log.Log // nil until the store has recovered the state
+
+	mu        sync.Mutex // the state lock; guards this block
+	State     *state.State
+	clock     timekeeper
+	Wheel     *sched.Wheel
+	timers    []func(now int64, k sched.Key) // by kind, from 1
+	nextTimer int64                          // the timer loop wakes at this time or earlier
+	sweeps    sweeps
+
+	Jobs      jobTable
+	disk      diskGate
+	Admission admission
+
+	timerSignal chan struct{} // wakes the timer loop
+	quit        chan struct{} // closed to end the background goroutines
+	done        sync.WaitGroup
+	stopped     chan struct{} // closed when the log is about to close
+}
+
+// New returns an engine with an empty state and no log.
+func New(cfg Config) (*Engine, error) {
+	cfg.fill()
+	keys, err := encryption.NewKeyring(cfg.EncryptionKey, cfg.OldEncryptionKeys, cfg.EncryptionRequired, cfg.IV, cfg.Log)
+	if err != nil {
+		return nil, err
+	}
+	e := &Engine{
+		Config: cfg, Keys: keys, State: state.New(), sweeps: sweeps{byOwner: map[any]*sweep{}},
+		timerSignal: make(chan struct{}, 1), quit: make(chan struct{}), stopped: make(chan struct{}),
+	}
+	e.Admission.budget, e.Admission.over = cfg.AdmitBytes, e.tailOver
+	return e, nil
+}
+
+// Locked runs fn under the state lock. A panic inside leaves memory in doubt:
+// it is reported as a failure, which ends the process, before it goes on.
+func (e *Engine) Locked(fn func()) {
+	e.mu.Lock()
+	sound := false
+	defer func() {
+		if !sound {
+			e.Config.OnFail(fmt.Errorf("broker: panic while the state was locked"))
+		}
+		e.mu.Unlock()
+	}()
+	fn()
+	sound = true
+}
+
+// Begin starts a record with the current time. Timestamps rise by at least a microsecond
+// from record to record, so the timestamp of a message identifies its record.
+func (e *Engine) Begin() *state.Record { return state.NewRecord(max(e.Now(), e.State.LastTimestamp+1)) }
+
+// Commit appends the record to the log and applies it, by decoding what was
+// encoded: live and replayed state come from the same bytes. The caller holds
+// the lock and answers only after await(lsn). An empty bundle changes nothing.
+func (e *Engine) Commit(rec *state.Record) queend.LSN {
+	if rec.Empty() {
+		return e.Log.Last()
+	}
+	if rec.Totals != (state.Totals{}) {
+		rec.Add(&state.Counted{Totals: rec.Totals})
+	}
+	lsn := e.Log.Append(rec.Encoder.Buf)
+	e.State.ApplyRecord(rec.Encoder.Buf)
+	if e.State.IndexPending() {
+		e.wakeTimerLoop()
+	}
+	return lsn
+}
+
+// CommitLocal is commit for a record that describes only the segment files of this node.
+// A single node keeps such records in the same log as all others. They have their own
+// entry point because they must never reach another node.
+func (e *Engine) CommitLocal(rec *state.Record) queend.LSN { return e.Commit(rec) }
+
+// Plan is the loop of every request that may need the disk. It calls step under the state
+// lock until step is done, and in between calls load without the lock.
+//
+// A step that needs something which is not in memory must change nothing, note what it
+// needs, and return false. load reads that and keeps it, so each round gets further.
+func (e *Engine) Plan(step func() (done bool), load func() error) error {
+	for {
+		var done bool
+		e.Locked(func() { done = step() })
+		if done {
+			return nil
+		}
+		if err := load(); err != nil {
+			return err
+		}
+	}
+}
+
+// Unlocked releases the state lock, which the caller holds, while fn runs.
+func (e *Engine) Unlocked(fn func()) {
+	e.mu.Unlock()
+	defer e.mu.Lock()
+	fn()
+}
+
+// Await returns when everything up to lsn is durable. An answer that wrote
+// nothing waits for the last record appended when it looked: it may rest on
+// an event that is not durable yet.
+func (e *Engine) Await(ctx context.Context, lsn queend.LSN) error {
+	if err := e.Log.Wait(ctx, lsn); err != nil {
+		if ctx.Err() != nil {
+			return ErrDeadline
+		}
+		return err
+	}
+	return nil
+}
+
+// AwaitAll waits until everything an answer read so far is durable.
+func (e *Engine) AwaitAll(ctx context.Context) error { return e.Await(ctx, e.Log.Last()) }
+
+// MaxAtomicRecord bounds the record of a transaction or an import, below what the log takes.
+const MaxAtomicRecord = log.MaxRecord - 1<<20

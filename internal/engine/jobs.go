@@ -1,0 +1,87 @@
+package engine
+
+import (
+	"errors"
+	"sync"
+)
+
+// Job is a kind of disk work that the broker repeats when it fails. Nobody
+// waits for most of it, so its errors are reported here: in the log, in the
+// metrics and in Health.
+type Job uint8
+
+const (
+	JobFlush      Job = iota // write the tail to segment files
+	JobMerge                 // merge segment files
+	JobCheckpoint            // write a checkpoint
+	JobCleanup               // delete old checkpoints and the log before them
+	JobRetention             // read message times to decide what has expired
+	JobDelete                // delete segment files that are no longer needed
+	JobSpool                 // write and drain the maintenance spool
+	JobHistory               // read the traffic history
+	JobLogSpare              // preallocate log files
+	JobDiskCheck             // measure the free disk space
+	jobCount
+)
+
+// jobNames appear in /health and as label values of metrics.
+var jobNames = [jobCount]string{
+	"flush", "merge", "checkpoint", "cleanup", "retention", "delete", "spool", "history", "log_spare", "disk_check",
+}
+
+// JobStatus is the state of one kind of background disk work.
+type JobStatus struct {
+	Name     string
+	Failures uint64 // failed attempts since the start
+	Error    string // of the last attempt; "" when it succeeded
+}
+
+// jobTable holds the status of every job. Its lock is never held while another
+// one is taken.
+type jobTable struct {
+	mu       sync.Mutex
+	failures [jobCount]uint64
+	last     [jobCount]error
+}
+
+// Report records the outcome of one attempt at a job. Work that was
+// interrupted by Close neither failed nor succeeded.
+func (e *Engine) Report(j Job, err error) {
+	if errors.Is(err, ErrStopped) {
+		return
+	}
+	t := &e.Jobs
+	t.mu.Lock()
+	before := t.last[j]
+	if t.last[j] = err; err != nil {
+		t.failures[j]++
+	}
+	t.mu.Unlock()
+	switch {
+	case err != nil:
+		e.Config.Log.Error("storage: "+jobNames[j]+" failed and will be tried again", "error", err)
+	case before != nil:
+		e.Config.Log.Info("storage: " + jobNames[j] + " works again")
+	}
+}
+
+// Failing reports whether the last attempt at a job failed.
+func (t *jobTable) Failing(j Job) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.last[j] != nil
+}
+
+// Statuses lists every job, including those that never failed.
+func (t *jobTable) Statuses() []JobStatus {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	all := make([]JobStatus, jobCount)
+	for j := range all {
+		all[j] = JobStatus{Name: jobNames[j], Failures: t.failures[j]}
+		if err := t.last[j]; err != nil {
+			all[j].Error = err.Error()
+		}
+	}
+	return all
+}

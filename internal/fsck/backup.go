@@ -1,0 +1,37 @@
+package fsck
+
+import (
+	"fmt"
+
+	"queend/internal/datadir"
+	"queend/internal/store"
+)
+
+// BackupDir gives the files of a directory that is not in use to a sink, after
+// all of them have been read and nothing was found damaged; damage goes to
+// report, and the error wraps ErrDamaged then.
+func BackupDir(dir string, to store.BackupSink, report func(Damage)) error {
+	unlock, err := datadir.LockForReading(dir)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	if err := datadir.CheckFormat(dir); err != nil {
+		return err
+	}
+	damaged := false
+	v := &verifier{dir: &datadir.Dir{Path: dir}, report: func(d Damage) {
+		damaged = damaged || !d.Moot
+		report(d)
+	}}
+	if err := v.all(); err != nil {
+		return err
+	}
+	if damaged {
+		return fmt.Errorf("%w: %s: no backup was made", datadir.ErrDamaged, dir)
+	}
+	if err := to.Begin(store.MomentOf(v.last, v.recovered.State.LastTimestamp)); err != nil {
+		return err
+	}
+	return store.AddFiles(dir, to)
+}

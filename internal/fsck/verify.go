@@ -1,0 +1,177 @@
+package fsck
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"queend"
+	"queend/internal/checkpoint"
+	"queend/internal/datadir"
+	"queend/internal/state"
+	"queend/internal/store"
+	"queend/log"
+	"queend/segment"
+)
+
+// Damage is something in a data directory that is not what was written.
+type Damage struct {
+	File   string // "" when it is of no one file
+	Offset int64  // bytes from the start of File; -1: not known
+	Text   string
+	// Moot: nothing depends on it. A start cuts or ignores these bytes, and
+	// loses nothing that was answered.
+	Moot bool
+}
+
+// Verify reads every byte of a data directory and reports what is damaged:
+// checkpoints, log, segments, spool, and whether together they hold
+// everything. It changes nothing. The directory must not be in use. An error
+// says that it could not be looked at, not that it is damaged.
+func Verify(dir string, report func(Damage)) error {
+	unlock, err := datadir.LockForReading(dir)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	if err := datadir.CheckFormat(dir); err != nil {
+		if !errors.Is(err, datadir.ErrDamaged) {
+			return err
+		}
+		report(Damage{File: filepath.Join(dir, "FORMAT"), Offset: -1, Text: err.Error()})
+	}
+	v := &verifier{dir: &datadir.Dir{Path: dir}, report: report}
+	return v.all()
+}
+
+// all looks at everything but FORMAT.
+func (v *verifier) all() error {
+	for _, part := range []func() error{v.checkpoints, v.log, v.segments, v.spool} {
+		if err := part(); err != nil {
+			return err
+		}
+	}
+	return v.whole()
+}
+
+type verifier struct {
+	dir       *datadir.Dir
+	report    func(Damage)
+	found     checkpoint.Found
+	recovered *store.Recovery // what the newest chain and the log after it make
+	after     queend.LSN
+	proven    queend.LSN // durable, as the checkpoints say
+	last      queend.LSN // the last record that was replayed
+	broken    error      // why the records could not be replayed
+}
+
+// file reports an error about a file.
+func (v *verifier) file(path string, err error) {
+	v.report(Damage{File: path, Offset: errorOffset(err), Text: err.Error()})
+}
+
+// errorOffset is the byte that an error about a file speaks of, -1 when it names
+// none.
+func errorOffset(err error) int64 {
+	var p *datadir.OffsetError
+	var d *segment.Damage
+	switch {
+	case errors.As(err, &p):
+		return p.At
+	case errors.As(err, &d):
+		return int64(d.Pos)
+	}
+	return -1
+}
+
+// checkpoints reads all of them and loads the newest chain.
+func (v *verifier) checkpoints() error {
+	v.recovered = newRecovery(v.dir)
+	if _, err := os.Stat(v.dir.Checkpoints()); errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	var err error
+	if v.found, err = checkpoint.FindChains(v.dir.Checkpoints()); err != nil {
+		return err
+	}
+	for i, path := range v.found.Bad {
+		v.file(path, v.found.Why[i])
+	}
+	v.after, v.proven, v.broken = v.recovered.LoadChain(v.found)
+	return nil
+}
+
+// log reads every record, and replays those after the checkpoint.
+func (v *verifier) log() error {
+	next := v.after + 1
+	defer func() { v.last = next - 1 }()
+	r, err := log.ScanProven(v.dir.WAL(), v.proven, func(g log.Group) error {
+		for lsn, raw := range g.Records() {
+			if lsn != next || v.broken != nil {
+				continue
+			}
+			v.broken = v.recovered.Replay(lsn, slices.Clone(raw)) // the tail keeps it
+			next++
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	for _, d := range r.Damages {
+		v.report(Damage{File: d.File, Offset: d.Offset, Text: d.Reason})
+	}
+	for _, d := range r.Tail {
+		v.report(Damage{File: d.File, Offset: d.Offset, Text: "torn end of the log: " + d.Reason, Moot: true})
+	}
+	if v.broken == nil && r.First > v.after+1 {
+		v.report(Damage{File: v.dir.WAL(), Offset: -1, Text: fmt.Sprintf(
+			"the log begins with record %d, and no checkpoint holds what was before it: record %d is needed", r.First, v.after+1)})
+	}
+	return v.mark()
+}
+
+// whole reports whether checkpoint, log and segments fit together.
+func (v *verifier) whole() error {
+	err := v.broken
+	if err == nil {
+		err = v.recovered.CheckHoles()
+	}
+	if err == nil {
+		var wrong int
+		if wrong, err = v.wrongFiles(); wrong > 0 {
+			return err
+		}
+	}
+	if err == nil {
+		err = v.recovered.CheckFiles()
+	}
+	if err != nil && !errors.Is(err, datadir.ErrDamaged) {
+		return err
+	}
+	if err != nil {
+		v.report(Damage{Offset: -1, Text: err.Error()})
+	}
+	return nil
+}
+
+// WrongFiles reports each segment file that is missing or has another size.
+func (v *verifier) wrongFiles() (n int, err error) {
+	onDisk, _, err := datadir.Numbered(v.dir.Segments(), ".seg")
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return 0, err
+	}
+	wrong, err := v.recovered.WrongFiles(onDisk)
+	for _, f := range wrong {
+		v.report(Damage{File: f.Path, Offset: -1, Text: "segment file " + f.Why})
+	}
+	return len(wrong), err
+}
+
+// newRecovery returns a recovery that starts from an empty state and logs nothing.
+func newRecovery(dir *datadir.Dir) *store.Recovery {
+	return &store.Recovery{State: state.New(), Dir: dir, Logger: slog.New(slog.DiscardHandler)}
+}

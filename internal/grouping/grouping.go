@@ -1,0 +1,84 @@
+package grouping
+
+import (
+	"hash/maphash"
+	"math/bits"
+)
+
+// FirstEqual returns, for each of n elements, the index of the first one with the same key.
+// It takes 12 to 20 bytes an element, where a map would leave 150 as garbage.
+func FirstEqual[K comparable](n int, key func(i int) K) []int32 {
+	seed, firsts := maphash.MakeSeed(), make([]int32, n)
+	same := 0
+	for same < n && key(same) == key(0) {
+		same++
+	}
+	if same == n {
+		return firsts
+	}
+	slots := make([]int32, 2<<bits.Len(uint(n))) // 1 + an index; 0: free
+	for i := range n {
+		k := key(i)
+		at := maphash.Comparable(seed, k) & uint64(len(slots)-1)
+		for slots[at] != 0 && key(int(slots[at]-1)) != k {
+			at = (at + 1) & uint64(len(slots)-1)
+		}
+		if slots[at] == 0 {
+			slots[at] = int32(i + 1)
+		}
+		firsts[i] = slots[at] - 1
+	}
+	return firsts
+}
+
+// Groups lists the indexes of elements so that those with the same key are adjacent.
+// Groups are in the order of their first elements, and keep the order of their elements.
+type Groups struct {
+	Order []int32
+	Ends  []int32 // of each group in order
+}
+
+func By[K comparable](n int, key func(i int) K) Groups {
+	of, groups := FirstEqual(n, key), int32(0) // of becomes the number of each element's group
+	for i, first := range of {
+		if int(first) == i {
+			of[i] = groups
+			groups++
+		} else {
+			of[i] = of[first]
+		}
+	}
+	g := Groups{Order: make([]int32, n), Ends: make([]int32, groups)}
+	for _, group := range of {
+		g.Ends[group]++
+	}
+	begin := int32(0)
+	for group, size := range g.Ends {
+		g.Ends[group], begin = begin, begin+size
+	}
+	for i, group := range of {
+		g.Order[g.Ends[group]] = int32(i)
+		g.Ends[group]++
+	}
+	return g
+}
+
+// Take removes groups from the front and returns their elements: as many groups as have a
+// weight of at most limit together, and at most maxGroups, but always one. It also returns
+// their weight.
+func (g *Groups) Take(maxGroups, limit int, weight func(i int32) int) (part []int32, sum int) {
+	begin := int(g.Ends[len(g.Ends)-1]) - len(g.Order) // elements that were taken before
+	taken, n := 0, 0
+	for ; n < min(maxGroups, len(g.Ends)); n++ {
+		end, more := int(g.Ends[n])-begin, 0
+		for _, i := range g.Order[taken:end] {
+			more += weight(i)
+		}
+		if n > 0 && sum+more > limit {
+			break
+		}
+		taken, sum = end, sum+more
+	}
+	part, g.Order, g.Ends = g.Order[:taken], g.Order[taken:], g.Ends[n:]
+	return part, sum
+}

@@ -1,0 +1,209 @@
+package keycheck
+
+import (
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+
+	"queend"
+	"queend/internal/deadletter"
+	"queend/internal/encryption"
+	"queend/internal/engine"
+	"queend/internal/spool"
+	"queend/internal/state"
+	"queend/internal/store"
+	"queend/internal/telemetry"
+	"queend/segment"
+)
+
+// The data directory does not record which keys it needs. The broker finds a
+// wrong or missing key by trying to decrypt what is stored: a sample at the
+// start, and everything that is read later. That needs no new format, and a key
+// stops being needed when the last message encrypted with it is deleted.
+
+// Bounds of the sample, which is taken once of the queues that encrypt and once
+// of the others.
+const (
+	SamplePartitions   = 256
+	sampleMessages     = 1024     // of all these partitions
+	samplePerPartition = 32       // when they are few
+	sampleBytes        = 64 << 20 // of payloads
+)
+
+type checker struct {
+	*engine.Engine
+	store *store.Store
+	spool *spool.Spool
+}
+
+// Check decrypts a sample of the stored messages. It runs during boot,
+// before anything is changed on disk.
+func Check(e *engine.Engine, st *store.Store, sp *spool.Spool) error {
+	c := &checker{e, st, sp}
+	wanted := c.Config.EncryptionKey != nil
+	for _, q := range c.State.Queues {
+		wanted = wanted || q.Options.EncryptionEnabled
+	}
+	if !wanted {
+		return nil // a broker that does not use encryption starts without these reads
+	}
+	where := c.sampleQueues(true)
+	if where == "" {
+		where = c.sampleQueues(false) // the option may have been switched off since
+	}
+	if where == "" {
+		where = c.sampleSpool()
+	}
+	switch {
+	case where == "":
+	case c.Config.EncryptionRequired:
+		return fmt.Errorf("QUEEN_ENCRYPTION_REQUIRED is set, but %w (found in %s)", c.Keys.KeyError(), where)
+	default:
+		c.Keys.NoteUndecryptable(where)
+	}
+	return nil
+}
+
+// sampleQueues looks at the queues that encrypt, and the traces, or at the
+// others. It names the first message that does not decrypt, or returns "".
+func (c *checker) sampleQueues(encrypting bool) (where string) {
+	parts := c.chooseSample(encrypting)
+	budget := sampleBytes
+	for _, p := range parts {
+		count := min(sampleMessages/len(parts), samplePerPartition)
+		for i := range evenly(int64(p.End-p.Start), int64(count)) {
+			off := p.Start + queend.Offset(i)
+			v := c.store.View(p, off, 1)
+			msgs, err := v.Read(0)
+			v.Release()
+			if err != nil { // damage does not keep the broker from starting
+				c.Config.Log.Warn("a message could not be read to check the encryption key", "error", err)
+				break
+			}
+			for k := range msgs {
+				if !c.decrypts(p, &msgs[k]) {
+					return describeMessageAt(p, off)
+				}
+				if budget -= len(msgs[k].Payload); budget < 0 {
+					return ""
+				}
+			}
+		}
+	}
+	return ""
+}
+
+// chooseSample returns the partitions to look at. Keys change with time, so the
+// ones with the oldest and the newest message come first.
+func (c *checker) chooseSample(encrypting bool) []*state.Partition {
+	var all []*state.Partition
+	var oldest, newest *state.Partition
+	for p := range c.State.Partitions.All() {
+		if p.Empty() || p.Queue.Name == state.HistoryQueue || (p.Queue.Options.EncryptionEnabled || p.Queue.Name == state.TracesQueue) != encrypting {
+			continue
+		}
+		all = append(all, p)
+		if oldest == nil || oldestBound(p) < oldestBound(oldest) {
+			oldest = p
+		}
+		if newest == nil || p.LastPush > newest.LastPush {
+			newest = p
+		}
+	}
+	if len(all) == 0 {
+		return nil
+	}
+	chosen := slices.Compact([]*state.Partition{oldest, newest})
+	for i := range evenly(int64(len(all)), SamplePartitions) {
+		if p := all[i]; p != oldest && p != newest {
+			chosen = append(chosen, p)
+		}
+	}
+	return chosen
+}
+
+// oldestBound is a stamp at or after that of the first retained message, known
+// without reading the disk. The partition must not be empty.
+func oldestBound(p *state.Partition) int64 {
+	if p.InTail(p.Start) {
+		return p.Tail.TimeAt(p.Start)
+	}
+	return p.Runs()[p.Runs().At(p.Start)].LastTime
+}
+
+// describeMessageAt names a message for an operator.
+func describeMessageAt(p *state.Partition, off queend.Offset) string {
+	switch {
+	case p.Queue.Name == state.TracesQueue:
+		return "a trace"
+	case p == p.Queue.DeadLetterPartition:
+		return fmt.Sprintf("a dead letter of queue %q", p.Queue.Name)
+	}
+	return fmt.Sprintf("queue %q, partition %q, offset %d", p.Queue.Name, p.Name, off)
+}
+
+// evenly yields at most count numbers below n, evenly spaced. The first and the
+// last come before the others.
+func evenly(n, count int64) iter.Seq[int64] {
+	return func(yield func(int64) bool) {
+		count = min(count, n)
+		if count == 0 || !yield(0) {
+			return
+		}
+		for i := count - 1; i > 0; i-- {
+			if !yield(i * (n - 1) / (count - 1)) {
+				return
+			}
+		}
+	}
+}
+
+// decrypts reports whether the keys open all that the broker has encrypted of a
+// stored message of p.
+func (c *checker) decrypts(p *state.Partition, m *segment.Message) bool {
+	if !encryption.EncryptedByBroker(m) {
+		return true
+	}
+	stored := m.Payload
+	switch {
+	case p.Queue.Name == state.TracesQueue:
+		var tr telemetry.Trace
+		if telemetry.DecodeTrace(&tr, stored) != nil {
+			return true // not a matter of keys
+		}
+		stored = tr.Data
+	case p == p.Queue.DeadLetterPartition:
+		var body deadletter.Body
+		if c.State.DeadLetters[m.ID] == nil || body.Decode(stored) != nil {
+			return true // deleted letters stay in the partition for a while
+		}
+		if encryption.IsEnvelope([]byte(c.Keys.DecryptText(body.Text))) {
+			return false // filed under another key than the message was pushed with
+		}
+		stored = body.Payload
+	}
+	_, decrypted := c.Keys.Decrypt(stored)
+	return decrypted
+}
+
+// sampleSpool looks at what is not drained of the first and the last spool file.
+func (c *checker) sampleSpool() (where string) {
+	files, err := c.spool.Files()
+	files = slices.DeleteFunc(files, func(n uint64) bool { return n < c.State.SpoolPosition.File })
+	for i := range evenly(int64(len(files)), 2) {
+		path, from := c.spool.Path(files[i]), spool.ResumeOffset(c.State.SpoolPosition, files[i])
+		err = errors.Join(err, spool.Read(path, func(at int64, _ []byte, rec *spool.Record) {
+			if where != "" || rec == nil || at < from || !rec.Message.Encrypted {
+				return
+			}
+			if _, decrypted := c.Keys.Decrypt(rec.Message.Payload); !decrypted {
+				where = fmt.Sprintf("a spooled push to queue %q", rec.Queue)
+			}
+		}))
+	}
+	if err != nil {
+		c.Config.Log.Warn("the spool could not be read to check the encryption key", "error", err)
+	}
+	return where
+}

@@ -1,0 +1,63 @@
+package produce
+
+import (
+	"queend"
+	"queend/internal/engine"
+)
+
+// Batch sums up the pushes of one commit batch (see broker.Turn).
+type Batch struct {
+	Requests, messages uint64
+	bytes              int64 // they count against the write budget until the batch ends
+}
+
+// PushInBatch is Push without any waiting. It returns ErrMustWait, and changes nothing, if
+// the push needs the disk or the write budget. The caller makes the batch durable.
+func (svc *Service) PushInBatch(batch *Batch, tenant queend.ID, producer *string, items []PushItem) ([]PushResult, error) {
+	size, err := checkItems(items)
+	switch {
+	case err != nil:
+		return nil, err
+	case svc.DiskIsFull():
+		return nil, svc.DiskRefusal()
+	case len(items) > PartItems:
+		return nil, engine.ErrMustWait
+	}
+	lookup := svc.store.NewLookup()
+	defer lookup.Release()
+	results := make([]PushResult, len(items))
+	ready := false
+	svc.Locked(func() {
+		if !svc.State.Maintenance && svc.Admission.Fits(batch.bytes+size) {
+			_, ready = svc.tryPush(lookup, tenant, producer, items, results, nil, true)
+		}
+	})
+	if !ready {
+		return nil, engine.ErrMustWait
+	}
+	batch.bytes += size
+	batch.add(results)
+	return results, nil
+}
+
+func (batch *Batch) add(results []PushResult) {
+	batch.Requests++
+	for i := range results {
+		if results[i].Status == PushQueued {
+			batch.messages++
+		}
+	}
+}
+
+// CountPushes adds a batch to the metrics once it is durable.
+func (svc *Service) CountPushes(batch *Batch) {
+	svc.traffic.Meters.PushRequests.Add(batch.Requests)
+	svc.traffic.Meters.PushMessages.Add(batch.messages)
+}
+
+// countPush is CountPushes for a single request.
+func (svc *Service) countPush(results []PushResult) {
+	var batch Batch
+	batch.add(results)
+	svc.CountPushes(&batch)
+}

@@ -1,0 +1,184 @@
+package produce
+
+import (
+	"context"
+	"math"
+	"slices"
+
+	"queend"
+	"queend/internal/grouping"
+)
+
+// A large push is stored in parts, so that it does not keep everybody else waiting. The
+// items of one partition are never torn apart: too many for a part are staged (see
+// pushstage.go).
+const (
+	PartItems = 4000    // planned in one hold of the lock
+	partBytes = 8 << 20 // of these
+	// PartWork bounds the partitions of a record times the groups that each of them is
+	// offered to. One offer takes some tens of nanoseconds.
+	PartWork = 50_000
+)
+
+// PushReceipts are the results of a push in a third of the memory. They refer to its items,
+// whose Queue and TxnID must not change.
+type PushReceipts struct {
+	items    []PushItem
+	receipts []receipt
+	errors   []string // the distinct ones, beginning with ""
+}
+
+// receipt is a PushResult without what its item says.
+type receipt struct {
+	id     queend.ID // of a failed item: that which its transaction id was made from
+	offset queend.Offset
+	status PushStatus
+	error  int32 // index in errors
+}
+
+// At returns the result of item i. A transaction id that the broker has made is appended
+// to room.
+func (r *PushReceipts) At(i int, buf []byte) PushResult {
+	it, got := &r.items[i], &r.receipts[i]
+	out := PushResult{Status: got.status, ID: got.id, TxnID: it.TxnID, Queue: it.Queue, Offset: got.offset, Error: r.errors[got.error]}
+	if len(it.TxnID) == 0 {
+		out.TxnID = got.id.Append(buf)
+	}
+	if out.failed() {
+		out.ID = queend.ID{}
+	}
+	return out
+}
+
+func (r *PushReceipts) set(i int32, res *PushResult) {
+	got := receipt{id: res.ID, offset: res.Offset, status: res.Status}
+	if res.failed() {
+		got.id, _ = queend.ParseID(string(res.TxnID)) //nolint:errcheck // only used if the broker has made it
+		got.error = r.errorIndex(res.Error)
+	}
+	r.receipts[i] = got
+}
+
+func (r *PushReceipts) errorIndex(text string) int32 {
+	if !slices.Contains(r.errors, text) {
+		r.errors = append(r.errors, text)
+	}
+	return int32(slices.Index(r.errors, text))
+}
+
+// PushMany is Push for very many items, for whose results it takes less memory.
+func (svc *Service) PushMany(ctx context.Context, tenant queend.ID, producer *string, items []PushItem) (*PushReceipts, error) {
+	size, err := checkItems(items)
+	if err != nil {
+		return nil, err
+	}
+	release, err := svc.Admit(ctx, size)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	return svc.pushParts(ctx, tenant, producer, items)
+}
+
+// largePush is a push that is stored part by part.
+type largePush struct {
+	*PushReceipts
+	svc      *Service
+	tenant   queend.ID
+	producer *string
+	counted  bool       // the request is in the totals
+	spooling bool       // the last part went to the spool
+	lsn      queend.LSN // of the last record
+
+	// The current part, in memory that all parts use.
+	part    []PushItem
+	results []PushResult
+}
+
+// partWeight is an item's share of a part, which may have partBytes.
+func (it *PushItem) partWeight() int {
+	return max(partBytes/PartItems, len(it.Payload)+len(it.TxnID)+len(it.Headers))
+}
+
+// pushParts stores the items of a large push.
+func (svc *Service) pushParts(ctx context.Context, tenant queend.ID, producer *string, items []PushItem) (*PushReceipts, error) {
+	x := largePush{svc: svc, tenant: tenant, producer: producer}
+	x.PushReceipts = &PushReceipts{items: items, receipts: make([]receipt, len(items)), errors: []string{""}}
+	left := grouping.By(len(items), func(i int) [2]string { return [2]string{items[i].Queue, items[i].Partition} })
+	most := MaxSpareTargets // partitions of a part, so that all parts are planned in the same memory
+	for len(left.Order) > 0 {
+		before, partitions := left, most
+		if x.spooling {
+			partitions = math.MaxInt // each part costs a sync
+		}
+		at, weight := left.Take(partitions, partBytes, func(i int32) int { return items[i].partWeight() })
+		stored, err := false, error(nil)
+		if weight > partBytes {
+			stored, err = x.stage(at)
+		}
+		if !stored && err == nil {
+			err = x.store(ctx, at)
+		}
+		if err == errTooWide {
+			left, most = before, max(most/2, 1)
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		x.counted = true
+	}
+	if err := svc.Await(ctx, x.lsn); err != nil {
+		return nil, err
+	}
+	svc.traffic.Meters.PushRequests.Add(1)
+	for i := range x.receipts {
+		if x.receipts[i].status == PushQueued {
+			svc.traffic.Meters.PushMessages.Add(1)
+		}
+	}
+	return x.PushReceipts, nil
+}
+
+// gather makes the items at some indexes the current part.
+func (x *largePush) gather(at []int32) {
+	x.part, x.results = slices.Grow(x.part[:0], len(at)), slices.Grow(x.results[:0], len(at))[:len(at)]
+	for _, i := range at {
+		x.part = append(x.part, x.items[i])
+	}
+}
+
+// store plans and commits a part in one hold of the lock, or spools it.
+func (x *largePush) store(ctx context.Context, at []int32) error {
+	x.gather(at)
+	results := x.results
+	lsn, spool, err := x.svc.planPush(x.tenant, x.producer, x.part, results, nil, !x.counted)
+	if x.spooling = spool; spool {
+		results, err = x.svc.spoolPush(ctx, x.tenant, x.producer, x.part)
+	}
+	if err != nil {
+		return err
+	}
+	for k, i := range at {
+		x.set(i, &results[k])
+	}
+	x.lsn = max(x.lsn, lsn)
+	return nil
+}
+
+// tooWide reports whether applying the plan would hold the lock for too long, and its
+// partitions can be stored apart.
+func (p *PushPlan) tooWide() bool {
+	if len(p.targets.all) <= 1 {
+		return false
+	}
+	work := 0
+	for _, tg := range p.targets.all {
+		if q := tg.q.live; q != nil {
+			work += len(q.Groups)
+		} else {
+			work += len(p.svc.State.Labels) // each may register a group on the new queue
+		}
+	}
+	return work > PartWork
+}

@@ -1,0 +1,352 @@
+package produce
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+
+	"queend"
+	"queend/internal/codec"
+	"queend/internal/state"
+	"queend/internal/store"
+	"queend/segment"
+)
+
+// PushPlan plans messages into a bundle. Nothing changes before commit or
+// finish: a plan that turns out to need the disk is thrown away. The items
+// are read again then, so they must stay as they are.
+type PushPlan struct {
+	svc         *Service
+	rec         *state.Record
+	lookup      *store.IDLookup
+	tenant      queend.ID
+	producer    []byte
+	hasProducer bool
+	queues      map[string]*plannedQueue // made with the second queue
+	queue1      *plannedQueue
+	targets     targetSet
+	over        bool    // of one target at least
+	last        *target // of the item before: most requests name one partition
+	Size        int     // items of the request, about
+	texts       []byte  // holds the transaction ids that are made from message ids
+}
+
+// plannedQueue is a queue that items go to; set is its creation, if it is new.
+type plannedQueue struct {
+	name  string
+	id    queend.QueueID
+	live  *state.Queue
+	set   *state.QueueSet
+	added bool // set is in a bundle
+	opts  *state.Options
+}
+
+// pushOutcome is a result and whether it repeats an id of the same request.
+type pushOutcome struct {
+	PushResult
+	Repeat bool
+}
+
+func (svc *Service) NewPushPlan(rec *state.Record, lookup *store.IDLookup, tenant queend.ID, producer *string) *PushPlan {
+	p := &PushPlan{svc: svc, rec: rec, lookup: lookup, tenant: tenant}
+	if producer != nil {
+		p.producer, p.hasProducer = []byte(*producer), true
+	}
+	return p
+}
+
+// Add plans one item; ready is false when the verdict on its id needs the
+// disk. The verdict comes before an offset is taken (R80).
+func (p *PushPlan) Add(it *PushItem) (out pushOutcome, ready bool) {
+	tg := p.target(it)
+	out.Queue, out.Offset = it.Queue, queend.NoOffset
+	item := plannedItem{PushItem: it, txn: it.TxnID, id: it.id, payload: it.Payload, encrypted: it.encrypted}
+	if item.id.IsZero() {
+		tg.minted = p.svc.NextMessageID(tg.minted, p.rec.Timestamp)
+		item.id = tg.minted
+	}
+	if len(item.txn) == 0 {
+		item.txn = p.textOf(item.id)
+		item.hash = segment.Hash(item.txn)
+	} else {
+		item.hash = segment.Hash(item.txn)
+		if i, known := tg.repeated(&item); known {
+			out.PushResult = PushResult{
+				Status: PushDuplicate, ID: tg.items[i].id, TxnID: item.txn, Queue: it.Queue, Offset: tg.first + queend.Offset(i),
+			}
+			out.Repeat = true
+			return out, true
+		}
+		var dup bool
+		if dup, ready = p.inWindow(tg, &item, &out); !ready || dup {
+			return out, ready
+		}
+	}
+	out.TxnID = item.txn
+	if tg.q.opts.EncryptionEnabled && !item.encrypted {
+		if item.payload, item.encrypted, out.Error = p.svc.Protect(true, item.payload); out.Error != "" {
+			out.Status = PushFailed
+			return out, true
+		}
+	}
+	size := len(item.payload) + len(item.txn) + len(it.Headers) + len(p.producer) + MessageOverhead
+	if int64(tg.bytes+size) > p.svc.Config.EntryMaxBytes {
+		tg.over, p.over = true, true
+	}
+	if tg.over {
+		out.Status, out.Error = PushFailed, ReasonTooLarge
+		return out, true
+	}
+	out.Status, out.ID, out.Offset = PushQueued, item.id, tg.first+queend.Offset(len(tg.items))
+	tg.append(&item, size)
+	return out, true
+}
+
+// addAll plans items and fills in their results; ready is false when some verdict needs
+// the disk.
+func (p *PushPlan) addAll(items []PushItem, results []PushResult) (ready bool) {
+	p.Size, ready = len(items), true
+	for i := range items {
+		out, ok := p.Add(&items[i])
+		ready = ready && ok
+		results[i] = out.PushResult
+	}
+	return ready
+}
+
+// textOf returns the text of an id, in memory that it shares with the others of the plan.
+func (p *PushPlan) textOf(id queend.ID) []byte {
+	const length = 36
+	if cap(p.texts)-len(p.texts) < length {
+		p.texts = make([]byte, 0, length*min(max(p.Size, 1), PartItems))
+	}
+	p.texts = id.Append(p.texts)
+	return slices.Clip(p.texts[len(p.texts)-length:])
+}
+
+// refuseOver fails every item that would have been stored in a partition whose
+// items are too large together, also those that were planned before that was
+// known: each partition's part of a push is whole or nothing.
+func (p *PushPlan) refuseOver(items []PushItem, results []PushResult) {
+	if !p.over {
+		return
+	}
+	for i := range items {
+		tg, res := p.target(&items[i]), &results[i]
+		repeats := res.Status == PushDuplicate && res.Offset >= tg.first
+		if tg.over && (res.Status == PushQueued || repeats) {
+			*res = PushResult{
+				Status: PushFailed, TxnID: res.TxnID, Queue: res.Queue, Offset: queend.NoOffset, Error: ReasonTooLarge,
+			}
+		}
+	}
+	for _, tg := range p.targets.all {
+		if tg.over {
+			tg.items, tg.bytes = nil, 0
+		}
+	}
+}
+
+// MessageOverhead bounds what the encoding of a message adds to its parts.
+const MessageOverhead = 64
+
+// Protect returns the form in which a payload is stored, which is encrypted if its queue
+// asks for that (R100). A reason says why the payload must not be stored at all.
+func (svc *Service) Protect(encrypts bool, payload []byte) (stored []byte, encrypted bool, reason string) {
+	switch {
+	case !encrypts || svc.Keys.AllowsPlaintext():
+		return payload, false, ""
+	case !svc.Keys.HasKey:
+		return nil, false, reasonNoKey
+	}
+	stored, err := svc.Keys.Encrypt(payload)
+	if err != nil {
+		return nil, false, reasonEncryptionFailed
+	}
+	return stored, true, ""
+}
+
+// inWindow looks an id up in the dedup window of its partition (R80-R83).
+func (p *PushPlan) inWindow(tg *target, item *plannedItem, out *pushOutcome) (dup, ready bool) {
+	if tg.live == nil || tg.q.opts.DedupWindowSeconds <= 0 {
+		return false, true
+	}
+	if place, ok := segment.Place(item.txn); ok && place > tg.maxKey {
+		return false, true
+	}
+	m, ready := p.lookup.FindNew(tg.live, item.txn, item.hash, p.windowStart(tg), 0, tg.live.End-1)
+	if !ready || !m.Found {
+		return false, ready
+	}
+	out.PushResult = PushResult{Status: PushDuplicate, ID: m.ID, TxnID: item.txn, Queue: out.Queue, Offset: m.Offset}
+	if m.Offset < tg.live.Start {
+		out.ID = queend.ID{}
+	}
+	return true, true
+}
+
+// windowStart is the stamp from which on ids count as duplicates.
+func (p *PushPlan) windowStart(tg *target) int64 {
+	return p.rec.Timestamp - tg.q.opts.DedupWindowSeconds*state.Second
+}
+
+// target finds the partition of an item, planning what does not exist.
+func (p *PushPlan) target(it *PushItem) *target {
+	name := cmp.Or(it.Partition, state.DefaultPartition)
+	if tg := p.last; tg != nil && tg.name == name && tg.q.name == it.Queue {
+		return tg
+	}
+	key := targetKey{p.queue(it.Queue), name}
+	p.last = p.targets.find(key)
+	if p.last == nil {
+		p.last = p.plan(key)
+	}
+	return p.last
+}
+
+func (p *PushPlan) plan(key targetKey) *target {
+	tg := p.targets.add(key)
+	tg.factor = p.svc.Config.Rand.Uint64() | 1
+	if len(p.targets.all) == 1 {
+		tg.items = slices.Grow(tg.items, p.Size) // most requests name one partition
+	}
+	if key.q.live != nil {
+		tg.live = p.svc.State.Partition(key.q.live, key.name)
+	}
+	if tg.live != nil {
+		tg.id, tg.first = tg.live.ID, tg.live.End
+		tg.maxKey = tg.live.MaxSortKey(p.windowStart(tg))
+	} else {
+		tg.id = p.svc.State.ReservePartition(p.rec)
+	}
+	return tg
+}
+
+// queue finds the queue of an item, planning what does not exist. Most
+// requests name one.
+func (p *PushPlan) queue(name string) *plannedQueue {
+	if p.queue1 != nil && p.queue1.name == name {
+		return p.queue1
+	}
+	if q := p.queues[name]; q != nil {
+		return q
+	}
+	q := &plannedQueue{name: name, live: p.svc.State.Queue(p.tenant, name)}
+	if q.live != nil {
+		q.id, q.opts = q.live.ID, &q.live.Options
+	} else {
+		q.set = p.svc.AddQueue(p.rec, p.tenant, name)
+		q.id, q.opts = q.set.ID, &q.set.Options
+	}
+	switch {
+	case p.queue1 == nil:
+		p.queue1 = q
+	case p.queues == nil:
+		p.queues = map[string]*plannedQueue{name: q}
+	default:
+		p.queues[name] = q
+	}
+	return q
+}
+
+// Finish adds the events of everything planned to the bundle. What got no
+// message is not created.
+func (p *PushPlan) Finish() {
+	p.rec.Encoder.Grow(p.RecordSize())
+	for _, tg := range p.targets.all {
+		p.emit(tg)
+	}
+}
+
+// grow makes room in the record, so that it is laid out once.
+func (p *PushPlan) grow() { p.rec.Encoder.Grow(min(p.RecordSize(), RecordBytes)) }
+
+// RecordSize is about what the plan takes in a record, and not less.
+func (p *PushPlan) RecordSize() int {
+	size := 64
+	for _, tg := range p.targets.all {
+		size += MessageOverhead
+		if tg.live == nil {
+			size += MessageOverhead + len(tg.name)
+		}
+		for i := range tg.items {
+			size += p.encodedBytes(&tg.items[i])
+		}
+	}
+	return size
+}
+
+// encodedBytes bounds what codec.AppendMessage makes of an item, closely: a record stays in
+// memory, with all its room, as long as its messages are in the tail.
+func (p *PushPlan) encodedBytes(it *plannedItem) int {
+	size := codec.MessageHead + codec.FramedBytes(it.txn) + codec.FramedBytes(p.producer) + codec.FramedBytes(it.Headers) + codec.FramedBytes(it.payload)
+	if !it.TraceID.IsZero() {
+		size += len(it.TraceID)
+	}
+	return size
+}
+
+func (p *PushPlan) emit(tg *target) {
+	if len(tg.items) == 0 {
+		return
+	}
+	p.create(tg)
+	state.AppendPushed(&p.rec.Encoder, tg.id, tg.first, len(tg.items))
+	p.encode(&p.rec.Encoder, tg)
+	p.rec.Totals.PushMessages += uint64(len(tg.items))
+}
+
+// create adds the events that make the queue and the partition of a target, if they are new.
+func (p *PushPlan) create(tg *target) {
+	if tg.q.set != nil && !tg.q.added {
+		p.rec.Add(tg.q.set)
+		p.svc.AddLabelGroups(p.rec, tg.q.set)
+		tg.q.added = true
+	}
+	if tg.live == nil {
+		p.rec.Add(&state.PartitionNew{
+			ID: tg.id, Queue: tg.q.id, UUID: p.svc.MintID(p.rec.Timestamp), Name: tg.name, Created: p.rec.Timestamp,
+		})
+	}
+}
+
+// encode appends the messages of a target. It does not need the lock.
+func (p *PushPlan) encode(e *codec.Encoder, tg *target) {
+	for i := range tg.items {
+		it := &tg.items[i]
+		codec.AppendMessage(e, &segment.Message{
+			ID: it.id, TxnID: it.txn, TraceID: it.TraceID, Producer: p.producer, HasProducer: p.hasProducer,
+			Headers: it.Headers, Encrypted: it.encrypted && !it.byClient, Payload: it.payload,
+		})
+	}
+}
+
+// commit is finish for a push, which is atomic per partition only: a very
+// large one is spread over several records.
+func (p *PushPlan) commit(drained *state.SpoolDrained) queend.LSN {
+	p.grow()
+	for _, tg := range p.targets.all {
+		if p.rec.Size()+tg.bytes > RecordBytes && !p.rec.Empty() {
+			p.svc.Commit(p.rec)
+			reserved := *p.rec
+			p.rec = p.svc.Begin()
+			p.rec.Queues, p.rec.Partitions, p.rec.Groups = reserved.Queues, reserved.Partitions, reserved.Groups
+		}
+		p.emit(tg)
+	}
+	if drained != nil {
+		p.rec.Add(drained)
+	}
+	return p.svc.Commit(p.rec)
+}
+
+// TargetQueues yields the queue of every partition of a committed plan.
+func (p *PushPlan) TargetQueues() iter.Seq[*state.Queue] {
+	return func(yield func(*state.Queue) bool) {
+		for _, tg := range p.targets.all {
+			if q := p.svc.State.Queues[tg.q.id]; q != nil && !yield(q) {
+				return
+			}
+		}
+	}
+}

@@ -1,0 +1,138 @@
+package produce
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"queend"
+	"queend/internal/engine"
+	"queend/internal/state"
+	"queend/internal/store"
+)
+
+// MaxTxnBytes bounds a transaction id (docs/rules.md, S1).
+const MaxTxnBytes = 65535
+
+// RecordBytes is the size beyond which the rest of a push goes into a record
+// of its own; one partition's messages stay together (docs/rules.md, S4).
+const RecordBytes = 16 << 20
+
+// Why an item is refused for good.
+const (
+	ReasonTooLarge         = "too large: the items for one partition exceed QUEEN_ENTRY_MAX_BYTES"
+	reasonNoKey            = "encryption required: no key is configured"
+	reasonEncryptionFailed = "encryption failed"
+)
+
+// Push stores items, each (queue, partition) group whole or not at all, and
+// answers in request order once they are durable. producer is the subject of
+// the caller's token, nil without one.
+//
+// Errors are a *Refusal, which stored nothing, or a failure of the log.
+func (svc *Service) Push(ctx context.Context, tenant queend.ID, producer *string, items []PushItem) ([]PushResult, error) {
+	size, err := checkItems(items)
+	if err != nil {
+		return nil, err
+	}
+	release, err := svc.Admit(ctx, size)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	if len(items) <= PartItems && size <= partBytes {
+		results, spool, err := svc.storePush(ctx, tenant, producer, items, nil)
+		if spool {
+			return svc.spoolPush(ctx, tenant, producer, items)
+		}
+		if err != errTooWide {
+			return results, err
+		}
+	}
+	receipts, err := svc.pushParts(ctx, tenant, producer, items)
+	if err != nil {
+		return nil, err
+	}
+	results := make([]PushResult, len(items))
+	for i := range results {
+		results[i] = receipts.At(i, nil)
+	}
+	return results, nil
+}
+
+// checkItems refuses what no state can make right, and returns about how many bytes
+// the items are.
+func checkItems(items []PushItem) (size int64, err error) {
+	for i := range items {
+		it := &items[i]
+		if it.Partition == "" {
+			it.Partition = state.DefaultPartition
+		}
+		if err := engine.CheckNames(it.Queue, it.Partition, ""); err != nil {
+			return 0, err
+		}
+		if len(it.TxnID) > MaxTxnBytes {
+			return 0, engine.Refuse(engine.CodeBadRequest, "transactionId is longer than 65535 bytes")
+		}
+		size += int64(len(it.Payload) + len(it.TxnID) + len(it.Headers) + 64)
+	}
+	return size, nil
+}
+
+// errTooWide says that nothing was stored, because the items must be stored in parts.
+var errTooWide = errors.New("broker: too many partitions and groups for one record")
+
+// storePush stores items, or says that maintenance wants them spooled. Items
+// from the spool are stored in any case, all or none, and with them, in the
+// same record, how far the spool is drained; they must fit into one record.
+func (svc *Service) storePush(ctx context.Context, tenant queend.ID, producer *string, items []PushItem, drained *state.SpoolDrained) (results []PushResult, spool bool, err error) {
+	results = make([]PushResult, len(items))
+	lsn, spool, err := svc.planPush(tenant, producer, items, results, drained, true)
+	if spool || err != nil {
+		return nil, spool, err
+	}
+	if err := svc.Await(ctx, lsn); err != nil {
+		return nil, false, err
+	}
+	svc.countPush(results)
+	return results, false, nil
+}
+
+// planPush does the work of storePush but for waiting until lsn is durable.
+// first is set for the first part of a request, by which it is counted.
+func (svc *Service) planPush(tenant queend.ID, producer *string, items []PushItem, results []PushResult, drained *state.SpoolDrained, first bool) (lsn queend.LSN, spool bool, err error) {
+	lookup := svc.store.NewLookup()
+	defer lookup.Release()
+	var ready bool
+	err = svc.Plan(func() bool {
+		if spool = svc.State.Maintenance && drained == nil; !spool {
+			lsn, ready = svc.tryPush(lookup, tenant, producer, items, results, drained, first)
+		}
+		return spool || ready || !lookup.Pending()
+	}, lookup.Load)
+	if err == nil && !spool && !ready {
+		err = errTooWide
+	}
+	return lsn, spool, err
+}
+
+// tryPush plans the items and stores them, unless a verdict needs the disk: then
+// ready is false and f knows what to load. It is false too, with nothing to load, for a
+// plan that is too wide. The caller holds the lock.
+func (svc *Service) tryPush(lookup *store.IDLookup, tenant queend.ID, producer *string, items []PushItem, results []PushResult, drained *state.SpoolDrained, first bool) (lsn queend.LSN, ready bool) {
+	rec := svc.Begin()
+	p := svc.NewPushPlan(rec, lookup, tenant, producer)
+	p.targets = svc.spareTargets
+	defer func() { svc.spareTargets = p.targets.reset() }()
+	if !p.addAll(items, results) || drained == nil && p.tooWide() {
+		return 0, false
+	}
+	p.refuseOver(items, results)
+	if drained != nil && slices.ContainsFunc(results, PushResult.failed) {
+		return 0, true
+	}
+	if first {
+		rec.Totals.PushRequests++
+	}
+	return p.commit(drained), true
+}

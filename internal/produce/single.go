@@ -1,0 +1,33 @@
+package produce
+
+import (
+	"queend"
+	"queend/internal/state"
+	"queend/internal/store"
+	"queend/segment"
+)
+
+// PlanOne plans a single item, and adds its events to a record if it is to be stored.
+// ready is false if the lookup must load first. The caller holds the lock.
+func (svc *Service) PlanOne(rec *state.Record, lookup *store.IDLookup, tenant queend.ID, producer *string, it *PushItem) (result PushResult, ready bool) {
+	p := svc.NewPushPlan(rec, lookup, tenant, producer)
+	p.targets = svc.spareTargets
+	defer func() { svc.spareTargets = p.targets.reset() }()
+	out, ready := p.Add(it)
+	if ready && out.Status == PushQueued {
+		p.Finish()
+	}
+	return out.PushResult, ready
+}
+
+// PushInternal stores a message in one of the broker's own queues, without counting it in
+// the totals. Those queues have no dedup window and do not encrypt, so only the size of the
+// message can be a reason to refuse it. The caller holds the lock.
+func (svc *Service) PushInternal(tenant queend.ID, queue, partition string, m *segment.Message) (lsn queend.LSN, reason string) {
+	rec := svc.Begin()
+	result, _ := svc.PlanOne(rec, nil, tenant, nil, &PushItem{
+		Queue: queue, Partition: partition, id: m.ID, TxnID: m.TxnID, Payload: m.Payload, encrypted: m.Encrypted,
+	})
+	rec.Totals = state.Totals{}
+	return svc.Commit(rec), result.Error
+}

@@ -1,0 +1,85 @@
+package produce
+
+import (
+	"context"
+	"fmt"
+
+	"queend"
+	"queend/internal/engine"
+	"queend/internal/spool"
+	"queend/segment"
+)
+
+// spoolPush puts items off until push maintenance ends (R120). They get their
+// message and transaction ids now, and are durable when it returns. Items
+// that could not be stored later either fail at once.
+func (svc *Service) spoolPush(ctx context.Context, tenant queend.ID, producer *string, items []PushItem) ([]PushResult, error) {
+	results, g := svc.spoolItems(tenant, producer, items)
+	if g != nil {
+		err := svc.spool.Commit(g)
+		if svc.Report(engine.JobSpool, err); err != nil {
+			return nil, fmt.Errorf("spool: %w", err)
+		}
+	}
+	// Maintenance may have ended since it was looked at.
+	svc.spool.WakeDrain()
+	svc.countPush(results)
+	return results, svc.AwaitAll(ctx)
+}
+
+// spoolItems gives the items their ids and adds them to a group of the spool, which is
+// nil when all of them have failed.
+func (svc *Service) spoolItems(tenant queend.ID, producer *string, items []PushItem) ([]PushResult, *spool.Group) {
+	svc.spoolOrder.Lock()
+	defer svc.spoolOrder.Unlock()
+	var id queend.ID
+	encrypts := make([]bool, len(items))
+	svc.Locked(func() {
+		svc.lastSpooled = max(svc.Begin().Timestamp, svc.lastSpooled+1)
+		id = svc.NextMessageID(id, svc.lastSpooled)
+		for i := range items {
+			if q := svc.State.Queue(tenant, items[i].Queue); q != nil {
+				encrypts[i] = q.Options.EncryptionEnabled
+			}
+		}
+	})
+	var recs []byte
+	spooled := 0
+	results := make([]PushResult, len(items))
+	for i := range items {
+		id = svc.NextMessageID(id, 0)
+		it, m := &items[i], svc.spoolMessage(&items[i], id, producer)
+		results[i] = PushResult{Status: PushBuffered, ID: m.ID, TxnID: m.TxnID, Queue: it.Queue, Offset: queend.NoOffset}
+		if reason := svc.spoolable(m, encrypts[i]); reason != "" {
+			results[i].Status, results[i].ID, results[i].Error = PushFailed, queend.ID{}, reason
+			continue
+		}
+		recs = spool.AppendRecord(recs, tenant, it.Queue, it.Partition, m)
+		spooled++
+	}
+	if spooled == 0 {
+		return results, nil
+	}
+	return results, svc.spool.Join(recs, spooled)
+}
+
+func (svc *Service) spoolMessage(it *PushItem, id queend.ID, producer *string) *segment.Message {
+	m := &segment.Message{ID: id, TxnID: it.TxnID, TraceID: it.TraceID, Headers: it.Headers, Payload: it.Payload}
+	if len(m.TxnID) == 0 {
+		m.TxnID = id.Append(nil)
+	}
+	if producer != nil {
+		m.Producer, m.HasProducer = []byte(*producer), true
+	}
+	return m
+}
+
+// spoolable encrypts what the queue's flag covers; the reason says why an
+// item cannot be taken.
+func (svc *Service) spoolable(m *segment.Message, encrypts bool) (reason string) {
+	if int64(len(m.Payload)+len(m.TxnID)) > svc.Config.EntryMaxBytes {
+		return ReasonTooLarge
+	}
+	m.Payload, m.Encrypted, reason = svc.Protect(encrypts, m.Payload)
+	return reason
+}

@@ -1,0 +1,208 @@
+package produce
+
+import (
+	"encoding/base64"
+	"slices"
+	"unsafe"
+
+	"queend"
+	"queend/internal/codec"
+	"queend/internal/encryption"
+	"queend/internal/grouping"
+	"queend/internal/state"
+	"queend/internal/store"
+)
+
+// staging stores very many or very large messages of one partition. They must be one
+// record, so they are checked for duplicates in short holds of the lock, and encrypted and
+// encoded without it. The last hold only commits the finished bytes.
+//
+// That is right as long as nothing that the plan rests on changes. If something does, the
+// work is dropped, and the caller plans all of it in one hold.
+type staging struct {
+	*largePush
+	basis   stagingBasis
+	targets targetSet
+	texts   []byte // see pusher.texts
+
+	e      codec.Encoder // stagingPrefix bytes, then the messages
+	count  int           // messages in e
+	bytes  int           // that they count towards Config.EntryMaxBytes
+	minted queend.ID     // the last message id
+	over   bool          // they are too large together
+}
+
+// stagingBasis is what the plan of a partition's messages depends on.
+type stagingBasis struct {
+	q           *state.Queue     // nil: new
+	p           *state.Partition // nil: new
+	opts        state.Options
+	end         queend.Offset
+	maintenance bool
+}
+
+// Room in the record for the events before and after the messages, in bytes.
+const (
+	stagingPrefix = 4 << 10
+	stagingSuffix = 128
+)
+
+// stage stores the items at some indexes, which are all for one partition. Nothing has
+// changed when stored is false.
+func (x *largePush) stage(at []int32) (stored bool, err error) {
+	s, like := staging{largePush: x}, &x.items[at[0]]
+	x.svc.Locked(func() { _, _, s.basis = s.begin(nil, like) })
+	if s.basis.maintenance {
+		return false, nil
+	}
+	firsts := s.firstOfEachID(at)
+	s.reserve(at)
+	var some []int32
+	for from := 0; from < len(at); from += PartItems {
+		some = some[:0]
+		for k := from; k < min(from+PartItems, len(at)); k++ {
+			if firsts == nil || int(firsts[k]) == k {
+				some = append(some, at[k])
+			}
+		}
+		if valid, err := s.add(some); !valid {
+			return false, err
+		}
+	}
+	if len(s.e.Buf) < cap(s.e.Buf)/2 { // the tail keeps the record with all its room
+		s.e.Buf = append(make([]byte, 0, len(s.e.Buf)+stagingSuffix), s.e.Buf...)
+	}
+	if x.svc.Locked(func() { stored = s.commit(like) }); stored {
+		s.conclude(at, firsts)
+	}
+	for more := stored; more; { // while the log writes, and before the client can ask for the ids
+		x.svc.Locked(func() { more = x.svc.State.AdvanceIndex() })
+	}
+	return stored, nil
+}
+
+// begin starts a plan for the partition of an item. The caller holds the lock.
+func (s *staging) begin(lookup *store.IDLookup, it *PushItem) (*PushPlan, *target, stagingBasis) {
+	p := s.svc.NewPushPlan(s.svc.Begin(), lookup, s.tenant, s.producer)
+	p.targets = targetSet{all: s.targets.all[:0]}
+	for _, tg := range s.targets.all {
+		*tg = target{items: tg.items[:0], seen: tg.seen[:0]}
+	}
+	tg := p.target(it)
+	s.targets = p.targets
+	return p, tg, stagingBasis{tg.q.live, tg.live, *tg.q.opts, tg.first, s.svc.State.Maintenance}
+}
+
+// firstOfEachID is grouping.FirstEqual for the transaction ids; nil when no item has one.
+func (s *staging) firstOfEachID(at []int32) []int32 {
+	if !slices.ContainsFunc(at, func(i int32) bool { return len(s.items[i].TxnID) > 0 }) {
+		return nil
+	}
+	type key struct {
+		txn    string
+		minted int // items without an id differ from each other
+	}
+	return grouping.FirstEqual(len(at), func(k int) key {
+		if txn := s.items[at[k]].TxnID; len(txn) > 0 {
+			return key{txn: unsafe.String(&txn[0], len(txn))} // a copy would double the garbage of the push
+		}
+		return key{minted: k}
+	})
+}
+
+func (s *staging) encrypts() bool {
+	return s.basis.opts.EncryptionEnabled && s.svc.Config.EncryptionKey != nil
+}
+
+// reserve makes room for the record, so that it is laid out once.
+func (s *staging) reserve(at []int32) {
+	p, size := s.svc.NewPushPlan(nil, nil, s.tenant, s.producer), 0
+	for _, i := range at {
+		it := &s.items[i]
+		size += p.encodedBytes(&plannedItem{PushItem: it, txn: it.TxnID, payload: it.Payload})
+		if s.encrypts() {
+			size += base64.StdEncoding.EncodedLen(len(it.Payload)) - len(it.Payload) + encryption.EnvelopeOverhead
+		}
+	}
+	s.e.Buf = make([]byte, stagingPrefix, stagingPrefix+min(size, int(s.svc.Config.EntryMaxBytes))+stagingSuffix)
+}
+
+// add plans and encodes the next items, whose transaction ids all differ. valid is false
+// after an error, and when the basis has changed.
+func (s *staging) add(at []int32) (valid bool, err error) {
+	if len(at) == 0 {
+		return true, nil
+	}
+	s.gather(at)
+	for i := 0; i < len(s.part) && s.encrypts(); i++ {
+		if it := &s.part[i]; !it.encrypted {
+			if stored, err := s.svc.Keys.Encrypt(it.Payload); err == nil { // else the plan tries again, and fails the item
+				it.Payload, it.encrypted = stored, true
+			}
+		}
+	}
+	var p *PushPlan
+	var tg *target
+	err = s.svc.store.PlanWithLookup(func(lookup *store.IDLookup) bool {
+		var basis stagingBasis
+		if p, tg, basis = s.begin(lookup, &s.part[0]); basis != s.basis {
+			valid = false
+			return true
+		}
+		valid, p.texts = true, s.texts[:0]
+		tg.first += queend.Offset(s.count)
+		tg.bytes, tg.minted, tg.over = s.bytes, s.minted, s.over
+		return p.addAll(s.part, s.results)
+	})
+	if err != nil || !valid {
+		return false, err
+	}
+	for k, i := range at {
+		s.set(i, &s.results[k])
+	}
+	p.encode(&s.e, tg)
+	s.count, s.texts = s.count+len(tg.items), p.texts
+	s.bytes, s.minted, s.over = tg.bytes, tg.minted, tg.over
+	return true, nil
+}
+
+// commit stores the messages, unless the basis has changed. The caller holds the lock.
+func (s *staging) commit(like *PushItem) (valid bool) {
+	p, tg, basis := s.begin(nil, like)
+	if basis != s.basis {
+		return false
+	}
+	rec := p.rec
+	if s.count > 0 && !s.over {
+		p.create(tg)
+		state.AppendPushed(&rec.Encoder, tg.id, tg.first, s.count)
+		if from := stagingPrefix - rec.Size(); from >= 0 {
+			copy(s.e.Buf[from:], rec.Encoder.Buf)
+			rec.Encoder.Buf = s.e.Buf[from:]
+		} else { // a new queue with very many groups
+			rec.Encoder.Buf = append(rec.Encoder.Buf, s.e.Buf[stagingPrefix:]...)
+		}
+		rec.Totals.PushMessages = uint64(s.count)
+	}
+	if !s.counted {
+		rec.Totals.PushRequests++
+	}
+	s.lsn = s.svc.Commit(rec)
+	return true
+}
+
+// conclude fails what was planned before it turned out too large, and answers the items
+// that repeat the id of an earlier one.
+func (s *staging) conclude(at, firsts []int32) {
+	for k, i := range at {
+		r := &s.receipts[i]
+		switch {
+		case firsts != nil && int(firsts[k]) != k:
+			if *r = s.receipts[at[firsts[k]]]; r.status == PushQueued {
+				r.status = PushDuplicate
+			}
+		case s.over && r.status == PushQueued:
+			r.status, r.offset, r.error = PushFailed, queend.NoOffset, s.errorIndex(ReasonTooLarge)
+		}
+	}
+}

@@ -1,0 +1,126 @@
+package query
+
+import (
+	"context"
+
+	"queend"
+	"queend/internal/delivery"
+	"queend/internal/scan"
+	"queend/internal/state"
+	"queend/internal/store"
+)
+
+// DepthRow is the depth of one partition.
+type DepthRow struct {
+	Partition  string
+	Pending    int64
+	Processing int64 // of the pending, under a live lease
+	Ready      int64 // pending less processing and delayed
+	Delayed    int64 // of the pending, held back by a retry delay, delayedProcessing or windowBuffer
+}
+
+// Depth is how much a queue owes a group (docs/rules.md, S5).
+type Depth struct {
+	DepthRow          // sums; Partition is empty
+	Queue             string
+	Group             *string // as asked
+	PartitionsPending int
+	PartitionsReady   int
+	Conflation        bool
+	EffectivePending  int64 // deliveries owed: one per partition to a conflating group
+	EffectiveReady    int64
+	Partitions        []DepthRow // in the order of their creation
+}
+
+// ScanDepth is Depth in bounded memory, for a page of the partitions. It calls visit with
+// the next partitions, which visit must not keep, and returns the sums of the page.
+func (svc *Service) ScanDepth(ctx context.Context, tenant queend.ID, name string, group *string, page scan.Page, visit func(*Depth) error) (*Depth, error) {
+	q, err := svc.scanner.QueueNamed(tenant, name)
+	if err != nil {
+		return nil, err
+	}
+	d := &Depth{Queue: name, Group: group}
+	var began int64
+	svc.Locked(func() { began = svc.Now() })
+	err = svc.scanner.Partitions(ctx, q, page, func(lookup *store.IDLookup, p *state.Partition) bool {
+		row, conflated, ready := svc.depthOf(lookup, p, group, began)
+		if ready {
+			d.Conflation = conflated
+			d.add(row)
+		}
+		return ready
+	}, func() error { return scan.EmitRows(ctx, svc.scanner, d, &d.Partitions, visit) })
+	if err != nil {
+		return nil, err
+	}
+	d.EffectivePending, d.EffectiveReady = d.Pending, d.Ready
+	if d.Conflation {
+		d.EffectivePending, d.EffectiveReady = int64(d.PartitionsPending), int64(d.PartitionsReady)
+	}
+	return d, nil
+}
+
+func (d *Depth) add(row DepthRow) {
+	d.Pending += row.Pending
+	d.Processing += row.Processing
+	d.Ready += row.Ready
+	d.Delayed += row.Delayed
+	if row.Pending > 0 {
+		d.PartitionsPending++
+	}
+	if row.Ready > 0 {
+		d.PartitionsReady++
+	}
+	d.Partitions = append(d.Partitions, row)
+}
+
+func (svc *Service) depthOf(lookup *store.IDLookup, p *state.Partition, group *string, began int64) (row DepthRow, conflated, ready bool) {
+	now := svc.Now()
+	s, ready := unread(p), true
+	switch {
+	case group == nil:
+		var v partitionSummary
+		v, ready = svc.summarize(lookup, p, now)
+		s, row.Processing = v.slowest, v.Processing
+	case p.Queue.Groups[*group] != nil:
+		g := p.Queue.Groups[*group]
+		s, ready = svc.progressOf(lookup, g, p, now)
+		// A conflated lease settles its whole partition's delivery.
+		conflated, row.Processing = g.Conflation, s.held.size()
+	}
+	if !ready {
+		return row, false, false
+	}
+	row.Partition, row.Pending = p.Name, s.pending
+	row.Delayed, ready = svc.delayed(lookup, p, &s, now, began)
+	row.Delayed = min(row.Delayed, row.Pending-row.Processing)
+	row.Ready = row.Pending - row.Processing - row.Delayed
+	return row, conflated, ready
+}
+
+// delayed counts the pending messages that a pop would not get yet although nobody holds
+// them (R50, R51, A2). The end of what is visible is searched as of began, because the
+// finder must be asked about the same instant in every round.
+func (svc *Service) delayed(lookup *store.IDLookup, p *state.Partition, s *progress, now, began int64) (n int64, ready bool) {
+	if s.pending == 0 {
+		return 0, true
+	}
+	o := &p.Queue.Options
+	if !s.cursor.Leased(now) {
+		first, known := int64(0), o.DelayedProcessing > 0 || o.WindowBuffer > 0
+		if known {
+			if first, ready = svc.store.TimestampOf(lookup, p, s.next(p)); !ready {
+				return 0, false
+			}
+		}
+		if svc.delivery.VisibleAt(p, delivery.Position{Cursor: s.cursor, Committed: s.committed}, first, known) > now {
+			return s.pending, true
+		}
+	}
+	visible := began - o.DelayedProcessing*state.Second
+	if o.DelayedProcessing == 0 || p.LastPush <= visible {
+		return 0, true
+	}
+	hidden, ready := lookup.FirstAt(p, visible+1)
+	return int64(p.End - hidden), ready
+}

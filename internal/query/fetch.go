@@ -1,0 +1,197 @@
+package query
+
+import (
+	"context"
+
+	"queend"
+	"queend/internal/delivery"
+	"queend/internal/engine"
+	"queend/internal/state"
+	"queend/internal/store"
+	"queend/segment"
+)
+
+// FetchError says why an entry of a read by offset has no answer; "" is none.
+type FetchError string
+
+// The errors of entries (docs/rules.md, S11).
+const (
+	FetchUnknown    FetchError = "UNKNOWN_TOPIC_OR_PARTITION" // the queue does not exist
+	FetchOutOfRange FetchError = "OFFSET_OUT_OF_RANGE"        // below the first retained message or above the end
+	FetchBadCursor  FetchError = "BAD_CURSOR"
+)
+
+// Bounds of a fetch (docs/rules.md, S11).
+const (
+	maxFetchBytes  = 8 << 20
+	maxFetchWaitMS = 30000
+	// fetchCount is how many messages one entry may return, and fetchOverhead
+	// what each counts for besides its payload, so that many small ones are
+	// bounded too.
+	fetchCount    = 20000
+	fetchOverhead = 128
+)
+
+// FetchEntry asks for messages of a partition.
+type FetchEntry struct {
+	Queue     string
+	Partition string // "": DefaultPartition
+	Offset    queend.Offset
+	MaxBytes  int64 // of payload, after one message; 1 to 8 MiB
+}
+
+// FetchRequest reads by offset: it leaves no lease and moves no cursor.
+type FetchRequest struct {
+	Tenant    queend.ID
+	Entries   []FetchEntry
+	MaxWaitMS int64 // how long to wait for MinBytes of payload, at most 30000
+	MinBytes  int64 // 0 counts as 1
+}
+
+// Fetched answers an entry.
+type Fetched struct {
+	Queue, Partition string
+	Records          []segment.Message // payloads decrypted where that was possible
+	HighWatermark    queend.Offset     // the next offset to be given
+	LogStart         queend.Offset     // the first retained one
+	Error            FetchError
+}
+
+// fetching is a fetch on its way.
+type fetching struct {
+	svc    *Service
+	req    *FetchRequest
+	out    []Fetched
+	views  []*store.View    // by entry; nil: nothing to read
+	bytes  int64            // of payload read
+	bad    bool             // an entry has an error
+	due    int64            // microseconds
+	waiter *delivery.Waiter // nil until it waits
+	keys   []delivery.FetchKey
+}
+
+// Fetch reads messages by offset. With MaxWaitMS it waits until the entries
+// together have MinBytes of payload, an entry fails, or the time is over.
+// Messages that delays or windows hold back are there too. The whole answer
+// stops at Config.PopMaxBytes of payload, after at least one message.
+func (svc *Service) Fetch(ctx context.Context, r FetchRequest) ([]Fetched, error) {
+	x := &fetching{svc: svc, req: &r}
+	svc.Locked(func() { x.due = svc.Now() + min(max(r.MaxWaitMS, 0), maxFetchWaitMS)*state.Millisecond })
+	defer svc.Locked(x.leave)
+	for {
+		var waits bool
+		svc.Locked(func() { waits = x.look() })
+		if err := x.read(); err != nil {
+			return nil, err
+		}
+		if x.bytes >= max(r.MinBytes, 1) || x.bad || !waits {
+			break
+		}
+		select {
+		case <-x.waiter.Signal:
+		case <-ctx.Done():
+			return nil, engine.ErrReadDeadline
+		}
+	}
+	return x.out, svc.AwaitAll(ctx)
+}
+
+// look takes views of what is there and joins the waiting lines, both under
+// one hold of the lock, so that no push is missed. It reports whether the
+// fetch may wait for more.
+func (x *fetching) look() (waits bool) {
+	svc := x.svc
+	x.unregister()
+	x.out = make([]Fetched, len(x.req.Entries))
+	x.views = make([]*store.View, len(x.req.Entries))
+	x.bad, x.bytes = false, 0
+	for i := range x.req.Entries {
+		x.views[i] = x.entry(&x.req.Entries[i], &x.out[i])
+	}
+	if x.bad || x.waiter != nil && x.waiter.Expired || svc.delivery.Closing || svc.Now() >= x.due {
+		return false
+	}
+	if x.waiter == nil {
+		x.waiter = svc.delivery.NewWaiter(x.due)
+		svc.delivery.ArmWaiter(x.waiter)
+	}
+	for i := range x.out {
+		line := delivery.FetchKey{Queue: svc.State.Queue(x.req.Tenant, x.out[i].Queue), Partition: x.out[i].Partition}
+		svc.delivery.Fetches.Add(line, x.waiter)
+		x.keys = append(x.keys, line)
+	}
+	return true
+}
+
+// entry answers one entry as far as memory can.
+func (x *fetching) entry(e *FetchEntry, out *Fetched) *store.View {
+	out.Queue, out.Partition = e.Queue, e.Partition
+	if out.Partition == "" {
+		out.Partition = state.DefaultPartition
+	}
+	out.Records = []segment.Message{}
+	q := x.svc.State.Queue(x.req.Tenant, e.Queue)
+	if q == nil {
+		out.Error, x.bad = FetchUnknown, true
+		return nil
+	}
+	p := x.svc.State.Partition(q, out.Partition)
+	if p == nil {
+		return nil
+	}
+	out.HighWatermark, out.LogStart = p.End, p.Start
+	if e.Offset < p.Start || e.Offset > p.End {
+		out.Error, x.bad = FetchOutOfRange, true
+		return nil
+	}
+	if e.Offset == p.End {
+		return nil
+	}
+	return x.svc.store.View(p, e.Offset, fetchCount)
+}
+
+// read reads the views and lets them go, outside the lock.
+func (x *fetching) read() error {
+	defer func() {
+		for _, v := range x.views {
+			if v != nil {
+				v.Release()
+			}
+		}
+	}()
+	left, other := x.svc.Config.PopMaxBytes, int64(store.MaxPageOtherBytes)
+	for i, v := range x.views {
+		if v == nil || left <= 0 || other <= 0 {
+			continue
+		}
+		want := min(max(x.req.Entries[i].MaxBytes, 1), maxFetchBytes, left)
+		v.OtherBudget = other
+		msgs, err := v.Read(want)
+		other = v.OtherBudget
+		if err != nil {
+			return err
+		}
+		for k := range msgs {
+			x.svc.Keys.DecryptMessage(&msgs[k])
+			x.bytes += int64(max(len(msgs[k].Payload), 1))
+			left -= int64(len(msgs[k].Payload)) + fetchOverhead
+		}
+		x.out[i].Records = msgs
+	}
+	return nil
+}
+
+// leave ends the waiting. The caller holds the lock.
+func (x *fetching) leave() {
+	x.unregister()
+	if x.waiter != nil {
+		x.svc.delivery.RemoveWaiter(x.waiter)
+	}
+}
+
+func (x *fetching) unregister() {
+	for _, line := range x.keys {
+		x.svc.delivery.Fetches.Remove(line, x.waiter)
+	}
+	x.keys = x.keys[:0]
+}

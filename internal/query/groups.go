@@ -1,0 +1,201 @@
+package query
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"queend"
+	"queend/internal/delivery"
+	"queend/internal/scan"
+	"queend/internal/state"
+	"queend/internal/store"
+)
+
+// GroupState sums up how a group is doing on a queue (docs/rules.md, S7).
+type GroupState string
+
+// The states of a group.
+const (
+	GroupStable  GroupState = "Stable"
+	GroupLagging GroupState = "Lagging" // the oldest unconsumed message is older than laggingAfter
+	GroupDead    GroupState = "Dead"    // never consumed anything
+)
+
+const laggingAfter = 300 * state.Second
+
+// GroupRow is one group on one queue (docs/rules.md, S7).
+type GroupRow struct {
+	Group, Queue      string
+	Cursors           int // partitions it has met
+	PartitionsWithLag int
+	TotalLag          int64 // messages
+	MaxTimeLag        int64 // age of its oldest unconsumed message, microseconds; 0 without any
+	State             GroupState
+	Mode              string // of the subscription
+	Since             int64  // partitions met from now on are read from then, microseconds; negative: from their beginning
+	Created           int64  // registration, microseconds
+	Conflation        bool
+	Consumers         int // parked pops of the group on this queue
+}
+
+// ScanConsumerGroups is ConsumerGroups in bounded memory, for a page. It calls visit with
+// the next rows, which visit must not keep.
+func (svc *Service) ScanConsumerGroups(ctx context.Context, tenant queend.ID, page scan.Page, visit func([]GroupRow) error) error {
+	var rows []GroupRow
+	for some := range slices.Chunk(scan.Within(svc.groupsOfTenant(tenant, nil), page), scan.Step) {
+		for _, g := range some {
+			row, err := svc.groupRow(ctx, g)
+			if err != nil {
+				return err
+			}
+			rows = append(rows, row)
+		}
+		if err := scan.EmitRows(ctx, svc.scanner, rows, &rows, visit); err != nil {
+			return err
+		}
+	}
+	return svc.AwaitAll(ctx)
+}
+
+// groupsOfTenant returns the groups that have popped, by name and queue; with a name only
+// those that have it.
+func (svc *Service) groupsOfTenant(tenant queend.ID, name *string) []*state.Group {
+	var all []*state.Group
+	for _, q := range svc.scanner.QueuesOf(tenant, func(q *state.Queue) bool { return len(q.Groups) > 0 && (name == nil || q.Groups[*name] != nil) }) {
+		svc.Locked(func() {
+			for _, g := range q.Groups {
+				if g.Popped && (name == nil || g.Name == *name) {
+					all = append(all, g)
+				}
+			}
+		})
+	}
+	slices.SortFunc(all, func(x, y *state.Group) int {
+		return cmp.Or(cmp.Compare(x.Name, y.Name), cmp.Compare(x.Queue.Name, y.Queue.Name))
+	})
+	return all
+}
+
+// groupRow adds a group up over the partitions of its queue.
+func (svc *Service) groupRow(ctx context.Context, g *state.Group) (GroupRow, error) {
+	row := GroupRow{Group: g.Name, Queue: g.Queue.Name, State: GroupDead}
+	oldest := oldestSearch{g: g}
+	err := svc.scanner.Partitions(ctx, g.Queue, scan.Page{}, func(lookup *store.IDLookup, p *state.Partition) bool {
+		s, ready := svc.progressOf(lookup, g, p, svc.Now())
+		if !ready {
+			return false
+		}
+		if g.HasPosition(p) {
+			row.Cursors++
+		}
+		row.TotalLag += s.pending
+		if s.pending > 0 {
+			row.PartitionsWithLag++
+			oldest.add(p, s.next(p))
+		}
+		if s.cursor != nil && s.cursor.LastDelivery > 0 {
+			row.State = GroupStable
+		}
+		return true
+	}, func() error { return oldest.keep(svc) })
+	if err != nil {
+		return row, err
+	}
+	at, found, err := oldest.run(svc)
+	svc.Locked(func() {
+		row.Mode, row.Since, row.Created, row.Conflation = g.Mode, g.Start, g.Created, g.Conflation
+		row.Consumers = delivery.CountParked(g)
+		if found {
+			row.MaxTimeLag = max(svc.Now()-at, 0)
+		}
+	})
+	if row.MaxTimeLag > laggingAfter {
+		row.State = GroupLagging
+	}
+	return row, err
+}
+
+// oldestSearch finds the stamp of the oldest unconsumed message of a group
+// over many partitions, reading the disk only where the answer can lie: the
+// run of a message and the run before it bound its stamp from both sides.
+type oldestSearch struct {
+	g     *state.Group
+	best  int64 // lowest stamp that is known to be reached
+	found bool
+	rest  []bounded // partitions whose exact stamp is on disk
+	fresh []bounded // those of the current hold of the lock
+}
+
+// bounded is a partition whose stamp is not below least.
+type bounded struct {
+	p     *state.Partition
+	least int64
+}
+
+// reach notes that there is an unconsumed message stamped at or before at.
+func (o *oldestSearch) reach(at int64) {
+	if !o.found || at < o.best {
+		o.best, o.found = at, true
+	}
+}
+
+// add notes the first unconsumed message of a partition. The caller holds the
+// lock.
+func (o *oldestSearch) add(p *state.Partition, off queend.Offset) {
+	if off >= p.Flushed || off == p.End-1 {
+		o.reach(latestTimestamp(p, off))
+		return
+	}
+	o.reach(latestTimestamp(p, off))
+	o.fresh = append(o.fresh, bounded{p, runStartBound(p, off)})
+}
+
+// keep adds the partitions of the last hold that may have the oldest message to the rest.
+// Once those are many it reads them, and their exact stamps rule most later ones out.
+func (o *oldestSearch) keep(svc *Service) (err error) {
+	o.rest = append(o.rest, slices.DeleteFunc(o.fresh, func(x bounded) bool { return x.least >= o.best })...)
+	if o.fresh = o.fresh[:0]; len(o.rest) > 4*scan.Step {
+		_, _, err = o.run(svc)
+		o.rest = nil
+	}
+	return err
+}
+
+// searchStep is how many partitions are looked up on disk at a time.
+const searchStep = 64
+
+// run returns the oldest stamp, microseconds; found is false without any
+// unconsumed message. Partitions are read in the order of their bounds until
+// none that is left can be older.
+func (o *oldestSearch) run(svc *Service) (at int64, found bool, err error) {
+	slices.SortFunc(o.rest, func(x, y bounded) int { return cmp.Compare(x.least, y.least) })
+	for len(o.rest) > 0 && o.rest[0].least < o.best {
+		n := min(len(o.rest), searchStep)
+		some := make([]*state.Partition, n)
+		for i := range some {
+			some[i] = o.rest[i].p
+		}
+		o.rest = o.rest[n:]
+		err = svc.store.PlanWithLookup(func(lookup *store.IDLookup) bool {
+			some = slices.DeleteFunc(some, func(p *state.Partition) bool { return p.Ordinal < 0 || o.look(svc, lookup, p) })
+			return len(some) == 0
+		})
+		if err != nil {
+			return 0, false, err
+		}
+	}
+	return o.best, o.found, nil
+}
+
+func (o *oldestSearch) look(svc *Service, lookup *store.IDLookup, p *state.Partition) (ready bool) {
+	s, ready := svc.progressOf(lookup, o.g, p, svc.Now())
+	if !ready || s.pending == 0 {
+		return ready
+	}
+	at, ready := svc.store.TimestampOf(lookup, p, s.next(p))
+	if ready {
+		o.reach(at)
+	}
+	return ready
+}

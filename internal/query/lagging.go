@@ -1,0 +1,175 @@
+package query
+
+import (
+	"cmp"
+	"context"
+	"iter"
+	"strings"
+
+	"queend"
+	"queend/internal/scan"
+	"queend/internal/state"
+	"queend/internal/store"
+)
+
+// LagRow is one group on one partition.
+type LagRow struct {
+	Group, Queue, Partition string
+	PartitionID             queend.ID
+	Worker                  queend.ID // live lease; zero: none
+	Consumed                int64     // messages ever pushed that are at or below the cursor; 0 before the first delivery
+	Lag                     int64     // messages
+	TimeLag                 *int64    // age of the oldest unconsumed message, microseconds; nil when caught up
+	OldestUnconsumed        *int64    // its stamp, microseconds
+}
+
+// lagEntry is a LagRow in a quarter of the memory. The names it refers to never change,
+// so they may be read without the lock.
+type lagEntry struct {
+	g             *state.Group
+	p             *state.Partition
+	worker        queend.ID
+	consumed, lag int64
+	oldest        int64 // stamp of the first unconsumed message, if lag is above 0
+}
+
+// lagOf reads the entry of a group on a partition. The caller holds the lock.
+func (svc *Service) lagOf(lookup *store.IDLookup, g *state.Group, p *state.Partition, s *progress, now int64) (e lagEntry, ready bool) {
+	e = lagEntry{g: g, p: p, lag: s.pending}
+	if s.cursor.Leased(now) {
+		e.worker = s.cursor.Inflight.Lease
+	}
+	if s.cursor != nil && s.cursor.LastDelivery > 0 {
+		e.consumed = int64(s.committed + 1)
+	}
+	if s.pending == 0 {
+		return e, true
+	}
+	e.oldest, ready = svc.store.TimestampOf(lookup, p, s.next(p))
+	return e, ready
+}
+
+func (e *lagEntry) row(now int64) LagRow {
+	r := LagRow{
+		Group: e.g.Name, Queue: e.g.Queue.Name, Partition: e.p.Name, PartitionID: e.p.UUID, Worker: e.worker,
+		Consumed: e.consumed, Lag: e.lag,
+	}
+	if e.lag > 0 {
+		r.TimeLag, r.OldestUnconsumed = new(max(now-e.oldest, 0)), new(e.oldest)
+	}
+	return r
+}
+
+func byAge(x, y lagEntry) int {
+	if x.oldest != y.oldest {
+		return cmp.Compare(x.oldest, y.oldest)
+	}
+	return cmp.Or(strings.Compare(x.g.Queue.Name, y.g.Queue.Name), strings.Compare(x.p.Name, y.p.Name), strings.Compare(x.g.Name, y.g.Name))
+}
+
+// LaggingPage lists the groups and partitions whose oldest unconsumed message is at least
+// minAge microseconds old, the oldest first, and counts them all. It takes 56 bytes for each
+// row up to the end of the page.
+func (svc *Service) LaggingPage(ctx context.Context, tenant queend.ID, minAge int64, page scan.Page) (rows iter.Seq[LagRow], total int, err error) {
+	s := lagSearch{svc: svc, minAge: minAge, oldest: top[lagEntry]{limit: scan.PageEnd(page), compare: byAge}}
+	for _, q := range svc.scanner.QueuesOf(tenant, func(q *state.Queue) bool { return len(q.Groups) > 0 }) {
+		if err := svc.scanner.Partitions(ctx, q, scan.Page{}, s.visitAll, s.keep); err != nil {
+			return nil, 0, err
+		}
+	}
+	var now int64
+	svc.Locked(func() { now = svc.Now() })
+	entries := scan.Within(s.oldest.sorted(), page)
+	return func(yield func(LagRow) bool) {
+		for i := 0; i < len(entries) && yield(entries[i].row(now)); i++ {
+		}
+	}, s.total, svc.AwaitAll(ctx)
+}
+
+// lagSearch collects the rows of LaggingPage.
+type lagSearch struct {
+	svc    *Service
+	minAge int64
+	total  int
+	found  []lagEntry // in the current hold of the lock
+	oldest top[lagEntry]
+}
+
+// visitAll examines all groups on a partition together, since they mostly need the same
+// stamps from the disk.
+func (s *lagSearch) visitAll(lookup *store.IDLookup, p *state.Partition) bool {
+	total, found, ready, now := s.total, len(s.found), true, s.svc.Now()
+	for _, g := range p.Queue.Groups {
+		if g.Popped && !s.visit(lookup, g, p, now) {
+			ready = false
+		}
+	}
+	if !ready {
+		s.total, s.found = total, s.found[:found]
+	}
+	return ready
+}
+
+// visit examines a group on a partition. It reads the disk only if the bounds that memory
+// has of the stamp leave open whether the row counts, or whether it is on the page.
+func (s *lagSearch) visit(lookup *store.IDLookup, g *state.Group, p *state.Partition, now int64) (ready bool) {
+	at, ready := s.svc.progressOf(lookup, g, p, now)
+	if !ready || at.pending == 0 {
+		return ready
+	}
+	earliest := earliestTimestamp(p, at.next(p))
+	if now-earliest < s.minAge {
+		return true
+	}
+	if last, full := s.oldest.last(); full && earliest > last.oldest && now-latestTimestamp(p, at.next(p)) >= s.minAge {
+		s.total++
+		return true
+	}
+	e, ready := s.svc.lagOf(lookup, g, p, &at, now)
+	if ready && now-e.oldest >= s.minAge {
+		s.total++
+		s.found = append(s.found, e)
+	}
+	return ready
+}
+
+func (s *lagSearch) keep() error {
+	for _, e := range s.found {
+		s.oldest.add(e)
+	}
+	s.found = s.found[:0]
+	return nil
+}
+
+// QueueLag is a group on one queue, by partition.
+type QueueLag struct {
+	Queue      string
+	Conflation bool
+	Partitions []LagRow // in the order of their creation
+}
+
+// ScanGroup is GroupDetail in bounded memory, for a page of the partitions of each queue.
+// It calls visit at least once for each queue, with the next partitions. visit must not
+// keep them, and ends the scan by returning an error.
+func (svc *Service) ScanGroup(ctx context.Context, tenant queend.ID, name string, page scan.Page, visit func(*QueueLag) error) error {
+	for _, g := range svc.groupsOfTenant(tenant, &name) {
+		part := QueueLag{Queue: g.Queue.Name}
+		svc.Locked(func() { part.Conflation = g.Conflation })
+		err := svc.scanner.Partitions(ctx, g.Queue, page, func(lookup *store.IDLookup, p *state.Partition) bool {
+			now := svc.Now()
+			s, ready := svc.progressOf(lookup, g, p, now)
+			if !ready {
+				return false
+			}
+			e, ready := svc.lagOf(lookup, g, p, &s, now)
+			if ready {
+				part.Partitions = append(part.Partitions, e.row(now))
+			}
+			return ready
+		}, func() error { return scan.EmitRows(ctx, svc.scanner, &part, &part.Partitions, visit) })
+		if err != nil {
+			return err
+		}
+	}
+	return svc.AwaitAll(ctx)
+}

@@ -1,0 +1,319 @@
+package query
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+
+	"queend"
+	"queend/internal/engine"
+	"queend/internal/scan"
+	"queend/internal/state"
+	"queend/internal/store"
+	"queend/segment"
+)
+
+// MessagesQuery chooses messages of a tenant (docs/rules.md, S6). What is left zero
+// chooses all.
+type MessagesQuery struct {
+	Tenant          queend.ID
+	Queue           *string // nil: every queue; "" is a name
+	Partition       string
+	Namespace, Task string
+	Status          MessageStatus
+	From            int64 // stamp, microseconds, included; 0: an hour before To
+	To              int64 // the whole minute it is in belongs to it; 0: now
+	Limit           int   // 0 or less: none
+	Offset          int   // messages passed over
+}
+
+// Message is a retained message with its whereabouts.
+type Message struct {
+	segment.Message        // payload decrypted where that was possible
+	TxnHash         uint64 // of the transaction id
+	Queue           string
+	Partition       string
+	PartitionUUID   queend.ID
+	Namespace, Task string
+	Status          MessageStatus
+	QueueStatus     MessageStatus // as the plain queue sees it; "" when nobody reads it
+	ConsumedBy      int           // named groups past the message
+	TotalGroups     int           // named groups that read the queue
+	LeaseExpires    *int64        // microseconds; nil without a live lease on it
+	Segment         queend.FileID // 0: in memory only
+	FrameIndex      int64         // within its run, or above the first in memory
+	WasEncrypted    bool          // it was decrypted for this read
+}
+
+// MessageMode says who reads the queues of an answer.
+type MessageMode struct {
+	HasQueueMode bool
+	Groups       int    // named groups, by distinct names
+	Type         string // queue, bus, hybrid or none
+}
+
+// MessagesPage is a page of messages, the newest first.
+type MessagesPage struct {
+	Messages []Message
+	Mode     MessageMode
+}
+
+// Messages lists retained messages, the newest first. The cost depends on the
+// page, not on how much newer or older data there is. A page ends early,
+// after at least one message, at Config.PopMaxBytes of payload.
+func (svc *Service) Messages(ctx context.Context, q MessagesQuery) (*MessagesPage, error) {
+	queues := svc.scanner.QueuesOf(q.Tenant, scan.MatchQueues(q.Queue, q.Namespace, q.Task))
+	w := &browser{svc: svc, q: &q, skip: max(q.Offset, 0)}
+	page := &MessagesPage{Messages: []Message{}}
+	svc.Locked(func() {
+		w.from, w.to = q.bounds(svc.Now())
+		page.Mode = modeOf(queues)
+	})
+	if q.Limit <= 0 {
+		return page, svc.AwaitAll(ctx)
+	}
+	if err := w.pick(ctx, queues); err != nil {
+		return nil, err
+	}
+	budget := svc.scanner.NewPageBudget()
+	err := scan.ReadEach(svc.scanner, w.picked, w.detail, func(m Message) bool {
+		m.WasEncrypted = svc.Keys.DecryptMessage(&m.Message)
+		if !budget.Fits(len(m.Payload), len(m.TxnID)+len(m.Headers)) {
+			return false
+		}
+		page.Messages = append(page.Messages, m)
+		return true
+	})
+	if err != nil {
+		return nil, err
+	}
+	return page, svc.AwaitAll(ctx)
+}
+
+// bounds are the stamps the query asks for, the upper one excluded.
+func (q *MessagesQuery) bounds(now int64) (from, to int64) {
+	to = q.To
+	if to == 0 {
+		to = now
+	}
+	from = q.From
+	if from == 0 {
+		from = to - state.Hour
+	}
+	return from, (to/state.Minute + 1) * state.Minute
+}
+
+// modeOf says who reads the queues.
+func modeOf(queues []*state.Queue) MessageMode {
+	var m MessageMode
+	names := map[string]bool{}
+	for _, q := range queues {
+		for _, g := range q.Groups {
+			switch {
+			case !g.Popped:
+			case g.Name == state.QueueMode:
+				m.HasQueueMode = true
+			default:
+				names[g.Name] = true
+			}
+		}
+	}
+	m.Groups = len(names)
+	switch {
+	case m.HasQueueMode && m.Groups > 0:
+		m.Type = "hybrid"
+	case m.HasQueueMode:
+		m.Type = "queue"
+	case m.Groups > 0:
+		m.Type = "bus"
+	default:
+		m.Type = "none"
+	}
+	return m
+}
+
+// detail reads a message of the page, unless it has been removed meanwhile.
+func (w *browser) detail(lookup *store.IDLookup, messages *store.MessageLoader, at picked) (full Message, found, ready bool) {
+	if at.p.Ordinal < 0 {
+		return full, false, true
+	}
+	m, found, ready := messages.Get(at.p, at.off)
+	if !ready || !found {
+		return full, false, ready
+	}
+	v, ready := w.statusOf(lookup, at.p)
+	if ready {
+		full, ready = w.svc.describe(lookup, at.p, &v, m)
+	}
+	return full, true, ready
+}
+
+// describe adds to a message where it is and how far. The caller holds the
+// lock.
+func (svc *Service) describe(lookup *store.IDLookup, p *state.Partition, v *statusView, m segment.Message) (full Message, ready bool) {
+	full = Message{
+		Message: m, TxnHash: segment.Hash(m.TxnID), Queue: p.Queue.Name, Partition: p.Name, PartitionUUID: p.UUID,
+		Namespace: p.Queue.Namespace, Task: p.Queue.Task, Status: v.status(m.Offset),
+	}
+	ready = true
+	for _, g := range p.Queue.Groups {
+		if !g.Popped {
+			continue
+		}
+		s, ok := svc.progressOf(lookup, g, p, svc.Now())
+		ready = ready && ok
+		switch {
+		case g.Name == state.QueueMode:
+			full.QueueStatus = plainStatus(&s, m.Offset)
+		default:
+			full.TotalGroups++
+			if m.Offset <= s.committed {
+				full.ConsumedBy++
+			}
+		}
+	}
+	if l := v.lease(m.Offset); l != nil {
+		full.LeaseExpires = &l.until
+	}
+	full.Segment, full.FrameIndex = locateMessage(p, m.Offset)
+	return full, ready
+}
+
+// plainStatus is the status of a message as the plain queue sees it.
+func plainStatus(s *progress, off queend.Offset) MessageStatus {
+	switch {
+	case off <= s.committed:
+		return StatusCompleted
+	case s.held.from <= off && off <= s.held.to:
+		return StatusProcessing
+	}
+	return StatusPending
+}
+
+// locateMessage says in which file a message is and at which place of its run.
+func locateMessage(p *state.Partition, off queend.Offset) (queend.FileID, int64) {
+	if i := p.Runs().At(off); i < len(p.Runs()) {
+		return p.Runs()[i].File, int64(off - p.Runs()[i].First)
+	}
+	return 0, int64(off - p.Flushed)
+}
+
+// GroupStanding is how far one group is with one message.
+type GroupStanding struct {
+	Group        string
+	Consumed     bool
+	LeaseExpires *int64 // microseconds; nil when no live lease holds the message
+}
+
+// MessageDetail is one message with everything known about it.
+type MessageDetail struct {
+	Message
+	Dead    bool   // it has a dead letter
+	Error   string // of its newest dead letter, "" without one
+	Retries int64  // of its newest dead letter, 0 without one
+	Groups  []GroupStanding
+	Mode    MessageMode
+	Options state.Options
+}
+
+// MessageByAddress finds a retained message by the public id of its partition
+// and its transaction id; of several the first. Without it, also when
+// retention has removed it, the error is a *Refusal CodeNotFound.
+func (svc *Service) MessageByAddress(ctx context.Context, tenant queend.ID, partitionID string, txn []byte) (*MessageDetail, error) {
+	id, err := queend.ParseID(partitionID)
+	if err != nil {
+		return nil, engine.Refuse(engine.CodeNotFound, "Message not found")
+	}
+	lookup, messages := svc.store.NewLookup(), svc.store.NewLoader()
+	defer lookup.Release()
+	var d *MessageDetail
+	if err := svc.Plan(func() (ready bool) {
+		d, ready = svc.lookUp(lookup, messages, tenant, id, txn)
+		return ready
+	}, func() error { return cmp.Or(messages.Load(), lookup.Load()) }); err != nil {
+		return nil, err
+	}
+	if err := svc.AwaitAll(ctx); err != nil {
+		return nil, err
+	}
+	if d == nil {
+		return nil, engine.Refuse(engine.CodeNotFound, "Message not found")
+	}
+	d.Error = svc.Keys.DecryptText(d.Error)
+	d.WasEncrypted = svc.Keys.DecryptMessage(&d.Message.Message)
+	return d, nil
+}
+
+// lookUp finds and describes a message; nil when there is none.
+func (svc *Service) lookUp(lookup *store.IDLookup, messages *store.MessageLoader, tenant, id queend.ID, txn []byte) (d *MessageDetail, ready bool) {
+	p := svc.State.PartitionByUUID(id)
+	if p == nil || p.Queue.Tenant != tenant || p.Empty() {
+		return nil, true
+	}
+	at, ready := lookup.Find(p, txn, state.BeforeAll, p.Start, p.End-1)
+	if !ready || !at.Found {
+		return nil, ready
+	}
+	m, found, ready := messages.Get(p, at.Offset)
+	if !ready || !found {
+		return nil, ready
+	}
+	d = &MessageDetail{Mode: modeOf([]*state.Queue{p.Queue}), Options: p.Queue.Options}
+	if ready = svc.deadLetterOf(lookup, messages, p, txn, at.Offset, d); !ready {
+		return nil, false
+	}
+	v, ready := svc.statusOf(lookup, p)
+	if !ready {
+		return nil, false
+	}
+	if d.Dead {
+		v.dead = []state.Address{{Partition: p.ID, Offset: at.Offset}}
+	}
+	if d.Message, ready = svc.describe(lookup, p, &v, m); !ready {
+		return nil, false
+	}
+	ready = svc.groupsOf(lookup, p, at.Offset, d)
+	return d, ready
+}
+
+// deadLetterOf adds what the newest dead letter of the message says.
+func (svc *Service) deadLetterOf(lookup *store.IDLookup, messages *store.MessageLoader, p *state.Partition, txn []byte, off queend.Offset, d *MessageDetail) (ready bool) {
+	letters, ready := svc.deadLetters.At(lookup, p, txn)
+	if !ready {
+		return false
+	}
+	for _, l := range slices.Backward(letters) {
+		if l.Offset != off {
+			continue
+		}
+		letter, _, found, ready := svc.deadLetters.Read(messages, l)
+		if ready && found {
+			d.Dead, d.Error, d.Retries = true, letter.Error, letter.RetryCount
+		}
+		return ready
+	}
+	return true
+}
+
+// groupsOf adds how far every group is with the message.
+func (svc *Service) groupsOf(lookup *store.IDLookup, p *state.Partition, off queend.Offset, d *MessageDetail) (ready bool) {
+	now := svc.Now()
+	for _, name := range slices.Sorted(maps.Keys(p.Queue.Groups)) {
+		g := p.Queue.Groups[name]
+		if !g.Popped {
+			continue
+		}
+		s, ready := svc.progressOf(lookup, g, p, now)
+		if !ready {
+			return false
+		}
+		one := GroupStanding{Group: name, Consumed: off <= s.committed}
+		if s.held.from <= off && off <= s.held.to {
+			until := s.cursor.Inflight.LeaseUntil
+			one.LeaseExpires = &until
+		}
+		d.Groups = append(d.Groups, one)
+	}
+	return true
+}

@@ -1,0 +1,116 @@
+package query
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"queend"
+	"queend/internal/state"
+	"queend/internal/store"
+)
+
+// MessageStatus is how far a message is (docs/rules.md, S6).
+type MessageStatus string
+
+// The statuses of a message.
+const (
+	StatusPending    MessageStatus = "pending"
+	StatusProcessing MessageStatus = "processing"
+	StatusCompleted  MessageStatus = "completed"
+	StatusDeadLetter MessageStatus = "dead_letter"
+)
+
+// statusView tells the status of the messages of one partition at one
+// instant.
+type statusView struct {
+	p      *state.Partition
+	done   queend.Offset // messages up to here are completed
+	leased []heldLease
+	dead   []state.Address // sorted; may include other partitions
+}
+
+// heldLease is what a live lease holds.
+type heldLease struct {
+	offsetRange
+	until int64 // microseconds
+	g     *state.Group
+}
+
+// statusOf reads the partition's cursors, not its dead letters. Messages are completed up
+// to the cursor of queue mode, or without one up to that of the slowest group.
+func (svc *Service) statusOf(lookup *store.IDLookup, p *state.Partition) (v statusView, ready bool) {
+	v, ready = statusView{p: p, done: queend.NoOffset}, true
+	now, first := svc.Now(), true
+	plain := p.Queue.Groups[state.QueueMode]
+	for _, g := range p.Queue.Groups {
+		if !g.Popped {
+			continue
+		}
+		s, ok := svc.progressOf(lookup, g, p, now)
+		ready = ready && ok
+		if s.held.size() > 0 && ok {
+			v.leased = append(v.leased, heldLease{s.held, s.cursor.Inflight.LeaseUntil, g})
+		}
+		if (plain == nil || !plain.Popped || g == plain) && (first || s.committed < v.done) {
+			v.done, first = s.committed, false
+		}
+	}
+	slices.SortFunc(v.leased, func(x, y heldLease) int { return cmp.Compare(x.g.ID, y.g.ID) })
+	return v, ready
+}
+
+// status is the status of the message at off: a dead letter whoever filed it,
+// completed once the cursor that statusOf chose has passed it, processing under a
+// lease of any group.
+func (v *statusView) status(off queend.Offset) MessageStatus {
+	switch {
+	case v.isDead(off):
+		return StatusDeadLetter
+	case off <= v.done:
+		return StatusCompleted
+	case v.lease(off) != nil:
+		return StatusProcessing
+	}
+	return StatusPending
+}
+
+func (v *statusView) isDead(off queend.Offset) bool {
+	_, found := slices.BinarySearchFunc(v.dead, state.Address{Partition: v.p.ID, Offset: off}, state.Address.Compare)
+	return found
+}
+
+// lease returns the live lease that holds off, that of the plain queue
+// before others; nil when none does.
+func (v *statusView) lease(off queend.Offset) (found *heldLease) {
+	for i := range v.leased {
+		l := &v.leased[i]
+		if l.from <= off && off <= l.to && (found == nil || l.g.Name == state.QueueMode) {
+			found = l
+		}
+	}
+	return found
+}
+
+// below is the highest offset below off whose status can differ from that of
+// off, so that a long run of one status is passed in one step.
+func (v *statusView) below(off queend.Offset) queend.Offset {
+	if v.isDead(off) {
+		return off - 1
+	}
+	next := queend.Offset(math.MinInt64)
+	edge := func(at queend.Offset) {
+		if at < off {
+			next = max(next, at)
+		}
+	}
+	edge(v.done)
+	if i, _ := slices.BinarySearchFunc(v.dead, state.Address{Partition: v.p.ID, Offset: off}, state.Address.Compare); i > 0 && v.dead[i-1].Partition == v.p.ID {
+		edge(v.dead[i-1].Offset)
+	}
+	for i := range v.leased {
+		edge(v.leased[i].to)
+		edge(v.leased[i].from - 1)
+	}
+	return next
+}

@@ -1,0 +1,44 @@
+package retention
+
+import (
+	"queend/internal/state"
+	"queend/sched"
+)
+
+// idleUntil is when a partition may go for lack of use (R94), if it stays as
+// it is.
+func (svc *Service) idleUntil(p *state.Partition) int64 {
+	return max(p.Created, p.LastPush, p.LastUse) + max(svc.Config.CleanupDays, 1)*state.Day
+}
+
+// cleanUp removes partitions that are empty and were idle for long enough.
+func (svc *Service) cleanUp(step []*state.Partition) {
+	svc.Locked(func() {
+		rec := svc.Begin()
+		for _, p := range step {
+			if svc.State.Partitions.Get(p.ID) != p {
+				continue
+			}
+			due := svc.idleUntil(p)
+			if due < rec.Timestamp && isUnused(p, rec.Timestamp) {
+				rec.Add(&state.PartitionGone{ID: p.ID})
+				continue
+			}
+			svc.Schedule(max(due, rec.Timestamp+state.Day), sched.Key{Kind: svc.cleanupTimer, A: uint64(p.ID)})
+		}
+		svc.Commit(rec)
+	})
+}
+
+// isUnused reports whether nothing on the partition is worth keeping.
+func isUnused(p *state.Partition, now int64) bool {
+	if !p.Empty() || p.DeadLetters > 0 {
+		return false
+	}
+	for cur := range p.Cursors.All() {
+		if cur.Leased(now) {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,134 @@
+package retention
+
+import (
+	"cmp"
+
+	"queend"
+	"queend/internal/state"
+	"queend/internal/store"
+)
+
+// retainStep looks at some partitions and logs what is due in one record.
+func (svc *Service) retainStep(step []*state.Partition) error {
+	now := int64(0) // of the first round, so that every round asks about the same instants
+	err := svc.store.PlanWithLookup(func(lookup *store.IDLookup) bool {
+		rec, ready := svc.Begin(), true
+		now = cmp.Or(now, rec.Timestamp)
+		for _, p := range step {
+			if svc.State.Partitions.Get(p.ID) == p {
+				ready = svc.planRetention(rec, now, lookup, p) && ready
+			}
+		}
+		if !ready {
+			return false
+		}
+		svc.Commit(rec)
+		for _, p := range step {
+			p.RetentionDue = false
+			if svc.State.Partitions.Get(p.ID) == p {
+				svc.Watch(p)
+			}
+		}
+		return true
+	})
+	if err != nil {
+		svc.Locked(func() { svc.Due = append(svc.Due, step...) })
+	}
+	return err
+}
+
+// planRetention adds to a record what is due for a partition at now. It reports
+// false when that needs the disk.
+func (svc *Service) planRetention(rec *state.Record, now int64, lookup *store.IDLookup, p *state.Partition) (ready bool) {
+	start, ready := svc.newStart(now, lookup, p)
+	if !ready {
+		return false
+	}
+	if start < p.End && p.Ordinal >= 0 {
+		if p.Oldest, ready = lookup.TimeAt(p, start); !ready {
+			return false
+		}
+	}
+	if start > p.Start {
+		rec.Add(&state.LogStart{Partition: p.ID, Start: start})
+	}
+	cutoff := now - svc.store.IDWindow(p)
+	n := 0
+	kept, _ := p.LeasedIDs(now)
+	for n < len(p.Runs()) && p.Runs()[n].Last < min(start, kept) && p.Runs()[n].LastTime < cutoff {
+		n++
+	}
+	if n > 0 {
+		rec.Add(&state.IDsGone{Partition: p.ID, Below: p.Runs()[n-1].Last + 1})
+	}
+	return true
+}
+
+// newStart is where a partition should start at now.
+func (svc *Service) newStart(now int64, lookup *store.IDLookup, p *state.Partition) (start queend.Offset, ready bool) {
+	if p.Ordinal < 0 {
+		return lowestDeadLetter(p), true
+	}
+	start = p.Start
+	if p.Empty() {
+		p.RetentionBlocked = false
+		return start, true
+	}
+	l := state.RetentionOf(&p.Queue.Options)
+	if l.Any > 0 {
+		if start, ready = lookup.FirstAt(p, now-l.Any); !ready {
+			return 0, false
+		}
+	}
+	if l.Completed == 0 {
+		p.RetentionBlocked = false
+		return start, true
+	}
+	old, ready := lookup.FirstAt(p, now-l.Completed)
+	if !ready {
+		return 0, false
+	}
+	consumed, ready := svc.consumedByAll(lookup, p)
+	if !ready {
+		return 0, false
+	}
+	p.RetentionBlocked = consumed < old
+	return max(start, min(old, consumed)), true
+}
+
+// consumedByAll is the offset below which every group that ever popped is
+// done; 0 when there is no such group.
+func (svc *Service) consumedByAll(lookup *store.IDLookup, p *state.Partition) (low queend.Offset, ready bool) {
+	low = p.End
+	popped := false
+	ready = true
+	for _, g := range p.Queue.Groups {
+		if !g.Popped {
+			continue
+		}
+		popped = true
+		if cur := p.Cursors.Find(g.ID); cur != nil {
+			low = min(low, cur.Committed+1)
+			continue
+		}
+		committed, ok := svc.store.ImpliedOffset(g, p, lookup)
+		if !ok {
+			ready = false
+			continue
+		}
+		low = min(low, committed+1)
+	}
+	if !popped {
+		return 0, ready
+	}
+	return low, ready
+}
+
+// lowestDeadLetter is where an internal partition starts: at its lowest dead
+// letter that is still there.
+func lowestDeadLetter(p *state.Partition) queend.Offset {
+	if p.Queue.DeadLetters.Len() == 0 {
+		return p.End
+	}
+	return max(p.Queue.DeadLetters.At(0).StoredAt, p.Start) // they are filed in the order of their offsets
+}

@@ -1,0 +1,185 @@
+package retention
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+
+	"queend"
+	"queend/internal/engine"
+	"queend/internal/state"
+	"queend/internal/store"
+	"queend/sched"
+)
+
+// Service holds the work of the next round. Apart from running, the state lock guards it.
+type Service struct {
+	*engine.Engine
+	store *store.Store
+
+	running sync.Mutex // held during a round
+
+	Due         []*state.Partition    // may have expired messages
+	idle        []*state.Partition    // may have been idle for long enough
+	groups      map[*state.Queue]bool // a group has changed, so blocked partitions may be free
+	deadLetters map[*state.Queue]bool // dead letters were added or removed
+
+	expiryTimer  uint8 // A: a partition for due
+	cleanupTimer uint8 // A: a partition for idle (R94)
+}
+
+// New returns a Service.
+func New(e *engine.Engine, st *store.Store) *Service {
+	svc := &Service{
+		Engine: e, store: st,
+		groups: map[*state.Queue]bool{}, deadLetters: map[*state.Queue]bool{},
+	}
+	svc.expiryTimer, svc.cleanupTimer = e.RegisterTimer(svc.onRetentionTimer), e.RegisterTimer(svc.onRetentionTimer)
+	return svc
+}
+
+// Retention moves the start of partitions up (R90-R92), lets them forget ids
+// that are too old to matter (R85) and removes partitions that nobody uses
+// (R94). A partition is looked at when an entry of the wheel says that
+// something may be due, or when what held it back has moved; never just
+// because a cycle came by.
+
+// retainStep is how many partitions one hold of the lock, and one record,
+// deals with.
+const retainStep = 256
+
+// PartitionChanging lists a partition that a group holds back, because the change may
+// be that this group has moved on.
+func (svc *Service) PartitionChanging(p *state.Partition) {
+	if p.RetentionBlocked {
+		svc.listDue(p)
+	}
+}
+
+// GroupsChanged notes that a group of a queue was added, changed or removed.
+func (svc *Service) GroupsChanged(q *state.Queue) { svc.groups[q] = true }
+
+// DeadLettersChanged notes that a dead letter of a queue was added or removed.
+func (svc *Service) DeadLettersChanged(q *state.Queue) { svc.deadLetters[q] = true }
+
+// OptionsChanged sets the timers of a queue's partitions for its new limits.
+func (svc *Service) OptionsChanged(q *state.Queue) { svc.StartSweep(q, q, svc.Watch) }
+
+func (svc *Service) onRetentionTimer(_ int64, k sched.Key) {
+	p := svc.State.Partitions.Get(queend.PartitionID(k.A))
+	switch {
+	case p == nil:
+	case k.Kind == svc.cleanupTimer:
+		svc.idle = append(svc.idle, p)
+	default:
+		if p.RetentionAt <= svc.Now() {
+			p.RetentionAt = 0
+		}
+		svc.listDue(p)
+	}
+}
+
+func (svc *Service) listDue(p *state.Partition) {
+	if !p.RetentionDue {
+		p.RetentionDue = true
+		svc.Due = append(svc.Due, p)
+	}
+}
+
+// Watch sees to it that the wheel looks at a partition in time. It
+// is called when messages came and when options changed.
+func (svc *Service) Watch(p *state.Partition) {
+	if p.Ordinal < 0 {
+		svc.deadLetters[p.Queue] = true
+		return
+	}
+	if !p.CleanupArmed && !svc.Config.CleanupOff {
+		p.CleanupArmed = true
+		svc.Schedule(svc.idleUntil(p), sched.Key{Kind: svc.cleanupTimer, A: uint64(p.ID)})
+	}
+	due := svc.retainDue(p)
+	if due == state.Never || p.RetentionAt != 0 && p.RetentionAt <= due {
+		return
+	}
+	p.RetentionAt = due
+	svc.Schedule(due, sched.Key{Kind: svc.expiryTimer, A: uint64(p.ID)})
+}
+
+// retainDue is the earliest instant at which retention may have something to
+// do with a partition; never when nothing is in sight.
+func (svc *Service) retainDue(p *state.Partition) int64 {
+	due := state.Never
+	if !p.Empty() {
+		if at, known := p.TimeInTail(p.Start); known {
+			p.Oldest = at
+		}
+		p.Oldest = max(p.Oldest, p.Created)
+		limits := state.RetentionOf(&p.Queue.Options)
+		for _, limit := range []int64{limits.Any, limits.Completed} {
+			if limit > 0 && !(limit == limits.Completed && p.RetentionBlocked) {
+				due = min(due, p.Oldest+limit+1)
+			}
+		}
+	}
+	if p.Start > 0 && len(p.Runs()) > 0 && p.Runs()[0].Last < p.Start { // runs are far from every cache
+		gone := p.Runs()[0].LastTime + svc.store.IDWindow(p) + 1
+		if kept, until := p.LeasedIDs(svc.Now()); p.Runs()[0].Last >= kept {
+			gone = max(gone, until)
+		}
+		due = min(due, gone)
+	}
+	return due
+}
+
+// Run does one round: everything that is due now, in bounded steps.
+func (svc *Service) Run() {
+	svc.running.Lock()
+	defer svc.running.Unlock()
+	svc.Tick()
+	var due, idle []*state.Partition
+	var queues []*state.Queue
+	svc.Locked(func() {
+		for q := range svc.groups {
+			queues = append(queues, q)
+		}
+		clear(svc.groups)
+	})
+	for _, q := range queues {
+		svc.listBlocked(q)
+	}
+	svc.Locked(func() {
+		for q := range svc.deadLetters {
+			if q.DeadLetterPartition != nil {
+				svc.listDue(q.DeadLetterPartition)
+			}
+		}
+		clear(svc.deadLetters)
+		due, idle = svc.Due, svc.idle
+		svc.Due, svc.idle = nil, nil
+	})
+	var failed error
+	for step := range slices.Chunk(due, retainStep) {
+		failed = cmp.Or(failed, svc.retainStep(step))
+	}
+	svc.Report(engine.JobRetention, failed)
+	for step := range slices.Chunk(idle, retainStep) {
+		svc.cleanUp(step)
+	}
+}
+
+// listBlocked lists the partitions of a queue that a group held back.
+func (svc *Service) listBlocked(q *state.Queue) {
+	for i, more := 0, true; more; {
+		svc.Locked(func() {
+			for range retainStep {
+				if more = i < len(q.Order); !more {
+					return
+				}
+				if p := svc.State.Partitions.Get(q.Order[i]); p != nil && p.RetentionBlocked {
+					svc.listDue(p)
+				}
+				i++
+			}
+		})
+	}
+}

@@ -1,0 +1,64 @@
+package scan
+
+import (
+	"cmp"
+
+	"queend/internal/store"
+)
+
+// Bounds of what ReadEach holds in memory at a time.
+const (
+	ReadChunk      = 256      // messages
+	ReadChunkBytes = 16 << 20 // loaded from the disk; a single message may exceed it
+)
+
+// ReadEach reads the messages that keys name and calls visit for each, in order and
+// without the lock, until it returns false. read runs under the lock and makes a value of
+// one key: found is false for a message that is gone, and ready is false when it has asked
+// the finder or the fetcher for something.
+//
+// The size of a message is not known before it is read, so a chunk that turns out too
+// large is dropped and read again in smaller ones.
+func ReadEach[K, T any](s *Scanner, keys []K, read func(*store.IDLookup, *store.MessageLoader, K) (value T, found, ready bool), visit func(T) bool) error {
+	lookup, messages := s.store.NewLookup(), s.store.NewLoader()
+	defer lookup.Release()
+	messages.Budget = ReadChunkBytes
+	got := make([]T, 0, min(len(keys), ReadChunk))
+	n := ReadChunk
+	step := func() bool {
+		n, got = min(n, len(keys)), got[:0]
+		ready := true
+		for _, key := range keys[:n] {
+			value, found, ok := read(lookup, messages, key)
+			if ready = ready && ok; found && ok {
+				got = append(got, value)
+			}
+		}
+		return ready
+	}
+	load := func() error {
+		if messages.Full() && n > 1 {
+			n = max(n/4, 1)
+			messages.Reset()
+			return nil
+		}
+		return cmp.Or(messages.Load(), lookup.Load())
+	}
+	for len(keys) > 0 {
+		if err := s.Plan(step, load); err != nil {
+			return err
+		}
+		for _, value := range got {
+			if !visit(value) {
+				return nil
+			}
+		}
+		keys = keys[n:]
+		if messages.Loaded < ReadChunkBytes/4 {
+			n = min(2*n, ReadChunk)
+		}
+		messages.Reset()
+		lookup.Release()
+	}
+	return nil
+}

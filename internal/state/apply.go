@@ -1,0 +1,268 @@
+package state
+
+// Apply changes memory and nothing else. It cannot fail: plan has checked,
+// and an event about something deleted meanwhile does nothing. Boot runs the
+// same functions on the records of the log.
+
+func (v *QueueSet) apply(s *State, _ int64) {
+	q := s.Queues[v.ID]
+	if q == nil {
+		q = &Queue{ID: v.ID, QueueKey: QueueKey{v.Tenant, v.Name}, Groups: map[string]*Group{}}
+		s.Queues[v.ID] = q
+		s.Names[q.QueueKey] = q
+		s.LastQueue = max(s.LastQueue, v.ID)
+	} else {
+		s.Observer.QueueChanging(q)
+	}
+	s.touchQueue(q)
+	q.UUID, q.Created, q.Namespace, q.Task = v.UUID, v.Created, v.Namespace, v.Task
+	q.Implicit, q.Options = v.Implicit, v.Options
+	s.Observer.QueueChanged(q)
+}
+
+func (v *QueueGone) apply(s *State, _ int64) {
+	q := s.Queues[v.ID]
+	if q == nil {
+		return
+	}
+	s.touchQueue(q)
+	s.Observer.QueueChanging(q)
+	for _, g := range q.Groups {
+		s.dropGroup(g)
+	}
+	for p := range s.partitionsOf(q) {
+		s.dropPartition(p)
+	}
+	q.Order = nil
+	if q.DeadLetterPartition != nil {
+		s.dropPartition(q.DeadLetterPartition)
+	}
+	for l := range q.DeadLetters.All() {
+		s.touchDeadLetter(l)
+		delete(s.DeadLetters, l.ID)
+		s.DeadLetterIndex.remove(l)
+	}
+	q.DeadLetters = DeadLetterList{}
+	delete(s.Queues, q.ID)
+	if s.Names[q.QueueKey] == q {
+		delete(s.Names, q.QueueKey)
+	}
+}
+
+func (v *PartitionNew) apply(s *State, _ int64) {
+	q := s.Queues[v.Queue]
+	s.LastPartition = max(s.LastPartition, v.ID)
+	if q == nil || s.Partitions.Get(v.ID) != nil {
+		return
+	}
+	p := s.insertPartition(Partition{Queue: q, Name: v.Name}, PartitionMeta{
+		ID: v.ID, UUID: v.UUID, Created: v.Created, LastUse: v.Created,
+	}, v.Internal)
+	s.touchPartition(p)
+	s.Observer.PartitionAdded(p)
+}
+
+// insertPartition makes a partition findable and returns where it is.
+func (s *State) insertPartition(made Partition, meta PartitionMeta, internal bool) *Partition {
+	q := made.Queue
+	p := s.Partitions.put(made, meta)
+	if internal {
+		p.Ordinal = -1
+		q.DeadLetterPartition = p
+		return p
+	}
+	p.Ordinal = int32(len(q.Order))
+	q.Order = append(q.Order, p.ID)
+	q.ByName.add(s.hashName(p.Name), p.ID)
+	s.publicIDs.add(s.hashID(p.UUID), p.ID)
+	return p
+}
+
+func (v *PartitionGone) apply(s *State, _ int64) {
+	if p := s.Partitions.Get(v.ID); p != nil {
+		s.dropPartition(p)
+	}
+}
+
+// dropPartition forgets a partition; its files are freed by the storage loop.
+func (s *State) dropPartition(p *Partition) {
+	s.touchPartition(p)
+	s.tracker.changed.gone = append(s.tracker.changed.gone, p)
+	s.Observer.PartitionRemoving(p)
+	s.TailBytes.Add(-p.CurrentTail().Bytes)
+	s.dropRuns(p.Runs())
+	p.Tail, p.many, p.Cursors = nil, nil, CursorList{} // its neighbours may keep it in memory
+	s.Partitions.delete(p.ID)
+	if p.Ordinal < 0 {
+		return
+	}
+	s.publicIDs.remove(s.hashID(p.UUID), p.ID)
+	p.Queue.ByName.remove(s.hashName(p.Name), p.ID)
+	p.Queue.Order[p.Ordinal] = 0
+	p.Ordinal = -1
+}
+
+func (v *GroupSet) apply(s *State, _ int64) {
+	q := s.Queues[v.Queue]
+	s.LastGroup = max(s.LastGroup, v.ID)
+	if q == nil {
+		return
+	}
+	g := s.Groups[v.ID]
+	isNew := g == nil
+	if isNew {
+		g = &Group{ID: v.ID, Queue: q, Name: v.Name}
+		s.Groups[v.ID] = g
+		q.Groups[v.Name] = g
+	}
+	s.touchGroup(g)
+	g.Created, g.Mode, g.Conflation = v.Created, v.Mode, v.Conflation
+	g.Seed, g.SeedMax, g.Start, g.Popped = v.Seed, v.SeedMax, v.Start, v.Popped
+	s.Observer.GroupChanged(g, isNew)
+}
+
+func (v *GroupGone) apply(s *State, _ int64) {
+	if g := s.Groups[v.ID]; g != nil {
+		s.dropGroup(g)
+	}
+}
+
+// dropGroup forgets a group. Rows that name it stay in their partitions and
+// count for nothing: numbers are never reused.
+func (s *State) dropGroup(g *Group) {
+	s.touchGroup(g)
+	s.Observer.GroupRemoving(g)
+	delete(s.Groups, g.ID)
+	if g.Queue.Groups[g.Name] == g {
+		delete(g.Queue.Groups, g.Name)
+	}
+}
+
+func (v *LabelSet) apply(s *State, _ int64) {
+	l := s.Labels[v.LabelKey]
+	if v.Gone {
+		if l != nil {
+			s.touchLabel(l)
+			delete(s.Labels, v.LabelKey)
+			s.Observer.LabelRemoved(l)
+		}
+		return
+	}
+	if l == nil {
+		l = &Label{LabelKey: v.LabelKey}
+		s.Labels[v.LabelKey] = l
+		s.Observer.LabelAdded(l)
+	}
+	s.touchLabel(l)
+	l.Mode, l.Conflation, l.Seed = v.Mode, v.Conflation, v.Seed
+}
+
+func (v *Pushed) apply(s *State, timestamp int64) {
+	p := s.Partitions.Get(v.Partition)
+	if p == nil || v.First != p.End {
+		return
+	}
+	s.touchPartition(p)
+	s.seedCursors(p, timestamp)
+	later := v.Count > IndexStep && s.Observer != Observer(noObserver{}) // replay blocks no request
+	if s.extendTail(p, v.Raw, v.Count, timestamp, !later); later {
+		s.indexLater(p, v.Count)
+	}
+	p.LastPush = timestamp
+	s.Observer.Appended(p, v.Count)
+}
+
+// seedCursors gives a row to every group that wants what is pushed at stamp but
+// nothing before: its implied cursor is the end of the partition now, and
+// later only the disk could tell where that was.
+func (s *State) seedCursors(p *Partition, timestamp int64) {
+	for _, g := range p.Queue.Groups {
+		seed := g.SeedFor(p)
+		if p.Ordinal < 0 || p.End == 0 || p.LastPush >= seed || timestamp < seed || p.Cursors.Find(g.ID) != nil {
+			continue
+		}
+		p.Cursors.put(&Cursor{Group: g.ID, Committed: p.End - 1})
+	}
+}
+
+func (v *CursorSet) apply(s *State, timestamp int64) {
+	p := s.Partitions.Get(v.Partition)
+	g := s.Groups[v.Cursor.Group]
+	if p == nil || g == nil {
+		return
+	}
+	s.touchPartition(p)
+	old, cur := p.Cursors.Find(g.ID), v.Cursor
+	p.Cursors.put(&cur)
+	p.LastUse = timestamp
+	s.Observer.CursorChanged(p, g, old, &cur)
+}
+
+func (v *LogStart) apply(s *State, _ int64) {
+	p := s.Partitions.Get(v.Partition)
+	if p == nil || v.Start <= p.Start {
+		return
+	}
+	s.touchPartition(p)
+	from := p.Start
+	p.Start = min(v.Start, p.End)
+	s.Catalog.Trim(p.Runs(), from, p.Start)
+	s.Observer.Trimmed(p, from)
+}
+
+func (v *DeadLettered) apply(s *State, timestamp int64) {
+	q := s.Queues[v.Queue]
+	if q == nil {
+		return
+	}
+	l := &DeadLetter{
+		ID: v.ID, Queue: q, Group: v.Group, Partition: v.Partition, Offset: v.Offset, StoredAt: v.StoredAt, FailedAt: timestamp,
+	}
+	s.touchDeadLetter(l)
+	s.insertDeadLetter(l)
+	s.Observer.DeadLetterAdded(l)
+}
+
+// insertDeadLetter makes a dead letter findable.
+func (s *State) insertDeadLetter(l *DeadLetter) {
+	if old := s.DeadLetters[l.ID]; old != nil { // a later file of a checkpoint replaces it
+		s.removeDeadLetter(old)
+	}
+	s.DeadLetters[l.ID] = l
+	s.DeadLetterIndex.Add(l)
+	l.Queue.DeadLetters.Add(l)
+	if p := s.Partitions.Get(l.Partition); p != nil {
+		p.DeadLetters++
+	}
+}
+
+func (v *DeadLetterGone) apply(s *State, _ int64) {
+	if l := s.DeadLetters[v.ID]; l != nil {
+		s.touchDeadLetter(l)
+		s.removeDeadLetter(l)
+		s.Observer.DeadLetterRemoved(l)
+	}
+}
+
+func (s *State) removeDeadLetter(l *DeadLetter) {
+	delete(s.DeadLetters, l.ID)
+	s.DeadLetterIndex.remove(l)
+	l.Queue.DeadLetters.remove(l)
+	if p := s.Partitions.Get(l.Partition); p != nil {
+		p.DeadLetters--
+	}
+}
+
+func (v *FlagsSet) apply(s *State, _ int64) {
+	s.Maintenance, s.PopMaintenance = v.Maintenance, v.PopMaintenance
+	s.Observer.FlagsChanged()
+}
+
+func (v *Counted) apply(s *State, _ int64) {
+	mine, add := s.Totals.fields(), v.Totals.fields()
+	for i := range mine {
+		*mine[i] += *add[i]
+	}
+}
+
+func (v *SpoolDrained) apply(s *State, _ int64) { s.SpoolPosition = v.SpoolPosition }

@@ -1,0 +1,68 @@
+package state
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+
+	"queend"
+)
+
+// CursorList are those of one partition, by rising group number. Most partitions
+// have one or none, which needs no array.
+// Invariant: rest is nil or holds rows of higher groups than first.
+type CursorList struct {
+	first *Cursor
+	rest  *[]*Cursor
+}
+
+// Find returns the row of a group, nil when there is none.
+func (l *CursorList) Find(g queend.GroupID) *Cursor {
+	if l.first == nil || l.first.Group == g {
+		return l.first
+	}
+	if l.rest == nil {
+		return nil
+	}
+	if i, found := slices.BinarySearchFunc(*l.rest, g, byGroup); found {
+		return (*l.rest)[i]
+	}
+	return nil
+}
+
+// put inserts or replaces the row of a group.
+func (l *CursorList) put(x *Cursor) {
+	switch {
+	case l.first == nil || l.first.Group == x.Group:
+		l.first = x
+		return
+	case x.Group < l.first.Group:
+		l.first, x = x, l.first
+	}
+	if l.rest == nil {
+		l.rest = &[]*Cursor{x}
+		return
+	}
+	i, found := slices.BinarySearchFunc(*l.rest, x.Group, byGroup)
+	if found {
+		(*l.rest)[i] = x
+		return
+	}
+	*l.rest = slices.Insert(*l.rest, i, x)
+}
+
+func byGroup(cur *Cursor, g queend.GroupID) int { return cmp.Compare(cur.Group, g) }
+
+// All yields the rows by rising group number. They must not change meanwhile.
+func (l *CursorList) All() iter.Seq[*Cursor] {
+	return func(yield func(*Cursor) bool) {
+		if l.first == nil || !yield(l.first) || l.rest == nil {
+			return
+		}
+		for _, x := range *l.rest {
+			if !yield(x) {
+				return
+			}
+		}
+	}
+}

@@ -1,0 +1,132 @@
+package state
+
+import (
+	"bytes"
+	"cmp"
+	"iter"
+	"slices"
+	"sort"
+
+	"github.com/tidwall/btree"
+
+	"queend"
+)
+
+// DeadLetterList holds dead letters in the order in which they were filed, and finds the
+// n-th of them in logarithmic time, so that a page costs its size. The zero value is empty.
+// The state lock guards every list.
+type DeadLetterList struct{ tree *btree.BTreeG[*DeadLetter] }
+
+func FiledBefore(x, y *DeadLetter) bool {
+	if order := cmp.Or(cmp.Compare(x.FailedAt, y.FailedAt), cmp.Compare(x.StoredAt, y.StoredAt)); order != 0 {
+		return order < 0
+	}
+	return bytes.Compare(x.ID[:], y.ID[:]) < 0
+}
+
+func (s *DeadLetterList) Add(l *DeadLetter) {
+	if s.tree == nil {
+		s.tree = btree.NewBTreeGOptions(FiledBefore, btree.Options{NoLocks: true})
+	}
+	s.tree.Load(l) // fastest for the newest, which it nearly always is
+}
+
+func (s *DeadLetterList) remove(l *DeadLetter) {
+	if s.tree != nil {
+		s.tree.Delete(l)
+	}
+}
+
+func (s *DeadLetterList) Len() int {
+	if s.tree == nil {
+		return 0
+	}
+	return s.tree.Len()
+}
+
+// At returns the dead letter with i older ones before it.
+func (s *DeadLetterList) At(i int) *DeadLetter {
+	l, _ := s.tree.GetAt(i)
+	return l
+}
+
+// CountBefore counts the dead letters that failed before a time.
+func (s *DeadLetterList) CountBefore(at int64) int {
+	return sort.Search(s.Len(), func(i int) bool { return s.At(i).FailedAt >= at })
+}
+
+// All yields the dead letters, the oldest first. The list must not change meanwhile.
+func (s *DeadLetterList) All() iter.Seq[*DeadLetter] {
+	return func(yield func(*DeadLetter) bool) {
+		if s.tree != nil {
+			s.tree.Scan(yield)
+		}
+	}
+}
+
+// After returns at most n dead letters that follow last, which may have been removed
+// since; nil stands before the first.
+func (s *DeadLetterList) After(last *DeadLetter, n int) (some []*DeadLetter) {
+	some = make([]*DeadLetter, 0, min(n, s.Len()))
+	take := func(l *DeadLetter) bool {
+		if last == nil || FiledBefore(last, l) {
+			some = append(some, l)
+		}
+		return len(some) < n
+	}
+	switch {
+	case s.tree == nil:
+	case last == nil:
+		s.tree.Scan(take)
+	default:
+		s.tree.Ascend(last, take)
+	}
+	return some
+}
+
+// DeadLetterIndex orders the dead letters of all queues. It is derived from state.dead.
+type DeadLetterIndex struct {
+	DeadLetterList
+	searches []*DeadLetterSearch // the most recently used one last
+}
+
+// DeadLetterSearch holds the dead letters that a filter has matched so far. Keeping it means
+// that the later pages of a filtered listing examine only dead letters filed since.
+type DeadLetterSearch struct {
+	Filter   DeadLetterFilter
+	Matches  DeadLetterList
+	Examined *DeadLetter // the newest one that was compared with the filter; nil: none
+}
+
+// maxSearches is how many searches are kept. Each takes about 16 bytes a match.
+const maxSearches = 8
+
+// Search returns the kept search of a filter, or starts one in place of the oldest.
+func (x *DeadLetterIndex) Search(filter DeadLetterFilter) *DeadLetterSearch {
+	s := &DeadLetterSearch{Filter: filter}
+	if i := slices.IndexFunc(x.searches, func(s *DeadLetterSearch) bool { return s.Filter == filter }); i >= 0 {
+		s = x.searches[i]
+		x.searches = slices.Delete(x.searches, i, i+1)
+	} else if len(x.searches) == maxSearches {
+		x.searches = slices.Delete(x.searches, 0, 1)
+	}
+	x.searches = append(x.searches, s)
+	return s
+}
+
+func (x *DeadLetterIndex) remove(l *DeadLetter) {
+	x.DeadLetterList.remove(l)
+	for _, s := range x.searches {
+		s.Matches.remove(l)
+	}
+}
+
+// DeadLetterFilter is a DeadLetterQuery without its times and its page, with numbers in place
+// of names. A zero field matches everything.
+type DeadLetterFilter struct {
+	Tenant        queend.ID
+	Queue         queend.QueueID
+	Partition     string
+	Group         string
+	ErrorContains string
+}

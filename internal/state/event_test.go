@@ -1,0 +1,111 @@
+package state
+
+import (
+	"encoding/hex"
+	"fmt"
+	"reflect"
+	"strings"
+	"testing"
+
+	"gotest.tools/v3/golden"
+
+	"queend"
+	"queend/index"
+	"queend/internal/codec"
+	"queend/segment"
+)
+
+// exampleEvents has one event of every kind, with every part set.
+func exampleEvents() []Event {
+	id := func(b byte) queend.ID { return queend.ID{0: 1, 6: 0x70, 15: b} }
+	var message codec.Encoder
+	codec.AppendMessage(&message, &segment.Message{
+		ID: id(1), TxnID: []byte("txn"), TraceID: id(2), Producer: []byte("sub"), HasProducer: true,
+		Headers: []byte(`{"h":"v"}`), Encrypted: true, Payload: []byte(`{"n":1}`),
+	})
+	var minted codec.Encoder
+	codec.AppendMessage(&minted, &segment.Message{ID: id(3), TxnID: id(3).Append(nil), Payload: []byte(`null`)})
+	options := DefaultOptions()
+	options.MaxDeliveries, options.RequireLease = 9, true
+	return []Event{
+		&QueueSet{ID: 1, UUID: id(4), Tenant: DefaultTenant, Name: "q.t", Created: 5, Namespace: "q", Task: "t", Implicit: true, Options: options},
+		&QueueGone{ID: 1},
+		&PartitionNew{ID: 2, Queue: 1, UUID: id(5), Name: "p", Created: 6, Internal: true},
+		&PartitionGone{ID: 2},
+		&GroupSet{ID: 3, Queue: 1, Name: "g", Created: 7, Mode: "new", Conflation: true, Seed: 8, Start: 9, SeedMax: 2, Popped: true},
+		&GroupGone{ID: 3},
+		&LabelSet{LabelKey: LabelKey{Tenant: DefaultTenant, Namespace: "n", Task: "t", Group: "g"}, Mode: "all", Conflation: true, Seed: BeforeAll, Gone: true},
+		&Pushed{Partition: 2, First: 10, Count: 2, Raw: append(message.Buf, minted.Buf...)},
+		&CursorSet{Partition: 2, Cursor: Cursor{Group: 3, Committed: queend.NoOffset, LastDelivery: 11}},
+		&CursorSet{Partition: 2, Cursor: Cursor{
+			Group: 3, Committed: 12, LastDelivery: 13, Settled: id(6), SettledFrom: 14, SettledTo: 15,
+			Inflight: &Inflight{
+				Lease: id(7), LeaseUntil: 16, BatchEnd: 17, Conflated: true, Claimed: 18, Retry: 19, NotBefore: 20,
+				AttemptStart: 21, AttemptEnd: 22, Attempts: 23, Isolate: 24, HeadOffset: 25, HeadAttempts: 26,
+			},
+		}},
+		&LogStart{Partition: 2, Start: 27},
+		&DeadLettered{ID: id(8), Queue: 1, Group: "g", Partition: 2, Offset: 28, StoredAt: 29},
+		&DeadLetterGone{ID: id(8)},
+		&FileNew{ID: 4, Bytes: 30, Gone: []queend.FileID{1, 2}},
+		&FileRuns{ID: 4, Replaces: []queend.FileID{1}, Runs: []PartitionRun{{Partition: 2, Run: index.Run{
+			File: 4, First: 31, Last: 32, PayloadFrom: 33, Pos: 34, Size: 35, Bytes: 36, LastTime: 37,
+		}}}},
+		&FileGone{ID: 4},
+		&FlagsSet{Maintenance: true, PopMaintenance: true},
+		&Counted{Totals{1, 2, 3, 4, 5, 6, 7, 8, 9}},
+		&IDsGone{Partition: 2, Below: 38},
+		&SpoolDrained{SpoolPosition{File: 5, Offset: 39}},
+	}
+}
+
+func encodeEvent(ev Event) []byte {
+	var e codec.Encoder
+	ev.encode(&e)
+	return e.Buf
+}
+
+func TestBytesOfAnEventNeverChange(t *testing.T) {
+	var got strings.Builder
+	for _, ev := range exampleEvents() {
+		fmt.Fprintf(&got, "%s %s\n", EventName(ev), hex.EncodeToString(encodeEvent(ev)))
+	}
+	golden.Assert(t, got.String(), "events.golden")
+}
+
+func TestEveryKindOfEventHasAnExample(t *testing.T) {
+	have := map[reflect.Type]bool{}
+	for _, ev := range exampleEvents() {
+		have[reflect.TypeOf(ev)] = true
+	}
+	for kind := byte(1); newEvent(kind) != nil; kind++ {
+		if !have[reflect.TypeOf(newEvent(kind))] {
+			t.Errorf("%T has no example", newEvent(kind))
+		}
+	}
+}
+
+func TestEventsDecodeToWhatWasEncoded(t *testing.T) {
+	for _, ev := range exampleEvents() {
+		raw := append(make([]byte, 8), encodeEvent(ev)...)
+		var got []Event
+		if _, err := DecodeRecord(raw, func(ev Event) { got = append(got, ev) }); err != nil {
+			t.Errorf("%T: %v", ev, err)
+			continue
+		}
+		if len(got) != 1 || !reflect.DeepEqual(got[0], ev) {
+			t.Errorf("%T decodes to %+v, not %+v", ev, got, ev)
+		}
+	}
+}
+
+func TestCutRecordIsAnError(t *testing.T) {
+	for _, ev := range exampleEvents() {
+		raw := append(make([]byte, 8), encodeEvent(ev)...)
+		for n := 9; n < len(raw); n++ {
+			if _, err := DecodeRecord(raw[:n], func(Event) {}); err == nil {
+				t.Errorf("%T cut to %d of %d bytes decodes", ev, n, len(raw))
+			}
+		}
+	}
+}

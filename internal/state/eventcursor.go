@@ -1,0 +1,118 @@
+package state
+
+import (
+	"queend"
+	"queend/internal/codec"
+)
+
+// CursorSet puts the row of a group on a partition: the result of a claim, an
+// ack, an extend, a release or a seek.
+type CursorSet struct {
+	Partition queend.PartitionID `dump:"partition"`
+	Cursor    Cursor             `dump:"row"`
+}
+
+func (v *CursorSet) encode(e *codec.Encoder) {
+	e.Byte(kindRowSet)
+	e.Uint(uint64(v.Partition))
+	v.Cursor.encode(e)
+}
+
+func (v *CursorSet) decode(d *codec.Decoder) {
+	v.Partition = queend.PartitionID(d.Uint())
+	v.Cursor.decode(d)
+}
+
+// The parts of a row that are there, as bits in front of it on disk.
+const (
+	hasSettled byte = 1 << iota
+	hasInflight
+	hasLeaseID
+	hasConflated
+	hasAttempts
+	hasIsolate
+)
+
+func (c *Cursor) encode(e *codec.Encoder) {
+	e.Uint(uint64(c.Group))
+	at := len(e.Buf)
+	e.Byte(0)
+	var has byte
+	e.Offset(c.Committed)
+	e.Int(c.LastDelivery)
+	if !c.Settled.IsZero() {
+		has |= hasSettled
+		e.ID(c.Settled)
+		e.Offset(c.SettledFrom)
+		e.Offset(c.SettledTo)
+	}
+	if l := c.Inflight; l != nil {
+		has |= hasInflight | l.encode(e)
+	}
+	e.Buf[at] = has
+}
+
+func (f *Inflight) encode(e *codec.Encoder) (has byte) {
+	if !f.Lease.IsZero() {
+		has |= hasLeaseID
+		e.ID(f.Lease)
+		e.Int(f.LeaseUntil)
+		e.Int(f.Claimed)
+	}
+	e.Offset(f.BatchEnd)
+	if f.Conflated {
+		has |= hasConflated
+	}
+	e.Int(f.Retry)
+	e.Int(f.NotBefore)
+	if f.Attempts > 0 {
+		has |= hasAttempts
+		e.Offset(f.AttemptStart)
+		e.Offset(f.AttemptEnd)
+		e.Int(f.Attempts)
+	}
+	if f.Isolate != 0 || f.HeadAttempts != 0 {
+		has |= hasIsolate
+		e.Offset(f.Isolate)
+		e.Offset(f.HeadOffset)
+		e.Int(f.HeadAttempts)
+	}
+	return has
+}
+
+func (c *Cursor) decode(d *codec.Decoder) {
+	c.Group = queend.GroupID(d.Uint())
+	has := d.Byte()
+	c.Committed = d.Offset()
+	c.LastDelivery = d.Int()
+	if has&hasSettled != 0 {
+		c.Settled = d.ID()
+		c.SettledFrom = d.Offset()
+		c.SettledTo = d.Offset()
+	}
+	if has&hasInflight != 0 {
+		c.Inflight = &Inflight{Conflated: has&hasConflated != 0}
+		c.Inflight.decode(d, has)
+	}
+}
+
+func (f *Inflight) decode(d *codec.Decoder, has byte) {
+	if has&hasLeaseID != 0 {
+		f.Lease = d.ID()
+		f.LeaseUntil = d.Int()
+		f.Claimed = d.Int()
+	}
+	f.BatchEnd = d.Offset()
+	f.Retry = d.Int()
+	f.NotBefore = d.Int()
+	if has&hasAttempts != 0 {
+		f.AttemptStart = d.Offset()
+		f.AttemptEnd = d.Offset()
+		f.Attempts = d.Int()
+	}
+	if has&hasIsolate != 0 {
+		f.Isolate = d.Offset()
+		f.HeadOffset = d.Offset()
+		f.HeadAttempts = d.Int()
+	}
+}

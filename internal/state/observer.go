@@ -1,0 +1,70 @@
+package state
+
+import (
+	"queend"
+	"queend/index"
+)
+
+// Observer receives the changes that events make, so that delivery, retention and metrics
+// can follow them without the state knowing of these. Its methods run in the middle of an
+// event, under the state lock. They must not block or apply a record.
+//
+// Replay runs without an observer. Whatever an observer keeps must therefore be derivable
+// from the state, because that is how it is rebuilt after a restart.
+type Observer interface {
+	// QueueChanging comes before a queue's options or labels change, and before it is
+	// deleted. QueueChanged comes after it was created or changed.
+	QueueChanging(*Queue)
+	QueueChanged(*Queue)
+
+	// PartitionChanging comes before every change of a partition. PartitionRemoving comes
+	// while the partition still has its cursors.
+	PartitionAdded(*Partition)
+	PartitionChanging(*Partition)
+	PartitionRemoving(*Partition)
+
+	// Appended reports n new messages. Trimmed reports that the first retained offset
+	// has moved up from an offset.
+	Appended(p *Partition, n int)
+	Trimmed(p *Partition, from queend.Offset)
+
+	GroupChanged(g *Group, isNew bool)
+	GroupRemoving(*Group)
+	LabelAdded(*Label)
+	LabelRemoved(*Label)
+
+	// CursorChanged reports that cur has replaced old, which is nil if there was none.
+	CursorChanged(p *Partition, g *Group, old, cur *Cursor)
+
+	DeadLetterAdded(*DeadLetter)
+	DeadLetterRemoved(*DeadLetter)
+	FlagsChanged()
+}
+
+// FileObserver receives the changes of the local state, under the same conditions as an
+// observer. It is also set during replay, which retires files again.
+type FileObserver interface {
+	RunDropped(*index.Run)
+	FileRetired(queend.FileID)
+}
+
+// noObserver ignores every change.
+type noObserver struct{}
+
+func (noObserver) QueueChanging(*Queue)                               {}
+func (noObserver) QueueChanged(*Queue)                                {}
+func (noObserver) PartitionAdded(*Partition)                          {}
+func (noObserver) PartitionChanging(*Partition)                       {}
+func (noObserver) PartitionRemoving(*Partition)                       {}
+func (noObserver) Appended(*Partition, int)                           {}
+func (noObserver) Trimmed(*Partition, queend.Offset)                  {}
+func (noObserver) GroupChanged(*Group, bool)                          {}
+func (noObserver) GroupRemoving(*Group)                               {}
+func (noObserver) LabelAdded(*Label)                                  {}
+func (noObserver) LabelRemoved(*Label)                                {}
+func (noObserver) CursorChanged(*Partition, *Group, *Cursor, *Cursor) {}
+func (noObserver) DeadLetterAdded(*DeadLetter)                        {}
+func (noObserver) DeadLetterRemoved(*DeadLetter)                      {}
+func (noObserver) FlagsChanged()                                      {}
+func (noObserver) RunDropped(*index.Run)                              {}
+func (noObserver) FileRetired(queend.FileID)                          {}

@@ -1,0 +1,155 @@
+package state
+
+import "queend/internal/codec"
+
+// Options are what configure sets on a queue (docs/rules.md, S5 and S19).
+// Numbers are as sent: seconds, or milliseconds where the name says so.
+type Options struct {
+	LeaseTime                 int64
+	RetryLimit                int64
+	DeadLetterQueue           bool
+	DLQAfterMaxRetries        bool
+	DelayedProcessing         int64
+	WindowBuffer              int64
+	RetentionEnabled          bool
+	RetentionSeconds          int64
+	CompletedRetentionSeconds int64
+	MaxWaitTimeSeconds        int64
+	MinPopWaitTime            int64 // ms
+	EncryptionEnabled         bool
+	DedupWindowSeconds        int64
+	Priority                  int64
+	MaxSize                   int64
+	RetryDelay                int64
+	TTL                       int64
+	RedeliveryDelayMS         int64 // A2
+	RedeliveryDelayMaxMS      int64 // A2
+	MaxDeliveries             int64 // A3
+	RequireLease              bool  // A7
+}
+
+// DefaultOptions are those of a configured queue with nothing sent.
+func DefaultOptions() Options {
+	return Options{
+		LeaseTime: 300, RetryLimit: 3, DeadLetterQueue: true, DLQAfterMaxRetries: true,
+		DedupWindowSeconds: 3600, RetryDelay: 1000, TTL: 3600,
+	}
+}
+
+// ImplicitOptions are those of a queue that a push or a pop created.
+func ImplicitOptions() Options {
+	o := DefaultOptions()
+	o.LeaseTime = ImplicitLeaseSeconds
+	return o
+}
+
+// ImplicitLeaseSeconds is the lease of a queue nobody configured, of
+// discovery pops, and of leaseTime 0 (R5, S20).
+const ImplicitLeaseSeconds = 60
+
+// FilesDeadLetters reports whether a terminal failure is filed (R26).
+func FilesDeadLetters(o *Options) bool { return o.DeadLetterQueue || o.DLQAfterMaxRetries }
+
+// AckWindow is how long an id stays resolvable, in microseconds (R85).
+func AckWindow(o *Options, floor int64) int64 {
+	return max(o.DedupWindowSeconds*Second, o.CompletedRetentionSeconds*Second, floor)
+}
+
+// Option ties a name to its place.
+type Option struct {
+	Name   string
+	Number func(*Options) *int64
+	Toggle func(*Options) *bool
+	hidden bool // an addition of ours: echoed only when sent or not at its default
+}
+
+// OptionTable lists every option. Its order is that of the configure response (S5) and of
+// the encoding on disk, so a new option goes at the end. Its default must be zero, because
+// that is what queues in existing data directories will have.
+var OptionTable = []Option{
+	{Name: "leaseTime", Number: func(o *Options) *int64 { return &o.LeaseTime }},
+	{Name: "retryLimit", Number: func(o *Options) *int64 { return &o.RetryLimit }},
+	{Name: "deadLetterQueue", Toggle: func(o *Options) *bool { return &o.DeadLetterQueue }},
+	{Name: "dlqAfterMaxRetries", Toggle: func(o *Options) *bool { return &o.DLQAfterMaxRetries }},
+	{Name: "delayedProcessing", Number: func(o *Options) *int64 { return &o.DelayedProcessing }},
+	{Name: "windowBuffer", Number: func(o *Options) *int64 { return &o.WindowBuffer }},
+	{Name: "retentionEnabled", Toggle: func(o *Options) *bool { return &o.RetentionEnabled }},
+	{Name: "retentionSeconds", Number: func(o *Options) *int64 { return &o.RetentionSeconds }},
+	{Name: "completedRetentionSeconds", Number: func(o *Options) *int64 { return &o.CompletedRetentionSeconds }},
+	{Name: "maxWaitTimeSeconds", Number: func(o *Options) *int64 { return &o.MaxWaitTimeSeconds }},
+	{Name: "minPopWaitTime", Number: func(o *Options) *int64 { return &o.MinPopWaitTime }},
+	{Name: "encryptionEnabled", Toggle: func(o *Options) *bool { return &o.EncryptionEnabled }},
+	{Name: "dedupWindowSeconds", Number: func(o *Options) *int64 { return &o.DedupWindowSeconds }},
+	{Name: "priority", Number: func(o *Options) *int64 { return &o.Priority }},
+	{Name: "maxSize", Number: func(o *Options) *int64 { return &o.MaxSize }},
+	{Name: "retryDelay", Number: func(o *Options) *int64 { return &o.RetryDelay }},
+	{Name: "ttl", Number: func(o *Options) *int64 { return &o.TTL }},
+	{Name: "redeliveryDelayMs", Number: func(o *Options) *int64 { return &o.RedeliveryDelayMS }, hidden: true},
+	{Name: "redeliveryDelayMaxMs", Number: func(o *Options) *int64 { return &o.RedeliveryDelayMaxMS }, hidden: true},
+	{Name: "maxDeliveries", Number: func(o *Options) *int64 { return &o.MaxDeliveries }, hidden: true},
+	{Name: "requireLease", Toggle: func(o *Options) *bool { return &o.RequireLease }, hidden: true},
+}
+
+// encode writes the numbers and then the switches, each in the order of OptionTable and
+// with their count in front. An option that is added later reads as zero from older records.
+func (o *Options) encode(e *codec.Encoder) {
+	numbers, switches := o.fields()
+	e.Uint(uint64(len(numbers)))
+	for _, v := range numbers {
+		e.Int(*v)
+	}
+	e.Uint(uint64(len(switches)))
+	for _, v := range switches {
+		e.Bool(*v)
+	}
+}
+
+func (o *Options) fields() (numbers []*int64, switches []*bool) {
+	for _, option := range OptionTable {
+		if option.Number != nil {
+			numbers = append(numbers, option.Number(o))
+		} else {
+			switches = append(switches, option.Toggle(o))
+		}
+	}
+	return numbers, switches
+}
+
+func (o *Options) decode(d *codec.Decoder) {
+	numbers, switches := o.fields()
+	for i := range d.Count(1) {
+		if v := d.Int(); i < len(numbers) {
+			*numbers[i] = v
+		}
+	}
+	for i := range d.Count(1) {
+		if v := d.Bool(); i < len(switches) {
+			*switches[i] = v
+		}
+	}
+}
+
+// RetentionLimits are ages in microseconds beyond which messages go; 0: never.
+type RetentionLimits struct {
+	Any       int64 // consumed or not (R90, R92)
+	Completed int64 // when every group has consumed it (R91)
+}
+
+func RetentionOf(o *Options) (l RetentionLimits) {
+	if o.MaxWaitTimeSeconds > 0 {
+		l.Any = o.MaxWaitTimeSeconds * Second
+	}
+	if !o.RetentionEnabled {
+		return l
+	}
+	if o.RetentionSeconds > 0 && (l.Any == 0 || o.RetentionSeconds*Second < l.Any) {
+		l.Any = o.RetentionSeconds * Second
+	}
+	if o.CompletedRetentionSeconds > 0 {
+		l.Completed = o.CompletedRetentionSeconds * Second
+	}
+	return l
+}
+
+// MaxPopTimeoutMS caps a long poll.
+const MaxPopTimeoutMS = 60000

@@ -1,0 +1,84 @@
+package state
+
+import "slices"
+
+// OptionKind is the JSON type an option takes.
+type OptionKind uint8
+
+// The kinds of options.
+const (
+	OptionNone OptionKind = iota // no such option
+	OptionInt                    // a whole number
+	OptionBool
+	OptionText
+)
+
+// KindOf says what type an option takes, OptionNone for an unknown name.
+func KindOf(name string) OptionKind {
+	if name == "namespace" || name == "task" {
+		return OptionText
+	}
+	for _, o := range OptionTable {
+		if o.Name == name && o.Number != nil {
+			return OptionInt
+		}
+		if o.Name == name {
+			return OptionBool
+		}
+	}
+	return OptionNone
+}
+
+// Setting is one option as sent. Null stands for its default.
+type Setting struct {
+	Name string
+	Null bool
+	Int  int64
+	Bool bool
+	Text string
+}
+
+// OptionValue is one resolved option of an answer.
+type OptionValue struct {
+	Name string
+	Kind OptionKind
+	Int  int64
+	Bool bool
+	Text string
+}
+
+// Values lists the options, the additions only when they were sent or are not
+// at their default (docs/rules.md, S19).
+func (v *QueueSet) Values(sent []Setting) []OptionValue {
+	o, defaults := &v.Options, DefaultOptions()
+	out := []OptionValue{
+		{Name: "namespace", Kind: OptionText, Text: v.Namespace}, {Name: "task", Kind: OptionText, Text: v.Task},
+	}
+	for _, d := range OptionTable {
+		v := OptionValue{Name: d.Name, Kind: OptionInt}
+		atDefault := false
+		if d.Toggle != nil {
+			v.Kind, v.Bool = OptionBool, *d.Toggle(o)
+			atDefault = v.Bool == *d.Toggle(&defaults)
+		} else {
+			v.Int = *d.Number(o)
+			atDefault = v.Int == *d.Number(&defaults)
+		}
+		wasSent := slices.ContainsFunc(sent, func(s Setting) bool { return s.Name == d.Name })
+		if !d.hidden || !atDefault || wasSent {
+			out = append(out, v)
+		}
+	}
+	return out
+}
+
+// ChangedOptions names the options whose values differ.
+func ChangedOptions(a, b *Options) []string {
+	changed := []string{}
+	for _, d := range OptionTable {
+		if d.Toggle != nil && *d.Toggle(a) != *d.Toggle(b) || d.Number != nil && *d.Number(a) != *d.Number(b) {
+			changed = append(changed, d.Name)
+		}
+	}
+	return changed
+}

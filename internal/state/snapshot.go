@@ -1,0 +1,93 @@
+package state
+
+import (
+	"queend/index"
+	"queend/internal/codec"
+)
+
+// A checkpoint holds entries: images of records, and tombstones of records
+// that an earlier checkpoint of the chain has.
+//
+//	entry: | length u32 | kind u8 | fields |
+//
+// Queues, groups, labels and files are written as the event that would make
+// them, tombstones as the event that would remove the record. The rest has
+// kinds of its own. Kinds are on disk: never reuse one.
+const (
+	KindPartitionSnapshot byte = 128 + iota
+	KindDeadLetterSnapshot
+	KindGlobalsSnapshot
+)
+
+func (q *Queue) snapshot(e *codec.Encoder) { e.Entry(q.Event().encode) }
+
+func (g *Group) snapshot(e *codec.Encoder) { e.Entry(g.Event(func(*GroupSet) {}).encode) }
+
+func (l *Label) snapshot(e *codec.Encoder) {
+	e.Entry((&LabelSet{LabelKey: l.LabelKey, Mode: l.Mode, Conflation: l.Conflation, Seed: l.Seed}).encode)
+}
+
+func snapshotFile(e *codec.Encoder, f *index.File) {
+	e.Entry((&FileNew{ID: f.ID, Bytes: f.Bytes}).encode)
+}
+
+func (l *DeadLetter) snapshot(e *codec.Encoder) {
+	e.Entry(func(e *codec.Encoder) {
+		e.Byte(KindDeadLetterSnapshot)
+		e.ID(l.ID)
+		e.Uint(uint64(l.Queue.ID))
+		e.Text(l.Group)
+		e.Uint(uint64(l.Partition))
+		e.Offset(l.Offset)
+		e.Offset(l.StoredAt)
+		e.Int(l.FailedAt)
+	})
+}
+
+// snapshotPartition writes a partition with its rows and runs. The tail is not
+// in it: a checkpoint is finished only when segments hold the tail. Rows of
+// groups that are gone are left out.
+func (s *State) snapshotPartition(e *codec.Encoder, p *Partition) {
+	e.Entry(func(e *codec.Encoder) {
+		e.Byte(KindPartitionSnapshot)
+		e.Uint(uint64(p.ID))
+		e.Uint(uint64(p.Queue.ID))
+		e.ID(p.UUID)
+		e.Text(p.Name)
+		e.Bool(p.Ordinal < 0)
+		e.Int(p.Created)
+		e.Int(p.LastPush)
+		e.Int(p.LastUse)
+		e.Offset(p.Start)
+		e.Offset(p.End)
+		e.Offset(p.Flushed)
+		e.Uint(uint64(len(p.Runs())))
+		for i := range p.Runs() {
+			e.Uint(uint64(p.Runs()[i].File))
+			encodeRun(e, &p.Runs()[i])
+		}
+		for cur := range p.Cursors.All() {
+			if s.Groups[cur.Group] != nil {
+				cur.encode(e)
+			}
+		}
+	})
+}
+
+// snapshotGlobals writes what belongs to no record; every checkpoint has it.
+func (s *State) snapshotGlobals(e *codec.Encoder) {
+	e.Entry(func(e *codec.Encoder) {
+		e.Byte(KindGlobalsSnapshot)
+		e.Uint(uint64(s.LastQueue))
+		e.Uint(uint64(s.LastPartition))
+		e.Uint(uint64(s.LastGroup))
+		e.Uint(uint64(s.Catalog.LastFile))
+		e.Int(s.LastTimestamp)
+		e.Bool(s.Maintenance)
+		e.Bool(s.PopMaintenance)
+		s.Totals.encode(e)
+	})
+	if s.SpoolPosition != (SpoolPosition{}) {
+		e.Entry((&SpoolDrained{s.SpoolPosition}).encode)
+	}
+}

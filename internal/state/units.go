@@ -1,0 +1,21 @@
+package state
+
+import "math"
+
+// Micros per unit: all broker time is int64 microseconds since 1970.
+const (
+	Millisecond int64 = 1000
+	Second      int64 = 1000 * Millisecond
+	Minute      int64 = 60 * Second
+	Hour        int64 = 60 * Minute
+	Day         int64 = 24 * Hour
+)
+
+// BeforeAll is a seed before every message.
+const BeforeAll = math.MinInt64
+
+// Never is a stamp that no clock reaches.
+const Never = int64(1)<<62 - 1
+
+// Seconds turns microseconds into seconds.
+func Seconds(micros int64) float64 { return float64(micros) / float64(Second) }

@@ -1,0 +1,137 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+
+	"queend"
+	"queend/internal/engine"
+	"queend/log"
+)
+
+// A backup of a running broker is the newest checkpoint chain, the log behind
+// it through one record, and the segment files that are live as of that
+// record. The chain's files are held open and the segment files pinned, so
+// neither can go while they are sent; the log is copied up to the record,
+// which is synced. While that is prepared no checkpoint is made; while it is
+// sent everything goes on.
+
+// errBackupBusy and errBackupSpool refuse a backup.
+var (
+	errBackupBusy  = engine.Refuse(engine.CodeRetry, "another backup is being made")
+	errBackupSpool = engine.Refuse(engine.CodeMaintenance, "pushes are in the spool of maintenance mode, which a backup does not hold")
+)
+
+// liveBackup is what is held for one.
+type liveBackup struct {
+	store  *Store
+	moment Moment
+	chain  []*os.File
+	pinned []queend.FileID
+	log    string // the copied log, a directory
+}
+
+// Backup gives the files of a running broker as of one record to a sink. An
+// error before Begin is a refusal, later ones leave the backup incomplete.
+func (s *Store) Backup(ctx context.Context, to BackupSink) error {
+	if !s.backingUp.TryLock() {
+		return errBackupBusy
+	}
+	defer s.backingUp.Unlock()
+	l := &liveBackup{store: s, log: filepath.Join(s.dir.Path, "backup.tmp")}
+	defer l.release()
+	if err := l.prepare(ctx); err != nil {
+		return err
+	}
+	if err := to.Begin(l.moment); err != nil {
+		return err
+	}
+	return l.send(to)
+}
+
+// prepare makes a checkpoint and holds everything the backup needs.
+func (l *liveBackup) prepare(ctx context.Context) error {
+	s := l.store
+	s.checkpointing.Lock()
+	defer s.checkpointing.Unlock()
+	if err := s.checkpoint(false, true); err != nil {
+		return err
+	}
+	chains := s.checkpoints.chains
+	newest := &chains[len(chains)-1]
+	for i := range newest.Files {
+		f, err := os.Open(newest.Files[i].Path)
+		if err != nil {
+			return err
+		}
+		l.chain = append(l.chain, f)
+	}
+	spooled := false
+	var lsn queend.LSN
+	s.Locked(func() {
+		spooled = s.State.Maintenance || s.spool.Pending.Load() > 0
+		lsn = s.Log.Last()
+		l.moment = MomentOf(lsn, s.State.LastTimestamp)
+		for id := range s.State.Catalog.Files {
+			s.Files.Pin(id)
+			l.pinned = append(l.pinned, id)
+		}
+	})
+	if spooled {
+		return errBackupSpool
+	}
+	if err := s.AwaitSynced(lsn); err != nil {
+		return err
+	}
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	if err := os.RemoveAll(l.log); err != nil {
+		return err
+	}
+	return log.Copy(s.dir.WAL(), log.Span{First: newest.LSN() + 1, Last: lsn}, filepath.Join(l.log, "wal"))
+}
+
+// send gives everything to the sink.
+func (l *liveBackup) send(to BackupSink) error {
+	dir := l.store.dir
+	if err := addFile(dir.Path, filepath.Join(dir.Path, "FORMAT"), to); err != nil {
+		return err
+	}
+	for _, f := range l.chain {
+		st, err := f.Stat()
+		if err != nil {
+			return err
+		}
+		if err := to.Add("checkpoints/"+filepath.Base(f.Name()), st.Size(), f); err != nil {
+			return err
+		}
+	}
+	if err := AddFiles(l.log, to); err != nil {
+		return err
+	}
+	for _, id := range l.pinned {
+		if err := addFile(dir.Path, dir.Segment(id), to); err != nil {
+			return err
+		}
+		l.store.step("backup file")
+	}
+	return nil
+}
+
+// release lets go of what was held.
+func (l *liveBackup) release() {
+	var errs []error
+	for _, f := range l.chain {
+		errs = append(errs, f.Close())
+	}
+	for _, id := range l.pinned {
+		l.store.Files.Unpin(id)
+	}
+	errs = append(errs, os.RemoveAll(l.log))
+	if err := errors.Join(errs...); err != nil {
+		l.store.Config.Log.Warn("backup: not everything was cleaned up", "error", err)
+	}
+}

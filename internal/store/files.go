@@ -1,0 +1,210 @@
+package store
+
+import (
+	"container/list"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"sync"
+	"syscall"
+
+	"queend"
+	"queend/index"
+	"queend/internal/datadir"
+	"queend/segment"
+)
+
+// segmentFiles opens segment files by number. At most limit of them are open
+// at a time, but for those in use at that moment. A pin keeps a file from
+// being deleted, also while it is not open.
+type segmentFiles struct {
+	dir   *datadir.Dir
+	limit int
+
+	opening sync.Mutex // held while a file is opened: never taken under the broker's lock
+	open    map[queend.FileID]*openFile
+	recent  list.List // of *openFile, the one used last in front
+
+	index.Pins
+
+	mu     sync.Mutex
+	damage []string // the first maxDamage errors about damaged files
+}
+
+// openFile is a file with its reader.
+type openFile struct {
+	id    queend.FileID
+	f     *os.File
+	r     *segment.Reader
+	users int
+	place *list.Element // nil: dropped from the cache, closed by its last user
+}
+
+// maxOpenSegments bounds the cache; a process with few descriptors gets an
+// eighth of them.
+const maxOpenSegments = 512
+
+func newSegmentFiles(dir *datadir.Dir) *segmentFiles {
+	limit := uint64(maxOpenSegments)
+	var r syscall.Rlimit
+	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &r); err == nil {
+		limit = min(limit, r.Cur/8)
+	}
+	return &segmentFiles{
+		dir: dir, limit: int(max(limit, 4)), open: map[queend.FileID]*openFile{},
+	}
+}
+
+// use calls fn with the reader of a pinned file, opening it if needed.
+func (s *segmentFiles) use(id queend.FileID, fn func(*segment.Reader) error) error {
+	f, err := s.acquire(id)
+	if err == nil {
+		defer s.release(f)
+		err = fn(f.r)
+	}
+	if IsDamage(err) {
+		err = fmt.Errorf("%s: %w", s.dir.Segment(id), err)
+		s.note(err.Error())
+	}
+	return err
+}
+
+// IsDamage reports whether an error says that a file does not hold what it
+// should.
+func IsDamage(err error) bool {
+	return errors.Is(err, datadir.ErrDamaged) || errors.Is(err, segment.ErrDamaged)
+}
+
+// maxDamage bounds what is remembered of damage.
+const maxDamage = 16
+
+// note remembers damage for those who ask how the broker is.
+func (s *segmentFiles) note(text string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.damage) < maxDamage && !slices.Contains(s.damage, text) {
+		s.damage = append(s.damage, text)
+	}
+}
+
+// Damaged is what was found damaged since the start.
+func (s *segmentFiles) Damaged() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.damage)
+}
+
+func (s *segmentFiles) acquire(id queend.FileID) (*openFile, error) {
+	s.opening.Lock()
+	defer s.opening.Unlock()
+	if f := s.open[id]; f != nil {
+		f.users++
+		s.recent.MoveToFront(f.place)
+		return f, nil
+	}
+	f, err := s.openFile(id)
+	if err != nil {
+		return nil, err
+	}
+	f.users = 1
+	f.place = s.recent.PushFront(f)
+	s.open[id] = f
+	for e := s.recent.Back(); e != nil && s.recent.Len() > s.limit; {
+		last := e.Value.(*openFile)
+		e = e.Prev()
+		if last.users == 0 {
+			s.drop(last)
+		}
+	}
+	return f, nil
+}
+
+// openFile opens a file. The caller holds opening: header and trailer are two
+// small reads, and two openings of one file would be worse.
+func (s *segmentFiles) openFile(id queend.FileID) (*openFile, error) {
+	path := s.dir.Segment(id)
+	f, err := os.Open(path)
+	if err != nil {
+		if errors.Is(err, os.ErrNotExist) {
+			return nil, fmt.Errorf("%w: %w", datadir.ErrDamaged, err)
+		}
+		return nil, err
+	}
+	st, err := f.Stat()
+	if err == nil {
+		var r *segment.Reader
+		if r, err = segment.NewReader(f, st.Size()); err == nil {
+			if r.File() == id {
+				return &openFile{id: id, f: f, r: r}, nil
+			}
+			err = fmt.Errorf("%w: it is segment file %d", datadir.ErrDamaged, r.File())
+		}
+	}
+	f.Close()
+	return nil, fmt.Errorf("segment file %s: %w", path, err)
+}
+
+func (s *segmentFiles) release(f *openFile) {
+	s.opening.Lock()
+	defer s.opening.Unlock()
+	f.users--
+	if f.place == nil && f.users == 0 {
+		f.f.Close()
+	}
+}
+
+// drop takes a file out of the cache. The caller holds opening.
+func (s *segmentFiles) drop(f *openFile) {
+	s.recent.Remove(f.place)
+	f.place = nil
+	delete(s.open, f.id)
+	if f.users == 0 {
+		f.f.Close()
+	}
+}
+
+// sweep deletes retired files that nobody reads and whose retirement is
+// synced. pace is told of the bytes that go.
+func (s *segmentFiles) sweep(synced queend.LSN, pace func(int)) error {
+	var errs []error
+	for _, id := range s.TakeDeletable(synced) {
+		s.closeFile(id)
+		if err := datadir.DeleteFile(s.dir.Segment(id), pace); err != nil && !errors.Is(err, os.ErrNotExist) {
+			errs = append(errs, err)
+			s.Retire(id, 0)
+		}
+	}
+	return errors.Join(errs...)
+}
+
+func (s *segmentFiles) closeFile(id queend.FileID) {
+	s.opening.Lock()
+	defer s.opening.Unlock()
+	if f := s.open[id]; f != nil {
+		s.drop(f)
+	}
+}
+
+// Close closes what is open.
+func (s *segmentFiles) Close() {
+	s.opening.Lock()
+	defer s.opening.Unlock()
+	for _, f := range s.open {
+		s.drop(f)
+	}
+}
+
+// FileRetired marks a file for deletion once the record that retires it is synced. That
+// record is the newest in the log. During replay the log is not open yet, and every record
+// counts as synced.
+func (s *Store) FileRetired(id queend.FileID) {
+	var lsn queend.LSN
+	if s.Log != nil {
+		lsn = s.Log.Last()
+	}
+	s.Files.Retire(id, lsn)
+}
+
+// RunDropped evicts what is cached of a run that is no longer used.
+func (s *Store) RunDropped(run *index.Run) { s.ids.forget(run) }

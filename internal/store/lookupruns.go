@@ -1,0 +1,185 @@
+package store
+
+import (
+	"bytes"
+
+	"queend"
+	"queend/index"
+	"queend/internal/state"
+	"queend/segment"
+)
+
+// runFilters are the filters of a partition's runs, side by side with them.
+type runFilters struct {
+	runs    []idKey
+	filters []*segment.Filter
+}
+
+// inRuns searches the runs that overlap [lo, hi] and end at or after since.
+// Needs of all of them are noted at once; the answer stands only when no run
+// below it is open.
+func (l *IDLookup) inRuns(p *state.Partition, w wanted, lo, hi queend.Offset) (m Match, ready bool) {
+	runs := p.Runs()
+	first := max(runs.At(lo), runs.SinceTime(w.since))
+	if first >= len(runs) {
+		return m, true
+	}
+	if l == nil {
+		return m, false
+	}
+	var filters *runFilters // most pushes have ids that no run can hold
+	ready = true
+	for i := first; i < len(runs) && runs[i].First <= hi; i++ {
+		r := &runs[i]
+		if w.excludedBy(r) {
+			continue
+		}
+		search := l.inChunks
+		if min(hi, r.Last)-max(lo, r.First) >= w.few {
+			search = l.inRun
+			if filters == nil {
+				filters = l.filtersOf(p)
+			}
+			if filter := filters.at(l, p, i); filter == nil {
+				ready = false
+				continue
+			} else if !filter.MayHold(w.txn, w.hash) {
+				continue
+			}
+		}
+		got, ok := search(p, r, w, lo, hi)
+		if !ok {
+			ready = false
+		} else if got.Found && ready {
+			return got, true
+		}
+	}
+	return m, ready
+}
+
+// inChunks searches a part of a run that is a few ids long by comparing them.
+func (l *IDLookup) inChunks(p *state.Partition, r *index.Run, w wanted, lo, hi queend.Offset) (m Match, ready bool) {
+	for off := max(lo, r.First); off <= min(hi, r.Last); {
+		ids, i, ok := l.chunk(p, r, off)
+		if !ok {
+			return m, false
+		}
+		if n := r.Last - r.First + 1; w.hasSortKey && r.High == 0 && n <= fewIDs && ids.Len() == int(n) {
+			all := ids.Range() // longer runs learn it from their filter
+			r.Low, r.High = all.Low, all.High
+		}
+		end := min(ids.Len(), i+int(min(hi, r.Last)-off)+1)
+		for i = ids.Find(w.txn, i, end); i < end; i = ids.Find(w.txn, i+1, end) {
+			if ids.Time(i) >= w.since {
+				return Match{true, ids.Offset(i), ids.ID(i)}, true
+			}
+		}
+		off = ids.Offset(end-1) + 1
+	}
+	return m, true
+}
+
+// inRun searches one run whose filter does not exclude the id: by the hashes
+// of all its ids when memory has them or room for them, else by looking for
+// this one id in the file. So a cache that is full is not turned over for ids
+// that are not there.
+func (l *IDLookup) inRun(p *state.Partition, r *index.Run, w wanted, lo, hi queend.Offset) (m Match, ready bool) {
+	key := keyOf(r, partHashes, 0)
+	part, ok := l.peek(key)
+	if !ok {
+		if m, ready := l.inFile(r, w, lo, hi); ready {
+			return m, true
+		}
+		if l.store.ids.wantsHashes(r) {
+			l.requestPart(p, r, key)
+		} else {
+			l.requestFind(p, r, w.txn)
+		}
+		return m, false
+	}
+	ready = true
+	part.(idHashes).each(r.First, w.hash, func(off queend.Offset) bool {
+		if off < lo {
+			return true
+		}
+		if off > hi {
+			return false
+		}
+		ids, i, ok := l.chunk(p, r, off)
+		if !ok {
+			ready = false
+			return false
+		}
+		if ids.Time(i) >= w.since && bytes.Equal(ids.TxnID(i), w.txn) {
+			m = Match{true, off, ids.ID(i)}
+		}
+		return !m.Found
+	})
+	return m, ready
+}
+
+// inFile is inRun by what was found in the file.
+func (l *IDLookup) inFile(r *index.Run, w wanted, lo, hi queend.Offset) (m Match, ready bool) {
+	all, ready := l.matches[findKey{keyOf(r, 0, 0), string(w.txn)}]
+	for _, x := range all {
+		if x.Offset >= lo && x.Offset <= hi && x.Time >= w.since {
+			return Match{true, x.Offset, x.ID}, true
+		}
+	}
+	return m, ready
+}
+
+// requestFind asks for one id of a run to be looked for in its file.
+func (l *IDLookup) requestFind(p *state.Partition, r *index.Run, txn []byte) {
+	key := findKey{keyOf(r, 0, 0), string(txn)}
+	if _, ok := l.findReads[key]; ok {
+		return
+	}
+	if l.findReads == nil {
+		l.findReads = map[findKey]runRead{}
+	}
+	l.findReads[key] = l.newRead(p, r, key.run)
+}
+
+// filtersOf returns the filters of a partition as far as this finder met
+// them. They are looked up by place: a batch of ids asks for each many times.
+func (l *IDLookup) filtersOf(p *state.Partition) *runFilters {
+	if l.filters == nil {
+		l.filters = map[*state.Partition]*runFilters{}
+	}
+	s := l.filters[p]
+	if s == nil {
+		s = &runFilters{}
+		l.filters[p] = s
+	}
+	for len(s.runs) < len(p.Runs()) {
+		s.runs, s.filters = append(s.runs, idKey{}), append(s.filters, nil)
+	}
+	return s
+}
+
+// at returns the filter of run i, nil when it has to be read.
+func (s *runFilters) at(lookup *IDLookup, p *state.Partition, i int) *segment.Filter {
+	r := &p.Runs()[i]
+	if s.filters[i] != nil && s.runs[i].file == r.File && s.runs[i].pos == r.Pos {
+		return s.filters[i]
+	}
+	part, ok := lookup.part(p, r, partFilter, 0)
+	if !ok {
+		return nil
+	}
+	filter := part.(*segment.Filter)
+	s.runs[i], s.filters[i] = keyOf(r, partFilter, 0), filter
+	r.Low, r.High = filter.IDs.Low, filter.IDs.High
+	return filter
+}
+
+// chunk returns the ids around a flushed offset, and its place in them.
+func (l *IDLookup) chunk(p *state.Partition, r *index.Run, off queend.Offset) (*segment.IDs, int, bool) {
+	part, ok := l.part(p, r, partChunk, uint32((off-r.First)/IDChunk))
+	if !ok {
+		return nil, 0, false
+	}
+	ids := part.(*segment.IDs)
+	return ids, int(off - ids.Offset(0)), true
+}

@@ -1,0 +1,382 @@
+package store
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math/bits"
+	"slices"
+
+	"queend"
+	"queend/index"
+	"queend/internal/datadir"
+	"queend/internal/engine"
+	"queend/internal/state"
+	"queend/segment"
+)
+
+// Merges make few large files out of many small ones, and leave out what is
+// needed no more: payload of removed messages, runs that nobody names.
+
+const (
+	// MergeFan is how many files of about a size are merged; a factor of the
+	// same size separates one size from the next.
+	MergeFan = 8
+	// mergeFiles bounds one merge.
+	mergeFiles = 64
+	// smallestTier is the live bytes below which size does not matter.
+	smallestTier = 256 << 10
+	// mergesPerRound lets other work of the loop have its turn.
+	mergesPerRound = 32
+)
+
+// MergeIfDue merges until nothing is worth it.
+func (s *Store) MergeIfDue() (err error) {
+	s.merging.Lock()
+	defer s.merging.Unlock()
+	defer func() { s.Report(engine.JobMerge, err) }()
+	for range mergesPerRound {
+		var files []queend.FileID
+		s.Locked(func() {
+			s.dropUnused()
+			files = s.chooseMerge()
+			for _, id := range files {
+				s.Files.Pin(id)
+			}
+		})
+		if len(files) == 0 {
+			return nil
+		}
+		err := s.merge(files)
+		for _, id := range files {
+			s.Files.Unpin(id)
+		}
+		if err != nil {
+			return fmt.Errorf("merge of segment files %v: %w", files, err)
+		}
+		s.step("merged")
+	}
+	return nil
+}
+
+// dropUnused retires files that no partition names.
+func (s *Store) dropUnused() {
+	rec := s.Begin()
+	for _, id := range s.State.Catalog.IDs() {
+		if s.State.Catalog.Files[id].Runs == 0 {
+			rec.Add(&state.FileGone{ID: id})
+		}
+	}
+	s.CommitLocal(rec)
+}
+
+// chooseMerge returns the files that should be merged next: those that are
+// half dead, else a row of about the same size; none when nothing is due.
+func (s *Store) chooseMerge() []queend.FileID {
+	var dead []*index.File
+	tiers := map[int][]*index.File{}
+	for _, f := range s.State.Catalog.Files {
+		switch {
+		case 2*f.Dead >= f.Bytes:
+			dead = append(dead, f)
+		case f.LiveBytes() >= s.Config.SegmentBytes/16 && 8*f.Whole >= 7*f.Runs:
+			// It would be copied for nothing.
+		case f.LiveBytes() < s.Config.SegmentBytes/2:
+			tier := bits.Len64(uint64(max(f.LiveBytes(), smallestTier)/smallestTier)) / 3
+			tiers[tier] = append(tiers[tier], f)
+		}
+	}
+	if len(dead) > 0 {
+		return s.fitOneMerge(dead)
+	}
+	fan := MergeFan
+	if s.Now()-s.sweptAt >= s.Config.SealAgeSeconds*state.Second {
+		fan = 2 // old small files are merged even when there are few
+	}
+	for _, tier := range slices.Sorted(maps.Keys(tiers)) {
+		if len(tiers[tier]) >= fan {
+			if files := s.fitOneMerge(tiers[tier]); len(files) > 1 {
+				return files
+			}
+		}
+	}
+	if fan == 2 {
+		s.sweptAt = s.Now()
+	}
+	return nil
+}
+
+// fitOneMerge returns the oldest of the files that fit one merge, at least one.
+func (s *Store) fitOneMerge(files []*index.File) (ids []queend.FileID) {
+	slices.SortFunc(files, func(a, b *index.File) int { return cmp.Compare(a.ID, b.ID) })
+	sum := int64(0)
+	for _, f := range files {
+		if len(ids) > 0 && (sum+f.LiveBytes() > s.Config.SegmentBytes || len(ids) == mergeFiles) {
+			break
+		}
+		sum += f.LiveBytes()
+		ids = append(ids, f.ID)
+	}
+	return ids
+}
+
+// source is a run that a merge reads.
+type source struct {
+	file  queend.FileID
+	entry segment.Entry
+}
+
+// mergePart is what one partition puts into a merge.
+type mergePart struct {
+	id      queend.PartitionID
+	sources []source // alive, by offset
+	start   queend.Offset
+	// cutoff is the stamp before which ids are too old to matter, if the
+	// first source is where the partition's ids begin; else 0.
+	cutoff int64
+	leased queend.Offset // ids from it on stay, whatever their age
+	bytes  int64         // about what is kept
+}
+
+// merge writes the live runs of some files anew and puts the new files in
+// their place. The files are pinned.
+func (s *Store) merge(files []queend.FileID) error {
+	parts, err := s.mergeParts(files)
+	if err != nil {
+		return err
+	}
+	alive := map[queend.FileID]int{}
+	for i := range parts {
+		for _, src := range parts[i].sources {
+			alive[src.file]++
+		}
+	}
+	written, err := s.writeMerged(parts)
+	if err == nil {
+		err = s.primeMerged(parts, written)
+	}
+	if err == nil {
+		s.step("merge written")
+		err = s.installMerge(files, written, alive)
+	}
+	if err != nil {
+		for i := range written {
+			s.Files.closeFile(written[i].id)
+		}
+		s.discard(written...)
+	}
+	return err
+}
+
+// primeMerged caches the hashes of merged runs if those of their sources were
+// cached, so that no push has to wait for a large run to be read.
+func (s *Store) primeMerged(parts []mergePart, written []writtenFile) error {
+	hot := map[queend.PartitionID]queend.QueueID{}
+	for i := range parts {
+		for _, src := range parts[i].sources {
+			placed := runOf(src.file, &src.entry)
+			if _, ok := s.ids.get(keyOf(&placed.Run, partHashes, 0)); ok {
+				hot[parts[i].id] = src.entry.Queue
+			}
+		}
+	}
+	for i := range written {
+		for _, placed := range written[i].runs {
+			if q, ok := hot[placed.Partition]; ok {
+				if err := s.prime(q, placed); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// prime caches filter and hashes of a run.
+func (s *Store) prime(q queend.QueueID, placed state.PartitionRun) error {
+	return s.Files.use(placed.Run.File, func(r *segment.Reader) error {
+		for _, part := range []idPart{partFilter, partHashes} {
+			n := runRead{key: keyOf(&placed.Run, part, 0), queue: q, owner: placed.Partition, run: placed.Run}
+			v, size, err := n.read(r)
+			if err != nil {
+				return err
+			}
+			s.ids.put(n.key, v, size)
+		}
+		return nil
+	})
+}
+
+// installMerge logs a merge. Memory must not name more runs of the files
+// than the merge has read.
+func (s *Store) installMerge(files []queend.FileID, written []writtenFile, alive map[queend.FileID]int) error {
+	var err error
+	s.Locked(func() {
+		for _, id := range files {
+			if f := s.State.Catalog.Files[id]; f == nil || f.Runs > alive[id] {
+				err = fmt.Errorf("segment file %d has not the runs that partitions name", id)
+			}
+		}
+	})
+	if err != nil {
+		return err
+	}
+	if len(written) == 0 {
+		s.Locked(func() {
+			rec := s.Begin()
+			for _, id := range files {
+				rec.Add(&state.FileGone{ID: id})
+			}
+			s.CommitLocal(rec)
+		})
+	}
+	for i := range written {
+		var gone []queend.FileID
+		if i == len(written)-1 {
+			gone = files
+		}
+		s.install(&written[i], files, gone)
+	}
+	return nil
+}
+
+// mergeParts reads what the files hold and keeps what partitions still name.
+func (s *Store) mergeParts(files []queend.FileID) ([]mergePart, error) {
+	byID := map[queend.PartitionID][]source{}
+	for _, id := range files {
+		err := s.Files.use(id, func(r *segment.Reader) error {
+			return r.Entries(func(e segment.Entry) error {
+				byID[e.Partition] = append(byID[e.Partition], source{id, e})
+				return nil
+			})
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	var parts []mergePart
+	for step := range slices.Chunk(slices.Sorted(maps.Keys(byID)), snapshotStep) {
+		s.Locked(func() {
+			for _, id := range step {
+				if p := s.State.Partitions.Get(id); p != nil {
+					if m := s.mergePart(p, byID[id]); len(m.sources) > 0 {
+						parts = append(parts, m)
+					}
+				}
+			}
+		})
+	}
+	return parts, nil
+}
+
+func (s *Store) mergePart(p *state.Partition, all []source) mergePart {
+	m := mergePart{id: p.ID, start: p.Start}
+	m.leased, _ = p.LeasedIDs(s.Now())
+	for _, src := range all {
+		i := p.Runs().At(src.entry.First)
+		if i == len(p.Runs()) || p.Runs()[i].File != src.file || p.Runs()[i].Pos != src.entry.Pos {
+			continue // dropped, or merged already
+		}
+		m.sources = append(m.sources, src)
+		if src.entry.Last >= p.Start {
+			m.bytes += int64(src.entry.Bytes)
+		}
+		if i == 0 {
+			m.cutoff = s.Now() - s.IDWindow(p)
+		}
+	}
+	slices.SortFunc(m.sources, func(a, b source) int { return cmp.Compare(a.entry.First, b.entry.First) })
+	return m
+}
+
+// writeMerged writes the files of a merge and syncs them and their directory.
+// With an error it returns the files that were complete by then.
+func (s *Store) writeMerged(parts []mergePart) ([]writtenFile, error) {
+	p := s.pacer()
+	var files []writtenFile
+	write := func(parts []mergePart) error {
+		if len(parts) == 0 {
+			return nil
+		}
+		f, err := s.writeSegment(engine.JobMerge, p.pace, func(w *segment.Writer) error {
+			for i := range parts {
+				if err := s.copyPart(w, &parts[i]); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+		if err == nil {
+			files = append(files, f)
+		}
+		return err
+	}
+	var shared []mergePart
+	for i := range parts {
+		if parts[i].bytes < ownFileBytes {
+			shared = append(shared, parts[i])
+		} else if err := write(parts[i : i+1]); err != nil {
+			return files, err
+		}
+	}
+	if err := write(shared); err != nil {
+		return files, err
+	}
+	return files, datadir.SyncDir(s.dir.Segments())
+}
+
+// copyPart copies the runs of a partition; neighbours become one run.
+func (s *Store) copyPart(w *segment.Writer, m *mergePart) error {
+	joins := func(i int) bool { // source i goes on where the one before it ends
+		return i > 0 && i < len(m.sources) && m.sources[i-1].entry.Last+1 == m.sources[i].entry.First
+	}
+	for i := range m.sources {
+		src := &m.sources[i]
+		if !joins(i) {
+			if i > 0 {
+				if err := w.End(); err != nil {
+					return err
+				}
+			}
+			w.Begin(src.entry.Queue, src.entry.Partition)
+		}
+		err := s.Files.use(src.file, func(r *segment.Reader) error {
+			from := src.entry.First
+			if i == 0 && m.cutoff > 0 {
+				var err error
+				if from, err = firstNeeded(r, src, m); err != nil {
+					return err
+				}
+			}
+			return w.Copy(r, src.entry, from, m.start, !joins(i) && !joins(i+1))
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return w.End()
+}
+
+// firstNeeded is the first offset of a run whose id still matters. At least
+// the last one does: a run that is gone altogether is for retention to drop.
+func firstNeeded(r *segment.Reader, src *source, m *mergePart) (queend.Offset, error) {
+	e := &src.entry
+	placed := runOf(src.file, e)
+	n := runRead{queue: e.Queue, owner: e.Partition, run: placed.Run}
+	from, err := firstInRun(r, &n, m.cutoff)
+	return max(min(from, m.start, m.leased, e.Last), e.First), err
+}
+
+// DeleteRetiredFiles deletes the files that are retired for good.
+func (s *Store) DeleteRetiredFiles() {
+	s.Report(engine.JobDelete, s.Files.sweep(s.Log.Stats().Synced, s.pacer().pace))
+	s.step("swept")
+}
+
+// IDWindow is how long an id of the partition outlives its message.
+func (s *Store) IDWindow(p *state.Partition) int64 {
+	if p.Ordinal < 0 {
+		return 0
+	}
+	return state.AckWindow(&p.Queue.Options, s.Config.TxnWindowSeconds*state.Second)
+}

@@ -1,0 +1,166 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"time"
+
+	"queend"
+	"queend/internal/checkpoint"
+	"queend/internal/datadir"
+	"queend/internal/engine"
+	"queend/internal/state"
+	"queend/log"
+)
+
+// sparesAhead is how many files a busy log has ready before it needs them: it may
+// begin one while the next is being made.
+const sparesAhead = 2
+
+// Recovery rebuilds the state from a data directory, and checks it against the files. It
+// changes nothing on disk, so the offline tools use it too.
+type Recovery struct {
+	State  *state.State
+	Dir    *datadir.Dir
+	Logger *slog.Logger
+
+	highestFile queend.FileID // in the catalog, on disk or in quarantine; set by CheckFiles
+}
+
+// Recover loads the newest checkpoint, replays the log after it and opens the log for
+// writing. Nothing on disk changes until the state has passed its own checks and check.
+func (s *Store) Recover(check func() error) error {
+	r := &Recovery{State: s.State, Dir: s.dir, Logger: s.Config.Log}
+	found, err := checkpoint.FindChains(r.Dir.Checkpoints())
+	if err != nil {
+		return err
+	}
+	after, proven, err := r.LoadChain(found)
+	if err != nil {
+		return err
+	}
+	s.State.FileObserver = s // only now: an old checkpoint is no reason to delete a file
+	s.Log, err = s.openLog(after, proven, r.Replay, func() error {
+		if err := r.CheckConsistent(); err != nil {
+			return err
+		}
+		return check()
+	})
+	if err != nil {
+		return err
+	}
+	s.nextFile = r.highestFile
+	s.checkpoints.chains, s.checkpoints.serial = found.Chains, found.Serial
+	return s.quarantineOrphans(found)
+}
+
+// Replay applies one record of the log.
+func (r *Recovery) Replay(lsn queend.LSN, raw []byte) error {
+	if err := r.State.Replay(raw); err != nil {
+		return fmt.Errorf("%w: log record %d: %w", datadir.ErrDamaged, lsn, err)
+	}
+	return nil
+}
+
+// openLog replays the log after an LSN.
+func (s *Store) openLog(after, proven queend.LSN, replay func(queend.LSN, []byte) error, check func() error) (*log.Log, error) {
+	var refused error // it speaks of other files than those of the log
+	c := log.Config{
+		Dir: s.dir.WAL(), SegmentBytes: s.Config.LogSegmentBytes, Sync: s.Config.Sync, SyncInterval: s.Config.SyncInterval, Proven: proven,
+		Quarantine: s.dir.Quarantine(), OnFail: s.Config.OnFail,
+		OnSpare: func(err error) { s.Report(engine.JobLogSpare, err) },
+		Check: func() error {
+			refused = check()
+			return refused
+		},
+		Now: func() time.Time { return time.UnixMicro(s.Config.Now()) },
+	}
+	if !s.Config.Manual {
+		c.SparesAhead = sparesAhead
+	}
+	l, rec, err := log.Open(c, after, replay)
+	if refused != nil {
+		return nil, refused
+	}
+	if errors.Is(err, log.ErrDamaged) {
+		return nil, fmt.Errorf("%w: %w", datadir.ErrDamaged, err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if rec.Cut > 0 {
+		s.Config.Log.Warn("log: the tail was torn and has been cut", "bytes", rec.Cut, "kept", rec.CutFile)
+	}
+	s.Config.Log.Info("log replayed", "after", after, "last", rec.Last, "records", rec.Records, "clean", rec.Clean)
+	return l, nil
+}
+
+// LoadChain loads the newest chain and says after which LSN the log goes on,
+// and which one was durable. Checkpoints of which none can be used are
+// damage: the log before them is gone.
+func (r *Recovery) LoadChain(found checkpoint.Found) (after, proven queend.LSN, err error) {
+	if len(found.Chains) == 0 {
+		if unread := (*os.PathError)(nil); errors.As(errors.Join(found.Why...), &unread) {
+			return 0, 0, fmt.Errorf("no checkpoint can be read: %w", unread) // its bytes may be intact
+		}
+		if len(found.Bad) > 0 {
+			return 0, 0, fmt.Errorf("%w: no checkpoint can be used: %w", datadir.ErrDamaged, errors.Join(found.Why...))
+		}
+		return 0, 0, nil
+	}
+	for _, why := range found.Why {
+		r.Logger.Error("a checkpoint cannot be used, an older one is", "error", why)
+	}
+	best := &found.Chains[0]
+	for i := range found.Chains {
+		c := &found.Chains[i]
+		proven = max(proven, c.Newest().Durable)
+		if c.LSN() >= best.LSN() {
+			best = c
+		}
+	}
+	for _, file := range best.Files {
+		if err := r.State.LoadCheckpoint(func(visit func([]byte) error) error {
+			_, err := checkpoint.Read(file.Path, visit)
+			return err
+		}); err != nil {
+			return 0, 0, err
+		}
+	}
+	r.State.FinishLoad()
+	return best.LSN(), proven, nil
+}
+
+// quarantineOrphans clears away what is no part of the state: files that the log says
+// are retired go, files that nobody names move to quarantine, and so do
+// checkpoints that cannot be used.
+func (s *Store) quarantineOrphans(found checkpoint.Found) error {
+	segments, rest, err := datadir.Numbered(s.dir.Segments(), ".seg")
+	if err != nil {
+		return fmt.Errorf("segments: %w", err)
+	}
+	for n := range segments {
+		id := queend.FileID(n)
+		if s.State.Catalog.Files[id] != nil || s.Files.IsRetired(id) {
+			continue
+		}
+		s.Config.Log.Warn("a segment file that nothing names was moved to quarantine", "file", s.dir.Segment(id))
+		if err := s.dir.MoveToQuarantine(s.dir.Segment(id)); err != nil {
+			return fmt.Errorf("segments: %w", err)
+		}
+	}
+	for _, name := range rest {
+		if err := s.dir.MoveToQuarantine(filepath.Join(s.dir.Segments(), name)); err != nil {
+			return fmt.Errorf("segments: %w", err)
+		}
+	}
+	for _, path := range found.Bad {
+		if err := s.dir.MoveToQuarantine(path); err != nil {
+			return fmt.Errorf("checkpoints: %w", err)
+		}
+	}
+	return checkpoint.RemoveTemporary(s.dir.Checkpoints())
+}

@@ -1,0 +1,35 @@
+package store
+
+// StorageStats are figures of what is on disk and of the caches before it.
+type StorageStats struct {
+	SegmentFiles int
+	SegmentBytes int64
+	DeadBytes    int64 // of these, needed no more
+	TailBytes    int64 // of messages that are in no segment yet
+	FreshIDs     int   // ids of the tail in the dedup table
+	FreshBytes   int   // the table's memory
+	IDCacheBytes int   // of ids, hashes and filters read from segments
+	IDCacheHits  uint64
+	IDCacheMiss  uint64 // what was asked for and had to be read
+	WheelEntries int
+	Checkpoints  uint64 // made since the start
+	// CheckpointAge is how long ago the newest checkpoint was cut, or the
+	// broker started; microseconds.
+	CheckpointAge int64
+}
+
+// Stats reads the figures; the caller holds the lock.
+func (s *Store) Stats() StorageStats {
+	st := s.State
+	out := StorageStats{
+		SegmentFiles: len(st.Catalog.Files), TailBytes: st.TailBytes.Load(), FreshIDs: st.TailIDs.Len(), FreshBytes: st.TailIDs.Bytes(),
+		IDCacheBytes: s.ids.parts.Bytes(), WheelEntries: s.Wheel.Len(),
+		Checkpoints: s.made.count.Load(), CheckpointAge: max(s.Config.Now()-s.made.cutAt.Load(), 0),
+	}
+	out.IDCacheHits, out.IDCacheMiss = s.ids.asked()
+	for _, f := range st.Catalog.Files {
+		out.SegmentBytes += f.Bytes
+		out.DeadBytes += f.Dead
+	}
+	return out
+}

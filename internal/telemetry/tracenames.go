@@ -1,0 +1,212 @@
+package telemetry
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"sync"
+
+	"queend"
+	"queend/internal/state"
+	"queend/internal/store"
+	"queend/segment"
+)
+
+// traceNames knows which traces carry which names. It is read from the traces
+// when it is asked for, once after a start, and from then on kept up by
+// reading what is new; nothing else depends on it.
+type traceNames struct {
+	mu       sync.Mutex // held while reading, never with the broker's lock before it
+	catalogs map[queend.ID]*traceCatalog
+}
+
+// traceCatalog is that of one tenant.
+type traceCatalog struct {
+	p     *state.Partition
+	start queend.Offset // traces below are forgotten
+	next  queend.Offset // traces below are in
+	names map[string][]traceRef
+}
+
+// traceRef is a trace with a name.
+type traceRef struct {
+	off     queend.Offset
+	address uint64 // hash of the address it is about
+	at      int64  // microseconds
+}
+
+// How many traces are read at a time, and how many bytes of them.
+const (
+	catalogStep  = 4096
+	catalogBytes = 1 << 20
+)
+
+// catalog brings a tenant's catalog up to date; nil without traces. The
+// caller holds mu, not the broker's lock.
+func (svc *Service) catalog(tenant queend.ID) (*traceCatalog, error) {
+	n := &svc.traceNames
+	for {
+		var v *store.View
+		var p *state.Partition
+		var c *traceCatalog
+		var start queend.Offset
+		svc.Locked(func() {
+			if p = svc.tracesOf(tenant); p == nil {
+				return
+			}
+			if c = n.catalogs[tenant]; c == nil || c.p != p {
+				c = &traceCatalog{p: p, names: map[string][]traceRef{}}
+			}
+			start = p.Start
+			if c.next = max(c.next, p.Start); c.next < p.End {
+				v = svc.store.View(p, c.next, catalogStep)
+			}
+		})
+		if p == nil {
+			delete(n.catalogs, tenant)
+			return nil, nil
+		}
+		if n.catalogs == nil {
+			n.catalogs = map[queend.ID]*traceCatalog{}
+		}
+		n.catalogs[tenant] = c
+		c.forget(start)
+		if v == nil {
+			return c, nil
+		}
+		msgs, err := v.Read(catalogBytes)
+		v.Release()
+		if err != nil {
+			return nil, err
+		}
+		if err := c.add(svc, msgs); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// add takes in the next traces.
+func (c *traceCatalog) add(svc *Service, msgs []segment.Message) error {
+	for i := range msgs {
+		m := &msgs[i]
+		c.next = m.Offset + 1
+		if m.Gone {
+			continue
+		}
+		tr, err := svc.traceOf(m)
+		if err != nil {
+			return err
+		}
+		ref := traceRef{m.Offset, segment.Hash(m.TxnID), m.Time}
+		slices.Sort(tr.Names)
+		for _, name := range slices.Compact(tr.Names) {
+			c.names[name] = append(c.names[name], ref)
+		}
+	}
+	return nil
+}
+
+// forget drops the traces below an offset.
+func (c *traceCatalog) forget(below queend.Offset) {
+	if below <= c.start {
+		return
+	}
+	c.start = below
+	for name, refs := range c.names {
+		i, _ := slices.BinarySearchFunc(refs, below, func(r traceRef, off queend.Offset) int { return cmp.Compare(r.off, off) })
+		if i == len(refs) {
+			delete(c.names, name)
+		} else if i > 0 {
+			c.names[name] = slices.Clone(refs[i:])
+		}
+	}
+}
+
+// TracePage is a page of traces and how many there are.
+type TracePage struct {
+	Traces []Trace
+	Total  int
+}
+
+// ScanTracesByName is TracesByName in bounded memory. visit ends it by returning an error.
+func (svc *Service) ScanTracesByName(ctx context.Context, tenant queend.ID, name string, limit, offset int, visit func(*Trace) error) (total int, err error) {
+	p, at, total, err := svc.tracesNamed(tenant, name, limit, offset)
+	if err == nil {
+		err = svc.AwaitAll(ctx)
+	}
+	if err != nil {
+		return 0, err
+	}
+	return total, svc.readTraces(p, at, visit)
+}
+
+// pageOf cuts a page out of a list.
+func pageOf[T any](all []T, limit, offset int) []T {
+	all = all[min(max(offset, 0), len(all)):]
+	return all[:min(max(limit, 0), len(all))]
+}
+
+// tracesNamed finds a page of the traces with a name, the newest first, and counts them all.
+func (svc *Service) tracesNamed(tenant queend.ID, name string, limit, offset int) (p *state.Partition, at []queend.Offset, total int, err error) {
+	svc.traceNames.mu.Lock()
+	defer svc.traceNames.mu.Unlock()
+	c, err := svc.catalog(tenant)
+	if c == nil || err != nil {
+		return nil, nil, 0, err
+	}
+	refs := c.names[name]
+	for i := len(refs) - 1 - max(offset, 0); i >= 0 && len(at) < limit; i-- {
+		at = append(at, refs[i].off)
+	}
+	return c.p, at, len(refs), nil
+}
+
+// TraceName sums up the traces with one name.
+type TraceName struct {
+	Name     string
+	Traces   int
+	Messages int   // different addresses they are about
+	LastSeen int64 // microseconds
+}
+
+// TraceNamePage is a page of names and how many there are.
+type TraceNamePage struct {
+	Names []TraceName
+	Total int
+}
+
+// TraceNames returns a page of the names of traces, the last used first.
+func (svc *Service) TraceNames(ctx context.Context, tenant queend.ID, limit, offset int) (TraceNamePage, error) {
+	names, total, err := svc.namesInUse(tenant, limit, offset)
+	if err != nil {
+		return TraceNamePage{}, err
+	}
+	return TraceNamePage{names, total}, svc.AwaitAll(ctx)
+}
+
+func (svc *Service) namesInUse(tenant queend.ID, limit, offset int) (names []TraceName, total int, err error) {
+	svc.traceNames.mu.Lock()
+	defer svc.traceNames.mu.Unlock()
+	c, err := svc.catalog(tenant)
+	if c == nil || err != nil {
+		return []TraceName{}, 0, err
+	}
+	all := make([]TraceName, 0, len(c.names))
+	for name, refs := range c.names {
+		all = append(all, TraceName{Name: name, Traces: len(refs), LastSeen: refs[len(refs)-1].at})
+	}
+	slices.SortFunc(all, func(x, y TraceName) int {
+		return cmp.Or(cmp.Compare(y.LastSeen, x.LastSeen), strings.Compare(x.Name, y.Name))
+	})
+	total = len(all)
+	all = pageOf(all, limit, offset)
+	for i := range all {
+		addresses := map[uint64]bool{}
+		for _, r := range c.names[all[i].Name] {
+			addresses[r.address] = true
+		}
+		all[i].Messages = len(addresses)
+	}
+	return all, total, nil
+}

@@ -1,0 +1,264 @@
+package telemetry
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"queend"
+	"queend/internal/codec"
+	"queend/internal/engine"
+	"queend/internal/produce"
+	"queend/internal/scan"
+	"queend/internal/state"
+	"queend/internal/store"
+	"queend/segment"
+)
+
+// TraceEntry is a trace to be recorded (docs/rules.md, S8).
+type TraceEntry struct {
+	PartitionID string // as sent; it need not exist
+	TxnID       string
+	Data        []byte // JSON, verbatim
+	Group       string // "": QueueMode
+	EventType   string // "": info
+	Names       []string
+}
+
+// Trace is a recorded trace.
+type Trace struct {
+	ID          queend.ID
+	PartitionID string
+	TxnID       string
+	Queue       string // of the partition when the trace was recorded, "" when it did not exist
+	Partition   string
+	Data        []byte
+	Group       string
+	Worker      string // live lease of the group on the partition then, "" without one
+	EventType   string
+	Names       []string
+	At          int64 // microseconds
+}
+
+// A trace as the payload of its message:
+//
+//	| version u8 = 1 | partition id | txn | queue | partition | group | worker | event type
+//	| names: count, each | data: the rest |
+//
+// All but the data with their length in front. Versions are on disk: add,
+// never change.
+const traceVersion = 1
+
+func encodeTrace(t *Trace) []byte {
+	e := codec.Encoder{Buf: make([]byte, 0, 256+len(t.Data))}
+	e.Byte(traceVersion)
+	for _, s := range t.texts() {
+		e.Text(*s)
+	}
+	e.Uint(uint64(len(t.Names)))
+	for _, name := range t.Names {
+		e.Text(name)
+	}
+	return append(e.Buf, t.Data...)
+}
+
+func DecodeTrace(t *Trace, raw []byte) error {
+	d := codec.Decoder{Buf: raw}
+	if v := d.Byte(); d.Err == nil && v != traceVersion {
+		d.Fail("unknown version of a trace")
+	}
+	for _, s := range t.texts() {
+		*s = d.Text()
+	}
+	for range d.Count(1) {
+		t.Names = append(t.Names, d.Text())
+	}
+	t.Data = d.Buf
+	return d.Err
+}
+
+func (t *Trace) texts() []*string {
+	return []*string{&t.PartitionID, &t.TxnID, &t.Queue, &t.Partition, &t.Group, &t.Worker, &t.EventType}
+}
+
+// traceAddress is the transaction id of the traces of a message.
+func traceAddress(partitionID, txn string) []byte {
+	e := codec.Encoder{}
+	e.Text(partitionID)
+	return append(e.Buf, txn...)
+}
+
+// RecordTrace records a trace, also in push maintenance. Errors are a
+// *Refusal or a failure of the log.
+func (svc *Service) RecordTrace(ctx context.Context, tenant queend.ID, in TraceEntry) (queend.ID, error) {
+	address := traceAddress(in.PartitionID, in.TxnID)
+	if len(address) > produce.MaxTxnBytes {
+		return queend.ID{}, engine.Refuse(engine.CodeBadRequest, "partitionId and transactionId are too long")
+	}
+	tr := Trace{
+		PartitionID: in.PartitionID, TxnID: in.TxnID, Data: in.Data, Group: cmp.Or(in.Group, state.QueueMode),
+		EventType: cmp.Or(in.EventType, "info"), Names: in.Names,
+	}
+	release, err := svc.Admit(ctx, int64(len(in.Data)+len(address)+64))
+	if err != nil {
+		return queend.ID{}, err
+	}
+	defer release()
+	var encrypts bool
+	svc.Locked(func() {
+		q := svc.locate(tenant, &tr)
+		encrypts = q != nil && q.Options.EncryptionEnabled
+		svc.ensureInternalQueue(tenant, state.TracesQueue, max(svc.Config.TraceRetentionSeconds, 0))
+		tr.ID = svc.MintID(svc.Now())
+	})
+	encrypted, err := svc.protectTrace(encrypts, &tr)
+	if err != nil {
+		return queend.ID{}, err
+	}
+	m := &segment.Message{ID: tr.ID, TxnID: address, Payload: encodeTrace(&tr), Encrypted: encrypted}
+	var lsn queend.LSN
+	var reason string
+	svc.Locked(func() { lsn, reason = svc.producer.PushInternal(tenant, state.TracesQueue, state.TracesPartition, m) })
+	if reason != "" {
+		return queend.ID{}, engine.Refuse(engine.CodeBadRequest, "trace: "+reason)
+	}
+	return tr.ID, svc.Await(ctx, lsn)
+}
+
+// locate adds what is known of the partition and the group of a trace, and
+// returns the queue; nil when the partition does not exist.
+func (svc *Service) locate(tenant queend.ID, tr *Trace) *state.Queue {
+	id, err := queend.ParseID(tr.PartitionID)
+	if err != nil {
+		return nil
+	}
+	p := svc.State.PartitionByUUID(id)
+	if p == nil || p.Queue.Tenant != tenant {
+		return nil
+	}
+	tr.Queue, tr.Partition = p.Queue.Name, p.Name
+	if g := p.Queue.Groups[tr.Group]; g != nil {
+		if cur := p.Cursors.Find(g.ID); cur.Leased(svc.Now()) {
+			tr.Worker = cur.Inflight.Lease.String()
+		}
+	}
+	return p.Queue
+}
+
+// ensureInternalQueue makes a queue of the broker's own, or brings its retention to so
+// many seconds; 0 is for ever.
+func (svc *Service) ensureInternalQueue(tenant queend.ID, name string, keep int64) {
+	q := svc.State.Queue(tenant, name)
+	if q != nil && q.Options.MaxWaitTimeSeconds == keep {
+		return
+	}
+	rec := svc.Begin()
+	var ev *state.QueueSet
+	if q != nil {
+		ev = q.Event()
+	} else {
+		ev = svc.AddQueue(rec, tenant, name)
+		ev.Namespace, ev.Task, ev.Options = "", "", state.DefaultOptions()
+		ev.Options.DedupWindowSeconds = 0
+	}
+	ev.Options.MaxWaitTimeSeconds = keep
+	rec.Add(ev)
+	svc.Commit(rec)
+}
+
+// InitTraces brings the retention of recorded traces to the configuration,
+// which may have changed since the last run.
+func (svc *Service) InitTraces() {
+	svc.Locked(func() {
+		var tenants []queend.ID
+		for _, q := range svc.State.Queues {
+			if q.Name == state.TracesQueue {
+				tenants = append(tenants, q.Tenant)
+			}
+		}
+		for _, tenant := range tenants {
+			svc.ensureInternalQueue(tenant, state.TracesQueue, max(svc.Config.TraceRetentionSeconds, 0))
+		}
+	})
+}
+
+// tracesOf returns where the traces of a tenant are, nil before the first.
+func (svc *Service) tracesOf(tenant queend.ID) *state.Partition {
+	if q := svc.State.Queue(tenant, state.TracesQueue); q != nil {
+		return svc.State.Partition(q, state.TracesPartition)
+	}
+	return nil
+}
+
+// ScanTraces is TracesOf in bounded memory, for a page. visit ends it by returning an error.
+func (svc *Service) ScanTraces(ctx context.Context, tenant queend.ID, partitionID, txn string, page scan.Page, visit func(*Trace) error) error {
+	var p *state.Partition
+	var end queend.Offset
+	svc.Locked(func() {
+		if p = svc.tracesOf(tenant); p != nil {
+			end = p.End
+		}
+	})
+	if err := svc.AwaitAll(ctx); err != nil || p == nil {
+		return err
+	}
+	s := traceSearch{p: p, address: traceAddress(partitionID, txn), end: end}
+	for seen := 0; s.next < end && seen < scan.PageEnd(page); seen += len(s.found) {
+		if ctx.Err() != nil {
+			return engine.ErrReadDeadline
+		}
+		s.found = s.found[:0]
+		if err := svc.store.PlanWithLookup(s.step); err != nil {
+			return err
+		}
+		from, to := max(page.Offset-seen, 0), min(scan.PageEnd(page)-seen, len(s.found))
+		if err := svc.readTraces(p, s.found[min(from, to):to], visit); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// traceSearch finds the offsets of the traces of one address, some at a time.
+type traceSearch struct {
+	p         *state.Partition
+	address   []byte
+	next, end queend.Offset // what is left to search
+	found     []queend.Offset
+}
+
+// TraceSearchStep is how many traces a step finds. It is small, because a lookup in the tail
+// costs as much as there are traces with that address.
+const TraceSearchStep = 16
+
+func (s *traceSearch) step(lookup *store.IDLookup) (ready bool) {
+	for s.next < s.end && len(s.found) < TraceSearchStep {
+		m, ready := lookup.Find(s.p, s.address, 0, max(s.next, s.p.Start), s.end-1)
+		switch {
+		case !ready:
+			return false
+		case m.Found:
+			s.found, s.next = append(s.found, m.Offset), m.Offset+1
+		default:
+			s.next = s.end
+		}
+	}
+	return true
+}
+
+// readTraces shows visit the traces at some offsets, in that order; what retention
+// has removed meanwhile is left out.
+func (svc *Service) readTraces(p *state.Partition, at []queend.Offset, visit func(*Trace) error) error {
+	var stopped error
+	err := scan.ReadEach(svc.scanner, at, func(_ *store.IDLookup, messages *store.MessageLoader, off queend.Offset) (segment.Message, bool, bool) {
+		return messages.Get(p, off)
+	}, func(m segment.Message) bool {
+		if tr, err := svc.traceOf(&m); err != nil {
+			stopped = fmt.Errorf("trace %v: %w", m.ID, err)
+		} else {
+			stopped = visit(&tr)
+		}
+		return stopped == nil
+	})
+	return cmp.Or(err, stopped)
+}

@@ -1,0 +1,108 @@
+package traffic
+
+import (
+	"cmp"
+	"math/bits"
+	"slices"
+
+	"queend"
+	"queend/internal/codec"
+	"queend/internal/state"
+)
+
+// historyBytes bounds one message: of very many busy queues the busiest are
+// kept.
+const historyBytes = 8 << 10
+
+// A message of the history has as payload
+//
+//	| version u8 = 1 | points: count, each: queue number | minute since 1970 | fields | values |
+//
+// fields has a bit for every value that is not zero, in the order of
+// Traffic.fields. Versions are on disk: add, never change.
+const historyVersion = 1
+
+// QueuePoint is the traffic of a queue in one minute.
+type QueuePoint struct {
+	Queue queend.QueueID
+	TrafficPoint
+}
+
+func (p *QueuePoint) encode(e *codec.Encoder) {
+	e.Uint(uint64(p.Queue))
+	e.Uint(uint64(p.At / state.Minute))
+	mask := uint64(0)
+	fields := trafficFields(&p.Traffic)
+	for i, v := range fields {
+		if *v != 0 {
+			mask |= 1 << i
+		}
+	}
+	e.Uint(mask)
+	for _, v := range fields {
+		if *v != 0 {
+			e.Int(*v)
+		}
+	}
+}
+
+// decode reads a point; fields that a later program added are passed over.
+func (p *QueuePoint) decode(d *codec.Decoder) {
+	p.Queue = queend.QueueID(d.Uint())
+	p.At = int64(d.Uint()) * state.Minute
+	fields := trafficFields(&p.Traffic)
+	for mask := d.Uint(); mask != 0 && d.Err == nil; mask &= mask - 1 {
+		v := d.Int()
+		if i := bits.TrailingZeros64(mask); i < len(fields) {
+			*fields[i] = v
+		}
+	}
+}
+
+// trafficFields lists what is counted. They are on disk: add at the end.
+func trafficFields(t *Traffic) []*int64 {
+	return []*int64{
+		&t.PushRequests, &t.PushMessages, &t.PopMessages, &t.PopEmpty, &t.AutoAcked, &t.AckRequests, &t.AckSuccess,
+		&t.AckFailed, &t.Transactions, &t.Conflated, &t.PartitionsCreated, &t.PartitionsDeleted, &t.RetentionMessages,
+		&t.CompletedMessages, &t.EvictedMessages, &t.LagCount, &t.LagTotal, &t.LagMax, &t.PopRequests, &t.DeadLetters,
+	}
+}
+
+// EncodeHistory encodes the points that fit, those of the busiest queues.
+func EncodeHistory(points []QueuePoint) []byte {
+	volume := map[queend.QueueID]int64{}
+	for i := range points {
+		t := &points[i].Traffic
+		volume[points[i].Queue] += t.PushMessages + t.PopMessages + t.AckRequests + t.PopEmpty
+	}
+	slices.SortFunc(points, func(x, y QueuePoint) int {
+		return cmp.Or(cmp.Compare(volume[y.Queue], volume[x.Queue]), cmp.Compare(x.Queue, y.Queue), cmp.Compare(x.At, y.At))
+	})
+	var body codec.Encoder
+	n := 0
+	for i := range points {
+		before := len(body.Buf)
+		if points[i].encode(&body); len(body.Buf) > historyBytes {
+			body.Buf = body.Buf[:before]
+			break
+		}
+		n++
+	}
+	var e codec.Encoder
+	e.Byte(historyVersion)
+	e.Uint(uint64(n))
+	return append(e.Buf, body.Buf...)
+}
+
+func DecodeHistory(raw []byte) (points []QueuePoint, err error) {
+	d := codec.Decoder{Buf: raw}
+	if v := d.Byte(); d.Err == nil && v != historyVersion {
+		d.Fail("unknown version of the history")
+	}
+	for range d.Count(3) {
+		var p QueuePoint
+		p.decode(&d)
+		points = append(points, p)
+	}
+	return points, d.Err
+}
