@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -13,6 +14,7 @@ import (
 
 	queue "queend/broker"
 	"queend/internal/config"
+	"queend/internal/state"
 )
 
 // The settings stand between these lines of configuration.md.
@@ -82,34 +84,34 @@ func TestEveryOptionIsInOptions(t *testing.T) {
 		page[m[1]] = true
 	}
 	code := map[string]bool{"namespace": true, "task": true}
-	for _, m := range regexp.MustCompile(`\{name: "(\w+)", (number|toggle):`).FindAllStringSubmatch(read(t, "../broker/configure.go"), -1) {
-		code[m[1]] = true
+	for _, option := range state.OptionTable {
+		code[option.Name] = true
 	}
 	compare(t, "options.md", page, "the table of options", code)
 }
 
-func TestArchitectureNamesEveryFileOfTheBroker(t *testing.T) {
-	files, err := filepath.Glob("../broker/*.go")
+// Every package of the program needs a row in ARCHITECTURE.md, and a depguard rule that
+// says what it may import.
+func TestEveryPackageIsInTheArchitectureAndHasAnImportRule(t *testing.T) {
+	list := exec.Command("go", "list", "-deps", "-f", "{{if .Module}}{{if .Module.Main}}{{.ImportPath}}{{end}}{{end}}", "../cmd/queend")
+	out, err := list.Output()
 	if err != nil {
 		t.Fatal(err)
 	}
-	code := map[string]bool{}
-	for _, path := range files {
-		if !strings.HasSuffix(path, "_test.go") {
-			code[filepath.Base(path)] = true
+	architecture, linter := read(t, "../ARCHITECTURE.md"), read(t, "../.golangci.yml")
+	packages := strings.Fields(string(out))
+	if len(packages) < 2 {
+		t.Fatalf("go list printed %q", out)
+	}
+	for _, path := range packages {
+		name := strings.TrimPrefix(path, "queend/")
+		if !strings.Contains(architecture, "| `"+name+"` |") {
+			t.Errorf("ARCHITECTURE.md has no row for %s", name)
+		}
+		if !strings.Contains(linter, "${base-path}"+strings.TrimPrefix(path, "queend")+"/*.go") {
+			t.Errorf(".golangci.yml has no depguard rule for %s", name)
 		}
 	}
-	page := map[string]bool{}
-	for line := range strings.Lines(read(t, "../ARCHITECTURE.md")) {
-		names, _, ok := strings.Cut(strings.TrimPrefix(line, "| "), " | ")
-		if !ok || !strings.HasPrefix(line, "| `") {
-			continue
-		}
-		for _, m := range regexp.MustCompile("`([a-z_0-9]+\\.go)`").FindAllStringSubmatch(names, -1) {
-			page[m[1]] = true
-		}
-	}
-	compare(t, "ARCHITECTURE.md", page, "package broker", code)
 }
 
 // What rules.md has: a heading per rule, addition and section, a row per fault.
