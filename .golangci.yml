@@ -36,6 +36,226 @@ linters:
           deny:
             - pkg: queend
               desc: these packages know the broker only as a program
+        # The import order. Each rule lists the packages of this module that one package may
+        # import, and may name only packages whose rules come before it. A trailing $ matches
+        # exactly one package.
+        root: &layer
+          list-mode: lax
+          files: ["!$test", "${base-path}/*.go"]
+          deny:
+            - pkg: queend
+              desc: it is not in this package's list in .golangci.yml; see Packages in ARCHITECTURE.md
+        log:
+          <<: *layer
+          files: ["!$test", "${base-path}/log/*.go"]
+          allow: [queend$]
+        segment:
+          <<: *layer
+          files: ["!$test", "${base-path}/segment/*.go"]
+          allow: [queend$]
+        index:
+          <<: *layer
+          files: ["!$test", "${base-path}/index/*.go"]
+          allow: [queend$]
+        dedup:
+          <<: *layer
+          files: ["!$test", "${base-path}/dedup/*.go"]
+          allow: [queend$]
+        sched:
+          <<: *layer
+          files: ["!$test", "${base-path}/sched/*.go"]
+        auth:
+          <<: *layer
+          files: ["!$test", "${base-path}/auth/*.go"]
+        backup:
+          <<: *layer
+          files: ["!$test", "${base-path}/backup/*.go"]
+        client:
+          <<: *layer
+          files: ["!$test", "${base-path}/client/*.go"]
+        grouping:
+          <<: *layer
+          files: ["!$test", "${base-path}/internal/grouping/*.go"]
+        codec:
+          <<: *layer
+          files: ["!$test", "${base-path}/internal/codec/*.go"]
+          allow: [queend$, queend/segment]
+        datadir:
+          <<: *layer
+          files: ["!$test", "${base-path}/internal/datadir/*.go"]
+          allow: [queend$]
+        state:
+          <<: *layer
+          files: ["!$test", "${base-path}/internal/state/*.go"]
+          allow: [queend$, queend/segment, queend/index, queend/dedup, queend/internal/codec]
+        checkpoint:
+          <<: *layer
+          files: ["!$test", "${base-path}/internal/checkpoint/*.go"]
+          allow: [queend$, queend/internal/datadir]
+        spool:
+          <<: *layer
+          files: ["!$test", "${base-path}/internal/spool/*.go"]
+          allow: [queend$, queend/segment, queend/internal/codec, queend/internal/datadir, queend/internal/state]
+        encryption:
+          <<: *layer
+          files: ["!$test", "${base-path}/internal/encryption/*.go"]
+          allow: [queend/segment]
+        engine:
+          <<: *layer
+          files: ["!$test", "${base-path}/internal/engine/*.go"]
+          allow: [queend$, queend/log, queend/sched, queend/internal/datadir, queend/internal/state,
+            queend/internal/encryption]
+        store:
+          <<: *layer
+          files: ["!$test", "${base-path}/internal/store/*.go"]
+          allow: [queend$, queend/log, queend/segment, queend/index, queend/dedup, queend/internal/codec,
+            queend/internal/datadir, queend/internal/state, queend/internal/checkpoint, queend/internal/spool,
+            queend/internal/engine]
+        scan:
+          <<: *layer
+          files: ["!$test", "${base-path}/internal/scan/*.go"]
+          allow: [queend$, queend/internal/state, queend/internal/engine, queend/internal/store]
+        traffic:
+          <<: *layer
+          files: ["!$test", "${base-path}/internal/traffic/*.go"]
+          allow: [queend$, queend/internal/codec, queend/internal/state, queend/internal/engine]
+        delivery:
+          <<: *layer
+          files: ["!$test", "${base-path}/internal/delivery/*.go"]
+          allow: [queend$, queend/sched, queend/internal/state, queend/internal/engine, queend/internal/store]
+        retention:
+          <<: *layer
+          files: ["!$test", "${base-path}/internal/retention/*.go"]
+          allow: [queend$, queend/sched, queend/internal/state, queend/internal/engine, queend/internal/store]
+        produce:
+          <<: *layer
+          files: ["!$test", "${base-path}/internal/produce/*.go"]
+          allow: [queend$, queend/segment, queend/internal/grouping, queend/internal/codec, queend/internal/state,
+            queend/internal/spool, queend/internal/encryption, queend/internal/engine, queend/internal/store,
+            queend/internal/traffic]
+        deadletter:
+          <<: *layer
+          files: ["!$test", "${base-path}/internal/deadletter/*.go"]
+          allow: [queend$, queend/segment, queend/internal/codec, queend/internal/state, queend/internal/encryption,
+            queend/internal/engine, queend/internal/store, queend/internal/scan, queend/internal/produce]
+        consume:
+          <<: *layer
+          files: ["!$test", "${base-path}/internal/consume/*.go"]
+          allow: [queend$, queend/segment, queend/dedup, queend/internal/grouping, queend/internal/state,
+            queend/internal/encryption, queend/internal/engine, queend/internal/store, queend/internal/traffic,
+            queend/internal/delivery, queend/internal/produce, queend/internal/deadletter]
+        query:
+          <<: *layer
+          files: ["!$test", "${base-path}/internal/query/*.go"]
+          allow: [queend$, queend/segment, queend/internal/state, queend/internal/engine, queend/internal/store,
+            queend/internal/scan, queend/internal/traffic, queend/internal/delivery, queend/internal/deadletter]
+        admin:
+          <<: *layer
+          files: ["!$test", "${base-path}/internal/admin/*.go"]
+          allow: [queend$, queend/segment, queend/internal/state, queend/internal/spool, queend/internal/engine,
+            queend/internal/store, queend/internal/scan, queend/internal/delivery, queend/internal/produce,
+            queend/internal/deadletter]
+        telemetry:
+          <<: *layer
+          files: ["!$test", "${base-path}/internal/telemetry/*.go"]
+          allow: [queend$, queend/log, queend/segment, queend/internal/codec, queend/internal/state,
+            queend/internal/engine, queend/internal/store, queend/internal/scan, queend/internal/traffic,
+            queend/internal/delivery, queend/internal/produce, queend/internal/admin]
+        keycheck:
+          <<: *layer
+          files: ["!$test", "${base-path}/internal/keycheck/*.go"]
+          allow: [queend$, queend/segment, queend/internal/state, queend/internal/spool, queend/internal/encryption,
+            queend/internal/engine, queend/internal/store, queend/internal/deadletter, queend/internal/telemetry]
+        fsck:
+          <<: *layer
+          files: ["!$test", "${base-path}/internal/fsck/*.go"]
+          allow: [queend$, queend/log, queend/segment, queend/index, queend/internal/codec, queend/internal/datadir,
+            queend/internal/state, queend/internal/checkpoint, queend/internal/spool, queend/internal/store]
+        broker:
+          <<: *layer
+          files: ["!$test", "${base-path}/broker/*.go"]
+          allow: [queend$, queend/log, queend/internal/datadir, queend/internal/state, queend/internal/spool,
+            queend/internal/encryption, queend/internal/engine, queend/internal/store, queend/internal/scan,
+            queend/internal/traffic, queend/internal/delivery, queend/internal/retention, queend/internal/produce,
+            queend/internal/deadletter, queend/internal/consume, queend/internal/query, queend/internal/admin,
+            queend/internal/telemetry, queend/internal/keycheck, queend/internal/fsck]
+        api-jsonscan:
+          <<: *layer
+          files: ["!$test", "${base-path}/api/jsonscan/*.go"]
+        api-eventloop:
+          <<: *layer
+          files: ["!$test", "${base-path}/api/eventloop/*.go"]
+        api-transport:
+          <<: *layer
+          files: ["!$test", "${base-path}/api/internal/transport/*.go"]
+          allow: [queend/api/eventloop]
+        api-metrics:
+          <<: *layer
+          files: ["!$test", "${base-path}/api/internal/metrics/*.go"]
+          allow: [queend/log, queend/broker]
+        api-httpx:
+          <<: *layer
+          files: ["!$test", "${base-path}/api/internal/httpx/*.go"]
+          allow: [queend$, queend/auth, queend/broker, queend/api/jsonscan, queend/api/eventloop,
+            queend/api/internal/transport, queend/api/internal/metrics]
+        api-data:
+          <<: *layer
+          files: ["!$test", "${base-path}/api/internal/data/*.go"]
+          allow: [queend$, queend/segment, queend/broker, queend/api/jsonscan, queend/api/eventloop,
+            queend/api/internal/transport, queend/api/internal/httpx]
+        api-admin:
+          <<: *layer
+          files: ["!$test", "${base-path}/api/internal/admin/*.go"]
+          allow: [queend$, queend/backup, queend/broker, queend/api/jsonscan, queend/api/internal/transport,
+            queend/api/internal/httpx, queend/api/internal/data]
+        api-reports:
+          <<: *layer
+          files: ["!$test", "${base-path}/api/internal/reports/*.go"]
+          allow: [queend$, queend/broker, queend/api/internal/metrics, queend/api/internal/httpx,
+            queend/api/internal/admin]
+        api:
+          <<: *layer
+          files: ["!$test", "${base-path}/api/*.go"]
+          allow: [queend/auth, queend/broker, queend/api/eventloop, queend/api/internal/transport,
+            queend/api/internal/httpx, queend/api/internal/data, queend/api/internal/admin,
+            queend/api/internal/reports]
+        build:
+          <<: *layer
+          files: ["!$test", "${base-path}/internal/build/*.go"]
+        textfile:
+          <<: *layer
+          files: ["!$test", "${base-path}/internal/textfile/*.go"]
+        exit:
+          <<: *layer
+          files: ["!$test", "${base-path}/internal/exit/*.go"]
+          allow: [queend/broker]
+        config:
+          <<: *layer
+          files: ["!$test", "${base-path}/internal/config/*.go"]
+          allow: [queend/log, queend/auth, queend/broker, queend/api$, queend/internal/textfile]
+        server:
+          <<: *layer
+          files: ["!$test", "${base-path}/internal/server/*.go"]
+          allow: [queend/broker, queend/api$, queend/internal/build, queend/internal/exit, queend/internal/config]
+        cli:
+          <<: *layer
+          files: ["!$test", "${base-path}/internal/cli/*.go"]
+          allow: [queend$, queend/backup, queend/client, queend/broker, queend/internal/build,
+            queend/internal/textfile, queend/internal/exit, queend/internal/config, queend/internal/server]
+        cmd-queend:
+          <<: *layer
+          files: ["!$test", "${base-path}/cmd/queend/*.go"]
+          allow: [queend/internal/build, queend/internal/cli]
+        state-machine-does-no-io:
+          list-mode: lax
+          files: ["!$test", "${base-path}/internal/state/*.go", "${base-path}/index/*.go"]
+          deny:
+            - {pkg: os, desc: applying an event must not touch files}
+            - {pkg: syscall, desc: applying an event must not touch files}
+            - {pkg: net, desc: applying an event must not use the network}
+            - {pkg: time, desc: events carry their time}
+            - {pkg: math/rand, desc: events carry their ids}
+            - {pkg: crypto/rand, desc: events carry their ids}
     errcheck:
       check-blank: true
       exclude-functions:

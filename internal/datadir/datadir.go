@@ -68,7 +68,9 @@ func Open(path string) (*Dir, error) {
 }
 
 // Close releases the lock.
-func (d *Dir) Close() { d.lock.Close() }
+func (d *Dir) Close() {
+	_ = d.lock.Close() //nolint:errcheck // the file is never written
+}
 
 // prepare checks FORMAT and makes the directories.
 func (d *Dir) prepare() error {

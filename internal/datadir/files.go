@@ -76,8 +76,7 @@ func SyncDir(path string) error {
 	if err != nil {
 		return err
 	}
-	defer f.Close()
-	return f.Sync()
+	return errors.Join(f.Sync(), f.Close())
 }
 
 // WriteFile makes a small file appear whole and durable, or not at all.

@@ -51,5 +51,5 @@ func LockForReading(dir string) (unlock func(), err error) {
 	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
 		return nil, errors.Join(lockError(dir, err), f.Close())
 	}
-	return func() { f.Close() }, nil
+	return (&Dir{lock: f}).Close, nil
 }

@@ -120,7 +120,7 @@ func (d *dumper) group(g log.Group) error {
 		return err
 	}
 	for lsn, raw := range g.Records() {
-		timestamp, _ := state.RecordTimestamp(raw)
+		timestamp, _ := state.RecordTimestamp(raw) //nolint:errcheck // DecodeRecord reports it below
 		if err := d.item(g.Offset, "record", []Field{{"lsn", uint64(lsn)}, {"time", timeText(timestamp)}}); err != nil {
 			return err
 		}

@@ -43,7 +43,7 @@ func countRecords(path string, from int64) (items int64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	defer f.Close()
+	defer f.Close() //nolint:errcheck // only read from
 	var head [headSize]byte
 	for {
 		if _, err := f.ReadAt(head[:], from); err != nil {

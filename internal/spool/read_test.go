@@ -36,7 +36,7 @@ func FuzzSpoolFile(f *testing.F) {
 		if err != nil {
 			return
 		}
-		defer r.f.Close()
+		defer r.Close()
 		at := min(int64(len(Magic)), int64(len(file)))
 		for {
 			rec, damaged, err := r.Next()

@@ -63,7 +63,7 @@ func addFile(dir, path string, to BackupSink) error {
 	if err != nil {
 		return err
 	}
-	defer f.Close()
+	defer f.Close() //nolint:errcheck // only read from
 	st, err := f.Stat()
 	if err != nil {
 		return err
