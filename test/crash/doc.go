@@ -7,8 +7,23 @@
 // plus none, all, torn pieces or a random subset of the rest. It opens each image with a new
 // broker and compares the contents with the responses sent before the cut.
 //
-// The tests also make each disk operation fail once. The broker must report the error, and the
-// data it leaves is checked in the same way.
+// The cuts follow every step of a script of all kinds of requests, in each QUEEN_FSYNC mode, and
+// every step of the recoveries after them. Tiny limits keep flushes, merges and checkpoints
+// running throughout. Concurrent load is also cut at random moments, with some files syncing
+// slowly, and then continues from one of the images.
+//
+// An image must hold each acknowledged message once, at its offset, with its bytes and in request
+// order. Acked messages must not be delivered again, dead letters must be complete and unique,
+// repeated pushes must be duplicates, pushes and transactions must be atomic, and the offline
+// check must find no damage. In the weaker sync modes this applies to the responses that a sync
+// of the log has covered. Other writes may be lost, but only as a suffix of the log.
+//
+// The tests also make each disk operation fail once with an I/O error, and fill the disk at each
+// step. A failed write is half done, and the data of a failed sync never becomes durable, even if
+// a later sync succeeds. Writes also fail behind the kernel's write-back cache, which reports the
+// error only once. A failure in the log must end the process with exit code 5. The broker must
+// report any other error, except that of a stat or of closing a file that it only read, and
+// recover without a restart. The data it leaves is checked in the same way.
 //
 // These tests need root and /dev/fuse, and run only with QUEEND_CRASH=1:
 //
