@@ -16,19 +16,7 @@ import (
 // dayTime bounds the whole of a day.
 const dayTime = 3 * time.Minute
 
-// dayScript is the block of the page under the heading of the day.
-func dayScript(t *testing.T) string {
-	t.Helper()
-	_, rest, found := strings.Cut(read(t, "operations.md"), "\n## A day, as a script\n")
-	_, rest, begun := strings.Cut(rest, "\n```sh\n")
-	script, _, ended := strings.Cut(rest, "\n```\n")
-	if !found || !begun || !ended {
-		t.Fatal("operations.md has no script of a day")
-	}
-	return script
-}
-
-// TestADayOfOperations runs the script of operations.md as an operator would.
+// TestADayOfOperations runs ops/day.sh as an operator would.
 func TestADayOfOperations(t *testing.T) {
 	t.Parallel()
 	needTools(t, "bash", "curl", "openssl")
@@ -41,8 +29,8 @@ func TestADayOfOperations(t *testing.T) {
 roles hold
 up again
 the alert fires
-nothing that was answered is lost
-the backup has what was answered before it
+no acknowledged message is lost
+the backup has every message acknowledged before it
 identical
 `
 	if out := runDay(t, dir); out != want {
@@ -66,7 +54,7 @@ func runDay(t *testing.T, dir string) string {
 	port, other := harness.Port(t), harness.Port(t)
 	ctx, cancel := context.WithTimeout(t.Context(), dayTime)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, "bash", "--norc", "--noprofile", "-c", dayScript(t))
+	cmd := exec.CommandContext(ctx, "bash", "--norc", "--noprofile", "ops/day.sh")
 	cmd.Dir = dir
 	cmd.Env = []string{
 		"PATH=" + os.Getenv("PATH"), "HOME=" + dir, "LC_ALL=C", "TZ=UTC", "PORT=" + port, "OTHER_PORT=" + other,

@@ -117,7 +117,7 @@ func TestAlertsAndDashboardNameMetricsThereAre(t *testing.T) {
 }
 
 func TestEveryAlertIsExplained(t *testing.T) {
-	text := read(t, "operations.md")
+	text := read(t, "monitoring.md")
 	page, rules := map[string]bool{}, map[string]bool{}
 	for _, m := range regexp.MustCompile("(?m)^\\| `(Queend\\w+)` \\|").FindAllStringSubmatch(text, -1) {
 		page[m[1]] = true
@@ -134,7 +134,7 @@ func TestEveryAlertIsExplained(t *testing.T) {
 			}
 		}
 	}
-	compare(t, "operations.md", page, "alerts.yml", rules)
+	compare(t, "monitoring.md", page, "alerts.yml", rules)
 }
 
 func TestDashboardIsWhole(t *testing.T) {

@@ -15,8 +15,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: queend, instance: a}
             exp_annotations:
-              summary: "a does not answer."
-              action: The log of the process says why; its exit code says whether a restart helps.
+              summary: "a is not responding."
+              action: Check the process log for the cause. The exit code shows whether a restart will help.
       - {eval_time: 3m, alertname: QueendRestarts}
       - eval_time: 5m
         alertname: QueendRestarts
@@ -24,7 +24,7 @@ tests:
           - exp_labels: {severity: critical, instance: a}
             exp_annotations:
               summary: "a has started 3 times in 15 minutes."
-              action: Exit code 5 in its log is a disk that fails writes.
+              action: Check the exit codes. Code 5 means that writes to the disk fail.
       - {eval_time: 2m, alertname: QueendDamage}
       - eval_time: 3m
         alertname: QueendDamage
@@ -32,14 +32,14 @@ tests:
           - exp_labels: {severity: critical, instance: a}
             exp_annotations:
               summary: "a has read damaged bytes."
-              action: /health names files and places. Look at the disk, then stop the broker and run queend verify.
+              action: /health lists the files and positions. Check the disk, then stop the broker and run queend verify.
       - eval_time: 2m
         alertname: QueendDiskFull
         exp_alerts:
           - exp_labels: {severity: critical, instance: a}
             exp_annotations:
-              summary: "a refuses pushes, its disk is full."
-              action: Consume, shorten retention, or grow the disk.
+              summary: "a rejects pushes because its disk is full."
+              action: Consume the backlog, shorten retention or enlarge the disk.
       - {eval_time: 3m, alertname: QueendDiskFull}
   - interval: 1m
     input_series:
@@ -62,35 +62,35 @@ tests:
           - exp_labels: {severity: warning, instance: a}
             exp_annotations:
               summary: "The disk of a is 80% full."
-              action: At QUEEN_DISK_HIGH_PCT pushes are refused.
+              action: Free some space before usage reaches QUEEN_DISK_HIGH_PCT, where pushes are rejected.
       - eval_time: 16m
         alertname: QueendRefuses
         exp_alerts:
           - exp_labels: {severity: warning, instance: a, operation: push, reason: overloaded}
             exp_annotations:
-              summary: "a refuses push: overloaded."
-              action: The table of errors in the API page says what each reason means.
+              summary: "a rejects push: overloaded."
+              action: The table of errors in the API reference explains each reason.
       - eval_time: 16m
         alertname: QueendWriteBudgetFull
         exp_alerts:
           - exp_labels: {severity: warning, instance: a}
             exp_annotations:
               summary: "3 pushes wait for the write budget of a."
-              action: The disk does not keep up. After QUEEN_ADMIT_HOLD_MS they get 429.
+              action: The disk cannot keep up. Pushes that wait longer than QUEEN_ADMIT_HOLD_MS get 429.
       - eval_time: 16m
         alertname: QueendSlowDisk
         exp_alerts:
           - exp_labels: {severity: warning, instance: a}
             exp_annotations:
               summary: "One sync in a hundred takes 260.8ms on a."
-              action: Every answer to a write waits for one.
+              action: Check the disk. Every write waits for a sync before it is acknowledged.
       - eval_time: 16m
         alertname: QueendNoCheckpoint
         exp_alerts:
           - exp_labels: {severity: warning, instance: a}
             exp_annotations:
               summary: "a has made no checkpoint for 46m 0s, and its log grows."
-              action: The log of the process says what failed. The next start will take long.
+              action: Check the process log for the failure. The next start will be slow.
   - interval: 1m
     input_series:
       - {series: 'queen_file_buffer_failed{instance="a"}', values: "2x80"}
@@ -110,7 +110,7 @@ tests:
           - exp_labels: {severity: warning, instance: a}
             exp_annotations:
               summary: "2 records of the spool of a could not be pushed."
-              action: GET /api/v1/system/maintenance counts them, the log of the process names the files.
+              action: GET /api/v1/system/maintenance counts them, and the process log names the files.
       - {eval_time: 59m, alertname: QueendMaintenanceLeftOn}
       - eval_time: 61m
         alertname: QueendMaintenanceLeftOn
@@ -118,7 +118,7 @@ tests:
           - exp_labels: {severity: warning, instance: a}
             exp_annotations:
               summary: "Push maintenance of a has been on for an hour."
-              action: Pushes go to the spool and are not delivered.
+              action: Switch it off when the work is done. Until then, pushes are spooled and not delivered.
       - {eval_time: 30m, alertname: QueendDeadLetters}
       - eval_time: 16m
         alertname: QueendConsumersBehind
@@ -126,14 +126,14 @@ tests:
           - exp_labels: {severity: warning, instance: a, queue: bills, stat: max}
             exp_annotations:
               summary: "Messages of bills are delivered more than a minute after their push."
-              action: queend groups shows who is behind.
+              action: queend groups shows which groups are lagging.
       - eval_time: 16m
         alertname: QueendNobodyConsumes
         exp_alerts:
           - exp_labels: {severity: warning, instance: a, queue: bills}
             exp_annotations:
-              summary: "Queue bills is pushed to and nothing is delivered."
-              action: Are its consumers running, or are pops paused?
+              summary: "Queue bills receives pushes but delivers nothing."
+              action: Check that its consumers are running and that pop maintenance is off.
       - eval_time: 16m
         alertname: QueendConnectionsRunOut
         exp_alerts:
@@ -167,7 +167,7 @@ tests:
           - exp_labels: {severity: warning, instance: a, operation: flush}
             exp_annotations:
               summary: "flush failed on a in the last 15 minutes."
-              action: The work is repeated, but the disk may be failing. The log of the process has the error.
+              action: The work is retried, but the disk may be failing. The process log has the error.
       - {eval_time: 20m, alertname: QueendStorageErrors}
   - interval: 1m
     input_series:

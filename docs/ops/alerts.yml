@@ -1,5 +1,5 @@
-# Alerts for queend. Rename the job if yours has another name, and look at the
-# thresholds: what is late or full depends on what you send.
+# Alerts for queend. Change the job name if yours differs, and adjust the
+# thresholds to your load.
 groups:
   - name: queend
     rules:
@@ -8,20 +8,20 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} does not answer."
-          action: The log of the process says why; its exit code says whether a restart helps.
+          summary: "{{ $labels.instance }} is not responding."
+          action: Check the process log for the cause. The exit code shows whether a restart will help.
       - alert: QueendRestarts
         expr: resets(queen_uptime_seconds[15m]) > 2
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has started {{ $value }} times in 15 minutes."
-          action: Exit code 5 in its log is a disk that fails writes.
+          action: Check the exit codes. Code 5 means that writes to the disk fail.
       - alert: QueendDamage
         expr: queend_damage_found > 0
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has read damaged bytes."
-          action: /health names files and places. Look at the disk, then stop the broker and run queend verify.
+          action: /health lists the files and positions. Check the disk, then stop the broker and run queend verify.
       - alert: QueendStorageFailing
         expr: queend_storage_failing == 1
         for: 1m
@@ -34,7 +34,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.operation }} failed on {{ $labels.instance }} in the last 15 minutes."
-          action: The work is repeated, but the disk may be failing. The log of the process has the error.
+          action: The work is retried, but the disk may be failing. The process log has the error.
       - alert: QueendWrongEncryptionKey
         expr: queend_encryption_key_mismatch == 1
         labels: {severity: critical}
@@ -45,56 +45,56 @@ groups:
         expr: queen_raft_storage_full == 1
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} refuses pushes, its disk is full."
-          action: Consume, shorten retention, or grow the disk.
+          summary: "{{ $labels.instance }} rejects pushes because its disk is full."
+          action: Consume the backlog, shorten retention or enlarge the disk.
       - alert: QueendDiskFills
         expr: queend_disk_used_ratio > 0.75
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "The disk of {{ $labels.instance }} is {{ $value | humanizePercentage }} full."
-          action: At QUEEN_DISK_HIGH_PCT pushes are refused.
+          action: Free some space before usage reaches QUEEN_DISK_HIGH_PCT, where pushes are rejected.
       - alert: QueendRefuses
         expr: sum by (instance, operation, reason) (rate(queend_refused_total{reason=~"overloaded|storage_full|timeout|internal|maintenance"}[5m])) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} refuses {{ $labels.operation }}: {{ $labels.reason }}."
-          action: The table of errors in the API page says what each reason means.
+          summary: "{{ $labels.instance }} rejects {{ $labels.operation }}: {{ $labels.reason }}."
+          action: The table of errors in the API reference explains each reason.
       - alert: QueendWriteBudgetFull
         expr: queen_raft_admit_waiting > 0
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} pushes wait for the write budget of {{ $labels.instance }}."
-          action: The disk does not keep up. After QUEEN_ADMIT_HOLD_MS they get 429.
+          action: The disk cannot keep up. Pushes that wait longer than QUEEN_ADMIT_HOLD_MS get 429.
       - alert: QueendSlowDisk
         expr: histogram_quantile(0.99, sum by (instance, le) (rate(queen_raft_log_fsync_seconds_bucket[5m]))) > 0.1
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "One sync in a hundred takes {{ $value | humanizeDuration }} on {{ $labels.instance }}."
-          action: Every answer to a write waits for one.
+          action: Check the disk. Every write waits for a sync before it is acknowledged.
       - alert: QueendNoCheckpoint
         expr: queend_checkpoint_age_seconds > 1800 and queend_log_disk_bytes > 2e9
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has made no checkpoint for {{ $value | humanizeDuration }}, and its log grows."
-          action: The log of the process says what failed. The next start will take long.
+          action: Check the process log for the failure. The next start will be slow.
       - alert: QueendSpoolRecordsSetAside
         expr: queen_file_buffer_failed > 0
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} records of the spool of {{ $labels.instance }} could not be pushed."
-          action: GET /api/v1/system/maintenance counts them, the log of the process names the files.
+          action: GET /api/v1/system/maintenance counts them, and the process log names the files.
       - alert: QueendMaintenanceLeftOn
         expr: queen_maintenance_mode_enabled == 1
         for: 1h
         labels: {severity: warning}
         annotations:
           summary: "Push maintenance of {{ $labels.instance }} has been on for an hour."
-          action: Pushes go to the spool and are not delivered.
+          action: Switch it off when the work is done. Until then, pushes are spooled and not delivered.
       - alert: QueendDeadLetters
         expr: delta(queen_dlq_depth_by_queue[15m]) > 0
         labels: {severity: warning}
@@ -107,14 +107,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Messages of {{ $labels.queue }} are delivered more than a minute after their push."
-          action: queend groups shows who is behind.
+          action: queend groups shows which groups are lagging.
       - alert: QueendNobodyConsumes
         expr: queen_queue_push_messages_per_minute > 0 and queen_queue_pop_messages_per_minute == 0
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "Queue {{ $labels.queue }} is pushed to and nothing is delivered."
-          action: Are its consumers running, or are pops paused?
+          summary: "Queue {{ $labels.queue }} receives pushes but delivers nothing."
+          action: Check that its consumers are running and that pop maintenance is off.
       - alert: QueendConnectionsRunOut
         expr: process_open_fds{job="queend"} / process_max_fds{job="queend"} > 0.8
         for: 5m
