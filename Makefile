@@ -42,7 +42,7 @@ CRASH_TIME  ?= 5m
 CRASH_SEED  ?=
 
 .PHONY: help build release run clean test test-all test-race test-broker test-broker-race lint api-check
-.PHONY: fuzz conformance faults crash crash-short linear stress deps deps-bench
+.PHONY: golden fuzz conformance faults crash crash-short linear stress deps deps-bench
 .PHONY: bench-tool bench bench-quick bench-soak bench-page bench-real crash-real bench-ratio bench-bounds
 
 # Many tests and all benchmarks measure time, so make -j must not run two targets at once.
@@ -94,6 +94,13 @@ lint: api-check ## run api-check and golangci-lint (errcheck only on lines chang
 
 api-check: ## check that the exported Go API is compatible with that of the commit RELEASED
 	$(GO) run -C test/compat . $(RELEASED)
+
+golden: ## rewrite the golden files, api/openapi.json and the table of settings; review the diff
+	$(GO) test ./internal/state -run 'NeverChange' -update
+	$(GO) test ./internal/fsck ./broker -run 'NeverChange' -update
+	$(GO) test ./internal/cli -run Golden -update
+	$(GO) test ./api -run OpenAPI -update
+	$(GO) test ./docs -run TestConfigurationLists -update
 
 fuzz: ## run every fuzz target for FUZZTIME (a duration, or a number of runs such as 1000x)
 	@set -e; for file in $$(grep -rl --include='*_test.go' '^func Fuzz' . | sort); do \

@@ -13,6 +13,7 @@ import (
 )
 
 func TestStateSurvivesAKillAtAnyStepOfTheStorage(t *testing.T) {
+	t.Parallel()
 	for seed := range uint64(4) {
 		c := newClock()
 		b := openTest(t, testConfig(t.TempDir(), c))
@@ -71,6 +72,7 @@ func (w *world) storageWork(t *testing.T) {
 }
 
 func TestStateSurvivesARestart(t *testing.T) {
+	t.Parallel()
 	for seed := range uint64(6) {
 		c := newClock()
 		dir := t.TempDir()

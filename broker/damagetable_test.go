@@ -145,6 +145,7 @@ var kinds = []string{"FORMAT", "LOCK", "wal/clean", "wal/0*/*", "segments/*", "c
 // reports it, verify and a dry repair change nothing; a repair loses what it
 // says.
 func TestEveryDamageOfEveryFile(t *testing.T) {
+	t.Parallel()
 	r, want := everyKind(t)
 	outcomes := map[string]int{}
 	for _, kind := range kinds {

@@ -67,6 +67,7 @@ func (r *rig) wantKeysFit(fit bool, keys ...byte) {
 }
 
 func TestAWrongOrMissingKeyIsNoticedAtTheStart(t *testing.T) {
+	t.Parallel()
 	for name, store := range map[string]func(r *rig){
 		"message": func(r *rig) { r.push("a") },
 		"between plaintext messages": func(r *rig) {

@@ -154,6 +154,7 @@ func TestF8AWrongPlaceOfARunIsNeverReadAsMessages(t *testing.T) {
 // wrong checksum the older checkpoint has everything, with the right one it is
 // a refusal or everything.
 func TestF8AWrongPlaceOfACheckpointLosesNothing(t *testing.T) {
+	t.Parallel()
 	r := positions(t)
 	fields := map[string]int{"serial": 12, "base": 20, "prev": 28, "lsn": 36, "durable": -20, "size": -12}
 	for name, at := range fields {

@@ -80,6 +80,7 @@ func TestACrashLosesOnlyTheFiguresOfTheLastMinute(t *testing.T) {
 }
 
 func TestOldTrafficIsReadFromTheHistoryUntilItsDaysAreOver(t *testing.T) {
+	t.Parallel()
 	r := historyRig(t, withHistory(3))
 	for range 3 * 24 { // each hour three messages, in different minutes
 		for range 3 {

@@ -131,6 +131,7 @@ func (l *lane1) lookupModel(txn string, since int64, lo, hi queend.Offset) store
 }
 
 func TestAFinderAgreesWithAPlainList(t *testing.T) {
+	t.Parallel()
 	for _, cache := range []int64{1, 3000, 1 << 20} {
 		for seed := range uint64(3) {
 			c := newClock()

@@ -13,6 +13,7 @@ import (
 // A merge makes runs longer, and ids quicker to find. It must not copy what has
 // nothing to gain.
 func TestFilesAreNotMergedForNothing(t *testing.T) {
+	t.Parallel()
 	r := rand.New(rand.NewPCG(1, 2))
 	noise := func(bytes int) []byte {
 		b := []byte{'"'}

@@ -70,6 +70,7 @@ func TestRepairOfAHealthyDirectoryDoesNothing(t *testing.T) {
 // starts, and is what it was unless the repair named a loss. Nothing changes
 // where no repair is known.
 func TestRepairLosesOnlyWhatItSays(t *testing.T) {
+	t.Parallel()
 	c := newClock()
 	dir, want := storedWorld(t, c)
 	var names []string

@@ -74,8 +74,8 @@ func TestSpooledPushesComeInOrderOnceMaintenanceEnds(t *testing.T) {
 	if m := got.Messages[3]; m.ID != minted.ID || string(m.Producer) != "me" || string(m.Payload) != `""` {
 		t.Errorf("the minted message came as %+v, want id %s", m, minted.ID)
 	}
-	if files, _ := r.b.spool.Files(); len(files) != 0 {
-		t.Errorf("spool files %v are left", files)
+	if files, err := r.b.spool.Files(); err != nil || len(files) != 0 {
+		t.Errorf("spool files %v are left; %v", files, err)
 	}
 }
 

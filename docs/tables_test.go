@@ -264,7 +264,7 @@ func compare(t *testing.T, aName string, a map[string]bool, bName string, b map[
 
 func TestLinksLeadSomewhere(t *testing.T) {
 	link := regexp.MustCompile(`\]\(([^)#\s]*)(#[^)\s]*)?\)`)
-	for _, path := range append(pages(t), "../ARCHITECTURE.md", "../CHANGELOG.md") {
+	for _, path := range append(pages(t), "../ARCHITECTURE.md", "../CONTRIBUTING.md", "../CHANGELOG.md") {
 		for _, m := range link.FindAllStringSubmatch(read(t, path), -1) {
 			if strings.Contains(m[1], "://") {
 				continue
@@ -303,4 +303,18 @@ func read(t *testing.T, path string) string {
 		t.Fatal(err)
 	}
 	return string(text)
+}
+
+// ARCHITECTURE.md and CONTRIBUTING.md point to source files, and to declarations in them.
+func TestTheCodeThatContributorPagesNameExists(t *testing.T) {
+	text := read(t, "../ARCHITECTURE.md") + read(t, "../CONTRIBUTING.md")
+	mentions := regexp.MustCompile("(?:`\\w+\\.(\\w+)` in )?`((?:\\w+/)+\\w+\\.go)`").FindAllStringSubmatch(text, -1)
+	if len(mentions) == 0 {
+		t.Fatal("the pages name no source file")
+	}
+	for _, m := range mentions {
+		if source := read(t, "../"+m[2]); m[1] != "" && !strings.Contains(source, ") "+m[1]+"(") {
+			t.Errorf("%s has no method %s", m[2], m[1])
+		}
+	}
 }
