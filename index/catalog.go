@@ -77,3 +77,32 @@ func (c *Catalog) countExpired(run *Run, start queend.Offset) {
 		f.Dead += max(int64(run.Bytes)-idBytes*int64(run.Last-run.First+1), 0)
 	}
 }
+
+// Assess completes a run that a flush or a merge has just added to the runs of a
+// partition. It copies the id range, which is not logged, and counts the run as whole if
+// merging it would gain nothing. mergeFan is how many files a merge combines.
+func (c *Catalog) Assess(runs Runs, written *Run, flushed bool, mergeFan int) {
+	i := runs.At(written.First)
+	if i == len(runs) || runs[i].File != written.File || runs[i].Pos != written.Pos {
+		return
+	}
+	runs[i].Low, runs[i].High = written.Low, written.High
+	// In a partition that is written rarely, no merge would join a flushed run to the one
+	// before it. File numbers say nothing of the kind about merged runs.
+	alone := flushed && (i == 0 || runs[i-1].File+queend.FileID(mergeFan) <= runs[i].File)
+	if alone || isWhole(runs, i) {
+		c.Files[written.File].Whole++
+	}
+}
+
+// wholeRun is the size from which a run reads as fast as a part of a longer one.
+const wholeRun = 64 << 10
+
+// isWhole reports whether a run is long, and its ids mostly follow those of the run before
+// it, so that few lookups have to search both.
+func isWhole(runs Runs, i int) bool {
+	if runs[i].Bytes < wholeRun || runs[i].High == 0 {
+		return false
+	}
+	return i == 0 || runs[i-1].High != 0 && runs[i].Low > runs[i-1].Low/2+runs[i-1].High/2
+}

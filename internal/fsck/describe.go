@@ -167,11 +167,11 @@ func describeEntry(entry []byte) (kind string, fields []Field, err error) {
 	return kind, fields, nil
 }
 
-// anyQueue makes a queue of which only the number is known.
+// anyQueue creates a queue of which only the number is known.
 func anyQueue(s *state.State, id queend.QueueID) {
-	s.Queues[id] = &state.Queue{
-		ID: id, Groups: map[string]*state.Group{},
-	}
+	rec := state.NewRecord(0)
+	rec.Add(&state.QueueSet{ID: id})
+	s.ApplyRecord(rec.Encoder.Buf)
 }
 
 // describeLoaded gives what loading one image has made.
