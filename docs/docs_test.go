@@ -161,7 +161,7 @@ func TestSessions(t *testing.T) {
 
 func (p *page) run(t *testing.T) {
 	needTools(t, "bash", "curl")
-	for _, tool := range []string{"openssl", "tar", "gzip"} {
+	for _, tool := range []string{"jq", "openssl", "tar", "gzip"} {
 		if slices.ContainsFunc(p.parts, func(c part) bool { return strings.Contains(c.script(), tool+" ") }) {
 			needTools(t, tool)
 		}
