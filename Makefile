@@ -154,9 +154,9 @@ bench-soak: build bench-tool ## run for 30 minutes at 60 % of the maximum rate; 
 	./bin/bench run -rows 13 -out bench-report/soak -limit 1h
 
 comma := ,
-bench-page: bench-tool ## write the results of bench and bench-soak into docs/benchmarks.md
+bench-page: bench-tool ## write the results of bench and bench-soak into docs/benchmark-results.md
 	./bin/bench report -in bench-report/results.jsonl$(addprefix $(comma),$(wildcard bench-report/soak/results.jsonl)) \
-	  -page docs/benchmarks.md -plots docs/benchmarks
+	  -page docs/benchmark-results.md -plots docs/benchmarks
 
 bench-real: deps build bench-tool ## push, consume, dead-letter and replay 13,000 real records
 	./bin/bench real

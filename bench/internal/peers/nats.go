@@ -92,7 +92,7 @@ func (p *natsPeer) Promise() string {
 	} else {
 		text += "; the messages of a batch are published at once and all acknowledgements awaited"
 	}
-	text += fmt.Sprintf("; one server, file storage, 1 replica, the lanes are subjects of %d stream(s); no duplicate window is used; pull consumers that ask ahead, one ack per message", p.mode.streams())
+	text += fmt.Sprintf("; one server, file storage, 1 replica, the partitions are subjects of %d stream(s); no duplicate window is used; pull consumers that ask ahead, one ack per message", p.mode.streams())
 	if p.mode.confirmed {
 		return text + ", those of a batch sent at once and all confirmed by the server"
 	}

@@ -134,7 +134,7 @@ func postgresReady(ctx context.Context, addr string) bool {
 }
 
 func (p *postgresPeer) Promise() string {
-	return "an insert is answered after its commit is synced (fsync on, synchronous_commit on), which commits that wait at the same moment share; a batch is one INSERT of arrays, prepared, one transaction; consumers delete the oldest rows that are not locked (FOR UPDATE SKIP LOCKED) and commit once they are done with them; no order of a lane between consumers, no detection of duplicates; autovacuum on, shared_buffers 1 GB, max_wal_size 8 GB"
+	return "an insert is answered after its commit is synced (fsync on, synchronous_commit on), which commits that wait at the same moment share; a batch is one INSERT of arrays, prepared, one transaction; consumers delete the oldest rows that are not locked (FOR UPDATE SKIP LOCKED) and commit once they are done with them; no order within a partition across consumers, no detection of duplicates; autovacuum on, shared_buffers 1 GB, max_wal_size 8 GB"
 }
 
 func (p *postgresPeer) Server() *process.Process { return p.process }
@@ -212,7 +212,7 @@ func (p *postgresProducer) Push(items []load.Slot, at int64) error {
 
 func (p *postgresPeer) Consumer(ctx context.Context, _ int, how load.Consumption) (load.Consumer, error) {
 	if how.Pinned {
-		return nil, &load.MissingError{Why: "a table has no consumers that wait for one lane each"}
+		return nil, &load.MissingError{Why: "a table has no consumers that wait for one partition each"}
 	}
 	c, err := p.connect(ctx)
 	if err != nil {
