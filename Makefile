@@ -127,9 +127,11 @@ linear: test-broker ## check that histories of concurrent clients are linearizab
 stress: ## run all kinds of requests concurrently with the race detector, for STRESS_TIME
 	STRESS_TIME=$(STRESS_TIME) STRESS_SEED=$(STRESS_SEED) $(RACE) $(GOTEST) -race -timeout 0 -run '^TestStress$$' -v ./test/linear
 
-deps: ## install iso-codes (test records), strace and promtool from Debian if they are missing (needs root)
+deps: ## install iso-codes (test records), jq, strace and promtool from Debian if they are missing (needs root)
 	@test -d /usr/share/iso-codes/json || { apt-get update -qq && apt-get install -y -qq iso-codes; } || \
 	  echo "iso-codes is missing: the tests that push its records are skipped"
+	@command -v jq >/dev/null || { apt-get update -qq && apt-get install -y -qq jq; } || \
+	  echo "jq is missing: the examples of the pages that use it are skipped"
 	@command -v strace >/dev/null || { apt-get update -qq && apt-get install -y -qq strace; } || \
 	  echo "strace is missing: the tests that trace system calls are skipped"
 	@command -v promtool >/dev/null || { cd $$(mktemp -d) && apt-get update -qq && apt-get download -qq -o APT::Sandbox::User=root prometheus && \
