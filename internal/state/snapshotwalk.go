@@ -11,10 +11,9 @@ func (s *State) BeginSnapshot() (entries []byte) {
 	return e.Buf
 }
 
-// WalkSnapshot encodes the state as it was at BeginSnapshot: all of it if full is set, or
-// else the changes since the last checkpoint. After every step entities it passes the
-// entries so far to pause, which may release the lock but must not keep them. It returns
-// the last entries.
+// WalkSnapshot encodes the state as it was at BeginSnapshot: all of it if full is set, or else the
+// changes since the last checkpoint. After each step entities it passes the entries so far to
+// pause, which may release the lock but must not keep them. It returns the remaining entries.
 func (s *State) WalkSnapshot(full bool, step int, pause func(entries []byte)) (rest []byte) {
 	var spare []byte
 	w := &walk{state: s, every: step, pause: func() {
@@ -33,12 +32,11 @@ func (s *State) WalkSnapshot(full bool, step int, pause func(entries []byte)) (r
 // EndSnapshot ends a checkpoint. If it was not saved, its changes go into the next one.
 func (s *State) EndSnapshot(saved bool) { s.tracker.finish(saved) }
 
-// walk is the walker's place: the lists or maps it still has to go through.
-// visit saves one record; between two of them pause may give up the lock.
+// walk saves the entities that no event has touched since the snapshot began.
 type walk struct {
 	state *State
 	pause func()
-	every int // records that one hold of the lock looks at
+	every int // entities between two pauses
 	steps int
 }
 
@@ -49,61 +47,42 @@ func (w *walk) step() {
 	}
 }
 
-// everything saves all records that the touch functions have not saved yet.
-// Ranging over a map stays sound though the map changes during the pauses:
-// what is there all along is met once, and what goes was touched before.
+// everything saves all entities. The maps may change during a pause, which is safe: an entity that
+// stays is visited once, and one that is removed was saved when it was touched.
 func (w *walk) everything() {
-	t, s := &w.state.tracker, w.state
+	s := w.state
 	for _, q := range s.Queues {
-		if t.markSaved(&q.epoch) {
-			q.snapshot(&t.entries)
-		}
-		w.step()
+		save(w, &q.epoch, true, q.snapshot, nil)
 	}
 	for p := range s.Partitions.All() {
-		if t.markSaved(&p.epoch) {
-			s.snapshotPartition(&t.entries, p)
-		}
-		w.step()
+		save(w, &p.epoch, true, func(e *codec.Encoder) { s.snapshotPartition(e, p) }, nil)
 	}
 	for _, g := range s.Groups {
-		if t.markSaved(&g.epoch) {
-			g.snapshot(&t.entries)
-		}
-		w.step()
+		save(w, &g.epoch, true, g.snapshot, nil)
 	}
 	for _, l := range s.Labels {
-		if t.markSaved(&l.epoch) {
-			l.snapshot(&t.entries)
-		}
-		w.step()
+		save(w, &l.epoch, true, l.snapshot, nil)
 	}
-	// In order, because that is how a start rebuilds the index fastest.
+	// In order, because loading them in order is fastest.
 	for some := s.DeadLetterIndex.After(nil, WalkStep); len(some) > 0; some = s.DeadLetterIndex.After(some[len(some)-1], WalkStep) {
 		for _, l := range some {
-			if t.markSaved(&l.epoch) {
-				l.snapshot(&t.entries)
-			}
-			w.step()
+			save(w, &l.epoch, true, l.snapshot, nil)
 		}
 	}
 	for _, f := range s.Catalog.Files {
-		if t.markSaved(&f.Epoch) {
-			snapshotFile(&t.entries, f)
-		}
-		w.step()
+		save(w, &f.Epoch, true, func(e *codec.Encoder) { snapshotFile(e, f) }, nil)
 	}
 }
 
-// difference saves the records that changed since the last checkpoint, and a
-// tombstone for each that is gone.
+// difference saves the entities that changed since the last checkpoint, and a tombstone for each
+// that was removed.
 func (w *walk) difference() {
 	s, c := w.state, &w.state.tracker.held
 	for _, q := range c.queues {
 		save(w, &q.epoch, s.Queues[q.ID] == q, q.snapshot, &QueueGone{q.ID})
 	}
 	for _, id := range c.partitions {
-		// One that is gone is in c.gone, or went after the cut and was saved then.
+		// A removed partition is in c.gone, or was saved when it was removed after the cut.
 		if p := s.Partitions.Get(id); p != nil {
 			save(w, &p.epoch, true, func(e *codec.Encoder) { s.snapshotPartition(e, p) }, nil)
 		}
@@ -125,10 +104,10 @@ func (w *walk) difference() {
 	}
 }
 
-// WalkStep is the usual walk.every.
+// WalkStep is the default number of entities that WalkSnapshot saves between two pauses.
 const WalkStep = 512
 
-// save writes the image of a record that lives, or its tombstone.
+// save encodes the snapshot of an entity, or its tombstone, unless it was saved already.
 func save(w *walk, epoch *uint32, lives bool, snapshot func(*codec.Encoder), gone Event) {
 	t := &w.state.tracker
 	if t.markSaved(epoch) {

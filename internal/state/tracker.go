@@ -6,36 +6,33 @@ import (
 	"queend/internal/codec"
 )
 
-// dirtyTracker makes checkpoints sharp: what it collects is the state exactly as
-// it was after the record of one LSN, though the state goes on changing.
+// dirtyTracker uses copy-on-write to snapshot the state at one LSN while writes continue.
 //
-// Epochs are even numbers. A record carries the epoch in which it last
-// changed, or that epoch plus one once the checkpoint that ended it has saved
-// the record; zero is a record that is just being created, and 1 one that
-// boot loaded. cut begins a new epoch. From then on the image of a record
-// goes to the checkpoint either when it is first touched, before it changes,
-// or when the walker comes by, whichever is first.
+// A cut begins a checkpoint and a new epoch. After it, each entity is saved exactly once: before
+// an event first changes it, or when the walk reaches it, whichever comes first.
+//
+// Epochs are even numbers. An entity carries the epoch in which it last changed, or the odd number
+// before the current epoch once the walk has saved it. Zero marks an entity that is being created,
+// and 1 an entity that was loaded from a checkpoint.
 type dirtyTracker struct {
-	epoch   uint32        // current, even
-	cutting bool          // records of older epochs still have to be saved
-	entries codec.Encoder // saved and not yet fetched by the writer of the checkpoint
-	changed changes       // what changed since the last finished checkpoint, or is gone
-	held    changes       // the same up to the cut, while a checkpoint is made
+	epoch   uint32        // the current epoch
+	cutting bool          // a checkpoint is in progress, and not all is saved
+	entries codec.Encoder // saved, but not yet written to the checkpoint file
+	changed changes       // since the last cut
+	held    changes       // up to the cut of the checkpoint in progress
 }
 
-// changes lists records. One that changed in several epochs is listed in
-// each.
+// changes lists changed and removed entities, once for each epoch in which they changed.
 type changes struct {
 	queues      []*Queue
 	partitions  []queend.PartitionID
-	gone        []*Partition // of them
+	gone        []*Partition // removed ones, which the table no longer finds
 	groups      []*Group
 	labels      []*Label
 	deadLetters []*DeadLetter
 	files       []*index.File
 }
 
-// append adds all of other.
 func (c *changes) append(other *changes) {
 	c.queues = append(c.queues, other.queues...)
 	c.partitions = append(c.partitions, other.partitions...)
@@ -51,19 +48,7 @@ const (
 	firstEpoch  uint32 = 2
 )
 
-// markChanged reports whether a record is about to change for the first time in
-// this epoch, and moves it to it. save says that its image has to be saved
-// before.
-func (t *dirtyTracker) markChanged(epoch *uint32) (first, save bool) {
-	if *epoch == t.epoch {
-		return false, false
-	}
-	save = t.cutting && *epoch != 0 && *epoch <= t.epoch-2
-	*epoch = t.epoch
-	return true, save
-}
-
-// markSaved reports whether the walker still has to save a record, and marks it.
+// markSaved reports whether the walk still has to save an entity, and marks it as saved.
 func (t *dirtyTracker) markSaved(epoch *uint32) bool {
 	if *epoch > t.epoch-2 {
 		return false
@@ -72,7 +57,7 @@ func (t *dirtyTracker) markSaved(epoch *uint32) bool {
 	return true
 }
 
-// cut ends the epoch: what changes from now on is not in the checkpoint.
+// cut ends the epoch. Later changes are not part of the checkpoint.
 func (t *dirtyTracker) cut() {
 	t.epoch += 2
 	t.cutting = true
@@ -81,8 +66,7 @@ func (t *dirtyTracker) cut() {
 	t.changed = changes{}
 }
 
-// finish ends a checkpoint. After one that failed its changes count as not
-// saved.
+// finish ends a checkpoint. If it failed, its changes count as unsaved again.
 func (t *dirtyTracker) finish(saved bool) {
 	t.cutting = false
 	t.entries = codec.Encoder{}
@@ -93,74 +77,41 @@ func (t *dirtyTracker) finish(saved bool) {
 	t.held = changes{}
 }
 
-// take returns the images saved so far. The slice is the caller's; in exchange
-// the memory of room is used for the next ones.
+// take returns the entries saved so far, and collects the next ones in buf.
 func (t *dirtyTracker) take(buf []byte) []byte {
 	taken := t.entries.Buf
 	t.entries = codec.Encoder{Buf: buf[:0]}
 	return taken
 }
 
-// The touch functions are called by apply before it changes a record, also
-// when it creates or deletes one.
+// Apply must call a touch method before it changes or deletes an entity, and when it creates one.
 
-func (s *State) touchQueue(q *Queue) {
-	first, save := s.tracker.markChanged(&q.epoch)
-	if save {
-		q.snapshot(&s.tracker.entries)
-	}
-	if first {
-		s.tracker.changed.queues = append(s.tracker.changed.queues, q)
-	}
-}
-
-func (s *State) touchPartition(p *Partition) {
-	first, save := s.tracker.markChanged(&p.epoch)
-	if save {
-		s.snapshotPartition(&s.tracker.entries, p)
-	}
-	if first {
-		s.tracker.changed.partitions = append(s.tracker.changed.partitions, p.ID)
-	}
-	s.Observer.PartitionChanging(p)
-}
-
-func (s *State) touchGroup(g *Group) {
-	first, save := s.tracker.markChanged(&g.epoch)
-	if save {
-		g.snapshot(&s.tracker.entries)
-	}
-	if first {
-		s.tracker.changed.groups = append(s.tracker.changed.groups, g)
-	}
-}
-
-func (s *State) touchLabel(l *Label) {
-	first, save := s.tracker.markChanged(&l.epoch)
-	if save {
-		l.snapshot(&s.tracker.entries)
-	}
-	if first {
-		s.tracker.changed.labels = append(s.tracker.changed.labels, l)
-	}
-}
+func (s *State) touchQueue(q *Queue) { touch(s, &q.epoch, &s.tracker.changed.queues, q, q.snapshot) }
+func (s *State) touchGroup(g *Group) { touch(s, &g.epoch, &s.tracker.changed.groups, g, g.snapshot) }
+func (s *State) touchLabel(l *Label) { touch(s, &l.epoch, &s.tracker.changed.labels, l, l.snapshot) }
 
 func (s *State) touchDeadLetter(l *DeadLetter) {
-	first, save := s.tracker.markChanged(&l.epoch)
-	if save {
-		l.snapshot(&s.tracker.entries)
-	}
-	if first {
-		s.tracker.changed.deadLetters = append(s.tracker.changed.deadLetters, l)
-	}
+	touch(s, &l.epoch, &s.tracker.changed.deadLetters, l, l.snapshot)
 }
 
 func (s *State) touchFile(f *index.File) {
-	first, save := s.tracker.markChanged(&f.Epoch)
-	if save {
-		snapshotFile(&s.tracker.entries, f)
+	touch(s, &f.Epoch, &s.tracker.changed.files, f, func(e *codec.Encoder) { snapshotFile(e, f) })
+}
+
+func (s *State) touchPartition(p *Partition) {
+	touch(s, &p.epoch, &s.tracker.changed.partitions, p.ID, func(e *codec.Encoder) { s.snapshotPartition(e, p) })
+	s.Observer.PartitionChanging(p)
+}
+
+// touch handles the first change of an entity in the current epoch. It lists the entity as
+// changed, and saves it first if the checkpoint in progress still needs it.
+func touch[T any](s *State, epoch *uint32, changed *[]T, entity T, snapshot func(*codec.Encoder)) {
+	t := &s.tracker
+	if *epoch == t.epoch {
+		return
 	}
-	if first {
-		s.tracker.changed.files = append(s.tracker.changed.files, f)
+	if t.cutting && *epoch != 0 && *epoch <= t.epoch-2 {
+		snapshot(&t.entries)
 	}
+	*epoch, *changed = t.epoch, append(*changed, entity)
 }
