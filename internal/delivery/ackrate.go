@@ -2,14 +2,14 @@ package delivery
 
 import "queend/internal/state"
 
-// AckRate estimates how many messages per second a group acks: counts of
-// the current second and of the one before.
+// AckRate estimates how many messages a group acks per second, from the counts of the current and
+// the previous second. Autopilot sizes batches by it.
 type ackRate struct {
 	second        int64
 	count, before int64
 }
 
-// Add counts n acked messages at now, microseconds.
+// Add counts n acked messages.
 func (s *ackRate) Add(now, n int64) {
 	s.advance(now / state.Second)
 	s.count += n
@@ -27,7 +27,7 @@ func (s *ackRate) advance(second int64) {
 	s.second, s.count = second, 0
 }
 
-// PerSecond is the higher of the two counts; 0 when cold.
+// PerSecond returns the higher of the two counts.
 func (s *ackRate) PerSecond(now int64) int64 {
 	s.advance(now / state.Second)
 	return max(s.count, s.before)

@@ -2,20 +2,20 @@ package delivery
 
 import "iter"
 
-// alarms says when the wheel looks at each lane of a group, by the partition's ord.
-// The zero value has none. Lanes without one cost nothing if those beside them have
-// none either; a map would cost several times as much for a million, and a miss of
-// the caches for each.
+// alarms holds, for each partition of a group, the time of its readiness timer, so that a
+// partition needs no second timer for a later time. It is a paged array indexed by
+// Partition.Ordinal, which is several times smaller than a map and causes fewer cache misses. The
+// zero value is empty.
 //
-// A time is in microseconds, 0 for none, and negated while the alarm is muted: nearly
-// every lease is acked, and a look at its end would fetch partition and row from memory
-// for nothing.
+// A time of 0 means no timer. A negative time is a muted timer, which fires without effect. Nearly
+// every lease is acked, and examining the partition at the lease's end would load it and its
+// cursor from memory for nothing.
 type alarms struct{ pages []*[alarmPage]int64 }
 
-// alarmPage is how many lanes share an allocation.
+// alarmPage is how many partitions share one allocation.
 const alarmPage = 64
 
-// slot returns where the time of a lane is kept, nil if its page was never needed.
+// slot returns a pointer to a partition's time, or nil if its page does not exist.
 func (a *alarms) slot(ord int32) *int64 {
 	if i := int(ord / alarmPage); i < len(a.pages) && a.pages[i] != nil {
 		return &a.pages[i][ord%alarmPage]
@@ -23,8 +23,8 @@ func (a *alarms) slot(ord int32) *int64 {
 	return nil
 }
 
-// set asks for a look at the lane at due or earlier, and reports whether the wheel
-// needs another entry for that.
+// set asks for the partition to be examined at due or earlier, and reports whether that needs a
+// new timer.
 func (a *alarms) set(ord int32, due int64) (enter bool) {
 	i := int(ord / alarmPage)
 	for i >= len(a.pages) {
@@ -41,15 +41,15 @@ func (a *alarms) set(ord int32, due int64) (enter bool) {
 	return true
 }
 
-// mute notes that the lane waits for nothing any more. Its entry stays on the wheel,
-// and serves the next set.
+// mute notes that the partition no longer waits for a time. Its timer remains, and the next set
+// may reuse it.
 func (a *alarms) mute(ord int32) {
 	if at := a.slot(ord); at != nil && *at > 0 {
 		*at = -*at
 	}
 }
 
-// Fire takes an entry of the wheel at now, and reports whether to look at the lane.
+// Fire handles a timer of the partition, and reports whether the partition must be examined.
 func (a *alarms) Fire(ord int32, now int64) (look bool) {
 	at := a.slot(ord)
 	if at == nil {
@@ -62,7 +62,7 @@ func (a *alarms) Fire(ord int32, now int64) (look bool) {
 	return look
 }
 
-// All yields the lanes that have an alarm, muted or not.
+// All yields the ordinals of the partitions with a timer, muted or not.
 func (a *alarms) All() iter.Seq[int32] {
 	return func(yield func(int32) bool) {
 		for i, page := range a.pages {

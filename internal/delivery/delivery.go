@@ -1,3 +1,13 @@
+// Package delivery decides which partitions are ready for which group, and wakes the pops that
+// wait for them.
+//
+// Each group has a [ReadyQueue] of partitions. A push, an ack, a seek or a timer adds a partition
+// through [Dispatcher.UpdateReadiness], and a pop takes from the front. A pop that finds nothing
+// parks in the same hold of the lock, so it cannot miss a push. For each ready partition the
+// oldest parked pop is woken.
+//
+// Nothing here is logged. It is derived from the state and rebuilt after a restart, and a pop
+// checks against the state whatever it takes from here.
 package delivery
 
 import (
@@ -8,15 +18,14 @@ import (
 	"queend/sched"
 )
 
-// Dispatcher decides which partitions are ready for which group, and wakes the requests that
-// wait for them. The state lock guards it. All of it is derived from the state and rebuilt
-// after a restart, and a pop checks everything that it takes from here against the state.
+// Dispatcher tracks leases and waiting requests, and keeps the ready queue of every group up to
+// date. The state lock guards it.
 type Dispatcher struct {
 	*engine.Engine
 	store *store.Store
 
 	leases   map[queend.ID][]GroupPartition
-	waiters  map[uint64]*Waiter // by arrival
+	waiters  map[uint64]*Waiter // by arrival number
 	arrivals uint64
 	Fetches  fetchWaiters
 	Closing  bool // no request may park any more
@@ -26,7 +35,7 @@ type Dispatcher struct {
 	wakeTimer      uint8 // A: arrival of a waiter that must try again
 }
 
-// New returns a dispatcher.
+// New returns a Dispatcher. Call Restore after recovery.
 func New(e *engine.Engine, st *store.Store) *Dispatcher {
 	d := &Dispatcher{
 		Engine: e, store: st,
@@ -37,20 +46,20 @@ func New(e *engine.Engine, st *store.Store) *Dispatcher {
 	return d
 }
 
-// Group is what is derived per group.
+// Group is the delivery state of one group.
 type Group struct {
 	Ready   ReadyQueue
-	Alarms  alarms                      // the wheel looks at the lane then or earlier
-	Hints   map[queend.PartitionID]Hint // what pops read about lanes that wait
+	Alarms  alarms
+	Hints   map[queend.PartitionID]Hint // see Hint
 	Waiters WaitList                    // pops of the whole queue
 	Pinned  map[string]*WaitList
 	labels  []*state.Label
 	AckRate ackRate
-	Damaged map[queend.PartitionID]error // lanes that cannot be read for damage
+	Damaged map[queend.PartitionID]error // partitions whose next message cannot be read
 }
 
-// Arm has the wheel look at a lane at the latest at due. One that was deleted
-// meanwhile needs no look.
+// Arm sets a timer that examines a partition for a group at due or earlier. It ignores a deleted
+// partition.
 func (d *Dispatcher) Arm(p *state.Partition, g *state.Group, due int64) {
 	if p.Ordinal >= 0 && Of(g).Alarms.set(p.Ordinal, due) {
 		d.Schedule(due, sched.Key{Kind: d.readinessTimer, A: uint64(p.Ordinal), B: uint64(g.ID)})

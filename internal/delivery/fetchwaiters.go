@@ -2,14 +2,14 @@ package delivery
 
 import "queend/internal/state"
 
-// FetchKey names a partition that fetches wait for; it need not exist yet.
+// FetchKey names a partition that fetches wait for. The partition need not exist yet.
 type FetchKey struct {
 	Queue     *state.Queue
 	Partition string
 }
 
-// fetchWaiters are the fetches that wait, by what they wait for. A push wakes
-// all of them: unlike pops they take nothing away.
+// fetchWaiters holds the waiting fetches by partition. A push wakes all of them, because a fetch,
+// unlike a pop, takes nothing from the others.
 type fetchWaiters map[FetchKey]map[*Waiter]bool
 
 func (l *fetchWaiters) Add(at FetchKey, w *Waiter) {
@@ -29,7 +29,7 @@ func (l fetchWaiters) Remove(at FetchKey, w *Waiter) {
 	}
 }
 
-// arrived tells those who wait for p.
+// arrived wakes the fetches that wait for p.
 func (l fetchWaiters) arrived(p *state.Partition) {
 	if len(l) == 0 || p.Ordinal < 0 {
 		return
@@ -39,7 +39,7 @@ func (l fetchWaiters) arrived(p *state.Partition) {
 	}
 }
 
-// count is how many fetches wait.
+// count returns how many fetches wait.
 func (l fetchWaiters) count() int {
 	waiting := map[*Waiter]bool{}
 	for _, line := range l {

@@ -5,17 +5,17 @@ import (
 	"queend/internal/state"
 )
 
-// Hint is what only the disk could tell about a lane: pops note it, so that
-// looking at the lane from memory does not call it ready again and again. It
-// is a hint that is checked against what it is about.
+// Hint holds what a pop has read from disk about a partition that is not ready yet. Without it,
+// ReadinessOf would call the partition ready again and again, and each pop would repeat the read.
+// Seed and First tell whether the hint still applies.
 type Hint struct {
-	Seed      int64         // it was implied by this registration
-	Committed queend.Offset // cursor of a lane without a row
-	First     queend.Offset // a message that may have to wait, NoOffset: none
-	Time      int64         // its stamp
+	Seed      int64         // the group's start time that Committed was found for
+	Committed queend.Offset // the implied offset of a group without a cursor
+	First     queend.Offset // a message that may be delayed, or NoOffset
+	Time      int64         // the timestamp of First
 }
 
-// KnownImpliedOffset is implied, or what a pop has read.
+// KnownImpliedOffset returns the implied offset of a group, if memory or a Hint has it.
 func (d *Dispatcher) KnownImpliedOffset(g *state.Group, p *state.Partition) (committed queend.Offset, ready bool) {
 	if committed, ready = d.store.ImpliedOffset(g, p, nil); ready {
 		return committed, true
@@ -24,7 +24,7 @@ func (d *Dispatcher) KnownImpliedOffset(g *state.Group, p *state.Partition) (com
 	return s.Committed, seen && s.Seed == g.SeedFor(p)
 }
 
-// KnownTimestamp is the stamp of a message that is in memory or that a pop has read.
+// KnownTimestamp returns the timestamp of a message, if the tail or a Hint has it.
 func KnownTimestamp(g *state.Group, p *state.Partition, off queend.Offset) (int64, bool) {
 	if at, known := p.TimeInTail(off); known {
 		return at, true

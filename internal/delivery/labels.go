@@ -6,15 +6,15 @@ import (
 	"queend/internal/state"
 )
 
-// Label is what is derived per discovery label.
+// Label is the delivery state of one discovery label.
 type Label struct {
 	Waiters WaitList
-	Groups  []*state.Group // all it covers
-	Next    int            // where the next pop begins to look
-	Stale   bool           // one of its groups was deleted: the next pop registers it anew
+	Groups  []*state.Group // the groups that it covers
+	Next    int            // where the next pop begins, for round robin
+	Stale   bool           // one of its groups was deleted, and the next pop registers it again
 }
 
-// linkLabels finds the labels that cover a group.
+// linkLabels links a group to the labels that cover it.
 func (d *Dispatcher) linkLabels(g *state.Group) {
 	Of(g).labels = nil
 	if len(d.State.Labels) == 0 {
@@ -27,7 +27,7 @@ func (d *Dispatcher) linkLabels(g *state.Group) {
 			Of(g).labels = append(Of(g).labels, l)
 			OfLabel(l).Groups = append(OfLabel(l).Groups, g)
 			if !g.Popped {
-				OfLabel(l).Stale = true // its next pop puts the kept registration to use
+				OfLabel(l).Stale = true // the label's next pop activates the group
 			}
 		}
 	}
@@ -35,8 +35,7 @@ func (d *Dispatcher) linkLabels(g *state.Group) {
 
 func unlinkLabels(g *state.Group) {
 	for _, l := range Of(g).labels {
-		// The last group takes its place: deleting a group on every queue would move the
-		// others again and again.
+		// Swap with the last, or deleting a group on every queue would take quadratic time.
 		if i, last := slices.Index(OfLabel(l).Groups, g), len(OfLabel(l).Groups)-1; i >= 0 {
 			OfLabel(l).Groups[i] = OfLabel(l).Groups[last]
 			OfLabel(l).Groups = slices.Delete(OfLabel(l).Groups, last, last+1)

@@ -7,14 +7,14 @@ import (
 	"queend/internal/state"
 )
 
-// GroupPartition is one row of a lease.
+// GroupPartition is one group on one partition, which is the unit that a lease holds.
 type GroupPartition struct {
 	Partition *state.Partition
 	Group     *state.Group
 }
 
-// maybeLeased returns partitions among which are all that the group has a lease on. It
-// searches the leases or the queue, whichever is shorter.
+// maybeLeased returns a superset of the partitions on which a group has a lease. It searches the
+// leases or the queue, whichever is smaller.
 func (d *Dispatcher) maybeLeased(g *state.Group) (parts []*state.Partition) {
 	if len(g.Queue.Order) <= len(d.leases) {
 		return d.State.PartitionsAt(g.Queue, 0, len(g.Queue.Order))
@@ -29,7 +29,7 @@ func (d *Dispatcher) maybeLeased(g *state.Group) (parts []*state.Partition) {
 	return parts
 }
 
-// PartitionRemoving ends the leases on a partition that goes.
+// PartitionRemoving ends the leases on a partition that is being deleted.
 func (d *Dispatcher) PartitionRemoving(p *state.Partition) {
 	for cur := range p.Cursors.All() {
 		if g := d.State.Groups[cur.Group]; g != nil {
@@ -57,6 +57,6 @@ func (d *Dispatcher) leaseDropped(p *state.Partition, g *state.Group, cur *state
 	}
 }
 
-// LeasedBy returns the rows that hold a lease, dead or alive. The slice is
-// the index's own.
+// LeasedBy returns what a lease holds, even if it has expired. The slice is valid until the next
+// commit.
 func (d *Dispatcher) LeasedBy(lease queend.ID) []GroupPartition { return d.leases[lease] }

@@ -64,8 +64,7 @@ func (d *Dispatcher) CursorChanged(p *state.Partition, g *state.Group, old, cur 
 	d.UpdateReadiness(p, g)
 }
 
-// GroupRemoving lets the parked pops of a group look again: they register
-// afresh. Its leases end.
+// GroupRemoving ends the leases of a group and wakes its parked pops, which register it again.
 func (d *Dispatcher) GroupRemoving(g *state.Group) {
 	for _, l := range Of(g).labels {
 		OfLabel(l).Stale = true
@@ -82,7 +81,7 @@ func (d *Dispatcher) GroupRemoving(g *state.Group) {
 	}
 }
 
-// FlagsChanged lets parked pops find out that pop maintenance has begun or ended.
+// FlagsChanged wakes all waiting requests, because pop maintenance may have begun or ended.
 func (d *Dispatcher) FlagsChanged() {
 	for _, w := range d.waiters {
 		w.wake()

@@ -5,28 +5,27 @@ import (
 	"queend/internal/state"
 )
 
-// Readiness is what a lane can offer now.
+// Readiness says whether a partition has messages for a group.
 type Readiness uint8
 
 const (
 	_       Readiness = iota
-	Idle              // nothing to deliver
-	Waiting           // something, at a known time
-	Ready             // something now, or only the disk can tell
+	Idle              // no messages
+	Waiting           // messages that become deliverable at a known time
+	Ready             // deliverable messages, or only a disk read can tell
 )
 
-// Position is how far a group is on a partition: its row, or what its
-// registration implies.
+// Position is how far a group has come on a partition, by its cursor or by its implied offset.
 type Position struct {
-	Cursor    *state.Cursor // nil: implied
+	Cursor    *state.Cursor // nil if the offset is implied
 	Committed queend.Offset
 }
 
-// Next is the offset a claim would begin at.
+// Next returns the offset at which a claim would begin.
 func (pos Position) Next(p *state.Partition) queend.Offset { return max(pos.Committed+1, p.Start) }
 
-// UpdateReadiness looks at a lane and puts it where it belongs: into the ring, on
-// the wheel, or nowhere.
+// UpdateReadiness examines a partition for a group. If it is ready, it joins the ready queue and a
+// waiting pop is woken. If it will be ready later, a timer is set.
 func (d *Dispatcher) UpdateReadiness(p *state.Partition, g *state.Group) {
 	d.updateReadinessAt(p, g, d.Now())
 }
@@ -46,19 +45,19 @@ func (d *Dispatcher) updateReadinessAt(p *state.Partition, g *state.Group, now i
 	}
 }
 
+// UpdateAllGroups is UpdateReadiness for every group of the partition's queue.
 func (d *Dispatcher) UpdateAllGroups(p *state.Partition) {
 	if len(p.Queue.Groups) == 0 {
 		return
 	}
-	now := d.Now() // once: reading the clock costs as much as the rest
+	now := d.Now() // only once, because reading the clock costs as much as the rest
 	for _, g := range p.Queue.Groups {
 		d.updateReadinessAt(p, g, now)
 	}
 }
 
-// ReadinessOf says what a lane can offer at now, and when it may offer more, from
-// memory alone. Where only the disk could tell it says ready; the claim,
-// which reads, finds out.
+// ReadinessOf returns the readiness of a partition, and for Waiting when to examine it again. It
+// uses memory only. If it would need the disk it returns Ready, and the pop finds out.
 func (d *Dispatcher) ReadinessOf(p *state.Partition, g *state.Group, now int64) (Readiness, int64) {
 	pos := Position{Cursor: p.Cursors.Find(g.ID)}
 	if pos.Cursor != nil {
@@ -75,7 +74,7 @@ func (d *Dispatcher) ReadinessOf(p *state.Partition, g *state.Group, now int64) 
 	next := pos.Next(p)
 	if next >= p.End {
 		if pos.Committed < p.End-1 {
-			return Ready, 0 // to be sealed (R9)
+			return Ready, 0 // a pop must move the cursor past expired messages (R9)
 		}
 		return Idle, 0
 	}
@@ -87,13 +86,13 @@ func (d *Dispatcher) ReadinessOf(p *state.Partition, g *state.Group, now int64) 
 	return Ready, 0
 }
 
-// leaseStep is the time between the instants at which leases are first looked at,
-// microseconds. It is the width of a slot of the wheel, which then takes one wake for it.
+// leaseStep is the interval of the early lease checks. It equals a slot of the timing wheel, so
+// all checks of one interval share a wake-up.
 const leaseStep = 1 << 16
 
-// nextLeaseCheck is when to look next at a lease that ends at until: a little early, together
-// with others, and at its very end only if it is still held then. Otherwise every pop
-// would wake a thread once more, a lease time after its ack.
+// nextLeaseCheck returns when to examine a lease that ends at until. The first check is up to 65
+// ms early and shared with other leases. Only a lease that is still held then gets a timer for its
+// exact end. Otherwise every pop would cause one more wake-up, long after its ack.
 func nextLeaseCheck(until, now int64) int64 {
 	if early := until - until%leaseStep; early > now {
 		return early
@@ -101,8 +100,8 @@ func nextLeaseCheck(until, now int64) int64 {
 	return until
 }
 
-// VisibleAt is when the first pending message may be delivered (R50, R51,
-// A2). When its stamp is not known the answer is a time that is not too late.
+// VisibleAt returns when the first pending message may be delivered, given its timestamp (R50,
+// R51, A2). If the timestamp is not known, the result is never too late.
 func (d *Dispatcher) VisibleAt(p *state.Partition, pos Position, first int64, known bool) int64 {
 	o := &p.Queue.Options
 	due := int64(0)
@@ -110,7 +109,7 @@ func (d *Dispatcher) VisibleAt(p *state.Partition, pos Position, first int64, kn
 		due = pos.Cursor.Inflight.NotBefore
 	}
 	if !known {
-		// Not the newest message, so at most as new as it.
+		// The message is no newer than the last push.
 		if p.LastPush+max(o.DelayedProcessing, o.WindowBuffer)*state.Second > d.Now() {
 			first = 0
 		} else {
@@ -126,9 +125,9 @@ func (d *Dispatcher) VisibleAt(p *state.Partition, pos Position, first int64, kn
 	return due
 }
 
-// windowEnd is when windowBuffer lets the lane go (R51): a window after its
-// first pending message or the last delivery, at once with a full batch; in
-// quiet mode a window after the newest message.
+// windowEnd returns when windowBuffer releases a partition (R51): one window after its first
+// pending message or the last delivery, or at once if a full batch is pending. With
+// Config.QuietWindow it is one window after the newest message.
 func (d *Dispatcher) windowEnd(p *state.Partition, pos Position, first int64) int64 {
 	window := p.Queue.Options.WindowBuffer * state.Second
 	if d.Config.QuietWindow {
@@ -143,8 +142,8 @@ func (d *Dispatcher) windowEnd(p *state.Partition, pos Position, first int64) in
 	return first + window
 }
 
-// Redelivers reports whether the next message was delivered before: such ones
-// are never held by a window.
+// Redelivers reports whether the next message was delivered before. windowBuffer never holds such
+// a message back.
 func (pos Position) Redelivers(p *state.Partition) bool {
 	if pos.Cursor == nil || pos.Cursor.Inflight == nil || pos.Cursor.Inflight.Attempts == 0 {
 		return false

@@ -2,16 +2,16 @@ package delivery
 
 import "queend/internal/state"
 
-// ReadyQueue is the FIFO of partitions that look ready to one group. An entry is a
-// hint, checked under the lock when it is taken: a stale one is legal, a
-// missing one is not. A partition is in it at most once.
+// ReadyQueue is the FIFO of partitions that appear ready for one group, each at most once. A pop
+// checks every entry that it takes, so a stale entry is harmless, but a missing one would stall
+// the partition.
 type ReadyQueue struct {
 	items []*state.Partition
 	head  int
-	in    []uint64 // one bit per partition, by its ord in the queue
+	in    []uint64 // one bit for each partition, by Partition.Ordinal
 }
 
-// add puts p at the back; false when it was in already.
+// add appends p, unless it is queued already.
 func (r *ReadyQueue) add(p *state.Partition) bool {
 	word, bit := int(p.Ordinal/64), uint64(1)<<(p.Ordinal%64)
 	for word >= len(r.in) {
@@ -25,14 +25,13 @@ func (r *ReadyQueue) add(p *state.Partition) bool {
 	return true
 }
 
-// has reports whether p is in the ring.
+// has reports whether p is queued.
 func (r *ReadyQueue) has(p *state.Partition) bool {
 	word := int(p.Ordinal / 64)
 	return p.Ordinal >= 0 && word < len(r.in) && r.in[word]&(1<<(p.Ordinal%64)) != 0
 }
 
-// Take removes and returns the front, nil when the ring is empty. Partitions
-// deleted meanwhile are passed over.
+// Take removes and returns the first partition that still exists, or nil.
 func (r *ReadyQueue) Take() *state.Partition {
 	for r.head < len(r.items) {
 		p := r.items[r.head]
@@ -56,7 +55,7 @@ func (r *ReadyQueue) Take() *state.Partition {
 // Len counts the entries, stale ones included.
 func (r *ReadyQueue) Len() int { return len(r.items) - r.head }
 
-// Each shows the entries from the front until yield says false.
+// Each passes the entries to yield in order, until it returns false.
 func (r *ReadyQueue) Each(yield func(*state.Partition) bool) {
 	for _, p := range r.items[r.head:] {
 		if p.Ordinal >= 0 && !yield(p) {

@@ -8,18 +8,18 @@ import (
 	"queend/sched"
 )
 
-// Waiter is a parked pop. One pop has one waiter and one arrival number for
-// its whole life: a pop that was woken and got nothing keeps its place.
+// Waiter is a request that may wait for messages. It keeps one arrival number for its whole life,
+// so a pop that was woken in vain keeps its place in the order.
 type Waiter struct {
 	arrival uint64
-	Signal  chan struct{} // one token; told when woken or timed out; nil with look
-	OnWake  func()        // called instead, under the lock; see Turn.Pop
-	due     int64         // microseconds: its time is over
-	armed   bool          // the wheel knows due
-	Expired bool          // the wheel says its time is over
-	Parked  *WaitList     // where it waits, nil while it runs
-	// WokenFor is the partition it was woken for: until it claims that partition
-	// it must pass the wake on when it leaves.
+	Signal  chan struct{} // receives when the request should try again; nil if OnWake is set
+	OnWake  func()        // called under the lock instead of Signal (see broker.Turn)
+	due     int64         // its deadline
+	armed   bool          // a timer is set for the deadline
+	Expired bool          // the deadline has passed
+	Parked  *WaitList     // the list that it waits in, or nil
+	// WokenFor is the partition that the pop was woken for. If the pop ends without claiming it,
+	// PassWake must wake another.
 	WokenFor   *state.Partition
 	WokenGroup *state.Group
 }
@@ -27,7 +27,7 @@ type Waiter struct {
 // WaitList holds parked pops in the order of their arrival.
 type WaitList struct {
 	Waiters []*Waiter
-	onEmpty func() // called when the last one left; may be nil
+	onEmpty func() // called when the last one leaves; may be nil
 }
 
 func byArrival(w *Waiter, arrival uint64) int { return cmp.Compare(w.arrival, arrival) }
@@ -46,14 +46,13 @@ func (l *WaitList) Remove(w *Waiter) {
 	l.cleanUpIfEmpty()
 }
 
-// cleanUpIfEmpty lets go of what an empty list holds.
 func (l *WaitList) cleanUpIfEmpty() {
 	if len(l.Waiters) == 0 && l.onEmpty != nil {
 		l.onEmpty()
 	}
 }
 
-// first returns the oldest waiter, nil when nobody waits.
+// first returns the oldest waiter, or nil.
 func (l *WaitList) first() *Waiter {
 	if l == nil || len(l.Waiters) == 0 {
 		return nil
@@ -61,13 +60,14 @@ func (l *WaitList) first() *Waiter {
 	return l.Waiters[0]
 }
 
-// NewWaiter registers a pop that may have to wait until due.
+// NewWaiter registers a request that may wait until due on its own goroutine.
 func (d *Dispatcher) NewWaiter(due int64) *Waiter {
 	w := d.AddWaiter(due)
 	w.Signal = make(chan struct{}, 1)
 	return w
 }
 
+// AddWaiter is NewWaiter without a Signal. The caller sets OnWake.
 func (d *Dispatcher) AddWaiter(due int64) *Waiter {
 	d.arrivals++
 	w := &Waiter{arrival: d.arrivals, due: due}
@@ -75,13 +75,11 @@ func (d *Dispatcher) AddWaiter(due int64) *Waiter {
 	return w
 }
 
-// waiterGrain is the distance of the instants at which waits end. Most waits end with
-// a message, and what the wheel has of them is looked at all the same: a thousand pops
-// a second must not wake its driver a thousand times.
+// waiterGrain is the granularity of deadlines. Most waits end early with a message, but their
+// timers still fire, and a thousand pops a second must not wake the timer loop a thousand times.
 const waiterGrain = 8 * state.Millisecond
 
-// ArmWaiter has the wheel end a wait in time. Most pops are served at once
-// and never come to it.
+// ArmWaiter sets the timer for a waiter's deadline. Most pops are served at once and need none.
 func (d *Dispatcher) ArmWaiter(w *Waiter) {
 	if !w.armed {
 		w.armed = true
@@ -101,7 +99,7 @@ func (d *Dispatcher) onWaiterTimer(_ int64, k sched.Key) {
 	}
 }
 
-// wake tells a waiter to look again. It is safe to tell it twice.
+// wake makes a waiter try again. Waking it twice is harmless.
 func (w *Waiter) wake() {
 	if w.OnWake != nil {
 		w.OnWake()
@@ -113,9 +111,8 @@ func (w *Waiter) wake() {
 	}
 }
 
-// WaiterFor returns the oldest parked pop that may claim p, nil when there is none:
-// those on the queue, on the partition and on a label that covers the queue share one
-// order.
+// WaiterFor returns the oldest parked pop that may claim p, or nil. Pops of the queue, of the
+// partition and of a label share one order.
 func WaiterFor(g *state.Group, p *state.Partition) *Waiter {
 	oldest := Of(g).Waiters.first()
 	consider := func(w *Waiter) {
@@ -141,7 +138,7 @@ func (d *Dispatcher) wakeFor(g *state.Group, p *state.Partition) {
 	oldest.wake()
 }
 
-// RemoveWaiter ends a waiter: it waits no more, and a wake it did not use goes on.
+// RemoveWaiter ends a waiter, and passes on a wake-up that it did not use.
 func (d *Dispatcher) RemoveWaiter(w *Waiter) {
 	if w.Parked != nil {
 		w.Parked.Remove(w)
@@ -150,22 +147,21 @@ func (d *Dispatcher) RemoveWaiter(w *Waiter) {
 	d.PassWake(w)
 }
 
-// PassWake hands the wake of a waiter to the next one, if what it was woken
-// for is still there to be claimed.
+// PassWake wakes the next pop for the partition that w was woken for, if it is still ready.
 func (d *Dispatcher) PassWake(w *Waiter) {
 	p, g := w.WokenFor, w.WokenGroup
 	w.WokenFor, w.WokenGroup = nil, nil
 	if p == nil || p.Ordinal < 0 || !Of(g).Ready.has(p) {
 		return
 	}
-	// The ring may be out of date: two pops would then wake each other for ever.
+	// The ready queue may be stale, and two pops would then wake each other forever.
 	if status, _ := d.ReadinessOf(p, g, d.Now()); status == Ready {
 		d.wakeFor(g, p)
 	}
 }
 
-// StopWaiting answers every parked pop at once and lets none park any more:
-// the broker is about to close.
+// StopWaiting ends every long poll, and keeps new ones from waiting, because the broker is about
+// to close.
 func (d *Dispatcher) StopWaiting() {
 	d.Locked(func() {
 		d.Closing = true
@@ -176,8 +172,8 @@ func (d *Dispatcher) StopWaiting() {
 	})
 }
 
-// PinnedWaiters returns the line of pops that want one partition, by its name: it
-// need not exist yet. The caller adds a pop to it; it is gone with its last one.
+// PinnedWaiters returns the list of pops that wait for one partition, which need not exist yet.
+// The caller must add a pop, because the list is deleted only when its last pop leaves.
 func PinnedWaiters(g *state.Group, name string) *WaitList {
 	list := Of(g).Pinned[name]
 	if list == nil {

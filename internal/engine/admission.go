@@ -7,27 +7,26 @@ import (
 	"time"
 )
 
-// admission is the write budget: it bounds the bytes of pushes under way and
-// of what they left in the tail beyond the size at which it should have been
-// flushed. Who does not fit waits in line.
+// admission is the write budget, which applies backpressure to producers. It bounds the bytes of
+// pushes in progress, plus the bytes by which flushing has fallen behind. A push that does not fit
+// waits in a FIFO queue.
 type admission struct {
-	budget int64        // negative: none
-	over   func() int64 // bytes of the tail beyond its size
+	budget int64        // negative: unlimited
+	over   func() int64 // bytes by which flushing has fallen behind
 
 	mu      sync.Mutex
 	taken   int64
 	waiters []*admitted
 }
 
-// admitted is a push that waits, or has come through.
+// admitted is a push that waits for the budget or holds a part of it.
 type admitted struct {
 	bytes int64
-	in    chan struct{} // closed when it came through
+	in    chan struct{} // closed when it is admitted
 }
 
-// Admit reserves bytes of the write budget, waiting up to AdmitHoldMS. release
-// gives them back and must be called once the push is durable or has failed.
-// The error is a *Refusal.
+// Admit reserves bytes of the write budget, and waits up to AdmitHoldMS for them. The caller must
+// call release once the push is durable or has failed. The error is a *Refusal.
 func (e *Engine) Admit(ctx context.Context, bytes int64) (release func(), err error) {
 	a := &e.Admission
 	if e.disk.full.Load() {
@@ -60,7 +59,7 @@ func (e *Engine) Admit(ctx context.Context, bytes int64) (release func(), err er
 	}
 }
 
-// Fits reports whether bytes could come through at once, without taking them.
+// Fits reports whether bytes would be admitted at once. It does not reserve them.
 func (a *admission) Fits(bytes int64) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -76,7 +75,7 @@ func (a *admission) enter(bytes int64) *admitted {
 	return w
 }
 
-// leave takes a push out, whether it came through or not.
+// leave removes a waiting push, or returns the bytes of an admitted one.
 func (a *admission) leave(w *admitted) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -88,15 +87,15 @@ func (a *admission) leave(w *admitted) {
 	a.advance()
 }
 
-// Changed lets those in line look again.
+// Changed admits waiting pushes after a flush has shrunk the tails.
 func (a *admission) Changed() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.advance()
 }
 
-// advance lets in who fits, first come first. One that is larger than the
-// whole budget comes through alone.
+// advance admits waiting pushes in order while they fit. A push that is larger than the whole
+// budget is admitted when it is alone.
 func (a *admission) advance() {
 	over := a.over()
 	for len(a.waiters) > 0 {
@@ -111,14 +110,14 @@ func (a *admission) advance() {
 	}
 }
 
-// tailOver is how many bytes the tail has beyond twice its size.
+// tailOver returns by how many bytes the tails exceed twice Config.TailBytes.
 func (e *Engine) tailOver() int64 { return max(e.State.TailBytes.Load()-2*e.Config.TailBytes, 0) }
 
-// AdmissionStats are figures of the write budget, bytes.
+// AdmissionStats describe the write budget, in bytes.
 type AdmissionStats struct {
-	Budget  int64 // negative: none
+	Budget  int64 // negative: unlimited
 	Taken   int64
-	Waiting int // pushes in line
+	Waiting int // pushes that wait for the budget
 }
 
 func (a *admission) Stats() AdmissionStats {

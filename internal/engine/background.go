@@ -8,10 +8,10 @@ import (
 	"queend"
 )
 
-// Every starts a goroutine that runs work once per interval, and when woken, until the broker closes.
-// The work reports its own failures (see report). After a failure the loop
-// waits for the interval even if it is woken: a failed flush wakes itself, and
-// would otherwise retry without a pause.
+// Every starts a goroutine that runs work once per interval and whenever wake receives, until the
+// broker closes. The work reports its own failures (see Report). After a failure the goroutine
+// ignores wake until the next interval, because a failed flush wakes itself and would otherwise
+// retry without a pause.
 func (e *Engine) Every(interval time.Duration, wake <-chan struct{}, work func() error) {
 	e.done.Go(func() {
 		tick := time.NewTicker(interval)
@@ -33,7 +33,7 @@ func (e *Engine) Every(interval time.Duration, wake <-chan struct{}, work func()
 // StartTimers starts the goroutine that fires timers.
 func (e *Engine) StartTimers() { e.done.Go(e.timerLoop) }
 
-// StopBackground ends the goroutines of every and StartTimers, and waits for them.
+// StopBackground ends the goroutines of Every and StartTimers, and waits for them.
 func (e *Engine) StopBackground() {
 	close(e.quit)
 	e.done.Wait()
@@ -55,7 +55,7 @@ func (e *Engine) CloseLog() error {
 	return e.Log.Close()
 }
 
-// Sleep returns after so many microseconds, or when the broker closes.
+// Sleep returns after a time, or when the broker closes.
 func (e *Engine) Sleep(microseconds int64) {
 	select {
 	case <-e.quit:
@@ -65,12 +65,12 @@ func (e *Engine) Sleep(microseconds int64) {
 
 var ErrStopped = errors.New("the broker is closing")
 
-// syncPoll is how often the log is asked whether it has synced, in the modes
-// in which nobody waits for that.
+// syncPoll is how often AwaitSynced checks the log in the sync modes where commits do not wait for
+// a sync.
 const syncPoll = 2 * time.Millisecond
 
-// AwaitSynced returns when records through lsn survive a power cut, in every
-// mode of syncing.
+// AwaitSynced returns when the records through lsn would survive a power cut, whatever the sync
+// mode.
 func (e *Engine) AwaitSynced(lsn queend.LSN) error {
 	if err := e.Log.Wait(context.Background(), lsn); err != nil {
 		return err
@@ -78,11 +78,11 @@ func (e *Engine) AwaitSynced(lsn queend.LSN) error {
 	if e.Log.Stats().Synced >= lsn {
 		return nil
 	}
-	e.Log.Roll() // syncs what is before it
+	e.Log.Roll() // this syncs the current file
 	tick := time.NewTicker(syncPoll)
 	defer tick.Stop()
 	for e.Log.Stats().Synced < lsn {
-		// A failed or closed log says so here.
+		// Wait fails if the log has failed or is closed.
 		if err := e.Log.Wait(context.Background(), lsn); err != nil {
 			return err
 		}

@@ -7,20 +7,20 @@ import (
 	"queend/internal/state"
 )
 
-// timekeeper is what the broker knows about time; under its lock.
+// timekeeper is the state of the broker's clock.
 type timekeeper struct {
-	now  int64 // highest value given
-	read int64 // last value of Config.Now
-	lead int64 // what has to be added to it, since it went back
+	now  int64 // the last value that Now returned
+	read int64 // the last value of Config.Now
+	lead int64 // added to Config.Now, to make up for its steps backwards
 }
 
-// burstLead is how far stamps of records that follow each other within
-// microseconds may run ahead of the clock without it having gone back.
+// burstLead is how far the timestamps of a burst of records may run ahead of the clock. A larger
+// lead means that the clock was set back.
 const burstLead = 10 * state.Millisecond
 
-// Now is the broker's clock: it never goes back, not even over a restart, and
-// it never stands still. Where Config.Now goes back, or starts below the stamp
-// of the newest record, time goes on from where it was.
+// Now returns the time that every age and deadline is measured with. It never goes back, even
+// across a restart, so setting the wall clock back cannot extend a lease. If Config.Now goes back,
+// or starts before the newest record, time continues from where it was. The caller holds the lock.
 func (e *Engine) Now() int64 {
 	c, read := &e.clock, e.Config.Now()
 	if read < c.read {
@@ -34,7 +34,7 @@ func (e *Engine) Now() int64 {
 	return c.now
 }
 
-// MintID mints a UUIDv7 for the millisecond of now. The caller holds the lock.
+// MintID returns a random UUIDv7 for the millisecond of now. The caller holds the lock.
 func (e *Engine) MintID(now int64) queend.ID {
 	var id queend.ID
 	ms := uint64(now / state.Millisecond)
@@ -44,13 +44,12 @@ func (e *Engine) MintID(now int64) queend.ID {
 	return id
 }
 
-// NextMessageID mints the id of a message that follows the one with id last in the same
-// push, or of the first one when last is zero; only that needs the lock.
+// NextMessageID returns the id of the message after last in the same push. For the first message,
+// last is zero and the caller must hold the lock.
 //
-// Ids rise with offsets, because stream clients sort by them. The first id of a push has
-// the microsecond of its record after the millisecond (RFC 9562, 6.2, method 3), and
-// stamps rise from record to record. The others count on in the random bits, so that a
-// segment stores one id for all of them. Such ids are easy to guess.
+// Ids rise with offsets, because stream clients sort by them. The first id of a push contains the
+// microsecond of its record (RFC 9562, section 6.2, method 3). The others count up from it, so a
+// segment stores one id for all of them. Such ids are easy to guess, so leases use MintID.
 func (e *Engine) NextMessageID(last queend.ID, timestamp int64) queend.ID {
 	if !last.IsZero() {
 		binary.BigEndian.PutUint64(last[8:], binary.BigEndian.Uint64(last[8:])+1)
@@ -58,11 +57,11 @@ func (e *Engine) NextMessageID(last queend.ID, timestamp int64) queend.ID {
 	}
 	id := e.MintID(timestamp)
 	binary.BigEndian.PutUint16(id[6:8], 0x7000|uint16(timestamp%state.Millisecond*4096/state.Millisecond))
-	id[8] &^= 0x20 // the count cannot overflow into the variant
+	id[8] &^= 0x20 // keep the count from overflowing into the variant bits
 	return id
 }
 
-// NewID mints a UUIDv7 that names nothing in the state.
+// NewID is MintID for callers that do not hold the lock.
 func (e *Engine) NewID() (id queend.ID) {
 	e.Locked(func() { id = e.MintID(e.Now()) })
 	return id

@@ -12,12 +12,12 @@ import (
 	"queend/log"
 )
 
-// Config is what a broker is opened with. Zero values mean the defaults of
-// docs/configuration.md, but for Dir and Now, which must be set.
+// Config holds the settings of a broker. Dir and Now are required. For the other fields, zero
+// means the default in docs/configuration.md.
 type Config struct {
 	Dir  string       // data directory
 	Now  func() int64 // microseconds since 1970; monotonic while the process runs
-	Rand *rand.Rand   // for ids; used under the broker's lock only; nil: seeded by the system
+	Rand *rand.Rand   // for ids; used only under the state lock; nil: seeded randomly
 	Log  *slog.Logger // nil: discards
 
 	Sync         log.SyncMode
@@ -51,18 +51,17 @@ type Config struct {
 	DiskLowPct         int64     // 0: 80; with both at 0, 6 GiB free are enough too
 	AdmitBytes         int64     // QUEEN_ADMIT_MAX_MB, 0: 128 MiB; negative: no budget
 	AdmitHoldMS        int64     // 0: 15000
-	LogSegmentBytes    int       // size of a file of the log, 0: 4 MiB
-	SpoolDir           string    // of push maintenance, "": spool in Dir
-	// TraceRetentionSeconds is QUEEN_TRACE_RETENTION_S; 0: for ever.
+	LogSegmentBytes    int       // size of a log file, 0: 4 MiB
+	SpoolDir           string    // "": the directory spool in Dir
+	// TraceRetentionSeconds is QUEEN_TRACE_RETENTION_S. Zero keeps traces forever.
 	TraceRetentionSeconds int64
 	HistoryDays           int64 // METRICS_RETENTION_DAYS; 0: no history of traffic is kept
 	HistoryFlushMS        int64 // METRICS_FLUSH_MS, 0: 60000, at most an hour
-	// Manual opens without goroutines: Tick and Maintain do their work.
+	// Manual starts no goroutines. The caller then calls Tick, Maintain and DrainSpool.
 	Manual bool
-	// StatDisk measures the file system of a directory, in bytes; nil: the
-	// system's answer.
+	// StatDisk measures the file system of a directory, in bytes. If nil, statfs is used.
 	StatDisk func(dir string) (used, total uint64, err error)
-	// OnFail is called once when the log failed: the process must end.
+	// OnFail is called once if the log fails. The process must then end.
 	OnFail func(error)
 }
 

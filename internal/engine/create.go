@@ -7,7 +7,7 @@ import (
 	"queend/internal/state"
 )
 
-// CheckNames refuses names over their limit; QueueMode does not count.
+// CheckNames refuses names that are too long together. QueueMode does not count.
 func CheckNames(queue, partition, group string) error {
 	longer := len(partition)
 	if group != state.QueueMode {
@@ -19,8 +19,8 @@ func CheckNames(queue, partition, group string) error {
 	return nil
 }
 
-// AddQueue adds the events of a queue that a push, pop or configure creates,
-// with the groups that discovery labels register on it.
+// AddQueue returns the event that creates a queue with the implicit options. The caller may edit
+// it, adds it to the record, and then calls AddLabelGroups.
 func (e *Engine) AddQueue(rec *state.Record, tenant queend.ID, name string) *state.QueueSet {
 	ev := &state.QueueSet{
 		ID: e.State.ReserveQueue(rec), UUID: e.MintID(rec.Timestamp), Tenant: tenant, Name: name, Created: rec.Timestamp,
@@ -30,16 +30,16 @@ func (e *Engine) AddQueue(rec *state.Record, tenant queend.ID, name string) *sta
 	return ev
 }
 
-// splitName derives namespace and task of a queue nobody configured: the text
-// before the first dot, and that between the first and the second.
+// splitName derives the namespace and task of an unconfigured queue from a name of the form
+// namespace.task.
 func splitName(name string) (namespace, task string) {
 	namespace, rest, _ := strings.Cut(name, ".")
 	task, _, _ = strings.Cut(rest, ".")
 	return namespace, task
 }
 
-// AddLabelGroups registers the groups of every label that covers a queue and
-// is not registered on it yet.
+// AddLabelGroups adds the events that register the group of every label which covers a queue,
+// unless the queue has that group already.
 func (e *Engine) AddLabelGroups(rec *state.Record, ev *state.QueueSet) {
 	probe := &state.Queue{QueueKey: state.QueueKey{Tenant: ev.Tenant, Name: ev.Name}, Namespace: ev.Namespace, Task: ev.Task}
 	existing := e.State.Queues[ev.ID]

@@ -6,10 +6,10 @@ import (
 	"sync/atomic"
 )
 
-// The defaults of the disk gate. A percentage alone would refuse pushes on a
-// large disk with plenty of room, so the default also needs little free space.
-// The reserve covers the log that a large broker keeps, its checkpoints and a
-// merge, with room for acks while the queues are worked off.
+// The defaults of the disk gate. A percentage alone would refuse pushes on a large disk with
+// plenty of space, so by default the free space must be small as well. The reserve is enough for
+// the log, checkpoints and a merge of a large broker, and for acks while consumers empty the
+// queues.
 const (
 	defaultHighPct = 85
 	defaultLowPct  = 80
@@ -24,8 +24,8 @@ type diskGate struct {
 	free atomic.Uint64 // bytes
 }
 
-// diskMarks returns the percentage at which the gate closes, and the one below
-// which it opens, which counts as no higher.
+// diskMarks returns the percentage at which the gate closes, and the one below which it opens
+// again. The second is never higher than the first.
 func diskMarks(c *Config) (high, low int64) {
 	high = cmp.Or(c.DiskHighPct, defaultHighPct)
 	return high, min(cmp.Or(c.DiskLowPct, defaultLowPct), high)
@@ -56,7 +56,7 @@ func (e *Engine) CheckDisk() {
 	e.Admission.Changed()
 }
 
-// DiskRefusal tells a client why the gate is closed and what opens it.
+// DiskRefusal returns the error that tells a client why the gate is closed and what opens it.
 func (e *Engine) DiskRefusal() error {
 	high, low := diskMarks(&e.Config)
 	closed := fmt.Sprintf("QUEEN_DISK_HIGH_PCT=%d", high)

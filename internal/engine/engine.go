@@ -1,3 +1,7 @@
+// Package engine is what every request and background job shares: the state and its lock, the log,
+// the clock and the timers. It also decides whether a write may start, by the write budget and the
+// disk gate, and defines the errors that clients see. It knows nothing of pushes, pops or segment
+// files.
 package engine
 
 import (
@@ -14,15 +18,15 @@ import (
 
 // Engine owns the state, its lock and the log. Every change follows the same steps:
 //
-//	e.locked(func() {
-//		rec := e.begin()
-//		rec.add(event) // decided by looking at e.state
-//		lsn = e.commit(rec)
+//	e.Locked(func() {
+//		rec := e.Begin()
+//		rec.Add(event) // decided by looking at e.State
+//		lsn = e.Commit(rec)
 //	})
-//	return e.await(ctx, lsn)
+//	return e.Await(ctx, lsn)
 //
-// Nothing reads the disk or the network under the lock (see plan). Between commit and
-// await, memory is ahead of the disk, and no response may depend on it yet.
+// Nothing reads the disk or the network under the lock (see Plan). Between Commit and Await,
+// memory is ahead of the disk, and no response may be sent that depends on it.
 type Engine struct {
 	Config Config // with the defaults filled in; never changes
 	Keys   *encryption.Keyring
@@ -61,8 +65,8 @@ func New(cfg Config) (*Engine, error) {
 	return e, nil
 }
 
-// Locked runs fn under the state lock. A panic inside leaves memory in doubt:
-// it is reported as a failure, which ends the process, before it goes on.
+// Locked runs fn under the state lock. A panic in fn may leave the state inconsistent, so it is
+// reported to Config.OnFail, which ends the process.
 func (e *Engine) Locked(fn func()) {
 	e.mu.Lock()
 	sound := false
@@ -80,9 +84,9 @@ func (e *Engine) Locked(fn func()) {
 // from record to record, so the timestamp of a message identifies its record.
 func (e *Engine) Begin() *state.Record { return state.NewRecord(max(e.Now(), e.State.LastTimestamp+1)) }
 
-// Commit appends the record to the log and applies it, by decoding what was
-// encoded: live and replayed state come from the same bytes. The caller holds
-// the lock and answers only after await(lsn). An empty bundle changes nothing.
+// Commit appends a record to the log and applies it. It applies the encoded bytes, so that the
+// live state and a replayed one cannot differ. The caller holds the lock, and responds only after
+// Await. An empty record changes nothing, and returns the last LSN.
 func (e *Engine) Commit(rec *state.Record) queend.LSN {
 	if rec.Empty() {
 		return e.Log.Last()
@@ -98,9 +102,9 @@ func (e *Engine) Commit(rec *state.Record) queend.LSN {
 	return lsn
 }
 
-// CommitLocal is commit for a record that describes only the segment files of this node.
-// A single node keeps such records in the same log as all others. They have their own
-// entry point because they must never reach another node.
+// CommitLocal is Commit for a record that describes only the segment files of this node. A single
+// node keeps such records in the same log as all others. They have their own entry point because
+// they must never reach another node.
 func (e *Engine) CommitLocal(rec *state.Record) queend.LSN { return e.Commit(rec) }
 
 // Plan is the loop of every request that may need the disk. It calls step under the state
@@ -128,9 +132,7 @@ func (e *Engine) Unlocked(fn func()) {
 	fn()
 }
 
-// Await returns when everything up to lsn is durable. An answer that wrote
-// nothing waits for the last record appended when it looked: it may rest on
-// an event that is not durable yet.
+// Await returns when every record through lsn is durable, or ErrDeadline when ctx ends.
 func (e *Engine) Await(ctx context.Context, lsn queend.LSN) error {
 	if err := e.Log.Wait(ctx, lsn); err != nil {
 		if ctx.Err() != nil {
@@ -141,8 +143,9 @@ func (e *Engine) Await(ctx context.Context, lsn queend.LSN) error {
 	return nil
 }
 
-// AwaitAll waits until everything an answer read so far is durable.
+// AwaitAll is Await for the last record. A request that only reads calls it before it responds,
+// because it may have seen changes that are not durable yet.
 func (e *Engine) AwaitAll(ctx context.Context) error { return e.Await(ctx, e.Log.Last()) }
 
-// MaxAtomicRecord bounds the record of a transaction or an import, below what the log takes.
+// MaxAtomicRecord bounds the record of a transaction or an import, a little below the log's limit.
 const MaxAtomicRecord = log.MaxRecord - 1<<20

@@ -5,9 +5,8 @@ import (
 	"sync"
 )
 
-// Job is a kind of disk work that the broker repeats when it fails. Nobody
-// waits for most of it, so its errors are reported here: in the log, in the
-// metrics and in Health.
+// Job is a kind of disk work that the broker retries when it fails. No request waits for most of
+// it, so its errors are reported in the log, the metrics and Health instead.
 type Job uint8
 
 const (

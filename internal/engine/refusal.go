@@ -2,10 +2,10 @@ package engine
 
 import "errors"
 
-// ErrorCode is the machine-readable word of a refusal (docs/rules.md, S1).
+// ErrorCode is the machine-readable kind of a Refusal (docs/rules.md, S1).
 type ErrorCode string
 
-// The codes the broker refuses with.
+// The kinds of refusals.
 const (
 	CodeBadRequest  ErrorCode = "bad_request"
 	CodeNameTooLong ErrorCode = "name_too_long"
@@ -18,13 +18,14 @@ const (
 	CodeInternal    ErrorCode = "internal"
 )
 
-// Refusal is an error the client may see: it did nothing.
+// Refusal is an error that the client may see. The request has changed nothing, except that after
+// CodeTimeout a write may have happened.
 type Refusal struct {
 	Code ErrorCode
 	Text string
 }
 
-// Error prints the text meant for the client.
+// Error returns the text for the client.
 func (r *Refusal) Error() string { return r.Text }
 
 func Refuse(code ErrorCode, text string) error { return &Refusal{Code: code, Text: text} }
@@ -32,13 +33,13 @@ func Refuse(code ErrorCode, text string) error { return &Refusal{Code: code, Tex
 // ErrReadDeadline ends a read whose deadline has passed.
 var ErrReadDeadline = Refuse(CodeTimeout, "deadline passed")
 
-// ErrMustWait says that an operation cannot be carried out without waiting for the
-// disk or for room. Nothing has changed; the method of Broker with the same name waits.
+// ErrMustWait means that an operation of a commit batch would have to wait for the disk or the
+// write budget. Nothing has changed, and the caller repeats it with the Broker method of the same
+// name.
 var ErrMustWait = errors.New("broker: the operation must wait")
 
-// ErrDeadline is the refusal for an operation that was not durable at its deadline. End
-// has no deadline: it is for the caller who stops waiting for it.
+// ErrDeadline is the refusal of an operation that was not yet durable at its deadline.
 var ErrDeadline = Refuse(CodeTimeout, "deadline passed; the write may have happened")
 
-// ErrPushMaintenance refuses replays while pushes go to the spool (R120).
+// ErrPushMaintenance refuses replays and imports while pushes go to the spool (R120).
 var ErrPushMaintenance = Refuse(CodeMaintenance, "push maintenance is on")

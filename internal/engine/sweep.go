@@ -9,7 +9,7 @@ type sweep struct {
 	owner any
 	queue *state.Queue
 	visit func(*state.Partition)
-	next  int // position in queue.order
+	next  int // position in Queue.Order
 	done  bool
 }
 
@@ -20,7 +20,8 @@ const SweepStep = 8192
 type sweeps struct {
 	pending []*sweep // the oldest first; may contain finished ones
 	byOwner map[any]*sweep
-	// spent is how many partitions were visited for the record after the timestamp at.
+	// spent is how many partitions the record being applied has visited. at is the timestamp of
+	// the record before it, which tells when a new record begins.
 	spent int
 	at    int64
 }

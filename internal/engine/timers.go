@@ -17,7 +17,7 @@ func (e *Engine) RegisterTimer(fire func(now int64, k sched.Key)) (kind uint8) {
 	return uint8(len(e.timers))
 }
 
-// Schedule puts an entry on the wheel and sees to it that its driver wakes in time.
+// Schedule sets a timer, and wakes the timer loop if it would sleep past it.
 func (e *Engine) Schedule(due int64, k sched.Key) {
 	e.Wheel.Add(due, k)
 	if due < e.nextTimer {
@@ -33,8 +33,8 @@ func (e *Engine) wakeTimerLoop() {
 	}
 }
 
-// Tick carries out what is due and returns the instant, in microseconds, at
-// which there can be more.
+// Tick fires the timers that are due, and advances sweeps and deferred indexing. It returns the
+// time at which it should run again.
 func (e *Engine) Tick() (next int64) {
 	e.Locked(func() {
 		sweeping, indexing := e.advanceSweeps(), e.State.AdvanceIndex()
@@ -45,7 +45,7 @@ func (e *Engine) Tick() (next int64) {
 	return next
 }
 
-// fireDue is Tick under the lock.
+// fireDue fires the timers that are due, and returns the time of the next.
 func (e *Engine) fireDue() (next int64) {
 	now := e.Now()
 	e.Wheel.Due(now, func(_ int64, k sched.Key) { e.timers[k.Kind-1](now, k) })
@@ -57,15 +57,15 @@ func (e *Engine) fireDue() (next int64) {
 	return next
 }
 
-// CatchUp carries out what is due if the wheel's driver has not come to it
-// yet: after a stop of the process a pop may be there before it.
+// CatchUp fires overdue timers without waiting for the timer loop. After the process was
+// suspended, a pop may otherwise run first and miss an expired lease.
 func (e *Engine) CatchUp() {
 	if e.Now() >= e.nextTimer {
 		e.fireDue()
 	}
 }
 
-// timerLoop drives the wheel with real timers until the broker closes.
+// timerLoop calls Tick whenever there is work, until the broker closes.
 func (e *Engine) timerLoop() {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -78,7 +78,7 @@ func (e *Engine) timerLoop() {
 		}
 		wait := e.Tick()
 		e.Locked(func() { wait -= e.Now() })
-		// What is due in thousands of years does not fit into a Duration.
+		// A timer thousands of years away would overflow a Duration.
 		wait = min(max(wait, 0), state.Day)
 		timer.Reset(time.Duration(wait) * time.Microsecond)
 	}

@@ -5,13 +5,12 @@ import (
 	"queend/sched"
 )
 
-// idleUntil is when a partition may go for lack of use (R94), if it stays as
-// it is.
+// idleUntil returns when a partition may be removed if it stays unused (R94).
 func (svc *Service) idleUntil(p *state.Partition) int64 {
 	return max(p.Created, p.LastPush, p.LastUse) + max(svc.Config.CleanupDays, 1)*state.Day
 }
 
-// cleanUp removes partitions that are empty and were idle for long enough.
+// cleanUp removes the partitions that are empty and have been idle for long enough.
 func (svc *Service) cleanUp(step []*state.Partition) {
 	svc.Locked(func() {
 		rec := svc.Begin()
@@ -30,7 +29,7 @@ func (svc *Service) cleanUp(step []*state.Partition) {
 	})
 }
 
-// isUnused reports whether nothing on the partition is worth keeping.
+// isUnused reports whether a partition has no messages, dead letters or live leases.
 func isUnused(p *state.Partition, now int64) bool {
 	if !p.Empty() || p.DeadLetters > 0 {
 		return false

@@ -8,7 +8,7 @@ import (
 	"queend/internal/store"
 )
 
-// retainStep looks at some partitions and logs what is due in one record.
+// retainStep examines some partitions, and logs their changes in one record.
 func (svc *Service) retainStep(step []*state.Partition) error {
 	now := int64(0) // of the first round, so that every round asks about the same instants
 	err := svc.store.PlanWithLookup(func(lookup *store.IDLookup) bool {
@@ -37,8 +37,8 @@ func (svc *Service) retainStep(step []*state.Partition) error {
 	return err
 }
 
-// planRetention adds to a record what is due for a partition at now. It reports
-// false when that needs the disk.
+// planRetention adds the events that remove a partition's expired messages and ids. It returns
+// false if the lookup must load first.
 func (svc *Service) planRetention(rec *state.Record, now int64, lookup *store.IDLookup, p *state.Partition) (ready bool) {
 	start, ready := svc.newStart(now, lookup, p)
 	if !ready {
@@ -64,7 +64,7 @@ func (svc *Service) planRetention(rec *state.Record, now int64, lookup *store.ID
 	return true
 }
 
-// newStart is where a partition should start at now.
+// newStart returns the first offset that a partition must still retain.
 func (svc *Service) newStart(now int64, lookup *store.IDLookup, p *state.Partition) (start queend.Offset, ready bool) {
 	if p.Ordinal < 0 {
 		return lowestDeadLetter(p), true
@@ -96,8 +96,8 @@ func (svc *Service) newStart(now int64, lookup *store.IDLookup, p *state.Partiti
 	return max(start, min(old, consumed)), true
 }
 
-// consumedByAll is the offset below which every group that ever popped is
-// done; 0 when there is no such group.
+// consumedByAll returns the offset below which every active group has consumed all messages, or 0
+// if there is no such group.
 func (svc *Service) consumedByAll(lookup *store.IDLookup, p *state.Partition) (low queend.Offset, ready bool) {
 	low = p.End
 	popped := false
@@ -124,11 +124,10 @@ func (svc *Service) consumedByAll(lookup *store.IDLookup, p *state.Partition) (l
 	return low, ready
 }
 
-// lowestDeadLetter is where an internal partition starts: at its lowest dead
-// letter that is still there.
+// lowestDeadLetter returns the first offset that a dead-letter partition must retain.
 func lowestDeadLetter(p *state.Partition) queend.Offset {
 	if p.Queue.DeadLetters.Len() == 0 {
 		return p.End
 	}
-	return max(p.Queue.DeadLetters.At(0).StoredAt, p.Start) // they are filed in the order of their offsets
+	return max(p.Queue.DeadLetters.At(0).StoredAt, p.Start) // the oldest has the lowest offset
 }

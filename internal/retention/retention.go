@@ -1,3 +1,9 @@
+// Package retention removes expired messages (R90 to R92), ids that are too old for duplicate
+// detection and acks (R85), and idle partitions (R94).
+//
+// It never scans all partitions. A partition is listed for the next round when its timer fires, or
+// when a group that held it back has moved. Removing messages only logs a new first offset; the
+// store frees their bytes in a later merge.
 package retention
 
 import (
@@ -38,14 +44,7 @@ func New(e *engine.Engine, st *store.Store) *Service {
 	return svc
 }
 
-// Retention moves the start of partitions up (R90-R92), lets them forget ids
-// that are too old to matter (R85) and removes partitions that nobody uses
-// (R94). A partition is looked at when an entry of the wheel says that
-// something may be due, or when what held it back has moved; never just
-// because a cycle came by.
-
-// retainStep is how many partitions one hold of the lock, and one record,
-// deals with.
+// retainStep is how many partitions are examined in one hold of the lock.
 const retainStep = 256
 
 // PartitionChanging lists a partition that a group holds back, because the change may
@@ -86,8 +85,8 @@ func (svc *Service) listDue(p *state.Partition) {
 	}
 }
 
-// Watch sees to it that the wheel looks at a partition in time. It
-// is called when messages came and when options changed.
+// Watch sets the timers of a partition. It must be called after a push and after the queue's
+// options change.
 func (svc *Service) Watch(p *state.Partition) {
 	if p.Ordinal < 0 {
 		svc.deadLetters[p.Queue] = true
@@ -105,8 +104,8 @@ func (svc *Service) Watch(p *state.Partition) {
 	svc.Schedule(due, sched.Key{Kind: svc.expiryTimer, A: uint64(p.ID)})
 }
 
-// retainDue is the earliest instant at which retention may have something to
-// do with a partition; never when nothing is in sight.
+// retainDue returns the earliest time at which messages or ids of a partition may expire, or
+// Never.
 func (svc *Service) retainDue(p *state.Partition) int64 {
 	due := state.Never
 	if !p.Empty() {
@@ -121,7 +120,7 @@ func (svc *Service) retainDue(p *state.Partition) int64 {
 			}
 		}
 	}
-	if p.Start > 0 && len(p.Runs()) > 0 && p.Runs()[0].Last < p.Start { // runs are far from every cache
+	if p.Start > 0 && len(p.Runs()) > 0 && p.Runs()[0].Last < p.Start { // test Start first, because the runs are rarely in the CPU cache
 		gone := p.Runs()[0].LastTime + svc.store.IDWindow(p) + 1
 		if kept, until := p.LeasedIDs(svc.Now()); p.Runs()[0].Last >= kept {
 			gone = max(gone, until)
@@ -131,7 +130,7 @@ func (svc *Service) retainDue(p *state.Partition) int64 {
 	return due
 }
 
-// Run does one round: everything that is due now, in bounded steps.
+// Run does one round of retention for the listed partitions, in short holds of the lock.
 func (svc *Service) Run() {
 	svc.running.Lock()
 	defer svc.running.Unlock()
@@ -167,7 +166,7 @@ func (svc *Service) Run() {
 	}
 }
 
-// listBlocked lists the partitions of a queue that a group held back.
+// listBlocked lists the partitions of a queue whose retention a group has held back.
 func (svc *Service) listBlocked(q *state.Queue) {
 	for i, more := 0, true; more; {
 		svc.Locked(func() {

@@ -6,13 +6,13 @@ import (
 	"queend/internal/store"
 )
 
-// Page chooses a part of a listing. The zero value is all of it.
+// Page selects a part of a listing. The zero value selects all of it.
 type Page struct {
-	Offset int // rows that are skipped
-	Limit  int // rows at most; 0: no limit
+	Offset int // rows to skip
+	Limit  int // the most rows to return; 0: no limit
 }
 
-// PageEnd is the number of rows up to the end of the page.
+// PageEnd returns the index of the first row after a page.
 func PageEnd(p Page) int {
 	if p.Limit <= 0 {
 		return math.MaxInt
@@ -27,7 +27,7 @@ func Within[T any](all []T, p Page) []T {
 
 // PageBudget ends a page of messages, dead letters or traces early when it gets too large.
 type PageBudget struct {
-	payload, other int64 // bytes that are left
+	payload, other int64 // remaining bytes
 	started        bool
 }
 
@@ -35,7 +35,7 @@ func (s *Scanner) NewPageBudget() PageBudget {
 	return PageBudget{payload: s.Config.PopMaxBytes, other: store.MaxPageOtherBytes}
 }
 
-// Fits charges a row and reports whether the page takes it. The first one always fits.
+// Fits charges a row to the budget, and reports whether it fits. The first row always does.
 func (p *PageBudget) Fits(payload, other int) bool {
 	p.payload -= int64(payload)
 	p.other -= int64(other)

@@ -12,13 +12,12 @@ const (
 	ReadChunkBytes = 16 << 20 // loaded from the disk; a single message may exceed it
 )
 
-// ReadEach reads the messages that keys name and calls visit for each, in order and
-// without the lock, until it returns false. read runs under the lock and makes a value of
-// one key: found is false for a message that is gone, and ready is false when it has asked
-// the finder or the fetcher for something.
+// ReadEach reads one value for each key, and passes the values to visit in order and without the
+// lock, until visit returns false. read runs under the lock. It returns found false for a message
+// that no longer exists, and ready false if the lookup or the loader must load first.
 //
-// The size of a message is not known before it is read, so a chunk that turns out too
-// large is dropped and read again in smaller ones.
+// The size of a message is not known before it is read, so a chunk that turns out too large is
+// dropped and read again in smaller chunks.
 func ReadEach[K, T any](s *Scanner, keys []K, read func(*store.IDLookup, *store.MessageLoader, K) (value T, found, ready bool), visit func(T) bool) error {
 	lookup, messages := s.store.NewLookup(), s.store.NewLoader()
 	defer lookup.Release()

@@ -1,3 +1,5 @@
+// Package scan walks over many partitions or messages in short holds of the state lock and in
+// bounded memory, so that a listing of a million partitions does not stall pushes and pops.
 package scan
 
 import (
@@ -17,12 +19,12 @@ type Scanner struct {
 	store *store.Store
 }
 
-// New returns a scanner.
+// New returns a Scanner.
 func New(e *engine.Engine, st *store.Store) *Scanner {
 	return &Scanner{Engine: e, store: st}
 }
 
-// Bounds of one hold of the lock in a survey.
+// The most that a scan examines in one hold of the lock.
 const (
 	Step        = 2000   // partitions
 	StepCursors = 50_000 // partitions times groups
@@ -34,14 +36,12 @@ func StepFor(q *state.Queue) int {
 	return min(Step, max(1, StepCursors/max(1, len(q.Groups))))
 }
 
-// Partitions shows visit a page of the partitions of a queue, in the order of their
-// creation. It gives the lock up between holds, so figures of different
-// partitions may be of different instants; those of one partition are of one
-// (F47). visit runs under the lock; it returns false, having kept nothing,
-// when it needs what it asked the finder for, and is then called again.
-// Partitions deleted meanwhile are left out.
+// Partitions calls visit under the lock for a page of a queue's partitions, in the order of their
+// creation. It releases the lock now and then, so different partitions may be seen at different
+// moments (F47), and deleted ones are left out. If the lookup must load first, visit must keep
+// nothing and return false, and is then called again.
 //
-// afterHold, which may be nil, runs without the lock after each hold, at least once.
+// afterHold, which may be nil, runs without the lock after each hold, and at least once.
 func (s *Scanner) Partitions(ctx context.Context, q *state.Queue, page Page, visit func(*store.IDLookup, *state.Partition) (ready bool), afterHold func() error) error {
 	next, left := s.positionOf(q, page.Offset), PageEnd(page)-max(page.Offset, 0)
 	var buf []*state.Partition
@@ -75,7 +75,7 @@ func (s *Scanner) Partitions(ctx context.Context, q *state.Queue, page Page, vis
 	return nil
 }
 
-// positionOf is the position in q.order after the first n partitions.
+// positionOf returns the position in q.Order after the first n existing partitions.
 func (s *Scanner) positionOf(q *state.Queue, n int) (at int) {
 	if n <= 0 {
 		return 0
@@ -90,8 +90,8 @@ func (s *Scanner) positionOf(q *state.Queue, n int) (at int) {
 	return at
 }
 
-// EmitRows gives visit the rows that a hold of the lock has collected in a part of an
-// answer, once what they rest on is durable, and empties them for the next hold.
+// EmitRows passes one part of a response to visit once the state that it shows is durable, and
+// then empties rows for the next part.
 func EmitRows[P, R any](ctx context.Context, s *Scanner, part P, rows *[]R, visit func(P) error) error {
 	if err := s.AwaitAll(ctx); err != nil {
 		return err
@@ -101,7 +101,7 @@ func EmitRows[P, R any](ctx context.Context, s *Scanner, part P, rows *[]R, visi
 	return err
 }
 
-// QueuesOf returns the queues of a tenant that keep accepts, by name.
+// QueuesOf returns the queues of a tenant that keep accepts, sorted by name. keep may be nil.
 func (s *Scanner) QueuesOf(tenant queend.ID, keep func(*state.Queue) bool) []*state.Queue {
 	var all []*state.Queue
 	s.Locked(func() {
@@ -116,7 +116,7 @@ func (s *Scanner) QueuesOf(tenant queend.ID, keep func(*state.Queue) bool) []*st
 	return all
 }
 
-// QueueNamed finds a queue.
+// QueueNamed returns the queue with a name, or a refusal with CodeNotFound.
 func (s *Scanner) QueueNamed(tenant queend.ID, name string) (q *state.Queue, err error) {
 	s.Locked(func() { q = s.State.Queue(tenant, name) })
 	if q == nil || q.IsInternal() {
@@ -131,7 +131,7 @@ func (s *Scanner) QueueExists(q *state.Queue) (yes bool) {
 	return yes
 }
 
-// MatchQueues matches queues by name, namespace and task; nil and "" match all.
+// MatchQueues returns a filter for QueuesOf. A nil name and an empty namespace or task match all.
 func MatchQueues(name *string, namespace, task string) func(*state.Queue) bool {
 	return func(q *state.Queue) bool {
 		return (name == nil || q.Name == *name) && (namespace == "" || q.Namespace == namespace) && (task == "" || q.Task == task)

@@ -1,8 +1,8 @@
 package state
 
-// Apply changes memory and nothing else. It cannot fail: plan has checked,
-// and an event about something deleted meanwhile does nothing. Boot runs the
-// same functions on the records of the log.
+// The apply methods change the state and report that to the observer. They cannot fail, because
+// the plan has checked the event. An event about something that was deleted in the meantime does
+// nothing. Replay runs the same methods.
 
 func (v *QueueSet) apply(s *State, _ int64) {
 	q := s.Queues[v.ID]
@@ -62,7 +62,7 @@ func (v *PartitionNew) apply(s *State, _ int64) {
 	s.Observer.PartitionAdded(p)
 }
 
-// insertPartition makes a partition findable and returns where it is.
+// insertPartition adds a partition to the table and the indexes, and returns the stored copy.
 func (s *State) insertPartition(made Partition, meta PartitionMeta, internal bool) *Partition {
 	q := made.Queue
 	p := s.Partitions.put(made, meta)
@@ -84,14 +84,14 @@ func (v *PartitionGone) apply(s *State, _ int64) {
 	}
 }
 
-// dropPartition forgets a partition; its files are freed by the storage loop.
+// dropPartition removes a partition. The store frees its space in segment files later.
 func (s *State) dropPartition(p *Partition) {
 	s.touchPartition(p)
 	s.tracker.changed.gone = append(s.tracker.changed.gone, p)
 	s.Observer.PartitionRemoving(p)
 	s.TailBytes.Add(-p.CurrentTail().Bytes)
 	s.dropRuns(p.Runs())
-	p.Tail, p.many, p.Cursors = nil, nil, CursorList{} // its neighbours may keep it in memory
+	p.Tail, p.many, p.Cursors = nil, nil, CursorList{} // its page may stay in memory for long
 	s.Partitions.delete(p.ID)
 	if p.Ordinal < 0 {
 		return
@@ -127,8 +127,8 @@ func (v *GroupGone) apply(s *State, _ int64) {
 	}
 }
 
-// dropGroup forgets a group. Rows that name it stay in their partitions and
-// count for nothing: numbers are never reused.
+// dropGroup removes a group. Its cursors stay in their partitions and are ignored, which is safe
+// because group numbers are never reused.
 func (s *State) dropGroup(g *Group) {
 	s.touchGroup(g)
 	s.Observer.GroupRemoving(g)
@@ -172,9 +172,9 @@ func (v *Pushed) apply(s *State, timestamp int64) {
 	s.Observer.Appended(p, v.Count)
 }
 
-// seedCursors gives a row to every group that wants what is pushed at stamp but
-// nothing before: its implied cursor is the end of the partition now, and
-// later only the disk could tell where that was.
+// seedCursors creates a cursor for every group whose start time falls between the previous push
+// and this one. The implied cursor of such a group is the current end of the partition, and
+// finding that offset later would take a disk read.
 func (s *State) seedCursors(p *Partition, timestamp int64) {
 	for _, g := range p.Queue.Groups {
 		seed := g.SeedFor(p)
@@ -223,9 +223,9 @@ func (v *DeadLettered) apply(s *State, timestamp int64) {
 	s.Observer.DeadLetterAdded(l)
 }
 
-// insertDeadLetter makes a dead letter findable.
+// insertDeadLetter adds a dead letter to the indexes.
 func (s *State) insertDeadLetter(l *DeadLetter) {
-	if old := s.DeadLetters[l.ID]; old != nil { // a later file of a checkpoint replaces it
+	if old := s.DeadLetters[l.ID]; old != nil { // a later checkpoint file replaces it
 		s.removeDeadLetter(old)
 	}
 	s.DeadLetters[l.ID] = l

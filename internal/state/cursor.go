@@ -2,15 +2,15 @@ package state
 
 import "queend"
 
-// Cursor is how far one group is on one partition (docs/rules.md, S12).
-// A row without a lease, budget or delay has a nil lane, so that a million
-// idle ones stay small.
+// Cursor is the progress of one group on one partition (docs/rules.md, S12). A stored cursor is
+// never modified: a plan changes a Clone and logs it in a CursorSet event. Inflight is nil without
+// a lease, retry count or delay, so that a million idle cursors stay small.
 type Cursor struct {
 	Group        queend.GroupID `dump:"group"`
 	Committed    queend.Offset  `dump:"committed"`    // every message at or below it is done
-	LastDelivery int64          `dump:"lastDelivery"` // microseconds, for windowBuffer
-	Settled      queend.ID      `dump:"settled"`      // the lease whose ack settled its whole batch last (R34)
-	SettledFrom  queend.Offset  `dump:"settledFrom"`  // cursor before that ack; the batch was (SettledFrom, SettledTo]
+	LastDelivery int64          `dump:"lastDelivery"` // for the windowBuffer option
+	Settled      queend.ID      `dump:"settled"`      // the last lease whose whole batch was acked (R34)
+	SettledFrom  queend.Offset  `dump:"settledFrom"`  // that batch was (SettledFrom, SettledTo]
 	SettledTo    queend.Offset  `dump:"settledTo"`
 	Inflight     *Inflight      `dump:"lane"`
 }
@@ -22,8 +22,7 @@ func (c *Cursor) HasLease() bool { return c != nil && c.Inflight != nil && !c.In
 // comparison alone. No event records it, and the delivery package sets a timer for it.
 func (c *Cursor) Leased(now int64) bool { return c.HasLease() && now < c.Inflight.LeaseUntil }
 
-// Clone copies a row for a change, with a lane that may be written to. Rows
-// that are in the state are never written to outside apply.
+// Clone returns a copy that a plan may change. The copy always has an Inflight.
 func (c *Cursor) Clone() *Cursor {
 	next := *c
 	next.Inflight = &Inflight{}
@@ -33,8 +32,8 @@ func (c *Cursor) Clone() *Cursor {
 	return &next
 }
 
-// Normalize ends a change: counters about messages at or below the cursor go, and
-// so does a lane that holds nothing.
+// Normalize finishes a change. It clears the counters of messages that are now committed, and
+// drops an Inflight that is empty.
 func (c *Cursor) Normalize() {
 	l := c.Inflight
 	if l == nil {
@@ -51,40 +50,39 @@ func (c *Cursor) Normalize() {
 	}
 }
 
-// Inflight is what a row holds while work is in flight or was interrupted.
+// Inflight is the part of a cursor that exists only while a batch is leased or being retried.
 type Inflight struct {
-	Lease      queend.ID     `dump:"lease"`      // zero: none. A lease in the past is dead but remembered
-	LeaseUntil int64         `dump:"leaseUntil"` // microseconds
+	Lease      queend.ID     `dump:"lease"` // zero: none; an expired lease stays until the next claim
+	LeaseUntil int64         `dump:"leaseUntil"`
 	BatchEnd   queend.Offset `dump:"batchEnd"`
-	Conflated  bool          `dump:"conflated"` // the leased batch is the newest of its span (R71)
-	Claimed    int64         `dump:"claimed"`   // when the lease began, microseconds
-	Retry      int64         `dump:"retry"`     // charges of the budget (R29)
-	NotBefore  int64         `dump:"notBefore"` // spaced retries (A2): not offered before, microseconds; 0 none
-	// The last delivered span and how often one beginning in it was delivered
-	// (R10, A3); attempts 0: no delivery since the last clean start.
+	Conflated  bool          `dump:"conflated"` // the batch is the newest message and stands for the older ones (R71)
+	Claimed    int64         `dump:"claimed"`   // when the lease began
+	Retry      int64         `dump:"retry"`     // failures charged to the retry budget (R29)
+	NotBefore  int64         `dump:"notBefore"` // end of the retry delay, or 0 (A2)
+	// The offsets of the last delivered batch, and how often a batch that begins among them was
+	// delivered (R10, A3). Attempts is 0 if no delivery is outstanding.
 	AttemptStart queend.Offset `dump:"attemptStart"`
 	AttemptEnd   queend.Offset `dump:"attemptEnd"`
 	Attempts     int64         `dump:"attempts"`
-	// While isolate is above the cursor, messages at or below it go out one
-	// per batch (A3); HeadAttempts counts deliveries of offset committed+1.
+	// Messages at or below Isolate are delivered one at a time, to find the one that fails (A3).
+	// HeadAttempts counts the deliveries of the message at HeadOffset.
 	Isolate      queend.Offset `dump:"isolate"`
 	HeadOffset   queend.Offset `dump:"headOffset"`
 	HeadAttempts int64         `dump:"headAttempts"`
 }
 
-// Release ends the lease; what was delivered and charged stays.
+// Release ends the lease. The delivery and retry counts stay.
 func (f *Inflight) Release() {
 	f.Lease = queend.ID{}
 	f.LeaseUntil, f.Claimed = 0, 0
 	f.BatchEnd, f.Conflated = 0, false
 }
 
-// ResetAttempts forgets the last delivered span.
+// ResetAttempts forgets the last delivered batch.
 func (f *Inflight) ResetAttempts() { f.AttemptStart, f.AttemptEnd, f.Attempts = 0, 0, 0 }
 
-// SpanEnd is the last offset of the leased batch, or of the last delivered
-// one once its lease has ended. Without either there is nothing whose end
-// could be missed: it is before every message.
+// SpanEnd returns the last offset of the leased batch, or of the last delivered batch if its lease
+// has ended. It returns NoOffset if there is neither.
 func (f *Inflight) SpanEnd() queend.Offset {
 	switch {
 	case f == nil:

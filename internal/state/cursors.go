@@ -8,15 +8,14 @@ import (
 	"queend"
 )
 
-// CursorList are those of one partition, by rising group number. Most partitions
-// have one or none, which needs no array.
-// Invariant: rest is nil or holds rows of higher groups than first.
+// CursorList holds the cursors of one partition, sorted by group number. Most partitions have at
+// most one, so the first needs no slice. All cursors in rest have higher groups than first.
 type CursorList struct {
 	first *Cursor
 	rest  *[]*Cursor
 }
 
-// Find returns the row of a group, nil when there is none.
+// Find returns the cursor of a group, or nil.
 func (l *CursorList) Find(g queend.GroupID) *Cursor {
 	if l.first == nil || l.first.Group == g {
 		return l.first
@@ -30,7 +29,7 @@ func (l *CursorList) Find(g queend.GroupID) *Cursor {
 	return nil
 }
 
-// put inserts or replaces the row of a group.
+// put inserts or replaces the cursor of a group.
 func (l *CursorList) put(x *Cursor) {
 	switch {
 	case l.first == nil || l.first.Group == x.Group:
@@ -53,7 +52,7 @@ func (l *CursorList) put(x *Cursor) {
 
 func byGroup(cur *Cursor, g queend.GroupID) int { return cmp.Compare(cur.Group, g) }
 
-// All yields the rows by rising group number. They must not change meanwhile.
+// All yields the cursors in order. The list must not change meanwhile.
 func (l *CursorList) All() iter.Seq[*Cursor] {
 	return func(yield func(*Cursor) bool) {
 		if l.first == nil || !yield(l.first) || l.rest == nil {

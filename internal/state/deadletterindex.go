@@ -12,11 +12,12 @@ import (
 	"queend"
 )
 
-// DeadLetterList holds dead letters in the order in which they were filed, and finds the
-// n-th of them in logarithmic time, so that a page costs its size. The zero value is empty.
-// The state lock guards every list.
+// DeadLetterList holds dead letters in the order in which they were filed. It finds the n-th one
+// in logarithmic time, so the cost of a page does not depend on its offset. The zero value is
+// empty.
 type DeadLetterList struct{ tree *btree.BTreeG[*DeadLetter] }
 
+// FiledBefore is the order of a DeadLetterList.
 func FiledBefore(x, y *DeadLetter) bool {
 	if order := cmp.Or(cmp.Compare(x.FailedAt, y.FailedAt), cmp.Compare(x.StoredAt, y.StoredAt)); order != 0 {
 		return order < 0
@@ -28,7 +29,7 @@ func (s *DeadLetterList) Add(l *DeadLetter) {
 	if s.tree == nil {
 		s.tree = btree.NewBTreeGOptions(FiledBefore, btree.Options{NoLocks: true})
 	}
-	s.tree.Load(l) // fastest for the newest, which it nearly always is
+	s.tree.Load(l) // Load is fastest for appending, which is the usual case
 }
 
 func (s *DeadLetterList) remove(l *DeadLetter) {
@@ -44,7 +45,7 @@ func (s *DeadLetterList) Len() int {
 	return s.tree.Len()
 }
 
-// At returns the dead letter with i older ones before it.
+// At returns the i-th oldest dead letter.
 func (s *DeadLetterList) At(i int) *DeadLetter {
 	l, _ := s.tree.GetAt(i)
 	return l
@@ -64,8 +65,8 @@ func (s *DeadLetterList) All() iter.Seq[*DeadLetter] {
 	}
 }
 
-// After returns at most n dead letters that follow last, which may have been removed
-// since; nil stands before the first.
+// After returns at most n dead letters that follow last, which may have been removed since. A nil
+// last means the beginning.
 func (s *DeadLetterList) After(last *DeadLetter, n int) (some []*DeadLetter) {
 	some = make([]*DeadLetter, 0, min(n, s.Len()))
 	take := func(l *DeadLetter) bool {
@@ -84,7 +85,7 @@ func (s *DeadLetterList) After(last *DeadLetter, n int) (some []*DeadLetter) {
 	return some
 }
 
-// DeadLetterIndex orders the dead letters of all queues. It is derived from state.dead.
+// DeadLetterIndex orders the dead letters of all queues. It is derived from State.DeadLetters.
 type DeadLetterIndex struct {
 	DeadLetterList
 	searches []*DeadLetterSearch // the most recently used one last
@@ -95,13 +96,13 @@ type DeadLetterIndex struct {
 type DeadLetterSearch struct {
 	Filter   DeadLetterFilter
 	Matches  DeadLetterList
-	Examined *DeadLetter // the newest one that was compared with the filter; nil: none
+	Examined *DeadLetter // the newest that was compared with the filter, or nil
 }
 
-// maxSearches is how many searches are kept. Each takes about 16 bytes a match.
+// maxSearches is how many searches are cached. Each takes about 16 bytes per match.
 const maxSearches = 8
 
-// Search returns the kept search of a filter, or starts one in place of the oldest.
+// Search returns the cached search for a filter, or starts one and evicts the least recently used.
 func (x *DeadLetterIndex) Search(filter DeadLetterFilter) *DeadLetterSearch {
 	s := &DeadLetterSearch{Filter: filter}
 	if i := slices.IndexFunc(x.searches, func(s *DeadLetterSearch) bool { return s.Filter == filter }); i >= 0 {
@@ -121,8 +122,7 @@ func (x *DeadLetterIndex) remove(l *DeadLetter) {
 	}
 }
 
-// DeadLetterFilter is a DeadLetterQuery without its times and its page, with numbers in place
-// of names. A zero field matches everything.
+// DeadLetterFilter selects dead letters. Apart from Tenant, a zero field matches everything.
 type DeadLetterFilter struct {
 	Tenant        queend.ID
 	Queue         queend.QueueID

@@ -7,22 +7,18 @@ import (
 	"queend/internal/codec"
 )
 
-// A record of the log is one bundle: a stamp and the events that happen at
-// it, all or none.
+// Event is one change of the state. It holds a result and not a command, so applying it needs no
+// clock, randomness, configuration or file.
 //
-//	| stamp u64, microseconds | event | event | ...
-//	event: | kind u8 | fields |
-//
-// Events hold results. Applying one needs no clock, no randomness, no
-// configuration and no file. Kinds and the fields of a kind are on disk: new
-// kinds are added at the end, and none ever changes its bytes.
+// The kinds and their fields are part of the data format. New kinds are added at the end, and the
+// bytes of an existing kind never change.
 type Event interface {
 	encode(e *codec.Encoder)
 	decode(d *codec.Decoder)
 	apply(s *State, timestamp int64)
 }
 
-// The kinds of events; zero is none, so that zeroed bytes show.
+// The kinds of events. Zero is not a kind, so that zeroed bytes fail to decode.
 const (
 	_ byte = iota
 	kindQueueSet
@@ -145,7 +141,7 @@ type QueueGone struct {
 func (v *QueueGone) encode(e *codec.Encoder) { e.Byte(kindQueueGone); e.Uint(uint64(v.ID)) }
 func (v *QueueGone) decode(d *codec.Decoder) { v.ID = queend.QueueID(d.Uint()) }
 
-// PartitionNew creates an empty partition, internal ones for dead letters.
+// PartitionNew creates an empty partition. An internal one holds the dead letters of its queue.
 type PartitionNew struct {
 	ID       queend.PartitionID `dump:"id"`
 	Queue    queend.QueueID     `dump:"queue"`
@@ -223,8 +219,8 @@ func (v *GroupSet) decode(d *codec.Decoder) {
 	v.Popped = d.Bool()
 }
 
-// GroupGone removes a group with its cursors. A kept registration is a
-// GroupSet with a new number in the same bundle (R45).
+// GroupGone removes a group with its cursors. To keep the registration, the same record adds a
+// GroupSet with a new number (R45).
 type GroupGone struct {
 	ID queend.GroupID `dump:"id"`
 }
@@ -232,7 +228,7 @@ type GroupGone struct {
 func (v *GroupGone) encode(e *codec.Encoder) { e.Byte(kindGroupGone); e.Uint(uint64(v.ID)) }
 func (v *GroupGone) decode(d *codec.Decoder) { v.ID = queend.GroupID(d.Uint()) }
 
-// LabelSet registers a discovery group; gone removes it.
+// LabelSet registers a discovery label, or removes it if Gone is set.
 type LabelSet struct {
 	LabelKey
 	Mode       string `dump:"mode"`
@@ -264,8 +260,8 @@ func (v *LabelSet) decode(d *codec.Decoder) {
 	v.Gone = d.Bool()
 }
 
-// Pushed appends messages to a partition, all stamped with the bundle's
-// stamp. raw is count encodings as message.go draws them, one after the other.
+// Pushed appends messages to a partition. They all get the record's timestamp. Raw holds Count
+// messages as codec.AppendMessage encodes them.
 type Pushed struct {
 	Partition queend.PartitionID
 	First     queend.Offset
@@ -273,7 +269,7 @@ type Pushed struct {
 	Raw       []byte
 }
 
-// AppendPushed writes a pushed event up to its n messages, which must follow.
+// AppendPushed encodes a Pushed event without its n messages, which the caller must append.
 func AppendPushed(e *codec.Encoder, partition queend.PartitionID, first queend.Offset, n int) {
 	e.Byte(kindPushed)
 	e.Uint(uint64(partition))
@@ -297,7 +293,7 @@ func (v *Pushed) decode(d *codec.Decoder) {
 	v.Raw = d.Since(before)
 }
 
-// LogStart moves the first retained message of a partition up.
+// LogStart raises the first retained offset of a partition.
 type LogStart struct {
 	Partition queend.PartitionID `dump:"partition"`
 	Start     queend.Offset      `dump:"start"`
@@ -314,8 +310,8 @@ func (v *LogStart) decode(d *codec.Decoder) {
 	v.Start = d.Offset()
 }
 
-// DeadLettered files the message that the same bundle pushed to the queue's
-// internal partition at offset at.
+// DeadLettered files a dead letter. The same record has pushed its message to the queue's
+// dead-letter partition, at offset StoredAt.
 type DeadLettered struct {
 	ID        queend.ID          `dump:"id"`
 	Queue     queend.QueueID     `dump:"queue"`
@@ -369,7 +365,7 @@ func (v *FlagsSet) decode(d *codec.Decoder) {
 	v.PopMaintenance = d.Bool()
 }
 
-// Counted adds to the totals what the bundle stands for.
+// Counted adds the requests and messages of its record to the totals.
 type Counted struct{ Totals }
 
 func (t *Totals) fields() []*uint64 {
@@ -402,15 +398,15 @@ func (t *Totals) decode(d *codec.Decoder) {
 	}
 }
 
-// SpoolPosition is how far the spool is drained: files below file are, and in
-// file everything below pos. It changes in the record that stores what was
-// drained, so nothing is drained twice or left out, whatever the dedup window.
+// SpoolPosition is how far the spool has been drained: all files before File, and File up to
+// Offset. It changes in the same record that stores the drained messages, so none is pushed twice
+// or skipped, whatever the dedup window.
 type SpoolPosition struct {
 	File   uint64 `dump:"file"`
-	Offset int64  `dump:"pos"` // bytes
+	Offset int64  `dump:"pos"` // in bytes
 }
 
-// SpoolDrained says how far the spool is drained.
+// SpoolDrained sets the spool position.
 type SpoolDrained struct{ SpoolPosition }
 
 func (v *SpoolDrained) encode(e *codec.Encoder) {
@@ -424,7 +420,7 @@ func (v *SpoolDrained) decode(d *codec.Decoder) {
 	v.Offset = d.Int()
 }
 
-// decodePartitionID reads the number of a partition that the state is to have.
+// decodePartitionID reads the number of a new partition, which must fit into a PartitionIndex.
 func decodePartitionID(d *codec.Decoder) queend.PartitionID {
 	id := queend.PartitionID(d.Uint())
 	if d.Err == nil && (id == 0 || id > maxPartitionID) {

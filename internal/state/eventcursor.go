@@ -5,8 +5,8 @@ import (
 	"queend/internal/codec"
 )
 
-// CursorSet puts the row of a group on a partition: the result of a claim, an
-// ack, an extend, a release or a seek.
+// CursorSet replaces the cursor of a group on a partition. It is the result of a claim, an ack, a
+// lease extension, a release or a seek.
 type CursorSet struct {
 	Partition queend.PartitionID `dump:"partition"`
 	Cursor    Cursor             `dump:"row"`
@@ -23,7 +23,7 @@ func (v *CursorSet) decode(d *codec.Decoder) {
 	v.Cursor.decode(d)
 }
 
-// The parts of a row that are there, as bits in front of it on disk.
+// The flag bits that say which optional parts an encoded cursor has.
 const (
 	hasSettled byte = 1 << iota
 	hasInflight

@@ -6,8 +6,7 @@ import (
 	"queend/internal/codec"
 )
 
-// FileNew names a finished, synced segment file live and retires the files
-// it replaces.
+// FileNew adds a complete, synced segment file to the catalog, and retires the files in Gone.
 type FileNew struct {
 	ID    queend.FileID   `dump:"id"`
 	Bytes int64           `dump:"bytes"`
@@ -32,9 +31,8 @@ func (v *FileNew) decode(d *codec.Decoder) {
 	}
 }
 
-// FileRuns tells partitions that a file holds runs of theirs. replaces names
-// the files whose runs of these partitions it takes the place of; none for a
-// flush, whose runs leave the tail.
+// FileRuns gives partitions their runs in a new file. After a merge, Replaces lists the files
+// whose runs they replace. After a flush it is empty, and the messages leave the tails.
 type FileRuns struct {
 	ID       queend.FileID   `dump:"id"`
 	Replaces []queend.FileID `dump:"replaces"`
@@ -68,13 +66,13 @@ func (v *FileRuns) decode(d *codec.Decoder) {
 	}
 }
 
-// PartitionRun is a run and whose it is.
+// PartitionRun is a run and the partition that it belongs to.
 type PartitionRun struct {
 	Partition queend.PartitionID `dump:"partition"`
 	Run       index.Run          `dump:"run"`
 }
 
-// encodeRun writes all of a run but its file.
+// encodeRun writes every logged field of a run except its file.
 func encodeRun(e *codec.Encoder, r *index.Run) {
 	e.Offset(r.First)
 	e.Uint(uint64(r.Last - r.First))
@@ -97,8 +95,7 @@ func decodeRun(d *codec.Decoder, id queend.FileID) index.Run {
 	return r
 }
 
-// FileGone retires a file that no partition needs any more. Runs in it stop
-// to exist.
+// FileGone retires a file that no partition uses any more.
 type FileGone struct {
 	ID queend.FileID `dump:"id"`
 }
@@ -107,8 +104,8 @@ func (v *FileGone) encode(e *codec.Encoder) { e.Byte(kindFileGone); e.Uint(uint6
 
 func (v *FileGone) decode(d *codec.Decoder) { v.ID = queend.FileID(d.Uint()) }
 
-// IDsGone lets a partition forget the runs whose every offset is below the
-// given one: their messages are removed and their ids too old to matter.
+// IDsGone drops the runs of a partition that lie wholly below an offset. Their messages have
+// expired, and their ids are too old for duplicate detection and acks.
 type IDsGone struct {
 	Partition queend.PartitionID `dump:"partition"`
 	Below     queend.Offset      `dump:"below"`

@@ -50,7 +50,7 @@ func (s *State) LoadCheckpoint(read func(visit func(entry []byte) error) error) 
 	return nil
 }
 
-// LoadEntry puts the entry of a checkpoint into the state.
+// LoadEntry adds one checkpoint entry to the state.
 func (s *State) LoadEntry(entry []byte) error {
 	d := codec.Decoder{Buf: entry}
 	switch kind := d.Byte(); kind {
@@ -108,7 +108,6 @@ func (s *State) loadPartition(d *codec.Decoder) error {
 	return nil
 }
 
-// decodeRuns reads the runs of a partition.
 func decodeRuns(d *codec.Decoder) index.Runs {
 	runs := make(index.Runs, 0, d.Count(8))
 	for range cap(runs) {
@@ -148,7 +147,7 @@ func (s *State) loadGlobals(d *codec.Decoder) {
 	s.Totals.decode(d)
 }
 
-// FinishLoad derives what images leave out: counts and the order of partitions.
+// FinishLoad derives what checkpoints leave out: the counts and the order of partitions.
 func (s *State) FinishLoad() {
 	s.tracker = dirtyTracker{epoch: firstEpoch} // what was loaded is clean
 	for _, f := range s.Catalog.Files {

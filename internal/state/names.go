@@ -7,42 +7,38 @@ import (
 	"queend"
 )
 
-// QueueMode is the reserved group of consumers that name none.
+// QueueMode is the group of consumers that name no group.
 const QueueMode = "__QUEUE_MODE__"
 
-// DefaultPartition is where messages without a partition go.
+// DefaultPartition receives the messages that name no partition.
 const DefaultPartition = "Default"
 
 // DefaultTenant owns everything when tenancy is off (docs/rules.md, S1).
 var DefaultTenant = queend.ID{15: 1}
 
-// MaxNameBytes bounds queue + the longer of partition and group (docs/rules.md, S1).
+// MaxNameBytes bounds the length of a queue name plus the longer of the partition and group names
+// (docs/rules.md, S1).
 const MaxNameBytes = 411
 
-// DeadLetterPartitionName is the name of the partition that holds a queue's dead
-// letters. No client can see it.
+// DeadLetterPartitionName names the partition that holds a queue's dead letters. Clients cannot
+// see it.
 const DeadLetterPartitionName = "\x00dlq"
 
-// Traces are messages of a queue that no client can name: its name is longer
-// than names may be. There is one per tenant, with one partition; a trace's
-// transaction id is the address it is about, so the traces of a message are
-// found as any id is. They are logged, flushed, checkpointed and retained as
-// other messages are, and nothing of them is state of its own.
+// The queue and partition that hold a tenant's traces. The name is longer than MaxNameBytes, so no
+// client can use it.
 var (
 	TracesQueue     = "\x00traces" + strings.Repeat("\x00", MaxNameBytes)
 	TracesPartition = "traces"
 )
 
-// The history of traffic is messages of a queue of the broker's own, one at
-// most per HistoryFlushMS, of what was counted since the one before. What is
-// counted and not written yet is lost in a crash. The last minutes are also in
-// memory, exact; what is older is read from here.
+// The queue and partition that hold the traffic history.
 var (
 	HistoryQueue     = "\x00history" + strings.Repeat("\x00", MaxNameBytes)
 	HistoryPartition = "history"
 )
 
-// IsInternal reports whether the queue is the broker's own.
+// IsInternal reports whether the queue belongs to the broker, and must be hidden from clients.
 func (q *Queue) IsInternal() bool { return q.Name == TracesQueue || q.Name == HistoryQueue }
 
+// OrQueueMode returns the group, or QueueMode if it is empty.
 func OrQueueMode(group string) string { return cmp.Or(group, QueueMode) }

@@ -2,8 +2,8 @@ package state
 
 import "queend/internal/codec"
 
-// Options are what configure sets on a queue (docs/rules.md, S5 and S19).
-// Numbers are as sent: seconds, or milliseconds where the name says so.
+// Options are the settings of a queue (docs/rules.md, S5 and S19). Durations are in seconds unless
+// marked otherwise. Every field needs a row in OptionTable.
 type Options struct {
 	LeaseTime                 int64
 	RetryLimit                int64
@@ -15,7 +15,7 @@ type Options struct {
 	RetentionSeconds          int64
 	CompletedRetentionSeconds int64
 	MaxWaitTimeSeconds        int64
-	MinPopWaitTime            int64 // ms
+	MinPopWaitTime            int64 // milliseconds
 	EncryptionEnabled         bool
 	DedupWindowSeconds        int64
 	Priority                  int64
@@ -28,7 +28,7 @@ type Options struct {
 	RequireLease              bool  // A7
 }
 
-// DefaultOptions are those of a configured queue with nothing sent.
+// DefaultOptions returns the options of a queue that was configured without any.
 func DefaultOptions() Options {
 	return Options{
 		LeaseTime: 300, RetryLimit: 3, DeadLetterQueue: true, DLQAfterMaxRetries: true,
@@ -36,31 +36,32 @@ func DefaultOptions() Options {
 	}
 }
 
-// ImplicitOptions are those of a queue that a push or a pop created.
+// ImplicitOptions returns the options of a queue that a push or a pop created.
 func ImplicitOptions() Options {
 	o := DefaultOptions()
 	o.LeaseTime = ImplicitLeaseSeconds
 	return o
 }
 
-// ImplicitLeaseSeconds is the lease of a queue nobody configured, of
-// discovery pops, and of leaseTime 0 (R5, S20).
+// ImplicitLeaseSeconds is the lease time of an unconfigured queue, of discovery pops, and of a
+// leaseTime of 0 (R5, S20).
 const ImplicitLeaseSeconds = 60
 
-// FilesDeadLetters reports whether a terminal failure is filed (R26).
+// FilesDeadLetters reports whether a message that has used up its retries becomes a dead letter,
+// instead of being dropped (R26).
 func FilesDeadLetters(o *Options) bool { return o.DeadLetterQueue || o.DLQAfterMaxRetries }
 
-// AckWindow is how long an id stays resolvable, in microseconds (R85).
+// AckWindow returns how long an ack can name a message by its id, in microseconds (R85).
 func AckWindow(o *Options, floor int64) int64 {
 	return max(o.DedupWindowSeconds*Second, o.CompletedRetentionSeconds*Second, floor)
 }
 
-// Option ties a name to its place.
+// Option connects the name of an option to its field. Either Number or Toggle is set.
 type Option struct {
 	Name   string
 	Number func(*Options) *int64
 	Toggle func(*Options) *bool
-	hidden bool // an addition of ours: echoed only when sent or not at its default
+	hidden bool // not in Queen's API, so responses show it only when it was sent or is set
 }
 
 // OptionTable lists every option. Its order is that of the configure response (S5) and of
@@ -129,12 +130,13 @@ func (o *Options) decode(d *codec.Decoder) {
 	}
 }
 
-// RetentionLimits are ages in microseconds beyond which messages go; 0: never.
+// RetentionLimits are the ages in microseconds at which messages expire. Zero means never.
 type RetentionLimits struct {
-	Any       int64 // consumed or not (R90, R92)
-	Completed int64 // when every group has consumed it (R91)
+	Any       int64 // whether consumed or not (R90, R92)
+	Completed int64 // once every group has consumed the message (R91)
 }
 
+// RetentionOf returns the limits that a queue's options set.
 func RetentionOf(o *Options) (l RetentionLimits) {
 	if o.MaxWaitTimeSeconds > 0 {
 		l.Any = o.MaxWaitTimeSeconds * Second
@@ -151,5 +153,5 @@ func RetentionOf(o *Options) (l RetentionLimits) {
 	return l
 }
 
-// MaxPopTimeoutMS caps a long poll.
+// MaxPopTimeoutMS caps the wait of a long poll, and the minPopWaitTime option.
 const MaxPopTimeoutMS = 60000

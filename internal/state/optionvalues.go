@@ -13,7 +13,7 @@ const (
 	OptionText
 )
 
-// KindOf says what type an option takes, OptionNone for an unknown name.
+// KindOf returns the type of an option, or OptionNone for an unknown name.
 func KindOf(name string) OptionKind {
 	if name == "namespace" || name == "task" {
 		return OptionText
@@ -29,7 +29,7 @@ func KindOf(name string) OptionKind {
 	return OptionNone
 }
 
-// Setting is one option as sent. Null stands for its default.
+// Setting is one option of a configure request. Null resets it to its default.
 type Setting struct {
 	Name string
 	Null bool
@@ -38,7 +38,7 @@ type Setting struct {
 	Text string
 }
 
-// OptionValue is one resolved option of an answer.
+// OptionValue is one option of a response.
 type OptionValue struct {
 	Name string
 	Kind OptionKind
@@ -47,8 +47,8 @@ type OptionValue struct {
 	Text string
 }
 
-// Values lists the options, the additions only when they were sent or are not
-// at their default (docs/rules.md, S19).
+// Values lists the options for a response. It includes the hidden ones only if they were sent or
+// differ from their default (docs/rules.md, S19).
 func (v *QueueSet) Values(sent []Setting) []OptionValue {
 	o, defaults := &v.Options, DefaultOptions()
 	out := []OptionValue{

@@ -8,46 +8,49 @@ import (
 	"queend/index"
 )
 
-// Partition is one ordered lane. There may be millions that nobody uses, so
-// what only a busy one needs is behind a pointer, and what has no pointers is
-// in a place that the garbage collector never reads.
-// Invariant: flushed <= end; the tail holds exactly [flushed, end), but while
-// boot replays, when it may begin above flushed; runs hold a contiguous span
-// that ends at flushed and covers [start, flushed).
+// Partition is an ordered sequence of messages. The older ones are in runs of segment files, and
+// the newer ones in the tail.
+//
+// There may be millions of idle partitions. Therefore what only a busy one needs is behind a
+// pointer, and the fields without pointers are in PartitionMeta, which the garbage collector never
+// scans.
+//
+// Invariants: Flushed <= End. The runs are contiguous, cover [Start, Flushed) and end at Flushed.
+// The tail holds exactly [Flushed, End), except during replay, when it may begin later.
 type Partition struct {
 	Queue   *Queue
 	Name    string
 	Cursors CursorList
-	Tail    *Tail       // nil: empty
-	many    *index.Runs // see runs
+	Tail    *Tail       // nil if empty
+	many    *index.Runs // see Runs
 	*PartitionMeta
 }
 
-// PartitionMeta are the fields of a partition without pointers.
+// PartitionMeta holds the fields of a partition that contain no pointers.
 type PartitionMeta struct {
 	ID          queend.PartitionID
 	UUID        queend.ID
 	Created     int64
-	LastPush    int64         // stamp of the newest message ever, 0 before the first
-	LastUse     int64         // stamp of the last group activity (R94)
+	LastPush    int64         // timestamp of the newest message ever, or 0
+	LastUse     int64         // timestamp of the last cursor change (R94)
 	Start       queend.Offset // first retained message
-	End         queend.Offset // next offset to be given
+	End         queend.Offset // offset of the next message
 	Flushed     queend.Offset // first offset that is only in the log and the tail
-	Ordinal     int32         // in queue.order; -1 for an internal partition
-	DeadLetters int32         // dead letters whose original is in this partition
-	epoch       uint32        // see tracker
+	Ordinal     int32         // position in Queue.Order; -1 if internal or deleted
+	DeadLetters int32         // dead letters that came from this partition
+	epoch       uint32        // see dirtyTracker
 
-	// What retention and flushes remember of the partition; all of it is derived.
-	AwaitsFlush  bool // in the list of partitions with a tail
-	CleanupArmed bool // the wheel has an entry for R94
-	RetentionDue bool // in retention.due
-	// RetentionBlocked: messages are past completedRetention, but a group has not
-	// consumed them. A change of the partition or its groups lists it.
+	// The rest belongs to the store and to retention, and is not logged.
+	AwaitsFlush  bool // it is in the store's list of tails
+	CleanupArmed bool // a timer for removing it when idle is set (R94)
+	RetentionDue bool // it is listed for the next retention round
+	// RetentionBlocked means that messages are past completedRetentionSeconds, but a group has not
+	// consumed them yet.
 	RetentionBlocked bool
-	Oldest           int64 // at or before the stamp of the first retained message
-	RetentionAt      int64 // the instant of the wheel's next entry for retention; 0: none
+	Oldest           int64 // a lower bound of the first retained timestamp
+	RetentionAt      int64 // when its next retention timer fires, or 0
 
-	one [1]index.Run // see runs
+	one [1]index.Run // see Runs
 }
 
 // Empty reports whether nothing is retained.
@@ -56,14 +59,14 @@ func (p *Partition) Empty() bool { return p.Start >= p.End }
 // Retained is the number of messages that can still be read.
 func (p *Partition) Retained() int64 { return int64(max(p.End-p.Start, 0)) }
 
-// Pending is how many retained messages lie above the cursor.
+// Pending returns how many retained messages follow a committed offset.
 func (p *Partition) Pending(committed queend.Offset) int64 {
 	return int64(max(p.End-1-max(committed, p.Start-1), 0))
 }
 
-// Runs returns the runs of the partition. They may be written to where they
-// are, until place is called. Most partitions have one, which needs no array:
-// it is in one, unless many names two or more. One without a file is none.
+// Runs returns the runs of the partition. The slice is valid until the next event, and callers may
+// fill in Low and High. Most partitions have a single run, which is stored inline to save an
+// allocation.
 func (p *Partition) Runs() index.Runs {
 	switch {
 	case p.many != nil:
@@ -74,7 +77,6 @@ func (p *Partition) Runs() index.Runs {
 	return p.one[:]
 }
 
-// setRuns replaces the runs.
 func (p *Partition) setRuns(runs index.Runs) {
 	p.many, p.one = nil, [1]index.Run{}
 	switch len(runs) {
@@ -90,7 +92,7 @@ func (p *Partition) setRuns(runs index.Runs) {
 // InTail reports whether the message at from and all after it are in memory.
 func (p *Partition) InTail(from queend.Offset) bool { return from >= p.Flushed }
 
-// TimeInTail is the stamp of a message that is in memory.
+// TimeInTail returns the timestamp of a message, if it is in the tail.
 func (p *Partition) TimeInTail(off queend.Offset) (int64, bool) {
 	if !p.CurrentTail().holds(off) {
 		return 0, false
@@ -98,9 +100,9 @@ func (p *Partition) TimeInTail(off queend.Offset) (int64, bool) {
 	return p.Tail.TimeAt(off), true
 }
 
-// LeasedIDs is the lowest offset under a live lease, p.end without one, and
-// when the first of those leases ends: ids under one's own lease resolve
-// however old they are (docs/rules.md, S20).
+// LeasedIDs returns the lowest offset under a live lease, or End, and when the first such lease
+// ends. Ids from that offset on must be kept, because the holder of a lease can ack them however
+// old they are (docs/rules.md, S20).
 func (p *Partition) LeasedIDs(now int64) (low queend.Offset, until int64) {
 	low, until = p.End, Never
 	for cur := range p.Cursors.All() {
@@ -111,9 +113,10 @@ func (p *Partition) LeasedIDs(now int64) (low queend.Offset, until int64) {
 	return low, until
 }
 
-// MaxSortKey bounds the places (segment.Place) of the ids stamped at or after since. A
-// push asks once for all its items, and the tail remembers the answer until the next
-// flush: ids that rise with time then cost the same however many runs the window has.
+// MaxSortKey returns an upper bound of the sort keys (segment.Place) of the ids that were pushed
+// at or after since. An id with a higher key cannot be a duplicate. The tail caches the result
+// until the next flush, so ids that rise with time cost the same however many runs the dedup
+// window has.
 func (p *Partition) MaxSortKey(since int64) (top uint64) {
 	t := p.Tail
 	if !t.indexed() {
@@ -126,7 +129,7 @@ func (p *Partition) MaxSortKey(since int64) (top uint64) {
 	}
 	runs := p.Runs()
 	for i := runs.SinceTime(since); i < len(runs); i++ {
-		if runs[i].High == 0 { // not known
+		if runs[i].High == 0 { // its range is not known yet
 			return math.MaxUint64
 		}
 		top = max(top, runs[i].High)
@@ -137,7 +140,7 @@ func (p *Partition) MaxSortKey(since int64) (top uint64) {
 	return top
 }
 
-// Address names a message.
+// Address identifies a message by partition and offset.
 type Address struct {
 	Partition queend.PartitionID
 	Offset    queend.Offset

@@ -6,37 +6,33 @@ import (
 	"queend"
 )
 
-// PartitionIndex finds partitions by a hash of what names them. It holds
-// numbers only, so that a million partitions are nothing for the garbage
-// collector to follow, and the partition itself says whether it is meant. The
-// hashes must be of a seed that nobody outside knows: else names could be
-// chosen that all fall on one place.
+// PartitionIndex finds partition numbers by the hash of a name or UUID. It holds no pointers, so
+// the garbage collector does not scan it, and the caller compares each candidate with the key. The
+// hash must have a secret seed, or clients could choose names that collide.
 //
-// It is an open-addressing table with linear probing. The place of an entry
-// follows from the upper bits of its hash, which are in the entry, so growing
-// asks no partition and reads and writes memory in order: some ten
-// milliseconds for a million entries.
+// It is an open-addressing table with linear probing. An entry contains the hash bits that decide
+// its slot, so growing the table is one sequential pass, which takes about ten milliseconds for a
+// million entries.
 //
-// Invariant: at most four fifths of the slots are taken, and between an entry
-// and its home every slot is.
+// Invariants: at most four fifths of the slots are used, and there is no free slot between an
+// entry and its home slot.
 type PartitionIndex struct {
-	slots []uint64 // upper bits of the hash, then the number; 0: free
+	slots []uint64 // the upper bits of the hash, then the number; 0 if free
 	count int
 }
 
 const (
-	indexNumberBits = 40 // of a partition's number
+	indexNumberBits = 40
 	indexHashBits   = 64 - indexNumberBits
 
-	// maxPartitionID is the highest number of a partition. A million new ones
-	// a second reach it in twelve days, but a thousand in 34 years.
+	// maxPartitionID is the highest partition number. Creating a thousand partitions a second
+	// would reach it in 34 years.
 	maxPartitionID queend.PartitionID = 1<<indexNumberBits - 1
 
-	indexMin = 8 // slots of a table that has an entry
+	indexMin = 8 // the smallest table
 )
 
-// add notes a partition under a hash. It may be there already, under another
-// hash too.
+// add adds a partition under a hash. It does not check for duplicates.
 func (x *PartitionIndex) add(hash uint64, id queend.PartitionID) {
 	if 5*(x.count+1) > 4*len(x.slots) {
 		x.resize(max(indexMin, len(x.slots)+len(x.slots)/2))
@@ -45,8 +41,7 @@ func (x *PartitionIndex) add(hash uint64, id queend.PartitionID) {
 	x.count++
 }
 
-// remove forgets a partition that was added under the hash; nothing happens
-// when it was not.
+// remove removes a partition that was added under a hash, if there is one.
 func (x *PartitionIndex) remove(hash uint64, id queend.PartitionID) {
 	if x.count == 0 {
 		return
@@ -65,8 +60,7 @@ func (x *PartitionIndex) remove(hash uint64, id queend.PartitionID) {
 	}
 }
 
-// all yields the partitions that may be under the hash, those that are among
-// them.
+// all yields the partitions added under a hash, and possibly some others.
 func (x *PartitionIndex) all(hash uint64) iter.Seq[queend.PartitionID] {
 	return func(yield func(queend.PartitionID) bool) {
 		if x.count == 0 {
@@ -85,8 +79,7 @@ func (x *PartitionIndex) all(hash uint64) iter.Seq[queend.PartitionID] {
 // Len counts the entries.
 func (x *PartitionIndex) Len() int { return x.count }
 
-// home is the slot that an entry has when none of its neighbours is in the
-// way: entries are in the order of their hashes.
+// home returns the slot of an entry if there is no collision. It rises with the hash.
 func (x *PartitionIndex) home(entry uint64) int {
 	return int(entry >> indexNumberBits * uint64(len(x.slots)) >> indexHashBits)
 }
@@ -116,11 +109,10 @@ func (x *PartitionIndex) resize(n int) {
 	}
 }
 
-// close frees a slot, and moves up what would not be found any more.
+// close frees a slot, and moves back the entries that a search would otherwise miss.
 func (x *PartitionIndex) close(free int) {
 	for at := x.after(free); x.slots[at] != 0; at = x.after(at) {
-		// An entry may move to the free slot unless its home lies behind that,
-		// on the way from it to here.
+		// An entry may move to the free slot unless its home lies between that slot and here.
 		home := x.home(x.slots[at])
 		if behind := x.distance(free, home); behind == 0 || behind > x.distance(free, at) {
 			x.slots[free], free = x.slots[at], at
@@ -129,7 +121,7 @@ func (x *PartitionIndex) close(free int) {
 	x.slots[free] = 0
 }
 
-// distance is the number of steps from one slot on to another.
+// distance returns the number of probes from one slot to another.
 func (x *PartitionIndex) distance(from, to int) int {
 	if to < from {
 		to += len(x.slots)

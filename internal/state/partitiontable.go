@@ -9,34 +9,28 @@ import (
 	"queend"
 )
 
-// PartitionTable holds all partitions by number, side by side in pages, and in
-// a page those fields that have pointers: the garbage collector reads a million
-// partitions from one end to the other instead of looking for each, and passes
-// over the rest.
+// PartitionTable holds all partitions by number, in pages. A page keeps the fields with pointers
+// together, so the garbage collector scans a million partitions sequentially and skips the rest.
 //
-// A partition stays where it was put until nobody refers to its page any
-// more. One that was deleted is in no answer of the table, but whoever has a
-// pointer still sees it as it was: numbers, and with them slots, are never
-// used again.
-//
-// Invariant: every page has a partition that lives.
+// A partition never moves, and slots are never reused. A pointer to a deleted partition therefore
+// stays valid, although the table no longer returns it. A page is dropped with its last partition.
 type PartitionTable struct {
 	pages map[uint64]*partitionPage // by number / pageSlots
 	count int
 	names nameStore
 }
 
-// pageSlots is as many as there are bits in a word. With what the allocator
-// adds a page fills its 16 KiB well (a test looks).
+// pageSlots is the number of bits in partitionPage.live. A page then nearly fills an allocation of
+// 16 KiB, which a test checks.
 const pageSlots = 64
 
 type partitionPage struct {
 	slots [pageSlots]Partition
-	live  uint64 // a bit for every slot whose partition lives
+	live  uint64 // one bit for each slot in use
 	meta  [pageSlots]PartitionMeta
 }
 
-// Get returns a partition, nil when there is none of that number.
+// Get returns the partition with a number, or nil.
 func (t *PartitionTable) Get(id queend.PartitionID) *Partition {
 	page, slot := t.pages[uint64(id)/pageSlots], uint64(id)%pageSlots
 	if page == nil || page.live&(1<<slot) == 0 {
@@ -45,8 +39,7 @@ func (t *PartitionTable) Get(id queend.PartitionID) *Partition {
 	return &page.slots[slot]
 }
 
-// put takes in a partition under its number, which must be new, and returns
-// where it is from now on.
+// put stores a partition under its number, which must be new, and returns the stored copy.
 func (t *PartitionTable) put(p Partition, meta PartitionMeta) *Partition {
 	if t.pages == nil {
 		t.pages = map[uint64]*partitionPage{}
@@ -65,7 +58,7 @@ func (t *PartitionTable) put(p Partition, meta PartitionMeta) *Partition {
 	return &page.slots[slot]
 }
 
-// delete forgets a partition; nothing happens when there is none.
+// delete removes a partition, if it exists.
 func (t *PartitionTable) delete(id queend.PartitionID) {
 	if t.Get(id) == nil {
 		return
@@ -82,9 +75,8 @@ func (t *PartitionTable) delete(id queend.PartitionID) {
 // Len counts the partitions.
 func (t *PartitionTable) Len() int { return t.count }
 
-// All yields the partitions by rising number. The table may change meanwhile:
-// what is there all along is met once, what goes before its turn is not met,
-// and what comes may be.
+// All yields the partitions in the order of their numbers. The table may change meanwhile. A
+// partition that is removed before its turn is not yielded, and one that is added may be.
 func (t *PartitionTable) All() iter.Seq[*Partition] {
 	return func(yield func(*Partition) bool) {
 		for _, at := range slices.Sorted(maps.Keys(t.pages)) {
@@ -101,11 +93,11 @@ func (t *PartitionTable) All() iter.Seq[*Partition] {
 	}
 }
 
-// nameStore keeps short strings in shared pieces of memory. A piece goes when
-// none of its strings is in use any more.
+// nameStore packs short strings into shared blocks, to save an allocation for each. A block is
+// freed when none of its strings is in use.
 type nameStore struct{ piece strings.Builder }
 
-// namePiece is the size of a piece, in bytes.
+// namePiece is the size of a block, in bytes.
 const namePiece = 1 << 10
 
 // keep returns a copy of s.

@@ -2,7 +2,7 @@ package state
 
 import "queend"
 
-// QueueKey is how a queue is found by name.
+// QueueKey identifies a queue by tenant and name.
 type QueueKey struct {
 	Tenant queend.ID
 	Name   string
@@ -16,19 +16,19 @@ type Queue struct {
 	Created   int64
 	Namespace string
 	Task      string
-	Implicit  bool // made by a push or pop and never configured (R5)
+	Implicit  bool // created by a push or pop, and never configured (R5)
 	Options   Options
 
-	ByName              PartitionIndex       // by name
-	Order               []queend.PartitionID // by ord, rising; 0 where one was deleted
+	ByName              PartitionIndex       // its partitions by name
+	Order               []queend.PartitionID // by Partition.Ordinal, ascending; 0 marks a deleted one
 	Groups              map[string]*Group
-	DeadLetterPartition *Partition // internal, holds the dead letters of this queue; nil until the first
+	DeadLetterPartition *Partition // nil until the first dead letter
 	DeadLetters         DeadLetterList
-	epoch               uint32 // see tracker
+	epoch               uint32 // see dirtyTracker
 	Local               any    // the traffic counters; not logged
 }
 
-// Event is the queue as it stands.
+// Event returns the event that would create the queue as it is.
 func (q *Queue) Event() *QueueSet {
 	return &QueueSet{
 		ID: q.ID, UUID: q.UUID, Tenant: q.Tenant, Name: q.Name, Created: q.Created, Namespace: q.Namespace,
@@ -36,28 +36,28 @@ func (q *Queue) Event() *QueueSet {
 	}
 }
 
-// Group is a consumer group on one queue, from its first pop on (R40).
+// Group is the registration of a consumer group on one queue. Its first pop creates it (R40).
 type Group struct {
 	ID         queend.GroupID
 	Queue      *Queue
 	Name       string
 	Created    int64
-	Mode       string // as stored: "new", "all" or "timestamp"
+	Mode       string // "new", "all" or "timestamp"
 	Conflation bool
-	// A partition without a row has an implied cursor: just before its first
-	// message stamped at or after seed, when its number is at most SeedMax
-	// (it existed at registration), else at or after start (R40, R41).
+	// On a partition where it has no cursor, the group starts at the first message at or after a
+	// time. That time is Seed for partitions that existed at registration, whose numbers are at
+	// most SeedMax, and Start for later ones (R40, R41).
 	Seed    int64
 	SeedMax queend.PartitionID
 	Start   int64
-	// Popped is false for a registration kept after its cursors were deleted
-	// and for one nobody used yet: it holds nothing back (R45).
+	// Popped is false if the group's cursors were deleted and it has not popped since. Such a
+	// registration does not hold back retention (R45).
 	Popped bool
-	epoch  uint32 // see tracker
+	epoch  uint32 // see dirtyTracker
 	Local  any    // the delivery state; not logged
 }
 
-// Event is the registration of a group as it stands, with a change.
+// Event returns the event that would register the group as it is, after change has edited it.
 func (g *Group) Event(change func(*GroupSet)) *GroupSet {
 	ev := &GroupSet{
 		ID: g.ID, Queue: g.Queue.ID, Name: g.Name, Created: g.Created, Mode: g.Mode, Conflation: g.Conflation,
@@ -70,8 +70,7 @@ func (g *Group) Event(change func(*GroupSet)) *GroupSet {
 // Activation returns the event that puts a kept or unused registration to use (R45).
 func (g *Group) Activation() *GroupSet { return g.Event(func(ev *GroupSet) { ev.Popped = true }) }
 
-// SeedFor is the time from which the group wants messages of a partition it
-// has no row on.
+// SeedFor returns the time at which the group starts on a partition where it has no cursor.
 func (g *Group) SeedFor(p *Partition) int64 {
 	if p.ID <= g.SeedMax {
 		return g.Seed
@@ -79,20 +78,20 @@ func (g *Group) SeedFor(p *Partition) int64 {
 	return g.Start
 }
 
-// HasPosition reports whether the group stands somewhere on the partition
-// already: one it registered before it was created, or has a row on.
+// HasPosition reports whether the group counts as a consumer of the partition: the partition
+// existed when the group registered, or the group has a cursor on it.
 func (g *Group) HasPosition(p *Partition) bool {
 	return g.Popped && (p.ID <= g.SeedMax || p.Cursors.Find(g.ID) != nil)
 }
 
-// Subscription is where a new group begins: messages stamped at or after
-// seed. mode is the word listings show.
+// Subscription says where a new group starts: at the messages pushed at or after Seed. Mode is the
+// word that listings show for it.
 type Subscription struct {
 	Mode string
 	Seed int64
 }
 
-// LabelKey names a durable discovery registration.
+// LabelKey identifies a Label.
 type LabelKey struct {
 	Tenant    queend.ID `dump:"tenant"`
 	Namespace string    `dump:"namespace"`
@@ -100,14 +99,14 @@ type LabelKey struct {
 	Group     string    `dump:"group"`
 }
 
-// Covers reports whether the queue carries the label (R46): what the label
-// leaves out matches anything.
+// Covers reports whether a queue matches the label (R46). An empty namespace or task matches any.
 func (k *LabelKey) Covers(q *Queue) bool {
 	return k.Tenant == q.Tenant && (k.Namespace == "" || k.Namespace == q.Namespace) &&
 		(k.Task == "" || k.Task == q.Task)
 }
 
-// Label registers a group on every queue that matches, also later ones.
+// Label is the registration of a discovery pop. It registers its group on every queue of a
+// namespace or task, including queues that are created later.
 type Label struct {
 	LabelKey
 	Mode       string
@@ -117,15 +116,15 @@ type Label struct {
 	Local      any // the delivery state; not logged
 }
 
-// DeadLetter is the small row of a dead letter; its message and error are at
-// offset at of the queue's internal partition.
+// DeadLetter is what memory keeps of a dead letter. Its payload and error text are a message of
+// the queue's dead-letter partition, at offset StoredAt.
 type DeadLetter struct {
 	ID        queend.ID
 	Queue     *Queue
 	Group     string
-	Partition queend.PartitionID // original partition
-	Offset    queend.Offset      // original offset
+	Partition queend.PartitionID // of the original message
+	Offset    queend.Offset      // of the original message
 	StoredAt  queend.Offset
-	FailedAt  int64 // microseconds
+	FailedAt  int64
 	epoch     uint32
 }

@@ -9,12 +9,14 @@ import (
 	"queend/internal/codec"
 )
 
-// Record collects the events of one record.
+// Record collects events that happen together, all or none. It becomes one record of the log,
+// encoded as its timestamp (u64, little endian) followed by the events, each a kind byte and its
+// fields.
 type Record struct {
 	Encoder   codec.Encoder
 	Timestamp int64
 	Totals    Totals
-	// How many numbers of each kind its events have taken (reserve).
+	// How many new numbers its events have reserved.
 	Queues, Partitions, Groups uint64
 	DeadLetterSlots            map[queend.QueueID]*DeadLetterSlot
 }
@@ -29,30 +31,28 @@ func NewRecord(timestamp int64) *Record {
 // Add encodes an event into the record.
 func (r *Record) Add(ev Event) { ev.encode(&r.Encoder) }
 
-// Empty reports whether nothing was added.
+// Empty reports whether the record has no events.
 func (r *Record) Empty() bool { return len(r.Encoder.Buf) == 8 }
 
-// Size is the bytes collected so far.
+// Size returns the encoded size so far.
 func (r *Record) Size() int { return len(r.Encoder.Buf) }
 
-// DeadLetterSlot is where the dead letters of a queue go within one bundle: its
-// internal partition may be made by the same bundle, and several letters of
-// the bundle follow one another.
+// DeadLetterSlot is where the record's next dead letter of a queue goes. The state cannot tell
+// that, because the record may create the partition and add several dead letters.
 type DeadLetterSlot struct {
 	Partition queend.PartitionID
 	Next      queend.Offset
 }
 
-// DecodeRecord hands the events of a record to visit, in order. It returns
-// the stamp. Slices inside the events alias rec, and an event is valid until the
-// next one is decoded.
+// DecodeRecord passes the events of a record to visit in order, and returns its timestamp. Slices
+// in an event point into raw, and an event is valid only until visit returns.
 func DecodeRecord(raw []byte, visit func(Event)) (int64, error) {
 	d := codec.Decoder{Buf: raw}
 	timestamp := int64(d.Fixed64())
 	var ev Event
 	for d.Err == nil && len(d.Buf) > 0 {
 		kind := d.Byte()
-		if _, again := ev.(*Pushed); !again || kind != kindPushed { // there is one for each partition
+		if _, again := ev.(*Pushed); !again || kind != kindPushed { // a wide push has thousands; reuse one
 			ev = newEvent(kind)
 		}
 		if ev == nil {
@@ -66,32 +66,33 @@ func DecodeRecord(raw []byte, visit func(Event)) (int64, error) {
 	return timestamp, d.Err
 }
 
-// RecordTimestamp reads the stamp in front of a record.
+// RecordTimestamp returns the timestamp of an encoded record.
 func RecordTimestamp(raw []byte) (int64, error) {
 	d := codec.Decoder{Buf: raw}
 	timestamp := int64(d.Fixed64())
 	return timestamp, d.Err
 }
 
-// ReserveQueue takes the next queue number for an event of the bundle.
+// ReserveQueue returns the number for a queue that the record will create.
 func (s *State) ReserveQueue(rec *Record) queend.QueueID {
 	rec.Queues++
 	return s.LastQueue + queend.QueueID(rec.Queues)
 }
 
-// ReservePartition takes the next partition number for an event of the bundle.
+// ReservePartition returns the number for a partition that the record will create.
 func (s *State) ReservePartition(rec *Record) queend.PartitionID {
 	rec.Partitions++
 	return s.LastPartition + queend.PartitionID(rec.Partitions)
 }
 
-// ReserveGroup takes the next group number for an event of the bundle.
+// ReserveGroup returns the number for a group that the record will create.
 func (s *State) ReserveGroup(rec *Record) queend.GroupID {
 	rec.Groups++
 	return s.LastGroup + queend.GroupID(rec.Groups)
 }
 
-// ApplyRecord applies a record the broker wrote itself.
+// ApplyRecord applies a record that this process has just encoded. The state keeps raw, because
+// tails point into it.
 func (s *State) ApplyRecord(raw []byte) {
 	timestamp := int64(binary.LittleEndian.Uint64(raw))
 	if _, err := DecodeRecord(raw, func(ev Event) { ev.apply(s, timestamp) }); err != nil {
@@ -117,8 +118,8 @@ func (s *State) Replay(raw []byte) error {
 	return err
 }
 
-// follows refuses messages that do not begin where their partition ends: then
-// records before them are missing, and apply would leave them out unsaid.
+// follows returns an error for messages that begin after the end of their partition. Records
+// before them are then missing, and apply would silently ignore the messages.
 func (s *State) follows(ev Event) error {
 	v, ok := ev.(*Pushed)
 	if !ok {

@@ -5,14 +5,14 @@ import (
 	"queend/internal/codec"
 )
 
-// A checkpoint holds entries: images of records, and tombstones of records
-// that an earlier checkpoint of the chain has.
+// A checkpoint is a sequence of entries. Each is the snapshot of an entity, or a tombstone for an
+// entity that an earlier checkpoint of the chain has.
 //
 //	entry: | length u32 | kind u8 | fields |
 //
-// Queues, groups, labels and files are written as the event that would make
-// them, tombstones as the event that would remove the record. The rest has
-// kinds of its own. Kinds are on disk: never reuse one.
+// Queues, groups, labels and files are encoded as the event that would create them, and tombstones
+// as the event that would remove the entity. The others have these kinds, which are part of the
+// data format.
 const (
 	KindPartitionSnapshot byte = 128 + iota
 	KindDeadLetterSnapshot
@@ -44,9 +44,8 @@ func (l *DeadLetter) snapshot(e *codec.Encoder) {
 	})
 }
 
-// snapshotPartition writes a partition with its rows and runs. The tail is not
-// in it: a checkpoint is finished only when segments hold the tail. Rows of
-// groups that are gone are left out.
+// snapshotPartition encodes a partition with its runs and the cursors of existing groups. It
+// leaves out the tail, because a checkpoint is complete only after the tails are flushed.
 func (s *State) snapshotPartition(e *codec.Encoder, p *Partition) {
 	e.Entry(func(e *codec.Encoder) {
 		e.Byte(KindPartitionSnapshot)
@@ -74,7 +73,7 @@ func (s *State) snapshotPartition(e *codec.Encoder, p *Partition) {
 	})
 }
 
-// snapshotGlobals writes what belongs to no record; every checkpoint has it.
+// snapshotGlobals encodes the fields that belong to no entity. Every checkpoint has them.
 func (s *State) snapshotGlobals(e *codec.Encoder) {
 	e.Entry(func(e *codec.Encoder) {
 		e.Byte(KindGlobalsSnapshot)

@@ -1,3 +1,12 @@
+// Package state is the broker's state machine: the entities (queues, partitions, groups, cursors
+// and dead letters), the events that change them, and the snapshots that checkpoints store.
+//
+// It does no I/O, reads no clock and wakes no request. Applying the same records always gives the
+// same state, so the live broker, recovery and the offline tools all use this code. Changes are
+// reported to an [Observer].
+//
+// Fields are exported so that other packages can read them under the state lock. Only events may
+// change the logged ones, which a test enforces. All times are in microseconds since 1970.
 package state
 
 import (
@@ -52,7 +61,7 @@ type State struct {
 	FileObserver FileObserver
 }
 
-// Totals count since the data directory began; they survive a restart.
+// Totals count requests and messages since the data directory was created.
 type Totals struct {
 	PushRequests, PushMessages uint64
 	PopRequests, PopMessages   uint64
@@ -76,13 +85,13 @@ func New() *State {
 	}
 }
 
-// Queue looks a queue up by name, nil when there is none.
+// Queue returns the queue with a name, or nil.
 func (s *State) Queue(tenant queend.ID, name string) *Queue {
 	return s.Names[QueueKey{tenant, name}]
 }
 
-// PartitionByUUID looks a partition up, nil when there is none; internal ones are not
-// found.
+// PartitionByUUID returns the partition with a public id, or nil. It does not find dead-letter
+// partitions.
 func (s *State) PartitionByUUID(id queend.ID) *Partition {
 	for number := range s.publicIDs.all(s.hashID(id)) {
 		if p := s.Partitions.Get(number); p.UUID == id {
@@ -92,7 +101,7 @@ func (s *State) PartitionByUUID(id queend.ID) *Partition {
 	return nil
 }
 
-// Partition looks a partition of a queue up by name, nil when there is none.
+// Partition returns the partition of a queue with a name, or nil.
 func (s *State) Partition(q *Queue, name string) *Partition {
 	for number := range q.ByName.all(s.hashName(name)) {
 		if p := s.Partitions.Get(number); p.Name == name {
@@ -102,8 +111,8 @@ func (s *State) Partition(q *Queue, name string) *Partition {
 	return nil
 }
 
-// partitionsOf yields the partitions of a queue by rising number, without the
-// internal one. They may be deleted meanwhile, but none may come.
+// partitionsOf yields the partitions of a queue in the order of their creation, without the
+// dead-letter partition. They may be deleted meanwhile, but none may be added.
 func (s *State) partitionsOf(q *Queue) iter.Seq[*Partition] {
 	return func(yield func(*Partition) bool) {
 		for _, id := range q.Order {
@@ -114,12 +123,12 @@ func (s *State) partitionsOf(q *Queue) iter.Seq[*Partition] {
 	}
 }
 
-// PartitionsAt returns the partitions at the positions [from, to) of q.order.
+// PartitionsAt returns the existing partitions at the positions [from, to) of q.Order.
 func (s *State) PartitionsAt(q *Queue, from, to int) []*Partition {
 	return s.AppendPartitions(nil, q, from, to)
 }
 
-// AppendPartitions is PartitionsAt in memory that the caller provides.
+// AppendPartitions is PartitionsAt, appending to parts.
 func (s *State) AppendPartitions(parts []*Partition, q *Queue, from, to int) []*Partition {
 	ids := q.Order[min(from, len(q.Order)):min(to, len(q.Order))]
 	parts = slices.Grow(parts, len(ids))

@@ -10,15 +10,15 @@ import (
 	"queend/segment"
 )
 
-// Tail holds the messages of a partition that are in no segment yet. A copy may be read
-// without the lock: a tail only grows, or is replaced.
+// Tail holds the messages of a partition that are in no segment file yet. A copy may be read
+// without the lock, because a tail is only appended to or replaced.
 type Tail struct {
-	From, End queend.Offset // of the first message, and behind the last
+	From, End queend.Offset // it holds [From, End)
 	pieces    []piece
-	Bytes     int64 // of the encodings of all messages
+	Bytes     int64 // encoded size of its messages
 
-	// MaxKey bounds the places (segment.Place) of the ids in here and, unless maxKeySince is 0,
-	// of those in runs that are stamped at or after it. See MaxSortKey.
+	// MaxKey is the highest sort key of its ids. If maxKeySince is not 0, it also covers the runs
+	// since that time. See Partition.MaxSortKey.
 	MaxKey      uint64
 	maxKeySince int64
 
@@ -26,20 +26,20 @@ type Tail struct {
 	indexFrom, indexEnd queend.Offset
 }
 
-// piece is some messages of one push, one or more. raw is their encodings, one after
-// the other, inside the log record that brought them; nobody changes it.
+// piece holds consecutive messages of one push. raw points into their log record, which never
+// changes.
 type piece struct {
 	first queend.Offset
 	time  int64
 	raw   []byte
 }
 
-// pieceMessages bounds a piece, and so what is skipped to get at one message. An
-// entry for each message would be a sixth of what a push allocates, and most of the
-// pointers that the collector follows.
+// pieceMessages is the most messages in a piece, and so bounds how many are skipped to reach one.
+// A piece for each message would be a sixth of what a push allocates, and most of the pointers
+// that the garbage collector follows.
 const pieceMessages = 16
 
-// CurrentTail returns the tail as it is now; an empty one is at the end of the partition.
+// CurrentTail returns a copy of the tail. An empty tail begins at the end of the partition.
 func (p *Partition) CurrentTail() Tail {
 	if p.Tail == nil {
 		return Tail{From: p.End, End: p.End}
@@ -47,7 +47,7 @@ func (p *Partition) CurrentTail() Tail {
 	return *p.Tail
 }
 
-// TailFrom is the offset from which on messages are in memory.
+// TailFrom returns the first offset that is in memory.
 func (p *Partition) TailFrom() queend.Offset {
 	if p.Tail == nil {
 		return p.End
@@ -58,15 +58,15 @@ func (p *Partition) TailFrom() queend.Offset {
 // holds reports whether the message at off is in the tail.
 func (t Tail) holds(off queend.Offset) bool { return off >= t.From && off < t.End }
 
-// pieceOf is the place of the piece with the message at off, which the tail must hold.
+// pieceOf returns the index of the piece with the message at off, which the tail must hold.
 func (t Tail) pieceOf(off queend.Offset) int {
 	if last := len(t.pieces) - 1; t.pieces[last].first <= off {
-		return last // as for all consumers that keep up
+		return last // the usual case for consumers that keep up
 	}
 	return sort.Search(len(t.pieces), func(i int) bool { return t.pieces[i].first > off }) - 1
 }
 
-// from is what is left of a piece without the messages before off.
+// from returns the piece without the messages before off.
 func (s piece) from(off queend.Offset) piece {
 	d := codec.Decoder{Buf: s.raw}
 	for ; s.first < off; s.first++ {
@@ -76,7 +76,7 @@ func (s piece) from(off queend.Offset) piece {
 	return s
 }
 
-// TimeAt is the stamp of the message at off, which the tail must hold.
+// TimeAt returns the timestamp of the message at off, which the tail must hold.
 func (t Tail) TimeAt(off queend.Offset) int64 { return t.pieces[t.pieceOf(off)].time }
 
 // Message decodes the message at off, which the tail must hold.
@@ -87,7 +87,7 @@ func (t Tail) Message(off queend.Offset) segment.Message {
 	return m
 }
 
-// Messages decodes the messages from off on; none if the tail does not hold that one.
+// Messages yields the messages from off on, or none if the tail does not hold that offset.
 func (t Tail) Messages(off queend.Offset) iter.Seq[segment.Message] {
 	return func(yield func(segment.Message) bool) {
 		if !t.holds(off) {
@@ -95,7 +95,7 @@ func (t Tail) Messages(off queend.Offset) iter.Seq[segment.Message] {
 		}
 		pieces := t.pieces[t.pieceOf(off):]
 		for i, s := range pieces {
-			if i%prefetchPieces == 1 { // many readers want the first alone
+			if i%prefetchPieces == 1 { // many readers stop after the first piece
 				prefetch(pieces[i:min(i+prefetchPieces, len(pieces))])
 			}
 			s = s.from(off)
@@ -110,16 +110,15 @@ func (t Tail) Messages(off queend.Offset) iter.Seq[segment.Message] {
 	}
 }
 
-// How far a reader of messages looks ahead. Within a long piece the processor does that.
+// How far Messages reads ahead. Within a long piece, the processor's own prefetch is enough.
 const (
 	prefetchPieces = 8
-	prefetchBytes  = 512 // of each
+	prefetchBytes  = 512 // of each piece
 	cacheLine      = 64
 )
 
-// prefetch reads the beginnings of pieces. Those of a partition lie far apart, and
-// this way the processor waits for all at once and not for one after the other. The sum
-// is returned only so that the compiler keeps the reads.
+// prefetch touches the beginnings of pieces. They lie far apart in memory, and this lets their
+// cache misses overlap. The sum only keeps the compiler from removing the reads.
 //
 //go:noinline
 func prefetch(pieces []piece) (sum byte) {
@@ -131,7 +130,7 @@ func prefetch(pieces []piece) (sum byte) {
 	return sum
 }
 
-// FirstAt is the first offset stamped at or after a time, the end when there is none.
+// FirstAt returns the first offset whose timestamp is at or after a time, or End.
 func (t Tail) FirstAt(time int64) queend.Offset {
 	i := sort.Search(len(t.pieces), func(i int) bool { return t.pieces[i].time >= time })
 	if i == len(t.pieces) {
@@ -140,12 +139,12 @@ func (t Tail) FirstAt(time int64) queend.Offset {
 	return t.pieces[i].first
 }
 
-// rest is the tail without the messages before off.
+// rest returns the tail without the messages before off.
 func (t Tail) rest(off queend.Offset) Tail {
 	off = min(max(off, t.From), t.End)
 	rest := Tail{From: off, End: t.End, MaxKey: t.MaxKey, indexFrom: t.indexFrom, indexEnd: t.indexEnd}
 	if t.holds(off) {
-		rest.pieces = slices.Clone(t.pieces[t.pieceOf(off):]) // the old array would hold what left
+		rest.pieces = slices.Clone(t.pieces[t.pieceOf(off):]) // the old array would keep the dropped records alive
 		rest.pieces[0] = rest.pieces[0].from(off)
 	}
 	for _, s := range rest.pieces {
@@ -157,15 +156,14 @@ func (t Tail) rest(off queend.Offset) Tail {
 // append adds n encoded messages as one piece.
 func (t *Tail) append(raw []byte, n int, timestamp int64) {
 	if had := len(t.pieces); had == cap(t.pieces) {
-		t.pieces = slices.Grow(t.pieces, max(had, 1)) // append would copy a long tail four times over
+		t.pieces = slices.Grow(t.pieces, max(had, 1)) // doubling copies less than append's growth
 	}
 	t.pieces = append(t.pieces, piece{first: t.End, time: timestamp, raw: raw})
 	t.End += queend.Offset(n)
 	t.Bytes += int64(len(raw))
 }
 
-// extendTail appends messages that are known to decode to a partition, and with index
-// makes their ids known.
+// extendTail appends well-formed messages to a partition, and indexes their ids if index is set.
 func (s *State) extendTail(p *Partition, raw []byte, count int, timestamp int64, index bool) {
 	if p.Tail == nil {
 		p.Tail = &Tail{From: p.End, End: p.End}
@@ -187,8 +185,8 @@ func (s *State) extendTail(p *Partition, raw []byte, count int, timestamp int64,
 	s.TailBytes.Add(int64(len(raw)))
 }
 
-// shortenTail lets go of the messages before an offset. One beyond the end
-// leaves a tail that does not reach it, for boot to see.
+// shortenTail drops the messages before an offset. If the offset is past the end, the remaining
+// empty tail does not reach it, and recovery reports the gap.
 func (s *State) shortenTail(p *Partition, to queend.Offset) {
 	old := p.CurrentTail()
 	p.Tail = nil

@@ -7,12 +7,12 @@ import (
 	"queend/segment"
 )
 
-// IndexStep is how many ids of a tail are indexed in one hold of the lock. Indexing is most
-// of what applying a push costs, so the timer loop does it for a record with more messages
-// than that. A lookup in such a partition completes its index first.
+// IndexStep is how many ids are indexed in one hold of the lock. Indexing is most of the cost of
+// applying a push, so for a larger push the timer loop does it in steps. A lookup in such a
+// partition completes its index first.
 const IndexStep = 16384
 
-// indexID makes the id of an encoded message of the tail findable.
+// indexID adds the transaction id of an encoded message to TailIDs.
 func (s *State) indexID(p *Partition, off queend.Offset, message []byte) {
 	var text [36]byte
 	txn := codec.TxnOf(message, text[:0])
@@ -22,10 +22,10 @@ func (s *State) indexID(p *Partition, off queend.Offset, message []byte) {
 	}
 }
 
-// indexed reports whether fresh and top cover every message of a tail, which may be nil.
+// indexed reports whether TailIDs and MaxKey cover every message of a tail, which may be nil.
 func (t *Tail) indexed() bool { return t == nil || max(t.indexFrom, t.From) >= t.indexEnd }
 
-// indexLater notes that the last n messages of a partition were not indexed.
+// indexLater defers indexing the last n messages of a partition.
 func (s *State) indexLater(p *Partition, n int) {
 	if p.Tail.indexed() {
 		p.Tail.indexFrom = p.End - queend.Offset(n)

@@ -2,7 +2,7 @@ package state
 
 import "math"
 
-// Micros per unit: all broker time is int64 microseconds since 1970.
+// Units of time. All times in the broker are in microseconds, and instants count from 1970.
 const (
 	Millisecond int64 = 1000
 	Second      int64 = 1000 * Millisecond
@@ -11,11 +11,11 @@ const (
 	Day         int64 = 24 * Hour
 )
 
-// BeforeAll is a seed before every message.
+// BeforeAll is a time before every message.
 const BeforeAll = math.MinInt64
 
-// Never is a stamp that no clock reaches.
+// Never is a time that no clock reaches.
 const Never = int64(1)<<62 - 1
 
-// Seconds turns microseconds into seconds.
+// Seconds converts microseconds to seconds.
 func Seconds(micros int64) float64 { return float64(micros) / float64(Second) }

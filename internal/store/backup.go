@@ -11,30 +11,27 @@ import (
 	"queend/log"
 )
 
-// A backup of a running broker is the newest checkpoint chain, the log behind
-// it through one record, and the segment files that are live as of that
-// record. The chain's files are held open and the segment files pinned, so
-// neither can go while they are sent; the log is copied up to the record,
-// which is synced. While that is prepared no checkpoint is made; while it is
-// sent everything goes on.
+// A backup of a running broker consists of the newest checkpoint chain, the log after it through
+// one synced record, and the segment files that are live at that record. The checkpoint files are
+// held open and the segment files are pinned, so neither can disappear while they are sent.
+// Checkpoints pause while a backup is prepared, and nothing pauses while it is sent.
 
-// errBackupBusy and errBackupSpool refuse a backup.
 var (
 	errBackupBusy  = engine.Refuse(engine.CodeRetry, "another backup is being made")
 	errBackupSpool = engine.Refuse(engine.CodeMaintenance, "pushes are in the spool of maintenance mode, which a backup does not hold")
 )
 
-// liveBackup is what is held for one.
+// liveBackup holds the files of one backup.
 type liveBackup struct {
 	store  *Store
 	moment Moment
 	chain  []*os.File
 	pinned []queend.FileID
-	log    string // the copied log, a directory
+	log    string // the directory with the copy of the log
 }
 
-// Backup gives the files of a running broker as of one record to a sink. An
-// error before Begin is a refusal, later ones leave the backup incomplete.
+// Backup passes the files of a running broker, as of one record, to a sink. After an error that
+// follows the sink's Begin, the backup is incomplete.
 func (s *Store) Backup(ctx context.Context, to BackupSink) error {
 	if !s.backingUp.TryLock() {
 		return errBackupBusy
@@ -51,7 +48,7 @@ func (s *Store) Backup(ctx context.Context, to BackupSink) error {
 	return l.send(to)
 }
 
-// prepare makes a checkpoint and holds everything the backup needs.
+// prepare writes a checkpoint and secures every file that the backup needs.
 func (l *liveBackup) prepare(ctx context.Context) error {
 	s := l.store
 	s.checkpointing.Lock()
@@ -94,7 +91,6 @@ func (l *liveBackup) prepare(ctx context.Context) error {
 	return log.Copy(s.dir.WAL(), log.Span{First: newest.LSN() + 1, Last: lsn}, filepath.Join(l.log, "wal"))
 }
 
-// send gives everything to the sink.
 func (l *liveBackup) send(to BackupSink) error {
 	dir := l.store.dir
 	if err := addFile(dir.Path, filepath.Join(dir.Path, "FORMAT"), to); err != nil {
@@ -121,7 +117,7 @@ func (l *liveBackup) send(to BackupSink) error {
 	return nil
 }
 
-// release lets go of what was held.
+// release closes and unpins the files, and deletes the copy of the log.
 func (l *liveBackup) release() {
 	var errs []error
 	for _, f := range l.chain {

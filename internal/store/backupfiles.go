@@ -11,21 +11,20 @@ import (
 	"queend"
 )
 
-// Moment is what a backup holds: everything through a record and nothing
-// behind it.
+// Moment identifies the last record that a backup contains.
 type Moment struct {
 	LSN  queend.LSN
 	Time time.Time // of that record; zero when there is none
 }
 
-// BackupSink takes a backup: its moment first, then the files, by their names
-// in the data directory, with slashes.
+// BackupSink receives a backup: first its Moment, then its files, named by their slash-separated
+// paths in the data directory.
 type BackupSink interface {
 	Begin(Moment) error
 	Add(name string, size int64, r io.Reader) error
 }
 
-// MomentOf is the moment of a record.
+// MomentOf returns the Moment of a record.
 func MomentOf(lsn queend.LSN, timestamp int64) Moment {
 	m := Moment{LSN: lsn}
 	if timestamp > 0 {
@@ -34,13 +33,13 @@ func MomentOf(lsn queend.LSN, timestamp int64) Moment {
 	return m
 }
 
-// AddFiles adds everything that a start reads.
+// AddFiles adds every file of a data directory that recovery reads.
 func AddFiles(dir string, to BackupSink) error {
 	for _, part := range []string{"FORMAT", "wal", "checkpoints", "segments", "spool"} {
 		root := filepath.Join(dir, part)
 		err := filepath.WalkDir(root, func(path string, e fs.DirEntry, err error) error {
 			if path == root && errors.Is(err, fs.ErrNotExist) {
-				return nil // a whole part may be absent, but no file that was listed
+				return nil // a whole directory may be absent, but a listed file may not
 			}
 			if err != nil || !e.Type().IsRegular() {
 				return err

@@ -15,39 +15,37 @@ import (
 	"queend/internal/state"
 )
 
-// checkpoints is what the storage knows of them.
-// Invariant: at most two chains, older first, that share no file. The log
-// reaches back to the older one.
+// checkpoints tracks the checkpoint files. There are at most two chains, the older first. They
+// share no file and the log reaches back to the older one, so recovery survives damage to either.
 type checkpoints struct {
 	chains   []checkpoint.Chain
 	obsolete []string // files of older chains that are still to be deleted, in this order
-	serial   uint64   // highest number given
-	cutBytes uint64   // bytes the log had written at the last cut
-	cutAt    int64    // when that was, broker clock
+	serial   uint64   // the highest number used
+	cutBytes uint64   // how many bytes the log had written at the last checkpoint
+	cutAt    int64    // when that was
 	seenLSN  queend.LSN
-	seenAt   int64 // since when the log has not gone beyond seenLSN, but for what checkpoints add
+	seenAt   int64 // since when the log has been idle at seenLSN
 }
 
-// checkpointsMade is what metrics show of them.
+// checkpointsMade holds the metrics of checkpoints.
 type checkpointsMade struct {
 	count atomic.Uint64
-	cutAt atomic.Int64 // of the newest, else when the broker started; broker clock
+	cutAt atomic.Int64 // when the newest began, or when the broker started
 }
 
 const (
-	// idleAfter is how long nothing must happen before checkpoints go on
-	// until the log is empty.
+	// idleAfter is how long the log must be idle before checkpoints are written to empty it.
 	idleAfter = 10 * state.Second
-	// While the base is small an idle checkpoint is free; a large one is
-	// written when the log has grown to a part of it, or some time has passed.
+	// An idle broker with a base up to smallBase writes checkpoints at once. With a larger base,
+	// it waits until the log is a quarter of that size, or for idleInterval.
 	smallBase    = 4 << 20
 	idleInterval = 10 * state.Minute
-	// RetryAfter is the time between a checkpoint that failed and the next attempt.
+	// RetryAfter is the time between a failed checkpoint and the next attempt.
 	RetryAfter = 5 * state.Second
 )
 
-// checkpointDue says whether a checkpoint is due at now, and whether the
-// broker is idle. The caller holds b.storage.checkpointing.
+// checkpointDue reports whether a checkpoint is due, and whether that is because the broker is
+// idle. The caller holds s.checkpointing.
 func (s *Store) checkpointDue(now int64) (due, idle bool) {
 	c := &s.checkpoints
 	last := s.Log.Last()
@@ -79,13 +77,14 @@ func (s *Store) checkpointDue(now int64) (due, idle bool) {
 	return idle, idle
 }
 
-// logEmpty reports whether both chains hold everything through last.
+// logEmpty reports whether both chains include the last record, so that no log is needed.
 func (s *Store) logEmpty(last queend.LSN) bool {
 	c := &s.checkpoints
 	return len(c.chains) == 2 && c.chains[0].LSN() == last && c.chains[1].LSN() == last
 }
 
-// CheckpointIfDue makes one checkpoint, or when idle as many as it takes.
+// CheckpointIfDue writes a checkpoint if one is due. When idle, it writes as many as it takes to
+// empty the log.
 func (s *Store) CheckpointIfDue(now int64) error {
 	s.checkpointing.Lock()
 	defer s.checkpointing.Unlock()
@@ -123,10 +122,10 @@ func (s *Store) Chains() []checkpoint.Chain {
 	return s.checkpoints.chains
 }
 
-// wantsBase reports whether the next checkpoint should be a base: there is
-// none, the deltas have grown, or the log that is kept has. Where a base is next to
-// nothing beside the log that it replaces, every checkpoint is one: then less of the log
-// is kept, and its files can be written over sooner.
+// wantsBase reports whether the next checkpoint should be a base, because there is none, or the
+// deltas or the retained log have grown too large. If a base is tiny compared with the log between
+// two checkpoints, every checkpoint is a base, so that less log is kept and its files are reused
+// sooner.
 func (s *Store) wantsBase() bool {
 	c := &s.checkpoints
 	if len(c.chains) == 0 {
@@ -137,13 +136,13 @@ func (s *Store) wantsBase() bool {
 	return base <= s.Config.CheckpointBytes/256 || 2*newest.DeltaBytes() > base || s.logTooLong()
 }
 
-// LogPerBase is how many times the size of a base the log may grow to. With 4, the bases
-// of a million idle partitions cost a busy broker a tenth of its time. The price is disk,
-// and a start after a crash reads all of that log, though it replays no more of it.
+// LogPerBase is how many times the size of a base the retained log may reach. A much lower value
+// makes a busy broker with a million idle partitions spend a tenth of its time on bases. The price
+// is disk space, and that recovery reads all of the retained log.
 const LogPerBase = 64
 
-// logTooLong reports whether the log that is kept is worth a base. On a full disk it is
-// so much sooner.
+// logTooLong reports whether the retained log is large enough to justify a new base. The limit is
+// lower on a full disk.
 func (s *Store) logTooLong() bool {
 	chains := s.checkpoints.chains
 	if len(chains) == 0 {
@@ -157,11 +156,10 @@ func (s *Store) logTooLong() bool {
 	return s.Log.Stats().DiskBytes > most
 }
 
-// checkpoint makes one checkpoint and drops what it makes superfluous. With
-// settle the tail is flushed before the cut, so that nothing of the log is
-// left after it. The caller holds b.storage.checkpointing.
-func (s *Store) checkpoint(base, settle bool) error {
-	info, err := s.nextCheckpoint(base, settle)
+// checkpoint writes one checkpoint, and deletes the older ones and the log that it replaces. With
+// flushFirst it flushes first, so that no record follows it. The caller holds s.checkpointing.
+func (s *Store) checkpoint(base, flushFirst bool) error {
+	info, err := s.nextCheckpoint(base, flushFirst)
 	if s.Report(engine.JobCheckpoint, err); err != nil {
 		return err
 	}
@@ -175,10 +173,10 @@ func (s *Store) checkpoint(base, settle bool) error {
 }
 
 // nextCheckpoint writes the checkpoint that follows the newest one.
-func (s *Store) nextCheckpoint(base, settle bool) (checkpoint.Info, error) {
+func (s *Store) nextCheckpoint(base, flushFirst bool) (checkpoint.Info, error) {
 	c := &s.checkpoints
 	base = base || s.wantsBase()
-	if settle {
+	if flushFirst {
 		if _, err := s.Flush(); err != nil {
 			return checkpoint.Info{}, err
 		}
@@ -198,8 +196,8 @@ func (s *Store) nextCheckpoint(base, settle bool) (checkpoint.Info, error) {
 	return info, nil
 }
 
-// writeCheckpoint cuts, writes and verifies a checkpoint file. It appears
-// under its name only when everything it stands for is safe.
+// writeCheckpoint writes a checkpoint file and reads it back. The file gets its final name only
+// when everything that it refers to is durable.
 func (s *Store) writeCheckpoint(header checkpoint.Header) (_ checkpoint.Info, err error) {
 	suffix := ".delta"
 	if header.IsBase() {
@@ -234,7 +232,7 @@ func (s *Store) writeCheckpoint(header checkpoint.Header) (_ checkpoint.Info, er
 	return info, nil
 }
 
-// fillCheckpoint cuts the state, writes it to f and syncs f.
+// fillCheckpoint takes the snapshot, writes it to f and syncs f.
 func (s *Store) fillCheckpoint(f *os.File, header checkpoint.Header) error {
 	var globals []byte
 	s.Locked(func() {
@@ -259,8 +257,7 @@ func (s *Store) fillCheckpoint(f *os.File, header checkpoint.Header) error {
 	return w.Finish(durable)
 }
 
-// writeEntries walks over the state and writes the images, its own and those
-// that apply saved. The lock is given up between short holds.
+// writeEntries writes the entries of the snapshot, and releases the lock for each write.
 func (s *Store) writeEntries(w *checkpoint.Writer, base bool) error {
 	var err error
 	write := func(entries []byte) {
@@ -281,9 +278,8 @@ func (s *Store) writeEntries(w *checkpoint.Writer, base bool) error {
 	return err
 }
 
-// persistThrough returns when all messages and ids through lsn are in synced segment
-// files and the events that say so, and lsn, are synced. It returns an LSN
-// that is.
+// persistThrough flushes all messages through lsn, and waits until the log is synced through lsn
+// and the records of that flush. It returns the LSN that it waited for.
 func (s *Store) persistThrough(lsn queend.LSN) (queend.LSN, error) {
 	flushed, err := s.Flush()
 	if err != nil {
@@ -310,7 +306,7 @@ func (s *Store) addToChain(info checkpoint.Info) {
 func (s *Store) dropChains() error {
 	c := &s.checkpoints
 	for len(c.chains) > 2 {
-		// Deltas first: what is left of a chain after a crash is a shorter one.
+		// Delete deltas first, so that a crash leaves a shorter but valid chain.
 		for _, f := range slices.Backward(c.chains[0].Files) {
 			c.obsolete = append(c.obsolete, f.Path)
 		}

@@ -15,16 +15,15 @@ import (
 	"queend/segment"
 )
 
-// segmentFiles opens segment files by number. At most limit of them are open
-// at a time, but for those in use at that moment. A pin keeps a file from
-// being deleted, also while it is not open.
+// segmentFiles is an LRU cache of open segment files. It keeps at most limit of them open, apart
+// from those in use. A pin keeps a file from being deleted whether or not it is open.
 type segmentFiles struct {
 	dir   *datadir.Dir
 	limit int
 
-	opening sync.Mutex // held while a file is opened: never taken under the broker's lock
+	opening sync.Mutex // guards open and recent; never taken under the state lock
 	open    map[queend.FileID]*openFile
-	recent  list.List // of *openFile, the one used last in front
+	recent  list.List // of *openFile, the most recently used first
 
 	index.Pins
 
@@ -38,11 +37,10 @@ type openFile struct {
 	f     *os.File
 	r     *segment.Reader
 	users int
-	place *list.Element // nil: dropped from the cache, closed by its last user
+	place *list.Element // nil once evicted; the last user then closes the file
 }
 
-// maxOpenSegments bounds the cache; a process with few descriptors gets an
-// eighth of them.
+// maxOpenSegments bounds the cache. It also uses at most an eighth of the descriptor limit.
 const maxOpenSegments = 512
 
 func newSegmentFiles(dir *datadir.Dir) *segmentFiles {
@@ -70,16 +68,15 @@ func (s *segmentFiles) use(id queend.FileID, fn func(*segment.Reader) error) err
 	return err
 }
 
-// IsDamage reports whether an error says that a file does not hold what it
-// should.
+// IsDamage reports whether an error means that stored data is damaged or missing.
 func IsDamage(err error) bool {
 	return errors.Is(err, datadir.ErrDamaged) || errors.Is(err, segment.ErrDamaged)
 }
 
-// maxDamage bounds what is remembered of damage.
+// maxDamage is how many damage reports are kept.
 const maxDamage = 16
 
-// note remembers damage for those who ask how the broker is.
+// note keeps a damage report for Health.
 func (s *segmentFiles) note(text string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -88,7 +85,7 @@ func (s *segmentFiles) note(text string) {
 	}
 }
 
-// Damaged is what was found damaged since the start.
+// Damaged returns the damage that was found since the start.
 func (s *segmentFiles) Damaged() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -120,8 +117,8 @@ func (s *segmentFiles) acquire(id queend.FileID) (*openFile, error) {
 	return f, nil
 }
 
-// openFile opens a file. The caller holds opening: header and trailer are two
-// small reads, and two openings of one file would be worse.
+// openFile opens a file. The caller holds opening throughout, which costs two small reads and
+// keeps a file from being opened twice.
 func (s *segmentFiles) openFile(id queend.FileID) (*openFile, error) {
 	path := s.dir.Segment(id)
 	f, err := os.Open(path)
@@ -154,7 +151,7 @@ func (s *segmentFiles) release(f *openFile) {
 	}
 }
 
-// drop takes a file out of the cache. The caller holds opening.
+// drop evicts a file from the cache. The caller holds opening.
 func (s *segmentFiles) drop(f *openFile) {
 	s.recent.Remove(f.place)
 	f.place = nil
@@ -164,8 +161,8 @@ func (s *segmentFiles) drop(f *openFile) {
 	}
 }
 
-// sweep deletes retired files that nobody reads and whose retirement is
-// synced. pace is told of the bytes that go.
+// sweep deletes the retired files that are unpinned and whose retirement is synced. It calls pace
+// with the bytes that it frees.
 func (s *segmentFiles) sweep(synced queend.LSN, pace func(int)) error {
 	var errs []error
 	for _, id := range s.TakeDeletable(synced) {
@@ -186,7 +183,7 @@ func (s *segmentFiles) closeFile(id queend.FileID) {
 	}
 }
 
-// Close closes what is open.
+// Close closes all open files.
 func (s *segmentFiles) Close() {
 	s.opening.Lock()
 	defer s.opening.Unlock()

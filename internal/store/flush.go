@@ -13,17 +13,16 @@ import (
 	"queend/segment"
 )
 
-// A flush moves the tails of all partitions to segment files: one that they
-// share, and one each for those with a lot. The records that announce them are also
-// what makes the tails let go.
+// A flush writes the tails of all partitions to segment files. Large tails get a file each, and
+// the others share one. The records that install the files also drop the messages from the tails.
 
 const (
-	// ownFileBytes is how much a partition must have to get a file of its own.
+	// ownFileBytes is the size from which a partition gets a file of its own.
 	ownFileBytes = 16 << 20
-	// InstallStep is how many runs one record announces: applying it is a hold of
-	// the lock, which should take a millisecond or less.
+	// InstallStep is how many runs one record installs, so that applying it holds the lock for a
+	// millisecond or less.
 	installStep = 500
-	// snapshotStep is how many partitions one hold of the lock looks at.
+	// snapshotStep is how many partitions a flush or merge examines in one hold of the lock.
 	snapshotStep = 1000
 	writeTries   = 3
 )
@@ -33,11 +32,12 @@ type tailSpan struct {
 	p     *state.Partition
 	queue queend.QueueID
 	id    queend.PartitionID
-	start queend.Offset // messages below it are removed: only their ids count
+	start queend.Offset // messages before it have expired, and only their ids are written
 	tail  state.Tail
 }
 
-// TailGrew notes that a partition has a tail. The caller holds the lock.
+// TailGrew lists a partition for the next flush, and triggers one if the tails are large. The
+// caller holds the lock.
 func (s *Store) TailGrew(p *state.Partition) {
 	if !p.AwaitsFlush {
 		p.AwaitsFlush = true
@@ -68,10 +68,8 @@ func (s *Store) FlushIfDue() error {
 	return err
 }
 
-// Flush moves every message that is in a tail when it is called into synced
-// segment files, and returns the LSN of the last record that says so: of an
-// earlier flush when there was nothing to do, and 0 when there was none since
-// the start.
+// Flush moves every message that is now in a tail into synced segment files. It returns the LSN of
+// the last record that installed a flushed file, which may be of an earlier flush, or 0.
 func (s *Store) Flush() (lsn queend.LSN, err error) {
 	s.flushing.Lock()
 	defer s.flushing.Unlock()
@@ -99,9 +97,9 @@ func (s *Store) Flush() (lsn queend.LSN, err error) {
 	return lsn, nil
 }
 
-// takeTails empties the list of partitions with a tail and returns what they
-// hold, and the generations of fresh ids that are in it. Messages pushed
-// meanwhile are in it or in the next flush.
+// takeTails returns the listed tails and clears the list. It also returns the generations of
+// State.TailIDs that these tails cover. Messages that are pushed meanwhile go into this flush or
+// the next.
 func (s *Store) takeTails() (spans []tailSpan, drop []uint64) {
 	var list []*state.Partition
 	s.Locked(func() {
@@ -137,7 +135,7 @@ func (s *Store) restoreTails(spans []tailSpan, drop []uint64) {
 	})
 }
 
-// dropTailIDs forgets ids that are found through runs from now on.
+// dropTailIDs drops generations of State.TailIDs whose ids are now found in runs.
 func (s *Store) dropTailIDs(generations []uint64) {
 	for _, g := range generations {
 		s.State.TailIDs.Drop(g)

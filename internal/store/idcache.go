@@ -10,12 +10,12 @@ import (
 	"queend/segment"
 )
 
-// What is read of runs to find ids, in three grades, each asked for only when
-// the one before leaves it open:
+// idPart is one of three structures that are read from a run to find an id. Each is read only if
+// the one before it cannot decide:
 //
-//	filter  which ids the run surely does not hold; 1.25 bytes per id
+//	filter  rules out most ids that the run does not have; 1.25 bytes per id
 //	hashes  half of the hash of every id, sorted; 8 bytes per id
-//	chunk   the ids themselves, of IDChunk offsets and somewhat around
+//	chunk   the ids themselves, for IDChunk offsets or a few more
 type idPart uint8
 
 const (
@@ -25,39 +25,39 @@ const (
 	partChunk
 )
 
-// IDChunk is how many offsets a chunk answers for.
+// IDChunk is how many offsets a chunk covers.
 const IDChunk = 256
 
-// idKey names a part of a run. Runs never change and file numbers are not
-// used twice.
+// idKey identifies a part of a run. It never goes stale, because runs are immutable and file
+// numbers are not reused.
 type idKey struct {
 	file  queend.FileID
 	pos   uint64
 	part  idPart
-	chunk uint32 // which, counted from the run's first offset
+	chunk uint32 // counted from the run's first offset
 }
 
-// idCache keeps parts up to a number of bytes. It decides nothing: what it
-// does not have is read again.
+// idCache is the dedup cache. It keeps parts of runs up to QUEEN_DEDUP_CACHE_MB. It affects speed
+// and never a result, because a missing part is read again.
 type idCache struct {
 	parts  *dedup.Cache[idKey, any] // filters and hashes
 	chunks *dedup.Cache[idKey, any]
-	max    int // of parts, bytes
-	credit int // see wantsHashes; under the broker's lock
+	max    int // capacity of parts, in bytes
+	credit int // see wantsHashes; under the state lock
 
 	mu      sync.Mutex
 	reading map[idKey]*reading
 }
 
-// reading is a part that is being read; others who want it wait for it.
+// reading is a read in progress. Other requests for the same part wait for it.
 type reading struct {
 	done chan struct{}
 	part any
 	err  error
 }
 
-// newIDCache gives a quarter to chunks, so that they never push out what
-// answers for whole runs.
+// newIDCache gives chunks a separate quarter of the memory, so that they cannot evict the filters
+// and hashes, which cover whole runs.
 func newIDCache(bytes int64) *idCache {
 	chunks := int(bytes / 4)
 	max := int(bytes) - chunks
@@ -76,15 +76,14 @@ func (c *idCache) get(k idKey) (any, bool) { return c.of(k.part).Get(k) }
 
 func (c *idCache) put(k idKey, v any, size int) { c.of(k.part).Put(k, v, size+entryBytes) }
 
-// entryBytes is what the cache itself needs for a part.
+// entryBytes is the cache's own overhead for each part.
 const entryBytes = 128
 
-// asked counts what was asked for and was there, and what was not.
 func (c *idCache) asked() (hits, misses uint64) {
 	return c.parts.Hits() + c.chunks.Hits(), c.parts.Misses() + c.chunks.Misses()
 }
 
-// load reads a part, once however many want it at a time.
+// load reads and caches a part. Concurrent calls for one part share a single read.
 func (c *idCache) load(k idKey, read func() (part any, size int, err error)) (any, error) {
 	c.mu.Lock()
 	r := c.reading[k]
@@ -109,10 +108,10 @@ func (c *idCache) load(k idKey, read func() (part any, size int, err error)) (an
 	return r.part, r.err
 }
 
-// errNotRead is what others see of a reading that panicked.
+// errNotRead is what waiting requests get if a read panics.
 var errNotRead = errors.New("ids were not read")
 
-// forget drops what is cached of a run that nobody names any more.
+// forget evicts all parts of a run.
 func (c *idCache) forget(r *index.Run) {
 	c.parts.Drop(keyOf(r, partFilter, 0))
 	c.parts.Drop(keyOf(r, partHashes, 0))
@@ -124,13 +123,13 @@ func (c *idCache) forget(r *index.Run) {
 	}
 }
 
-// hashCredit is how many ids may be read for each lookup that found no room
-// for its run's hashes: in time the runs that are asked about most get in,
-// and no lookup pays much for it.
+// hashCredit is the credit, in ids, that a lookup earns when the cache has no space for a run's
+// hashes. The hashes are read once the credit covers the run, so often used runs enter a full
+// cache eventually, at a small average cost.
 const hashCredit = 512
 
-// wantsHashes says whether to read the hashes of a run that are not cached,
-// because there is room or because it is time to try.
+// wantsHashes reports whether to read a run's hashes into the cache, because it has space or
+// enough credit.
 func (c *idCache) wantsHashes(r *index.Run) bool {
 	n := int(r.Last-r.First) + 1
 	if c.parts.Bytes()+hashesSize(n)+entryBytes <= c.max {
@@ -143,7 +142,7 @@ func (c *idCache) wantsHashes(r *index.Run) bool {
 	return true
 }
 
-// runRead is a part that has to be read: where it is, and in whose run.
+// runRead describes a pending read from a run.
 type runRead struct {
 	key   idKey
 	queue queend.QueueID
@@ -151,8 +150,7 @@ type runRead struct {
 	run   index.Run
 }
 
-// read reads the part from its file and says how many bytes of memory it
-// takes.
+// read reads the part from its file, and returns it with its size in memory.
 func (n *runRead) read(r *segment.Reader) (part any, size int, err error) {
 	e := EntryOf(n.queue, n.owner, &n.run)
 	switch n.key.part {

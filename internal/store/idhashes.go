@@ -7,21 +7,21 @@ import (
 	"queend/segment"
 )
 
-// idHashes says where in a run an id may be. It has an entry for each message, in rising
-// order:
+// idHashes finds the offsets in a run at which an id may be. It is sorted, and has one entry for
+// each message:
 //
-//	| upper half of the hash of the id u32 | offset less the run's first u32 |
+//	| upper half of the hash of the id u32 | index of the message in the run u32 |
 type idHashes []uint64
 
 const HashHalf = 32 // bits
 
-// hashesSize is the bytes of memory for the hashes of n ids.
+// hashesSize returns the memory that the hashes of n ids take.
 func hashesSize(n int) int { return 64 + 8*n }
 
-// hashEntry is the entry of the message at place i of a run.
+// hashEntry returns the entry of the i-th message of a run.
 func hashEntry(hash uint64, i uint32) uint64 { return hash>>HashHalf<<HashHalf | uint64(i) }
 
-// each calls yield with the offsets that may carry a hash, in rising order.
+// each yields the offsets whose ids may have a hash, in ascending order.
 func (h idHashes) each(first queend.Offset, hash uint64, yield func(queend.Offset) bool) {
 	i, _ := slices.BinarySearch(h, hashEntry(hash, 0))
 	for ; i < len(h) && h[i]>>HashHalf == hash>>HashHalf; i++ {
@@ -31,10 +31,10 @@ func (h idHashes) each(first queend.Offset, hash uint64, yield func(queend.Offse
 	}
 }
 
-// hashStep bounds the ids that are in memory at once while hashes are made.
+// hashStep is how many ids readHashes holds in memory at once.
 const hashStep = 16 << 10
 
-// readHashes makes the hashes of a run.
+// readHashes computes the hashes of a run from its ids.
 func readHashes(r *segment.Reader, e segment.Entry) (idHashes, error) {
 	h := make(idHashes, 0, e.Last-e.First+1)
 	var txn []byte
@@ -43,7 +43,7 @@ func readHashes(r *segment.Reader, e segment.Entry) (idHashes, error) {
 		if err != nil {
 			return nil, err
 		}
-		// What comes with the first block from before was there already.
+		// A read begins at a block boundary, so skip the ids that the last read covered.
 		for i := int(from - ids.Offset(0)); i < ids.Len(); i++ {
 			txn = ids.AppendTxnID(txn[:0], i)
 			h = append(h, hashEntry(segment.Hash(txn), uint32(ids.Offset(i)-e.First)))
@@ -53,8 +53,8 @@ func readHashes(r *segment.Reader, e segment.Entry) (idHashes, error) {
 	return h.sorted(), nil
 }
 
-// sorted returns the entries in order; h must be in order of offset, and is used up.
-// Pushes wait for this, and a radix sort takes a fraction of the time of comparing.
+// sorted returns the entries sorted, and overwrites h, which must be in offset order. It is a
+// radix sort, because pushes wait for it and comparing takes several times as long.
 func (h idHashes) sorted() idHashes {
 	to := make(idHashes, len(h))
 	for shift := HashHalf; shift < 64; shift += 8 {

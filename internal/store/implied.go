@@ -5,10 +5,9 @@ import (
 	"queend/internal/state"
 )
 
-// ImpliedOffset is the cursor of a group on a partition it has no row on: just
-// before the first message stamped at or after what its registration wants
-// there (R40, R41). ready is false when only the disk can tell; f, which may
-// be nil, then knows what to read.
+// ImpliedOffset returns the committed offset of a group that has no cursor on a partition: the
+// offset before the first message at or after the group's start time (R40, R41). ready is false if
+// that needs a read, which is then noted in lookup unless lookup is nil.
 func (s *Store) ImpliedOffset(g *state.Group, p *state.Partition, lookup *IDLookup) (committed queend.Offset, ready bool) {
 	seed := g.SeedFor(p)
 	switch {

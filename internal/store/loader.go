@@ -9,29 +9,26 @@ import (
 	"queend/segment"
 )
 
-// MessageLoader brings whole messages to a plan, as the finder brings ids: the plan
-// asks under the lock, what is not in memory is read outside of it, and the
-// plan runs again. A message never changes, so what was read stays right; only
-// its removal is looked at anew.
+// MessageLoader reads whole messages for a plan, in the same rounds as IDLookup. Messages are
+// immutable, so a loaded one stays valid, and Get only checks again whether it has expired.
 type MessageLoader struct {
 	store *Store
 	want  []state.Address
-	have  map[state.Address]int // index in kept; -1: it was looked for and is gone
-	kept  []segment.Message     // apart, because a map allocates each value of this size
+	have  map[state.Address]int // index in kept, or -1 if the message has expired
+	kept  []segment.Message     // not in the map, which would allocate for each
 
-	scratch []segment.Message // that stretches are read into
+	scratch []segment.Message // the buffer for reads
 
-	Budget int64 // load stops once so many bytes are loaded; 0: it never does
-	Loaded int64 // bytes in have
+	Budget int64 // Load stops at this many bytes; 0: no limit
+	Loaded int64 // bytes loaded since Reset
 }
 
 func (s *Store) NewLoader() *MessageLoader {
 	return &MessageLoader{store: s}
 }
 
-// Get returns the message at off with its payload as stored. found is false
-// when retention removed it; ready is false when it must be loaded first. The
-// caller holds the lock.
+// Get returns the message at off, with its payload as stored. found is false if it has expired,
+// and ready is false if Load must read it first. The caller holds the lock.
 func (l *MessageLoader) Get(p *state.Partition, off queend.Offset) (m segment.Message, found, ready bool) {
 	if off < p.Start || off >= p.End {
 		return m, false, true
@@ -57,25 +54,24 @@ func (l *MessageLoader) Has(p *state.Partition, off queend.Offset) bool {
 	return ok
 }
 
-// Reset drops what was read, to bound the memory of a long command.
+// Reset drops the loaded messages, to bound the memory of a long request.
 func (l *MessageLoader) Reset() {
 	clear(l.have)
 	clear(l.kept)
 	l.want, l.kept, l.Loaded = l.want[:0], l.kept[:0], 0
 }
 
-// Full reports whether load would read nothing more before forget.
+// Full reports whether the budget is used up.
 func (l *MessageLoader) Full() bool { return l.Budget > 0 && l.Loaded >= l.Budget }
 
-// loadRange is a stretch of wanted messages and the view it is read through.
+// loadRange is a range of requested messages, and the view to read it through.
 type loadRange struct {
 	state.Address
 	count int64
 	v     *View
 }
 
-// Load reads what was asked for since the last load. The caller does not hold
-// the lock.
+// Load reads the messages that Get has noted. The caller must not hold the lock.
 func (l *MessageLoader) Load() error {
 	if len(l.want) == 0 {
 		return nil
@@ -104,7 +100,7 @@ func (l *MessageLoader) Load() error {
 	return nil
 }
 
-// ranges joins neighbours that are wanted.
+// ranges combines the requested offsets into ranges.
 func (l *MessageLoader) ranges() []loadRange {
 	slices.SortFunc(l.want, state.Address.Compare)
 	var all []loadRange
@@ -118,9 +114,8 @@ func (l *MessageLoader) ranges() []loadRange {
 	return all
 }
 
-// read takes in a stretch. A view stops at its byte limit after at least one
-// message; what it left out is asked for again. What it passed over, or all
-// of it when it gave nothing, is not kept any more.
+// read loads a range. A view stops at its byte limit, and the plan then requests the rest again.
+// Messages that the view skipped have expired, and so have all if it returned none.
 func (l *MessageLoader) read(s *loadRange) error {
 	var messages []segment.Message
 	if s.v != nil {
@@ -148,5 +143,5 @@ func (l *MessageLoader) read(s *loadRange) error {
 	return nil
 }
 
-// Pending reports whether something was asked for that load has to read.
+// Pending reports whether Load has something to read.
 func (l *MessageLoader) Pending() bool { return len(l.want) > 0 }

@@ -13,15 +13,16 @@ import (
 	"queend/segment"
 )
 
-// IDLookup answers where ids and times are, exactly. It is used in rounds: the
-// caller plans under the broker's lock; what a question needs from the disk
-// is noted and the question answered "not ready"; the caller gives the lock
-// up, calls load, and plans again. What was loaded stays with the finder, so
-// that a round always gets further, however small the cache is, as long as
-// every round asks the same: a question about "now" must keep to one instant.
+// IDLookup finds messages by transaction id or by time. Its results are exact: filters and hashes
+// only select candidates, and the stored id decides.
 //
-// The questions need the lock, load and release must not have it. A nil
-// finder answers from memory alone and notes nothing.
+// It works in the rounds of Engine.Plan. A query runs under the state lock. If it needs the disk,
+// it notes the read and returns ready false. The caller releases the lock, calls Load, and repeats
+// the query. The lookup keeps what it has loaded, so every round makes progress however small the
+// cache is, provided that every round makes the same query. A query about the current time must
+// therefore use one fixed instant.
+//
+// FirstAt and TimeAt also work on a nil lookup, which uses memory only.
 type IDLookup struct {
 	store          *Store
 	parts          map[idKey]any
@@ -43,13 +44,13 @@ type Match struct {
 	ID     queend.ID
 }
 
-// timeKey asks for the first message of a run stamped at or after a time.
+// timeKey is a search for the first message of a run at or after a time.
 type timeKey struct {
 	run idKey
 	at  int64
 }
 
-// findKey asks where a run has a transaction id.
+// findKey is a search for one transaction id in a run.
 type findKey struct {
 	run idKey
 	txn string
@@ -57,7 +58,7 @@ type findKey struct {
 
 func (s *Store) NewLookup() *IDLookup { return &IDLookup{store: s} }
 
-// Release lets the files go that needs had pinned.
+// Release unpins the files of the noted reads, and drops what was loaded.
 func (l *IDLookup) Release() {
 	l.unpin()
 	*l = IDLookup{store: l.store}
@@ -70,7 +71,7 @@ func (l *IDLookup) unpin() {
 	l.pinned = l.pinned[:0]
 }
 
-// reset is release for a finder that is used again: it keeps the memory of its maps.
+// reset is Release, but keeps the maps for reuse.
 func (l *IDLookup) reset() {
 	l.unpin()
 	l.clearReads()
@@ -81,7 +82,8 @@ func (l *IDLookup) reset() {
 	clear(l.filters)
 }
 
-// clearReads keeps the maps: a survey loads once for every partition.
+// clearReads forgets the noted reads. It keeps the maps, because a scan may load for every
+// partition.
 func (l *IDLookup) clearReads() {
 	clear(l.partReads)
 	clear(l.timeReads)
@@ -89,31 +91,31 @@ func (l *IDLookup) clearReads() {
 	clear(l.findReads)
 }
 
-// Find finds the lowest offset in [lo, hi] whose message has the
-// transaction id and is stamped at or after since.
+// Find returns the lowest offset in [lo, hi] whose message has a transaction id and was pushed at
+// or after since.
 func (l *IDLookup) Find(p *state.Partition, txn []byte, since int64, lo, hi queend.Offset) (m Match, ready bool) {
 	w := want(txn, segment.Hash(txn), since)
 	if hi-lo < IDChunk {
-		w.few = IDChunk // as most acks ask
+		w.few = IDChunk // most acks search such a short range
 	}
 	return l.search(p, w, lo, hi)
 }
 
-// FindNew is lookup for an id that most likely is nowhere, of which the caller
-// has the hash (segment.Hash).
+// FindNew is Find for an id that probably does not exist, as in duplicate detection. hash is its
+// segment.Hash.
 func (l *IDLookup) FindNew(p *state.Partition, txn []byte, hash uint64, since int64, lo, hi queend.Offset) (m Match, ready bool) {
 	return l.search(p, want(txn, hash, since), lo, hi)
 }
 
-// wanted is an id that is looked for.
+// wanted is an id that is being searched for.
 type wanted struct {
 	txn   []byte
 	hash  uint64
 	since int64
-	// few is how many ids of a run are compared one by one: reading them is one
-	// step, where filter, hashes and ids are three.
+	// few is the number of ids below which a run's ids are compared directly. That takes one read,
+	// where filter, hashes and ids take three.
 	few queend.Offset
-	// sortKey is where the id lies in the ranges of runs, if it does.
+	// sortKey is compared with the id ranges of runs. Only UUIDs have one.
 	sortKey    uint64
 	hasSortKey bool
 }
@@ -124,12 +126,12 @@ func want(txn []byte, hash uint64, since int64) wanted {
 	return w
 }
 
-// excludedBy reports whether a run surely does not have the id.
+// excludedBy reports whether the id is outside a run's range.
 func (w *wanted) excludedBy(r *index.Run) bool {
 	return w.hasSortKey && segment.Range{Low: r.Low, High: r.High}.Excludes(w.sortKey)
 }
 
-// fewIDs are so few that they take less room than their filter and hashes.
+// fewIDs is the number of ids that take less memory than their filter and hashes.
 const fewIDs = 16
 
 func (l *IDLookup) search(p *state.Partition, w wanted, lo, hi queend.Offset) (m Match, ready bool) {
@@ -142,8 +144,8 @@ func (l *IDLookup) search(p *state.Partition, w wanted, lo, hi queend.Offset) (m
 	return l.inTail(p, w, max(lo, p.TailFrom()), hi), true
 }
 
-// InTail searches what is in no segment yet. The table may give offsets that
-// are flushed by now, or of another id: they are only candidates.
+// inTail searches the tail. State.TailIDs only gives candidates, which may have been flushed or
+// belong to another id.
 func (l *IDLookup) inTail(p *state.Partition, w wanted, lo, hi queend.Offset) (m Match) {
 	hi = min(hi, p.CurrentTail().End-1)
 	if lo > hi {
@@ -168,7 +170,7 @@ func keyOf(r *index.Run, part idPart, chunk uint32) idKey {
 	return idKey{file: r.File, pos: r.Pos, part: part, chunk: chunk}
 }
 
-// part returns a part of a run, or notes that it is needed.
+// part returns a part of a run, or notes that it must be read.
 func (l *IDLookup) part(p *state.Partition, r *index.Run, part idPart, chunk uint32) (any, bool) {
 	if l == nil {
 		return nil, false
@@ -198,7 +200,7 @@ func (l *IDLookup) requestPart(p *state.Partition, r *index.Run, key idKey) {
 	}
 }
 
-// newRead describes a part and pins its file.
+// newRead describes a read from a run, and pins its file.
 func (l *IDLookup) newRead(p *state.Partition, r *index.Run, key idKey) runRead {
 	if n := len(l.pinned); n == 0 || l.pinned[n-1] != r.File {
 		l.store.Files.Pin(r.File)
@@ -207,8 +209,8 @@ func (l *IDLookup) newRead(p *state.Partition, r *index.Run, key idKey) runRead 
 	return runRead{key: key, queue: p.Queue.ID, owner: p.ID, run: *r}
 }
 
-// Load reads everything that was noted. Errors wrap segment.ErrDamaged or
-// what the system said.
+// Load does the noted reads. The caller must not hold the lock. Errors wrap segment.ErrDamaged or
+// an I/O error.
 func (l *IDLookup) Load() error {
 	if l.parts == nil {
 		l.parts, l.times = map[idKey]any{}, map[timeKey]queend.Offset{}
@@ -270,18 +272,17 @@ func (l *IDLookup) read(n runRead, fn func(*segment.Reader) error) error {
 // LoadedItems counts what the lookup keeps in memory of what it has read.
 func (l *IDLookup) LoadedItems() int { return len(l.parts) + len(l.timestamps) }
 
-// Pending reports whether questions were noted since the last load.
+// Pending reports whether Load has something to read.
 func (l *IDLookup) Pending() bool {
 	return len(l.partReads)+len(l.timeReads)+len(l.timestampReads)+len(l.findReads) > 0
 }
 
-// PlanWithLookup calls step under the lock until it is ready, and in between loads what it
-// asked the finder for.
+// PlanWithLookup is Engine.Plan for a step that needs only an IDLookup.
 func (s *Store) PlanWithLookup(step func(lookup *IDLookup) (ready bool)) error {
 	return s.NewLookup().Plan(step)
 }
 
-// Plan is PlanWithLookup with a finder that is used again, and so makes its maps only once.
+// Plan is PlanWithLookup with an existing lookup, which saves allocations in a loop.
 func (l *IDLookup) Plan(step func(lookup *IDLookup) (ready bool)) error {
 	defer l.reset()
 	return l.store.Plan(func() bool { return step(l) }, l.Load)

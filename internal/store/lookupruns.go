@@ -9,15 +9,14 @@ import (
 	"queend/segment"
 )
 
-// runFilters are the filters of a partition's runs, side by side with them.
+// runFilters holds the filters of a partition's runs, at the same indexes as the runs.
 type runFilters struct {
 	runs    []idKey
 	filters []*segment.Filter
 }
 
-// inRuns searches the runs that overlap [lo, hi] and end at or after since.
-// Needs of all of them are noted at once; the answer stands only when no run
-// below it is open.
+// inRuns searches the runs that overlap [lo, hi] and end at or after w.since. It notes the reads
+// for all candidate runs in one pass. A match is final only if no earlier run still awaits a read.
 func (l *IDLookup) inRuns(p *state.Partition, w wanted, lo, hi queend.Offset) (m Match, ready bool) {
 	runs := p.Runs()
 	first := max(runs.At(lo), runs.SinceTime(w.since))
@@ -27,7 +26,7 @@ func (l *IDLookup) inRuns(p *state.Partition, w wanted, lo, hi queend.Offset) (m
 	if l == nil {
 		return m, false
 	}
-	var filters *runFilters // most pushes have ids that no run can hold
+	var filters *runFilters // most pushes need none, because the id ranges exclude every run
 	ready = true
 	for i := first; i < len(runs) && runs[i].First <= hi; i++ {
 		r := &runs[i]
@@ -57,7 +56,7 @@ func (l *IDLookup) inRuns(p *state.Partition, w wanted, lo, hi queend.Offset) (m
 	return m, ready
 }
 
-// inChunks searches a part of a run that is a few ids long by comparing them.
+// inChunks searches a short range of a run by comparing its ids.
 func (l *IDLookup) inChunks(p *state.Partition, r *index.Run, w wanted, lo, hi queend.Offset) (m Match, ready bool) {
 	for off := max(lo, r.First); off <= min(hi, r.Last); {
 		ids, i, ok := l.chunk(p, r, off)
@@ -65,7 +64,7 @@ func (l *IDLookup) inChunks(p *state.Partition, r *index.Run, w wanted, lo, hi q
 			return m, false
 		}
 		if n := r.Last - r.First + 1; w.hasSortKey && r.High == 0 && n <= fewIDs && ids.Len() == int(n) {
-			all := ids.Range() // longer runs learn it from their filter
+			all := ids.Range() // a longer run gets its range from its filter
 			r.Low, r.High = all.Low, all.High
 		}
 		end := min(ids.Len(), i+int(min(hi, r.Last)-off)+1)
@@ -79,10 +78,9 @@ func (l *IDLookup) inChunks(p *state.Partition, r *index.Run, w wanted, lo, hi q
 	return m, true
 }
 
-// inRun searches one run whose filter does not exclude the id: by the hashes
-// of all its ids when memory has them or room for them, else by looking for
-// this one id in the file. So a cache that is full is not turned over for ids
-// that are not there.
+// inRun searches a run whose filter does not exclude the id. It uses the run's hashes if they are
+// cached or can be, and otherwise searches the file for this one id. False positives of the filter
+// therefore do not churn a full cache.
 func (l *IDLookup) inRun(p *state.Partition, r *index.Run, w wanted, lo, hi queend.Offset) (m Match, ready bool) {
 	key := keyOf(r, partHashes, 0)
 	part, ok := l.peek(key)
@@ -118,7 +116,7 @@ func (l *IDLookup) inRun(p *state.Partition, r *index.Run, w wanted, lo, hi quee
 	return m, ready
 }
 
-// inFile is inRun by what was found in the file.
+// inFile returns the result of a search in the file, once it is loaded.
 func (l *IDLookup) inFile(r *index.Run, w wanted, lo, hi queend.Offset) (m Match, ready bool) {
 	all, ready := l.matches[findKey{keyOf(r, 0, 0), string(w.txn)}]
 	for _, x := range all {
@@ -129,7 +127,7 @@ func (l *IDLookup) inFile(r *index.Run, w wanted, lo, hi queend.Offset) (m Match
 	return m, ready
 }
 
-// requestFind asks for one id of a run to be looked for in its file.
+// requestFind notes a search for one id in a run's file.
 func (l *IDLookup) requestFind(p *state.Partition, r *index.Run, txn []byte) {
 	key := findKey{keyOf(r, 0, 0), string(txn)}
 	if _, ok := l.findReads[key]; ok {
@@ -141,8 +139,8 @@ func (l *IDLookup) requestFind(p *state.Partition, r *index.Run, txn []byte) {
 	l.findReads[key] = l.newRead(p, r, key.run)
 }
 
-// filtersOf returns the filters of a partition as far as this finder met
-// them. They are looked up by place: a batch of ids asks for each many times.
+// filtersOf returns the filters of a partition that this lookup has used so far. A slice is faster
+// than the cache, and a large push needs each filter many times.
 func (l *IDLookup) filtersOf(p *state.Partition) *runFilters {
 	if l.filters == nil {
 		l.filters = map[*state.Partition]*runFilters{}
@@ -158,7 +156,7 @@ func (l *IDLookup) filtersOf(p *state.Partition) *runFilters {
 	return s
 }
 
-// at returns the filter of run i, nil when it has to be read.
+// at returns the filter of run i, or nil if it must be read first.
 func (s *runFilters) at(lookup *IDLookup, p *state.Partition, i int) *segment.Filter {
 	r := &p.Runs()[i]
 	if s.filters[i] != nil && s.runs[i].file == r.File && s.runs[i].pos == r.Pos {
@@ -174,7 +172,7 @@ func (s *runFilters) at(lookup *IDLookup, p *state.Partition, i int) *segment.Fi
 	return filter
 }
 
-// chunk returns the ids around a flushed offset, and its place in them.
+// chunk returns the ids around a flushed offset, and the offset's index in them.
 func (l *IDLookup) chunk(p *state.Partition, r *index.Run, off queend.Offset) (*segment.IDs, int, bool) {
 	part, ok := l.part(p, r, partChunk, uint32((off-r.First)/IDChunk))
 	if !ok {

@@ -9,11 +9,11 @@ import (
 	"queend/segment"
 )
 
-// firstInRun finds the first message of a run stamped at or after a time, by
-// halving: stamps rise with offsets. It is Last+1 when there is none.
+// firstInRun returns the first offset of a run whose timestamp is at or after a time, or Last+1.
+// It is a binary search, since timestamps rise with offsets.
 func firstInRun(r *segment.Reader, n *runRead, at int64) (queend.Offset, error) {
 	e := EntryOf(n.queue, n.owner, &n.run)
-	lo, hi := n.run.First, n.run.Last+1 // the answer is in [lo, hi]
+	lo, hi := n.run.First, n.run.Last+1 // the result is in [lo, hi]
 	for lo < hi {
 		err := r.Stamps(e, lo+(hi-lo)/2, func(first queend.Offset, times []int64) {
 			switch i, _ := slices.BinarySearch(times, at); i {
@@ -32,8 +32,7 @@ func firstInRun(r *segment.Reader, n *runRead, at int64) (queend.Offset, error) 
 	return lo, nil
 }
 
-// FirstAt finds the first retained offset stamped at or after t, p.end when
-// there is none.
+// FirstAt returns the first retained offset whose timestamp is at or after t, or p.End.
 func (l *IDLookup) FirstAt(p *state.Partition, t int64) (off queend.Offset, ready bool) {
 	i := max(p.Runs().SinceTime(t), p.Runs().At(p.Start))
 	if i < len(p.Runs()) {
@@ -43,7 +42,7 @@ func (l *IDLookup) FirstAt(p *state.Partition, t int64) (off queend.Offset, read
 	return max(p.CurrentTail().FirstAt(t), p.Start), true
 }
 
-// firstIn is FirstAt within the run that has the answer.
+// firstIn is FirstAt within the run that contains the result.
 func (l *IDLookup) firstIn(p *state.Partition, r *index.Run, t int64) (queend.Offset, bool) {
 	if l == nil {
 		return 0, false
@@ -67,7 +66,7 @@ func (l *IDLookup) firstIn(p *state.Partition, r *index.Run, t int64) (queend.Of
 	return 0, false
 }
 
-// TimeAt returns the stamp of the message at off, which must be retained.
+// TimeAt returns the timestamp of the message at off, which must be retained.
 func (l *IDLookup) TimeAt(p *state.Partition, off queend.Offset) (t int64, ready bool) {
 	if off >= p.TailFrom() {
 		return p.Tail.TimeAt(off), true
@@ -86,8 +85,8 @@ func (l *IDLookup) TimeAt(p *state.Partition, off queend.Offset) (t int64, ready
 	return ids.Time(i), true
 }
 
-// timestampInShortRun is TimeAt without the cache of ids, which a listing of a million small
-// partitions would fill with entries that are used once.
+// timestampInShortRun is TimeAt without the id cache. A listing of a million small partitions
+// would fill the cache with entries that are used once.
 func (l *IDLookup) timestampInShortRun(p *state.Partition, r *index.Run, off queend.Offset) (t int64, ready bool) {
 	at := state.Address{Partition: p.ID, Offset: off}
 	if t, ready = l.timestamps[at]; !ready {
@@ -99,7 +98,7 @@ func (l *IDLookup) timestampInShortRun(p *state.Partition, r *index.Run, off que
 	return t, ready
 }
 
-// TimestampOf is the stamp of a retained message, microseconds.
+// TimestampOf is TimeAt, with a shortcut for the newest message.
 func (s *Store) TimestampOf(lookup *IDLookup, p *state.Partition, off queend.Offset) (at int64, ready bool) {
 	switch {
 	case off == p.End-1:

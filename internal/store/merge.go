@@ -15,22 +15,23 @@ import (
 	"queend/segment"
 )
 
-// Merges make few large files out of many small ones, and leave out what is
-// needed no more: payload of removed messages, runs that nobody names.
+// A merge rewrites several segment files as fewer, and leaves out expired payloads and unused
+// runs. Files are grouped in tiers by size, and merged when a tier is full or half of a file is
+// dead.
 
 const (
-	// MergeFan is how many files of about a size are merged; a factor of the
-	// same size separates one size from the next.
+	// MergeFan is how many files of a tier are merged at once, and also the size factor between
+	// tiers.
 	MergeFan = 8
-	// mergeFiles bounds one merge.
+	// mergeFiles is the most files in one merge.
 	mergeFiles = 64
-	// smallestTier is the live bytes below which size does not matter.
+	// smallestTier is the live size below which all files are in the same tier.
 	smallestTier = 256 << 10
-	// mergesPerRound lets other work of the loop have its turn.
+	// mergesPerRound bounds one call of MergeIfDue.
 	mergesPerRound = 32
 )
 
-// MergeIfDue merges until nothing is worth it.
+// MergeIfDue retires unused files, and merges files as long as that is worthwhile.
 func (s *Store) MergeIfDue() (err error) {
 	s.merging.Lock()
 	defer s.merging.Unlock()
@@ -59,7 +60,7 @@ func (s *Store) MergeIfDue() (err error) {
 	return nil
 }
 
-// dropUnused retires files that no partition names.
+// dropUnused retires the files whose runs no partition uses.
 func (s *Store) dropUnused() {
 	rec := s.Begin()
 	for _, id := range s.State.Catalog.IDs() {
@@ -70,8 +71,8 @@ func (s *Store) dropUnused() {
 	s.CommitLocal(rec)
 }
 
-// chooseMerge returns the files that should be merged next: those that are
-// half dead, else a row of about the same size; none when nothing is due.
+// chooseMerge returns the files to merge next: those that are half dead, or else a full tier, or
+// none.
 func (s *Store) chooseMerge() []queend.FileID {
 	var dead []*index.File
 	tiers := map[int][]*index.File{}
@@ -80,7 +81,7 @@ func (s *Store) chooseMerge() []queend.FileID {
 		case 2*f.Dead >= f.Bytes:
 			dead = append(dead, f)
 		case f.LiveBytes() >= s.Config.SegmentBytes/16 && 8*f.Whole >= 7*f.Runs:
-			// It would be copied for nothing.
+			// A merge would only copy it (see index.Catalog.Assess).
 		case f.LiveBytes() < s.Config.SegmentBytes/2:
 			tier := bits.Len64(uint64(max(f.LiveBytes(), smallestTier)/smallestTier)) / 3
 			tiers[tier] = append(tiers[tier], f)
@@ -106,7 +107,7 @@ func (s *Store) chooseMerge() []queend.FileID {
 	return nil
 }
 
-// fitOneMerge returns the oldest of the files that fit one merge, at least one.
+// fitOneMerge returns as many of the oldest files as fit into one merge, and at least one.
 func (s *Store) fitOneMerge(files []*index.File) (ids []queend.FileID) {
 	slices.SortFunc(files, func(a, b *index.File) int { return cmp.Compare(a.ID, b.ID) })
 	sum := int64(0)
@@ -126,20 +127,19 @@ type source struct {
 	entry segment.Entry
 }
 
-// mergePart is what one partition puts into a merge.
+// mergePart is the share of one partition in a merge.
 type mergePart struct {
 	id      queend.PartitionID
-	sources []source // alive, by offset
+	sources []source // runs that are still in use, by offset
 	start   queend.Offset
-	// cutoff is the stamp before which ids are too old to matter, if the
-	// first source is where the partition's ids begin; else 0.
+	// Ids older than cutoff may be dropped. It is 0 unless the first source is the partition's
+	// oldest run, because runs must stay contiguous.
 	cutoff int64
-	leased queend.Offset // ids from it on stay, whatever their age
-	bytes  int64         // about what is kept
+	leased queend.Offset // ids from this offset on are kept whatever their age
+	bytes  int64         // estimated size after the merge
 }
 
-// merge writes the live runs of some files anew and puts the new files in
-// their place. The files are pinned.
+// merge rewrites the used runs of some pinned files, and replaces these files with the new ones.
 func (s *Store) merge(files []queend.FileID) error {
 	parts, err := s.mergeParts(files)
 	if err != nil {
@@ -192,7 +192,7 @@ func (s *Store) primeMerged(parts []mergePart, written []writtenFile) error {
 	return nil
 }
 
-// prime caches filter and hashes of a run.
+// prime caches the filter and the hashes of a run.
 func (s *Store) prime(q queend.QueueID, placed state.PartitionRun) error {
 	return s.Files.use(placed.Run.File, func(r *segment.Reader) error {
 		for _, part := range []idPart{partFilter, partHashes} {
@@ -207,8 +207,8 @@ func (s *Store) prime(q queend.QueueID, placed state.PartitionRun) error {
 	})
 }
 
-// installMerge logs a merge. Memory must not name more runs of the files
-// than the merge has read.
+// installMerge logs a merge. It fails if partitions use more runs of the old files than the merge
+// has copied, because retiring the files would then lose messages.
 func (s *Store) installMerge(files []queend.FileID, written []writtenFile, alive map[queend.FileID]int) error {
 	var err error
 	s.Locked(func() {
@@ -240,7 +240,7 @@ func (s *Store) installMerge(files []queend.FileID, written []writtenFile, alive
 	return nil
 }
 
-// mergeParts reads what the files hold and keeps what partitions still name.
+// mergeParts lists the runs in the files that partitions still use.
 func (s *Store) mergeParts(files []queend.FileID) ([]mergePart, error) {
 	byID := map[queend.PartitionID][]source{}
 	for _, id := range files {
@@ -275,7 +275,7 @@ func (s *Store) mergePart(p *state.Partition, all []source) mergePart {
 	for _, src := range all {
 		i := p.Runs().At(src.entry.First)
 		if i == len(p.Runs()) || p.Runs()[i].File != src.file || p.Runs()[i].Pos != src.entry.Pos {
-			continue // dropped, or merged already
+			continue // dropped or merged in the meantime
 		}
 		m.sources = append(m.sources, src)
 		if src.entry.Last >= p.Start {
@@ -325,9 +325,9 @@ func (s *Store) writeMerged(parts []mergePart) ([]writtenFile, error) {
 	return files, datadir.SyncDir(s.dir.Segments())
 }
 
-// copyPart copies the runs of a partition; neighbours become one run.
+// copyPart copies the runs of a partition, and joins adjacent ones.
 func (s *Store) copyPart(w *segment.Writer, m *mergePart) error {
-	joins := func(i int) bool { // source i goes on where the one before it ends
+	joins := func(i int) bool { // whether source i continues source i-1
 		return i > 0 && i < len(m.sources) && m.sources[i-1].entry.Last+1 == m.sources[i].entry.First
 	}
 	for i := range m.sources {
@@ -357,8 +357,8 @@ func (s *Store) copyPart(w *segment.Writer, m *mergePart) error {
 	return w.End()
 }
 
-// firstNeeded is the first offset of a run whose id still matters. At least
-// the last one does: a run that is gone altogether is for retention to drop.
+// firstNeeded returns the first offset of a run whose id must be kept. It always keeps the last,
+// because only retention drops whole runs.
 func firstNeeded(r *segment.Reader, src *source, m *mergePart) (queend.Offset, error) {
 	e := &src.entry
 	placed := runOf(src.file, e)
@@ -367,13 +367,14 @@ func firstNeeded(r *segment.Reader, src *source, m *mergePart) (queend.Offset, e
 	return max(min(from, m.start, m.leased, e.Last), e.First), err
 }
 
-// DeleteRetiredFiles deletes the files that are retired for good.
+// DeleteRetiredFiles deletes the retired segment files that are no longer needed (see index.Pins).
 func (s *Store) DeleteRetiredFiles() {
 	s.Report(engine.JobDelete, s.Files.sweep(s.Log.Stats().Synced, s.pacer().pace))
 	s.step("swept")
 }
 
-// IDWindow is how long an id of the partition outlives its message.
+// IDWindow returns how long after a push the partition must keep its id, even if the message has
+// expired.
 func (s *Store) IDWindow(p *state.Partition) int64 {
 	if p.Ordinal < 0 {
 		return 0

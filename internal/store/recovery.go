@@ -16,8 +16,8 @@ import (
 	"queend/log"
 )
 
-// sparesAhead is how many files a busy log has ready before it needs them: it may
-// begin one while the next is being made.
+// sparesAhead is how many preallocated files a busy log keeps ready. With two, it can begin one
+// while the next is being prepared.
 const sparesAhead = 2
 
 // Recovery rebuilds the state from a data directory, and checks it against the files. It
@@ -42,7 +42,7 @@ func (s *Store) Recover(check func() error) error {
 	if err != nil {
 		return err
 	}
-	s.State.FileObserver = s // only now: an old checkpoint is no reason to delete a file
+	s.State.FileObserver = s // not earlier: an old checkpoint must not cause a file to be deleted
 	s.Log, err = s.openLog(after, proven, r.Replay, func() error {
 		if err := r.CheckConsistent(); err != nil {
 			return err
@@ -67,7 +67,7 @@ func (r *Recovery) Replay(lsn queend.LSN, raw []byte) error {
 
 // openLog replays the log after an LSN.
 func (s *Store) openLog(after, proven queend.LSN, replay func(queend.LSN, []byte) error, check func() error) (*log.Log, error) {
-	var refused error // it speaks of other files than those of the log
+	var refused error // an error of check, which the log would report as its own
 	c := log.Config{
 		Dir: s.dir.WAL(), SegmentBytes: s.Config.LogSegmentBytes, Sync: s.Config.Sync, SyncInterval: s.Config.SyncInterval, Proven: proven,
 		Quarantine: s.dir.Quarantine(), OnFail: s.Config.OnFail,
@@ -98,13 +98,13 @@ func (s *Store) openLog(after, proven queend.LSN, replay func(queend.LSN, []byte
 	return l, nil
 }
 
-// LoadChain loads the newest chain and says after which LSN the log goes on,
-// and which one was durable. Checkpoints of which none can be used are
-// damage: the log before them is gone.
+// LoadChain loads the newest checkpoint chain. It returns the LSN after which the log must be
+// replayed, and the highest LSN that checkpoints prove to be durable. It is an error if there are
+// checkpoints and none is usable, because the log before them has been deleted.
 func (r *Recovery) LoadChain(found checkpoint.Found) (after, proven queend.LSN, err error) {
 	if len(found.Chains) == 0 {
 		if unread := (*os.PathError)(nil); errors.As(errors.Join(found.Why...), &unread) {
-			return 0, 0, fmt.Errorf("no checkpoint can be read: %w", unread) // its bytes may be intact
+			return 0, 0, fmt.Errorf("no checkpoint can be read: %w", unread) // an I/O error is not damage
 		}
 		if len(found.Bad) > 0 {
 			return 0, 0, fmt.Errorf("%w: no checkpoint can be used: %w", datadir.ErrDamaged, errors.Join(found.Why...))
@@ -134,9 +134,8 @@ func (r *Recovery) LoadChain(found checkpoint.Found) (after, proven queend.LSN, 
 	return best.LSN(), proven, nil
 }
 
-// quarantineOrphans clears away what is no part of the state: files that the log says
-// are retired go, files that nobody names move to quarantine, and so do
-// checkpoints that cannot be used.
+// quarantineOrphans moves unusable checkpoints, and segment files that no record or checkpoint
+// references, to quarantine. It leaves retired files to DeleteRetiredFiles.
 func (s *Store) quarantineOrphans(found checkpoint.Found) error {
 	segments, rest, err := datadir.Numbered(s.dir.Segments(), ".seg")
 	if err != nil {

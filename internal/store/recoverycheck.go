@@ -10,7 +10,7 @@ import (
 	"queend/internal/state"
 )
 
-// CheckConsistent is what a start asks of the state.
+// CheckConsistent runs CheckHoles and CheckFiles.
 func (r *Recovery) CheckConsistent() error {
 	if err := r.CheckHoles(); err != nil {
 		return err
@@ -18,7 +18,7 @@ func (r *Recovery) CheckConsistent() error {
 	return r.CheckFiles()
 }
 
-// CheckHoles makes sure that runs and tail hold every retained message.
+// CheckHoles checks that runs and tails cover every retained message.
 func (r *Recovery) CheckHoles() error {
 	for p := range r.State.Partitions.All() {
 		if why := r.hole(p); why != "" {
@@ -50,8 +50,8 @@ func (r *Recovery) hole(p *state.Partition) string {
 	return ""
 }
 
-// CheckFiles makes sure that every live segment file is there in its size, and
-// that there are none without a log: a log is durable before the first of them.
+// CheckFiles checks that every live segment file exists with the right size. It also refuses
+// segment files without a log, since the log is durable before the first of them is written.
 func (r *Recovery) CheckFiles() error {
 	onDisk, _, err := datadir.Numbered(r.Dir.Segments(), ".seg")
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -90,11 +90,10 @@ func (r *Recovery) CheckFiles() error {
 	return nil
 }
 
-// wrongFile is a live segment file that is not there as it was written.
+// wrongFile is a live segment file that is missing or has the wrong size.
 type wrongFile struct{ Path, Why string }
 
-// WrongFiles are those among the live segment files, by number. onDisk is what
-// the directory has.
+// WrongFiles compares the catalog with the listing of the segments directory.
 func (r *Recovery) WrongFiles(onDisk map[uint64]os.DirEntry) (wrong []wrongFile, err error) {
 	for _, id := range r.State.Catalog.IDs() {
 		path := r.Dir.Segment(id)

@@ -11,18 +11,16 @@ import (
 	"queend/segment"
 )
 
-// writtenFile is a synced segment file that no event names yet.
+// writtenFile is a synced segment file that is not in the catalog yet.
 type writtenFile struct {
 	id    queend.FileID
 	bytes int64
 	runs  []state.PartitionRun
 }
 
-// writeSegment writes and syncs one segment file; the directory is for the
-// caller to sync. After a failure it writes the file anew under a new number,
-// since what a failed sync left behind is not known. pace is told the bytes
-// of every write. Attempts that are repeated are reported as failures of j; the
-// caller reports the last one.
+// writeSegment writes and syncs one segment file, and calls pace after every write. The caller
+// syncs the directory. After a failure it starts again with a new file, because the contents of a
+// file are unknown after a failed sync. It reports all attempts but the last as failures of j.
 func (s *Store) writeSegment(j engine.Job, pace func(int), fill func(*segment.Writer) error) (writtenFile, error) {
 	for try := 1; ; try++ {
 		f, err := s.trySegment(pace, fill)
@@ -34,9 +32,8 @@ func (s *Store) writeSegment(j engine.Job, pace func(int), fill func(*segment.Wr
 	}
 }
 
-// discard deletes segment files that will never be announced, so that a job
-// which keeps failing does not fill the disk. A file that cannot be deleted now
-// is left to DeleteRetiredFiles.
+// discard deletes segment files that will never be installed, so that a job which keeps failing
+// does not fill the disk. A file that cannot be deleted now is left to DeleteRetiredFiles.
 func (s *Store) discard(files ...writtenFile) {
 	for i := range files {
 		if err := os.Remove(s.dir.Segment(files[i].id)); err != nil {
@@ -84,10 +81,10 @@ func (s *Store) trySegment(pace func(int), fill func(*segment.Writer) error) (ou
 	return out, nil
 }
 
-// install makes a written file live, and its runs those of their partitions, in the
-// place of runs in the files that it replaces. The files of gone are retired with the
-// last record, whose LSN it returns. After a crash in between the file holds some
-// partitions, and the others are where they were.
+// install adds a written file to the catalog and gives the partitions their runs in it, in several
+// records if there are many. The last record retires the files in gone, and its LSN is returned. A
+// crash in between is harmless: some partitions use the new file, and the others keep their old
+// runs or tails.
 func (s *Store) install(f *writtenFile, replaces, gone []queend.FileID) (lsn queend.LSN) {
 	step := s.InstallStep
 	for from, last := 0, false; !last; from += step {

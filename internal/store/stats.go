@@ -1,24 +1,23 @@
 package store
 
-// StorageStats are figures of what is on disk and of the caches before it.
+// StorageStats describe the segment files, the tails and the caches.
 type StorageStats struct {
 	SegmentFiles int
 	SegmentBytes int64
-	DeadBytes    int64 // of these, needed no more
+	DeadBytes    int64 // the part of SegmentBytes that is unused
 	TailBytes    int64 // of messages that are in no segment yet
 	FreshIDs     int   // ids of the tail in the dedup table
 	FreshBytes   int   // the table's memory
 	IDCacheBytes int   // of ids, hashes and filters read from segments
 	IDCacheHits  uint64
-	IDCacheMiss  uint64 // what was asked for and had to be read
+	IDCacheMiss  uint64 // lookups that had to read a file
 	WheelEntries int
-	Checkpoints  uint64 // made since the start
-	// CheckpointAge is how long ago the newest checkpoint was cut, or the
-	// broker started; microseconds.
+	Checkpoints  uint64 // written since the start
+	// CheckpointAge is the time since the newest checkpoint began, or since the start.
 	CheckpointAge int64
 }
 
-// Stats reads the figures; the caller holds the lock.
+// Stats returns the current metrics. The caller holds the lock.
 func (s *Store) Stats() StorageStats {
 	st := s.State
 	out := StorageStats{

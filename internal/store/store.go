@@ -1,3 +1,12 @@
+// Package store keeps messages on disk and finds them again.
+//
+// A pushed message is first in the log and in its partition's tail in memory. A flush writes the
+// tails to an immutable segment file, merges combine small files and drop expired data, and
+// checkpoints allow the log to be deleted. A file is synced before the record that refers to it is
+// written, and deleted only after the record that retires it is synced.
+//
+// Requests read through a [View], an [IDLookup] or a [MessageLoader], none of which reads the disk
+// under the state lock. [Store.Recover] rebuilds the state at startup.
 package store
 
 import (
@@ -11,37 +20,35 @@ import (
 	"queend/internal/state"
 )
 
-// Store is what moves messages from the tail to segment files, merges and
-// deletes files, and makes checkpoints. Its work is done by goroutines that
-// take the broker's lock for short steps only and never while they read or
-// write.
+// Store owns the segment files and checkpoints of a data directory. Its jobs run on goroutines
+// that take the state lock only for short steps, and never while they read or write.
 type Store struct {
 	*engine.Engine
 	spool     *spool.Spool
 	dir       *datadir.Dir
 	Files     *segmentFiles
 	ids       *idCache
-	wake      chan struct{}            // the tail is large enough to be flushed
-	flushRate flushRate                // under flushing, its rest under the broker's lock
-	rest      func(microseconds int64) // how jobs rest
-	yield     func()                   // how they give way
+	wake      chan struct{}            // receives when the tails are large enough to flush
+	flushRate flushRate                // under flushing; its rest field is under the state lock
+	rest      func(microseconds int64) // sleeps, for pacing
+	yield     func()                   // yields the CPU, for pacing
 	OnStep    func(name string)
 
-	WalkStep    int // records that a checkpoint saves in one hold of the lock
-	InstallStep int // runs that are announced in one
+	WalkStep    int // entities that a checkpoint saves in one hold of the lock
+	InstallStep int // runs that one record installs
 
-	// One of each at a time.
+	// Only one job of each kind runs at a time.
 	checkpointing, flushing, merging, backingUp sync.Mutex
 
 	checkpoints checkpoints // under checkpointing
-	lastFlush   queend.LSN  // the record of the last flush, 0: none since the start; under flushing
+	lastFlush   queend.LSN  // the last record of the last flush, or 0; under flushing
 	made        checkpointsMade
 
-	// Under the broker's lock:
-	nextFile  queend.FileID      // highest number given
-	tails     []*state.Partition // those with a tail that no flush has taken, by their queued bit
-	tailSince int64              // when the first of them joined
-	sealedIDs []uint64           // generations of state.fresh that the next flush may drop
+	// Under the state lock:
+	nextFile  queend.FileID      // the highest file number used
+	tails     []*state.Partition // partitions for the next flush (see Partition.AwaitsFlush)
+	tailSince int64              // when the first of them was listed
+	sealedIDs []uint64           // generations of State.TailIDs left by a failed flush
 	sweptAt   int64              // when old small files were last merged
 
 }
@@ -58,18 +65,17 @@ func New(e *engine.Engine, dir *datadir.Dir, spool *spool.Spool) *Store {
 	return s
 }
 
-// step tells a test that one step towards the disk is done.
+// step calls OnStep, with which tests stop or crash a job after each step on the disk.
 func (s *Store) step(name string) {
 	if s.OnStep != nil {
 		s.OnStep(name)
 	}
 }
 
-// fileFrame is what a segment file has besides its runs, in bytes.
+// fileFrame is the size of a segment file's header and trailer.
 const fileFrame = 64
 
-// Restore derives from the state what replay did not keep up to date.
-// It happens once, at the end of boot.
+// Restore derives the dead bytes of files and the list of tails, once after Recover.
 func (s *Store) Restore() {
 	s.sweptAt, s.checkpoints.cutAt = s.Now(), s.Config.Now()
 	s.made.cutAt.Store(s.checkpoints.cutAt)

@@ -9,30 +9,29 @@ import (
 	"queend/segment"
 )
 
-// View is a span of one partition as it was at one moment. It can be read
-// without the broker's lock, until release: its files stay.
+// View reads a range of one partition as it was at one moment, without the state lock. Its files
+// stay pinned until Release.
 type View struct {
 	files       *segmentFiles
 	queue       queend.QueueID
 	part        queend.PartitionID
-	from        queend.Offset // next to be read
-	left        int64         // messages still wanted
+	from        queend.Offset // the next offset to read
+	left        int64         // how many messages remain
 	runs        index.Runs
 	tail        state.Tail
-	Bookmark    *segment.Bookmark // where it reads, kept by who reads on later
-	OtherBudget int64             // read stops once it has used up so many bytes besides payloads
+	Bookmark    *segment.Bookmark // the read position, which a later view may continue from
+	OtherBudget int64             // Read stops after this many bytes of ids and headers
 }
 
-// View returns a view of at most limit messages from the offset from on;
-// it begins at the first one retained if from is below it. The caller holds
-// the lock, and releases the view.
+// View returns a view of at most limit messages, beginning at from or at the first retained one.
+// The caller holds the lock, and must release the view.
 func (s *Store) View(p *state.Partition, from queend.Offset, limit int64) *View {
 	v := &View{files: s.Files, queue: p.Queue.ID, part: p.ID, from: max(from, p.Start), Bookmark: &segment.Bookmark{}, OtherBudget: MaxPageOtherBytes}
 	limit = min(limit, int64(max(p.End-v.from, 0)))
 	v.left = limit
 	end := v.from + queend.Offset(limit)
 	if v.from < p.Flushed && limit > 0 {
-		// A copy: merges change the slice in place.
+		// Copy the runs, because a merge changes the slice in place.
 		v.runs = append(index.Runs(nil), p.Runs().Overlapping(v.from, min(end, p.Flushed)-1)...)
 		for i := range v.runs {
 			v.files.Pin(v.runs[i].File)
@@ -44,7 +43,7 @@ func (s *Store) View(p *state.Partition, from queend.Offset, limit int64) *View 
 	return v
 }
 
-// Release lets the files go. The view must not be read after it.
+// Release unpins the files. The view must not be read afterwards.
 func (v *View) Release() {
 	for i := range v.runs {
 		v.files.Unpin(v.runs[i].File)
@@ -53,16 +52,16 @@ func (v *View) Release() {
 	v.runs, v.tail = nil, state.Tail{}
 }
 
-// Read returns the next messages of the view: while their payloads sum to at
-// most maxBytes, but at least one; none at the end of the view. Their slices
-// must not be changed. Errors wrap segment.ErrDamaged or what the system said.
+// Read returns the next messages, up to maxBytes of payload but at least one, and none at the end
+// of the view. Callers must not change their slices. Errors wrap segment.ErrDamaged or an I/O
+// error.
 func (v *View) Read(maxBytes int64) ([]segment.Message, error) { return v.readInto(nil, maxBytes) }
 
-// readInto is read in the memory of an earlier result.
+// readInto is Read, reusing the memory of buf.
 func (v *View) readInto(buf []segment.Message, maxBytes int64) ([]segment.Message, error) {
 	out := slices.Grow(buf[:0], int(min(v.left, maxPrealloc)))
 	if out == nil {
-		out = []segment.Message{} // a pop tells what it has read from nil
+		out = []segment.Message{} // to a pop, nil means not read yet
 	}
 	for i := 0; i < len(v.runs); {
 		r := &v.runs[i]
@@ -74,7 +73,7 @@ func (v *View) readInto(buf []segment.Message, maxBytes int64) ([]segment.Messag
 			return out, nil
 		}
 		want := int(min(v.left, readStep))
-		if len(out) == cap(out) { // append would grow a long result by quarters
+		if len(out) == cap(out) { // doubling copies less than append's growth
 			out = slices.Grow(out, int(min(v.left, int64(max(want, 2*len(out))))))
 		}
 		n := len(out)
@@ -102,19 +101,19 @@ func (v *View) readInto(buf []segment.Message, maxBytes int64) ([]segment.Messag
 	return v.readTail(out, maxBytes), nil
 }
 
-// maxPrealloc bounds the messages that room is made for before they are read.
+// maxPrealloc is the most messages that Read allocates space for in advance.
 const maxPrealloc = 1000
 
-// readStep is how many messages of a run are read before their other bytes are counted.
+// readStep is how many messages are read between two checks of OtherBudget.
 const readStep = 1000
 
-// otherBytes is what a client has made a message carry besides its payload.
+// otherBytes returns the size of what a client has put into a message besides its payload.
 func otherBytes(m *segment.Message) int64 {
 	return int64(len(m.TxnID) + len(m.Headers) + len(m.Producer))
 }
 
-// ChargeOther takes the other bytes of messages off a budget, and cuts the messages after
-// the one that uses it up.
+// ChargeOther subtracts the non-payload bytes of messages from a budget, and drops the messages
+// after the one that uses it up.
 func ChargeOther(msgs []segment.Message, budget *int64) []segment.Message {
 	for i := range msgs {
 		if *budget -= otherBytes(&msgs[i]); *budget <= 0 {
@@ -124,7 +123,7 @@ func ChargeOther(msgs []segment.Message, budget *int64) []segment.Message {
 	return msgs
 }
 
-// readTail adds messages that are in memory.
+// readTail appends messages from the tail.
 func (v *View) readTail(out []segment.Message, maxBytes int64) []segment.Message {
 	for m := range v.tail.Messages(v.from) {
 		if v.left <= 0 || len(out) > 0 && (int64(len(m.Payload)) > maxBytes || v.OtherBudget <= 0) {
@@ -139,7 +138,7 @@ func (v *View) readTail(out []segment.Message, maxBytes int64) []segment.Message
 	return out
 }
 
-// EntryOf is what the segment package knows a run by.
+// EntryOf converts a run to the form that package segment uses.
 func EntryOf(q queend.QueueID, p queend.PartitionID, r *index.Run) segment.Entry {
 	return segment.Entry{
 		Queue: q, Partition: p, First: r.First, Last: r.Last, PayloadFrom: r.PayloadFrom,
@@ -147,7 +146,7 @@ func EntryOf(q queend.QueueID, p queend.PartitionID, r *index.Run) segment.Entry
 	}
 }
 
-// runOf is a run as the writer of a file placed it.
+// runOf is the inverse of EntryOf.
 func runOf(id queend.FileID, e *segment.Entry) state.PartitionRun {
 	return state.PartitionRun{Partition: e.Partition, Run: index.Run{
 		File: id, First: e.First, Last: e.Last, PayloadFrom: e.PayloadFrom,
@@ -155,5 +154,5 @@ func runOf(id queend.FileID, e *segment.Entry) state.PartitionRun {
 	}}
 }
 
-// MaxPageOtherBytes bounds what a page holds besides payloads: ids, headers and errors.
+// MaxPageOtherBytes bounds the ids, headers and error texts in one response.
 const MaxPageOtherBytes = 32 << 20
