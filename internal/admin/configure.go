@@ -55,7 +55,7 @@ func (svc *Service) Configure(ctx context.Context, c Configure) (Configured, err
 			svc.endDelays(rec, before, ev.set)
 		}
 		lsn = svc.Commit(rec)
-		out = svc.configured(&c, ev, before)
+		out = svc.configureResult(&c, ev, before)
 	})
 	if refused != nil {
 		return Configured{}, refused
@@ -146,7 +146,7 @@ func checkNumber(s *state.Setting) (int64, error) {
 }
 
 // configured completes the answer: every option resolved, what changed (A10).
-func (svc *Service) configured(c *Configure, ev *plannedConfigure, before *state.QueueSet) Configured {
+func (svc *Service) configureResult(c *Configure, ev *plannedConfigure, before *state.QueueSet) Configured {
 	out := Configured{
 		QueueID: ev.set.UUID, Namespace: ev.set.Namespace, Task: ev.set.Task,
 		Options: ev.set.Values(c.Settings), Changed: state.ChangedOptions(&before.Options, &ev.set.Options),

@@ -54,7 +54,7 @@ func (svc *Service) endManyDelays(ctx context.Context, c *Configure) error {
 		if q == nil || q.Options.RedeliveryDelayMS == 0 {
 			return
 		}
-		if ev, before, err := svc.planConfigure(c); err == nil && endsDelays(before, ev.set) && waitsInMoreThan(q, MaxAtomicDelays) {
+		if ev, before, err := svc.planConfigure(c); err == nil && endsDelays(before, ev.set) && hasMoreAlarmsThan(q, MaxAtomicDelays) {
 			large = q
 		}
 	})
@@ -72,7 +72,7 @@ func (svc *Service) endManyDelays(ctx context.Context, c *Configure) error {
 }
 
 // waitsInMoreThan reports whether more than n lanes of the queue have an alarm.
-func waitsInMoreThan(q *state.Queue, n int) bool {
+func hasMoreAlarmsThan(q *state.Queue, n int) bool {
 	for _, g := range q.Groups {
 		for range delivery.Of(g).Alarms.All() {
 			if n--; n < 0 {

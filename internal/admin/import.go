@@ -88,7 +88,7 @@ func (svc *Service) Import(ctx context.Context, in Import) (Imported, error) {
 		case q == nil || q.IsInternal():
 			err = engine.Refuse(engine.CodeNotFound, "Queue not found")
 		default:
-			p := importing{svc: svc, rec: svc.Begin(), q: q, made: map[string]*state.Partition{}, deadLetters: map[queend.ID]bool{}}
+			p := importPlan{svc: svc, rec: svc.Begin(), queue: q, partitions: map[string]*state.Partition{}, deadLetters: map[queend.ID]bool{}}
 			p.rec.Encoder.Grow(int(min(size, engine.MaxAtomicRecord)))
 			if out, err = p.plan(&in); err == nil {
 				lsn = svc.Commit(p.rec)
@@ -136,16 +136,16 @@ func (in *Import) check() (size int64, err error) {
 }
 
 // importing plans an import into a bundle.
-type importing struct {
+type importPlan struct {
 	svc         *Service
 	rec         *state.Record
-	q           *state.Queue
-	made        map[string]*state.Partition // by the bundle
+	queue       *state.Queue
+	partitions  map[string]*state.Partition // by the bundle
 	deadLetters map[queend.ID]bool          // filed by the bundle
 	out         Imported
 }
 
-func (p *importing) plan(in *Import) (Imported, error) {
+func (p *importPlan) plan(in *Import) (Imported, error) {
 	for i := range in.Groups {
 		if err := p.group(&in.Groups[i]); err != nil {
 			return p.out, err
@@ -163,25 +163,25 @@ func (p *importing) plan(in *Import) (Imported, error) {
 }
 
 // partition finds a partition, or plans it.
-func (p *importing) partition(name string) *state.Partition {
+func (p *importPlan) partition(name string) *state.Partition {
 	if name == "" {
 		name = state.DefaultPartition
 	}
-	if found := p.svc.State.Partition(p.q, name); found != nil {
+	if found := p.svc.State.Partition(p.queue, name); found != nil {
 		return found
 	}
-	if planned := p.made[name]; planned != nil {
+	if planned := p.partitions[name]; planned != nil {
 		return planned
 	}
-	planned := &state.Partition{Queue: p.q, Name: name, PartitionMeta: &state.PartitionMeta{ID: p.svc.State.ReservePartition(p.rec)}}
-	p.made[name] = planned
-	p.rec.Add(&state.PartitionNew{ID: planned.ID, Queue: p.q.ID, UUID: p.svc.MintID(p.rec.Timestamp), Name: name, Created: p.rec.Timestamp})
+	planned := &state.Partition{Queue: p.queue, Name: name, PartitionMeta: &state.PartitionMeta{ID: p.svc.State.ReservePartition(p.rec)}}
+	p.partitions[name] = planned
+	p.rec.Add(&state.PartitionNew{ID: planned.ID, Queue: p.queue.ID, UUID: p.svc.MintID(p.rec.Timestamp), Name: name, Created: p.rec.Timestamp})
 	return planned
 }
 
-func (p *importing) group(in *ImportGroup) error {
+func (p *importPlan) group(in *ImportGroup) error {
 	id := queend.GroupID(0)
-	switch known := p.q.Groups[in.Name]; {
+	switch known := p.queue.Groups[in.Name]; {
 	case known == nil:
 		id = p.register(in)
 	case !known.Popped:
@@ -211,7 +211,7 @@ func (p *importing) group(in *ImportGroup) error {
 }
 
 // register plans a group that the queue does not have.
-func (p *importing) register(in *ImportGroup) queend.GroupID {
+func (p *importPlan) register(in *ImportGroup) queend.GroupID {
 	sub := state.Subscription{Mode: in.Mode, Seed: in.Start}
 	switch {
 	case in.Name == state.QueueMode || in.Start < 0:
@@ -219,13 +219,13 @@ func (p *importing) register(in *ImportGroup) queend.GroupID {
 	case in.Mode != "new" && in.Mode != "all":
 		sub.Mode = "timestamp"
 	}
-	ev := p.svc.NewGroup(p.rec, p.q.ID, in.Name, sub, in.Conflation && in.Name != state.QueueMode)
+	ev := p.svc.NewGroup(p.rec, p.queue.ID, in.Name, sub, in.Conflation && in.Name != state.QueueMode)
 	p.rec.Add(ev)
 	p.out.Groups++
 	return ev.ID
 }
 
-func (p *importing) deadLetter(in *ImportLetter) error {
+func (p *importPlan) deadLetter(in *ImportLetter) error {
 	if in.ID.IsZero() {
 		in.ID = p.svc.MintID(p.rec.Timestamp)
 	}
@@ -233,7 +233,7 @@ func (p *importing) deadLetter(in *ImportLetter) error {
 		p.out.Known++
 		return nil
 	}
-	payload, encrypted, reason := p.svc.producer.Protect(p.q.Options.EncryptionEnabled, in.Payload)
+	payload, encrypted, reason := p.svc.producer.Protect(p.queue.Options.EncryptionEnabled, in.Payload)
 	if reason != "" {
 		return engine.Refuse(engine.CodeBadRequest, reason)
 	}

@@ -52,7 +52,7 @@ func (svc *Service) Seek(ctx context.Context, r SeekRequest) (SeekResult, error)
 type seeker struct {
 	svc    *Service
 	req    SeekRequest
-	q      *state.Queue // nil before the first step
+	queue  *state.Queue // nil before the first step
 	next   int          // position in q.order
 	done   bool
 	result SeekResult
@@ -64,7 +64,7 @@ func (s *seeker) step(lookup *store.IDLookup) (ready bool) {
 	svc := s.svc
 	s.lsn = svc.Log.Last()
 	q := svc.State.Queue(s.req.Tenant, s.req.Queue)
-	if q == nil || s.q != nil && s.q != q { // deleted meanwhile
+	if q == nil || s.queue != nil && s.queue != q { // deleted meanwhile
 		s.done = true
 		return true
 	}
@@ -84,7 +84,7 @@ func (s *seeker) step(lookup *store.IDLookup) (ready bool) {
 		s.result.Partitions += len(parts)
 		s.result.GroupCreated = s.result.GroupCreated || created
 	}
-	s.q, s.next, s.done = q, end, end == len(q.Order)
+	s.queue, s.next, s.done = q, end, end == len(q.Order)
 	return true
 }
 

@@ -52,12 +52,12 @@ type Header struct {
 	LSN                queend.LSN
 }
 
-func (l *Header) IsBase() bool { return l.Prev == 0 }
+func (h *Header) IsBase() bool { return h.Prev == 0 }
 
-func (l *Header) encode() []byte {
+func (h *Header) encode() []byte {
 	b := append(make([]byte, 0, HeaderSize), Magic...)
 	b = binary.LittleEndian.AppendUint32(b, version)
-	for _, v := range []uint64{l.Serial, l.Base, l.Prev, uint64(l.LSN)} {
+	for _, v := range []uint64{h.Serial, h.Base, h.Prev, uint64(h.LSN)} {
 		b = binary.LittleEndian.AppendUint64(b, v)
 	}
 	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, crcTable))
@@ -65,13 +65,13 @@ func (l *Header) encode() []byte {
 
 // Writer writes one checkpoint file.
 type Writer struct {
-	f      *os.File
-	w      io.Writer
-	header Header
-	zstd   *zstd.Encoder
-	frames uint32
-	size   int64
-	out    []byte
+	file     *os.File
+	out      io.Writer
+	header   Header
+	zstd     *zstd.Encoder
+	frames   uint32
+	size     int64
+	frameBuf []byte
 }
 
 func NewWriter(f *os.File, header Header, pace func(int)) (*Writer, error) {
@@ -79,12 +79,12 @@ func NewWriter(f *os.File, header Header, pace func(int)) (*Writer, error) {
 	if err != nil {
 		return nil, err
 	}
-	w := &Writer{f: f, w: datadir.NewBackWriter(f, pace), header: header, zstd: enc}
+	w := &Writer{file: f, out: datadir.NewBackWriter(f, pace), header: header, zstd: enc}
 	return w, w.write(header.encode())
 }
 
 func (w *Writer) write(b []byte) error {
-	n, err := w.w.Write(b)
+	n, err := w.out.Write(b)
 	w.size += int64(n)
 	return err
 }
@@ -111,13 +111,13 @@ func (w *Writer) frame(entries []byte) error {
 	if len(entries) > maxFrame {
 		return fmt.Errorf("checkpoint entry of %d bytes, at most %d", len(entries), maxFrame)
 	}
-	w.out = w.zstd.EncodeAll(entries, append(w.out[:0], make([]byte, FrameHeaderSize)...))
-	stored := w.out[FrameHeaderSize:]
-	binary.LittleEndian.PutUint32(w.out[0:], uint32(len(stored)))
-	binary.LittleEndian.PutUint32(w.out[4:], uint32(len(entries)))
-	binary.LittleEndian.PutUint32(w.out[8:], frameSum(w.header.Serial, w.frames, w.out[:8], stored))
+	w.frameBuf = w.zstd.EncodeAll(entries, append(w.frameBuf[:0], make([]byte, FrameHeaderSize)...))
+	stored := w.frameBuf[FrameHeaderSize:]
+	binary.LittleEndian.PutUint32(w.frameBuf[0:], uint32(len(stored)))
+	binary.LittleEndian.PutUint32(w.frameBuf[4:], uint32(len(entries)))
+	binary.LittleEndian.PutUint32(w.frameBuf[8:], frameSum(w.header.Serial, w.frames, w.frameBuf[:8], stored))
 	w.frames++
-	return w.write(w.out)
+	return w.write(w.frameBuf)
 }
 
 func frameSum(serial uint64, number uint32, lengths, stored []byte) uint32 {
@@ -138,7 +138,7 @@ func (w *Writer) Finish(durable queend.LSN) error {
 	if err := w.write(b); err != nil {
 		return err
 	}
-	return w.f.Sync()
+	return w.file.Sync()
 }
 
 // Info is a checkpoint file that has been read through and is whole.
@@ -161,7 +161,7 @@ func Read(path string, visit func(entry []byte) error) (Info, error) {
 		return Info{}, err
 	}
 	defer f.Close()
-	r := &reader{r: bufio.NewReaderSize(f, 1<<20), path: path, visit: visit}
+	r := &reader{in: bufio.NewReaderSize(f, 1<<20), path: path, visit: visit}
 	info, err := r.read()
 	if err != nil {
 		return Info{}, err
@@ -181,11 +181,11 @@ func ReadHeader(path string) (Header, error) {
 		return Header{}, err
 	}
 	defer f.Close() //nolint:errcheck // only read from
-	return (&reader{r: f, path: path}).header()
+	return (&reader{in: f, path: path}).header()
 }
 
 type reader struct {
-	r     io.Reader
+	in    io.Reader
 	path  string
 	at    int64
 	visit func([]byte) error
@@ -200,7 +200,7 @@ func (r *reader) damage(format string, args ...any) error {
 
 // fill reads len(b) bytes.
 func (r *reader) fill(b []byte) error {
-	n, err := io.ReadFull(r.r, b)
+	n, err := io.ReadFull(r.in, b)
 	if err == io.EOF || err == io.ErrUnexpectedEOF {
 		return r.damage("ends early")
 	}
@@ -238,22 +238,22 @@ func (r *reader) read() (Info, error) {
 	}
 }
 
-func (r *reader) header() (l Header, err error) {
+func (r *reader) header() (h Header, err error) {
 	var b [HeaderSize]byte
 	if err := r.fill(b[:]); err != nil {
-		return l, err
+		return h, err
 	}
 	body := b[:HeaderSize-4]
 	if string(b[:8]) != Magic || crc32.Checksum(body, crcTable) != binary.LittleEndian.Uint32(b[HeaderSize-4:]) {
-		return l, r.damage("header does not match its checksum")
+		return h, r.damage("header does not match its checksum")
 	}
 	if v := binary.LittleEndian.Uint32(b[8:]); v != version {
-		return l, fmt.Errorf("checkpoint %s: version %d: %w", r.path, v, errVersion)
+		return h, fmt.Errorf("checkpoint %s: version %d: %w", r.path, v, errVersion)
 	}
-	for i, v := range []*uint64{&l.Serial, &l.Base, &l.Prev, (*uint64)(&l.LSN)} {
+	for i, v := range []*uint64{&h.Serial, &h.Base, &h.Prev, (*uint64)(&h.LSN)} {
 		*v = binary.LittleEndian.Uint64(b[12+8*i:])
 	}
-	return l, nil
+	return h, nil
 }
 
 func (r *reader) frame(serial uint64, number uint32, lengths []byte, stored, raw uint32) error {

@@ -27,7 +27,7 @@ func AppendMessage(e *Encoder, m *segment.Message) {
 	e.Byte(0)
 	e.ID(m.ID)
 	var flags byte
-	if !isMinted(m.ID, m.TxnID) {
+	if !isDefaultTxn(m.ID, m.TxnID) {
 		flags |= flagTxn
 		e.bytes(m.TxnID)
 	}
@@ -51,7 +51,7 @@ func AppendMessage(e *Encoder, m *segment.Message) {
 }
 
 // isMinted reports whether a transaction id is the text of its message id.
-func isMinted(id queend.ID, txn []byte) bool {
+func isDefaultTxn(id queend.ID, txn []byte) bool {
 	if len(txn) != 36 || txn[35] != "0123456789abcdef"[id[15]&15] {
 		return false // as most ids of clients, without writing the text
 	}

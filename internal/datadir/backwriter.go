@@ -7,12 +7,12 @@ import (
 
 // backChunk is how much of a file is written before the kernel is asked to
 // begin writing it out: one large sync at the end would hold up the log's.
-const backChunk = 256 << 10
+const writeBackChunk = 256 << 10
 
 // BackWriter writes a file from its start and keeps the disk busy with it.
 // After an error the file must be discarded, even if a later fsync succeeds.
 type BackWriter struct {
-	f         *os.File
+	file      *os.File
 	At        int64 // bytes written
 	started   int64 // bytes whose writing out has begun
 	pace      func(n int)
@@ -20,7 +20,7 @@ type BackWriter struct {
 }
 
 func NewBackWriter(f *os.File, pace func(n int)) *BackWriter {
-	return &BackWriter{f: f, pace: pace, syncRange: syscall.SyncFileRange}
+	return &BackWriter{file: f, pace: pace, syncRange: syscall.SyncFileRange}
 }
 
 // The flags of sync_file_range: wait for what is under way in the range, then
@@ -32,9 +32,9 @@ const (
 
 // Write appends to the file.
 func (w *BackWriter) Write(b []byte) (int, error) {
-	n, err := w.f.Write(b)
+	n, err := w.file.Write(b)
 	w.At += int64(n)
-	for err == nil && w.At-w.started >= backChunk {
+	for err == nil && w.At-w.started >= writeBackChunk {
 		err = w.writeBack()
 	}
 	w.pace(n)
@@ -47,16 +47,16 @@ func (w *BackWriter) Write(b []byte) (int, error) {
 // that waits for it. When that call is this one, the final fsync succeeds
 // although the data is gone, so the error must not be dropped.
 func (w *BackWriter) writeBack() error {
-	from := max(w.started-backChunk, 0)
-	switch err := w.syncRange(int(w.f.Fd()), from, w.started+backChunk-from, rangeWaitBefore|rangeWrite); err {
+	from := max(w.started-writeBackChunk, 0)
+	switch err := w.syncRange(int(w.file.Fd()), from, w.started+writeBackChunk-from, rangeWaitBefore|rangeWrite); err {
 	case syscall.EINTR:
 		return nil // the caller repeats the chunk
 	case nil, syscall.ENOSYS, syscall.EOPNOTSUPP, syscall.EPERM:
 		// A kernel or a seccomp filter that refuses the call has not waited for
 		// anything, so the final fsync still reports every error.
-		w.started += backChunk
+		w.started += writeBackChunk
 		return nil
 	default:
-		return &os.PathError{Op: "sync_file_range", Path: w.f.Name(), Err: err}
+		return &os.PathError{Op: "sync_file_range", Path: w.file.Name(), Err: err}
 	}
 }

@@ -23,7 +23,7 @@ func TestWriteBackErrorFailsTheWrite(t *testing.T) {
 			}
 			return nil
 		}
-		if _, err := w.Write(make([]byte, 3*backChunk)); !errors.Is(err, want) {
+		if _, err := w.Write(make([]byte, 3*writeBackChunk)); !errors.Is(err, want) {
 			t.Errorf("sync_file_range reported %v once: Write returned %v, want %v", once, err, want)
 		}
 		if err := file.Close(); err != nil {

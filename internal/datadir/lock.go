@@ -24,7 +24,7 @@ func lockError(dir string, err error) error {
 }
 
 // isData makes sure that there is something of a broker's in a directory.
-func isData(dir string) error {
+func checkIsDataDir(dir string) error {
 	if _, err := os.Stat(dir); err != nil {
 		return err
 	}
@@ -38,7 +38,7 @@ func isData(dir string) error {
 
 // LockForReading makes sure that no broker uses the directory meanwhile.
 func LockForReading(dir string) (unlock func(), err error) {
-	if err := isData(dir); err != nil {
+	if err := checkIsDataDir(dir); err != nil {
 		return nil, err
 	}
 	f, err := os.Open(filepath.Join(dir, "LOCK"))

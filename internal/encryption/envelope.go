@@ -38,22 +38,22 @@ func (e *envelope) parse(stored []byte) bool {
 	if t, err := d.Token(); err != nil || t != json.Delim('{') {
 		return false
 	}
-	seen := map[string]*string{"encrypted": &e.Encrypted, "iv": &e.IV, "authTag": &e.AuthTag}
+	missing := map[string]*string{"encrypted": &e.Encrypted, "iv": &e.IV, "authTag": &e.AuthTag}
 	for d.More() {
 		name, err := d.Token()
 		if err != nil {
 			return false
 		}
 		key, _ := name.(string)
-		to := seen[key]
+		to := missing[key]
 		value, err := d.Token()
 		text, isText := value.(string)
 		if err != nil || to == nil || !isText {
 			return false
 		}
 		*to = text
-		delete(seen, key)
+		delete(missing, key)
 	}
 	_, err := d.Token()
-	return err == nil && len(seen) == 0
+	return err == nil && len(missing) == 0
 }

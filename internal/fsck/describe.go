@@ -154,11 +154,11 @@ func describeEntry(entry []byte) (kind string, fields []Field, err error) {
 	case state.KindPartitionSnapshot:
 		d := codec.Decoder{Buf: entry[1:]}
 		d.Uint()
-		anyQueue(s, queend.QueueID(d.Uint()))
+		addPlaceholderQueue(s, queend.QueueID(d.Uint()))
 	case state.KindDeadLetterSnapshot:
 		d := codec.Decoder{Buf: entry[1:]}
 		d.ID()
-		anyQueue(s, queend.QueueID(d.Uint()))
+		addPlaceholderQueue(s, queend.QueueID(d.Uint()))
 	}
 	if err := s.LoadEntry(entry); err != nil {
 		return "", nil, err
@@ -168,7 +168,7 @@ func describeEntry(entry []byte) (kind string, fields []Field, err error) {
 }
 
 // anyQueue creates a queue of which only the number is known.
-func anyQueue(s *state.State, id queend.QueueID) {
+func addPlaceholderQueue(s *state.State, id queend.QueueID) {
 	rec := state.NewRecord(0)
 	rec.Add(&state.QueueSet{ID: id})
 	s.ApplyRecord(rec.Encoder.Buf)

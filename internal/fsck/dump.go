@@ -101,12 +101,12 @@ func (d *dumper) log(head []byte) error {
 }
 
 // errEnough ends a scan.
-var errEnough = errors.New("enough")
+var errStopScan = errors.New("enough")
 
 // holdsGroups says whether there is a group of the log anywhere in the file.
 func (d *dumper) holdsGroups() (bool, error) {
-	err := log.ScanFile(d.path, func(log.Group) error { return errEnough }, func(*log.Damage) error { return nil })
-	if err == errEnough {
+	err := log.ScanFile(d.path, func(log.Group) error { return errStopScan }, func(*log.Damage) error { return nil })
+	if err == errStopScan {
 		return true, nil
 	}
 	return false, err
@@ -225,15 +225,15 @@ func (d *dumper) run(r *segment.Reader, e segment.Entry) error {
 	}); err != nil {
 		return err
 	}
-	told := ""
+	reported := ""
 	for off := e.First; off <= e.Last; {
 		messages, err := r.Messages(e, off, 1000, 1<<20)
 		if err != nil {
 			messages, err = r.Messages(e, off, 1, math.MaxInt)
 		}
 		if err != nil || len(messages) == 0 {
-			if err != nil && err.Error() != told {
-				told = err.Error()
+			if err != nil && err.Error() != reported {
+				reported = err.Error()
 				if err := d.damage(err); err != nil {
 					return err
 				}

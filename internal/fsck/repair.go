@@ -42,7 +42,7 @@ func RepairDir(dir string, write bool) (*Repair, error) {
 	r := &Repair{dir: &datadir.Dir{Path: dir}}
 	damaged := false
 	v := &verifier{dir: r.dir, report: func(d Damage) { damaged = damaged || !d.Moot }}
-	if err := r.format(); err != nil {
+	if err := r.planFormat(); err != nil {
 		return nil, err
 	}
 	if err := v.all(); err != nil {
@@ -54,7 +54,7 @@ func RepairDir(dir string, write bool) (*Repair, error) {
 		}
 	}
 	if write && len(r.actions) > 0 {
-		err = r.do()
+		err = r.execute()
 	}
 	return r, err
 }
@@ -67,7 +67,7 @@ func (r *Repair) step(text string, action func() error) {
 
 // do takes the steps. A crash in between leaves a directory that is refused as
 // damaged until the repair is done again, or one that is repaired.
-func (r *Repair) do() error {
+func (r *Repair) execute() error {
 	if err := os.MkdirAll(r.dir.Quarantine(), 0o700); err != nil {
 		return err
 	}
@@ -90,7 +90,7 @@ func (r *Repair) do() error {
 }
 
 // format plans a new FORMAT in the place of one that names none.
-func (r *Repair) format() error {
+func (r *Repair) planFormat() error {
 	err := datadir.CheckFormat(r.dir.Path)
 	if err == nil || !errors.Is(err, datadir.ErrDamaged) {
 		return err
@@ -107,13 +107,13 @@ func (r *Repair) format() error {
 
 // trial is a state to start from: a chain, or a part of one from its base on,
 // or none, with the log behind it as far as it can be read.
-type trial struct {
+type restorePoint struct {
 	chain     *checkpoint.Chain // nil: the log alone
 	recovered *store.Recovery
 	after     queend.LSN // what the chain holds
 	last      queend.LSN // what chain and log hold
-	known     queend.LSN // the highest record there ever was, as far as anything says
-	beyond    int64      // records behind last that can be read
+	highest   queend.LSN // the highest record there ever was, as far as anything says
+	stranded  int64      // records behind last that can be read
 	report    log.Report
 	lost      []partitionLoss
 	record    []byte // takes damaged runs out of service; nil: there are none
@@ -122,26 +122,26 @@ type trial struct {
 
 // plan finds the newest state that fits.
 func (r *Repair) plan(found checkpoint.Found) error {
-	var whys []string
+	var reasons []string
 	var known queend.LSN
 	for _, c := range found.Chains {
 		known = max(known, c.Newest().Durable)
 	}
 	for _, c := range candidates(found.Chains) {
-		t := &trial{chain: c, known: known}
-		err := r.try(t)
+		t := &restorePoint{chain: c, highest: known}
+		err := r.rebuild(t)
 		if err == nil {
-			r.checkpoints(found, t)
-			r.segments(t)
-			r.log(t)
+			r.planCheckpoints(found, t)
+			r.planSegments(t)
+			r.planLog(t)
 			return nil
 		}
 		if !errors.Is(err, datadir.ErrDamaged) {
 			return err
 		}
-		whys = append(whys, fmt.Sprintf("%s: %v", t.name(), err))
+		reasons = append(reasons, fmt.Sprintf("%s: %v", t.name(), err))
 	}
-	return fmt.Errorf("%w: %s", ErrNoRepair, strings.Join(whys, "; "))
+	return fmt.Errorf("%w: %s", ErrNoRepair, strings.Join(reasons, "; "))
 }
 
 // candidates are the states that checkpoints give, the newest first, and at
@@ -157,7 +157,7 @@ func candidates(chains []checkpoint.Chain) []*checkpoint.Chain {
 	return append(out, nil)
 }
 
-func (t *trial) name() string {
+func (t *restorePoint) name() string {
 	if t.chain == nil {
 		return "from the log alone"
 	}
@@ -166,7 +166,7 @@ func (t *trial) name() string {
 
 // try builds the state of a trial in memory. An error that wraps ErrDamaged
 // says why there is none.
-func (r *Repair) try(t *trial) error {
+func (r *Repair) rebuild(t *restorePoint) error {
 	t.recovered = newRecovery(r.dir)
 	var chains []checkpoint.Chain
 	if t.chain != nil {
@@ -196,10 +196,10 @@ func (r *Repair) try(t *trial) error {
 }
 
 // replay reads the log behind the checkpoint until a record is missing.
-func (t *trial) replay(dir string) error {
+func (t *restorePoint) replay(dir string) error {
 	var err error
-	t.report, err = log.ScanProven(dir, t.known, func(g log.Group) error {
-		t.known = max(t.known, g.Last)
+	t.report, err = log.ScanProven(dir, t.highest, func(g log.Group) error {
+		t.highest = max(t.highest, g.Last)
 		for lsn, raw := range g.Records() {
 			switch {
 			case lsn == t.last+1:
@@ -208,18 +208,18 @@ func (t *trial) replay(dir string) error {
 				}
 				t.last++
 			case lsn > t.last:
-				t.beyond++
+				t.stranded++
 			}
 		}
 		return nil
 	})
-	t.known = max(t.known, t.report.Proven)
+	t.highest = max(t.highest, t.report.Proven)
 	return err
 }
 
 // checkpoints plans to set aside those that cannot be used, and those that say
 // more than the log has.
-func (r *Repair) checkpoints(found checkpoint.Found, t *trial) {
+func (r *Repair) planCheckpoints(found checkpoint.Found, t *restorePoint) {
 	aside := slices.Clone(found.Bad)
 	for _, c := range found.Chains {
 		for _, f := range c.Files {
@@ -241,22 +241,22 @@ func (r *Repair) checkpoints(found checkpoint.Found, t *trial) {
 
 // log plans a new generation, when the log as it is would be refused or a
 // record has to be added.
-func (r *Repair) log(t *trial) {
+func (r *Repair) planLog(t *restorePoint) {
 	whole := len(t.report.Damages) == 0 && t.report.First <= t.after+1 && t.report.Last == t.last
 	if whole && t.record == nil {
 		return
 	}
-	if t.known > t.last {
+	if t.highest > t.last {
 		r.Losses = append(r.Losses, fmt.Sprintf(
 			"log records %d to %d, %d in all; %d of them can be read and stay in quarantine, but do not fit on what is before them",
-			t.last+1, t.known, t.known-t.last, t.beyond))
+			t.last+1, t.highest, t.highest-t.last, t.stranded))
 	}
 	var more [][]byte
 	what := fmt.Sprintf("cut the log behind record %d", t.last)
 	switch {
 	case whole:
 		what = "write the log anew"
-	case t.known <= t.last:
+	case t.highest <= t.last:
 		what = "write the log anew without damage"
 	}
 	if t.record != nil {

@@ -20,7 +20,7 @@ import (
 // partitionLoss is what a partition loses with damaged runs: everything below
 // an offset, for offsets have no gaps.
 type partitionLoss struct {
-	p           *state.Partition
+	partition   *state.Partition
 	start       queend.Offset // first retained before
 	below       queend.Offset
 	bad         []damagedRun
@@ -30,7 +30,7 @@ type partitionLoss struct {
 
 // findLost reads all segment files of the state, takes the damaged runs out of
 // it, and makes the record that says so.
-func (t *trial) findLost() error {
+func (t *restorePoint) findLost() error {
 	byPartition := map[queend.PartitionID]*partitionLoss{}
 	for _, id := range t.recovered.State.Catalog.IDs() {
 		bad, err := t.damagedIn(id)
@@ -38,10 +38,10 @@ func (t *trial) findLost() error {
 			return err
 		}
 		for _, run := range bad {
-			l := byPartition[run.p.ID]
+			l := byPartition[run.partition.ID]
 			if l == nil {
-				l = &partitionLoss{p: run.p, start: run.p.Start}
-				byPartition[run.p.ID] = l
+				l = &partitionLoss{partition: run.partition, start: run.partition.Start}
+				byPartition[run.partition.ID] = l
 			}
 			l.bad = append(l.bad, run)
 			l.below = max(l.below, run.run.Last+1)
@@ -50,7 +50,7 @@ func (t *trial) findLost() error {
 	rec := state.NewRecord(t.recovered.State.LastTimestamp + 1)
 	for _, n := range slices.Sorted(maps.Keys(byPartition)) {
 		l := byPartition[n]
-		l.gone = slices.Clone(l.p.Runs()[:l.p.Runs().At(l.below)])
+		l.gone = slices.Clone(l.partition.Runs()[:l.partition.Runs().At(l.below)])
 		l.addEvents(rec)
 		t.lost = append(t.lost, *l)
 	}
@@ -66,7 +66,7 @@ func (t *trial) findLost() error {
 
 // damagedIn returns the damaged runs of a file, and notes one that cannot be
 // opened.
-func (t *trial) damagedIn(id queend.FileID) ([]damagedRun, error) {
+func (t *restorePoint) damagedIn(id queend.FileID) ([]damagedRun, error) {
 	path := t.recovered.Dir.Segment(id)
 	err := readSegment(path, (*segment.Reader).Verify)
 	if err == nil {
@@ -83,14 +83,14 @@ func (t *trial) damagedIn(id queend.FileID) ([]damagedRun, error) {
 
 // addEvents adds the events of the loss to a record.
 func (l *partitionLoss) addEvents(rec *state.Record) {
-	if l.below > l.p.Start {
-		rec.Add(&state.LogStart{Partition: l.p.ID, Start: l.below})
+	if l.below > l.partition.Start {
+		rec.Add(&state.LogStart{Partition: l.partition.ID, Start: l.below})
 	}
-	rec.Add(&state.IDsGone{Partition: l.p.ID, Below: l.below})
-	if l.p != l.p.Queue.DeadLetterPartition {
+	rec.Add(&state.IDsGone{Partition: l.partition.ID, Below: l.below})
+	if l.partition != l.partition.Queue.DeadLetterPartition {
 		return
 	}
-	for d := range l.p.Queue.DeadLetters.All() {
+	for d := range l.partition.Queue.DeadLetters.All() {
 		if d.StoredAt < l.below {
 			rec.Add(&state.DeadLetterGone{ID: d.ID})
 			l.deadLetters++
@@ -100,9 +100,9 @@ func (l *partitionLoss) addEvents(rec *state.Record) {
 
 // text says what is lost, "" for ids of messages that retention has removed.
 func (l *partitionLoss) text() string {
-	where := fmt.Sprintf("queue %q, partition %q", l.p.Queue.Name, l.p.Name)
-	if l.p == l.p.Queue.DeadLetterPartition {
-		return fmt.Sprintf("queue %q: %d dead letters", l.p.Queue.Name, l.deadLetters)
+	where := fmt.Sprintf("queue %q, partition %q", l.partition.Queue.Name, l.partition.Name)
+	if l.partition == l.partition.Queue.DeadLetterPartition {
+		return fmt.Sprintf("queue %q: %d dead letters", l.partition.Queue.Name, l.deadLetters)
 	}
 	if l.below <= l.start {
 		return ""
@@ -120,7 +120,7 @@ func (l *partitionLoss) text() string {
 
 // segments plans to keep copies of the files in which runs go out of service,
 // and to move those that cannot be opened.
-func (r *Repair) segments(t *trial) {
+func (r *Repair) planSegments(t *restorePoint) {
 	copies := map[queend.FileID]bool{}
 	for i := range t.lost {
 		l := &t.lost[i]

@@ -54,7 +54,7 @@ func (v *verifier) all() error {
 			return err
 		}
 	}
-	return v.whole()
+	return v.consistency()
 }
 
 type verifier struct {
@@ -65,11 +65,11 @@ type verifier struct {
 	after     queend.LSN
 	proven    queend.LSN // durable, as the checkpoints say
 	last      queend.LSN // the last record that was replayed
-	broken    error      // why the records could not be replayed
+	replayErr error      // why the records could not be replayed
 }
 
 // file reports an error about a file.
-func (v *verifier) file(path string, err error) {
+func (v *verifier) reportFile(path string, err error) {
 	v.report(Damage{File: path, Offset: errorOffset(err), Text: err.Error()})
 }
 
@@ -98,9 +98,9 @@ func (v *verifier) checkpoints() error {
 		return err
 	}
 	for i, path := range v.found.Bad {
-		v.file(path, v.found.Why[i])
+		v.reportFile(path, v.found.Why[i])
 	}
-	v.after, v.proven, v.broken = v.recovered.LoadChain(v.found)
+	v.after, v.proven, v.replayErr = v.recovered.LoadChain(v.found)
 	return nil
 }
 
@@ -110,10 +110,10 @@ func (v *verifier) log() error {
 	defer func() { v.last = next - 1 }()
 	r, err := log.ScanProven(v.dir.WAL(), v.proven, func(g log.Group) error {
 		for lsn, raw := range g.Records() {
-			if lsn != next || v.broken != nil {
+			if lsn != next || v.replayErr != nil {
 				continue
 			}
-			v.broken = v.recovered.Replay(lsn, slices.Clone(raw)) // the tail keeps it
+			v.replayErr = v.recovered.Replay(lsn, slices.Clone(raw)) // the tail keeps it
 			next++
 		}
 		return nil
@@ -127,7 +127,7 @@ func (v *verifier) log() error {
 	for _, d := range r.Tail {
 		v.report(Damage{File: d.File, Offset: d.Offset, Text: "torn end of the log: " + d.Reason, Moot: true})
 	}
-	if v.broken == nil && r.First > v.after+1 {
+	if v.replayErr == nil && r.First > v.after+1 {
 		v.report(Damage{File: v.dir.WAL(), Offset: -1, Text: fmt.Sprintf(
 			"the log begins with record %d, and no checkpoint holds what was before it: record %d is needed", r.First, v.after+1)})
 	}
@@ -135,8 +135,8 @@ func (v *verifier) log() error {
 }
 
 // whole reports whether checkpoint, log and segments fit together.
-func (v *verifier) whole() error {
-	err := v.broken
+func (v *verifier) consistency() error {
+	err := v.replayErr
 	if err == nil {
 		err = v.recovered.CheckHoles()
 	}

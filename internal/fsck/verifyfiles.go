@@ -29,7 +29,7 @@ func (v *verifier) segments() error {
 		return err
 	}
 	for _, name := range rest {
-		v.file(filepath.Join(v.dir.Segments(), name), errors.New("this is no segment file"))
+		v.reportFile(filepath.Join(v.dir.Segments(), name), errors.New("this is no segment file"))
 	}
 	for _, n := range slices.Sorted(maps.Keys(files)) {
 		if err := v.segment(queend.FileID(n)); err != nil {
@@ -51,7 +51,7 @@ func (v *verifier) segment(id queend.FileID) error {
 	if openErr != nil {
 		return openErr
 	}
-	v.report(Damage{File: path, Offset: errorOffset(err), Text: err.Error(), Moot: v.broken == nil && len(bad) == 0})
+	v.report(Damage{File: path, Offset: errorOffset(err), Text: err.Error(), Moot: v.replayErr == nil && len(bad) == 0})
 	for _, r := range bad {
 		text := fmt.Sprintf("%s cannot be read: %v", r.name(), r.why)
 		v.report(Damage{File: path, Offset: errorOffset(r.why), Text: text})
@@ -79,14 +79,14 @@ func readSegment(path string, fn func(*segment.Reader) error) error {
 
 // damagedRun is a run of a partition that cannot be read.
 type damagedRun struct {
-	p   *state.Partition
-	run index.Run
-	why error
+	partition *state.Partition
+	run       index.Run
+	why       error
 }
 
 // name says what is in it.
 func (r *damagedRun) name() string {
-	return fmt.Sprintf("queue %q, partition %q, offsets %d to %d", r.p.Queue.Name, r.p.Name, r.run.First, r.run.Last)
+	return fmt.Sprintf("queue %q, partition %q, offsets %d to %d", r.partition.Queue.Name, r.partition.Name, r.run.First, r.run.Last)
 }
 
 // damagedRuns reads all runs that partitions have in a file, and returns those

@@ -58,13 +58,13 @@ type Fetched struct {
 }
 
 // fetching is a fetch on its way.
-type fetching struct {
+type pendingFetch struct {
 	svc    *Service
 	req    *FetchRequest
 	out    []Fetched
 	views  []*store.View    // by entry; nil: nothing to read
 	bytes  int64            // of payload read
-	bad    bool             // an entry has an error
+	failed bool             // an entry has an error
 	due    int64            // microseconds
 	waiter *delivery.Waiter // nil until it waits
 	keys   []delivery.FetchKey
@@ -75,16 +75,16 @@ type fetching struct {
 // Messages that delays or windows hold back are there too. The whole answer
 // stops at Config.PopMaxBytes of payload, after at least one message.
 func (svc *Service) Fetch(ctx context.Context, r FetchRequest) ([]Fetched, error) {
-	x := &fetching{svc: svc, req: &r}
+	x := &pendingFetch{svc: svc, req: &r}
 	svc.Locked(func() { x.due = svc.Now() + min(max(r.MaxWaitMS, 0), maxFetchWaitMS)*state.Millisecond })
-	defer svc.Locked(x.leave)
+	defer svc.Locked(x.stopWaiting)
 	for {
 		var waits bool
-		svc.Locked(func() { waits = x.look() })
+		svc.Locked(func() { waits = x.prepare() })
 		if err := x.read(); err != nil {
 			return nil, err
 		}
-		if x.bytes >= max(r.MinBytes, 1) || x.bad || !waits {
+		if x.bytes >= max(r.MinBytes, 1) || x.failed || !waits {
 			break
 		}
 		select {
@@ -99,16 +99,16 @@ func (svc *Service) Fetch(ctx context.Context, r FetchRequest) ([]Fetched, error
 // look takes views of what is there and joins the waiting lines, both under
 // one hold of the lock, so that no push is missed. It reports whether the
 // fetch may wait for more.
-func (x *fetching) look() (waits bool) {
+func (x *pendingFetch) prepare() (waits bool) {
 	svc := x.svc
 	x.unregister()
 	x.out = make([]Fetched, len(x.req.Entries))
 	x.views = make([]*store.View, len(x.req.Entries))
-	x.bad, x.bytes = false, 0
+	x.failed, x.bytes = false, 0
 	for i := range x.req.Entries {
 		x.views[i] = x.entry(&x.req.Entries[i], &x.out[i])
 	}
-	if x.bad || x.waiter != nil && x.waiter.Expired || svc.delivery.Closing || svc.Now() >= x.due {
+	if x.failed || x.waiter != nil && x.waiter.Expired || svc.delivery.Closing || svc.Now() >= x.due {
 		return false
 	}
 	if x.waiter == nil {
@@ -116,15 +116,15 @@ func (x *fetching) look() (waits bool) {
 		svc.delivery.ArmWaiter(x.waiter)
 	}
 	for i := range x.out {
-		line := delivery.FetchKey{Queue: svc.State.Queue(x.req.Tenant, x.out[i].Queue), Partition: x.out[i].Partition}
-		svc.delivery.Fetches.Add(line, x.waiter)
-		x.keys = append(x.keys, line)
+		key := delivery.FetchKey{Queue: svc.State.Queue(x.req.Tenant, x.out[i].Queue), Partition: x.out[i].Partition}
+		svc.delivery.Fetches.Add(key, x.waiter)
+		x.keys = append(x.keys, key)
 	}
 	return true
 }
 
 // entry answers one entry as far as memory can.
-func (x *fetching) entry(e *FetchEntry, out *Fetched) *store.View {
+func (x *pendingFetch) entry(e *FetchEntry, out *Fetched) *store.View {
 	out.Queue, out.Partition = e.Queue, e.Partition
 	if out.Partition == "" {
 		out.Partition = state.DefaultPartition
@@ -132,7 +132,7 @@ func (x *fetching) entry(e *FetchEntry, out *Fetched) *store.View {
 	out.Records = []segment.Message{}
 	q := x.svc.State.Queue(x.req.Tenant, e.Queue)
 	if q == nil {
-		out.Error, x.bad = FetchUnknown, true
+		out.Error, x.failed = FetchUnknown, true
 		return nil
 	}
 	p := x.svc.State.Partition(q, out.Partition)
@@ -141,7 +141,7 @@ func (x *fetching) entry(e *FetchEntry, out *Fetched) *store.View {
 	}
 	out.HighWatermark, out.LogStart = p.End, p.Start
 	if e.Offset < p.Start || e.Offset > p.End {
-		out.Error, x.bad = FetchOutOfRange, true
+		out.Error, x.failed = FetchOutOfRange, true
 		return nil
 	}
 	if e.Offset == p.End {
@@ -151,7 +151,7 @@ func (x *fetching) entry(e *FetchEntry, out *Fetched) *store.View {
 }
 
 // read reads the views and lets them go, outside the lock.
-func (x *fetching) read() error {
+func (x *pendingFetch) read() error {
 	defer func() {
 		for _, v := range x.views {
 			if v != nil {
@@ -182,16 +182,16 @@ func (x *fetching) read() error {
 }
 
 // leave ends the waiting. The caller holds the lock.
-func (x *fetching) leave() {
+func (x *pendingFetch) stopWaiting() {
 	x.unregister()
 	if x.waiter != nil {
 		x.svc.delivery.RemoveWaiter(x.waiter)
 	}
 }
 
-func (x *fetching) unregister() {
-	for _, line := range x.keys {
-		x.svc.delivery.Fetches.Remove(line, x.waiter)
+func (x *pendingFetch) unregister() {
+	for _, key := range x.keys {
+		x.svc.delivery.Fetches.Remove(key, x.waiter)
 	}
 	x.keys = x.keys[:0]
 }

@@ -80,7 +80,7 @@ func (svc *Service) groupsOfTenant(tenant queend.ID, name *string) []*state.Grou
 // groupRow adds a group up over the partitions of its queue.
 func (svc *Service) groupRow(ctx context.Context, g *state.Group) (GroupRow, error) {
 	row := GroupRow{Group: g.Name, Queue: g.Queue.Name, State: GroupDead}
-	oldest := oldestSearch{g: g}
+	oldest := oldestSearch{group: g}
 	err := svc.scanner.Partitions(ctx, g.Queue, scan.Page{}, func(lookup *store.IDLookup, p *state.Partition) bool {
 		s, ready := svc.progressOf(lookup, g, p, svc.Now())
 		if !ready {
@@ -120,21 +120,21 @@ func (svc *Service) groupRow(ctx context.Context, g *state.Group) (GroupRow, err
 // over many partitions, reading the disk only where the answer can lie: the
 // run of a message and the run before it bound its stamp from both sides.
 type oldestSearch struct {
-	g     *state.Group
-	best  int64 // lowest stamp that is known to be reached
-	found bool
-	rest  []bounded // partitions whose exact stamp is on disk
-	fresh []bounded // those of the current hold of the lock
+	group      *state.Group
+	best       int64 // lowest stamp that is known to be reached
+	found      bool
+	candidates []candidate // partitions whose exact stamp is on disk
+	latest     []candidate // those of the current hold of the lock
 }
 
 // bounded is a partition whose stamp is not below least.
-type bounded struct {
-	p     *state.Partition
-	least int64
+type candidate struct {
+	partition *state.Partition
+	earliest  int64
 }
 
 // reach notes that there is an unconsumed message stamped at or before at.
-func (o *oldestSearch) reach(at int64) {
+func (o *oldestSearch) lowerBest(at int64) {
 	if !o.found || at < o.best {
 		o.best, o.found = at, true
 	}
@@ -144,20 +144,20 @@ func (o *oldestSearch) reach(at int64) {
 // lock.
 func (o *oldestSearch) add(p *state.Partition, off queend.Offset) {
 	if off >= p.Flushed || off == p.End-1 {
-		o.reach(latestTimestamp(p, off))
+		o.lowerBest(latestTimestamp(p, off))
 		return
 	}
-	o.reach(latestTimestamp(p, off))
-	o.fresh = append(o.fresh, bounded{p, runStartBound(p, off)})
+	o.lowerBest(latestTimestamp(p, off))
+	o.latest = append(o.latest, candidate{p, runStartBound(p, off)})
 }
 
 // keep adds the partitions of the last hold that may have the oldest message to the rest.
 // Once those are many it reads them, and their exact stamps rule most later ones out.
 func (o *oldestSearch) keep(svc *Service) (err error) {
-	o.rest = append(o.rest, slices.DeleteFunc(o.fresh, func(x bounded) bool { return x.least >= o.best })...)
-	if o.fresh = o.fresh[:0]; len(o.rest) > 4*scan.Step {
+	o.candidates = append(o.candidates, slices.DeleteFunc(o.latest, func(x candidate) bool { return x.earliest >= o.best })...)
+	if o.latest = o.latest[:0]; len(o.candidates) > 4*scan.Step {
 		_, _, err = o.run(svc)
-		o.rest = nil
+		o.candidates = nil
 	}
 	return err
 }
@@ -169,16 +169,16 @@ const searchStep = 64
 // unconsumed message. Partitions are read in the order of their bounds until
 // none that is left can be older.
 func (o *oldestSearch) run(svc *Service) (at int64, found bool, err error) {
-	slices.SortFunc(o.rest, func(x, y bounded) int { return cmp.Compare(x.least, y.least) })
-	for len(o.rest) > 0 && o.rest[0].least < o.best {
-		n := min(len(o.rest), searchStep)
+	slices.SortFunc(o.candidates, func(x, y candidate) int { return cmp.Compare(x.earliest, y.earliest) })
+	for len(o.candidates) > 0 && o.candidates[0].earliest < o.best {
+		n := min(len(o.candidates), searchStep)
 		some := make([]*state.Partition, n)
 		for i := range some {
-			some[i] = o.rest[i].p
+			some[i] = o.candidates[i].partition
 		}
-		o.rest = o.rest[n:]
+		o.candidates = o.candidates[n:]
 		err = svc.store.PlanWithLookup(func(lookup *store.IDLookup) bool {
-			some = slices.DeleteFunc(some, func(p *state.Partition) bool { return p.Ordinal < 0 || o.look(svc, lookup, p) })
+			some = slices.DeleteFunc(some, func(p *state.Partition) bool { return p.Ordinal < 0 || o.readExact(svc, lookup, p) })
 			return len(some) == 0
 		})
 		if err != nil {
@@ -188,14 +188,14 @@ func (o *oldestSearch) run(svc *Service) (at int64, found bool, err error) {
 	return o.best, o.found, nil
 }
 
-func (o *oldestSearch) look(svc *Service, lookup *store.IDLookup, p *state.Partition) (ready bool) {
-	s, ready := svc.progressOf(lookup, o.g, p, svc.Now())
+func (o *oldestSearch) readExact(svc *Service, lookup *store.IDLookup, p *state.Partition) (ready bool) {
+	s, ready := svc.progressOf(lookup, o.group, p, svc.Now())
 	if !ready || s.pending == 0 {
 		return ready
 	}
 	at, ready := svc.store.TimestampOf(lookup, p, s.next(p))
 	if ready {
-		o.reach(at)
+		o.lowerBest(at)
 	}
 	return ready
 }

@@ -26,8 +26,8 @@ type LagRow struct {
 // lagEntry is a LagRow in a quarter of the memory. The names it refers to never change,
 // so they may be read without the lock.
 type lagEntry struct {
-	g             *state.Group
-	p             *state.Partition
+	group         *state.Group
+	partition     *state.Partition
 	worker        queend.ID
 	consumed, lag int64
 	oldest        int64 // stamp of the first unconsumed message, if lag is above 0
@@ -35,7 +35,7 @@ type lagEntry struct {
 
 // lagOf reads the entry of a group on a partition. The caller holds the lock.
 func (svc *Service) lagOf(lookup *store.IDLookup, g *state.Group, p *state.Partition, s *progress, now int64) (e lagEntry, ready bool) {
-	e = lagEntry{g: g, p: p, lag: s.pending}
+	e = lagEntry{group: g, partition: p, lag: s.pending}
 	if s.cursor.Leased(now) {
 		e.worker = s.cursor.Inflight.Lease
 	}
@@ -51,7 +51,7 @@ func (svc *Service) lagOf(lookup *store.IDLookup, g *state.Group, p *state.Parti
 
 func (e *lagEntry) row(now int64) LagRow {
 	r := LagRow{
-		Group: e.g.Name, Queue: e.g.Queue.Name, Partition: e.p.Name, PartitionID: e.p.UUID, Worker: e.worker,
+		Group: e.group.Name, Queue: e.group.Queue.Name, Partition: e.partition.Name, PartitionID: e.partition.UUID, Worker: e.worker,
 		Consumed: e.consumed, Lag: e.lag,
 	}
 	if e.lag > 0 {
@@ -64,7 +64,7 @@ func byAge(x, y lagEntry) int {
 	if x.oldest != y.oldest {
 		return cmp.Compare(x.oldest, y.oldest)
 	}
-	return cmp.Or(strings.Compare(x.g.Queue.Name, y.g.Queue.Name), strings.Compare(x.p.Name, y.p.Name), strings.Compare(x.g.Name, y.g.Name))
+	return cmp.Or(strings.Compare(x.group.Queue.Name, y.group.Queue.Name), strings.Compare(x.partition.Name, y.partition.Name), strings.Compare(x.group.Name, y.group.Name))
 }
 
 // LaggingPage lists the groups and partitions whose oldest unconsumed message is at least

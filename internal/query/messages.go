@@ -64,7 +64,7 @@ type MessagesPage struct {
 // after at least one message, at Config.PopMaxBytes of payload.
 func (svc *Service) Messages(ctx context.Context, q MessagesQuery) (*MessagesPage, error) {
 	queues := svc.scanner.QueuesOf(q.Tenant, scan.MatchQueues(q.Queue, q.Namespace, q.Task))
-	w := &browser{svc: svc, q: &q, skip: max(q.Offset, 0)}
+	w := &pageSearch{svc: svc, query: &q, skip: max(q.Offset, 0)}
 	page := &MessagesPage{Messages: []Message{}}
 	svc.Locked(func() {
 		w.from, w.to = q.bounds(svc.Now())
@@ -73,11 +73,11 @@ func (svc *Service) Messages(ctx context.Context, q MessagesQuery) (*MessagesPag
 	if q.Limit <= 0 {
 		return page, svc.AwaitAll(ctx)
 	}
-	if err := w.pick(ctx, queues); err != nil {
+	if err := w.find(ctx, queues); err != nil {
 		return nil, err
 	}
 	budget := svc.scanner.NewPageBudget()
-	err := scan.ReadEach(svc.scanner, w.picked, w.detail, func(m Message) bool {
+	err := scan.ReadEach(svc.scanner, w.page, w.detail, func(m Message) bool {
 		m.WasEncrypted = svc.Keys.DecryptMessage(&m.Message)
 		if !budget.Fits(len(m.Payload), len(m.TxnID)+len(m.Headers)) {
 			return false
@@ -134,17 +134,17 @@ func modeOf(queues []*state.Queue) MessageMode {
 }
 
 // detail reads a message of the page, unless it has been removed meanwhile.
-func (w *browser) detail(lookup *store.IDLookup, messages *store.MessageLoader, at picked) (full Message, found, ready bool) {
-	if at.p.Ordinal < 0 {
+func (s *pageSearch) detail(lookup *store.IDLookup, messages *store.MessageLoader, at messageRef) (full Message, found, ready bool) {
+	if at.partition.Ordinal < 0 {
 		return full, false, true
 	}
-	m, found, ready := messages.Get(at.p, at.off)
+	m, found, ready := messages.Get(at.partition, at.off)
 	if !ready || !found {
 		return full, false, ready
 	}
-	v, ready := w.statusOf(lookup, at.p)
+	v, ready := s.statusOf(lookup, at.partition)
 	if ready {
-		full, ready = w.svc.describe(lookup, at.p, &v, m)
+		full, ready = s.svc.describe(lookup, at.partition, &v, m)
 	}
 	return full, true, ready
 }
@@ -165,7 +165,7 @@ func (svc *Service) describe(lookup *store.IDLookup, p *state.Partition, v *stat
 		ready = ready && ok
 		switch {
 		case g.Name == state.QueueMode:
-			full.QueueStatus = plainStatus(&s, m.Offset)
+			full.QueueStatus = queueModeStatus(&s, m.Offset)
 		default:
 			full.TotalGroups++
 			if m.Offset <= s.committed {
@@ -181,7 +181,7 @@ func (svc *Service) describe(lookup *store.IDLookup, p *state.Partition, v *stat
 }
 
 // plainStatus is the status of a message as the plain queue sees it.
-func plainStatus(s *progress, off queend.Offset) MessageStatus {
+func queueModeStatus(s *progress, off queend.Offset) MessageStatus {
 	switch {
 	case off <= s.committed:
 		return StatusCompleted
@@ -229,7 +229,7 @@ func (svc *Service) MessageByAddress(ctx context.Context, tenant queend.ID, part
 	defer lookup.Release()
 	var d *MessageDetail
 	if err := svc.Plan(func() (ready bool) {
-		d, ready = svc.lookUp(lookup, messages, tenant, id, txn)
+		d, ready = svc.findMessage(lookup, messages, tenant, id, txn)
 		return ready
 	}, func() error { return cmp.Or(messages.Load(), lookup.Load()) }); err != nil {
 		return nil, err
@@ -246,7 +246,7 @@ func (svc *Service) MessageByAddress(ctx context.Context, tenant queend.ID, part
 }
 
 // lookUp finds and describes a message; nil when there is none.
-func (svc *Service) lookUp(lookup *store.IDLookup, messages *store.MessageLoader, tenant, id queend.ID, txn []byte) (d *MessageDetail, ready bool) {
+func (svc *Service) findMessage(lookup *store.IDLookup, messages *store.MessageLoader, tenant, id queend.ID, txn []byte) (d *MessageDetail, ready bool) {
 	p := svc.State.PartitionByUUID(id)
 	if p == nil || p.Queue.Tenant != tenant || p.Empty() {
 		return nil, true

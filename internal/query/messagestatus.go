@@ -24,25 +24,25 @@ const (
 // statusView tells the status of the messages of one partition at one
 // instant.
 type statusView struct {
-	p      *state.Partition
-	done   queend.Offset // messages up to here are completed
-	leased []heldLease
-	dead   []state.Address // sorted; may include other partitions
+	partition *state.Partition
+	done      queend.Offset // messages up to here are completed
+	leased    []heldLease
+	dead      []state.Address // sorted; may include other partitions
 }
 
 // heldLease is what a live lease holds.
 type heldLease struct {
 	offsetRange
 	until int64 // microseconds
-	g     *state.Group
+	group *state.Group
 }
 
 // statusOf reads the partition's cursors, not its dead letters. Messages are completed up
 // to the cursor of queue mode, or without one up to that of the slowest group.
 func (svc *Service) statusOf(lookup *store.IDLookup, p *state.Partition) (v statusView, ready bool) {
-	v, ready = statusView{p: p, done: queend.NoOffset}, true
+	v, ready = statusView{partition: p, done: queend.NoOffset}, true
 	now, first := svc.Now(), true
-	plain := p.Queue.Groups[state.QueueMode]
+	queueMode := p.Queue.Groups[state.QueueMode]
 	for _, g := range p.Queue.Groups {
 		if !g.Popped {
 			continue
@@ -52,11 +52,11 @@ func (svc *Service) statusOf(lookup *store.IDLookup, p *state.Partition) (v stat
 		if s.held.size() > 0 && ok {
 			v.leased = append(v.leased, heldLease{s.held, s.cursor.Inflight.LeaseUntil, g})
 		}
-		if (plain == nil || !plain.Popped || g == plain) && (first || s.committed < v.done) {
+		if (queueMode == nil || !queueMode.Popped || g == queueMode) && (first || s.committed < v.done) {
 			v.done, first = s.committed, false
 		}
 	}
-	slices.SortFunc(v.leased, func(x, y heldLease) int { return cmp.Compare(x.g.ID, y.g.ID) })
+	slices.SortFunc(v.leased, func(x, y heldLease) int { return cmp.Compare(x.group.ID, y.group.ID) })
 	return v, ready
 }
 
@@ -76,7 +76,7 @@ func (v *statusView) status(off queend.Offset) MessageStatus {
 }
 
 func (v *statusView) isDead(off queend.Offset) bool {
-	_, found := slices.BinarySearchFunc(v.dead, state.Address{Partition: v.p.ID, Offset: off}, state.Address.Compare)
+	_, found := slices.BinarySearchFunc(v.dead, state.Address{Partition: v.partition.ID, Offset: off}, state.Address.Compare)
 	return found
 }
 
@@ -85,7 +85,7 @@ func (v *statusView) isDead(off queend.Offset) bool {
 func (v *statusView) lease(off queend.Offset) (found *heldLease) {
 	for i := range v.leased {
 		l := &v.leased[i]
-		if l.from <= off && off <= l.to && (found == nil || l.g.Name == state.QueueMode) {
+		if l.from <= off && off <= l.to && (found == nil || l.group.Name == state.QueueMode) {
 			found = l
 		}
 	}
@@ -94,7 +94,7 @@ func (v *statusView) lease(off queend.Offset) (found *heldLease) {
 
 // below is the highest offset below off whose status can differ from that of
 // off, so that a long run of one status is passed in one step.
-func (v *statusView) below(off queend.Offset) queend.Offset {
+func (v *statusView) nextChange(off queend.Offset) queend.Offset {
 	if v.isDead(off) {
 		return off - 1
 	}
@@ -105,7 +105,7 @@ func (v *statusView) below(off queend.Offset) queend.Offset {
 		}
 	}
 	edge(v.done)
-	if i, _ := slices.BinarySearchFunc(v.dead, state.Address{Partition: v.p.ID, Offset: off}, state.Address.Compare); i > 0 && v.dead[i-1].Partition == v.p.ID {
+	if i, _ := slices.BinarySearchFunc(v.dead, state.Address{Partition: v.partition.ID, Offset: off}, state.Address.Compare); i > 0 && v.dead[i-1].Partition == v.partition.ID {
 		edge(v.dead[i-1].Offset)
 	}
 	for i := range v.leased {

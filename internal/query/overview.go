@@ -131,14 +131,14 @@ type BusyPartition struct {
 // most limit, of one queue or of all when name is nil. An unknown queue has
 // none.
 func (svc *Service) Partitions(ctx context.Context, tenant queend.ID, name *string, limit int) ([]BusyPartition, error) {
-	busiest := top[busy]{limit: max(limit, 0), compare: func(x, y busy) int {
-		return cmp.Or(cmp.Compare(y.pending, x.pending), cmp.Compare(x.p.ID, y.p.ID))
+	busiest := top[backlog]{limit: max(limit, 0), compare: func(x, y backlog) int {
+		return cmp.Or(cmp.Compare(y.pending, x.pending), cmp.Compare(x.partition.ID, y.partition.ID))
 	}}
 	for _, q := range svc.scanner.QueuesOf(tenant, scan.MatchQueues(name, "", "")) {
 		err := svc.scanner.Partitions(ctx, q, scan.Page{}, func(lookup *store.IDLookup, p *state.Partition) bool {
 			v, ready := svc.summarize(lookup, p, svc.Now())
 			if ready {
-				busiest.add(busy{p, v.Pending})
+				busiest.add(backlog{p, v.Pending})
 			}
 			return ready
 		}, nil)
@@ -149,10 +149,10 @@ func (svc *Service) Partitions(ctx context.Context, tenant queend.ID, name *stri
 	rows := []BusyPartition{}
 	for _, x := range busiest.items {
 		err := svc.store.PlanWithLookup(func(lookup *store.IDLookup) bool {
-			if x.p.Ordinal < 0 {
+			if x.partition.Ordinal < 0 {
 				return true
 			}
-			row, ready := svc.busyPartition(lookup, x.p)
+			row, ready := svc.busyPartition(lookup, x.partition)
 			if ready {
 				rows = append(rows, row)
 			}
@@ -184,7 +184,7 @@ func (svc *Service) busyPartition(lookup *store.IDLookup, p *state.Partition) (B
 }
 
 // busy is a candidate for the list of the busiest partitions.
-type busy struct {
-	p       *state.Partition
-	pending int64
+type backlog struct {
+	partition *state.Partition
+	pending   int64
 }

@@ -59,7 +59,7 @@ func (t *top[T]) sorted() []T {
 
 // doubled returns a slice with room for another element. It doubles one that is full,
 // where append would grow a long one by quarters and leave four times its size as garbage.
-func doubled[T any](s []T) []T {
+func growIfFull[T any](s []T) []T {
 	if len(s) < cap(s) {
 		return s
 	}

@@ -76,7 +76,7 @@ type Record struct {
 
 // Reader reads the records of a file.
 type Reader struct {
-	f    *os.File
+	file *os.File
 	in   *bufio.Reader
 	Pos  int64 // of the next byte of in
 	size int64 // of the file, which no longer grows
@@ -102,12 +102,12 @@ func OpenReader(path string, from int64) (*Reader, error) {
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
-	return &Reader{f: f, in: bufio.NewReaderSize(f, 1<<20), Pos: from, size: st.Size()}, nil
+	return &Reader{file: f, in: bufio.NewReaderSize(f, 1<<20), Pos: from, size: st.Size()}, nil
 }
 
 // Close closes the file.
 func (r *Reader) Close() {
-	_ = r.f.Close() //nolint:errcheck // only read from
+	_ = r.file.Close() //nolint:errcheck // only read from
 }
 
 // isVersion reports whether a file begins like one of any version. A
@@ -184,10 +184,10 @@ func (r *Reader) take(n int) []byte {
 
 func (r *Reader) rewind(n int64) error {
 	r.Pos -= n
-	if _, err := r.f.Seek(r.Pos, io.SeekStart); err != nil {
+	if _, err := r.file.Seek(r.Pos, io.SeekStart); err != nil {
 		return err
 	}
-	r.in.Reset(r.f)
+	r.in.Reset(r.file)
 	return nil
 }
 

@@ -147,7 +147,7 @@ func (s *Spool) Commit(g *Group) error {
 // again; what the write left of it is read as far as it is whole.
 func (s *Spool) write(g *Group) (err error) {
 	if s.file == nil {
-		if err = s.begin(); err != nil {
+		if err = s.createFile(); err != nil {
 			return err
 		}
 	}
@@ -157,13 +157,13 @@ func (s *Spool) write(g *Group) (err error) {
 	s.items += g.items
 	s.size += int64(len(g.buf))
 	if err != nil || s.items >= maxItems || s.size >= maxBytes {
-		err = errors.Join(err, s.end())
+		err = errors.Join(err, s.closeFile())
 	}
 	return err
 }
 
 // begin makes the next file.
-func (s *Spool) begin() error {
+func (s *Spool) createFile() error {
 	if err := datadir.MakeDir(s.dir); err != nil {
 		return err
 	}
@@ -177,13 +177,13 @@ func (s *Spool) begin() error {
 		err = datadir.SyncDir(s.dir)
 	}
 	if err != nil {
-		return errors.Join(err, s.end())
+		return errors.Join(err, s.closeFile())
 	}
 	return nil
 }
 
 // end closes the file.
-func (s *Spool) end() error {
+func (s *Spool) closeFile() error {
 	if s.file == nil {
 		return nil
 	}
@@ -196,7 +196,7 @@ func (s *Spool) end() error {
 func (s *Spool) Rotate() error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
-	return s.end()
+	return s.closeFile()
 }
 
 // WakeDrain tells the drain to look.

@@ -76,7 +76,7 @@ func (svc *Service) readHistory(from int64, take func(points []traffic.QueuePoin
 	for err == nil {
 		var v *store.View
 		svc.Locked(func() {
-			if p := svc.historyOf(); p != nil && next < p.End {
+			if p := svc.historyPartition(); p != nil && next < p.End {
 				v = svc.store.View(p, next, historyStep)
 			}
 		})
@@ -107,7 +107,7 @@ func (svc *Service) readHistory(from int64, take func(points []traffic.QueuePoin
 // historySince is the offset of the first message written at or after a time.
 func (svc *Service) historySince(from int64) (off queend.Offset, err error) {
 	err = svc.store.PlanWithLookup(func(lookup *store.IDLookup) (ready bool) {
-		if p := svc.historyOf(); p != nil {
+		if p := svc.historyPartition(); p != nil {
 			off, ready = lookup.FirstAt(p, from)
 			return ready
 		}
@@ -117,7 +117,7 @@ func (svc *Service) historySince(from int64) (off queend.Offset, err error) {
 }
 
 // historyOf returns where the history is, nil before the first.
-func (svc *Service) historyOf() *state.Partition {
+func (svc *Service) historyPartition() *state.Partition {
 	if q := svc.State.Queue(state.DefaultTenant, state.HistoryQueue); q != nil {
 		return svc.State.Partition(q, state.HistoryPartition)
 	}

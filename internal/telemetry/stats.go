@@ -97,7 +97,7 @@ func (svc *Service) QueueStats() []QueueStats {
 }
 
 // idleAway is how long a queue without traffic stays in the rates.
-const idleAway = 5 * state.Minute
+const maxIdle = 5 * state.Minute
 
 func statsOf(q *state.Queue, now int64) QueueStats {
 	s := QueueStats{
@@ -110,12 +110,12 @@ func statsOf(q *state.Queue, now int64) QueueStats {
 	}
 	minutes := traffic.Of(q).Minutes
 	n := len(minutes)
-	if n == 0 || now-minutes[n-1].At >= idleAway+state.Minute {
+	if n == 0 || now-minutes[n-1].At >= maxIdle+state.Minute {
 		return s
 	}
 	s.Idle = max(now-minutes[n-1].At-state.Minute, 0)
 	last := minutes[n-1]
-	if n > 1 && now-last.At < state.Minute && now-minutes[n-2].At < idleAway {
+	if n > 1 && now-last.At < state.Minute && now-minutes[n-2].At < maxIdle {
 		last = minutes[n-2]
 	}
 	s.Last = &last

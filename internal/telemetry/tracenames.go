@@ -23,10 +23,10 @@ type traceNames struct {
 
 // traceCatalog is that of one tenant.
 type traceCatalog struct {
-	p     *state.Partition
-	start queend.Offset // traces below are forgotten
-	next  queend.Offset // traces below are in
-	names map[string][]traceRef
+	partition *state.Partition
+	start     queend.Offset // traces below are forgotten
+	next      queend.Offset // traces below are in
+	names     map[string][]traceRef
 }
 
 // traceRef is a trace with a name.
@@ -52,11 +52,11 @@ func (svc *Service) catalog(tenant queend.ID) (*traceCatalog, error) {
 		var c *traceCatalog
 		var start queend.Offset
 		svc.Locked(func() {
-			if p = svc.tracesOf(tenant); p == nil {
+			if p = svc.tracesPartition(tenant); p == nil {
 				return
 			}
-			if c = n.catalogs[tenant]; c == nil || c.p != p {
-				c = &traceCatalog{p: p, names: map[string][]traceRef{}}
+			if c = n.catalogs[tenant]; c == nil || c.partition != p {
+				c = &traceCatalog{partition: p, names: map[string][]traceRef{}}
 			}
 			start = p.Start
 			if c.next = max(c.next, p.Start); c.next < p.End {
@@ -159,7 +159,7 @@ func (svc *Service) tracesNamed(tenant queend.ID, name string, limit, offset int
 	for i := len(refs) - 1 - max(offset, 0); i >= 0 && len(at) < limit; i-- {
 		at = append(at, refs[i].off)
 	}
-	return c.p, at, len(refs), nil
+	return c.partition, at, len(refs), nil
 }
 
 // TraceName sums up the traces with one name.

@@ -183,7 +183,7 @@ func (svc *Service) InitTraces() {
 }
 
 // tracesOf returns where the traces of a tenant are, nil before the first.
-func (svc *Service) tracesOf(tenant queend.ID) *state.Partition {
+func (svc *Service) tracesPartition(tenant queend.ID) *state.Partition {
 	if q := svc.State.Queue(tenant, state.TracesQueue); q != nil {
 		return svc.State.Partition(q, state.TracesPartition)
 	}
@@ -195,14 +195,14 @@ func (svc *Service) ScanTraces(ctx context.Context, tenant queend.ID, partitionI
 	var p *state.Partition
 	var end queend.Offset
 	svc.Locked(func() {
-		if p = svc.tracesOf(tenant); p != nil {
+		if p = svc.tracesPartition(tenant); p != nil {
 			end = p.End
 		}
 	})
 	if err := svc.AwaitAll(ctx); err != nil || p == nil {
 		return err
 	}
-	s := traceSearch{p: p, address: traceAddress(partitionID, txn), end: end}
+	s := traceSearch{partition: p, address: traceAddress(partitionID, txn), end: end}
 	for seen := 0; s.next < end && seen < scan.PageEnd(page); seen += len(s.found) {
 		if ctx.Err() != nil {
 			return engine.ErrReadDeadline
@@ -221,7 +221,7 @@ func (svc *Service) ScanTraces(ctx context.Context, tenant queend.ID, partitionI
 
 // traceSearch finds the offsets of the traces of one address, some at a time.
 type traceSearch struct {
-	p         *state.Partition
+	partition *state.Partition
 	address   []byte
 	next, end queend.Offset // what is left to search
 	found     []queend.Offset
@@ -233,7 +233,7 @@ const TraceSearchStep = 16
 
 func (s *traceSearch) step(lookup *store.IDLookup) (ready bool) {
 	for s.next < s.end && len(s.found) < TraceSearchStep {
-		m, ready := lookup.Find(s.p, s.address, 0, max(s.next, s.p.Start), s.end-1)
+		m, ready := lookup.Find(s.partition, s.address, 0, max(s.next, s.partition.Start), s.end-1)
 		switch {
 		case !ready:
 			return false
