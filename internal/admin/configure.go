@@ -8,18 +8,18 @@ import (
 	"queend/internal/state"
 )
 
-// maxOptionSeconds keeps sums of instants and options far from overflow.
+// maxOptionSeconds keeps a timestamp plus an option from overflowing.
 const maxOptionSeconds = 1 << 40
 
 // Configure is a request to set the options of a queue.
 type Configure struct {
 	Tenant   queend.ID
 	Queue    string
-	Merge    bool // keep what is not sent
+	Merge    bool // keep the options that are not sent
 	Settings []state.Setting
 }
 
-// Configured is the answer.
+// Configured is the result of Configure.
 type Configured struct {
 	QueueID         queend.ID
 	Namespace, Task string
@@ -28,8 +28,8 @@ type Configured struct {
 	Warnings        []string
 }
 
-// Configure creates a queue or sets its options, at once and whole. Errors
-// are a *Refusal, which changed nothing, or a failure of the log.
+// Configure creates a queue or sets its options atomically. An error is a *Refusal, which changed
+// nothing, or a log failure.
 func (svc *Service) Configure(ctx context.Context, c Configure) (Configured, error) {
 	if err := engine.CheckNames(c.Queue, "", ""); err != nil {
 		return Configured{}, err
@@ -74,7 +74,7 @@ func (ev *plannedConfigure) changed(before *state.QueueSet) bool {
 	return ev.isNew || *ev.set != *before
 }
 
-// planConfigure resolves what is sent against the queue as it is.
+// planConfigure returns the queue after and before the request.
 func (svc *Service) planConfigure(c *Configure) (*plannedConfigure, *state.QueueSet, error) {
 	rec := svc.Begin()
 	ev := &plannedConfigure{rec: rec}
@@ -98,7 +98,6 @@ func (svc *Service) planConfigure(c *Configure) (*plannedConfigure, *state.Queue
 	return ev, &before, nil
 }
 
-// applySetting puts one setting into the planned queue.
 func applySetting(v *state.QueueSet, s *state.Setting) error {
 	switch s.Name {
 	case "namespace":
@@ -131,7 +130,7 @@ func applySetting(v *state.QueueSet, s *state.Setting) error {
 	return nil
 }
 
-// checkNumber refuses or clamps a number (docs/rules.md, S20).
+// checkNumber rejects or clamps a number (docs/rules.md, S20).
 func checkNumber(s *state.Setting) (int64, error) {
 	switch s.Name {
 	case "dedupWindowSeconds":
@@ -145,7 +144,7 @@ func checkNumber(s *state.Setting) (int64, error) {
 	return min(s.Int, maxOptionSeconds), nil
 }
 
-// configured completes the answer: every option resolved, what changed (A10).
+// configureResult lists all options, the changes and the warnings (A10).
 func (svc *Service) configureResult(c *Configure, ev *plannedConfigure, before *state.QueueSet) Configured {
 	out := Configured{
 		QueueID: ev.set.UUID, Namespace: ev.set.Namespace, Task: ev.set.Task,

@@ -9,13 +9,13 @@ import (
 	"queend/internal/store"
 )
 
-// endsDelays reports whether a change of options ends the waits for spaced retries: it
-// does when the queue's redelivery delay is set to 0 (A2).
+// endsDelays reports whether a change sets the redelivery delay to 0, which ends all running retry
+// delays (A2).
 func endsDelays(before, after *state.QueueSet) bool {
 	return before.Options.RedeliveryDelayMS != 0 && after.Options.RedeliveryDelayMS == 0
 }
 
-// endDelays adds the rows of the lanes whose wait a change of options ends.
+// endDelays adds the cursors whose retry delay a change of options ends.
 func (svc *Service) endDelays(rec *state.Record, before, after *state.QueueSet) {
 	q := svc.State.Queues[after.ID]
 	if q == nil || !endsDelays(before, after) {
@@ -30,7 +30,7 @@ func (svc *Service) endDelays(rec *state.Record, before, after *state.QueueSet) 
 	}
 }
 
-// endDelay adds a row, which may be nil, without its delay if it has one.
+// endDelay clears the retry delay of cur, which may be nil.
 func endDelay(rec *state.Record, p *state.Partition, cur *state.Cursor) {
 	if cur != nil && cur.Inflight != nil && cur.Inflight.NotBefore > 0 {
 		next := cur.Clone()
@@ -40,13 +40,13 @@ func endDelay(rec *state.Record, p *state.Partition, cur *state.Cursor) {
 	}
 }
 
-// MaxAtomicDelays is how many lanes of a queue may wait for a time, and still have their
-// delays ended in the record that changes the options.
+// MaxAtomicDelays is how many cursors with an alarm a queue may have and still get its delays
+// ended in the record that changes the options.
 const MaxAtomicDelays = 20_000
 
-// endManyDelays ends the delays that a configure is about to end, in several records, if
-// they are too many for one hold of the lock. It comes before the options change, so that
-// repeating the request after a crash completes it. The error is a *Refusal.
+// endManyDelays ends retry delays in several records if they are too many for one hold of the
+// lock. It runs before the options change, so that repeating the request after a crash completes
+// it. The error is a *Refusal.
 func (svc *Service) endManyDelays(ctx context.Context, c *Configure) error {
 	var large *state.Queue
 	svc.Locked(func() {
@@ -71,7 +71,6 @@ func (svc *Service) endManyDelays(ctx context.Context, c *Configure) error {
 	}, nil)
 }
 
-// waitsInMoreThan reports whether more than n lanes of the queue have an alarm.
 func hasMoreAlarmsThan(q *state.Queue, n int) bool {
 	for _, g := range q.Groups {
 		for range delivery.Of(g).Alarms.All() {

@@ -9,11 +9,9 @@ import (
 	"queend/internal/store"
 )
 
-// DeleteGroup drops the cursors of a group on one queue, or on all of the
-// tenant's with name nil, and returns how many there were (R45). Its leases
-// end with them. With deleteMetadata the registrations go too, and with name
-// nil the discovery labels; otherwise the next pop begins by the kept
-// registration.
+// DeleteGroup drops a group's cursors and leases on one queue, or on all if name is nil, and
+// returns the number of cursors (R45). deleteMetadata also drops its registrations and, if name is
+// nil, its labels. Otherwise the next pop starts where the registration says.
 func (svc *Service) DeleteGroup(ctx context.Context, tenant queend.ID, group string, name *string, deleteMetadata bool) (deletedPartitions int, err error) {
 	if group == "" {
 		group = state.QueueMode
@@ -39,9 +37,8 @@ func (svc *Service) DeleteGroup(ctx context.Context, tenant queend.ID, group str
 	return deletedPartitions, svc.Await(ctx, lsn)
 }
 
-// planDeleteGroup drops a group's number, and with it every row that names
-// it. A registration that is kept goes on under a new number, and holds
-// nothing back until somebody pops.
+// planDeleteGroup retires a group's number, which invalidates all its cursors. A kept registration
+// gets a new number, and does not hold back retention until the next pop.
 func (svc *Service) planDeleteGroup(rec *state.Record, g *state.Group, deleteMetadata bool) {
 	rec.Add(&state.GroupGone{ID: g.ID})
 	if deleteMetadata {
@@ -69,7 +66,7 @@ func (svc *Service) groupsNamed(tenant queend.ID, group string, name *string) (f
 	return found
 }
 
-// countCursors counts the partitions on which a group stands somewhere.
+// countCursors includes implied cursors.
 func (svc *Service) countCursors(ctx context.Context, tenant queend.ID, groupName string, queueName *string) (n int, err error) {
 	var groups []*state.Group
 	svc.Locked(func() { groups = svc.groupsNamed(tenant, groupName, queueName) })
@@ -87,11 +84,9 @@ func (svc *Service) countCursors(ctx context.Context, tenant queend.ID, groupNam
 	return n, nil
 }
 
-// SetSubscription changes the stored start of a group on every queue it is
-// registered on, and of its discovery labels, to at, in microseconds. It
-// moves no cursor: partitions the group has not met yet begin there. It
-// returns how many registrations it changed; 0 means that the group never
-// registered (docs/rules.md, S7).
+// SetSubscription sets the start time of a group's registrations and labels, in microseconds. It
+// moves no cursor, so it affects only partitions that are new to the group. It returns the number
+// changed, 0 for an unknown group (docs/rules.md, S7).
 func (svc *Service) SetSubscription(ctx context.Context, tenant queend.ID, group string, at int64) (rows int, err error) {
 	if group == "" {
 		group = state.QueueMode

@@ -12,9 +12,8 @@ import (
 	"queend/segment"
 )
 
-// Import is what of a queue another broker had and a push cannot bring: where
-// its groups are, and its dead letters. The queue is there, and its messages
-// have been pushed.
+// Import holds the groups and dead letters of a queue from another broker. The queue must exist
+// and its messages must have been pushed.
 type Import struct {
 	Tenant  queend.ID
 	Queue   string
@@ -26,12 +25,12 @@ type Import struct {
 type ImportGroup struct {
 	Name       string
 	Mode       string // as listings show it
-	Start      int64  // microseconds; partitions without a cursor are read from then, negative: from their beginning
+	Start      int64  // start time where it has no cursor, microseconds; negative: the beginning
 	Conflation bool
 	Cursors    []ImportCursor
 }
 
-// ImportCursor is where a group goes on in a partition.
+// ImportCursor is where a group resumes in a partition.
 type ImportCursor struct {
 	Partition string
 	Next      queend.Offset // first message that is not done
@@ -39,10 +38,10 @@ type ImportCursor struct {
 
 // ImportLetter is a dead letter.
 type ImportLetter struct {
-	ID        queend.ID // as it was: whoever imports it again finds it known
+	ID        queend.ID // the original id, which makes a repeated import harmless
 	Partition string
 	Group     string
-	Offset    queend.Offset // of the message in its partition here, queend.NoOffset when it is not there
+	Offset    queend.Offset // of the message on this broker, or queend.NoOffset
 	TxnID     []byte
 	Producer  *string
 	Headers   []byte // a JSON object, checked; nil: none
@@ -53,21 +52,18 @@ type ImportLetter struct {
 	Enqueued  int64 // microseconds
 }
 
-// Imported counts what an import made. Known is what was there already and
-// stayed as it is: cursors of groups that are at work, and dead letters.
+// Imported counts what an import created. Known counts the cursors and dead letters that already
+// existed and were left unchanged.
 type Imported struct {
 	Groups, Cursors, Letters, Known int
 
 	Missed int64 // messages ahead of the new cursors that retention had removed already
 }
 
-// Import makes groups, cursors and dead letters, all or nothing. Partitions
-// that are missing are made, a group that exists keeps its registration, and
-// a cursor that exists stays. Dead letters are filed now, that is their
-// failure's time.
+// Import atomically creates groups, cursors, dead letters and missing partitions. Existing
+// registrations and cursors are kept. Dead letters get the current time as their failure time.
 //
-// A *Refusal changes nothing: CodeNotFound without the queue,
-// CodeMaintenance, those of a push.
+// A *Refusal changes nothing. It has CodeNotFound, CodeMaintenance or a code of a push.
 func (svc *Service) Import(ctx context.Context, in Import) (Imported, error) {
 	size, err := in.check()
 	if err != nil {
@@ -101,8 +97,7 @@ func (svc *Service) Import(ctx context.Context, in Import) (Imported, error) {
 	return out, svc.Await(ctx, lsn)
 }
 
-// check refuses names and ids that are too long, and returns the bytes that
-// the import takes of the write budget.
+// check rejects overlong names and ids, and returns the bytes to charge to the write budget.
 func (in *Import) check() (size int64, err error) {
 	for i := range in.Groups {
 		g := &in.Groups[i]
@@ -135,13 +130,13 @@ func (in *Import) check() (size int64, err error) {
 	return size, nil
 }
 
-// importing plans an import into a bundle.
+// importPlan builds the record of an import.
 type importPlan struct {
 	svc         *Service
 	rec         *state.Record
 	queue       *state.Queue
-	partitions  map[string]*state.Partition // by the bundle
-	deadLetters map[queend.ID]bool          // filed by the bundle
+	partitions  map[string]*state.Partition // created by rec
+	deadLetters map[queend.ID]bool          // filed by rec
 	out         Imported
 }
 

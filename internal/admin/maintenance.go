@@ -8,13 +8,13 @@ import (
 	"queend/internal/state"
 )
 
-// MaintenanceStatus is how the maintenance switches stand (docs/rules.md, S10).
+// MaintenanceStatus is the state of the maintenance switches and the spool (docs/rules.md, S10).
 type MaintenanceStatus struct {
 	Maintenance    bool // pushes go to the spool
 	PopMaintenance bool // pops are empty
 	Buffered       int64
-	Healthy        bool  // the last write to the spool, or from it, went well
-	FailedFiles    int64 // records set aside, each a file
+	Healthy        bool  // the last spool write or drain succeeded
+	FailedFiles    int64 // records that could not be drained, one per file
 	FailedBytes    int64
 }
 
@@ -33,8 +33,7 @@ func (svc *Service) SpoolStatus() MaintenanceStatus {
 	}
 }
 
-// SetMaintenance switches push maintenance (R120), durably. Switched off, the
-// spool is drained in the background.
+// SetMaintenance durably switches push maintenance (R120). Switching it off starts the drain.
 func (svc *Service) SetMaintenance(ctx context.Context, on bool) (MaintenanceStatus, error) {
 	err := svc.setFlags(ctx, func(f *state.FlagsSet) { f.Maintenance = on })
 	if err != nil {
@@ -44,8 +43,7 @@ func (svc *Service) SetMaintenance(ctx context.Context, on bool) (MaintenanceSta
 	return svc.MaintenanceStatus(ctx)
 }
 
-// SetPopMaintenance switches pop maintenance (R121), durably. Switched on, it
-// answers every parked pop at once.
+// SetPopMaintenance durably switches pop maintenance (R121). Switching it on ends all long polls.
 func (svc *Service) SetPopMaintenance(ctx context.Context, on bool) (MaintenanceStatus, error) {
 	err := svc.setFlags(ctx, func(f *state.FlagsSet) { f.PopMaintenance = on })
 	if err != nil {

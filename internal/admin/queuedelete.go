@@ -13,11 +13,10 @@ import (
 // still be deleted in a single record, which holds the lock for about 20 ms.
 const MaxAtomicDelete = 20_000
 
-// DeleteQueue removes a queue with its messages, cursors, dead letters,
-// registrations and options; existed is false when there was none.
+// DeleteQueue removes a queue with all its data and options.
 //
-// A large queue is emptied in several records first, so that it does not block other
-// requests. A crash before the answer can leave a part of it; deleting again removes that.
+// A large queue is first emptied in several records, so that it does not block other requests. A
+// crash can then leave part of it, which a repeated request removes.
 func (svc *Service) DeleteQueue(ctx context.Context, tenant queend.ID, name string) (existed bool, err error) {
 	var large *state.Queue
 	svc.Locked(func() {

@@ -9,8 +9,7 @@ import (
 	"queend/internal/store"
 )
 
-// SeekTarget is where a seek takes a group: to the end, or to just before the
-// first message stamped at or after At, in microseconds (R44).
+// SeekTarget is the end, or the first message at or after At, in microseconds (R44).
 type SeekTarget struct {
 	ToEnd bool
 	At    int64
@@ -25,18 +24,17 @@ type SeekRequest struct {
 	To        SeekTarget
 }
 
-// SeekResult says what a seek did.
+// SeekResult is the result of Seek.
 type SeekResult struct {
 	Partitions   int  // 0 when there is no such queue or partition
 	GroupCreated bool // the group was not registered on the queue before
 }
 
-// Seek moves the cursors of a group. Live leases end, budgets and attempts are reset, and
-// parked pops look again. A group that never popped is registered, from there on.
+// Seek moves a group's cursors, ends its leases, resets its retry budgets and attempts, and wakes
+// its waiting pops. It registers a group that has never popped.
 //
-// Each scan.BulkStep partitions are one record, so that a large queue does not block other
-// requests. A crash before the answer can leave such a queue partly moved; repeating the
-// seek completes it.
+// It writes one record per scan.BulkStep partitions, so that a large queue does not block other
+// requests. A crash can leave such a queue partly moved, which a repeated seek completes.
 func (svc *Service) Seek(ctx context.Context, r SeekRequest) (SeekResult, error) {
 	s := seeker{svc: svc, req: r}
 	s.req.Group = state.OrQueueMode(r.Group)
@@ -53,13 +51,13 @@ type seeker struct {
 	svc    *Service
 	req    SeekRequest
 	queue  *state.Queue // nil before the first step
-	next   int          // position in q.order
+	next   int          // index in queue.Order
 	done   bool
 	result SeekResult
 	lsn    queend.LSN
 }
 
-// step moves the group on the next partitions, unless the finder must load first.
+// step moves the next partitions, unless the lookup must load first.
 func (s *seeker) step(lookup *store.IDLookup) (ready bool) {
 	svc := s.svc
 	s.lsn = svc.Log.Last()
@@ -88,7 +86,7 @@ func (s *seeker) step(lookup *store.IDLookup) (ready bool) {
 	return true
 }
 
-// plan adds the registration, if one is needed, and the rows that change.
+// plan adds the registration, if needed, and the cursors that change.
 func (s *seeker) plan(rec *state.Record, lookup *store.IDLookup, q *state.Queue, parts []*state.Partition) (ready bool) {
 	id, registration := s.svc.seekGroup(rec, q, s.req.Group, s.req.To)
 	if registration != nil {
@@ -115,9 +113,8 @@ func (s *seeker) plan(rec *state.Record, lookup *store.IDLookup, q *state.Queue,
 	return ready
 }
 
-// seekGroup returns the number of the group that seeks, and the event that
-// registers it where it never popped or its cursors were deleted: a cursor
-// that was set is in use (R45).
+// seekGroup returns the group's number and, if the group is new or inactive, the event that
+// activates it, because a seek counts as use (R45).
 func (svc *Service) seekGroup(rec *state.Record, q *state.Queue, name string, to SeekTarget) (queend.GroupID, *state.GroupSet) {
 	if g := q.Groups[name]; g != nil {
 		if g.Popped {

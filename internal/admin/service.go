@@ -1,3 +1,6 @@
+// Package admin serves the requests that manage queues and groups: configure, seek, import,
+// deletion and the maintenance switches. Each writes one record, unless a very large queue would
+// hold the state lock too long.
 package admin
 
 import (
@@ -9,7 +12,7 @@ import (
 	"queend/internal/store"
 )
 
-// Service carries out administrative changes.
+// Service serves administrative requests. It has no state of its own.
 type Service struct {
 	*engine.Engine
 	spool       *spool.Spool
@@ -19,7 +22,6 @@ type Service struct {
 	deadLetters *deadletter.Service
 }
 
-// New returns a Service.
 func New(e *engine.Engine, sp *spool.Spool, st *store.Store, sc *scan.Scanner, producer *produce.Service, deadLetters *deadletter.Service) *Service {
 	return &Service{Engine: e, spool: sp, store: st, scanner: sc, producer: producer, deadLetters: deadLetters}
 }

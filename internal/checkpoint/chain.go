@@ -13,7 +13,7 @@ import (
 	"queend/internal/datadir"
 )
 
-// Chain is a base and its deltas: together the state at one LSN.
+// Chain is a base followed by its deltas, which together give the state at one LSN.
 type Chain struct{ Files []Info }
 
 func (c *Chain) Newest() *Info { return &c.Files[len(c.Files)-1] }
@@ -28,12 +28,12 @@ func (c *Chain) DeltaBytes() (n int64) {
 	return n
 }
 
-// Found is what the checkpoint directory holds.
+// Found is the result of FindChains. Why[i] is the reason that the file Bad[i] is unusable.
 type Found struct {
-	Chains []Chain // older first, whole
+	Chains []Chain // oldest first
 	Bad    []string
 	Why    []error
-	Serial uint64 // highest number seen
+	Serial uint64 // the highest serial seen
 }
 
 // FindChains reads every checkpoint and joins them to chains. A chain ends
@@ -67,8 +67,8 @@ func FindChains(dir string) (Found, error) {
 	return found, nil
 }
 
-// join puts files into chains; files that no chain reaches are bad, and so is
-// a delta when a newer one stands on the same checkpoint: it had failed.
+// join builds the chains. A file that no chain reaches is bad. So is the older of two deltas with
+// the same predecessor, because its checkpoint had failed.
 func (found *Found) join(infos map[uint64]Info) {
 	next := map[uint64]Info{}
 	for _, serial := range slices.Sorted(maps.Keys(infos)) {
@@ -103,7 +103,7 @@ func (found *Found) join(infos map[uint64]Info) {
 	}
 }
 
-// RemoveTemporary deletes what a checkpoint that was not finished left.
+// RemoveTemporary deletes the files of unfinished checkpoints.
 func RemoveTemporary(dir string) error {
 	names, err := os.ReadDir(dir)
 	if err != nil {

@@ -1,3 +1,5 @@
+// Package checkpoint reads and writes checkpoint files and joins them into chains. It treats their
+// entries as opaque bytes.
 package checkpoint
 
 import (
@@ -25,15 +27,13 @@ import (
 //	frame:   | stored u32 | raw u32 | crc u32 | zstd frame of stored bytes |
 //	trailer: | 0 u32 | frames u32 | durable u64 | size u64 | crc u32 |
 //
-// lsn is the record the checkpoint is sharp at. A base stands alone: its base
-// is its own serial and its prev 0. A delta holds what changed since the
-// checkpoint with the serial prev; base is the one its chain began with.
-// durable is an LSN that was durable when the file was finished; size is the
-// whole file's. The crc of header and trailer is of the bytes before it; that
-// of a frame is of the serial u64 and the frame's number u32, from 0, which
-// are not stored, of stored and raw, and of the bytes: a frame at another
-// one's place does not pass. The frames together are a row of entries, see
-// image.go; an entry does not cross frames.
+// The file holds the state at exactly lsn. In a base, base is its own serial and prev is 0. A
+// delta holds the changes since checkpoint prev, in the chain that starts at base. durable is an
+// LSN that was durable when the file was finished, and size is the file's size.
+//
+// The crc of the header and of the trailer covers their preceding bytes. A frame's crc covers the
+// serial (u64), the frame's index (u32), both lengths and the stored bytes, so a misplaced frame
+// is detected. A frame holds whole length-prefixed entries, which state/snapshot.go defines.
 const (
 	Magic           = "queenckp"
 	version         = 1
@@ -46,7 +46,7 @@ const (
 
 var crcTable = crc32.MakeTable(crc32.Castagnoli)
 
-// Header is what the header of a checkpoint says.
+// Header identifies a checkpoint and its place in a chain.
 type Header struct {
 	Serial, Base, Prev uint64
 	LSN                queend.LSN
@@ -89,7 +89,7 @@ func (w *Writer) write(b []byte) error {
 	return err
 }
 
-// FrameBytes is where a frame of several entries ends.
+// FrameBytes is the raw size after which a new frame begins.
 const FrameBytes = 1 << 20
 
 // Add appends whole entries, in as many frames as they need.
@@ -141,7 +141,7 @@ func (w *Writer) Finish(durable queend.LSN) error {
 	return w.file.Sync()
 }
 
-// Info is a checkpoint file that has been read through and is whole.
+// Info describes a checkpoint file that has been read and found intact.
 type Info struct {
 	Header
 	Path    string
@@ -149,12 +149,10 @@ type Info struct {
 	Size    int64
 }
 
-// errVersion is wrapped by the error about a later format.
 var errVersion = errors.New("checkpoint format is newer than this program")
 
-// Read reads a checkpoint file and hands every entry to visit, which
-// may be nil. The info counts only when the error is nil: what visit saw
-// before is to be thrown away then. Errors of damage wrap ErrDamaged.
+// Read passes every entry of a file to visit, which may be nil. After an error the caller must
+// discard those entries. Corruption wraps datadir.ErrDamaged.
 func Read(path string, visit func(entry []byte) error) (Info, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -191,14 +189,13 @@ type reader struct {
 	visit func([]byte) error
 	zstd  *zstd.Decoder
 
-	stored, raw []byte // memory of the frame before
+	stored, raw []byte // reused between frames
 }
 
 func (r *reader) damage(format string, args ...any) error {
 	return &datadir.OffsetError{At: r.at, Err: fmt.Errorf("%w: checkpoint %s: byte %d: %s", datadir.ErrDamaged, r.path, r.at, fmt.Sprintf(format, args...))}
 }
 
-// fill reads len(b) bytes.
 func (r *reader) fill(b []byte) error {
 	n, err := io.ReadFull(r.in, b)
 	if err == io.EOF || err == io.ErrUnexpectedEOF {
@@ -272,7 +269,7 @@ func (r *reader) frame(serial uint64, number uint32, lengths []byte, stored, raw
 		return r.damage("frame %d does not match its checksum", number)
 	}
 	buf := r.raw[:0]
-	if r.visit != nil || cap(buf) < int(raw) { // visit may keep what it sees
+	if r.visit != nil || cap(buf) < int(raw) { // visit may keep the entries
 		buf = make([]byte, 0, raw)
 	}
 	entries, err := r.zstd.DecodeAll(data, buf)
@@ -300,7 +297,7 @@ func (r *reader) take(n uint32) ([]byte, error) {
 	return data, nil
 }
 
-// entries takes a frame apart.
+// entries visits the entries of a frame.
 func (r *reader) entries(b []byte) error {
 	for len(b) > 0 {
 		if len(b) < 4 || int64(binary.LittleEndian.Uint32(b)) > int64(len(b)-4) {

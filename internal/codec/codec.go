@@ -1,3 +1,5 @@
+// Package codec is the binary encoding of values and messages in records, checkpoints and the
+// spool.
 package codec
 
 import (
@@ -13,8 +15,8 @@ import (
 // ErrDamagedRecord is wrapped by every error of the decoder.
 var ErrDamagedRecord = errors.New("damaged record")
 
-// Encoder appends values to a byte slice. Integers are uvarints, signed ones
-// zigzag; byte strings carry their length in front.
+// Encoder appends values to Buf. Integers are varints (zigzag if signed), and strings are
+// length-prefixed.
 type Encoder struct{ Buf []byte }
 
 func (e *Encoder) Byte(v byte)            { e.Buf = append(e.Buf, v) }
@@ -24,7 +26,7 @@ func (e *Encoder) ID(v queend.ID)         { e.Buf = append(e.Buf, v[:]...) }
 func (e *Encoder) Fixed64(v uint64)       { e.Buf = binary.LittleEndian.AppendUint64(e.Buf, v) }
 func (e *Encoder) Offset(v queend.Offset) { e.Int(int64(v)) }
 
-// Grow makes room for n more bytes.
+// Grow reserves capacity for n more bytes.
 func (e *Encoder) Grow(n int) { e.Buf = slices.Grow(e.Buf, n) }
 
 func (e *Encoder) bytes(v []byte) {
@@ -32,7 +34,7 @@ func (e *Encoder) bytes(v []byte) {
 	e.Buf = append(e.Buf, v...)
 }
 
-// FramedBytes is how much bytes appends for v.
+// FramedBytes is the size of v with its length prefix.
 func FramedBytes(v []byte) int { return (bits.Len(uint(len(v))|1)+6)/7 + len(v) }
 
 func (e *Encoder) Text(v string) {
@@ -48,8 +50,8 @@ func (e *Encoder) Bool(v bool) {
 	}
 }
 
-// Decoder reads what encoder wrote. After the first error every read gives
-// zero; err says what was wrong. Slices it returns alias its input.
+// Decoder reads what Encoder wrote. After the first error, which Err keeps, every read returns
+// zero. Returned slices alias the input.
 type Decoder struct {
 	Buf []byte
 	Err error
@@ -129,8 +131,8 @@ func (d *Decoder) bytes() []byte {
 
 func (d *Decoder) Text() string { return string(d.bytes()) }
 
-// Count reads the number of things that follow, each at least size bytes, so
-// that a damaged number cannot make the caller allocate.
+// Count reads a number of items of at least size bytes each. It checks that they fit, so that a
+// damaged count cannot cause a huge allocation.
 func (d *Decoder) Count(size int) int {
 	n := d.Uint()
 	if n > uint64(len(d.Buf)/size) {
@@ -140,7 +142,7 @@ func (d *Decoder) Count(size int) int {
 	return int(n)
 }
 
-// Since returns the bytes that were read since buf was before; nil after an error.
+// Since returns the bytes read since Buf was before, or nil after an error.
 func (d *Decoder) Since(before []byte) []byte {
 	if d.Err != nil {
 		return nil
@@ -149,7 +151,7 @@ func (d *Decoder) Since(before []byte) []byte {
 	return before[:n:n]
 }
 
-// Entry appends what fn writes, with its length in front.
+// Entry appends fn's output with a 4-byte length prefix.
 func (e *Encoder) Entry(fn func(*Encoder)) {
 	at := len(e.Buf)
 	e.Buf = append(e.Buf, 0, 0, 0, 0)

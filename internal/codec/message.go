@@ -5,14 +5,13 @@ import (
 	"queend/segment"
 )
 
-// A message inside a pushed event:
+// A message in a pushed event or a spool record:
 //
 //	| flags u8 | id 16 | [txn: length, bytes] | [trace 16] | [producer: length, bytes]
 //	| [headers: length, bytes] | payload: length, bytes |
 //
-// A part in brackets is there when its flag is set; without flagTxn the
-// transaction id is the text of the message id. Flags are on disk: add, never
-// reuse.
+// A part in brackets is present if its flag is set. Without flagTxn, the transaction id is the
+// text of the message id. Flags are stored on disk, so never reuse one.
 const (
 	flagTxn byte = 1 << iota
 	flagTrace
@@ -21,7 +20,7 @@ const (
 	flagEncrypted
 )
 
-// AppendMessage encodes everything of m but offset and time.
+// AppendMessage encodes m without its offset and time.
 func AppendMessage(e *Encoder, m *segment.Message) {
 	at := len(e.Buf)
 	e.Byte(0)
@@ -50,17 +49,16 @@ func AppendMessage(e *Encoder, m *segment.Message) {
 	e.Buf[at] = flags
 }
 
-// isMinted reports whether a transaction id is the text of its message id.
+// isDefaultTxn reports whether txn is the text of id.
 func isDefaultTxn(id queend.ID, txn []byte) bool {
 	if len(txn) != 36 || txn[35] != "0123456789abcdef"[id[15]&15] {
-		return false // as most ids of clients, without writing the text
+		return false // rules out most client ids without formatting id
 	}
 	var text [36]byte
 	return string(id.Append(text[:0])) == string(txn)
 }
 
-// ReadMessage decodes one message. Its slices alias the record, but for a
-// transaction id made from the message id.
+// ReadMessage decodes a message. Its slices alias the input, except for a default transaction id.
 func ReadMessage(d *Decoder, m *segment.Message) {
 	flags := d.Byte()
 	m.ID = d.ID()
@@ -107,9 +105,9 @@ func SkipMessage(d *Decoder) []byte {
 	return d.Since(before)
 }
 
-// shortMessageSize is the size of the message that raw begins with, if that has only an id
-// and a payload with lengths of one byte; else 0. A record has the most messages when they
-// are like that, and applying it passes over them twice under the lock.
+// shortMessageSize returns the size of the next message if it has only a transaction id and a
+// payload with one-byte lengths, and else 0. Such messages make the fullest records, and applying
+// a record scans them twice under the lock.
 func shortMessageSize(raw []byte) int {
 	n := MessageHead
 	if len(raw) <= n || raw[0]&^flagTxn != 0 || raw[n] >= 0x80 {
@@ -126,11 +124,10 @@ func shortMessageSize(raw []byte) int {
 	return n
 }
 
-// MessageHead is the bytes of flags and id.
+// MessageHead is the size of the flags and id.
 const MessageHead = 1 + len(queend.ID{})
 
-// TxnOf returns the transaction id of a message that SkipMessage has returned. One
-// that is made from the message id is appended to room.
+// TxnOf returns the transaction id of a result of SkipMessage. A default id is appended to buf.
 func TxnOf(raw, buf []byte) []byte {
 	if raw[0]&flagTxn == 0 {
 		return queend.ID(raw[1:MessageHead]).Append(buf)

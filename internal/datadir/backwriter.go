@@ -5,16 +5,15 @@ import (
 	"syscall"
 )
 
-// backChunk is how much of a file is written before the kernel is asked to
-// begin writing it out: one large sync at the end would hold up the log's.
 const writeBackChunk = 256 << 10
 
-// BackWriter writes a file from its start and keeps the disk busy with it.
-// After an error the file must be discarded, even if a later fsync succeeds.
+// BackWriter writes a new file and starts write-back after every chunk, because one large sync at
+// the end would delay the log's syncs. After an error the file must be discarded, even if a later
+// fsync succeeds.
 type BackWriter struct {
 	file      *os.File
 	At        int64 // bytes written
-	started   int64 // bytes whose writing out has begun
+	started   int64 // bytes whose write-back has started
 	pace      func(n int)
 	syncRange func(fd int, off, n int64, flags int) error // sync_file_range(2)
 }
@@ -23,8 +22,7 @@ func NewBackWriter(f *os.File, pace func(n int)) *BackWriter {
 	return &BackWriter{file: f, pace: pace, syncRange: syscall.SyncFileRange}
 }
 
-// The flags of sync_file_range: wait for what is under way in the range, then
-// begin writing it out.
+// Flags of sync_file_range.
 const (
 	rangeWaitBefore = 1
 	rangeWrite      = 2

@@ -1,3 +1,9 @@
+// Package datadir locks a data directory, checks its format and provides durable file operations.
+//
+//	LOCK  FORMAT  wal/  checkpoints/  segments/<n>.seg  spool/  quarantine/
+//
+// Numbers in names have 20 digits. The process that uses the directory holds a lock on LOCK, and
+// FORMAT has the version of the whole layout.
 package datadir
 
 import (
@@ -12,25 +18,19 @@ import (
 	"queend"
 )
 
-// A data directory:
-//
-//	LOCK  FORMAT  wal/  checkpoints/  segments/<n>.seg  quarantine/
-//
-// Numbers in names have 20 digits. LOCK is locked while a process has the
-// directory; FORMAT names the layout of all of it.
+// The contents of the FORMAT file.
 const (
 	FormatName    = "queend"
 	FormatVersion = 1
 )
 
-// ErrDamaged is wrapped by errors about a data directory that lost something
-// which had been acknowledged. Nothing in it was changed.
+// ErrDamaged means that a data directory has lost acknowledged data. Nothing in it was changed.
 var ErrDamaged = errors.New("data directory is damaged")
 
-// ErrFormat is wrapped by the error about a directory of a later version.
+// ErrFormat means that a directory has a later format version.
 var ErrFormat = errors.New("data directory was written by a newer version of queend")
 
-// Dir is an opened data directory.
+// Dir is a data directory. One that Open returned is locked until Close.
 type Dir struct {
 	Path string
 	lock *os.File
@@ -45,8 +45,7 @@ func (d *Dir) Segment(id queend.FileID) string {
 	return filepath.Join(d.Segments(), fmt.Sprintf("%020d.seg", id))
 }
 
-// Open creates what is missing, locks the directory and checks that
-// this program knows its format.
+// Open creates the directory if needed, locks it and checks its format.
 func Open(path string) (*Dir, error) {
 	d := &Dir{Path: path}
 	if err := MakeDir(path); err != nil {
@@ -92,8 +91,7 @@ func (d *Dir) prepare() error {
 	return WriteFile(name, []byte(fmt.Sprintf("%s %d\n", FormatName, FormatVersion)))
 }
 
-// CheckFormat refuses a directory that this program does not know. One
-// without a FORMAT file must have nothing in it that a broker wrote.
+// CheckFormat rejects an unknown format, and broker files without a FORMAT file.
 func CheckFormat(path string) error {
 	text, err := os.ReadFile(filepath.Join(path, "FORMAT"))
 	if errors.Is(err, os.ErrNotExist) {
@@ -122,7 +120,7 @@ func CheckFormat(path string) error {
 	return nil
 }
 
-// MoveToQuarantine moves a file to quarantine under a name not yet taken there.
+// MoveToQuarantine moves a file to quarantine under an unused name.
 func (d *Dir) MoveToQuarantine(path string) error {
 	to := filepath.Join(d.Quarantine(), filepath.Base(path))
 	for i := 1; ; i++ {

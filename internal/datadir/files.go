@@ -11,10 +11,9 @@ import (
 	"syscall"
 )
 
-// MakeDir creates a directory and what is missing above it. The name of each
-// is synced before the next is made, that of the last also when it was there:
-// who made it may have died before it could. Where the directory above may not
-// be read, somebody else has made it.
+// MakeDir durably creates a directory and its missing parents. It syncs the parent even if the
+// directory exists, because its creator may have crashed before the sync. An unreadable parent
+// means that another user created it, and is not an error.
 func MakeDir(path string) error {
 	path, err := filepath.Abs(path)
 	if err != nil {
@@ -44,7 +43,7 @@ func MakeDir(path string) error {
 	return err
 }
 
-// Exists reports whether a name is taken. An error means that this is not known.
+// Exists reports whether a path exists. After an error that is unknown.
 func Exists(path string) (bool, error) {
 	_, err := os.Lstat(path)
 	if errors.Is(err, os.ErrNotExist) {
@@ -53,7 +52,7 @@ func Exists(path string) (bool, error) {
 	return err == nil, err
 }
 
-// IsEmpty reports whether a directory has nothing in it or is not there.
+// IsEmpty reports whether a directory is empty or missing.
 func IsEmpty(dir string) (bool, error) {
 	names, err := os.ReadDir(dir)
 	if errors.Is(err, os.ErrNotExist) {
@@ -79,7 +78,7 @@ func SyncDir(path string) error {
 	return errors.Join(f.Sync(), f.Close())
 }
 
-// WriteFile makes a small file appear whole and durable, or not at all.
+// WriteFile writes a small file atomically and durably.
 func WriteFile(path string, data []byte) error {
 	temp := path + ".tmp"
 	f, err := os.OpenFile(temp, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
@@ -102,8 +101,7 @@ func WriteFile(path string, data []byte) error {
 	return SyncDir(filepath.Dir(path))
 }
 
-// Numbered lists the files in dir that are called <20 digits><suffix>, by
-// number. Others are in rest.
+// Numbered returns the files named <20 digits><suffix> by number, and the other names in rest.
 func Numbered(dir, suffix string) (byNumber map[uint64]os.DirEntry, rest []string, err error) {
 	names, err := os.ReadDir(dir)
 	if err != nil {
@@ -122,13 +120,12 @@ func Numbered(dir, suffix string) (byNumber map[uint64]os.DirEntry, rest []strin
 	return byNumber, rest, nil
 }
 
-// deleteStep is how many bytes of a file are given back at once. On a file system that
-// tells the disk (mount option discard), a commit waits until the disk has forgotten
-// them: behind 64 MiB for 30 to 130 ms.
+// deleteStep is how many bytes are freed at once. With the mount option discard, a commit waits
+// until the disk has discarded them, which takes 30 to 130 ms for 64 MiB.
 const deleteStep = 4 << 20
 
-// DeleteFile takes its name from a file at once, and its bytes step by step. They stay
-// when the file has another name: a copy made of links is none of ours.
+// DeleteFile unlinks a file and then frees its space in steps. It does not truncate a file that
+// has another hard link, which may be a user's copy.
 func DeleteFile(path string, pace func(int)) error {
 	f, err := os.OpenFile(path, os.O_WRONLY, 0)
 	if err != nil {
@@ -152,7 +149,7 @@ func DeleteFile(path string, pace func(int)) error {
 	return nil
 }
 
-// OffsetError is an error about a byte of a file.
+// OffsetError is an error at a position in a file.
 type OffsetError struct {
 	At  int64
 	Err error
@@ -161,14 +158,14 @@ type OffsetError struct {
 func (e *OffsetError) Error() string { return e.Err.Error() }
 func (e *OffsetError) Unwrap() error { return e.Err }
 
-// StatDisk is how full the file system of a directory is, in bytes.
+// StatDisk returns the usage of a directory's file system, in bytes.
 func StatDisk(path string) (used, total uint64, err error) {
 	var st syscall.Statfs_t
 	if err := syscall.Statfs(path, &st); err != nil {
 		return 0, 0, fmt.Errorf("statfs %s: %w", path, err)
 	}
 	size := uint64(cmp.Or(st.Frsize, st.Bsize)) // blocks are counted in fragments
-	// Bavail is what is left for us, as df counts it.
+	// Like df, count only the free space that unprivileged users may use.
 	usedBlocks := st.Blocks - st.Bfree
 	return usedBlocks * size, (usedBlocks + st.Bavail) * size, nil
 }

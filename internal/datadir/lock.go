@@ -8,10 +8,10 @@ import (
 	"syscall"
 )
 
-// ErrLocked is wrapped by the error about a directory in use.
+// ErrLocked means that another process has locked the directory.
 var ErrLocked = errors.New("data directory is in use by another process")
 
-// ErrNoData is wrapped by the error about a directory that no broker wrote.
+// ErrNoData means that a directory has no broker files.
 var ErrNoData = errors.New("this is no data directory")
 
 // lockError explains a failed flock. Only EWOULDBLOCK means that another
@@ -23,7 +23,6 @@ func lockError(dir string, err error) error {
 	return fmt.Errorf("data directory %s: lock: %w", dir, err)
 }
 
-// isData makes sure that there is something of a broker's in a directory.
 func checkIsDataDir(dir string) error {
 	if _, err := os.Stat(dir); err != nil {
 		return err
@@ -36,7 +35,7 @@ func checkIsDataDir(dir string) error {
 	return fmt.Errorf("%s: %w", dir, ErrNoData)
 }
 
-// LockForReading makes sure that no broker uses the directory meanwhile.
+// LockForReading keeps brokers out of an existing data directory until unlock is called.
 func LockForReading(dir string) (unlock func(), err error) {
 	if err := checkIsDataDir(dir); err != nil {
 		return nil, err

@@ -5,19 +5,19 @@ import (
 	"encoding/json"
 )
 
-// An encrypted payload is stored as a JSON object (R100):
+// envelope is the stored form of an encrypted payload (R100):
 //
 //	{"encrypted":"<base64>","iv":"<base64, 16 bytes>","authTag":"<base64, 16 bytes>"}
 //
-// AES-256-GCM without additional data. An object with exactly these three
-// string members is taken for one when it is read (R101).
+// The cipher is AES-256-GCM without additional data. Reads treat any object of this shape as an
+// envelope (R101).
 type envelope struct {
 	Encrypted string
 	IV        string
 	AuthTag   string
 }
 
-// EnvelopeOverhead bounds what an envelope has besides the encrypted text, in bytes.
+// EnvelopeOverhead bounds the bytes of an envelope besides the ciphertext.
 const EnvelopeOverhead = 96
 
 // IsEnvelope reports whether a payload has the shape of an encrypted one.
@@ -26,10 +26,9 @@ func IsEnvelope(stored []byte) bool {
 	return e.parse(stored)
 }
 
-// parse reads an object with exactly the three members of an envelope, each a
-// string and each once, in any order.
+// parse accepts an object with exactly the three string members, each once, in any order.
 func (e *envelope) parse(stored []byte) bool {
-	// Most payloads are told apart here, without parsing.
+	// Reject most payloads without parsing.
 	stored = bytes.TrimLeft(stored, " \t\r\n")
 	if len(stored) == 0 || stored[0] != '{' || !bytes.Contains(stored, []byte(`"authTag"`)) {
 		return false

@@ -1,3 +1,5 @@
+// Package encryption encrypts stored payloads and error texts as JSON envelopes. Envelopes do not
+// name their key, so decryption tries every configured one.
 package encryption
 
 import (
@@ -65,8 +67,7 @@ func newGCM(key []byte) (cipher.AEAD, error) {
 	return cipher.NewGCM(block)
 }
 
-// Encrypt returns the stored form of a payload for a queue that encrypts. It
-// needs a key; an error means that the payload must not be stored.
+// Encrypt returns a payload's envelope. After an error the payload must not be stored.
 func (k *Keyring) Encrypt(payload []byte) ([]byte, error) {
 	keys := k.ciphers
 	if len(keys) == 0 {
@@ -88,9 +89,8 @@ func (k *Keyring) Encrypt(payload []byte) ([]byte, error) {
 	return append(stored, `"}`...), nil
 }
 
-// Decrypt returns the payload as it was pushed. What has no envelope's shape and
-// what does not open (no key, another key, wrong sizes, changed bytes) comes
-// back as stored, with opened false (R101).
+// Decrypt returns the original payload. It returns stored unchanged if that is not an envelope or
+// no key decrypts it (R101).
 func (k *Keyring) Decrypt(stored []byte) (payload []byte, decrypted bool) {
 	keys := k.ciphers
 	if len(keys) == 0 {
@@ -119,8 +119,7 @@ func (k *Keyring) Decrypt(stored []byte) (payload []byte, decrypted bool) {
 	return stored, false
 }
 
-// DecryptMessage is open for the payload of a stored message, which it replaces. It
-// takes note of a message that the broker encrypted and cannot decrypt.
+// DecryptMessage decrypts m's payload in place, and counts a failure if the broker encrypted it.
 func (k *Keyring) DecryptMessage(m *segment.Message) (decrypted bool) {
 	if m.Payload, decrypted = k.Decrypt(m.Payload); !decrypted && EncryptedByBroker(m) {
 		k.NoteUndecryptable("message " + m.ID.String())
@@ -128,13 +127,10 @@ func (k *Keyring) DecryptMessage(m *segment.Message) (decrypted bool) {
 	return decrypted
 }
 
-// ErrEncryptionKey is wrapped by the error about a data directory that holds
-// messages which no configured key decrypts, when Config.EncryptionRequired is
-// set.
+// ErrEncryptionKey means that no configured key decrypts some stored data.
 var ErrEncryptionKey = errors.New("stored data cannot be decrypted")
 
-// KeyError says what is wrong with the keys, given that something does not
-// decrypt.
+// KeyError explains why stored data does not decrypt.
 func (k *Keyring) KeyError() error {
 	if !k.HasKey {
 		return fmt.Errorf("%w: QUEEN_ENCRYPTION_KEY is missing or malformed", ErrEncryptionKey)
@@ -142,8 +138,7 @@ func (k *Keyring) KeyError() error {
 	return fmt.Errorf("%w: it was encrypted with a key that is not in QUEEN_ENCRYPTION_KEY, which takes a list: new,old", ErrEncryptionKey)
 }
 
-// NoteUndecryptable counts stored data that no key decrypts, and logs the first
-// case. where says what it is.
+// NoteUndecryptable counts data that no key decrypts, and logs where the first case was.
 func (k *Keyring) NoteUndecryptable(where string) {
 	if k.Undecryptable.Add(1) == 1 {
 		k.logger.Error("wrong or missing encryption key: consumers receive ciphertext", "found", where, "error", k.KeyError())

@@ -6,16 +6,15 @@ import (
 	"sync"
 )
 
-// ivSource hands out the ivs of envelopes. Their nonces count up from a random
-// start, which is drawn once for each run of the broker.
+// ivSource generates the ivs of envelopes. Their nonces count up from a random start, which is
+// drawn once per run of the broker.
 //
-// GCM loses confidentiality and integrity when a key is used twice with one
-// nonce. Independent random nonces collide with a probability of about n²/2^97,
-// which limits a key to 2^32 messages. Counted nonces never repeat within a run,
-// and the ranges of r runs with n messages in all overlap with a probability
-// below r·n/2^96. A stored counter would repeat after a restore or in a copy of
-// the directory, and derived keys would break R100, by which the configured key
-// itself opens an envelope.
+// GCM loses confidentiality and integrity when a key is used twice with one nonce. Independent
+// random nonces collide with a probability of about n²/2^97, which limits a key to 2^32 messages.
+// Counted nonces never repeat within a run, and the ranges of r runs with n messages in all
+// overlap with a probability below r·n/2^96. A stored counter would repeat after a restore or in a
+// copy of the directory, and derived keys would break R100, which says that the configured key
+// itself decrypts an envelope.
 type ivSource struct {
 	mu    sync.Mutex
 	drawn bool

@@ -7,9 +7,8 @@ import (
 	"queend/internal/store"
 )
 
-// BackupDir gives the files of a directory that is not in use to a sink, after
-// all of them have been read and nothing was found damaged; damage goes to
-// report, and the error wraps ErrDamaged then.
+// BackupDir verifies a directory that is not in use and then copies its files to a sink. Damage
+// goes to report and, unless it is moot, stops the backup with datadir.ErrDamaged.
 func BackupDir(dir string, to store.BackupSink, report func(Damage)) error {
 	unlock, err := datadir.LockForReading(dir)
 	if err != nil {

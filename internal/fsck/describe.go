@@ -27,8 +27,8 @@ type Field struct {
 	Value any
 }
 
-// describe gives the fields of a struct in their order, those of embedded
-// structs among them. A dump tag replaces the name of a field. Zero ids and nil pointers are left out.
+// describe lists a struct's fields in order, flattening embedded structs and omitting zero ids and
+// nil pointers. A dump tag overrides a field's name.
 func describe(v reflect.Value) []Field {
 	var out []Field
 	t := v.Type()
@@ -43,10 +43,9 @@ func describe(v reflect.Value) []Field {
 	return out
 }
 
-// idType is printed as text.
 var idType = reflect.TypeFor[queend.ID]()
 
-// plainValue is a value as Field has it, nil for one that is left out.
+// plainValue converts v to a Field value, or to nil if it is omitted.
 func plainValue(v reflect.Value) any {
 	switch v.Kind() {
 	case reflect.Bool:
@@ -93,12 +92,11 @@ func plainSlice(v reflect.Value) any {
 	return list
 }
 
-// timeText prints microseconds since 1970.
 func timeText(us int64) string {
 	return time.UnixMicro(us).UTC().Format("2006-01-02T15:04:05.000000Z")
 }
 
-// describeEvent gives the fields of an event, and of the messages in it.
+// describeEvent returns an event's fields and messages.
 func describeEvent(ev state.Event) (kind string, fields []Field, messages []segment.Message) {
 	if p, ok := ev.(*state.Pushed); ok {
 		d := codec.Decoder{Buf: p.Raw}
@@ -114,8 +112,7 @@ func describeEvent(ev state.Event) (kind string, fields []Field, messages []segm
 	return state.EventName(ev), describe(reflect.ValueOf(ev).Elem()), nil
 }
 
-// describeMessage gives the fields of a message; its time is left out when it
-// is not known.
+// describeMessage omits an unknown time.
 func describeMessage(m *segment.Message) []Field {
 	fields := []Field{{"offset", int64(m.Offset)}, {"id", m.ID.String()}, {"transactionId", string(m.TxnID)}}
 	if m.Time != 0 {
@@ -139,8 +136,7 @@ func describeMessage(m *segment.Message) []Field {
 	return append(fields, Field{"payload", string(m.Payload)})
 }
 
-// describeEntry gives what an entry of a checkpoint holds, by loading it into
-// a state that has nothing else.
+// describeEntry decodes a checkpoint entry by loading it into an empty state.
 func describeEntry(entry []byte) (kind string, fields []Field, err error) {
 	if len(entry) == 0 {
 		return "", nil, fmt.Errorf("%w: empty entry", codec.ErrDamagedRecord)
@@ -167,14 +163,13 @@ func describeEntry(entry []byte) (kind string, fields []Field, err error) {
 	return kind, fields, nil
 }
 
-// anyQueue creates a queue of which only the number is known.
 func addPlaceholderQueue(s *state.State, id queend.QueueID) {
 	rec := state.NewRecord(0)
 	rec.Add(&state.QueueSet{ID: id})
 	s.ApplyRecord(rec.Encoder.Buf)
 }
 
-// describeLoaded gives what loading one image has made.
+// describeLoaded describes the one entry that was loaded into s.
 func describeLoaded(s *state.State, kind byte) (string, []Field) {
 	for p := range s.Partitions.All() {
 		return "partition", []Field{

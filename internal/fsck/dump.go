@@ -17,19 +17,17 @@ import (
 	"queend/segment"
 )
 
-// ErrUnknownFile is wrapped by the error about a file that is none of ours.
+// ErrUnknownFile means that a file has no format of a data directory.
 var ErrUnknownFile = errors.New("no file of a data directory")
 
-// damageKind is the kind of an item about bytes that are not what was written.
 const damageKind = "damage"
 
 // Damaged reports whether the item is about damage.
 func (i *Item) Damaged() bool { return i.Kind == damageKind }
 
-// Dump hands visit what is in one file of a data directory, also of one in
-// quarantine: a segment file, a checkpoint, a file of the log or of the spool,
-// the mark of a closed log, FORMAT. What kind of file it is its first bytes
-// say. Damage is an item too, and reading goes on behind it where it can.
+// Dump visits the contents of a segment, checkpoint, log or spool file, the log's close mark, or
+// FORMAT. It detects the type from the first bytes, so quarantined files work too. Damage is an
+// item as well, and reading continues after it where possible.
 func Dump(path string, visit func(Item) error) error {
 	head, err := readHead(path)
 	if err != nil {
@@ -51,7 +49,6 @@ func Dump(path string, visit func(Item) error) error {
 	return err
 }
 
-// readHead returns the first bytes of a file.
 func readHead(path string) (string, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -65,7 +62,7 @@ func readHead(path string) (string, error) {
 type dumper struct {
 	path  string
 	visit func(Item) error
-	found bool // anything but damage
+	found bool // an item other than damage was visited
 }
 
 func (d *dumper) item(at int64, kind string, fields []Field) error {
@@ -73,7 +70,7 @@ func (d *dumper) item(at int64, kind string, fields []Field) error {
 	return d.visit(Item{at, kind, fields})
 }
 
-// damage reports an error about bytes; other errors end the dump.
+// damage turns a corruption error into an item, and returns any other error.
 func (d *dumper) damage(err error) error {
 	if !errors.Is(err, datadir.ErrDamaged) && !errors.Is(err, segment.ErrDamaged) && !errors.Is(err, codec.ErrDamagedRecord) {
 		return err
@@ -81,7 +78,7 @@ func (d *dumper) damage(err error) error {
 	return d.item(max(errorOffset(err), 0), damageKind, []Field{{"text", err.Error()}})
 }
 
-// log dumps a file of the log, or the mark.
+// log dumps a log file or the close mark.
 func (d *dumper) log(head []byte) error {
 	last, ok, err := log.ParseMark(head)
 	if err != nil {
@@ -100,10 +97,9 @@ func (d *dumper) log(head []byte) error {
 	})
 }
 
-// errEnough ends a scan.
 var errStopScan = errors.New("enough")
 
-// holdsGroups says whether there is a group of the log anywhere in the file.
+// holdsGroups reports whether the file contains any valid commit group.
 func (d *dumper) holdsGroups() (bool, error) {
 	err := log.ScanFile(d.path, func(log.Group) error { return errStopScan }, func(*log.Damage) error { return nil })
 	if err == errStopScan {
@@ -112,7 +108,7 @@ func (d *dumper) holdsGroups() (bool, error) {
 	return false, err
 }
 
-// group dumps a commit group: itself, its records, their events and messages.
+// group dumps a commit group with its records, events and messages.
 func (d *dumper) group(g log.Group) error {
 	if err := d.item(g.Offset, "group", []Field{
 		{"generation", g.Generation}, {"first", uint64(g.First)}, {"last", uint64(g.Last)}, {"durable", uint64(g.Durable)},
@@ -142,7 +138,6 @@ func (d *dumper) group(g log.Group) error {
 	return nil
 }
 
-// event dumps an event of a record.
 func (d *dumper) event(at int64, ev state.Event) error {
 	kind, fields, messages := describeEvent(ev)
 	if err := d.item(at, kind, fields); err != nil {
@@ -156,7 +151,6 @@ func (d *dumper) event(at int64, ev state.Event) error {
 	return nil
 }
 
-// checkpoint dumps what a checkpoint says of itself, and its entries.
 func (d *dumper) checkpoint() error {
 	header, err := checkpoint.ReadHeader(d.path)
 	if err != nil {
@@ -185,7 +179,6 @@ func (d *dumper) checkpoint() error {
 	return d.item(info.Size-checkpoint.TrailerSize, "end", []Field{{"durable", uint64(info.Durable)}, {"size", info.Size}})
 }
 
-// spool dumps the records of the spool.
 func (d *dumper) spool() error {
 	var failed error
 	err := spool.Read(d.path, func(at int64, damaged []byte, rec *spool.Record) {
@@ -203,7 +196,6 @@ func (d *dumper) spool() error {
 	return errors.Join(failed, err)
 }
 
-// segment dumps the runs of a segment file and their messages.
 func (d *dumper) segment() error {
 	err := readSegment(d.path, func(r *segment.Reader) error {
 		if err := d.item(0, "segment", []Field{{"file", uint64(r.File())}}); err != nil {
@@ -217,7 +209,7 @@ func (d *dumper) segment() error {
 	return err
 }
 
-// run dumps one run. Messages that cannot be read are passed over one by one.
+// run dumps one run, skipping unreadable messages one at a time.
 func (d *dumper) run(r *segment.Reader, e segment.Entry) error {
 	if err := d.item(int64(e.Pos), "run", []Field{
 		{"queue", uint64(e.Queue)}, {"partition", uint64(e.Partition)}, {"first", int64(e.First)},

@@ -15,24 +15,21 @@ import (
 	"queend/log"
 )
 
-// Repair is what makes a damaged data directory start again, and what it
-// costs. Nothing is deleted: what leaves its place goes to quarantine.
+// Repair is a plan that makes a damaged data directory start again. It deletes nothing: files that
+// it replaces or removes go to quarantine.
 type Repair struct {
-	Steps  []string // what is done, in order
-	Losses []string // what is gone then; none: nothing that was acknowledged
+	Steps  []string // the actions, in order
+	Losses []string // empty if no acknowledged data is lost
 
 	dir     *datadir.Dir
 	actions []func() error
 }
 
-// ErrNoRepair is wrapped by the error about a directory for which no safe
-// repair is known. It says why each way was not taken.
+// ErrNoRepair means that no restore point is usable. The wrapping error has the reason for each.
 var ErrNoRepair = errors.New("no safe repair is known")
 
-// RepairDir works out how a damaged directory can be made to start again, and
-// does it when write is set. A way is taken only when the state it leads to
-// has been built in memory, from what can be read, and fits together. Without
-// damage there are no steps.
+// RepairDir plans a repair, and executes it if write is set. It accepts a plan only after building
+// the resulting state in memory and checking it. An undamaged directory needs no steps.
 func RepairDir(dir string, write bool) (*Repair, error) {
 	unlock, err := datadir.LockForReading(dir)
 	if err != nil {
@@ -59,14 +56,13 @@ func RepairDir(dir string, write bool) (*Repair, error) {
 	return r, err
 }
 
-// step adds something to do.
 func (r *Repair) step(text string, action func() error) {
 	r.Steps = append(r.Steps, text)
 	r.actions = append(r.actions, action)
 }
 
-// do takes the steps. A crash in between leaves a directory that is refused as
-// damaged until the repair is done again, or one that is repaired.
+// execute runs the steps. After a crash in between, the directory is either repaired or still
+// rejected as damaged until the repair is repeated.
 func (r *Repair) execute() error {
 	if err := os.MkdirAll(r.dir.Quarantine(), 0o700); err != nil {
 		return err
@@ -89,7 +85,7 @@ func (r *Repair) execute() error {
 	return nil
 }
 
-// format plans a new FORMAT in the place of one that names none.
+// planFormat replaces a missing or invalid FORMAT file.
 func (r *Repair) planFormat() error {
 	err := datadir.CheckFormat(r.dir.Path)
 	if err == nil || !errors.Is(err, datadir.ErrDamaged) {
@@ -105,22 +101,22 @@ func (r *Repair) planFormat() error {
 	return nil
 }
 
-// trial is a state to start from: a chain, or a part of one from its base on,
-// or none, with the log behind it as far as it can be read.
+// restorePoint is a candidate state: a prefix of a checkpoint chain, plus the readable log after
+// it.
 type restorePoint struct {
 	chain     *checkpoint.Chain // nil: the log alone
 	recovered *store.Recovery
-	after     queend.LSN // what the chain holds
-	last      queend.LSN // what chain and log hold
-	highest   queend.LSN // the highest record there ever was, as far as anything says
-	stranded  int64      // records behind last that can be read
+	after     queend.LSN // the chain's LSN
+	last      queend.LSN // the last record replayed
+	highest   queend.LSN // the highest record known to have existed
+	stranded  int64      // readable records after a gap
 	report    log.Report
 	lost      []partitionLoss
-	record    []byte // takes damaged runs out of service; nil: there are none
+	record    []byte // drops the damaged runs; nil if there are none
 	missing   []queend.FileID
 }
 
-// plan finds the newest state that fits.
+// plan chooses the newest consistent restore point.
 func (r *Repair) plan(found checkpoint.Found) error {
 	var reasons []string
 	var known queend.LSN
@@ -144,8 +140,7 @@ func (r *Repair) plan(found checkpoint.Found) error {
 	return fmt.Errorf("%w: %s", ErrNoRepair, strings.Join(reasons, "; "))
 }
 
-// candidates are the states that checkpoints give, the newest first, and at
-// the end the one without any.
+// candidates returns every prefix of every chain, newest first, and then nil for the log alone.
 func candidates(chains []checkpoint.Chain) []*checkpoint.Chain {
 	var out []*checkpoint.Chain
 	for _, c := range chains {
@@ -164,8 +159,7 @@ func (t *restorePoint) name() string {
 	return "from " + filepath.Base(t.chain.Newest().Path)
 }
 
-// try builds the state of a trial in memory. An error that wraps ErrDamaged
-// says why there is none.
+// rebuild builds t's state in memory. datadir.ErrDamaged means that t is unusable.
 func (r *Repair) rebuild(t *restorePoint) error {
 	t.recovered = newRecovery(r.dir)
 	var chains []checkpoint.Chain
@@ -195,7 +189,7 @@ func (r *Repair) rebuild(t *restorePoint) error {
 	return t.recovered.CheckConsistent()
 }
 
-// replay reads the log behind the checkpoint until a record is missing.
+// replay applies the log after the checkpoint, up to the first gap.
 func (t *restorePoint) replay(dir string) error {
 	var err error
 	t.report, err = log.ScanProven(dir, t.highest, func(g log.Group) error {
@@ -217,8 +211,7 @@ func (t *restorePoint) replay(dir string) error {
 	return err
 }
 
-// checkpoints plans to set aside those that cannot be used, and those that say
-// more than the log has.
+// planCheckpoints quarantines the checkpoints that are unusable or ahead of t.
 func (r *Repair) planCheckpoints(found checkpoint.Found, t *restorePoint) {
 	aside := slices.Clone(found.Bad)
 	for _, c := range found.Chains {
@@ -239,8 +232,7 @@ func (r *Repair) planCheckpoints(found checkpoint.Found, t *restorePoint) {
 	}
 }
 
-// log plans a new generation, when the log as it is would be refused or a
-// record has to be added.
+// planLog rewrites the log if startup would reject it or a record must be added.
 func (r *Repair) planLog(t *restorePoint) {
 	whole := len(t.report.Damages) == 0 && t.report.First <= t.after+1 && t.report.Last == t.last
 	if whole && t.record == nil {

@@ -17,19 +17,19 @@ import (
 	"queend/segment"
 )
 
-// partitionLoss is what a partition loses with damaged runs: everything below
-// an offset, for offsets have no gaps.
+// partitionLoss is a partition's loss to damaged runs. Offsets cannot have gaps, so all messages
+// up to the last damaged run are lost.
 type partitionLoss struct {
 	partition   *state.Partition
-	start       queend.Offset // first retained before
+	start       queend.Offset // the first retained offset before the repair
 	below       queend.Offset
 	bad         []damagedRun
-	gone        []index.Run // all runs below
+	gone        []index.Run // all runs that are dropped
 	deadLetters int
 }
 
-// findLost reads all segment files of the state, takes the damaged runs out of
-// it, and makes the record that says so.
+// findLost verifies the state's segment files, then builds and applies the record that drops the
+// damaged runs.
 func (t *restorePoint) findLost() error {
 	byPartition := map[queend.PartitionID]*partitionLoss{}
 	for _, id := range t.recovered.State.Catalog.IDs() {
@@ -64,8 +64,7 @@ func (t *restorePoint) findLost() error {
 	return t.recovered.Replay(t.last+1, slices.Clone(rec.Encoder.Buf))
 }
 
-// damagedIn returns the damaged runs of a file, and notes one that cannot be
-// opened.
+// damagedIn returns a file's damaged runs, and adds the file to t.missing if it cannot be opened.
 func (t *restorePoint) damagedIn(id queend.FileID) ([]damagedRun, error) {
 	path := t.recovered.Dir.Segment(id)
 	err := readSegment(path, (*segment.Reader).Verify)
@@ -81,7 +80,6 @@ func (t *restorePoint) damagedIn(id queend.FileID) ([]damagedRun, error) {
 	return damagedRuns(t.recovered.State, id, path)
 }
 
-// addEvents adds the events of the loss to a record.
 func (l *partitionLoss) addEvents(rec *state.Record) {
 	if l.below > l.partition.Start {
 		rec.Add(&state.LogStart{Partition: l.partition.ID, Start: l.below})
@@ -98,7 +96,7 @@ func (l *partitionLoss) addEvents(rec *state.Record) {
 	}
 }
 
-// text says what is lost, "" for ids of messages that retention has removed.
+// text describes the loss, or returns "" if retention had already removed the messages.
 func (l *partitionLoss) text() string {
 	where := fmt.Sprintf("queue %q, partition %q", l.partition.Queue.Name, l.partition.Name)
 	if l.partition == l.partition.Queue.DeadLetterPartition {
@@ -118,8 +116,7 @@ func (l *partitionLoss) text() string {
 	return text
 }
 
-// segments plans to keep copies of the files in which runs go out of service,
-// and to move those that cannot be opened.
+// planSegments copies files with dropped runs to quarantine, and moves unreadable files there.
 func (r *Repair) planSegments(t *restorePoint) {
 	copies := map[queend.FileID]bool{}
 	for i := range t.lost {
@@ -146,7 +143,6 @@ func (r *Repair) planSegments(t *restorePoint) {
 	}
 }
 
-// keepCopy copies a segment file to quarantine.
 func (r *Repair) keepCopy(name string) error {
 	from, err := os.Open(filepath.Join(r.dir.Segments(), name))
 	if err != nil {

@@ -1,3 +1,5 @@
+// Package fsck implements the offline tools: verify, repair, dump and backup. They rebuild the
+// state with the broker's own recovery code, so they judge a directory as startup would.
 package fsck
 
 import (
@@ -17,20 +19,17 @@ import (
 	"queend/segment"
 )
 
-// Damage is something in a data directory that is not what was written.
+// Damage is a corrupt or missing part of a data directory.
 type Damage struct {
-	File   string // "" when it is of no one file
+	File   string // "" if it concerns no single file
 	Offset int64  // bytes from the start of File; -1: not known
 	Text   string
-	// Moot: nothing depends on it. A start cuts or ignores these bytes, and
-	// loses nothing that was answered.
+	// Moot means that startup truncates or ignores these bytes and loses no acknowledged data.
 	Moot bool
 }
 
-// Verify reads every byte of a data directory and reports what is damaged:
-// checkpoints, log, segments, spool, and whether together they hold
-// everything. It changes nothing. The directory must not be in use. An error
-// says that it could not be looked at, not that it is damaged.
+// Verify reads every byte of a directory that is not in use, checks that its files are consistent,
+// and reports all damage. It changes nothing. An error means that the check itself failed.
 func Verify(dir string, report func(Damage)) error {
 	unlock, err := datadir.LockForReading(dir)
 	if err != nil {
@@ -47,7 +46,7 @@ func Verify(dir string, report func(Damage)) error {
 	return v.all()
 }
 
-// all looks at everything but FORMAT.
+// all checks everything but FORMAT.
 func (v *verifier) all() error {
 	for _, part := range []func() error{v.checkpoints, v.log, v.segments, v.spool} {
 		if err := part(); err != nil {
@@ -61,20 +60,18 @@ type verifier struct {
 	dir       *datadir.Dir
 	report    func(Damage)
 	found     checkpoint.Found
-	recovered *store.Recovery // what the newest chain and the log after it make
+	recovered *store.Recovery // the newest chain plus the log after it
 	after     queend.LSN
-	proven    queend.LSN // durable, as the checkpoints say
+	proven    queend.LSN // durable according to the checkpoints
 	last      queend.LSN // the last record that was replayed
-	replayErr error      // why the records could not be replayed
+	replayErr error
 }
 
-// file reports an error about a file.
 func (v *verifier) reportFile(path string, err error) {
 	v.report(Damage{File: path, Offset: errorOffset(err), Text: err.Error()})
 }
 
-// errorOffset is the byte that an error about a file speaks of, -1 when it names
-// none.
+// errorOffset returns the file position of an error, or -1.
 func errorOffset(err error) int64 {
 	var p *datadir.OffsetError
 	var d *segment.Damage
@@ -87,7 +84,7 @@ func errorOffset(err error) int64 {
 	return -1
 }
 
-// checkpoints reads all of them and loads the newest chain.
+// checkpoints reads all checkpoints and loads the newest chain.
 func (v *verifier) checkpoints() error {
 	v.recovered = newRecovery(v.dir)
 	if _, err := os.Stat(v.dir.Checkpoints()); errors.Is(err, os.ErrNotExist) {
@@ -134,7 +131,7 @@ func (v *verifier) log() error {
 	return v.mark()
 }
 
-// whole reports whether checkpoint, log and segments fit together.
+// consistency checks that checkpoints, log and segments agree.
 func (v *verifier) consistency() error {
 	err := v.replayErr
 	if err == nil {
@@ -158,7 +155,7 @@ func (v *verifier) consistency() error {
 	return nil
 }
 
-// WrongFiles reports each segment file that is missing or has another size.
+// wrongFiles reports each segment file that is missing or has the wrong size.
 func (v *verifier) wrongFiles() (n int, err error) {
 	onDisk, _, err := datadir.Numbered(v.dir.Segments(), ".seg")
 	if err != nil && !errors.Is(err, os.ErrNotExist) {

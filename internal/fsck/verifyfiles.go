@@ -19,7 +19,7 @@ import (
 	"queend/segment"
 )
 
-// segments reads every segment file, also those that nothing names.
+// segments verifies every segment file, orphans included.
 func (v *verifier) segments() error {
 	files, rest, err := datadir.Numbered(v.dir.Segments(), ".seg")
 	if errors.Is(err, os.ErrNotExist) {
@@ -39,8 +39,7 @@ func (v *verifier) segments() error {
 	return nil
 }
 
-// segment reads one of them. Of a damaged one every run that a partition needs
-// is read by itself; damage elsewhere in it is moot.
+// segment verifies one file. Damage outside the runs in use is moot.
 func (v *verifier) segment(id queend.FileID) error {
 	path := v.dir.Segment(id)
 	err := readSegment(path, (*segment.Reader).Verify)
@@ -59,7 +58,6 @@ func (v *verifier) segment(id queend.FileID) error {
 	return nil
 }
 
-// readSegment calls fn with the reader of a file.
 func readSegment(path string, fn func(*segment.Reader) error) error {
 	f, err := os.Open(path)
 	if err != nil {
@@ -84,14 +82,12 @@ type damagedRun struct {
 	why       error
 }
 
-// name says what is in it.
 func (r *damagedRun) name() string {
 	return fmt.Sprintf("queue %q, partition %q, offsets %d to %d", r.partition.Queue.Name, r.partition.Name, r.run.First, r.run.Last)
 }
 
-// damagedRuns reads all runs that partitions have in a file, and returns those
-// that are damaged, by partition and offset. A file that is missing or cannot
-// be opened damages all of them.
+// damagedRuns returns the damaged runs in use in a file, by partition and offset. If the file is
+// missing or cannot be opened, that is all of them.
 func damagedRuns(s *state.State, id queend.FileID, path string) (bad []damagedRun, err error) {
 	check := func(e segment.Entry) error {
 		return readSegment(path, func(r *segment.Reader) error { return r.VerifyRun(e) })
@@ -115,7 +111,7 @@ func damagedRuns(s *state.State, id queend.FileID, path string) (bad []damagedRu
 	return bad, nil
 }
 
-// mark looks at the mark of a closed log.
+// mark verifies the log's close mark.
 func (v *verifier) mark() error {
 	path := filepath.Join(v.dir.WAL(), "clean")
 	data, err := os.ReadFile(path)
@@ -131,7 +127,7 @@ func (v *verifier) mark() error {
 	return nil
 }
 
-// spool reads what maintenance mode has put off.
+// spool verifies the spool files. Damage in drained parts is moot.
 func (v *verifier) spool() error {
 	dir := filepath.Join(v.dir.Path, "spool")
 	files, _, err := datadir.Numbered(dir, spool.Suffix)

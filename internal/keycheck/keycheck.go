@@ -1,3 +1,6 @@
+// Package keycheck detects a wrong or missing encryption key by decrypting a sample of the stored
+// data at startup. The data directory does not record its keys. Sampling needs no new format, and
+// a key can be dropped once its last message is deleted.
 package keycheck
 
 import (
@@ -17,17 +20,11 @@ import (
 	"queend/segment"
 )
 
-// The data directory does not record which keys it needs. The broker finds a
-// wrong or missing key by trying to decrypt what is stored: a sample at the
-// start, and everything that is read later. That needs no new format, and a key
-// stops being needed when the last message encrypted with it is deleted.
-
-// Bounds of the sample, which is taken once of the queues that encrypt and once
-// of the others.
+// Bounds of a sample. Encrypted and other queues are sampled separately.
 const (
 	SamplePartitions   = 256
-	sampleMessages     = 1024     // of all these partitions
-	samplePerPartition = 32       // when they are few
+	sampleMessages     = 1024 // in total
+	samplePerPartition = 32
 	sampleBytes        = 64 << 20 // of payloads
 )
 
@@ -37,8 +34,7 @@ type checker struct {
 	spool *spool.Spool
 }
 
-// Check decrypts a sample of the stored messages. It runs during boot,
-// before anything is changed on disk.
+// Check runs at startup, before anything on disk changes. It fails only if encryption is required.
 func Check(e *engine.Engine, st *store.Store, sp *spool.Spool) error {
 	c := &checker{e, st, sp}
 	wanted := c.Config.EncryptionKey != nil
@@ -65,8 +61,8 @@ func Check(e *engine.Engine, st *store.Store, sp *spool.Spool) error {
 	return nil
 }
 
-// sampleQueues looks at the queues that encrypt, and the traces, or at the
-// others. It names the first message that does not decrypt, or returns "".
+// sampleQueues samples either the encrypted queues and traces, or the other queues. It names the
+// first message that does not decrypt, or returns "".
 func (c *checker) sampleQueues(encrypting bool) (where string) {
 	parts := c.chooseSample(encrypting)
 	budget := sampleBytes
@@ -77,7 +73,7 @@ func (c *checker) sampleQueues(encrypting bool) (where string) {
 			v := c.store.View(p, off, 1)
 			msgs, err := v.Read(0)
 			v.Release()
-			if err != nil { // damage does not keep the broker from starting
+			if err != nil { // Damage must not prevent the start.
 				c.Config.Log.Warn("a message could not be read to check the encryption key", "error", err)
 				break
 			}
@@ -94,8 +90,8 @@ func (c *checker) sampleQueues(encrypting bool) (where string) {
 	return ""
 }
 
-// chooseSample returns the partitions to look at. Keys change with time, so the
-// ones with the oldest and the newest message come first.
+// chooseSample puts the partitions with the oldest and newest message first, because keys change
+// over time.
 func (c *checker) chooseSample(encrypting bool) []*state.Partition {
 	var all []*state.Partition
 	var oldest, newest *state.Partition
@@ -123,8 +119,7 @@ func (c *checker) chooseSample(encrypting bool) []*state.Partition {
 	return chosen
 }
 
-// oldestBound is a stamp at or after that of the first retained message, known
-// without reading the disk. The partition must not be empty.
+// oldestBound bounds the oldest timestamp of a nonempty partition from above, without a read.
 func oldestBound(p *state.Partition) int64 {
 	if p.InTail(p.Start) {
 		return p.Tail.TimeAt(p.Start)
@@ -159,8 +154,7 @@ func evenly(n, count int64) iter.Seq[int64] {
 	}
 }
 
-// decrypts reports whether the keys open all that the broker has encrypted of a
-// stored message of p.
+// decrypts reports whether the keys decrypt every part of m that the broker encrypted.
 func (c *checker) decrypts(p *state.Partition, m *segment.Message) bool {
 	if !encryption.EncryptedByBroker(m) {
 		return true
@@ -170,16 +164,16 @@ func (c *checker) decrypts(p *state.Partition, m *segment.Message) bool {
 	case p.Queue.Name == state.TracesQueue:
 		var tr telemetry.Trace
 		if telemetry.DecodeTrace(&tr, stored) != nil {
-			return true // not a matter of keys
+			return true // not a key problem
 		}
 		stored = tr.Data
 	case p == p.Queue.DeadLetterPartition:
 		var body deadletter.Body
 		if c.State.DeadLetters[m.ID] == nil || body.Decode(stored) != nil {
-			return true // deleted letters stay in the partition for a while
+			return true // a deleted dead letter stays in the partition for a while
 		}
 		if encryption.IsEnvelope([]byte(c.Keys.DecryptText(body.Text))) {
-			return false // filed under another key than the message was pushed with
+			return false // the error text may have another key than the payload
 		}
 		stored = body.Payload
 	}
@@ -187,7 +181,7 @@ func (c *checker) decrypts(p *state.Partition, m *segment.Message) bool {
 	return decrypted
 }
 
-// sampleSpool looks at what is not drained of the first and the last spool file.
+// sampleSpool checks the undrained records of the first and last spool file.
 func (c *checker) sampleSpool() (where string) {
 	files, err := c.spool.Files()
 	files = slices.DeleteFunc(files, func(n uint64) bool { return n < c.State.SpoolPosition.File })

@@ -15,35 +15,31 @@ import (
 	"queend/internal/store"
 )
 
-// browser walks messages of many partitions from the newest to the oldest by
-// their stamps: a merge of the partitions, each read backwards. It begins at
-// a time without looking at anything newer, and reads from the disk only the
-// stamps it needs to know.
+// pageSearch finds a page of messages, newest first, by merging partitions backwards from a time.
+// It reads from disk only the timestamps that it needs.
 type pageSearch struct {
 	svc   *Service
 	query *MessagesQuery
-	from  int64 // stamps of the page: from <= stamp < to, microseconds
+	from  int64 // the range is [from, to)
 	to    int64
 	dead  []state.Address // messages with a dead letter, sorted
 	heads headHeap
 	skip  int
-	page  []messageRef // the page, without payloads
+	page  []messageRef
 }
 
-// picked is a message of the page.
 type messageRef struct {
 	partition *state.Partition
 	off       queend.Offset
 	time      int64
 }
 
-// head is the newest message of a partition that is not passed yet.
+// head is the newest message of a partition that the merge has not passed.
 type head struct {
 	partition *state.Partition
 	off       queend.Offset
-	time      int64 // its stamp; a bound from above unless exact
-	// With exact false, off is only known if placed is true: else the head is
-	// the newest message stamped before time.
+	time      int64 // an upper bound unless exact
+	// Until located, off is unknown and the head is the newest message at or before time.
 	exact, located bool
 }
 
@@ -54,9 +50,8 @@ func newestFirst(x, y head) int {
 	return cmp.Compare(y.partition.ID, x.partition.ID)
 }
 
-// headHeap is a heap of heads, the newest first. A head whose stamp is only
-// bounded stands where it would with the highest possible stamp, so nothing
-// that precedes it is missed.
+// headHeap has the newest head first. An inexact head is ordered by its upper bound, so no newer
+// message is missed.
 type headHeap []head
 
 func (h headHeap) Len() int           { return len(h) }
@@ -69,7 +64,7 @@ func (h *headHeap) Pop() any {
 	return last
 }
 
-// pick finds the messages of the page, and which of them have a dead letter.
+// find fills the page and notes which messages have a dead letter.
 func (s *pageSearch) find(ctx context.Context, queues []*state.Queue) error {
 	if err := s.collectHeads(ctx, queues); err != nil {
 		return err
@@ -94,7 +89,7 @@ func (s *pageSearch) find(ctx context.Context, queues []*state.Queue) error {
 	return nil
 }
 
-// findDead notes the messages of the queues that have a dead letter and are wanted.
+// findDead collects the wanted addresses that have a dead letter.
 func (s *pageSearch) findDead(queues []*state.Queue, wanted func(state.Address) bool) {
 	for _, q := range queues {
 		selection := s.svc.deadLetters.OfQueue(q)
@@ -110,8 +105,8 @@ func (s *pageSearch) findDead(queues []*state.Queue, wanted func(state.Address) 
 	slices.SortFunc(s.dead, state.Address.Compare)
 }
 
-// gather collects the heads of all partitions the query names. Without a filter by status
-// every exact head is a row, so only the newest up to the end of the page are needed.
+// collectHeads builds the heap. Without a status filter every exact head is a result, so it keeps
+// only as many as reach the end of the page.
 func (s *pageSearch) collectHeads(ctx context.Context, queues []*state.Queue) error {
 	newest := top[head]{limit: scan.PageEnd(scan.Page{Offset: s.skip, Limit: s.query.Limit}), compare: newestFirst}
 	if s.query.Status != "" {
@@ -155,8 +150,8 @@ func (s *pageSearch) collectHeads(ctx context.Context, queues []*state.Queue) er
 	return nil
 }
 
-// run fills the page. Each finder serves one hold's worth of steps, so that skipping many
-// messages does not keep all their stamps in memory.
+// run fills the page. Each lookup serves one hold of the lock, so that skipping many messages does
+// not keep all their timestamps in memory.
 func (s *pageSearch) run(ctx context.Context) error {
 	for !s.done() {
 		if ctx.Err() != nil {
@@ -167,7 +162,7 @@ func (s *pageSearch) run(ctx context.Context) error {
 			for ; work < scan.StepCursors && !s.done(); work += scan.StepCursors / scan.Step {
 				work += len(s.heads[0].partition.Queue.Groups)
 				if !s.step(lookup) {
-					work = 0 // the step must be repeated with this finder
+					work = 0 // repeat the step after loading
 					return false
 				}
 				if lookup.LoadedItems() > maxLoadedChunks {
@@ -183,14 +178,14 @@ func (s *pageSearch) run(ctx context.Context) error {
 	return nil
 }
 
-// maxBrowseChunks is how many chunks of stamps a browser reads before it drops them.
+// maxLoadedChunks bounds the chunks of timestamps that one lookup keeps.
 const maxLoadedChunks = 256
 
 func (s *pageSearch) done() bool {
 	return len(s.heads) == 0 || len(s.page) >= s.query.Limit || s.heads[0].time < s.from
 }
 
-// step looks at the newest head: it learns its stamp, or passes it.
+// step resolves the offset or timestamp of the newest head, or advances it.
 func (s *pageSearch) step(lookup *store.IDLookup) (ready bool) {
 	h := &s.heads[0]
 	p := h.partition
@@ -211,7 +206,7 @@ func (s *pageSearch) step(lookup *store.IDLookup) (ready bool) {
 			return false
 		}
 		if v.status(h.off) != s.query.Status {
-			// Skip all that share its status. The stamp of the head bounds theirs.
+			// Skip all messages with this status. The head's time remains an upper bound.
 			h.off, h.exact = v.nextChange(h.off), false
 			return true
 		}
@@ -219,7 +214,7 @@ func (s *pageSearch) step(lookup *store.IDLookup) (ready bool) {
 	if !h.exact {
 		at, ready := s.svc.store.TimestampOf(lookup, p, h.off)
 		if !ready {
-			return false // and the bound stands
+			return false
 		}
 		h.time, h.exact = at, true
 		heap.Fix(&s.heads, 0)
@@ -230,15 +225,14 @@ func (s *pageSearch) step(lookup *store.IDLookup) (ready bool) {
 	return true
 }
 
-// statusOf is Broker.statusOf with the dead letters that the browser has found.
+// statusOf is Service.statusOf plus the dead letters found.
 func (s *pageSearch) statusOf(lookup *store.IDLookup, p *state.Partition) (statusView, bool) {
 	v, ready := s.svc.statusOf(lookup, p)
 	v.dead = s.dead
 	return v, ready
 }
 
-// pass takes the head into the page, or counts it as skipped, and goes on to
-// the message below it.
+// advance adds the head to the page or skips it, and moves to the next older message.
 func (s *pageSearch) advance(h *head) {
 	if s.skip > 0 {
 		s.skip--

@@ -14,26 +14,26 @@ import (
 type DepthRow struct {
 	Partition  string
 	Pending    int64
-	Processing int64 // of the pending, under a live lease
-	Ready      int64 // pending less processing and delayed
-	Delayed    int64 // of the pending, held back by a retry delay, delayedProcessing or windowBuffer
+	Processing int64 // pending and leased
+	Ready      int64 // Pending - Processing - Delayed
+	Delayed    int64 // pending but withheld by a retry delay, delayedProcessing or windowBuffer
 }
 
-// Depth is how much a queue owes a group (docs/rules.md, S5).
+// Depth is a group's backlog on a queue (docs/rules.md, S5).
 type Depth struct {
 	DepthRow          // sums; Partition is empty
 	Queue             string
-	Group             *string // as asked
+	Group             *string // as requested
 	PartitionsPending int
 	PartitionsReady   int
 	Conflation        bool
-	EffectivePending  int64 // deliveries owed: one per partition to a conflating group
+	EffectivePending  int64 // deliveries due: one per partition under conflation
 	EffectiveReady    int64
-	Partitions        []DepthRow // in the order of their creation
+	Partitions        []DepthRow // in creation order
 }
 
-// ScanDepth is Depth in bounded memory, for a page of the partitions. It calls visit with
-// the next partitions, which visit must not keep, and returns the sums of the page.
+// ScanDepth passes a page of partitions to visit in batches, which visit must not keep, and
+// returns the sums of the page.
 func (svc *Service) ScanDepth(ctx context.Context, tenant queend.ID, name string, group *string, page scan.Page, visit func(*Depth) error) (*Depth, error) {
 	q, err := svc.scanner.QueueNamed(tenant, name)
 	if err != nil {
@@ -85,7 +85,6 @@ func (svc *Service) depthOf(lookup *store.IDLookup, p *state.Partition, group *s
 	case p.Queue.Groups[*group] != nil:
 		g := p.Queue.Groups[*group]
 		s, ready = svc.progressOf(lookup, g, p, now)
-		// A conflated lease settles its whole partition's delivery.
 		conflated, row.Processing = g.Conflation, s.held.size()
 	}
 	if !ready {
@@ -98,9 +97,8 @@ func (svc *Service) depthOf(lookup *store.IDLookup, p *state.Partition, group *s
 	return row, conflated, ready
 }
 
-// delayed counts the pending messages that a pop would not get yet although nobody holds
-// them (R50, R51, A2). The end of what is visible is searched as of began, because the
-// finder must be asked about the same instant in every round.
+// delayed counts the pending messages that are not leased but not deliverable yet (R50, R51, A2).
+// It searches as of began, because a repeated lookup must use the same time.
 func (svc *Service) delayed(lookup *store.IDLookup, p *state.Partition, s *progress, now, began int64) (n int64, ready bool) {
 	if s.pending == 0 {
 		return 0, true

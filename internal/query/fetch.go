@@ -11,10 +11,10 @@ import (
 	"queend/segment"
 )
 
-// FetchError says why an entry of a read by offset has no answer; "" is none.
+// FetchError is the error of one entry of a fetch, or "".
 type FetchError string
 
-// The errors of entries (docs/rules.md, S11).
+// Errors of entries (docs/rules.md, S11).
 const (
 	FetchUnknown    FetchError = "UNKNOWN_TOPIC_OR_PARTITION" // the queue does not exist
 	FetchOutOfRange FetchError = "OFFSET_OUT_OF_RANGE"        // below the first retained message or above the end
@@ -25,19 +25,18 @@ const (
 const (
 	maxFetchBytes  = 8 << 20
 	maxFetchWaitMS = 30000
-	// fetchCount is how many messages one entry may return, and fetchOverhead
-	// what each counts for besides its payload, so that many small ones are
-	// bounded too.
+	// fetchCount bounds the messages of one entry. fetchOverhead is charged on top of each
+	// payload, so that many small messages are bounded too.
 	fetchCount    = 20000
 	fetchOverhead = 128
 )
 
-// FetchEntry asks for messages of a partition.
+// FetchEntry requests messages of one partition.
 type FetchEntry struct {
 	Queue     string
 	Partition string // "": DefaultPartition
 	Offset    queend.Offset
-	MaxBytes  int64 // of payload, after one message; 1 to 8 MiB
+	MaxBytes  int64 // payload limit, 1 byte to 8 MiB; the first message may exceed it
 }
 
 // FetchRequest reads by offset: it leaves no lease and moves no cursor.
@@ -48,32 +47,31 @@ type FetchRequest struct {
 	MinBytes  int64 // 0 counts as 1
 }
 
-// Fetched answers an entry.
+// Fetched is the result of a FetchEntry.
 type Fetched struct {
 	Queue, Partition string
-	Records          []segment.Message // payloads decrypted where that was possible
-	HighWatermark    queend.Offset     // the next offset to be given
-	LogStart         queend.Offset     // the first retained one
+	Records          []segment.Message // decrypted if possible
+	HighWatermark    queend.Offset     // the next offset to be assigned
+	LogStart         queend.Offset     // the first retained offset
 	Error            FetchError
 }
 
-// fetching is a fetch on its way.
+// pendingFetch is a fetch in progress.
 type pendingFetch struct {
 	svc    *Service
 	req    *FetchRequest
 	out    []Fetched
-	views  []*store.View    // by entry; nil: nothing to read
-	bytes  int64            // of payload read
-	failed bool             // an entry has an error
-	due    int64            // microseconds
+	views  []*store.View // by entry; nil: nothing to read
+	bytes  int64         // of payload read
+	failed bool          // an entry has an error
+	due    int64
 	waiter *delivery.Waiter // nil until it waits
 	keys   []delivery.FetchKey
 }
 
-// Fetch reads messages by offset. With MaxWaitMS it waits until the entries
-// together have MinBytes of payload, an entry fails, or the time is over.
-// Messages that delays or windows hold back are there too. The whole answer
-// stops at Config.PopMaxBytes of payload, after at least one message.
+// Fetch reads messages by offset, delayed ones included. It waits up to MaxWaitMS until the
+// entries together have MinBytes of payload or one fails. The response ends at Config.PopMaxBytes
+// of payload, after at least one message.
 func (svc *Service) Fetch(ctx context.Context, r FetchRequest) ([]Fetched, error) {
 	x := &pendingFetch{svc: svc, req: &r}
 	svc.Locked(func() { x.due = svc.Now() + min(max(r.MaxWaitMS, 0), maxFetchWaitMS)*state.Millisecond })
@@ -96,9 +94,8 @@ func (svc *Service) Fetch(ctx context.Context, r FetchRequest) ([]Fetched, error
 	return x.out, svc.AwaitAll(ctx)
 }
 
-// look takes views of what is there and joins the waiting lines, both under
-// one hold of the lock, so that no push is missed. It reports whether the
-// fetch may wait for more.
+// prepare takes the views and registers the waiter in one hold of the lock, so that no push is
+// missed. It reports whether the fetch may wait.
 func (x *pendingFetch) prepare() (waits bool) {
 	svc := x.svc
 	x.unregister()
@@ -123,7 +120,7 @@ func (x *pendingFetch) prepare() (waits bool) {
 	return true
 }
 
-// entry answers one entry as far as memory can.
+// entry fills out from memory and returns the view to read, if any.
 func (x *pendingFetch) entry(e *FetchEntry, out *Fetched) *store.View {
 	out.Queue, out.Partition = e.Queue, e.Partition
 	if out.Partition == "" {
@@ -150,7 +147,7 @@ func (x *pendingFetch) entry(e *FetchEntry, out *Fetched) *store.View {
 	return x.svc.store.View(p, e.Offset, fetchCount)
 }
 
-// read reads the views and lets them go, outside the lock.
+// read reads and releases the views, without the lock.
 func (x *pendingFetch) read() error {
 	defer func() {
 		for _, v := range x.views {
@@ -181,7 +178,7 @@ func (x *pendingFetch) read() error {
 	return nil
 }
 
-// leave ends the waiting. The caller holds the lock.
+// stopWaiting needs the lock.
 func (x *pendingFetch) stopWaiting() {
 	x.unregister()
 	if x.waiter != nil {

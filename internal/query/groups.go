@@ -12,7 +12,7 @@ import (
 	"queend/internal/store"
 )
 
-// GroupState sums up how a group is doing on a queue (docs/rules.md, S7).
+// GroupState summarizes a group's progress on a queue (docs/rules.md, S7).
 type GroupState string
 
 // The states of a group.
@@ -27,20 +27,19 @@ const laggingAfter = 300 * state.Second
 // GroupRow is one group on one queue (docs/rules.md, S7).
 type GroupRow struct {
 	Group, Queue      string
-	Cursors           int // partitions it has met
+	Cursors           int // partitions on which it has a position
 	PartitionsWithLag int
 	TotalLag          int64 // messages
-	MaxTimeLag        int64 // age of its oldest unconsumed message, microseconds; 0 without any
+	MaxTimeLag        int64 // age of the oldest pending message in microseconds, or 0
 	State             GroupState
 	Mode              string // of the subscription
-	Since             int64  // partitions met from now on are read from then, microseconds; negative: from their beginning
+	Since             int64  // start time on new partitions, microseconds; negative: their beginning
 	Created           int64  // registration, microseconds
 	Conflation        bool
-	Consumers         int // parked pops of the group on this queue
+	Consumers         int // waiting pops
 }
 
-// ScanConsumerGroups is ConsumerGroups in bounded memory, for a page. It calls visit with
-// the next rows, which visit must not keep.
+// ScanConsumerGroups passes a page of groups to visit in batches, which visit must not keep.
 func (svc *Service) ScanConsumerGroups(ctx context.Context, tenant queend.ID, page scan.Page, visit func([]GroupRow) error) error {
 	var rows []GroupRow
 	for some := range slices.Chunk(scan.Within(svc.groupsOfTenant(tenant, nil), page), scan.Step) {
@@ -58,8 +57,8 @@ func (svc *Service) ScanConsumerGroups(ctx context.Context, tenant queend.ID, pa
 	return svc.AwaitAll(ctx)
 }
 
-// groupsOfTenant returns the groups that have popped, by name and queue; with a name only
-// those that have it.
+// groupsOfTenant returns the groups that have popped, sorted by name and queue. A nil name matches
+// all.
 func (svc *Service) groupsOfTenant(tenant queend.ID, name *string) []*state.Group {
 	var all []*state.Group
 	for _, q := range svc.scanner.QueuesOf(tenant, func(q *state.Queue) bool { return len(q.Groups) > 0 && (name == nil || q.Groups[*name] != nil) }) {
@@ -77,7 +76,6 @@ func (svc *Service) groupsOfTenant(tenant queend.ID, name *string) []*state.Grou
 	return all
 }
 
-// groupRow adds a group up over the partitions of its queue.
 func (svc *Service) groupRow(ctx context.Context, g *state.Group) (GroupRow, error) {
 	row := GroupRow{Group: g.Name, Queue: g.Queue.Name, State: GroupDead}
 	oldest := oldestSearch{group: g}
@@ -116,32 +114,29 @@ func (svc *Service) groupRow(ctx context.Context, g *state.Group) (GroupRow, err
 	return row, err
 }
 
-// oldestSearch finds the stamp of the oldest unconsumed message of a group
-// over many partitions, reading the disk only where the answer can lie: the
-// run of a message and the run before it bound its stamp from both sides.
+// oldestSearch finds the timestamp of a group's oldest pending message. The last timestamps of a
+// message's run and of the previous run bound its own, so most partitions need no read.
 type oldestSearch struct {
 	group      *state.Group
-	best       int64 // lowest stamp that is known to be reached
+	best       int64 // the lowest upper bound so far
 	found      bool
-	candidates []candidate // partitions whose exact stamp is on disk
-	latest     []candidate // those of the current hold of the lock
+	candidates []candidate // need a read from disk
+	latest     []candidate // candidates from the current hold of the lock
 }
 
-// bounded is a partition whose stamp is not below least.
+// candidate is a partition with a lower bound on its oldest pending message.
 type candidate struct {
 	partition *state.Partition
 	earliest  int64
 }
 
-// reach notes that there is an unconsumed message stamped at or before at.
 func (o *oldestSearch) lowerBest(at int64) {
 	if !o.found || at < o.best {
 		o.best, o.found = at, true
 	}
 }
 
-// add notes the first unconsumed message of a partition. The caller holds the
-// lock.
+// add notes a partition's first pending message. The caller holds the lock.
 func (o *oldestSearch) add(p *state.Partition, off queend.Offset) {
 	if off >= p.Flushed || off == p.End-1 {
 		o.lowerBest(latestTimestamp(p, off))
@@ -151,8 +146,8 @@ func (o *oldestSearch) add(p *state.Partition, off queend.Offset) {
 	o.latest = append(o.latest, candidate{p, runStartBound(p, off)})
 }
 
-// keep adds the partitions of the last hold that may have the oldest message to the rest.
-// Once those are many it reads them, and their exact stamps rule most later ones out.
+// keep retains the latest candidates that may still be the oldest. When there are many it reads
+// them, because an exact timestamp rules out most later ones.
 func (o *oldestSearch) keep(svc *Service) (err error) {
 	o.candidates = append(o.candidates, slices.DeleteFunc(o.latest, func(x candidate) bool { return x.earliest >= o.best })...)
 	if o.latest = o.latest[:0]; len(o.candidates) > 4*scan.Step {
@@ -162,12 +157,11 @@ func (o *oldestSearch) keep(svc *Service) (err error) {
 	return err
 }
 
-// searchStep is how many partitions are looked up on disk at a time.
+// searchStep is how many candidates are read at a time.
 const searchStep = 64
 
-// run returns the oldest stamp, microseconds; found is false without any
-// unconsumed message. Partitions are read in the order of their bounds until
-// none that is left can be older.
+// run reads candidates in the order of their bounds until no remaining one can be older. found is
+// false if nothing is pending.
 func (o *oldestSearch) run(svc *Service) (at int64, found bool, err error) {
 	slices.SortFunc(o.candidates, func(x, y candidate) int { return cmp.Compare(x.earliest, y.earliest) })
 	for len(o.candidates) > 0 && o.candidates[0].earliest < o.best {

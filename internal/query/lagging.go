@@ -17,23 +17,22 @@ type LagRow struct {
 	Group, Queue, Partition string
 	PartitionID             queend.ID
 	Worker                  queend.ID // live lease; zero: none
-	Consumed                int64     // messages ever pushed that are at or below the cursor; 0 before the first delivery
+	Consumed                int64     // messages at or below the cursor, removed ones too; 0 before the first delivery
 	Lag                     int64     // messages
-	TimeLag                 *int64    // age of the oldest unconsumed message, microseconds; nil when caught up
-	OldestUnconsumed        *int64    // its stamp, microseconds
+	TimeLag                 *int64    // age of the oldest pending message, microseconds; nil when caught up
+	OldestUnconsumed        *int64    // its timestamp
 }
 
-// lagEntry is a LagRow in a quarter of the memory. The names it refers to never change,
-// so they may be read without the lock.
+// lagEntry is a LagRow in a quarter of the memory. Names never change, so row needs no lock.
 type lagEntry struct {
 	group         *state.Group
 	partition     *state.Partition
 	worker        queend.ID
 	consumed, lag int64
-	oldest        int64 // stamp of the first unconsumed message, if lag is above 0
+	oldest        int64 // timestamp of the first pending message, if lag > 0
 }
 
-// lagOf reads the entry of a group on a partition. The caller holds the lock.
+// lagOf needs the lock.
 func (svc *Service) lagOf(lookup *store.IDLookup, g *state.Group, p *state.Partition, s *progress, now int64) (e lagEntry, ready bool) {
 	e = lagEntry{group: g, partition: p, lag: s.pending}
 	if s.cursor.Leased(now) {
@@ -95,8 +94,7 @@ type lagSearch struct {
 	oldest top[lagEntry]
 }
 
-// visitAll examines all groups on a partition together, since they mostly need the same
-// stamps from the disk.
+// visitAll examines all groups of a partition together, since they mostly need the same reads.
 func (s *lagSearch) visitAll(lookup *store.IDLookup, p *state.Partition) bool {
 	total, found, ready, now := s.total, len(s.found), true, s.svc.Now()
 	for _, g := range p.Queue.Groups {
@@ -110,8 +108,8 @@ func (s *lagSearch) visitAll(lookup *store.IDLookup, p *state.Partition) bool {
 	return ready
 }
 
-// visit examines a group on a partition. It reads the disk only if the bounds that memory
-// has of the stamp leave open whether the row counts, or whether it is on the page.
+// visit reads the disk only if the bounds in memory do not decide whether the row counts and
+// whether it is on the page.
 func (s *lagSearch) visit(lookup *store.IDLookup, g *state.Group, p *state.Partition, now int64) (ready bool) {
 	at, ready := s.svc.progressOf(lookup, g, p, now)
 	if !ready || at.pending == 0 {
@@ -145,12 +143,11 @@ func (s *lagSearch) keep() error {
 type QueueLag struct {
 	Queue      string
 	Conflation bool
-	Partitions []LagRow // in the order of their creation
+	Partitions []LagRow // in creation order
 }
 
-// ScanGroup is GroupDetail in bounded memory, for a page of the partitions of each queue.
-// It calls visit at least once for each queue, with the next partitions. visit must not
-// keep them, and ends the scan by returning an error.
+// ScanGroup passes a page of each queue's partitions to visit in batches, at least once per queue.
+// visit must not keep them, and ends the scan by returning an error.
 func (svc *Service) ScanGroup(ctx context.Context, tenant queend.ID, name string, page scan.Page, visit func(*QueueLag) error) error {
 	for _, g := range svc.groupsOfTenant(tenant, &name) {
 		part := QueueLag{Queue: g.Queue.Name}

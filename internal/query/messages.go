@@ -14,39 +14,38 @@ import (
 	"queend/segment"
 )
 
-// MessagesQuery chooses messages of a tenant (docs/rules.md, S6). What is left zero
-// chooses all.
+// MessagesQuery selects messages of a tenant (docs/rules.md, S6). Empty filters match all.
 type MessagesQuery struct {
 	Tenant          queend.ID
 	Queue           *string // nil: every queue; "" is a name
 	Partition       string
 	Namespace, Task string
 	Status          MessageStatus
-	From            int64 // stamp, microseconds, included; 0: an hour before To
-	To              int64 // the whole minute it is in belongs to it; 0: now
-	Limit           int   // 0 or less: none
-	Offset          int   // messages passed over
+	From            int64 // inclusive, microseconds; 0: an hour before To
+	To              int64 // inclusive to the end of its minute; 0: now
+	Limit           int   // 0 or less: no messages
+	Offset          int   // messages to skip
 }
 
-// Message is a retained message with its whereabouts.
+// Message is a retained message with its location and status.
 type Message struct {
-	segment.Message        // payload decrypted where that was possible
-	TxnHash         uint64 // of the transaction id
+	segment.Message // decrypted if possible
+	TxnHash         uint64
 	Queue           string
 	Partition       string
 	PartitionUUID   queend.ID
 	Namespace, Task string
 	Status          MessageStatus
-	QueueStatus     MessageStatus // as the plain queue sees it; "" when nobody reads it
+	QueueStatus     MessageStatus // for the default group; "" if that has not popped
 	ConsumedBy      int           // named groups past the message
 	TotalGroups     int           // named groups that read the queue
 	LeaseExpires    *int64        // microseconds; nil without a live lease on it
 	Segment         queend.FileID // 0: in memory only
-	FrameIndex      int64         // within its run, or above the first in memory
+	FrameIndex      int64         // index in its run, or in the tail
 	WasEncrypted    bool          // it was decrypted for this read
 }
 
-// MessageMode says who reads the queues of an answer.
+// MessageMode describes the groups that read the selected queues.
 type MessageMode struct {
 	HasQueueMode bool
 	Groups       int    // named groups, by distinct names
@@ -91,7 +90,7 @@ func (svc *Service) Messages(ctx context.Context, q MessagesQuery) (*MessagesPag
 	return page, svc.AwaitAll(ctx)
 }
 
-// bounds are the stamps the query asks for, the upper one excluded.
+// bounds returns the query's time range as [from, to).
 func (q *MessagesQuery) bounds(now int64) (from, to int64) {
 	to = q.To
 	if to == 0 {
@@ -104,7 +103,6 @@ func (q *MessagesQuery) bounds(now int64) (from, to int64) {
 	return from, (to/state.Minute + 1) * state.Minute
 }
 
-// modeOf says who reads the queues.
 func modeOf(queues []*state.Queue) MessageMode {
 	var m MessageMode
 	names := map[string]bool{}
@@ -149,8 +147,7 @@ func (s *pageSearch) detail(lookup *store.IDLookup, messages *store.MessageLoade
 	return full, true, ready
 }
 
-// describe adds to a message where it is and how far. The caller holds the
-// lock.
+// describe adds a message's location and status. The caller holds the lock.
 func (svc *Service) describe(lookup *store.IDLookup, p *state.Partition, v *statusView, m segment.Message) (full Message, ready bool) {
 	full = Message{
 		Message: m, TxnHash: segment.Hash(m.TxnID), Queue: p.Queue.Name, Partition: p.Name, PartitionUUID: p.UUID,
@@ -180,7 +177,6 @@ func (svc *Service) describe(lookup *store.IDLookup, p *state.Partition, v *stat
 	return full, ready
 }
 
-// plainStatus is the status of a message as the plain queue sees it.
 func queueModeStatus(s *progress, off queend.Offset) MessageStatus {
 	switch {
 	case off <= s.committed:
@@ -191,7 +187,7 @@ func queueModeStatus(s *progress, off queend.Offset) MessageStatus {
 	return StatusPending
 }
 
-// locateMessage says in which file a message is and at which place of its run.
+// locateMessage returns a message's file and its index in the run or tail.
 func locateMessage(p *state.Partition, off queend.Offset) (queend.FileID, int64) {
 	if i := p.Runs().At(off); i < len(p.Runs()) {
 		return p.Runs()[i].File, int64(off - p.Runs()[i].First)
@@ -199,17 +195,17 @@ func locateMessage(p *state.Partition, off queend.Offset) (queend.FileID, int64)
 	return 0, int64(off - p.Flushed)
 }
 
-// GroupStanding is how far one group is with one message.
+// GroupStanding is one group's progress with one message.
 type GroupStanding struct {
 	Group        string
 	Consumed     bool
 	LeaseExpires *int64 // microseconds; nil when no live lease holds the message
 }
 
-// MessageDetail is one message with everything known about it.
+// MessageDetail is a message with its dead letter, groups and queue options.
 type MessageDetail struct {
 	Message
-	Dead    bool   // it has a dead letter
+	Dead    bool
 	Error   string // of its newest dead letter, "" without one
 	Retries int64  // of its newest dead letter, 0 without one
 	Groups  []GroupStanding
@@ -217,9 +213,8 @@ type MessageDetail struct {
 	Options state.Options
 }
 
-// MessageByAddress finds a retained message by the public id of its partition
-// and its transaction id; of several the first. Without it, also when
-// retention has removed it, the error is a *Refusal CodeNotFound.
+// MessageByAddress finds the first retained message with a transaction id in a partition. If there
+// is none, the error is a *Refusal with CodeNotFound.
 func (svc *Service) MessageByAddress(ctx context.Context, tenant queend.ID, partitionID string, txn []byte) (*MessageDetail, error) {
 	id, err := queend.ParseID(partitionID)
 	if err != nil {
@@ -245,7 +240,7 @@ func (svc *Service) MessageByAddress(ctx context.Context, tenant queend.ID, part
 	return d, nil
 }
 
-// lookUp finds and describes a message; nil when there is none.
+// findMessage returns nil if there is no such message.
 func (svc *Service) findMessage(lookup *store.IDLookup, messages *store.MessageLoader, tenant, id queend.ID, txn []byte) (d *MessageDetail, ready bool) {
 	p := svc.State.PartitionByUUID(id)
 	if p == nil || p.Queue.Tenant != tenant || p.Empty() {
@@ -277,7 +272,7 @@ func (svc *Service) findMessage(lookup *store.IDLookup, messages *store.MessageL
 	return d, ready
 }
 
-// deadLetterOf adds what the newest dead letter of the message says.
+// deadLetterOf copies the message's newest dead letter to d.
 func (svc *Service) deadLetterOf(lookup *store.IDLookup, messages *store.MessageLoader, p *state.Partition, txn []byte, off queend.Offset, d *MessageDetail) (ready bool) {
 	letters, ready := svc.deadLetters.At(lookup, p, txn)
 	if !ready {
@@ -296,7 +291,7 @@ func (svc *Service) deadLetterOf(lookup *store.IDLookup, messages *store.Message
 	return true
 }
 
-// groupsOf adds how far every group is with the message.
+// groupsOf fills d.Groups.
 func (svc *Service) groupsOf(lookup *store.IDLookup, p *state.Partition, off queend.Offset, d *MessageDetail) (ready bool) {
 	now := svc.Now()
 	for _, name := range slices.Sorted(maps.Keys(p.Queue.Groups)) {

@@ -10,7 +10,7 @@ import (
 	"queend/internal/store"
 )
 
-// MessageStatus is how far a message is (docs/rules.md, S6).
+// MessageStatus is a message's stage of processing (docs/rules.md, S6).
 type MessageStatus string
 
 // The statuses of a message.
@@ -21,8 +21,7 @@ const (
 	StatusDeadLetter MessageStatus = "dead_letter"
 )
 
-// statusView tells the status of the messages of one partition at one
-// instant.
+// statusView is a snapshot that gives the status of any message in one partition.
 type statusView struct {
 	partition *state.Partition
 	done      queend.Offset // messages up to here are completed
@@ -30,10 +29,10 @@ type statusView struct {
 	dead      []state.Address // sorted; may include other partitions
 }
 
-// heldLease is what a live lease holds.
+// heldLease is the range of a live lease.
 type heldLease struct {
 	offsetRange
-	until int64 // microseconds
+	until int64
 	group *state.Group
 }
 
@@ -60,9 +59,7 @@ func (svc *Service) statusOf(lookup *store.IDLookup, p *state.Partition) (v stat
 	return v, ready
 }
 
-// status is the status of the message at off: a dead letter whoever filed it,
-// completed once the cursor that statusOf chose has passed it, processing under a
-// lease of any group.
+// status considers the dead letters and leases of all groups.
 func (v *statusView) status(off queend.Offset) MessageStatus {
 	switch {
 	case v.isDead(off):
@@ -80,8 +77,7 @@ func (v *statusView) isDead(off queend.Offset) bool {
 	return found
 }
 
-// lease returns the live lease that holds off, that of the plain queue
-// before others; nil when none does.
+// lease returns a live lease on off, preferring the default group's, or nil.
 func (v *statusView) lease(off queend.Offset) (found *heldLease) {
 	for i := range v.leased {
 		l := &v.leased[i]
@@ -92,8 +88,8 @@ func (v *statusView) lease(off queend.Offset) (found *heldLease) {
 	return found
 }
 
-// below is the highest offset below off whose status can differ from that of
-// off, so that a long run of one status is passed in one step.
+// nextChange returns the highest offset below off whose status can differ, so that a long range
+// with one status is skipped in one step.
 func (v *statusView) nextChange(off queend.Offset) queend.Offset {
 	if v.isDead(off) {
 		return off - 1

@@ -12,22 +12,21 @@ import (
 	"queend/internal/store"
 )
 
-// OffsetEntry asks where the messages of a time begin.
+// OffsetEntry requests the offset for a time.
 type OffsetEntry struct {
 	Queue     string
 	Partition string // "": DefaultPartition
 	Time      int64  // microseconds
 }
 
-// FoundOffset answers an OffsetEntry: the first retained message stamped at
-// or after its time.
+// FoundOffset is the first retained message at or after the time of an OffsetEntry.
 type FoundOffset struct {
 	Queue, Partition string
 	Found            bool
-	Offset           queend.Offset // with Found
-	Time             int64         // its stamp, microseconds, with Found
-	HighWatermark    queend.Offset // the next offset to be given
-	LogStart         queend.Offset // the first retained one
+	Offset           queend.Offset // if Found
+	Time             int64         // its timestamp in microseconds, if Found
+	HighWatermark    queend.Offset // the next offset to be assigned
+	LogStart         queend.Offset // the first retained offset
 	Error            FetchError
 }
 
@@ -75,11 +74,11 @@ func (svc *Service) findOffset(lookup *store.IDLookup, tenant queend.ID, e *Offs
 	return out, ready
 }
 
-// ChangedEntry asks which partitions of a queue were written to.
+// ChangedEntry requests the partitions of a queue that were written to.
 type ChangedEntry struct {
 	Queue string
-	Since *int64 // stamps after it, microseconds; nil: every partition
-	After string // Next of the page before; "": the first page
+	Since *int64 // exclusive, microseconds; nil: every partition
+	After string // Next of the previous page, or ""
 	Limit int    // 1 to 1000; 0: 1000
 }
 
@@ -92,7 +91,7 @@ type ChangedPartition struct {
 	LastWrite *int64 // microseconds; nil before the first message
 }
 
-// Changed answers a ChangedEntry, in the order of the partitions' creation.
+// Changed is the result of a ChangedEntry, with partitions in creation order.
 type Changed struct {
 	Queue      string
 	Partitions []ChangedPartition
@@ -100,11 +99,10 @@ type Changed struct {
 	Error      FetchError
 }
 
-// PartitionsChanged lists partitions by what was written since. Everything
-// stamped at or before safe can be read by the time it returns, so safe is
-// the next Since.
+// PartitionsChanged lists recently written partitions. Every message with a timestamp up to safe
+// is readable when it returns, so safe is the next Since.
 func (svc *Service) PartitionsChanged(ctx context.Context, tenant queend.ID, entries []ChangedEntry) (safe int64, out []Changed, err error) {
-	// Records to come are stamped after the newest one and not before now.
+	// Future records get timestamps after the newest one and not before now.
 	svc.Locked(func() { safe = max(svc.State.LastTimestamp, svc.Now()-1) })
 	out = make([]Changed, len(entries))
 	for i := range entries {
@@ -113,10 +111,10 @@ func (svc *Service) PartitionsChanged(ctx context.Context, tenant queend.ID, ent
 	return safe, out, svc.AwaitAll(ctx)
 }
 
-// cursorPrefix tells a cursor of ours from other text.
+// cursorPrefix marks a valid page token.
 const cursorPrefix = "after-"
 
-// changed answers one entry, in bounded holds of the lock.
+// changed serves one entry, in bounded holds of the lock.
 func (svc *Service) changed(tenant queend.ID, e *ChangedEntry) Changed {
 	out := Changed{Queue: e.Queue, Partitions: []ChangedPartition{}}
 	var after uint64
@@ -155,8 +153,8 @@ func (svc *Service) changed(tenant queend.ID, e *ChangedEntry) Changed {
 	return out
 }
 
-// positionAfter is the place in q.order, from on, of the first partition with a number
-// above id: they are in the order of their numbers, with gaps.
+// positionAfter returns the first index in q.Order, starting at from, of a partition above id.
+// q.Order is ascending, with zeros for deleted partitions.
 func positionAfter(q *state.Queue, from int, id queend.PartitionID) int {
 	rest := q.Order[min(from, len(q.Order)):]
 	i := slices.IndexFunc(rest, func(there queend.PartitionID) bool { return there > id })
@@ -166,7 +164,7 @@ func positionAfter(q *state.Queue, from int, id queend.PartitionID) int {
 	return from + i
 }
 
-// add takes a partition into the page if it was written to.
+// add appends p if it was written to after since.
 func (c *Changed) add(p *state.Partition, since *int64, limit int) {
 	if p == nil || since != nil && p.LastPush <= *since {
 		return

@@ -52,10 +52,10 @@ func (svc *Service) labelRows(ctx context.Context, tenant queend.ID, of func(*Qu
 	return rows, nil
 }
 
-// Spread sums up a row of figures; all zero without any.
+// Spread summarizes a set of values. It is zero for an empty set.
 type Spread struct{ Avg, Median, Min, Max float64 }
 
-// spreadOf sorts the figures.
+// spreadOf sorts values in place.
 func spreadOf(values []float64) Spread {
 	if len(values) == 0 {
 		return Spread{}
@@ -73,16 +73,15 @@ func spreadOf(values []float64) Spread {
 type Overview struct {
 	Queues, Partitions, Namespaces, Tasks int
 	Counts                                MessageCounts
-	// Of the partitions with pending messages, from their lowest cursor.
-	// TimeLag is in seconds; for a message in a segment it may be short by the
-	// time that its run of messages spans, since an overview reads no disk.
+	// Lags of the partitions with pending messages, from their lowest cursor. TimeLag is in
+	// seconds. It comes from memory, so it may be short by the time that a run spans.
 	TimeLag, OffsetLag Spread
 	// Messages per second over the last five minutes.
 	Ingested, Processed float64
 	At                  int64 // when it was taken, microseconds
 }
 
-// Overview takes the figures of all queues of a tenant.
+// Overview sums up all queues of a tenant.
 func (svc *Service) Overview(ctx context.Context, tenant queend.ID) (*Overview, error) {
 	o := &Overview{}
 	var ages, lags, newAges, newLags []float64 // the long slices grow outside the lock
@@ -127,9 +126,8 @@ type BusyPartition struct {
 	Lag              *int64 // age of the oldest pending message, microseconds; nil when caught up
 }
 
-// Partitions lists the partitions with the most pending messages first, at
-// most limit, of one queue or of all when name is nil. An unknown queue has
-// none.
+// Partitions lists up to limit partitions by descending backlog, of one queue or, if name is nil,
+// of all. An unknown queue has none.
 func (svc *Service) Partitions(ctx context.Context, tenant queend.ID, name *string, limit int) ([]BusyPartition, error) {
 	busiest := top[backlog]{limit: max(limit, 0), compare: func(x, y backlog) int {
 		return cmp.Or(cmp.Compare(y.pending, x.pending), cmp.Compare(x.partition.ID, y.partition.ID))
@@ -183,7 +181,6 @@ func (svc *Service) busyPartition(lookup *store.IDLookup, p *state.Partition) (B
 	return row, ready
 }
 
-// busy is a candidate for the list of the busiest partitions.
 type backlog struct {
 	partition *state.Partition
 	pending   int64

@@ -10,13 +10,13 @@ import (
 	"queend/internal/store"
 )
 
-// MessageCounts are figures of a partition, a queue or more.
+// MessageCounts counts the messages of one or more partitions.
 type MessageCounts struct {
 	Total      int64 // retained
-	Pending    int64 // of these, above the lowest cursor among the groups
-	Processing int64 // of the pending, under live leases
-	Completed  int64 // retained, and at or below the lowest cursor
-	DeadLetter int64 // dead letters of these messages, whoever filed them
+	Pending    int64 // above the slowest group's cursor
+	Processing int64 // pending and leased
+	Completed  int64 // Total - Pending
+	DeadLetter int64 // of all groups
 }
 
 // Add adds other counts to c.
@@ -28,12 +28,12 @@ func (c *MessageCounts) Add(o MessageCounts) {
 	c.DeadLetter += o.DeadLetter
 }
 
-// progress is how far one group is on a partition, at one instant.
+// progress is a snapshot of one group's position in a partition.
 type progress struct {
 	cursor    *state.Cursor // nil: implied
 	committed queend.Offset
 	pending   int64       // retained messages above the cursor
-	held      offsetRange // leased part of them; empty without a live lease
+	held      offsetRange // the leased messages, if any
 }
 
 // next is the first message the group has not consumed, if pending > 0.
@@ -55,12 +55,12 @@ func (s *progress) notBefore() int64 {
 	return s.cursor.Inflight.NotBefore
 }
 
-// unread is the standing of a group that has consumed nothing that is retained.
+// unread is the progress of a group that has consumed no retained message.
 func unread(p *state.Partition) progress {
 	return progress{committed: p.Start - 1, pending: p.Retained(), held: offsetRange{0, -1}}
 }
 
-// progressOf reads how far a group is. The caller holds the lock.
+// progressOf needs the lock.
 func (svc *Service) progressOf(lookup *store.IDLookup, g *state.Group, p *state.Partition, now int64) (s progress, ready bool) {
 	if s.cursor = p.Cursors.Find(g.ID); s.cursor != nil {
 		s.committed = s.cursor.Committed
@@ -75,13 +75,12 @@ func (svc *Service) progressOf(lookup *store.IDLookup, g *state.Group, p *state.
 	return s, true
 }
 
-// offsetRange is a run of offsets, both ends included; empty when to is below from.
+// offsetRange is inclusive, and empty when to < from.
 type offsetRange struct{ from, to queend.Offset }
 
 func (s offsetRange) size() int64 { return int64(max(s.to-s.from+1, 0)) }
 
-// covered counts the offsets that are in at least one of the spans, which it
-// sorts.
+// covered returns the size of the union of spans, which it sorts.
 func covered(spans []offsetRange) (n int64) {
 	slices.SortFunc(spans, func(x, y offsetRange) int { return cmp.Compare(x.from, y.from) })
 	end := queend.NoOffset
@@ -93,18 +92,16 @@ func covered(spans []offsetRange) (n int64) {
 	return n
 }
 
-// partitionSummary is what a partition shows at one instant, whoever looks: measured
-// from its slowest group.
+// partitionSummary is a snapshot of a partition, measured from its slowest group.
 type partitionSummary struct {
 	MessageCounts
-	lowest queend.Offset // cursor of the slowest group; before everything without groups
+	lowest queend.Offset // slowest.committed
 
-	slowest   progress // of that group
-	claimable bool     // a pop of some group would get messages, as far as memory knows
+	slowest   progress // unread if there is no group
+	claimable bool     // some group is ready, judging from memory
 }
 
-// summarize counts the messages of a partition. Registrations that nobody uses
-// do not count (R45). The caller holds the lock.
+// summarize ignores groups that have not popped (R45). The caller holds the lock.
 func (svc *Service) summarize(lookup *store.IDLookup, p *state.Partition, now int64) (v partitionSummary, ready bool) {
 	groups := 0
 	var buf [4]offsetRange
@@ -142,9 +139,8 @@ func (svc *Service) summarize(lookup *store.IDLookup, p *state.Partition, now in
 	return v, ready
 }
 
-// retainedBytes is what the retained messages take up, in segments as stored and in
-// memory; a segment run counts whole while any of it is retained. runs counts
-// those.
+// retainedBytes returns the stored size of a partition's tail and runs, and the number of runs. A
+// run counts in full while any of it is retained.
 func retainedBytes(p *state.Partition) (n int64, runs int) {
 	for i := p.Runs().At(p.Start); i < len(p.Runs()); i++ {
 		n += int64(p.Runs()[i].Bytes)

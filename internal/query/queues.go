@@ -24,7 +24,7 @@ type QueueRow struct {
 	PartitionsReady, PartitionsLeased int
 }
 
-// QueueQuery chooses queues of a tenant.
+// QueueQuery selects queues of a tenant.
 type QueueQuery struct {
 	Tenant          queend.ID
 	Queue           *string // nil: every queue
@@ -47,13 +47,13 @@ func (svc *Service) ListQueues(ctx context.Context, c QueueQuery) ([]QueueRow, e
 	return rows, svc.AwaitAll(ctx)
 }
 
-// describeQueue describes the queue without its figures. The caller holds the lock.
+// describeQueue returns a row without counts. The caller holds the lock.
 func describeQueue(q *state.Queue) QueueRow {
 	return QueueRow{ID: q.UUID, Name: q.Name, Created: q.Created, Namespace: q.Namespace, Task: q.Task, Priority: q.Options.Priority}
 }
 
-// queueRow adds a queue up. each, if not nil, is shown every partition too,
-// under the lock; it returns false when the finder must load. afterHold is that of survey.
+// queueRow sums up a queue. each and afterHold may be nil, and follow the rules for the callbacks
+// of Scanner.Partitions.
 func (svc *Service) queueRow(ctx context.Context, q *state.Queue, each func(*store.IDLookup, *state.Partition, *partitionSummary) bool, afterHold func() error) (QueueRow, error) {
 	var row QueueRow
 	var v partitionSummary // here, so that it is allocated once
@@ -82,14 +82,13 @@ func (svc *Service) queueRow(ctx context.Context, q *state.Queue, each func(*sto
 	return row, err
 }
 
-// PartitionRow is a partition of a queue in its detail.
+// PartitionRow is a partition in a QueueDetail.
 type PartitionRow struct {
 	ID      queend.ID
 	Name    string
 	Created int64 // microseconds
 	Counts  MessageCounts
-	// Stamps of the first and the last retained message, microseconds; nil
-	// when nothing is retained.
+	// Timestamps of the first and last retained message, microseconds; nil if there is none.
 	Oldest, Newest *int64
 	LastActivity   *int64 // newest message ever or last use by a group, microseconds
 	Consumed       int64  // messages ever pushed that are at or below the lowest cursor
@@ -100,12 +99,11 @@ type QueueDetail struct {
 	QueueRow
 	Options    []state.OptionValue
 	Values     state.Options
-	Partitions []PartitionRow // in the order of their creation
+	Partitions []PartitionRow // in creation order
 }
 
-// ScanQueue is QueueDetail in bounded memory. It lists a page of the partitions, none if
-// page is nil, and returns the figures of the whole queue. visit is called at least once,
-// with the description of the queue and the next partitions, which it must not keep.
+// ScanQueue returns the totals of a whole queue. It calls visit at least once, with the queue's
+// description and the next partitions of page (none if nil), which visit must not keep.
 func (svc *Service) ScanQueue(ctx context.Context, tenant queend.ID, name string, page *scan.Page, visit func(*QueueDetail) error) (*QueueDetail, error) {
 	q, err := svc.scanner.QueueNamed(tenant, name)
 	if err != nil {

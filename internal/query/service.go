@@ -1,3 +1,8 @@
+// Package query serves the requests that only read: listings, depth, lag and fetches.
+//
+// Listings release the state lock between partitions, and respond only once the state they show is
+// durable. A function that returns ready == false must be called again after its store.IDLookup
+// has loaded from disk. Timestamps are in microseconds.
 package query
 
 import (
@@ -9,7 +14,7 @@ import (
 	"queend/internal/traffic"
 )
 
-// Service answers the requests that change nothing.
+// Service serves read-only requests. It has no state of its own.
 type Service struct {
 	*engine.Engine
 	store       *store.Store
@@ -19,7 +24,6 @@ type Service struct {
 	deadLetters *deadletter.Service
 }
 
-// New returns a Service.
 func New(e *engine.Engine, st *store.Store, sc *scan.Scanner, tr *traffic.Recorder, dl *delivery.Dispatcher, deadLetters *deadletter.Service) *Service {
 	return &Service{Engine: e, store: st, scanner: sc, traffic: tr, delivery: dl, deadLetters: deadLetters}
 }

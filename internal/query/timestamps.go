@@ -5,8 +5,7 @@ import (
 	"queend/internal/state"
 )
 
-// latestTimestamp is when a retained message was pushed, or somewhat later: a
-// message in a segment counts as if it were the last of its run.
+// latestTimestamp bounds a retained message's timestamp from above, without a read.
 func latestTimestamp(p *state.Partition, off queend.Offset) int64 {
 	if off >= p.Flushed {
 		at, _ := p.TimeInTail(off)
@@ -18,7 +17,7 @@ func latestTimestamp(p *state.Partition, off queend.Offset) int64 {
 	return p.LastPush
 }
 
-// runStartBound is a bound from below on the stamp of a message in a segment.
+// runStartBound bounds a flushed message's timestamp from below.
 func runStartBound(p *state.Partition, off queend.Offset) int64 {
 	i := p.Runs().At(off)
 	if i > 0 && i <= len(p.Runs()) {
@@ -27,7 +26,7 @@ func runStartBound(p *state.Partition, off queend.Offset) int64 {
 	return p.Created
 }
 
-// earliestTimestamp bounds the stamp of a retained message from below, from memory.
+// earliestTimestamp bounds a retained message's timestamp from below, without a read.
 func earliestTimestamp(p *state.Partition, off queend.Offset) int64 {
 	switch {
 	case off == p.End-1:

@@ -2,12 +2,12 @@ package query
 
 import "slices"
 
-// top keeps the first limit items, in the order of compare, of all that are added. It is
-// how a sorted page is taken from millions of rows in memory that depends on the page.
+// top keeps the first limit items in the order of compare, so that a sorted page of millions of
+// rows needs only the memory of the page.
 type top[T any] struct {
 	limit   int
 	compare func(x, y T) int
-	items   []T // once there are limit of them, a heap with the last in order at the root
+	items   []T // a max-heap once full
 }
 
 func (t *top[T]) add(item T) {
@@ -27,7 +27,7 @@ func (t *top[T]) add(item T) {
 	}
 }
 
-// last returns the item that a new one must precede, once there is no room for all.
+// last returns the item that a new one must precede, if t is full.
 func (t *top[T]) last() (item T, full bool) {
 	if len(t.items) == 0 || len(t.items) < t.limit {
 		return item, false
@@ -57,8 +57,8 @@ func (t *top[T]) sorted() []T {
 	return t.items
 }
 
-// doubled returns a slice with room for another element. It doubles one that is full,
-// where append would grow a long one by quarters and leave four times its size as garbage.
+// growIfFull doubles the capacity of a full slice. append would grow a long one by quarters and
+// leave four times its size as garbage.
 func growIfFull[T any](s []T) []T {
 	if len(s) < cap(s) {
 		return s

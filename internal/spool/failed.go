@@ -10,8 +10,7 @@ import (
 	"queend/internal/datadir"
 )
 
-// SaveFailed puts bytes that could not be drained into a file of their own,
-// under failed, and reports why.
+// SaveFailed saves bytes that could not be drained as a file under failed/, and logs why.
 func (s *Spool) SaveFailed(n uint64, pos int64, raw []byte, why string) error {
 	dir := filepath.Join(s.dir, "failed")
 	if err := datadir.MakeDir(dir); err != nil {
@@ -25,7 +24,7 @@ func (s *Spool) SaveFailed(n uint64, pos int64, raw []byte, why string) error {
 	return s.countFailed()
 }
 
-// countFailed takes stock of what was set aside.
+// countFailed updates Failed and FailedBytes.
 func (s *Spool) countFailed() error {
 	entries, err := os.ReadDir(filepath.Join(s.dir, "failed"))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

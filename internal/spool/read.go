@@ -28,7 +28,7 @@ func ResumeOffset(s state.SpoolPosition, n uint64) int64 {
 	return int64(len(Magic))
 }
 
-// Files lists the numbers of the files, rising.
+// Files returns the file numbers in ascending order.
 func (s *Spool) Files() ([]uint64, error) {
 	byNumber, _, err := datadir.Numbered(s.dir, Suffix)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -37,7 +37,7 @@ func (s *Spool) Files() ([]uint64, error) {
 	return slices.Sorted(maps.Keys(byNumber)), err
 }
 
-// countRecords counts the records of a file from a place on, by their heads.
+// countRecords counts records from an offset on, reading only their headers.
 func countRecords(path string, from int64) (items int64, err error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -64,13 +64,13 @@ func notEOF(err error) error {
 	return err
 }
 
-// Record is one record of the spool.
+// Record is one spooled message.
 type Record struct {
 	Tenant    queend.ID
 	Queue     string
 	Partition string
 	Message   segment.Message
-	At        int64 // of the record in the file, and where it ends
+	At        int64 // the record is at [At, End) in its file
 	End       int64
 }
 
@@ -78,7 +78,7 @@ type Record struct {
 type Reader struct {
 	file *os.File
 	in   *bufio.Reader
-	Pos  int64 // of the next byte of in
+	Pos  int64 // offset of the next unread byte
 	size int64 // of the file, which no longer grows
 }
 
@@ -110,13 +110,12 @@ func (r *Reader) Close() {
 	_ = r.file.Close() //nolint:errcheck // only read from
 }
 
-// isVersion reports whether a file begins like one of any version. A
-// crash can leave a beginning of which only some bytes are there.
+// isVersion reports whether magic is complete for some version. A crash can leave it partial.
 func isVersion(magic []byte) bool {
 	return string(magic[:6]) == Magic[:6] && len(bytes.Trim(magic[6:], "0123456789")) == 0
 }
 
-// ErrDamaged says that bytes are no record.
+// ErrDamaged means that bytes do not form a valid record.
 var ErrDamaged = errors.New("not a whole record")
 
 // Next returns the next record. With ErrDamaged, damaged holds the bytes
@@ -141,8 +140,8 @@ func (r *Reader) Next() (rec *Record, damaged []byte, err error) {
 	return nil, nil, err
 }
 
-// frame reads a record whose checksum holds. On ErrDamaged it has taken
-// raw, at least a byte, from the file.
+// frame reads a record and verifies its checksum. With ErrDamaged it has consumed raw, which is at
+// least one byte.
 func (r *Reader) frame() (body, raw []byte, err error) {
 	head, err := r.in.Peek(headSize)
 	if notEOF(err) != nil {
@@ -167,7 +166,7 @@ func (r *Reader) frame() (body, raw []byte, err error) {
 	if crc32.Checksum(raw[headSize:], crcTable) == sum {
 		return raw[headSize:], raw, nil
 	}
-	// The length may be what is wrong: go on right behind the mark.
+	// The length may be damaged, so resume after the first byte.
 	if err := r.rewind(int64(len(raw) - 1)); err != nil {
 		return nil, nil, err
 	}
@@ -191,7 +190,7 @@ func (r *Reader) rewind(n int64) error {
 	return nil
 }
 
-// resync takes everything up to the next mark.
+// resync consumes the bytes up to the next mark.
 func (r *Reader) resync() (skipped []byte, err error) {
 	for {
 		head, err := r.in.Peek(len(Mark))
@@ -222,8 +221,7 @@ func decodeRecord(body []byte) (*Record, error) {
 	return r, d.Err
 }
 
-// Read hands visit what is in a spool file, in order: records, and bytes
-// that are none.
+// Read visits the records and damaged ranges of a file, in order.
 func Read(path string, visit func(at int64, damaged []byte, rec *Record)) error {
 	r, err := OpenReader(path, 0)
 	if err != nil {
@@ -254,7 +252,7 @@ func Read(path string, visit func(at int64, damaged []byte, rec *Record)) error 
 	}
 }
 
-// DescribeDamage says what damaged bytes of a spool are.
+// DescribeDamage describes a damaged range for an operator.
 func DescribeDamage(raw []byte) string {
 	if bytes.HasPrefix([]byte(Magic), raw) || len(raw) < headSize {
 		return fmt.Sprintf("%d bytes are no whole record", len(raw))

@@ -1,3 +1,5 @@
+// Package spool stores the pushes that arrive during maintenance, until package produce drains
+// them into the log.
 package spool
 
 import (
@@ -18,51 +20,49 @@ import (
 	"queend/segment"
 )
 
-// A spool file <number>.spool holds pushes that maintenance mode has put off,
-// in the order of their coming. Numbers rise and are not reused. It begins
-// with Magic; then one record per item, little endian:
+// A spool file is named <number>.spool, and numbers are never reused. It has Magic and then one
+// record per message in arrival order, little endian:
 //
 //	0            4            8         12        12+length
 //	| mark "SPRC" | length u32 | crc u32 | body    |
-//	body: | tenant 16 | queue | partition | message as message.go draws it |
+//	body: | tenant 16 | queue | partition | message as in codec/message.go |
 //
-// crc is CRC-32C of the body. With the mark, reading finds the next record
-// behind a damaged one. A payload that the queue's flag covers is encrypted
-// here too (R100), and the message says so.
+// crc is CRC-32C of the body. The mark lets a reader find the next record after damage. Payloads
+// of encrypted queues are encrypted and flagged here too (R100).
 const (
 	Magic    = "QSPOOL01"
 	Mark     = "SPRC"
 	Suffix   = ".spool"
 	headSize = 12
-	maxItems = 10000    // in one file
-	maxBytes = 64 << 20 // of a file, after which the next one begins
+	maxItems = 10000    // per file
+	maxBytes = 64 << 20 // per file, unless the last group exceeds it
 )
 
 var crcTable = crc32.MakeTable(crc32.Castagnoli)
 
-// Spool is the writing side of the spool and its figures.
+// Spool appends records with group commit: a push calls Join and then Commit. It is safe for
+// concurrent use.
 type Spool struct {
 	dir    string
-	sync   bool          // wait for the disk
+	sync   bool          // fsync every write
 	Signal chan struct{} // receives a value when there may be something to drain
 	logger *slog.Logger
 
 	mu   sync.Mutex // guards next
 	next *Group
 
-	writing sync.Mutex // guards the rest, held while writing
+	writing sync.Mutex // held while writing; guards file to size
 	file    *os.File   // nil: the next write begins a new one
-	number  uint64     // highest ever
+	number  uint64     // the highest file number so far
 	items   int        // in file
 	size    int64      // of file
 
 	Pending     atomic.Int64 // items not drained yet
-	Failed      atomic.Int64 // files set aside
+	Failed      atomic.Int64 // files under failed/
 	FailedBytes atomic.Int64 // their bytes
 }
 
-// New returns the spool in a directory, which is created by the first write. Call
-// recover before writing.
+// New returns the spool in dir, which the first write creates. Call Recover before writing.
 func New(dir string, sync bool, logger *slog.Logger) *Spool {
 	return &Spool{dir: dir, sync: sync, Signal: make(chan struct{}, 1), logger: logger}
 }
@@ -106,7 +106,7 @@ type Group struct {
 	err   error
 }
 
-// Path is where a spool file is.
+// Path returns the path of file n.
 func (s *Spool) Path(n uint64) string {
 	return filepath.Join(s.dir, fmt.Sprintf("%020d%s", n, Suffix))
 }
@@ -133,7 +133,7 @@ func (s *Spool) Commit(g *Group) error {
 		return g.err
 	}
 	s.mu.Lock()
-	s.next = nil // nobody joins any more
+	s.next = nil // close the group to new members
 	s.mu.Unlock()
 	g.done, g.err = true, s.write(g)
 	if g.err == nil {
@@ -143,8 +143,8 @@ func (s *Spool) Commit(g *Group) error {
 	return g.err
 }
 
-// write appends a group to the file. A file that failed is not written to
-// again; what the write left of it is read as far as it is whole.
+// write appends a group. A file is closed after an error, and its complete records are still
+// drained.
 func (s *Spool) write(g *Group) (err error) {
 	if s.file == nil {
 		if err = s.createFile(); err != nil {
@@ -162,7 +162,6 @@ func (s *Spool) write(g *Group) (err error) {
 	return err
 }
 
-// begin makes the next file.
 func (s *Spool) createFile() error {
 	if err := datadir.MakeDir(s.dir); err != nil {
 		return err
@@ -182,7 +181,6 @@ func (s *Spool) createFile() error {
 	return nil
 }
 
-// end closes the file.
 func (s *Spool) closeFile() error {
 	if s.file == nil {
 		return nil
@@ -192,14 +190,14 @@ func (s *Spool) closeFile() error {
 	return err
 }
 
-// Rotate ends the file that is being written, so that it can be drained.
+// Rotate closes the current file, so that it can be drained.
 func (s *Spool) Rotate() error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
 	return s.closeFile()
 }
 
-// WakeDrain tells the drain to look.
+// WakeDrain signals the drain without blocking.
 func (s *Spool) WakeDrain() {
 	select {
 	case s.Signal <- struct{}{}:
@@ -207,7 +205,7 @@ func (s *Spool) WakeDrain() {
 	}
 }
 
-// AppendRecord appends an item as a record.
+// AppendRecord appends the record of a message to dst.
 func AppendRecord(dst []byte, tenant queend.ID, queue, partition string, m *segment.Message) []byte {
 	at := len(dst)
 	e := codec.Encoder{Buf: append(dst, Mark+"\x00\x00\x00\x00\x00\x00\x00\x00"...)}

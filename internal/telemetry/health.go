@@ -6,20 +6,19 @@ import (
 	"queend/internal/engine"
 )
 
-// Health is what the broker says of itself (A9).
+// Health is the broker's health report (A9).
 type Health struct {
 	Writable    bool    // the log takes writes
-	Encryption  string  // "on"; "off": no queue asks for it; "plaintext": one does, without a key; "wrong_key": see EncryptionError
+	Encryption  string  // "on", "off", "plaintext" (a queue needs a missing key) or "wrong_key"
 	DiskUsedPct float64 // of the data directory's file system
-	DiskFull    bool    // pushes are refused with storage_full
-	// Damaged is what was found damaged while reading since the start: file,
-	// place and reason. What it held is not served; all else is.
+	DiskFull    bool    // pushes are rejected with storage_full
+	// Damaged lists the file, position and reason of damage found since startup. All other data is
+	// still served.
 	Damaged []string
-	// EncryptionError is set once stored data was found that no key decrypts, and
-	// Undecryptable is how often that has happened since the start.
+	// Undecryptable counts reads of data that no key decrypts. EncryptionError explains them.
 	EncryptionError string
 	Undecryptable   uint64
-	Jobs            []engine.JobStatus // every kind of background disk work
+	Jobs            []engine.JobStatus // one per kind of background job
 }
 
 // Degraded reports whether the broker serves requests but needs an operator.
@@ -27,7 +26,7 @@ func (h *Health) Degraded() bool {
 	return h.EncryptionError != "" || slices.ContainsFunc(h.Jobs, func(j engine.JobStatus) bool { return j.Error != "" })
 }
 
-// Health looks at the broker without waiting for anything durable.
+// Health does not wait for the log.
 func (svc *Service) Health() Health {
 	full, percent := svc.DiskFull()
 	h := Health{

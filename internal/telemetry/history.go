@@ -14,8 +14,9 @@ import (
 // historyStep is how many messages are read at a time.
 const historyStep = 1024
 
-// SaveHistory writes what was counted in minutes that are over, at the end
-// also the running one's. While the disk is full it waits.
+// SaveHistory writes the counts of completed minutes as one message. It includes the current
+// minute if end is set or the flush interval is under a minute. It does nothing while the disk is
+// full.
 func (svc *Service) SaveHistory(end bool) {
 	if svc.DiskIsFull() {
 		return
@@ -42,8 +43,8 @@ func (svc *Service) historySeconds() int64 {
 	return svc.Config.HistoryDays * int64(state.Day/state.Second)
 }
 
-// InitHistory puts the last minutes back into memory. It is the last step of a
-// start. A history that cannot be read does not keep the broker from starting.
+// InitHistory loads the recent history into memory as the last step of startup. An unreadable
+// history does not prevent the start.
 func (svc *Service) InitHistory() {
 	var now int64
 	svc.Locked(func() {
@@ -69,8 +70,8 @@ func (svc *Service) InitHistory() {
 	svc.traffic.CompleteFrom = from
 }
 
-// readHistory shows take the points that were written at or after a time, in
-// the order of their writing. It is called without the lock.
+// readHistory passes take the points written at or after from, in order. The caller must not hold
+// the lock.
 func (svc *Service) readHistory(from int64, take func(points []traffic.QueuePoint)) error {
 	next, err := svc.historySince(from)
 	for err == nil {
@@ -116,7 +117,7 @@ func (svc *Service) historySince(from int64) (off queend.Offset, err error) {
 	return off, err
 }
 
-// historyOf returns where the history is, nil before the first.
+// historyPartition returns nil before the first save.
 func (svc *Service) historyPartition() *state.Partition {
 	if q := svc.State.Queue(state.DefaultTenant, state.HistoryQueue); q != nil {
 		return svc.State.Partition(q, state.HistoryPartition)

@@ -9,7 +9,7 @@ import (
 	"queend/internal/traffic"
 )
 
-// TrafficQuery chooses traffic of a tenant's queues.
+// TrafficQuery selects traffic of a tenant's queues.
 type TrafficQuery struct {
 	Tenant          queend.ID
 	Queue           *string // nil: every queue
@@ -18,15 +18,14 @@ type TrafficQuery struct {
 	Step            int64   // width of a bucket, microseconds, a multiple of a minute; 0: a minute
 }
 
-// QueueSeries is the traffic of one queue in rising buckets, without those in
-// which nothing happened.
+// QueueSeries is the traffic of one queue in time order, without empty buckets.
 type QueueSeries struct {
 	QueueStats
 	Points []traffic.TrafficPoint
 	id     queend.QueueID
 }
 
-// add adds rising points to the buckets of the query.
+// add merges points, which are in time order, into the query's buckets.
 func (s *QueueSeries) add(points []traffic.TrafficPoint, query *TrafficQuery) {
 	for i := range points {
 		if p := &points[i]; p.At >= query.From && p.At < query.To {
@@ -35,8 +34,8 @@ func (s *QueueSeries) add(points []traffic.TrafficPoint, query *TrafficQuery) {
 	}
 }
 
-// ScanTraffic is Traffic one queue at a time, so that the minutes of all queues are never
-// copied at once.
+// ScanTraffic visits one queue at a time, so that it never copies the minutes of all queues at
+// once. Recent minutes come from memory and older ones from the history.
 func (svc *Service) ScanTraffic(ctx context.Context, query TrafficQuery, visit func(*QueueSeries) error) error {
 	query.Step = max(query.Step-query.Step%state.Minute, state.Minute)
 	queues := svc.scanner.QueuesOf(query.Tenant, scan.MatchQueues(query.Queue, query.Namespace, query.Task))

@@ -1,3 +1,15 @@
+// Package telemetry records traces and the traffic history, and reports health and metrics.
+//
+// Traces and the history are messages of internal queues, whose names are too long for any client
+// to use. They are therefore logged, flushed, checkpointed and retained like other messages, and
+// need no state or storage of their own.
+//
+// Each tenant has one trace queue with one partition. A trace's transaction id is the address of
+// the traced message, so the ordinary id lookup finds a message's traces.
+//
+// The history gets at most one message per Config.HistoryFlushMS, with the counts since the
+// previous one. A crash loses the unwritten counts. Recent minutes are also in memory, where they
+// are exact.
 package telemetry
 
 import (
@@ -10,7 +22,7 @@ import (
 	"queend/internal/traffic"
 )
 
-// Service keeps traces and the traffic history, and reports health and metrics.
+// Service keeps only the trace name index in memory. Its data is in the internal queues.
 type Service struct {
 	*engine.Engine
 	store    *store.Store
@@ -21,10 +33,9 @@ type Service struct {
 	admin    *admin.Service
 
 	traceNames traceNames
-	BootTime   int64 // how long the start took, in microseconds
+	BootTime   int64 // duration of startup, microseconds
 }
 
-// New returns a Service.
 func New(e *engine.Engine, st *store.Store, sc *scan.Scanner, tr *traffic.Recorder, dl *delivery.Dispatcher, producer *produce.Service, ad *admin.Service) *Service {
 	return &Service{Engine: e, store: st, scanner: sc, traffic: tr, delivery: dl, producer: producer, admin: ad}
 }

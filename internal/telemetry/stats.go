@@ -14,16 +14,15 @@ import (
 	"queend/log"
 )
 
-// Stats is a snapshot for metrics. Counts of different parts may be some
-// moments apart.
+// Stats is a snapshot for metrics. Its parts may be taken moments apart.
 type Stats struct {
 	Counters                   traffic.Counters
 	Totals                     state.Totals
 	Queues, Partitions, Groups int
-	Parked                     int // pops that wait
-	Ready                      int // partitions in the rings of groups, hints included
-	Fetches                    int // fetches that wait
-	Leases                     int // lease ids with rows, some of them maybe over
+	Parked                     int // waiting pops
+	Ready                      int // entries in ready queues, stale ones included
+	Fetches                    int // waiting fetches
+	Leases                     int // leases in use, possibly expired
 	DeadLetters                int
 	Log                        log.Stats
 	LogLast, LogDurable        queend.LSN
@@ -32,10 +31,10 @@ type Stats struct {
 	Spool                      admin.MaintenanceStatus
 	Health                     Health
 	Sync                       log.SyncMode
-	BootTime                   int64 // that the start took, microseconds
+	BootTime                   int64 // duration of startup, microseconds
 }
 
-// Stats takes the snapshot. It waits for nothing durable.
+// Stats does not wait for the log.
 func (svc *Service) Stats() Stats {
 	s := Stats{
 		Counters: svc.traffic.Meters.Counters(), Log: svc.Log.Stats(), LogLast: svc.Log.Last(), LogDurable: svc.Log.Durable(),
@@ -62,23 +61,22 @@ func (svc *Service) Stats() Stats {
 	return s
 }
 
-// QueueStats are the present figures of a queue.
+// QueueStats are the current metrics of a queue.
 type QueueStats struct {
 	Tenant          queend.ID
 	Name            string
 	Namespace, Task string
 	Partitions      int
-	Parked          int // pops of the queue or one of its partitions that wait
-	Ready           int // partitions in the rings of its groups, hints included
+	Parked          int // waiting pops
+	Ready           int // as in Stats
 	DeadLetters     int
-	// Last is the traffic of the newest minute that is over, of the running
-	// one when there is none; nil when nothing happened for five minutes.
+	// Last is the newest completed minute, or else the current one; nil after maxIdle.
 	Last *traffic.TrafficPoint
-	// Idle is how long ago something happened, microseconds, with Last.
+	// Idle is the time since the last traffic in microseconds, if Last is set.
 	Idle int64
 }
 
-// QueueStats lists the figures of every queue of every tenant, by name.
+// QueueStats lists the queues of all tenants, by name.
 func (svc *Service) QueueStats() []QueueStats {
 	var all []QueueStats
 	svc.Locked(func() {
@@ -96,7 +94,7 @@ func (svc *Service) QueueStats() []QueueStats {
 	return all
 }
 
-// idleAway is how long a queue without traffic stays in the rates.
+// maxIdle is how long a queue without traffic still reports rates.
 const maxIdle = 5 * state.Minute
 
 func statsOf(q *state.Queue, now int64) QueueStats {

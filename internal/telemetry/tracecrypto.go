@@ -5,15 +5,13 @@ import (
 	"queend/segment"
 )
 
-// The trace of a message in an encrypted queue is stored with its data as an
-// envelope, with encryptedEventType as its event type, and with a single name: the
-// envelope of the true event type and names, each after its length. Its message has
-// the encryption flag. The layout is that of any other trace, so a broker
-// without the key can still list it.
+// In a trace of an encrypted queue, the data is an envelope, the event type is encryptedEventType,
+// and the only name is an envelope of the real event type and names, each length-prefixed. Its
+// message has the encryption flag. The layout is unchanged, so a broker without the key can list
+// it.
 const encryptedEventType = "encrypted"
 
-// protectTrace replaces the parts of a trace that hold the client's content by
-// their stored form, if the queue of its message encrypts.
+// protectTrace encrypts the client's content in tr if its queue encrypts.
 func (svc *Service) protectTrace(encrypts bool, tr *Trace) (encrypted bool, err error) {
 	if !encrypts || svc.Keys.AllowsPlaintext() {
 		return false, nil
@@ -32,8 +30,8 @@ func (svc *Service) protectTrace(encrypts bool, tr *Trace) (encrypted bool, err 
 	return true, err
 }
 
-// traceOf decodes a stored trace and decrypts it. One that no key opens keeps
-// the envelope as its data, and has no names.
+// traceOf decodes and decrypts a trace. Without the right key, the data stays an envelope and
+// there are no names.
 func (svc *Service) traceOf(m *segment.Message) (Trace, error) {
 	tr := Trace{ID: m.ID, At: m.Time}
 	if err := DecodeTrace(&tr, m.Payload); err != nil || !m.Encrypted || len(tr.Names) != 1 {

@@ -13,37 +13,35 @@ import (
 	"queend/segment"
 )
 
-// traceNames knows which traces carry which names. It is read from the traces
-// when it is asked for, once after a start, and from then on kept up by
-// reading what is new; nothing else depends on it.
+// traceNames indexes traces by name. It is derived data: the first query after startup builds it
+// from the stored traces, and later queries read only the new ones.
 type traceNames struct {
-	mu       sync.Mutex // held while reading, never with the broker's lock before it
+	mu       sync.Mutex // held during reads; never taken under the state lock
 	catalogs map[queend.ID]*traceCatalog
 }
 
-// traceCatalog is that of one tenant.
+// traceCatalog is the index of one tenant.
 type traceCatalog struct {
 	partition *state.Partition
-	start     queend.Offset // traces below are forgotten
-	next      queend.Offset // traces below are in
+	start     queend.Offset // the index covers [start, next)
+	next      queend.Offset
 	names     map[string][]traceRef
 }
 
-// traceRef is a trace with a name.
 type traceRef struct {
 	off     queend.Offset
-	address uint64 // hash of the address it is about
-	at      int64  // microseconds
+	address uint64 // hash of its traceAddress
+	at      int64
 }
 
-// How many traces are read at a time, and how many bytes of them.
+// Bounds of one read, in traces and bytes.
 const (
 	catalogStep  = 4096
 	catalogBytes = 1 << 20
 )
 
-// catalog brings a tenant's catalog up to date; nil without traces. The
-// caller holds mu, not the broker's lock.
+// catalog updates and returns a tenant's catalog, or nil if it has no traces. The caller holds
+// traceNames.mu but not the state lock.
 func (svc *Service) catalog(tenant queend.ID) (*traceCatalog, error) {
 	n := &svc.traceNames
 	for {
@@ -86,7 +84,6 @@ func (svc *Service) catalog(tenant queend.ID) (*traceCatalog, error) {
 	}
 }
 
-// add takes in the next traces.
 func (c *traceCatalog) add(svc *Service, msgs []segment.Message) error {
 	for i := range msgs {
 		m := &msgs[i]
@@ -123,13 +120,13 @@ func (c *traceCatalog) forget(below queend.Offset) {
 	}
 }
 
-// TracePage is a page of traces and how many there are.
+// TracePage is a page of traces with the total count.
 type TracePage struct {
 	Traces []Trace
 	Total  int
 }
 
-// ScanTracesByName is TracesByName in bounded memory. visit ends it by returning an error.
+// ScanTracesByName visits a page of the traces with a name, newest first, until visit fails.
 func (svc *Service) ScanTracesByName(ctx context.Context, tenant queend.ID, name string, limit, offset int, visit func(*Trace) error) (total int, err error) {
 	p, at, total, err := svc.tracesNamed(tenant, name, limit, offset)
 	if err == nil {
@@ -147,7 +144,7 @@ func pageOf[T any](all []T, limit, offset int) []T {
 	return all[:min(max(limit, 0), len(all))]
 }
 
-// tracesNamed finds a page of the traces with a name, the newest first, and counts them all.
+// tracesNamed returns the offsets for ScanTracesByName.
 func (svc *Service) tracesNamed(tenant queend.ID, name string, limit, offset int) (p *state.Partition, at []queend.Offset, total int, err error) {
 	svc.traceNames.mu.Lock()
 	defer svc.traceNames.mu.Unlock()
@@ -166,17 +163,17 @@ func (svc *Service) tracesNamed(tenant queend.ID, name string, limit, offset int
 type TraceName struct {
 	Name     string
 	Traces   int
-	Messages int   // different addresses they are about
+	Messages int   // distinct messages traced
 	LastSeen int64 // microseconds
 }
 
-// TraceNamePage is a page of names and how many there are.
+// TraceNamePage is a page of names with the total count.
 type TraceNamePage struct {
 	Names []TraceName
 	Total int
 }
 
-// TraceNames returns a page of the names of traces, the last used first.
+// TraceNames returns a page of trace names, most recently used first.
 func (svc *Service) TraceNames(ctx context.Context, tenant queend.ID, limit, offset int) (TraceNamePage, error) {
 	names, total, err := svc.namesInUse(tenant, limit, offset)
 	if err != nil {

@@ -30,23 +30,22 @@ type Trace struct {
 	ID          queend.ID
 	PartitionID string
 	TxnID       string
-	Queue       string // of the partition when the trace was recorded, "" when it did not exist
+	Queue       string // "" if the partition did not exist when the trace was recorded
 	Partition   string
 	Data        []byte
 	Group       string
-	Worker      string // live lease of the group on the partition then, "" without one
+	Worker      string // the group's lease on the partition at that time, or ""
 	EventType   string
 	Names       []string
 	At          int64 // microseconds
 }
 
-// A trace as the payload of its message:
+// A trace is stored as this payload:
 //
 //	| version u8 = 1 | partition id | txn | queue | partition | group | worker | event type
 //	| names: count, each | data: the rest |
 //
-// All but the data with their length in front. Versions are on disk: add,
-// never change.
+// Every string is length-prefixed. To change the layout, add a version.
 const traceVersion = 1
 
 func encodeTrace(t *Trace) []byte {
@@ -81,15 +80,14 @@ func (t *Trace) texts() []*string {
 	return []*string{&t.PartitionID, &t.TxnID, &t.Queue, &t.Partition, &t.Group, &t.Worker, &t.EventType}
 }
 
-// traceAddress is the transaction id of the traces of a message.
+// traceAddress is the transaction id under which a message's traces are stored.
 func traceAddress(partitionID, txn string) []byte {
 	e := codec.Encoder{}
 	e.Text(partitionID)
 	return append(e.Buf, txn...)
 }
 
-// RecordTrace records a trace, also in push maintenance. Errors are a
-// *Refusal or a failure of the log.
+// RecordTrace works during push maintenance too. An error is a *Refusal or a log failure.
 func (svc *Service) RecordTrace(ctx context.Context, tenant queend.ID, in TraceEntry) (queend.ID, error) {
 	address := traceAddress(in.PartitionID, in.TxnID)
 	if len(address) > produce.MaxTxnBytes {
@@ -125,8 +123,7 @@ func (svc *Service) RecordTrace(ctx context.Context, tenant queend.ID, in TraceE
 	return tr.ID, svc.Await(ctx, lsn)
 }
 
-// locate adds what is known of the partition and the group of a trace, and
-// returns the queue; nil when the partition does not exist.
+// locate fills in a trace's queue, partition and worker. It returns nil for an unknown partition.
 func (svc *Service) locate(tenant queend.ID, tr *Trace) *state.Queue {
 	id, err := queend.ParseID(tr.PartitionID)
 	if err != nil {
@@ -145,8 +142,8 @@ func (svc *Service) locate(tenant queend.ID, tr *Trace) *state.Queue {
 	return p.Queue
 }
 
-// ensureInternalQueue makes a queue of the broker's own, or brings its retention to so
-// many seconds; 0 is for ever.
+// ensureInternalQueue creates an internal queue or sets its retention to keep seconds (0:
+// forever).
 func (svc *Service) ensureInternalQueue(tenant queend.ID, name string, keep int64) {
 	q := svc.State.Queue(tenant, name)
 	if q != nil && q.Options.MaxWaitTimeSeconds == keep {
@@ -166,8 +163,7 @@ func (svc *Service) ensureInternalQueue(tenant queend.ID, name string, keep int6
 	svc.Commit(rec)
 }
 
-// InitTraces brings the retention of recorded traces to the configuration,
-// which may have changed since the last run.
+// InitTraces applies the configured trace retention, which may have changed since the last run.
 func (svc *Service) InitTraces() {
 	svc.Locked(func() {
 		var tenants []queend.ID
@@ -182,7 +178,7 @@ func (svc *Service) InitTraces() {
 	})
 }
 
-// tracesOf returns where the traces of a tenant are, nil before the first.
+// tracesPartition returns nil before the tenant's first trace.
 func (svc *Service) tracesPartition(tenant queend.ID) *state.Partition {
 	if q := svc.State.Queue(tenant, state.TracesQueue); q != nil {
 		return svc.State.Partition(q, state.TracesPartition)
@@ -190,7 +186,7 @@ func (svc *Service) tracesPartition(tenant queend.ID) *state.Partition {
 	return nil
 }
 
-// ScanTraces is TracesOf in bounded memory, for a page. visit ends it by returning an error.
+// ScanTraces visits a page of a message's traces, oldest first, until visit fails.
 func (svc *Service) ScanTraces(ctx context.Context, tenant queend.ID, partitionID, txn string, page scan.Page, visit func(*Trace) error) error {
 	var p *state.Partition
 	var end queend.Offset
@@ -219,11 +215,11 @@ func (svc *Service) ScanTraces(ctx context.Context, tenant queend.ID, partitionI
 	return nil
 }
 
-// traceSearch finds the offsets of the traces of one address, some at a time.
+// traceSearch finds the offsets of one address's traces in steps.
 type traceSearch struct {
 	partition *state.Partition
 	address   []byte
-	next, end queend.Offset // what is left to search
+	next, end queend.Offset // the range left to search
 	found     []queend.Offset
 }
 
@@ -246,8 +242,7 @@ func (s *traceSearch) step(lookup *store.IDLookup) (ready bool) {
 	return true
 }
 
-// readTraces shows visit the traces at some offsets, in that order; what retention
-// has removed meanwhile is left out.
+// readTraces visits the traces at the offsets, except those that retention has removed.
 func (svc *Service) readTraces(p *state.Partition, at []queend.Offset, visit func(*Trace) error) error {
 	var stopped error
 	err := scan.ReadEach(svc.scanner, at, func(_ *store.IDLookup, messages *store.MessageLoader, off queend.Offset) (segment.Message, bool, bool) {

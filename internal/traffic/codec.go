@@ -10,16 +10,15 @@ import (
 	"queend/internal/state"
 )
 
-// historyBytes bounds one message: of very many busy queues the busiest are
-// kept.
+// historyBytes bounds one history message.
 const historyBytes = 8 << 10
 
-// A message of the history has as payload
+// A history message has this payload:
 //
 //	| version u8 = 1 | points: count, each: queue number | minute since 1970 | fields | values |
 //
-// fields has a bit for every value that is not zero, in the order of
-// Traffic.fields. Versions are on disk: add, never change.
+// fields has a bit for each nonzero value, in the order of trafficFields. To change the layout,
+// add a version.
 const historyVersion = 1
 
 // QueuePoint is the traffic of a queue in one minute.
@@ -46,7 +45,7 @@ func (p *QueuePoint) encode(e *codec.Encoder) {
 	}
 }
 
-// decode reads a point; fields that a later program added are passed over.
+// decode skips fields that a later version added.
 func (p *QueuePoint) decode(d *codec.Decoder) {
 	p.Queue = queend.QueueID(d.Uint())
 	p.At = int64(d.Uint()) * state.Minute
@@ -59,7 +58,7 @@ func (p *QueuePoint) decode(d *codec.Decoder) {
 	}
 }
 
-// trafficFields lists what is counted. They are on disk: add at the end.
+// trafficFields defines the order on disk. Add new fields at the end.
 func trafficFields(t *Traffic) []*int64 {
 	return []*int64{
 		&t.PushRequests, &t.PushMessages, &t.PopMessages, &t.PopEmpty, &t.AutoAcked, &t.AckRequests, &t.AckSuccess,
@@ -68,7 +67,7 @@ func trafficFields(t *Traffic) []*int64 {
 	}
 }
 
-// EncodeHistory encodes the points that fit, those of the busiest queues.
+// EncodeHistory encodes as many points as fit in historyBytes, busiest queues first.
 func EncodeHistory(points []QueuePoint) []byte {
 	volume := map[queend.QueueID]int64{}
 	for i := range points {

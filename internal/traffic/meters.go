@@ -2,7 +2,7 @@ package traffic
 
 import "sync/atomic"
 
-// Meters count what happened since the process began. They are not state.
+// Meters are atomic totals since the process started.
 type Meters struct {
 	PushRequests, PushMessages atomic.Uint64
 	PopRequests, PopMessages   atomic.Uint64
@@ -12,14 +12,14 @@ type Meters struct {
 	FillWaits, FillMicros      atomic.Uint64
 }
 
-// Counters count since the process began.
+// Counters is a snapshot of Meters.
 type Counters struct {
 	PushRequests, PushMessages uint64
 	PopRequests, PopMessages   uint64
 	PopEmpty                   uint64
 	AckRequests, AckMessages   uint64
-	PopWildcard, PopTargeted   uint64 // pops of queues and labels, and of one partition
-	FillWaits, FillMicros      uint64 // claims held for their batch to fill (R52), microseconds
+	PopWildcard, PopTargeted   uint64 // pops without and with a partition
+	FillWaits, FillMicros      uint64 // waits for a batch to fill (R52), and their duration
 }
 
 func (m *Meters) Counters() Counters {

@@ -8,7 +8,7 @@ import (
 	"queend/internal/state"
 )
 
-// Recorder counts requests and messages. Apart from meters, the state lock guards it.
+// Recorder counts traffic by queue and minute. The state lock guards all but Meters.
 type Recorder struct {
 	*engine.Engine
 
@@ -17,20 +17,18 @@ type Recorder struct {
 	CompleteFrom int64          // memory has every minute from this time on
 }
 
-// New returns a Recorder.
 func New(e *engine.Engine) *Recorder {
 	return &Recorder{Engine: e}
 }
 
-// MinutesKept is how many minutes in which something happened a queue
-// remembers at least; longer ones ago are in the history.
+// MinutesKept is the least number of active minutes that a queue keeps in memory.
 const MinutesKept = 120
 
-// Queue is what a queue remembers of its traffic.
+// Queue is the recent traffic of one queue.
 type Queue struct {
-	Minutes        []TrafficPoint // rising
-	unsaved        []TrafficPoint // rising; not in the history yet
-	lastPushRecord int64          // of the last record counted as a push request
+	Minutes        []TrafficPoint // in time order
+	unsaved        []TrafficPoint // not in the history yet
+	lastPushRecord int64          // timestamp of the last record counted as a push request
 }
 
 // Of returns the counters of a queue.
@@ -58,7 +56,7 @@ func (r *Recorder) Record(q *state.Queue, now int64, t *Traffic) {
 	BucketAt(&d.unsaved, minute, MinutesKept).Add(t)
 }
 
-// NotePush counts n messages that a record brought.
+// NotePush counts n pushed messages, and one request per record.
 func (r *Recorder) NotePush(p *state.Partition, n int) {
 	if p.Ordinal < 0 {
 		return
@@ -72,15 +70,14 @@ func (r *Recorder) NotePush(p *state.Partition, n int) {
 	r.Record(p.Queue, p.LastPush, &t)
 }
 
-// NotePartition counts a partition that comes or goes.
+// NotePartition counts a created or deleted partition.
 func (r *Recorder) NotePartition(p *state.Partition, t Traffic) {
 	if p.Ordinal >= 0 {
 		r.Record(p.Queue, r.Now(), &t)
 	}
 }
 
-// NoteRemoved counts messages that retention has removed, for the rule with
-// the shortest limit of those the queue has.
+// NoteRemoved counts removed messages under the queue's shortest retention rule.
 func (r *Recorder) NoteRemoved(p *state.Partition, from queend.Offset) {
 	if p.Ordinal < 0 {
 		return
@@ -98,7 +95,7 @@ func (r *Recorder) NoteRemoved(p *state.Partition, from queend.Offset) {
 	}
 }
 
-// TakeUnsaved takes out what was counted before a time and is not written.
+// TakeUnsaved removes and returns the unsaved points before until.
 func (r *Recorder) TakeUnsaved(until int64) (points []QueuePoint) {
 	r.Unsaved = slices.DeleteFunc(r.Unsaved, func(q *state.Queue) bool {
 		d := Of(q)
@@ -118,8 +115,7 @@ func (r *Recorder) TakeUnsaved(until int64) (points []QueuePoint) {
 	return points
 }
 
-// MemoryStart is from when on memory has every minute, microseconds. The caller
-// holds the lock.
+// MemoryStart returns the time from which memory has every minute. The caller holds the lock.
 func (r *Recorder) MemoryStart() int64 {
 	if r.Config.HistoryDays <= 0 {
 		return state.BeforeAll
@@ -128,13 +124,11 @@ func (r *Recorder) MemoryStart() int64 {
 	return max(r.CompleteFrom, now-now%state.Minute-MinutesKept*state.Minute)
 }
 
-// rateSpan is what rates are averaged over.
 const rateSpan = 5 * state.Minute
 
-// Rates are the messages per second pushed to and consumed from a queue over
-// the last five minutes.
+// Rates returns a queue's pushed and consumed messages per second over rateSpan.
 func (r *Recorder) Rates(q *state.Queue) (ingested, processed float64) {
-	span := rateSpan // and the rest of the minute it begins in
+	span := rateSpan // extended back to a whole minute
 	r.Locked(func() {
 		from := r.Now() - rateSpan
 		span += from % state.Minute

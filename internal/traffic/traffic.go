@@ -1,17 +1,20 @@
+// Package traffic counts requests and messages, in total and per queue and minute. The counts are
+// not part of the logged state, and replay counts nothing. Package telemetry saves them as the
+// history.
 package traffic
 
 import "slices"
 
-// Traffic counts what happened on a queue in some stretch of time.
+// Traffic counts the activity of a queue in some interval.
 type Traffic struct {
 	PushRequests       int64 // log records with pushes to the queue: one per request, more for a very large one
 	PushMessages       int64
 	PopMessages        int64
 	PopEmpty           int64
-	AutoAcked          int64 // of the popped messages, consumed by their delivery (R7)
-	AckRequests        int64 // per partition that a call names
+	AutoAcked          int64 // popped with autoAck (R7)
+	AckRequests        int64 // one per partition in a request
 	AckSuccess         int64
-	AckFailed          int64 // refused items, and failed and dlq that were carried out
+	AckFailed          int64 // rejected acks, and accepted ones with status failed or dlq
 	Transactions       int64
 	Conflated          int64 // positions that conflated acks skipped (R72)
 	PartitionsCreated  int64
@@ -22,11 +25,10 @@ type Traffic struct {
 	LagCount, LagTotal int64 // ages of messages when delivered, microseconds
 	LagMax             int64
 	PopRequests        int64 // pops that took messages of the queue
-	DeadLetters        int64 // filed
+	DeadLetters        int64
 }
 
-// Add adds another stretch to t. It is called for every record, so it takes
-// the fields one by one.
+// Add adds o to t. It runs for every record, so it avoids trafficFields.
 func (t *Traffic) Add(o *Traffic) {
 	t.PushRequests += o.PushRequests
 	t.PushMessages += o.PushMessages
@@ -52,12 +54,12 @@ func (t *Traffic) Add(o *Traffic) {
 
 // TrafficPoint is the traffic of one bucket.
 type TrafficPoint struct {
-	At int64 // begin of the bucket, microseconds
+	At int64 // start of the bucket, microseconds
 	Traffic
 }
 
-// BucketAt returns the newest bucket, which is made if it begins later than
-// the one there is. The clock does not go back.
+// BucketAt returns the newest bucket, after appending one if at is later. At 2*keep buckets it
+// drops all but the newest keep.
 func BucketAt(points *[]TrafficPoint, at int64, keep int) *Traffic {
 	all := *points
 	if n := len(all); n == 0 || all[n-1].At < at {
