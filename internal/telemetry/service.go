@@ -13,11 +13,13 @@
 package telemetry
 
 import (
+	"queend"
 	"queend/internal/admin"
 	"queend/internal/delivery"
 	"queend/internal/engine"
 	"queend/internal/produce"
 	"queend/internal/scan"
+	"queend/internal/state"
 	"queend/internal/store"
 	"queend/internal/traffic"
 )
@@ -38,4 +40,25 @@ type Service struct {
 
 func New(e *engine.Engine, st *store.Store, sc *scan.Scanner, tr *traffic.Recorder, dl *delivery.Dispatcher, producer *produce.Service, ad *admin.Service) *Service {
 	return &Service{Engine: e, store: st, scanner: sc, traffic: tr, delivery: dl, producer: producer, admin: ad}
+}
+
+// ensureInternalQueue creates an internal queue or sets its retention to keep seconds (0:
+// forever).
+func (svc *Service) ensureInternalQueue(tenant queend.ID, name string, keep int64) {
+	q := svc.State.Queue(tenant, name)
+	if q != nil && q.Options.MaxWaitTimeSeconds == keep {
+		return
+	}
+	rec := svc.Begin()
+	var ev *state.QueueSet
+	if q != nil {
+		ev = q.Event()
+	} else {
+		ev = svc.AddQueue(rec, tenant, name)
+		ev.Namespace, ev.Task, ev.Options = "", "", state.DefaultOptions()
+		ev.Options.DedupWindowSeconds = 0
+	}
+	ev.Options.MaxWaitTimeSeconds = keep
+	rec.Add(ev)
+	svc.Commit(rec)
 }

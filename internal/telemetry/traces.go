@@ -142,27 +142,6 @@ func (svc *Service) locate(tenant queend.ID, tr *Trace) *state.Queue {
 	return p.Queue
 }
 
-// ensureInternalQueue creates an internal queue or sets its retention to keep seconds (0:
-// forever).
-func (svc *Service) ensureInternalQueue(tenant queend.ID, name string, keep int64) {
-	q := svc.State.Queue(tenant, name)
-	if q != nil && q.Options.MaxWaitTimeSeconds == keep {
-		return
-	}
-	rec := svc.Begin()
-	var ev *state.QueueSet
-	if q != nil {
-		ev = q.Event()
-	} else {
-		ev = svc.AddQueue(rec, tenant, name)
-		ev.Namespace, ev.Task, ev.Options = "", "", state.DefaultOptions()
-		ev.Options.DedupWindowSeconds = 0
-	}
-	ev.Options.MaxWaitTimeSeconds = keep
-	rec.Add(ev)
-	svc.Commit(rec)
-}
-
 // InitTraces applies the configured trace retention, which may have changed since the last run.
 func (svc *Service) InitTraces() {
 	svc.Locked(func() {
