@@ -13,9 +13,7 @@ import (
 // returns the number of cursors (R45). deleteMetadata also drops its registrations and, if name is
 // nil, its labels. Otherwise the next pop starts where the registration says.
 func (svc *Service) DeleteGroup(ctx context.Context, tenant queend.ID, group string, name *string, deleteMetadata bool) (deletedPartitions int, err error) {
-	if group == "" {
-		group = state.QueueMode
-	}
+	group = state.OrQueueMode(group)
 	if deletedPartitions, err = svc.countCursors(ctx, tenant, group, name); err != nil {
 		return 0, err
 	}
@@ -66,7 +64,7 @@ func (svc *Service) groupsNamed(tenant queend.ID, group string, name *string) (f
 	return found
 }
 
-// countCursors includes implied cursors.
+// countCursors counts the partitions on which a group has a position.
 func (svc *Service) countCursors(ctx context.Context, tenant queend.ID, groupName string, queueName *string) (n int, err error) {
 	var groups []*state.Group
 	svc.Locked(func() { groups = svc.groupsNamed(tenant, groupName, queueName) })
@@ -88,9 +86,7 @@ func (svc *Service) countCursors(ctx context.Context, tenant queend.ID, groupNam
 // moves no cursor, so it affects only partitions that are new to the group. It returns the number
 // changed, 0 for an unknown group (docs/rules.md, S7).
 func (svc *Service) SetSubscription(ctx context.Context, tenant queend.ID, group string, at int64) (rows int, err error) {
-	if group == "" {
-		group = state.QueueMode
-	}
+	group = state.OrQueueMode(group)
 	var lsn queend.LSN
 	svc.Locked(func() {
 		rec := svc.Begin()

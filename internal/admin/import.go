@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -101,9 +102,7 @@ func (svc *Service) Import(ctx context.Context, in Import) (Imported, error) {
 func (in *Import) check() (size int64, err error) {
 	for i := range in.Groups {
 		g := &in.Groups[i]
-		if g.Name == "" {
-			g.Name = state.QueueMode
-		}
+		g.Name = state.OrQueueMode(g.Name)
 		if err := engine.CheckNames(in.Queue, "", g.Name); err != nil {
 			return 0, err
 		}
@@ -116,9 +115,7 @@ func (in *Import) check() (size int64, err error) {
 	}
 	for i := range in.Letters {
 		l := &in.Letters[i]
-		if l.Group == "" {
-			l.Group = state.QueueMode
-		}
+		l.Group = state.OrQueueMode(l.Group)
 		if err := engine.CheckNames(in.Queue, l.Partition, l.Group); err != nil {
 			return 0, err
 		}
@@ -159,9 +156,7 @@ func (p *importPlan) plan(in *Import) (Imported, error) {
 
 // partition finds a partition, or plans it.
 func (p *importPlan) partition(name string) *state.Partition {
-	if name == "" {
-		name = state.DefaultPartition
-	}
+	name = cmp.Or(name, state.DefaultPartition)
 	if found := p.svc.State.Partition(p.queue, name); found != nil {
 		return found
 	}
@@ -175,15 +170,11 @@ func (p *importPlan) partition(name string) *state.Partition {
 }
 
 func (p *importPlan) group(in *ImportGroup) error {
-	id := queend.GroupID(0)
-	switch known := p.queue.Groups[in.Name]; {
-	case known == nil:
+	var id queend.GroupID
+	if known := p.queue.Groups[in.Name]; known == nil {
 		id = p.register(in)
-	case !known.Popped:
-		id = known.ID
+	} else if id = known.ID; !known.Popped {
 		p.rec.Add(known.Activation())
-	default:
-		id = known.ID
 	}
 	for _, c := range in.Cursors {
 		at := p.partition(c.Partition)

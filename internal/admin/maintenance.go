@@ -25,6 +25,7 @@ func (svc *Service) MaintenanceStatus(ctx context.Context) (MaintenanceStatus, e
 	return s, svc.AwaitAll(ctx)
 }
 
+// SpoolStatus reads only the spool, without the state lock.
 func (svc *Service) SpoolStatus() MaintenanceStatus {
 	s := svc.spool
 	return MaintenanceStatus{

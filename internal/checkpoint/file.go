@@ -63,7 +63,7 @@ func (h *Header) encode() []byte {
 	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, crcTable))
 }
 
-// Writer writes one checkpoint file.
+// Writer writes one checkpoint file, which is valid only after Finish.
 type Writer struct {
 	file     *os.File
 	out      io.Writer
@@ -158,7 +158,7 @@ func Read(path string, visit func(entry []byte) error) (Info, error) {
 	if err != nil {
 		return Info{}, err
 	}
-	defer f.Close()
+	defer f.Close() //nolint:errcheck // only read from
 	r := &reader{in: bufio.NewReaderSize(f, 1<<20), path: path, visit: visit}
 	info, err := r.read()
 	if err != nil {

@@ -18,6 +18,7 @@ type BackWriter struct {
 	syncRange func(fd int, off, n int64, flags int) error // sync_file_range(2)
 }
 
+// NewBackWriter calls pace with the size of every write, so that the caller can limit the rate.
 func NewBackWriter(f *os.File, pace func(n int)) *BackWriter {
 	return &BackWriter{file: f, pace: pace, syncRange: syscall.SyncFileRange}
 }

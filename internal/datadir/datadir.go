@@ -1,4 +1,5 @@
 // Package datadir locks a data directory, checks its format and provides durable file operations.
+// A data directory contains:
 //
 //	LOCK  FORMAT  wal/  checkpoints/  segments/<n>.seg  spool/  quarantine/
 //

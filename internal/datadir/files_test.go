@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// A commit that comes behind a large deletion waits for all of it.
+// A commit that follows a large deletion waits for all of it.
 func TestLargeFilesAreDeletedStepByStep(t *testing.T) {
 	const steps = 5
 	for _, linked := range []bool{false, true} {

@@ -79,7 +79,7 @@ func (k *Keyring) Encrypt(payload []byte) ([]byte, error) {
 	}
 	encrypted := keys[0].Seal(nil, iv[:nonceBytes], payload, nil)
 	text, tag := encrypted[:len(payload)], encrypted[len(payload):]
-	stored := make([]byte, 0, base64.StdEncoding.EncodedLen(len(payload))+96)
+	stored := make([]byte, 0, base64.StdEncoding.EncodedLen(len(payload))+EnvelopeOverhead)
 	stored = append(stored, `{"encrypted":"`...)
 	stored = base64.StdEncoding.AppendEncode(stored, text)
 	stored = append(stored, `","iv":"`...)

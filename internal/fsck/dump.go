@@ -54,7 +54,7 @@ func readHead(path string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	defer f.Close()
+	defer f.Close() //nolint:errcheck // only read from
 	head, err := io.ReadAll(io.LimitReader(f, 64))
 	return string(head), err
 }

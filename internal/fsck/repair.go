@@ -64,10 +64,7 @@ func (r *Repair) step(text string, action func() error) {
 // execute runs the steps. After a crash in between, the directory is either repaired or still
 // rejected as damaged until the repair is repeated.
 func (r *Repair) execute() error {
-	if err := os.MkdirAll(r.dir.Quarantine(), 0o700); err != nil {
-		return err
-	}
-	for _, dir := range []string{r.dir.Checkpoints(), r.dir.Segments()} {
+	for _, dir := range []string{r.dir.Quarantine(), r.dir.Checkpoints(), r.dir.Segments()} {
 		if err := os.MkdirAll(dir, 0o700); err != nil {
 			return err
 		}
@@ -88,7 +85,7 @@ func (r *Repair) execute() error {
 // planFormat replaces a missing or invalid FORMAT file.
 func (r *Repair) planFormat() error {
 	err := datadir.CheckFormat(r.dir.Path)
-	if err == nil || !errors.Is(err, datadir.ErrDamaged) {
+	if !errors.Is(err, datadir.ErrDamaged) {
 		return err
 	}
 	name := filepath.Join(r.dir.Path, "FORMAT")

@@ -148,7 +148,7 @@ func (r *Repair) keepCopy(name string) error {
 	if err != nil {
 		return err
 	}
-	defer from.Close()
+	defer from.Close() //nolint:errcheck // only read from
 	to, err := os.OpenFile(filepath.Join(r.dir.Quarantine(), name+".copy"), os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err

@@ -56,6 +56,7 @@ func (v *verifier) all() error {
 	return v.consistency()
 }
 
+// verifier replays a directory as startup does, but continues after damage.
 type verifier struct {
 	dir       *datadir.Dir
 	report    func(Damage)

@@ -43,7 +43,7 @@ func (v *verifier) segments() error {
 func (v *verifier) segment(id queend.FileID) error {
 	path := v.dir.Segment(id)
 	err := readSegment(path, (*segment.Reader).Verify)
-	if err == nil || !errors.Is(err, segment.ErrDamaged) {
+	if !errors.Is(err, segment.ErrDamaged) {
 		return err
 	}
 	bad, openErr := damagedRuns(v.recovered.State, id, path)
@@ -63,7 +63,7 @@ func readSegment(path string, fn func(*segment.Reader) error) error {
 	if err != nil {
 		return err
 	}
-	defer f.Close()
+	defer f.Close() //nolint:errcheck // only read from
 	st, err := f.Stat()
 	if err != nil {
 		return err

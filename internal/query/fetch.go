@@ -1,6 +1,7 @@
 package query
 
 import (
+	"cmp"
 	"context"
 
 	"queend"
@@ -122,10 +123,7 @@ func (x *pendingFetch) prepare() (waits bool) {
 
 // entry fills out from memory and returns the view to read, if any.
 func (x *pendingFetch) entry(e *FetchEntry, out *Fetched) *store.View {
-	out.Queue, out.Partition = e.Queue, e.Partition
-	if out.Partition == "" {
-		out.Partition = state.DefaultPartition
-	}
+	out.Queue, out.Partition = e.Queue, cmp.Or(e.Partition, state.DefaultPartition)
 	out.Records = []segment.Message{}
 	q := x.svc.State.Queue(x.req.Tenant, e.Queue)
 	if q == nil {
@@ -178,7 +176,7 @@ func (x *pendingFetch) read() error {
 	return nil
 }
 
-// stopWaiting needs the lock.
+// stopWaiting removes the waiter. The caller holds the lock.
 func (x *pendingFetch) stopWaiting() {
 	x.unregister()
 	if x.waiter != nil {

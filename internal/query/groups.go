@@ -138,12 +138,10 @@ func (o *oldestSearch) lowerBest(at int64) {
 
 // add notes a partition's first pending message. The caller holds the lock.
 func (o *oldestSearch) add(p *state.Partition, off queend.Offset) {
-	if off >= p.Flushed || off == p.End-1 {
-		o.lowerBest(latestTimestamp(p, off))
-		return
-	}
 	o.lowerBest(latestTimestamp(p, off))
-	o.latest = append(o.latest, candidate{p, runStartBound(p, off)})
+	if off < p.Flushed && off != p.End-1 {
+		o.latest = append(o.latest, candidate{p, runStartBound(p, off)})
+	}
 }
 
 // keep retains the latest candidates that may still be the oldest. When there are many it reads

@@ -32,7 +32,7 @@ type lagEntry struct {
 	oldest        int64 // timestamp of the first pending message, if lag > 0
 }
 
-// lagOf needs the lock.
+// lagOf builds the entry for progress s. The caller holds the lock.
 func (svc *Service) lagOf(lookup *store.IDLookup, g *state.Group, p *state.Partition, s *progress, now int64) (e lagEntry, ready bool) {
 	e = lagEntry{group: g, partition: p, lag: s.pending}
 	if s.cursor.Leased(now) {

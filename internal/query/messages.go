@@ -181,7 +181,7 @@ func queueModeStatus(s *progress, off queend.Offset) MessageStatus {
 	switch {
 	case off <= s.committed:
 		return StatusCompleted
-	case s.held.from <= off && off <= s.held.to:
+	case s.held.contains(off):
 		return StatusProcessing
 	}
 	return StatusPending
@@ -304,7 +304,7 @@ func (svc *Service) groupsOf(lookup *store.IDLookup, p *state.Partition, off que
 			return false
 		}
 		one := GroupStanding{Group: name, Consumed: off <= s.committed}
-		if s.held.from <= off && off <= s.held.to {
+		if s.held.contains(off) {
 			until := s.cursor.Inflight.LeaseUntil
 			one.LeaseExpires = &until
 		}

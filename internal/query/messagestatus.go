@@ -81,7 +81,7 @@ func (v *statusView) isDead(off queend.Offset) bool {
 func (v *statusView) lease(off queend.Offset) (found *heldLease) {
 	for i := range v.leased {
 		l := &v.leased[i]
-		if l.from <= off && off <= l.to && (found == nil || l.group.Name == state.QueueMode) {
+		if l.contains(off) && (found == nil || l.group.Name == state.QueueMode) {
 			found = l
 		}
 	}

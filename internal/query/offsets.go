@@ -1,6 +1,7 @@
 package query
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -49,10 +50,7 @@ func (svc *Service) FetchOffsets(ctx context.Context, tenant queend.ID, entries 
 }
 
 func (svc *Service) findOffset(lookup *store.IDLookup, tenant queend.ID, e *OffsetEntry) (out FoundOffset, ready bool) {
-	out.Queue, out.Partition = e.Queue, e.Partition
-	if out.Partition == "" {
-		out.Partition = state.DefaultPartition
-	}
+	out.Queue, out.Partition = e.Queue, cmp.Or(e.Partition, state.DefaultPartition)
 	q := svc.State.Queue(tenant, e.Queue)
 	if q == nil {
 		out.Error = FetchUnknown
@@ -131,10 +129,7 @@ func (svc *Service) changed(tenant queend.ID, e *ChangedEntry) Changed {
 		out.Error = FetchUnknown
 		return out
 	}
-	limit := min(max(e.Limit, 1), 1000)
-	if e.Limit == 0 {
-		limit = 1000
-	}
+	limit := min(max(cmp.Or(e.Limit, 1000), 1), 1000)
 	for at, more := 0, true; more; {
 		svc.Locked(func() {
 			if p := svc.State.Partitions.Get(queend.PartitionID(after)); p != nil && p.Queue == q && p.Ordinal >= 0 {

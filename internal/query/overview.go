@@ -90,7 +90,7 @@ func (svc *Service) Overview(ctx context.Context, tenant queend.ID) (*Overview, 
 		row, err := svc.queueRow(ctx, q, func(_ *store.IDLookup, p *state.Partition, v *partitionSummary) bool {
 			if v.Pending > 0 {
 				newLags = append(newLags, float64(v.Pending))
-				newAges = append(newAges, state.Seconds(max(svc.Now()-latestTimestamp(p, max(v.lowest+1, p.Start)), 0)))
+				newAges = append(newAges, state.Seconds(max(svc.Now()-latestTimestamp(p, v.slowest.next(p)), 0)))
 			}
 			return true
 		}, func() error {
@@ -174,7 +174,7 @@ func (svc *Service) busyPartition(lookup *store.IDLookup, p *state.Partition) (B
 	}
 	if v.Pending > 0 && ready {
 		var at int64
-		at, ready = svc.store.TimestampOf(lookup, p, max(v.lowest+1, p.Start))
+		at, ready = svc.store.TimestampOf(lookup, p, v.slowest.next(p))
 		lag := max(now-at, 0)
 		row.Lag = &lag
 	}

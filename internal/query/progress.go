@@ -60,7 +60,7 @@ func unread(p *state.Partition) progress {
 	return progress{committed: p.Start - 1, pending: p.Retained(), held: offsetRange{0, -1}}
 }
 
-// progressOf needs the lock.
+// progressOf reads a group's cursor, stored or implied. The caller holds the lock.
 func (svc *Service) progressOf(lookup *store.IDLookup, g *state.Group, p *state.Partition, now int64) (s progress, ready bool) {
 	if s.cursor = p.Cursors.Find(g.ID); s.cursor != nil {
 		s.committed = s.cursor.Committed
@@ -77,6 +77,8 @@ func (svc *Service) progressOf(lookup *store.IDLookup, g *state.Group, p *state.
 
 // offsetRange is inclusive, and empty when to < from.
 type offsetRange struct{ from, to queend.Offset }
+
+func (s offsetRange) contains(off queend.Offset) bool { return s.from <= off && off <= s.to }
 
 func (s offsetRange) size() int64 { return int64(max(s.to-s.from+1, 0)) }
 
@@ -95,7 +97,6 @@ func covered(spans []offsetRange) (n int64) {
 // partitionSummary is a snapshot of a partition, measured from its slowest group.
 type partitionSummary struct {
 	MessageCounts
-	lowest queend.Offset // slowest.committed
 
 	slowest   progress // unread if there is no group
 	claimable bool     // some group is ready, judging from memory
@@ -130,9 +131,8 @@ func (svc *Service) summarize(lookup *store.IDLookup, p *state.Partition, now in
 	if groups == 0 {
 		v.slowest = unread(p)
 	}
-	v.lowest = v.slowest.committed
 	v.Total = p.Retained()
-	v.Pending = p.Pending(v.lowest)
+	v.Pending = p.Pending(v.slowest.committed)
 	v.Processing = covered(held)
 	v.Completed = v.Total - v.Pending
 	v.DeadLetter = int64(p.DeadLetters)

@@ -74,12 +74,12 @@ type Record struct {
 	End       int64
 }
 
-// Reader reads the records of a file.
+// Reader reads the records of a file that no longer grows, and can continue after damage.
 type Reader struct {
 	file *os.File
 	in   *bufio.Reader
 	Pos  int64 // offset of the next unread byte
-	size int64 // of the file, which no longer grows
+	size int64 // of the file
 }
 
 func OpenReader(path string, from int64) (*Reader, error) {

@@ -17,7 +17,7 @@ import (
 	"queend/segment"
 )
 
-// FuzzSpoolFile drains a spool file of any bytes: every byte behind the magic
+// FuzzSpoolFile drains a spool file of any bytes: every byte after the magic
 // is in a record or set aside, in order, and the reading comes to an end.
 func FuzzSpoolFile(f *testing.F) {
 	path := filepath.Join(f.TempDir(), "1"+Suffix)

@@ -24,7 +24,7 @@ import (
 	"queend/internal/traffic"
 )
 
-// Service keeps only the trace name index in memory. Its data is in the internal queues.
+// Service serves the telemetry requests. Its only state is the trace name index, which is derived.
 type Service struct {
 	*engine.Engine
 	store    *store.Store

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"queend"
+	"queend/internal/scan"
 	"queend/internal/state"
 	"queend/internal/store"
 	"queend/segment"
@@ -138,12 +139,6 @@ func (svc *Service) ScanTracesByName(ctx context.Context, tenant queend.ID, name
 	return total, svc.readTraces(p, at, visit)
 }
 
-// pageOf cuts a page out of a list.
-func pageOf[T any](all []T, limit, offset int) []T {
-	all = all[min(max(offset, 0), len(all)):]
-	return all[:min(max(limit, 0), len(all))]
-}
-
 // tracesNamed returns the offsets for ScanTracesByName.
 func (svc *Service) tracesNamed(tenant queend.ID, name string, limit, offset int) (p *state.Partition, at []queend.Offset, total int, err error) {
 	svc.traceNames.mu.Lock()
@@ -196,8 +191,10 @@ func (svc *Service) namesInUse(tenant queend.ID, limit, offset int) (names []Tra
 	slices.SortFunc(all, func(x, y TraceName) int {
 		return cmp.Or(cmp.Compare(y.LastSeen, x.LastSeen), strings.Compare(x.Name, y.Name))
 	})
-	total = len(all)
-	all = pageOf(all, limit, offset)
+	if limit <= 0 { // a scan.Page would take this as no limit
+		return []TraceName{}, len(c.names), nil
+	}
+	all = scan.Within(all, scan.Page{Offset: offset, Limit: limit})
 	for i := range all {
 		addresses := map[uint64]bool{}
 		for _, r := range c.names[all[i].Name] {
@@ -205,5 +202,5 @@ func (svc *Service) namesInUse(tenant queend.ID, limit, offset int) (names []Tra
 		}
 		all[i].Messages = len(addresses)
 	}
-	return all, total, nil
+	return all, len(c.names), nil
 }

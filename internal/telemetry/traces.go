@@ -94,7 +94,7 @@ func (svc *Service) RecordTrace(ctx context.Context, tenant queend.ID, in TraceE
 		return queend.ID{}, engine.Refuse(engine.CodeBadRequest, "partitionId and transactionId are too long")
 	}
 	tr := Trace{
-		PartitionID: in.PartitionID, TxnID: in.TxnID, Data: in.Data, Group: cmp.Or(in.Group, state.QueueMode),
+		PartitionID: in.PartitionID, TxnID: in.TxnID, Data: in.Data, Group: state.OrQueueMode(in.Group),
 		EventType: cmp.Or(in.EventType, "info"), Names: in.Names,
 	}
 	release, err := svc.Admit(ctx, int64(len(in.Data)+len(address)+64))

@@ -4,6 +4,7 @@
 package traffic
 
 import (
+	"cmp"
 	"slices"
 	"sync/atomic"
 )
@@ -78,12 +79,7 @@ func BucketAt(points *[]TrafficPoint, at int64, keep int) *Traffic {
 // Since returns the buckets that begin at or after from. The slice is valid while
 // the lock is held.
 func Since(points []TrafficPoint, from int64) []TrafficPoint {
-	i, _ := slices.BinarySearchFunc(points, from, func(p TrafficPoint, from int64) int {
-		if p.At < from {
-			return -1
-		}
-		return 1
-	})
+	i, _ := slices.BinarySearchFunc(points, from, func(p TrafficPoint, from int64) int { return cmp.Compare(p.At, from) })
 	return points[i:]
 }
 
