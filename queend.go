@@ -1,5 +1,5 @@
-// Package queend holds the nouns that the rooms of the broker share: scalar
-// types, how they print and how they are parsed. It holds nothing else.
+// Package queend defines the scalar types that the broker's packages share: offsets, log sequence
+// numbers and ids.
 package queend
 
 import (
@@ -8,11 +8,10 @@ import (
 	"strconv"
 )
 
-// Offset is the place of a message in its partition: 0, 1, 2, ... without
-// gaps (rule R1). NoOffset stands for "before the first message".
+// Offset is the position of a message in its partition. Offsets start at 0 and have no gaps (R1).
 type Offset int64
 
-// NoOffset is the cursor of a group that has consumed nothing.
+// NoOffset precedes the first message. It is the cursor of a group that has consumed nothing.
 const NoOffset Offset = -1
 
 // String prints the offset in decimal.
@@ -28,7 +27,8 @@ type PartitionID uint64
 // never reused.
 type GroupID uint64
 
-// LSN is the place of a record in the log, from 1. 0 is "before everything".
+// LSN is a log sequence number: the position of a record in the log, from 1. 0 precedes all
+// records.
 type LSN uint64
 
 // FileID is the number of a segment file, from 1, never reused.
@@ -37,7 +37,7 @@ type FileID uint64
 // ID is a UUID in its binary form. The zero ID is "unknown" (R82).
 type ID [16]byte
 
-// ErrID is returned by ParseID for text that is no UUID.
+// ErrID is returned by ParseID for text that is not a UUID.
 var ErrID = errors.New("not a UUID")
 
 // IsZero reports whether the id is the zero UUID.
@@ -62,7 +62,7 @@ func (id ID) Append(dst []byte) []byte {
 	return dst
 }
 
-// fourDigits is the text of two bytes, the first digit lowest.
+// fourDigits returns the hexadecimal digits of two bytes, little endian.
 func fourDigits(a, b byte) uint32 { return uint32(digitTexts[a]) | uint32(digitTexts[b])<<16 }
 
 // ParseID reads the 36-character form of a UUID, in either case.
@@ -83,10 +83,10 @@ func ParseID(s string) (ID, error) {
 	return id, nil
 }
 
-// digitPairs is where the two digits of each byte stand in the text.
+// digitPairs holds the position of each byte's two digits in a UUID's text.
 var digitPairs = [16]uint8{0, 2, 4, 6, 9, 11, 14, 16, 19, 21, 24, 26, 28, 30, 32, 34}
 
-// digitTexts has the two digits of every byte, the first one lower.
+// digitTexts maps a byte to its two digits, little endian.
 var digitTexts = func() (table [256]uint16) {
 	const digits = "0123456789abcdef"
 	for b := range table {
@@ -97,7 +97,7 @@ var digitTexts = func() (table [256]uint16) {
 
 const noDigit = 16
 
-// digitValues has the value of every hexadecimal digit, in either case.
+// digitValues maps a hexadecimal digit of either case to its value, and other bytes to noDigit.
 var digitValues = func() (table [256]byte) {
 	for c := range table {
 		table[c] = noDigit

@@ -2,22 +2,20 @@ package dedup
 
 import "sync"
 
-// admitOneIn is how many values compete for one place once a cache is full. If
-// everything were let in, a round through more than fits would push out each
-// value just before it is asked for again; this way most of what is there stays
-// and is hit. A new working set takes the places over in some rounds.
+// admitOneIn sets the share of new values that a full cache admits. If it admitted all, a cyclic
+// scan larger than the cache would evict each value just before its next use. This way most values
+// stay and are hit, and a new working set still takes over after a few passes.
 const admitOneIn = 8
 
-// Cache holds values up to a number of bytes. Values that are used stay longer
-// (CLOCK), and a full cache takes in only one new value in eight, so that a
-// working set that does not fit still hits for about the share that does. It is
-// safe for concurrent use. Values must not be changed once they are in it.
+// Cache is a byte-bounded cache with CLOCK eviction. When full, it admits only one new value in
+// eight, so the hit rate of an oversized working set is about the share that fits. It is safe for
+// concurrent use. Cached values must not be modified.
 type Cache[K comparable, V any] struct {
 	mu      sync.Mutex
 	max     int
 	bytes   int
 	where   map[K]int
-	entries []cached[K, V] // the clock's face; places of dropped entries are in free
+	entries []cached[K, V] // the CLOCK ring; free lists its unused indexes
 	free    []int
 	hand    int
 	dice    uint64 // state of a xorshift generator, never 0
@@ -30,7 +28,7 @@ type cached[K comparable, V any] struct {
 	val  V
 	size int
 	live bool
-	used bool // since the hand passed last
+	used bool // accessed since the hand last passed
 }
 
 // NewCache returns an empty cache of at most maxBytes; with 0 it keeps nothing.
@@ -53,7 +51,7 @@ func (c *Cache[K, V]) Get(k K) (V, bool) {
 	return c.entries[i].val, true
 }
 
-// Take returns the value under k and forgets it, so that it has one owner.
+// Take removes and returns the value under k, so that the caller is its only owner.
 func (c *Cache[K, V]) Take(k K) (V, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -69,9 +67,8 @@ func (c *Cache[K, V]) Take(k K) (V, bool) {
 	return v, true
 }
 
-// Put offers a value that takes size bytes, the caller's count, at least 1. It
-// replaces the value under k, if there is one. The cache may refuse it: a value
-// larger than the whole cache always, others when the cache is full.
+// Put offers a value of size bytes (counted as at least 1) and replaces any value under k. The
+// cache rejects a value larger than its capacity, and most new keys when it is full.
 func (c *Cache[K, V]) Put(k K, v V, size int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -87,14 +84,14 @@ func (c *Cache[K, V]) Put(k K, v V, size int) {
 	c.insert(cached[K, V]{key: k, val: v, size: size, live: true})
 }
 
-// Drop forgets the value under k.
+// Drop removes the value under k.
 func (c *Cache[K, V]) Drop(k K) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.drop(k)
 }
 
-// Bytes returns the sizes of all values held, as given to Put.
+// Bytes returns the total size of the cached values, as given to Put.
 func (c *Cache[K, V]) Bytes() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -115,8 +112,7 @@ func (c *Cache[K, V]) Misses() uint64 {
 	return c.misses
 }
 
-// admits throws the dice. They are the cache's own and start the same, so a
-// run can be repeated.
+// admits decides at random whether to admit a value. The seed is fixed, so runs are repeatable.
 func (c *Cache[K, V]) admits() bool {
 	c.dice ^= c.dice << 13
 	c.dice ^= c.dice >> 7
@@ -137,8 +133,8 @@ func (c *Cache[K, V]) insert(e cached[K, V]) {
 	c.bytes += e.size
 }
 
-// evict drops the first value under the hand that was not used since the hand
-// passed it. There must be a value.
+// evict removes the next value not accessed since the hand last passed. The cache must not be
+// empty.
 func (c *Cache[K, V]) evict() {
 	for {
 		c.hand = (c.hand + 1) % len(c.entries)
@@ -161,6 +157,6 @@ func (c *Cache[K, V]) drop(k K) {
 	}
 	delete(c.where, k)
 	c.bytes -= c.entries[i].size
-	c.entries[i] = cached[K, V]{} // lets go of key and value
+	c.entries[i] = cached[K, V]{} // releases key and value
 	c.free = append(c.free, i)
 }

@@ -2,15 +2,14 @@ package dedup
 
 import "queend"
 
-// directory is an extendible hash table: the top depth bits of a hash choose a
-// page, and a page that is full is split in two by its next bit. So growing
-// never moves more than one page, and needs no large piece of memory but the
-// array of pages.
+// directory is an extendible hash table: the top depth bits of a hash select a page, and a full
+// page is split by the next bit. Growing therefore moves only one page at a time, and the only
+// large allocation is the array of pages.
 type directory struct {
 	depth   uint8
-	pages   []*page // 1<<depth, a page of depth d stands 1<<(depth-d) times; nil: empty
-	first   int     // slots of a page that is made for a place that is empty
-	count   int     // different pages, not counting overflow
+	pages   []*page // 1<<depth pointers, 1<<(depth-d) to a page of depth d; nil if empty
+	first   int     // initial slots of a page that is created on demand
+	count   int     // distinct pages, excluding overflow pages
 	entries int
 	bytes   int
 }
@@ -20,11 +19,10 @@ const (
 	maxSlots = 4096 // then it is split
 
 	slotBytes = 16
-	pageBytes = 48 // the page itself
+	pageBytes = 48 // size of the page struct
 
-	// A directory may grow to this many times its pages. Hashes that differ
-	// late, which only a client can make on purpose, would double it for ever;
-	// beyond this they go into overflow pages.
+	// maxSpread limits the pointers per distinct page. Crafted hashes with a long common prefix
+	// would otherwise double the directory without bound; they go to overflow pages instead.
 	maxSpread = 16
 )
 
@@ -34,10 +32,10 @@ type page struct {
 	slots []slot
 	used  int
 	depth uint8
-	older *page // overflow: full pages of the same hashes
+	older *page // full overflow pages with the same prefix
 }
 
-// slot has hash and offset side by side: most are far from every cache.
+// slot keeps hash and offset together, so that a lookup costs one cache miss.
 type slot struct {
 	hash uint64
 	off  queend.Offset
@@ -47,7 +45,7 @@ func newPage(slots int, depth uint8) *page { return &page{slots: make([]slot, sl
 
 func (p *page) bytes() int { return pageBytes + len(p.slots)*slotBytes }
 
-// full reports a load of 14/16, where a miss still looks at few cache lines.
+// full reports a load of 14/16, at which a miss still reads few cache lines.
 func (p *page) full() bool { return p.used >= len(p.slots)/16*14 }
 
 // put adds an entry to a page that is not full.
@@ -72,8 +70,7 @@ func (p *page) find(hash uint64, yield func(queend.Offset) bool) bool {
 	return true
 }
 
-// key makes room for the mark of a free slot: two hashes become one, which
-// costs a comparison of ids, once in 2^64.
+// key maps hash 0, which marks a free slot, to 1. The collision costs only a comparison of ids.
 func key(hash uint64) uint64 {
 	if hash == 0 {
 		return 1
@@ -95,14 +92,13 @@ func (d *directory) find(hash uint64, yield func(queend.Offset) bool) bool {
 	return true
 }
 
-// index is the place of a hash's page. A shift by 64 gives 0 in Go, as depth 0
-// needs.
+// index returns the index in pages for a hash. At depth 0 the shift by 64 gives 0, as needed.
 func (d *directory) index(hash uint64) uint64 { return hash >> (64 - d.depth) }
 
-// expect lets an empty directory begin with room for so many entries: growing would
-// move each about once. Their pages are made when they are needed.
+// expect presizes an empty directory, because growing would move each entry about once. Pages are
+// still allocated on demand.
 func (d *directory) expect(entries int) {
-	for entries>>d.depth > maxSlots/16*12 { // some pages get more than their share
+	for entries>>d.depth > maxSlots/16*12 { // leave headroom for uneven pages
 		d.depth++
 	}
 	d.first = slotsFor(entries >> d.depth)
@@ -111,9 +107,8 @@ func (d *directory) expect(entries int) {
 	d.bytes = 8 * d.count
 }
 
-// prefetch reads the slots at which these entries belong. Nothing depends on what is
-// in them, so the processor waits for all at once and not for one after the other.
-// The sum is returned only so that the compiler keeps the reads.
+// prefetch reads the home slots of the entries. The loads are independent, so their cache misses
+// overlap. The sum is returned only so that the compiler keeps the loads.
 //
 //go:noinline
 func (d *directory) prefetch(entries []slot) (sum uint64) {
@@ -146,8 +141,8 @@ func (d *directory) add(hash uint64, off queend.Offset) {
 	d.entries++
 }
 
-// makeRoom gives a full page more room and returns the page that now takes the
-// hash; it may be full still, when all entries went to one side of a split.
+// grow enlarges, chains or splits a full page and returns the new page for hash. That page may
+// still be full, if all entries went to one side of a split.
 func (d *directory) makeRoom(hash uint64, p *page) *page {
 	switch {
 	case len(p.slots) < maxSlots:
@@ -170,8 +165,7 @@ func (d *directory) makeRoom(hash uint64, p *page) *page {
 	return d.pages[d.index(hash)]
 }
 
-// split puts the entries of a page into two, by the first bit that the page
-// does not yet have in common.
+// split divides a page in two by the first bit after its common prefix.
 func (d *directory) split(hash uint64, p *page) {
 	bit := uint64(1) << (63 - p.depth)
 	ones := 0
@@ -193,8 +187,7 @@ func (d *directory) split(hash uint64, p *page) {
 	d.bytes += zero.bytes() + one.bytes() - p.bytes()
 }
 
-// slotsFor is the smallest page that holds n entries and has room for more,
-// where one exists.
+// slotsFor returns the smallest page size that n entries do not fill, at most maxSlots.
 func slotsFor(n int) int {
 	slots := minSlots
 	for slots < maxSlots && n >= slots/16*14 {
@@ -211,8 +204,7 @@ func (p *page) move(to func(hash uint64) *page) {
 	}
 }
 
-// replace puts a page at every place of the hashes that have depth bits in
-// common with hash.
+// replace points all indexes that share the first depth bits of hash to p.
 func (d *directory) replace(hash uint64, depth uint8, p *page) {
 	spread := uint64(1) << (d.depth - depth)
 	first := d.index(hash) &^ (spread - 1)
@@ -221,7 +213,7 @@ func (d *directory) replace(hash uint64, depth uint8, p *page) {
 	}
 }
 
-// double gives every page twice as many places.
+// double doubles the array of pages without moving any entry.
 func (d *directory) double() {
 	pages := make([]*page, 2*len(d.pages))
 	for i, p := range d.pages {

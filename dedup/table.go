@@ -1,6 +1,7 @@
-// Package dedup remembers which transaction ids were seen. It knows neither the
-// clock nor the ids: it maps a hash to the offsets that may carry the id, and
-// the caller compares the id that is stored there.
+// Package dedup provides the in-memory structures for detecting duplicate transaction ids. [Table]
+// maps the hash of an id to candidate offsets. It stores neither ids nor times, so the caller
+// compares the id at each offset and checks the dedup window. [Cache] is a byte-bounded cache for
+// data read from segment files.
 package dedup
 
 import (
@@ -9,25 +10,24 @@ import (
 	"queend"
 )
 
-// Hash is the hash of a transaction id within a partition; sum is the xxhash64
-// of the id. It is no proof: two ids may share it.
+// Hash combines a partition with sum, the xxhash64 of a transaction id. Different ids may collide.
 func Hash(p queend.PartitionID, sum uint64) uint64 {
 	h := sum ^ uint64(p)*0x9e3779b97f4a7c15
 	h = (h ^ h>>32) * 0xd6e8feb86659fd93
 	return h ^ h>>32
 }
 
-// Table maps hashes to offsets, in generations: entries go into the current
-// one, and a sealed one is forgotten whole. It holds about 18 to 37 bytes per
-// entry. The zero value is an empty table; it is not safe for concurrent use.
+// Table is a multimap from hashes to offsets. Entries are added to the current generation, which
+// Seal closes, and are removed only by dropping a whole sealed generation. An entry takes about 18
+// to 37 bytes. The zero value is an empty table. It is not safe for concurrent use.
 type Table struct {
 	current     uint64       // number of the generation that Add fills
-	generations []generation // oldest first; one without entries is absent
+	generations []generation // oldest first; empty ones are omitted
 
-	// The newest entries wait here until they are many or asked for: some tens at a time
-	// cost a third of what they do one by one (see prefetch).
+	// New entries are buffered until the buffer is full or a lookup needs them, because inserting
+	// a batch costs a third as much (see prefetch).
 	waiting [32]slot
-	waits   int // how many
+	waits   int // entries in pending
 }
 
 type generation struct {
@@ -35,9 +35,8 @@ type generation struct {
 	dir    directory
 }
 
-// Add notes that the id with this hash may stand at an offset. It never replaces an
-// entry: equal hashes are kept side by side. For each entry at most those of one page are
-// moved, which takes some tens of microseconds.
+// Add records that the id with this hash may be at off. It keeps existing entries with the same
+// hash. Each entry causes at most one page to be moved, which takes tens of microseconds.
 func (t *Table) Add(off queend.Offset, hash uint64) {
 	t.waiting[t.waits] = slot{hash, off}
 	if t.waits++; t.waits == len(t.waiting) {
@@ -45,7 +44,7 @@ func (t *Table) Add(off queend.Offset, hash uint64) {
 	}
 }
 
-// settle puts the entries that wait into the current generation.
+// flush inserts the pending entries into the current generation.
 func (t *Table) settle() {
 	if t.waits == 0 {
 		return
@@ -83,16 +82,15 @@ func (t *Table) Lookup(hash uint64, yield func(off queend.Offset) bool) {
 	}
 }
 
-// Seal closes the current generation and returns its number; the next Add goes
-// into another one. It takes no time, whatever the size.
+// Seal closes the current generation and returns its number; later entries go into a new one. Its
+// cost does not depend on the table's size.
 func (t *Table) Seal() uint64 {
 	t.settle()
 	t.current++
 	return t.current - 1
 }
 
-// Drop forgets a sealed generation with all its entries. It does nothing for a
-// number that Seal has not returned, or that was dropped before.
+// Drop removes a sealed generation. It ignores a number that is not sealed or already dropped.
 func (t *Table) Drop(gen uint64) {
 	if gen < t.current {
 		t.generations = slices.DeleteFunc(t.generations, func(g generation) bool { return g.number == gen })

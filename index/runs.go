@@ -12,27 +12,26 @@ import (
 	"queend"
 )
 
-// Run places consecutive offsets of one partition in a segment file.
-// Invariant: First <= Last; runs of a partition do not overlap.
+// Run locates consecutive messages of one partition in a segment file. Invariant: First <= Last,
+// and the runs of a partition do not overlap.
 type Run struct {
 	File        queend.FileID
 	First       queend.Offset
 	Last        queend.Offset
-	PayloadFrom queend.Offset // below it only ids are kept
-	Pos         uint64        // of the run's descriptor in the file, bytes
-	Size        uint32        // of the descriptor, bytes
+	PayloadFrom queend.Offset // lower offsets have only their ids
+	Pos         uint64        // file position of the run's descriptor
+	Size        uint32        // bytes of the descriptor
 	Bytes       uint64        // stored bytes of the run
-	LastTime    int64         // of the last message, microseconds
+	LastTime    int64         // timestamp of the last message, in microseconds
 	// Low and High bound the sort keys of the run's transaction ids (see segment.Place).
 	// They are not logged, and are both 0 until the run has been written or read.
 	Low, High uint64
 }
 
-// Runs are the runs of one partition, in rising order of offset, joined
-// without gaps.
+// Runs lists the runs of one partition in offset order, without gaps.
 type Runs []Run
 
-// First is the lowest offset any run holds, ok false when there is none.
+// First returns the lowest offset, or false if there are no runs.
 func (r Runs) First() (queend.Offset, bool) {
 	if len(r) == 0 {
 		return queend.NoOffset, false
@@ -40,14 +39,12 @@ func (r Runs) First() (queend.Offset, bool) {
 	return r[0].First, true
 }
 
-// At returns the position of the run that holds off, or of the first one
-// above it; len(r) when all are below.
+// At returns the index of the first run that ends at or after off, or len(r).
 func (r Runs) At(off queend.Offset) int {
 	return sort.Search(len(r), func(i int) bool { return r[i].Last >= off })
 }
 
-// SinceTime returns the position of the first run whose last message is not
-// older than t; len(r) when all are.
+// SinceTime returns the index of the first run whose last message is not older than t, or len(r).
 func (r Runs) SinceTime(t int64) int {
 	return sort.Search(len(r), func(i int) bool { return r[i].LastTime >= t })
 }
@@ -63,7 +60,7 @@ func (r Runs) Overlapping(from, to queend.Offset) Runs {
 	return r[i:j]
 }
 
-// Insert adds a run above all others; replaying it again changes nothing.
+// Insert appends run. It ignores a run that is not above all others, so replay is idempotent.
 func (r Runs) Insert(run Run) Runs {
 	if n := len(r); n > 0 && r[n-1].Last >= run.First {
 		return r
@@ -71,8 +68,8 @@ func (r Runs) Insert(run Run) Runs {
 	return append(r, run)
 }
 
-// Replace puts run in the place of the runs that are in one of the files
-// named gone and begin at or below its last offset, and keeps the order.
+// Replace returns a copy of r in which run replaces the runs that are in a file listed in gone and
+// start at or before run.Last.
 func (r Runs) Replace(gone []queend.FileID, run Run) Runs {
 	kept := slices.DeleteFunc(slices.Clone(r), func(x Run) bool {
 		return x.First <= run.Last && slices.Contains(gone, x.File)

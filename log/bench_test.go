@@ -9,9 +9,8 @@ import (
 	"queend"
 )
 
-// BenchmarkCommit is one synced group after the other: over files that are there, in
-// files that grow, and with tidwall/wal, which can only let them grow. The ratios are
-// why the log writes its files itself (ARCHITECTURE.md).
+// BenchmarkCommit compares sequential synced commits to preallocated files, to growing files, and
+// with tidwall/wal, which can only append. The package comment explains the difference.
 func BenchmarkCommit(b *testing.B) {
 	for _, size := range []int{400, 16 << 10, 1 << 20} {
 		rec := make([]byte, size)
@@ -33,7 +32,7 @@ func BenchmarkCommit(b *testing.B) {
 				b.SetBytes(int64(size))
 				for n := 1; b.Loop(); n++ {
 					commit()
-					if n*size%(48<<20) < size { // as checkpoints do, so that files are used again
+					if n*size%(48<<20) < size { // drop as checkpoints do, so that files are reused
 						b.StopTimer()
 						l.Roll()
 						commit()
@@ -66,8 +65,7 @@ func BenchmarkCommit(b *testing.B) {
 	}
 }
 
-// BenchmarkAppendWait is one durable record of 300 bytes, with so many goroutines
-// waiting at a time for each processor.
+// BenchmarkAppendWait commits 300-byte records with various numbers of waiters per processor.
 func BenchmarkAppendWait(b *testing.B) {
 	for _, waiters := range []int{1, 100, 2000} {
 		b.Run(fmt.Sprint(waiters), func(b *testing.B) {

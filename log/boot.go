@@ -10,35 +10,42 @@ import (
 	"queend"
 )
 
-// Recovery is what Open found and did.
+// Recovery reports what Open found and repaired.
 type Recovery struct {
-	First, Last queend.LSN // of the records in the log; First is Last+1 when there are none
-	Records     int        // handed to replay
-	Groups      int        // read, with those at or below after
-	Clean       bool       // the log had been closed
-	Copied      int        // records written again because nothing proved them durable
-	Cut         int64      // bytes set aside as tail
-	CutFile     string     // where the first of them are kept; empty when there were none
+	First, Last queend.LSN // range of the log; First is Last+1 if it is empty
+	Records     int        // records replayed
+	Groups      int        // groups read, including those that needed no replay
+	Clean       bool       // the log had been closed cleanly
+	Copied      int        // records rewritten because nothing proved them durable
+	Cut         int64      // bytes of a torn tail moved to quarantine
+	CutFile     string     // the quarantine file with the first of them, if any
 }
 
-// boot reads the log that is there and gets it ready to go on.
+// boot is the state of recovery in Open: it replays the log and repairs a torn tail.
+//
+// A torn write and damage look alike, so recovery tells them apart by proof of durability. Each
+// group header records the highest LSN that was synced when it was written. The clean-shutdown
+// mark, Config.Proven and the LSN that replay starts after are proof too. Invalid bytes are damage
+// if any proof covers the LSN expected there, even a group that lies after them, or if they are
+// not in the newest generation. Otherwise they are a torn tail. No later group vouches for the
+// last one, so after a crash, damage to that group is taken for a torn write.
 type boot struct {
 	c        Config
 	files    files
 	after    queend.LSN
 	replay   func(queend.LSN, []byte) error
 	chain    *chain
-	proven   queend.LSN // the highest LSN that something says was durable
-	unproven []Group    // groups beyond it, without their bytes: all in the last generation
-	cutFrom  *walker    // stands where the tail begins; nil: it ends well
-	newest   Group      // the last one, without its bytes
+	proven   queend.LSN // the highest LSN proven durable
+	unproven []Group    // groups above proven, without bodies; all in the last generation
+	cutFrom  *walker    // positioned at the start of the torn tail, or nil
+	newest   Group      // the last group read, without its body
 	rec      Recovery
 }
 
-// errTail ends the walk at the tail.
+// errTail stops the walk at a torn tail.
 var errTail = errors.New("tail")
 
-// run reads everything, replays, and cuts the tail.
+// run replays the log and then cuts off a torn tail.
 func (b *boot) run() error {
 	chain, err := readChain(b.c.Dir)
 	if err != nil {
@@ -73,7 +80,7 @@ func (b *boot) run() error {
 			return err
 		}
 	}
-	// Only from here on the disk is changed.
+	// Nothing on disk has been changed before this point.
 	if err := b.files.mkdirAll(b.c.Dir); err != nil {
 		return err
 	}
@@ -83,7 +90,7 @@ func (b *boot) run() error {
 	return b.cut()
 }
 
-// checkBegin refuses a log whose beginning is missing.
+// checkBegin returns an error if the start of the log is missing.
 func (b *boot) checkBegin() error {
 	if len(b.chain.gens) == 0 {
 		if b.proven > 0 {
@@ -98,7 +105,7 @@ func (b *boot) checkBegin() error {
 	return nil
 }
 
-// checkEnd refuses a log whose end is missing.
+// checkEnd returns an error if the log ends before an LSN that is proven durable.
 func (b *boot) checkEnd() error {
 	if b.rec.Last >= b.proven || len(b.chain.gens) == 0 {
 		return nil
@@ -113,7 +120,7 @@ func (b *boot) checkEnd() error {
 	return d
 }
 
-// visit takes one group: what it proves, and its records.
+// visit notes the durable LSN in a group's header and replays its records.
 func (b *boot) visit(g Group) error {
 	b.rec.Groups++
 	b.proven = max(b.proven, g.Durable)
@@ -142,8 +149,7 @@ func (b *boot) visit(g Group) error {
 	return nil
 }
 
-// broken decides whether a bad spot is damage or the tail. It is the tail when
-// nothing says that what should stand there was ever durable.
+// broken classifies invalid bytes (see boot). It returns d for damage and errTail for a torn tail.
 func (b *boot) broken(i int, w *walker, d *Damage) error {
 	if d.certain || i < len(b.chain.gens)-1 || b.proven >= w.expect {
 		return d
@@ -160,8 +166,7 @@ func (b *boot) broken(i int, w *walker, d *Damage) error {
 	return errTail
 }
 
-// removeLeftovers deletes the spares, and what a crash left of a generation that was
-// being made or dropped.
+// removeLeftovers deletes the spares and anything that a crash left half created or half dropped.
 func (b *boot) removeLeftovers() error {
 	names, err := os.ReadDir(b.c.Dir)
 	if err != nil {
@@ -183,8 +188,8 @@ func (b *boot) removeLeftovers() error {
 	return nil
 }
 
-// newGeneration begins the generation that the log goes on with, copies into it
-// what nothing proves durable, and returns its writer.
+// newGeneration starts the generation for new records and copies the unproven groups into it. They
+// may exist only in the page cache, and after a failed sync, syncing again proves nothing.
 func (b *boot) newGeneration(l *Log) (*writer, error) {
 	number := uint64(1)
 	for _, g := range slices.Concat(b.chain.gens, b.chain.hollow) {
@@ -200,7 +205,7 @@ func (b *boot) newGeneration(l *Log) (*writer, error) {
 	})
 }
 
-// first is the LSN that the new generation begins with.
+// first returns the first LSN of the new generation.
 func (b *boot) first() queend.LSN {
 	if len(b.unproven) > 0 {
 		return b.unproven[0].First
@@ -208,7 +213,7 @@ func (b *boot) first() queend.LSN {
 	return b.rec.Last + 1
 }
 
-// copyGroup writes the records of g once more.
+// copyGroup reads g from its file again and writes its records to w.
 func (b *boot) copyGroup(w *writer, g Group) error {
 	f, err := os.Open(g.File)
 	if err != nil {

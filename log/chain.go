@@ -7,15 +7,15 @@ import (
 	"queend"
 )
 
-// chain is what a log directory holds.
+// chain is the contents of a log directory.
 type chain struct {
-	gens   []*generation // by number
-	hollow []*generation // the newest ones, as long as they hold no valid group
+	gens   []*generation // sorted by number
+	hollow []*generation // trailing generations that hold no valid group
 	mark   queend.LSN    // from the clean-shutdown mark
-	clean  bool          // there is a mark
+	clean  bool          // a valid mark exists
 }
 
-// readChain lists what is in dir without changing anything.
+// readChain lists dir without changing it.
 func readChain(dir string) (*chain, error) {
 	c := &chain{}
 	var err error
@@ -38,8 +38,7 @@ func readChain(dir string) (*chain, error) {
 	return c, nil
 }
 
-// successor is the generation that stands in for generation i from its first LSN
-// on; nil for the last.
+// successor returns the next generation with a valid start, which supersedes generation i, or nil.
 func (c *chain) successor(i int) *generation {
 	for _, g := range c.gens[i+1:] {
 		if g.bad == nil {
@@ -49,9 +48,9 @@ func (c *chain) successor(i int) *generation {
 	return nil
 }
 
-// follow hands visit every group in order, each LSN once. At a bad spot in
-// generation i it asks broken, whose error ends the walk; without one the walk
-// goes on at the next valid group. It returns the LSN that would come next.
+// follow passes every group to visit in order, each LSN once, and returns the next LSN. At invalid
+// bytes in generation i it calls broken, and continues at the next valid group unless broken
+// returns an error.
 func (c *chain) follow(visit func(Group) error, broken func(i int, w *walker, d *Damage) error) (queend.LSN, error) {
 	var next queend.LSN
 	for i := range c.gens {
@@ -104,8 +103,8 @@ func (c *chain) followOne(i int, visit func(Group) error, broken func(int, *walk
 	}
 }
 
-// badStart says what is wrong with the beginning of w's generation. It was synced
-// before the generation had its name, so that is no tear.
+// badStart checks the start of w's generation. The start was synced before the generation got its
+// final name, so a fault there cannot be a torn write.
 func (c *chain) badStart(w *walker, limit queend.LSN) *Damage {
 	var d *Damage
 	switch {
@@ -120,8 +119,7 @@ func (c *chain) badStart(w *walker, limit queend.LSN) *Damage {
 	return d
 }
 
-// nextBelow is next with the damage apart from other errors. A group that reaches
-// over limit from below is damage too.
+// nextBelow is next with damage returned separately. A group that straddles limit is damage too.
 func (w *walker) nextBelow(limit queend.LSN) (Group, *Damage, error) {
 	group, err := w.next()
 	var d *Damage

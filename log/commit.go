@@ -8,26 +8,26 @@ import (
 	"queend"
 )
 
-// Stats counts since Open.
+// Stats holds the log's metrics. Counters start at Open.
 type Stats struct {
 	Groups  uint64
 	Records uint64
-	Bytes   uint64 // of groups as written, with their headers
-	Sizes   Spread // groups by their records
+	Bytes   uint64 // bytes written, including group headers
+	Sizes   Spread // histogram of records per group
 
-	// Syncs are those of the log's files.
+	// Syncs of log files.
 	Syncs     uint64
 	SyncTotal time.Duration
 	SyncMax   time.Duration
-	SyncTimes Spread // syncs by microseconds
+	SyncTimes Spread // histogram of sync times in microseconds
 
-	Synced      queend.LSN // through here records survive a power cut, in every mode
+	Synced      queend.LSN // the highest LSN that survives a power cut, in any mode
 	Generations int        // on disk
-	DiskBytes   int64      // of all generations
-	SpareBytes  int64      // of files that wait to become a part of one
+	DiskBytes   int64      // size of all generations
+	SpareBytes  int64      // size of the preallocated files not yet in use
 }
 
-// Stats returns the counters.
+// Stats returns the current metrics.
 func (l *Log) Stats() Stats {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -40,11 +40,11 @@ func (l *Log) Stats() Stats {
 	return s
 }
 
-// run commits what is appended outside of turns. It ends with Close or the first
-// failure.
+// run is the background committer, for records appended outside a commit batch (see BeginTurn). It
+// exits after Close or the first failure.
 func (l *Log) run() {
 	defer close(l.stopped)
-	defer l.direct.free() // nobody commits once the log has an error
+	defer l.direct.free() // safe, because no commit starts once l.err is set
 	tick := l.c.tick
 	if l.c.Sync == SyncInterval && tick == nil {
 		ticker := time.NewTicker(l.c.SyncInterval)
@@ -59,11 +59,11 @@ func (l *Log) run() {
 			due = true
 		}
 		for more := true; more; {
-			// Those that the last group has let go, and those with a record at hand, go
-			// first: it makes groups larger, and costs nothing when there are none.
+			// Let goroutines that are about to append run first. This makes groups larger and
+			// costs nothing when there are none.
 			runtime.Gosched()
 			select {
-			case <-tick: // also when there is always a group to commit
+			case <-tick: // a busy log must not starve the interval sync
 				due = true
 			default:
 			}
@@ -76,9 +76,12 @@ func (l *Log) run() {
 	}
 }
 
-// commitNext commits one group on the caller's goroutine, and before it syncs what
-// was written if that is due. more reports whether there was one. The error ends the
-// log: others have been told.
+// commitNext commits the next group on the caller's goroutine, after the interval sync if that is
+// due. more reports whether there was a group. An error has already stopped the log.
+//
+// One group is committed at a time, and no timer waits for more records: a lone record commits at
+// once, and the next group grows while this one syncs. Overlapping a write with the previous sync
+// makes groups smaller, and waiting leaves the disk idle. Both lower throughput.
 func (l *Log) commitNext(due bool) (more bool, err error) {
 	l.committing.Lock()
 	defer l.committing.Unlock()
@@ -98,7 +101,7 @@ func (l *Log) commitNext(due bool) (more bool, err error) {
 	}
 	if err != nil {
 		l.stop(err)
-		l.signal() // run ends, whoever failed
+		l.signal() // makes run exit if this is another goroutine
 		if err != ErrClosed && l.c.OnFail != nil {
 			go l.c.OnFail(err)
 		}
@@ -106,13 +109,13 @@ func (l *Log) commitNext(due bool) (more bool, err error) {
 	return g != nil, err
 }
 
-// BeginTurn is for a goroutine that appends for many and commits for all of them:
-// nobody else is woken for what is appended, by whomever, until EndTurn.
+// BeginTurn starts a commit batch (a "turn"), for a goroutine that appends for many requests and
+// then commits them itself. Until EndTurn, no Append on any goroutine wakes the committer.
 func (l *Log) BeginTurn() { l.turns.Add(1) }
 
-// EndTurn returns when everything that was appended before is durable, as
-// Config.Sync defines it. The caller's goroutine commits it if nobody else does. An
-// error is the failure that stopped the log, or ErrClosed.
+// EndTurn ends a commit batch and returns when all records appended so far are durable, as
+// Config.Sync defines it. It commits on the caller's goroutine if needed. An error is the failure
+// that stopped the log, or ErrClosed.
 func (l *Log) EndTurn() error {
 	l.turns.Add(-1)
 	last := l.Last()
@@ -125,7 +128,7 @@ func (l *Log) EndTurn() error {
 	return nil
 }
 
-// take takes the first group off the queue. From here on it does not grow.
+// take dequeues the first group, which then accepts no more records.
 func (l *Log) take() (g *group, closing bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -140,9 +143,9 @@ func (l *Log) take() (g *group, closing bool) {
 	return g, l.closing
 }
 
-// commit makes one group durable and lets its waiters go.
+// commit makes one group durable and releases its waiters.
 func (l *Log) commit(g *group) error {
-	last := g.last() // of the records, which the group gives back below
+	last := g.last() // read now, because g.recs is cleared below
 	if g.roll {
 		if err := l.rotate(g.first); err != nil {
 			return fmt.Errorf("begin a generation at LSN %d: %w", g.first, err)
@@ -172,8 +175,8 @@ func (l *Log) commit(g *group) error {
 	return l.turn(last)
 }
 
-// turn begins another segment if the next group, behind LSN last, belongs there. It
-// does so while the waiters of the last one go.
+// nextSegmentIfFull starts a new segment after LSN last if the current one is full. It runs after
+// the waiters are released, so it does not delay them.
 func (l *Log) turn(last queend.LSN) error {
 	if !l.writer.full() {
 		return nil
@@ -189,10 +192,10 @@ func (l *Log) turn(last queend.LSN) error {
 	return nil
 }
 
-// maxSpare is the largest slice of records kept for the next group, in records.
+// maxFreeRecs is the largest capacity of a record slice that is reused for the next group.
 const maxSpare = 1 << 16
 
-// write appends a group and syncs it when the mode says so.
+// write appends a group, and syncs it in SyncAlways mode.
 func (l *Log) write(g *group) error {
 	before := l.writer.bytes
 	if err := l.writer.append(g.first, l.synced, g.recs); err != nil {
@@ -207,7 +210,7 @@ func (l *Log) write(g *group) error {
 	return nil
 }
 
-// sync syncs what was written, through LSN last.
+// sync syncs the current segment, which ends with LSN last.
 func (l *Log) sync(last queend.LSN) error {
 	start := l.now()
 	if err := l.writer.sync(); err != nil {
@@ -244,7 +247,7 @@ func (l *Log) now() time.Time {
 	return l.c.Now()
 }
 
-// rotate ends the generation being written and begins the next with LSN first.
+// rotate closes the current generation and starts the next at LSN first.
 func (l *Log) rotate(first queend.LSN) error {
 	start := l.now()
 	if err := l.writer.close(); err != nil {
@@ -262,7 +265,7 @@ func (l *Log) rotate(first queend.LSN) error {
 	return nil
 }
 
-// finish ends the log in good order.
+// finish syncs and closes the log and writes the clean-shutdown mark. Success is ErrClosed.
 func (l *Log) finish() error {
 	last := l.Durable()
 	if err := l.writer.close(); err != nil {
@@ -278,8 +281,8 @@ func (l *Log) finish() error {
 	return ErrClosed
 }
 
-// stop lets every waiter go with err. Nothing is committed after it: what is on
-// disk is not known after a failure.
+// stop fails all waiters with err. No commit may follow, because the contents of the disk are
+// unknown after a failure.
 func (l *Log) stop(err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -7,27 +7,26 @@ import (
 	"unsafe"
 )
 
-// direct writes the files of a log past the page cache, one file after the other, each
-// from its beginning. What is synced at once and read only at a start gains nothing from
-// that cache: it pays for finding, filling and writing back pages, and pushes out those of
-// segments. A sync is needed all the same, for the cache of the disk.
+// direct writes log files with O_DIRECT, one file at a time and each from its start. Data that is
+// synced at once and read only at startup gains nothing from the page cache: it pays for
+// allocating, filling and writing back pages, and evicts message data. The price is that startup
+// always reads the log from disk. A sync is still needed to flush the drive's cache.
 //
-// The disk takes whole blocks only. So the block in which the log ends is written again
-// with the next entry, as the page cache would, and is filled up with zeros, which end
-// the log (see group.go).
+// Direct I/O writes whole blocks. The last block is therefore padded with zeros, which end the log
+// (see group.go), and is rewritten with the next entry, as the page cache would do.
 type direct struct {
 	mapped []byte
-	page   []byte // of mapped; begins with what the file has in its last block
+	page   []byte // aligned part of mapped; starts with the file's last, partial block
 }
 
 const (
 	blockBytes = 4 << 10
-	// hugePage is in one piece for the disk. From small pages a write of 100 KiB takes
-	// as long as through the cache.
+	// hugePage is the buffer size. A huge page is physically contiguous; from small pages, a
+	// direct write of 100 KiB is no faster than a buffered one.
 	hugePage = 2 << 20
 )
 
-// newDirect returns nil when the system has no memory for it.
+// newDirect returns nil if the buffer cannot be mapped.
 func newDirect() *direct {
 	mapped, err := syscall.Mmap(-1, 0, 2*hugePage, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_ANON|syscall.MAP_PRIVATE)
 	if err != nil {
@@ -35,19 +34,19 @@ func newDirect() *direct {
 	}
 	skip := -uintptr(unsafe.Pointer(&mapped[0])) % hugePage
 	d := &direct{mapped: mapped, page: mapped[skip:][:hugePage]}
-	_ = syscall.Madvise(d.page, syscall.MADV_HUGEPAGE) // only a wish
+	_ = syscall.Madvise(d.page, syscall.MADV_HUGEPAGE) //nolint:errcheck // only a hint
 	return d
 }
 
-// free gives the memory back. A nil direct has none.
+// free unmaps the buffer. d may be nil.
 func (d *direct) free() {
 	if d != nil {
-		_ = syscall.Munmap(d.mapped) // it is mapped
+		_ = syscall.Munmap(d.mapped) //nolint:errcheck // cannot fail for a valid mapping
 	}
 }
 
-// write puts an entry at byte at of f, where the one before ended, and one zero or more
-// behind it. It returns where these end.
+// write writes entry and at least one zero at byte at of f, which must be the end of the previous
+// entry. It returns the end of the padding.
 func (d *direct) write(f *os.File, entry []byte, at int64) (end int64, err error) {
 	if at == 0 {
 		setFlags(f, syscall.O_DIRECT)
@@ -71,7 +70,7 @@ func (d *direct) write(f *os.File, entry []byte, at int64) (end int64, err error
 	return at + int64(len(blocks)), nil
 }
 
-// writeBlocks goes on through the page cache where the file system wants larger blocks.
+// writeBlocks falls back to buffered I/O if the file system requires larger blocks.
 func writeBlocks(f *os.File, blocks []byte, at int64) error {
 	_, err := f.WriteAt(blocks, at)
 	if errors.Is(err, syscall.EINVAL) {
@@ -81,8 +80,8 @@ func writeBlocks(f *os.File, blocks []byte, at int64) error {
 	return err
 }
 
-// setFlags sets the status flags of a file. A file system that refuses O_DIRECT gets the
-// same bytes through the page cache.
+// setFlags sets a file's status flags. It ignores errors, because a file system without O_DIRECT
+// gets the same bytes through the page cache.
 func setFlags(f *os.File, flags uintptr) {
 	_, _, _ = syscall.Syscall(syscall.SYS_FCNTL, f.Fd(), syscall.F_SETFL, flags)
 }

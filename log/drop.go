@@ -7,18 +7,17 @@ import (
 	"queend"
 )
 
-// DropThrough drops the generations whose every record has an LSN at or below lsn,
-// oldest first, never the one being written. Their files are deleted or become
-// spares. It may run beside everything else. An error leaves the log as usable as
-// before; what was not dropped is dropped by the next call, or, after a failed
-// sync, by the next Open alone.
+// DropThrough drops the generations that hold no LSN above lsn, oldest first, except the current
+// one. Their files are deleted or recycled as spares. It may run concurrently with other methods.
+// After an error the log is still usable and the next call retries, except that a failed sync
+// disables dropping until the next Open.
 func (l *Log) DropThrough(lsn queend.LSN) error {
 	l.dropping.Lock()
 	defer l.dropping.Unlock()
 	if l.dropErr != nil {
 		return l.dropErr
 	}
-	for ; len(l.dropped) > 0; l.dropped = l.dropped[1:] { // left by a call that failed
+	for ; len(l.dropped) > 0; l.dropped = l.dropped[1:] { // left by a failed call
 		if err := l.files.removeAll(l.dropped[0]); err != nil {
 			return fmt.Errorf("log: %w", err)
 		}
@@ -34,7 +33,7 @@ func (l *Log) DropThrough(lsn queend.LSN) error {
 	}
 	for _, g := range old {
 		path := filepath.Join(l.c.Dir, numberName(g.number))
-		// A crash must not leave a part of a generation under its name.
+		// Rename first, so that a crash cannot leave a partly deleted generation in the log.
 		if err := l.files.rename(path, path+droppedSuffix); err != nil {
 			return fmt.Errorf("log: drop generation %d: %w", g.number, err)
 		}
@@ -42,8 +41,8 @@ func (l *Log) DropThrough(lsn queend.LSN) error {
 		l.mu.Lock()
 		l.gens = l.gens[1:]
 		l.mu.Unlock()
-		// The next one must not go before this one has: a log with a hole is
-		// damaged. A sync that is tried again proves nothing about this one.
+		// Sync before dropping the next, or a crash could leave a gap in the log. A failure is
+		// final, because a repeated sync proves nothing about the first.
 		if err := l.files.syncDir(l.c.Dir); err != nil {
 			l.dropErr = fmt.Errorf("log: drop generation %d: %w; the log grows until the next start", g.number, err)
 			return l.dropErr

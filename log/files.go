@@ -9,16 +9,16 @@ import (
 	"path/filepath"
 )
 
-// Permissions: a log holds the messages of everybody.
+// The log contains messages, so only its owner may read it.
 const (
 	dirPerm  = 0o700
 	filePerm = 0o600
 )
 
-// files does every change to the disk, or is asked before it.
+// files performs file operations, with a hook for fault injection.
 type files struct {
-	// hook, when set, is asked before every change and every sync; its error takes
-	// the place of the change. Tests crash and fail the log with it.
+	// hook, if set, runs before each change and sync, and its error replaces the operation. Tests
+	// use it to simulate crashes and failures.
 	hook func(step, path string) error
 }
 
@@ -50,9 +50,8 @@ func (f files) syncOpenDir(d *os.File) error {
 	return nil
 }
 
-// mkdirAll creates dir and what is missing above it, each name synced in its
-// parent before the next is made. The name of dir is synced also when it was
-// there: the process that made it may have died before it could.
+// mkdirAll creates dir and its missing parents, syncing each name before creating the next. It
+// also syncs the name of an existing dir, whose creator may have crashed before doing so.
 func (f files) mkdirAll(dir string) error {
 	if err := f.mkdirMissing(dir); err != nil {
 		return err
@@ -121,8 +120,7 @@ func (f files) truncate(path string, size int64) error {
 	return file.Close()
 }
 
-// replace puts a file with what data holds at path, whole or not at all, synced
-// with its name.
+// replace atomically and durably replaces the file at path with data.
 func (f files) replace(path string, data io.Reader) error {
 	tmp := path + ".tmp"
 	if err := f.write(tmp, data); err != nil {

@@ -14,29 +14,28 @@ import (
 	"queend"
 )
 
-// A generation is a row of segments in a directory of its own, named by a number
-// that grows by one. It comes under that name whole: with its first entry
-// and the copies that boot makes synced (see createGeneration). From the LSN it
-// begins with, it stands in for every generation before it; what they hold from
-// there on was copied into it or was never promised to anybody.
+// A generation is a numbered directory of segments, and the unit in which the log is dropped. Open
+// and Roll start a new one. It gets its final name only after its first entry and any copied
+// groups are synced (see createGeneration). From its first LSN on it supersedes all earlier
+// generations: their records from there on were either copied into it or never reported durable.
 type generation struct {
 	number   uint64
 	path     string
-	segments []segment // by index
-	bad      error     // what is wrong with the first entry; then the rest is 0
+	segments []segment // sorted by index
+	bad      error     // why the first entry is invalid; the fields below are then 0
 	first    queend.LSN
-	durable  queend.LSN // when the generation was made; at least first-1
+	durable  queend.LSN // the durable LSN at its creation; at least first-1
 	salt     uint64
 }
 
-// segment is one file, named by the index of its first entry in the generation.
+// segment is one log file, named by the index of its first entry in the generation.
 type segment struct {
 	index uint64
 	path  string
 	size  int64 // bytes
 }
 
-// size is the bytes of all segments.
+// size returns the total size of the segments.
 func (g *generation) size() int64 {
 	var n int64
 	for _, s := range g.segments {
@@ -45,8 +44,7 @@ func (g *generation) size() int64 {
 	return n
 }
 
-// Suffixes of what is not part of the log: a generation not finished, and one that
-// was dropped. Open removes both.
+// Suffixes of unfinished and dropped generations. They are not part of the log; Open removes them.
 const (
 	tmpSuffix     = ".tmp"
 	droppedSuffix = ".dropped"
@@ -63,8 +61,8 @@ func parseNumber(name string) (uint64, bool) {
 	return n, err == nil && n > 0
 }
 
-// readGenerations lists the generations in dir by number and reads how each
-// begins. A directory that does not exist holds none.
+// readGenerations lists the generations in dir by number and reads their first entries. A missing
+// directory has none.
 func readGenerations(dir string) ([]*generation, error) {
 	names, err := os.ReadDir(dir)
 	if errors.Is(err, os.ErrNotExist) {
@@ -117,8 +115,8 @@ func readSegments(dir string) ([]segment, error) {
 // startEntry is the length of a generation's first entry, in bytes.
 const startEntry = 1 + headerBytes
 
-// readStart reads the first entry. What is wrong with it goes to g.bad; the
-// error is for a file that cannot be read and for a version nobody knows.
+// readStart reads the first entry and sets g.bad if it is invalid. It returns an error only for an
+// I/O failure or an unknown version.
 func (g *generation) readStart() error {
 	if len(g.segments) == 0 || g.segments[0].index != 1 {
 		g.bad = errors.New("generation has no first segment")
@@ -156,8 +154,8 @@ func (g *generation) readStart() error {
 	return nil
 }
 
-// hollow reports whether a generation whose first entry is bad has no valid group
-// at all, not even one of another generation: then it is nothing but garbage.
+// hollow reports whether a generation with an invalid first entry holds no valid group at all,
+// even of another generation, and is therefore garbage.
 func (g *generation) hollow() (bool, error) {
 	anyones := *g
 	anyones.number = 0

@@ -11,14 +11,13 @@ import (
 	"queend"
 )
 
-// A segment is a file of entries. An entry is a commit group with its length in
-// front:
+// A segment is a sequence of entries. An entry is a length-prefixed commit group:
 //
 //	| length uvarint | group |
 //
-// A zero byte in the place of an entry ends the log: what stands behind it was
-// there before the file was made a part of the log (see spares.go), or fills its
-// block (see direct.go). A file may also just end, and must if another one follows.
+// A zero byte in place of an entry ends the log. The bytes after it are old contents of a reused
+// file (see spares.go) or block padding (see direct.go). A file may also end right after an entry,
+// and must if another file of its generation follows.
 //
 // A commit group, little endian:
 //
@@ -29,28 +28,25 @@ import (
 //
 //	record:  | length uvarint | bytes |
 //
-// crc is CRC-32C of all that follows it, to the end of the entry. version is
-// under the checksum, so a version nobody knows is told from a flipped bit.
-// count counts records, size counts the bytes of all of them. first is the LSN
-// of the first record; the others follow without gaps. durable is the highest
-// LSN known to be synced when the group was written, in every sync mode.
+// crc is the CRC-32C of the rest of the entry. It covers version, so an unknown version can be
+// told from a flipped bit. count is the number of records and size their total bytes. first is the
+// LSN of the first record; the others are consecutive. durable is the highest LSN known to be
+// synced when the group was written, in every sync mode.
 //
-// generation and salt repeat what the generation began with. salt is random: a
-// message that happens to be a copy of a log cannot pass for a group when the
-// scan looks for groups behind a bad spot.
+// generation and salt are the same throughout a generation. salt is random, so a payload that
+// contains a copy of a log cannot pass for a group when recovery searches past invalid bytes.
 //
-// A group without records is written once, as the first entry of a generation.
-// There, first is the LSN of the first record the generation will hold.
+// Only the first entry of a generation has no records. Its first is the generation's first LSN.
 const (
 	magic       = "\xb7qlg"
 	version     = 1
 	headerBytes = 52
 )
 
-// MaxRecord is the largest record that Append takes, in bytes.
+// MaxRecord is the largest record that Append accepts, in bytes.
 const MaxRecord = 256 << 20
 
-// maxLSN keeps sums of an LSN and a count from running over.
+// maxLSN keeps the sum of an LSN and a count from overflowing.
 const maxLSN = queend.LSN(1) << 62
 
 // recordOverhead is the most that the framing adds to one record, in bytes.
@@ -58,7 +54,7 @@ const recordOverhead = binary.MaxVarintLen32
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// ErrVersion says that a newer program wrote the log. Nothing is damaged.
+// ErrVersion means that a newer program wrote the log. It does not indicate damage.
 var ErrVersion = errors.New("log version not known to this program")
 
 // header is the fixed part of a group.
@@ -74,20 +70,19 @@ type header struct {
 // last is the LSN of the group's last record; first-1 when it has none.
 func (h header) last() queend.LSN { return h.first + queend.LSN(h.count) - 1 }
 
-// Group is one commit group as it was found on disk.
+// Group is a commit group read from disk: records that were written together under one checksum.
 type Group struct {
 	Generation  uint64
 	File        string     // the segment file
-	Offset      int64      // where its entry begins in File, in bytes
-	First, Last queend.LSN // of its records
-	Durable     queend.LSN // what was synced when it was written
+	Offset      int64      // byte position of its entry in File
+	First, Last queend.LSN // LSNs of its records
+	Durable     queend.LSN // the highest LSN synced when it was written
 
 	length int64 // bytes from Offset to the end of the entry
 	body   []byte
 }
 
-// Records yields the records in order. The slices belong to the scan: they are
-// valid until visit returns.
+// Records yields the records in order. The slices are valid only until the scan's visit returns.
 func (g Group) Records() iter.Seq2[queend.LSN, []byte] {
 	return func(yield func(queend.LSN, []byte) bool) {
 		body := g.body
@@ -111,8 +106,7 @@ func groupSize(recs [][]byte) int {
 	return n
 }
 
-// appendGroup appends the group of recs to dst. count and size are taken from
-// recs; the rest of h is written as it is.
+// appendGroup appends the group of recs to dst. It ignores h.count and h.size.
 func appendGroup(dst []byte, h header, recs [][]byte) []byte {
 	start := len(dst)
 	dst = append(dst, magic...)
@@ -132,8 +126,7 @@ func appendGroup(dst []byte, h header, recs [][]byte) []byte {
 	return dst
 }
 
-// readHeader reads the fixed part without verifying it. data holds at least
-// headerBytes.
+// readHeader decodes a header without verifying it. data must hold at least headerBytes.
 func readHeader(data []byte) header {
 	return header{
 		count:      binary.LittleEndian.Uint32(data[12:]),
@@ -145,10 +138,9 @@ func readHeader(data []byte) header {
 	}
 }
 
-// decodeGroup verifies one group, down to the length of every record, and returns
-// its header and the bytes of its records, which are part of it. It allocates
-// nothing that depends on the bytes. An error other than ErrVersion
-// says what is wrong with the bytes.
+// decodeGroup verifies a group, including every record length, and returns its header and its
+// records, which alias group. No allocation depends on the input. Any error other than ErrVersion
+// means that the bytes are invalid.
 func decodeGroup(group []byte) (header, []byte, error) {
 	switch {
 	case len(group) < headerBytes:
@@ -186,8 +178,7 @@ func appendEntry(dst []byte, h header, recs [][]byte) []byte {
 	return appendGroup(binary.AppendUvarint(dst, uint64(groupSize(recs))), h, recs)
 }
 
-// frameEntry returns the group of the first entry in data and how far the entry
-// reaches.
+// frameEntry returns the group in the first entry of data, and the end of that entry.
 func frameEntry(data []byte) (group []byte, end int, err error) {
 	n, used := binary.Uvarint(data)
 	if used <= 0 {
@@ -200,8 +191,8 @@ func frameEntry(data []byte) (group []byte, end int, err error) {
 	return data[used:end], end, nil
 }
 
-// findGroup returns the place of the first whole and valid group in data[from:]
-// that has this generation and salt, -1 when there is none. 0 stands for any.
+// findGroup returns the index in data of the first valid group at or after from that has this
+// generation and salt, or -1. A generation or salt of 0 matches any.
 func findGroup(data []byte, from int, generation, salt uint64) int {
 	for {
 		i := bytes.Index(data[from:], []byte(magic))

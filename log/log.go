@@ -1,9 +1,20 @@
-// Package log makes records durable: bytes in, an LSN out, and word when the disk
-// has them. It knows nothing about what a record means.
+// Package log is a write-ahead log with group commit. [Log.Append] assigns an opaque record a log
+// sequence number (LSN), [Log.Wait] blocks until it is durable, and [Open] replays the records and
+// repairs a torn tail.
 //
-// Records that wait together are written as one group, with one sync, over the
-// bytes of files that are there already. See group.go for the format, spares.go for
-// these files, and boot.go for what happens after a crash.
+// Records that are queued together form a commit group, which is written and synced at once.
+// Groups are stored in files called segments (unrelated to package segment), and segments in
+// directories called generations, which [Log.DropThrough] removes whole.
+//
+// The package writes its own files instead of using a library such as tidwall/wal, which can only
+// append. Syncing a file that has grown also waits for block allocation and the new size, whereas
+// overwriting a preallocated file (a "spare") syncs only the data. That library also has no
+// checksums and no repair. To compare the two on your disk, run:
+//
+//	go test ./log -run '^$' -bench Commit
+//
+// See group.go for the format, spares.go for file reuse, direct.go for direct I/O, and boot.go for
+// crash recovery.
 package log
 
 import (
@@ -23,47 +34,45 @@ import (
 // SyncMode says when a record counts as durable.
 type SyncMode uint8
 
-// The zero value is the safe one.
+// The zero value is the safest mode.
 const (
-	SyncAlways   SyncMode = iota // when it was synced
-	SyncInterval                 // when it was written; synced every Config.SyncInterval
-	SyncNever                    // when it was written; synced when a segment is full, at Roll and at Close
+	SyncAlways   SyncMode = iota // once synced
+	SyncInterval                 // once written; synced every Config.SyncInterval
+	SyncNever                    // once written; synced when a segment is full, at Roll and at Close
 )
 
-// Config tells Open how to work. Dir and Quarantine are required.
+// Config configures a log. Dir and Quarantine are required.
 type Config struct {
 	Dir          string // holds the generations; created when missing
-	SegmentBytes int    // a file is finished when it has this many; 0: 4 MiB, at most 256 MiB
-	GroupBytes   int    // the largest commit group, of more than one record; 0: 4 MiB, at most 256 MiB
-	SparesAhead  int    // files that are made before they are needed; 0: none, and none are used again
+	SegmentBytes int    // size at which a file is full; default 4 MiB, at most 256 MiB
+	GroupBytes   int    // size limit of a group of several records; default 4 MiB, at most 256 MiB
+	SparesAhead  int    // files to preallocate; 0 also disables the reuse of files
 	Sync         SyncMode
-	SyncInterval time.Duration // for SyncInterval; must be positive then
+	SyncInterval time.Duration // must be positive in SyncInterval mode
 
-	// Proven is an LSN that something else says was durable. A log that ends
-	// before it is damaged.
+	// Proven is an LSN that the caller knows was durable. A log that ends before it is damaged.
 	Proven queend.LSN
 
-	// Quarantine is the directory where bytes cut from the tail are kept. It is
-	// created when needed.
+	// Quarantine is the directory that receives a torn tail. It is created when needed.
 	Quarantine string
 
-	// Check is called when every record was replayed and before anything changes
-	// on disk: its error makes Open refuse. nil: nothing to check.
+	// Check, if set, is called after replay and before anything changes on disk. If it returns an
+	// error, Open fails.
 	Check func() error
 
-	// OnFail is called once, on a goroutine of the log, when a write or a sync
-	// failed. The process must stop then: memory is ahead of the disk.
+	// OnFail is called once, on its own goroutine, when a write or sync fails. The process must
+	// then stop, because memory is ahead of the disk.
 	OnFail func(error)
 
-	// OnSpare is told the outcome of each attempt to make a spare ahead, on a
-	// goroutine of the log. The log works without spares, only more slowly.
+	// OnSpare is called on a background goroutine with the result of each round of preallocation.
+	// The log works without spares, only more slowly.
 	OnSpare func(error)
 
 	// Now is the clock for the times in Stats, which stay 0 without it.
 	Now func() time.Time
 
 	hook func(step, path string) error // see files
-	tick <-chan time.Time              // in the place of a ticker of SyncInterval
+	tick <-chan time.Time              // replaces the SyncInterval ticker in tests
 }
 
 const (
@@ -71,7 +80,7 @@ const (
 	maxBytes     = 256 << 20
 )
 
-// complete checks c and fills in what was left at 0.
+// complete validates c and fills in the defaults.
 func (c *Config) complete() error {
 	if c.Dir == "" || c.Quarantine == "" {
 		return errors.New("directory and quarantine directory are required")
@@ -87,7 +96,7 @@ func (c *Config) complete() error {
 	if c.Sync > SyncNever || c.Sync == SyncInterval && c.SyncInterval <= 0 {
 		return fmt.Errorf("sync mode %d with interval %v", c.Sync, c.SyncInterval)
 	}
-	// What is reported does not depend on the working directory.
+	// Reported paths must not depend on the working directory.
 	var err error
 	if c.Dir, err = filepath.Abs(c.Dir); err == nil {
 		c.Quarantine, err = filepath.Abs(c.Quarantine)
@@ -98,68 +107,68 @@ func (c *Config) complete() error {
 // ErrClosed is returned by Wait for a record appended after Close began.
 var ErrClosed = errors.New("log closed")
 
-// Log is an open log. Its methods may be called from any goroutine.
+// Log is an open write-ahead log. It is safe for concurrent use. Appended records queue in memory
+// and become durable in LSN order. The first failed write or sync stops the log permanently.
 //
 // Invariant: synced <= durable <= last.
 type Log struct {
 	c       Config
 	files   files
 	spares  spares
-	direct  *direct        // of every writer; nil unless each group is synced
-	filling sync.WaitGroup // fill of spares
-	stopped chan struct{}  // closed when the committer has ended
-	wake    chan struct{}  // holds a value when the committer has something to look at
+	direct  *direct        // shared by successive writers; nil except in SyncAlways mode
+	filling sync.WaitGroup // the goroutine that preallocates spares
+	stopped chan struct{}  // closed when the committer exits
+	wake    chan struct{}  // wakes the committer
 
-	durable atomic.Uint64 // the LSN through which waiters have been let go
-	turns   atomic.Int32  // goroutines that will commit what is appended now
+	durable atomic.Uint64 // the highest LSN whose waiters have been released
+	turns   atomic.Int32  // open commit batches (see BeginTurn)
 
 	mu      sync.Mutex
 	last    queend.LSN
-	taken   *group   // being committed; nil: none
-	queue   []*group // after taken, in order; records are added to the last one
-	spare   [][]byte // an empty slice for the records of the next group
+	taken   *group   // the group being committed, or nil
+	queue   []*group // groups after taken; new records join the last
+	spare   [][]byte // an empty slice for the next group to reuse
 	closing bool
-	err     error  // the failure, or ErrClosed: nothing is committed any more
-	gens    []kept // on disk, oldest first; the last one is being written
+	err     error  // the failure or ErrClosed; once set, nothing is committed
+	gens    []kept // oldest first; the last is being written
 	stats   Stats
 
 	dropping sync.Mutex // held by DropThrough, taken before mu
-	dropErr  error      // the failed sync after which nothing is dropped, under dropping
-	dropped  []string   // renamed generations that are still to be deleted, under dropping
+	dropErr  error      // the failed sync that disabled dropping; under dropping
+	dropped  []string   // renamed generations awaiting deletion; under dropping
 
-	committing sync.Mutex // held by whoever commits, taken before mu
+	committing sync.Mutex // held during a commit, taken before mu
 	writer     *writer    // under committing
-	synced     queend.LSN // what a sync has covered; under committing
+	synced     queend.LSN // the highest synced LSN; under committing
 }
 
-// kept is a generation on disk.
+// generationInfo summarizes a generation on disk.
 type kept struct {
 	number uint64
 	first  queend.LSN
 	bytes  int64
 }
 
-// group is what is committed at once. The last one of the queue still grows.
+// group is a commit group in memory. Only the last one in the queue accepts records.
 type group struct {
 	first queend.LSN
 	recs  [][]byte
-	bytes int           // of recs, framed
-	roll  bool          // a new generation begins before it
-	done  chan struct{} // closed when it is committed, and when it never will be
+	bytes int           // size of recs with their framing
+	roll  bool          // start a new generation before this group
+	done  chan struct{} // closed when it is committed or the log stops
 }
 
 func (g *group) last() queend.LSN { return g.first + queend.LSN(len(g.recs)) - 1 }
 
-// Open reads the log in c.Dir and returns it ready to append. Records with an LSN
-// above after go to replay in order; each slice is replay's to keep.
+// Open recovers the log in c.Dir and returns it ready for appending. It passes the records with an
+// LSN above after to replay, in order. replay may keep the slices.
 //
-// A bad place in the log is its tail when nothing says that the bytes were ever
-// durable: it is cut there and the bytes are kept in c.Quarantine. Otherwise the
-// error wraps ErrDamaged, names the place, and nothing has been changed. What was
-// replayed before an error is to be thrown away.
+// Invalid bytes that nothing proves durable are a torn tail, which Open moves to c.Quarantine. For
+// any other invalid bytes it changes nothing and returns an error that wraps ErrDamaged and gives
+// the position. After an error, the caller must discard the replayed records.
 //
-// What nothing proves to be durable is written again and synced before Open
-// returns: all that was replayed stays.
+// Records not proven durable are rewritten and synced, so every replayed record is durable when
+// Open returns.
 func Open(c Config, after queend.LSN, replay func(lsn queend.LSN, rec []byte) error) (*Log, Recovery, error) {
 	if err := c.complete(); err != nil {
 		return nil, Recovery{}, fmt.Errorf("log: %w", err)
@@ -218,11 +227,10 @@ func open(c Config, after queend.LSN, replay func(queend.LSN, []byte) error) (*L
 	return l, b.rec, nil
 }
 
-// Append queues one record and returns its LSN, one more than the last. It never
-// waits for the disk. rec belongs to the log and its readers: nobody may change it
-// any more. The queue has no bound of its own: whoever appends reserves the bytes
-// before. After a failure, and after Close, the record is dropped; Wait says so.
-// A record larger than MaxRecord is a bug.
+// Append queues a record and returns its LSN without waiting for the disk. rec must not be
+// modified afterwards. The queue is unbounded, so the caller must apply backpressure. After a
+// failure or Close the record is dropped, and Wait returns the error. Append panics if rec is
+// larger than MaxRecord.
 func (l *Log) Append(rec []byte) queend.LSN {
 	if len(rec) > MaxRecord {
 		panic(fmt.Sprintf("log: record of %d bytes, at most %d", len(rec), MaxRecord))
@@ -239,15 +247,14 @@ func (l *Log) Append(rec []byte) queend.LSN {
 	g.recs = append(g.recs, rec)
 	g.bytes += size
 	l.mu.Unlock()
-	// Whoever is in a turn looks at the queue after it has left turns.
+	// EndTurn decrements turns before it reads the queue, so it cannot miss this record.
 	if l.turns.Load() == 0 {
 		l.signal()
 	}
 	return lsn
 }
 
-// room returns the group that a record of size bytes goes to, the one with LSN
-// last. mu is held.
+// groupFor returns the group for the newest record, which has size bytes. The caller holds mu.
 func (l *Log) room(size int) *group {
 	if n := len(l.queue); n > 0 {
 		if g := l.queue[n-1]; len(g.recs) == 0 || g.bytes+size <= l.c.GroupBytes {
@@ -257,7 +264,7 @@ func (l *Log) room(size int) *group {
 	return l.push(&group{first: l.last})
 }
 
-// push puts a new group at the end of the queue. mu is held.
+// push appends a new group to the queue. The caller holds mu.
 func (l *Log) push(g *group) *group {
 	g.done = make(chan struct{})
 	g.recs, l.spare = l.spare, nil
@@ -265,7 +272,7 @@ func (l *Log) push(g *group) *group {
 	return g
 }
 
-// signal makes run look, now or when it has done what it does.
+// signal wakes the committer without blocking.
 func (l *Log) signal() {
 	select {
 	case l.wake <- struct{}{}:
@@ -280,13 +287,11 @@ func (l *Log) Last() queend.LSN {
 	return l.last
 }
 
-// Durable returns the LSN through which records are durable, as Config.Sync
-// defines it.
+// Durable returns the highest durable LSN, as Config.Sync defines it.
 func (l *Log) Durable() queend.LSN { return queend.LSN(l.durable.Load()) }
 
-// Wait returns nil when the records through lsn, which must have been appended,
-// are durable. Otherwise it returns the failure that stopped the log, ErrClosed,
-// or ctx's error.
+// Wait blocks until the records through lsn, which must have been appended, are durable. An error
+// is the failure that stopped the log, ErrClosed, or ctx's error.
 func (l *Log) Wait(ctx context.Context, lsn queend.LSN) error {
 	if lsn <= l.Durable() {
 		return nil
@@ -308,8 +313,7 @@ func (l *Log) Wait(ctx context.Context, lsn queend.LSN) error {
 	return l.err
 }
 
-// committed returns the channel of the group that holds lsn. Without a channel,
-// the error is the answer.
+// committed returns the done channel of the group that holds lsn, or nil and the result for Wait.
 func (l *Log) committed(lsn queend.LSN) (<-chan struct{}, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -337,15 +341,15 @@ func (l *Log) committed(lsn queend.LSN) (<-chan struct{}, error) {
 	return nil, fmt.Errorf("log: wait for LSN %d, the last one is %d", lsn, l.last)
 }
 
-// Err returns what stopped the log, nil while records can be committed.
+// Err returns the error that stopped the log, or nil while it runs.
 func (l *Log) Err() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.err
 }
 
-// Roll begins a new generation behind the last record appended. It does not wait
-// for it. Without a record in the newest generation it does nothing.
+// Roll asynchronously starts a new generation after the last appended record. It does nothing if
+// the newest generation is empty.
 func (l *Log) Roll() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -365,9 +369,8 @@ func (l *Log) Roll() {
 	l.signal()
 }
 
-// Close commits what is queued, syncs it in every mode, and leaves a mark that the
-// log was closed. It returns the failure if there was one, also in an earlier
-// commit.
+// Close commits the queued records, syncs them in every mode, and writes the clean-shutdown mark.
+// It also returns the failure of an earlier commit.
 func (l *Log) Close() error {
 	l.mu.Lock()
 	l.closing = true

@@ -18,9 +18,8 @@ import (
 //	0       4         8         9       12         20
 //	| magic | crc u32 | version | 0 0 0 | last u64 |
 //
-// crc is CRC-32C of all that follows it. last is the LSN of the last record when
-// the log was closed: all up to it was synced. What it says stays true for ever,
-// so a mark left over by a crash does no harm.
+// crc is the CRC-32C of the rest. last is the last LSN at Close, when all records were synced.
+// That remains true, so a stale mark left by a crash is harmless.
 const (
 	markName    = "clean"
 	markMagic   = "\xb7qcl"
@@ -28,7 +27,7 @@ const (
 	markBytes   = 20
 )
 
-// writeMark says in dir that the log was closed with last as its last record.
+// writeMark durably writes the clean-shutdown mark in dir.
 func writeMark(f files, dir string, last queend.LSN) error {
 	data := append(make([]byte, 0, markBytes), markMagic...)
 	data = append(data, 0, 0, 0, 0, markVersion, 0, 0, 0)
@@ -40,8 +39,7 @@ func writeMark(f files, dir string, last queend.LSN) error {
 	return nil
 }
 
-// readMark returns what the mark in dir says. Without a mark, or with one that
-// does not verify, clean is false: it proves nothing then.
+// readMark reads the mark in dir. clean is false if the mark is missing or invalid.
 func readMark(dir string) (last queend.LSN, clean bool, err error) {
 	path := filepath.Join(dir, markName)
 	info, err := os.Stat(path)
@@ -65,8 +63,8 @@ func readMark(dir string) (last queend.LSN, clean bool, err error) {
 	return last, clean, nil
 }
 
-// ParseMark reads the bytes of a clean-shutdown mark: the LSN of the last record
-// when the log was closed. ok is false when they are none.
+// ParseMark decodes a clean-shutdown mark and returns the log's last LSN at Close. ok is false if
+// data is not a valid mark.
 func ParseMark(data []byte) (last queend.LSN, ok bool, err error) {
 	if len(data) != markBytes || string(data[:4]) != markMagic ||
 		crc32.Checksum(data[8:], castagnoli) != binary.LittleEndian.Uint32(data[4:]) {
@@ -78,7 +76,7 @@ func ParseMark(data []byte) (last queend.LSN, ok bool, err error) {
 	return queend.LSN(binary.LittleEndian.Uint64(data[12:])), true, nil
 }
 
-// removeMark takes the mark away for good, before the log changes again.
+// removeMark durably removes the mark before new records are appended.
 func removeMark(f files, dir string) error {
 	path := filepath.Join(dir, markName)
 	if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {

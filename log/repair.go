@@ -7,12 +7,10 @@ import (
 	"path/filepath"
 )
 
-// path is the path of a name in the log's directory.
 func (b *boot) path(name string) string { return filepath.Join(b.c.Dir, name) }
 
-// cut takes the tail off: what stands from cutFrom on in its generation, and the
-// generations that hold no valid group. The bytes are kept in the quarantine
-// directory, synced, before they go from the log.
+// cut removes the torn tail: everything from cutFrom on, and the generations without a valid
+// group. The bytes are first copied to quarantine and synced.
 func (b *boot) cut() error {
 	for _, g := range b.chain.hollow {
 		if err := b.cutSegments(g, 0, 0); err != nil {
@@ -36,8 +34,8 @@ func (b *boot) cut() error {
 	return nil
 }
 
-// cutSegments cuts segment from of g at offset, and all of the later ones. It
-// begins with the last: a crash in between leaves the same tail, only shorter.
+// cutSegments cuts g from byte offset of segment number from to its end. It works backwards, so a
+// crash leaves a shorter part of the same tail.
 func (b *boot) cutSegments(g *generation, from int, offset int64) error {
 	for i := len(g.segments) - 1; i >= from; i-- {
 		at := int64(0)
@@ -51,9 +49,8 @@ func (b *boot) cutSegments(g *generation, from int, offset int64) error {
 	return nil
 }
 
-// cutSegment cuts one file at offset and removes it when nothing is left. The
-// name it is kept under says where the bytes were, so a repair that a crash ended
-// does the same again.
+// cutSegment truncates a file at offset, or removes it if offset is 0. The quarantine file is
+// named after the position, so a repair that a crash interrupted can be repeated.
 func (b *boot) cutSegment(g *generation, s segment, offset int64) error {
 	if n := s.size - offset; n > 0 {
 		name := filepath.Join(b.c.Quarantine, fmt.Sprintf("log-%d-%d-%d", g.number, s.index, offset))
@@ -61,7 +58,7 @@ func (b *boot) cutSegment(g *generation, s segment, offset int64) error {
 			return fmt.Errorf("set aside %s from byte %d: %w", s.path, offset, err)
 		}
 		b.rec.Cut += n
-		b.rec.CutFile = name // the last one kept is the first in the log
+		b.rec.CutFile = name // cutting goes backwards, so the earliest part is set last
 	}
 	if offset > 0 {
 		return b.files.truncate(s.path, offset)
@@ -69,7 +66,7 @@ func (b *boot) cutSegment(g *generation, s segment, offset int64) error {
 	return b.files.removeAll(s.path)
 }
 
-// keep copies path from offset on to a new file, synced with its name.
+// keep durably copies path, from offset on, to a new file.
 func (b *boot) keep(path string, offset int64, to string) error {
 	if err := b.files.mkdirAll(b.c.Quarantine); err != nil {
 		return err

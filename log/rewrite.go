@@ -9,17 +9,14 @@ import (
 	"queend"
 )
 
-// Span is a row of records in the log: First to Last, which is First-1 when it
-// is empty.
+// Span is an inclusive range of LSNs. It is empty if Last is First-1.
 type Span struct{ First, Last queend.LSN }
 
-// Rewrite makes a log of the records keep, all of which the log in c.Dir must
-// have, and of the records in more, which follow them. It writes and syncs them
-// as a new generation; only then everything else in c.Dir goes to c.Quarantine,
-// as it is. Whoever calls it knows that the rest may go: this is for repairs.
+// Rewrite replaces the log in c.Dir with its records in keep, which must all exist, followed by
+// the records in more. It syncs them as a new generation and then moves the old generations
+// unchanged to c.Quarantine. It discards records and is meant for repair tools.
 //
-// After a crash the log is the old one, or refused as damaged until Rewrite is
-// called again.
+// After a crash, the log is either the old one or is rejected as damaged until Rewrite runs again.
 func Rewrite(c Config, keep Span, more [][]byte) error {
 	if err := c.complete(); err != nil {
 		return fmt.Errorf("log: %w", err)
@@ -53,9 +50,8 @@ func Rewrite(c Config, keep Span, more [][]byte) error {
 	return l.setAside(old)
 }
 
-// Copy makes a log of the records keep in the new directory to. It may be called
-// while the log in dir is written, for records that are synced, as long as nothing
-// is dropped from it.
+// Copy writes the records in keep as a new log in the directory to. The log in dir may be in use,
+// provided that these records are synced and nothing is dropped meanwhile.
 func Copy(dir string, keep Span, to string) error {
 	c := Config{Dir: to, Quarantine: to}
 	if err := c.complete(); err != nil {
@@ -74,7 +70,7 @@ func Copy(dir string, keep Span, to string) error {
 	return w.close()
 }
 
-// copySpan writes the records of keep, as dir has them, and more behind them.
+// copySpan writes the records in keep from the log in dir, followed by more.
 func copySpan(w *writer, dir string, keep Span, more [][]byte) error {
 	next := keep.First
 	_, err := Scan(dir, func(g Group) error {
@@ -102,8 +98,8 @@ func copySpan(w *writer, dir string, keep Span, more [][]byte) error {
 	return w.copy(next, next-1, more)
 }
 
-// setAside moves generations and the mark to the quarantine directory, the
-// oldest first: what is left then begins too late, and is refused.
+// setAside moves the mark and the old generations to quarantine. It goes oldest first, so that a
+// crash leaves a log without its start, which Open rejects.
 func (l *Log) setAside(old []*generation) error {
 	if err := l.files.mkdirAll(l.c.Quarantine); err != nil {
 		return err
@@ -123,7 +119,7 @@ func (l *Log) setAside(old []*generation) error {
 	return l.files.syncDir(l.c.Dir)
 }
 
-// moveAway moves one of them, to a name not taken there.
+// moveAway moves path, if it exists, to an unused name in quarantine.
 func (l *Log) moveAway(path string) error {
 	if _, err := os.Lstat(path); errors.Is(err, os.ErrNotExist) {
 		return nil

@@ -7,31 +7,30 @@ import (
 	"queend"
 )
 
-// Report is what Scan found.
+// Report is the result of Scan.
 type Report struct {
-	First, Last queend.LSN // of the records in the log; First is Last+1 when there are none
+	First, Last queend.LSN // range of the log; First is Last+1 if it is empty
 	Generations int
 	Groups      int
 	Records     int64
-	Bytes       int64      // of all segment files
-	Clean       bool       // the log was closed
-	Proven      queend.LSN // the highest LSN that something says was durable
-	Damages     []*Damage  // Open would refuse, by place
-	Tail        []*Damage  // Open would cut here: nothing says these bytes were durable
+	Bytes       int64      // size of all segments
+	Clean       bool       // the log was closed cleanly
+	Proven      queend.LSN // the highest LSN proven durable
+	Damages     []*Damage  // damage that makes Open fail, in log order
+	Tail        []*Damage  // the torn tail that Open would cut off
 }
 
-// Scan verifies every generation in dir and changes nothing. Each group goes to
-// visit in order, also those behind damage; an error of visit ends the scan. What
-// a later generation stands in for is left out, as in Open.
+// Scan verifies the log in dir without changing it. It passes each group to visit in order,
+// including those after damage, and stops if visit returns an error. Like Open, it skips
+// superseded records.
 //
-// A directory that does not exist is an empty log. In a log that is being written
-// the newest group may look torn.
+// A missing directory is an empty log. If the log is in use, its newest group may look torn.
 func Scan(dir string, visit func(Group) error) (Report, error) {
 	return ScanProven(dir, 0, visit)
 }
 
-// ScanProven is Scan for who knows that the log was durable through an LSN: what
-// is missing up to there is damage, not a tail.
+// ScanProven is Scan for a caller that knows the log was durable through proven. Records missing
+// up to that LSN are damage, not a torn tail.
 func ScanProven(dir string, proven queend.LSN, visit func(Group) error) (Report, error) {
 	var r Report
 	c, err := readChain(dir)
@@ -59,8 +58,8 @@ func ScanProven(dir string, proven queend.LSN, visit func(Group) error) (Report,
 	return r, nil
 }
 
-// judge puts a bad spot where it belongs. Whatever follows damage is damage; at
-// the tail the scan ends, as the log does.
+// judge classifies invalid bytes as damage or as a torn tail (see boot). A torn tail ends the
+// scan.
 func (r *Report) judge(d *Damage, w *walker, proven queend.LSN, certain bool) error {
 	certain = certain || d.certain || w.expect == 0 || proven >= w.expect
 	if !certain {
@@ -79,7 +78,7 @@ func (r *Report) judge(d *Damage, w *walker, proven queend.LSN, certain bool) er
 	return nil
 }
 
-// end judges the end of the log.
+// end sets the report's LSN range and checks that the log reaches proven.
 func (r *Report) end(c *chain, next, proven queend.LSN, dir string) {
 	for _, g := range c.hollow {
 		r.Bytes += g.size()

@@ -7,11 +7,9 @@ import (
 	"path/filepath"
 )
 
-// ScanFile reads one segment file of a log, wherever it lies, also one that was
-// cut off and set aside. Each group goes to visit, each place that does not read
-// on to damaged, in their order; both may end the scan with an error. Whether the
-// file joins its neighbours only Scan can tell. A file without any group has one
-// damage, at its first byte.
+// ScanFile reads a single log file, which may be a quarantined fragment. It calls visit for each
+// group and damaged for each invalid region, in file order, and stops if either returns an error.
+// Only Scan checks continuity between files. A file without a group is damaged at byte 0.
 func ScanFile(path string, visit func(Group) error, damaged func(*Damage) error) error {
 	data, err := os.ReadFile(path)
 	if err != nil {

@@ -10,43 +10,40 @@ import (
 	"time"
 )
 
-// A spare is a file that can become a segment: it has the size of one, and the
-// disk has all its blocks. Writing over them takes half the time of letting a file
-// grow, and a third of the processor, since nothing but the bytes themselves has to
-// get to the disk (BenchmarkCommit compares).
+// spares is the pool of preallocated log files. A spare has the size of a segment and all its
+// blocks on disk, so a commit that overwrites it syncs no metadata. That takes much less time and
+// CPU than growing a file (see BenchmarkCommit).
 //
-// Spares are the segments of dropped generations, and a few that are filled with
-// zeros before they are needed. The first byte is zero, which ends the log there
-// (see group.go). A name in their directory means nothing after a restart, since a
-// power cut may bring it back for a file that has another one too: Open removes
-// them all.
+// Spares are recycled segments of dropped generations, plus a few zero-filled files. A spare
+// starts with a zero byte, which ends the log (see group.go), and every write puts another after
+// its entry, so the old contents are never replayed. Open deletes all spares, because a power cut
+// can restore a spare's name for a file that is also part of the log.
 type spares struct {
 	files *files
 	dir   string
-	size  int64 // bytes of each
-	ahead int   // how many are there before they are needed; 0: there are none at all
+	size  int64 // bytes per file
+	ahead int   // how many to preallocate; 0 disables spares
 
 	mu    sync.Mutex
-	free  []string // their paths
-	taken int      // since the last collect
-	made  uint64   // names given
+	free  []string // paths of the available spares
+	taken int      // spares requested since the last collect
+	made  uint64   // the last file number used
 	wake  chan struct{}
 }
 
 const (
 	spareDir   = "spare"
-	spareChunk = 256 << 10 // is synced at once, so that commits find the disk free
+	spareChunk = 256 << 10 // bytes per sync; small, so that commits do not wait long for the disk
 
-	// sparePages are written at once. The system keeps them together from then on:
-	// more would make each small write cost more, less each large one.
+	// sparePages is the size of each write of zeros. The page cache keeps those pages as a unit: a
+	// larger one slows small writes, and a smaller one large writes.
 	sparePages = 16 << 10
 
-	// manyGroups of one segment make it worth to fill more files with zeros. Few
-	// large groups cost the same in a file that grows, and a broker that has little
-	// to do needs no spares.
+	// manyGroups is the number of groups in one segment that triggers preallocation. A few large
+	// groups are as fast in a growing file, and an idle broker needs no spares.
 	manyGroups = 64
 
-	spareRetry = 5 * time.Second // after a spare could not be made
+	spareRetry = 5 * time.Second // delay after a failed preallocation
 )
 
 func newSpares(f *files, c *Config) spares {
@@ -56,17 +53,15 @@ func newSpares(f *files, c *Config) spares {
 	}
 }
 
-// count returns how many spares there are.
 func (s *spares) count() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.free)
 }
 
-// bytes returns what they take on disk.
 func (s *spares) bytes() int64 { return int64(s.count()) * s.size }
 
-// take gives a spare the name path and opens it. Without one, the file is nil.
+// take renames a spare to path and opens it. It returns nil if there is no spare.
 func (s *spares) take(path string) (*os.File, error) {
 	s.mu.Lock()
 	s.taken++
@@ -81,14 +76,14 @@ func (s *spares) take(path string) (*os.File, error) {
 	if err := s.files.rename(spare, path); err != nil {
 		return nil, err
 	}
-	// It must not be found among the spares again once it is part of the log.
+	// A crash must not restore the old name once the file is part of the log.
 	if err := s.files.syncDir(s.dir); err != nil {
 		return nil, err
 	}
 	return os.OpenFile(path, os.O_WRONLY, 0)
 }
 
-// more asks for as many spares as are wanted ahead.
+// more wakes fill.
 func (s *spares) more() {
 	select {
 	case s.wake <- struct{}{}:
@@ -96,8 +91,8 @@ func (s *spares) more() {
 	}
 }
 
-// fill makes spares when it is asked to, until quit is closed. It tells report,
-// which may be nil, how each round ended, and repeats one that failed.
+// fill tops up the pool whenever it is woken, until quit is closed. It passes each round's result
+// to report, which may be nil, and retries after a failure.
 func (s *spares) fill(quit <-chan struct{}, report func(error)) {
 	var retry <-chan time.Time
 	for {
@@ -155,7 +150,7 @@ func (s *spares) make(quit <-chan struct{}) error {
 	return nil
 }
 
-// name returns a new path among the spares.
+// name returns an unused path for a spare.
 func (s *spares) name() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -163,9 +158,8 @@ func (s *spares) name() string {
 	return filepath.Join(s.dir, numberName(s.made))
 }
 
-// collect makes spares of the segments in directories that are no part of the log
-// any more, so many that there are as many as were taken since the last time, and
-// removes everything else in them.
+// collect recycles the segments of dropped generations and deletes their directories. It keeps as
+// many spares as were requested since the last call, and at least s.ahead.
 func (s *spares) collect(dirs []string) error {
 	s.mu.Lock()
 	want := max(s.taken, s.ahead)
@@ -184,7 +178,7 @@ func (s *spares) collect(dirs []string) error {
 	return s.shrink(want)
 }
 
-// recycle makes spares of the segments in dir until there are as many as wanted.
+// recycle turns full-size segments in dir into spares until the pool has want.
 func (s *spares) recycle(dir string, want int) error {
 	segments, err := readSegments(dir)
 	if err != nil {
@@ -211,7 +205,7 @@ func (s *spares) recycle(dir string, want int) error {
 	if len(fresh) == 0 {
 		return nil
 	}
-	// They must not be found here again once they are a part of the log.
+	// A crash must not restore the old names once the files are part of the log.
 	if err := s.files.syncDir(dir); err != nil {
 		return err
 	}
@@ -237,8 +231,8 @@ func (s *spares) shrink(want int) error {
 	return nil
 }
 
-// blank makes a file end the log at its first byte, and cuts what a last group has
-// let it grow.
+// blank zeroes a file's first byte and truncates it to the segment size, which its last group may
+// have exceeded.
 func (s *spares) blank(path string) error {
 	if err := s.files.step("blank", path); err != nil {
 		return err

@@ -2,8 +2,8 @@ package log
 
 import "math/bits"
 
-// Spread counts values by powers of two: element i those above 1<<(i-1) up to
-// 1<<i, the first one also 0, the last one also all that are larger.
+// Spread is a histogram with power-of-two buckets. Element i counts values in (1<<(i-1), 1<<i].
+// The first also counts 0, and the last all larger values.
 type Spread [25]uint64
 
 func (s *Spread) add(value uint64) {

@@ -10,16 +10,16 @@ import (
 	"queend"
 )
 
-// ErrDamaged says that the log lost something that was durable.
+// ErrDamaged means that the log has lost durable data.
 var ErrDamaged = errors.New("log damaged")
 
-// Damage is a place where the log does not read on. It wraps ErrDamaged.
+// Damage describes invalid or missing bytes in the log. It wraps ErrDamaged.
 type Damage struct {
 	File   string
 	Offset int64 // bytes from the start of File
 	Reason string
 
-	// certain: no crash leaves this behind, so it needs no later group as proof
+	// certain means that no crash can cause this fault, so it cannot be a torn tail.
 	certain bool
 }
 
@@ -29,28 +29,27 @@ func (d *Damage) Error() string {
 
 func (d *Damage) Unwrap() error { return ErrDamaged }
 
-// maxSegment bounds what is read into memory at once: more than a segment can
-// hold by the limits of Config and MaxRecord.
+// maxSegment bounds the size of a file read into memory. Config and MaxRecord keep valid segments
+// below it.
 const maxSegment = 1 << 30
 
-// walker reads the groups of one generation in order. It reads whole segments,
-// one at a time.
+// walker iterates over the groups of one generation, with one whole segment in memory at a time.
 type walker struct {
 	gen    *generation
-	seg    int // the segment in data, by place in gen.segments; -1 before the first
+	seg    int // index in gen.segments of the segment in data; initially -1
 	data   []byte
 	pos    int        // where the next entry begins in data
-	entry  uint64     // index of the next entry; 0 behind a bad spot
-	expect queend.LSN // first of the next group; 0 behind a bad spot
-	bare   bool       // pos is at a group, behind the length of its entry
+	entry  uint64     // index of the next entry; 0 after resync
+	expect queend.LSN // first LSN of the next group; 0 after resync
+	bare   bool       // pos is at a group, past its length prefix
 }
 
 func newWalker(g *generation) *walker {
 	return &walker{gen: g, seg: -1, entry: 1, expect: g.first}
 }
 
-// next returns the next group with records. io.EOF: the generation ends here.
-// *Damage: it does not read on; the walker stays, resync goes on behind.
+// next returns the next group that has records, or io.EOF at the end of the generation. After a
+// *Damage error the walker stays at the fault; call resync to skip it.
 func (w *walker) next() (Group, error) {
 	for {
 		if err := w.fill(); err != nil {
@@ -84,7 +83,7 @@ func (w *walker) next() (Group, error) {
 	}
 }
 
-// fill opens the next segments until there is something at pos.
+// fill opens further segments until there is data at pos.
 func (w *walker) fill() error {
 	for w.seg < 0 || w.pos == len(w.data) || w.ended() {
 		if w.seg+1 >= len(w.gen.segments) {
@@ -97,15 +96,14 @@ func (w *walker) fill() error {
 	return nil
 }
 
-// ended reports whether the log ends at pos, before the end of the file. A hole in
-// it may look the same, but groups follow one.
+// ended reports whether pos is at the zero byte that ends the log. Zeros followed by a valid group
+// are a hole instead.
 func (w *walker) ended() bool {
 	return w.seg == len(w.gen.segments)-1 && w.data[w.pos] == 0 && !w.bare &&
 		findGroup(w.data, w.pos, w.gen.number, w.gen.salt) < 0
 }
 
-// open reads segment i. It is Damage when the segment does not join the one
-// before.
+// open reads segment i. It returns a *Damage if the segment does not continue the previous one.
 func (w *walker) open(i int) error {
 	s := w.gen.segments[i]
 	w.seg, w.data, w.pos, w.bare = i, nil, 0, false
@@ -144,8 +142,8 @@ func (w *walker) decode() (h header, body []byte, end int, err error) {
 	return h, body, w.pos + used, nil
 }
 
-// resync moves behind a bad spot to the next valid group, wherever it begins, and
-// reports whether there is one. After it, LSNs and entries are counted anew.
+// resync skips invalid bytes up to the next valid group and reports whether there is one. It
+// resets the expected LSN and entry index.
 func (w *walker) resync() (bool, error) {
 	w.expect, w.entry = 0, 0
 	for {
@@ -167,8 +165,8 @@ func (w *walker) resync() (bool, error) {
 	}
 }
 
-// durableLater returns the highest durable LSN that a valid group behind the
-// current place tells of. The walker is of no use afterwards.
+// durableLater returns the highest durable LSN in the headers of the remaining valid groups. It
+// exhausts the walker.
 func (w *walker) durableLater() (queend.LSN, error) {
 	var high queend.LSN
 	for {
@@ -189,7 +187,7 @@ func (w *walker) file() string {
 	return w.gen.segments[w.seg].path
 }
 
-// damage describes a bad spot at the walker's place.
+// damage returns a Damage at the walker's position.
 func (w *walker) damage(format string, args ...any) *Damage {
 	return &Damage{File: w.file(), Offset: int64(w.pos), Reason: fmt.Sprintf(format, args...)}
 }

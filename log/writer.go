@@ -12,26 +12,26 @@ import (
 	"queend"
 )
 
-// writer appends groups to one generation. After any error it must not be used
-// again: what its file holds is not known then.
+// writer appends groups to one generation. It must not be used after an error, because the
+// contents of its file are then unknown.
 type writer struct {
 	files        files
 	spares       *spares
-	direct       *direct // nil: it writes through the page cache
+	direct       *direct // nil for buffered I/O
 	dir          string
-	open         *os.File // dir, to be synced without a new descriptor
+	open         *os.File // dir, kept open so that syncing it needs no new descriptor
 	number, salt uint64
 	segmentBytes int64
-	keepBytes    int // a buffer that grew larger than this is let go
+	keepBytes    int // the largest buf that is reused
 
 	file  *os.File // the segment being written
 	path  string
-	size  int64  // bytes it has; those behind used are written over
-	grows bool   // it was no spare
-	used  int64  // bytes of its entries
+	size  int64  // file size; bytes after used will be overwritten
+	grows bool   // the file was not a spare
+	used  int64  // bytes of entries in file
 	entry uint64 // index of the last entry in the generation
 	first uint64 // index of the first entry in file
-	bytes int64  // of all entries in the generation
+	bytes int64  // bytes of entries in the generation
 
 	buf []byte
 }
@@ -43,8 +43,7 @@ func newSalt() uint64 {
 	return binary.LittleEndian.Uint64(b[:]) | 1
 }
 
-// append writes one group of recs that begins with LSN first. durable is what is
-// synced by now.
+// append writes recs as one group that starts at LSN first. durable is the highest synced LSN.
 func (w *writer) append(first, durable queend.LSN, recs [][]byte) error {
 	h := header{generation: w.number, salt: w.salt, first: first, durable: durable}
 	w.buf = appendEntry(w.buf[:0], h, recs)
@@ -67,13 +66,13 @@ func (w *writer) append(first, durable queend.LSN, recs [][]byte) error {
 	return nil
 }
 
-// write puts an entry behind the last one, and returns how far the file was written.
+// write writes an entry after the last one and returns the end of the bytes written.
 func (w *writer) write(entry []byte) (end int64, err error) {
 	if w.direct != nil {
 		return w.direct.write(w.file, entry, w.used)
 	}
 	if w.used+int64(len(entry)) < w.size {
-		entry = append(entry, 0) // ends the log here, until the next entry
+		entry = append(entry, 0) // end marker; the next entry overwrites it
 	}
 	n, err := w.file.WriteAt(entry, w.used)
 	return w.used + int64(n), err
@@ -99,13 +98,13 @@ func syncData(f *os.File) error {
 	}
 }
 
-// full reports whether the next group belongs into another segment: this one has
-// its bytes, or it grows with every group although there is a spare that need not.
+// full reports whether to switch segments: this one has reached its size, or it is a growing file
+// and a spare has become available.
 func (w *writer) full() bool {
 	return w.used >= w.segmentBytes || w.grows && w.spares.count() > 0
 }
 
-// next begins another segment. The one being written must be synced.
+// next starts a new segment. The current one must be synced.
 func (w *writer) next() error {
 	if w.size > w.used {
 		if err := w.trim(); err != nil {
@@ -118,8 +117,8 @@ func (w *writer) next() error {
 	return w.begin()
 }
 
-// trim cuts the zeros behind the last entry, and syncs: in a segment that another one
-// follows they would be a hole in the log.
+// trim durably truncates the file after its last entry. Trailing zeros would be a hole in the log
+// once another segment follows.
 func (w *writer) trim() error {
 	if err := w.files.step("trim", w.path); err != nil {
 		return err
@@ -130,7 +129,7 @@ func (w *writer) trim() error {
 	return w.sync()
 }
 
-// copy is append for records that were in the log before, which nobody waits for.
+// copy appends records copied from an existing log, and switches segments when one is full.
 func (w *writer) copy(first, durable queend.LSN, recs [][]byte) error {
 	if err := w.append(first, durable, recs); err != nil || !w.full() {
 		return err
@@ -141,7 +140,7 @@ func (w *writer) copy(first, durable queend.LSN, recs [][]byte) error {
 	return w.next()
 }
 
-// begin makes the segment of the next entry and syncs its name.
+// begin creates the segment for the next entry, from a spare if possible, and syncs its name.
 func (w *writer) begin() error {
 	w.first = w.entry + 1
 	w.path, w.used, w.size = filepath.Join(w.dir, numberName(w.first)), 0, 0
@@ -163,7 +162,7 @@ func (w *writer) begin() error {
 // close syncs and closes the files.
 func (w *writer) close() error {
 	finish := w.sync
-	if w.grows && w.size > w.used { // a spare keeps its size, to be one again
+	if w.grows && w.size > w.used { // a spare keeps its size so that it can be recycled
 		finish = w.trim
 	}
 	if err := finish(); err != nil {
@@ -172,7 +171,7 @@ func (w *writer) close() error {
 	return errors.Join(w.file.Close(), w.open.Close())
 }
 
-// abandon gives back the descriptors of a writer that failed.
+// abandon closes the files of a writer that has failed.
 func (w *writer) abandon() {
 	for _, f := range []*os.File{w.file, w.open} {
 		if f != nil {
@@ -181,12 +180,10 @@ func (w *writer) abandon() {
 	}
 }
 
-// createGeneration makes generation number, which begins with LSN first, and
-// returns it ready to append. durable is what is synced by now. fill, when not
-// nil, writes groups into it before it counts.
+// createGeneration creates a generation that starts at LSN first and returns its writer. durable
+// is the highest synced LSN. fill, if set, writes its initial groups.
 //
-// A crash leaves either no generation or a whole one: all is written and synced
-// under another name, which then becomes the right one.
+// Creation is atomic: the directory is written and synced under a temporary name, then renamed.
 func (l *Log) createGeneration(number uint64, first, durable queend.LSN, fill func(*writer) error) (*writer, error) {
 	w := &writer{
 		files: l.files, spares: &l.spares, direct: l.direct, number: number, salt: newSalt(),
@@ -236,7 +233,7 @@ func (w *writer) create(dir string, first, durable queend.LSN, fill func(*writer
 	return w.moved(path)
 }
 
-// moved tells the writer that its directory has another name.
+// moved updates the writer after its directory was renamed.
 func (w *writer) moved(dir string) error {
 	w.dir, w.path = dir, filepath.Join(dir, filepath.Base(w.path))
 	open, err := os.Open(dir)

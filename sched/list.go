@@ -1,25 +1,23 @@
 package sched
 
-// entry is one Key and its instant in 24 bytes: when is the instant in µs,
-// shifted left by kindBits, with the kind below it.
+// entry is a Key and its due time in 24 bytes. when holds the time in µs, shifted left by
+// kindBits, and the kind in its low bits.
 type entry struct{ when, a, b uint64 }
 
 func (e entry) due() int64 { return int64(e.when >> kindBits) }
 
-// chunkEntries makes a chunk 1000 bytes, which with the allocator's own 8 fills
-// its class of 1024: a little over a byte per entry goes to all of that, and the
-// few hundred slots waste at most one chunk each.
+// chunkEntries makes a chunk 1000 bytes, which with the allocator's 8-byte header fits the 1024
+// size class. The overhead is about a byte per entry, plus at most one partial chunk per slot.
 const chunkEntries = 41
 
-// chunk is a piece of a list. The link stands first, so the garbage collector
-// looks at its first word and skips the entries.
+// chunk is a node of a list. next comes first, so the garbage collector scans only one word.
 type chunk struct {
 	next    *chunk
 	used    int
 	entries [chunkEntries]entry
 }
 
-// list is a bag of entries in chunks; only its head has room.
+// list is an unordered list of entries. Only its head chunk can be partly filled.
 type list struct{ head *chunk }
 
 func (l *list) add(e entry, spare *pool) {
@@ -33,8 +31,7 @@ func (l *list) add(e entry, spare *pool) {
 	c.used++
 }
 
-// spareChunks bounds the pool to about 1 MiB; what is more goes to the garbage
-// collector, so a burst of entries does not keep its memory.
+// spareChunks bounds the pool to about 1 MiB, so that the memory of a burst is freed.
 const spareChunks = 1024
 
 // pool keeps emptied chunks for reuse.
@@ -63,8 +60,7 @@ func (p *pool) put(c *chunk) {
 	p.count++
 }
 
-// soonest is a binary heap of entries by instant. It holds at most what falls
-// into one tick.
+// soonest is a min-heap of entries by due time. It holds at most the entries of one tick.
 type soonest struct{ entries []entry }
 
 func (h *soonest) len() int     { return len(h.entries) }

@@ -1,12 +1,12 @@
-// Package sched says what is due at time t. It holds keys and instants, knows
-// no clock and no type of the broker, and cancels nothing: an entry is a hint
-// that the caller checks against its own state when it comes due.
+// Package sched provides a hierarchical timing wheel for millions of timers. It has no clock or
+// goroutine; the caller passes the time in. Timers cannot be canceled, so the caller must check
+// whether one that fires is still relevant.
 package sched
 
 import "math/bits"
 
-// Key names what is due. It holds no pointers, so millions of keys cost the
-// garbage collector nothing. What the fields mean is the caller's business.
+// Key identifies a timer; the caller defines its fields. It holds no pointers, so the garbage
+// collector need not scan millions of keys.
 type Key struct {
 	Kind uint8
 	A, B uint64
@@ -16,26 +16,22 @@ const (
 	tickBits  = 10 // a tick is 2^10 µs, about one millisecond
 	slotBits  = 6  // a level has 64 slots, one bit each in a word
 	slotCount = 1 << slotBits
-	levels    = 8 // 8 levels of 6 bits and the tick's 10 cover all of maxDue
+	levels    = 8 // 8 levels of 6 bits, plus tickBits, cover maxDue
 
 	kindBits = 8
 	maxDue   = 1<<(63-kindBits) - 1 // µs, far past the year 3000
 )
 
-// Wheel is a hierarchical timing wheel. A slot of level l is 64^l ticks wide;
-// an entry sits at the level of the highest 6-bit digit in which its tick
-// differs from the wheel's, and moves down as the wheel reaches its slot.
+// Wheel is a hierarchical timing wheel. A slot of level l is 64^l ticks wide. An entry is stored
+// at the level of the highest 6-bit digit in which its tick differs from the wheel's, and moves
+// down when the wheel reaches its slot. A Wheel is not safe for concurrent use.
 //
-// Invariants, between calls: slots hold only ticks after at; soon holds what is
-// due after last in ticks up to at; overdue holds what was due at or before last
-// when it was added. A
-// set bit in occupied[l] says that the slot has entries, and lies after at's
-// own digit on that level, so the lowest bit of the lowest level that has one
-// is the earliest slot.
-//
-// A Wheel is not safe for concurrent use.
+// Invariants between calls: slots hold only ticks after at. soon holds entries due after last, in
+// ticks up to at. overdue holds entries that were already due when added. A bit in occupied[l]
+// marks a non-empty slot, which always lies after at's digit on that level, so the lowest bit of
+// the lowest occupied level is the earliest slot.
 type Wheel struct {
-	last     int64  // µs, the latest instant that Due was asked about
+	last     int64  // the latest time passed to Due, in µs
 	at       uint64 // the tick up to which slots have been emptied
 	count    int
 	overdue  list
@@ -45,15 +41,14 @@ type Wheel struct {
 	spare    pool
 }
 
-// New returns an empty wheel that stands at start, in µs of the caller's clock.
+// New returns an empty wheel whose time is start, in µs.
 func New(start int64) *Wheel {
 	last := clampDue(start)
 	return &Wheel{last: last, at: uint64(last) >> tickBits}
 }
 
-// Add notes that k is due at the instant due, in µs; it is cut to the range
-// 0 to 2^55-1. An instant that is not after the latest call of Due comes due
-// with the next call, also when added by fire itself.
+// Add schedules k for the time due, in µs, clamped to [0, 2^55-1]. If due is not after the latest
+// time passed to Due, k fires in the next call of Due, even when fire itself adds it.
 func (w *Wheel) Add(due int64, k Key) {
 	due = clampDue(due)
 	w.count++
@@ -65,11 +60,10 @@ func (w *Wheel) Add(due int64, k Key) {
 	w.place(e)
 }
 
-// Due takes out every entry with an instant at or before now, in µs, and calls
-// fire with it: first what was late when it was added, then the rest, older
-// ticks first. Within a tick, which is about a millisecond, the order is not
-// defined. A now before that of an earlier call counts as that one. fire may
-// call Add, and nothing else of this wheel.
+// Due removes every entry due at or before now, in µs, and calls fire for it: first the entries
+// that were overdue when added, then the rest by tick. The order within a tick (about a
+// millisecond) is undefined. If now goes backwards, the latest earlier value is used. fire may
+// call Add but no other method.
 func (w *Wheel) Due(now int64, fire func(due int64, k Key)) {
 	now = max(clampDue(now), w.last)
 	w.last = now
@@ -86,14 +80,13 @@ func (w *Wheel) Due(now int64, fire func(due int64, k Key)) {
 		}
 		w.enter(level, slot, start, fire)
 	}
-	// No slot starts before now's tick, so no entry changes its level by this.
+	// No occupied slot starts at or before now's tick, so this changes no entry's level.
 	w.at = max(w.at, uint64(now)>>tickBits)
 }
 
-// Next returns the earliest instant, in µs, at which Due could have something
-// to fire; ok is false when the wheel is empty. It may be early, by the width
-// of a slot, for an entry that is far away: Due then only moves entries down.
-// It is never late.
+// Next returns the earliest time, in µs, at which Due could fire an entry; ok is false if the
+// wheel is empty. It is never late, but for a distant entry it may be early by the width of a
+// slot. Due then only moves entries down.
 func (w *Wheel) Next() (due int64, ok bool) {
 	switch {
 	case w.count == 0:
@@ -110,8 +103,8 @@ func (w *Wheel) Next() (due int64, ok bool) {
 // Len returns the number of entries.
 func (w *Wheel) Len() int { return w.count }
 
-// earliest finds the occupied slot with the earliest first tick. level is
-// levels when there is none.
+// earliest returns the earliest occupied slot and its first tick. level is levels if there is
+// none.
 func (w *Wheel) earliest() (level, slot int, start uint64) {
 	for level = range levels {
 		if w.occupied[level] == 0 {
@@ -125,8 +118,8 @@ func (w *Wheel) earliest() (level, slot int, start uint64) {
 	return levels, 0, 0
 }
 
-// enter moves the wheel to the first tick of a slot and empties the slot. A
-// slot of one tick that lies wholly before now is fired from where it is.
+// enter advances the wheel to a slot's first tick and moves its entries down. A level-0 slot that
+// lies entirely in the past is fired directly.
 func (w *Wheel) enter(level, slot int, start uint64, fire func(int64, Key)) {
 	l := w.slots[level][slot]
 	w.slots[level][slot] = list{}

@@ -12,16 +12,15 @@ import (
 )
 
 const (
-	// rawBelow is the size in bytes under which compressing does not pay.
+	// rawBelow is the size in bytes below which a block is not worth compressing.
 	rawBelow = 1 << 10
-	// levelNone stores a block as it is.
+	// levelNone stores a block uncompressed.
 	levelNone = 0
 	// window must not exceed maxBlock, the decoder's bound. A small one keeps the
 	// encoder's memory under 0.7 MB.
 	window = 256 << 10
-	// maxRatio is more than zstd can reach: 4 stored bytes give at most 128 KiB.
-	// A block that claims more is damaged, so a decoder allocates for a block at
-	// most maxRatio times its stored bytes, and never over maxBlock.
+	// maxRatio exceeds zstd's best ratio, which is 128 KiB from 4 bytes. A block that claims more
+	// is damaged, so this and maxBlock bound the decoder's allocation.
 	maxRatio = 128 << 10 / 4
 )
 
@@ -34,7 +33,7 @@ func encoder(level int) *zstd.Encoder {
 	}
 	e, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.EncoderLevel(level)),
 		zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(window), zstd.WithLowerEncoderMem(true),
-		zstd.WithEncoderCRC(false)) // a block has its own, of what is stored
+		zstd.WithEncoderCRC(false)) // blocks have their own checksum
 	if err != nil {
 		panic(err) // the options are constants
 	}
@@ -51,7 +50,7 @@ var decoders = sync.Pool{New: func() any {
 	return d
 }}
 
-// extent says how a block is stored.
+// extent is the size and encoding of a block.
 type extent struct {
 	stored uint64 // bytes in the file, without the crc
 	raw    uint64 // bytes once decoded
@@ -66,7 +65,7 @@ func (x extent) sane() bool {
 	return x.stored < x.raw && x.raw <= maxBlock && x.raw/maxRatio <= x.stored
 }
 
-// pack is stored size and method in one number, as directories have them.
+// pack encodes the stored size and the zstd flag as one number, as in the file.
 func (x extent) pack() uint64 {
 	if x.zstd {
 		return x.stored<<1 | 1
@@ -74,8 +73,7 @@ func (x extent) pack() uint64 {
 	return x.stored << 1
 }
 
-// blockSum is the crc of the block number n of the stripe that starts at first.
-// Number 0 is the id block.
+// blockSum returns the crc of block n of the stripe that starts at first. Block 0 is the id block.
 func blockSum(p queend.PartitionID, first queend.Offset, n int, stored []byte) uint32 {
 	var prefix [20]byte
 	binary.LittleEndian.PutUint64(prefix[0:], uint64(p))
@@ -84,7 +82,7 @@ func blockSum(p queend.PartitionID, first queend.Offset, n int, stored []byte) u
 	return crc32.Update(crc32.Update(0, castagnoli, prefix[:]), castagnoli, stored)
 }
 
-// appendBlock appends crc and stored form of raw, at most maxBlock bytes, to dst.
+// appendBlock appends the crc and the stored form of raw, which has at most maxBlock bytes.
 func appendBlock(dst []byte, p queend.PartitionID, first queend.Offset, n int, raw []byte, level int) ([]byte, extent) {
 	at := len(dst)
 	dst = append(dst, 0, 0, 0, 0)
@@ -106,15 +104,15 @@ func appendBlock(dst []byte, p queend.PartitionID, first queend.Offset, n int, r
 
 var errDecode = errors.New("content does not decode to its length")
 
-// decodeBlock appends the x.raw bytes that stored stands for to dst, which must
-// have room for them. The crc has been checked: what fails here was written so.
+// decodeBlock appends the x.raw decoded bytes to dst, which must have the capacity. The crc has
+// been checked, so an error means that the block was written wrongly.
 func decodeBlock(dst, stored []byte, x extent) ([]byte, error) {
 	if !x.zstd {
 		return append(dst, stored...), nil
 	}
 	d := decoders.Get().(*zstd.Decoder)
 	defer decoders.Put(d)
-	// The capacity is the limit that the decoder keeps to.
+	// The capacity limits the decoder's output.
 	end := len(dst) + int(x.raw)
 	out, err := d.DecodeAll(stored, dst[:len(dst):end])
 	if err != nil || len(out) != end {

@@ -6,22 +6,21 @@ import (
 	"queend"
 )
 
-// Bookmark is where somebody is who reads a run piece by piece (Reader.ReadOn),
-// with the stripe and the payload block there, decoded. The zero Bookmark is
-// nowhere. It is for one reading at a time and shares nothing with the messages
-// that were read.
+// Bookmark is a read position with a decode cache, for reading a run sequentially with
+// [Reader.ReadOn]. It keeps the current stripe's columns and payload block. The zero value is
+// empty. It is not safe for concurrent use, and shares no memory with the messages returned.
 type Bookmark struct {
-	s    *scratch // nil: nowhere
+	s    *scratch // nil if empty
 	file queend.FileID
-	head head   // its bytes are in s
-	at   stripe // whose columns are in s; at.n is 0: none
-	next int    // message of that stripe that follows
+	head head   // aliases s
+	at   stripe // the stripe whose columns are in s; none if at.n is 0
+	next int    // index of the next message in that stripe
 }
 
-// bookmarks holds idle scratches of bookmarks, which do not grow as others do.
+// bookmarks pools the bookmarks' buffers separately, because other scratches grow larger.
 var bookmarks = sync.Pool{New: func() any { return new(scratch) }}
 
-// enter moves to a run, unless it is there.
+// enter moves the bookmark to run e, unless it is already there.
 func (m *Bookmark) enter(r *Reader, e Entry) error {
 	if m.s != nil && m.file == r.file && m.head.entry.Pos == e.Pos && m.head.entry.same(e) {
 		return nil
@@ -35,7 +34,7 @@ func (m *Bookmark) enter(r *Reader, e Entry) error {
 	return err
 }
 
-// columns returns those of a stripe of the run.
+// columns returns the columns of st, and decodes them only if they are not cached.
 func (m *Bookmark) columns(r *Reader, st stripe) (*columns, error) {
 	if m.at.n > 0 && m.at.pos == st.pos {
 		return &m.s.columns, nil
@@ -49,11 +48,10 @@ func (m *Bookmark) columns(r *Reader, st stripe) (*columns, error) {
 	return c, nil
 }
 
-// Inside reports whether it is inside a stripe, so that reading on from it spares
-// decoding.
+// Inside reports whether the position is inside a stripe, so that keeping it saves decoding.
 func (m *Bookmark) Inside() bool { return m.s != nil && m.next > 0 && m.next < m.at.n }
 
-// Release makes it a zero Bookmark.
+// Release frees the buffers and resets m to the zero value.
 func (m *Bookmark) Release() {
 	if m.s != nil && m.Size() <= maxBookmark {
 		bookmarks.Put(m.s)
@@ -61,10 +59,10 @@ func (m *Bookmark) Release() {
 	*m = Bookmark{}
 }
 
-// maxBookmark bounds the bookmarks whose memory is used again, in bytes.
+// maxBookmark is the largest bookmark whose buffers are pooled, in bytes.
 const maxBookmark = 4 * maxBlock
 
-// Size returns the bytes of memory that it holds, for caches.
+// Size returns the bookmark's memory use in bytes.
 func (m *Bookmark) Size() int {
 	size := 256
 	if s := m.s; s != nil {

@@ -11,26 +11,26 @@ import (
 // payloadBlock is one payload block of a stripe.
 type payloadBlock struct {
 	extent
-	at   uint64 // where its bytes start in the stripe's payload stream
+	at   uint64 // start in the stripe's payload stream
 	skip uint64 // stored bytes of the payload blocks before it, with their crcs
 }
 
-// columns is an id block taken apart. Byte slices are parts of the block.
+// columns is a parsed id block. Its byte slices alias the block.
 //
-// Invariant after parse: payloads, txns, producers and headers have n+1 rising
-// places; the message i owns what is between place i and i+1.
+// After parse, payloads, txns, producers and headers each hold n+1 ascending positions. Message i
+// owns the bytes between positions i and i+1.
 type columns struct {
 	n         int
 	flags     []byte
 	times     []int64
 	ids       []queend.ID
-	payloads  []uint64 // places in the payload stream
+	payloads  []uint64 // positions in the payload stream
 	blocks    []payloadBlock
 	stored    uint64   // bytes of all payload blocks, with their crcs
-	txns      []uint32 // places in txnBytes; only verbatim ids have bytes there
+	txns      []uint32 // positions in txnBytes, which holds only verbatim ids
 	txnBytes  []byte
 	packed    []byte
-	packedAt  []uint32 // messages before it with a packed transaction id
+	packedAt  []uint32 // per message, the number of packed transaction ids before it
 	traces    []queend.ID
 	producers []uint32
 	headers   []uint32
@@ -38,9 +38,8 @@ type columns struct {
 	headBytes []byte
 }
 
-// parse takes the decoded id block of n messages apart. It reports false if the
-// block is not one. It allocates at most 100 bytes per byte of block, and
-// reuses what c has.
+// parse parses a decompressed id block of n messages and reports whether it is valid. It reuses
+// c's slices and allocates at most 100 bytes per byte of block.
 func (c *columns) parse(block []byte, n int) bool {
 	if n < 1 || n > len(block)/minColumns {
 		return false
@@ -70,7 +69,7 @@ func (c *columns) parse(block []byte, n int) bool {
 	return !p.bad && len(p.b) == 0
 }
 
-// size returns the bytes of memory that the columns hold beside the block.
+// size returns the memory use of the columns, excluding the block.
 func (c *columns) size() int {
 	return 8*cap(c.times) + 16*(cap(c.ids)+cap(c.traces)) + 8*cap(c.payloads) + 48*cap(c.blocks) +
 		4*(cap(c.txns)+cap(c.packedAt)+cap(c.producers)+cap(c.headers))
@@ -132,7 +131,7 @@ func (c *columns) parsePayloads(p *parser) bool {
 		}
 		msg += int(n)
 		to := c.payloads[msg]
-		// Only a payload that is alone in its block may go on in the next.
+		// Only a payload that is alone in its block may continue in the next.
 		if n <= 1 {
 			to = min(to, from+maxBlock)
 		}
@@ -147,8 +146,8 @@ func (c *columns) parsePayloads(p *parser) bool {
 	return from == at && (count == 0 || msg == c.n)
 }
 
-// parseLengths reads the length of each message that has one of the flags into
-// places. The sum fits, for n < 2^20 and every length is below 2^19.
+// parseLengths reads the lengths for the messages that have flag and returns them as cumulative
+// positions. The sum cannot overflow, because n < 2^20 and each length is below 2^19.
 func (c *columns) parseLengths(p *parser, places []uint32, flag byte, limit uint64) []uint32 {
 	places = append(slices.Grow(places[:0], c.n+1), 0)
 	var at uint64
@@ -166,7 +165,7 @@ func (c *columns) parseLengths(p *parser, places []uint32, flag byte, limit uint
 	return places
 }
 
-// parseFixed reads the columns of 16 bytes per message that has one.
+// parseFixed reads the 16-byte columns: packed transaction ids and trace ids.
 func (c *columns) parseFixed(p *parser) {
 	c.packedAt = slices.Grow(c.packedAt[:0], c.n)
 	var packed, traces uint32
@@ -206,8 +205,7 @@ func (c *columns) appendTxn(dst []byte, i int) []byte {
 	return c.ids[i].Append(dst)
 }
 
-// metaSize returns the bytes of transaction id, producer and headers of the
-// messages from lo up to hi.
+// metaSize returns the total size of the transaction ids, producers and headers in [lo, hi).
 func (c *columns) metaSize(lo, hi int) int {
 	size := int(c.txns[hi]-c.txns[lo]) + int(c.producers[hi]-c.producers[lo]) + int(c.headers[hi]-c.headers[lo])
 	for _, f := range c.flags[lo:hi] {
@@ -218,8 +216,8 @@ func (c *columns) metaSize(lo, hi int) int {
 	return size
 }
 
-// message returns message i without its payload. Its bytes are appended to
-// arena, which must have the room.
+// message returns message i without its payload. It copies the message's bytes to arena, which
+// must have the capacity.
 func (c *columns) message(i int, first queend.Offset, arena []byte) (Message, []byte) {
 	f := c.flags[i]
 	m := Message{

@@ -8,43 +8,43 @@ import (
 	"queend"
 )
 
-// stripe is the place of one stripe.
+// stripe locates one stripe in the file.
 type stripe struct {
 	first   queend.Offset
 	n       int    // messages
-	pos     uint64 // byte of the file
+	pos     uint64 // file position
 	ids     extent
 	payload uint64 // bytes of payload blocks with their crcs
 }
 
-// last returns the last offset, included.
+// last returns the offset of the stripe's last message.
 func (s stripe) last() queend.Offset { return s.first + queend.Offset(s.n) - 1 }
 
-// payloadPos returns where the payload blocks are.
+// payloadPos returns the file position of the payload blocks.
 func (s stripe) payloadPos() uint64 { return s.pos + crcSize + s.ids.stored }
 
 // end returns the byte after the stripe.
 func (s stripe) end() uint64 { return s.payloadPos() + s.payload }
 
-// head is a descriptor without its filter.
+// head is a run's descriptor without its filters.
 type head struct {
 	entry     Entry
 	firstTime int64  // earliest, microseconds
-	start     uint64 // byte of the file at which the run starts
+	start     uint64 // file position of the run
 	end       uint64 // byte after the run
 	low       []byte
-	shared    int // bytes that the upper id bound has in common with low
+	shared    int // length of the prefix that the upper id bound shares with low
 	high      []byte
 	count     uint64 // stripes
-	stripes   []byte // their directory
+	stripes   []byte // the encoded stripe directory
 	narrow    uint64 // bytes of the stripes' filters with their crc; 0 if one stripe
 }
 
-// tail returns the bytes of all filters with their crcs.
+// filterBytes returns the size of all the run's filters with their crcs.
 func (h *head) tail() uint64 { return crcSize + filterSize(h.entry.count()) + h.narrow }
 
-// appendHead appends the descriptor, without its filter, to dst. h.end,
-// h.narrow, Pos, Size and Bytes are not read: the reader works them out.
+// appendHead appends the descriptor without its filters. h.end, h.stripeFilterBytes, Pos, Size and
+// Bytes are not stored, because the reader derives them.
 func appendHead(dst []byte, h *head) []byte {
 	e := &h.entry
 	b := make([]byte, 0, 128+len(h.stripes))
@@ -72,7 +72,7 @@ func appendHead(dst []byte, h *head) []byte {
 	return dst
 }
 
-// appendStripe appends a stripe's line of the directory to dst.
+// appendStripe appends one entry of the stripe directory.
 func appendStripe(dst []byte, n int, ids extent, payload int) []byte {
 	dst = binary.AppendUvarint(dst, uint64(n))
 	dst = binary.AppendUvarint(dst, ids.pack())
@@ -82,9 +82,8 @@ func appendStripe(dst []byte, n int, ids extent, payload int) []byte {
 	return binary.AppendUvarint(dst, uint64(payload))
 }
 
-// parseHead reads the descriptor in b, which starts at byte pos of a file whose
-// footer starts at footer. It returns "" or what is wrong, and allocates
-// nothing: the head has parts of b.
+// parseHead parses the descriptor b, read at byte pos of a file whose footer starts at footer. The
+// string says why it is invalid, or is empty. The head aliases b; nothing is allocated.
 func parseHead(b []byte, pos, footer uint64) (head, string) {
 	if len(b) < crcSize || binary.LittleEndian.Uint32(b) != checksum(b[crcSize:]) {
 		return head{}, "checksum does not match"
@@ -132,8 +131,8 @@ func parseHead(b []byte, pos, footer uint64) (head, string) {
 	return h, ""
 }
 
-// measure checks the directory of stripes once, so that all can trust it, and
-// sets the run's end and the size of its stripes' filters.
+// measure validates the stripe directory, so that later code can trust it, and computes h.end and
+// h.stripeFilterBytes.
 func (h *head) measure(footer uint64) bool {
 	h.end = h.start
 	if h.start < headerSize || h.start > footer || h.count > uint64(len(h.stripes)) {
@@ -159,8 +158,8 @@ func (h *head) measure(footer uint64) bool {
 	return left == 0 && len(p.b) == 0
 }
 
-// nextStripe reads a line of the directory. The stripe starts where at says. n
-// is its number of messages before any check.
+// nextStripe parses the directory entry of the stripe that starts at at.first and at.pos. n is its
+// unvalidated message count.
 func nextStripe(p *parser, at stripe) (s stripe, n uint64) {
 	s = at
 	n = p.uvarint()
@@ -174,8 +173,7 @@ func nextStripe(p *parser, at stripe) (s stripe, n uint64) {
 	return s, n
 }
 
-// overlapping yields the stripes that hold offsets between from and to, both
-// included. It allocates nothing but the iterator.
+// overlapping yields the stripes with offsets in [from, to]. It allocates only the iterator.
 func (h *head) overlapping(from, to queend.Offset) iter.Seq[stripe] {
 	return func(yield func(stripe) bool) {
 		p := parser{b: h.stripes}

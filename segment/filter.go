@@ -9,7 +9,7 @@ import (
 	"queend"
 )
 
-// Hash is the hash of a transaction id that filters are made of: xxhash64.
+// Hash returns the xxhash64 of a transaction id, as used by the Bloom filters.
 func Hash(txnID []byte) uint64 { return xxhash.Sum64(txnID) }
 
 const (
@@ -20,10 +20,9 @@ const (
 // filterSize returns the bytes of a filter for n ids.
 func filterSize(n uint64) uint64 { return (n*filterBitsPerID + 7) / 8 }
 
-// probe returns the place of a hash in m bits, and the hash for the next probe. The
-// high bits of h choose the place; multiplying by an odd number brings all bits
-// below into them for the next. (Adding a step instead is no cheaper and, in
-// the 16 bits of a run of one message, three times as often wrong.)
+// probe maps h to one of m bits and returns the hash for the next probe. The high bits of h select
+// the bit, and multiplying by an odd number mixes the low bits into them. Adding a step instead is
+// no cheaper and triples the false positives in the 16-bit filter of a single message.
 func probe(h, m uint64) (bit, next uint64) {
 	bit, _ = bits.Mul64(h, m)
 	return bit, h * 0x9e3779b97f4a7c15
@@ -45,19 +44,19 @@ func appendFilter(dst []byte, hashes []uint64) []byte {
 	return dst
 }
 
-// Filter says which transaction ids a run surely does not hold, and between
-// which times its messages are. It is immutable.
+// Filter is a run's Bloom filter of transaction ids, with the bounds of its ids, offsets and
+// times. It is immutable.
 type Filter struct {
 	FirstTime, LastTime int64 // earliest and latest time, microseconds
 	First, Last         queend.Offset
 	IDs                 Range
 
-	low, high []byte // bounds of the ids; high may be cut short
+	low, high []byte // bounds of the ids; high may be truncated
 	field     []byte
 }
 
-// MayHold reports false only if no message of the run has this transaction id.
-// hash is Hash(txnID). About one absent id in a hundred is answered true.
+// MayHold reports false only if no message of the run has this transaction id. hash is
+// Hash(txnID). The false positive rate is about 1%.
 func (f *Filter) MayHold(txnID []byte, hash uint64) bool {
 	if bytes.Compare(txnID, f.low) < 0 {
 		return false
@@ -68,9 +67,9 @@ func (f *Filter) MayHold(txnID []byte, hash uint64) bool {
 	return mayHold(f.field, hash)
 }
 
-// blindProbes are read before any is looked at. Half of the bits are set, so the
-// processor would guess wrong after every other one, and wait for memory each time. That
-// four are not all set it guesses right, and goes on to the next filter meanwhile.
+// blindProbes is the number of probes made before the first branch. Half of the bits are set, so a
+// branch per probe would often be mispredicted and stall on memory. That four bits are not all set
+// is predictable, so the CPU can start on the next filter meanwhile.
 const blindProbes = 4
 
 // mayHold reports whether all bits of the hash are set in a filter.
@@ -87,10 +86,10 @@ func mayHold(field []byte, hash uint64) bool {
 	return all != 0
 }
 
-// Size returns the bytes of memory that the filter holds, for caches.
+// Size returns the filter's memory use in bytes.
 func (f *Filter) Size() int { return 128 + cap(f.low) + cap(f.high) + cap(f.field) }
 
-// idBounds are the smallest and largest transaction id of a run, by bytes.
+// idBounds are the smallest and largest transaction id of a run, in byte order.
 type idBounds struct {
 	low, high []byte
 	set       bool
@@ -108,10 +107,9 @@ func (b *idBounds) add(txn []byte) {
 	b.set = true
 }
 
-// cut returns the bounds shortened to what is worth storing, and how many bytes
-// they share: 24 bytes are the time and more of a UUIDv7, and ids with a common
-// prefix keep 16 bytes past it. A lower bound cut short is still one; an upper
-// bound is compared by its own length only.
+// cut truncates the bounds for storage and returns the length of their common prefix. It keeps 24
+// bytes, which cover a UUIDv7's timestamp, or 16 past the common prefix, up to 64. A truncated
+// lower bound is still valid; an upper bound is compared only over its own length.
 func (b *idBounds) cut() (low, high []byte, shared int) {
 	for shared < len(b.low) && shared < len(b.high) && b.low[shared] == b.high[shared] {
 		shared++

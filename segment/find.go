@@ -14,10 +14,9 @@ type Match struct {
 	ID     queend.ID
 }
 
-// Find returns the messages of a run whose transaction id is txnID, by rising
-// offset. hash is Hash(txnID). It is exact and meant for ids that the run's
-// Filter lets through: it reads the filters of the stripes, and of the id blocks
-// those that may hold the id, about one in a hundred.
+// Find returns the messages of a run whose transaction id is txnID, in offset order. hash is
+// Hash(txnID). It is exact, and meant for ids that pass the run's Filter. It reads the stripes'
+// filters and then only the id blocks that pass them.
 func (r *Reader) Find(e Entry, txnID []byte, hash uint64) ([]Match, error) {
 	s := scratches.Get().(*scratch)
 	defer s.release()
@@ -61,8 +60,8 @@ func (r *Reader) Find(e Entry, txnID []byte, hash uint64) ([]Match, error) {
 	return out, nil
 }
 
-// stripeFilters reads the filters of a run's stripes into s, one after the other.
-// A run of one stripe has none.
+// stripeFilters reads the concatenated filters of a run's stripes into s. A run of one stripe has
+// none.
 func (r *Reader) stripeFilters(h *head, s *scratch) ([]byte, error) {
 	if h.narrow == 0 {
 		return nil, nil
@@ -82,8 +81,7 @@ func (r *Reader) stripeFilters(h *head, s *scratch) ([]byte, error) {
 	return s.filter[crcSize:], nil
 }
 
-// appendStripeFilters appends what stripeFilters reads. The hashes are of all
-// messages of the run.
+// appendStripeFilters appends the filters of a run's stripes. hashes covers the whole run.
 func appendStripeFilters(dst []byte, h *head, hashes []uint64) []byte {
 	if h.count < 2 {
 		return dst

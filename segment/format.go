@@ -1,9 +1,10 @@
-// Package segment is the immutable form of messages that have left the log:
-// compressed runs of consecutive offsets, many of them in one file. It knows
-// nothing of consumers, of the log, or of which file is live.
+// Package segment reads and writes segment files, the immutable, compressed form of messages that
+// have been flushed from the log. A file holds many runs, and a run holds consecutive messages of
+// one partition. Ids and payloads are compressed separately, so deduplication reads no payloads
+// and retention can drop payloads but keep ids. Package index tracks which files are live.
 //
-// A segment file, little endian. "uv" is an unsigned varint, "zz" a signed one
-// in zigzag form. Every crc is CRC-32C.
+// The format is little endian. "uv" is an unsigned varint and "zz" a zigzag signed varint. Every
+// crc is a CRC-32C.
 //
 //	file:    | header | run | run | ... | descriptor | descriptor | ... | trailer |
 //	                                    '----------- footer ------------'
@@ -13,61 +14,56 @@
 //	trailer: 0            8          16         24         32        36        40
 //	         | footer u64 | size u64 | runs u64 | file u64 | crc u32 | magic   |
 //
-// The header's layout is the same in every version, so a version this program
-// does not know is told apart from damage. footer is the byte at which the
-// footer starts, size the length of the whole file. Each crc is of the bytes
-// before it.
+// The header has the same layout in every version, so an unknown version can be told from damage.
+// footer is the position of the footer and size the length of the file. Each of these two crcs
+// covers the fields before it.
 //
-// A run is a row of stripes. A stripe is up to a thousand messages: one block
-// with everything but the payload, then the payload in blocks of their own,
-// which are missing once retention has dropped them:
+// A run is a sequence of stripes. A stripe holds up to 1024 messages: an id block with everything
+// but the payloads, then payload blocks, which are absent once retention has dropped them:
 //
 //	run:     | stripe | stripe | ...
 //	stripe:  | id block | payload block | payload block | ...
 //	block:   | crc u32 | stored bytes |
 //
-// The stored bytes are a zstd frame, or the bytes themselves if they are few or
-// do not shrink enough. The crc is of a prefix that is not stored (partition u64, the
-// stripe's first offset u64, number of the block in its stripe u32) and of the
-// stored bytes: a block read at another block's place does not pass.
+// The stored bytes are a zstd frame, or raw if they are few or compress poorly. The crc covers an
+// implicit prefix (partition u64, the stripe's first offset u64, the block's number in the stripe
+// u32) and the stored bytes, so a block read from the wrong position fails the check.
 //
-// An id block, for the n messages of its stripe, is column after column:
+// An id block stores the n messages of its stripe by column:
 //
 //	flags        n bytes, see flagEncrypted and following
-//	times        n zz, microseconds, each less the one before
-//	ids          runs: uv count<<1|step, 16 bytes; an id is the one before + step
+//	times        n zz, microseconds, as deltas
+//	ids          sequences: uv count<<1|step, 16 bytes; each id is the previous + step
 //	payload      n uv, lengths in bytes
 //	blocks       uv count, then per payload block: uv messages, uv stored<<1|zstd
 //	txn          uv, length of each verbatim transaction id
 //	packed       16 bytes for each transaction id that is a UUID's text
 //	traces       16 bytes for each message that has one
-//	producers    uv, length of each that is there
-//	headers      uv, length of each that are there
+//	producers    uv, length for each message that has one
+//	headers      uv, length for each message that has them
 //	bytes        of the transaction ids, then producers, then headers
 //
-// The payloads of a stripe are one stream, cut into blocks. A block holds whole
-// messages, but for a payload over 1 MiB, which is cut every 1 MiB: its first
-// block counts one message, the others none. If all payloads are empty there
-// are no blocks.
+// The payloads of a stripe form one stream, which is split into blocks between messages. A payload
+// over 1 MiB is split every 1 MiB: its first block counts one message and the others none. If all
+// payloads are empty, there are no blocks.
 //
-// A descriptor says what a run holds and where its stripes are:
+// A descriptor summarizes a run and locates its stripes:
 //
 //	| crc u32 | length uv | body | crc u32 | filter | crc u32 | filter | filter | ... |
 //	'----------- head -----------'-- of the run ----'-------- of its stripes ---------'
 //
 //	body:    queue uv, partition uv, first offset uv, messages uv,
-//	         earliest time zz, latest less earliest uv,
+//	         earliest time zz, latest minus earliest uv,
 //	         offsets without payload uv, first byte of the run uv,
 //	         lower id bound: uv length, bytes,
 //	         upper id bound: uv bytes shared with the lower, uv length of the rest, bytes,
 //	         uv stripes, then per stripe: uv messages, uv stored<<1|zstd of the
 //	         id block, uv its raw length if zstd, uv bytes of payload blocks
 //
-// The first crc is of length and body, the others of the filters behind them. A
-// filter's size follows from its number of messages, see filterSize. The filter
-// of the run excludes it in a few probes; those of the stripes, which are there
-// only if it has more than one, say which id blocks to read if it does not. Runs and descriptors lie in the same
-// order, without gaps between them.
+// The first crc covers length and body, and each other crc the filters after it. The filters are
+// Bloom filters of transaction ids, sized by their message count (see filterSize). The run's
+// filter rules out the whole run. The stripes' filters, present only if there are several stripes,
+// select the id blocks to read. Runs and descriptors are in the same order, without gaps.
 package segment
 
 import (
@@ -81,7 +77,7 @@ import (
 // Version is the format this package writes.
 const Version = 1
 
-// Limits of one message, in bytes. Add refuses what is over them.
+// Size limits of a message's fields, in bytes. Writer.Add rejects larger values.
 const (
 	MaxTxnID    = 65535
 	MaxProducer = 65535
@@ -96,21 +92,20 @@ const (
 	trailSize  = 40
 	crcSize    = 4
 
-	// maxBlock bounds the raw bytes of any block. An id block stays below it
-	// because it holds at most 512 KiB or one message, whose columns the limits
-	// above bound.
+	// maxBlock bounds the raw size of any block. An id block stays below it because it holds at
+	// most 512 KiB or a single message, which the limits above bound.
 	maxBlock = 1 << 20
-	// maxStripePayload closes a stripe, so that a merge which must cut one
-	// inside does not recompress more than this (and one message).
+	// maxStripePayload bounds a stripe's payloads, so that a merge that splits a stripe
+	// recompresses at most this much plus one message.
 	maxStripePayload = 1 << 20
-	// maxStripeMessages closes one whose columns are short: reading one message takes
-	// those of all apart.
+	// maxStripeMessages bounds a stripe of small messages, because reading one message parses the
+	// columns of all.
 	maxStripeMessages = 1024
 	defaultBlock      = 30 << 10
 	biggestBlock      = 512 << 10
 
-	// minColumns is the least an id block spends on a message: flags, time and
-	// payload length. It bounds what a decoder allocates for a claimed count.
+	// minColumns is the minimum size of a message in an id block: flags, time and payload length.
+	// It bounds the decoder's allocation for an untrusted count.
 	minColumns = 3
 )
 
@@ -121,16 +116,15 @@ const (
 	flagProducer
 	flagHeaders
 	flagPacked   // the transaction id is the text of a UUID, stored as 16 bytes
-	flagVerbatim // the transaction id is stored as it is
-	// Neither: the transaction id is the text of the message id.
+	flagVerbatim // the transaction id is stored verbatim
+	// With neither flag, the transaction id is the text of the message id.
 	flagsKnown = 1<<iota - 1
 )
 
 var (
-	// ErrDamaged is wrapped by every error about bytes that are not what was
-	// written.
+	// ErrDamaged is wrapped by every error that reports corrupt data.
 	ErrDamaged = errors.New("segment is damaged")
-	// ErrVersion is wrapped by NewReader's error about a file of a later format.
+	// ErrVersion is wrapped by NewReader's error for a file of a newer format.
 	ErrVersion = errors.New("segment format is newer than this program")
 	// ErrMessage is wrapped by errors about a message that cannot be stored.
 	ErrMessage = errors.New("message does not fit a segment")
@@ -148,21 +142,21 @@ type Message struct {
 	Payload     []byte    // verbatim; nil if Gone
 	HasProducer bool
 	Encrypted   bool
-	Gone        bool // the payload is not kept
+	Gone        bool // retention has dropped the payload
 }
 
-// Entry is where a run is and what it covers: all that memory needs per run.
+// Entry locates and summarizes a run. It is all that a caller must keep in memory to read the run.
 // Invariant: First <= Last, First <= PayloadFrom <= Last+1.
 type Entry struct {
 	Queue       queend.QueueID
 	Partition   queend.PartitionID
-	First, Last queend.Offset // both included
-	PayloadFrom queend.Offset // offsets below have no payload kept
-	Pos         uint64        // byte of the file at which the descriptor starts
+	First, Last queend.Offset // inclusive
+	PayloadFrom queend.Offset // lower offsets have no payload
+	Pos         uint64        // file position of the descriptor
 	Size        uint32        // bytes of the descriptor, without its filters
 	Bytes       uint64        // stored bytes of the run, with descriptor and filters
 	LastTime    int64         // latest time of its messages, microseconds
-	IDs         Range         // of its transaction ids
+	IDs         Range         // bounds of its transaction ids
 }
 
 // same reports whether both name the same run.
@@ -177,10 +171,9 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 func checksum(b []byte) uint32 { return crc32.Checksum(b, castagnoli) }
 
-// Damage is a place in a segment file that is not what was written. It wraps
-// ErrDamaged.
+// Damage describes corrupt bytes in a segment file. It wraps ErrDamaged.
 type Damage struct {
-	Pos  uint64 // byte of the file
+	Pos  uint64 // file position
 	Text string
 }
 
@@ -188,12 +181,10 @@ func (d *Damage) Error() string { return d.Text + ": " + ErrDamaged.Error() }
 
 func (d *Damage) Unwrap() error { return ErrDamaged }
 
-// damagedBlock is the error about one block of a run.
 func damagedBlock(p queend.PartitionID, pos uint64, why string) error {
 	return &Damage{pos, fmt.Sprintf("run of partition %d: block at byte %d: %s", p, pos, why)}
 }
 
-// damagedDescriptor is the error about a descriptor or its filter.
 func damagedDescriptor(pos uint64, why string) error {
 	return &Damage{pos, fmt.Sprintf("descriptor at byte %d: %s", pos, why)}
 }

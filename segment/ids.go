@@ -8,13 +8,12 @@ import (
 	"queend"
 )
 
-// IDs are the ids of consecutive messages of one run: of all, or of the blocks
-// that overlap a range. They are immutable, and many in memory at a time: those
-// of a run of one message should be small.
+// IDs holds the ids and timestamps of consecutive messages of one run. It is immutable, and
+// compact because callers cache many, often of a single message each.
 type IDs struct {
 	first queend.Offset
 	rows  []idRow
-	// bytes are those of the transaction ids that are not the text of their id.
+	// bytes holds the transaction ids that differ from their message id.
 	bytes []byte
 }
 
@@ -22,15 +21,14 @@ type IDs struct {
 type idRow struct {
 	time int64
 	id   queend.ID
-	end  uint32 // of its transaction id in bytes, where that of the one before ends; a packed one has 16 there
-	kind byte   // flags of the transaction id
+	end  uint32 // end of its transaction id in IDs.bytes; a packed id takes 16 bytes
+	kind byte   // flagPacked, flagVerbatim or 0
 }
 
 // IDs returns the id columns of a run.
 func (r *Reader) IDs(e Entry) (*IDs, error) { return r.IDsRange(e, e.First, e.Last) }
 
-// IDsRange returns the id columns of the blocks of a run that hold offsets
-// between from and to, both included.
+// IDsRange returns the id columns of the run's stripes that overlap the offsets [from, to].
 func (r *Reader) IDsRange(e Entry, from, to queend.Offset) (*IDs, error) {
 	s := scratches.Get().(*scratch)
 	defer s.release()
@@ -71,7 +69,7 @@ func (d *IDs) add(c *columns) bool {
 	return uint64(len(d.bytes)) <= math.MaxUint32
 }
 
-// Len returns the number of messages; the others' index i is 0 <= i < Len.
+// Len returns the number of messages. The other methods take an index below it.
 func (d *IDs) Len() int { return len(d.rows) }
 
 // Offset returns the offset of message i.
@@ -91,8 +89,7 @@ func (d *IDs) TxnID(i int) []byte {
 	return d.AppendTxnID(nil, i)
 }
 
-// AppendTxnID appends the transaction id of message i to dst: TxnID without an
-// allocation.
+// AppendTxnID appends the transaction id of message i to dst, which avoids TxnID's allocation.
 func (d *IDs) AppendTxnID(dst []byte, i int) []byte {
 	switch d.rows[i].kind {
 	case flagVerbatim:
@@ -103,7 +100,7 @@ func (d *IDs) AppendTxnID(dst []byte, i int) []byte {
 	return d.rows[i].id.Append(dst)
 }
 
-// stored returns the bytes of a transaction id that has some of its own.
+// stored returns the stored bytes of a packed or verbatim transaction id.
 func (d *IDs) stored(i int) []byte {
 	var from uint32
 	if i > 0 {
@@ -113,8 +110,7 @@ func (d *IDs) stored(i int) []byte {
 	return d.bytes[from:to:to]
 }
 
-// Find returns the first message from i on and before end whose transaction id
-// is txn, end when there is none.
+// Find returns the first index in [i, end) whose transaction id is txn, or end if there is none.
 func (d *IDs) Find(txn []byte, i, end int) int {
 	id, isUUID := packUUID(txn)
 	for ; i < end; i++ {
@@ -136,7 +132,7 @@ func (d *IDs) Find(txn []byte, i, end int) int {
 	return end
 }
 
-// Size returns the bytes of memory that they take, for caches.
+// Size returns the memory use in bytes.
 func (d *IDs) Size() int {
 	return 80 + 32*cap(d.rows) + cap(d.bytes)
 }

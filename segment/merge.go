@@ -7,14 +7,14 @@ import (
 	"queend"
 )
 
-// Copy appends the messages of run e of r from the offset idsFrom on to the
-// current run, with the payload of those from payloadFrom on, as far as r still
-// has it. The run must go on where the current one is, and payloadFrom be at
-// least the PayloadFrom of every run that still follows: once a message has
-// its payload, all after it must. Stripes that are wholly wanted and have a block that
-// is well filled are copied as they are, after their checksums have been checked; the
-// others are taken apart and added anew. alone says that nothing else comes into
-// the current run: then there is nothing that could fill a stripe better.
+// Copy appends the messages of run e in r, from offset idsFrom on, to the current run. It keeps
+// the payloads that r still has from payloadFrom on. The messages must continue the current run.
+// Once a message has a payload all later ones must too, so payloadFrom must be at least the
+// PayloadFrom of every run still to be copied.
+//
+// A stripe that is needed whole and is well filled is verified and copied without recompression;
+// others are re-encoded. alone means that e is the current run's only source, so that re-encoding
+// could not fill its stripes better.
 func (w *Writer) Copy(r *Reader, e Entry, idsFrom, payloadFrom queend.Offset, alone bool) error {
 	if w.err == nil && !w.open {
 		w.fail(errors.New("segment writer: Copy outside a run"))
@@ -43,7 +43,7 @@ func (w *Writer) Copy(r *Reader, e Entry, idsFrom, payloadFrom queend.Offset, al
 	return w.err
 }
 
-// copyStripe copies a stripe by the one way or the other.
+// copyStripe copies a stripe verbatim if it can, and re-encodes it otherwise.
 func (w *Writer) copyStripe(r *Reader, h *head, st stripe, idsFrom, payloadFrom queend.Offset, alone bool, s *scratch) error {
 	c, err := r.columns(h, st, s)
 	if err != nil {
@@ -72,8 +72,7 @@ func (w *Writer) copyStripe(r *Reader, h *head, st stripe, idsFrom, payloadFrom 
 	return nil
 }
 
-// copyWhole copies a stripe as it is, whose columns are in s, or only its id
-// block if its payload is gone.
+// copyWhole copies a stripe verbatim, or only its id block if gone is set. Its columns are in s.
 func (w *Writer) copyWhole(r *Reader, h *head, st stripe, gone bool, s *scratch) error {
 	w.cut()
 	c := &s.columns

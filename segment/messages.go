@@ -6,25 +6,22 @@ import (
 	"queend"
 )
 
-// Messages returns the messages of a run from the offset from on: at most limit,
-// and only while their payloads sum to at most maxBytes, but at least one. It
-// returns none if the run has none from there on. It reads the run's descriptor
-// and the blocks that those messages are in. The slices are the caller's; some
-// share memory.
+// Messages returns up to limit messages of a run, starting at offset from. Their payloads total at
+// most maxBytes, except that the first message is returned whatever its size. It reads only the
+// descriptor and the blocks it needs. The caller owns the slices, some of which share memory.
 func (r *Reader) Messages(e Entry, from queend.Offset, limit, maxBytes int) ([]Message, error) {
 	return r.AppendMessages(nil, e, from, limit, maxBytes)
 }
 
-// AppendMessages is Messages, with its result behind what is in out.
+// AppendMessages is like Messages but appends to out.
 func (r *Reader) AppendMessages(out []Message, e Entry, from queend.Offset, limit, maxBytes int) ([]Message, error) {
 	var at Bookmark
 	defer at.Release()
 	return r.ReadOn(&at, out, e, from, limit, maxBytes)
 }
 
-// ReadOn is AppendMessages for who reads a run piece by piece: at has what was
-// decoded for the piece before and is not decoded again, and is left where this
-// one ends. After an error it is empty.
+// ReadOn is AppendMessages for sequential reads. It reuses the blocks that the previous call
+// decoded into at, and advances at. After an error, at is empty.
 func (r *Reader) ReadOn(at *Bookmark, out []Message, e Entry, from queend.Offset, limit, maxBytes int) ([]Message, error) {
 	out, err := r.readOn(at, out, e, from, limit, maxBytes)
 	if err != nil {
@@ -71,9 +68,8 @@ func (r *Reader) readOn(at *Bookmark, out []Message, e Entry, from queend.Offset
 	return out, nil
 }
 
-// stripeMessages appends the messages lo up to hi of a stripe, whose columns are
-// in s, to out. Those below payloadFrom, which is not below the run's, are given
-// without payload.
+// stripeMessages appends messages [lo, hi) of a stripe, whose columns are in s, to out. Offsets
+// below payloadFrom, which must be at least the run's PayloadFrom, get no payload.
 func (r *Reader) stripeMessages(h *head, st stripe, lo, hi int, payloadFrom queend.Offset, out []Message, s *scratch) ([]Message, error) {
 	if lo >= hi {
 		return out, nil
@@ -101,13 +97,12 @@ func (r *Reader) stripeMessages(h *head, st stripe, lo, hi int, payloadFrom quee
 	return out, nil
 }
 
-// payload returns the bytes from up to to of a stripe's payload stream, whose
-// columns are in s. The slice is the caller's and grows only by blocks that
-// have been checked.
+// payload returns a copy of bytes [from, to) of a stripe's payload stream; the columns are in s.
+// The result grows only as blocks are verified, so a false length cannot force a huge allocation.
 func (r *Reader) payload(h *head, st stripe, from, to uint64, s *scratch) ([]byte, error) {
 	out := []byte{}
 	if from == to {
-		return out, nil // also a stripe whose blocks are gone
+		return out, nil // includes stripes whose payloads were dropped
 	}
 	blocks := s.columns.blocks
 	n, _ := slices.BinarySearchFunc(blocks, from, func(b payloadBlock, from uint64) int {
@@ -135,8 +130,8 @@ func (r *Reader) payload(h *head, st stripe, from, to uint64, s *scratch) ([]byt
 	return out, nil
 }
 
-// decodePart appends the part of block b, at byte pos, that lies between from
-// and to of the payload stream. Its stored bytes are in s, or it is in s.raw.
+// decodePart appends the part of block b, at byte pos, that overlaps [from, to) of the payload
+// stream. The block must be in s.stored, or already decoded in s.raw.
 func (s *scratch) decodePart(out []byte, b payloadBlock, pos, from, to uint64) ([]byte, error) {
 	if pos != s.rawAt {
 		if from <= b.at && b.at+b.raw <= to {
@@ -150,7 +145,7 @@ func (s *scratch) decodePart(out []byte, b payloadBlock, pos, from, to uint64) (
 	return append(out, s.raw[lo:hi]...), nil
 }
 
-// decodeRaw decodes block b, at byte pos, whose stored bytes are in s, into s.raw.
+// decodeRaw decodes block b, read from byte pos, from s.stored into s.raw.
 func (s *scratch) decodeRaw(b payloadBlock, pos uint64) error {
 	s.rawAt = 0
 	s.raw = resize(s.raw, b.raw)

@@ -6,9 +6,8 @@ import (
 	"queend"
 )
 
-// parser takes values off the front of b. After the first that is not there it
-// yields zeros and bad stays set, so callers check once per group of values, and
-// always before they allocate by a value.
+// parser consumes values from b. After the first failure it returns zeros and bad stays set, so
+// callers check once per group of values, and always before they use a value to allocate.
 type parser struct {
 	b   []byte
 	bad bool
@@ -34,7 +33,7 @@ func (p *parser) varint() int64 {
 	return v
 }
 
-// take returns the next n bytes, a part of b.
+// take returns the next n bytes, which alias b.
 func (p *parser) take(n uint64) []byte {
 	if n > uint64(len(p.b)) {
 		p.fail()

@@ -6,17 +6,16 @@ import (
 	"math/bits"
 )
 
-// Range bounds the transaction ids of a run in 16 bytes of memory. It knows ids
-// that begin like a UUID only, by the first 8 bytes of the UUID: clients that
-// mint UUIDv7 bring ids that lie above those of every run but the newest, and
-// need ask nothing more of them. The zero Range bounds nothing.
+// Range bounds the sort keys (see [Place]) of a run's transaction ids. A new UUIDv7 sorts above
+// the ids of all but the newest runs, so deduplication can skip the others without loading their
+// filters. The zero Range excludes nothing.
 type Range struct{ Low, High uint64 }
 
-// placeText is the characters of a UUID's text that stand for its first 8 bytes.
+// sortKeyChars is the number of characters that encode a UUID's first 8 bytes.
 const placeText = 8 + 1 + 4 + 1 + 4
 
-// Place is where an id lies in ranges; ok is false for one that lies nowhere, since
-// it does not begin like the text of a UUID in lower case.
+// Place returns the sort key of a transaction id: the first 8 bytes of the UUID. ok is false if
+// the id does not start like a lower-case UUID.
 func Place(txnID []byte) (place uint64, ok bool) {
 	if len(txnID) < placeText || txnID[8] != '-' || txnID[13] != '-' {
 		return 0, false
@@ -26,12 +25,11 @@ func Place(txnID []byte) (place uint64, ok bool) {
 	return bits.ReverseBytes64(front | back<<32), bad0|bad1 == 0
 }
 
-// Excludes reports whether no message of the run has an id at this place.
+// Excludes reports whether the sort key is outside the range, so that the run cannot hold the id.
 func (r Range) Excludes(place uint64) bool { return r != Range{} && (place < r.Low || place > r.High) }
 
-// rangeOf makes a range of the bounds in a descriptor. They are ordered as
-// texts, and texts that begin like UUIDs are ordered like these first bytes;
-// whatever lies between them in the run does not matter.
+// rangeOf converts a descriptor's id bounds to a Range. Ids that start like UUIDs sort the same by
+// text as by sort key, so ids of other forms between the bounds do not matter.
 func rangeOf(low, high []byte) Range {
 	l, ok := Place(low)
 	h, also := Place(high)
@@ -41,7 +39,7 @@ func rangeOf(low, high []byte) Range {
 	return Range{l, h}
 }
 
-// Range bounds those of the ids that have a place; it is zero when none has.
+// Range returns the bounds of the ids that have a sort key, or the zero Range if none has.
 func (d *IDs) Range() Range {
 	r := Range{Low: math.MaxUint64}
 	var txn []byte

@@ -12,17 +12,15 @@ import (
 	"queend"
 )
 
-// Reader reads one segment file. It holds no buffers and is safe for concurrent
-// use if its io.ReaderAt is. What it reads is checked before it is believed:
-// memory for a block is at most 32768 times its stored bytes and 1 MiB, and for
-// the messages in an id block 100 times its raw bytes, all after its checksum
-// has matched. Of an Entry it uses where the descriptor is, and that it is the
-// run asked for.
+// Reader reads one segment file. It holds no buffers and is safe for concurrent use if its
+// io.ReaderAt is. It verifies a block's checksum before decoding it. It then allocates at most
+// 32768 times the stored size, up to 1 MiB, and for the messages of an id block 100 times the raw
+// size. An Entry serves only to locate a descriptor, and is checked against it.
 type Reader struct {
 	r      io.ReaderAt
 	file   queend.FileID
-	footer uint64 // byte at which it starts
-	end    uint64 // byte after it
+	footer uint64 // start of the footer
+	end    uint64 // end of the footer
 	runs   uint64
 }
 
@@ -50,8 +48,7 @@ func NewReader(r io.ReaderAt, size int64) (*Reader, error) {
 	return sr, nil
 }
 
-// parseHeader reads the file's first bytes. The checksum comes first, so that a
-// flipped bit of the version does not look like a later version.
+// parseHeader verifies the checksum first, so that a flipped bit is not taken for a newer version.
 func (r *Reader) parseHeader(b []byte) error {
 	if string(b[:8]) != headMagic || binary.LittleEndian.Uint32(b[20:]) != checksum(b[:20]) {
 		return fmt.Errorf("segment file: header: %w", ErrDamaged)
@@ -88,8 +85,7 @@ func (r *Reader) readAt(b []byte, pos uint64) error {
 	return r.unread(len(b), pos, err)
 }
 
-// unread is the error about bytes that could not be read. Only an early end is
-// damage, other failures are those of the device.
+// readError wraps a failed read. Only an early end of file is damage; other errors are I/O errors.
 func (r *Reader) unread(n int, pos uint64, err error) error {
 	if err == nil || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		err = fmt.Errorf("file ends early: %w", ErrDamaged)
@@ -97,14 +93,13 @@ func (r *Reader) unread(n int, pos uint64, err error) error {
 	return fmt.Errorf("segment file %d: reading %d bytes at byte %d: %w", r.file, n, pos, err)
 }
 
-// damaged adds the file to an error.
+// damaged adds the file number to an error.
 func (r *Reader) damaged(err error) error {
 	return fmt.Errorf("segment file %d: %w", r.file, err)
 }
 
-// Entries calls yield for every run in the order of the file, each after its
-// descriptor and filter have been checked, and stops at the first error, its
-// own or yield's. It reads the footer only.
+// Entries calls yield for each run in file order, after verifying its descriptor and filters, and
+// stops at the first error. It reads only the footer.
 func (r *Reader) Entries(yield func(Entry) error) error {
 	return r.heads(func(h *head) error { return yield(h.entry) })
 }
@@ -167,9 +162,8 @@ func (r *Reader) nextHead(in io.Reader, pos, size uint64, s *scratch) (head, err
 	return h, nil
 }
 
-// head reads the descriptor that e names, and extra bytes that follow it. Its
-// bytes are in s.head. Of e it believes nothing: Queue, Partition, First and Last
-// must be the descriptor's, and for the rest the descriptor's are used.
+// head reads the descriptor of e and the next extra bytes into s.head. e is not trusted: Queue,
+// Partition, First and Last must match the descriptor, which supplies the other fields.
 func (r *Reader) head(e Entry, extra uint64, s *scratch) (head, error) {
 	size := uint64(e.Size)
 	if e.Pos < r.footer || e.Pos > r.end || size+extra > r.end-e.Pos || size < crcSize {
@@ -212,7 +206,7 @@ func (r *Reader) Filter(e Entry) (*Filter, error) {
 	}, nil
 }
 
-// columns reads and takes apart the id block of a stripe, into s.
+// columns reads and parses the id block of a stripe into s.
 func (r *Reader) columns(h *head, st stripe, s *scratch) (*columns, error) {
 	err := r.block(h, st, 0, st.pos, st.ids, s)
 	if err != nil {
@@ -249,17 +243,17 @@ func (r *Reader) block(h *head, st stripe, n int, pos uint64, x extent, s *scrat
 	return nil
 }
 
-// scratch is what one call of a reader works in.
+// scratch holds the pooled buffers for one read.
 type scratch struct {
 	head, filter     []byte
 	stored, ids, raw []byte
-	rawAt            uint64 // byte of the file of the payload block that raw holds; 0: none
+	rawAt            uint64 // file position of the payload block in raw, or 0
 	columns          columns
 }
 
 var scratches = sync.Pool{New: func() any { return new(scratch) }}
 
-// release gives the scratch back, without slices that grew beyond the usual.
+// release returns s to the pool, without its oversized buffers.
 func (s *scratch) release() {
 	s.rawAt = 0
 	for _, b := range []*[]byte{&s.head, &s.filter, &s.stored, &s.ids, &s.raw} {
@@ -273,7 +267,7 @@ func (s *scratch) release() {
 	scratches.Put(s)
 }
 
-// resize returns b with length n and any content.
+// resize returns a slice of length n with undefined contents, reusing b if possible.
 func resize(b []byte, n uint64) []byte {
 	if uint64(cap(b)) < n {
 		return make([]byte, n)

@@ -2,9 +2,8 @@ package segment
 
 import "queend"
 
-// Stamps shows visit the times of the block of a run that holds the offset off, and the
-// offset of the first of them. Unlike IDsRange it allocates nothing, so visit must not keep
-// the times.
+// Stamps calls visit with the first offset and the timestamps of the stripe that holds off. Unlike
+// IDsRange it does not allocate, so visit must not keep the slice.
 func (r *Reader) Stamps(e Entry, off queend.Offset, visit func(first queend.Offset, times []int64)) error {
 	s := scratches.Get().(*scratch)
 	defer s.release()

@@ -6,10 +6,8 @@ import (
 	"queend"
 )
 
-// stripeBuilder collects the messages of one stripe. Its memory is at most
-// about 4 MiB and two payloads: id columns up to a block, the payload block
-// being filled, and the stored blocks, which wait because the id block with
-// their directory precedes them.
+// stripeBuilder encodes one stripe. It buffers the payload blocks, because the id block that lists
+// them comes first in the file. It uses at most about 4 MiB plus two payloads.
 type stripeBuilder struct {
 	partition  queend.PartitionID
 	first      queend.Offset
@@ -23,17 +21,17 @@ type stripeBuilder struct {
 	txns, producers, headers          []byte
 
 	lastTime int64
-	runFrom  queend.ID // of the open run in ids
-	runNext  queend.ID // what continues it
+	runFrom  queend.ID // first id of the open sequence in ids
+	runNext  queend.ID // the id that would continue it
 	runStep  uint64
 	runCount uint64
 
-	payloadBytes int    // of all payloads
+	payloadBytes int    // total size of the payloads
 	raw          []byte // payload block being filled
 	rawCount     int    // its messages
-	blocks       []byte // directory
+	blocks       []byte // directory of the payload blocks
 	blockCount   int
-	stored       []byte // payload blocks that are finished
+	stored       []byte // finished payload blocks
 	block        []byte // scratch for the id block
 	out          []byte // scratch for its stored form
 }
@@ -52,14 +50,14 @@ func (s *stripeBuilder) reset(p queend.PartitionID, first queend.Offset) {
 	s.payloadBytes, s.rawCount, s.blockCount = 0, 0, 0
 }
 
-// columnBytes is about what the id block has so far.
+// columnBytes estimates the current size of the id block.
 func (s *stripeBuilder) columnBytes() int {
 	return len(s.flags) + len(s.times) + len(s.ids) + len(s.payloadLengths) + len(s.txnLengths) +
 		len(s.packed) + len(s.traces) + len(s.producerLengths) + len(s.headerLengths) +
 		len(s.txns) + len(s.producers) + len(s.headers) + len(s.blocks)
 }
 
-// fits reports whether m may join the messages that the stripe has.
+// fits reports whether m fits into the stripe.
 func (s *stripeBuilder) fits(m *Message) bool {
 	if s.n == 0 {
 		return true
@@ -68,7 +66,7 @@ func (s *stripeBuilder) fits(m *Message) bool {
 	return s.n < maxStripeMessages && columns <= s.blockBytes && s.payloadBytes+len(m.Payload) <= maxStripePayload
 }
 
-// add appends the next message. Nothing of m is kept but copies.
+// add appends a copy of m.
 func (s *stripeBuilder) add(m *Message) {
 	flags := s.addTxn(m)
 	if m.Encrypted {
@@ -96,8 +94,7 @@ func (s *stripeBuilder) add(m *Message) {
 	s.n++
 }
 
-// addTxn stores the transaction id in the shortest way that gives the same
-// bytes back, and returns the flags that say which.
+// addTxn stores the transaction id in its shortest lossless form and returns that form's flag.
 func (s *stripeBuilder) addTxn(m *Message) byte {
 	if id, ok := packUUID(m.TxnID); ok {
 		if id == m.ID {
@@ -111,8 +108,7 @@ func (s *stripeBuilder) addTxn(m *Message) byte {
 	return flagVerbatim
 }
 
-// addID lets the id join the open run or starts another. The second id of a run
-// decides its step.
+// addID extends the open sequence of ids or starts a new one. The second id sets the step.
 func (s *stripeBuilder) addID(id queend.ID) {
 	switch {
 	case s.runCount == 1 && id == s.runFrom:
@@ -137,8 +133,8 @@ func (s *stripeBuilder) closeRun() {
 	s.runCount, s.runStep = 0, 0
 }
 
-// addPayload puts the payload in the open block, or in blocks of its own if it
-// is over what one block may hold.
+// addPayload adds the payload to the open block, or splits it into its own blocks if it is too
+// large.
 func (s *stripeBuilder) addPayload(m *Message) {
 	p := m.Payload
 	if m.Gone {
@@ -178,8 +174,8 @@ func (s *stripeBuilder) putPayload(raw []byte, count int) {
 	s.blocks = binary.AppendUvarint(s.blocks, x.pack())
 }
 
-// finish returns the stored id block with its extent, and the stored payload
-// blocks. Both slices are the builder's, valid until reset.
+// finish returns the stored id block, its extent and the stored payload blocks. The slices are
+// valid until reset.
 func (s *stripeBuilder) finish() (ids []byte, x extent, payload []byte) {
 	s.closeRun()
 	if s.payloadBytes > 0 {
@@ -201,9 +197,8 @@ func (s *stripeBuilder) finish() (ids []byte, x extent, payload []byte) {
 	return s.out, x, s.stored
 }
 
-// idLevel is the level at which the id block is compressed. One that is mostly
-// UUIDs is mostly random: for five bytes of each it would take a third of the time
-// that the payload does, which is not what the fastest level is chosen for.
+// idLevel returns the compression level of the id block. The fastest level skips a block that is
+// mostly UUIDs: saving five bytes per id would take a third as long as compressing the payloads.
 func (s *stripeBuilder) idLevel() int {
 	if s.level == 1 && len(s.ids)+len(s.packed) > len(s.block)/4*3 {
 		return levelNone

@@ -6,8 +6,7 @@ import (
 	"queend"
 )
 
-// packUUID returns the UUID whose text, in lower case as queend.ID prints it, is
-// b, and whether there is one.
+// packUUID parses b as a UUID. It accepts only lower case, so that printing the id gives b again.
 func packUUID(b []byte) (id queend.ID, ok bool) {
 	if len(b) != 36 || b[8] != '-' || b[13] != '-' || b[18] != '-' || b[23] != '-' {
 		return id, false
@@ -21,20 +20,19 @@ func packUUID(b []byte) (id queend.ID, ok bool) {
 	return id, bad0|bad1|bad2|bad3 == 0
 }
 
-// aroundDash returns the eight digits of "xxxx-xxxx", the first one lowest.
+// aroundDash returns the eight digits of "xxxx-xxxx", little endian.
 func aroundDash(b []byte) uint64 {
 	return uint64(binary.LittleEndian.Uint32(b)) | uint64(binary.LittleEndian.Uint32(b[5:]))<<32
 }
 
-// packDigits packs the eight hexadecimal digits in lower case that text holds into
-// four bytes, the first digit lowest in text and the first byte lowest in packed.
-// Without such digits bad is not 0.
+// packDigits decodes eight lower-case hexadecimal digits into four bytes, all at once. text and
+// packed are little endian. bad is nonzero if any character is invalid.
 func packDigits(text uint64) (packed, bad uint64) {
 	const ones = 0x0101010101010101
 	letters := text >> 6 & ones            // 1 where a letter may be
-	values := text&(0x0f*ones) + 9*letters // of the digits, if they are digits
+	values := text&(0x0f*ones) + 9*letters // the digits' values, if valid
 	above := (values + 6*ones) >> 4 & ones // 1 where a value is above 9
-	// Digits have values below 16, and are written as those values are.
+	// A character is valid if its value is below 16 and encodes back to that character.
 	bad = values&(0xf0*ones) | text ^ (values + '0'*ones + 0x27*above)
 	bytes := (values<<4 | values>>8) & 0x00ff00ff00ff00ff
 	bytes = (bytes | bytes>>8) & 0x0000ffff0000ffff

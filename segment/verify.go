@@ -2,9 +2,8 @@ package segment
 
 import "fmt"
 
-// Verify reads the whole file and checks that every byte of it is what was
-// written: checksums, that blocks decode, that runs and descriptors leave no
-// gap, and that descriptors and filters agree with the ids.
+// Verify reads the whole file and checks its checksums, that blocks decode, that runs and
+// descriptors leave no gap, and that descriptors and filters agree with the ids.
 func (r *Reader) Verify() error {
 	s := scratches.Get().(*scratch)
 	defer s.release()
@@ -22,7 +21,7 @@ func (r *Reader) Verify() error {
 	return err
 }
 
-// VerifyRun is Verify for one run, also when others or the footer are damaged.
+// VerifyRun verifies one run. It works even if other runs or their descriptors are damaged.
 func (r *Reader) VerifyRun(e Entry) error {
 	s := scratches.Get().(*scratch)
 	defer s.release()
@@ -33,7 +32,7 @@ func (r *Reader) VerifyRun(e Entry) error {
 	return r.verifyRun(&h, s)
 }
 
-// verifyRun checks the blocks of a run and what its descriptor says of them.
+// verifyRun checks a run's blocks against its descriptor.
 func (r *Reader) verifyRun(h *head, s *scratch) error {
 	e := h.entry
 	f, err := r.Filter(e)
@@ -61,8 +60,8 @@ func (r *Reader) verifyRun(h *head, s *scratch) error {
 	return nil
 }
 
-// verifyIDs checks the messages of a stripe against the filter of the run and of
-// the stripe, which is empty if there is none. It returns "" or what is wrong.
+// verifyIDs checks a stripe's messages against the run's filter f and the stripe's filter field,
+// which may be empty. It returns the reason for a mismatch, or "".
 func verifyIDs(c *columns, f *Filter, field []byte) string {
 	var txn []byte
 	for i := range c.n {

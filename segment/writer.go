@@ -10,7 +10,7 @@ import (
 	"queend"
 )
 
-// Config says how segments are written.
+// Config sets the compression level and block size of a Writer.
 type Config struct {
 	Level      int // zstd, 1 (fastest) to 4 (smallest); 0 means 1
 	BlockBytes int // raw bytes at which a block is closed, at most 512 KiB; 0 means 30 KiB
@@ -19,11 +19,11 @@ type Config struct {
 // writeSize is the size of every write but the last.
 const writeSize = 256 << 10
 
-// Writer writes one segment file. After the first error every call returns it
-// and the file is worth nothing. It holds one stripe (about 4 MiB and twice the
-// largest payload), 8 bytes per message of the open run, and the footer:
-// about 60 bytes per run, 8 bytes per stripe and 2.5 bytes per message.
-// It is not safe for concurrent use.
+// Writer writes one segment file: call Begin, Add or Copy, and End for each run, then Finish.
+// After an error, every call returns that error and the file must be discarded. A Writer is not
+// safe for concurrent use. It buffers one stripe (about 4 MiB plus twice the largest payload), 8
+// bytes per message of the open run, and the footer (about 60 bytes per run, 8 per stripe and 2.5
+// per message).
 type Writer struct {
 	w    io.Writer
 	file queend.FileID
@@ -38,18 +38,18 @@ type Writer struct {
 	footer  []byte // all descriptors so far
 }
 
-// run is what is known of the run being written.
+// run is the state of the run being written.
 type run struct {
 	head
 	next    queend.Offset
-	kept    bool // a message had its payload kept
+	kept    bool // some message has a payload
 	hashes  []uint64
 	bounds  idBounds
 	scratch []byte // a transaction id
 }
 
-// NewWriter returns a writer of the segment file with that number. It writes to
-// w from its start, in writes of 256 KiB, and neither syncs nor closes it.
+// NewWriter returns a Writer for the given file number. It writes to w in pieces of 256 KiB, and
+// neither syncs nor closes it.
 func NewWriter(w io.Writer, file queend.FileID, c Config) *Writer {
 	sw := &Writer{w: w, file: file, buf: make([]byte, 0, writeSize)}
 	sw.builder.level = c.Level
@@ -67,7 +67,7 @@ func NewWriter(w io.Writer, file queend.FileID, c Config) *Writer {
 	return sw
 }
 
-// Begin starts a run. The run before must have ended.
+// Begin starts a run. The previous run must have ended.
 func (w *Writer) Begin(queue queend.QueueID, partition queend.PartitionID) {
 	if w.open {
 		w.fail(errors.New("segment writer: Begin inside a run"))
@@ -81,10 +81,9 @@ func (w *Writer) Begin(queue queend.QueueID, partition queend.PartitionID) {
 	r.bounds.reset()
 }
 
-// Add appends a message to the run. The first one may have any offset from 0,
-// the others follow without gaps; messages without payload come before those
-// with. A message that breaks this or a limit is refused with ErrMessage, and
-// then the file is lost. Nothing of m is kept.
+// Add appends a copy of m to the run. Offsets must be non-negative and consecutive, and messages
+// without a payload must come first. A message that breaks these rules or a size limit fails the
+// whole file with ErrMessage.
 func (w *Writer) Add(m *Message) error {
 	if w.err == nil && !w.open {
 		w.fail(errors.New("segment writer: Add outside a run"))
@@ -106,7 +105,7 @@ func (w *Writer) Add(m *Message) error {
 	return w.err
 }
 
-// check says what is wrong with m as the next message.
+// check validates m as the run's next message.
 func (r *run) check(m *Message) error {
 	var why string
 	switch {
@@ -130,7 +129,7 @@ func (r *run) check(m *Message) error {
 	return fmt.Errorf("run of partition %d: offset %d: %s: %w", r.entry.Partition, m.Offset, why, ErrMessage)
 }
 
-// note keeps what the descriptor says of a message.
+// note adds a message to the descriptor's bounds and filter.
 func (r *run) note(o queend.Offset, time int64, txn []byte, gone bool) {
 	e := &r.entry
 	if len(r.hashes) == 0 {
@@ -161,7 +160,7 @@ func (w *Writer) cut() {
 	w.builder.reset(w.run.entry.Partition, w.run.next)
 }
 
-// End ends the run. A run without messages leaves no trace.
+// End ends the run. An empty run is omitted.
 func (w *Writer) End() error {
 	if w.err == nil && !w.open {
 		w.fail(errors.New("segment writer: End outside a run"))
@@ -181,13 +180,13 @@ func (w *Writer) End() error {
 	w.footer = appendStripeFilters(w.footer, &r.head, r.hashes)
 	e := r.entry
 	e.IDs = rangeOf(r.bounds.low, r.bounds.high)
-	e.Pos, e.Size = uint64(at), uint32(size) // Finish adds where the footer starts
+	e.Pos, e.Size = uint64(at), uint32(size) // Finish adds the footer's position
 	e.Bytes = w.pos - r.start + uint64(len(w.footer)-at)
 	w.entries = append(w.entries, e)
 	return nil
 }
 
-// appendSealedFilter appends the filter and its crc, as the footer has them.
+// appendRunFilter appends the crc and the filter of a run.
 func appendSealedFilter(dst []byte, hashes []uint64) []byte {
 	at := len(dst)
 	dst = appendFilter(append(dst, 0, 0, 0, 0), hashes)
