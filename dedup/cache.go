@@ -18,7 +18,7 @@ type Cache[K comparable, V any] struct {
 	entries []cached[K, V] // the CLOCK ring; free lists its unused indexes
 	free    []int
 	hand    int
-	dice    uint64 // state of a xorshift generator, never 0
+	rng     uint64 // state of a xorshift generator, never 0
 	hits    uint64
 	misses  uint64
 }
@@ -33,7 +33,7 @@ type cached[K comparable, V any] struct {
 
 // NewCache returns an empty cache of at most maxBytes; with 0 it keeps nothing.
 func NewCache[K comparable, V any](maxBytes int) *Cache[K, V] {
-	return &Cache[K, V]{max: maxBytes, where: map[K]int{}, dice: 88172645463325252}
+	return &Cache[K, V]{max: maxBytes, where: map[K]int{}, rng: 88172645463325252}
 }
 
 // Get returns the value under k.
@@ -114,10 +114,10 @@ func (c *Cache[K, V]) Misses() uint64 {
 
 // admits decides at random whether to admit a value. The seed is fixed, so runs are repeatable.
 func (c *Cache[K, V]) admits() bool {
-	c.dice ^= c.dice << 13
-	c.dice ^= c.dice >> 7
-	c.dice ^= c.dice << 17
-	return c.dice%admitOneIn == 0
+	c.rng ^= c.rng << 13
+	c.rng ^= c.rng >> 7
+	c.rng ^= c.rng << 17
+	return c.rng%admitOneIn == 0
 }
 
 func (c *Cache[K, V]) insert(e cached[K, V]) {

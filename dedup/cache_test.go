@@ -36,7 +36,7 @@ func TestACacheNeverHoldsMoreThanItsBound(t *testing.T) {
 	}
 }
 
-func TestWhatFitsIsNeverPutOut(t *testing.T) {
+func TestNothingIsEvictedBelowCapacity(t *testing.T) {
 	c := NewCache[int, string](100)
 	for k := range 10 {
 		c.Put(k, "v", 10)
@@ -52,9 +52,8 @@ func TestWhatFitsIsNeverPutOut(t *testing.T) {
 	}
 }
 
-// Rounds through twice and four times what fits: a cache that drops the oldest
-// would never hit.
-func TestRoundsThroughTooMuchStillHit(t *testing.T) {
+// Cyclic scans of two and four times the capacity, in which an LRU cache would never hit.
+func TestCyclicScanOverCapacityStillHits(t *testing.T) {
 	for _, row := range []struct {
 		keys int
 		want float64
@@ -69,7 +68,7 @@ func TestRoundsThroughTooMuchStillHit(t *testing.T) {
 	}
 }
 
-func TestOneLongScanLeavesWhatIsUsed(t *testing.T) {
+func TestLongScanKeepsHotValues(t *testing.T) {
 	c := NewCache[int, int](100)
 	for i := range 2_000 {
 		rounds(c, 0, 50, 1)
@@ -154,7 +153,7 @@ func BenchmarkCacheRoundsThroughTwiceItsSize(b *testing.B) {
 	b.ReportMetric(float64(c.Hits())/float64(b.N), "hits/op")
 }
 
-func TestWhatIsTakenIsGone(t *testing.T) {
+func TestTakeRemovesTheValue(t *testing.T) {
 	c := NewCache[int, string](100)
 	c.Put(1, "v", 10)
 	if v, ok := c.Take(1); !ok || v != "v" || c.Bytes() != 0 {

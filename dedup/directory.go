@@ -135,7 +135,7 @@ func (d *directory) add(hash uint64, off queend.Offset) {
 	}
 	p := d.pages[i]
 	for p.full() {
-		p = d.makeRoom(hash, p)
+		p = d.grow(hash, p)
 	}
 	p.put(hash, off)
 	d.entries++
@@ -143,7 +143,7 @@ func (d *directory) add(hash uint64, off queend.Offset) {
 
 // grow enlarges, chains or splits a full page and returns the new page for hash. That page may
 // still be full, if all entries went to one side of a split.
-func (d *directory) makeRoom(hash uint64, p *page) *page {
+func (d *directory) grow(hash uint64, p *page) *page {
 	switch {
 	case len(p.slots) < maxSlots:
 		bigger := newPage(2*len(p.slots), p.depth)

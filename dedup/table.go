@@ -26,8 +26,8 @@ type Table struct {
 
 	// New entries are buffered until the buffer is full or a lookup needs them, because inserting
 	// a batch costs a third as much (see prefetch).
-	waiting [32]slot
-	waits   int // entries in pending
+	pending    [32]slot
+	pendingLen int // entries in pending
 }
 
 type generation struct {
@@ -38,23 +38,23 @@ type generation struct {
 // Add records that the id with this hash may be at off. It keeps existing entries with the same
 // hash. Each entry causes at most one page to be moved, which takes tens of microseconds.
 func (t *Table) Add(off queend.Offset, hash uint64) {
-	t.waiting[t.waits] = slot{hash, off}
-	if t.waits++; t.waits == len(t.waiting) {
-		t.settle()
+	t.pending[t.pendingLen] = slot{hash, off}
+	if t.pendingLen++; t.pendingLen == len(t.pending) {
+		t.flush()
 	}
 }
 
 // flush inserts the pending entries into the current generation.
-func (t *Table) settle() {
-	if t.waits == 0 {
+func (t *Table) flush() {
+	if t.pendingLen == 0 {
 		return
 	}
-	d, entries := t.filling(), t.waiting[:t.waits]
+	d, entries := t.filling(), t.pending[:t.pendingLen]
 	d.prefetch(entries)
 	for _, e := range entries {
 		d.add(e.hash, e.off)
 	}
-	t.waits = 0
+	t.pendingLen = 0
 }
 
 // filling returns the directory of the current generation.
@@ -74,7 +74,7 @@ func (t *Table) filling() *directory {
 // Lookup calls yield with every offset added under this hash, newest generation
 // first, until yield returns false. yield must not change the table.
 func (t *Table) Lookup(hash uint64, yield func(off queend.Offset) bool) {
-	t.settle()
+	t.flush()
 	for i := len(t.generations) - 1; i >= 0; i-- {
 		if !t.generations[i].dir.find(hash, yield) {
 			return
@@ -85,7 +85,7 @@ func (t *Table) Lookup(hash uint64, yield func(off queend.Offset) bool) {
 // Seal closes the current generation and returns its number; later entries go into a new one. Its
 // cost does not depend on the table's size.
 func (t *Table) Seal() uint64 {
-	t.settle()
+	t.flush()
 	t.current++
 	return t.current - 1
 }
@@ -102,7 +102,7 @@ func (t *Table) Len() (n int) {
 	for i := range t.generations {
 		n += t.generations[i].dir.entries
 	}
-	return n + t.waits
+	return n + t.pendingLen
 }
 
 // Bytes returns the memory that the entries and their directories take.

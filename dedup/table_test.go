@@ -38,7 +38,7 @@ func compareWithMaps(t *testing.T, seed uint64) {
 	for i := range 30_000 {
 		hash := rnd.Uint64() & masks[rnd.IntN(len(masks))]
 		if hash == 1 {
-			hash = 0 // the two are one to the table
+			hash = 0 // the table treats both as one hash
 		}
 		if model[gen] == nil {
 			model[gen] = map[uint64][]queend.Offset{}
@@ -100,8 +100,8 @@ func TestEqualHashesStandSideBySide(t *testing.T) {
 	}
 }
 
-// Hashes that agree in all but their last bits ask for a directory of 2^50.
-func TestHashesThatDifferLateDoNotBlowUpTheTable(t *testing.T) {
+// Hashes that differ only in their last bits would need a directory of 2^50 pages.
+func TestLongCommonPrefixesDoNotBlowUpTheTable(t *testing.T) {
 	var table Table
 	const n = 50_000
 	for i := range uint64(n) {
@@ -220,8 +220,7 @@ func BenchmarkAdd(b *testing.B) {
 	b.ReportMetric(float64(table.Bytes())/float64(b.N), "B/entry")
 }
 
-// BenchmarkMiss is the normal case of a push: an id nobody has seen, against
-// four generations of a million each.
+// BenchmarkMiss looks up a new id, as most pushes do, in four generations of a million entries.
 func BenchmarkMiss(b *testing.B) {
 	var table Table
 	for i := range uint64(4_000_000) {

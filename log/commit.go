@@ -165,19 +165,19 @@ func (l *Log) commit(g *group) error {
 		l.stats.Records += uint64(len(g.recs))
 		l.stats.Sizes.add(uint64(len(g.recs)))
 	}
-	if cap(g.recs) <= maxSpare {
+	if cap(g.recs) <= maxFreeRecs {
 		clear(g.recs)
-		l.spare = g.recs[:0]
+		l.freeRecs = g.recs[:0]
 	}
 	g.recs = nil
 	l.mu.Unlock()
 	close(g.done)
-	return l.turn(last)
+	return l.nextSegmentIfFull(last)
 }
 
 // nextSegmentIfFull starts a new segment after LSN last if the current one is full. It runs after
 // the waiters are released, so it does not delay them.
-func (l *Log) turn(last queend.LSN) error {
+func (l *Log) nextSegmentIfFull(last queend.LSN) error {
 	if !l.writer.full() {
 		return nil
 	}
@@ -193,7 +193,7 @@ func (l *Log) turn(last queend.LSN) error {
 }
 
 // maxFreeRecs is the largest capacity of a record slice that is reused for the next group.
-const maxSpare = 1 << 16
+const maxFreeRecs = 1 << 16
 
 // write appends a group, and syncs it in SyncAlways mode.
 func (l *Log) write(g *group) error {
@@ -261,7 +261,7 @@ func (l *Log) rotate(first queend.LSN) error {
 	l.writer = w
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.gens = append(l.gens, kept{w.number, first, w.bytes})
+	l.gens = append(l.gens, generationInfo{w.number, first, w.bytes})
 	return nil
 }
 
@@ -296,5 +296,5 @@ func (l *Log) stop(err error) {
 	if l.taken != nil {
 		close(l.taken.done)
 	}
-	l.queue, l.taken, l.spare = nil, nil, nil
+	l.queue, l.taken, l.freeRecs = nil, nil, nil
 }

@@ -14,11 +14,11 @@ import (
 	"queend"
 )
 
-// gate stops the log at a step until it is let go.
+// gate blocks the log at a step until the test releases it.
 type gate struct {
 	step    string
-	reached chan struct{} // has a value when the log stands at the step
-	open    chan error    // lets it go, with an error or nil
+	reached chan struct{} // receives when the log reaches the step
+	open    chan error    // releases it with an error or nil
 }
 
 func newGate(step string) *gate {
@@ -36,7 +36,7 @@ func (g *gate) hook(step, path string) error {
 	return <-g.open
 }
 
-// openGated opens a log whose gate is only closed once it is open.
+// openGated opens a log whose gate takes effect only after Open.
 func (d disk) openGated(t *testing.T, g *gate) *Log {
 	t.Helper()
 	l, _ := d.open(t)
@@ -44,7 +44,7 @@ func (d disk) openGated(t *testing.T, g *gate) *Log {
 	return l
 }
 
-// F1: answers left before the bytes were synced; power loss took them.
+// F1: responses were sent before the sync, so a power cut lost acknowledged data.
 func TestNothingIsDurableBeforeItsSync(t *testing.T) {
 	g := newGate("sync")
 	l := newDisk(t).openGated(t, g)
@@ -185,8 +185,8 @@ func TestNameOfANewSegmentIsSyncedBeforeItsRecords(t *testing.T) {
 	}
 }
 
-// A later sync covers the new file only: what the one before it holds would never be
-// safe, though the log counts it as synced.
+// Later syncs cover only the new file, so the previous one would be counted as synced without ever
+// being so.
 func TestASegmentIsSyncedBeforeTheNextBeginsInEveryMode(t *testing.T) {
 	for _, mode := range []SyncMode{SyncAlways, SyncInterval, SyncNever} {
 		d := newDisk(t)
@@ -259,7 +259,7 @@ func TestSegmentThatCannotBeCreatedStopsTheLog(t *testing.T) {
 	told := make(chan error, 1)
 	d.c.OnFail = func(err error) { told <- err }
 	l, _ := d.open(t)
-	must(t, os.Mkdir(d.segmentPath(1, 4), dirPerm)) // in the way of the third group's file
+	must(t, os.Mkdir(d.segmentPath(1, 4), dirPerm)) // blocks the creation of the third group's file
 	add(t, l, 2)
 	<-told
 	if l.Wait(t.Context(), l.Append(record(3))) == nil || l.Durable() != 2 {
@@ -271,7 +271,7 @@ func TestSegmentThatCannotBeCreatedStopsTheLog(t *testing.T) {
 	}
 }
 
-func TestGroupsSayWhatWasSyncedInEveryMode(t *testing.T) {
+func TestGroupsRecordTheSyncedLSNInEveryMode(t *testing.T) {
 	for _, row := range []struct {
 		mode SyncMode
 		want []queend.LSN // durable in the header of groups 1 to 4; a tick after 2

@@ -10,22 +10,21 @@ import (
 	"queend"
 )
 
-// node is what a power cut leaves of one file or directory: what its last sync
-// covered.
+// node is the synced state of a file or directory, which survives a power cut.
 type node struct {
 	data    []byte
 	entries map[string]*node // nil for a file
 }
 
-// power follows what is synced under root, and keeps a copy of the directory for
-// each step of the log: as a killed process leaves it, and as a power cut does.
+// power models what is synced under root. For each step of the log it saves two copies of the
+// directory: after a kill and after a power cut.
 type power struct {
 	t    *testing.T
 	root string
 
 	mu    sync.Mutex
 	live  map[uint64]*node // by inode
-	step  string           // being done since the last call of hook
+	step  string           // the step announced by the last hook call
 	path  string
 	acked queend.LSN // the test waited for it
 	after queend.LSN // the test dropped through it
@@ -40,7 +39,7 @@ type shot struct {
 
 func newPower(t *testing.T, d disk) *power {
 	p := &power{t: t, root: d.root, live: map[uint64]*node{}}
-	p.eachLive(p.settle) // what is there now is synced
+	p.eachLive(p.settle) // the initial contents count as synced
 	return p
 }
 
@@ -68,7 +67,7 @@ func (p *power) at(info os.FileInfo) *node {
 	return n
 }
 
-// settle takes the present state of a path as synced.
+// settle marks the current state of a path as synced.
 func (p *power) settle(path string, info os.FileInfo) {
 	n := p.at(info)
 	if !info.IsDir() {
@@ -87,7 +86,7 @@ func (p *power) settle(path string, info os.FileInfo) {
 	}
 }
 
-// hook is called before each step of the log: the one before is done now.
+// hook runs before each step, when the previous one is complete.
 func (p *power) hook(step, path string) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -104,7 +103,7 @@ func (p *power) hook(step, path string) error {
 	return nil
 }
 
-// finishStep does to the model what the last step did to the disk.
+// finishStep applies the last step to the model.
 func (p *power) finishStep() {
 	synced := false
 	switch p.step {
@@ -158,9 +157,8 @@ func (p *power) drop(l *Log, lsn queend.LSN) {
 	must(p.t, l.DropThrough(lsn))
 }
 
-// TestCrashAtEveryStepLosesNothingDurable runs repair, boot, segment ends, rolls,
-// drops, and clean ends, and looks at what a crash at any step would leave.
-// Against F15.
+// TestCrashAtEveryStepLosesNothingDurable checks a crash at each step of repair, recovery, segment
+// switches, rolls, drops and Close (F15).
 func TestCrashAtEveryStepLosesNothingDurable(t *testing.T) {
 	d := newDisk(t)
 	l, _ := d.open(t)
@@ -196,7 +194,7 @@ func TestCrashAtEveryStepLosesNothingDurable(t *testing.T) {
 	t.Logf("%d crashes", len(p.shots))
 }
 
-// check boots twice, and a third time after a clean end.
+// check recovers twice, and again after a clean Close.
 func (s shot) check(t *testing.T) {
 	t.Helper()
 	s.d.after = s.after

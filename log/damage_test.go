@@ -49,8 +49,7 @@ func TestBitFlipBeforeTheLastGroupIsRefused(t *testing.T) {
 	d.open(t)
 }
 
-// TestDamagedSegments has a row for each damage that the library accepts, and for
-// each way in which segments do not join.
+// TestDamagedSegments covers damage inside a segment and gaps between segments.
 func TestDamagedSegments(t *testing.T) {
 	remove := func(index uint64) func(*testing.T, disk) {
 		return func(t *testing.T, d disk) { must(t, os.Remove(d.segmentPath(1, index))) }
@@ -108,8 +107,8 @@ func copyFile(t *testing.T, from, to string) {
 	must(t, os.WriteFile(to, data, filePerm))
 }
 
-// F3: cursors and data came back from different moments: consumers hung, or
-// everything came again.
+// F3: cursors and data were restored from different moments, so consumers hung or got everything
+// again.
 func TestLossOfTheEndIsRefusedWhenSomethingProvesIt(t *testing.T) {
 	losses := map[string]func(t *testing.T, d disk, g Group){
 		"group cut":  func(t *testing.T, d disk, g Group) { must(t, os.Truncate(g.File, g.Offset)) },
@@ -141,7 +140,7 @@ func TestLossOfTheEndIsRefusedWhenSomethingProvesIt(t *testing.T) {
 			g = d.groups(t)[2]
 			lose(t, d, g)
 			if name == "group cut" {
-				// nothing is wrong with the bytes that are there; Scan names the directory
+				// The remaining bytes are valid, so Scan names the directory.
 				_, _, err := d.tryOpen(t)
 				if !errors.Is(err, ErrDamaged) {
 					t.Fatalf("opened: %v", err)

@@ -8,10 +8,10 @@ import (
 	"testing"
 )
 
-// Entries end before, at and behind the ends of blocks and of the page, over old bytes.
+// Entries overwrite old bytes and end before, at and after block and page boundaries.
 func TestWholeBlocksKeepWhatWasWrittenAndEndWithAZero(t *testing.T) {
 	sizes := []int{1, blockBytes - 2, 1, blockBytes, 100, hugePage - 101, 1, hugePage, 7, 2*hugePage + 5, 3 * blockBytes}
-	// Memory that is not aligned is refused as a file system with larger blocks refuses.
+	// Unaligned memory fails in the same way as a file system with larger blocks.
 	refused := &direct{page: make([]byte, hugePage+1)[1:]}
 	aligned := newDirect()
 	defer aligned.free()
@@ -38,7 +38,7 @@ func TestWholeBlocksKeepWhatWasWrittenAndEndWithAZero(t *testing.T) {
 	}
 }
 
-func TestZerosThatFillABlockAreNoTail(t *testing.T) {
+func TestBlockPaddingIsNotATornTail(t *testing.T) {
 	d := newDisk(t)
 	l, _ := d.open(t)
 	add(t, l, 2)

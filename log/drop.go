@@ -23,7 +23,7 @@ func (l *Log) DropThrough(lsn queend.LSN) error {
 		}
 	}
 	l.mu.Lock()
-	var old []kept
+	var old []generationInfo
 	for i := 0; i+1 < len(l.gens) && l.gens[i+1].first-1 <= lsn; i++ {
 		old = append(old, l.gens[i])
 	}

@@ -11,7 +11,7 @@ import (
 	"queend"
 )
 
-// onDisk are the numbers of the generations there are.
+// onDisk returns the numbers of the existing generations.
 func (d disk) onDisk(t *testing.T) []uint64 {
 	t.Helper()
 	gens, err := readGenerations(d.c.Dir)
@@ -46,7 +46,7 @@ func rolled(t *testing.T, l *Log, n int) {
 	}
 }
 
-func TestRollBeginsAGenerationBehindTheLastRecord(t *testing.T) {
+func TestRollStartsAGenerationAfterTheLastRecord(t *testing.T) {
 	d := newDisk(t)
 	l, _ := d.open(t)
 	rolled(t, l, 1) // nothing in it yet
@@ -74,8 +74,8 @@ func TestRollBeginsAGenerationBehindTheLastRecord(t *testing.T) {
 	}
 }
 
-// A power cut may keep any of the changes of a directory that were not synced:
-// two generations renamed before one sync could leave the older one.
+// A power cut may keep any subset of a directory's unsynced changes, so two renames before one
+// sync could leave only the older generation.
 func TestDropThroughSyncsEachGenerationBeforeTheNextGoes(t *testing.T) {
 	d := newDisk(t)
 	l, _ := d.open(t)
@@ -94,8 +94,8 @@ func TestDropThroughSyncsEachGenerationBeforeTheNextGoes(t *testing.T) {
 	}
 }
 
-// What a failed sync of a directory was to cover may be lost although a later
-// one succeeds: a power cut would keep the older generation and not the next.
+// A change may be lost after a failed directory sync even if a later sync succeeds, which would
+// leave a gap in the log.
 func TestAfterAFailedSyncOfTheDirectoryNothingMoreIsDropped(t *testing.T) {
 	d := newDisk(t)
 	l, _ := d.open(t)
@@ -156,7 +156,7 @@ func TestDropThroughDeletesOnlyWholeGenerations(t *testing.T) {
 	}
 }
 
-func TestDroppedGenerationLosesItsNameFirst(t *testing.T) {
+func TestDroppedGenerationIsRenamedFirst(t *testing.T) {
 	d := newDisk(t)
 	l, _ := d.open(t)
 	add(t, l, 4)
@@ -196,7 +196,7 @@ func TestCloseSyncsInEveryModeBeforeTheMark(t *testing.T) {
 	}
 }
 
-func TestLogWithoutRecordsGoesOnWithItsNumbers(t *testing.T) {
+func TestEmptyLogContinuesItsLSNs(t *testing.T) {
 	d := newDisk(t)
 	l, _ := d.open(t)
 	add(t, l, 4)
@@ -297,7 +297,7 @@ func TestDirectoriesArePrivateAndSynced(t *testing.T) {
 	}
 }
 
-func TestConfigThatMakesNoSenseIsRefused(t *testing.T) {
+func TestInvalidConfigIsRejected(t *testing.T) {
 	good := newDisk(t).c
 	for name, change := range map[string]func(*Config){
 		"no directory":        func(c *Config) { c.Dir = "" },

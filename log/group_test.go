@@ -31,7 +31,7 @@ func FuzzLogEntry(f *testing.F) {
 			sealed := bytes.Clone(data)
 			copy(sealed, magic)
 			sealed[8] = version
-			resum(sealed) // so that what is behind the checksum is reached too
+			resum(sealed) // to reach the checks after the checksum
 			checkDecode(t, sealed)
 		}
 	})

@@ -45,7 +45,7 @@ func (d disk) open(t *testing.T) (*Log, Recovery) {
 	return l, rec
 }
 
-// openWatched is open. done returns what was done to files since, as "step name".
+// openWatched is like open. done returns the file operations since then, as "step name".
 func (d disk) openWatched(t *testing.T) (l *Log, done func() []string) {
 	t.Helper()
 	var mu sync.Mutex
@@ -83,7 +83,7 @@ func (d disk) tryOpen(t *testing.T) (*Log, Recovery, error) {
 	return l, rec, err
 }
 
-// refuses checks that Open finds damage at this place and changes nothing.
+// refuses checks that Open reports damage at this position and changes nothing.
 func (d disk) refuses(t *testing.T, file string, offset int64) {
 	t.Helper()
 	before := readTree(t, d.root)
@@ -148,8 +148,8 @@ func (d disk) crash(t *testing.T) disk {
 	return to
 }
 
-// crashBare is crash without the zeros that fill the last block, for tests that decide
-// themselves what stands behind the last group.
+// crashBare is crash without the padding of the last block, for tests that add their own bytes
+// after the last group.
 func (d disk) crashBare(t *testing.T) disk {
 	t.Helper()
 	to := d.crash(t)

@@ -123,15 +123,15 @@ type Log struct {
 	durable atomic.Uint64 // the highest LSN whose waiters have been released
 	turns   atomic.Int32  // open commit batches (see BeginTurn)
 
-	mu      sync.Mutex
-	last    queend.LSN
-	taken   *group   // the group being committed, or nil
-	queue   []*group // groups after taken; new records join the last
-	spare   [][]byte // an empty slice for the next group to reuse
-	closing bool
-	err     error  // the failure or ErrClosed; once set, nothing is committed
-	gens    []kept // oldest first; the last is being written
-	stats   Stats
+	mu       sync.Mutex
+	last     queend.LSN
+	taken    *group   // the group being committed, or nil
+	queue    []*group // groups after taken; new records join the last
+	freeRecs [][]byte // an empty slice for the next group to reuse
+	closing  bool
+	err      error            // the failure or ErrClosed; once set, nothing is committed
+	gens     []generationInfo // oldest first; the last is being written
+	stats    Stats
 
 	dropping sync.Mutex // held by DropThrough, taken before mu
 	dropErr  error      // the failed sync that disabled dropping; under dropping
@@ -143,7 +143,7 @@ type Log struct {
 }
 
 // generationInfo summarizes a generation on disk.
-type kept struct {
+type generationInfo struct {
 	number uint64
 	first  queend.LSN
 	bytes  int64
@@ -208,7 +208,7 @@ func open(c Config, after queend.LSN, replay func(queend.LSN, []byte) error) (*L
 	l.durable.Store(uint64(b.rec.Last))
 	l.stats.Synced = b.rec.Last
 	for _, g := range b.chain.gens {
-		l.gens = append(l.gens, kept{g.number, g.first, g.size()})
+		l.gens = append(l.gens, generationInfo{g.number, g.first, g.size()})
 	}
 	if c.Sync == SyncAlways {
 		l.direct = newDirect()
@@ -218,7 +218,7 @@ func open(c Config, after queend.LSN, replay func(queend.LSN, []byte) error) (*L
 		l.direct.free()
 		return nil, b.rec, err
 	}
-	l.gens = append(l.gens, kept{l.writer.number, b.first(), l.writer.bytes})
+	l.gens = append(l.gens, generationInfo{l.writer.number, b.first(), l.writer.bytes})
 	if err := removeMark(f, c.Dir); err != nil {
 		l.writer.abandon()
 		l.direct.free()
@@ -243,7 +243,7 @@ func (l *Log) Append(rec []byte) queend.LSN {
 		return lsn
 	}
 	size := len(rec) + recordOverhead
-	g := l.room(size)
+	g := l.groupFor(size)
 	g.recs = append(g.recs, rec)
 	g.bytes += size
 	l.mu.Unlock()
@@ -255,7 +255,7 @@ func (l *Log) Append(rec []byte) queend.LSN {
 }
 
 // groupFor returns the group for the newest record, which has size bytes. The caller holds mu.
-func (l *Log) room(size int) *group {
+func (l *Log) groupFor(size int) *group {
 	if n := len(l.queue); n > 0 {
 		if g := l.queue[n-1]; len(g.recs) == 0 || g.bytes+size <= l.c.GroupBytes {
 			return g
@@ -267,7 +267,7 @@ func (l *Log) room(size int) *group {
 // push appends a new group to the queue. The caller holds mu.
 func (l *Log) push(g *group) *group {
 	g.done = make(chan struct{})
-	g.recs, l.spare = l.spare, nil
+	g.recs, l.freeRecs = l.freeRecs, nil
 	l.queue = append(l.queue, g)
 	return g
 }

@@ -10,7 +10,7 @@ import (
 	"queend"
 )
 
-// lsns scans one file and returns what is in it, and the damaged places.
+// lsns scans one file and returns its LSNs and damaged positions.
 func scanned(t *testing.T, path string) (lsns []queend.LSN, places []int64) {
 	t.Helper()
 	must(t, ScanFile(path, func(g Group) error {
@@ -82,8 +82,7 @@ func TestRewriteRefusesRecordsThatAreNotThere(t *testing.T) {
 	}
 }
 
-// TestACrashInARewriteLosesNothing stops it before every change of the disk and
-// does it again.
+// TestACrashInARewriteLosesNothing interrupts Rewrite at each step and then repeats it.
 func TestACrashInARewriteLosesNothing(t *testing.T) {
 	for crash := 0; ; crash++ {
 		d, groups := small(t)

@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-// withSpares opens a log whose spares are there, each of 4 KiB.
+// withSpares opens a log and waits for its spares of 4 KiB each.
 func (d *disk) withSpares(t *testing.T) *Log {
 	t.Helper()
 	d.c.SegmentBytes, d.c.SparesAhead = 4096, 3
@@ -21,7 +21,7 @@ func (d *disk) withSpares(t *testing.T) *Log {
 	return l
 }
 
-// fillSpares waits until there are as many spares as are wanted ahead.
+// fillSpares waits until the pool of spares is full.
 func (l *Log) fillSpares(t testing.TB) {
 	t.Helper()
 	l.spares.more()
@@ -81,10 +81,10 @@ func TestASegmentMadeOfASpareDoesNotGrow(t *testing.T) {
 	}
 }
 
-// A file that is used again is full of whole groups of another time.
-func TestWhatAFileHeldBeforeIsNoPartOfTheLog(t *testing.T) {
+// A recycled file is full of valid groups from an older generation.
+func TestOldContentsOfARecycledFileAreNotReplayed(t *testing.T) {
 	d := newDisk(t)
-	d.c.Sync = SyncNever // whole blocks would leave nothing old in so small a file
+	d.c.Sync = SyncNever // block padding would overwrite all old bytes of so small a file
 	l := d.withSpares(t)
 	for round := range 6 {
 		add(t, l, 20+int(round)*7)
@@ -103,10 +103,10 @@ func TestWhatAFileHeldBeforeIsNoPartOfTheLog(t *testing.T) {
 	}
 }
 
-// The same, torn: the first bytes of a group reached the disk, or the last ones.
+// As above, but only the first or last bytes of a group reached the disk.
 func TestATornGroupOverOldGroupsIsCut(t *testing.T) {
 	d := newDisk(t)
-	d.c.Sync = SyncNever // whole blocks would leave nothing old in so small a file
+	d.c.Sync = SyncNever // block padding would overwrite all old bytes of so small a file
 	l := d.withSpares(t)
 	add(t, l, 40)
 	last := l.Last()
@@ -154,7 +154,7 @@ func TestSparesAreRemovedAtTheStart(t *testing.T) {
 	}
 }
 
-// Spares that a burst has left go with the next drop.
+// The next drop deletes the spares left over from a burst.
 func TestAsManySparesAreKeptAsWereTaken(t *testing.T) {
 	d := newDisk(t)
 	l := d.withSpares(t)
@@ -173,9 +173,8 @@ func TestAsManySparesAreKeptAsWereTaken(t *testing.T) {
 	}
 }
 
-// A spare that is a segment by now must not be found among the spares again, nor
-// in the generation it was dropped with.
-func TestASpareLosesItsOldNamesForGoodBeforeItIsWritten(t *testing.T) {
+// A crash must not restore a segment's earlier names, as a spare or in a dropped generation.
+func TestRenamesOfASpareAreSyncedBeforeItIsWritten(t *testing.T) {
 	d := newDisk(t)
 	var mu sync.Mutex
 	var steps []string // on names that only spares have
@@ -203,7 +202,7 @@ func TestASpareLosesItsOldNamesForGoodBeforeItIsWritten(t *testing.T) {
 	after("rename "+numberName(2)+"/", "syncdir wal/"+spareDir)
 }
 
-// A broker that writes little, or little at a time but seldom, takes no room ahead.
+// A broker that commits few groups preallocates nothing.
 func TestSparesAreMadeForManySmallGroupsOnly(t *testing.T) {
 	d := newDisk(t)
 	d.c.SparesAhead = 2

@@ -9,8 +9,7 @@ import (
 	"queend"
 )
 
-// tearings change a file so that what stands from byte at on is not what was
-// written. end is the end of the last group.
+// tearings corrupt a file from byte at on. end is the end of the last group.
 var tearings = map[string]func(data []byte, at int) []byte{
 	"cut":       func(data []byte, at int) []byte { return data[:at] },
 	"zero fill": func(data []byte, at int) []byte { clear(data[at:]); return data },
@@ -61,8 +60,8 @@ func TestTornTailAtEveryByteIsCut(t *testing.T) {
 	}
 }
 
-// tailOf is what a start must cut of the bytes behind the last group: nothing when
-// they say that the log ends there.
+// tailOf returns what Open must cut of the bytes after the last group: nothing if they start with
+// the end marker.
 func tailOf(rest []byte) []byte {
 	if len(rest) > 0 && rest[0] == 0 {
 		return nil
@@ -99,7 +98,7 @@ func checkCut(t *testing.T, d disk, tail []byte) {
 }
 
 // F4: a record that a crash had cut off kept the server from starting.
-func TestGarbageBehindWholeGroupsIsCut(t *testing.T) {
+func TestGarbageAfterWholeGroupsIsCut(t *testing.T) {
 	d := newDisk(t)
 	l, _ := d.open(t)
 	add(t, l, 2)
@@ -173,7 +172,7 @@ func TestUnprovenGroupsSurviveTheLossOfTheirFirstCopy(t *testing.T) {
 	}
 }
 
-// F5: so did a newest file without a whole header.
+// F5: a newest file with an incomplete header kept the server from starting.
 func TestEmptyAndHalfBegunNewestFilesAreDropped(t *testing.T) {
 	half := appendGroup(nil, header{generation: 1, salt: 1, first: 3}, nil)[:headerBytes/2]
 	for name, file := range map[string]struct {
@@ -202,7 +201,7 @@ func TestEmptyAndHalfBegunNewestFilesAreDropped(t *testing.T) {
 	}
 }
 
-// F5: so did a newest file without a whole header.
+// F5: a newest file with an incomplete header kept the server from starting.
 func TestEmptyNewestGenerationIsDropped(t *testing.T) {
 	d := newDisk(t)
 	l, _ := d.open(t)

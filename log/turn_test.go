@@ -8,7 +8,7 @@ import (
 	"queend"
 )
 
-func TestATurnCommitsWhatEverybodyAppended(t *testing.T) {
+func TestEndTurnCommitsRecordsOfAllGoroutines(t *testing.T) {
 	d := newDisk(t)
 	l, _ := d.open(t)
 	for range 100 {
@@ -16,7 +16,7 @@ func TestATurnCommitsWhatEverybodyAppended(t *testing.T) {
 		mine := l.Append(record(l.Last() + 1))
 		others := l.Append(record(mine + 1)) // as another goroutine would
 		if l.Durable() >= mine {
-			t.Fatal("somebody was woken for what a turn commits")
+			t.Fatal("the committer was woken during a commit batch")
 		}
 		must(t, l.EndTurn())
 		if l.Durable() < others {

@@ -15,7 +15,7 @@ const (
 	hour        = 3600 * second
 )
 
-// model is the wheel as a plain list: what it must agree with.
+// model is a naive reference implementation of the wheel.
 type model struct {
 	entries map[uint64]int64 // by Key.A
 }
@@ -165,7 +165,7 @@ func TestFollowingNextReachesEveryEntryInFewCalls(t *testing.T) {
 	}
 }
 
-func TestInstantsOutsideTheRangeAreCut(t *testing.T) {
+func TestTimesOutsideTheRangeAreClamped(t *testing.T) {
 	w := New(math.MinInt64)
 	w.Add(math.MaxInt64, Key{A: 1})
 	w.Add(math.MinInt64, Key{A: 2})
@@ -219,8 +219,8 @@ func expectFired(t *testing.T, w *Wheel, now int64, want ...uint64) {
 	}
 }
 
-// BenchmarkFiveMinutes is an entry's whole life: added up to 5 minutes ahead of
-// a clock that moves a millisecond per 100 entries, moved down, fired.
+// BenchmarkFiveMinutes adds, cascades and fires entries due up to 5 minutes ahead. The clock
+// advances a millisecond per 100 entries.
 func BenchmarkFiveMinutes(b *testing.B) {
 	rnd := rand.New(rand.NewPCG(1, 2))
 	w := New(0)

@@ -8,9 +8,8 @@ import (
 	"queend"
 )
 
-// Pieces that are read one after the other with a bookmark are those that are
-// read without, wherever the reading jumps and whatever run comes in between.
-func TestReadingOnFromABookmarkGivesTheSame(t *testing.T) {
+// Reads with a bookmark equal reads without one, across jumps and changes of run.
+func TestBookmarkDoesNotChangeResults(t *testing.T) {
 	big := orders(2, 0, 400)
 	for i := range big {
 		if i%50 == 0 {
@@ -56,7 +55,7 @@ func TestReadingOnFromABookmarkGivesTheSame(t *testing.T) {
 	}
 }
 
-func TestReadingOnDoesNotReadTheSameAgain(t *testing.T) {
+func TestBookmarkAvoidsRepeatedReads(t *testing.T) {
 	file, entries := encode(t, Config{}, testRun{queue: 1, partition: 1, messages: orders(1, 0, 3000)})
 	counted := &countingReader{r: bytes.NewReader(file)}
 	r, err := NewReader(counted, int64(len(file)))

@@ -24,8 +24,8 @@ func damageRuns() []testRun {
 
 func isDamage(err error) bool { return errors.Is(err, ErrDamaged) && !errors.Is(err, ErrVersion) }
 
-// readsRightOrFails reads everything the entries name: each answer must be what
-// was written or an error of damage. It reports whether there was an error.
+// readsRightOrFails reads all the entries and requires either the original data or ErrDamaged. It
+// reports whether there was an error.
 func readsRightOrFails(t *testing.T, file []byte, entries []Entry, runs []testRun) (failed bool) {
 	t.Helper()
 	r, err := NewReader(bytes.NewReader(file), int64(len(file)))

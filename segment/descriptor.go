@@ -28,20 +28,22 @@ func (s stripe) end() uint64 { return s.payloadPos() + s.payload }
 
 // head is a run's descriptor without its filters.
 type head struct {
-	entry     Entry
-	firstTime int64  // earliest, microseconds
-	start     uint64 // file position of the run
-	end       uint64 // byte after the run
-	low       []byte
-	shared    int // length of the prefix that the upper id bound shares with low
-	high      []byte
-	count     uint64 // stripes
-	stripes   []byte // the encoded stripe directory
-	narrow    uint64 // bytes of the stripes' filters with their crc; 0 if one stripe
+	entry             Entry
+	firstTime         int64  // earliest, microseconds
+	start             uint64 // file position of the run
+	end               uint64 // byte after the run
+	low               []byte
+	shared            int // length of the prefix that the upper id bound shares with low
+	high              []byte
+	count             uint64 // stripes
+	stripes           []byte // the encoded stripe directory
+	stripeFilterBytes uint64 // bytes of the stripes' filters with their crc; 0 if one stripe
 }
 
 // filterBytes returns the size of all the run's filters with their crcs.
-func (h *head) tail() uint64 { return crcSize + filterSize(h.entry.count()) + h.narrow }
+func (h *head) filterBytes() uint64 {
+	return crcSize + filterSize(h.entry.count()) + h.stripeFilterBytes
+}
 
 // appendHead appends the descriptor without its filters. h.end, h.stripeFilterBytes, Pos, Size and
 // Bytes are not stored, because the reader derives them.
@@ -120,14 +122,14 @@ func parseHead(b []byte, pos, footer uint64) (head, string) {
 	e.Last = e.First + queend.Offset(count) - 1
 	e.PayloadFrom = e.First + queend.Offset(dropped)
 	e.Pos, e.Size = pos, uint32(len(b))
-	var high [placeText]byte
+	var high [sortKeyChars]byte
 	n := copy(high[:], h.low[:h.shared])
 	n += copy(high[n:], h.high)
 	e.IDs = rangeOf(h.low, high[:n])
 	if !h.measure(footer) {
 		return head{}, "stripes make no sense"
 	}
-	e.Bytes = h.end - h.start + uint64(len(b)) + h.tail()
+	e.Bytes = h.end - h.start + uint64(len(b)) + h.filterBytes()
 	return h, ""
 }
 
@@ -148,12 +150,12 @@ func (h *head) measure(footer uint64) bool {
 			return false
 		}
 		left -= n
-		h.narrow += filterSize(n)
+		h.stripeFilterBytes += filterSize(n)
 		next = stripe{first: s.last() + 1, pos: s.end()}
 	}
 	h.end = next.pos
-	if h.narrow += crcSize; h.count < 2 {
-		h.narrow = 0
+	if h.stripeFilterBytes += crcSize; h.count < 2 {
+		h.stripeFilterBytes = 0
 	}
 	return left == 0 && len(p.b) == 0
 }

@@ -31,7 +31,7 @@ func withTxnIDs(n int, f func(i int) []byte) []Message {
 	return messages
 }
 
-func TestFilterKnowsEveryID(t *testing.T) {
+func TestFilterHasNoFalseNegatives(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(3, 3))
 	for _, n := range []int{1, 2, 3, 10, 5000} {
 		for name, make := range map[string]func(i int) []byte{
@@ -57,7 +57,7 @@ func TestFilterKnowsEveryID(t *testing.T) {
 	}
 }
 
-func TestFilterAnswersOneInAHundredFalsely(t *testing.T) {
+func TestFilterHasOnePercentFalsePositives(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(4, 4))
 	for _, n := range []int{1, 10, 100, 20_000} {
 		f := filterOf(t, withTxnIDs(n, func(int) []byte { return []byte(randomID(rnd).String()) }))

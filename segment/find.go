@@ -63,15 +63,15 @@ func (r *Reader) Find(e Entry, txnID []byte, hash uint64) ([]Match, error) {
 // stripeFilters reads the concatenated filters of a run's stripes into s. A run of one stripe has
 // none.
 func (r *Reader) stripeFilters(h *head, s *scratch) ([]byte, error) {
-	if h.narrow == 0 {
+	if h.stripeFilterBytes == 0 {
 		return nil, nil
 	}
 	e := h.entry
 	pos := e.Pos + uint64(e.Size) + crcSize + filterSize(e.count())
-	if pos > r.end || h.narrow > r.end-pos {
+	if pos > r.end || h.stripeFilterBytes > r.end-pos {
 		return nil, r.damaged(damagedDescriptor(e.Pos, "filters of the stripes are out of range"))
 	}
-	s.filter = resize(s.filter, h.narrow)
+	s.filter = resize(s.filter, h.stripeFilterBytes)
 	if err := r.readAt(s.filter, pos); err != nil {
 		return nil, err
 	}

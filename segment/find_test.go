@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-func TestFindKnowsEveryMessageOfAnID(t *testing.T) {
+func TestFindReturnsEveryMessageOfAnID(t *testing.T) {
 	for _, n := range []int{1, 2, 400, 4000} {
 		messages := orders(uint64(n), 77, n)
 		for i := range messages {

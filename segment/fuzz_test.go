@@ -9,9 +9,9 @@ import (
 	"testing"
 )
 
-// seal makes the checksums of a damaged file right as far as its structure
-// still leads, so that the fuzzer reaches what lies behind them.
-func seal(file []byte) {
+// fixChecksums recomputes the checksums of a damaged file as far as it can be parsed, so that the
+// fuzzer reaches the checks after them.
+func fixChecksums(file []byte) {
 	if len(file) < headerSize+trailSize {
 		return
 	}
@@ -36,22 +36,22 @@ func seal(file []byte) {
 		if why != "" {
 			return
 		}
-		sealRun(file, &h)
+		fixRunChecksums(file, &h)
 		pos += size
-		if h.tail() > end-pos {
+		if h.filterBytes() > end-pos {
 			return
 		}
-		n := h.tail() - h.narrow
+		n := h.filterBytes() - h.stripeFilterBytes
 		binary.LittleEndian.PutUint32(file[pos:], checksum(file[pos+crcSize:pos+n]))
-		if rest := file[pos+n : pos+h.tail()]; len(rest) > 0 {
+		if rest := file[pos+n : pos+h.filterBytes()]; len(rest) > 0 {
 			binary.LittleEndian.PutUint32(rest, checksum(rest[crcSize:]))
 		}
-		pos += h.tail()
+		pos += h.filterBytes()
 	}
 }
 
-// sealRun does so for the blocks of a run.
-func sealRun(file []byte, h *head) {
+// fixRunChecksums does so for the blocks of a run.
+func fixRunChecksums(file []byte, h *head) {
 	sum := func(st stripe, n int, pos, size uint64) []byte {
 		b := file[pos : pos+crcSize+size]
 		binary.LittleEndian.PutUint32(b, blockSum(h.entry.Partition, st.first, n, b[crcSize:]))
@@ -70,7 +70,7 @@ func sealRun(file []byte, h *head) {
 	}
 }
 
-// useAll calls all there is on a file of any bytes. It reports what Verify says.
+// useAll calls every Reader method on arbitrary bytes and reports whether Verify passes.
 func useAll(t *testing.T, file []byte) (sound bool) {
 	r, err := NewReader(bytes.NewReader(file), int64(len(file)))
 	if err != nil {
@@ -127,7 +127,7 @@ func FuzzSegmentFile(f *testing.F) {
 	f.Fuzz(func(t *testing.T, file []byte, sealed bool) {
 		file = bytes.Clone(file)
 		if sealed {
-			seal(file)
+			fixChecksums(file)
 		}
 		useAll(t, file)
 	})
@@ -168,7 +168,7 @@ func FuzzSegmentDecoder(f *testing.F) {
 	})
 }
 
-// fuzzHead takes b for a descriptor with the right checksum.
+// fuzzHead parses b as a descriptor with a valid checksum.
 func fuzzHead(t *testing.T, b []byte) {
 	sealed := binary.LittleEndian.AppendUint32(nil, checksum(b))
 	h, why := parseHead(append(sealed, b...), 1000, 1000)
@@ -187,8 +187,7 @@ func fuzzHead(t *testing.T, b []byte) {
 	}
 }
 
-// fuzzColumns takes an id block apart, and what it yields must survive being
-// written again.
+// fuzzColumns parses an id block and checks that its messages survive a round trip.
 func fuzzColumns(t *testing.T, block []byte, n int) {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
@@ -222,7 +221,7 @@ func fuzzColumns(t *testing.T, block []byte, n int) {
 	}
 }
 
-// Damage whose checksums are right is what the checks of structure are for.
+// The structural checks must handle damage that has valid checksums.
 func TestDamageWithRightChecksumsDoesNotPanic(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(6, 6))
 	var files [][]byte
@@ -240,7 +239,7 @@ func TestDamageWithRightChecksumsDoesNotPanic(t *testing.T) {
 			}
 			file[at] = byte(rnd.Uint32())
 		}
-		seal(file)
+		fixChecksums(file)
 		if useAll(t, file) {
 			verified++
 		}

@@ -14,7 +14,7 @@ func withFooter(sound, footer []byte, runs uint64) []byte {
 	trailer := bytes.Clone(sound[len(sound)-trailSize:])
 	binary.LittleEndian.PutUint64(trailer[16:], runs)
 	file = append(file, trailer...)
-	seal(file)
+	fixChecksums(file)
 	return file
 }
 

@@ -101,7 +101,7 @@ func wantIDs(t testing.TB, ids *IDs, want []Message) {
 // baseTime is the time of the first message of every test.
 const baseTime = 1_760_000_000_000_000
 
-// uuid7 is an id of the time t in microseconds with random rest.
+// uuid7 returns a random UUIDv7 for the time t in microseconds.
 func uuid7(rnd *rand.Rand, t int64) (id queend.ID) {
 	binary.BigEndian.PutUint64(id[:], uint64(t/1000)<<16|0x7000|rnd.Uint64()&0xfff)
 	binary.BigEndian.PutUint64(id[8:], rnd.Uint64()>>2|1<<63)
@@ -128,8 +128,8 @@ func order(rnd *rand.Rand) []byte {
 		randomID(rnd), rnd.IntN(5000), rnd.IntN(1000000), rnd.IntN(9)+1, rnd.IntN(200), rnd.IntN(100), rnd.IntN(100000))
 }
 
-// orders are n messages like those of a usual producer: ids minted as a run per
-// push of ten, transaction ids random UUIDs, or minted, or text.
+// orders returns n typical messages. Ids are consecutive within each push of ten, and transaction
+// ids are random UUIDs, the message ids, or text.
 func orders(seed uint64, first queend.Offset, n int) []Message {
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	out := make([]Message, n)
@@ -160,7 +160,7 @@ func orders(seed uint64, first queend.Offset, n int) []Message {
 	return out
 }
 
-// withoutPayload returns the messages with those below from gone.
+// withoutPayload drops the payloads below offset from.
 func withoutPayload(in []Message, from queend.Offset) []Message {
 	out := append([]Message(nil), in...)
 	for i := range out {

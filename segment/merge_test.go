@@ -114,7 +114,7 @@ func TestMergeCopiesFullStripesAsTheyAre(t *testing.T) {
 	pieces := split(t, Config{Level: 4}, all, 3000)
 	merged, e := merge(t, Config{Level: 1}, 0, 0, pieces...)
 	source, _ := encode(t, Config{Level: 4}, testRun{1, 2, all[:3000]})
-	// A stripe of level 4 would not come out of level 1.
+	// Re-encoding at level 1 would change a stripe written at level 4.
 	if !bytes.Contains(merged, source[headerSize:headerSize+60_000]) {
 		t.Fatal("full stripes were recompressed")
 	}

@@ -12,12 +12,12 @@ import (
 type Range struct{ Low, High uint64 }
 
 // sortKeyChars is the number of characters that encode a UUID's first 8 bytes.
-const placeText = 8 + 1 + 4 + 1 + 4
+const sortKeyChars = 8 + 1 + 4 + 1 + 4
 
 // Place returns the sort key of a transaction id: the first 8 bytes of the UUID. ok is false if
 // the id does not start like a lower-case UUID.
 func Place(txnID []byte) (place uint64, ok bool) {
-	if len(txnID) < placeText || txnID[8] != '-' || txnID[13] != '-' {
+	if len(txnID) < sortKeyChars || txnID[8] != '-' || txnID[13] != '-' {
 		return 0, false
 	}
 	front, bad0 := packDigits(binary.LittleEndian.Uint64(txnID))

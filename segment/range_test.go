@@ -9,8 +9,7 @@ import (
 	"queend"
 )
 
-// Whatever a run holds, its range excludes none of it, and the descriptor says
-// the same as the writer did.
+// A run's range excludes none of its ids, and reader and writer agree on it.
 func TestARangeExcludesNoIDOfItsRun(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(5, 9))
 	mint := map[string]func() []byte{

@@ -82,11 +82,11 @@ func (r *Reader) readAt(b []byte, pos uint64) error {
 	if n == len(b) {
 		return nil
 	}
-	return r.unread(len(b), pos, err)
+	return r.readError(len(b), pos, err)
 }
 
 // readError wraps a failed read. Only an early end of file is damage; other errors are I/O errors.
-func (r *Reader) unread(n int, pos uint64, err error) error {
+func (r *Reader) readError(n int, pos uint64, err error) error {
 	if err == nil || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		err = fmt.Errorf("file ends early: %w", ErrDamaged)
 	}
@@ -113,7 +113,7 @@ func (r *Reader) heads(f func(*head) error) error {
 	for range r.runs {
 		peek, err := in.Peek(crcSize + binary.MaxVarintLen64)
 		if err != nil && err != io.EOF {
-			return r.unread(crcSize, pos, err)
+			return r.readError(crcSize, pos, err)
 		}
 		p := parser{b: peek[min(crcSize, len(peek)):]}
 		size := p.uvarint() + uint64(len(peek)-len(p.b))
@@ -127,7 +127,7 @@ func (r *Reader) heads(f func(*head) error) error {
 		if err := f(&h); err != nil {
 			return err
 		}
-		pos += size + h.tail()
+		pos += size + h.filterBytes()
 	}
 	if pos != r.end {
 		return r.damaged(damagedDescriptor(pos, "footer has more than the runs"))
@@ -139,20 +139,20 @@ func (r *Reader) heads(f func(*head) error) error {
 func (r *Reader) nextHead(in io.Reader, pos, size uint64, s *scratch) (head, error) {
 	s.head = resize(s.head, size)
 	if _, err := io.ReadFull(in, s.head); err != nil {
-		return head{}, r.unread(len(s.head), pos, err)
+		return head{}, r.readError(len(s.head), pos, err)
 	}
 	h, why := parseHead(s.head, pos, r.footer)
 	if why != "" {
 		return head{}, r.damaged(damagedDescriptor(pos, why))
 	}
-	if h.tail() > r.end-pos-size {
+	if h.filterBytes() > r.end-pos-size {
 		return head{}, r.damaged(damagedDescriptor(pos, "filter is out of range"))
 	}
-	s.filter = resize(s.filter, h.tail())
+	s.filter = resize(s.filter, h.filterBytes())
 	if _, err := io.ReadFull(in, s.filter); err != nil {
-		return head{}, r.unread(len(s.filter), pos+size, err)
+		return head{}, r.readError(len(s.filter), pos+size, err)
 	}
-	run := s.filter[:h.tail()-h.narrow]
+	run := s.filter[:h.filterBytes()-h.stripeFilterBytes]
 	if binary.LittleEndian.Uint32(run) != checksum(run[crcSize:]) {
 		return head{}, r.damaged(damagedDescriptor(pos, "checksum of the filter does not match"))
 	}

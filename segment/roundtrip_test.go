@@ -12,7 +12,7 @@ import (
 	"queend"
 )
 
-// edgeMessages have every field at its ends.
+// edgeMessages have extreme values in every field.
 func edgeMessages() []Message {
 	rnd := rand.New(rand.NewPCG(1, 2))
 	id := randomID(rnd)
@@ -45,7 +45,7 @@ func edgeMessages() []Message {
 	return messages
 }
 
-func TestEveryFieldComesBack(t *testing.T) {
+func TestEveryFieldRoundTrips(t *testing.T) {
 	want := edgeMessages()
 	for _, c := range []Config{{}, {Level: 2, BlockBytes: 1}, {Level: 3, BlockBytes: biggestBlock}, {Level: 4}} {
 		file, entries := encode(t, c, testRun{3, 4, want})
@@ -80,7 +80,7 @@ func TestOffsetsAtTheEndOfTheirRange(t *testing.T) {
 	}
 }
 
-func TestRandomMessagesComeBack(t *testing.T) {
+func TestRandomMessagesRoundTrip(t *testing.T) {
 	for seed := range uint64(30) {
 		rnd := rand.New(rand.NewPCG(seed, 9))
 		want := orders(seed, queend.Offset(rnd.IntN(1e6)), 1+rnd.IntN(400))

@@ -72,7 +72,7 @@ func TestMintedTransactionIDsCostNothing(t *testing.T) {
 	}
 }
 
-func TestOrdersShrink(t *testing.T) {
+func TestTypicalMessagesCompress(t *testing.T) {
 	messages := orders(1, 0, 20_000)
 	raw := 0
 	for _, m := range messages {

@@ -7,7 +7,7 @@ import (
 	"queend"
 )
 
-// Exactly the texts that an id prints are packed, and into that id.
+// packUUID accepts exactly the output of ID.String, and inverts it.
 func TestOnlyTheTextOfAUUIDIsPacked(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for range 200 {

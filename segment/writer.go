@@ -176,7 +176,7 @@ func (w *Writer) End() error {
 	at := len(w.footer)
 	w.footer = appendHead(w.footer, &r.head)
 	size := len(w.footer) - at
-	w.footer = appendSealedFilter(w.footer, r.hashes)
+	w.footer = appendRunFilter(w.footer, r.hashes)
 	w.footer = appendStripeFilters(w.footer, &r.head, r.hashes)
 	e := r.entry
 	e.IDs = rangeOf(r.bounds.low, r.bounds.high)
@@ -187,7 +187,7 @@ func (w *Writer) End() error {
 }
 
 // appendRunFilter appends the crc and the filter of a run.
-func appendSealedFilter(dst []byte, hashes []uint64) []byte {
+func appendRunFilter(dst []byte, hashes []uint64) []byte {
 	at := len(dst)
 	dst = appendFilter(append(dst, 0, 0, 0, 0), hashes)
 	binary.LittleEndian.PutUint32(dst[at:], checksum(dst[at+crcSize:]))
