@@ -10,7 +10,7 @@ import (
 	"queend/internal/store"
 )
 
-// brokenLane flushes two partitions and damages the run of the first one.
+// brokenPartition flushes two partitions and damages the run of the first one.
 func brokenLane(t *testing.T) *rig {
 	r := newRig(t)
 	r.pushTo("q", "bad", "a", "b")
@@ -42,7 +42,7 @@ func TestAPopWithNothingButDamageFails(t *testing.T) {
 		{Queue: "q", Partitions: 1},
 	} {
 		req.Tenant, req.AutoAck = DefaultTenant, true
-		for range 3 { // the good lane may come first
+		for range 3 { // the intact partition may come first
 			res, err := r.b.Pop(context.Background(), req)
 			if err != nil {
 				if !store.IsDamage(err) {

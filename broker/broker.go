@@ -21,10 +21,8 @@ import (
 	"queend/log"
 )
 
-// Broker is an open data directory. Its methods are safe for concurrent use.
-//
-// It only connects the internal packages and forwards calls to them. They are listed here
-// in the order of their imports: each may use those above it.
+// Broker is an open data directory. Its methods are safe for concurrent use. Each of its parts may
+// use only those listed above it.
 type Broker struct {
 	engine      *engine.Engine
 	spool       *spool.Spool

@@ -12,8 +12,8 @@ func (b *Broker) Queues(ctx context.Context, tenant queend.ID) ([]QueueRow, erro
 	return b.ListQueues(ctx, QueueQuery{Tenant: tenant})
 }
 
-// QueueDetail describes a queue, a *Refusal CodeNotFound when there is none. See ScanQueue
-// for one with very many partitions.
+// QueueDetail describes a queue, or fails with CodeNotFound. For very many partitions, use
+// ScanQueue.
 func (b *Broker) QueueDetail(ctx context.Context, tenant queend.ID, name string) (*QueueDetail, error) {
 	all := []PartitionRow{}
 	d, err := b.ScanQueue(ctx, tenant, name, &Page{}, func(part *QueueDetail) error {
@@ -27,9 +27,8 @@ func (b *Broker) QueueDetail(ctx context.Context, tenant queend.ID, name string)
 	return d, nil
 }
 
-// Depth measures a queue for a group, or from the lowest cursor among its
-// groups when group is nil. A group that is not registered owes all that is
-// retained. Without the queue it is a *Refusal CodeNotFound.
+// Depth counts a group's backlog, or that of the lowest cursor if group is nil. For an
+// unregistered group it counts all retained messages. An unknown queue is CodeNotFound.
 func (b *Broker) Depth(ctx context.Context, tenant queend.ID, name string, group *string) (*Depth, error) {
 	all := []DepthRow{}
 	d, err := b.ScanDepth(ctx, tenant, name, group, Page{}, func(part *Depth) error {
@@ -53,8 +52,8 @@ func (b *Broker) ConsumerGroups(ctx context.Context, tenant queend.ID) ([]GroupR
 	return rows, err
 }
 
-// GroupDetail describes a group on every queue it has popped, by queue; none
-// for an unknown group. See ScanGroup for queues with very many partitions.
+// GroupDetail describes a group on every queue that it has popped. For very many partitions, use
+// ScanGroup.
 func (b *Broker) GroupDetail(ctx context.Context, tenant queend.ID, name string) ([]QueueLag, error) {
 	out := []QueueLag{}
 	err := b.ScanGroup(ctx, tenant, name, Page{}, func(part *QueueLag) error {
@@ -68,7 +67,7 @@ func (b *Broker) GroupDetail(ctx context.Context, tenant queend.ID, name string)
 	return out, err
 }
 
-// Lagging is LaggingPage for all rows, however many there are.
+// Lagging is LaggingPage without paging.
 func (b *Broker) Lagging(ctx context.Context, tenant queend.ID, minAge int64) ([]LagRow, error) {
 	rows, _, err := b.LaggingPage(ctx, tenant, minAge, Page{})
 	if err != nil {
@@ -89,8 +88,8 @@ func (b *Broker) SeekPartition(ctx context.Context, tenant queend.ID, group, nam
 	return res.Partitions > 0, err
 }
 
-// Traffic returns the traffic of queues by name: the last two hours from
-// memory, what is older from the history, as long as that is kept.
+// Traffic returns the traffic of queues, sorted by name. The last two hours come from memory, and
+// older data from the stored history.
 func (b *Broker) Traffic(ctx context.Context, query TrafficQuery) ([]QueueSeries, error) {
 	var all []QueueSeries
 	err := b.ScanTraffic(ctx, query, func(s *QueueSeries) error {

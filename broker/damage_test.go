@@ -32,7 +32,7 @@ func storedWorld(t *testing.T, c *clock) (dir, want string) {
 	return dir, dump(t, b)
 }
 
-// ByName lists the files of a directory, sorted.
+// byName lists the files of a directory, sorted.
 func byName(t *testing.T, dir string) []string {
 	t.Helper()
 	names, err := filepath.Glob(filepath.Join(dir, "*"))

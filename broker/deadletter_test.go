@@ -10,7 +10,7 @@ import (
 	"queend/internal/state"
 )
 
-// state.DeadLetter pushes ids and files them, each with the error "bad <id>".
+// deadLetter pushes ids and files each as a dead letter with the error "bad-<id>".
 func (r *rig) deadLetter(ids ...string) {
 	r.Helper()
 	r.push(ids...)
@@ -168,7 +168,7 @@ func TestReplayByIDMovesTheDeadLetterAsDlqID(t *testing.T) {
 		if got := r.letters(); got != "" {
 			t.Fatalf("letters %q", got)
 		}
-		// A new life: attempt 1 and a fresh budget (F33).
+		// A replayed message starts at attempt 1 with a fresh retry budget (F33).
 		p := r.pop(1).want("dlq:" + l.ID.String()).attempt(1)
 		if string(p.Messages[0].Payload) != `"a"` {
 			t.Fatalf("payload %s", p.Messages[0].Payload)

@@ -1,10 +1,9 @@
-// Package broker is the state machine: queues, partitions, consumer groups,
-// cursors, leases, retry budgets and dead letters. Its state is the fold of
-// the log; every change is planned under one lock, written as an event that
-// holds results, applied by the function that replay calls too, and answered
-// when the log says it is durable.
+// Package broker is the public interface of the message broker. It knows nothing of HTTP.
 //
-//	decode -> plan -> event -> append -> apply -> commit -> answer
+// It is a thin layer: [Open] connects the internal packages, request and result types are aliases
+// of theirs, and most methods forward to a method of the same name, whose comment has the details.
+// For [Broker.Push], see go doc ./internal/produce Service.Push.
 //
-// Nothing in here knows HTTP. Time comes from Config.Now.
+// Requests return once their changes are durable, except within a [Turn]. Times are in
+// microseconds and come from Config.Now.
 package broker

@@ -7,7 +7,7 @@ import (
 	"queend/internal/fsck"
 )
 
-// A Refusal is an error that the client may see. Its ErrorCode is the word in the response.
+// A Refusal is an error that the client may see. Its ErrorCode appears in the response.
 type (
 	ErrorCode = engine.ErrorCode
 	Refusal   = engine.Refusal

@@ -44,7 +44,7 @@ func TestR52_TheFillWaitCountsOnlyWhatTheGroupMayHave(t *testing.T) {
 	if !parked {
 		t.Fatalf("served at once: %+v", <-done)
 	}
-	r.pass(1001 * Millisecond) // stamps are a little ahead of the clock
+	r.pass(1001 * Millisecond) // timestamps are a little ahead of the clock
 	if res := <-done; len(res.Messages) != 2 {
 		t.Errorf("%d messages", len(res.Messages))
 	}
@@ -60,7 +60,7 @@ func TestR52_TheFillWaitDoesNotCountDelayedMessages(t *testing.T) {
 	if !parked {
 		t.Fatalf("served at once: %+v", <-done)
 	}
-	r.pass(1001 * Millisecond) // stamps are a little ahead of the clock
+	r.pass(1001 * Millisecond) // timestamps are a little ahead of the clock
 	if res := <-done; len(res.Messages) != 2 {
 		t.Errorf("%d messages", len(res.Messages))
 	}

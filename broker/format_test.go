@@ -23,30 +23,28 @@ import (
 	"queend/internal/state"
 )
 
-// testdata/formats has, for every version that FORMAT has named, archives of
-// a data directory that a broker of that version wrote, killed and closed, and
-// the list of what is in it:
+// formats holds, for every format version, archives of a data directory after a kill and after a
+// clean close, and an inventory of their contents:
 //
 //	<version>/killed.tar.gz closed.tar.gz contents.txt
 //
-// They are written once and never again. With -update those of datadir.FormatVersion
-// are made when there are none.
+// These files never change. With -update, those of datadir.FormatVersion are created if they are
+// missing.
 const formats = "testdata/formats"
 
 // formatClock is when populate begins.
 const formatClock = 1_700_000_000 * Second
 
-// formatRig opens a directory with the settings those in formats were written
-// with.
+// formatRig opens a directory with the settings that the archives were written with.
 func formatRig(t *testing.T, dir string) *rig {
 	return newRig(t, func(c *Config) {
 		c.Dir, c.EncryptionKey, c.TraceRetentionSeconds, c.HistoryDays = dir, bytes.Repeat([]byte{7}, 32), 30*24*3600, 90
-		c.CheckpointBytes = 64 << 10 // so little that deltas are worth it
+		c.CheckpointBytes = 64 << 10 // small enough that deltas are written
 	})
 }
 
-// inventory lists what a broker holds, one fact a line, in names and numbers
-// that mean the same in every format. Nothing of where the bytes are is in it.
+// inventory lists a broker's logical state, one entity per line. It leaves out file positions, so
+// it is the same in every format.
 func (r *rig) inventory() []string {
 	r.Helper()
 	var lines []string
@@ -113,9 +111,8 @@ func cursorLine(of string, cur *state.Cursor) string {
 	return line
 }
 
-// missing are the lines of want that got has not, and surplus those that only
-// got has. A queue of an earlier version may have options it knew nothing of,
-// at what they were by default.
+// compareInventories returns the lines that only want has, and those that only got has. Options
+// that were added after want was written are ignored if they have their default value.
 func compareInventories(want, got []string) (missing, surplus []string) {
 	for _, line := range want {
 		if !slices.Contains(got, line) {
@@ -144,8 +141,8 @@ func (r *rig) wantInventory(when string, want []string) {
 	}
 }
 
-// populate makes a directory with everything a format has to carry: in a base,
-// in a delta behind it, and in the log behind that.
+// populate stores every kind of data that a format must carry, spread over a base checkpoint, a
+// delta and the log after it.
 func (r *rig) populate() {
 	r.settings("q", "leaseTime=120", "retryLimit=1", "completedRetentionSeconds=60", "retentionEnabled=true", "maxDeliveries=9")
 	r.settings("secret", "encryptionEnabled=true", "dedupWindowSeconds=0")
@@ -199,7 +196,7 @@ func (r *rig) popP(group string, n int) *popped {
 	return &popped{r, r.popReq(func(q *PopRequest) { q.Pinned, q.Partition, q.Group, q.Batch = true, "p", group, n })}
 }
 
-// described pushes a message with everything a message may have.
+// described pushes a message with every optional field set.
 func (r *rig) described(queue, part, id string) {
 	r.Helper()
 	producer := "someone"
@@ -232,7 +229,7 @@ func (r *rig) checkpointed(base bool) {
 	r.must(r.b.store.CheckpointNow(base, false))
 }
 
-// writeFormat makes the archives of the format of this program.
+// writeFormat creates the archives of the current format.
 func writeFormat(t *testing.T, to string) {
 	r := formatRig(t, filepath.Join(t.TempDir(), "data"))
 	r.populate()
@@ -311,7 +308,7 @@ func TestDirectoriesOfEveryFormatOpenWithAllThatIsInThem(t *testing.T) {
 	}
 }
 
-// opensWhole opens a directory of a format and lets the broker work on it.
+// opensWhole opens an archived directory, checks its contents, and runs requests on it.
 func opensWhole(t *testing.T, path string) {
 	list, err := os.ReadFile(filepath.Join(filepath.Dir(path), "contents.txt"))
 	if err != nil {

@@ -25,13 +25,13 @@ import (
 	"queend/internal/store"
 )
 
-// chainHouse is where a fuzzer puts checkpoints: a directory without a log.
+// checkpointDir is a data directory without a log, into which a fuzzer writes checkpoints.
 type chainHouse struct {
 	dir  *datadir.Dir
-	base []byte // a checkpoint that is whole
+	base []byte // a valid checkpoint
 }
 
-// chainPrev is where a header has the number of the checkpoint before.
+// chainPrev is the position of the previous checkpoint's number in a header.
 const chainPrev = 28
 
 // exampleSegment is the size of the one segment file that is there.
@@ -50,7 +50,7 @@ func newChainHouse(t testing.TB) chainHouse {
 	return h
 }
 
-// put writes a checkpoint. The one who calls it removes it.
+// put writes a checkpoint, which the caller must remove.
 func (h chainHouse) put(t testing.TB, name string, file []byte) (path string) {
 	path = filepath.Join(h.dir.Checkpoints(), name)
 	if err := os.WriteFile(path, file, 0o600); err != nil {
@@ -59,9 +59,8 @@ func (h chainHouse) put(t testing.TB, name string, file []byte) (path string) {
 	return path
 }
 
-// load takes a file as boot takes a checkpoint, a delta as that of the base in
-// h: what cannot be used is an error, and the rest is a state that a broker can
-// go on from.
+// load reads a file as recovery does, and a delta on top of h.base. The result must be an error,
+// or a state that a broker can run on.
 func (h chainHouse) load(t testing.TB, file []byte) error {
 	name := "00000000000000000001.base"
 	if len(file) >= checkpoint.HeaderSize && binary.LittleEndian.Uint64(file[chainPrev:]) != 0 {
@@ -92,9 +91,9 @@ func (h chainHouse) load(t testing.TB, file []byte) error {
 	return nil
 }
 
-// sealChain makes the checksums of a checkpoint right as far as its structure
-// leads, and makes it the first base or a delta of it. It leaves frames alone
-// that claim more than a MiB, which is not worth a fuzzer's time.
+// fixChecksums repairs a checkpoint's checksums as far as its structure can be followed, and makes
+// it the first base or its delta. It skips frames that claim more than a MiB, which would slow the
+// fuzzer.
 func sealChain(file []byte) {
 	if len(file) < checkpoint.HeaderSize {
 		return
@@ -205,7 +204,7 @@ func FuzzCheckpointEntries(f *testing.F) {
 	})
 }
 
-// exampleEntries are the image of a small world, and each event alone.
+// exampleEntries are the snapshot of a small state, and each event alone.
 func exampleEntries(t testing.TB) [][]byte {
 	all := [][]byte{exampleImages()}
 	for _, raw := range goldenEvents(t) {
@@ -216,7 +215,7 @@ func exampleEntries(t testing.TB) [][]byte {
 	return all
 }
 
-// exampleImages are the entries of a checkpoint that has one of every record.
+// exampleSnapshots are the entries of a checkpoint that has one of every record.
 func exampleImages() []byte {
 	rec := state.NewRecord(Second)
 	id := func(n byte) queend.ID { return queend.ID{0: 1, 6: 0x70, 15: n} }

@@ -15,14 +15,14 @@ import (
 	"queend/segment"
 )
 
-// known is one message as a plain list remembers it.
+// known is one message in the model that lookups are compared with.
 type known struct {
 	txn  string
 	id   queend.ID
 	time int64
 }
 
-// lane1 is a partition in a broker that a test pushes to.
+// testPartition is a partition that a test writes events to directly, and a model of its messages.
 type lane1 struct {
 	t   *testing.T
 	b   *Broker
@@ -31,7 +31,7 @@ type lane1 struct {
 	all []known // by offset
 }
 
-// newLane makes a queue with one partition.
+// newTestPartition creates a queue with one partition.
 func newLane(t *testing.T, b *Broker, c *clock, opts Options) *lane1 {
 	t.Helper()
 	l := &lane1{t: t, b: b, c: c}
@@ -48,7 +48,7 @@ func newLane(t *testing.T, b *Broker, c *clock, opts Options) *lane1 {
 
 func (l *lane1) p() *state.Partition { return l.b.engine.State.Partitions.Get(l.id) }
 
-// push appends messages with these transaction ids and payload sizes.
+// push appends one message of the given payload size for each transaction id.
 func (l *lane1) push(size int, txns ...string) {
 	l.b.engine.Locked(func() {
 		rec := l.b.engine.Begin()
@@ -83,7 +83,7 @@ func (l *lane1) setStart(off queend.Offset) {
 	})
 }
 
-// find asks until the finder is ready. It fails when that takes too long.
+// find calls ask and loads until the lookup is ready. It fails after 20 rounds.
 func (l *lane1) find(ask func(lookup *store.IDLookup) bool) {
 	l.t.Helper()
 	lookup := l.b.store.NewLookup()
@@ -165,8 +165,8 @@ func TestAFinderAgreesWithAPlainList(t *testing.T) {
 	}
 }
 
-// someID is an id that may have been there before: a text of its own, or a UUID
-// that rises with time or does not.
+// someID returns an id that may have been pushed before: plain text, a random UUID, a rising UUID
+// or a recent id.
 func (l *lane1) someID(r *rand.Rand) string {
 	switch n := len(l.all); r.IntN(4) {
 	case 0:
@@ -183,7 +183,7 @@ func (l *lane1) someID(r *rand.Rand) string {
 	}
 }
 
-// compare asks the finder and the list some random questions.
+// compare checks random lookups by id, time and offset against the model.
 func (l *lane1) compare(r *rand.Rand) {
 	l.t.Helper()
 	n := len(l.all)
@@ -275,8 +275,8 @@ func TestAViewReadsWhatWasThereWhenItWasTaken(t *testing.T) {
 	}
 }
 
-// A pop looks at one instant however often it has to read, though the clock goes
-// on: what became visible meanwhile is for the next pop.
+// A pop judges visibility at one instant, however many reads it needs. Messages that become
+// visible meanwhile are left for the next pop.
 func TestAPopOfTheNewestVisibleMessageEndsThoughTimeGoesOn(t *testing.T) {
 	l := tenSeconds(t, options(func(o *Options) { o.DelayedProcessing = 5 }), true) // 10, 9, 8 ... 1 s old
 	l.flush()
@@ -293,7 +293,8 @@ func TestAPopOfTheNewestVisibleMessageEndsThoughTimeGoesOn(t *testing.T) {
 	}
 }
 
-// R71: where nothing is delayed, what was pushed while a pop read is the newest.
+// Without a delay, a message that is pushed while a conflating pop reads counts as the newest
+// (R71).
 func TestAPopOfTheNewestMessageGivesWhatCameWhileItRead(t *testing.T) {
 	l := tenSeconds(t, DefaultOptions(), true)
 	l.flush()
@@ -343,7 +344,7 @@ func TestTheTopPlaceCoversAWindowThatIsWidenedOrFlushed(t *testing.T) {
 	push := func(place byte) { l.push(1, queend.ID{7: place}.String()) }
 	check := func(since int64, want uint64) {
 		t.Helper()
-		for range 2 { // the second answer is remembered
+		for range 2 { // the second result is cached
 			if got := l.p().MaxSortKey(since); got != want {
 				t.Errorf("the top place is %d, want %d", got, want)
 			}

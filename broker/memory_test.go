@@ -6,17 +6,16 @@ import (
 	"testing"
 )
 
-// heapInUse is what is in use on the heap, after everything that is not was freed.
+// heapInUse returns the live heap after garbage collection.
 func heapInUse() int64 {
 	var m runtime.MemStats
 	runtime.GC()
-	runtime.GC() // what the first one's finalizers let go
+	runtime.GC() // frees what the first cycle's finalizers released
 	runtime.ReadMemStats(&m)
 	return int64(m.HeapAlloc)
 }
 
-// F16: memory grew with things that nobody used, and nobody had said how much
-// each takes. The bounds are those of docs/operations.md, section Memory.
+// The memory of idle entities stays within the bounds in docs/sizing.md, section Memory (F16).
 func TestF16IdleThingsTakeWhatIsDocumented(t *testing.T) {
 	const n = 4000
 	r := newRig(t)

@@ -59,7 +59,7 @@ func (b *Broker) PushMany(ctx context.Context, tenant queend.ID, producer *strin
 // unless Config.Manual is set.
 func (b *Broker) DrainSpool() error { return b.producer.DrainSpool() }
 
-// Pop claims messages for a consumer group, and waits for them if the request asks for that.
+// Pop claims messages for a consumer group, and waits for them if req.Wait is set.
 func (b *Broker) Pop(ctx context.Context, req PopRequest) (*PopResult, error) {
 	return b.consumer.Pop(ctx, req)
 }
@@ -69,12 +69,12 @@ func (b *Broker) Ack(ctx context.Context, tenant queend.ID, group string, items 
 	return b.consumer.Ack(ctx, tenant, group, items)
 }
 
-// Extend renews a lease. It returns how many partitions it holds, and when it ends first.
+// Extend renews a lease. It returns the number of its partitions and their earliest expiry.
 func (b *Broker) Extend(ctx context.Context, tenant queend.ID, lease string, seconds int64) (renewed int, earliest int64, err error) {
 	return b.consumer.Extend(ctx, tenant, lease, seconds)
 }
 
-// Release ends a lease early, so that its messages are delivered again at no charge.
+// Release ends a lease early, without charging the retry budget.
 func (b *Broker) Release(ctx context.Context, tenant queend.ID, lease string) (released int, err error) {
 	return b.consumer.Release(ctx, tenant, lease)
 }

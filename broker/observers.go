@@ -5,7 +5,7 @@ import (
 	"queend/internal/state"
 )
 
-// observers passes the changes of the state on to the packages that derive something from it.
+// observers forwards state changes to the packages that keep derived data.
 type observers struct{ b *Broker }
 
 func (o observers) QueueChanging(q *state.Queue) { o.b.delivery.QueueChanging(q) }

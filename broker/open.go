@@ -13,12 +13,11 @@ import (
 // Config holds the settings of a broker. Dir and Now are required.
 type Config = engine.Config
 
-// Open opens a data directory and makes it if there is none: the newest
-// checkpoint that is whole, the log after it, and a check that nothing which
-// was acknowledged is missing. The broker runs until Close.
+// Open opens or creates a data directory. It loads the newest complete checkpoint, replays the
+// log, and checks that no acknowledged data is missing. The broker runs until Close.
 //
-// Errors wrap ErrLocked, ErrFormat, ErrDamaged, ErrEncryptionKey or what the system said.
-// After an error nothing in the directory has changed but for the lock.
+// Errors wrap ErrLocked, ErrFormat, ErrDamaged, ErrEncryptionKey or a system error. After an
+// error, only the lock file may have changed.
 func Open(cfg Config) (*Broker, error) {
 	began := cfg.Now()
 	b, err := newBroker(cfg)
@@ -42,8 +41,7 @@ func Open(cfg Config) (*Broker, error) {
 
 func (b *Broker) checkKeys() error { return keycheck.Check(b.engine, b.store, b.spool) }
 
-// restore derives everything that is not logged from the recovered state. From here on
-// the observers keep it up to date.
+// restore rebuilds the derived data from the recovered state. The observers then maintain it.
 func (b *Broker) restore() {
 	b.engine.StartWheel()
 	b.store.Restore()
@@ -73,10 +71,8 @@ func (b *Broker) startBackground() {
 	})
 }
 
-// Close ends the broker: parked pops are answered, the tail is flushed, a
-// checkpoint is made unless ctx is over, and the log is closed with a mark
-// that says so. Calls after it fail. It returns the failure of the log, if
-// there was one.
+// Close ends the long polls, flushes and writes a checkpoint unless ctx is done, and marks the log
+// as cleanly closed. It returns the log's failure, if any. Later calls fail.
 func (b *Broker) Close(ctx context.Context) error {
 	b.StopWaiting()
 	b.engine.StopBackground()
@@ -93,8 +89,8 @@ func (b *Broker) Close(ctx context.Context) error {
 	return b.engine.CloseLog()
 }
 
-// Maintain does one round of all background work that is due now. The broker
-// does it by itself unless it was opened with Manual.
+// Maintain does one round of the background work that is due. The broker does this by itself
+// unless Config.Manual is set.
 func (b *Broker) Maintain() error {
 	b.engine.CheckDisk()
 	err := b.store.FlushIfDue()

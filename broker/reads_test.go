@@ -132,7 +132,7 @@ func TestListingsAddUp(t *testing.T) {
 	}
 }
 
-// clock is the broker's clock, which stamps may have taken ahead of r.now.
+// clock is the broker's clock, which timestamps may have moved ahead of r.now.
 func (r *rig) clock() (now int64) {
 	r.b.engine.Locked(func() { now = r.b.engine.Now() })
 	return now

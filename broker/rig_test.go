@@ -14,14 +14,14 @@ import (
 	"queend/log"
 )
 
-// rig drives a broker with a clock of its own. Queue "q" and partition "p"
-// are meant where none is named, and queue mode where no group is.
+// rig drives a broker with a manual clock. Its helpers default to queue "q", partition "p" and the
+// default group.
 type rig struct {
 	*testing.T
 	b   *Broker
 	cfg Config
-	now int64 // the log reads it too: written atomically
-	ops int   // done; every other one goes through a turn
+	now int64 // written atomically, because the log reads it too
+	ops int   // operations so far; every other one goes through a Turn
 }
 
 func newRig(t *testing.T, change ...func(*Config)) *rig {
@@ -65,10 +65,10 @@ func (r *rig) must(err error) {
 	}
 }
 
-// later lets time go by.
+// later advances the clock without firing timers.
 func (r *rig) later(d int64) { atomic.AddInt64(&r.now, d) }
 
-// pass lets time go by and everything due happen.
+// pass advances the clock and fires the timers that are due.
 func (r *rig) pass(d int64) {
 	r.later(d)
 	r.b.Tick()
@@ -101,7 +101,7 @@ func (r *rig) pushTo(queue, part string, ids ...string) {
 	}
 }
 
-// options changes the options of q, which is made when it is not there.
+// options changes the options of q, and creates q if needed.
 func (r *rig) options(change func(*Options)) {
 	r.Helper()
 	r.b.engine.Locked(func() {
@@ -123,7 +123,7 @@ func (r *rig) options(change func(*Options)) {
 	})
 }
 
-// popReq is a pop of everything that q has.
+// popReq pops up to 100 messages from all partitions of q, unless change says otherwise.
 func (r *rig) popReq(change ...func(*PopRequest)) *PopResult {
 	r.Helper()
 	req := PopRequest{Tenant: DefaultTenant, Queue: "q", Batch: 100, Partitions: 64, Mode: "all"}
@@ -151,7 +151,7 @@ type popped struct {
 	*PopResult
 }
 
-// want checks the transaction ids of a pop, in any order of partitions.
+// want checks the transaction ids of a pop, in order.
 func (p *popped) want(ids string) *popped {
 	p.r.Helper()
 	var got []string
@@ -174,8 +174,8 @@ func (p *popped) attempt(n int) *popped {
 	return p
 }
 
-// ackCallOf reads "a=completed b=failed:text c=retry~500" as items on one
-// partition.
+// ackCallOf parses "a=completed b=failed:text c=retry~500" into items for one partition. The
+// number after ~ is delayMs.
 func ackCallOf(t *testing.T, part queend.ID, lease, call string) []AckItem {
 	t.Helper()
 	words := map[string]Signal{"completed": Completed, "retry": Retry, "failed": Failed, "dlq": DLQ}
@@ -236,7 +236,7 @@ func (r *rig) cursor(group string) queend.Offset {
 	return row.Committed
 }
 
-// said checks the answers to an ack, see answers.
+// said checks the results of an ack, in the notation of answers.
 func (r *rig) said(results []AckResult, want string) {
 	r.Helper()
 	if got := answers(results); got != want {
@@ -244,7 +244,7 @@ func (r *rig) said(results []AckResult, want string) {
 	}
 }
 
-// letters lists the dead letters of q as "id:error", the newest first.
+// deadLetters lists the dead letters of q as "id:error", the newest first.
 func (r *rig) letters() string {
 	r.Helper()
 	var out []string

@@ -21,8 +21,8 @@ import (
 	"queend/segment"
 )
 
-// clock is the time of a test, in microseconds. The log reads it too. It goes on
-// by tick each time it is read.
+// clock is a test's time in microseconds. Each read advances it by tick. It is atomic because the
+// log reads it too.
 type clock struct{ now, tick atomic.Int64 }
 
 func (c *clock) read() int64     { return c.now.Add(c.tick.Load()) }
@@ -36,7 +36,7 @@ func newClock() *clock {
 
 func roomy(string) (uint64, uint64, error) { return 1, 100, nil }
 
-// testConfig is a small broker that a test drives by hand.
+// testConfig configures a broker with small limits and no background work.
 func testConfig(dir string, c *clock) Config {
 	return Config{
 		Dir: dir, Now: c.read, Manual: true, StatDisk: roomy, Rand: rand.New(rand.NewPCG(1, 2)),
@@ -44,7 +44,7 @@ func testConfig(dir string, c *clock) Config {
 	}
 }
 
-// openTest opens a broker that is closed with the test.
+// openTest opens a broker that is closed when the test ends.
 func openTest(t *testing.T, cfg Config) *Broker {
 	t.Helper()
 	b, err := Open(cfg)
@@ -60,7 +60,7 @@ func openTest(t *testing.T, cfg Config) *Broker {
 	return b
 }
 
-// kill ends a broker without a checkpoint, as if its process had gone.
+// kill closes a broker without a checkpoint, so that the next start replays the log.
 func kill(t *testing.T, b *Broker) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
@@ -70,7 +70,7 @@ func kill(t *testing.T, b *Broker) {
 	}
 }
 
-// settled waits until everything that memory has is durable.
+// settled waits until every appended record is durable.
 func settled(t *testing.T, b *Broker) {
 	t.Helper()
 	if err := b.engine.Log.Wait(context.Background(), b.engine.Log.Last()); err != nil {
@@ -87,7 +87,7 @@ func copyDir(t *testing.T, from string) string {
 		if err == nil {
 			return to
 		}
-		// The log may be making or dropping a generation: then again.
+		// Retry if the log created or removed a generation during the copy.
 		if !errors.Is(err, os.ErrNotExist) {
 			t.Fatal(err)
 		}
@@ -101,8 +101,7 @@ func reopened(t *testing.T, b *Broker, c *clock) *Broker {
 	return openTest(t, testConfig(copyDir(t, b.engine.Config.Dir), c))
 }
 
-// dump writes everything the state holds, with every retained message, one
-// record a line in a fixed order.
+// dump renders the whole state and every retained message, one entity per line, in a fixed order.
 func dump(t *testing.T, b *Broker) string {
 	t.Helper()
 	var lines []string
@@ -120,7 +119,7 @@ func dump(t *testing.T, b *Broker) string {
 	for p := range s.Partitions.All() {
 		runs := slices.Clone(p.Runs())
 		for i := range runs {
-			runs[i].Low, runs[i].High = 0, 0 // learned, not logged
+			runs[i].Low, runs[i].High = 0, 0 // derived, not logged
 		}
 		add("partition %d %v of %d name %q internal %v created %d lastTime %d lastUse %d start %d end %d flushed %d letters %d runs %v",
 			p.ID, p.UUID, p.Queue.ID, p.Name, p.Ordinal < 0, p.Created, p.LastPush, p.LastUse, p.Start, p.End, p.Flushed, p.DeadLetters, runs)
@@ -202,7 +201,7 @@ func sameDump(t *testing.T, what, want, got string) {
 	t.Fatalf("%s: states differ:\n%s", what, strings.Join(diff[:min(len(diff), 12)], "\n"))
 }
 
-// world makes random events that a broker could have planned.
+// world generates random but valid events.
 type world struct {
 	b *Broker
 	r *rand.Rand
@@ -233,7 +232,7 @@ func (w *world) letter() *state.DeadLetter {
 	return pick(w, maps.Values(w.b.engine.State.DeadLetters), func(a, b *state.DeadLetter) int { return strings.Compare(a.ID.String(), b.ID.String()) })
 }
 
-// act commits one random bundle of one or two events.
+// act commits one random record.
 func (w *world) act() {
 	w.b.engine.Locked(func() {
 		rec := w.b.engine.Begin()
@@ -387,7 +386,7 @@ func (w *world) acts(n int) {
 	}
 }
 
-// filesOf lists the names in a part of a data directory.
+// filesOf lists the paths in a subdirectory of the data directory.
 func filesOf(t *testing.T, b *Broker, dir string) []string {
 	t.Helper()
 	names, err := filepath.Glob(filepath.Join(b.engine.Config.Dir, dir, "*"))

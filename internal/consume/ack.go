@@ -13,15 +13,14 @@ import (
 	"queend/internal/state"
 )
 
-// maxDelayMS bounds the delay of one ack item: a day (A2).
+// maxDelayMS bounds the retry delay of an ack item to a day (A2).
 const maxDelayMS = 86400000
 
-// Ack settles items of one group, "" meaning QueueMode, and answers in request
-// order once that is durable. Items are taken in groups of (partition, lease)
-// in order of first appearance; each group is atomic and independent of the
-// others (docs/rules.md, S12). Items that are refused say so in their result.
+// Ack settles items of one group ("" is QueueMode), and returns their results in request order
+// once they are durable. Items that share a partition and lease settle atomically, and
+// independently of the others (S12). A rejected item has the error in its result.
 //
-// Errors are a *Refusal: the deadline passed and the write may have happened.
+// After a *Refusal the deadline has passed, and the write may have happened.
 func (svc *Service) Ack(ctx context.Context, tenant queend.ID, group string, items []AckItem) ([]AckResult, error) {
 	a := svc.newAckPlan(tenant, ackError(items))
 	defer a.release()
@@ -42,7 +41,7 @@ func (svc *Service) Ack(ctx context.Context, tenant queend.ID, group string, ite
 	return results, nil
 }
 
-// run settles items in one hold of the lock, after reading what that needs.
+// run settles items in one hold of the lock, after any disk reads that they need.
 func (a *ackPlan) run(group string, items []AckItem) (results []AckResult, lsn queend.LSN, err error) {
 	err = a.svc.Plan(func() bool {
 		results, lsn = a.try(group, items)
@@ -51,11 +50,11 @@ func (a *ackPlan) run(group string, items []AckItem) (results []AckResult, lsn q
 	return results, lsn, err
 }
 
-// PartPartitions is how many partitions one part of a large ack names at most.
+// PartPartitions bounds the partitions in one part of a large ack.
 const PartPartitions = 512
 
-// runParts is run for a large batch, some partitions at a time. After a failed read, the
-// parts before it stay settled.
+// runParts is run for a large batch, some partitions at a time. If a read fails, the earlier parts
+// stay settled.
 func (a *ackPlan) runParts(group string, items []AckItem) (results []AckResult, lsn queend.LSN, err error) {
 	left := grouping.By(len(items), func(i int) (key ackPartKey) {
 		if items[i].Refused == "" {
@@ -97,8 +96,8 @@ type ackPartKey struct {
 	alone     int // spreads the items that name no partition
 }
 
-// try plans the items and carries that out, unless it needs the disk: then the results
-// are nil and load knows what to read. The caller holds the lock.
+// try plans and commits the items. The results are nil if load must run first. The caller holds
+// the lock.
 func (a *ackPlan) try(group string, items []AckItem) (results []AckResult, lsn queend.LSN) {
 	a.begin()
 	if results = a.ack(group, items); !a.ready {
@@ -108,8 +107,7 @@ func (a *ackPlan) try(group string, items []AckItem) (results []AckResult, lsn q
 	return results, a.commit()
 }
 
-// failFlush turns a failure of the log into item errors (docs/rules.md, S4); a
-// deadline stays an error of the call.
+// failFlush turns a log failure into item errors (S4). A timeout still fails the whole call.
 func failFlush(results []AckResult, err error) ([]AckResult, error) {
 	var refusal *engine.Refusal
 	if errors.As(err, &refusal) {
@@ -131,11 +129,11 @@ func ackError(items []AckItem) string {
 	return ""
 }
 
-// SharedErrorBytes bounds the copies of the first error text of a call, which is stored in
-// every dead letter whose item has none.
+// SharedErrorBytes bounds all copies of a call's first error text, which is stored in every dead
+// letter whose item has none.
 const SharedErrorBytes = 32 << 20
 
-// sharedError shortens a text of which n copies would be too large, to whole characters.
+// sharedError truncates text so that n copies fit into SharedErrorBytes.
 func sharedError(text string, n int) string {
 	if most := max(SharedErrorBytes/n, 256); len(text) > most {
 		return strings.ToValidUTF8(text[:most], "")
@@ -143,14 +141,14 @@ func sharedError(text string, n int) string {
 	return text
 }
 
-// ackCall is the items of one call that settle together.
+// ackCall is the items of a request that share a partition and lease.
 type ackCall struct {
 	p     *state.Partition
 	lease string
 	at    []int // indexes of the items in the request
 }
 
-// ack plans a call. The results stand when a.ready is still true.
+// ack plans a request. The results are valid only if a.ready is still true.
 func (a *ackPlan) ack(group string, items []AckItem) []AckResult {
 	results := make([]AckResult, len(items))
 	for _, c := range a.calls(items, results) {
@@ -166,8 +164,8 @@ func (a *ackPlan) ack(group string, items []AckItem) []AckResult {
 	return results
 }
 
-// calls groups the items by partition and lease, in order of first
-// appearance. Items that were refused or name no partition of the tenant are answered.
+// calls groups items by partition and lease, in order of first appearance. It fills in the results
+// of items that are already rejected or name an unknown partition.
 func (a *ackPlan) calls(items []AckItem, results []AckResult) []*ackCall {
 	type key struct {
 		p     *state.Partition
@@ -175,7 +173,7 @@ func (a *ackPlan) calls(items []AckItem, results []AckResult) []*ackCall {
 	}
 	var calls []*ackCall
 	found := map[key]*ackCall{}
-	var last *ackCall // of the item before, nil if it was answered
+	var last *ackCall // of the previous item, or nil
 	for i := range items {
 		if last != nil && items[i].Refused == "" && items[i].Partition == items[i-1].Partition && items[i].Lease == last.lease {
 			last.at = append(last.at, i)
@@ -195,7 +193,7 @@ func (a *ackPlan) calls(items []AckItem, results []AckResult) []*ackCall {
 		if c == nil {
 			c = &ackCall{p: p, lease: items[i].Lease}
 			if len(calls) == 0 {
-				c.at = make([]int, 0, len(items)-i) // it is the only one nearly always
+				c.at = make([]int, 0, len(items)-i) // there is usually only one call
 			}
 			found[key{p, items[i].Lease}] = c
 			calls = append(calls, c)
@@ -206,7 +204,7 @@ func (a *ackPlan) calls(items []AckItem, results []AckResult) []*ackCall {
 	return calls
 }
 
-// itemRefusal says what no state can make right about an item, "" for none.
+// itemRefusal validates an item's delay, and returns the error text or "".
 func itemRefusal(it *AckItem) string {
 	switch {
 	case it.DelayMS < 0:
@@ -219,8 +217,8 @@ func itemRefusal(it *AckItem) string {
 	return ""
 }
 
-// settleLease settles the items that named one lease, "" for none, on one
-// partition (R20, R33, R34, A7).
+// settleLease checks the lease ("" for none) of items on one partition, and settles them (R20,
+// R33, R34, A7).
 func (a *ackPlan) settleLease(p *state.Partition, group, lease string, entries []ackEntry) []AckResult {
 	l, found := a.target(p, group)
 	if !found {
@@ -254,8 +252,8 @@ func refuseAll(n int, text string) []AckResult {
 	return results
 }
 
-// repeat answers a completed ack whose first commit released the lease as it
-// was answered then (R34). It changes nothing.
+// repeat gives a retransmitted ack the results of the original, which completed the batch and
+// ended the lease (R34). It changes nothing.
 func (a *ackPlan) repeat(l *ackTarget, entries []ackEntry) []AckResult {
 	cur := l.cursor
 	results := make([]AckResult, len(entries))

@@ -14,8 +14,9 @@ import (
 	"queend/internal/traffic"
 )
 
-// ackPlan plans acks into a bundle: those of an ack call, or those of a
-// transaction. Several calls on one row see each other's result.
+// ackPlan plans the acks of a request or transaction under the state lock. It replaces cursors
+// with changed copies, so a plan that needs the disk can be discarded. Later items on a cursor see
+// the effect of earlier ones.
 type ackPlan struct {
 	svc      *Service
 	tenant   queend.ID
@@ -26,30 +27,30 @@ type ackPlan struct {
 	counted  bool // an earlier part has added the request to the totals
 
 	rec     *state.Record
-	ready   bool // nothing needs the disk
+	ready   bool // false if the plan needs a disk read
 	targets map[delivery.GroupPartition]*ackTarget
 	order   []*ackTarget
 }
 
-// ackTarget is a row that acks are planned on.
+// ackTarget is a cursor and the changes planned for it.
 type ackTarget struct {
 	delivery.GroupPartition
-	cursor      *state.Cursor // as the plan stands
-	before      *state.Cursor // as the state has it, or as the registration implies it
-	batch       *batchIDs     // of what it was given last; nil: not kept
+	cursor      *state.Cursor // as planned so far
+	before      *state.Cursor // stored or implied
+	batch       *batchIDs     // ids of the leased batch; nil: not cached
 	deadLetters []deadletter.Entry
 	done        int64 // accepted items
 	traffic     traffic.Traffic
 }
 
-// ackEntry is an item on its way: own says that it names the live lease.
+// ackEntry is an item being planned. ownsLease means that it names the live lease.
 type ackEntry struct {
 	item    *AckItem
 	own     bool
 	refused string
 }
 
-// newAckPlan returns an acker that must be released.
+// newAckPlan returns a plan that the caller must release.
 func (svc *Service) newAckPlan(tenant queend.ID, fallback string) *ackPlan {
 	return &ackPlan{
 		svc: svc, tenant: tenant, fallback: fallback, lookup: svc.store.NewLookup(), messages: svc.store.NewLoader(),
@@ -62,7 +63,7 @@ func (a *ackPlan) release() {
 	a.buffers.release()
 }
 
-// ackBuffers is memory that one lane after the other is settled in.
+// ackBuffers is scratch memory, reused for each cursor.
 type ackBuffers struct {
 	entries  []ackEntry
 	items    []settleItem
@@ -71,28 +72,28 @@ type ackBuffers struct {
 
 var ackBufferPool = sync.Pool{New: func() any { return new(ackBuffers) }}
 
-// maxPooledItems is for how many items room is kept.
+// Buffers for more than maxPooledItems items are not pooled.
 const maxPooledItems = 1000
 
 func (r *ackBuffers) release() {
 	if cap(r.entries) > maxPooledItems || cap(r.items) > maxPooledItems || cap(r.verdicts) > maxPooledItems {
 		return
 	}
-	// What it points to must not live on in it.
+	// Pooled buffers must not keep a request alive.
 	clear(r.entries[:cap(r.entries)])
 	clear(r.items[:cap(r.items)])
 	clear(r.verdicts[:cap(r.verdicts)])
 	ackBufferPool.Put(r)
 }
 
-// begin starts a plan anew, under the lock.
+// begin starts a new attempt. The caller holds the lock.
 func (a *ackPlan) begin() {
 	a.rec = a.svc.Begin()
 	a.ready = true
 	a.targets, a.order = map[delivery.GroupPartition]*ackTarget{}, nil
 }
 
-// load reads what the last plan needed, outside the lock.
+// load reads the data that the last attempt lacked, outside the lock.
 func (a *ackPlan) load() error {
 	if err := a.lookup.Load(); err != nil {
 		return err
@@ -100,7 +101,7 @@ func (a *ackPlan) load() error {
 	return a.messages.Load()
 }
 
-// finish adds the events of the plan to the bundle.
+// finish adds the plan's events to its record.
 func (a *ackPlan) finish() {
 	a.rec.Encoder.Grow(a.deadLetterBytes())
 	for _, l := range a.order {
@@ -122,7 +123,7 @@ func (a *ackPlan) emit(l *ackTarget) {
 	a.svc.traffic.Record(l.Partition.Queue, a.rec.Timestamp, &l.traffic)
 }
 
-// deadLetterBytes is about what the dead letters of the plan take in a record, and not less.
+// deadLetterBytes estimates the size of the plan's dead letters in a record, erring high.
 func (a *ackPlan) deadLetterBytes() (n int) {
 	for _, l := range a.order {
 		n += l.deadLetterBytes()
@@ -142,8 +143,8 @@ func (l *ackTarget) deadLetterBytes() (n int) {
 	return n
 }
 
-// commit is finish for an ack, which is atomic for each lane only: large dead letters of
-// several lanes are spread over several records.
+// commit writes the plan. An ack is atomic only per cursor, so large dead letters of several
+// cursors may be spread over several records.
 func (a *ackPlan) commit() queend.LSN {
 	for _, l := range a.order {
 		size := l.deadLetterBytes()
@@ -157,7 +158,7 @@ func (a *ackPlan) commit() queend.LSN {
 	return a.svc.Commit(a.rec)
 }
 
-// count adds the call to the cumulative totals, without what was refused before.
+// count adds the request to the totals, except items that arrived already rejected.
 func (a *ackPlan) count(items []AckItem, results []AckResult) {
 	if !a.counted {
 		a.rec.Totals.AckRequests++
@@ -173,8 +174,8 @@ func (a *ackPlan) count(items []AckItem, results []AckResult) {
 	}
 }
 
-// partition finds the partition an item names. Another tenant's is answered
-// like one that does not exist.
+// partition resolves a public partition id. Another tenant's partition gets the same error as a
+// missing one.
 func (a *ackPlan) partition(public string) (*state.Partition, string) {
 	id, err := queend.ParseID(public)
 	if err != nil {
@@ -189,9 +190,8 @@ func (a *ackPlan) partition(public string) (*state.Partition, string) {
 	return nil, "unknown partitionId"
 }
 
-// target finds the row of a group, planned, stored or implied. A group has a
-// cursor on a partition once it was delivered from it, and on all that
-// existed when it registered (R40); found is false without one (R33).
+// target finds a group's cursor: planned, stored or implied. A group has one on the partitions
+// that it has popped or that existed when it registered (R40), and on no others (R33).
 func (a *ackPlan) target(p *state.Partition, group string) (*ackTarget, bool) {
 	g := p.Queue.Groups[group]
 	if g == nil || !g.HasPosition(p) {
@@ -216,8 +216,8 @@ func (a *ackPlan) target(p *state.Partition, group string) (*ackTarget, bool) {
 	return l, true
 }
 
-// settle settles entries of one lane together; own says that one of them
-// names the live lease.
+// settle settles entries on one cursor together. ownsLease means that one of them names the live
+// lease.
 func (a *ackPlan) settle(l *ackTarget, own bool, entries []ackEntry) []AckResult {
 	s := settling{
 		cursor: l.cursor, opts: &l.Partition.Queue.Options, now: a.rec.Timestamp, own: own, fallback: a.fallback,
@@ -239,7 +239,7 @@ func (a *ackPlan) settle(l *ackTarget, own bool, entries []ackEntry) []AckResult
 		return out.results
 	}
 	if len(s.gone) > 0 {
-		out = s.settle() // what cannot be filed bounds the cursor
+		out = s.settle() // the cursor stops at a message that cannot be filed
 	}
 	l.cursor = out.cursor
 	if l.deadLetters == nil {
@@ -256,8 +256,8 @@ func (a *ackPlan) settle(l *ackTarget, own bool, entries []ackEntry) []AckResult
 	return out.results
 }
 
-// gather fetches the messages to be filed up to the first one that retention
-// has taken (R31), which it notes. ok is false when some must be loaded.
+// collectDeadLetters gets the messages to file. It stops at the first that retention has removed,
+// and notes it in s.gone (R31). ok is false if some must be loaded first.
 func (a *ackPlan) gather(l *ackTarget, s *settling, filed []deadletter.Failure) (filings []deadletter.Entry, ok bool) {
 	filings, ok = slices.Grow(filings, len(filed)), true
 	for _, f := range filed {
@@ -278,15 +278,14 @@ func (a *ackPlan) gather(l *ackTarget, s *settling, filed []deadletter.Failure) 
 	return filings, ok
 }
 
-// resolve finds the message an item is about (R21) and notes in it where that
-// is, or why it counts for nothing.
+// resolve sets the offset of the message that an item names (R21), or rejects the item.
 func (a *ackPlan) resolve(l *ackTarget, e ackEntry, it *settleItem) {
 	cur, txn := l.cursor, e.item.TxnID
 	since := a.since(l.Partition)
 	lo, hi := cur.Committed+1, a.reach(l, e.item.Signal)
 	within := since
 	if e.own {
-		within = 0 // an id under one's own lease resolves however old it is
+		within = 0 // the ack window does not limit the lease holder
 	}
 	if only := l.delivered(); only > cur.Committed {
 		if at, found := a.findOffset(l, txn, within, only, only); found {
@@ -294,7 +293,7 @@ func (a *ackPlan) resolve(l *ackTarget, e ackEntry, it *settleItem) {
 			return
 		}
 		if e.item.Signal != Completed || cur.Leased(a.rec.Timestamp) {
-			hi = queend.NoOffset // what a conflated batch skipped was not delivered
+			hi = queend.NoOffset // messages that conflation skipped were not delivered
 		}
 	}
 	if e.item.Signal != Completed && !cur.Leased(a.rec.Timestamp) && cur.Inflight != nil {
@@ -303,8 +302,8 @@ func (a *ackPlan) resolve(l *ackTarget, e ackEntry, it *settleItem) {
 	var at queend.Offset
 	found := false
 	if cur.Leased(a.rec.Timestamp) && lo < cur.Inflight.AttemptStart && cur.Inflight.AttemptStart <= hi {
-		// What lies between the cursor and the batch was removed before it: an
-		// id that was used again means the message that was delivered.
+		// Search the batch first. Messages between the cursor and the batch were removed, so a
+		// reused id means the one that was delivered.
 		if at, found = a.findOffset(l, txn, within, cur.Inflight.AttemptStart, hi); !found {
 			within, hi = since, cur.Inflight.AttemptStart-1
 		}
@@ -321,9 +320,8 @@ func (a *ackPlan) resolve(l *ackTarget, e ackEntry, it *settleItem) {
 	}
 }
 
-// reach is the last offset an item may name: the end of the live batch; with
-// no live lease a completed may name anything and the other words only the
-// last delivered span (docs/rules.md, S20).
+// reach is the last offset that an item may name: the end of the leased batch. Without a lease,
+// Completed may name any message, and other signals only the last batch (S20).
 func (a *ackPlan) reach(l *ackTarget, signal Signal) queend.Offset {
 	switch {
 	case l.cursor.Leased(a.rec.Timestamp):
@@ -336,8 +334,7 @@ func (a *ackPlan) reach(l *ackTarget, signal Signal) queend.Offset {
 	return queend.NoOffset
 }
 
-// delivered is the one message that a conflating group was given last (R71),
-// NoOffset for other groups.
+// delivered is the offset last delivered to a conflating group (R71), else NoOffset.
 func (l *ackTarget) delivered() queend.Offset {
 	if !l.Group.Conflation {
 		return queend.NoOffset
@@ -345,14 +342,13 @@ func (l *ackTarget) delivered() queend.Offset {
 	return l.cursor.Inflight.SpanEnd()
 }
 
-// since is how far back an id resolves that is not under the acker's own
-// lease (R85).
+// since is the start of the ack window, which limits ids outside the caller's lease (R85).
 func (a *ackPlan) since(p *state.Partition) int64 {
 	return a.rec.Timestamp - state.AckWindow(&p.Queue.Options, a.svc.Config.TxnWindowSeconds*state.Second)
 }
 
-// findOffset finds an id; when only the disk knows it notes that and says found, so
-// that the plan asks no further for this item.
+// findOffset looks up an id. If that needs the disk, it clears a.ready and reports a match, so
+// that the caller stops searching.
 func (a *ackPlan) findOffset(l *ackTarget, txn []byte, since int64, lo, hi queend.Offset) (queend.Offset, bool) {
 	if lo > hi {
 		return queend.NoOffset, false
@@ -368,7 +364,6 @@ func (a *ackPlan) findOffset(l *ackTarget, txn []byte, since int64, lo, hi queen
 	return m.Offset, m.Found
 }
 
-// countAcks counts the items of an ack call on one partition.
 func countAcks(t *traffic.Traffic, items []settleItem, results []AckResult) {
 	t.AckRequests++
 	skipped := int64(0)

@@ -5,16 +5,16 @@ import (
 	"queend/internal/state"
 )
 
-// Bounds of what autopilot resolves (R78).
+// The bounds of autopilot's batch size (R78).
 const (
 	autopilotMinBatch = 100
 	autopilotMaxBatch = 1000
-	// A batch is what the group acks in a fifth of a second.
+	// A batch is as many messages as the group acks in this time.
 	autopilotSpan = state.Second / 5
 )
 
-// autopilot resolves the knobs that the request left out: the batch from the
-// group's speed, the partitions from what is ready and who waits (R78).
+// autopilot chooses the limits that the request omits: the batch from the group's ack rate, and
+// the partitions as a fair share of the ready ones among the waiting pops (R78).
 func (p *popPlan) autopilot(l *popLimits) {
 	choice := AutopilotChoice{Partitions: l.partitions, Batch: l.batch}
 	if p.req.Batch == 0 {

@@ -50,7 +50,8 @@ func (svc *Service) CountBatch(batch *Batch) {
 	}
 }
 
-// CanDelay reports whether a batch holds only acks whose responses no message waits for.
+// CanDelay reports whether a batch holds only acks whose responses can wait without delaying a
+// message.
 func (svc *Service) CanDelay(batch *Batch) (can bool) {
 	if len(batch.acked) == 0 || len(batch.pops) > 0 {
 		return false

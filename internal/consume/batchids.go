@@ -5,32 +5,30 @@ import (
 	"queend/segment"
 )
 
-// batchIDs are the transaction ids of the messages a lane was given last: what
-// its acks will name. They spare the finder, which would read the disk for what
-// has just been there. Which ids stand at which offsets never changes, so they
-// are right for as long as they are kept, whatever becomes of the lease.
+// batchIDs caches the transaction ids of a leased batch, so that its acks need not read from disk
+// again. The id at an offset never changes, so an entry stays correct whatever happens to the
+// lease.
 type batchIDs struct {
 	from   queend.Offset // of the first id
-	oldest int64         // its stamp; stamps rise with offsets
-	text   []byte        // all ids, one after the other
-	ends   []uint32      // in text
-	// slots find an id by its hash: open addressing with linear probing, the
-	// place of an id plus one; lower places were put first.
+	oldest int64         // its timestamp; timestamps rise with offsets
+	text   []byte        // all ids, concatenated
+	ends   []uint32      // where each id ends in text
+	// slots is a hash table with linear probing. A slot holds an id's index plus one, and lower
+	// indexes were inserted first.
 	slots []uint32
 }
 
-// cursorKey names a lane, also one that is gone: numbers are not used twice.
+// cursorKey identifies a cursor. Ids are never reused, so a stale key is harmless.
 type cursorKey struct {
 	partition queend.PartitionID
 	group     queend.GroupID
 }
 
-// batchIDBytes bounds the ids kept of all batches that wait for their acks.
-// Those that do not fit are looked up.
+// batchIDBytes bounds the cache of batchIDs. On a miss, the store is searched.
 const batchIDBytes = 16 << 20
 
-// batchIDsOf copies the ids of messages with consecutive offsets, one or more.
-// Ids that take more than may be kept give nil.
+// batchIDsOf copies the ids of one or more consecutive messages, or returns nil if they exceed the
+// cache.
 func batchIDsOf(messages []Delivered) *batchIDs {
 	size := 0
 	for i := range messages {
@@ -61,17 +59,15 @@ func batchIDsOf(messages []Delivered) *batchIDs {
 	return b
 }
 
-// size is the bytes of memory they take, for the cache.
+// size estimates b's memory in bytes.
 func (b *batchIDs) size() int { return 160 + cap(b.text) + 4*(cap(b.ends)+cap(b.slots)) }
 
-// covers reports whether find knows all about the offsets from lo up to hi, of
-// messages stamped at or after since.
+// covers reports whether b holds all offsets in [lo, hi] and none is older than since.
 func (b *batchIDs) covers(since int64, lo, hi queend.Offset) bool {
 	return b != nil && since <= b.oldest && lo >= b.from && hi < b.from+queend.Offset(len(b.ends))
 }
 
-// find returns the lowest offset from lo up to hi that has an id. The range
-// must be covered.
+// find returns the lowest offset of txn in [lo, hi], which b must cover.
 func (b *batchIDs) find(txn []byte, lo, hi queend.Offset) (queend.Offset, bool) {
 	mask := uint64(len(b.slots) - 1)
 	for at := segment.Hash(txn) & mask; b.slots[at] != 0; at = (at + 1) & mask {
@@ -84,7 +80,6 @@ func (b *batchIDs) find(txn []byte, lo, hi queend.Offset) (queend.Offset, bool) 
 	return queend.NoOffset, false
 }
 
-// id returns the id at a place.
 func (b *batchIDs) id(i uint32) []byte {
 	var from uint32
 	if i > 0 {
@@ -93,7 +88,7 @@ func (b *batchIDs) id(i uint32) []byte {
 	return b.text[from:b.ends[i]]
 }
 
-// cacheBatchIDs keeps the ids that a pop gives out under a lease, for their acks.
+// cacheBatchIDs caches the ids that a pop has leased.
 func (p *popPlan) cacheBatchIDs() {
 	if p.result.LeaseID.IsZero() {
 		return

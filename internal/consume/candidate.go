@@ -8,42 +8,41 @@ import (
 	"queend/segment"
 )
 
-// candidate is a lane that a pop has taken out of the ring to look at closely.
-// It holds nothing: whatever happens to the lane meanwhile, prepare finds out.
+// candidate is a partition that a pop has taken from a group's ready queue. It reserves nothing:
+// the state may change while the pop reads from disk, so prepare checks it again.
 type candidate struct {
 	p           *state.Partition
 	g           *state.Group
-	max         int // messages it may give
+	max         int // the most messages to claim
 	seen        *state.Cursor
 	pos         delivery.Position
 	from        queend.Offset // first message of the claim
-	skipTrimmed bool          // nothing is retained: the cursor goes to the end (R9)
-	head        bool          // the message the claim would begin with was delivered too often (A3)
-	headAt      queend.Offset // that message
+	skipTrimmed bool          // nothing is retained: move the cursor to the end (R9)
+	head        bool          // the first message has reached the delivery limit (A3)
+	headAt      queend.Offset // its offset
 	msgs        []segment.Message
-	view        *store.View // of [from, ...), to be read or read
+	view        *store.View // reads into loaded, starting at from
 	got         []segment.Message
-	want        int   // messages that view asks for
-	asOf        int64 // when it was first looked at, so that every round asks about the same instant
-	// damage says that what it would give is damaged on disk.
+	want        int   // messages requested from view
+	asOf        int64 // time of the first attempt, so that all attempts agree on visibility
+	// damage is set if its messages are damaged on disk.
 	damage error
 }
 
-// outcome is what a closer look at a candidate gave.
+// outcome is the result of examining a candidate.
 type outcome uint8
 
 const (
 	_            outcome = iota
-	outcomeNone          // nothing for this pop now
-	outcomeReady         // msgs, seal or head can be acted on
-	outcomeLoad          // the view or the finder must read first
+	outcomeNone          // nothing to claim now
+	outcomeReady         // msgs, skipTrimmed or atLimit is set
+	outcomeLoad          // the view or the lookup must load first
 )
 
-// DamagePause is how long a lane that cannot be read is left alone, in
-// microseconds: pops of the whole queue serve the others meanwhile.
+// DamagePause is how long pops skip an unreadable partition and serve the others.
 const DamagePause = 5 * state.Second
 
-// markDamaged remembers that a lane cannot be read, until it gives something.
+// markDamaged remembers that a partition is unreadable, until a claim on it succeeds.
 func markDamaged(g *state.Group, p *state.Partition, err error) {
 	if delivery.Of(g).Damaged == nil {
 		delivery.Of(g).Damaged = map[queend.PartitionID]error{}
@@ -51,8 +50,8 @@ func markDamaged(g *state.Group, p *state.Partition, err error) {
 	delivery.Of(g).Damaged[p.ID] = err
 }
 
-// damageError is why a pop that found nothing may not say that there is nothing:
-// one of its lanes cannot be read.
+// damageError returns the error of an unreadable partition, which a pop must report instead of an
+// empty result.
 func (p *popPlan) damageError() error {
 	for _, g := range p.groups() {
 		for id, err := range delivery.Of(g).Damaged {
@@ -68,8 +67,8 @@ func (p *popPlan) damageError() error {
 	return nil
 }
 
-// prepare looks closely at a candidate. maxBytes bounds the payload it may
-// give, after one message.
+// prepare decides what the pop can claim from a candidate. maxBytes bounds the payloads, but one
+// message is always allowed.
 func (p *popPlan) prepare(c *candidate, maxBytes int64) outcome {
 	svc, now := p.svc, p.svc.Now()
 	c.msgs, c.skipTrimmed, c.head = nil, false, false
@@ -120,8 +119,7 @@ func readyIf(ok bool) outcome {
 	return outcomeNone
 }
 
-// overDelivered notes and reports whether the message the claim would begin
-// with has had all its deliveries (A3).
+// overDelivered records and reports whether message first has reached the delivery limit (A3).
 func (c *candidate) overDelivered(first queend.Offset) bool {
 	limit := c.p.Queue.Options.MaxDeliveries
 	if limit <= 0 || c.pos.Cursor == nil || c.pos.Cursor.Inflight == nil {
@@ -132,10 +130,9 @@ func (c *candidate) overDelivered(first queend.Offset) bool {
 	return c.head
 }
 
-// gather collects the messages of the claim from the tail or from what was
-// read, and cuts them at the first one that is not visible yet.
+// gather collects the visible messages of the claim, from the tail or from an earlier read.
 func (p *popPlan) gather(c *candidate, next queend.Offset, maxBytes int64) outcome {
-	visible := p.svc.Now() // of a queue without a delay everything is
+	visible := p.svc.Now()
 	if delay := c.p.Queue.Options.DelayedProcessing * state.Second; delay > 0 {
 		if c.asOf == 0 {
 			c.asOf = visible
@@ -175,8 +172,8 @@ func (p *popPlan) gather(c *candidate, next queend.Offset, maxBytes int64) outco
 	return p.visibleOnly(c, visible)
 }
 
-// isolated reports whether the queue wants this message alone: it is part of
-// a span that was delivered before without an ack (A3).
+// isolated reports whether a message must be delivered alone, because the queue has a delivery
+// limit and an earlier batch with this message was not acked (A3).
 func (c *candidate) isolated(next queend.Offset) bool {
 	if c.p.Queue.Options.MaxDeliveries <= 0 || c.pos.Cursor == nil || c.pos.Cursor.Inflight == nil {
 		return false
@@ -184,8 +181,8 @@ func (c *candidate) isolated(next queend.Offset) bool {
 	return c.pos.Redelivers(c.p) || next <= c.pos.Cursor.Inflight.Isolate
 }
 
-// newest is the offset of the newest visible message (R71), below next when
-// there is none.
+// newest returns the offset of the newest visible message (R71), and whether that is known without
+// a disk read.
 func (p *popPlan) newest(part *state.Partition, visible int64) (queend.Offset, bool) {
 	if part.LastPush <= visible {
 		return part.End - 1, true
@@ -194,8 +191,8 @@ func (p *popPlan) newest(part *state.Partition, visible int64) (queend.Offset, b
 	return off - 1, known
 }
 
-// hidden arms the wheel for the first message of a lane that has none to
-// show; its stamp may be on disk, then the answer comes with the next look.
+// armForDelayed sets a timer for when message first becomes visible. Finding its timestamp may
+// need a disk read.
 func (p *popPlan) hidden(c *candidate, first queend.Offset) outcome {
 	at, known := p.lookup.TimeAt(c.p, first)
 	if !known {
@@ -205,8 +202,8 @@ func (p *popPlan) hidden(c *candidate, first queend.Offset) outcome {
 	return outcomeNone
 }
 
-// visibleOnly cuts what is not due (R50) and checks the window with the
-// stamp that only reading gave.
+// visibleOnly drops messages that are still delayed (R50). It also rechecks the window buffer, now
+// that the first timestamp is known.
 func (p *popPlan) visibleOnly(c *candidate, visible int64) outcome {
 	if len(c.msgs) == 0 {
 		return outcomeNone
@@ -226,8 +223,7 @@ func (p *popPlan) visibleOnly(c *candidate, visible int64) outcome {
 	return readyIf(len(c.msgs) > 0)
 }
 
-// readFromTail decodes up to limit messages that are in memory, and stops at
-// maxBytes of payload after at least one.
+// readFromTail decodes up to limit messages and maxBytes of payload, but at least one.
 func readFromTail(p *state.Partition, from queend.Offset, limit int, maxBytes int64) []segment.Message {
 	msgs := make([]segment.Message, 0, limit)
 	for m := range p.CurrentTail().Messages(from) {
@@ -240,7 +236,7 @@ func readFromTail(p *state.Partition, from queend.Offset, limit int, maxBytes in
 	return msgs
 }
 
-// release lets go of the files the candidate reads.
+// release unpins the files that the candidate reads.
 func (c *candidate) release() {
 	if c.view != nil {
 		c.view.Release()
@@ -249,8 +245,8 @@ func (c *candidate) release() {
 	c.got = nil
 }
 
-// inspect learns what the disk knows about a candidate whose first pending
-// message is next, and looks at the lane once more with it.
+// updateHint saves what the pop has read from disk as a readiness hint, and checks readiness again
+// with it. next is the first pending offset.
 func (p *popPlan) inspect(c *candidate, next queend.Offset) outcome {
 	svc, o := p.svc, &c.p.Queue.Options
 	s := delivery.Hint{Seed: c.g.SeedFor(c.p), Committed: c.pos.Committed, First: queend.NoOffset}

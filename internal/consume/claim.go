@@ -12,24 +12,23 @@ import (
 	"queend/segment"
 )
 
-// maxSkips bounds the empty lanes one look seals, so that a pop after a large
-// retention cycle does not hold the lock for long.
+// maxSkips bounds the emptied partitions whose cursors one attempt advances, so that a pop after a
+// large retention cycle does not hold the lock for long.
 const maxSkips = 256
 
-// MaxExamined bounds the ring entries that a pop examines in one hold of the lock. After a seek
-// to the end, a ring may have a million that offer nothing.
+// MaxExamined bounds the ready queue entries that a pop examines in one hold of the lock. After a
+// seek to the end, a million of them may be stale.
 const MaxExamined = 4096
 
-// claimed is a lane of a pop's result and the row before the claim.
+// claimed is one partition of a pop's result, with the cursor that GiveBack restores.
 type claimed struct {
 	p        *state.Partition
 	g        *state.Group
 	before   *state.Cursor
-	messages int // of the result, in its order
+	messages int // its share of PopResult.Messages
 }
 
-// collect takes candidates out of the rings, oldest ready first, until what
-// they look good for fills the pop.
+// collect takes candidates from the ready queues, oldest first, until they could fill the pop.
 func (p *popPlan) collect() {
 	left := p.limits.batch
 	switch {
@@ -62,8 +61,8 @@ func (p *popPlan) collectFrom(g *state.Group, left *int) {
 	}
 }
 
-// wanted reports whether another partition may be picked. Lanes that are only
-// sealed give nothing, so they do not count as partitions.
+// wantsMore reports whether another partition may be picked. Candidates that only skip trimmed
+// offsets do not count against the partition limit.
 func (p *popPlan) wanted() bool {
 	giving := 0
 	for _, c := range p.picked {
@@ -74,7 +73,7 @@ func (p *popPlan) wanted() bool {
 	return giving < p.limits.partitions && len(p.picked) < p.limits.partitions+maxSkips
 }
 
-// pick keeps a lane as a candidate if it looks good.
+// pick keeps a partition as a candidate unless it has nothing to claim.
 func (p *popPlan) pick(part *state.Partition, g *state.Group, left *int) {
 	c := p.spare
 	if c == nil {
@@ -93,13 +92,11 @@ func (p *popPlan) pick(part *state.Partition, g *state.Group, left *int) {
 	p.picked = append(p.picked, c)
 }
 
-// maxRounds bounds how often a pop that could claim something reads more for
-// its other candidates.
+// maxRounds bounds the extra reads of a pop that could already claim something.
 const maxRounds = 3
 
-// requestMoreReads is a claim on trial: it notes what candidates need next, now that the
-// first answers of the disk are there, so that one which needs more is not left
-// out when the others could claim.
+// requestMoreReads examines the candidates again after a read, so that one that needs a further
+// read is not starved by those that are ready.
 func (p *popPlan) requestMoreReads() {
 	if p.rounds >= maxRounds {
 		return
@@ -117,7 +114,7 @@ func (p *popPlan) requestMoreReads() {
 	}
 }
 
-// atMost bounds what a candidate may give once it has been read.
+// atMost bounds the messages that a candidate yields once it is loaded.
 func (c *candidate) atMost() int {
 	if c.g.Conflation {
 		return 1
@@ -125,7 +122,6 @@ func (c *candidate) atMost() int {
 	return int(c.p.Pending(c.pos.Committed))
 }
 
-// needsDisk reports whether a candidate cannot go on without reading.
 func (p *popPlan) needsDisk() bool {
 	if p.lookup.Pending() || p.heads.Pending() {
 		return true
@@ -138,7 +134,7 @@ func (p *popPlan) needsDisk() bool {
 	return false
 }
 
-// read reads what the candidates and the finder need, outside the lock.
+// read does the work that the last attempt asked for. The caller does not hold the lock.
 func (p *popPlan) read() error {
 	if g := p.unswept; g != nil {
 		p.unswept = nil
@@ -159,7 +155,7 @@ func (p *popPlan) read() error {
 		msgs, err := p.readOn(c, max(bytes, 0))
 		other = c.view.OtherBudget
 		if store.IsDamage(err) && !p.req.Pinned {
-			// The other lanes are served.
+			// The other partitions are still served.
 			c.got, c.damage = []segment.Message{}, err
 			continue
 		}
@@ -174,8 +170,8 @@ func (p *popPlan) read() error {
 	return nil
 }
 
-// readOn reads what a candidate needs, from where the pop before it on the same
-// lane has stopped if that is still known.
+// readFromBookmark reads a candidate's messages, resuming where the previous pop stopped if that
+// position is still cached.
 func (p *popPlan) readOn(c *candidate, maxBytes int64) ([]segment.Message, error) {
 	key := cursorKey{c.p.ID, c.g.ID}
 	if at, known := p.svc.bookmarks.Take(key); known {
@@ -189,7 +185,7 @@ func (p *popPlan) readOn(c *candidate, maxBytes int64) ([]segment.Message, error
 	return msgs, err
 }
 
-// drop gives the candidates back: each lane is looked at again.
+// returnCandidates puts the candidates that are still ready back into their ready queues.
 func (p *popPlan) drop() {
 	for _, c := range p.picked {
 		c.release()
@@ -200,8 +196,7 @@ func (p *popPlan) drop() {
 	p.picked = p.picked[:0]
 }
 
-// claim turns candidates into a result, in one record. It reports whether
-// the pop has its answer.
+// claim claims the ready candidates in one record, and reports whether it got messages.
 func (p *popPlan) claim() bool {
 	svc := p.svc
 	rec := svc.Begin()
@@ -289,7 +284,7 @@ func (p *popPlan) add(rec *state.Record, c *candidate, lease queend.ID) {
 	}
 }
 
-// copyCursor is a row of its own with what the candidate's row holds.
+// copyCursor returns a deep copy of the candidate's stored or implied cursor.
 func (c *candidate) copyCursor() state.Cursor {
 	cur := state.Cursor{Group: c.g.ID, Committed: c.pos.Committed}
 	if c.pos.Cursor != nil {
@@ -302,7 +297,7 @@ func (c *candidate) copyCursor() state.Cursor {
 	return cur
 }
 
-// claimedCursor is the row after the claim (R2, R7, R10).
+// claimedCursor returns the cursor after the claim (R2, R7, R10).
 func (p *popPlan) claimedCursor(now int64, c *candidate, lease queend.ID) state.Cursor {
 	cur := c.copyCursor()
 	cur.LastDelivery = now
@@ -329,9 +324,8 @@ func (p *popPlan) claimedCursor(now int64, c *candidate, lease queend.ID) state.
 	return cur
 }
 
-// countAttempt counts a delivery: one higher when it begins where the last
-// one began or inside its span (R10), and per head message on queues with a
-// delivery limit (A3).
+// countAttempt raises the delivery attempt if the claim begins within the previous batch (R10).
+// Under a delivery limit it also counts the deliveries of the first message (A3).
 func (p *popPlan) countAttempt(l *state.Inflight, c *candidate, last queend.Offset) {
 	again := l.Attempts > 0 && c.from >= l.AttemptStart && c.from <= l.AttemptEnd
 	if c.p.Queue.Options.MaxDeliveries > 0 {
@@ -368,10 +362,10 @@ func (p *popPlan) leaseLength(q *state.Queue) int64 {
 	return min(seconds, maxLeaseSeconds) * state.Second
 }
 
-// maxLeaseSeconds keeps instants far from overflow: a hundred years.
+// maxLeaseSeconds is a hundred years, which keeps timestamps from overflowing.
 const maxLeaseSeconds = 100 * 365 * 24 * 3600
 
-// conclude commits what was planned and completes the result.
+// conclude commits the record and completes the result.
 func (p *popPlan) conclude(rec *state.Record, lease queend.ID) {
 	if len(p.result.Messages) > 0 {
 		rec.Totals.PopRequests++
@@ -387,21 +381,19 @@ func (p *popPlan) conclude(rec *state.Record, lease queend.ID) {
 	p.lsn = p.svc.Commit(rec)
 }
 
-// decrypt opens the payloads of the result, outside the lock (R101).
+// decrypt decrypts the result's payloads, outside the lock (R101).
 func (p *popPlan) decrypt() {
 	for i := range p.result.Messages {
 		p.svc.Keys.DecryptMessage(p.result.Messages[i].Message)
 	}
 }
 
-// deliveryLimit is the error of a dead letter that nobody acked (A3).
+// deliveryLimit is the error of a dead letter that was never acked (A3).
 const deliveryLimit = "delivery limit reached"
 
-// deadLetterHead takes the message a claim would begin with, at head above the
-// cursor of r, out of the way because it was delivered as often as the queue
-// allows (A3): filed, or dropped with the dead letter queue off. It
-// adds the events to the bundle; ready is false when the message must be
-// loaded first. r has no live lease; it is not changed.
+// deadLetterHead moves an unleased cursor past head, which has reached the delivery limit (A3).
+// The message is filed, or dropped if the queue keeps no dead letters. ready is false if it must
+// be loaded first.
 func (svc *Service) deadLetterHead(rec *state.Record, messages *store.MessageLoader, p *state.Partition, g *state.Group, cur *state.Cursor, head queend.Offset) (ready bool) {
 	next := cur.Clone()
 	next.Committed = head
@@ -424,7 +416,6 @@ func (svc *Service) deadLetterHead(rec *state.Record, messages *store.MessageLoa
 	return true
 }
 
-// countDelivered counts messages that a pop takes at now.
 func countDelivered(t *traffic.Traffic, now int64, msgs []segment.Message, autoAck bool) {
 	t.PopMessages += int64(len(msgs))
 	if autoAck {

@@ -1,3 +1,9 @@
+// Package consume implements pops, acks, leases and transactions.
+//
+// A pop (popPlan) takes candidate partitions from the ready queues, reads their messages and
+// claims them under a lease. An ack (ackPlan) resolves transaction ids to offsets, and settling
+// computes the new cursor. Both log whole cursors. If either needs the disk, it releases the state
+// lock, reads, and plans again.
 package consume
 
 import (
@@ -12,7 +18,7 @@ import (
 	"queend/segment"
 )
 
-// Service carries out pops, acks, leases and transactions.
+// Service carries out pops, acks, leases and transactions. It is safe for concurrent use.
 type Service struct {
 	*engine.Engine
 	store       *store.Store
@@ -25,7 +31,6 @@ type Service struct {
 	bookmarks *dedup.Cache[cursorKey, *segment.Bookmark] // where the last pop stopped reading a segment
 }
 
-// New returns a Service.
 func New(e *engine.Engine, st *store.Store, tr *traffic.Recorder, dl *delivery.Dispatcher, producer *produce.Service, deadLetters *deadletter.Service) *Service {
 	return &Service{
 		Engine: e, store: st, traffic: tr, delivery: dl, producer: producer, deadLetters: deadLetters,
@@ -34,8 +39,7 @@ func New(e *engine.Engine, st *store.Store, tr *traffic.Recorder, dl *delivery.D
 	}
 }
 
-// PopRequest asks for messages. Exactly one of the three routes is meant:
-// Discovery, a pinned partition (Pinned), or a queue.
+// PopRequest asks for messages by discovery, from one partition (Pinned), or from a queue.
 type PopRequest struct {
 	Tenant       queend.ID
 	Discovery    bool
@@ -55,9 +59,8 @@ type PopRequest struct {
 	From         string // subscriptionFrom as sent
 	Conflation   bool
 	Autopilot    bool
-	// Watch is called before the pop is parked for the first time: gone is
-	// closed when the client hangs up, stop ends the watch. StillThere is
-	// asked before a pop that was parked claims. Either may be nil.
+	// Watch is called before the pop first parks: gone is closed when the client hangs up, and
+	// stop ends the watch. StillThere is checked before a woken pop claims. Either may be nil.
 	Watch      func() (gone <-chan struct{}, stop func())
 	StillThere func() bool
 }
@@ -65,7 +68,7 @@ type PopRequest struct {
 // EmptyReason says why a pop has no messages (A8).
 type EmptyReason string
 
-// The reasons of an empty pop.
+// The values of EmptyReason.
 const (
 	EmptyNothing EmptyReason = "empty"
 	EmptyTimeout EmptyReason = "timeout"
@@ -78,7 +81,7 @@ type Delivered struct {
 	*DeliveredFrom
 }
 
-// DeliveredFrom is what messages that a pop took together have in common.
+// DeliveredFrom is shared by the messages that a pop claimed from one partition.
 type DeliveredFrom struct {
 	Queue         string
 	Partition     string
@@ -86,14 +89,14 @@ type DeliveredFrom struct {
 	Attempt       int
 }
 
-// AutopilotChoice is what autopilot resolved (R78).
+// AutopilotChoice holds the limits that autopilot chose (R78).
 type AutopilotChoice struct {
 	Partitions int
 	Batch      int
 	WaitMS     int64
 }
 
-// PopResult is the answer of a pop.
+// PopResult is the result of a pop.
 type PopResult struct {
 	LeaseID    queend.ID // zero with autoAck or when empty
 	Group      string
@@ -101,15 +104,15 @@ type PopResult struct {
 	Claimed    int // partitions
 	Empty      EmptyReason
 	Conflation bool // conflation applies to this group
-	Conflict   bool // asked for, but stored as off
+	Conflict   bool // conflation was requested, but the group has it off
 	Autopilot  *AutopilotChoice
 	giveBack   []claimed
 }
 
-// Signal is what an ack item asks for.
+// Signal is the status that an ack item reports.
 type Signal uint8
 
-// The signals in rising precedence at one offset (R22).
+// The signals. If several name one offset, the last in this list wins (R22).
 const (
 	_ Signal = iota
 	Completed
@@ -122,17 +125,17 @@ const (
 type AckItem struct {
 	TxnID     []byte
 	Partition string // public partition id as sent
-	Lease     string // as sent; "" is lease-less
+	Lease     string // as sent; "": no lease
 	Signal    Signal
 	Error     string
-	DelayMS   int64  // A2, -1: not sent
-	Refused   string // if not "", the item counts for nothing and this is its answer
+	DelayMS   int64  // retry delay (A2); -1: not sent
+	Refused   string // if set, the item is ignored and gets this error
 }
 
-// AckResult answers one item, in request order (docs/rules.md, S4).
+// AckResult is the result of one ack item (S4).
 type AckResult struct {
 	Success       bool
-	Error         string // "" is none
+	Error         string
 	LeaseReleased bool
 	DLQ           bool
 	Noop          bool

@@ -7,11 +7,9 @@ import (
 	"queend/internal/state"
 )
 
-// Extend renews every live row that holds a lease, by its text as the client
-// sent it (R16): each then ends seconds from now, or later if it did already.
-// seconds below 1 counts as 1. It returns how many rows are live and the
-// earliest of their ends, in microseconds; 0 and 0 for a lease that is
-// unknown, over or another tenant's. Errors are those of the write.
+// Extend makes a lease last at least seconds (minimum 1) from now on each of its partitions (R16).
+// It returns their number and the earliest end in microseconds, or zeros if the lease is unknown,
+// expired or another tenant's.
 func (svc *Service) Extend(ctx context.Context, tenant queend.ID, lease string, seconds int64) (renewed int, earliest int64, err error) {
 	seconds = min(max(seconds, 1), maxLeaseSeconds)
 	var lsn queend.LSN
@@ -34,9 +32,8 @@ func (svc *Service) Extend(ctx context.Context, tenant queend.ID, lease string, 
 	return renewed, earliest, svc.Await(ctx, lsn)
 }
 
-// Release gives every live row of a lease back at once, as a retry does: no
-// charge, redelivery from above the cursor (A6). It returns how many rows
-// there were.
+// Release ends a lease early, and returns the number of its partitions. As after a retry, the
+// unacked messages are redelivered without charging the retry budget (A6).
 func (svc *Service) Release(ctx context.Context, tenant queend.ID, lease string) (released int, err error) {
 	var lsn queend.LSN
 	svc.Locked(func() {
@@ -53,7 +50,7 @@ func (svc *Service) Release(ctx context.Context, tenant queend.ID, lease string)
 	return released, svc.Await(ctx, lsn)
 }
 
-// eachLive calls do for the rows that hold the lease and are live at now.
+// eachLive calls do for each cursor on which the lease is live.
 func (svc *Service) eachLive(now int64, tenant queend.ID, lease string, do func(*state.Partition, *state.Cursor)) {
 	id, err := queend.ParseID(lease)
 	if err != nil || id.IsZero() {
@@ -69,10 +66,10 @@ func (svc *Service) eachLive(now int64, tenant queend.ID, lease string, do func(
 	}
 }
 
-// GiveBack undoes the claims of a pop whose answer could not be written
-// (R11): its rows stand as before, attempts included, where the lease is
-// still the claim's. It is for pops with a lease; what autoAck delivered is
-// lost (R7). Nobody waits for the record, which is as durable as the next.
+// GiveBack undoes a pop whose response could not be written (R11). No worker has the messages, so
+// they should neither wait for the lease to expire nor count as delivered. Cursors that no longer
+// hold the lease are skipped, and an autoAck pop cannot be undone (R7). GiveBack does not wait for
+// its record to be durable.
 func (svc *Service) GiveBack(_ context.Context, res *PopResult) {
 	if res.LeaseID.IsZero() {
 		return
@@ -94,8 +91,7 @@ func (svc *Service) GiveBack(_ context.Context, res *PopResult) {
 	})
 }
 
-// unclaimed is the row before a claim, but for what acks have done since
-// under its lease.
+// unclaimed returns the cursor as it was before a claim, keeping the effects of later acks.
 func unclaimed(cur, before *state.Cursor) *state.Cursor {
 	next := cur.Clone()
 	next.LastDelivery, next.Inflight = 0, &state.Inflight{}

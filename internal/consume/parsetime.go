@@ -49,8 +49,8 @@ func ParseTime(s string) (micros int64, ok bool) {
 	return 0, false
 }
 
-// timeLayouts are tried in order. time.Parse takes a fraction after the seconds without
-// being told, and an hour of one digit, which isoTime does not match.
+// timeLayouts are tried in order. time.Parse also accepts fractional seconds, and a one-digit
+// hour, which isoTime does not match.
 var timeLayouts = []string{
 	time.RFC3339, time.DateOnly, "2006-01-02T15:04:05Z0700", "2006-01-02T15:04Z07:00", "2006-01-02 15:04:05Z07:00",
 	"Mon, 2 Jan 2006 15:04:05 GMT", "Mon, 2 Jan 2006 15:04:05 -0700",

@@ -5,16 +5,15 @@ import (
 	"sync/atomic"
 )
 
-// Poll is a pop that turns carry out. It may take several: it waits for messages, or
-// for what is read from the disk, between them.
+// Poll is a pop on the fast path (see broker.Turn). It never blocks: each commit batch makes one
+// attempt, and between attempts it is parked or another goroutine reads for it.
 type Poll struct {
 	p      *popPlan
 	onWake func()
-	disk   atomic.Uint32 // diskIdle ...
-	err    error         // of the last reading
+	disk   atomic.Uint32 // diskIdle, diskReads or diskLeft
+	err    error         // of the last read
 }
 
-// read reads what the last look asked for.
 func (q *Poll) read() {
 	q.err = q.p.read()
 	if q.disk.CompareAndSwap(diskReads, diskIdle) {
@@ -24,15 +23,14 @@ func (q *Poll) read() {
 	q.end()
 }
 
-// Leave ends a poll that is not done: its client has gone. A wake that it did not use
-// goes on.
+// Leave ends an unfinished poll whose client has gone. An unused wake-up passes to another pop.
 func (q *Poll) Leave() {
 	if !q.disk.CompareAndSwap(diskReads, diskLeft) {
 		q.end()
 	}
 }
 
-// Empty returns the result of a poll that was left: no messages.
+// Empty returns the result of a poll after Leave.
 func (q *Poll) Empty() *PopResult {
 	r := &q.p.result
 	return &PopResult{Group: r.Group, Empty: r.Empty, Conflation: r.Conflation, Conflict: r.Conflict}
@@ -43,11 +41,11 @@ func (q *Poll) end() {
 	q.p.lookup.Release()
 }
 
-// What the goroutine that reads for a poll is up to.
+// The states of a poll's reading goroutine.
 const (
-	diskIdle uint32 = iota // there is none
+	diskIdle uint32 = iota // not running
 	diskReads
-	diskLeft // it reads, and nobody waits for it any more
+	diskLeft // running after Leave, so it must end the poll
 )
 
 // BeginPoll begins a pop that commit batches carry out.
@@ -66,7 +64,7 @@ func (svc *Service) BeginPoll(req *PopRequest, onWake func()) (*Poll, error) {
 func (svc *Service) PollInBatch(batch *Batch, q *Poll) (res *PopResult, done bool, err error) {
 	p := q.p
 	if q.disk.Load() != diskIdle {
-		return nil, false, nil // woken for something else
+		return nil, false, nil // woken while a read is still running
 	}
 	if q.err != nil {
 		q.end()

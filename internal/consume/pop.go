@@ -13,18 +13,17 @@ import (
 	"queend/internal/traffic"
 )
 
-// MaxPopPartitions bounds how many partitions one pop may claim (docs/rules.md, S4).
+// MaxPopPartitions bounds the partitions that one pop may claim (S4).
 const MaxPopPartitions = 64
 
-// defaultPopBatch is the batch of a pop that names none.
 const defaultPopBatch = 200
 
-// MaxPopBatch caps the batch of a pop. What an answer holds besides payloads is
-// bounded only by the number of its messages, and so is what acks them.
+// MaxPopBatch caps a pop's batch. Only the message count bounds the metadata of the response, and
+// the size of the ack that follows.
 const MaxPopBatch = 100_000
 
-// popPlan is one pop on its way: look, read what is on disk, claim, or park
-// and look again.
+// popPlan is one pop in progress. Each attempt runs under the state lock, and ends with a result,
+// a disk read or parking. Every exit must call finish.
 type popPlan struct {
 	svc    *Service
 	ctx    context.Context
@@ -32,51 +31,49 @@ type popPlan struct {
 	lookup *store.IDLookup
 	heads  *store.MessageLoader // messages at their delivery limit (A3)
 
-	hangup  <-chan struct{} // closed when the client hangs up; nil before it is watched
+	hangup  <-chan struct{} // closed when the client hangs up; nil until watched
 	unwatch func()
-	onWake  func() // tells a turn to look again; nil outside of turns
+	onWake  func() // set only for a Poll
 
 	waiter    *delivery.Waiter
-	due       int64 // microseconds: answer empty then
-	startedAt int64 // the first look, for minPopWaitTime
-	slept     bool  // was parked on an empty queue: served at once (R52)
-	filled    bool  // waited, or waits, for its batch to fill
-	fillEnd   int64 // at the latest until then, microseconds
+	due       int64 // the deadline, in microseconds
+	startedAt int64 // for minPopWaitTime
+	slept     bool  // was parked on an empty queue, so skips the fill wait (R52)
+	filled    bool  // has begun to wait for a full batch
+	fillEnd   int64 // when that wait ends
 	group     *state.Group
 	pinned    *state.Partition
 	label     *state.Label
 	limits    popLimits
 	picked    []*candidate
-	spare     *candidate   // that offered nothing; its memory serves the next one
-	unswept   *state.Group // its sweep must advance before the pop may find nothing
+	spare     *candidate   // an unused candidate, for reuse
+	unswept   *state.Group // its sweep must advance before the pop may be empty
 	reading   bool         // candidates wait for the disk
-	rounds    int          // readings that only some candidates needed
-	failed    error        // it was refused, or found nothing while a lane cannot be read
-	acted     bool         // lanes were sealed or heads filed: look again
-	examined  int          // lanes taken from rings in this hold of the lock
+	rounds    int          // see maxRounds
+	failed    error        // a rejection, or the result of damageError
+	acted     bool         // a cursor moved without a delivery: try again
+	examined  int          // see MaxExamined
 	lsn       queend.LSN
 	result    PopResult
 }
 
-// popLimits is what one look may take.
 type popLimits struct {
 	batch      int
 	partitions int
 }
 
-// step is what a look at the state led to.
+// step is the result of one attempt.
 type step uint8
 
 const (
 	_        step = iota
-	stepDone      // the result stands
-	stepRead      // candidates or lookups need the disk, or the lock must be given up
-	stepPark      // nothing to be had: wait
+	stepDone      // the result is final
+	stepRead      // release the lock and call read
+	stepPark      // wait for a wake-up
 )
 
-// Pop claims messages for a group, waiting for them when asked. An empty
-// result has no messages and says why. Errors are a *Refusal or a failure of
-// the log. The claim is durable when Pop returns.
+// Pop claims messages for a group, waiting for them if req.Wait is set. The claim is durable when
+// it returns. An error is a *Refusal or a failure of the log.
 func (svc *Service) Pop(ctx context.Context, req PopRequest) (*PopResult, error) {
 	p, err := svc.newPopPlan(ctx, &req)
 	if err != nil {
@@ -96,7 +93,7 @@ func (svc *Service) Pop(ctx context.Context, req PopRequest) (*PopResult, error)
 	return &p.result, nil
 }
 
-// newPopPlan fills in what the request leaves out; the error is a *Refusal.
+// newPopPlan fills in the request's defaults and validates it.
 func (svc *Service) newPopPlan(ctx context.Context, req *PopRequest) (*popPlan, error) {
 	if req.Group == "" {
 		req.Group = state.QueueMode
@@ -110,7 +107,6 @@ func (svc *Service) newPopPlan(ctx context.Context, req *PopRequest) (*popPlan, 
 	return &popPlan{svc: svc, ctx: ctx, req: req, lookup: svc.store.NewLookup(), heads: svc.store.NewLoader(), unwatch: func() {}}, nil
 }
 
-// checkPop refuses what no state can make right.
 func checkPop(r *PopRequest) error {
 	if r.Discovery && r.Namespace == "" && r.Task == "" {
 		return engine.Refuse(engine.CodeBadRequest, "namespace or task is required")
@@ -127,8 +123,7 @@ func checkPop(r *PopRequest) error {
 	return engine.CheckNames(r.Queue, r.Partition, r.Group)
 }
 
-// run loops until the pop has its result. Whatever way it ends, candidates
-// go back and a wake that was not used goes on.
+// run repeats attempts until the pop has its result.
 func (p *popPlan) run() error {
 	defer p.svc.Locked(p.finish)
 	defer func() { p.unwatch() }()
@@ -149,7 +144,6 @@ func (p *popPlan) run() error {
 	return cmp.Or(err, p.failed)
 }
 
-// errClientGone ends a pop whose client no longer waits for it.
 var errClientGone = errors.New("the client is gone")
 
 // wait blocks until the parked pop is woken.
@@ -164,7 +158,6 @@ func (p *popPlan) wait() error {
 	return errClientGone
 }
 
-// watch begins to look out for a client that hangs up.
 func (p *popPlan) watch() {
 	if p.req.Watch != nil && p.hangup == nil {
 		p.hangup, p.unwatch = p.req.Watch()
@@ -197,7 +190,7 @@ func (p *popPlan) start() {
 	p.waiter = p.svc.delivery.NewWaiter(p.due)
 }
 
-// finish gives candidates back and leaves the waiting line.
+// finish returns the candidates and removes the waiter, which passes on an unused wake-up.
 func (p *popPlan) finish() {
 	p.drop()
 	if p.filled {
@@ -208,7 +201,7 @@ func (p *popPlan) finish() {
 	}
 }
 
-// attempt takes one look: it claims what it can, or says what is needed.
+// attempt claims messages, or says what the pop must wait for. The caller holds the lock.
 func (p *popPlan) attempt() step {
 	svc := p.svc
 	svc.CatchUp()
@@ -255,12 +248,12 @@ func (p *popPlan) attempt() step {
 	return stepDone
 }
 
-// PausedHold is how long pop maintenance holds a long poll, in microseconds. The consume
-// loops of the SDKs ask again at once after an empty answer, and would spin without it.
+// PausedHold is how long pop maintenance holds a long poll. The SDKs pop again at once after an
+// empty response, and would spin without it.
 const PausedHold = state.Second
 
-// paused is the look of a pop under pop maintenance (R121). A held pop is in no waiting
-// line: the wheel wakes it, or the end of the maintenance.
+// paused is attempt during pop maintenance (R121). A held pop is in no wait list: its timer or the
+// end of maintenance wakes it.
 func (p *popPlan) paused() step {
 	svc := p.svc
 	if end := min(p.startedAt+PausedHold, p.due); p.req.Wait && !p.waiter.Expired && !svc.delivery.Closing && svc.Now() < end {
@@ -278,8 +271,8 @@ func (p *popPlan) paused() step {
 	return stepDone
 }
 
-// take collects and claims until it has messages, needs the disk, or has
-// found the rings empty in this very hold of the lock.
+// take collects and claims until it has messages, needs the disk, or has found the ready queues
+// empty in the current hold of the lock.
 func (p *popPlan) take() outcome {
 	for {
 		fresh := !p.reading
@@ -307,7 +300,7 @@ func (p *popPlan) take() outcome {
 	}
 }
 
-// gone reports whether nobody is there to take an answer (R11).
+// clientGone reports whether the client has stopped waiting (R11).
 func (p *popPlan) gone() bool {
 	select {
 	case <-p.hangup:
@@ -319,8 +312,8 @@ func (p *popPlan) gone() bool {
 	return p.slept && p.req.StillThere != nil && !p.req.StillThere()
 }
 
-// resolve finds the group, the partition or the label the pop is about. They
-// may have been deleted while it was parked.
+// resolve finds or registers the pop's group or label, and finds its pinned partition. Any of them
+// may have been deleted while the pop was parked.
 func (p *popPlan) resolve() (err error) {
 	svc := p.svc
 	if p.req.Discovery {
@@ -345,8 +338,8 @@ func (p *popPlan) resolve() (err error) {
 	return nil
 }
 
-// park puts the pop into its waiting line; looking and parking happen under
-// one hold of the lock, so no wake is lost.
+// park adds the pop to its wait list. It runs in the same hold of the lock as the search, so no
+// wake-up is lost.
 func (p *popPlan) park() step {
 	p.svc.delivery.PassWake(p.waiter)
 	p.svc.delivery.ArmWaiter(p.waiter)
@@ -362,7 +355,7 @@ func (p *popPlan) park() step {
 	return stepPark
 }
 
-// resolveLimits resolves the knobs of the call (S4, R71, R78).
+// resolveLimits chooses the batch size and the number of partitions (S4, R71, R78).
 func (p *popPlan) resolveLimits() popLimits {
 	l := popLimits{batch: defaultPopBatch, partitions: 1}
 	if p.req.Batch != 0 {
@@ -405,14 +398,12 @@ func (p *popPlan) groups() []*state.Group {
 	return []*state.Group{p.group}
 }
 
-// noteEmpty counts a pop that goes away with nothing.
 func (p *popPlan) noteEmpty() {
 	if p.group != nil {
 		p.svc.traffic.Record(p.group.Queue, p.svc.Now(), &traffic.Traffic{PopEmpty: 1})
 	}
 }
 
-// countPop counts a pop that was answered.
 func (svc *Service) countPop(p *popPlan) {
 	m := &svc.traffic.Meters
 	m.PopRequests.Add(1)

@@ -6,8 +6,8 @@ import (
 	"queend/internal/state"
 )
 
-// FillWaits reports whether the pop should wait for its batch to fill (R52).
-// A pop that was woken from an empty queue is served at once.
+// fillWaits reports whether the pop should wait for its batch to fill (R52). A pop that was woken
+// from an empty queue is served at once.
 func (p *popPlan) fillWaits() bool {
 	if !p.req.Wait || p.group == nil || p.limits.batch <= 1 || p.slept || p.waiter.Expired {
 		return false
@@ -29,8 +29,8 @@ func (p *popPlan) fillWaits() bool {
 	return true
 }
 
-// visibleEnd is the offset after the last message stamped at or before a
-// time, as far as memory knows: what is only on disk counts as old.
+// visibleEnd is the offset after the last message pushed at or before a time. Messages that are
+// only on disk count as old enough.
 func visibleEnd(p *state.Partition, at int64) queend.Offset {
 	if p.LastPush <= at {
 		return p.End

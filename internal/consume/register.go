@@ -5,9 +5,8 @@ import (
 	"queend/internal/state"
 )
 
-// register finds or makes the queue and the group of a pop on one queue, on
-// every route alike (R40, R43). It commits what it makes. A subscription that is not
-// understood is refused only here, where it would decide where the group begins.
+// register finds or creates the queue and group of a pop (R40, R43). An invalid subscription is
+// rejected only if it would decide where a new group starts.
 func (svc *Service) register(r *PopRequest) (*state.Group, error) {
 	q := svc.State.Queue(r.Tenant, r.Queue)
 	if q != nil {
@@ -41,8 +40,8 @@ func (svc *Service) register(r *PopRequest) (*state.Group, error) {
 	return q.Groups[r.Group], nil
 }
 
-// registerLabel finds or makes the label of a discovery pop, and with it the
-// group on every queue the label covers (R46). It commits what it makes.
+// registerLabel finds or creates the label of a discovery pop, and its group on every queue that
+// the label covers (R46).
 func (svc *Service) registerLabel(r *PopRequest) (*state.Label, error) {
 	key := state.LabelKey{Tenant: r.Tenant, Namespace: r.Namespace, Task: r.Task, Group: r.Group}
 	if l := svc.State.Labels[key]; l != nil {
@@ -63,8 +62,7 @@ func (svc *Service) registerLabel(r *PopRequest) (*state.Label, error) {
 	return svc.State.Labels[key], nil
 }
 
-// revive registers a label's group anew on covered queues where its group was
-// deleted since.
+// reregisterLabel restores a label's group on the queues where it was deleted.
 func (svc *Service) revive(l *state.Label) {
 	delivery.OfLabel(l).Stale = false
 	rec := svc.Begin()

@@ -9,7 +9,7 @@ import (
 	"queend/internal/state"
 )
 
-// The texts of refused ack items (docs/rules.md, S4).
+// The errors of rejected ack items (S4).
 const (
 	errNoConsumer    = "consumer not found"
 	errBadLease      = "invalid or expired lease"
@@ -22,58 +22,58 @@ const (
 	errDelayRange    = "delayMs must be between 0 and 86400000"
 )
 
-// retriesExhausted is the error of a dead letter for which the call named none.
+// retriesExhausted is a dead letter's error if the request gave none.
 const retriesExhausted = "Retries exhausted"
 
 // settleItem is one ack item whose message has been looked up.
 type settleItem struct {
-	at      queend.Offset // where its message is; meaningless when refused
+	at      queend.Offset // meaningless if refused is set
 	signal  Signal
-	text    string // error as sent, "" for none
-	delayMS int64  // A2, -1: not sent
-	refused string // why the item counts for nothing, "" when it counts
+	text    string // the error as sent
+	delayMS int64  // -1: not sent
+	refused string // why the item is ignored, or ""
 }
 
-// settling is one ack call on one row. Settling is arithmetic: it reads
-// nothing else, and the row it returns is a new one.
+// settling computes the effect of ack items on one cursor. It reads only its own fields, and never
+// modifies the cursor that it was given.
 type settling struct {
 	cursor   *state.Cursor
 	opts     *state.Options
 	now      int64        // microseconds
-	own      bool         // the call names the row's live lease
+	own      bool         // the call names the live lease
 	items    []settleItem // in request order
 	fallback string       // first error text of the whole call (R30)
-	// gone holds offsets whose payload retention has removed (R31). The caller
-	// finds out about the offsets in settlement.filed and settles again.
+	// gone holds offsets that retention has removed (R31). The caller checks those in
+	// settlement.filed, and settles again if one is missing.
 	gone    map[queend.Offset]bool
-	scratch []verdict // to work in, may be nil
+	scratch []verdict // reusable memory; may be nil
 }
 
-// settlement is what a call comes to.
+// settlement is the result of settling.
 type settlement struct {
-	cursor  *state.Cursor // the new row; the one given when nothing changed
+	cursor  *state.Cursor // the same pointer if nothing changed
 	filed   []deadletter.Failure
 	results []AckResult // one per item
 }
 
-// verdict is what the items that name one offset ask for together (R22).
+// verdict merges the items that name one offset (R22).
 type verdict struct {
 	at     queend.Offset
 	signal Signal
-	text   string // of the items with that signal, else of any other item there
+	text   string // preferably from an item with that signal
 	delay  int64  // longest delayMs of its failed and retry items, -1: none
 }
 
-// advance is how far the call takes the cursor and what it met (R23, R26).
+// advance says how far the cursor moves, and what stopped it (R23, R26).
 type advance struct {
 	cursor   queend.Offset
 	highest  queend.Offset // highest completed offset, NoOffset when none
-	terminal []*verdict    // filed or dropped, rising
-	back     *verdict      // the signal that comes back, nil when none
-	rejected *verdict      // could not be filed (R31), nil when none
+	terminal []*verdict    // filed or dropped, by offset
+	back     *verdict      // the first message to redeliver, or nil
+	rejected *verdict      // could not be filed (R31), or nil
 }
 
-// settle applies R22-R31 and R72 to the call.
+// settle moves the cursor, and decides retries and dead letters (R22-R31, R72).
 func (s *settling) settle() settlement {
 	verdicts := s.verdicts()
 	w := s.advance(verdicts)
@@ -90,7 +90,7 @@ func (s *settling) settle() settlement {
 	return out
 }
 
-// verdicts gathers the items above the cursor by offset, rising.
+// verdicts merges the items above the cursor, sorted by offset.
 func (s *settling) verdicts() []verdict {
 	all := slices.Grow(s.scratch[:0], len(s.items))
 	for i := range s.items {
@@ -120,7 +120,6 @@ func (s *settling) verdicts() []verdict {
 	return merged
 }
 
-// join adds what a later item asks for at the same offset.
 func (v *verdict) join(other *verdict) {
 	if other.signal > v.signal {
 		v.signal = other.signal
@@ -131,9 +130,9 @@ func (v *verdict) join(other *verdict) {
 	v.delay = max(v.delay, other.delay)
 }
 
-// advance moves the cursor. The lowest signal bounds it; a signal that is filed
-// or dropped does not come back, so the walk goes on above it for as long as
-// every offset is named or lies below a completed one.
+// advance moves the cursor up to the first message that must be redelivered. It passes messages
+// that are filed or dropped, as long as every offset on the way is named or lies below a completed
+// one.
 func (s *settling) advance(verdicts []verdict) advance {
 	w := advance{cursor: s.cursor.Committed, highest: queend.NoOffset}
 	for i := range verdicts {
@@ -165,13 +164,13 @@ func (s *settling) advance(verdicts []verdict) advance {
 	return w
 }
 
-// isTerminal reports whether the signal ends the message's life (R26). The
-// budget counts as it stood when the call began.
+// isTerminal reports whether the message is filed or dropped instead of retried (R26). It uses the
+// failure count from before the call.
 func (s *settling) isTerminal(v *verdict) bool {
 	return v.signal == DLQ || v.signal == Failed && s.retry() >= s.opts.RetryLimit
 }
 
-// files reports whether a terminal signal leaves a dead letter behind.
+// files reports whether a terminal signal creates a dead letter.
 func (s *settling) files(v *verdict) bool {
 	return v.signal == DLQ || state.FilesDeadLetters(s.opts)
 }
@@ -195,8 +194,8 @@ func (s *settling) errorText(v *verdict) string {
 	return cmp.Or(v.text, s.fallback, retriesExhausted)
 }
 
-// next is the row after the walk. released says that its lease ended, whole
-// that every message of the leased or last delivered batch was completed.
+// next returns the new cursor. released means that its lease ended, and whole that every message
+// of the leased or last delivered batch was completed.
 func (s *settling) next(w *advance, verdicts []verdict) (cur *state.Cursor, released, whole bool) {
 	if len(verdicts) == 0 {
 		return s.cursor, false, false
@@ -228,13 +227,14 @@ func (s *settling) next(w *advance, verdicts []verdict) (cur *state.Cursor, rele
 		*l = state.Inflight{Isolate: l.Isolate, HeadOffset: l.HeadOffset, HeadAttempts: l.HeadAttempts}
 		released, whole = held, true
 	case !s.own:
-		l.NotBefore = 0 // a lease-less completed ends a delay (A2)
+		l.NotBefore = 0 // completing without a lease ends a retry delay (A2)
 	}
 	cur.Normalize()
 	return cur, released, whole
 }
 
-// interrupt releases the lane after a signal (R25, R26, A2).
+// interrupt ends the lease after a signal other than Completed, and updates the failure count and
+// retry delay (R25, R26, A2).
 func (s *settling) interrupt(l *state.Inflight, w *advance, verdicts []verdict) {
 	l.Release()
 	l.NotBefore = 0
@@ -252,9 +252,8 @@ func (s *settling) interrupt(l *state.Inflight, w *advance, verdicts []verdict) 
 	}
 }
 
-// delay is how long the lane is not offered after the call, in milliseconds:
-// the longest delay asked for by what comes back, and the queue's own after a
-// failed that asked for none.
+// delay returns the retry delay in milliseconds: the longest that a redelivered item asks for. If
+// the first such item failed and asks for none, the queue's backoff counts too.
 func (s *settling) delay(w *advance, verdicts []verdict, charges int64) int64 {
 	delay := int64(0)
 	if w.back.signal == Failed && w.back.delay < 0 {
@@ -268,8 +267,7 @@ func (s *settling) delay(w *advance, verdicts []verdict, charges int64) int64 {
 	return delay
 }
 
-// redeliveryDelay is the delay after the charges-th failed in a row, in
-// milliseconds (A2).
+// redeliveryDelay is the backoff in milliseconds after charges consecutive failures (A2).
 func redeliveryDelay(o *state.Options, charges int64) int64 {
 	d := o.RedeliveryDelayMS
 	for ; charges > 1 && d > 0 && d < o.RedeliveryDelayMaxMS; charges-- {
@@ -278,8 +276,8 @@ func redeliveryDelay(o *state.Options, charges int64) int64 {
 	return d
 }
 
-// batchStart is the cursor below the batch of the row's lease: earlier acks
-// may have taken the cursor into the batch.
+// batchStart is the offset before the leased batch. Earlier acks may have moved the cursor into
+// the batch.
 func (s *settling) batchStart() queend.Offset {
 	l := s.cursor.Inflight
 	if l.Conflated || l.Attempts == 0 {
@@ -288,7 +286,7 @@ func (s *settling) batchStart() queend.Offset {
 	return min(s.cursor.Committed, l.AttemptStart-1)
 }
 
-// results answers the items (R27, R28, S20).
+// results returns the result of each item (R27, R28, S20).
 func (s *settling) results(w *advance, released bool) []AckResult {
 	var gone map[queend.Offset]bool // filed: true, dropped: false
 	for _, v := range w.terminal {
@@ -319,8 +317,7 @@ func (s *settling) results(w *advance, released bool) []AckResult {
 	return out
 }
 
-// markConflated tells the items of a clean ack how many positions the leased
-// message stood for besides itself (R72).
+// markConflated reports in each successful result how many messages conflation skipped (R72).
 func (s *settling) markConflated(results []AckResult) {
 	skipped := int64(s.cursor.Inflight.BatchEnd-s.cursor.Committed) - 1
 	for i := range results {

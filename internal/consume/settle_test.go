@@ -11,7 +11,7 @@ import (
 	"queend/internal/state"
 )
 
-// leasedTenToNineteen is a row whose live lease holds offsets 10 to 19.
+// leasedTenToNineteen is a cursor whose live lease holds offsets 10 to 19.
 func leasedTenToNineteen(charged int64) *state.Cursor {
 	return &state.Cursor{Group: 1, Committed: 9, Inflight: &state.Inflight{
 		Lease: queend.ID{7}, LeaseUntil: 1000 * state.Second, Claimed: 1, BatchEnd: 19, Retry: charged,
@@ -19,8 +19,7 @@ func leasedTenToNineteen(charged int64) *state.Cursor {
 	}}
 }
 
-// ackItems reads "10=completed 12=failed:text ..."; a ~n behind a word is its
-// delayMs.
+// ackItems parses "10=completed 12=failed:text ...". A ~n after a status is its delayMs.
 func ackItems(t *testing.T, call string) []settleItem {
 	t.Helper()
 	words := map[string]Signal{"completed": Completed, "retry": Retry, "failed": Failed, "dlq": DLQ}
@@ -207,7 +206,7 @@ func checkSettlement(t *testing.T, out settlement, committed queend.Offset, kept
 	}
 }
 
-// settleOne settles a call on a row with default options.
+// settleOne settles a call on a cursor with default options.
 func settleOne(t *testing.T, cur *state.Cursor, own bool, call string, change ...func(*state.Options)) settlement {
 	t.Helper()
 	opts := state.DefaultOptions()
@@ -381,8 +380,8 @@ func TestA3_WhatIsLeftOfASpanGoesOutOneByOne(t *testing.T) {
 	}
 }
 
-// stepwise is R22-R26 and R31 told offset by offset: how far the cursor goes
-// and what is filed or dropped on its way.
+// stepwise is a model of R22-R26 and R31 that goes offset by offset. It returns how far the cursor
+// moves, and what is filed or dropped on the way.
 func stepwise(s *settling) (cursor queend.Offset, terminal []queend.Offset) {
 	words := map[queend.Offset]Signal{}
 	highest, lowest := queend.NoOffset, queend.Offset(1000)

@@ -18,8 +18,8 @@ var newModes = []string{"new", "new-only", "new_only", "newonly"}
 // opposite of what the client wants.
 var misleadingModes = []string{"latest", "last", "next", "now", "end", "tail", "from_now", "from_end"}
 
-// subscribe reads the two parameters of a pop (docs/rules.md, S4). stamp is that of
-// the registration's record: later pushes carry higher stamps. The error is a *Refusal.
+// subscribe parses subscriptionMode and subscriptionFrom (S4). timestamp is that of the
+// registration's record, so later pushes have higher ones. The error is a *Refusal.
 func (svc *Service) subscribe(r *PopRequest, timestamp int64) (state.Subscription, error) {
 	from, mode := strings.TrimSpace(r.From), strings.ToLower(strings.TrimSpace(r.Mode))
 	switch {

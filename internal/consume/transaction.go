@@ -12,7 +12,7 @@ import (
 	"queend/internal/traffic"
 )
 
-// The reasons for which a transaction is rolled back (docs/rules.md, S4).
+// The reasons for a rollback (S4).
 const (
 	reasonDuplicate   = "duplicate"
 	reasonRejectedAck = "rejected_ack"
@@ -23,22 +23,20 @@ const (
 
 const txnTooLarge = "too large: what a transaction stores must fit into 255 MiB"
 
-// txnUnknown is the error of a transaction that acks what it cannot find.
+// txnUnknown is the error for an ack of an unknown message.
 const txnUnknown = "QTXN ack references unknown transactionId; transaction rolled back"
 
-// Transaction carries out pushes and acks in one record, all or nothing, over
-// any number of queues, partitions, groups and leases (R110). Acks see the
-// state before the pushes; those on one (partition, group) settle together,
-// as one ack call. requiredLeases are what an ack without a lease of its own
-// is fenced by (R113), none when empty. producer is the subject of the
-// caller's token.
+// Transaction applies pushes and acks atomically, in one record, across any queues, groups and
+// leases (R110). Acks see the state before the pushes, and those on one cursor settle together. If
+// requiredLeases is not empty, it fences the acks that name no lease (R113). producer is the
+// subject of the caller's token.
 //
-// A rollback is an outcome, not an error. Errors are a *Refusal, which did
-// nothing (or CodeTimeout, where that is not known), or a failure of the log.
+// A rollback is an outcome, not an error. An error is a failure of the log, or a *Refusal, after
+// which nothing has changed unless its code is CodeTimeout.
 func (svc *Service) Transaction(ctx context.Context, tenant queend.ID, producer *string, ops []TxnOp, requiredLeases []string) (TxnOutcome, error) {
 	x := &transaction{producer: producer, ops: ops, required: map[queend.ID]bool{}}
 	for _, lease := range requiredLeases {
-		id, _ := queend.ParseID(lease) // what is no id is nobody's lease
+		id, _ := queend.ParseID(lease) // a malformed id matches no lease
 		x.required[id] = true
 	}
 	fallback, size := x.measure()
@@ -57,12 +55,12 @@ func (svc *Service) Transaction(ctx context.Context, tenant queend.ID, producer 
 	return x.out, svc.Await(ctx, x.lsn)
 }
 
-// transaction is one transaction on its way.
+// transaction plans its acks and pushes into the same record.
 type transaction struct {
 	*ackPlan
 	producer *string
 	ops      []TxnOp
-	required map[queend.ID]bool // zero id: something that is no lease
+	required map[queend.ID]bool // the zero id stands for malformed ones
 	pushes   int
 
 	out TxnOutcome
@@ -91,8 +89,8 @@ func (x *transaction) run() error {
 	return cmp.Or(err, refused)
 }
 
-// plan decides and commits, or asks for the disk. Guards are acks, then
-// pushes; the first refusal names the reason (R114).
+// plan commits or rolls back, unless it needs the disk. Acks are checked before pushes, and the
+// first rejection gives the reason (R114).
 func (x *transaction) plan() (done bool, err error) {
 	x.lsn = x.svc.Log.Last()
 	if x.pushes > 0 && x.svc.State.Maintenance {
@@ -115,11 +113,11 @@ func (x *transaction) plan() (done bool, err error) {
 		return false, nil
 	}
 	if reason == "" && x.deadLetterBytes()+p.RecordSize() > engine.MaxAtomicRecord {
-		reason, text = reasonTooLarge, txnTooLarge // before the record is made
+		reason, text = reasonTooLarge, txnTooLarge // before the record is allocated
 	}
 	if reason == "" {
 		x.finish()
-		if p.Finish(); x.rec.Size() > engine.MaxAtomicRecord { // with its rows, queues and groups
+		if p.Finish(); x.rec.Size() > engine.MaxAtomicRecord { // now including cursors, queues and groups
 			reason, text = reasonTooLarge, txnTooLarge
 		}
 	}
@@ -135,7 +133,7 @@ func (x *transaction) plan() (done bool, err error) {
 	return true, nil
 }
 
-// checkShape refuses what no state can make right.
+// checkShape makes the checks that need no state.
 func (x *transaction) checkShape() (reason, text string) {
 	if len(x.ops) == 0 {
 		return reasonBadRequest, "QTXN transaction has no operations"
@@ -156,7 +154,7 @@ func (x *transaction) checkShape() (reason, text string) {
 	return "", ""
 }
 
-// txnCall is the acks of a transaction on one (partition, group).
+// txnCall is a transaction's acks on one cursor.
 type txnCall struct {
 	target  *ackTarget
 	own     bool
@@ -164,8 +162,7 @@ type txnCall struct {
 	at      []int // indexes of the operations
 }
 
-// planAcks plans every ack. The refusal of the first operation that was
-// refused rolls everything back (R112).
+// planAcks plans every ack. The first rejected one rolls everything back (R112).
 func (x *transaction) planAcks() (reason, text string) {
 	if x.pushes == len(x.ops) {
 		return "", ""
@@ -193,8 +190,8 @@ func (x *transaction) planAcks() (reason, text string) {
 	return "", ""
 }
 
-// group gathers the acks by lane, in order of first appearance, and notes the
-// refusals that need no look at a message.
+// group groups the acks by cursor, in order of first appearance. It rejects those with an unknown
+// partition or group, or a wrong lease.
 func (x *transaction) group(results []AckResult) []*txnCall {
 	var calls []*txnCall
 	found := map[*ackTarget]*txnCall{}
@@ -233,8 +230,8 @@ func (x *transaction) group(results []AckResult) []*txnCall {
 	return calls
 }
 
-// fence checks the lease of an ack (R113): its own, else one of the required
-// ones, which must be the live one; else none. own says that it holds it.
+// fence checks that an ack's lease is live or, if it names none, that the live lease is among the
+// required ones (R113).
 func (x *transaction) fence(l *ackTarget, lease string) (refusal string, own bool) {
 	live := l.cursor.Leased(x.rec.Timestamp)
 	switch {
@@ -254,8 +251,8 @@ func (x *transaction) fence(l *ackTarget, lease string) (refusal string, own boo
 	return "", false
 }
 
-// planPushes plans every push. An id that is in its window already rolls
-// everything back; one repeated inside the transaction does not (R111).
+// planPushes plans every push. An id that is already in the dedup window rolls everything back,
+// but one that is repeated within the transaction does not (R111).
 func (x *transaction) planPushes(p *produce.PushPlan) (reason, text string) {
 	for i := range x.ops {
 		it := x.ops[i].Push
@@ -289,7 +286,7 @@ type TxnOp struct {
 	Group string // of the ack; "" is QueueMode
 }
 
-// TxnResult answers one flattened operation.
+// TxnResult is the result of one operation.
 type TxnResult struct {
 	Push      bool
 	Success   bool
@@ -301,7 +298,7 @@ type TxnResult struct {
 	Error     string
 }
 
-// TxnOutcome is the answer of a transaction.
+// TxnOutcome is the result of a transaction.
 type TxnOutcome struct {
 	ID      queend.ID // minted for the call
 	Success bool
@@ -310,7 +307,7 @@ type TxnOutcome struct {
 	Results []TxnResult
 }
 
-// noteTraffic counts a committed transaction on every queue it is about.
+// noteTraffic counts a committed transaction on every queue that it touched.
 func (x *transaction) noteTraffic(p *produce.PushPlan) {
 	queues := map[*state.Queue]bool{}
 	for _, l := range x.order {

@@ -5,16 +5,14 @@ import (
 	"queend/internal/codec"
 )
 
-// A dead letter is a message of the queue's internal partition: message id =
-// dead letter id, transaction id, trace id, producer, headers and the
-// encryption flag as the original's, and as payload what else has to be kept:
+// Body is the payload of a message in the internal partition. That message has the dead letter's
+// id, and the original's transaction id, trace id, producer, headers and encryption flag.
 //
 //	| version u8 = 1 | message id 16 | retries | attempts | enqueued, microseconds
 //	| error: length, bytes | payload as stored: the rest |
 //
-// In an encrypted queue the error is an envelope too (see EncryptText).
-// Where the original was and whose dead letter it is stands in the event
-// state.DeadLettered. Versions are on disk: add, never change.
+// In an encrypted queue the error is encrypted too. The original's position and group are in the
+// state.DeadLettered event. Versions are on disk: add, never change.
 type Body struct {
 	id       queend.ID // of the original message
 	Retries  int64

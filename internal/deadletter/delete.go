@@ -8,7 +8,7 @@ import (
 	"queend/internal/store"
 )
 
-// DeleteDeadLetter removes one dead letter and reports whether it was there.
+// DeleteDeadLetter removes one dead letter and reports whether it existed.
 func (svc *Service) DeleteDeadLetter(ctx context.Context, tenant, id queend.ID) (bool, error) {
 	var lsn queend.LSN
 	found := false
@@ -23,8 +23,7 @@ func (svc *Service) DeleteDeadLetter(ctx context.Context, tenant, id queend.ID) 
 	return found, svc.Await(ctx, lsn)
 }
 
-// DeleteAddress removes the dead letters of an address, those of all groups,
-// and returns how many there were (docs/rules.md, S6).
+// DeleteAddress removes one message's dead letters in all groups, and returns their number (S6).
 func (svc *Service) DeleteAddress(ctx context.Context, tenant, partitionUUID queend.ID, txn []byte) (int, error) {
 	var lsn queend.LSN
 	n := 0
@@ -48,8 +47,8 @@ func (svc *Service) DeleteAddress(ctx context.Context, tenant, partitionUUID que
 	return n, svc.Await(ctx, lsn)
 }
 
-// DeleteDeadLetters removes the dead letters a query chooses, whatever its
-// Limit and Offset, and returns how many those were (A4).
+// DeleteDeadLetters removes all matches of a query, ignoring Limit and Offset, and returns their
+// number (A4).
 func (svc *Service) DeleteDeadLetters(ctx context.Context, query DeadLetterQuery) (int, error) {
 	selection, err := svc.selectDeadLetters(ctx, &query)
 	if err != nil {
@@ -58,7 +57,7 @@ func (svc *Service) DeleteDeadLetters(ctx context.Context, query DeadLetterQuery
 	return svc.DeleteSelection(selection), svc.AwaitAll(ctx)
 }
 
-// DeleteSelection removes a selection, a batch in each record, and returns its size.
+// DeleteSelection removes a selection, one batch per record, and returns the number removed.
 func (svc *Service) DeleteSelection(selection Selection) (n int) {
 	for some := range selection.Batches() {
 		svc.Locked(func() {

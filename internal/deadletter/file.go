@@ -7,14 +7,14 @@ import (
 	"queend/segment"
 )
 
-// Entry is a message about to become a dead letter, and the message.
+// Entry is a message that is about to become a dead letter.
 type Entry struct {
 	Failure
 	Message segment.Message
 }
 
-// nextDeadLetterSlot returns the box of a queue and plans the internal partition when
-// there is none.
+// nextDeadLetterSlot returns where a queue's next dead letter is stored. It creates the internal
+// partition on first use.
 func (svc *Service) nextDeadLetterSlot(rec *state.Record, q *state.Queue) *state.DeadLetterSlot {
 	if box := rec.DeadLetterSlots[q.ID]; box != nil {
 		return box
@@ -36,9 +36,8 @@ func (svc *Service) nextDeadLetterSlot(rec *state.Record, q *state.Queue) *state
 	return box
 }
 
-// File adds the events that make a message of p a dead letter of the
-// group (R30): its copy and its row. The row of the group is the caller's, in
-// the same bundle.
+// File adds the events that make a message a dead letter of g (R30). The caller moves the cursor
+// in the same record.
 func (svc *Service) File(rec *state.Record, g *state.Group, p *state.Partition, f *Entry) {
 	m := f.Message
 	m.ID = svc.MintID(rec.Timestamp)
@@ -48,8 +47,7 @@ func (svc *Service) File(rec *state.Record, g *state.Group, p *state.Partition, 
 	rec.Totals.DeadLetters++
 }
 
-// Add adds the events of a dead letter of p. m is its message but for
-// the payload, which is the body.
+// Add adds the events of a dead letter of p. It replaces m's payload with the encoded body.
 func (svc *Service) Add(rec *state.Record, p *state.Partition, group string, original queend.Offset, m *segment.Message, body *Body) {
 	box := svc.nextDeadLetterSlot(rec, p.Queue)
 	if m.Encrypted || p.Queue.Options.EncryptionEnabled {
@@ -62,10 +60,10 @@ func (svc *Service) Add(rec *state.Record, p *state.Partition, group string, ori
 	box.Next++
 }
 
-// Failure is a message that becomes a dead letter.
+// Failure says which message failed and why.
 type Failure struct {
 	At       queend.Offset
 	Text     string // errorMessage (R30)
-	Retries  int64  // the budget's counter at filing
-	Attempts int64  // deliveries of the span it was in
+	Retries  int64  // the failure count when it was filed
+	Attempts int64  // the delivery attempt of its batch
 }

@@ -10,16 +10,15 @@ import (
 	"queend/segment"
 )
 
-// DeadLetterQuery chooses dead letters of a tenant. What is left zero chooses
-// all.
+// DeadLetterQuery selects a tenant's dead letters. Zero fields match everything.
 type DeadLetterQuery struct {
 	Tenant        queend.ID
 	Queue         *string // nil: every queue; "" is a name
 	Group         string
 	Partition     string // name
 	ErrorContains string
-	From, To      int64 // of the failure, microseconds, To excluded; 0: open
-	Limit, Offset int   // a page; Limit 0 or less: none
+	From, To      int64 // time of failure in microseconds, To excluded; 0: unbounded
+	Limit, Offset int   // Limit 0 or less gives an empty page
 }
 
 // DeadLetter is one dead letter as a client sees it (S6, A5).
@@ -41,18 +40,18 @@ type DeadLetter struct {
 	HasProducer   bool
 	TraceID       queend.ID
 	Headers       []byte
-	Payload       []byte // decrypted where that was possible
-	Encrypted     bool   // it was decrypted for this read (R103)
+	Payload       []byte // decrypted if possible
+	Encrypted     bool   // Payload was decrypted for this read (R103)
 }
 
-// DeadLetterPage is a page of dead letters and how many the query chooses.
+// DeadLetterPage is one page of dead letters and the total number of matches.
 type DeadLetterPage struct {
 	Letters []DeadLetter
 	Total   int
 }
 
-// DeadLetters lists dead letters, the newest failure first. A page ends
-// early, after at least one row, at Config.PopMaxBytes of payload.
+// DeadLetters lists dead letters, the newest first. A page ends early at Config.PopMaxBytes of
+// payload, but holds at least one.
 func (svc *Service) DeadLetters(ctx context.Context, q DeadLetterQuery) (DeadLetterPage, error) {
 	selection, err := svc.selectDeadLetters(ctx, &q)
 	if err != nil {
@@ -73,9 +72,8 @@ func (svc *Service) DeadLetters(ctx context.Context, q DeadLetterQuery) (DeadLet
 	return page, svc.AwaitAll(ctx)
 }
 
-// readDeadLetters reads dead letters in order and hands them to visit until that
-// returns false. Those removed meanwhile are left out. It holds some at a
-// time in memory, and payloads are opened outside the lock.
+// readDeadLetters passes decrypted dead letters to visit until it returns false. It reads a few at
+// a time, and skips those that were removed meanwhile.
 func (svc *Service) readDeadLetters(all []*state.DeadLetter, visit func(DeadLetter) bool) error {
 	return scan.ReadEach(svc.scanner, all, svc.storedDeadLetter, func(d DeadLetter) bool {
 		d.Payload, d.Encrypted = svc.Keys.Decrypt(d.Payload)
@@ -84,7 +82,7 @@ func (svc *Service) readDeadLetters(all []*state.DeadLetter, visit func(DeadLett
 	})
 }
 
-// storedDeadLetter is letter for scan.ReadEach.
+// storedDeadLetter adapts Read to scan.ReadEach.
 func (svc *Service) storedDeadLetter(_ *store.IDLookup, messages *store.MessageLoader, l *state.DeadLetter) (d DeadLetter, found, ready bool) {
 	if svc.State.DeadLetters[l.ID] != l {
 		return d, false, true
@@ -93,8 +91,8 @@ func (svc *Service) storedDeadLetter(_ *store.IDLookup, messages *store.MessageL
 	return d, found, ready
 }
 
-// Read reads one dead letter as far as memory or the fetcher has it, with
-// the payload and the error as stored. found is false when its queue goes away.
+// Read returns a dead letter without decrypting it. ready is false if messages must load first,
+// and found is false if its queue is being deleted. The caller holds the lock.
 func (svc *Service) Read(messages *store.MessageLoader, l *state.DeadLetter) (d DeadLetter, m segment.Message, found, ready bool) {
 	p := svc.State.Partitions.Get(l.Partition)
 	if l.Queue.DeadLetterPartition == nil || p == nil {
@@ -116,8 +114,8 @@ func (svc *Service) Read(messages *store.MessageLoader, l *state.DeadLetter) (d 
 	}, m, true, true
 }
 
-// At finds the dead letters of an address, the oldest first: the
-// internal partition keeps every message under its original transaction id.
+// At finds the dead letters of one message, the oldest first, by looking up its transaction id in
+// the internal partition. The caller holds the lock.
 func (svc *Service) At(lookup *store.IDLookup, p *state.Partition, txn []byte) (found []*state.DeadLetter, ready bool) {
 	box := p.Queue.DeadLetterPartition
 	if box == nil || p.DeadLetters == 0 {

@@ -15,16 +15,15 @@ import (
 	"queend/segment"
 )
 
-// ReplayTarget says where a dead letter goes. What is nil is where its
-// message came from.
+// ReplayTarget says where a dead letter goes. A nil field means the original's.
 type ReplayTarget struct {
 	Queue     *string
 	Partition *string
 }
 
-// Replayed is what became of a dead letter that was pushed again.
+// Replayed is the result of replaying a dead letter.
 type Replayed struct {
-	Duplicate   bool // the destination's window holds the id already: nothing written
+	Duplicate   bool // the id is in the destination's dedup window; nothing changed
 	Push        produce.PushResult
 	Partition   string // destination
 	Group       string
@@ -32,44 +31,40 @@ type Replayed struct {
 	OriginalTxn []byte
 }
 
-// errDeadLetterGone refuses a replay of what is no dead letter (any more).
 var errDeadLetterGone = engine.Refuse(engine.CodeNotFound, "Message not found")
 
-// replay moves one dead letter: it is pushed and its row goes in one record,
-// or nothing happens. The message starts a new life at the end of its
-// partition, without a trace of its failures.
+// replay pushes one dead letter and removes it in the same record. The new message carries no
+// history of its failures.
 type replay struct {
 	svc      *Service
 	tenant   queend.ID
 	producer *string
 	to       ReplayTarget
-	fresh    bool // under the new message's own id, else under dlq:<id>
+	fresh    bool // use the new message id, not dlq:<id>
 	find     func(lookup *store.IDLookup) (l *state.DeadLetter, ready bool)
 
 	lookup   *store.IDLookup
 	messages *store.MessageLoader
-	chosen   *state.DeadLetter // the one item was made from
-	byBroker bool              // it was the broker that encrypted its payload
+	chosen   *state.DeadLetter // the source of item
+	byBroker bool              // the broker encrypted its payload
 	item     produce.PushItem
-	admitted func() // gives the write budget back
+	admitted func()
 	out      Replayed
 	lsn      queend.LSN
 }
 
-// ReplayByID moves the dead letter with this id, as transaction id
-// "dlq:<id>", to its own place or to the target's. producer is the subject of
-// the caller's token.
+// ReplayByID pushes a dead letter with the transaction id "dlq:<id>" and removes it. producer is
+// the subject of the caller's token.
 //
-// A *Refusal leaves the row: CodeNotFound, CodeMaintenance, those of a push.
+// After a *Refusal (CodeNotFound, CodeMaintenance, or that of a push) the dead letter stays.
 func (svc *Service) ReplayByID(ctx context.Context, tenant, id queend.ID, to ReplayTarget, producer *string) (Replayed, error) {
 	r := svc.replayOf(tenant, id, producer)
 	r.to = to
 	return r.answer(ctx)
 }
 
-// ReplayByAddress moves the newest dead letter of an address to the end of
-// its own partition under a fresh transaction id, its new message id.
-// Refusals are those of ReplayByID.
+// ReplayByAddress is ReplayByID for the newest dead letter of a message. It goes to its own
+// partition, with its new message id as the transaction id.
 func (svc *Service) ReplayByAddress(ctx context.Context, tenant, partitionUUID queend.ID, txn []byte, producer *string) (Replayed, error) {
 	r := &replay{svc: svc, tenant: tenant, producer: producer, fresh: true}
 	r.find = func(lookup *store.IDLookup) (*state.DeadLetter, bool) {
@@ -96,7 +91,6 @@ func (svc *Service) replayOf(tenant, id queend.ID, producer *string) *replay {
 	}}
 }
 
-// answer carries the replay out and waits until it is durable.
 func (r *replay) answer(ctx context.Context) (Replayed, error) {
 	if err := r.run(ctx); err != nil {
 		return r.out, err
@@ -104,7 +98,7 @@ func (r *replay) answer(ctx context.Context) (Replayed, error) {
 	return r.out, r.svc.Await(ctx, r.lsn)
 }
 
-// run carries the replay out; what it wrote is durable with r.lsn.
+// run performs the replay without waiting for r.lsn to be durable.
 func (r *replay) run(ctx context.Context) error {
 	if r.lookup = r.svc.store.NewLookup(); r.messages == nil {
 		r.messages = r.svc.store.NewLoader()
@@ -130,18 +124,17 @@ func (r *replay) run(ctx context.Context) error {
 	return cmp.Or(err, refused)
 }
 
-// replayStep is what a look at a replay led to.
+// replayStep is the result of one planning attempt.
 type replayStep uint8
 
 const (
 	_             replayStep = iota
-	replayDone               // it is in the log, or is a duplicate
-	replayRead               // something must be read from disk
-	replayPrepare            // the payload is there and not opened yet
+	replayDone               // committed, or a duplicate
+	replayRead               // needs a disk read
+	replayPrepare            // the payload is loaded, but not yet decrypted
 )
 
-// plan looks at the dead letter and moves it once its payload is prepared.
-// With replayPrepare it returns the payload as stored.
+// plan makes one attempt under the lock. With replayPrepare it returns the stored payload.
 func (r *replay) plan() (replayStep, []byte, error) {
 	svc := r.svc
 	r.lsn = svc.Log.Last()
@@ -168,7 +161,7 @@ func (r *replay) plan() (replayStep, []byte, error) {
 	return r.move()
 }
 
-// describe makes the item that the dead letter is pushed as.
+// describe builds the item to push, except for its payload.
 func (r *replay) describe(l *state.DeadLetter, letter *DeadLetter, m *segment.Message) {
 	r.chosen, r.byBroker = l, m.Encrypted
 	r.item = produce.PushItem{Queue: letter.Queue, Partition: letter.Partition, TraceID: m.TraceID, Headers: m.Headers}
@@ -184,9 +177,8 @@ func (r *replay) describe(l *state.DeadLetter, letter *DeadLetter, m *segment.Me
 	r.out = Replayed{Partition: r.item.Partition, Group: l.Group, LetterID: l.ID, OriginalTxn: letter.TxnID}
 }
 
-// prepare opens the payload and reserves its bytes in the write budget,
-// outside the lock. What does not open is stored again as it is (R103,
-// S20).
+// prepare decrypts the payload and reserves write budget, outside the lock. A payload that cannot
+// be decrypted is pushed unchanged (R103, S20).
 func (r *replay) prepare(ctx context.Context, stored []byte) error {
 	payload, decrypted := r.svc.Keys.Decrypt(stored)
 	r.item.Payload = payload
@@ -202,7 +194,6 @@ func (r *replay) prepare(ctx context.Context, stored []byte) error {
 	return err
 }
 
-// move pushes the item and removes the row, in one record.
 func (r *replay) move() (replayStep, []byte, error) {
 	rec := r.svc.Begin()
 	out, ready := r.svc.producer.PlanOne(rec, r.lookup, r.tenant, r.producer, &r.item)
@@ -225,21 +216,18 @@ func (r *replay) move() (replayStep, []byte, error) {
 
 // ReplaySummary is the outcome of a bulk replay (A4).
 type ReplaySummary struct {
-	Matched    int // dead letters the query chooses, whatever the limit
+	Matched    int // all matches, regardless of the limit
 	Replayed   int
 	Duplicates int
 	Failed     int
-	Remaining  int // matched ones that are still there
+	Remaining  int // matches that still exist
 }
 
-// defaultReplayLimit is how many dead letters a bulk replay moves when it
-// names no limit.
 const defaultReplayLimit = 1000
 
-// ReplayDeadLetters moves the dead letters a query chooses, the oldest
-// failure first, each as ReplayByID does and at most Limit of them (0: 1000).
-// With dryRun it only counts. A write budget or a disk that is full ends it;
-// that is an error only when nothing was moved.
+// ReplayDeadLetters replays up to Limit matches (0: 1000) as ReplayByID does, the oldest first.
+// With dryRun it only counts. It stops when the write budget or the disk is full, which is an
+// error only if nothing was replayed.
 func (svc *Service) ReplayDeadLetters(ctx context.Context, query DeadLetterQuery, dryRun bool, producer *string) (ReplaySummary, error) {
 	selection, err := svc.selectDeadLetters(ctx, &query)
 	if err != nil {
@@ -276,8 +264,8 @@ func (svc *Service) ReplayDeadLetters(ctx context.Context, query DeadLetterQuery
 	return sum, svc.AwaitAll(ctx)
 }
 
-// readAhead sees to it that a fetcher has the first of some dead letters. It reads those
-// that follow with it, because they mostly share a compressed block.
+// readAhead loads the first of some dead letters, and with it the next ones, which usually share
+// its compressed block.
 func (svc *Service) readAhead(messages *store.MessageLoader, some []*state.DeadLetter) error {
 	svc.Locked(func() {
 		box := some[0].Queue.DeadLetterPartition
@@ -295,11 +283,11 @@ func (svc *Service) readAhead(messages *store.MessageLoader, some []*state.DeadL
 		}
 	})
 	messages.Budget = scan.ReadChunkBytes
-	defer func() { messages.Budget = 0 }() // the replay must be able to load its own
+	defer func() { messages.Budget = 0 }() // the replay's own load must not be limited
 	return messages.Load()
 }
 
-// note counts one replay; stop says that the others would fare no better.
+// count records one replay. stop means that the remaining ones would fail too.
 func (s *ReplaySummary) note(r *replay, err error) (stop bool) {
 	var refusal *engine.Refusal
 	switch {
@@ -309,7 +297,7 @@ func (s *ReplaySummary) note(r *replay, err error) (stop bool) {
 		s.Replayed++
 		s.Remaining--
 	case err == errDeadLetterGone:
-		s.Remaining-- // somebody else was faster
+		s.Remaining-- // another request removed it
 	case errors.As(err, &refusal) && refusal.Code == engine.CodeBadRequest:
 		s.Failed++
 	default:

@@ -13,8 +13,7 @@ import (
 	"queend/internal/state"
 )
 
-// Selection is the dead letters that a query chooses: those of a list that failed
-// in [from, to).
+// Selection is the dead letters of a list that failed in [From, to).
 type Selection struct {
 	svc      *Service
 	list     *state.DeadLetterList
@@ -50,8 +49,8 @@ func (svc *Service) selectDeadLetters(ctx context.Context, query *DeadLetterQuer
 	return s, svc.extendSearch(ctx, search, source, s.to)
 }
 
-// extendSearch examines the dead letters of source that a search has not seen, up to a
-// time. Several requests may extend one search at once; they then repeat some work.
+// extendSearch examines the dead letters of source that a search has not seen, up to a time.
+// Concurrent requests may extend the same search, and then repeat some work.
 func (svc *Service) extendSearch(ctx context.Context, s *state.DeadLetterSearch, source *state.DeadLetterList, until int64) error {
 	for ctx.Err() == nil {
 		var some []*state.DeadLetter
@@ -83,7 +82,7 @@ func (svc *Service) extendSearch(ctx context.Context, s *state.DeadLetterSearch,
 	return engine.ErrReadDeadline
 }
 
-// matches applies the part of a filter that memory can answer.
+// matches applies the parts of a filter that need no disk read.
 func (svc *Service) matches(f *state.DeadLetterFilter, l *state.DeadLetter) bool {
 	if l.Queue.Tenant != f.Tenant || f.Group != "" && l.Group != f.Group {
 		return false
@@ -122,8 +121,8 @@ func (s *Selection) page(limit, offset int) (some []*state.DeadLetter, total int
 	return some, total
 }
 
-// Batches yields the selection, the oldest first, without the lock. A dead letter that is
-// yielded may have been removed by then.
+// Batches yields the selection, the oldest first, outside the lock. A yielded dead letter may
+// already have been removed.
 func (s *Selection) Batches() iter.Seq[[]*state.DeadLetter] {
 	return func(yield func([]*state.DeadLetter) bool) {
 		last := &state.DeadLetter{FailedAt: s.From, StoredAt: math.MinInt64}

@@ -1,3 +1,7 @@
+// Package deadletter files, lists, deletes and replays dead letters.
+//
+// A dead letter is a message in an internal partition of its queue. Its payload is therefore
+// logged, flushed and merged like any other, and memory holds only a small [state.DeadLetter].
 package deadletter
 
 import (
@@ -15,7 +19,6 @@ type Service struct {
 	producer *produce.Service
 }
 
-// New returns a Service.
 func New(e *engine.Engine, st *store.Store, sc *scan.Scanner, producer *produce.Service) *Service {
 	return &Service{Engine: e, store: st, scanner: sc, producer: producer}
 }

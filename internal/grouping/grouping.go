@@ -1,3 +1,4 @@
+// Package grouping groups the items of a large request by key, with little garbage.
 package grouping
 
 import (
@@ -5,8 +6,8 @@ import (
 	"math/bits"
 )
 
-// FirstEqual returns, for each of n elements, the index of the first one with the same key.
-// It takes 12 to 20 bytes an element, where a map would leave 150 as garbage.
+// FirstEqual returns, for each of n elements, the index of the first one with the same key. It
+// takes 12 to 20 bytes per element, where a map would take 150.
 func FirstEqual[K comparable](n int, key func(i int) K) []int32 {
 	seed, firsts := maphash.MakeSeed(), make([]int32, n)
 	same := 0
@@ -35,11 +36,11 @@ func FirstEqual[K comparable](n int, key func(i int) K) []int32 {
 // Groups are in the order of their first elements, and keep the order of their elements.
 type Groups struct {
 	Order []int32
-	Ends  []int32 // of each group in order
+	Ends  []int32 // where each group ends in Order
 }
 
 func By[K comparable](n int, key func(i int) K) Groups {
-	of, groups := FirstEqual(n, key), int32(0) // of becomes the number of each element's group
+	of, groups := FirstEqual(n, key), int32(0) // of[i] becomes the group number of element i
 	for i, first := range of {
 		if int(first) == i {
 			of[i] = groups
@@ -63,11 +64,10 @@ func By[K comparable](n int, key func(i int) K) Groups {
 	return g
 }
 
-// Take removes groups from the front and returns their elements: as many groups as have a
-// weight of at most limit together, and at most maxGroups, but always one. It also returns
-// their weight.
+// Take removes groups from the front, and returns their elements and total weight. It takes at
+// least one group, and otherwise stays within maxGroups and the weight limit.
 func (g *Groups) Take(maxGroups, limit int, weight func(i int32) int) (part []int32, sum int) {
-	begin := int(g.Ends[len(g.Ends)-1]) - len(g.Order) // elements that were taken before
+	begin := int(g.Ends[len(g.Ends)-1]) - len(g.Order) // elements already taken
 	taken, n := 0, 0
 	for ; n < min(maxGroups, len(g.Ends)); n++ {
 		end, more := int(g.Ends[n])-begin, 0

@@ -8,7 +8,7 @@ import (
 // Batch sums up the pushes of one commit batch (see broker.Turn).
 type Batch struct {
 	Requests, messages uint64
-	bytes              int64 // they count against the write budget until the batch ends
+	bytes              int64 // counted against the write budget until the batch ends
 }
 
 // PushInBatch is Push without any waiting. It returns ErrMustWait, and changes nothing, if
@@ -55,7 +55,6 @@ func (svc *Service) CountPushes(batch *Batch) {
 	svc.traffic.Meters.PushMessages.Add(batch.messages)
 }
 
-// countPush is CountPushes for a single request.
 func (svc *Service) countPush(results []PushResult) {
 	var batch Batch
 	batch.add(results)

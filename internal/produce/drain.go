@@ -11,16 +11,15 @@ import (
 	"queend/internal/state"
 )
 
-// Bounds of what is drained with one record of the log.
+// The limits of one drained log record.
 const (
 	drainItems = 500
 	drainBytes = 4 << 20
 )
 
-// DrainSpool pushes what the spool holds, in order, unless push maintenance
-// is on (R120). It returns when the spool is empty, maintenance is switched
-// on, the broker closes or something fails; what is left is drained the next
-// time. Pushes that arrive meanwhile go straight in. Dedup applies now.
+// DrainSpool pushes the spooled messages in order, and deduplicates them only now (R120). It stops
+// when the spool is empty, maintenance is on, the broker closes or an error occurs; the next call
+// continues. New pushes do not wait for it.
 func (svc *Service) DrainSpool() error {
 	err := svc.drainAll()
 	// Under maintenance nothing was drained, so a failed write stays reported.
@@ -38,14 +37,13 @@ func (svc *Service) drainAll() error {
 	if err := svc.spool.Rotate(); err != nil {
 		return err
 	}
-	// Files that began since then are for the next time.
+	// Files created after the listing are left for the next call.
 	for _, n := range files {
 		done, err := svc.drainFile(n)
 		if err != nil || !done {
 			return err
 		}
-		// Where answers do not wait for a sync of the log, the messages are safe
-		// in the file alone until then.
+		// Await does not sync in every mode, and until a sync the file is the only safe copy.
 		if err := svc.AwaitSynced(svc.Log.Last()); err != nil {
 			return err
 		}
@@ -56,7 +54,6 @@ func (svc *Service) drainAll() error {
 	return nil
 }
 
-// mayDrain reports whether pushes go in again.
 func (svc *Service) mayDrain() (yes bool) {
 	if svc.Stopping() {
 		return false
@@ -65,8 +62,8 @@ func (svc *Service) mayDrain() (yes bool) {
 	return yes
 }
 
-// drainFile pushes a file from where it is drained to. done is false when
-// maintenance or the end of the broker came between.
+// drainFile pushes a file from the stored spool position on. done is false if maintenance or
+// shutdown interrupted it.
 func (svc *Service) drainFile(n uint64) (done bool, err error) {
 	var at state.SpoolPosition
 	svc.Locked(func() { at = svc.State.SpoolPosition })
@@ -91,15 +88,15 @@ func (svc *Service) drainFile(n uint64) (done bool, err error) {
 	return false, nil
 }
 
-// drain is a file on its way into the log.
+// drain moves one spool file into the log.
 type drain struct {
 	svc  *Service
 	n    uint64
 	r    *spool.Reader
-	held *spooledItem // read, and for the next batch
+	held *spooledItem // already read, belongs to the next batch
 }
 
-// spooledItem is a record of the spool, and the item that it is pushed as.
+// spooledItem is a spool record and the item that it is pushed as.
 type spooledItem struct {
 	*spool.Record
 	item PushItem
@@ -112,8 +109,7 @@ func itemOf(rec *spool.Record) *spooledItem {
 	}}
 }
 
-// batch pushes some records of one tenant and producer, in order; io.EOF says
-// that there are none left.
+// batch pushes the next records that share a tenant and producer, or returns io.EOF.
 func (d *drain) batch() error {
 	var all []*spooledItem
 	size := 0
@@ -138,8 +134,7 @@ func (d *drain) batch() error {
 	return d.push(all, int64(size))
 }
 
-// next returns the next record that can be pushed, and sets aside what
-// cannot.
+// next returns the next usable record, and sets aside damaged or undecryptable ones.
 func (d *drain) next() (*spooledItem, error) {
 	if rec := d.held; rec != nil {
 		d.held = nil
@@ -167,9 +162,8 @@ func (d *drain) next() (*spooledItem, error) {
 	}
 }
 
-// decrypt decrypts the payload of a record, which the push encrypts again by
-// the flag that the queue has then. Without a key it stays as it is: so it is
-// stored, and with the key again it can be read.
+// decrypt decrypts a payload, so that the queue's current option decides how it is stored. If no
+// key is configured, it stays encrypted and can be read once the key is back.
 func (d *drain) decrypt(rec *spooledItem) bool {
 	if !rec.Message.Encrypted {
 		return true
@@ -182,7 +176,6 @@ func (d *drain) decrypt(rec *spooledItem) bool {
 	return decrypted || d.svc.Config.EncryptionKey == nil
 }
 
-// size is what the record takes up, in bytes.
 func (r *spooledItem) size() int { return int(r.End - r.At) }
 
 // joins reports whether two records can be pushed by one call.
@@ -190,9 +183,8 @@ func (r *spooledItem) joins(o *spooledItem) bool {
 	return r.Tenant == o.Tenant && r.Message.HasProducer == o.Message.HasProducer && string(r.Message.Producer) == string(o.Message.Producer)
 }
 
-// push stores records and how far the file is drained, in one record of the
-// log, and waits until that is durable. What the queue does not take is set
-// aside first.
+// push stores records together with the new spool position, and waits until they are durable. If
+// some fail, it sets them aside and retries the rest.
 func (d *drain) push(all []*spooledItem, size int64) error {
 	ctx := context.Background()
 	release, err := d.svc.Admit(ctx, size)
@@ -227,8 +219,7 @@ func (d *drain) push(all []*spooledItem, size int64) error {
 	}
 }
 
-// keepRefused sets aside what the push refused, and with it stored nothing of
-// the rest, which it returns.
+// setAsideFailed sets aside the records that failed, and returns the others.
 func (d *drain) keepRefused(all []*spooledItem, results []PushResult) (rest []*spooledItem, err error) {
 	for i, rec := range all {
 		if results[i].Status != PushFailed {
@@ -240,12 +231,11 @@ func (d *drain) keepRefused(all []*spooledItem, results []PushResult) (rest []*s
 	return rest, nil
 }
 
-// keepRecord sets aside a record that is whole, as it was.
 func (d *drain) keepRecord(rec *spooledItem, why string) error {
 	return d.keep(rec.At, spool.AppendRecord(nil, rec.Tenant, rec.Queue, rec.Partition, &rec.Message), 1, why)
 }
 
-// keep sets bytes of the file aside that hold some items.
+// setAside saves bytes that cannot be pushed, and stops counting their items as pending.
 func (d *drain) keep(at int64, raw []byte, items int, why string) error {
 	if err := d.svc.spool.SaveFailed(d.n, at, raw, why); err != nil {
 		return err

@@ -9,14 +9,13 @@ import (
 	"queend/internal/grouping"
 )
 
-// A large push is stored in parts, so that it does not keep everybody else waiting. The
-// items of one partition are never torn apart: too many for a part are staged (see
-// pushstage.go).
+// A large push is stored in parts, so that it does not hold the lock for long. One partition's
+// items are never split: if they exceed a part, they are staged (stage.go).
 const (
-	PartItems = 4000    // planned in one hold of the lock
-	partBytes = 8 << 20 // of these
-	// PartWork bounds the partitions of a record times the groups that each of them is
-	// offered to. One offer takes some tens of nanoseconds.
+	PartItems = 4000    // items planned in one hold of the lock
+	partBytes = 8 << 20 // their size
+	// PartWork bounds a record's partitions times their groups. Updating the readiness of one such
+	// pair takes some tens of nanoseconds.
 	PartWork = 50_000
 )
 
@@ -25,19 +24,18 @@ const (
 type PushReceipts struct {
 	items    []PushItem
 	receipts []receipt
-	errors   []string // the distinct ones, beginning with ""
+	errors   []string // distinct texts; the first is ""
 }
 
-// receipt is a PushResult without what its item says.
+// receipt is a PushResult without the fields that its item has.
 type receipt struct {
-	id     queend.ID // of a failed item: that which its transaction id was made from
+	id     queend.ID // if the item failed: the source of a generated transaction id
 	offset queend.Offset
 	status PushStatus
 	error  int32 // index in errors
 }
 
-// At returns the result of item i. A transaction id that the broker has made is appended
-// to room.
+// At returns the result of item i. A generated transaction id is appended to buf.
 func (r *PushReceipts) At(i int, buf []byte) PushResult {
 	it, got := &r.items[i], &r.receipts[i]
 	out := PushResult{Status: got.status, ID: got.id, TxnID: it.TxnID, Queue: it.Queue, Offset: got.offset, Error: r.errors[got.error]}
@@ -66,7 +64,7 @@ func (r *PushReceipts) errorIndex(text string) int32 {
 	return int32(slices.Index(r.errors, text))
 }
 
-// PushMany is Push for very many items, for whose results it takes less memory.
+// PushMany is Push for very many items. Its results take less memory.
 func (svc *Service) PushMany(ctx context.Context, tenant queend.ID, producer *string, items []PushItem) (*PushReceipts, error) {
 	size, err := checkItems(items)
 	if err != nil {
@@ -90,22 +88,21 @@ type largePush struct {
 	spooling bool       // the last part went to the spool
 	lsn      queend.LSN // of the last record
 
-	// The current part, in memory that all parts use.
+	// The current part. All parts reuse this memory.
 	part    []PushItem
 	results []PushResult
 }
 
-// partWeight is an item's share of a part, which may have partBytes.
+// partWeight is an item's share of partBytes. Its minimum enforces PartItems.
 func (it *PushItem) partWeight() int {
 	return max(partBytes/PartItems, len(it.Payload)+len(it.TxnID)+len(it.Headers))
 }
 
-// pushParts stores the items of a large push.
 func (svc *Service) pushParts(ctx context.Context, tenant queend.ID, producer *string, items []PushItem) (*PushReceipts, error) {
 	x := largePush{svc: svc, tenant: tenant, producer: producer}
 	x.PushReceipts = &PushReceipts{items: items, receipts: make([]receipt, len(items)), errors: []string{""}}
 	left := grouping.By(len(items), func(i int) [2]string { return [2]string{items[i].Queue, items[i].Partition} })
-	most := MaxSpareTargets // partitions of a part, so that all parts are planned in the same memory
+	most := MaxSpareTargets // so that every part fits into the reused plan memory
 	for len(left.Order) > 0 {
 		before, partitions := left, most
 		if x.spooling {
@@ -140,7 +137,7 @@ func (svc *Service) pushParts(ctx context.Context, tenant queend.ID, producer *s
 	return x.PushReceipts, nil
 }
 
-// gather makes the items at some indexes the current part.
+// gather makes the items at the given indexes the current part.
 func (x *largePush) gather(at []int32) {
 	x.part, x.results = slices.Grow(x.part[:0], len(at)), slices.Grow(x.results[:0], len(at))[:len(at)]
 	for _, i := range at {
@@ -166,8 +163,7 @@ func (x *largePush) store(ctx context.Context, at []int32) error {
 	return nil
 }
 
-// tooWide reports whether applying the plan would hold the lock for too long, and its
-// partitions can be stored apart.
+// tooWide reports whether applying the plan would hold the lock too long and it can be split.
 func (p *PushPlan) tooWide() bool {
 	if len(p.targets.all) <= 1 {
 		return false

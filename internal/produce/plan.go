@@ -12,9 +12,9 @@ import (
 	"queend/segment"
 )
 
-// PushPlan plans messages into a bundle. Nothing changes before commit or
-// finish: a plan that turns out to need the disk is thrown away. The items
-// are read again then, so they must stay as they are.
+// PushPlan decides the offsets, ids and duplicates of a push under the state lock. Nothing changes
+// before commit or Finish, so a plan that needs the disk can be discarded. It points to its items,
+// which must not change until then.
 type PushPlan struct {
 	svc         *Service
 	rec         *state.Record
@@ -22,26 +22,26 @@ type PushPlan struct {
 	tenant      queend.ID
 	producer    []byte
 	hasProducer bool
-	queues      map[string]*plannedQueue // made with the second queue
+	queues      map[string]*plannedQueue // all but firstQueue; usually nil
 	queue1      *plannedQueue
 	targets     targetSet
-	over        bool    // of one target at least
-	last        *target // of the item before: most requests name one partition
-	Size        int     // items of the request, about
-	texts       []byte  // holds the transaction ids that are made from message ids
+	over        bool    // true of at least one target
+	last        *target // of the previous item: most requests name one partition
+	Size        int     // the expected number of items
+	texts       []byte  // buffer for transaction ids made from message ids
 }
 
-// plannedQueue is a queue that items go to; set is its creation, if it is new.
+// plannedQueue is a destination queue. Either it exists (live), or the push creates it.
 type plannedQueue struct {
 	name  string
 	id    queend.QueueID
 	live  *state.Queue
 	set   *state.QueueSet
-	added bool // set is in a bundle
+	added bool // creation is already in a record
 	opts  *state.Options
 }
 
-// pushOutcome is a result and whether it repeats an id of the same request.
+// pushOutcome is a result, and whether its id occurred earlier in the same request.
 type pushOutcome struct {
 	PushResult
 	Repeat bool
@@ -55,8 +55,8 @@ func (svc *Service) NewPushPlan(rec *state.Record, lookup *store.IDLookup, tenan
 	return p
 }
 
-// Add plans one item; ready is false when the verdict on its id needs the
-// disk. The verdict comes before an offset is taken (R80).
+// Add plans one item. ready is false if the duplicate check needs the disk. That check comes
+// first, so a duplicate takes no offset (R80).
 func (p *PushPlan) Add(it *PushItem) (out pushOutcome, ready bool) {
 	tg := p.target(it)
 	out.Queue, out.Offset = it.Queue, queend.NoOffset
@@ -102,8 +102,7 @@ func (p *PushPlan) Add(it *PushItem) (out pushOutcome, ready bool) {
 	return out, true
 }
 
-// addAll plans items and fills in their results; ready is false when some verdict needs
-// the disk.
+// addAll calls Add for every item and fills in the results.
 func (p *PushPlan) addAll(items []PushItem, results []PushResult) (ready bool) {
 	p.Size, ready = len(items), true
 	for i := range items {
@@ -114,7 +113,7 @@ func (p *PushPlan) addAll(items []PushItem, results []PushResult) (ready bool) {
 	return ready
 }
 
-// textOf returns the text of an id, in memory that it shares with the others of the plan.
+// textOf formats an id into the plan's shared buffer.
 func (p *PushPlan) textOf(id queend.ID) []byte {
 	const length = 36
 	if cap(p.texts)-len(p.texts) < length {
@@ -124,9 +123,8 @@ func (p *PushPlan) textOf(id queend.ID) []byte {
 	return slices.Clip(p.texts[len(p.texts)-length:])
 }
 
-// refuseOver fails every item that would have been stored in a partition whose
-// items are too large together, also those that were planned before that was
-// known: each partition's part of a push is whole or nothing.
+// failTooLarge fails the items that were planned before their partition exceeded the size limit,
+// because a push is atomic per partition.
 func (p *PushPlan) refuseOver(items []PushItem, results []PushResult) {
 	if !p.over {
 		return
@@ -147,11 +145,11 @@ func (p *PushPlan) refuseOver(items []PushItem, results []PushResult) {
 	}
 }
 
-// MessageOverhead bounds what the encoding of a message adds to its parts.
+// MessageOverhead bounds the bytes that encoding adds to a message.
 const MessageOverhead = 64
 
-// Protect returns the form in which a payload is stored, which is encrypted if its queue
-// asks for that (R100). A reason says why the payload must not be stored at all.
+// Protect returns a payload as it is stored, encrypted if its queue requires that (R100). If
+// reason is set, the payload must not be stored.
 func (svc *Service) Protect(encrypts bool, payload []byte) (stored []byte, encrypted bool, reason string) {
 	switch {
 	case !encrypts || svc.Keys.AllowsPlaintext():
@@ -185,12 +183,12 @@ func (p *PushPlan) inWindow(tg *target, item *plannedItem, out *pushOutcome) (du
 	return true, true
 }
 
-// windowStart is the stamp from which on ids count as duplicates.
+// windowStart is the timestamp at which the dedup window begins.
 func (p *PushPlan) windowStart(tg *target) int64 {
 	return p.rec.Timestamp - tg.q.opts.DedupWindowSeconds*state.Second
 }
 
-// target finds the partition of an item, planning what does not exist.
+// target finds or adds the target of an item.
 func (p *PushPlan) target(it *PushItem) *target {
 	name := cmp.Or(it.Partition, state.DefaultPartition)
 	if tg := p.last; tg != nil && tg.name == name && tg.q.name == it.Queue {
@@ -222,8 +220,7 @@ func (p *PushPlan) plan(key targetKey) *target {
 	return tg
 }
 
-// queue finds the queue of an item, planning what does not exist. Most
-// requests name one.
+// queue finds the queue of an item, or plans its creation.
 func (p *PushPlan) queue(name string) *plannedQueue {
 	if p.queue1 != nil && p.queue1.name == name {
 		return p.queue1
@@ -249,8 +246,8 @@ func (p *PushPlan) queue(name string) *plannedQueue {
 	return q
 }
 
-// Finish adds the events of everything planned to the bundle. What got no
-// message is not created.
+// Finish adds the plan's events to its record. A queue or partition that gets no message is not
+// created.
 func (p *PushPlan) Finish() {
 	p.rec.Encoder.Grow(p.RecordSize())
 	for _, tg := range p.targets.all {
@@ -258,10 +255,9 @@ func (p *PushPlan) Finish() {
 	}
 }
 
-// grow makes room in the record, so that it is laid out once.
 func (p *PushPlan) grow() { p.rec.Encoder.Grow(min(p.RecordSize(), RecordBytes)) }
 
-// RecordSize is about what the plan takes in a record, and not less.
+// RecordSize estimates the plan's size in a record, erring high.
 func (p *PushPlan) RecordSize() int {
 	size := 64
 	for _, tg := range p.targets.all {
@@ -276,8 +272,8 @@ func (p *PushPlan) RecordSize() int {
 	return size
 }
 
-// encodedBytes bounds what codec.AppendMessage makes of an item, closely: a record stays in
-// memory, with all its room, as long as its messages are in the tail.
+// encodedBytes bounds an item's encoded size. The bound is tight, because the tail keeps a
+// record's whole buffer in memory.
 func (p *PushPlan) encodedBytes(it *plannedItem) int {
 	size := codec.MessageHead + codec.FramedBytes(it.txn) + codec.FramedBytes(p.producer) + codec.FramedBytes(it.Headers) + codec.FramedBytes(it.payload)
 	if !it.TraceID.IsZero() {
@@ -296,7 +292,7 @@ func (p *PushPlan) emit(tg *target) {
 	p.rec.Totals.PushMessages += uint64(len(tg.items))
 }
 
-// create adds the events that make the queue and the partition of a target, if they are new.
+// create adds the events for a target's queue and partition, if they are new.
 func (p *PushPlan) create(tg *target) {
 	if tg.q.set != nil && !tg.q.added {
 		p.rec.Add(tg.q.set)
@@ -321,8 +317,8 @@ func (p *PushPlan) encode(e *codec.Encoder, tg *target) {
 	}
 }
 
-// commit is finish for a push, which is atomic per partition only: a very
-// large one is spread over several records.
+// commit writes all partitions in one record, so a thousand partitions cost one append and share
+// one sync. A push is atomic only per partition, so it may be split at RecordBytes.
 func (p *PushPlan) commit(drained *state.SpoolDrained) queend.LSN {
 	p.grow()
 	for _, tg := range p.targets.all {

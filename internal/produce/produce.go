@@ -1,3 +1,8 @@
+// Package produce stores pushed messages.
+//
+// A [PushPlan] assigns offsets and ids and finds duplicates under the state lock, and writes the
+// messages as events. Transactions and replays use it too. A large push is stored in parts. During
+// push maintenance, pushes go to the spool and are drained later.
 package produce
 
 import (
@@ -10,57 +15,55 @@ import (
 	"queend/internal/traffic"
 )
 
-// Service stores pushed messages.
+// Service stores pushed messages. It is safe for concurrent use.
 type Service struct {
 	*engine.Engine
 	spool   *spool.Spool
 	store   *store.Store
 	traffic *traffic.Recorder
 
-	spareTargets targetSet // the memory of the last plan, for the next; under the state lock
+	spareTargets targetSet // memory for the next plan; the state lock guards it
 
-	// spoolOrder is held from minting the ids of a push until it is queued in the spool, so
-	// that ids rise in the order of the spool. It is taken before the state lock.
+	// spoolOrder is held from minting a push's ids until it is queued in the spool, so that ids
+	// rise in spool order. It is taken before the state lock.
 	spoolOrder  sync.Mutex
-	lastSpooled int64 // the time in the last of those ids
+	lastSpooled int64 // the timestamp in the last spooled id
 }
 
-// New returns a Service.
 func New(e *engine.Engine, sp *spool.Spool, st *store.Store, tr *traffic.Recorder) *Service {
 	return &Service{Engine: e, spool: sp, store: st, traffic: tr}
 }
 
-// PushItem is one message to store. Its byte slices are read until Push
-// returns and not kept.
+// PushItem is one message to store. Its byte slices are not kept after the push.
 type PushItem struct {
 	Queue     string
 	Partition string    // "" is DefaultPartition
-	TxnID     []byte    // empty: the minted message id
+	TxnID     []byte    // empty: the message id is used
 	TraceID   queend.ID // zero: none
-	Headers   []byte    // a JSON object, checked; nil: none
+	Headers   []byte    // a validated JSON object; nil: none
 	Payload   []byte    // JSON, verbatim
-	id        queend.ID // of the message; zero: minted
-	encrypted bool      // Payload is encrypted already and is stored as it is
-	byClient  bool      // with sealed: it was the client that encrypted it
+	id        queend.ID // the message id; zero: a new one is minted
+	encrypted bool      // Payload is already encrypted
+	byClient  bool      // with encrypted: by the client, not the broker
 }
 
-// MarkEncrypted makes a push store the payload of an item as it is, because it is an
-// envelope already. byBroker says that the broker made the envelope, and not a client.
+// MarkEncrypted makes a push store an already encrypted payload unchanged. byBroker is false if a
+// client encrypted it.
 func MarkEncrypted(it *PushItem, byBroker bool) { it.encrypted, it.byClient = true, !byBroker }
 
-// PushStatus says what became of one pushed item.
+// PushStatus is the outcome of one pushed item.
 type PushStatus uint8
 
-// The statuses of a pushed item; zero is none of them.
+// The values of PushStatus.
 const (
 	_             PushStatus = iota
 	PushQueued               // stored at Offset
-	PushDuplicate            // nothing written; ID and Offset are the original's, zero ID when it is gone
-	PushBuffered             // spooled by maintenance mode
-	PushFailed               // stored nowhere; Error says why
+	PushDuplicate            // not stored; ID and Offset are the original's, ID zero if that was removed
+	PushBuffered             // spooled during push maintenance
+	PushFailed               // not stored; Error says why
 )
 
-// PushResult answers one item, in request order.
+// PushResult is the result of one item.
 type PushResult struct {
 	Status PushStatus
 	ID     queend.ID

@@ -11,25 +11,24 @@ import (
 	"queend/internal/store"
 )
 
-// MaxTxnBytes bounds a transaction id (docs/rules.md, S1).
+// MaxTxnBytes bounds a transaction id (S1).
 const MaxTxnBytes = 65535
 
-// RecordBytes is the size beyond which the rest of a push goes into a record
-// of its own; one partition's messages stay together (docs/rules.md, S4).
+// RecordBytes is the size at which a request continues in a new record. One partition's messages
+// always stay together (S4).
 const RecordBytes = 16 << 20
 
-// Why an item is refused for good.
+// The errors of items that a retry cannot fix.
 const (
 	ReasonTooLarge         = "too large: the items for one partition exceed QUEEN_ENTRY_MAX_BYTES"
 	reasonNoKey            = "encryption required: no key is configured"
 	reasonEncryptionFailed = "encryption failed"
 )
 
-// Push stores items, each (queue, partition) group whole or not at all, and
-// answers in request order once they are durable. producer is the subject of
-// the caller's token, nil without one.
+// Push stores items, atomically per partition, and returns their results in request order once
+// they are durable. producer is the subject of the caller's token, or nil.
 //
-// Errors are a *Refusal, which stored nothing, or a failure of the log.
+// An error is a *Refusal or a failure of the log.
 func (svc *Service) Push(ctx context.Context, tenant queend.ID, producer *string, items []PushItem) ([]PushResult, error) {
 	size, err := checkItems(items)
 	if err != nil {
@@ -60,8 +59,7 @@ func (svc *Service) Push(ctx context.Context, tenant queend.ID, producer *string
 	return results, nil
 }
 
-// checkItems refuses what no state can make right, and returns about how many bytes
-// the items are.
+// checkItems validates items, fills in the default partition, and estimates their size.
 func checkItems(items []PushItem) (size int64, err error) {
 	for i := range items {
 		it := &items[i]
@@ -79,12 +77,12 @@ func checkItems(items []PushItem) (size int64, err error) {
 	return size, nil
 }
 
-// errTooWide says that nothing was stored, because the items must be stored in parts.
+// errTooWide means that nothing was stored, and the items must be stored in parts.
 var errTooWide = errors.New("broker: too many partitions and groups for one record")
 
-// storePush stores items, or says that maintenance wants them spooled. Items
-// from the spool are stored in any case, all or none, and with them, in the
-// same record, how far the spool is drained; they must fit into one record.
+// storePush stores items, or reports that they must be spooled. If drained is set, the items come
+// from the spool: they are stored even during maintenance, all or none, together with the new
+// spool position, and must fit into one record.
 func (svc *Service) storePush(ctx context.Context, tenant queend.ID, producer *string, items []PushItem, drained *state.SpoolDrained) (results []PushResult, spool bool, err error) {
 	results = make([]PushResult, len(items))
 	lsn, spool, err := svc.planPush(tenant, producer, items, results, drained, true)
@@ -98,8 +96,8 @@ func (svc *Service) storePush(ctx context.Context, tenant queend.ID, producer *s
 	return results, false, nil
 }
 
-// planPush does the work of storePush but for waiting until lsn is durable.
-// first is set for the first part of a request, by which it is counted.
+// planPush is storePush without the wait for lsn. first marks the first part of a request, which
+// counts the request in the totals.
 func (svc *Service) planPush(tenant queend.ID, producer *string, items []PushItem, results []PushResult, drained *state.SpoolDrained, first bool) (lsn queend.LSN, spool bool, err error) {
 	lookup := svc.store.NewLookup()
 	defer lookup.Release()
@@ -116,9 +114,8 @@ func (svc *Service) planPush(tenant queend.ID, producer *string, items []PushIte
 	return lsn, spool, err
 }
 
-// tryPush plans the items and stores them, unless a verdict needs the disk: then
-// ready is false and f knows what to load. It is false too, with nothing to load, for a
-// plan that is too wide. The caller holds the lock.
+// tryPush plans and commits the items. ready is false if the lookup must load first, or, with
+// nothing to load, if the plan is too wide. The caller holds the lock.
 func (svc *Service) tryPush(lookup *store.IDLookup, tenant queend.ID, producer *string, items []PushItem, results []PushResult, drained *state.SpoolDrained, first bool) (lsn queend.LSN, ready bool) {
 	rec := svc.Begin()
 	p := svc.NewPushPlan(rec, lookup, tenant, producer)

@@ -20,9 +20,9 @@ func (svc *Service) PlanOne(rec *state.Record, lookup *store.IDLookup, tenant qu
 	return out.PushResult, ready
 }
 
-// PushInternal stores a message in one of the broker's own queues, without counting it in
-// the totals. Those queues have no dedup window and do not encrypt, so only the size of the
-// message can be a reason to refuse it. The caller holds the lock.
+// PushInternal stores a message in one of the broker's own queues, without counting it in the
+// totals. Those queues neither deduplicate nor encrypt, so only the message's size can make it
+// fail. The caller holds the lock.
 func (svc *Service) PushInternal(tenant queend.ID, queue, partition string, m *segment.Message) (lsn queend.LSN, reason string) {
 	rec := svc.Begin()
 	result, _ := svc.PlanOne(rec, nil, tenant, nil, &PushItem{

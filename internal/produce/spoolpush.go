@@ -10,9 +10,8 @@ import (
 	"queend/segment"
 )
 
-// spoolPush puts items off until push maintenance ends (R120). They get their
-// message and transaction ids now, and are durable when it returns. Items
-// that could not be stored later either fail at once.
+// spoolPush writes items durably to the spool during push maintenance (R120). They get their ids
+// now, and items that could not be stored later fail now.
 func (svc *Service) spoolPush(ctx context.Context, tenant queend.ID, producer *string, items []PushItem) ([]PushResult, error) {
 	results, g := svc.spoolItems(tenant, producer, items)
 	if g != nil {
@@ -21,14 +20,14 @@ func (svc *Service) spoolPush(ctx context.Context, tenant queend.ID, producer *s
 			return nil, fmt.Errorf("spool: %w", err)
 		}
 	}
-	// Maintenance may have ended since it was looked at.
+	// Maintenance may have ended since the caller checked.
 	svc.spool.WakeDrain()
 	svc.countPush(results)
 	return results, svc.AwaitAll(ctx)
 }
 
-// spoolItems gives the items their ids and adds them to a group of the spool, which is
-// nil when all of them have failed.
+// spoolItems assigns ids and adds the items to a commit group of the spool. The group is nil if
+// all items failed.
 func (svc *Service) spoolItems(tenant queend.ID, producer *string, items []PushItem) ([]PushResult, *spool.Group) {
 	svc.spoolOrder.Lock()
 	defer svc.spoolOrder.Unlock()
@@ -74,8 +73,7 @@ func (svc *Service) spoolMessage(it *PushItem, id queend.ID, producer *string) *
 	return m
 }
 
-// spoolable encrypts what the queue's flag covers; the reason says why an
-// item cannot be taken.
+// spoolable encrypts m if its queue requires that, or says why it cannot be spooled.
 func (svc *Service) spoolable(m *segment.Message, encrypts bool) (reason string) {
 	if int64(len(m.Payload)+len(m.TxnID)) > svc.Config.EntryMaxBytes {
 		return ReasonTooLarge

@@ -13,26 +13,26 @@ import (
 	"queend/internal/store"
 )
 
-// staging stores very many or very large messages of one partition. They must be one
-// record, so they are checked for duplicates in short holds of the lock, and encrypted and
-// encoded without it. The last hold only commits the finished bytes.
+// staging stores very many or very large messages of one partition. They must be one record, so
+// they are checked for duplicates in short holds of the lock, and encrypted and encoded outside
+// it. The last hold only commits the finished bytes.
 //
-// That is right as long as nothing that the plan rests on changes. If something does, the
-// work is dropped, and the caller plans all of it in one hold.
+// If the basis changes meanwhile, the work is discarded and the caller plans everything in one
+// hold.
 type staging struct {
 	*largePush
 	basis   stagingBasis
 	targets targetSet
-	texts   []byte // see pusher.texts
+	texts   []byte // see PushPlan.texts
 
 	e      codec.Encoder // stagingPrefix bytes, then the messages
-	count  int           // messages in e
-	bytes  int           // that they count towards Config.EntryMaxBytes
+	count  int           // messages in encoder
+	bytes  int           // counted against Config.EntryMaxBytes
 	minted queend.ID     // the last message id
-	over   bool          // they are too large together
+	over   bool          // the messages exceed that limit
 }
 
-// stagingBasis is what the plan of a partition's messages depends on.
+// stagingBasis is the state that a staged push depends on.
 type stagingBasis struct {
 	q           *state.Queue     // nil: new
 	p           *state.Partition // nil: new
@@ -41,14 +41,13 @@ type stagingBasis struct {
 	maintenance bool
 }
 
-// Room in the record for the events before and after the messages, in bytes.
+// Bytes reserved for the events before and after the messages.
 const (
 	stagingPrefix = 4 << 10
 	stagingSuffix = 128
 )
 
-// stage stores the items at some indexes, which are all for one partition. Nothing has
-// changed when stored is false.
+// stage stores items of one partition. If stored is false, nothing has changed.
 func (x *largePush) stage(at []int32) (stored bool, err error) {
 	s, like := staging{largePush: x}, &x.items[at[0]]
 	x.svc.Locked(func() { _, _, s.basis = s.begin(nil, like) })
@@ -69,13 +68,13 @@ func (x *largePush) stage(at []int32) (stored bool, err error) {
 			return false, err
 		}
 	}
-	if len(s.e.Buf) < cap(s.e.Buf)/2 { // the tail keeps the record with all its room
+	if len(s.e.Buf) < cap(s.e.Buf)/2 { // the tail would keep the unused capacity too
 		s.e.Buf = append(make([]byte, 0, len(s.e.Buf)+stagingSuffix), s.e.Buf...)
 	}
 	if x.svc.Locked(func() { stored = s.commit(like) }); stored {
 		s.conclude(at, firsts)
 	}
-	for more := stored; more; { // while the log writes, and before the client can ask for the ids
+	for more := stored; more; { // index the ids while the log writes, before the client can look them up
 		x.svc.Locked(func() { more = x.svc.State.AdvanceIndex() })
 	}
 	return stored, nil
@@ -100,7 +99,7 @@ func (s *staging) firstOfEachID(at []int32) []int32 {
 	}
 	type key struct {
 		txn    string
-		minted int // items without an id differ from each other
+		minted int // makes items without an id distinct
 	}
 	return grouping.FirstEqual(len(at), func(k int) key {
 		if txn := s.items[at[k]].TxnID; len(txn) > 0 {
@@ -114,7 +113,7 @@ func (s *staging) encrypts() bool {
 	return s.basis.opts.EncryptionEnabled && s.svc.Config.EncryptionKey != nil
 }
 
-// reserve makes room for the record, so that it is laid out once.
+// reserve allocates the record's buffer once.
 func (s *staging) reserve(at []int32) {
 	p, size := s.svc.NewPushPlan(nil, nil, s.tenant, s.producer), 0
 	for _, i := range at {
@@ -136,7 +135,7 @@ func (s *staging) add(at []int32) (valid bool, err error) {
 	s.gather(at)
 	for i := 0; i < len(s.part) && s.encrypts(); i++ {
 		if it := &s.part[i]; !it.encrypted {
-			if stored, err := s.svc.Keys.Encrypt(it.Payload); err == nil { // else the plan tries again, and fails the item
+			if stored, err := s.svc.Keys.Encrypt(it.Payload); err == nil { // on error the plan retries and fails the item
 				it.Payload, it.encrypted = stored, true
 			}
 		}
@@ -191,8 +190,8 @@ func (s *staging) commit(like *PushItem) (valid bool) {
 	return true
 }
 
-// conclude fails what was planned before it turned out too large, and answers the items
-// that repeat the id of an earlier one.
+// conclude completes the receipts: repeated ids become duplicates, and if the push is too large,
+// the items that were already planned fail.
 func (s *staging) conclude(at, firsts []int32) {
 	for k, i := range at {
 		r := &s.receipts[i]

@@ -14,36 +14,36 @@ type targetKey struct {
 	name string
 }
 
-// target is a partition that items of a push go to.
+// target is a destination partition and the items planned for it.
 type target struct {
 	targetKey
 	id     queend.PartitionID
 	live   *state.Partition // nil: new
 	first  queend.Offset    // of the first item
-	maxKey uint64           // no id in its dedup window has a place above it (MaxSortKey)
-	minted queend.ID        // the last message id that was minted for it
+	maxKey uint64           // the highest id sort key in the dedup window
+	minted queend.ID        // its last minted message id
 	items  []plannedItem
-	one    [1]plannedItem // room for the first of them
+	one    [1]plannedItem // initial storage for items
 	bytes  int
-	over   bool // its items are too large together: none is stored
+	over   bool // the items exceed the size limit, so none is stored
 
-	// seen has 1 + the place of each item in items, once there are many, in the first
-	// free slot from that of its hash on. At least half of the slots are 0, which is free.
+	// seen is a hash table with linear probing, built once there are more than fewItems. A slot
+	// holds an index into items plus one, or 0. It is at most half full.
 	seen   []int32
 	factor uint64 // random and odd, see slot
 }
 
-// plannedItem is an item that will be stored, at first plus its place.
+// plannedItem is an item that will be stored, at target.first plus its index.
 type plannedItem struct {
 	*PushItem
 	txn       []byte
-	hash      uint64 // of txn, as segment.Hash has it
+	hash      uint64 // segment.Hash of txn
 	id        queend.ID
 	payload   []byte // as stored
 	encrypted bool
 }
 
-// fewItems is how many are looked through for a repeated id.
+// Up to fewItems items are searched linearly.
 const fewItems = 8
 
 // append takes the next offset for the item.
@@ -62,7 +62,7 @@ func (tg *target) append(item *plannedItem, size int) {
 	}
 }
 
-// see enters the item at place i.
+// index adds item i to seen.
 func (tg *target) see(i int) {
 	slot := tg.slot(tg.items[i].hash)
 	for tg.seen[slot] != 0 {
@@ -71,14 +71,13 @@ func (tg *target) see(i int) {
 	tg.seen[slot] = int32(i + 1)
 }
 
-// slot is where the search for a hash begins. The factor is one that no client knows,
-// so none can choose ids that crowd in one place.
+// slot is where probing starts. The secret factor keeps clients from choosing ids that collide.
 func (tg *target) slot(hash uint64) int {
 	slot, _ := bits.Mul64(hash*tg.factor, uint64(len(tg.seen)))
 	return int(slot)
 }
 
-// repeated finds an id among the items that came earlier in the request.
+// repeated returns the index of an earlier item with the same transaction id.
 func (tg *target) repeated(item *plannedItem) (int, bool) {
 	same := func(i int) bool { return tg.items[i].hash == item.hash && bytes.Equal(tg.items[i].txn, item.txn) }
 	if len(tg.seen) == 0 {
@@ -99,14 +98,13 @@ func (tg *target) repeated(item *plannedItem) (int, bool) {
 
 // targetSet holds the targets of one plan. The zero value is empty.
 type targetSet struct {
-	all    []*target             // beyond its length: empty ones of earlier plans, or nil
-	byName map[targetKey]*target // of those behind the first fewTargets
+	all    []*target             // its spare capacity holds reusable targets, or nil
+	byName map[targetKey]*target // all but the first fewTargets
 }
 
-// fewTargets is how many are looked through one by one.
+// The first fewTargets targets are searched linearly.
 const fewTargets = 2
 
-// find returns a target, nil when it was not added.
 func (s *targetSet) find(key targetKey) *target {
 	for _, tg := range s.all[:min(len(s.all), fewTargets)] {
 		if tg.targetKey == key {
@@ -116,7 +114,6 @@ func (s *targetSet) find(key targetKey) *target {
 	return s.byName[key]
 }
 
-// add returns a new target without items.
 func (s *targetSet) add(key targetKey) *target {
 	n := len(s.all)
 	s.all = slices.Grow(s.all, 1)[:n+1]
@@ -135,14 +132,14 @@ func (s *targetSet) add(key targetKey) *target {
 	return tg
 }
 
-// What an emptied set keeps is 4 MiB at most, and a hundredth of that for usual pushes.
+// These limits keep a reset set below 4 MiB. Typical pushes leave a hundredth of that.
 const (
 	MaxSpareTargets = 128
-	maxSpareItems   = 256 // of each
+	maxSpareItems   = 256 // per target
 )
 
-// reset returns an empty set with the room of this one, which nobody may use any more.
-// Plans are made under the state lock, where all wait for one who touches fresh memory.
+// reset returns an empty set that reuses this one's memory. Do not use the old set again. Plans
+// are made under the state lock, where a page fault on fresh memory stalls every request.
 func (s *targetSet) reset() targetSet {
 	if len(s.all) > MaxSpareTargets {
 		return targetSet{}
@@ -152,7 +149,7 @@ func (s *targetSet) reset() targetSet {
 			s.all[i] = nil
 			continue
 		}
-		clear(tg.items) // they point into the body of a request
+		clear(tg.items) // they point into a request body
 		*tg = target{items: tg.items[:0], seen: tg.seen[:0]}
 	}
 	clear(s.byName)
