@@ -143,9 +143,9 @@ func sharedError(text string, n int) string {
 
 // ackCall is the items of a request that share a partition and lease.
 type ackCall struct {
-	p     *state.Partition
-	lease string
-	at    []int // indexes of the items in the request
+	partition *state.Partition
+	lease     string
+	at        []int // indexes of the items in the request
 }
 
 // ack plans a request. The results are valid only if a.ready is still true.
@@ -157,7 +157,7 @@ func (a *ackPlan) ack(group string, items []AckItem) []AckResult {
 			entries = append(entries, ackEntry{item: &items[at], refused: itemRefusal(&items[at])})
 		}
 		a.buffers.entries = entries
-		for i, r := range a.settleLease(c.p, group, c.lease, entries) {
+		for i, r := range a.settleLease(c.partition, group, c.lease, entries) {
 			results[c.at[i]] = r
 		}
 	}
@@ -191,7 +191,7 @@ func (a *ackPlan) calls(items []AckItem, results []AckResult) []*ackCall {
 		}
 		c := found[key{p, items[i].Lease}]
 		if c == nil {
-			c = &ackCall{p: p, lease: items[i].Lease}
+			c = &ackCall{partition: p, lease: items[i].Lease}
 			if len(calls) == 0 {
 				c.at = make([]int, 0, len(items)-i) // there is usually only one call
 			}
@@ -220,7 +220,7 @@ func itemRefusal(it *AckItem) string {
 // settleLease checks the lease ("" for none) of items on one partition, and settles them (R20,
 // R33, R34, A7).
 func (a *ackPlan) settleLease(p *state.Partition, group, lease string, entries []ackEntry) []AckResult {
-	l, found := a.target(p, group)
+	target, found := a.target(p, group)
 	if !found {
 		return refuseAll(len(entries), errNoConsumer)
 	}
@@ -228,18 +228,18 @@ func (a *ackPlan) settleLease(p *state.Partition, group, lease string, entries [
 		if p.Queue.Options.RequireLease {
 			return refuseAll(len(entries), errLeaseRequired)
 		}
-		return a.settle(l, false, entries)
+		return a.settle(target, false, entries)
 	}
 	id, err := queend.ParseID(lease)
 	switch {
 	case err != nil || id.IsZero():
-	case l.cursor.Leased(a.rec.Timestamp) && l.cursor.Inflight.Lease == id:
+	case target.cursor.Leased(a.rec.Timestamp) && target.cursor.Inflight.Lease == id:
 		for i := range entries {
-			entries[i].own = true
+			entries[i].ownsLease = true
 		}
-		return a.settle(l, true, entries)
-	case l.cursor.Settled == id:
-		return a.repeat(l, entries)
+		return a.settle(target, true, entries)
+	case target.cursor.Settled == id:
+		return a.repeat(target, entries)
 	}
 	return refuseAll(len(entries), errBadLease)
 }
@@ -254,8 +254,8 @@ func refuseAll(n int, text string) []AckResult {
 
 // repeat gives a retransmitted ack the results of the original, which completed the batch and
 // ended the lease (R34). It changes nothing.
-func (a *ackPlan) repeat(l *ackTarget, entries []ackEntry) []AckResult {
-	cur := l.cursor
+func (a *ackPlan) repeat(target *ackTarget, entries []ackEntry) []AckResult {
+	cur := target.cursor
 	results := make([]AckResult, len(entries))
 	released := false
 	for i, e := range entries {
@@ -264,15 +264,15 @@ func (a *ackPlan) repeat(l *ackTarget, entries []ackEntry) []AckResult {
 			continue
 		}
 		lo := cur.SettledFrom + 1
-		if l.Group.Conflation {
+		if target.Group.Conflation {
 			lo = cur.SettledTo
 		}
-		at, found := a.findOffset(l, e.item.TxnID, a.since(l.Partition), lo, cur.SettledTo)
+		at, found := a.findOffset(target, e.item.TxnID, a.since(target.Partition), lo, cur.SettledTo)
 		if !found {
 			continue
 		}
 		results[i] = AckResult{Success: true}
-		if l.Group.Conflation {
+		if target.Group.Conflation {
 			results[i].Conflated = int64(cur.SettledTo-cur.SettledFrom) - 1
 		}
 		released = released || at == cur.SettledTo

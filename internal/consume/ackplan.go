@@ -45,9 +45,9 @@ type ackTarget struct {
 
 // ackEntry is an item being planned. ownsLease means that it names the live lease.
 type ackEntry struct {
-	item    *AckItem
-	own     bool
-	refused string
+	item      *AckItem
+	ownsLease bool
+	refused   string
 }
 
 // newAckPlan returns a plan that the caller must release.
@@ -75,15 +75,15 @@ var ackBufferPool = sync.Pool{New: func() any { return new(ackBuffers) }}
 // Buffers for more than maxPooledItems items are not pooled.
 const maxPooledItems = 1000
 
-func (r *ackBuffers) release() {
-	if cap(r.entries) > maxPooledItems || cap(r.items) > maxPooledItems || cap(r.verdicts) > maxPooledItems {
+func (b *ackBuffers) release() {
+	if cap(b.entries) > maxPooledItems || cap(b.items) > maxPooledItems || cap(b.verdicts) > maxPooledItems {
 		return
 	}
 	// Pooled buffers must not keep a request alive.
-	clear(r.entries[:cap(r.entries)])
-	clear(r.items[:cap(r.items)])
-	clear(r.verdicts[:cap(r.verdicts)])
-	ackBufferPool.Put(r)
+	clear(b.entries[:cap(b.entries)])
+	clear(b.items[:cap(b.items)])
+	clear(b.verdicts[:cap(b.verdicts)])
+	ackBufferPool.Put(b)
 }
 
 // begin starts a new attempt. The caller holds the lock.
@@ -104,41 +104,41 @@ func (a *ackPlan) load() error {
 // finish adds the plan's events to its record.
 func (a *ackPlan) finish() {
 	a.rec.Encoder.Grow(a.deadLetterBytes())
-	for _, l := range a.order {
-		a.emit(l)
+	for _, target := range a.order {
+		a.emit(target)
 	}
 }
 
-func (a *ackPlan) emit(l *ackTarget) {
-	if l.cursor != l.before {
-		a.rec.Add(&state.CursorSet{Partition: l.Partition.ID, Cursor: *l.cursor})
+func (a *ackPlan) emit(target *ackTarget) {
+	if target.cursor != target.before {
+		a.rec.Add(&state.CursorSet{Partition: target.Partition.ID, Cursor: *target.cursor})
 	}
-	if l.batch != nil && !l.cursor.Leased(a.rec.Timestamp) {
-		a.svc.Batches.Drop(cursorKey{l.Partition.ID, l.Group.ID})
+	if target.batch != nil && !target.cursor.Leased(a.rec.Timestamp) {
+		a.svc.Batches.Drop(cursorKey{target.Partition.ID, target.Group.ID})
 	}
-	for i := range l.deadLetters {
-		a.svc.deadLetters.File(a.rec, l.Group, l.Partition, &l.deadLetters[i])
+	for i := range target.deadLetters {
+		a.svc.deadLetters.File(a.rec, target.Group, target.Partition, &target.deadLetters[i])
 	}
-	delivery.Of(l.Group).AckRate.Add(a.rec.Timestamp, l.done)
-	a.svc.traffic.Record(l.Partition.Queue, a.rec.Timestamp, &l.traffic)
+	delivery.Of(target.Group).AckRate.Add(a.rec.Timestamp, target.done)
+	a.svc.traffic.Record(target.Partition.Queue, a.rec.Timestamp, &target.traffic)
 }
 
 // deadLetterBytes estimates the size of the plan's dead letters in a record, erring high.
 func (a *ackPlan) deadLetterBytes() (n int) {
-	for _, l := range a.order {
-		n += l.deadLetterBytes()
+	for _, target := range a.order {
+		n += target.deadLetterBytes()
 	}
 	return n
 }
 
-func (l *ackTarget) deadLetterBytes() (n int) {
-	for i := range l.deadLetters {
-		f := &l.deadLetters[i]
+func (target *ackTarget) deadLetterBytes() (n int) {
+	for i := range target.deadLetters {
+		f := &target.deadLetters[i]
 		text := len(f.Text)
-		if f.Message.Encrypted || l.Partition.Queue.Options.EncryptionEnabled {
+		if f.Message.Encrypted || target.Partition.Queue.Options.EncryptionEnabled {
 			text += text/3 + encryption.EnvelopeOverhead
 		}
-		n += len(f.Message.Payload) + len(f.Message.TxnID) + len(f.Message.Headers) + len(f.Message.Producer) + len(l.Group.Name) + text + 3*produce.MessageOverhead
+		n += len(f.Message.Payload) + len(f.Message.TxnID) + len(f.Message.Headers) + len(f.Message.Producer) + len(target.Group.Name) + text + 3*produce.MessageOverhead
 	}
 	return n
 }
@@ -146,14 +146,14 @@ func (l *ackTarget) deadLetterBytes() (n int) {
 // commit writes the plan. An ack is atomic only per cursor, so large dead letters of several
 // cursors may be spread over several records.
 func (a *ackPlan) commit() queend.LSN {
-	for _, l := range a.order {
-		size := l.deadLetterBytes()
+	for _, target := range a.order {
+		size := target.deadLetterBytes()
 		if a.rec.Size()+size > produce.RecordBytes && !a.rec.Empty() {
 			a.svc.Commit(a.rec)
 			a.rec = a.svc.Begin()
 		}
 		a.rec.Encoder.Grow(size)
-		a.emit(l)
+		a.emit(target)
 	}
 	return a.svc.Commit(a.rec)
 }
@@ -198,35 +198,35 @@ func (a *ackPlan) target(p *state.Partition, group string) (*ackTarget, bool) {
 		return nil, false
 	}
 	ref := delivery.GroupPartition{Partition: p, Group: g}
-	if l := a.targets[ref]; l != nil {
-		return l, true
+	if target := a.targets[ref]; target != nil {
+		return target, true
 	}
-	l := &ackTarget{GroupPartition: ref, cursor: p.Cursors.Find(g.ID)}
-	if l.cursor == nil {
+	target := &ackTarget{GroupPartition: ref, cursor: p.Cursors.Find(g.ID)}
+	if target.cursor == nil {
 		committed, ready := a.svc.store.ImpliedOffset(g, p, a.lookup)
 		a.ready = a.ready && ready
-		l.cursor = &state.Cursor{Group: g.ID, Committed: committed}
+		target.cursor = &state.Cursor{Group: g.ID, Committed: committed}
 	}
-	l.before = l.cursor
-	if l.cursor.Leased(a.rec.Timestamp) {
-		l.batch, _ = a.svc.Batches.Get(cursorKey{p.ID, g.ID})
+	target.before = target.cursor
+	if target.cursor.Leased(a.rec.Timestamp) {
+		target.batch, _ = a.svc.Batches.Get(cursorKey{p.ID, g.ID})
 	}
-	a.targets[ref] = l
-	a.order = append(a.order, l)
-	return l, true
+	a.targets[ref] = target
+	a.order = append(a.order, target)
+	return target, true
 }
 
 // settle settles entries on one cursor together. ownsLease means that one of them names the live
 // lease.
-func (a *ackPlan) settle(l *ackTarget, own bool, entries []ackEntry) []AckResult {
+func (a *ackPlan) settle(target *ackTarget, ownsLease bool, entries []ackEntry) []AckResult {
 	s := settling{
-		cursor: l.cursor, opts: &l.Partition.Queue.Options, now: a.rec.Timestamp, own: own, fallback: a.fallback,
+		cursor: target.cursor, opts: &target.Partition.Queue.Options, now: a.rec.Timestamp, ownsLease: ownsLease, fallback: a.fallback,
 		items: slices.Grow(a.buffers.items[:0], len(entries)), scratch: a.buffers.verdicts,
 	}
 	for _, e := range entries {
 		s.items = append(s.items, settleItem{signal: e.item.Signal, text: e.item.Error, delayMS: e.item.DelayMS, refused: e.refused})
 		if e.refused == "" {
-			a.resolve(l, e, &s.items[len(s.items)-1])
+			a.resolve(target, e, &s.items[len(s.items)-1])
 		}
 	}
 	defer func() { a.buffers.items, a.buffers.verdicts = s.items, s.scratch }()
@@ -234,23 +234,23 @@ func (a *ackPlan) settle(l *ackTarget, own bool, entries []ackEntry) []AckResult
 		return make([]AckResult, len(entries))
 	}
 	out := s.settle()
-	filings, ok := a.gather(l, &s, out.filed)
+	filings, ok := a.collectDeadLetters(target, &s, out.filed)
 	if !ok {
 		return out.results
 	}
 	if len(s.gone) > 0 {
 		out = s.settle() // the cursor stops at a message that cannot be filed
 	}
-	l.cursor = out.cursor
-	if l.deadLetters == nil {
-		l.deadLetters = filings
+	target.cursor = out.cursor
+	if target.deadLetters == nil {
+		target.deadLetters = filings
 	} else {
-		l.deadLetters = append(l.deadLetters, filings...)
+		target.deadLetters = append(target.deadLetters, filings...)
 	}
-	countAcks(&l.traffic, s.items, out.results)
+	countAcks(&target.traffic, s.items, out.results)
 	for i := range out.results {
 		if out.results[i].Success {
-			l.done++
+			target.done++
 		}
 	}
 	return out.results
@@ -258,10 +258,10 @@ func (a *ackPlan) settle(l *ackTarget, own bool, entries []ackEntry) []AckResult
 
 // collectDeadLetters gets the messages to file. It stops at the first that retention has removed,
 // and notes it in s.gone (R31). ok is false if some must be loaded first.
-func (a *ackPlan) gather(l *ackTarget, s *settling, filed []deadletter.Failure) (filings []deadletter.Entry, ok bool) {
+func (a *ackPlan) collectDeadLetters(target *ackTarget, s *settling, filed []deadletter.Failure) (filings []deadletter.Entry, ok bool) {
 	filings, ok = slices.Grow(filings, len(filed)), true
 	for _, f := range filed {
-		m, found, ready := a.messages.Get(l.Partition, f.At)
+		m, found, ready := a.messages.Get(target.Partition, f.At)
 		if !ready {
 			a.ready, ok = false, false
 			continue
@@ -279,16 +279,16 @@ func (a *ackPlan) gather(l *ackTarget, s *settling, filed []deadletter.Failure) 
 }
 
 // resolve sets the offset of the message that an item names (R21), or rejects the item.
-func (a *ackPlan) resolve(l *ackTarget, e ackEntry, it *settleItem) {
-	cur, txn := l.cursor, e.item.TxnID
-	since := a.since(l.Partition)
-	lo, hi := cur.Committed+1, a.reach(l, e.item.Signal)
+func (a *ackPlan) resolve(target *ackTarget, e ackEntry, it *settleItem) {
+	cur, txn := target.cursor, e.item.TxnID
+	since := a.since(target.Partition)
+	lo, hi := cur.Committed+1, a.reach(target, e.item.Signal)
 	within := since
-	if e.own {
+	if e.ownsLease {
 		within = 0 // the ack window does not limit the lease holder
 	}
-	if only := l.delivered(); only > cur.Committed {
-		if at, found := a.findOffset(l, txn, within, only, only); found {
+	if only := target.delivered(); only > cur.Committed {
+		if at, found := a.findOffset(target, txn, within, only, only); found {
 			it.at = at
 			return
 		}
@@ -304,15 +304,15 @@ func (a *ackPlan) resolve(l *ackTarget, e ackEntry, it *settleItem) {
 	if cur.Leased(a.rec.Timestamp) && lo < cur.Inflight.AttemptStart && cur.Inflight.AttemptStart <= hi {
 		// Search the batch first. Messages between the cursor and the batch were removed, so a
 		// reused id means the one that was delivered.
-		if at, found = a.findOffset(l, txn, within, cur.Inflight.AttemptStart, hi); !found {
+		if at, found = a.findOffset(target, txn, within, cur.Inflight.AttemptStart, hi); !found {
 			within, hi = since, cur.Inflight.AttemptStart-1
 		}
 	}
 	if !found {
-		at, found = a.findOffset(l, txn, within, lo, hi)
+		at, found = a.findOffset(target, txn, within, lo, hi)
 	}
 	if !found {
-		at, found = a.findOffset(l, txn, since, 0, cur.Committed)
+		at, found = a.findOffset(target, txn, since, 0, cur.Committed)
 	}
 	it.at = at
 	if !found {
@@ -322,24 +322,24 @@ func (a *ackPlan) resolve(l *ackTarget, e ackEntry, it *settleItem) {
 
 // reach is the last offset that an item may name: the end of the leased batch. Without a lease,
 // Completed may name any message, and other signals only the last batch (S20).
-func (a *ackPlan) reach(l *ackTarget, signal Signal) queend.Offset {
+func (a *ackPlan) reach(target *ackTarget, signal Signal) queend.Offset {
 	switch {
-	case l.cursor.Leased(a.rec.Timestamp):
-		return l.cursor.Inflight.BatchEnd
+	case target.cursor.Leased(a.rec.Timestamp):
+		return target.cursor.Inflight.BatchEnd
 	case signal == Completed:
-		return l.Partition.End - 1
-	case l.cursor.Inflight != nil && l.cursor.Inflight.Attempts > 0:
-		return l.cursor.Inflight.AttemptEnd
+		return target.Partition.End - 1
+	case target.cursor.Inflight != nil && target.cursor.Inflight.Attempts > 0:
+		return target.cursor.Inflight.AttemptEnd
 	}
 	return queend.NoOffset
 }
 
 // delivered is the offset last delivered to a conflating group (R71), else NoOffset.
-func (l *ackTarget) delivered() queend.Offset {
-	if !l.Group.Conflation {
+func (target *ackTarget) delivered() queend.Offset {
+	if !target.Group.Conflation {
 		return queend.NoOffset
 	}
-	return l.cursor.Inflight.SpanEnd()
+	return target.cursor.Inflight.SpanEnd()
 }
 
 // since is the start of the ack window, which limits ids outside the caller's lease (R85).
@@ -349,14 +349,14 @@ func (a *ackPlan) since(p *state.Partition) int64 {
 
 // findOffset looks up an id. If that needs the disk, it clears a.ready and reports a match, so
 // that the caller stops searching.
-func (a *ackPlan) findOffset(l *ackTarget, txn []byte, since int64, lo, hi queend.Offset) (queend.Offset, bool) {
+func (a *ackPlan) findOffset(target *ackTarget, txn []byte, since int64, lo, hi queend.Offset) (queend.Offset, bool) {
 	if lo > hi {
 		return queend.NoOffset, false
 	}
-	if l.batch.covers(since, lo, hi) {
-		return l.batch.find(txn, lo, hi)
+	if target.batch.covers(since, lo, hi) {
+		return target.batch.find(txn, lo, hi)
 	}
-	m, ready := a.lookup.Find(l.Partition, txn, since, lo, hi)
+	m, ready := a.lookup.Find(target.Partition, txn, since, lo, hi)
 	if !ready {
 		a.ready = false
 		return lo, true

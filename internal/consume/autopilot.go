@@ -15,8 +15,8 @@ const (
 
 // autopilot chooses the limits that the request omits: the batch from the group's ack rate, and
 // the partitions as a fair share of the ready ones among the waiting pops (R78).
-func (p *popPlan) autopilot(l *popLimits) {
-	choice := AutopilotChoice{Partitions: l.partitions, Batch: l.batch}
+func (p *popPlan) autopilot(limits *popLimits) {
+	choice := AutopilotChoice{Partitions: limits.partitions, Batch: limits.batch}
 	if p.req.Batch == 0 {
 		perSpan := delivery.Of(p.group).AckRate.PerSecond(p.svc.Now()) * autopilotSpan / state.Second
 		choice.Batch = int(min(max(perSpan, autopilotMinBatch), autopilotMaxBatch))
@@ -29,6 +29,6 @@ func (p *popPlan) autopilot(l *popLimits) {
 	if p.req.Batch != 0 && p.req.Partitions != 0 {
 		return
 	}
-	l.batch, l.partitions = choice.Batch, choice.Partitions
+	limits.batch, limits.partitions = choice.Batch, choice.Partitions
 	p.result.Autopilot = &choice
 }

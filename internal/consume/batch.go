@@ -25,8 +25,8 @@ func (svc *Service) AckInBatch(batch *Batch, tenant queend.ID, group string, ite
 	if results == nil {
 		return nil, engine.ErrMustWait
 	}
-	for _, l := range a.order {
-		batch.acked = append(batch.acked, l.GroupPartition)
+	for _, target := range a.order {
+		batch.acked = append(batch.acked, target.GroupPartition)
 	}
 	batch.addAck(results)
 	return results, nil

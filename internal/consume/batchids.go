@@ -97,7 +97,7 @@ func (p *popPlan) cacheBatchIDs() {
 	for i := range p.result.giveBack {
 		c := &p.result.giveBack[i]
 		if ids := batchIDsOf(rest[:c.messages]); ids != nil {
-			p.svc.Batches.Put(cursorKey{c.p.ID, c.g.ID}, ids, ids.size())
+			p.svc.Batches.Put(cursorKey{c.partition.ID, c.group.ID}, ids, ids.size())
 		}
 		rest = rest[c.messages:]
 	}

@@ -11,18 +11,18 @@ import (
 // candidate is a partition that a pop has taken from a group's ready queue. It reserves nothing:
 // the state may change while the pop reads from disk, so prepare checks it again.
 type candidate struct {
-	p           *state.Partition
-	g           *state.Group
+	partition   *state.Partition
+	group       *state.Group
 	max         int // the most messages to claim
-	seen        *state.Cursor
+	loadedFor   *state.Cursor
 	pos         delivery.Position
 	from        queend.Offset // first message of the claim
 	skipTrimmed bool          // nothing is retained: move the cursor to the end (R9)
-	head        bool          // the first message has reached the delivery limit (A3)
+	atLimit     bool          // the first message has reached the delivery limit (A3)
 	headAt      queend.Offset // its offset
 	msgs        []segment.Message
 	view        *store.View // reads into loaded, starting at from
-	got         []segment.Message
+	loaded      []segment.Message
 	want        int   // messages requested from view
 	asOf        int64 // time of the first attempt, so that all attempts agree on visibility
 	// damage is set if its messages are damaged on disk.
@@ -71,42 +71,42 @@ func (p *popPlan) damageError() error {
 // message is always allowed.
 func (p *popPlan) prepare(c *candidate, maxBytes int64) outcome {
 	svc, now := p.svc, p.svc.Now()
-	c.msgs, c.skipTrimmed, c.head = nil, false, false
-	if c.p.Ordinal < 0 || svc.State.Groups[c.g.ID] != c.g {
+	c.msgs, c.skipTrimmed, c.atLimit = nil, false, false
+	if c.partition.Ordinal < 0 || svc.State.Groups[c.group.ID] != c.group {
 		return outcomeNone
 	}
 	if c.damage != nil {
-		markDamaged(c.g, c.p, c.damage)
-		svc.delivery.Arm(c.p, c.g, now+DamagePause)
+		markDamaged(c.group, c.partition, c.damage)
+		svc.delivery.Arm(c.partition, c.group, now+DamagePause)
 		return outcomeNone
 	}
-	if status, due := svc.delivery.ReadinessOf(c.p, c.g, now); status != delivery.Ready {
+	if status, due := svc.delivery.ReadinessOf(c.partition, c.group, now); status != delivery.Ready {
 		if status == delivery.Waiting {
-			svc.delivery.Arm(c.p, c.g, due)
+			svc.delivery.Arm(c.partition, c.group, due)
 		}
 		return outcomeNone
 	}
-	c.pos = delivery.Position{Cursor: c.p.Cursors.Find(c.g.ID)}
+	c.pos = delivery.Position{Cursor: c.partition.Cursors.Find(c.group.ID)}
 	if c.pos.Cursor != nil {
 		c.pos.Committed = c.pos.Cursor.Committed
 	} else {
 		var known bool
-		if c.pos.Committed, known = svc.store.ImpliedOffset(c.g, c.p, p.lookup); !known {
+		if c.pos.Committed, known = svc.store.ImpliedOffset(c.group, c.partition, p.lookup); !known {
 			return outcomeLoad
 		}
 	}
-	next := c.pos.Next(c.p)
-	if seen := p.inspect(c, next); seen != outcomeReady {
+	next := c.pos.Next(c.partition)
+	if seen := p.updateHint(c, next); seen != outcomeReady {
 		return seen
 	}
-	if next >= c.p.End {
-		c.skipTrimmed = c.p.Empty() && c.pos.Committed < c.p.End-1
+	if next >= c.partition.End {
+		c.skipTrimmed = c.partition.Empty() && c.pos.Committed < c.partition.End-1
 		if c.skipTrimmed || c.pos.Cursor != nil {
 			return readyIf(c.skipTrimmed)
 		}
 		return outcomeNone
 	}
-	if !c.g.Conflation && c.overDelivered(next) {
+	if !c.group.Conflation && c.overDelivered(next) {
 		return outcomeReady
 	}
 	return p.gather(c, next, maxBytes)
@@ -121,19 +121,19 @@ func readyIf(ok bool) outcome {
 
 // overDelivered records and reports whether message first has reached the delivery limit (A3).
 func (c *candidate) overDelivered(first queend.Offset) bool {
-	limit := c.p.Queue.Options.MaxDeliveries
+	limit := c.partition.Queue.Options.MaxDeliveries
 	if limit <= 0 || c.pos.Cursor == nil || c.pos.Cursor.Inflight == nil {
 		return false
 	}
-	l := c.pos.Cursor.Inflight
-	c.head, c.headAt = l.HeadOffset == first && l.HeadAttempts >= limit, first
-	return c.head
+	inflight := c.pos.Cursor.Inflight
+	c.atLimit, c.headAt = inflight.HeadOffset == first && inflight.HeadAttempts >= limit, first
+	return c.atLimit
 }
 
 // gather collects the visible messages of the claim, from the tail or from an earlier read.
 func (p *popPlan) gather(c *candidate, next queend.Offset, maxBytes int64) outcome {
 	visible := p.svc.Now()
-	if delay := c.p.Queue.Options.DelayedProcessing * state.Second; delay > 0 {
+	if delay := c.partition.Queue.Options.DelayedProcessing * state.Second; delay > 0 {
 		if c.asOf == 0 {
 			c.asOf = visible
 		}
@@ -143,29 +143,29 @@ func (p *popPlan) gather(c *candidate, next queend.Offset, maxBytes int64) outco
 	if c.isolated(next) {
 		limit = 1
 	}
-	if c.g.Conflation {
+	if c.group.Conflation {
 		var known bool
-		if from, known = p.newest(c.p, visible); !known {
+		if from, known = p.newest(c.partition, visible); !known {
 			return outcomeLoad
 		}
 		limit = 1
 		if from < next {
-			return p.hidden(c, next)
+			return p.armForDelayed(c, next)
 		}
 		if c.overDelivered(from) {
 			return outcomeReady
 		}
 	}
-	limit = min(limit, int(c.p.End-from))
+	limit = min(limit, int(c.partition.End-from))
 	switch {
-	case c.p.InTail(from):
-		c.msgs = readFromTail(c.p, from, limit, maxBytes)
-	case c.got != nil && c.from == from && c.seen == c.pos.Cursor && limit <= c.want:
-		c.msgs = c.got[:min(limit, len(c.got))]
+	case c.partition.InTail(from):
+		c.msgs = readFromTail(c.partition, from, limit, maxBytes)
+	case c.loaded != nil && c.from == from && c.loadedFor == c.pos.Cursor && limit <= c.want:
+		c.msgs = c.loaded[:min(limit, len(c.loaded))]
 	default:
 		c.release()
-		c.from, c.seen, c.want = from, c.pos.Cursor, limit
-		c.view = p.svc.store.View(c.p, from, int64(limit))
+		c.from, c.loadedFor, c.want = from, c.pos.Cursor, limit
+		c.view = p.svc.store.View(c.partition, from, int64(limit))
 		return outcomeLoad
 	}
 	c.from = from
@@ -175,10 +175,10 @@ func (p *popPlan) gather(c *candidate, next queend.Offset, maxBytes int64) outco
 // isolated reports whether a message must be delivered alone, because the queue has a delivery
 // limit and an earlier batch with this message was not acked (A3).
 func (c *candidate) isolated(next queend.Offset) bool {
-	if c.p.Queue.Options.MaxDeliveries <= 0 || c.pos.Cursor == nil || c.pos.Cursor.Inflight == nil {
+	if c.partition.Queue.Options.MaxDeliveries <= 0 || c.pos.Cursor == nil || c.pos.Cursor.Inflight == nil {
 		return false
 	}
-	return c.pos.Redelivers(c.p) || next <= c.pos.Cursor.Inflight.Isolate
+	return c.pos.Redelivers(c.partition) || next <= c.pos.Cursor.Inflight.Isolate
 }
 
 // newest returns the offset of the newest visible message (R71), and whether that is known without
@@ -193,12 +193,12 @@ func (p *popPlan) newest(part *state.Partition, visible int64) (queend.Offset, b
 
 // armForDelayed sets a timer for when message first becomes visible. Finding its timestamp may
 // need a disk read.
-func (p *popPlan) hidden(c *candidate, first queend.Offset) outcome {
-	at, known := p.lookup.TimeAt(c.p, first)
+func (p *popPlan) armForDelayed(c *candidate, first queend.Offset) outcome {
+	at, known := p.lookup.TimeAt(c.partition, first)
 	if !known {
 		return outcomeLoad
 	}
-	p.svc.delivery.Arm(c.p, c.g, at+c.p.Queue.Options.DelayedProcessing*state.Second)
+	p.svc.delivery.Arm(c.partition, c.group, at+c.partition.Queue.Options.DelayedProcessing*state.Second)
 	return outcomeNone
 }
 
@@ -208,14 +208,14 @@ func (p *popPlan) visibleOnly(c *candidate, visible int64) outcome {
 	if len(c.msgs) == 0 {
 		return outcomeNone
 	}
-	if !c.g.Conflation {
-		if due := p.svc.delivery.VisibleAt(c.p, c.pos, c.msgs[0].Time, true); due > p.svc.Now() {
-			p.svc.delivery.Arm(c.p, c.g, due)
+	if !c.group.Conflation {
+		if due := p.svc.delivery.VisibleAt(c.partition, c.pos, c.msgs[0].Time, true); due > p.svc.Now() {
+			p.svc.delivery.Arm(c.partition, c.group, due)
 			return outcomeNone
 		}
 	}
 	for i := range c.msgs {
-		if c.msgs[i].Time > visible && c.p.Queue.Options.DelayedProcessing > 0 {
+		if c.msgs[i].Time > visible && c.partition.Queue.Options.DelayedProcessing > 0 {
 			c.msgs = c.msgs[:i]
 			break
 		}
@@ -242,39 +242,39 @@ func (c *candidate) release() {
 		c.view.Release()
 		c.view = nil
 	}
-	c.got = nil
+	c.loaded = nil
 }
 
 // updateHint saves what the pop has read from disk as a readiness hint, and checks readiness again
 // with it. next is the first pending offset.
-func (p *popPlan) inspect(c *candidate, next queend.Offset) outcome {
-	svc, o := p.svc, &c.p.Queue.Options
-	s := delivery.Hint{Seed: c.g.SeedFor(c.p), Committed: c.pos.Committed, First: queend.NoOffset}
-	news := false
+func (p *popPlan) updateHint(c *candidate, next queend.Offset) outcome {
+	svc, o := p.svc, &c.partition.Queue.Options
+	hint := delivery.Hint{Seed: c.group.SeedFor(c.partition), Committed: c.pos.Committed, First: queend.NoOffset}
+	learned := false
 	if c.pos.Cursor == nil {
-		_, known := svc.store.ImpliedOffset(c.g, c.p, nil)
-		news = !known
+		_, known := svc.store.ImpliedOffset(c.group, c.partition, nil)
+		learned = !known
 	}
-	newest := c.p.LastPush + max(o.DelayedProcessing, o.WindowBuffer)*state.Second
-	if next < min(c.p.End, c.p.TailFrom()) && newest > svc.Now() {
-		at, known := delivery.KnownTimestamp(c.g, c.p, next)
+	newest := c.partition.LastPush + max(o.DelayedProcessing, o.WindowBuffer)*state.Second
+	if next < min(c.partition.End, c.partition.TailFrom()) && newest > svc.Now() {
+		at, known := delivery.KnownTimestamp(c.group, c.partition, next)
 		if !known {
-			if at, known = p.lookup.TimeAt(c.p, next); !known {
+			if at, known = p.lookup.TimeAt(c.partition, next); !known {
 				return outcomeLoad
 			}
 		}
-		s.First, s.Time, news = next, at, true
+		hint.First, hint.Time, learned = next, at, true
 	}
-	if !news {
+	if !learned {
 		return outcomeReady
 	}
-	if delivery.Of(c.g).Hints == nil {
-		delivery.Of(c.g).Hints = map[queend.PartitionID]delivery.Hint{}
+	if delivery.Of(c.group).Hints == nil {
+		delivery.Of(c.group).Hints = map[queend.PartitionID]delivery.Hint{}
 	}
-	delivery.Of(c.g).Hints[c.p.ID] = s
-	status, due := svc.delivery.ReadinessOf(c.p, c.g, svc.Now())
+	delivery.Of(c.group).Hints[c.partition.ID] = hint
+	status, due := svc.delivery.ReadinessOf(c.partition, c.group, svc.Now())
 	if status == delivery.Waiting {
-		svc.delivery.Arm(c.p, c.g, due)
+		svc.delivery.Arm(c.partition, c.group, due)
 	}
 	return readyIf(status == delivery.Ready)
 }

@@ -22,10 +22,10 @@ const MaxExamined = 4096
 
 // claimed is one partition of a pop's result, with the cursor that GiveBack restores.
 type claimed struct {
-	p        *state.Partition
-	g        *state.Group
-	before   *state.Cursor
-	messages int // its share of PopResult.Messages
+	partition *state.Partition
+	group     *state.Group
+	before    *state.Cursor
+	messages  int // its share of PopResult.Messages
 }
 
 // collect takes candidates from the ready queues, oldest first, until they could fill the pop.
@@ -37,13 +37,13 @@ func (p *popPlan) collect() {
 			p.pick(p.pinned, p.group, &left)
 		}
 	case p.label != nil:
-		l := p.label
-		for range delivery.OfLabel(l).Groups {
+		label := p.label
+		for range delivery.OfLabel(label).Groups {
 			if left <= 0 || len(p.picked) >= p.limits.partitions {
 				return
 			}
-			delivery.OfLabel(l).Next = (delivery.OfLabel(l).Next + 1) % len(delivery.OfLabel(l).Groups)
-			p.collectFrom(delivery.OfLabel(l).Groups[delivery.OfLabel(l).Next], &left)
+			delivery.OfLabel(label).Next = (delivery.OfLabel(label).Next + 1) % len(delivery.OfLabel(label).Groups)
+			p.collectFrom(delivery.OfLabel(label).Groups[delivery.OfLabel(label).Next], &left)
 		}
 	default:
 		p.collectFrom(p.group, &left)
@@ -51,7 +51,7 @@ func (p *popPlan) collect() {
 }
 
 func (p *popPlan) collectFrom(g *state.Group, left *int) {
-	for n := delivery.Of(g).Ready.Len(); n > 0 && *left > 0 && p.wanted() && p.examined < MaxExamined; n-- {
+	for n := delivery.Of(g).Ready.Len(); n > 0 && *left > 0 && p.wantsMore() && p.examined < MaxExamined; n-- {
 		p.examined++
 		part := delivery.Of(g).Ready.Take()
 		if part == nil {
@@ -63,7 +63,7 @@ func (p *popPlan) collectFrom(g *state.Group, left *int) {
 
 // wantsMore reports whether another partition may be picked. Candidates that only skip trimmed
 // offsets do not count against the partition limit.
-func (p *popPlan) wanted() bool {
+func (p *popPlan) wantsMore() bool {
 	giving := 0
 	for _, c := range p.picked {
 		if !c.skipTrimmed {
@@ -79,7 +79,7 @@ func (p *popPlan) pick(part *state.Partition, g *state.Group, left *int) {
 	if c == nil {
 		c = new(candidate)
 	}
-	*c, p.spare = candidate{p: part, g: g, max: *left}, nil
+	*c, p.spare = candidate{partition: part, group: g, max: *left}, nil
 	switch p.prepare(c, p.svc.Config.PopMaxBytes) {
 	case outcomeNone:
 		p.spare = c
@@ -116,10 +116,10 @@ func (p *popPlan) requestMoreReads() {
 
 // atMost bounds the messages that a candidate yields once it is loaded.
 func (c *candidate) atMost() int {
-	if c.g.Conflation {
+	if c.group.Conflation {
 		return 1
 	}
-	return int(c.p.Pending(c.pos.Committed))
+	return int(c.partition.Pending(c.pos.Committed))
 }
 
 func (p *popPlan) needsDisk() bool {
@@ -127,7 +127,7 @@ func (p *popPlan) needsDisk() bool {
 		return true
 	}
 	for _, c := range p.picked {
-		if c.view != nil && c.got == nil {
+		if c.view != nil && c.loaded == nil {
 			return true
 		}
 	}
@@ -148,15 +148,15 @@ func (p *popPlan) read() error {
 	}
 	bytes, other := p.svc.Config.PopMaxBytes, int64(store.MaxPageOtherBytes)
 	for _, c := range p.picked {
-		if c.view == nil || c.got != nil {
+		if c.view == nil || c.loaded != nil {
 			continue
 		}
 		c.view.OtherBudget = other
-		msgs, err := p.readOn(c, max(bytes, 0))
+		msgs, err := p.readFromBookmark(c, max(bytes, 0))
 		other = c.view.OtherBudget
 		if store.IsDamage(err) && !p.req.Pinned {
 			// The other partitions are still served.
-			c.got, c.damage = []segment.Message{}, err
+			c.loaded, c.damage = []segment.Message{}, err
 			continue
 		}
 		if err != nil {
@@ -165,15 +165,15 @@ func (p *popPlan) read() error {
 		for i := range msgs {
 			bytes -= int64(len(msgs[i].Payload))
 		}
-		c.got = msgs
+		c.loaded = msgs
 	}
 	return nil
 }
 
 // readFromBookmark reads a candidate's messages, resuming where the previous pop stopped if that
 // position is still cached.
-func (p *popPlan) readOn(c *candidate, maxBytes int64) ([]segment.Message, error) {
-	key := cursorKey{c.p.ID, c.g.ID}
+func (p *popPlan) readFromBookmark(c *candidate, maxBytes int64) ([]segment.Message, error) {
+	key := cursorKey{c.partition.ID, c.group.ID}
 	if at, known := p.svc.bookmarks.Take(key); known {
 		c.view.Bookmark = at
 	}
@@ -186,11 +186,11 @@ func (p *popPlan) readOn(c *candidate, maxBytes int64) ([]segment.Message, error
 }
 
 // returnCandidates puts the candidates that are still ready back into their ready queues.
-func (p *popPlan) drop() {
+func (p *popPlan) returnCandidates() {
 	for _, c := range p.picked {
 		c.release()
-		if c.p.Ordinal >= 0 && p.svc.State.Groups[c.g.ID] == c.g {
-			p.svc.delivery.UpdateReadiness(c.p, c.g)
+		if c.partition.Ordinal >= 0 && p.svc.State.Groups[c.group.ID] == c.group {
+			p.svc.delivery.UpdateReadiness(c.partition, c.group)
 		}
 	}
 	p.picked = p.picked[:0]
@@ -211,10 +211,10 @@ func (p *popPlan) claim() bool {
 		}
 		c.max = left
 		v := p.prepare(c, bytes)
-		if v == outcomeReady && c.head {
+		if v == outcomeReady && c.atLimit {
 			var ready bool
-			if ready = svc.deadLetterHead(rec, p.heads, c.p, c.g, c.pos.Cursor, c.headAt); ready {
-				p.acted = true
+			if ready = svc.deadLetterHead(rec, p.heads, c.partition, c.group, c.pos.Cursor, c.headAt); ready {
+				p.cursorMoved = true
 				c.release()
 				continue
 			}
@@ -242,7 +242,7 @@ func (p *popPlan) claim() bool {
 		c.release()
 	}
 	if len(p.result.Messages) > 0 {
-		p.drop()
+		p.returnCandidates()
 		return true
 	}
 	return false
@@ -251,47 +251,47 @@ func (p *popPlan) claim() bool {
 // add plans the claim of a candidate.
 func (p *popPlan) add(rec *state.Record, c *candidate, lease queend.ID) {
 	if c.skipTrimmed {
-		p.acted = true
+		p.cursorMoved = true
 		cur := c.copyCursor()
-		cur.Committed = c.p.End - 1
-		rec.Add(&state.CursorSet{Partition: c.p.ID, Cursor: cur})
+		cur.Committed = c.partition.End - 1
+		rec.Add(&state.CursorSet{Partition: c.partition.ID, Cursor: cur})
 		return
 	}
 	cur := p.claimedCursor(rec.Timestamp, c, lease)
-	rec.Add(&state.CursorSet{Partition: c.p.ID, Cursor: cur})
+	rec.Add(&state.CursorSet{Partition: c.partition.ID, Cursor: cur})
 	rec.Totals.PopMessages += uint64(len(c.msgs))
 	var traffic traffic.Traffic
 	countDelivered(&traffic, rec.Timestamp, c.msgs, p.req.AutoAck)
-	if !slices.ContainsFunc(p.result.giveBack, func(x claimed) bool { return x.p.Queue == c.p.Queue }) {
+	if !slices.ContainsFunc(p.result.giveBack, func(x claimed) bool { return x.partition.Queue == c.partition.Queue }) {
 		traffic.PopRequests = 1
 	}
-	p.svc.traffic.Record(c.p.Queue, rec.Timestamp, &traffic)
+	p.svc.traffic.Record(c.partition.Queue, rec.Timestamp, &traffic)
 	attempt := 1
 	if !p.req.AutoAck {
 		attempt = int(cur.Inflight.Attempts)
 	}
-	from := &DeliveredFrom{Queue: c.p.Queue.Name, Partition: c.p.Name, PartitionUUID: c.p.UUID, Attempt: attempt}
+	from := &DeliveredFrom{Queue: c.partition.Queue.Name, Partition: c.partition.Name, PartitionUUID: c.partition.UUID, Attempt: attempt}
 	p.result.Messages = slices.Grow(p.result.Messages, len(c.msgs))
 	for i := range c.msgs {
 		p.result.Messages = append(p.result.Messages, Delivered{&c.msgs[i], from})
 	}
-	delete(delivery.Of(c.g).Hints, c.p.ID)
-	delete(delivery.Of(c.g).Damaged, c.p.ID)
+	delete(delivery.Of(c.group).Hints, c.partition.ID)
+	delete(delivery.Of(c.group).Damaged, c.partition.ID)
 	p.result.Claimed++
-	p.result.giveBack = append(p.result.giveBack, claimed{c.p, c.g, c.pos.Cursor, len(c.msgs)})
-	if p.waiter != nil && p.waiter.WokenFor == c.p && p.waiter.WokenGroup == c.g {
+	p.result.giveBack = append(p.result.giveBack, claimed{c.partition, c.group, c.pos.Cursor, len(c.msgs)})
+	if p.waiter != nil && p.waiter.WokenFor == c.partition && p.waiter.WokenGroup == c.group {
 		p.waiter.WokenFor, p.waiter.WokenGroup = nil, nil
 	}
 }
 
 // copyCursor returns a deep copy of the candidate's stored or implied cursor.
 func (c *candidate) copyCursor() state.Cursor {
-	cur := state.Cursor{Group: c.g.ID, Committed: c.pos.Committed}
+	cur := state.Cursor{Group: c.group.ID, Committed: c.pos.Committed}
 	if c.pos.Cursor != nil {
 		cur = *c.pos.Cursor
 		if cur.Inflight != nil {
-			l := *cur.Inflight
-			cur.Inflight = &l
+			inflight := *cur.Inflight
+			cur.Inflight = &inflight
 		}
 	}
 	return cur
@@ -315,39 +315,39 @@ func (p *popPlan) claimedCursor(now int64, c *candidate, lease queend.ID) state.
 	if cur.Inflight == nil {
 		cur.Inflight = &state.Inflight{}
 	}
-	l := cur.Inflight
-	p.countAttempt(l, c, last)
-	l.Lease, l.LeaseUntil, l.Claimed = lease, now+p.leaseLength(c.p.Queue), now
-	l.BatchEnd = last
-	l.Conflated = c.g.Conflation
-	l.NotBefore = 0
+	inflight := cur.Inflight
+	p.countAttempt(inflight, c, last)
+	inflight.Lease, inflight.LeaseUntil, inflight.Claimed = lease, now+p.leaseLength(c.partition.Queue), now
+	inflight.BatchEnd = last
+	inflight.Conflated = c.group.Conflation
+	inflight.NotBefore = 0
 	return cur
 }
 
 // countAttempt raises the delivery attempt if the claim begins within the previous batch (R10).
 // Under a delivery limit it also counts the deliveries of the first message (A3).
-func (p *popPlan) countAttempt(l *state.Inflight, c *candidate, last queend.Offset) {
-	again := l.Attempts > 0 && c.from >= l.AttemptStart && c.from <= l.AttemptEnd
-	if c.p.Queue.Options.MaxDeliveries > 0 {
+func (p *popPlan) countAttempt(inflight *state.Inflight, c *candidate, last queend.Offset) {
+	again := inflight.Attempts > 0 && c.from >= inflight.AttemptStart && c.from <= inflight.AttemptEnd
+	if c.partition.Queue.Options.MaxDeliveries > 0 {
 		if again {
-			l.Isolate = max(l.Isolate, l.AttemptEnd)
+			inflight.Isolate = max(inflight.Isolate, inflight.AttemptEnd)
 		}
-		if l.Isolate < c.from {
-			l.Isolate = 0
+		if inflight.Isolate < c.from {
+			inflight.Isolate = 0
 		}
-		if l.HeadOffset == c.from {
-			l.HeadAttempts++
+		if inflight.HeadOffset == c.from {
+			inflight.HeadAttempts++
 		} else {
-			l.HeadOffset, l.HeadAttempts = c.from, 1
+			inflight.HeadOffset, inflight.HeadAttempts = c.from, 1
 		}
 	}
 	// A conflated claim delivers only the newest message, but it begins at the cursor.
-	if again || c.g.Conflation && c.pos.Redelivers(c.p) {
-		l.Attempts++
+	if again || c.group.Conflation && c.pos.Redelivers(c.partition) {
+		inflight.Attempts++
 	} else {
-		l.Attempts = 1
+		inflight.Attempts = 1
 	}
-	l.AttemptStart, l.AttemptEnd = c.from, last
+	inflight.AttemptStart, inflight.AttemptEnd = c.from, last
 }
 
 // leaseLength is how long the lease of a claim lasts (R5), in microseconds.
@@ -373,7 +373,7 @@ func (p *popPlan) conclude(rec *state.Record, lease queend.ID) {
 			p.result.LeaseID = lease
 		}
 		if p.label != nil {
-			g := p.result.giveBack[0].g
+			g := p.result.giveBack[0].group
 			p.result.Conflation = g.Conflation
 			p.result.Conflict = p.req.Conflation && !g.Conflation
 		}

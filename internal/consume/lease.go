@@ -78,14 +78,14 @@ func (svc *Service) GiveBack(_ context.Context, res *PopResult) {
 		rec := svc.Begin()
 		for i := range res.giveBack {
 			c := &res.giveBack[i]
-			if svc.State.Partitions.Get(c.p.ID) != c.p || svc.State.Groups[c.g.ID] != c.g {
+			if svc.State.Partitions.Get(c.partition.ID) != c.partition || svc.State.Groups[c.group.ID] != c.group {
 				continue
 			}
-			cur := c.p.Cursors.Find(c.g.ID)
+			cur := c.partition.Cursors.Find(c.group.ID)
 			if cur == nil || cur.Inflight == nil || cur.Inflight.Lease != res.LeaseID {
 				continue
 			}
-			rec.Add(&state.CursorSet{Partition: c.p.ID, Cursor: *unclaimed(cur, c.before)})
+			rec.Add(&state.CursorSet{Partition: c.partition.ID, Cursor: *unclaimed(cur, c.before)})
 		}
 		svc.Commit(rec)
 	})

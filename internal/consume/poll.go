@@ -8,37 +8,37 @@ import (
 // Poll is a pop on the fast path (see broker.Turn). It never blocks: each commit batch makes one
 // attempt, and between attempts it is parked or another goroutine reads for it.
 type Poll struct {
-	p      *popPlan
+	plan   *popPlan
 	onWake func()
 	disk   atomic.Uint32 // diskIdle, diskReads or diskLeft
 	err    error         // of the last read
 }
 
-func (q *Poll) read() {
-	q.err = q.p.read()
-	if q.disk.CompareAndSwap(diskReads, diskIdle) {
-		q.onWake()
+func (poll *Poll) read() {
+	poll.err = poll.plan.read()
+	if poll.disk.CompareAndSwap(diskReads, diskIdle) {
+		poll.onWake()
 		return
 	}
-	q.end()
+	poll.end()
 }
 
 // Leave ends an unfinished poll whose client has gone. An unused wake-up passes to another pop.
-func (q *Poll) Leave() {
-	if !q.disk.CompareAndSwap(diskReads, diskLeft) {
-		q.end()
+func (poll *Poll) Leave() {
+	if !poll.disk.CompareAndSwap(diskReads, diskLeft) {
+		poll.end()
 	}
 }
 
 // Empty returns the result of a poll after Leave.
-func (q *Poll) Empty() *PopResult {
-	r := &q.p.result
+func (poll *Poll) Empty() *PopResult {
+	r := &poll.plan.result
 	return &PopResult{Group: r.Group, Empty: r.Empty, Conflation: r.Conflation, Conflict: r.Conflict}
 }
 
-func (q *Poll) end() {
-	q.p.svc.Locked(q.p.finish)
-	q.p.lookup.Release()
+func (poll *Poll) end() {
+	poll.plan.svc.Locked(poll.plan.finish)
+	poll.plan.lookup.Release()
 }
 
 // The states of a poll's reading goroutine.
@@ -56,19 +56,19 @@ func (svc *Service) BeginPoll(req *PopRequest, onWake func()) (*Poll, error) {
 	}
 	p.onWake = onWake
 	svc.Locked(p.start)
-	return &Poll{p: p, onWake: onWake}, nil
+	return &Poll{plan: p, onWake: onWake}, nil
 }
 
 // PollInBatch makes one attempt to claim messages, without any waiting. If done is false,
 // the poll's OnWake will be called later.
-func (svc *Service) PollInBatch(batch *Batch, q *Poll) (res *PopResult, done bool, err error) {
-	p := q.p
-	if q.disk.Load() != diskIdle {
+func (svc *Service) PollInBatch(batch *Batch, poll *Poll) (res *PopResult, done bool, err error) {
+	p := poll.plan
+	if poll.disk.Load() != diskIdle {
 		return nil, false, nil // woken while a read is still running
 	}
-	if q.err != nil {
-		q.end()
-		return nil, true, q.err
+	if poll.err != nil {
+		poll.end()
+		return nil, true, poll.err
 	}
 	var s step
 	svc.Locked(func() {
@@ -80,8 +80,8 @@ func (svc *Service) PollInBatch(batch *Batch, q *Poll) (res *PopResult, done boo
 	case stepPark:
 		return nil, false, nil
 	case stepRead:
-		q.disk.Store(diskReads)
-		go q.read()
+		poll.disk.Store(diskReads)
+		go poll.read()
 		return nil, false, nil
 	}
 	p.lookup.Release()

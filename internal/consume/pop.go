@@ -35,26 +35,26 @@ type popPlan struct {
 	unwatch func()
 	onWake  func() // set only for a Poll
 
-	waiter    *delivery.Waiter
-	due       int64 // the deadline, in microseconds
-	startedAt int64 // for minPopWaitTime
-	slept     bool  // was parked on an empty queue, so skips the fill wait (R52)
-	filled    bool  // has begun to wait for a full batch
-	fillEnd   int64 // when that wait ends
-	group     *state.Group
-	pinned    *state.Partition
-	label     *state.Label
-	limits    popLimits
-	picked    []*candidate
-	spare     *candidate   // an unused candidate, for reuse
-	unswept   *state.Group // its sweep must advance before the pop may be empty
-	reading   bool         // candidates wait for the disk
-	rounds    int          // see maxRounds
-	failed    error        // a rejection, or the result of damageError
-	acted     bool         // a cursor moved without a delivery: try again
-	examined  int          // see MaxExamined
-	lsn       queend.LSN
-	result    PopResult
+	waiter      *delivery.Waiter
+	deadline    int64 // the deadline, in microseconds
+	startedAt   int64 // for minPopWaitTime
+	slept       bool  // was parked on an empty queue, so skips the fill wait (R52)
+	filling     bool  // has begun to wait for a full batch
+	fillEnd     int64 // when that wait ends
+	group       *state.Group
+	pinned      *state.Partition
+	label       *state.Label
+	limits      popLimits
+	picked      []*candidate
+	spare       *candidate   // an unused candidate, for reuse
+	unswept     *state.Group // its sweep must advance before the pop may be empty
+	reading     bool         // candidates wait for the disk
+	rounds      int          // see maxRounds
+	failed      error        // a rejection, or the result of damageError
+	cursorMoved bool         // a cursor moved without a delivery: try again
+	examined    int          // see MaxExamined
+	lsn         queend.LSN
+	result      PopResult
 }
 
 type popLimits struct {
@@ -169,7 +169,7 @@ func (p *popPlan) start() {
 	now := p.svc.Now()
 	p.startedAt = now
 	p.result.Group = p.req.Group
-	p.due = now
+	p.deadline = now
 	if !p.req.Wait {
 		return
 	}
@@ -181,19 +181,19 @@ func (p *popPlan) start() {
 	if timeout > 2*p.svc.Config.ReplyMarginMS {
 		timeout -= p.svc.Config.ReplyMarginMS
 	}
-	p.due = now + timeout*state.Millisecond
+	p.deadline = now + timeout*state.Millisecond
 	if p.onWake != nil {
-		p.waiter = p.svc.delivery.AddWaiter(p.due)
+		p.waiter = p.svc.delivery.AddWaiter(p.deadline)
 		p.waiter.OnWake = p.onWake
 		return
 	}
-	p.waiter = p.svc.delivery.NewWaiter(p.due)
+	p.waiter = p.svc.delivery.NewWaiter(p.deadline)
 }
 
 // finish returns the candidates and removes the waiter, which passes on an unused wake-up.
 func (p *popPlan) finish() {
-	p.drop()
-	if p.filled {
+	p.returnCandidates()
+	if p.filling {
 		p.svc.traffic.Meters.FillMicros.Add(uint64(min(p.svc.Now(), p.fillEnd) - p.startedAt))
 	}
 	if p.waiter != nil {
@@ -214,7 +214,7 @@ func (p *popPlan) attempt() step {
 		return stepDone
 	}
 	p.lsn = svc.Log.Last()
-	if p.gone() {
+	if p.clientGone() {
 		p.result.Empty = EmptyNothing
 		return stepDone
 	}
@@ -233,7 +233,7 @@ func (p *popPlan) attempt() step {
 	if p.unswept = p.unsweptGroup(); p.unswept != nil || p.examined >= MaxExamined {
 		return stepRead
 	}
-	if p.req.Wait && !p.waiter.Expired && !svc.delivery.Closing && svc.Now() < p.due {
+	if p.req.Wait && !p.waiter.Expired && !svc.delivery.Closing && svc.Now() < p.deadline {
 		p.slept = true
 		return p.park()
 	}
@@ -256,8 +256,8 @@ const PausedHold = state.Second
 // end of maintenance wakes it.
 func (p *popPlan) paused() step {
 	svc := p.svc
-	if end := min(p.startedAt+PausedHold, p.due); p.req.Wait && !p.waiter.Expired && !svc.delivery.Closing && svc.Now() < end {
-		p.drop()
+	if end := min(p.startedAt+PausedHold, p.deadline); p.req.Wait && !p.waiter.Expired && !svc.delivery.Closing && svc.Now() < end {
+		p.returnCandidates()
 		p.reading, p.slept = false, true
 		if p.waiter.Parked != nil {
 			p.waiter.Parked.Remove(p.waiter)
@@ -292,16 +292,16 @@ func (p *popPlan) take() outcome {
 			p.reading = true
 			return outcomeLoad
 		}
-		p.drop()
-		if fresh && !p.acted {
+		p.returnCandidates()
+		if fresh && !p.cursorMoved {
 			return outcomeNone
 		}
-		p.acted = false
+		p.cursorMoved = false
 	}
 }
 
 // clientGone reports whether the client has stopped waiting (R11).
-func (p *popPlan) gone() bool {
+func (p *popPlan) clientGone() bool {
 	select {
 	case <-p.hangup:
 		return true
@@ -320,7 +320,7 @@ func (p *popPlan) resolve() (err error) {
 		if p.label == nil || svc.State.Labels[p.label.LabelKey] != p.label {
 			p.label, err = svc.registerLabel(p.req)
 		} else if delivery.OfLabel(p.label).Stale {
-			svc.revive(p.label)
+			svc.reregisterLabel(p.label)
 		}
 		return err
 	}
@@ -357,23 +357,23 @@ func (p *popPlan) park() step {
 
 // resolveLimits chooses the batch size and the number of partitions (S4, R71, R78).
 func (p *popPlan) resolveLimits() popLimits {
-	l := popLimits{batch: defaultPopBatch, partitions: 1}
+	limits := popLimits{batch: defaultPopBatch, partitions: 1}
 	if p.req.Batch != 0 {
-		l.batch = min(max(p.req.Batch, 1), MaxPopBatch)
+		limits.batch = min(max(p.req.Batch, 1), MaxPopBatch)
 	}
 	if p.req.Partitions != 0 {
-		l.partitions = min(max(p.req.Partitions, 1), MaxPopPartitions)
+		limits.partitions = min(max(p.req.Partitions, 1), MaxPopPartitions)
 	} else if p.group != nil && p.group.Conflation {
-		l.partitions = min(l.batch, MaxPopPartitions)
+		limits.partitions = min(limits.batch, MaxPopPartitions)
 	}
 	if p.req.Pinned {
-		l.partitions = 1
-		return l
+		limits.partitions = 1
+		return limits
 	}
 	if p.req.Autopilot && p.group != nil && !p.group.Conflation && p.svc.Config.Autopilot == "on" {
-		p.autopilot(&l)
+		p.autopilot(&limits)
 	}
-	return l
+	return limits
 }
 
 // unsweptGroup returns a group of the pop whose ready queue may still be incomplete, or

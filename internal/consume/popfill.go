@@ -14,15 +14,15 @@ func (p *popPlan) fillWaits() bool {
 	}
 	m := p.group.Queue.Options.MinPopWaitTime * state.Millisecond
 	now := p.svc.Now()
-	if m <= 0 || now >= p.startedAt+m || now >= p.due {
+	if m <= 0 || now >= p.startedAt+m || now >= p.deadline {
 		return false
 	}
 	estimate := p.estimate()
 	if estimate == 0 || estimate >= int64(p.limits.batch) {
 		return false
 	}
-	if !p.filled {
-		p.filled, p.fillEnd = true, min(p.startedAt+m, p.due)
+	if !p.filling {
+		p.filling, p.fillEnd = true, min(p.startedAt+m, p.deadline)
 		p.svc.traffic.Meters.FillWaits.Add(1)
 		p.svc.delivery.WakeAt(p.waiter, p.fillEnd)
 	}

@@ -44,11 +44,11 @@ func (svc *Service) register(r *PopRequest) (*state.Group, error) {
 // the label covers (R46).
 func (svc *Service) registerLabel(r *PopRequest) (*state.Label, error) {
 	key := state.LabelKey{Tenant: r.Tenant, Namespace: r.Namespace, Task: r.Task, Group: r.Group}
-	if l := svc.State.Labels[key]; l != nil {
-		if delivery.OfLabel(l).Stale {
-			svc.revive(l)
+	if label := svc.State.Labels[key]; label != nil {
+		if delivery.OfLabel(label).Stale {
+			svc.reregisterLabel(label)
 		}
-		return l, nil
+		return label, nil
 	}
 	rec := svc.Begin()
 	sub, err := svc.subscribe(r, rec.Timestamp)
@@ -63,21 +63,21 @@ func (svc *Service) registerLabel(r *PopRequest) (*state.Label, error) {
 }
 
 // reregisterLabel restores a label's group on the queues where it was deleted.
-func (svc *Service) revive(l *state.Label) {
-	delivery.OfLabel(l).Stale = false
+func (svc *Service) reregisterLabel(label *state.Label) {
+	delivery.OfLabel(label).Stale = false
 	rec := svc.Begin()
-	svc.registerOnQueues(rec, l)
+	svc.registerOnQueues(rec, label)
 	svc.Commit(rec)
 }
 
 // registerOnQueues adds the events that register a label's group on every queue it covers.
-func (svc *Service) registerOnQueues(rec *state.Record, l *state.Label) {
+func (svc *Service) registerOnQueues(rec *state.Record, label *state.Label) {
 	for _, q := range svc.State.Queues {
-		if !l.Covers(q) {
+		if !label.Covers(q) {
 			continue
 		}
-		if g := q.Groups[l.Group]; g == nil {
-			rec.Add(svc.NewLabelGroup(rec, q.ID, l))
+		if g := q.Groups[label.Group]; g == nil {
+			rec.Add(svc.NewLabelGroup(rec, q.ID, label))
 		} else if !g.Popped {
 			rec.Add(g.Activation())
 		}

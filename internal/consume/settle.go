@@ -37,12 +37,12 @@ type settleItem struct {
 // settling computes the effect of ack items on one cursor. It reads only its own fields, and never
 // modifies the cursor that it was given.
 type settling struct {
-	cursor   *state.Cursor
-	opts     *state.Options
-	now      int64        // microseconds
-	own      bool         // the call names the live lease
-	items    []settleItem // in request order
-	fallback string       // first error text of the whole call (R30)
+	cursor    *state.Cursor
+	opts      *state.Options
+	now       int64        // microseconds
+	ownsLease bool         // the call names the live lease
+	items     []settleItem // in request order
+	fallback  string       // first error text of the whole call (R30)
 	// gone holds offsets that retention has removed (R31). The caller checks those in
 	// settlement.filed, and settles again if one is missing.
 	gone    map[queend.Offset]bool
@@ -66,20 +66,20 @@ type verdict struct {
 
 // advance says how far the cursor moves, and what stopped it (R23, R26).
 type advance struct {
-	cursor   queend.Offset
-	highest  queend.Offset // highest completed offset, NoOffset when none
-	terminal []*verdict    // filed or dropped, by offset
-	back     *verdict      // the first message to redeliver, or nil
-	rejected *verdict      // could not be filed (R31), or nil
+	cursor    queend.Offset
+	highest   queend.Offset // highest completed offset, NoOffset when none
+	terminal  []*verdict    // filed or dropped, by offset
+	redeliver *verdict      // the first message to redeliver, or nil
+	rejected  *verdict      // could not be filed (R31), or nil
 }
 
 // settle moves the cursor, and decides retries and dead letters (R22-R31, R72).
 func (s *settling) settle() settlement {
 	verdicts := s.verdicts()
-	w := s.advance(verdicts)
-	next, released, whole := s.next(&w, verdicts)
-	out := settlement{cursor: next, results: s.results(&w, released)}
-	for _, v := range w.terminal {
+	adv := s.advance(verdicts)
+	next, released, whole := s.next(&adv, verdicts)
+	out := settlement{cursor: next, results: s.results(&adv, released)}
+	for _, v := range adv.terminal {
 		if s.files(v) {
 			out.filed = append(out.filed, deadletter.Failure{At: v.at, Text: s.errorText(v), Retries: s.retry(), Attempts: s.attempts()})
 		}
@@ -134,10 +134,10 @@ func (v *verdict) join(other *verdict) {
 // that are filed or dropped, as long as every offset on the way is named or lies below a completed
 // one.
 func (s *settling) advance(verdicts []verdict) advance {
-	w := advance{cursor: s.cursor.Committed, highest: queend.NoOffset}
+	adv := advance{cursor: s.cursor.Committed, highest: queend.NoOffset}
 	for i := range verdicts {
 		if verdicts[i].signal == Completed {
-			w.highest = verdicts[i].at
+			adv.highest = verdicts[i].at
 		}
 	}
 	for i := range verdicts {
@@ -145,23 +145,23 @@ func (s *settling) advance(verdicts []verdict) advance {
 		if v.signal == Completed {
 			continue
 		}
-		reach := max(w.cursor, min(w.highest, v.at-1))
+		reach := max(adv.cursor, min(adv.highest, v.at-1))
 		switch {
-		case len(w.terminal) > 0 && reach < v.at-1:
-			w.cursor = reach
-			return w
+		case len(adv.terminal) > 0 && reach < v.at-1:
+			adv.cursor = reach
+			return adv
 		case !s.isTerminal(v):
-			w.cursor, w.back = reach, v
-			return w
+			adv.cursor, adv.redeliver = reach, v
+			return adv
 		case s.files(v) && s.gone[v.at]:
-			w.cursor, w.rejected = reach, v
-			return w
+			adv.cursor, adv.rejected = reach, v
+			return adv
 		}
-		w.cursor = v.at
-		w.terminal = append(w.terminal, v)
+		adv.cursor = v.at
+		adv.terminal = append(adv.terminal, v)
 	}
-	w.cursor = max(w.cursor, w.highest)
-	return w
+	adv.cursor = max(adv.cursor, adv.highest)
+	return adv
 }
 
 // isTerminal reports whether the message is filed or dropped instead of retried (R26). It uses the
@@ -196,38 +196,38 @@ func (s *settling) errorText(v *verdict) string {
 
 // next returns the new cursor. released means that its lease ended, and whole that every message
 // of the leased or last delivered batch was completed.
-func (s *settling) next(w *advance, verdicts []verdict) (cur *state.Cursor, released, whole bool) {
+func (s *settling) next(adv *advance, verdicts []verdict) (cur *state.Cursor, released, whole bool) {
 	if len(verdicts) == 0 {
 		return s.cursor, false, false
 	}
 	cur = s.cursor.Clone()
-	l := cur.Inflight
-	end := l.SpanEnd()
-	held := !l.Lease.IsZero()
-	cur.Committed = w.cursor
+	inflight := cur.Inflight
+	end := inflight.SpanEnd()
+	held := !inflight.Lease.IsZero()
+	cur.Committed = adv.cursor
 	switch {
-	case w.rejected != nil && w.cursor == s.cursor.Committed:
+	case adv.rejected != nil && adv.cursor == s.cursor.Committed:
 		return s.cursor, false, false
-	case w.rejected != nil:
+	case adv.rejected != nil:
 		// The lease is left to expire (R31).
-		if len(w.terminal) > 0 {
-			l.Retry = 0
-			l.ResetAttempts()
+		if len(adv.terminal) > 0 {
+			inflight.Retry = 0
+			inflight.ResetAttempts()
 		}
-	case len(w.terminal) > 0 || w.back != nil:
-		s.interrupt(l, w, verdicts)
-		if w.cursor < end && s.opts.MaxDeliveries > 0 && !s.cursor.Inflight.IsConflated() {
-			l.Isolate = max(l.Isolate, end)
+	case len(adv.terminal) > 0 || adv.redeliver != nil:
+		s.interrupt(inflight, adv, verdicts)
+		if adv.cursor < end && s.opts.MaxDeliveries > 0 && !s.cursor.Inflight.IsConflated() {
+			inflight.Isolate = max(inflight.Isolate, end)
 		}
 		released = held
-	case w.cursor >= end:
-		if s.own {
-			cur.Settled, cur.SettledFrom, cur.SettledTo = l.Lease, s.batchStart(), end
+	case adv.cursor >= end:
+		if s.ownsLease {
+			cur.Settled, cur.SettledFrom, cur.SettledTo = inflight.Lease, s.batchStart(), end
 		}
-		*l = state.Inflight{Isolate: l.Isolate, HeadOffset: l.HeadOffset, HeadAttempts: l.HeadAttempts}
+		*inflight = state.Inflight{Isolate: inflight.Isolate, HeadOffset: inflight.HeadOffset, HeadAttempts: inflight.HeadAttempts}
 		released, whole = held, true
-	case !s.own:
-		l.NotBefore = 0 // completing without a lease ends a retry delay (A2)
+	case !s.ownsLease:
+		inflight.NotBefore = 0 // completing without a lease ends a retry delay (A2)
 	}
 	cur.Normalize()
 	return cur, released, whole
@@ -235,32 +235,32 @@ func (s *settling) next(w *advance, verdicts []verdict) (cur *state.Cursor, rele
 
 // interrupt ends the lease after a signal other than Completed, and updates the failure count and
 // retry delay (R25, R26, A2).
-func (s *settling) interrupt(l *state.Inflight, w *advance, verdicts []verdict) {
-	l.Release()
-	l.NotBefore = 0
-	if len(w.terminal) > 0 {
-		l.Retry = 0
-		l.ResetAttempts()
-	} else if w.back.signal == Failed {
-		l.Retry++
+func (s *settling) interrupt(inflight *state.Inflight, adv *advance, verdicts []verdict) {
+	inflight.Release()
+	inflight.NotBefore = 0
+	if len(adv.terminal) > 0 {
+		inflight.Retry = 0
+		inflight.ResetAttempts()
+	} else if adv.redeliver.signal == Failed {
+		inflight.Retry++
 	}
-	if w.back == nil {
+	if adv.redeliver == nil {
 		return
 	}
-	if delay := s.delay(w, verdicts, l.Retry); delay > 0 {
-		l.NotBefore = s.now + delay*state.Millisecond
+	if delay := s.delay(adv, verdicts, inflight.Retry); delay > 0 {
+		inflight.NotBefore = s.now + delay*state.Millisecond
 	}
 }
 
 // delay returns the retry delay in milliseconds: the longest that a redelivered item asks for. If
 // the first such item failed and asks for none, the queue's backoff counts too.
-func (s *settling) delay(w *advance, verdicts []verdict, charges int64) int64 {
+func (s *settling) delay(adv *advance, verdicts []verdict, charges int64) int64 {
 	delay := int64(0)
-	if w.back.signal == Failed && w.back.delay < 0 {
+	if adv.redeliver.signal == Failed && adv.redeliver.delay < 0 {
 		delay = redeliveryDelay(s.opts, charges)
 	}
 	for i := range verdicts {
-		if verdicts[i].at > w.cursor {
+		if verdicts[i].at > adv.cursor {
 			delay = max(delay, verdicts[i].delay)
 		}
 	}
@@ -279,17 +279,17 @@ func redeliveryDelay(o *state.Options, charges int64) int64 {
 // batchStart is the offset before the leased batch. Earlier acks may have moved the cursor into
 // the batch.
 func (s *settling) batchStart() queend.Offset {
-	l := s.cursor.Inflight
-	if l.Conflated || l.Attempts == 0 {
+	inflight := s.cursor.Inflight
+	if inflight.Conflated || inflight.Attempts == 0 {
 		return s.cursor.Committed
 	}
-	return min(s.cursor.Committed, l.AttemptStart-1)
+	return min(s.cursor.Committed, inflight.AttemptStart-1)
 }
 
 // results returns the result of each item (R27, R28, S20).
-func (s *settling) results(w *advance, released bool) []AckResult {
+func (s *settling) results(adv *advance, released bool) []AckResult {
 	var gone map[queend.Offset]bool // filed: true, dropped: false
-	for _, v := range w.terminal {
+	for _, v := range adv.terminal {
 		if gone == nil {
 			gone = map[queend.Offset]bool{}
 		}
@@ -306,7 +306,7 @@ func (s *settling) results(w *advance, released bool) []AckResult {
 			r.Success, r.Noop = true, true
 		case it.at <= s.cursor.Committed:
 			r.Error = errPassed
-		case w.rejected != nil && w.rejected.at == it.at:
+		case adv.rejected != nil && adv.rejected.at == it.at:
 			r.Error = errRejected
 		default:
 			filed, terminal := gone[it.at]

@@ -154,7 +154,7 @@ func TestSettlingFollowsTheWorkedTable(t *testing.T) {
 			opts.DeadLetterQueue, opts.DLQAfterMaxRetries = !c.dlqOff, !c.dlqOff
 			before := leasedTenToNineteen(c.charged)
 			untouched := *before.Inflight
-			s := settling{cursor: before, opts: &opts, now: state.Second, own: true, items: ackItems(t, c.call), gone: map[queend.Offset]bool{}}
+			s := settling{cursor: before, opts: &opts, now: state.Second, ownsLease: true, items: ackItems(t, c.call), gone: map[queend.Offset]bool{}}
 			for _, off := range c.gone {
 				s.gone[off] = true
 			}
@@ -207,13 +207,13 @@ func checkSettlement(t *testing.T, out settlement, committed queend.Offset, kept
 }
 
 // settleOne settles a call on a cursor with default options.
-func settleOne(t *testing.T, cur *state.Cursor, own bool, call string, change ...func(*state.Options)) settlement {
+func settleOne(t *testing.T, cur *state.Cursor, ownsLease bool, call string, change ...func(*state.Options)) settlement {
 	t.Helper()
 	opts := state.DefaultOptions()
 	for _, f := range change {
 		f(&opts)
 	}
-	s := settling{cursor: cur, opts: &opts, now: 50 * state.Second, own: own, items: ackItems(t, call)}
+	s := settling{cursor: cur, opts: &opts, now: 50 * state.Second, ownsLease: ownsLease, items: ackItems(t, call)}
 	return s.settle()
 }
 
@@ -244,8 +244,8 @@ func TestR34_NothingIsRememberedAfterASignalOrALeaselessAck(t *testing.T) {
 
 func TestR10_ANackKeepsTheSpanAndASettledBatchForgetsIt(t *testing.T) {
 	cur := settleOne(t, leasedTenToNineteen(0), true, "10=completed 12=failed").cursor
-	if l := cur.Inflight; l.Attempts != 2 || l.AttemptStart != 10 || l.AttemptEnd != 19 || l.BatchEnd != 0 || l.LeaseUntil != 0 {
-		t.Errorf("after a nack: %+v", *l)
+	if inflight := cur.Inflight; inflight.Attempts != 2 || inflight.AttemptStart != 10 || inflight.AttemptEnd != 19 || inflight.BatchEnd != 0 || inflight.LeaseUntil != 0 {
+		t.Errorf("after a nack: %+v", *inflight)
 	}
 	if cur := settleOne(t, leasedTenToNineteen(0), true, "10=dlq").cursor; cur.Inflight != nil {
 		t.Errorf("after a dead letter: %+v", *cur.Inflight)
@@ -363,20 +363,20 @@ func TestA3_WhatIsLeftOfASpanGoesOutOneByOne(t *testing.T) {
 	limited := func(o *state.Options) { o.MaxDeliveries = 3 }
 	cur := leasedTenToNineteen(0)
 	cur.Inflight.HeadOffset, cur.Inflight.HeadAttempts = 10, 2
-	if l := settleOne(t, cur, true, "10=failed", limited).cursor.Inflight; l.Isolate != 19 || l.HeadOffset != 10 || l.HeadAttempts != 2 {
-		t.Errorf("after a nack of the head: %+v", *l)
+	if inflight := settleOne(t, cur, true, "10=failed", limited).cursor.Inflight; inflight.Isolate != 19 || inflight.HeadOffset != 10 || inflight.HeadAttempts != 2 {
+		t.Errorf("after a nack of the head: %+v", *inflight)
 	}
-	if l := settleOne(t, cur, true, "11=completed 12=failed", limited).cursor.Inflight; l.Isolate != 19 || l.HeadAttempts != 0 {
-		t.Errorf("after the head has passed: %+v", *l)
+	if inflight := settleOne(t, cur, true, "11=completed 12=failed", limited).cursor.Inflight; inflight.Isolate != 19 || inflight.HeadAttempts != 0 {
+		t.Errorf("after the head has passed: %+v", *inflight)
 	}
-	if l := settleOne(t, cur, true, "15=dlq", limited).cursor.Inflight; l == nil || l.Isolate != 19 {
-		t.Errorf("after a dead letter: %+v", l)
+	if inflight := settleOne(t, cur, true, "15=dlq", limited).cursor.Inflight; inflight == nil || inflight.Isolate != 19 {
+		t.Errorf("after a dead letter: %+v", inflight)
 	}
-	if l := settleOne(t, cur, true, "19=completed", limited).cursor.Inflight; l != nil {
-		t.Errorf("after the whole span: %+v", *l)
+	if inflight := settleOne(t, cur, true, "19=completed", limited).cursor.Inflight; inflight != nil {
+		t.Errorf("after the whole span: %+v", *inflight)
 	}
-	if l := settleOne(t, cur, true, "10=failed").cursor.Inflight; l.Isolate != 0 {
-		t.Errorf("without a limit: %+v", *l)
+	if inflight := settleOne(t, cur, true, "10=failed").cursor.Inflight; inflight.Isolate != 0 {
+		t.Errorf("without a limit: %+v", *inflight)
 	}
 }
 
@@ -419,7 +419,7 @@ func TestSettlingAgreesWithTheRulesToldOffsetByOffset(t *testing.T) {
 	for range 20000 {
 		opts := state.DefaultOptions()
 		opts.RetryLimit = rng.Int64N(3)
-		s := settling{cursor: leasedTenToNineteen(rng.Int64N(4)), opts: &opts, own: true, gone: map[queend.Offset]bool{}}
+		s := settling{cursor: leasedTenToNineteen(rng.Int64N(4)), opts: &opts, ownsLease: true, gone: map[queend.Offset]bool{}}
 		for range rng.IntN(8) {
 			it := settleItem{at: queend.Offset(8 + rng.IntN(12)), signal: Completed, delayMS: -1}
 			if rng.IntN(2) == 0 {

@@ -156,10 +156,10 @@ func (x *transaction) checkShape() (reason, text string) {
 
 // txnCall is a transaction's acks on one cursor.
 type txnCall struct {
-	target  *ackTarget
-	own     bool
-	entries []ackEntry
-	at      []int // indexes of the operations
+	target    *ackTarget
+	ownsLease bool
+	entries   []ackEntry
+	at        []int // indexes of the operations
 }
 
 // planAcks plans every ack. The first rejected one rolls everything back (R112).
@@ -169,7 +169,7 @@ func (x *transaction) planAcks() (reason, text string) {
 	}
 	results := make([]AckResult, len(x.ops))
 	for _, c := range x.group(results) {
-		for i, r := range x.settle(c.target, c.own, c.entries) {
+		for i, r := range x.settle(c.target, c.ownsLease, c.entries) {
 			results[c.at[i]] = r
 		}
 	}
@@ -209,22 +209,22 @@ func (x *transaction) group(results []AckResult) []*txnCall {
 			results[i].Error = problem
 			continue
 		}
-		lane, known := x.target(p, group)
+		target, known := x.target(p, group)
 		if !known {
 			results[i].Error = errNoConsumer
 			continue
 		}
 		e := ackEntry{item: it, refused: itemRefusal(it)}
-		if results[i].Error, e.own = x.fence(lane, it.Lease); results[i].Error != "" {
+		if results[i].Error, e.ownsLease = x.fence(target, it.Lease); results[i].Error != "" {
 			continue
 		}
-		c := found[lane]
+		c := found[target]
 		if c == nil {
-			c = &txnCall{target: lane}
-			found[lane] = c
+			c = &txnCall{target: target}
+			found[target] = c
 			calls = append(calls, c)
 		}
-		c.own = c.own || e.own
+		c.ownsLease = c.ownsLease || e.ownsLease
 		c.entries, c.at = append(c.entries, e), append(c.at, i)
 	}
 	return calls
@@ -232,20 +232,20 @@ func (x *transaction) group(results []AckResult) []*txnCall {
 
 // fence checks that an ack's lease is live or, if it names none, that the live lease is among the
 // required ones (R113).
-func (x *transaction) fence(l *ackTarget, lease string) (refusal string, own bool) {
-	live := l.cursor.Leased(x.rec.Timestamp)
+func (x *transaction) fence(target *ackTarget, lease string) (refusal string, ownsLease bool) {
+	live := target.cursor.Leased(x.rec.Timestamp)
 	switch {
 	case lease != "":
-		if id, err := queend.ParseID(lease); err == nil && live && l.cursor.Inflight.Lease == id {
+		if id, err := queend.ParseID(lease); err == nil && live && target.cursor.Inflight.Lease == id {
 			return "", true
 		}
 		return errBadLease, false
 	case len(x.required) > 0:
-		if live && x.required[l.cursor.Inflight.Lease] {
+		if live && x.required[target.cursor.Inflight.Lease] {
 			return "", true
 		}
 		return errBadLease, false
-	case l.Partition.Queue.Options.RequireLease:
+	case target.Partition.Queue.Options.RequireLease:
 		return errLeaseRequired, false
 	}
 	return "", false
@@ -310,8 +310,8 @@ type TxnOutcome struct {
 // noteTraffic counts a committed transaction on every queue that it touched.
 func (x *transaction) noteTraffic(p *produce.PushPlan) {
 	queues := map[*state.Queue]bool{}
-	for _, l := range x.order {
-		queues[l.Partition.Queue] = true
+	for _, target := range x.order {
+		queues[target.Partition.Queue] = true
 	}
 	for q := range p.TargetQueues() {
 		queues[q] = true

@@ -22,29 +22,29 @@ type Body struct {
 	Payload  []byte
 }
 
-func (l *Body) encode() []byte {
-	e := codec.Encoder{Buf: make([]byte, 0, 64+len(l.Text)+len(l.Payload))}
+func (b *Body) encode() []byte {
+	e := codec.Encoder{Buf: make([]byte, 0, 64+len(b.Text)+len(b.Payload))}
 	e.Byte(bodyVersion)
-	e.ID(l.id)
-	e.Int(l.Retries)
-	e.Int(l.Attempts)
-	e.Int(l.Enqueued)
-	e.Text(l.Text)
-	return append(e.Buf, l.Payload...)
+	e.ID(b.id)
+	e.Int(b.Retries)
+	e.Int(b.Attempts)
+	e.Int(b.Enqueued)
+	e.Text(b.Text)
+	return append(e.Buf, b.Payload...)
 }
 
 // Decode reads a body; its payload aliases raw.
-func (l *Body) Decode(raw []byte) error {
+func (b *Body) Decode(raw []byte) error {
 	d := codec.Decoder{Buf: raw}
 	if v := d.Byte(); d.Err == nil && v != bodyVersion {
 		d.Fail("unknown version of a dead letter")
 	}
-	l.id = d.ID()
-	l.Retries = d.Int()
-	l.Attempts = d.Int()
-	l.Enqueued = d.Int()
-	l.Text = d.Text()
-	l.Payload = d.Buf
+	b.id = d.ID()
+	b.Retries = d.Int()
+	b.Attempts = d.Int()
+	b.Enqueued = d.Int()
+	b.Text = d.Text()
+	b.Payload = d.Buf
 	return d.Err
 }
 

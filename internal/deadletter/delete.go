@@ -14,7 +14,7 @@ func (svc *Service) DeleteDeadLetter(ctx context.Context, tenant, id queend.ID) 
 	found := false
 	svc.Locked(func() {
 		rec := svc.Begin()
-		if l := svc.State.DeadLetters[id]; l != nil && l.Queue.Tenant == tenant {
+		if dl := svc.State.DeadLetters[id]; dl != nil && dl.Queue.Tenant == tenant {
 			found = true
 			rec.Add(&state.DeadLetterGone{ID: id})
 		}
@@ -35,8 +35,8 @@ func (svc *Service) DeleteAddress(ctx context.Context, tenant, partitionUUID que
 			}
 		}
 		rec := svc.Begin()
-		for _, l := range all {
-			rec.Add(&state.DeadLetterGone{ID: l.ID})
+		for _, dl := range all {
+			rec.Add(&state.DeadLetterGone{ID: dl.ID})
 		}
 		n, lsn = len(all), svc.Commit(rec)
 		return true
@@ -62,10 +62,10 @@ func (svc *Service) DeleteSelection(selection Selection) (n int) {
 	for some := range selection.Batches() {
 		svc.Locked(func() {
 			rec := svc.Begin()
-			for _, l := range some {
-				if svc.State.DeadLetters[l.ID] == l {
+			for _, dl := range some {
+				if svc.State.DeadLetters[dl.ID] == dl {
 					n++
-					rec.Add(&state.DeadLetterGone{ID: l.ID})
+					rec.Add(&state.DeadLetterGone{ID: dl.ID})
 				}
 			}
 			svc.Commit(rec)

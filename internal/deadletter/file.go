@@ -16,24 +16,24 @@ type Entry struct {
 // nextDeadLetterSlot returns where a queue's next dead letter is stored. It creates the internal
 // partition on first use.
 func (svc *Service) nextDeadLetterSlot(rec *state.Record, q *state.Queue) *state.DeadLetterSlot {
-	if box := rec.DeadLetterSlots[q.ID]; box != nil {
-		return box
+	if slot := rec.DeadLetterSlots[q.ID]; slot != nil {
+		return slot
 	}
-	box := &state.DeadLetterSlot{}
+	slot := &state.DeadLetterSlot{}
 	if q.DeadLetterPartition != nil {
-		box.Partition, box.Next = q.DeadLetterPartition.ID, q.DeadLetterPartition.End
+		slot.Partition, slot.Next = q.DeadLetterPartition.ID, q.DeadLetterPartition.End
 	} else {
-		box.Partition = svc.State.ReservePartition(rec)
+		slot.Partition = svc.State.ReservePartition(rec)
 		rec.Add(&state.PartitionNew{
-			ID: box.Partition, Queue: q.ID, UUID: svc.MintID(rec.Timestamp), Name: state.DeadLetterPartitionName,
+			ID: slot.Partition, Queue: q.ID, UUID: svc.MintID(rec.Timestamp), Name: state.DeadLetterPartitionName,
 			Created: rec.Timestamp, Internal: true,
 		})
 	}
 	if rec.DeadLetterSlots == nil {
 		rec.DeadLetterSlots = map[queend.QueueID]*state.DeadLetterSlot{}
 	}
-	rec.DeadLetterSlots[q.ID] = box
-	return box
+	rec.DeadLetterSlots[q.ID] = slot
+	return slot
 }
 
 // File adds the events that make a message a dead letter of g (R30). The caller moves the cursor
@@ -49,15 +49,15 @@ func (svc *Service) File(rec *state.Record, g *state.Group, p *state.Partition, 
 
 // Add adds the events of a dead letter of p. It replaces m's payload with the encoded body.
 func (svc *Service) Add(rec *state.Record, p *state.Partition, group string, original queend.Offset, m *segment.Message, body *Body) {
-	box := svc.nextDeadLetterSlot(rec, p.Queue)
+	slot := svc.nextDeadLetterSlot(rec, p.Queue)
 	if m.Encrypted || p.Queue.Options.EncryptionEnabled {
 		body.Text = svc.Keys.EncryptText(body.Text)
 	}
 	m.Payload = body.encode()
-	state.AppendPushed(&rec.Encoder, box.Partition, box.Next, 1)
+	state.AppendPushed(&rec.Encoder, slot.Partition, slot.Next, 1)
 	codec.AppendMessage(&rec.Encoder, m)
-	rec.Add(&state.DeadLettered{ID: m.ID, Queue: p.Queue.ID, Group: group, Partition: p.ID, Offset: original, StoredAt: box.Next})
-	box.Next++
+	rec.Add(&state.DeadLettered{ID: m.ID, Queue: p.Queue.ID, Group: group, Partition: p.ID, Offset: original, StoredAt: slot.Next})
+	slot.Next++
 }
 
 // Failure says which message failed and why.

@@ -59,11 +59,11 @@ func (svc *Service) DeadLetters(ctx context.Context, q DeadLetterQuery) (DeadLet
 	}
 	chosen, total := selection.page(q.Limit, q.Offset)
 	page, budget := DeadLetterPage{Total: total}, svc.scanner.NewPageBudget()
-	err = svc.readDeadLetters(chosen, func(l DeadLetter) bool {
-		if !budget.Fits(len(l.Payload), len(l.Error)+len(l.TxnID)+len(l.Headers)) {
+	err = svc.readDeadLetters(chosen, func(d DeadLetter) bool {
+		if !budget.Fits(len(d.Payload), len(d.Error)+len(d.TxnID)+len(d.Headers)) {
 			return false
 		}
-		page.Letters = append(page.Letters, l)
+		page.Letters = append(page.Letters, d)
 		return true
 	})
 	if err != nil {
@@ -83,33 +83,33 @@ func (svc *Service) readDeadLetters(all []*state.DeadLetter, visit func(DeadLett
 }
 
 // storedDeadLetter adapts Read to scan.ReadEach.
-func (svc *Service) storedDeadLetter(_ *store.IDLookup, messages *store.MessageLoader, l *state.DeadLetter) (d DeadLetter, found, ready bool) {
-	if svc.State.DeadLetters[l.ID] != l {
+func (svc *Service) storedDeadLetter(_ *store.IDLookup, messages *store.MessageLoader, dl *state.DeadLetter) (d DeadLetter, found, ready bool) {
+	if svc.State.DeadLetters[dl.ID] != dl {
 		return d, false, true
 	}
-	d, _, found, ready = svc.Read(messages, l)
+	d, _, found, ready = svc.Read(messages, dl)
 	return d, found, ready
 }
 
 // Read returns a dead letter without decrypting it. ready is false if messages must load first,
 // and found is false if its queue is being deleted. The caller holds the lock.
-func (svc *Service) Read(messages *store.MessageLoader, l *state.DeadLetter) (d DeadLetter, m segment.Message, found, ready bool) {
-	p := svc.State.Partitions.Get(l.Partition)
-	if l.Queue.DeadLetterPartition == nil || p == nil {
+func (svc *Service) Read(messages *store.MessageLoader, dl *state.DeadLetter) (d DeadLetter, m segment.Message, found, ready bool) {
+	p := svc.State.Partitions.Get(dl.Partition)
+	if dl.Queue.DeadLetterPartition == nil || p == nil {
 		return d, m, false, true
 	}
-	m, found, ready = messages.Get(l.Queue.DeadLetterPartition, l.StoredAt)
+	m, found, ready = messages.Get(dl.Queue.DeadLetterPartition, dl.StoredAt)
 	if !found || !ready {
 		return d, m, false, ready
 	}
 	var body Body
 	if err := body.Decode(m.Payload); err != nil {
-		panic("broker: dead letter " + l.ID.String() + ": " + err.Error())
+		panic("broker: dead letter " + dl.ID.String() + ": " + err.Error())
 	}
 	return DeadLetter{
-		ID: l.ID, MessageID: body.id, TxnID: m.TxnID, Queue: l.Queue.Name, Partition: p.Name, PartitionUUID: p.UUID,
-		Offset: l.Offset, Group: l.Group, Error: body.Text, RetryCount: body.Retries, Attempts: body.Attempts,
-		FailedAt: l.FailedAt, EnqueuedAt: body.Enqueued, Producer: m.Producer, HasProducer: m.HasProducer,
+		ID: dl.ID, MessageID: body.id, TxnID: m.TxnID, Queue: dl.Queue.Name, Partition: p.Name, PartitionUUID: p.UUID,
+		Offset: dl.Offset, Group: dl.Group, Error: body.Text, RetryCount: body.Retries, Attempts: body.Attempts,
+		FailedAt: dl.FailedAt, EnqueuedAt: body.Enqueued, Producer: m.Producer, HasProducer: m.HasProducer,
 		TraceID: m.TraceID, Headers: m.Headers, Payload: body.Payload,
 	}, m, true, true
 }
@@ -117,20 +117,20 @@ func (svc *Service) Read(messages *store.MessageLoader, l *state.DeadLetter) (d 
 // At finds the dead letters of one message, the oldest first, by looking up its transaction id in
 // the internal partition. The caller holds the lock.
 func (svc *Service) At(lookup *store.IDLookup, p *state.Partition, txn []byte) (found []*state.DeadLetter, ready bool) {
-	box := p.Queue.DeadLetterPartition
-	if box == nil || p.DeadLetters == 0 {
+	internal := p.Queue.DeadLetterPartition
+	if internal == nil || p.DeadLetters == 0 {
 		return nil, true
 	}
-	for lo := box.Start; lo < box.End; {
-		m, ready := lookup.Find(box, txn, 0, lo, box.End-1)
+	for lo := internal.Start; lo < internal.End; {
+		m, ready := lookup.Find(internal, txn, 0, lo, internal.End-1)
 		if !ready {
 			return nil, false
 		}
 		if !m.Found {
 			break
 		}
-		if l := svc.State.DeadLetters[m.ID]; l != nil && l.Partition == p.ID {
-			found = append(found, l)
+		if dl := svc.State.DeadLetters[m.ID]; dl != nil && dl.Partition == p.ID {
+			found = append(found, dl)
 		}
 		lo = m.Offset + 1
 	}

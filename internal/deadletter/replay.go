@@ -36,21 +36,21 @@ var errDeadLetterGone = engine.Refuse(engine.CodeNotFound, "Message not found")
 // replay pushes one dead letter and removes it in the same record. The new message carries no
 // history of its failures.
 type replay struct {
-	svc      *Service
-	tenant   queend.ID
-	producer *string
-	to       ReplayTarget
-	fresh    bool // use the new message id, not dlq:<id>
-	find     func(lookup *store.IDLookup) (l *state.DeadLetter, ready bool)
+	svc        *Service
+	tenant     queend.ID
+	producer   *string
+	to         ReplayTarget
+	freshTxnID bool // use the new message id, not dlq:<id>
+	find       func(lookup *store.IDLookup) (dl *state.DeadLetter, ready bool)
 
-	lookup   *store.IDLookup
-	messages *store.MessageLoader
-	chosen   *state.DeadLetter // the source of item
-	byBroker bool              // the broker encrypted its payload
-	item     produce.PushItem
-	admitted func()
-	out      Replayed
-	lsn      queend.LSN
+	lookup        *store.IDLookup
+	messages      *store.MessageLoader
+	chosen        *state.DeadLetter // the source of item
+	byBroker      bool              // the broker encrypted its payload
+	item          produce.PushItem
+	releaseBudget func()
+	out           Replayed
+	lsn           queend.LSN
 }
 
 // ReplayByID pushes a dead letter with the transaction id "dlq:<id>" and removes it. producer is
@@ -60,13 +60,13 @@ type replay struct {
 func (svc *Service) ReplayByID(ctx context.Context, tenant, id queend.ID, to ReplayTarget, producer *string) (Replayed, error) {
 	r := svc.replayOf(tenant, id, producer)
 	r.to = to
-	return r.answer(ctx)
+	return r.runAndAwait(ctx)
 }
 
 // ReplayByAddress is ReplayByID for the newest dead letter of a message. It goes to its own
 // partition, with its new message id as the transaction id.
 func (svc *Service) ReplayByAddress(ctx context.Context, tenant, partitionUUID queend.ID, txn []byte, producer *string) (Replayed, error) {
-	r := &replay{svc: svc, tenant: tenant, producer: producer, fresh: true}
+	r := &replay{svc: svc, tenant: tenant, producer: producer, freshTxnID: true}
 	r.find = func(lookup *store.IDLookup) (*state.DeadLetter, bool) {
 		p := svc.State.PartitionByUUID(partitionUUID)
 		if p == nil || p.Queue.Tenant != tenant {
@@ -78,20 +78,20 @@ func (svc *Service) ReplayByAddress(ctx context.Context, tenant, partitionUUID q
 		}
 		return all[len(all)-1], ready
 	}
-	return r.answer(ctx)
+	return r.runAndAwait(ctx)
 }
 
 func (svc *Service) replayOf(tenant, id queend.ID, producer *string) *replay {
 	return &replay{svc: svc, tenant: tenant, producer: producer, find: func(*store.IDLookup) (*state.DeadLetter, bool) {
-		l := svc.State.DeadLetters[id]
-		if l == nil || l.Queue.Tenant != tenant {
+		dl := svc.State.DeadLetters[id]
+		if dl == nil || dl.Queue.Tenant != tenant {
 			return nil, true
 		}
-		return l, true
+		return dl, true
 	}}
 }
 
-func (r *replay) answer(ctx context.Context) (Replayed, error) {
+func (r *replay) runAndAwait(ctx context.Context) (Replayed, error) {
 	if err := r.run(ctx); err != nil {
 		return r.out, err
 	}
@@ -105,8 +105,8 @@ func (r *replay) run(ctx context.Context) error {
 	}
 	defer r.lookup.Release()
 	defer func() {
-		if r.admitted != nil {
-			r.admitted()
+		if r.releaseBudget != nil {
+			r.releaseBudget()
 		}
 	}()
 	var step replayStep
@@ -141,40 +141,40 @@ func (r *replay) plan() (replayStep, []byte, error) {
 	if svc.State.Maintenance {
 		return 0, nil, engine.ErrPushMaintenance
 	}
-	l, ready := r.find(r.lookup)
+	dl, ready := r.find(r.lookup)
 	if !ready {
 		return replayRead, nil, nil
 	}
-	if l == nil {
+	if dl == nil {
 		return 0, nil, errDeadLetterGone
 	}
-	letter, m, found, ready := svc.Read(r.messages, l)
+	d, m, found, ready := svc.Read(r.messages, dl)
 	switch {
 	case !ready:
 		return replayRead, nil, nil
 	case !found:
 		return 0, nil, errDeadLetterGone
-	case r.chosen != l:
-		r.describe(l, &letter, &m)
-		return replayPrepare, letter.Payload, engine.CheckNames(r.item.Queue, r.item.Partition, "")
+	case r.chosen != dl:
+		r.describe(dl, &d, &m)
+		return replayPrepare, d.Payload, engine.CheckNames(r.item.Queue, r.item.Partition, "")
 	}
 	return r.move()
 }
 
 // describe builds the item to push, except for its payload.
-func (r *replay) describe(l *state.DeadLetter, letter *DeadLetter, m *segment.Message) {
-	r.chosen, r.byBroker = l, m.Encrypted
-	r.item = produce.PushItem{Queue: letter.Queue, Partition: letter.Partition, TraceID: m.TraceID, Headers: m.Headers}
+func (r *replay) describe(dl *state.DeadLetter, d *DeadLetter, m *segment.Message) {
+	r.chosen, r.byBroker = dl, m.Encrypted
+	r.item = produce.PushItem{Queue: d.Queue, Partition: d.Partition, TraceID: m.TraceID, Headers: m.Headers}
 	if r.to.Queue != nil {
 		r.item.Queue = *r.to.Queue
 	}
 	if r.to.Partition != nil {
 		r.item.Partition = *r.to.Partition
 	}
-	if !r.fresh {
-		r.item.TxnID = append([]byte("dlq:"), l.ID.String()...)
+	if !r.freshTxnID {
+		r.item.TxnID = append([]byte("dlq:"), dl.ID.String()...)
 	}
-	r.out = Replayed{Partition: r.item.Partition, Group: l.Group, LetterID: l.ID, OriginalTxn: letter.TxnID}
+	r.out = Replayed{Partition: r.item.Partition, Group: dl.Group, LetterID: dl.ID, OriginalTxn: d.TxnID}
 }
 
 // prepare decrypts the payload and reserves write budget, outside the lock. A payload that cannot
@@ -185,12 +185,12 @@ func (r *replay) prepare(ctx context.Context, stored []byte) error {
 	if !decrypted && encryption.IsEnvelope(stored) {
 		produce.MarkEncrypted(&r.item, r.byBroker)
 	}
-	if r.admitted != nil {
-		r.admitted()
-		r.admitted = nil
+	if r.releaseBudget != nil {
+		r.releaseBudget()
+		r.releaseBudget = nil
 	}
 	release, err := r.svc.Admit(ctx, int64(len(payload)+len(r.item.Headers)+len(r.item.TxnID)+64))
-	r.admitted = release
+	r.releaseBudget = release
 	return err
 }
 
@@ -244,14 +244,14 @@ func (svc *Service) ReplayDeadLetters(ctx context.Context, query DeadLetterQuery
 	messages := svc.store.NewLoader()
 	for some := range selection.Batches() {
 		some = some[:min(len(some), left)]
-		for i, l := range some {
-			r := svc.replayOf(query.Tenant, l.ID, producer)
+		for i, dl := range some {
+			r := svc.replayOf(query.Tenant, dl.ID, producer)
 			r.messages = messages
 			err := svc.readAhead(messages, some[i:])
 			if err == nil {
 				err = r.run(ctx)
 			}
-			if stop := sum.note(r, err); stop && sum.Replayed == 0 {
+			if stop := sum.count(r, err); stop && sum.Replayed == 0 {
 				return sum, err
 			} else if stop {
 				return sum, svc.AwaitAll(ctx)
@@ -268,17 +268,17 @@ func (svc *Service) ReplayDeadLetters(ctx context.Context, query DeadLetterQuery
 // its compressed block.
 func (svc *Service) readAhead(messages *store.MessageLoader, some []*state.DeadLetter) error {
 	svc.Locked(func() {
-		box := some[0].Queue.DeadLetterPartition
-		if box == nil {
+		internal := some[0].Queue.DeadLetterPartition
+		if internal == nil {
 			return
 		}
-		if messages.Has(box, some[0].StoredAt) || box.InTail(some[0].StoredAt) {
+		if messages.Has(internal, some[0].StoredAt) || internal.InTail(some[0].StoredAt) {
 			return
 		}
 		messages.Reset()
-		for _, l := range some[:min(len(some), scan.ReadChunk)] {
-			if l.Queue == box.Queue && !box.InTail(l.StoredAt) {
-				messages.Get(box, l.StoredAt)
+		for _, dl := range some[:min(len(some), scan.ReadChunk)] {
+			if dl.Queue == internal.Queue && !internal.InTail(dl.StoredAt) {
+				messages.Get(internal, dl.StoredAt)
 			}
 		}
 	})
@@ -288,7 +288,7 @@ func (svc *Service) readAhead(messages *store.MessageLoader, some []*state.DeadL
 }
 
 // count records one replay. stop means that the remaining ones would fail too.
-func (s *ReplaySummary) note(r *replay, err error) (stop bool) {
+func (s *ReplaySummary) count(r *replay, err error) (stop bool) {
 	var refusal *engine.Refusal
 	switch {
 	case err == nil && r.out.Duplicate:

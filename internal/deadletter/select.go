@@ -58,7 +58,7 @@ func (svc *Service) extendSearch(ctx context.Context, s *state.DeadLetterSearch,
 		svc.Locked(func() {
 			if some = source.After(s.Examined, scan.BulkStep); len(some) > 0 && some[0].FailedAt < until {
 				last = some[len(some)-1]
-				some = slices.DeleteFunc(some, func(l *state.DeadLetter) bool { return !svc.matches(&s.Filter, l) })
+				some = slices.DeleteFunc(some, func(dl *state.DeadLetter) bool { return !svc.matches(&s.Filter, dl) })
 			}
 		})
 		if last == nil {
@@ -69,9 +69,9 @@ func (svc *Service) extendSearch(ctx context.Context, s *state.DeadLetterSearch,
 			return err
 		}
 		svc.Locked(func() {
-			for _, l := range some {
-				if svc.State.DeadLetters[l.ID] == l {
-					s.Matches.Add(l)
+			for _, dl := range some {
+				if svc.State.DeadLetters[dl.ID] == dl {
+					s.Matches.Add(dl)
 				}
 			}
 			if s.Examined == nil || state.FiledBefore(s.Examined, last) {
@@ -83,14 +83,14 @@ func (svc *Service) extendSearch(ctx context.Context, s *state.DeadLetterSearch,
 }
 
 // matches applies the parts of a filter that need no disk read.
-func (svc *Service) matches(f *state.DeadLetterFilter, l *state.DeadLetter) bool {
-	if l.Queue.Tenant != f.Tenant || f.Group != "" && l.Group != f.Group {
+func (svc *Service) matches(f *state.DeadLetterFilter, dl *state.DeadLetter) bool {
+	if dl.Queue.Tenant != f.Tenant || f.Group != "" && dl.Group != f.Group {
 		return false
 	}
 	if f.Partition == "" {
 		return true
 	}
-	p := svc.State.Partitions.Get(l.Partition)
+	p := svc.State.Partitions.Get(dl.Partition)
 	return p != nil && p.Name == f.Partition
 }
 
@@ -100,13 +100,13 @@ func (svc *Service) keepByError(some []*state.DeadLetter, text string) ([]*state
 		return some, nil
 	}
 	matching := map[queend.ID]bool{}
-	err := scan.ReadEach(svc.scanner, some, svc.storedDeadLetter, func(l DeadLetter) bool {
-		if strings.Contains(svc.Keys.DecryptText(l.Error), text) {
-			matching[l.ID] = true
+	err := scan.ReadEach(svc.scanner, some, svc.storedDeadLetter, func(d DeadLetter) bool {
+		if strings.Contains(svc.Keys.DecryptText(d.Error), text) {
+			matching[d.ID] = true
 		}
 		return true
 	})
-	return slices.DeleteFunc(some, func(l *state.DeadLetter) bool { return !matching[l.ID] }), err
+	return slices.DeleteFunc(some, func(dl *state.DeadLetter) bool { return !matching[dl.ID] }), err
 }
 
 // page returns a page of the selection, the newest first, and the size of the selection.
@@ -129,7 +129,7 @@ func (s *Selection) Batches() iter.Seq[[]*state.DeadLetter] {
 		for {
 			var some []*state.DeadLetter
 			s.svc.Locked(func() { some = s.list.After(last, scan.BulkStep) })
-			some = slices.DeleteFunc(some, func(l *state.DeadLetter) bool { return l.FailedAt >= s.to })
+			some = slices.DeleteFunc(some, func(dl *state.DeadLetter) bool { return dl.FailedAt >= s.to })
 			if len(some) == 0 {
 				return
 			}

@@ -75,7 +75,7 @@ func (svc *Service) drainFile(n uint64) (done bool, err error) {
 		return false, err
 	}
 	defer r.Close()
-	d := &drain{svc: svc, n: n, r: r}
+	d := &drain{svc: svc, file: n, reader: r}
 	for svc.mayDrain() {
 		err := d.batch()
 		if errors.Is(err, io.EOF) {
@@ -90,10 +90,10 @@ func (svc *Service) drainFile(n uint64) (done bool, err error) {
 
 // drain moves one spool file into the log.
 type drain struct {
-	svc  *Service
-	n    uint64
-	r    *spool.Reader
-	held *spooledItem // already read, belongs to the next batch
+	svc       *Service
+	file      uint64
+	reader    *spool.Reader
+	lookahead *spooledItem // already read, belongs to the next batch
 }
 
 // spooledItem is a spool record and the item that it is pushed as.
@@ -122,7 +122,7 @@ func (d *drain) batch() error {
 			return err
 		}
 		if len(all) > 0 && (!rec.joins(all[0]) || size+rec.size() > drainBytes) {
-			d.held = rec
+			d.lookahead = rec
 			break
 		}
 		size += rec.size()
@@ -136,16 +136,16 @@ func (d *drain) batch() error {
 
 // next returns the next usable record, and sets aside damaged or undecryptable ones.
 func (d *drain) next() (*spooledItem, error) {
-	if rec := d.held; rec != nil {
-		d.held = nil
+	if rec := d.lookahead; rec != nil {
+		d.lookahead = nil
 		return rec, nil
 	}
 	for {
-		at := d.r.Pos
-		rec, damaged, err := d.r.Next()
+		at := d.reader.Pos
+		rec, damaged, err := d.reader.Next()
 		switch {
 		case errors.Is(err, spool.ErrDamaged):
-			if err := d.keep(at, damaged, bytes.Count(damaged, []byte(spool.Mark)), err.Error()); err != nil {
+			if err := d.setAside(at, damaged, bytes.Count(damaged, []byte(spool.Mark)), err.Error()); err != nil {
 				return nil, err
 			}
 		case err != nil:
@@ -155,7 +155,7 @@ func (d *drain) next() (*spooledItem, error) {
 			if d.decrypt(it) {
 				return it, nil
 			}
-			if err := d.keepRecord(it, "encrypted with a key that is not the one configured"); err != nil {
+			if err := d.setAsideRecord(it, "encrypted with a key that is not the one configured"); err != nil {
 				return nil, err
 			}
 		}
@@ -203,11 +203,11 @@ func (d *drain) push(all []*spooledItem, size int64) error {
 		for i, rec := range all {
 			items[i] = rec.item
 		}
-		results, _, err := d.svc.storePush(ctx, tenant, producer, items, &state.SpoolDrained{SpoolPosition: state.SpoolPosition{File: d.n, Offset: last.End}})
+		results, _, err := d.svc.storePush(ctx, tenant, producer, items, &state.SpoolDrained{SpoolPosition: state.SpoolPosition{File: d.file, Offset: last.End}})
 		if err != nil {
 			return err
 		}
-		taken, err := d.keepRefused(all, results)
+		taken, err := d.setAsideFailed(all, results)
 		if err != nil {
 			return err
 		}
@@ -220,24 +220,24 @@ func (d *drain) push(all []*spooledItem, size int64) error {
 }
 
 // setAsideFailed sets aside the records that failed, and returns the others.
-func (d *drain) keepRefused(all []*spooledItem, results []PushResult) (rest []*spooledItem, err error) {
+func (d *drain) setAsideFailed(all []*spooledItem, results []PushResult) (rest []*spooledItem, err error) {
 	for i, rec := range all {
 		if results[i].Status != PushFailed {
 			rest = append(rest, rec)
-		} else if err := d.keepRecord(rec, results[i].Error); err != nil {
+		} else if err := d.setAsideRecord(rec, results[i].Error); err != nil {
 			return nil, err
 		}
 	}
 	return rest, nil
 }
 
-func (d *drain) keepRecord(rec *spooledItem, why string) error {
-	return d.keep(rec.At, spool.AppendRecord(nil, rec.Tenant, rec.Queue, rec.Partition, &rec.Message), 1, why)
+func (d *drain) setAsideRecord(rec *spooledItem, why string) error {
+	return d.setAside(rec.At, spool.AppendRecord(nil, rec.Tenant, rec.Queue, rec.Partition, &rec.Message), 1, why)
 }
 
 // setAside saves bytes that cannot be pushed, and stops counting their items as pending.
-func (d *drain) keep(at int64, raw []byte, items int, why string) error {
-	if err := d.svc.spool.SaveFailed(d.n, at, raw, why); err != nil {
+func (d *drain) setAside(at int64, raw []byte, items int, why string) error {
+	if err := d.svc.spool.SaveFailed(d.file, at, raw, why); err != nil {
 		return err
 	}
 	d.svc.spool.Pending.Add(-int64(items))

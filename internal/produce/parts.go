@@ -102,9 +102,9 @@ func (svc *Service) pushParts(ctx context.Context, tenant queend.ID, producer *s
 	x := largePush{svc: svc, tenant: tenant, producer: producer}
 	x.PushReceipts = &PushReceipts{items: items, receipts: make([]receipt, len(items)), errors: []string{""}}
 	left := grouping.By(len(items), func(i int) [2]string { return [2]string{items[i].Queue, items[i].Partition} })
-	most := MaxSpareTargets // so that every part fits into the reused plan memory
+	maxPartitions := MaxSpareTargets // so that every part fits into the reused plan memory
 	for len(left.Order) > 0 {
-		before, partitions := left, most
+		before, partitions := left, maxPartitions
 		if x.spooling {
 			partitions = math.MaxInt // each part costs a sync
 		}
@@ -117,7 +117,7 @@ func (svc *Service) pushParts(ctx context.Context, tenant queend.ID, producer *s
 			err = x.store(ctx, at)
 		}
 		if err == errTooWide {
-			left, most = before, max(most/2, 1)
+			left, maxPartitions = before, max(maxPartitions/2, 1)
 			continue
 		}
 		if err != nil {
@@ -170,7 +170,7 @@ func (p *PushPlan) tooWide() bool {
 	}
 	work := 0
 	for _, tg := range p.targets.all {
-		if q := tg.q.live; q != nil {
+		if q := tg.queue.live; q != nil {
 			work += len(q.Groups)
 		} else {
 			work += len(p.svc.State.Labels) // each may register a group on the new queue

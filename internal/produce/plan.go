@@ -23,9 +23,9 @@ type PushPlan struct {
 	producer    []byte
 	hasProducer bool
 	queues      map[string]*plannedQueue // all but firstQueue; usually nil
-	queue1      *plannedQueue
+	firstQueue  *plannedQueue
 	targets     targetSet
-	over        bool    // true of at least one target
+	tooLarge    bool    // true of at least one target
 	last        *target // of the previous item: most requests name one partition
 	Size        int     // the expected number of items
 	texts       []byte  // buffer for transaction ids made from message ids
@@ -33,12 +33,12 @@ type PushPlan struct {
 
 // plannedQueue is a destination queue. Either it exists (live), or the push creates it.
 type plannedQueue struct {
-	name  string
-	id    queend.QueueID
-	live  *state.Queue
-	set   *state.QueueSet
-	added bool // creation is already in a record
-	opts  *state.Options
+	name     string
+	id       queend.QueueID
+	live     *state.Queue
+	creation *state.QueueSet
+	added    bool // creation is already in a record
+	opts     *state.Options
 }
 
 // pushOutcome is a result, and whether its id occurred earlier in the same request.
@@ -83,7 +83,7 @@ func (p *PushPlan) Add(it *PushItem) (out pushOutcome, ready bool) {
 		}
 	}
 	out.TxnID = item.txn
-	if tg.q.opts.EncryptionEnabled && !item.encrypted {
+	if tg.queue.opts.EncryptionEnabled && !item.encrypted {
 		if item.payload, item.encrypted, out.Error = p.svc.Protect(true, item.payload); out.Error != "" {
 			out.Status = PushFailed
 			return out, true
@@ -91,9 +91,9 @@ func (p *PushPlan) Add(it *PushItem) (out pushOutcome, ready bool) {
 	}
 	size := len(item.payload) + len(item.txn) + len(it.Headers) + len(p.producer) + MessageOverhead
 	if int64(tg.bytes+size) > p.svc.Config.EntryMaxBytes {
-		tg.over, p.over = true, true
+		tg.tooLarge, p.tooLarge = true, true
 	}
-	if tg.over {
+	if tg.tooLarge {
 		out.Status, out.Error = PushFailed, ReasonTooLarge
 		return out, true
 	}
@@ -125,21 +125,21 @@ func (p *PushPlan) textOf(id queend.ID) []byte {
 
 // failTooLarge fails the items that were planned before their partition exceeded the size limit,
 // because a push is atomic per partition.
-func (p *PushPlan) refuseOver(items []PushItem, results []PushResult) {
-	if !p.over {
+func (p *PushPlan) failTooLarge(items []PushItem, results []PushResult) {
+	if !p.tooLarge {
 		return
 	}
 	for i := range items {
 		tg, res := p.target(&items[i]), &results[i]
 		repeats := res.Status == PushDuplicate && res.Offset >= tg.first
-		if tg.over && (res.Status == PushQueued || repeats) {
+		if tg.tooLarge && (res.Status == PushQueued || repeats) {
 			*res = PushResult{
 				Status: PushFailed, TxnID: res.TxnID, Queue: res.Queue, Offset: queend.NoOffset, Error: ReasonTooLarge,
 			}
 		}
 	}
 	for _, tg := range p.targets.all {
-		if tg.over {
+		if tg.tooLarge {
 			tg.items, tg.bytes = nil, 0
 		}
 	}
@@ -166,10 +166,10 @@ func (svc *Service) Protect(encrypts bool, payload []byte) (stored []byte, encry
 
 // inWindow looks an id up in the dedup window of its partition (R80-R83).
 func (p *PushPlan) inWindow(tg *target, item *plannedItem, out *pushOutcome) (dup, ready bool) {
-	if tg.live == nil || tg.q.opts.DedupWindowSeconds <= 0 {
+	if tg.live == nil || tg.queue.opts.DedupWindowSeconds <= 0 {
 		return false, true
 	}
-	if place, ok := segment.Place(item.txn); ok && place > tg.maxKey {
+	if sortKey, ok := segment.Place(item.txn); ok && sortKey > tg.maxKey {
 		return false, true
 	}
 	m, ready := p.lookup.FindNew(tg.live, item.txn, item.hash, p.windowStart(tg), 0, tg.live.End-1)
@@ -185,31 +185,31 @@ func (p *PushPlan) inWindow(tg *target, item *plannedItem, out *pushOutcome) (du
 
 // windowStart is the timestamp at which the dedup window begins.
 func (p *PushPlan) windowStart(tg *target) int64 {
-	return p.rec.Timestamp - tg.q.opts.DedupWindowSeconds*state.Second
+	return p.rec.Timestamp - tg.queue.opts.DedupWindowSeconds*state.Second
 }
 
 // target finds or adds the target of an item.
 func (p *PushPlan) target(it *PushItem) *target {
 	name := cmp.Or(it.Partition, state.DefaultPartition)
-	if tg := p.last; tg != nil && tg.name == name && tg.q.name == it.Queue {
+	if tg := p.last; tg != nil && tg.name == name && tg.queue.name == it.Queue {
 		return tg
 	}
 	key := targetKey{p.queue(it.Queue), name}
 	p.last = p.targets.find(key)
 	if p.last == nil {
-		p.last = p.plan(key)
+		p.last = p.addTarget(key)
 	}
 	return p.last
 }
 
-func (p *PushPlan) plan(key targetKey) *target {
+func (p *PushPlan) addTarget(key targetKey) *target {
 	tg := p.targets.add(key)
 	tg.factor = p.svc.Config.Rand.Uint64() | 1
 	if len(p.targets.all) == 1 {
 		tg.items = slices.Grow(tg.items, p.Size) // most requests name one partition
 	}
-	if key.q.live != nil {
-		tg.live = p.svc.State.Partition(key.q.live, key.name)
+	if key.queue.live != nil {
+		tg.live = p.svc.State.Partition(key.queue.live, key.name)
 	}
 	if tg.live != nil {
 		tg.id, tg.first = tg.live.ID, tg.live.End
@@ -222,8 +222,8 @@ func (p *PushPlan) plan(key targetKey) *target {
 
 // queue finds the queue of an item, or plans its creation.
 func (p *PushPlan) queue(name string) *plannedQueue {
-	if p.queue1 != nil && p.queue1.name == name {
-		return p.queue1
+	if p.firstQueue != nil && p.firstQueue.name == name {
+		return p.firstQueue
 	}
 	if q := p.queues[name]; q != nil {
 		return q
@@ -232,12 +232,12 @@ func (p *PushPlan) queue(name string) *plannedQueue {
 	if q.live != nil {
 		q.id, q.opts = q.live.ID, &q.live.Options
 	} else {
-		q.set = p.svc.AddQueue(p.rec, p.tenant, name)
-		q.id, q.opts = q.set.ID, &q.set.Options
+		q.creation = p.svc.AddQueue(p.rec, p.tenant, name)
+		q.id, q.opts = q.creation.ID, &q.creation.Options
 	}
 	switch {
-	case p.queue1 == nil:
-		p.queue1 = q
+	case p.firstQueue == nil:
+		p.firstQueue = q
 	case p.queues == nil:
 		p.queues = map[string]*plannedQueue{name: q}
 	default:
@@ -294,14 +294,14 @@ func (p *PushPlan) emit(tg *target) {
 
 // create adds the events for a target's queue and partition, if they are new.
 func (p *PushPlan) create(tg *target) {
-	if tg.q.set != nil && !tg.q.added {
-		p.rec.Add(tg.q.set)
-		p.svc.AddLabelGroups(p.rec, tg.q.set)
-		tg.q.added = true
+	if tg.queue.creation != nil && !tg.queue.added {
+		p.rec.Add(tg.queue.creation)
+		p.svc.AddLabelGroups(p.rec, tg.queue.creation)
+		tg.queue.added = true
 	}
 	if tg.live == nil {
 		p.rec.Add(&state.PartitionNew{
-			ID: tg.id, Queue: tg.q.id, UUID: p.svc.MintID(p.rec.Timestamp), Name: tg.name, Created: p.rec.Timestamp,
+			ID: tg.id, Queue: tg.queue.id, UUID: p.svc.MintID(p.rec.Timestamp), Name: tg.name, Created: p.rec.Timestamp,
 		})
 	}
 }
@@ -340,7 +340,7 @@ func (p *PushPlan) commit(drained *state.SpoolDrained) queend.LSN {
 func (p *PushPlan) TargetQueues() iter.Seq[*state.Queue] {
 	return func(yield func(*state.Queue) bool) {
 		for _, tg := range p.targets.all {
-			if q := p.svc.State.Queues[tg.q.id]; q != nil && !yield(q) {
+			if q := p.svc.State.Queues[tg.queue.id]; q != nil && !yield(q) {
 				return
 			}
 		}

@@ -124,7 +124,7 @@ func (svc *Service) tryPush(lookup *store.IDLookup, tenant queend.ID, producer *
 	if !p.addAll(items, results) || drained == nil && p.tooWide() {
 		return 0, false
 	}
-	p.refuseOver(items, results)
+	p.failTooLarge(items, results)
 	if drained != nil && slices.ContainsFunc(results, PushResult.failed) {
 		return 0, true
 	}

@@ -25,17 +25,17 @@ type staging struct {
 	targets targetSet
 	texts   []byte // see PushPlan.texts
 
-	e      codec.Encoder // stagingPrefix bytes, then the messages
-	count  int           // messages in encoder
-	bytes  int           // counted against Config.EntryMaxBytes
-	minted queend.ID     // the last message id
-	over   bool          // the messages exceed that limit
+	encoder  codec.Encoder // stagingPrefix bytes, then the messages
+	count    int           // messages in encoder
+	bytes    int           // counted against Config.EntryMaxBytes
+	minted   queend.ID     // the last message id
+	tooLarge bool          // the messages exceed that limit
 }
 
 // stagingBasis is the state that a staged push depends on.
 type stagingBasis struct {
-	q           *state.Queue     // nil: new
-	p           *state.Partition // nil: new
+	queue       *state.Queue     // nil: new
+	partition   *state.Partition // nil: new
 	opts        state.Options
 	end         queend.Offset
 	maintenance bool
@@ -49,8 +49,8 @@ const (
 
 // stage stores items of one partition. If stored is false, nothing has changed.
 func (x *largePush) stage(at []int32) (stored bool, err error) {
-	s, like := staging{largePush: x}, &x.items[at[0]]
-	x.svc.Locked(func() { _, _, s.basis = s.begin(nil, like) })
+	s, sample := staging{largePush: x}, &x.items[at[0]]
+	x.svc.Locked(func() { _, _, s.basis = s.begin(nil, sample) })
 	if s.basis.maintenance {
 		return false, nil
 	}
@@ -68,10 +68,10 @@ func (x *largePush) stage(at []int32) (stored bool, err error) {
 			return false, err
 		}
 	}
-	if len(s.e.Buf) < cap(s.e.Buf)/2 { // the tail would keep the unused capacity too
-		s.e.Buf = append(make([]byte, 0, len(s.e.Buf)+stagingSuffix), s.e.Buf...)
+	if len(s.encoder.Buf) < cap(s.encoder.Buf)/2 { // the tail would keep the unused capacity too
+		s.encoder.Buf = append(make([]byte, 0, len(s.encoder.Buf)+stagingSuffix), s.encoder.Buf...)
 	}
-	if x.svc.Locked(func() { stored = s.commit(like) }); stored {
+	if x.svc.Locked(func() { stored = s.commit(sample) }); stored {
 		s.conclude(at, firsts)
 	}
 	for more := stored; more; { // index the ids while the log writes, before the client can look them up
@@ -89,7 +89,7 @@ func (s *staging) begin(lookup *store.IDLookup, it *PushItem) (*PushPlan, *targe
 	}
 	tg := p.target(it)
 	s.targets = p.targets
-	return p, tg, stagingBasis{tg.q.live, tg.live, *tg.q.opts, tg.first, s.svc.State.Maintenance}
+	return p, tg, stagingBasis{tg.queue.live, tg.live, *tg.queue.opts, tg.first, s.svc.State.Maintenance}
 }
 
 // firstOfEachID is grouping.FirstEqual for the transaction ids; nil when no item has one.
@@ -123,7 +123,7 @@ func (s *staging) reserve(at []int32) {
 			size += base64.StdEncoding.EncodedLen(len(it.Payload)) - len(it.Payload) + encryption.EnvelopeOverhead
 		}
 	}
-	s.e.Buf = make([]byte, stagingPrefix, stagingPrefix+min(size, int(s.svc.Config.EntryMaxBytes))+stagingSuffix)
+	s.encoder.Buf = make([]byte, stagingPrefix, stagingPrefix+min(size, int(s.svc.Config.EntryMaxBytes))+stagingSuffix)
 }
 
 // add plans and encodes the next items, whose transaction ids all differ. valid is false
@@ -150,7 +150,7 @@ func (s *staging) add(at []int32) (valid bool, err error) {
 		}
 		valid, p.texts = true, s.texts[:0]
 		tg.first += queend.Offset(s.count)
-		tg.bytes, tg.minted, tg.over = s.bytes, s.minted, s.over
+		tg.bytes, tg.minted, tg.tooLarge = s.bytes, s.minted, s.tooLarge
 		return p.addAll(s.part, s.results)
 	})
 	if err != nil || !valid {
@@ -159,27 +159,27 @@ func (s *staging) add(at []int32) (valid bool, err error) {
 	for k, i := range at {
 		s.set(i, &s.results[k])
 	}
-	p.encode(&s.e, tg)
+	p.encode(&s.encoder, tg)
 	s.count, s.texts = s.count+len(tg.items), p.texts
-	s.bytes, s.minted, s.over = tg.bytes, tg.minted, tg.over
+	s.bytes, s.minted, s.tooLarge = tg.bytes, tg.minted, tg.tooLarge
 	return true, nil
 }
 
 // commit stores the messages, unless the basis has changed. The caller holds the lock.
-func (s *staging) commit(like *PushItem) (valid bool) {
-	p, tg, basis := s.begin(nil, like)
+func (s *staging) commit(sample *PushItem) (valid bool) {
+	p, tg, basis := s.begin(nil, sample)
 	if basis != s.basis {
 		return false
 	}
 	rec := p.rec
-	if s.count > 0 && !s.over {
+	if s.count > 0 && !s.tooLarge {
 		p.create(tg)
 		state.AppendPushed(&rec.Encoder, tg.id, tg.first, s.count)
 		if from := stagingPrefix - rec.Size(); from >= 0 {
-			copy(s.e.Buf[from:], rec.Encoder.Buf)
-			rec.Encoder.Buf = s.e.Buf[from:]
+			copy(s.encoder.Buf[from:], rec.Encoder.Buf)
+			rec.Encoder.Buf = s.encoder.Buf[from:]
 		} else { // a new queue with very many groups
-			rec.Encoder.Buf = append(rec.Encoder.Buf, s.e.Buf[stagingPrefix:]...)
+			rec.Encoder.Buf = append(rec.Encoder.Buf, s.encoder.Buf[stagingPrefix:]...)
 		}
 		rec.Totals.PushMessages = uint64(s.count)
 	}
@@ -200,7 +200,7 @@ func (s *staging) conclude(at, firsts []int32) {
 			if *r = s.receipts[at[firsts[k]]]; r.status == PushQueued {
 				r.status = PushDuplicate
 			}
-		case s.over && r.status == PushQueued:
+		case s.tooLarge && r.status == PushQueued:
 			r.status, r.offset, r.error = PushFailed, queend.NoOffset, s.errorIndex(ReasonTooLarge)
 		}
 	}

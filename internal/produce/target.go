@@ -10,22 +10,22 @@ import (
 )
 
 type targetKey struct {
-	q    *plannedQueue
-	name string
+	queue *plannedQueue
+	name  string
 }
 
 // target is a destination partition and the items planned for it.
 type target struct {
 	targetKey
-	id     queend.PartitionID
-	live   *state.Partition // nil: new
-	first  queend.Offset    // of the first item
-	maxKey uint64           // the highest id sort key in the dedup window
-	minted queend.ID        // its last minted message id
-	items  []plannedItem
-	one    [1]plannedItem // initial storage for items
-	bytes  int
-	over   bool // the items exceed the size limit, so none is stored
+	id       queend.PartitionID
+	live     *state.Partition // nil: new
+	first    queend.Offset    // of the first item
+	maxKey   uint64           // the highest id sort key in the dedup window
+	minted   queend.ID        // its last minted message id
+	items    []plannedItem
+	one      [1]plannedItem // initial storage for items
+	bytes    int
+	tooLarge bool // the items exceed the size limit, so none is stored
 
 	// seen is a hash table with linear probing, built once there are more than fewItems. A slot
 	// holds an index into items plus one, or 0. It is at most half full.
@@ -53,17 +53,17 @@ func (tg *target) append(item *plannedItem, size int) {
 	switch n := len(tg.items); {
 	case n <= fewItems:
 	case 2*n <= len(tg.seen):
-		tg.see(n - 1)
+		tg.index(n - 1)
 	default:
 		tg.seen = append(tg.seen[:0], make([]int32, 4<<bits.Len(uint(cap(tg.items)-1)))...)
 		for i := range n {
-			tg.see(i)
+			tg.index(i)
 		}
 	}
 }
 
 // index adds item i to seen.
-func (tg *target) see(i int) {
+func (tg *target) index(i int) {
 	slot := tg.slot(tg.items[i].hash)
 	for tg.seen[slot] != 0 {
 		slot = (slot + 1) & (len(tg.seen) - 1)
@@ -145,7 +145,7 @@ func (s *targetSet) reset() targetSet {
 		return targetSet{}
 	}
 	for i, tg := range s.all {
-		if cap(tg.items) > maxSpareItems || tg.over {
+		if cap(tg.items) > maxSpareItems || tg.tooLarge {
 			s.all[i] = nil
 			continue
 		}
