@@ -57,13 +57,13 @@ func (t *Turn) Ack(_ context.Context, tenant queend.ID, group string, items []Ac
 	return t.b.consumer.AckInBatch(&t.others, tenant, group, items)
 }
 
-// Pop begins a pop. OnWake is called when a turn should call Next again. It may run on any
+// Pop begins a pop. onWake is called when a turn should call Next again. It may run on any
 // goroutine and with locks held, so it must only take note of that.
 func (t *Turn) Pop(req *PopRequest, onWake func()) (*Poll, error) {
 	return t.b.consumer.BeginPoll(req, onWake)
 }
 
-// Next tries to claim messages. If done is false, OnWake will be called later. Errors are
+// Next tries to claim messages. If done is false, onWake will be called later. Errors are
 // those of Broker.Pop.
 func (t *Turn) Next(q *Poll) (res *PopResult, done bool, err error) {
 	return t.b.consumer.PollInBatch(&t.others, q)

@@ -101,10 +101,7 @@ func (p *popPlan) prepare(c *candidate, maxBytes int64) outcome {
 	}
 	if next >= c.partition.End {
 		c.skipTrimmed = c.partition.Empty() && c.pos.Committed < c.partition.End-1
-		if c.skipTrimmed || c.pos.Cursor != nil {
-			return readyIf(c.skipTrimmed)
-		}
-		return outcomeNone
+		return readyIf(c.skipTrimmed)
 	}
 	if !c.group.Conflation && c.overDelivered(next) {
 		return outcomeReady

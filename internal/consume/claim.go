@@ -37,13 +37,13 @@ func (p *popPlan) collect() {
 			p.pick(p.pinned, p.group, &left)
 		}
 	case p.label != nil:
-		label := p.label
-		for range delivery.OfLabel(label).Groups {
+		label := delivery.OfLabel(p.label)
+		for range label.Groups {
 			if left <= 0 || len(p.picked) >= p.limits.partitions {
 				return
 			}
-			delivery.OfLabel(label).Next = (delivery.OfLabel(label).Next + 1) % len(delivery.OfLabel(label).Groups)
-			p.collectFrom(delivery.OfLabel(label).Groups[delivery.OfLabel(label).Next], &left)
+			label.Next = (label.Next + 1) % len(label.Groups)
+			p.collectFrom(label.Groups[label.Next], &left)
 		}
 	default:
 		p.collectFrom(p.group, &left)
@@ -212,8 +212,7 @@ func (p *popPlan) claim() bool {
 		c.max = left
 		v := p.prepare(c, bytes)
 		if v == outcomeReady && c.atLimit {
-			var ready bool
-			if ready = svc.deadLetterHead(rec, p.heads, c.partition, c.group, c.pos.Cursor, c.headAt); ready {
+			if svc.deadLetterHead(rec, p.heads, c.partition, c.group, c.pos.Cursor, c.headAt) {
 				p.cursorMoved = true
 				c.release()
 				continue

@@ -8,16 +8,15 @@ import (
 // Poll is a pop on the fast path (see broker.Turn). It never blocks: each commit batch makes one
 // attempt, and between attempts it is parked or another goroutine reads for it.
 type Poll struct {
-	plan   *popPlan
-	onWake func()
-	disk   atomic.Uint32 // diskIdle, diskReads or diskLeft
-	err    error         // of the last read
+	plan *popPlan
+	disk atomic.Uint32 // diskIdle, diskReads or diskLeft
+	err  error         // of the last read
 }
 
 func (poll *Poll) read() {
 	poll.err = poll.plan.read()
 	if poll.disk.CompareAndSwap(diskReads, diskIdle) {
-		poll.onWake()
+		poll.plan.onWake()
 		return
 	}
 	poll.end()
@@ -56,11 +55,11 @@ func (svc *Service) BeginPoll(req *PopRequest, onWake func()) (*Poll, error) {
 	}
 	p.onWake = onWake
 	svc.Locked(p.start)
-	return &Poll{plan: p, onWake: onWake}, nil
+	return &Poll{plan: p}, nil
 }
 
 // PollInBatch makes one attempt to claim messages, without any waiting. If done is false,
-// the poll's OnWake will be called later.
+// the poll's onWake will be called later.
 func (svc *Service) PollInBatch(batch *Batch, poll *Poll) (res *PopResult, done bool, err error) {
 	p := poll.plan
 	if poll.disk.Load() != diskIdle {

@@ -95,9 +95,7 @@ func (svc *Service) Pop(ctx context.Context, req PopRequest) (*PopResult, error)
 
 // newPopPlan fills in the request's defaults and validates it.
 func (svc *Service) newPopPlan(ctx context.Context, req *PopRequest) (*popPlan, error) {
-	if req.Group == "" {
-		req.Group = state.QueueMode
-	}
+	req.Group = state.OrQueueMode(req.Group)
 	if req.Pinned && req.Partition == "" {
 		req.Partition = state.DefaultPartition
 	}
@@ -283,10 +281,8 @@ func (p *popPlan) take() outcome {
 		if !fresh {
 			p.requestMoreReads()
 		}
-		if !p.needsDisk() {
-			if p.claim() {
-				return outcomeReady
-			}
+		if !p.needsDisk() && p.claim() {
+			return outcomeReady
 		}
 		if p.needsDisk() {
 			p.reading = true
@@ -317,11 +313,7 @@ func (p *popPlan) clientGone() bool {
 func (p *popPlan) resolve() (err error) {
 	svc := p.svc
 	if p.req.Discovery {
-		if p.label == nil || svc.State.Labels[p.label.LabelKey] != p.label {
-			p.label, err = svc.registerLabel(p.req)
-		} else if delivery.OfLabel(p.label).Stale {
-			svc.reregisterLabel(p.label)
-		}
+		p.label, err = svc.registerLabel(p.req)
 		return err
 	}
 	if p.group == nil || svc.State.Groups[p.group.ID] != p.group {

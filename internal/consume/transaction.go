@@ -200,16 +200,12 @@ func (x *transaction) group(results []AckResult) []*txnCall {
 		if it == nil {
 			continue
 		}
-		group := x.ops[i].Group
-		if group == "" {
-			group = state.QueueMode
-		}
 		p, problem := x.partition(it.Partition)
 		if p == nil {
 			results[i].Error = problem
 			continue
 		}
-		target, known := x.target(p, group)
+		target, known := x.target(p, state.OrQueueMode(x.ops[i].Group))
 		if !known {
 			results[i].Error = errNoConsumer
 			continue

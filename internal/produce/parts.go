@@ -66,11 +66,7 @@ func (r *PushReceipts) errorIndex(text string) int32 {
 
 // PushMany is Push for very many items. Its results take less memory.
 func (svc *Service) PushMany(ctx context.Context, tenant queend.ID, producer *string, items []PushItem) (*PushReceipts, error) {
-	size, err := checkItems(items)
-	if err != nil {
-		return nil, err
-	}
-	release, err := svc.Admit(ctx, size)
+	_, release, err := svc.admitItems(ctx, items)
 	if err != nil {
 		return nil, err
 	}

@@ -67,9 +67,9 @@ func (p *PushPlan) Add(it *PushItem) (out pushOutcome, ready bool) {
 	}
 	if len(item.txn) == 0 {
 		item.txn = p.textOf(item.id)
-		item.hash = segment.Hash(item.txn)
-	} else {
-		item.hash = segment.Hash(item.txn)
+	}
+	item.hash = segment.Hash(item.txn)
+	if len(it.TxnID) > 0 {
 		if i, known := tg.repeated(&item); known {
 			out.PushResult = PushResult{
 				Status: PushDuplicate, ID: tg.items[i].id, TxnID: item.txn, Queue: it.Queue, Offset: tg.first + queend.Offset(i),
@@ -255,8 +255,6 @@ func (p *PushPlan) Finish() {
 	}
 }
 
-func (p *PushPlan) grow() { p.rec.Encoder.Grow(min(p.RecordSize(), RecordBytes)) }
-
 // RecordSize estimates the plan's size in a record, erring high.
 func (p *PushPlan) RecordSize() int {
 	size := 64
@@ -320,7 +318,7 @@ func (p *PushPlan) encode(e *codec.Encoder, tg *target) {
 // commit writes all partitions in one record, so a thousand partitions cost one append and share
 // one sync. A push is atomic only per partition, so it may be split at RecordBytes.
 func (p *PushPlan) commit(drained *state.SpoolDrained) queend.LSN {
-	p.grow()
+	p.rec.Encoder.Grow(min(p.RecordSize(), RecordBytes))
 	for _, tg := range p.targets.all {
 		if p.rec.Size()+tg.bytes > RecordBytes && !p.rec.Empty() {
 			p.svc.Commit(p.rec)

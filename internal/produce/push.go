@@ -28,13 +28,9 @@ const (
 // Push stores items, atomically per partition, and returns their results in request order once
 // they are durable. producer is the subject of the caller's token, or nil.
 //
-// An error is a *Refusal or a failure of the log.
+// An error is a failure of the log, or a *Refusal, which stored nothing unless it is a timeout.
 func (svc *Service) Push(ctx context.Context, tenant queend.ID, producer *string, items []PushItem) ([]PushResult, error) {
-	size, err := checkItems(items)
-	if err != nil {
-		return nil, err
-	}
-	release, err := svc.Admit(ctx, size)
+	size, release, err := svc.admitItems(ctx, items)
 	if err != nil {
 		return nil, err
 	}
@@ -57,6 +53,14 @@ func (svc *Service) Push(ctx context.Context, tenant queend.ID, producer *string
 		results[i] = receipts.At(i, nil)
 	}
 	return results, nil
+}
+
+// admitItems checks items and reserves write budget for them.
+func (svc *Service) admitItems(ctx context.Context, items []PushItem) (size int64, release func(), err error) {
+	if size, err = checkItems(items); err == nil {
+		release, err = svc.Admit(ctx, size)
+	}
+	return size, release, err
 }
 
 // checkItems validates items, fills in the default partition, and estimates their size.
