@@ -144,7 +144,7 @@ func TestS20_LeaselessAcksWithoutALiveLease(t *testing.T) {
 	r.pop(10).want("m5").attempt(1)
 }
 
-func TestA2_ADelayedLaneIsNotOfferedBeforeItsTime(t *testing.T) {
+func TestA2_ADelayedPartitionIsNotOfferedBeforeItsTime(t *testing.T) {
 	r := newRig(t)
 	r.push("a", "b")
 	r.popAs("other", 1)
@@ -191,7 +191,7 @@ func TestA3_WithoutADeadLetterQueueTheHeadIsDropped(t *testing.T) {
 	r.pop(1).want("a")
 	r.pass(61 * Second)
 	r.pop(10).want("b")
-	if got := r.letters(); got != "" {
+	if got := r.deadLetters(); got != "" {
 		t.Errorf("dead letters %q", got)
 	}
 }

@@ -35,8 +35,7 @@ func (f *folder) Add(name string, size int64, r io.Reader) error {
 	return errors.Join(err, os.WriteFile(path, data, 0o600))
 }
 
-// TestALiveBackupIsTheStateAtItsMoment goes on changing everything, also the
-// files, while the backup is sent.
+// The state and the files keep changing while the backup is sent.
 func TestALiveBackupIsTheStateAtItsMoment(t *testing.T) {
 	c := newClock()
 	b := openTest(t, testConfig(t.TempDir(), c))

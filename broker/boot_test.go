@@ -26,7 +26,7 @@ func TestStateSurvivesAKillAtAnyStepOfTheStorage(t *testing.T) {
 			inside = true
 			defer func() { inside = false }()
 			steps++
-			// What comes while the storage is at work has to survive too.
+			// Writes that arrive during storage work must survive too.
 			w.acts(w.r.IntN(8))
 			if w.r.IntN(4) > 0 {
 				return
@@ -144,9 +144,8 @@ func TestADeltaAfterAFailedCheckpointHoldsWhatThatOneMissed(t *testing.T) {
 	sameDump(t, "after failed checkpoints", dump(t, b), dump(t, reopened(t, b, c)))
 }
 
-// TestADeltaThatDidNotCountIsNotTakenForItsSuccessor: when the sync behind its
-// renaming fails, a checkpoint is made again under the next number, and both
-// stand on the same one.
+// When the sync after its rename fails, a checkpoint is written again under the next number, and
+// both have the same predecessor.
 func TestADeltaThatDidNotCountIsNotTakenForItsSuccessor(t *testing.T) {
 	c := newClock()
 	cfg := testConfig(t.TempDir(), c)
@@ -195,9 +194,8 @@ func TestADeltaThatDidNotCountIsNotTakenForItsSuccessor(t *testing.T) {
 	}
 }
 
-// TestACheckpointWaitsForAFlushThatIsNotItsOwn: a flush between its cut and its
-// own takes the messages out of the tails; the record that says where they are
-// is behind the cut, and has to be synced before the checkpoint counts.
+// A concurrent flush empties the tails after the checkpoint's LSN. The record that says where the
+// messages went must be synced before the checkpoint counts.
 func TestACheckpointWaitsForAFlushThatIsNotItsOwn(t *testing.T) {
 	for _, mode := range []log.SyncMode{log.SyncInterval, log.SyncNever} {
 		cfg := testConfig(t.TempDir(), newClock())

@@ -6,8 +6,7 @@ import (
 	"testing"
 )
 
-// TestTheLogIsKeptForTwoCheckpointsWhileTheStateIsSmall: a small state is written
-// whole each time, so that no checkpoint needs the log behind an earlier one.
+// A small state is always written as a base, so no checkpoint needs the log after an earlier one.
 func TestTheLogIsKeptForTwoCheckpointsWhileTheStateIsSmall(t *testing.T) {
 	const grown = 256 << 10
 	r := newRig(t, func(c *Config) { c.CheckpointBytes, c.LogSegmentBytes = grown, 16<<10 })

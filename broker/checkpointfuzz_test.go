@@ -26,7 +26,7 @@ import (
 )
 
 // checkpointDir is a data directory without a log, into which a fuzzer writes checkpoints.
-type chainHouse struct {
+type checkpointDir struct {
 	dir  *datadir.Dir
 	base []byte // a valid checkpoint
 }
@@ -37,13 +37,13 @@ const chainPrev = 28
 // exampleSegment is the size of the one segment file that is there.
 const exampleSegment = 1000
 
-func newChainHouse(t testing.TB) chainHouse {
+func newCheckpointDir(t testing.TB) checkpointDir {
 	dir, err := datadir.Open(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
 	dir.Close()
-	h := chainHouse{dir, chainFileOf(exampleImages())}
+	h := checkpointDir{dir, chainFileOf(exampleSnapshots())}
 	if err := os.WriteFile(h.dir.Segment(1), make([]byte, exampleSegment), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -51,7 +51,7 @@ func newChainHouse(t testing.TB) chainHouse {
 }
 
 // put writes a checkpoint, which the caller must remove.
-func (h chainHouse) put(t testing.TB, name string, file []byte) (path string) {
+func (h checkpointDir) put(t testing.TB, name string, file []byte) (path string) {
 	path = filepath.Join(h.dir.Checkpoints(), name)
 	if err := os.WriteFile(path, file, 0o600); err != nil {
 		t.Fatal(err)
@@ -61,7 +61,7 @@ func (h chainHouse) put(t testing.TB, name string, file []byte) (path string) {
 
 // load reads a file as recovery does, and a delta on top of h.base. The result must be an error,
 // or a state that a broker can run on.
-func (h chainHouse) load(t testing.TB, file []byte) error {
+func (h checkpointDir) load(t testing.TB, file []byte) error {
 	name := "00000000000000000001.base"
 	if len(file) >= checkpoint.HeaderSize && binary.LittleEndian.Uint64(file[chainPrev:]) != 0 {
 		name = "00000000000000000002.delta"
@@ -72,7 +72,7 @@ func (h chainHouse) load(t testing.TB, file []byte) error {
 	if err != nil {
 		return err
 	}
-	b, err := newBroker(Config{Dir: h.dir.Path, StatDisk: roomy, Now: func() int64 { return 1_700_000_000 * Second }})
+	b, err := newBroker(Config{Dir: h.dir.Path, StatDisk: emptyDisk, Now: func() int64 { return 1_700_000_000 * Second }})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -94,7 +94,7 @@ func (h chainHouse) load(t testing.TB, file []byte) error {
 // fixChecksums repairs a checkpoint's checksums as far as its structure can be followed, and makes
 // it the first base or its delta. It skips frames that claim more than a MiB, which would slow the
 // fuzzer.
-func sealChain(file []byte) {
+func fixChecksums(file []byte) {
 	if len(file) < checkpoint.HeaderSize {
 		return
 	}
@@ -134,12 +134,12 @@ func sealChain(file []byte) {
 // FuzzCheckpointFile reads whole checkpoint files, with checksums as they come
 // and with right ones. The seeds under testdata are those of a running broker.
 func FuzzCheckpointFile(f *testing.F) {
-	h := newChainHouse(f)
+	h := newCheckpointDir(f)
 	f.Add([]byte{}, false)
 	f.Fuzz(func(t *testing.T, file []byte, resummed bool) {
 		file = bytes.Clone(file)
 		if resummed {
-			sealChain(file)
+			fixChecksums(file)
 		}
 		_ = h.load(t, file)
 	})
@@ -153,7 +153,7 @@ func chainFileOf(entries []byte) []byte {
 	file = binary.LittleEndian.AppendUint32(file, uint32(len(stored)))
 	file = binary.LittleEndian.AppendUint32(file, uint32(len(entries)))
 	file = slices.Concat(file, make([]byte, 4), stored, make([]byte, checkpoint.TrailerSize))
-	sealChain(file)
+	fixChecksums(file)
 	return file
 }
 
@@ -184,7 +184,7 @@ func cutEntries(b []byte) []byte {
 // FuzzCheckpointEntries loads any entries as a checkpoint without a fault in
 // its frames: an error or a state, and memory in proportion.
 func FuzzCheckpointEntries(f *testing.F) {
-	h := newChainHouse(f)
+	h := newCheckpointDir(f)
 	for _, entries := range exampleEntries(f) {
 		f.Add(entries)
 	}
@@ -206,7 +206,7 @@ func FuzzCheckpointEntries(f *testing.F) {
 
 // exampleEntries are the snapshot of a small state, and each event alone.
 func exampleEntries(t testing.TB) [][]byte {
-	all := [][]byte{exampleImages()}
+	all := [][]byte{exampleSnapshots()}
 	for _, raw := range goldenEvents(t) {
 		var e codec.Encoder
 		e.Entry(func(e *codec.Encoder) { e.Buf = append(e.Buf, raw...) })
@@ -216,7 +216,7 @@ func exampleEntries(t testing.TB) [][]byte {
 }
 
 // exampleSnapshots are the entries of a checkpoint that has one of every record.
-func exampleImages() []byte {
+func exampleSnapshots() []byte {
 	rec := state.NewRecord(Second)
 	id := func(n byte) queend.ID { return queend.ID{0: 1, 6: 0x70, 15: n} }
 	run := index.Run{File: 1, First: 0, Last: 4, PayloadFrom: 1, Pos: 24, Size: 35, Bytes: 36, LastTime: 37}

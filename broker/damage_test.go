@@ -176,7 +176,7 @@ func TestMissingOrShortFilesAreRefusedByName(t *testing.T) {
 	}
 }
 
-func TestASegmentNobodyNamesIsSetAsideAndItsNumberNotUsedAgain(t *testing.T) {
+func TestAnOrphanedSegmentIsSetAsideAndItsNumberNotUsedAgain(t *testing.T) {
 	c := newClock()
 	dir, want := storedWorld(t, c)
 	stray := filepath.Join(dir, "segments", "00000000000000000999.seg")
@@ -192,7 +192,7 @@ func TestASegmentNobodyNamesIsSetAsideAndItsNumberNotUsedAgain(t *testing.T) {
 		kill(t, b)
 	}
 	b := openTest(t, testConfig(dir, c))
-	l := newLane(t, b, c, DefaultOptions())
+	l := newTestPartition(t, b, c, DefaultOptions())
 	l.push(1, "new")
 	if l.flush(); l.p().Runs()[0].File <= 999 {
 		t.Fatalf("the next file has the number %d", l.p().Runs()[0].File)
@@ -245,7 +245,7 @@ func TestAnIdleBrokerEmptiesItsLog(t *testing.T) {
 func TestIDsInTheTailAreFoundAfterARestart(t *testing.T) {
 	c := newClock()
 	b := openTest(t, testConfig(t.TempDir(), c))
-	l := newLane(t, b, c, DefaultOptions())
+	l := newTestPartition(t, b, c, DefaultOptions())
 	l.push(10, "a", "b")
 	l.flush()
 	l.push(10, "c", "b")

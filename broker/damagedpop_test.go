@@ -11,7 +11,7 @@ import (
 )
 
 // brokenPartition flushes two partitions and damages the run of the first one.
-func brokenLane(t *testing.T) *rig {
+func brokenPartition(t *testing.T) *rig {
 	r := newRig(t)
 	r.pushTo("q", "bad", "a", "b")
 	r.flushed()
@@ -24,8 +24,8 @@ func brokenLane(t *testing.T) *rig {
 	return r
 }
 
-func TestADamagedLaneDoesNotKeepPopsFromTheOthers(t *testing.T) {
-	r := brokenLane(t)
+func TestADamagedPartitionDoesNotKeepPopsFromTheOthers(t *testing.T) {
+	r := brokenPartition(t)
 	res, err := r.b.Pop(context.Background(), PopRequest{Tenant: DefaultTenant, Queue: "q", Partitions: 10})
 	if err != nil || len(res.Messages) != 1 || res.Messages[0].Partition != "good" {
 		t.Fatalf("%+v, %v", res, err)
@@ -36,7 +36,7 @@ func TestADamagedLaneDoesNotKeepPopsFromTheOthers(t *testing.T) {
 }
 
 func TestAPopWithNothingButDamageFails(t *testing.T) {
-	r := brokenLane(t)
+	r := brokenPartition(t)
 	for _, req := range []PopRequest{
 		{Queue: "q", Pinned: true, Partition: "bad"},
 		{Queue: "q", Partitions: 1},
@@ -57,8 +57,8 @@ func TestAPopWithNothingButDamageFails(t *testing.T) {
 	}
 }
 
-func TestADamagedLaneIsLookedAtAgainLater(t *testing.T) {
-	r := brokenLane(t)
+func TestADamagedPartitionIsRetriedLater(t *testing.T) {
+	r := brokenPartition(t)
 	pop := func() error {
 		_, err := r.b.Pop(context.Background(), PopRequest{Tenant: DefaultTenant, Queue: "q", Partitions: 10, AutoAck: true})
 		return err

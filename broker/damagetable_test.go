@@ -18,9 +18,8 @@ import (
 	"queend/internal/store"
 )
 
-// everyKind is a stopped directory with a file of every kind, several where
-// there can be: two chains with deltas, segments, log files behind them that
-// are known to be whole, and a spool that was not drained.
+// everyKind builds a stopped directory with every kind of file, several where possible: two chains
+// with deltas, segments, complete log files after them, and an undrained spool.
 func everyKind(t *testing.T) (r *rig, want string) {
 	t.Helper()
 	r = newRig(t)
@@ -57,8 +56,8 @@ func everyKind(t *testing.T) (r *rig, want string) {
 	return r, want
 }
 
-// harm is one kind of damage to a file; others are more of its kind. It reports
-// whether it changed anything.
+// harm is one kind of damage to a file; others are the files of the same kind. It reports whether
+// it changed anything.
 type harm struct {
 	name string
 	do   func(t *testing.T, path string, others []string) bool
@@ -140,10 +139,9 @@ func swap(t *testing.T, path string, others []string) bool {
 // kinds are the files of a data directory, by pattern.
 var kinds = []string{"FORMAT", "LOCK", "wal/clean", "wal/0*/*", "segments/*", "checkpoints/*.base", "checkpoints/*.delta", "spool/*.spool"}
 
-// TestEveryDamageOfEveryFile: a start finds all of it and names the file, or
-// has everything, or serves all but what it cannot read and says so. verify
-// reports it, verify and a dry repair change nothing; a repair loses what it
-// says.
+// For any damage, a start either fails and names the file, or has all data, or serves the readable
+// part and reports the rest. Verify reports the damage, verify and a dry repair change nothing,
+// and a repair loses only what it reports.
 func TestEveryDamageOfEveryFile(t *testing.T) {
 	t.Parallel()
 	r, want := everyKind(t)
@@ -190,11 +188,9 @@ type damageCase struct {
 	reported         bool     // by verify
 }
 
-// unseen is damage that nothing can tell from what is right, or that costs
-// nothing: LOCK holds nothing, a line end in FORMAT counts for nothing, nobody
-// misses the mark or the end of a chain, and a copy under another name is only
-// one more file. A crash leaves bytes behind the last group of a generation and
-// spool files without a byte, so these are no damage either.
+// unseen reports whether damage is undetectable or harmless: LOCK is empty, a newline in FORMAT is
+// ignored, the clean mark and the end of a chain are optional, and a renamed copy is just one more
+// file. A crash can also leave bytes after the last commit group, and empty spool files.
 func (c *damageCase) unseen() bool {
 	unseen := map[string][]string{
 		"wal/0*/*": {"longer"}, "checkpoints/*.delta": {"missing"}, "spool/*.spool": {"missing", "emptied"},
@@ -206,8 +202,7 @@ func (c *damageCase) unseen() bool {
 	return c.harm == "duplicated" || slices.Contains(unseen[c.kind], c.harm)
 }
 
-// check looks at the directory with everything that reads it, and says what a
-// start makes of it.
+// check runs every reader of the directory, and returns the outcome of a start.
 func (c *damageCase) check(cfg Config, want string) string {
 	before := contents(c.t, c.dir)
 	delete(before, filepath.Join(c.dir, "LOCK"))
@@ -248,8 +243,8 @@ func (c *damageCase) check(cfg Config, want string) string {
 	return c.served(b, want, &said)
 }
 
-// repair repairs the directory for good: it starts then, without anything
-// changed or lost but what was said, and what was damaged is kept.
+// repair repairs the directory. It must then start, lose only what was reported, and keep the
+// damaged files.
 func (c *damageCase) repair(cfg Config, want string) string {
 	damaged := map[string][]byte{}
 	for _, path := range c.files {

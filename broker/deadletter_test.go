@@ -37,7 +37,7 @@ func TestR30_ADeadLetterKeepsTheMessage(t *testing.T) {
 		step()
 		page := r.page()
 		if page.Total != 1 || len(page.Letters) != 1 {
-			t.Fatalf("%d of %d letters", len(page.Letters), page.Total)
+			t.Fatalf("%d of %d dead letters", len(page.Letters), page.Total)
 		}
 		l := page.Letters[0]
 		if l.MessageID != pushed[0].ID || string(l.TxnID) != "a" || l.Group != "g" || l.Error != "boom" || l.RetryCount != 3 || l.Attempts != 4 ||
@@ -56,8 +56,8 @@ func TestF32_AFiledMessageIsListedAndNeverDeliveredAgain(t *testing.T) {
 	r.flushed()
 	r.said(r.pop(20).ack("m0=dlq m1=dlq m2=completed m5=dlq m6=completed m7=retry"), "dlq ok dlq ok")
 	r.reopen()
-	if got := r.letters(); got != "m5:"+retriesExhausted+" m1:"+retriesExhausted+" m0:"+retriesExhausted {
-		t.Fatalf("letters %q", got)
+	if got := r.deadLetters(); got != "m5:"+retriesExhausted+" m1:"+retriesExhausted+" m0:"+retriesExhausted {
+		t.Fatalf("dead letters %q", got)
 	}
 	r.pop(1).want("m7")
 }
@@ -77,8 +77,8 @@ func TestR31_WhatRetentionRemovedIsNotFiled(t *testing.T) {
 		t.Fatalf("%+v, cursor %v", out, r.cursor(QueueMode))
 	}
 	r.said(p.ack("c=completed"), "ok")
-	if got := r.letters(); got != "" {
-		t.Fatalf("letters %q", got)
+	if got := r.deadLetters(); got != "" {
+		t.Fatalf("dead letters %q", got)
 	}
 }
 
@@ -143,10 +143,10 @@ func TestAPageOfDeadLettersStopsAtItsBytesAfterOne(t *testing.T) {
 	}
 	r.flushed()
 	if page := r.page(); len(page.Letters) != 1 || page.Total != 3 || string(page.Letters[0].TxnID) != "ccccccccccccc" {
-		t.Errorf("%d letters of %d", len(page.Letters), page.Total)
+		t.Errorf("%d dead letters of %d", len(page.Letters), page.Total)
 	}
 	if page := r.page(func(q *DeadLetterQuery) { q.Offset = 1 }); len(page.Letters) != 2 {
-		t.Errorf("%d letters", len(page.Letters))
+		t.Errorf("%d dead letters", len(page.Letters))
 	}
 }
 
@@ -165,8 +165,8 @@ func TestReplayByIDMovesTheDeadLetterAsDlqID(t *testing.T) {
 			t.Fatalf("%+v", out)
 		}
 		r.reopen()
-		if got := r.letters(); got != "" {
-			t.Fatalf("letters %q", got)
+		if got := r.deadLetters(); got != "" {
+			t.Fatalf("dead letters %q", got)
 		}
 		// A replayed message starts at attempt 1 with a fresh retry budget (F33).
 		p := r.pop(1).want("dlq:" + l.ID.String()).attempt(1)
@@ -178,7 +178,7 @@ func TestReplayByIDMovesTheDeadLetterAsDlqID(t *testing.T) {
 	}
 }
 
-func TestReplayOfAKnownIDIsADuplicateAndKeepsTheRow(t *testing.T) {
+func TestReplayOfAKnownIDIsADuplicateAndKeepsTheDeadLetter(t *testing.T) {
 	r := newRig(t)
 	r.deadLetter("a")
 	l := r.page().Letters[0]
@@ -189,7 +189,7 @@ func TestReplayOfAKnownIDIsADuplicateAndKeepsTheRow(t *testing.T) {
 		t.Fatalf("%+v", out)
 	}
 	if r.page().Total != 1 {
-		t.Error("the row is gone")
+		t.Error("the dead letter is gone")
 	}
 }
 
@@ -207,7 +207,7 @@ func TestReplayElsewhereMakesTheDestination(t *testing.T) {
 	_, err = r.b.ReplayByID(t.Context(), DefaultTenant, r.page().Letters[0].ID, ReplayTarget{Queue: &long}, nil)
 	r.wantCode(err, CodeNameTooLong)
 	if r.page().Total != 1 {
-		t.Error("a refused replay removed the row")
+		t.Error("a refused replay removed the dead letter")
 	}
 }
 
@@ -224,8 +224,8 @@ func TestReplayByAddressTakesTheNewestUnderAFreshID(t *testing.T) {
 	if out.Group != "g" || string(out.Push.TxnID) != out.Push.ID.String() || string(out.OriginalTxn) != "a" {
 		t.Fatalf("%+v", out)
 	}
-	if got := r.letters(); got != "a:bad-a x:bad-x" {
-		t.Fatalf("letters %q", got)
+	if got := r.deadLetters(); got != "a:bad-a x:bad-x" {
+		t.Fatalf("dead letters %q", got)
 	}
 	for _, c := range []struct {
 		tenant, part queend.ID
@@ -253,7 +253,7 @@ func TestR120_MaintenanceRefusesReplays(t *testing.T) {
 	_, err = r.b.ReplayDeadLetters(t.Context(), DeadLetterQuery{Tenant: DefaultTenant, Queue: &queue}, false, nil)
 	r.wantCode(err, CodeMaintenance)
 	if r.page().Total != 1 {
-		t.Error("the row is gone")
+		t.Error("the dead letter is gone")
 	}
 }
 
@@ -310,7 +310,7 @@ func TestDeadLettersAreDeletedByIDAddressAndFilter(t *testing.T) {
 	queue := "q"
 	n, err := r.b.DeleteDeadLetters(t.Context(), DeadLetterQuery{Tenant: DefaultTenant, Queue: &queue, ErrorContains: "bad-c"})
 	r.must(err)
-	if got := r.letters(); n != 1 || got != "b:bad-b" {
+	if got := r.deadLetters(); n != 1 || got != "b:bad-b" {
 		t.Fatalf("deleted %d, left %q", n, got)
 	}
 	r.reopen()

@@ -42,8 +42,7 @@ func TestPushesAreRefusedWhileTheDiskIsNearlyFull(t *testing.T) {
 	}
 }
 
-// TestAHighMarkBelowTheLowOneIsBoth: who sets only the high one, lower than the
-// default of the low one, does not get a gate that opens and closes in turn.
+// Setting only the high mark, below the default low mark, must not make the gate oscillate.
 func TestAHighMarkBelowTheLowOneIsBoth(t *testing.T) {
 	used := uint64(40)
 	cfg := testConfig(t.TempDir(), newClock())
@@ -94,7 +93,7 @@ func TestTheDefaultGateAlsoNeedsLittleFreeSpace(t *testing.T) {
 	f(0, 50, []uint64{33, 4, 100, 129}, "open closed closed open", "resume below QUEEN_DISK_LOW_PCT=50")
 }
 
-func TestAPushThatFindsNoRoomIsRefusedAfterTheHold(t *testing.T) {
+func TestAPushThatGetsNoWriteBudgetIsRefusedAfterTheHold(t *testing.T) {
 	cfg := testConfig(t.TempDir(), newClock())
 	cfg.AdmitBytes, cfg.AdmitHoldMS = 100, 1
 	b := openTest(t, cfg)

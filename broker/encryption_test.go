@@ -207,7 +207,7 @@ func TestErrorTextsAndTracesOfAnEncryptedQueueAreEncrypted(t *testing.T) {
 		}
 		r.useKeys(2, 1)
 		r.open()
-		if got := r.letters(); got != "a:secret-error" {
+		if got := r.deadLetters(); got != "a:secret-error" {
 			t.Errorf("dead letters: %s", got)
 		}
 		tr := r.tracesOf(part, "a")[0]
@@ -220,7 +220,7 @@ func TestErrorTextsAndTracesOfAnEncryptedQueueAreEncrypted(t *testing.T) {
 		r.useKeys()
 		r.reopen()
 		if tr := r.tracesOf(part, "a")[0]; encryption.IsEnvelope(tr.Data) != encrypted || encryption.IsEnvelope([]byte(r.page().Letters[0].Error)) != encrypted {
-			t.Errorf("encrypted %v, read without a key: %+v, %s", encrypted, tr, r.letters())
+			t.Errorf("encrypted %v, read without a key: %+v, %s", encrypted, tr, r.deadLetters())
 		}
 	}
 }

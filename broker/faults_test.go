@@ -17,8 +17,8 @@ import (
 	"queend/internal/state"
 )
 
-// positions is a broker that has messages 0 to 19 in two runs of segment files,
-// 20 to 29 in the log behind a checkpoint, and an older checkpoint.
+// positions is a broker that has messages 0 to 19 in two runs of segment files, 20 to 29 in the
+// log after a checkpoint, and an older checkpoint.
 func positions(t *testing.T) *rig {
 	r := newRig(t)
 	var ids []string
@@ -80,8 +80,8 @@ func (r *rig) rewriteRun(change func(*index.Run)) {
 	r.must(w.Finish(info.Durable))
 }
 
-// same checks that a start is refused, or that what is delivered afterwards is
-// what was pushed, as far as it is delivered. No segment file may be gone.
+// same checks that the start fails, or that every delivered message equals the pushed one. No
+// segment file may be gone.
 func (r *rig) same() (opened, whole bool) {
 	r.Helper()
 	before := byName(r.T, filepath.Join(r.cfg.Dir, "segments"))
@@ -124,9 +124,8 @@ func (r *rig) same() (opened, whole bool) {
 	return true, got == want
 }
 
-// F8: a position that was stored wrongly was followed, and what lay there taken
-// for a length. Here the checkpoint is right by its checksums and has a wrong
-// place of a run.
+// A checkpoint with valid checksums stores a wrong position for a run. The bytes there must not be
+// read as messages (F8).
 func TestF8AWrongPlaceOfARunIsNeverReadAsMessages(t *testing.T) {
 	r := positions(t)
 	for name, change := range map[string]func(*index.Run){
@@ -150,9 +149,8 @@ func TestF8AWrongPlaceOfARunIsNeverReadAsMessages(t *testing.T) {
 	}
 }
 
-// F8: numbers in the newest checkpoint's header and trailer are moved; with the
-// wrong checksum the older checkpoint has everything, with the right one it is
-// a refusal or everything.
+// Numbers in the newest checkpoint's header and trailer are changed. With a wrong checksum the
+// older checkpoint restores everything; with a valid one the start fails or loses nothing (F8).
 func TestF8AWrongPlaceOfACheckpointLosesNothing(t *testing.T) {
 	t.Parallel()
 	r := positions(t)
@@ -172,8 +170,7 @@ func TestF8AWrongPlaceOfACheckpointLosesNothing(t *testing.T) {
 	}
 }
 
-// moveField raises a number of 64 bits of a checkpoint, or makes it 0; its place
-// is counted from the end when at is negative.
+// moveField raises or zeroes a 64-bit field of a checkpoint. A negative at counts from the end.
 func moveField(t *testing.T, path string, at int, by uint64, resummed bool) {
 	t.Helper()
 	b, err := os.ReadFile(path)
@@ -248,8 +245,8 @@ func TestF45AStartRemovesAllThatIsOldWithinTwoCycles(t *testing.T) {
 	}
 }
 
-// A checkpoint that is right but for its place in the log stops the start, and
-// repair does without it: the older one and the log have everything.
+// A valid checkpoint with a wrong LSN stops the start. Repair removes it, and the older one and
+// the log restore everything.
 func TestF8RepairDoesWithoutAMisplacedCheckpoint(t *testing.T) {
 	r := positions(t)
 	moveField(t, r.newest(), 36, 3, true)

@@ -5,8 +5,7 @@ import (
 	"testing"
 )
 
-// filling starts a waiting pop of ten messages on q and reports what the
-// broker made of it once it was parked or answered.
+// filling starts a long poll for ten messages on q, and returns once it is parked or done.
 func filling(r *rig, group string) (parked bool, done chan *PopResult) {
 	done = make(chan *PopResult, 1)
 	go func() {

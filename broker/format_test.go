@@ -69,9 +69,9 @@ func (r *rig) inventory() []string {
 			add("message %s/%d id %v txn %q trace %v producer %v %q headers %q encrypted %v pushed %d payload %q",
 				at, m.Offset, m.ID, m.TxnID, m.TraceID, m.HasProducer, m.Producer, m.Headers, m.Encrypted, m.Time, m.Payload)
 		}
-		for row := range p.Cursors.All() {
-			if g := s.Groups[row.Group]; g != nil {
-				add("%s", cursorLine(fmt.Sprintf("%s of %q", at, g.Name), row))
+		for cur := range p.Cursors.All() {
+			if g := s.Groups[cur.Group]; g != nil {
+				add("%s", cursorLine(fmt.Sprintf("%s of %q", at, g.Name), cur))
 			}
 		}
 	}
@@ -327,11 +327,11 @@ func opensWhole(t *testing.T, path string) {
 	if got := r.traceNames(); !strings.Contains(got, "order-7:2/2") || !strings.HasSuffix(got, "of 2") {
 		t.Errorf("names of traces: %s", got)
 	}
-	if got, want := r.letters(), "a:side c:poison b:still-none"; got != want {
+	if got, want := r.deadLetters(), "a:side c:poison b:still-none"; got != want {
 		t.Errorf("dead letters %q, want %q", got, want)
 	}
 	if got := r.traffic(); got.PushMessages != 19 || got.AckFailed != 4 {
-		t.Errorf("figures: %+v", got)
+		t.Errorf("traffic: %+v", got)
 	}
 	r.flushed()
 	r.checkpointed(true)

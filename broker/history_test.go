@@ -65,7 +65,7 @@ func TestTrafficIsStillKnownAfterARestart(t *testing.T) {
 	r.wantPushed(Hour, Minute, "1:2 0:2 ")
 }
 
-func TestACrashLosesOnlyTheFiguresOfTheLastMinute(t *testing.T) {
+func TestACrashLosesOnlyTheTrafficOfTheLastMinute(t *testing.T) {
 	r := historyRig(t, withHistory(90))
 	r.push("a")
 	r.later(Minute)
@@ -131,7 +131,7 @@ func TestAnIdleBrokerWritesNoHistory(t *testing.T) {
 	}
 }
 
-func TestTheHistoryIsNoQueueAndHasNoFigures(t *testing.T) {
+func TestTheHistoryIsNoQueueAndHasNoMetrics(t *testing.T) {
 	r := historyRig(t, withHistory(90))
 	r.push("a")
 	totals := r.b.engine.State.Totals

@@ -23,7 +23,7 @@ func twins() (a, b string) {
 
 func TestIDsThatShareHalfOfTheirHashAreToldApart(t *testing.T) {
 	c := newClock()
-	l := newLane(t, openTest(t, testConfig(t.TempDir(), c)), c, DefaultOptions())
+	l := newTestPartition(t, openTest(t, testConfig(t.TempDir(), c)), c, DefaultOptions())
 	a, b := twins()
 	l.push(1, a, b)
 	l.push(1, slices.Repeat([]string{"other"}, 2*store.IDChunk)...) // too many to compare one by one

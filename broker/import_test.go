@@ -67,7 +67,7 @@ func TestAnImportedDeadLetterIsOneLikeAnyOther(t *testing.T) {
 		step()
 		page := r.page()
 		if page.Total != 2 {
-			t.Fatalf("%d letters", page.Total)
+			t.Fatalf("%d dead letters", page.Total)
 		}
 		l := page.Letters[0]
 		if l.ID != id || l.Group != QueueMode || l.Error != "boom" || l.RetryCount != 3 || l.Attempts != 4 || l.EnqueuedAt != 5*Second || !l.Encrypted ||
@@ -117,7 +117,7 @@ func TestAnImportThatExceedsARecordIsRefused(t *testing.T) {
 	_, err := r.b.Import(context.Background(), Import{
 		Tenant: DefaultTenant, Queue: "q", Letters: slices.Repeat([]ImportLetter{letter}, engine.MaxAtomicRecord/len(letter.Payload)+1),
 	})
-	if r.wantCode(err, CodeBadRequest); !strings.Contains(err.Error(), "too large") || r.letters() != "" {
-		t.Errorf("%v, with the dead letters %q", err, r.letters())
+	if r.wantCode(err, CodeBadRequest); !strings.Contains(err.Error(), "too large") || r.deadLetters() != "" {
+		t.Errorf("%v, with the dead letters %q", err, r.deadLetters())
 	}
 }

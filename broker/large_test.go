@@ -172,7 +172,7 @@ func TestLargeMessagesAreReadAFewAtATime(t *testing.T) {
 	}
 }
 
-func TestASurveyEndsAtItsDeadline(t *testing.T) {
+func TestAPartitionScanEndsAtItsDeadline(t *testing.T) {
 	r := newRig(t)
 	r.pushWide(2 * scan.Step)
 	ctx, cancel := context.WithCancel(context.Background())

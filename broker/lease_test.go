@@ -2,7 +2,7 @@ package broker
 
 import "testing"
 
-func TestR16_ExtendRenewsLiveRowsAndNeverShortens(t *testing.T) {
+func TestR16_ExtendRenewsLiveLeasesAndNeverShortens(t *testing.T) {
 	r := newRig(t)
 	r.pushTo("q", "p1", "a")
 	r.pushTo("q", "p2", "b")
@@ -31,7 +31,7 @@ func TestR16_ExtendRenewsLiveRowsAndNeverShortens(t *testing.T) {
 	}
 }
 
-func TestA6_ReleaseGivesEveryRowBackWithoutCharge(t *testing.T) {
+func TestA6_ReleaseFreesEveryPartitionWithoutCharge(t *testing.T) {
 	r := newRig(t)
 	r.push("a", "b")
 	r.said(r.pop(10).ack("a=failed"), "ok")
@@ -66,6 +66,6 @@ func TestR11_GivenBackClaimsLeaveNothingBehind(t *testing.T) {
 	r.said(q.ack("a=completed"), "ok")
 	r.b.GiveBack(t.Context(), q.PopResult)
 	s := r.pop(10).want("b")
-	r.b.GiveBack(t.Context(), p.PopResult) // somebody else's lease by now
+	r.b.GiveBack(t.Context(), p.PopResult) // another pop holds the lease by now
 	r.said(s.ack("b=completed"), "ok")
 }

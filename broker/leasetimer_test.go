@@ -39,7 +39,7 @@ func TestR3_ALeaseAfterAnAckedOneEndsAtItsMicrosecond(t *testing.T) {
 	}
 }
 
-func TestALaneThatAnAckLeftIdleIsNotLookedAtAgain(t *testing.T) {
+func TestAPartitionThatAnAckLeftIdleIsNotExaminedAgain(t *testing.T) {
 	r := newRig(t)
 	r.push("a")
 	r.said(r.pop(1).ack("a=completed"), "ok")

@@ -21,7 +21,7 @@ func TestALargeStateIsWrittenWholeSeldomUnlessTheDiskIsFull(t *testing.T) {
 		if _, err := b.Push(context.Background(), DefaultTenant, nil, items); err != nil {
 			t.Fatal(err)
 		}
-		l := newLane(t, b, c, DefaultOptions())
+		l := newTestPartition(t, b, c, DefaultOptions())
 		// grow adds bytes to the log, and returns the newest base and the size of the log after that.
 		grow := func(bytes int64) (serial uint64, base, log int64) {
 			l.push(int(bytes), fmt.Sprint(len(l.all)))

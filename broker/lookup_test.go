@@ -23,7 +23,7 @@ type known struct {
 }
 
 // testPartition is a partition that a test writes events to directly, and a model of its messages.
-type lane1 struct {
+type testPartition struct {
 	t   *testing.T
 	b   *Broker
 	c   *clock
@@ -32,9 +32,9 @@ type lane1 struct {
 }
 
 // newTestPartition creates a queue with one partition.
-func newLane(t *testing.T, b *Broker, c *clock, opts Options) *lane1 {
+func newTestPartition(t *testing.T, b *Broker, c *clock, opts Options) *testPartition {
 	t.Helper()
-	l := &lane1{t: t, b: b, c: c}
+	l := &testPartition{t: t, b: b, c: c}
 	b.engine.Locked(func() {
 		rec := b.engine.Begin()
 		q := b.engine.State.LastQueue + 1
@@ -46,10 +46,10 @@ func newLane(t *testing.T, b *Broker, c *clock, opts Options) *lane1 {
 	return l
 }
 
-func (l *lane1) p() *state.Partition { return l.b.engine.State.Partitions.Get(l.id) }
+func (l *testPartition) p() *state.Partition { return l.b.engine.State.Partitions.Get(l.id) }
 
 // push appends one message of the given payload size for each transaction id.
-func (l *lane1) push(size int, txns ...string) {
+func (l *testPartition) push(size int, txns ...string) {
 	l.b.engine.Locked(func() {
 		rec := l.b.engine.Begin()
 		v := &state.Pushed{Partition: l.id, First: l.p().End, Count: len(txns)}
@@ -68,14 +68,14 @@ func (l *lane1) push(size int, txns ...string) {
 	})
 }
 
-func (l *lane1) flush() {
+func (l *testPartition) flush() {
 	l.t.Helper()
 	if _, err := l.b.store.Flush(); err != nil {
 		l.t.Fatal(err)
 	}
 }
 
-func (l *lane1) setStart(off queend.Offset) {
+func (l *testPartition) setStart(off queend.Offset) {
 	l.b.engine.Locked(func() {
 		rec := l.b.engine.Begin()
 		rec.Add(&state.LogStart{Partition: l.id, Start: off})
@@ -84,7 +84,7 @@ func (l *lane1) setStart(off queend.Offset) {
 }
 
 // find calls ask and loads until the lookup is ready. It fails after 20 rounds.
-func (l *lane1) find(ask func(lookup *store.IDLookup) bool) {
+func (l *testPartition) find(ask func(lookup *store.IDLookup) bool) {
 	l.t.Helper()
 	lookup := l.b.store.NewLookup()
 	defer lookup.Release()
@@ -104,7 +104,7 @@ func (l *lane1) find(ask func(lookup *store.IDLookup) bool) {
 	l.t.Fatal("a lookup makes no progress")
 }
 
-func (l *lane1) lookup(txn string, since int64, lo, hi queend.Offset) (m store.Match) {
+func (l *testPartition) lookup(txn string, since int64, lo, hi queend.Offset) (m store.Match) {
 	l.t.Helper()
 	l.find(func(lookup *store.IDLookup) (ready bool) {
 		m, ready = lookup.Find(l.p(), []byte(txn), since, lo, hi)
@@ -121,7 +121,7 @@ func (l *lane1) lookup(txn string, since int64, lo, hi queend.Offset) (m store.M
 	return m
 }
 
-func (l *lane1) lookupModel(txn string, since int64, lo, hi queend.Offset) store.Match {
+func (l *testPartition) lookupModel(txn string, since int64, lo, hi queend.Offset) store.Match {
 	for off := max(lo, 0); off <= hi && int(off) < len(l.all); off++ {
 		if k := l.all[off]; k.txn == txn && k.time >= since {
 			return store.Match{Found: true, Offset: off, ID: k.id}
@@ -130,7 +130,7 @@ func (l *lane1) lookupModel(txn string, since int64, lo, hi queend.Offset) store
 	return store.Match{}
 }
 
-func TestAFinderAgreesWithAPlainList(t *testing.T) {
+func TestAnIDLookupAgreesWithAPlainList(t *testing.T) {
 	t.Parallel()
 	for _, cache := range []int64{1, 3000, 1 << 20} {
 		for seed := range uint64(3) {
@@ -138,7 +138,7 @@ func TestAFinderAgreesWithAPlainList(t *testing.T) {
 			cfg := testConfig(t.TempDir(), c)
 			cfg.DedupCacheBytes = cache
 			b := openTest(t, cfg)
-			l := newLane(t, b, c, DefaultOptions())
+			l := newTestPartition(t, b, c, DefaultOptions())
 			r := rand.New(rand.NewPCG(seed, 3))
 			for range 60 {
 				c.advance(r.Int64N(Second))
@@ -167,7 +167,7 @@ func TestAFinderAgreesWithAPlainList(t *testing.T) {
 
 // someID returns an id that may have been pushed before: plain text, a random UUID, a rising UUID
 // or a recent id.
-func (l *lane1) someID(r *rand.Rand) string {
+func (l *testPartition) someID(r *rand.Rand) string {
 	switch n := len(l.all); r.IntN(4) {
 	case 0:
 		return fmt.Sprint("id", r.IntN(2000))
@@ -184,7 +184,7 @@ func (l *lane1) someID(r *rand.Rand) string {
 }
 
 // compare checks random lookups by id, time and offset against the model.
-func (l *lane1) compare(r *rand.Rand) {
+func (l *testPartition) compare(r *rand.Rand) {
 	l.t.Helper()
 	n := len(l.all)
 	txn := l.someID(r)
@@ -226,7 +226,7 @@ func (l *lane1) compare(r *rand.Rand) {
 func TestAViewReadsWhatWasThereWhenItWasTaken(t *testing.T) {
 	c := newClock()
 	b := openTest(t, testConfig(t.TempDir(), c))
-	l := newLane(t, b, c, DefaultOptions())
+	l := newTestPartition(t, b, c, DefaultOptions())
 	for i := range 12 {
 		l.push(50, fmt.Sprint("a", i), fmt.Sprint("b", i), fmt.Sprint("c", i))
 		if i%2 == 0 {
@@ -319,7 +319,7 @@ func TestAPopOfTheNewestMessageGivesWhatCameWhileItRead(t *testing.T) {
 
 func TestTheRangeOfAShortRunIsLearnedAfterAStart(t *testing.T) {
 	c, dir := newClock(), t.TempDir()
-	l := newLane(t, openTest(t, testConfig(dir, c)), c, DefaultOptions())
+	l := newTestPartition(t, openTest(t, testConfig(dir, c)), c, DefaultOptions())
 	uuid := func(n byte) string { return queend.ID{7: n}.String() }
 	txns := []string{uuid(5), "no uuid", uuid(9), uuid(2)}
 	l.push(1, txns...)
@@ -329,7 +329,7 @@ func TestTheRangeOfAShortRunIsLearnedAfterAStart(t *testing.T) {
 	}
 	l.b = openTest(t, testConfig(dir, c))
 	if l.lookup(uuid(10), 0, 0, 0).Found || l.p().MaxSortKey(0) != 9 {
-		t.Errorf("ids above place %d need not be looked up, want 9", l.p().MaxSortKey(0))
+		t.Errorf("ids above sort key %d need not be looked up, want 9", l.p().MaxSortKey(0))
 	}
 	for i, txn := range txns {
 		if m := l.lookup(txn, 0, 0, 3); !m.Found || m.Offset != queend.Offset(i) {
@@ -338,15 +338,15 @@ func TestTheRangeOfAShortRunIsLearnedAfterAStart(t *testing.T) {
 	}
 }
 
-func TestTheTopPlaceCoversAWindowThatIsWidenedOrFlushed(t *testing.T) {
+func TestMaxSortKeyCoversAWindowThatIsWidenedOrFlushed(t *testing.T) {
 	c := newClock()
-	l := newLane(t, openTest(t, testConfig(t.TempDir(), c)), c, DefaultOptions())
-	push := func(place byte) { l.push(1, queend.ID{7: place}.String()) }
+	l := newTestPartition(t, openTest(t, testConfig(t.TempDir(), c)), c, DefaultOptions())
+	push := func(key byte) { l.push(1, queend.ID{7: key}.String()) }
 	check := func(since int64, want uint64) {
 		t.Helper()
 		for range 2 { // the second result is cached
 			if got := l.p().MaxSortKey(since); got != want {
-				t.Errorf("the top place is %d, want %d", got, want)
+				t.Errorf("the highest sort key is %d, want %d", got, want)
 			}
 		}
 	}

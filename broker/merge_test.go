@@ -33,7 +33,7 @@ func TestFilesAreNotMergedForNothing(t *testing.T) {
 	for name, row := range map[string]struct {
 		id     func(n int) queend.ID
 		bytes  int // of a message
-		lanes  int // partitions, of which each flush has the next
+		parts  int // partitions, of which each flush has the next
 		merged bool
 	}{
 		"rising ids":                               {rising, 20_000, 1, false},
@@ -49,7 +49,7 @@ func TestFilesAreNotMergedForNothing(t *testing.T) {
 			for flush := range flushes {
 				var items []PushItem
 				for i := range 10 {
-					items = append(items, PushItem{Queue: "q", Partition: fmt.Sprint(flush % row.lanes), TxnID: row.id(10*flush + i).Append(nil), Payload: noise(row.bytes)})
+					items = append(items, PushItem{Queue: "q", Partition: fmt.Sprint(flush % row.parts), TxnID: row.id(10*flush + i).Append(nil), Payload: noise(row.bytes)})
 				}
 				_, err := rig.b.Push(context.Background(), DefaultTenant, nil, items)
 				rig.must(err)
@@ -60,7 +60,7 @@ func TestFilesAreNotMergedForNothing(t *testing.T) {
 				t.Errorf("%d files after %d flushes", files, flushes)
 			}
 			got := 0
-			for range row.lanes {
+			for range row.parts {
 				got += len(rig.pop(1000).Messages)
 			}
 			if got != 10*flushes {

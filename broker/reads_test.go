@@ -141,11 +141,11 @@ func (r *rig) clock() (now int64) {
 func TestLagIsExactInMessagesAndTime(t *testing.T) {
 	for _, flushed := range []bool{false, true} {
 		r := newRig(t)
-		var stamps []int64
+		var timestamps []int64
 		for i := range 5 {
 			r.pushTo("q", "p", fmt.Sprint("a", i))
 			r.pushTo("q", "o", fmt.Sprint("b", i))
-			stamps = append(stamps, r.part("p").LastPush)
+			timestamps = append(timestamps, r.part("p").LastPush)
 			r.later(100 * Second)
 		}
 		if flushed {
@@ -156,7 +156,7 @@ func TestLagIsExactInMessagesAndTime(t *testing.T) {
 		r.popReq(func(q *PopRequest) { q.Group, q.Pinned, q.Partition, q.AutoAck = "g", true, "o", true })
 		rows, err := r.b.ConsumerGroups(background, DefaultTenant)
 		r.must(err)
-		want := r.clock() - stamps[2]
+		want := r.clock() - timestamps[2]
 		if g := rows[0]; len(rows) != 1 || g.TotalLag != 3 || g.PartitionsWithLag != 1 || g.MaxTimeLag != want || g.Cursors != 2 {
 			t.Errorf("flushed %v: group %+v, want an age of %d", flushed, g, want)
 		}

@@ -66,9 +66,8 @@ func TestRepairOfAHealthyDirectoryDoesNothing(t *testing.T) {
 	}
 }
 
-// TestRepairLosesOnlyWhatItSays flips a bit anywhere: what comes out is whole,
-// starts, and is what it was unless the repair named a loss. Nothing changes
-// where no repair is known.
+// After a random bit flip, the repaired directory verifies, starts, and is unchanged unless the
+// repair reported a loss. If no repair is known, nothing changes.
 func TestRepairLosesOnlyWhatItSays(t *testing.T) {
 	t.Parallel()
 	c := newClock()

@@ -10,15 +10,15 @@ import (
 )
 
 // cycle is one retention round a while later.
-func (l *lane1) cycle(d int64) {
+func (l *testPartition) cycle(d int64) {
 	l.c.advance(d)
 	l.b.retention.Run()
 }
 
-func (l *lane1) start() queend.Offset { return l.p().Start }
+func (l *testPartition) start() queend.Offset { return l.p().Start }
 
 // group registers a group that popped and consumed everything below next.
-func (l *lane1) group(name string, popped bool, next queend.Offset) queend.GroupID {
+func (l *testPartition) group(name string, popped bool, next queend.Offset) queend.GroupID {
 	var id queend.GroupID
 	l.b.engine.Locked(func() {
 		rec := l.b.engine.Begin()
@@ -32,7 +32,7 @@ func (l *lane1) group(name string, popped bool, next queend.Offset) queend.Group
 	return id
 }
 
-func (l *lane1) commitRow(g queend.GroupID, next queend.Offset) {
+func (l *testPartition) commitCursor(g queend.GroupID, next queend.Offset) {
 	l.b.engine.Locked(func() {
 		rec := l.b.engine.Begin()
 		rec.Add(&state.CursorSet{Partition: l.id, Cursor: state.Cursor{Group: g, Committed: next - 1}})
@@ -41,11 +41,11 @@ func (l *lane1) commitRow(g queend.GroupID, next queend.Offset) {
 }
 
 // retained is a queue with ten messages, one a second, the first at second 0.
-func tenSeconds(t *testing.T, opts Options, flushed bool) *lane1 {
+func tenSeconds(t *testing.T, opts Options, flushed bool) *testPartition {
 	t.Helper()
 	c := newClock()
 	b := openTest(t, testConfig(t.TempDir(), c))
-	l := newLane(t, b, c, opts)
+	l := newTestPartition(t, b, c, opts)
 	for i := range 10 {
 		l.push(10, fmt.Sprint(i))
 		if flushed && i%4 == 3 {
@@ -90,8 +90,8 @@ func TestRetentionDeletesWhatIsOlderConsumedOrNot(t *testing.T) {
 	}
 }
 
-// Every look at the clock finds it further on, as in life: what is asked about one
-// instant is not asked again about another while the answer is read.
+// The clock advances on every read. A decision that needs a disk read must keep the instant at
+// which it began.
 func TestRetentionEndsThoughTimeGoesOn(t *testing.T) {
 	opts := options(func(o *Options) {
 		o.RetentionEnabled, o.RetentionSeconds, o.CompletedRetentionSeconds = true, 20, 10
@@ -138,7 +138,7 @@ func TestCompletedRetentionStopsAtTheSlowestGroup(t *testing.T) {
 		if l.start() != 4 {
 			t.Fatalf("start %d, the slowest group is at 4", l.start())
 		}
-		l.commitRow(slow, 7)
+		l.commitCursor(slow, 7)
 		l.cycle(Second)
 		if l.start() != 7 {
 			t.Fatalf("start %d after the slowest moved to 7", l.start())
@@ -229,7 +229,7 @@ func TestIDsOutliveMessagesByTheAckWindow(t *testing.T) {
 func TestMergesDropPayloadOfRemovedMessages(t *testing.T) {
 	c := newClock()
 	b := openTest(t, testConfig(t.TempDir(), c))
-	l := newLane(t, b, c, options(func(o *Options) { o.MaxWaitTimeSeconds = 10 }))
+	l := newTestPartition(t, b, c, options(func(o *Options) { o.MaxWaitTimeSeconds = 10 }))
 	for i := range 20 {
 		l.push(10_000, fmt.Sprint(i))
 		c.advance(Second)
@@ -262,7 +262,7 @@ func TestUnusedPartitionsGoAfterTheirDays(t *testing.T) {
 	g := l.group("g", true, 10)
 	l.cycle(Hour)
 	l.cycle(20 * Day)
-	l.commitRow(g, 10)
+	l.commitCursor(g, 10)
 	l.cycle(20 * Day)
 	if l.p() == nil {
 		t.Fatal("a partition went that a group used 20 days ago")

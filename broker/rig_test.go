@@ -229,11 +229,11 @@ func (r *rig) part(name string) *state.Partition {
 func (r *rig) cursor(group string) queend.Offset {
 	r.Helper()
 	p := r.part("p")
-	row := p.Cursors.Find(p.Queue.Groups[group].ID)
-	if row == nil {
-		r.Fatalf("%s has no row", group)
+	cur := p.Cursors.Find(p.Queue.Groups[group].ID)
+	if cur == nil {
+		r.Fatalf("%s has no cursor", group)
 	}
-	return row.Committed
+	return cur.Committed
 }
 
 // said checks the results of an ack, in the notation of answers.
@@ -245,7 +245,7 @@ func (r *rig) said(results []AckResult, want string) {
 }
 
 // deadLetters lists the dead letters of q as "id:error", the newest first.
-func (r *rig) letters() string {
+func (r *rig) deadLetters() string {
 	r.Helper()
 	var out []string
 	for _, l := range r.page().Letters {

@@ -85,8 +85,8 @@ func TestADrainThatStopsGoesOnWhereItWas(t *testing.T) {
 	r.maintenance(true)
 	r.spoolTo("q", "p", "a", "b")
 	r.maintenance(false)
-	// The file of a drained part is kept, as after a crash before it was
-	// removed, and has more behind it.
+	// A drained file is still there, as after a crash before its removal, and has more records
+	// after the drained ones.
 	path := r.b.spool.Path(r.newestSpoolFile())
 	whole, err := os.ReadFile(path)
 	r.must(err)
@@ -143,8 +143,8 @@ func TestATornSpoolRecordIsSetAside(t *testing.T) {
 	r.pop(10).want("a c")
 }
 
-// What a power cut left of a file that nobody was told of must not stop the
-// files behind it. A file of a later version does.
+// The torn remains of an unacknowledged file must not block later files. A file of a later version
+// does.
 func TestATornBeginningOfASpoolFileStopsNothing(t *testing.T) {
 	for _, row := range []struct{ magic, want string }{
 		{"", "a b"}, {"QSP", "a b"}, {"QSPOOL0\x00", "a b"}, {"QSPOOL\x00\x00", "a b"}, {"QSPOOL0\x00\x00\x00\x00\x00", "a b"}, {"QSPOOL02", "a"},
@@ -269,8 +269,8 @@ func TestPushesDuringTheSwitchAreStoredOnce(t *testing.T) {
 	}
 }
 
-// TestASpoolFileStaysUntilTheLogIsSynced: where answers do not wait for the
-// sync of the log, the file is what a power cut leaves of the messages.
+// When responses do not wait for a log sync, the spool file is the only copy that survives a power
+// cut.
 func TestASpoolFileStaysUntilTheLogIsSynced(t *testing.T) {
 	for _, mode := range []log.SyncMode{log.SyncAlways, log.SyncInterval, log.SyncNever} {
 		r := newRig(t)

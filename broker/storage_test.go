@@ -34,12 +34,12 @@ func newClock() *clock {
 	return c
 }
 
-func roomy(string) (uint64, uint64, error) { return 1, 100, nil }
+func emptyDisk(string) (uint64, uint64, error) { return 1, 100, nil }
 
 // testConfig configures a broker with small limits and no background work.
 func testConfig(dir string, c *clock) Config {
 	return Config{
-		Dir: dir, Now: c.read, Manual: true, StatDisk: roomy, Rand: rand.New(rand.NewPCG(1, 2)),
+		Dir: dir, Now: c.read, Manual: true, StatDisk: emptyDisk, Rand: rand.New(rand.NewPCG(1, 2)),
 		TailBytes: 64 << 10, SegmentBytes: 256 << 10, CheckpointBytes: 256 << 10, DedupCacheBytes: 1 << 20,
 	}
 }
@@ -112,7 +112,7 @@ func dump(t *testing.T, b *Broker) string {
 		if q.DeadLetterPartition != nil {
 			dlq = q.DeadLetterPartition.ID
 		}
-		add("queue %d %v %v created %d labels %q %q implicit %v opts %+v named %v groups %d parts %d letters %d dlq %d",
+		add("queue %d %v %v created %d labels %q %q implicit %v opts %+v named %v groups %d parts %d deadLetters %d dlq %d",
 			q.ID, q.UUID, q.QueueKey, q.Created, q.Namespace, q.Task, q.Implicit, q.Options,
 			s.Names[q.QueueKey] == q, len(q.Groups), q.ByName.Len(), q.DeadLetters.Len(), dlq)
 	}
@@ -121,7 +121,7 @@ func dump(t *testing.T, b *Broker) string {
 		for i := range runs {
 			runs[i].Low, runs[i].High = 0, 0 // derived, not logged
 		}
-		add("partition %d %v of %d name %q internal %v created %d lastTime %d lastUse %d start %d end %d flushed %d letters %d runs %v",
+		add("partition %d %v of %d name %q internal %v created %d lastTime %d lastUse %d start %d end %d flushed %d deadLetters %d runs %v",
 			p.ID, p.UUID, p.Queue.ID, p.Name, p.Ordinal < 0, p.Created, p.LastPush, p.LastUse, p.Start, p.End, p.Flushed, p.DeadLetters, runs)
 		for cur := range p.Cursors.All() {
 			if s.Groups[cur.Group] != nil {
@@ -131,7 +131,7 @@ func dump(t *testing.T, b *Broker) string {
 				}
 				flat := *cur
 				flat.Inflight = nil
-				add("row %d/%d %+v lane %v %+v", p.ID, cur.Group, flat, cur.Inflight != nil, l)
+				add("cursor %d/%d %+v inflight %v %+v", p.ID, cur.Group, flat, cur.Inflight != nil, l)
 			}
 		}
 		for _, m := range readAll(t, b, p) {
@@ -147,13 +147,13 @@ func dump(t *testing.T, b *Broker) string {
 		add("label %+v mode %q %v seed %d", l.LabelKey, l.Mode, l.Conflation, l.Seed)
 	}
 	for _, l := range s.DeadLetters {
-		add("letter %v of %d group %q part %d off %d at %d failed %d", l.ID, l.Queue.ID, l.Group, l.Partition, l.Offset, l.StoredAt, l.FailedAt)
+		add("dead letter %v of %d group %q part %d off %d at %d failed %d", l.ID, l.Queue.ID, l.Group, l.Partition, l.Offset, l.StoredAt, l.FailedAt)
 	}
 	for _, f := range s.Catalog.Files {
 		add("file %d bytes %d runs %d", f.ID, f.Bytes, f.Runs)
 	}
 	slices.Sort(lines)
-	add("last %d %d %d %d stamp %d flags %v %v totals %+v tail %d", s.LastQueue, s.LastPartition, s.LastGroup, s.Catalog.LastFile,
+	add("last %d %d %d %d timestamp %d flags %v %v totals %+v tail %d", s.LastQueue, s.LastPartition, s.LastGroup, s.Catalog.LastFile,
 		s.LastTimestamp, s.Maintenance, s.PopMaintenance, s.Totals, s.TailBytes.Load())
 	return strings.Join(lines, "\n")
 }
@@ -228,7 +228,7 @@ func (w *world) partition() *state.Partition {
 	return pick(w, w.b.engine.State.Partitions.All(), func(a, b *state.Partition) int { return int(a.ID) - int(b.ID) })
 }
 
-func (w *world) letter() *state.DeadLetter {
+func (w *world) pickDeadLetter() *state.DeadLetter {
 	return pick(w, maps.Values(w.b.engine.State.DeadLetters), func(a, b *state.DeadLetter) int { return strings.Compare(a.ID.String(), b.ID.String()) })
 }
 
@@ -262,7 +262,7 @@ func (w *world) act() {
 		case k < 60:
 			w.push(rec)
 		case k < 85:
-			w.row(rec)
+			w.cursor(rec)
 		case k < 90:
 			if p := w.partition(); p != nil && !p.Empty() && p.Ordinal >= 0 {
 				rec.Add(&state.LogStart{Partition: p.ID, Start: p.Start + queend.Offset(w.r.Int64N(p.Retained()+1))})
@@ -270,7 +270,7 @@ func (w *world) act() {
 		case k < 95:
 			w.deadLetter(rec)
 		case k < 97:
-			if l := w.letter(); l != nil {
+			if l := w.pickDeadLetter(); l != nil {
 				rec.Add(&state.DeadLetterGone{ID: l.ID})
 			}
 		case k < 98:
@@ -348,7 +348,7 @@ func (w *world) push(rec *state.Record) {
 	}
 }
 
-func (w *world) row(rec *state.Record) {
+func (w *world) cursor(rec *state.Record) {
 	p := w.partition()
 	if p == nil || len(p.Queue.Groups) == 0 || p.Ordinal < 0 {
 		return
@@ -398,7 +398,7 @@ func filesOf(t *testing.T, b *Broker, dir string) []string {
 
 // setDiskFull closes or opens the disk gate.
 func setDiskFull(e *engine.Engine, full bool) {
-	if e.Config.StatDisk = roomy; full {
+	if e.Config.StatDisk = emptyDisk; full {
 		e.Config.StatDisk = func(string) (uint64, uint64, error) { return 99, 100, nil }
 	}
 	e.CheckDisk()

@@ -47,8 +47,8 @@ func TestR110_ATransactionIsAllOrNothing(t *testing.T) {
 		t.Fatalf("%+v", res)
 	}
 	r.reopen()
-	if got := r.letters(); got != "b:"+retriesExhausted {
-		t.Fatalf("letters %q", got)
+	if got := r.deadLetters(); got != "b:"+retriesExhausted {
+		t.Fatalf("dead letters %q", got)
 	}
 	if res := r.popReq(func(q *PopRequest) { q.Queue = "out" }); len(res.Messages) != 2 {
 		t.Fatalf("popped %d", len(res.Messages))
@@ -106,7 +106,7 @@ func TestR112_ARefusedAckRollsBack(t *testing.T) {
 	r.pop(10).want("b c").attempt(2)
 }
 
-func TestR112_AcksOfOneLaneSettleTogether(t *testing.T) {
+func TestR112_AcksOfOneCursorSettleTogether(t *testing.T) {
 	r := newRig(t)
 	r.push("a", "b", "c")
 	p := r.pop(10)

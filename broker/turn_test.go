@@ -54,7 +54,7 @@ func (r *rig) popEitherWay(req PopRequest) (*PopResult, error) {
 	return r.newPoll(req).wait()
 }
 
-// polled is a pop that turns carry out.
+// polled is a pop that runs in turns.
 type polled struct {
 	r *rig
 	*Poll
@@ -76,7 +76,7 @@ func (r *rig) newPoll(req PopRequest) *polled {
 	return q
 }
 
-// next looks once.
+// next makes one attempt.
 func (q *polled) next() (res *PopResult, done bool, err error) {
 	q.r.Helper()
 	if q.err != nil {
@@ -86,7 +86,7 @@ func (q *polled) next() (res *PopResult, done bool, err error) {
 	return res, done, err
 }
 
-// wait looks whenever it is told to.
+// wait makes an attempt after each wake-up.
 func (q *polled) wait() (*PopResult, error) {
 	q.r.Helper()
 	for {
@@ -97,7 +97,7 @@ func (q *polled) wait() (*PopResult, error) {
 	}
 }
 
-// told reports whether the poll was told to look since the last time.
+// told reports whether the poll was woken since the last call.
 func (q *polled) told() bool {
 	select {
 	case <-q.looks:
@@ -286,8 +286,8 @@ func TestATurnCanWaitOnlyWhenItsAcksHoldUpNoMessage(t *testing.T) {
 	})
 }
 
-// A request that waits refers to the turn in which it began. If that turn held the pops
-// that it has answered, and those their turns, none would ever be freed.
+// A waiting request points to the turn in which it began. If that turn kept its finished pops, and
+// those their turns, none would ever be freed.
 func TestATurnThatHasEndedKeepsNoPopAlive(t *testing.T) {
 	r := newRig(t)
 	r.push("a")

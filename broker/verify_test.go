@@ -129,8 +129,8 @@ func TestDirectoriesThatHoldNothingMayBeMissing(t *testing.T) {
 	}
 }
 
-// TestMissingPartsAreSeenByAStartAndByVerify: what a start refuses is damage to
-// verify, and no repair says that there is nothing to do.
+// Verify reports as damage whatever stops a start, and repair never claims that there is nothing
+// to do.
 func TestMissingPartsAreSeenByAStartAndByVerify(t *testing.T) {
 	c := newClock()
 	dir, _ := storedWorld(t, c)

@@ -160,7 +160,7 @@ func TestSettlingFollowsTheWorkedTable(t *testing.T) {
 			}
 			out := s.settle()
 			if *before.Inflight != untouched || before.Committed != 9 {
-				t.Error("settling wrote to the row it was given")
+				t.Error("settling wrote to the cursor it was given")
 			}
 			checkSettlement(t, out, c.committed, c.kept, c.counter)
 			var filed []string
@@ -202,7 +202,7 @@ func checkSettlement(t *testing.T, out settlement, committed queend.Offset, kept
 		t.Errorf("counter %d, want %d", retry, counter)
 	}
 	if cur.Inflight != nil && *cur.Inflight == (state.Inflight{}) {
-		t.Error("an empty lane was kept")
+		t.Error("an empty Inflight was kept")
 	}
 }
 
@@ -227,7 +227,7 @@ func TestR24_SettlingTheBatchIsRemembered(t *testing.T) {
 		t.Errorf("settled %v (%v, %v], want the whole batch (9, 19]", cur.Settled, cur.SettledFrom, cur.SettledTo)
 	}
 	if cur.Inflight != nil {
-		t.Errorf("lane %+v is left", *cur.Inflight)
+		t.Errorf("Inflight %+v is left", *cur.Inflight)
 	}
 }
 
@@ -355,7 +355,7 @@ func TestA2_LeaselessCompletedEndsADelay(t *testing.T) {
 		t.Errorf("%+v", *cur.Inflight)
 	}
 	if cur := settleOne(t, waiting, false, "5=completed").cursor; cur != waiting {
-		t.Error("a noop changed the row")
+		t.Error("a noop changed the cursor")
 	}
 }
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// filled adds a target, named for its place, and plans n items for it.
+// filled adds a target, named for its index, and plans n items for it.
 func (s *targetSet) filled(n int) *target {
 	tg := s.add(targetKey{name: fmt.Sprint(len(s.all))})
 	tg.factor = 0x9e3779b97f4a7c15
@@ -17,7 +17,7 @@ func (s *targetSet) filled(n int) *target {
 	return tg
 }
 
-func TestATargetUsedAgainKeepsItsRoomAndNothingOfTheLastPush(t *testing.T) {
+func TestAReusedTargetKeepsItsCapacityAndNothingOfTheLastPush(t *testing.T) {
 	var set targetSet
 	used := set.filled(100)
 	old := slices.Clone(used.items)
@@ -28,7 +28,7 @@ func TestATargetUsedAgainKeepsItsRoomAndNothingOfTheLastPush(t *testing.T) {
 		t.Fatalf("something is left of the push: %+v", used)
 	}
 	if set.filled(20) != used {
-		t.Fatal("the target with the room is not taken first")
+		t.Fatal("the target with spare capacity is not taken first")
 	}
 	for i := range old {
 		if _, known := used.repeated(&old[i]); known != (i < 20) {
@@ -57,7 +57,7 @@ func TestSpareTargetsAreFewAndSmall(t *testing.T) {
 	var set targetSet
 	large := set.filled(maxSpareItems + 1)
 	if set = set.reset(); set.filled(1) == large {
-		t.Error("the room of a large push is kept")
+		t.Error("the memory of a large push is kept")
 	}
 	for range 2 * MaxSpareTargets {
 		set.filled(1)
