@@ -65,9 +65,9 @@ func (h checkpointDir) load(t testing.TB, file []byte) error {
 	name := "00000000000000000001.base"
 	if len(file) >= checkpoint.HeaderSize && binary.LittleEndian.Uint64(file[chainPrev:]) != 0 {
 		name = "00000000000000000002.delta"
-		defer os.Remove(h.put(t, "00000000000000000001.base", h.base))
+		defer os.Remove(h.put(t, "00000000000000000001.base", h.base)) //nolint:errcheck // in a temporary directory
 	}
-	defer os.Remove(h.put(t, name, file))
+	defer os.Remove(h.put(t, name, file)) //nolint:errcheck // in a temporary directory
 	found, err := checkpoint.FindChains(h.dir.Checkpoints())
 	if err != nil {
 		return err
@@ -141,7 +141,7 @@ func FuzzCheckpointFile(f *testing.F) {
 		if resummed {
 			fixChecksums(file)
 		}
-		_ = h.load(t, file)
+		_ = h.load(t, file) //nolint:errcheck // an error is a valid outcome
 	})
 }
 
@@ -196,7 +196,7 @@ func FuzzCheckpointEntries(f *testing.F) {
 		file := chainFileOf(entries)
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		_ = h.load(t, file)
+		_ = h.load(t, file) //nolint:errcheck // an error is a valid outcome
 		runtime.ReadMemStats(&after)
 		if spent := after.TotalAlloc - before.TotalAlloc; spent > 64<<20+400*uint64(len(entries)) {
 			t.Fatalf("%d bytes of entries took %d bytes of memory", len(entries), spent)

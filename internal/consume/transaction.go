@@ -36,7 +36,7 @@ const txnUnknown = "QTXN ack references unknown transactionId; transaction rolle
 func (svc *Service) Transaction(ctx context.Context, tenant queend.ID, producer *string, ops []TxnOp, requiredLeases []string) (TxnOutcome, error) {
 	x := &transaction{producer: producer, ops: ops, required: map[queend.ID]bool{}}
 	for _, lease := range requiredLeases {
-		id, _ := queend.ParseID(lease) // a malformed id matches no lease
+		id, _ := queend.ParseID(lease) //nolint:errcheck // a malformed id matches no lease
 		x.required[id] = true
 	}
 	fallback, size := x.measure()
