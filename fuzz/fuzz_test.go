@@ -14,10 +14,8 @@ import (
 	"time"
 )
 
-// TestBrokerFollowsItsRules runs random sequences of commands. Each has one
-// seed, which is printed when broker and model disagree, with the shortest
-// sequence found that still shows it. Long runs: QUEEND_SEQUENCES, QUEEND_OPS,
-// QUEEND_SEED (of the first sequence).
+// TestBrokerFollowsItsRules runs random sequences of commands. If broker and model disagree, it
+// prints the seed and the shortest failing sequence it can find.
 func TestBrokerFollowsItsRules(t *testing.T) {
 	t.Parallel()
 	sequences, length, seed := setting(t, "QUEEND_SEQUENCES", 1000), setting(t, "QUEEND_OPS", 60), setting(t, "QUEEND_SEED", 1)
@@ -69,7 +67,7 @@ func TestAWrongRuleShows(t *testing.T) {
 	t.Fatal("200 sequences did not notice that deliveries are not counted")
 }
 
-// generate makes and runs a sequence until it ends or fails.
+// generate creates and runs a sequence until it ends or fails.
 func generate(seed uint64, length int, changes ...func(*setup)) (s setup, ops []op, err error) {
 	r := rand.New(rand.NewPCG(seed, 0))
 	s = newSetup(r)
@@ -93,7 +91,7 @@ func generate(seed uint64, length int, changes ...func(*setup)) (s setup, ops []
 	return s, ops, err
 }
 
-// replay runs commands that were made before.
+// replay runs a recorded sequence.
 func replay(s setup, ops []op) error {
 	return with(s, func(h *harness) error {
 		for i, o := range ops {

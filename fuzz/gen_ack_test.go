@@ -2,8 +2,8 @@ package fuzz
 
 import "queend/broker"
 
-// ack makes an ack call: the whole batch, a part of it, a wild mix, or the
-// repetition of one that settled a batch.
+// ack generates an ack call for a whole batch, a part of it or a random mix, or repeats one that
+// settled a batch.
 func (g *gen) ack() op {
 	if done := g.groupPartitions(func(r *mCursor) bool { return !r.settled.IsZero() }); len(done) > 0 && g.oneIn(10) {
 		return g.repeated(pick(g.Rand, done...))

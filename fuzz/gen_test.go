@@ -149,7 +149,7 @@ func (g *gen) instant() int64 {
 	return at - at%millisecond + pick(g.Rand, int64(0), 0, -3600, -1, 5, 60)*second
 }
 
-// part is a partition that exists, nil when there is none.
+// part returns an existing partition, or nil.
 func (g *gen) part() *mPart {
 	var all []*mPart
 	for _, name := range g.h.m.names() {

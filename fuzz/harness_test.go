@@ -29,7 +29,7 @@ type setup struct {
 type harness struct {
 	setup
 	base   string // directory for data directories
-	used   int    // how many of them
+	used   int    // data directories used so far
 	opened uint64 // how often a broker was opened
 	wall   atomic.Int64
 	failed atomic.Value // error of the log
@@ -43,7 +43,7 @@ type harness struct {
 	last    *popped      // the last pop that claimed
 }
 
-// popped is a pop that can be given back.
+// popped is a pop whose claim can be undone.
 type popped struct {
 	res    *broker.PopResult
 	claims []claimed
@@ -134,9 +134,8 @@ func (h *harness) advance(d int64) {
 	h.b.Tick()
 }
 
-// restartOp closes and opens, or copies the directory of the running broker
-// and opens the copy, as after a crash. Back sets the wall clock back
-// meanwhile.
+// restartOp closes and reopens the broker, or simulates a crash by opening a copy of its live
+// directory. Back sets the wall clock back meanwhile.
 type restartOp struct {
 	Crash bool
 	Back  int64
@@ -175,8 +174,8 @@ func (o restartOp) run(h *harness) error {
 	return h.open()
 }
 
-// advanceOp lets time pass: a millisecond more than asked for, so that
-// nothing is due at the very instant something else happens.
+// advanceOp advances the clock by MS plus a millisecond, so that no deadline coincides with another
+// event.
 type advanceOp struct{ MS int64 }
 
 func (o advanceOp) run(h *harness) error {

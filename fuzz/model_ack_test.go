@@ -5,7 +5,7 @@ import (
 	"queend/broker"
 )
 
-// The texts of refused items (docs/rules.md, S4).
+// The error texts of rejected items (docs/rules.md, S4).
 const (
 	errNoConsumer    = "consumer not found"
 	errBadLease      = "invalid or expired lease"
@@ -75,7 +75,7 @@ func refuseAll(items []broker.AckItem, text string) []broker.AckResult {
 	return results
 }
 
-// apply puts the outcome of a call into the model.
+// apply applies the outcome of a call to the model.
 func (m *model) apply(c *ackCall, s settled, now int64) []broker.AckResult {
 	for _, f := range s.filings {
 		m.file(c.groupPartition, f.off, f.text, f.retries, f.attempts)
@@ -86,7 +86,7 @@ func (m *model) apply(c *ackCall, s settled, now int64) []broker.AckResult {
 	return s.results
 }
 
-// repeat answers acks under a lease that was settled whole (R34).
+// repeat handles acks under a lease whose batch was settled completely (R34).
 func (m *model) repeat(c *ackCall, r *mCursor, now int64) []broker.AckResult {
 	results := refuseAll(c.items, errBadLease)
 	released := false
@@ -114,7 +114,7 @@ func (m *model) repeat(c *ackCall, r *mCursor, now int64) []broker.AckResult {
 	return results
 }
 
-// delayRefusal refuses delayMs where it does not apply (A2).
+// delayRefusal rejects delayMs where it does not apply (A2).
 func delayRefusal(it *broker.AckItem) string {
 	if it.DelayMS >= 0 && it.Signal != broker.Failed && it.Signal != broker.Retry {
 		return errDelayStatus
@@ -152,7 +152,7 @@ func (m *model) offsetOf(c *ackCall, i int, r *mCursor, now int64) (off int, ref
 			hi = -1
 		}
 	}
-	if live && lo < r.spanStart && r.spanStart <= hi { // what is between was removed before the claim
+	if live && lo < r.spanStart && r.spanStart <= hi { // the offsets in between were removed before the claim
 		if off, found := c.p.lookup(txn, since, r.spanStart, hi); found {
 			return off, ""
 		}

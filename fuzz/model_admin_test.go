@@ -10,7 +10,7 @@ import (
 type subscription struct {
 	Mode string // subscriptionMode as sent
 	From string // subscriptionFrom as sent
-	At   int64  // what From means, when it is a time
+	At   int64  // From as a timestamp, if it is one
 }
 
 // seed returns the time from which a new group receives messages.
@@ -28,7 +28,7 @@ func (s subscription) seed(group string, now int64) int64 {
 	return always
 }
 
-// register makes the queue and the group of a pop (R40, R43).
+// register creates the queue and the group of a pop (R40, R43).
 func (m *model) register(queue, group string, s subscription, conflation bool) *mGroup {
 	q := m.queue(queue)
 	g := q.groups[group]
@@ -86,7 +86,7 @@ func (m *model) labelGroups(q *mQueue) {
 	}
 }
 
-// covered lists the groups a label stands for.
+// covered lists the groups that a label covers.
 func (m *model) covered(k mLabelKey) (all []*mGroup) {
 	for _, name := range m.names() {
 		q := m.queues[name]
@@ -97,7 +97,7 @@ func (m *model) covered(k mLabelKey) (all []*mGroup) {
 	return all
 }
 
-// configure sets options; settings are checked ones.
+// configure sets options that are already validated.
 func (m *model) configure(queue string, merge bool, set []broker.Setting) *mQueue {
 	m.timestamp()
 	q := m.queues[queue]
@@ -144,7 +144,7 @@ func (m *model) endDelays(q *mQueue) {
 	}
 }
 
-// deleteQueue removes a queue with all it has.
+// deleteQueue removes a queue and its contents.
 func (m *model) deleteQueue(name string) bool {
 	q := m.queues[name]
 	if q == nil {
@@ -264,7 +264,7 @@ func (m *model) seek(queue, group string, part *string, toEnd bool, at int64) in
 	return len(parts)
 }
 
-// retain removes what is past its retention (R90-R92).
+// retain removes expired messages (R90-R92).
 func (m *model) retain() {
 	for _, q := range m.queues {
 		for _, p := range q.order {

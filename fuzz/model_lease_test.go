@@ -41,7 +41,7 @@ func (m *model) extend(lease queend.ID, seconds int64) (renewed int, earliest in
 	return renewed, earliest
 }
 
-// release gives a lease back without a charge (A6).
+// release ends a lease without charging the retry budget (A6).
 func (m *model) release(lease queend.ID) int {
 	now := m.timestamp()
 	all := m.holders(lease, now)
@@ -115,8 +115,8 @@ func containsDeadLetter(all []*mDeadLetter, l *mDeadLetter) bool {
 	return false
 }
 
-// replay pushes a dead letter again and removes it; nil when the destination
-// holds its id already. txn "" takes the message id.
+// replay pushes a dead letter again and removes it. It returns nil if the destination already has
+// the id. An empty txn means the message id.
 func (m *model) replay(l *mDeadLetter, queue, part, txn string, producer *string) *mMsg {
 	it := pushItem{Queue: queue, Part: part, Txn: txn}
 	now := m.timestamp()

@@ -183,7 +183,7 @@ func (m *model) isUnsure(group string) bool {
 	return false
 }
 
-// limits are the batch and the partitions of a call.
+// limits returns a call's batch size and partition limit.
 func (c *popCall) limits(conflation bool) (batch, partitions int) {
 	batch, partitions = 200, 1
 	if c.Batch != 0 {
@@ -206,7 +206,7 @@ type claim struct {
 	msgs []broker.Delivered
 }
 
-// split matches the messages of an answer to the group-partitions they come from.
+// split groups the messages of a response by group-partition.
 func split(offers []offer, msgs []broker.Delivered) ([]claim, error) {
 	var claims []claim
 	for i := range msgs {
@@ -228,7 +228,7 @@ func split(offers []offer, msgs []broker.Delivered) ([]claim, error) {
 	return claims, nil
 }
 
-// checkAnswer reports whether an answer of these claims is legal.
+// checkAnswer checks that the rules allow a response with these claims.
 func (m *model) checkAnswer(gps []groupPartition, offers []offer, claims []claim, batch, partitions int) error {
 	total, bytes, partial := 0, int64(0), 0
 	for _, c := range claims {
@@ -261,7 +261,7 @@ func (m *model) checkAnswer(gps []groupPartition, offers []offer, claims []claim
 	}
 	for _, o := range offers {
 		if len(o.heads) > 0 && total > 0 {
-			return nil // a group-partition whose head went counts as one of the partitions
+			return nil // one whose head was removed counts toward the partition limit
 		}
 	}
 	for _, o := range offers {
@@ -310,7 +310,7 @@ type claimed struct {
 	had    bool
 }
 
-// take applies a claim (R2, R5, R7, R10) and checks what the messages say.
+// take applies a claim (R2, R5, R7, R10) and checks the delivered messages.
 func (m *model) take(c *popCall, cl claim, lease queend.ID, now int64) (claimed, error) {
 	for _, head := range cl.heads {
 		m.fileHead(cl.groupPartition, head)

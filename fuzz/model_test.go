@@ -22,7 +22,7 @@ type model struct {
 	command     int            // number of the present command
 }
 
-// settings are those of the broker that the rules depend on.
+// settings are the broker settings that the rules depend on.
 type settings struct {
 	WindowBatch int64
 	Quiet       bool
@@ -73,7 +73,7 @@ type mGroup struct {
 	seed, start int64
 	seedMax     int // partitions up to this number existed at registration
 	popped      bool
-	unsure      map[*mPart]bool // where the cursor may be at the end, or not (R9)
+	unsure      map[*mPart]bool // partitions where the cursor may have moved to the end (R9)
 }
 
 type mLabelKey struct{ ns, task, group string }
@@ -187,7 +187,7 @@ func (p *mPart) lastTime() int64 {
 	return p.msgs[len(p.msgs)-1].time
 }
 
-// firstAt is the first retained message timestamped at or after t, end when none.
+// firstAt returns the first retained offset with a timestamp of at least t, or the end.
 func (p *mPart) firstAt(t int64) int {
 	for off := p.start; off < p.end(); off++ {
 		if p.msgs[off].time >= t {

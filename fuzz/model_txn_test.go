@@ -29,7 +29,7 @@ type txnCall struct {
 	at []int
 }
 
-// transaction carries out everything or nothing (R110-R114).
+// transaction applies all operations or none (R110-R114).
 func (m *model) transaction(parts []txnPart, required []string, producer *string) mOutcome {
 	now := m.timestamp()
 	out := mOutcome{dlq: make([]bool, len(parts))}
@@ -81,7 +81,7 @@ func (m *model) anyDuplicate(items []pushItem, now int64) bool {
 	})
 }
 
-// fenceAll gathers the acks by group-partition and notes those refused at once.
+// fenceAll groups the acks by group-partition and records those that are rejected at once.
 func (m *model) fenceAll(parts []txnPart, required []string, results []broker.AckResult, now int64) (calls []*txnCall) {
 	fallback := ""
 	for i := range parts {

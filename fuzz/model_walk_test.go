@@ -2,7 +2,7 @@ package fuzz
 
 import "queend/broker"
 
-// walk takes the cursor through one ack call, offset by offset (R22-R31).
+// walk advances the cursor through one ack call, offset by offset (R22-R31).
 type walk struct {
 	p        *mPart
 	r        *mCursor
@@ -11,10 +11,10 @@ type walk struct {
 	fallback string
 
 	cursor   int
-	terminal map[int]bool // offset of a filed (true) or dropped message
+	terminal map[int]bool // by offset: dead-lettered (true) or dropped
 	filings  []pendingDeadLetter
 	back     *verdict // the signal that causes a redelivery
-	rejected int      // could not be filed (R31), -1: none
+	rejected int      // offset that could not be dead-lettered (R31), or -1
 	whole    bool     // reached the end of the batch without a signal
 }
 

@@ -45,11 +45,11 @@ func (h *harness) resolve(it ackItem, group string) (item broker.AckItem, p *mPa
 	item.TxnID = []byte(p.msgs[it.Off].txn)
 	g := p.q.groups[group]
 	if g != nil && g.unsure[p] {
-		return item, p, false // where the cursor is
+		return item, p, false // the cursor's position is unknown
 	}
 	for off := 0; off < p.start && g != nil; off++ {
 		if p.msgs[off].txn == string(item.TxnID) && p.cursors[g] == nil {
-			return item, p, false // whether it was at registration
+			return item, p, false // unknown whether it was retained at registration
 		}
 	}
 	return item, p, true

@@ -86,7 +86,7 @@ func (o deleteGroupOp) run(h *harness) error {
 	if !o.Metadata {
 		for _, p := range h.parked {
 			if p.call.Group == o.Group {
-				return nil // when it registers again cannot be seen
+				return nil // the time of its new registration is not observable
 			}
 		}
 	}
@@ -96,10 +96,10 @@ func (o deleteGroupOp) run(h *harness) error {
 		byQueue = byQueue || p.call.Group == o.Group && !p.call.Discovery
 	}
 	if byLabel && byQueue {
-		return nil // the first to register again says where the group begins
+		return nil // the group's start depends on which pop registers first
 	}
 	if h.m.isUnsure(o.Group) {
-		return nil // how many cursors there are is open
+		return nil // the number of cursors is unknown
 	}
 	n, err := h.b.DeleteGroup(h.ctx, broker.DefaultTenant, o.Group, o.Queue, o.Metadata)
 	if err != nil {
@@ -119,7 +119,7 @@ type subscribeOp struct {
 
 func (o subscribeOp) run(h *harness) error {
 	if h.m.isUnsure(o.Group) {
-		return nil // which partitions it has met is open
+		return nil // unknown which partitions have a cursor
 	}
 	n, err := h.b.SetSubscription(h.ctx, broker.DefaultTenant, o.Group, o.At)
 	if err != nil {
@@ -160,8 +160,8 @@ func (o seekOp) run(h *harness) error {
 	return nil
 }
 
-// replayOp moves dead letter N of those there are: by its address, else by
-// its id, then to Queue and Part when they are set.
+// replayOp replays the N-th dead letter, by address or by id. Queue and Part, if set, are the
+// destination.
 type replayOp struct {
 	N           int
 	Address     bool
@@ -182,7 +182,7 @@ func (o replayOp) run(h *harness) error {
 	var err error
 	queue, part, txn := l.q.name, l.part.name, "dlq:"+l.id.String()
 	if o.Address {
-		for _, other := range h.m.deadLetters { // the newest of the address goes
+		for _, other := range h.m.deadLetters { // an address selects its newest dead letter
 			if other.part == l.part && other.msg.txn == l.msg.txn {
 				l = other
 			}
@@ -284,7 +284,7 @@ func (h *harness) learnID(p *mPart, msg *mMsg) error {
 	return nil
 }
 
-// deleteDeadLetterOp removes one dead letter, or those of its address.
+// deleteDeadLetterOp removes one dead letter, or all with its address.
 type deleteDeadLetterOp struct {
 	N       int
 	Address bool

@@ -15,7 +15,7 @@ import (
 // the model disagree.
 type op interface{ run(h *harness) error }
 
-// literal prints a value as Go source, without what is zero.
+// literal prints a value as Go source, omitting zero fields.
 func literal(v reflect.Value) string {
 	switch v.Kind() {
 	case reflect.Interface, reflect.Pointer:
@@ -123,7 +123,7 @@ func (it pushItem) request() broker.PushItem {
 	return r
 }
 
-// matches compares the answer of an item.
+// matches compares the result of an item with the model's.
 func (w *mPushed) matches(got *broker.PushResult, queue string) error {
 	if got.Status != w.status || int(got.Offset) != w.msg.off || got.Queue != queue {
 		return fmt.Errorf("answer %+v, want status %d offset %d", *got, w.status, w.msg.off)
@@ -170,7 +170,7 @@ func (o popOp) run(h *harness) error {
 	return h.compare(&c, res)
 }
 
-// unreadableTime is a subscriptionFrom that is refused when it would register a group.
+// unreadableTime is an invalid subscriptionFrom, which is rejected if it would register a group.
 const unreadableTime = "no time"
 
 // legal checks that the state of the model allows a response, given the offers of the
@@ -195,7 +195,7 @@ func (h *harness) legal(c *popCall, res *broker.PopResult) (offers []offer, clai
 	return offers, claims, nil
 }
 
-// compare checks an answer and applies what the broker chose.
+// compare checks a response and applies the broker's choices to the model.
 func (h *harness) compare(c *popCall, res *broker.PopResult) error {
 	offers, claims, err := h.legal(c, res)
 	if err != nil {
@@ -259,7 +259,7 @@ func (h *harness) followHeads(offers []offer) error {
 	return nil
 }
 
-// giveBackOp undoes the last pop as if its answer could not be written.
+// giveBackOp undoes the last pop as if its response could not be written.
 type giveBackOp struct{}
 
 func (o giveBackOp) run(h *harness) error {
@@ -291,7 +291,7 @@ func (o extendOp) run(h *harness) error {
 	return nil
 }
 
-// releaseOp gives a lease back.
+// releaseOp releases a lease.
 type releaseOp struct{ Lease leaseRef }
 
 func (o releaseOp) run(h *harness) error {

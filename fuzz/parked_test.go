@@ -10,23 +10,23 @@ import (
 	"queend/broker"
 )
 
-// patience is how long a parked pop may take to answer once it must. It is
-// long so that a busy machine fails no test; only a broken broker waits it out.
+// patience is the timeout for a waiting pop that must respond. It is long, so that a busy machine
+// does not fail the test.
 const patience = 5 * time.Second
 
 // parkedPop is a pop that waits in a goroutine of its own.
 type parkedPop struct {
 	call   popCall
-	look   int64 // first look
+	look   int64 // time of its first attempt
 	due    int64
-	slept  bool // was parked with nothing to have (R52)
-	unsure bool // whether it slept cannot be known
+	slept  bool // had to wait with nothing deliverable (R52)
+	unsure bool // slept is unknown
 	cancel context.CancelFunc
 	res    *broker.PopResult
 	err    error
 }
 
-// request is the pop as the broker takes it.
+// request returns the pop as a broker request.
 func (c *popCall) request() broker.PopRequest {
 	return broker.PopRequest{
 		Tenant: broker.DefaultTenant, Discovery: c.Discovery, Namespace: c.NS, Task: c.Task, Queue: c.Queue,
@@ -118,7 +118,7 @@ func (h *harness) settle() error {
 	}
 }
 
-// arrive takes the answer of a parked pop.
+// arrive records the response of a waiting pop.
 func (h *harness) arrive(p *parkedPop) error {
 	h.parked = slices.DeleteFunc(h.parked, func(x *parkedPop) bool { return x == p })
 	p.cancel()
@@ -132,7 +132,7 @@ func (h *harness) arrive(p *parkedPop) error {
 	return nil
 }
 
-// compareArrived compares the answers that are legal now.
+// compareArrived compares the responses that are legal now.
 func (h *harness) compareArrived() error {
 	for i := 0; i < len(h.arrived); i++ {
 		p := h.arrived[i]
@@ -209,8 +209,8 @@ func (h *harness) quiesce() error {
 	}
 }
 
-// unparked names a queue and group whose parked pops are not all in line, or
-// that a discovery pop has yet to register anew.
+// unparked names a queue and group with pops that are not yet registered as waiters, or that a
+// discovery pop has yet to register again.
 func (h *harness) unparked() (string, error) {
 	want := map[[2]string]int{}
 	covered := map[[2]string]bool{}
@@ -265,7 +265,7 @@ func (h *harness) syncHeads() (wrong string, err error) {
 	return "", nil
 }
 
-// hangUp ends a parked pop as if its client had gone.
+// hangUp cancels a waiting pop as if its client had disconnected.
 func (h *harness) hangUp(p *parkedPop) error {
 	p.cancel()
 	for {

@@ -6,8 +6,8 @@ import (
 	"queend/broker"
 )
 
-// Each test is a sequence that once showed a broken rule, cut down to what it
-// takes. Seeds that found them are in seedsThatFoundSomething.
+// Each test is a minimized sequence that once violated a rule. The original seeds are in
+// seedsThatFoundSomething.
 
 // onDisk is a broker that moves every message to segment files at once.
 var onDisk = setup{

@@ -7,7 +7,7 @@ import (
 	"queend/broker"
 )
 
-// verify compares everything that can be read without changing anything.
+// verify compares all state that can be read without side effects.
 func (h *harness) verify() error {
 	rows, err := h.b.Queues(h.ctx, broker.DefaultTenant)
 	if err != nil {

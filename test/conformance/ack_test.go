@@ -9,7 +9,7 @@ import (
 // ackKeys are the members of every plain ack result.
 const ackKeys = "index transactionId success error leaseReleased dlq noop"
 
-// taken pushes the ids to a fresh queue and leases them all in queue mode.
+// taken pushes the ids to a new queue and leases them all in queue mode.
 func taken(e *env, ids ...string) (string, batch) {
 	e.Helper()
 	q := e.queue()

@@ -10,14 +10,14 @@ import (
 // the cursor stands at 9.
 type ackRow struct {
 	name      string
-	charged   int    // the counter before the call
+	charged   int    // failure count before the call
 	dlqOff    bool   // both dead-letter flags false
 	call      string // id=status ...
 	committed int64  // the cursor after it
 	kept      bool   // the lease is kept
-	counter   int    // the counter after it
+	counter   int    // failure count after it
 	filed     string // ids dead-lettered or dropped by the call
-	errors    string // ids refused, as id=text prefix
+	errors    string // rejected ids, as id=error prefix
 	noop      string // ids answered with noop
 }
 
@@ -42,7 +42,7 @@ var ackTable = []ackRow{
 	{name: "never pushed", call: "ghost=completed", charged: 1, committed: 9, kept: true, counter: 1, errors: "ghost=" + unresolvable},
 	{name: "above the batch", call: "m25=completed", charged: 1, committed: 9, kept: true, counter: 1, errors: "m25=" + unresolvable},
 
-	// The walk above a filed message (R26).
+	// Acks above a dead-lettered message (R26).
 	{name: "two dlq", call: "m10=dlq m12=dlq " + completions(13, 19), charged: 1, committed: 19, filed: "m10 m12"},
 	{name: "dlq then unmentioned below a completed", call: "m10=dlq m14=completed", charged: 1, committed: 14, filed: "m10"},
 	{name: "dlq then retry", call: "m10=dlq m11=completed m12=retry " + completions(13, 19), charged: 2, committed: 11, filed: "m10"},
@@ -58,9 +58,8 @@ var ackTable = []ackRow{
 		errors: "ghost=" + unresolvable + "|m9=" + committed},
 }
 
-// TestR26_WorkedTable runs every row of the worked ack table and of the walk
-// above a filed message, and looks at the cursor, the lease, the counter, the
-// next message and every flag.
+// TestR26_WorkedTable runs every row of both tables and checks the cursor, the lease, the failure
+// count, the next message and every flag.
 func TestR26_WorkedTable(t *testing.T) {
 	record(t, "R22", "R23", "R24", "R25", "R27", "R28", "R29", "S20")
 	t.Parallel()
@@ -131,12 +130,12 @@ func (r ackRow) run(e *env) {
 	} else {
 		e.popNone(q)
 	}
-	// A dead letter carries the counter as it stood.
+	// A dead letter records the failure count at that moment.
 	e.ack("", b, next+"=dlq")[0].is("success", true, "dlq", true)
 	find(e.T, e.dlq(q), "transactionId", next).is("retryCount", r.counter)
 }
 
-// refusal is the text with which the call refuses the id, if it does.
+// refusal returns the error with which the call rejects the id, if any.
 func (r ackRow) refusal(id string) (string, bool) {
 	for one := range strings.SplitSeq(r.errors, "|") {
 		if who, text, ok := strings.Cut(one, "="); ok && who == id {
@@ -209,7 +208,7 @@ func TestR30_DeadLetterKeepsTheMessage(t *testing.T) {
 	if got := row.at("data").text(); got != `{"n":9007199254740993, "s":"x"}` {
 		t.Errorf("data %s", got)
 	}
-	// The message id is the one it had: the message reads know it by it.
+	// The message keeps its id, by which the read routes find it.
 	e.get("/api/v1/messages/"+seg(b.pid())+"/a").obj(200).is("id", id, "status", "dead_letter", "retryCount", 0, "errorMessage", `bad "thing"`)
 }
 

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// headed writes a push item with headers.
+// headed builds a push item with headers.
 func headed(q, p, id, headers string) string {
 	return strings.TrimSuffix(item(q, p, id, "1"), "}") + `,"headers":` + headers + `}`
 }
@@ -144,7 +144,7 @@ func TestA2_QueueOptionSpacesRetries(t *testing.T) {
 		e.atLeast(begun, want*time.Millisecond-50*time.Millisecond, "redelivery")
 	}
 	e.ack("", b, "a=retry")
-	e.pop(q).want("a") // a retry without delayMs is not spaced
+	e.pop(q).want("a") // a retry without delayMs is immediate
 }
 
 func TestA2_WithoutMaximumTheDelayIsNotDoubled(t *testing.T) {

@@ -85,8 +85,8 @@ func TestS2_Levels(t *testing.T) {
 	}
 }
 
-// TestS3_EveryRouteWithEveryRole asks for every route of the broker's own
-// document as everybody: whom it names may, the others may not.
+// TestS3_EveryRouteWithEveryRole calls every route of the OpenAPI document with every role. Only
+// the documented roles may succeed.
 func TestS3_EveryRouteWithEveryRole(t *testing.T) {
 	if document == nil {
 		t.Skip("the broker has no /openapi.json")

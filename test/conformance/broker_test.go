@@ -68,8 +68,7 @@ func bodiesReleased(base string) error {
 	}
 }
 
-// Restart starts the broker again on the same directory. With vars given they
-// replace the environment.
+// Restart restarts the broker on the same directory. vars, if given, replace the environment.
 func (b *broker) Restart(t *testing.T, vars ...string) *env {
 	t.Helper()
 	if len(vars) > 0 {

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// item writes one push item. An empty partition or id is left out.
+// item builds a push item. It omits an empty partition or id.
 func item(q, p, id, payload string) string {
 	out := `{"queue":` + quote(q)
 	if p != "" {
@@ -57,14 +57,14 @@ func series(from, to int) []string {
 	return out
 }
 
-// batch is the answer of a pop that delivered messages.
+// batch is a pop response with messages.
 type batch struct {
 	node
 	lease string
 	msgs  []node
 }
 
-// asBatch reads the answer of a pop, which must carry messages.
+// asBatch parses a pop response, which must contain messages.
 func (r reply) asBatch() batch {
 	r.t.Helper()
 	n := r.obj(http.StatusOK)
@@ -135,7 +135,7 @@ func pinPath(q, p string, params ...string) string {
 
 func discPath(params ...string) string { return "/api/v1/pop" + query(params) }
 
-// group is the parameter that names a group; all also starts it at the oldest.
+// group returns the parameter that names a group; all also subscribes from the oldest message.
 func group(g string) string { return "consumerGroup=" + arg(g) }
 
 func all(g string) string { return group(g) + "&subscriptionMode=all" }
@@ -161,7 +161,7 @@ func (e *env) popNone(q string, params ...string) reply {
 	return e.get(popPath(q, params...)).empty()
 }
 
-// popSoon waits for messages that are due any moment.
+// popSoon waits for messages that are about to become deliverable.
 func (e *env) popSoon(q string, params ...string) batch {
 	e.Helper()
 	return e.get(popPath(q, append(params, patiently(15000))...)).asBatch()
@@ -174,12 +174,11 @@ func (e *env) park(q string, params ...string) *pending {
 	return p
 }
 
-// wakes expects a parked pop to be answered with messages long before its
-// timeout.
+// wakes expects a waiting pop to return messages long before its timeout.
 func (p *pending) wakes() batch { p.e.Helper(); return p.wait(10 * time.Second).asBatch() }
 
-// ackItem writes one ack item. An empty lease is left out; extra is further
-// members, without the comma.
+// ackItem builds an ack item. It omits an empty lease. extra is additional members, without a
+// leading comma.
 func ackItem(id, pid, lease, status string, extra ...string) string {
 	out := `{"transactionId":` + quote(id) + `,"partitionId":` + quote(pid)
 	if lease != "" {
@@ -235,7 +234,7 @@ func (e *env) finish(g string, b batch) {
 	accepted(e.ack(g, b, pairs...)...)
 }
 
-// accepted checks that every ack was carried out without an error.
+// accepted checks that every ack succeeded.
 func accepted(results ...node) {
 	for _, n := range results {
 		n.t.Helper()
@@ -243,7 +242,7 @@ func accepted(results ...node) {
 	}
 }
 
-// refused checks that every ack was refused with this text.
+// refused checks that every ack was rejected with this error.
 func refused(text string, results ...node) {
 	for _, n := range results {
 		n.t.Helper()
@@ -251,7 +250,7 @@ func refused(text string, results ...node) {
 	}
 }
 
-// The texts of refused acks.
+// The error texts of rejected acks.
 const (
 	noConsumer   = "consumer not found"
 	badLease     = "invalid or expired lease"
@@ -291,7 +290,7 @@ func (e *env) configure(q, options string) node {
 	return e.post("/api/v1/configure", `{"queue":`+quote(q)+`,"options":`+options+`}`).obj(http.StatusOK).is("configured", true)
 }
 
-// depth reads the depth of a queue for a group; "" asks without one.
+// depth reads the depth of a queue for a group, or without one if it is "".
 func (e *env) depth(q, g string) node {
 	e.Helper()
 	path := "/api/v1/resources/queues/" + seg(q) + "/depth"
@@ -304,7 +303,7 @@ func (e *env) depth(q, g string) node {
 // pending is how many messages the group has not committed.
 func (e *env) pending(q, g string) int64 { e.Helper(); return e.depth(q, g).num("pending") }
 
-// detail reads everything the broker tells about a queue.
+// detail reads the full status of a queue.
 func (e *env) detail(q string) node {
 	e.Helper()
 	return e.get("/api/v1/resources/queues/" + seg(q)).obj(http.StatusOK)
@@ -319,7 +318,7 @@ func (e *env) dlq(q string, params ...string) []node {
 	return e.get("/api/v1/dlq" + query(append([]string{"queue=" + arg(q)}, params...))).obj(http.StatusOK).list("messages")
 }
 
-// deadLetter files the first message of a fresh queue and returns its row.
+// deadLetter dead-letters the first message of a new queue and returns its entry.
 func (e *env) deadLetter(q, p, id string) node {
 	e.Helper()
 	e.push(q, p, id)
@@ -340,7 +339,7 @@ func (e *env) transact(operations ...string) node {
 	return e.post("/api/v1/transaction", `{"operations":[`+strings.Join(operations, ",")+`]}`).obj(http.StatusOK)
 }
 
-// txPush and txAck write operations of a transaction.
+// txPush and txAck build operations of a transaction.
 func txPush(items ...string) string {
 	return `{"type":"push","items":[` + strings.Join(items, ",") + `]}`
 }

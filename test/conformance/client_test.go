@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// httpClient changes nothing: no redirects, no compression.
+// httpClient follows no redirects and uses no compression, so tests see the raw responses.
 var httpClient = &http.Client{
 	Transport:     newPathTransport(),
 	CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
@@ -31,8 +31,7 @@ type env struct {
 // newEnv binds a test to a broker.
 func newEnv(t *testing.T, base string) *env { return &env{T: t, base: base} }
 
-// shared begins a test on the broker that most tests share and lets it run
-// beside others. also names further rules the test covers.
+// shared starts a parallel test on the shared broker. also lists further rules that it covers.
 func shared(t *testing.T, also ...string) *env {
 	t.Helper()
 	t.Parallel()
@@ -40,7 +39,7 @@ func shared(t *testing.T, also ...string) *env {
 	return newEnv(t, sharedURL)
 }
 
-// own begins a test on a broker of its own.
+// own starts a test on its own broker.
 func own(t *testing.T, vars ...string) (*broker, *env) {
 	t.Helper()
 	t.Parallel()
@@ -49,26 +48,26 @@ func own(t *testing.T, vars ...string) (*broker, *env) {
 	return b, newEnv(t, b.URL)
 }
 
-// with returns the same test sending one more header.
+// with returns a copy of e that sends one more header.
 func (e *env) with(name, value string) *env {
 	return &env{T: e.T, base: e.base, headers: append(append([]string{}, e.headers...), name, value)}
 }
 
-// runTag keeps the names of two runs against one broker apart.
+// runTag keeps names unique across runs against one broker.
 var runTag = fmt.Sprintf("%x", time.Now().UnixMilli()&0xffffff)
 
-// names counts the names given out.
+// names counts the generated names.
 var names atomic.Int64
 
-// name makes a name no other test uses. It holds neither dots nor slashes.
+// name returns a unique name without dots or slashes.
 func (e *env) name(kind string) string {
 	return fmt.Sprintf("%s-%s-%d", kind, runTag, names.Add(1))
 }
 
-// queue makes a queue name of its own for the test.
+// queue returns a unique queue name.
 func (e *env) queue() string { return e.name("q") }
 
-// reply is one complete answer.
+// reply is a complete HTTP response.
 type reply struct {
 	t      testing.TB
 	what   string // the request, for messages
@@ -77,7 +76,7 @@ type reply struct {
 	body   []byte
 }
 
-// pending is a request on its way.
+// pending is a request in flight.
 type pending struct {
 	e      *env
 	what   string
@@ -92,8 +91,7 @@ type outcomeOf struct {
 	err   error
 }
 
-// start sends a request without waiting for its answer. Paths are sent as
-// they are.
+// start sends a request without waiting for the response. The path is sent verbatim.
 func (e *env) start(method, path, body string) *pending {
 	ctx, cancel := context.WithCancel(context.Background())
 	p := &pending{e: e, what: method + " " + path, begun: time.Now(), cancel: cancel, result: make(chan outcomeOf, 1)}
@@ -108,8 +106,8 @@ func (e *env) start(method, path, body string) *pending {
 	return p
 }
 
-// exchange performs one request. What the broker's own document does not allow
-// is an error: of the answer, and of a request that was carried out.
+// exchange performs a request. It returns an error if the response, or a request that succeeded,
+// violates the broker's OpenAPI document.
 func exchange(ctx context.Context, e *env, method, path, body string) (reply, error) {
 	var content io.Reader
 	if body != "" {
@@ -137,7 +135,7 @@ func exchange(ctx context.Context, e *env, method, path, body string) (reply, er
 	return reply{status: resp.StatusCode, header: resp.Header, body: data}, err
 }
 
-// wait returns the answer, which must arrive within the limit.
+// wait returns the response, which must arrive within the limit.
 func (p *pending) wait(limit time.Duration) reply {
 	p.e.Helper()
 	select {
@@ -154,8 +152,7 @@ func (p *pending) wait(limit time.Duration) reply {
 	}
 }
 
-// drop ends the request from the side of the client and waits until it is
-// given up.
+// drop cancels the request and waits for the client to abandon it.
 func (p *pending) drop() {
 	p.e.Helper()
 	p.cancel()
@@ -165,7 +162,7 @@ func (p *pending) drop() {
 	}
 }
 
-// stillParked fails the test if the request has been answered already.
+// stillParked fails the test if the response has already arrived.
 func (p *pending) stillParked() {
 	p.e.Helper()
 	if len(p.result) > 0 {
@@ -173,7 +170,7 @@ func (p *pending) stillParked() {
 	}
 }
 
-// do sends a request and returns its answer.
+// do sends a request and returns the response.
 func (e *env) do(method, path, body string) reply {
 	e.Helper()
 	return e.start(method, path, body).wait(65 * time.Second)
@@ -200,8 +197,7 @@ func clip(s string) string {
 	return s
 }
 
-// settle gives a parked request time to reach the broker. Nothing may depend
-// on it for correctness: without it a test only becomes easier.
+// settle gives a long poll time to reach the broker. A test must also pass if this is too short.
 func settle() { time.Sleep(150 * time.Millisecond) }
 
 // eventually repeats check until it holds, for at most 15 seconds.
@@ -225,8 +221,7 @@ func (e *env) atLeast(begun time.Time, want time.Duration, what string) {
 	}
 }
 
-// rawExchange sends bytes on a connection of its own and returns all that
-// comes back until the broker closes it.
+// rawExchange sends bytes on a new connection and reads until the broker closes it.
 func rawExchange(e *env, request string) string {
 	e.Helper()
 	conn, err := net.Dial("tcp", strings.TrimPrefix(e.base, "http://"))
@@ -256,7 +251,7 @@ func (r reply) want(status int) reply {
 	return r
 }
 
-// json returns the body, which must be JSON and say so.
+// json returns the body and checks that it is valid JSON with that content type.
 func (r reply) json() node {
 	r.t.Helper()
 	if got := r.header.Get("Content-Type"); !strings.HasPrefix(got, "application/json") {

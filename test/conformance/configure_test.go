@@ -17,7 +17,7 @@ var defaults = []any{
 	"priority", 0, "maxSize", 0, "retryDelay", 1000, "ttl", 3600,
 }
 
-// others are the same options with values that are no default.
+// others are the same options with non-default values.
 const others = `{"namespace":"nn","task":"tt","leaseTime":7,"retryLimit":9,"deadLetterQueue":false,"dlqAfterMaxRetries":false,
 	"delayedProcessing":11,"windowBuffer":12,"retentionEnabled":true,"retentionSeconds":86400,"completedRetentionSeconds":86401,
 	"maxWaitTimeSeconds":86402,"minPopWaitTime":16,"encryptionEnabled":false,"dedupWindowSeconds":18,"priority":5,"maxSize":20,"retryDelay":21,"ttl":22}`

@@ -35,7 +35,7 @@ func sealer(t *testing.T) cipher.AEAD {
 	return gcm
 }
 
-// envelope encrypts a payload as R100 says.
+// envelope encrypts a payload as R100 specifies.
 func envelope(t *testing.T, plain string) string {
 	t.Helper()
 	iv := []byte("0123456789abcdef")
@@ -64,7 +64,7 @@ func opened(t *testing.T, n node) string {
 	return string(plain)
 }
 
-// holds tells whether any file below dir contains the text.
+// holds reports whether any file under dir contains the text.
 func holds(t *testing.T, dir, text string) bool {
 	t.Helper()
 	found := false
@@ -227,7 +227,7 @@ func TestR103_DeadLettersOfAnEncryptedQueue(t *testing.T) {
 			t.Errorf("replayed as %s", got)
 		}
 	}
-	// A queue in the clear shows no isEncrypted.
+	// An unencrypted queue omits isEncrypted.
 	e.deadLetter(e.queue(), "p", "x").lacks("isEncrypted")
 
 	b.Kill()
@@ -298,7 +298,7 @@ func TestR101_AWrongKeyIsNoticedAndRotationKeepsOldMessagesReadable(t *testing.T
 	e.get("/health").obj(http.StatusOK).is("status", "healthy", "encryption", "on")
 }
 
-// F44: options were taken and did nothing, unsaid.
+// F44: options were accepted but silently ignored.
 func TestS13_EncryptionRequired(t *testing.T) {
 	b, e := own(t, "QUEEN_ENCRYPTION_REQUIRED=true", "QUEEN_ENCRYPTION_KEY="+testKey)
 	q := e.queue()

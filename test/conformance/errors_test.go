@@ -156,7 +156,7 @@ func TestS1_Tenancy(t *testing.T) {
 	for _, n := range two.get("/api/v1/resources/queues").obj(http.StatusOK).list("queues") {
 		n.is("name", q)
 	}
-	// Absent is the tenant with the number one.
+	// A request without a tenant belongs to tenant number one.
 	e.push(q, "p", "x")
 	e.with("x-queen-tenant", "00000000-0000-0000-0000-000000000001").pop(q).want("x")
 }

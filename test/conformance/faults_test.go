@@ -18,7 +18,7 @@ func TestF26_AStalledBrokerEndsItsLeases(t *testing.T) {
 	if err := b.Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
-	time.Sleep(1500 * time.Millisecond) // the stall is what the test is about
+	time.Sleep(1500 * time.Millisecond) // the stall under test
 	if err := b.Signal(syscall.SIGCONT); err != nil {
 		t.Fatal(err)
 	}

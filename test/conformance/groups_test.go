@@ -107,7 +107,7 @@ func TestS7_Subscription(t *testing.T) {
 	if n.when("newTimestamp").Year() != 2999 {
 		t.Errorf("newTimestamp %s", n.str("newTimestamp"))
 	}
-	// No cursor moves; partitions not met yet start by the new time.
+	// No cursor moves. Partitions without a cursor start at the new time.
 	e.push(q1, "p", "c")
 	e.pop(q1, group(g)).want("c")
 	e.push(q1, "later", "d")

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// node is a place in a JSON answer. It keeps the bytes as they came.
+// node is a value in a JSON response, with its original bytes.
 type node struct {
 	t    testing.TB
 	path string // for messages
@@ -44,7 +44,7 @@ func (n node) fields() map[string]json.RawMessage {
 	return m
 }
 
-// at walks down by keys and array indexes; every step must exist.
+// at follows keys and array indexes, all of which must exist.
 func (n node) at(steps ...any) node {
 	n.t.Helper()
 	for _, s := range steps {
@@ -81,7 +81,7 @@ func (n node) list(steps ...any) []node {
 	return out
 }
 
-// has tells whether the object has the key, whatever its value.
+// has reports whether the object has the key.
 func (n node) has(key string) bool { n.t.Helper(); _, ok := n.fields()[key]; return ok }
 
 // str returns the string at steps.

@@ -236,8 +236,8 @@ func TestR12_EmptyPollsDoNotHideTheBacklog(t *testing.T) {
 	e.popSoon(q).want("a")
 }
 
-// popNoneOr polls once; a slow machine may find the lease over already, then
-// the message is given back.
+// popNoneOr expects an empty pop. On a slow machine the lease may have expired, so it also accepts
+// the message id and returns it to the queue.
 func (e *env) popNoneOr(q, id string) {
 	e.Helper()
 	if r := e.get(popPath(q)); r.status != http.StatusNoContent {

@@ -89,7 +89,7 @@ func TestS6_MessageListTimeBounds(t *testing.T) {
 	if got := e.listed("queue=" + q + "&from=" + arg(msgs[1].str("createdAt"))); !slices.Equal(got, []string{"b"}) {
 		t.Errorf("from is inclusive: %v", got)
 	}
-	// The minute that to names is included whole.
+	// The parameter to includes its whole minute.
 	minute := at.Truncate(time.Minute)
 	if got := e.listed("queue=" + q + "&to=" + arg(minute.Format(time.RFC3339))); !slices.Contains(got, "b") {
 		t.Errorf("to=%v: %v", minute, got)

@@ -134,7 +134,7 @@ func TestS20_NameLimits(t *testing.T) {
 		t.Helper()
 		r.obj(http.StatusRequestEntityTooLarge).is("code", "name_too_long")
 	}
-	// queue + the longer of partition and group is what counts.
+	// The limit applies to the queue name plus the longer of partition and group.
 	q := pad(u, 200)
 	e.push(q, pad("p", 211), "a")
 	e.pop(q, group(pad("g", 211))+"&subscriptionMode=all").want("a")
@@ -147,7 +147,7 @@ func TestS20_NameLimits(t *testing.T) {
 	e.pop(long).want("a")
 	tooLong(e.post("/api/v1/push", `{"items":[`+item(long, "pp", "a", "1")+`]}`))
 	tooLong(e.post("/api/v1/configure", `{"queue":`+quote(pad(u+"-4", 412))+`,"options":{}}`))
-	// Bytes count, not letters.
+	// The limit counts bytes, not characters.
 	e.push(q, strings.Repeat("é", 105), "a")
 	tooLong(e.post("/api/v1/push", `{"items":[`+item(q, strings.Repeat("é", 106), "a", "1")+`]}`))
 }

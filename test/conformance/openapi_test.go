@@ -15,21 +15,18 @@ import (
 	"github.com/getkin/kin-openapi/openapi3"
 )
 
-// document is what the broker says of itself at /openapi.json, nil when the
-// broker has none. Every answer of the suite is held against it, and every
-// request that was carried out.
+// document is the broker's /openapi.json, or nil if it has none. Every response and every
+// successful request of the suite is validated against it.
 var document *contract
 
-// contract is an OpenAPI document and which of its routes have been answered
-// as asked.
+// contract is an OpenAPI document and the routes that have had a successful response.
 type contract struct {
 	doc      *openapi3.T
 	mu       sync.Mutex
 	answered map[string]bool // METHOD /path/{template}
 }
 
-// loadContract reads the document of a broker. Answers may have no member that
-// the document does not name.
+// loadContract reads a broker's document and forbids undocumented members in responses.
 func loadContract(base string) (*contract, error) {
 	resp, err := httpClient.Get(base + "/openapi.json")
 	if err != nil {
@@ -57,7 +54,7 @@ func loadContract(base string) (*contract, error) {
 	return &contract{doc: doc, answered: map[string]bool{}}, nil
 }
 
-// closeSchema forbids members that the schema does not name, also further inside.
+// closeSchema recursively forbids members that the schema does not list.
 func closeSchema(ref *openapi3.SchemaRef) {
 	if ref == nil || ref.Value == nil || ref.Value.AdditionalProperties.Has != nil {
 		return
@@ -73,8 +70,7 @@ func closeSchema(ref *openapi3.SchemaRef) {
 	}
 }
 
-// check says what the document does not allow of an answer, or of the request
-// when it was carried out.
+// check validates a response, and the request too if it succeeded.
 func (c *contract) check(method, path, sent string, status int, header http.Header, body []byte) error {
 	if c == nil {
 		return nil
@@ -110,8 +106,8 @@ func (c *contract) check(method, path, sent string, status int, header http.Head
 	return nil
 }
 
-// checkRequest holds a body against its schema. One that may be left out may
-// be anything: it is read as if it were not there.
+// checkRequest validates a required body against its schema. The broker treats an invalid optional
+// body as absent, so that is not checked.
 func checkRequest(body *openapi3.RequestBodyRef, sent string) error {
 	if body == nil || !body.Value.Required {
 		return nil
@@ -148,7 +144,7 @@ func checkBody(response *openapi3.Response, contentType string, body []byte) err
 	return media.Schema.Value.VisitJSON(value, openapi3.VisitAsResponse())
 }
 
-// find returns the operation of a request, by the most literal path.
+// find returns the operation whose path template matches a request most specifically.
 func (c *contract) find(method, path string) (string, *openapi3.Operation) {
 	if method == http.MethodHead {
 		method = http.MethodGet
@@ -170,8 +166,8 @@ func (c *contract) find(method, path string) (string, *openapi3.Operation) {
 	return method + " " + best, c.doc.Paths.Value(best).GetOperation(method)
 }
 
-// literals counts the segments that are literally those of the template, an
-// earlier one for more; -1 when the path is none of the template.
+// literals scores a path by the segments that match the template literally, with more weight for
+// earlier ones. It returns -1 if the path does not match.
 func literals(template, path []string) int {
 	if len(template) != len(path) {
 		return -1
@@ -189,7 +185,7 @@ func literals(template, path []string) int {
 	return n
 }
 
-// unanswered are the routes that no test has had answered as asked.
+// unanswered lists the routes that have had no successful response.
 func (c *contract) unanswered() []string {
 	var left []string
 	for path, item := range c.doc.Paths.Map() {

@@ -17,11 +17,11 @@ import (
 	"queend/test/harness"
 )
 
-// The broker has two ways to serve a request. A connection begins on a goroutine, and
-// moves to an event loop after a small push, pop or ack. The suite runs once for each
-// way: this process sends every request on a new connection, and a second one, started
-// beside it, sends its pushes, pops and acks on connections that the loop has. Most
-// tests wait, so the two together take little longer than one.
+// The broker serves a request either on a goroutine or on the event loop's fast path. A connection
+// starts on a goroutine and moves to the loop after a small push, pop or ack. The suite runs once
+// for each path: this process uses a new connection for every request, and a second process sends
+// its pushes, pops and acks on connections of the loop. The two run concurrently, which adds
+// little time because most tests wait.
 var throughLoop = flag.Bool("loop", false, "send requests through the event loop; set by the suite itself")
 
 // loopRoutes are the paths that the event loop serves, for bodies up to loopBytes.
@@ -29,7 +29,7 @@ var loopRoutes = regexp.MustCompile(`^/api/v1/(push|ack|ack/batch|pop|pop/queue/
 
 const loopBytes = 32 << 10
 
-// pathTransport chooses the connection of a request by the way that is under test.
+// pathTransport picks each request's connection according to the path under test.
 type pathTransport struct{ goroutine, loop http.Transport }
 
 func newPathTransport() *pathTransport {
@@ -39,8 +39,8 @@ func newPathTransport() *pathTransport {
 	}
 }
 
-// RoundTrip keeps other requests off the loop's connections, which they would send back
-// to goroutines.
+// RoundTrip keeps other requests off the loop's connections, which they would move back to
+// goroutines.
 func (p *pathTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 	if *throughLoop && req.ContentLength <= loopBytes && loopRoutes.MatchString(req.URL.EscapedPath()) {
 		return p.loop.RoundTrip(req)
@@ -48,8 +48,8 @@ func (p *pathTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 	return p.goroutine.RoundTrip(req)
 }
 
-// dialLoop returns a connection whose next request the event loop gets. A pop that is
-// refused moves it there and changes nothing.
+// dialLoop returns a connection that the event loop serves. A rejected pop moves it there without
+// side effects.
 func dialLoop(ctx context.Context, network, address string) (net.Conn, error) {
 	conn, err := (&net.Dialer{}).DialContext(ctx, network, address)
 	if err != nil {

@@ -196,7 +196,7 @@ func TestS4_PopOfAnUnknownQueueCreatesIt(t *testing.T) {
 	e.popNone(q, group(g))
 	n := e.detail(q).is("name", q)
 	n.at("options").is("leaseTime", 60)
-	// The group was registered by that pop: what comes now is its own.
+	// That pop registered the group, so it receives later messages.
 	e.push(q, "p", "a")
 	e.pop(q, group(g)).want("a")
 }
@@ -260,7 +260,7 @@ func TestR2_ClaimRunsFromTheCursorToTheBudget(t *testing.T) {
 	e.push(q, "p", series(0, 9)...)
 	e.finish(g, e.pop(q, all(g), "batch=3").want(series(0, 2)...))
 	b := e.pop(q, group(g), "batch=4").want(series(3, 6)...)
-	// The cursor does not move by the claim; the whole span is under lease.
+	// A claim does not move the cursor; the whole span is leased.
 	e.depth(q, g).is("pending", 7, "processing", 4, "ready", 3)
 	refused(unresolvable, e.ack(g, b, "m7=completed")...)
 	accepted(e.ack(g, b, "m6=completed")...)

@@ -49,8 +49,8 @@ func TestS4_PushOfBadJSONSaysBadBody(t *testing.T) {
 	}
 }
 
-// refusedWhole pushes a good item beside a bad one and checks that the
-// request is refused and nothing of it is stored.
+// refusedWhole pushes a valid and an invalid item, and checks that the request is rejected and
+// nothing is stored.
 func refusedWhole(e *env, bad string) {
 	e.Helper()
 	q := e.queue()

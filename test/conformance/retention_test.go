@@ -198,7 +198,7 @@ func TestR94_AnEmptiedPartitionKeepsItsPlace(t *testing.T) {
 	e.configure(q, `{"maxWaitTimeSeconds":1}`)
 	e.eventually("the queue empties", func() bool { return e.retained(q) == 0 })
 	e.configure(q, `{}`)
-	// Younger than a day: neither deleted nor made anew.
+	// Less than a day old, so it is neither deleted nor recreated.
 	if n := len(e.detail(q).list("partitions")); n != 1 {
 		t.Errorf("%d partitions", n)
 	}

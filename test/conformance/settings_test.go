@@ -61,7 +61,7 @@ func TestS13_WeakerFsyncIsNamedInHealth(t *testing.T) {
 	if got := e.get("/health").obj(http.StatusOK).str("fsync"); !strings.Contains(got, "never") {
 		t.Errorf("fsync %q", got)
 	}
-	b.Stop() // an orderly end loses nothing
+	b.Stop() // a clean shutdown loses nothing
 	e = b.Restart(t, "QUEEN_FSYNC=interval:50")
 	if got := e.get("/health").obj(http.StatusOK).str("fsync"); !strings.Contains(got, "interval") {
 		t.Errorf("fsync %q", got)

@@ -37,7 +37,7 @@ func TestR40_FromATime(t *testing.T) {
 	b := e.pin(q, "p")
 	cut := b.msgs[1].str("createdAt")
 	e.pin(q, "p", group(e.name("g")), "subscriptionFrom="+arg(cut)).want("b", "c")
-	// The time beats the mode, in both directions.
+	// The time overrides the mode, in both directions.
 	e.pin(q, "p", group(e.name("g")), "subscriptionMode=new", "subscriptionFrom="+arg(cut)).want("b", "c")
 	e.pin(q, "p", group(e.name("g")), "subscriptionMode=all", "subscriptionFrom="+arg(cut)).want("b", "c")
 	e.get(pinPath(q, "p", group(e.name("g")), "subscriptionMode=all", "subscriptionFrom=now")).empty()

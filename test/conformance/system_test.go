@@ -61,7 +61,7 @@ func TestR120_PushesAreSpooledAndDrained(t *testing.T) {
 	e.pop(q).want("known")
 	e.get("/api/v1/system/maintenance").obj(http.StatusOK).is("maintenanceMode", true, "bufferedMessages", 5)
 	p := e.start("GET", popPath(q, all(e.name("g")), "partitions=1", patiently(20000)), "")
-	p.wakes().want("known") // what is stored is served meanwhile
+	p.wakes().want("known") // stored messages are still delivered
 	e.maintenance("maintenance", false)
 	e.eventually("the spool drains", func() bool {
 		return e.get("/api/v1/system/maintenance").obj(http.StatusOK).num("bufferedMessages") == 0 && e.retained(q) == 5
@@ -176,8 +176,8 @@ func TestS3_TheDocumentAndABackupAreServed(t *testing.T) {
 	}
 }
 
-// TestS2_NothingSecretIsLogged makes a broker that logs all it can meet every
-// kind of secret, in what is answered and in what is refused.
+// TestS2_NothingSecretIsLogged sends every kind of secret, in accepted and in rejected requests,
+// to a broker that logs everything.
 func TestS2_NothingSecretIsLogged(t *testing.T) {
 	key := strings.Repeat("5ec2e7c0", 8)
 	b, e := own(t, "LOG_LEVEL=debug", "QUEEN_SLOW_REQUEST_MS=1", "JWT_ENABLED=true", "JWT_SECRET="+jwtSecret, "JWT_ALGORITHM=auto",
@@ -194,7 +194,7 @@ func TestS2_NothingSecretIsLogged(t *testing.T) {
 	user.get("/api/v1/pop/queue/" + q + "?wait=true&timeout=20&access_token=" + good).want(http.StatusNoContent)
 	bad := good[:len(good)-6] + "AAAAAA"
 	e.with("Authorization", bad).get("/api/v1/dlq").want(http.StatusUnauthorized)
-	// A key that is not known makes the broker ask for the published ones.
+	// An unknown key makes the broker fetch the published keys.
 	unknown := signed(`{"alg":"RS256","kid":"who"}`, `{"role":"admin"}`, jwtSecret)
 	e.with("Authorization", unknown).get("/api/v1/dlq").want(http.StatusServiceUnavailable)
 	rawExchange(e, "GET / HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer "+good+"\r\nContent-Length: "+payload+"\r\n\r\n")
@@ -215,8 +215,8 @@ func TestS2_NothingSecretIsLogged(t *testing.T) {
 	}
 }
 
-// TestS3_AnImportIsThereForItsGroups imports what a push cannot make and looks
-// at it as any client does.
+// TestS3_AnImportIsThereForItsGroups imports data that a push cannot create and reads it as a
+// client.
 func TestS3_AnImportIsThereForItsGroups(t *testing.T) {
 	_, e := own(t)
 	q := e.queue()

@@ -57,7 +57,7 @@ func TestR50_DelayCutsOnlyTheTail(t *testing.T) {
 	q := e.queue()
 	e.configure(q, `{"delayedProcessing":2}`)
 	e.push(q, "p", "a")
-	time.Sleep(2100 * time.Millisecond) // a has come of age; the age is what the test is about
+	time.Sleep(2100 * time.Millisecond) // until a is old enough, which is what is tested
 	begun := time.Now()
 	e.push(q, "p", "b")
 	b := e.pop(q)

@@ -17,7 +17,7 @@ import (
 	"queend/log"
 )
 
-// call is one request to a broker, as it travels to the child process.
+// call is a request to the broker, in the form sent to the child process.
 type call struct {
 	ID    int
 	Op    string // push, pop, ack, transaction, letters, replay, configure, spool, drain, maintain, advance, health
@@ -51,8 +51,8 @@ func payload(txn string) string {
 // largePrefix begins the transaction ids of messages with a largePayload.
 const largePrefix = "large-"
 
-// largePayload compresses so badly that its segment file is written back in
-// several chunks before the final sync.
+// largePayload compresses poorly, so that its segment file is written back in several
+// chunks before the final sync.
 func largePayload(txn string) string {
 	r := rand.New(rand.NewPCG(xxhash.Sum64String(txn), 0))
 	text := make([]byte, 1<<20)
@@ -103,8 +103,7 @@ type deadLetter struct {
 	Offset                               int64
 }
 
-// config is that of a broker under test, with limits so small that files are
-// written, merged and dropped all the time.
+// config returns limits so small that files are constantly written, merged and dropped.
 func config(dir string, ahead *atomic.Int64) broker.Config {
 	start := time.Now()
 	wall := start.UnixMicro()
@@ -124,9 +123,8 @@ type rig struct {
 
 const patience = 20 * time.Second
 
-// flushFailed is the error of an ack when the log could not be written. Like any internal
-// failure, it leaves open what a restart will find. The broker can send it between a power cut
-// and the end of its process.
+// flushFailed is an ack's error when the log cannot be written. The outcome is then unknown. The
+// broker can send it between a power cut and its exit.
 const flushFailed = "ack flush failed; lease will expire and redeliver"
 
 // do carries out a call.

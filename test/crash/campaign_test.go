@@ -41,7 +41,7 @@ func newCampaign(t *testing.T, sync log.SyncMode) *campaign {
 	return c
 }
 
-// end waits for the checks that are under way.
+// end waits for the running checks.
 func (c *campaign) end() {
 	close(c.work)
 	c.done.Wait()
@@ -120,7 +120,7 @@ func stepName(ops []op, k int) string {
 	return ops[k-1].where()
 }
 
-// stepKind is what the last step before a cut did.
+// stepKind describes the last step before a cut.
 func stepKind(ops []op, k int) string {
 	if k == 0 {
 		return "nothing"

@@ -26,7 +26,7 @@ type checker struct {
 	told   *history // includes the responses that a cut may undo
 }
 
-// stored is what a partition holds.
+// stored is the contents of a partition.
 type stored struct {
 	start, end int64
 	at         map[int64]segment.Message
@@ -173,7 +173,7 @@ func (c *checker) read(p partitionKey) {
 	}
 }
 
-// checkStored looks for messages that are missing, changed or made up.
+// checkStored looks for missing, changed and unexpected messages.
 func (c *checker) checkStored(p partitionKey) {
 	s := c.stored[p]
 	if s.start > 0 && p.queue != retainedQueue {
@@ -303,7 +303,7 @@ func (c *checker) checkDeadLetters() {
 	}
 }
 
-// checkTransactions makes sure that pushes and acks of one happened together.
+// checkTransactions checks that each transaction's pushes and acks took effect atomically.
 func (c *checker) checkTransactions() {
 	for _, e := range c.txns {
 		if len(e.Acks) == 0 {

@@ -27,7 +27,7 @@ type childSettings struct {
 	Sync   log.SyncMode
 }
 
-// syncInterval is that of log.SyncInterval.
+// syncInterval is the sync period in log.SyncInterval mode.
 const syncInterval = 30 * time.Millisecond
 
 // Exit codes of the child when its log fails and when it cannot start.
@@ -36,8 +36,8 @@ const (
 	exitRefused = 1 // it did not start
 )
 
-// childMain is the broker's process: calls come from stdin, one a line, and
-// replies go to stdout.
+// childMain runs the broker in the child process. It reads one call per line from stdin and writes
+// the replies to stdout.
 func childMain(settings string) int {
 	var s childSettings
 	if err := json.Unmarshal([]byte(settings), &s); err != nil {
@@ -98,7 +98,7 @@ type child struct {
 	waiting map[int]chan reply
 }
 
-// startLimit bounds a start, and endLimit the end of a killed process.
+// startLimit and endLimit are the timeouts for starting and for exiting after a kill.
 const (
 	startLimit = 30 * time.Second
 	endLimit   = 10 * time.Second
@@ -177,7 +177,7 @@ func (c *child) listen(out io.Reader) {
 	close(c.gone)
 }
 
-// do makes a call. ok is false when the process ended without an answer.
+// do makes a call. ok is false if the process exited without a response.
 func (c *child) do(what call) (reply, bool) {
 	c.mu.Lock()
 	c.next++

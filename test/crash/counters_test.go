@@ -36,7 +36,7 @@ func span(t *testing.T) time.Duration {
 	return d
 }
 
-// counters count what the tests of a run did, for the summary at the end.
+// counters collects the statistics that are printed at the end of a run.
 type counters struct {
 	mu     sync.Mutex
 	counts map[string]map[string]int // by heading and kind

@@ -23,7 +23,7 @@ type snap struct {
 
 func emptyDir() *snap { return &snap{dir: map[string]*snap{}} }
 
-// opKind is what a step did to a disk.
+// opKind is the type of a step.
 type opKind uint8
 
 const (
@@ -50,12 +50,12 @@ const (
 type op struct {
 	kind      opKind
 	node      nodeID // written, linked, unlinked, renamed, synced
-	dir, dir2 nodeID // parent; of a rename the old and the new one
+	dir, dir2 nodeID // the parent; for a rename, the old and the new parent
 	name, to  string // in dir, and in dir2
 	isDir     bool   // opLink
 	off, size int64  // of a write; of a truncate
 	data      []byte // written
-	begin     int    // of a sync: it covers the steps before this one
+	begin     int    // a sync covers the steps before this one
 	path      string // for messages
 }
 
@@ -66,7 +66,7 @@ type disk struct {
 	fail func(kind opKind, path string) syscall.Errno
 
 	mu    sync.Mutex
-	base  *snap // before the first step; its numbers are those of nodes
+	base  *snap // the initial contents, with the same node ids
 	nodes map[nodeID]*fileNode
 	ops   []op
 	dead  bool
@@ -88,7 +88,7 @@ func newDisk(image *snap) *disk {
 	return d
 }
 
-// load makes the nodes of image and returns a copy with their numbers.
+// load creates the nodes of image and returns a copy that has their ids.
 func (d *disk) load(image *snap, path string) *snap {
 	n := d.add(path, image.dir != nil)
 	own := &snap{id: n.id, data: image.data}
@@ -203,7 +203,7 @@ func (d *disk) unlink(dir nodeID, name string, isDir bool) syscall.Errno {
 	})
 }
 
-// rename moves a name over another one or to a new one.
+// rename moves a name, replacing any existing target.
 func (d *disk) rename(dir nodeID, name string, dir2 nodeID, to string) syscall.Errno {
 	return d.with(dir, func(n *fileNode) syscall.Errno {
 		id, ok := n.dir[name]
@@ -310,7 +310,7 @@ func (d *disk) look(id nodeID) *snap {
 	return s
 }
 
-// overwrite writes data into a file of bytes, with zeros in a gap.
+// overwrite writes data into a file's contents and fills any gap with zeros.
 func overwrite(file, data []byte, off int64) []byte {
 	if end := off + int64(len(data)); end > int64(len(file)) {
 		file = resize(file, end)

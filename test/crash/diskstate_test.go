@@ -28,7 +28,7 @@ type durableNode struct {
 	doomed  int   // steps before this one were covered by a sync that failed
 }
 
-// newDiskState begins before the first step of a disk.
+// newDiskState returns the state before a disk's first step.
 func newDiskState(base *snap, ops []op) *diskState {
 	w := &diskState{ops: ops, nodes: map[nodeID]*durableNode{}}
 	w.load(base)
@@ -48,7 +48,7 @@ func (w *diskState) load(s *snap) {
 	}
 }
 
-// step does the next step.
+// step applies the next step.
 func (w *diskState) step() {
 	i, o := w.at, &w.ops[w.at]
 	w.at++
@@ -101,8 +101,7 @@ func (w *diskState) settle(id nodeID, begin int) {
 	}
 }
 
-// settleNode makes the steps of a directory that concern one node safe,
-// through step i.
+// settleNode makes a directory's steps that concern one node durable, through step i.
 func (w *diskState) settleNode(dir, node nodeID, i int) {
 	d := w.nodes[dir]
 	rest := d.pending[:0:0]
@@ -116,7 +115,7 @@ func (w *diskState) settleNode(dir, node nodeID, i int) {
 	d.pending = rest
 }
 
-// change does a write of data, or a truncate, to a file.
+// change applies a write or a truncate to a file's contents.
 func (o *op) change(file, data []byte) []byte {
 	if o.kind == opTruncate {
 		return resize(file, o.size)
@@ -124,7 +123,7 @@ func (o *op) change(file, data []byte) []byte {
 	return overwrite(file, data, o.off)
 }
 
-// relink does to the entries of a directory what a step does to them.
+// relink applies a step to a directory's entries.
 func (o *op) relink(dir nodeID, entries map[string]nodeID) {
 	if o.kind == opLink {
 		entries[o.name] = o.node
@@ -138,26 +137,26 @@ func (o *op) relink(dir nodeID, entries map[string]nodeID) {
 	}
 }
 
-// fate is what a power cut does to a step that was not synced.
+// fate is the effect of a power cut on an unsynced step.
 type fate uint8
 
 const (
 	lost fate = iota
 	kept
-	prefix  // of a write: the first bytes
-	zeroed  // of a write: the length, but zeros
-	garbled // of a write: the length, and anything
+	prefix  // only the first bytes of a write survive
+	zeroed  // a write leaves zeros
+	garbled // a write leaves arbitrary bytes
 )
 
 // variant is a rule for which unsynced changes survive a power cut.
 type variant struct {
 	name    string
 	shuffle bool // writes arrive in any order
-	// fate decides about one step. last is set for the newest write.
+	// fate returns the fate of one step. last is set for the newest write.
 	fate func(r *rand.Rand, o *op, last bool) fate
 }
 
-// isWrite tells changes of files from those of directories.
+// isWrite reports whether a step changes a file rather than a directory.
 func (o *op) isWrite() bool { return o.kind == opWrite || o.kind == opTruncate }
 
 // torn keeps all steps except the last write, which gets the fate f.
@@ -260,7 +259,7 @@ func (im *imager) node(id nodeID) *snap {
 	return s
 }
 
-// file is the content of a file. Truncates stay in their place.
+// file returns a file's contents. Truncates are never reordered.
 func (im *imager) file(n *durableNode) []byte {
 	steps := slices.DeleteFunc(slices.Clone(n.pending), func(i int) bool { return im.fates[i] == lost })
 	onlyWrites := !slices.ContainsFunc(steps, func(i int) bool { return im.w.ops[i].kind != opWrite })

@@ -26,7 +26,7 @@ type callFault struct {
 
 	d      *disk
 	counts map[string]int // calls by class
-	kind   opKind         // of the call that failed; 0: none has
+	kind   opKind         // kind of the failed call, or 0
 	path   string
 	at     int  // steps of the disk when it failed
 	latest bool // the call before this one failed
@@ -57,7 +57,7 @@ func (f *callFault) struck() bool {
 // work undone, so that the broker need not mention it.
 func (f *callFault) mayPassUnreported() bool {
 	return f.kind == opClose || // nothing was written through the descriptor
-		f.kind == opStat // the kernel and os.ReadFile make some on their own, and do without the answer
+		f.kind == opStat // the kernel and os.ReadFile make stat calls whose errors they ignore
 }
 
 // scenario is the work that a broker does while one call fails.
@@ -157,7 +157,7 @@ func shortRuns(mode mountMode, class string) int {
 	return 1
 }
 
-// failCall runs a scenario on a copy of the disk that before has left.
+// failCall runs a scenario on a copy of the disk left by before.
 func (c *campaign) failCall(m *mount, sc *scenario, before *session, f *callFault) {
 	s := &session{t: c.t, d: newDisk(before.d.now()), h: before.h.until(never), ahead: before.ahead}
 	f.d, f.counts, s.d.fail = s.d, map[string]int{}, f.step
@@ -205,8 +205,8 @@ func (c *campaign) failCall(m *mount, sc *scenario, before *session, f *callFaul
 	c.checkAfter(name, s, f.at)
 }
 
-// checkAfter checks what the process leaves, and what a power cut leaves soon
-// after a step and at the end.
+// checkAfter checks the disk as the process left it, and after power cuts soon after a step and at
+// the end.
 func (c *campaign) checkAfter(name string, s *session, step int) {
 	ops := s.d.trace()
 	c.check(name+"the power stayed", s.d.now(), c.past(s.d, s.h, len(ops)), s.ahead)

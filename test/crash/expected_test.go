@@ -25,7 +25,7 @@ type expectedState struct {
 	readers     map[reader]*progress
 	deadLetters map[address]*expectedDeadLetter
 	replays     []*event
-	txns        []*event // without an answer
+	txns        []*event // transactions without a response
 	leases      []int64  // possible values of the configured queue's leaseTime
 	after       []ordered
 	clash       []string // offsets that had two ids
@@ -33,9 +33,9 @@ type expectedState struct {
 
 // progress lists the possible committed offsets of a group.
 type progress struct {
-	floor  int64   // committed for certain
-	maybe  []int64 // or through one of these
-	unsure bool    // or anywhere above
+	floor  int64   // certainly committed
+	maybe  []int64 // other possible offsets
+	unsure bool    // any higher offset is possible
 }
 
 // address is a message in a group.
@@ -246,7 +246,7 @@ func (f *expectedState) addReplay(e *event, done bool) {
 	f.replays = append(f.replays, e)
 }
 
-// replayed begins the ids of messages that were dead letters.
+// replayed is the prefix of the ids of replayed dead letters.
 const replayed = "dlq:"
 
 // original is the id that a payload was made from.

@@ -15,7 +15,7 @@ import (
 // lock of the disk.
 type fault struct {
 	errno syscall.Errno
-	after int // steps that go well before the first that fails
+	after int // successful steps before the first failure
 	times int // how many fail
 	only  func(kind opKind) bool
 
@@ -118,8 +118,7 @@ func (s *slots) finished() bool {
 	}
 }
 
-// fails runs the script on a disk that fails, and checks what is left. It
-// reports whether a step failed.
+// fails runs the script on a failing disk and checks the result. It reports whether a step failed.
 func (c *campaign) fails(m *mount, f *fault) bool {
 	d := newDisk(emptyDir())
 	d.strike(f)

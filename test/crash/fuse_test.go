@@ -64,8 +64,8 @@ func newMount(t *testing.T, mode mountMode) *mount {
 	}
 	switch mode {
 	case everyCall:
-		// Names are kept for the whole test: the kernel hides a failure of the lookup
-		// that refreshes one.
+		// Cache names for the whole test, because the kernel hides a failed lookup that only
+		// refreshes one.
 		options.EntryTimeout, options.AttrTimeout, options.EnableLocks = new(time.Hour), new(time.Duration(0)), true
 	case writeBack:
 		options.ExtraCapabilities = fuse.CAP_WRITEBACK_CACHE
@@ -168,7 +168,7 @@ var (
 	_ = (fs.NodeSetlker)((*fuseNode)(nil))
 )
 
-// enter makes the kernel's node for node id below parent.
+// enter creates the kernel's inode for node id under parent.
 func (n *fuseNode) enter(ctx context.Context, parent *fs.Inode, id nodeID, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
 	child := &fuseNode{d: n.d, id: id, inos: n.inos, mode: n.mode}
 	if errno := child.attr(&out.Attr); errno != 0 {
@@ -205,7 +205,7 @@ func (n *fuseNode) Lookup(ctx context.Context, name string, out *fuse.EntryOut) 
 	return n.enter(ctx, &n.Inode, id, out)
 }
 
-// Getattr tells kind and size.
+// Getattr reports type and size.
 func (n *fuseNode) Getattr(_ context.Context, _ fs.FileHandle, out *fuse.AttrOut) syscall.Errno {
 	if errno := n.ask(opStat, ""); errno != 0 {
 		return errno
@@ -299,7 +299,6 @@ func (n *fuseNode) Open(_ context.Context, flags uint32) (fs.FileHandle, uint32,
 	return &handle{}, 0, 0
 }
 
-// Read reads.
 func (n *fuseNode) Read(_ context.Context, _ fs.FileHandle, into []byte, off int64) (fuse.ReadResult, syscall.Errno) {
 	if errno := n.ask(opRead, ""); errno != 0 {
 		return nil, errno
@@ -308,7 +307,6 @@ func (n *fuseNode) Read(_ context.Context, _ fs.FileHandle, into []byte, off int
 	return fuse.ReadResultData(into[:got]), errno
 }
 
-// Write writes.
 func (n *fuseNode) Write(_ context.Context, f fs.FileHandle, data []byte, off int64) (uint32, syscall.Errno) {
 	if h, ok := f.(*handle); ok {
 		h.written.Store(true)

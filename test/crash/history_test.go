@@ -22,7 +22,7 @@ type history struct {
 	events []*event
 }
 
-// do makes a call and notes it.
+// do makes a call and records it.
 func (h *history) do(d *disk, c *child, what call) (reply, bool) {
 	e := &event{call: what, done: never, sent: d.steps()}
 	h.mu.Lock()
@@ -69,7 +69,7 @@ func (h *history) rebase(k int) *history {
 	return h
 }
 
-// answered counts the answers.
+// answered counts the calls that got a response.
 func (h *history) answered() (n int) {
 	for _, e := range h.events {
 		if e.done != never {

@@ -15,7 +15,7 @@ import (
 // gone, so is every request that was sent after its response.
 type past struct {
 	certain *history // without the responses that the cut may undo
-	told    *history // with all answers
+	told    *history // with all responses
 }
 
 // past returns the history for a power cut after step k of a disk.

@@ -9,7 +9,7 @@ import (
 	"queend/log"
 )
 
-// scriptRounds is how often the script does everything.
+// scriptRounds is the number of rounds of the script.
 const scriptRounds = 12
 
 // script performs every kind of request, rounds times. With the small limits, that triggers

@@ -29,7 +29,7 @@ func TestABodyOverTheLimitIs413InJSON(t *testing.T) {
 			}
 		}
 	}
-	// The answer comes without the body.
+	// The response arrives although the body is never sent.
 	c := n.dial()
 	c.send(fmt.Sprintf("POST /api/v1/push HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\n\r\n", 1<<40))
 	c.answer().refused(t, 413)

@@ -85,19 +85,18 @@ func BenchmarkBounds(b *testing.B) {
 	fmt.Println(strings.Join(table, "\n"))
 }
 
-// measurement is what the broker did during one request.
+// measurement is the broker's resource use during one request.
 type measurement struct {
 	body      int64 // bytes, like the next two
 	allocated int64 // on the heap, garbage included
-	growth    int64 // peak resident size less the size before
+	growth    int64 // peak resident size minus the size before
 	took      time.Duration
 	wait      time.Duration // of the slowest unrelated push
 }
 
 func (m measurement) allowed() int64 { return memoryAllowance + 4*m.body }
 
-// measure runs a case, and once more if the wait was too long by no more than the
-// machine's noise could explain.
+// measure runs a case, and repeats it once if the wait exceeded the target by no more than noise.
 func (s *loadedBroker) measure(c boundsCase) (runs []measurement) {
 	for {
 		req := c.prepare()
@@ -111,8 +110,7 @@ func (s *loadedBroker) measure(c boundsCase) (runs []measurement) {
 	}
 }
 
-// settle waits, for ten seconds at most, until the background work that earlier requests
-// have caused is over.
+// settle waits up to ten seconds for the background work of earlier requests to finish.
 func (s *loadedBroker) settle() {
 	for range 50 {
 		before := s.cpu()
@@ -141,8 +139,8 @@ func tableRow(name string, runs []measurement) string {
 		m.allocated/mebi, m.allowed()/mebi, m.growth/mebi, strings.Join(waits, ", "), strings.Join(missed, ", "))
 }
 
-// observe measures the broker while do runs and a client pushes one small message after
-// the other to a queue of its own.
+// observe measures the broker while do runs and another client pushes small messages to its own
+// queue.
 func (s *loadedBroker) observe(do func()) (m measurement) {
 	allocated := s.allocated()
 	scrape := s.allocated() - allocated // reading the metric allocates too
@@ -223,7 +221,7 @@ func (s *loadedBroker) send(c boundsCase, req boundsRequest, out io.Writer) http
 	return resp.Header
 }
 
-// textCounter counts a text in a stream of any length.
+// textCounter counts the occurrences of a string in a stream of any length.
 type textCounter struct {
 	text  []byte
 	count int

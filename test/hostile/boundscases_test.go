@@ -15,7 +15,7 @@ type boundsCase struct {
 	once    bool                 // it cannot be repeated
 }
 
-// boundsRequest is a request whose answer must be a success that has want count times.
+// boundsRequest is a request that must succeed with count occurrences of want in its response.
 type boundsRequest struct {
 	path  string
 	body  []byte
@@ -50,7 +50,7 @@ func pathOf(route, target string) string {
 	return path + "?" + query
 }
 
-// cases lists the reads first, because the others change the state that those count.
+// cases lists the reads first, because the other cases change the state that the reads count.
 func (s *loadedBroker) cases() []boundsCase {
 	return slices.Concat(s.statusCases(), s.listingCases(), s.messageCases(), s.popCases(), s.pushCases(), s.ackCases(),
 		s.atomicCases(), s.letterCases(), s.adminCases())
@@ -169,7 +169,7 @@ func (s *loadedBroker) pushCases() []boundsCase {
 	}
 	large := func(int) string { return `{"queue":"scratch","payload":` + textOf(s.bytes) + `}` }
 	return []boundsCase{
-		// A million with ids of the broker's making are more than QUEEN_ENTRY_MAX_BYTES.
+		// A million items with generated ids would exceed QUEEN_ENTRY_MAX_BYTES.
 		push("most items, one partition", s.items/100*99, func(int) string { return `{"queue":"scratch","payload":1}` }),
 		push("most items with ids, one partition", s.items, func(i int) string {
 			return fmt.Sprintf(`{"queue":"scratch","transactionId":"%d","payload":1}`, i)
@@ -208,7 +208,7 @@ func (s *loadedBroker) ackCases() []boundsCase {
 	}
 }
 
-// atomicCases are the requests that are one record, whatever their size.
+// atomicCases are the requests that write a single record, whatever their size.
 func (s *loadedBroker) atomicCases() []boundsCase {
 	transaction := func(form string, n int, item func(i int) string) boundsCase {
 		return boundsCase{route: "POST /api/v1/transaction", form: form, after: s.dropScratch, prepare: func() boundsRequest {

@@ -42,7 +42,7 @@ type loadedBroker struct {
 	layout
 	bystander *http.Client // with a connection of its own
 	between   string       // a time after the first message of each partition of "wide", and before the second
-	names     int          // given out by fresh
+	names     int          // names returned by fresh
 }
 
 func newLoadedBroker(t testing.TB, l layout, env ...string) *loadedBroker {
@@ -139,8 +139,8 @@ func (s *loadedBroker) newestDeadLetter() (id, address string) {
 	return l.ID, l.PartitionID + "/" + l.TransactionID
 }
 
-// fillScratch pushes n messages with the ids 0, 1, … to the queue "scratch", in turn to so
-// many partitions. more is the rest of each item, with its payload.
+// fillScratch pushes n messages with the ids 0, 1, … to the partitions of the queue "scratch",
+// round-robin. more is the rest of each item, including its payload.
 func (s *loadedBroker) fillScratch(n, partitions int, more string) {
 	s.post("/api/v1/push", `{"items":`, n, max(1, min(2000, mebi/len(more))), func(i int) string {
 		return fmt.Sprintf(`{"queue":"scratch","partition":"%d","transactionId":"%d",%s}`, i%partitions, i, more)

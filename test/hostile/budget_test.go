@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// slowDisk starts a broker whose every sync of the log takes that long.
+// slowDisk starts a broker whose log syncs are delayed.
 func slowDisk(t *testing.T, delay time.Duration, env ...string) *node {
 	t.Helper()
 	n := newNode(t, env...)

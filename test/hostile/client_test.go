@@ -16,15 +16,14 @@ import (
 	"time"
 )
 
-// answer is what came back for one request.
+// answer is an HTTP response.
 type answer struct {
 	status int
 	header http.Header
 	body   []byte
 }
 
-// try makes a request and returns the error of the connection, if any. Every
-// body that claims to be JSON must be.
+// try makes a request and returns any connection error. A body declared as JSON must be valid.
 func (n *node) try(ctx context.Context, method, path string, body io.Reader) (answer, error) {
 	req, err := http.NewRequestWithContext(ctx, method, n.URL+path, body)
 	if err != nil {
@@ -43,7 +42,7 @@ func (n *node) try(ctx context.Context, method, path string, body io.Reader) (an
 	return a, err
 }
 
-// do makes a request that must be answered.
+// do makes a request that must get a response.
 func (n *node) do(method, path, body string) answer {
 	n.t.Helper()
 	a, err := n.try(context.Background(), method, path, strings.NewReader(body))
@@ -53,7 +52,7 @@ func (n *node) do(method, path, body string) answer {
 	return a
 }
 
-// must makes a request that must have the status.
+// must makes a request and checks its status.
 func (n *node) must(status int, method, path, body string) answer {
 	n.t.Helper()
 	a := n.do(method, path, body)
@@ -63,7 +62,7 @@ func (n *node) must(status int, method, path, body string) answer {
 	return a
 }
 
-// healthy fails the test when the broker does not serve others.
+// healthy fails the test if the broker no longer serves other clients.
 func (n *node) healthy() {
 	n.t.Helper()
 	if !n.Running() {
@@ -82,14 +81,14 @@ func quote(s string) string {
 	return string(text)
 }
 
-// pushed is an element of the answer of a push.
+// pushed is one result of a push.
 type pushed struct {
 	Status string `json:"status"`
 	Txn    string `json:"transaction_id"`
 	Offset int64  `json:"offset"`
 }
 
-// push stores messages in one partition, which must be queued.
+// push pushes messages to one partition and checks that all are queued.
 func (n *node) push(queue, partition string, txns ...string) {
 	n.t.Helper()
 	items := make([]string, len(txns))
@@ -108,7 +107,7 @@ func (n *node) push(queue, partition string, txns ...string) {
 	}
 }
 
-// popped is the answer of a pop.
+// popped is a pop response.
 type popped struct {
 	LeaseID   string `json:"leaseId"`
 	Partition string `json:"partition"`
@@ -151,7 +150,7 @@ func parsePop(t testing.TB, a answer) (p popped) {
 	return p
 }
 
-// ack completes every message of a pop and fails when one is refused.
+// ack completes every message of a pop and fails the test if an ack is rejected.
 func (n *node) ack(p popped) {
 	n.t.Helper()
 	acks := make([]string, len(p.Messages))
@@ -226,7 +225,7 @@ func (n *node) connect() *raw {
 // connection; the test checks the response instead.
 func (r *raw) send(text string) { _, _ = io.WriteString(r.Conn, text) }
 
-// answer reads one answer.
+// answer reads one response.
 func (r *raw) answer() answer {
 	r.t.Helper()
 	resp, err := http.ReadResponse(r.in, nil)
@@ -241,7 +240,7 @@ func (r *raw) answer() answer {
 	return answer{resp.StatusCode, resp.Header, body}
 }
 
-// refused expects an answer with the status and an error body in JSON.
+// refused expects the status and a JSON error body.
 func (a answer) refused(t testing.TB, status int) {
 	t.Helper()
 	var e struct {

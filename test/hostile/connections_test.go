@@ -104,7 +104,7 @@ func TestThousandsOfIdleConnectionsAreCheap(t *testing.T) {
 	n.healthy()
 }
 
-// fewFiles is a limit of open files that thousands of queues do not fit into.
+// fewFiles is an open-file limit too low for one descriptor per queue.
 const fewFiles = 256
 
 // F11: every queue held a descriptor; at the limit the broker froze.

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// damagedPlaces returns what /health and /metrics say about damage.
+// damagedPlaces returns the damage that /health and /metrics report.
 func (n *node) damagedPlaces() (named []string, counted string) {
 	n.t.Helper()
 	var h struct{ Damaged []string }

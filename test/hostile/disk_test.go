@@ -47,7 +47,7 @@ func ballast(t *testing.T, n *node, bytes int64) (remove func()) {
 	}
 }
 
-// full reports what /health says about the disk.
+// full reports whether /health shows the disk as full.
 func (n *node) full() bool {
 	n.t.Helper()
 	var h struct{ Disk struct{ Full bool } }

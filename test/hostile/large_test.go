@@ -37,7 +37,7 @@ func underWay(n *node, method, path string, body []byte) (a answer, longest time
 	}
 }
 
-// atOnce calls do for every number below count, several at a time.
+// atOnce calls do concurrently for every number below count.
 func atOnce(count int, do func(i int)) {
 	const workers = 16
 	var running sync.WaitGroup
@@ -65,7 +65,7 @@ func bodyOf(count int, write func(b *bytes.Buffer, i int)) []byte {
 	return b.Bytes()
 }
 
-// largest is the most memory one body may take, however it is made.
+// largest is the memory limit for handling any one body.
 const largest = 3 << 30
 
 func TestOnePushOfVeryManyNamesIsCarriedOutAndSurvived(t *testing.T) {
@@ -123,7 +123,7 @@ func TestOnePushOfVeryManyItemsIsCarriedOutAndSurvived(t *testing.T) {
 	if peak > largest {
 		t.Errorf("it took %d MiB", peak/mebi)
 	}
-	// A pop of all of them is cut, so that what acks them fits into a body.
+	// The pop is truncated so that its acks fit into one request body.
 	for left := count; left > 400_000; {
 		p := n.pop("q", "batch=1000000000&partitions=64")
 		if len(p.Messages) == 0 {
@@ -148,7 +148,7 @@ func TestManyPushesOfVeryManyItemsTakeBoundedMemory(t *testing.T) {
 	var senders sync.WaitGroup
 	for range 8 {
 		senders.Go(func() {
-			// The last item is refused, after all others were read.
+			// The last item is rejected, after all others have been read.
 			if a := n.do("POST", "/api/v1/push", string(body)); a.status != 400 && a.status != 429 {
 				t.Errorf("%d %.200s", a.status, a.body)
 			}

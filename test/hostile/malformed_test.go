@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// malformed are bodies that are no JSON.
+// malformed are bodies that are not valid JSON.
 var malformed = []string{
 	``, ` `, `{`, `}`, `[`, `]`, `"`, `{"items":`, `{"items":[`, `{"items":[{`, `{"items":[{"queue":"q`,
 	`{"items":[{"queue":"q","payload":}]}`, `{"items":[{"queue":"q","payload":1},]}`, `{"items":[],}`,
@@ -32,7 +32,7 @@ var bodyRoutes = []string{
 	"/api/v1/system/maintenance", "/api/v1/system/maintenance/pop",
 }
 
-// mustRefuse are the routes on which a body that is no JSON is always a 400.
+// mustRefuse are the routes that always respond to invalid JSON with 400.
 var mustRefuse = map[string]bool{
 	"/api/v1/push": true, "/api/v1/ack": true, "/api/v1/ack/batch": true, "/api/v1/transaction": true, "/api/v1/configure": true,
 }
@@ -57,7 +57,7 @@ func TestMalformedBodiesAreAnsweredInJSON(t *testing.T) {
 	}
 }
 
-// misshapen are bodies that are JSON of another shape than any route reads.
+// misshapen are valid JSON bodies of unexpected shapes.
 var misshapen = []string{
 	`null`, `true`, `0`, `""`, `[]`, `{}`, `[[]]`, `{"":1}`, `{"items":null}`, `{"items":{}}`, `{"items":[null]}`, `{"items":[[]]}`,
 	`{"items":[{}]}`, `{"items":[{"queue":1,"payload":1}]}`, `{"items":[{"queue":null,"payload":1}]}`, `{"items":[{"queue":"q"}]}`,

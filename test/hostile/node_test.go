@@ -40,8 +40,7 @@ func newNode(t testing.TB, env ...string) *node {
 	return n
 }
 
-// start starts a broker for one test and waits until it is healthy. Its
-// environment is empty but for env.
+// start starts a broker for one test and waits until it is healthy. env is its whole environment.
 func start(t testing.TB, env ...string) *node {
 	t.Helper()
 	n := newNode(t, env...)
@@ -49,8 +48,8 @@ func start(t testing.TB, env ...string) *node {
 	return n
 }
 
-// bodyBytes returns what request bodies are charged for; 0 when the broker does not
-// answer, since some tests leave it stopped or broken.
+// bodyBytes returns the bytes charged to the budget for request bodies. It returns 0 without a
+// response, because some tests leave the broker stopped or broken.
 func (n *node) bodyBytes() int64 {
 	client := http.Client{Timeout: 5 * time.Second, Transport: n.client.Transport}
 	resp, err := client.Get(n.URL + "/metrics/prometheus")
@@ -118,7 +117,7 @@ func (n *node) pid() int {
 	return pid
 }
 
-// memory returns the resident bytes of the process and their highest value.
+// memory returns the current and peak resident size of the process.
 func (n *node) memory() (now, peak int64) {
 	n.t.Helper()
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.pid()))

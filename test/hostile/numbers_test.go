@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// extremes are numbers and times at and beyond the ends of every range.
+// extremes are numbers and times at and beyond the limits of every range.
 var extremes = []string{
 	"0", "-1", "1", "65536", "2147483648", "9223372036854775807", "-9223372036854775808", "9223372036854775808", "1e400", "-0", "0.5", "NaN", "",
 	"0001-01-01T00:00:00Z", "9999-12-31T23:59:59.999999999Z", "0000-01-01", "1677-09-21T00:12:43Z", "2262-04-11T23:47:17Z", "-292277022399-01-01T00:00:00Z",
@@ -158,12 +158,12 @@ func TestATimeThousandsOfYearsAwayCostsNothing(t *testing.T) {
 	idleCost(t, n, "a message that is due in 30,000 years")
 }
 
-// idleCost fails the test when the broker does not idle.
+// idleCost fails the test if the broker stays busy without requests.
 func idleCost(t *testing.T, n *node, what string) {
 	t.Helper()
 	const span = 3 * time.Second
 	var used time.Duration
-	for range 4 { // what it did before may still be cleaned up
+	for range 4 { // earlier work may still be finishing
 		began := n.cpu()
 		time.Sleep(span)
 		if used = n.cpu() - began; used <= span*3/100 {

@@ -12,8 +12,7 @@ import (
 // kill -9 leaves the page cache intact, so only the order of the system calls can show that a
 // response waits for the disk.
 
-// call is one system call of the broker: begun and ended are its places in the
-// trace.
+// call is one system call of the broker. begun and ended are its positions in the trace.
 type call struct {
 	name         string
 	text         string // as strace prints it, with paths
@@ -68,7 +67,7 @@ func calls(trace string) []call {
 
 func (c *call) syncs() bool { return (c.name == "fsync" || c.name == "fdatasync") && !c.failed }
 
-// answers returns the calls that began an answer with the status.
+// answers returns the calls that start a response with the status.
 func answers(all []call, status int) []call {
 	var out []call
 	for _, c := range all {
@@ -79,7 +78,7 @@ func answers(all []call, status int) []call {
 	return out
 }
 
-// F1: answers left before the bytes were synced; power loss took them.
+// F1: responses were sent before the sync, so a power cut lost acknowledged data.
 func TestAnAnswerLeavesAfterTheSyncOfItsRecord(t *testing.T) {
 	t.Parallel()
 	n, read := traced(t)

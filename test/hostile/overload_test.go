@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// flood is pushes from many clients that never slow down.
+// flood sends pushes from many clients without backing off.
 type flood struct {
 	mu       sync.Mutex
 	accepted map[string]bool // by transaction id
@@ -17,9 +17,8 @@ type flood struct {
 	bytes    int // of all bodies
 }
 
-// push sends bodies of so many bytes until ctx is done, each with an id of its
-// own. Every request must be answered, with 201 or a refusal that says when to
-// come again.
+// push sends bodies of the given size, each with a unique id, until ctx is done. Every response
+// must be 201 or a rejection that says when to retry.
 func (f *flood) push(ctx context.Context, n *node, worker, bytes int) {
 	payload := `"` + strings.Repeat("x", bytes) + `"`
 	for i := 0; ctx.Err() == nil; i++ {
@@ -60,7 +59,7 @@ func TestTenTimesWhatTheDiskTakesIsRefusedAndTheRestIsServed(t *testing.T) {
 	defer cancel()
 	f := &flood{accepted: map[string]bool{}}
 	var running sync.WaitGroup
-	for w := range 40 { // each is refused after 100 ms and comes again
+	for w := range 40 { // each is rejected after 100 ms and retries
 		running.Go(func() { f.push(ctx, n, w, 128<<10) })
 	}
 	served, slowest := 0, time.Duration(0)

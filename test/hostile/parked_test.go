@@ -20,7 +20,7 @@ func (n *node) park(queue, query string) *raw {
 	return c
 }
 
-// answered reports whether something has come for a parked pop.
+// answered reports whether a waiting pop has received a response.
 func (r *raw) answered() bool {
 	_ = r.SetReadDeadline(time.Now().Add(time.Millisecond))
 	_, err := r.in.Peek(1)

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// tree lists every file below a directory but the data of the broker and its log.
+// tree lists the files under a directory, except the broker's data and log.
 func tree(t *testing.T, n *node) string {
 	t.Helper()
 	var names []string

@@ -39,7 +39,7 @@ func TestStoppingUnderLoadLosesNothingAnswered(t *testing.T) {
 	for i := range 200 {
 		parked = append(parked, n.park(fmt.Sprint("empty", i%20), ""))
 	}
-	half := n.dial() // a request that never comes to its end
+	half := n.dial() // an incomplete request
 	half.send("POST /api/v1/push HTTP/1.1\r\nHost: x\r\nContent-Length: 1000\r\n\r\n{")
 	var mu sync.Mutex
 	stored := map[string]bool{}

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// onLoop returns a connection that the event loop serves. It moves there after a pop,
-// also one that is refused.
+// onLoop returns a connection that the event loop serves. A pop moves it there, even a rejected
+// one.
 func (n *node) onLoop() *raw {
 	c := n.dial()
 	for range 2 {
@@ -91,8 +91,8 @@ func TestDeadlinesHoldOnBothPathsWhileASyncHangs(t *testing.T) {
 	timesOut("the last of three", pipelined)
 	timesOut("a pop on the loop", popper)
 
-	// A sync that ends within the deadline is answered as if it had been quick, and what
-	// the pop before has claimed was given back.
+	// A sync that ends within the deadline gives a normal response, and the earlier pop's claim
+	// has been undone.
 	popper.send(pop)
 	time.Sleep(200 * time.Millisecond) // longer than the loop waits for a commit
 	resume()

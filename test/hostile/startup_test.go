@@ -69,9 +69,8 @@ func TestABrokerThatStartsSaysSoAndNeverThatAQueueIsEmpty(t *testing.T) {
 	}
 }
 
-// halfAcked is a stopped broker with two chains of checkpoints and messages of
-// which half are acked; pending are those that are not. stale holds the
-// checkpoints as they were halfway.
+// halfAcked is a stopped broker with two chains of checkpoints and half of its messages acked.
+// pending lists the others, and stale holds the checkpoints from halfway through.
 func halfAcked(t *testing.T) (n *node, pending []string, stale string) {
 	t.Helper()
 	n = start(t, quickSync, "QUEEN_CHECKPOINT_MB=1", "QUEEN_CHECKPOINT_S=1", "QUEEN_SEAL_AGE_S=1")
@@ -149,7 +148,7 @@ func (n *node) holds(what string, pending []string) {
 	}
 }
 
-// checkpointsOf lists those of a data directory, oldest first.
+// checkpointsOf lists the checkpoints of a data directory, oldest first.
 func checkpointsOf(t *testing.T, data string) []string {
 	t.Helper()
 	names, err := filepath.Glob(filepath.Join(data, "checkpoints", "*"))

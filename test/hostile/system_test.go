@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// descriptors lists the open files of a process whose names begin so.
+// descriptors lists a process's open files whose names have the prefix.
 func descriptors(t testing.TB, pid int, prefix string) []string {
 	t.Helper()
 	dir := fmt.Sprintf("/proc/%d/fd", pid)

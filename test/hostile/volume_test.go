@@ -28,7 +28,7 @@ func scaled(little, much int) int {
 // quickSync is for tests about data volume, which should not depend on the disk's speed.
 const quickSync = "QUEEN_FSYNC=interval:100"
 
-// used is how many bytes of the disk the data directory takes.
+// used returns the disk space of the data directory, in bytes.
 func (n *node) used() (bytes int64) {
 	n.t.Helper()
 	err := filepath.WalkDir(n.Data, func(path string, d fs.DirEntry, err error) error {
@@ -47,8 +47,8 @@ func (n *node) used() (bytes int64) {
 	return bytes
 }
 
-// written is how many bytes the process has had the disk write; 0 where the
-// file system does not count.
+// written returns the bytes that the process has written to disk, or 0 if the file system does not
+// count them.
 func (n *node) written() int64 {
 	n.t.Helper()
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", n.pid()))
@@ -102,7 +102,7 @@ func (n *node) pushAll(count, each int, make func(i int) string) {
 	}
 }
 
-// F9 (a): a consumer that finds nothing wrote something each time it came.
+// F9 (a): every empty poll caused a write.
 func TestEmptyPopsOverFreshConnectionsWriteNothing(t *testing.T) {
 	t.Parallel()
 	n := start(t)
@@ -152,7 +152,7 @@ func TestOneUnreadMessagePinsNobodyElsesData(t *testing.T) {
 	}
 }
 
-// noise is a JSON string of about so many bytes that do not compress well.
+// noise returns a poorly compressible JSON string of about the given size.
 func noise(seed, bytes int) string {
 	b := make([]byte, 0, bytes+2)
 	b = append(b, '"')
@@ -167,7 +167,7 @@ func noise(seed, bytes int) string {
 	return string(append(b, '"'))
 }
 
-// F10: every idle queue had space of its own on the disk.
+// F10: every idle queue took disk space.
 func TestIdleQueuesTakeLittleOfTheDisk(t *testing.T) {
 	t.Parallel()
 	n := start(t, quickSync, "QUEEN_CHECKPOINT_S=1", "QUEEN_SEAL_AGE_S=1")
@@ -185,8 +185,8 @@ func TestIdleQueuesTakeLittleOfTheDisk(t *testing.T) {
 	}
 }
 
-// F10: what is written grew with queues times messages. The clients send one
-// message in a request, each to another queue.
+// F10: writes grew with queues times messages. Each request here pushes one message to a different
+// queue.
 func TestManyBusyQueuesWriteInProportion(t *testing.T) { // not parallel: the disk counter includes all processes
 	settings := []string{}
 	if os.Getenv("QUEEND_FAULTS") == "" {

@@ -24,7 +24,7 @@ func (c *canary) add(gap time.Duration, o op) *canary {
 	return c
 }
 
-// together lets the last call begin with the one before it.
+// together makes the last call start at the same time as the previous one.
 func (c *canary) together() *canary {
 	c.ops[len(c.ops)-1].call = c.ops[len(c.ops)-2].call
 	return c

@@ -18,11 +18,11 @@ type cell struct {
 
 	mu     sync.Mutex
 	ops    []*op
-	leases map[string]int32 // number by text
-	texts  []string         // text by number
+	leases map[string]int32 // lease numbers by id
+	texts  []string         // lease ids by number
 	partID [parts]string    // as reported by pops
-	msgs   int              // numbers given
-	grants []grant          // of all clients, for wrong and late acks
+	msgs   int              // message numbers assigned so far
+	grants []grant          // of all clients, for invalid and late acks
 	ghosts int32            // leases of lost pops
 }
 

@@ -19,16 +19,16 @@ var (
 	errLost = errors.New("the answer was lost")
 )
 
-// httpClient sends one request at a time, over a connection of its own, and
-// never twice: net/http would repeat a pop that met a closed connection.
+// httpClient sends one request at a time on its own connection and never retries. net/http would
+// repeat a pop that hit a closed connection.
 type httpClient struct {
 	target *target
 	net    net.Conn
 	in     *bufio.Reader
-	life   int // of the broker it is connected to
+	life   int // which start of the broker it is connected to
 }
 
-// connect returns when there is a connection to the broker as it is now.
+// connect connects to the current broker process, if not already connected.
 func (c *httpClient) connect() error {
 	addr, life := c.target.get()
 	if addr == "" {

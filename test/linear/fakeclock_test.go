@@ -61,7 +61,7 @@ func (s *frozenBroker) restart(d int64) {
 	s.open()
 }
 
-// step moves the clock, on or back, and carries out what is due.
+// step moves the clock forward or back and runs the work that is due.
 func (s *frozenBroker) step(d int64) {
 	s.Helper()
 	s.now.Add(d)
@@ -151,7 +151,7 @@ var jumps = []struct {
 	{"on, then back while it is down", func(s *frozenBroker) { s.step(broker.Hour); s.push("x"); s.restart(-broker.Hour) }},
 }
 
-// TestLeaseEndsAfterTheClockWentBack: time goes on from where it was (F26).
+// TestLeaseEndsAfterTheClockWentBack: the broker's time continues from its last value (F26).
 func TestLeaseEndsAfterTheClockWentBack(t *testing.T) {
 	for _, jump := range jumps {
 		t.Run(jump.name, func(t *testing.T) {
@@ -170,7 +170,7 @@ func TestLeaseEndsAfterTheClockWentBack(t *testing.T) {
 	}
 }
 
-// popAll is what is there to be popped.
+// popAll returns the ids that a pop of all stored messages must deliver.
 func popAll(s *frozenBroker) string {
 	if s.rising() == 2 {
 		return "a x"
@@ -216,8 +216,8 @@ func TestLeaseEndsWhenTheClockGoesOn(t *testing.T) {
 	}
 }
 
-// TestDelaysAndWindowsPassAfterTheClockWentBack: what was held is delivered
-// when its time has gone by, also on a queue where nothing else happens.
+// TestDelaysAndWindowsPassAfterTheClockWentBack: delayed messages are delivered on time, even on
+// an idle queue.
 func TestDelaysAndWindowsPassAfterTheClockWentBack(t *testing.T) {
 	for _, option := range []string{"delayedProcessing", "windowBuffer"} {
 		for _, jump := range jumps[:2] {
@@ -236,8 +236,8 @@ func TestDelaysAndWindowsPassAfterTheClockWentBack(t *testing.T) {
 	}
 }
 
-// TestRetentionGoesOnAfterTheClockWentBack: messages live as long as they
-// should, whichever side of the jump they were pushed on.
+// TestRetentionGoesOnAfterTheClockWentBack: messages expire on time, whether they were pushed
+// before or after the jump.
 func TestRetentionGoesOnAfterTheClockWentBack(t *testing.T) {
 	for _, jump := range jumps[:2] {
 		t.Run(jump.name, func(t *testing.T) {
@@ -329,7 +329,7 @@ func TestPopFindsWhatIsDueBeforeTheTimerDoes(t *testing.T) {
 	s.pop("b")
 }
 
-// retry sends all of a pop back, to be delivered again after some seconds.
+// retry returns all messages of a pop for redelivery after a delay.
 func (s *frozenBroker) retry(res *broker.PopResult, seconds int64) {
 	s.Helper()
 	last := &res.Messages[len(res.Messages)-1]
@@ -342,8 +342,7 @@ func (s *frozenBroker) retry(res *broker.PopResult, seconds int64) {
 	}
 }
 
-// TestSpacedRetriesPassAfterTheClockWentBack: a retry comes when its time has
-// gone by, no later.
+// TestSpacedRetriesPassAfterTheClockWentBack: a backward jump does not extend a retry delay.
 func TestSpacedRetriesPassAfterTheClockWentBack(t *testing.T) {
 	for _, jump := range jumps[:2] {
 		t.Run(jump.name, func(t *testing.T) {

@@ -96,7 +96,7 @@ func explain(model porcupine.Model, history []porcupine.Operation, drawing strin
 	return b.String()
 }
 
-// longest prints the states after the longest order that was found.
+// longest prints the states after the longest linearization found.
 func longest(model porcupine.Model, info porcupine.LinearizationInfo) string {
 	var best []porcupine.Operation
 	for _, partition := range info.PartialLinearizationsOperations() {

@@ -13,7 +13,7 @@ type groupKey struct{ queue, part, group string }
 // hold is a batch that a client may still hold under a lease.
 type hold struct {
 	res    *broker.PopResult
-	got    int64 // when the pop was answered
+	got    int64 // when the pop's response arrived
 	until  int64 // the lease cannot expire before this time
 	ending bool  // a call that may end the lease has started
 }
@@ -38,7 +38,7 @@ type ledger struct {
 // disruption tracks administrative calls that can end a group's leases on a queue.
 type disruption struct {
 	running int
-	ended   int64 // when the last one was over
+	ended   int64 // when the last one finished
 }
 
 func newLedger() *ledger {
@@ -68,7 +68,7 @@ func (l *ledger) stored(id string, at groupKey, offset int64) {
 	}
 }
 
-// place notes which message has an offset.
+// place records the message at an offset.
 func (l *ledger) place(at groupKey, offset int64, id string) (was string, fits bool) {
 	if l.places[at] == nil {
 		l.places[at] = map[int64]string{}
@@ -106,7 +106,7 @@ func (l *ledger) delivered(res *broker.PopResult, req *broker.PopRequest, asked,
 	for k, messages := range byPartition(res) {
 		n := l.line(k)
 		for _, h := range n.holds {
-			// It was held before the pop began and is held still.
+			// The earlier lease was live throughout this pop.
 			if !h.ending && h.got < asked && answered < h.until {
 				return fmt.Errorf("%v: %s is delivered under %s while %s is live", k, messages[0].TxnID, res.LeaseID, h.res.LeaseID)
 			}
@@ -147,7 +147,7 @@ func (l *ledger) delivered(res *broker.PopResult, req *broker.PopRequest, asked,
 	return nil
 }
 
-// ending notes that a batch may be held no longer.
+// ending records that a batch's lease may have ended.
 func (l *ledger) ending(res *broker.PopResult) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -51,7 +51,7 @@ const (
 	roundCells    = 6
 	cellClients   = 5
 	checkLimit    = 20 * time.Second
-	longestLease  = 2 * time.Second // what clients ask for, also on extension
+	longestLease  = 2 * time.Second // the longest lease or extension that clients request
 	bootKillLimit = 30 * time.Millisecond
 )
 
@@ -97,7 +97,7 @@ func (r *round) run(length time.Duration) {
 	r.check()
 }
 
-// sleep lets the clients go on for d, but not beyond end.
+// sleep lets the clients run for d, but not beyond end.
 func (r *round) sleep(stop *atomic.Bool, d time.Duration, end time.Time) {
 	until := time.Now().Add(d)
 	if end.Before(until) {
@@ -112,8 +112,8 @@ func (r *round) sleep(stop *atomic.Bool, d time.Duration, end time.Time) {
 	}
 }
 
-// restart ends the broker, mostly by kill -9, and starts it again; now and
-// then it is killed once more while it boots.
+// restart stops the broker, usually with SIGKILL, and starts it again. Sometimes it also kills it
+// during startup.
 func (r *round) restart() {
 	sig := syscall.SIGKILL
 	if r.rng.IntN(4) == 0 {

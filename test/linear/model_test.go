@@ -20,25 +20,26 @@ const slack = 2000
 // derives it from its own time.
 type cursor struct {
 	committed int32
-	lease     int32 // 0: none; negative: of a pop whose answer was lost
+	lease     int32 // 0: none; negative: from a pop whose response was lost
 	batchEnd  int32
-	lo, hi    int64 // the lease ends between these
+	lo, hi    int64 // bounds of the lease's expiry time
 	retry     int32
 	// The last delivered span and how often it was delivered, 0: none.
 	start, end, attempts int32
-	// The last lease whose batch was settled whole (R34).
+	// The last lease whose batch was settled completely (R34).
 	settled                int32
 	settledFrom, settledTo int32
 }
 
-// state is one queue. It is comparable: logs are two bytes per message.
+// state is the model of one queue. It stores logs as strings of two bytes per message, so that it
+// is comparable.
 type state struct {
 	log         [parts]string
 	cursors     [parts][groups]cursor
-	deadLetters uint64 // sum of letterKey over the dead letters
+	deadLetters uint64 // sum of deadLetterKey over the dead letters
 }
 
-// cellModel is a queue with its options as porcupine wants it.
+// cellModel is the sequential model of a queue with its options.
 type cellModel struct {
 	retryLimit int32
 	dlqOn      bool
@@ -55,8 +56,8 @@ func numbers(log string) []int {
 	return all
 }
 
-// find is the offset of a message, -1 when it is not there. Ids are unique:
-// the dedup window is longer than a history.
+// find returns the offset of a message, or -1. Ids are unique, because the dedup window is longer
+// than a history.
 func find(log string, msg int) int32 {
 	for i := 0; i < len(log); i += 2 {
 		if log[i] == byte(msg>>8) && log[i+1] == byte(msg) {
@@ -66,7 +67,7 @@ func find(log string, msg int) int32 {
 	return -1
 }
 
-// deadLetterKey is what a dead letter adds to the sum.
+// deadLetterKey returns a dead letter's contribution to state.deadLetters.
 func deadLetterKey(part, group int, offset int32) uint64 {
 	x := uint64(part)<<40 | uint64(group)<<32 | uint64(uint32(offset)) + 1
 	x *= 0x9E3779B97F4A7C15
@@ -120,8 +121,8 @@ func (s state) String() string {
 // end is the offset the next message gets.
 func (s *state) end(p int) int32 { return int32(len(s.log[p]) / 2) }
 
-// step returns every state that an operation may lead to, none when its answer
-// is impossible. A lost one may have had no effect.
+// step returns every state that an operation may lead to, or none if its response is impossible.
+// An operation without a response may have had no effect.
 func (m *cellModel) step(s state, o *op) []state {
 	var out []state
 	if o.lost {
@@ -165,7 +166,7 @@ func (l cursor) seenDead(o *op) cursor {
 	return l
 }
 
-// push stores what is new (R1, R80, R81).
+// push stores the messages that are not duplicates (R1, R80, R81).
 func (s state) push(o *op) []state {
 	for i, msg := range o.msgs {
 		at := find(s.log[o.part], msg)
@@ -181,7 +182,7 @@ func (s state) push(o *op) []state {
 	return []state{s}
 }
 
-// pop claims (R2, R3, R6, R7, R10).
+// pop models a claim (R2, R3, R6, R7, R10).
 func (s state) pop(o *op) []state {
 	switch {
 	case o.lost:
@@ -225,7 +226,7 @@ func (l cursor) claim(o *op, lease int32, n int32) cursor {
 	return l
 }
 
-// emptyPop needs a moment at which no partition it covers has anything to give.
+// emptyPop requires a moment at which none of the pop's partitions can deliver.
 func (s state) emptyPop(o *op) []state {
 	for p := range parts {
 		if o.part >= 0 && o.part != p {
@@ -264,8 +265,8 @@ func (s state) lostPop(o *op) []state {
 			left -= n
 			claimed := l.claim(o, o.got, n)
 			kept.cursors[p][o.group] = claimed
-			// Until it is given back it is live; afterwards the span
-			// delivered last is the one before.
+			// The lease is live until the claim is undone, which restores the previous delivered
+			// span.
 			claimed.lo, claimed.start, claimed.end, claimed.attempts = 0, l.start, l.end, l.attempts
 			back.cursors[p][o.group] = claimed
 		}

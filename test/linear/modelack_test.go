@@ -2,7 +2,7 @@ package linear
 
 import "slices"
 
-// The reasons of refused items, as the model and the client name them.
+// The reasons for rejecting an item, as the model and the client name them.
 const (
 	saidLease        = "lease"
 	saidPassed       = "passed"
@@ -82,7 +82,7 @@ func sameSaid(got, want []ackResult, vague []bool) bool {
 	return true
 }
 
-// take puts the outcome for one cursor into the state.
+// take applies the outcome for one cursor to the state.
 func (s *state) take(part, group int, r settled) {
 	s.cursors[part][group] = r.lane
 	for _, off := range r.letters {
@@ -198,11 +198,11 @@ func (m *cellModel) settle(l cursor, log string, items []ackOne, live, own bool)
 	return r
 }
 
-// walk takes the cursor through a call, offset by offset (R22, R23, R26).
+// walk advances the cursor through an ack call, offset by offset (R22, R23, R26).
 type walk struct {
 	cursor int32
-	spent  bool    // no budget is left for a failed
-	ended  []int32 // filed or dropped
+	spent  bool    // the retry budget is exhausted
+	ended  []int32 // dead-lettered or dropped
 	back   signal  // the signal that causes a redelivery; 0 for none
 }
 
@@ -233,8 +233,7 @@ func (w *walk) through(asked map[int32]signal, top int32) {
 	w.cursor = max(w.cursor, highest)
 }
 
-// settle changes the cursor as the walk says and reports whether a lease ended
-// (R24-R26).
+// settle applies the walk to the cursor and reports whether a lease ended (R24-R26).
 func (w *walk) settle(next *cursor, l cursor, live, own bool) (released bool) {
 	end := int32(-1)
 	switch {
@@ -266,7 +265,7 @@ func (w *walk) settle(next *cursor, l cursor, live, own bool) (released bool) {
 	return live
 }
 
-// txn carries out a transaction whole or not at all (R110-R113).
+// txn applies a transaction atomically (R110-R113).
 func (m *cellModel) txn(s state, o *op) []state {
 	type fork struct {
 		s       state

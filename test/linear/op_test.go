@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// kind is what an operation asks for.
+// kind is the type of an operation.
 type kind uint8
 
 const (
@@ -35,8 +35,7 @@ const (
 
 var signalNames = [...]string{"?", "completed", "retry", "failed", "dlq"}
 
-// msgRef names a message: the partition it was pushed to and its number,
-// which its transaction id is made of.
+// msgRef identifies a message by its partition and the number in its transaction id.
 type msgRef struct{ part, msg int }
 
 // ackOne is one item of an ack call or of a transaction. lease 0 is none.
@@ -46,20 +45,19 @@ type ackOne struct {
 	lease  int32
 }
 
-// ackResult is the answer to one item. text is the reason of a refusal, reduced
-// to one word.
+// ackResult is the result of one ack item. text is the reason for a rejection, in one word.
 type ackResult struct {
 	ok, released, dlq, dropped, noop bool
 	text                             string
 }
 
-// pushResult is the answer to one pushed item.
+// pushResult is the result of one pushed item.
 type pushResult struct {
 	duplicate bool
 	offset    int32
 }
 
-// run is what a pop got from one partition.
+// run is the messages that a pop got from one partition.
 type run struct {
 	part    int
 	first   int32
@@ -74,7 +72,7 @@ type op struct {
 	client int
 	call   int64
 	ret    int64 // for a lost call: the latest time at which it can have taken effect
-	lost   bool  // no answer came
+	lost   bool  // no response arrived
 
 	group int
 	part  int // of a push, a pinned pop and a read; -1: a pop of the queue
@@ -84,13 +82,13 @@ type op struct {
 	batch, partitions int
 	auto              bool
 	seconds           int64 // of the lease or the extension
-	patient           bool  // a pop that waits
-	hungUp            bool  // the client left: what it claimed may be given back
+	patient           bool  // a long poll
+	hungUp            bool  // the client disconnected, so its claim may be undone
 	lease             int32 // of an extend or a release
 	pushes            []msgRef
 	required          []int32
 
-	// The answer.
+	// The response.
 	pushed []pushResult
 	runs   []run
 	got    int32 // lease id of the pop
@@ -129,7 +127,7 @@ func (o *op) String() string {
 	return b.String() + " -> " + o.answer()
 }
 
-// answer prints what came back.
+// answer formats the response.
 func (o *op) answer() string {
 	if o.lost {
 		if o.hungUp {

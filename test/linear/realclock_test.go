@@ -18,8 +18,8 @@ import (
 func TestTheRealProgramStartsAfterAStepOfTheClock(t *testing.T) {
 	for _, step := range []struct {
 		name    string
-		written time.Duration // when, seen from now
-		least   time.Duration // what is left of what was held, at the start
+		written time.Duration // clock offset while the directory is written
+		least   time.Duration // minimum remaining wait at startup
 	}{
 		{"an hour back", time.Hour, 1900 * time.Millisecond},
 		{"an hour on", -time.Hour, 0},

@@ -27,7 +27,7 @@ func alone(t *testing.T, n *node, queue string) (*cell, *worker) {
 	return c, w
 }
 
-// must carries out a call that has to be answered.
+// must makes a call that must get a response.
 func (w *worker) must(t *testing.T, o op) *op {
 	t.Helper()
 	if err := w.c.do(w.http, &o, 0); err != nil {
@@ -54,7 +54,7 @@ func (n *node) freeze() {
 		}
 		running := slices.ContainsFunc(stats, func(file string) bool {
 			text, err := os.ReadFile(file)
-			// The state follows the name in brackets, which may hold anything.
+			// The state follows the parenthesized name, which may contain any character.
 			return err != nil || !bytes.HasPrefix(text[bytes.LastIndexByte(text, ')')+1:], []byte(" T"))
 		})
 		if !running {
@@ -73,7 +73,8 @@ func TestLeaseIsOverAfterAStopLongerThanIt(t *testing.T) {
 			c, w := alone(t, n, fmt.Sprintf("stopped%d-%d", part, i))
 			first := w.must(t, op{kind: opPop, group: 1, part: -1, batch: 9, partitions: 2, seconds: 1})
 			n.freeze()
-			// The pop waits in the socket, so that nothing comes before it.
+			// The pop is queued in the socket, so it is the first request after the process
+			// resumes.
 			done := make(chan *op)
 			go func() {
 				o := &op{kind: opPop, group: 1, part: part, batch: 9, partitions: 1, seconds: 1}

@@ -15,7 +15,7 @@ import (
 	"queend/log"
 )
 
-// shape is how many clients there are for how many partitions.
+// shape sets the numbers of clients and partitions.
 type shape struct {
 	name    string
 	clients int
@@ -130,7 +130,7 @@ func (x *stress) run(length time.Duration) {
 	x.Logf("%d pushed, %d pops with messages, %d empty, %d cancelled", x.ledger.size(), x.pops.Load(), x.empties.Load(), x.breaks.Load())
 }
 
-// noGoroutines waits until all that the broker started is gone.
+// noGoroutines waits until the broker's goroutines have exited.
 func (x *stress) noGoroutines(before int) {
 	x.Helper()
 	for end := time.Now().Add(patience); runtime.NumGoroutine() > before; time.Sleep(5 * time.Millisecond) {

@@ -10,8 +10,8 @@ import (
 	"queend/broker"
 )
 
-// stranded is how long a parked pop may be passed over. Delays and windows of
-// exact queues last a second.
+// stranded is how long a pop may wait while messages are ready. Delays and windows of exact queues
+// last a second.
 const stranded = 10 * time.Second
 
 // watcher detects pops that keep waiting although messages are ready. It repeatedly parks a pop
@@ -48,7 +48,7 @@ func (x *stress) watch(queue, group string) {
 			x.ledger.ending(res)
 			x.b.GiveBack(ctx, res)
 		}()
-		since := time.Now() // since then something was ready at every look
+		since := time.Now() // every poll since then found messages ready
 		for waiting := true; waiting; {
 			select {
 			case <-done:
@@ -73,7 +73,7 @@ func (x *stress) watch(queue, group string) {
 			}
 		}
 		leave()
-		time.Sleep(10 * time.Millisecond) // others want messages too
+		time.Sleep(10 * time.Millisecond) // leave messages for the other clients
 	}
 }
 
@@ -136,8 +136,7 @@ func (x *stress) takeAll(queue, group string) {
 	x.ledger.settled(res, items, said)
 }
 
-// reopens closes the broker and opens it again: everything that can be read
-// reads the same.
+// reopens closes and reopens the broker and checks that all readable state is unchanged.
 func (x *stress) reopens() {
 	x.Helper()
 	for range 2 {
@@ -202,7 +201,7 @@ func (x *stress) dumpState() string {
 	return out.String()
 }
 
-// messages prints what the partitions hold.
+// messages prints the contents of the partitions.
 func (x *stress) messages(print func(string, any), entries []broker.FetchEntry) {
 	x.Helper()
 	for _, e := range entries {

@@ -11,7 +11,7 @@ import (
 	"queend/broker"
 )
 
-// tolerable errors of calls that were cancelled on purpose.
+// tolerable accepts timeouts and overload, which deliberately canceled calls may report.
 func tolerable(err error) bool {
 	var refusal *broker.Refusal
 	return errors.As(err, &refusal) && (refusal.Code == broker.CodeTimeout || refusal.Code == broker.CodeOverloaded)
@@ -88,8 +88,7 @@ func (x *stress) pushInTxn(queue string, items []broker.PushItem) error {
 	return nil
 }
 
-// consume pops and settles. Pops that wait are cancelled now and then; the
-// others must be answered in time.
+// consume pops and settles. Long polls are sometimes canceled; the others must respond in time.
 func (x *stress) consume(rng *rand.Rand, queue string) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
@@ -211,8 +210,7 @@ func (x *stress) cancelStorm() {
 	x.crew.Wait()
 }
 
-// leavingPop is a pop whose client leaves; what it got all the same is
-// released.
+// leavingPop sends a pop whose client disconnects, and releases any batch that it still got.
 func (x *stress) leavingPop(rng *rand.Rand) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// worker is one client of a cell. It does one thing after the other.
+// worker is one sequential client of a cell.
 type worker struct {
 	c    *cell
 	id   int
@@ -21,7 +21,7 @@ func (r *round) newWorker(c *cell, id int, rng *rand.Rand) *worker {
 	return &worker{c: c, id: id, rng: rng, http: &httpClient{target: &r.node.target}}
 }
 
-// work calls until stop is set. A call that finds no broker is made again.
+// work makes calls until stop is set. It retries a call if the broker is down.
 func (w *worker) work(stop *atomic.Bool) error {
 	defer w.http.close()
 	for !stop.Load() {
@@ -43,7 +43,7 @@ func (w *worker) work(stop *atomic.Bool) error {
 	return nil
 }
 
-// choose picks the next call, and after how long the client hangs up, 0: not.
+// choose picks the next call and the delay after which the client disconnects, or 0 for never.
 func (w *worker) choose() (o *op, leave time.Duration) {
 	o = &op{client: w.id, group: w.rng.IntN(groups), part: w.rng.IntN(parts)}
 	n := w.rng.IntN(100)
@@ -110,7 +110,7 @@ func (w *worker) take() grant {
 	return g
 }
 
-// ack settles a grant: mostly all of it and well.
+// ack settles a grant, usually by completing all of it.
 func (w *worker) ack(o *op, g grant) {
 	o.kind, o.group = opAck, g.group
 	for _, r := range g.runs {
@@ -134,13 +134,13 @@ func (w *worker) items(r run, lease int32) []ackOne {
 	}
 	var items []ackOne
 	switch w.rng.IntN(6) {
-	case 0: // the last one stands for all
+	case 0: // the last ack implies the earlier ones
 		items = append(items, ackOne{msgRef{r.part, all[len(all)-1]}, completed, lease})
-	case 1: // only the beginning
+	case 1: // only a prefix
 		for _, msg := range all[:1+w.rng.IntN(len(all))] {
 			items = append(items, ackOne{msgRef{r.part, msg}, completed, lease})
 		}
-	case 2: // some, in any order, also twice
+	case 2: // a subset in any order, with repeats
 		for range 1 + w.rng.IntN(len(all)+1) {
 			items = append(items, ackOne{msgRef{r.part, all[w.rng.IntN(len(all))]}, word(), lease})
 		}
@@ -162,7 +162,7 @@ func (w *worker) renew(o *op, k kind) {
 	}
 }
 
-// txn acks and pushes in one.
+// txn acks and pushes in one transaction.
 func (w *worker) txn(o *op, g grant) {
 	w.ack(o, g)
 	o.kind = opTxn
