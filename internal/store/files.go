@@ -138,7 +138,7 @@ func (s *segmentFiles) openFile(id queend.FileID) (*openFile, error) {
 			err = fmt.Errorf("%w: it is segment file %d", datadir.ErrDamaged, r.File())
 		}
 	}
-	f.Close()
+	_ = f.Close() //nolint:errcheck // only read from
 	return nil, fmt.Errorf("segment file %s: %w", path, err)
 }
 
@@ -147,7 +147,7 @@ func (s *segmentFiles) release(f *openFile) {
 	defer s.opening.Unlock()
 	f.users--
 	if f.place == nil && f.users == 0 {
-		f.f.Close()
+		_ = f.f.Close() //nolint:errcheck // only read from
 	}
 }
 
@@ -157,7 +157,7 @@ func (s *segmentFiles) drop(f *openFile) {
 	f.place = nil
 	delete(s.open, f.id)
 	if f.users == 0 {
-		f.f.Close()
+		_ = f.f.Close() //nolint:errcheck // only read from
 	}
 }
 

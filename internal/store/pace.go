@@ -77,7 +77,7 @@ func (p *pacer) yield(n int) {
 
 // yieldThread lets other runnable threads use this CPU.
 func yieldThread() {
-	_, _, _ = syscall.RawSyscall(syscall.SYS_SCHED_YIELD, 0, 0, 0) // it cannot fail
+	_, _, _ = syscall.RawSyscall(syscall.SYS_SCHED_YIELD, 0, 0, 0) //nolint:errcheck // it cannot fail
 }
 
 // flushRate tracks how often flushes have been needed recently.
