@@ -94,12 +94,7 @@ func (a *ackPlan) begin() {
 }
 
 // load reads the data that the last attempt lacked, outside the lock.
-func (a *ackPlan) load() error {
-	if err := a.lookup.Load(); err != nil {
-		return err
-	}
-	return a.messages.Load()
-}
+func (a *ackPlan) load() error { return store.LoadBoth(a.lookup, a.messages) }
 
 // finish adds the plan's events to its record.
 func (a *ackPlan) finish() {

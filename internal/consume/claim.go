@@ -140,10 +140,7 @@ func (p *popPlan) read() error {
 		p.unswept = nil
 		p.svc.Locked(func() { p.svc.ContinueSweep(g) })
 	}
-	if err := p.lookup.Load(); err != nil {
-		return err
-	}
-	if err := p.heads.Load(); err != nil {
+	if err := store.LoadBoth(p.lookup, p.heads); err != nil {
 		return err
 	}
 	bytes, other := p.svc.Config.PopMaxBytes, int64(store.MaxPageOtherBytes)

@@ -119,7 +119,7 @@ func (r *replay) run(ctx context.Context) error {
 		if step == replayPrepare {
 			return r.prepare(ctx, stored)
 		}
-		return cmp.Or(r.lookup.Load(), r.messages.Load())
+		return store.LoadBoth(r.lookup, r.messages)
 	})
 	return cmp.Or(err, refused)
 }

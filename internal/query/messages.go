@@ -1,7 +1,6 @@
 package query
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -226,7 +225,7 @@ func (svc *Service) MessageByAddress(ctx context.Context, tenant queend.ID, part
 	if err := svc.Plan(func() (ready bool) {
 		d, ready = svc.findMessage(lookup, messages, tenant, id, txn)
 		return ready
-	}, func() error { return cmp.Or(messages.Load(), lookup.Load()) }); err != nil {
+	}, func() error { return store.LoadBoth(lookup, messages) }); err != nil {
 		return nil, err
 	}
 	if err := svc.AwaitAll(ctx); err != nil {

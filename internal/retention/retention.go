@@ -1,9 +1,9 @@
 // Package retention removes expired messages (R90 to R92), ids that are too old for duplicate
 // detection and acks (R85), and idle partitions (R94).
 //
-// It never scans all partitions. A partition is listed for the next round when its timer fires, or
-// when a group that held it back has moved. Removing messages only logs a new first offset; the
-// store frees their bytes in a later merge.
+// A round examines only listed partitions. A partition is listed when its timer fires, or when a
+// group that held it back has moved, and a change of a queue's groups or options walks that queue.
+// Removing messages only logs a new first offset; the store frees their bytes in a later merge.
 package retention
 
 import (

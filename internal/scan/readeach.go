@@ -1,8 +1,6 @@
 package scan
 
 import (
-	"cmp"
-
 	"queend/internal/store"
 )
 
@@ -41,7 +39,7 @@ func ReadEach[K, T any](s *Scanner, keys []K, read func(*store.IDLookup, *store.
 			messages.Reset()
 			return nil
 		}
-		return cmp.Or(messages.Load(), lookup.Load())
+		return store.LoadBoth(lookup, messages)
 	}
 	for len(keys) > 0 {
 		if err := s.Plan(step, load); err != nil {

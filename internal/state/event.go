@@ -10,8 +10,8 @@ import (
 // Event is one change of the state. It holds a result and not a command, so applying it needs no
 // clock, randomness, configuration or file.
 //
-// The kinds and their fields are part of the data format. New kinds are added at the end, and the
-// bytes of an existing kind never change.
+// The kinds and their fields are part of the data format. New kinds are added at the end, and an
+// existing kind never changes, except that the lists of options and totals may grow at their end.
 type Event interface {
 	encode(e *codec.Encoder)
 	decode(d *codec.Decoder)

@@ -9,8 +9,8 @@ import (
 // can follow them without the state knowing of these. Its methods run in the middle of an
 // event, under the state lock. They must not block or apply a record.
 //
-// Replay runs without an observer. Whatever an observer keeps must therefore be derivable
-// from the state, because that is how it is rebuilt after a restart.
+// Replay runs without an observer. Apart from metrics, whatever an observer keeps must therefore
+// be derivable from the state, because that is how it is rebuilt after a restart.
 type Observer interface {
 	// QueueChanging comes before a queue's options or labels change, and before it is
 	// deleted. QueueChanged comes after it was created or changed.

@@ -100,6 +100,14 @@ func (l *MessageLoader) Load() error {
 	return nil
 }
 
+// LoadBoth loads for a plan that uses both a lookup and a loader.
+func LoadBoth(lookup *IDLookup, messages *MessageLoader) error {
+	if err := lookup.Load(); err != nil {
+		return err
+	}
+	return messages.Load()
+}
+
 // ranges combines the requested offsets into ranges.
 func (l *MessageLoader) ranges() []loadRange {
 	slices.SortFunc(l.want, state.Address.Compare)
