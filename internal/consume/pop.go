@@ -47,7 +47,7 @@ type popPlan struct {
 	limits      popLimits
 	picked      []*candidate
 	spare       *candidate   // an unused candidate, for reuse
-	unswept     *state.Group // its sweep must advance before the pop may be empty
+	unswept     *state.Group // its ready queue is still being filled
 	reading     bool         // candidates wait for the disk
 	rounds      int          // see maxRounds
 	failed      error        // a rejection, or the result of damageError

@@ -74,8 +74,8 @@ func Of(g *state.Group) *Group {
 	return g.Local.(*Group)
 }
 
-// onReadinessTimer examines a partition whose lease or delay may have ended. This is
-// where a lease expires: no event is written, the partition just becomes ready again.
+// onReadinessTimer examines a partition whose lease or delay may have ended. After a lease has
+// expired (see state.Cursor.Leased), this is what offers the partition to the group again.
 func (d *Dispatcher) onReadinessTimer(now int64, k sched.Key) {
 	g := d.State.Groups[queend.GroupID(k.B)]
 	if g == nil || !Of(g).Alarms.Fire(int32(k.A), now) {

@@ -12,7 +12,7 @@ type Cursor struct {
 	Settled      queend.ID      `dump:"settled"`      // the last lease whose whole batch was acked (R34)
 	SettledFrom  queend.Offset  `dump:"settledFrom"`  // that batch was (SettledFrom, SettledTo]
 	SettledTo    queend.Offset  `dump:"settledTo"`
-	Inflight     *Inflight      `dump:"lane"`
+	Inflight     *Inflight      `dump:"lane"` // dump keeps the released name
 }
 
 // HasLease reports whether the cursor, which may be nil, has a lease, live or expired.
@@ -59,8 +59,9 @@ type Inflight struct {
 	Claimed    int64         `dump:"claimed"`   // when the lease began
 	Retry      int64         `dump:"retry"`     // failures charged to the retry budget (R29)
 	NotBefore  int64         `dump:"notBefore"` // end of the retry delay, or 0 (A2)
-	// The offsets of the last delivered batch, and how often a batch that begins among them was
-	// delivered (R10, A3). Attempts is 0 if no delivery is outstanding.
+	// The offsets of the last delivered batch, and its attempt number. The next batch counts as
+	// another attempt if it begins at one of these offsets (R10, A3). Attempts is 0 if no
+	// delivery is outstanding.
 	AttemptStart queend.Offset `dump:"attemptStart"`
 	AttemptEnd   queend.Offset `dump:"attemptEnd"`
 	Attempts     int64         `dump:"attempts"`

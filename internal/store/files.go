@@ -161,9 +161,9 @@ func (s *segmentFiles) drop(f *openFile) {
 	}
 }
 
-// sweep deletes the retired files that are unpinned and whose retirement is synced. It calls pace
-// with the bytes that it frees.
-func (s *segmentFiles) sweep(synced queend.LSN, pace func(int)) error {
+// deleteRetired deletes the retired files that are unpinned and whose retirement is synced. It
+// calls pace with the bytes that it frees.
+func (s *segmentFiles) deleteRetired(synced queend.LSN, pace func(int)) error {
 	var errs []error
 	for _, id := range s.TakeDeletable(synced) {
 		s.closeFile(id)

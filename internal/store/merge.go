@@ -91,7 +91,7 @@ func (s *Store) chooseMerge() []queend.FileID {
 		return s.fitOneMerge(dead)
 	}
 	fan := MergeFan
-	if s.Now()-s.sweptAt >= s.Config.SealAgeSeconds*state.Second {
+	if s.Now()-s.smallMergedAt >= s.Config.SealAgeSeconds*state.Second {
 		fan = 2 // old small files are merged even when there are few
 	}
 	for _, tier := range slices.Sorted(maps.Keys(tiers)) {
@@ -102,7 +102,7 @@ func (s *Store) chooseMerge() []queend.FileID {
 		}
 	}
 	if fan == 2 {
-		s.sweptAt = s.Now()
+		s.smallMergedAt = s.Now()
 	}
 	return nil
 }
@@ -214,7 +214,7 @@ func (s *Store) installMerge(files []queend.FileID, written []writtenFile, alive
 	s.Locked(func() {
 		for _, id := range files {
 			if f := s.State.Catalog.Files[id]; f == nil || f.Runs > alive[id] {
-				err = fmt.Errorf("segment file %d has not the runs that partitions name", id)
+				err = fmt.Errorf("segment file %d has more runs in use than the merge has copied", id)
 			}
 		}
 	})
@@ -369,7 +369,7 @@ func firstNeeded(r *segment.Reader, src *source, m *mergePart) (queend.Offset, e
 
 // DeleteRetiredFiles deletes the retired segment files that are no longer needed (see index.Pins).
 func (s *Store) DeleteRetiredFiles() {
-	s.Report(engine.JobDelete, s.Files.sweep(s.Log.Stats().Synced, s.pacer().pace))
+	s.Report(engine.JobDelete, s.Files.deleteRetired(s.Log.Stats().Synced, s.pacer().pace))
 	s.step("swept")
 }
 

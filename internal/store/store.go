@@ -45,11 +45,11 @@ type Store struct {
 	made        checkpointsMade
 
 	// Under the state lock:
-	nextFile  queend.FileID      // the highest file number used
-	tails     []*state.Partition // partitions for the next flush (see Partition.AwaitsFlush)
-	tailSince int64              // when the first of them was listed
-	sealedIDs []uint64           // generations of State.TailIDs left by a failed flush
-	sweptAt   int64              // when old small files were last merged
+	nextFile      queend.FileID      // the highest file number used
+	tails         []*state.Partition // partitions for the next flush (see Partition.AwaitsFlush)
+	tailSince     int64              // when the first of them was listed
+	sealedIDs     []uint64           // generations of State.TailIDs left by a failed flush
+	smallMergedAt int64              // when old small files were last merged
 
 }
 
@@ -77,7 +77,7 @@ const fileFrame = 64
 
 // Restore derives the dead bytes of files and the list of tails, once after Recover.
 func (s *Store) Restore() {
-	s.sweptAt, s.checkpoints.cutAt = s.Now(), s.Config.Now()
+	s.smallMergedAt, s.checkpoints.cutAt = s.Now(), s.Config.Now()
 	s.made.cutAt.Store(s.checkpoints.cutAt)
 	for _, f := range s.State.Catalog.Files {
 		f.Dead = f.Bytes - fileFrame
