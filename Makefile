@@ -42,7 +42,7 @@ CRASH_TIME  ?= 5m
 CRASH_SEED  ?=
 
 .PHONY: help build release run clean test test-all test-race test-broker test-broker-race lint api-check
-.PHONY: golden fuzz conformance faults crash crash-short linear stress deps deps-bench
+.PHONY: golden fuzz fuzz-short conformance faults crash crash-short linear stress deps deps-bench
 .PHONY: bench-tool bench bench-quick bench-soak bench-page bench-real crash-real bench-ratio bench-bounds
 
 # Many tests and all benchmarks measure time, so make -j must not run two targets at once.
@@ -72,11 +72,13 @@ test-all: deps test-race test-broker ## run all that make test leaves out: race 
 	cd test/compat && $(GOTEST) ./...
 	cd bench && $(PLAIN_BROKER) $(GOTEST) -p 1 ./...
 
-# Package fuzz is left out: it drives each broker from one goroutine, so the race detector
-# would triple its time and find nothing. The suites use real timeouts, which expire if the
-# CPU is saturated, so they run one at a time and conformance runs fewer tests at once.
+# The race detector makes tests several times slower, so it leaves out those that make their calls
+# from one goroutine and run without it elsewhere: the packages fuzz and segment, and the exhaustive
+# tests of broker. The suites use real timeouts, which expire if the CPU is saturated, so they run
+# one at a time and conformance runs fewer tests at once.
+EXHAUSTIVE = ^Test(StateSurvivesAKillAtAnyStep|EveryDamageOfEveryFile|RepairLosesOnly|.*AgreesWithAPlainList|DirectoriesOfEveryFormat)
 test-race: test-broker-race ## run the package tests, conformance, linear and docs with the race detector, also in the broker
-	$(RACE_BROKER) $(GOTEST) -race $(PACKAGES)
+	$(RACE_BROKER) $(GOTEST) -race -skip '$(EXHAUSTIVE)' $$(printf '%s\n' $(PACKAGES) | grep -vx queend/segment)
 	$(RACE_BROKER) $(GOTEST) -race -parallel 8 ./test/conformance
 	$(RACE_BROKER) $(GOTEST) -race -p 1 ./test/linear ./docs
 
@@ -108,6 +110,16 @@ fuzz: ## run every fuzz target for FUZZTIME (a duration, or a number of runs suc
 	    echo "== $$file $$target"; \
 	    $(GO) test -C $$(dirname $$file) -run '^$$' -fuzz "^$$target$$" -fuzztime $(FUZZTIME) -parallel 2; \
 	  done; done
+
+# Compiling with coverage instrumentation takes far longer than 1,000 runs, which gain little from it.
+fuzz-short: ## run every fuzz target on 1,000 random inputs, without coverage guidance
+	@set -e; tmp=$$(mktemp -d); trap 'rm -rf "$$tmp"' EXIT; \
+	for dir in $$(grep -rl --include='*_test.go' '^func Fuzz' . | xargs -n 1 dirname | sort -u); do ( cd $$dir; \
+	  $(GO) test -c -o "$$tmp/test"; \
+	  for target in $$("$$tmp/test" -test.list '^Fuzz'); do \
+	    echo "== $$dir $$target"; \
+	    "$$tmp/test" -test.run '^$$' -test.fuzz "^$$target$$" -test.fuzztime 1000x -test.fuzzcachedir "$$tmp/cache" -test.parallel 2; \
+	  done ); done
 
 conformance: test-broker ## run the black-box suite and print the result of each rule
 	$(PLAIN_BROKER) $(GOTEST) -v ./test/conformance
