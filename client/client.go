@@ -1,9 +1,14 @@
-// Package client is the HTTP client that the commands of queend use. It knows the
-// routes and the shapes of their responses, and nothing about a broker's files.
+// Package client is the Go client of queend, for applications and for the commands of
+// queend. It knows the routes and the shapes of their responses, and nothing about a
+// broker's files.
+//
+// An application gets a client from [Open], stores messages with [Client.Push] and
+// processes them with [Client.Consume].
 package client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -18,24 +23,66 @@ import (
 
 // Client calls one broker. It is safe for concurrent use.
 type Client struct {
-	base   string
+	urls   *addresses
 	token  string
 	tenant string
 	http   *http.Client
 	after  func(time.Duration) <-chan time.Time
+
+	// attempts limits the attempts of one call. It is 0 for a client from New, which
+	// retries only when the broker asks for it.
+	attempts int
 }
 
 // New returns a client for the broker at base, such as http://127.0.0.1:6632. token
 // may be empty. It is sent with every request and never appears in an error.
+//
+// The client retries a request only when the broker asks for it. See [Open] for a client
+// that also retries after network failures.
 func New(base, token string) (*Client, error) {
-	u, err := url.Parse(base)
+	urls, err := parseAddresses([]string{base})
 	if err != nil {
-		return nil, errors.New("the URL of the broker cannot be read; it looks like http://127.0.0.1:6632")
+		return nil, err
 	}
-	if u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
-		return nil, fmt.Errorf("%q is no URL of a broker, such as http://127.0.0.1:6632", u.Redacted())
+	return &Client{urls: urls, token: token, http: &http.Client{}, after: time.After}, nil
+}
+
+// Config holds the settings of [Open]. Only URLs is required.
+type Config struct {
+	// URLs are addresses of the same broker, such as those of two proxies. The client
+	// uses one until it fails, and then the next. Separate brokers share no leases or
+	// transaction ids, so they need separate clients.
+	URLs []string
+
+	// Token is sent with every request and never appears in an error.
+	Token string
+
+	// Attempts limits the attempts of one call. The default is 8, which takes up to
+	// about 7 seconds if the broker refuses connections.
+	Attempts int
+
+	// HTTPClient makes the requests. The default is that of package net/http.
+	HTTPClient *http.Client
+}
+
+// Open returns a client that retries with backoff. It does not connect yet.
+//
+// Every request is retried if it certainly had no effect: the connection could not be
+// made, or the broker asked for a retry. If a request may have been carried out, it is
+// retried only if it is a read, a push, a completed ack with a lease, an extension, a
+// release or a configure. Any other call then returns [ErrOutcomeUnknown].
+func Open(config Config) (*Client, error) {
+	urls, err := parseAddresses(config.URLs)
+	if err != nil {
+		return nil, err
 	}
-	return &Client{base: strings.TrimRight(base, "/"), token: token, http: &http.Client{}, after: time.After}, nil
+	if config.Attempts < 0 {
+		return nil, errors.New("the number of attempts must not be negative")
+	}
+	return &Client{
+		urls: urls, token: config.Token, http: cmp.Or(config.HTTPClient, &http.Client{}),
+		after: time.After, attempts: cmp.Or(config.Attempts, 8),
+	}, nil
 }
 
 // WithTenant returns a client whose requests are made for a tenant, a UUID.
@@ -45,7 +92,9 @@ func (c *Client) WithTenant(tenant string) *Client {
 	return &other
 }
 
-// Error is an error response of the broker.
+// Error is an error response of the broker. It also describes a rejected ack, a lost
+// lease or a rolled-back transaction, for which Status is 200. Use errors.As to read it,
+// or errors.Is to compare it with the Err variables of this package.
 type Error struct {
 	Status int
 	Code   string
@@ -64,7 +113,8 @@ const maxTries = 5
 
 // Call makes a request and returns the response body, which is empty for 204. body is
 // sent as JSON unless it is nil. After a 429, or while the broker is starting, the
-// request is retried as Retry-After says.
+// request is retried as Retry-After says. A client from [Open] also retries after a
+// failure to connect, and after any network failure of a GET that is not a pop.
 func (c *Client) Call(ctx context.Context, method, path string, query url.Values, body any) ([]byte, error) {
 	reply, err := c.call(ctx, method, path, query, body)
 	return reply.body, err
@@ -88,6 +138,13 @@ func (r response) decode(method, path string, out any) error {
 }
 
 func (c *Client) call(ctx context.Context, method, path string, query url.Values, body any) (response, error) {
+	isRead := method == http.MethodGet && !strings.HasPrefix(path, api("pop"))
+	return c.send(ctx, isRead, method, path, query, body)
+}
+
+// send makes a request with retries. repeatable says that carrying the request out twice
+// has the same effect as carrying it out once.
+func (c *Client) send(ctx context.Context, repeatable bool, method, path string, query url.Values, body any) (response, error) {
 	var data []byte
 	if body != nil {
 		var err error
@@ -98,8 +155,15 @@ func (c *Client) call(ctx context.Context, method, path string, query url.Values
 	if len(query) > 0 {
 		path += "?" + query.Encode()
 	}
+	if c.attempts > 0 {
+		return c.retry(ctx, repeatable, method, path, data)
+	}
 	for try := 1; ; try++ {
-		reply, wait, err := c.once(ctx, method, path, data)
+		req, err := c.request(ctx, c.urls.current(), method, path, data)
+		if err != nil {
+			return response{}, err
+		}
+		reply, wait, err := c.once(req)
 		if wait == 0 || try == maxTries {
 			return reply, err
 		}
@@ -129,13 +193,18 @@ func (c *Client) decode(ctx context.Context, method, path string, query url.Valu
 	return reply.decode(method, path, out)
 }
 
-// once makes one attempt. wait is the delay before a retry, or 0 if the request should
-// not be retried.
-func (c *Client) once(ctx context.Context, method, path string, body []byte) (reply response, wait time.Duration, err error) {
-	req, err := c.request(ctx, method, path, body)
+// exchange is send that decodes the response into out.
+func (c *Client) exchange(ctx context.Context, repeatable bool, method, path string, body, out any) error {
+	reply, err := c.send(ctx, repeatable, method, path, nil, body)
 	if err != nil {
-		return response{}, 0, err
+		return err
 	}
+	return reply.decode(method, path, out)
+}
+
+// once makes one attempt. wait is the delay after which the broker asks for a retry, or
+// 0 if it does not.
+func (c *Client) once(req *http.Request) (reply response, wait time.Duration, err error) {
 	resp, err := c.http.Do(req)
 	if err != nil {
 		return response{}, 0, err
@@ -156,8 +225,8 @@ func (c *Client) once(ctx context.Context, method, path string, body []byte) (re
 	return response{}, wait, failure
 }
 
-func (c *Client) request(ctx context.Context, method, path string, body []byte) (*http.Request, error) {
-	req, err := http.NewRequestWithContext(ctx, method, c.base+path, bytes.NewReader(body))
+func (c *Client) request(ctx context.Context, base, method, path string, body []byte) (*http.Request, error) {
+	req, err := http.NewRequestWithContext(ctx, method, base+path, bytes.NewReader(body))
 	if err != nil {
 		return nil, err
 	}
@@ -177,7 +246,7 @@ func (c *Client) Stream(ctx context.Context, path string, body any, take func(io
 	if err != nil {
 		return err
 	}
-	req, err := c.request(ctx, http.MethodPost, path, sent)
+	req, err := c.request(ctx, c.urls.current(), http.MethodPost, path, sent)
 	if err != nil {
 		return err
 	}

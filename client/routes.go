@@ -2,11 +2,13 @@ package client
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"time"
 )
@@ -256,10 +258,23 @@ type Pushed struct {
 	Error         string `json:"error,omitempty"`
 }
 
-// Push stores messages and returns one result for each.
+// Push stores messages and returns one result for each. An item can have the status
+// "failed" although the error is nil.
+//
+// A client from [Open] gives every item without a TransactionID a random one before the
+// first attempt, so the broker recognizes a retry within the queue's deduplication window.
+// The status "duplicate" then means that an earlier attempt stored the message.
 func (c *Client) Push(ctx context.Context, items []Item) ([]Pushed, error) {
+	if c.attempts > 0 {
+		items = slices.Clone(items) // the caller may push the same slice again as new messages
+		for i := range items {
+			if items[i].TransactionID == "" {
+				items[i].TransactionID = rand.Text()
+			}
+		}
+	}
 	var out []Pushed
-	err := c.Post(ctx, api("push"), map[string]any{"items": items}, &out)
+	err := c.exchange(ctx, true, http.MethodPost, api("push"), map[string]any{"items": items}, &out)
 	return out, err
 }
 
@@ -381,7 +396,7 @@ func (c *Client) Fetch(ctx context.Context, from []Position, wait time.Duration)
 		body["maxWaitMs"], body["minBytes"] = wait.Milliseconds(), 1
 	}
 	var out struct{ Entries []Fetched }
-	err := c.Post(ctx, api("fetch"), body, &out)
+	err := c.exchange(ctx, true, http.MethodPost, api("fetch"), body, &out)
 	return out.Entries, err
 }
 
@@ -403,7 +418,7 @@ type FoundOffset struct {
 // FindOffsets returns one result for each of the moments, in the same order.
 func (c *Client) FindOffsets(ctx context.Context, moments []Moment) ([]FoundOffset, error) {
 	var out struct{ Entries []FoundOffset }
-	err := c.Post(ctx, api("fetch", "offsets"), map[string]any{"entries": moments}, &out)
+	err := c.exchange(ctx, true, http.MethodPost, api("fetch", "offsets"), map[string]any{"entries": moments}, &out)
 	if err == nil && len(out.Entries) != len(moments) {
 		err = fmt.Errorf("%d offsets were found for %d partitions", len(out.Entries), len(moments))
 	}

@@ -1,0 +1,158 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+)
+
+// AckStatus is the outcome that an ack reports.
+type AckStatus string
+
+// The statuses of an ack. All but AckCompleted end the lease on the message's partition.
+const (
+	AckCompleted  AckStatus = "completed" // also completes the earlier messages of the partition
+	AckFailed     AckStatus = "failed"    // redeliver, and charge the retry budget
+	AckRetry      AckStatus = "retry"     // redeliver without a charge
+	AckDeadLetter AckStatus = "dlq"       // make a dead letter immediately
+)
+
+// Ack reports the outcome of one message. [Message.Ack] builds one.
+type Ack struct {
+	TransactionID string    `json:"transactionId"`
+	PartitionID   string    `json:"partitionId"`
+	LeaseID       string    `json:"leaseId,omitempty"`
+	Group         string    `json:"consumerGroup,omitempty"`
+	Status        AckStatus `json:"status,omitempty"`  // empty means AckCompleted
+	Error         string    `json:"error,omitempty"`   // kept in a dead letter
+	DelayMs       int64     `json:"delayMs,omitempty"` // delays the redelivery after AckFailed or AckRetry
+}
+
+// Ack returns an ack for m. group is the Group of the pop that delivered m.
+func (m Message) Ack(group string, status AckStatus) Ack {
+	return Ack{TransactionID: m.TransactionID, PartitionID: m.PartitionID, LeaseID: m.LeaseID, Group: group, Status: status}
+}
+
+// Acked is the result of one Ack.
+type Acked struct {
+	TransactionID string
+	Success       bool
+	Error         string // the reason if Success is false
+	LeaseReleased bool
+	DeadLetter    bool `json:"dlq"`
+	Dropped       bool
+	Noop          bool // the message was completed before
+	Conflated     int64
+}
+
+// Ack sends one ack. If the broker rejects it, the error matches [ErrAckRejected].
+func (c *Client) Ack(ctx context.Context, ack Ack) (Acked, error) {
+	results, err := c.AckBatch(ctx, []Ack{ack})
+	if len(results) == 0 {
+		return Acked{}, err
+	}
+	return results[0], err
+}
+
+// AckBatch sends acks of one group and returns one result for each. If the broker rejects
+// some, it still carries out the others, and AckBatch returns all results together with
+// an error for the first rejection, which matches [ErrAckRejected].
+func (c *Client) AckBatch(ctx context.Context, acks []Ack) ([]Acked, error) {
+	if len(acks) == 0 {
+		return nil, nil
+	}
+	// The broker recognizes a repeated completion (R27, R34). A repeated nack is rejected
+	// although the first took effect, or is charged twice if it has no lease.
+	repeatable := true
+	for _, ack := range acks {
+		if ack.Group != acks[0].Group {
+			return nil, errors.New("the acks of one batch must have the same group")
+		}
+		repeatable = repeatable && ack.LeaseID != "" && cmp.Or(ack.Status, AckCompleted) == AckCompleted
+	}
+	body := struct {
+		Group string `json:"consumerGroup,omitempty"`
+		Acks  []Ack  `json:"acknowledgments"`
+	}{acks[0].Group, acks}
+	var out []Acked
+	if err := c.exchange(ctx, repeatable, http.MethodPost, api("ack", "batch"), body, &out); err != nil {
+		return nil, err
+	}
+	if len(out) != len(acks) {
+		return nil, fmt.Errorf("the broker returned %d results for %d acks", len(out), len(acks))
+	}
+	for _, result := range out {
+		if !result.Success {
+			rejection := &Error{Status: http.StatusOK, Code: codeRejectedAck, Text: result.Error}
+			return out, fmt.Errorf("ack of %q: %w", result.TransactionID, rejection)
+		}
+	}
+	return out, nil
+}
+
+// Extend makes a lease last for at least d from now, rounded up to seconds, and returns
+// the number of partitions that it still holds. If there are none, the error matches
+// [ErrLeaseLost].
+func (c *Client) Extend(ctx context.Context, leaseID string, d time.Duration) (int, error) {
+	var out struct{ Renewed int }
+	body := map[string]int{"seconds": wholeSeconds(d)}
+	err := c.exchange(ctx, true, http.MethodPost, api("lease", leaseID, "extend"), body, &out)
+	if err == nil && out.Renewed == 0 {
+		err = &Error{Status: http.StatusOK, Text: textLeaseLost}
+	}
+	return out.Renewed, err
+}
+
+// wholeSeconds rounds d up to at least one second.
+func wholeSeconds(d time.Duration) int { return int(max(d-1, 0)/time.Second) + 1 }
+
+// Release ends a lease without charging the retry budget, so that its unacknowledged
+// messages are delivered again. Releasing a lease that has ended is not an error.
+func (c *Client) Release(ctx context.Context, leaseID string) error {
+	_, err := c.send(ctx, true, http.MethodDelete, api("lease", leaseID), nil, nil)
+	return err
+}
+
+// Transacted is the result of one ack or one pushed item of a transaction.
+type Transacted struct {
+	Type          string // "ack" or "push"
+	TransactionID string
+	MessageID     string
+	Duplicate     bool // an earlier item of the same transaction has this id
+	DeadLetter    bool `json:"dlq"`
+}
+
+// Transact applies acks and pushes atomically, and returns the results of the acks
+// followed by those of the items. A rollback is an [Error] whose Code is the broker's
+// reason, such as those that [ErrDuplicate] and [ErrAckRejected] match.
+//
+// A transaction that may have committed is never retried, because the broker would roll
+// the repetition back and the caller would take the transaction for failed.
+func (c *Client) Transact(ctx context.Context, acks []Ack, items []Item) ([]Transacted, error) {
+	type ackOperation struct {
+		Type string `json:"type"`
+		Ack
+	}
+	operations := make([]any, 0, len(acks)+1)
+	for _, ack := range acks {
+		operations = append(operations, ackOperation{"ack", ack})
+	}
+	if len(items) > 0 {
+		operations = append(operations, map[string]any{"type": "push", "items": items})
+	}
+	var out struct {
+		Success       bool
+		Reason, Error string
+		Results       []Transacted
+	}
+	if err := c.Post(ctx, api("transaction"), map[string]any{"operations": operations}, &out); err != nil {
+		return nil, err
+	}
+	if !out.Success {
+		return nil, &Error{Status: http.StatusOK, Code: out.Reason, Text: out.Error}
+	}
+	return out.Results, nil
+}

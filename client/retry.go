@@ -1,0 +1,126 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"net/url"
+	"strings"
+	"sync/atomic"
+	"time"
+)
+
+// addresses holds the base URLs of a broker and remembers which one is in use.
+type addresses struct {
+	all   []string
+	inUse atomic.Int64
+}
+
+func parseAddresses(bases []string) (*addresses, error) {
+	if len(bases) == 0 {
+		return nil, errors.New("the URL of a broker is required, such as http://127.0.0.1:6632")
+	}
+	a := &addresses{}
+	for _, base := range bases {
+		u, err := url.Parse(base)
+		if err != nil {
+			return nil, errors.New("the URL of the broker cannot be read; it looks like http://127.0.0.1:6632")
+		}
+		if u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
+			return nil, fmt.Errorf("%q is no URL of a broker, such as http://127.0.0.1:6632", u.Redacted())
+		}
+		a.all = append(a.all, strings.TrimRight(base, "/"))
+	}
+	return a, nil
+}
+
+func (a *addresses) current() string { return a.all[a.inUse.Load()] }
+
+// leave switches to the address after the one that failed, unless a concurrent call has
+// switched already.
+func (a *addresses) leave(failed int64) {
+	a.inUse.CompareAndSwap(failed, (failed+1)%int64(len(a.all)))
+}
+
+// retry makes the attempts of a call for a client from Open.
+func (c *Client) retry(ctx context.Context, repeatable bool, method, path string, body []byte) (response, error) {
+	if err := ctx.Err(); err != nil {
+		return response{}, err
+	}
+	uncertain := false // an attempt may have been carried out
+	for attempt := 1; ; attempt++ {
+		address := c.urls.inUse.Load()
+		req, err := c.request(ctx, c.urls.all[address], method, path, body)
+		if err != nil {
+			return response{}, err
+		}
+		if !repeatable && method == http.MethodGet {
+			// net/http resends a GET when a reused connection breaks, which would hide the
+			// loss of a pop. It cannot resend a body, and it does not transmit an empty one.
+			req.Body, req.GetBody = io.NopCloser(strings.NewReader("")), nil
+		}
+		reply, wait, err := c.once(req)
+		if err == nil {
+			return reply, nil
+		}
+		if transient(err) {
+			if !errors.Is(ctx.Err(), context.Canceled) && !errors.Is(err, ErrOverloaded) {
+				c.urls.leave(address)
+			}
+			uncertain = uncertain || wait == 0 && !neverSent(err)
+			if attempt < c.attempts && (repeatable || !uncertain) {
+				if c.sleep(ctx, max(wait, backoff(attempt))) {
+					continue
+				}
+				err = fmt.Errorf("%w; last attempt: %w", ctx.Err(), err)
+			}
+		}
+		if uncertain {
+			err = fmt.Errorf("%w: %w", ErrOutcomeUnknown, err)
+		}
+		return response{}, err
+	}
+}
+
+// transient reports whether err is a failure of the network or of a proxy, or a response
+// of a broker that is starting, overloaded or waiting for its disk.
+func transient(err error) bool {
+	var failure *Error
+	if !errors.As(err, &failure) {
+		return true
+	}
+	switch failure.Status {
+	case http.StatusRequestTimeout, http.StatusTooManyRequests, http.StatusInternalServerError,
+		http.StatusBadGateway, http.StatusGatewayTimeout:
+		return true
+	case http.StatusServiceUnavailable:
+		return failure.Code != "maintenance"
+	}
+	return false
+}
+
+// neverSent reports whether the request failed before it had a connection.
+func neverSent(err error) bool {
+	var op *net.OpError
+	return errors.As(err, &op) && (op.Op == "dial" || op.Op == "proxyconnect")
+}
+
+// backoff returns the delay after a number of consecutive failures. Its upper limit
+// doubles from 100 ms to 2 s, and it is random so that clients do not return together.
+func backoff(failures int) time.Duration {
+	limit := min(50*time.Millisecond<<min(failures, 6), 2*time.Second)
+	return limit/2 + rand.N(limit/2)
+}
+
+// sleep waits for d and reports whether ctx is still live.
+func (c *Client) sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-c.after(d):
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
+}
