@@ -1,0 +1,121 @@
+// Package examples tests the example programs against a real broker.
+package examples
+
+import (
+	"bufio"
+	"context"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"queend/client"
+	"queend/test/harness"
+)
+
+func TestMain(m *testing.M) { os.Exit(harness.Run(0, m.Run)) }
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// build compiles an example and returns the path of the program.
+func build(t *testing.T, dir string) string {
+	t.Helper()
+	program := filepath.Join(t.TempDir(), "example")
+	if out, err := exec.Command("go", "build", "-o", program, dir).CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	return program
+}
+
+// prepare starts a broker, and returns its client and a command that gets its URL.
+func prepare(t *testing.T, program string, args ...string) (*client.Client, *exec.Cmd) {
+	t.Helper()
+	b := harness.ForTest(t)
+	check(t, b.Start())
+	c, err := client.Open(client.Config{URLs: []string{b.URL}})
+	check(t, err)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	t.Cleanup(cancel)
+	cmd := exec.CommandContext(ctx, program, append(args, b.URL)...)
+	cmd.Stderr = t.Output()
+	return c, cmd
+}
+
+func requireNoLag(t *testing.T, c *client.Client) {
+	t.Helper()
+	groups, err := c.Groups(t.Context())
+	check(t, err)
+	if len(groups) != 1 || groups[0].TotalLag != 0 {
+		t.Fatalf("want one group without lag, got %+v", groups)
+	}
+}
+
+func TestGoPipeline(t *testing.T)     { testPipeline(t, build(t, "./go")) }
+func TestNodePipeline(t *testing.T)   { testPipeline(t, "node", "node/pipeline.mjs") }
+func TestPythonPipeline(t *testing.T) { testPipeline(t, "python3", "python/pipeline.py") }
+
+func testPipeline(t *testing.T, program string, args ...string) {
+	if _, err := exec.LookPath(program); err != nil {
+		t.Skip(err)
+	}
+	if program == "node" && exec.Command(program, "-e", "fetch").Run() != nil {
+		t.Skip("this version of Node.js has no fetch")
+	}
+	c, cmd := prepare(t, program, args...)
+	out, err := cmd.Output()
+	check(t, err)
+	lines := slices.Sorted(strings.Lines(string(out)))
+	if got := strings.Join(lines, ""); got != "billed o1\nbilled o3\nbilled o4\nrejected o2\n" {
+		t.Errorf("printed %q", out)
+	}
+	requireNoLag(t, c)
+
+	receipts, err := c.Pop(t.Context(), client.Pop{Queue: "receipts", Partitions: 2})
+	check(t, err)
+	byCustomer := map[string]string{}
+	for _, m := range receipts {
+		byCustomer[m.Partition] += m.TransactionID + " "
+	}
+	if byCustomer["ada"] != "receipt-o1 receipt-o3 " || byCustomer["bob"] != "receipt-o4 " {
+		t.Errorf("receipts: %v", byCustomer)
+	}
+	dead, err := c.DeadLetters(t.Context(), client.Filter{Queue: "orders", ErrorContains: "invalid amount"}, 10, 0)
+	check(t, err)
+	if len(dead.Messages) != 1 || dead.Messages[0].TransactionID != "o2" {
+		t.Errorf("dead letters: %+v", dead.Messages)
+	}
+}
+
+func TestTheWorkerInTheManual(t *testing.T) {
+	source, err := os.ReadFile("worker/main.go")
+	check(t, err)
+	page, err := os.ReadFile("../docs/go-client.md")
+	check(t, err)
+	if !strings.Contains(string(page), "```go\n"+string(source)+"```\n") {
+		t.Error("docs/go-client.md does not show worker/main.go as it is")
+	}
+
+	c, cmd := prepare(t, build(t, "./worker"))
+	_, err = c.Push(t.Context(), []client.Item{{Queue: "orders", Partition: "ada", Payload: []byte("12")}})
+	check(t, err)
+	out, err := cmd.StdoutPipe()
+	check(t, err)
+	check(t, cmd.Start())
+	line, err := bufio.NewReader(out).ReadString('\n')
+	check(t, err)
+	if line != "ada: 12\n" {
+		t.Errorf("printed %q", line)
+	}
+	check(t, cmd.Process.Signal(syscall.SIGTERM))
+	check(t, cmd.Wait())
+	requireNoLag(t, c)
+}
