@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -187,12 +188,12 @@ func TestConsumeSurvivesLostResponses(t *testing.T) {
 func TestConsumeSurvivesRestarts(t *testing.T) {
 	r := newRig(t)
 	r.push("a1")
-	c, err := Open(Config{URLs: []string{r.broker.URL}, Attempts: 1})
+	c, err := Open(Config{URLs: []string{r.broker.URL}, Attempts: 1, HTTPClient: &http.Client{Transport: &http.Transport{}}})
 	r.ok(err)
 
 	r.broker.Kill()
 	w := r.consume(c, ConsumeOptions{Lease: time.Hour})
-	receive(r, w.errs)
+	r.is(receive(r, w.errs), syscall.ECONNREFUSED)
 	r.ok(r.broker.Start())
 	call := w.next("a1")
 	r.push("a2")
