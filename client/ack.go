@@ -132,6 +132,9 @@ type Transacted struct {
 // A transaction that may have committed is never retried, because the broker would roll
 // the repetition back and the caller would take the transaction for failed.
 func (c *Client) Transact(ctx context.Context, acks []Ack, items []Item) ([]Transacted, error) {
+	if err := checkItems(items); err != nil {
+		return nil, err
+	}
 	type ackOperation struct {
 		Type string `json:"type"`
 		Ack

@@ -98,3 +98,23 @@ func TestARefusalNamesTheRolesThatWouldDo(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// JSON encoding replaces invalid bytes, so two different ids would reach the broker as one,
+// and the second message would be dropped as a duplicate.
+func TestItemsThatAreNotUTF8AreRefusedBeforeTheyAreSent(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("a request was sent") }))
+	defer server.Close()
+	c, err := Open(Config{URLs: []string{server.URL}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, item := range []Item{{TransactionID: "\xff"}, {Queue: "\xff"}, {Partition: "\xff"}} {
+		_, pushErr := c.Push(t.Context(), []Item{{}, item})
+		_, transactErr := c.Transact(t.Context(), nil, []Item{{}, item})
+		for _, err := range []error{pushErr, transactErr} {
+			if err == nil || !strings.Contains(err.Error(), "item 1") {
+				t.Errorf("%+v: %v", item, err)
+			}
+		}
+	}
+}

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"time"
+	"unicode/utf8"
 )
 
 // api builds a path below /api/v1.
@@ -258,6 +259,17 @@ type Pushed struct {
 	Error         string `json:"error,omitempty"`
 }
 
+// checkItems refuses names and ids that are not UTF-8. JSON encoding would replace their
+// invalid bytes, so different ids could become duplicates of each other.
+func checkItems(items []Item) error {
+	for i, item := range items {
+		if !utf8.ValidString(item.Queue) || !utf8.ValidString(item.Partition) || !utf8.ValidString(item.TransactionID) {
+			return fmt.Errorf("item %d: the queue, the partition and the transaction id must be UTF-8", i)
+		}
+	}
+	return nil
+}
+
 // Push stores messages and returns one result for each. An item can have the status
 // "failed" although the error is nil.
 //
@@ -266,6 +278,9 @@ type Pushed struct {
 // The status "duplicate" then means that an earlier attempt stored the message.
 func (c *Client) Push(ctx context.Context, items []Item) ([]Pushed, error) {
 	if c.attempts > 0 {
+		if err := checkItems(items); err != nil {
+			return nil, err
+		}
 		items = slices.Clone(items) // the caller may push the same slice again as new messages
 		for i := range items {
 			if items[i].TransactionID == "" {
