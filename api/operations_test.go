@@ -668,6 +668,7 @@ type healthAnswer struct {
 	Version    string `json:"version"`
 	Progress   string `json:"progress,omitempty"`
 	Fsync      string `json:"fsync,omitempty"`
+	Writer     string `json:"walWriter,omitempty" enum:"tidwall direct"`
 	Encryption string `json:"encryption,omitempty" enum:"off on plaintext wrong_key"`
 	KeyError   string `json:"encryptionError,omitempty"`
 	Disk       struct {

@@ -4,20 +4,20 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/tidwall/wal"
-
 	"queend"
 )
 
-// BenchmarkCommit compares sequential synced commits to preallocated files, to growing files, and
-// with tidwall/wal, which can only append. The package comment explains the difference.
+// BenchmarkCommit compares sequential synced commits of the direct writer, to preallocated and to
+// growing files, with those of the tidwall writer. The package comment explains the difference.
 func BenchmarkCommit(b *testing.B) {
 	for _, size := range []int{400, 16 << 10, 1 << 20} {
 		rec := make([]byte, size)
-		for name, ahead := range map[string]int{"spares": 16, "growing": 0} {
+		for name, with := range map[string]Config{
+			"spares": {Writer: WriterDirect, SparesAhead: 16}, "growing": {Writer: WriterDirect}, "tidwall": {Writer: WriterTidwall},
+		} {
 			b.Run(fmt.Sprintf("%d/%s", size, name), func(b *testing.B) {
 				c := diskAt(b.TempDir()).c
-				c.SparesAhead = ahead
+				c.Writer, c.SparesAhead = with.Writer, with.SparesAhead
 				l, _, err := Open(c, 0, nil)
 				if err != nil {
 					b.Fatal(err)
@@ -47,21 +47,6 @@ func BenchmarkCommit(b *testing.B) {
 				}
 			})
 		}
-		b.Run(fmt.Sprintf("%d/tidwall", size), func(b *testing.B) {
-			lib, err := wal.Open(b.TempDir(), &wal.Options{SegmentSize: defaultBytes})
-			if err != nil {
-				b.Fatal(err)
-			}
-			b.SetBytes(int64(size))
-			for n := uint64(1); b.Loop(); n++ {
-				if err := lib.Write(n, rec); err != nil {
-					b.Fatal(err)
-				}
-			}
-			if err := lib.Close(); err != nil {
-				b.Fatal(err)
-			}
-		})
 	}
 }
 

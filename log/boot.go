@@ -190,12 +190,12 @@ func (b *boot) removeLeftovers() error {
 
 // newGeneration starts the generation for new records and copies the unproven groups into it. They
 // may exist only in the page cache, and after a failed sync, syncing again proves nothing.
-func (b *boot) newGeneration(l *Log) (*writer, error) {
+func (b *boot) newGeneration(l *Log) (*generationWriter, error) {
 	number := uint64(1)
 	for _, g := range slices.Concat(b.chain.gens, b.chain.hollow) {
 		number = max(number, g.number+1)
 	}
-	return l.createGeneration(number, b.first(), b.proven, func(w *writer) error {
+	return l.createGeneration(number, b.first(), b.proven, func(w *generationWriter) error {
 		for _, g := range b.unproven {
 			if err := b.copyGroup(w, g); err != nil {
 				return fmt.Errorf("copy %s: entry at byte %d: %w", g.File, g.Offset, err)
@@ -214,7 +214,7 @@ func (b *boot) first() queend.LSN {
 }
 
 // copyGroup reads g from its file again and writes its records to w.
-func (b *boot) copyGroup(w *writer, g Group) error {
+func (b *boot) copyGroup(w *generationWriter, g Group) error {
 	f, err := os.Open(g.File)
 	if err != nil {
 		return err

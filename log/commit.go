@@ -44,7 +44,7 @@ func (l *Log) Stats() Stats {
 // exits after Close or the first failure.
 func (l *Log) run() {
 	defer close(l.stopped)
-	defer l.direct.free() // safe, because no commit starts once l.err is set
+	defer l.blocks.free() // safe, because no commit starts once l.err is set
 	tick := l.c.tick
 	if l.c.Sync == SyncInterval && tick == nil {
 		ticker := time.NewTicker(l.c.SyncInterval)
@@ -198,7 +198,7 @@ const maxFreeRecs = 1 << 16
 // write appends a group, and syncs it in SyncAlways mode.
 func (l *Log) write(g *group) error {
 	before := l.writer.bytes
-	if err := l.writer.append(g.first, l.synced, g.recs); err != nil {
+	if err := l.writer.write(g.first, l.synced, g.recs); err != nil {
 		return err
 	}
 	l.mu.Lock()

@@ -40,7 +40,7 @@ func (g *gate) hook(step, path string) error {
 func (d disk) openGated(t *testing.T, g *gate) *Log {
 	t.Helper()
 	l, _ := d.open(t)
-	l.writer.files.hook, l.files.hook = g.hook, g.hook
+	l.files.hook = g.hook
 	return l
 }
 
@@ -180,6 +180,9 @@ func TestNameOfANewSegmentIsSyncedBeforeItsRecords(t *testing.T) {
 		"write " + one, "sync " + one, "write " + one, "sync " + one, "trim " + one, "sync " + one,
 		"begin " + four, "syncdir " + one, "write " + four, "sync " + four,
 	}
+	if testWriter == WriterTidwall { // the library creates the file within the second write
+		want = slices.Delete(want, 4, 7)
+	}
 	if !slices.Equal(steps, want) {
 		t.Fatalf("steps %q\nwant %q", steps, want)
 	}
@@ -196,9 +199,9 @@ func TestASegmentIsSyncedBeforeTheNextBeginsInEveryMode(t *testing.T) {
 		add(t, l, 2)
 		steps := done()
 		one := numberName(1)
-		want := []string{"write " + one, "sync " + one, "begin " + numberName(3)}
-		if mode == SyncAlways {
-			want = slices.Insert(want, 2, "trim "+one, "sync "+one)
+		want := []string{"write " + one, "sync " + one, "syncdir " + one, "write " + numberName(3)}
+		if testWriter == WriterDirect {
+			want = slices.Insert(want, 2, "trim "+one, "sync "+one, "begin "+numberName(3))
 		}
 		if len(steps) < len(want) || !slices.Equal(steps[:len(want)], want) {
 			t.Errorf("mode %d: steps %q, want %q first", mode, steps, want)
@@ -260,9 +263,14 @@ func TestSegmentThatCannotBeCreatedStopsTheLog(t *testing.T) {
 	d.c.OnFail = func(err error) { told <- err }
 	l, _ := d.open(t)
 	must(t, os.Mkdir(d.segmentPath(1, 4), dirPerm)) // blocks the creation of the third group's file
-	add(t, l, 2)
+	add(t, l, 1)
+	// The library reports the failure as one of the second write, although that reached the disk.
+	second := l.Wait(t.Context(), l.Append(record(2)))
+	if (second != nil) != (testWriter == WriterTidwall) {
+		t.Fatalf("the record that fills the segment: %v", second)
+	}
 	<-told
-	if l.Wait(t.Context(), l.Append(record(3))) == nil || l.Durable() != 2 {
+	if l.Wait(t.Context(), l.Append(record(3))) == nil || l.Durable() > 2 {
 		t.Fatal("the log went on")
 	}
 	must(t, os.Remove(d.segmentPath(1, 4)))

@@ -199,6 +199,9 @@ func (s shot) check(t *testing.T) {
 	t.Helper()
 	s.d.after = s.after
 	for i, boot := range []string{"first", "second", "third"} {
+		if testWriter == WriterDirect { // both writers work here, so each follows the other's crash
+			s.d.c.Writer = []Writer{WriterTidwall, WriterDirect}[i%2]
+		}
 		l, rec, err := s.d.tryOpen(t)
 		if err != nil {
 			t.Fatalf("%s, LSN %d durable: %s boot: %v", s.name, s.acked, boot, err)

@@ -1,87 +1,133 @@
 package log
 
 import (
-	"errors"
+	"fmt"
 	"os"
-	"syscall"
-	"unsafe"
+	"path/filepath"
+
+	"queend/internal/platform"
 )
 
-// direct writes log files with O_DIRECT, one file at a time and each from its start. Data that is
-// synced at once and read only at startup gains nothing from the page cache: it pays for
-// allocating, filling and writing back pages, and evicts message data. The price is that startup
-// always reads the log from disk. A sync is still needed to flush the drive's cache.
-//
-// Direct I/O writes whole blocks. The last block is therefore padded with zeros, which end the log
-// (see group.go), and is rewritten with the next entry, as the page cache would do.
-type direct struct {
-	mapped []byte
-	page   []byte // aligned part of mapped; starts with the file's last, partial block
+// directWriter is the segmentWriter that overwrites preallocated files (see spares.go) with direct
+// I/O. Data that is synced at once and read only at startup gains nothing from the page cache: it
+// pays for allocating, filling and writing back pages, and evicts message data. The price is that
+// startup always reads the log from disk. A sync is still needed to flush the drive's cache.
+type directWriter struct {
+	files        *files
+	spares       *spares
+	blocks       *blockBuffer
+	segmentBytes int64
+
+	dir   *os.File
+	file  *os.File // the segment being written
+	path  string
+	size  int64  // file size; bytes after used will be overwritten
+	grows bool   // the file was not a spare
+	used  int64  // bytes of entries in file
+	index uint64 // of the last entry in the generation
+	first uint64 // index of the first entry in file
 }
 
-const (
-	blockBytes = 4 << 10
-	// hugePage is the buffer size. A huge page is physically contiguous; from small pages, a
-	// direct write of 100 KiB is no faster than a buffered one.
-	hugePage = 2 << 20
-)
+func (w *directWriter) open(dir *os.File) error {
+	w.dir = dir
+	if w.file == nil {
+		return w.begin()
+	}
+	w.path = filepath.Join(dir.Name(), filepath.Base(w.path))
+	return nil
+}
 
-// newDirect returns nil if the buffer cannot be mapped.
-func newDirect() *direct {
-	mapped, err := syscall.Mmap(-1, 0, 2*hugePage, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_ANON|syscall.MAP_PRIVATE)
+func (w *directWriter) append(group []byte) error {
+	if err := w.files.step("write", w.path); err != nil {
+		return err
+	}
+	end, err := w.blocks.write(w.file, group, w.used)
 	if err != nil {
-		return nil
+		return err
 	}
-	skip := -uintptr(unsafe.Pointer(&mapped[0])) % hugePage
-	d := &direct{mapped: mapped, page: mapped[skip:][:hugePage]}
-	_ = syscall.Madvise(d.page, syscall.MADV_HUGEPAGE) //nolint:errcheck // only a hint
-	return d
+	if w.index++; w.index-w.first == manyGroups {
+		w.spares.more()
+	}
+	w.used += entrySize(group)
+	w.size = max(w.size, end)
+	return nil
 }
 
-// free unmaps the buffer. d may be nil.
-func (d *direct) free() {
-	if d != nil {
-		_ = syscall.Munmap(d.mapped) //nolint:errcheck // cannot fail for a valid mapping
+func (w *directWriter) sync() error {
+	if err := w.files.step("sync", w.path); err != nil {
+		return err
 	}
+	if err := platform.SyncData(w.file); err != nil {
+		return fmt.Errorf("sync %s: %w", w.path, err)
+	}
+	return nil
 }
 
-// write writes entry and at least one zero at byte at of f, which must be the end of the previous
-// entry. It returns the end of the padding.
-func (d *direct) write(f *os.File, entry []byte, at int64) (end int64, err error) {
-	if at == 0 {
-		setFlags(f, syscall.O_DIRECT)
-	}
-	n := int(at % blockBytes)
-	at -= int64(n)
-	for ; n+len(entry) >= len(d.page); n, at = 0, at+int64(len(d.page)) {
-		entry = entry[copy(d.page[n:], entry):]
-		if err := writeBlocks(f, d.page, at); err != nil {
-			return 0, err
+// full reports whether the segment has reached its size, or is a growing file while a spare has
+// become available.
+func (w *directWriter) full() bool {
+	return w.used >= w.segmentBytes || w.grows && w.spares.count() > 0
+}
+
+func (w *directWriter) next() error {
+	if w.size > w.used {
+		if err := w.trim(); err != nil {
+			return err
 		}
 	}
-	n += copy(d.page[n:], entry)
-	last := n - n%blockBytes
-	blocks := d.page[:last+blockBytes]
-	clear(blocks[n:])
-	if err := writeBlocks(f, blocks, at); err != nil {
-		return 0, err
+	if err := w.file.Close(); err != nil {
+		return err
 	}
-	copy(d.page, blocks[last:n])
-	return at + int64(len(blocks)), nil
+	return w.begin()
 }
 
-// writeBlocks falls back to buffered I/O if the file system requires larger blocks.
-func writeBlocks(f *os.File, blocks []byte, at int64) error {
-	_, err := f.WriteAt(blocks, at)
-	if errors.Is(err, syscall.EINVAL) {
-		setFlags(f, 0)
-		_, err = f.WriteAt(blocks, at)
+// trim durably truncates the file after its last entry. Trailing zeros would be a hole in the log
+// once another segment follows.
+func (w *directWriter) trim() error {
+	if err := w.files.step("trim", w.path); err != nil {
+		return err
 	}
-	return err
+	if err := w.file.Truncate(w.used); err != nil {
+		return err
+	}
+	return w.sync()
 }
 
-// setFlags sets a file's status flags. It ignores errors, because a file system without O_DIRECT
-// gets the same bytes through the page cache.
-func setFlags(f *os.File, flags uintptr) {
-	_, _, _ = syscall.Syscall(syscall.SYS_FCNTL, f.Fd(), syscall.F_SETFL, flags)
+// begin creates the segment for the next entry, from a spare if possible, and syncs its name.
+func (w *directWriter) begin() error {
+	w.first = w.index + 1
+	w.path, w.used, w.size = filepath.Join(w.dir.Name(), numberName(w.first)), 0, 0
+	if err := w.files.step("begin", w.path); err != nil {
+		return err
+	}
+	var err error
+	if w.file, err = w.spares.take(w.path); err != nil {
+		return err
+	}
+	if w.grows = w.file == nil; !w.grows {
+		w.size = w.segmentBytes
+	} else if w.file, err = os.OpenFile(w.path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, filePerm); err != nil {
+		return err
+	}
+	if err := platform.SetDirect(w.file); err != nil {
+		return err
+	}
+	return w.files.syncOpenDir(w.dir)
+}
+
+func (w *directWriter) close() error {
+	finish := w.sync
+	if w.grows && w.size > w.used { // a spare keeps its size so that it can be recycled
+		finish = w.trim
+	}
+	if err := finish(); err != nil {
+		return err
+	}
+	return w.file.Close()
+}
+
+func (w *directWriter) abandon() {
+	if w.file != nil {
+		w.file.Close()
+	}
 }

@@ -2,32 +2,38 @@ package log
 
 import (
 	"bytes"
+	"encoding/binary"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"testing"
+
+	"queend/internal/platform"
 )
 
 // Entries overwrite old bytes and end before, at and after block and page boundaries.
 func TestWholeBlocksKeepWhatWasWrittenAndEndWithAZero(t *testing.T) {
-	sizes := []int{1, blockBytes - 2, 1, blockBytes, 100, hugePage - 101, 1, hugePage, 7, 2*hugePage + 5, 3 * blockBytes}
-	// Unaligned memory fails in the same way as a file system with larger blocks.
-	refused := &direct{page: make([]byte, hugePage+1)[1:]}
-	aligned := newDirect()
-	defer aligned.free()
-	for _, d := range []*direct{aligned, aligned, refused} {
+	only(t, WriterDirect)
+	d, err := newBlockBuffer()
+	must(t, err)
+	defer d.free()
+	page := len(d.page)
+	// With their length prefixes, the entries have 2, blockBytes-3, 2, blockBytes, 100, ... bytes.
+	sizes := []int{1, blockBytes - 5, 1, blockBytes - 2, 99, page - 105, 1, page - 3, 7, 2*page + 5, 3 * blockBytes}
+	for range 2 { // the buffer moves on to another file
 		path := filepath.Join(t.TempDir(), "segment")
-		must(t, os.WriteFile(path, bytes.Repeat([]byte("old"), hugePage), filePerm))
+		must(t, os.WriteFile(path, bytes.Repeat([]byte("old"), page), filePerm))
 		f, err := os.OpenFile(path, os.O_WRONLY, 0)
 		must(t, err)
 		defer f.Close()
+		must(t, platform.SetDirect(f))
 		var want []byte
 		for i, size := range sizes {
 			entry := make([]byte, size)
 			_, _ = rand.NewChaCha8([32]byte{byte(i)}).Read(entry)
 			end, err := d.write(f, entry, int64(len(want)))
 			must(t, err)
-			want = append(want, entry...)
+			want = append(binary.AppendUvarint(want, uint64(size)), entry...)
 			got, err := os.ReadFile(path)
 			must(t, err)
 			zeros := make([]byte, blockBytes-len(want)%blockBytes)
@@ -39,6 +45,7 @@ func TestWholeBlocksKeepWhatWasWrittenAndEndWithAZero(t *testing.T) {
 }
 
 func TestBlockPaddingIsNotATornTail(t *testing.T) {
+	only(t, WriterDirect)
 	d := newDisk(t)
 	l, _ := d.open(t)
 	add(t, l, 2)

@@ -54,7 +54,7 @@ func TestRollStartsAGenerationAfterTheLastRecord(t *testing.T) {
 	g := newGate("write")
 	l.Append(record(3))
 	must(t, l.Wait(t.Context(), 3))
-	l.writer.files.hook = g.hook
+	l.files.hook = g.hook
 	l.Append(record(4))
 	<-g.reached
 	l.Append(record(5))
@@ -184,10 +184,10 @@ func TestCloseSyncsInEveryModeBeforeTheMark(t *testing.T) {
 			steps = append(steps, step+" "+filepath.Base(path))
 			return nil
 		}
-		l.files.hook, l.writer.files.hook = hook, hook
+		l.files.hook = hook
 		must(t, l.Close())
 		want := []string{"sync " + numberName(1), "create clean.tmp", "rename clean", "syncdir wal"}
-		if mode == SyncAlways {
+		if testWriter == WriterDirect {
 			want = slices.Insert(want, 0, "trim "+numberName(1))
 		}
 		if !slices.Equal(steps, want) {
@@ -304,6 +304,7 @@ func TestInvalidConfigIsRejected(t *testing.T) {
 		"no quarantine":       func(c *Config) { c.Quarantine = "" },
 		"negative segment":    func(c *Config) { c.SegmentBytes = -1 },
 		"huge group":          func(c *Config) { c.GroupBytes = 1 << 30 },
+		"unknown writer":      func(c *Config) { c.Writer = 3 },
 		"unknown mode":        func(c *Config) { c.Sync = 3 },
 		"interval of nothing": func(c *Config) { c.Sync = SyncInterval },
 	} {

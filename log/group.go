@@ -11,12 +11,13 @@ import (
 	"queend"
 )
 
-// A segment is a sequence of entries. An entry is a length-prefixed commit group:
+// A segment is a sequence of entries, named and framed as tidwall/wal does it. An entry is a
+// length-prefixed commit group:
 //
 //	| length uvarint | group |
 //
 // A zero byte in place of an entry ends the log. The bytes after it are old contents of a reused
-// file (see spares.go) or block padding (see direct.go). A file may also end right after an entry,
+// file (see spares.go) or block padding (see blocks.go). A file may also end right after an entry,
 // and must if another file of its generation follows.
 //
 // A commit group, little endian:
@@ -173,9 +174,9 @@ func decodeGroup(group []byte) (header, []byte, error) {
 	return h, body, nil
 }
 
-// appendEntry appends the entry of recs to dst.
-func appendEntry(dst []byte, h header, recs [][]byte) []byte {
-	return appendGroup(binary.AppendUvarint(dst, uint64(groupSize(recs))), h, recs)
+// entrySize is the length of the entry that holds group, in bytes.
+func entrySize(group []byte) int64 {
+	return int64(uvarintBytes(uint64(len(group))) + len(group))
 }
 
 // frameEntry returns the group in the first entry of data, and the end of that entry.

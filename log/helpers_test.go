@@ -27,7 +27,7 @@ type disk struct {
 func newDisk(t *testing.T) disk { return diskAt(t.TempDir()) }
 
 func diskAt(root string) disk {
-	return disk{root: root, c: Config{Dir: filepath.Join(root, "wal"), Quarantine: filepath.Join(root, "quarantine")}}
+	return disk{root: root, c: Config{Dir: filepath.Join(root, "wal"), Quarantine: filepath.Join(root, "quarantine"), Writer: testWriter}}
 }
 
 // record is what the test log holds at lsn.
@@ -161,6 +161,7 @@ func (d disk) crashBare(t *testing.T) disk {
 // like is the configuration of d for another root, without its hooks.
 func (d disk) like(root string) Config {
 	c := diskAt(root).c
+	c.Writer = d.c.Writer
 	c.SegmentBytes, c.GroupBytes, c.Sync, c.SyncInterval, c.Proven = d.c.SegmentBytes, d.c.GroupBytes, d.c.Sync, d.c.SyncInterval, d.c.Proven
 	return c
 }

@@ -6,15 +6,13 @@
 // Groups are stored in files called segments (unrelated to package segment), and segments in
 // directories called generations, which [Log.DropThrough] removes whole.
 //
-// The package writes its own files instead of using a library such as tidwall/wal, which can only
-// append. Syncing a file that has grown also waits for block allocation and the new size, whereas
-// overwriting a preallocated file (a "spare") syncs only the data. That library also has no
-// checksums and no repair. To compare the two on your disk, run:
+// There are two ways to write the files (see [Writer]). One appends through tidwall/wal. The other
+// overwrites preallocated files, because syncing a file that has grown also waits for block
+// allocation and the new size. To compare the two on your disk, run:
 //
 //	go test ./log -run '^$' -bench Commit
 //
-// See group.go for the format, spares.go for file reuse, direct.go for direct I/O, and boot.go for
-// crash recovery.
+// See group.go for the format, writer.go for the writers, and boot.go for crash recovery.
 package log
 
 import (
@@ -29,6 +27,7 @@ import (
 	"time"
 
 	"queend"
+	"queend/internal/platform"
 )
 
 // SyncMode says when a record counts as durable.
@@ -46,7 +45,8 @@ type Config struct {
 	Dir          string // holds the generations; created when missing
 	SegmentBytes int    // size at which a file is full; default 4 MiB, at most 256 MiB
 	GroupBytes   int    // size limit of a group of several records; default 4 MiB, at most 256 MiB
-	SparesAhead  int    // files to preallocate; 0 also disables the reuse of files
+	SparesAhead  int    // files that the direct writer preallocates; 0 also disables the reuse of files
+	Writer       Writer
 	Sync         SyncMode
 	SyncInterval time.Duration // must be positive in SyncInterval mode
 
@@ -96,6 +96,9 @@ func (c *Config) complete() error {
 	if c.Sync > SyncNever || c.Sync == SyncInterval && c.SyncInterval <= 0 {
 		return fmt.Errorf("sync mode %d with interval %v", c.Sync, c.SyncInterval)
 	}
+	if c.Writer > WriterDirect {
+		return fmt.Errorf("unknown writer %d", c.Writer)
+	}
 	// Reported paths must not depend on the working directory.
 	var err error
 	if c.Dir, err = filepath.Abs(c.Dir); err == nil {
@@ -115,7 +118,7 @@ type Log struct {
 	c       Config
 	files   files
 	spares  spares
-	direct  *direct        // shared by successive writers; nil except in SyncAlways mode
+	blocks  *blockBuffer   // the direct writer's buffer; nil selects the tidwall writer
 	filling sync.WaitGroup // the goroutine that preallocates spares
 	stopped chan struct{}  // closed when the committer exits
 	wake    chan struct{}  // wakes the committer
@@ -137,9 +140,9 @@ type Log struct {
 	dropErr  error      // the failed sync that disabled dropping; under dropping
 	dropped  []string   // renamed generations awaiting deletion; under dropping
 
-	committing sync.Mutex // held during a commit, taken before mu
-	writer     *writer    // under committing
-	synced     queend.LSN // the highest synced LSN; under committing
+	committing sync.Mutex        // held during a commit, taken before mu
+	writer     *generationWriter // under committing
+	synced     queend.LSN        // the highest synced LSN; under committing
 }
 
 // generationInfo summarizes a generation on disk.
@@ -182,49 +185,83 @@ func Open(c Config, after queend.LSN, replay func(lsn queend.LSN, rec []byte) er
 		return nil, rec, fmt.Errorf("log: open %s: %w", c.Dir, err)
 	}
 	go l.run()
-	if c.SparesAhead > 0 {
+	if l.spares.ahead > 0 {
 		l.filling.Go(func() { l.spares.fill(l.stopped, c.OnSpare) })
 	}
 	return l, rec, nil
 }
 
 func open(c Config, after queend.LSN, replay func(queend.LSN, []byte) error) (*Log, Recovery, error) {
-	f := files{hook: c.hook}
-	b := &boot{c: c, files: f, after: after, replay: replay}
-	if err := b.run(); err != nil {
-		return nil, b.rec, err
-	}
-	l := &Log{
-		c: c, files: f,
-		stopped: make(chan struct{}), wake: make(chan struct{}, 1),
-		last: b.rec.Last, synced: b.rec.Last,
-	}
-	l.spares = newSpares(&l.files, &c)
-	if c.SparesAhead > 0 {
-		if err := os.Mkdir(l.spares.dir, dirPerm); err != nil {
-			return nil, b.rec, err
+	l := &Log{c: c, files: files{hook: c.hook}, stopped: make(chan struct{}), wake: make(chan struct{}, 1)}
+	if c.Writer == WriterDirect || c.Writer == WriterAuto && c.Sync == SyncAlways {
+		var err error
+		if l.blocks, err = newBlockBuffer(); err != nil && c.Writer == WriterDirect {
+			return nil, Recovery{}, fmt.Errorf("%w: %w", ErrWriter, err)
 		}
 	}
-	l.durable.Store(uint64(b.rec.Last))
-	l.stats.Synced = b.rec.Last
-	for _, g := range b.chain.gens {
-		l.gens = append(l.gens, generationInfo{g.number, g.first, g.size()})
-	}
-	if c.Sync == SyncAlways {
-		l.direct = newDirect()
-	}
-	var err error
-	if l.writer, err = b.newGeneration(l); err != nil {
-		l.direct.free()
-		return nil, b.rec, err
-	}
-	l.gens = append(l.gens, generationInfo{l.writer.number, b.first(), l.writer.bytes})
-	if err := removeMark(f, c.Dir); err != nil {
-		l.writer.abandon()
-		l.direct.free()
+	b := &boot{c: c, files: l.files, after: after, replay: replay}
+	if err := l.start(b); err != nil {
+		if l.writer != nil {
+			l.writer.abandon()
+		}
+		l.blocks.free()
 		return nil, b.rec, err
 	}
 	return l, b.rec, nil
+}
+
+// start recovers the log and creates the generation for new records.
+func (l *Log) start(b *boot) error {
+	if err := b.run(); err != nil {
+		return err
+	}
+	l.last, l.synced, l.stats.Synced = b.rec.Last, b.rec.Last, b.rec.Last
+	l.durable.Store(uint64(b.rec.Last))
+	for _, g := range b.chain.gens {
+		l.gens = append(l.gens, generationInfo{g.number, g.first, g.size()})
+	}
+	l.spares = newSpares(&l.files, &l.c)
+	if err := l.startWriter(b); err != nil {
+		return err
+	}
+	l.gens = append(l.gens, generationInfo{l.writer.number, b.first(), l.writer.bytes})
+	if l.blocks == nil {
+		l.spares.ahead = 0
+	}
+	if l.spares.ahead > 0 {
+		if err := os.Mkdir(l.spares.dir, dirPerm); err != nil {
+			return err
+		}
+	}
+	return removeMark(l.files, l.c.Dir)
+}
+
+// startWriter creates the first generation. Only a write shows whether the file system supports
+// direct I/O, so WriterAuto tries it and starts over with the tidwall writer if it is refused.
+func (l *Log) startWriter(b *boot) error {
+	var err error
+	l.writer, err = b.newGeneration(l)
+	if l.blocks == nil || !errors.Is(err, platform.ErrNoDirect) {
+		return err
+	}
+	if err := b.removeLeftovers(); err != nil {
+		return err
+	}
+	if l.c.Writer == WriterDirect {
+		return fmt.Errorf("%w: %w", ErrWriter, err)
+	}
+	l.blocks.free()
+	l.blocks = nil
+	l.writer, err = b.newGeneration(l)
+	return err
+}
+
+// Writer returns the writer in use, which is never WriterAuto.
+func (l *Log) Writer() Writer {
+	if l.blocks != nil {
+		return WriterDirect
+	}
+	return WriterTidwall
 }
 
 // Append queues a record and returns its LSN without waiting for the disk. rec must not be

@@ -38,7 +38,7 @@ func Rewrite(c Config, keep Span, more [][]byte) error {
 	if err := l.files.removeAll(unfinished); err != nil {
 		return err
 	}
-	w, err := l.createGeneration(number, keep.First, keep.Last, func(w *writer) error {
+	w, err := l.createGeneration(number, keep.First, keep.Last, func(w *generationWriter) error {
 		return copySpan(w, c.Dir, keep, more)
 	})
 	if err != nil {
@@ -61,7 +61,7 @@ func Copy(dir string, keep Span, to string) error {
 	if err := l.files.mkdirAll(c.Dir); err != nil {
 		return err
 	}
-	w, err := l.createGeneration(1, keep.First, keep.Last, func(w *writer) error {
+	w, err := l.createGeneration(1, keep.First, keep.Last, func(w *generationWriter) error {
 		return copySpan(w, dir, keep, nil)
 	})
 	if err != nil {
@@ -71,7 +71,7 @@ func Copy(dir string, keep Span, to string) error {
 }
 
 // copySpan writes the records in keep from the log in dir, followed by more.
-func copySpan(w *writer, dir string, keep Span, more [][]byte) error {
+func copySpan(w *generationWriter, dir string, keep Span, more [][]byte) error {
 	next := keep.First
 	_, err := Scan(dir, func(g Group) error {
 		if g.Last < next || g.First > next || g.First > keep.Last {

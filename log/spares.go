@@ -8,9 +8,11 @@ import (
 	"path/filepath"
 	"sync"
 	"time"
+
+	"queend/internal/platform"
 )
 
-// spares is the pool of preallocated log files. A spare has the size of a segment and all its
+// spares is the direct writer's pool of preallocated files. A spare has the size of a segment and all its
 // blocks on disk, so a commit that overwrites it syncs no metadata. That takes much less time and
 // CPU than growing a file (see BenchmarkCommit).
 //
@@ -133,7 +135,7 @@ func (s *spares) make(quit <-chan struct{}) error {
 			break
 		}
 		if (at+sparePages)%spareChunk == 0 || at+sparePages >= s.size {
-			err = syncData(f)
+			err = platform.SyncData(f)
 		}
 		select {
 		case <-quit:

@@ -15,6 +15,7 @@ import (
 // withSpares opens a log and waits for its spares of 4 KiB each.
 func (d *disk) withSpares(t *testing.T) *Log {
 	t.Helper()
+	only(t, WriterDirect)
 	d.c.SegmentBytes, d.c.SparesAhead = 4096, 3
 	l, _ := d.open(t)
 	l.fillSpares(t)
@@ -204,6 +205,7 @@ func TestRenamesOfASpareAreSyncedBeforeItIsWritten(t *testing.T) {
 
 // A broker that commits few groups preallocates nothing.
 func TestSparesAreMadeForManySmallGroupsOnly(t *testing.T) {
+	only(t, WriterDirect)
 	d := newDisk(t)
 	d.c.SparesAhead = 2
 	l, _ := d.open(t)
@@ -218,6 +220,7 @@ func TestSparesAreMadeForManySmallGroupsOnly(t *testing.T) {
 }
 
 func TestASpareThatCannotBeMadeIsReported(t *testing.T) {
+	only(t, WriterDirect)
 	d := newDisk(t)
 	outcomes := make(chan error, 4)
 	d.c.SegmentBytes, d.c.SparesAhead = 4096, 1

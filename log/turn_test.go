@@ -60,7 +60,7 @@ func TestATurnEndsWithTheFailureOfItsCommit(t *testing.T) {
 	l, _ := d.open(t)
 	broken := errors.New("broken")
 	l.BeginTurn()
-	l.writer.files.hook = func(string, string) error { return broken }
+	l.files.hook = func(string, string) error { return broken }
 	lsn := l.Append(record(1))
 	if err := l.EndTurn(); !errors.Is(err, broken) {
 		t.Fatalf("ended with %v", err)

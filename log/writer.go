@@ -7,33 +7,65 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"syscall"
 
 	"queend"
 )
 
-// writer appends groups to one generation. It must not be used after an error, because the
-// contents of its file are then unknown.
-type writer struct {
-	files        files
-	spares       *spares
-	direct       *direct // nil for buffered I/O
-	dir          string
-	open         *os.File // dir, kept open so that syncing it needs no new descriptor
+// Writer selects how the log writes its files. Both writers produce the same format, and neither
+// appends to a generation that it did not create, so the choice may change at every Open.
+type Writer uint8
+
+const (
+	// WriterAuto is WriterDirect in SyncAlways mode if the system supports it, and otherwise
+	// WriterTidwall.
+	WriterAuto Writer = iota
+	// WriterTidwall appends through github.com/tidwall/wal and the page cache. It works everywhere.
+	WriterTidwall
+	// WriterDirect overwrites preallocated files with direct I/O, which makes a sync faster. It
+	// needs Linux and a file system that supports O_DIRECT.
+	WriterDirect
+)
+
+// String returns "auto", "tidwall" or "direct".
+func (w Writer) String() string {
+	if w > WriterDirect {
+		return fmt.Sprintf("Writer(%d)", uint8(w))
+	}
+	return [...]string{"auto", "tidwall", "direct"}[w]
+}
+
+// ErrWriter means that Config.Writer names a writer that cannot work on this system.
+var ErrWriter = errors.New("the direct writer cannot be used")
+
+// segmentWriter writes the entries of one generation to its segment files. After an error, only
+// abandon may be called, because the contents of the files are then unknown.
+type segmentWriter interface {
+	// open starts writing in dir, which is either empty or the directory written so far under a
+	// new name. The first segment's name is durable when it returns.
+	open(dir *os.File) error
+	// append writes a group as the next entry.
+	append(group []byte) error
+	// sync makes all entries durable.
+	sync() error
+	// full reports whether the caller must call sync and then next before it appends again.
+	full() bool
+	// next continues in a new segment and makes its name durable.
+	next() error
+	// close syncs and closes the segment.
+	close() error
+	// abandon releases the segment after a failure.
+	abandon()
+}
+
+// generationWriter encodes the groups of one generation and passes them to a segmentWriter.
+type generationWriter struct {
+	segmentWriter
+	dir          *os.File // kept open, so that syncing it needs no new descriptor
 	number, salt uint64
-	segmentBytes int64
-	keepBytes    int // the largest buf that is reused
+	bytes        int64 // size of all entries
 
-	file  *os.File // the segment being written
-	path  string
-	size  int64  // file size; bytes after used will be overwritten
-	grows bool   // the file was not a spare
-	used  int64  // bytes of entries in file
-	entry uint64 // index of the last entry in the generation
-	first uint64 // index of the first entry in file
-	bytes int64  // bytes of entries in the generation
-
-	buf []byte
+	buf       []byte
+	keepBytes int // the largest buf that is reused
 }
 
 // newSalt returns a random number other than 0.
@@ -43,95 +75,23 @@ func newSalt() uint64 {
 	return binary.LittleEndian.Uint64(b[:]) | 1
 }
 
-// append writes recs as one group that starts at LSN first. durable is the highest synced LSN.
-func (w *writer) append(first, durable queend.LSN, recs [][]byte) error {
+// write appends recs as one group that starts at LSN first. durable is the highest synced LSN.
+func (w *generationWriter) write(first, durable queend.LSN, recs [][]byte) error {
 	h := header{generation: w.number, salt: w.salt, first: first, durable: durable}
-	w.buf = appendEntry(w.buf[:0], h, recs)
-	if err := w.files.step("write", w.path); err != nil {
-		return err
-	}
-	end, err := w.write(w.buf)
-	if err != nil {
+	w.buf = appendGroup(w.buf[:0], h, recs)
+	if err := w.append(w.buf); err != nil {
 		return fmt.Errorf("write: %w", err)
 	}
-	if w.entry++; w.entry-w.first == manyGroups {
-		w.spares.more()
-	}
-	w.used += int64(len(w.buf))
-	w.bytes += int64(len(w.buf))
-	w.size = max(w.size, end)
+	w.bytes += entrySize(w.buf)
 	if cap(w.buf) > w.keepBytes {
 		w.buf = nil
 	}
 	return nil
 }
 
-// write writes an entry after the last one and returns the end of the bytes written.
-func (w *writer) write(entry []byte) (end int64, err error) {
-	if w.direct != nil {
-		return w.direct.write(w.file, entry, w.used)
-	}
-	if w.used+int64(len(entry)) < w.size {
-		entry = append(entry, 0) // end marker; the next entry overwrites it
-	}
-	n, err := w.file.WriteAt(entry, w.used)
-	return w.used + int64(n), err
-}
-
-// sync makes everything appended durable.
-func (w *writer) sync() error {
-	if err := w.files.step("sync", w.path); err != nil {
-		return err
-	}
-	if err := syncData(w.file); err != nil {
-		return fmt.Errorf("sync %s: %w", w.path, err)
-	}
-	return nil
-}
-
-// syncData makes the bytes of a file durable, and its size if it grew.
-func syncData(f *os.File) error {
-	for {
-		if err := syscall.Fdatasync(int(f.Fd())); err != syscall.EINTR {
-			return err
-		}
-	}
-}
-
-// full reports whether to switch segments: this one has reached its size, or it is a growing file
-// and a spare has become available.
-func (w *writer) full() bool {
-	return w.used >= w.segmentBytes || w.grows && w.spares.count() > 0
-}
-
-// next starts a new segment. The current one must be synced.
-func (w *writer) next() error {
-	if w.size > w.used {
-		if err := w.trim(); err != nil {
-			return err
-		}
-	}
-	if err := w.file.Close(); err != nil {
-		return err
-	}
-	return w.begin()
-}
-
-// trim durably truncates the file after its last entry. Trailing zeros would be a hole in the log
-// once another segment follows.
-func (w *writer) trim() error {
-	if err := w.files.step("trim", w.path); err != nil {
-		return err
-	}
-	if err := w.file.Truncate(w.used); err != nil {
-		return err
-	}
-	return w.sync()
-}
-
-// copy appends records copied from an existing log, and switches segments when one is full.
-func (w *writer) copy(first, durable queend.LSN, recs [][]byte) error {
-	if err := w.append(first, durable, recs); err != nil || !w.full() {
+// copy is write for the initial contents of a generation. It also switches segments.
+func (w *generationWriter) copy(first, durable queend.LSN, recs [][]byte) error {
+	if err := w.write(first, durable, recs); err != nil || !w.full() {
 		return err
 	}
 	if err := w.sync(); err != nil {
@@ -140,43 +100,19 @@ func (w *writer) copy(first, durable queend.LSN, recs [][]byte) error {
 	return w.next()
 }
 
-// begin creates the segment for the next entry, from a spare if possible, and syncs its name.
-func (w *writer) begin() error {
-	w.first = w.entry + 1
-	w.path, w.used, w.size = filepath.Join(w.dir, numberName(w.first)), 0, 0
-	if err := w.files.step("begin", w.path); err != nil {
-		return err
-	}
-	var err error
-	if w.file, err = w.spares.take(w.path); err != nil {
-		return err
-	}
-	if w.grows = w.file == nil; !w.grows {
-		w.size = w.segmentBytes
-	} else if w.file, err = os.OpenFile(w.path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, filePerm); err != nil {
-		return err
-	}
-	return w.files.syncOpenDir(w.open)
-}
-
 // close syncs and closes the files.
-func (w *writer) close() error {
-	finish := w.sync
-	if w.grows && w.size > w.used { // a spare keeps its size so that it can be recycled
-		finish = w.trim
-	}
-	if err := finish(); err != nil {
+func (w *generationWriter) close() error {
+	if err := w.segmentWriter.close(); err != nil {
 		return err
 	}
-	return errors.Join(w.file.Close(), w.open.Close())
+	return w.dir.Close()
 }
 
-// abandon closes the files of a writer that has failed.
-func (w *writer) abandon() {
-	for _, f := range []*os.File{w.file, w.open} {
-		if f != nil {
-			f.Close()
-		}
+// abandon closes the files after a failure.
+func (w *generationWriter) abandon() {
+	w.segmentWriter.abandon()
+	if w.dir != nil {
+		w.dir.Close()
 	}
 }
 
@@ -184,12 +120,14 @@ func (w *writer) abandon() {
 // is the highest synced LSN. fill, if set, writes its initial groups.
 //
 // Creation is atomic: the directory is written and synced under a temporary name, then renamed.
-func (l *Log) createGeneration(number uint64, first, durable queend.LSN, fill func(*writer) error) (*writer, error) {
-	w := &writer{
-		files: l.files, spares: &l.spares, direct: l.direct, number: number, salt: newSalt(),
-		segmentBytes: int64(l.c.SegmentBytes), keepBytes: 2 * l.c.GroupBytes,
+func (l *Log) createGeneration(number uint64, first, durable queend.LSN, fill func(*generationWriter) error) (*generationWriter, error) {
+	w := &generationWriter{number: number, salt: newSalt(), keepBytes: 2 * l.c.GroupBytes}
+	if l.blocks != nil {
+		w.segmentWriter = &directWriter{files: &l.files, spares: &l.spares, blocks: l.blocks, segmentBytes: int64(l.c.SegmentBytes)}
+	} else {
+		w.segmentWriter = &tidwallWriter{files: &l.files, segmentBytes: int64(l.c.SegmentBytes)}
 	}
-	if err := w.create(l.c.Dir, first, durable, fill); err != nil {
+	if err := w.create(l.files, l.c.Dir, first, durable, fill); err != nil {
 		w.abandon()
 		return nil, err
 	}
@@ -197,23 +135,19 @@ func (l *Log) createGeneration(number uint64, first, durable queend.LSN, fill fu
 }
 
 // create does the work of createGeneration.
-func (w *writer) create(dir string, first, durable queend.LSN, fill func(*writer) error) error {
-	path := filepath.Join(dir, numberName(w.number))
-	w.dir = path + tmpSuffix
-	if err := w.files.step("mkdir", w.dir); err != nil {
+func (w *generationWriter) create(f files, parent string, first, durable queend.LSN, fill func(*generationWriter) error) error {
+	path := filepath.Join(parent, numberName(w.number))
+	tmp := path + tmpSuffix
+	if err := f.step("mkdir", tmp); err != nil {
 		return err
 	}
-	if err := os.Mkdir(w.dir, dirPerm); err != nil {
+	if err := os.Mkdir(tmp, dirPerm); err != nil {
 		return err
 	}
-	var err error
-	if w.open, err = os.Open(w.dir); err != nil {
+	if err := w.enter(tmp); err != nil {
 		return err
 	}
-	if err := w.begin(); err != nil {
-		return err
-	}
-	if err := w.append(first, durable, nil); err != nil {
+	if err := w.copy(first, durable, nil); err != nil {
 		return err
 	}
 	if fill != nil {
@@ -224,23 +158,25 @@ func (w *writer) create(dir string, first, durable queend.LSN, fill func(*writer
 	if err := w.sync(); err != nil {
 		return err
 	}
-	if err := w.files.rename(w.dir, path); err != nil {
+	if err := f.rename(tmp, path); err != nil {
 		return err
 	}
-	if err := w.files.syncDir(dir); err != nil {
+	if err := f.syncDir(parent); err != nil {
 		return err
 	}
-	return w.moved(path)
+	return w.enter(path)
 }
 
-// moved updates the writer after its directory was renamed.
-func (w *writer) moved(dir string) error {
-	w.dir, w.path = dir, filepath.Join(dir, filepath.Base(w.path))
-	open, err := os.Open(dir)
-	if err != nil {
+// enter opens the generation's directory under its current name.
+func (w *generationWriter) enter(path string) error {
+	if w.dir != nil {
+		if err := w.dir.Close(); err != nil {
+			return err
+		}
+	}
+	var err error
+	if w.dir, err = os.Open(path); err != nil {
 		return err
 	}
-	before := w.open
-	w.open = open
-	return before.Close()
+	return w.open(w.dir)
 }

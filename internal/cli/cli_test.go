@@ -45,7 +45,7 @@ func TestUnknownFlagsAndArgumentsStopTheBoot(t *testing.T) {
 
 func TestBadSettingsStopTheBootNamingTheVariable(t *testing.T) {
 	for _, pair := range []string{
-		"QUEEN_HOTLIST=maybe", "QUEEN_FSYNC=sometimes", "QUEEN_FSYNC=interval:x", "QUEEN_POP_AUTOPILOT=half",
+		"QUEEN_HOTLIST=maybe", "QUEEN_WAL_WRITER=fast", "QUEEN_FSYNC=sometimes", "QUEEN_FSYNC=interval:x", "QUEEN_POP_AUTOPILOT=half",
 		"QUEEN_BIND_ADDR=127.0.0.1:80", "QUEEN_TENANCY_HEADER=true", "QUEEN_TLS_CERT=x.pem",
 		"QUEEN_ENCRYPTION_REQUIRED=true", "PORT=70000", "LOG_LEVEL=loud",
 	} {

@@ -92,6 +92,7 @@ var settings = []Setting{
 	{Name: "QUEEN_DATA_DIR", Default: "./queen-data", Effect: "data directory; the flag -data overrides it", Path: true,
 		set: text(func(c *Config) *string { return &c.Broker.Dir })},
 	{Name: "QUEEN_FSYNC", Default: "always", Effect: "when acknowledged writes are synced to disk: always, interval:<ms> or never", set: setFsync},
+	{Name: "QUEEN_WAL_WRITER", Default: "auto", Effect: "how the write-ahead log is written: auto, tidwall or direct", set: setLogWriter},
 	{Name: "QUEEN_MAX_BODY_BYTES", Default: "67108864", Effect: "largest request body, in bytes; a larger one gets 413",
 		set: number(1, func(c *Config) *int64 { return &c.MaxBodyBytes })},
 	{Name: "DEFAULT_TIMEOUT", Default: "30000", Effect: "default wait of a long-polling pop, in ms",
@@ -244,6 +245,16 @@ func setFsync(c *Config, text string) error {
 		return fmt.Errorf("%q is not always, interval:<ms> or never", text)
 	}
 	return nil
+}
+
+func setLogWriter(c *Config, text string) error {
+	for _, w := range []log.Writer{log.WriterAuto, log.WriterTidwall, log.WriterDirect} {
+		if strings.EqualFold(text, w.String()) {
+			c.Broker.LogWriter = w
+			return nil
+		}
+	}
+	return fmt.Errorf("%q is not auto, tidwall or direct", text)
 }
 
 func setAutopilot(c *Config, text string) error {

@@ -22,6 +22,7 @@ type Config struct {
 
 	Sync         log.SyncMode
 	SyncInterval time.Duration
+	LogWriter    log.Writer // QUEEN_WAL_WRITER
 
 	DefaultTimeoutMS   int64    // DEFAULT_TIMEOUT, 0: 30000
 	ReplyMarginMS      int64    // QUEEN_POP_REPLY_MARGIN_MS, 0: 50

@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"queend/broker"
+	"queend/log"
 )
 
 // The exit codes. Codes has their meanings.
@@ -40,7 +41,7 @@ func CodeOf(err error) int {
 		return Damaged
 	case errors.Is(err, broker.ErrLocked):
 		return Locked
-	case errors.Is(err, broker.ErrEncryptionKey):
+	case errors.Is(err, broker.ErrEncryptionKey), errors.Is(err, log.ErrWriter):
 		return Usage
 	}
 	return Failure

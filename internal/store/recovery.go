@@ -70,7 +70,7 @@ func (s *Store) openLog(after, proven queend.LSN, replay func(queend.LSN, []byte
 	var refused error // an error of check, which the log would report as its own
 	c := log.Config{
 		Dir: s.dir.WAL(), SegmentBytes: s.Config.LogSegmentBytes, Sync: s.Config.Sync, SyncInterval: s.Config.SyncInterval, Proven: proven,
-		Quarantine: s.dir.Quarantine(), OnFail: s.Config.OnFail,
+		Writer: s.Config.LogWriter, Quarantine: s.dir.Quarantine(), OnFail: s.Config.OnFail,
 		OnSpare: func(err error) { s.Report(engine.JobLogSpare, err) },
 		Check: func() error {
 			refused = check()
@@ -88,13 +88,16 @@ func (s *Store) openLog(after, proven queend.LSN, replay func(queend.LSN, []byte
 	if errors.Is(err, log.ErrDamaged) {
 		return nil, fmt.Errorf("%w: %w", datadir.ErrDamaged, err)
 	}
+	if errors.Is(err, log.ErrWriter) {
+		return nil, fmt.Errorf("QUEEN_WAL_WRITER=direct: %w; use auto or tidwall", err)
+	}
 	if err != nil {
 		return nil, err
 	}
 	if rec.Cut > 0 {
 		s.Config.Log.Warn("log: the tail was torn and has been cut", "bytes", rec.Cut, "kept", rec.CutFile)
 	}
-	s.Config.Log.Info("log replayed", "after", after, "last", rec.Last, "records", rec.Records, "clean", rec.Clean)
+	s.Config.Log.Info("log replayed", "after", after, "last", rec.Last, "records", rec.Records, "clean", rec.Clean, "walWriter", l.Writer().String())
 	return l, nil
 }
 

@@ -9,6 +9,7 @@ import (
 // Health is the broker's health report (A9).
 type Health struct {
 	Writable    bool    // the log takes writes
+	LogWriter   string  // "tidwall" or "direct"
 	Encryption  string  // "on", "off", "plaintext" (a queue needs a missing key) or "wrong_key"
 	DiskUsedPct float64 // of the data directory's file system
 	DiskFull    bool    // pushes are rejected with storage_full
@@ -30,7 +31,7 @@ func (h *Health) Degraded() bool {
 func (svc *Service) Health() Health {
 	full, percent := svc.DiskFull()
 	h := Health{
-		Writable: svc.Log.Err() == nil, Encryption: "off", Jobs: svc.Jobs.Statuses(),
+		Writable: svc.Log.Err() == nil, LogWriter: svc.Log.Writer().String(), Encryption: "off", Jobs: svc.Jobs.Statuses(),
 		DiskUsedPct: float64(percent), DiskFull: full, Damaged: svc.store.Files.Damaged(),
 	}
 	if h.Undecryptable = svc.Keys.Undecryptable.Load(); h.Undecryptable > 0 {

@@ -69,6 +69,29 @@ func TestS13_WeakerFsyncIsNamedInHealth(t *testing.T) {
 	e.pop(q).want("a")
 }
 
+func TestS13_TheLogWriterMayChangeAtEveryStart(t *testing.T) {
+	b, e := own(t, "QUEEN_WAL_WRITER=tidwall")
+	covers(t, "A9")
+	q := e.queue()
+	writer := func() string { return e.get("/health").obj(http.StatusOK).str("walWriter") }
+	if got := writer(); got != "tidwall" {
+		t.Errorf("walWriter %q", got)
+	}
+	e.push(q, "p", "a")
+	b.Kill()
+	e = b.Restart(t, "QUEEN_WAL_WRITER=auto")
+	if got := writer(); got != "direct" && got != "tidwall" { // which one depends on the system
+		t.Errorf("walWriter %q", got)
+	}
+	e.push(q, "p", "b")
+	b.Kill()
+	e = b.Restart(t, "QUEEN_WAL_WRITER=auto", "QUEEN_FSYNC=never")
+	if got := writer(); got != "tidwall" {
+		t.Errorf("walWriter %q without syncs", got)
+	}
+	e.pop(q, "batch=10").want("a", "b")
+}
+
 // F7: a failed sync or a full disk was retried or ignored.
 func TestS1_FullDiskRefusesGrowingWritesOnly(t *testing.T) {
 	b, e := own(t)

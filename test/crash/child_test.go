@@ -25,6 +25,7 @@ type childSettings struct {
 	Manual bool
 	Ahead  int64
 	Sync   log.SyncMode
+	Writer log.Writer
 }
 
 // syncInterval is the sync period in log.SyncInterval mode.
@@ -47,7 +48,7 @@ func childMain(settings string) int {
 	r := &rig{ahead: &atomic.Int64{}}
 	r.ahead.Store(s.Ahead)
 	cfg := config(s.Dir, r.ahead)
-	cfg.Manual, cfg.Sync, cfg.SyncInterval = s.Manual, s.Sync, syncInterval
+	cfg.Manual, cfg.Sync, cfg.SyncInterval, cfg.LogWriter = s.Manual, s.Sync, syncInterval, s.Writer
 	cfg.OnFail = func(err error) {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(exitFailed)

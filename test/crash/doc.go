@@ -9,7 +9,8 @@
 //
 // The cuts follow every step of a script of all kinds of requests, in each QUEEN_FSYNC mode, and
 // every step of the recoveries after them. Tiny limits keep flushes, merges and checkpoints
-// running throughout. Concurrent load is also cut at random moments, with some files syncing
+// running throughout. Both writers of the log are tested, and a recovery may use the other one.
+// Concurrent load is also cut at random moments, with some files syncing
 // slowly, and then continues from one of the images.
 //
 // An image must hold each acknowledged message once, at its offset, with its bytes and in request

@@ -111,40 +111,48 @@ func killedDisk(t *testing.T, m *mount) *session {
 func TestEveryCallFailsOnce(t *testing.T) {
 	t.Logf("CRASH_SEED=%d", seed())
 	for _, sc := range scenarios {
-		t.Run(sc.name, func(t *testing.T) {
-			m := newMount(t, sc.mode)
-			c := newCampaign(t, log.SyncAlways)
-			defer c.end()
-			before := sc.start(t, m)
-			clean := &callFault{}
-			c.failCall(m, &sc, before, clean)
-			t.Logf("calls: %v", clean.counts)
+		for _, writer := range []log.Writer{log.WriterDirect, log.WriterTidwall} {
+			t.Run(sc.name+"-"+writer.String(), func(t *testing.T) { failEveryCall(t, sc, writer) })
+		}
+	}
+}
 
-			r := rand.New(rand.NewPCG(seed(), 2))
-			slots := newSlots()
-			var runs sync.WaitGroup
-			defer runs.Wait()
-			for _, class := range slices.Sorted(maps.Keys(clean.counts)) {
-				if sc.mode == writeBack && !strings.HasPrefix(class, "write of") {
-					continue // other calls are no different with the cache
-				}
-				repeat := sc.mode != writeBack || class == "write of log file" // the log bypasses the cache
-				order := r.Perm(clean.counts[class])
-				if testing.Short() {
-					order = order[:min(len(order), shortRuns(sc.mode, class))]
-				}
-				for _, i := range order {
-					if c.failed.Load() >= maxFailures {
-						return
-					}
-					slots.take()
-					runs.Go(func() {
-						defer slots.free()
-						c.failCall(m, &sc, before, &callFault{class: class, nth: i + 1, repeat: repeat})
-					})
-				}
+func failEveryCall(t *testing.T, sc scenario, writer log.Writer) {
+	m := newMount(t, sc.mode)
+	c := newCampaign(t, log.SyncAlways)
+	defer c.end()
+	before := sc.start(t, m)
+	before.writer = writer // for the runs that continue from it
+	clean := &callFault{}
+	c.failCall(m, &sc, before, clean)
+	t.Logf("calls: %v", clean.counts)
+
+	r := rand.New(rand.NewPCG(seed(), 2))
+	slots := newSlots()
+	var runs sync.WaitGroup
+	defer runs.Wait()
+	for _, class := range slices.Sorted(maps.Keys(clean.counts)) {
+		if sc.mode == writeBack && !strings.HasPrefix(class, "write of") {
+			continue // other calls are no different with the cache
+		}
+		if testing.Short() && writer == log.WriterTidwall && !strings.Contains(class, "log") {
+			continue // other calls are no different with this writer
+		}
+		repeat := sc.mode != writeBack || class == "write of log file" && writer == log.WriterDirect // which bypasses the cache
+		order := r.Perm(clean.counts[class])
+		if testing.Short() {
+			order = order[:min(len(order), shortRuns(sc.mode, class))]
+		}
+		for _, i := range order {
+			if c.failed.Load() >= maxFailures {
+				return
 			}
-		})
+			slots.take()
+			runs.Go(func() {
+				defer slots.free()
+				c.failCall(m, &sc, before, &callFault{class: class, nth: i + 1, repeat: repeat})
+			})
+		}
 	}
 }
 
@@ -159,7 +167,7 @@ func shortRuns(mode mountMode, class string) int {
 
 // failCall runs a scenario on a copy of the disk left by before.
 func (c *campaign) failCall(m *mount, sc *scenario, before *session, f *callFault) {
-	s := &session{t: c.t, d: newDisk(before.d.now()), h: before.h.until(never), ahead: before.ahead}
+	s := &session{t: c.t, d: newDisk(before.d.now()), h: before.h.until(never), ahead: before.ahead, writer: before.writer}
 	f.d, f.counts, s.d.fail = s.d, map[string]int{}, f.step
 	var stillFailing []broker.JobStatus
 	started := s.open(m, true)

@@ -75,20 +75,18 @@ func TestEveryStepFailsOnce(t *testing.T) {
 	defer c.end()
 	stride := 1
 	if testing.Short() {
-		stride = 25
+		stride = 50
 	}
 	r := rand.New(rand.NewPCG(seed(), 1))
-	for _, make := range []func(k int) *fault{
-		func(k int) *fault { return oneFault(syscall.EIO, k) },
-		fullDisk,
-	} {
+	ioError := func(k int) *fault { return oneFault(syscall.EIO, k) }
+	for i, make := range []func(k int) *fault{ioError, ioError, fullDisk, fullDisk} {
 		var runs sync.WaitGroup
 		slots := newSlots()
 		for k := r.IntN(stride); c.failed.Load() < maxFailures && !slots.finished(); k += stride {
 			slots.take()
 			runs.Go(func() {
 				defer slots.free()
-				if f := make(k); !c.fails(m, f) {
+				if f := make(k); !c.fails(m, f, writerOf(i)) {
 					slots.finish()
 				}
 			})
@@ -119,10 +117,10 @@ func (s *slots) finished() bool {
 }
 
 // fails runs the script on a failing disk and checks the result. It reports whether a step failed.
-func (c *campaign) fails(m *mount, f *fault) bool {
+func (c *campaign) fails(m *mount, f *fault, writer log.Writer) bool {
 	d := newDisk(emptyDir())
 	d.strike(f)
-	s := &session{t: c.t, d: d, h: &history{}}
+	s := &session{t: c.t, d: d, h: &history{}, writer: writer}
 	ended := !s.open(m, true) || !s.through(func(s *session) { script(s, faultRounds) })
 	code, said := s.c.ended() // the script ends with a close
 	d.cut()
@@ -133,7 +131,7 @@ func (c *campaign) fails(m *mount, f *fault) bool {
 		return false
 	}
 	total.add(countRounds, "script with a fault", 1)
-	name := fmt.Sprintf("%v at step %d, %s (%s): ", f.errno, f.after, f.struck[0], f.paths[0])
+	name := fmt.Sprintf("%v writer, %v at step %d, %s (%s): ", writer, f.errno, f.after, f.struck[0], f.paths[0])
 	switch {
 	case code == exitFailed && strings.Contains(said, f.errno.Error()):
 		total.add(countEnds, "log: ended with its code", 1)

@@ -47,7 +47,7 @@ func (c *campaign) live(m *mount, n int, end time.Time, r *rand.Rand) {
 			return
 		}
 		ahead += leasesOver
-		s := &session{t: c.t, d: newDisk(image), h: h, ahead: ahead, sync: c.sync}
+		s := &session{t: c.t, d: newDisk(image), h: h, ahead: ahead, sync: c.sync, writer: writerOf(r.IntN(2))}
 		s.d.slow = slowness[round%len(slowness)]
 		if !s.open(m, false) {
 			_, said := s.c.ended()

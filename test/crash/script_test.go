@@ -78,7 +78,12 @@ func work(s *session, rounds int) {
 func TestPowerCutAtEveryStep(t *testing.T) {
 	m := newMount(t, changesOnly)
 	for _, mode := range modes {
-		t.Run(mode.name, func(t *testing.T) { cutEverywhere(t, m, mode.sync) })
+		for _, writer := range []log.Writer{log.WriterDirect, log.WriterTidwall} {
+			if testing.Short() && writer == log.WriterDirect && mode.sync != log.SyncAlways {
+				continue // never chosen automatically
+			}
+			t.Run(mode.name+"-"+writer.String(), func(t *testing.T) { cutEverywhere(t, m, mode.sync, writer) })
+		}
 	}
 }
 
@@ -88,9 +93,9 @@ var modes = []struct {
 	sync log.SyncMode
 }{{"always", log.SyncAlways}, {"interval", log.SyncInterval}, {"never", log.SyncNever}}
 
-func cutEverywhere(t *testing.T, m *mount, sync log.SyncMode) {
+func cutEverywhere(t *testing.T, m *mount, sync log.SyncMode, writer log.Writer) {
 	d := newDisk(emptyDir())
-	s := &session{t: t, d: d, h: &history{}, sync: sync}
+	s := &session{t: t, d: d, h: &history{}, sync: sync, writer: writer}
 	if !s.open(m, true) {
 		t.Fatal("the broker does not start")
 	}
@@ -121,7 +126,7 @@ func cutEverywhere(t *testing.T, m *mount, sync log.SyncMode) {
 			break
 		}
 		boots++
-		c.bootAgain(m, a.name, a.image, a.past, s.ahead)
+		c.bootAgain(m, a.name, a.image, a.past, s.ahead, writerOf(boots))
 	}
 	c.end()
 	t.Logf("%d steps, %d starts cut after every step", len(d.trace()), boots)
@@ -137,9 +142,9 @@ func secondEvery() int {
 
 // bootAgain starts a broker on an image, repeats the requests whose outcome was unknown, and
 // cuts the power after every step of that run.
-func (c *campaign) bootAgain(m *mount, name string, image *snap, h *history, ahead int64) {
+func (c *campaign) bootAgain(m *mount, name string, image *snap, h *history, ahead int64, writer log.Writer) {
 	d := newDisk(image)
-	s := &session{t: c.t, d: d, h: h, ahead: ahead, sync: c.sync}
+	s := &session{t: c.t, d: d, h: h, ahead: ahead, sync: c.sync, writer: writer}
 	if !s.open(m, true) {
 		c.t.Errorf("%sthe broker does not start", name)
 		c.failed.Add(1)

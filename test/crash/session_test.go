@@ -9,21 +9,25 @@ import (
 
 // session is a broker on a disk and the history of calls to it.
 type session struct {
-	t     *testing.T
-	d     *disk
-	c     *child
-	h     *history
-	ahead int64 // offset of the clock, in microseconds
-	sync  log.SyncMode
-	errs  []string // errors that calls returned
+	t      *testing.T
+	d      *disk
+	c      *child
+	h      *history
+	ahead  int64 // offset of the clock, in microseconds
+	sync   log.SyncMode
+	writer log.Writer
+	errs   []string // errors that calls returned
 }
+
+// writerOf alternates between the two writers of the log.
+func writerOf(n int) log.Writer { return []log.Writer{log.WriterDirect, log.WriterTidwall}[n%2] }
 
 // open starts a broker on a disk that was not used yet. It reports whether it
 // became ready.
 func (s *session) open(m *mount, manual bool) (ok bool) {
 	s.t.Helper()
 	path := m.put(s.d)
-	s.c, ok = startChild(s.t, childSettings{Dir: path + "/data", Manual: manual, Ahead: s.ahead, Sync: s.sync})
+	s.c, ok = startChild(s.t, childSettings{Dir: path + "/data", Manual: manual, Ahead: s.ahead, Sync: s.sync, Writer: s.writer})
 	return ok
 }
 

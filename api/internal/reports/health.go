@@ -33,6 +33,7 @@ func Health(r *httpx.Request) {
 		dst = append(dst, words...)
 		dst = httpx.AppendText(dst, "version", r.Server.Version)
 		dst = httpx.AppendText(dst, "fsync", r.Server.Fsync)
+		dst = httpx.AppendText(dst, "walWriter", h.LogWriter)
 		dst = httpx.AppendText(dst, "encryption", h.Encryption)
 		if h.EncryptionError != "" {
 			dst = httpx.AppendText(dst, "encryptionError", h.EncryptionError)
