@@ -45,10 +45,13 @@ linters:
           deny:
             - pkg: queend
               desc: it is not in this package's list in .golangci.yml; see Packages in ARCHITECTURE.md
+        platform:
+          <<: *layer
+          files: ["!$test", "${base-path}/internal/platform/*.go"]
         log:
           <<: *layer
           files: ["!$test", "${base-path}/log/*.go"]
-          allow: [queend$]
+          allow: [queend$, queend/internal/platform]
         segment:
           <<: *layer
           files: ["!$test", "${base-path}/segment/*.go"]
@@ -228,7 +231,7 @@ linters:
         exit:
           <<: *layer
           files: ["!$test", "${base-path}/internal/exit/*.go"]
-          allow: [queend/broker]
+          allow: [queend/log, queend/broker]
         config:
           <<: *layer
           files: ["!$test", "${base-path}/internal/config/*.go"]
