@@ -1,7 +1,3 @@
-// Package dedup provides the in-memory structures for detecting duplicate transaction ids. [Table]
-// maps the hash of an id to candidate offsets. It stores neither ids nor times, so the caller
-// compares the id at each offset and checks the dedup window. [Cache] is a byte-bounded cache for
-// data read from segment files.
 package dedup
 
 import (
