@@ -96,7 +96,7 @@ func TestSmallStatusPages(t *testing.T) {
 func TestHealthSaysWhatIsUp(t *testing.T) {
 	h := served(t)
 	page := h.ask(200, "GET", "/health", "")
-	keys(t, page, "status database engine version fsync encryption disk")
+	keys(t, page, "status database engine version fsync walWriter encryption disk")
 	is(t, page, "status", "healthy", "database", "connected", "version", "1.2.3", "fsync", "always", "encryption", "off")
 	keys(t, at(t, page, "disk"), "usedPct full")
 	is(t, serveWithout(t).ask(503, "GET", "/health", ""), "status", "unhealthy", "database", "disconnected", "progress", "reading the data directory")

@@ -116,7 +116,7 @@ func (l *testPartition) lookup(txn string, since int64, lo, hi queend.Offset) (m
 		return ready
 	})
 	if again != m {
-		l.t.Fatalf("%q in [%d, %d]: %+v by comparing, %+v by filters and hashes", txn, lo, hi, m, again)
+		l.t.Fatalf("%q in [%d, %d]: %+v by comparing, %+v by filters", txn, lo, hi, m, again)
 	}
 	return m
 }

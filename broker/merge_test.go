@@ -10,8 +10,7 @@ import (
 	"queend/internal/store"
 )
 
-// A merge makes runs longer, and ids quicker to find. It must not copy what has
-// nothing to gain.
+// A merge makes runs longer. It must not copy what has nothing to gain.
 func TestFilesAreNotMergedForNothing(t *testing.T) {
 	t.Parallel()
 	r := rand.New(rand.NewPCG(1, 2))
@@ -37,9 +36,9 @@ func TestFilesAreNotMergedForNothing(t *testing.T) {
 		merged bool
 	}{
 		"rising ids":                               {rising, 20_000, 1, false},
-		"random ids":                               {random, 20_000, 1, true},
+		"random ids":                               {random, 20_000, 1, false},
 		"few bytes at a time":                      {rising, 500, 1, true},
-		"partitions written often":                 {random, 30_000, 2, true},
+		"partitions written often":                 {random, 5_000, 2, true},
 		"partitions written seldom":                {random, 30_000, store.MergeFan, false},
 		"small files of partitions written seldom": {random, 500, store.MergeFan, true},
 	} {

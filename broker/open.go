@@ -95,7 +95,7 @@ func (b *Broker) Maintain() error {
 	b.engine.CheckDisk()
 	err := b.store.FlushIfDue()
 	b.retention.Run()
-	err = cmp.Or(err, b.store.MergeIfDue(), b.store.CheckpointIfDue(b.engine.Config.Now()))
+	err = cmp.Or(err, b.store.MergeIfDue(), b.store.IndexIfDue(), b.store.CheckpointIfDue(b.engine.Config.Now()))
 	b.store.DeleteRetiredFiles()
 	b.telemetry.MaintainHistory()
 	return err

@@ -90,19 +90,10 @@ func (c *Catalog) Assess(runs Runs, written *Run, flushed bool, mergeFan int) {
 	// In a partition that is written rarely, no merge would join a flushed run to the one
 	// before it. File numbers say nothing of the kind about merged runs.
 	alone := flushed && (i == 0 || runs[i-1].File+queend.FileID(mergeFan) <= runs[i].File)
-	if alone || isWhole(runs, i) {
+	if alone || runs[i].Bytes >= wholeRun {
 		c.Files[written.File].Whole++
 	}
 }
 
 // wholeRun is the size from which a run reads as fast as a part of a longer one.
 const wholeRun = 64 << 10
-
-// isWhole reports whether a run is long, and its ids mostly follow those of the run before
-// it, so that few lookups have to search both.
-func isWhole(runs Runs, i int) bool {
-	if runs[i].Bytes < wholeRun || runs[i].High == 0 {
-		return false
-	}
-	return i == 0 || runs[i-1].High != 0 && runs[i].Low > runs[i-1].Low/2+runs[i-1].High/2
-}

@@ -1,8 +1,10 @@
 package segment
 
 import (
-	"bytes"
 	"encoding/binary"
+	"slices"
+
+	"github.com/cespare/xxhash/v2"
 
 	"queend"
 )
@@ -18,46 +20,58 @@ type Match struct {
 // Hash(txnID). It is exact, and meant for ids that pass the run's Filter. It reads the stripes'
 // filters and then only the id blocks that pass them.
 func (r *Reader) Find(e Entry, txnID []byte, hash uint64) ([]Match, error) {
+	found := map[string][]Match{string(txnID): nil}
+	if err := r.find(e, []uint64{hash}, found); err != nil {
+		return nil, err
+	}
+	return found[string(txnID)], nil
+}
+
+// FindAll is Find for several transaction ids, and reads no block twice.
+func (r *Reader) FindAll(e Entry, txnIDs []string) (map[string][]Match, error) {
+	found, hashes := make(map[string][]Match, len(txnIDs)), make([]uint64, len(txnIDs))
+	for i, txn := range txnIDs {
+		found[txn], hashes[i] = nil, xxhash.Sum64String(txn)
+	}
+	if err := r.find(e, hashes, found); err != nil {
+		return nil, err
+	}
+	return found, nil
+}
+
+// find adds the messages of a run to the entries that found has for their transaction ids.
+func (r *Reader) find(e Entry, hashes []uint64, found map[string][]Match) error {
 	s := scratches.Get().(*scratch)
 	defer s.release()
 	h, err := r.head(e, 0, s)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	fields, err := r.stripeFilters(&h, s)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	var out []Match
-	id, isUUID := packUUID(txnID)
+	var txn []byte
 	for st := range h.overlapping(h.entry.First, h.entry.Last) {
 		if len(fields) > 0 {
 			field := fields[:filterSize(uint64(st.n))]
 			fields = fields[len(field):]
-			if !mayHold(field, hash) {
+			if !slices.ContainsFunc(hashes, func(hash uint64) bool { return mayHold(field, hash) }) {
 				continue
 			}
 		}
 		c, err := r.columns(&h, st, s)
 		if err != nil {
-			return nil, err
+			return err
 		}
-		for i, f := range c.flags {
-			var same bool
-			switch f & (flagPacked | flagVerbatim) {
-			case flagVerbatim:
-				same = bytes.Equal(c.txnBytes[c.txns[i]:c.txns[i+1]], txnID)
-			case flagPacked:
-				same = isUUID && bytes.Equal(c.packed[16*c.packedAt[i]:16*c.packedAt[i]+16], id[:])
-			default:
-				same = isUUID && c.ids[i] == id
-			}
-			if same {
-				out = append(out, Match{st.first + queend.Offset(i), c.times[i], c.ids[i]})
+		for i := range st.n {
+			txn = c.appendTxn(txn[:0], i)
+			if have, wanted := found[string(txn)]; wanted {
+				found[string(txn)] = append(have, Match{st.first + queend.Offset(i), c.times[i], c.ids[i]})
 			}
 		}
 	}
-	return out, nil
+	return nil
 }
 
 // stripeFilters reads the concatenated filters of a run's stripes into s. A run of one stripe has

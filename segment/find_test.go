@@ -3,8 +3,10 @@ package segment
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"reflect"
+	"slices"
 	"testing"
 )
 
@@ -30,6 +32,10 @@ func TestFindReturnsEveryMessageOfAnID(t *testing.T) {
 			if err != nil || !reflect.DeepEqual(got, matches) {
 				t.Fatalf("%q: got %v, %v, want %v", txn, got, err, matches)
 			}
+		}
+		want["an id that the run does not have"] = nil
+		if got, err := r.FindAll(entries[0], slices.Collect(maps.Keys(want))); err != nil || !reflect.DeepEqual(got, want) {
+			t.Fatalf("FindAll differs from Find: %v", err)
 		}
 	}
 }

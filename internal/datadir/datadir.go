@@ -1,7 +1,7 @@
 // Package datadir locks a data directory, checks its format and provides durable file operations.
 // A data directory contains:
 //
-//	LOCK  FORMAT  wal/  checkpoints/  segments/<n>.seg  spool/  quarantine/
+//	LOCK  FORMAT  wal/  checkpoints/  segments/<n>.seg  spool/  dedup/  quarantine/
 //
 // Numbers in names have 20 digits. The process that uses the directory holds a lock on LOCK, and
 // FORMAT has the version of the whole layout.
@@ -40,6 +40,7 @@ type Dir struct {
 func (d *Dir) WAL() string         { return filepath.Join(d.Path, "wal") }
 func (d *Dir) Checkpoints() string { return filepath.Join(d.Path, "checkpoints") }
 func (d *Dir) Segments() string    { return filepath.Join(d.Path, "segments") }
+func (d *Dir) Dedup() string       { return filepath.Join(d.Path, "dedup") }
 func (d *Dir) Quarantine() string  { return filepath.Join(d.Path, "quarantine") }
 
 func (d *Dir) Segment(id queend.FileID) string {

@@ -20,12 +20,14 @@ const (
 	JobHistory               // read the traffic history
 	JobLogSpare              // preallocate log files
 	JobDiskCheck             // measure the free disk space
+	JobDedupIndex            // build and compact the dedup index
 	jobCount
 )
 
 // jobNames appear in /health and as label values of metrics.
 var jobNames = [jobCount]string{
 	"flush", "merge", "checkpoint", "cleanup", "retention", "delete", "spool", "history", "log_spare", "disk_check",
+	"dedup_index",
 }
 
 // JobStatus is the state of one kind of background disk work.

@@ -40,7 +40,7 @@ const (
 	// it waits until the log is a quarter of that size, or for idleInterval.
 	smallBase    = 4 << 20
 	idleInterval = 10 * state.Minute
-	// RetryAfter is the time between a failed checkpoint and the next attempt.
+	// RetryAfter is the time between a failed checkpoint or dedup index and the next attempt.
 	RetryAfter = 5 * state.Second
 )
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"queend"
+	"queend/dedup"
 	"queend/internal/codec"
 	"queend/internal/datadir"
 	"queend/internal/engine"
@@ -34,6 +35,8 @@ type tailSpan struct {
 	id    queend.PartitionID
 	start queend.Offset // messages before it have expired, and only their ids are written
 	tail  state.Tail
+
+	indexed *indexedQueue // nil unless its ids go into the dedup index
 }
 
 // TailGrew lists a partition for the next flush, and triggers one if the tails are large. The
@@ -80,11 +83,13 @@ func (s *Store) Flush() (lsn queend.LSN, err error) {
 		return s.lastFlush, nil
 	}
 	p := s.pacer()
-	files, err := s.writeSpans(p, spans)
+	ids := newFlushBatch(spans)
+	files, err := s.writeSpans(p, spans, ids)
 	if err != nil {
 		s.restoreTails(spans, drop)
 		return 0, fmt.Errorf("flush: %w", err)
 	}
+	s.indexFlushed(ids)
 	p.flushed()
 	s.step("segments written")
 	for i := range files {
@@ -113,7 +118,7 @@ func (s *Store) takeTails() (spans []tailSpan, drop []uint64) {
 				p.AwaitsFlush = false
 				if s.State.Partitions.Get(p.ID) == p && p.Tail != nil {
 					spans = append(spans, tailSpan{
-						p: p, queue: p.Queue.ID, id: p.ID, start: p.Start, tail: p.CurrentTail(),
+						p: p, queue: p.Queue.ID, id: p.ID, start: p.Start, tail: p.CurrentTail(), indexed: s.indexed(p.Queue),
 					})
 				}
 			}
@@ -143,7 +148,7 @@ func (s *Store) dropTailIDs(generations []uint64) {
 }
 
 // writeSpans writes the files of a flush and syncs them and their directory.
-func (s *Store) writeSpans(p *pacer, spans []tailSpan) (_ []writtenFile, err error) {
+func (s *Store) writeSpans(p *pacer, spans []tailSpan, ids *dedup.Batch) (_ []writtenFile, err error) {
 	var files []writtenFile
 	defer func() {
 		if err != nil {
@@ -154,7 +159,7 @@ func (s *Store) writeSpans(p *pacer, spans []tailSpan) (_ []writtenFile, err err
 		if len(spans) == 0 {
 			return nil
 		}
-		f, err := s.writeSegment(engine.JobFlush, p.spread, func(w *segment.Writer) error { return addSpans(w, p, spans) })
+		f, err := s.writeSegment(engine.JobFlush, p.spread, func(w *segment.Writer) error { return addSpans(w, p, spans, ids) })
 		if err == nil {
 			files = append(files, f)
 		}
@@ -176,7 +181,8 @@ func (s *Store) writeSpans(p *pacer, spans []tailSpan) (_ []writtenFile, err err
 	return files, datadir.SyncDir(s.dir.Segments())
 }
 
-func addSpans(w *segment.Writer, p *pacer, spans []tailSpan) error {
+// addSpans writes tails as runs, and collects their ids for the dedup index.
+func addSpans(w *segment.Writer, p *pacer, spans []tailSpan, ids *dedup.Batch) error {
 	for i := range spans {
 		s := &spans[i]
 		w.Begin(s.queue, s.id)
@@ -186,6 +192,9 @@ func addSpans(w *segment.Writer, p *pacer, spans []tailSpan) error {
 			}
 			if err := w.Add(&m); err != nil {
 				return err
+			}
+			if s.indexed != nil {
+				s.indexed.add(ids, s.id, m.Offset, m.Time, m.TxnID)
 			}
 			p.yield(codec.MessageHead + len(m.TxnID) + len(m.Headers) + len(m.Payload))
 		}

@@ -10,18 +10,15 @@ import (
 	"queend/segment"
 )
 
-// idPart is one of three structures that are read from a run to find an id. Each is read only if
-// the one before it cannot decide:
+// idPart is a structure that is read from a run to find an id:
 //
 //	filter  rules out most ids that the run does not have; 1.25 bytes per id
-//	hashes  half of the hash of every id, sorted; 8 bytes per id
 //	chunk   the ids themselves, for IDChunk offsets or a few more
 type idPart uint8
 
 const (
 	_ idPart = iota
 	partFilter
-	partHashes
 	partChunk
 )
 
@@ -37,13 +34,10 @@ type idKey struct {
 	chunk uint32 // counted from the run's first offset
 }
 
-// idCache is the dedup cache. It keeps parts of runs up to QUEEN_DEDUP_CACHE_MB. It affects speed
-// and never a result, because a missing part is read again.
+// idCache keeps parts of runs. It affects speed and never a result, because a missing part is read
+// again.
 type idCache struct {
-	parts  *dedup.Cache[idKey, any] // filters and hashes
-	chunks *dedup.Cache[idKey, any]
-	max    int // capacity of parts, in bytes
-	credit int // see wantsHashes; under the state lock
+	filters, chunks *dedup.Cache[idKey, any]
 
 	mu      sync.Mutex
 	reading map[idKey]*reading
@@ -56,20 +50,23 @@ type reading struct {
 	err  error
 }
 
-// newIDCache gives chunks a separate quarter of the memory, so that they cannot evict the filters
-// and hashes, which cover whole runs.
+// newIDCache takes two eighths of QUEEN_DEDUP_CACHE_MB: one for filters, and one for chunks, which
+// must not evict those. The rest is for the dedup index.
 func newIDCache(bytes int64) *idCache {
-	chunks := int(bytes / 4)
-	max := int(bytes) - chunks
-	return &idCache{parts: dedup.NewCache[idKey, any](max), chunks: dedup.NewCache[idKey, any](chunks), max: max,
-		reading: map[idKey]*reading{}}
+	return &idCache{
+		filters: dedup.NewCache[idKey, any](int(bytes / 8)), chunks: dedup.NewCache[idKey, any](int(bytes / 8)),
+		reading: map[idKey]*reading{},
+	}
 }
+
+// indexBytes returns the dedup index's share of the memory.
+func indexBytes(bytes int64) int { return int(bytes / 8 * 6) }
 
 func (c *idCache) of(part idPart) *dedup.Cache[idKey, any] {
 	if part == partChunk {
 		return c.chunks
 	}
-	return c.parts
+	return c.filters
 }
 
 func (c *idCache) get(k idKey) (any, bool) { return c.of(k.part).Get(k) }
@@ -80,7 +77,7 @@ func (c *idCache) put(k idKey, v any, size int) { c.of(k.part).Put(k, v, size+en
 const entryBytes = 128
 
 func (c *idCache) asked() (hits, misses uint64) {
-	return c.parts.Hits() + c.chunks.Hits(), c.parts.Misses() + c.chunks.Misses()
+	return c.filters.Hits() + c.chunks.Hits(), c.filters.Misses() + c.chunks.Misses()
 }
 
 // load reads and caches a part. Concurrent calls for one part share a single read.
@@ -113,33 +110,13 @@ var errNotRead = errors.New("ids were not read")
 
 // forget evicts all parts of a run.
 func (c *idCache) forget(r *index.Run) {
-	c.parts.Drop(keyOf(r, partFilter, 0))
-	c.parts.Drop(keyOf(r, partHashes, 0))
+	c.filters.Drop(keyOf(r, partFilter, 0))
 	if c.chunks.Bytes() == 0 {
 		return
 	}
 	for chunk := range uint32((r.Last-r.First)/IDChunk) + 1 {
 		c.chunks.Drop(keyOf(r, partChunk, chunk))
 	}
-}
-
-// hashCredit is the credit, in ids, that a lookup earns when the cache has no space for a run's
-// hashes. The hashes are read once the credit covers the run, so often used runs enter a full
-// cache eventually, at a small average cost.
-const hashCredit = 512
-
-// wantsHashes reports whether to read a run's hashes into the cache, because it has space or
-// enough credit.
-func (c *idCache) wantsHashes(r *index.Run) bool {
-	n := int(r.Last-r.First) + 1
-	if c.parts.Bytes()+hashesSize(n)+entryBytes <= c.max {
-		return true
-	}
-	if c.credit += hashCredit; c.credit < n {
-		return false
-	}
-	c.credit = 0
-	return true
 }
 
 // runRead describes a pending read from a run.
@@ -150,22 +127,17 @@ type runRead struct {
 	run   index.Run
 }
 
+func (n *runRead) entry() segment.Entry { return EntryOf(n.queue, n.owner, &n.run) }
+
 // read reads the part from its file, and returns it with its size in memory.
 func (n *runRead) read(r *segment.Reader) (part any, size int, err error) {
-	e := EntryOf(n.queue, n.owner, &n.run)
-	switch n.key.part {
-	case partFilter:
+	e := n.entry()
+	if n.key.part == partFilter {
 		f, err := r.Filter(e)
 		if err != nil {
 			return nil, 0, err
 		}
 		return f, f.Size(), nil
-	case partHashes:
-		h, err := readHashes(r, e)
-		if err != nil {
-			return nil, 0, err
-		}
-		return h, hashesSize(len(h)), nil
 	}
 	from := n.run.First + queend.Offset(n.key.chunk)*IDChunk
 	ids, err := r.IDsRange(e, from, min(from+IDChunk-1, n.run.Last))

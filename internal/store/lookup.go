@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
+	"slices"
 
 	"queend"
 	"queend/dedup"
@@ -32,8 +34,9 @@ type IDLookup struct {
 	timestamps     map[state.Address]int64 // of messages in short runs
 	timestampReads map[state.Address]runRead
 	matches        map[findKey][]segment.Match
-	findReads      map[findKey]runRead
-	filters        map[*state.Partition]*runFilters
+	findReads      map[idKey]*findRead
+	indexReads     map[indexKey]*indexRead
+	indexPending   []indexKey
 	pinned         []queend.FileID
 }
 
@@ -54,6 +57,12 @@ type timeKey struct {
 type findKey struct {
 	run idKey
 	txn string
+}
+
+// findRead is a search for some transaction ids in a run.
+type findRead struct {
+	runRead
+	txns map[string]struct{}
 }
 
 func (s *Store) NewLookup() *IDLookup { return &IDLookup{store: s} }
@@ -79,7 +88,7 @@ func (l *IDLookup) reset() {
 	clear(l.times)
 	clear(l.timestamps)
 	clear(l.matches)
-	clear(l.filters)
+	clear(l.indexReads)
 }
 
 // clearReads forgets the noted reads. It keeps the maps, because a scan may load for every
@@ -89,6 +98,7 @@ func (l *IDLookup) clearReads() {
 	clear(l.timeReads)
 	clear(l.timestampReads)
 	clear(l.findReads)
+	l.indexPending = l.indexPending[:0]
 }
 
 // Find returns the lowest offset in [lo, hi] whose message has a transaction id and was pushed at
@@ -98,13 +108,19 @@ func (l *IDLookup) Find(p *state.Partition, txn []byte, since int64, lo, hi quee
 	if hi-lo < IDChunk {
 		w.few = IDChunk // most acks search such a short range
 	}
-	return l.search(p, w, lo, hi)
+	return l.search(p, &w, lo, hi, nil)
 }
 
 // FindNew is Find for an id that probably does not exist, as in duplicate detection. hash is its
 // segment.Hash.
 func (l *IDLookup) FindNew(p *state.Partition, txn []byte, hash uint64, since int64, lo, hi queend.Offset) (m Match, ready bool) {
-	return l.search(p, want(txn, hash, since), lo, hi)
+	w, q := want(txn, hash, since), l.store.indexed(p.Queue)
+	if q.covers(since) {
+		return l.search(p, &w, lo, hi, q)
+	}
+	m, ready = l.search(p, &w, lo, hi, nil)
+	l.store.indexDemand.note(p.Queue, w.searches-1) // an id that rises with time needs at most one
+	return m, ready
 }
 
 // wanted is an id that is being searched for.
@@ -113,8 +129,10 @@ type wanted struct {
 	hash  uint64
 	since int64
 	// few is the number of ids below which a run's ids are compared directly. That takes one read,
-	// where filter, hashes and ids take three.
+	// where filters and ids take several.
 	few queend.Offset
+	// searches counts the runs that had to be searched, in memory and on disk.
+	searches int
 	// sortKey is compared with the id ranges of runs. Only UUIDs have one.
 	sortKey    uint64
 	hasSortKey bool
@@ -131,22 +149,28 @@ func (w *wanted) excludedBy(r *index.Run) bool {
 	return w.hasSortKey && segment.Range{Low: r.Low, High: r.High}.Excludes(w.sortKey)
 }
 
-// fewIDs is the number of ids that take less memory than their filter and hashes.
+// fewIDs is the number of ids that take less memory than their filter.
 const fewIDs = 16
 
-func (l *IDLookup) search(p *state.Partition, w wanted, lo, hi queend.Offset) (m Match, ready bool) {
-	ready = true
-	if lo < p.Flushed && len(p.Runs()) > 0 {
-		if m, ready = l.inRuns(p, w, lo, min(hi, p.Flushed-1)); !ready || m.Found {
-			return m, ready
-		}
+// search looks in the runs, through the dedup index if q is not nil, and then in the tail.
+func (l *IDLookup) search(p *state.Partition, w *wanted, lo, hi queend.Offset, q *indexedQueue) (m Match, ready bool) {
+	switch last := min(hi, p.Flushed-1); {
+	case lo > last:
+		ready = true
+	case q != nil:
+		m, ready = l.inIndex(q, p, w, lo, last)
+	default:
+		m, ready = l.inRuns(p, w, lo, last)
+	}
+	if !ready || m.Found {
+		return m, ready
 	}
 	return l.inTail(p, w, max(lo, p.TailFrom()), hi), true
 }
 
 // inTail searches the tail. State.TailIDs only gives candidates, which may have been flushed or
 // belong to another id.
-func (l *IDLookup) inTail(p *state.Partition, w wanted, lo, hi queend.Offset) (m Match) {
+func (l *IDLookup) inTail(p *state.Partition, w *wanted, lo, hi queend.Offset) (m Match) {
 	hi = min(hi, p.CurrentTail().End-1)
 	if lo > hi {
 		return m
@@ -212,6 +236,9 @@ func (l *IDLookup) newRead(p *state.Partition, r *index.Run, key idKey) runRead 
 // Load does the noted reads. The caller must not hold the lock. Errors wrap segment.ErrDamaged or
 // an I/O error.
 func (l *IDLookup) Load() error {
+	if l.loadIndexReads(); !l.Pending() {
+		return nil
+	}
 	if l.parts == nil {
 		l.parts, l.times = map[idKey]any{}, map[timeKey]queend.Offset{}
 		l.matches, l.timestamps = map[findKey][]segment.Match{}, map[state.Address]int64{}
@@ -240,18 +267,20 @@ func (l *IDLookup) Load() error {
 	}
 	for at, n := range l.timestampReads {
 		if err := l.read(n, func(r *segment.Reader) error {
-			return r.Stamps(EntryOf(n.queue, n.owner, &n.run), at.Offset, func(first queend.Offset, times []int64) {
+			return r.Stamps(n.entry(), at.Offset, func(first queend.Offset, times []int64) {
 				l.timestamps[at] = times[at.Offset-first]
 			})
 		}); err != nil {
 			return err
 		}
 	}
-	for key, n := range l.findReads {
-		if err := l.read(n, func(r *segment.Reader) error {
-			txn := []byte(key.txn)
-			all, err := r.Find(EntryOf(n.queue, n.owner, &n.run), txn, segment.Hash(txn))
-			l.matches[key] = all
+	for _, n := range l.findReads {
+		if err := l.read(n.runRead, func(r *segment.Reader) error {
+			txns := slices.Collect(maps.Keys(n.txns))
+			all, err := r.FindAll(n.entry(), txns)
+			for _, txn := range txns {
+				l.matches[findKey{n.key, txn}] = all[txn]
+			}
 			return err
 		}); err != nil {
 			return err
@@ -274,7 +303,7 @@ func (l *IDLookup) LoadedItems() int { return len(l.parts) + len(l.timestamps) }
 
 // Pending reports whether Load has something to read.
 func (l *IDLookup) Pending() bool {
-	return len(l.partReads)+len(l.timeReads)+len(l.timestampReads)+len(l.findReads) > 0
+	return len(l.partReads)+len(l.timeReads)+len(l.timestampReads)+len(l.findReads)+len(l.indexPending) > 0
 }
 
 // PlanWithLookup is Engine.Plan for a step that needs only an IDLookup.

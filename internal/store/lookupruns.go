@@ -1,63 +1,41 @@
 package store
 
 import (
-	"bytes"
-
 	"queend"
 	"queend/index"
 	"queend/internal/state"
 	"queend/segment"
 )
 
-// runFilters holds the filters of a partition's runs, at the same indexes as the runs.
-type runFilters struct {
-	runs    []idKey
-	filters []*segment.Filter
-}
-
 // inRuns searches the runs that overlap [lo, hi] and end at or after w.since. It notes the reads
 // for all candidate runs in one pass. A match is final only if no earlier run still awaits a read.
-func (l *IDLookup) inRuns(p *state.Partition, w wanted, lo, hi queend.Offset) (m Match, ready bool) {
+func (l *IDLookup) inRuns(p *state.Partition, w *wanted, lo, hi queend.Offset) (m Match, ready bool) {
 	runs := p.Runs()
-	first := max(runs.At(lo), runs.SinceTime(w.since))
-	if first >= len(runs) {
-		return m, true
-	}
-	if l == nil {
-		return m, false
-	}
-	var filters *runFilters // most pushes need none, because the id ranges exclude every run
 	ready = true
-	for i := first; i < len(runs) && runs[i].First <= hi; i++ {
+	for i := max(runs.At(lo), runs.SinceTime(w.since)); i < len(runs) && runs[i].First <= hi; i++ {
 		r := &runs[i]
 		if w.excludedBy(r) {
 			continue
 		}
-		search := l.inChunks
-		if min(hi, r.Last)-max(lo, r.First) >= w.few {
-			search = l.inRun
-			if filters == nil {
-				filters = l.filtersOf(p)
-			}
-			if filter := filters.at(l, p, i); filter == nil {
-				ready = false
-				continue
-			} else if !filter.MayHold(w.txn, w.hash) {
-				continue
-			}
+		var got Match
+		var ok bool
+		if min(hi, r.Last)-max(lo, r.First) < w.few {
+			got, ok = l.inChunks(p, r, w, lo, hi)
+		} else {
+			got, ok = l.inRun(p, r, w, lo, hi)
 		}
-		got, ok := search(p, r, w, lo, hi)
-		if !ok {
-			ready = false
-		} else if got.Found && ready {
+		if ready = ready && ok; ready && got.Found {
 			return got, true
+		}
+		if ok && !w.excludedBy(r) { // the search may have learned the run's range
+			w.searches++
 		}
 	}
 	return m, ready
 }
 
 // inChunks searches a short range of a run by comparing its ids.
-func (l *IDLookup) inChunks(p *state.Partition, r *index.Run, w wanted, lo, hi queend.Offset) (m Match, ready bool) {
+func (l *IDLookup) inChunks(p *state.Partition, r *index.Run, w *wanted, lo, hi queend.Offset) (m Match, ready bool) {
 	for off := max(lo, r.First); off <= min(hi, r.Last); {
 		ids, i, ok := l.chunk(p, r, off)
 		if !ok {
@@ -78,47 +56,21 @@ func (l *IDLookup) inChunks(p *state.Partition, r *index.Run, w wanted, lo, hi q
 	return m, true
 }
 
-// inRun searches a run whose filter does not exclude the id. It uses the run's hashes if they are
-// cached or can be, and otherwise searches the file for this one id. False positives of the filter
-// therefore do not churn a full cache.
-func (l *IDLookup) inRun(p *state.Partition, r *index.Run, w wanted, lo, hi queend.Offset) (m Match, ready bool) {
-	key := keyOf(r, partHashes, 0)
-	part, ok := l.peek(key)
+// inRun asks the filter of a run, and searches its file if that does not rule the id out.
+func (l *IDLookup) inRun(p *state.Partition, r *index.Run, w *wanted, lo, hi queend.Offset) (m Match, ready bool) {
+	part, ok := l.part(p, r, partFilter, 0)
 	if !ok {
-		if m, ready := l.inFile(r, w, lo, hi); ready {
-			return m, true
-		}
-		if l.store.ids.wantsHashes(r) {
-			l.requestPart(p, r, key)
-		} else {
-			l.requestFind(p, r, w.txn)
-		}
 		return m, false
 	}
-	ready = true
-	part.(idHashes).each(r.First, w.hash, func(off queend.Offset) bool {
-		if off < lo {
-			return true
-		}
-		if off > hi {
-			return false
-		}
-		ids, i, ok := l.chunk(p, r, off)
-		if !ok {
-			ready = false
-			return false
-		}
-		if ids.Time(i) >= w.since && bytes.Equal(ids.TxnID(i), w.txn) {
-			m = Match{true, off, ids.ID(i)}
-		}
-		return !m.Found
-	})
-	return m, ready
-}
-
-// inFile returns the result of a search in the file, once it is loaded.
-func (l *IDLookup) inFile(r *index.Run, w wanted, lo, hi queend.Offset) (m Match, ready bool) {
+	filter := part.(*segment.Filter)
+	if r.Low, r.High = filter.IDs.Low, filter.IDs.High; !filter.MayHold(w.txn, w.hash) {
+		return m, true
+	}
 	all, ready := l.matches[findKey{keyOf(r, 0, 0), string(w.txn)}]
+	if !ready {
+		l.requestFind(p, r, w.txn)
+		w.searches += 2
+	}
 	for _, x := range all {
 		if x.Offset >= lo && x.Offset <= hi && x.Time >= w.since {
 			return Match{true, x.Offset, x.ID}, true
@@ -127,49 +79,16 @@ func (l *IDLookup) inFile(r *index.Run, w wanted, lo, hi queend.Offset) (m Match
 	return m, ready
 }
 
-// requestFind notes a search for one id in a run's file.
+// requestFind notes a search for an id in a run's file.
 func (l *IDLookup) requestFind(p *state.Partition, r *index.Run, txn []byte) {
-	key := findKey{keyOf(r, 0, 0), string(txn)}
-	if _, ok := l.findReads[key]; ok {
-		return
-	}
+	key := keyOf(r, 0, 0)
 	if l.findReads == nil {
-		l.findReads = map[findKey]runRead{}
+		l.findReads = map[idKey]*findRead{}
 	}
-	l.findReads[key] = l.newRead(p, r, key.run)
-}
-
-// filtersOf returns the filters of a partition that this lookup has used so far. A slice is faster
-// than the cache, and a large push needs each filter many times.
-func (l *IDLookup) filtersOf(p *state.Partition) *runFilters {
-	if l.filters == nil {
-		l.filters = map[*state.Partition]*runFilters{}
+	if l.findReads[key] == nil {
+		l.findReads[key] = &findRead{l.newRead(p, r, key), map[string]struct{}{}}
 	}
-	s := l.filters[p]
-	if s == nil {
-		s = &runFilters{}
-		l.filters[p] = s
-	}
-	for len(s.runs) < len(p.Runs()) {
-		s.runs, s.filters = append(s.runs, idKey{}), append(s.filters, nil)
-	}
-	return s
-}
-
-// at returns the filter of run i, or nil if it must be read first.
-func (s *runFilters) at(lookup *IDLookup, p *state.Partition, i int) *segment.Filter {
-	r := &p.Runs()[i]
-	if s.filters[i] != nil && s.runs[i].file == r.File && s.runs[i].pos == r.Pos {
-		return s.filters[i]
-	}
-	part, ok := lookup.part(p, r, partFilter, 0)
-	if !ok {
-		return nil
-	}
-	filter := part.(*segment.Filter)
-	s.runs[i], s.filters[i] = keyOf(r, partFilter, 0), filter
-	r.Low, r.High = filter.IDs.Low, filter.IDs.High
-	return filter
+	l.findReads[key].txns[string(txn)] = struct{}{}
 }
 
 // chunk returns the ids around a flushed offset, and the offset's index in them.

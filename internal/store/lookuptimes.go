@@ -12,7 +12,7 @@ import (
 // firstInRun returns the first offset of a run whose timestamp is at or after a time, or Last+1.
 // It is a binary search, since timestamps rise with offsets.
 func firstInRun(r *segment.Reader, n *runRead, at int64) (queend.Offset, error) {
-	e := EntryOf(n.queue, n.owner, &n.run)
+	e := n.entry()
 	lo, hi := n.run.First, n.run.Last+1 // the result is in [lo, hi]
 	for lo < hi {
 		err := r.Stamps(e, lo+(hi-lo)/2, func(first queend.Offset, times []int64) {

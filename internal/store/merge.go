@@ -153,9 +153,6 @@ func (s *Store) merge(files []queend.FileID) error {
 	}
 	written, err := s.writeMerged(parts)
 	if err == nil {
-		err = s.primeMerged(parts, written)
-	}
-	if err == nil {
 		s.step("merge written")
 		err = s.installMerge(files, written, alive)
 	}
@@ -166,45 +163,6 @@ func (s *Store) merge(files []queend.FileID) error {
 		s.discard(written...)
 	}
 	return err
-}
-
-// primeMerged caches the hashes of merged runs if those of their sources were
-// cached, so that no push has to wait for a large run to be read.
-func (s *Store) primeMerged(parts []mergePart, written []writtenFile) error {
-	hot := map[queend.PartitionID]queend.QueueID{}
-	for i := range parts {
-		for _, src := range parts[i].sources {
-			placed := runOf(src.file, &src.entry)
-			if _, ok := s.ids.get(keyOf(&placed.Run, partHashes, 0)); ok {
-				hot[parts[i].id] = src.entry.Queue
-			}
-		}
-	}
-	for i := range written {
-		for _, placed := range written[i].runs {
-			if q, ok := hot[placed.Partition]; ok {
-				if err := s.prime(q, placed); err != nil {
-					return err
-				}
-			}
-		}
-	}
-	return nil
-}
-
-// prime caches the filter and the hashes of a run.
-func (s *Store) prime(q queend.QueueID, placed state.PartitionRun) error {
-	return s.Files.use(placed.Run.File, func(r *segment.Reader) error {
-		for _, part := range []idPart{partFilter, partHashes} {
-			n := runRead{key: keyOf(&placed.Run, part, 0), queue: q, owner: placed.Partition, run: placed.Run}
-			v, size, err := n.read(r)
-			if err != nil {
-				return err
-			}
-			s.ids.put(n.key, v, size)
-		}
-		return nil
-	})
 }
 
 // installMerge logs a merge. It fails if partitions use more runs of the old files than the merge

@@ -8,11 +8,13 @@ type StorageStats struct {
 	TailBytes    int64 // of messages that are in no segment yet
 	FreshIDs     int   // ids of the tail in the dedup table
 	FreshBytes   int   // the table's memory
-	IDCacheBytes int   // of ids, hashes and filters read from segments
+	IDCacheBytes int   // of ids and filters read from segments, and the filters of the dedup index
 	IDCacheHits  uint64
 	IDCacheMiss  uint64 // lookups that had to read a file
 	WheelEntries int
 	Checkpoints  uint64 // written since the start
+	// DedupIndexBytes is the size of the files of the dedup index.
+	DedupIndexBytes int64
 	// CheckpointAge is the time since the newest checkpoint began, or since the start.
 	CheckpointAge int64
 }
@@ -22,8 +24,13 @@ func (s *Store) Stats() StorageStats {
 	st := s.State
 	out := StorageStats{
 		SegmentFiles: len(st.Catalog.Files), TailBytes: st.TailBytes.Load(), FreshIDs: st.TailIDs.Len(), FreshBytes: st.TailIDs.Bytes(),
-		IDCacheBytes: s.ids.parts.Bytes(), WheelEntries: s.Wheel.Len(),
+		IDCacheBytes: s.ids.filters.Bytes() + s.ids.chunks.Bytes(), WheelEntries: s.Wheel.Len(),
 		Checkpoints: s.made.count.Load(), CheckpointAge: max(s.Config.Now()-s.made.cutAt.Load(), 0),
+	}
+	if s.index != nil {
+		index := s.index.Stats()
+		out.IDCacheBytes += index.FilterBytes
+		out.DedupIndexBytes = index.FileBytes
 	}
 	out.IDCacheHits, out.IDCacheMiss = s.ids.asked()
 	for _, f := range st.Catalog.Files {

@@ -36,13 +36,15 @@ type Store struct {
 
 	WalkStep    int // entities that a checkpoint saves in one hold of the lock
 	InstallStep int // runs that one record installs
+	IndexAfter  int // run searches after which queues are indexed
 
 	// Only one job of each kind runs at a time.
-	checkpointing, flushing, merging, backingUp sync.Mutex
+	checkpointing, flushing, merging, indexing, backingUp sync.Mutex
 
 	checkpoints checkpoints // under checkpointing
 	lastFlush   queend.LSN  // the last record of the last flush, or 0; under flushing
 	made        checkpointsMade
+	indexFiles  indexFiles
 
 	// Under the state lock:
 	nextFile      queend.FileID      // the highest file number used
@@ -50,7 +52,9 @@ type Store struct {
 	tailSince     int64              // when the first of them was listed
 	sealedIDs     []uint64           // generations of State.TailIDs left by a failed flush
 	smallMergedAt int64              // when old small files were last merged
-
+	index         *dedupIndex        // nil until a queue needs it, and after a failure
+	indexDemand   indexDemand
+	indexRetryAt  int64 // no index is built before this time
 }
 
 // New returns the store of a locked data directory. Call Recover next.
@@ -58,9 +62,12 @@ func New(e *engine.Engine, dir *datadir.Dir, spool *spool.Spool) *Store {
 	s := &Store{
 		Engine: e, spool: spool, dir: dir, Files: newSegmentFiles(dir), ids: newIDCache(e.Config.DedupCacheBytes),
 		wake: make(chan struct{}, 1), rest: e.Sleep, yield: yieldThread, WalkStep: state.WalkStep, InstallStep: installStep,
+		IndexAfter: indexAfter,
 	}
+	s.indexFiles.store = s
 	if e.Config.Manual {
 		s.rest, s.yield = func(int64) {}, func() {}
+		s.IndexAfter = 1
 	}
 	return s
 }
@@ -103,6 +110,8 @@ func (s *Store) Start() {
 	})
 	s.Every(time.Second, nil, s.MergeIfDue)
 	s.Every(time.Second, nil, func() error { return s.CheckpointIfDue(s.Config.Now()) })
+	s.Every(time.Second, nil, s.IndexIfDue)
+	s.Every(time.Second, nil, s.compactIndex) // goes on while the other is busy with a long step
 	// Deleting has a goroutine of its own, because a large file takes many paced steps.
 	s.Every(time.Duration(s.Config.RetentionMS)*time.Millisecond, nil, func() error {
 		s.DeleteRetiredFiles()
@@ -110,8 +119,12 @@ func (s *Store) Start() {
 	})
 }
 
-// Close closes the segment files and unlocks the data directory.
+// Close closes the segment files, deletes the dedup index and unlocks the data directory.
 func (s *Store) Close() {
+	var x *dedupIndex
+	if s.Locked(func() { x, s.index = s.index, nil }); x != nil {
+		s.Report(engine.JobDedupIndex, x.Close())
+	}
 	s.Files.Close()
 	s.dir.Close()
 }

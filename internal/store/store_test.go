@@ -65,15 +65,19 @@ func TestNothingStaysCachedOfRunsThatAreGone(t *testing.T) {
 	for _, id := range ids {
 		r.offsetOf(p, id)
 	}
-	if r.ids.parts.Bytes() == 0 || r.ids.chunks.Bytes() == 0 {
+	r.must(r.PlanWithLookup(func(lookup *IDLookup) (ready bool) {
+		_, ready = lookup.TimeAt(p, IDChunk)
+		return ready
+	}))
+	if r.ids.filters.Bytes() == 0 || r.ids.chunks.Bytes() == 0 {
 		t.Fatal("the lookups have cached nothing")
 	}
 	rec := r.Begin()
 	rec.Add(&state.LogStart{Partition: p.ID, Start: p.End})
 	rec.Add(&state.IDsGone{Partition: p.ID, Below: p.End})
 	r.Commit(rec)
-	if parts, chunks := r.ids.parts.Bytes(), r.ids.chunks.Bytes(); parts+chunks > 0 {
-		t.Errorf("%d bytes of filters and hashes and %d of ids are still cached", parts, chunks)
+	if filters, chunks := r.ids.filters.Bytes(), r.ids.chunks.Bytes(); filters+chunks > 0 {
+		t.Errorf("%d bytes of filters and %d of ids are still cached", filters, chunks)
 	}
 }
 

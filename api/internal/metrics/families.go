@@ -149,6 +149,7 @@ var (
 	segmentBytes    = gauge("queend_segment_bytes", "Their size.")
 	segmentDead     = gauge("queend_segment_dead_bytes", "Bytes of them that are needed no more.")
 	tailBytes       = gauge("queend_tail_bytes", "Messages in memory that are in no segment yet.")
+	dedupIndexBytes = gauge("queend_dedup_index_bytes", "Size of the files of the dedup index.")
 	identifierBytes = gauge("queend_dedup_memory_bytes", "Memory of transaction ids, by where they are from.", "kind")
 	queuesTotal     = gauge("queend_queues", "Queues.")
 	partitionsTotal = gauge("queend_partitions", "Partitions.")

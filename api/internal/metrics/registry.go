@@ -131,6 +131,7 @@ func storeMetrics(s *broker.Stats) []prometheus.Metric {
 		identifierBytes.sample(float64(s.Storage.FreshBytes), "tail"), identifierBytes.sample(float64(s.Storage.IDCacheBytes), "segments"),
 		queuesTotal.sample(float64(s.Queues)), partitionsTotal.sample(float64(s.Partitions)), leasesTotal.sample(float64(s.Leases)), groupsTotal.sample(float64(s.Groups)), readyTotal.sample(float64(s.Ready)),
 		waitingTotal.sample(float64(s.Parked), "pop"), waitingTotal.sample(float64(s.Fetches), "fetch"),
+		dedupIndexBytes.sample(float64(s.Storage.DedupIndexBytes)),
 		idCacheHits.sample(float64(s.Storage.IDCacheHits)), idCacheMisses.sample(float64(s.Storage.IDCacheMiss)),
 		checkpointsMade.sample(float64(s.Storage.Checkpoints)), checkpointAge.sample(seconds(s.Storage.CheckpointAge)),
 		bootSeconds.sample(seconds(s.BootTime)), damageFound.sample(float64(len(s.Health.Damaged))), diskUsed.sample(s.Health.DiskUsedPct / 100),
