@@ -70,6 +70,7 @@ linters:
         auth:
           <<: *layer
           files: ["!$test", "${base-path}/auth/*.go"]
+          allow: [queend/dedup]
         backup:
           <<: *layer
           files: ["!$test", "${base-path}/backup/*.go"]

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/golang-jwt/jwt/v5"
+
+	"queend/dedup"
 )
 
 // Roles is a set of roles.
@@ -98,14 +100,15 @@ var accepted = map[string][]string{
 	"ES256": {"ES256"}, "ES384": {"ES384"}, "ES512": {"ES512"},
 }
 
-// Verifier verifies tokens against one fixed Config. Only the cached JWKS changes after New. It is
-// safe for concurrent use.
+// Verifier verifies tokens against one fixed Config. Only its caches, of the JWKS and of accepted
+// tokens, change after New. It is safe for concurrent use.
 type Verifier struct {
 	c          Config
 	algorithms []string
 	parser     *jwt.Parser
 	pem        *publicKey // nil if none is configured or it is unusable
 	keys       *keySet    // nil without a JWKS
+	verdicts   *dedup.Cache[string, verdict]
 }
 
 // New returns a Verifier. It fails if the configuration could accept no token, because the
@@ -133,6 +136,7 @@ func New(c Config) (*Verifier, error) {
 		c.Log.Warn("JWT_AUDIENCE is not set: tokens that the provider has issued for other applications are accepted too")
 	}
 	v := &Verifier{c: c, algorithms: algorithms, parser: jwt.NewParser(jwt.WithoutClaimsValidation())}
+	v.verdicts = dedup.NewCache[string, verdict](cacheBytes)
 	if c.PublicKey != "" && !onlySecret {
 		var err error
 		if v.pem, err = parsePEM(c.PublicKey); err == nil {
@@ -221,24 +225,39 @@ func (v *Verifier) verify(authorization string, find keyLookup) (Caller, error) 
 	if text == "" {
 		return Caller{}, errMissing
 	}
-	claims := jwt.MapClaims{}
+	token, known := v.recall(text)
+	var err error
+	if known {
+		err = v.checkTimes(token.validity)
+	} else if token, err = v.examine(text, find); err == nil {
+		v.remember(text, token)
+	}
+	if err != nil {
+		return Caller{}, err
+	}
+	if token.caller.Subject != nil {
+		token.caller.Subject = new(*token.caller.Subject) // the caller may change its copy
+	}
+	return token.caller, nil
+}
+
+// examine checks the signature and the claims of a token.
+func (v *Verifier) examine(text string, find keyLookup) (verdict, error) {
+	token, claims := verdict{keys: v.keys.currentVersion()}, jwt.MapClaims{}
 	if _, err := v.parser.ParseWithClaims(text, claims, func(t *jwt.Token) (any, error) { return v.keyOf(t, find) }); err != nil {
 		if errors.Is(err, ErrMustFetch) {
-			return Caller{}, ErrMustFetch
+			return token, ErrMustFetch
 		}
-		return Caller{}, tokenError(err)
+		return token, tokenError(err)
 	}
-	if err := v.checkTimes(claims); err != nil {
-		return Caller{}, err
-	}
-	if err := v.checkIssuerAndAudience(claims); err != nil {
-		return Caller{}, err
-	}
-	caller := Caller{Roles: v.rolesOf(claims)}
+	token.validity, token.caller.Roles = validityOf(claims), v.rolesOf(claims)
 	if subject, ok := claims["sub"].(string); ok {
-		caller.Subject = &subject
+		token.caller.Subject = &subject
 	}
-	return caller, nil
+	if err := v.checkTimes(token.validity); err != nil {
+		return token, err
+	}
+	return token, v.checkIssuerAndAudience(claims)
 }
 
 // tokenError maps the parser's errors to the messages of S2.

@@ -1,31 +1,43 @@
 package auth
 
 import (
+	"math"
 	"slices"
 	"strings"
 
 	"github.com/golang-jwt/jwt/v5"
 )
 
-// checkTimes rejects a token that has expired or is not valid yet (RFC 7519, 4.1.4 to 4.1.6). A
-// time claim that is not a number fails its check.
-//
-// It compares the raw numbers, because the library's dates treat 0 as an absent claim, drop
-// fractions of a second, and overflow for very large values.
-func (v *Verifier) checkTimes(claims jwt.MapClaims) error {
-	now, skew := float64(v.c.Now().UnixMicro())/1e6, v.c.ClockSkew.Seconds()
-	violated := func(name string, holds func(at float64) bool) bool {
+// validity is the time claims of a token, in seconds since 1970 (RFC 7519, 4.1.4 to 4.1.6). They
+// are the raw numbers, because the library's dates treat 0 as an absent claim, drop fractions of a
+// second, and overflow for very large values.
+type validity struct{ expires, notBefore, issued float64 }
+
+// validityOf gives an absent claim a value that always passes its check, and one that is not a
+// number a value that never does.
+func validityOf(claims jwt.MapClaims) validity {
+	at := func(name string, absent float64) float64 {
 		value, present := claims[name]
-		at, isNumber := value.(float64)
-		return present && (!isNumber || !holds(at))
+		if number, ok := value.(float64); ok {
+			return number
+		}
+		if present {
+			return -absent
+		}
+		return absent
 	}
-	begun := func(at float64) bool { return at <= now+skew }
+	return validity{at("exp", math.Inf(1)), at("nbf", math.Inf(-1)), at("iat", math.Inf(-1))}
+}
+
+// checkTimes rejects a token that has expired or is not valid yet.
+func (v *Verifier) checkTimes(t validity) error {
+	now, skew := float64(v.c.Now().UnixMicro())/1e6, v.c.ClockSkew.Seconds()
 	switch {
-	case violated("exp", func(at float64) bool { return now-skew < at }):
+	case t.expires <= now-skew:
 		return errExpired
-	case violated("nbf", begun):
+	case t.notBefore > now+skew:
 		return errNotYet
-	case violated("iat", begun):
+	case t.issued > now+skew:
 		return errFuture
 	}
 	return nil

@@ -35,6 +35,7 @@ type keySet struct {
 
 	mu       sync.Mutex // guards what follows
 	keys     []*publicKey
+	version  uint64        // counts the fetches that succeeded
 	fetched  time.Time     // end of the last fetch that succeeded
 	tried    time.Time     // end of the last fetch
 	failed   bool          // the last fetch failed
@@ -78,9 +79,7 @@ func (s *keySet) find(id, alg string) (any, error) {
 func (s *keySet) findNow(id, alg string) (any, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.keys) > 0 && s.now().Sub(s.fetched) >= s.refresh {
-		s.startFetch()
-	}
+	s.refreshIfStale()
 	var candidates []jwt.VerificationKey
 	err := ErrMustFetch
 	for _, k := range s.keys {
@@ -96,6 +95,35 @@ func (s *keySet) findNow(id, alg string) (any, error) {
 		return nil, err
 	}
 	return jwt.VerificationKeySet{Keys: candidates[:min(len(candidates), maxCandidates)]}, nil
+}
+
+// refreshIfStale begins a fetch if the keys are old. mu is held.
+func (s *keySet) refreshIfStale() {
+	if len(s.keys) > 0 && s.now().Sub(s.fetched) >= s.refresh {
+		s.startFetch()
+	}
+}
+
+// currentVersion identifies the cached keys. A nil set never changes.
+func (s *keySet) currentVersion() uint64 {
+	if s == nil {
+		return 0
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.version
+}
+
+// isCurrent reports whether the keys are still those of a version. Like findNow it renews stale
+// keys, or a remembered token would outlive a key that the provider has withdrawn.
+func (s *keySet) isCurrent(version uint64) bool {
+	if s == nil {
+		return true
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.refreshIfStale()
+	return s.version == version
 }
 
 // update fetches the set, or waits for the running fetch. Within refetchPause it does nothing.
@@ -124,6 +152,7 @@ func (s *keySet) startFetch() {
 		defer s.mu.Unlock()
 		if s.tried, s.failed = s.now(), err != nil; !s.failed {
 			s.keys, s.fetched = keys, s.tried
+			s.version++
 		}
 		close(s.fetching)
 		s.fetching = nil
