@@ -77,6 +77,7 @@ func (svc *Service) Import(ctx context.Context, in Import) (Imported, error) {
 	defer release()
 	var lsn queend.LSN
 	var out Imported
+	envelopes := svc.encryptLetters(&in)
 	svc.Locked(func() {
 		q := svc.State.Queue(in.Tenant, in.Queue)
 		switch {
@@ -87,7 +88,7 @@ func (svc *Service) Import(ctx context.Context, in Import) (Imported, error) {
 		default:
 			p := importPlan{svc: svc, rec: svc.Begin(), queue: q, partitions: map[string]*state.Partition{}, deadLetters: map[queend.ID]bool{}}
 			p.rec.Encoder.Grow(int(min(size, engine.MaxAtomicRecord)))
-			if out, err = p.plan(&in); err == nil {
+			if out, err = p.plan(&in, envelopes); err == nil {
 				lsn = svc.Commit(p.rec)
 			}
 		}
@@ -96,6 +97,18 @@ func (svc *Service) Import(ctx context.Context, in Import) (Imported, error) {
 		return Imported{}, err
 	}
 	return out, svc.Await(ctx, lsn)
+}
+
+// encryptLetters encrypts the payloads of the dead letters outside the lock, if the queue requires
+// that. Where an envelope is nil, the plan encrypts the payload or refuses it.
+func (svc *Service) encryptLetters(in *Import) [][]byte {
+	envelopes, encrypts := make([][]byte, len(in.Letters)), svc.producer.Encrypts(in.Tenant, in.Queue)
+	for i := range in.Letters {
+		if stored, encrypted, _ := svc.producer.Protect(encrypts, in.Letters[i].Payload, nil); encrypted {
+			envelopes[i] = stored
+		}
+	}
+	return envelopes
 }
 
 // check rejects overlong names and ids, and returns the bytes to charge to the write budget.
@@ -137,14 +150,14 @@ type importPlan struct {
 	out         Imported
 }
 
-func (p *importPlan) plan(in *Import) (Imported, error) {
+func (p *importPlan) plan(in *Import, envelopes [][]byte) (Imported, error) {
 	for i := range in.Groups {
 		if err := p.group(&in.Groups[i]); err != nil {
 			return p.out, err
 		}
 	}
 	for i := range in.Letters {
-		if err := p.deadLetter(&in.Letters[i]); err != nil {
+		if err := p.deadLetter(&in.Letters[i], envelopes[i]); err != nil {
 			return p.out, err
 		}
 	}
@@ -211,7 +224,7 @@ func (p *importPlan) register(in *ImportGroup) queend.GroupID {
 	return ev.ID
 }
 
-func (p *importPlan) deadLetter(in *ImportLetter) error {
+func (p *importPlan) deadLetter(in *ImportLetter, envelope []byte) error {
 	if in.ID.IsZero() {
 		in.ID = p.svc.MintID(p.rec.Timestamp)
 	}
@@ -219,7 +232,7 @@ func (p *importPlan) deadLetter(in *ImportLetter) error {
 		p.out.Known++
 		return nil
 	}
-	payload, encrypted, reason := p.svc.producer.Protect(p.queue.Options.EncryptionEnabled, in.Payload)
+	payload, encrypted, reason := p.svc.producer.Protect(p.queue.Options.EncryptionEnabled, in.Payload, envelope)
 	if reason != "" {
 		return engine.Refuse(engine.CodeBadRequest, reason)
 	}

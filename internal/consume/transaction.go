@@ -46,6 +46,7 @@ func (svc *Service) Transaction(ctx context.Context, tenant queend.ID, producer 
 			return TxnOutcome{}, err
 		}
 		defer release()
+		x.envelopes = svc.producer.EncryptAhead(tenant, x.pushedItems)
 	}
 	x.ackPlan = svc.newAckPlan(tenant, fallback)
 	defer x.release()
@@ -58,10 +59,11 @@ func (svc *Service) Transaction(ctx context.Context, tenant queend.ID, producer 
 // transaction plans its acks and pushes into the same record.
 type transaction struct {
 	*ackPlan
-	producer *string
-	ops      []TxnOp
-	required map[queend.ID]bool // the zero id stands for malformed ones
-	pushes   int
+	producer  *string
+	ops       []TxnOp
+	required  map[queend.ID]bool // the zero id stands for malformed ones
+	pushes    int
+	envelopes produce.Envelopes
 
 	out TxnOutcome
 	lsn queend.LSN
@@ -78,6 +80,15 @@ func (x *transaction) measure() (fallback string, size int64) {
 		}
 	}
 	return sharedError(fallback, max(len(x.ops)-x.pushes, 1)), size
+}
+
+// pushedItems yields the items of the push operations.
+func (x *transaction) pushedItems(yield func(*produce.PushItem) bool) {
+	for i := range x.ops {
+		if it := x.ops[i].Push; it != nil && !yield(it) {
+			return
+		}
+	}
 }
 
 func (x *transaction) run() error {
@@ -106,7 +117,7 @@ func (x *transaction) plan() (done bool, err error) {
 		return false, nil
 	}
 	p := x.svc.producer.NewPushPlan(x.rec, x.lookup, x.tenant, x.producer)
-	if p.Size = x.pushes; reason == "" {
+	if p.Size, p.Envelopes = x.pushes, x.envelopes; reason == "" {
 		reason, text = x.planPushes(p)
 	}
 	if !x.ready {

@@ -26,10 +26,10 @@ func (svc *Service) PushInBatch(batch *Batch, tenant queend.ID, producer *string
 	lookup := svc.store.NewLookup()
 	defer lookup.Release()
 	results := make([]PushResult, len(items))
-	ready := false
+	ready, envelopes := false, svc.encryptItems(tenant, items)
 	svc.Locked(func() {
 		if !svc.State.Maintenance && svc.Admission.Fits(batch.bytes+size) {
-			_, ready = svc.tryPush(lookup, tenant, producer, items, results, nil, true)
+			_, ready = svc.tryPush(lookup, tenant, producer, items, envelopes, results, nil, true)
 		}
 	})
 	if !ready {

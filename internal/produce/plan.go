@@ -25,10 +25,11 @@ type PushPlan struct {
 	queues      map[string]*plannedQueue // all but firstQueue; usually nil
 	firstQueue  *plannedQueue
 	targets     targetSet
-	tooLarge    bool    // true of at least one target
-	last        *target // of the previous item: most requests name one partition
-	Size        int     // the expected number of items
-	texts       []byte  // buffer for transaction ids made from message ids
+	tooLarge    bool      // true of at least one target
+	last        *target   // of the previous item: most requests name one partition
+	Size        int       // the expected number of items
+	Envelopes   Envelopes // see EncryptAhead
+	texts       []byte    // buffer for transaction ids made from message ids
 }
 
 // plannedQueue is a destination queue. Either it exists (live), or the push creates it.
@@ -84,7 +85,7 @@ func (p *PushPlan) Add(it *PushItem) (out pushOutcome, ready bool) {
 	}
 	out.TxnID = item.txn
 	if tg.queue.opts.EncryptionEnabled && !item.encrypted {
-		if item.payload, item.encrypted, out.Error = p.svc.Protect(true, item.payload); out.Error != "" {
+		if item.payload, item.encrypted, out.Error = p.svc.Protect(true, item.payload, p.Envelopes[it]); out.Error != "" {
 			out.Status = PushFailed
 			return out, true
 		}
@@ -147,22 +148,6 @@ func (p *PushPlan) failTooLarge(items []PushItem, results []PushResult) {
 
 // MessageOverhead bounds the bytes that encoding adds to a message.
 const MessageOverhead = 64
-
-// Protect returns a payload as it is stored, encrypted if its queue requires that (R100). If
-// reason is set, the payload must not be stored.
-func (svc *Service) Protect(encrypts bool, payload []byte) (stored []byte, encrypted bool, reason string) {
-	switch {
-	case !encrypts || svc.Keys.AllowsPlaintext():
-		return payload, false, ""
-	case !svc.Keys.HasKey:
-		return nil, false, reasonNoKey
-	}
-	stored, err := svc.Keys.Encrypt(payload)
-	if err != nil {
-		return nil, false, reasonEncryptionFailed
-	}
-	return stored, true, ""
-}
 
 // inWindow looks an id up in the dedup window of its partition (R80-R83).
 func (p *PushPlan) inWindow(tg *target, item *plannedItem, out *pushOutcome) (dup, ready bool) {

@@ -106,9 +106,10 @@ func (svc *Service) planPush(tenant queend.ID, producer *string, items []PushIte
 	lookup := svc.store.NewLookup()
 	defer lookup.Release()
 	var ready bool
+	envelopes := svc.encryptItems(tenant, items)
 	err = svc.Plan(func() bool {
 		if spool = svc.State.Maintenance && drained == nil; !spool {
-			lsn, ready = svc.tryPush(lookup, tenant, producer, items, results, drained, first)
+			lsn, ready = svc.tryPush(lookup, tenant, producer, items, envelopes, results, drained, first)
 		}
 		return spool || ready || !lookup.Pending()
 	}, lookup.Load)
@@ -120,10 +121,10 @@ func (svc *Service) planPush(tenant queend.ID, producer *string, items []PushIte
 
 // tryPush plans and commits the items. ready is false if the lookup must load first, or, with
 // nothing to load, if the plan is too wide. The caller holds the lock.
-func (svc *Service) tryPush(lookup *store.IDLookup, tenant queend.ID, producer *string, items []PushItem, results []PushResult, drained *state.SpoolDrained, first bool) (lsn queend.LSN, ready bool) {
+func (svc *Service) tryPush(lookup *store.IDLookup, tenant queend.ID, producer *string, items []PushItem, envelopes Envelopes, results []PushResult, drained *state.SpoolDrained, first bool) (lsn queend.LSN, ready bool) {
 	rec := svc.Begin()
 	p := svc.NewPushPlan(rec, lookup, tenant, producer)
-	p.targets = svc.spareTargets
+	p.targets, p.Envelopes = svc.spareTargets, envelopes
 	defer func() { svc.spareTargets = p.targets.reset() }()
 	if !p.addAll(items, results) || drained == nil && p.tooWide() {
 		return 0, false

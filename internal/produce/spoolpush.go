@@ -78,6 +78,6 @@ func (svc *Service) spoolable(m *segment.Message, encrypts bool) (reason string)
 	if int64(len(m.Payload)+len(m.TxnID)) > svc.Config.EntryMaxBytes {
 		return ReasonTooLarge
 	}
-	m.Payload, m.Encrypted, reason = svc.Protect(encrypts, m.Payload)
+	m.Payload, m.Encrypted, reason = svc.Protect(encrypts, m.Payload, nil)
 	return reason
 }

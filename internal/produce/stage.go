@@ -133,13 +133,7 @@ func (s *staging) add(at []int32) (valid bool, err error) {
 		return true, nil
 	}
 	s.gather(at)
-	for i := 0; i < len(s.part) && s.encrypts(); i++ {
-		if it := &s.part[i]; !it.encrypted {
-			if stored, err := s.svc.Keys.Encrypt(it.Payload); err == nil { // on error the plan retries and fails the item
-				it.Payload, it.encrypted = stored, true
-			}
-		}
-	}
+	envelopes := s.svc.encryptItems(s.tenant, s.part)
 	var p *PushPlan
 	var tg *target
 	err = s.svc.store.PlanWithLookup(func(lookup *store.IDLookup) bool {
@@ -148,7 +142,7 @@ func (s *staging) add(at []int32) (valid bool, err error) {
 			valid = false
 			return true
 		}
-		valid, p.texts = true, s.texts[:0]
+		valid, p.texts, p.Envelopes = true, s.texts[:0], envelopes
 		tg.first += queend.Offset(s.count)
 		tg.bytes, tg.minted, tg.tooLarge = s.bytes, s.minted, s.tooLarge
 		return p.addAll(s.part, s.results)

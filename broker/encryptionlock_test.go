@@ -1,0 +1,65 @@
+package broker
+
+import (
+	"bytes"
+	"context"
+	"testing"
+	"time"
+)
+
+// readerFunc is an io.Reader.
+type readerFunc func([]byte) (int, error)
+
+func (f readerFunc) Read(b []byte) (int, error) { return f(b) }
+
+// The first encryption of a process reads its iv, and that read tries to take the state lock.
+func TestPayloadsAreEncryptedOutsideTheStateLock(t *testing.T) {
+	ctx, item := context.Background(), PushItem{Queue: "q", Payload: []byte(`"secret"`)}
+	for name, store := range map[string]func(b *Broker) error{
+		"push": func(b *Broker) error {
+			_, err := b.Push(ctx, DefaultTenant, nil, []PushItem{item})
+			return err
+		},
+		"push in parts": func(b *Broker) error {
+			_, err := b.PushMany(ctx, DefaultTenant, nil, []PushItem{item})
+			return err
+		},
+		"fast path": func(b *Broker) error {
+			turn := b.BeginTurn()
+			if _, err := turn.Push(ctx, DefaultTenant, nil, []PushItem{item}); err != nil {
+				return err
+			}
+			return turn.End()
+		},
+		"transaction": func(b *Broker) error {
+			_, err := b.Transaction(ctx, DefaultTenant, nil, []TxnOp{{Push: &item}}, nil)
+			return err
+		},
+		"import": func(b *Broker) error {
+			_, err := b.Import(ctx, Import{Tenant: DefaultTenant, Queue: "q", Letters: []ImportLetter{{Payload: item.Payload}}})
+			return err
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var r *rig
+			lockWasFree := false
+			r = newRig(t, func(c *Config) {
+				c.EncryptionKey = bytes.Repeat([]byte{1}, 32)
+				c.IV = readerFunc(func(iv []byte) (int, error) {
+					locked := make(chan struct{})
+					go r.b.engine.Locked(func() { close(locked) })
+					select {
+					case <-locked:
+						lockWasFree = true
+					case <-time.After(5 * time.Second):
+					}
+					return len(iv), nil
+				})
+			})
+			r.options(func(o *Options) { o.EncryptionEnabled = true })
+			if r.must(store(r.b)); !lockWasFree {
+				t.Error("the payload was encrypted under the lock, or not at all")
+			}
+		})
+	}
+}

@@ -1,0 +1,79 @@
+package produce
+
+import (
+	"iter"
+
+	"queend"
+)
+
+// Envelopes holds the encrypted payloads of the items of a request.
+type Envelopes map[*PushItem][]byte
+
+// EncryptAhead encrypts the payloads of the items whose queues require it, so that a plan need not
+// do that under the state lock. The plan still decides: it ignores an envelope that is no longer
+// required, and itself encrypts an item that has none. The caller must not hold the lock.
+func (svc *Service) EncryptAhead(tenant queend.ID, items iter.Seq[*PushItem]) (envelopes Envelopes) {
+	if !svc.Keys.HasKey {
+		return nil
+	}
+	encrypts := map[string]bool{}
+	for it := range items {
+		required, known := encrypts[it.Queue]
+		if !known {
+			required = svc.Encrypts(tenant, it.Queue)
+			encrypts[it.Queue] = required
+		}
+		if !required || it.encrypted {
+			continue
+		}
+		if envelopes == nil {
+			envelopes = Envelopes{}
+		}
+		if stored, err := svc.Keys.Encrypt(it.Payload); err == nil { // on error the plan retries and fails the item
+			envelopes[it] = stored
+		}
+	}
+	return envelopes
+}
+
+// Encrypts reports whether a queue exists and requires encryption. The caller must not hold the
+// lock.
+func (svc *Service) Encrypts(tenant queend.ID, queue string) (required bool) {
+	svc.Locked(func() {
+		q := svc.State.Queue(tenant, queue)
+		required = q != nil && q.Options.EncryptionEnabled
+	})
+	return required
+}
+
+// encryptItems is EncryptAhead for a slice. It costs a broker without a key no allocation.
+func (svc *Service) encryptItems(tenant queend.ID, items []PushItem) Envelopes {
+	if !svc.Keys.HasKey {
+		return nil
+	}
+	return svc.EncryptAhead(tenant, func(yield func(*PushItem) bool) {
+		for i := range items {
+			if !yield(&items[i]) {
+				return
+			}
+		}
+	})
+}
+
+// Protect returns a payload as it is stored, encrypted if its queue requires that (R100). envelope
+// is its encrypted form, if that is known already. If reason is set, the payload must not be stored.
+func (svc *Service) Protect(encrypts bool, payload, envelope []byte) (stored []byte, encrypted bool, reason string) {
+	switch {
+	case !encrypts || svc.Keys.AllowsPlaintext():
+		return payload, false, ""
+	case envelope != nil:
+		return envelope, true, ""
+	case !svc.Keys.HasKey:
+		return nil, false, reasonNoKey
+	}
+	stored, err := svc.Keys.Encrypt(payload)
+	if err != nil {
+		return nil, false, reasonEncryptionFailed
+	}
+	return stored, true, ""
+}
