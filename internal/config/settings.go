@@ -122,7 +122,7 @@ var settings = []Setting{
 		set: number(1, func(c *Config) *int64 { return &c.Broker.TxnWindowSeconds })},
 	{Name: "QUEEN_DEDUP_CACHE", Default: "on", Effect: "if off, the deduplication cache is minimal; the same duplicates are found",
 		set: toggle(func(c *Config) *bool { return &c.dedupOn })},
-	{Name: "QUEEN_DEDUP_CACHE_MB", Default: "512", Effect: "memory for the ids and filters of stored messages, in MiB",
+	{Name: "QUEEN_DEDUP_CACHE_MB", Default: "512", Effect: "memory for finding duplicates among stored messages, in MiB",
 		set: scaled(1, mebi, func(c *Config) *int64 { return &c.Broker.DedupCacheBytes })},
 	{Name: "QUEEN_ENTRY_MAX_BYTES", Default: "100663296", Effect: "largest push to one partition, in bytes",
 		set: number(1, func(c *Config) *int64 { return &c.Broker.EntryMaxBytes })},
