@@ -74,7 +74,8 @@ func TestRowsOnEverySystem(t *testing.T) {
 	if !strings.HasPrefix(string(page), "before\n") || !strings.HasSuffix(string(page), "after\n") || strings.Contains(string(page), "old\n") {
 		t.Errorf("the page around the results is not as it was:\n%s", page)
 	}
-	for _, want := range []string{"| queend |", "| floor |", "| nats-always |", "| redis-always |", "| postgres |", "fdatasync"} {
+	product, _ := peers.RedisProgram()
+	for _, want := range []string{"| queend |", "| floor |", "| nats-always-atomic |", "| " + strings.ToLower(product) + "-always |", "against " + product, "| postgres |", "fdatasync"} {
 		if !strings.Contains(string(page), want) {
 			t.Errorf("no %q in the report:\n%s", want, page)
 		}

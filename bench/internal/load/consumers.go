@@ -26,14 +26,14 @@ type ConsumerPool struct {
 
 // Consumption returns the consumer side of the load.
 func (s Shape) Consumption(wait time.Duration) Consumption {
-	return Consumption{Partitions: max(s.Partitions, s.Traffic), Consumers: s.Consumers, Batch: s.TakeBatch, TakeFrom: max(1, s.TakeFrom), Wait: wait}
+	return Consumption{Partitions: max(s.Partitions, s.Traffic), Consumers: s.Consumers, Groups: s.groups(), Batch: s.TakeBatch, TakeFrom: max(1, s.TakeFrom), Wait: wait}
 }
 
 // ConnectConsumers creates the consumers of a row.
 func (b *Fixture) ConnectConsumers(ctx context.Context, how Consumption) (*ConsumerPool, error) {
 	c := &ConsumerPool{fixture: b, how: how, Ends: NewLatencies(), takes: NewLatencies()}
 	c.until.Store(1 << 62)
-	for n := range how.Consumers {
+	for n := range how.Consumers * how.Groups {
 		one, err := b.Consumer(ctx, n, how)
 		if err != nil {
 			c.Close()
@@ -55,15 +55,18 @@ func (c *ConsumerPool) Close() {
 // first message that is out of order, missing or duplicated.
 func (c *ConsumerPool) Work(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
-	for _, one := range c.consumers {
-		g.Go(func() error { return c.consume(ctx, one) })
+	for n, one := range c.consumers {
+		g.Go(func() error { return c.consume(ctx, one, c.how.Group(n)) })
 	}
 	return g.Wait()
 }
 
 // consume runs one consumer.
-func (c *ConsumerPool) consume(ctx context.Context, one Consumer) error {
-	in := &Intake{checker: c.fixture.Checker, Clock: c.fixture.Clock, ends: c.Ends, takes: c.takes}
+func (c *ConsumerPool) consume(ctx context.Context, one Consumer, group int) error {
+	in := &Intake{
+		checker: c.fixture.Checker, reader: NewPayloadReader(c.fixture.Shape), first: uint32(group * len(c.fixture.Sent)),
+		Clock: c.fixture.Clock, ends: c.Ends, takes: c.takes,
+	}
 	for ctx.Err() == nil {
 		if c.fixture.Checker.Total.Load() >= c.until.Load() {
 			break
@@ -121,14 +124,15 @@ func (c *ConsumerPool) done() {
 // DrainWait is how long a consumer of a backlog waits for more.
 const DrainWait = 200 * time.Millisecond
 
-// MeasureDrain consumes all stored messages and returns the metrics of that run.
+// MeasureDrain consumes all stored messages and returns the metrics of that run, in which a
+// message counts once for each group.
 func (b *Fixture) MeasureDrain(ctx context.Context, how Consumption) (Metrics, error) {
 	c, err := b.ConnectConsumers(ctx, how)
 	if err != nil {
 		return nil, err
 	}
 	defer c.Close()
-	c.want(b.Total)
+	c.want(b.deliveries())
 	before := b.Checker.Total.Load()
 	m, err := b.Meter()
 	if err != nil {
@@ -162,14 +166,14 @@ func (b *Fixture) MeasureBoth(ctx context.Context, feeders []*Feeder, p Pace, ho
 	g.Go(func() error { return c.Work(ctx) })
 	g.Go(func() error {
 		err := b.Run(ctx, feeders, p, pushes)
-		c.want(b.Total)
+		c.want(b.deliveries())
 		return err
 	})
 	if err := g.Wait(); err != nil {
 		return nil, err
 	}
-	if b.Checker.Total.Load() != b.Total {
-		return nil, fmt.Errorf("%d messages were acknowledged, %d came", b.Total, b.Checker.Total.Load())
+	if b.Checker.Total.Load() != b.deliveries() {
+		return nil, fmt.Errorf("%d deliveries were due, %d came", b.deliveries(), b.Checker.Total.Load())
 	}
 	f, err := m.Stop(b.Total-before, c.last.Load())
 	if err == nil {

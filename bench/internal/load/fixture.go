@@ -1,9 +1,11 @@
 package load
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -28,7 +30,22 @@ type Shape struct {
 	Again       int      `json:"again,omitempty"`           // how many IDs the deduplication check pushes
 	IDs         string   `json:"ids,omitempty"`             // transaction IDs: "" is UUIDv7 from the clock, "fixed" is reproducible UUIDv7, "random" is UUIDv4
 	Env         []string `json:"env,omitempty"`             // environment of the broker
+	Turn        int      `json:"turn,omitempty"`            // messages per round, where a round is not a time
+	Payload     int      `json:"payload,omitempty"`         // bytes per payload; 0 means PayloadBytes
+	Groups      int      `json:"groups,omitempty"`          // consumer groups, each with Consumers consumers; 0 means 1
+	SDK         bool     `json:"sdk,omitempty"`             // a consumer pops with autopilot and acks on the same connection
+	DedupOff    bool     `json:"dedup_off,omitempty"`       // the queue has a dedupWindowSeconds of 0
+	Tokens      bool     `json:"tokens,omitempty"`          // every request carries an RS256 token
+	TLS         bool     `json:"tls,omitempty"`
 }
+
+// PayloadSize returns the number of bytes of each payload.
+func (s Shape) PayloadSize() int { return cmp.Or(s.Payload, PayloadBytes) }
+
+// PayloadTemplate returns a new payload for [FillPayload] to complete.
+func (s Shape) PayloadTemplate() []byte { return makePayload(s.PayloadSize()) }
+
+func (s Shape) groups() int { return max(1, s.Groups) }
 
 // Fixture is a running system together with the record of what was pushed to it and what its
 // consumers received. Comparing the two proves that no message was lost or duplicated.
@@ -40,13 +57,13 @@ type Fixture struct {
 	Clock   *clock
 	Sent    []uint32 // acknowledged messages by partition; only one feeder at a time writes a partition
 	Total   int64    // sum of the above
-	Checker *checker // checks the messages that consumers receive
+	Checker *checker // checks the messages that consumers receive; it has every partition once for each group
 }
 
 // NewFixture starts the system and prepares it for the load.
 func NewFixture(ctx context.Context, sys System, name, dir string, s Shape) (*Fixture, error) {
 	partitions := max(s.Partitions, s.Traffic)
-	b := &Fixture{System: sys, Name: name, Dir: dir, Shape: s, Clock: &clock{time.Now()}, Sent: make([]uint32, partitions), Checker: NewChecker(partitions, sys.Ordered())}
+	b := &Fixture{System: sys, Name: name, Dir: dir, Shape: s, Clock: &clock{time.Now()}, Sent: make([]uint32, partitions), Checker: NewChecker(partitions*s.groups(), sys.Ordered())}
 	if err := sys.Server().Start(ctx); err != nil {
 		return nil, err
 	}
@@ -55,6 +72,14 @@ func NewFixture(ctx context.Context, sys System, name, dir string, s Shape) (*Fi
 		return nil, fmt.Errorf("%w\n%s", err, sys.Server().LogTail(10))
 	}
 	return b, nil
+}
+
+// deliveries returns how many messages all groups together must receive.
+func (b *Fixture) deliveries() int64 { return b.Total * int64(b.Shape.groups()) }
+
+// CheckDelivered checks that every group has received exactly the acknowledged messages.
+func (b *Fixture) CheckDelivered() error {
+	return b.Checker.Complete(slices.Repeat(b.Sent, b.Shape.groups()))
 }
 
 // End kills the server if it is still running.
@@ -294,14 +319,16 @@ func (b *Fixture) MeasurePush(ctx context.Context, feeders []*Feeder, p Pace) (M
 	return f, err
 }
 
-// Verify reads back all stored messages and checks that they are exactly the acknowledged ones.
-func (b *Fixture) Verify(ctx context.Context) (int64, error) {
+// Verify reads back the first partitions, checks that they hold exactly the acknowledged
+// messages, and returns how many those are.
+func (b *Fixture) Verify(ctx context.Context, partitions int) (int64, error) {
 	if err := b.Server().Resume(); err != nil {
 		return 0, err
 	}
-	all := NewChecker(len(b.Sent), true)
-	err := b.Audit(ctx, len(b.Sent), func(payload []byte) error {
-		s, _, err := ReadPayload(payload)
+	all := NewChecker(partitions, true)
+	reader := NewPayloadReader(b.Shape)
+	err := b.Audit(ctx, partitions, func(payload []byte) error {
+		s, _, err := reader.Read(payload)
 		if err != nil {
 			return err
 		}
@@ -310,5 +337,5 @@ func (b *Fixture) Verify(ctx context.Context) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	return b.Total, all.Complete(b.Sent)
+	return all.Total.Load(), all.Complete(b.Sent[:partitions])
 }

@@ -6,10 +6,15 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"sync"
 )
 
-// PayloadBytes is the size of every message that is measured.
-const PayloadBytes = 256
+// Sizes of a payload, in bytes.
+const (
+	PayloadBytes    = 256 // unless the row sets another size
+	MinPayloadBytes = 224
+	MaxPayloadBytes = 512 << 10
+)
 
 // Slot identifies a message by its partition and its sequence number there, counted from 0. A
 // partition maps to whatever the measured system offers: a partition, a stream or a subject.
@@ -23,7 +28,7 @@ type Slot struct {
 // "seq", "at" (when the message was due, in nanoseconds since the start of the run) and
 // "token". The token is derived from the slot and keeps payloads from being fully compressible.
 var (
-	PayloadText   = makePayload()
+	PayloadText   = makePayload(PayloadBytes)
 	partitionHole = offsetAfter(`"lane":"`)
 	seqHole       = offsetAfter(`"seq":"`)
 	atHole        = offsetAfter(`"at":"`)
@@ -37,27 +42,49 @@ const (
 	tokenDigits     = 64 // hexadecimal
 )
 
-func makePayload() []byte {
+// makePayload returns the template of a payload. One that is smaller than usual has a single
+// order line.
+func makePayload(size int) []byte {
+	lines := `{"sku":"A-1009","count":2}`
+	if size >= PayloadBytes {
+		lines += `,{"sku":"B-77","count":1}`
+	}
 	zeros := func(n int) string { return strings.Repeat("0", n) }
 	text := `{"event":"order.placed","lane":"` + zeros(PartitionDigits) + `","seq":"` + zeros(seqDigits) + `","at":"` + zeros(atDigits) +
-		`","token":"` + zeros(tokenDigits) + `","currency":"EUR","lines":[{"sku":"A-1009","count":2},{"sku":"B-77","count":1}],"note":"`
-	return []byte(text + strings.Repeat("x", PayloadBytes-len(text)-2) + `"}`)
+		`","token":"` + zeros(tokenDigits) + `","currency":"EUR","lines":[` + lines + `],"note":"`
+	return []byte(text + strings.Repeat("x", size-len(text)-2) + `"}`)
 }
 
 // offsetAfter returns the offset in a payload of the value that follows key.
 func offsetAfter(key string) int { return bytes.Index(PayloadText, []byte(key)) + len(key) }
 
 // FillPayload writes the variable parts of a payload into dst, which holds a copy of the
-// template.
+// template and nothing else.
 func FillPayload(dst []byte, s Slot, at int64) {
-	_ = dst[PayloadBytes-1]
 	PutDecimal(dst[partitionHole:partitionHole+PartitionDigits], s.Partition)
 	PutDecimal(dst[seqHole:seqHole+seqDigits], s.Seq)
 	putHex(dst[atHole:atHole+atDigits], uint64(at))
 	for i := range tokenDigits / 16 {
 		putHex(dst[tokenHole+16*i:tokenHole+16*i+16], token(s, uint64(i)))
 	}
+	if len(dst) > PayloadBytes {
+		note := dst[PayloadBytes-2 : len(dst)-2]
+		copy(note, noise()[token(s, 102)%(noiseBytes-MaxPayloadBytes):])
+	}
 }
+
+// noiseBytes is far more than a compressor looks back, so it rarely sees the same text twice.
+const noiseBytes = 64 << 20
+
+// noise returns random hexadecimal digits. A large payload is padded with a part of them that
+// depends on its slot, because constant padding would compress to nothing.
+var noise = sync.OnceValue(func() []byte {
+	text := make([]byte, noiseBytes)
+	for i := 0; i < len(text); i += 16 {
+		putHex(text[i:i+16], mix(uint64(i)))
+	}
+	return text
+})
 
 // NewPayload allocates a payload, for client libraries that keep the slice.
 func NewPayload(s Slot, at int64) []byte {
@@ -82,23 +109,27 @@ func mix(v uint64) uint64 {
 
 var errPayload = errors.New("a payload is not the one that was pushed")
 
-// ReadPayload parses a payload and checks that every byte is as it was pushed.
-func ReadPayload(text []byte) (s Slot, at int64, err error) {
-	if len(text) != PayloadBytes {
+// PayloadReader checks payloads of one size. It is not safe for concurrent use.
+type PayloadReader struct{ want []byte }
+
+// NewPayloadReader returns a reader for the payloads of a load.
+func NewPayloadReader(s Shape) PayloadReader { return PayloadReader{s.PayloadTemplate()} }
+
+// Read parses a payload and checks that every byte is as it was pushed.
+func (r PayloadReader) Read(text []byte) (s Slot, at int64, err error) {
+	if len(text) != len(r.want) {
 		return s, 0, fmt.Errorf("%w: %d bytes: %.300s", errPayload, len(text), text)
 	}
 	partition, err1 := strconv.ParseUint(string(text[partitionHole:partitionHole+PartitionDigits]), 10, 32)
 	seq, err2 := strconv.ParseUint(string(text[seqHole:seqHole+seqDigits]), 10, 32)
 	due, err3 := strconv.ParseUint(string(text[atHole:atHole+atDigits]), 16, 63)
 	if err := errors.Join(err1, err2, err3); err != nil {
-		return s, 0, fmt.Errorf("%w: %w: %s", errPayload, err, text)
+		return s, 0, fmt.Errorf("%w: %w: %.300s", errPayload, err, text)
 	}
 	s = Slot{uint32(partition), uint32(seq)}
-	var want [PayloadBytes]byte
-	copy(want[:], PayloadText)
-	FillPayload(want[:], s, int64(due))
-	if !bytes.Equal(want[:], text) {
-		return s, 0, fmt.Errorf("%w: %s", errPayload, text)
+	FillPayload(r.want, s, int64(due))
+	if !bytes.Equal(r.want, text) {
+		return s, 0, fmt.Errorf("%w: %.300s", errPayload, text)
 	}
 	return s, int64(due), nil
 }

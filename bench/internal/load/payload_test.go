@@ -14,7 +14,7 @@ func TestPayloadComesBackOrIsFoundOut(t *testing.T) {
 		if len(text) != PayloadBytes || !json.Valid(text) {
 			t.Fatalf("%d bytes: %s", len(text), text)
 		}
-		got, at, err := ReadPayload(text)
+		got, at, err := NewPayloadReader(Shape{}).Read(text)
 		if err != nil || got != s || at != 123456789 {
 			t.Fatalf("%+v became %+v, %d, %v", s, got, at, err)
 		}
@@ -24,12 +24,12 @@ func TestPayloadComesBackOrIsFoundOut(t *testing.T) {
 			if i >= atHole && i < atHole+atDigits {
 				continue // the instant is what it says it is
 			}
-			if _, _, err := ReadPayload(spoilt); !errors.Is(err, errPayload) {
+			if _, _, err := NewPayloadReader(Shape{}).Read(spoilt); !errors.Is(err, errPayload) {
 				t.Fatalf("byte %d: %v\n%s", i, err, spoilt)
 			}
 		}
 	}
-	if _, _, err := ReadPayload(PayloadText[1:]); !errors.Is(err, errPayload) {
+	if _, _, err := NewPayloadReader(Shape{}).Read(PayloadText[1:]); !errors.Is(err, errPayload) {
 		t.Errorf("a short one: %v", err)
 	}
 }

@@ -1,10 +1,11 @@
 // Package peers implements [load.System] for everything that bench measures: queend itself, the
-// floor (an HTTP server that only appends and syncs), NATS JetStream, Redis Streams and
-// PostgreSQL. To add a system, write its constructor and list it in [Makers].
+// floor (an HTTP server that only appends and syncs), NATS JetStream, the streams of Valkey or
+// Redis, and PostgreSQL. To add a system, write its constructor and list it in [Makers].
 package peers
 
 import (
 	"context"
+	"fmt"
 
 	"queend/bench/internal/load"
 )
@@ -26,8 +27,24 @@ var Makers = map[string]func(w *Factory, dir string, s load.Shape) (load.System,
 	"nats-always-confirmed":  func(_ *Factory, dir string, s load.Shape) (load.System, error) { return newNATS(dir, natsSure) },
 	"nats-always-one-stream": func(_ *Factory, dir string, s load.Shape) (load.System, error) { return newNATS(dir, natsOne) },
 	"nats-default":           func(_ *Factory, dir string, s load.Shape) (load.System, error) { return newNATS(dir, natsDefault) },
-	"redis-always":           func(_ *Factory, dir string, s load.Shape) (load.System, error) { return newRedis(dir) },
+	RedisName:                newRedis,
 	"postgres":               func(_ *Factory, dir string, s load.Shape) (load.System, error) { return newPostgres(dir) },
+}
+
+// Supports returns an error if the named system would ignore or mishandle a part of the load.
+func Supports(name string, s load.Shape) error {
+	size := s.PayloadSize()
+	switch {
+	case size < load.MinPayloadBytes || size > load.MaxPayloadBytes:
+		return fmt.Errorf("a payload must have %d to %d bytes", load.MinPayloadBytes, load.MaxPayloadBytes)
+	case name == "queend" || name == BeforeName:
+		return nil
+	case s.Groups > 1 || s.SDK || s.Tokens || s.TLS:
+		return fmt.Errorf("groups, sdk, tokens and tls do not apply to %s", name)
+	case size == load.PayloadBytes, name == "floor", name == RedisName && size < load.PayloadBytes:
+		return nil
+	}
+	return fmt.Errorf("%s cannot be measured with payloads of %d bytes", name, size)
 }
 
 // Start creates the named system on dir and starts it.

@@ -47,7 +47,7 @@ func newFloor(w *Factory, dir string, s load.Shape) (load.System, error) {
 	p := &process.Process{Dir: dir, Target: client.NewTarget(), Health: "/health", Args: func(port string) (string, []string, []string) {
 		return self, []string{ServeFloorName, "-port", port, "-file", filepath.Join(dir, "log"), "-answer", answer}, nil
 	}}
-	return &floor{pusherHTTP{process: p, queue: Queue}}, nil
+	return &floor{newPusher(p, s)}, nil
 }
 
 func (f *floor) Promise() string {
@@ -82,7 +82,7 @@ func (f *floor) Audit(_ context.Context, _ int, message func([]byte) error) erro
 		if next, err := in.Peek(len(payloadAfterP)); err != nil || !bytes.Equal(next, payloadAfterP) {
 			continue
 		}
-		payload, err := in.Peek(len(payloadAfterP) + load.PayloadBytes)
+		payload, err := in.Peek(len(payloadAfterP) + len(f.payload))
 		if err != nil {
 			return err
 		}

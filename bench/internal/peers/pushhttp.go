@@ -19,6 +19,16 @@ type pusherHTTP struct {
 	process *process.Process
 	queue   string
 	ids     load.IDs
+	payload []byte     // the template
+	tokens  *tokenRing // nil if the server needs no tokens
+}
+
+func newPusher(p *process.Process, s load.Shape) pusherHTTP {
+	h := pusherHTTP{process: p, queue: Queue, ids: load.IDs{Random: s.IDs == "random"}, payload: s.PayloadTemplate()}
+	if s.IDs == "fixed" {
+		h.ids.FixedMS = time.Now().UnixMilli()
+	}
+	return h
 }
 
 func (p *pusherHTTP) Server() *process.Process { return p.process }
@@ -31,16 +41,12 @@ func (p *pusherHTTP) Producer(ctx context.Context, batch int) (load.Producer, er
 
 // producerTo connects a producer that pushes to a queue.
 func (p *pusherHTTP) producerTo(ctx context.Context, queue string, batch int) (*HTTPProducer, error) {
-	addr, err := p.process.Target.Wait(ctx)
-	if err != nil {
-		return nil, err
-	}
-	c, err := client.Dial(ctx, addr)
+	c, err := p.process.Target.Dial(ctx)
 	if err != nil {
 		return nil, err
 	}
 	h := &HTTPProducer{conn: c, ids: p.ids}
-	h.prepare(queue, batch)
+	h.prepare(queue, p.tokens.next(), p.payload, batch)
 	return h, nil
 }
 
@@ -53,12 +59,17 @@ type HTTPProducer struct {
 	partitions []int // offsets of the partition names in request
 	txns       []int // offsets of the transaction IDs
 	payloads   []int
+	size       int // of a payload
 }
 
-var queuedWord = []byte(`"status":"queued"`)
+var (
+	queuedWord    = []byte(`"status":"queued"`)
+	duplicateWord = []byte(`"status":"duplicate"`)
+)
 
 // prepare builds the request template.
-func (h *HTTPProducer) prepare(queue string, batch int) {
+func (h *HTTPProducer) prepare(queue, token string, payload []byte, batch int) {
+	h.size = len(payload)
 	body := []byte(`{"items":[`)
 	for i := range batch {
 		if i > 0 {
@@ -70,10 +81,10 @@ func (h *HTTPProducer) prepare(queue string, batch int) {
 		h.txns = append(h.txns, len(body))
 		body = append(body, load.IdHole+`","payload":`...)
 		h.payloads = append(h.payloads, len(body))
-		body = append(append(body, load.PayloadText...), '}')
+		body = append(append(body, payload...), '}')
 	}
 	body = append(body, "]}"...)
-	h.request = client.AppendRequest(nil, "POST", "/api/v1/push", body)
+	h.request = client.AppendRequest(nil, token, "POST", "/api/v1/push", body)
 	head := len(h.request) - len(body)
 	for i := range batch {
 		h.partitions[i] += head
@@ -83,12 +94,22 @@ func (h *HTTPProducer) prepare(queue string, batch int) {
 }
 
 func (h *HTTPProducer) Push(items []load.Slot, at int64) error {
+	return h.expect(queuedWord, items, at)
+}
+
+// Repeat pushes items that are stored already, and checks that each is reported as a duplicate.
+func (h *HTTPProducer) Repeat(items []load.Slot) error {
+	return h.expect(duplicateWord, items, 0)
+}
+
+// expect pushes the items and checks that all of them get the same verdict.
+func (h *HTTPProducer) expect(verdict []byte, items []load.Slot, at int64) error {
 	status, body, err := h.send(items, at)
 	if err != nil {
 		return err
 	}
-	if status != 201 || bytes.Count(body, queuedWord) != len(items) {
-		return fmt.Errorf("a push of %d was answered %d: %.300s", len(items), status, body)
+	if status != 201 || bytes.Count(body, verdict) != len(items) {
+		return fmt.Errorf("a push of %d that must all have %s was answered %d: %.300s", len(items), verdict, status, body)
 	}
 	return nil
 }
@@ -102,7 +123,7 @@ func (h *HTTPProducer) send(items []load.Slot, at int64) (status int, body []byt
 	for i, s := range items {
 		load.PutDecimal(h.request[h.partitions[i]:h.partitions[i]+load.PartitionDigits], s.Partition)
 		h.ids.Put(h.request[h.txns[i]:], s, nowMS)
-		load.FillPayload(h.request[h.payloads[i]:], s, at)
+		load.FillPayload(h.request[h.payloads[i]:][:h.size], s, at)
 	}
 	_ = h.conn.Net.SetDeadline(time.Now().Add(client.CallLimit)) //nolint:errcheck // if it fails, so does the push
 	return h.conn.RoundTrip(h.request)

@@ -10,12 +10,12 @@ import (
 
 func TestPushRequestIsWhatItShouldBe(t *testing.T) {
 	h := &HTTPProducer{}
-	h.prepare(Queue, 3)
+	h.prepare(Queue, "", load.PayloadText, 3)
 	items := []load.Slot{{Partition: 5, Seq: 0}, {Partition: 6, Seq: 3}, {Partition: 7, Seq: 9}}
 	for i, s := range items {
 		load.PutDecimal(h.request[h.partitions[i]:h.partitions[i]+load.PartitionDigits], s.Partition)
 		h.ids.Put(h.request[h.txns[i]:], s, 1)
-		load.FillPayload(h.request[h.payloads[i]:], s, 42)
+		load.FillPayload(h.request[h.payloads[i]:][:h.size], s, 42)
 	}
 	_, text, _ := bytes.Cut(h.request, []byte("\r\n\r\n"))
 	var body struct {
@@ -28,7 +28,7 @@ func TestPushRequestIsWhatItShouldBe(t *testing.T) {
 		t.Fatal(err)
 	}
 	for i, item := range body.Items {
-		s, at, err := load.ReadPayload(item.Payload)
+		s, at, err := load.NewPayloadReader(load.Shape{}).Read(item.Payload)
 		if item.Queue != Queue || item.Partition != load.PartitionName(int(items[i].Partition)) || s != items[i] || at != 42 || err != nil {
 			t.Errorf("item %d: %+v, %v", i, item, err)
 		}

@@ -20,7 +20,8 @@ const loadGroup = "workers"
 // Queend is the broker under test.
 type Queend struct {
 	pusherHTTP
-	env []string
+	env   []string
+	shape load.Shape
 }
 
 func newQueend(w *Factory, dir string, s load.Shape) (load.System, error) {
@@ -42,14 +43,17 @@ func newBefore(w *Factory, dir string, s load.Shape) (load.System, error) {
 // makeQueend describes a broker on dir.
 func makeQueend(w *Factory, dir string, s load.Shape) (*Queend, error) {
 	env := append([]string{"QUEEN_FSYNC=always"}, s.Env...)
-	p, err := process.NewBroker(w.Binary, dir, env...)
+	access, err := newAccess(dir, s)
 	if err != nil {
 		return nil, err
 	}
-	q := &Queend{pusherHTTP: pusherHTTP{process: p, queue: Queue, ids: load.IDs{Random: s.IDs == "random"}}, env: env}
-	if s.IDs == "fixed" {
-		q.ids.FixedMS = time.Now().UnixMilli()
+	p, err := process.NewBroker(w.Binary, dir, append(access.env, env...)...)
+	if err != nil {
+		return nil, err
 	}
+	p.Target.TLS, p.Target.Token = access.tls, access.admin
+	q := &Queend{pusherHTTP: newPusher(p, s), env: env, shape: s}
+	q.tokens = access.workers
 	if w.Profile != "" {
 		p.Flags = []string{"-profile", w.Profile}
 	}
@@ -57,7 +61,7 @@ func makeQueend(w *Factory, dir string, s load.Shape) (*Queend, error) {
 }
 
 func (q *Queend) Promise() string {
-	return "a push is answered after fdatasync (shared by requests that wait at the same moment), a batch whole or not at all, its transaction ids checked against 3600 s of ids, unless the row says otherwise; a claim and an ack likewise; a consumer has the next pop and the ack of the last one on their way at the same time, over two connections; " + strings.Join(q.env, " ")
+	return "a push is answered after fdatasync (shared by requests that wait at the same moment), a batch whole or not at all, its transaction ids checked against 3600 s of ids, unless the row says otherwise; a claim and an ack likewise; a consumer has the next pop and the ack of the last one on their way at the same time, over two connections, unless the row says otherwise; " + strings.Join(q.env, " ")
 }
 
 func (q *Queend) Ordered() bool { return true }
@@ -66,19 +70,24 @@ func (q *Queend) Ordered() bool { return true }
 func (q *Queend) Open(ctx context.Context, _ int) error {
 	c := client.Caller{Target: q.process.Target}
 	defer c.Close()
+	if q.shape.DedupOff {
+		return c.Configure(ctx, q.queue, `{"leaseTime":60,"dedupWindowSeconds":0}`)
+	}
 	return c.Configure(ctx, q.queue, `{"leaseTime":60,"dedupWindowSeconds":3600}`)
 }
 
 func (q *Queend) Consumer(ctx context.Context, n int, how load.Consumption) (load.Consumer, error) {
-	addr, err := q.process.Target.Wait(ctx)
-	if err != nil {
+	c := &queendConsumer{group: loadGroup, token: q.tokens.next(), size: len(q.payload), limit: client.CallLimit + how.Wait}
+	if group := how.Group(n); group > 0 {
+		c.group += strconv.Itoa(group)
+	}
+	var err error
+	if c.pops, err = q.process.Target.Dial(ctx); err != nil {
 		return nil, err
 	}
-	c := &queendConsumer{limit: client.CallLimit + how.Wait}
-	if c.pops, err = client.Dial(ctx, addr); err != nil {
-		return nil, err
-	}
-	if c.acks, err = client.Dial(ctx, addr); err != nil {
+	if q.shape.SDK {
+		c.acks = c.pops
+	} else if c.acks, err = q.process.Target.Dial(ctx); err != nil {
 		c.pops.Close()
 		return nil, err
 	}
@@ -86,26 +95,34 @@ func (q *Queend) Consumer(ctx context.Context, n int, how load.Consumption) (loa
 	if how.Pinned {
 		path += "/partition/" + load.PartitionName(n)
 	}
-	path += "?consumerGroup=" + loadGroup + "&subscriptionMode=all&batch=" + strconv.Itoa(how.Batch)
-	if !how.Pinned {
-		path += "&partitions=" + strconv.Itoa(max(1, how.TakeFrom))
+	path += "?consumerGroup=" + c.group + "&subscriptionMode=all"
+	switch {
+	case q.shape.SDK:
+		path += "&autopilot=true"
+	case how.Pinned:
+		path += "&batch=" + strconv.Itoa(how.Batch)
+	default:
+		path += "&batch=" + strconv.Itoa(how.Batch) + "&partitions=" + strconv.Itoa(max(1, how.TakeFrom))
 	}
 	if how.Wait > 0 {
 		path += "&wait=true&timeout=" + strconv.FormatInt(how.Wait.Milliseconds(), 10)
 	}
-	c.pop = client.AppendRequest(nil, "GET", path, nil)
+	c.pop = client.AppendRequest(nil, c.token, "GET", path, nil)
 	return c, nil
 }
 
 // queendConsumer pops over one connection and acks over another, so that it can send the next
-// pop without waiting for the ack's response.
+// pop without waiting for the ack's response. If both are the same connection, it waits for that
+// response first, as the SDKs do.
 type queendConsumer struct {
-	pops, acks *client.Conn
-	pop        []byte // the request
-	body       []byte // of the ack
-	ack        []byte // the request
-	sent       int    // items of the ack in flight; 0 if there is none
-	limit      time.Duration
+	pops, acks   *client.Conn
+	group, token string
+	size         int    // of a payload
+	pop          []byte // the request
+	body         []byte // of the ack
+	ack          []byte // the request
+	sent         int    // items of the ack in flight; 0 if there is none
+	limit        time.Duration
 }
 
 func (c *queendConsumer) Close() {
@@ -137,10 +154,13 @@ func (c *queendConsumer) Take(in *load.Intake) error {
 		return err
 	}
 	in.Flush()
-	c.ack = client.AppendRequest(c.ack[:0], "POST", "/api/v1/ack/batch", c.body)
+	c.ack = client.AppendRequest(c.ack[:0], c.token, "POST", "/api/v1/ack/batch", c.body)
 	c.sent = n
 	_ = c.acks.Net.SetDeadline(time.Now().Add(client.CallLimit)) //nolint:errcheck // if it fails, so does the ack
-	return c.acks.Send(c.ack)
+	if err := c.acks.Send(c.ack); err != nil || c.acks != c.pops {
+		return err
+	}
+	return c.Settle()
 }
 
 // Settle waits for the response to the ack in flight.
@@ -178,19 +198,20 @@ func (c *queendConsumer) scan(body []byte, in *load.Intake) (n int, err error) {
 	if !ok {
 		return 0, fmt.Errorf("%w: %.300s", errAnswer, body)
 	}
-	c.body = append(c.body[:0], `{"consumerGroup":"`+loadGroup+`","acknowledgments":[`...)
+	c.body = append(append(c.body[:0], `{"consumerGroup":"`...), c.group...)
+	c.body = append(c.body, `","acknowledgments":[`...)
 	for {
 		txn, rest, ok := between(body, txnKey)
 		if !ok {
 			break
 		}
 		data := bytes.Index(rest, dataKey)
-		if data < 0 || len(rest) < data+len(dataKey)+load.PayloadBytes {
+		if data < 0 || len(rest) < data+len(dataKey)+c.size {
 			return 0, fmt.Errorf("%w: %.300s", errAnswer, body)
 		}
 		rest = rest[data+len(dataKey):]
-		payload := rest[:load.PayloadBytes]
-		partition, rest, ok := between(rest[load.PayloadBytes:], partitionIDKey)
+		payload := rest[:c.size]
+		partition, rest, ok := between(rest[c.size:], partitionIDKey)
 		if !ok {
 			return 0, fmt.Errorf("%w: %.300s", errAnswer, body)
 		}
@@ -245,7 +266,7 @@ func (q *Queend) Audit(ctx context.Context, partitions int, message func([]byte)
 			if status != 200 {
 				return &client.StatusError{Request: "GET " + path, Status: status, Body: string(body)}
 			}
-			if err := eachPayload(body, message); err != nil {
+			if err := eachPayload(body, len(q.payload), message); err != nil {
 				return err
 			}
 		}
@@ -254,20 +275,20 @@ func (q *Queend) Audit(ctx context.Context, partitions int, message func([]byte)
 }
 
 // eachPayload calls message for each payload of a pop, in order.
-func eachPayload(body []byte, message func([]byte) error) error {
+func eachPayload(body []byte, size int, message func([]byte) error) error {
 	for {
 		at := bytes.Index(body, dataKey)
 		if at < 0 {
 			return nil
 		}
 		body = body[at+len(dataKey):]
-		if len(body) < load.PayloadBytes {
+		if len(body) < size {
 			return fmt.Errorf("%w: %.300s", errAnswer, body)
 		}
-		if err := message(body[:load.PayloadBytes]); err != nil {
+		if err := message(body[:size]); err != nil {
 			return err
 		}
-		body = body[load.PayloadBytes:]
+		body = body[size:]
 	}
 }
 

@@ -16,15 +16,38 @@ import (
 	"queend/bench/internal/process"
 )
 
-// redisPeer is Redis with a stream per partition.
-type redisPeer struct{ process *process.Process }
+// RedisName is the name of the Redis peer in scenario files. ValkeyName is its name in the
+// results if Valkey takes its place.
+const (
+	RedisName  = "redis-always"
+	ValkeyName = "valkey-always"
+)
 
-func newRedis(dir string) (load.System, error) {
-	path, err := exec.LookPath("redis-server")
-	if err != nil {
-		return nil, &load.MissingError{Why: "redis-server is not installed (make deps-bench installs it)"}
+// RedisProgram returns the server that runs as the Redis peer: "Valkey" if it is installed, and
+// otherwise "Redis". The path is empty if neither is installed.
+func RedisProgram() (product, path string) {
+	if path, err := exec.LookPath("valkey-server"); err == nil {
+		return "Valkey", path
 	}
-	return &redisPeer{&process.Process{Dir: dir, Target: client.NewTarget(), Ready: redisReady, Args: func(port string) (string, []string, []string) {
+	if path, err := exec.LookPath("redis-server"); err == nil {
+		return "Redis", path
+	}
+	return "Redis", ""
+}
+
+// redisPeer is Valkey or Redis with a stream per partition.
+type redisPeer struct {
+	product string
+	payload []byte // the template
+	process *process.Process
+}
+
+func newRedis(_ *Factory, dir string, s load.Shape) (load.System, error) {
+	product, path := RedisProgram()
+	if path == "" {
+		return nil, &load.MissingError{Why: "neither valkey-server nor redis-server is installed (make deps-bench installs Redis)"}
+	}
+	return &redisPeer{product, s.PayloadTemplate(), &process.Process{Dir: dir, Target: client.NewTarget(), Ready: redisReady, Args: func(port string) (string, []string, []string) {
 		return path, []string{"--port", port, "--bind", "127.0.0.1", "--dir", dir, "--daemonize", "no",
 			"--appendonly", "yes", "--appendfsync", "always", "--save", "", "--auto-aof-rewrite-percentage", "0"}, nil
 	}}}, nil
@@ -45,7 +68,7 @@ func redisReady(ctx context.Context, addr string) bool {
 }
 
 func (r *redisPeer) Promise() string {
-	return "an XADD is answered after the append-only file is synced (appendonly yes, appendfsync always), once for all commands that one turn of the event loop has read; a batch is one pipeline, not atomic; consumers have streams of their own, one XREADGROUP over all of them, its messages acknowledged by XACK in the same pipeline as the next read; no snapshots, no rewrite of the file; no detection of duplicates"
+	return "the server is " + r.product + "; an XADD is answered after the append-only file is synced (appendonly yes, appendfsync always), once for all commands that one turn of the event loop has read; a batch is one pipeline, not atomic; consumers have streams of their own, one XREADGROUP over all of them, its messages acknowledged by XACK in the same pipeline as the next read; no snapshots, no rewrite of the file; no detection of duplicates"
 }
 
 func (r *redisPeer) Server() *process.Process { return r.process }
@@ -101,10 +124,10 @@ func (r *redisPeer) Producer(ctx context.Context, batch int) (load.Producer, err
 	if err != nil {
 		return nil, err
 	}
-	p := &redisProducer{conn: c}
+	p := &redisProducer{conn: c, size: len(r.payload)}
 	for range batch {
-		p.request = appendCommand(p.request, "XADD", load.PartitionName(0), "*", "d", string(load.PayloadText))
-		p.payloads = append(p.payloads, len(p.request)-load.PayloadBytes-2)
+		p.request = appendCommand(p.request, "XADD", load.PartitionName(0), "*", "d", string(r.payload))
+		p.payloads = append(p.payloads, len(p.request)-p.size-2)
 		p.partitions = append(p.partitions, bytes.LastIndex(p.request, []byte(load.PartitionName(0)+"\r\n"))+1)
 	}
 	return p, nil
@@ -112,6 +135,7 @@ func (r *redisPeer) Producer(ctx context.Context, batch int) (load.Producer, err
 
 // redisProducer sends a pipeline that it builds once, overwriting only the parts that change.
 type redisProducer struct {
+	size                 int // of a payload
 	conn                 *respConn
 	request              []byte
 	partitions, payloads []int
@@ -122,7 +146,7 @@ func (p *redisProducer) Close() { p.conn.close() }
 func (p *redisProducer) Push(items []load.Slot, at int64) error {
 	for i, s := range items {
 		load.PutDecimal(p.request[p.partitions[i]:p.partitions[i]+load.PartitionDigits], s.Partition)
-		load.FillPayload(p.request[p.payloads[i]:], s, at)
+		load.FillPayload(p.request[p.payloads[i]:][:p.size], s, at)
 	}
 	_ = p.conn.net.SetDeadline(time.Now().Add(client.CallLimit)) //nolint:errcheck // if it fails, so does the write
 	if _, err := p.conn.net.Write(p.request); err != nil {

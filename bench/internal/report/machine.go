@@ -57,8 +57,8 @@ func DescribeMachine(dir, binary string, args []string, quick bool) MachineLine 
 	m.SyncUS = syncTime(dir)
 	m.Versions["go"] = runtime.Version()
 	m.Versions["queend"] = firstLine(binary, "-version")
-	if path, err := exec.LookPath("redis-server"); err == nil {
-		m.Versions["redis"] = firstLine(path, "--version")
+	if product, path := peers.RedisProgram(); path != "" {
+		m.Versions[strings.ToLower(product)] = firstLine(path, "--version")
 	}
 	if programs, err := peers.PostgresPrograms(); err == nil {
 		m.Versions["postgres"] = firstLine(filepath.Join(programs, "postgres"), "--version")

@@ -102,7 +102,8 @@ func (l *RowLine) entry(name string) (*Result, error) {
 }
 
 // value returns the number that a target is checked against: the metric itself, or the median
-// over the rounds of its ratio to that of the best other entry.
+// over the rounds of its ratio to that of the best other entry. A metric that describes the whole
+// run has no value in the rounds, and is compared directly.
 func (l *RowLine) value(of string, t Goal) (float64, error) {
 	r, err := l.entry(of)
 	if err != nil {
@@ -121,10 +122,14 @@ func (l *RowLine) value(of string, t Goal) (float64, error) {
 		if err != nil {
 			return 0, err
 		}
+		ours, theirs := r.Rounds, other.Rounds
+		if _, ok := ours[0][t.Metric]; !ok {
+			ours, theirs = []load.Metrics{r.Median}, []load.Metrics{other.Median}
+		}
 		var each []float64
-		for i := range min(len(r.Rounds), len(other.Rounds)) {
-			a, ok1 := r.Rounds[i][t.Metric]
-			b, ok2 := other.Rounds[i][t.Metric]
+		for i := range min(len(ours), len(theirs)) {
+			a, ok1 := ours[i][t.Metric]
+			b, ok2 := theirs[i][t.Metric]
 			if !ok1 || !ok2 || b == 0 {
 				return 0, fmt.Errorf("%s or %s has no %s", of, name, t.Metric)
 			}

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"queend/bench/internal/peers"
 )
 
 // Data holds the result lines that a report is generated from.
@@ -63,6 +65,7 @@ var columns = []column{
 	{"pop p50 ms", "take_p50_us", 1000, 2},
 	{"pop p99 ms", "take_p99_us", 1000, 2},
 	{"server CPU us/msg", "server_cpu_us_per_msg", 1, 2},
+	{"server CPU us/msg, all rounds", "total_cpu_us_per_msg", 1, 2},
 	{"loader CPU us/msg", "loader_cpu_us_per_msg", 1, 2},
 	{"RSS MB", "rss_mb", 1, 0},
 	{"written B/msg", "written_bytes_per_msg", 1, 0},
@@ -197,7 +200,11 @@ func (d *Data) promises(b *strings.Builder) {
 		for _, r := range row.Results {
 			if r.Promise != "" && !said[r.System] {
 				said[r.System] = true
-				fmt.Fprintf(b, "- **%s**: %s.\n", r.System, r.Promise)
+				name := r.System
+				if r.Entry == peers.ValkeyName {
+					name = r.Entry
+				}
+				fmt.Fprintf(b, "- **%s**: %s.\n", name, r.Promise)
 			}
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"queend/bench/internal/client"
@@ -29,7 +30,7 @@ func runDedup(ctx context.Context, r *runner, f *scenarioFile) ([]report.Result,
 			return err
 		}
 		off := &load.Fixture{System: q.ToQueue(offQueue), Name: b.Name, Shape: b.Shape, Clock: b.Clock, Sent: make([]uint32, len(b.Sent))}
-		if err := r.fillIDs(ctx, b); err != nil {
+		if err := r.fillIDs(ctx, b, int64(b.Shape.Messages)); err != nil {
 			return err
 		}
 		if err := r.compareDedup(ctx, f, found, b, off); err != nil {
@@ -40,20 +41,26 @@ func runDedup(ctx context.Context, r *runner, f *scenarioFile) ([]report.Result,
 		if err := pushMixed(ctx, b, found.Median); err != nil {
 			return err
 		}
-		return checkSample(ctx, b, found)
+		var err error
+		found.Checked, err = b.Verify(ctx, sampleSize(b))
+		return err
 	})
 }
 
-// fillIDs stores the ids.
-func (r *runner) fillIDs(ctx context.Context, b *load.Fixture) error {
+// fillStep is how many ids are pushed between two reports of progress.
+const fillStep = 1_000_000
+
+// fillIDs pushes until n ids are stored.
+func (r *runner) fillIDs(ctx context.Context, b *load.Fixture, n int64) error {
 	feeders, err := b.Connect(ctx, b.Shape.Flow())
 	if err != nil {
 		return err
 	}
 	defer load.CloseFeeders(feeders)
-	for b.Total < int64(b.Shape.Messages) {
-		r.say("%d ids of %d", b.Total, b.Shape.Messages)
-		if err := b.Run(ctx, feeders, load.Pace{Messages: int64(max(b.Shape.Batch, b.Shape.Messages/20))}, nil); err != nil {
+	for b.Total < n {
+		r.say("%d ids of %d", b.Total, n)
+		step := max(int64(b.Shape.Batch), min(fillStep, n-b.Total))
+		if err := b.Run(ctx, feeders, load.Pace{Messages: step}, nil); err != nil {
 			return err
 		}
 	}
@@ -95,12 +102,14 @@ func (r *runner) compareDedup(ctx context.Context, f *scenarioFile, found *repor
 
 // pushMixed pushes batches in which every second ID is an old one, and checks every result.
 func pushMixed(ctx context.Context, b *load.Fixture, f load.Metrics) error {
-	p, err := b.Producer(ctx, b.Shape.Batch)
+	h, err := dedupProducer(ctx, b)
 	if err != nil {
 		return err
 	}
-	h := p.(*peers.HTTPProducer)
 	defer h.Close()
+	if int(slices.Max(b.Sent)) < b.Shape.Batch {
+		return fmt.Errorf("no partition has the %d messages that a batch of old and new ids needs", b.Shape.Batch)
+	}
 	rng := rand.New(rand.NewPCG(1, 2))
 	items := make([]load.Slot, b.Shape.Batch)
 	took := load.NewLatencies()
@@ -133,23 +142,5 @@ func pushMixed(ctx context.Context, b *load.Fixture, f load.Metrics) error {
 	return nil
 }
 
-// sampled is how many partitions are read back.
-const sampled = 100
-
-// checkSample reads some partitions to the end and checks that each message is stored once.
-func checkSample(ctx context.Context, b *load.Fixture, found *report.Result) error {
-	partitions := min(sampled, b.Shape.Partitions)
-	all := load.NewChecker(partitions, true)
-	err := b.Audit(ctx, partitions, func(payload []byte) error {
-		s, _, err := load.ReadPayload(payload)
-		if err != nil {
-			return err
-		}
-		return all.Take(s)
-	})
-	if err != nil {
-		return err
-	}
-	found.Checked = all.Total.Load()
-	return all.Complete(b.Sent[:partitions])
-}
+// sampleSize returns how many partitions are read back where reading all would take too long.
+func sampleSize(b *load.Fixture) int { return min(max(1, len(b.Sent)/16), 100) }

@@ -5,7 +5,9 @@ package scenario
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -26,7 +28,7 @@ type scenarioFile struct {
 	Row     string  `json:"row"`
 	Name    string  `json:"name"`
 	Title   string  `json:"title"`
-	Kind    string  `json:"kind"` // push, consume, both, wake, many, growth, stored, dedup, soak
+	Kind    string  `json:"kind"` // push, consume, both, wake, many, growth, stored, dedup, soak, filled, repeat
 	Seconds float64 `json:"seconds,omitempty"`
 	WarmUp  float64 `json:"warm_up,omitempty"` // seconds
 	Rounds  int     `json:"rounds,omitempty"`
@@ -37,9 +39,9 @@ type scenarioFile struct {
 	Apart   bool            `json:"apart,omitempty"` // runs only when selected with -rows
 }
 
-// interleaved reports whether all systems of the row get the same load in turns.
+// interleaved reports whether the row measures any number of entries in turns.
 func (f *scenarioFile) interleaved() bool {
-	return slices.Contains([]string{"push", "consume", "both"}, f.Kind)
+	return slices.Contains([]string{"push", "consume", "both", "filled", "repeat"}, f.Kind)
 }
 
 // rowEntry is one system in a row. It may override parts of the row's load.
@@ -94,7 +96,14 @@ func readScenario(text []byte, quick bool) (*scenarioFile, error) {
 		if peers.Makers[e.System] == nil {
 			return nil, fmt.Errorf("no system %q", e.System)
 		}
-		if _, err := f.shapeOf(e); err != nil {
+		s, err := f.shapeOf(e)
+		if err == nil {
+			err = peers.Supports(e.System, s)
+		}
+		if err == nil && f.Kind == "filled" && s.Turn < max(1, s.Batch) {
+			err = errors.New("a turn must have at least one batch")
+		}
+		if err != nil {
 			return nil, fmt.Errorf("%s: %w", e.name(), err)
 		}
 	}
@@ -157,6 +166,49 @@ func pick(rows []*scenarioFile, asked string) ([]*scenarioFile, error) {
 		}
 	}
 	return slices.DeleteFunc(rows, func(f *scenarioFile) bool { return !wanted[f] }), nil
+}
+
+// addBefore gives every entry of the broker a twin that runs the older binary, and every target
+// a twin that applies to those.
+func (f *scenarioFile) addBefore() {
+	twins := map[string]string{}
+	for _, e := range f.Entries {
+		if e.System == "queend" {
+			twins[e.name()] = e.name() + "-before"
+			f.Entries = append(f.Entries, rowEntry{System: peers.BeforeName, As: twins[e.name()], Shape: e.Shape})
+		}
+	}
+	for _, t := range f.Targets {
+		t.Of = cmp.Or(t.Of, f.Entries[0].name())
+		if twins[t.Of] != "" {
+			t = renamed(t, twins)
+			t.Claim = "before: " + t.Claim
+			f.Targets = append(f.Targets, t)
+		}
+	}
+}
+
+// nameValkey makes the entries and targets say Valkey where the file says Redis.
+func (f *scenarioFile) nameValkey() {
+	for i, e := range f.Entries {
+		if e.name() == peers.RedisName {
+			f.Entries[i].As = peers.ValkeyName
+		}
+	}
+	for i, t := range f.Targets {
+		f.Targets[i] = renamed(t, map[string]string{peers.RedisName: peers.ValkeyName})
+		f.Targets[i].Claim = strings.ReplaceAll(t.Claim, "Redis", "Valkey")
+	}
+}
+
+// renamed returns a copy of a target in which the entries that names lists have their new names.
+func renamed(t report.Goal, names map[string]string) report.Goal {
+	t.Of = cmp.Or(names[t.Of], t.Of)
+	t.Against = slices.Clone(t.Against)
+	for i, name := range t.Against {
+		t.Against[i] = cmp.Or(names[name], name)
+	}
+	return t
 }
 
 // only drops the entries of other systems, and the targets that need them.

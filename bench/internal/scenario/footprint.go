@@ -72,26 +72,28 @@ func measureRestart(ctx context.Context, b *load.Fixture, f load.Metrics) error 
 
 // one runs a row that measures only the broker, which is the row's first entry.
 func (r *runner) one(ctx context.Context, f *scenarioFile, work func(b *load.Fixture, found *report.Result) error) ([]report.Result, error) {
-	b, found, err := r.setUp(ctx, f, f.Entries[0])
-	if err != nil {
-		return nil, err
+	found, err := r.alone(ctx, f, f.Entries[0], work)
+	return []report.Result{found}, err
+}
+
+// alone starts the system of an entry, calls work and stops the system. An error of work voids
+// the result.
+func (r *runner) alone(ctx context.Context, f *scenarioFile, e rowEntry, work func(b *load.Fixture, found *report.Result) error) (report.Result, error) {
+	b, found, err := r.setUp(ctx, f, e)
+	if err != nil || b == nil {
+		return found, err
 	}
-	if b != nil {
-		defer b.End()
-		if err := work(b, &found); err != nil {
-			if ctx.Err() != nil {
-				return nil, fmt.Errorf("%w (%w)", err, context.Cause(ctx))
-			}
-			found.Void = fmt.Sprintf("%v\n%s", err, b.Server().LogTail(5))
-		} else {
-			err := b.Quit()
-			if err == nil {
-				found.Profile, err = r.keepProfile(b.Server(), f.Row, found.Entry)
-			}
-			if err != nil {
-				return nil, err
-			}
+	defer b.End()
+	if err := work(b, &found); err != nil {
+		if ctx.Err() != nil {
+			return found, fmt.Errorf("%w (%w)", err, context.Cause(ctx))
 		}
+		found.Void = fmt.Sprintf("%v\n%s", err, b.Server().LogTail(5))
+		return found, nil
 	}
-	return []report.Result{found}, nil
+	if err := b.Quit(); err != nil {
+		return found, err
+	}
+	found.Profile, err = r.keepProfile(b.Server(), f.Row, found.Entry)
+	return found, err
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"syscall"
 	"time"
 
@@ -16,8 +18,10 @@ import (
 type contender struct {
 	*load.Fixture
 	report.Result
-	feeders []*load.Feeder // connected only during the contender's turn
-	how     load.Consumption
+	feeders   []*load.Feeder // connected only during the contender's turn
+	how       load.Consumption
+	overall   load.Metrics  // metrics of the whole run, which no round has
+	cpuBefore time.Duration // the server's CPU time before the first round of a filled row
 }
 
 // measureRounds measures the rows in which all systems get the same load: pushing, draining a
@@ -38,24 +42,52 @@ func measureRounds(ctx context.Context, r *runner, f *scenarioFile) ([]report.Re
 		}
 		contenders = append(contenders, s)
 	}
+	if err := r.takeTurns(ctx, f, contenders); err != nil {
+		return nil, err
+	}
+	return r.finishAll(ctx, f, contenders)
+}
+
+// takeTurns measures all rounds. Each round begins with another contender.
+func (r *runner) takeTurns(ctx context.Context, f *scenarioFile, contenders []*contender) error {
 	for i := range f.Rounds {
-		for j := range contenders {
-			s := contenders[(i+j)%len(contenders)]
-			if s.Missing != "" || s.Void != "" {
-				continue
-			}
+		first := i % len(contenders)
+		round := fmt.Sprintf("round %d/%d", i+1, f.Rounds)
+		err := r.each(ctx, slices.Concat(contenders[first:], contenders[:first]), round, func(s *contender) error {
 			if err := s.turn(ctx, f, seconds(f.Seconds)); err != nil {
-				if ctx.Err() != nil {
-					return nil, errors.Join(err, context.Cause(ctx))
-				}
-				s.Void = fmt.Sprintf("round %d: %v\n%s", i+1, err, s.Server().LogTail(5))
-				r.say("%s is void: %s", s.Entry, s.Void)
-				_ = s.Server().Pause() //nolint:errcheck // it may have exited; if not, it must not take CPU time from the others
-				continue
+				return err
 			}
-			r.say("round %d/%d %s %.0f msg/s", i+1, f.Rounds, s.Entry, s.Rounds[len(s.Rounds)-1]["msg_per_s"])
+			r.say("%s %s %.0f msg/s, %.2f us of CPU a message", round, s.Entry, s.Rounds[i]["msg_per_s"], s.Rounds[i]["server_cpu_us_per_msg"])
+			return nil
+		})
+		if err != nil {
+			return err
 		}
 	}
+	return nil
+}
+
+// each calls work for every contender that is neither missing nor void. A failure voids that
+// contender, and ends the row only if ctx has ended.
+func (r *runner) each(ctx context.Context, contenders []*contender, step string, work func(s *contender) error) error {
+	for _, s := range contenders {
+		if s.Missing != "" || s.Void != "" {
+			continue
+		}
+		if err := work(s); err != nil {
+			if ctx.Err() != nil {
+				return errors.Join(err, context.Cause(ctx))
+			}
+			s.Void = fmt.Sprintf("%s: %v\n%s", step, err, s.Server().LogTail(5))
+			r.say("%s is void: %s", s.Entry, s.Void)
+			_ = s.Server().Pause() //nolint:errcheck // it may have exited; if not, it must not take CPU time from the others
+		}
+	}
+	return nil
+}
+
+// finishAll checks and stops the contenders, and returns their results.
+func (r *runner) finishAll(ctx context.Context, f *scenarioFile, contenders []*contender) ([]report.Result, error) {
 	results := make([]report.Result, 0, len(contenders))
 	for _, s := range contenders {
 		if err := s.finish(ctx, r, f); err != nil {
@@ -129,6 +161,8 @@ func (s *contender) measure(ctx context.Context, f *scenarioFile, d time.Duratio
 			return nil, err
 		}
 		return s.MeasureDrain(ctx, s.how)
+	case "filled":
+		return s.measureFilled(ctx, len(s.Rounds) == f.Rounds-1)
 	case "both":
 		return s.MeasureBoth(ctx, s.feeders, load.Pace{Time: d, Rate: s.Fixture.Shape.Rate}, s.how)
 	}
@@ -142,10 +176,13 @@ func (s *contender) finish(ctx context.Context, r *runner, f *scenarioFile) erro
 	}
 	r.say("checking %s", s.Entry)
 	var err error
-	if f.Kind == "push" {
-		s.Checked, err = s.Verify(ctx)
-	} else {
-		err = s.Checker.Complete(s.Sent)
+	switch f.Kind {
+	case "push":
+		s.Checked, err = s.Verify(ctx, len(s.Sent))
+	case "filled":
+		s.Checked, err = s.checkFilled(ctx)
+	default:
+		err = s.CheckDelivered()
 		s.Checked = s.Checker.Total.Load()
 	}
 	if err != nil {
@@ -153,6 +190,7 @@ func (s *contender) finish(ctx context.Context, r *runner, f *scenarioFile) erro
 		return ctx.Err()
 	}
 	s.Median = load.Medians(s.Rounds)
+	maps.Copy(s.Median, s.overall)
 	size, files, err := process.DiskUse(s.Fixture.Dir)
 	if err != nil {
 		return err

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"time"
 
@@ -30,6 +31,8 @@ var rowKinds = map[string]func(ctx context.Context, r *runner, f *scenarioFile) 
 	"stored":  runStored,
 	"dedup":   runDedup,
 	"soak":    runSoak,
+	"filled":  runFilled,
+	"repeat":  runRepeat,
 }
 
 // runner holds the flags and state of one invocation of run, ratio or floor.
@@ -69,7 +72,7 @@ func (r *runner) main(ctx context.Context, name string, args []string, out io.Wr
 	flags.StringVar(&r.files, "scenarios", "", "directory of scenario files instead of those that come along")
 	flags.StringVar(&r.rows, "rows", r.rows, "only these rows, by number or name, separated by commas")
 	flags.StringVar(&r.systems, "systems", r.systems, "only these systems, separated by commas")
-	flags.StringVar(&r.Before, "before", "", "another binary of the broker, measured beside the first in rows 1 to 6")
+	flags.StringVar(&r.Before, "before", "", "another binary of the broker, measured beside the first in rows 1 to 6 and from 14 on")
 	flags.StringVar(&r.Profile, "profile", "", "fetch a profile of the broker for every row: cpu, mem, mutex, block or trace; needs -out")
 	flags.BoolVar(&r.quick, "quick", false, "small loads: does it work, and roughly how fast")
 	flags.IntVar(&r.rounds, "rounds", r.rounds, "rounds of each row instead of what its file says")
@@ -105,7 +108,11 @@ func (r *runner) read() ([]*scenarioFile, error) {
 	if rows, err = pick(rows, r.rows); err != nil {
 		return nil, err
 	}
+	product, _ := peers.RedisProgram()
 	for _, f := range rows {
+		if product == "Valkey" {
+			f.nameValkey()
+		}
 		if r.rounds > 0 {
 			f.Rounds = r.rounds
 		}
@@ -115,8 +122,14 @@ func (r *runner) read() ([]*scenarioFile, error) {
 		if r.systems != "" {
 			f.only(strings.Split(r.systems, ","))
 		}
+	}
+	rows = slices.DeleteFunc(rows, func(f *scenarioFile) bool { return len(f.Entries) == 0 })
+	if len(rows) == 0 {
+		return nil, errors.New("none of the rows has a system to measure")
+	}
+	for _, f := range rows {
 		if r.Before != "" && f.interleaved() {
-			f.Entries = append(f.Entries, rowEntry{System: peers.BeforeName})
+			f.addBefore()
 		}
 	}
 	return rows, nil
@@ -220,7 +233,7 @@ func (r *runner) setUp(ctx context.Context, f *scenarioFile, e rowEntry) (*load.
 		return nil, report.Result{}, err
 	}
 	found := report.Result{Entry: e.name(), System: e.System, Shape: s}
-	b, err := r.Factory.Start(ctx, e.System, filepath.Join(r.Dir, e.name()), s)
+	b, err := r.Factory.Start(ctx, e.System, r.entryDir(e), s)
 	var missing *load.MissingError
 	switch {
 	case errors.As(err, &missing):
@@ -232,5 +245,8 @@ func (r *runner) setUp(ctx context.Context, f *scenarioFile, e rowEntry) (*load.
 	found.Promise = b.Promise()
 	return b, found, nil
 }
+
+// entryDir returns the directory of an entry's server.
+func (r *runner) entryDir(e rowEntry) string { return filepath.Join(r.Dir, e.name()) }
 
 func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
