@@ -99,6 +99,16 @@ func TestRowsOfTheBrokerAlone(t *testing.T) {
 	}
 }
 
+// The broker refuses a wrong token or certificate, and a wrong verdict or delivery voids a row.
+func TestRowsWithRandomIDsTokensAndGroupsRunBesideAnOlderBinary(t *testing.T) {
+	out := bench(t, "run", "-quick", "-rows", "15,17,18,19,20b,21", "-before", benchtest.Binary)
+	for _, entry := range []string{"queend-17m", "queend-tls-rs256", "queend-sdk", "queend-10-groups"} {
+		if !strings.Contains(out, "| "+entry+" |") || !strings.Contains(out, "| "+entry+"-before |") {
+			t.Errorf("no %s of both binaries in\n%s", entry, out)
+		}
+	}
+}
+
 func TestProfilesAreFetched(t *testing.T) {
 	for _, mode := range []string{"cpu", "trace"} {
 		dir := t.TempDir()

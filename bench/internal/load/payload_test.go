@@ -93,3 +93,18 @@ func TestCheckerFindsGapsDuplicatesAndDisorder(t *testing.T) {
 		t.Error("a lane that is not there was taken")
 	}
 }
+
+func TestPayloadsOfOtherSizesAreCheckedToTheirEnd(t *testing.T) {
+	for _, size := range []int{MinPayloadBytes, 230, PayloadBytes + 1, 64 << 10, MaxPayloadBytes} {
+		shape, slot := Shape{Payload: size}, Slot{3, 7}
+		text, reader := shape.PayloadTemplate(), NewPayloadReader(shape)
+		FillPayload(text, slot, 42)
+		if got, at, err := reader.Read(text); len(text) != size || !json.Valid(text) || got != slot || at != 42 || err != nil {
+			t.Errorf("%d bytes: %v at %d, %v: %.300s", size, got, at, err, text)
+		}
+		text[size-3] ^= 1
+		if _, _, err := reader.Read(text); !errors.Is(err, errPayload) {
+			t.Errorf("%d bytes with a changed end: %v", size, err)
+		}
+	}
+}

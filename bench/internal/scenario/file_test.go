@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"queend/bench/internal/load"
+	"queend/bench/internal/peers"
 	"queend/bench/internal/report"
 )
 
@@ -69,6 +70,34 @@ func TestASoakThatFallsIsNoMoreFlatThanOneThatRises(t *testing.T) {
 				t.Errorf("a drift of %g: %+v", drift, c)
 			}
 		}
+	}
+}
+
+func TestLoadsThatASystemCannotTakeAreRefused(t *testing.T) {
+	for text, want := range map[string]string{
+		`{"kind":"push","payload":10,"entries":[{"system":"queend"}]}`:    "a payload must have",
+		`{"kind":"push","payload":230,"entries":[{"system":"postgres"}]}`: "230 bytes",
+		`{"kind":"push","tls":true,"entries":[{"system":"floor"}]}`:       "do not apply",
+		`{"kind":"filled","batch":100,"entries":[{"system":"queend"}]}`:   "a turn",
+	} {
+		if _, err := readScenario([]byte(text), false); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v", text, err)
+		}
+	}
+}
+
+func TestTheOlderBinaryIsComparedWithItself(t *testing.T) {
+	rows, err := (&runner{rows: "15", Factory: peers.Factory{Before: "old"}}).read()
+	if err != nil {
+		t.Fatal(err)
+	}
+	cost := map[string]float64{"queend-17m": 5, "queend-2m": 4, "queend-17m-before": 12, "queend-2m-before": 6}
+	var l report.RowLine
+	for _, e := range rows[0].Entries {
+		l.Results = append(l.Results, report.Result{Entry: e.name(), Rounds: []load.Metrics{{}}, Median: load.Metrics{"total_cpu_us_per_msg": cost[e.name()]}})
+	}
+	if l.Judge(rows[0].Targets); len(l.Checks) != 2 || l.Checks[0].Got != 1.25 || l.Checks[1].Got != 2 {
+		t.Errorf("checks: %+v", l.Checks)
 	}
 }
 
