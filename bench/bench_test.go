@@ -85,14 +85,14 @@ func TestRowsOnEverySystem(t *testing.T) {
 // Rows about the broker alone draw their plots.
 func TestRowsOfTheBrokerAlone(t *testing.T) {
 	dir := t.TempDir()
-	out := bench(t, "run", "-quick", "-rows", "4,8,12,13", "-systems", "queend", "-out", dir)
+	out := bench(t, "run", "-quick", "-rows", "8,12,13", "-systems", "queend", "-out", dir)
 	if strings.Contains(out, `"void"`) {
 		t.Errorf("a row is void:\n%s", out)
 	}
 	if !strings.Contains(out, `"e2e_p99_against_young"`) {
 		t.Errorf("the soak is not compared with a young broker:\n%s", out)
 	}
-	for _, name := range []string{"push-spread-rate.svg", "many-take.svg", "growth-partitions.svg", "soak-memory.svg", "soak-stolen.svg"} {
+	for _, name := range []string{"many-take.svg", "growth-partitions.svg", "soak-memory.svg", "soak-stolen.svg"} {
 		if text, err := os.ReadFile(filepath.Join(dir, name)); err != nil || !bytes.Contains(text, []byte("</svg>")) {
 			t.Errorf("%s is no plot (%v)", name, err)
 		}

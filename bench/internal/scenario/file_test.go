@@ -1,6 +1,7 @@
 package scenario
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -103,7 +104,7 @@ func TestTheOlderBinaryIsComparedWithItself(t *testing.T) {
 
 func TestRowsArePickedByNumberAndName(t *testing.T) {
 	for asked, want := range map[string]string{
-		"6": "both-20k both-50k", "9": "many", "12,1": "push-1 stored growth", "6b": "both-50k", "soak": "soak", "11": "dedup-one dedup-wide",
+		"20": "large-push large-take", "9": "many", "12,1": "push-1 stored growth", "20b": "large-take", "soak": "soak", "11": "dedup-one",
 	} {
 		rows, err := readScenarios("", false)
 		if err != nil {
@@ -124,7 +125,7 @@ func TestRowsArePickedByNumberAndName(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if rows, err = pick(rows, ""); err != nil || len(rows) == 0 || rows[len(rows)-1].Name == "soak" {
+	if rows, err = pick(rows, ""); err != nil || len(rows) == 0 || slices.ContainsFunc(rows, func(f *scenarioFile) bool { return f.Name == "soak" }) {
 		t.Errorf("all rows: %d, %v", len(rows), err)
 	}
 }

@@ -11,14 +11,16 @@ import (
 // they cause, which would otherwise count as a cost of the next messages.
 const settlePartitions = 50_000
 
-// runGrowth measures the cost of a message while the number of partitions grows
-// tenfold from point to point.
+// growthStep is the number of partitions at the first point, and the factor between two points.
+const growthStep = 100
+
+// runGrowth measures the cost of a message while the number of partitions grows.
 func runGrowth(ctx context.Context, r *runner, f *scenarioFile) ([]report.Result, error) {
 	return r.one(ctx, f, func(b *load.Fixture, found *report.Result) error {
 		var points []load.Metrics
 		c := costProbe{r, f, int64(b.Shape.Messages)}
 		have := 0
-		for n := 10; n <= b.Shape.Partitions; n *= 10 {
+		for n := growthStep; n <= b.Shape.Partitions; n *= growthStep {
 			if err := grow(ctx, b, have, n); err != nil {
 				return err
 			}
