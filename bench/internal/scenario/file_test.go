@@ -52,7 +52,7 @@ func TestBadScenariosAreRefused(t *testing.T) {
 	}
 }
 
-func TestASoakThatFallsIsNoMoreFlatThanOneThatRises(t *testing.T) {
+func TestASoakMissesItsTargetsOnlyByGrowing(t *testing.T) {
 	rows, err := readScenarios("", false)
 	if err == nil {
 		rows, err = pick(rows, "soak")
@@ -60,14 +60,14 @@ func TestASoakThatFallsIsNoMoreFlatThanOneThatRises(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for drift, flat := range map[float64]bool{0.21: false, 0.84: false, 0.86: true, 1.14: true, 1.16: false} {
-		found := load.Metrics{"rss_mb_drift": drift, "disk_mb_drift": drift, "e2e_p99_us_drift": drift}
+	for drift, flat := range map[float64]bool{0.21: true, 1.14: true, 1.16: false} {
+		found := load.Metrics{"rss_mb_drift": drift, "disk_mb_drift": drift, "e2e_p99_against_young": drift}
 		l := report.RowLine{Results: []report.Result{{Rounds: []load.Metrics{found}, Median: found}}}
 		if l.Judge(rows[0].Targets); len(l.Checks) != len(found) {
 			t.Fatalf("%d targets", len(l.Checks))
 		}
 		for _, c := range l.Checks {
-			if c.Met != flat || c.Want != "0.85 to 1.15" {
+			if c.Met != flat || c.Want != "<= 1.15" {
 				t.Errorf("a drift of %g: %+v", drift, c)
 			}
 		}

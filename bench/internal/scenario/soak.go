@@ -70,12 +70,12 @@ func runSoak(ctx context.Context, r *runner, f *scenarioFile) ([]report.Result, 
 	})
 }
 
-// retainBriefly configures retention so that the queue reaches its steady size within two
-// minutes.
+// retainBriefly configures retention so that the stored messages reach their steady size within
+// two minutes. Their ids stay for the default deduplication window.
 func retainBriefly(ctx context.Context, b *load.Fixture) error {
 	c := client.Caller{Target: b.Server().Target}
 	defer c.Close()
-	return c.Configure(ctx, peers.Queue, `{"leaseTime":60,"dedupWindowSeconds":120,"retentionEnabled":true,"completedRetentionSeconds":60}`)
+	return c.Configure(ctx, peers.Queue, `{"leaseTime":60,"retentionEnabled":true,"completedRetentionSeconds":60}`)
 }
 
 // measureCeilings measures the maximum rate of simultaneous pushing and consuming several
