@@ -150,8 +150,8 @@ deps: ## install iso-codes (test records), jq, strace and promtool from Debian i
 	  dpkg-deb -x prometheus_*.deb . && install usr/bin/promtool /usr/local/bin/ && rm -rf "$$PWD"; } || \
 	  echo "promtool is missing: the test of the alert rules is skipped"
 
-deps-bench: ## install Redis and PostgreSQL, which bench compares queend with (needs root)
-	@command -v redis-server >/dev/null && ls /usr/lib/postgresql/*/bin/postgres >/dev/null 2>&1 || \
+deps-bench: ## install Redis and PostgreSQL, which bench compares queend with; it prefers Valkey if that is on PATH (needs root)
+	@{ command -v valkey-server || command -v redis-server; } >/dev/null && ls /usr/lib/postgresql/*/bin/postgres >/dev/null 2>&1 || \
 	  { apt-get update -qq && apt-get install -y -qq --no-install-recommends redis-server postgresql; } || \
 	  echo "redis-server or postgresql is missing: the report will list it as not measured"
 
