@@ -14,6 +14,9 @@ import (
 const (
 	// rawBelow is the size in bytes below which a block is not worth compressing.
 	rawBelow = 1 << 10
+	// temporaryRawBelow is rawBelow for a run that a merge will soon rewrite. Below this size, most
+	// of zstd's time goes into the tables of each block.
+	temporaryRawBelow = 8 << 10
 	// levelNone stores a block uncompressed.
 	levelNone = 0
 	// window must not exceed maxBlock, the decoder's bound. A small one keeps the

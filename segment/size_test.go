@@ -121,3 +121,31 @@ func TestOnlyTheFastestLevelLeavesUUIDsOfClientsUncompressed(t *testing.T) {
 		}
 	}
 }
+
+func TestAShortTemporaryRunIsLeftForItsMergeToCompress(t *testing.T) {
+	var file bytes.Buffer
+	w, messages := NewWriter(&file, 1, Config{}), orders(1, 0, 12)
+	for _, temporary := range []bool{true, false} {
+		if w.Begin(1, 2); temporary {
+			w.Temporary()
+		}
+		for i := range messages {
+			if err := w.Add(&messages[i]); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := w.End(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	entries, err := w.Finish()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if entries[0].Bytes <= entries[1].Bytes {
+		t.Errorf("the temporary run has %d bytes and the other %d", entries[0].Bytes, entries[1].Bytes)
+	}
+	if !bytes.Contains(file.Bytes(), messages[5].Payload) {
+		t.Error("a payload of the temporary run is compressed")
+	}
+}

@@ -13,6 +13,7 @@ type stripeBuilder struct {
 	first      queend.Offset
 	blockBytes int
 	level      int
+	temporary  bool // see Writer.Temporary
 
 	n                                 int
 	flags, times, ids, payloadLengths []byte
@@ -169,7 +170,7 @@ func (s *stripeBuilder) closePayload() {
 func (s *stripeBuilder) putPayload(raw []byte, count int) {
 	var x extent
 	s.blockCount++
-	s.stored, x = appendBlock(s.stored, s.partition, s.first, s.blockCount, raw, s.level)
+	s.stored, x = appendBlock(s.stored, s.partition, s.first, s.blockCount, raw, s.levelFor(raw))
 	s.blocks = binary.AppendUvarint(s.blocks, uint64(count))
 	s.blocks = binary.AppendUvarint(s.blocks, x.pack())
 }
@@ -197,11 +198,19 @@ func (s *stripeBuilder) finish() (ids []byte, x extent, payload []byte) {
 	return s.out, x, s.stored
 }
 
+// levelFor returns the compression level of a block.
+func (s *stripeBuilder) levelFor(raw []byte) int {
+	if s.temporary && len(raw) < temporaryRawBelow {
+		return levelNone
+	}
+	return s.level
+}
+
 // idLevel returns the compression level of the id block. The fastest level skips a block that is
 // mostly UUIDs: saving five bytes per id would take a third as long as compressing the payloads.
 func (s *stripeBuilder) idLevel() int {
 	if s.level == 1 && len(s.ids)+len(s.packed) > len(s.block)/4*3 {
 		return levelNone
 	}
-	return s.level
+	return s.levelFor(s.block)
 }

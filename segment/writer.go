@@ -73,13 +73,17 @@ func (w *Writer) Begin(queue queend.QueueID, partition queend.PartitionID) {
 		w.fail(errors.New("segment writer: Begin inside a run"))
 		return
 	}
-	w.open = true
+	w.open, w.builder.temporary = true, false
 	r := &w.run
 	r.head = head{start: w.pos, stripes: r.stripes[:0]}
 	r.entry.Queue, r.entry.Partition = queue, partition
 	r.hashes, r.kept = r.hashes[:0], false
 	r.bounds.reset()
 }
+
+// Temporary declares that a merge will soon join the current run to others. Its small blocks are
+// then stored uncompressed, because that merge would decompress and compress them again.
+func (w *Writer) Temporary() { w.builder.temporary = true }
 
 // Add appends a copy of m to the run. Offsets must be non-negative and consecutive, and messages
 // without a payload must come first. A message that breaks these rules or a size limit fails the

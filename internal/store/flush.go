@@ -26,6 +26,8 @@ const (
 	// snapshotStep is how many partitions a flush or merge examines in one hold of the lock.
 	snapshotStep = 1000
 	writeTries   = 3
+	// shortTail is the size below which a merge encodes a run again, where it would copy a longer one.
+	shortTail = 12 << 10
 )
 
 // tailSpan is the tail of a partition at one moment.
@@ -36,7 +38,9 @@ type tailSpan struct {
 	start queend.Offset // messages before it have expired, and only their ids are written
 	tail  state.Tail
 
-	indexed *indexedQueue // nil unless its ids go into the dedup index
+	// temporary means that the partition was in a recent flush too, so a merge will join their runs.
+	temporary bool
+	indexed   *indexedQueue // nil unless its ids go into the dedup index
 }
 
 // TailGrew lists a partition for the next flush, and triggers one if the tails are large. The
@@ -119,6 +123,7 @@ func (s *Store) takeTails() (spans []tailSpan, drop []uint64) {
 				if s.State.Partitions.Get(p.ID) == p && p.Tail != nil {
 					spans = append(spans, tailSpan{
 						p: p, queue: p.Queue.ID, id: p.ID, start: p.Start, tail: p.CurrentTail(), indexed: s.indexed(p.Queue),
+						temporary: p.Tail.Bytes < shortTail && s.flushedRecently(p),
 					})
 				}
 			}
@@ -126,6 +131,13 @@ func (s *Store) takeTails() (spans []tailSpan, drop []uint64) {
 	}
 	slices.SortFunc(spans, func(a, b tailSpan) int { return cmp.Compare(a.id, b.id) })
 	return spans, drop
+}
+
+// flushedRecently reports whether a partition has a run in one of the last files, which the next
+// merge will combine with the file of this flush.
+func (s *Store) flushedRecently(p *state.Partition) bool {
+	runs := p.Runs()
+	return len(runs) > 0 && runs[len(runs)-1].File+MergeFan/2 > s.nextFile
 }
 
 // restoreTails undoes takeTails.
@@ -185,7 +197,9 @@ func (s *Store) writeSpans(p *pacer, spans []tailSpan, ids *dedup.Batch) (_ []wr
 func addSpans(w *segment.Writer, p *pacer, spans []tailSpan, ids *dedup.Batch) error {
 	for i := range spans {
 		s := &spans[i]
-		w.Begin(s.queue, s.id)
+		if w.Begin(s.queue, s.id); s.temporary {
+			w.Temporary()
+		}
 		for m := range s.tail.Messages(s.tail.From) {
 			if m.Offset < s.start {
 				m.Gone, m.Payload = true, nil
