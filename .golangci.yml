@@ -36,6 +36,12 @@ linters:
           deny:
             - pkg: queend
               desc: these packages know the broker only as a program
+        system-calls-are-in-platform:
+          list-mode: lax
+          files: ["!$test", "!${base-path}/internal/platform/*.go", "!${base-path}/bench/**"]
+          deny:
+            - pkg: golang.org/x/sys
+              desc: calls that differ between operating systems belong in internal/platform
         # The import order. Each rule lists the packages of this module that one package may
         # import, and may name only packages whose rules come before it. A trailing $ matches
         # exactly one package.
@@ -87,7 +93,7 @@ linters:
         datadir:
           <<: *layer
           files: ["!$test", "${base-path}/internal/datadir/*.go"]
-          allow: [queend$]
+          allow: [queend$, queend/internal/platform]
         state:
           <<: *layer
           files: ["!$test", "${base-path}/internal/state/*.go"]
@@ -114,7 +120,7 @@ linters:
           files: ["!$test", "${base-path}/internal/store/*.go"]
           allow: [queend$, queend/log, queend/segment, queend/index, queend/dedup, queend/internal/codec,
             queend/internal/datadir, queend/internal/state, queend/internal/checkpoint, queend/internal/spool,
-            queend/internal/engine]
+            queend/internal/engine, queend/internal/platform]
         scan:
           <<: *layer
           files: ["!$test", "${base-path}/internal/scan/*.go"]
@@ -189,14 +195,15 @@ linters:
         api-eventloop:
           <<: *layer
           files: ["!$test", "${base-path}/api/eventloop/*.go"]
+          allow: [queend/internal/platform]
         api-transport:
           <<: *layer
           files: ["!$test", "${base-path}/api/internal/transport/*.go"]
-          allow: [queend/api/eventloop]
+          allow: [queend/api/eventloop, queend/internal/platform]
         api-metrics:
           <<: *layer
           files: ["!$test", "${base-path}/api/internal/metrics/*.go"]
-          allow: [queend/log, queend/broker]
+          allow: [queend/log, queend/broker, queend/internal/platform]
         api-httpx:
           <<: *layer
           files: ["!$test", "${base-path}/api/internal/httpx/*.go"]
@@ -222,7 +229,7 @@ linters:
           files: ["!$test", "${base-path}/api/*.go"]
           allow: [queend/auth, queend/broker, queend/api/eventloop, queend/api/internal/transport,
             queend/api/internal/httpx, queend/api/internal/data, queend/api/internal/admin,
-            queend/api/internal/reports]
+            queend/api/internal/reports, queend/internal/platform]
         build:
           <<: *layer
           files: ["!$test", "${base-path}/internal/build/*.go"]
@@ -240,12 +247,14 @@ linters:
         server:
           <<: *layer
           files: ["!$test", "${base-path}/internal/server/*.go"]
-          allow: [queend/broker, queend/api$, queend/internal/build, queend/internal/exit, queend/internal/config]
+          allow: [queend/broker, queend/api$, queend/internal/build, queend/internal/exit, queend/internal/config,
+            queend/internal/platform]
         cli:
           <<: *layer
           files: ["!$test", "${base-path}/internal/cli/*.go"]
           allow: [queend$, queend/backup, queend/client, queend/broker, queend/internal/build,
-            queend/internal/textfile, queend/internal/exit, queend/internal/config, queend/internal/server]
+            queend/internal/textfile, queend/internal/exit, queend/internal/config, queend/internal/server,
+            queend/internal/platform]
         cmd-queend:
           <<: *layer
           files: ["!$test", "${base-path}/cmd/queend/*.go"]

@@ -20,6 +20,7 @@ import (
 	"queend/api/internal/transport"
 	"queend/auth"
 	"queend/broker"
+	"queend/internal/platform"
 )
 
 // Config configures a Server. The zero value is usable.
@@ -63,7 +64,7 @@ func ParseOrigins(list string) (Origins, error) {
 }
 
 // Gone reports whether the peer of c has closed its connection. It consumes no input, so it
-// cannot detect a close that follows unread bytes.
+// may miss a close that follows unread bytes.
 func Gone(c net.Conn) bool { return transport.HungUp(c) }
 
 // Server serves the API over HTTP/1.1. Its life cycle is New, Serve, Attach (before or after
@@ -141,7 +142,11 @@ func (c *Config) loops() int {
 	return max(1, cmp.Or(c.Processors, runtime.NumCPU())/processorsPerLoop)
 }
 
+// startLoops starts the event loops. On a system without them, fasthttp serves every request.
 func (s *Server) startLoops(l *transport.Listener) error {
+	if !platform.HasPoller {
+		return nil
+	}
 	for range s.loops {
 		loop, err := eventloop.New(data.NewFastPath(s.core, l, &s.handed), s.core.HTTP.IdleTimeout)
 		if err != nil {

@@ -3,6 +3,8 @@ package eventloop
 import (
 	"syscall"
 	"time"
+
+	"queend/internal/platform"
 )
 
 // Conn is one connection of a loop. Except for Wake, its methods may be called only from the
@@ -28,8 +30,8 @@ type Conn struct {
 }
 
 const (
-	hungUp    = syscall.EPOLLRDHUP | syscall.EPOLLHUP | syscall.EPOLLERR
-	listening = syscall.EPOLLIN | syscall.EPOLLRDHUP
+	hungUp    = platform.PeerClosed | platform.Broken
+	listening = platform.Readable | platform.PeerClosed
 )
 
 // Append adds to the output that is sent at the end of the batch. write appends it to dst.
@@ -69,11 +71,7 @@ func (c *Conn) Wake() {
 }
 
 // HungUp reports whether the client has hung up. It cannot detect that after unread input.
-func (c *Conn) HungUp() bool {
-	var one [1]byte
-	n, _, err := syscall.Recvfrom(c.fd, one[:], syscall.MSG_PEEK|syscall.MSG_DONTWAIT)
-	return err == nil && n == 0 || err != nil && err != syscall.EAGAIN && err != syscall.EINTR
-}
+func (c *Conn) HungUp() bool { return platform.HungUp(c.fd) }
 
 // list schedules finish for c at the end of the batch.
 func (l *Loop) list(c *Conn) {
@@ -96,7 +94,7 @@ func (l *Loop) handleEvent(c *Conn, events uint32) {
 		}
 	case c.waiting:
 		c.muted = true
-		_ = l.control(syscall.EPOLL_CTL_MOD, c.fd, syscall.EPOLLRDHUP) //nolint:errcheck // at worst the event repeats
+		_ = l.poller.Modify(c.fd, platform.PeerClosed) //nolint:errcheck // at worst the event repeats
 	default:
 		l.read(c)
 	}
@@ -115,7 +113,7 @@ func (l *Loop) closeAfterBatch(c *Conn) {
 // read reads the available input and serves it.
 func (l *Loop) read(c *Conn) {
 	at := copy(l.buffer, c.in)
-	n, err := syscall.Read(c.fd, l.buffer[at:])
+	n, err := platform.ReadSocket(c.fd, l.buffer[at:])
 	switch {
 	case err == syscall.EAGAIN || err == syscall.EINTR:
 		return
@@ -176,7 +174,7 @@ func (l *Loop) proceed(c *Conn, next Next) {
 	c.waiting, c.lastActive = false, time.Now()
 	if c.muted {
 		c.muted = false
-		if l.control(syscall.EPOLL_CTL_MOD, c.fd, listening) != nil && next == More {
+		if l.poller.Modify(c.fd, listening) != nil && next == More {
 			next = Hand // the loop would get no more read events
 		}
 	}
@@ -198,7 +196,7 @@ func (l *Loop) finish(c *Conn) {
 		return
 	}
 	if len(c.out) > 0 {
-		n, err := syscall.Write(c.fd, c.out)
+		n, err := platform.WriteSocket(c.fd, c.out)
 		if err != nil && err != syscall.EAGAIN && err != syscall.EINTR {
 			l.handler.Answered(c, false)
 			l.drop(c)
@@ -249,7 +247,7 @@ func (l *Loop) putBuffer(buffer []byte) {
 func (l *Loop) handOff(c *Conn, in, out []byte) {
 	c.closed = true
 	delete(l.conns, int32(c.fd))
-	_ = l.control(syscall.EPOLL_CTL_DEL, c.fd, 0) //nolint:errcheck // it is registered, so this cannot fail
+	_ = l.poller.Remove(c.fd) //nolint:errcheck // it is registered, so this cannot fail
 	l.handler.Leave(c, c.fd, in, out)
 }
 
@@ -260,6 +258,6 @@ func (l *Loop) drop(c *Conn) {
 	}
 	c.closed = true
 	delete(l.conns, int32(c.fd))
-	_ = syscall.Close(c.fd)
+	platform.CloseSocket(c.fd)
 	l.handler.Closed()
 }

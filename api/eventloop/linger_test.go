@@ -1,11 +1,14 @@
+//go:build linux && !portable
+
 package eventloop
 
 import (
 	"io"
 	"net"
-	"syscall"
 	"testing"
 	"time"
+
+	"queend/internal/platform"
 )
 
 // whenItWaits sends "later" until the loop is about to linger, and then calls f. It retries because
@@ -27,8 +30,8 @@ func (h *lines) whenItWaits(t *testing.T, c net.Conn, f func()) {
 
 // untilReady returns when a connection has input, without consuming it.
 func (l *Loop) untilReady() {
-	for {
-		if _, err := syscall.EpollWait(l.epoll, make([]syscall.EpollEvent, 1), 10_000); err != syscall.EINTR {
+	for end := time.Now().Add(10 * time.Second); time.Now().Before(end); {
+		if l.poller.Wait(make([]platform.Event, 1), 10_000) > 0 {
 			return
 		}
 	}

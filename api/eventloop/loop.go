@@ -5,15 +5,17 @@
 // A goroutine per connection costs two context switches and twice the system calls per request, and
 // a commit on another goroutine two more switches. For small requests that is most of the CPU time.
 // Large requests are better left to goroutines, which decode them in parallel.
+//
+// The loop is built on epoll, so it works only on Linux. The package compiles on every system.
 package eventloop
 
 import (
 	"context"
-	"fmt"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
+
+	"queend/internal/platform"
 )
 
 // Handler implements the protocol. Its methods are called one at a time, on the goroutine that runs
@@ -74,8 +76,7 @@ const (
 // when a commit is slow (see Committer).
 type Loop struct {
 	handler        Handler
-	epoll          int
-	event          int           // eventfd that wakes the loop
+	poller         *platform.Poller
 	idle           time.Duration // an idle connection is closed after this time
 	partialTimeout time.Duration // an incomplete request is handed off after this time
 	done           chan struct{} // closed when the loop has ended
@@ -99,40 +100,18 @@ type Loop struct {
 	commits  uint64 // number of the last commit
 }
 
-// New starts a loop. Connections without a request are closed after idle.
+// New starts a loop. Connections without a request are closed after idle. On a system without
+// epoll, the error wraps [errors.ErrUnsupported].
 func New(h Handler, idle time.Duration) (*Loop, error) {
 	l := &Loop{handler: h, idle: idle, partialTimeout: max(idle/sweeps, time.Millisecond), done: make(chan struct{}), conns: map[int32]*Conn{}, buffer: make([]byte, readBytes)}
 	var err error
-	if l.epoll, err = syscall.EpollCreate1(syscall.EPOLL_CLOEXEC); err != nil {
-		return nil, fmt.Errorf("epoll_create: %w", err)
-	}
-	event, _, errno := syscall.Syscall(syscall.SYS_EVENTFD2, 0, syscall.O_CLOEXEC|syscall.O_NONBLOCK, 0)
-	if errno != 0 {
-		_ = syscall.Close(l.epoll)
-		return nil, fmt.Errorf("eventfd: %w", errno)
-	}
-	l.event = int(event)
-	// The counter is never read: with edge triggering, each increment is an event.
-	if err := l.control(syscall.EPOLL_CTL_ADD, l.event, syscall.EPOLLIN|edge); err != nil {
-		l.free()
-		return nil, fmt.Errorf("eventfd: %w", err)
+	if l.poller, err = platform.NewPoller(); err != nil {
+		return nil, err
 	}
 	l.watchdog = time.AfterFunc(idle, l.takeOver)
 	l.swept = time.Now()
 	go l.run(nil)
 	return l, nil
-}
-
-// edge is EPOLLET, which package syscall has as a negative number.
-const edge = 1 << 31
-
-func (l *Loop) free() {
-	_ = syscall.Close(l.epoll)
-	_ = syscall.Close(l.event)
-}
-
-func (l *Loop) control(op, fd int, events uint32) error {
-	return syscall.EpollCtl(l.epoll, op, fd, &syscall.EpollEvent{Events: events, Fd: int32(fd)})
 }
 
 // Add gives the loop sole ownership of a non-blocking socket. If the loop is closed, it returns
@@ -166,14 +145,13 @@ func (l *Loop) Close(ctx context.Context) error {
 // notify wakes the loop if it is asleep. The caller holds mu.
 func (l *Loop) notify() {
 	if l.asleep.CompareAndSwap(true, false) {
-		one := [8]byte{1}
-		_, _ = syscall.Write(l.event, one[:]) //nolint:errcheck // it fails only if the counter is full, which also wakes the loop
+		l.poller.Wake()
 	}
 }
 
 // run runs the loop. err is the result of the previous batch, for takeOver.
 func (l *Loop) run(err error) {
-	var ready [maxEvents]syscall.EpollEvent
+	var ready [maxEvents]platform.Event
 	for err == nil && !l.drained() {
 		n := l.wait(ready[:], l.untilSweep())
 		l.handler.Begin()
@@ -189,7 +167,7 @@ func (l *Loop) run(err error) {
 		l.drop(c)
 	}
 	l.watchdog.Stop()
-	l.free()
+	l.poller.Close()
 	close(l.done)
 }
 
@@ -223,7 +201,7 @@ func (l *Loop) untilSweep() int {
 
 // wait sleeps until there is work or timeout milliseconds have passed. It returns the number of
 // events.
-func (l *Loop) wait(ready []syscall.EpollEvent, timeout int) int {
+func (l *Loop) wait(ready []platform.Event, timeout int) int {
 	l.asleep.Store(true)
 	defer l.asleep.Store(false)
 	l.mu.Lock()
@@ -232,8 +210,7 @@ func (l *Loop) wait(ready []syscall.EpollEvent, timeout int) int {
 	if fresh {
 		return 0
 	}
-	n, _ := syscall.EpollWait(l.epoll, ready, timeout)
-	return max(n, 0) // -1 if a signal interrupted the call
+	return l.poller.Wait(ready, timeout)
 }
 
 // endBatch ends the batch and sends all its responses.
@@ -252,7 +229,7 @@ func (l *Loop) endBatch() error {
 
 // gather serves the ready connections, and those that become ready within batchTime, as one batch.
 // It reports whether it lingered for more.
-func (l *Loop) gather(ready []syscall.EpollEvent) (waited bool) {
+func (l *Loop) gather(ready []platform.Event) (waited bool) {
 	for began := time.Now(); ; {
 		for i := range ready {
 			if c := l.conns[ready[i].Fd]; c != nil {
@@ -263,14 +240,14 @@ func (l *Loop) gather(ready []syscall.EpollEvent) (waited bool) {
 		if time.Since(began) >= batchTime {
 			return waited
 		}
-		n, _ := syscall.EpollWait(l.epoll, ready[:cap(ready)], 0)
-		if n <= 0 && !again {
+		n := l.poller.Wait(ready[:cap(ready)], 0)
+		if n == 0 && !again {
 			if !l.handler.CanWait() || !waited && !l.linger.shouldWait() {
 				return waited
 			}
 			n, waited = l.wait(ready[:cap(ready)], int(batchTime.Milliseconds())), true
 		}
-		ready = ready[:max(n, 0)]
+		ready = ready[:n]
 	}
 }
 
@@ -286,7 +263,7 @@ func (l *Loop) admit() bool {
 	for _, fd := range arrived {
 		c := &Conn{loop: l, fd: fd, lastActive: time.Now()}
 		l.conns[int32(fd)] = c
-		if err := l.control(syscall.EPOLL_CTL_ADD, fd, listening); err != nil {
+		if err := l.poller.Add(fd, listening); err != nil {
 			l.drop(c)
 		}
 	}

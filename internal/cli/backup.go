@@ -17,6 +17,7 @@ import (
 	"queend/broker"
 	"queend/internal/config"
 	"queend/internal/exit"
+	"queend/internal/platform"
 )
 
 // backupSink writes the files that it receives into a backup and shows the progress.
@@ -107,7 +108,7 @@ func (s *backupSink) fromBroker(c *console, url, path, token string) error {
 		}
 	})
 	if err == nil && have.file != nil {
-		err = os.Remove(have.file.Name())
+		return errors.Join(have.close(), os.Remove(path+partSuffix))
 	}
 	return errors.Join(err, have.close())
 }
@@ -151,13 +152,5 @@ func writeNew(path string, write func(io.Writer) error, broken func(temp string)
 	if err := os.Rename(temp, path); err != nil {
 		return err
 	}
-	return syncDir(filepath.Dir(path))
-}
-
-func syncDir(path string) error {
-	d, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
+	return platform.SyncDir(filepath.Dir(path))
 }

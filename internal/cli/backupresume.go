@@ -21,7 +21,7 @@ const partSuffix = ".part"
 
 // parts are the segment files that interrupted attempts have downloaded.
 type parts struct {
-	file   *os.File // nil if there are none
+	file   *os.File // nil if there are none, and after close
 	byName map[string]backup.Part
 }
 
@@ -45,15 +45,19 @@ func openParts(path string) (*parts, error) {
 	return p, nil
 }
 
+// close closes the file, which Windows requires before it is replaced or removed. A second call
+// does nothing.
 func (p *parts) close() error {
-	if p.file == nil {
+	file := p.file
+	if file == nil {
 		return nil
 	}
-	return p.file.Close()
+	p.file = nil
+	return file.Close()
 }
 
 // saveParts writes the complete segment files of the failed attempt in temp, and those
-// kept before, to path. It returns their number.
+// kept before, to path. It returns their number, and closes before if it replaces its file.
 func saveParts(temp, path string, before *parts) (kept int, err error) {
 	f, err := os.Open(temp)
 	if err != nil {
@@ -81,7 +85,7 @@ func saveParts(temp, path string, before *parts) (kept int, err error) {
 		return 0, err
 	}
 	defer os.Remove(out.Name()) //nolint:errcheck // already renamed after a success
-	if err := errors.Join(backup.WriteParts(out, all), out.Sync(), out.Close()); err != nil {
+	if err := errors.Join(backup.WriteParts(out, all), out.Sync(), out.Close(), before.close()); err != nil {
 		return 0, err
 	}
 	return len(all), os.Rename(out.Name(), path)

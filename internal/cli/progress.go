@@ -5,19 +5,17 @@ import (
 	"io"
 	"os"
 	"time"
+
+	"queend/internal/platform"
 )
 
-// isTerminal reports whether w writes to a character device.
+// isTerminal reports whether w writes to a terminal.
 func isTerminal(w io.Writer) bool {
 	if checked, ok := w.(*checkedWriter); ok {
 		w = checked.w
 	}
 	f, ok := w.(*os.File)
-	if !ok {
-		return false
-	}
-	st, err := f.Stat()
-	return err == nil && st.Mode()&os.ModeCharDevice != 0
+	return ok && platform.UseTerminal(f)
 }
 
 // progress is a status line for long operations. It prints only to a terminal.

@@ -14,6 +14,7 @@ import (
 	"queend/backup"
 	"queend/broker"
 	"queend/internal/exit"
+	"queend/internal/platform"
 )
 
 func restoreCommand(c *console) *cli.Command {
@@ -109,7 +110,7 @@ func verifyAndPublish(target *restoreTarget, c *console) error {
 		if err != nil || !e.IsDir() {
 			return err
 		}
-		return syncDir(path)
+		return platform.SyncDir(path)
 	})
 	if err != nil {
 		return err

@@ -6,10 +6,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"syscall"
 
 	"queend/broker"
 	"queend/internal/config"
+	"queend/internal/platform"
 )
 
 // stagingName marks the directory in which a backup is unpacked and verified.
@@ -26,6 +26,9 @@ type restoreTarget struct {
 }
 
 func newRestoreTarget(dir string) (*restoreTarget, error) {
+	if err := platform.CheckBroker(); err != nil {
+		return nil, err
+	}
 	dir = filepath.Clean(dir)
 	t := &restoreTarget{dir: dir, staging: dir + stagingName}
 	if _, err := os.Lstat(dir); !errors.Is(err, fs.ErrNotExist) {
@@ -53,7 +56,7 @@ func (t *restoreTarget) claim() error {
 	if err != nil {
 		return err
 	}
-	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
+	if err := platform.Lock(lock); err != nil {
 		return errors.Join(fmt.Errorf("%w: %s: %w", broker.ErrLocked, t.dir, err), lock.Close())
 	}
 	t.lock, t.staging = lock, filepath.Join(t.dir, stagingName)
@@ -67,7 +70,7 @@ func (t *restoreTarget) publish() error {
 		if err := os.Rename(t.staging, t.dir); err != nil {
 			return err
 		}
-		return syncDir(filepath.Dir(t.dir))
+		return platform.SyncDir(filepath.Dir(t.dir))
 	}
 	entries, err := os.ReadDir(t.staging)
 	if err != nil {
@@ -77,7 +80,7 @@ func (t *restoreTarget) publish() error {
 		if err := os.Rename(filepath.Join(t.staging, name), filepath.Join(t.dir, name)); err != nil {
 			return err
 		}
-		return syncDir(t.dir)
+		return platform.SyncDir(t.dir)
 	}
 	for _, e := range entries {
 		if name := e.Name(); name != "FORMAT" && name != "LOCK" {

@@ -7,6 +7,7 @@ import (
 
 	"queend/internal/config"
 	"queend/internal/exit"
+	"queend/internal/platform"
 	"queend/internal/server"
 )
 
@@ -24,6 +25,10 @@ func serveFlags(cmd *command) (serve func() int) {
 	cmd.stringFlag(&data, "data", "keep the data in `DIR`; overrides QUEEN_DATA_DIR")
 	cmd.stringFlag(&profile, "profile", "write a profile of this run; `MODE` is cpu, mem, mutex, block or trace")
 	return func() int {
+		if err := platform.CheckBroker(); err != nil {
+			fmt.Fprintf(cmd.c.stderr, "queend: %v\n", err)
+			return exit.Failure
+		}
 		cfg, err := config.Load(cmd.c.environ, data)
 		if err != nil {
 			fmt.Fprintf(cmd.c.stderr, "queend: %v\n", err)

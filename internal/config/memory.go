@@ -20,7 +20,8 @@ var memoryShares = map[string]int64{"QUEEN_DEDUP_CACHE_MB": 8, "QUEEN_TAIL_MB": 
 // 0 when there is none.
 func memoryLimit() (int64, error) {
 	limit, err := memlimit.FromCgroup()
-	if errors.Is(err, memlimit.ErrNoLimit) || errors.Is(err, memlimit.ErrNoCgroup) || errors.Is(err, os.ErrNotExist) {
+	if errors.Is(err, memlimit.ErrNoLimit) || errors.Is(err, memlimit.ErrNoCgroup) || errors.Is(err, os.ErrNotExist) ||
+		errors.Is(err, memlimit.ErrCgroupsNotSupported) {
 		return 0, nil
 	}
 	return int64(min(limit, math.MaxInt64)), err

@@ -3,6 +3,8 @@ package datadir
 import (
 	"os"
 	"syscall"
+
+	"queend/internal/platform"
 )
 
 const writeBackChunk = 256 << 10
@@ -15,19 +17,13 @@ type BackWriter struct {
 	At        int64 // bytes written
 	started   int64 // bytes whose write-back has started
 	pace      func(n int)
-	syncRange func(fd int, off, n int64, flags int) error // sync_file_range(2)
+	syncRange func(f *os.File, from, length int64) error // platform.WriteBack, except in tests
 }
 
 // NewBackWriter calls pace with the size of every write, so that the caller can limit the rate.
 func NewBackWriter(f *os.File, pace func(n int)) *BackWriter {
-	return &BackWriter{file: f, pace: pace, syncRange: syscall.SyncFileRange}
+	return &BackWriter{file: f, pace: pace, syncRange: platform.WriteBack}
 }
-
-// Flags of sync_file_range.
-const (
-	rangeWaitBefore = 1
-	rangeWrite      = 2
-)
 
 // Write appends to the file.
 func (w *BackWriter) Write(b []byte) (int, error) {
@@ -47,7 +43,7 @@ func (w *BackWriter) Write(b []byte) (int, error) {
 // although the data is gone, so the error must not be dropped.
 func (w *BackWriter) writeBack() error {
 	from := max(w.started-writeBackChunk, 0)
-	switch err := w.syncRange(int(w.file.Fd()), from, w.started+writeBackChunk-from, rangeWaitBefore|rangeWrite); err {
+	switch err := w.syncRange(w.file, from, w.started+writeBackChunk-from); err {
 	case syscall.EINTR:
 		return nil // the caller repeats the chunk
 	case nil, syscall.ENOSYS, syscall.EOPNOTSUPP, syscall.EPERM:

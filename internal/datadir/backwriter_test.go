@@ -17,7 +17,7 @@ func TestWriteBackErrorFailsTheWrite(t *testing.T) {
 		}
 		w := NewBackWriter(file, func(int) {})
 		calls := 0
-		w.syncRange = func(int, int64, int64, int) error {
+		w.syncRange = func(*os.File, int64, int64) error {
 			if calls++; calls == 2 {
 				return once
 			}

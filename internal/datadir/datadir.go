@@ -17,6 +17,7 @@ import (
 	"syscall"
 
 	"queend"
+	"queend/internal/platform"
 )
 
 // The contents of the FORMAT file.
@@ -49,6 +50,9 @@ func (d *Dir) Segment(id queend.FileID) string {
 
 // Open creates the directory if needed, locks it and checks its format.
 func Open(path string) (*Dir, error) {
+	if err := platform.CheckBroker(); err != nil {
+		return nil, err
+	}
 	d := &Dir{Path: path}
 	if err := MakeDir(path); err != nil {
 		return nil, fmt.Errorf("data directory: %w", err)
@@ -57,7 +61,7 @@ func Open(path string) (*Dir, error) {
 	if err != nil {
 		return nil, fmt.Errorf("data directory: %w", err)
 	}
-	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
+	if err := platform.Lock(lock); err != nil {
 		return nil, errors.Join(lockError(path, err), lock.Close())
 	}
 	d.lock = lock
@@ -144,10 +148,9 @@ var ErrLocked = errors.New("data directory is in use by another process")
 // ErrNoData means that a directory has no broker files.
 var ErrNoData = errors.New("this is no data directory")
 
-// lockError explains a failed flock. Only EWOULDBLOCK means that another
-// process holds the lock.
+// lockError explains why a directory could not be locked.
 func lockError(dir string, err error) error {
-	if errors.Is(err, syscall.EWOULDBLOCK) {
+	if errors.Is(err, platform.ErrLocked) {
 		return fmt.Errorf("%w: %s", ErrLocked, dir)
 	}
 	return fmt.Errorf("data directory %s: lock: %w", dir, err)
@@ -167,6 +170,9 @@ func checkIsDataDir(dir string) error {
 
 // LockForReading keeps brokers out of an existing data directory until unlock is called.
 func LockForReading(dir string) (unlock func(), err error) {
+	if err := platform.CheckBroker(); err != nil {
+		return nil, err
+	}
 	if err := checkIsDataDir(dir); err != nil {
 		return nil, err
 	}
@@ -177,7 +183,7 @@ func LockForReading(dir string) (unlock func(), err error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
+	if err := platform.Lock(f); err != nil {
 		return nil, errors.Join(lockError(dir, err), f.Close())
 	}
 	return (&Dir{lock: f}).Close, nil

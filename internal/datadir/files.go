@@ -1,14 +1,13 @@
 package datadir
 
 import (
-	"cmp"
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
-	"syscall"
+
+	"queend/internal/platform"
 )
 
 // MakeDir durably creates a directory and its missing parents. It syncs the parent even if the
@@ -70,13 +69,7 @@ func RemoveIfThere(path string) error {
 }
 
 // SyncDir makes the names in a directory durable.
-func SyncDir(path string) error {
-	f, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(f.Sync(), f.Close())
-}
+func SyncDir(path string) error { return platform.SyncDir(path) }
 
 // WriteFile writes a small file atomically and durably.
 func WriteFile(path string, data []byte) error {
@@ -137,7 +130,7 @@ func DeleteFile(path string, pace func(int)) error {
 		return err
 	}
 	info, err := f.Stat()
-	if err != nil || info.Sys().(*syscall.Stat_t).Nlink > 0 {
+	if err != nil || !platform.Unlinked(info) {
 		return nil // it is deleted
 	}
 	for size := info.Size() - deleteStep; size > 0; size -= deleteStep {
@@ -159,13 +152,4 @@ func (e *OffsetError) Error() string { return e.Err.Error() }
 func (e *OffsetError) Unwrap() error { return e.Err }
 
 // StatDisk returns the usage of a directory's file system, in bytes.
-func StatDisk(path string) (used, total uint64, err error) {
-	var st syscall.Statfs_t
-	if err := syscall.Statfs(path, &st); err != nil {
-		return 0, 0, fmt.Errorf("statfs %s: %w", path, err)
-	}
-	size := uint64(cmp.Or(st.Frsize, st.Bsize)) // blocks are counted in fragments
-	// Like df, count only the free space that unprivileged users may use.
-	usedBlocks := st.Blocks - st.Bfree
-	return usedBlocks * size, (usedBlocks + st.Bavail) * size, nil
-}
+func StatDisk(path string) (used, total uint64, err error) { return platform.DiskUsage(path) }

@@ -6,10 +6,11 @@ import (
 	"os"
 	"runtime/debug"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/coreos/go-systemd/v22/daemon"
+
+	"queend/internal/platform"
 )
 
 // abortOnCrash makes a panic or a fatal error of the runtime end the process
@@ -20,7 +21,7 @@ func abortOnCrash(logger *slog.Logger) {
 	if os.Getenv("GOTRACEBACK") != "" {
 		return
 	}
-	if err := syscall.Setrlimit(syscall.RLIMIT_CORE, &syscall.Rlimit{}); err != nil {
+	if err := platform.DisableCoreDumps(); err != nil {
 		logger.Warn("core dumps cannot be switched off", "error", err)
 	}
 	debug.SetTraceback("crash")

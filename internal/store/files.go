@@ -7,11 +7,11 @@ import (
 	"os"
 	"slices"
 	"sync"
-	"syscall"
 
 	"queend"
 	"queend/index"
 	"queend/internal/datadir"
+	"queend/internal/platform"
 	"queend/segment"
 )
 
@@ -45,9 +45,8 @@ const maxOpenSegments = 512
 
 func newSegmentFiles(dir *datadir.Dir) *segmentFiles {
 	limit := uint64(maxOpenSegments)
-	var r syscall.Rlimit
-	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &r); err == nil {
-		limit = min(limit, r.Cur/8)
+	if files, err := platform.OpenFileLimit(); err == nil {
+		limit = min(limit, files/8)
 	}
 	return &segmentFiles{
 		dir: dir, limit: int(max(limit, 4)), open: map[queend.FileID]*openFile{},

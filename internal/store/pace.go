@@ -2,7 +2,6 @@ package store
 
 import (
 	"slices"
-	"syscall"
 
 	"queend/internal/state"
 )
@@ -73,11 +72,6 @@ func (p *pacer) yield(n int) {
 	if p.store.headroom() > 0 && !p.store.DiskIsFull() {
 		p.store.yield()
 	}
-}
-
-// yieldThread lets other runnable threads use this CPU.
-func yieldThread() {
-	_, _, _ = syscall.RawSyscall(syscall.SYS_SCHED_YIELD, 0, 0, 0) //nolint:errcheck // it cannot fail
 }
 
 // flushRate tracks how often flushes have been needed recently.

@@ -16,6 +16,7 @@ import (
 	"queend"
 	"queend/internal/datadir"
 	"queend/internal/engine"
+	"queend/internal/platform"
 	"queend/internal/spool"
 	"queend/internal/state"
 )
@@ -61,7 +62,7 @@ type Store struct {
 func New(e *engine.Engine, dir *datadir.Dir, spool *spool.Spool) *Store {
 	s := &Store{
 		Engine: e, spool: spool, dir: dir, Files: newSegmentFiles(dir), ids: newIDCache(e.Config.DedupCacheBytes),
-		wake: make(chan struct{}, 1), rest: e.Sleep, yield: yieldThread, WalkStep: state.WalkStep, InstallStep: installStep,
+		wake: make(chan struct{}, 1), rest: e.Sleep, yield: platform.Yield, WalkStep: state.WalkStep, InstallStep: installStep,
 		IndexAfter: indexAfter,
 	}
 	s.indexFiles.store = s

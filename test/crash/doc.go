@@ -1,5 +1,5 @@
 // Package crash checks that a power cut at any moment loses no acknowledged data. It contains
-// only tests.
+// only tests, which need Linux.
 //
 // A broker in a child process works on a FUSE file system that the test serves. The file system
 // records every change and every sync, in order; each of them is a step. For a cut after any

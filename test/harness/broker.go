@@ -199,7 +199,11 @@ func (b *Broker) Signal(sig syscall.Signal) error {
 	if err != nil {
 		return err
 	}
-	return syscall.Kill(pid, sig)
+	process, err := os.FindProcess(pid)
+	if err != nil {
+		return err
+	}
+	return errors.Join(process.Signal(sig), process.Release())
 }
 
 // End sends sig and waits for the process to exit. It kills a process that takes too long,

@@ -2,15 +2,12 @@ package metrics
 
 import (
 	"context"
-	"os"
 	"slices"
-	"strconv"
-	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"queend/broker"
+	"queend/internal/platform"
 )
 
 const (
@@ -120,23 +117,9 @@ func (h *ProcessHistory) Between(now, from, to, step int64) (points []ProcessPoi
 
 // CPUTime returns the CPU time that the process has used, in microseconds.
 func CPUTime() (user, system int64) {
-	var usage syscall.Rusage
-	if syscall.Getrusage(syscall.RUSAGE_SELF, &usage) != nil {
-		return 0, 0
-	}
-	return usage.Utime.Sec*broker.Second + usage.Utime.Usec, usage.Stime.Sec*broker.Second + usage.Stime.Usec
+	u, s := platform.CPUTime()
+	return u.Microseconds(), s.Microseconds()
 }
 
 // ResidentMemory returns the resident set size in bytes, or 0 if it cannot be read.
-func ResidentMemory() int64 {
-	text, err := os.ReadFile("/proc/self/statm")
-	if err != nil {
-		return 0
-	}
-	fields := strings.Fields(string(text))
-	if len(fields) < 2 {
-		return 0
-	}
-	pages, _ := strconv.ParseInt(fields[1], 10, 64) //nolint:errcheck // 0 stands for unknown
-	return pages * int64(os.Getpagesize())
-}
+func ResidentMemory() int64 { return platform.ResidentMemory() }

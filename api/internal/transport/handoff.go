@@ -3,8 +3,9 @@ package transport
 import (
 	"net"
 	"os"
-	"syscall"
 	"time"
+
+	"queend/internal/platform"
 )
 
 const (
@@ -39,14 +40,14 @@ func (l *Listener) moveToLoop(c *Conn) bool {
 	}
 	taken := false
 	_ = raw.Control(func(fd uintptr) { //nolint:errcheck // for a closed connection, taken stays false
-		own, _, errno := syscall.Syscall(syscall.SYS_FCNTL, fd, syscall.F_DUPFD_CLOEXEC, 0)
-		if errno != 0 {
+		own, err := platform.DupSocket(int(fd))
+		if err != nil {
 			return
 		}
 		l.open.Add(1)
-		if taken = loop.Add(int(own)); !taken {
+		if taken = loop.Add(own); !taken {
 			l.open.Add(-1)
-			_ = syscall.Close(int(own)) //nolint:errcheck // an unused duplicate
+			platform.CloseSocket(own)
 		}
 	})
 	return taken

@@ -78,6 +78,31 @@ func TestEveryWayOfHangingUpIsNoticed(t *testing.T) {
 	}
 }
 
+func TestAHangupLongAfterUnreadBytesIsNoticed(t *testing.T) {
+	h := watcher(t)
+	server, client := pair(t)
+	gone, stop := h.Watch(server)
+	defer stop()
+	if _, err := io.WriteString(client, "GET /"); err != nil {
+		t.Fatal(err)
+	}
+	// Each of these hang-ups proves that the watcher has looked again.
+	for range 2 {
+		other, otherClient := pair(t)
+		otherGone, otherStop := h.Watch(other)
+		defer otherStop()
+		if err := otherClient.Close(); err != nil {
+			t.Fatal(err)
+		}
+		expectGone(t, otherGone)
+	}
+	expectThere(t, gone)
+	if err := client.Close(); err != nil {
+		t.Fatal(err)
+	}
+	expectGone(t, gone)
+}
+
 func TestAClientThatWasGoneBeforeTheWatchIsNoticed(t *testing.T) {
 	h := watcher(t)
 	server, client := pair(t)

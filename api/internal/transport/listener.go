@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"queend/api/eventloop"
+	"queend/internal/platform"
 )
 
 const (
@@ -31,11 +32,11 @@ const maxReserved = 1000
 // ConnectionLimit returns how many connections the process may have open: its limit of file
 // descriptors, less those reserved for files.
 func ConnectionLimit() (int, error) {
-	var files syscall.Rlimit
-	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files); err != nil {
+	files, err := platform.OpenFileLimit()
+	if err != nil {
 		return 0, fmt.Errorf("reading the limit of open files: %w", err)
 	}
-	allowed := int(min(files.Cur, 1<<20))
+	allowed := int(min(files, 1<<20))
 	return allowed - min(maxReserved, allowed/2), nil
 }
 

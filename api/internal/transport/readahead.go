@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"syscall"
+
+	"queend/internal/platform"
 )
 
 // readAhead reads the start of a request with one system call. fasthttp first reads a single byte,
@@ -76,9 +78,9 @@ func (a *readAhead) fillFrom(c net.Conn, idle bool) error {
 // buffer.
 func (a *readAhead) read(fd uintptr) bool {
 	buffer := readBuffers.Get().(*[ReadBufferBytes]byte)
-	n, err := syscall.Read(int(fd), buffer[:])
+	n, err := platform.ReadSocket(int(fd), buffer[:])
 	for err == syscall.EINTR {
-		n, err = syscall.Read(int(fd), buffer[:])
+		n, err = platform.ReadSocket(int(fd), buffer[:])
 	}
 	if a.err = err; n > 0 {
 		a.buffer, a.have = buffer, buffer[:n]

@@ -1,0 +1,20 @@
+//go:build !linux && !darwin && !freebsd
+
+package platform
+
+import "os"
+
+const runsBroker = false
+
+// Lock returns the error of [CheckBroker].
+func Lock(*os.File) error { return CheckBroker() }
+
+// SyncDir does nothing, because Windows cannot sync a directory that [os.Open] has opened. Only
+// backup archives are written on these systems.
+func SyncDir(string) error { return nil }
+
+// Unlinked returns false.
+func Unlinked(os.FileInfo) bool { return false }
+
+// DiskUsage returns the error of [CheckBroker].
+func DiskUsage(string) (used, total uint64, err error) { return 0, 0, CheckBroker() }

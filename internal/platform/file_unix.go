@@ -1,0 +1,51 @@
+//go:build linux || darwin || freebsd
+
+package platform
+
+import (
+	"errors"
+	"os"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+const runsBroker = true
+
+// Lock takes an exclusive lock on f without waiting, or returns [ErrLocked]. Closing f releases the
+// lock, and so does the end of the process.
+func Lock(f *os.File) error {
+	err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
+	if err == unix.EWOULDBLOCK {
+		return ErrLocked
+	}
+	return err
+}
+
+// SyncDir makes the names in a directory durable. On macOS, [os.File.Sync] uses F_FULLFSYNC for a
+// directory as it does for a file.
+func SyncDir(path string) error {
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Sync(), f.Close())
+}
+
+// Unlinked reports whether a file is known to have no name left.
+func Unlinked(info os.FileInfo) bool {
+	stat, ok := info.Sys().(*syscall.Stat_t)
+	return ok && stat.Nlink == 0
+}
+
+// DiskUsage returns the usage of the file system that contains path, in bytes. Like df, it counts
+// only the free space that unprivileged users may use.
+func DiskUsage(path string) (used, total uint64, err error) {
+	var st unix.Statfs_t
+	if err := unix.Statfs(path, &st); err != nil {
+		return 0, 0, &os.PathError{Op: "statfs", Path: path, Err: err}
+	}
+	size, usedBlocks := blockSize(&st), st.Blocks-st.Bfree
+	available := uint64(max(st.Bavail, 0)) // negative on FreeBSD once the reserved space is in use
+	return usedBlocks * size, (usedBlocks + available) * size, nil
+}

@@ -1,0 +1,18 @@
+//go:build !linux && !darwin && !freebsd
+
+package platform
+
+// ReadSocket returns the error of [CheckBroker].
+func ReadSocket(int, []byte) (int, error) { return 0, CheckBroker() }
+
+// WriteSocket returns the error of [CheckBroker].
+func WriteSocket(int, []byte) (int, error) { return 0, CheckBroker() }
+
+// DupSocket returns the error of [CheckBroker].
+func DupSocket(int) (int, error) { return 0, CheckBroker() }
+
+// CloseSocket does nothing.
+func CloseSocket(int) {}
+
+// HungUp returns false.
+func HungUp(int) bool { return false }

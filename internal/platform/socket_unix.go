@@ -1,0 +1,48 @@
+//go:build linux || darwin || freebsd
+
+package platform
+
+import (
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// ReadSocket and WriteSocket use package syscall, as package net does, because the race detector
+// orders a write before the read that receives it only if both go through the same package.
+
+// ReadSocket reads from a non-blocking socket. The error is a bare error number, such as EAGAIN.
+func ReadSocket(fd int, b []byte) (int, error) { return syscall.Read(fd, b) }
+
+// WriteSocket writes to a non-blocking socket. The error is a bare error number, such as EAGAIN.
+func WriteSocket(fd int, b []byte) (int, error) { return syscall.Write(fd, b) }
+
+// DupSocket returns a second descriptor for a socket.
+func DupSocket(fd int) (int, error) { return unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, 0) }
+
+// CloseSocket closes a descriptor of a socket.
+func CloseSocket(fd int) {
+	_ = unix.Close(fd) //nolint:errcheck // closing a socket does not report whether its data arrives
+}
+
+// HungUp reports whether the peer of a socket has hung up. It neither blocks nor consumes input,
+// and it may miss a hang-up that follows unread input.
+func HungUp(fd int) bool {
+	var one [1]byte
+	n, _, err := unix.Recvfrom(fd, one[:], unix.MSG_PEEK|unix.MSG_DONTWAIT)
+	if err != nil {
+		return err != unix.EAGAIN && err != unix.EINTR
+	}
+	// Without epoll a watch learns of a hang-up late, so this check has to look behind the input.
+	return n == 0 || !HasPoller && peerClosed(fd)
+}
+
+// peerClosed reports whether a TCP connection has received a FIN or a reset. Unread input does not
+// hide those here, which matters because a TLS client sends an alert before it closes.
+func peerClosed(fd int) bool {
+	state, err := unix.GetsockoptByte(fd, unix.IPPROTO_TCP, tcpInfo)
+	if err != nil {
+		return err == unix.ECONNRESET // any other error means that the socket is not TCP
+	}
+	return state == tcpCloseWait || state == tcpClosed
+}
