@@ -45,7 +45,7 @@ func TestALingeringBatchSharesItsEndWithTheNextRequest(t *testing.T) {
 	before := 0
 	h.whenItWaits(t, first, func() {
 		before = h.ends
-		_, _ = io.WriteString(second, "now\n") // expect tells
+		_, _ = io.WriteString(second, "now\n") //nolint:errcheck // expect fails if this does
 		l.untilReady()
 	})
 	expect(t, second, "now\n")
