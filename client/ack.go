@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"net/http"
 	"time"
 )
@@ -106,8 +107,11 @@ func (c *Client) Extend(ctx context.Context, leaseID string, d time.Duration) (i
 	return out.Renewed, err
 }
 
-// wholeSeconds rounds d up to at least one second.
-func wholeSeconds(d time.Duration) int { return int(max(d-1, 0)/time.Second) + 1 }
+// wholeSeconds rounds d up to at least one second. The result is at most 68 years, so that
+// it fits an int on every system and can be converted back to a Duration.
+func wholeSeconds(d time.Duration) int {
+	return int((min(max(d, 1), math.MaxInt32*time.Second)-1)/time.Second) + 1
+}
 
 // Release ends a lease without charging the retry budget, so that its unacknowledged
 // messages are delivered again. Releasing a lease that has ended is not an error.
@@ -132,7 +136,7 @@ type Transacted struct {
 // A transaction that may have committed is never retried, because the broker would roll
 // the repetition back and the caller would take the transaction for failed.
 func (c *Client) Transact(ctx context.Context, acks []Ack, items []Item) ([]Transacted, error) {
-	if err := checkItems(items); err != nil {
+	if err := c.checkItems(items); err != nil {
 		return nil, err
 	}
 	type ackOperation struct {

@@ -19,6 +19,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
 )
 
 // Client calls one broker. It is safe for concurrent use.
@@ -29,22 +30,17 @@ type Client struct {
 	http   *http.Client
 	after  func(time.Duration) <-chan time.Time
 
-	// attempts limits the attempts of one call. It is 0 for a client from New, which
-	// retries only when the broker asks for it.
-	attempts int
+	attempts int  // the limit for one call
+	verbatim bool // see Config
 }
 
 // New returns a client for the broker at base, such as http://127.0.0.1:6632. token
 // may be empty. It is sent with every request and never appears in an error.
 //
-// The client retries a request only when the broker asks for it. See [Open] for a client
-// that also retries after network failures.
+// New is [Open] with Config.Verbatim, so the client retries a request only when the
+// broker asks for it.
 func New(base, token string) (*Client, error) {
-	urls, err := parseAddresses([]string{base})
-	if err != nil {
-		return nil, err
-	}
-	return &Client{urls: urls, token: token, http: &http.Client{}, after: time.After}, nil
+	return Open(Config{URLs: []string{base}, Token: token, Verbatim: true})
 }
 
 // Config holds the settings of [Open]. Only URLs is required.
@@ -63,6 +59,12 @@ type Config struct {
 
 	// HTTPClient makes the requests. The default is that of package net/http.
 	HTTPClient *http.Client
+
+	// Verbatim is for tools that must send exactly what their user gave them. The client
+	// then generates no transaction ids, accepts the empty queue name, and retries only
+	// when the broker asks for it, by default up to 5 attempts. It returns any other
+	// failure as it is, without [ErrOutcomeUnknown].
+	Verbatim bool
 }
 
 // Open returns a client that retries with backoff. It does not connect yet.
@@ -71,6 +73,8 @@ type Config struct {
 // made, or the broker asked for a retry. If a request may have been carried out, it is
 // retried only if it is a read, a push, a completed ack with a lease, an extension, a
 // release or a configure. Any other call then returns [ErrOutcomeUnknown].
+//
+// A URL with the wrong scheme or an untrusted certificate is not retried.
 func Open(config Config) (*Client, error) {
 	urls, err := parseAddresses(config.URLs)
 	if err != nil {
@@ -79,9 +83,15 @@ func Open(config Config) (*Client, error) {
 	if config.Attempts < 0 {
 		return nil, errors.New("the number of attempts must not be negative")
 	}
+	if strings.ContainsFunc(config.Token, unicode.IsControl) {
+		return nil, errors.New("the token contains a line break or a control character")
+	}
+	if config.Verbatim {
+		config.Attempts = cmp.Or(config.Attempts, maxTries)
+	}
 	return &Client{
 		urls: urls, token: config.Token, http: cmp.Or(config.HTTPClient, &http.Client{}),
-		after: time.After, attempts: cmp.Or(config.Attempts, 8),
+		after: time.After, attempts: cmp.Or(config.Attempts, 8), verbatim: config.Verbatim,
 	}, nil
 }
 
@@ -108,13 +118,13 @@ func (e *Error) Error() string {
 	return fmt.Sprintf("%s (%d %s)", e.Text, e.Status, e.Code)
 }
 
-// maxTries limits the attempts of a call that the broker asks the client to retry.
+// maxTries is the default number of attempts of a verbatim client.
 const maxTries = 5
 
 // Call makes a request and returns the response body, which is empty for 204. body is
 // sent as JSON unless it is nil. After a 429, or while the broker is starting, the
-// request is retried as Retry-After says. A client from [Open] also retries after a
-// failure to connect, and after any network failure of a GET that is not a pop.
+// request is retried as Retry-After says. Unless the client is verbatim, it also retries
+// after a failure to connect, and after any network failure of a GET that is not a pop.
 func (c *Client) Call(ctx context.Context, method, path string, query url.Values, body any) ([]byte, error) {
 	reply, err := c.call(ctx, method, path, query, body)
 	return reply.body, err
@@ -155,24 +165,10 @@ func (c *Client) send(ctx context.Context, repeatable bool, method, path string,
 	if len(query) > 0 {
 		path += "?" + query.Encode()
 	}
-	if c.attempts > 0 {
-		return c.retry(ctx, repeatable, method, path, data)
+	if c.verbatim {
+		return c.retryIfAsked(ctx, method, path, data)
 	}
-	for try := 1; ; try++ {
-		req, err := c.request(ctx, c.urls.current(), method, path, data)
-		if err != nil {
-			return response{}, err
-		}
-		reply, wait, err := c.once(req)
-		if wait == 0 || try == maxTries {
-			return reply, err
-		}
-		select {
-		case <-c.after(wait):
-		case <-ctx.Done():
-			return response{}, err
-		}
-	}
+	return c.retry(ctx, repeatable, method, path, data)
 }
 
 // Get makes a GET request like Call and decodes the response into out.

@@ -108,11 +108,11 @@ func TestItemsThatAreNotUTF8AreRefusedBeforeTheyAreSent(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, item := range []Item{{TransactionID: "\xff"}, {Queue: "\xff"}, {Partition: "\xff"}} {
-		_, pushErr := c.Push(t.Context(), []Item{{}, item})
-		_, transactErr := c.Transact(t.Context(), nil, []Item{{}, item})
+	for _, item := range []Item{{Queue: "q", TransactionID: "\xff"}, {Queue: "\xff"}, {Queue: "q", Partition: "\xff"}} {
+		_, pushErr := c.Push(t.Context(), []Item{{Queue: "q"}, item})
+		_, transactErr := c.Transact(t.Context(), nil, []Item{{Queue: "q"}, item})
 		for _, err := range []error{pushErr, transactErr} {
-			if err == nil || !strings.Contains(err.Error(), "item 1") {
+			if err == nil || !strings.Contains(err.Error(), "item 1") || !strings.Contains(err.Error(), "UTF-8") {
 				t.Errorf("%+v: %v", item, err)
 			}
 		}

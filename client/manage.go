@@ -25,6 +25,9 @@ type Configured struct {
 
 // Configure sets the options of a queue, and creates the queue if it does not exist.
 func (c *Client) Configure(ctx context.Context, config QueueConfig) (Configured, error) {
+	if err := c.checkQueue(config.Queue); err != nil {
+		return Configured{}, err
+	}
 	body := map[string]any{"queue": config.Queue, "options": config.Options}
 	if config.Merge {
 		body["mode"] = "merge"

@@ -1,7 +1,9 @@
 package client
 
 import (
+	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -9,6 +11,8 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -33,6 +37,13 @@ func parseAddresses(bases []string) (*addresses, error) {
 		if u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
 			return nil, fmt.Errorf("%q is no URL of a broker, such as http://127.0.0.1:6632", u.Redacted())
 		}
+		if port, err := strconv.ParseUint(cmp.Or(u.Port(), "80"), 10, 16); err != nil || port == 0 {
+			return nil, fmt.Errorf("the URL of the broker has the port %s, which is not between 1 and 65535", u.Port())
+		}
+		// The path of each request is appended to base, so it would become part of these.
+		if strings.ContainsAny(base, "?#") {
+			return nil, errors.New("the URL of the broker must not have a query or a fragment")
+		}
 		a.all = append(a.all, strings.TrimRight(base, "/"))
 	}
 	return a, nil
@@ -46,12 +57,31 @@ func (a *addresses) leave(failed int64) {
 	a.inUse.CompareAndSwap(failed, (failed+1)%int64(len(a.all)))
 }
 
-// retry makes the attempts of a call for a client from Open.
+// retryIfAsked makes the attempts of a call for a verbatim client.
+func (c *Client) retryIfAsked(ctx context.Context, method, path string, body []byte) (response, error) {
+	for attempt := 1; ; attempt++ {
+		address := c.urls.inUse.Load()
+		req, err := c.request(ctx, c.urls.all[address], method, path, body)
+		if err != nil {
+			return response{}, err
+		}
+		reply, wait, err := c.once(req)
+		if neverSent(err) {
+			c.urls.leave(address) // for the next call
+		}
+		if wait == 0 || attempt == c.attempts || !c.sleep(ctx, wait) {
+			return reply, err
+		}
+	}
+}
+
+// retry makes the attempts of a call for a client that is not verbatim.
 func (c *Client) retry(ctx context.Context, repeatable bool, method, path string, body []byte) (response, error) {
 	if err := ctx.Err(); err != nil {
 		return response{}, err
 	}
-	uncertain := false // an attempt may have been carried out
+	uncertain := false   // an attempt may have been carried out
+	var unusable []int64 // the addresses that failed because of their TLS settings
 	for attempt := 1; ; attempt++ {
 		address := c.urls.inUse.Load()
 		req, err := c.request(ctx, c.urls.all[address], method, path, body)
@@ -67,7 +97,13 @@ func (c *Client) retry(ctx context.Context, repeatable bool, method, path string
 		if err == nil {
 			return reply, nil
 		}
-		if transient(err) {
+		mismatch := tlsMismatch(err)
+		if mismatch != "" && !slices.Contains(unusable, address) {
+			unusable = append(unusable, address)
+		}
+		if len(unusable) == len(c.urls.all) {
+			err = fmt.Errorf("%w: %s: %w", errUnusableURL, mismatch, err)
+		} else if mismatch != "" || transient(err) {
 			if !errors.Is(ctx.Err(), context.Canceled) && !errors.Is(err, ErrOverloaded) {
 				c.urls.leave(address)
 			}
@@ -91,7 +127,7 @@ func (c *Client) retry(ctx context.Context, repeatable bool, method, path string
 func transient(err error) bool {
 	var failure *Error
 	if !errors.As(err, &failure) {
-		return true
+		return !errors.Is(err, errUnusableURL)
 	}
 	switch failure.Status {
 	case http.StatusRequestTimeout, http.StatusTooManyRequests, http.StatusInternalServerError,
@@ -103,10 +139,33 @@ func transient(err error) bool {
 	return false
 }
 
-// neverSent reports whether the request failed before it had a connection.
+// neverSent reports whether the request failed before it had a usable connection.
 func neverSent(err error) bool {
 	var op *net.OpError
-	return errors.As(err, &op) && (op.Op == "dial" || op.Op == "proxyconnect")
+	return errors.As(err, &op) && (op.Op == "dial" || op.Op == "proxyconnect") || tlsMismatch(err) != ""
+}
+
+// errUnusableURL marks the error of a call that found a TLS mismatch at every address.
+var errUnusableURL = errors.New("unusable URL")
+
+// tlsMismatch explains err if the client and the server disagree about TLS, which waiting
+// does not cure. It returns "" for any other error.
+func tlsMismatch(err error) string {
+	var (
+		record      tls.RecordHeaderError
+		certificate *tls.CertificateVerificationError
+		refusal     *Error
+	)
+	switch {
+	// Conn is set only for the first record of a connection, before any request was sent.
+	case errors.Is(err, http.ErrSchemeMismatch), errors.As(err, &record) && record.Conn != nil:
+		return "the server does not use TLS, so use http://"
+	case errors.As(err, &certificate):
+		return "the server's certificate is not accepted"
+	case errors.As(err, &refusal) && refusal.Code == "tls_required":
+		return "the server uses TLS"
+	}
+	return ""
 }
 
 // backoff returns the delay after a number of consecutive failures. Its upper limit

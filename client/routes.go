@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/url"
 	"slices"
@@ -259,10 +260,22 @@ type Pushed struct {
 	Error         string `json:"error,omitempty"`
 }
 
-// checkItems refuses names and ids that are not UTF-8. JSON encoding would replace their
-// invalid bytes, so different ids could become duplicates of each other.
-func checkItems(items []Item) error {
+// checkQueue refuses the empty name in a call that creates its queue. The broker accepts
+// that name, so a forgotten field would send messages where no consumer looks for them.
+func (c *Client) checkQueue(name string) error {
+	if name == "" && !c.verbatim {
+		return fmt.Errorf("%w: the queue name is empty", ErrBadRequest)
+	}
+	return nil
+}
+
+// checkItems applies checkQueue, and refuses names and ids that are not UTF-8. JSON encoding
+// would replace their invalid bytes, so different ids could become duplicates of each other.
+func (c *Client) checkItems(items []Item) error {
 	for i, item := range items {
+		if err := c.checkQueue(item.Queue); err != nil {
+			return fmt.Errorf("item %d: %w", i, err)
+		}
 		if !utf8.ValidString(item.Queue) || !utf8.ValidString(item.Partition) || !utf8.ValidString(item.TransactionID) {
 			return fmt.Errorf("item %d: the queue, the partition and the transaction id must be UTF-8", i)
 		}
@@ -273,12 +286,15 @@ func checkItems(items []Item) error {
 // Push stores messages and returns one result for each. An item can have the status
 // "failed" although the error is nil.
 //
-// A client from [Open] gives every item without a TransactionID a random one before the
-// first attempt, so the broker recognizes a retry within the queue's deduplication window.
-// The status "duplicate" then means that an earlier attempt stored the message.
+// Unless the client is verbatim, it gives every item without a TransactionID a random one
+// before the first attempt, so the broker recognizes a retry within the queue's deduplication
+// window. The status "duplicate" then means that an earlier attempt stored the message.
 func (c *Client) Push(ctx context.Context, items []Item) ([]Pushed, error) {
-	if c.attempts > 0 {
-		if err := checkItems(items); err != nil {
+	if !c.verbatim {
+		if len(items) == 0 {
+			return nil, fmt.Errorf("%w: a push needs at least one item", ErrBadRequest)
+		}
+		if err := c.checkItems(items); err != nil {
 			return nil, err
 		}
 		items = slices.Clone(items) // the caller may push the same slice again as new messages
@@ -347,6 +363,9 @@ type Claimed struct {
 
 // Claim is Pop that also reports whether pops are paused.
 func (c *Client) Claim(ctx context.Context, p Pop) (Claimed, error) {
+	if err := c.checkQueue(p.Queue); err != nil {
+		return Claimed{}, err
+	}
 	path := []string{"pop", "queue", p.Queue}
 	if p.Partition != "" {
 		path = append(path, "partition", p.Partition)
@@ -505,4 +524,29 @@ func (c *Client) Workload(ctx context.Context, since time.Time) (map[string]Work
 		byName[w.QueueName] = w
 	}
 	return byName, err
+}
+
+// Health is the response of the health route.
+type Health struct {
+	OK     bool           // the HTTP status is 200
+	Report map[string]any // the body, with members such as "status" and "disk"
+}
+
+// Health asks once whether the broker is healthy. A broker that is starting or cannot
+// write also sends a report, so that is not an error.
+func (c *Client) Health(ctx context.Context) (Health, error) {
+	req, err := c.request(ctx, c.urls.current(), http.MethodGet, Path("health"), nil)
+	if err != nil {
+		return Health{}, err
+	}
+	resp, err := c.http.Do(req)
+	if err != nil {
+		return Health{}, err
+	}
+	defer resp.Body.Close() //nolint:errcheck // only read from
+	health := Health{OK: resp.StatusCode == http.StatusOK}
+	if err := json.NewDecoder(io.LimitReader(resp.Body, 1<<20)).Decode(&health.Report); err != nil || health.Report["status"] == nil {
+		return Health{}, fmt.Errorf("the answer (%s) is not that of a broker", resp.Status)
+	}
+	return health, nil
 }

@@ -32,9 +32,9 @@ func (c *Certificate) reload() error {
 	return nil
 }
 
-// Listen wraps a listener in TLS.
+// Listen wraps a listener in TLS. A client that sends plain HTTP gets 400.
 func (c *Certificate) Listen(ln net.Listener) net.Listener {
-	return tls.NewListener(ln, &tls.Config{
+	return tls.NewListener(guardedListener{ln}, &tls.Config{
 		MinVersion: tls.VersionTLS12,
 		NextProtos: []string{"http/1.1"},
 		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
