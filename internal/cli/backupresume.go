@@ -12,7 +12,6 @@ import (
 	"slices"
 
 	"queend/backup"
-	"queend/client"
 )
 
 // partSuffix ends the name of the file that keeps the segments of an interrupted
@@ -94,7 +93,7 @@ func saveParts(temp, path string, before *parts) (kept int, err error) {
 // fetch downloads the backup of a running broker and verifies it as it arrives. The
 // broker omits the files in have, which are copied from there instead.
 func (s *backupSink) fetch(url, token string, have *parts, out io.Writer) error {
-	remote, err := client.New(url, token)
+	remote, err := openClient(url, token, nil)
 	if err != nil {
 		return err
 	}

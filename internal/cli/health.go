@@ -2,16 +2,15 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"crypto/tls"
-	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
-	"strings"
 	"time"
 
 	"github.com/urfave/cli/v3"
 
+	"queend/client"
 	"queend/internal/config"
 	"queend/internal/exit"
 )
@@ -35,11 +34,12 @@ respond, is still starting, or cannot write.`)
 			// Nothing secret is sent, and no proxy is used.
 			base, caller.Transport = config.LocalURL(env), &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
 		}
-		code, reply, err := getHealth(caller, base)
+		health, err := getHealth(caller, base)
 		if err != nil {
 			cmd.note("%v", err)
 			return exit.Failure
 		}
+		reply := health.Report
 		if asJSON {
 			printJSON(c.stdout, reply)
 		} else {
@@ -53,21 +53,17 @@ respond, is still starting, or cannot write.`)
 		if disk, ok := reply["disk"].(map[string]any); ok && disk["full"] == true {
 			cmd.note("pushes are refused with 507: the disk is too full (%v %% used); see QUEEN_DISK_HIGH_PCT", disk["usedPct"])
 		}
-		if code != http.StatusOK {
+		if !health.OK {
 			return exit.Failure
 		}
 		return exit.OK
 	})
 }
 
-func getHealth(caller *http.Client, base string) (code int, reply map[string]any, err error) {
-	resp, err := caller.Get(strings.TrimRight(base, "/") + "/health")
+func getHealth(caller *http.Client, base string) (client.Health, error) {
+	remote, err := openClient(base, "", caller)
 	if err != nil {
-		return 0, nil, err
+		return client.Health{}, err
 	}
-	defer resp.Body.Close() //nolint:errcheck // only read from
-	if err := json.NewDecoder(io.LimitReader(resp.Body, 1<<20)).Decode(&reply); err != nil || reply["status"] == nil {
-		return 0, nil, fmt.Errorf("the answer (%s) is not that of a broker", resp.Status)
-	}
-	return resp.StatusCode, reply, nil
+	return remote.Health(context.Background())
 }

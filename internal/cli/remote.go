@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"strings"
 	"time"
 	"unicode"
@@ -63,13 +64,20 @@ func (r *remote) connect() int {
 	if base == "" {
 		base, origin = cmp.Or(config.NewEnvironment(r.c.environ).Get("QUEEND_URL"), defaultURL), "QUEEND_URL"
 	}
-	if r.Client, err = client.New(base, token); err != nil {
+	if r.Client, err = openClient(base, token, nil); err != nil {
 		return r.usageError(fmt.Errorf("%s: %w", origin, err))
 	}
 	if r.timeout <= 0 {
 		return r.usageError(fmt.Errorf("-timeout: %v is not a positive time", r.timeout))
 	}
 	return r.chooseTenant()
+}
+
+// openClient returns the client of a command. It is verbatim, because a command reports an
+// unreachable broker at once, and must not repeat a push to a queue without deduplication.
+// caller may be nil.
+func openClient(url, token string, caller *http.Client) (*client.Client, error) {
+	return client.Open(client.Config{URLs: []string{url}, Token: token, HTTPClient: caller, Verbatim: true})
 }
 
 // chooseTenant applies -tenant. It fails if the broker has no tenants, because such a
