@@ -14,6 +14,14 @@ RELEASE  = -trimpath -buildvcs=false -ldflags='-s -w -X main.version=$(VERSION)'
 BIN     ?= bin
 DIST    ?= dist
 
+# The systems that make release builds for.
+TARGETS ?= linux/amd64 linux/arm64
+
+# Where make install puts its files. Some shells leave the ~ in PREFIX=~/.local unexpanded.
+PREFIX  ?= /usr/local
+INSTALL ?= install
+INSTALLED = $(DESTDIR)$(patsubst ~/%,$(HOME)/%,$(PREFIX))
+
 # The commit whose exported Go API must keep working.
 RELEASED ?= 9fb4cdf
 
@@ -42,6 +50,7 @@ CRASH_TIME  ?= 5m
 CRASH_SEED  ?=
 
 .PHONY: help build release run clean test test-all test-race test-broker test-broker-race lint api-check
+.PHONY: install uninstall
 .PHONY: golden fuzz fuzz-short conformance faults crash crash-short linear stress deps deps-bench
 .PHONY: bench-tool bench bench-quick bench-soak bench-page bench-real crash-real bench-ratio bench-bounds
 
@@ -54,8 +63,23 @@ help: ## list the targets
 build: ## build bin/queend
 	$(GO) build $(RELEASE) -o $(BIN)/queend ./cmd/queend
 
-release: ## build static binaries, archives, SBOMs and checksums for amd64 and arm64 in dist
-	GO="$(GO)" ./packaging/release "$(DIST)" "$(VERSION)" "$(RELEASE)"
+install: build ## install the program, its manual page and its completions under PREFIX (/usr/local)
+	$(BIN)/queend man > $(BIN)/queend.1
+	$(BIN)/queend completion bash > $(BIN)/queend.bash
+	$(BIN)/queend completion zsh > $(BIN)/_queend
+	$(INSTALL) -d "$(INSTALLED)"/bin "$(INSTALLED)"/share/man/man1 \
+	  "$(INSTALLED)"/share/bash-completion/completions "$(INSTALLED)"/share/zsh/site-functions
+	$(INSTALL) -m 755 $(BIN)/queend "$(INSTALLED)"/bin/queend
+	$(INSTALL) -m 644 $(BIN)/queend.1 "$(INSTALLED)"/share/man/man1/queend.1
+	$(INSTALL) -m 644 $(BIN)/queend.bash "$(INSTALLED)"/share/bash-completion/completions/queend
+	$(INSTALL) -m 644 $(BIN)/_queend "$(INSTALLED)"/share/zsh/site-functions/_queend
+
+uninstall: ## remove the files of make install
+	rm -f "$(INSTALLED)"/bin/queend "$(INSTALLED)"/share/man/man1/queend.1 \
+	  "$(INSTALLED)"/share/bash-completion/completions/queend "$(INSTALLED)"/share/zsh/site-functions/_queend
+
+release: ## build archives, .deb and .rpm packages, SBOMs and checksums for TARGETS in dist
+	GO="$(GO)" ./packaging/release "$(DIST)" "$(VERSION)" "$(RELEASE)" $(TARGETS)
 
 run: build ## build the broker and start it with its data in ./queen-data
 	./bin/queend
@@ -82,11 +106,12 @@ test-race: test-broker-race ## run the package tests, conformance, linear and do
 	$(RACE_BROKER) $(GOTEST) -race -parallel 8 ./test/conformance
 	$(RACE_BROKER) $(GOTEST) -race -p 1 ./test/linear ./docs
 
+# Without version control information these report the version "dev", which the docs show.
 test-broker:
-	$(GO) build -o bin/test/queend ./cmd/queend
+	$(GO) build -buildvcs=false -o bin/test/queend ./cmd/queend
 
 test-broker-race:
-	$(RACE) $(GO) build -race -o bin/test/queend-race ./cmd/queend
+	$(RACE) $(GO) build -buildvcs=false -race -o bin/test/queend-race ./cmd/queend
 
 # golangci-lint applies new-from-rev to all linters of a run, so it runs twice.
 lint: api-check ## run api-check and golangci-lint (errcheck only on lines changed since the first release)

@@ -9,9 +9,9 @@ import (
 )
 
 // version is set for releases with -ldflags "-X main.version=...".
-var version = "dev"
+var version string
 
 func main() {
-	build.Version = version
+	build.Version = build.Identify(version)
 	os.Exit(cli.Run(os.Args[1:], os.Environ(), os.Stdout, os.Stderr))
 }

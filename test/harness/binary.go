@@ -69,9 +69,10 @@ var binary = sync.OnceValues(func() (string, error) {
 	return path, build(path, filepath.Join(root, "cmd", "queend"))
 })
 
-// build compiles the program in dir, with the race detector if this process has it.
+// build compiles the program in dir, with the race detector if this process has it. Without
+// version control information it reports the version "dev", which the docs show.
 func build(path, dir string) error {
-	cmd := exec.Command("go", "build", "-race="+strconv.FormatBool(raceEnabled()), "-o", path)
+	cmd := exec.Command("go", "build", "-buildvcs=false", "-race="+strconv.FormatBool(raceEnabled()), "-o", path)
 	cmd.Dir = dir
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("building %s: %w\n%s", dir, err, out)
