@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"queend/api/internal/transport"
+	"queend/internal/platform"
 )
 
 // rawConn is a connection that stays open.
@@ -49,6 +50,9 @@ func (c *rawConn) expect(status int, texts ...string) response {
 // awaitGoroutineConns waits until fasthttp has n connections: the others are with the event loop.
 func (h *testServer) awaitGoroutineConns(n int32) {
 	h.t.Helper()
+	if !platform.HasPoller {
+		h.t.Skip("this build has no event loop")
+	}
 	for end := time.Now().Add(testTimeout); h.server.core.HTTP.GetOpenConnectionsCount() != n; time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
 			h.t.Fatalf("fasthttp has %d connections, want %d", h.server.core.HTTP.GetOpenConnectionsCount(), n)
