@@ -53,6 +53,7 @@ CRASH_SEED  ?=
 .PHONY: install uninstall
 .PHONY: golden fuzz fuzz-short conformance faults crash crash-short linear stress deps deps-bench
 .PHONY: bench-tool bench bench-quick bench-soak bench-page bench-real crash-real bench-ratio bench-bounds
+.PHONY: cross test-portable
 
 # Many tests and all benchmarks measure time, so make -j must not run two targets at once.
 .NOTPARALLEL:
@@ -105,6 +106,22 @@ test-race: test-broker-race ## run the package tests, conformance, linear and do
 	$(RACE_BROKER) $(GOTEST) -race -skip '$(EXHAUSTIVE)' $$(printf '%s\n' $(PACKAGES) | grep -vx queend/segment)
 	$(RACE_BROKER) $(GOTEST) -race -parallel 8 ./test/conformance
 	$(RACE_BROKER) $(GOTEST) -race -p 1 ./test/linear ./docs
+
+# The suite's second run, which is meant for the event loop, here tests connections that stay open.
+test-portable: ## run the conformance suite against the code for macOS and FreeBSD, on this system
+	$(GO) build -buildvcs=false -tags portable -o bin/test/queend-portable ./cmd/queend
+	$(GOTEST) -tags portable ./internal/platform ./internal/datadir ./api/internal/transport
+	QUEEND_BINARY="$(CURDIR)/bin/test/queend-portable" $(GOTEST) ./test/conformance
+
+# go vet includes the tests, and those of the broker need Unix. For Windows it therefore checks
+# only the packages whose code runs there.
+cross: ## build and vet for macOS, FreeBSD and Windows
+	GOOS=darwin  GOARCH=arm64 $(GO) build -o /dev/null ./cmd/queend
+	GOOS=darwin  GOARCH=arm64 $(GO) vet ./...
+	GOOS=freebsd GOARCH=amd64 $(GO) build -o /dev/null ./cmd/queend
+	GOOS=freebsd GOARCH=amd64 $(GO) vet ./...
+	GOOS=windows GOARCH=amd64 $(GO) build -o /dev/null ./cmd/queend
+	GOOS=windows GOARCH=amd64 $(GO) vet ./cmd/... ./backup ./client ./internal/cli ./internal/platform
 
 # Without version control information these report the version "dev", which the docs show.
 test-broker:
