@@ -113,7 +113,7 @@ func TestProfilesAreFetched(t *testing.T) {
 	for _, mode := range []string{"cpu", "trace"} {
 		dir := t.TempDir()
 		bench(t, "run", "-quick", "-rows", "2", "-systems", "queend", "-profile", mode, "-out", dir)
-		found, err := filepath.Glob(filepath.Join(dir, "2-queend-*"))
+		found, err := filepath.Glob(filepath.Join(dir, "2-queend-"+mode+".*"))
 		if err != nil || len(found) != 1 {
 			t.Fatalf("%s: %v, %v", mode, found, err)
 		}
