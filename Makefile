@@ -15,7 +15,7 @@ BIN     ?= bin
 DIST    ?= dist
 
 # The systems that make release builds for.
-TARGETS ?= linux/amd64 linux/arm64
+TARGETS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64
 
 # Where make install puts its files. Some shells leave the ~ in PREFIX=~/.local unexpanded.
 PREFIX  ?= /usr/local

@@ -19,7 +19,8 @@ import (
 	"gotest.tools/v3/assert"
 )
 
-// Each further target takes a minute to compile with an empty build cache.
+// The default leaves out macOS and Windows, because each target takes a minute to compile with an
+// empty build cache. To check one, run go test ./packaging -run Release -targets "linux/amd64 darwin/arm64".
 var targets = flag.String("targets", "linux/amd64 linux/arm64", "the `systems` of the release under test")
 
 // native is the name of the release files for this machine.
