@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"bytes"
 	"errors"
 	"io"
 )
@@ -47,7 +48,15 @@ var ErrLineEnd = errors.New("the lines of the request's head must end with CR LF
 // depend on packet boundaries.
 func (h *headScanner) scan(piece []byte) (int, error) {
 	const crlfcrlf, lfcrlf, lflf = 0x0d0a0d0a, 0x0a0d0a, 0x0a0a
-	for i, c := range piece {
+	for i := 0; i < len(piece); i++ {
+		if h.begun { // only the end of a line matters, and a token makes one long
+			end := bytes.IndexByte(piece[i:], '\n')
+			if end < 0 {
+				end = len(piece) - i
+			}
+			i += max(end-4, 0)
+		}
+		c := piece[i]
 		last := h.last<<8 | uint32(c)
 		switch {
 		case c != '\n':
