@@ -22,6 +22,9 @@ func (x *Index) reserveFilter(n int, sources []*diskGeneration) *filter {
 		g := x.cheapestToHalve()
 		g.filter.Store(g.filter.Load().halved())
 	}
+	if x.OnGrow != nil {
+		x.OnGrow(x.Stats().FilterBytes + x.reserved)
+	}
 	return f
 }
 

@@ -84,6 +84,15 @@ func (c *Cache[K, V]) Put(k K, v V, size int) {
 	c.insert(cached[K, V]{key: k, val: v, size: size, live: true})
 }
 
+// Resize changes the capacity, and evicts what no longer fits.
+func (c *Cache[K, V]) Resize(maxBytes int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for c.max = max(maxBytes, 0); c.bytes > c.max; {
+		c.evict()
+	}
+}
+
 // Drop removes the value under k.
 func (c *Cache[K, V]) Drop(k K) {
 	c.mu.Lock()

@@ -2,6 +2,7 @@ package dedup
 
 import (
 	"errors"
+	"math"
 	"slices"
 )
 
@@ -13,10 +14,11 @@ const compactFan = 4
 // expired before now, in microseconds since 1970. It reports whether it found work. Two goroutines
 // that call it keep the small generations few while a large one is being rewritten.
 //
-// If stop returns an error, Compact gives up and returns that error.
-func (x *Index) Compact(now int64, stop func() error) (worked bool, err error) {
+// It writes no file of more than about room bytes, but always drops generations that have expired
+// completely. If stop returns an error, Compact gives up and returns that error.
+func (x *Index) Compact(now, room int64, stop func() error) (worked bool, err error) {
 	keep := seconds(now)
-	sources := x.claim(keep)
+	sources := x.claim(keep, int(min(room/filePageBytes, math.MaxInt32)*pageLoad))
 	if len(sources) == 0 {
 		return false, nil
 	}
@@ -33,13 +35,13 @@ func (x *Index) Compact(now int64, stop func() error) (worked bool, err error) {
 }
 
 // claim marks the generations to compact next as busy, and returns them. They are adjacent.
-func (x *Index) claim(keep uint32) []*diskGeneration {
+func (x *Index) claim(keep uint32, maxEntries int) []*diskGeneration {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.closed {
 		return nil
 	}
-	sources := slices.Clone(dueGenerations(x.list(), keep))
+	sources := slices.Clone(dueGenerations(x.list(), keep, maxEntries))
 	for _, g := range sources {
 		g.busy = true
 	}
@@ -47,10 +49,10 @@ func (x *Index) claim(keep uint32) []*diskGeneration {
 }
 
 // dueGenerations returns the newest generations if they have outgrown the one before them, and
-// otherwise one of which about half has expired.
-func dueGenerations(all []*diskGeneration, keep uint32) []*diskGeneration {
+// otherwise one whose mean expiry has passed.
+func dueGenerations(all []*diskGeneration, keep uint32, maxEntries int) []*diskGeneration {
 	from, newer := len(all), 0
-	for i := len(all) - 1; i >= 0 && !all[i].busy; i-- {
+	for i := len(all) - 1; i >= 0 && !all[i].busy && newer+all[i].entries <= maxEntries; i-- {
 		if newer >= (compactFan-1)*all[i].entries {
 			from = i
 		}
@@ -60,7 +62,7 @@ func dueGenerations(all []*diskGeneration, keep uint32) []*diskGeneration {
 		return all[from:]
 	}
 	for i, g := range all {
-		if !g.busy && g.meanExpiry < keep {
+		if !g.busy && (g.lastExpiry < keep || g.meanExpiry < keep && g.entries <= maxEntries) {
 			return all[i : i+1]
 		}
 	}

@@ -27,7 +27,9 @@ import (
 type Index struct {
 	create   func() (File, error)
 	maxBytes int
-	factor   uint64 // random and odd, see scramble
+	// OnGrow, if set before the first Add, is told how many bytes the filters are about to take.
+	OnGrow func(bytes int)
+	factor uint64 // random and odd, see scramble
 
 	// generations is replaced and never changed, so that MayHold needs no lock. Oldest first.
 	generations atomic.Pointer[[]*diskGeneration]

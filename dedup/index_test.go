@@ -89,7 +89,7 @@ func never() error { return nil }
 
 func (r *indexRig) compactAll(now int64) {
 	for worked, err := true, error(nil); worked; {
-		if worked, err = r.Compact(now, never); err != nil {
+		if worked, err = r.Compact(now, math.MaxInt64, never); err != nil {
 			r.Error(err)
 			return
 		}
@@ -186,6 +186,19 @@ func TestAFewLongWindowsDoNotKeepExpiredEntries(t *testing.T) {
 	}
 }
 
+func TestWithoutRoomOnlyExpiredGenerationsAreTouched(t *testing.T) {
+	r := newIndexRig(t, 1<<20)
+	r.addRandom(100, 10*second)
+	for range compactFan {
+		r.addRandom(100, 30*second)
+	}
+	for _, want := range []bool{true, false} {
+		if worked, err := r.Compact(20*second, 0, never); worked != want || err != nil || len(r.list()) != compactFan {
+			t.Fatalf("worked %t, %v, %d generations", worked, err, len(r.list()))
+		}
+	}
+}
+
 func TestAFailedWriteOrCompactionChangesNothing(t *testing.T) {
 	r, failure := newIndexRig(t, 1<<20), errors.New("failure")
 	hashes := r.addRandom(100, 10*second)
@@ -197,10 +210,10 @@ func TestAFailedWriteOrCompactionChangesNothing(t *testing.T) {
 	b.Add(1, 1, second)
 	r.disk.writeErr = failure
 	errs := []error{r.Add(&b)}
-	_, err := r.Compact(0, never)
+	_, err := r.Compact(0, math.MaxInt64, never)
 	errs = append(errs, err)
 	r.disk.writeErr = nil
-	_, err = r.Compact(0, func() error { return failure })
+	_, err = r.Compact(0, math.MaxInt64, func() error { return failure })
 	for i, err := range append(errs, err) {
 		if !errors.Is(err, failure) {
 			t.Errorf("step %d: %v", i, err)
@@ -219,7 +232,7 @@ func TestClosingDuringACompactionLeavesNoFileAndNoWrongAnswer(t *testing.T) {
 	for range compactFan {
 		r.addRandom(100, 10*second)
 	}
-	if _, err := r.Compact(0, r.Close); !errors.Is(err, ErrClosed) {
+	if _, err := r.Compact(0, math.MaxInt64, r.Close); !errors.Is(err, ErrClosed) {
 		t.Errorf("compact: %v", err)
 	}
 	if _, err := r.Find(nil, 1); !errors.Is(err, ErrClosed) || !r.MayHold(1) || len(r.disk.files) > 0 {

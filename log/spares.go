@@ -12,9 +12,9 @@ import (
 	"queend/internal/platform"
 )
 
-// spares is the direct writer's pool of preallocated files. A spare has the size of a segment and all its
-// blocks on disk, so a commit that overwrites it syncs no metadata. That takes much less time and
-// CPU than growing a file (see BenchmarkCommit).
+// spares is the direct writer's pool of preallocated files. A spare has the size of a segment and
+// all its blocks on disk, so a commit that overwrites it syncs no metadata. That takes much less
+// time and CPU than growing a file (see BenchmarkCommit).
 //
 // Spares are recycled segments of dropped generations, plus a few zero-filled files. A spare
 // starts with a zero byte, which ends the log (see group.go), and every write puts another after

@@ -3,6 +3,7 @@ package engine
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"sync/atomic"
 )
 
@@ -19,9 +20,10 @@ const (
 
 // diskGate refuses pushes while the disk is nearly full.
 type diskGate struct {
-	full atomic.Bool
-	used atomic.Int64  // percent
-	free atomic.Uint64 // bytes
+	full  atomic.Bool
+	used  atomic.Int64  // percent
+	free  atomic.Uint64 // bytes
+	floor atomic.Uint64 // the free bytes at which the gate closes; 0 until the disk is measured
 }
 
 // diskMarks returns the percentage at which the gate closes, and the one below which it opens
@@ -43,6 +45,11 @@ func (e *Engine) CheckDisk() {
 	g.used.Store(pct)
 	g.free.Store(free)
 	high, low := diskMarks(&e.Config)
+	floor := total - total*uint64(high)/100
+	if e.Config.DiskHighPct == 0 {
+		floor = min(floor, reserveBytes)
+	}
+	g.floor.Store(max(floor, 1))
 	closes := pct >= high && (e.Config.DiskHighPct != 0 || free < reserveBytes)
 	opens := pct < low || e.Config.DiskHighPct == 0 && e.Config.DiskLowPct == 0 && free >= reopenBytes
 	switch was := g.full.Load(); {
@@ -78,6 +85,18 @@ func (e *Engine) DiskRefusal() error {
 // of the disk is used, in percent.
 func (e *Engine) DiskFull() (full bool, percent int64) {
 	return e.disk.full.Load(), e.disk.used.Load()
+}
+
+// DiskRoom returns how many bytes can be written before the gate closes, as of the last check.
+func (e *Engine) DiskRoom() int64 {
+	floor, free := e.disk.floor.Load(), e.disk.free.Load()
+	switch {
+	case floor == 0:
+		return math.MaxInt64
+	case e.DiskIsFull():
+		return 0
+	}
+	return int64(free - min(floor, free))
 }
 
 // DiskIsFull reports whether the disk gate is closed.

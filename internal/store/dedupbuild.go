@@ -1,8 +1,9 @@
 package store
 
 import (
+	"cmp"
+	"errors"
 	"maps"
-	"slices"
 
 	"queend"
 	"queend/dedup"
@@ -21,21 +22,32 @@ const (
 	indexReadStep = 16 << 10
 )
 
-// indexDemand notes which queues would have been served better by the index.
-type indexDemand struct {
-	searches int
-	queues   map[queend.QueueID]struct{}
-}
+// indexDemand counts, for each queue, the run searches that the index would have saved.
+type indexDemand map[queend.QueueID]int
 
 func (d *indexDemand) note(q *state.Queue, searches int) {
 	if searches <= 0 {
 		return
 	}
-	if d.queues == nil {
-		d.queues = map[queend.QueueID]struct{}{}
+	if *d == nil {
+		*d = indexDemand{}
 	}
-	d.searches += searches
-	d.queues[q.ID] = struct{}{}
+	(*d)[q.ID] += searches
+}
+
+// due returns the queues to index. The threshold is for all of them together, because many quiet
+// queues cost as much as a busy one. A queue that has only seen a retry or two is left out.
+func (d indexDemand) due(threshold int) (queues []queend.QueueID) {
+	total := 0
+	for id, searches := range d {
+		if total += searches; searches >= threshold/100 {
+			queues = append(queues, id)
+		}
+	}
+	if total < threshold {
+		return nil
+	}
+	return queues
 }
 
 // IndexIfDue indexes the queues whose lookups have become expensive, and compacts the index.
@@ -47,44 +59,41 @@ func (s *Store) IndexIfDue() error {
 		return err
 	}
 	var due []queend.QueueID
-	resting := false
+	resting := func() bool { return s.failedIndex != nil || s.Now() < s.indexRetryAt }
+	s.closeIndex(&s.failedIndex)
 	s.Locked(func() {
 		s.forgetOutdatedQueues()
-		resting = s.Now() < s.indexRetryAt
-		if !resting && !s.DiskIsFull() && s.indexDemand.searches >= s.IndexAfter {
-			due = slices.Sorted(maps.Keys(s.indexDemand.queues))
+		if !resting() && !s.DiskIsFull() {
+			due = s.indexDemand.due(s.IndexAfter)
 		}
-		s.indexDemand = indexDemand{}
+		s.indexDemand = nil
 	})
-	if resting {
-		return nil
-	}
-	if x, err := s.indexQueues(due); err != nil {
-		s.failIndex(x, err)
-		return err
-	}
-	err := s.compactIndex()
-	if err == nil {
+	err := cmp.Or(s.indexQueues(due), s.compactIndex())
+	failed := err != nil
+	if s.Locked(func() { failed = failed || resting() }); !failed {
 		s.Report(engine.JobDedupIndex, nil)
 	}
 	return err
 }
 
-// forgetOutdatedQueues stops indexing the queues that were deleted or have another window now, and
-// allows another attempt at those that could not be read. Their entries expire as usual.
+// forgetOutdatedQueues stops indexing the queues that were deleted, have another window now, or
+// have not needed the index for a whole window. Their entries expire as usual. It also allows
+// another attempt at a queue that could not be read, but only a few in a window, because each
+// adds entries.
 func (s *Store) forgetOutdatedQueues() {
 	if s.index == nil {
 		return
 	}
 	maps.DeleteFunc(s.index.queues, func(id queend.QueueID, entry *indexedQueue) bool {
-		q := s.State.Queues[id]
-		return q == nil || dedupWindow(q) != entry.window || !entry.complete && s.Now() > entry.began+entry.window
+		q, idle := s.State.Queues[id], s.Now()-entry.used
+		return q == nil || dedupWindow(q) != entry.window || idle > entry.window || !entry.complete && idle > entry.window/8
 	})
 }
 
 func dedupWindow(q *state.Queue) int64 { return q.Options.DedupWindowSeconds * state.Second }
 
-// compactIndex compacts the index until nothing is due.
+// compactIndex compacts the index until nothing is due. Two may run at once, so each takes at most
+// half of the room on the disk.
 func (s *Store) compactIndex() error {
 	for {
 		var x *dedupIndex
@@ -97,7 +106,7 @@ func (s *Store) compactIndex() error {
 		if x == nil {
 			return nil
 		}
-		if worked, err := x.Compact(now, s.errStopping); !worked || err != nil {
+		if worked, err := x.Compact(now, s.DiskRoom()/2, s.errStopping); !worked || err != nil {
 			s.failIndex(x, err)
 			return err
 		}
@@ -112,10 +121,10 @@ func (s *Store) errStopping() error {
 }
 
 // indexQueues makes flushes add the ids of some queues to the index, and then adds the ids that
-// were flushed before. It returns the index that an error is about.
-func (s *Store) indexQueues(ids []queend.QueueID) (*dedupIndex, error) {
+// were flushed before. A queue whose runs cannot be read does not keep the others out.
+func (s *Store) indexQueues(ids []queend.QueueID) (unread error) {
 	if len(ids) == 0 {
-		return nil, nil
+		return nil
 	}
 	b := indexBuilder{store: s, pacer: s.pacer(), queues: map[*state.Queue]*indexedQueue{}}
 	s.flushing.Lock() // a flush that is under way would neither add its ids nor have its runs yet
@@ -123,22 +132,25 @@ func (s *Store) indexQueues(ids []queend.QueueID) (*dedupIndex, error) {
 	s.flushing.Unlock()
 	var read []*indexedQueue
 	for q, entry := range b.queues {
-		switch err := b.addQueue(q, entry); {
-		case err == nil:
+		if err := b.addQueue(q, entry); err != nil {
+			unread = err
+		} else {
 			read = append(read, entry)
-		case !IsDamage(err): // damage is in Health already, and concerns only this queue
-			return b.index, err
 		}
 	}
-	if err := b.index.Add(&b.batch); err != nil {
-		return b.index, err
+	if b.addBatch(); b.err != nil {
+		s.failIndex(b.index, b.err)
+		return b.err
 	}
 	s.Locked(func() {
 		for _, entry := range read {
-			entry.complete = true
+			entry.complete, entry.used = true, s.Now()
 		}
 	})
-	return b.index, nil
+	if unread != nil {
+		s.Report(engine.JobDedupIndex, unread)
+	}
+	return unread
 }
 
 // indexBuilder adds the ids of flushed messages to the index.
@@ -149,31 +161,50 @@ type indexBuilder struct {
 	queues map[*state.Queue]*indexedQueue
 	batch  dedup.Batch
 	txn    []byte
+	err    error // ends the whole build, unlike a read error
+}
+
+var errNoRoomForIndex = errors.New("the disk is too full to build the dedup index")
+
+// addBatch adds the collected ids to the index.
+func (b *indexBuilder) addBatch() {
+	if b.err == nil && b.store.DiskIsFull() {
+		b.err = errNoRoomForIndex
+	}
+	if b.err == nil {
+		b.err = b.index.Add(&b.batch)
+	}
 }
 
 // begin registers the queues that are not indexed yet. The caller holds the lock.
 func (b *indexBuilder) begin(ids []queend.QueueID) {
 	s := b.store
+	if s.failedIndex != nil { // it has failed just now, and must be closed first
+		b.err = dedup.ErrClosed
+		return
+	}
 	if s.index == nil {
 		s.index = &dedupIndex{
-			Index:  dedup.NewIndex(s.indexFiles.create, indexBytes(s.Config.DedupCacheBytes), s.Config.Rand.Uint64()),
+			Index:  dedup.NewIndex(s.indexFiles.create, s.ids.indexBytes(), s.Config.Rand.Uint64()),
 			queues: map[queend.QueueID]*indexedQueue{},
 		}
+		s.index.OnGrow = s.ids.leaveToIndex
 	}
 	b.index, s.index.horizon = s.index, max(s.index.horizon, s.Now())
 	for _, id := range ids {
 		if q := s.State.Queues[id]; q != nil && s.indexed(q) == nil {
-			b.queues[q] = &indexedQueue{index: s.index, window: dedupWindow(q), began: s.index.horizon}
+			b.queues[q] = &indexedQueue{index: s.index, window: dedupWindow(q), began: s.index.horizon, used: s.index.horizon}
 			s.index.queues[id] = b.queues[q]
 		}
 	}
 }
 
-// addQueue adds the runs of a queue that were in its window when it was registered.
+// addQueue adds the runs of a queue that were in its window when it was registered. It returns read
+// errors.
 func (b *indexBuilder) addQueue(q *state.Queue, entry *indexedQueue) (err error) {
 	s := b.store
 	var runs []runRead
-	for next, more := 0, true; more && err == nil; runs = runs[:0] {
+	for next, more := 0, true; more && err == nil && b.err == nil; runs = runs[:0] {
 		s.Locked(func() {
 			for end := next + snapshotStep; next < min(end, len(q.Order)) && len(runs) < snapshotStep; next++ {
 				if p := s.State.Partitions.Get(q.Order[next]); p != nil {
@@ -197,8 +228,8 @@ func (b *indexBuilder) addQueue(q *state.Queue, entry *indexedQueue) (err error)
 
 func (b *indexBuilder) addRun(n *runRead, entry *indexedQueue) error {
 	for from := n.run.First; from <= n.run.Last; {
-		if err := b.store.errStopping(); err != nil {
-			return err
+		if b.err = cmp.Or(b.err, b.store.errStopping()); b.err != nil {
+			return nil
 		}
 		var ids *segment.IDs
 		if err := b.store.Files.use(n.run.File, func(r *segment.Reader) (err error) {
@@ -214,9 +245,7 @@ func (b *indexBuilder) addRun(n *runRead, entry *indexedQueue) error {
 		from = ids.Offset(ids.Len()-1) + 1 // a read ends at a block boundary, so none is repeated
 		b.pacer.yield(ids.Size())
 		if b.batch.Len() >= indexBatch {
-			if err := b.index.Add(&b.batch); err != nil {
-				return err
-			}
+			b.addBatch()
 		}
 	}
 	return nil

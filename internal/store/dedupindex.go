@@ -35,7 +35,8 @@ type indexedQueue struct {
 	index    *dedupIndex
 	window   int64 // how long after its push an id is kept; never changes
 	began    int64
-	complete bool // the ids that were flushed before it began have been added too
+	used     int64 // when a lookup last needed it
+	complete bool  // the ids that were flushed before it began have been added too
 }
 
 // indexed returns the entry of a queue, or nil. The caller holds the lock.
@@ -80,44 +81,54 @@ func (s *Store) indexFlushed(b *dedup.Batch) {
 	}
 }
 
-// failIndex gives an index up if err is not nil. The caller must not hold the lock.
+// failIndex stops using an index if err is not nil. It leaves deleting the files to IndexIfDue,
+// because that takes long. The caller must not hold the lock.
 func (s *Store) failIndex(x *dedupIndex, err error) {
-	if err == nil || errors.Is(err, engine.ErrStopped) {
-		return
+	if err == nil || errors.Is(err, engine.ErrStopped) || errors.Is(err, dedup.ErrClosed) {
+		return // an index is closed only after its failure has been reported
 	}
 	s.Locked(func() {
 		if s.index == x {
-			s.index, s.indexRetryAt = nil, s.Now()+RetryAfter
+			s.index, s.failedIndex, s.indexRetryAt = nil, x, s.Now()+RetryAfter
 		}
 	})
-	if errors.Is(err, dedup.ErrClosed) {
-		return // whoever closed it has reported why
+	s.Report(engine.JobDedupIndex, err)
+}
+
+// closeIndex deletes the files of the index that a field of the store points to, if any.
+func (s *Store) closeIndex(field **dedupIndex) {
+	var x *dedupIndex
+	if s.Locked(func() { x, *field = *field, nil }); x == nil {
+		return
 	}
-	s.Report(engine.JobDedupIndex, errors.Join(err, x.Close()))
+	if err := x.Close(); err != nil {
+		s.Report(engine.JobDedupIndex, err)
+	}
+	s.ids.leaveToIndex(0)
 }
 
 // indexFiles makes the files of the dedup index.
 type indexFiles struct {
-	store *Store
-	last  atomic.Uint64 // the highest file number used
-	// cleared means that what an earlier process left has been deleted. It is under indexing.
-	cleared bool
+	store   *Store
+	last    atomic.Uint64 // the highest file number used
+	cleared bool          // clear has run; under indexing
 }
 
-// clear deletes the files of an earlier process, once.
+// clear deletes the files of an earlier process. It does so only once, and new files get higher
+// numbers, so one that cannot be deleted is in nobody's way.
 func (fs *indexFiles) clear() error {
 	if fs.cleared {
 		return nil
 	}
-	dir := fs.store.dir.Dedup()
-	numbers, _, err := datadir.Numbered(dir, ".ids")
+	fs.cleared = true
+	numbers, _, err := datadir.Numbered(fs.store.dir.Dedup(), ".ids")
 	if errors.Is(err, os.ErrNotExist) {
 		err = nil
 	}
 	for n := range numbers {
+		fs.last.Store(max(fs.last.Load(), n))
 		err = errors.Join(err, datadir.DeleteFile(fs.path(n), fs.store.pacer().pace))
 	}
-	fs.cleared = err == nil
 	return err
 }
 

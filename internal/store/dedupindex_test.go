@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"queend"
@@ -36,15 +37,21 @@ func (r *storeRig) findNew(p *state.Partition, id string, between ...func()) (m 
 	return m
 }
 
-// indexedQueue returns the partition of a queue that has three runs and is indexed. The runs
-// have the ids a0 to c99.
-func (r *storeRig) indexedQueue() (p *state.Partition) {
-	r.Helper()
+// queueWithDemand returns the partition of a queue that is due to be indexed. Its three runs have
+// the ids a0 to c99.
+func (r *storeRig) queueWithDemand() (p *state.Partition) {
 	for _, prefix := range []string{"a", "b", "c"} {
 		p = r.push("q", 1, numberedIDs(prefix, 100)...)
 		r.mustFlush()
 	}
 	r.findNew(p, "new")
+	return p
+}
+
+// indexedQueue is queueWithDemand once it is indexed.
+func (r *storeRig) indexedQueue() *state.Partition {
+	r.Helper()
+	p := r.queueWithDemand()
 	r.must(r.IndexIfDue())
 	if !r.isCovered(p) {
 		r.Fatal("the queue is not indexed")
@@ -209,7 +216,8 @@ func TestAWidenedWindowFindsIDsThatTheIndexHasDropped(t *testing.T) {
 	r := newStoreRig(t)
 	p := r.indexedQueue()
 	r.time.Add(dedupWindow(p.Queue) + 10*state.Second)
-	if r.must(r.IndexIfDue()); len(r.indexFilePaths()) > 0 || r.findNew(p, "a7").Found {
+	r.findNew(p, "new") // keeps the queue in the index
+	if r.must(r.IndexIfDue()); len(r.indexFilePaths()) > 0 || !r.isCovered(p) || r.findNew(p, "a7").Found {
 		t.Fatalf("after the window the index has %+v", r.index.Stats())
 	}
 	r.setWindow(p.Queue, 2*p.Queue.Options.DedupWindowSeconds)
@@ -261,8 +269,84 @@ func TestADamagedRunKeepsOnlyItsQueueOutOfTheIndex(t *testing.T) {
 	_, err = f.WriteAt([]byte("damage"), 40)
 	r.must(err)
 	r.must(f.Close())
-	if r.indexedQueue(); r.isCovered(broken) || len(r.Files.Damaged()) != 1 {
-		t.Errorf("the queue is indexed, or the damage is not reported: %v", r.Files.Damaged())
+	sound := r.queueWithDemand()
+	if err := r.IndexIfDue(); !IsDamage(err) || !r.Jobs.Failing(engine.JobDedupIndex) {
+		t.Errorf("the damage is not reported: %v", err)
+	}
+	if r.isCovered(broken) || !r.isCovered(sound) {
+		t.Errorf("indexed: the damaged queue %t, the other %t", r.isCovered(broken), r.isCovered(sound))
+	}
+}
+
+func TestAFullDiskGetsNoNewIndexFile(t *testing.T) {
+	r := newStoreRig(t)
+	p := r.indexedQueue()
+	for i := range 4 {
+		r.push("q", 1, numberedIDs(fmt.Sprint(i, "-"), 300)...)
+		r.mustFlush()
+	}
+	before := r.indexFilePaths()
+	r.setDiskFull(true)
+	if r.must(r.IndexIfDue()); !slices.Equal(r.indexFilePaths(), before) {
+		t.Errorf("%v became %v", before, r.indexFilePaths())
+	}
+	r.time.Add(dedupWindow(p.Queue) + 10*state.Second)
+	if r.must(r.IndexIfDue()); len(r.indexFilePaths()) > 0 {
+		t.Errorf("%v has expired and keeps its space", r.indexFilePaths())
+	}
+}
+
+func TestAFlushDoesNotDeleteAFailedIndex(t *testing.T) {
+	r := newStoreRig(t)
+	r.indexedQueue()
+	file := r.indexFilePaths()[0]
+	r.must(os.Mkdir(r.indexFiles.path(r.indexFiles.last.Load()+1), 0o700))
+	r.push("q", 1, "d")
+	if r.mustFlush(); r.index != nil || !slices.Contains(r.indexFilePaths(), file) {
+		t.Fatal("the index is still in use, or the flush has waited for its deletion")
+	}
+	if r.must(r.IndexIfDue()); slices.Contains(r.indexFilePaths(), file) {
+		t.Error("the failed index was not deleted")
+	}
+}
+
+func TestAQueueLeavesTheIndexAfterAWindowWithoutLookups(t *testing.T) {
+	r := newStoreRig(t)
+	p := r.indexedQueue()
+	for _, lookedUp := range []bool{true, true, false} {
+		if r.time.Add(dedupWindow(p.Queue) * 2 / 3); lookedUp {
+			r.findNew(p, "new")
+		} else {
+			r.time.Add(dedupWindow(p.Queue) * 2 / 3)
+		}
+		if r.must(r.IndexIfDue()); r.isCovered(p) != lookedUp {
+			t.Fatalf("indexed: %t", !lookedUp)
+		}
+	}
+}
+
+func TestARetryOrTwoDoNotPutAQueueIntoTheIndex(t *testing.T) {
+	if due := (indexDemand{1: indexAfter, 2: 2}).due(indexAfter); !slices.Equal(due, []queend.QueueID{1}) {
+		t.Errorf("%v are due", due)
+	}
+	if due := (indexDemand{1: indexAfter - 1}).due(indexAfter); due != nil {
+		t.Errorf("%v are due", due)
+	}
+}
+
+func TestTheIndexAndTheCachesShareOneBound(t *testing.T) {
+	const bound = 4000
+	r := newStoreRig(t, func(c *engine.Config) { c.DedupCacheBytes = bound })
+	var p *state.Partition
+	for i := range 8 {
+		p = r.push("q", 1, numberedIDs(fmt.Sprint(i, "-"), 150)...)
+		r.mustFlush()
+	}
+	r.findNew(p, "new")
+	before := r.ids.filters.Bytes()
+	r.must(r.IndexIfDue())
+	if index := r.index.Stats().FilterBytes; before+index <= bound || r.ids.filters.Bytes()+index > bound/8*7 {
+		t.Errorf("the index has %d bytes, and the filters of runs went from %d to %d", index, before, r.ids.filters.Bytes())
 	}
 }
 

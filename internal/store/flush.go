@@ -20,7 +20,7 @@ import (
 const (
 	// ownFileBytes is the size from which a partition gets a file of its own.
 	ownFileBytes = 16 << 20
-	// InstallStep is how many runs one record installs, so that applying it holds the lock for a
+	// installStep is how many runs one record installs, so that applying it holds the lock for a
 	// millisecond or less.
 	installStep = 500
 	// snapshotStep is how many partitions a flush or merge examines in one hold of the lock.
@@ -38,7 +38,8 @@ type tailSpan struct {
 	start queend.Offset // messages before it have expired, and only their ids are written
 	tail  state.Tail
 
-	// temporary means that the partition was in a recent flush too, so a merge will join their runs.
+	// temporary means that the partition was in a recent flush too, so a merge is likely to
+	// join their runs.
 	temporary bool
 	indexed   *indexedQueue // nil unless its ids go into the dedup index
 }

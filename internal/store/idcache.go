@@ -38,6 +38,7 @@ type idKey struct {
 // again.
 type idCache struct {
 	filters, chunks *dedup.Cache[idKey, any]
+	eighth          int // of the memory, in bytes
 
 	mu      sync.Mutex
 	reading map[idKey]*reading
@@ -50,17 +51,21 @@ type reading struct {
 	err  error
 }
 
-// newIDCache takes two eighths of QUEEN_DEDUP_CACHE_MB: one for filters, and one for chunks, which
-// must not evict those. The rest is for the dedup index.
+// newIDCache divides QUEEN_DEDUP_CACHE_MB. Chunks have an eighth of their own, so that they cannot
+// evict filters. The dedup index may take up to six eighths, and the filters of runs have the rest.
 func newIDCache(bytes int64) *idCache {
+	eighth := int(bytes / 8)
 	return &idCache{
-		filters: dedup.NewCache[idKey, any](int(bytes / 8)), chunks: dedup.NewCache[idKey, any](int(bytes / 8)),
+		filters: dedup.NewCache[idKey, any](7 * eighth), chunks: dedup.NewCache[idKey, any](eighth), eighth: eighth,
 		reading: map[idKey]*reading{},
 	}
 }
 
-// indexBytes returns the dedup index's share of the memory.
-func indexBytes(bytes int64) int { return int(bytes / 8 * 6) }
+// indexBytes returns the most memory that the dedup index may take.
+func (c *idCache) indexBytes() int { return 6 * c.eighth }
+
+// leaveToIndex limits the filters of runs to the memory that the dedup index does not take.
+func (c *idCache) leaveToIndex(bytes int) { c.filters.Resize(7*c.eighth - bytes) }
 
 func (c *idCache) of(part idPart) *dedup.Cache[idKey, any] {
 	if part == partChunk {

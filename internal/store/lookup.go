@@ -116,6 +116,7 @@ func (l *IDLookup) Find(p *state.Partition, txn []byte, since int64, lo, hi quee
 func (l *IDLookup) FindNew(p *state.Partition, txn []byte, hash uint64, since int64, lo, hi queend.Offset) (m Match, ready bool) {
 	w, q := want(txn, hash, since), l.store.indexed(p.Queue)
 	if q.covers(since) {
+		q.used = since + q.window
 		return l.search(p, &w, lo, hi, q)
 	}
 	m, ready = l.search(p, &w, lo, hi, nil)

@@ -54,6 +54,7 @@ type Store struct {
 	sealedIDs     []uint64           // generations of State.TailIDs left by a failed flush
 	smallMergedAt int64              // when old small files were last merged
 	index         *dedupIndex        // nil until a queue needs it, and after a failure
+	failedIndex   *dedupIndex        // waits to be closed
 	indexDemand   indexDemand
 	indexRetryAt  int64 // no index is built before this time
 }
@@ -122,10 +123,8 @@ func (s *Store) Start() {
 
 // Close closes the segment files, deletes the dedup index and unlocks the data directory.
 func (s *Store) Close() {
-	var x *dedupIndex
-	if s.Locked(func() { x, s.index = s.index, nil }); x != nil {
-		s.Report(engine.JobDedupIndex, x.Close())
-	}
+	s.closeIndex(&s.failedIndex)
+	s.closeIndex(&s.index)
 	s.Files.Close()
 	s.dir.Close()
 }
