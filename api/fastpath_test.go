@@ -122,6 +122,21 @@ func TestAConnectionReturnsToTheFastPathAfterAStreakOfSmallRequests(t *testing.T
 	h.awaitGoroutineConns(0)
 }
 
+func TestOneExceptionAmongManySmallRequestsCostsNoStreak(t *testing.T) {
+	h := served(t)
+	c := h.fast()
+	for i := range transport.ReturnStreak {
+		c.send(pushOf(fmt.Sprint("t", i), 1))
+		c.expect(201)
+	}
+	c.send(request11("GET", "/health", ""))
+	c.expect(200)
+	h.awaitGoroutineConns(1)
+	c.send(pushOf("next", 1))
+	c.expect(201)
+	h.awaitGoroutineConns(0)
+}
+
 func TestARequestInPiecesIsAnsweredOnce(t *testing.T) {
 	h := served(t)
 	c := h.fast()

@@ -40,9 +40,10 @@ type FastPath struct {
 
 // loopClient is the fast path's state for one connection.
 type loopClient struct {
-	conn *eventloop.Conn
-	poll *poll
-	undo func() // runs if the response cannot be written
+	conn   *eventloop.Conn
+	poll   *poll
+	undo   func() // runs if the response cannot be written
+	served int    // requests since it came to the loop
 
 	// Set when the connection leaves the loop before its responses are durable.
 	held   []pendingResponse
@@ -223,6 +224,7 @@ func (e *FastPath) queueResponse(r *httpx.Request, began int64, path string) eve
 		return out.bytes
 	})
 	e.pending = append(e.pending, a)
+	a.client.served++
 	return next
 }
 
@@ -297,11 +299,12 @@ func (e *FastPath) Answered(c *eventloop.Conn, written bool) {
 
 // Leave hands a connection to fasthttp, with its unconsumed input and unsent output.
 func (e *FastPath) Leave(c *eventloop.Conn, fd int, in, out []byte) {
-	own := e.listener.TakeBack(in, c.Quiet())
-	client, _ := c.State.(*loopClient) // nil if the loop has served none of its requests
-	if client != nil {
-		own.Undo = client.undo
+	client, _ := c.State.(*loopClient)
+	if client == nil { // the loop has served none of its requests
+		client = &loopClient{}
 	}
+	own := e.listener.TakeBack(in, c.Quiet(), client.served)
+	own.Undo = client.undo
 	s := e.server
 	e.handed.Go(func() {
 		if !own.Attach(fd) {
@@ -310,7 +313,7 @@ func (e *FastPath) Leave(c *eventloop.Conn, fd int, in, out []byte) {
 			return
 		}
 		var err error
-		if client != nil && client.commit != nil {
+		if client.commit != nil {
 			err = sendHeld(s, own, client, out)
 		} else if len(out) > 0 {
 			err = own.Send(out)

@@ -13,8 +13,9 @@ const (
 	// the loop's other connections, and its cost is decoding, which goroutines do in parallel.
 	FastPathBytes = 32 << 10
 
-	// ReturnStreak is how many eligible requests in a row a connection must make after an event
-	// loop has handed it back, so that mixed traffic does not move it back and forth.
+	// ReturnStreak is how many eligible requests a connection must make between two returns to an
+	// event loop, so that mixed traffic does not move it back and forth. Those that the loop has
+	// served count too, so an occasional request that needs the disk costs little.
 	ReturnStreak = 16
 )
 
@@ -54,9 +55,10 @@ func (l *Listener) moveToLoop(c *Conn) bool {
 }
 
 // TakeBack returns the connection for a socket that leaves an event loop, with the input that
-// the loop has not consumed and the time it has waited for more. Call Attach next.
-func (l *Listener) TakeBack(in []byte, waited time.Duration) *Conn {
-	c := &Conn{listener: l, streak: -ReturnStreak, loopWait: waited}
+// the loop has not consumed, the time it has waited for more, and the number of requests that it
+// has served. Call Attach next.
+func (l *Listener) TakeBack(in []byte, waited time.Duration, served int) *Conn {
+	c := &Conn{listener: l, streak: min(served-ReturnStreak, 0), loopWait: waited}
 	if c.ahead.have = in; len(in) == 0 {
 		c.streak = 1 // it left only to finish a write, and returns before its next request
 	}
