@@ -128,6 +128,6 @@ func (w *directWriter) close() error {
 
 func (w *directWriter) abandon() {
 	if w.file != nil {
-		w.file.Close()
+		_ = w.file.Close() //nolint:errcheck // the log has failed already
 	}
 }

@@ -112,7 +112,7 @@ func (w *generationWriter) close() error {
 func (w *generationWriter) abandon() {
 	w.segmentWriter.abandon()
 	if w.dir != nil {
-		w.dir.Close()
+		_ = w.dir.Close() //nolint:errcheck // the log has failed already
 	}
 }
 

@@ -75,7 +75,7 @@ func TestBothWritersProduceALogOfTheLibrary(t *testing.T) {
 
 	lib, err := wal.Open(filepath.Join(d.c.Dir, numberName(1)), &wal.Options{AllowEmpty: true})
 	must(t, err)
-	defer lib.Close()
+	defer lib.Close() //nolint:errcheck // only read from
 	if last, err := lib.LastIndex(); err != nil || last != 1+groups {
 		t.Fatalf("the library finds %d entries: %v", last, err)
 	}
