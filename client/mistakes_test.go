@@ -67,6 +67,13 @@ func TestAURLThatDoesNotFitTheBrokersTLSFailsAtOnce(t *testing.T) {
 	}
 }
 
+func TestHealthSaysThatThePortNeedsTLS(t *testing.T) {
+	c, err := New("http://"+startWithTLS(t), "")
+	assert.NilError(t, err)
+	_, err = c.Health(t.Context())
+	assert.ErrorContains(t, err, "use https://")
+}
+
 func completeAll(context.Context, Message) error { return nil }
 
 func TestOpenRefusesUnusableSettings(t *testing.T) {

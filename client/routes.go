@@ -546,6 +546,9 @@ func (c *Client) Health(ctx context.Context) (Health, error) {
 	defer resp.Body.Close() //nolint:errcheck // only read from
 	health := Health{OK: resp.StatusCode == http.StatusOK}
 	if err := json.NewDecoder(io.LimitReader(resp.Body, 1<<20)).Decode(&health.Report); err != nil || health.Report["status"] == nil {
+		if text, ok := health.Report["error"].(string); ok && health.Report["code"] == "tls_required" {
+			return Health{}, &Error{Status: resp.StatusCode, Code: "tls_required", Text: text}
+		}
 		return Health{}, fmt.Errorf("the answer (%s) is not that of a broker", resp.Status)
 	}
 	return health, nil
