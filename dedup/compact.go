@@ -31,7 +31,28 @@ func (x *Index) Compact(now, room int64, stop func() error) (worked bool, err er
 			return true, errors.Join(countErr, x.remove(unused))
 		}
 	}
-	return true, x.build(n, sources, func(w *generationWriter) error { return mergeEntries(sources, keep, stop, w.add) })
+	return true, x.build(n, sources, func(w *generationWriter) error { return writeMerged(w, sources, keep, stop) })
+}
+
+// writeMerged writes the entries of some generations. Of consecutive entries with the same key and
+// offset, which come from adding an id again, it keeps the one that expires last.
+func writeMerged(w *generationWriter, sources []*diskGeneration, keep uint32, stop func() error) error {
+	var held entry
+	holding := false
+	err := mergeEntries(sources, keep, stop, func(e entry) (err error) {
+		switch {
+		case holding && e.key == held.key && e.offset == held.offset:
+			e.expires = max(e.expires, held.expires)
+		case holding:
+			err = w.add(held)
+		}
+		held, holding = e, true
+		return err
+	})
+	if err != nil || !holding {
+		return err
+	}
+	return w.add(held)
 }
 
 // claim marks the generations to compact next as busy, and returns them. They are adjacent.

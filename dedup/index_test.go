@@ -186,6 +186,24 @@ func TestAFewLongWindowsDoNotKeepExpiredEntries(t *testing.T) {
 	}
 }
 
+func TestACompactionKeepsOneEntryOfAnIDThatWasAddedAgain(t *testing.T) {
+	r := newIndexRig(t, 1<<20)
+	for _, expires := range [compactFan]int64{10, 50, 20, 10} {
+		var b Batch
+		b.Add(1, 7, expires*second)
+		if err := r.Add(&b); err != nil {
+			t.Fatal(err)
+		}
+	}
+	r.compactAll(0)
+	if got := r.find(1); !slices.Equal(got, []Candidate{7}) {
+		t.Errorf("the candidates are %v", got)
+	}
+	if r.compactAll(40 * second); len(r.find(1)) != 1 {
+		t.Error("the entry has expired early")
+	}
+}
+
 func TestWithoutRoomOnlyExpiredGenerationsAreTouched(t *testing.T) {
 	r := newIndexRig(t, 1<<20)
 	r.addRandom(100, 10*second)

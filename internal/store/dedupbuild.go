@@ -3,7 +3,6 @@ package store
 import (
 	"cmp"
 	"errors"
-	"maps"
 
 	"queend"
 	"queend/dedup"
@@ -62,7 +61,7 @@ func (s *Store) IndexIfDue() error {
 	resting := func() bool { return s.failedIndex != nil || s.Now() < s.indexRetryAt }
 	s.closeIndex(&s.failedIndex)
 	s.Locked(func() {
-		s.forgetOutdatedQueues()
+		s.reviseIndexedQueues()
 		if !resting() && !s.DiskIsFull() {
 			due = s.indexDemand.due(s.IndexAfter)
 		}
@@ -76,18 +75,28 @@ func (s *Store) IndexIfDue() error {
 	return err
 }
 
-// forgetOutdatedQueues stops indexing the queues that were deleted, have another window now, or
-// have not needed the index for a whole window. Their entries expire as usual. It also allows
-// another attempt at a queue that could not be read, but only a few in a window, because each
-// adds entries.
-func (s *Store) forgetOutdatedQueues() {
+// reviseIndexedQueues stops indexing the queues that were deleted, have no window or a wider one
+// now, or have not needed the index for a whole window. Their entries expire as usual. It also
+// allows another attempt at a queue that could not be read, but only a few in a window, because
+// each adds entries.
+func (s *Store) reviseIndexedQueues() {
 	if s.index == nil {
 		return
 	}
-	maps.DeleteFunc(s.index.queues, func(id queend.QueueID, entry *indexedQueue) bool {
-		q, idle := s.State.Queues[id], s.Now()-entry.used
-		return q == nil || dedupWindow(q) != entry.window || idle > entry.window || !entry.complete && idle > entry.window/8
-	})
+	for id, entry := range s.index.queues {
+		var window int64
+		if q := s.State.Queues[id]; q != nil {
+			window = dedupWindow(q)
+		}
+		switch idle := s.Now() - entry.used; {
+		case window <= 0, window > entry.window, idle > entry.window, !entry.complete && idle > entry.window/8:
+			delete(s.index.queues, id)
+		case window < entry.window:
+			narrower := *entry // a flush may be reading the old one
+			narrower.window = window
+			s.index.queues[id] = &narrower
+		}
+	}
 }
 
 func dedupWindow(q *state.Queue) int64 { return q.Options.DedupWindowSeconds * state.Second }
@@ -147,6 +156,9 @@ func (s *Store) indexQueues(ids []queend.QueueID) (unread error) {
 			entry.complete, entry.used = true, s.Now()
 		}
 	})
+	if len(read) > 0 {
+		s.Config.Log.Info("dedup index built", "queues", len(read), "seconds", float64(s.Config.Now()-b.pacer.began)/1e6)
+	}
 	if unread != nil {
 		s.Report(engine.JobDedupIndex, unread)
 	}

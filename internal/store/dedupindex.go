@@ -87,12 +87,15 @@ func (s *Store) failIndex(x *dedupIndex, err error) {
 	if err == nil || errors.Is(err, engine.ErrStopped) || errors.Is(err, dedup.ErrClosed) {
 		return // an index is closed only after its failure has been reported
 	}
+	first := false // every lookup that is under way may fail too
 	s.Locked(func() {
-		if s.index == x {
+		if first = s.index == x; first {
 			s.index, s.failedIndex, s.indexRetryAt = nil, x, s.Now()+RetryAfter
 		}
 	})
-	s.Report(engine.JobDedupIndex, err)
+	if first {
+		s.Report(engine.JobDedupIndex, fmt.Errorf("%s: %w", s.dir.Dedup(), err))
+	}
 }
 
 // closeIndex deletes the files of the index that a field of the store points to, if any.

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"queend"
@@ -226,6 +227,34 @@ func TestAWidenedWindowFindsIDsThatTheIndexHasDropped(t *testing.T) {
 		t.Error("the queue was not indexed again")
 	}
 	r.wantAt(p, "a7", 7)
+}
+
+func TestANarrowedWindowNeedsNoNewEntries(t *testing.T) {
+	r := newStoreRig(t)
+	p := r.indexedQueue()
+	r.setWindow(p.Queue, 60)
+	for range 2 {
+		r.must(r.IndexIfDue())
+		r.wantAt(p, "a7", 7)
+	}
+	if got := r.index.Stats().Entries; got != 300 || r.indexed(p.Queue).window != 60*state.Second {
+		t.Errorf("%d entries of 300 ids, with the window %d", got, r.indexed(p.Queue).window)
+	}
+}
+
+func TestAFailureThatManyLookupsMeetIsReportedOnce(t *testing.T) {
+	r := newStoreRig(t)
+	p := r.indexedQueue()
+	r.must(os.Truncate(r.indexFilePaths()[0], 0))
+	r.must(r.PlanWithLookup(func(lookup *IDLookup) bool {
+		for _, id := range numberedIDs("a", 100) {
+			lookup.FindNew(p, []byte(id), segment.Hash([]byte(id)), r.Now()-dedupWindow(p.Queue), 0, p.End-1)
+		}
+		return !lookup.Pending()
+	}))
+	if got := r.Jobs.Statuses()[engine.JobDedupIndex]; got.Failures != 1 || !strings.Contains(got.Error, r.dir.Dedup()) {
+		t.Errorf("%+v", got)
+	}
 }
 
 func TestAFailureOfTheIndexIsReportedAndChangesNoVerdict(t *testing.T) {
