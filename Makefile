@@ -99,7 +99,7 @@ test-all: deps test-race test-broker ## run all that make test leaves out: race 
 
 # The race detector makes tests several times slower, so it leaves out those that make their calls
 # from one goroutine and run without it elsewhere: the packages fuzz and segment, and the exhaustive
-# tests of broker. The suites use real timeouts, which expire if the CPU is saturated, so they run
+# tests of broker, store and dedup. The suites use real timeouts, which expire if the CPU is saturated, so they run
 # one at a time and conformance runs fewer tests at once.
 EXHAUSTIVE = ^Test(StateSurvivesAKillAtAnyStep|EveryDamageOfEveryFile|RepairLosesOnly|.*AgreesWithAPlainList|DirectoriesOfEveryFormat)
 test-race: test-broker-race ## run the package tests, conformance, linear and docs with the race detector, also in the broker

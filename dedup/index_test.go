@@ -104,7 +104,7 @@ func (r *indexRig) find(hash uint64) []Candidate {
 	return got
 }
 
-func TestAnIndexAgreesWithAMapAtEveryMemorySize(t *testing.T) {
+func TestAnIndexAgreesWithAPlainListAtEveryMemorySize(t *testing.T) {
 	for _, maxBytes := range []int{0, 100, 3000, 1 << 20} {
 		r := newIndexRig(t, maxBytes)
 		type stored struct {

@@ -119,7 +119,7 @@ func TestIDsThatRiseAreNeverIndexed(t *testing.T) {
 	}
 }
 
-func TestDuplicateVerdictsAgreeWithAPlainListWhileTheIndexComesAndGoes(t *testing.T) {
+func TestTheDuplicateVerdictAgreesWithAPlainListWhileTheIndexComesAndGoes(t *testing.T) {
 	for _, cache := range []int64{1, 2000, 1 << 20} {
 		r := newStoreRig(t, func(c *engine.Config) { c.DedupCacheBytes = cache })
 		rnd := rand.New(rand.NewPCG(uint64(cache), 1))
