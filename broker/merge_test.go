@@ -4,11 +4,36 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"testing"
 
 	"queend"
 	"queend/internal/store"
 )
+
+// Short runs are flushed uncompressed, in the expectation of a merge.
+func TestShortRunsEndUpCompressedWhateverTheSizeOfAFlush(t *testing.T) {
+	t.Parallel()
+	const segmentBytes, flushes = 1 << 20, 2 * store.MergeFan
+	payload := []byte(`"` + strings.Repeat("x", 4000) + `"`)
+	for _, flushBytes := range []int{segmentBytes / 4, segmentBytes * 6 / 10, 2 * segmentBytes} {
+		rig := newRig(t, func(c *Config) { c.SegmentBytes = segmentBytes })
+		var items []PushItem
+		for i := range flushBytes / len(payload) {
+			items = append(items, PushItem{Queue: "q", Partition: fmt.Sprint(i), Payload: payload})
+		}
+		for range flushes {
+			_, err := rig.b.Push(context.Background(), DefaultTenant, nil, items)
+			rig.must(err)
+			rig.flushed()
+		}
+		rig.later(rig.b.engine.Config.SealAgeSeconds * Second)
+		rig.must(rig.b.store.MergeIfDue())
+		if stored := rig.b.Stats().Storage.SegmentBytes; stored > int64(flushes*flushBytes/4) {
+			t.Errorf("%d flushes of %d bytes take %d bytes", flushes, flushBytes, stored)
+		}
+	}
+}
 
 // A merge makes runs longer. It must not copy what has nothing to gain.
 func TestFilesAreNotMergedForNothing(t *testing.T) {

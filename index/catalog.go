@@ -25,11 +25,15 @@ type File struct {
 	Runs  int    // runs that partitions still reference; at 0 the file can be retired
 	Dead  int64  // bytes known to be unused
 	Whole int    // runs that a merge would not improve; 0 after a restart
+	Raw   int64  // bytes that were left for a merge to compress; 0 after a restart
 	Epoch uint32 // the checkpoint epoch in which the file last changed
 }
 
-// LiveBytes estimates how many bytes a merge of the file would keep.
+// LiveBytes estimates how many bytes of the file are in use.
 func (f *File) LiveBytes() int64 { return max(f.Bytes-f.Dead, 0) }
+
+// MergedBytes estimates the size of the file after a merge, which halves its raw bytes.
+func (f *File) MergedBytes() int64 { return f.LiveBytes() - min(f.Raw, f.LiveBytes())/2 }
 
 // Add returns the file with a number, and makes it live if it is not yet.
 func (c *Catalog) Add(id queend.FileID) *File {

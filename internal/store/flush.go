@@ -130,6 +130,14 @@ func (s *Store) takeTails() (spans []tailSpan, drop []uint64) {
 			}
 		})
 	}
+	// A file that is too large to be merged must be compressed now.
+	var total int64
+	for i := range spans {
+		total += spans[i].tail.Bytes
+	}
+	for i := range spans {
+		spans[i].temporary = spans[i].temporary && total < s.Config.SegmentBytes/8*7
+	}
 	slices.SortFunc(spans, func(a, b tailSpan) int { return cmp.Compare(a.id, b.id) })
 	return spans, drop
 }
@@ -174,6 +182,11 @@ func (s *Store) writeSpans(p *pacer, spans []tailSpan, ids *dedup.Batch) (_ []wr
 		}
 		f, err := s.writeSegment(engine.JobFlush, p.spread, func(w *segment.Writer) error { return addSpans(w, p, spans, ids) })
 		if err == nil {
+			for i := range spans {
+				if spans[i].temporary {
+					f.raw += spans[i].tail.Bytes
+				}
+			}
 			files = append(files, f)
 		}
 		return err

@@ -82,8 +82,8 @@ func (s *Store) chooseMerge() []queend.FileID {
 			dead = append(dead, f)
 		case f.LiveBytes() >= s.Config.SegmentBytes/16 && 8*f.Whole >= 7*f.Runs:
 			// A merge would only copy it (see index.Catalog.Assess).
-		case f.LiveBytes() < s.Config.SegmentBytes/2:
-			tier := bits.Len64(uint64(max(f.LiveBytes(), smallestTier)/smallestTier)) / 3
+		case f.MergedBytes() < s.Config.SegmentBytes/2:
+			tier := bits.Len64(uint64(max(f.MergedBytes(), smallestTier)/smallestTier)) / 3
 			tiers[tier] = append(tiers[tier], f)
 		}
 	}
@@ -112,10 +112,10 @@ func (s *Store) fitOneMerge(files []*index.File) (ids []queend.FileID) {
 	slices.SortFunc(files, func(a, b *index.File) int { return cmp.Compare(a.ID, b.ID) })
 	sum := int64(0)
 	for _, f := range files {
-		if len(ids) > 0 && (sum+f.LiveBytes() > s.Config.SegmentBytes || len(ids) == mergeFiles) {
+		if len(ids) > 0 && (sum+f.MergedBytes() > s.Config.SegmentBytes || len(ids) == mergeFiles) {
 			break
 		}
-		sum += f.LiveBytes()
+		sum += f.MergedBytes()
 		ids = append(ids, f.ID)
 	}
 	return ids

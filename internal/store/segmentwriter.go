@@ -15,6 +15,7 @@ import (
 type writtenFile struct {
 	id    queend.FileID
 	bytes int64
+	raw   int64 // see index.File.Raw
 	runs  []state.PartitionRun
 }
 
@@ -100,6 +101,7 @@ func (s *Store) install(f *writtenFile, replaces, gone []queend.FileID) (lsn que
 				rec.Add(&state.FileNew{ID: f.id, Bytes: f.bytes, Gone: gone})
 			}
 			lsn = s.CommitLocal(rec)
+			s.State.Catalog.Files[f.id].Raw = f.raw
 			for i := range part {
 				if p := s.State.Partitions.Get(part[i].Partition); p != nil {
 					s.State.Catalog.Assess(p.Runs(), &part[i].Run, len(replaces) == 0, MergeFan)
