@@ -99,5 +99,9 @@ func (c *Catalog) Assess(runs Runs, written *Run, flushed bool, mergeFan int) {
 	}
 }
 
+// CountRaw records how many bytes of a live file were left for a merge to compress. That is not
+// logged.
+func (c *Catalog) CountRaw(id queend.FileID, bytes int64) { c.Files[id].Raw = bytes }
+
 // wholeRun is the size from which a run reads as fast as a part of a longer one.
 const wholeRun = 64 << 10

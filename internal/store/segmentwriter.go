@@ -101,7 +101,7 @@ func (s *Store) install(f *writtenFile, replaces, gone []queend.FileID) (lsn que
 				rec.Add(&state.FileNew{ID: f.id, Bytes: f.bytes, Gone: gone})
 			}
 			lsn = s.CommitLocal(rec)
-			s.State.Catalog.Files[f.id].Raw = f.raw
+			s.State.Catalog.CountRaw(f.id, f.raw)
 			for i := range part {
 				if p := s.State.Partitions.Get(part[i].Partition); p != nil {
 					s.State.Catalog.Assess(p.Runs(), &part[i].Run, len(replaces) == 0, MergeFan)
