@@ -2,6 +2,8 @@ package admin
 
 import (
 	"context"
+	"fmt"
+	"slices"
 
 	"queend"
 	"queend/internal/engine"
@@ -115,6 +117,10 @@ func applySetting(v *state.QueueSet, s *state.Setting) error {
 		switch {
 		case o.Toggle != nil && s.Null:
 			*o.Toggle(&v.Options) = *o.Toggle(&defaults)
+		case o.Words != nil && !slices.Contains(o.Words, s.Text):
+			return engine.Refuse(engine.CodeBadRequest, fmt.Sprintf("%s must be %q or %q", s.Name, o.Words[0], o.Words[1]))
+		case o.Words != nil:
+			*o.Toggle(&v.Options) = s.Text == o.Words[1]
 		case o.Toggle != nil:
 			*o.Toggle(&v.Options) = s.Bool
 		case s.Null:

@@ -12,18 +12,10 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strconv"
-	"strings"
 	"syscall"
 
 	"queend"
 	"queend/internal/platform"
-)
-
-// The contents of the FORMAT file.
-const (
-	FormatName    = "queend"
-	FormatVersion = 1
 )
 
 // ErrDamaged means that a data directory has lost acknowledged data. Nothing in it was changed.
@@ -34,8 +26,9 @@ var ErrFormat = errors.New("data directory was written by a newer version of que
 
 // Dir is a data directory. One that Open returned is locked until Close.
 type Dir struct {
-	Path string
-	lock *os.File
+	Path   string
+	lock   *os.File
+	format int // the version in FORMAT
 }
 
 func (d *Dir) WAL() string         { return filepath.Join(d.Path, "wal") }
@@ -78,8 +71,8 @@ func (d *Dir) Close() {
 }
 
 // prepare checks FORMAT and makes the directories.
-func (d *Dir) prepare() error {
-	if err := CheckFormat(d.Path); err != nil {
+func (d *Dir) prepare() (err error) {
+	if d.format, err = readFormat(d.Path); err != nil {
 		return err
 	}
 	for _, dir := range []string{d.Checkpoints(), d.Segments(), d.Quarantine()} {
@@ -87,43 +80,10 @@ func (d *Dir) prepare() error {
 			return fmt.Errorf("data directory: %w", err)
 		}
 	}
-	name := filepath.Join(d.Path, "FORMAT")
-	switch there, err := Exists(name); {
-	case err != nil:
-		return fmt.Errorf("data directory: %w", err)
-	case there:
+	if d.format > 0 {
 		return SyncDir(d.Path)
 	}
-	return WriteFile(name, []byte(fmt.Sprintf("%s %d\n", FormatName, FormatVersion)))
-}
-
-// CheckFormat rejects an unknown format, and broker files without a FORMAT file.
-func CheckFormat(path string) error {
-	text, err := os.ReadFile(filepath.Join(path, "FORMAT"))
-	if errors.Is(err, os.ErrNotExist) {
-		for _, dir := range []string{"wal", "checkpoints", "segments"} {
-			empty, err := IsEmpty(filepath.Join(path, dir))
-			if err != nil {
-				return fmt.Errorf("data directory: %w", err)
-			}
-			if !empty {
-				return fmt.Errorf("%w: %s has no FORMAT file but files in %s", ErrDamaged, path, dir)
-			}
-		}
-		return nil
-	}
-	if err != nil {
-		return fmt.Errorf("data directory: %w", err)
-	}
-	name, number, _ := strings.Cut(strings.TrimSpace(string(text)), " ")
-	version, err := strconv.Atoi(number)
-	if name != FormatName || err != nil || version < 1 {
-		return fmt.Errorf("%w: %s: FORMAT does not name a format", ErrDamaged, path)
-	}
-	if version > FormatVersion {
-		return fmt.Errorf("%w: %s: format %d, this program knows up to %d", ErrFormat, path, version, FormatVersion)
-	}
-	return nil
+	return d.RaiseFormat(1)
 }
 
 // MoveToQuarantine moves a file to quarantine under an unused name.

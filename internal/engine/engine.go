@@ -8,6 +8,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 
 	"queend"
 	"queend/internal/encryption"
@@ -39,6 +40,10 @@ type Engine struct {
 	timers    []func(now int64, k sched.Key) // by kind, from 1
 	nextTimer int64                          // the timer loop wakes at this time or earlier
 	sweeps    sweeps
+
+	// Format is the data format that the records of this process need. It rises under the lock,
+	// before such a record is appended.
+	Format atomic.Int32
 
 	Jobs      jobTable
 	disk      diskGate
@@ -93,6 +98,9 @@ func (e *Engine) Commit(rec *state.Record) queend.LSN {
 	}
 	if rec.Totals != (state.Totals{}) {
 		rec.Add(&state.Counted{Totals: rec.Totals})
+	}
+	if format := int32(rec.Format); format > e.Format.Load() {
+		e.Format.Store(format)
 	}
 	lsn := e.Log.Append(rec.Encoder.Buf)
 	e.State.ApplyRecord(rec.Encoder.Buf)

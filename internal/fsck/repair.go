@@ -93,7 +93,7 @@ func (r *Repair) planFormat() error {
 		if err := r.dir.MoveToQuarantine(name); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err
 		}
-		return datadir.WriteFile(name, []byte(fmt.Sprintf("%s %d\n", datadir.FormatName, datadir.FormatVersion)))
+		return r.dir.RaiseFormat(datadir.FormatVersion) // the latest can hold whatever is there
 	})
 	return nil
 }

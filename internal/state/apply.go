@@ -93,6 +93,7 @@ func (s *State) dropPartition(p *Partition) {
 	s.dropRuns(p.Runs())
 	p.Tail, p.many, p.Cursors = nil, nil, CursorList{} // its page may stay in memory for long
 	s.Partitions.delete(p.ID)
+	delete(p.Queue.reservations, p.ID)
 	if p.Ordinal < 0 {
 		return
 	}
@@ -206,6 +207,7 @@ func (v *LogStart) apply(s *State, _ int64) {
 	s.touchPartition(p)
 	from := p.Start
 	p.Start = min(v.Start, p.End)
+	p.trimReservations()
 	s.Catalog.Trim(p.Runs(), from, p.Start)
 	s.Observer.Trimmed(p, from)
 }

@@ -45,6 +45,9 @@ func (c *Cursor) Normalize() {
 	if l.HeadOffset <= c.Committed {
 		l.HeadOffset, l.HeadAttempts = 0, 0
 	}
+	if l.Retry == 0 {
+		l.RetryFor = 0
+	}
 	if *l == (Inflight{}) {
 		c.Inflight = nil
 	}
@@ -70,11 +73,16 @@ type Inflight struct {
 	Isolate      queend.Offset `dump:"isolate"`
 	HeadOffset   queend.Offset `dump:"headOffset"`
 	HeadAttempts int64         `dump:"headAttempts"`
+	// Worker is the name that the holder of the lease gave itself, if any.
+	Worker string `dump:"worker"`
+	// RetryFor is the message whose failures Retry counts. It is set only if the queue's retryScope
+	// is "message".
+	RetryFor queend.Offset `dump:"retryFor"`
 }
 
 // Release ends the lease. The delivery and retry counts stay.
 func (f *Inflight) Release() {
-	f.Lease = queend.ID{}
+	f.Lease, f.Worker = queend.ID{}, ""
 	f.LeaseUntil, f.Claimed = 0, 0
 	f.BatchEnd, f.Conflated = 0, false
 }

@@ -11,7 +11,8 @@ import (
 // clock, randomness, configuration or file.
 //
 // The kinds and their fields are part of the data format. New kinds are added at the end, and an
-// existing kind never changes, except that the lists of options and totals may grow at their end.
+// existing kind never changes, except that it may gain optional parts. An event that an older version
+// would not understand must say so in formatOf.
 type Event interface {
 	encode(e *codec.Encoder)
 	decode(d *codec.Decoder)
@@ -40,6 +41,8 @@ const (
 	kindCounted
 	kindIDsGone
 	kindSpoolDrained
+	kindGroupPaused // this and the following kinds need format 2
+	kindReserved
 )
 
 // eventKinds gives each kind of event its constructor and the name that queend dump
@@ -68,6 +71,8 @@ var eventKinds = [...]struct {
 	kindCounted:        {"counted", func() Event { return new(Counted) }},
 	kindIDsGone:        {"idsGone", func() Event { return new(IDsGone) }},
 	kindSpoolDrained:   {"spoolDrained", func() Event { return new(SpoolDrained) }},
+	kindGroupPaused:    {"groupPaused", func() Event { return new(GroupPaused) }},
+	kindReserved:       {"reserved", func() Event { return new(Reserved) }},
 }
 
 // newEvent returns an empty event of a kind, or nil if the kind is unknown.

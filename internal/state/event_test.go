@@ -16,7 +16,9 @@ import (
 )
 
 // exampleEvents has one event of every kind, with every part set.
-func exampleEvents() []Event {
+func exampleEvents() []Event { return append(format1Events(), format2Events()...) }
+
+func format1Events() []Event {
 	id := func(b byte) queend.ID { return queend.ID{0: 1, 6: 0x70, 15: b} }
 	var message codec.Encoder
 	codec.AppendMessage(&message, &segment.Message{
@@ -56,6 +58,21 @@ func exampleEvents() []Event {
 		&Counted{Totals{1, 2, 3, 4, 5, 6, 7, 8, 9}},
 		&IDsGone{Partition: 2, Below: 38},
 		&SpoolDrained{SpoolPosition{File: 5, Offset: 39}},
+	}
+}
+
+// format2Events has an event for everything that format 2 adds.
+func format2Events() []Event {
+	return []Event{
+		&GroupPaused{ID: 3, Until: 40},
+		&Reserved{Partition: 2, Reservation: Reservation{First: 41, Last: 42, Group: "g"}},
+		&CursorSet{Partition: 2, Cursor: Cursor{Group: 3, Inflight: &Inflight{Lease: queend.ID{1}, Worker: "w"}}},
+		&CursorSet{Partition: 2, Cursor: Cursor{Group: 3, Inflight: &Inflight{Retry: 1, RetryFor: 43}}},
+		&QueueSet{ID: 1, Options: Options{RetryPerMessage: true}},
+		&QueueSet{ID: 1, Options: Options{MaxMessages: 44}},
+		&QueueSet{ID: 1, Options: Options{MaxBytes: 45}},
+		&QueueSet{ID: 1, Options: Options{DropOldest: true}},
+		&QueueSet{ID: 1, Options: Options{DeadLetterRetentionSeconds: 46}},
 	}
 }
 
@@ -105,6 +122,19 @@ func TestCutRecordIsAnError(t *testing.T) {
 		for n := 9; n < len(raw); n++ {
 			if _, err := DecodeRecord(raw[:n], func(Event) {}); err == nil {
 				t.Errorf("%T cut to %d of %d bytes decodes", ev, n, len(raw))
+			}
+		}
+	}
+}
+
+func TestRecordNeedsTheFormatOfItsNewestEvent(t *testing.T) {
+	for format, events := range map[int][]Event{1: format1Events(), 2: format2Events()} {
+		for _, ev := range events {
+			rec := NewRecord(0)
+			rec.Add(ev)
+			rec.Add(&QueueGone{ID: 1})
+			if rec.Format != format {
+				t.Errorf("%+v needs format %d, want %d", ev, rec.Format, format)
 			}
 		}
 	}

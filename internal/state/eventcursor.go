@@ -31,6 +31,8 @@ const (
 	hasConflated
 	hasAttempts
 	hasIsolate
+	hasWorker // this and the following part need format 2
+	hasRetryFor
 )
 
 func (c *Cursor) encode(e *codec.Encoder) {
@@ -77,6 +79,14 @@ func (f *Inflight) encode(e *codec.Encoder) (has byte) {
 		e.Offset(f.HeadOffset)
 		e.Int(f.HeadAttempts)
 	}
+	if f.Worker != "" {
+		has |= hasWorker
+		e.Text(f.Worker)
+	}
+	if f.RetryFor != 0 {
+		has |= hasRetryFor
+		e.Offset(f.RetryFor)
+	}
 	return has
 }
 
@@ -114,5 +124,11 @@ func (f *Inflight) decode(d *codec.Decoder, has byte) {
 		f.Isolate = d.Offset()
 		f.HeadOffset = d.Offset()
 		f.HeadAttempts = d.Int()
+	}
+	if has&hasWorker != 0 {
+		f.Worker = d.Text()
+	}
+	if has&hasRetryFor != 0 {
+		f.RetryFor = d.Offset()
 	}
 }

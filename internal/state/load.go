@@ -104,6 +104,7 @@ func (s *State) loadPartition(d *codec.Decoder) error {
 		*p.PartitionMeta = meta
 	}
 	p.Cursors, p.Tail = all, nil
+	delete(q.reservations, id) // the current ones follow this entry
 	p.setRuns(runs)
 	return nil
 }

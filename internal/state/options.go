@@ -1,6 +1,10 @@
 package state
 
-import "queend/internal/codec"
+import (
+	"slices"
+
+	"queend/internal/codec"
+)
 
 // Options are the settings of a queue (docs/rules.md, S5 and S19). Durations are in seconds unless
 // marked otherwise. Every field needs a row in OptionTable.
@@ -26,6 +30,13 @@ type Options struct {
 	RedeliveryDelayMaxMS      int64 // A2
 	MaxDeliveries             int64 // A3
 	RequireLease              bool  // A7
+
+	// These options need format 2.
+	RetryPerMessage            bool // retryScope is "message"
+	MaxMessages                int64
+	MaxBytes                   int64
+	DropOldest                 bool // overflow is "dropOldest"
+	DeadLetterRetentionSeconds int64
 }
 
 // DefaultOptions returns the options of a queue that was configured without any.
@@ -61,7 +72,8 @@ type Option struct {
 	Name   string
 	Number func(*Options) *int64
 	Toggle func(*Options) *bool
-	hidden bool // not in Queen's API, so responses show it only when it was sent or is set
+	Words  []string // if set, the API has these two words for the toggle instead of false and true
+	hidden bool     // not in Queen's API, so responses show it only when it was sent or is set
 }
 
 // OptionTable lists every option. Its order is that of the configure response (S5) and of
@@ -89,12 +101,31 @@ var OptionTable = []Option{
 	{Name: "redeliveryDelayMaxMs", Number: func(o *Options) *int64 { return &o.RedeliveryDelayMaxMS }, hidden: true},
 	{Name: "maxDeliveries", Number: func(o *Options) *int64 { return &o.MaxDeliveries }, hidden: true},
 	{Name: "requireLease", Toggle: func(o *Options) *bool { return &o.RequireLease }, hidden: true},
+	{Name: "retryScope", Toggle: func(o *Options) *bool { return &o.RetryPerMessage }, Words: []string{"partition", "message"}, hidden: true},
+	{Name: "maxMessages", Number: func(o *Options) *int64 { return &o.MaxMessages }, hidden: true},
+	{Name: "maxBytes", Number: func(o *Options) *int64 { return &o.MaxBytes }, hidden: true},
+	{Name: "overflow", Toggle: func(o *Options) *bool { return &o.DropOldest }, Words: []string{"reject", "dropOldest"}, hidden: true},
+	{Name: "deadLetterRetentionSeconds", Number: func(o *Options) *int64 { return &o.DeadLetterRetentionSeconds }, hidden: true},
+}
+
+// format1Options is how many rows of OptionTable format 1 has.
+const format1Options = 21
+
+// needFormat2 reports whether an option is set that format 1 does not have.
+func (o *Options) needFormat2() bool {
+	return slices.ContainsFunc(OptionTable[format1Options:], func(option Option) bool {
+		return option.Number != nil && *option.Number(o) != 0 || option.Toggle != nil && *option.Toggle(o)
+	})
 }
 
 // encode writes the numbers and then the switches, each in the order of OptionTable and
 // with their count in front. An option that is added later reads as zero from older records.
 func (o *Options) encode(e *codec.Encoder) {
-	numbers, switches := o.fields()
+	table := OptionTable
+	if !o.needFormat2() {
+		table = table[:format1Options]
+	}
+	numbers, switches := o.fields(table)
 	e.Uint(uint64(len(numbers)))
 	for _, v := range numbers {
 		e.Int(*v)
@@ -105,8 +136,8 @@ func (o *Options) encode(e *codec.Encoder) {
 	}
 }
 
-func (o *Options) fields() (numbers []*int64, switches []*bool) {
-	for _, option := range OptionTable {
+func (o *Options) fields(table []Option) (numbers []*int64, switches []*bool) {
+	for _, option := range table {
 		if option.Number != nil {
 			numbers = append(numbers, option.Number(o))
 		} else {
@@ -117,7 +148,7 @@ func (o *Options) fields() (numbers []*int64, switches []*bool) {
 }
 
 func (o *Options) decode(d *codec.Decoder) {
-	numbers, switches := o.fields()
+	numbers, switches := o.fields(OptionTable)
 	for i := range d.Count(1) {
 		if v := d.Int(); i < len(numbers) {
 			*numbers[i] = v

@@ -19,10 +19,13 @@ func KindOf(name string) OptionKind {
 		return OptionText
 	}
 	for _, o := range OptionTable {
-		if o.Name == name && o.Number != nil {
+		switch {
+		case o.Name != name:
+		case o.Number != nil:
 			return OptionInt
-		}
-		if o.Name == name {
+		case o.Words != nil:
+			return OptionText
+		default:
 			return OptionBool
 		}
 	}
@@ -63,6 +66,12 @@ func (v *QueueSet) Values(sent []Setting) []OptionValue {
 		} else {
 			v.Int = *d.Number(o)
 			atDefault = v.Int == *d.Number(&defaults)
+		}
+		if d.Words != nil {
+			v = OptionValue{Name: d.Name, Kind: OptionText, Text: d.Words[0]}
+			if *d.Toggle(o) {
+				v.Text = d.Words[1]
+			}
 		}
 		wasSent := slices.ContainsFunc(sent, func(s Setting) bool { return s.Name == d.Name })
 		if !d.hidden || !atDefault || wasSent {

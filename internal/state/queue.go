@@ -24,8 +24,9 @@ type Queue struct {
 	Groups              map[string]*Group
 	DeadLetterPartition *Partition // nil until the first dead letter
 	DeadLetters         DeadLetterList
-	epoch               uint32 // see dirtyTracker
-	Local               any    // the traffic counters; not logged
+	reservations        map[queend.PartitionID]Reservations // see Partition.Reservations
+	epoch               uint32                              // see dirtyTracker
+	Local               any                                 // the traffic counters; not logged
 }
 
 // Event returns the event that would create the queue as it is.
@@ -53,8 +54,10 @@ type Group struct {
 	// Popped is false if the group's cursors were deleted and it has not popped since. Such a
 	// registration does not hold back retention (R45).
 	Popped bool
-	epoch  uint32 // see dirtyTracker
-	Local  any    // the delivery state; not logged
+	// PausedUntil is the end of the last pause (see Paused). It is 0 only if there never was one.
+	PausedUntil int64
+	epoch       uint32 // see dirtyTracker
+	Local       any    // the delivery state; not logged
 }
 
 // Event returns the event that would register the group as it is, after change has edited it.

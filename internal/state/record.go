@@ -16,6 +16,7 @@ type Record struct {
 	Encoder   codec.Encoder
 	Timestamp int64
 	Totals    Totals
+	Format    int // the lowest data format that can hold the events that were passed to Add
 	// How many new numbers its events have reserved.
 	Queues, Partitions, Groups uint64
 	DeadLetterSlots            map[queend.QueueID]*DeadLetterSlot
@@ -29,7 +30,10 @@ func NewRecord(timestamp int64) *Record {
 }
 
 // Add encodes an event into the record.
-func (r *Record) Add(ev Event) { ev.encode(&r.Encoder) }
+func (r *Record) Add(ev Event) {
+	ev.encode(&r.Encoder)
+	r.Format = max(r.Format, formatOf(ev))
+}
 
 // Empty reports whether the record has no events.
 func (r *Record) Empty() bool { return len(r.Encoder.Buf) == 8 }

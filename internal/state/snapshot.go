@@ -21,7 +21,12 @@ const (
 
 func (q *Queue) snapshot(e *codec.Encoder) { e.Entry(q.Event().encode) }
 
-func (g *Group) snapshot(e *codec.Encoder) { e.Entry(g.Event(func(*GroupSet) {}).encode) }
+func (g *Group) snapshot(e *codec.Encoder) {
+	e.Entry(g.Event(func(*GroupSet) {}).encode)
+	if g.PausedUntil != 0 { // also after a resume, which must override an earlier checkpoint
+		e.Entry((&GroupPaused{ID: g.ID, Until: g.PausedUntil}).encode)
+	}
+}
 
 func (l *Label) snapshot(e *codec.Encoder) {
 	e.Entry((&LabelSet{LabelKey: l.LabelKey, Mode: l.Mode, Conflation: l.Conflation, Seed: l.Seed}).encode)
@@ -44,8 +49,9 @@ func (l *DeadLetter) snapshot(e *codec.Encoder) {
 	})
 }
 
-// snapshotPartition encodes a partition with its runs and the cursors of existing groups. It
-// leaves out the tail, because a checkpoint is complete only after the tails are flushed.
+// snapshotPartition encodes a partition with its runs, its reservations and the cursors of existing
+// groups. It leaves out the tail, because a checkpoint is complete only after the tails are
+// flushed.
 func (s *State) snapshotPartition(e *codec.Encoder, p *Partition) {
 	e.Entry(func(e *codec.Encoder) {
 		e.Byte(KindPartitionSnapshot)
@@ -71,6 +77,9 @@ func (s *State) snapshotPartition(e *codec.Encoder, p *Partition) {
 			}
 		}
 	})
+	for _, r := range p.Reservations() {
+		e.Entry((&Reserved{p.ID, r}).encode)
+	}
 }
 
 // snapshotGlobals encodes the fields that belong to no entity. Every checkpoint has them.

@@ -71,7 +71,8 @@ func (s *Store) openLog(after, proven queend.LSN, replay func(queend.LSN, []byte
 	c := log.Config{
 		Dir: s.dir.WAL(), SegmentBytes: s.Config.LogSegmentBytes, Sync: s.Config.Sync, SyncInterval: s.Config.SyncInterval, Proven: proven,
 		Writer: s.Config.LogWriter, Quarantine: s.dir.Quarantine(), OnFail: s.Config.OnFail,
-		OnSpare: func(err error) { s.Report(engine.JobLogSpare, err) },
+		BeforeWrite: s.raiseFormat,
+		OnSpare:     func(err error) { s.Report(engine.JobLogSpare, err) },
 		Check: func() error {
 			refused = check()
 			return refused
@@ -100,6 +101,9 @@ func (s *Store) openLog(after, proven queend.LSN, replay func(queend.LSN, []byte
 	s.Config.Log.Info("log replayed", "after", after, "last", rec.Last, "records", rec.Records, "clean", rec.Clean, "walWriter", l.Writer().String())
 	return l, nil
 }
+
+// raiseFormat brings the FORMAT file up to the records that the log is about to write.
+func (s *Store) raiseFormat() error { return s.dir.RaiseFormat(int(s.Format.Load())) }
 
 // LoadChain loads the newest checkpoint chain. It returns the LSN after which the log must be
 // replayed, and the highest LSN that checkpoints prove to be durable. It is an error if there are

@@ -161,7 +161,7 @@ func (b *configureBody) setMode(v jsonscan.Value) error {
 // task count if they are not empty, and other options only if there is no "options" object.
 func (b *configureBody) resolve() broker.Configure {
 	for _, s := range b.top {
-		label := broker.KindOf(s.Name) == broker.OptionText
+		label := s.Name == "namespace" || s.Name == "task"
 		switch {
 		case label && (s.Null || s.Text == ""):
 		case !label && b.hasNest:

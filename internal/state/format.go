@@ -1,0 +1,20 @@
+package state
+
+// formatOf returns the lowest data format that can hold an event. A directory moves to a later
+// format only when such an event is first logged, so that it can be opened by older versions for as
+// long as it uses none of the newer features.
+func formatOf(ev Event) int {
+	switch ev := ev.(type) {
+	case *GroupPaused, *Reserved:
+		return 2
+	case *QueueSet:
+		if ev.Options.needFormat2() {
+			return 2
+		}
+	case *CursorSet:
+		if f := ev.Cursor.Inflight; f != nil && (f.Worker != "" || f.RetryFor != 0) {
+			return 2
+		}
+	}
+	return 1
+}
