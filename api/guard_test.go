@@ -73,6 +73,8 @@ RO  GET    /api/v1/analytics/dlq-signatures
 RO  GET    /api/v1/analytics/system-metrics
 RO  GET    /api/v1/analytics/worker-metrics
 ADM POST   /api/v1/stats/refresh
+ANY GET    /api/v1/whoami
+RO  GET    /api/v1/audit
 ADM GET    /api/v1/system/maintenance
 ADM POST   /api/v1/system/maintenance
 ADM GET    /api/v1/system/maintenance/pop
@@ -98,7 +100,7 @@ PUB GET    /favicon.ico
 
 // mayReach are the levels of each role.
 var mayReach = map[string]string{
-	"read-only": "PUB RO", "write-only": "PUB WO", "read-write": "PUB RO WO RW", "admin": "PUB RO WO RW ADM", "none": "PUB",
+	"read-only": "PUB ANY RO", "write-only": "PUB ANY WO", "read-write": "PUB ANY RO WO RW", "admin": "PUB ANY RO WO RW ADM", "none": "PUB ANY",
 }
 
 // rolesOfLevel are the roles that a 403 names.

@@ -130,6 +130,7 @@ var roleWords = map[httpx.Level]struct {
 	roles []string
 }{
 	httpx.Public:    {"public", nil},
+	httpx.AnyToken:  {"any", []string{}},
 	httpx.ReadOnly:  {"read", []string{"read-only", "read-write", "admin"}},
 	httpx.WriteOnly: {"write", []string{"write-only", "read-write", "admin"}},
 	httpx.ReadWrite: {"work", []string{"read-write", "admin"}},

@@ -759,6 +759,8 @@ var operations = map[string]operation{
 	"GET /api/v1/traces/names":                            shows("traceNames", traceNamesAnswer{}, pageQuery),
 	"GET /api/v1/traces/by-name/:name":                    shows("tracesByName", namedTracesAnswer{}, pageQuery),
 	"GET /api/v1/traces/:pid/:txn":                        shows("traces", tracesAnswer{}, pageQuery),
+	"GET /api/v1/whoami":                                  {id: "whoAmI", ok: admin.Identity{}},
+	"GET /api/v1/audit":                                   shows("audit", admin.AuditPage{}, "action:string subject:string queue:string consumerGroup:string from:time to:time limit:integer after:string"),
 	"GET /api/v1/system/maintenance":                      {id: "maintenance", ok: admin.MaintenancePage{}},
 	"POST /api/v1/system/maintenance":                     {id: "setMaintenance", body: switchBody{}, ok: admin.MaintenanceSet{}},
 	"GET /api/v1/system/maintenance/pop":                  {id: "popMaintenance", ok: admin.PopMaintenancePage{}},

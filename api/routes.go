@@ -15,8 +15,10 @@ type route struct {
 	handler func(r *httpx.Request)
 }
 
+func (r route) name() string { return r.method + " " + r.pattern }
+
 // servedDuringBoot lists the routes, besides the public ones, that work without a broker.
-var servedDuringBoot = map[string]bool{"/status": true}
+var servedDuringBoot = map[string]bool{"/status": true, "/api/v1/whoami": true}
 
 // fastPathRoutes lists the routes that an event loop may serve.
 var fastPathRoutes = map[string]bool{
@@ -27,7 +29,10 @@ var fastPathRoutes = map[string]bool{
 // compile converts the rows of a route table for the router.
 func compile(table []route) (routes []httpx.Route) {
 	for _, r := range table {
-		routes = append(routes, httpx.Route{Method: r.method, Pattern: r.pattern, Level: r.level, Handler: r.handler, FastPath: fastPathRoutes[r.pattern]})
+		routes = append(routes, httpx.Route{
+			Method: r.method, Pattern: r.pattern, Level: r.level, Handler: r.handler,
+			FastPath: fastPathRoutes[r.pattern], Audit: auditedRoutes[r.name()],
+		})
 	}
 	return routes
 }
@@ -105,6 +110,8 @@ var traceRoutes = []route{
 }
 
 var systemRoutes = []route{
+	{"GET", "/api/v1/whoami", httpx.AnyToken, admin.WhoAmI},
+	{"GET", "/api/v1/audit", httpx.ReadOnly, admin.ListAudit},
 	{"GET", "/api/v1/system/maintenance", httpx.AdminOnly, admin.GetMaintenance},
 	{"POST", "/api/v1/system/maintenance", httpx.AdminOnly, admin.SetMaintenance},
 	{"GET", "/api/v1/system/maintenance/pop", httpx.AdminOnly, admin.GetPopMaintenance},

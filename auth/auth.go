@@ -56,6 +56,7 @@ type Config struct {
 type Caller struct {
 	Subject *string // nil when the token names none
 	Roles   Roles
+	Expires time.Time // zero if the token does not expire
 }
 
 // Error is the reason for rejecting a token. Ours is set if the fault is the broker's, such as a
@@ -251,6 +252,7 @@ func (v *Verifier) examine(text string, find keyLookup) (verdict, error) {
 		return token, tokenError(err)
 	}
 	token.validity, token.caller.Roles = validityOf(claims), v.rolesOf(claims)
+	token.caller.Expires = token.validity.end()
 	if subject, ok := claims["sub"].(string); ok {
 		token.caller.Subject = &subject
 	}

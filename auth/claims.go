@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/golang-jwt/jwt/v5"
 )
@@ -27,6 +28,17 @@ func validityOf(claims jwt.MapClaims) validity {
 		return absent
 	}
 	return validity{at("exp", math.Inf(1)), at("nbf", math.Inf(-1)), at("iat", math.Inf(-1))}
+}
+
+// lastSecond is the end of the year 9999. Later times have no ISO 8601 form.
+const lastSecond = 253402300799
+
+// end returns the expiry, or the zero time if there is none.
+func (t validity) end() time.Time {
+	if math.IsInf(t.expires, 0) {
+		return time.Time{}
+	}
+	return time.UnixMilli(int64(min(max(t.expires, 0), lastSecond) * 1e3))
 }
 
 // checkTimes rejects a token that has expired or is not valid yet.

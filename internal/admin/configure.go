@@ -28,6 +28,7 @@ type Configured struct {
 	Options         []state.OptionValue
 	Changed         []string
 	Warnings        []string
+	Created         bool // the queue did not exist
 }
 
 // Configure creates a queue or sets its options atomically. An error is a *Refusal, which changed
@@ -153,7 +154,7 @@ func checkNumber(s *state.Setting) (int64, error) {
 // configureResult lists all options, the changes and the warnings (A10).
 func (svc *Service) configureResult(c *Configure, ev *plannedConfigure, before *state.QueueSet) Configured {
 	out := Configured{
-		QueueID: ev.set.UUID, Namespace: ev.set.Namespace, Task: ev.set.Task,
+		QueueID: ev.set.UUID, Namespace: ev.set.Namespace, Task: ev.set.Task, Created: ev.isNew,
 		Options: ev.set.Values(c.Settings), Changed: state.ChangedOptions(&before.Options, &ev.set.Options),
 	}
 	if before.Namespace != ev.set.Namespace {

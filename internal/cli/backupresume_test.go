@@ -114,7 +114,8 @@ func TestAnInterruptedBackupResumes(t *testing.T) {
 	s.stdoutOf(exit.OK, "restore", out, restored)
 	b := openBroker(t, restored)
 	defer b.Close(t.Context())
-	if n := b.Stats().Storage.SegmentFiles; n != 3 {
+	// Each later backup flushes the audit entry of the one before it into one more file.
+	if n := b.Stats().Storage.SegmentFiles; n != 3+3 {
 		t.Errorf("%d segment files", n)
 	}
 }

@@ -1,8 +1,9 @@
-// Package telemetry records traces and the traffic history, and reports health and metrics.
+// Package telemetry records traces, the traffic history and the audit trail, and reports health
+// and metrics.
 //
-// Traces and the history are messages of internal queues, whose names are too long for any client
-// to use. They are therefore logged, flushed, checkpointed and retained like other messages, and
-// need no state or storage of their own.
+// All three are messages of internal queues, whose names are too long for any client to use. They
+// are therefore logged, flushed, checkpointed and retained like other messages, and need no state
+// or storage of their own.
 //
 // Each tenant has one trace queue with one partition. A trace's transaction id is the address of
 // the traced message, so the ordinary id lookup finds a message's traces.

@@ -49,6 +49,7 @@ func (svc *Service) Stats() Stats {
 		for _, q := range st.Queues {
 			if q.IsInternal() {
 				s.Queues--
+				s.Partitions -= q.ByName.Len()
 			}
 			for _, g := range q.Groups {
 				s.Ready += delivery.Of(g).Ready.Len()

@@ -86,7 +86,7 @@ func TestS2_Levels(t *testing.T) {
 }
 
 // TestS3_EveryRouteWithEveryRole calls every route of the OpenAPI document with every role. Only
-// the documented roles may succeed.
+// the documented roles may succeed, and an empty list of them stands for any token.
 func TestS3_EveryRouteWithEveryRole(t *testing.T) {
 	if document == nil {
 		t.Skip("the broker has no /openapi.json")
@@ -101,7 +101,7 @@ func TestS3_EveryRouteWithEveryRole(t *testing.T) {
 			for _, role := range []string{"read-only", "write-only", "read-write", "admin", "none"} {
 				got := e.as(fmt.Sprintf(`{"role":%q}`, role)).do(method, path, "[]")
 				refused := got.status == http.StatusForbidden || got.status == http.StatusUnauthorized
-				if allowed := public || regexp.MustCompile(`\b`+role+`[\] ]`).MatchString(may); allowed == refused {
+				if allowed := public || may == "[]" || regexp.MustCompile(`\b`+role+`[\] ]`).MatchString(may); allowed == refused {
 					t.Errorf("%s %s as %s: %d, but roles are %s", method, path, role, got.status, may)
 				}
 			}

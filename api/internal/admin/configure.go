@@ -32,6 +32,7 @@ func Configure(r *httpx.Request) {
 		r.Refuse(err, "configure")
 		return
 	}
+	auditConfigure(r, &out)
 	out.Warnings = append(out.Warnings, warnings...)
 	r.WriteJSON(200, func(dst []byte) []byte { return appendConfigured(dst, c.Queue, &out) })
 }

@@ -94,7 +94,7 @@ func (r *Request) hasCheckedToken() bool {
 // crossSite reports whether a browser's request may come from a page of another origin.
 func (r *Request) crossSite(origin, site string) bool {
 	public := r.Route == nil || r.Route.Level == Public
-	reads, referer := public || r.Route.Level == ReadOnly, r.header("Referer")
+	reads, referer := public || r.Route.Level == AnyToken || r.Route.Level == ReadOnly, r.header("Referer")
 	switch {
 	case site == "same-origin":
 		return false

@@ -55,8 +55,8 @@ func (r *Request) AcceptHead(length int, badPath error) bool {
 	return false
 }
 
-// WithBroker wraps a handler so that its request has the broker and the tenant set. If the
-// broker is required and still booting, the response is 503.
+// WithBroker wraps a handler so that its request has the broker and the tenant set, and is
+// audited if its route says so. If the broker is required and still booting, the response is 503.
 func WithBroker(handler func(*Request), required bool) func(*Request) {
 	return func(r *Request) {
 		r.Broker = r.Server.Broker.Load()
@@ -65,7 +65,11 @@ func WithBroker(handler func(*Request), required bool) func(*Request) {
 			r.fail(fasthttp.StatusServiceUnavailable, string(broker.CodeRetry), "starting: the data directory is being read")
 			return
 		}
-		if r.readTenant() {
+		switch {
+		case !r.readTenant():
+		case r.Route.Audit.Action != "":
+			r.serveAudited(handler)
+		default:
 			handler(r)
 		}
 	}
@@ -94,11 +98,11 @@ func (r *Request) authorize(level Level) bool {
 		r.unauthorized(err)
 		return false
 	}
-	if caller.Roles&allowedRoles[level] == 0 {
+	if level != AnyToken && caller.Roles&allowedRoles[level] == 0 {
 		r.forbidden(a.Tokens.Names(allowedRoles[level]))
 		return false
 	}
-	r.Producer = caller.Subject
+	r.Caller, r.Producer = caller, caller.Subject
 	return true
 }
 

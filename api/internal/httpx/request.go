@@ -11,6 +11,7 @@ import (
 	"queend"
 	"queend/api/eventloop"
 	"queend/api/internal/transport"
+	"queend/auth"
 	"queend/broker"
 )
 
@@ -25,7 +26,12 @@ type Request struct {
 
 	Broker   *broker.Broker
 	Tenant   queend.ID
-	Producer *string // subject of the caller's token, nil without one
+	Producer *string     // subject of the caller's token, nil without one
+	Caller   auth.Caller // the zero value without a token
+
+	// A handler of an audited route may set these.
+	Unchanged    bool           // the request succeeded but changed nothing
+	AuditDetails map[string]any // more details than Audit.Details can name
 
 	coding *transport.Coding // Content-Encoding of the body; nil for none
 	Origin string            // the allowed CORS origin that sent the request, or ""
@@ -47,12 +53,20 @@ type Request struct {
 
 // Param returns the path segment that the route calls :name. It panics if there is none.
 func (r *Request) Param(name string) string {
+	value, ok := r.optionalParam(name)
+	if !ok {
+		panic("api: route " + r.Route.Pattern + " has no parameter " + name)
+	}
+	return value
+}
+
+func (r *Request) optionalParam(name string) (value string, ok bool) {
 	for i, segment := range r.Route.segments {
 		if len(segment) > 0 && segment[0] == ':' && segment[1:] == name {
-			return string(r.pathValues[i])
+			return string(r.pathValues[i]), true
 		}
 	}
-	panic("api: route " + r.Route.Pattern + " has no parameter " + name)
+	return "", false
 }
 
 // Body returns the decompressed body. It is overwritten after the handler returns, so copy whatever

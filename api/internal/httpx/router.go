@@ -13,6 +13,7 @@ type Level uint8
 const (
 	_ Level = iota // invalid, so that a forgotten level is noticed
 	Public
+	AnyToken // a valid token, even one without a role
 	ReadOnly
 	WriteOnly
 	ReadWrite
@@ -28,6 +29,7 @@ type Route struct {
 	Level    Level
 	Handler  func(r *Request)
 	FastPath bool // an event loop may serve the route
+	Audit    Audit
 
 	// Set by Server.Start.
 	Operation string              // label in metrics
@@ -105,7 +107,7 @@ func (rt *router) Find(method string, path [][]byte) *Route {
 
 func (c *Route) allows(method string) bool {
 	if method == "HEAD" && c.Method == "GET" {
-		return c.Level == Public || c.Level == ReadOnly
+		return c.Level == Public || c.Level == AnyToken || c.Level == ReadOnly
 	}
 	return method == c.Method
 }

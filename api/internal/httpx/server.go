@@ -59,6 +59,7 @@ type Server struct {
 	Process    metrics.ProcessHistory
 	Pushes     sharedDeadline // of PushTimeout
 	Statements sharedDeadline // of StatementTimeout
+	Actions    []string       // of the audited routes
 	routes     router
 	slowLines  logLimiter
 	idPrefix   string // of generated request ids; differs between starts
@@ -83,7 +84,7 @@ func (s *Server) Start(routes []Route) (err error) {
 		r.Operation = operationOf(r.Pattern)
 		r.seconds = s.Metrics.Latency(r.Operation)
 	}
-	s.routes = NewRouter(routes)
+	s.routes, s.Actions = NewRouter(routes), actionsOf(routes)
 	s.HTTP = fasthttp.Server{
 		Handler:        s.Serve,
 		ErrorHandler:   s.serveMalformed,

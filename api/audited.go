@@ -1,0 +1,38 @@
+package api
+
+import "queend/api/internal/httpx"
+
+// auditedRoutes marks the routes that make administrative changes. A test requires every route
+// that can change something to be here, or to be exempt for a reason. docs/audit.md lists the
+// actions.
+var auditedRoutes = map[string]httpx.Audit{
+	"POST /api/v1/configure":                 {Action: "queue.configure", Details: "queue dryRun"},
+	"DELETE /api/v1/resources/queues/:queue": {Action: "queue.delete", Effect: "existed"},
+	"POST /internal/import":                  {Action: "queue.import", Details: "queue groups cursors deadLetters"},
+
+	"POST /api/v1/consumer-groups/:group/subscription":                             {Action: "group.subscription", Details: "subscriptionTimestamp rowsUpdated", Effect: "rowsUpdated"},
+	"POST /api/v1/consumer-groups/:group/queues/:queue/seek":                       seekAudit,
+	"POST /api/v1/consumer-groups/:group/queues/:queue/partitions/:partition/seek": seekAudit,
+	"DELETE /api/v1/consumer-groups/:group":                                        deleteGroupAudit,
+	"DELETE /api/v1/consumer-groups/:group/queues/:queue":                          deleteGroupAudit,
+
+	"POST /api/v1/dlq/replay":               {Action: "dlq.replay", Details: deadLetterFilters + " onlyGroup replayed", Effect: "replayed"},
+	"POST /api/v1/dlq/:id/replay":           replayAudit,
+	"POST /api/v1/messages/:pid/:txn/retry": replayAudit,
+	"DELETE /api/v1/dlq":                    {Action: "dlq.delete", Details: deadLetterFilters + " deleted", Effect: "deleted"},
+	"DELETE /api/v1/dlq/:id":                {Action: "dlq.delete", Details: "dlqId"},
+	"DELETE /api/v1/messages/:pid/:txn":     {Action: "dlq.delete", Details: "transactionId"},
+
+	"POST /api/v1/system/maintenance":     {Action: "maintenance.push", Details: "enabled"},
+	"POST /api/v1/system/maintenance/pop": {Action: "maintenance.pop", Details: "enabled"},
+	"POST /internal/backup":               {Action: "backup"},
+}
+
+const deadLetterFilters = "queue consumerGroup partition errorContains from to dryRun"
+
+// The marks that several routes share.
+var (
+	seekAudit        = httpx.Audit{Action: "group.seek", Details: "toEnd toBeginning timestamp offset partitionsUpdated repeated skipped groupCreated dryRun"}
+	deleteGroupAudit = httpx.Audit{Action: "group.delete", Details: "deletedPartitions metadataDeleted"}
+	replayAudit      = httpx.Audit{Action: "dlq.replay", Details: "dlqId originalTransactionId consumerGroup queue partition payload onlyGroup", Effect: "dlqRowRemoved"}
+)

@@ -1,0 +1,105 @@
+package admin
+
+import (
+	"encoding/json"
+	"slices"
+	"strconv"
+
+	"github.com/valyala/fasthttp"
+
+	"queend/api/internal/httpx"
+	"queend/broker"
+)
+
+// Default and maximum size of a page of the audit trail.
+const (
+	auditLimit    = 100
+	maxAuditLimit = 1000
+)
+
+// auditEntry is one administrative change.
+type auditEntry struct {
+	ID        string          `json:"id"`
+	At        httpx.Instant   `json:"time"`
+	Action    string          `json:"action"`
+	Subject   *string         `json:"subject"`
+	Address   string          `json:"address"`
+	Request   string          `json:"requestId"`
+	Queue     *string         `json:"queue"`
+	Group     *string         `json:"consumerGroup"`
+	Partition *string         `json:"partition"`
+	Details   json.RawMessage `json:"details"`
+	Uncertain bool            `json:"uncertain,omitempty"`
+}
+
+// AuditPage is the response to GET /api/v1/audit.
+type AuditPage struct {
+	Entries []auditEntry `json:"entries"`
+	Next    *string      `json:"nextAfter"`
+}
+
+// ListAudit handles GET /api/v1/audit.
+func ListAudit(r *httpx.Request) {
+	q := &r.Query
+	filter := broker.AuditQuery{
+		Tenant: r.Tenant, Action: q.OneOf("action", "", r.Server.Actions...),
+		Subject: q.Optional("subject"), Queue: q.Optional("queue"), Group: q.Optional("consumerGroup"),
+		From: q.Time("from", 0), To: q.Time("to", 0), Limit: int(min(max(q.Int("limit", auditLimit), 1), maxAuditLimit)),
+	}
+	if q.Text("after", "") != "" {
+		if filter.After = q.Int("after", 0); filter.After < 1 {
+			q.Reject("after", "not the id of an entry")
+		}
+	}
+	// An ignored filter would attribute changes to the wrong queue or person.
+	if !r.TakesOnly("action", "subject", "queue", "consumerGroup", "from", "to", "limit", "after") {
+		return
+	}
+	ctx, cancel := r.StatementContext()
+	defer cancel()
+	found, err := r.Broker.Audit(ctx, filter)
+	if err != nil {
+		r.Refuse(err, "audit")
+		return
+	}
+	page := AuditPage{Entries: make([]auditEntry, len(found.Entries))}
+	for i, a := range found.Entries {
+		page.Entries[i] = auditEntry{
+			strconv.FormatInt(a.Number, 10), httpx.Instant(a.At), a.Action, a.Subject, a.Address, a.Request,
+			a.Queue, a.Group, a.Partition, a.Details, a.Uncertain,
+		}
+	}
+	if found.Next > 0 {
+		page.Next = new(strconv.FormatInt(found.Next, 10))
+	}
+	r.Respond(fasthttp.StatusOK, page)
+}
+
+// auditConfigure gives the audit entry of a configure the new value of every option that changed.
+// SDKs repeat their configure at every start, so one that changes nothing is not recorded.
+func auditConfigure(r *httpx.Request, out *broker.Configured) {
+	r.Unchanged = !out.Created && len(out.Changed) == 0
+	r.AuditDetails = map[string]any{}
+	if out.Created {
+		r.AuditDetails["created"] = true
+	}
+	for _, name := range out.Changed {
+		r.AuditDetails[name] = configuredValue(out, name)
+	}
+}
+
+// configuredValue returns nil for an option that is not shown because it is back at its default.
+func configuredValue(out *broker.Configured, name string) any {
+	i := slices.IndexFunc(out.Options, func(o broker.OptionValue) bool { return o.Name == name })
+	if i < 0 {
+		return nil
+	}
+	switch o := &out.Options[i]; o.Kind {
+	case broker.OptionBool:
+		return o.Bool
+	case broker.OptionInt:
+		return o.Int
+	default:
+		return httpx.ShortDetail(o.Text)
+	}
+}

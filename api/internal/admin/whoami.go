@@ -1,0 +1,30 @@
+package admin
+
+import (
+	"github.com/valyala/fasthttp"
+
+	"queend/api/internal/httpx"
+)
+
+// Identity is the response to GET /api/v1/whoami.
+type Identity struct {
+	Tokens  bool           `json:"tokensEnabled"`
+	Subject *string        `json:"subject"`
+	Roles   []string       `json:"roles"`
+	Queues  *[]string      `json:"queues"` // null: every queue
+	Expires *httpx.Instant `json:"expiresAt"`
+}
+
+// WhoAmI handles GET /api/v1/whoami.
+func WhoAmI(r *httpx.Request) {
+	if r.Server.Auth == nil {
+		r.Respond(fasthttp.StatusOK, Identity{Roles: []string{"admin"}})
+		return
+	}
+	c := &r.Caller
+	who := Identity{Tokens: true, Subject: c.Subject, Roles: append([]string{}, r.Server.Auth.Tokens.Names(c.Roles)...)}
+	if !c.Expires.IsZero() {
+		who.Expires = new(httpx.Instant(c.Expires.UnixMicro()))
+	}
+	r.Respond(fasthttp.StatusOK, who)
+}

@@ -1,0 +1,202 @@
+package httpx
+
+import (
+	"cmp"
+	"encoding/json"
+	"maps"
+	"net"
+	"slices"
+	"strings"
+
+	"github.com/valyala/fasthttp"
+
+	"queend"
+	"queend/api/jsonscan"
+	"queend/broker"
+)
+
+// Audit marks a route as an administrative change, which is recorded in the audit trail. The
+// handler needs no code for that: the entry is made from the request and the response.
+//
+// A request is not recorded if it is refused, if it is a dry run, or if the handler sets
+// Request.Unchanged.
+type Audit struct {
+	Action string // "" for a route that is not audited
+
+	// Details names the members to record, separated by spaces. A member of the response takes
+	// precedence over one of the request. Nothing else is recorded, so that no payload can be. A
+	// route that has dry runs names dryRun too.
+	Details string
+
+	// Effect, if set, names a member of the response that is 0 or false when nothing has changed.
+	Effect string
+}
+
+// withheld lists the details of which an entry shows only that they were sent, because they may
+// contain the content of messages.
+var withheld = []string{"payload", "errorContains"}
+
+// maxDetailBytes is the length at which a detail is cut off.
+const maxDetailBytes = 512
+
+// serveAudited runs the handler of an audited route, and holds its response back until the entry
+// is durable.
+func (r *Request) serveAudited(handler func(*Request)) {
+	entry := broker.AuditEntry{Action: r.Route.Audit.Action, Subject: r.Producer, Address: r.peer(), Request: r.ID()}
+	r.locateChange(&entry) // first, because the handler may delete what an id names
+	handler(r)
+	entry.Uncertain = r.Code == string(broker.CodeTimeout) || r.Code == string(broker.CodeInternal)
+	if r.Unchanged || r.Ctx.Response.StatusCode() >= fasthttp.StatusBadRequest && !entry.Uncertain || !r.describeChange(&entry) {
+		return
+	}
+	ctx, cancel := r.StatementContext()
+	defer cancel()
+	if entry.Uncertain {
+		cancel() // an error response promises nothing, and must not wait for a stalled disk again
+	}
+	if err := r.Broker.RecordAudit(ctx, r.Tenant, entry); err != nil && !entry.Uncertain {
+		r.Ctx.Response.ResetBody() // this also ends a streamed response
+		r.Refuse(err, "audit")
+	}
+}
+
+// peer returns the IP address of the connection's other end. A forwarded address is not used,
+// because any client can claim one.
+func (r *Request) peer() string {
+	if address, ok := r.Ctx.RemoteAddr().(*net.TCPAddr); ok {
+		return address.IP.String()
+	}
+	return r.Ctx.RemoteAddr().String()
+}
+
+// locateChange fills in the queue, group and partition that the path names, directly or by an id.
+func (r *Request) locateChange(entry *broker.AuditEntry) {
+	if at, found := r.locateID(); found {
+		entry.Queue, entry.Partition = &at.Queue, &at.Partition
+		if at.Group != "" {
+			entry.Group = &at.Group
+		}
+	}
+	if name, ok := r.optionalParam("queue"); ok {
+		entry.Queue = &name
+	}
+	if name, ok := r.optionalParam("group"); ok {
+		entry.Group = new(cmp.Or(name, broker.QueueMode))
+	}
+	if name, ok := r.optionalParam("partition"); ok {
+		entry.Partition = new(cmp.Or(name, broker.DefaultPartition))
+	}
+}
+
+// locateID finds the partition (:pid) or the dead letter (:id) that the path names.
+func (r *Request) locateID() (at broker.Location, found bool) {
+	locate := r.Broker.LocatePartition
+	text, ok := r.optionalParam("pid")
+	if !ok {
+		locate = r.Broker.LocateDeadLetter
+		text, _ = r.optionalParam("id")
+	}
+	id, err := queend.ParseID(text)
+	if err != nil {
+		return at, false
+	}
+	return locate(r.Tenant, id)
+}
+
+// describeChange fills in the details of an entry. It returns false if nothing has changed.
+func (r *Request) describeChange(entry *broker.AuditEntry) (changed bool) {
+	mark := &r.Route.Audit
+	names := strings.Fields(mark.Details)
+	details := r.requestDetails(names)
+	if details["dryRun"] == true || r.Ctx.IsDelete() && details["dryRun"] != nil && r.Query.Flag("dryRun", false) {
+		return false
+	}
+	if !entry.Uncertain && !r.Ctx.Response.IsBodyStream() {
+		result := scalarMembers(r.Ctx.Response.Body(), append(names, mark.Effect))
+		if effect := result[mark.Effect]; effect == false || effect == json.Number("0") {
+			return false
+		}
+		for _, name := range names {
+			if value, ok := result[name]; ok {
+				details[name] = value
+			}
+		}
+	}
+	delete(details, "dryRun")
+	for name, field := range map[string]**string{"queue": &entry.Queue, "consumerGroup": &entry.Group, "partition": &entry.Partition} {
+		if text, ok := details[name].(string); ok && *field == nil {
+			*field = &text
+			delete(details, name)
+		}
+	}
+	for _, name := range withheld {
+		if _, sent := details[name]; sent {
+			details[name] = "(withheld)"
+		}
+	}
+	maps.Copy(details, r.AuditDetails)
+	o := Output{}
+	o.Value(details)
+	entry.Details = o.Buf
+	return true
+}
+
+// requestDetails returns the named parameters of a DELETE, or the named members of another
+// request's body. Handlers ignore the rest, so recording it would let a client forge an entry.
+func (r *Request) requestDetails(names []string) map[string]any {
+	if !r.Ctx.IsDelete() {
+		return scalarMembers(r.JSONBody(), names)
+	}
+	details := map[string]any{}
+	for _, name := range names {
+		if r.Query.Has(name) {
+			details[name] = ShortDetail(string(r.Query.Args.Peek(name)))
+		}
+	}
+	return details
+}
+
+// scalarMembers returns those of the named members of a JSON object that are strings, numbers or
+// booleans. A withheld member has the value nil, whatever it is.
+func scalarMembers(object []byte, names []string) map[string]any {
+	members := map[string]any{}
+	s, err := ScanObject(object, ErrObject)
+	if err != nil {
+		return members // the body is optional on some routes
+	}
+	_ = s.Object(func(key []byte) error { //nolint:errcheck // the handler has accepted or written this JSON
+		name := string(key)
+		if !slices.Contains(names, name) {
+			return nil
+		}
+		v, err := s.Value()
+		switch truth, notBool := v.Bool(); {
+		case slices.Contains(withheld, name):
+			members[name] = nil
+		case notBool == nil:
+			members[name] = truth
+		case v.Kind == jsonscan.Number && len(v.Raw) <= maxDetailBytes:
+			members[name] = json.Number(v.Raw)
+		case v.Kind == jsonscan.String:
+			members[name] = ShortDetail(ScalarText(v))
+		}
+		return err
+	})
+	return members
+}
+
+// ShortDetail cuts off a text that is too long for an audit entry.
+func ShortDetail(text string) string {
+	return strings.ToValidUTF8(text[:min(len(text), maxDetailBytes)], "")
+}
+
+// actionsOf returns the actions of the audited routes, sorted.
+func actionsOf(routes []Route) (actions []string) {
+	for i := range routes {
+		if action := routes[i].Audit.Action; action != "" {
+			actions = append(actions, action)
+		}
+	}
+	slices.Sort(actions)
+	return slices.Compact(actions)
+}

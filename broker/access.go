@@ -1,0 +1,39 @@
+package broker
+
+import (
+	"context"
+
+	"queend/internal/query"
+	"queend/internal/telemetry"
+
+	"queend"
+)
+
+// The audit trail, and the owners of ids.
+type (
+	AuditEntry = telemetry.AuditEntry
+	AuditQuery = telemetry.AuditQuery
+	AuditPage  = telemetry.AuditPage
+	Location   = query.Location
+)
+
+// RecordAudit logs an administrative change and adds it to the tenant's audit trail. The methods
+// that make such changes do not call it, because only their caller knows who asked.
+func (b *Broker) RecordAudit(ctx context.Context, tenant queend.ID, entry AuditEntry) error {
+	return b.telemetry.RecordAudit(ctx, tenant, entry)
+}
+
+// Audit lists the entries of an audit trail, the newest first.
+func (b *Broker) Audit(ctx context.Context, q AuditQuery) (AuditPage, error) {
+	return b.telemetry.Audit(ctx, q)
+}
+
+// LocatePartition finds the queue and the name of a partition by its id.
+func (b *Broker) LocatePartition(tenant, id queend.ID) (at Location, found bool) {
+	return b.query.LocatePartition(tenant, id)
+}
+
+// LocateDeadLetter finds the queue, partition and group of a dead letter.
+func (b *Broker) LocateDeadLetter(tenant, id queend.ID) (at Location, found bool) {
+	return b.query.LocateDeadLetter(tenant, id)
+}
