@@ -159,6 +159,11 @@ linters:
           files: ["!$test", "${base-path}/internal/query/*.go"]
           allow: [queend$, queend/segment, queend/internal/state, queend/internal/engine, queend/internal/store,
             queend/internal/scan, queend/internal/traffic, queend/internal/delivery, queend/internal/deadletter]
+        inspect:
+          <<: *layer
+          files: ["!$test", "${base-path}/internal/inspect/*.go"]
+          allow: [queend$, queend/internal/state, queend/internal/engine, queend/internal/store, queend/internal/scan,
+            queend/internal/traffic, queend/internal/delivery]
         admin:
           <<: *layer
           files: ["!$test", "${base-path}/internal/admin/*.go"]
@@ -188,7 +193,7 @@ linters:
             queend/internal/encryption, queend/internal/engine, queend/internal/store, queend/internal/scan,
             queend/internal/traffic, queend/internal/delivery, queend/internal/retention, queend/internal/produce,
             queend/internal/deadletter, queend/internal/consume, queend/internal/query, queend/internal/admin,
-            queend/internal/telemetry, queend/internal/keycheck, queend/internal/fsck]
+            queend/internal/telemetry, queend/internal/keycheck, queend/internal/fsck, queend/internal/inspect]
         api-jsonscan:
           <<: *layer
           files: ["!$test", "${base-path}/api/jsonscan/*.go"]

@@ -48,6 +48,10 @@ RW  POST   /api/v1/dlq/d/replay
 RO  GET    /api/v1/consumer-groups
 RO  GET    /api/v1/consumer-groups/lagging
 RO  GET    /api/v1/consumer-groups/g
+RO  GET    /api/v1/consumer-groups/g/queues/q/partitions
+RO  GET    /api/v1/consumer-groups/g/queues/q/diagnosis
+RO  GET    /api/v1/leases
+RO  GET    /api/v1/workers
 RW  POST   /api/v1/consumer-groups/g/subscription
 RW  POST   /api/v1/consumer-groups/g/queues/q/seek
 RW  POST   /api/v1/consumer-groups/g/queues/q/partitions/p/seek

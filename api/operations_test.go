@@ -694,7 +694,7 @@ type switchBody struct {
 // Parameters that several routes share.
 const (
 	popQuery = "batch:integer partitions:integer wait:boolean timeout:integer autoAck:boolean commitOnDelivery:boolean leaseSeconds:integer " +
-		"consumerGroup:string subscriptionMode:string subscriptionFrom:string conflation:boolean autopilot:boolean"
+		"consumerGroup:string subscriptionMode:string subscriptionFrom:string conflation:boolean autopilot:boolean worker:string"
 	pageQuery        = " limit:integer offset:integer"
 	windowQuery      = "from:time to:time queue:string namespace:string task:string"
 	deadLettersQuery = "queue:string consumerGroup:string partition:string errorContains:string from:time to:time"
@@ -744,6 +744,14 @@ var operations = map[string]operation{
 	"GET /api/v1/consumer-groups/lagging":               shows("lagging", []lagRow{}, "minLagSeconds:integer"+pageQuery),
 	"GET /api/v1/consumer-groups/:group":                shows("consumerGroup", map[string]groupQueue{}, pageQuery),
 	"POST /api/v1/consumer-groups/:group/subscription":  {id: "setSubscription", body: subscriptionBody{}, ok: admin.SubscriptionSet{}},
+	"GET /api/v1/leases":                                shows("leases", reports.LeasesPage{}, "queue:string consumerGroup:string after:string limit:integer"),
+	"GET /api/v1/workers":                               shows("workers", reports.WorkersPage{}, "queue:string consumerGroup:string after:string limit:integer"),
+	"GET /api/v1/consumer-groups/:group/queues/:queue/partitions": {
+		id: "groupPartitions", query: "state:string prefix:string sort:string after:string limit:integer", ok: reports.GroupPartitionsPage{},
+	},
+	"GET /api/v1/consumer-groups/:group/queues/:queue/diagnosis": {
+		id: "diagnosis", ok: reports.DiagnosisPage{},
+	},
 	"POST /api/v1/consumer-groups/:group/queues/:queue/seek": {
 		id: "seekQueue", body: seekRequest{}, ok: admin.QueueSought{}, also: map[int]any{404: admin.NoQueueToSeek{}},
 	},

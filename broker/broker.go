@@ -10,6 +10,7 @@ import (
 	"queend/internal/deadletter"
 	"queend/internal/delivery"
 	"queend/internal/engine"
+	"queend/internal/inspect"
 	"queend/internal/produce"
 	"queend/internal/query"
 	"queend/internal/retention"
@@ -34,6 +35,7 @@ type Broker struct {
 	deadLetters *deadletter.Service
 	consumer    *consume.Service
 	query       *query.Service
+	inspect     *inspect.Service
 	admin       *admin.Service
 	telemetry   *telemetry.Service
 }
@@ -59,6 +61,7 @@ func newBroker(cfg Config) (*Broker, error) {
 	b.deadLetters = deadletter.New(e, b.store, scanner, b.producer)
 	b.consumer = consume.New(e, b.store, b.traffic, b.delivery, b.producer, b.deadLetters)
 	b.query = query.New(e, b.store, scanner, b.traffic, b.delivery, b.deadLetters)
+	b.inspect = inspect.New(e, b.store, scanner, b.delivery)
 	b.admin = admin.New(e, b.spool, b.store, scanner, b.producer, b.deadLetters)
 	b.telemetry = telemetry.New(e, b.store, scanner, b.traffic, b.delivery, b.producer, b.admin)
 	return b, nil

@@ -1,6 +1,7 @@
 package eventloop
 
 import (
+	"net/netip"
 	"syscall"
 	"time"
 
@@ -15,14 +16,15 @@ type Conn struct {
 
 	loop       *Loop
 	fd         int
-	in         []byte // input not yet consumed
-	out        []byte // responses of this batch
-	listed     bool   // in Loop.batch
-	waiting    bool   // a request is parked until Resume
-	muted      bool   // input arrived while waiting, so read events are disabled
-	leaving    bool   // handed off after this batch
-	held       bool   // handed off after this batch, with its responses unsent
-	closeAfter bool   // closed after this batch
+	peer       netip.Addr // zero until PeerAddress has asked for it
+	in         []byte     // input not yet consumed
+	out        []byte     // responses of this batch
+	listed     bool       // in Loop.batch
+	waiting    bool       // a request is parked until Resume
+	muted      bool       // input arrived while waiting, so read events are disabled
+	leaving    bool       // handed off after this batch
+	held       bool       // handed off after this batch, with its responses unsent
+	closeAfter bool       // closed after this batch
 	closed     bool
 	lastActive time.Time // last input, or end of a wait
 
@@ -72,6 +74,14 @@ func (c *Conn) Wake() {
 
 // HungUp reports whether the client has hung up. It cannot detect that after unread input.
 func (c *Conn) HungUp() bool { return platform.HungUp(c.fd) }
+
+// PeerAddress returns the IP address of the client, or the zero address if the socket has none.
+func (c *Conn) PeerAddress() netip.Addr {
+	if !c.peer.IsValid() {
+		c.peer = platform.PeerAddress(c.fd)
+	}
+	return c.peer
+}
 
 // list schedules finish for c at the end of the batch.
 func (l *Loop) list(c *Conn) {

@@ -1,6 +1,7 @@
 package consume
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 
@@ -39,7 +40,8 @@ type ackTarget struct {
 	before      *state.Cursor // stored or implied
 	batch       *batchIDs     // ids of the leased batch; nil: not cached
 	deadLetters []deadletter.Entry
-	done        int64 // accepted items
+	retried     *deadletter.Failure // see settlement
+	done        int64               // accepted items
 	traffic     traffic.Traffic
 }
 
@@ -113,6 +115,9 @@ func (a *ackPlan) emit(target *ackTarget) {
 	}
 	for i := range target.deadLetters {
 		a.svc.deadLetters.File(a.rec, target.Group, target.Partition, &target.deadLetters[i])
+	}
+	if f := target.retried; f != nil {
+		a.svc.delivery.NoteFailure(target.Partition, target.Group, f.At, f.Text)
 	}
 	delivery.Of(target.Group).AckRate.Add(a.rec.Timestamp, target.done)
 	a.svc.traffic.Record(target.Partition.Queue, a.rec.Timestamp, &target.traffic)
@@ -236,7 +241,7 @@ func (a *ackPlan) settle(target *ackTarget, ownsLease bool, entries []ackEntry) 
 	if len(s.gone) > 0 {
 		out = s.settle() // the cursor stops at a message that cannot be filed
 	}
-	target.cursor = out.cursor
+	target.cursor, target.retried = out.cursor, cmp.Or(out.retried, target.retried)
 	if target.deadLetters == nil {
 		target.deadLetters = filings
 	} else {

@@ -314,7 +314,7 @@ func (p *popPlan) claimedCursor(now int64, c *candidate, lease queend.ID) state.
 	inflight := cur.Inflight
 	p.countAttempt(inflight, c, last)
 	inflight.Lease, inflight.LeaseUntil, inflight.Claimed = lease, now+p.leaseLength(c.partition.Queue), now
-	inflight.BatchEnd = last
+	inflight.BatchEnd, inflight.Worker = last, p.req.Caller.Worker
 	inflight.Conflated = c.group.Conflation
 	inflight.NotBefore = 0
 	return cur
@@ -375,6 +375,9 @@ func (p *popPlan) conclude(rec *state.Record, lease queend.ID) {
 		}
 	}
 	p.lsn = p.svc.Commit(rec)
+	if !p.result.LeaseID.IsZero() {
+		p.svc.delivery.NoteHolder(lease, p.result.giveBack[0].group, p.worker)
+	}
 }
 
 // decrypt decrypts the result's payloads, outside the lock (R101).

@@ -59,6 +59,7 @@ type PopRequest struct {
 	From         string // subscriptionFrom as sent
 	Conflation   bool
 	Autopilot    bool
+	Caller       delivery.Caller
 	// Watch is called before the pop first parks: gone is closed when the client hangs up, and
 	// stop ends the watch. StillThere is checked before a woken pop claims. Either may be nil.
 	Watch      func() (gone <-chan struct{}, stop func())

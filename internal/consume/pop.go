@@ -35,6 +35,7 @@ type popPlan struct {
 	unwatch func()
 	onWake  func() // set only for a Poll
 
+	worker      *delivery.Worker
 	waiter      *delivery.Waiter
 	deadline    int64 // the deadline, in microseconds
 	startedAt   int64 // for minPopWaitTime
@@ -114,6 +115,9 @@ func checkPop(r *PopRequest) error {
 	}
 	if r.Conflation && r.AutoAck {
 		return engine.Refuse(engine.CodeBadRequest, "conflation cannot be combined with autoAck (commitOnDelivery)")
+	}
+	if err := checkWorker(r.Caller.Worker); err != nil {
+		return err
 	}
 	if r.Discovery {
 		return engine.CheckNames("", "", r.Group)
@@ -211,6 +215,7 @@ func (p *popPlan) attempt() step {
 	if p.failed = p.resolve(); p.failed != nil {
 		return stepDone
 	}
+	p.notePoll()
 	p.lsn = svc.Log.Last()
 	if p.clientGone() {
 		p.result.Empty = EmptyNothing

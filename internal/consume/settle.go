@@ -53,7 +53,8 @@ type settling struct {
 type settlement struct {
 	cursor  *state.Cursor // the same pointer if nothing changed
 	filed   []deadletter.Failure
-	results []AckResult // one per item
+	results []AckResult         // one per item
+	retried *deadletter.Failure // the message that failed and will be redelivered, or nil
 }
 
 // verdict merges the items that name one offset (R22).
@@ -83,6 +84,9 @@ func (s *settling) settle() settlement {
 		if s.files(v) {
 			out.filed = append(out.filed, deadletter.Failure{At: v.at, Text: s.errorText(v), Retries: s.retry(), Attempts: s.attempts()})
 		}
+	}
+	if v := adv.redeliver; v != nil && v.signal == Failed {
+		out.retried = &deadletter.Failure{At: v.at, Text: cmp.Or(v.text, s.fallback)}
 	}
 	if whole && s.cursor.Inflight != nil && s.cursor.Inflight.Conflated {
 		s.markConflated(out.results)

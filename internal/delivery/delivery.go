@@ -24,11 +24,16 @@ type Dispatcher struct {
 	*engine.Engine
 	store *store.Store
 
-	leases   map[queend.ID][]GroupPartition
+	leases   map[queend.ID]lease
 	waiters  map[uint64]*Waiter // by arrival number
 	arrivals uint64
 	Fetches  fetchWaiters
 	Closing  bool // no request may park any more
+
+	// What the broker has observed since it started, for operators. No delivery depends on it.
+	Started  int64
+	workers  recent[workerKey, Worker]
+	failures recent[failureKey, Failure]
 
 	readinessTimer uint8 // A: ordinal of a partition, B: group
 	deadlineTimer  uint8 // A: arrival of a waiter whose time is over
@@ -39,7 +44,7 @@ type Dispatcher struct {
 func New(e *engine.Engine, st *store.Store) *Dispatcher {
 	d := &Dispatcher{
 		Engine: e, store: st,
-		leases: map[queend.ID][]GroupPartition{}, waiters: map[uint64]*Waiter{},
+		leases: map[queend.ID]lease{}, waiters: map[uint64]*Waiter{},
 	}
 	d.readinessTimer = e.RegisterTimer(d.onReadinessTimer)
 	d.deadlineTimer, d.wakeTimer = e.RegisterTimer(d.onWaiterTimer), e.RegisterTimer(d.onWaiterTimer)
@@ -55,6 +60,7 @@ type Group struct {
 	Pinned  map[string]*WaitList
 	labels  []*state.Label
 	AckRate ackRate
+	Polls   Polls
 	Damaged map[queend.PartitionID]error // partitions whose next message cannot be read
 }
 
@@ -82,6 +88,7 @@ func (d *Dispatcher) onReadinessTimer(now int64, k sched.Key) {
 		return
 	}
 	if p := d.State.Partitions.Get(g.Queue.Order[k.A]); p != nil {
+		d.noteExpiry(p.Cursors.Find(g.ID), now)
 		d.UpdateReadiness(p, g)
 	}
 }

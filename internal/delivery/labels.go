@@ -9,6 +9,7 @@ import (
 // Label is the delivery state of one discovery label.
 type Label struct {
 	Waiters WaitList
+	Polls   Polls
 	Groups  []*state.Group // the groups that it covers
 	Next    int            // where the next pop begins, for round robin
 	Stale   bool           // one of its groups was deleted, and the next pop registers it again

@@ -1,6 +1,7 @@
 package delivery
 
 import (
+	"iter"
 	"slices"
 
 	"queend"
@@ -13,14 +14,21 @@ type GroupPartition struct {
 	Group     *state.Group
 }
 
+// lease is an entry of the index of leases.
+type lease struct {
+	held    []GroupPartition
+	holder  *Worker // nil if the lease is from before the last start
+	expired bool    // its expiry has been charged to the holder
+}
+
 // maybeLeased returns a superset of the partitions on which a group has a lease. It searches the
 // leases or the queue, whichever is smaller.
 func (d *Dispatcher) maybeLeased(g *state.Group) (parts []*state.Partition) {
 	if len(g.Queue.Order) <= len(d.leases) {
 		return d.State.PartitionsAt(g.Queue, 0, len(g.Queue.Order))
 	}
-	for _, lanes := range d.leases {
-		for _, l := range lanes {
+	for _, lease := range d.leases {
+		for _, l := range lease.held {
 			if l.Group == g {
 				parts = append(parts, l.Partition)
 			}
@@ -40,7 +48,9 @@ func (d *Dispatcher) PartitionRemoving(p *state.Partition) {
 
 func (d *Dispatcher) leaseHeld(p *state.Partition, g *state.Group, cur *state.Cursor) {
 	if cur.HasLease() {
-		d.leases[cur.Inflight.Lease] = append(d.leases[cur.Inflight.Lease], GroupPartition{p, g})
+		l := d.leases[cur.Inflight.Lease]
+		l.held = append(l.held, GroupPartition{p, g})
+		d.leases[cur.Inflight.Lease] = l
 	}
 }
 
@@ -48,15 +58,29 @@ func (d *Dispatcher) leaseDropped(p *state.Partition, g *state.Group, cur *state
 	if !cur.HasLease() {
 		return
 	}
-	lease := cur.Inflight.Lease
-	rest := slices.DeleteFunc(d.leases[lease], func(x GroupPartition) bool { return x.Partition == p && x.Group == g })
-	if len(rest) == 0 {
-		delete(d.leases, lease)
+	id := cur.Inflight.Lease
+	l := d.leases[id]
+	l.held = slices.DeleteFunc(l.held, func(x GroupPartition) bool { return x.Partition == p && x.Group == g })
+	if len(l.held) == 0 {
+		l.noteEnded()
+		delete(d.leases, id)
 	} else {
-		d.leases[lease] = rest
+		d.leases[id] = l
 	}
 }
 
 // LeasedBy returns what a lease holds, even if it has expired. The slice is valid until the next
 // commit.
-func (d *Dispatcher) LeasedBy(lease queend.ID) []GroupPartition { return d.leases[lease] }
+func (d *Dispatcher) LeasedBy(lease queend.ID) []GroupPartition { return d.leases[lease].held }
+
+// Leases yields what each lease holds, as LeasedBy does. As with any Go map, leases may come and go
+// meanwhile, so the caller may release the lock between two of them.
+func (d *Dispatcher) Leases() iter.Seq[[]GroupPartition] {
+	return func(yield func([]GroupPartition) bool) {
+		for _, l := range d.leases {
+			if !yield(l.held) {
+				return
+			}
+		}
+	}
+}

@@ -4,6 +4,7 @@ import "queend/internal/state"
 
 // Restore derives the delivery state from the state, once after recovery.
 func (d *Dispatcher) Restore() {
+	d.Started = d.Now()
 	for _, l := range d.State.Labels {
 		OfLabel(l).Stale = true // its groups may have been deleted before the restart
 	}
@@ -59,8 +60,10 @@ func (d *Dispatcher) Appended(p *state.Partition) {
 
 // CursorChanged updates the index of leases and the readiness of the partition.
 func (d *Dispatcher) CursorChanged(p *state.Partition, g *state.Group, old, cur *state.Cursor) {
-	d.leaseDropped(p, g, old)
-	d.leaseHeld(p, g, cur)
+	if !old.HasLease() || !cur.HasLease() || old.Inflight.Lease != cur.Inflight.Lease {
+		d.leaseDropped(p, g, old)
+		d.leaseHeld(p, g, cur)
+	}
 	d.UpdateReadiness(p, g)
 }
 

@@ -18,6 +18,7 @@ type Waiter struct {
 	armed   bool          // a timer is set for the deadline
 	Expired bool          // the deadline has passed
 	Parked  *WaitList     // the list that it waits in, or nil
+	Worker  *Worker       // who waits; nil for a fetch
 	// WokenFor is the partition that the pop was woken for. If the pop ends without claiming it,
 	// PassWake must wake another.
 	WokenFor   *state.Partition

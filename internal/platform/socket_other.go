@@ -2,6 +2,8 @@
 
 package platform
 
+import "net/netip"
+
 // ReadSocket returns the error of [CheckBroker].
 func ReadSocket(int, []byte) (int, error) { return 0, CheckBroker() }
 
@@ -13,6 +15,9 @@ func DupSocket(int) (int, error) { return 0, CheckBroker() }
 
 // CloseSocket does nothing.
 func CloseSocket(int) {}
+
+// PeerAddress returns the zero address.
+func PeerAddress(int) netip.Addr { return netip.Addr{} }
 
 // HungUp returns false.
 func HungUp(int) bool { return false }

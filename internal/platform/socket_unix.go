@@ -3,6 +3,7 @@
 package platform
 
 import (
+	"net/netip"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -23,6 +24,19 @@ func DupSocket(fd int) (int, error) { return unix.FcntlInt(uintptr(fd), unix.F_D
 // CloseSocket closes a descriptor of a socket.
 func CloseSocket(fd int) {
 	_ = unix.Close(fd) //nolint:errcheck // closing a socket does not report whether its data arrives
+}
+
+// PeerAddress returns the IP address at the other end of a socket, or the zero address if the
+// socket is no longer connected.
+func PeerAddress(fd int) netip.Addr {
+	peer, _ := unix.Getpeername(fd) //nolint:errcheck // peer is then nil
+	switch peer := peer.(type) {
+	case *unix.SockaddrInet4:
+		return netip.AddrFrom4(peer.Addr)
+	case *unix.SockaddrInet6:
+		return netip.AddrFrom16(peer.Addr).Unmap()
+	}
+	return netip.Addr{}
 }
 
 // HungUp reports whether the peer of a socket has hung up. It neither blocks nor consumes input,

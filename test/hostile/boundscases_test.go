@@ -94,6 +94,10 @@ func (s *loadedBroker) listingCases() []boundsCase {
 		fixed("GET /api/v1/consumer-groups", "", "", "", `"queueName"`, wideGroups+s.groups+s.queues),
 		fixed("GET /api/v1/consumer-groups/{group}", "all partitions", "w0", "", `"offsetLag"`, s.wide),
 		fixed("GET /api/v1/consumer-groups/{group}", "many queues", "everywhere", "", `"offsetLag"`, s.queues*manyPartitions),
+		fixed("GET /api/v1/consumer-groups/{group}/queues/{queue}/partitions", "largest page", "w0 wide?limit=1000&sort=age", "", `"head"`, min(s.wide, 1000)),
+		fixed("GET /api/v1/consumer-groups/{group}/queues/{queue}/diagnosis", "", "w0 wide", "", `"findings"`, 1),
+		fixed("GET /api/v1/leases", "", "?limit=1000", "", `"leases"`, 1),
+		fixed("GET /api/v1/workers", "", "?limit=1000", "", `"workers"`, 1),
 		fixed("GET /api/v1/consumer-groups/lagging", "no limit", "?minLagSeconds=0", "", `"offset_lag"`, min(lagging, 1_000_000)),
 	}
 }

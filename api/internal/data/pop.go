@@ -122,6 +122,10 @@ func readPop(r *httpx.Request, req *broker.PopRequest) {
 	req.From = q.Text("subscriptionFrom", "")
 	req.Conflation = q.Bool("conflation", false)
 	req.Autopilot = q.Bool("autopilot", false)
+	req.Caller = broker.Caller{Worker: q.Text("worker", ""), Address: r.PeerAddress()}
+	if r.Producer != nil {
+		req.Caller.Subject = *r.Producer
+	}
 	if req.Wait && r.Turn == nil {
 		req.Watch = r.WatchHangup
 		req.StillThere = func() bool { return !r.ClientGone() }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"maps"
-	"net"
 	"slices"
 	"strings"
 
@@ -42,7 +41,7 @@ const maxDetailBytes = 512
 // serveAudited runs the handler of an audited route, and holds its response back until the entry
 // is durable.
 func (r *Request) serveAudited(handler func(*Request)) {
-	entry := broker.AuditEntry{Action: r.Route.Audit.Action, Subject: r.Producer, Address: r.peer(), Request: r.ID()}
+	entry := broker.AuditEntry{Action: r.Route.Audit.Action, Subject: r.Producer, Address: r.PeerAddress().String(), Request: r.ID()}
 	r.locateChange(&entry) // first, because the handler may delete what an id names
 	handler(r)
 	entry.Uncertain = r.Code == string(broker.CodeTimeout) || r.Code == string(broker.CodeInternal)
@@ -58,15 +57,6 @@ func (r *Request) serveAudited(handler func(*Request)) {
 		r.Ctx.Response.ResetBody() // this also ends a streamed response
 		r.Refuse(err, "audit")
 	}
-}
-
-// peer returns the IP address of the connection's other end. A forwarded address is not used,
-// because any client can claim one.
-func (r *Request) peer() string {
-	if address, ok := r.Ctx.RemoteAddr().(*net.TCPAddr); ok {
-		return address.IP.String()
-	}
-	return r.Ctx.RemoteAddr().String()
 }
 
 // locateChange fills in the queue, group and partition that the path names, directly or by an id.

@@ -1,0 +1,18 @@
+package httpx
+
+import (
+	"net"
+	"net/netip"
+)
+
+// PeerAddress returns the IP address at the other end of the connection, or the zero address if it
+// is not known. It ignores headers such as X-Forwarded-For, which any client can send.
+func (r *Request) PeerAddress() netip.Addr {
+	if r.LoopConn != nil {
+		return r.LoopConn.PeerAddress()
+	}
+	if address, ok := r.Ctx.RemoteAddr().(*net.TCPAddr); ok {
+		return address.AddrPort().Addr().Unmap().WithZone("")
+	}
+	return netip.Addr{}
+}

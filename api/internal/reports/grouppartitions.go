@@ -1,0 +1,86 @@
+package reports
+
+import (
+	"github.com/valyala/fasthttp"
+
+	"queend/api/internal/httpx"
+	"queend/broker"
+)
+
+// partitionStanding is a partition as one group sees it.
+type partitionStanding struct {
+	Partition   string         `json:"partition"`
+	PartitionID string         `json:"partitionId"`
+	Lag         int64          `json:"lag"`
+	OldestAge   *int64         `json:"oldestAgeSeconds"`
+	State       string         `json:"state" enum:"ready leased retry_delay delayed window paused damaged idle"`
+	Until       *httpx.Instant `json:"until"`
+	Head        headMessage    `json:"head,omitzero"`
+	RetryCount  int64          `json:"retryCount"`
+	Attempt     int64          `json:"deliveryAttempt"`
+	LastError   *string        `json:"lastError"`
+	workerIdentity
+}
+
+// headMessage is the first message of a partition that a group has not completed.
+type headMessage struct {
+	Offset  int64         `json:"offset"`
+	ID      string        `json:"id"`
+	TxnID   string        `json:"transactionId"`
+	Created httpx.Instant `json:"createdAt"`
+}
+
+// GroupPartitionsPage is the response to GET /api/v1/consumer-groups/:group/queues/:queue/partitions.
+type GroupPartitionsPage struct {
+	Partitions []partitionStanding `json:"partitions"`
+	NextAfter  *string             `json:"nextAfter"`
+}
+
+// GroupPartitions handles GET /api/v1/consumer-groups/:group/queues/:queue/partitions.
+func GroupPartitions(r *httpx.Request) {
+	if !r.TakesOnly("state", "prefix", "sort", "after", "limit") {
+		return
+	}
+	q := &r.Query
+	query := broker.GroupPartitionsQuery{
+		Tenant: r.Tenant, Queue: r.Param("queue"), Group: r.Param("group"),
+		State:  broker.PartitionState(q.OneOf("state", "", "ready", "leased", "retry_delay", "delayed", "window", "paused", "damaged", "idle")),
+		Sort:   broker.PartitionOrder(q.OneOf("sort", "", "lag", "age", "name")),
+		Prefix: q.Text("prefix", ""), After: q.Text("after", ""), Limit: readLimit(q),
+	}
+	if r.BadQuery() {
+		return
+	}
+	ctx, cancel := r.StatementContext()
+	defer cancel()
+	rows, next, err := r.Broker.GroupPartitions(ctx, query)
+	if err != nil {
+		r.Refuse(err, "partitions")
+		return
+	}
+	page := GroupPartitionsPage{make([]partitionStanding, len(rows)), orNull(next)}
+	for i := range rows {
+		page.Partitions[i] = standingOf(&rows[i])
+	}
+	r.Respond(fasthttp.StatusOK, page)
+}
+
+func standingOf(p *broker.GroupPartition) partitionStanding {
+	row := partitionStanding{
+		Partition: p.Partition, PartitionID: p.PartitionID.String(), Lag: p.Lag, OldestAge: ageOf(p.Lag, p.OldestAge),
+		State: string(p.State), Until: orNull(httpx.Instant(p.Until)), RetryCount: p.RetryCount, Attempt: p.Attempts,
+		LastError: orNull(p.Failure.Text), workerIdentity: identityOf(p.Holder),
+	}
+	if h := p.Head; h != nil {
+		row.Head = headMessage{int64(h.Offset), h.ID.String(), h.TxnID, httpx.Instant(h.Created)}
+	}
+	return row
+}
+
+// ageOf returns the age of a backlog in whole seconds, or nil if there is no backlog.
+func ageOf(lag, age int64) *int64 {
+	if lag == 0 {
+		return nil
+	}
+	return new(age / broker.Second)
+}

@@ -1,0 +1,140 @@
+package reports
+
+import (
+	"github.com/valyala/fasthttp"
+
+	"queend/api/internal/httpx"
+	"queend/broker"
+)
+
+// workerIdentity says who a worker is. Each member is null if it is not known.
+type workerIdentity struct {
+	Worker  *string `json:"worker"`
+	Address *string `json:"address"`
+	Subject *string `json:"subject"`
+}
+
+func identityOf(c broker.Caller) workerIdentity {
+	return workerIdentity{orNull(c.Worker), orNull(addressOf(c)), orNull(c.Subject)}
+}
+
+func addressOf(c broker.Caller) string {
+	if !c.Address.IsValid() {
+		return ""
+	}
+	return c.Address.String()
+}
+
+// orNull returns nil for the zero value.
+func orNull[T comparable](value T) *T {
+	var zero T
+	if value == zero {
+		return nil
+	}
+	return &value
+}
+
+// readLimit reads the size of a page that is continued with after.
+func readLimit(q *httpx.Query) int {
+	limit := q.Int("limit", 100)
+	if limit < 1 {
+		q.Reject("limit", "less than 1")
+	}
+	return int(min(limit, 1000))
+}
+
+// readWorkQuery returns false if it has written an error response.
+func readWorkQuery(r *httpx.Request) (_ broker.WorkQuery, ok bool) {
+	if !r.TakesOnly("queue", "consumerGroup", "after", "limit") {
+		return broker.WorkQuery{}, false
+	}
+	q := &r.Query
+	query := broker.WorkQuery{
+		Tenant: r.Tenant, Queue: q.Optional("queue"), Group: orNull(q.Text("consumerGroup", "")), After: q.Text("after", ""), Limit: readLimit(q),
+	}
+	return query, !r.BadQuery()
+}
+
+// liveLease is a live lease on one partition.
+type liveLease struct {
+	ID        string `json:"leaseId"`
+	Queue     string `json:"queue"`
+	Group     string `json:"consumerGroup"`
+	Partition string `json:"partition"`
+	workerIdentity
+	Since    httpx.Instant `json:"since"`
+	Until    httpx.Instant `json:"until"`
+	Offset   int64         `json:"offset"`
+	Messages int64         `json:"messages"`
+	Attempt  int64         `json:"deliveryAttempt"`
+}
+
+// LeasesPage is the response to GET /api/v1/leases.
+type LeasesPage struct {
+	Leases    []liveLease `json:"leases"`
+	NextAfter *string     `json:"nextAfter"`
+}
+
+// ListLeases handles GET /api/v1/leases.
+func ListLeases(r *httpx.Request) {
+	query, ok := readWorkQuery(r)
+	if !ok {
+		return
+	}
+	ctx, cancel := r.StatementContext()
+	defer cancel()
+	leases, next, err := r.Broker.Leases(ctx, query)
+	if err != nil {
+		r.Refuse(err, "leases")
+		return
+	}
+	page := LeasesPage{make([]liveLease, len(leases)), orNull(next)}
+	for i, l := range leases {
+		page.Leases[i] = liveLease{
+			l.ID.String(), l.Queue, l.Group, l.Partition, identityOf(l.Holder), httpx.Instant(l.Since), httpx.Instant(l.Until),
+			int64(l.First), l.Messages, l.Attempt,
+		}
+	}
+	r.Respond(fasthttp.StatusOK, page)
+}
+
+// groupWorker is one worker of one group on one queue.
+type groupWorker struct {
+	Queue string `json:"queue"`
+	Group string `json:"consumerGroup"`
+	workerIdentity
+	LastPoll    *httpx.Instant `json:"lastPollAt"`
+	Waiting     int            `json:"waiting"`
+	Leases      int            `json:"leases"`
+	OldestLease *httpx.Instant `json:"oldestLeaseSince"`
+	Expired     int64          `json:"expiredLeases"`
+}
+
+// WorkersPage is the response to GET /api/v1/workers.
+type WorkersPage struct {
+	Workers   []groupWorker `json:"workers"`
+	NextAfter *string       `json:"nextAfter"`
+}
+
+// ListWorkers handles GET /api/v1/workers.
+func ListWorkers(r *httpx.Request) {
+	query, ok := readWorkQuery(r)
+	if !ok {
+		return
+	}
+	ctx, cancel := r.StatementContext()
+	defer cancel()
+	workers, next, err := r.Broker.Workers(ctx, query)
+	if err != nil {
+		r.Refuse(err, "workers")
+		return
+	}
+	page := WorkersPage{make([]groupWorker, len(workers)), orNull(next)}
+	for i, w := range workers {
+		page.Workers[i] = groupWorker{
+			w.Queue, w.Group, identityOf(w.Caller), orNull(httpx.Instant(w.LastPoll)), w.Waiting,
+			w.Leases, orNull(httpx.Instant(w.OldestLease)), w.Expired,
+		}
+	}
+	r.Respond(fasthttp.StatusOK, page)
+}

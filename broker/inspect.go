@@ -1,0 +1,48 @@
+package broker
+
+import (
+	"context"
+
+	"queend"
+	"queend/internal/delivery"
+	"queend/internal/inspect"
+)
+
+// Requests and results that explain why messages do or do not move.
+type (
+	Caller               = delivery.Caller
+	GroupPartitionsQuery = inspect.GroupPartitionsQuery
+	GroupPartition       = inspect.GroupPartition
+	HeadMessage          = inspect.HeadMessage
+	PartitionState       = inspect.PartitionState
+	PartitionOrder       = inspect.PartitionOrder
+	WorkQuery            = inspect.WorkQuery
+	Lease                = inspect.Lease
+	Worker               = inspect.Worker
+	Diagnosis            = inspect.Diagnosis
+	Finding              = inspect.Finding
+	Cause                = inspect.Cause
+	Severity             = inspect.Severity
+)
+
+// GroupPartitions returns a page of the partitions of a queue as one group sees them, and the
+// After of the next page or "".
+func (b *Broker) GroupPartitions(ctx context.Context, q GroupPartitionsQuery) (rows []GroupPartition, nextAfter string, err error) {
+	return b.inspect.GroupPartitions(ctx, q)
+}
+
+// Diagnose explains why the messages of a queue do or do not reach a group.
+func (b *Broker) Diagnose(ctx context.Context, tenant queend.ID, queue, group string) (*Diagnosis, error) {
+	return b.inspect.Diagnose(ctx, tenant, queue, group)
+}
+
+// Leases returns a page of the live leases, the oldest first, and the After of the next page or "".
+func (b *Broker) Leases(ctx context.Context, q WorkQuery) (rows []*Lease, nextAfter string, err error) {
+	return b.inspect.Leases(ctx, q)
+}
+
+// Workers returns a page of the workers that wait, hold a lease or have popped in the last hour,
+// and the After of the next page or "".
+func (b *Broker) Workers(ctx context.Context, q WorkQuery) (rows []*Worker, nextAfter string, err error) {
+	return b.inspect.Workers(ctx, q)
+}

@@ -1,0 +1,52 @@
+package delivery
+
+import (
+	"strings"
+
+	"queend"
+	"queend/internal/state"
+)
+
+// Failure is the last failed ack of a group on a partition that led to a retry. It is not logged,
+// because every cursor on disk would have to make space for it, so a restart forgets it.
+type Failure struct {
+	Offset queend.Offset
+	Text   string // the ack's error, shortened
+	Count  int64  // failures in a row of the message at Offset
+	Caller Caller // who held the lease
+}
+
+type failureKey struct {
+	partition queend.PartitionID
+	group     queend.GroupID
+}
+
+// maxFailureText is how many bytes of an error text are kept.
+const maxFailureText = 256
+
+// NoteFailure records that the message at off has failed. It must be called before the ack is
+// applied, while the cursor still has its lease and its previous retry count.
+func (d *Dispatcher) NoteFailure(p *state.Partition, g *state.Group, off queend.Offset, text string) {
+	f, cur := d.failures.use(failureKey{p.ID, g.ID}), p.Cursors.Find(g.ID)
+	if f.Offset != off || cur == nil || cur.Inflight == nil || cur.Inflight.Retry == 0 {
+		f.Count = 0
+	}
+	*f = Failure{Offset: off, Text: shorten(text), Count: f.Count + 1}
+	if cur.HasLease() {
+		f.Caller = d.Holder(cur)
+	}
+}
+
+// shorten returns a copy, so that the result does not keep a long text in memory.
+func shorten(text string) string {
+	if len(text) <= maxFailureText {
+		return strings.Clone(text)
+	}
+	return strings.ToValidUTF8(text[:maxFailureText], "") + "…"
+}
+
+// LastFailure returns the last failure of a group on a partition, or nil if none is remembered.
+// The cursor may have passed the message since.
+func (d *Dispatcher) LastFailure(p *state.Partition, g *state.Group) *Failure {
+	return d.failures.get(failureKey{p.ID, g.ID})
+}

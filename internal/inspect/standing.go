@@ -1,0 +1,171 @@
+package inspect
+
+import (
+	"queend"
+	"queend/internal/delivery"
+	"queend/internal/state"
+	"queend/internal/store"
+)
+
+// PartitionState says why a group does or does not get the messages of a partition.
+type PartitionState string
+
+// The states of a partition. If several apply, the first in this list is shown.
+const (
+	Leased     PartitionState = "leased"
+	Idle       PartitionState = "idle"
+	Damaged    PartitionState = "damaged"
+	Paused     PartitionState = "paused" // the group is paused, or pop maintenance is on
+	RetryDelay PartitionState = "retry_delay"
+	Delayed    PartitionState = "delayed" // by delayedProcessing
+	Window     PartitionState = "window"  // by windowBuffer
+	Ready      PartitionState = "ready"
+)
+
+// standing is the position of one group on one partition at one moment. Stored cursors and the
+// names of partitions never change, so it may be used after the lock is released.
+type standing struct {
+	partition *state.Partition
+	cursor    *state.Cursor // nil if the position is implied
+	head      queend.Offset // the first message that is not done
+	lag       int64
+	oldest    int64 // timestamp of the head if lag > 0; an estimate unless exact is set
+	exact     bool
+	state     PartitionState
+	until     int64 // when the state ends by itself, or 0
+	damaged   bool  // set whatever the state, as is failing
+	failing   bool  // a message that is not done has been acked as failed
+}
+
+// inflight returns the lease and the retry counts, which are zero if there are none.
+func (s *standing) inflight() *state.Inflight {
+	if s.cursor == nil || s.cursor.Inflight == nil {
+		return &noInflight
+	}
+	return s.cursor.Inflight
+}
+
+var noInflight state.Inflight
+
+// When a partition counts as blocked.
+const (
+	blockedAttempts = 3                // deliveries that neither completed nor failed
+	blockedLease    = 5 * state.Minute // how long a lease has been held
+)
+
+// unsettled reports whether the head keeps being delivered without an ack that completes or fails it.
+func (s *standing) unsettled() bool {
+	f := s.inflight()
+	return s.lag > 0 && f.Attempts-f.Retry >= blockedAttempts && s.head <= f.AttemptEnd
+}
+
+// blocked reports whether something is wrong with the head, so that the messages behind it wait.
+func (s *standing) blocked(now int64) bool {
+	return s.damaged || s.failing || s.unsettled() || s.state == Leased && now-s.inflight().Claimed >= blockedLease
+}
+
+// judge fills in s from memory and from what lookup, which may be nil, has loaded. It returns false
+// if the lag or the state rests on an estimate that a load would replace. The caller holds the lock.
+func (svc *Service) judge(s *standing, lookup *store.IDLookup, g *state.Group, p *state.Partition, now int64) (sure bool) {
+	*s = standing{partition: p, cursor: p.Cursors.Find(g.ID), state: Idle}
+	pos := delivery.Position{Cursor: s.cursor}
+	if sure = true; s.cursor != nil {
+		pos.Committed = s.cursor.Committed
+	} else {
+		pos.Committed, sure = svc.impliedOffset(lookup, g, p)
+	}
+	s.head, s.lag = pos.Next(p), p.Pending(pos.Committed)
+	if s.lag > 0 {
+		s.oldest, s.exact = estimateTimestamp(p, s.head)
+		if o := &p.Queue.Options; !s.exact && p.LastPush+max(o.DelayedProcessing, o.WindowBuffer)*state.Second > now {
+			sure = svc.readOldest(s, lookup) && sure // the timestamp decides whether it is held back
+		}
+		s.damaged = delivery.Of(g).Damaged[p.ID] != nil
+		if s.inflight().Retry > 0 && pos.Redelivers(p) {
+			f := svc.delivery.LastFailure(p, g)
+			s.failing = f == nil || f.Offset >= s.head
+		}
+		s.state, s.until = svc.pendingState(s, g, pos, now)
+	}
+	if s.cursor.Leased(now) {
+		s.state, s.until = Leased, s.cursor.Inflight.LeaseUntil
+	}
+	return sure
+}
+
+// pendingState returns the state of a partition with a backlog, disregarding a lease.
+func (svc *Service) pendingState(s *standing, g *state.Group, pos delivery.Position, now int64) (_ PartitionState, until int64) {
+	switch {
+	case s.damaged:
+		return Damaged, 0
+	case svc.State.PopMaintenance:
+		return Paused, 0
+	case g.Paused(now):
+		return Paused, pauseEnd(g)
+	}
+	due := svc.delivery.VisibleAt(s.partition, pos, s.oldest, true)
+	switch delay := g.Queue.Options.DelayedProcessing * state.Second; {
+	case due <= now:
+		return Ready, 0
+	case s.inflight().NotBefore > now:
+		return RetryDelay, due
+	case delay > 0 && s.oldest+delay > now:
+		return Delayed, due
+	}
+	return Window, due
+}
+
+// pauseEnd returns when the pause of a group ends, or 0 if it lasts until the group is resumed.
+func pauseEnd(g *state.Group) int64 {
+	if g.PausedUntil >= state.Never {
+		return 0
+	}
+	return g.PausedUntil
+}
+
+// impliedOffset is store.ImpliedOffset with an estimate for the case that needs a read: the group
+// starts within a run, and is assumed to get all of that run.
+func (svc *Service) impliedOffset(lookup *store.IDLookup, g *state.Group, p *state.Partition) (committed queend.Offset, sure bool) {
+	if committed, sure = svc.delivery.KnownImpliedOffset(g, p); sure {
+		return committed, true
+	}
+	if committed, sure = svc.store.ImpliedOffset(g, p, lookup); sure {
+		return committed, true
+	}
+	runs := p.Runs()
+	run := &runs[max(runs.SinceTime(g.SeedFor(p)), runs.At(p.Start))]
+	return run.First - 1, run.First == run.Last
+}
+
+// readOldest replaces the estimate of the head's timestamp, unless the lookup must load first.
+func (svc *Service) readOldest(s *standing, lookup *store.IDLookup) (ready bool) {
+	if s.lag == 0 || s.exact {
+		return true
+	}
+	if at, ready := lookup.TimeAt(s.partition, s.head); ready {
+		s.oldest, s.exact = at, true
+	}
+	return s.exact
+}
+
+// estimateTimestamp returns the timestamp of a retained message without a read. Of a run, memory
+// has only the last timestamp, so the others are interpolated.
+func estimateTimestamp(p *state.Partition, off queend.Offset) (at int64, exact bool) {
+	if off == p.End-1 {
+		return p.LastPush, true
+	}
+	if at, exact = p.TimeInTail(off); exact {
+		return at, true
+	}
+	runs := p.Runs()
+	i := runs.At(off)
+	run := &runs[i]
+	if off == run.Last {
+		return run.LastTime, true
+	}
+	from, since := queend.Offset(0), p.Created // the first push usually creates the partition
+	if i > 0 {
+		from, since = runs[i-1].Last, runs[i-1].LastTime
+	}
+	return since + int64(float64(run.LastTime-since)*float64(off-from)/float64(run.Last-from)), false
+}
