@@ -76,7 +76,7 @@ linters:
         auth:
           <<: *layer
           files: ["!$test", "${base-path}/auth/*.go"]
-          allow: [queend/dedup]
+          allow: [queend$, queend/dedup]
         backup:
           <<: *layer
           files: ["!$test", "${base-path}/backup/*.go"]

@@ -1,5 +1,5 @@
 // Package queend defines the scalar types that the broker's packages share: offsets, log sequence
-// numbers and ids.
+// numbers, ids and scopes.
 package queend
 
 import (

@@ -175,7 +175,7 @@ func (s *schemas) operation(r *route, o *operation, text routeText) map[string]a
 
 type forbidden struct {
 	Error string   `json:"error"`
-	Code  string   `json:"code,omitempty" enum:"cross_site foreign_host"`
+	Code  string   `json:"code,omitempty" enum:"cross_site foreign_host forbidden_queue"`
 	Roles []string `json:"requiredRoles,omitempty"`
 }
 
@@ -187,7 +187,7 @@ func (s *schemas) responses(o *operation) map[string]any {
 	out := map[string]any{
 		strconv.Itoa(status): s.response("As asked.", o.media, o.ok),
 		"default":            s.response("Refused: see the table of errors.", "", o.failed),
-		"403":                s.response("The token lacks the role, or a web page may not ask.", "", forbidden{}),
+		"403":                s.response("The token lacks the role or the queue, or a web page may not ask.", "", forbidden{}),
 	}
 	for status, resp := range o.also {
 		text := "There is none."

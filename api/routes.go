@@ -31,7 +31,7 @@ func compile(table []route) (routes []httpx.Route) {
 	for _, r := range table {
 		routes = append(routes, httpx.Route{
 			Method: r.method, Pattern: r.pattern, Level: r.level, Handler: r.handler,
-			FastPath: fastPathRoutes[r.pattern], Audit: auditedRoutes[r.name()],
+			FastPath: fastPathRoutes[r.pattern], Audit: auditedRoutes[r.name()], Scoping: scopingOf(r),
 		})
 	}
 	return routes

@@ -1,6 +1,6 @@
-// Package auth verifies JSON Web Tokens and returns the caller's subject and roles (docs/rules.md,
-// S2). Keys come from a shared secret, a PEM public key or a JWKS URL. The package knows no routes:
-// package api decides which roles each route needs.
+// Package auth verifies JSON Web Tokens and returns the caller's subject, roles and queues
+// (docs/rules.md, S2). Keys come from a shared secret, a PEM public key or a JWKS URL. The package
+// knows no routes: package api decides which roles each route needs.
 package auth
 
 import (
@@ -14,6 +14,7 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
+	"queend"
 	"queend/dedup"
 )
 
@@ -56,7 +57,8 @@ type Config struct {
 type Caller struct {
 	Subject *string // nil when the token names none
 	Roles   Roles
-	Expires time.Time // zero if the token does not expire
+	Expires time.Time    // zero if the token does not expire
+	Queues  queend.Scope // from the claim queues
 }
 
 // Error is the reason for rejecting a token. Ours is set if the fault is the broker's, such as a
@@ -259,7 +261,11 @@ func (v *Verifier) examine(text string, find keyLookup) (verdict, error) {
 	if err := v.checkTimes(token.validity); err != nil {
 		return token, err
 	}
-	return token, v.checkIssuerAndAudience(claims)
+	err := v.checkIssuerAndAudience(claims)
+	if err == nil {
+		token.caller.Queues, err = scopeOf(claims)
+	}
+	return token, err
 }
 
 // tokenError maps the parser's errors to the messages of S2.

@@ -8,7 +8,7 @@ import "strings"
 
 const (
 	cacheBytes = 16 << 20 // about 15,000 typical tokens
-	// cacheOverhead is the memory that a remembered token takes besides its text and subject.
+	// cacheOverhead is the memory that a remembered token takes besides its texts.
 	cacheOverhead = 256
 )
 
@@ -27,7 +27,7 @@ func (v *Verifier) recall(token string) (verdict, bool) {
 }
 
 func (v *Verifier) remember(token string, accepted verdict) {
-	size := cacheOverhead + len(token)
+	size := cacheOverhead + len(token) + len(accepted.caller.Queues)
 	if accepted.caller.Subject != nil {
 		size += len(*accepted.caller.Subject)
 	}

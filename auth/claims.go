@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/golang-jwt/jwt/v5"
+
+	"queend"
 )
 
 // validity is the time claims of a token, in seconds since 1970 (RFC 7519, 4.1.4 to 4.1.6). They
@@ -78,6 +80,28 @@ func (v *Verifier) isAudience(name string) bool {
 		}
 	}
 	return name == v.c.Audience
+}
+
+// scopeOf reads the claim queues. A malformed one rejects the token, because ignoring it would
+// grant every queue.
+func scopeOf(claims jwt.MapClaims) (queend.Scope, error) {
+	value, present := claims["queues"]
+	if !present {
+		return "", nil
+	}
+	list, ok := value.([]any)
+	patterns := make([]string, len(list))
+	for i := 0; ok && i < len(list); i++ {
+		patterns[i], ok = list[i].(string)
+	}
+	if !ok {
+		return "", &Error{Text: "Invalid queues claim: it must be an array of strings"}
+	}
+	scope, err := queend.NewScope(patterns)
+	if err != nil {
+		return "", &Error{Text: "Invalid queues claim: " + err.Error()}
+	}
+	return scope, nil
 }
 
 // rolesOf collects the roles of both claims; each may be one name or many.

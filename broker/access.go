@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 
+	"queend/internal/engine"
 	"queend/internal/query"
 	"queend/internal/telemetry"
 
@@ -36,4 +37,16 @@ func (b *Broker) LocatePartition(tenant, id queend.ID) (at Location, found bool)
 // LocateDeadLetter finds the queue, partition and group of a dead letter.
 func (b *Broker) LocateDeadLetter(tenant, id queend.ID) (at Location, found bool) {
 	return b.query.LocateDeadLetter(tenant, id)
+}
+
+// LeasedQueues returns the queue of each partition that a lease holds.
+func (b *Broker) LeasedQueues(tenant queend.ID, lease string) []string {
+	return b.consumer.LeasedQueues(tenant, lease)
+}
+
+// WithScope returns a context that hides the queues outside a scope from listings, counts, traces
+// and the audit trail, and from changes to a group on all of its queues. It does not check a queue
+// or an id that a call names, which is the caller's job. A discovery pop takes PopRequest.Scope.
+func WithScope(ctx context.Context, scope queend.Scope) context.Context {
+	return engine.WithScope(ctx, scope)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"queend"
+	"queend/internal/engine"
 	"queend/internal/scan"
 	"queend/internal/state"
 	"queend/internal/store"
@@ -20,12 +21,12 @@ func (svc *Service) DeleteGroup(ctx context.Context, tenant queend.ID, group str
 	var lsn queend.LSN
 	svc.Locked(func() {
 		rec := svc.Begin()
-		for _, g := range svc.groupsNamed(tenant, group, name) {
+		for _, g := range svc.groupsNamed(ctx, tenant, group, name) {
 			svc.planDeleteGroup(rec, g, deleteMetadata)
 		}
 		if deleteMetadata && name == nil {
 			for key := range svc.State.Labels {
-				if key.Tenant == tenant && key.Group == group {
+				if key.Tenant == tenant && key.Group == group && engine.OwnsLabel(engine.ScopeOf(ctx), key) {
 					rec.Add(&state.LabelSet{LabelKey: key, Gone: true})
 				}
 			}
@@ -48,8 +49,8 @@ func (svc *Service) planDeleteGroup(rec *state.Record, g *state.Group, deleteMet
 	}))
 }
 
-// groupsNamed returns a group's registrations, on one queue or on all.
-func (svc *Service) groupsNamed(tenant queend.ID, group string, name *string) (found []*state.Group) {
+// groupsNamed returns a group's registrations, on one queue or on all in the scope of ctx.
+func (svc *Service) groupsNamed(ctx context.Context, tenant queend.ID, group string, name *string) (found []*state.Group) {
 	if name != nil {
 		if q := svc.State.Queue(tenant, *name); q != nil && q.Groups[group] != nil {
 			found = append(found, q.Groups[group])
@@ -57,7 +58,7 @@ func (svc *Service) groupsNamed(tenant queend.ID, group string, name *string) (f
 		return found
 	}
 	for _, q := range svc.State.Queues {
-		if g := q.Groups[group]; g != nil && q.Tenant == tenant {
+		if g := q.Groups[group]; g != nil && q.Tenant == tenant && engine.ScopeOf(ctx).Allows(q.Name) {
 			found = append(found, g)
 		}
 	}
@@ -67,7 +68,7 @@ func (svc *Service) groupsNamed(tenant queend.ID, group string, name *string) (f
 // countCursors counts the partitions on which a group has a position.
 func (svc *Service) countCursors(ctx context.Context, tenant queend.ID, groupName string, queueName *string) (n int, err error) {
 	var groups []*state.Group
-	svc.Locked(func() { groups = svc.groupsNamed(tenant, groupName, queueName) })
+	svc.Locked(func() { groups = svc.groupsNamed(ctx, tenant, groupName, queueName) })
 	for _, g := range groups {
 		err := svc.scanner.Partitions(ctx, g.Queue, scan.Page{}, func(_ *store.IDLookup, p *state.Partition) bool {
 			if g.HasPosition(p) {
@@ -90,7 +91,7 @@ func (svc *Service) SetSubscription(ctx context.Context, tenant queend.ID, group
 	var lsn queend.LSN
 	svc.Locked(func() {
 		rec := svc.Begin()
-		for _, g := range svc.groupsNamed(tenant, group, nil) {
+		for _, g := range svc.groupsNamed(ctx, tenant, group, nil) {
 			rows++
 			rec.Add(g.Event(func(ev *state.GroupSet) {
 				ev.Start = at
@@ -100,7 +101,7 @@ func (svc *Service) SetSubscription(ctx context.Context, tenant queend.ID, group
 			}))
 		}
 		for _, l := range svc.State.Labels {
-			if l.Tenant == tenant && l.Group == group {
+			if l.Tenant == tenant && l.Group == group && engine.OwnsLabel(engine.ScopeOf(ctx), l.LabelKey) {
 				rows++
 				rec.Add(&state.LabelSet{LabelKey: l.LabelKey, Mode: l.Mode, Conflation: l.Conflation, Seed: at})
 			}

@@ -14,6 +14,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"queend/api"
+	"queend/broker"
 	"queend/internal/exit"
 )
 
@@ -76,7 +78,8 @@ func (s *testBroker) fill(rnd *rand.Rand, queue string) {
 }
 
 func TestAnInterruptedBackupResumes(t *testing.T) {
-	s, rnd := newTestBroker(t), rand.New(rand.NewPCG(1, 2))
+	// A merge in the background would replace the files that an attempt has kept.
+	s, rnd := newTestBrokerWith(t, broker.Config{Now: newClock(), Manual: true}, api.Config{}), rand.New(rand.NewPCG(1, 2))
 	dir := t.TempDir()
 	var c cutter
 	front := c.front(t, s.url)

@@ -43,8 +43,9 @@ func New(e *engine.Engine, st *store.Store, tr *traffic.Recorder, dl *delivery.D
 type PopRequest struct {
 	Tenant       queend.ID
 	Discovery    bool
-	Namespace    string // discovery only
-	Task         string // discovery only
+	Namespace    string       // discovery only
+	Task         string       // discovery only
+	Scope        queend.Scope // discovery only
 	Queue        string
 	Pinned       bool
 	Partition    string // pinned only

@@ -50,6 +50,14 @@ func (svc *Service) Release(ctx context.Context, tenant queend.ID, lease string)
 	return released, svc.Await(ctx, lsn)
 }
 
+// LeasedQueues returns the queue of each partition on which a lease is live.
+func (svc *Service) LeasedQueues(tenant queend.ID, lease string) (names []string) {
+	svc.Locked(func() {
+		svc.eachLive(svc.Now(), tenant, lease, func(p *state.Partition, _ *state.Cursor) { names = append(names, p.Queue.Name) })
+	})
+	return names
+}
+
 // eachLive calls do for each cursor on which the lease is live.
 func (svc *Service) eachLive(now int64, tenant queend.ID, lease string, do func(*state.Partition, *state.Cursor)) {
 	id, err := queend.ParseID(lease)

@@ -2,6 +2,7 @@ package consume
 
 import (
 	"queend/internal/delivery"
+	"queend/internal/engine"
 	"queend/internal/state"
 )
 
@@ -43,7 +44,7 @@ func (svc *Service) register(r *PopRequest) (*state.Group, error) {
 // registerLabel finds or creates the label of a discovery pop, and its group on every queue that
 // the label covers (R46).
 func (svc *Service) registerLabel(r *PopRequest) (*state.Label, error) {
-	key := state.LabelKey{Tenant: r.Tenant, Namespace: r.Namespace, Task: r.Task, Group: r.Group}
+	key := engine.ScopedLabel(state.LabelKey{Tenant: r.Tenant, Namespace: r.Namespace, Task: r.Task, Group: r.Group}, r.Scope)
 	if label := svc.State.Labels[key]; label != nil {
 		if delivery.OfLabel(label).Stale {
 			svc.reregisterLabel(label)
@@ -73,7 +74,7 @@ func (svc *Service) reregisterLabel(label *state.Label) {
 // registerOnQueues adds the events that register a label's group on every queue it covers.
 func (svc *Service) registerOnQueues(rec *state.Record, label *state.Label) {
 	for _, q := range svc.State.Queues {
-		if !label.Covers(q) {
+		if !engine.LabelCovers(label, q) {
 			continue
 		}
 		if g := q.Groups[label.Group]; g == nil {

@@ -24,6 +24,7 @@ type Selection struct {
 func (svc *Service) selectDeadLetters(ctx context.Context, query *DeadLetterQuery) (Selection, error) {
 	s := Selection{svc: svc, list: &svc.State.DeadLetterIndex.DeadLetterList, From: query.From, to: query.To}
 	filter := state.DeadLetterFilter{Tenant: query.Tenant, Partition: query.Partition, Group: query.Group, ErrorContains: query.ErrorContains}
+	scope := engine.ScopeOf(ctx)
 	var search *state.DeadLetterSearch
 	svc.Locked(func() {
 		if s.to == 0 || s.to > svc.State.LastTimestamp {
@@ -37,7 +38,9 @@ func (svc *Service) selectDeadLetters(ctx context.Context, query *DeadLetterQuer
 			}
 			s.list, filter.Queue = &q.DeadLetters, q.ID
 		}
-		if filter.Queue == 0 || filter != (state.DeadLetterFilter{Tenant: query.Tenant, Queue: filter.Queue}) {
+		if scope.Limited() && query.Queue == nil {
+			search = &state.DeadLetterSearch{Filter: filter} // not cached, because the filter does not include the scope
+		} else if filter.Queue == 0 || filter != (state.DeadLetterFilter{Tenant: query.Tenant, Queue: filter.Queue}) {
 			search = svc.State.DeadLetterIndex.Search(filter)
 		}
 	})
@@ -52,6 +55,7 @@ func (svc *Service) selectDeadLetters(ctx context.Context, query *DeadLetterQuer
 // extendSearch examines the dead letters of source that a search has not seen, up to a time.
 // Concurrent requests may extend the same search, and then repeat some work.
 func (svc *Service) extendSearch(ctx context.Context, s *state.DeadLetterSearch, source *state.DeadLetterList, until int64) error {
+	scope := engine.ScopeOf(ctx)
 	for ctx.Err() == nil {
 		var some []*state.DeadLetter
 		var last *state.DeadLetter
@@ -63,6 +67,9 @@ func (svc *Service) extendSearch(ctx context.Context, s *state.DeadLetterSearch,
 		})
 		if last == nil {
 			return nil
+		}
+		if s.Filter.Queue == 0 {
+			some = slices.DeleteFunc(some, func(dl *state.DeadLetter) bool { return !scope.Allows(dl.Queue.Name) })
 		}
 		some, err := svc.keepByError(some, s.Filter.ErrorContains)
 		if err != nil {

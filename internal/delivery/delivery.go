@@ -35,6 +35,8 @@ type Dispatcher struct {
 	workers  recent[workerKey, Worker]
 	failures recent[failureKey, Failure]
 
+	scopedLabels map[*state.Label]bool // those whose key does not follow from a queue's namespace and task
+
 	readinessTimer uint8 // A: ordinal of a partition, B: group
 	deadlineTimer  uint8 // A: arrival of a waiter whose time is over
 	wakeTimer      uint8 // A: arrival of a waiter that must try again
@@ -43,7 +45,7 @@ type Dispatcher struct {
 // New returns a Dispatcher. Call Restore after recovery.
 func New(e *engine.Engine, st *store.Store) *Dispatcher {
 	d := &Dispatcher{
-		Engine: e, store: st,
+		Engine: e, store: st, scopedLabels: map[*state.Label]bool{},
 		leases: map[queend.ID]lease{}, waiters: map[uint64]*Waiter{},
 	}
 	d.readinessTimer = e.RegisterTimer(d.onReadinessTimer)

@@ -3,6 +3,7 @@ package delivery
 import (
 	"slices"
 
+	"queend/internal/engine"
 	"queend/internal/state"
 )
 
@@ -23,6 +24,11 @@ func (d *Dispatcher) linkLabels(g *state.Group) {
 	}
 	q := g.Queue
 	keys := []state.LabelKey{{Tenant: q.Tenant, Namespace: q.Namespace, Task: q.Task, Group: g.Name}, {Tenant: q.Tenant, Namespace: q.Namespace, Task: "", Group: g.Name}, {Tenant: q.Tenant, Namespace: "", Task: q.Task, Group: g.Name}}
+	for l := range d.scopedLabels {
+		if l.Group == g.Name && engine.LabelCovers(l, q) {
+			keys = append(keys, l.LabelKey)
+		}
+	}
 	for _, key := range keys {
 		if l := d.State.Labels[key]; l != nil && !slices.Contains(Of(g).labels, l) {
 			Of(g).labels = append(Of(g).labels, l)
@@ -55,8 +61,9 @@ func OfLabel(l *state.Label) *Label {
 
 // LabelAdded links a new label to the groups that it covers.
 func (d *Dispatcher) LabelAdded(l *state.Label) {
+	d.noteScope(l)
 	for _, g := range d.State.Groups {
-		if l.Group == g.Name && l.Covers(g.Queue) {
+		if l.Group == g.Name && engine.LabelCovers(l, g.Queue) {
 			Of(g).labels = append(Of(g).labels, l)
 			OfLabel(l).Groups = append(OfLabel(l).Groups, g)
 		}
@@ -64,4 +71,13 @@ func (d *Dispatcher) LabelAdded(l *state.Label) {
 }
 
 // LabelRemoved wakes the parked pops of a label, which register it again.
-func (d *Dispatcher) LabelRemoved(l *state.Label) { d.wakeAll(&OfLabel(l).Waiters) }
+func (d *Dispatcher) LabelRemoved(l *state.Label) {
+	delete(d.scopedLabels, l)
+	d.wakeAll(&OfLabel(l).Waiters)
+}
+
+func (d *Dispatcher) noteScope(l *state.Label) {
+	if _, scope := engine.SplitLabel(l.LabelKey); scope.Limited() {
+		d.scopedLabels[l] = true
+	}
+}

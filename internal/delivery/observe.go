@@ -7,6 +7,7 @@ func (d *Dispatcher) Restore() {
 	d.Started = d.Now()
 	for _, l := range d.State.Labels {
 		OfLabel(l).Stale = true // its groups may have been deleted before the restart
+		d.noteScope(l)
 	}
 	for _, g := range d.State.Groups {
 		d.linkLabels(g)

@@ -45,7 +45,7 @@ func (e *Engine) AddLabelGroups(rec *state.Record, ev *state.QueueSet) {
 	existing := e.State.Queues[ev.ID]
 	added := map[string]bool{}
 	for _, l := range e.State.Labels {
-		if !l.Covers(probe) || added[l.Group] || (existing != nil && existing.Groups[l.Group] != nil) {
+		if !LabelCovers(l, probe) || added[l.Group] || (existing != nil && existing.Groups[l.Group] != nil) {
 			continue
 		}
 		added[l.Group] = true

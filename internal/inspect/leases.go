@@ -17,14 +17,17 @@ type WorkQuery struct {
 	Queue, Group *string // nil: any
 	After        string  // nextAfter of the previous page, or ""
 	Limit        int
+
+	scope queend.Scope // that of the request's context
 }
 
 func (q *WorkQuery) covers(g *state.Group) bool {
-	return g.Queue.Tenant == q.Tenant && (q.Queue == nil || *q.Queue == g.Queue.Name) && (q.Group == nil || *q.Group == g.Name)
+	return g.Queue.Tenant == q.Tenant && (q.Queue == nil || *q.Queue == g.Queue.Name) && (q.Group == nil || *q.Group == g.Name) &&
+		q.scope.Allows(g.Queue.Name)
 }
 
 // checkFilters refuses a filter that names nothing. An empty list would hide a misspelled name.
-func (svc *Service) checkFilters(q *WorkQuery) (err error) {
+func (svc *Service) checkFilters(ctx context.Context, q *WorkQuery) (err error) {
 	switch {
 	case q.Queue != nil && q.Group != nil:
 		_, err = svc.groupNamed(q.Tenant, *q.Queue, *q.Group)
@@ -36,7 +39,7 @@ func (svc *Service) checkFilters(q *WorkQuery) (err error) {
 		reads := func(queue *state.Queue) bool {
 			return queue.Groups[*q.Group] != nil && q.covers(queue.Groups[*q.Group])
 		}
-		if len(svc.scanner.QueuesOf(q.Tenant, reads)) == 0 {
+		if len(svc.scanner.QueuesOf(ctx, q.Tenant, reads)) == 0 {
 			err = engine.Refuse(engine.CodeNotFound, fmt.Sprintf("consumer group %.411q has never popped from any queue, or was deleted", *q.Group))
 		}
 	}
@@ -63,7 +66,8 @@ func bySince(x, y *Lease) bool {
 
 // Leases returns a page of the live leases, the oldest first, and the After of the next page or "".
 func (svc *Service) Leases(ctx context.Context, q WorkQuery) (rows []*Lease, nextAfter string, err error) {
-	if err := svc.checkFilters(&q); err != nil {
+	q.scope = engine.ScopeOf(ctx)
+	if err := svc.checkFilters(ctx, &q); err != nil {
 		return nil, "", err
 	}
 	page := newFirstRows(q.Limit, bySince)

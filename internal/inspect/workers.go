@@ -6,6 +6,7 @@ import (
 	"net/netip"
 
 	"queend/internal/delivery"
+	"queend/internal/engine"
 	"queend/internal/state"
 )
 
@@ -32,7 +33,8 @@ func byWorker(x, y *Worker) bool {
 // of queue, group and name, and the After of the next page or "". A worker that pops by discovery
 // is listed on every queue that it could get messages from.
 func (svc *Service) Workers(ctx context.Context, q WorkQuery) (rows []*Worker, nextAfter string, err error) {
-	if err := svc.checkFilters(&q); err != nil {
+	q.scope = engine.ScopeOf(ctx)
+	if err := svc.checkFilters(ctx, &q); err != nil {
 		return nil, "", err
 	}
 	list := workerList{query: &q, page: newFirstRows(q.Limit, byWorker)}

@@ -42,7 +42,7 @@ type GroupRow struct {
 // ScanConsumerGroups passes a page of groups to visit in batches, which visit must not keep.
 func (svc *Service) ScanConsumerGroups(ctx context.Context, tenant queend.ID, page scan.Page, visit func([]GroupRow) error) error {
 	var rows []GroupRow
-	for some := range slices.Chunk(scan.Within(svc.groupsOfTenant(tenant, nil), page), scan.Step) {
+	for some := range slices.Chunk(scan.Within(svc.groupsOfTenant(ctx, tenant, nil), page), scan.Step) {
 		for _, g := range some {
 			row, err := svc.groupRow(ctx, g)
 			if err != nil {
@@ -59,9 +59,9 @@ func (svc *Service) ScanConsumerGroups(ctx context.Context, tenant queend.ID, pa
 
 // groupsOfTenant returns the groups that have popped, sorted by name and queue. A nil name matches
 // all.
-func (svc *Service) groupsOfTenant(tenant queend.ID, name *string) []*state.Group {
+func (svc *Service) groupsOfTenant(ctx context.Context, tenant queend.ID, name *string) []*state.Group {
 	var all []*state.Group
-	for _, q := range svc.scanner.QueuesOf(tenant, func(q *state.Queue) bool { return len(q.Groups) > 0 && (name == nil || q.Groups[*name] != nil) }) {
+	for _, q := range svc.scanner.QueuesOf(ctx, tenant, func(q *state.Queue) bool { return len(q.Groups) > 0 && (name == nil || q.Groups[*name] != nil) }) {
 		svc.Locked(func() {
 			for _, g := range q.Groups {
 				if g.Popped && (name == nil || g.Name == *name) {

@@ -71,7 +71,7 @@ func byAge(x, y lagEntry) int {
 // row up to the end of the page.
 func (svc *Service) LaggingPage(ctx context.Context, tenant queend.ID, minAge int64, page scan.Page) (rows iter.Seq[LagRow], total int, err error) {
 	s := lagSearch{svc: svc, minAge: minAge, oldest: top[lagEntry]{limit: scan.PageEnd(page), compare: byAge}}
-	for _, q := range svc.scanner.QueuesOf(tenant, func(q *state.Queue) bool { return len(q.Groups) > 0 }) {
+	for _, q := range svc.scanner.QueuesOf(ctx, tenant, func(q *state.Queue) bool { return len(q.Groups) > 0 }) {
 		if err := svc.scanner.Partitions(ctx, q, scan.Page{}, s.visitAll, s.keep); err != nil {
 			return nil, 0, err
 		}
@@ -149,7 +149,7 @@ type QueueLag struct {
 // ScanGroup passes a page of each queue's partitions to visit in batches, at least once per queue.
 // visit must not keep them, and ends the scan by returning an error.
 func (svc *Service) ScanGroup(ctx context.Context, tenant queend.ID, name string, page scan.Page, visit func(*QueueLag) error) error {
-	for _, g := range svc.groupsOfTenant(tenant, &name) {
+	for _, g := range svc.groupsOfTenant(ctx, tenant, &name) {
 		part := QueueLag{Queue: g.Queue.Name}
 		svc.Locked(func() { part.Conflation = g.Conflation })
 		err := svc.scanner.Partitions(ctx, g.Queue, page, func(lookup *store.IDLookup, p *state.Partition) bool {

@@ -61,7 +61,7 @@ type MessagesPage struct {
 // page, not on how much newer or older data there is. A page ends early,
 // after at least one message, at Config.PopMaxBytes of payload.
 func (svc *Service) Messages(ctx context.Context, q MessagesQuery) (*MessagesPage, error) {
-	queues := svc.scanner.QueuesOf(q.Tenant, scan.MatchQueues(q.Queue, q.Namespace, q.Task))
+	queues := svc.scanner.QueuesOf(ctx, q.Tenant, scan.MatchQueues(q.Queue, q.Namespace, q.Task))
 	w := &pageSearch{svc: svc, query: &q, skip: max(q.Offset, 0)}
 	page := &MessagesPage{Messages: []Message{}}
 	svc.Locked(func() {

@@ -86,7 +86,7 @@ func (svc *Service) Overview(ctx context.Context, tenant queend.ID) (*Overview, 
 	o := &Overview{}
 	var ages, lags, newAges, newLags []float64 // the long slices grow outside the lock
 	namespaces, tasks := map[string]bool{}, map[string]bool{}
-	for _, q := range svc.scanner.QueuesOf(tenant, nil) {
+	for _, q := range svc.scanner.QueuesOf(ctx, tenant, nil) {
 		row, err := svc.queueRow(ctx, q, func(_ *store.IDLookup, p *state.Partition, v *partitionSummary) bool {
 			if v.Pending > 0 {
 				newLags = append(newLags, float64(v.Pending))
@@ -132,7 +132,7 @@ func (svc *Service) Partitions(ctx context.Context, tenant queend.ID, name *stri
 	busiest := top[backlog]{limit: max(limit, 0), compare: func(x, y backlog) int {
 		return cmp.Or(cmp.Compare(y.pending, x.pending), cmp.Compare(x.partition.ID, y.partition.ID))
 	}}
-	for _, q := range svc.scanner.QueuesOf(tenant, scan.MatchQueues(name, "", "")) {
+	for _, q := range svc.scanner.QueuesOf(ctx, tenant, scan.MatchQueues(name, "", "")) {
 		err := svc.scanner.Partitions(ctx, q, scan.Page{}, func(lookup *store.IDLookup, p *state.Partition) bool {
 			v, ready := svc.summarize(lookup, p, svc.Now())
 			if ready {

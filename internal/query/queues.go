@@ -35,7 +35,7 @@ type QueueQuery struct {
 // ListQueues lists queues by name. Only those on the page are added up.
 func (svc *Service) ListQueues(ctx context.Context, c QueueQuery) ([]QueueRow, error) {
 	rows := []QueueRow{}
-	for _, q := range scan.Within(svc.scanner.QueuesOf(c.Tenant, scan.MatchQueues(c.Queue, c.Namespace, c.Task)), c.Page) {
+	for _, q := range scan.Within(svc.scanner.QueuesOf(ctx, c.Tenant, scan.MatchQueues(c.Queue, c.Namespace, c.Task)), c.Page) {
 		row, err := svc.queueRow(ctx, q, nil, nil)
 		if err != nil {
 			return nil, err

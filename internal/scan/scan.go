@@ -101,8 +101,9 @@ func EmitRows[P, R any](ctx context.Context, s *Scanner, part P, rows *[]R, visi
 	return err
 }
 
-// QueuesOf returns the queues of a tenant that keep accepts, sorted by name. keep may be nil.
-func (s *Scanner) QueuesOf(tenant queend.ID, keep func(*state.Queue) bool) []*state.Queue {
+// QueuesOf returns the queues of a tenant that are in the scope of ctx and that keep accepts,
+// sorted by name. keep may be nil. Every listing starts here, so that none can miss the scope.
+func (s *Scanner) QueuesOf(ctx context.Context, tenant queend.ID, keep func(*state.Queue) bool) []*state.Queue {
 	var all []*state.Queue
 	s.Locked(func() {
 		for _, q := range s.State.Queues {
@@ -112,6 +113,8 @@ func (s *Scanner) QueuesOf(tenant queend.ID, keep func(*state.Queue) bool) []*st
 		}
 	})
 	// Names never change, so they may be read outside the lock.
+	scope := engine.ScopeOf(ctx)
+	all = slices.DeleteFunc(all, func(q *state.Queue) bool { return !scope.Allows(q.Name) })
 	slices.SortFunc(all, func(x, y *state.Queue) int { return strings.Compare(x.Name, y.Name) })
 	return all
 }

@@ -101,7 +101,8 @@ type AuditPage struct {
 	Next    int64 // 0 if no older entry matches
 }
 
-// Audit lists entries. A filter that matches few of them reads the whole trail.
+// Audit lists entries. A limited scope in ctx hides all that are not about one of its queues. A
+// filter that matches few entries reads the whole trail.
 func (svc *Service) Audit(ctx context.Context, q AuditQuery) (AuditPage, error) {
 	var page AuditPage
 	end := queend.Offset(math.MaxInt64)
@@ -116,7 +117,7 @@ func (svc *Service) Audit(ctx context.Context, q AuditQuery) (AuditPage, error) 
 		if err != nil {
 			return page, err
 		}
-		if full, err := page.add(&q, msgs); err != nil {
+		if full, err := page.add(&q, engine.ScopeOf(ctx), msgs); err != nil {
 			return page, err
 		} else if full || len(msgs) == 0 || msgs[0].Time < q.From {
 			return page, svc.AwaitAll(ctx)
@@ -127,7 +128,7 @@ func (svc *Service) Audit(ctx context.Context, q AuditQuery) (AuditPage, error) 
 
 // add appends the entries that match, from the last to the first, and reports whether one more
 // matched than the page holds.
-func (page *AuditPage) add(q *AuditQuery, msgs []segment.Message) (full bool, err error) {
+func (page *AuditPage) add(q *AuditQuery, scope queend.Scope, msgs []segment.Message) (full bool, err error) {
 	for _, m := range slices.Backward(msgs) {
 		if m.Gone || m.Time < q.From {
 			continue
@@ -136,7 +137,7 @@ func (page *AuditPage) add(q *AuditQuery, msgs []segment.Message) (full bool, er
 		switch n := len(page.Entries); {
 		case err != nil:
 			return false, fmt.Errorf("audit entry %d: %w", a.Number, err)
-		case !q.matches(&a):
+		case !q.matches(&a), scope.Limited() && (a.Queue == nil || !scope.Allows(*a.Queue)):
 		case n == max(q.Limit, 1):
 			page.Next = page.Entries[n-1].Number
 			return true, nil

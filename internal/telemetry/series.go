@@ -38,7 +38,7 @@ func (s *QueueSeries) add(points []traffic.TrafficPoint, query *TrafficQuery) {
 // once. Recent minutes come from memory and older ones from the history.
 func (svc *Service) ScanTraffic(ctx context.Context, query TrafficQuery, visit func(*QueueSeries) error) error {
 	query.Step = max(query.Step-query.Step%state.Minute, state.Minute)
-	queues := svc.scanner.QueuesOf(query.Tenant, scan.MatchQueues(query.Queue, query.Namespace, query.Task))
+	queues := svc.scanner.QueuesOf(ctx, query.Tenant, scan.MatchQueues(query.Queue, query.Namespace, query.Task))
 	all := make([]QueueSeries, len(queues))
 	for i, q := range queues {
 		all[i].id = q.ID

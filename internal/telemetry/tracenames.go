@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"queend"
+	"queend/internal/engine"
 	"queend/internal/scan"
 	"queend/internal/state"
 	"queend/internal/store"
@@ -33,6 +34,15 @@ type traceRef struct {
 	off     queend.Offset
 	address uint64 // hash of its traceAddress
 	at      int64
+	owner   traceOwner
+}
+
+// refsWithin returns the traces in a scope. It does not change refs.
+func refsWithin(scope queend.Scope, refs []traceRef) []traceRef {
+	if !scope.Limited() {
+		return refs
+	}
+	return slices.DeleteFunc(slices.Clone(refs), func(r traceRef) bool { return !r.owner.within(scope) })
 }
 
 // Bounds of one read, in traces and bytes.
@@ -96,7 +106,7 @@ func (c *traceCatalog) add(svc *Service, msgs []segment.Message) error {
 		if err != nil {
 			return err
 		}
-		ref := traceRef{m.Offset, segment.Hash(m.TxnID), m.Time}
+		ref := traceRef{m.Offset, segment.Hash(m.TxnID), m.Time, tr.owner()}
 		slices.Sort(tr.Names)
 		for _, name := range slices.Compact(tr.Names) {
 			c.names[name] = append(c.names[name], ref)
@@ -129,25 +139,25 @@ type TracePage struct {
 
 // ScanTracesByName visits a page of the traces with a name, newest first, until visit fails.
 func (svc *Service) ScanTracesByName(ctx context.Context, tenant queend.ID, name string, limit, offset int, visit func(*Trace) error) (total int, err error) {
-	p, at, total, err := svc.tracesNamed(tenant, name, limit, offset)
+	p, at, total, err := svc.tracesNamed(tenant, engine.ScopeOf(ctx), name, limit, offset)
 	if err == nil {
 		err = svc.AwaitAll(ctx)
 	}
 	if err != nil {
 		return 0, err
 	}
-	return total, svc.readTraces(p, at, visit)
+	return total, svc.readTraces(engine.ScopeOf(ctx), p, at, visit)
 }
 
 // tracesNamed returns the offsets for ScanTracesByName.
-func (svc *Service) tracesNamed(tenant queend.ID, name string, limit, offset int) (p *state.Partition, at []queend.Offset, total int, err error) {
+func (svc *Service) tracesNamed(tenant queend.ID, scope queend.Scope, name string, limit, offset int) (p *state.Partition, at []queend.Offset, total int, err error) {
 	svc.traceNames.mu.Lock()
 	defer svc.traceNames.mu.Unlock()
 	c, err := svc.catalog(tenant)
 	if c == nil || err != nil {
 		return nil, nil, 0, err
 	}
-	refs := c.names[name]
+	refs := refsWithin(scope, c.names[name])
 	for i := len(refs) - 1 - max(offset, 0); i >= 0 && len(at) < limit; i-- {
 		at = append(at, refs[i].off)
 	}
@@ -170,14 +180,14 @@ type TraceNamePage struct {
 
 // TraceNames returns a page of trace names, most recently used first.
 func (svc *Service) TraceNames(ctx context.Context, tenant queend.ID, limit, offset int) (TraceNamePage, error) {
-	names, total, err := svc.namesInUse(tenant, limit, offset)
+	names, total, err := svc.namesInUse(tenant, engine.ScopeOf(ctx), limit, offset)
 	if err != nil {
 		return TraceNamePage{}, err
 	}
 	return TraceNamePage{names, total}, svc.AwaitAll(ctx)
 }
 
-func (svc *Service) namesInUse(tenant queend.ID, limit, offset int) (names []TraceName, total int, err error) {
+func (svc *Service) namesInUse(tenant queend.ID, scope queend.Scope, limit, offset int) (names []TraceName, total int, err error) {
 	svc.traceNames.mu.Lock()
 	defer svc.traceNames.mu.Unlock()
 	c, err := svc.catalog(tenant)
@@ -186,21 +196,24 @@ func (svc *Service) namesInUse(tenant queend.ID, limit, offset int) (names []Tra
 	}
 	all := make([]TraceName, 0, len(c.names))
 	for name, refs := range c.names {
-		all = append(all, TraceName{Name: name, Traces: len(refs), LastSeen: refs[len(refs)-1].at})
+		if refs = refsWithin(scope, refs); len(refs) > 0 {
+			all = append(all, TraceName{Name: name, Traces: len(refs), LastSeen: refs[len(refs)-1].at})
+		}
 	}
+	total = len(all)
 	slices.SortFunc(all, func(x, y TraceName) int {
 		return cmp.Or(cmp.Compare(y.LastSeen, x.LastSeen), strings.Compare(x.Name, y.Name))
 	})
 	if limit <= 0 { // a scan.Page would take this as no limit
-		return []TraceName{}, len(c.names), nil
+		return []TraceName{}, total, nil
 	}
 	all = scan.Within(all, scan.Page{Offset: offset, Limit: limit})
 	for i := range all {
 		addresses := map[uint64]bool{}
-		for _, r := range c.names[all[i].Name] {
+		for _, r := range refsWithin(scope, c.names[all[i].Name]) {
 			addresses[r.address] = true
 		}
 		all[i].Messages = len(addresses)
 	}
-	return all, len(c.names), nil
+	return all, total, nil
 }

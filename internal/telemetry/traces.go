@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"unique"
 
 	"queend"
 	"queend/internal/codec"
@@ -38,6 +39,20 @@ type Trace struct {
 	EventType   string
 	Names       []string
 	At          int64 // microseconds
+}
+
+// traceOwner is the queue of a trace. The zero value stands for none.
+type traceOwner struct{ queue unique.Handle[string] }
+
+func (t *Trace) owner() traceOwner {
+	if t.Partition == "" { // "" is a valid name for a queue, but not for a partition
+		return traceOwner{}
+	}
+	return traceOwner{unique.Make(t.Queue)}
+}
+
+func (o traceOwner) within(scope queend.Scope) bool {
+	return !scope.Limited() || o != traceOwner{} && scope.Allows(o.queue.Value())
 }
 
 // A trace is stored as this payload:
@@ -187,7 +202,7 @@ func (svc *Service) ScanTraces(ctx context.Context, tenant queend.ID, partitionI
 			return err
 		}
 		from, to := max(page.Offset-seen, 0), min(scan.PageEnd(page)-seen, len(s.found))
-		if err := svc.readTraces(p, s.found[min(from, to):to], visit); err != nil {
+		if err := svc.readTraces(engine.ScopeOf(ctx), p, s.found[min(from, to):to], visit); err != nil {
 			return err
 		}
 	}
@@ -221,15 +236,16 @@ func (s *traceSearch) step(lookup *store.IDLookup) (ready bool) {
 	return true
 }
 
-// readTraces visits the traces at the offsets, except those that retention has removed.
-func (svc *Service) readTraces(p *state.Partition, at []queend.Offset, visit func(*Trace) error) error {
+// readTraces visits the traces at the offsets, except those that retention has removed and those
+// outside the scope.
+func (svc *Service) readTraces(scope queend.Scope, p *state.Partition, at []queend.Offset, visit func(*Trace) error) error {
 	var stopped error
 	err := scan.ReadEach(svc.scanner, at, func(_ *store.IDLookup, messages *store.MessageLoader, off queend.Offset) (segment.Message, bool, bool) {
 		return messages.Get(p, off)
 	}, func(m segment.Message) bool {
 		if tr, err := svc.traceOf(&m); err != nil {
 			stopped = fmt.Errorf("trace %v: %w", m.ID, err)
-		} else {
+		} else if tr.owner().within(scope) {
 			stopped = visit(&tr)
 		}
 		return stopped == nil

@@ -24,6 +24,9 @@ func Configure(r *httpx.Request) {
 		r.BadBody(err)
 		return
 	}
+	if !r.MayUse(c.Queue) {
+		return
+	}
 	c.Tenant = r.Tenant
 	ctx, cancel := r.StatementContext()
 	defer cancel()

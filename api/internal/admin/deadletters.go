@@ -300,6 +300,8 @@ func ReplayDeadLetters(r *httpx.Request) {
 	case limit < 0:
 		r.BadRequest("limit must not be negative")
 		return
+	case !r.MayUse(*filter.Queue):
+		return
 	}
 	filter.Limit = int(min(limit, 1<<31-1))
 	ctx, cancel := r.StatementContext()
@@ -316,7 +318,7 @@ func ReplayDeadLetters(r *httpx.Request) {
 func ReplayDeadLetter(r *httpx.Request) {
 	text := r.Param("id")
 	to, ok := readReplayTarget(r)
-	if !ok {
+	if !ok || to.Queue != nil && !r.MayUse(*to.Queue) {
 		return
 	}
 	id, err := queend.ParseID(text)

@@ -61,6 +61,9 @@ func ImportState(r *httpx.Request) {
 		r.BadBody(err)
 		return
 	}
+	if !r.MayUse(in.Queue) {
+		return
+	}
 	ctx, cancel := r.StatementContext()
 	defer cancel()
 	out, err := r.Broker.Import(ctx, in)

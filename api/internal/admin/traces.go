@@ -43,6 +43,8 @@ func RecordTrace(r *httpx.Request) {
 	case e.Data == nil:
 		r.BadRequest("data is required")
 		return
+	case !r.MayUsePartition(e.PartitionID, false): // without a partition, a trace belongs to no queue
+		return
 	}
 	ctx, cancel := r.StatementContext()
 	defer cancel()

@@ -23,6 +23,9 @@ func WhoAmI(r *httpx.Request) {
 	}
 	c := &r.Caller
 	who := Identity{Tokens: true, Subject: c.Subject, Roles: append([]string{}, r.Server.Auth.Tokens.Names(c.Roles)...)}
+	if c.Queues.Limited() {
+		who.Queues = new(c.Queues.Patterns())
+	}
 	if !c.Expires.IsZero() {
 		who.Expires = new(httpx.Instant(c.Expires.UnixMicro()))
 	}

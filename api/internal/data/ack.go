@@ -218,6 +218,9 @@ func signalOf(v jsonscan.Value) broker.Signal {
 
 // applyAcks passes the items to the broker and writes the response.
 func applyAcks(r *httpx.Request, group string, items []broker.AckItem) {
+	if !mayAck(r, items) {
+		return
+	}
 	ctx := r.Server.Statements.From(time.Now())
 	results, err := backendOf(r).Ack(ctx, r.Tenant, group, items)
 	if r.MustWait = err == broker.ErrMustWait; r.MustWait {

@@ -84,6 +84,9 @@ func Fetch(r *httpx.Request) {
 		r.BadBody(err)
 		return
 	}
+	if !mayUseAll(r, q.Entries, func(e *broker.FetchEntry) string { return e.Queue }) {
+		return
+	}
 	q.MaxWaitMS = min(q.MaxWaitMS, maxFetchWaitMS)
 	r.RequestedWait = q.MaxWaitMS * broker.Millisecond
 	ctx, cancel := context.WithTimeout(context.Background(), r.Server.StatementTimeout+time.Duration(q.MaxWaitMS)*time.Millisecond)
@@ -181,6 +184,9 @@ func FetchOffsets(r *httpx.Request) {
 		r.BadBody(err)
 		return
 	}
+	if !mayUseAll(r, entries, func(e *broker.OffsetEntry) string { return e.Queue }) {
+		return
+	}
 	ctx, cancel := r.StatementContext()
 	defer cancel()
 	out, err := r.Broker.FetchOffsets(ctx, r.Tenant, entries)
@@ -257,6 +263,9 @@ func PartitionsChanged(r *httpx.Request) {
 	}, ignoreMember)
 	if err != nil {
 		r.BadBody(err)
+		return
+	}
+	if !mayUseAll(r, entries, func(e *broker.ChangedEntry) string { return e.Queue }) {
 		return
 	}
 	ctx, cancel := r.StatementContext()

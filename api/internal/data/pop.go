@@ -24,7 +24,7 @@ func PopPartition(r *httpx.Request) {
 
 func PopDiscover(r *httpx.Request) {
 	pop(r, broker.PopRequest{
-		Discovery: true, Namespace: r.Query.Text("namespace", ""), Task: r.Query.Text("task", ""),
+		Discovery: true, Namespace: r.Query.Text("namespace", ""), Task: r.Query.Text("task", ""), Scope: r.Scope(),
 	})
 }
 

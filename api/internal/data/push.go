@@ -56,6 +56,9 @@ func Push(r *httpx.Request) {
 		r.BadBody(err)
 		return
 	}
+	if !mayUseAll(r, items, func(it *broker.PushItem) string { return it.Queue }) {
+		return
+	}
 	ctx := r.Server.Pushes.From(time.Now())
 	if shouldStream(r, len(items)) {
 		pushMany(r, ctx, items)

@@ -40,6 +40,9 @@ func Transaction(r *httpx.Request) {
 		badTransaction(r, err)
 		return
 	}
+	if !mayTransact(r, body.ops) {
+		return
+	}
 	ctx := r.Server.Statements.From(time.Now())
 	out, err := r.Broker.Transaction(ctx, r.Tenant, r.Producer, body.ops, body.required)
 	if err != nil {

@@ -124,6 +124,9 @@ func (r *Request) describeChange(entry *broker.AuditEntry) (changed bool) {
 			details[name] = "(withheld)"
 		}
 	}
+	if entry.Queue == nil && r.Scope().Limited() {
+		details["limitedToken"] = true // it has not changed all queues, as the entry would suggest
+	}
 	maps.Copy(details, r.AuditDetails)
 	o := Output{}
 	o.Value(details)

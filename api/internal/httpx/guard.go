@@ -55,8 +55,9 @@ func (r *Request) AcceptHead(length int, badPath error) bool {
 	return false
 }
 
-// WithBroker wraps a handler so that its request has the broker and the tenant set, and is
-// audited if its route says so. If the broker is required and still booting, the response is 503.
+// WithBroker wraps a handler so that its request has the broker and the tenant set, is kept to the
+// token's queues, and is audited if its route says so. If the broker is required and still booting,
+// the response is 503.
 func WithBroker(handler func(*Request), required bool) func(*Request) {
 	return func(r *Request) {
 		r.Broker = r.Server.Broker.Load()
@@ -66,7 +67,7 @@ func WithBroker(handler func(*Request), required bool) func(*Request) {
 			return
 		}
 		switch {
-		case !r.readTenant():
+		case !r.readTenant() || !r.withinScope():
 		case r.Route.Audit.Action != "":
 			r.serveAudited(handler)
 		default:

@@ -148,7 +148,7 @@ func (r *Request) Respond(status int, value any) {
 
 // StatementContext returns a context that ends after StatementTimeout.
 func (r *Request) StatementContext() (context.Context, context.CancelFunc) {
-	return context.WithTimeout(context.Background(), r.Server.StatementTimeout)
+	return context.WithTimeout(r.scopedContext(), r.Server.StatementTimeout)
 }
 
 // BadRequest responds 400 with the given message.

@@ -30,6 +30,7 @@ type Route struct {
 	Handler  func(r *Request)
 	FastPath bool // an event loop may serve the route
 	Audit    Audit
+	Scoping  Scoping
 
 	// Set by Server.Start.
 	Operation string              // label in metrics

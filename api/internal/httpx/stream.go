@@ -104,7 +104,7 @@ func EncodeEach[T, E any](o *Output, rows []T, element func(row *T) E) error {
 // StatementTimeout applies until the first chunk. An error before then becomes an error response;
 // after it, the connection is closed without the final chunk.
 func (r *Request) Stream(status int, operation string, write func(ctx context.Context, o *Output) error) {
-	ctx, cancel := context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancel(r.scopedContext())
 	deadline := time.AfterFunc(r.Server.StatementTimeout, cancel)
 	defer deadline.Stop()
 	body := &streamBody{conn: r.Ctx.Conn(), cancel: cancel}

@@ -90,7 +90,7 @@ type statusQueue struct {
 	Consumed   int64 `json:"totalConsumed"` // in the window
 }
 
-// statusLeases describes the current leases. Active is null with tenancy.
+// statusLeases describes the current leases. Active is null with tenancy or a limited token.
 type statusLeases struct {
 	Active     *int  `json:"active"`
 	Partitions int   `json:"partitionsWithLeases"`
@@ -162,7 +162,7 @@ func StatusOverview(r *httpx.Request) {
 		admin.CountsOf(total), ByOperation[int64]{t.PushRequests, popRequests(&t), t.AckRequests},
 		ByOperation[*httpx.Rounded]{ratio(t.PushMessages, t.PushRequests), ratio(t.PopMessages, popRequests(&t)), ratio(ackMessages(&t), t.AckRequests)},
 	}
-	if !r.Server.Tenancy { // leases are counted for all tenants together
+	if !r.Server.Tenancy && !r.Scope().Limited() { // leases are counted for all tenants and queues together
 		page.Leases.Active = new(r.Broker.Stats().Leases)
 	}
 	r.Respond(fasthttp.StatusOK, page)

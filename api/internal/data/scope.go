@@ -1,0 +1,44 @@
+package data
+
+import (
+	"queend/api/internal/httpx"
+	"queend/broker"
+)
+
+// The functions here check the items of a body against the token's queues claim, before any of
+// them has an effect. They return false if they have written an error response.
+
+// mayUseAll checks the queue of every item.
+func mayUseAll[T any](r *httpx.Request, items []T, queueOf func(*T) string) bool {
+	return checkEach(r, items, queueOf, r.MayUse)
+}
+
+func mayAck(r *httpx.Request, items []broker.AckItem) bool {
+	return checkEach(r, items, func(it *broker.AckItem) string { return it.Partition },
+		func(id string) bool { return r.MayUsePartition(id, true) })
+}
+
+// checkEach skips an item that has the key of the one before it, as most do.
+func checkEach[T any](r *httpx.Request, items []T, keyOf func(*T) string, check func(string) bool) bool {
+	if !r.Scope().Limited() {
+		return true
+	}
+	for i := range items {
+		if key := keyOf(&items[i]); (i == 0 || key != keyOf(&items[i-1])) && !check(key) {
+			return false
+		}
+	}
+	return true
+}
+
+func mayTransact(r *httpx.Request, ops []broker.TxnOp) bool {
+	if !r.Scope().Limited() {
+		return true
+	}
+	for _, op := range ops {
+		if op.Push != nil && !r.MayUse(op.Push.Queue) || op.Ack != nil && !r.MayUsePartition(op.Ack.Partition, true) {
+			return false
+		}
+	}
+	return true
+}
