@@ -105,15 +105,18 @@ func TestHealthSaysWhatIsUp(t *testing.T) {
 func TestAnalyticsPagesHaveTheirShapes(t *testing.T) {
 	h := busy(t)
 	base := "/api/v1/analytics/"
+	if err := h.server.core.Broker.Load().Maintain(); err != nil { // this samples the backlogs
+		t.Fatal(err)
+	}
 	lag := h.ask(200, "GET", base+"queue-lag", "")
-	keys(t, at(t, lag, 0), "queueName popCount avgLagMs maxLagMs bucketMinutes bucketTime")
+	keys(t, at(t, lag, 0), "queueName popCount avgLagMs maxLagMs backlog bucketMinutes bucketTime")
 	is(t, at(t, lag, 0), "queueName", "bills.new", "popCount", 3)
 	ops := h.ask(200, "GET", base+"queue-ops", "")
 	keys(t, ops, "timeRange bucketMinutes series queues")
 	is(t, ops, "queues", "[bills.new other]")
 	keys(t, at(t, ops, "series", 0), "bucket queueName pushRequests pushMessages popMessages popEmpty ackRequests ackSuccess ackFailed transactions "+
-		"partitionsCreated partitionsDeleted partitionCount avgLagMs maxLagMs pushPerSecond popPerSecond ackPerSecond emptyPerSecond parkedCount")
-	is(t, at(t, ops, "series", 1), "queueName", "other", "pushMessages", 1, "partitionsCreated", 1, "avgLagMs", nil)
+		"partitionsCreated partitionsDeleted partitionCount avgLagMs maxLagMs pushPerSecond popPerSecond ackPerSecond emptyPerSecond parkedCount backlog")
+	is(t, at(t, ops, "series", 1), "queueName", "other", "pushMessages", 1, "partitionsCreated", 1, "avgLagMs", nil, "backlog", 1)
 	keys(t, h.ask(200, "GET", base+"queue-parked-replicas", ""), "timeRange bucketMinutes series replicas")
 	keys(t, h.ask(200, "GET", base+"retention", ""), "timeRange bucketMinutes series totals")
 	grouped := h.ask(200, "GET", base+"retention?groupBy=task", "")

@@ -22,6 +22,8 @@ type (
 	Diagnosis            = inspect.Diagnosis
 	Finding              = inspect.Finding
 	Cause                = inspect.Cause
+	QueueGauges          = inspect.QueueGauges
+	GroupGauges          = inspect.GroupGauges
 	Severity             = inspect.Severity
 )
 
@@ -46,3 +48,7 @@ func (b *Broker) Leases(ctx context.Context, q WorkQuery) (rows []*Lease, nextAf
 func (b *Broker) Workers(ctx context.Context, q WorkQuery) (rows []*Worker, nextAfter string, err error) {
 	return b.inspect.Workers(ctx, q)
 }
+
+// Gauges returns the backlog of every group and the size of every queue. The values of a very large
+// queue are from a measurement in the background, which the previous call has started.
+func (b *Broker) Gauges() []QueueGauges { return b.inspect.Gauges() }

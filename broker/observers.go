@@ -3,6 +3,7 @@ package broker
 import (
 	"queend"
 	"queend/internal/state"
+	"queend/internal/traffic"
 )
 
 // observers forwards state changes to the packages that keep derived data.
@@ -11,6 +12,7 @@ type observers struct{ b *Broker }
 func (o observers) QueueChanging(q *state.Queue) { o.b.delivery.QueueChanging(q) }
 
 func (o observers) QueueChanged(q *state.Queue) {
+	traffic.NoteChange(q)
 	o.b.delivery.QueueChanged(q)
 	o.b.retention.OptionsChanged(q)
 }
@@ -19,7 +21,10 @@ func (o observers) PartitionAdded(p *state.Partition) {
 	o.b.traffic.NotePartition(p, Traffic{PartitionsCreated: 1})
 }
 
-func (o observers) PartitionChanging(p *state.Partition) { o.b.retention.PartitionChanging(p) }
+func (o observers) PartitionChanging(p *state.Partition) {
+	traffic.NoteChange(p.Queue)
+	o.b.retention.PartitionChanging(p)
+}
 
 func (o observers) PartitionRemoving(p *state.Partition) {
 	o.b.traffic.NotePartition(p, Traffic{PartitionsDeleted: 1})
@@ -39,11 +44,13 @@ func (o observers) Trimmed(p *state.Partition, from queend.Offset) {
 }
 
 func (o observers) GroupChanged(g *state.Group, isNew bool) {
+	traffic.NoteChange(g.Queue)
 	o.b.retention.GroupsChanged(g.Queue)
 	o.b.delivery.GroupChanged(g, isNew)
 }
 
 func (o observers) GroupRemoving(g *state.Group) {
+	traffic.NoteChange(g.Queue)
 	o.b.retention.GroupsChanged(g.Queue)
 	o.b.delivery.GroupRemoving(g)
 }
@@ -57,10 +64,14 @@ func (o observers) CursorChanged(p *state.Partition, g *state.Group, old, cur *s
 }
 
 func (o observers) DeadLetterAdded(l *state.DeadLetter) {
+	traffic.NoteChange(l.Queue)
 	o.b.retention.DeadLettersChanged(l.Queue)
 	o.b.traffic.Record(l.Queue, l.FailedAt, &Traffic{DeadLetters: 1})
 }
 
-func (o observers) DeadLetterRemoved(l *state.DeadLetter) { o.b.retention.DeadLettersChanged(l.Queue) }
+func (o observers) DeadLetterRemoved(l *state.DeadLetter) {
+	traffic.NoteChange(l.Queue)
+	o.b.retention.DeadLettersChanged(l.Queue)
+}
 
 func (o observers) FlagsChanged() { o.b.delivery.FlagsChanged() }

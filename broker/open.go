@@ -66,7 +66,12 @@ func (b *Broker) startBackground() {
 		return nil
 	})
 	b.engine.Every(time.Duration(b.engine.Config.HistoryFlushMS)*time.Millisecond, nil, func() error {
+		b.inspect.SampleBacklogs()
 		b.telemetry.MaintainHistory()
+		return nil
+	})
+	b.engine.Every(time.Hour, b.inspect.Signal, func() error {
+		b.inspect.RefreshGauges()
 		return nil
 	})
 }
@@ -97,6 +102,8 @@ func (b *Broker) Maintain() error {
 	b.retention.Run()
 	err = cmp.Or(err, b.store.MergeIfDue(), b.store.IndexIfDue(), b.store.CheckpointIfDue(b.engine.Config.Now()))
 	b.store.DeleteRetiredFiles()
+	b.inspect.RefreshGauges()
+	b.inspect.SampleBacklogs()
 	b.telemetry.MaintainHistory()
 	return err
 }

@@ -181,3 +181,46 @@ tests:
             exp_annotations:
               summary: "a cannot decrypt stored messages and delivers ciphertext."
               action: Stop the consumers, add the missing key to QUEEN_ENCRYPTION_KEY and restart the broker.
+  # In orders, one partition is blocked while the others flow. In flaky, messages fail all the
+  # time, but each succeeds soon after.
+  - interval: 1m
+    input_series:
+      - {series: 'queen_group_lag_messages{instance="a", queue="orders", group="g"}', values: "10+1x30"}
+      - {series: 'queen_group_oldest_age_seconds{instance="a", queue="orders", group="g"}', values: "0+60x30"}
+      - {series: 'queen_group_blocked_partitions{instance="a", queue="orders", group="g"}', values: "1x30"}
+      - {series: 'queen_group_lag_messages{instance="a", queue="flaky", group="g"}', values: "10x30"}
+      - {series: 'queen_group_oldest_age_seconds{instance="a", queue="flaky", group="g"}', values: "4x30"}
+      - {series: 'queen_group_blocked_partitions{instance="a", queue="flaky", group="g"}', values: "2x30"}
+      - {series: 'queen_queue_push_messages_per_minute{instance="a", queue="orders"}', values: "500x30"}
+      - {series: 'queen_queue_pop_messages_per_minute{instance="a", queue="orders"}', values: "499x30"}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: QueendPartitionBlocked}
+      - eval_time: 11m
+        alertname: QueendPartitionBlocked
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a, queue: orders, group: g}
+            exp_annotations:
+              summary: "Blocked partitions of queue orders for group g: 1."
+              action: queend why with the name of the queue shows the partition, the cause and the remedy.
+      - {eval_time: 30m, alertname: QueendBacklogStands}
+  # Nothing is pushed to these queues, so they have no series of traffic.
+  - interval: 1m
+    input_series:
+      - {series: 'queen_group_lag_messages{instance="a", queue="abandoned", group="g"}', values: "40x30"}
+      - {series: 'queen_group_oldest_age_seconds{instance="a", queue="abandoned", group="g"}', values: "0+60x30"}
+      - {series: 'queen_group_blocked_partitions{instance="a", queue="abandoned", group="g"}', values: "0x30"}
+      - {series: 'queen_group_lag_messages{instance="a", queue="draining", group="g"}', values: "900-20x30"}
+      - {series: 'queen_group_oldest_age_seconds{instance="a", queue="draining", group="g"}', values: "0+59x30"}
+      - {series: 'queen_group_blocked_partitions{instance="a", queue="draining", group="g"}', values: "0x30"}
+      - {series: 'queen_group_lag_messages{instance="a", queue="empty", group="g"}', values: "0x30"}
+      - {series: 'queen_group_oldest_age_seconds{instance="a", queue="empty", group="g"}', values: "0x30"}
+      - {series: 'queen_group_blocked_partitions{instance="a", queue="empty", group="g"}', values: "0x30"}
+    alert_rule_test:
+      - {eval_time: 20m, alertname: QueendBacklogStands}
+      - eval_time: 25m
+        alertname: QueendBacklogStands
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a, queue: abandoned, group: g}
+            exp_annotations:
+              summary: "The backlog of group g on queue abandoned is 40 and is not shrinking."
+              action: queend why with the name of the queue shows the cause and the remedy.

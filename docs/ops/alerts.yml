@@ -115,6 +115,23 @@ groups:
         annotations:
           summary: "Queue {{ $labels.queue }} receives pushes but delivers nothing."
           action: Check that its consumers are running and that pop maintenance is off.
+      - alert: QueendPartitionBlocked
+        expr: queen_group_blocked_partitions > 0 and queen_group_oldest_age_seconds > 300
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Blocked partitions of queue {{ $labels.queue }} for group {{ $labels.group }}: {{ $value }}."
+          action: queend why with the name of the queue shows the partition, the cause and the remedy.
+      - alert: QueendBacklogStands
+        expr: >-
+          queen_group_lag_messages >= queen_group_lag_messages offset 15m
+          and queen_group_oldest_age_seconds > 900
+          unless queen_group_blocked_partitions > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The backlog of group {{ $labels.group }} on queue {{ $labels.queue }} is {{ $value | humanize }} and is not shrinking."
+          action: queend why with the name of the queue shows the cause and the remedy.
       - alert: QueendConnectionsRunOut
         expr: process_open_fds{job="queend"} / process_max_fds{job="queend"} > 0.8
         for: 5m

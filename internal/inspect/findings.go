@@ -25,7 +25,7 @@ const (
 func (e *evidence) findings() (found []Finding) {
 	for _, rule := range []func([]Finding) *Finding{
 		e.popsOff, e.groupPaused, e.damage, e.messageFailing, e.leasesExpiring, e.messageUnacked, e.leaseHeld,
-		e.noWorker, e.notPolled, e.hotPartition, e.workersBehind, e.startedLate,
+		e.notPolled, e.noWorker, e.hotPartition, e.workersBehind, e.startedLate,
 		e.retryDelayed, e.processingDelayed, e.windowOpen, e.pushesSpooled, e.healthy,
 	} {
 		if f := rule(found); f != nil {
@@ -120,8 +120,8 @@ func (e *evidence) messageFailing([]Finding) *Finding {
 	f.Count, f.Error, f.Worker = cmp.Or(failure.Count, charged), failure.Text, failure.Caller
 	f.Remedy = "Fix the cause of the error in the worker. If the message itself is bad, skip it into the dead letters, from where it can be replayed."
 	if failure.Count == 0 {
-		f.Summary = fmt.Sprintf("The batch at offset %d of partition %q has failed %s. The broker no longer remembers the error, and will show that of the next failure.",
-			s.head, *f.Partition, times(charged))
+		f.Summary = fmt.Sprintf("The broker no longer remembers the error, but partition %q has had %s and is retrying the message at offset %d.",
+			*f.Partition, count(charged, "failure"), s.head)
 	} else {
 		reason := fmt.Sprintf("%s with the error %q", agree(f.Count, "", ", most recently"), failure.Text)
 		if failure.Text == "" {
@@ -141,7 +141,7 @@ func (e *evidence) messageFailing([]Finding) *Finding {
 	if !state.FilesDeadLetters(&e.options) {
 		fate = "is dropped"
 	}
-	f.Summary += fmt.Sprintf(" After %s it %s, and the partition moves on.%s", count(max(e.options.RetryLimit-charged, 0)+1, "more failure"), fate,
+	f.Summary += fmt.Sprintf(" After %s the message %s, and the partition moves on.%s", count(max(e.options.RetryLimit-charged, 0)+1, "more failure"), fate,
 		t.others("has a failing message too", "have failing messages too"))
 	return f
 }
@@ -199,9 +199,9 @@ func (e *evidence) leaseHeld([]Finding) *Finding {
 func (e *evidence) lastPop(at int64) (clause string, ago int64) {
 	if at == 0 {
 		ago = e.now - e.brokerStarted
-		return fmt.Sprintf("there has been none since the broker started %s ago", span(ago)), ago
+		return fmt.Sprintf("there has been no pop since the broker started %s ago", span(ago)), ago
 	}
-	return fmt.Sprintf("the last was %s ago", span(e.now-at)), e.now - at
+	return fmt.Sprintf("the last pop was %s ago", span(e.now-at)), e.now - at
 }
 
 // readyMessages returns a clause about the messages that a pop could get now.
@@ -229,7 +229,7 @@ func (e *evidence) noWorker(found []Finding) *Finding {
 	}
 	last, ago := e.lastPop(d.LastPoll)
 	f := &Finding{Cause: CauseNoWorker, Severity: SeverityProblem, Partitions: e.ready.partitions, Messages: e.ready.messages, Since: d.LastPoll}
-	f.Summary = fmt.Sprintf("No worker is polling: %s, but no pop is waiting and %s.", e.readyMessages(), last)
+	f.Summary = fmt.Sprintf("No worker is polling: %s, but %s.", e.readyMessages(), last)
 	check := fmt.Sprintf("check that it can reach the broker and pops from queue %q with the consumer group %q", e.queue, e.group)
 	if e.group == state.QueueMode {
 		check = fmt.Sprintf("check that it can reach the broker and pops from queue %q without a consumer group", e.queue)
@@ -238,18 +238,20 @@ func (e *evidence) noWorker(found []Finding) *Finding {
 	switch {
 	case ago >= silence:
 		return f
-	case d.PerSecond >= busyPolls || slices.ContainsFunc(found, isProblem):
+	case d.PerSecond >= busyPolls || has(found, CauseNotPolled) || slices.ContainsFunc(found, isProblem):
 		return nil
 	}
 	f.Severity = SeverityNotice
+	f.Summary = fmt.Sprintf("No worker is polling at this moment: %s, and %s.", e.readyMessages(), last)
 	f.Remedy = "Start a worker, unless one is just between two pops. If one is running and this lasts, " + check + "."
 	return f
 }
 
-func (e *evidence) notPolled(found []Finding) *Finding {
+func (e *evidence) notPolled([]Finding) *Finding {
 	d := &e.demand
 	onlyPinned := d.WaitingAny == 0 && d.LastPoll > d.LastPollAny && e.now-d.LastPollAny >= lateAfter
-	if !onlyPinned || e.readyFor() < silence || has(found, CauseNoWorker) {
+	polling := d.Waiting > 0 || e.now-d.LastPoll < silence
+	if !onlyPinned || !polling || e.readyFor() < silence {
 		return nil
 	}
 	s := &e.ready.example
@@ -286,9 +288,12 @@ func (e *evidence) workersBehind(found []Finding) *Finding {
 	}
 	last, _ := e.lastPop(e.demand.LastPoll)
 	f := e.about(&e.ready, CauseWorkersBehind, SeverityProblem)
-	f.Summary = fmt.Sprintf("The workers are behind: %s, and the oldest was pushed %s ago. %s %s leased, no pop is waiting for more, and %s.",
-		e.readyMessages(), span(e.rows[&e.ready].OldestAge), count(e.leased.partitions, "partition"), agree(e.leased.partitions, "is", "are"), last)
+	f.Summary = fmt.Sprintf("The workers are behind: %s, and the oldest was pushed %s ago. No worker is waiting for more, and %s.",
+		e.readyMessages(), span(e.rows[&e.ready].OldestAge), last)
 	f.Remedy = "If the backlog is not shrinking, add workers, or let each pop larger batches from more partitions."
+	if e.backlog.partitions == 1 {
+		f.Remedy = "If the backlog is not shrinking, let the worker pop larger batches or handle them faster. More workers will not help, because all of it is in one partition."
+	}
 	return f
 }
 

@@ -1,13 +1,14 @@
 // Package inspect tells an operator why messages do or do not move: the state of each partition for
 // a group, the leases and workers, a diagnosis in words, and the backlog for metrics.
 //
-// It changes nothing. A request walks over the partitions in short holds of the state lock and
+// It logs nothing. A request walks over the partitions in short holds of the state lock and
 // judges them from memory (see standing), keeps only the few that it will show, and reads the disk
 // for those. Like any listing, a result is therefore not a snapshot. Times are in microseconds.
 package inspect
 
 import (
 	"fmt"
+	"sync/atomic"
 
 	"queend"
 	"queend/internal/delivery"
@@ -15,6 +16,7 @@ import (
 	"queend/internal/scan"
 	"queend/internal/state"
 	"queend/internal/store"
+	"queend/internal/traffic"
 )
 
 // Service serves the requests of this package. It is safe for concurrent use.
@@ -22,11 +24,19 @@ type Service struct {
 	*engine.Engine
 	store    *store.Store
 	scanner  *scan.Scanner
+	traffic  *traffic.Recorder
 	delivery *delivery.Dispatcher
+
+	measured      map[queend.QueueID]*measurement // guarded by the state lock
+	refreshWanted atomic.Bool
+	Signal        chan struct{} // receives when RefreshGauges has work
 }
 
-func New(e *engine.Engine, st *store.Store, sc *scan.Scanner, dl *delivery.Dispatcher) *Service {
-	return &Service{Engine: e, store: st, scanner: sc, delivery: dl}
+func New(e *engine.Engine, st *store.Store, sc *scan.Scanner, tr *traffic.Recorder, dl *delivery.Dispatcher) *Service {
+	return &Service{
+		Engine: e, store: st, scanner: sc, traffic: tr, delivery: dl,
+		measured: map[queend.QueueID]*measurement{}, Signal: make(chan struct{}, 1),
+	}
 }
 
 // groupNamed returns the registration of a group on a queue, or a refusal that names what is

@@ -31,23 +31,26 @@ func number(n int64) string {
 }
 
 func times(n int64) string {
-	if n == 1 {
+	switch n {
+	case 1:
 		return "once"
+	case 2:
+		return "twice"
 	}
 	return count(n, "time")
 }
 
-// span returns a duration in the largest unit of which it has at least two, rounded down.
+// span returns a duration in the largest unit of which it has at least two, rounded.
 func span(d int64) string {
 	switch {
 	case d >= 2*state.Day:
-		return count(d/state.Day, "day")
+		return count((d+state.Day/2)/state.Day, "day")
 	case d >= 2*state.Hour:
-		return count(d/state.Hour, "hour")
+		return count((d+state.Hour/2)/state.Hour, "hour")
 	case d >= 2*state.Minute:
-		return count(d/state.Minute, "minute")
+		return count((d+state.Minute/2)/state.Minute, "minute")
 	case d >= state.Second:
-		return count(d/state.Second, "second")
+		return count((d+state.Second/2)/state.Second, "second")
 	}
 	return "less than a second"
 }

@@ -139,16 +139,6 @@ func (svc *Service) summarize(lookup *store.IDLookup, p *state.Partition, now in
 	return v, ready
 }
 
-// retainedBytes returns the stored size of a partition's tail and runs, and the number of runs. A
-// run counts in full while any of it is retained.
-func retainedBytes(p *state.Partition) (n int64, runs int) {
-	for i := p.Runs().At(p.Start); i < len(p.Runs()); i++ {
-		n += int64(p.Runs()[i].Bytes)
-		runs++
-	}
-	return n + p.CurrentTail().Bytes, runs
-}
-
 // latestTimestamp bounds a retained message's timestamp from above, without a read.
 func latestTimestamp(p *state.Partition, off queend.Offset) int64 {
 	if off >= p.Flushed {

@@ -66,7 +66,7 @@ func (svc *Service) queueRow(ctx context.Context, q *state.Queue, each func(*sto
 		if !ready {
 			return false
 		}
-		bytes, runs := retainedBytes(p)
+		bytes, runs := scan.RetainedBytes(p)
 		row.Partitions++
 		row.RetainedBytes += bytes
 		row.Segments += runs

@@ -58,7 +58,7 @@ func (svc *Service) InitHistory() {
 			for i := range points {
 				p := &points[i]
 				if q := svc.State.Queues[p.Queue]; q != nil && p.At >= from {
-					traffic.BucketAt(&traffic.Of(q).Minutes, p.At, traffic.MinutesKept).Add(&p.Traffic)
+					traffic.BucketAt(&traffic.Of(q).Minutes, p.At, traffic.MinutesKept).Merge(&p.TrafficPoint)
 				}
 			}
 		})

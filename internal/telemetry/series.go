@@ -29,7 +29,7 @@ type QueueSeries struct {
 func (s *QueueSeries) add(points []traffic.TrafficPoint, query *TrafficQuery) {
 	for i := range points {
 		if p := &points[i]; p.At >= query.From && p.At < query.To {
-			traffic.BucketAt(&s.Points, p.At-p.At%query.Step, len(s.Points)+1).Add(&p.Traffic)
+			traffic.BucketAt(&s.Points, p.At-p.At%query.Step, len(s.Points)+1).Merge(p)
 		}
 	}
 }

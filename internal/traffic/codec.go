@@ -31,7 +31,7 @@ func (p *QueuePoint) encode(e *codec.Encoder) {
 	e.Uint(uint64(p.Queue))
 	e.Uint(uint64(p.At / state.Minute))
 	mask := uint64(0)
-	fields := trafficFields(&p.Traffic)
+	fields := trafficFields(&p.TrafficPoint)
 	for i, v := range fields {
 		if *v != 0 {
 			mask |= 1 << i
@@ -49,7 +49,7 @@ func (p *QueuePoint) encode(e *codec.Encoder) {
 func (p *QueuePoint) decode(d *codec.Decoder) {
 	p.Queue = queend.QueueID(d.Uint())
 	p.At = int64(d.Uint()) * state.Minute
-	fields := trafficFields(&p.Traffic)
+	fields := trafficFields(&p.TrafficPoint)
 	for mask := d.Uint(); mask != 0 && d.Err == nil; mask &= mask - 1 {
 		v := d.Int()
 		if i := bits.TrailingZeros64(mask); i < len(fields) {
@@ -59,11 +59,12 @@ func (p *QueuePoint) decode(d *codec.Decoder) {
 }
 
 // trafficFields defines the order on disk. Add new fields at the end.
-func trafficFields(t *Traffic) []*int64 {
+func trafficFields(t *TrafficPoint) []*int64 {
 	return []*int64{
 		&t.PushRequests, &t.PushMessages, &t.PopMessages, &t.PopEmpty, &t.AutoAcked, &t.AckRequests, &t.AckSuccess,
 		&t.AckFailed, &t.Transactions, &t.Conflated, &t.PartitionsCreated, &t.PartitionsDeleted, &t.RetentionMessages,
 		&t.CompletedMessages, &t.EvictedMessages, &t.LagCount, &t.LagTotal, &t.LagMax, &t.PopRequests, &t.DeadLetters,
+		&t.backlog,
 	}
 }
 

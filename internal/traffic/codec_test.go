@@ -13,7 +13,7 @@ func TestAMessageOfTheHistoryIsBounded(t *testing.T) {
 	var points []QueuePoint
 	for q := range queend.QueueID(100_000) {
 		p := QueuePoint{q, TrafficPoint{At: 1_700_000_040 * state.Second}}
-		for i, f := range trafficFields(&p.Traffic) {
+		for i, f := range trafficFields(&p.TrafficPoint) {
 			*f = int64(q) << i
 		}
 		points = append(points, p)
@@ -37,7 +37,7 @@ func TestAMessageOfTheHistoryIsBounded(t *testing.T) {
 			t.Fatalf("%d bytes of it decode", n)
 		}
 	}
-	if n := reflect.TypeOf(Traffic{}).NumField(); n != len(trafficFields(new(Traffic))) {
-		t.Errorf("%d fields of %d are kept", len(trafficFields(new(Traffic))), n)
+	if n := reflect.TypeOf(Traffic{}).NumField() + 1; n != len(trafficFields(new(TrafficPoint))) { // and the backlog
+		t.Errorf("%d fields of %d are kept", len(trafficFields(new(TrafficPoint))), n)
 	}
 }

@@ -29,6 +29,11 @@ type Queue struct {
 	Minutes        []TrafficPoint // in time order
 	unsaved        []TrafficPoint // not in the history yet
 	lastPushRecord int64          // timestamp of the last record counted as a push request
+
+	Changes    uint64 // see NoteChange
+	NextSample int64  // the backlog is not sampled again before this time
+	sampled    uint64 // Changes at the last sample
+	backlog    int64  // the last sample, as in TrafficPoint
 }
 
 // Of returns the counters of a queue.
@@ -44,16 +49,23 @@ func (r *Recorder) Record(q *state.Queue, now int64, t *Traffic) {
 	if q.IsInternal() {
 		return
 	}
-	d := Of(q)
 	minute := now - now%state.Minute
-	BucketAt(&d.Minutes, minute, MinutesKept).Add(t)
-	if r.Config.HistoryDays <= 0 {
-		return
+	BucketAt(&Of(q).Minutes, minute, MinutesKept).Add(t)
+	if unsaved := r.unsavedAt(q, minute); unsaved != nil {
+		unsaved.Add(t)
 	}
+}
+
+// unsavedAt returns the bucket of a minute that the history will get, or nil if none is kept.
+func (r *Recorder) unsavedAt(q *state.Queue, minute int64) *TrafficPoint {
+	if r.Config.HistoryDays <= 0 {
+		return nil
+	}
+	d := Of(q)
 	if len(d.unsaved) == 0 {
 		r.Unsaved = append(r.Unsaved, q)
 	}
-	BucketAt(&d.unsaved, minute, MinutesKept).Add(t)
+	return BucketAt(&d.unsaved, minute, MinutesKept)
 }
 
 // NotePush counts n pushed messages, and one request per record.

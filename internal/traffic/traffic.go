@@ -60,11 +60,12 @@ func (t *Traffic) Add(o *Traffic) {
 type TrafficPoint struct {
 	At int64 // start of the bucket, microseconds
 	Traffic
+	backlog int64 // see Backlog; one more than the messages, or 0 without a sample
 }
 
 // BucketAt returns the newest bucket, after appending one if at is later. At 2*keep buckets it
 // drops all but the newest keep.
-func BucketAt(points *[]TrafficPoint, at int64, keep int) *Traffic {
+func BucketAt(points *[]TrafficPoint, at int64, keep int) *TrafficPoint {
 	all := *points
 	if n := len(all); n == 0 || all[n-1].At < at {
 		if n >= 2*keep {
@@ -73,7 +74,7 @@ func BucketAt(points *[]TrafficPoint, at int64, keep int) *Traffic {
 		all = append(all, TrafficPoint{At: at})
 		*points = all
 	}
-	return &all[len(all)-1].Traffic
+	return &all[len(all)-1]
 }
 
 // Since returns the buckets that begin at or after from. The slice is valid while

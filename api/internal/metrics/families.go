@@ -127,6 +127,17 @@ var (
 	deadLetterQueue = gauge("queen_dlq_depth_by_queue", "Dead letters there are of a queue.", "queue")
 )
 
+// Backlogs.
+var (
+	storedBytes = gauge("queen_queue_stored_bytes", "Size of the messages that a queue retains.", "queue")
+
+	groupLag         = gauge("queen_group_lag_messages", "Messages that a consumer group has not completed.", "queue", "group")
+	groupOldestAge   = gauge("queen_group_oldest_age_seconds", "Age of the oldest of them, or 0.", "queue", "group")
+	groupLeased      = gauge("queen_group_leased_partitions", "Partitions on which the group has a live lease.", "queue", "group")
+	groupBlocked     = gauge("queen_group_blocked_partitions", "Partitions held up by a failing or unacked message, an old lease or damage.", "queue", "group")
+	groupDeadLetters = gauge("queen_group_dead_letters", "Dead letters of the group.", "queue", "group")
+)
+
 // The store.
 var (
 	maintenanceOn   = gauge("queen_maintenance_mode_enabled", "1 while pushes go to the spool.")

@@ -17,7 +17,7 @@ import (
 	"queend/broker"
 )
 
-// seriesCap is the most queues that one family shows, so that a scrape stays small however many
+// seriesCap is the most queues or groups that one family shows, so that a scrape stays small however many
 // queues exist.
 const seriesCap = 1000
 
@@ -81,7 +81,8 @@ func (m *Registry) Collect(to chan<- prometheus.Metric) {
 		return
 	}
 	s := b.Stats()
-	for _, metric := range slices.Concat(processMetrics(&s), clusterMetrics(&s), storeMetrics(&s), jobMetrics(s.Health.Jobs), queueMetrics(b.QueueStats())) {
+	for _, metric := range slices.Concat(processMetrics(&s), clusterMetrics(&s), storeMetrics(&s), jobMetrics(s.Health.Jobs),
+		queueMetrics(b.QueueStats()), backlogMetrics(b.Gauges())) {
 		to <- metric
 	}
 }

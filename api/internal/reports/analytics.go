@@ -17,6 +17,7 @@ type QueueLagRow struct {
 	Queue  string `json:"queueName"`
 	Popped int64  `json:"popCount"`
 	lags
+	Backlog *int64     `json:"backlog"`
 	Minutes int64      `json:"bucketMinutes"`
 	At      BucketTime `json:"bucketTime"`
 }
@@ -28,7 +29,7 @@ func QueueLag(r *httpx.Request) {
 	ok := scanTraffic(r, &w, func(q *broker.QueueSeries) {
 		for i := range q.Points {
 			if p := &q.Points[i]; p.PopMessages > 0 {
-				byBucket[p.At] = append(byBucket[p.At], QueueLagRow{q.Name, p.PopMessages, lagsOf(&p.Traffic), w.minutes, BucketTime(p.At)})
+				byBucket[p.At] = append(byBucket[p.At], QueueLagRow{q.Name, p.PopMessages, lagsOf(&p.Traffic), backlogOf(p), w.minutes, BucketTime(p.At)})
 			}
 		}
 	})
@@ -68,6 +69,7 @@ type QueueOps struct {
 	AckRate   httpx.Rounded `json:"ackPerSecond"`
 	EmptyRate httpx.Rounded `json:"emptyPerSecond"`
 	Parked    int           `json:"parkedCount"` // current value
+	Backlog   *int64        `json:"backlog"`
 }
 
 func (w *window) opsOf(q *broker.QueueSeries, p *broker.TrafficPoint) QueueOps {
@@ -77,7 +79,7 @@ func (w *window) opsOf(q *broker.QueueSeries, p *broker.TrafficPoint) QueueOps {
 		PopEmpty: t.PopEmpty, AckRequests: t.AckRequests, AckSuccess: t.AckSuccess, AckFailed: t.AckFailed,
 		Transactions: t.Transactions, PartitionsCreated: t.PartitionsCreated, PartitionsDeleted: t.PartitionsDeleted,
 		Partitions: q.Partitions, lags: lagsOf(t), PushRate: w.perSecond(t.PushMessages), PopRate: w.perSecond(t.PopMessages),
-		AckRate: w.perSecond(ackMessages(t)), EmptyRate: w.perSecond(t.PopEmpty), Parked: q.Parked,
+		AckRate: w.perSecond(ackMessages(t)), EmptyRate: w.perSecond(t.PopEmpty), Parked: q.Parked, Backlog: backlogOf(p),
 	}
 }
 

@@ -143,6 +143,14 @@ func lagsOf(t *broker.Traffic) lags {
 	return lags{&mean, &highest}
 }
 
+// backlogOf returns the last backlog that was sampled in a bucket, or nil.
+func backlogOf(p *broker.TrafficPoint) *int64 {
+	if messages, sampled := p.Backlog(); sampled {
+		return &messages
+	}
+	return nil
+}
+
 // consumed counts the messages that were acknowledged, explicitly or on delivery.
 func consumed(t *broker.Traffic) int64 { return t.AckSuccess + t.AutoAcked }
 

@@ -1,0 +1,84 @@
+package metrics
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"queend/broker"
+)
+
+// series is one sample of a family whose labels are a queue, or a queue and a group.
+type series struct {
+	queue, group string
+	value        float64
+}
+
+// backlogMetrics returns the series of stored bytes and of consumer groups. Unlike those of traffic
+// they are shown while they are 0, so that a drained backlog differs from a missing one.
+func backlogMetrics(queues []broker.QueueGauges) (out []prometheus.Metric) {
+	// The series have no tenant label, so queues and groups of the same name are added up.
+	bytes := map[string]int64{}
+	groups := map[[2]string]broker.GroupGauges{}
+	for _, q := range queues {
+		bytes[q.Queue] += q.StoredBytes
+		for _, g := range q.Groups {
+			key := [2]string{q.Queue, g.Group}
+			sum := groups[key]
+			groups[key] = broker.GroupGauges{
+				Lag: sum.Lag + g.Lag, OldestAge: max(sum.OldestAge, g.OldestAge), Leased: sum.Leased + g.Leased,
+				Blocked: sum.Blocked + g.Blocked, DeadLetters: sum.DeadLetters + g.DeadLetters,
+			}
+		}
+	}
+	all := make([]series, 0, max(len(bytes), len(groups)))
+	for queue, n := range bytes {
+		all = append(all, series{queue: queue, value: float64(n)})
+	}
+	for _, s := range highest(all) {
+		out = append(out, storedBytes.sample(s.value, s.queue))
+	}
+	for f, value := range groupFamilies {
+		all = all[:0]
+		for key, g := range groups {
+			all = append(all, series{key[0], key[1], value(g)})
+		}
+		for _, s := range highest(all) {
+			out = append(out, f.sample(s.value, s.queue, s.group))
+		}
+	}
+	return out
+}
+
+var groupFamilies = map[*family]func(broker.GroupGauges) float64{
+	groupLag:         func(g broker.GroupGauges) float64 { return float64(g.Lag) },
+	groupOldestAge:   func(g broker.GroupGauges) float64 { return seconds(g.OldestAge) },
+	groupLeased:      func(g broker.GroupGauges) float64 { return float64(g.Leased) },
+	groupBlocked:     func(g broker.GroupGauges) float64 { return float64(g.Blocked) },
+	groupDeadLetters: func(g broker.GroupGauges) float64 { return float64(g.DeadLetters) },
+}
+
+// highest returns the seriesCap series with the highest values. Among equal values the names
+// decide, so that the same series appear in every scrape.
+func highest(all []series) []series {
+	if len(all) <= seriesCap {
+		return all
+	}
+	order := func(x, y series) int {
+		if x.value != y.value {
+			return cmp.Compare(y.value, x.value)
+		}
+		return cmp.Or(cmp.Compare(x.queue, y.queue), cmp.Compare(x.group, y.group))
+	}
+	// Most series lose against the last of any full selection, and need not be sorted.
+	slices.SortFunc(all[:seriesCap], order)
+	best := all[:seriesCap]
+	for _, s := range all[seriesCap:] {
+		if order(s, best[seriesCap-1]) < 0 {
+			at, _ := slices.BinarySearchFunc(best, s, order)
+			best = slices.Insert(best[:seriesCap-1], at, s)
+		}
+	}
+	return best
+}

@@ -1,0 +1,30 @@
+package metrics
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"testing"
+
+	"queend/broker"
+)
+
+func TestTheSeriesWithTheHighestValuesAreKept(t *testing.T) {
+	var all []series
+	for _, n := range rand.Perm(3 * seriesCap) {
+		all = append(all, series{queue: fmt.Sprint(n), value: float64(n)})
+	}
+	kept := highest(all)
+	for i := range seriesCap {
+		if len(kept) != seriesCap || kept[i].value != float64(3*seriesCap-1-i) {
+			t.Fatalf("%d series, and number %d is %+v", len(kept), i, kept[i])
+		}
+	}
+}
+
+// A scrape would fail as a whole if two series had the same labels.
+func TestTenantsShareTheSeriesOfAName(t *testing.T) {
+	q := broker.QueueGauges{Queue: "q", Groups: []broker.GroupGauges{{Group: "g", Lag: 1}}}
+	if n := len(backlogMetrics([]broker.QueueGauges{q, q})); n != 1+len(groupFamilies) {
+		t.Errorf("%d series", n)
+	}
+}
