@@ -94,7 +94,11 @@ func TestAnInterruptedBackupResumes(t *testing.T) {
 	out := filepath.Join(dir, "out")
 	for _, limit := range []int64{whole.Size() * 6 / 10, whole.Size() * 5 / 10} {
 		c.limit.Store(limit)
-		if _, stderr := s.run(exit.Failure, "", "backup", front, out); !strings.Contains(stderr, "segment files are kept in "+out+".part") {
+		_, stderr := s.run(exit.Failure, "", "backup", front, out)
+		for strings.Contains(stderr, "another backup is being made") { // the broker has not noticed the last cut yet
+			_, stderr = s.run(exit.Failure, "", "backup", front, out)
+		}
+		if !strings.Contains(stderr, "segment files are kept in "+out+".part") {
 			t.Fatalf("cut at %d of %d bytes: %s", limit, whole.Size(), stderr)
 		}
 		if _, err := os.Stat(out); err == nil {
