@@ -381,6 +381,8 @@ type messagesAnswer struct {
 	Messages []listedMessage `json:"messages"`
 	Mode     messageMode     `json:"mode"`
 	Total    int             `json:"total"`
+	Scanned  int             `json:"scanned,omitempty"` // only in a search, like Next
+	Next     *string         `json:"nextAfter,omitempty"`
 }
 
 type messageGroup struct {
@@ -731,21 +733,22 @@ var operations = map[string]operation{
 	"GET /api/v1/resources/queues/:queue":               shows("queueDetail", queueDetailPage{}, pageQuery),
 	"GET /api/v1/resources/queues/:queue/depth":         shows("queueDepth", depthAnswer{}, "group:string"+pageQuery),
 	"DELETE /api/v1/resources/queues/:queue":            {id: "deleteQueue", ok: queueDeleted{}},
-	"GET /api/v1/messages":                              shows("messages", messagesAnswer{}, "queue:string partition:string namespace:string ns:string task:string status:string from:time to:time"+pageQuery),
-	"GET /api/v1/messages/:pid/:txn":                    {id: "message", ok: messageAnswer{}},
-	"DELETE /api/v1/messages/:pid/:txn":                 {id: "deleteMessage", ok: admin.AddressDeleted{}, also: map[int]any{404: admin.NoDeadLetter{}}},
-	"POST /api/v1/messages/:pid/:txn/retry":             {id: "retryMessage", ok: replayAnswer{}, also: map[int]any{404: admin.NoDeadLetter{}}, failed: replayRefusal{}},
-	"GET /api/v1/dlq":                                   shows("deadLetters", deadLettersAnswer{}, deadLettersQuery+pageQuery),
-	"DELETE /api/v1/dlq":                                shows("purgeDeadLetters", admin.DeadLettersPurged{}, deadLettersQuery+" dryRun:boolean"),
-	"DELETE /api/v1/dlq/:id":                            {id: "deleteDeadLetter", ok: admin.DeadLetterDeleted{}, also: map[int]any{404: admin.NoDeadLetterToDelete{}}},
-	"POST /api/v1/dlq/replay":                           {id: "replayLetters", body: bulkReplayBody{}, ok: admin.DeadLettersReplayed{}, failed: replayRefusal{}},
-	"POST /api/v1/dlq/:id/replay":                       {id: "replayLetter", body: replayBody{}, loose: true, ok: replayAnswer{}, also: map[int]any{404: admin.GoneDeadLetter{}}, failed: replayRefusal{}},
-	"GET /api/v1/consumer-groups":                       shows("consumerGroups", []admin.GroupRow{}, pageQuery),
-	"GET /api/v1/consumer-groups/lagging":               shows("lagging", []lagRow{}, "minLagSeconds:integer"+pageQuery),
-	"GET /api/v1/consumer-groups/:group":                shows("consumerGroup", map[string]groupQueue{}, pageQuery),
-	"POST /api/v1/consumer-groups/:group/subscription":  {id: "setSubscription", body: subscriptionBody{}, ok: admin.SubscriptionSet{}},
-	"GET /api/v1/leases":                                shows("leases", reports.LeasesPage{}, "queue:string consumerGroup:string after:string limit:integer"),
-	"GET /api/v1/workers":                               shows("workers", reports.WorkersPage{}, "queue:string consumerGroup:string after:string limit:integer"),
+	"GET /api/v1/messages": shows("messages", messagesAnswer{}, "queue:string partition:string namespace:string ns:string task:string status:string from:time to:time "+
+		"transactionId:string header:string contains:string consumerGroup:string scanLimit:integer after:string"+pageQuery),
+	"GET /api/v1/messages/:pid/:txn":                   {id: "message", ok: messageAnswer{}},
+	"DELETE /api/v1/messages/:pid/:txn":                {id: "deleteMessage", ok: admin.AddressDeleted{}, also: map[int]any{404: admin.NoDeadLetter{}}},
+	"POST /api/v1/messages/:pid/:txn/retry":            {id: "retryMessage", ok: replayAnswer{}, also: map[int]any{404: admin.NoDeadLetter{}}, failed: replayRefusal{}},
+	"GET /api/v1/dlq":                                  shows("deadLetters", deadLettersAnswer{}, deadLettersQuery+pageQuery),
+	"DELETE /api/v1/dlq":                               shows("purgeDeadLetters", admin.DeadLettersPurged{}, deadLettersQuery+" dryRun:boolean"),
+	"DELETE /api/v1/dlq/:id":                           {id: "deleteDeadLetter", ok: admin.DeadLetterDeleted{}, also: map[int]any{404: admin.NoDeadLetterToDelete{}}},
+	"POST /api/v1/dlq/replay":                          {id: "replayLetters", body: bulkReplayBody{}, ok: admin.DeadLettersReplayed{}, failed: replayRefusal{}},
+	"POST /api/v1/dlq/:id/replay":                      {id: "replayLetter", body: replayBody{}, loose: true, ok: replayAnswer{}, also: map[int]any{404: admin.GoneDeadLetter{}}, failed: replayRefusal{}},
+	"GET /api/v1/consumer-groups":                      shows("consumerGroups", []admin.GroupRow{}, pageQuery),
+	"GET /api/v1/consumer-groups/lagging":              shows("lagging", []lagRow{}, "minLagSeconds:integer"+pageQuery),
+	"GET /api/v1/consumer-groups/:group":               shows("consumerGroup", map[string]groupQueue{}, pageQuery),
+	"POST /api/v1/consumer-groups/:group/subscription": {id: "setSubscription", body: subscriptionBody{}, ok: admin.SubscriptionSet{}},
+	"GET /api/v1/leases":                               shows("leases", reports.LeasesPage{}, "queue:string consumerGroup:string after:string limit:integer"),
+	"GET /api/v1/workers":                              shows("workers", reports.WorkersPage{}, "queue:string consumerGroup:string after:string limit:integer"),
 	"GET /api/v1/consumer-groups/:group/queues/:queue/partitions": {
 		id: "groupPartitions", query: "state:string prefix:string sort:string after:string limit:integer", ok: reports.GroupPartitionsPage{},
 	},

@@ -323,6 +323,10 @@ func TestOtherWaysToAnotherQueueAreRefused(t *testing.T) {
 	is(t, both, "partitionsClaimed", 2)
 	f(limited, "DELETE", fmt.Sprint("/lease/", at(t, both, "leaseId")), "")
 
+	for _, search := range []string{"transactionId=pending", "contains=1&status=pending&consumerGroup=g"} {
+		is(t, h.as(limited, "GET", "/messages?"+search, ""), "total", 1)
+	}
+
 	nothing := h.bearer([]string{}...)
 	f(nothing, "GET", "/pop/queue/mine.q", "")
 	is(t, h.as(nothing, "GET", "/resources/overview", ""), "queues", 0)

@@ -33,6 +33,8 @@ type (
 	Message          = query.Message
 	MessageMode      = query.MessageMode
 	MessagesPage     = query.MessagesPage
+	SearchQuery      = query.SearchQuery
+	SearchPage       = query.SearchPage
 	GroupStanding    = query.GroupStanding
 	MessageDetail    = query.MessageDetail
 	LabelRow         = query.LabelRow
@@ -108,6 +110,11 @@ func (b *Broker) LaggingPage(ctx context.Context, tenant queend.ID, minAge int64
 // Messages lists retained messages, the newest first.
 func (b *Broker) Messages(ctx context.Context, q MessagesQuery) (*MessagesPage, error) {
 	return b.query.Messages(ctx, q)
+}
+
+// SearchMessages finds messages by their id, headers, payload, or status for one group.
+func (b *Broker) SearchMessages(ctx context.Context, q SearchQuery) (*SearchPage, error) {
+	return b.query.SearchMessages(ctx, q)
 }
 
 // MessageByAddress finds a message by its partition id and transaction id.

@@ -257,7 +257,7 @@ func (svc *Service) findMessage(lookup *store.IDLookup, messages *store.MessageL
 	if ready = svc.deadLetterOf(lookup, messages, p, txn, at.Offset, d); !ready {
 		return nil, false
 	}
-	v, ready := svc.statusOf(lookup, p)
+	v, ready := svc.statusOf(lookup, p, "")
 	if !ready {
 		return nil, false
 	}

@@ -37,13 +37,14 @@ type heldLease struct {
 }
 
 // statusOf reads the partition's cursors, not its dead letters. Messages are completed up
-// to the cursor of queue mode, or without one up to that of the slowest group.
-func (svc *Service) statusOf(lookup *store.IDLookup, p *state.Partition) (v statusView, ready bool) {
+// to the cursor of queue mode, or without one up to that of the slowest group. If only is not
+// empty, that group alone counts.
+func (svc *Service) statusOf(lookup *store.IDLookup, p *state.Partition, only string) (v statusView, ready bool) {
 	v, ready = statusView{partition: p, done: queend.NoOffset}, true
 	now, first := svc.Now(), true
 	queueMode := p.Queue.Groups[state.QueueMode]
 	for _, g := range p.Queue.Groups {
-		if !g.Popped {
+		if !g.Popped || only != "" && g.Name != only {
 			continue
 		}
 		s, ok := svc.progressOf(lookup, g, p, now)
@@ -51,7 +52,7 @@ func (svc *Service) statusOf(lookup *store.IDLookup, p *state.Partition) (v stat
 		if s.held.size() > 0 && ok {
 			v.leased = append(v.leased, heldLease{s.held, s.cursor.Inflight.LeaseUntil, g})
 		}
-		if (queueMode == nil || !queueMode.Popped || g == queueMode) && (first || s.committed < v.done) {
+		if (only != "" || queueMode == nil || !queueMode.Popped || g == queueMode) && (first || s.committed < v.done) {
 			v.done, first = s.committed, false
 		}
 	}

@@ -26,6 +26,11 @@ type pageSearch struct {
 	heads headHeap
 	skip  int
 	page  []messageRef
+
+	// Set only for a search, which takes one page after another from the same merge.
+	searching bool
+	group     string    // if set, statuses are those for this group
+	after     *position // if set, the merge begins after this message
 }
 
 type messageRef struct {
@@ -96,7 +101,7 @@ func (s *pageSearch) findDead(queues []*state.Queue, wanted func(state.Address) 
 		selection.From = s.from // a message fails after it is pushed
 		for some := range selection.Batches() {
 			for _, l := range some {
-				if at := (state.Address{Partition: l.Partition, Offset: l.Offset}); wanted(at) {
+				if at := (state.Address{Partition: l.Partition, Offset: l.Offset}); wanted(at) && (s.group == "" || l.Group == s.group) {
 					s.dead = append(growIfFull(s.dead), at)
 				}
 			}
@@ -105,25 +110,19 @@ func (s *pageSearch) findDead(queues []*state.Queue, wanted func(state.Address) 
 	slices.SortFunc(s.dead, state.Address.Compare)
 }
 
-// collectHeads builds the heap. Without a status filter every exact head is a result, so it keeps
-// only as many as reach the end of the page.
+// collectHeads builds the heap. In a listing without a status filter every exact head is a result,
+// so it keeps only as many as reach the end of the page.
 func (s *pageSearch) collectHeads(ctx context.Context, queues []*state.Queue) error {
 	newest := top[head]{limit: scan.PageEnd(scan.Page{Offset: s.skip, Limit: s.query.Limit}), compare: newestFirst}
-	if s.query.Status != "" {
+	if s.query.Status != "" || s.searching {
 		newest.limit = math.MaxInt
 	}
 	var found, bounded []head
-	visit := func(_ *store.IDLookup, p *state.Partition) bool {
-		switch {
-		case p.Empty() || p.LastPush < s.from:
-		case p.LastPush < s.to:
-			found = append(found, head{partition: p, off: p.End - 1, time: p.LastPush, exact: true, located: true})
-		case p.Created < s.to:
-			found = append(found, head{partition: p, time: s.to - 1})
+	err := s.eachPartition(ctx, queues, func(p *state.Partition) {
+		if h, ok := s.firstHead(p); ok {
+			found = append(found, h)
 		}
-		return true
-	}
-	keep := func() error {
+	}, func() {
 		for _, h := range found {
 			if h.exact {
 				newest.add(h)
@@ -132,21 +131,56 @@ func (s *pageSearch) collectHeads(ctx context.Context, queues []*state.Queue) er
 			}
 		}
 		found = found[:0]
-		return nil
+	})
+	s.heads = append(newest.items, bounded...)
+	heap.Init(&s.heads)
+	return err
+}
+
+// firstHead returns where the merge enters a partition, unless it has no message in the range.
+func (s *pageSearch) firstHead(p *state.Partition) (h head, ok bool) {
+	to := s.to
+	switch at := s.after; {
+	case p.Empty() || p.LastPush < s.from:
+		return h, false
+	case at == nil || at.time >= to:
+	case p.ID == at.partition:
+		return head{partition: p, off: min(at.off, p.End) - 1, time: at.time, located: true}, true
+	case p.ID > at.partition: // its messages of the same time came first, see newestFirst
+		to = at.time
+	default:
+		to = at.time + 1
 	}
+	if p.LastPush < to {
+		return head{partition: p, off: p.End - 1, time: p.LastPush, exact: true, located: true}, true
+	}
+	return head{partition: p, time: to - 1}, p.Created < to
+}
+
+// eachPartition calls visit under the lock for each partition that the query selects, and
+// afterHold without the lock after some of them.
+func (s *pageSearch) eachPartition(ctx context.Context, queues []*state.Queue, visit func(*state.Partition), afterHold func()) error {
 	for _, q := range queues {
 		if s.query.Partition != "" {
 			s.svc.Locked(func() {
 				if p := s.svc.State.Partition(q, s.query.Partition); p != nil {
-					visit(nil, p)
+					visit(p)
 				}
 			})
-		} else if err := s.svc.scanner.Partitions(ctx, q, scan.Page{}, visit, keep); err != nil {
+			afterHold()
+			continue
+		}
+		err := s.svc.scanner.Partitions(ctx, q, scan.Page{}, func(_ *store.IDLookup, p *state.Partition) bool {
+			visit(p)
+			return true
+		}, func() error {
+			afterHold()
+			return nil
+		})
+		if err != nil {
 			return err
 		}
 	}
-	s.heads = append(append(newest.items, bounded...), found...)
-	heap.Init(&s.heads)
 	return nil
 }
 
@@ -227,7 +261,7 @@ func (s *pageSearch) step(lookup *store.IDLookup) (ready bool) {
 
 // statusOf is Service.statusOf plus the dead letters found.
 func (s *pageSearch) statusOf(lookup *store.IDLookup, p *state.Partition) (statusView, bool) {
-	v, ready := s.svc.statusOf(lookup, p)
+	v, ready := s.svc.statusOf(lookup, p, s.group)
 	v.dead = s.dead
 	return v, ready
 }

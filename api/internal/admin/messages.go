@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -30,6 +31,10 @@ func ListMessages(r *httpx.Request) {
 		Status: broker.MessageStatus(q.OneOf("status", "", messageStatuses...)), From: q.Time("from", 0), To: q.Time("to", 0),
 	}
 	filter.Limit, filter.Offset = q.Page(messageLimit, maxMessages)
+	if slices.ContainsFunc(searchParameters, q.Has) {
+		searchMessages(r, filter)
+		return
+	}
 	if r.BadQuery() {
 		return
 	}
@@ -41,12 +46,19 @@ func ListMessages(r *httpx.Request) {
 		return
 	}
 	r.Stream(fasthttp.StatusOK, "messages", func(_ context.Context, o *httpx.Output) error {
-		o.Text(`{"messages":[`)
-		err := httpx.AppendEach(o, page.Messages, appendListed)
-		o.Text(`],"mode":`)
-		o.Buf = append(httpx.AppendInt(appendMode(o.Buf, &page.Mode), "total", int64(len(page.Messages))), '}')
+		err := openMessages(o, page)
+		o.Text("}")
 		return err
 	})
+}
+
+// openMessages writes the members that a listing and a search share, and leaves the object open.
+func openMessages(o *httpx.Output, page *broker.MessagesPage) error {
+	o.Text(`{"messages":[`)
+	err := httpx.AppendEach(o, page.Messages, appendListed)
+	o.Text(`],"mode":`)
+	o.Buf = httpx.AppendInt(appendMode(o.Buf, &page.Mode), "total", int64(len(page.Messages)))
+	return err
 }
 
 func appendMode(dst []byte, m *broker.MessageMode) []byte {
