@@ -2,10 +2,12 @@ package broker
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"slices"
 	"testing"
+	"time"
 )
 
 // searchAll follows a search to its end, and calls between after each page.
@@ -98,5 +100,22 @@ func TestLargeMatchesEndAPageButNotTheSearch(t *testing.T) {
 	pages := 1
 	if got := r.searchAll(SearchQuery{MessagesQuery: MessagesQuery{Limit: 10}, Contains: "long", Budget: 10}, func() { pages++ }); len(got) != 3 || pages == 1 {
 		t.Errorf("%q in %d pages", addresses(got), pages)
+	}
+}
+
+// nearlyOver is a context that has not ended, but whose deadline leaves no time.
+type nearlyOver struct{ context.Context }
+
+func (nearlyOver) Deadline() (time.Time, bool) { return time.Unix(0, 0), true }
+
+func TestASearchThatRunsOutOfTimeReturnsWhereItWas(t *testing.T) {
+	r := newRig(t)
+	r.push("a", "b", "c")
+	q := SearchQuery{MessagesQuery: MessagesQuery{Tenant: DefaultTenant, Limit: 1}, Contains: "a", Budget: 10}
+	page, err := r.b.SearchMessages(nearlyOver{r.Context()}, q)
+	r.must(err)
+	q.After = page.Next
+	if rest := r.searchAll(q, func() {}); page.Scanned != 1 || len(rest) != 1 {
+		t.Errorf("%+v, and then %q", page, addresses(rest))
 	}
 }

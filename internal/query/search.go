@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"queend/internal/engine"
 	"queend/internal/scan"
@@ -38,8 +39,9 @@ type SearchPage struct {
 // does not bound the time that large ones take.
 const maxSearchBytes = 256 << 20
 
-// SearchMessages examines messages until the page is full or the budget is used up. Payloads are
-// decrypted and compared without the lock.
+// SearchMessages examines messages until the page is full or the budget is used up. It also stops
+// half-way to the deadline of ctx, so that a slow disk gives short pages instead of errors.
+// Payloads are decrypted and compared without the lock.
 func (svc *Service) SearchMessages(ctx context.Context, q SearchQuery) (*SearchPage, error) {
 	q.Limit, q.Budget = max(q.Limit, 1), max(q.Budget, 1)
 	start, err := parsePosition(q.After, q.TxnID != "")
@@ -51,6 +53,11 @@ func (svc *Service) SearchMessages(ctx context.Context, q SearchQuery) (*SearchP
 		return nil, err
 	}
 	s := &search{SearchQuery: &q, room: svc.scanner.NewPageBudget(), page: SearchPage{MessagesPage: MessagesPage{Messages: []Message{}}}}
+	if deadline, ok := ctx.Deadline(); ok {
+		halfway, cancel := context.WithTimeout(context.Background(), time.Until(deadline)/2)
+		defer cancel()
+		s.late = halfway.Done()
+	}
 	s.merge = pageSearch{svc: svc, query: new(q.MessagesQuery), group: q.Group, searching: true}
 	svc.Locked(func() {
 		s.merge.from, s.merge.to = q.bounds(svc.Now())
@@ -98,13 +105,19 @@ type search struct {
 	merge pageSearch // also gives the status of messages, and holds the time range
 	page  SearchPage
 	room  scan.PageBudget
-	full  bool     // the page takes no more messages
-	bytes int      // examined so far
-	at    position // how far the search has come
+	full  bool            // the page takes no more messages
+	bytes int             // examined so far
+	at    position        // how far the search has come
+	late  <-chan struct{} // closed when it should end; may be nil
 }
 
 func (s *search) stopped() bool {
-	return s.full || s.page.Scanned >= s.Budget || s.bytes >= maxSearchBytes
+	select {
+	case <-s.late:
+		return s.page.Scanned > 0 // every page must get further
+	default:
+		return s.full || s.page.Scanned >= s.Budget || s.bytes >= maxSearchBytes
+	}
 }
 
 // byTime examines every message, the newest first.
