@@ -146,7 +146,7 @@ func TestChangesAreRecordedAndOtherRequestsAreNot(t *testing.T) {
 	f(200, "DELETE", "/dlq?queue=q", "")
 
 	f(200, "POST", "/consumer-groups/g/queues/q/seek", `{"timestamp":"2020-01-01"}`, "group.seek q g - {", `"timestamp":"2020-01-01"`, `"partitionsUpdated":1`)
-	f(200, "POST", "/consumer-groups/g/queues/q/partitions/p/seek", `{"toEnd":true}`, "group.seek q g p {", `"toEnd":true`)
+	f(200, "POST", "/consumer-groups/g/queues/q/partitions/p/seek", `{"toEnd":true}`, "group.seek q g p {", `"seekToEnd":true`)
 	f(200, "POST", "/consumer-groups/g/subscription", `{"subscriptionTimestamp":"2020-01-01"}`, `group.subscription - g - {"rowsUpdated":1,"subscriptionTimestamp":"2020-01-01"}`)
 	f(200, "POST", "/consumer-groups/nobody/subscription", `{"subscriptionTimestamp":"2020-01-01"}`)
 	f(200, "DELETE", "/consumer-groups/g/queues/q?deleteMetadata=false", "", `group.delete q g - {"deletedPartitions":1,"metadataDeleted":false}`)

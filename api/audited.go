@@ -32,7 +32,7 @@ const deadLetterFilters = "queue consumerGroup partition errorContains from to d
 
 // The marks that several routes share.
 var (
-	seekAudit        = httpx.Audit{Action: "group.seek", Details: "toEnd toBeginning timestamp offset partitionsUpdated repeated skipped groupCreated dryRun"}
+	seekAudit        = httpx.Audit{Action: "group.seek", Details: "seekToEnd toBeginning timestamp offset partitionsUpdated repeated skipped groupCreated dryRun"}
 	deleteGroupAudit = httpx.Audit{Action: "group.delete", Details: "deletedPartitions metadataDeleted"}
 	replayAudit      = httpx.Audit{Action: "dlq.replay", Details: "dlqId originalTransactionId consumerGroup queue partition payload onlyGroup", Effect: "dlqRowRemoved"}
 )

@@ -63,7 +63,7 @@ func (s *loadedBroker) statusCases() (all []boundsCase) {
 	for _, path := range []string{
 		"system/maintenance", "system/maintenance/pop", "system/shared-state", "status/buffers", "status/analytics",
 		"analytics/queue-lag", "analytics/queue-ops", "analytics/queue-parked-replicas", "analytics/retention",
-		"analytics/system-metrics", "analytics/worker-metrics", "resources/overview", "resources/tasks",
+		"analytics/system-metrics", "analytics/worker-metrics", "resources/overview", "resources/tasks", "whoami",
 	} {
 		all = append(all, fixed("GET /api/v1/"+path, "", "", "", "", 0))
 	}
@@ -75,6 +75,7 @@ func (s *loadedBroker) statusCases() (all []boundsCase) {
 		fixed("POST /api/v1/stats/refresh", "", "", "", `"success":true`, 1),
 		fixed("POST /api/v1/system/maintenance", "", "", `{"enabled":false}`, `"maintenanceMode":false`, 1),
 		fixed("POST /api/v1/system/maintenance/pop", "", "", `{"enabled":false}`, `"popMaintenanceMode":false`, 1),
+		fixed("GET /api/v1/audit", "filter that none matches", "?subject=nobody", "", `"entries":[]`, 1),
 		fixed("POST /internal/backup", "", "", "", "", 0),
 	)
 }
@@ -110,6 +111,8 @@ func (s *loadedBroker) messageCases() []boundsCase {
 		fixed("GET /api/v1/messages", "largest page", "?limit=1000&queue=wide", "", `"txnHash"`, min(1000, 2*s.wide)),
 		fixed("GET /api/v1/messages", "deep offset", fmt.Sprint("?limit=100&offset=", s.wide), "", `"txnHash"`, 100),
 		fixed("GET /api/v1/messages", "status that none has", "?status=completed", "", `"txnHash"`, 0),
+		fixed("GET /api/v1/messages", "search for a text", "?contains=nowhere", "", `"txnHash"`, 0),
+		fixed("GET /api/v1/messages", "search for an id", "?transactionId=nowhere", "", `"txnHash"`, 0),
 		{route: "GET /api/v1/messages/{pid}/{txn}", form: "many groups", prepare: func() boundsRequest {
 			m := s.pop("fan", "consumerGroup=f0&batch=1").Messages[0]
 			return boundsRequest{"/api/v1/messages/" + m.PartitionID + "/" + m.Txn, nil, `"consumed":`, s.groups}
