@@ -66,6 +66,9 @@ func (q *Queend) Promise() string {
 
 func (q *Queend) Ordered() bool { return true }
 
+// Queue returns the name of the queue that receives the load.
+func (q *Queend) Queue() string { return q.queue }
+
 // Open configures the queue. Partitions are created by their first push.
 func (q *Queend) Open(ctx context.Context, _ int) error {
 	c := client.Caller{Target: q.process.Target}

@@ -13,7 +13,7 @@ import (
 
 // runMany creates a large number of partitions with one message each, lets one group ack them
 // all, and measures their memory and disk use. It then compares this broker under load with the
-// row's second entry, which has few partitions.
+// row's second entry, which has few partitions, and finally times the routes that explain a backlog.
 func runMany(ctx context.Context, r *runner, f *scenarioFile) ([]report.Result, error) {
 	contenders := make([]*contender, 0, 2)
 	defer func() {
@@ -33,6 +33,9 @@ func runMany(ctx context.Context, r *runner, f *scenarioFile) ([]report.Result, 
 	err := r.fillMany(ctx, many.Fixture, held)
 	if err == nil {
 		err = r.compareMany(ctx, f, contenders)
+	}
+	if err == nil {
+		err = r.inspectMany(ctx, many, held)
 	}
 	if err != nil {
 		if ctx.Err() != nil {
