@@ -154,8 +154,8 @@ func estimateTimestamp(p *state.Partition, off queend.Offset) (at int64, exact b
 	if off == p.End-1 {
 		return p.LastPush, true
 	}
-	if at, exact = p.TimeInTail(off); exact {
-		return at, true
+	if p.InTail(off) {
+		return p.Tail.TimeAt(off), true
 	}
 	runs := p.Runs()
 	i := runs.At(off)
