@@ -178,7 +178,9 @@ func TestWorkersAreListedWhileTheyWaitHoldOrHavePoppedLately(t *testing.T) {
 	waits := parked
 	waits.Caller.Worker = "idle"
 	poll := r.newPoll(waits)
-	poll.next()
+	if _, done, err := poll.next(); done {
+		t.Fatalf("the pop did not wait: %v", err)
+	}
 	r.wantWorkers(WorkQuery{}, "q/@192.0.2.7:0:1:0 q/idle@?:1:0:0 q/slow@192.0.2.7:0:2:0")
 	poll.Leave()
 	r.pass(2 * Minute)
