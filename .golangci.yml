@@ -137,12 +137,16 @@ linters:
           <<: *layer
           files: ["!$test", "${base-path}/internal/retention/*.go"]
           allow: [queend$, queend/sched, queend/internal/state, queend/internal/engine, queend/internal/store]
+        capacity:
+          <<: *layer
+          files: ["!$test", "${base-path}/internal/capacity/*.go"]
+          allow: [queend$, queend/internal/state, queend/internal/engine, queend/internal/store]
         produce:
           <<: *layer
           files: ["!$test", "${base-path}/internal/produce/*.go"]
           allow: [queend$, queend/segment, queend/internal/grouping, queend/internal/codec, queend/internal/state,
             queend/internal/spool, queend/internal/encryption, queend/internal/engine, queend/internal/store,
-            queend/internal/traffic]
+            queend/internal/traffic, queend/internal/capacity]
         deadletter:
           <<: *layer
           files: ["!$test", "${base-path}/internal/deadletter/*.go"]
@@ -193,7 +197,8 @@ linters:
             queend/internal/encryption, queend/internal/engine, queend/internal/store, queend/internal/scan,
             queend/internal/traffic, queend/internal/delivery, queend/internal/retention, queend/internal/produce,
             queend/internal/deadletter, queend/internal/consume, queend/internal/query, queend/internal/admin,
-            queend/internal/telemetry, queend/internal/keycheck, queend/internal/fsck, queend/internal/inspect]
+            queend/internal/telemetry, queend/internal/keycheck, queend/internal/fsck, queend/internal/inspect,
+            queend/internal/capacity]
         api-jsonscan:
           <<: *layer
           files: ["!$test", "${base-path}/api/jsonscan/*.go"]

@@ -125,7 +125,7 @@ func TestChangesAreRecordedAndOtherRequestsAreNot(t *testing.T) {
 	}
 	f(200, "POST", "/configure", `{"queue":"new"}`, `queue.configure new - - {"created":true}`)
 	f(200, "POST", "/configure", `{"queue":"new"}`)
-	f(200, "POST", "/configure?dryRun=true&queue=other", `{"queue":"new","task":"t","options":{"maxDeliveries":2,"requireLease":true}}`,
+	f(200, "POST", "/configure?queue=other", `{"queue":"new","task":"t","options":{"maxDeliveries":2,"requireLease":true}}`,
 		`queue.configure new - - {"maxDeliveries":2,"requireLease":true,"task":"t"}`)
 	f(200, "POST", "/configure", `{"queue":"new"}`, `{"maxDeliveries":null,"requireLease":null,"task":""}`)
 	f(400, "POST", "/configure", `{"queue":"new","options":{"leaseTime":-1}}`)

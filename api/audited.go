@@ -6,13 +6,17 @@ import "queend/api/internal/httpx"
 // that can change something to be here, or to be exempt for a reason. docs/audit.md lists the
 // actions.
 var auditedRoutes = map[string]httpx.Audit{
-	"POST /api/v1/configure":                 {Action: "queue.configure", Details: "queue dryRun"},
-	"DELETE /api/v1/resources/queues/:queue": {Action: "queue.delete", Effect: "existed"},
-	"POST /internal/import":                  {Action: "queue.import", Details: "queue groups cursors deadLetters"},
+	"POST /api/v1/configure":                     {Action: "queue.configure", Details: "queue dryRun"},
+	"DELETE /api/v1/resources/queues/:queue":     {Action: "queue.delete", Effect: "existed"},
+	"POST /api/v1/resources/queues/:queue/purge": {Action: "queue.purge", Details: "partition before messages partitions dryRun", Effect: "messages"},
+	"POST /internal/import":                      {Action: "queue.import", Details: "queue groups cursors deadLetters"},
 
 	"POST /api/v1/consumer-groups/:group/subscription":                             {Action: "group.subscription", Details: "subscriptionTimestamp rowsUpdated", Effect: "rowsUpdated"},
 	"POST /api/v1/consumer-groups/:group/queues/:queue/seek":                       seekAudit,
 	"POST /api/v1/consumer-groups/:group/queues/:queue/partitions/:partition/seek": seekAudit,
+	"POST /api/v1/consumer-groups/:group/queues/:queue/partitions/:partition/skip": {Action: "group.skip", Details: "offset transactionId deadLetterId dryRun"},
+	"POST /api/v1/consumer-groups/:group/queues/:queue/pause":                      {Action: "group.pause", Details: "seconds until"},
+	"POST /api/v1/consumer-groups/:group/queues/:queue/resume":                     {Action: "group.resume"},
 	"DELETE /api/v1/consumer-groups/:group":                                        deleteGroupAudit,
 	"DELETE /api/v1/consumer-groups/:group/queues/:queue":                          deleteGroupAudit,
 

@@ -53,12 +53,12 @@ func TestAGroupSeeks(t *testing.T) {
 	h.pop("q", "consumerGroup=g&subscriptionMode=all")
 	queue, part := "/api/v1/consumer-groups/g/queues/q/seek", "/api/v1/consumer-groups/g/queues/q/partitions/p/seek"
 	out := h.ask(200, "POST", queue, `{"timestamp":"2001-01-01"}`)
-	keys(t, out, "success consumerGroup queueName seekToEnd targetTimestamp partitionsUpdated")
+	keys(t, out, "success consumerGroup queueName seekToEnd targetTimestamp partitionsUpdated repeated skipped dryRun")
 	is(t, out, "seekToEnd", false, "targetTimestamp", "2001-01-01", "partitionsUpdated", 1)
 	is(t, h.ask(200, "POST", queue, `{"toEnd":true,"timestamp":null}`), "seekToEnd", true, "targetTimestamp", nil)
 	for _, body := range []string{"", "{}"} {
 		out = h.ask(200, "POST", part, body)
-		keys(t, out, "success consumerGroup queueName partitionName seekToEnd targetTimestamp updated")
+		keys(t, out, "success consumerGroup queueName partitionName seekToEnd targetTimestamp updated repeated skipped dryRun")
 		is(t, out, "seekToEnd", true, "updated", true)
 		h.ask(400, "POST", queue, body)
 	}

@@ -36,6 +36,7 @@ RO  GET    /api/v1/resources/partitions
 RO  GET    /api/v1/resources/queues/q
 RO  GET    /api/v1/resources/queues/q/depth
 ADM DELETE /api/v1/resources/queues/q
+ADM POST   /api/v1/resources/queues/q/purge
 RO  GET    /api/v1/messages
 RO  GET    /api/v1/messages/p/t
 RW  DELETE /api/v1/messages/p/t
@@ -55,6 +56,9 @@ RO  GET    /api/v1/workers
 RW  POST   /api/v1/consumer-groups/g/subscription
 RW  POST   /api/v1/consumer-groups/g/queues/q/seek
 RW  POST   /api/v1/consumer-groups/g/queues/q/partitions/p/seek
+RW  POST   /api/v1/consumer-groups/g/queues/q/partitions/p/skip
+RW  POST   /api/v1/consumer-groups/g/queues/q/pause
+RW  POST   /api/v1/consumer-groups/g/queues/q/resume
 ADM DELETE /api/v1/consumer-groups/g
 ADM DELETE /api/v1/consumer-groups/g/queues/q
 RW  POST   /api/v1/traces

@@ -15,7 +15,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"unicode"
 
 	"github.com/getkin/kin-openapi/openapi3"
 
@@ -24,6 +23,7 @@ import (
 	"queend/api/internal/httpx"
 	"queend/api/internal/reports"
 	"queend/broker"
+	"queend/internal/state"
 )
 
 var updateDocument = flag.Bool("update", false, "write openapi.json")
@@ -359,19 +359,6 @@ func (s *schemas) fields(t reflect.Type) map[string]any {
 	return out
 }
 
-// optionName returns the JSON name of a field of broker.Options, which is its name in
-// lower camel case.
-func optionName(field string) string {
-	name := []byte(strings.ToLower(field))
-	isLower := func(i int) bool { return i < len(field) && unicode.IsLower(rune(field[i])) }
-	for i := 1; i < len(field); i++ {
-		if isLower(i-1) || isLower(i+1) {
-			name[i] = field[i]
-		}
-	}
-	return string(name)
-}
-
 // defaultOptions returns the options that a broker shows for a queue configured without any.
 func defaultOptions(t *testing.T) []broker.OptionValue {
 	t.Helper()
@@ -386,13 +373,20 @@ func defaultOptions(t *testing.T) []broker.OptionValue {
 // A response always has those that are shown at their defaults.
 func (s *schemas) options(resp bool) map[string]any {
 	properties := map[string]any{"namespace": map[string]any{"type": "string"}, "task": map[string]any{"type": "string"}}
-	for field := range reflect.TypeFor[broker.Options]().Fields() {
-		name := optionName(field.Name)
-		kind := map[broker.OptionKind]string{broker.OptionInt: "integer", broker.OptionBool: "boolean"}[broker.KindOf(name)]
-		if kind == "" {
-			s.t.Fatalf("broker.Options.%s: there is no option %s", field.Name, name)
+	if fields := reflect.TypeFor[broker.Options]().NumField(); fields != len(state.OptionTable) {
+		s.t.Fatalf("broker.Options has %d fields, and the table of options %d rows", fields, len(state.OptionTable))
+	}
+	for _, o := range state.OptionTable {
+		switch {
+		case o.Words != nil && resp:
+			properties[o.Name] = map[string]any{"type": "string", "enum": o.Words}
+		case o.Words != nil:
+			properties[o.Name] = map[string]any{"type": "string", "enum": []any{o.Words[0], o.Words[1], nil}}
+		case o.Toggle != nil:
+			properties[o.Name] = map[string]any{"type": "boolean"}
+		default:
+			properties[o.Name] = map[string]any{"type": "integer"}
 		}
-		properties[name] = map[string]any{"type": kind}
 	}
 	required := []string{"namespace", "task"}
 	for _, o := range defaultOptions(s.t) {

@@ -235,6 +235,7 @@ type configureRequest struct {
 	Task      *string      `json:"task,omitempty"`
 	Mode      *string      `json:"mode,omitempty"`
 	Options   *someOptions `json:"options,omitzero"`
+	DryRun    *bool        `json:"dryRun,omitempty"`
 }
 
 // someOptions are options of a queue, each of which may be left out or null.
@@ -242,7 +243,8 @@ type someOptions struct{}
 
 type configureAnswer struct {
 	Configured bool          `json:"configured"`
-	QueueID    queend.ID     `json:"queueId"`
+	DryRun     bool          `json:"dryRun,omitempty"`
+	QueueID    *queend.ID    `json:"queueId"`
 	Partition  *string       `json:"partitionId"`
 	Queue      string        `json:"queue"`
 	Namespace  string        `json:"namespace"`
@@ -436,7 +438,13 @@ type deadLettersAnswer struct {
 	Count    int                `json:"totalCount"`
 }
 
+type retryBody struct {
+	Payload   anything `json:"payload,omitempty"`
+	OnlyGroup *bool    `json:"onlyGroup,omitempty"`
+}
+
 type replayBody struct {
+	retryBody
 	Queue     *string `json:"queue,omitempty"`
 	Partition *string `json:"partition,omitempty"`
 }
@@ -469,6 +477,7 @@ type bulkReplayBody struct {
 	From      *momentSent `json:"from,omitempty"`
 	To        *momentSent `json:"to,omitempty"`
 	Limit     *int64      `json:"limit,omitempty"`
+	OnlyGroup *bool       `json:"onlyGroup,omitempty"`
 	DryRun    *bool       `json:"dryRun,omitempty"`
 }
 
@@ -511,8 +520,31 @@ type subscriptionBody struct {
 }
 
 type seekRequest struct {
-	ToEnd *bool       `json:"toEnd,omitempty"`
-	At    *momentSent `json:"timestamp,omitempty"`
+	ToEnd       *bool       `json:"toEnd,omitempty"`
+	ToBeginning *bool       `json:"toBeginning,omitempty"`
+	At          *momentSent `json:"timestamp,omitempty"`
+	DryRun      *bool       `json:"dryRun,omitempty"`
+}
+
+type partitionSeekRequest struct {
+	seekRequest
+	Offset *int64 `json:"offset,omitempty"`
+}
+
+type pauseRequest struct {
+	Seconds *int64 `json:"seconds,omitempty"`
+}
+
+type skipRequest struct {
+	DeadLetter bool  `json:"deadLetter,omitempty"`
+	Offset     int64 `json:"offset,omitempty"`
+	DryRun     bool  `json:"dryRun,omitempty"`
+}
+
+type purgeRequest struct {
+	Partition string     `json:"partition,omitempty"`
+	Before    momentSent `json:"before,omitzero"`
+	DryRun    bool       `json:"dryRun,omitempty"`
 }
 
 type fetchEntry struct {
@@ -737,7 +769,7 @@ var operations = map[string]operation{
 		"transactionId:string header:string contains:string consumerGroup:string scanLimit:integer after:string"+pageQuery),
 	"GET /api/v1/messages/:pid/:txn":                   {id: "message", ok: messageAnswer{}},
 	"DELETE /api/v1/messages/:pid/:txn":                {id: "deleteMessage", ok: admin.AddressDeleted{}, also: map[int]any{404: admin.NoDeadLetter{}}},
-	"POST /api/v1/messages/:pid/:txn/retry":            {id: "retryMessage", ok: replayAnswer{}, also: map[int]any{404: admin.NoDeadLetter{}}, failed: replayRefusal{}},
+	"POST /api/v1/messages/:pid/:txn/retry":            {id: "retryMessage", body: retryBody{}, loose: true, ok: replayAnswer{}, also: map[int]any{404: admin.NoDeadLetter{}}, failed: replayRefusal{}},
 	"GET /api/v1/dlq":                                  shows("deadLetters", deadLettersAnswer{}, deadLettersQuery+pageQuery),
 	"DELETE /api/v1/dlq":                               shows("purgeDeadLetters", admin.DeadLettersPurged{}, deadLettersQuery+" dryRun:boolean"),
 	"DELETE /api/v1/dlq/:id":                           {id: "deleteDeadLetter", ok: admin.DeadLetterDeleted{}, also: map[int]any{404: admin.NoDeadLetterToDelete{}}},
@@ -755,11 +787,15 @@ var operations = map[string]operation{
 	"GET /api/v1/consumer-groups/:group/queues/:queue/diagnosis": {
 		id: "diagnosis", ok: reports.DiagnosisPage{},
 	},
+	"POST /api/v1/resources/queues/:queue/purge":                                   {id: "purgeQueue", body: purgeRequest{}, loose: true, ok: admin.QueuePurged{}},
+	"POST /api/v1/consumer-groups/:group/queues/:queue/partitions/:partition/skip": {id: "skipMessage", body: skipRequest{}, loose: true, ok: admin.MessageSkipped{}},
+	"POST /api/v1/consumer-groups/:group/queues/:queue/pause":                      {id: "pauseGroup", body: pauseRequest{}, loose: true, ok: admin.GroupPaused{}},
+	"POST /api/v1/consumer-groups/:group/queues/:queue/resume":                     {id: "resumeGroup", ok: admin.GroupPaused{}},
 	"POST /api/v1/consumer-groups/:group/queues/:queue/seek": {
 		id: "seekQueue", body: seekRequest{}, ok: admin.QueueSought{}, also: map[int]any{404: admin.NoQueueToSeek{}},
 	},
 	"POST /api/v1/consumer-groups/:group/queues/:queue/partitions/:partition/seek": {
-		id: "seekPartition", body: seekRequest{}, loose: true, ok: admin.PartitionSought{}, also: map[int]any{404: admin.NoPartitionToSeek{}},
+		id: "seekPartition", body: partitionSeekRequest{}, loose: true, ok: admin.PartitionSought{}, also: map[int]any{404: admin.NoPartitionToSeek{}},
 	},
 	"DELETE /api/v1/consumer-groups/:group":               shows("deleteGroup", admin.GroupDeleted{}, "deleteMetadata:boolean"),
 	"DELETE /api/v1/consumer-groups/:group/queues/:queue": shows("deleteGroupOnQueue", admin.GroupDeleted{}, "deleteMetadata:boolean"),

@@ -69,6 +69,7 @@ var resourceRoutes = []route{
 	{"GET", "/api/v1/resources/partitions", httpx.ReadOnly, admin.BusyPartitions},
 	{"GET", "/api/v1/resources/queues/:queue", httpx.ReadOnly, admin.QueueDetail},
 	{"GET", "/api/v1/resources/queues/:queue/depth", httpx.ReadOnly, admin.QueueDepth},
+	{"POST", "/api/v1/resources/queues/:queue/purge", httpx.AdminOnly, admin.PurgeQueue},
 	{"DELETE", "/api/v1/resources/queues/:queue", httpx.AdminOnly, admin.DeleteQueue},
 }
 
@@ -95,6 +96,9 @@ var groupRoutes = []route{
 	{"POST", "/api/v1/consumer-groups/:group/subscription", httpx.ReadWrite, admin.SetSubscription},
 	{"POST", "/api/v1/consumer-groups/:group/queues/:queue/seek", httpx.ReadWrite, admin.SeekQueue},
 	{"POST", "/api/v1/consumer-groups/:group/queues/:queue/partitions/:partition/seek", httpx.ReadWrite, admin.SeekPartition},
+	{"POST", "/api/v1/consumer-groups/:group/queues/:queue/partitions/:partition/skip", httpx.ReadWrite, admin.SkipMessage},
+	{"POST", "/api/v1/consumer-groups/:group/queues/:queue/pause", httpx.ReadWrite, admin.PauseGroup},
+	{"POST", "/api/v1/consumer-groups/:group/queues/:queue/resume", httpx.ReadWrite, admin.ResumeGroup},
 	{"DELETE", "/api/v1/consumer-groups/:group", httpx.AdminOnly, admin.DeleteGroup},
 	{"DELETE", "/api/v1/consumer-groups/:group/queues/:queue", httpx.AdminOnly, admin.DeleteGroupOnQueue},
 }

@@ -27,6 +27,10 @@ type (
 	SeekTarget        = admin.SeekTarget
 	SeekRequest       = admin.SeekRequest
 	SeekResult        = admin.SeekResult
+	PurgeRequest      = admin.PurgeRequest
+	PurgeResult       = admin.PurgeResult
+	SkipRequest       = admin.SkipRequest
+	Skipped           = admin.Skipped
 	Moment            = store.Moment
 	BackupSink        = store.BackupSink
 )
@@ -65,9 +69,34 @@ func (b *Broker) SetSubscription(ctx context.Context, tenant queend.ID, group st
 	return b.admin.SetSubscription(ctx, tenant, group, at)
 }
 
-// Seek moves the cursors of a group to a time or to the end.
+// Seek moves the cursors of a group to a time, an offset, the beginning or the end.
 func (b *Broker) Seek(ctx context.Context, r SeekRequest) (SeekResult, error) {
 	return b.admin.Seek(ctx, r)
+}
+
+// Pause stops deliveries to a group on a queue for some seconds, or until Resume if seconds is 0.
+// It returns the end of the pause, or nil if it has none.
+func (b *Broker) Pause(ctx context.Context, tenant queend.ID, queue, group string, seconds int64) (until *int64, err error) {
+	end, err := b.admin.Pause(ctx, tenant, queue, group, seconds)
+	if err != nil || end == state.Never {
+		return nil, err
+	}
+	return &end, nil
+}
+
+// Resume ends the pause of a group on a queue, and reports whether it had one.
+func (b *Broker) Resume(ctx context.Context, tenant queend.ID, queue, group string) (wasPaused bool, err error) {
+	return b.admin.Resume(ctx, tenant, queue, group)
+}
+
+// Skip moves a group past its next message in a partition.
+func (b *Broker) Skip(ctx context.Context, r SkipRequest) (Skipped, error) {
+	return b.admin.Skip(ctx, r)
+}
+
+// Purge removes messages from a queue, whether they were consumed or not.
+func (b *Broker) Purge(ctx context.Context, r PurgeRequest) (PurgeResult, error) {
+	return b.admin.Purge(ctx, r)
 }
 
 // Import creates the groups, cursors and dead letters that an export holds, atomically.

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 
 	"queend/internal/admin"
+	"queend/internal/capacity"
 	"queend/internal/consume"
 	"queend/internal/datadir"
 	"queend/internal/deadletter"
@@ -31,6 +32,7 @@ type Broker struct {
 	traffic     *traffic.Recorder
 	delivery    *delivery.Dispatcher
 	retention   *retention.Service
+	capacity    *capacity.Service
 	producer    *produce.Service
 	deadLetters *deadletter.Service
 	consumer    *consume.Service
@@ -57,7 +59,8 @@ func newBroker(cfg Config) (*Broker, error) {
 	b.traffic = traffic.New(e)
 	b.delivery = delivery.New(e, b.store)
 	b.retention = retention.New(e, b.store)
-	b.producer = produce.New(e, b.spool, b.store, b.traffic)
+	b.capacity = capacity.New(e, b.store)
+	b.producer = produce.New(e, b.spool, b.store, b.traffic, b.capacity)
 	b.deadLetters = deadletter.New(e, b.store, scanner, b.producer)
 	b.consumer = consume.New(e, b.store, b.traffic, b.delivery, b.producer, b.deadLetters)
 	b.query = query.New(e, b.store, scanner, b.traffic, b.delivery, b.deadLetters)

@@ -15,6 +15,7 @@ type (
 	DeadLetterPage  = deadletter.DeadLetterPage
 	ReplayTarget    = deadletter.ReplayTarget
 	Replayed        = deadletter.Replayed
+	BulkReplay      = deadletter.BulkReplay
 	ReplaySummary   = deadletter.ReplaySummary
 )
 
@@ -45,10 +46,20 @@ func (b *Broker) ReplayByID(ctx context.Context, tenant, id queend.ID, to Replay
 
 // ReplayByAddress is ReplayByID for the newest dead letter of a message.
 func (b *Broker) ReplayByAddress(ctx context.Context, tenant, partitionUUID queend.ID, txn []byte, producer *string) (Replayed, error) {
-	return b.deadLetters.ReplayByAddress(ctx, tenant, partitionUUID, txn, producer)
+	return b.ReplayByAddressTo(ctx, tenant, partitionUUID, txn, ReplayTarget{}, producer)
+}
+
+// ReplayByAddressTo is ReplayByAddress with a target.
+func (b *Broker) ReplayByAddressTo(ctx context.Context, tenant, partitionUUID queend.ID, txn []byte, to ReplayTarget, producer *string) (Replayed, error) {
+	return b.deadLetters.ReplayByAddress(ctx, tenant, partitionUUID, txn, to, producer)
 }
 
 // ReplayDeadLetters replays the dead letters that match a query, the oldest first.
 func (b *Broker) ReplayDeadLetters(ctx context.Context, query DeadLetterQuery, dryRun bool, producer *string) (ReplaySummary, error) {
-	return b.deadLetters.ReplayDeadLetters(ctx, query, dryRun, producer)
+	return b.ReplayMatches(ctx, BulkReplay{Query: query, DryRun: dryRun, Producer: producer})
+}
+
+// ReplayMatches is ReplayDeadLetters with all options of a bulk replay.
+func (b *Broker) ReplayMatches(ctx context.Context, req BulkReplay) (ReplaySummary, error) {
+	return b.deadLetters.ReplayMatches(ctx, req)
 }

@@ -18,11 +18,13 @@ const (
 	CodeBadRequest  = engine.CodeBadRequest
 	CodeNameTooLong = engine.CodeNameTooLong
 	CodeOverloaded  = engine.CodeOverloaded
+	CodeQueueFull   = engine.CodeQueueFull
 	CodeStorageFull = engine.CodeStorageFull
 	CodeTimeout     = engine.CodeTimeout
 	CodeRetry       = engine.CodeRetry
 	CodeMaintenance = engine.CodeMaintenance
 	CodeNotFound    = engine.CodeNotFound
+	CodeConflict    = engine.CodeConflict
 	CodeInternal    = engine.CodeInternal
 )
 

@@ -59,6 +59,9 @@ func (r *rig) inventory() []string {
 		for _, g := range q.Groups {
 			add("group %q on %q created %d mode %q conflation %v seed %d start %d popped %v",
 				g.Name, q.Name, g.Created, g.Mode, g.Conflation, g.Seed, g.Start, g.Popped)
+			if g.PausedUntil != 0 {
+				add("pause of %q on %q until %d", g.Name, q.Name, g.PausedUntil)
+			}
 		}
 	}
 	for p := range s.Partitions.All() {
@@ -68,6 +71,9 @@ func (r *rig) inventory() []string {
 		for _, m := range readAll(r.T, r.b, p) {
 			add("message %s/%d id %v txn %q trace %v producer %v %q headers %q encrypted %v pushed %d payload %q",
 				at, m.Offset, m.ID, m.TxnID, m.TraceID, m.HasProducer, m.Producer, m.Headers, m.Encrypted, m.Time, m.Payload)
+		}
+		for _, x := range p.Reservations() {
+			add("reservation %s from %d to %d for %q", at, x.First, x.Last, x.Group)
 		}
 		for cur := range p.Cursors.All() {
 			if g := s.Groups[cur.Group]; g != nil {
@@ -107,6 +113,9 @@ func cursorLine(of string, cur *state.Cursor) string {
 		line += fmt.Sprintf(" lease %v until %d since %d end %d conflated %v retry %d not before %d attempt %d to %d: %d isolate %d head %d: %d",
 			l.Lease, l.LeaseUntil, l.Claimed, l.BatchEnd, l.Conflated, l.Retry, l.NotBefore, l.AttemptStart, l.AttemptEnd, l.Attempts,
 			l.Isolate, l.HeadOffset, l.HeadAttempts)
+		if l.Worker != "" || l.RetryFor != 0 {
+			line += fmt.Sprintf(" worker %q retry for %d", l.Worker, l.RetryFor)
+		}
 	}
 	return line
 }
@@ -142,8 +151,8 @@ func (r *rig) wantInventory(when string, want []string) {
 }
 
 // populate stores every kind of data that a format must carry, spread over a base checkpoint, a
-// delta and the log after it.
-func (r *rig) populate() {
+// delta and the log after it. It calls more before each of the three ends.
+func (r *rig) populate(more func(stage string)) {
 	r.settings("q", "leaseTime=120", "retryLimit=1", "completedRetentionSeconds=60", "retentionEnabled=true", "maxDeliveries=9")
 	r.settings("secret", "encryptionEnabled=true", "dedupWindowSeconds=0")
 	r.settings("brief", "maxWaitTimeSeconds=60")
@@ -163,6 +172,7 @@ func (r *rig) populate() {
 	r.popP("", 3).ack("a=completed b=failed:no-such-customer c=completed")
 	r.said(r.popP("", 3).ack("b=failed:still-none"), "dlq")
 	r.trace(r.part("p").UUID.String(), "a", `{"step":1}`, "order-7")
+	more("base")
 	r.flushed()
 	r.checkpointed(true)
 
@@ -176,6 +186,7 @@ func (r *rig) populate() {
 	r.popReq(func(q *PopRequest) { q.Queue, q.Group, q.Mode = "late", "live", "new" })
 	_, err := r.b.DeleteQueue(r.Context(), DefaultTenant, "short")
 	r.must(err)
+	more("delta")
 	r.checkpointed(false)
 
 	r.described("q", "tail", "t1")
@@ -185,9 +196,27 @@ func (r *rig) populate() {
 	r.trace(r.part("p").UUID.String(), "b", `{"step":2}`, "order-7", "order-8")
 	_, err = r.b.SetSubscription(r.Context(), DefaultTenant, "live", formatClock)
 	r.must(err)
+	more("log")
 	r.maintenance(true)
 	r.spoolTo("q", "spooled", "s1", "s2")
 	r.b.telemetry.SaveHistory(true)
+}
+
+// populateFormat2 stores what format 2 adds, in a queue of its own.
+func (r *rig) populateFormat2(queue string) {
+	r.settings(queue, "retryScope=message", "maxMessages=9", "maxBytes=9000", "overflow=dropOldest", "deadLetterRetentionSeconds=999")
+	r.pushTo(queue, "p", "a", "b", "c")
+	pop := func(group string) *popped {
+		return &popped{r, r.popReq(func(q *PopRequest) { q.Queue, q.Group, q.Batch, q.Caller.Worker = queue, group, 3, "worker-1" })}
+	}
+	pop("g").ack("a=dlq:bad b=failed")
+	letter := r.page(func(q *DeadLetterQuery) { q.Queue = &queue }).Letters[0]
+	_, err := r.b.ReplayByID(r.Context(), DefaultTenant, letter.ID, ReplayTarget{OnlyGroup: true}, nil)
+	r.must(err)
+	pop("holding")
+	r.pause(queue, "g", 0)
+	r.pause(queue, "holding", 500)
+	r.resume(queue, "holding")
 }
 
 // popP claims messages of partition p of q.
@@ -213,8 +242,8 @@ func (r *rig) settings(queue string, options ...string) {
 	for _, o := range options {
 		name, value, _ := strings.Cut(o, "=")
 		s := Setting{Name: name}
-		if KindOf(name) == OptionBool {
-			s.Bool = value == "true"
+		if KindOf(name) != OptionInt {
+			s.Bool, s.Text = value == "true", value
 		} else if _, err := fmt.Sscan(value, &s.Int); err != nil {
 			r.Fatal(err)
 		}
@@ -232,7 +261,7 @@ func (r *rig) checkpointed(base bool) {
 // writeFormat creates the archives of the current format.
 func writeFormat(t *testing.T, to string) {
 	r := formatRig(t, filepath.Join(t.TempDir(), "data"))
-	r.populate()
+	r.populate(r.populateFormat2)
 	want := r.inventory()
 	settled(t, r.b)
 	killed := copyDir(t, r.cfg.Dir)
@@ -330,7 +359,8 @@ func opensWhole(t *testing.T, path string) {
 	if got, want := r.deadLetters(), "a:side c:poison b:still-none"; got != want {
 		t.Errorf("dead letters %q, want %q", got, want)
 	}
-	if got := r.traffic(); got.PushMessages != 19 || got.AckFailed != 4 {
+	added := int64(len(slices.DeleteFunc(slices.Clone(want), func(line string) bool { return !strings.HasPrefix(line, "reservation ") })))
+	if got := r.traffic(); got.PushMessages != 19+4*added || got.AckFailed != 4+2*added { // populateFormat2 adds these
 		t.Errorf("traffic: %+v", got)
 	}
 	r.flushed()

@@ -9,12 +9,16 @@ import (
 // observers forwards state changes to the packages that keep derived data.
 type observers struct{ b *Broker }
 
-func (o observers) QueueChanging(q *state.Queue) { o.b.delivery.QueueChanging(q) }
+func (o observers) QueueChanging(q *state.Queue) {
+	o.b.delivery.QueueChanging(q)
+	o.b.capacity.QueueChanging(q)
+}
 
 func (o observers) QueueChanged(q *state.Queue) {
 	traffic.NoteChange(q)
 	o.b.delivery.QueueChanged(q)
 	o.b.retention.OptionsChanged(q)
+	o.b.capacity.QueueChanged(q)
 }
 
 func (o observers) PartitionAdded(p *state.Partition) {
@@ -24,6 +28,7 @@ func (o observers) PartitionAdded(p *state.Partition) {
 func (o observers) PartitionChanging(p *state.Partition) {
 	traffic.NoteChange(p.Queue)
 	o.b.retention.PartitionChanging(p)
+	o.b.capacity.PartitionChanging(p)
 }
 
 func (o observers) PartitionRemoving(p *state.Partition) {
@@ -35,6 +40,7 @@ func (o observers) Appended(p *state.Partition, n int) {
 	o.b.traffic.NotePush(p, n)
 	o.b.store.TailGrew(p)
 	o.b.retention.Watch(p)
+	o.b.capacity.Appended(p)
 	o.b.delivery.Appended(p)
 }
 
@@ -43,15 +49,19 @@ func (o observers) Trimmed(p *state.Partition, from queend.Offset) {
 	o.b.delivery.UpdateAllGroups(p)
 }
 
+func (o observers) Reserved(p *state.Partition) { o.b.delivery.UpdateAllGroups(p) }
+
 func (o observers) GroupChanged(g *state.Group, isNew bool) {
 	traffic.NoteChange(g.Queue)
 	o.b.retention.GroupsChanged(g.Queue)
+	o.b.capacity.GroupsChanged(g.Queue)
 	o.b.delivery.GroupChanged(g, isNew)
 }
 
 func (o observers) GroupRemoving(g *state.Group) {
 	traffic.NoteChange(g.Queue)
 	o.b.retention.GroupsChanged(g.Queue)
+	o.b.capacity.GroupsChanged(g.Queue)
 	o.b.delivery.GroupRemoving(g)
 }
 

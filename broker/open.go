@@ -46,6 +46,7 @@ func (b *Broker) restore() {
 	b.engine.StartWheel()
 	b.store.Restore()
 	b.delivery.Restore()
+	b.capacity.Restore()
 	for p := range b.engine.State.Partitions.All() {
 		b.retention.Watch(p)
 	}
@@ -61,6 +62,7 @@ func (b *Broker) startBackground() {
 	b.engine.StartTimers()
 	b.store.Start()
 	b.engine.Every(time.Second, b.spool.Signal, b.DrainSpool)
+	b.engine.Every(time.Minute, b.capacity.Signal, b.capacity.Run)
 	b.engine.Every(time.Duration(b.engine.Config.RetentionMS)*time.Millisecond, nil, func() error {
 		b.retention.Run()
 		return nil
@@ -98,7 +100,7 @@ func (b *Broker) Close(ctx context.Context) error {
 // unless Config.Manual is set.
 func (b *Broker) Maintain() error {
 	b.engine.CheckDisk()
-	err := b.store.FlushIfDue()
+	err := cmp.Or(b.capacity.Run(), b.store.FlushIfDue())
 	b.retention.Run()
 	err = cmp.Or(err, b.store.MergeIfDue(), b.store.IndexIfDue(), b.store.CheckpointIfDue(b.engine.Config.Now()))
 	b.store.DeleteRetiredFiles()

@@ -77,6 +77,9 @@ func (g *gen) next() op {
 		{3, func() op { return giveBackOp{} }},
 		{5, func() op { return g.txn() }},
 		{4, func() op { return g.seek() }},
+		{2, func() op { return pauseOp{pick(g.Rand, g.queues...), g.group(), pick(g.Rand, int64(-1), -1, 0, 2, 10)} }},
+		{2, func() op { return g.skip() }},
+		{1, func() op { return g.purge() }},
 		{1, func() op { return deleteQueueOp{pick(g.Rand, g.queues...)} }},
 		{2, func() op { return g.deleteGroup() }},
 		{1, func() op { return subscribeOp{g.group(), g.instant()} }},
@@ -285,7 +288,7 @@ func (g *gen) setting() broker.Setting {
 	toggle := func(name string) broker.Setting {
 		return broker.Setting{Name: name, Bool: g.oneIn(2), Null: g.oneIn(12)}
 	}
-	switch g.IntN(20) {
+	switch g.IntN(25) {
 	case 0:
 		return number("leaseTime", 0, 5, 30)
 	case 1, 2:
@@ -316,6 +319,14 @@ func (g *gen) setting() broker.Setting {
 		return number("redeliveryDelayMaxMs", 0, 8000)
 	case 17, 18:
 		return number("maxDeliveries", 0, 1, 2, 3)
+	case 19:
+		return broker.Setting{Name: "retryScope", Text: pick(g.Rand, "partition", "message", "message")}
+	case 20:
+		return number("maxMessages", 0, 4, 12)
+	case 21, 22:
+		return broker.Setting{Name: "overflow", Text: pick(g.Rand, "reject", "dropOldest", "dropOldest")}
+	case 23:
+		return number("deadLetterRetentionSeconds", 0, 20)
 	}
 	return pick(g.Rand, toggle("requireLease"), toggle("encryptionEnabled"),
 		broker.Setting{Name: "namespace", Text: pick(g.Rand, "", "orders")}, broker.Setting{Name: "task", Text: pick(g.Rand, "", "eu")})
@@ -343,6 +354,21 @@ func (g *gen) seek() op {
 	return o
 }
 
+func (g *gen) skip() op {
+	return skipOp{pick(g.Rand, g.queues...), g.group(), orText(pick(g.Rand, g.parts...), broker.DefaultPartition), !g.oneIn(3)}
+}
+
+func (g *gen) purge() op {
+	o := purgeOp{Queue: pick(g.Rand, g.queues...), DryRun: g.oneIn(4)}
+	if g.oneIn(2) {
+		o.Part = ptr(orText(pick(g.Rand, g.parts...), broker.DefaultPartition))
+	}
+	if g.oneIn(2) {
+		o.Before = ptr(g.instant())
+	}
+	return o
+}
+
 func (g *gen) deleteGroup() op {
 	o := deleteGroupOp{Group: g.group(), Metadata: !g.oneIn(3)}
 	if g.oneIn(2) {
@@ -353,8 +379,11 @@ func (g *gen) deleteGroup() op {
 
 func (g *gen) replay() op {
 	o := replayOp{N: g.IntN(9), Address: g.oneIn(3), Producer: g.producer()}
-	if g.oneIn(4) {
+	if o.OnlyGroup = g.oneIn(2); g.oneIn(4) && !o.OnlyGroup {
 		o.Queue = ptr(pick(g.Rand, g.queues...))
+	}
+	if g.oneIn(4) {
+		o.Payload = `{"corrected":true}`
 	}
 	if g.oneIn(4) {
 		o.Part = ptr("p1")

@@ -95,8 +95,16 @@ func (h *harness) do(o op) (err error) {
 	var done context.CancelFunc
 	h.ctx, done = context.WithTimeout(context.Background(), patience)
 	defer done()
+	if h.limitsAreUnsure(o) {
+		return nil
+	}
 	if err := o.run(h); err != nil {
 		return err
+	}
+	if h.m.dropOverflow() {
+		if err := (maintainOp{}).run(h); err != nil { // the broker may have left some of it for later
+			return err
+		}
 	}
 	if h.ctx.Err() != nil {
 		return errors.New("the command did not end")

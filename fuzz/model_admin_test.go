@@ -264,13 +264,17 @@ func (m *model) seek(queue, group string, part *string, toEnd bool, at int64) in
 	return len(parts)
 }
 
-// retain removes expired messages (R90-R92).
+// retain removes expired messages (R90-R92) and dead letters (A16).
 func (m *model) retain() {
 	for _, q := range m.queues {
 		for _, p := range q.order {
 			p.start = m.newStart(q, p)
 		}
 	}
+	m.deadLetters = slices.DeleteFunc(m.deadLetters, func(l *mDeadLetter) bool {
+		limit := l.q.opts.DeadLetterRetentionSeconds * second
+		return limit > 0 && l.failedAt < m.clock()-limit
+	})
 }
 
 func (m *model) newStart(q *mQueue, p *mPart) int {

@@ -53,7 +53,7 @@ func (m *model) prepare(c *popCall) []groupPartition {
 	var gps []groupPartition
 	for _, g := range groups {
 		for _, p := range g.q.order {
-			if !c.Pinned || p.name == c.Part {
+			if g.pausedUntil <= m.clock() && (!c.Pinned || p.name == c.Part) {
 				gps = append(gps, groupPartition{g, p})
 			}
 		}
@@ -78,9 +78,13 @@ func (m *model) offer(l groupPartition) offer {
 	if r.live(m.clock()) {
 		return o
 	}
-	for m.ready(l, r) {
-		next := max(r.committed+1, l.p.start)
+	for m.ready(l, r, l.next(r)) {
+		next := l.next(r)
 		visible := m.visible(l.p, next)
+		if first := slices.IndexFunc(visible, l.excludes); first >= 0 && !l.g.conflation {
+			visible = visible[:first]
+		}
+		visible = slices.DeleteFunc(visible, l.excludes)
 		if l.g.conflation {
 			visible = visible[max(len(visible)-1, 0):]
 		}
@@ -101,9 +105,8 @@ func (m *model) offer(l groupPartition) offer {
 	return o
 }
 
-// ready reports whether delays and windows allow a delivery.
-func (m *model) ready(l groupPartition, r *mCursor) bool {
-	next := max(r.committed+1, l.p.start)
+// ready reports whether delays and windows allow a delivery that begins at next.
+func (m *model) ready(l groupPartition, r *mCursor, next int) bool {
 	if next >= l.p.end() || r.notBefore > m.clock() {
 		return false
 	}
@@ -159,7 +162,7 @@ func (m *model) skipTrimmed(gps []groupPartition, sure bool) {
 	for _, l := range gps {
 		r := l.g.cursor(l.p).clone()
 		switch {
-		case r.live(m.clock()) || l.p.start < l.p.end() || r.committed >= l.p.end()-1:
+		case r.live(m.clock()) || l.next(r) < l.p.end() || r.committed >= l.p.end()-1:
 		case sure:
 			r.committed = l.p.end() - 1
 			l.g.set(l.p, r, m.clock())
@@ -325,9 +328,10 @@ func (m *model) take(c *popCall, cl claim, lease queend.ID, now int64) (claimed,
 		keep := r.retry
 		r.endLease()
 		r.forgetSpan()
+		r.retryFor = 0
 		r.retry, r.notBefore, r.isolate, r.headOff, r.headCount = keep, 0, 0, 0, 0
 	} else {
-		m.countDelivery(cl.p, r, from, last, cl.g.conflation)
+		m.countDelivery(cl.groupPartition, r, from, last, cl.g.conflation)
 		r.lease, r.until, r.batchEnd = lease, now+leaseLength(c, cl.p.q)*second, last
 		r.conflated, r.notBefore = cl.g.conflation, 0
 		attempt = r.attempts
@@ -342,9 +346,9 @@ func (m *model) take(c *popCall, cl claim, lease queend.ID, now int64) (claimed,
 }
 
 // countDelivery counts an attempt of the span and of its head (R10, A3).
-func (m *model) countDelivery(p *mPart, r *mCursor, from, last int, conflated bool) {
+func (m *model) countDelivery(l groupPartition, r *mCursor, from, last int, conflated bool) {
 	again := r.attempts > 0 && from >= r.spanStart && from <= r.spanEnd
-	if p.q.opts.MaxDeliveries > 0 {
+	if l.p.q.opts.MaxDeliveries > 0 {
 		if again {
 			r.isolate = max(r.isolate, r.spanEnd)
 		}
@@ -357,7 +361,7 @@ func (m *model) countDelivery(p *mPart, r *mCursor, from, last int, conflated bo
 		r.headCount++
 	}
 	// A conflated claim begins at the cursor, whichever message it delivers.
-	again = again || conflated && r.redelivers(max(r.committed+1, p.start))
+	again = again || conflated && r.redelivers(l.next(r))
 	if !again || m.rules.Canary {
 		r.attempts = 0
 	}
@@ -408,7 +412,7 @@ func (m *model) giveBack(all []claimed, lease queend.ID) {
 			continue
 		}
 		back := c.before.clone()
-		back.committed, back.retry = r.committed, r.retry
+		back.committed, back.retry, back.retryFor = r.committed, r.retry, r.retryFor
 		back.settled, back.settledFrom, back.settledTo = r.settled, r.settledFrom, r.settledTo
 		c.g.set(c.p, back, now)
 	}

@@ -84,6 +84,7 @@ func (m *model) store(it pushItem, producer *string, now int64) *mMsg {
 	q := m.queue(it.Queue)
 	p := m.part(q, orText(it.Part, broker.DefaultPartition), now)
 	m.passOver(p, now)
+	q.grown = true
 	msg := &mMsg{
 		off: p.end(), time: now, txn: it.Txn, payload: it.payload(), headers: it.headers(), producer: producer,
 		encrypted: q.opts.EncryptionEnabled && m.rules.Encrypts,

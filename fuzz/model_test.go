@@ -40,6 +40,7 @@ type mQueue struct {
 	parts    map[string]*mPart
 	order    []*mPart
 	groups   map[string]*mGroup
+	grown    bool // the present command has pushed to it
 }
 
 type mPart struct {
@@ -64,6 +65,7 @@ type mMsg struct {
 	trace     queend.ID
 	producer  *string
 	encrypted bool
+	only      string // the group that it is reserved for (A13), or ""
 }
 
 type mGroup struct {
@@ -73,6 +75,7 @@ type mGroup struct {
 	seed, start int64
 	seedMax     int // partitions up to this number existed at registration
 	popped      bool
+	pausedUntil int64
 	unsure      map[*mPart]bool // partitions where the cursor may have moved to the end (R9)
 }
 
@@ -96,6 +99,7 @@ type mCursor struct {
 	batchEnd               int
 	conflated              bool
 	retry                  int64
+	retryFor               int // the message that retry counts for (A14)
 	notBefore              int64
 	attempts               int64
 	spanStart, spanEnd     int // last delivered, when attempts > 0
@@ -225,6 +229,9 @@ func (g *mGroup) set(p *mPart, r *mCursor, now int64) {
 	}
 	if r.headOff <= r.committed {
 		r.headOff, r.headCount = 0, 0
+	}
+	if r.retry == 0 {
+		r.retryFor = 0
 	}
 	p.cursors[g] = r
 	p.lastUse = now

@@ -63,6 +63,10 @@ func (m *model) transaction(parts []txnPart, required []string, producer *string
 		out.reason = "duplicate"
 		return out
 	}
+	if m.rejects(items) {
+		out.reason = string(broker.CodeQueueFull)
+		return out
+	}
 	for i, c := range calls {
 		m.apply(&c.ackCall, plans[i], now)
 	}

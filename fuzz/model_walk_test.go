@@ -14,8 +14,9 @@ type walk struct {
 	terminal map[int]bool // by offset: dead-lettered (true) or dropped
 	filings  []pendingDeadLetter
 	back     *verdict // the signal that causes a redelivery
-	rejected int      // offset that could not be dead-lettered (R31), or -1
-	whole    bool     // reached the end of the batch without a signal
+	backAt   int
+	rejected int  // offset that could not be dead-lettered (R31), or -1
+	whole    bool // reached the end of the batch without a signal
 }
 
 func (w *walk) run() {
@@ -37,8 +38,8 @@ func (w *walk) run() {
 		case len(w.terminal) > 0 && passed < off-1:
 			w.cursor = passed // unmentioned messages above a dead-lettered one are not completed
 			return
-		case !w.ends(v):
-			w.cursor, w.back = passed, v
+		case !w.ends(v, off):
+			w.cursor, w.back, w.backAt = passed, v, off
 			return
 		case w.files(v) && off < w.p.start:
 			w.cursor, w.rejected = passed, off
@@ -47,15 +48,23 @@ func (w *walk) run() {
 		w.cursor = off
 		w.terminal[off] = w.files(v)
 		if w.files(v) {
-			w.filings = append(w.filings, pendingDeadLetter{off, orText(orText(v.text, w.fallback), "Retries exhausted"), w.r.retry, max(w.r.attempts, 1)})
+			w.filings = append(w.filings, pendingDeadLetter{off, orText(orText(v.text, w.fallback), "Retries exhausted"), w.retries(off), max(w.r.attempts, 1)})
 		}
 	}
 	w.cursor = max(w.cursor, highest)
 }
 
 // ends reports whether the signal is terminal (R26, R29).
-func (w *walk) ends(v *verdict) bool {
-	return v.signal == broker.DLQ || v.signal == broker.Failed && w.r.retry >= w.o.RetryLimit
+func (w *walk) ends(v *verdict, off int) bool {
+	return v.signal == broker.DLQ || v.signal == broker.Failed && w.retries(off) >= w.o.RetryLimit
+}
+
+// retries is the failure count that applies to a message (A14).
+func (w *walk) retries(off int) int64 {
+	if w.o.RetryPerMessage && w.r.retryFor != off {
+		return 0
+	}
+	return w.r.retry
 }
 
 func (w *walk) files(v *verdict) bool {
@@ -96,6 +105,9 @@ func (w *walk) next(own bool, now int64) *mCursor {
 	case !own:
 		r.notBefore = 0
 	}
+	if w.o.RetryPerMessage && r.retryFor <= r.committed {
+		r.retry = 0
+	}
 	return r
 }
 
@@ -111,6 +123,9 @@ func (w *walk) interrupt(r *mCursor, now int64) {
 	}
 	if w.back == nil {
 		return
+	}
+	if w.o.RetryPerMessage && w.back.signal == broker.Failed {
+		r.retry, r.retryFor = w.retries(w.backAt)+1, w.backAt
 	}
 	delay := int64(0)
 	if w.back.signal == broker.Failed && w.back.delay < 0 {

@@ -139,7 +139,9 @@ func (o txnOp) run(h *harness) error {
 		required = append(required, h.lease(ref))
 	}
 	got, err := h.b.Transaction(h.ctx, broker.DefaultTenant, o.Producer, ops, required)
-	if err != nil {
+	if refusal(err) == broker.CodeQueueFull {
+		got.Reason = string(broker.CodeQueueFull)
+	} else if err != nil {
 		return fmt.Errorf("transaction: %w", err)
 	}
 	want := h.m.transaction(parts, required, o.Producer)

@@ -167,6 +167,8 @@ type replayOp struct {
 	Address     bool
 	Queue, Part *string
 	Producer    *string
+	OnlyGroup   bool
+	Payload     string
 }
 
 func (o replayOp) run(h *harness) error {
@@ -181,6 +183,7 @@ func (o replayOp) run(h *harness) error {
 	var got broker.Replayed
 	var err error
 	queue, part, txn := l.q.name, l.part.name, "dlq:"+l.id.String()
+	to := broker.ReplayTarget{OnlyGroup: o.OnlyGroup, Payload: o.Payload}
 	if o.Address {
 		for _, other := range h.m.deadLetters { // an address selects its newest dead letter
 			if other.part == l.part && other.msg.txn == l.msg.txn {
@@ -188,7 +191,7 @@ func (o replayOp) run(h *harness) error {
 			}
 		}
 		txn = ""
-		got, err = h.b.ReplayByAddress(h.ctx, broker.DefaultTenant, l.part.uuid, []byte(l.msg.txn), o.Producer)
+		got, err = h.b.ReplayByAddressTo(h.ctx, broker.DefaultTenant, l.part.uuid, []byte(l.msg.txn), to, o.Producer)
 	} else {
 		if o.Queue != nil {
 			queue = *o.Queue
@@ -196,24 +199,33 @@ func (o replayOp) run(h *harness) error {
 		if o.Part != nil {
 			part = *o.Part
 		}
-		got, err = h.b.ReplayByID(h.ctx, broker.DefaultTenant, l.id, broker.ReplayTarget{Queue: o.Queue, Partition: o.Part}, o.Producer)
+		to.Queue, to.Partition = o.Queue, o.Part
+		got, err = h.b.ReplayByID(h.ctx, broker.DefaultTenant, l.id, to, o.Producer)
 	}
-	if err != nil {
+	switch {
+	case o.OnlyGroup && l.q.groups[l.group] == nil:
+		return wantRefusal("replay", err, broker.CodeBadRequest)
+	case h.m.rejects([]pushItem{{Queue: queue, Part: part, Txn: txn}}):
+		return wantRefusal("replay", err, broker.CodeQueueFull)
+	case err != nil:
 		return fmt.Errorf("replay: %w", err)
 	}
-	return h.replayed(l, &got, queue, part, txn, o.Producer)
+	return o.replayed(h, l, &got, queue, part, txn)
 }
 
-func (h *harness) replayed(l *mDeadLetter, got *broker.Replayed, queue, part, txn string, producer *string) error {
+func (o replayOp) replayed(h *harness, l *mDeadLetter, got *broker.Replayed, queue, part, txn string) error {
 	if got.LetterID != l.id || got.Group != l.group || string(got.OriginalTxn) != l.msg.txn {
 		return fmt.Errorf("replay answers letter %s of %q, %q, want %s of %q, %q", got.LetterID, got.Group, got.OriginalTxn, l.id, l.group, l.msg.txn)
 	}
-	msg := h.m.replay(l, queue, part, txn, producer)
+	msg := h.m.replay(l, queue, part, txn, o.Producer)
 	if msg == nil {
 		if !got.Duplicate || !got.Push.ID.IsZero() {
 			return fmt.Errorf("replay: %+v, want a duplicate", got.Push)
 		}
 		return nil
+	}
+	if msg.payload = orText(o.Payload, msg.payload); o.OnlyGroup {
+		msg.only = l.group
 	}
 	want := mPushed{status: broker.PushQueued, msg: msg}
 	if got.Duplicate {
@@ -246,7 +258,7 @@ func (o deadLettersOp) run(h *harness) error {
 		return nil
 	}
 	got, err := h.b.ReplayDeadLetters(ctx, query, false, nil)
-	if err != nil {
+	if err != nil && refusal(err) != broker.CodeQueueFull {
 		return fmt.Errorf("replay dead letters: %w", err)
 	}
 	want := broker.ReplaySummary{Matched: len(chosen), Remaining: len(chosen)}
@@ -255,6 +267,9 @@ func (o deadLettersOp) run(h *harness) error {
 		limit = 1000
 	}
 	for _, l := range chosen[:min(limit, len(chosen))] {
+		if h.m.rejects([]pushItem{{Queue: l.q.name, Part: l.part.name, Txn: "dlq:" + l.id.String()}}) {
+			break
+		}
 		msg := h.m.replay(l, l.q.name, l.part.name, "dlq:"+l.id.String(), nil)
 		if msg == nil {
 			want.Duplicates++

@@ -100,6 +100,9 @@ func (o pushOp) run(h *harness) error {
 		items[i] = it.request()
 	}
 	got, err := h.b.Push(h.ctx, broker.DefaultTenant, o.Producer, items)
+	if h.m.rejects(o.Items) {
+		return wantRefusal("push", err, broker.CodeQueueFull)
+	}
 	if err != nil {
 		return fmt.Errorf("push: %w", err)
 	}

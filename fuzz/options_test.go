@@ -57,6 +57,14 @@ func setOption(o *broker.Options, s broker.Setting) {
 		number(&o.MaxDeliveries, 0)
 	case "requireLease":
 		toggle(&o.RequireLease, false)
+	case "retryScope":
+		o.RetryPerMessage = s.Text == "message"
+	case "maxMessages":
+		number(&o.MaxMessages, 0)
+	case "overflow":
+		o.DropOldest = s.Text == "dropOldest"
+	case "deadLetterRetentionSeconds":
+		number(&o.DeadLetterRetentionSeconds, 0)
 	}
 }
 

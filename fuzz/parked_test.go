@@ -256,6 +256,11 @@ func (h *harness) syncHeads() (wrong string, err error) {
 			continue
 		}
 		h.m.skipTrimmed(h.m.prepare(&p.call), true)
+		for _, l := range h.m.prepare(&p.call) {
+			if behind, err := h.isBehind(l); behind || err != nil {
+				return fmt.Sprint(l.p.q.name, "/", l.p.name), err
+			}
+		}
 		for _, o := range h.m.offers(h.m.prepare(&p.call)) {
 			if len(o.heads) > 0 {
 				return fmt.Sprint(o.p.q.name, "/", o.p.name), nil

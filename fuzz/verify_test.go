@@ -20,6 +20,9 @@ func (h *harness) verify() error {
 	if !slices.Equal(names, h.m.names()) {
 		return fmt.Errorf("queues %q, want %q", names, h.m.names())
 	}
+	if err := h.followReserved(); err != nil {
+		return err
+	}
 	for _, name := range names {
 		if err := h.verifyQueue(h.m.queues[name]); err != nil {
 			return fmt.Errorf("queue %q: %w", name, err)
@@ -112,7 +115,7 @@ func (h *harness) verifyDepth(g *mGroup) error {
 		if r.live(h.m.clock()) {
 			want.Processing = int64(max(r.batchEnd-max(r.committed+1, p.start)+1, 0))
 		}
-		if next := max(r.committed+1, p.start); want.Pending > 0 && (r.live(h.m.clock()) || h.m.ready(groupPartition{g, p}, r)) {
+		if next := max(r.committed+1, p.start); want.Pending > 0 && (r.live(h.m.clock()) || h.m.ready(groupPartition{g, p}, r, next)) {
 			want.Ready = max(int64(len(h.m.visible(p, next)))-want.Processing, 0)
 		}
 		want.Delayed = want.Pending - want.Processing - want.Ready

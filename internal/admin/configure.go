@@ -19,6 +19,7 @@ type Configure struct {
 	Queue    string
 	Merge    bool // keep the options that are not sent
 	Settings []state.Setting
+	DryRun   bool // only say what the result would be
 }
 
 // Configured is the result of Configure.
@@ -50,7 +51,7 @@ func (svc *Service) Configure(ctx context.Context, c Configure) (Configured, err
 			return
 		}
 		rec := ev.rec
-		if ev.changed(before) {
+		if ev.changed(before) && !c.DryRun {
 			rec.Add(ev.set)
 			if ev.isNew || ev.set.Namespace != before.Namespace || ev.set.Task != before.Task {
 				svc.AddLabelGroups(rec, ev.set)
@@ -156,6 +157,9 @@ func (svc *Service) configureResult(c *Configure, ev *plannedConfigure, before *
 	out := Configured{
 		QueueID: ev.set.UUID, Namespace: ev.set.Namespace, Task: ev.set.Task, Created: ev.isNew,
 		Options: ev.set.Values(c.Settings), Changed: state.ChangedOptions(&before.Options, &ev.set.Options),
+	}
+	if c.DryRun && ev.isNew {
+		out.QueueID = queend.ID{}
 	}
 	if before.Namespace != ev.set.Namespace {
 		out.Changed = append(out.Changed, "namespace")

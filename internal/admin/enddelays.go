@@ -51,7 +51,7 @@ func (svc *Service) endManyDelays(ctx context.Context, c *Configure) error {
 	var large *state.Queue
 	svc.Locked(func() {
 		q := svc.State.Queue(c.Tenant, c.Queue)
-		if q == nil || q.Options.RedeliveryDelayMS == 0 {
+		if q == nil || q.Options.RedeliveryDelayMS == 0 || c.DryRun {
 			return
 		}
 		if ev, before, err := svc.planConfigure(c); err == nil && endsDelays(before, ev.set) && hasMoreAlarmsThan(q, MaxAtomicDelays) {

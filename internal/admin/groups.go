@@ -43,10 +43,11 @@ func (svc *Service) planDeleteGroup(rec *state.Record, g *state.Group, deleteMet
 	if deleteMetadata {
 		return
 	}
-	rec.Add(g.Event(func(ev *state.GroupSet) {
-		ev.ID = svc.State.ReserveGroup(rec)
-		ev.Popped = false
-	}))
+	id := svc.State.ReserveGroup(rec)
+	rec.Add(g.Event(func(ev *state.GroupSet) { ev.ID, ev.Popped = id, false }))
+	if g.Paused(rec.Timestamp) {
+		rec.Add(&state.GroupPaused{ID: id, Until: g.PausedUntil})
+	}
 }
 
 // groupsNamed returns a group's registrations, on one queue or on all in the scope of ctx.

@@ -1,18 +1,24 @@
 package admin
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 
 	"queend"
+	"queend/internal/engine"
 	"queend/internal/scan"
 	"queend/internal/state"
 	"queend/internal/store"
 )
 
-// SeekTarget is the end, or the first message at or after At, in microseconds (R44).
+// SeekTarget is the end, the first retained message, an offset, or else the first message at or
+// after At, in microseconds (R44).
 type SeekTarget struct {
-	ToEnd bool
-	At    int64
+	ToEnd       bool
+	At          int64
+	ToBeginning bool
+	Offset      *queend.Offset // the next to deliver; only for one partition and a registered group
 }
 
 // SeekRequest moves a group on a queue, or on one partition of it.
@@ -22,12 +28,16 @@ type SeekRequest struct {
 	Queue     string
 	Partition *string // nil: all
 	To        SeekTarget
+	DryRun    bool // only count
 }
 
 // SeekResult is the result of Seek.
 type SeekResult struct {
 	Partitions   int  // 0 when there is no such queue or partition
 	GroupCreated bool // the group was not registered on the queue before
+	// Repeated counts the messages that the group gets again, and Skipped those that it had not
+	// consumed and now passes over. Both are 0 for a group that was not registered.
+	Repeated, Skipped int64
 }
 
 // Seek moves a group's cursors, ends its leases, resets its retry budgets and attempts, and wakes
@@ -39,7 +49,10 @@ func (svc *Service) Seek(ctx context.Context, r SeekRequest) (SeekResult, error)
 	s := seeker{svc: svc, req: r}
 	s.req.Group = state.OrQueueMode(r.Group)
 	for lookup := svc.store.NewLookup(); !s.done; {
-		if err := lookup.Plan(s.step); err != nil {
+		err := lookup.Plan(s.step)
+		if store.IsDamage(err) && !s.damaged {
+			s.damaged = true
+		} else if err = cmp.Or(err, s.refused); err != nil {
 			return SeekResult{}, err
 		}
 	}
@@ -48,13 +61,17 @@ func (svc *Service) Seek(ctx context.Context, r SeekRequest) (SeekResult, error)
 
 // seeker is a seek in progress.
 type seeker struct {
-	svc    *Service
-	req    SeekRequest
-	queue  *state.Queue // nil before the first step
-	next   int          // index in queue.Order
-	done   bool
-	result SeekResult
-	lsn    queend.LSN
+	svc     *Service
+	req     SeekRequest
+	queue   *state.Queue // nil before the first step
+	next    int          // index in queue.Order
+	done    bool
+	refused error
+	// damaged is set once a read has met damage. A seek is the way past that, so it then goes on
+	// without the reads that only its counts need.
+	damaged bool
+	result  SeekResult
+	lsn     queend.LSN
 }
 
 // step moves the next partitions, unless the lookup must load first.
@@ -74,20 +91,67 @@ func (s *seeker) step(lookup *store.IDLookup) (ready bool) {
 		parts = append(parts, svc.State.Partition(q, *s.req.Partition))
 	}
 	if len(parts) > 0 {
-		rec, created := svc.Begin(), q.Groups[s.req.Group] == nil
-		if !s.plan(rec, lookup, q, parts) {
+		if s.refused = s.checkOffset(parts[0]); s.refused != nil {
+			return true
+		}
+		rec, sum := svc.Begin(), s.result
+		sum.Partitions += len(parts)
+		sum.GroupCreated = sum.GroupCreated || q.Groups[s.req.Group] == nil
+		if !s.plan(rec, lookup, parts, &sum) {
 			return false
 		}
-		s.lsn = svc.Commit(rec)
-		s.result.Partitions += len(parts)
-		s.result.GroupCreated = s.result.GroupCreated || created
+		if s.result = sum; !s.req.DryRun {
+			s.lsn = svc.Commit(rec)
+		}
 	}
 	s.queue, s.next, s.done = q, end, end == len(q.Order)
 	return true
 }
 
+// checkOffset refuses an offset that means nothing for the request.
+func (s *seeker) checkOffset(p *state.Partition) error {
+	switch off := s.req.To.Offset; {
+	case off == nil:
+		return nil
+	case s.req.Partition == nil:
+		return engine.Refuse(engine.CodeBadRequest, "an offset belongs to one partition: seek that partition, not the queue")
+	case *off < p.Start || *off > p.End:
+		return engine.Refuse(engine.CodeBadRequest, fmt.Sprintf("offset %d is outside partition %q, which takes %d to %d", *off, p.Name, p.Start, p.End))
+	}
+	_, err := s.svc.findGroup(s.req.Tenant, s.req.Queue, s.req.Group) // it would have no start on other partitions
+	return err
+}
+
+// target returns the offset of the next message that the group is to get.
+func (s *seeker) target(lookup *store.IDLookup, p *state.Partition) (off queend.Offset, ready bool) {
+	switch to := &s.req.To; {
+	case to.ToEnd:
+		return p.End, true
+	case to.ToBeginning:
+		return p.Start, true
+	case to.Offset != nil:
+		return *to.Offset, true
+	}
+	return lookup.FirstAt(p, s.req.To.At)
+}
+
+// count adds the messages between a group's position and the target to sum.
+func (s *seeker) count(lookup *store.IDLookup, p *state.Partition, target queend.Offset, sum *SeekResult) (ready bool) {
+	if sum.GroupCreated {
+		return true
+	}
+	if s.damaged {
+		lookup = nil
+	}
+	committed, ready := s.svc.committed(lookup, p.Queue.Groups[s.req.Group], p)
+	moved := int64(target - max(committed+1, p.Start))
+	sum.Skipped, sum.Repeated = sum.Skipped+max(moved, 0), sum.Repeated+max(-moved, 0)
+	return ready || s.damaged
+}
+
 // plan adds the registration, if needed, and the cursors that change.
-func (s *seeker) plan(rec *state.Record, lookup *store.IDLookup, q *state.Queue, parts []*state.Partition) (ready bool) {
+func (s *seeker) plan(rec *state.Record, lookup *store.IDLookup, parts []*state.Partition, sum *SeekResult) (ready bool) {
+	q := parts[0].Queue
 	id, registration := s.svc.seekGroup(rec, q, s.req.Group, s.req.To)
 	if registration != nil {
 		rec.Add(registration)
@@ -95,12 +159,9 @@ func (s *seeker) plan(rec *state.Record, lookup *store.IDLookup, q *state.Queue,
 	ready = true
 	var ev state.CursorSet // here, so that it is allocated once
 	for _, p := range parts {
-		next := state.Cursor{Group: id, Committed: p.End - 1}
-		if !s.req.To.ToEnd {
-			off, known := lookup.FirstAt(p, s.req.To.At)
-			ready = ready && known
-			next.Committed = max(off, p.Start) - 1
-		}
+		off, known := s.target(lookup, p)
+		ready = s.count(lookup, p, off, sum) && known && ready
+		next := state.Cursor{Group: id, Committed: off - 1}
 		old := p.Cursors.Find(id)
 		if old != nil {
 			next.LastDelivery = old.LastDelivery
@@ -126,7 +187,7 @@ func (svc *Service) seekGroup(rec *state.Record, q *state.Queue, name string, to
 	if to.ToEnd {
 		sub = state.Subscription{Mode: "new", Seed: rec.Timestamp + 1}
 	}
-	if name == state.QueueMode {
+	if name == state.QueueMode || to.ToBeginning {
 		sub = state.Subscription{Mode: "all", Seed: state.BeforeAll}
 	}
 	ev := svc.NewGroup(rec, q.ID, name, sub, false)

@@ -1,6 +1,6 @@
-// Package admin serves the requests that manage queues and groups: configure, seek, import,
-// deletion and the maintenance switches. Each writes one record, unless a very large queue would
-// hold the state lock too long.
+// Package admin serves the requests that manage queues and groups: configure, seek, pause, skip,
+// purge, import, deletion and the maintenance switches. Each writes one record, unless a very large
+// queue would hold the state lock too long.
 package admin
 
 import (

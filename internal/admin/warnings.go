@@ -25,7 +25,7 @@ func (svc *Service) configWarnings(c *Configure, before, after *state.Options) [
 
 	// SDKs send the defaults of these options with every request, which needs no warning.
 	warn(sent("priority") && after.Priority != defaults.Priority, "priority has no effect: all queues are served alike")
-	warn(sent("maxSize") && after.MaxSize != defaults.MaxSize, "maxSize has no effect: the size of a queue is not limited")
+	warn(sent("maxSize") && after.MaxSize != defaults.MaxSize, "maxSize has no effect: maxMessages limits the backlog of a queue")
 	warn(sent("retryDelay") && after.RetryDelay != defaults.RetryDelay, "retryDelay has no effect: redeliveryDelayMs delays retries")
 	warn(sent("ttl") && after.TTL != defaults.TTL, "ttl has no effect: maxWaitTimeSeconds removes old messages")
 
@@ -33,6 +33,7 @@ func (svc *Service) configWarnings(c *Configure, before, after *state.Options) [
 	warn(!after.RetentionEnabled && after.CompletedRetentionSeconds > 0, "completedRetentionSeconds has no effect without retentionEnabled")
 	warn(after.RetentionEnabled && !retains(after), "retentionEnabled has no effect without retentionSeconds or completedRetentionSeconds")
 	warn(after.RedeliveryDelayMaxMS > 0 && after.RedeliveryDelayMS == 0, "redeliveryDelayMaxMs has no effect without redeliveryDelayMs")
+	warn(after.DropOldest && !after.Limited(), "overflow has no effect without maxMessages or maxBytes")
 	warn(sent("deadLetterQueue") && !after.DeadLetterQueue && after.DLQAfterMaxRetries,
 		"deadLetterQueue false has no effect while dlqAfterMaxRetries is true")
 	warn(sent("dlqAfterMaxRetries") && !after.DLQAfterMaxRetries && after.DeadLetterQueue,
@@ -43,6 +44,8 @@ func (svc *Service) configWarnings(c *Configure, before, after *state.Options) [
 		warn(before.EncryptionEnabled && !after.EncryptionEnabled, "encryptionEnabled is now off"+remedy)
 		warn(retains(before) && !retains(after), "retention is now off (retentionEnabled, retentionSeconds, completedRetentionSeconds)"+remedy)
 		warn(before.MaxWaitTimeSeconds > 0 && after.MaxWaitTimeSeconds == 0, "maxWaitTimeSeconds is now off"+remedy)
+		warn(before.Limited() && !after.Limited(), "the backlog is no longer limited (maxMessages, maxBytes)"+remedy)
+		warn(before.DeadLetterRetentionSeconds > 0 && after.DeadLetterRetentionSeconds == 0, "deadLetterRetentionSeconds is now off"+remedy)
 	}
 	return warnings
 }

@@ -17,7 +17,7 @@ type candidate struct {
 	loadedFor   *state.Cursor
 	pos         delivery.Position
 	from        queend.Offset // first message of the claim
-	skipTrimmed bool          // nothing is retained: move the cursor to the end (R9)
+	skipTrimmed bool          // nothing is retained for the group: move the cursor to the end (R9)
 	atLimit     bool          // the first message has reached the delivery limit (A3)
 	headAt      queend.Offset // its offset
 	msgs        []segment.Message
@@ -54,6 +54,9 @@ func markDamaged(g *state.Group, p *state.Partition, err error) {
 // empty result.
 func (p *popPlan) damageError() error {
 	for _, g := range p.groups() {
+		if p.svc.delivery.Paused(g) {
+			continue
+		}
 		for id, err := range delivery.Of(g).Damaged {
 			if lost := p.svc.State.Partitions.Get(id); lost == nil || lost.Retained() == 0 {
 				delete(delivery.Of(g).Damaged, id)
@@ -72,7 +75,7 @@ func (p *popPlan) damageError() error {
 func (p *popPlan) prepare(c *candidate, maxBytes int64) outcome {
 	svc, now := p.svc, p.svc.Now()
 	c.msgs, c.skipTrimmed, c.atLimit = nil, false, false
-	if c.partition.Ordinal < 0 || svc.State.Groups[c.group.ID] != c.group {
+	if c.partition.Ordinal < 0 || svc.State.Groups[c.group.ID] != c.group || c.group.Paused(now) {
 		return outcomeNone
 	}
 	if c.damage != nil {
@@ -95,12 +98,13 @@ func (p *popPlan) prepare(c *candidate, maxBytes int64) outcome {
 			return outcomeLoad
 		}
 	}
+	c.pos.PassReserved(c.partition, c.group)
 	next := c.pos.Next(c.partition)
 	if seen := p.updateHint(c, next); seen != outcomeReady {
 		return seen
 	}
 	if next >= c.partition.End {
-		c.skipTrimmed = c.partition.Empty() && c.pos.Committed < c.partition.End-1
+		c.skipTrimmed = c.pos.Committed < c.partition.End-1
 		return readyIf(c.skipTrimmed)
 	}
 	if !c.group.Conflation && c.overDelivered(next) {
@@ -136,7 +140,7 @@ func (p *popPlan) gather(c *candidate, next queend.Offset, maxBytes int64) outco
 		}
 		visible = c.asOf - delay
 	}
-	from, limit := next, c.max
+	from, limit, reserved := next, c.max, c.partition.Reservations()
 	if c.isolated(next) {
 		limit = 1
 	}
@@ -145,7 +149,7 @@ func (p *popPlan) gather(c *candidate, next queend.Offset, maxBytes int64) outco
 		if from, known = p.newest(c.partition, visible); !known {
 			return outcomeLoad
 		}
-		limit = 1
+		from, limit = reserved.Previous(c.group.Name, from), 1
 		if from < next {
 			return p.armForDelayed(c, next)
 		}
@@ -153,7 +157,8 @@ func (p *popPlan) gather(c *candidate, next queend.Offset, maxBytes int64) outco
 			return outcomeReady
 		}
 	}
-	limit = min(limit, int(c.partition.End-from))
+	// A batch is consecutive, so it ends before a message that is reserved for another group.
+	limit = int(reserved.Until(c.group.Name, from, min(from+queend.Offset(limit), c.partition.End)) - from)
 	switch {
 	case c.partition.InTail(from):
 		c.msgs = readFromTail(c.partition, from, limit, maxBytes)

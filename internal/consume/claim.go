@@ -51,6 +51,9 @@ func (p *popPlan) collect() {
 }
 
 func (p *popPlan) collectFrom(g *state.Group, left *int) {
+	if p.svc.delivery.Paused(g) {
+		return
+	}
 	for n := delivery.Of(g).Ready.Len(); n > 0 && *left > 0 && p.wantsMore() && p.examined < MaxExamined; n-- {
 		p.examined++
 		part := delivery.Of(g).Ready.Take()

@@ -109,10 +109,7 @@ func unclaimed(cur, before *state.Cursor) *state.Cursor {
 			*next.Inflight = *before.Inflight
 		}
 	}
-	next.Inflight.Retry = 0
-	if cur.Inflight != nil {
-		next.Inflight.Retry = cur.Inflight.Retry
-	}
+	next.Inflight.Retry, next.Inflight.RetryFor = cur.Inflight.Retry, cur.Inflight.RetryFor
 	next.Normalize()
 	return next
 }

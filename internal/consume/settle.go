@@ -82,7 +82,7 @@ func (s *settling) settle() settlement {
 	out := settlement{cursor: next, results: s.results(&adv, released)}
 	for _, v := range adv.terminal {
 		if s.files(v) {
-			out.filed = append(out.filed, deadletter.Failure{At: v.at, Text: s.errorText(v), Retries: s.retry(), Attempts: s.attempts()})
+			out.filed = append(out.filed, deadletter.Failure{At: v.at, Text: s.errorText(v), Retries: s.retries(v.at), Attempts: s.attempts()})
 		}
 	}
 	if v := adv.redeliver; v != nil && v.signal == Failed {
@@ -171,7 +171,7 @@ func (s *settling) advance(verdicts []verdict) advance {
 // isTerminal reports whether the message is filed or dropped instead of retried (R26). It uses the
 // failure count from before the call.
 func (s *settling) isTerminal(v *verdict) bool {
-	return v.signal == DLQ || v.signal == Failed && s.retry() >= s.opts.RetryLimit
+	return v.signal == DLQ || v.signal == Failed && s.retries(v.at) >= s.opts.RetryLimit
 }
 
 // files reports whether a terminal signal creates a dead letter.
@@ -179,11 +179,13 @@ func (s *settling) files(v *verdict) bool {
 	return v.signal == DLQ || state.FilesDeadLetters(s.opts)
 }
 
-func (s *settling) retry() int64 {
-	if s.cursor.Inflight == nil {
+// retries returns how many earlier failures count against a message.
+func (s *settling) retries(at queend.Offset) int64 {
+	inflight := s.cursor.Inflight
+	if inflight == nil || s.opts.RetryPerMessage && inflight.RetryFor != at {
 		return 0
 	}
-	return s.cursor.Inflight.Retry
+	return inflight.Retry
 }
 
 func (s *settling) attempts() int64 {
@@ -233,6 +235,9 @@ func (s *settling) next(adv *advance, verdicts []verdict) (cur *state.Cursor, re
 	case !s.ownsLease:
 		inflight.NotBefore = 0 // completing without a lease ends a retry delay (A2)
 	}
+	if s.opts.RetryPerMessage && inflight.RetryFor <= cur.Committed {
+		inflight.Retry = 0
+	}
 	cur.Normalize()
 	return cur, released, whole
 }
@@ -245,11 +250,15 @@ func (s *settling) interrupt(inflight *state.Inflight, adv *advance, verdicts []
 	if len(adv.terminal) > 0 {
 		inflight.Retry = 0
 		inflight.ResetAttempts()
-	} else if adv.redeliver.signal == Failed {
-		inflight.Retry++
 	}
-	if adv.redeliver == nil {
+	switch v := adv.redeliver; {
+	case v == nil:
 		return
+	case v.signal != Failed:
+	case s.opts.RetryPerMessage:
+		inflight.Retry, inflight.RetryFor = s.retries(v.at)+1, v.at
+	case len(adv.terminal) == 0:
+		inflight.Retry++
 	}
 	if delay := s.delay(adv, verdicts, inflight.Retry); delay > 0 {
 		inflight.NotBefore = s.now + delay*state.Millisecond

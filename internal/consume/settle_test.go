@@ -398,7 +398,7 @@ func stepwise(s *settling) (cursor queend.Offset, terminal []queend.Offset) {
 		}
 	}
 	ends := func(at queend.Offset) bool {
-		return words[at] == DLQ || words[at] == Failed && s.retry() >= s.opts.RetryLimit
+		return words[at] == DLQ || words[at] == Failed && s.retries(0) >= s.opts.RetryLimit
 	}
 	cursor = s.cursor.Committed
 	for at := cursor + 1; ; at++ {

@@ -127,6 +127,9 @@ func (x *transaction) plan() (done bool, err error) {
 		reason, text = reasonTooLarge, txnTooLarge // before the record is allocated
 	}
 	if reason == "" {
+		if err := p.CheckRoom(); err != nil {
+			return false, err
+		}
 		x.finish()
 		if p.Finish(); x.rec.Size() > engine.MaxAtomicRecord { // now including cursors, queues and groups
 			reason, text = reasonTooLarge, txnTooLarge
@@ -140,6 +143,7 @@ func (x *transaction) plan() (done bool, err error) {
 	x.rec.Totals.AckMessages += uint64(len(x.ops) - x.pushes)
 	x.out.Success = true
 	x.lsn = x.svc.Commit(x.rec)
+	x.svc.producer.Capacity.MakeRoom()
 	x.noteTraffic(p)
 	return true, nil
 }

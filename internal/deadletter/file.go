@@ -36,15 +36,16 @@ func (svc *Service) nextDeadLetterSlot(rec *state.Record, q *state.Queue) *state
 	return slot
 }
 
-// File adds the events that make a message a dead letter of g (R30). The caller moves the cursor
-// in the same record.
-func (svc *Service) File(rec *state.Record, g *state.Group, p *state.Partition, f *Entry) {
+// File adds the events that make a message a dead letter of g (R30), and returns its id. The caller
+// moves the cursor in the same record.
+func (svc *Service) File(rec *state.Record, g *state.Group, p *state.Partition, f *Entry) queend.ID {
 	m := f.Message
 	m.ID = svc.MintID(rec.Timestamp)
 	svc.Add(rec, p, g.Name, f.Message.Offset, &m, &Body{
 		id: f.Message.ID, Retries: f.Retries, Attempts: f.Attempts, Enqueued: f.Message.Time, Text: f.Text, Payload: f.Message.Payload,
 	})
 	rec.Totals.DeadLetters++
+	return m.ID
 }
 
 // Add adds the events of a dead letter of p. It replaces m's payload with the encoded body.

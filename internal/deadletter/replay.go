@@ -3,22 +3,25 @@ package deadletter
 import (
 	"cmp"
 	"context"
-	"errors"
+	"fmt"
 
 	"queend"
 	"queend/internal/encryption"
 	"queend/internal/engine"
 	"queend/internal/produce"
-	"queend/internal/scan"
 	"queend/internal/state"
 	"queend/internal/store"
 	"queend/segment"
 )
 
-// ReplayTarget says where a dead letter goes. A nil field means the original's.
+// ReplayTarget says where a dead letter goes, and with what. A zero field means the original's.
 type ReplayTarget struct {
 	Queue     *string
 	Partition *string
+	Payload   string // JSON
+	// OnlyGroup reserves the message for the group that gave up on it. The queue must then be the
+	// original's.
+	OnlyGroup bool
 }
 
 // Replayed is the result of replaying a dead letter.
@@ -63,10 +66,10 @@ func (svc *Service) ReplayByID(ctx context.Context, tenant, id queend.ID, to Rep
 	return r.runAndAwait(ctx)
 }
 
-// ReplayByAddress is ReplayByID for the newest dead letter of a message. It goes to its own
-// partition, with its new message id as the transaction id.
-func (svc *Service) ReplayByAddress(ctx context.Context, tenant, partitionUUID queend.ID, txn []byte, producer *string) (Replayed, error) {
-	r := &replay{svc: svc, tenant: tenant, producer: producer, freshTxnID: true}
+// ReplayByAddress is ReplayByID for the newest dead letter of a message. Its new message id is its
+// transaction id.
+func (svc *Service) ReplayByAddress(ctx context.Context, tenant, partitionUUID queend.ID, txn []byte, to ReplayTarget, producer *string) (Replayed, error) {
+	r := &replay{svc: svc, tenant: tenant, producer: producer, to: to, freshTxnID: true}
 	r.find = func(lookup *store.IDLookup) (*state.DeadLetter, bool) {
 		p := svc.State.PartitionByUUID(partitionUUID)
 		if p == nil || p.Queue.Tenant != tenant {
@@ -148,6 +151,9 @@ func (r *replay) plan() (replayStep, []byte, error) {
 	if dl == nil {
 		return 0, nil, errDeadLetterGone
 	}
+	if err := r.checkOnlyGroup(dl); err != nil {
+		return 0, nil, err
+	}
 	d, m, found, ready := svc.Read(r.messages, dl)
 	switch {
 	case !ready:
@@ -159,6 +165,18 @@ func (r *replay) plan() (replayStep, []byte, error) {
 		return replayPrepare, d.Payload, engine.CheckNames(r.item.Queue, r.item.Partition, "")
 	}
 	return r.move()
+}
+
+// checkOnlyGroup refuses to reserve a message that its group would never see.
+func (r *replay) checkOnlyGroup(dl *state.DeadLetter) error {
+	switch {
+	case !r.to.OnlyGroup:
+	case r.to.Queue != nil && *r.to.Queue != dl.Queue.Name:
+		return engine.Refuse(engine.CodeBadRequest, "onlyGroup cannot be combined with another queue")
+	case dl.Queue.Groups[dl.Group] == nil:
+		return engine.Refuse(engine.CodeBadRequest, fmt.Sprintf("onlyGroup: the group %q no longer exists on queue %q", dl.Group, dl.Queue.Name))
+	}
+	return nil
 }
 
 // describe builds the item to push, except for its payload.
@@ -180,11 +198,14 @@ func (r *replay) describe(dl *state.DeadLetter, d *DeadLetter, m *segment.Messag
 // prepare decrypts the payload and reserves write budget, outside the lock. A payload that cannot
 // be decrypted is pushed unchanged (R103, S20).
 func (r *replay) prepare(ctx context.Context, stored []byte) error {
-	payload, decrypted := r.svc.Keys.Decrypt(stored)
-	r.item.Payload = payload
-	if !decrypted && encryption.IsEnvelope(stored) {
-		produce.MarkEncrypted(&r.item, r.byBroker)
+	payload := []byte(r.to.Payload)
+	if len(payload) == 0 {
+		var decrypted bool
+		if payload, decrypted = r.svc.Keys.Decrypt(stored); !decrypted && encryption.IsEnvelope(stored) {
+			produce.MarkEncrypted(&r.item, r.byBroker)
+		}
 	}
+	r.item.Payload = payload
 	if r.releaseBudget != nil {
 		r.releaseBudget()
 		r.releaseBudget = nil
@@ -200,7 +221,10 @@ func (r *replay) move() (replayStep, []byte, error) {
 	if !ready {
 		return replayRead, nil, nil
 	}
-	r.out.Push = out
+	if out.Refused != nil {
+		return 0, nil, out.Refused
+	}
+	r.out.Push = out.PushResult
 	switch out.Status {
 	case produce.PushDuplicate:
 		r.out.Duplicate = true
@@ -210,98 +234,10 @@ func (r *replay) move() (replayStep, []byte, error) {
 		return 0, nil, engine.Refuse(engine.CodeBadRequest, out.Error)
 	}
 	rec.Add(&state.DeadLetterGone{ID: r.chosen.ID})
+	if r.to.OnlyGroup {
+		rec.Add(&state.Reserved{Partition: out.Partition, Reservation: state.Reservation{First: out.Offset, Last: out.Offset, Group: r.chosen.Group}})
+	}
 	r.lsn = r.svc.Commit(rec)
+	r.svc.producer.Capacity.MakeRoom()
 	return replayDone, nil, nil
-}
-
-// ReplaySummary is the outcome of a bulk replay (A4).
-type ReplaySummary struct {
-	Matched    int // all matches, regardless of the limit
-	Replayed   int
-	Duplicates int
-	Failed     int
-	Remaining  int // matches that still exist
-}
-
-const defaultReplayLimit = 1000
-
-// ReplayDeadLetters replays up to Limit matches (0: 1000) as ReplayByID does, the oldest first.
-// With dryRun it only counts. It stops when the write budget or the disk is full, which is an
-// error only if nothing was replayed.
-func (svc *Service) ReplayDeadLetters(ctx context.Context, query DeadLetterQuery, dryRun bool, producer *string) (ReplaySummary, error) {
-	selection, err := svc.selectDeadLetters(ctx, &query)
-	if err != nil {
-		return ReplaySummary{}, err
-	}
-	_, matched := selection.page(0, 0)
-	sum, left := ReplaySummary{Matched: matched, Remaining: matched}, query.Limit
-	if left <= 0 {
-		left = defaultReplayLimit
-	}
-	if dryRun {
-		return sum, svc.AwaitAll(ctx)
-	}
-	messages := svc.store.NewLoader()
-	for some := range selection.Batches() {
-		some = some[:min(len(some), left)]
-		for i, dl := range some {
-			r := svc.replayOf(query.Tenant, dl.ID, producer)
-			r.messages = messages
-			err := svc.readAhead(messages, some[i:])
-			if err == nil {
-				err = r.run(ctx)
-			}
-			if stop := sum.count(r, err); stop && sum.Replayed == 0 {
-				return sum, err
-			} else if stop {
-				return sum, svc.AwaitAll(ctx)
-			}
-		}
-		if left -= len(some); left <= 0 {
-			break
-		}
-	}
-	return sum, svc.AwaitAll(ctx)
-}
-
-// readAhead loads the first of some dead letters, and with it the next ones, which usually share
-// its compressed block.
-func (svc *Service) readAhead(messages *store.MessageLoader, some []*state.DeadLetter) error {
-	svc.Locked(func() {
-		internal := some[0].Queue.DeadLetterPartition
-		if internal == nil {
-			return
-		}
-		if messages.Has(internal, some[0].StoredAt) || internal.InTail(some[0].StoredAt) {
-			return
-		}
-		messages.Reset()
-		for _, dl := range some[:min(len(some), scan.ReadChunk)] {
-			if dl.Queue == internal.Queue && !internal.InTail(dl.StoredAt) {
-				messages.Get(internal, dl.StoredAt)
-			}
-		}
-	})
-	messages.Budget = scan.ReadChunkBytes
-	defer func() { messages.Budget = 0 }() // the replay's own load must not be limited
-	return messages.Load()
-}
-
-// count records one replay. stop means that the remaining ones would fail too.
-func (s *ReplaySummary) count(r *replay, err error) (stop bool) {
-	var refusal *engine.Refusal
-	switch {
-	case err == nil && r.out.Duplicate:
-		s.Duplicates++
-	case err == nil:
-		s.Replayed++
-		s.Remaining--
-	case err == errDeadLetterGone:
-		s.Remaining-- // another request removed it
-	case errors.As(err, &refusal) && refusal.Code == engine.CodeBadRequest:
-		s.Failed++
-	default:
-		return true
-	}
-	return false
 }

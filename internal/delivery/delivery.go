@@ -40,6 +40,7 @@ type Dispatcher struct {
 	readinessTimer uint8 // A: ordinal of a partition, B: group
 	deadlineTimer  uint8 // A: arrival of a waiter whose time is over
 	wakeTimer      uint8 // A: arrival of a waiter that must try again
+	pauseTimer     uint8 // A: a group whose pause may be over
 }
 
 // New returns a Dispatcher. Call Restore after recovery.
@@ -50,6 +51,7 @@ func New(e *engine.Engine, st *store.Store) *Dispatcher {
 	}
 	d.readinessTimer = e.RegisterTimer(d.onReadinessTimer)
 	d.deadlineTimer, d.wakeTimer = e.RegisterTimer(d.onWaiterTimer), e.RegisterTimer(d.onWaiterTimer)
+	d.pauseTimer = e.RegisterTimer(d.onPauseTimer)
 	return d
 }
 

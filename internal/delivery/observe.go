@@ -11,6 +11,7 @@ func (d *Dispatcher) Restore() {
 	}
 	for _, g := range d.State.Groups {
 		d.linkLabels(g)
+		d.armPause(g)
 	}
 	for p := range d.State.Partitions.All() {
 		for cur := range p.Cursors.All() {
@@ -41,11 +42,12 @@ func (d *Dispatcher) QueueChanged(q *state.Queue) {
 	}
 }
 
-// GroupChanged examines every partition for a group that is new or has a new start.
+// GroupChanged examines every partition for a group that is new, has a new start or was resumed.
 func (d *Dispatcher) GroupChanged(g *state.Group, isNew bool) {
 	if isNew {
 		d.linkLabels(g)
 	}
+	d.armPause(g)
 	d.sweepGroup(g)
 }
 
@@ -64,6 +66,9 @@ func (d *Dispatcher) CursorChanged(p *state.Partition, g *state.Group, old, cur 
 	if !old.HasLease() || !cur.HasLease() || old.Inflight.Lease != cur.Inflight.Lease {
 		d.leaseDropped(p, g, old)
 		d.leaseHeld(p, g, cur)
+	}
+	if old == nil || cur.Committed != old.Committed { // a seek or a skip may have passed the damage
+		delete(Of(g).Damaged, p.ID)
 	}
 	d.UpdateReadiness(p, g)
 }

@@ -19,10 +19,18 @@ const (
 type Position struct {
 	Cursor    *state.Cursor // nil if the offset is implied
 	Committed queend.Offset
+	passed    queend.Offset // see PassReserved
+}
+
+// PassReserved makes Next leave out the first messages if they are reserved for another group.
+func (pos *Position) PassReserved(p *state.Partition, g *state.Group) {
+	pos.passed = p.Reservations().Next(g.Name, pos.Next(p))
 }
 
 // Next returns the offset at which a claim would begin.
-func (pos Position) Next(p *state.Partition) queend.Offset { return max(pos.Committed+1, p.Start) }
+func (pos Position) Next(p *state.Partition) queend.Offset {
+	return max(pos.Committed+1, p.Start, pos.passed)
+}
 
 // UpdateReadiness examines a partition for a group. If it is ready, it joins the ready queue and a
 // waiting pop is woken. If it will be ready later, a timer is set.
@@ -71,10 +79,11 @@ func (d *Dispatcher) ReadinessOf(p *state.Partition, g *state.Group, now int64) 
 			return Ready, 0
 		}
 	}
+	pos.PassReserved(p, g)
 	next := pos.Next(p)
 	if next >= p.End {
 		if pos.Committed < p.End-1 {
-			return Ready, 0 // a pop must move the cursor past expired messages (R9)
+			return Ready, 0 // a pop must move the cursor past expired or reserved messages (R9, A13)
 		}
 		return Idle, 0
 	}

@@ -131,7 +131,7 @@ func WaiterFor(g *state.Group, p *state.Partition) *Waiter {
 // wakeFor wakes the oldest pop that may claim p for g.
 func (d *Dispatcher) wakeFor(g *state.Group, p *state.Partition) {
 	oldest := WaiterFor(g, p)
-	if oldest == nil {
+	if oldest == nil || d.Paused(g) {
 		return
 	}
 	oldest.Parked.Remove(oldest)

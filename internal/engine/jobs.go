@@ -21,13 +21,14 @@ const (
 	JobLogSpare              // preallocate log files
 	JobDiskCheck             // measure the free disk space
 	JobDedupIndex            // build and compact the dedup index
+	JobOverflow              // read message times to decide what a full queue drops
 	jobCount
 )
 
 // jobNames appear in /health and as label values of metrics.
 var jobNames = [jobCount]string{
 	"flush", "merge", "checkpoint", "cleanup", "retention", "delete", "spool", "history", "log_spare", "disk_check",
-	"dedup_index",
+	"dedup_index", "overflow",
 }
 
 // JobStatus is the state of one kind of background disk work.

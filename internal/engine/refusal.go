@@ -10,11 +10,13 @@ const (
 	CodeBadRequest  ErrorCode = "bad_request"
 	CodeNameTooLong ErrorCode = "name_too_long"
 	CodeOverloaded  ErrorCode = "overloaded"
+	CodeQueueFull   ErrorCode = "queue_full"
 	CodeStorageFull ErrorCode = "storage_full"
 	CodeTimeout     ErrorCode = "timeout"
 	CodeRetry       ErrorCode = "retry"
 	CodeMaintenance ErrorCode = "maintenance"
 	CodeNotFound    ErrorCode = "not_found"
+	CodeConflict    ErrorCode = "conflict"
 	CodeInternal    ErrorCode = "internal"
 )
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"strings"
 	"time"
 
 	"queend"
@@ -28,16 +29,17 @@ type Field struct {
 }
 
 // describe lists a struct's fields in order, flattening embedded structs and omitting zero ids and
-// nil pointers. A dump tag overrides a field's name.
+// nil pointers. A dump tag overrides a field's name, and may end in ",omitzero".
 func describe(v reflect.Value) []Field {
 	var out []Field
 	t := v.Type()
 	for i := range t.NumField() {
 		f, value := t.Field(i), v.Field(i)
+		name, omitZero := strings.CutSuffix(f.Tag.Get("dump"), ",omitzero")
 		if f.Anonymous && value.Kind() == reflect.Struct {
 			out = append(out, describe(value)...)
-		} else if plain := plainValue(value); plain != nil {
-			out = append(out, Field{cmp.Or(f.Tag.Get("dump"), f.Name), plain})
+		} else if plain := plainValue(value); plain != nil && (!omitZero || !value.IsZero()) {
+			out = append(out, Field{cmp.Or(name, f.Name), plain})
 		}
 	}
 	return out

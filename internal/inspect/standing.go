@@ -74,7 +74,8 @@ func (svc *Service) judge(s *standing, lookup *store.IDLookup, g *state.Group, p
 	} else {
 		pos.Committed, sure = svc.impliedOffset(lookup, g, p)
 	}
-	s.head, s.lag = pos.Next(p), p.Pending(pos.Committed)
+	pos.PassReserved(p, g)
+	s.head, s.lag = pos.Next(p), p.Pending(pos.Next(p)-1)
 	if s.lag > 0 {
 		s.oldest, s.exact = estimateTimestamp(p, s.head)
 		if o := &p.Queue.Options; !s.exact && p.LastPush+max(o.DelayedProcessing, o.WindowBuffer)*state.Second > now {

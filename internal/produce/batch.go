@@ -29,11 +29,14 @@ func (svc *Service) PushInBatch(batch *Batch, tenant queend.ID, producer *string
 	ready, envelopes := false, svc.encryptItems(tenant, items)
 	svc.Locked(func() {
 		if !svc.State.Maintenance && svc.Admission.Fits(batch.bytes+size) {
-			_, ready = svc.tryPush(lookup, tenant, producer, items, envelopes, results, nil, true)
+			_, ready, err = svc.tryPush(lookup, tenant, producer, items, envelopes, results, pushSource{})
 		}
 	})
 	if !ready {
 		return nil, engine.ErrMustWait
+	}
+	if err != nil {
+		return nil, err
 	}
 	batch.bytes += size
 	batch.add(results)

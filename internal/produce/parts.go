@@ -95,6 +95,9 @@ func (it *PushItem) partWeight() int {
 }
 
 func (svc *Service) pushParts(ctx context.Context, tenant queend.ID, producer *string, items []PushItem) (*PushReceipts, error) {
+	if err := svc.checkRoomAhead(tenant, producer, items); err != nil {
+		return nil, err
+	}
 	x := largePush{svc: svc, tenant: tenant, producer: producer}
 	x.PushReceipts = &PushReceipts{items: items, receipts: make([]receipt, len(items)), errors: []string{""}}
 	left := grouping.By(len(items), func(i int) [2]string { return [2]string{items[i].Queue, items[i].Partition} })
@@ -145,7 +148,7 @@ func (x *largePush) gather(at []int32) {
 func (x *largePush) store(ctx context.Context, at []int32) error {
 	x.gather(at)
 	results := x.results
-	lsn, spool, err := x.svc.planPush(x.tenant, x.producer, x.part, results, nil, !x.counted)
+	lsn, spool, err := x.svc.planPush(x.tenant, x.producer, x.part, results, pushSource{part: true, counted: x.counted})
 	if x.spooling = spool; spool {
 		results, err = x.svc.spoolPush(ctx, x.tenant, x.producer, x.part)
 	}

@@ -316,6 +316,7 @@ func (p *PushPlan) commit(drained *state.SpoolDrained) queend.LSN {
 	if drained != nil {
 		p.rec.Add(drained)
 	}
+	defer p.svc.Capacity.MakeRoom()
 	return p.svc.Commit(p.rec)
 }
 

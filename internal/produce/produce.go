@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"queend"
+	"queend/internal/capacity"
 	"queend/internal/engine"
 	"queend/internal/spool"
 	"queend/internal/store"
@@ -22,6 +23,9 @@ type Service struct {
 	store   *store.Store
 	traffic *traffic.Recorder
 
+	// Capacity limits the backlogs. Whoever commits a PushPlan must then call its MakeRoom.
+	Capacity *capacity.Service
+
 	spareTargets targetSet // memory for the next plan; the state lock guards it
 
 	// spoolOrder is held from minting a push's ids until it is queued in the spool, so that ids
@@ -30,8 +34,8 @@ type Service struct {
 	lastSpooled int64 // the timestamp in the last spooled id
 }
 
-func New(e *engine.Engine, sp *spool.Spool, st *store.Store, tr *traffic.Recorder) *Service {
-	return &Service{Engine: e, spool: sp, store: st, traffic: tr}
+func New(e *engine.Engine, sp *spool.Spool, st *store.Store, tr *traffic.Recorder, limits *capacity.Service) *Service {
+	return &Service{Engine: e, spool: sp, store: st, traffic: tr, Capacity: limits}
 }
 
 // PushItem is one message to store. Its byte slices are not kept after the push.

@@ -1,6 +1,7 @@
 package produce
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -89,7 +90,7 @@ var errTooWide = errors.New("broker: too many partitions and groups for one reco
 // spool position, and must fit into one record.
 func (svc *Service) storePush(ctx context.Context, tenant queend.ID, producer *string, items []PushItem, drained *state.SpoolDrained) (results []PushResult, spool bool, err error) {
 	results = make([]PushResult, len(items))
-	lsn, spool, err := svc.planPush(tenant, producer, items, results, drained, true)
+	lsn, spool, err := svc.planPush(tenant, producer, items, results, pushSource{drained: drained})
 	if spool || err != nil {
 		return nil, spool, err
 	}
@@ -100,41 +101,53 @@ func (svc *Service) storePush(ctx context.Context, tenant queend.ID, producer *s
 	return results, false, nil
 }
 
-// planPush is storePush without the wait for lsn. first marks the first part of a request, which
-// counts the request in the totals.
-func (svc *Service) planPush(tenant queend.ID, producer *string, items []PushItem, results []PushResult, drained *state.SpoolDrained, first bool) (lsn queend.LSN, spool bool, err error) {
+// pushSource says where the items of a plan come from. The zero value is a whole request.
+type pushSource struct {
+	drained *state.SpoolDrained // from the spool, up to this position
+	part    bool                // part of a large request, which was checked for room as a whole
+	counted bool                // an earlier part has counted the request in the totals
+}
+
+// planPush is storePush without the wait for lsn.
+func (svc *Service) planPush(tenant queend.ID, producer *string, items []PushItem, results []PushResult, from pushSource) (lsn queend.LSN, spool bool, err error) {
 	lookup := svc.store.NewLookup()
 	defer lookup.Release()
 	var ready bool
+	var refused error
 	envelopes := svc.encryptItems(tenant, items)
 	err = svc.Plan(func() bool {
-		if spool = svc.State.Maintenance && drained == nil; !spool {
-			lsn, ready = svc.tryPush(lookup, tenant, producer, items, envelopes, results, drained, first)
+		if spool = svc.State.Maintenance && from.drained == nil; !spool {
+			lsn, ready, refused = svc.tryPush(lookup, tenant, producer, items, envelopes, results, from)
 		}
 		return spool || ready || !lookup.Pending()
 	}, lookup.Load)
 	if err == nil && !spool && !ready {
 		err = errTooWide
 	}
-	return lsn, spool, err
+	return lsn, spool, cmp.Or(err, refused)
 }
 
 // tryPush plans and commits the items. ready is false if the lookup must load first, or, with
 // nothing to load, if the plan is too wide. The caller holds the lock.
-func (svc *Service) tryPush(lookup *store.IDLookup, tenant queend.ID, producer *string, items []PushItem, envelopes Envelopes, results []PushResult, drained *state.SpoolDrained, first bool) (lsn queend.LSN, ready bool) {
+func (svc *Service) tryPush(lookup *store.IDLookup, tenant queend.ID, producer *string, items []PushItem, envelopes Envelopes, results []PushResult, from pushSource) (lsn queend.LSN, ready bool, refused error) {
 	rec := svc.Begin()
 	p := svc.NewPushPlan(rec, lookup, tenant, producer)
 	p.targets, p.Envelopes = svc.spareTargets, envelopes
 	defer func() { svc.spareTargets = p.targets.reset() }()
-	if !p.addAll(items, results) || drained == nil && p.tooWide() {
-		return 0, false
+	if !p.addAll(items, results) || from.drained == nil && p.tooWide() {
+		return 0, false, nil
 	}
 	p.failTooLarge(items, results)
-	if drained != nil && slices.ContainsFunc(results, PushResult.failed) {
-		return 0, true
+	if from.drained != nil && slices.ContainsFunc(results, PushResult.failed) {
+		return 0, true, nil
 	}
-	if first {
+	if from.drained == nil && !from.part { // what is in the spool has been acknowledged
+		if err := p.CheckRoom(); err != nil {
+			return 0, true, err
+		}
+	}
+	if !from.counted {
 		rec.Totals.PushRequests++
 	}
-	return p.commit(drained), true
+	return p.commit(from.drained), true, nil
 }

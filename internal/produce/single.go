@@ -7,17 +7,25 @@ import (
 	"queend/segment"
 )
 
+// Planned is the result of PlanOne.
+type Planned struct {
+	PushResult
+	Partition queend.PartitionID // the destination, which the record may create
+	Refused   error              // set if the queue has no room
+}
+
 // PlanOne plans a single item, and adds its events to a record if it is to be stored.
 // ready is false if the lookup must load first. The caller holds the lock.
-func (svc *Service) PlanOne(rec *state.Record, lookup *store.IDLookup, tenant queend.ID, producer *string, it *PushItem) (result PushResult, ready bool) {
+func (svc *Service) PlanOne(rec *state.Record, lookup *store.IDLookup, tenant queend.ID, producer *string, it *PushItem) (result Planned, ready bool) {
 	p := svc.NewPushPlan(rec, lookup, tenant, producer)
 	p.targets = svc.spareTargets
 	defer func() { svc.spareTargets = p.targets.reset() }()
 	out, ready := p.Add(it)
-	if ready && out.Status == PushQueued {
+	result = Planned{PushResult: out.PushResult, Partition: p.target(it).id, Refused: p.CheckRoom()}
+	if ready && out.Status == PushQueued && result.Refused == nil {
 		p.Finish()
 	}
-	return out.PushResult, ready
+	return result, ready
 }
 
 // PushInternal stores a message in one of the broker's own queues, without counting it in the

@@ -181,6 +181,7 @@ func (s *staging) commit(sample *PushItem) (valid bool) {
 		rec.Totals.PushRequests++
 	}
 	s.lsn = s.svc.Commit(rec)
+	s.svc.Capacity.MakeRoom()
 	return true
 }
 

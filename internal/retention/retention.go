@@ -1,5 +1,5 @@
 // Package retention removes expired messages (R90 to R92), ids that are too old for duplicate
-// detection and acks (R85), and idle partitions (R94).
+// detection and acks (R85), expired dead letters, and idle partitions (R94).
 //
 // A round examines only listed partitions. A partition is listed when its timer fires, or when a
 // group that held it back has moved, and a change of a queue's groups or options walks that queue.
@@ -29,6 +29,7 @@ type Service struct {
 	idle        []*state.Partition    // may have been idle for long enough
 	groups      map[*state.Queue]bool // a group has changed, so blocked partitions may be free
 	deadLetters map[*state.Queue]bool // dead letters were added or removed
+	expiring    map[*state.Queue]bool // may have dead letters with a time limit
 
 	expiryTimer  uint8 // A: a partition for due
 	cleanupTimer uint8 // A: a partition for idle (R94)
@@ -38,7 +39,7 @@ type Service struct {
 func New(e *engine.Engine, st *store.Store) *Service {
 	svc := &Service{
 		Engine: e, store: st,
-		groups: map[*state.Queue]bool{}, deadLetters: map[*state.Queue]bool{},
+		groups: map[*state.Queue]bool{}, deadLetters: map[*state.Queue]bool{}, expiring: map[*state.Queue]bool{},
 	}
 	svc.expiryTimer, svc.cleanupTimer = e.RegisterTimer(svc.onRetentionTimer), e.RegisterTimer(svc.onRetentionTimer)
 	return svc
@@ -62,7 +63,10 @@ func (svc *Service) GroupsChanged(q *state.Queue) { svc.groups[q] = true }
 func (svc *Service) DeadLettersChanged(q *state.Queue) { svc.deadLetters[q] = true }
 
 // OptionsChanged sets the timers of a queue's partitions for its new limits.
-func (svc *Service) OptionsChanged(q *state.Queue) { svc.StartSweep(q, q, svc.Watch) }
+func (svc *Service) OptionsChanged(q *state.Queue) {
+	svc.watchDeadLetters(q)
+	svc.StartSweep(q, q, svc.Watch)
+}
 
 func (svc *Service) onRetentionTimer(_ int64, k sched.Key) {
 	p := svc.State.Partitions.Get(queend.PartitionID(k.A))
@@ -90,6 +94,7 @@ func (svc *Service) listDue(p *state.Partition) {
 func (svc *Service) Watch(p *state.Partition) {
 	if p.Ordinal < 0 {
 		svc.deadLetters[p.Queue] = true
+		svc.watchDeadLetters(p.Queue)
 		return
 	}
 	if !p.CleanupArmed && !svc.Config.CleanupOff {
@@ -135,6 +140,7 @@ func (svc *Service) Run() {
 	svc.running.Lock()
 	defer svc.running.Unlock()
 	svc.Tick()
+	svc.expireDeadLetters()
 	var due, idle []*state.Partition
 	var queues []*state.Queue
 	svc.Locked(func() {

@@ -74,10 +74,10 @@ type Inflight struct {
 	HeadOffset   queend.Offset `dump:"headOffset"`
 	HeadAttempts int64         `dump:"headAttempts"`
 	// Worker is the name that the holder of the lease gave itself, if any.
-	Worker string `dump:"worker"`
+	Worker string `dump:"worker,omitzero"`
 	// RetryFor is the message whose failures Retry counts. It is set only if the queue's retryScope
 	// is "message".
-	RetryFor queend.Offset `dump:"retryFor"`
+	RetryFor queend.Offset `dump:"retryFor,omitzero"`
 }
 
 // Release ends the lease. The delivery and retry counts stay.

@@ -28,6 +28,9 @@ type Observer interface {
 	Appended(p *Partition, n int)
 	Trimmed(p *Partition, from queend.Offset)
 
+	// Reserved reports that the newest messages of a partition are for one group only.
+	Reserved(*Partition)
+
 	GroupChanged(g *Group, isNew bool)
 	GroupRemoving(*Group)
 	LabelAdded(*Label)
@@ -58,6 +61,7 @@ func (noObserver) PartitionChanging(*Partition)                       {}
 func (noObserver) PartitionRemoving(*Partition)                       {}
 func (noObserver) Appended(*Partition, int)                           {}
 func (noObserver) Trimmed(*Partition, queend.Offset)                  {}
+func (noObserver) Reserved(*Partition)                                {}
 func (noObserver) GroupChanged(*Group, bool)                          {}
 func (noObserver) GroupRemoving(*Group)                               {}
 func (noObserver) LabelAdded(*Label)                                  {}

@@ -32,11 +32,11 @@ type Options struct {
 	RequireLease              bool  // A7
 
 	// These options need format 2.
-	RetryPerMessage            bool // retryScope is "message"
-	MaxMessages                int64
-	MaxBytes                   int64
-	DropOldest                 bool // overflow is "dropOldest"
-	DeadLetterRetentionSeconds int64
+	RetryPerMessage            bool  `dump:",omitzero"` // retryScope is "message"
+	MaxMessages                int64 `dump:",omitzero"`
+	MaxBytes                   int64 `dump:",omitzero"`
+	DropOldest                 bool  `dump:",omitzero"` // overflow is "dropOldest"
+	DeadLetterRetentionSeconds int64 `dump:",omitzero"`
 }
 
 // DefaultOptions returns the options of a queue that was configured without any.
@@ -61,6 +61,9 @@ const ImplicitLeaseSeconds = 60
 // FilesDeadLetters reports whether a message that has used up its retries becomes a dead letter,
 // instead of being dropped (R26).
 func FilesDeadLetters(o *Options) bool { return o.DeadLetterQueue || o.DLQAfterMaxRetries }
+
+// Limited reports whether the backlog of the queue has a limit.
+func (o *Options) Limited() bool { return o.MaxMessages > 0 || o.MaxBytes > 0 }
 
 // AckWindow returns how long an ack can name a message by its id, in microseconds (R85).
 func AckWindow(o *Options, floor int64) int64 {

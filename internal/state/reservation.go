@@ -88,12 +88,14 @@ func (v *Reserved) apply(s *State, _ int64) {
 	all := p.Reservations()
 	if n := len(all); n > 0 && all[n-1].Last+1 == v.First && all[n-1].Group == v.Group {
 		all[n-1].Last = v.Last // a bulk replay needs only one
-		return
+	} else {
+		all = append(all, v.Reservation)
 	}
 	if p.Queue.reservations == nil {
 		p.Queue.reservations = map[queend.PartitionID]Reservations{}
 	}
-	p.Queue.reservations[p.ID] = append(all, v.Reservation)
+	p.Queue.reservations[p.ID] = all
+	s.Observer.Reserved(p)
 }
 
 // trimReservations forgets the reservations that end before the partition's first message.

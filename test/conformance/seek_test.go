@@ -20,7 +20,7 @@ func TestS7_QueueSeekShape(t *testing.T) {
 	q, g := queueWithPartitions(e, 3), e.name("g")
 	e.pop(q, all(g))
 	n := e.seek(g, q, `{"toEnd":true}`).obj(http.StatusOK)
-	n.onlyKeys("success consumerGroup queueName seekToEnd targetTimestamp partitionsUpdated")
+	n.onlyKeys("success consumerGroup queueName seekToEnd targetTimestamp partitionsUpdated repeated skipped dryRun")
 	n.is("success", true, "consumerGroup", g, "queueName", q, "seekToEnd", true, "targetTimestamp", nil, "partitionsUpdated", 3)
 	n = e.seek(g, q, farPast).obj(http.StatusOK).is("success", true, "seekToEnd", false, "partitionsUpdated", 3)
 	if at := n.when("targetTimestamp"); at.Year() != 2001 {
@@ -34,7 +34,7 @@ func TestS7_PartitionSeekShape(t *testing.T) {
 	e.push(q, "p", "a")
 	e.pop(q, all(g))
 	n := e.pinSeek(g, q, "p", `{"toEnd":true}`).obj(http.StatusOK)
-	n.onlyKeys("success consumerGroup queueName partitionName seekToEnd targetTimestamp updated")
+	n.onlyKeys("success consumerGroup queueName partitionName seekToEnd targetTimestamp updated repeated skipped dryRun")
 	n.is("success", true, "consumerGroup", g, "queueName", q, "partitionName", "p", "seekToEnd", true, "targetTimestamp", nil, "updated", true)
 	e.pinSeek(g, q, "p", farPast).obj(http.StatusOK).is("seekToEnd", false, "updated", true)
 }

@@ -5,7 +5,6 @@ package crash
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -22,7 +21,7 @@ import (
 // call is a request to the broker, in the form sent to the child process.
 type call struct {
 	ID    int
-	Op    string // push, pop, ack, transaction, letters, replay, configure, spool, drain, maintain, advance, health
+	Op    string // push, pop, ack, transaction, letters, replay, configure, spool, drain, maintain, advance, health, or see intervene
 	Queue string
 	Group string
 	Items []item    // push, transaction
@@ -31,7 +30,7 @@ type call struct {
 	Auto  bool      // pop: with autoAck
 	Keep  int64     // configure: completedRetentionSeconds; 0: none
 	N     int64     // configure: leaseTime; advance: seconds
-	On    bool      // spool
+	On    bool      // spool, pause; replay: only to its group
 	Of    string    // replay: id of the dead letter
 }
 
@@ -191,7 +190,7 @@ func (r *rig) run(ctx context.Context, c *call, out *reply) (err error) {
 		if err != nil {
 			return err
 		}
-		res, err := r.b.ReplayByID(ctx, tenant, id, broker.ReplayTarget{}, nil)
+		res, err := r.b.ReplayByID(ctx, tenant, id, broker.ReplayTarget{OnlyGroup: c.On}, nil)
 		out.Pushed = []pushed{{res.Push.Status, int64(res.Push.Offset)}}
 		return err
 	case "configure":
@@ -208,7 +207,7 @@ func (r *rig) run(ctx context.Context, c *call, out *reply) (err error) {
 		r.ahead.Add(c.N * broker.Second)
 		r.b.Tick()
 	default:
-		err = fmt.Errorf("unknown call %q", c.Op)
+		err = r.intervene(ctx, c)
 	}
 	return err
 }

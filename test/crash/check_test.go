@@ -47,6 +47,7 @@ func checkImage(dir string, h past, ahead int64, whole bool) error {
 	cfg.Manual = true
 	var failed atomic.Value
 	cfg.OnFail = func(err error) { failed.Store(err) }
+	format, _ := os.ReadFile(filepath.Join(dir, "FORMAT")) // before the start can change it
 	var err error
 	if r.b, err = broker.Open(cfg); err != nil {
 		return fmt.Errorf("open: %w", err)
@@ -56,6 +57,7 @@ func checkImage(dir string, h past, ahead int64, whole bool) error {
 		stored: map[partitionKey]*stored{}, cursor: map[reader]int64{}, listed: map[address]deadLetter{},
 	}
 	c.run()
+	c.checkInterventions(string(format))
 	ctx, cancel := context.WithCancel(context.Background())
 	if !whole {
 		cancel() // no checkpoint at the end

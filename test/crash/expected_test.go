@@ -29,6 +29,8 @@ type expectedState struct {
 	replays     []*event
 	txns        []*event // transactions without a response
 	leases      []int64  // possible values of the configured queue's leaseTime
+	paused      []bool   // possible states of the group on pausedQueue
+	purged      int64    // retainedQueue certainly begins here or later
 	after       []ordered
 	clash       []string // offsets that had two ids
 }
@@ -65,12 +67,13 @@ const (
 	retainedQueue = "kept"
 	spooledQueue  = "spool"
 	optionsQueue  = "conf"
+	pausedQueue   = "held"
 )
 
 func (h *history) expectedState() *expectedState {
 	f := &expectedState{
 		seen: map[partitionKey]map[int64]string{}, ids: map[partitionKey]map[string]bool{},
-		readers: map[reader]*progress{}, deadLetters: map[address]*expectedDeadLetter{},
+		readers: map[reader]*progress{}, deadLetters: map[address]*expectedDeadLetter{}, paused: []bool{false},
 	}
 	for _, e := range h.events {
 		f.add(h, e)
@@ -91,8 +94,17 @@ func (f *expectedState) add(h *history, e *event) {
 		f.addPush(h, e, done)
 	case "pop":
 		f.addPop(e, done)
-	case "ack":
+	case "ack", "skip":
 		f.addAcks(e, done)
+	case "pause":
+		if done {
+			f.paused = nil
+		}
+		f.paused = append(f.paused, e.On)
+	case "purge":
+		if done {
+			f.purged = e.call.N
+		}
 	case "transaction":
 		for _, it := range e.Items {
 			f.id(partitionKey{it.Queue, it.Part}, it.Txn, done)

@@ -227,7 +227,7 @@ func (w *worker) deadLetterAndReplay() bool {
 	got, ok = w.try(call{Op: "letters"})
 	if len(got.Letters) > 0 {
 		l := got.Letters[w.r.IntN(len(got.Letters))]
-		_, ok = w.try(call{Op: "replay", Group: l.Group, Of: l.ID, Items: []item{{l.Queue, l.Part, l.Txn}}})
+		_, ok = w.try(call{Op: "replay", Group: l.Group, Of: l.ID, On: w.r.IntN(2) == 0, Items: []item{{l.Queue, l.Part, l.Txn}}})
 	}
 	return ok
 }

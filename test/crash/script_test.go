@@ -58,7 +58,10 @@ func work(s *session, rounds int) {
 		letters := s.do(call{Op: "letters"}).Letters
 		if len(letters) > 2 {
 			l := letters[len(letters)-1]
-			s.do(call{Op: "replay", Group: l.Group, Of: l.ID, Items: []item{{l.Queue, l.Part, l.Txn}}})
+			s.do(call{Op: "replay", Group: l.Group, Of: l.ID, On: round%2 == 1, Items: []item{{l.Queue, l.Part, l.Txn}}})
+		}
+		if round%5 == 4 {
+			s.intervene(id("skipped", 0), round < 5)
 		}
 		s.do(call{Op: "maintain"})
 		if round%3 == 2 {

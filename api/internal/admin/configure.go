@@ -14,6 +14,10 @@ import (
 
 // Configure handles POST /api/v1/configure (docs/rules.md, S5).
 func Configure(r *httpx.Request) {
+	if r.Query.Has("dryRun") { // ignoring it would make the change
+		r.BadRequest("dryRun must be a member of the body, not a query parameter")
+		return
+	}
 	c, warnings, err := decodeConfigure(r.JSONBody())
 	if err != nil {
 		var mode *modeError
@@ -37,14 +41,17 @@ func Configure(r *httpx.Request) {
 	}
 	auditConfigure(r, &out)
 	out.Warnings = append(out.Warnings, warnings...)
-	r.WriteJSON(200, func(dst []byte) []byte { return appendConfigured(dst, c.Queue, &out) })
+	r.WriteJSON(200, func(dst []byte) []byte { return appendConfigured(dst, &c, &out) })
 }
 
-func appendConfigured(dst []byte, queue string, out *broker.Configured) []byte {
-	dst = append(dst, `{"configured":true`...)
-	dst = httpx.AppendID(dst, "queueId", out.QueueID)
+func appendConfigured(dst []byte, c *broker.Configure, out *broker.Configured) []byte {
+	dst = fmt.Appendf(dst, `{"configured":%t`, !c.DryRun)
+	if c.DryRun {
+		dst = httpx.AppendBool(dst, "dryRun", true)
+	}
+	dst = httpx.AppendIDOrNull(dst, "queueId", out.QueueID)
 	dst = httpx.AppendNull(dst, "partitionId")
-	dst = httpx.AppendText(dst, "queue", queue)
+	dst = httpx.AppendText(dst, "queue", c.Queue)
 	dst = httpx.AppendText(dst, "namespace", out.Namespace)
 	dst = httpx.AppendText(dst, "task", out.Task)
 	dst = httpx.AppendText(dst, "storage", "segments")
@@ -124,7 +131,7 @@ func (b *configureBody) member(s *jsonscan.Scanner, key string) error {
 		b.hasNest = true
 		return s.Object(func(key []byte) error { return b.readSetting(s, string(key), &b.nested) })
 	}
-	if key != "queue" && key != "mode" && key != "options" {
+	if key != "queue" && key != "mode" && key != "dryRun" && key != "options" {
 		return b.readSetting(s, key, &b.top)
 	}
 	v, err := s.Value()
@@ -138,6 +145,10 @@ func (b *configureBody) member(s *jsonscan.Scanner, key string) error {
 			return fmt.Errorf("queue must be a string: %w", err)
 		}
 		b.c.Queue, b.hasQueue = string(text), true
+	case "dryRun":
+		if v.Kind != jsonscan.Null {
+			return httpx.ReadBool(key, v, &b.c.DryRun)
+		}
 	case "mode":
 		return b.setMode(v)
 	case "options":
@@ -188,6 +199,8 @@ func (b *configureBody) readSetting(s *jsonscan.Scanner, name string, into *[]br
 		return err
 	case kind == broker.OptionNone && v.Kind == jsonscan.Null:
 		return nil
+	case name == "dryRun":
+		return errors.New("dryRun must be next to options, not inside it")
 	case name == "from":
 		return errors.New("from is not supported by this broker")
 	case kind == broker.OptionNone:

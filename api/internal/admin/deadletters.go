@@ -85,7 +85,8 @@ func appendDeadLetter(dst []byte, l *broker.DeadLetter) []byte {
 
 // RetryMessage handles POST /api/v1/messages/:pid/:txn/retry.
 func RetryMessage(r *httpx.Request) {
-	if !r.TakesOnly() {
+	to, ok := readReplayTarget(r, "payload", "onlyGroup")
+	if !ok {
 		return
 	}
 	pid, txn := r.Param("pid"), r.Param("txn")
@@ -96,7 +97,7 @@ func RetryMessage(r *httpx.Request) {
 	}
 	ctx, cancel := r.StatementContext()
 	defer cancel()
-	out, err := r.Broker.ReplayByAddress(ctx, r.Tenant, id, []byte(txn), r.Producer)
+	out, err := r.Broker.ReplayByAddressTo(ctx, r.Tenant, id, []byte(txn), to, r.Producer)
 	switch {
 	case isNotFound(err):
 		noDeadLetterAt(r, pid, txn, OnlyDeadLetters)
@@ -259,8 +260,8 @@ type DeadLettersReplayed struct {
 // ReplayDeadLetters handles POST /api/v1/dlq/replay (A4).
 func ReplayDeadLetters(r *httpx.Request) {
 	filter := broker.DeadLetterQuery{Tenant: r.Tenant}
-	limit, dryRun := int64(0), false
-	members := append([]string{"queue", "limit", "dryRun"}, deadLetterFilters...)
+	limit, dryRun, onlyGroup := int64(0), false, false
+	members := append([]string{"queue", "limit", "dryRun", "onlyGroup"}, deadLetterFilters...)
 	ok := r.ReadExactBody(false, members, func(key string, v jsonscan.Value) error {
 		if v.Kind == jsonscan.Null {
 			return nil
@@ -288,6 +289,8 @@ func ReplayDeadLetters(r *httpx.Request) {
 			return httpx.ReadInt(key, v, &limit)
 		case "dryRun":
 			return httpx.ReadBool(key, v, &dryRun)
+		case "onlyGroup":
+			return httpx.ReadBool(key, v, &onlyGroup)
 		}
 		return nil
 	})
@@ -306,7 +309,7 @@ func ReplayDeadLetters(r *httpx.Request) {
 	filter.Limit = int(min(limit, 1<<31-1))
 	ctx, cancel := r.StatementContext()
 	defer cancel()
-	sum, err := r.Broker.ReplayDeadLetters(ctx, filter, dryRun, r.Producer)
+	sum, err := r.Broker.ReplayMatches(ctx, broker.BulkReplay{Query: filter, OnlyGroup: onlyGroup, DryRun: dryRun, Producer: r.Producer})
 	if err != nil {
 		replayRefused(r, err)
 		return
@@ -317,7 +320,7 @@ func ReplayDeadLetters(r *httpx.Request) {
 // ReplayDeadLetter handles POST /api/v1/dlq/:id/replay.
 func ReplayDeadLetter(r *httpx.Request) {
 	text := r.Param("id")
-	to, ok := readReplayTarget(r)
+	to, ok := readReplayTarget(r, "queue", "partition", "payload", "onlyGroup")
 	if !ok || to.Queue != nil && !r.MayUse(*to.Queue) {
 		return
 	}
@@ -339,12 +342,23 @@ func ReplayDeadLetter(r *httpx.Request) {
 	}
 }
 
-// readReplayTarget reads the optional destination of a replay. Names are trimmed and must not be
+// readReplayTarget reads the optional members of a replay. Names are trimmed and must not be
 // blank. It returns false if it has written an error response.
-func readReplayTarget(r *httpx.Request) (to broker.ReplayTarget, ok bool) {
-	ok = r.ReadExactBody(true, []string{"queue", "partition"}, func(key string, v jsonscan.Value) error {
-		if v.Kind == jsonscan.Null {
+func readReplayTarget(r *httpx.Request, members ...string) (to broker.ReplayTarget, ok bool) {
+	if r.SaysNoBody() {
+		return to, r.TakesOnly()
+	}
+	ok = r.ReadExactBody(true, members, func(key string, v jsonscan.Value) error {
+		switch {
+		case key == "payload" && v.Kind == jsonscan.Null:
+			return errors.New("payload is null; leave it out to keep the original")
+		case key == "payload":
+			to.Payload = string(v.Raw)
 			return nil
+		case v.Kind == jsonscan.Null:
+			return nil
+		case key == "onlyGroup":
+			return httpx.ReadBool(key, v, &to.OnlyGroup)
 		}
 		name := ""
 		if err := httpx.ReadText(key, v, &name); err != nil {

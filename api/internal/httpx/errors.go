@@ -78,9 +78,11 @@ func statusOf(code broker.ErrorCode) int {
 		return fasthttp.StatusBadRequest
 	case broker.CodeNotFound:
 		return fasthttp.StatusNotFound
+	case broker.CodeConflict:
+		return fasthttp.StatusConflict
 	case broker.CodeNameTooLong:
 		return fasthttp.StatusRequestEntityTooLarge
-	case broker.CodeOverloaded:
+	case broker.CodeOverloaded, broker.CodeQueueFull:
 		return fasthttp.StatusTooManyRequests
 	case broker.CodeStorageFull:
 		return fasthttp.StatusInsufficientStorage
@@ -97,7 +99,7 @@ func (r *Request) Classify(err error, operation string) (status int, code, text 
 	var refused *broker.Refusal
 	if errors.As(err, &refused) {
 		switch refused.Code {
-		case broker.CodeOverloaded:
+		case broker.CodeOverloaded, broker.CodeQueueFull:
 			r.SetHeader("Retry-After", strconv.Itoa(1+rand.IntN(5)))
 		case broker.CodeRetry:
 			r.SetHeader("Retry-After", "1")

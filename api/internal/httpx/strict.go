@@ -64,8 +64,7 @@ func (r *Request) TakesOnly(parameters ...string) bool {
 	if r.Query.only(parameters...); r.BadQuery() {
 		return false
 	}
-	switch string(bytes.TrimSpace(r.JSONBody())) {
-	case "null", "[]": // how some HTTP clients and PHP write "no body"
+	if r.SaysNoBody() {
 		return true
 	}
 	err := r.eachMember(true, func(key string, _ jsonscan.Value) error { return errUnknownMember(key) })
@@ -73,4 +72,10 @@ func (r *Request) TakesOnly(parameters ...string) bool {
 		r.BadBody(err)
 	}
 	return err == nil
+}
+
+// SaysNoBody reports whether the body is what some HTTP clients and PHP write for "no body".
+func (r *Request) SaysNoBody() bool {
+	body := string(bytes.TrimSpace(r.JSONBody()))
+	return body == "null" || body == "[]"
 }

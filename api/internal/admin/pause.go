@@ -1,0 +1,59 @@
+package admin
+
+import (
+	"errors"
+
+	"github.com/valyala/fasthttp"
+
+	"queend/api/internal/httpx"
+	"queend/api/jsonscan"
+)
+
+// GroupPaused is the response to a pause and to a resume.
+type GroupPaused struct {
+	Success bool           `json:"success"`
+	Group   string         `json:"consumerGroup"`
+	Queue   string         `json:"queue"`
+	Paused  bool           `json:"paused"`
+	Until   *httpx.Instant `json:"until"` // null unless the pause ends by itself
+}
+
+// PauseGroup handles POST /api/v1/consumer-groups/:group/queues/:queue/pause.
+func PauseGroup(r *httpx.Request) {
+	var seconds int64
+	ok := r.ReadExactBody(true, []string{"seconds"}, func(key string, v jsonscan.Value) error {
+		if v.Kind != jsonscan.Null && (httpx.ReadInt(key, v, &seconds) != nil || seconds <= 0) {
+			return errors.New("seconds must be a whole number above 0; leave it out to pause until a resume")
+		}
+		return nil
+	})
+	if !ok {
+		return
+	}
+	ctx, cancel := r.StatementContext()
+	defer cancel()
+	group, queue := groupParam(r), r.Param("queue")
+	until, err := r.Broker.Pause(ctx, r.Tenant, queue, group, seconds)
+	if err != nil {
+		r.Refuse(err, "pause")
+		return
+	}
+	r.Respond(fasthttp.StatusOK, GroupPaused{true, group, queue, true, (*httpx.Instant)(until)})
+}
+
+// ResumeGroup handles POST /api/v1/consumer-groups/:group/queues/:queue/resume.
+func ResumeGroup(r *httpx.Request) {
+	if !r.TakesOnly() {
+		return
+	}
+	ctx, cancel := r.StatementContext()
+	defer cancel()
+	group, queue := groupParam(r), r.Param("queue")
+	wasPaused, err := r.Broker.Resume(ctx, r.Tenant, queue, group)
+	if err != nil {
+		r.Refuse(err, "resume")
+		return
+	}
+	r.Unchanged = !wasPaused
+	r.Respond(fasthttp.StatusOK, GroupPaused{Success: true, Group: group, Queue: queue})
+}

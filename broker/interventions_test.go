@@ -1,0 +1,142 @@
+package broker
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+func (r *rig) pause(queue, group string, seconds int64) {
+	r.Helper()
+	_, err := r.b.Pause(r.Context(), DefaultTenant, queue, group, seconds)
+	r.must(err)
+}
+
+func (r *rig) resume(queue, group string) {
+	r.Helper()
+	_, err := r.b.Resume(r.Context(), DefaultTenant, queue, group)
+	r.must(err)
+}
+
+func (r *rig) wantFormat(want string) {
+	r.Helper()
+	settled(r.T, r.b)
+	text, err := os.ReadFile(filepath.Join(r.cfg.Dir, "FORMAT"))
+	if r.must(err); string(text) != "queend "+want+"\n" {
+		r.Fatalf("FORMAT has %q, want format %s", text, want)
+	}
+}
+
+func TestADirectoryKeepsFormat1UntilAFeatureNeedsFormat2(t *testing.T) {
+	r := formatRig(t, filepath.Join(t.TempDir(), "data"))
+	r.populate(func(string) {})
+	_, err := r.b.Skip(r.Context(), SkipRequest{Tenant: DefaultTenant, Queue: "q", Group: "audit", Partition: "p", DeadLetter: true})
+	r.must(err)
+	_, err = r.b.Purge(r.Context(), PurgeRequest{Tenant: DefaultTenant, Queue: "q"})
+	r.must(err)
+	r.resume("q", "audit")
+	r.reopen()
+	r.wantFormat("1")
+	r.pause("q", "audit", 0)
+	r.wantFormat("2")
+	r.reopen()
+	r.settings("later", "leaseTime=1")
+	r.wantFormat("2")
+}
+
+func TestA11_APauseAndItsEndSurviveEveryKindOfCheckpoint(t *testing.T) {
+	r := formatRig(t, filepath.Join(t.TempDir(), "data"))
+	for _, id := range series("filler", 100) { // a base that is large enough for a delta to follow
+		r.pushTo("filler", id, id)
+	}
+	r.popAs("g", 1)
+	r.push("a")
+	r.pause("q", "g", 0)
+	r.checkpointed(true)
+	r.reopen()
+	r.popAs("g", 1).want("")
+	r.checkpointed(true)
+	r.resume("q", "g")
+	r.checkpointed(false)
+	if chains := r.b.store.Chains(); len(chains[len(chains)-1].Files) < 2 {
+		t.Fatal("the resume is in no delta")
+	}
+	r.reopen()
+	r.popAs("g", 1).want("a")
+}
+
+func TestA12_APurgeFreesAPartitionFromItsLeaseAndDelay(t *testing.T) {
+	r := newRig(t)
+	r.push("a")
+	held := r.popAs("holding", 1).want("a")
+	r.popAs("waiting", 1).ack("a=failed~60000")
+	_, err := r.b.Purge(r.Context(), PurgeRequest{Tenant: DefaultTenant, Queue: "q"})
+	r.must(err)
+	r.push("b")
+	r.popAs("holding", 1).want("b").attempt(1)
+	r.popAs("waiting", 1).want("b").attempt(1)
+	if got := held.ack("a=completed"); got[0].Success {
+		t.Errorf("the ack of a purged batch: %+v", got)
+	}
+}
+
+func TestA12_ADamagedMessageCanBeSkippedButNotKept(t *testing.T) {
+	r := brokenPartition(t)
+	r.popReq(func(q *PopRequest) { q.Partitions, q.AutoAck = 10, true })
+	skip := SkipRequest{Tenant: DefaultTenant, Queue: "q", Partition: "bad", DeadLetter: true}
+	_, err := r.b.Skip(r.Context(), skip)
+	r.wantCode(err, CodeConflict)
+	skip.DeadLetter = false
+	for range 2 {
+		got, err := r.b.Skip(r.Context(), skip)
+		if r.must(err); got.TxnID != nil {
+			t.Errorf("a damaged message has the id %q", got.TxnID)
+		}
+	}
+	r.pop(1).want("")
+}
+
+func TestPopsStopFailingOnceASeekHasPassedTheDamage(t *testing.T) {
+	r := brokenPartition(t)
+	r.popReq(func(q *PopRequest) { q.Partitions, q.AutoAck = 10, true })
+	r.seek("", SeekTarget{ToEnd: true})
+	r.pop(1).want("")
+}
+
+func TestA14_WithRetryScopeMessageEveryMessageHasItsOwnBudget(t *testing.T) {
+	for perMessage, want := range map[bool]int{false: 5, true: 0} {
+		r := newRig(t)
+		r.options(func(o *Options) { o.RetryPerMessage = perMessage })
+		ids := series("m", 20)
+		r.push(ids...)
+		for i, id := range ids { // each fails once
+			call := id + "=failed"
+			if i > 0 && int(r.cursor(QueueMode)) < i-1 {
+				call = ids[i-1] + "=completed " + call
+			}
+			r.pop(20).ack(call)
+		}
+		if got := r.page().Total; got != want {
+			t.Errorf("per message %v: %d dead letters, want %d", perMessage, got, want)
+		}
+	}
+}
+
+func TestA16_DeadLettersExpireAlsoAfterARestart(t *testing.T) {
+	r := newRig(t)
+	r.push("a", "b")
+	r.pop(1).ack("a=dlq:old")
+	r.pass(30 * Second)
+	r.pop(1).ack("b=dlq:young")
+	r.options(func(o *Options) { o.DeadLetterRetentionSeconds = 60 })
+	for _, want := range []string{"b:young a:old", "b:young", ""} {
+		r.must(r.b.Maintain())
+		if got := r.deadLetters(); got != want {
+			t.Fatalf("dead letters %q, want %q", got, want)
+		}
+		if r.pass(20 * Second); want == "b:young" {
+			r.reopen()
+		}
+		r.pass(15 * Second)
+	}
+}

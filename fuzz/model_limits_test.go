@@ -1,0 +1,77 @@
+package fuzz
+
+import "queend/broker"
+
+// backlogStart returns the first offset that the slowest active group has not consumed (A15).
+func (m *model) backlogStart(p *mPart) int { return p.end() - int(m.counts(p).Pending) }
+
+func (m *model) backlog(q *mQueue) (n int64) {
+	for _, p := range q.order {
+		n += m.counts(p).Pending
+	}
+	return n
+}
+
+// rejects reports whether the new messages among items do not fit into a queue.
+func (m *model) rejects(items []pushItem) bool {
+	added, seen := map[*mQueue]int64{}, map[[3]string]bool{}
+	for _, it := range items {
+		q, key := m.queues[it.Queue], [3]string{it.Queue, orText(it.Part, broker.DefaultPartition), it.Txn}
+		if q == nil || q.opts.MaxMessages == 0 || q.opts.DropOldest {
+			continue
+		}
+		if dup, _ := m.inWindow(it, m.clock()); it.Txn != "" && (dup != nil || seen[key]) {
+			continue
+		}
+		seen[key] = true
+		if added[q]++; m.backlog(q)+added[q] > q.opts.MaxMessages {
+			return true
+		}
+	}
+	return false
+}
+
+// dropOverflow removes the oldest messages of the queues that have grown too large, and reports
+// whether there were any.
+func (m *model) dropOverflow() (dropped bool) {
+	for _, q := range m.queues {
+		for q.grown && q.opts.DropOldest && q.opts.MaxMessages > 0 && m.backlog(q) > q.opts.MaxMessages {
+			var oldest *mPart
+			for _, p := range q.order {
+				if from := m.backlogStart(p); from < p.end() && (oldest == nil || p.msgs[from].time < oldest.msgs[m.backlogStart(oldest)].time) {
+					oldest = p
+				}
+			}
+			oldest.start, dropped = m.backlogStart(oldest)+1, true
+		}
+		q.grown = false
+	}
+	return dropped
+}
+
+// limitsAreUnsure reports whether the rules leave open what a limit does to a command: a waiting
+// pop may claim a message before it is dropped, and a group that starts in the middle of a
+// partition may count all of it until its first pop.
+func (h *harness) limitsAreUnsure(o op) bool {
+	switch o.(type) {
+	case pushOp, txnOp, replayOp, deadLettersOp:
+	default:
+		return false
+	}
+	for _, q := range h.m.queues {
+		if q.opts.MaxMessages == 0 {
+			continue
+		}
+		for _, g := range h.m.poppedGroups(q) {
+			for _, p := range q.order {
+				if seed := g.seedOn(p); p.cursors[g] == nil && p.created < seed && seed <= p.lastTime() {
+					return true
+				}
+			}
+		}
+		if q.opts.DropOldest && len(h.parked) > 0 {
+			return true
+		}
+	}
+	return false
+}

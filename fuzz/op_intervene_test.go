@@ -1,0 +1,170 @@
+package fuzz
+
+import (
+	"fmt"
+	"math"
+	"slices"
+
+	"queend/broker"
+)
+
+func wantRefusal(what string, err error, code broker.ErrorCode) error {
+	if refusal(err) != code {
+		return fmt.Errorf("%s: %v, want the refusal %s", what, err, code)
+	}
+	return nil
+}
+
+// group returns a registered group, or nil.
+func (m *model) group(queue, name string) *mGroup {
+	if q := m.queues[queue]; q != nil {
+		return q.groups[name]
+	}
+	return nil
+}
+
+// pauseOp pauses a group (A11), or resumes it if Seconds is negative.
+type pauseOp struct {
+	Queue, Group string
+	Seconds      int64
+}
+
+func (o pauseOp) run(h *harness) (err error) {
+	if o.Seconds < 0 {
+		_, err = h.b.Resume(h.ctx, broker.DefaultTenant, o.Queue, o.Group)
+	} else {
+		_, err = h.b.Pause(h.ctx, broker.DefaultTenant, o.Queue, o.Group, o.Seconds)
+	}
+	g := h.m.group(o.Queue, o.Group)
+	if g == nil {
+		return wantRefusal("pause", err, broker.CodeNotFound)
+	}
+	if g.pausedUntil = h.m.timestamp() + o.Seconds*second; o.Seconds == 0 {
+		g.pausedUntil = math.MaxInt64
+	}
+	return err
+}
+
+// skipOp moves a group past one message (A12).
+type skipOp struct {
+	Queue, Group, Part string
+	DeadLetter         bool
+}
+
+func (o skipOp) run(h *harness) error {
+	got, err := h.b.Skip(h.ctx, broker.SkipRequest{
+		Tenant: broker.DefaultTenant, Queue: o.Queue, Group: o.Group, Partition: o.Part, DeadLetter: o.DeadLetter,
+	})
+	l := groupPartition{h.m.group(o.Queue, o.Group), h.m.find(o.Queue, o.Part)}
+	if l.g == nil || l.p == nil {
+		return wantRefusal("skip", err, broker.CodeNotFound)
+	}
+	r := l.g.cursor(l.p)
+	head := l.next(r)
+	if head >= l.p.end() {
+		return wantRefusal("skip", err, broker.CodeConflict)
+	}
+	if err != nil || int(got.Offset) != head || string(got.TxnID) != l.p.msgs[head].txn {
+		return fmt.Errorf("skip: %+v, %v, want offset %d", got, err, head)
+	}
+	if o.DeadLetter {
+		h.m.file(l, head, "skipped by an operator", r.retry, r.attempts)
+	}
+	l.g.popped = true
+	l.g.set(l.p, &mCursor{committed: head, lastDelivery: r.lastDelivery}, h.m.timestamp())
+	delete(l.g.unsure, l.p)
+	return nil
+}
+
+// purgeOp removes messages (A12).
+type purgeOp struct {
+	Queue  string
+	Part   *string
+	Before *int64
+	DryRun bool
+}
+
+func (o purgeOp) run(h *harness) error {
+	got, err := h.b.Purge(h.ctx, broker.PurgeRequest{
+		Tenant: broker.DefaultTenant, Queue: o.Queue, Partition: o.Part, Before: o.Before, DryRun: o.DryRun,
+	})
+	q := h.m.queues[o.Queue]
+	if q == nil || o.Part != nil && q.parts[*o.Part] == nil {
+		return wantRefusal("purge", err, broker.CodeNotFound)
+	}
+	var want broker.PurgeResult
+	for _, p := range q.order {
+		start := p.end()
+		if o.Before != nil {
+			start = p.firstAt(*o.Before)
+		}
+		if start == p.start || o.Part != nil && *o.Part != p.name {
+			continue
+		}
+		want.Messages, want.Partitions = want.Messages+int64(start-p.start), want.Partitions+1
+		if !o.DryRun {
+			h.m.purge(p, start)
+		}
+	}
+	if err != nil || got != want {
+		return fmt.Errorf("purge: %+v, %v, want %+v", got, err, want)
+	}
+	return nil
+}
+
+func (m *model) purge(p *mPart, start int) {
+	p.start = start
+	for g, r := range p.cursors {
+		idle := mCursor{committed: r.committed, lastDelivery: r.lastDelivery, settled: r.settled, settledFrom: r.settledFrom, settledTo: r.settledTo}
+		if *r != idle && r.committed < start-1 && r.lastSpan() < start {
+			g.set(p, &mCursor{committed: start - 1, lastDelivery: r.lastDelivery}, m.timestamp())
+		}
+	}
+}
+
+// excludes reports whether a message is reserved for another group (A13).
+func (l groupPartition) excludes(off int) bool {
+	only := l.p.msgs[off].only
+	return only != "" && only != l.g.name
+}
+
+// next returns the first offset after a cursor that the group can receive, or the end.
+func (l groupPartition) next(r *mCursor) int {
+	off := max(r.committed+1, l.p.start)
+	for off < l.p.end() && l.excludes(off) {
+		off++
+	}
+	return off
+}
+
+// isBehind reports whether the broker has yet to move a cursor past reserved messages that the
+// model has passed.
+func (h *harness) isBehind(l groupPartition) (bool, error) {
+	if !slices.ContainsFunc(l.p.msgs, func(msg *mMsg) bool { return msg.only != "" }) {
+		return false, nil
+	}
+	rows, _, err := h.depth(l.g)
+	return rows[l.p.name].Pending > int64(l.p.pending(l.g.cursor(l.p).committed)), err
+}
+
+// followReserved moves the cursors that have only reserved messages left, if the broker has. The
+// rules leave open which partitions a pop visits.
+func (h *harness) followReserved() error {
+	for _, q := range h.m.queues {
+		for _, g := range q.groups {
+			for _, p := range q.order {
+				l, r := groupPartition{g, p}, g.cursor(p)
+				if p.pending(r.committed) == 0 || l.next(r) < p.end() {
+					continue
+				}
+				rows, _, err := h.depth(g)
+				if err != nil {
+					return err
+				}
+				h.m.skipTrimmed([]groupPartition{l}, rows[p.name].Pending == 0)
+				delete(g.unsure, p)
+			}
+		}
+	}
+	return nil
+}

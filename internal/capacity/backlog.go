@@ -1,0 +1,106 @@
+package capacity
+
+import (
+	"container/heap"
+
+	"queend"
+	"queend/internal/state"
+)
+
+// backlog is the backlog of one queue. Its Size is the sum of its shares.
+type backlog struct {
+	Size
+	queue  *state.Queue
+	shares map[queend.PartitionID]*share // none is empty
+	oldest shareHeap                     // the same shares
+	stale  bool                          // the groups have changed, so every share may be wrong
+	listed bool                          // it is in Service.overfull
+}
+
+// share is the part of a backlog that is in one partition: its messages from an offset on.
+type share struct {
+	Size
+	partition *state.Partition
+	from      queend.Offset
+	time      int64 // a lower bound of the timestamp at from
+	exact     bool  // time is that timestamp
+	index     int   // in the heap
+}
+
+// set records that the backlog of a partition begins at an offset.
+func (b *backlog) set(p *state.Partition, from queend.Offset) {
+	s := b.shares[p.ID]
+	if s == nil {
+		if from >= p.End {
+			return
+		}
+		s = &share{partition: p, from: from, time: p.Created}
+		b.shares[p.ID] = s
+		heap.Push(&b.oldest, s)
+	}
+	b.Add(Size{-s.Messages, -s.Bytes})
+	switch {
+	case from >= p.End:
+		delete(b.shares, p.ID)
+		heap.Remove(&b.oldest, s.index)
+		return
+	case from < s.from:
+		b.setTime(s, p.Created, false)
+	case from > s.from:
+		s.exact = false
+	}
+	s.from, s.Size = from, Size{Messages: int64(p.End - from)}
+	if b.queue.Options.MaxBytes > 0 {
+		s.Bytes = bytesFrom(p, from)
+	}
+	b.Add(s.Size)
+}
+
+func (b *backlog) setTime(s *share, time int64, exact bool) {
+	s.time, s.exact = time, exact
+	heap.Fix(&b.oldest, s.index)
+}
+
+// bytesFrom estimates the stored size of a partition's messages from an offset on. Memory knows the
+// sizes of whole runs and of the whole tail, so a part of one counts by its share of the messages.
+func bytesFrom(p *state.Partition, from queend.Offset) (n int64) {
+	part := func(bytes int64, first, end queend.Offset) int64 {
+		return int64(float64(bytes) * float64(end-max(from, first)) / float64(end-first))
+	}
+	for _, r := range p.Runs()[p.Runs().At(from):] {
+		n += part(int64(r.Bytes), r.First, r.Last+1)
+	}
+	if t := p.CurrentTail(); t.From < t.End {
+		n += part(t.Bytes, t.From, t.End)
+	}
+	return n
+}
+
+// shareHeap is a heap.Interface with the oldest share on top.
+type shareHeap []*share
+
+func (h shareHeap) Len() int { return len(h) }
+
+func (h shareHeap) Less(i, j int) bool {
+	if h[i].time != h[j].time {
+		return h[i].time < h[j].time
+	}
+	return h[i].partition.ID < h[j].partition.ID
+}
+
+func (h shareHeap) Swap(i, j int) {
+	h[i], h[j] = h[j], h[i]
+	h[i].index, h[j].index = i, j
+}
+
+func (h *shareHeap) Push(x any) {
+	s := x.(*share)
+	s.index, *h = len(*h), append(*h, s)
+}
+
+func (h *shareHeap) Pop() any {
+	last := len(*h) - 1
+	s := (*h)[last]
+	(*h)[last], *h = nil, (*h)[:last]
+	return s
+}

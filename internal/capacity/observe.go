@@ -1,0 +1,107 @@
+package capacity
+
+import (
+	"queend"
+	"queend/internal/state"
+)
+
+// Restore counts the backlogs, once after recovery.
+func (svc *Service) Restore() {
+	for _, q := range svc.State.Queues {
+		svc.QueueChanged(q)
+		if b := svc.backlogs[q]; b != nil {
+			for svc.update(b); svc.IsSweeping(b); {
+				svc.ContinueSweep(b)
+			}
+		}
+	}
+}
+
+// QueueChanging forgets the backlog of a queue that gets new options or is deleted.
+func (svc *Service) QueueChanging(q *state.Queue) {
+	if b := svc.backlogs[q]; b != nil {
+		svc.StopSweep(b)
+		delete(svc.backlogs, q)
+	}
+}
+
+// QueueChanged begins to count the backlog of a queue, if it has a limit.
+func (svc *Service) QueueChanged(q *state.Queue) {
+	if q.Options.Limited() {
+		svc.backlogs[q] = &backlog{queue: q, shares: map[queend.PartitionID]*share{}, stale: true}
+	}
+}
+
+// GroupsChanged notes that a group of a queue was added, changed or removed.
+func (svc *Service) GroupsChanged(q *state.Queue) {
+	if b := svc.backlogs[q]; b != nil {
+		b.stale = true
+	}
+}
+
+// PartitionChanging notes a partition that is about to change. The state reports no end of a
+// change, so the partition is counted when the next change begins or the count is needed.
+func (svc *Service) PartitionChanging(p *state.Partition) {
+	if svc.backlogs[p.Queue] != nil {
+		svc.countChanged()
+		svc.changing = p
+	}
+}
+
+// Appended notes that a queue has grown, for the next MakeRoom.
+func (svc *Service) Appended(p *state.Partition) {
+	if !p.Queue.Options.DropOldest || p.Ordinal < 0 {
+		return
+	}
+	if b := svc.backlogs[p.Queue]; b != nil && !b.listed {
+		b.listed, svc.overfull = true, append(svc.overfull, b)
+	}
+}
+
+// update brings a backlog up to date. That of a large queue is complete only when its sweep ends.
+func (svc *Service) update(b *backlog) {
+	svc.countChanged()
+	if b.stale {
+		b.stale = false
+		svc.StartSweep(b, b.queue, svc.count)
+	}
+}
+
+func (svc *Service) countChanged() {
+	if p := svc.changing; p != nil {
+		svc.changing = nil
+		svc.count(p)
+	}
+}
+
+func (svc *Service) count(p *state.Partition) {
+	if b := svc.backlogs[p.Queue]; b != nil {
+		b.set(p, svc.firstUnconsumed(p))
+	}
+}
+
+// firstUnconsumed returns the offset at which the backlog of a partition begins. Without an active
+// group all retained messages count, and so do they for a group whose start only the disk knows.
+func (svc *Service) firstUnconsumed(p *state.Partition) queend.Offset {
+	if p.Ordinal < 0 { // it holds dead letters, or was deleted
+		return p.End
+	}
+	first, active := p.End, false
+	for _, g := range p.Queue.Groups {
+		if !g.Popped {
+			continue
+		}
+		active = true
+		if cur := p.Cursors.Find(g.ID); cur != nil {
+			first = min(first, cur.Committed+1)
+		} else if committed, known := svc.store.ImpliedOffset(g, p, nil); known {
+			first = min(first, committed+1)
+		} else {
+			return p.Start
+		}
+	}
+	if !active {
+		return p.Start
+	}
+	return max(first, p.Start)
+}

@@ -1,0 +1,51 @@
+package produce
+
+import (
+	"queend"
+	"queend/internal/capacity"
+	"queend/internal/state"
+)
+
+// CheckRoom refuses the plan if it would take a queue beyond its limits. Duplicates need no room,
+// so a client that repeats a stored push is not refused.
+func (p *PushPlan) CheckRoom() error {
+	if !p.svc.Capacity.Limits() {
+		return nil
+	}
+	sizes := map[*state.Queue]capacity.Size{}
+	for _, tg := range p.targets.all {
+		size := sizes[tg.queue.live]
+		for i := range tg.items {
+			size.Add(capacity.Size{Messages: 1, Bytes: int64(p.encodedBytes(&tg.items[i]))})
+		}
+		sizes[tg.queue.live] = size
+	}
+	for _, tg := range p.targets.all { // in order, so that the error is always the same
+		if err := p.svc.Capacity.Check(tg.queue.live, sizes[tg.queue.live]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkRoomAhead is CheckRoom for a push that is stored in parts. It must be refused before its
+// first part, when its duplicates are not known yet.
+func (svc *Service) checkRoomAhead(tenant queend.ID, producer *string, items []PushItem) (err error) {
+	limited := false
+	if svc.Locked(func() { limited = svc.Capacity.Limits() && !svc.State.Maintenance }); !limited {
+		return nil
+	}
+	p, sizes := svc.NewPushPlan(nil, nil, tenant, producer), map[string]capacity.Size{}
+	for i := range items {
+		it := &items[i]
+		size := sizes[it.Queue]
+		size.Add(capacity.Size{Messages: 1, Bytes: int64(p.encodedBytes(&plannedItem{PushItem: it, txn: it.TxnID, payload: it.Payload}))})
+		sizes[it.Queue] = size
+	}
+	for name, size := range sizes {
+		if svc.Locked(func() { err = svc.Capacity.Check(svc.State.Queue(tenant, name), size) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}

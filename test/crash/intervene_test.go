@@ -1,0 +1,88 @@
+//go:build linux
+
+package crash
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"queend"
+	"queend/broker"
+)
+
+// intervene carries out a pause (or a resume, without On), a skip of the message of one ack, or a
+// purge.
+func (r *rig) intervene(ctx context.Context, c *call) (err error) {
+	tenant := broker.DefaultTenant
+	switch {
+	case c.Op == "pause" && c.On:
+		_, err = r.b.Pause(ctx, tenant, c.Queue, c.Group, 0)
+	case c.Op == "pause":
+		_, err = r.b.Resume(ctx, tenant, c.Queue, c.Group)
+	case c.Op == "skip":
+		a := c.Acks[0]
+		_, err = r.b.Skip(ctx, broker.SkipRequest{
+			Tenant: tenant, Queue: a.Queue, Group: c.Group, Partition: a.Part, Offset: new(queend.Offset(a.Offset)), DeadLetter: true,
+		})
+	case c.Op == "purge":
+		_, err = r.b.Purge(ctx, broker.PurgeRequest{Tenant: tenant, Queue: c.Queue})
+	default:
+		err = fmt.Errorf("unknown call %q", c.Op)
+	}
+	return err
+}
+
+// intervene is the part of the script in which an operator pauses or resumes, skips and purges.
+func (s *session) intervene(txn string, pause bool) {
+	s.do(call{Op: "pop", Queue: pausedQueue, Group: "g", Batch: 1})
+	s.do(call{Op: "pause", Queue: pausedQueue, Group: "g", On: pause})
+
+	s.do(call{Op: "push", Items: []item{{"stuck", "p", txn}}})
+	if got := s.do(call{Op: "pop", Queue: "stuck", Group: "g", Batch: 1}); len(got.Messages) > 0 {
+		s.do(call{Op: "skip", Group: "g", Acks: acks(got, broker.DLQ)})
+	}
+	if got := s.do(call{Op: "push", Items: []item{{retainedQueue, "p", txn}}}); len(got.Pushed) > 0 {
+		s.do(call{Op: "purge", Queue: retainedQueue, N: got.Pushed[0].Offset + 1})
+	}
+}
+
+// checkInterventions checks pauses, purges and replays to one group. format is the text of the
+// image's FORMAT file.
+func (c *checker) checkInterventions(format string) {
+	if s := c.stored[partitionKey{retainedQueue, "p"}]; c.purged > 0 && s.start < c.purged {
+		c.fail("%s begins at %d and was purged up to %d", retainedQueue, s.start, c.purged)
+	}
+	paused, _ := c.r.b.Resume(context.Background(), broker.DefaultTenant, pausedQueue, "g") // the group may not exist
+	if !slices.Contains(c.paused, paused) {
+		c.fail("the group is paused: %v, possible: %v", paused, c.paused)
+	}
+	needsFormat2, strangers := paused, map[string][]message{}
+	for _, e := range c.replays {
+		it, txn := e.Items[0], replayed+e.Of
+		again := slices.ContainsFunc(c.replays, func(other *event) bool { return other.Of == e.Of && !other.On })
+		if _, stored := c.stored[partitionKey{it.Queue, it.Part}].byID[txn]; !stored || again {
+			continue
+		}
+		if needsFormat2 = true; strangers[it.Queue] == nil {
+			strangers[it.Queue] = c.popAll(it.Queue, "stranger")
+		}
+		if slices.ContainsFunc(strangers[it.Queue], func(m message) bool { return m.Txn == txn }) {
+			c.fail("%s was replayed to one group and reaches another", txn)
+		}
+	}
+	if needsFormat2 && format != "queend 2\n" {
+		c.fail("the directory has events of format 2, and FORMAT has %q", format)
+	}
+}
+
+// popAll consumes a queue as a group.
+func (c *checker) popAll(queue, group string) (all []message) {
+	for {
+		got := c.call(call{Op: "pop", Queue: queue, Group: group, Batch: 1 << 20, Auto: true}).Messages
+		if len(got) == 0 {
+			return all
+		}
+		all = append(all, got...)
+	}
+}
