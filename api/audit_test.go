@@ -129,12 +129,15 @@ func TestChangesAreRecordedAndOtherRequestsAreNot(t *testing.T) {
 		`queue.configure new - - {"maxDeliveries":2,"requireLease":true,"task":"t"}`)
 	f(200, "POST", "/configure", `{"queue":"new"}`, `{"maxDeliveries":null,"requireLease":null,"task":""}`)
 	f(400, "POST", "/configure", `{"queue":"new","options":{"leaseTime":-1}}`)
+	f(200, "POST", "/configure", `{"queue":"new","dryRun":true,"options":{"leaseTime":1}}`)
+	f(200, "POST", "/configure", `{"queue":"new","options":{"retryScope":"message"}}`, `{"retryScope":"message"}`)
 	f(200, "POST", "/internal/import", `{"queue":"new","deadLetters":[{"transactionId":"t","payload":"4111"}]}`,
 		`queue.import new - - {"cursors":0,"deadLetters":1,"groups":0}`)
 	f(200, "DELETE", "/resources/queues/new", "", "queue.delete new - - {}")
 	f(200, "DELETE", "/resources/queues/new", "")
 
-	f(200, "POST", "/dlq/"+first+"/replay", `{"queue":"fixed"}`, `dlq.replay q g p {`, `"dlqId":"`+first, `"queue":"fixed"`)
+	f(200, "POST", "/dlq/"+first+"/replay", `{"queue":"fixed","payload":"4111"}`,
+		`dlq.replay q g p {`, `"dlqId":"`+first, `"queue":"fixed"`, `"payload":"(withheld)"`)
 	f(404, "POST", "/dlq/"+first+"/replay", "")
 	f(200, "DELETE", "/dlq/"+second, "", `dlq.delete q g p {"dlqId":"`+second+`"}`)
 	f(200, "POST", "/messages/"+pid+"/a/retry", "", `dlq.replay q g p {`, `"originalTransactionId":"a"`)
@@ -146,6 +149,15 @@ func TestChangesAreRecordedAndOtherRequestsAreNot(t *testing.T) {
 	f(200, "DELETE", "/dlq?queue=q", "")
 
 	f(200, "POST", "/consumer-groups/g/queues/q/seek", `{"timestamp":"2020-01-01"}`, "group.seek q g - {", `"timestamp":"2020-01-01"`, `"partitionsUpdated":1`)
+	f(200, "POST", "/consumer-groups/g/queues/q/seek", `{"toEnd":true,"dryRun":true}`)
+	f(200, "POST", "/consumer-groups/g/queues/q/pause", `{"seconds":60}`, `group.pause q g - {"seconds":60,"until":`)
+	f(200, "POST", "/consumer-groups/g/queues/q/resume", "", "group.resume q g - {}")
+	f(200, "POST", "/consumer-groups/g/queues/q/resume", "")
+	f(200, "POST", "/consumer-groups/g/queues/q/partitions/p/skip", `{"dryRun":true}`)
+	f(200, "POST", "/consumer-groups/g/queues/q/partitions/p/skip", "", `group.skip q g p {"offset":0,"transactionId":"a"}`)
+	f(200, "POST", "/resources/queues/fixed/purge", `{"dryRun":true}`)
+	f(200, "POST", "/resources/queues/fixed/purge", `{"partition":"p"}`, `queue.purge fixed - p {"messages":1,"partitions":1}`)
+	f(200, "POST", "/resources/queues/fixed/purge", "{}")
 	f(200, "POST", "/consumer-groups/g/queues/q/partitions/p/seek", `{"toEnd":true}`, "group.seek q g p {", `"seekToEnd":true`)
 	f(200, "POST", "/consumer-groups/g/subscription", `{"subscriptionTimestamp":"2020-01-01"}`, `group.subscription - g - {"rowsUpdated":1,"subscriptionTimestamp":"2020-01-01"}`)
 	f(200, "POST", "/consumer-groups/nobody/subscription", `{"subscriptionTimestamp":"2020-01-01"}`)
