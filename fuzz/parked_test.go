@@ -253,6 +253,7 @@ func (h *harness) syncHeads() (wrong string, err error) {
 			return "", err
 		}
 		if p.filling(h.m) || p.unsure {
+			h.m.skipTrimmed(h.m.prepare(&p.call), false)
 			continue
 		}
 		h.m.skipTrimmed(h.m.prepare(&p.call), true)
