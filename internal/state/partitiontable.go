@@ -39,6 +39,21 @@ func (t *PartitionTable) Get(id queend.PartitionID) *Partition {
 	return &page.slots[slot]
 }
 
+// appendAll appends the existing partitions among some numbers. Neighbours usually share a page,
+// which it then looks up only once.
+func (t *PartitionTable) appendAll(parts []*Partition, ids []queend.PartitionID) []*Partition {
+	var page *partitionPage
+	for i, id := range ids {
+		if i == 0 || id/pageSlots != ids[i-1]/pageSlots {
+			page = t.pages[uint64(id)/pageSlots]
+		}
+		if slot := uint64(id) % pageSlots; page != nil && page.live&(1<<slot) != 0 {
+			parts = append(parts, &page.slots[slot])
+		}
+	}
+	return parts
+}
+
 // put stores a partition under its number, which must be new, and returns the stored copy.
 func (t *PartitionTable) put(p Partition, meta PartitionMeta) *Partition {
 	if t.pages == nil {
