@@ -15,7 +15,8 @@ const compactFan = 4
 // that call it keep the small generations few while a large one is being rewritten.
 //
 // It writes no file of more than about room bytes, but always drops generations that have expired
-// completely. If stop returns an error, Compact gives up and returns that error.
+// completely. It calls stop before each read of some ten thousand entries, and gives up with the
+// error that stop returns.
 func (x *Index) Compact(now, room int64, stop func() error) (worked bool, err error) {
 	keep := seconds(now)
 	sources := x.claim(keep, int(min(room/filePageBytes, math.MaxInt32)*pageLoad))

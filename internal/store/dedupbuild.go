@@ -115,7 +115,12 @@ func (s *Store) compactIndex() error {
 		if x == nil {
 			return nil
 		}
-		if worked, err := x.Compact(now, s.DiskRoom()/2, s.errStopping); !worked || err != nil {
+		pacer := s.pacer()
+		step := func() error {
+			pacer.share()
+			return s.errStopping()
+		}
+		if worked, err := x.Compact(now, s.DiskRoom()/2, step); !worked || err != nil {
 			s.failIndex(x, err)
 			return err
 		}
