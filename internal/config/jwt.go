@@ -95,3 +95,6 @@ func (j *JWT) Auth(logger *slog.Logger) (*api.Auth, error) {
 	go tokens.Warm()
 	return &api.Auth{Tokens: tokens, SkipPaths: j.skip}, nil
 }
+
+// Sign returns a token that a broker with these settings accepts.
+func (j *JWT) Sign(g auth.Grant) (string, error) { return auth.Sign(j.tokens, g) }
