@@ -116,8 +116,15 @@ func wholeSeconds(d time.Duration) int {
 // Release ends a lease without charging the retry budget, so that its unacknowledged
 // messages are delivered again. Releasing a lease that has ended is not an error.
 func (c *Client) Release(ctx context.Context, leaseID string) error {
-	_, err := c.send(ctx, true, http.MethodDelete, api("lease", leaseID), nil, nil)
+	_, err := c.ReleasePartitions(ctx, leaseID)
 	return err
+}
+
+// ReleasePartitions is Release that returns the number of partitions that the lease held.
+func (c *Client) ReleasePartitions(ctx context.Context, leaseID string) (int, error) {
+	var out struct{ Released int }
+	err := c.exchange(ctx, true, http.MethodDelete, api("lease", leaseID), nil, &out)
+	return out.Released, err
 }
 
 // Transacted is the result of one ack or one pushed item of a transaction.

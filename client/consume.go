@@ -15,6 +15,7 @@ type ConsumeOptions struct {
 	Partition string // empty means all partitions
 	Group     string // empty means the default group
 	Mode      string // "all" makes a new named group start at the oldest message
+	Worker    string // names this consumer in the lists of leases and workers
 
 	Batch      int           // messages in one pop; the default is 20
 	Partitions int           // partitions in one pop; the default is 1
@@ -64,7 +65,7 @@ func (c *Client) Consume(ctx context.Context, o ConsumeOptions, handle Handler) 
 		o.OnError = func(err error) { slog.Warn("queend consumer", "queue", o.Queue, "group", o.Group, "error", err) }
 	}
 	pop := Pop{
-		Queue: o.Queue, Partition: o.Partition, Group: o.Group, Mode: o.Mode,
+		Queue: o.Queue, Partition: o.Partition, Group: o.Group, Mode: o.Mode, Worker: o.Worker,
 		Batch: cmp.Or(o.Batch, 20), Partitions: o.Partitions,
 		Wait: pollTime, LeaseSeconds: wholeSeconds(cmp.Or(o.Lease, 30*time.Second)),
 	}

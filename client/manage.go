@@ -1,7 +1,6 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -14,6 +13,7 @@ type QueueConfig struct {
 	Queue   string
 	Options map[string]any // by the broker's names, such as "retryLimit"
 	Merge   bool           // keep the options that are left out, instead of resetting them
+	DryRun  bool           // only report what would change
 }
 
 // Configured is the state of a queue after Configure.
@@ -28,46 +28,76 @@ func (c *Client) Configure(ctx context.Context, config QueueConfig) (Configured,
 	if err := c.checkQueue(config.Queue); err != nil {
 		return Configured{}, err
 	}
+	if err := c.checkNewMembers(ctx, config.DryRun); err != nil {
+		return Configured{}, err
+	}
 	body := map[string]any{"queue": config.Queue, "options": config.Options}
 	if config.Merge {
 		body["mode"] = "merge"
+	}
+	if config.DryRun {
+		body["dryRun"] = true
 	}
 	var out Configured
 	err := c.exchange(ctx, true, http.MethodPost, api("configure"), body, &out)
 	return out, err
 }
 
-// Seek is a request to move the cursors of a group. It needs either Time or ToEnd.
+// Seek is a request to move the cursors of a group. It needs exactly one of Time, ToEnd,
+// ToBeginning and Offset.
 type Seek struct {
-	Queue     string
-	Partition string    // empty means all partitions
-	Group     string    // empty means the default group
-	Time      time.Time // continue with the first message pushed at or after this time
-	ToEnd     bool      // skip all stored messages
+	Queue       string
+	Partition   string    // empty means all partitions
+	Group       string    // empty means the default group
+	Time        time.Time // continue with the first message pushed at or after this time
+	ToEnd       bool      // skip all stored messages
+	ToBeginning bool      // continue with the oldest stored message
+	Offset      *int64    // continue with this message of Partition
+	DryRun      bool      // only report the effect
 }
 
 // Moved is the result of a Seek.
 type Moved struct {
 	PartitionsUpdated int
-	GroupCreated      bool // the group did not exist, so its name may be misspelled
+	GroupCreated      bool  // the group did not exist, so its name may be misspelled
+	Repeated          int64 // messages that the group receives again
+	Skipped           int64 // messages that it passes over
 }
 
 // Seek moves the cursors of a group and ends its leases on the partitions that it moves.
 func (c *Client) Seek(ctx context.Context, s Seek) (Moved, error) {
+	body := map[string]any{}
+	if !s.Time.IsZero() {
+		body["timestamp"] = timeText(s.Time)
+	}
+	if s.ToEnd {
+		body["toEnd"] = true
+	}
+	if s.ToBeginning {
+		body["toBeginning"] = true
+	}
+	if s.Offset != nil {
+		body["offset"] = *s.Offset
+	}
 	// The broker would take an empty request for one partition as a seek to the end.
-	if s.ToEnd != s.Time.IsZero() {
-		return Moved{}, fmt.Errorf("%w: a seek needs either Time or ToEnd", ErrBadRequest)
+	if len(body) != 1 {
+		return Moved{}, fmt.Errorf("%w: a seek needs exactly one of Time, ToEnd, ToBeginning and Offset", ErrBadRequest)
 	}
-	path := []string{"consumer-groups", cmp.Or(s.Group, "__QUEUE_MODE__"), "queues", s.Queue}
+	if err := c.checkNewMembers(ctx, s.DryRun || s.ToBeginning || s.Offset != nil); err != nil {
+		return Moved{}, err
+	}
+	if s.DryRun {
+		body["dryRun"] = true
+	}
+	route := []string{"seek"}
 	if s.Partition != "" {
-		path = append(path, "partitions", s.Partition)
-	}
-	body := map[string]any{"toEnd": true}
-	if !s.ToEnd {
-		body = map[string]any{"timestamp": s.Time.UTC().Format(time.RFC3339Nano)}
+		route = []string{"partitions", s.Partition, "seek"}
 	}
 	var out Moved
-	err := c.Post(ctx, api(append(path, "seek")...), body, &out)
+	err := c.exchange(ctx, s.DryRun, http.MethodPost, Subscription{s.Queue, s.Group}.path(route...), body, &out)
+	if err == nil && s.Partition != "" {
+		out.PartitionsUpdated = 1 // that route does not count
+	}
 	return out, err
 }
 
@@ -81,8 +111,24 @@ type Destination struct {
 // receives it. If the result has the status "duplicate", the dead letter stays. An
 // unknown id gives [ErrNotFound].
 func (c *Client) ReplayDeadLetter(ctx context.Context, id string, to Destination) (Pushed, error) {
+	return c.ReplayOne(ctx, SingleReplay{ID: id, Destination: to})
+}
+
+// SingleReplay is a request to replay one dead letter.
+type SingleReplay struct {
+	ID string `json:"-"`
+	Destination
+	Payload   json.RawMessage `json:"payload,omitempty"`   // replaces the payload if it is set
+	OnlyGroup bool            `json:"onlyGroup,omitempty"` // deliver it only to the group that gave up
+}
+
+// ReplayOne is ReplayDeadLetter that can correct the payload and spare the other groups.
+func (c *Client) ReplayOne(ctx context.Context, r SingleReplay) (Pushed, error) {
+	if err := c.checkNewMembers(ctx, r.OnlyGroup || r.Payload != nil); err != nil {
+		return Pushed{}, err
+	}
 	var out struct{ ReplayedAs Pushed }
-	err := c.Post(ctx, api("dlq", id, "replay"), to, &out)
+	err := c.Post(ctx, api("dlq", r.ID, "replay"), r, &out)
 	return out.ReplayedAs, err
 }
 

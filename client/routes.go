@@ -35,6 +35,10 @@ type QueueDetail struct {
 	Task       string
 	Options    json.RawMessage
 	Partitions []Partition
+
+	CreatedAt     string
+	RetainedBytes int64
+	Totals        struct{ Total, Pending, Processing, DeadLetter int64 }
 }
 
 // Partition is one partition of a QueueDetail.
@@ -137,15 +141,11 @@ type Filter struct {
 }
 
 func (f *Filter) query() url.Values {
-	q := url.Values{"queue": {f.Queue}}
-	for name, value := range map[string]string{
+	q := queryOf(map[string]string{
 		"consumerGroup": f.ConsumerGroup, "partition": f.Partition,
 		"errorContains": f.ErrorContains, "from": f.From, "to": f.To,
-	} {
-		if value != "" {
-			q.Set(name, value)
-		}
-	}
+	})
+	q.Set("queue", f.Queue)
 	return q
 }
 
@@ -170,13 +170,24 @@ type Replay struct {
 
 // Replay moves up to limit dead letters back, oldest first.
 func (c *Client) Replay(ctx context.Context, f Filter, limit int, dryRun bool) (Replay, error) {
-	body := struct {
-		Filter
-		Limit  int  `json:"limit"`
-		DryRun bool `json:"dryRun"`
-	}{f, limit, dryRun}
+	return c.ReplayMany(ctx, BulkReplay{Filter: f, Limit: limit, DryRun: dryRun})
+}
+
+// BulkReplay is a request to replay the dead letters that match a filter.
+type BulkReplay struct {
+	Filter
+	Limit     int  `json:"limit"` // 0 means 1,000
+	DryRun    bool `json:"dryRun"`
+	OnlyGroup bool `json:"onlyGroup,omitempty"` // deliver each only to the group that gave up
+}
+
+// ReplayMany is Replay that can spare the other groups.
+func (c *Client) ReplayMany(ctx context.Context, r BulkReplay) (Replay, error) {
+	if err := c.checkNewMembers(ctx, r.OnlyGroup); err != nil {
+		return Replay{}, err
+	}
 	var out Replay
-	err := c.Post(ctx, api("dlq", "replay"), body, &out)
+	err := c.Post(ctx, api("dlq", "replay"), r, &out)
 	return out, err
 }
 
@@ -320,6 +331,7 @@ type Message struct {
 	CreatedAt     string          `json:"createdAt"`
 	Status        string          `json:"status,omitempty"`
 	LeaseID       string          `json:"leaseId,omitempty"`
+	Group         string          `json:"consumerGroup,omitempty"` // of the pop that delivered it
 	Attempt       int64           `json:"deliveryAttempt,omitempty"`
 	Headers       json.RawMessage `json:"headers,omitempty"`
 	Data          json.RawMessage `json:"data"`
@@ -347,6 +359,7 @@ type Pop struct {
 	Wait                          time.Duration
 	LeaseSeconds                  int
 	AutoAck                       bool
+	Worker                        string // names the caller in the lists of leases and workers
 }
 
 // Pop claims messages.
@@ -370,17 +383,10 @@ func (c *Client) Claim(ctx context.Context, p Pop) (Claimed, error) {
 	if p.Partition != "" {
 		path = append(path, "partition", p.Partition)
 	}
-	q := url.Values{}
-	for name, n := range map[string]int{"batch": p.Batch, "partitions": p.Partitions, "leaseSeconds": p.LeaseSeconds} {
-		if n > 0 {
-			q.Set(name, strconv.Itoa(n))
-		}
-	}
-	for name, text := range map[string]string{"consumerGroup": p.Group, "subscriptionMode": p.Mode} {
-		if text != "" {
-			q.Set(name, text)
-		}
-	}
+	q := queryOf(map[string]string{
+		"batch": numberText(p.Batch), "partitions": numberText(p.Partitions), "leaseSeconds": numberText(p.LeaseSeconds),
+		"consumerGroup": p.Group, "subscriptionMode": p.Mode, "worker": p.Worker,
+	})
 	if p.Wait > 0 {
 		q.Set("wait", "true")
 		q.Set("timeout", strconv.FormatInt(p.Wait.Milliseconds(), 10))

@@ -1,0 +1,100 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"time"
+)
+
+// DefaultGroup is the name under which the broker lists the pops that name no group.
+const DefaultGroup = "__QUEUE_MODE__"
+
+// Subscription is a consumer group on one queue.
+type Subscription struct {
+	Queue string
+	Group string // empty means the default group
+}
+
+// path returns the path of one of the subscription's routes.
+func (s Subscription) path(rest ...string) string {
+	return api("consumer-groups", cmp.Or(s.Group, DefaultGroup), "queues", s.Queue) + Path(rest...)
+}
+
+// Unsubscribe deletes a group's position on one queue, ends its leases there, and returns
+// the number of cursors that it had. It needs the role admin.
+func (c *Client) Unsubscribe(ctx context.Context, s Subscription) (cursors int, err error) {
+	return c.deleteCursors(ctx, s.path())
+}
+
+// DeleteGroup is Unsubscribe for all queues. The default group is [DefaultGroup].
+func (c *Client) DeleteGroup(ctx context.Context, name string) (cursors int, err error) {
+	if name == "" {
+		return 0, fmt.Errorf("%w: the group name is empty", ErrBadRequest)
+	}
+	return c.deleteCursors(ctx, api("consumer-groups", name))
+}
+
+func (c *Client) deleteCursors(ctx context.Context, path string) (int, error) {
+	var out struct{ DeletedPartitions int }
+	err := c.decode(ctx, http.MethodDelete, path, nil, nil, &out)
+	return out.DeletedPartitions, err
+}
+
+// PauseState says whether a group receives the messages of a queue.
+type PauseState struct {
+	Group  string `json:"consumerGroup"`
+	Queue  string `json:"queue"`
+	Paused bool   `json:"paused"`
+	Until  string `json:"until,omitempty"` // empty if the pause lasts until Resume
+}
+
+// Pause stops the deliveries to a group for d, rounded up to seconds, or until
+// [Client.Resume] if d is 0. Its workers can still ack what they hold.
+func (c *Client) Pause(ctx context.Context, s Subscription, d time.Duration) (PauseState, error) {
+	if d < 0 {
+		return PauseState{}, fmt.Errorf("%w: the length of a pause must not be negative", ErrBadRequest)
+	}
+	body := map[string]int{}
+	if d > 0 {
+		body["seconds"] = wholeSeconds(d)
+	}
+	var out PauseState
+	err := c.exchange(ctx, true, http.MethodPost, s.path("pause"), body, &out)
+	return out, err
+}
+
+// Resume ends a pause. Resuming a group that is not paused is not an error.
+func (c *Client) Resume(ctx context.Context, s Subscription) (PauseState, error) {
+	var out PauseState
+	err := c.exchange(ctx, true, http.MethodPost, s.path("resume"), struct{}{}, &out)
+	return out, err
+}
+
+// Skip is a request to move a group past the next message of one partition.
+type Skip struct {
+	Subscription `json:"-"`
+	Partition    string `json:"-"`
+	Offset       *int64 `json:"offset,omitempty"` // if set, the skip fails unless the next message has this offset
+	DeadLetter   bool   `json:"deadLetter"`       // keep the message as a dead letter
+	DryRun       bool   `json:"dryRun"`           // only report the message
+}
+
+// Skipped is the result of a Skip.
+type Skipped struct {
+	Group         string `json:"consumerGroup"`
+	Queue         string `json:"queue"`
+	Partition     string `json:"partition"`
+	Offset        int64  `json:"offset"`
+	TransactionID string `json:"transactionId"`
+	DeadLetterID  string `json:"deadLetterId,omitempty"`
+	DryRun        bool   `json:"dryRun"`
+}
+
+// Skip moves a group past one message.
+func (c *Client) Skip(ctx context.Context, s Skip) (Skipped, error) {
+	var out Skipped
+	err := c.exchange(ctx, s.DryRun, http.MethodPost, s.path("partitions", s.Partition, "skip"), s, &out)
+	return out, err
+}

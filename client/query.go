@@ -1,0 +1,34 @@
+package client
+
+import (
+	"net/url"
+	"strconv"
+	"time"
+)
+
+// queryOf returns the parameters that are not empty. The broker rejects empty filters.
+func queryOf(parameters map[string]string) url.Values {
+	query := url.Values{}
+	for name, value := range parameters {
+		if value != "" {
+			query.Set(name, value)
+		}
+	}
+	return query
+}
+
+// timeText formats a time for the broker, and the zero time as "".
+func timeText(t time.Time) string {
+	if t.IsZero() {
+		return ""
+	}
+	return t.UTC().Format(time.RFC3339Nano)
+}
+
+// numberText formats a positive number, and any other as "".
+func numberText(n int) string {
+	if n <= 0 {
+		return ""
+	}
+	return strconv.Itoa(n)
+}

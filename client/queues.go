@@ -1,0 +1,65 @@
+package client
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"time"
+)
+
+// QueueSummary is Queue without the partitions, of which there may be millions.
+func (c *Client) QueueSummary(ctx context.Context, name string) (QueueDetail, error) {
+	var out QueueDetail
+	err := c.Get(ctx, api("resources", "queues", name), url.Values{"limit": {"1"}}, &out)
+	out.Partitions = nil
+	return out, err
+}
+
+// DeleteQueue deletes a queue with its messages, groups and dead letters, and reports
+// whether it existed. It needs the role admin.
+func (c *Client) DeleteQueue(ctx context.Context, name string) (existed bool, err error) {
+	var out struct{ Existed bool }
+	err = c.decode(ctx, http.MethodDelete, api("resources", "queues", name), nil, nil, &out)
+	return out.Existed, err
+}
+
+// SetPushMaintenance makes the broker buffer all pushes, or ends that. It needs the role
+// admin.
+func (c *Client) SetPushMaintenance(ctx context.Context, on bool) error {
+	return c.exchange(ctx, true, http.MethodPost, api("system", "maintenance"), map[string]bool{"enabled": on}, &struct{}{})
+}
+
+// SetPopMaintenance makes the broker deliver no messages, or ends that. It needs the role
+// admin.
+func (c *Client) SetPopMaintenance(ctx context.Context, on bool) error {
+	return c.exchange(ctx, true, http.MethodPost, api("system", "maintenance", "pop"), map[string]bool{"enabled": on}, &struct{}{})
+}
+
+// QueuePurge is a request to remove stored messages for all groups.
+type QueuePurge struct {
+	Queue     string
+	Partition string    // empty means all partitions
+	Before    time.Time // only messages pushed before this time; zero means all
+	DryRun    bool      // only count them
+}
+
+// Purged is the result of a QueuePurge.
+type Purged struct {
+	Queue      string `json:"queue"`
+	DryRun     bool   `json:"dryRun"`
+	Messages   int64  `json:"messages"`
+	Partitions int64  `json:"partitions"`
+}
+
+// PurgeQueue removes messages, and keeps the queue, its groups and its dead letters. It
+// needs the role admin.
+func (c *Client) PurgeQueue(ctx context.Context, p QueuePurge) (Purged, error) {
+	body := struct {
+		Partition string `json:"partition,omitempty"`
+		Before    string `json:"before,omitempty"`
+		DryRun    bool   `json:"dryRun"`
+	}{p.Partition, timeText(p.Before), p.DryRun}
+	var out Purged
+	err := c.exchange(ctx, p.DryRun, http.MethodPost, api("resources", "queues", p.Queue, "purge"), body, &out)
+	return out, err
+}
