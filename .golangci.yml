@@ -262,7 +262,7 @@ linters:
         cli:
           <<: *layer
           files: ["!$test", "${base-path}/internal/cli/*.go"]
-          allow: [queend$, queend/backup, queend/client, queend/broker, queend/internal/build,
+          allow: [queend$, queend/auth, queend/backup, queend/client, queend/broker, queend/internal/build,
             queend/internal/textfile, queend/internal/exit, queend/internal/config, queend/internal/server,
             queend/internal/platform]
         cmd-queend:

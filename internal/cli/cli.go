@@ -25,6 +25,7 @@ import (
 // exit code. environ has the form of os.Environ.
 func Run(args, environ []string, stdout, stderr io.Writer) int {
 	c := &console{environ: environ, stdin: os.Stdin, stdout: stdout, stderr: stderr}
+	c.interactive, c.colour = canAsk(os.Stdin, stderr), isTerminal(stdout) && allowsColour(environ)
 	return c.run(args)
 }
 
@@ -34,6 +35,8 @@ type console struct {
 	environ        []string
 	stdin          io.Reader
 	stdout, stderr io.Writer
+	interactive    bool // a person can answer questions
+	colour         bool // the standard output shows colours
 
 	args []string // the command line as it was given
 	code int      // the exit code, set by the command that ran
@@ -53,8 +56,11 @@ func (c *console) commands() *cli.Command {
 	})
 	root.spec.Commands = []*cli.Command{
 		serveCommand(c), verifyCommand(c), repairCommand(c), dumpCommand(c), backupCommand(c), restoreCommand(c),
-		queuesCommand(c), groupsCommand(c), dlqCommand(c), peekCommand(c), pushCommand(c), popCommand(c),
-		tailCommand(c), topCommand(c), healthCommand(c), exportCommand(c), importCommand(c), configCommand(c),
+		queuesCommand(c), queueCommand(c), groupsCommand(c), groupCommand(c),
+		whyCommand(c), leasesCommand(c), workersCommand(c), dlqCommand(c),
+		peekCommand(c), searchCommand(c), pushCommand(c), popCommand(c), ackCommand(c), releaseCommand(c), tailCommand(c), topCommand(c),
+		healthCommand(c), auditCommand(c), maintenanceCommand(c), benchCommand(c),
+		exportCommand(c), importCommand(c), configCommand(c), tokenCommand(c), keyCommand(c),
 		completionCommand(c, root.spec), manCommand(c), versionCommand(c), helpCommand(c),
 	}
 	root.spec.Writer, root.spec.ErrWriter = c.stdout, c.stderr

@@ -2,8 +2,10 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -33,6 +35,18 @@ func (c *console) newCommand(name, argsUsage, summary, description string) *comm
 		// Returning the error leaves the report to console.run, which escapes it.
 		OnUsageError: func(_ context.Context, _ *cli.Command, err error, _ bool) error { return err },
 	}}
+}
+
+// newParent returns a command that only has subcommands.
+func (c *console) newParent(name, summary, description string, subcommands ...*cli.Command) *cli.Command {
+	parent := c.newCommand(name, "", summary, description)
+	var names []string
+	for _, sub := range subcommands {
+		names = append(names, sub.Name)
+	}
+	parent.spec.Commands = subcommands
+	parent.spec.UsageText = "queend " + name + " " + strings.Join(names, "|") + " [flags] [arguments]"
+	return parent.action(0, 0, func() int { return c.printUsage(parent.spec) })
 }
 
 // action completes the definition. run is called if there are least to most
@@ -68,6 +82,32 @@ func (cmd *command) durationFlag(p *time.Duration, name, usage string) {
 	cmd.addFlag(&cli.DurationFlag{Name: name, Usage: usage, Value: *p, Destination: p, Local: true, HideDefault: *p == 0})
 }
 
+// eachFlag calls take for every occurrence of a flag. The library's slice and map flags
+// would split the values at commas.
+func (cmd *command) eachFlag(name, usage string, take func(string) error) {
+	cmd.addFlag(&cli.StringFlag{Name: name, Usage: usage, Validator: take, Local: true})
+}
+
+// listFlag collects the values of a flag that may be repeated.
+func (cmd *command) listFlag(p *[]string, name, usage string) {
+	cmd.eachFlag(name, usage+"; may be repeated", func(value string) error {
+		*p = append(*p, value)
+		return nil
+	})
+}
+
+// offsetFlag adds -offset. *p stays nil without it, because 0 is an offset.
+func (cmd *command) offsetFlag(p **int64, usage string) {
+	cmd.eachFlag("offset", usage, func(text string) error {
+		n, err := strconv.ParseUint(text, 10, 63)
+		if err != nil {
+			return errors.New("an offset is a whole number of 0 or more")
+		}
+		*p = new(int64(n))
+		return nil
+	})
+}
+
 func (cmd *command) addFlag(f cli.Flag) { cmd.spec.Flags = append(cmd.spec.Flags, f) }
 
 // arg returns a positional argument, or "" if there are fewer.
@@ -87,6 +127,17 @@ func (cmd *command) note(format string, args ...any) {
 func (cmd *command) usageError(err error) int {
 	cmd.note("%v", err)
 	return exit.Usage
+}
+
+// notEmpty returns an error if one of the flags was given an empty value. An unset shell
+// variable must not widen a change from one partition or group to all of them.
+func (cmd *command) notEmpty(names ...string) error {
+	for _, name := range names {
+		if cmd.spec.IsSet(name) && cmd.spec.String(name) == "" {
+			return fmt.Errorf("-%s is empty; give it a value or leave it out", name)
+		}
+	}
+	return nil
 }
 
 // inRange returns an error if the value of a flag is outside least to most.

@@ -37,7 +37,7 @@ func completionCommand(c *console, root *cli.Command) *cli.Command {
 	root.ConfigureShellCompletionCommand = func(builtin *cli.Command) { scripts = builtin }
 	shells := []string{"bash", "zsh"}
 	cmd := c.newCommand("completion", "bash|zsh", "print the completion script for bash or zsh",
-		"Prints a script that makes the shell complete the commands and flags of queend:\n\n  source <(queend completion bash)")
+		"Prints a script that makes the shell complete the commands and flags of queend, and\nthe names of queues and groups:\n\n  source <(queend completion bash)")
 	cmd.spec.ShellComplete = c.complete(shells...)
 	return cmd.action(1, 1, func() int {
 		shell := cmd.arg(0)
@@ -63,8 +63,10 @@ func (c *console) complete(words ...string) cli.ShellCompleteFunc {
 		typed := c.args[max(len(c.args)-2, 0)]
 		if len(c.args) > 1 && strings.HasPrefix(typed, "-") {
 			dashes := typed[:len(typed)-len(strings.TrimLeft(typed, "-"))]
+			if _, takesValue := lookupFlag(cmd, typed[len(dashes):]); takesValue {
+				return // the shell completes the value as a file; -to must not become -token
+			}
 			for _, f := range cmd.VisibleFlags() {
-				// A complete flag is followed by its value, which the shell completes as a file.
 				if name := dashes + f.Names()[0]; strings.HasPrefix(name, typed) && name != typed {
 					c.printf("%s\n", name)
 				}

@@ -69,3 +69,19 @@ func TestCompletionIsOnlyForShellsItKnows(t *testing.T) {
 		t.Fatal(candidates)
 	}
 }
+
+func TestBashCompletesTheNamesOfTheBroker(t *testing.T) {
+	s := withBacklog(t)
+	s.do("push orders 1")
+	// The script would expand this name to "ordinary".
+	s.stdoutOf(exit.OK, "push", "ord$(echo inary)", "1")
+	for line, want := range map[string]string{
+		"why or": "orders", "queue purge -yes or": "orders", "peek -n 3 or": "orders", "dlq list or": "orders", "groups -queue or": "orders",
+		"group seek ": "g", "group seek g ": "orders q", "pop q -group ": "g", "pop q ": "", "pop -partition ": "", "queue co": "configure",
+		"group seek -to 1h g -yes or": "orders", "why -url nonsense ": "",
+	} {
+		if got := s.completeInBash(strings.Split(line, " ")...); got != want {
+			t.Errorf("%s: %q, want %q", line, got, want)
+		}
+	}
+}

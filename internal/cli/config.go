@@ -9,11 +9,17 @@ import (
 	"queend/internal/exit"
 )
 
+var settingColumns = columns{
+	{"SETTING", "the environment variable"},
+	{"VALUE", "the value that the broker would use"},
+	{"FROM", "where that value comes from"},
+}
+
 func configCommand(c *console) *cli.Command {
 	cmd := c.newCommand("config", "", "print the value and source of every setting",
 		`Prints the value that every setting has in this environment, and its source:
 default, environment, file, flag or memory limit. Secrets are masked. Exits with
-2 if the broker would not start with these settings.`)
+2 if the broker would not start with these settings.`+settingColumns.help("Columns"))
 	var data string
 	var asJSON, changed bool
 	cmd.stringFlag(&data, "data", "the data directory `DIR`, as for serve")
@@ -31,7 +37,7 @@ default, environment, file, flag or memory limit. Secrets are masked. Exits with
 		if loaded.KeyWarning != "" {
 			fmt.Fprintf(c.stderr, "queend config: %s\n", loaded.KeyWarning)
 		}
-		t := newTable(c.stdout, "SETTING", "VALUE", "FROM")
+		t := c.newTable(settingColumns)
 		for _, v := range loaded.Effective(data) {
 			switch {
 			case changed && v.Source == config.FromDefault:

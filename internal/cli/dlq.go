@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"time"
 
 	"github.com/urfave/cli/v3"
 
@@ -13,7 +14,22 @@ import (
 
 const dlqDescription = `Works on the dead letters of a queue. list prints them, newest failure first.
 replay moves them back to their partitions, oldest first. purge counts them, and
-deletes them if -yes is given.`
+deletes them if -yes is given.
+
+A replayed message reaches every group, also those that had completed it, unless
+-only-group is given. -id replays one dead letter, and -payload corrects it:
+
+  queend dlq replay orders -id order-7 -payload '{"eur":12}' -only-group`
+
+var deadLetterColumns = columns{
+	{"FAILED", "when the group gave up on the message"},
+	{"PARTITION", "the partition that it came from"},
+	{"GROUP", "the group that gave up"},
+	{"RETRIES", "the failures that were retried before"},
+	{"TRANSACTION ID", "the id of the message"},
+	{"ERROR", "the first 60 characters of the worker's error"},
+	{"PAYLOAD", "the first 100 characters; -json prints all"},
+}
 
 func dlqCommand(c *console) *cli.Command {
 	// The parent has the flags only for its help.
@@ -25,7 +41,7 @@ func dlqCommand(c *console) *cli.Command {
 			if err := cmp.Or(inRange("limit", l.limit, 0, math.MaxInt32), l.checkFlags(name)); err != nil {
 				return l.usageError(err)
 			}
-			l.filter.Queue = l.arg(0)
+			l.filter.Queue, l.filter.From, l.filter.To = l.arg(0), absoluteTime(l.filter.From), absoluteTime(l.filter.To)
 			return run(l)
 		}))
 	}
@@ -36,16 +52,28 @@ func dlqCommand(c *console) *cli.Command {
 }
 
 func newDLQOptions(c *console, name, summary string) *dlqOptions {
-	l := &dlqOptions{remote: c.newRemote(name, "QUEUE", summary, dlqDescription)}
+	l := &dlqOptions{remote: c.newRemote(name, "QUEUE", summary, dlqDescription+timeHelp+deadLetterColumns.help("Columns of list"))}
 	l.stringFlag(&l.filter.ConsumerGroup, "group", "select only this consumer group")
 	l.stringFlag(&l.filter.Partition, "partition", "select only this partition")
 	l.stringFlag(&l.filter.ErrorContains, "contains", "select only errors that contain this text")
-	l.stringFlag(&l.filter.From, "from", "select only failures at or after this `TIME` (ISO 8601)")
+	l.stringFlag(&l.filter.From, "from", "select only failures at or after this `TIME`")
 	l.stringFlag(&l.filter.To, "to", "select only failures before this `TIME`")
 	l.intFlag(&l.limit, "limit", "list, replay: maximum number; 0 means 100 for list and all for replay")
 	l.boolFlag(&l.dryRun, "dry-run", "replay: only count the matches")
+	l.boolFlag(&l.onlyGroup, "only-group", "replay: deliver each message only to the group that gave up on it")
+	l.stringFlag(&l.id, "id", "replay: select the one dead letter with this transaction `ID`, or id of its own")
+	l.stringFlag(&l.payload, "payload", "replay: give one dead letter this `JSON` payload; @FILE reads a file, - the standard input")
 	l.boolFlag(&l.yes, "yes", "purge: really delete")
 	return l
+}
+
+// absoluteTime turns a span before now into a time, and leaves it to the broker to
+// refuse a text that is no time.
+func absoluteTime(text string) string {
+	if t, err := parseTime(text, time.Now()); err == nil {
+		return formatTime(t)
+	}
+	return text
 }
 
 // dlqOptions holds the flags of a dlq subcommand.
@@ -55,12 +83,17 @@ type dlqOptions struct {
 	limit  int
 	dryRun bool
 	yes    bool
+
+	onlyGroup   bool
+	id, payload string
 }
 
 // checkFlags rejects flags that the subcommand would ignore, because the user
 // expects them to limit what it does.
 func (l *dlqOptions) checkFlags(action string) error {
-	foreign := map[string][]string{"list": {"dry-run", "yes"}, "replay": {"yes"}, "purge": {"dry-run", "limit"}}
+	foreign := map[string][]string{
+		"list": {"dry-run", "yes", "only-group", "id", "payload"}, "replay": {"yes"}, "purge": {"dry-run", "limit", "only-group", "id", "payload"},
+	}
 	for _, name := range foreign[action] {
 		if l.spec.IsSet(name) {
 			return fmt.Errorf("-%s is no flag of %s", name, action)
@@ -72,7 +105,7 @@ func (l *dlqOptions) checkFlags(action string) error {
 			return fmt.Errorf("-%s is empty; leave it out to %s regardless of it", name, action)
 		}
 	}
-	return nil
+	return l.notEmpty("id", "payload")
 }
 
 // deadLetterPageSize is the number of dead letters in one request.
@@ -83,7 +116,7 @@ func (l *dlqOptions) list() int {
 	if left <= 0 {
 		left = 100
 	}
-	t := newTable(l.c.stdout, "FAILED", "PARTITION", "GROUP", "RETRIES", "TRANSACTION ID", "ERROR", "PAYLOAD")
+	t := l.c.newTable(deadLetterColumns)
 	for at := 0; left > 0; {
 		page, err := l.page(min(left, deadLetterPageSize), at)
 		if err != nil {
@@ -95,7 +128,7 @@ func (l *dlqOptions) list() int {
 				l.printJSON(d)
 				continue
 			}
-			t.row(d.FailedAt, d.Partition, d.ConsumerGroup, d.RetryCount, d.TransactionID, truncate(d.ErrorMessage, 60), payloadText(d.Data))
+			t.row(d.FailedAt, d.Partition, d.ConsumerGroup, d.RetryCount, d.TransactionID, styled{red, truncate(d.ErrorMessage, 60)}, payloadText(d.Data))
 		}
 		at += len(page.Messages)
 		left -= len(page.Messages)
@@ -126,60 +159,6 @@ func (l *dlqOptions) page(limit, offset int) (client.DeadLetters, error) {
 	ctx, cancel := l.ctx(0)
 	defer cancel()
 	return l.DeadLetters(ctx, l.filter, limit, offset)
-}
-
-// replay moves pages until it has moved as many dead letters as matched at the start,
-// or until a page moves none. It cannot run until the list is empty: rejected dead
-// letters stay at its head, and replayed ones may fail and return.
-func (l *dlqOptions) replay() int {
-	var sum client.Replay
-	p := l.c.progress()
-	goal := int64(l.limit)
-	for first := true; first || sum.Replayed < goal; first = false {
-		limit := deadLetterPageSize
-		if goal > 0 {
-			limit = min(limit, int(goal-sum.Replayed))
-		}
-		page, err := l.replayPage(limit)
-		if err != nil {
-			p.end()
-			return l.failed(fmt.Errorf("%w; %d were replayed before", err, sum.Replayed))
-		}
-		if first {
-			sum.Matched = page.Matched
-			if goal == 0 {
-				goal = page.Matched
-			}
-		}
-		sum.Replayed += page.Replayed
-		sum.Duplicates, sum.Failed, sum.Remaining = page.Duplicates, page.Failed, page.Remaining
-		p.update("%d of %d replayed", sum.Replayed, goal)
-		if l.dryRun || page.Replayed == 0 {
-			break
-		}
-	}
-	p.end()
-	if sum.Matched == 0 {
-		l.explainNone()
-	}
-	switch {
-	case l.json:
-		l.printJSON(sum)
-	case l.dryRun:
-		fmt.Fprintf(l.c.stdout, "%d match\n", sum.Matched)
-	default:
-		fmt.Fprintf(l.c.stdout, "%d replayed, %d duplicates, %d failed, %d remain\n", sum.Replayed, sum.Duplicates, sum.Failed, sum.Remaining)
-	}
-	if sum.Failed > 0 {
-		return exit.Failure
-	}
-	return exit.OK
-}
-
-func (l *dlqOptions) replayPage(limit int) (client.Replay, error) {
-	ctx, cancel := l.ctx(0)
-	defer cancel()
-	return l.Replay(ctx, l.filter, limit, l.dryRun)
 }
 
 func (l *dlqOptions) purge() int {

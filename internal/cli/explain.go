@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 
@@ -29,11 +30,21 @@ func (r *remote) missing(queue, partition string) string {
 	case err != nil:
 		return ""
 	case found[0].Error == unknownQueue:
-		return fmt.Sprintf("queue %q does not exist", queue)
+		return unknownQueueError(queue).Error()
 	case partition != "" && found[0].HighWatermark == 0:
 		return fmt.Sprintf("queue %q has no partition %q that ever had a message", queue, partition)
 	}
 	return ""
+}
+
+// nameMissing replaces a 404 with an error that names the unknown queue or partition.
+func (r *remote) nameMissing(queue, partition string, err error) error {
+	if errors.Is(err, client.ErrNotFound) {
+		if text := r.missing(queue, partition); text != "" {
+			return errors.New(text)
+		}
+	}
+	return err
 }
 
 // endOfTime is later than every message, so a search for it reads none.

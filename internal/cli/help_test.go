@@ -13,9 +13,12 @@ import (
 var update = flag.Bool("update", false, "rewrite testdata/help.txt")
 
 func TestHelpMatchesTheGoldenFile(t *testing.T) {
-	topics := []string{"", "dlq list", "dlq replay", "dlq purge"}
+	topics := []string{""}
 	for _, cmd := range new(console).commands().Commands {
 		topics = append(topics, cmd.Name)
+		for _, sub := range cmd.Commands {
+			topics = append(topics, cmd.Name+" "+sub.Name)
+		}
 	}
 	var all strings.Builder
 	for _, topic := range topics {

@@ -82,10 +82,20 @@ func manPage(root *cli.Command) (string, error) {
 		settings[i].Effect = markdownEscaper.Replace(settings[i].Effect)
 	}
 	root.Version, root.Metadata["Settings"] = "queend "+build.Version, settings
+	var flat []*cli.Command
 	for _, cmd := range root.Commands {
-		// The library prints the usage text of a command but not its description.
-		cmd.UsageText = "Usage: " + cmd.UsageText + "\n\n" + cmd.Description
-		cmd.Commands = nil // described by their parent
+		flat = append(flat, cmd)
+		for _, sub := range cmd.Commands {
+			if sub.Description != cmd.Description { // otherwise the parent describes it
+				sub.Name = cmd.Name + " " + sub.Name
+				flat = append(flat, sub)
+			}
+		}
 	}
+	for _, cmd := range flat {
+		// The library prints the usage text of a command but not its description.
+		cmd.UsageText, cmd.Commands = "Usage: "+cmd.UsageText+"\n\n"+cmd.Description, nil
+	}
+	root.Commands = flat
 	return docs.ToManWithSection(root, 1)
 }

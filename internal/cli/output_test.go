@@ -32,6 +32,7 @@ func (s *testBroker) printingCommands() [][2]string {
 	return [][2]string{
 		{"queues", ""}, {"queues", "q"}, {"groups", ""}, {"peek", "q"}, {"push", "q 1"}, {"pop -group g -mode all", "q"}, {"tail -once", "q"},
 		{"top -n 1", ""}, {"dlq list", "q"}, {"dlq purge", "q"}, {"dlq replay -dry-run", "q"}, {"export", ""}, {"import -partial", ""}, {"config", ""},
+		{"queue show", "q"}, {"queue delete -dry-run", "q"}, {"group show", "g q"}, {"why", "q"}, {"leases", ""}, {"workers", ""}, {"audit", ""}, {"search", "q"},
 		{"backup", s.url + " " + file + "2"}, {"restore -check", file}, {"repair", data}, {"dump", segments[0]},
 	}
 }

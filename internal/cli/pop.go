@@ -13,14 +13,17 @@ import (
 	"queend/internal/exit"
 )
 
+var popColumns = messageColumns("ATTEMPT", "how often it has been delivered, including this time")
+
 func popCommand(c *console) *cli.Command {
 	r := c.newRemote("pop", "QUEUE", "claim messages",
 		`Claims and prints messages of a queue. Without -ack they are leased, and are
-delivered again when the lease expires. Exits with 6 if there are no messages.`)
+delivered again when the lease expires. Exits with 6 if there are no messages.`+popColumns.help("Columns"))
 	p := client.Pop{Batch: 1, Partitions: 1}
 	r.stringFlag(&p.Partition, "partition", "claim only from this partition")
 	r.stringFlag(&p.Group, "group", "consumer group (default: the queue's own group)")
 	r.stringFlag(&p.Mode, "mode", "where a new group starts: new or all")
+	r.stringFlag(&p.Worker, "worker", "the `NAME` under which leases and workers list this pop")
 	r.intFlag(&p.Batch, "n", "maximum number of messages")
 	r.intFlag(&p.Partitions, "partitions", "maximum number of partitions to claim from")
 	r.intFlag(&p.LeaseSeconds, "lease", "lease time in seconds; 0 uses the queue's lease time")
@@ -49,11 +52,11 @@ delivered again when the lease expires. Exits with 6 if there are no messages.`)
 			if claimed.Paused {
 				pauses = cmp.Or(pauses, popsPaused)
 			} else if missing == "" {
-				missing = fmt.Sprintf("no messages to claim in queue %q", p.Queue)
+				missing = fmt.Sprintf("no messages to claim in queue %q%s", p.Queue, r.whyHint(p.Queue, cmp.Or(p.Group, client.DefaultGroup)))
 			}
 			r.note("%s", strings.Trim(missing+"; "+pauses, "; "))
 		}
-		code := r.printMessages(messages, "ATTEMPT", func(m *client.Message) any { return m.Attempt })
+		code := r.printMessages(messages, popColumns, func(m *client.Message) any { return m.Attempt })
 		if code == exit.OK && !p.AutoAck && !r.json {
 			c.printf("lease %s\n", escape(messages[0].LeaseID))
 		}

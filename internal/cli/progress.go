@@ -3,20 +3,8 @@ package cli
 import (
 	"fmt"
 	"io"
-	"os"
 	"time"
-
-	"queend/internal/platform"
 )
-
-// isTerminal reports whether w writes to a terminal.
-func isTerminal(w io.Writer) bool {
-	if checked, ok := w.(*checkedWriter); ok {
-		w = checked.w
-	}
-	f, ok := w.(*os.File)
-	return ok && platform.UseTerminal(f)
-}
 
 // progress is a status line for long operations. It prints only to a terminal.
 type progress struct {
@@ -39,5 +27,27 @@ func (p *progress) update(format string, args ...any) {
 func (p *progress) end() {
 	if p.on && !p.shown.IsZero() {
 		fmt.Fprint(p.w, "\r\x1b[K")
+	}
+}
+
+// during runs work, and shows what it is and how long it has taken once that is noticeable.
+func (p *progress) during(what string, work func()) {
+	if !p.on {
+		work()
+		return
+	}
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		work()
+	}()
+	defer p.end()
+	for begin, tick := time.Now(), time.Tick(time.Second); ; {
+		select {
+		case <-done:
+			return
+		case <-tick:
+			p.update("%s, %s", what, formatAge(time.Since(begin).Seconds()))
+		}
 	}
 }

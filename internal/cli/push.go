@@ -40,8 +40,7 @@ message. Exits with 1 if a message was not stored.`)
 	p.stringFlag(&p.id, "id", "transaction id; several messages get the suffixes -1, -2, ...")
 	p.boolFlag(&p.text, "text", "treat payloads as text and store them as JSON strings")
 	p.stringFlag(&p.arrays, "arrays", "for arrays in the standard input: split pushes the elements, keep pushes each array whole")
-	// The validator sees every occurrence. The library's map flag would split values at commas.
-	p.addFlag(&cli.StringFlag{Name: "header", Usage: "add the header `NAME=VALUE`; may be repeated", Validator: p.addHeader})
+	p.eachFlag("header", "add the header `NAME=VALUE`; may be repeated", p.addHeader)
 	return p.action(1, math.MaxInt, p.run)
 }
 

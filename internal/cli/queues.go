@@ -1,20 +1,40 @@
 package cli
 
 import (
-	"cmp"
-	"encoding/json"
-	"fmt"
-	"slices"
-	"strings"
-
 	"github.com/urfave/cli/v3"
 
-	"queend/client"
 	"queend/internal/exit"
 )
 
+// The meanings of columns that several tables have.
+const (
+	messagesMeaning   = "stored messages, including those that were consumed"
+	pendingMeaning    = "messages that the slowest group has still to receive"
+	processingMeaning = "messages that workers hold under a lease"
+	sizeMeaning       = "the size of the stored messages"
+)
+
+var queueColumns = columns{
+	{"QUEUE", "the name of the queue"},
+	{"PARTITIONS", "the number of its partitions"},
+	{"MESSAGES", messagesMeaning},
+	{"PENDING", pendingMeaning},
+	{"PROCESSING", processingMeaning},
+	{"SIZE", sizeMeaning},
+}
+
+var partitionColumns = columns{
+	{"PARTITION", "the name of the partition"},
+	{"MESSAGES", messagesMeaning},
+	{"PENDING", pendingMeaning},
+	{"PROCESSING", processingMeaning},
+	{"DEAD", "dead letters"},
+	{"NEWEST", "when the last message was pushed"},
+}
+
 func queuesCommand(c *console) *cli.Command {
-	r := c.newRemote("queues", "[QUEUE]", "list queues or partitions", "Lists all queues, or the partitions of QUEUE.")
+	r := c.newRemote("queues", "[QUEUE]", "list queues or partitions",
+		"Lists all queues, or the partitions of QUEUE."+queueColumns.help("Columns")+partitionColumns.help("Columns with QUEUE"))
 	return r.action(0, 1, func() int {
 		if len(r.args) == 1 {
 			return r.partitions(r.arg(0))
@@ -39,9 +59,9 @@ func queuesCommand(c *console) *cli.Command {
 			}
 			return exit.OK
 		}
-		t := newTable(c.stdout, "QUEUE", "PARTITIONS", "MESSAGES", "PENDING", "PROCESSING", "SIZE")
+		t := c.newTable(queueColumns)
 		for _, q := range all {
-			t.row(q.Name, q.Partitions, q.Messages.Total, q.Messages.Pending, q.Messages.Processing, formatBytes(q.RetainedBytes))
+			t.row(q.Name, q.Partitions, q.Messages.Total, highlight(yellow, q.Messages.Pending), q.Messages.Processing, formatBytes(q.RetainedBytes))
 		}
 		t.flush()
 		return exit.OK
@@ -69,110 +89,14 @@ func (r *remote) partitions(queue string) int {
 		}
 		return exit.OK
 	}
-	t := newTable(r.c.stdout, "PARTITION", "MESSAGES", "PENDING", "PROCESSING", "DEAD", "NEWEST")
+	t := r.c.newTable(partitionColumns)
 	for _, p := range q.Partitions {
 		newest := "-"
 		if p.NewestMessage != nil {
 			newest = *p.NewestMessage
 		}
-		t.row(p.Name, p.Stats.Total, p.Stats.Pending, p.Stats.Processing, p.Stats.DeadLetter, newest)
+		t.row(p.Name, p.Stats.Total, highlight(yellow, p.Stats.Pending), p.Stats.Processing, highlight(red, p.Stats.DeadLetter), newest)
 	}
 	t.flush()
 	return exit.OK
 }
-
-func groupsCommand(c *console) *cli.Command {
-	r := c.newRemote("groups", "", "list consumer groups and their lag", "Lists the consumer groups with their lag, one line per group and queue.")
-	var queue, group string
-	r.stringFlag(&queue, "queue", "list only the groups of this queue")
-	r.stringFlag(&group, "group", "list only this group")
-	return r.action(0, 0, func() int {
-		ctx, cancel := r.ctx(0)
-		defer cancel()
-		all, err := r.Groups(ctx)
-		if err != nil {
-			return r.failed(err)
-		}
-		all = slices.DeleteFunc(all, func(g client.Group) bool {
-			return queue != "" && g.QueueName != queue || group != "" && g.Name != group
-		})
-		things := "groups"
-		if group != "" {
-			things = fmt.Sprintf("group %q", group)
-		}
-		switch {
-		case len(all) > 0:
-			r.notePauses()
-		case queue != "":
-			r.explainEmpty(things, queue, "")
-		default:
-			r.note("the broker has no %s", things)
-			r.notePauses()
-		}
-		t := newTable(c.stdout, "GROUP", "QUEUE", "CURSORS", "BEHIND", "LAG", "AGE", "WAITING", "STATE", "STARTS")
-		for _, g := range all {
-			if r.json {
-				r.printJSON(map[string]any{
-					"group": g.Name, "queue": g.QueueName, "cursors": g.PartitionCursors, "partitionsBehind": g.PartitionsWithLag,
-					"lag": g.TotalLag, "lagSeconds": g.MaxTimeLag, "waiting": g.Consumers, "state": g.State,
-					"starts": g.SubscriptionMode, "conflation": g.Conflation,
-				})
-				continue
-			}
-			t.row(g.Name, g.QueueName, g.PartitionCursors, g.PartitionsWithLag, g.TotalLag, fmt.Sprintf("%.0fs", g.MaxTimeLag),
-				g.Consumers, g.State, g.SubscriptionMode)
-		}
-		if !r.json {
-			t.flush()
-		}
-		return exit.OK
-	})
-}
-
-func peekCommand(c *console) *cli.Command {
-	r := c.newRemote("peek", "QUEUE", "show messages without claiming them",
-		`Shows the newest messages of a queue, newest first. Claims nothing and moves no
-cursor. Exits with 6 if there are no messages.`)
-	partition, status, n := "", "", 10
-	r.stringFlag(&partition, "partition", "show only this partition")
-	r.stringFlag(&status, "status", "show only this status: pending, processing, completed or dead_letter")
-	r.intFlag(&n, "n", "number of messages, at most 1000")
-	return r.action(1, 1, func() int {
-		if err := cmp.Or(inRange("n", n, 1, 1000), oneOf("status", status, "pending", "processing", "completed", "dead_letter")); err != nil {
-			return r.usageError(err)
-		}
-		ctx, cancel := r.ctx(0)
-		defer cancel()
-		messages, err := r.Messages(ctx, r.arg(0), partition, status, n)
-		if err != nil {
-			return r.failed(err)
-		}
-		if len(messages) == 0 {
-			r.explainEmpty(strings.TrimSpace(status+" messages"), r.arg(0), partition)
-		}
-		return r.printMessages(messages, "STATUS", func(m *client.Message) any { return m.Status })
-	})
-}
-
-// printMessages prints messages, with one table column that the caller supplies.
-func (r *remote) printMessages(messages []client.Message, column string, cell func(*client.Message) any) int {
-	if len(messages) == 0 {
-		return exit.Empty
-	}
-	if r.json {
-		for i := range messages {
-			r.printJSON(&messages[i])
-		}
-		return exit.OK
-	}
-	t := newTable(r.c.stdout, "CREATED", "PARTITION", "OFFSET", column, "TRANSACTION ID", "PAYLOAD")
-	for i := range messages {
-		m := &messages[i]
-		t.row(m.CreatedAt, m.Partition, m.Offset, cell(m), m.TransactionID, payloadText(m.Data))
-	}
-	t.flush()
-	return exit.OK
-}
-
-// payloadText formats a payload for a table cell.
-func payloadText(data json.RawMessage) string { return truncate(compact(data), 100) }

@@ -29,6 +29,7 @@ type remote struct {
 	url, token, tenant string
 	json               bool
 	timeout            time.Duration
+	caller             *http.Client // nil for the default
 }
 
 const tokenUsage = "bearer token (default: QUEEND_TOKEN or QUEEND_TOKEN_FILE, which other users cannot see)"
@@ -41,6 +42,7 @@ func (c *console) newRemote(name, argsUsage, summary, description string) *remot
 	r.stringFlag(&r.tenant, "tenant", "act for the tenant with this `UUID` instead of the default tenant")
 	r.boolFlag(&r.json, "json", "print JSON")
 	r.durationFlag(&r.timeout, "timeout", "timeout of each request")
+	r.spec.ShellComplete = r.completeNames(argsUsage)
 	return r
 }
 
@@ -64,7 +66,7 @@ func (r *remote) connect() int {
 	if base == "" {
 		base, origin = cmp.Or(config.NewEnvironment(r.c.environ).Get("QUEEND_URL"), defaultURL), "QUEEND_URL"
 	}
-	if r.Client, err = openClient(base, token, nil); err != nil {
+	if r.Client, err = openClient(base, token, r.caller); err != nil {
 		return r.usageError(fmt.Errorf("%s: %w", origin, err))
 	}
 	if r.timeout <= 0 {
@@ -124,6 +126,31 @@ func (c *console) token(given string) (string, error) {
 // ctx returns the context for one request in which the broker may wait for up to wait.
 func (r *remote) ctx(wait time.Duration) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(context.Background(), r.timeout+wait)
+}
+
+// request makes one call of the client within the timeout. If the broker takes long, a
+// terminal shows that the command is waiting for it.
+func request[In, Out any](r *remote, call func(context.Context, In) (Out, error), in In) (out Out, err error) {
+	ctx, cancel := r.ctx(0)
+	defer cancel()
+	r.c.progress().during("waiting for the broker", func() { out, err = call(ctx, in) })
+	return out, err
+}
+
+// read is request for a call without parameters.
+func read[Out any](r *remote, call func(context.Context) (Out, error)) (Out, error) {
+	return request(r, func(ctx context.Context, _ struct{}) (Out, error) { return call(ctx) }, struct{}{})
+}
+
+// result prints the outcome of a command: a line of text, or v with -json. It returns the
+// exit code of success.
+func (r *remote) result(v any, format string, args ...any) int {
+	if r.json {
+		r.printJSON(v)
+	} else {
+		r.c.printf("%s\n", escape(fmt.Sprintf(format, args...)))
+	}
+	return exit.OK
 }
 
 // failed reports an error of the broker or the network, and returns the exit code for

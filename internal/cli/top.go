@@ -26,11 +26,21 @@ type topOptions struct {
 	n, lines int
 }
 
+var topColumns = columns{
+	{"QUEUE", "the name of the queue"},
+	{"IN/S", "messages pushed per second since the last refresh"},
+	{"OUT/S", "messages popped per second since the last refresh"},
+	{"PENDING", pendingMeaning},
+	{"PROCESSING", processingMeaning},
+	{"MESSAGES", messagesMeaning},
+	{"SIZE", sizeMeaning},
+}
+
 func topCommand(c *console) *cli.Command {
 	t := &topOptions{interval: 2 * time.Second, lines: 20}
 	t.remote = c.newRemote("top", "", "watch the busiest queues",
 		`Shows the size and the message rates of the queues, busiest first, and refreshes
-the display until interrupted.`)
+the display until interrupted.`+topColumns.help("Columns"))
 	t.durationFlag(&t.interval, "interval", "time between refreshes")
 	t.intFlag(&t.n, "n", "exit after this many refreshes; 0 means never")
 	t.intFlag(&t.lines, "lines", "number of queues to show")
@@ -146,10 +156,10 @@ func (t *topOptions) print(w io.Writer, before, now *sample, queues []client.Que
 	if now.pauses != "" {
 		t.c.printf("%s\n\n", now.pauses)
 	}
-	rows := newTable(w, "QUEUE", "IN/S", "OUT/S", "PENDING", "PROCESSING", "MESSAGES", "SIZE")
+	rows := t.c.newTable(topColumns)
 	for _, q := range queues[:min(len(queues), t.lines)] {
 		in, out := rates(before, now, q.Name)
-		rows.row(q.Name, fmt.Sprintf("%.1f", in), fmt.Sprintf("%.1f", out), q.Messages.Pending, q.Messages.Processing,
+		rows.row(q.Name, fmt.Sprintf("%.1f", in), fmt.Sprintf("%.1f", out), highlight(yellow, q.Messages.Pending), q.Messages.Processing,
 			q.Messages.Total, formatBytes(q.RetainedBytes))
 	}
 	rows.flush()

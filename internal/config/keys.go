@@ -41,3 +41,20 @@ func setKey(c *Config, text string) error {
 	}
 	return nil
 }
+
+// ReadKeyFile returns the keys in a file as the broker reads it for
+// QUEEN_ENCRYPTION_KEY_FILE, the one that encrypts first.
+func ReadKeyFile(path string) ([][]byte, error) {
+	text, err := readSecret(path)
+	if err != nil {
+		return nil, err
+	}
+	var c Config
+	if err := setKey(&c, text); err != nil {
+		return nil, fmt.Errorf("%q: %w", path, err)
+	}
+	if c.KeyWarning != "" {
+		return nil, fmt.Errorf("%q does not hold a key of 64 hex characters", path)
+	}
+	return append([][]byte{c.Broker.EncryptionKey}, c.Broker.OldEncryptionKeys...), nil
+}

@@ -18,3 +18,6 @@ func Unlinked(os.FileInfo) bool { return false }
 
 // DiskUsage returns the error of [CheckBroker].
 func DiskUsage(string) (used, total uint64, err error) { return 0, 0, CheckBroker() }
+
+// CopyOwner returns the error of [CheckBroker]. Only a broker's key file needs it.
+func CopyOwner(*os.File, os.FileInfo) error { return CheckBroker() }

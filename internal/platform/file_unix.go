@@ -49,3 +49,12 @@ func DiskUsage(path string) (used, total uint64, err error) {
 	available := uint64(max(st.Bavail, 0)) // negative on FreeBSD once the reserved space is in use
 	return usedBlocks * size, (usedBlocks + available) * size, nil
 }
+
+// CopyOwner gives f the user and the group of another file.
+func CopyOwner(f *os.File, from os.FileInfo) error {
+	stat, ok := from.Sys().(*syscall.Stat_t)
+	if !ok {
+		return errors.ErrUnsupported
+	}
+	return f.Chown(int(stat.Uid), int(stat.Gid))
+}

@@ -2,10 +2,11 @@
 
 package platform
 
-import "os"
+import (
+	"os"
+
+	"golang.org/x/term"
+)
 
 // UseTerminal reports whether f is a terminal that interprets ANSI escape sequences.
-func UseTerminal(f *os.File) bool {
-	info, err := f.Stat()
-	return err == nil && info.Mode()&os.ModeCharDevice != 0
-}
+func UseTerminal(f *os.File) bool { return term.IsTerminal(int(f.Fd())) }

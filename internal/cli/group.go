@@ -1,0 +1,106 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/urfave/cli/v3"
+
+	"queend/client"
+)
+
+func groupCommand(c *console) *cli.Command {
+	return c.newParent("group", "show, move, pause or delete a consumer group",
+		"Works on one consumer group. queend groups lists them all. The group of pops that\nname none is called "+client.DefaultGroup+".",
+		groupShowCommand(c), groupSeekCommand(c), groupPauseCommand(c), groupResumeCommand(c), groupSkipCommand(c), groupDeleteCommand(c))
+}
+
+// findSubscription returns a group on a queue, or an error that names what does not exist.
+// Several routes would instead create a misspelled group, or report success.
+func (r *remote) findSubscription(s client.Subscription) (client.Group, error) {
+	groups, err := r.groupsOf(s.Queue)
+	if err != nil {
+		return client.Group{}, err
+	}
+	if i := slices.IndexFunc(groups, func(g client.Group) bool { return g.Name == s.Group }); i >= 0 {
+		return groups[i], nil
+	}
+	if _, err := r.findQueue(s.Queue); err != nil {
+		return client.Group{}, err
+	}
+	return client.Group{}, fmt.Errorf("queue %q has no group %q", s.Queue, s.Group)
+}
+
+// nameMissingGroup replaces a 404 with an error that names the unknown queue or group.
+func (r *remote) nameMissingGroup(s client.Subscription, err error) error {
+	if !errors.Is(err, client.ErrNotFound) {
+		return err
+	}
+	_, unknown := r.findSubscription(s)
+	return cmp.Or(unknown, err)
+}
+
+// findGroup resolves the arguments GROUP [QUEUE]. Without QUEUE it returns the group on
+// each of its queues.
+func (r *remote) findGroup() ([]client.Group, error) {
+	if len(r.args) > 1 {
+		g, err := r.findSubscription(r.subscription())
+		return []client.Group{g}, err
+	}
+	all, err := read(r, r.Groups)
+	found := slices.DeleteFunc(all, func(g client.Group) bool { return g.Name != r.arg(0) })
+	if err == nil && len(found) == 0 {
+		err = fmt.Errorf("group %q does not exist", r.arg(0))
+	}
+	return found, err
+}
+
+// subscription returns the arguments GROUP and QUEUE.
+func (r *remote) subscription() client.Subscription {
+	return client.Subscription{Group: r.arg(0), Queue: r.arg(1)}
+}
+
+func groupDeleteCommand(c *console) *cli.Command {
+	r := c.newRemote("group delete", "GROUP [QUEUE]", "delete a group's position",
+		`Deletes the position of a group on QUEUE, or on all queues, and ends its leases.
+The messages and dead letters stay. Its next pop starts it as a new group.`+confirmHelp)
+	g := r.guard()
+	return r.action(1, 2, func() int {
+		found, err := r.findGroup()
+		if err != nil {
+			return r.failed(err)
+		}
+		var queues []string
+		var lag int64
+		for _, on := range found {
+			queues, lag = append(queues, on.QueueName), lag+on.TotalLag
+		}
+		what := fmt.Sprintf("group %q on %s", r.arg(0), listQueues(queues))
+		report := map[string]any{"group": r.arg(0), "queues": queues, "lag": lag, "dryRun": g.dryRun}
+		return g.run(fmt.Sprintf("delete %s, where it has not completed %s", what, count(lag, "message")), report, func() int {
+			if len(r.args) > 1 {
+				_, err = request(r, r.Unsubscribe, r.subscription())
+			} else {
+				_, err = request(r, r.DeleteGroup, r.arg(0))
+			}
+			if err != nil {
+				return r.failed(err)
+			}
+			return r.result(report, "deleted %s", what)
+		})
+	})
+}
+
+// listQueues names a few queues, and counts the rest.
+func listQueues(names []string) string {
+	const most = 5
+	switch {
+	case len(names) == 1:
+		return fmt.Sprintf("queue %q", names[0])
+	case len(names) > most:
+		return fmt.Sprintf("queues %s and %d more", quoteEach(names[:most]), len(names)-most)
+	}
+	return "queues " + quoteEach(names)
+}

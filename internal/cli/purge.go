@@ -1,0 +1,48 @@
+package cli
+
+import (
+	"fmt"
+
+	"github.com/urfave/cli/v3"
+
+	"queend/client"
+)
+
+func queuePurgeCommand(c *console) *cli.Command {
+	r := c.newRemote("queue purge", "QUEUE", "remove the messages of a queue",
+		`Removes stored messages for all groups, whether or not they were consumed. The
+queue keeps its options, groups and dead letters.`+timeHelp+confirmHelp)
+	var purge client.QueuePurge
+	r.stringFlag(&purge.Partition, "partition", "purge only this partition")
+	r.timeFlag(&purge.Before, "before", "purge only messages that were pushed before this `TIME`")
+	g := r.guard()
+	return r.action(1, 1, func() int {
+		if err := r.notEmpty("partition"); err != nil {
+			return r.usageError(err)
+		}
+		purge.Queue, purge.DryRun = r.arg(0), true
+		planned, err := request(r, r.PurgeQueue, purge)
+		if err != nil {
+			return r.failed(r.nameMissing(purge.Queue, purge.Partition, err))
+		}
+		return g.run("remove "+describePurge(purge, planned), planned, func() int {
+			purge.DryRun = false
+			done, err := request(r, r.PurgeQueue, purge)
+			if err != nil {
+				return r.failed(err)
+			}
+			return r.result(done, "removed %s", describePurge(purge, done))
+		})
+	})
+}
+
+func describePurge(purge client.QueuePurge, result client.Purged) string {
+	what, where := count(result.Messages, "message"), count(result.Partitions, "partition")
+	if !purge.Before.IsZero() {
+		what += " pushed before " + formatTime(purge.Before)
+	}
+	if purge.Partition != "" {
+		where = fmt.Sprintf("partition %q", purge.Partition)
+	}
+	return fmt.Sprintf("%s from %s of queue %q", what, where, purge.Queue)
+}

@@ -1,0 +1,53 @@
+package cli
+
+import (
+	"io"
+	"os"
+
+	"golang.org/x/term"
+
+	"queend/internal/config"
+	"queend/internal/platform"
+)
+
+// isTerminal reports whether w writes to a terminal.
+func isTerminal(w io.Writer) bool {
+	if checked, ok := w.(*checkedWriter); ok {
+		w = checked.w
+	}
+	f, ok := w.(*os.File)
+	return ok && platform.UseTerminal(f)
+}
+
+// canAsk reports whether a person would see a question on stderr and can answer it.
+func canAsk(stdin *os.File, stderr io.Writer) bool {
+	return isTerminal(stderr) && term.IsTerminal(int(stdin.Fd()))
+}
+
+// allowsColour reports whether the environment lets a terminal show colours
+// (https://no-color.org).
+func allowsColour(environ []string) bool {
+	env := config.NewEnvironment(environ)
+	return env.Get("NO_COLOR") == "" && env.Get("TERM") != "dumb"
+}
+
+// style is the parameter of the ANSI sequence that selects a colour or a weight. The
+// text always says what a style says, so nothing is lost without it.
+type style string
+
+const (
+	plain  style = ""
+	bold   style = "1"
+	red    style = "31"
+	green  style = "32"
+	yellow style = "33"
+	cyan   style = "36"
+)
+
+// paint escapes text for the standard output, and styles it if that shows colours.
+func (c *console) paint(s style, text string) string {
+	if !c.colour || s == plain {
+		return escape(text)
+	}
+	return "\x1b[" + string(s) + "m" + escape(text) + "\x1b[0m"
+}

@@ -1,0 +1,135 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+
+	"github.com/urfave/cli/v3"
+
+	"queend/client"
+	"queend/internal/exit"
+)
+
+const whyDescription = `Explains for each group of a queue why its messages do or do not move. A finding is
+a problem, which needs somebody to act, or a notice, which explains a wait. It comes
+with its remedy, and with the command that fixes it or shows more. Commands that
+remove or pass over messages ask before they do.
+
+The exit code is 0 whatever is found. With -json, "healthy" is false for a group
+that has a problem.`
+
+func whyCommand(c *console) *cli.Command {
+	r := c.newRemote("why", "QUEUE", "explain why a queue is stuck, and how to fix it", whyDescription)
+	var group string
+	r.stringFlag(&group, "group", "examine only this group")
+	return r.action(1, 1, func() int {
+		if err := r.notEmpty("group"); err != nil {
+			return r.usageError(err)
+		}
+		if err := r.why(r.arg(0), group); err != nil {
+			return r.failed(err)
+		}
+		return exit.OK
+	})
+}
+
+// whyHint returns a clause that points to why if that has something to explain about an
+// empty pop, and otherwise "".
+func (r *remote) whyHint(queue, group string) string {
+	d, err := request(r, r.Diagnose, client.Subscription{Queue: queue, Group: group})
+	if err != nil || d.Healthy && d.Lag == 0 {
+		return ""
+	}
+	return "; for the reason, run: " + r.commandLine("why", []string{"-group", group}, queue)
+}
+
+// diagnosis is the broker's diagnosis with the commands for each finding.
+type diagnosis struct {
+	client.Diagnosis
+	Findings []finding `json:"findings"`
+}
+
+type finding struct {
+	client.Finding
+	Commands []suggestion `json:"commands"`
+}
+
+func (r *remote) why(queue, group string) error {
+	q, err := r.findQueue(queue)
+	if err != nil {
+		return err
+	}
+	settings, err := decodeOptions(q.Options)
+	if err != nil {
+		return err
+	}
+	groups := []client.Group{{Name: group}}
+	if group == "" {
+		if groups, err = r.groupsOf(queue); err != nil {
+			return err
+		}
+	}
+	if len(groups) == 0 {
+		r.printDiagnosis(r.diagnoseUnread(&q))
+	}
+	for i, g := range groups {
+		s := client.Subscription{Queue: queue, Group: g.Name}
+		found, err := request(r, r.Diagnose, s)
+		if errors.Is(err, client.ErrNotFound) && group == "" {
+			continue // deleted since it was listed
+		} else if err != nil {
+			return r.nameMissingGroup(s, err)
+		}
+		d, advice := diagnosis{Diagnosis: found}, advisor{r, s, settings}
+		for _, f := range found.Findings {
+			d.Findings = append(d.Findings, finding{f, advice.commandsFor(&f)})
+		}
+		if i > 0 && !r.json {
+			r.c.printf("\n")
+		}
+		r.printDiagnosis(d)
+	}
+	return nil
+}
+
+// diagnoseUnread covers a queue without groups, for which the broker has no diagnosis.
+func (r *remote) diagnoseUnread(q *client.QueueDetail) diagnosis {
+	f := client.Finding{
+		Cause: "no_group", Severity: "problem", Messages: q.Totals.Total,
+		Summary: "No worker has popped from this queue, so it has no consumer group.",
+		Remedy: "Start a worker. If one is running, check the name of the queue that it pops from. " +
+			"A named group gets the stored messages only if its first pop sends subscriptionMode=all.",
+	}
+	if pauses := r.pauses(); pauses != "" {
+		f.Summary += " Also, " + pauses + "."
+	} else if q.Totals.Total == 0 {
+		f.Severity = "notice"
+	}
+	return diagnosis{
+		client.Diagnosis{Queue: q.Name, Lag: q.Totals.Total, Healthy: f.Severity != "problem"},
+		[]finding{{f, []suggestion{{"To see where the workers poll", r.commandLine("workers", nil)}}}},
+	}
+}
+
+func (r *remote) printDiagnosis(d diagnosis) {
+	if r.json {
+		r.printJSON(d)
+		return
+	}
+	heading := fmt.Sprintf("queue %q", d.Queue)
+	if d.Group != "" {
+		heading = fmt.Sprintf("group %q on %s", d.Group, heading)
+	}
+	r.c.printf("%s: %s left\n", r.c.paint(bold, heading), count(d.Lag, "message"))
+	for _, f := range d.Findings {
+		colour := cmp.Or(map[string]style{"problem": red, "ok": green}[f.Severity], yellow)
+		r.c.printf("\n  %s %s\n", r.c.paint(colour, f.Severity+":"), escape(f.Summary))
+		if f.Severity != "ok" {
+			r.c.printf("  %s\n", escape(f.Remedy))
+		}
+		for _, s := range f.Commands {
+			r.c.printf("  %s:\n    %s\n", s.Purpose, r.c.paint(cyan, s.Command))
+		}
+	}
+}
