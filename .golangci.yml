@@ -132,7 +132,8 @@ linters:
         delivery:
           <<: *layer
           files: ["!$test", "${base-path}/internal/delivery/*.go"]
-          allow: [queend$, queend/sched, queend/internal/state, queend/internal/engine, queend/internal/store]
+          allow: [queend$, queend/sched, queend/internal/state, queend/internal/engine, queend/internal/store,
+            queend/internal/traffic]
         retention:
           <<: *layer
           files: ["!$test", "${base-path}/internal/retention/*.go"]

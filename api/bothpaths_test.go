@@ -227,7 +227,7 @@ func (p *pathUnderTest) transcript(t *testing.T, text string, cut int) string {
 
 // unrepeatable matches requests whose responses depend on the process or on timing: a long
 // poll races with the end of its connection.
-var unrepeatable = regexp.MustCompile(`wait|metrics|status|internal|analytics|shared-state|%[67]`)
+var unrepeatable = regexp.MustCompile(`wait|metrics|status|internal|analytics|shared-state|backlog|%[67]`)
 
 // FuzzBothPaths sends arbitrary bytes to a goroutine and to the event loop, each with a broker that
 // has had the same requests so far. The responses must be equal, byte for byte.

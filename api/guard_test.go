@@ -53,6 +53,9 @@ RO  GET    /api/v1/consumer-groups/g/queues/q/partitions
 RO  GET    /api/v1/consumer-groups/g/queues/q/diagnosis
 RO  GET    /api/v1/leases
 RO  GET    /api/v1/workers
+RO  GET    /api/v1/backlog
+RO  GET    /api/v1/backlog/history
+RO  GET    /api/v1/resources/queues/q/partitions
 RW  POST   /api/v1/consumer-groups/g/subscription
 RW  POST   /api/v1/consumer-groups/g/queues/q/seek
 RW  POST   /api/v1/consumer-groups/g/queues/q/partitions/p/seek
@@ -88,6 +91,7 @@ ADM POST   /api/v1/system/maintenance
 ADM GET    /api/v1/system/maintenance/pop
 ADM POST   /api/v1/system/maintenance/pop
 ADM GET    /api/v1/system/shared-state
+ADM GET    /api/v1/system/settings
 ADM POST   /internal/backup
 ADM POST   /internal/import
 RO  POST   /api/v1/fetch

@@ -388,10 +388,12 @@ type messagesAnswer struct {
 }
 
 type messageGroup struct {
-	Name     string  `json:"name"`
-	Group    string  `json:"group"`
-	Consumed bool    `json:"consumed"`
-	Lease    *moment `json:"leaseExpiresAt"`
+	Name     string    `json:"name"`
+	Group    string    `json:"group"`
+	Consumed bool      `json:"consumed"`
+	Status   string    `json:"status" enum:"pending processing completed dead_letter not_for_group"`
+	Letter   queend.ID `json:"deadLetterId,omitzero"`
+	Lease    *moment   `json:"leaseExpiresAt"`
 }
 
 type messageAnswer struct {
@@ -767,7 +769,7 @@ var operations = map[string]operation{
 	"DELETE /api/v1/resources/queues/:queue":            {id: "deleteQueue", ok: queueDeleted{}},
 	"GET /api/v1/messages": shows("messages", messagesAnswer{}, "queue:string partition:string namespace:string ns:string task:string status:string from:time to:time "+
 		"transactionId:string header:string contains:string consumerGroup:string scanLimit:integer after:string"+pageQuery),
-	"GET /api/v1/messages/:pid/:txn":                   {id: "message", ok: messageAnswer{}},
+	"GET /api/v1/messages/:pid/:txn":                   {id: "message", query: "offset:integer", ok: messageAnswer{}},
 	"DELETE /api/v1/messages/:pid/:txn":                {id: "deleteMessage", ok: admin.AddressDeleted{}, also: map[int]any{404: admin.NoDeadLetter{}}},
 	"POST /api/v1/messages/:pid/:txn/retry":            {id: "retryMessage", body: retryBody{}, loose: true, ok: replayAnswer{}, also: map[int]any{404: admin.NoDeadLetter{}}, failed: replayRefusal{}},
 	"GET /api/v1/dlq":                                  shows("deadLetters", deadLettersAnswer{}, deadLettersQuery+pageQuery),
@@ -779,6 +781,9 @@ var operations = map[string]operation{
 	"GET /api/v1/consumer-groups/lagging":              shows("lagging", []lagRow{}, "minLagSeconds:integer"+pageQuery),
 	"GET /api/v1/consumer-groups/:group":               shows("consumerGroup", map[string]groupQueue{}, pageQuery),
 	"POST /api/v1/consumer-groups/:group/subscription": {id: "setSubscription", body: subscriptionBody{}, ok: admin.SubscriptionSet{}},
+	"GET /api/v1/backlog":                              shows("backlog", reports.BacklogPage{}, "queue:string contains:string sort:string"+pageQuery),
+	"GET /api/v1/backlog/history":                      shows("backlogHistory", reports.BacklogHistoryPage{}, "queue:string from:time to:time"),
+	"GET /api/v1/resources/queues/:queue/partitions":   shows("queuePartitions", reports.QueuePartitionsPage{}, "prefix:string sort:string after:string limit:integer"),
 	"GET /api/v1/leases":                               shows("leases", reports.LeasesPage{}, "queue:string consumerGroup:string after:string limit:integer"),
 	"GET /api/v1/workers":                              shows("workers", reports.WorkersPage{}, "queue:string consumerGroup:string after:string limit:integer"),
 	"GET /api/v1/consumer-groups/:group/queues/:queue/partitions": {
@@ -813,6 +818,7 @@ var operations = map[string]operation{
 	"GET /api/v1/system/maintenance/pop":                  {id: "popMaintenance", ok: admin.PopMaintenancePage{}},
 	"POST /api/v1/system/maintenance/pop":                 {id: "setPopMaintenance", body: switchBody{}, ok: admin.PopMaintenancePage{}},
 	"GET /api/v1/system/shared-state":                     {id: "sharedState", ok: admin.SharedStatePage{}},
+	"GET /api/v1/system/settings":                         {id: "settings", ok: admin.SettingsPage{}},
 	"POST /internal/backup":                               {id: "backup", body: admin.BackupRequest{}, loose: true, ok: "", media: "application/x-tar"},
 	"POST /internal/import":                               {id: "importState", body: importBody{}, ok: admin.Imported{}},
 	"GET /status":                                         {id: "liveness", ok: livenessAnswer{}},

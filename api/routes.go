@@ -69,6 +69,7 @@ var resourceRoutes = []route{
 	{"GET", "/api/v1/resources/partitions", httpx.ReadOnly, admin.BusyPartitions},
 	{"GET", "/api/v1/resources/queues/:queue", httpx.ReadOnly, admin.QueueDetail},
 	{"GET", "/api/v1/resources/queues/:queue/depth", httpx.ReadOnly, admin.QueueDepth},
+	{"GET", "/api/v1/resources/queues/:queue/partitions", httpx.ReadOnly, reports.QueuePartitions},
 	{"POST", "/api/v1/resources/queues/:queue/purge", httpx.AdminOnly, admin.PurgeQueue},
 	{"DELETE", "/api/v1/resources/queues/:queue", httpx.AdminOnly, admin.DeleteQueue},
 }
@@ -93,6 +94,8 @@ var groupRoutes = []route{
 	{"GET", "/api/v1/consumer-groups/:group/queues/:queue/diagnosis", httpx.ReadOnly, reports.Diagnosis},
 	{"GET", "/api/v1/leases", httpx.ReadOnly, reports.ListLeases},
 	{"GET", "/api/v1/workers", httpx.ReadOnly, reports.ListWorkers},
+	{"GET", "/api/v1/backlog", httpx.ReadOnly, reports.Backlog},
+	{"GET", "/api/v1/backlog/history", httpx.ReadOnly, reports.BacklogHistory},
 	{"POST", "/api/v1/consumer-groups/:group/subscription", httpx.ReadWrite, admin.SetSubscription},
 	{"POST", "/api/v1/consumer-groups/:group/queues/:queue/seek", httpx.ReadWrite, admin.SeekQueue},
 	{"POST", "/api/v1/consumer-groups/:group/queues/:queue/partitions/:partition/seek", httpx.ReadWrite, admin.SeekPartition},
@@ -125,6 +128,7 @@ var systemRoutes = []route{
 	{"GET", "/api/v1/system/maintenance/pop", httpx.AdminOnly, admin.GetPopMaintenance},
 	{"POST", "/api/v1/system/maintenance/pop", httpx.AdminOnly, admin.SetPopMaintenance},
 	{"GET", "/api/v1/system/shared-state", httpx.AdminOnly, admin.SharedState},
+	{"GET", "/api/v1/system/settings", httpx.AdminOnly, admin.ListSettings},
 	{"POST", "/internal/backup", httpx.AdminOnly, admin.TakeBackup},
 	{"POST", "/internal/import", httpx.AdminOnly, admin.ImportState},
 }

@@ -37,11 +37,22 @@ type Config struct {
 	Now              func() int64  // the broker's clock, in microseconds since 1970; nil means the system clock
 	SlowRequest      time.Duration // longer requests are logged; 0 disables that
 	Origins          Origins       // web pages of other sites that may call the API
+	Settings         []Setting     // shown to administrators
 
 	readTimeout time.Duration // shortened by tests; 0 means 30 s
 
 	Processors  int   // CPUs available, which sets the number of event loops; 0 means all
 	MemoryBytes int64 // memory limit of the process, which bounds the budgets of request bodies; 0 means none
+}
+
+// Setting is a setting of the process, as GET /api/v1/system/settings shows it.
+type Setting struct {
+	Name        string
+	Value       string // secrets must be masked already
+	Default     string
+	IsSet       bool
+	Secret      bool
+	Description string
 }
 
 // Auth configures token authentication. A nil *Auth allows every request.
@@ -95,6 +106,10 @@ func newServer(c Config, table []route) (*Server, error) {
 		Auth: (*httpx.AuthPolicy)(c.Auth), Origins: c.Origins.list, Tenancy: c.Tenancy, SlowRequest: c.SlowRequest,
 		PushTimeout: boundedTimeout(c.PushTimeout), StatementTimeout: boundedTimeout(c.StatementTimeout),
 		Bodies: transport.NewBodies(cmp.Or(c.MaxBodyBytes, 64<<20), c.MemoryBytes, cmp.Or(c.BodyHold, 15*time.Second), cmp.Or(c.readTimeout, 30*time.Second)),
+	}
+	core.Settings = make([]httpx.Setting, len(c.Settings))
+	for i, s := range c.Settings {
+		core.Settings[i] = httpx.Setting(s)
 	}
 	if core.Now == nil {
 		core.Now = func() int64 { return time.Now().UnixMicro() }

@@ -25,12 +25,32 @@ type (
 	QueueGauges          = inspect.QueueGauges
 	GroupGauges          = inspect.GroupGauges
 	Severity             = inspect.Severity
+	BacklogQuery         = inspect.BacklogQuery
+	BacklogOrder         = inspect.BacklogOrder
+	BacklogReport        = inspect.BacklogReport
+	QueueBacklog         = inspect.QueueBacklog
+	GroupBacklog         = inspect.GroupBacklog
+	BacklogStatus        = inspect.Status
+	Flow                 = inspect.Flow
+	QueuePartitionsQuery = inspect.QueuePartitionsQuery
+	QueuePartition       = inspect.QueuePartition
 )
 
 // GroupPartitions returns a page of the partitions of a queue as one group sees them, and the
 // After of the next page or "".
 func (b *Broker) GroupPartitions(ctx context.Context, q GroupPartitionsQuery) (rows []GroupPartition, nextAfter string, err error) {
 	return b.inspect.GroupPartitions(ctx, q)
+}
+
+// QueuePartitions returns a page of the partitions of a queue, and the After of the next page or "".
+func (b *Broker) QueuePartitions(ctx context.Context, q QueuePartitionsQuery) (rows []QueuePartition, nextAfter string, err error) {
+	return b.inspect.QueuePartitions(ctx, q)
+}
+
+// Backlog reports the condition of queues and their groups. It is cheap enough to be called every
+// few seconds, because it measures large or many busy queues less often than that.
+func (b *Broker) Backlog(ctx context.Context, q BacklogQuery) (*BacklogReport, error) {
+	return b.inspect.Backlog(ctx, q)
 }
 
 // Diagnose explains why the messages of a queue do or do not reach a group.

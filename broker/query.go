@@ -119,7 +119,12 @@ func (b *Broker) SearchMessages(ctx context.Context, q SearchQuery) (*SearchPage
 
 // MessageByAddress finds a message by its partition id and transaction id.
 func (b *Broker) MessageByAddress(ctx context.Context, tenant queend.ID, partitionID string, txn []byte) (*MessageDetail, error) {
-	return b.query.MessageByAddress(ctx, tenant, partitionID, txn)
+	return b.query.MessageByAddress(ctx, tenant, partitionID, txn, queend.NoOffset)
+}
+
+// MessageAt is MessageByAddress for the message at an offset, where an id occurs more than once.
+func (b *Broker) MessageAt(ctx context.Context, tenant queend.ID, partitionID string, txn []byte, offset queend.Offset) (*MessageDetail, error) {
+	return b.query.MessageByAddress(ctx, tenant, partitionID, txn, offset)
 }
 
 // Namespaces sums up the queues of each namespace.

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"net/url"
 	"path/filepath"
+
+	"queend/api"
 )
 
 // The sources of a Value.
@@ -58,4 +60,15 @@ func (c *Config) Effective(data string) []Value {
 		byName["DEFAULT_TIMEOUT"].Text, byName["DEFAULT_TIMEOUT"].Source = old.Text, FromEnvironment
 	}
 	return c.Values
+}
+
+// Shown returns the effective settings as the API shows them, with secrets masked.
+func (c *Config) Shown() (shown []api.Setting) {
+	for _, v := range c.Effective("") {
+		shown = append(shown, api.Setting{
+			Name: v.Name, Value: v.Redacted(), Default: v.Default, Secret: v.Secret, Description: v.Effect,
+			IsSet: v.Source != FromDefault && v.Source != FromMemoryLimit,
+		})
+	}
+	return shown
 }

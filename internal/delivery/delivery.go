@@ -15,6 +15,7 @@ import (
 	"queend/internal/engine"
 	"queend/internal/state"
 	"queend/internal/store"
+	"queend/internal/traffic"
 	"queend/sched"
 )
 
@@ -57,15 +58,16 @@ func New(e *engine.Engine, st *store.Store) *Dispatcher {
 
 // Group is the delivery state of one group.
 type Group struct {
-	Ready   ReadyQueue
-	Alarms  alarms
-	Hints   map[queend.PartitionID]Hint // see Hint
-	Waiters WaitList                    // pops of the whole queue
-	Pinned  map[string]*WaitList
-	labels  []*state.Label
-	AckRate ackRate
-	Polls   Polls
-	Damaged map[queend.PartitionID]error // partitions whose next message cannot be read
+	Ready    ReadyQueue
+	Alarms   alarms
+	Hints    map[queend.PartitionID]Hint // see Hint
+	Waiters  WaitList                    // pops of the whole queue
+	Pinned   map[string]*WaitList
+	labels   []*state.Label
+	AckRate  ackRate
+	Polls    Polls
+	Progress traffic.Tally                // messages that its cursors have passed
+	Damaged  map[queend.PartitionID]error // partitions whose next message cannot be read
 }
 
 // Arm sets a timer that examines a partition for a group at due or earlier. It ignores a deleted

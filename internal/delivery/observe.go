@@ -1,6 +1,9 @@
 package delivery
 
-import "queend/internal/state"
+import (
+	"queend"
+	"queend/internal/state"
+)
 
 // Restore derives the delivery state from the state, once after recovery.
 func (d *Dispatcher) Restore() {
@@ -69,8 +72,24 @@ func (d *Dispatcher) CursorChanged(p *state.Partition, g *state.Group, old, cur 
 	}
 	if old == nil || cur.Committed != old.Committed { // a seek or a skip may have passed the damage
 		delete(Of(g).Damaged, p.ID)
+		d.noteProgress(p, g, old, cur)
 	}
 	d.UpdateReadiness(p, g)
+}
+
+// noteProgress counts the messages that a cursor has passed. Counting acks would not do, because
+// one ack can complete a whole batch.
+func (d *Dispatcher) noteProgress(p *state.Partition, g *state.Group, old, cur *state.Cursor) {
+	var from queend.Offset
+	known := true
+	if old != nil {
+		from = old.Committed
+	} else {
+		from, known = d.store.ImpliedOffset(g, p, nil)
+	}
+	if n := p.Pending(from) - p.Pending(cur.Committed); known && n > 0 {
+		Of(g).Progress.Add(d.State.LastTimestamp, n)
+	}
 }
 
 // GroupRemoving ends the leases of a group and wakes its parked pops, which register it again.

@@ -222,9 +222,7 @@ func (e *evidence) readyFor() int64 {
 
 func (e *evidence) noWorker(found []Finding) *Finding {
 	d := &e.demand
-	// A worker that holds a lease is taken to be busy, until that lease has become a problem.
-	busy := e.leased.partitions > 1 || e.leased.partitions == 1 && e.now-e.leased.example.inflight().Claimed < blockedLease
-	if e.ready.partitions == 0 || d.Waiting > 0 || busy {
+	if !e.unattended(e.now) || d.Waiting > 0 {
 		return nil
 	}
 	last, ago := e.lastPop(d.LastPoll)

@@ -47,16 +47,26 @@ type measurement struct {
 	version version
 	until   int64 // from this time on it is out of date, because a lease or a delay ends
 	visits  int64
+
+	retained int64
+	oldest   int64         // of the retained messages; an estimate, and only for a queue without groups
+	details  []groupDetail // for each of Groups
 }
 
 // version differs whenever a queue has changed in a way that its gauges may show.
 type version struct {
 	changes uint64
 	damaged int // found by pops, without any event
+	popsOff bool
 }
 
-func versionOf(q *state.Queue) version {
-	v := version{changes: traffic.Of(q).Changes}
+// holds reports whether m, which may be nil, still describes a queue. The caller holds the lock.
+func (svc *Service) holds(m *measurement, q *state.Queue, now int64) bool {
+	return m != nil && now < m.until && m.version == svc.versionOf(q)
+}
+
+func (svc *Service) versionOf(q *state.Queue) version {
+	v := version{changes: traffic.Of(q).Changes, popsOff: svc.State.PopMaintenance}
 	for _, g := range q.Groups {
 		v.damaged += len(delivery.Of(g).Damaged)
 	}
@@ -85,27 +95,36 @@ func (svc *Service) Gauges() []QueueGauges {
 	}
 	if behind {
 		svc.refreshWanted.Store(true)
-		select {
-		case svc.Signal <- struct{}{}:
-		default:
-		}
+		svc.wake()
 	}
 	return all
 }
 
-// RefreshGauges measures the queues that the last scrape had no time for.
+// wake has RefreshGauges called.
+func (svc *Service) wake() {
+	select {
+	case svc.Signal <- struct{}{}:
+	default:
+	}
+}
+
+// RefreshGauges measures the queues that the last scrape or backlog report had no time for.
 func (svc *Service) RefreshGauges() {
+	svc.measureLeftovers()
 	if !svc.refreshWanted.Swap(false) {
 		return
 	}
 	_, outdated := svc.sortOut()
 	for _, o := range outdated {
-		if !o.rested || svc.Stopping() {
-			continue
+		if o.rested && !svc.Stopping() {
+			svc.measureInBackground(o.queue)
 		}
-		if _, err := svc.measure(o.queue, new(int64(math.MaxInt64))); err != nil {
-			svc.Config.Log.Warn("the backlog of a queue could not be measured", "queue", o.queue.Name, "error", err)
-		}
+	}
+}
+
+func (svc *Service) measureInBackground(q *state.Queue) {
+	if _, err := svc.measure(q, new(int64(math.MaxInt64))); err != nil {
+		svc.Config.Log.Warn("the backlog of a queue could not be measured", "queue", q.Name, "error", err)
 	}
 }
 
@@ -117,24 +136,36 @@ type outdatedQueue struct {
 	rested bool         // see restPerVisit
 }
 
+func outdatedAt(q *state.Queue, last *measurement, now int64) outdatedQueue {
+	visits := (len(q.Order)+visitsPerGroup)*(len(q.Groups)+1) + q.DeadLetters.Len()
+	return outdatedQueue{q, last, int64(visits), last == nil || now >= last.at+last.visits*restPerVisit}
+}
+
+// forgetDeleted drops the measurements of deleted queues, once there are more measurements than queues.
+func (svc *Service) forgetDeleted(pace *pacer) {
+	if len(svc.measured) <= len(svc.State.Queues) {
+		return
+	}
+	for id := range svc.measured {
+		if svc.State.Queues[id] == nil {
+			delete(svc.measured, id)
+		}
+		pace.step(1)
+	}
+}
+
 // sortOut returns the gauges that still hold, and the other queues in the order of their cost.
 func (svc *Service) sortOut() (current []QueueGauges, outdated []outdatedQueue) {
 	svc.Locked(func() {
 		pace := pacer{svc: svc, now: svc.Now()}
-		for id := range svc.measured {
-			if svc.State.Queues[id] == nil {
-				delete(svc.measured, id)
-			}
-			pace.step(1)
-		}
+		svc.forgetDeleted(&pace)
 		for _, q := range svc.State.Queues {
 			switch m := svc.measured[q.ID]; {
 			case q.IsInternal():
-			case m != nil && m.version == versionOf(q) && pace.now < m.until:
+			case svc.holds(m, q, pace.now):
 				current = append(current, m.agedTo(pace.now))
 			default:
-				visits := (len(q.Order)+visitsPerGroup)*(len(q.Groups)+1) + q.DeadLetters.Len()
-				outdated = append(outdated, outdatedQueue{q, m, int64(visits), m == nil || pace.now >= m.at+m.visits*restPerVisit})
+				outdated = append(outdated, outdatedAt(q, m, pace.now))
 			}
 			pace.step(1 + len(q.Groups))
 		}
@@ -159,11 +190,12 @@ var errOverBudget = errors.New("the measurement needs too many reads")
 
 // measure measures a queue, keeps the result, and subtracts the visits from a budget.
 func (svc *Service) measure(q *state.Queue, budget *int64) (*measurement, error) {
-	m := &measurement{QueueGauges: QueueGauges{Queue: q.Name}, until: state.Never}
+	m := &measurement{QueueGauges: QueueGauges{Queue: q.Name}, until: state.Never, oldest: state.Never}
 	var groups []*state.Group
-	var walk int64
+	var walk, delay, backlog int64
 	svc.Locked(func() {
-		m.at, m.version = svc.Now(), versionOf(q)
+		m.at, m.version = svc.Now(), svc.versionOf(q)
+		delay = max(q.Options.DelayedProcessing, q.Options.WindowBuffer) * state.Second
 		groups, walk = activeGroups(q), int64(len(q.Order)+visitsPerGroup)
 		m.visits = walk + int64(q.DeadLetters.Len())
 	})
@@ -171,6 +203,11 @@ func (svc *Service) measure(q *state.Queue, budget *int64) (*measurement, error)
 	svc.eachPartition(q, func(p *state.Partition) {
 		bytes, _ := scan.RetainedBytes(p)
 		m.StoredBytes += bytes
+		m.retained += p.Retained()
+		if len(groups) == 0 && !p.Empty() {
+			at, _ := estimateTimestamp(p, p.Start)
+			m.oldest, backlog = min(m.oldest, at), m.retained
+		}
 	})
 	deadLetters := svc.countDeadLetters(q)
 	for _, g := range groups {
@@ -184,8 +221,14 @@ func (svc *Service) measure(q *state.Queue, budget *int64) (*measurement, error)
 		}
 		m.until = min(m.until, v.changes)
 		m.Groups = append(m.Groups, GroupGauges{g.Name, v.lag, v.oldestAge(m.at), v.leased.partitions, v.blocked, deadLetters[g.Name]})
+		m.details, backlog = append(m.details, detailOf(g, v, delay, m.at)), max(backlog, v.lag)
 	}
-	svc.Locked(func() { svc.measured[q.ID] = m })
+	svc.Locked(func() {
+		if last := svc.measured[q.ID]; last == nil || last.at <= m.at { // another may have overtaken this one
+			svc.measured[q.ID] = m
+			traffic.NoteMeasured(q, m.version.changes, backlog)
+		}
+	})
 	return m, nil
 }
 

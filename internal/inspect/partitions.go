@@ -46,6 +46,9 @@ type GroupPartition struct {
 	Attempts    int64            // deliveries of the outstanding batch
 	Failure     delivery.Failure // Count is 0 unless a message is failing and its failure is remembered
 	Holder      delivery.Caller  // of the live lease
+
+	Start, Next, End queend.Offset // the first retained message, the first that is not done, and the next push
+	LeasedMessages   int64         // from Next on
 }
 
 // HeadMessage identifies the first message of a partition that a group has not completed.
@@ -95,6 +98,23 @@ func (o PartitionOrder) rank(s *standing) ranked {
 	return r
 }
 
+// pageAfter returns an empty page that begins after a bookmark, or at the beginning for "".
+func (o PartitionOrder) pageAfter(after string, limit int) (*firstRows[ranked], error) {
+	page := newFirstRows(limit, byRank)
+	if after != "" {
+		b, err := parseBookmark(after, string(o), 1)
+		if err != nil {
+			return nil, err
+		}
+		page.after = &ranked{rank: b.Number, name: b.Strings[0]}
+	}
+	return page, nil
+}
+
+func (o PartitionOrder) bookmarkOf(last *ranked) string {
+	return bookmark{string(o), last.rank, []string{last.name}}.String()
+}
+
 // GroupPartitions returns a page of partitions, and the After of the next page or "".
 func (svc *Service) GroupPartitions(ctx context.Context, q GroupPartitionsQuery) (rows []GroupPartition, nextAfter string, err error) {
 	g, err := svc.groupNamed(q.Tenant, q.Queue, q.Group)
@@ -102,13 +122,9 @@ func (svc *Service) GroupPartitions(ctx context.Context, q GroupPartitionsQuery)
 		return nil, "", err
 	}
 	q.Sort = cmp.Or(q.Sort, ByLag)
-	page := newFirstRows(q.Limit, byRank)
-	if q.After != "" {
-		b, err := parseBookmark(q.After, string(q.Sort), 1)
-		if err != nil {
-			return nil, "", err
-		}
-		page.after = &ranked{rank: b.Number, name: b.Strings[0]}
+	page, err := q.Sort.pageAfter(q.After, q.Limit)
+	if err != nil {
+		return nil, "", err
 	}
 	var key ranked
 	if _, err = svc.walk(ctx, g, q.Prefix, func(s *standing, _ int64) {
@@ -138,8 +154,7 @@ func (svc *Service) GroupPartitions(ctx context.Context, q GroupPartitionsQuery)
 		rows = append(rows, *row)
 	}
 	if page.more {
-		last := keys[len(keys)-1]
-		nextAfter = bookmark{string(q.Sort), last.rank, []string{last.name}}.String()
+		nextAfter = q.Sort.bookmarkOf(keys[len(keys)-1])
 	}
 	if q.Sort == ByAge { // the walk may have used estimates
 		slices.SortStableFunc(rows, func(x, y GroupPartition) int { return cmp.Compare(x.headTime(), y.headTime()) })
@@ -164,7 +179,7 @@ func (svc *Service) describe(g *state.Group, p *state.Partition) (row *GroupPart
 	err = svc.examine(g, p, &heads, func(s *standing, now int64) {
 		row = &GroupPartition{
 			Partition: p.Name, PartitionID: p.UUID, Lag: s.lag, State: s.state, Until: s.until, Head: heads.head,
-			RetryCount: s.inflight().Retry, Attempts: s.inflight().Attempts,
+			RetryCount: s.inflight().Retry, Attempts: s.inflight().Attempts, Start: p.Start, Next: min(s.head, p.End), End: p.End,
 		}
 		if s.lag > 0 {
 			row.OldestAge = max(now-s.oldest, 0)
@@ -174,6 +189,7 @@ func (svc *Service) describe(g *state.Group, p *state.Partition) (row *GroupPart
 		}
 		if s.state == Leased {
 			row.Holder = svc.delivery.Holder(s.cursor)
+			row.LeasedMessages = int64(max(min(s.inflight().BatchEnd+1, p.End)-s.head, 0))
 		}
 	})
 	return row, err

@@ -29,6 +29,7 @@ type Service struct {
 
 	measured      map[queend.QueueID]*measurement // guarded by the state lock
 	refreshWanted atomic.Bool
+	ration        ration
 	Signal        chan struct{} // receives when RefreshGauges has work
 }
 

@@ -8,11 +8,12 @@ import (
 
 // survey sums up the standing of a group on all partitions of its queue.
 type survey struct {
-	lag     int64
-	oldest  int64 // timestamp of the oldest message that is not done, if lag > 0
-	blocked int   // partitions; see standing.blocked
-	changes int64 // when a lease or delay next ends or a lease becomes too old, or state.Never
-	reads   int   // partitions that were read from disk
+	lag       int64
+	oldest    int64 // timestamp of the oldest message that is not done, if lag > 0
+	oldestDue int64 // the same among the ready and leased partitions, but perhaps an estimate; or state.Never
+	blocked   int   // partitions; see standing.blocked
+	changes   int64 // when a lease or delay next ends or a lease becomes too old, or state.Never
+	reads     int   // partitions that were read from disk
 
 	// The partitions in each condition. The comment says which of them is the example.
 	backlog    tally // the largest lag
@@ -53,7 +54,7 @@ const oldestCandidates = 16
 
 // survey walks over the partitions of a group's queue.
 func (svc *Service) survey(ctx context.Context, g *state.Group) (*survey, error) {
-	v := &survey{oldest: state.Never, changes: state.Never}
+	v := &survey{oldest: state.Never, oldestDue: state.Never, changes: state.Never}
 	var key ranked
 	candidates := newFirstRows(oldestCandidates, byRank)
 	reads, err := svc.walk(ctx, g, "", func(s *standing, now int64) {
@@ -110,6 +111,9 @@ func (v *survey) add(s *standing, now int64) {
 	if s.exact {
 		v.oldest = min(v.oldest, s.oldest)
 	}
+	if s.state == Ready || s.state == Leased {
+		v.oldestDue = min(v.oldestDue, s.oldest)
+	}
 	if !s.blocked(now) {
 		return
 	}
@@ -149,3 +153,10 @@ func (svc *Service) addStart(v *survey, g *state.Group, s *standing) {
 
 // oldestAge returns the age of the oldest message that is not done, or 0.
 func (v *survey) oldestAge(now int64) int64 { return max(now-v.oldest, 0) }
+
+// unattended reports whether messages are ready while no worker is busy. A worker that holds a lease
+// is taken to be busy, until that lease has become a problem.
+func (v *survey) unattended(now int64) bool {
+	busy := v.leased.partitions > 1 || v.leased.partitions == 1 && now-v.leased.example.inflight().Claimed < blockedLease
+	return v.ready.partitions > 0 && !busy
+}

@@ -1,8 +1,8 @@
 package query
 
 import (
+	"bytes"
 	"context"
-	"maps"
 	"slices"
 
 	"queend"
@@ -194,13 +194,6 @@ func locateMessage(p *state.Partition, off queend.Offset) (queend.FileID, int64)
 	return 0, int64(off - p.Flushed)
 }
 
-// GroupStanding is one group's progress with one message.
-type GroupStanding struct {
-	Group        string
-	Consumed     bool
-	LeaseExpires *int64 // microseconds; nil when no live lease holds the message
-}
-
 // MessageDetail is a message with its dead letter, groups and queue options.
 type MessageDetail struct {
 	Message
@@ -212,9 +205,9 @@ type MessageDetail struct {
 	Options state.Options
 }
 
-// MessageByAddress finds the first retained message with a transaction id in a partition. If there
-// is none, the error is a *Refusal with CodeNotFound.
-func (svc *Service) MessageByAddress(ctx context.Context, tenant queend.ID, partitionID string, txn []byte) (*MessageDetail, error) {
+// MessageByAddress finds the first retained message with a transaction id in a partition, or the
+// one at an offset unless that is NoOffset. If there is none, the error is a *Refusal with CodeNotFound.
+func (svc *Service) MessageByAddress(ctx context.Context, tenant queend.ID, partitionID string, txn []byte, off queend.Offset) (*MessageDetail, error) {
 	id, err := queend.ParseID(partitionID)
 	if err != nil {
 		return nil, engine.Refuse(engine.CodeNotFound, "Message not found")
@@ -223,7 +216,7 @@ func (svc *Service) MessageByAddress(ctx context.Context, tenant queend.ID, part
 	defer lookup.Release()
 	var d *MessageDetail
 	if err := svc.Plan(func() (ready bool) {
-		d, ready = svc.findMessage(lookup, messages, tenant, id, txn)
+		d, ready = svc.findMessage(lookup, messages, tenant, id, txn, off)
 		return ready
 	}, func() error { return store.LoadBoth(lookup, messages) }); err != nil {
 		return nil, err
@@ -240,21 +233,26 @@ func (svc *Service) MessageByAddress(ctx context.Context, tenant queend.ID, part
 }
 
 // findMessage returns nil if there is no such message.
-func (svc *Service) findMessage(lookup *store.IDLookup, messages *store.MessageLoader, tenant, id queend.ID, txn []byte) (d *MessageDetail, ready bool) {
+func (svc *Service) findMessage(lookup *store.IDLookup, messages *store.MessageLoader, tenant, id queend.ID, txn []byte, off queend.Offset) (d *MessageDetail, ready bool) {
 	p := svc.State.PartitionByUUID(id)
 	if p == nil || p.Queue.Tenant != tenant || p.Empty() {
 		return nil, true
 	}
-	at, ready := lookup.Find(p, txn, state.BeforeAll, p.Start, p.End-1)
-	if !ready || !at.Found {
-		return nil, ready
+	if off == queend.NoOffset {
+		at, ready := lookup.Find(p, txn, state.BeforeAll, p.Start, p.End-1)
+		if !ready || !at.Found {
+			return nil, ready
+		}
+		off = at.Offset
 	}
-	m, found, ready := messages.Get(p, at.Offset)
-	if !ready || !found {
+	m, found, ready := messages.Get(p, off)
+	if !ready || !found || !bytes.Equal(m.TxnID, txn) {
 		return nil, ready
 	}
 	d = &MessageDetail{Mode: modeOf([]*state.Queue{p.Queue}), Options: p.Queue.Options}
-	if ready = svc.deadLetterOf(lookup, messages, p, txn, at.Offset, d); !ready {
+	letters, ready := svc.deadLetters.At(lookup, p, txn)
+	letters = slices.DeleteFunc(letters, func(l *state.DeadLetter) bool { return l.Offset != off })
+	if !ready || !svc.readNewest(messages, letters, d) {
 		return nil, false
 	}
 	v, ready := svc.statusOf(lookup, p, "")
@@ -262,52 +260,23 @@ func (svc *Service) findMessage(lookup *store.IDLookup, messages *store.MessageL
 		return nil, false
 	}
 	if d.Dead {
-		v.dead = []state.Address{{Partition: p.ID, Offset: at.Offset}}
+		v.dead = []state.Address{{Partition: p.ID, Offset: off}}
 	}
 	if d.Message, ready = svc.describe(lookup, p, &v, m); !ready {
 		return nil, false
 	}
-	ready = svc.groupsOf(lookup, p, at.Offset, d)
+	ready = svc.groupsOf(lookup, p, letters, d)
 	return d, ready
 }
 
-// deadLetterOf copies the message's newest dead letter to d.
-func (svc *Service) deadLetterOf(lookup *store.IDLookup, messages *store.MessageLoader, p *state.Partition, txn []byte, off queend.Offset, d *MessageDetail) (ready bool) {
-	letters, ready := svc.deadLetters.At(lookup, p, txn)
-	if !ready {
-		return false
+// readNewest copies the newest of a message's dead letters to d.
+func (svc *Service) readNewest(messages *store.MessageLoader, letters []*state.DeadLetter, d *MessageDetail) (ready bool) {
+	if len(letters) == 0 {
+		return true
 	}
-	for _, l := range slices.Backward(letters) {
-		if l.Offset != off {
-			continue
-		}
-		letter, _, found, ready := svc.deadLetters.Read(messages, l)
-		if ready && found {
-			d.Dead, d.Error, d.Retries = true, letter.Error, letter.RetryCount
-		}
-		return ready
+	letter, _, found, ready := svc.deadLetters.Read(messages, letters[len(letters)-1])
+	if ready && found {
+		d.Dead, d.Error, d.Retries = true, letter.Error, letter.RetryCount
 	}
-	return true
-}
-
-// groupsOf fills d.Groups.
-func (svc *Service) groupsOf(lookup *store.IDLookup, p *state.Partition, off queend.Offset, d *MessageDetail) (ready bool) {
-	now := svc.Now()
-	for _, name := range slices.Sorted(maps.Keys(p.Queue.Groups)) {
-		g := p.Queue.Groups[name]
-		if !g.Popped {
-			continue
-		}
-		s, ready := svc.progressOf(lookup, g, p, now)
-		if !ready {
-			return false
-		}
-		one := GroupStanding{Group: name, Consumed: off <= s.committed}
-		if s.held.contains(off) {
-			until := s.cursor.Inflight.LeaseUntil
-			one.LeaseExpires = &until
-		}
-		d.Groups = append(d.Groups, one)
-	}
-	return true
+	return ready
 }

@@ -58,6 +58,7 @@ func Run(c *config.Config, stderr io.Writer) int {
 		PushTimeout:      time.Duration(c.Broker.DefaultTimeoutMS) * time.Millisecond,
 		StatementTimeout: time.Duration(c.StatementMS) * time.Millisecond,
 		Origins:          c.Origins,
+		Settings:         c.Shown(),
 	})
 	if err != nil {
 		return startFailed(logger, err)

@@ -22,7 +22,9 @@ type TrafficQuery struct {
 type QueueSeries struct {
 	QueueStats
 	Points []traffic.TrafficPoint
-	id     queend.QueueID
+	// The backlog when the period began, and the last that is known. Each may be nil.
+	BacklogBefore, LatestBacklog *int64
+	id                           queend.QueueID
 }
 
 // add merges points, which are in time order, into the query's buckets.
@@ -59,6 +61,10 @@ func (svc *Service) ScanTraffic(ctx context.Context, query TrafficQuery, visit f
 		svc.Locked(func() {
 			s.QueueStats = statsOf(q, svc.Now())
 			s.add(traffic.Since(traffic.Of(q).Minutes, max(query.From, cut)), &query)
+			s.BacklogBefore, s.LatestBacklog = traffic.BacklogAt(q, query.From), traffic.LatestBacklog(q)
+			if s.BacklogBefore == nil && len(s.Points) == 0 && query.To > svc.Now()-state.Minute {
+				s.BacklogBefore = s.LatestBacklog // the queue has been quiet ever since
+			}
 		})
 		if err := visit(&s); err != nil {
 			return err

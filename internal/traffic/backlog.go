@@ -59,3 +59,35 @@ func (r *Recorder) NoteBacklog(q *state.Queue, changes uint64, messages int64) {
 		unsaved.Merge(&sample)
 	}
 }
+
+// NoteMeasured records a backlog that was measured for a report. It does not enter the history.
+func NoteMeasured(q *state.Queue, changes uint64, messages int64) {
+	d := Of(q)
+	d.measured, d.reported = changes, messages+1
+}
+
+// LatestBacklog returns the newer of a queue's last sample and its last measurement, or nil.
+func LatestBacklog(q *state.Queue) *int64 {
+	switch d := Of(q); {
+	case d.reported > 0 && (d.backlog == 0 || d.measured >= d.sampled):
+		return new(d.reported - 1)
+	case d.backlog > 0:
+		return new(d.backlog - 1)
+	}
+	return nil
+}
+
+// BacklogAt returns the backlog of a queue at a time, or nil if memory does not know it.
+func BacklogAt(q *state.Queue, at int64) *int64 {
+	if q.Created >= at {
+		return new(int64(0))
+	}
+	minutes := Of(q).Minutes
+	later := len(Since(minutes, at))
+	for i := len(minutes) - later - 1; i >= 0; i-- {
+		if messages, sampled := minutes[i].Backlog(); sampled {
+			return &messages
+		}
+	}
+	return nil
+}

@@ -30,10 +30,14 @@ type Queue struct {
 	unsaved        []TrafficPoint // not in the history yet
 	lastPushRecord int64          // timestamp of the last record counted as a push request
 
+	Pushed, Consumed Tally
+
 	Changes    uint64 // see NoteChange
 	NextSample int64  // the backlog is not sampled again before this time
 	sampled    uint64 // Changes at the last sample
 	backlog    int64  // the last sample, as in TrafficPoint
+	measured   uint64 // Changes at the last measurement for a report
+	reported   int64  // the backlog of that measurement, as in TrafficPoint
 }
 
 // Of returns the counters of a queue.
@@ -50,7 +54,10 @@ func (r *Recorder) Record(q *state.Queue, now int64, t *Traffic) {
 		return
 	}
 	minute := now - now%state.Minute
-	BucketAt(&Of(q).Minutes, minute, MinutesKept).Add(t)
+	d := Of(q)
+	d.Pushed.Add(now, t.PushMessages)
+	d.Consumed.Add(now, t.AckSuccess+t.AutoAcked)
+	BucketAt(&d.Minutes, minute, MinutesKept).Add(t)
 	if unsaved := r.unsavedAt(q, minute); unsaved != nil {
 		unsaved.Add(t)
 	}

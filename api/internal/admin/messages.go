@@ -8,6 +8,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"queend"
 	"queend/api/internal/httpx"
 	"queend/broker"
 )
@@ -108,9 +109,16 @@ func appendListed(dst []byte, m *broker.Message) []byte {
 
 // GetMessage handles GET /api/v1/messages/:pid/:txn.
 func GetMessage(r *httpx.Request) {
+	offset := queend.Offset(r.Query.Int("offset", int64(queend.NoOffset)))
+	if offset < 0 && r.Query.Has("offset") {
+		r.Query.Reject("offset", "less than 0")
+	}
+	if r.BadQuery() {
+		return
+	}
 	ctx, cancel := r.StatementContext()
 	defer cancel()
-	d, err := r.Broker.MessageByAddress(ctx, r.Tenant, r.Param("pid"), []byte(r.Param("txn")))
+	d, err := r.Broker.MessageAt(ctx, r.Tenant, r.Param("pid"), []byte(r.Param("txn")), offset)
 	if err != nil {
 		r.Refuse(err, "message")
 		return
@@ -132,6 +140,10 @@ func appendMessageDetail(dst []byte, d *broker.MessageDetail) []byte {
 		dst = httpx.AppendString(append(dst, `{"name":`...), g.Group)
 		dst = httpx.AppendText(dst, "group", g.Group)
 		dst = httpx.AppendBool(dst, "consumed", g.Consumed)
+		dst = httpx.AppendText(dst, "status", string(g.Status))
+		if !g.DeadLetter.IsZero() {
+			dst = httpx.AppendID(dst, "deadLetterId", g.DeadLetter)
+		}
 		return append(httpx.AppendTimeOrNull(dst, "leaseExpiresAt", g.LeaseExpires, httpx.LayoutMicros), '}')
 	})
 	dst = appendMode(httpx.AppendKey(dst, "mode"), &d.Mode)

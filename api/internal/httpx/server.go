@@ -46,6 +46,7 @@ type Server struct {
 	SlowRequest      time.Duration // longer requests are logged; 0 disables that
 	PushTimeout      time.Duration // for push and pop (docs/rules.md, S1)
 	StatementTimeout time.Duration // for every other operation
+	Settings         []Setting     // never nil
 
 	Broker  atomic.Pointer[broker.Broker] // nil until the data directory has been opened
 	Closing atomic.Bool                   // every response now closes its connection
@@ -64,6 +65,16 @@ type Server struct {
 	slowLines  logLimiter
 	idPrefix   string // of generated request ids; differs between starts
 	lastID     atomic.Uint64
+}
+
+// Setting has the fields of api.Setting, which converts to it.
+type Setting struct {
+	Name        string `json:"name"`
+	Value       string `json:"value"`
+	Default     string `json:"default"`
+	IsSet       bool   `json:"isSet"`
+	Secret      bool   `json:"secret"`
+	Description string `json:"description"`
 }
 
 // Start prepares the server for the given routes and starts its background goroutines.

@@ -11,6 +11,10 @@ import (
 type partitionStanding struct {
 	Partition   string         `json:"partition"`
 	PartitionID string         `json:"partitionId"`
+	Start       int64          `json:"startOffset"`
+	Next        int64          `json:"nextOffset"`
+	Leased      int64          `json:"leasedMessages"`
+	End         int64          `json:"endOffset"`
 	Lag         int64          `json:"lag"`
 	OldestAge   *int64         `json:"oldestAgeSeconds"`
 	State       string         `json:"state" enum:"ready leased retry_delay delayed window paused damaged idle"`
@@ -70,6 +74,7 @@ func standingOf(p *broker.GroupPartition) partitionStanding {
 		Partition: p.Partition, PartitionID: p.PartitionID.String(), Lag: p.Lag, OldestAge: ageOf(p.Lag, p.OldestAge),
 		State: string(p.State), Until: orNull(httpx.Instant(p.Until)), RetryCount: p.RetryCount, Attempt: p.Attempts,
 		LastError: orNull(p.Failure.Text), workerIdentity: identityOf(p.Holder),
+		Start: int64(p.Start), Next: int64(p.Next), Leased: p.LeasedMessages, End: int64(p.End),
 	}
 	if h := p.Head; h != nil {
 		row.Head = headMessage{int64(h.Offset), h.ID.String(), h.TxnID, httpx.Instant(h.Created)}

@@ -1,0 +1,119 @@
+package reports
+
+import (
+	"math"
+
+	"github.com/valyala/fasthttp"
+
+	"queend/api/internal/httpx"
+	"queend/broker"
+)
+
+// BacklogPage is the response to GET /api/v1/backlog.
+type BacklogPage struct {
+	Now             httpx.Instant  `json:"now"`
+	Matched         int            `json:"matched"`
+	PopMaintenance  bool           `json:"popMaintenance"`
+	PushMaintenance bool           `json:"pushMaintenance"`
+	Totals          backlogTotals  `json:"totals"`
+	Queues          []queueBacklog `json:"queues"`
+}
+
+// flow has the figures that a queue and the totals share.
+type flow struct {
+	Partitions  int           `json:"partitions"`
+	Backlog     int64         `json:"backlog"`
+	OldestAge   *int64        `json:"oldestAgeSeconds"`
+	DeadLetters int           `json:"deadLetters"`
+	StoredBytes int64         `json:"storedBytes"`
+	Pushed      int64         `json:"pushed"`
+	Consumed    int64         `json:"consumed"`
+	PushRate    httpx.Rounded `json:"pushPerSecond"`
+	ConsumeRate httpx.Rounded `json:"consumePerSecond"`
+	Drain       *int64        `json:"drainSeconds"`
+}
+
+type backlogTotals struct {
+	Queues int `json:"queues"`
+	flow
+	NeedAttention int `json:"needAttention"`
+}
+
+type queueBacklog struct {
+	Queue    string `json:"queue"`
+	Status   string `json:"status" enum:"blocked no_worker paused behind no_group flowing idle"`
+	Retained int64  `json:"retained"`
+	flow
+	Measured *httpx.Instant `json:"measuredAt"`
+	Groups   []groupBacklog `json:"groups"`
+}
+
+type groupBacklog struct {
+	Group       string         `json:"consumerGroup"`
+	Status      string         `json:"status" enum:"blocked no_worker paused behind flowing idle"`
+	Lag         int64          `json:"lag"`
+	OldestAge   *int64         `json:"oldestAgeSeconds"`
+	Leased      int            `json:"leasedPartitions"`
+	Blocked     int            `json:"blockedPartitions"`
+	DeadLetters int            `json:"deadLetters"`
+	Waiting     int            `json:"waiting"`
+	Paused      bool           `json:"paused"`
+	PausedUntil *httpx.Instant `json:"pausedUntil"`
+}
+
+// Backlog handles GET /api/v1/backlog.
+func Backlog(r *httpx.Request) {
+	if !r.TakesOnly("queue", "contains", "sort", "limit", "offset") {
+		return
+	}
+	q := &r.Query
+	query := broker.BacklogQuery{
+		Tenant: r.Tenant, Queue: q.Optional("queue"), Contains: q.Text("contains", ""),
+		Sort: broker.BacklogOrder(q.OneOf("sort", "", "worst", "name", "backlog", "age", "deadLetters")),
+	}
+	query.Limit, query.Offset = q.Page(50, 1000)
+	if r.BadQuery() {
+		return
+	}
+	ctx, cancel := r.StatementContext()
+	defer cancel()
+	report, err := r.Broker.Backlog(ctx, query)
+	if err != nil {
+		r.Refuse(err, "backlog")
+		return
+	}
+	page := BacklogPage{
+		Now: httpx.Instant(report.Now), Matched: report.Matched, PopMaintenance: report.PopMaintenance, PushMaintenance: report.PushMaintenance,
+		Totals: backlogTotals{report.Matched, flowOf(&report.Totals), report.NeedAttention}, Queues: make([]queueBacklog, len(report.Queues)),
+	}
+	for i, row := range report.Queues {
+		page.Queues[i] = queueBacklogOf(row)
+	}
+	r.Respond(fasthttp.StatusOK, page)
+}
+
+func queueBacklogOf(q *broker.QueueBacklog) queueBacklog {
+	row := queueBacklog{q.Queue, q.Status.String(), q.Retained, flowOf(&q.Flow), orNull(httpx.Instant(q.Measured)), make([]groupBacklog, len(q.Groups))}
+	for i, g := range q.Groups {
+		row.Groups[i] = groupBacklog{
+			Group: g.Group, Status: g.Status.String(), Lag: g.Lag, OldestAge: ageOf(g.Lag, g.OldestAge), Leased: g.Leased, Blocked: g.Blocked,
+			DeadLetters: g.DeadLetters, Waiting: g.Waiting, Paused: g.Paused, PausedUntil: orNull(httpx.Instant(g.PausedUntil)),
+		}
+	}
+	return row
+}
+
+// longestDrain is a year, in seconds. A backlog that would take longer is not shrinking: its rates
+// differ only by rounding.
+const longestDrain = 365 * 24 * 3600
+
+func flowOf(f *broker.Flow) flow {
+	out := flow{
+		Partitions: f.Partitions, Backlog: f.Backlog, OldestAge: ageOf(f.Backlog, f.OldestAge), DeadLetters: f.DeadLetters, StoredBytes: f.StoredBytes,
+		Pushed: f.Pushed, Consumed: f.Consumed, PushRate: httpx.Rounded(f.PushPerSecond), ConsumeRate: httpx.Rounded(f.ConsumePerSecond),
+	}
+	if f.DrainSeconds <= longestDrain {
+		out.Drain = new(int64(math.Ceil(f.DrainSeconds)))
+	}
+	return out
+}
