@@ -235,12 +235,15 @@ linters:
           files: ["!$test", "${base-path}/api/internal/reports/*.go"]
           allow: [queend$, queend/broker, queend/api/internal/metrics, queend/api/internal/httpx,
             queend/api/internal/admin]
+        api-console:
+          <<: *layer
+          files: ["!$test", "${base-path}/api/console/*.go"]
         api:
           <<: *layer
           files: ["!$test", "${base-path}/api/*.go"]
           allow: [queend/auth, queend/broker, queend/api/eventloop, queend/api/internal/transport,
             queend/api/internal/httpx, queend/api/internal/data, queend/api/internal/admin,
-            queend/api/internal/reports, queend/internal/platform]
+            queend/api/internal/reports, queend/api/console, queend/internal/platform]
         build:
           <<: *layer
           files: ["!$test", "${base-path}/internal/build/*.go"]

@@ -38,6 +38,7 @@ type Config struct {
 	SlowRequest      time.Duration // longer requests are logged; 0 disables that
 	Origins          Origins       // web pages of other sites that may call the API
 	Settings         []Setting     // shown to administrators
+	NoConsole        bool          // do not serve the web console
 
 	readTimeout time.Duration // shortened by tests; 0 means 30 s
 
@@ -96,6 +97,9 @@ func New(c Config) (*Server, error) {
 	table := routes()
 	for i, r := range table {
 		table[i].handler = httpx.WithBroker(r.handler, r.level != httpx.Public && !servedDuringBoot[r.pattern])
+	}
+	if !c.NoConsole {
+		table = append(table, consoleRoutes...)
 	}
 	return newServer(c, table)
 }

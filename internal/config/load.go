@@ -34,6 +34,7 @@ type Config struct {
 	TLSCert       string
 	TLSKey        string
 	Origins       api.Origins
+	Console       bool
 	LogLevel      string
 	LogJSON       bool
 	SlowRequestMS int64

@@ -166,6 +166,8 @@ var settings = []Setting{
 		set: text(func(c *Config) *string { return &c.TLSKey })},
 	{Name: "QUEEN_CORS_ORIGINS", Default: "", Effect: "comma-separated origins of web pages that may call the API; * allows all",
 		set: setOrigins},
+	{Name: "QUEEN_CONSOLE", Default: "on", Effect: "serve the web console at /",
+		set: toggle(func(c *Config) *bool { return &c.Console })},
 	{Name: "LOG_LEVEL", Default: "info", Effect: "debug, info, warn or error", set: setLogLevel},
 	{Name: "QUEEN_LOG_JSON", Default: "false", Effect: "log JSON instead of text",
 		set: toggle(func(c *Config) *bool { return &c.LogJSON })},

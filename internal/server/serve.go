@@ -10,6 +10,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"net/url"
 	"os"
 	"os/signal"
 	"runtime"
@@ -59,6 +60,7 @@ func Run(c *config.Config, stderr io.Writer) int {
 		StatementTimeout: time.Duration(c.StatementMS) * time.Millisecond,
 		Origins:          c.Origins,
 		Settings:         c.Shown(),
+		NoConsole:        !c.Console,
 	})
 	if err != nil {
 		return startFailed(logger, err)
@@ -97,6 +99,9 @@ func Run(c *config.Config, stderr io.Writer) int {
 			started()
 			notifySystemd(logger, daemon.SdNotifyReady+"\nSTATUS=serving")
 			logger.Info("ready", "boot", time.Since(began).Round(time.Millisecond).String())
+			if c.Console {
+				logger.Info("console", "url", consoleURL(c, ln))
+			}
 		case s := <-signals:
 			logger.Info("stopping", "signal", s.String())
 			notifySystemd(logger, daemon.SdNotifyStopping)
@@ -172,6 +177,20 @@ func logStartup(logger *slog.Logger, c *config.Config, ln net.Listener) {
 	case c.Broker.EncryptionKey != nil:
 		logger.Info("encryption service initialized (AES-256-GCM)")
 	}
+}
+
+// consoleURL returns the address at which a browser on this machine finds the console.
+func consoleURL(c *config.Config, ln net.Listener) string {
+	u, address := url.URL{Scheme: "http", Path: "/"}, ln.Addr().(*net.TCPAddr)
+	if c.TLSCert != "" {
+		u.Scheme = "https"
+	}
+	host := address.IP.String()
+	if address.IP.IsUnspecified() {
+		host = "localhost"
+	}
+	u.Host = net.JoinHostPort(host, strconv.Itoa(address.Port))
+	return u.String()
 }
 
 // stop releases the waiting long polls, lets running requests finish and closes the

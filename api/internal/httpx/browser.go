@@ -95,6 +95,7 @@ func (r *Request) hasCheckedToken() bool {
 func (r *Request) crossSite(origin, site string) bool {
 	public := r.Route == nil || r.Route.Level == Public
 	reads, referer := public || r.Route.Level == AnyToken || r.Route.Level == ReadOnly, r.header("Referer")
+	reads = reads || r.Route.Level == AdminOnly && r.Route.Method == "GET" // pops are the only GETs that change anything
 	switch {
 	case site == "same-origin":
 		return false
@@ -166,7 +167,7 @@ func (r *Request) setBrowserHeaders() {
 		r.SetHeader("Cache-Control", "no-store") // a pop is a GET, but must never be served from a cache
 	}
 	if o := &r.Server.Origins; o.all || len(o.origins) > 0 {
-		r.SetHeader("Vary", "Origin")
+		r.Ctx.Response.Header.Add("Vary", "Origin")
 	}
 	if r.Origin != "" {
 		r.SetHeader("Access-Control-Allow-Origin", r.Origin)

@@ -48,7 +48,7 @@ func (r *Request) AcceptHead(length int, badPath error) bool {
 	case badPath != nil:
 		r.BadRequest(badPath.Error())
 	case r.Route == nil:
-		r.noSuchRoute(r.pathValues)
+		r.NoSuchRoute()
 	default:
 		return r.authorize(r.Route.Level) && (length == 0 || r.readCoding())
 	}
@@ -152,9 +152,9 @@ func (a *AuthPolicy) skips(path string) bool {
 	return false
 }
 
-// noSuchRoute responds 404, but only to a caller who is authorized for that part of the API.
-func (r *Request) noSuchRoute(segments [][]byte) {
-	if r.authorize(unroutedLevel(segments)) {
+// NoSuchRoute responds 404, but only to a caller who is authorized for that part of the API.
+func (r *Request) NoSuchRoute() {
+	if r.authorize(unroutedLevel(r.pathValues)) {
 		r.fail(fasthttp.StatusNotFound, "no_such_route", "Not Found")
 	}
 }

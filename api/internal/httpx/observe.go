@@ -16,7 +16,9 @@ const unroutedOperation = "none"
 // operationOf returns the metrics label of a route: its first path segment after /api/v1.
 func operationOf(pattern string) string {
 	name := strings.TrimPrefix(strings.TrimPrefix(pattern, "/"), "api/v1/")
-	name, _, _ = strings.Cut(name, "/")
+	if name, _, _ = strings.Cut(name, "/"); name == "" || name == "assets" {
+		return "console"
+	}
 	return name
 }
 

@@ -1,0 +1,86 @@
+package console
+
+import (
+	"io/fs"
+	"path"
+	"strings"
+	"testing"
+	"testing/fstest"
+
+	"github.com/valyala/fasthttp"
+)
+
+var script = strings.Repeat("export const a = 1;\n", 50)
+
+// get returns the response of a small site, or nil. headers are pairs of name and value.
+func get(t *testing.T, url string, headers ...string) *fasthttp.Response {
+	t.Helper()
+	s, err := load(fstest.MapFS{
+		"static/index.html": {Data: []byte("<p>")}, "static/assets/views/a.js": {Data: []byte(script)},
+		"static/assets/a.css": {}, "static/assets/a.svg": {}, "static/assets/notes.txt": {},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var ctx fasthttp.RequestCtx
+	ctx.Request.SetRequestURI(url)
+	for i := 0; i < len(headers); i += 2 {
+		ctx.Request.Header.Set(headers[i], headers[i+1])
+	}
+	if !s.serve(&ctx) {
+		return nil
+	}
+	return &ctx.Response
+}
+
+func TestOnlyThePageAndItsAssetsAreServed(t *testing.T) {
+	for url, want := range map[string]string{
+		"/": "text/html; charset=utf-8", "/assets/views/a.js?v=1": "text/javascript; charset=utf-8",
+		"/assets/a.css": "text/css; charset=utf-8", "/assets/a.svg": "image/svg+xml",
+		"/assets/notes.txt": "", "/assets/views": "", "/assets/../index.html": "", "/assets/b.js": "",
+	} {
+		if got := get(t, url); (got == nil) != (want == "") || got != nil && string(got.Header.ContentType()) != want {
+			t.Errorf("%s: %v, want %q", url, got, want)
+		}
+	}
+}
+
+func TestAFileIsSentAgainOnlyIfItHasChanged(t *testing.T) {
+	tag := string(get(t, "/").Header.Peek("ETag"))
+	if got := get(t, "/", "If-None-Match", `"other", `+tag); got.StatusCode() != 304 || len(got.Body()) > 0 {
+		t.Errorf("with its own tag: %v", got)
+	}
+	if got := get(t, "/assets/views/a.js", "If-None-Match", tag); string(got.Body()) != script {
+		t.Errorf("with another tag: %v", got)
+	}
+}
+
+func TestAFileIsCompressedForThoseWhoAcceptThat(t *testing.T) {
+	for accepted, want := range map[string]string{"": "", "br": "", "gzip;q=0": "", "br,GZIP": "gzip", "gzip; q=0.5, br": "gzip"} {
+		got := get(t, "/assets/views/a.js", "Accept-Encoding", accepted)
+		if body, err := got.BodyUncompressed(); err != nil || string(body) != script || string(got.Header.ContentEncoding()) != want {
+			t.Errorf("%q: %v, %v", accepted, err, &got.Header)
+		}
+	}
+}
+
+func FuzzGzipIsNeverChosenUnlessItIsNamed(f *testing.F) {
+	f.Add("br, gzip;q=0.1")
+	f.Fuzz(func(t *testing.T, list string) {
+		if acceptsGzip(list) && !strings.Contains(strings.ToLower(strings.ReplaceAll(list, " ", "")), "gzip") {
+			t.Errorf("%q", list)
+		}
+	})
+}
+
+func TestEveryEmbeddedFileHasAContentType(t *testing.T) {
+	err := fs.WalkDir(static, ".", func(name string, entry fs.DirEntry, err error) error {
+		if err == nil && !entry.IsDir() && contentTypes[path.Ext(name)] == "" {
+			t.Errorf("%s is compiled in, but never served", name)
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
