@@ -263,12 +263,16 @@ linters:
           files: ["!$test", "${base-path}/internal/server/*.go"]
           allow: [queend/broker, queend/api$, queend/internal/build, queend/internal/exit, queend/internal/config,
             queend/internal/platform]
+        demo:
+          <<: *layer
+          files: ["!$test", "${base-path}/internal/demo/*.go"]
+          allow: [queend/client, queend/broker, queend/api$, queend/internal/build, queend/internal/config]
         cli:
           <<: *layer
           files: ["!$test", "${base-path}/internal/cli/*.go"]
           allow: [queend$, queend/auth, queend/backup, queend/client, queend/broker, queend/internal/build,
             queend/internal/textfile, queend/internal/exit, queend/internal/config, queend/internal/server,
-            queend/internal/platform]
+            queend/internal/demo, queend/internal/platform]
         cmd-queend:
           <<: *layer
           files: ["!$test", "${base-path}/cmd/queend/*.go"]

@@ -55,7 +55,7 @@ func (c *console) commands() *cli.Command {
 		return serve()
 	})
 	root.spec.Commands = []*cli.Command{
-		serveCommand(c), verifyCommand(c), repairCommand(c), dumpCommand(c), backupCommand(c), restoreCommand(c),
+		serveCommand(c), demoCommand(c), verifyCommand(c), repairCommand(c), dumpCommand(c), backupCommand(c), restoreCommand(c),
 		queuesCommand(c), queueCommand(c), groupsCommand(c), groupCommand(c),
 		whyCommand(c), leasesCommand(c), workersCommand(c), dlqCommand(c),
 		peekCommand(c), searchCommand(c), pushCommand(c), popCommand(c), ackCommand(c), releaseCommand(c), tailCommand(c), topCommand(c),
