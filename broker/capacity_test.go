@@ -108,3 +108,53 @@ func TestA15_SpooledPushesAreStoredBeyondTheLimit(t *testing.T) {
 	r.must(r.b.DrainSpool())
 	r.pop(10).want("a b c")
 }
+
+func TestA15_ConsumedMessagesDoNotCountTowardsMaxBytes(t *testing.T) {
+	r := newRig(t)
+	r.options(func(o *Options) { o.MaxBytes, o.DropOldest = 20_000, true })
+	consume := func(n, size int) {
+		for range n {
+			r.must(r.offer(1, 1, size))
+			r.popReq(func(q *PopRequest) { q.Batch, q.AutoAck = 200, true })
+		}
+	}
+	consume(50, 10_000)
+	r.must(r.offer(50, 1, 1))
+	r.wantBacklog(50)
+	r.flushed()
+	r.must(r.offer(1, 1, 1))
+	r.wantBacklog(51)
+
+	consume(500, 1)
+	r.must(r.offer(5, 1, 9_000))
+	r.wantBacklog(2)
+}
+
+func TestA15_AReplayNeverDropsMessages(t *testing.T) {
+	r := newRig(t)
+	r.push("a", "b", "c")
+	r.pop(3).ack("a=dlq b=dlq c=dlq")
+	r.options(func(o *Options) { o.MaxMessages, o.DropOldest = 2, true })
+	sum, err := r.b.ReplayDeadLetters(r.Context(), DeadLetterQuery{Tenant: DefaultTenant}, false, nil)
+	if r.must(err); sum.Replayed != 2 || sum.Remaining != 1 {
+		t.Errorf("%+v", sum)
+	}
+}
+
+func TestA15_ADroppedMessageTakesItsFailuresAndDelayWithIt(t *testing.T) {
+	r := newRig(t)
+	r.options(func(o *Options) { o.MaxMessages, o.DropOldest, o.RetryLimit = 1, true, 1 })
+	r.push("poison")
+	r.pop(1).ack("poison=failed~60000")
+	r.push("good")
+	r.said(r.pop(1).want("good").ack("good=failed"), "ok")
+}
+
+func TestA15_TheLimitOfALargeQueueHoldsWhenOtherOptionsChange(t *testing.T) {
+	r := newRig(t)
+	const n = 3 * engine.SweepStep
+	r.options(func(o *Options) { o.MaxMessages = n })
+	r.must(r.offer(n, n, 1))
+	r.options(func(o *Options) { o.LeaseTime = 7 })
+	r.wantCode(r.offer(1, 1, 1), CodeQueueFull)
+}

@@ -3,6 +3,7 @@ package broker
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -138,5 +139,34 @@ func TestA16_DeadLettersExpireAlsoAfterARestart(t *testing.T) {
 			r.reopen()
 		}
 		r.pass(15 * Second)
+	}
+}
+
+func TestA12_AConflatingGroupSkipsTheMessageThatItWasGiven(t *testing.T) {
+	r := newRig(t)
+	r.push("a", "b", "c")
+	pop := func() *popped { return &popped{r, r.popReq(func(q *PopRequest) { q.Group, q.Conflation = "g", true })} }
+	pop().want("c").ack("c=failed:bad")
+	d, err := r.b.Diagnose(r.Context(), DefaultTenant, "q", "g")
+	if r.must(err); strings.Contains(d.Findings[0].Remedy, "before it") {
+		t.Errorf("the remedy is %q", d.Findings[0].Remedy)
+	}
+	got, err := r.b.Skip(r.Context(), SkipRequest{Tenant: DefaultTenant, Queue: "q", Group: "g", Partition: "p", Offset: d.Findings[0].Offset})
+	if r.must(err); string(got.TxnID) != "c" {
+		t.Errorf("it skipped %s", got.TxnID)
+	}
+	pop().want("")
+}
+
+func TestA14_FailuresOfDifferentMessagesAreNotDiagnosedAsMissingAcks(t *testing.T) {
+	r := newRig(t)
+	r.options(func(o *Options) { o.RetryPerMessage = true })
+	r.push("a", "b", "c", "d", "e")
+	for _, call := range []string{"a=failed", "a=completed b=failed", "b=completed c=failed", "c=completed d=failed"} {
+		r.pop(5).ack(call)
+	}
+	d, err := r.b.Diagnose(r.Context(), DefaultTenant, "q", "")
+	if r.must(err); !d.Healthy || d.Findings[0].Cause != "message_failing" {
+		t.Errorf("%+v", d.Findings)
 	}
 }

@@ -12,12 +12,13 @@ func (m *model) backlog(q *mQueue) (n int64) {
 	return n
 }
 
-// rejects reports whether the new messages among items do not fit into a queue.
-func (m *model) rejects(items []pushItem) bool {
+// rejects reports whether the new messages among items do not fit into a queue. With mayDrop, one
+// that drops its overflow always has room.
+func (m *model) rejects(items []pushItem, mayDrop bool) bool {
 	added, seen := map[*mQueue]int64{}, map[[3]string]bool{}
 	for _, it := range items {
 		q, key := m.queues[it.Queue], [3]string{it.Queue, orText(it.Part, broker.DefaultPartition), it.Txn}
-		if q == nil || q.opts.MaxMessages == 0 || q.opts.DropOldest {
+		if q == nil || q.opts.MaxMessages == 0 || q.opts.DropOldest && mayDrop {
 			continue
 		}
 		if dup, _ := m.inWindow(it, m.clock()); it.Txn != "" && (dup != nil || seen[key]) {
@@ -34,6 +35,7 @@ func (m *model) rejects(items []pushItem) bool {
 // dropOverflow removes the oldest messages of the queues that have grown too large, and reports
 // whether there were any.
 func (m *model) dropOverflow() (dropped bool) {
+	shortened := map[*mPart]bool{}
 	for _, q := range m.queues {
 		for q.grown && q.opts.DropOldest && q.opts.MaxMessages > 0 && m.backlog(q) > q.opts.MaxMessages {
 			var oldest *mPart
@@ -42,9 +44,12 @@ func (m *model) dropOverflow() (dropped bool) {
 					oldest = p
 				}
 			}
-			oldest.start, dropped = m.backlogStart(oldest)+1, true
+			oldest.start, dropped, shortened[oldest] = m.backlogStart(oldest)+1, true, true
 		}
 		q.grown = false
+	}
+	for p := range shortened {
+		m.discard(p, p.start, false)
 	}
 	return dropped
 }

@@ -63,7 +63,7 @@ func (m *model) transaction(parts []txnPart, required []string, producer *string
 		out.reason = "duplicate"
 		return out
 	}
-	if m.rejects(items) {
+	if m.rejects(items, true) {
 		out.reason = string(broker.CodeQueueFull)
 		return out
 	}

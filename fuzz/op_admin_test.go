@@ -205,7 +205,7 @@ func (o replayOp) run(h *harness) error {
 	switch {
 	case o.OnlyGroup && l.q.groups[l.group] == nil:
 		return wantRefusal("replay", err, broker.CodeBadRequest)
-	case h.m.rejects([]pushItem{{Queue: queue, Part: part, Txn: txn}}):
+	case h.m.rejects([]pushItem{{Queue: queue, Part: part, Txn: txn}}, false):
 		return wantRefusal("replay", err, broker.CodeQueueFull)
 	case err != nil:
 		return fmt.Errorf("replay: %w", err)
@@ -267,7 +267,7 @@ func (o deadLettersOp) run(h *harness) error {
 		limit = 1000
 	}
 	for _, l := range chosen[:min(limit, len(chosen))] {
-		if h.m.rejects([]pushItem{{Queue: l.q.name, Part: l.part.name, Txn: "dlq:" + l.id.String()}}) {
+		if h.m.rejects([]pushItem{{Queue: l.q.name, Part: l.part.name, Txn: "dlq:" + l.id.String()}}, false) {
 			break
 		}
 		msg := h.m.replay(l, l.q.name, l.part.name, "dlq:"+l.id.String(), nil)

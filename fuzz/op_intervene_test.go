@@ -64,6 +64,13 @@ func (o skipOp) run(h *harness) error {
 	if head >= l.p.end() {
 		return wantRefusal("skip", err, broker.CodeConflict)
 	}
+	if l.g.conflation && r.lastSpan() >= head {
+		head = r.lastSpan()
+	} else if l.g.conflation {
+		for head = l.p.end() - 1; l.excludes(head); {
+			head--
+		}
+	}
 	if err != nil || int(got.Offset) != head || string(got.TxnID) != l.p.msgs[head].txn {
 		return fmt.Errorf("skip: %+v, %v, want offset %d", got, err, head)
 	}
@@ -103,7 +110,7 @@ func (o purgeOp) run(h *harness) error {
 		}
 		want.Messages, want.Partitions = want.Messages+int64(start-p.start), want.Partitions+1
 		if !o.DryRun {
-			h.m.purge(p, start)
+			h.m.discard(p, start, true)
 		}
 	}
 	if err != nil || got != want {
@@ -112,11 +119,11 @@ func (o purgeOp) run(h *harness) error {
 	return nil
 }
 
-func (m *model) purge(p *mPart, start int) {
+func (m *model) discard(p *mPart, start int, endLeases bool) {
 	p.start = start
 	for g, r := range p.cursors {
 		idle := mCursor{committed: r.committed, lastDelivery: r.lastDelivery, settled: r.settled, settledFrom: r.settledFrom, settledTo: r.settledTo}
-		if *r != idle && r.committed < start-1 && r.lastSpan() < start {
+		if *r != idle && r.committed < start-1 && r.lastSpan() < start && (endLeases || !r.live(m.clock())) {
 			g.set(p, &mCursor{committed: start - 1, lastDelivery: r.lastDelivery}, m.timestamp())
 		}
 	}

@@ -100,7 +100,7 @@ func (o pushOp) run(h *harness) error {
 		items[i] = it.request()
 	}
 	got, err := h.b.Push(h.ctx, broker.DefaultTenant, o.Producer, items)
-	if h.m.rejects(o.Items) {
+	if h.m.rejects(o.Items, true) {
 		return wantRefusal("push", err, broker.CodeQueueFull)
 	}
 	if err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"queend"
+	"queend/internal/engine"
 	"queend/internal/scan"
 	"queend/internal/state"
 	"queend/internal/store"
@@ -68,7 +69,7 @@ func (x *purger) step(lookup *store.IDLookup) (ready bool) {
 		if ready && start > p.Start {
 			sum.Messages += int64(start - p.Start)
 			sum.Partitions++
-			planPurge(rec, p, start)
+			engine.Discard(rec, p, start, true)
 		}
 	}
 	if !ready || x.refused != nil {
@@ -97,15 +98,4 @@ func (x *purger) partitions() (parts []*state.Partition, end int) {
 		return nil, 0
 	}
 	return []*state.Partition{p}, len(x.queue.Order)
-}
-
-// planPurge removes the messages before start. A group whose whole batch is among them loses its
-// lease, retry count and delay, which would otherwise hold up the messages that follow.
-func planPurge(rec *state.Record, p *state.Partition, start queend.Offset) {
-	rec.Add(&state.LogStart{Partition: p.ID, Start: start})
-	for cur := range p.Cursors.All() {
-		if cur.Inflight != nil && cur.Committed < start-1 && cur.Inflight.SpanEnd() < start {
-			rec.Add(&state.CursorSet{Partition: p.ID, Cursor: state.Cursor{Group: cur.Group, Committed: start - 1, LastDelivery: cur.LastDelivery}})
-		}
-	}
 }

@@ -85,8 +85,9 @@ func (x *skipper) plan() (done bool, refused error) {
 	if !ready {
 		return false, nil
 	}
-	head := p.Reservations().Next(g.Name, max(committed+1, p.Start))
-	if err := x.check(g, p, head); err != nil {
+	first := p.Reservations().Next(g.Name, max(committed+1, p.Start))
+	head := nextDelivery(g, p, first)
+	if err := x.check(g, p, first, head); err != nil {
 		return false, err
 	}
 	entry := deadletter.Entry{Failure: deadletter.Failure{At: head, Text: skippedError}}
@@ -101,12 +102,24 @@ func (x *skipper) plan() (done bool, refused error) {
 	return true, nil
 }
 
-func (x *skipper) check(g *state.Group, p *state.Partition, head queend.Offset) error {
+// nextDelivery returns the message that a group is occupied with, given the first that it has not
+// consumed. A conflating group is given only the newest, which stands for those before it (R71).
+func nextDelivery(g *state.Group, p *state.Partition, first queend.Offset) queend.Offset {
+	if !g.Conflation {
+		return first
+	}
+	if cur := p.Cursors.Find(g.ID); cur != nil && cur.Inflight.SpanEnd() >= first {
+		return cur.Inflight.SpanEnd()
+	}
+	return max(p.Reservations().Previous(g.Name, p.End-1), first)
+}
+
+func (x *skipper) check(g *state.Group, p *state.Partition, first, head queend.Offset) error {
 	var text string
 	switch {
 	case head >= p.End:
 		text = fmt.Sprintf("group %q has no message to skip in partition %q", g.Name, p.Name)
-	case x.req.Offset != nil && *x.req.Offset != head:
+	case x.req.Offset != nil && *x.req.Offset != head && *x.req.Offset != first:
 		text = fmt.Sprintf("the next message of group %q in partition %q has offset %d, not %d", g.Name, p.Name, head, *x.req.Offset)
 	case x.damaged && x.req.DeadLetter:
 		text = fmt.Sprintf("the message at offset %d is damaged on disk, so it can be skipped only without deadLetter", head)

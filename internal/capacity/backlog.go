@@ -49,11 +49,16 @@ func (b *backlog) set(p *state.Partition, from queend.Offset) {
 	case from > s.from:
 		s.exact = false
 	}
-	s.from, s.Size = from, Size{Messages: int64(p.End - from)}
+	size := Size{Messages: int64(p.End - from)}
 	if b.queue.Options.MaxBytes > 0 {
-		s.Bytes = bytesFrom(p, from)
+		size.Bytes = bytesFrom(p, from)
+		// A flush must not charge the backlog for the consumed messages that share its run.
+		if end := s.from + queend.Offset(s.Messages); s.Bytes > 0 && from >= s.from && p.InTail(end) {
+			size.Bytes = min(size.Bytes, s.Bytes+p.CurrentTail().BytesFrom(end))
+		}
 	}
-	b.Add(s.Size)
+	s.from, s.Size = from, size
+	b.Add(size)
 }
 
 func (b *backlog) setTime(s *share, time int64, exact bool) {
@@ -61,17 +66,12 @@ func (b *backlog) setTime(s *share, time int64, exact bool) {
 	heap.Fix(&b.oldest, s.index)
 }
 
-// bytesFrom estimates the stored size of a partition's messages from an offset on. Memory knows the
-// sizes of whole runs and of the whole tail, so a part of one counts by its share of the messages.
-func bytesFrom(p *state.Partition, from queend.Offset) (n int64) {
-	part := func(bytes int64, first, end queend.Offset) int64 {
-		return int64(float64(bytes) * float64(end-max(from, first)) / float64(end-first))
-	}
+// bytesFrom estimates the stored size of a partition's messages from an offset on. Memory knows only
+// the sizes of whole runs, so a part of one counts by its share of the messages.
+func bytesFrom(p *state.Partition, from queend.Offset) int64 {
+	n := p.CurrentTail().BytesFrom(from)
 	for _, r := range p.Runs()[p.Runs().At(from):] {
-		n += part(int64(r.Bytes), r.First, r.Last+1)
-	}
-	if t := p.CurrentTail(); t.From < t.End {
-		n += part(t.Bytes, t.From, t.End)
+		n += int64(float64(r.Bytes) * float64(r.Last+1-max(from, r.First)) / float64(r.Last+1-r.First))
 	}
 	return n
 }

@@ -8,6 +8,7 @@
 package capacity
 
 import (
+	"cmp"
 	"fmt"
 
 	"queend/internal/engine"
@@ -22,6 +23,7 @@ type Service struct {
 
 	backlogs map[*state.Queue]*backlog
 	changing *state.Partition // its last change has not been counted yet
+	detached *backlog         // between QueueChanging and QueueChanged
 	overfull []*backlog       // may have to drop messages
 
 	// Signal receives when Run has work.
@@ -42,20 +44,25 @@ func (s *Size) Add(o Size) { s.Messages, s.Bytes = s.Messages+o.Messages, s.Byte
 // Limits reports whether any queue has a limit.
 func (svc *Service) Limits() bool { return len(svc.backlogs) > 0 }
 
-// Check refuses to add messages to a queue that rejects its overflow and has no room for them. The
-// queue may be nil.
-func (svc *Service) Check(q *state.Queue, more Size) error {
+// Check refuses to add messages to a queue that has no room for them, unless the queue drops its
+// overflow and mayDrop is set. The queue may be nil.
+func (svc *Service) Check(q *state.Queue, more Size, mayDrop bool) error {
 	b := svc.backlogs[q]
-	if b == nil || q.Options.DropOldest || more.Messages == 0 {
+	if b == nil || q.Options.DropOldest && mayDrop || more.Messages == 0 {
 		return nil
 	}
 	svc.update(b)
-	const text = "queue %q is full: %s is %d, its backlog is %d, and this request would add %d"
-	switch o := &q.Options; {
-	case exceeds(b.Messages+more.Messages, o.MaxMessages):
-		return engine.Refuse(engine.CodeQueueFull, fmt.Sprintf(text, q.Name, "maxMessages", o.MaxMessages, b.Messages, more.Messages))
-	case exceeds(b.Bytes+more.Bytes, o.MaxBytes):
-		return engine.Refuse(engine.CodeQueueFull, fmt.Sprintf(text, q.Name, "maxBytes", o.MaxBytes, b.Bytes, more.Bytes))
+	return cmp.Or(
+		refuseAbove(q, "maxMessages", q.Options.MaxMessages, b.Messages, more.Messages),
+		refuseAbove(q, "maxBytes", q.Options.MaxBytes, b.Bytes, more.Bytes))
+}
+
+func refuseAbove(q *state.Queue, option string, limit, backlog, more int64) error {
+	switch {
+	case exceeds(more, limit):
+		return engine.Refuse(engine.CodeQueueFull, fmt.Sprintf("this request can never fit into queue %q: %s is %d, and it would add %d", q.Name, option, limit, more))
+	case exceeds(backlog+more, limit):
+		return engine.Refuse(engine.CodeQueueFull, fmt.Sprintf("queue %q is full: %s is %d, its backlog is %d, and this request would add %d", q.Name, option, limit, backlog, more))
 	}
 	return nil
 }

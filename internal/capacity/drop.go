@@ -6,7 +6,6 @@ import (
 
 	"queend"
 	"queend/internal/engine"
-	"queend/internal/state"
 	"queend/internal/store"
 )
 
@@ -86,7 +85,7 @@ func (svc *Service) dropOldest(lookup *store.IDLookup, b *backlog) (done bool) {
 	if len(starts) > 0 {
 		rec := svc.Begin()
 		for _, id := range slices.Sorted(maps.Keys(starts)) {
-			rec.Add(&state.LogStart{Partition: id, Start: starts[id]})
+			engine.Discard(rec, svc.State.Partitions.Get(id), starts[id], false) // ending a lease would break the order
 		}
 		svc.Commit(rec)
 	}

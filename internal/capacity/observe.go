@@ -8,28 +8,35 @@ import (
 // Restore counts the backlogs, once after recovery.
 func (svc *Service) Restore() {
 	for _, q := range svc.State.Queues {
-		svc.QueueChanged(q)
-		if b := svc.backlogs[q]; b != nil {
-			for svc.update(b); svc.IsSweeping(b); {
-				svc.ContinueSweep(b)
-			}
+		for svc.QueueChanged(q); svc.IsSweeping(svc.backlogs[q]); {
+			svc.ContinueSweep(svc.backlogs[q])
 		}
 	}
 }
 
-// QueueChanging forgets the backlog of a queue that gets new options or is deleted.
+// QueueChanging detaches the backlog of a queue, which may be about to be deleted.
 func (svc *Service) QueueChanging(q *state.Queue) {
+	svc.countChanged()
 	if b := svc.backlogs[q]; b != nil {
+		b.stale = b.stale || svc.IsSweeping(b)
 		svc.StopSweep(b)
 		delete(svc.backlogs, q)
+		svc.detached = b
 	}
 }
 
-// QueueChanged begins to count the backlog of a queue, if it has a limit.
+// QueueChanged goes on counting the backlog of a queue that has a limit, or begins to.
 func (svc *Service) QueueChanged(q *state.Queue) {
-	if q.Options.Limited() {
-		svc.backlogs[q] = &backlog{queue: q, shares: map[queend.PartitionID]*share{}, stale: true}
+	b := svc.detached
+	if svc.detached = nil; !q.Options.Limited() {
+		return
 	}
+	if b == nil || b.queue != q {
+		b = &backlog{queue: q, shares: map[queend.PartitionID]*share{}, stale: true}
+	}
+	b.stale = b.stale || q.Options.MaxBytes > 0 && b.Bytes == 0 // bytes are counted only under that limit
+	svc.backlogs[q] = b
+	svc.update(b)
 }
 
 // GroupsChanged notes that a group of a queue was added, changed or removed.

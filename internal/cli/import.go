@@ -179,9 +179,10 @@ func (m *importer) line(text []byte) error {
 	return fmt.Errorf("%q is no kind of line of an export", v.Kind)
 }
 
-// queue configures a queue with its retention turned off. Otherwise retention would
+// queue configures a queue with its retention and limits turned off. Otherwise retention would
 // treat the groups imported so far as the only ones and remove messages that a later
-// group has not read. It would also keep running while an import is interrupted.
+// group has not read. It would also keep running while an import is interrupted. The limits
+// would count consumed messages as backlog, because the groups come last.
 func (m *importer) queue(v *exportLine) error {
 	var options map[string]json.RawMessage
 	if len(v.Options) > 0 {
@@ -190,7 +191,7 @@ func (m *importer) queue(v *exportLine) error {
 		}
 	}
 	hold := false
-	for name, off := range map[string]string{"retentionEnabled": "false", "maxWaitTimeSeconds": "0"} {
+	for name, off := range map[string]string{"retentionEnabled": "false", "maxWaitTimeSeconds": "0", "maxMessages": "0", "maxBytes": "0"} {
 		if value, set := options[name]; set && string(value) != off {
 			options[name], hold = json.RawMessage(off), true
 		}

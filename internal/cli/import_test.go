@@ -143,3 +143,16 @@ func TestRetentionStaysOffWhenAMessageWasNotStored(t *testing.T) {
 	s.contains(said, "not stored", "retention stays off")
 	s.contains(s.stdoutOf(exit.OK, "export"), `"retentionEnabled":false`)
 }
+
+func TestImportDoesNotCountConsumedMessagesTowardsALimit(t *testing.T) {
+	from, to := newTestBroker(t), newTestBroker(t)
+	from.stdoutOf(exit.OK, "push", "-partition", "waiting", "q", `"live"`)
+	from.stdoutOf(exit.OK, "push", "-partition", "zdone", "q", "1", "2", "3")
+	from.stdoutOf(exit.OK, "pop", "-partition", "zdone", "-n", "3", "-ack", "q")
+	from.post("/api/v1/configure", map[string]any{"queue": "q", "options": map[string]any{"maxMessages": 2, "overflow": "dropOldest"}})
+	export := from.stdoutOf(exit.OK, "export")
+	to.stdoutWithInput(exit.OK, export, "import")
+	if got := stripTimes(to.stdoutOf(exit.OK, "export")); got != stripTimes(export) {
+		t.Error(firstDifference(stripTimes(export), got))
+	}
+}

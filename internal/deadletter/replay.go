@@ -238,6 +238,5 @@ func (r *replay) move() (replayStep, []byte, error) {
 		rec.Add(&state.Reserved{Partition: out.Partition, Reservation: state.Reservation{First: out.Offset, Last: out.Offset, Group: r.chosen.Group}})
 	}
 	r.lsn = r.svc.Commit(rec)
-	r.svc.producer.Capacity.MakeRoom()
 	return replayDone, nil, nil
 }

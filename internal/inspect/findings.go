@@ -130,6 +130,8 @@ func (e *evidence) messageFailing([]Finding) *Finding {
 		f.Summary = fmt.Sprintf("The message at offset %d of partition %q has failed %s%s.", failure.Offset, *f.Partition, times(f.Count), reason)
 		if failure.Offset > s.head {
 			f.Offset, f.TxnID = new(failure.Offset), ""
+		}
+		if failure.Offset > s.head && !e.conflation {
 			f.Remedy = fmt.Sprintf("Fix the cause of the error in the worker. The worker should also ack the messages before it, from offset %d on: until then they are delivered again each time.", s.head)
 		}
 	}

@@ -56,6 +56,9 @@ const (
 // unsettled reports whether the head keeps being delivered without an ack that completes or fails it.
 func (s *standing) unsettled() bool {
 	f := s.inflight()
+	if s.partition.Queue.Options.RetryPerMessage && (f.Retry > 0 || s.head > f.AttemptStart) {
+		return false // Retry leaves out the failures of earlier messages, which Attempts has counted
+	}
 	return s.lag > 0 && f.Attempts-f.Retry >= blockedAttempts && s.head <= f.AttemptEnd
 }
 

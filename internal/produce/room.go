@@ -8,7 +8,10 @@ import (
 
 // CheckRoom refuses the plan if it would take a queue beyond its limits. Duplicates need no room,
 // so a client that repeats a stored push is not refused.
-func (p *PushPlan) CheckRoom() error {
+func (p *PushPlan) CheckRoom() error { return p.checkRoom(true) }
+
+// checkRoom is CheckRoom. Without mayDrop it also refuses a queue that drops its overflow.
+func (p *PushPlan) checkRoom(mayDrop bool) error {
 	if !p.svc.Capacity.Limits() {
 		return nil
 	}
@@ -21,7 +24,7 @@ func (p *PushPlan) CheckRoom() error {
 		sizes[tg.queue.live] = size
 	}
 	for _, tg := range p.targets.all { // in order, so that the error is always the same
-		if err := p.svc.Capacity.Check(tg.queue.live, sizes[tg.queue.live]); err != nil {
+		if err := p.svc.Capacity.Check(tg.queue.live, sizes[tg.queue.live], mayDrop); err != nil {
 			return err
 		}
 	}
@@ -43,7 +46,7 @@ func (svc *Service) checkRoomAhead(tenant queend.ID, producer *string, items []P
 		sizes[it.Queue] = size
 	}
 	for name, size := range sizes {
-		if svc.Locked(func() { err = svc.Capacity.Check(svc.State.Queue(tenant, name), size) }); err != nil {
+		if svc.Locked(func() { err = svc.Capacity.Check(svc.State.Queue(tenant, name), size, true) }); err != nil {
 			return err
 		}
 	}

@@ -14,14 +14,15 @@ type Planned struct {
 	Refused   error              // set if the queue has no room
 }
 
-// PlanOne plans a single item, and adds its events to a record if it is to be stored.
-// ready is false if the lookup must load first. The caller holds the lock.
+// PlanOne plans a single item, and adds its events to a record if it is to be stored. It never
+// makes a queue drop messages. ready is false if the lookup must load first. The caller holds the
+// lock.
 func (svc *Service) PlanOne(rec *state.Record, lookup *store.IDLookup, tenant queend.ID, producer *string, it *PushItem) (result Planned, ready bool) {
 	p := svc.NewPushPlan(rec, lookup, tenant, producer)
 	p.targets = svc.spareTargets
 	defer func() { svc.spareTargets = p.targets.reset() }()
 	out, ready := p.Add(it)
-	result = Planned{PushResult: out.PushResult, Partition: p.target(it).id, Refused: p.CheckRoom()}
+	result = Planned{PushResult: out.PushResult, Partition: p.target(it).id, Refused: p.checkRoom(false)}
 	if ready && out.Status == PushQueued && result.Refused == nil {
 		p.Finish()
 	}

@@ -32,6 +32,7 @@ type piece struct {
 	first queend.Offset
 	time  int64
 	raw   []byte
+	end   int64 // the size of the tail up to and including this piece
 }
 
 // pieceMessages is the most messages in a piece, and so bounds how many are skipped to reach one.
@@ -139,6 +140,15 @@ func (t Tail) FirstAt(time int64) queend.Offset {
 	return t.pieces[i].first
 }
 
+// BytesFrom returns the encoded size of the messages from an offset on.
+func (t Tail) BytesFrom(off queend.Offset) int64 {
+	if off = max(off, t.From); !t.holds(off) {
+		return 0
+	}
+	s := t.pieces[t.pieceOf(off)].from(off)
+	return t.Bytes - s.end + int64(len(s.raw))
+}
+
 // rest returns the tail without the messages before off.
 func (t Tail) rest(off queend.Offset) Tail {
 	off = min(max(off, t.From), t.End)
@@ -147,8 +157,9 @@ func (t Tail) rest(off queend.Offset) Tail {
 		rest.pieces = slices.Clone(t.pieces[t.pieceOf(off):]) // the old array would keep the dropped records alive
 		rest.pieces[0] = rest.pieces[0].from(off)
 	}
-	for _, s := range rest.pieces {
-		rest.Bytes += int64(len(s.raw))
+	for i := range rest.pieces {
+		rest.Bytes += int64(len(rest.pieces[i].raw))
+		rest.pieces[i].end = rest.Bytes
 	}
 	return rest
 }
@@ -158,9 +169,9 @@ func (t *Tail) append(raw []byte, n int, timestamp int64) {
 	if had := len(t.pieces); had == cap(t.pieces) {
 		t.pieces = slices.Grow(t.pieces, max(had, 1)) // doubling copies less than append's growth
 	}
-	t.pieces = append(t.pieces, piece{first: t.End, time: timestamp, raw: raw})
-	t.End += queend.Offset(n)
 	t.Bytes += int64(len(raw))
+	t.pieces = append(t.pieces, piece{first: t.End, time: timestamp, raw: raw, end: t.Bytes})
+	t.End += queend.Offset(n)
 }
 
 // extendTail appends well-formed messages to a partition, and indexes their ids if index is set.
