@@ -130,7 +130,7 @@ func TestALargeBusyQueueKeepsItsLastMeasurementUntilTheBackgroundHasANewOne(t *t
 	r.push("b")
 	r.wantStatus("flowing 2001")
 	r.b.inspect.RefreshGauges() // the allowance is used up
-	r.later(2 * Second)
+	r.later(Second)
 	r.wantStatus("flowing 2001")
 	r.b.inspect.RefreshGauges()
 	r.wantStatus("flowing 2002")

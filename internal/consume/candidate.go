@@ -5,6 +5,7 @@ import (
 	"queend/internal/delivery"
 	"queend/internal/state"
 	"queend/internal/store"
+	"queend/internal/traffic"
 	"queend/segment"
 )
 
@@ -46,6 +47,9 @@ const DamagePause = 5 * state.Second
 func markDamaged(g *state.Group, p *state.Partition, err error) {
 	if delivery.Of(g).Damaged == nil {
 		delivery.Of(g).Damaged = map[queend.PartitionID]error{}
+	}
+	if delivery.Of(g).Damaged[p.ID] == nil {
+		traffic.NoteChange(g.Queue) // no event says that its gauges are out of date
 	}
 	delivery.Of(g).Damaged[p.ID] = err
 }

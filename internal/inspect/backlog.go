@@ -153,7 +153,7 @@ func (svc *Service) selectQueues(scope queend.Scope, query *BacklogQuery) (queue
 		queues = make([]*state.Queue, 0, len(svc.State.Queues))
 		for _, q := range svc.State.Queues {
 			take(q)
-			pace.step(1 + len(q.Groups))
+			pace.step(1)
 		}
 	})
 	return queues, outdated
@@ -171,17 +171,16 @@ func (svc *Service) fillBacklog(row *QueueBacklog, q *state.Queue, now int64) {
 		return
 	}
 	row.Measured, row.Retained, row.StoredBytes = m.at, m.retained, m.StoredBytes
-	changed := m.version.changes != counters.Changes
-	if !changed {
+	if m.version == svc.versionOf(q) {
 		row.Measured = min(now, m.until)
 	}
 	if len(m.Groups) == 0 && m.retained > 0 {
 		row.Status, row.Backlog, row.OldestAge, row.DrainSeconds = StatusNoGroup, m.retained, max(now-m.oldest, 0), math.Inf(1)
 	}
 	for i := range m.Groups {
-		g := m.details[i].group
-		if changed && svc.State.Groups[g.ID] != g {
-			continue
+		g := svc.State.Groups[m.details[i].group]
+		if g == nil {
+			continue // deleted since the measurement
 		}
 		one := GroupBacklog{GroupGauges: m.Groups[i], Paused: g.Paused(now)}
 		if one.Paused {

@@ -15,7 +15,7 @@ const (
 	firstMeasurements = 500 * state.Millisecond // how long a report waits for queues without a measurement
 	visitsPerMicro    = 10                      // to guess what fits into that time
 	smallQueue        = 50_000                  // visits; a larger queue is measured in the background
-	earnVisitEvery    = 40                      // microseconds, which is about a quarter of a percent of a core
+	earnVisitEvery    = 20                      // microseconds, which is at most half a percent of a core
 	savedVisits       = 200_000                 // the most that an allowance saves up
 )
 
@@ -106,7 +106,11 @@ func (svc *Service) measureLeftovers() {
 	r.background, r.running = nil, queues != nil
 	r.mu.Unlock()
 	for i := 0; i < len(queues) && !svc.Stopping(); i++ {
-		svc.measureInBackground(queues[i])
+		var current bool // a report may have measured it meanwhile
+		svc.Locked(func() { current = svc.holds(svc.measured[queues[i].ID], queues[i], svc.Now()) })
+		if !current {
+			svc.measureInBackground(queues[i])
+		}
 	}
 	r.mu.Lock()
 	r.running = false

@@ -8,7 +8,6 @@ import (
 	"runtime"
 	"slices"
 
-	"queend/internal/delivery"
 	"queend/internal/scan"
 	"queend/internal/state"
 	"queend/internal/traffic"
@@ -56,7 +55,6 @@ type measurement struct {
 // version differs whenever a queue has changed in a way that its gauges may show.
 type version struct {
 	changes uint64
-	damaged int // found by pops, without any event
 	popsOff bool
 }
 
@@ -66,11 +64,7 @@ func (svc *Service) holds(m *measurement, q *state.Queue, now int64) bool {
 }
 
 func (svc *Service) versionOf(q *state.Queue) version {
-	v := version{changes: traffic.Of(q).Changes, popsOff: svc.State.PopMaintenance}
-	for _, g := range q.Groups {
-		v.damaged += len(delivery.Of(g).Damaged)
-	}
-	return v
+	return version{changes: traffic.Of(q).Changes, popsOff: svc.State.PopMaintenance}
 }
 
 // Gauges returns the gauges of the queues of all tenants, in a time that does not depend on the

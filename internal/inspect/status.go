@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"queend"
 	"queend/internal/delivery"
 	"queend/internal/state"
 )
@@ -27,14 +28,14 @@ func (s Status) String() string {
 
 // groupDetail is what the status of a group needs from a measurement, besides the gauges.
 type groupDetail struct {
-	group      *state.Group
-	unattended bool  // see survey.unattended
-	due        int64 // since when the oldest message that is not held back is deliverable, or state.Never
+	group      queend.GroupID // not a pointer, which would keep a deleted queue in memory
+	unattended bool           // see survey.unattended
+	due        int64          // since when the oldest message that is not held back is deliverable, or state.Never
 }
 
 // detailOf extracts the details from a survey. delay is how long the queue holds messages back.
 func detailOf(g *state.Group, v *survey, delay, now int64) groupDetail {
-	d := groupDetail{group: g, unattended: v.unattended(now), due: state.Never}
+	d := groupDetail{group: g.ID, unattended: v.unattended(now), due: state.Never}
 	switch {
 	case v.oldestDue == state.Never:
 	case v.retryDelay.partitions+v.delayed.partitions+v.window.partitions == 0:

@@ -3,6 +3,7 @@ package query
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	"queend"
 	"queend/internal/engine"
@@ -42,19 +43,32 @@ func (s *search) byID(ctx context.Context, queues []*state.Queue, start *positio
 
 // partitionsFrom returns the partitions that the budget may reach, in the order of the search.
 func (s *search) partitionsFrom(ctx context.Context, queues []*state.Queue, start *position) ([]*state.Partition, error) {
-	newest := top[*state.Partition]{limit: s.Budget, compare: func(x, y *state.Partition) int { return cmp.Compare(y.ID, x.ID) }}
-	var found []*state.Partition
+	type numbered struct {
+		id        queend.PartitionID
+		partition *state.Partition
+	}
+	// Partitions come mostly in ascending order. That is the worst case of a heap, where each would
+	// displace another, and the best case of sorting now and then.
+	var found []numbered
+	trim := func() {
+		slices.SortFunc(found, func(x, y numbered) int { return cmp.Compare(x.id, y.id) })
+		found = slices.Delete(found, 0, max(len(found)-s.Budget, 0))
+	}
 	err := s.merge.eachPartition(ctx, queues, func(p *state.Partition) {
 		if !p.Empty() && p.LastPush >= s.merge.from && (start == nil || p.ID <= start.partition) {
-			found = append(found, p)
+			found = append(growIfFull(found), numbered{p.ID, p})
 		}
 	}, func() {
-		for _, p := range found {
-			newest.add(p)
+		if len(found)/2 >= s.Budget {
+			trim()
 		}
-		found = found[:0]
 	})
-	return newest.sorted(), err
+	trim()
+	parts := make([]*state.Partition, 0, len(found))
+	for _, n := range slices.Backward(found) {
+		parts = append(parts, n.partition)
+	}
+	return parts, err
 }
 
 // findID looks for the first message with the id at or after an offset. The caller holds the lock.

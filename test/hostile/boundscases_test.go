@@ -61,7 +61,7 @@ func (s *loadedBroker) statusCases() (all []boundsCase) {
 		all = append(all, fixed("GET "+path, "", "", "", "", 0))
 	}
 	for _, path := range []string{
-		"system/maintenance", "system/maintenance/pop", "system/shared-state", "status/buffers", "status/analytics",
+		"system/maintenance", "system/maintenance/pop", "system/shared-state", "system/settings", "backlog/history", "status/buffers", "status/analytics",
 		"analytics/queue-lag", "analytics/queue-ops", "analytics/queue-parked-replicas", "analytics/retention",
 		"analytics/system-metrics", "analytics/worker-metrics", "resources/overview", "resources/tasks", "whoami",
 	} {
@@ -97,6 +97,8 @@ func (s *loadedBroker) listingCases() []boundsCase {
 		fixed("GET /api/v1/consumer-groups/{group}", "many queues", "everywhere", "", `"offsetLag"`, s.queues*manyPartitions),
 		fixed("GET /api/v1/consumer-groups/{group}/queues/{queue}/partitions", "largest page", "w0 wide?limit=1000&sort=age", "", `"head"`, min(s.wide, 1000)),
 		fixed("GET /api/v1/consumer-groups/{group}/queues/{queue}/diagnosis", "", "w0 wide", "", `"findings"`, 1),
+		fixed("GET /api/v1/backlog", "largest page", "?limit=1000&contains=many.", "", `"queue":"many.`, min(s.queues, 1000)),
+		fixed("GET /api/v1/resources/queues/{queue}/partitions", "largest page", "wide?limit=1000", "", `"lastPushAt"`, min(s.wide, 1000)),
 		fixed("GET /api/v1/leases", "", "?limit=1000", "", `"leases"`, 1),
 		fixed("GET /api/v1/workers", "", "?limit=1000", "", `"workers"`, 1),
 		fixed("GET /api/v1/consumer-groups/lagging", "no limit", "?minLagSeconds=0", "", `"offset_lag"`, min(lagging, 1_000_000)),
