@@ -290,8 +290,12 @@ func (s *loadedBroker) adminCases() []boundsCase {
 			return boundsRequest{"/api/v1/configure", []byte(`{"queue":"scratch"}`), `"configured":true`, 1}
 		}},
 		fixed("POST "+group+"/subscription", "many queues", "everywhere", `{"subscriptionTimestamp":"2000-01-01"}`, fmt.Sprintf(`"rowsUpdated":%d}`, s.queues+1), 1),
-		fixed("POST "+group+"/queues/{queue}/seek", "all partitions, by time", "w3 wide", `{"timestamp":"`+s.between+`"}`, fmt.Sprintf(`"partitionsUpdated":%d}`, s.wide), 1),
+		fixed("POST "+group+"/queues/{queue}/seek", "all partitions, by time", "w3 wide", `{"timestamp":"`+s.between+`"}`, fmt.Sprintf(`"partitionsUpdated":%d,`, s.wide), 1),
 		fixed("POST "+group+"/queues/{queue}/partitions/{partition}/seek", "new group", "sought wide 0", `{}`, `"updated":true`, 1),
+		fixed("POST "+group+"/queues/{queue}/pause", "", "w3 wide", `{}`, `"paused":true`, 1),
+		fixed("POST "+group+"/queues/{queue}/resume", "all partitions", "w3 wide", "", `"paused":false`, 1),
+		fixed("POST "+group+"/queues/{queue}/partitions/{partition}/skip", "", "w3 wide 1", `{"deadLetter":true}`, `"success":true`, 1),
+		fixed("POST /api/v1/resources/queues/{queue}/purge", "all partitions", "fan", `{}`, fmt.Sprintf(`"partitions":%d`, s.fan), 1),
 		{route: "DELETE " + group + "/queues/{queue}", form: "all partitions", prepare: func() boundsRequest {
 			s.pop("wide", "consumerGroup=w3&subscriptionMode=all")
 			return boundsRequest{"/api/v1/consumer-groups/w3/queues/wide", nil, fmt.Sprintf(`"deletedPartitions":%d,`, s.wide), 1}
