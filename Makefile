@@ -53,7 +53,7 @@ CRASH_SEED  ?=
 .PHONY: install uninstall
 .PHONY: golden fuzz fuzz-short conformance faults crash crash-short linear stress deps deps-bench
 .PHONY: bench-tool bench bench-quick bench-soak bench-page bench-real crash-real bench-ratio bench-bounds
-.PHONY: cross test-portable
+.PHONY: cross test-portable lint-console
 
 # Many tests and all benchmarks measure time, so make -j must not run two targets at once.
 .NOTPARALLEL:
@@ -131,10 +131,17 @@ test-broker-race:
 	$(RACE) $(GO) build -buildvcs=false -race -o bin/test/queend-race ./cmd/queend
 
 # golangci-lint applies new-from-rev to all linters of a run, so it runs twice.
-lint: api-check ## run api-check and golangci-lint (errcheck only on lines changed since the first release)
+lint: api-check lint-console ## run api-check, lint-console and golangci-lint (errcheck only on lines changed since the first release)
 	set -e; for module in $(MODULES); do ( cd $$module; \
 	  $(GOLANGCI) run --new-from-rev= --disable errcheck,nolintlint ./...; \
 	  $(GOLANGCI) run --enable-only errcheck,nolintlint ./... ); done
+
+lint-console: api/console/node_modules ## check the console with tsc, against the types of openapi.json, and with ESLint (needs Node.js)
+	cd api/console && npm run --silent lint
+
+api/console/node_modules: api/console/package-lock.json
+	cd api/console && npm ci --ignore-scripts
+	touch $@
 
 api-check: ## check that the exported Go API is compatible with that of the commit RELEASED
 	$(GO) run -C test/compat . $(RELEASED)

@@ -1,0 +1,34 @@
+import { openAction } from '../components/dialog.js';
+import { call } from '../lib/api.js';
+import { simplePlan } from './group.js';
+
+/** The two maintenance switches, which apply to all queues. */
+export const SWITCHES = /** @type {const} */ ({
+  push: {
+    name: 'push maintenance',
+    path: '/api/v1/system/maintenance',
+    on: 'While it is on, pushes go to a spool and reach no queue. Transactions with a push and replays are refused.',
+    off: 'Pushes reach their queues again, and so do the messages in the spool.',
+  },
+  pop: {
+    name: 'pop maintenance',
+    path: '/api/v1/system/maintenance/pop',
+    on: 'While it is on, no worker gets messages from any queue. Pushes and acks go on.',
+    off: 'Workers get messages again.',
+  },
+});
+
+/**
+ * @param {keyof SWITCHES} which
+ * @param {boolean} enabled
+ */
+export function switchMaintenance(which, enabled) {
+  const { name, path, on, off } = SWITCHES[which];
+  const word = enabled ? 'on' : 'off';
+  openAction({
+    title: `Turn ${name} ${word}`,
+    confirm: `Turn ${word}`,
+    danger: enabled,
+    plan: () => simplePlan(enabled ? on : off, call('post', path, {}, { enabled }), `Turned ${name} ${word}.`),
+  });
+}

@@ -1,0 +1,107 @@
+// The dialogs that create, fill, empty and delete a queue.
+
+import { openAction } from '../components/dialog.js';
+import { editor, field, input } from '../components/form.js';
+import { call, get, send } from '../lib/api.js';
+import { bytes, groupName, plural } from '../lib/format.js';
+import { compactJSON, withPayload } from '../lib/rawjson.js';
+import { href } from '../lib/route.js';
+
+export const createQueue = () => openAction({
+  title: 'Create a queue',
+  fields: field('Name', input('queue', { required: true }), 'A first push or pop creates a queue too. Create it here to set its options beforehand.'),
+  confirm: 'Create',
+  plan({ queue }) {
+    const request = call('post', '/api/v1/configure', {}, { queue, mode: 'merge' }); // this leaves an existing queue as it is
+    return {
+      calls: queue ? [request] : [],
+      async run() {
+        await send(request);
+        location.hash = href(['queues', queue, 'options']);
+        return `The queue “${queue}” is ready.`;
+      },
+    };
+  },
+});
+
+/** @param {string} [into] the queue that the form begins with */
+export const pushMessage = (into = '') => openAction({
+  title: 'Push a message',
+  fields: [
+    field('Queue', input('queue', { value: into, required: true })),
+    field('Partition', input('partition', { placeholder: 'Default' }), 'The messages of one partition are delivered in order.'),
+    field('Transaction id', input('transactionId', { placeholder: 'Generated' }), 'A second push with the same id is a duplicate, and is not stored.'),
+    field('Payload', editor('payload', '{\n  "hello": "world"\n}')),
+  ],
+  confirm: 'Push',
+  plan({ queue, partition, transactionId, payload }) {
+    const item = withPayload({ queue, partition: partition || undefined, transactionId: transactionId || undefined }, compactJSON(payload));
+    const request = call('post', '/api/v1/push', {}, `{"items":[${item}]}`);
+    return {
+      effect: 'Every group that reads the queue receives this message, like any other.',
+      calls: queue ? [request] : [],
+      async run() {
+        const [result] = await send(request);
+        if (result.status === 'failed') throw new Error(result.error);
+        return {
+          queued: `Pushed to “${queue}” at offset ${result.offset}.`,
+          duplicate: 'The partition has this transaction id already, so nothing was pushed.',
+          buffered: 'The message waits in the spool until push maintenance ends.',
+        }[result.status];
+      },
+    };
+  },
+});
+
+/**
+ * Converts the value of a datetime-local input.
+ * @param {string} local
+ */
+export const isoTime = (local) => new Date(local).toISOString();
+
+/**
+ * @param {string} queue
+ * @param {string} [only] the one partition to purge
+ */
+export const purgeQueue = (queue, only) => openAction({
+  title: only === undefined ? `Purge the queue “${queue}”` : `Purge the partition “${only}”`,
+  fields: field('Only messages pushed before', input('before', { type: 'datetime-local', step: 1 }), 'Leave this empty to remove all messages.'),
+  confirm: 'Purge',
+  danger: true,
+  async plan({ before }) {
+    const body = { partition: only, before: before ? isoTime(before) : undefined };
+    /** @param {true} [dryRun] */
+    const purge = (dryRun) => call('post', '/api/v1/resources/queues/{queue}/purge', { queue }, { ...body, dryRun });
+    const { messages, partitions } = await send(purge(true));
+    return {
+      effect: messages === 0
+        ? 'There are no such messages.'
+        : `This removes ${plural(messages, 'message')} from ${plural(partitions, 'partition')} of “${queue}” for all groups, consumed or not. ` +
+          'It cannot be undone. The options, groups and dead letters stay.',
+      calls: messages > 0 ? [purge()] : [],
+      run: async () => `Removed ${plural((await send(purge())).messages, 'message')}.`,
+    };
+  },
+});
+
+/** @param {string} queue */
+export const deleteQueue = (queue) => openAction({
+  title: `Delete the queue “${queue}”`,
+  confirm: 'Delete',
+  danger: true,
+  async plan() {
+    const request = call('delete', '/api/v1/resources/queues/{queue}', { queue });
+    const [q] = (await get('/api/v1/backlog', { queue })).queues;
+    const groups = q.groups.length > 0 ? `, and the positions of ${q.groups.map((g) => groupName(g.consumerGroup)).join(', ')}` : '';
+    return {
+      effect: `This deletes the queue with its options, ${plural(q.retained, 'message')} (${bytes(q.storedBytes)}) in ${plural(q.partitions, 'partition')}, ` +
+        `${plural(q.deadLetters, 'dead letter')}${groups}. It cannot be undone. A later push or pop creates an empty queue of this name.`,
+      calls: [request],
+      async run() {
+        await send(request);
+        location.hash = href([]);
+        return `Deleted the queue “${queue}”.`;
+      },
+    };
+  },
+});

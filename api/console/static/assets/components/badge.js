@@ -1,0 +1,41 @@
+import { h } from '../lib/dom.js';
+
+/**
+ * The label, tone and meaning of each status of a queue, group, partition, message or broker.
+ * @type {Record<string, [label: string, tone: 'problem' | 'notice' | 'ok' | 'busy' | 'quiet', meaning: string]>}
+ */
+const STATUSES = {
+  blocked: ['Blocked', 'problem', 'A message holds up its partition.'],
+  no_worker: ['No worker', 'problem', 'Messages are ready, but nobody asks for them.'],
+  paused: ['Paused', 'notice', 'An operator has stopped the deliveries.'],
+  behind: ['Behind', 'notice', 'The oldest message has waited for more than a minute.'],
+  no_group: ['No consumers', 'quiet', 'No consumer group has popped from this queue yet.'],
+  flowing: ['Flowing', 'ok', 'Messages are being consumed.'],
+  idle: ['Idle', 'quiet', 'There is nothing to consume.'],
+
+  ready: ['Ready', 'ok', 'The next pop gets these messages.'],
+  leased: ['Leased', 'busy', 'A worker is processing messages.'],
+  retry_delay: ['Retry delay', 'notice', 'A message has failed and waits for its next attempt.'],
+  delayed: ['Delayed', 'quiet', 'The option delayedProcessing holds the messages back.'],
+  window: ['Collecting', 'quiet', 'The option windowBuffer holds the messages back.'],
+  damaged: ['Damaged', 'problem', 'The next message cannot be read from disk.'],
+
+  pending: ['Waiting', 'quiet', 'It has not been processed yet.'],
+  processing: ['Leased', 'busy', 'A worker is processing it.'],
+  completed: ['Done', 'ok', 'It has been processed.'],
+  dead_letter: ['Dead letter', 'problem', 'It has failed and was set aside.'],
+  not_for_group: ['Not for this group', 'quiet', 'It is older than the group, or was replayed to another one.'],
+
+  healthy: ['Healthy', 'ok', 'The broker can write.'],
+  degraded: ['Degraded', 'notice', 'Background work on the disk is failing.'],
+  unhealthy: ['Unhealthy', 'problem', 'The broker cannot write.'],
+};
+
+/** @param {string} status */
+export const labelOf = (status) => STATUSES[status]?.[0] ?? status;
+
+/** @param {string} status */
+export function badge(status) {
+  const [label, tone, title] = STATUSES[status] ?? [status, 'quiet', ''];
+  return h('span', { class: `badge ${tone}`, title }, label);
+}

@@ -1,0 +1,123 @@
+// Every change goes through one kind of dialog. It says what will happen, shows the request as a
+// curl command, and waits for a confirmation.
+
+import { APIError } from '../lib/api.js';
+import { curlOf } from '../lib/curl.js';
+import { h, show } from '../lib/dom.js';
+import { refreshAll } from '../lib/source.js';
+import { debounced, valuesOf } from './form.js';
+import { banner, button } from './page.js';
+import { snippet } from './snippet.js';
+import { sentence } from './states.js';
+import { toast } from './toast.js';
+
+/**
+ * Shows a modal dialog until it is closed or the user leaves the view.
+ * @param {string} label
+ * @param {Child} content
+ */
+export function openDialog(label, content) {
+  const dialog = h('dialog', { 'aria-label': label }, content);
+  dialog.addEventListener('close', () => dialog.remove());
+  document.body.append(dialog);
+  dialog.showModal();
+  return dialog;
+}
+
+/**
+ * What an action would do with the values of its form. It is made again whenever they change.
+ * @typedef {object} Plan
+ * @property {Child} [effect] says what will happen
+ * @property {Call[]} calls none if there is nothing to do
+ * @property {(progress: Progress) => Promise<string>} run returns what has happened
+ */
+
+/**
+ * @typedef {object} Progress
+ * @property {(done: number, total: number) => void} report
+ * @property {AbortSignal} signal is aborted when the dialog is closed; long work then stops
+ */
+
+/**
+ * @typedef {object} Action
+ * @property {string} title
+ * @property {Child} [fields]
+ * @property {string} confirm the label of the button
+ * @property {boolean} [danger] it destroys something
+ * @property {(values: Record<string, string>) => Plan | Promise<Plan>} plan
+ */
+
+/** @param {Action} action */
+export function openAction({ title, fields, confirm, danger, plan }) {
+  const effect = h('div', { class: 'effect', 'aria-live': 'polite' });
+  const curl = h('div');
+  const controls = h('fieldset', { class: 'stack' }, fields);
+  const submit = h('button', { class: danger ? 'button primary danger' : 'button primary' }, confirm);
+  const cancel = button('Cancel', () => dialog.close());
+  const closed = new AbortController();
+  /** The plan for the values that the form has now. @type {Plan | undefined} */
+  let current;
+  let edits = 0;
+
+  function invalidate() {
+    edits++;
+    current = undefined;
+    submit.disabled = true;
+  }
+
+  async function preview() {
+    const asOf = edits;
+    try {
+      const planned = await plan(valuesOf(form));
+      if (asOf !== edits) return;
+      current = planned;
+      show(effect, planned.effect);
+    } catch (error) {
+      if (asOf !== edits) return;
+      show(effect, banner('notice', sentence(/** @type {Error} */ (error).message)));
+    }
+    submit.disabled = !current?.calls.length;
+    show(curl, !submit.disabled && current && snippet(current.calls.map(curlOf).join('\n')));
+  }
+
+  /** @param {Plan} planned */
+  async function carryOut(planned) {
+    const bar = h('progress', { 'aria-label': 'Progress' });
+    submit.disabled = controls.disabled = true;
+    show(effect, [planned.effect, bar]);
+    try {
+      toast(await planned.run({ signal: closed.signal, report: (value, max) => Object.assign(bar, { max, value }) }));
+      dialog.close();
+    } catch (error) {
+      const unsure = error instanceof APIError && error.unreachable && ' The change may or may not have been made.';
+      const text = `${sentence(/** @type {Error} */ (error).message)}${unsure || ''}`;
+      if (closed.signal.aborted) toast(text);
+      show(effect, banner('problem', text));
+      submit.disabled = controls.disabled = false;
+    }
+    refreshAll();
+  }
+
+  const previewSoon = debounced(preview);
+  const form = h('form', {
+    class: 'stack',
+    oninput() {
+      invalidate();
+      previewSoon();
+    },
+    onsubmit(event) {
+      event.preventDefault();
+      if (current && !submit.disabled) void carryOut(current);
+    },
+  },
+  h('h2', {}, title), controls, effect,
+  h('details', {}, h('summary', {}, 'As a curl command'), curl),
+  h('div', { class: 'row end' }, cancel, submit));
+
+  const dialog = openDialog(title, form);
+  dialog.addEventListener('close', () => closed.abort());
+  if (!fields || danger) cancel.focus();
+  show(effect, h('span', { class: 'note' }, 'Checking what this would do…'));
+  invalidate();
+  void preview();
+}

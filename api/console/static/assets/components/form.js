@@ -1,0 +1,78 @@
+// Form controls. Each has a name, under which its form has its value.
+
+import { h } from '../lib/dom.js';
+import { setParams } from '../lib/route.js';
+
+/** @typedef {[value: string, label: string][]} Choices */
+
+/** @param {HTMLFormElement} form */
+export const valuesOf = (form) => /** @type {Record<string, string>} */ (Object.fromEntries(new FormData(form)));
+
+/**
+ * @param {string} label
+ * @param {Child} control
+ * @param {string} [help]
+ */
+export const field = (label, control, help) =>
+  h('label', { class: 'field' }, h('span', {}, label), control, help && h('span', { class: 'note' }, help));
+
+/**
+ * @param {string} name
+ * @param {import('../lib/dom.js').Props} [props]
+ */
+export const input = (name, props = {}) => h('input', { name, type: 'text', autocomplete: 'off', spellcheck: 'false', ...props });
+
+/**
+ * @param {string} name
+ * @param {string} text
+ */
+export const editor = (name, text) => h('textarea', { name, rows: 10, spellcheck: 'false' }, text);
+
+/**
+ * @param {string} name
+ * @param {Choices} choices
+ * @param {import('../lib/dom.js').Props} [props] value says which is chosen
+ */
+export const select = (name, choices, { value: chosen, ...props } = {}) =>
+  h('select', { name, ...props }, choices.map(([value, label]) => h('option', { value, selected: value === chosen }, label)));
+
+/**
+ * Returns radio buttons, of which the first is chosen.
+ * @param {string} legend
+ * @param {string} name
+ * @param {Choices} choices
+ */
+export const radios = (legend, name, choices) =>
+  h('fieldset', {}, h('legend', {}, legend), choices.map(([value, label], i) =>
+    h('label', { class: 'choice' }, h('input', { type: 'radio', name, value, checked: i === 0 }), h('span', {}, label))));
+
+/**
+ * Returns a function that calls another once the user has paused.
+ * @param {() => unknown} action
+ */
+export function debounced(action) {
+  let timer = 0;
+  return () => {
+    clearTimeout(timer);
+    timer = setTimeout(action, 200);
+  };
+}
+
+/**
+ * Returns filters whose values are parameters of the page. A change returns to the first page.
+ * @param {Page} page
+ * @param {{refresh(): unknown}} source
+ * @param {{name: string, label: string, choices?: Choices}[]} all
+ */
+export function filters(page, source, all) {
+  const apply = () => {
+    setParams(page, { ...valuesOf(form), after: null, offset: null });
+    source.refresh();
+  };
+  const form = h('form', { class: 'row filters', oninput: debounced(apply), onsubmit: (event) => event.preventDefault() },
+    all.map(({ name, label, choices }) => {
+      const props = { 'aria-label': label, value: page.params.get(name) };
+      return choices ? select(name, choices, props) : input(name, { ...props, type: 'search', placeholder: label });
+    }));
+  return form;
+}

@@ -1,0 +1,68 @@
+// Goes to any page or queue, or searches the messages, from the keyboard.
+
+import { get } from '../lib/api.js';
+import { h, show } from '../lib/dom.js';
+import { href, queueHref } from '../lib/route.js';
+import { openDialog } from './dialog.js';
+import { input } from './form.js';
+import { note } from './page.js';
+
+/** @typedef {[label: string, kind: string, href: string]} Entry */
+
+/** @type {Entry[]} */
+const PAGES = [
+  ['Overview', 'page', href([])],
+  ['Messages', 'page', href(['messages'])],
+  ['Dead letters', 'page', href(['dead-letters'])],
+  ['System', 'page', href(['system'])],
+  ['Audit trail', 'page', href(['system', 'audit'])],
+  ['API reference', 'page', href(['system', 'api'])],
+];
+
+/**
+ * @param {string} text
+ * @returns {Promise<Entry[]>}
+ */
+async function entriesFor(text) {
+  // Without the queues, the other entries still work.
+  const queues = await get('/api/v1/backlog', { contains: text, limit: 6 }).then((found) => found.queues, () => []);
+  /** @type {Entry[]} */
+  const searches = [
+    [text, 'search the payloads', href(['messages'], { text, by: 'contains' })],
+    [text, 'find a transaction id', href(['messages'], { text, by: 'transactionId' })],
+  ];
+  return [
+    ...queues.map(({ queue }) => /** @type {Entry} */ ([queue, 'queue', queueHref(queue)])),
+    ...PAGES.filter(([label]) => label.toLowerCase().includes(text.toLowerCase())),
+    ...(text ? searches : []),
+  ];
+}
+
+export function openPalette() {
+  const list = h('div', { class: 'results' });
+  let updated = Promise.resolve();
+
+  async function update() {
+    const text = box.value;
+    const entries = await entriesFor(text);
+    if (text !== box.value) return;
+    show(list, entries.map(([label, kind, href]) => h('a', { href, onclick: () => dialog.close() }, h('span', {}, label), note(kind))));
+  }
+
+  /** @param {KeyboardEvent} event */
+  async function onkeydown(event) {
+    const stops = [box, ...list.querySelectorAll('a')];
+    const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
+    if (step) {
+      event.preventDefault();
+      stops.at((stops.findIndex((stop) => stop === event.target) + step) % stops.length)?.focus();
+    } else if (event.key === 'Enter' && event.target === box) {
+      await updated;
+      list.querySelector('a')?.click();
+    }
+  }
+
+  const box = input('text', { 'aria-label': 'Search', placeholder: 'A queue, a page, a transaction id or text in a payload', oninput: () => (updated = update()) });
+  const dialog = openDialog('Search', h('div', { class: 'palette', onkeydown }, box, list));
+  updated = update();
+}

@@ -1,0 +1,70 @@
+import { h } from '../lib/dom.js';
+import { count } from '../lib/format.js';
+import { setParams } from '../lib/route.js';
+import { button, note } from './page.js';
+
+/**
+ * @template Row
+ * @typedef {object} Column
+ * @property {Child} title
+ * @property {(row: Row) => Child} cell
+ * @property {string} [style] any of number, name, fill, actions, and wide for a column that narrow windows leave out
+ * @property {string} [help] what the column means
+ */
+
+/**
+ * @template Row
+ * @param {string} label
+ * @param {Row[]} rows
+ * @param {(Column<Row> | false)[]} columns
+ */
+export function table(label, rows, columns) {
+  const shown = columns.filter((column) => column !== false);
+  return h('div', { class: 'scroll', tabindex: 0, role: 'group', 'aria-label': label },
+    h('table', {},
+      h('thead', {}, h('tr', {}, shown.map(({ title, style, help }) => h('th', { scope: 'col', class: style, title: help }, title)))),
+      h('tbody', {}, rows.map((row) => h('tr', {}, shown.map(({ cell, style }) => h('td', { class: style }, cell(row))))))));
+}
+
+/** The title of a column of buttons. */
+export const actionsTitle = () => h('span', { class: 'hidden' }, 'Actions');
+
+/** How many rows a page has. */
+export const PAGE = 50;
+
+/**
+ * Returns the buttons for a listing that pages with a cursor, in the parameter after.
+ * @param {Page} page
+ * @param {{refresh(): unknown}} source
+ * @param {string | null} nextAfter
+ */
+export function cursorPager(page, source, nextAfter) {
+  /** @param {string | null} after */
+  const turn = (after) => () => {
+    setParams(page, { after });
+    source.refresh();
+  };
+  const later = page.params.has('after');
+  return (later || nextAfter !== null) && h('div', { class: 'card-foot' },
+    later && button('First page', turn(null), 'small'),
+    nextAfter !== null && button('Next page', turn(nextAfter), 'small'));
+}
+
+/**
+ * Returns the buttons for a listing that pages with the parameter offset.
+ * @param {Page} page
+ * @param {{refresh(): unknown}} source
+ * @param {number} total
+ */
+export function offsetPager(page, source, total) {
+  const at = Number(page.params.get('offset'));
+  /** @param {number} offset */
+  const turn = (offset) => () => {
+    setParams(page, { offset: offset > 0 ? offset : null });
+    source.refresh();
+  };
+  return (at > 0 || total > PAGE) && h('div', { class: 'card-foot' },
+    at < total && note(`${count(at + 1)} to ${count(Math.min(at + PAGE, total))} of ${count(total)}`),
+    at > 0 && button('Previous page', turn(at - PAGE), 'small'),
+    at + PAGE < total && button('Next page', turn(at + PAGE), 'small'));
+}

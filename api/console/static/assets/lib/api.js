@@ -1,0 +1,125 @@
+// Calls the broker's public routes, at addresses relative to the page, so that any path prefix works.
+
+import { parseResponse } from './rawjson.js';
+import { token } from './session.js';
+
+/** A failed request. Its status is 0 if the broker did not answer. */
+export class APIError extends Error {
+  /**
+   * @param {number} status
+   * @param {string} message
+   */
+  constructor(status, message) {
+    super(message);
+    this.status = status;
+  }
+
+  /** Whether the broker is down or starting, or a proxy cannot reach it. */
+  get unreachable() {
+    return [0, 502, 503, 504].includes(this.status);
+  }
+}
+
+/** The address of the broker, with a slash at its end. */
+export const baseURL = new URL('.', document.baseURI).href;
+
+/**
+ * Describes a request.
+ * @template {Method} M
+ * @template {Path} P
+ * @param {M} method
+ * @param {P} path
+ * @param {Params} [params]
+ * @param {object | string} [body] a string is sent as it is
+ * @returns {Call<Answer<P, M>>}
+ */
+export function call(method, path, params = {}, body = undefined) {
+  const rest = { ...params };
+  const filled = path.slice(1).replace(/\{(\w+)\}/g, (_, name) => {
+    const value = String(rest[name]);
+    delete rest[name];
+    // A browser would resolve these, also when they are escaped, and so call another route.
+    if (value === '.' || value === '..') throw new Error(`A browser cannot put the name "${value}" into an address. Use the command line for it.`);
+    return encodeURIComponent(value);
+  });
+  const query = Object.entries(rest)
+    .filter(([, value]) => value != null && value !== '')
+    .map(([name, value]) => `${name}=${encodeURIComponent(String(value))}`);
+  return {
+    method: method.toUpperCase(),
+    url: baseURL + filled + (query.length > 0 ? `?${query.join('&')}` : ''),
+    body: typeof body === 'object' ? JSON.stringify(body) : body,
+  };
+}
+
+/**
+ * Sends a request. The payloads in its result are strings of JSON.
+ * @template Result
+ * @param {Call<Result>} request
+ * @param {AbortSignal} [signal]
+ * @returns {Promise<Result>}
+ */
+export async function send({ method, url, body }, signal) {
+  const headers = new Headers();
+  if (token()) headers.set('Authorization', `Bearer ${token()}`);
+  if (body) headers.set('Content-Type', 'application/json');
+  const began = performance.now();
+  let response, text;
+  try {
+    response = await fetch(url, { method, headers, body, signal, cache: 'no-store' });
+    text = await response.text();
+  } catch {
+    signal?.throwIfAborted();
+    throw new APIError(0, 'The broker does not answer.');
+  }
+  if (signal) charge(signal, url, performance.now() - began);
+  if (response.status === 401) dispatchEvent(new Event('unauthorized'));
+  if (!response.ok) throw new APIError(response.status, errorText(response, text));
+  return /** @type {Result} */ (url.endsWith('/openapi.json') ? JSON.parse(text) : parseResponse(text));
+}
+
+/**
+ * Sends a GET request.
+ * @template {Path} P
+ * @param {P} path
+ * @param {Params} params
+ * @param {AbortSignal} [signal]
+ */
+export const get = async (path, params, signal) => send(call('get', path, params), signal);
+
+/**
+ * @param {Response} response
+ * @param {string} text
+ */
+function errorText(response, text) {
+  try {
+    const { error, progress } = JSON.parse(text);
+    if (error ?? progress) return String(error ?? progress);
+  } catch {
+    // A proxy has answered, with a page of its own.
+  }
+  return `The request failed with status ${response.status}.`;
+}
+
+/** The milliseconds that the broker has spent on the requests of each signal. @type {WeakMap<AbortSignal, number>} */
+const costs = new WeakMap();
+
+/** The time of the quickest request so far, which is taken for the network's share of each. */
+let roundTrip = Infinity;
+
+/**
+ * @param {AbortSignal} signal
+ * @param {string} url
+ * @param {number} waited includes the time in which the page was busy
+ */
+function charge(signal, url, waited) {
+  const timing = /** @type {PerformanceResourceTiming | undefined} */ (performance.getEntriesByName(url).at(-1));
+  const took = timing ? timing.responseEnd - timing.requestStart : waited;
+  roundTrip = Math.min(roundTrip, took);
+  costs.set(signal, costOf(signal) + took - roundTrip);
+}
+
+performance.addEventListener('resourcetimingbufferfull', () => performance.clearResourceTimings());
+
+/** @param {AbortSignal} signal */
+export const costOf = (signal) => costs.get(signal) ?? 0;

@@ -1,0 +1,72 @@
+// Turns values into short English text.
+
+/** What stands for a value that there is none of. */
+export const NONE = '–';
+
+/** The name under which the API knows the consumers that name no group. */
+export const DEFAULT_GROUP = '__QUEUE_MODE__';
+
+const whole = new Intl.NumberFormat('en');
+const compact = new Intl.NumberFormat('en', { notation: 'compact', maximumSignificantDigits: 3 });
+
+/** @param {number} n */
+export const count = (n) => whole.format(n);
+
+/** @param {number} n */
+export const rounded = (n) => compact.format(n < 1 ? Math.round(n * 100) / 100 : n);
+
+/** @param {number} perSecond */
+export const rate = (perSecond) => `${rounded(perSecond)}/s`;
+
+/**
+ * @param {number} n
+ * @param {string} noun in the singular
+ */
+export const plural = (n, noun) => `${count(n)} ${noun}${n === 1 ? '' : 's'}`;
+
+/** @param {number} n */
+export function bytes(n) {
+  const power = Math.min(Math.floor(Math.log2(Math.max(n, 1)) / 10), 4);
+  const value = n / 1024 ** power;
+  return `${value.toFixed(power > 0 && value < 10 ? 1 : 0)} ${['B', 'KiB', 'MiB', 'GiB', 'TiB'][power]}`;
+}
+
+/** @param {number | null | undefined} seconds */
+export function duration(seconds) {
+  if (seconds == null) return NONE;
+  const s = Math.max(Math.round(seconds), 0);
+  if (s < 90) return `${s} s`;
+  if (s < 90 * 60) return `${Math.round(s / 60)} min`;
+  if (s < 48 * 3600) return `${Number((s / 3600).toFixed(1))} h`;
+  return `${Math.round(s / 86400)} days`;
+}
+
+/**
+ * Says how long ago a time was, or in how long it will be.
+ * @param {string} time
+ */
+export function relative(time) {
+  const seconds = (Date.now() - Date.parse(time)) / 1000;
+  if (Math.abs(seconds) < 1.5) return 'just now';
+  return seconds > 0 ? `${duration(seconds)} ago` : `in ${duration(-seconds)}`;
+}
+
+/** @param {string} time */
+export const dateTime = (time) => new Date(time).toLocaleString('en-GB', { dateStyle: 'medium', timeStyle: 'long' });
+
+/** @param {{oldestAgeSeconds: number | null, drainSeconds: number | null}} of */
+export function drain({ oldestAgeSeconds, drainSeconds }) {
+  if (oldestAgeSeconds === null) return NONE;
+  if (oldestAgeSeconds < 10) return 'keeping up'; // a busy queue always has a few messages
+  return drainSeconds === null ? 'not draining' : duration(drainSeconds);
+}
+
+/** @param {string} group */
+export const groupName = (group) => (group === DEFAULT_GROUP ? 'default group' : group);
+
+/**
+ * Cuts off a text that may be of any length.
+ * @param {string} text
+ * @param {number} length
+ */
+export const clip = (text, length) => (text.length > length ? `${text.slice(0, length)}…` : text);

@@ -1,0 +1,42 @@
+// Who changed what, and when.
+
+import { filters } from '../components/form.js';
+import { card, code, link, note, when } from '../components/page.js';
+import { empty } from '../components/states.js';
+import { cursorPager, PAGE, table } from '../components/table.js';
+import { get } from '../lib/api.js';
+import { groupName } from '../lib/format.js';
+import { queueHref } from '../lib/route.js';
+import { Source } from '../lib/source.js';
+
+/** @typedef {Answer<'/api/v1/audit'>['entries'][number]} Entry */
+
+/** @param {Page} page */
+export function auditTab(page) {
+  const source = new Source(page, (signal) => {
+    const { queue, subject, after } = Object.fromEntries(page.params);
+    return get('/api/v1/audit', { queue, subject, after, limit: PAGE }, signal);
+  }, 10);
+  return card('Administrative changes',
+    filters(page, source, [{ name: 'queue', label: 'Queue' }, { name: 'subject', label: 'Token subject' }]),
+    source.view(({ entries, nextAfter }) => [
+      entries.length === 0 ? empty('No changes', 'Configuring, purging, pausing, seeking and replaying are recorded here.') : table('Audit trail', entries, [
+        { title: 'When', cell: (e) => when(e.time) },
+        { title: 'Who', style: 'name wide', cell: (e) => [e.subject, ' ', note(e.address)] },
+        { title: 'Action', cell: (e) => [code(e.action), e.uncertain && note(' (may have failed)')] },
+        { title: 'On', style: 'name', cell: target },
+        { title: 'Details', style: 'prose wide', cell: (e) => note(detailsOf(e)) },
+      ]),
+      cursorPager(page, source, nextAfter),
+    ]));
+}
+
+/** @param {Entry} entry */
+const target = ({ queue, consumerGroup, partition }) => [
+  queue === null ? 'all queues' : link(queueHref(queue), queue),
+  consumerGroup !== null && ` / ${groupName(consumerGroup)}`,
+  partition !== null && ` / ${partition}`,
+];
+
+/** @param {Entry} entry */
+const detailsOf = ({ details }) => Object.entries(details ?? {}).map(([name, value]) => `${name}: ${String(value)}`).join(', ');

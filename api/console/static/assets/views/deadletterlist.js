@@ -1,0 +1,91 @@
+// The dead letters of a queue, with actions on one, on a selection or on all matches.
+
+import { deleteMatches, deleteSelection, replayLetter, replayMatches, replaySelection } from '../actions/deadletters.js';
+import { openDialog } from '../components/dialog.js';
+import { filters } from '../components/form.js';
+import { button, card, code, facts, link, when } from '../components/page.js';
+import { payloadView } from '../components/payload.js';
+import { empty } from '../components/states.js';
+import { actionsTitle, offsetPager, PAGE, table } from '../components/table.js';
+import { get } from '../lib/api.js';
+import { h } from '../lib/dom.js';
+import { clip, count, dateTime, groupName, plural } from '../lib/format.js';
+import { messageHref } from '../lib/route.js';
+import { may } from '../lib/session.js';
+import { Source } from '../lib/source.js';
+
+/**
+ * @param {Page} page
+ * @param {string} queue
+ */
+export function lettersCard(page, queue) {
+  /** The ids that are ticked. Only those that are also on the page count. @type {Set<string>} */
+  const ticked = new Set();
+
+  const source = new Source(page, async (signal) => {
+    const { errorContains, consumerGroup, partition, offset } = Object.fromEntries(page.params);
+    const filter = { queue, errorContains: errorContains || undefined, consumerGroup: consumerGroup || undefined, partition: partition || undefined };
+    return { filter, ...(await get('/api/v1/dlq', { ...filter, offset, limit: PAGE }, signal)) };
+  }, 5);
+
+  /**
+   * @param {DeadLetter[]} letters
+   * @param {string} label
+   */
+  const tick = (letters, label) => h('input', {
+    type: 'checkbox',
+    'aria-label': label,
+    checked: letters.every(({ id }) => ticked.has(id)),
+    onchange({ target }) {
+      for (const { id } of letters) ticked[target.checked ? 'add' : 'delete'](id);
+      source.redraw();
+    },
+  });
+
+  return card('Dead letters',
+    filters(page, source, [{ name: 'errorContains', label: 'Error contains' }, { name: 'consumerGroup', label: 'Group' }, { name: 'partition', label: 'Partition' }]),
+    source.view(({ filter, messages, totalCount }) => [
+      totalCount > 0 && bulkBar(filter, totalCount, messages.filter(({ id }) => ticked.has(id))),
+      messages.length === 0 ? empty(totalCount > 0 ? 'This page is empty' : 'No dead letter matches') : table('Dead letters', messages, [
+        may('work') && { title: tick(messages, 'Select this page'), style: 'tick', cell: (l) => tick([l], `Select ${clip(l.transactionId, 100)}`) },
+        { title: 'Transaction id', style: 'name', cell: (l) => h('button', { class: 'plain', type: 'button', onclick: () => showLetter(l) }, code(clip(l.transactionId, 100))) },
+        { title: 'Partition', style: 'name wide', cell: (l) => l.partition },
+        { title: 'Group', style: 'name wide', cell: (l) => groupName(l.consumerGroup) },
+        { title: 'Error', style: 'fill wide', cell: (l) => h('span', { class: 'line' }, clip(l.errorMessage, 300)) },
+        { title: 'Failed', style: 'number wide', cell: (l) => when(l.failedAt) },
+        may('work') && { title: actionsTitle(), style: 'actions', cell: (l) => [button('Replay', () => replayLetter(l), 'small'), button('Delete', () => deleteSelection([l]), 'small')] },
+      ]),
+      offsetPager(page, source, totalCount),
+    ]));
+}
+
+/**
+ * @param {import('../actions/deadletters.js').Filter} filter
+ * @param {number} total
+ * @param {DeadLetter[]} selected
+ */
+const bulkBar = (filter, total, selected) => h('div', { class: 'bulk-bar row' },
+  h('span', {}, selected.length > 0 ? `${count(selected.length)} of ${count(total)} selected` : plural(total, 'dead letter')),
+  may('work') && (selected.length > 0
+    ? [button('Replay the selection', () => replaySelection(selected), 'small primary'), button('Delete the selection', () => deleteSelection(selected), 'small danger')]
+    : [button('Replay all', () => replayMatches(filter), 'small primary'), button('Delete all', () => deleteMatches(filter), 'small danger')]));
+
+/** @param {DeadLetter} l */
+function showLetter(l) {
+  const title = `Dead letter “${clip(l.transactionId, 100)}”`;
+  const dialog = openDialog(title, h('div', { class: 'stack' },
+    h('h2', {}, title),
+    facts([
+      ['Error', clip(l.errorMessage, 4000)],
+      ['Group', groupName(l.consumerGroup)],
+      ['Original', link(messageHref(l), `${l.partition}, offset ${l.offset}`)],
+      ['Pushed', dateTime(l.enqueuedAt)],
+      ['Given up', `${dateTime(l.failedAt)}, after ${plural(l.attempts, 'attempt')}`],
+      ...Object.entries(l.headers ?? {}).map(([name, value]) => /** @type {[string, Child]} */ ([`Header ${name}`, code(value)])),
+    ]),
+    h('div', { class: 'card' }, payloadView(l.data, l.id)),
+    h('div', { class: 'row end' }, button('Close', () => dialog.close()), may('work') && button('Edit and replay', () => {
+      dialog.close();
+      replayLetter(l);
+    }, 'primary'))));
+}

@@ -1,0 +1,42 @@
+// One consumer group on one queue: why it is stuck, its partitions, and its workers.
+
+import { deleteGroup, pauseGroup, resumeGroup, seekGroup } from '../actions/group.js';
+import { badge } from '../components/badge.js';
+import { button, note, pageHead } from '../components/page.js';
+import { get } from '../lib/api.js';
+import { duration, groupName, plural } from '../lib/format.js';
+import { href, queueHref } from '../lib/route.js';
+import { may } from '../lib/session.js';
+import { Source } from '../lib/source.js';
+import { findingsCard } from './groupfindings.js';
+import { partitionsCard } from './grouppartitions.js';
+import { workerCards } from './groupworkers.js';
+
+/**
+ * @param {Page} page
+ * @param {GroupOnQueue} at
+ */
+export function groupView(page, at) {
+  const summary = new Source(page, async (signal) => {
+    const [{ groups }] = (await get('/api/v1/backlog', { queue: at.queue }, signal)).queues;
+    return groups.find(({ consumerGroup }) => consumerGroup === at.group);
+  }, 3);
+  return [
+    pageHead({
+      title: groupName(at.group),
+      trail: [['Overview', href([])], [at.queue, queueHref(at.queue)]],
+      beside: summary.extra((g) => g && [
+        badge(g.status),
+        g.lag > 0 && note(`${plural(g.lag, 'message')} waiting, the oldest for ${duration(g.oldestAgeSeconds)}`),
+      ]),
+      actions: summary.extra((g) => g && may('work') && [
+        g.paused ? button('Resume', () => resumeGroup(at), 'primary') : button('Pause', () => pauseGroup(at)),
+        button('Rewind', () => seekGroup(at)),
+        may('admin') && button('Delete', () => deleteGroup(at), 'danger'),
+      ]),
+    }),
+    findingsCard(page, at),
+    partitionsCard(page, at),
+    workerCards(page, at),
+  ];
+}

@@ -1,0 +1,73 @@
+// The broker's diagnosis of a group, with the button that fixes each cause.
+
+import { deleteGroup, releaseLease, resumeGroup, seekGroup, skipMessage } from '../actions/group.js';
+import { switchMaintenance } from '../actions/maintenance.js';
+import { button, card } from '../components/page.js';
+import { get } from '../lib/api.js';
+import { h } from '../lib/dom.js';
+import { href } from '../lib/route.js';
+import { may, ownsBroker } from '../lib/session.js';
+import { Source } from '../lib/source.js';
+import { holderOf } from './groupworkers.js';
+
+/**
+ * @param {Page} page
+ * @param {GroupOnQueue} at
+ */
+export function findingsCard(page, at) {
+  const source = new Source(page, (signal) => get('/api/v1/consumer-groups/{group}/queues/{queue}/diagnosis', at, signal), 3);
+  return source.view(({ healthy, findings }) => card(healthy ? 'Is anything stuck?' : 'Why is this stuck?', null,
+    h('ul', { class: 'findings' }, findings.map((finding) => h('li', { class: finding.severity },
+      h('div', {}, h('p', {}, finding.summary), finding.severity !== 'ok' && h('p', { class: 'note' }, finding.remedy)),
+      h('div', { class: 'row' }, fixes(at, finding)))))));
+}
+
+/**
+ * @param {string} label
+ * @param {string} href
+ */
+const goTo = (label, href) => h('a', { class: 'button', href }, label);
+
+/**
+ * @param {GroupOnQueue} at
+ * @param {Finding} finding
+ * @returns {Child}
+ */
+function fixes(at, finding) {
+  const { queue, group } = at;
+  const { partition, offset, transactionId, leaseId } = finding;
+  const skip = may('work') && partition != null && button('Skip the message', () => skipMessage(at, partition, offset), 'primary');
+  const head = transactionId && goTo('Show the message', href(['messages'], { queue, partition, text: transactionId, by: 'transactionId' }));
+  const waiting = goTo('Show what waits', href(['messages'], { queue, partition, consumerGroup: group, status: 'pending' }));
+  const options = goTo('Change the options', href(['queues', queue, 'options']));
+  switch (finding.cause) {
+    case 'pop_maintenance':
+      return ownsBroker() && button('End the maintenance', () => switchMaintenance('pop', false), 'primary');
+    case 'push_maintenance':
+      return ownsBroker() && button('End the maintenance', () => switchMaintenance('push', false), 'primary');
+    case 'paused':
+      return may('work') && button('Resume the group', () => resumeGroup(at), 'primary');
+    case 'damaged':
+    case 'message_failing':
+    case 'message_unacked':
+      return [head, skip];
+    case 'lease_held':
+      return may('work') && leaseId && button('Release the lease', () => releaseLease(leaseId, holderOf(finding)), 'primary');
+    case 'started_late':
+      return may('work') && button('Rewind to the beginning', () => seekGroup(at, { to: 'toBeginning' }), 'primary');
+    case 'no_worker':
+      return [waiting, may('admin') && button('Delete the group', () => deleteGroup(at), 'danger')];
+    case 'partition_not_polled':
+    case 'hot_partition':
+    case 'workers_behind':
+    case 'retry_delay':
+      return waiting;
+    case 'leases_expiring':
+    case 'queue_full':
+    case 'delayed':
+    case 'window':
+      return options;
+    default:
+      return null;
+  }
+}

@@ -1,0 +1,81 @@
+// The broker's health, its maintenance switches, and the caller's rights.
+
+import { SWITCHES, switchMaintenance } from '../actions/maintenance.js';
+import { badge } from '../components/badge.js';
+import { meter } from '../components/meter.js';
+import { banner, button, card, facts, when } from '../components/page.js';
+import { get } from '../lib/api.js';
+import { h } from '../lib/dom.js';
+import { plural } from '../lib/format.js';
+import { identity, ownsBroker } from '../lib/session.js';
+import { Source } from '../lib/source.js';
+
+/** @typedef {Answer<'/health'>} Health */
+
+/** @param {Health} health */
+export const healthProblems = ({ disk, failing = [], damaged = [], encryptionError }) => [
+  disk?.full && banner('problem', 'The disk is full, so pushes are refused. Free some space, or purge a queue.'),
+  failing.map(({ operation, error }) => banner('problem', `The background job “${operation}” is failing: ${error}`)),
+  damaged.length > 0 && banner('problem', `Data on disk is damaged: ${damaged[0]}. “queend verify” lists all damage.`),
+  encryptionError && banner('problem', `Some payloads cannot be decrypted: ${encryptionError}`),
+];
+
+/** @type {Record<string, string>} */
+const DURABILITY = {
+  always: 'Every write is synced to disk before it is acknowledged.',
+  interval: 'Writes are synced at intervals, so a power cut can lose the last ones.',
+  never: 'Writes are not synced, so a power cut can lose acknowledged ones.',
+};
+
+const ENCRYPTION = {
+  off: 'Not in use.',
+  on: 'A key is set.',
+  plaintext: 'A queue asks for it, but no key is set.',
+  wrong_key: 'The key does not fit the stored data.',
+};
+
+/** @param {Page} page */
+export function healthTab(page) {
+  const source = new Source(page, (signal) => get('/health', {}, signal), 5);
+  return [
+    source.view((health) => [healthProblems(health), h('div', { class: 'columns' }, brokerCard(health), callerCard())]),
+    ownsBroker() && maintenanceCard(page),
+  ];
+}
+
+/** @param {Health} health */
+const brokerCard = ({ status, version, disk, fsync, encryption }) => card('Broker', null, facts([
+  ['Status', badge(status)],
+  ['Version', version],
+  ['Disk', disk && h('span', { class: 'row' }, meter(disk.usedPct / 100), `${Math.round(disk.usedPct)} % full`)],
+  ['Durability', fsync && (DURABILITY[fsync.split(':')[0]] ?? fsync)],
+  ['Encryption', encryption && ENCRYPTION[encryption]],
+]));
+
+const callerCard = () => card('Your access', null, facts([
+  ['Tokens', identity.tokensEnabled ? 'Required.' : 'Off. Whoever can reach this address can do everything.'],
+  ['Subject', identity.subject],
+  ['Roles', identity.roles.join(', ') || 'none'],
+  ['Queues', identity.queues ? identity.queues.join(', ') || 'none' : 'all'],
+  ['Expires', identity.expiresAt && when(identity.expiresAt)],
+]));
+
+/** @param {Page} page */
+function maintenanceCard(page) {
+  const source = new Source(page, (signal) => get('/api/v1/system/maintenance', {}, signal), 5);
+  return card('Maintenance', null, source.view(({ maintenanceMode, popMaintenanceMode, bufferedMessages }) => [
+    switchRow('push', maintenanceMode, bufferedMessages > 0 ? ` The spool holds ${plural(bufferedMessages, 'message')}.` : ''),
+    switchRow('pop', popMaintenanceMode, ''),
+  ]));
+}
+
+/**
+ * @param {keyof SWITCHES} which
+ * @param {boolean} on
+ * @param {string} more
+ */
+const switchRow = (which, on, more) => h('div', { class: 'option' },
+  h('div', {},
+    h('span', { class: 'row' }, h('b', { class: 'capital' }, SWITCHES[which].name), h('span', { class: on ? 'badge notice' : 'badge quiet' }, on ? 'On' : 'Off')),
+    h('p', { class: 'note' }, SWITCHES[which].on + more)),
+  button(`Turn ${which} maintenance ${on ? 'off' : 'on'}`, () => switchMaintenance(which, !on)));

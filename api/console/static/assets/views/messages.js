@@ -1,0 +1,96 @@
+// Searches the stored messages. That consumes nothing.
+
+import { labelOf } from '../components/badge.js';
+import { field, input, select, valuesOf } from '../components/form.js';
+import { messageTable } from '../components/messagetable.js';
+import { button, card, note, pageHead } from '../components/page.js';
+import { empty } from '../components/states.js';
+import { get } from '../lib/api.js';
+import { h } from '../lib/dom.js';
+import { plural } from '../lib/format.js';
+import { setParams } from '../lib/route.js';
+import { Source } from '../lib/source.js';
+
+const SHOWN = 25;
+
+/** How many messages one request examines. That takes the broker about a quarter of a second. */
+const SCAN = 25_000;
+
+/** How long a search goes on by itself while it has found nothing, in milliseconds. */
+const PATIENCE = 10_000;
+
+/** @type {import('../components/form.js').Choices} */
+const KINDS = [['contains', 'Payload contains'], ['transactionId', 'Transaction id is'], ['header', 'Header (name:value)']];
+
+/** @param {Page} page */
+export function messagesView(page) {
+  const progress = note('');
+  progress.setAttribute('role', 'status');
+
+  const source = new Source(page, async (signal) => {
+    const { text, by, queue, partition, consumerGroup, status, after } = Object.fromEntries(page.params);
+    const kind = KINDS.find(([name]) => name === by)?.[0] ?? 'contains';
+    const filter = { [kind]: text, queue, partition, consumerGroup, status, limit: SHOWN, scanLimit: SCAN };
+    const end = Date.now() + PATIENCE;
+    /** @type {{messages: ListedMessage[], nextAfter?: string | null}} */
+    let found = { messages: [], nextAfter: after };
+    let scanned = 0;
+    try {
+      do {
+        progress.textContent = scanned > 0 ? `Searching… ${plural(scanned, 'message')} so far` : 'Searching…';
+        const step = await get('/api/v1/messages', { ...filter, after: found.nextAfter }, signal);
+        [found, scanned] = [step, scanned + (step.scanned ?? 0)];
+      } while (found.messages.length === 0 && found.nextAfter && Date.now() < end);
+    } finally {
+      if (!signal.aborted) progress.textContent = '';
+    }
+    return { ...found, scanned, withQueue: !queue };
+  });
+
+  /** @param {Params} changes */
+  function search(changes) {
+    setParams(page, changes);
+    void source.refresh();
+  }
+
+  return [
+    pageHead({ title: 'Messages', beside: note('Searching consumes nothing.') }),
+    searchForm(page.params, (values) => search({ ...values, after: null })),
+    card('Results, the newest first', progress, source.view(({ messages, nextAfter, scanned, withQueue }) => [
+      messages.length > 0 && messageTable(messages, withQueue),
+      messages.length === 0 && (nextAfter
+        ? empty('Nothing found so far', `None of ${plural(scanned, 'message')} matches, but there are older ones.`)
+        : empty(page.params.has('after') ? 'No older message matches' : 'No message matches', 'Letter case matters. Messages that retention has removed cannot be found.')),
+      (nextAfter || page.params.has('after')) && h('div', { class: 'card-foot' },
+        page.params.has('after') && button('Back to the newest', () => search({ after: null }), 'small'),
+        nextAfter && button('Search older messages', () => search({ after: nextAfter }), 'small')),
+    ])),
+  ];
+}
+
+/**
+ * @param {URLSearchParams} params
+ * @param {(values: Record<string, string>) => void} onSearch
+ */
+function searchForm(params, onSearch) {
+  /** @param {string} name */
+  const box = (name) => input(name, { value: params.get(name), placeholder: 'Any' });
+  /** @type {import('../components/form.js').Choices} */
+  const statuses = ['pending', 'processing', 'completed', 'dead_letter'].map((status) => [status, labelOf(status)]);
+  /** @param {SubmitEvent} event */
+  function onsubmit(event) {
+    event.preventDefault();
+    onSearch(valuesOf(form));
+  }
+  const form = h('form', { class: 'card card-body stack', role: 'search', onsubmit },
+    h('div', { class: 'search-line' },
+      select('by', KINDS, { 'aria-label': 'Search by', value: params.get('by') }),
+      input('text', { type: 'search', 'aria-label': 'Search text', placeholder: 'Leave empty to list the newest messages', value: params.get('text') }),
+      h('button', { class: 'button primary' }, 'Search')),
+    h('div', { class: 'search-filters' },
+      field('Queue', box('queue')),
+      field('Partition', box('partition')),
+      field('As seen by the group', box('consumerGroup')),
+      field('Status', select('status', [['', 'Any'], ...statuses], { value: params.get('status') }))));
+  return form;
+}

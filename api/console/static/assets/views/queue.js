@@ -1,0 +1,81 @@
+// One queue: its head and tabs, and the summary of its traffic and groups.
+
+import { deleteQueue, purgeQueue, pushMessage } from '../actions/queue.js';
+import { badge } from '../components/badge.js';
+import { button, card, figures, link, pageHead, tabs } from '../components/page.js';
+import { empty } from '../components/states.js';
+import { table } from '../components/table.js';
+import { trafficCard, trafficFigures } from '../components/traffic.js';
+import { get } from '../lib/api.js';
+import { h } from '../lib/dom.js';
+import { bytes, count, duration, groupName, NONE, plural } from '../lib/format.js';
+import { groupHref, href, queueHref } from '../lib/route.js';
+import { may } from '../lib/session.js';
+import { Source } from '../lib/source.js';
+import { optionsTab } from './queueoptions.js';
+import { partitionsTab } from './queuepartitions.js';
+import { tailTab } from './queuetail.js';
+
+/** @type {Record<string, [label: string, view: (page: Page, queue: string) => Child]>} */
+const TABS = {
+  partitions: ['Partitions', partitionsTab],
+  tail: ['Live tail', tailTab],
+  options: ['Options', optionsTab],
+};
+
+/**
+ * @param {Page} page
+ * @param {string} queue
+ * @param {string} [tab]
+ */
+export function queueView(page, queue, tab = '') {
+  const source = new Source(page, async (signal) => (await get('/api/v1/backlog', { queue }, signal)).queues[0], 3);
+  const [label, view] = Object.hasOwn(TABS, tab) ? TABS[tab] : ['Summary', () => summary(page, queue, source)];
+  return [
+    pageHead({
+      title: queue,
+      trail: [['Overview', href([])]],
+      beside: source.extra((q) => badge(q.status)),
+      actions: source.extra(() => [
+        may('write') && button('Push a message', () => pushMessage(queue)),
+        may('admin') && [button('Purge', () => purgeQueue(queue), 'danger'), button('Delete', () => deleteQueue(queue), 'danger')],
+      ]),
+    }),
+    tabs([
+      ['Summary', queueHref(queue)],
+      ...Object.entries(TABS).map(([name, [title]]) => /** @type {[string, string]} */ ([title, href(['queues', queue, name])])),
+      ['Search', href(['messages'], { queue })],
+      ['Dead letters', href(['dead-letters'], { queue })],
+    ], label),
+    view(page, queue),
+  ];
+}
+
+/**
+ * @param {Page} page
+ * @param {string} queue
+ * @param {Source<QueueBacklog>} source
+ */
+const summary = (page, queue, source) => [
+  source.view((q) => [
+    figures([...trafficFigures(q, queue), { label: 'Stored', value: bytes(q.storedBytes), note: `in ${plural(q.partitions, 'partition')}` }]),
+    card('Consumer groups', null, q.groups.length > 0 ? groupTable(q) : empty('Nobody has consumed this queue yet', 'A group appears here with its first pop.')),
+  ]),
+  trafficCard(page, queue),
+];
+
+/** @param {QueueBacklog} q */
+const groupTable = ({ queue, groups }) => table('Consumer groups', groups, [
+  { title: 'Group', style: 'name', cell: (g) => link(groupHref({ queue, group: g.consumerGroup }), h('b', {}, groupName(g.consumerGroup))) },
+  { title: 'Status', cell: (g) => badge(g.status) },
+  { title: 'Backlog', style: 'number', cell: (g) => count(g.lag) },
+  { title: 'Oldest', style: 'number wide', cell: (g) => duration(g.oldestAgeSeconds) },
+  { title: 'Leased', style: 'number wide', help: 'Partitions that a worker holds', cell: (g) => count(g.leasedPartitions) },
+  { title: 'Blocked', style: 'number wide', help: 'Partitions that a message holds up', cell: (g) => count(g.blockedPartitions) },
+  { title: 'Waiting pops', style: 'number wide', help: 'Long polls that wait for messages', cell: (g) => count(g.waiting) },
+  {
+    title: 'Dead letters',
+    style: 'number wide',
+    cell: (g) => (g.deadLetters > 0 ? link(href(['dead-letters'], { queue, consumerGroup: g.consumerGroup }), count(g.deadLetters)) : NONE),
+  },
+]);

@@ -1,0 +1,134 @@
+// The options of a queue. Only those that the user has changed are sent.
+
+import { openAction } from '../components/dialog.js';
+import { input, select } from '../components/form.js';
+import { banner, button, card, code, note } from '../components/page.js';
+import { sentence } from '../components/states.js';
+import { table } from '../components/table.js';
+import { call, get, send } from '../lib/api.js';
+import { h } from '../lib/dom.js';
+import { plural } from '../lib/format.js';
+import { may } from '../lib/session.js';
+import { Source } from '../lib/source.js';
+import { OPTIONS } from './optiontexts.js';
+
+/** @typedef {import('./optiontexts.js').Option} Option */
+/** @typedef {string | number | boolean} Value */
+/** @typedef {{option: Option, from: Value, to: Value}} Change */
+
+/**
+ * @param {Page} page
+ * @param {string} queue
+ */
+export function optionsTab(page, queue) {
+  const source = new Source(page, (signal) => get('/api/v1/resources/queues/{queue}', { queue, limit: 1 }, signal));
+  return source.view(({ options }) => optionsForm(queue, options));
+}
+
+/**
+ * @param {string} queue
+ * @param {Record<string, Value | undefined>} stored the broker leaves out its own options while they are at their defaults
+ */
+function optionsForm(queue, stored) {
+  /** @param {Option} option */
+  const current = ({ name, words, toggle }) => stored[name] ?? words?.[0] ?? (toggle ? false : 0);
+
+  /** @returns {Change[]} */
+  const changes = () => OPTIONS.flatMap(([, options]) => options)
+    .map((option) => ({ option, from: current(option), to: typed(form, option) }))
+    .filter(({ from, to }) => from !== to);
+
+  const status = note('');
+  const saveBar = h('div', { class: 'save-bar row end', hidden: true }, status, button('Discard', discard), h('button', { class: 'button primary' }, 'Review the changes'));
+  function oninput() {
+    const n = changes().length;
+    status.textContent = plural(n, 'unsaved change');
+    saveBar.hidden = n === 0;
+  }
+  /** @param {SubmitEvent} event */
+  function onsubmit(event) {
+    event.preventDefault();
+    if (!saveBar.hidden) saveOptions(queue, changes());
+  }
+  function discard() {
+    form.reset();
+    oninput();
+  }
+
+  const form = h('form', { class: 'stack', 'data-key': JSON.stringify(stored), oninput, onsubmit },
+    h('fieldset', { class: 'option-sections', disabled: !may('work') },
+      OPTIONS.map(([section, options]) => card(section, null, options.map((option) => optionRow(option, current(option)))))),
+    saveBar);
+  return form;
+}
+
+/**
+ * @param {Option} option
+ * @param {Value} value
+ */
+function optionRow({ name, label, meaning, unit, words, toggle }, value) {
+  const props = { id: `option-${name}`, 'aria-describedby': `meaning-${name}` };
+  let control = h('span', { class: 'row' }, input(name, { ...props, value: String(value) }));
+  if (unit) control = h('span', { class: 'row' }, input(name, { ...props, type: 'number', min: 0, required: true, value: String(value) }), note(unit));
+  if (words) control = h('span', { class: 'row' }, select(name, words.map((word) => [word, word]), { ...props, value: String(value) }));
+  if (toggle) control = h('span', { class: 'row' }, input(name, { ...props, type: 'checkbox', checked: value === true }));
+  return h('div', { class: 'option' },
+    h('div', {}, h('label', { for: props.id }, label), ' ', note(code(name)), h('p', { class: 'note', id: props['aria-describedby'] }, meaning)),
+    control);
+}
+
+/**
+ * @param {HTMLFormElement} form
+ * @param {Option} option
+ * @returns {Value}
+ */
+function typed(form, { name, unit, toggle }) {
+  const control = /** @type {HTMLInputElement} */ (form.elements.namedItem(name));
+  if (toggle) return control.checked;
+  return unit ? control.valueAsNumber : control.value;
+}
+
+/**
+ * @param {Option} option
+ * @param {Value} value
+ */
+function shownValue({ unit, toggle }, value) {
+  if (toggle) return value ? 'on' : 'off';
+  return unit ? `${value} ${unit}` : `“${value}”`;
+}
+
+/** The options that can remove messages or dead letters as soon as they are saved. */
+const REMOVES = /^(retention|completedRetention|maxWaitTime|deadLetterRetention)/;
+
+/**
+ * @param {string} queue
+ * @param {Change[]} changes
+ */
+function saveOptions(queue, changes) {
+  const removes = changes.some(({ option, to }) => (REMOVES.test(option.name) && Boolean(to)) || to === 'dropOldest');
+  openAction({
+    title: `Change the options of “${queue}”`,
+    confirm: 'Save',
+    danger: removes,
+    async plan() {
+      const options = Object.fromEntries(changes.map(({ option, to }) => [option.name, to]));
+      /** @param {true} [dryRun] */
+      const configure = (dryRun) => call('post', '/api/v1/configure', {}, { queue, mode: 'merge', options, dryRun });
+      const preview = await send(configure(true));
+      /** @type {Record<string, Value | undefined>} */
+      const result = preview.options; // the broker clamps some values
+      return {
+        effect: h('div', { class: 'stack' },
+          table('Changes', changes, [
+            { title: 'Option', cell: ({ option }) => option.label },
+            { title: 'Now', cell: ({ option, from }) => shownValue(option, from) },
+            { title: 'Afterwards', cell: ({ option, to }) => h('b', {}, shownValue(option, result[option.name] ?? to)) },
+          ]),
+          removes && banner('notice', 'These rules apply to what is stored already, and what they remove cannot be restored.'),
+          preview.warnings.map((warning) => banner('notice', sentence(warning)))),
+        calls: [configure()],
+        run: () => send(configure()).then(() => 'The options are saved.'),
+      };
+    },
+  });
+}
