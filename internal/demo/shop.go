@@ -44,10 +44,12 @@ func newShop(c *client.Client, opened time.Time) *shop {
 	return &shop{client: c, random: rand.New(rand.NewPCG(1, 2)), opened: opened, doomed: map[string]string{}}
 }
 
-// produce places the orders of one step. Their rate swells and ebbs.
+// produce places the orders of one step. Their rate swells and ebbs, and business picks up during
+// the first hour, which leaves fewer messages to play before the demo is ready.
 func (s *shop) produce(ctx context.Context, step time.Duration) error {
 	minutes := s.now.Sub(s.opened).Minutes()
-	s.due += step.Seconds() * ordersPerSecond * (0.9 + 0.2*s.random.Float64() + 0.22*math.Sin(minutes/6) + 0.08*math.Sin(minutes*1.3))
+	busy := 0.4 + 0.6*math.Pow(min(minutes/past.Minutes(), 1), 2)
+	s.due += step.Seconds() * ordersPerSecond * busy * (0.9 + 0.2*s.random.Float64() + 0.15*math.Sin(minutes/4) + 0.08*math.Sin(minutes*1.3))
 	var items []client.Item
 	for ; s.due >= 1; s.due-- {
 		items = append(items, s.newOrder(firstCustomer+s.random.IntN(customers), fmt.Sprint(10115+s.random.IntN(80000))))
@@ -127,10 +129,10 @@ var mishaps = []struct {
 	every int64
 	error string
 }{
-	{"payments", 830, "ledger: deadlock detected while updating account balance (SQLSTATE 40P01)"},
-	{"emails", 770, "smtp: 451 4.7.1 rate limit exceeded, try again later"},
-	{"emails", 2311, `template "receipt": translation not found for locale de-AT`},
-	{"webhooks", 1290, "POST /hooks: 503 Service Unavailable"},
+	{"payments", 460, "ledger: deadlock detected while updating account balance (SQLSTATE 40P01)"},
+	{"emails", 430, "smtp: 451 4.7.1 rate limit exceeded, try again later"},
+	{"emails", 1291, `template "receipt": translation not found for locale de-AT`},
+	{"webhooks", 710, "POST /hooks: 503 Service Unavailable"},
 }
 
 // doom decides whether a new message will fail.

@@ -27,7 +27,7 @@ var groups = []*group{
 	{queue: "orders", name: "analytics", workers: 1, perSecond: 50, autoAck: true},
 	{queue: "payments", name: "ledger", workers: 2, perSecond: 20, causes: []func(*order) client.Item{receipt}},
 	{queue: "shipments", name: "tracking", workers: 1, perSecond: 20, causes: []func(*order) client.Item{webhook}},
-	{queue: "emails", name: "mailer", workers: 2, perSecond: 7},
+	{queue: "emails", name: "mailer", workers: 2, perSecond: 5},
 	{queue: "webhooks", name: "dispatcher", workers: 2, perSecond: 20},
 	{queue: "inventory", name: "restock", workers: 1, perSecond: 50, autoAck: true},
 	{queue: "inventory", name: "search-index", workers: 1, perSecond: 50, autoAck: true},
