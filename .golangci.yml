@@ -168,7 +168,7 @@ linters:
           <<: *layer
           files: ["!$test", "${base-path}/internal/inspect/*.go"]
           allow: [queend$, queend/internal/state, queend/internal/engine, queend/internal/store, queend/internal/scan,
-            queend/internal/traffic, queend/internal/delivery]
+            queend/internal/traffic, queend/internal/delivery, queend/internal/capacity]
         admin:
           <<: *layer
           files: ["!$test", "${base-path}/internal/admin/*.go"]

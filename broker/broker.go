@@ -64,7 +64,7 @@ func newBroker(cfg Config) (*Broker, error) {
 	b.deadLetters = deadletter.New(e, b.store, scanner, b.producer)
 	b.consumer = consume.New(e, b.store, b.traffic, b.delivery, b.producer, b.deadLetters)
 	b.query = query.New(e, b.store, scanner, b.traffic, b.delivery, b.deadLetters)
-	b.inspect = inspect.New(e, b.store, scanner, b.traffic, b.delivery)
+	b.inspect = inspect.New(e, b.store, scanner, b.traffic, b.delivery, b.capacity)
 	b.admin = admin.New(e, b.spool, b.store, scanner, b.producer, b.deadLetters)
 	b.telemetry = telemetry.New(e, b.store, scanner, b.traffic, b.delivery, b.producer, b.admin)
 	return b, nil

@@ -36,10 +36,11 @@ func TestDiagnosisOfAGroupWithoutWorkers(t *testing.T) {
 	r.register()
 	r.wantFindings("", "healthy:ok", "No message is waiting")
 	r.push("a", "b")
-	r.wantFindings("", "no_worker:notice", "2 messages in 1 partition are ready")
+	r.wantFindings("", "healthy:ok", "2 messages left")
 	r.pass(3 * Minute)
 	r.wantFindings("", "no_worker:problem", "the last pop was 3 minutes ago")
 	r.reopen()
+	r.wantFindings("", "no_worker:notice", "2 messages in 1 partition are ready")
 	r.pass(20 * Second)
 	r.wantFindings("", "no_worker:problem", "no pop since the broker started 20 seconds ago")
 	held := r.popBy("w", 2)
@@ -48,20 +49,11 @@ func TestDiagnosisOfAGroupWithoutWorkers(t *testing.T) {
 	r.wantFindings("", "healthy:ok", "No message is waiting")
 }
 
-func TestDiagnosisOfABusyGroupBetweenTwoPops(t *testing.T) {
-	r := newRig(t)
-	r.push(series("m", 10)...)
-	for range 5 {
-		r.popBy("w", 1, func(q *PopRequest) { q.AutoAck = true })
-	}
-	r.wantFindings("", "healthy:ok", "5 messages left")
-}
-
 func TestDiagnosisOfAFailingMessage(t *testing.T) {
 	r := newRig(t)
 	r.push("a", "b", "c")
 	r.popBy("w", 3).ack("a=failed:other")
-	r.wantFindings("", "message_failing:notice no_worker:notice", `failed once with the error "other"`)
+	r.wantFindings("", "message_failing:notice", `failed once with the error "other"`)
 	for range 2 { // the partition's budget has three failures, but b only two
 		r.popBy("w", 3).ack("a=completed b=failed:\x1b[2J")
 	}
@@ -191,4 +183,64 @@ func TestDiagnosisOfDamage(t *testing.T) {
 	r.pop(10).want("c")
 	r.wantStandings(GroupPartitionsQuery{State: "damaged"}, "bad:2:damaged")
 	r.wantGauges("lag 3, leased 1, blocked 1, dead 0")
+}
+
+func TestDiagnosisIsTheSameBetweenTwoPops(t *testing.T) {
+	for want, messages := range map[string]int{"hot_partition:problem": 200, "workers_behind:problem": 20} {
+		r := newRig(t)
+		r.push(series("m", messages)...)
+		r.pushTo("q", "second", "a")
+		r.pass(104 * Second)
+		held := r.popBy("w", 1)
+		r.wantFindings("", want, "")
+		held.ack("m0=completed")
+		r.wantFindings("", want, "")
+	}
+}
+
+func TestDiagnosisOfAHotPartitionWithoutAWorker(t *testing.T) {
+	r := newRig(t)
+	r.register()
+	r.push(series("m", 200)...)
+	r.pass(2 * Minute)
+	r.wantFindings("", "no_worker:problem hot_partition:problem", "")
+}
+
+func TestDiagnosisOfAGroupThatWasRewound(t *testing.T) {
+	r := newRig(t)
+	r.push("a", "b")
+	r.later(Minute)
+	r.popReq(func(q *PopRequest) { q.Group, q.Mode = "g", "new" })
+	_, err := r.b.Seek(t.Context(), SeekRequest{Tenant: DefaultTenant, Queue: "q", Group: "g", To: SeekTarget{ToBeginning: true}})
+	r.must(err)
+	r.popAs("g", 5).want("a b").ack("a=completed b=completed")
+	for range 2 {
+		if f := r.wantFindings("g", "healthy:ok", ""); strings.Contains(f.Summary, "seek") {
+			t.Errorf("the group has received everything: %s", f.Summary)
+		}
+		r.flushed()
+		r.reopen()
+	}
+}
+
+func TestDiagnosisOfAFullQueue(t *testing.T) {
+	r := newRig(t)
+	r.register()
+	r.options(func(o *Options) { o.MaxMessages = 5 })
+	r.must(r.offer(3, 1, 100))
+	r.wantCode(r.offer(6, 1, 100), CodeQueueFull) // too large, whatever the backlog
+	r.wantFindings("", "healthy:ok", "")
+	r.wantCode(r.offer(3, 1, 100), CodeQueueFull)
+	r.wantFindings("", "queue_full:problem", "refused with 429. Its maxMessages is 5, and its backlog is 3.")
+	r.pass(2 * Minute)
+	r.wantFindings("", "no_worker:problem", "")
+	r.must(r.offer(2, 1, 100))
+	r.wantFindings("", "no_worker:problem queue_full:problem", "")
+	r.popReq(func(q *PopRequest) { q.Group, q.Mode, q.Batch, q.AutoAck = "fast", "all", 5, true })
+	r.wantFindings("fast", "queue_full:problem", "None of that waits for this group")
+	r.options(func(o *Options) { o.MaxMessages, o.MaxBytes, o.DropOldest = 0, 450, true })
+	r.must(r.offer(1, 1, 100))
+	r.wantFindings("fast", "queue_full:notice", "removes the oldest messages")
+	r.options(func(o *Options) { o.MaxBytes = 10_000 })
+	r.wantFindings("fast", "healthy:ok", "")
 }

@@ -15,6 +15,9 @@ type backlog struct {
 	oldest shareHeap                     // the same shares
 	stale  bool                          // the groups have changed, so every share may be wrong
 	listed bool                          // it is in Service.overfull
+
+	refused   Size // the last push that found no room
+	refusedAt int64
 }
 
 // share is the part of a backlog that is in one partition: its messages from an offset on.

@@ -52,9 +52,13 @@ func (svc *Service) Check(q *state.Queue, more Size, mayDrop bool) error {
 		return nil
 	}
 	svc.update(b)
-	return cmp.Or(
+	err := cmp.Or(
 		refuseAbove(q, "maxMessages", q.Options.MaxMessages, b.Messages, more.Messages),
 		refuseAbove(q, "maxBytes", q.Options.MaxBytes, b.Bytes, more.Bytes))
+	if err != nil {
+		b.noteRefusal(more, svc.Now())
+	}
+	return err
 }
 
 func refuseAbove(q *state.Queue, option string, limit, backlog, more int64) error {

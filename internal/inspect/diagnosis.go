@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"queend"
+	"queend/internal/capacity"
 	"queend/internal/delivery"
 	"queend/internal/state"
 )
@@ -30,6 +31,7 @@ const (
 	CauseRetryDelay      Cause = "retry_delay"
 	CauseDelayed         Cause = "delayed"
 	CauseWindow          Cause = "window"
+	CauseQueueFull       Cause = "queue_full"
 	CausePushMaintenance Cause = "push_maintenance"
 	CauseHealthy         Cause = "healthy"
 )
@@ -85,6 +87,7 @@ type evidence struct {
 	paused                          bool
 	pauseEnd                        int64
 	popMaintenance, pushMaintenance bool
+	full                            capacity.Reached
 	demand                          delivery.Demand
 	expiring                        delivery.Worker // the one with the most expired leases lately
 	othersExpiring                  int
@@ -136,7 +139,7 @@ func (svc *Service) gather(ctx context.Context, g *state.Group) (*evidence, erro
 		}
 		e.paused, e.pauseEnd = g.Paused(e.now), pauseEnd(g)
 		e.popMaintenance, e.pushMaintenance = svc.State.PopMaintenance, svc.State.Maintenance
-		e.demand = delivery.DemandOf(g, e.now)
+		e.demand, e.full = delivery.DemandOf(g, e.now), svc.capacity.Full(g.Queue)
 		if v.leased.partitions > 0 {
 			e.oldestHolder = svc.delivery.Holder(v.leased.example.cursor)
 		}

@@ -15,7 +15,6 @@ const (
 	expiryMemory     = 15 * state.Minute
 	longLease        = 30 * state.Second // a notice; from blockedLease on it is a problem
 	silence          = 10 * state.Second // without a pop, after which the workers count as gone
-	busyPolls        = 5                 // pops a second, between which nobody needs to be waiting
 	lateAfter        = state.Minute      // the age at which a message that could be delivered is late
 	hotBacklog       = 100               // messages, below which no partition counts as hot
 )
@@ -26,7 +25,7 @@ func (e *evidence) findings() (found []Finding) {
 	for _, rule := range []func([]Finding) *Finding{
 		e.popsOff, e.groupPaused, e.damage, e.messageFailing, e.leasesExpiring, e.messageUnacked, e.leaseHeld,
 		e.notPolled, e.noWorker, e.hotPartition, e.workersBehind, e.startedLate,
-		e.retryDelayed, e.processingDelayed, e.windowOpen, e.pushesSpooled, e.healthy,
+		e.retryDelayed, e.processingDelayed, e.windowOpen, e.queueFull, e.pushesSpooled, e.healthy,
 	} {
 		if f := rule(found); f != nil {
 			found = append(found, *f)
@@ -238,12 +237,12 @@ func (e *evidence) noWorker(found []Finding) *Finding {
 	switch {
 	case ago >= silence:
 		return f
-	case d.PerSecond >= busyPolls || has(found, CauseNotPolled) || slices.ContainsFunc(found, isProblem):
-		return nil
+	case d.LastPoll != 0 || slices.ContainsFunc(found, isProblem):
+		return nil // a worker is between two pops, or the findings so far say more
 	}
 	f.Severity = SeverityNotice
-	f.Summary = fmt.Sprintf("No worker is polling at this moment: %s, and %s.", e.readyMessages(), last)
-	f.Remedy = "Start a worker, unless one is just between two pops. If one is running and this lasts, " + check + "."
+	f.Summary = fmt.Sprintf("No worker is polling yet: %s, and %s.", e.readyMessages(), last)
+	f.Remedy = "Give the workers a few seconds to connect. If this lasts, start one, or " + check + "."
 	return f
 }
 
@@ -265,12 +264,12 @@ func (e *evidence) notPolled([]Finding) *Finding {
 	return f
 }
 
-func (e *evidence) hotPartition(found []Finding) *Finding {
+func (e *evidence) hotPartition([]Finding) *Finding {
 	s := &e.backlog.example
 	if e.conflation || s.lag < hotBacklog || 2*s.lag <= e.lag || s.blocked(e.now) || s.state != Ready && s.state != Leased {
 		return nil
 	}
-	f := e.about(&e.backlog, CauseHotPartition, problemIf(e.now-s.oldest >= lateAfter && !has(found, CauseNoWorker, CauseNotPolled)))
+	f := e.about(&e.backlog, CauseHotPartition, problemIf(e.now-s.oldest >= lateAfter))
 	f.Partitions, f.Messages, f.Until = 1, s.lag, 0
 	share := fmt.Sprintf("most of the backlog: %s of %s", number(s.lag), count(e.lag, "message"))
 	if s.lag == e.lag {
@@ -343,6 +342,24 @@ func (e *evidence) windowOpen([]Finding) *Finding {
 	return e.heldBack(&e.window, CauseWindow, reason, "Wait, or lower windowBuffer, which also applies to the messages that are already stored.")
 }
 
+func (e *evidence) queueFull([]Finding) *Finding {
+	full := &e.full
+	if full.Option == "" {
+		return nil
+	}
+	effect := "pushes are refused with 429"
+	if e.options.DropOldest {
+		effect = "each push removes the oldest messages, which the slowest group then never receives"
+	}
+	f := &Finding{Cause: CauseQueueFull, Severity: problemIf(!e.options.DropOldest), Messages: e.lag}
+	f.Summary = fmt.Sprintf("The queue is full, so %s. Its %s is %s, and its backlog is %s.", effect, full.Option, number(full.Limit), number(full.Backlog))
+	if e.lag == 0 {
+		f.Summary += " None of that waits for this group."
+	}
+	f.Remedy = fmt.Sprintf("Let the slowest group catch up, or delete it if nobody needs it. Otherwise raise %s.", full.Option)
+	return f
+}
+
 func (e *evidence) pushesSpooled([]Finding) *Finding {
 	if !e.pushMaintenance {
 		return nil
@@ -367,9 +384,6 @@ func (e *evidence) healthy(found []Finding) *Finding {
 	if t := &e.leased; t.partitions > 0 {
 		f.Summary += fmt.Sprintf(" %s %s being worked on, and the oldest lease went to %s %s ago.",
 			count(t.partitions, "partition"), agree(t.partitions, "is", "are"), who(e.oldestHolder), span(e.now-t.example.inflight().Claimed))
-	}
-	if e.hasOlder && len(found) == 0 {
-		f.Summary += fmt.Sprintf(" The group started at %s, and gets the messages from before that only by a seek.", instant(e.start))
 	}
 	return f
 }

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 
 	"queend"
+	"queend/internal/capacity"
 	"queend/internal/delivery"
 	"queend/internal/engine"
 	"queend/internal/scan"
@@ -26,6 +27,7 @@ type Service struct {
 	scanner  *scan.Scanner
 	traffic  *traffic.Recorder
 	delivery *delivery.Dispatcher
+	capacity *capacity.Service
 
 	measured      map[queend.QueueID]*measurement // guarded by the state lock
 	refreshWanted atomic.Bool
@@ -33,9 +35,9 @@ type Service struct {
 	Signal        chan struct{} // receives when RefreshGauges has work
 }
 
-func New(e *engine.Engine, st *store.Store, sc *scan.Scanner, tr *traffic.Recorder, dl *delivery.Dispatcher) *Service {
+func New(e *engine.Engine, st *store.Store, sc *scan.Scanner, tr *traffic.Recorder, dl *delivery.Dispatcher, cp *capacity.Service) *Service {
 	return &Service{
-		Engine: e, store: st, scanner: sc, traffic: tr, delivery: dl,
+		Engine: e, store: st, scanner: sc, traffic: tr, delivery: dl, capacity: cp,
 		measured: map[queend.QueueID]*measurement{}, Signal: make(chan struct{}, 1),
 	}
 }

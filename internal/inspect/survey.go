@@ -28,7 +28,6 @@ type survey struct {
 	passed     tally // the most messages from before the group's start, which are what it counts
 
 	delivered bool // the group has received a message of a partition that still exists
-	hasOlder  bool // a partition still has its first message, which is from before the group's start
 }
 
 // tally counts the partitions in some condition and their messages, and keeps one as an example.
@@ -135,11 +134,7 @@ func (svc *Service) addStart(v *survey, g *state.Group, s *standing) {
 	p := s.partition
 	delivered := s.cursor != nil && s.cursor.LastDelivery > 0
 	v.delivered = v.delivered || delivered
-	if g.SeedFor(p) <= p.Created || s.head <= p.Start {
-		return
-	}
-	if delivered {
-		v.hasOlder = v.hasOlder || p.Start == 0
+	if delivered || g.SeedFor(p) <= p.Created || s.head <= p.Start {
 		return
 	}
 	first := s.head
