@@ -163,6 +163,8 @@ func TestChangesAreRecordedAndOtherRequestsAreNot(t *testing.T) {
 	f(200, "POST", "/consumer-groups/nobody/subscription", `{"subscriptionTimestamp":"2020-01-01"}`)
 	f(200, "DELETE", "/consumer-groups/g/queues/q?deleteMetadata=false", "", `group.delete q g - {"deletedPartitions":1,"metadataDeleted":false}`)
 	f(200, "DELETE", "/consumer-groups/g", "", "group.delete - g - {")
+	f(200, "DELETE", "/consumer-groups/g", "")
+	f(200, "DELETE", "/consumer-groups/g/queues/q", "")
 
 	f(200, "POST", "/internal/backup", "", "backup - - - {}")
 	f(200, "POST", "/system/maintenance/pop", `{"enabled":true}`, `maintenance.pop - - - {"enabled":true}`)

@@ -61,6 +61,13 @@ func (b *Broker) DeleteQueue(ctx context.Context, tenant queend.ID, name string)
 
 // DeleteGroup removes the cursors of a group on one queue, or on all if name is nil.
 func (b *Broker) DeleteGroup(ctx context.Context, tenant queend.ID, group string, name *string, deleteMetadata bool) (deletedPartitions int, err error) {
+	deletedPartitions, _, err = b.RemoveGroup(ctx, tenant, group, name, deleteMetadata)
+	return deletedPartitions, err
+}
+
+// RemoveGroup is DeleteGroup that also reports whether there was anything to delete. A group can
+// exist without a cursor.
+func (b *Broker) RemoveGroup(ctx context.Context, tenant queend.ID, group string, name *string, deleteMetadata bool) (deletedPartitions int, existed bool, err error) {
 	return b.admin.DeleteGroup(ctx, tenant, group, name, deleteMetadata)
 }
 

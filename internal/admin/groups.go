@@ -13,27 +13,29 @@ import (
 // DeleteGroup drops a group's cursors and leases on one queue, or on all if name is nil, and
 // returns the number of cursors (R45). deleteMetadata also drops its registrations and, if name is
 // nil, its labels. Otherwise the next pop starts where the registration says.
-func (svc *Service) DeleteGroup(ctx context.Context, tenant queend.ID, group string, name *string, deleteMetadata bool) (deletedPartitions int, err error) {
+func (svc *Service) DeleteGroup(ctx context.Context, tenant queend.ID, group string, name *string, deleteMetadata bool) (deletedPartitions int, existed bool, err error) {
 	group = state.OrQueueMode(group)
 	if deletedPartitions, err = svc.countCursors(ctx, tenant, group, name); err != nil {
-		return 0, err
+		return 0, false, err
 	}
 	var lsn queend.LSN
 	svc.Locked(func() {
 		rec := svc.Begin()
 		for _, g := range svc.groupsNamed(ctx, tenant, group, name) {
+			existed = true
 			svc.planDeleteGroup(rec, g, deleteMetadata)
 		}
 		if deleteMetadata && name == nil {
 			for key := range svc.State.Labels {
 				if key.Tenant == tenant && key.Group == group && engine.OwnsLabel(engine.ScopeOf(ctx), key) {
+					existed = true
 					rec.Add(&state.LabelSet{LabelKey: key, Gone: true})
 				}
 			}
 		}
 		lsn = svc.Commit(rec)
 	})
-	return deletedPartitions, svc.Await(ctx, lsn)
+	return deletedPartitions, existed, svc.Await(ctx, lsn)
 }
 
 // planDeleteGroup retires a group's number, which invalidates all its cursors. A kept registration

@@ -76,10 +76,11 @@ func deleteGroupOn(r *httpx.Request, queue *string) {
 	ctx, cancel := r.StatementContext()
 	defer cancel()
 	group := groupParam(r)
-	n, err := r.Broker.DeleteGroup(ctx, r.Tenant, group, queue, metadata)
+	n, existed, err := r.Broker.RemoveGroup(ctx, r.Tenant, group, queue, metadata)
 	if err != nil {
 		r.Refuse(err, "delete")
 		return
 	}
+	r.Unchanged = !existed
 	r.Respond(fasthttp.StatusOK, GroupDeleted{true, group, queue, n, metadata})
 }
