@@ -63,7 +63,8 @@ type Diagnosis struct {
 	Healthy          bool      `json:"healthy"` // no finding is a problem
 	Lag              int64     `json:"lag"`
 	OldestAgeSeconds int64     `json:"oldestAgeSeconds"`
-	Findings         []Finding `json:"findings"` // problems first
+	NeverConsumed    bool      `json:"neverConsumed"` // the group has not received a message yet
+	Findings         []Finding `json:"findings"`      // problems first
 }
 
 // Finding is one reason why messages do not move. The facts that do not apply are zero.

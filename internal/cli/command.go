@@ -54,6 +54,9 @@ func (c *console) newParent(name, summary, description string, subcommands ...*c
 func (cmd *command) action(least, most int, run func() int) *cli.Command {
 	cmd.spec.Action = func(_ context.Context, parsed *cli.Command) error {
 		if cmd.args = parsed.Args().Slice(); len(cmd.args) < least || len(cmd.args) > most {
+			if err := mistypedFlag(parsed, cmd.args); err != nil && len(cmd.args) > most {
+				cmd.note("%v", err)
+			}
 			cmd.c.code = cmd.c.printUsage(parsed)
 		} else {
 			cmd.c.code = run()

@@ -15,14 +15,20 @@ import (
 // completionTimeout is how long a press of the tab key may wait for the broker.
 const completionTimeout = 2 * time.Second
 
-// completeNames extends the completion of a command by the names of queues and groups.
-// It offers them for the flags -queue and -group, and for the arguments that argsUsage
+// completeNames extends the completion of a command by the names of queues, groups and options.
+// It offers the first two for the flags -queue and -group, and for the arguments that argsUsage
 // calls QUEUE and GROUP. Errors stay silent, because they would garble the prompt.
 func (r *remote) completeNames(argsUsage string) cli.ShellCompleteFunc {
 	others := r.spec.ShellComplete
 	return func(ctx context.Context, cmd *cli.Command) {
 		_, typed := findCommand(cmd.Root(), r.c.args[:len(r.c.args)-1])
 		wanted := wantedAfter(cmd, typed, strings.Fields(argsUsage))
+		if wanted == "NAME=VALUE..." && typed[len(typed)-1] != "=" { // bash makes a word of the =
+			for _, name := range optionHelp.names() {
+				r.c.printf("%s=\n", name)
+			}
+			return
+		}
 		if len(cmd.Commands) > 0 || wanted != "QUEUE" && wanted != "GROUP" {
 			others(ctx, cmd)
 			return
@@ -57,6 +63,9 @@ func wantedAfter(cmd *cli.Command, typed, arguments []string) string {
 	}
 	words, err := normalize(cmd, typed)
 	given := len(words) - 1 - slices.Index(words, "--")
+	if last := len(arguments) - 1; given > last && last >= 0 && strings.Contains(arguments[last], "...") {
+		given = last
+	}
 	if err != nil || given >= len(arguments) {
 		return ""
 	}

@@ -18,9 +18,19 @@ const completionRequest = "--generate-shell-completion"
 // bashOverrides replaces two functions of the library's bash script. The first needs
 // the bash-completion package, which servers often lack. The second passes the typed
 // words to eval unquoted, so that completing "queend dlq purge -yes q > f" would turn
-// completionRequest into a file name and run the purge.
+// completionRequest into a file name and run the purge. The first also keeps bash from
+// offering files where none can stand, and from adding a space after "NAME=".
 const bashOverrides = `
-__queend_init_completion() { :; }
+__queend_init_completion() {
+  case "${COMP_WORDS[COMP_CWORD - 1]/#--/-}" in
+    -role | -action | -from | -to) compopt +o default +o bashdefault ;;
+  esac
+  if [[ "${COMP_WORDS[*]:1:2}" == "queue configure" ]]; then
+    compopt +o default +o bashdefault
+    [[ $COMP_CWORD -gt 3 && "${COMP_WORDS[COMP_CWORD]}" != -* && "${COMP_WORDS[COMP_CWORD - 1]}" != -reset ]] && compopt -o nospace
+  fi
+  return 0
+} 2>/dev/null
 
 __queend_build_completion_request() {
   local count=$COMP_CWORD
@@ -64,7 +74,11 @@ func (c *console) complete(words ...string) cli.ShellCompleteFunc {
 		if len(c.args) > 1 && strings.HasPrefix(typed, "-") {
 			dashes := typed[:len(typed)-len(strings.TrimLeft(typed, "-"))]
 			if _, takesValue := lookupFlag(cmd, typed[len(dashes):]); takesValue {
-				return // the shell completes the value as a file; -to must not become -token
+				// Without candidates the shell completes a file name; -to must not become -token.
+				for _, value := range flagValues(cmd, typed[len(dashes):]) {
+					c.printf("%s\n", value)
+				}
+				return
 			}
 			for _, f := range cmd.VisibleFlags() {
 				if name := dashes + f.Names()[0]; strings.HasPrefix(name, typed) && name != typed {
@@ -78,6 +92,28 @@ func (c *console) complete(words ...string) cli.ShellCompleteFunc {
 			}
 		}
 	}
+}
+
+var auditActions = []string{
+	"backup", "dlq.delete", "dlq.replay", "group.delete", "group.pause", "group.resume", "group.seek", "group.skip", "group.subscription",
+	"maintenance.pop", "maintenance.push", "queue.configure", "queue.delete", "queue.import", "queue.purge",
+}
+
+// flagValues returns the values of a flag, or some examples if it takes a time.
+func flagValues(cmd *cli.Command, flag string) []string {
+	switch {
+	case flag == "role":
+		return []string{"read-only", "write-only", "read-write", "admin"}
+	case flag == "action":
+		return auditActions
+	case flag == "reset":
+		return optionHelp.names()
+	case flag == "to" && cmd.Name == "seek":
+		return []string{"beginning", "end", "1h", "1d"}
+	case flag == "to" || flag == "from":
+		return []string{"1h", "1d"}
+	}
+	return nil
 }
 
 // printCommands prints the subcommands of cmd as completion candidates.

@@ -43,6 +43,9 @@ func TestBashCompletesCommandsAndFlags(t *testing.T) {
 	for line, want := range map[string]string{
 		"veri": "verify", "dlq re": "replay", "completion z": "zsh", "pop -lea": "-lease", "pop q --lea": "--lease",
 		"-da": "-data", "help rest": "restore", "dlq purge -y": "-yes", "dump ": "", "-data ": "",
+		"queue configure q lea": "leaseTime=", "queue configure q task = a over": "overflow=", "queue configure q overflow = re": "",
+		"queue configure q -reset over": "overflow", "token create -role a": "admin", "audit -action queue.p": "queue.purge",
+		"group seek g q -to b": "beginning", "dlq list q -to ": "1h 1d",
 	} {
 		if got := s.completeInBash(strings.Split(line, " ")...); got != want {
 			t.Errorf("%s: %q, want %q", line, got, want)
@@ -84,4 +87,8 @@ func TestBashCompletesTheNamesOfTheBroker(t *testing.T) {
 			t.Errorf("%s: %q, want %q", line, got, want)
 		}
 	}
+}
+
+func TestCompletionKnowsTheActionsOfTheBroker(t *testing.T) {
+	newTestBroker(t).refused(exit.Failure, "audit -action x", "not one of "+strings.Join(auditActions, ", ")+" (400")
 }

@@ -31,6 +31,7 @@ var optionHelp = columns{
 	{"maxDeliveries", "deliveries without an ack before a message becomes a dead letter"},
 	{"requireLease", "true rejects acks without a lease"},
 	{"deadLetterQueue", "false drops failed messages, if dlqAfterMaxRetries is false too"},
+	{"dlqAfterMaxRetries", "the same switch under a second name"},
 	{"deadLetterRetentionSeconds", "the age at which dead letters are removed"},
 	{"delayedProcessing", "the age before which no message is delivered, in seconds"},
 	{"windowBuffer", "how long a partition collects messages, in seconds"},

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"math"
 	"time"
@@ -59,7 +60,7 @@ func newDLQOptions(c *console, name, summary string) *dlqOptions {
 	l.stringFlag(&l.filter.From, "from", "select only failures at or after this `TIME`")
 	l.stringFlag(&l.filter.To, "to", "select only failures before this `TIME`")
 	l.intFlag(&l.limit, "limit", "list, replay: maximum number; 0 means 100 for list and all for replay")
-	l.boolFlag(&l.dryRun, "dry-run", "replay: only count the matches")
+	l.boolFlag(&l.dryRun, "dry-run", "replay, purge: only count the matches")
 	l.boolFlag(&l.onlyGroup, "only-group", "replay: deliver each message only to the group that gave up on it")
 	l.stringFlag(&l.id, "id", "replay: select the one dead letter with this transaction `ID`, or id of its own")
 	l.stringFlag(&l.payload, "payload", "replay: give one dead letter this `JSON` payload; @FILE reads a file, - the standard input")
@@ -92,12 +93,18 @@ type dlqOptions struct {
 // expects them to limit what it does.
 func (l *dlqOptions) checkFlags(action string) error {
 	foreign := map[string][]string{
-		"list": {"dry-run", "yes", "only-group", "id", "payload"}, "replay": {"yes"}, "purge": {"dry-run", "limit", "only-group", "id", "payload"},
+		"list": {"dry-run", "yes", "only-group", "id", "payload"}, "purge": {"limit", "only-group", "id", "payload"},
 	}
 	for _, name := range foreign[action] {
 		if l.spec.IsSet(name) {
-			return fmt.Errorf("-%s is no flag of %s", name, action)
+			return fmt.Errorf("dlq %s does not take -%s", action, name)
 		}
+	}
+	switch {
+	case action == "replay" && l.spec.IsSet("yes"):
+		return errors.New("dlq replay does not ask, so leave out -yes; -dry-run shows what it would do")
+	case action == "purge" && l.spec.IsSet("dry-run") && l.yes:
+		return errors.New("give either -dry-run or -yes")
 	}
 	// An unset shell variable must not widen a purge or a replay to all dead letters.
 	for _, name := range []string{"group", "partition", "contains", "from", "to"} {
@@ -174,6 +181,8 @@ func (l *dlqOptions) purge() int {
 		}
 		if l.json {
 			l.printJSON(map[string]any{"matched": page.TotalCount, "deleted": 0})
+		} else if l.dryRun {
+			fmt.Fprintf(l.c.stdout, "%d would be deleted\n", page.TotalCount)
 		} else {
 			fmt.Fprintf(l.c.stdout, "%d would be deleted; add -yes to do it\n", page.TotalCount)
 		}

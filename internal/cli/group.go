@@ -20,12 +20,18 @@ func groupCommand(c *console) *cli.Command {
 // findSubscription returns a group on a queue, or an error that names what does not exist.
 // Several routes would instead create a misspelled group, or report success.
 func (r *remote) findSubscription(s client.Subscription) (client.Group, error) {
-	groups, err := r.groupsOf(s.Queue)
+	groups, err := read(r, r.Groups)
 	if err != nil {
 		return client.Group{}, err
 	}
-	if i := slices.IndexFunc(groups, func(g client.Group) bool { return g.Name == s.Group }); i >= 0 {
+	find := func(group, queue string) int {
+		return slices.IndexFunc(groups, func(g client.Group) bool { return g.Name == group && g.QueueName == queue })
+	}
+	if i := find(s.Group, s.Queue); i >= 0 {
 		return groups[i], nil
+	}
+	if find(s.Queue, s.Group) >= 0 && r.subscription() == s {
+		return client.Group{}, fmt.Errorf("%q is a group of queue %q; the group comes before the queue", s.Queue, s.Group)
 	}
 	if _, err := r.findQueue(s.Queue); err != nil {
 		return client.Group{}, err

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -18,13 +19,14 @@ var groupColumns = columns{
 	{"LAG", "messages that it has not completed"},
 	{"AGE", "the age of the oldest of them"},
 	{"WAITING", "pops that wait for messages"},
-	{"STATE", "Stable, Lagging, or Dead if it has never consumed a message"},
+	{"STATE", "Lagging if AGE is high, else Stable, or Dead if it has never consumed a message"},
 	{"STARTS", "where it starts in a partition: all, new or timestamp"},
+	{"STATUS", "whether its messages move; queend why gives the reason"},
 }
 
 func groupsCommand(c *console) *cli.Command {
 	r := c.newRemote("groups", "", "list consumer groups and their lag",
-		"Lists the consumer groups with their lag, one line per group and queue."+groupColumns.help("Columns"))
+		"Lists the consumer groups with their lag, one line per group and queue."+groupColumns.help("Columns")+statuses.help("Statuses"))
 	var queue, group string
 	r.stringFlag(&queue, "queue", "list only the groups of this queue")
 	r.stringFlag(&group, "group", "list only this group")
@@ -64,11 +66,12 @@ func (r *remote) printGroups(groups []client.Group) {
 		}
 		return
 	}
-	t := r.c.newTable(groupColumns)
+	t, known := r.c.newTable(groupColumns), r.statusesOf(groups)
 	for _, g := range groups {
-		state := styled{map[string]style{"Stable": green, "Lagging": yellow, "Dead": red}[g.State], g.State}
+		state := styled{map[string]style{"Lagging": yellow, "Dead": red}[g.State], g.State}
+		status := cmp.Or(known[client.Subscription{Queue: g.QueueName, Group: g.Name}], "-")
 		t.row(g.Name, g.QueueName, g.PartitionCursors, g.PartitionsWithLag, highlight(yellow, g.TotalLag),
-			fmt.Sprintf("%.0fs", g.MaxTimeLag), g.Consumers, state, g.SubscriptionMode)
+			fmt.Sprintf("%.0fs", g.MaxTimeLag), g.Consumers, state, g.SubscriptionMode, styled{statusStyles[status], status})
 	}
 	t.flush()
 }

@@ -44,6 +44,17 @@ func (o options) text(name string) string {
 	}
 }
 
+// unsetOptions has the defaults that the broker leaves out and that are not just "off".
+var unsetOptions = map[string]string{"retryScope": "partition", "overflow": "reject", "requireLease": "false"}
+
+// inEffect is text that says what an option which the broker left out comes to.
+func (o options) inEffect(name string) string {
+	if o[name] == nil {
+		return cmp.Or(unsetOptions[name], "not set")
+	}
+	return o.text(name)
+}
+
 // number returns the value of a numeric option, and 0 if the broker left it out.
 func (o options) number(name string) int64 {
 	n, err := strconv.ParseInt(o.text(name), 10, 64)
@@ -65,7 +76,7 @@ func parseOptions(pairs, reset []string) (options, error) {
 		}
 		// The broker would only warn about an unknown option, and apply the others.
 		if broker.KindOf(name) == broker.OptionNone {
-			return nil, fmt.Errorf("there is no option %q; queend queue configure -help lists them", name)
+			return nil, fmt.Errorf("there is no option %q; %squeend queue configure -help lists them", name, didYouMean(name, optionHelp.names()))
 		}
 		if _, twice := o[name]; twice {
 			return nil, fmt.Errorf("the option %s is named twice", name)

@@ -26,7 +26,7 @@ delivered again when the lease expires. Exits with 6 if there are no messages.`+
 	r.stringFlag(&p.Worker, "worker", "the `NAME` under which leases and workers list this pop")
 	r.intFlag(&p.Batch, "n", "maximum number of messages")
 	r.intFlag(&p.Partitions, "partitions", "maximum number of partitions to claim from")
-	r.intFlag(&p.LeaseSeconds, "lease", "lease time in seconds; 0 uses the queue's lease time")
+	r.secondsFlag(&p.LeaseSeconds, "lease", "lease time, in seconds or as a `SPAN` such as 2m; 0 uses the queue's lease time")
 	r.durationFlag(&p.Wait, "wait", "how long to wait for messages, at most 60s")
 	r.boolFlag(&p.AutoAck, "ack", "acknowledge the messages as they are claimed")
 	return r.action(1, 1, func() int {

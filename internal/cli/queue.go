@@ -32,7 +32,8 @@ func (e unknownQueueError) Error() string { return fmt.Sprintf("queue %q does no
 
 func queueShowCommand(c *console) *cli.Command {
 	r := c.newRemote("queue show", "QUEUE", "show the totals, options and groups of a queue",
-		"Shows the totals of a queue, its options, and the groups that read it."+groupColumns.help("Columns of the groups"))
+		"Shows the totals of a queue, the options that have an effect, and the groups that read it."+
+			groupColumns.help("Columns of the groups")+statuses.help("Statuses"))
 	return r.action(1, 1, func() int {
 		q, err := r.findQueue(r.arg(0))
 		if err != nil {
@@ -74,8 +75,8 @@ func (r *remote) printQueue(q *client.QueueDetail, groups []client.Group) int {
 
 	r.c.printf("\n")
 	t = r.c.newTable(columns{{name: "OPTION"}, {name: "VALUE"}})
-	for _, name := range options.names() {
-		t.row(name, options.text(name))
+	for _, name := range optionHelp.names() {
+		t.row(name, options.inEffect(name))
 	}
 	t.flush()
 

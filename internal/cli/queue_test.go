@@ -116,7 +116,7 @@ func TestConfigureChangesOnlyWhatIsNamed(t *testing.T) {
 	s.refused(exit.Usage, "queue configure q retryLimit=9 leasetime=5", `"leasetime"`)
 	s.refused(exit.Failure, "queue configure q retryLimit=9 overflow=drop", "dropOldest")
 	s.refused(exit.Usage, "queue configure q", "name an option")
-	s.contains(s.do("queue show q"), "retryLimit                 5\n")
+	s.contains(s.do("queue show q"), "retryLimit                  5\n")
 }
 
 func TestConfigureAsksOnlyForAStricterLimit(t *testing.T) {

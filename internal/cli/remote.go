@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"strings"
 	"time"
@@ -156,8 +157,19 @@ func (r *remote) result(v any, format string, args ...any) int {
 // failed reports an error of the broker or the network, and returns the exit code for
 // it.
 func (r *remote) failed(err error) int {
-	r.note("%v", err)
+	r.note("%v%s", err, nextStep(err))
 	return exit.Failure
+}
+
+// nextStep returns a clause about the setting that an error points to, or "".
+func nextStep(err error) string {
+	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
+		return "; start the broker, or give its address with -url or QUEEND_URL"
+	}
+	if errors.Is(err, client.ErrUnauthorized) {
+		return "; put a valid token in QUEEND_TOKEN (queend token create makes one)"
+	}
+	return ""
 }
 
 // printJSON prints one object on a line.

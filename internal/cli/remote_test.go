@@ -183,10 +183,10 @@ func TestDeadLettersAreListedReplayedAndPurged(t *testing.T) {
 	s.deadLetter("bad y")
 	s.contains(s.stdoutOf(exit.OK, "dlq", "purge", "q"), "1 would be deleted")
 	for _, line := range []string{
-		"purge -limit 1 -yes q", "purge -dry-run -yes q", "replay -yes q", "list -yes q", "list -dry-run q",
+		"purge -limit 1 -yes q", "list -yes q", "list -dry-run q",
 	} {
 		args := strings.Fields("dlq " + line)
-		s.contains(s.stderrOf(exit.Usage, args...), " is no flag of "+args[1])
+		s.contains(s.stderrOf(exit.Usage, args...), args[1]+" does not take "+args[2])
 	}
 	if got := s.lines(s.stdoutOf(exit.OK, "dlq", "list", "-json", "q")); len(got) != 1 {
 		t.Fatalf("%v", got)

@@ -66,6 +66,10 @@ func setTarget(seek *client.Seek, to string) (target string, err error) {
 	if seek.Time, err = parseTime(to, time.Now()); err != nil {
 		return "", fmt.Errorf("-to: %w, and is not beginning or end", err)
 	}
+	if seek.Time.After(time.Now()) {
+		// A seek moves only past stored messages, so it does not make the group wait for that time.
+		return fmt.Sprintf("the end (%s is in the future)", formatTime(seek.Time)), nil
+	}
 	return formatTime(seek.Time), nil
 }
 

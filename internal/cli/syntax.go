@@ -37,7 +37,7 @@ func normalize(cmd *cli.Command, words []string) ([]string, error) {
 		case !dashed || !known && len(args) > 0:
 			args = append(args, word)
 		case !known:
-			return nil, fmt.Errorf("flag provided but not defined: -%s", name)
+			return nil, unknownFlag(cmd, name, words[i+1:])
 		case !takesValue && hasValue && value == "":
 			return nil, fmt.Errorf(`invalid boolean value "" for -%s`, name)
 		case !takesValue || hasValue:
@@ -68,14 +68,43 @@ func lookupFlag(cmd *cli.Command, name string) (known, takesValue bool) {
 var errUnknownArgument = errors.New("unknown argument")
 
 // unknownCommand returns the error for a word that stands where a subcommand of cmd
-// is expected, with the most similar subcommand as a suggestion.
+// is expected, with a suggestion if it is a near miss.
 func unknownCommand(cmd *cli.Command, word string) error {
-	hint := ""
-	switch similar := cli.SuggestCommand(cmd.Commands, word); {
-	case cmd.Command(word) != nil:
+	var names []string
+	for _, sub := range cmd.VisibleCommands() {
+		names = append(names, sub.Name)
+	}
+	hint := didYouMean(word, names)
+	if cmd.Command(word) != nil {
 		hint = "a command comes before its flags; "
-	case cmd.Command(similar) != nil:
-		hint = fmt.Sprintf("did you mean %q? ", similar)
 	}
 	return fmt.Errorf("%w %q; %ssee queend -help", errUnknownArgument, word, hint)
+}
+
+// unknownFlag returns the error for a flag that cmd does not have. rest are the words after it.
+func unknownFlag(cmd *cli.Command, name string, rest []string) error {
+	for i := range rest {
+		if sub, _ := findCommand(cmd, rest[i:]); sub != cmd {
+			call, _, _ := strings.Cut(sub.UsageText, " [flags]")
+			return fmt.Errorf("%w -%s; flags follow the command, as in: %s -%s", errUnknownArgument, name, call, name)
+		}
+	}
+	var names []string
+	for _, f := range cmd.Flags {
+		names = append(names, "-"+f.Names()[0])
+	}
+	hint := strings.TrimRight("; "+didYouMean("-"+name, names), "; ")
+	return fmt.Errorf("flag provided but not defined: -%s%s", name, hint)
+}
+
+// mistypedFlag returns an error for the first argument that looks like a flag, or nil. It explains
+// why a command has too many arguments.
+func mistypedFlag(cmd *cli.Command, args []string) error {
+	for _, word := range args {
+		name, _, _ := strings.Cut(strings.TrimLeft(word, "-"), "=")
+		if known, _ := lookupFlag(cmd, name); !known && name != "" && word[0] == '-' {
+			return unknownFlag(cmd, name, nil)
+		}
+	}
+	return nil
 }

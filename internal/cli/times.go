@@ -1,9 +1,11 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"regexp"
+	"strconv"
 	"strings"
 	"time"
 
@@ -65,5 +67,21 @@ func (cmd *command) spanFlag(p *time.Duration, name, usage string) {
 			err = fmt.Errorf("%q is not a positive time", text)
 		}
 		return err
+	})
+}
+
+// secondsFlag stores a number of seconds in *p. It reads a number as intFlag does, or a span.
+func (cmd *command) secondsFlag(p *int, name, usage string) {
+	cmd.eachFlag(name, usage, func(text string) error {
+		if n, err := strconv.ParseInt(text, 0, 0); err == nil {
+			*p = int(n)
+			return nil
+		}
+		span, err := parseSpan(text)
+		if err != nil || span%time.Second != 0 {
+			return errors.New("give whole seconds or a span of them, such as 30 or 2m")
+		}
+		*p = int(min(span/time.Second, math.MaxInt))
+		return nil
 	})
 }

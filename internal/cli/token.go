@@ -49,6 +49,11 @@ func tokenCreateCommand(c *console) *cli.Command {
 		if err != nil {
 			return cmd.usageError(err)
 		}
+		for _, pattern := range grant.Queues {
+			if strings.Contains(pattern, ",") {
+				cmd.note("%q is one pattern, including its comma; repeat -queue to allow several queues", pattern)
+			}
+		}
 		report := map[string]any{"token": token, "expiresAt": nil}
 		if !grant.Expires.IsZero() {
 			report["expiresAt"] = formatTime(grant.Expires)

@@ -16,16 +16,25 @@ a problem, which needs somebody to act, or a notice, which explains a wait. It c
 with its remedy, and with the command that fixes it or shows more. Commands that
 remove or pass over messages ask before they do.
 
+Without QUEUE it lists the groups whose backlog needs attention, the worst first.
+
 The exit code is 0 whatever is found. With -json, "healthy" is false for a group
 that has a problem.`
 
 func whyCommand(c *console) *cli.Command {
-	r := c.newRemote("why", "QUEUE", "explain why a queue is stuck, and how to fix it", whyDescription)
+	r := c.newRemote("why", "[QUEUE]", "explain why a queue is stuck, and how to fix it",
+		whyDescription+attentionColumns.help("Columns without QUEUE")+statuses.help("Statuses"))
 	var group string
 	r.stringFlag(&group, "group", "examine only this group")
-	return r.action(1, 1, func() int {
+	return r.action(0, 1, func() int {
 		if err := r.notEmpty("group"); err != nil {
 			return r.usageError(err)
+		}
+		switch {
+		case len(r.args) == 0 && group != "":
+			return r.usageError(errors.New("name a queue to examine the group in; queend group show lists a group's queues"))
+		case len(r.args) == 0:
+			return r.listAttention()
 		}
 		if err := r.why(r.arg(0), group); err != nil {
 			return r.failed(err)
@@ -71,7 +80,7 @@ func (r *remote) why(queue, group string) error {
 		}
 	}
 	if len(groups) == 0 {
-		r.printDiagnosis(r.diagnoseUnread(&q))
+		r.printDiagnosis(r.diagnoseUnread(&q, settings))
 	}
 	for i, g := range groups {
 		s := client.Subscription{Queue: queue, Group: g.Name}
@@ -82,8 +91,14 @@ func (r *remote) why(queue, group string) error {
 			return r.nameMissingGroup(s, err)
 		}
 		d, advice := diagnosis{Diagnosis: found}, advisor{r, s, settings}
+		stray := found.NeverConsumed
 		for _, f := range found.Findings {
-			d.Findings = append(d.Findings, finding{f, advice.commandsFor(&f)})
+			commands := advice.commandsFor(&f)
+			if stray && (f.Cause == "no_worker" || f.Cause == "started_late") {
+				commands = append(commands, advice.onGroup("To delete the group, if its name was a typo or nobody needs it", "delete"))
+				stray = false // one offer is enough
+			}
+			d.Findings = append(d.Findings, finding{f, commands})
 		}
 		if i > 0 && !r.json {
 			r.c.printf("\n")
@@ -94,12 +109,15 @@ func (r *remote) why(queue, group string) error {
 }
 
 // diagnoseUnread covers a queue without groups, for which the broker has no diagnosis.
-func (r *remote) diagnoseUnread(q *client.QueueDetail) diagnosis {
+func (r *remote) diagnoseUnread(q *client.QueueDetail, settings options) diagnosis {
 	f := client.Finding{
 		Cause: "no_group", Severity: "problem", Messages: q.Totals.Total,
 		Summary: "No worker has popped from this queue, so it has no consumer group.",
 		Remedy: "Start a worker. If one is running, check the name of the queue that it pops from. " +
 			"A named group gets the stored messages only if its first pop sends subscriptionMode=all.",
+	}
+	if limit := settings.number("maxMessages"); limit > 0 && q.Totals.Total >= limit {
+		f.Summary += fmt.Sprintf(" The queue is full: its maxMessages is %d.", limit)
 	}
 	if pauses := r.pauses(); pauses != "" {
 		f.Summary += " Also, " + pauses + "."
@@ -107,7 +125,7 @@ func (r *remote) diagnoseUnread(q *client.QueueDetail) diagnosis {
 		f.Severity = "notice"
 	}
 	return diagnosis{
-		client.Diagnosis{Queue: q.Name, Lag: q.Totals.Total, Healthy: f.Severity != "problem"},
+		client.Diagnosis{Queue: q.Name, Lag: q.Totals.Total, NeverConsumed: true, Healthy: f.Severity != "problem"},
 		[]finding{{f, []suggestion{{"To see where the workers poll", r.commandLine("workers", nil)}}}},
 	}
 }

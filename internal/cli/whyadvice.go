@@ -53,6 +53,17 @@ func (a advisor) commandsFor(f *client.Finding) []suggestion {
 		return []suggestion{workers}
 	case "started_late":
 		return []suggestion{a.onGroup("To deliver all stored messages", "seek", "-to", "beginning")}
+	case "queue_full":
+		args := []string{a.Queue}
+		for _, name := range []string{"maxMessages", "maxBytes"} {
+			if limit := a.options.number(name); limit > 0 {
+				args = append(args, fmt.Sprint(name, "=", 2*limit))
+			}
+		}
+		return []suggestion{
+			{"To double its room", a.r.commandLine("queue configure", nil, args...)},
+			{"To find the slowest group", a.r.commandLine("groups", []string{"-queue", a.Queue})},
+		}
 	case "retry_delay":
 		// A seek to where the group is ends the delay.
 		return []suggestion{a.onGroup("To retry now", "seek", "-partition", f.Partition, "-offset", offsetOf(f))}

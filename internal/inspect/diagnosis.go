@@ -68,11 +68,12 @@ type Finding struct {
 
 // Diagnosis explains the backlog of a group on a queue.
 type Diagnosis struct {
-	Queue, Group string
-	Healthy      bool // no finding is a problem
-	Lag          int64
-	OldestAge    int64     // if Lag > 0
-	Findings     []Finding // at least one; problems first
+	Queue, Group  string
+	Healthy       bool // no finding is a problem
+	NeverConsumed bool // the group has received no message of a partition that still exists
+	Lag           int64
+	OldestAge     int64     // if Lag > 0
+	Findings      []Finding // at least one; problems first
 }
 
 // evidence is what a diagnosis is made from. It holds copies, so the rules in findings.go need
@@ -105,7 +106,7 @@ func (svc *Service) Diagnose(ctx context.Context, tenant queend.ID, queue, group
 	if err != nil {
 		return nil, err
 	}
-	d := &Diagnosis{Queue: e.queue, Group: e.group, Lag: e.lag, OldestAge: e.oldestAge(e.now), Findings: e.findings()}
+	d := &Diagnosis{Queue: e.queue, Group: e.group, NeverConsumed: !e.delivered, Lag: e.lag, OldestAge: e.oldestAge(e.now), Findings: e.findings()}
 	d.Healthy = !slices.ContainsFunc(d.Findings, isProblem)
 	return d, svc.AwaitAll(ctx)
 }

@@ -35,6 +35,7 @@ type DiagnosisPage struct {
 	Healthy   bool      `json:"healthy"`
 	Lag       int64     `json:"lag"`
 	OldestAge *int64    `json:"oldestAgeSeconds"`
+	Unused    bool      `json:"neverConsumed"`
 	Findings  []finding `json:"findings"`
 }
 
@@ -50,7 +51,7 @@ func Diagnosis(r *httpx.Request) {
 		r.Refuse(err, "diagnosis")
 		return
 	}
-	page := DiagnosisPage{Queue: d.Queue, Group: d.Group, Healthy: d.Healthy, Lag: d.Lag, OldestAge: ageOf(d.Lag, d.OldestAge)}
+	page := DiagnosisPage{Queue: d.Queue, Group: d.Group, Healthy: d.Healthy, Lag: d.Lag, OldestAge: ageOf(d.Lag, d.OldestAge), Unused: d.NeverConsumed}
 	for _, f := range d.Findings {
 		lease := ""
 		if !f.Lease.IsZero() {
