@@ -4,7 +4,7 @@
 import { APIError } from '../lib/api.js';
 import { curlOf } from '../lib/curl.js';
 import { h, show } from '../lib/dom.js';
-import { refreshAll } from '../lib/source.js';
+import { refreshAll, RETRY } from '../lib/source.js';
 import { debounced, valuesOf } from './form.js';
 import { banner, button } from './page.js';
 import { snippet } from './snippet.js';
@@ -58,11 +58,15 @@ export function openAction({ title, fields, confirm, danger, plan }) {
   /** The plan for the values that the form has now. @type {Plan | undefined} */
   let current;
   let edits = 0;
+  /** Whether Enter was pressed before that plan was there. */
+  let entered = false;
 
   function invalidate() {
     edits++;
     current = undefined;
+    entered = false;
     submit.disabled = true;
+    show(curl, null);
   }
 
   async function preview() {
@@ -75,9 +79,12 @@ export function openAction({ title, fields, confirm, danger, plan }) {
     } catch (error) {
       if (asOf !== edits) return;
       show(effect, banner('notice', sentence(/** @type {Error} */ (error).message)));
+      if (error instanceof APIError && error.unreachable) setTimeout(() => dialog.open && asOf === edits && preview(), RETRY);
     }
     submit.disabled = !current?.calls.length;
     show(curl, !submit.disabled && current && snippet(current.calls.map(curlOf).join('\n')));
+    if (entered && dialog.open) submit.click();
+    entered = false;
   }
 
   /** @param {Plan} planned */
@@ -104,6 +111,10 @@ export function openAction({ title, fields, confirm, danger, plan }) {
     oninput() {
       invalidate();
       previewSoon();
+    },
+    onkeydown({ key, target }) {
+      // What destroys something waits until the user has seen its effect.
+      if (key === 'Enter' && target instanceof HTMLInputElement && !current && !danger) entered = true;
     },
     onsubmit(event) {
       event.preventDefault();

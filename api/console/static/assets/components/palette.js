@@ -3,6 +3,7 @@
 import { get } from '../lib/api.js';
 import { h, show } from '../lib/dom.js';
 import { href, queueHref } from '../lib/route.js';
+import { may } from '../lib/session.js';
 import { openDialog } from './dialog.js';
 import { input } from './form.js';
 import { note } from './page.js';
@@ -19,11 +20,16 @@ const PAGES = [
   ['API reference', 'page', href(['system', 'api'])],
 ];
 
+/** The pages that need no right to read. */
+const FOR_ALL = ['Overview', 'System', 'API reference'];
+
 /**
  * @param {string} text
  * @returns {Promise<Entry[]>}
  */
 async function entriesFor(text) {
+  const pages = PAGES.filter(([label]) => label.toLowerCase().includes(text.toLowerCase()));
+  if (!may('read')) return pages.filter(([label]) => FOR_ALL.includes(label));
   // Without the queues, the other entries still work.
   const queues = await get('/api/v1/backlog', { contains: text, limit: 6 }).then((found) => found.queues, () => []);
   /** @type {Entry[]} */
@@ -33,7 +39,7 @@ async function entriesFor(text) {
   ];
   return [
     ...queues.map(({ queue }) => /** @type {Entry} */ ([queue, 'queue', queueHref(queue)])),
-    ...PAGES.filter(([label]) => label.toLowerCase().includes(text.toLowerCase())),
+    ...pages,
     ...(text ? searches : []),
   ];
 }

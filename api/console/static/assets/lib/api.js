@@ -8,15 +8,17 @@ export class APIError extends Error {
   /**
    * @param {number} status
    * @param {string} message
+   * @param {Record<string, unknown>} [body] the JSON of the response
    */
-  constructor(status, message) {
+  constructor(status, message, body = {}) {
     super(message);
     this.status = status;
+    this.body = body;
   }
 
   /** Whether the broker is down or starting, or a proxy cannot reach it. */
   get unreachable() {
-    return [0, 502, 503, 504].includes(this.status);
+    return [0, 502, 503, 504].includes(this.status) && this.body.code !== 'maintenance';
   }
 }
 
@@ -42,8 +44,9 @@ export function call(method, path, params = {}, body = undefined) {
     if (value === '.' || value === '..') throw new Error(`A browser cannot put the name "${value}" into an address. Use the command line for it.`);
     return encodeURIComponent(value);
   });
+  // An empty filter chooses all, but the backlog routes can report on the queue whose name is empty.
   const query = Object.entries(rest)
-    .filter(([, value]) => value != null && value !== '')
+    .filter(([name, value]) => value != null && (value !== '' || (name === 'queue' && path.startsWith('/api/v1/backlog'))))
     .map(([name, value]) => `${name}=${encodeURIComponent(String(value))}`);
   return {
     method: method.toUpperCase(),
@@ -74,7 +77,7 @@ export async function send({ method, url, body }, signal) {
   }
   if (signal) charge(signal, url, performance.now() - began);
   if (response.status === 401) dispatchEvent(new Event('unauthorized'));
-  if (!response.ok) throw new APIError(response.status, errorText(response, text));
+  if (!response.ok) throw errorOf(response.status, text);
   return /** @type {Result} */ (url.endsWith('/openapi.json') ? JSON.parse(text) : parseResponse(text));
 }
 
@@ -88,17 +91,17 @@ export async function send({ method, url, body }, signal) {
 export const get = async (path, params, signal) => send(call('get', path, params), signal);
 
 /**
- * @param {Response} response
+ * @param {number} status
  * @param {string} text
  */
-function errorText(response, text) {
+function errorOf(status, text) {
+  const unexplained = `The request failed with status ${status}.`;
   try {
-    const { error, progress } = JSON.parse(text);
-    if (error ?? progress) return String(error ?? progress);
+    const body = JSON.parse(text);
+    return new APIError(status, String(body.error ?? body.progress ?? unexplained), body);
   } catch {
-    // A proxy has answered, with a page of its own.
+    return new APIError(status, unexplained); // a proxy has answered, with a page of its own
   }
-  return `The request failed with status ${response.status}.`;
 }
 
 /** The milliseconds that the broker has spent on the requests of each signal. @type {WeakMap<AbortSignal, number>} */

@@ -61,6 +61,9 @@ export function drain({ oldestAgeSeconds, drainSeconds }) {
   return drainSeconds === null ? 'not draining' : duration(drainSeconds);
 }
 
+/** @param {string} queue a producer whose setting is missing creates one with an empty name */
+export const queueName = (queue) => queue || '(no name)';
+
 /** @param {string} group */
 export const groupName = (group) => (group === DEFAULT_GROUP ? 'default group' : group);
 

@@ -11,7 +11,7 @@ import { h, morph } from './dom.js';
 const REST = 300;
 
 /** How soon to try again while the broker is down, in milliseconds. */
-const RETRY = 2000;
+export const RETRY = 2000;
 
 /** Loads everything on the page again, as after an action. */
 export const refreshAll = () => dispatchEvent(new Event('refresh'));

@@ -38,5 +38,6 @@ const target = ({ queue, consumerGroup, partition }) => [
   partition !== null && ` / ${partition}`,
 ];
 
-/** @param {Entry} entry */
-const detailsOf = ({ details }) => Object.entries(details ?? {}).map(([name, value]) => `${name}: ${String(value)}`).join(', ');
+/** @param {Entry} entry the api module has left its detail payload as JSON */
+const detailsOf = ({ details }) =>
+  Object.entries(details ?? {}).map(([name, value]) => `${name}: ${name === 'payload' ? JSON.parse(String(value)) : String(value)}`).join(', ');

@@ -39,7 +39,7 @@ function fixes(at, finding) {
   const skip = may('work') && partition != null && button('Skip the message', () => skipMessage(at, partition, offset), 'primary');
   const head = transactionId && goTo('Show the message', href(['messages'], { queue, partition, text: transactionId, by: 'transactionId' }));
   const waiting = goTo('Show what waits', href(['messages'], { queue, partition, consumerGroup: group, status: 'pending' }));
-  const options = goTo('Change the options', href(['queues', queue, 'options']));
+  const options = goTo(may('work') ? 'Change the options' : 'Show the options', href(['queues', queue, 'options']));
   switch (finding.cause) {
     case 'pop_maintenance':
       return ownsBroker() && button('End the maintenance', () => switchMaintenance('pop', false), 'primary');

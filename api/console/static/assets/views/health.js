@@ -4,7 +4,7 @@ import { SWITCHES, switchMaintenance } from '../actions/maintenance.js';
 import { badge } from '../components/badge.js';
 import { meter } from '../components/meter.js';
 import { banner, button, card, facts, when } from '../components/page.js';
-import { get } from '../lib/api.js';
+import { APIError, get } from '../lib/api.js';
 import { h } from '../lib/dom.js';
 import { plural } from '../lib/format.js';
 import { identity, ownsBroker } from '../lib/session.js';
@@ -12,8 +12,18 @@ import { Source } from '../lib/source.js';
 
 /** @typedef {Answer<'/health'>} Health */
 
+/**
+ * A broker that cannot write answers 503 with its usual report, and can still be read.
+ * @param {AbortSignal} signal
+ */
+export const loadHealth = (signal) => get('/health', {}, signal).catch((error) => {
+  if (error instanceof APIError && error.body.status === 'unhealthy' && !error.body.progress) return /** @type {Health} */ (error.body);
+  throw error;
+});
+
 /** @param {Health} health */
-export const healthProblems = ({ disk, failing = [], damaged = [], encryptionError }) => [
+export const healthProblems = ({ status, disk, failing = [], damaged = [], encryptionError }) => [
+  status === 'unhealthy' && banner('problem', 'The broker cannot write its log, so it refuses every change. Its own output says why.'),
   disk?.full && banner('problem', 'The disk is full, so pushes are refused. Free some space, or purge a queue.'),
   failing.map(({ operation, error }) => banner('problem', `The background job “${operation}” is failing: ${error}`)),
   damaged.length > 0 && banner('problem', `Data on disk is damaged: ${damaged[0]}. “queend verify” lists all damage.`),
@@ -36,7 +46,7 @@ const ENCRYPTION = {
 
 /** @param {Page} page */
 export function healthTab(page) {
-  const source = new Source(page, (signal) => get('/health', {}, signal), 5);
+  const source = new Source(page, loadHealth, 5);
   return [
     source.view((health) => [healthProblems(health), h('div', { class: 'columns' }, brokerCard(health), callerCard())]),
     ownsBroker() && maintenanceCard(page),

@@ -10,11 +10,11 @@ import { offsetPager, PAGE, table } from '../components/table.js';
 import { trafficCard, trafficFigures } from '../components/traffic.js';
 import { get } from '../lib/api.js';
 import { h } from '../lib/dom.js';
-import { bytes, count, drain, duration, groupName, NONE, plural, rate } from '../lib/format.js';
+import { bytes, count, drain, duration, groupName, NONE, plural, queueName, rate } from '../lib/format.js';
 import { groupHref, href, queueHref } from '../lib/route.js';
 import { may, ownsBroker } from '../lib/session.js';
 import { Source } from '../lib/source.js';
-import { healthProblems } from './health.js';
+import { healthProblems, loadHealth } from './health.js';
 import { welcome } from './welcome.js';
 
 /** @param {Page} page */
@@ -25,7 +25,7 @@ export function overviewView(page) {
   const source = new Source(page, async (signal) => {
     const { contains, sort, offset } = Object.fromEntries(page.params);
     const [health, listed, all] = await Promise.all([
-      get('/health', {}, signal),
+      loadHealth(signal),
       get('/api/v1/backlog', { contains, sort, offset, limit: PAGE }, signal),
       contains ? get('/api/v1/backlog', { limit: 1 }, signal) : undefined,
     ]);
@@ -82,7 +82,7 @@ function statusCell({ queue, status, groups: [worst] }) {
 
 /** @param {QueueBacklog[]} queues */
 const queueTable = (queues) => table('Queues', queues, [
-  { title: 'Queue', style: 'name', cell: (q) => link(queueHref(q.queue), h('b', {}, q.queue)) },
+  { title: 'Queue', style: 'name', cell: (q) => link(queueHref(q.queue), h('b', {}, queueName(q.queue))) },
   { title: 'Status', cell: statusCell },
   { title: 'Backlog', style: 'number', help: 'The messages that the slowest group has not consumed', cell: (q) => count(q.backlog) },
   { title: 'Oldest', style: 'number wide', help: 'The age of the oldest of them', cell: (q) => duration(q.oldestAgeSeconds) },

@@ -8,7 +8,7 @@ import { table } from '../components/table.js';
 import { trafficCard, trafficFigures } from '../components/traffic.js';
 import { get } from '../lib/api.js';
 import { h } from '../lib/dom.js';
-import { bytes, count, duration, groupName, NONE, plural } from '../lib/format.js';
+import { bytes, count, duration, groupName, NONE, plural, queueName } from '../lib/format.js';
 import { groupHref, href, queueHref } from '../lib/route.js';
 import { may } from '../lib/session.js';
 import { Source } from '../lib/source.js';
@@ -30,18 +30,19 @@ const TABS = {
  */
 export function queueView(page, queue, tab = '') {
   const source = new Source(page, async (signal) => (await get('/api/v1/backlog', { queue }, signal)).queues[0], 3);
-  const [label, view] = Object.hasOwn(TABS, tab) ? TABS[tab] : ['Summary', () => summary(page, queue, source)];
+  const [label, view] = queue !== '' && Object.hasOwn(TABS, tab) ? TABS[tab] : ['Summary', () => summary(page, queue, source)];
   return [
     pageHead({
-      title: queue,
+      title: queueName(queue),
       trail: [['Overview', href([])]],
       beside: source.extra((q) => badge(q.status)),
       actions: source.extra(() => [
-        may('write') && button('Push a message', () => pushMessage(queue)),
+        may('write') && queue !== '' && button('Push a message', () => pushMessage(queue)),
         may('admin') && [button('Purge', () => purgeQueue(queue), 'danger'), button('Delete', () => deleteQueue(queue), 'danger')],
       ]),
     }),
-    tabs([
+    // The listings take an empty name for all queues.
+    queue !== '' && tabs([
       ['Summary', queueHref(queue)],
       ...Object.entries(TABS).map(([name, [title]]) => /** @type {[string, string]} */ ([title, href(['queues', queue, name])])),
       ['Search', href(['messages'], { queue })],

@@ -15,6 +15,7 @@ import { OPTIONS } from './optiontexts.js';
 /** @typedef {import('./optiontexts.js').Option} Option */
 /** @typedef {string | number | boolean} Value */
 /** @typedef {{option: Option, from: Value, to: Value}} Change */
+/** @typedef {{changes: Change[]}} Draft the unsaved changes, which outlast the form when the stored options change */
 
 /**
  * @param {Page} page
@@ -22,14 +23,17 @@ import { OPTIONS } from './optiontexts.js';
  */
 export function optionsTab(page, queue) {
   const source = new Source(page, (signal) => get('/api/v1/resources/queues/{queue}', { queue, limit: 1 }, signal));
-  return source.view(({ options }) => optionsForm(queue, options));
+  /** @type {Draft} */
+  const draft = { changes: [] };
+  return source.view(({ options }) => optionsForm(queue, options, draft));
 }
 
 /**
  * @param {string} queue
  * @param {Record<string, Value | undefined>} stored the broker leaves out its own options while they are at their defaults
+ * @param {Draft} draft
  */
-function optionsForm(queue, stored) {
+function optionsForm(queue, stored, draft) {
   /** @param {Option} option */
   const current = ({ name, words, toggle }) => stored[name] ?? words?.[0] ?? (toggle ? false : 0);
 
@@ -41,14 +45,15 @@ function optionsForm(queue, stored) {
   const status = note('');
   const saveBar = h('div', { class: 'save-bar row end', hidden: true }, status, button('Discard', discard), h('button', { class: 'button primary' }, 'Review the changes'));
   function oninput() {
-    const n = changes().length;
+    draft.changes = changes();
+    const n = draft.changes.length;
     status.textContent = plural(n, 'unsaved change');
     saveBar.hidden = n === 0;
   }
   /** @param {SubmitEvent} event */
   function onsubmit(event) {
     event.preventDefault();
-    if (!saveBar.hidden) saveOptions(queue, changes());
+    if (!saveBar.hidden) saveOptions(queue, changes(), discard);
   }
   function discard() {
     form.reset();
@@ -59,6 +64,8 @@ function optionsForm(queue, stored) {
     h('fieldset', { class: 'option-sections', disabled: !may('work') },
       OPTIONS.map(([section, options]) => card(section, null, options.map((option) => optionRow(option, current(option)))))),
     saveBar);
+  for (const { option, to } of draft.changes) Object.assign(controlOf(form, option), option.toggle ? { checked: to } : { value: to });
+  oninput();
   return form;
 }
 
@@ -80,12 +87,18 @@ function optionRow({ name, label, meaning, unit, words, toggle }, value) {
 /**
  * @param {HTMLFormElement} form
  * @param {Option} option
+ */
+const controlOf = (form, { name }) => /** @type {HTMLInputElement} */ (form.elements.namedItem(name));
+
+/**
+ * @param {HTMLFormElement} form
+ * @param {Option} option
  * @returns {Value}
  */
-function typed(form, { name, unit, toggle }) {
-  const control = /** @type {HTMLInputElement} */ (form.elements.namedItem(name));
-  if (toggle) return control.checked;
-  return unit ? control.valueAsNumber : control.value;
+function typed(form, option) {
+  const control = controlOf(form, option);
+  if (option.toggle) return control.checked;
+  return option.unit ? control.valueAsNumber : control.value;
 }
 
 /**
@@ -103,8 +116,9 @@ const REMOVES = /^(retention|completedRetention|maxWaitTime|deadLetterRetention)
 /**
  * @param {string} queue
  * @param {Change[]} changes
+ * @param {() => void} onSaved
  */
-function saveOptions(queue, changes) {
+function saveOptions(queue, changes, onSaved) {
   const removes = changes.some(({ option, to }) => (REMOVES.test(option.name) && Boolean(to)) || to === 'dropOldest');
   openAction({
     title: `Change the options of “${queue}”`,
@@ -127,7 +141,7 @@ function saveOptions(queue, changes) {
           removes && banner('notice', 'These rules apply to what is stored already, and what they remove cannot be restored.'),
           preview.warnings.map((warning) => banner('notice', sentence(warning)))),
         calls: [configure()],
-        run: () => send(configure()).then(() => 'The options are saved.'),
+        run: () => send(configure()).then(onSaved).then(() => 'The options are saved.'),
       };
     },
   });

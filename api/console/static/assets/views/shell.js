@@ -6,7 +6,7 @@ import { sentence } from '../components/states.js';
 import { toasts } from '../components/toast.js';
 import { h, morph } from '../lib/dom.js';
 import { href } from '../lib/route.js';
-import { identity, setToken } from '../lib/session.js';
+import { identity, may, setToken } from '../lib/session.js';
 
 export const main = h('main', { tabindex: -1 });
 
@@ -21,7 +21,7 @@ addEventListener('connection', (event) => {
   morph(connection, reason !== '' && banner('problem', `${sentence(reason)} What you see may be out of date. The console keeps trying.`));
 });
 
-const SECTIONS = [['', 'Overview'], ['messages', 'Messages'], ['dead-letters', 'Dead letters'], ['system', 'System']];
+const sections = () => [['', 'Overview'], ...(may('read') ? [['messages', 'Messages'], ['dead-letters', 'Dead letters']] : []), ['system', 'System']];
 
 function signOut() {
   setToken('');
@@ -34,7 +34,7 @@ export function showShell(section) {
   morph(bar, [
     h('a', { class: 'brand', href: href([]) }, h('img', { src: 'assets/icon.svg', alt: '' }), 'queend'),
     section !== undefined && [
-      h('nav', { 'aria-label': 'Main' }, SECTIONS.map(([name, label]) => h('a', { href: href([name]), 'aria-current': name === current && 'page' }, label))),
+      h('nav', { 'aria-label': 'Main' }, sections().map(([name, label]) => h('a', { href: href([name]), 'aria-current': name === current && 'page' }, label))),
       h('button', { class: 'button search', type: 'button', onclick: openPalette }, 'Search', h('kbd', { 'aria-hidden': 'true' }, '/')),
       identity.tokensEnabled && [
         h('span', { class: 'caller note' }, [identity.subject, identity.roles.join(', ')].filter(Boolean).join(' · ')),
