@@ -53,7 +53,10 @@ CRASH_SEED  ?=
 .PHONY: install uninstall
 .PHONY: golden fuzz fuzz-short conformance faults crash crash-short linear stress deps deps-bench
 .PHONY: bench-tool bench bench-quick bench-soak bench-page bench-real crash-real bench-ratio bench-bounds
-.PHONY: cross test-portable lint-console
+.PHONY: cross test-portable lint-console test-console deps-console
+
+# Arguments for Playwright, such as the name of a test file.
+CONSOLE_TESTS ?=
 
 # Many tests and all benchmarks measure time, so make -j must not run two targets at once.
 .NOTPARALLEL:
@@ -91,7 +94,7 @@ test: test-broker ## run the package tests, the conformance suite and the exampl
 
 # test/hostile asserts limits on the broker's memory, CPU time and latency, so it runs alone
 # and without the race detector. The peers of bench take minutes to compile with -race.
-test-all: deps test-race test-broker ## run all that make test leaves out: race detector, hostile, linear, fuzz, packaging, bench
+test-all: deps test-race test-broker test-console ## run all that make test leaves out: race detector, console, hostile, linear, fuzz, packaging, bench
 	$(PLAIN_BROKER) $(GOTEST) ./test/hostile
 	$(GOTEST) ./fuzz ./packaging
 	cd test/compat && $(GOTEST) ./...
@@ -106,6 +109,9 @@ test-race: test-broker-race ## run the package tests, conformance, linear and do
 	$(RACE_BROKER) $(GOTEST) -race -skip '$(EXHAUSTIVE)' $$(printf '%s\n' $(PACKAGES) | grep -vx queend/segment)
 	$(RACE_BROKER) $(GOTEST) -race -parallel 8 ./test/conformance
 	$(RACE_BROKER) $(GOTEST) -race -p 1 ./test/linear ./docs
+
+test-console: deps-console api/console/node_modules test-broker ## test the console in Chromium, against real brokers (needs Node.js)
+	cd api/console && $(PLAIN_BROKER) npm test --silent -- $(CONSOLE_TESTS)
 
 # The suite's second run, which is meant for the event loop, here tests connections that stay open.
 test-portable: ## run the conformance suite against the code for macOS and FreeBSD, on this system
@@ -198,6 +204,14 @@ deps: ## install iso-codes (test records), jq, strace and promtool from Debian i
 	@command -v promtool >/dev/null || { cd $$(mktemp -d) && apt-get update -qq && apt-get download -qq -o APT::Sandbox::User=root prometheus && \
 	  dpkg-deb -x prometheus_*.deb . && install usr/bin/promtool /usr/local/bin/ && rm -rf "$$PWD"; } || \
 	  echo "promtool is missing: the test of the alert rules is skipped"
+
+# Unlike the tools of deps, these are not optional: without them the console would go untested.
+deps-console: ## install Chromium, curl and jq from Debian if they are missing (needs root); CHROMIUM names another browser
+	@test -n "$$CHROMIUM" || command -v chromium >/dev/null || \
+	  { apt-get update -qq && apt-get install -y -qq --no-install-recommends chromium; } || \
+	  { echo "chromium is missing: put it on PATH, or set CHROMIUM to its path"; exit 1; }
+	@{ command -v curl && command -v jq; } >/dev/null || { apt-get update -qq && apt-get install -y -qq curl jq; } || \
+	  { echo "curl or jq is missing: the tests run the commands that the console offers"; exit 1; }
 
 deps-bench: ## install Redis and PostgreSQL, which bench compares queend with; it prefers Valkey if that is on PATH (needs root)
 	@{ command -v valkey-server || command -v redis-server; } >/dev/null && ls /usr/lib/postgresql/*/bin/postgres >/dev/null 2>&1 || \

@@ -1,0 +1,104 @@
+// Every page and dialog is accessible in light and dark, and fits into a narrow window.
+
+import AxeBuilder from '@axe-core/playwright';
+import { WITH_TOKENS } from './support/broker.js';
+import { expect, test } from './support/fixtures.js';
+import { fillShop } from './support/shop.js';
+
+test.use({ settings: WITH_TOKENS });
+
+/** Checks the open dialog, or else the page. */
+async function check({ page, dialog }, what) {
+  const scope = (await dialog.count()) > 0 ? 'dialog' : 'html';
+  // The legacy mode saves a second page for each run, which only frames would need.
+  const axe = () => new AxeBuilder({ page }).setLegacyMode().include(scope).options({ resultTypes: ['violations'], preload: false });
+  await page.emulateMedia({ colorScheme: 'light' });
+  const light = await axe().analyze();
+  await page.emulateMedia({ colorScheme: 'dark' });
+  const dark = await axe().withRules(['color-contrast', 'link-in-text-block']).analyze(); // the other rules ignore colours
+  const findings = [...light.violations, ...dark.violations]
+    .filter(({ impact }) => impact === 'serious' || impact === 'critical')
+    .flatMap(({ id, nodes }) => nodes.map(({ html, failureSummary }) => `${id}: ${html} ${failureSummary}`));
+  expect.soft(findings, what).toEqual([]);
+
+  const wide = page.viewportSize();
+  await page.setViewportSize({ width: 400, height: 800 });
+  expect.soft(await page.locator(scope).evaluate((box) => box.scrollWidth - box.clientWidth), `overflow of ${what}`).toBe(0);
+  await page.setViewportSize(wide);
+}
+
+/** Each view, a text that is there once it is complete, and the buttons that open its dialogs. */
+const VIEWS = {
+  'overview and queue': [
+    ['', 'Messages per second', ['Create a queue', 'Push a message']],
+    ['queues/orders', 'Messages per second', ['Purge', 'Delete']],
+    ['queues/orders/partitions', 'anna'],
+    ['queues/orders/tail', 'bad-1'],
+  ],
+  'group': [['queues/orders/groups/billing', 'Expires', ['Pause', 'Rewind', 'Delete', 'Skip', 'Release']]],
+  'messages and dead letters': [
+    ['messages', 'bad-1'],
+    ['dead-letters', 'billing (2)'],
+    ['dead-letters?queue=orders', 'By error', ['dead-1', 'Replay', 'Delete', 'Replay all', 'Delete all']],
+  ],
+  'system': [
+    ['system', 'Healthy', ['Turn pop maintenance on']],
+    ['system/settings?text=TLS', 'QUEEN_TLS_KEY'],
+    ['system/audit', 'queue.configure'],
+  ],
+};
+
+async function checkDialog(ui, opener) {
+  await opener.first().click();
+  await expect(ui.dialog).not.toContainText('Checking what');
+  await ui.dialog.locator('details').evaluateAll((all) => all.forEach((details) => (details.open = true)));
+  await check(ui, `the dialog of ${opener}`);
+  await ui.page.keyboard.press('Escape');
+}
+
+for (const [name, views] of Object.entries(VIEWS)) {
+  test(`the views of ${name}`, async ({ ui, broker }) => {
+    await fillShop(broker);
+    await broker.configure(`a-long-name-${'x'.repeat(200)}`);
+    await ui.signIn({ role: 'admin', sub: 'olga' });
+    for (const [route, text, buttons = []] of views) {
+      await ui.open(route);
+      await expect(ui.main).toContainText(text);
+      await check(ui, `#/${route}`);
+      for (const button of buttons) await checkDialog(ui, ui.button(button));
+    }
+  });
+}
+
+test('the sign-in, the welcome, the palette and the API reference', async ({ ui, page }) => {
+  await ui.open();
+  await ui.enterToken('wrong');
+  await expect(ui.main).toContainText('refused');
+  await check(ui, 'the sign-in');
+  await ui.signIn({ role: 'admin' });
+  await expect(ui.main).toContainText('Run a worker');
+  await check(ui, 'the welcome');
+  await page.keyboard.press('/');
+  await expect(ui.dialog).toContainText('Overview');
+  await check(ui, 'the palette');
+  await ui.open('system/api?text=dlq');
+  await ui.main.locator('summary').first().click();
+  await check(ui, 'the API reference');
+});
+
+test('a message, the options, a selection and a paused group', async ({ ui, page, broker }) => {
+  const message = await fillShop(broker);
+  await broker.post('consumer-groups/billing/queues/orders/pause');
+  await ui.signIn({ role: 'admin' });
+  await ui.open(message);
+  await check(ui, 'a message');
+  await ui.open('queues/orders/options');
+  await page.getByLabel('Remove all messages after').fill('60');
+  await check(ui, 'the options');
+  await checkDialog(ui, ui.button('Review the changes'));
+  await ui.open('dead-letters?queue=orders');
+  await page.getByLabel('Select this page').check();
+  await checkDialog(ui, ui.button('Replay the selection'));
+  await ui.open('queues/orders/groups/billing');
+  await checkDialog(ui, ui.button('Resume'));
+});

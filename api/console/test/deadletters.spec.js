@@ -1,0 +1,124 @@
+import { numbered } from './support/broker.js';
+import { expect, test } from './support/fixtures.js';
+
+const LIST = 'dead-letters?queue=orders';
+
+test.beforeEach(async ({ broker }) => {
+  await broker.push('orders', 'anna', ['t1', 't2', 't3']);
+  await broker.giveUp('orders', 'billing', 'timeout after 30 s');
+  await broker.push('orders', 'ben', ['c1']);
+  await broker.giveUp('orders', 'billing', 'card declined');
+  await broker.consume('orders', 'shipping');
+});
+
+test('dead letters are grouped by queue and by error', async ({ ui }) => {
+  await ui.open('dead-letters');
+  await expect(ui.row('Queues', 'orders')).toContainText('billing (4)');
+  await ui.link('orders').click();
+  const errors = ui.card('By error').getByRole('link');
+  await expect(errors).toHaveText([/^3timeout after 30 s/, /^1card declined/]);
+  await errors.last().click();
+  await expect(ui.column('Dead letters', 2)).toHaveText(['c1']);
+  await errors.last().click();
+  await expect(ui.rows('Dead letters')).toHaveCount(4);
+});
+
+test('one is replayed as it is, and one is deleted', async ({ ui, broker }) => {
+  await ui.open(LIST);
+  await ui.button('Replay', ui.row('Dead letters', 't2')).click();
+  await ui.confirm('Replay');
+  await expect(ui.rows('Dead letters')).toHaveCount(3);
+  await ui.button('Delete', ui.row('Dead letters', 'c1')).click();
+  await expect(ui.dialog).toContainText('deletes 1 dead letter: “c1”');
+  await ui.confirm('Delete');
+  expect(await broker.deadLetters('orders')).toEqual(['t1', 't3']);
+  expect(await broker.consume('orders', 'billing')).toEqual([{ id: 't2' }]);
+});
+
+for (const [audience, forShipping] of [['Only “billing”', []], ['Every group', [{ fixed: true }]]]) {
+  test(`an edited payload is replayed to: ${audience}`, async ({ ui, broker }) => {
+    await ui.open(LIST);
+    await ui.button('c1').click();
+    await expect(ui.value('Error')).toHaveText('card declined');
+    await ui.button('Edit and replay', ui.dialog).click();
+    await ui.dialog.getByRole('textbox', { name: 'Payload' }).fill('{"fixed": true}');
+    await ui.dialog.getByLabel(audience).check();
+    await ui.confirm('Replay');
+    expect(await broker.consume('orders', 'billing')).toEqual([{ fixed: true }]);
+    expect(await broker.consume('orders', 'shipping')).toEqual(forShipping);
+  });
+}
+
+test('a selection is replayed in its order, or deleted', async ({ ui, page, broker }) => {
+  await ui.open(LIST);
+  await page.getByLabel('Select t3').check();
+  await page.getByLabel('Select t1').check();
+  await ui.button('Replay the selection').click();
+  await expect(ui.dialog).toContainText('replays 2 dead letters');
+  await ui.confirm('Replay');
+  expect(await broker.consume('orders', 'billing')).toEqual([{ id: 't1' }, { id: 't3' }]);
+  expect(await broker.consume('orders', 'shipping')).toEqual([]);
+
+  await expect(ui.rows('Dead letters')).toHaveCount(2);
+  await page.getByLabel('Select this page').check();
+  await page.getByLabel('Select t2').uncheck();
+  await ui.button('Delete the selection').click();
+  await ui.confirm('Delete');
+  expect(await broker.deadLetters('orders')).toEqual(['t2']);
+});
+
+test('deleting all matches spares the others, and those that came after the count', async ({ ui, page, broker }) => {
+  await ui.open(LIST);
+  await page.getByLabel('Error contains').fill('timeout');
+  await expect(ui.rows('Dead letters')).toHaveCount(3);
+  await ui.button('Delete all').click();
+  await expect(ui.dialog).toContainText('deletes 3 dead letters in “orders” whose error contains “timeout”');
+  await broker.push('orders', 'anna', ['later']);
+  await broker.giveUp('orders', 'billing', 'timeout again');
+  await ui.confirm('Delete');
+  expect(await broker.deadLetters('orders')).toEqual(['c1', 'later']);
+});
+
+test('replaying all matches takes several batches, and shows its progress', async ({ ui, page, broker }) => {
+  const ids = numbered('bulk', 1100);
+  await broker.push('orders', 'cleo', ids);
+  await broker.giveUp('orders', 'billing', 'database is down');
+  await ui.open(`${LIST}&errorContains=database`);
+  await ui.button('Next page').click();
+  await expect(ui.main).toContainText('51 to 100 of 1,100');
+
+  // Each batch is held back until the test has seen the progress before it.
+  const held = [];
+  await page.route('**/dlq/replay', (route) => held.push(route));
+  await ui.button('Replay all').click();
+  await expect(ui.dialog).toContainText('replays 1,100 dead letters');
+  await ui.button('Replay', ui.dialog).click();
+  for (const done of [0, 500, 1000]) {
+    await expect.poll(() => held.length).toBe(1);
+    await expect(page.getByRole('progressbar')).toHaveJSProperty('value', done);
+    await held.pop().continue();
+  }
+  await expect(ui.toast).toHaveText('Replayed 1,100 dead letters.');
+  expect(await broker.deadLetters('orders')).toEqual(['c1', 't1', 't2', 't3']);
+  expect(await broker.consume('orders', 'billing')).toEqual(ids.map((id) => ({ id })));
+});
+
+test('a replay for a group that is gone ends, and says what is left', async ({ ui, broker }) => {
+  await broker.text('DELETE', 'consumer-groups/billing');
+  await ui.open(LIST);
+  await ui.button('Replay all').click();
+  await ui.confirm('Replay');
+  await expect(ui.toast).toContainText('Replayed 0 of 4 dead letters. 4 could not be replayed');
+  expect(await broker.deadLetters('orders')).toHaveLength(4);
+});
+
+test('a replay that push maintenance refuses is not called uncertain', async ({ ui, broker }) => {
+  ui.expectFailures(503);
+  await broker.post('system/maintenance', { enabled: true });
+  await ui.open(LIST);
+  await ui.button('Replay', ui.row('Dead letters', 'c1')).click();
+  await ui.button('Replay', ui.dialog).click();
+  await expect(ui.dialog.locator('.banner')).toContainText('maintenance');
+  await expect(ui.dialog).not.toContainText('may or may not');
+  expect(await broker.deadLetters('orders')).toHaveLength(4);
+});

@@ -1,0 +1,114 @@
+import { numbered } from './support/broker.js';
+import { expect, test } from './support/fixtures.js';
+
+test.beforeEach(async ({ broker }) => {
+  await broker.push('orders', 'anna', ['a1', 'a2']);
+  await broker.push('orders', 'ben', ['b1']);
+  await broker.push('mail', 'anna', ['m1']);
+});
+
+test('a test push is stored once, and invalid JSON is not sent', async ({ ui, broker }) => {
+  await ui.open('queues/orders');
+  for (const outcome of ['Pushed to “orders” at offset 1.', 'nothing was pushed']) {
+    await ui.button('Push a message').click();
+    await ui.dialog.getByRole('textbox', { name: /^Partition/ }).fill('ben');
+    await ui.dialog.getByLabel('Transaction id').fill('b2');
+    await ui.dialog.getByLabel('Payload').fill('{"total": ');
+    await expect(ui.dialog).toContainText('not valid JSON');
+    await expect(ui.button('Push', ui.dialog)).toBeDisabled();
+    await ui.dialog.getByLabel('Payload').fill('{"total": 7}');
+    await ui.confirm('Push');
+    await expect(ui.toast).toContainText(outcome);
+  }
+  await expect(ui.value('Backlog')).toHaveText('4');
+  expect((await broker.get('messages', { queue: 'orders', partition: 'ben' })).messages.map((m) => m.payload)).toEqual([{ total: 7 }, { id: 'b1' }]);
+});
+
+test('a refused push keeps the dialog and gives the reason', async ({ ui, broker }) => {
+  ui.expectFailures(429);
+  await broker.configure('orders', { maxMessages: 3 });
+  await ui.open('queues/orders');
+  await ui.button('Push a message').click();
+  await ui.button('Push', ui.dialog).click();
+  await expect(ui.dialog.locator('.banner')).toContainText('maxMessages');
+  expect(await broker.stored('orders')).toHaveLength(3);
+});
+
+test('a purge counts first, and Cancel removes nothing', async ({ ui, broker }) => {
+  await ui.open('queues/orders');
+  await ui.button('Purge').click();
+  await expect(ui.dialog).toContainText('removes 3 messages from 2 partitions of “orders”');
+  await ui.confirm('Cancel');
+  expect(await broker.stored('orders')).toHaveLength(3);
+
+  await ui.button('Purge').click();
+  await ui.confirm('Purge');
+  await expect(ui.value('Backlog')).toHaveText('0');
+  expect(await broker.stored('orders')).toEqual([]);
+  expect(await broker.stored('mail')).toEqual(['m1']);
+});
+
+test('the time of a purge is in the zone of the browser', async ({ ui }) => {
+  const inHours = (hours) => new Date(Date.now() + hours * 3600_000).toLocaleString('sv', { timeZone: 'Asia/Kolkata' }).slice(0, 16).replace(' ', 'T');
+  await ui.open('queues/orders');
+  await ui.button('Purge').click();
+  await ui.dialog.getByLabel('pushed before').fill(inHours(-1));
+  await expect(ui.dialog).toContainText('There are no such messages');
+  await expect(ui.button('Purge', ui.dialog)).toBeDisabled();
+  await ui.dialog.getByLabel('pushed before').fill(inHours(1));
+  await expect(ui.dialog).toContainText('removes 3 messages');
+});
+
+test('purging a partition spares the others', async ({ ui, broker }) => {
+  await ui.open('queues/orders/partitions');
+  await ui.button('Purge', ui.row('Partitions', 'anna')).click();
+  await expect(ui.dialog).toContainText('removes 2 messages from 1 partition');
+  await ui.confirm('Purge');
+  expect(await broker.stored('orders')).toEqual(['b1']);
+  expect(await broker.stored('mail')).toEqual(['m1']);
+});
+
+test('deleting a queue names what will go', async ({ ui, broker }) => {
+  ui.expectFailures(404); // a poll of the queue may be under way
+  await broker.giveUp('orders', 'billing', 'no');
+  await ui.open('queues/orders');
+  await ui.button('Delete').click();
+  await expect(ui.dialog).toContainText(/3 messages .* in 2 partitions, 3 dead letters, and the positions of billing/);
+  await ui.confirm('Delete');
+  await expect(ui.column('Queues')).toHaveText(['mail']);
+  expect(await broker.queues()).toEqual(['mail']);
+});
+
+test('the live tail follows, freezes, and consumes nothing', async ({ ui, page, broker }) => {
+  await ui.hurry();
+  await ui.open('queues/mail/tail');
+  await broker.push('mail', 'anna', ['m2']);
+  await expect(ui.column('Messages')).toHaveText(['m2', 'm1']);
+
+  await ui.button('Freeze').click();
+  await broker.push('mail', 'anna', ['m3']);
+  for (let polls = 0; polls < 3; polls++) await page.waitForResponse(/backlog/);
+  await expect(ui.column('Messages')).toHaveText(['m2', 'm1']);
+
+  await ui.button('Follow').click();
+  await expect(ui.column('Messages')).toHaveText(['m3', 'm2', 'm1']);
+  expect(await broker.consume('mail', '__QUEUE_MODE__')).toHaveLength(3);
+});
+
+test('the partition browser sorts, pages and filters', async ({ ui, page, broker }) => {
+  const names = numbered('p', 60);
+  await broker.post('push', { items: [...names, 'p0033'].map((partition) => ({ queue: 'wide', partition, payload: 1 })) });
+  await ui.open('queues/wide/partitions');
+  await expect(ui.column('Partitions').first()).toHaveText('p0033');
+  await page.getByLabel('Order').selectOption('By name');
+  await expect(ui.column('Partitions')).toHaveText(names.slice(0, 50));
+  await ui.button('Next page').click();
+  await expect(ui.column('Partitions')).toHaveText(names.slice(50));
+  await ui.button('First page').click();
+  await expect(ui.column('Partitions')).toHaveText(names.slice(0, 50));
+  await ui.button('Next page').click();
+  await page.getByLabel('Name begins with').fill('p003');
+  await expect(ui.column('Partitions')).toHaveText(names.slice(30, 40));
+  await ui.link('p0033').click();
+  await expect(ui.rows('Messages')).toHaveCount(2);
+});

@@ -1,0 +1,67 @@
+import { SECRET } from './support/broker.js';
+import { expect, test } from './support/fixtures.js';
+import { sh } from './support/shell.js';
+
+const KEY = '5a'.repeat(32);
+
+test.use({ settings: { QUEEN_ENCRYPTION_KEY: KEY, JWT_SECRET: SECRET, QUEEN_TAIL_MB: '48' } });
+
+test('push maintenance spools a push until it is turned off', async ({ ui, broker }) => {
+  await broker.configure('orders');
+  await ui.open('system');
+  await expect(ui.value('Status')).toHaveText('Healthy');
+  await ui.button('Turn push maintenance on').click();
+  await ui.confirm('Turn on');
+  expect(await broker.push('orders', 'p', ['a'])).toMatchObject([{ status: 'buffered' }]);
+  await ui.open('system');
+  await expect(ui.card('Maintenance')).toContainText('The spool holds 1 message');
+  await ui.button('Turn push maintenance off').click();
+  await ui.confirm('Turn off');
+  await expect.poll(() => broker.stored('orders')).toEqual(['a']);
+});
+
+test('pop maintenance stops deliveries, and the overview offers to end it', async ({ ui, broker }) => {
+  await broker.push('orders', 'p', ['a']);
+  await ui.open('system');
+  await ui.button('Turn pop maintenance on').click();
+  await ui.confirm('Turn on');
+  expect(await broker.consume('orders', 'g')).toEqual([]);
+  await ui.open();
+  await ui.button('Turn it off').click();
+  await ui.confirm('Turn off');
+  expect(await broker.consume('orders', 'g')).toHaveLength(1);
+});
+
+test('the settings are listed without their secrets', async ({ ui, page }) => {
+  await ui.open('system/settings');
+  await expect(ui.row('Settings', 'QUEEN_TAIL_MB').getByRole('cell').nth(1)).toHaveText('48');
+  for (const secret of [KEY, SECRET]) expect(await page.content()).not.toContain(secret);
+  await page.getByLabel('Filter').fill('jwt_secret');
+  await expect(ui.column('Settings')).toHaveText(['JWT_SECRET', 'JWT_SECRET_FILE']);
+  await expect(ui.column('Settings', 2).first()).not.toHaveText('not set');
+});
+
+test('the audit trail lists changes, the newest first', async ({ ui, page, broker }) => {
+  await broker.configure('mail', { retryLimit: 5 });
+  await broker.push('orders', 'anna', ['a']);
+  await broker.giveUp('orders', 'billing', 'no');
+  const [{ id }] = (await broker.get('dlq')).messages;
+  await broker.post(`dlq/${id}/replay`, { payload: 'private' });
+  await ui.open('system/audit');
+  await expect(ui.column('Audit trail', 3)).toHaveText(['dlq.replay', 'queue.configure']);
+  await expect(ui.rows('Audit trail').first()).toContainText('payload: (withheld)');
+  await page.getByLabel('Queue', { exact: true }).fill('mail');
+  await expect(ui.rows('Audit trail')).toHaveText([/retryLimit: 5/]);
+});
+
+test('the API reference has every route, with a command that runs', async ({ ui, page, broker }) => {
+  const { paths } = await broker.get('/openapi.json');
+  const routes = ui.main.locator('details');
+  await ui.open('system/api');
+  await expect(routes).toHaveCount(Object.values(paths).flatMap(Object.keys).length);
+  await page.getByLabel('Filter the routes').fill('GET /api/v1/whoami');
+  await expect(routes).toHaveCount(1);
+  await routes.locator('summary').click();
+  await expect(routes).toContainText('tokensEnabled: boolean');
+  expect(JSON.parse(await sh(await ui.copy(routes)))).toEqual(await broker.get('whoami'));
+});
