@@ -57,6 +57,7 @@ func TestTheBrokersMetricsAreShown(t *testing.T) {
 		`queen_dlq_depth_by_queue{queue="` + label + `"} 1`, `queen_queue_push_messages_per_minute{queue="` + label + `"} 2`,
 		`queen_group_lag_messages{group="__QUEUE_MODE__",queue="` + label + `"} 1`,
 		`queen_group_dead_letters{group="__QUEUE_MODE__",queue="` + label + `"} 1`,
+		`queen_group_paused{group="__QUEUE_MODE__",queue="` + label + `"} 0`,
 		`queen_group_blocked_partitions{group="__QUEUE_MODE__",queue="` + label + `"} 0`,
 		"queend_commit_group_records_sum 4", "queen_raft_log_fsync_seconds_count 0",
 		"queend_ready_partitions 1", `queend_waiting_requests{kind="pop"} 0`, "queend_damage_found 0", "queend_consumer_groups 1", "queend_checkpoints_total 0",

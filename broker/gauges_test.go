@@ -114,3 +114,16 @@ func TestTheHistoryKeepsTheBacklogOfActiveMinutes(t *testing.T) {
 	r.later(3 * Hour) // now from disk
 	r.wantBacklogs(5*Minute, "187:2 182:0 ")
 }
+
+func TestTheGaugesShowAPauseUntilItEnds(t *testing.T) {
+	r := newRig(t)
+	r.register()
+	paused := func() bool { return r.b.Gauges()[0].Groups[0].Paused }
+	before := paused()
+	r.pauseUntil(r.now + Hour)
+	during := paused()
+	r.later(2 * Hour)
+	if after := paused(); before || !during || after {
+		t.Errorf("paused before %v, during %v, after %v", before, during, after)
+	}
+}

@@ -80,8 +80,7 @@ type QueueBacklog struct {
 type GroupBacklog struct {
 	GroupGauges
 	Status      Status
-	Waiting     int // long polls
-	Paused      bool
+	Waiting     int   // long polls
 	PausedUntil int64 // 0 unless the group is paused for a limited time
 }
 
@@ -182,8 +181,8 @@ func (svc *Service) fillBacklog(row *QueueBacklog, q *state.Queue, now int64) {
 		if g == nil {
 			continue // deleted since the measurement
 		}
-		one := GroupBacklog{GroupGauges: m.Groups[i], Paused: g.Paused(now)}
-		if one.Paused {
+		one := GroupBacklog{GroupGauges: m.Groups[i]}
+		if one.Paused = g.Paused(now); one.Paused {
 			one.PausedUntil = pauseEnd(g)
 		}
 		demand := delivery.DemandOf(g, now)

@@ -26,6 +26,7 @@ type GroupGauges struct {
 	Lag, OldestAge  int64
 	Leased, Blocked int // partitions
 	DeadLetters     int
+	Paused          bool
 }
 
 // The cost of a measurement is counted in visits. A visit judges one partition for one group, which
@@ -44,7 +45,7 @@ type measurement struct {
 	QueueGauges
 	at      int64
 	version version
-	until   int64 // from this time on it is out of date, because a lease or a delay ends
+	until   int64 // from this time on it is out of date, because a lease, a delay or a pause ends
 	visits  int64
 
 	retained int64
@@ -214,7 +215,13 @@ func (svc *Service) measure(q *state.Queue, budget *int64) (*measurement, error)
 			return nil, err
 		}
 		m.until = min(m.until, v.changes)
-		m.Groups = append(m.Groups, GroupGauges{g.Name, v.lag, v.oldestAge(m.at), v.leased.partitions, v.blocked, deadLetters[g.Name]})
+		var paused bool
+		svc.Locked(func() {
+			if paused = g.Paused(m.at); paused {
+				m.until = min(m.until, g.PausedUntil)
+			}
+		})
+		m.Groups = append(m.Groups, GroupGauges{g.Name, v.lag, v.oldestAge(m.at), v.leased.partitions, v.blocked, deadLetters[g.Name], paused})
 		m.details, backlog = append(m.details, detailOf(g, v, delay, m.at)), max(backlog, v.lag)
 	}
 	svc.Locked(func() {

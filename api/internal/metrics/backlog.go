@@ -28,7 +28,7 @@ func backlogMetrics(queues []broker.QueueGauges) (out []prometheus.Metric) {
 			sum := groups[key]
 			groups[key] = broker.GroupGauges{
 				Lag: sum.Lag + g.Lag, OldestAge: max(sum.OldestAge, g.OldestAge), Leased: sum.Leased + g.Leased,
-				Blocked: sum.Blocked + g.Blocked, DeadLetters: sum.DeadLetters + g.DeadLetters,
+				Blocked: sum.Blocked + g.Blocked, DeadLetters: sum.DeadLetters + g.DeadLetters, Paused: sum.Paused || g.Paused,
 			}
 		}
 	}
@@ -57,6 +57,7 @@ var groupFamilies = map[*family]func(broker.GroupGauges) float64{
 	groupLeased:      func(g broker.GroupGauges) float64 { return float64(g.Leased) },
 	groupBlocked:     func(g broker.GroupGauges) float64 { return float64(g.Blocked) },
 	groupDeadLetters: func(g broker.GroupGauges) float64 { return float64(g.DeadLetters) },
+	groupPaused:      func(g broker.GroupGauges) float64 { return oneIf(g.Paused) },
 }
 
 // highest returns the seriesCap series with the highest values. Among equal values the names
