@@ -1,0 +1,46 @@
+// Takes the screenshots of docs/console.md from a demo of its own: node screenshots.js QUEEND DIRECTORY
+
+import { execSync, spawn } from 'node:child_process';
+import { createInterface } from 'node:readline';
+import { chromium } from '@playwright/test';
+
+const [binary, directory] = process.argv.slice(2);
+
+/** The address of each picture, and what to click there. */
+const PICTURES = [
+  { name: 'overview', at: '', height: 830 },
+  { name: 'queue', at: 'queues/orders', height: 800, colorScheme: 'dark' },
+  { name: 'options', at: 'queues/orders/options' },
+  { name: 'group', at: 'queues/orders/groups/fulfilment' },
+  { name: 'messages', at: 'messages?queue=orders&text=customer-1042', height: 560, colorScheme: 'dark' },
+  { name: 'message', at: 'queues/orders/groups/fulfilment', click: ['td.fill a'], height: 900 },
+  { name: 'dead-letters', at: 'dead-letters?queue=emails', height: 620 },
+  { name: 'replay', at: 'dead-letters?queue=emails', click: ['td.actions button', 'dialog summary'], height: 780, colorScheme: 'dark' },
+  { name: 'system', at: 'system/audit', height: 600 },
+];
+
+async function addressOf(demo) {
+  for await (const line of createInterface(demo.stdout)) {
+    const [url] = line.match(/http:\S+/) ?? [];
+    if (url) return url;
+  }
+  throw new Error('the demo has not started');
+}
+
+const demo = spawn(binary, ['demo', '-port', '0'], { stdio: ['ignore', 'pipe', 'inherit'] });
+const browser = await chromium.launch({ executablePath: process.env.CHROMIUM ?? execSync('command -v chromium').toString().trim() });
+try {
+  const url = await addressOf(demo);
+  for (const { name, at, click = [], height = 700, colorScheme } of PICTURES) {
+    const page = await browser.newPage({ viewport: { width: 1280, height }, colorScheme });
+    await page.goto(`${url}#/${at}`);
+    for (const selector of click) await page.locator(selector).first().click();
+    await page.mouse.move(0, 0);
+    await page.waitForTimeout(1000);
+    await page.screenshot({ path: `${directory}/${name}.png` });
+    await page.close();
+  }
+} finally {
+  demo.kill();
+  await browser.close();
+}
