@@ -135,3 +135,15 @@ func TestALargeBusyQueueKeepsItsLastMeasurementUntilTheBackgroundHasANewOne(t *t
 	r.b.inspect.RefreshGauges()
 	r.wantStatus("flowing 2002")
 }
+
+func TestFlowingQueuesKeepTheirOrderWhateverTheirBacklog(t *testing.T) {
+	r := newRig(t)
+	r.pushTo("a", "p", "1")
+	r.pushTo("b", "p", "1", "2")
+	for _, queue := range []string{"a", "b"} {
+		r.popReq(func(q *PopRequest) { q.Queue = queue })
+	}
+	if first := r.backlog(BacklogQuery{Limit: 2}).Queues[0]; first.Queue != "a" || first.Status.String() != "flowing" {
+		t.Errorf("the first is %+v", first)
+	}
+}

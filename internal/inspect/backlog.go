@@ -209,15 +209,26 @@ func (o BacklogOrder) less(x, y *QueueBacklog) bool {
 	case DeadLettersFirst:
 		order = cmp.Compare(y.DeadLetters, x.DeadLetters)
 	default:
-		order = cmp.Or(cmp.Compare(y.Status, x.Status), compareAges(y.OldestAge, x.OldestAge),
-			cmp.Compare(y.Backlog, x.Backlog), cmp.Compare(y.DeadLetters, x.DeadLetters))
+		order = cmp.Or(cmp.Compare(y.Status, x.Status),
+			unlessFlowing(x.Status, cmp.Or(compareAges(y.OldestAge, x.OldestAge), cmp.Compare(y.Backlog, x.Backlog))),
+			cmp.Compare(y.DeadLetters, x.DeadLetters))
 	}
 	return order < 0 || order == 0 && x.Queue < y.Queue
 }
 
 func worstGroupFirst(x, y GroupBacklog) int {
-	return cmp.Or(cmp.Compare(y.Status, x.Status), compareAges(y.OldestAge, x.OldestAge),
-		cmp.Compare(y.Lag, x.Lag), cmp.Compare(y.DeadLetters, x.DeadLetters), strings.Compare(x.Group, y.Group))
+	return cmp.Or(cmp.Compare(y.Status, x.Status),
+		unlessFlowing(x.Status, cmp.Or(compareAges(y.OldestAge, x.OldestAge), cmp.Compare(y.Lag, x.Lag))),
+		cmp.Compare(y.DeadLetters, x.DeadLetters), strings.Compare(x.Group, y.Group))
+}
+
+// unlessFlowing ignores an order by backlog among rows with which nothing is wrong. Their backlogs
+// change all the time, and a list that is refreshed would keep shuffling them.
+func unlessFlowing(s Status, order int) int {
+	if s == StatusFlowing {
+		return 0
+	}
+	return order
 }
 
 // compareAges compares whole seconds, which is what a report shows. Finer ages would hardly ever be
