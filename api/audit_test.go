@@ -193,10 +193,11 @@ func TestTheTrailIsFilteredPagedAndKeptForEachTenant(t *testing.T) {
 		return append(more, "Authorization", "Bearer "+signedToken(t, jwt.MapClaims{"sub": subject, "role": "admin"}))
 	}
 	const tenant = "11111111-1111-1111-1111-111111111111"
-	h.do("POST", "/api/v1/configure", `{"queue":"a"}`, as("ana", "X-Request-Id", "r1", "X-Forwarded-For", "10.9.9.9")...)
-	h.do("POST", "/api/v1/configure", `{"queue":"b"}`, as("bo")...)
-	h.do("POST", "/api/v1/configure", `{"queue":"c"}`, as("ana", "x-queen-tenant", tenant)...)
-	h.do("DELETE", "/api/v1/consumer-groups/g/queues/a", "", as("bo")...)
+	h.do("POST", "/api/v1/configure", `{"queue":"a"}`, as("ops", "X-Request-Id", "r1", "X-Forwarded-For", "10.9.9.9")...)
+	h.do("POST", "/api/v1/configure", `{"queue":"b"}`, as("ci")...)
+	h.do("POST", "/api/v1/configure", `{"queue":"c"}`, as("ops", "x-queen-tenant", tenant)...)
+	h.do("GET", "/api/v1/pop/queue/a?consumerGroup=g", "", as("ci")...)
+	h.do("DELETE", "/api/v1/consumer-groups/g/queues/a", "", as("ci")...)
 	f := func(query, want string, headers ...string) {
 		t.Helper()
 		var page struct {
@@ -212,7 +213,7 @@ func TestTheTrailIsFilteredPagedAndKeptForEachTenant(t *testing.T) {
 	f("", "200 {[{1}] <nil>}", "x-queen-tenant", tenant)
 	f("limit=2", "200 {[{3} {2}] 2}")
 	f("limit=1&after=2", "200 {[{1}] <nil>}")
-	f("subject=bo", "200 {[{3} {2}] <nil>}")
+	f("subject=ci", "200 {[{3} {2}] <nil>}")
 	f("queue=a", "200 {[{3} {1}] <nil>}")
 	f("queue=c", "200 {[] <nil>}")
 	f("consumerGroup=g", "200 {[{3}] <nil>}")
@@ -222,7 +223,7 @@ func TestTheTrailIsFilteredPagedAndKeptForEachTenant(t *testing.T) {
 	for _, bad := range []string{"action=queue.destroy", "after=0", "after=x", "group=g", "from=soon"} {
 		f(bad, "400 {[] <nil>}")
 	}
-	if got := h.do("GET", "/api/v1/audit?after=2", "", as("reader")...); !strings.Contains(got.body, `"subject":"ana","address":"127.0.0.1","requestId":"r1"`) {
+	if got := h.do("GET", "/api/v1/audit?after=2", "", as("reader")...); !strings.Contains(got.body, `"subject":"ops","address":"127.0.0.1","requestId":"r1"`) {
 		t.Error(got.body)
 	}
 }
@@ -241,7 +242,7 @@ func TestWhoAmI(t *testing.T) {
 		}
 	}
 	f(jwt.MapClaims{}, `"subject":null,"roles":[],"queues":null,"expiresAt":null`)
-	f(jwt.MapClaims{"sub": "ana", "roles": []string{"admin", "guest", "read-only"}, "exp": 4e9 + 0.5},
-		`"subject":"ana","roles":["read-only","admin"],"queues":null,"expiresAt":"2096-10-02T07:06:40.500Z"`)
+	f(jwt.MapClaims{"sub": "ops", "roles": []string{"admin", "guest", "read-only"}, "exp": 4e9 + 0.5},
+		`"subject":"ops","roles":["read-only","admin"],"queues":null,"expiresAt":"2096-10-02T07:06:40.500Z"`)
 	f(jwt.MapClaims{"exp": 1e300}, `"subject":null,"roles":[],"queues":null,"expiresAt":"9999-12-31T23:59:59.000Z"`)
 }

@@ -56,12 +56,12 @@ func TestAnAuditEntryIsWrittenWhenPushesAreNot(t *testing.T) {
 	if full, _ := r.b.DiskFull(); !full {
 		t.Fatal("the disk is not full")
 	}
-	entry := AuditEntry{Action: "x", Subject: new("ana\nlevel=ERROR"), Group: new(strings.Repeat("€", 1000)), Details: []byte("{}")}
+	entry := AuditEntry{Action: "x", Subject: new("ops\nlevel=ERROR"), Group: new(strings.Repeat("€", 1000)), Details: []byte("{}")}
 	r.must(r.b.RecordAudit(r.Context(), DefaultTenant, entry))
 	if got := r.audited(AuditQuery{}); len(got) != 1 || *got[0].Group != strings.Repeat("€", 170) || got[0].Queue != nil {
 		t.Errorf("%+v", got)
 	}
-	if !strings.Contains(logged.String(), `msg=audit action=x address="" request="" subject="ana\nlevel=ERROR" group=€`) {
+	if !strings.Contains(logged.String(), `msg=audit action=x address="" request="" subject="ops\nlevel=ERROR" group=€`) {
 		t.Error(logged.String())
 	}
 }

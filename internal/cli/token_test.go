@@ -77,13 +77,13 @@ func TestNoTokenIsMadeThatWouldNotWorkAsAsked(t *testing.T) {
 
 func TestAuditNamesWhoChangedWhat(t *testing.T) {
 	s, create := withTokens(t)
-	ana, bo := create("-role admin -subject ana"), create("-role admin -subject bo\u202e")
-	s.refused(exit.Empty, "audit"+ana, "no matching changes")
-	s.do("queue configure q -create retryLimit=5" + ana)
-	s.do("queue delete q -yes" + bo)
-	s.contains(s.do("audit -from 1h"+ana), `bo\u202e`, "queue.delete", `"retryLimit":5`)
-	if got := s.lines(s.do("audit -json -subject ana -queue q" + ana)); len(got) != 1 || got[0]["action"] != "queue.configure" {
+	ops, ci := create("-role admin -subject ops"), create("-role admin -subject ci\u202e")
+	s.refused(exit.Empty, "audit"+ops, "no matching changes")
+	s.do("queue configure q -create retryLimit=5" + ops)
+	s.do("queue delete q -yes" + ci)
+	s.contains(s.do("audit -from 1h"+ops), `ci\u202e`, "queue.delete", `"retryLimit":5`)
+	if got := s.lines(s.do("audit -json -subject ops -queue q" + ops)); len(got) != 1 || got[0]["action"] != "queue.configure" {
 		t.Errorf("%v", got)
 	}
-	s.refused(exit.Empty, "audit -to 1h"+ana)
+	s.refused(exit.Empty, "audit -to 1h"+ops)
 }

@@ -51,14 +51,12 @@ type workerKey struct {
 type Polls struct {
 	Last    int64 // the last pop, or 0 if there was none since the broker started
 	LastAny int64 // the last pop that would take any partition
-	Rate    ackRate
 }
 
 func (p *Polls) note(now int64, pinned bool) {
 	if p.Last = max(p.Last, now); !pinned {
 		p.LastAny = p.Last
 	}
-	p.Rate.Add(p.Last, 1)
 }
 
 // NotePoll records a pop of a group, and returns its worker.
@@ -146,19 +144,17 @@ func (d *Dispatcher) WaitingWorkers() iter.Seq[*Worker] {
 type Demand struct {
 	LastPoll, LastPollAny int64 // as in Polls
 	Waiting, WaitingAny   int   // parked pops, and those of them that would take any partition
-	PerSecond             int64 // pops
 }
 
 // DemandOf returns the demand for the messages of a group.
-func DemandOf(g *state.Group, now int64) Demand {
+func DemandOf(g *state.Group) Demand {
 	own := Of(g)
-	s := Demand{own.Polls.Last, own.Polls.LastAny, CountParked(g), len(own.Waiters.Waiters), own.Polls.Rate.PerSecond(now)}
+	s := Demand{own.Polls.Last, own.Polls.LastAny, CountParked(g), len(own.Waiters.Waiters)}
 	for _, l := range own.labels {
 		label := OfLabel(l)
 		s.LastPoll, s.LastPollAny = max(s.LastPoll, label.Polls.Last), max(s.LastPollAny, label.Polls.Last)
 		s.Waiting += len(label.Waiters.Waiters)
 		s.WaitingAny += len(label.Waiters.Waiters)
-		s.PerSecond += label.Polls.Rate.PerSecond(now)
 	}
 	return s
 }

@@ -185,7 +185,7 @@ func (svc *Service) fillBacklog(row *QueueBacklog, q *state.Queue, now int64) {
 		if one.Paused = g.Paused(now); one.Paused {
 			one.PausedUntil = pauseEnd(g)
 		}
-		demand := delivery.DemandOf(g, now)
+		demand := delivery.DemandOf(g)
 		progress := delivery.Of(g).Progress.PerSecond(now, max(g.Created, began))
 		one.Waiting, one.Status = demand.Waiting, svc.statusOf(&one, &m.details[i], &demand, progress > 0, now)
 		if one.Lag > 0 {

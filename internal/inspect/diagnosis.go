@@ -140,7 +140,7 @@ func (svc *Service) gather(ctx context.Context, g *state.Group) (*evidence, erro
 		}
 		e.paused, e.pauseEnd = g.Paused(e.now), pauseEnd(g)
 		e.popMaintenance, e.pushMaintenance = svc.State.PopMaintenance, svc.State.Maintenance
-		e.demand, e.full = delivery.DemandOf(g, e.now), svc.capacity.Full(g.Queue)
+		e.demand, e.full = delivery.DemandOf(g), svc.capacity.Full(g.Queue)
 		if v.leased.partitions > 0 {
 			e.oldestHolder = svc.delivery.Holder(v.leased.example.cursor)
 		}
