@@ -29,6 +29,7 @@ export default defineConfig({
   use: {
     actionTimeout: 20_000,
     screenshot: 'only-on-failure',
+    reuseContext: true, // opening a window costs more than most tests do, and each broker is an origin of its own
     timezoneId: 'Asia/Kolkata', // not UTC, so that a time that is sent without conversion is noticed
     permissions: ['clipboard-read', 'clipboard-write'],
     launchOptions: {

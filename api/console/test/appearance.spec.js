@@ -7,15 +7,19 @@ import { fillShop } from './support/shop.js';
 
 test.use({ settings: WITH_TOKENS });
 
+/** By default, each run would load axe-core again, and open a second page that only frames need. */
+async function axe(page, scope) {
+  const axeSource = (await page.evaluate(() => 'axe' in window)) ? ';' : undefined;
+  return new AxeBuilder({ page, axeSource }).setLegacyMode().include(scope).options({ resultTypes: ['violations'], preload: false });
+}
+
 /** Checks the open dialog, or else the page. */
 async function check({ page, dialog }, what) {
   const scope = (await dialog.count()) > 0 ? 'dialog' : 'html';
-  // The legacy mode saves a second page for each run, which only frames would need.
-  const axe = () => new AxeBuilder({ page }).setLegacyMode().include(scope).options({ resultTypes: ['violations'], preload: false });
   await page.emulateMedia({ colorScheme: 'light' });
-  const light = await axe().analyze();
+  const light = await (await axe(page, scope)).analyze();
   await page.emulateMedia({ colorScheme: 'dark' });
-  const dark = await axe().withRules(['color-contrast', 'link-in-text-block']).analyze(); // the other rules ignore colours
+  const dark = await (await axe(page, scope)).withRules(['color-contrast', 'link-in-text-block']).analyze(); // the other rules ignore colours
   const findings = [...light.violations, ...dark.violations]
     .filter(({ impact }) => impact === 'serious' || impact === 'critical')
     .flatMap(({ id, nodes }) => nodes.map(({ html, failureSummary }) => `${id}: ${html} ${failureSummary}`));

@@ -33,6 +33,18 @@ test('a message that is never acknowledged is skipped', async ({ ui, broker }) =
   expect(await broker.consume('orders', 'billing')).toEqual([{ id: 'a2' }]);
 });
 
+test('a lease that is held for long is released', async ({ ui, page, broker }) => {
+  // The broker reports this only after 30 seconds, so the test adds the finding for a real lease.
+  const [{ leaseId }] = await broker.pop('orders', 'billing', { leaseSeconds: 3600 });
+  const finding = { cause: 'lease_held', severity: 'problem', summary: 'Held.', remedy: 'Release it.', worker: 'billing-1', leaseId };
+  await page.route('**/diagnosis', (route) => route.fulfill({ json: { healthy: false, findings: [finding] } }));
+  await ui.open(BILLING);
+  await ui.button('Release the lease').click();
+  await expect(ui.dialog).toContainText('billing-1 loses all partitions');
+  await ui.confirm('Release');
+  expect(await broker.consume('orders', 'billing')).toHaveLength(2);
+});
+
 test('a paused group is resumed', async ({ ui, broker }) => {
   await broker.post('consumer-groups/billing/queues/orders/pause');
   await ui.open(BILLING);

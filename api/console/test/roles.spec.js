@@ -8,9 +8,9 @@ test.beforeEach(({ broker }) => fillShop(broker));
 
 /** The buttons of each view that a worker's role gets, and those that only an admin gets besides. */
 const OFFERS = {
+  'queues/orders/groups/billing': { work: ['Pause', 'Rewind', 'Skip the message', 'Skip', 'Release'], admin: ['Delete'] },
   '': { work: ['Create a queue', 'Push a message'], admin: [] },
   'queues/orders/partitions': { work: ['Push a message'], admin: ['Purge', 'Delete'] },
-  'queues/orders/groups/billing': { work: ['Pause', 'Rewind', 'Skip the message', 'Skip', 'Release'], admin: ['Delete'] },
   'dead-letters?queue=orders': { work: ['Replay all', 'Delete all', 'Replay', 'Delete'], admin: [] },
   'system': { work: [], admin: ['Turn push maintenance on', 'Turn pop maintenance on'] },
 };

@@ -30,9 +30,11 @@ export const test = base.extend({
     if (settings.JWT_ENABLED) ui.expectFailures(401); // that is how the console learns that it needs a token
     const problems = await watch(ui);
     await use(ui);
-    const found = [...problems]; // what follows comes from the end of the broker
+    page.removeAllListeners();
+    // The next test gets the same tab, and its broker may get the same port.
+    if (settings.JWT_ENABLED && page.url().startsWith(ui.url)) await page.evaluate(() => sessionStorage.clear());
     proxy?.close();
-    expect(found, 'errors and foreign requests of the page').toEqual([]);
+    expect(problems, 'errors and foreign requests of the page').toEqual([]);
   },
 });
 
@@ -45,7 +47,7 @@ async function watch({ page, url, expectedFailures }) {
     const expected = text.startsWith('Failed to load resource') && expectedFailures.some((status) => text.includes(status));
     if (message.type() === 'error' && !expected) problems.push(`console: ${text} ${message.location().url}`);
   });
-  page.context().on('request', (request) => {
+  page.on('request', (request) => {
     if (!request.url().startsWith(url) && !request.url().startsWith('blob:')) problems.push(`foreign request: ${request.url()}`);
   });
   await page.addInitScript(() => {
