@@ -47,8 +47,10 @@ func checkImage(dir string, h past, ahead int64, whole bool) error {
 	cfg.Manual = true
 	var failed atomic.Value
 	cfg.OnFail = func(err error) { failed.Store(err) }
-	format, _ := os.ReadFile(filepath.Join(dir, "FORMAT")) // before the start can change it
-	var err error
+	format, err := os.ReadFile(filepath.Join(dir, "FORMAT")) // before the start can change it
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
 	if r.b, err = broker.Open(cfg); err != nil {
 		return fmt.Errorf("open: %w", err)
 	}

@@ -4,6 +4,7 @@ package crash
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -53,7 +54,10 @@ func (c *checker) checkInterventions(format string) {
 	if s := c.stored[partitionKey{retainedQueue, "p"}]; c.purged > 0 && s.start < c.purged {
 		c.fail("%s begins at %d and was purged up to %d", retainedQueue, s.start, c.purged)
 	}
-	paused, _ := c.r.b.Resume(context.Background(), broker.DefaultTenant, pausedQueue, "g") // the group may not exist
+	paused, err := c.r.b.Resume(context.Background(), broker.DefaultTenant, pausedQueue, "g")
+	if refusal := (*broker.Refusal)(nil); err != nil && (!errors.As(err, &refusal) || refusal.Code != broker.CodeNotFound) {
+		c.fail("resume: %v", err)
+	}
 	if !slices.Contains(c.paused, paused) {
 		c.fail("the group is paused: %v, possible: %v", paused, c.paused)
 	}
