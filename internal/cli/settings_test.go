@@ -171,3 +171,17 @@ func mustLoad(t *testing.T, environ ...string) *config.Config {
 	}
 	return c
 }
+
+func TestCredentialsInAURLAreMasked(t *testing.T) {
+	for text, want := range map[string]string{
+		"https://id.example/keys":             "https://id.example/keys",
+		"https://user:secret@id.example/keys": "https://xxxxx@id.example/keys",
+		"https://secret@id.example/keys":      "https://xxxxx@id.example/keys",
+		"https://id.example/keys?key=secret":  "https://id.example/keys?xxxxx",
+		"data?":                               "data?",
+	} {
+		if got := (&config.Value{Text: text}).Redacted(); got != want {
+			t.Errorf("%s is shown as %s, want %s", text, got, want)
+		}
+	}
+}

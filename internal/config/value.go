@@ -27,15 +27,23 @@ type Value struct {
 // Masked replaces a secret in output.
 const Masked = "********"
 
-// Redacted returns the text with secrets and URL passwords masked.
+// Redacted returns the text with secrets masked. In a URL those are the user, the password and the
+// query, because each of them can carry a key.
 func (v *Value) Redacted() string {
 	if v.Secret && v.Text != "" {
 		return Masked
 	}
-	if u, err := url.Parse(v.Text); err == nil && u.User != nil {
-		return u.Redacted()
+	u, err := url.Parse(v.Text)
+	if err != nil || u.Host == "" || u.User == nil && u.RawQuery == "" {
+		return v.Text
 	}
-	return v.Text
+	if u.User != nil {
+		u.User = url.User("xxxxx")
+	}
+	if u.RawQuery != "" {
+		u.RawQuery = "xxxxx"
+	}
+	return u.String()
 }
 
 // Effective returns Values, completed with the values that derive from other settings.
