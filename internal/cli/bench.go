@@ -90,16 +90,17 @@ func (b *benchOptions) run() int {
 	if pauses := b.pauses(); pauses != "" {
 		return b.failed(errors.New(pauses))
 	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	phases, err := b.load(ctx)
 	stop()
+	// The queue goes first, because printing to a closed pipe ends the process.
+	if _, cleanup := request(b.remote, b.DeleteQueue, b.queue); cleanup != nil {
+		err = errors.Join(err, fmt.Errorf("the queue is left over (%w); remove it with %s", cleanup, b.commandLine("queue delete", nil, b.queue)))
+	}
 	printRows(b.remote, benchColumns, phases, func(p *benchPhase) []any {
 		ms := func(n float64) string { return fmt.Sprintf("%.1fms", n) }
 		return []any{p.Name, p.Messages, styled{bold, fmt.Sprintf("%.0f", p.Rate)}, ms(p.P50), ms(p.P99), ms(p.Max)}
 	})
-	if _, cleanup := request(b.remote, b.DeleteQueue, b.queue); cleanup != nil {
-		err = errors.Join(err, fmt.Errorf("the queue is left over (%w); remove it with %s", cleanup, b.commandLine("queue delete", nil, b.queue)))
-	}
 	if err != nil {
 		return b.failed(err)
 	}
