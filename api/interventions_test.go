@@ -200,3 +200,14 @@ func TestInterventionsRefuseBadInputByNameAndChangeNothing(t *testing.T) {
 	f(400, "/api/v1/configure?dryRun=true", `{"queue":"q"}`, "dryRun")
 	h.wantPayloads("g", "b")
 }
+
+func TestPurgeWithTheTimeOfItsDryRunSparesLaterPushes(t *testing.T) {
+	for _, body := range []string{`{"dryRun":true}`, `{"dryRun":true,"before":"2200-01-01"}`} {
+		h := served(t)
+		h.push("q", "a", "b")
+		planned := h.ask(200, "POST", purgeQ, body).(map[string]any)
+		h.push("q", "c")
+		is(t, h.ask(200, "POST", purgeQ, fmt.Sprintf(`{"before":%q}`, planned["before"])), "messages", 2)
+		h.wantPayloads("g", "c")
+	}
+}

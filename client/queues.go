@@ -49,6 +49,8 @@ type Purged struct {
 	DryRun     bool   `json:"dryRun"`
 	Messages   int64  `json:"messages"`
 	Partitions int64  `json:"partitions"`
+	// Before is set by a dry run. A purge with this time spares what was pushed after the count.
+	Before time.Time `json:"before,omitzero"`
 }
 
 // PurgeQueue removes messages, and keeps the queue, its groups and its dead letters. It

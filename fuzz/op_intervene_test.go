@@ -99,7 +99,7 @@ func (o purgeOp) run(h *harness) error {
 	if q == nil || o.Part != nil && q.parts[*o.Part] == nil {
 		return wantRefusal("purge", err, broker.CodeNotFound)
 	}
-	var want broker.PurgeResult
+	want := broker.PurgeResult{Before: got.Before} // the model does not know timestamps to the microsecond
 	for _, p := range q.order {
 		start := p.end()
 		if o.Before != nil {

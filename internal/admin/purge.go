@@ -23,6 +23,8 @@ type PurgeRequest struct {
 type PurgeResult struct {
 	Messages   int64
 	Partitions int // that had such messages
+	// Before is set by a dry run. A purge with this value spares what was pushed after the count.
+	Before int64
 }
 
 // Purge removes messages as retention would. Options, groups, dead letters and the ids for duplicate
@@ -77,6 +79,11 @@ func (x *purger) step(lookup *store.IDLookup) (ready bool) {
 	}
 	if !x.req.DryRun {
 		x.svc.Commit(rec)
+	} else if x.next == 0 {
+		sum.Before = x.svc.State.LastTimestamp + 1
+		if x.req.Before != nil {
+			sum.Before = min(sum.Before, *x.req.Before)
+		}
 	}
 	x.result, x.next, x.done = sum, end, end >= len(x.queue.Order)
 	return true

@@ -26,8 +26,9 @@ queue keeps its options, groups and dead letters.`+timeHelp+confirmHelp)
 			return r.failed(r.nameMissing(purge.Queue, purge.Partition, err))
 		}
 		return g.run("remove "+describePurge(purge, planned), planned, func() int {
-			purge.DryRun = false
-			done, err := request(r, r.PurgeQueue, purge)
+			confirmed := purge
+			confirmed.DryRun, confirmed.Before = false, planned.Before
+			done, err := request(r, r.PurgeQueue, confirmed)
 			if err != nil {
 				return r.failed(err)
 			}

@@ -3,6 +3,7 @@ package admin
 import (
 	"cmp"
 	"errors"
+	"time"
 
 	"github.com/valyala/fasthttp"
 
@@ -23,6 +24,7 @@ type QueuePurged struct {
 	DryRun     bool   `json:"dryRun"`
 	Messages   int64  `json:"messages"`
 	Partitions int    `json:"partitions"`
+	Before     string `json:"before,omitempty"` // of a dry run
 }
 
 // PurgeQueue handles POST /api/v1/resources/queues/:queue/purge.
@@ -51,7 +53,11 @@ func PurgeQueue(r *httpx.Request) {
 		r.Refuse(err, "purge")
 		return
 	}
-	r.Respond(fasthttp.StatusOK, QueuePurged{true, req.Queue, req.DryRun, res.Messages, res.Partitions})
+	out := QueuePurged{Success: true, Queue: req.Queue, DryRun: req.DryRun, Messages: res.Messages, Partitions: res.Partitions}
+	if req.DryRun {
+		out.Before = time.UnixMicro(res.Before).UTC().Format(httpx.LayoutMicros)
+	}
+	r.Respond(fasthttp.StatusOK, out)
 }
 
 // MessageSkipped is the response to a skip.
