@@ -36,7 +36,7 @@ const VIEWS = {
   'overview and queue': [
     ['', 'Messages per second', ['Create a queue', 'Push a message']],
     ['queues/orders', 'Messages per second', ['Purge', 'Delete']],
-    ['queues/orders/partitions', 'anna'],
+    ['queues/orders/partitions', 'customer-7'],
     ['queues/orders/tail', 'bad-1'],
   ],
   'group': [['queues/orders/groups/billing', 'Expires', ['Pause', 'Rewind', 'Delete', 'Skip', 'Release']]],

@@ -4,9 +4,9 @@ import { expect, test } from './support/fixtures.js';
 const LIST = 'dead-letters?queue=orders';
 
 test.beforeEach(async ({ broker }) => {
-  await broker.push('orders', 'anna', ['t1', 't2', 't3']);
+  await broker.push('orders', 'customer-7', ['t1', 't2', 't3']);
   await broker.giveUp('orders', 'billing', 'timeout after 30 s');
-  await broker.push('orders', 'ben', ['c1']);
+  await broker.push('orders', 'customer-8', ['c1']);
   await broker.giveUp('orders', 'billing', 'card declined');
   await broker.consume('orders', 'shipping');
 });
@@ -73,7 +73,7 @@ test('deleting all matches spares the others, and those that came after the coun
   await expect(ui.rows('Dead letters')).toHaveCount(3);
   await ui.button('Delete all').click();
   await expect(ui.dialog).toContainText('deletes 3 dead letters in “orders” whose error contains “timeout”');
-  await broker.push('orders', 'anna', ['later']);
+  await broker.push('orders', 'customer-7', ['later']);
   await broker.giveUp('orders', 'billing', 'timeout again');
   await ui.confirm('Delete');
   expect(await broker.deadLetters('orders')).toEqual(['c1', 'later']);

@@ -7,7 +7,7 @@ const BILLING = 'queues/orders/groups/billing';
 test.beforeEach(async ({ broker }) => {
   await broker.configure('orders');
   await broker.pop('orders', 'billing');
-  await broker.push('orders', 'anna', ['a1', 'a2']);
+  await broker.push('orders', 'customer-7', ['a1', 'a2']);
 });
 
 test('a failing message is shown, and skipped into the dead letters', async ({ ui, page, broker }) => {

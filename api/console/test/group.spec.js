@@ -4,13 +4,13 @@ import { expect, test } from './support/fixtures.js';
 const BILLING = 'queues/orders/groups/billing';
 
 test.beforeEach(async ({ broker }) => {
-  await broker.push('orders', 'anna', ['a1', 'a2', 'a3']);
-  await broker.push('orders', 'ben', ['b1', 'b2']);
+  await broker.push('orders', 'customer-7', ['a1', 'a2', 'a3']);
+  await broker.push('orders', 'customer-8', ['b1', 'b2']);
   await broker.consume('orders', 'billing');
 });
 
 test('a paused group gets nothing until it is resumed', async ({ ui, broker }) => {
-  await broker.push('orders', 'ben', ['b3']);
+  await broker.push('orders', 'customer-8', ['b3']);
   await ui.open('queues/orders');
   await ui.link('billing').click();
   await ui.button('Pause').click();
@@ -47,7 +47,7 @@ test('a rewind first says how many messages it repeats or passes over', async ({
 
 test('rewinding a partition leaves the others', async ({ ui, broker }) => {
   await ui.open(BILLING);
-  await ui.button('Rewind', ui.row('Partitions', 'ben')).click();
+  await ui.button('Rewind', ui.row('Partitions', 'customer-8')).click();
   await expect(ui.dialog).toContainText('gets 2 messages again');
   await ui.confirm('Move the group');
   expect(await broker.consume('orders', 'billing')).toEqual([{ id: 'b1' }, { id: 'b2' }]);
@@ -55,12 +55,12 @@ test('rewinding a partition leaves the others', async ({ ui, broker }) => {
 
 test('a skip passes over the message that it named, and no other', async ({ ui, broker }) => {
   ui.expectFailures(409);
-  await broker.push('orders', 'ben', ['b3', 'b4', 'b5']);
+  await broker.push('orders', 'customer-8', ['b3', 'b4', 'b5']);
   await ui.open(BILLING);
   await ui.button('Skip').click();
   await ui.dialog.getByLabel('for good').check();
   await ui.confirm('Skip');
-  await expect(ui.row('Partitions', 'ben')).toContainText('b4');
+  await expect(ui.row('Partitions', 'customer-8')).toContainText('b4');
 
   await ui.button('Skip').click();
   await expect(ui.dialog).toContainText('“b4” at offset 3');
@@ -72,7 +72,7 @@ test('a skip passes over the message that it named, and no other', async ({ ui, 
 });
 
 test('a lease is shown with its worker, and can be released', async ({ ui, page, broker }) => {
-  await broker.push('orders', 'ben', ['b3', 'b4', 'b5']);
+  await broker.push('orders', 'customer-8', ['b3', 'b4', 'b5']);
   await broker.pop('orders', 'billing', { worker: 'billing-1', batch: 1, leaseSeconds: 3600 });
   await ui.open(BILLING);
   await expect(page.getByRole('img', { name: '2 done, 1 leased, 2 waiting' })).toBeVisible();
@@ -91,7 +91,7 @@ test('the partitions of a group are paged and filtered by state', async ({ ui, p
   await ui.button('Next page').click();
   await expect(ui.column('Partitions')).toHaveText(names.slice(10));
   await page.getByLabel('State').selectOption('Idle');
-  await expect(ui.column('Partitions')).toHaveText(['anna', 'ben']);
+  await expect(ui.column('Partitions')).toHaveText(['customer-7', 'customer-8']);
 });
 
 test('deleting a group spares the other groups', async ({ ui, broker }) => {

@@ -2,16 +2,16 @@ import { numbered } from './support/broker.js';
 import { expect, test } from './support/fixtures.js';
 
 test.beforeEach(async ({ broker }) => {
-  await broker.push('orders', 'anna', ['a1', 'a2']);
-  await broker.push('orders', 'ben', ['b1']);
-  await broker.push('mail', 'anna', ['m1']);
+  await broker.push('orders', 'customer-7', ['a1', 'a2']);
+  await broker.push('orders', 'customer-8', ['b1']);
+  await broker.push('mail', 'customer-7', ['m1']);
 });
 
 test('a test push is stored once, and invalid JSON is not sent', async ({ ui, broker }) => {
   await ui.open('queues/orders');
   for (const outcome of ['Pushed to “orders” at offset 1.', 'nothing was pushed']) {
     await ui.button('Push a message').click();
-    await ui.dialog.getByRole('textbox', { name: /^Partition/ }).fill('ben');
+    await ui.dialog.getByRole('textbox', { name: /^Partition/ }).fill('customer-8');
     await ui.dialog.getByLabel('Transaction id').fill('b2');
     await ui.dialog.getByLabel('Payload').fill('{"total": ');
     await expect(ui.dialog).toContainText('not valid JSON');
@@ -21,7 +21,7 @@ test('a test push is stored once, and invalid JSON is not sent', async ({ ui, br
     await expect(ui.toast).toContainText(outcome);
   }
   await expect(ui.value('Backlog')).toHaveText('4');
-  expect((await broker.get('messages', { queue: 'orders', partition: 'ben' })).messages.map((m) => m.payload)).toEqual([{ total: 7 }, { id: 'b1' }]);
+  expect((await broker.get('messages', { queue: 'orders', partition: 'customer-8' })).messages.map((m) => m.payload)).toEqual([{ total: 7 }, { id: 'b1' }]);
 });
 
 test('a refused push keeps the dialog and gives the reason', async ({ ui, broker }) => {
@@ -61,7 +61,7 @@ test('the time of a purge is in the zone of the browser', async ({ ui }) => {
 
 test('purging a partition spares the others', async ({ ui, broker }) => {
   await ui.open('queues/orders/partitions');
-  await ui.button('Purge', ui.row('Partitions', 'anna')).click();
+  await ui.button('Purge', ui.row('Partitions', 'customer-7')).click();
   await expect(ui.dialog).toContainText('removes 2 messages from 1 partition');
   await ui.confirm('Purge');
   expect(await broker.stored('orders')).toEqual(['b1']);
@@ -73,7 +73,7 @@ test('deleting a queue names what will go', async ({ ui, broker }) => {
   await broker.giveUp('orders', 'billing', 'no');
   await ui.open('queues/orders');
   await ui.button('Delete').click();
-  await expect(ui.dialog).toContainText(/3 messages .* in 2 partitions, 3 dead letters, and the positions of billing/);
+  await expect(ui.dialog).toContainText(/3 messages .*, 3 dead letters and the positions of all its groups/);
   await ui.confirm('Delete');
   await expect(ui.column('Queues')).toHaveText(['mail']);
   expect(await broker.queues()).toEqual(['mail']);
@@ -82,11 +82,11 @@ test('deleting a queue names what will go', async ({ ui, broker }) => {
 test('the live tail follows, freezes, and consumes nothing', async ({ ui, page, broker }) => {
   await ui.hurry();
   await ui.open('queues/mail/tail');
-  await broker.push('mail', 'anna', ['m2']);
+  await broker.push('mail', 'customer-7', ['m2']);
   await expect(ui.column('Messages')).toHaveText(['m2', 'm1']);
 
   await ui.button('Freeze').click();
-  await broker.push('mail', 'anna', ['m3']);
+  await broker.push('mail', 'customer-7', ['m3']);
   for (let polls = 0; polls < 3; polls++) await page.waitForResponse(/backlog/);
   await expect(ui.column('Messages')).toHaveText(['m2', 'm1']);
 
@@ -111,4 +111,22 @@ test('the partition browser sorts, pages and filters', async ({ ui, page, broker
   await expect(ui.column('Partitions')).toHaveText(names.slice(30, 40));
   await ui.link('p0033').click();
   await expect(ui.rows('Messages')).toHaveCount(2);
+});
+
+test('a purge spares what is pushed while its dialog is open', async ({ ui, broker }) => {
+  await ui.open('queues/orders');
+  await ui.button('Purge').click();
+  await expect(ui.dialog).toContainText('removes 3 messages');
+  await broker.push('orders', 'customer-7', ['late']);
+  await ui.confirm('Purge');
+  expect(await broker.stored('orders')).toEqual(['late']);
+});
+
+test('the focus does not pass to another row when the order changes', async ({ ui, broker }) => {
+  await ui.hurry();
+  await ui.open('queues/orders/partitions');
+  await ui.button('Purge', ui.row('Partitions', 'customer-7')).focus();
+  await broker.push('orders', 'customer-8', ['b2', 'b3']);
+  await expect(ui.column('Partitions').first()).toHaveText('customer-8');
+  await expect(ui.button('Purge', ui.row('Partitions', 'customer-8'))).not.toBeFocused();
 });

@@ -43,7 +43,7 @@ test('the settings are listed without their secrets', async ({ ui, page }) => {
 
 test('the audit trail lists changes, the newest first', async ({ ui, page, broker }) => {
   await broker.configure('mail', { retryLimit: 5 });
-  await broker.push('orders', 'anna', ['a']);
+  await broker.push('orders', 'customer-7', ['a']);
   await broker.giveUp('orders', 'billing', 'no');
   const [{ id }] = (await broker.get('dlq')).messages;
   await broker.post(`dlq/${id}/replay`, { payload: 'private' });

@@ -82,7 +82,7 @@ addEventListener('keydown', (event) => {
   if (modified ? event.key === 'k' : event.key === '/' && !typing) {
     event.preventDefault();
     openPalette();
-  } else if (event.key === 'r' && !modified && !typing) {
+  } else if (event.key === 'r' && !modified && !typing && !event.repeat) {
     refreshAll();
   }
 });

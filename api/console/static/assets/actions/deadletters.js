@@ -130,6 +130,7 @@ async function pinMatches(filter) {
 /** @param {Filter} filter */
 export const replayMatches = (filter) => openAction({
   title: 'Replay all matches',
+  bulk: true,
   fields: audience(),
   confirm: 'Replay',
   async plan({ only }) {

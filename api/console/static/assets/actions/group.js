@@ -74,6 +74,7 @@ export function seekGroup(at, { partition, to = '3600' } = {}) {
         effect: [
           'The group gets ', h('b', {}, plural(repeated, 'message')), ' again',
           skipped > 0 && [', and never gets ', h('b', {}, plural(skipped, 'waiting message'))],
+          values.to === 'toEnd' && '. It also passes over what is pushed until you confirm',
           '. Its leases end and its retry counts start again.',
         ],
         calls: [seek()],
@@ -109,9 +110,10 @@ export const skipMessage = (at, partition, meant) => openAction({
 /**
  * @param {string} leaseId
  * @param {string} holder
+ * @param {string} [partition] one of the leased partitions
  */
-export const releaseLease = (leaseId, holder) => openAction({
-  title: 'Release the lease',
+export const releaseLease = (leaseId, holder, partition) => openAction({
+  title: partition === undefined ? 'Release the lease' : `Release the lease on “${partition}”`,
   confirm: 'Release',
   danger: true,
   plan() {

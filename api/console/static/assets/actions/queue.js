@@ -3,7 +3,7 @@
 import { openAction } from '../components/dialog.js';
 import { editor, field, input } from '../components/form.js';
 import { call, get, send } from '../lib/api.js';
-import { bytes, groupName, plural } from '../lib/format.js';
+import { bytes, plural } from '../lib/format.js';
 import { compactJSON, withPayload } from '../lib/rawjson.js';
 import { href } from '../lib/route.js';
 
@@ -65,21 +65,21 @@ export const isoTime = (local) => new Date(local).toISOString();
  */
 export const purgeQueue = (queue, only) => openAction({
   title: only === undefined ? `Purge the queue “${queue}”` : `Purge the partition “${only}”`,
-  fields: field('Only messages pushed before', input('before', { type: 'datetime-local', step: 1 }), 'Leave this empty to remove all messages.'),
+  fields: field('Only messages pushed before', input('before', { type: 'datetime-local', step: 1 }), 'Leave this empty to remove all messages that are stored now.'),
   confirm: 'Purge',
   danger: true,
   async plan({ before }) {
-    const body = { partition: only, before: before ? isoTime(before) : undefined };
-    /** @param {true} [dryRun] */
-    const purge = (dryRun) => call('post', '/api/v1/resources/queues/{queue}/purge', { queue }, { ...body, dryRun });
-    const { messages, partitions } = await send(purge(true));
+    /** @param {object} body */
+    const purge = (body) => call('post', '/api/v1/resources/queues/{queue}/purge', { queue }, { partition: only, ...body });
+    const { messages, partitions, before: counted } = await send(purge({ before: before ? isoTime(before) : undefined, dryRun: true }));
+    const request = purge({ before: counted }); // this spares what is pushed while the dialog is open
     return {
       effect: messages === 0
         ? 'There are no such messages.'
         : `This removes ${plural(messages, 'message')} from ${plural(partitions, 'partition')} of “${queue}” for all groups, consumed or not. ` +
           'It cannot be undone. The options, groups and dead letters stay.',
-      calls: messages > 0 ? [purge()] : [],
-      run: async () => `Removed ${plural((await send(purge())).messages, 'message')}.`,
+      calls: messages > 0 ? [request] : [],
+      run: async () => `Removed ${plural((await send(request)).messages, 'message')}.`,
     };
   },
 });
@@ -91,11 +91,11 @@ export const deleteQueue = (queue) => openAction({
   danger: true,
   async plan() {
     const request = call('delete', '/api/v1/resources/queues/{queue}', { queue });
-    const [q] = (await get('/api/v1/backlog', { queue })).queues;
-    const groups = q.groups.length > 0 ? `, and the positions of ${q.groups.map((g) => groupName(g.consumerGroup)).join(', ')}` : '';
+    // The backlog report would be quicker, but its figures of a large queue may be old.
+    const { totals, retainedBytes } = await get('/api/v1/resources/queues/{queue}', { queue, limit: 1 });
     return {
-      effect: `This deletes the queue with its options, ${plural(q.retained, 'message')} (${bytes(q.storedBytes)}) in ${plural(q.partitions, 'partition')}, ` +
-        `${plural(q.deadLetters, 'dead letter')}${groups}. It cannot be undone. A later push or pop creates an empty queue of this name.`,
+      effect: `This deletes the queue with its options, ${plural(totals.total, 'message')} (${bytes(retainedBytes)}), ${plural(totals.deadLetter, 'dead letter')} ` +
+        `and the positions of all its groups. ${plural(totals.pending, 'message')} ${totals.pending === 1 ? 'is' : 'are'} not consumed yet. It cannot be undone.`,
       calls: [request],
       async run() {
         await send(request);

@@ -1,4 +1,5 @@
 import { h } from '../lib/dom.js';
+import { duration } from '../lib/format.js';
 
 /**
  * The label, tone and meaning of each status of a queue, group, partition, message or broker.
@@ -12,6 +13,7 @@ const STATUSES = {
   no_group: ['No consumers', 'quiet', 'No consumer group has popped from this queue yet.'],
   flowing: ['Flowing', 'ok', 'Messages are being consumed.'],
   idle: ['Idle', 'quiet', 'There is nothing to consume.'],
+  measuring: ['Measuring…', 'quiet', 'The broker is still counting the partitions of this queue.'],
 
   ready: ['Ready', 'ok', 'The next pop gets these messages.'],
   leased: ['Leased', 'busy', 'A worker is processing messages.'],
@@ -38,4 +40,17 @@ export const labelOf = (status) => STATUSES[status]?.[0] ?? status;
 export function badge(status) {
   const [label, tone, title] = STATUSES[status] ?? [status, 'quiet', ''];
   return h('span', { class: `badge ${tone}`, title }, label);
+}
+
+/** @param {QueueBacklog} queue */
+export const queueBadge = ({ status, measuredAt }) => badge(measuredAt === null ? 'measuring' : status);
+
+/**
+ * Says how old the figures of a queue are, if that matters. A large and busy one is measured less often.
+ * @param {QueueBacklog} queue
+ * @param {string} now by the broker's clock
+ */
+export function staleNote({ measuredAt }, now) {
+  const seconds = (Date.parse(now) - Date.parse(measuredAt ?? now)) / 1000;
+  return seconds >= 10 && h('span', { class: 'note' }, `measured ${duration(seconds)} ago`);
 }

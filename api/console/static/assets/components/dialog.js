@@ -44,11 +44,12 @@ export function openDialog(label, content) {
  * @property {Child} [fields]
  * @property {string} confirm the label of the button
  * @property {boolean} [danger] it destroys something
+ * @property {boolean} [bulk] only its plan tells how much it affects
  * @property {(values: Record<string, string>) => Plan | Promise<Plan>} plan
  */
 
 /** @param {Action} action */
-export function openAction({ title, fields, confirm, danger, plan }) {
+export function openAction({ title, fields, confirm, danger, bulk, plan }) {
   const effect = h('div', { class: 'effect', 'aria-live': 'polite' });
   const curl = h('div');
   const controls = h('fieldset', { class: 'stack' }, fields);
@@ -96,7 +97,7 @@ export function openAction({ title, fields, confirm, danger, plan }) {
       toast(await planned.run({ signal: closed.signal, report: (value, max) => Object.assign(bar, { max, value }) }));
       dialog.close();
     } catch (error) {
-      const unsure = error instanceof APIError && error.unreachable && ' The change may or may not have been made.';
+      const unsure = error instanceof APIError && (error.unreachable || error.timedOut) && ' The change may or may not have been made.';
       const text = `${sentence(/** @type {Error} */ (error).message)}${unsure || ''}`;
       if (closed.signal.aborted) toast(text);
       show(effect, banner('problem', text));
@@ -113,8 +114,8 @@ export function openAction({ title, fields, confirm, danger, plan }) {
       previewSoon();
     },
     onkeydown({ key, target }) {
-      // What destroys something waits until the user has seen its effect.
-      if (key === 'Enter' && target instanceof HTMLInputElement && !current && !danger) entered = true;
+      // What destroys something, or affects an unknown amount, waits until the user has seen its effect.
+      if (key === 'Enter' && target instanceof HTMLInputElement && !current && !danger && !bulk) entered = true;
     },
     onsubmit(event) {
       event.preventDefault();

@@ -52,7 +52,7 @@ export const facts = (all) =>
  * @param {() => unknown} onclick
  * @param {string} [style] any of primary, danger and small
  */
-export const button = (label, onclick, style = '') => h('button', { type: 'button', class: `button ${style}`, onclick }, label);
+export const button = (label, onclick, style = '') => h('button', { type: 'button', class: `button ${style}`, 'data-id': typeof label === 'string' && label, onclick }, label);
 
 /**
  * @param {string} href

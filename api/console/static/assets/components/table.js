@@ -23,7 +23,16 @@ export function table(label, rows, columns) {
   return h('div', { class: 'scroll', tabindex: 0, role: 'group', 'aria-label': label },
     h('table', {},
       h('thead', {}, h('tr', {}, shown.map(({ title, style, help }) => h('th', { scope: 'col', class: style, title: help }, title)))),
-      h('tbody', {}, rows.map((row) => h('tr', {}, shown.map(({ cell, style }) => h('td', { class: style }, cell(row))))))));
+      h('tbody', {}, rows.map((row) => tableRow(shown.map(({ cell, style }) => h('td', { class: style }, cell(row))))))));
+}
+
+/**
+ * Returns a row that is identified by the names and links in it.
+ * @param {HTMLElement[]} cells
+ */
+function tableRow(cells) {
+  const id = cells.map((td) => td.querySelector('a')?.getAttribute('href') ?? (td.classList.contains('name') ? td.textContent : ''));
+  return h('tr', { 'data-id': id.join('\n') }, cells);
 }
 
 /** The title of a column of buttons. */

@@ -68,7 +68,8 @@ export function show(parent, content) {
 /**
  * Gives an element new children, but keeps the nodes that are alike. A refresh therefore loses
  * neither the focus nor a selection. An element with a data-key is kept untouched for as long as
- * that key stays the same.
+ * that key stays the same. One whose data-id changes is replaced, so that a focused or pressed
+ * control never comes to stand for something else.
  * @param {Element} parent
  * @param {Child} content
  */
@@ -94,7 +95,7 @@ export function morph(parent, content) {
  * @param {Element} b
  */
 function alike(a, b) {
-  return a.tagName === b.tagName && a.getAttribute('data-key') === b.getAttribute('data-key');
+  return a.tagName === b.tagName && ['data-key', 'data-id'].every((name) => a.getAttribute(name) === b.getAttribute(name));
 }
 
 /**

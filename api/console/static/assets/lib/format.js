@@ -68,6 +68,12 @@ export const queueName = (queue) => queue || '(no name)';
 export const groupName = (group) => (group === DEFAULT_GROUP ? 'default group' : group);
 
 /**
+ * Is the inverse of groupName, for a name that the user has typed into a filter.
+ * @param {string | undefined} text
+ */
+export const groupNamed = (text) => (text === groupName(DEFAULT_GROUP) ? DEFAULT_GROUP : text || undefined);
+
+/**
  * Cuts off a text that may be of any length.
  * @param {string} text
  * @param {number} length

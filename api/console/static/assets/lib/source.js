@@ -5,10 +5,13 @@ import { APIError, costOf } from './api.js';
 import { h, morph } from './dom.js';
 
 /**
- * A source waits at least this many times as long as the broker took to answer it. Each then costs
- * at most a third of a percent of a core, however large the broker is.
+ * A source waits this many times as long as the broker took to answer it, so that each costs a
+ * third of a percent of a core.
  */
 const REST = 300;
+
+/** The longest wait, in milliseconds. A page must not go stale just when the broker is in trouble. */
+const LONGEST_REST = 60_000;
 
 /** How soon to try again while the broker is down, in milliseconds. */
 export const RETRY = 2000;
@@ -71,12 +74,12 @@ export class Source {
     dispatchEvent(new CustomEvent('connection', { detail: down ? error?.message : '' }));
     this.#error = error;
     if (!down) this.#last = result; // while the broker is down, the last data is better than none
-    this.redraw();
 
     // One slow answer may be chance, so only two in a row lengthen the wait.
-    const wait = down ? RETRY : Math.max(this.#interval, REST * Math.min(this.#lastCost, costOf(signal)));
+    const wait = down ? RETRY : Math.max(this.#interval, Math.min(REST * this.#lastCost, REST * costOf(signal), LONGEST_REST));
     this.#lastCost = costOf(signal);
     if (wait < Infinity) this.#timer = setTimeout(() => this.#tick(), wait);
+    this.redraw();
   }
 
   /** Shows the data that it has again. */

@@ -9,7 +9,7 @@ import { empty } from '../components/states.js';
 import { actionsTitle, offsetPager, PAGE, table } from '../components/table.js';
 import { get } from '../lib/api.js';
 import { h } from '../lib/dom.js';
-import { clip, count, dateTime, groupName, plural } from '../lib/format.js';
+import { clip, count, dateTime, groupName, groupNamed, plural } from '../lib/format.js';
 import { messageHref } from '../lib/route.js';
 import { may } from '../lib/session.js';
 import { Source } from '../lib/source.js';
@@ -24,7 +24,7 @@ export function lettersCard(page, queue) {
 
   const source = new Source(page, async (signal) => {
     const { errorContains, consumerGroup, partition, offset } = Object.fromEntries(page.params);
-    const filter = { queue, errorContains: errorContains || undefined, consumerGroup: consumerGroup || undefined, partition: partition || undefined };
+    const filter = { queue, errorContains: errorContains || undefined, consumerGroup: groupNamed(consumerGroup), partition: partition || undefined };
     return { filter, ...(await get('/api/v1/dlq', { ...filter, offset, limit: PAGE }, signal)) };
   }, 5);
 
@@ -65,7 +65,7 @@ export function lettersCard(page, queue) {
  * @param {DeadLetter[]} selected
  */
 const bulkBar = (filter, total, selected) => h('div', { class: 'bulk-bar row' },
-  h('span', {}, selected.length > 0 ? `${count(selected.length)} of ${count(total)} selected` : plural(total, 'dead letter')),
+  h('span', {}, selected.length > 0 ? `${count(selected.length)} of ${count(total)} selected` : plural(total, filter.errorContains ?? filter.consumerGroup ?? filter.partition ? 'matching dead letter' : 'dead letter')),
   may('work') && (selected.length > 0
     ? [button('Replay the selection', () => replaySelection(selected), 'small primary'), button('Delete the selection', () => deleteSelection(selected), 'small danger')]
     : [button('Replay all', () => replayMatches(filter), 'small primary'), button('Delete all', () => deleteMatches(filter), 'small danger')]));

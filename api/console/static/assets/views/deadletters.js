@@ -54,9 +54,10 @@ function errorsCard(page, queue) {
   return source.extra(({ signatures, sampled, total }) => total > 0 && card('By error',
     note([sampled < total && `Among the newest ${count(sampled)} of ${count(total)}. `, signatures.length > ERRORS && `The ${ERRORS} most frequent of ${plural(signatures.length, 'error')}.`]),
     h('div', { class: 'errors' }, signatures.slice(0, ERRORS).map(({ error, count: n, lastSeen }) => {
-      const errorContains = Array.from(error.slice(0, 2 * FILTER_LENGTH)).slice(0, FILTER_LENGTH).join('').split(/[\r\n]/)[0];
+      const errorContains = Array.from(error.slice(0, 2 * FILTER_LENGTH)).slice(0, FILTER_LENGTH).join('').match(/[^\r\n]+/)?.[0];
       const chosen = page.params.get('errorContains') === errorContains;
-      return h('a', { href: href(['dead-letters'], { queue, errorContains: chosen ? null : errorContains }), 'aria-current': chosen && 'true' },
+      // An error without text gets no link, because an empty filter would choose all dead letters.
+      return h('a', { href: errorContains && href(['dead-letters'], { queue, errorContains: chosen ? null : errorContains }), 'aria-current': chosen && 'true' },
         h('b', {}, count(n)),
         meter(n / signatures[0].count),
         h('span', { class: 'line' }, clip(error, FILTER_LENGTH)),

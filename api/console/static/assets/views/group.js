@@ -1,7 +1,7 @@
 // One consumer group on one queue: why it is stuck, its partitions, and its workers.
 
 import { deleteGroup, pauseGroup, resumeGroup, seekGroup } from '../actions/group.js';
-import { badge } from '../components/badge.js';
+import { badge, staleNote } from '../components/badge.js';
 import { button, note, pageHead } from '../components/page.js';
 import { get } from '../lib/api.js';
 import { duration, groupName, plural } from '../lib/format.js';
@@ -18,8 +18,9 @@ import { workerCards } from './groupworkers.js';
  */
 export function groupView(page, at) {
   const summary = new Source(page, async (signal) => {
-    const [{ groups }] = (await get('/api/v1/backlog', { queue: at.queue }, signal)).queues;
-    return groups.find(({ consumerGroup }) => consumerGroup === at.group);
+    const { queues: [q], now } = await get('/api/v1/backlog', { queue: at.queue }, signal);
+    const g = q.groups.find(({ consumerGroup }) => consumerGroup === at.group);
+    return g && { ...g, stale: staleNote(q, now) };
   }, 3);
   return [
     pageHead({
@@ -28,6 +29,7 @@ export function groupView(page, at) {
       beside: summary.extra((g) => g && [
         badge(g.status),
         g.lag > 0 && note(`${plural(g.lag, 'message')} waiting, the oldest for ${duration(g.oldestAgeSeconds)}`),
+        g.stale,
       ]),
       actions: summary.extra((g) => g && may('work') && [
         g.paused ? button('Resume', () => resumeGroup(at), 'primary') : button('Pause', () => pauseGroup(at)),

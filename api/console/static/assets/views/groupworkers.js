@@ -36,6 +36,6 @@ export function workerCards(page, { queue, group }) {
         { title: 'Worker', style: 'name wide', cell: holderOf },
         { title: 'Taken', style: 'number', cell: (l) => when(l.since) },
         { title: 'Expires', style: 'number wide', cell: (l) => when(l.until) },
-        may('work') && { title: actionsTitle(), style: 'actions', cell: (l) => button('Release', () => releaseLease(l.leaseId, holderOf(l)), 'small') },
+        may('work') && { title: actionsTitle(), style: 'actions', cell: (l) => button('Release', () => releaseLease(l.leaseId, holderOf(l), l.partition), 'small') },
       ]))));
 }

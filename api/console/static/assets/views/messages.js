@@ -7,7 +7,7 @@ import { button, card, note, pageHead } from '../components/page.js';
 import { empty } from '../components/states.js';
 import { get } from '../lib/api.js';
 import { h } from '../lib/dom.js';
-import { plural } from '../lib/format.js';
+import { groupNamed, plural } from '../lib/format.js';
 import { setParams } from '../lib/route.js';
 import { Source } from '../lib/source.js';
 
@@ -30,7 +30,7 @@ export function messagesView(page) {
   const source = new Source(page, async (signal) => {
     const { text, by, queue, partition, consumerGroup, status, after } = Object.fromEntries(page.params);
     const kind = KINDS.find(([name]) => name === by)?.[0] ?? 'contains';
-    const filter = { [kind]: text, queue, partition, consumerGroup, status, limit: SHOWN, scanLimit: SCAN };
+    const filter = { [kind]: text, queue, partition, consumerGroup: groupNamed(consumerGroup), status, limit: SHOWN, scanLimit: SCAN };
     const end = Date.now() + PATIENCE;
     /** @type {{messages: ListedMessage[], nextAfter?: string | null}} */
     let found = { messages: [], nextAfter: after };

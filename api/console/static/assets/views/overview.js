@@ -2,7 +2,7 @@
 
 import { SWITCHES, switchMaintenance } from '../actions/maintenance.js';
 import { createQueue, pushMessage } from '../actions/queue.js';
-import { badge } from '../components/badge.js';
+import { badge, queueBadge } from '../components/badge.js';
 import { filters } from '../components/form.js';
 import { banner, button, card, figures, link, note, pageHead } from '../components/page.js';
 import { empty, forbidden } from '../components/states.js';
@@ -74,9 +74,10 @@ const maintenanceBanner = (which) => banner('notice',
  * Returns a queue's status, and a link to the group that is to blame for it.
  * @param {QueueBacklog} q
  */
-function statusCell({ queue, status, groups: [worst] }) {
+function statusCell(q) {
+  const { queue, status, groups: [worst] } = q;
   const troubled = worst && !['flowing', 'idle', 'no_group'].includes(status);
-  return h('span', { class: 'row' }, badge(status),
+  return h('span', { class: 'row' }, queueBadge(q),
     troubled && h('a', { class: 'why', href: groupHref({ queue, group: worst.consumerGroup }) }, `${groupName(worst.consumerGroup)}: see why`));
 }
 
@@ -84,7 +85,7 @@ function statusCell({ queue, status, groups: [worst] }) {
 const queueTable = (queues) => table('Queues', queues, [
   { title: 'Queue', style: 'name', cell: (q) => link(queueHref(q.queue), h('b', {}, queueName(q.queue))) },
   { title: 'Status', cell: statusCell },
-  { title: 'Backlog', style: 'number', help: 'The messages that the slowest group has not consumed', cell: (q) => count(q.backlog) },
+  { title: 'Backlog', style: 'number', help: 'The messages that the slowest group has not consumed', cell: (q) => (q.measuredAt === null ? NONE : count(q.backlog)) },
   { title: 'Oldest', style: 'number wide', help: 'The age of the oldest of them', cell: (q) => duration(q.oldestAgeSeconds) },
   { title: 'Pushed', style: 'number wide', cell: (q) => rate(q.pushPerSecond) },
   { title: 'Consumed', style: 'number wide', help: 'By all groups together', cell: (q) => rate(q.consumePerSecond) },

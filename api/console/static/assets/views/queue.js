@@ -1,9 +1,9 @@
 // One queue: its head and tabs, and the summary of its traffic and groups.
 
 import { deleteQueue, purgeQueue, pushMessage } from '../actions/queue.js';
-import { badge } from '../components/badge.js';
+import { badge, queueBadge, staleNote } from '../components/badge.js';
 import { button, card, figures, link, pageHead, tabs } from '../components/page.js';
-import { empty } from '../components/states.js';
+import { empty, loading } from '../components/states.js';
 import { table } from '../components/table.js';
 import { trafficCard, trafficFigures } from '../components/traffic.js';
 import { get } from '../lib/api.js';
@@ -29,13 +29,13 @@ const TABS = {
  * @param {string} [tab]
  */
 export function queueView(page, queue, tab = '') {
-  const source = new Source(page, async (signal) => (await get('/api/v1/backlog', { queue }, signal)).queues[0], 3);
+  const source = new Source(page, (signal) => get('/api/v1/backlog', { queue }, signal), 3);
   const [label, view] = queue !== '' && Object.hasOwn(TABS, tab) ? TABS[tab] : ['Summary', () => summary(page, queue, source)];
   return [
     pageHead({
       title: queueName(queue),
       trail: [['Overview', href([])]],
-      beside: source.extra((q) => badge(q.status)),
+      beside: source.extra(({ queues: [q], now }) => [queueBadge(q), staleNote(q, now)]),
       actions: source.extra(() => [
         may('write') && queue !== '' && button('Push a message', () => pushMessage(queue)),
         may('admin') && [button('Purge', () => purgeQueue(queue), 'danger'), button('Delete', () => deleteQueue(queue), 'danger')],
@@ -55,13 +55,13 @@ export function queueView(page, queue, tab = '') {
 /**
  * @param {Page} page
  * @param {string} queue
- * @param {Source<QueueBacklog>} source
+ * @param {Source<Backlog>} source
  */
 const summary = (page, queue, source) => [
-  source.view((q) => [
+  source.view(({ queues: [q] }) => (q.measuredAt === null ? loading() : [
     figures([...trafficFigures(q, queue), { label: 'Stored', value: bytes(q.storedBytes), note: `in ${plural(q.partitions, 'partition')}` }]),
     card('Consumer groups', null, q.groups.length > 0 ? groupTable(q) : empty('Nobody has consumed this queue yet', 'A group appears here with its first pop.')),
-  ]),
+  ])),
   trafficCard(page, queue),
 ];
 

@@ -53,7 +53,7 @@ function optionsForm(queue, stored, draft) {
   /** @param {SubmitEvent} event */
   function onsubmit(event) {
     event.preventDefault();
-    if (!saveBar.hidden) saveOptions(queue, changes(), discard);
+    if (!saveBar.hidden) saveOptions(queue, changes(), stored.overflow, discard);
   }
   function discard() {
     form.reset();
@@ -113,13 +113,18 @@ function shownValue({ unit, toggle }, value) {
 /** The options that can remove messages or dead letters as soon as they are saved. */
 const REMOVES = /^(retention|completedRetention|maxWaitTime|deadLetterRetention)/;
 
+/** The options that can do so on a queue that drops its oldest messages. */
+const LIMITS = ['overflow', 'maxMessages', 'maxBytes'];
+
 /**
  * @param {string} queue
  * @param {Change[]} changes
+ * @param {Value | undefined} overflow the stored option
  * @param {() => void} onSaved
  */
-function saveOptions(queue, changes, onSaved) {
-  const removes = changes.some(({ option, to }) => (REMOVES.test(option.name) && Boolean(to)) || to === 'dropOldest');
+function saveOptions(queue, changes, overflow, onSaved) {
+  const drops = (changes.find(({ option }) => option.name === 'overflow')?.to ?? overflow) === 'dropOldest';
+  const removes = changes.some(({ option: { name }, to }) => Boolean(to) && (REMOVES.test(name) || (drops && LIMITS.includes(name))));
   openAction({
     title: `Change the options of “${queue}”`,
     confirm: 'Save',
