@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"queend/api"
 	"queend/broker"
@@ -77,6 +78,23 @@ func (s *testBroker) fill(rnd *rand.Rand, queue string) {
 	s.stdoutOf(exit.OK, args...)
 }
 
+// backupWhenFree runs backup and returns its output. It tries again while the broker is busy with
+// an earlier backup, whose cut connection it has not noticed yet.
+func (s *testBroker) backupWhenFree(code int, from, to string) string {
+	s.Helper()
+	for deadline := time.Now().Add(time.Minute); ; {
+		var said strings.Builder
+		got := (&console{stdout: &said, stderr: &said}).run([]string{"backup", from, to})
+		if strings.Contains(said.String(), "another backup is being made") && time.Now().Before(deadline) {
+			continue
+		}
+		if got != code {
+			s.Fatalf("backup: exit %d, want %d\n%s", got, code, &said)
+		}
+		return said.String()
+	}
+}
+
 func TestAnInterruptedBackupResumes(t *testing.T) {
 	// A merge in the background would replace the files that an attempt has kept.
 	s, rnd := newTestBrokerWith(t, broker.Config{Now: newClock(), Manual: true}, api.Config{}), rand.New(rand.NewPCG(1, 2))
@@ -94,19 +112,15 @@ func TestAnInterruptedBackupResumes(t *testing.T) {
 	out := filepath.Join(dir, "out")
 	for _, limit := range []int64{whole.Size() * 6 / 10, whole.Size() * 5 / 10} {
 		c.limit.Store(limit)
-		_, stderr := s.run(exit.Failure, "", "backup", front, out)
-		for strings.Contains(stderr, "another backup is being made") { // the broker has not noticed the last cut yet
-			_, stderr = s.run(exit.Failure, "", "backup", front, out)
-		}
-		if !strings.Contains(stderr, "segment files are kept in "+out+".part") {
-			t.Fatalf("cut at %d of %d bytes: %s", limit, whole.Size(), stderr)
+		if said := s.backupWhenFree(exit.Failure, front, out); !strings.Contains(said, "segment files are kept in "+out+".part") {
+			t.Fatalf("cut at %d of %d bytes: %s", limit, whole.Size(), said)
 		}
 		if _, err := os.Stat(out); err == nil {
 			t.Fatal("a backup that is not whole has the name of one")
 		}
 	}
 	c.limit.Store(0)
-	if said := s.stdoutOf(exit.OK, "backup", front, out); !strings.Contains(said, "fetched before") {
+	if said := s.backupWhenFree(exit.OK, front, out); !strings.Contains(said, "fetched before") {
 		t.Errorf("%s", said)
 	}
 	if passed := c.passed.Load(); passed > whole.Size()*7/10 {
