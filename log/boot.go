@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -32,6 +33,7 @@ type Recovery struct {
 type boot struct {
 	c        Config
 	files    files
+	spans    *spanIndex // may be nil
 	after    queend.LSN
 	replay   func(queend.LSN, []byte) error
 	chain    *chain
@@ -136,6 +138,10 @@ func (b *boot) visit(g Group) error {
 	}
 	if g.Last <= b.after {
 		return nil
+	}
+	if b.spans != nil {
+		segment, _ := parseNumber(filepath.Base(g.File))
+		b.spans.add(g, segment)
 	}
 	for lsn, rec := range g.Records() {
 		if lsn <= b.after {

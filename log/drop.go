@@ -33,6 +33,9 @@ func (l *Log) DropThrough(lsn queend.LSN) error {
 	}
 	for _, g := range old {
 		path := filepath.Join(l.c.Dir, numberName(g.number))
+		if l.spans != nil {
+			l.spans.drop(g.number)
+		}
 		// Rename first, so that a crash cannot leave a partly deleted generation in the log.
 		if err := l.files.rename(path, path+droppedSuffix); err != nil {
 			return fmt.Errorf("log: drop generation %d: %w", g.number, err)

@@ -50,6 +50,10 @@ type Config struct {
 	Sync         SyncMode
 	SyncInterval time.Duration // must be positive in SyncInterval mode
 
+	// Readable enables [Log.ReadFrom]. The log then keeps an index in memory, which takes about a
+	// thousandth of its size.
+	Readable bool
+
 	// Proven is an LSN that the caller knows was durable. A log that ends before it is damaged.
 	Proven queend.LSN
 
@@ -123,6 +127,7 @@ type Log struct {
 	files   files
 	spares  spares
 	blocks  *blockBuffer   // the direct writer's buffer; nil selects the tidwall writer
+	spans   *spanIndex     // nil unless Config.Readable
 	filling sync.WaitGroup // the goroutine that preallocates spares
 	stopped chan struct{}  // closed when the committer exits
 	wake    chan struct{}  // wakes the committer
@@ -203,7 +208,10 @@ func open(c Config, after queend.LSN, replay func(queend.LSN, []byte) error) (*L
 			return nil, Recovery{}, fmt.Errorf("%w: %w", ErrWriter, err)
 		}
 	}
-	b := &boot{c: c, files: l.files, after: after, replay: replay}
+	if c.Readable {
+		l.spans = &spanIndex{}
+	}
+	b := &boot{c: c, files: l.files, spans: l.spans, after: after, replay: replay}
 	if err := l.start(b); err != nil {
 		if l.writer != nil {
 			l.writer.abandon()

@@ -64,6 +64,11 @@ type generationWriter struct {
 	number, salt uint64
 	bytes        int64 // size of all entries
 
+	entries      uint64     // written so far
+	segment      uint64     // index of the first entry in the current segment
+	segmentStart int64      // the value of bytes when that segment began
+	spans        *spanIndex // may be nil
+
 	buf       []byte
 	keepBytes int // the largest buf that is reused
 }
@@ -82,6 +87,13 @@ func (w *generationWriter) write(first, durable queend.LSN, recs [][]byte) error
 	if err := w.append(w.buf); err != nil {
 		return fmt.Errorf("write: %w", err)
 	}
+	if w.spans != nil && len(recs) > 0 {
+		w.spans.add(Group{
+			Generation: w.number, Offset: w.bytes - w.segmentStart, First: first, Last: first + queend.LSN(len(recs)) - 1,
+			length: entrySize(w.buf), body: w.buf[headerBytes:],
+		}, w.segment)
+	}
+	w.entries++
 	w.bytes += entrySize(w.buf)
 	if cap(w.buf) > w.keepBytes {
 		w.buf = nil
@@ -98,6 +110,12 @@ func (w *generationWriter) copy(first, durable queend.LSN, recs [][]byte) error 
 		return err
 	}
 	return w.next()
+}
+
+// next continues in a new segment.
+func (w *generationWriter) next() error {
+	w.segment, w.segmentStart = w.entries+1, w.bytes
+	return w.segmentWriter.next()
 }
 
 // close syncs and closes the files.
@@ -121,7 +139,7 @@ func (w *generationWriter) abandon() {
 //
 // Creation is atomic: the directory is written and synced under a temporary name, then renamed.
 func (l *Log) createGeneration(number uint64, first, durable queend.LSN, fill func(*generationWriter) error) (*generationWriter, error) {
-	w := &generationWriter{number: number, salt: newSalt(), keepBytes: 2 * l.c.GroupBytes}
+	w := &generationWriter{number: number, salt: newSalt(), segment: 1, spans: l.spans, keepBytes: 2 * l.c.GroupBytes}
 	if l.blocks != nil {
 		w.segmentWriter = &directWriter{files: &l.files, spares: &l.spares, blocks: l.blocks, segmentBytes: int64(l.c.SegmentBytes)}
 	} else {
