@@ -85,7 +85,7 @@ func (r *spanReader) load(path string, s span) error {
 	if err != nil {
 		return err
 	}
-	defer f.Close()
+	defer f.Close() //nolint:errcheck // only read from
 	r.data = slices.Grow(r.data[:0], int(s.length))[:s.length]
 	n, err := f.ReadAt(r.data, s.offset)
 	if err == io.EOF {
