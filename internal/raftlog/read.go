@@ -90,13 +90,12 @@ func (l *Log) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 		if err != nil || len(uncached) == 0 {
 			return entries, err
 		}
-		err = l.load(entries, uncached)
-		if err == nil {
-			return entries, nil
+		overtaken, err := l.load(entries, uncached)
+		if err != nil {
+			return nil, fmt.Errorf("read the Raft log from entry %d: %w", lo, err)
 		}
-		// If Compact dropped the records meanwhile, the entries are compacted or were replaced.
-		if !errors.Is(err, log.ErrDropped) || !l.compacted(uncached[0]) {
-			return nil, fmt.Errorf("read the Raft log from entry %d: %w", lo, fromLog(err))
+		if !overtaken {
+			return entries, nil
 		}
 	}
 }
@@ -133,16 +132,20 @@ func (l *Log) locate(lo, hi, maxSize uint64) (entries []*raftpb.Entry, uncached 
 	return entries, uncached, nil
 }
 
-// load reads the records at the ascending positions into the start of entries.
-func (l *Log) load(entries []*raftpb.Entry, positions []position) error {
+// load reads the records at the ascending positions into the start of entries. overtaken means
+// that Compact has dropped them since locate: the entries are compacted by now, or were replaced.
+func (l *Log) load(entries []*raftpb.Entry, positions []position) (overtaken bool, err error) {
 	var n int
 	var invalid error
-	err := l.wal.ReadFrom(positions[0], func(at position, rec []byte) bool {
+	err = l.wal.ReadFrom(positions[0], func(at position, rec []byte) bool {
 		if at == positions[n] { // any other record is a commit index or a superseded entry
 			entries[n], _, invalid = decodeRecord(rec)
 			n++
 		}
 		return invalid == nil && n < len(positions)
 	})
-	return errors.Join(err, invalid)
+	if errors.Is(err, log.ErrDropped) && l.compacted(positions[0]) {
+		return true, nil
+	}
+	return false, errors.Join(fromLog(err), invalid)
 }

@@ -125,6 +125,25 @@ func TestClosedLogRefusesChanges(t *testing.T) {
 	assert.ErrorIs(t, l.Compact(1, nil), log.ErrClosed)
 }
 
+func TestReadThatCompactOvertakesStartsAgain(t *testing.T) {
+	l := opened(t, created(t, Base{}))
+	assert.NilError(t, l.Append(run(1, 5, 1), 0))
+	entries, uncached, err := l.locate(4, 6, math.MaxUint64)
+	assert.NilError(t, err)
+	l.Roll()
+	assert.NilError(t, l.Append(run(2, 5, 2), 2))
+	overtaken, err := l.load(entries, uncached)
+	assert.NilError(t, err)
+	assert.Assert(t, !overtaken)
+	sameEntries(t, entries, run(4, 5, 1))
+
+	assert.NilError(t, l.Compact(2, nil))
+	overtaken, err = l.load(entries, uncached)
+	assert.NilError(t, err)
+	assert.Assert(t, overtaken)
+	holds(t, l, run(3, 5, 2))
+}
+
 // The reader asks for the oldest entries, whose files are being dropped and recycled, and for the
 // newest, which are being replaced.
 func TestEntriesRacingWithCompactAreRightOrCompacted(t *testing.T) {
@@ -175,7 +194,7 @@ func BenchmarkAppend(b *testing.B) {
 	for _, size := range []int{256, 64 << 10} {
 		b.Run(fmt.Sprint(size), func(b *testing.B) {
 			c := created(b, Base{})
-			c.CacheBytes = 0
+			c.Sync, c.SparesAhead, c.CacheBytes = log.SyncAlways, 4, 0
 			l := opened(b, c)
 			b.SetBytes(int64(size))
 			b.ReportAllocs()
