@@ -83,37 +83,41 @@ func (l *link) unreachable(message string, err error) {
 	l.t.config.Handler.Unreachable(l.to, err)
 }
 
-// stream writes the queue to conn until the connection fails or ctx ends, and closes conn.
+// stream uses conn until it fails or ctx ends, closes it, and returns the first cause.
 func (l *link) stream(ctx context.Context, conn *tls.Conn) error {
 	ctx, fail := context.WithCancelCause(ctx)
-	l.t.goroutines.Go(func() { fail(fmt.Errorf("connection to %s lost: %w", l.address, l.watch(conn))) })
+	l.t.goroutines.Go(func() { fail(l.watch(conn)) })
 	l.t.goroutines.Go(func() {
 		<-ctx.Done()
-		abort(conn.NetConn()) // interrupts a blocked write
+		abort(conn.NetConn()) // interrupts a blocked read or write
 	})
+	fail(l.pump(ctx, conn))
+	return fmt.Errorf("connection to %s lost: %w", l.address, context.Cause(ctx))
+}
+
+// pump writes queued frames and keep-alives until a write fails or ctx ends.
+func (l *link) pump(ctx context.Context, conn *tls.Conn) error {
 	keepAlive := time.NewTicker(l.t.timing.keepAlive)
 	defer keepAlive.Stop()
-
 	var frames []byte
-	for ctx.Err() == nil {
+	for {
 		var dropped error
 		if frames, dropped = l.queue.take(frames); dropped != nil {
 			l.unreachable("dropped messages for a peer", dropped)
 		}
 		if err := l.write(conn, frames); err != nil {
-			fail(fmt.Errorf("connection to %s lost: %w", l.address, err))
+			return err
 		}
 		select {
 		case <-l.queue.ready:
 		case <-keepAlive.C:
 			if err := l.write(conn, appendHeader(nil, frameKeepAlive, 0)); err != nil {
-				fail(fmt.Errorf("connection to %s lost: %w", l.address, err))
+				return err
 			}
 		case <-ctx.Done():
+			return ctx.Err()
 		}
 	}
-	fail(nil)
-	return context.Cause(ctx)
 }
 
 func (l *link) write(conn *tls.Conn, frames []byte) error {

@@ -46,10 +46,6 @@ func (q *queue) add(appendFrame func(frames []byte) ([]byte, error)) {
 		q.count++
 	}
 	q.mu.Unlock()
-	q.signal()
-}
-
-func (q *queue) signal() {
 	select {
 	case q.ready <- struct{}{}:
 	default:
