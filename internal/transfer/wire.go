@@ -193,7 +193,7 @@ func (w *wire) keepAlive(ctx context.Context) {
 			return
 		case <-ticker.C:
 		}
-		if w.writing.TryLock() { // A frame that is being written does as well.
+		if w.writing.TryLock() { // Otherwise a frame is being written, which also shows life.
 			err = w.writeLocked(frameKeepAlive, nil)
 			w.writing.Unlock()
 		}
