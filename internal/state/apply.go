@@ -132,6 +132,9 @@ func (v *GroupGone) apply(s *State, _ int64) {
 // because group numbers are never reused.
 func (s *State) dropGroup(g *Group) {
 	s.touchGroup(g)
+	if s.tracker.cutting {
+		s.tracker.groupsGone[g.ID] = true
+	}
 	s.Observer.GroupRemoving(g)
 	delete(s.Groups, g.ID)
 	if g.Queue.Groups[g.Name] == g {

@@ -49,9 +49,9 @@ func (l *DeadLetter) snapshot(e *codec.Encoder) {
 	})
 }
 
-// snapshotPartition encodes a partition with its runs, its reservations and the cursors of existing
-// groups. It leaves out the tail, because a checkpoint is complete only after the tails are
-// flushed.
+// snapshotPartition encodes a partition with its runs, its reservations and the cursors of the
+// groups that existed at the cut. It leaves out the tail, because a checkpoint is complete only
+// after the tails are flushed.
 func (s *State) snapshotPartition(e *codec.Encoder, p *Partition) {
 	e.Entry(func(e *codec.Encoder) {
 		e.Byte(KindPartitionSnapshot)
@@ -72,7 +72,7 @@ func (s *State) snapshotPartition(e *codec.Encoder, p *Partition) {
 			encodeRun(e, &p.Runs()[i])
 		}
 		for cur := range p.Cursors.All() {
-			if s.Groups[cur.Group] != nil {
+			if s.Groups[cur.Group] != nil || s.tracker.groupsGone[cur.Group] {
 				cur.encode(e)
 			}
 		}

@@ -20,6 +20,10 @@ type dirtyTracker struct {
 	entries codec.Encoder // saved, but not yet written to the checkpoint file
 	changed changes       // since the last cut
 	held    changes       // up to the cut of the checkpoint in progress
+
+	// groupsGone are the groups that were deleted after that cut. Their cursors still belong to the
+	// checkpoint, although deleting a group touches none of its partitions.
+	groupsGone map[queend.GroupID]bool
 }
 
 // changes lists changed and removed entities, once for each epoch in which they changed.
@@ -60,7 +64,7 @@ func (t *dirtyTracker) markSaved(epoch *uint32) bool {
 // cut ends the epoch. Later changes are not part of the checkpoint.
 func (t *dirtyTracker) cut() {
 	t.epoch += 2
-	t.cutting = true
+	t.cutting, t.groupsGone = true, map[queend.GroupID]bool{}
 	t.entries = codec.Encoder{}
 	t.held.append(&t.changed)
 	t.changed = changes{}
@@ -68,7 +72,7 @@ func (t *dirtyTracker) cut() {
 
 // finish ends a checkpoint. If it failed, its changes count as unsaved again.
 func (t *dirtyTracker) finish(saved bool) {
-	t.cutting = false
+	t.cutting, t.groupsGone = false, nil
 	t.entries = codec.Encoder{}
 	if !saved {
 		t.held.append(&t.changed)

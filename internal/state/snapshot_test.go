@@ -1,0 +1,57 @@
+package state
+
+import (
+	"encoding/binary"
+	"testing"
+
+	"queend"
+)
+
+func applyEvents(s *State, events ...Event) {
+	rec := NewRecord(s.LastTimestamp + 1)
+	for _, ev := range events {
+		rec.Add(ev)
+	}
+	s.ApplyRecord(rec.Encoder.Buf)
+}
+
+// consumedPartition returns a state in which group 1 has a cursor on partition 1.
+func consumedPartition() *State {
+	s := New()
+	applyEvents(s,
+		&QueueSet{ID: 1, Name: "q"}, &PartitionNew{ID: 1, Queue: 1, UUID: queend.ID{1}, Name: "p"}, &GroupSet{ID: 1, Queue: 1, Name: "g"},
+		&CursorSet{Partition: 1, Cursor: Cursor{Group: 1, Committed: 7}})
+	return s
+}
+
+// snapshotEntries takes a full snapshot, and calls meanwhile between its cut and its walk.
+func snapshotEntries(s *State, meanwhile func()) []byte {
+	entries := s.BeginSnapshot()
+	meanwhile()
+	entries = append(entries, s.WalkSnapshot(true, WalkStep, func(more []byte) { entries = append(entries, more...) })...)
+	s.EndSnapshot(false)
+	return entries
+}
+
+// The record that deletes the group may never become durable, and the checkpoint must then be whole.
+func TestASnapshotKeepsTheCursorsOfAGroupThatIsDeletedAfterItsCut(t *testing.T) {
+	s := consumedPartition()
+	entries := snapshotEntries(s, func() { applyEvents(s, &GroupGone{ID: 1}) })
+	loaded := New()
+	err := loaded.LoadCheckpoint(func(visit func([]byte) error) error {
+		for rest := entries; len(rest) > 0; {
+			end := 4 + binary.LittleEndian.Uint32(rest)
+			if err := visit(rest[4:end]); err != nil {
+				return err
+			}
+			rest = rest[end:]
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if cur := loaded.Partitions.Get(1).Cursors.Find(1); loaded.Groups[1] == nil || cur == nil || cur.Committed != 7 {
+		t.Errorf("group %v has the cursor %v", loaded.Groups[1], cur)
+	}
+}
