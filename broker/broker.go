@@ -43,7 +43,7 @@ type Broker struct {
 }
 
 // newBroker locks the data directory and connects the parts. It does not read the state.
-func newBroker(cfg Config) (*Broker, error) {
+func newBroker(cfg Config, replica *engine.Replica) (*Broker, error) {
 	e, err := engine.New(cfg)
 	if err != nil {
 		return nil, err
@@ -52,6 +52,7 @@ func newBroker(cfg Config) (*Broker, error) {
 	if err != nil {
 		return nil, err
 	}
+	e.Replica = replica
 	b := &Broker{engine: e}
 	b.spool = spool.New(cmp.Or(cfg.SpoolDir, filepath.Join(cfg.Dir, "spool")), cfg.Sync != log.SyncNever, e.Config.Log)
 	b.store = store.New(e, dir, b.spool)

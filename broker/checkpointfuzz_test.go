@@ -72,7 +72,7 @@ func (h checkpointDir) load(t testing.TB, file []byte) error {
 	if err != nil {
 		return err
 	}
-	b, err := newBroker(Config{Dir: h.dir.Path, StatDisk: emptyDisk, Now: func() int64 { return 1_700_000_000 * Second }})
+	b, err := newBroker(Config{Dir: h.dir.Path, StatDisk: emptyDisk, Now: func() int64 { return 1_700_000_000 * Second }}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -26,6 +26,9 @@ const (
 	CodeNotFound    = engine.CodeNotFound
 	CodeConflict    = engine.CodeConflict
 	CodeInternal    = engine.CodeInternal
+
+	CodeNoLeader       = engine.CodeNoLeader
+	CodeOutcomeUnknown = engine.CodeOutcomeUnknown
 )
 
 // The errors of a Turn: an operation must be repeated outside of it, or has timed out.
@@ -38,6 +41,7 @@ var (
 var (
 	ErrDamaged       = datadir.ErrDamaged
 	ErrFormat        = datadir.ErrFormat
+	ErrMember        = datadir.ErrMember
 	ErrLocked        = datadir.ErrLocked
 	ErrNoData        = datadir.ErrNoData
 	ErrEncryptionKey = encryption.ErrEncryptionKey

@@ -381,7 +381,7 @@ func opensWhole(t *testing.T, path string) {
 func TestALaterFormatIsRefusedSayingSoAndNothingIsChanged(t *testing.T) {
 	c := newClock()
 	dir, _ := storedWorld(t, c)
-	text := fmt.Sprintf("queend %d\n", datadir.FormatVersion+1)
+	text := fmt.Sprintf("queend %d\n", datadir.NewestFormat+1)
 	if err := os.WriteFile(filepath.Join(dir, "FORMAT"), []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -390,7 +390,7 @@ func TestALaterFormatIsRefusedSayingSoAndNothingIsChanged(t *testing.T) {
 	if !errors.Is(err, ErrFormat) || errors.Is(err, ErrDamaged) {
 		t.Fatal(err)
 	}
-	want := fmt.Sprintf("newer version of queend: %s: format %d, this program knows up to %d", dir, datadir.FormatVersion+1, datadir.FormatVersion)
+	want := fmt.Sprintf("newer version of queend: %s: format %d, this program knows up to %d", dir, datadir.NewestFormat+1, datadir.NewestFormat)
 	if !strings.HasSuffix(err.Error(), want) {
 		t.Errorf("it says %q", err)
 	}

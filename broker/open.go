@@ -16,22 +16,27 @@ type Config = engine.Config
 // Open opens or creates a data directory. It loads the newest complete checkpoint, replays the
 // log, and checks that no acknowledged data is missing. The broker runs until Close.
 //
-// Errors wrap ErrLocked, ErrFormat, ErrDamaged, ErrEncryptionKey or a system error. After an
+// Errors wrap ErrLocked, ErrFormat, ErrMember, ErrDamaged, ErrEncryptionKey or a system error. After an
 // error, only the lock file may have changed.
-func Open(cfg Config) (*Broker, error) {
+func Open(cfg Config) (*Broker, error) { return open(cfg, nil) }
+
+// open opens the directory of a single node, or with replica that of a cluster member.
+func open(cfg Config, replica *engine.Replica) (*Broker, error) {
 	began := cfg.Now()
-	b, err := newBroker(cfg)
+	b, err := newBroker(cfg, replica)
 	if err != nil {
 		return nil, err
 	}
 	if err := b.store.Recover(b.checkKeys); err != nil {
 		if b.engine.Log != nil {
-			_ = b.engine.Log.Close() //nolint:errcheck // the first error is the cause
+			_ = b.engine.CloseLog() //nolint:errcheck // the first error is the cause
 		}
 		b.store.Close()
 		return nil, err
 	}
-	b.restore()
+	if b.restore(); replica == nil {
+		b.startPlanning()
+	}
 	if !cfg.Manual {
 		b.startBackground()
 	}
@@ -53,6 +58,10 @@ func (b *Broker) restore() {
 	b.engine.State.Observer = observers{b}
 	b.engine.CheckDisk()
 	b.spool.Recover(b.engine.State.SpoolPosition, func(err error) { b.engine.Report(engine.JobSpool, err) })
+}
+
+// startPlanning does the part of a start that may write, which a follower leaves until it leads.
+func (b *Broker) startPlanning() {
 	b.telemetry.InitTraces()
 	b.telemetry.InitHistory()
 }
@@ -68,8 +77,7 @@ func (b *Broker) startBackground() {
 		return nil
 	})
 	b.engine.Every(time.Duration(b.engine.Config.HistoryFlushMS)*time.Millisecond, nil, func() error {
-		b.inspect.SampleBacklogs()
-		b.telemetry.MaintainHistory()
+		b.maintainHistory()
 		return nil
 	})
 	b.engine.Every(time.Hour, b.inspect.Signal, func() error {
@@ -105,9 +113,15 @@ func (b *Broker) Maintain() error {
 	err = cmp.Or(err, b.store.MergeIfDue(), b.store.IndexIfDue(), b.store.CheckpointIfDue(b.engine.Config.Now()))
 	b.store.DeleteRetiredFiles()
 	b.inspect.RefreshGauges()
-	b.inspect.SampleBacklogs()
-	b.telemetry.MaintainHistory()
+	b.maintainHistory()
 	return err
+}
+
+func (b *Broker) maintainHistory() {
+	if b.engine.Plans() {
+		b.inspect.SampleBacklogs()
+		b.telemetry.MaintainHistory()
+	}
 }
 
 // StopWaiting ends every long poll, and keeps new ones from waiting. Call it before Close.

@@ -27,12 +27,15 @@ func (b *Broker) BeginTurn() *Turn {
 	return &Turn{b: b}
 }
 
-// End returns when everything that the turn has done is durable. An error means that the
-// log has failed, and none of the results may be sent. End clears the Turn, so a long poll
-// that still points to it keeps no messages in memory.
+// End returns when everything that the turn has done is durable. After an error none of the
+// results may be sent: the log has failed or, on a cluster member, the error is a *Refusal. End
+// clears the Turn, so a long poll that still points to it keeps no messages in memory.
 func (t *Turn) End() error {
 	defer func() { *t = Turn{} }()
 	if err := t.b.engine.Log.EndTurn(); err != nil {
+		return err
+	}
+	if err := t.b.consumer.CheckLeases(&t.others); err != nil {
 		return err
 	}
 	t.b.producer.CountPushes(&t.pushes)

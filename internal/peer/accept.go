@@ -103,7 +103,7 @@ func (t *Transport) admit(h Hello) error {
 		return nil
 	}
 	if h.To != 0 && h.To != t.config.ID {
-		return fmt.Errorf("the member at %s is %016x, not %016x", t.config.Address, t.config.ID, h.To)
+		return fmt.Errorf("the member at %s is %d, not %d", t.config.Address, t.config.ID, h.To)
 	}
 	return t.config.Handler.Admit(h)
 }

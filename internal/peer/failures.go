@@ -2,7 +2,6 @@ package peer
 
 import (
 	"errors"
-	"fmt"
 	"log/slog"
 	"net"
 	"slices"
@@ -24,7 +23,7 @@ type subject struct {
 
 func (s subject) attributes() (attributes []any) {
 	if s.member != 0 {
-		attributes = append(attributes, "member", fmt.Sprintf("%016x", s.member))
+		attributes = append(attributes, "member", s.member)
 	}
 	if s.address != "" {
 		attributes = append(attributes, "address", s.address)

@@ -78,7 +78,7 @@ func checkMessage(m *raftpb.Message, kind Kind, from, to uint64) error {
 		return fmt.Errorf("the %s stream does not carry messages of type %s", kind, m.GetType())
 	}
 	if m.GetFrom() != from || m.GetTo() != to {
-		return fmt.Errorf("a message from %016x to %016x does not belong on the stream from %016x to %016x", m.GetFrom(), m.GetTo(), from, to)
+		return fmt.Errorf("a message from %d to %d does not belong on the stream from %d to %d", m.GetFrom(), m.GetTo(), from, to)
 	}
 	return nil
 }

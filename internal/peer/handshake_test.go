@@ -205,7 +205,7 @@ func TestRefusalTellsTheDialerWhy(t *testing.T) {
 	newer := Hello{Kind: KindJoin}.encode()
 	newer[len(magic)]++
 	f(newer, "version 2 of the peer protocol")
-	f(Hello{Kind: KindJoin, To: 3}.encode(), "is 0000000000000002, not 0000000000000003")
+	f(Hello{Kind: KindJoin, To: 3}.encode(), "is 2, not 3")
 	f(Hello{Kind: KindJoin, Group: 1}.encode(), "no Raft group 1")
 	f(Hello{Kind: 77}.encode(), "kind 77")
 	f(Hello{Kind: KindControl}.encode(), "needs a member id")

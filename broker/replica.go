@@ -1,0 +1,142 @@
+package broker
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"queend"
+	"queend/internal/engine"
+	"queend/internal/state"
+)
+
+// ReplicatedLog is the log that a cluster gives to a Replica.
+type ReplicatedLog = engine.ReplicatedLog
+
+// Replica is the broker of one member of a cluster, with the methods that only the cluster calls.
+// Its life has up to four stages:
+//
+//  1. It follows: Apply gives it the committed records, and it serves no request.
+//  2. TakeOver lets it make records, and moves the leases of earlier leaders.
+//  3. Once those records are committed, Serve starts its clock and its jobs, and it serves requests.
+//  4. When its log is retired, Retire ends it. A new Replica then loads what was committed.
+//
+// Calls of these methods must not overlap.
+type Replica struct {
+	*Broker
+	step int64 // by how much Serve moves the clock
+}
+
+// OpenReplica opens a directory that ConvertToReplica has prepared. It reads from the log only as
+// far as its own files need, so the caller must apply the committed records after log.Last.
+func OpenReplica(cfg Config, log ReplicatedLog, idWindowSeconds int64) (*Replica, error) {
+	replica := &engine.Replica{Log: log}
+	replica.IDWindowSeconds.Store(idWindowSeconds)
+	b, err := open(cfg, replica)
+	if err != nil {
+		return nil, err
+	}
+	return &Replica{Broker: b}, nil
+}
+
+// ConvertToReplica turns the stopped directory of a single node into that of a replica. It passes
+// the directory's last LSN to newLog, which must return a log that stands at the LSN that the state
+// is to have. After an error or a crash the directory is unusable, so it must be a copy.
+func ConvertToReplica(cfg Config, newLog func(last queend.LSN) ReplicatedLog) error {
+	cfg.Manual, cfg.SpoolDir = true, ""
+	b, err := newBroker(cfg, nil)
+	if err != nil {
+		return err
+	}
+	defer b.store.Close()
+	e := b.engine
+	if err = b.store.Recover(func() error { return nil }); e.Log != nil {
+		err = cmp.Or(err, e.Log.Close())
+	}
+	if err != nil {
+		return err
+	}
+	e.Replica = &engine.Replica{Log: newLog(e.Log.Last())}
+	e.StartWheel()
+	b.store.Restore()
+	if err = b.store.BecomeMember(); e.Replica.Journal != nil {
+		err = cmp.Or(err, e.Replica.Journal.Close())
+	}
+	return err
+}
+
+// Apply applies the committed record that follows the last one. After an error the member must stop.
+func (r *Replica) Apply(lsn queend.LSN, rec []byte) (err error) {
+	r.engine.Locked(func() { err = r.engine.Follow(lsn, rec) })
+	if err != nil {
+		return fmt.Errorf("%w: record %d of the leader: %w", ErrDamaged, lsn, err)
+	}
+	return nil
+}
+
+// Backlogged reports whether flushing has fallen so far behind that Apply should pause.
+func (r *Replica) Backlogged() bool { return r.engine.TailOver() > 0 }
+
+// SetIDWindow sets the cluster's value of Config.TxnWindowSeconds. It may be called at any time.
+func (r *Replica) SetIDWindow(seconds int64) { r.engine.Replica.IDWindowSeconds.Store(seconds) }
+
+// DiskFull reports whether this member's own disk is nearly full. It may be called at any time.
+func (r *Replica) DiskFull() bool { return r.engine.DiskIsFull() }
+
+// SetPeerDiskFull refuses or allows pushes for another member's sake. It may be called at any time.
+func (r *Replica) SetPeerDiskFull(full bool) { r.engine.Replica.PeerDiskFull.Store(full) }
+
+// TakeOver begins the lead of a replica that has applied the whole log (CL4). wall is a time that
+// the clocks of a majority have reached, and margin allows for clocks that run at different rates.
+// Both are in microseconds. It returns the LSN that must be durable before Serve.
+//
+// The replica's clock is never ahead of the one that granted the current leases, and may be far
+// behind. Serve will step it to wall, so each lease first moves by as much. It can then end late,
+// but never early (CL15).
+func (r *Replica) TakeOver(wall, margin int64) queend.LSN {
+	e := r.engine
+	var last int64
+	e.Locked(func() {
+		e.Lead()
+		last, r.step = e.State.LastTimestamp, max(wall-e.Now(), 0)
+	})
+	r.consumer.MoveLeases(last, r.step+margin)
+	return e.Log.Last()
+}
+
+// Serve completes TakeOver. The Broker may be given requests when it returns.
+func (r *Replica) Serve() {
+	r.engine.Locked(func() { r.engine.StepClock(r.step) })
+	r.startPlanning()
+	r.engine.Locked(func() { r.engine.Replica.Serving.Store(true) })
+	r.capacity.Wake()
+}
+
+// Snapshot passes the files of a single node with this replica's state to a sink, as Backup does.
+// The LSN of its Moment is that of the replicated log. It may be called at any time.
+func (r *Replica) Snapshot(ctx context.Context, to BackupSink) error {
+	return r.store.Snapshot(ctx, to)
+}
+
+// Retire ends a replica whose log has been retired, without a last checkpoint (CL6). When it returns
+// another replica may open the directory. Requests that still run fail.
+func (r *Replica) Retire() error {
+	r.StopWaiting()
+	r.engine.StopBackground()
+	r.store.EndJobs()
+	defer r.store.Close()
+	return r.engine.CloseLog()
+}
+
+// Confirm returns when everything that the caller has seen of the state is durable. On a cluster
+// member it also proves that the state was current.
+func (b *Broker) Confirm(ctx context.Context) error { return b.engine.AwaitAll(ctx) }
+
+// Retired reports whether this is the broker of a cluster member that has lost the lead.
+func (b *Broker) Retired() bool { return b.engine.Log.Err() == engine.ErrRetired }
+
+// Digest is a hash of all that is replicated: queues, partitions, groups, cursors and dead letters.
+type Digest = state.Digest
+
+// Digest returns the digest of the state at a durable LSN. It walks over all of the state.
+func (b *Broker) Digest(ctx context.Context) (queend.LSN, Digest, error) { return b.store.Digest(ctx) }
