@@ -21,10 +21,15 @@ func (svc *Service) MakeRoom() {
 	lookup := svc.store.NewLookup()
 	defer lookup.Release()
 	if svc.dropOverflow(lookup); len(svc.overfull) > 0 {
-		select {
-		case svc.Signal <- struct{}{}:
-		default:
-		}
+		svc.Wake()
+	}
+}
+
+// Wake has Run called soon.
+func (svc *Service) Wake() {
+	select {
+	case svc.Signal <- struct{}{}:
+	default:
 	}
 }
 
@@ -35,7 +40,7 @@ const lookupRounds = 256
 func (svc *Service) Run() (err error) {
 	lookup := svc.store.NewLookup()
 	defer lookup.Release()
-	for more, round := true, 1; more && err == nil && !svc.Stopping(); round++ {
+	for more, round := svc.Plans(), 1; more && err == nil && !svc.Stopping(); round++ {
 		if round%lookupRounds == 0 {
 			lookup.Release()
 		}

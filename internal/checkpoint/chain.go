@@ -36,6 +36,17 @@ type Found struct {
 	Serial uint64 // the highest serial seen
 }
 
+// Best returns the chain with the newest state. There must be at least one.
+func (found *Found) Best() *Chain {
+	best := &found.Chains[0]
+	for i := range found.Chains {
+		if c := &found.Chains[i]; c.LSN() >= best.LSN() {
+			best = c
+		}
+	}
+	return best
+}
+
 // FindChains reads every checkpoint and joins them to chains. A chain ends
 // before its first file that is damaged or missing.
 func FindChains(dir string) (Found, error) {

@@ -155,7 +155,7 @@ func (a *ackPlan) commit() queend.LSN {
 		a.rec.Encoder.Grow(size)
 		a.emit(target)
 	}
-	return a.svc.Commit(a.rec)
+	return a.svc.CommitWithTime(a.rec)
 }
 
 // count adds the request to the totals, except items that arrived already rejected.
@@ -344,7 +344,7 @@ func (target *ackTarget) delivered() queend.Offset {
 
 // since is the start of the ack window, which limits ids outside the caller's lease (R85).
 func (a *ackPlan) since(p *state.Partition) int64 {
-	return a.rec.Timestamp - state.AckWindow(&p.Queue.Options, a.svc.Config.TxnWindowSeconds*state.Second)
+	return a.rec.Timestamp - state.AckWindow(&p.Queue.Options, a.svc.TxnWindow())
 }
 
 // findOffset looks up an id. If that needs the disk, it clears a.ready and reports a match, so

@@ -41,6 +41,16 @@ func (batch *Batch) addAck(results []AckResult) {
 	}
 }
 
+// CheckLeases refuses a durable batch if one of the leases that it has granted is over already.
+func (svc *Service) CheckLeases(batch *Batch) error {
+	for _, p := range batch.pops {
+		if svc.Outlasted(p.leaseEnd) {
+			return engine.ErrLeaseOutlasted
+		}
+	}
+	return nil
+}
+
 // CountBatch adds a batch to the metrics once it is durable.
 func (svc *Service) CountBatch(batch *Batch) {
 	svc.traffic.Meters.AckRequests.Add(batch.ackRequests)

@@ -1,6 +1,7 @@
 package consume
 
 import (
+	"cmp"
 	"slices"
 
 	"queend"
@@ -317,6 +318,7 @@ func (p *popPlan) claimedCursor(now int64, c *candidate, lease queend.ID) state.
 	inflight := cur.Inflight
 	p.countAttempt(inflight, c, last)
 	inflight.Lease, inflight.LeaseUntil, inflight.Claimed = lease, now+p.leaseLength(c.partition.Queue), now
+	p.leaseEnd = min(cmp.Or(p.leaseEnd, state.Never), inflight.LeaseUntil)
 	inflight.BatchEnd, inflight.Worker = last, p.req.Caller.Worker
 	inflight.Conflated = c.group.Conflation
 	inflight.NotBefore = 0

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"queend"
+	"queend/internal/engine"
 	"queend/internal/state"
 )
 
@@ -27,9 +28,12 @@ func (svc *Service) Extend(ctx context.Context, tenant queend.ID, lease string, 
 			}
 			renewed++
 		})
-		lsn = svc.Commit(rec)
+		lsn = svc.CommitWithTime(rec)
 	})
-	return renewed, earliest, svc.Await(ctx, lsn)
+	if err = svc.Await(ctx, lsn); err == nil && svc.Outlasted(earliest) {
+		err = engine.ErrLeaseOutlasted
+	}
+	return renewed, earliest, err
 }
 
 // Release ends a lease early, and returns the number of its partitions. As after a retry, the
@@ -45,7 +49,7 @@ func (svc *Service) Release(ctx context.Context, tenant queend.ID, lease string)
 			rec.Add(&state.CursorSet{Partition: p.ID, Cursor: *next})
 			released++
 		})
-		lsn = svc.Commit(rec)
+		lsn = svc.CommitWithTime(rec)
 	})
 	return released, svc.Await(ctx, lsn)
 }

@@ -3,6 +3,8 @@ package consume
 import (
 	"context"
 	"sync/atomic"
+
+	"queend/internal/engine"
 )
 
 // Poll is a pop on the fast path (see broker.Turn). It never blocks: each commit batch makes one
@@ -86,6 +88,9 @@ func (svc *Service) PollInBatch(batch *Batch, poll *Poll) (res *PopResult, done 
 	p.lookup.Release()
 	if p.failed != nil {
 		return nil, true, p.failed
+	}
+	if svc.Replica != nil && len(p.result.Messages) == 0 && svc.Log.Err() == engine.ErrRetired {
+		return nil, true, engine.ErrNotLeader
 	}
 	p.cacheBatchIDs()
 	p.decrypt()

@@ -54,6 +54,7 @@ type popPlan struct {
 	failed      error        // a rejection, or the result of damageError
 	cursorMoved bool         // a cursor moved without a delivery: try again
 	examined    int          // see MaxExamined
+	leaseEnd    int64        // the earliest end of the lease on a claimed partition, or 0
 	lsn         queend.LSN
 	result      PopResult
 }
@@ -85,13 +86,25 @@ func (svc *Service) Pop(ctx context.Context, req PopRequest) (*PopResult, error)
 		return nil, err
 	}
 	p.cacheBatchIDs()
-	if err := svc.Await(ctx, p.lsn); err != nil {
+	if err := p.await(); err != nil {
 		svc.GiveBack(context.WithoutCancel(ctx), &p.result)
 		return nil, err
 	}
 	p.decrypt()
 	svc.countPop(p)
 	return &p.result, nil
+}
+
+// await waits until the result of the pop may be sent.
+func (p *popPlan) await() error {
+	err := p.svc.Await(p.ctx, p.lsn)
+	switch {
+	case err == engine.ErrRetired && len(p.result.Messages) == 0:
+		return engine.ErrNotLeader // so that the pop moves to the next leader
+	case err == nil && p.svc.Outlasted(p.leaseEnd):
+		return engine.ErrLeaseOutlasted
+	}
+	return err
 }
 
 // newPopPlan fills in the request's defaults and validates it.

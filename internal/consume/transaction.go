@@ -137,6 +137,7 @@ func (x *transaction) plan() (done bool, err error) {
 	}
 	if reason != "" {
 		x.out.Reason, x.out.Error, x.out.Results = reason, text, nil
+		x.lsn = x.svc.CommitWithTime(state.NewRecord(x.rec.Timestamp)) // the reason may be an expired lease
 		return true, nil
 	}
 	x.rec.Totals.Transactions++

@@ -4,7 +4,8 @@
 //	LOCK  FORMAT  wal/  checkpoints/  segments/<n>.seg  spool/  dedup/  quarantine/
 //
 // Numbers in names have 20 digits. The process that uses the directory holds a lock on LOCK, and
-// FORMAT has the version of the whole layout.
+// FORMAT has the version of the whole layout. The directory of a cluster member has a layout of its
+// own (see package member). It contains one like the above, with journal/ in place of wal/.
 package datadir
 
 import (
@@ -32,6 +33,7 @@ type Dir struct {
 }
 
 func (d *Dir) WAL() string         { return filepath.Join(d.Path, "wal") }
+func (d *Dir) Journal() string     { return filepath.Join(d.Path, "journal") }
 func (d *Dir) Checkpoints() string { return filepath.Join(d.Path, "checkpoints") }
 func (d *Dir) Segments() string    { return filepath.Join(d.Path, "segments") }
 func (d *Dir) Dedup() string       { return filepath.Join(d.Path, "dedup") }
@@ -43,6 +45,19 @@ func (d *Dir) Segment(id queend.FileID) string {
 
 // Open creates the directory if needed, locks it and checks its format.
 func Open(path string) (*Dir, error) {
+	d, err := Lock(path)
+	if err != nil {
+		return nil, err
+	}
+	if err := d.prepare(); err != nil {
+		d.Close()
+		return nil, err
+	}
+	return d, nil
+}
+
+// Lock creates the directory if needed and locks it, without looking at its contents.
+func Lock(path string) (*Dir, error) {
 	if err := platform.CheckBroker(); err != nil {
 		return nil, err
 	}
@@ -58,10 +73,6 @@ func Open(path string) (*Dir, error) {
 		return nil, errors.Join(lockError(path, err), lock.Close())
 	}
 	d.lock = lock
-	if err := d.prepare(); err != nil {
-		d.Close()
-		return nil, err
-	}
 	return d, nil
 }
 
@@ -72,7 +83,7 @@ func (d *Dir) Close() {
 
 // prepare checks FORMAT and makes the directories.
 func (d *Dir) prepare() (err error) {
-	if d.format, err = readFormat(d.Path); err != nil {
+	if d.format, err = singleFormat(d.Path); err != nil {
 		return err
 	}
 	for _, dir := range []string{d.Checkpoints(), d.Segments(), d.Quarantine()} {

@@ -10,23 +10,39 @@ import (
 )
 
 // The FORMAT file holds FormatName and a version. A new directory has version 1, and FormatVersion
-// is the latest.
+// is the latest of a single node. MemberFormat marks the directory of a cluster member.
 const (
 	FormatName    = "queend"
 	FormatVersion = 2
+	MemberFormat  = 3
+	NewestFormat  = max(FormatVersion, MemberFormat)
 )
 
-// CheckFormat rejects an unknown format, and broker files without a FORMAT file.
+// ErrMember means that the directory of a cluster member was to be used as that of a single node.
+var ErrMember = errors.New("data directory belongs to a member of a cluster")
+
+// CheckFormat rejects an unknown format, that of a cluster member, and broker files without a FORMAT
+// file.
 func CheckFormat(path string) error {
-	_, err := readFormat(path)
+	_, err := singleFormat(path)
 	return err
 }
 
-// readFormat returns the version in FORMAT, or 0 for a directory that is new.
-func readFormat(path string) (int, error) {
+// singleFormat is ReadFormat for a directory that must not be a cluster member's.
+func singleFormat(path string) (int, error) {
+	version, err := ReadFormat(path)
+	if version == MemberFormat {
+		return 0, fmt.Errorf("%w: %s cannot be used on its own, because its writes would be lost to the other members; "+
+			"start it with QUEEN_RAFT_TOKEN, or restore a backup of the cluster to get a single node", ErrMember, path)
+	}
+	return version, err
+}
+
+// ReadFormat returns the version in FORMAT, or 0 for a directory that is new.
+func ReadFormat(path string) (int, error) {
 	text, err := os.ReadFile(filepath.Join(path, "FORMAT"))
 	if errors.Is(err, os.ErrNotExist) {
-		for _, dir := range []string{"wal", "checkpoints", "segments"} {
+		for _, dir := range []string{"wal", "checkpoints", "segments", "replica"} {
 			empty, err := IsEmpty(filepath.Join(path, dir))
 			if err != nil {
 				return 0, fmt.Errorf("data directory: %w", err)
@@ -45,8 +61,8 @@ func readFormat(path string) (int, error) {
 	if name != FormatName || err != nil || version < 1 {
 		return 0, fmt.Errorf("%w: %s: FORMAT does not name a format", ErrDamaged, path)
 	}
-	if version > FormatVersion {
-		return 0, fmt.Errorf("%w: %s: format %d, this program knows up to %d", ErrFormat, path, version, FormatVersion)
+	if version > NewestFormat {
+		return 0, fmt.Errorf("%w: %s: format %d, this program knows up to %d", ErrFormat, path, version, NewestFormat)
 	}
 	return version, nil
 }

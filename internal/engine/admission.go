@@ -29,8 +29,8 @@ type admitted struct {
 // call release once the push is durable or has failed. The error is a *Refusal.
 func (e *Engine) Admit(ctx context.Context, bytes int64) (release func(), err error) {
 	a := &e.Admission
-	if e.disk.full.Load() {
-		return nil, e.DiskRefusal()
+	if err := e.DiskRefusal(); err != nil {
+		return nil, err
 	}
 	if a.budget < 0 {
 		return func() {}, nil
@@ -110,8 +110,8 @@ func (a *admission) advance() {
 	}
 }
 
-// tailOver returns by how many bytes the tails exceed twice Config.TailBytes.
-func (e *Engine) tailOver() int64 { return max(e.State.TailBytes.Load()-2*e.Config.TailBytes, 0) }
+// TailOver returns by how many bytes the tails exceed twice Config.TailBytes.
+func (e *Engine) TailOver() int64 { return max(e.State.TailBytes.Load()-2*e.Config.TailBytes, 0) }
 
 // AdmissionStats describe the write budget, in bytes.
 type AdmissionStats struct {

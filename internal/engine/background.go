@@ -52,6 +52,9 @@ func (e *Engine) Stopping() bool {
 // CloseLog ends all waits for the log and closes it.
 func (e *Engine) CloseLog() error {
 	close(e.stopped)
+	if e.Replica != nil {
+		return errors.Join(e.Replica.Journal.Close(), e.Log.Close())
+	}
 	return e.Log.Close()
 }
 

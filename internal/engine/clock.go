@@ -20,8 +20,12 @@ const burstLead = 10 * state.Millisecond
 
 // Now returns the time that every age and deadline is measured with. It never goes back, even
 // across a restart, so setting the wall clock back cannot extend a lease. If Config.Now goes back,
-// or starts before the newest record, time continues from where it was. The caller holds the lock.
+// or starts before the newest record, time continues from where it was. A follower's clock
+// stands at the last timestamp. The caller holds the lock.
 func (e *Engine) Now() int64 {
+	if e.Following() {
+		return e.State.LastTimestamp
+	}
 	c, read := &e.clock, e.Config.Now()
 	if read < c.read {
 		c.lead += c.read - read

@@ -66,6 +66,9 @@ type Config struct {
 	OnFail func(error)
 }
 
+// DefaultTxnWindowSeconds is the default of Config.TxnWindowSeconds.
+const DefaultTxnWindowSeconds = 900
+
 func orDefault[T comparable](v *T, d T) {
 	var zero T
 	if *v == zero {
@@ -82,7 +85,7 @@ func (c *Config) fill() {
 	orDefault(&c.WindowBatch, 100)
 	orDefault(&c.Autopilot, "on")
 	orDefault(&c.AutopilotBatch, 100)
-	orDefault(&c.TxnWindowSeconds, 900)
+	orDefault(&c.TxnWindowSeconds, DefaultTxnWindowSeconds)
 	orDefault(&c.DedupCacheBytes, 512<<20)
 	orDefault(&c.TailBytes, 64<<20)
 	orDefault(&c.SegmentBytes, 64<<20)

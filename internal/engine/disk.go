@@ -63,8 +63,22 @@ func (e *Engine) CheckDisk() {
 	e.Admission.Changed()
 }
 
-// DiskRefusal returns the error that tells a client why the gate is closed and what opens it.
+var errPeerDiskFull = Refuse(CodeStorageFull,
+	"the disk of another member of the cluster is nearly full: pushes are refused until space is freed; \"queend cluster status\" shows which")
+
+// DiskRefusal returns the error that tells a client why the gate is closed and what opens it, or nil
+// if it is open.
 func (e *Engine) DiskRefusal() error {
+	switch {
+	case e.disk.full.Load():
+		return e.ownDiskRefusal()
+	case e.Replica != nil && e.Replica.PeerDiskFull.Load():
+		return errPeerDiskFull
+	}
+	return nil
+}
+
+func (e *Engine) ownDiskRefusal() error {
 	high, low := diskMarks(&e.Config)
 	closed := fmt.Sprintf("QUEEN_DISK_HIGH_PCT=%d", high)
 	opens := fmt.Sprintf("below QUEEN_DISK_LOW_PCT=%d", low)

@@ -31,7 +31,9 @@ import (
 type Engine struct {
 	Config Config // with the defaults filled in; never changes
 	Keys   *encryption.Keyring
-	Log    *log.Log // nil until the store has recovered the state
+	Log    Log // nil until the store has recovered the state
+
+	Replica *Replica // nil on a single node
 
 	mu        sync.Mutex // the state lock; guards this block
 	State     *state.State
@@ -66,7 +68,7 @@ func New(cfg Config) (*Engine, error) {
 		Config: cfg, Keys: keys, State: state.New(), sweeps: sweeps{byOwner: map[any]*sweep{}},
 		timerSignal: make(chan struct{}, 1), quit: make(chan struct{}), stopped: make(chan struct{}),
 	}
-	e.Admission.budget, e.Admission.over = cfg.AdmitBytes, e.tailOver
+	e.Admission.budget, e.Admission.over = cfg.AdmitBytes, e.TailOver
 	return e, nil
 }
 
@@ -99,6 +101,13 @@ func (e *Engine) Commit(rec *state.Record) queend.LSN {
 	if rec.Totals != (state.Totals{}) {
 		rec.Add(&state.Counted{Totals: rec.Totals})
 	}
+	return e.append(rec)
+}
+
+func (e *Engine) append(rec *state.Record) queend.LSN {
+	if e.Following() {
+		panic("broker: a follower has made a replicated record")
+	}
 	if format := int32(rec.Format); format > e.Format.Load() {
 		e.Format.Store(format)
 	}
@@ -109,11 +118,6 @@ func (e *Engine) Commit(rec *state.Record) queend.LSN {
 	}
 	return lsn
 }
-
-// CommitLocal is Commit for a record that describes only the segment files of this node. A single
-// node keeps such records in the same log as all others. They have their own entry point because
-// they must never reach another node.
-func (e *Engine) CommitLocal(rec *state.Record) queend.LSN { return e.Commit(rec) }
 
 // Plan is the loop of every request that may need the disk. It calls step under the state
 // lock until step is done, and in between calls load without the lock.
@@ -140,15 +144,18 @@ func (e *Engine) Unlocked(fn func()) {
 	fn()
 }
 
-// Await returns when every record through lsn is durable, or ErrDeadline when ctx ends.
-func (e *Engine) Await(ctx context.Context, lsn queend.LSN) error {
-	if err := e.Log.Wait(ctx, lsn); err != nil {
-		if ctx.Err() != nil {
-			return ErrDeadline
-		}
-		return err
+// Await returns when every record through lsn is durable, or ErrDeadline when ctx ends. A cluster
+// member also confirms that it still leads, because its state could otherwise be stale (CL14).
+func (e *Engine) Await(ctx context.Context, lsn queend.LSN) (err error) {
+	if e.Replica != nil {
+		err = e.Replica.Log.Confirm(ctx, lsn)
+	} else {
+		err = e.Log.Wait(ctx, lsn)
 	}
-	return nil
+	if err != nil && ctx.Err() != nil {
+		return ErrDeadline
+	}
+	return err
 }
 
 // AwaitAll is Await for the last record. A request that only reads calls it before it responds,

@@ -47,9 +47,9 @@ type jobTable struct {
 }
 
 // Report records the outcome of one attempt at a job. Work that was
-// interrupted by Close neither failed nor succeeded.
+// interrupted by Close or the loss of the lead neither failed nor succeeded.
 func (e *Engine) Report(j Job, err error) {
-	if errors.Is(err, ErrStopped) {
+	if errors.Is(err, ErrStopped) || errors.Is(err, ErrRetired) {
 		return
 	}
 	t := &e.Jobs

@@ -18,10 +18,14 @@ const (
 	CodeNotFound    ErrorCode = "not_found"
 	CodeConflict    ErrorCode = "conflict"
 	CodeInternal    ErrorCode = "internal"
+
+	// Only in a cluster (CL17).
+	CodeNoLeader       ErrorCode = "no_leader"
+	CodeOutcomeUnknown ErrorCode = "outcome_unknown"
 )
 
 // Refusal is an error that the client may see. The request has changed nothing, except that after
-// CodeTimeout a write may have happened.
+// CodeTimeout and CodeOutcomeUnknown a write may have happened.
 type Refusal struct {
 	Code ErrorCode
 	Text string
@@ -45,3 +49,12 @@ var ErrDeadline = Refuse(CodeTimeout, "deadline passed; the write may have happe
 
 // ErrPushMaintenance refuses replays and imports while pushes go to the spool (R120).
 var ErrPushMaintenance = Refuse(CodeMaintenance, "push maintenance is on")
+
+// ErrRetired ends every wait for the log of a cluster member that has lost the lead.
+var ErrRetired = Refuse(CodeOutcomeUnknown, "the leader has changed; the write may have happened")
+
+// ErrNotLeader replaces ErrRetired for a request that is known to have done nothing.
+var ErrNotLeader = Refuse(CodeNoLeader, "this member no longer leads; nothing was done")
+
+// ErrLeaseOutlasted refuses a pop or an extension whose lease ended before it was committed (CL16).
+var ErrLeaseOutlasted = Refuse(CodeTimeout, "the commit took longer than the lease; the write may have happened")

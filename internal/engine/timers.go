@@ -78,6 +78,9 @@ func (e *Engine) timerLoop() {
 		}
 		wait := e.Tick()
 		e.Locked(func() { wait -= e.Now() })
+		if wait > 0 && e.Following() {
+			wait = state.Day // its clock moves only in Follow, which fires the timers itself
+		}
 		// A timer thousands of years away would overflow a Duration.
 		wait = min(max(wait, 0), state.Day)
 		timer.Reset(time.Duration(wait) * time.Microsecond)

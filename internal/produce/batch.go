@@ -1,6 +1,7 @@
 package produce
 
 import (
+	"cmp"
 	"queend"
 	"queend/internal/engine"
 )
@@ -15,12 +16,10 @@ type Batch struct {
 // the push needs the disk or the write budget. The caller makes the batch durable.
 func (svc *Service) PushInBatch(batch *Batch, tenant queend.ID, producer *string, items []PushItem) ([]PushResult, error) {
 	size, err := checkItems(items)
-	switch {
-	case err != nil:
+	if err = cmp.Or(err, svc.DiskRefusal()); err != nil {
 		return nil, err
-	case svc.DiskIsFull():
-		return nil, svc.DiskRefusal()
-	case len(items) > PartItems:
+	}
+	if len(items) > PartItems {
 		return nil, engine.ErrMustWait
 	}
 	lookup := svc.store.NewLookup()

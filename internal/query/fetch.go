@@ -92,7 +92,10 @@ func (svc *Service) Fetch(ctx context.Context, r FetchRequest) ([]Fetched, error
 			return nil, engine.ErrReadDeadline
 		}
 	}
-	return x.out, svc.AwaitAll(ctx)
+	if err := svc.AwaitAll(ctx); err != engine.ErrRetired {
+		return x.out, err
+	}
+	return nil, engine.ErrNotLeader
 }
 
 // prepare takes the views and registers the waiter in one hold of the lock, so that no push is

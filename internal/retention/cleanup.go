@@ -19,7 +19,7 @@ func (svc *Service) cleanUp(step []*state.Partition) {
 				continue
 			}
 			due := svc.idleUntil(p)
-			if due < rec.Timestamp && isUnused(p, rec.Timestamp) {
+			if svc.Plans() && due < rec.Timestamp && isUnused(p, rec.Timestamp) {
 				rec.Add(&state.PartitionGone{ID: p.ID})
 				continue
 			}

@@ -16,7 +16,7 @@ func (svc *Service) watchDeadLetters(q *state.Queue) {
 
 // expireDeadLetters removes the dead letters that are older than deadLetterRetentionSeconds.
 func (svc *Service) expireDeadLetters() {
-	for more := true; more; {
+	for more := svc.Plans(); more; {
 		svc.Locked(func() {
 			rec, left := svc.Begin(), expireStep
 			for q := range svc.expiring {

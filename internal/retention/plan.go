@@ -8,21 +8,30 @@ import (
 	"queend/internal/store"
 )
 
-// retainStep examines some partitions, and logs their changes in one record.
+// retainStep examines some partitions, and logs their changes. A follower only forgets ids, and
+// leaves the removal of messages to the leader (CL7).
 func (svc *Service) retainStep(step []*state.Partition) error {
 	now := int64(0) // of the first round, so that every round asks about the same instants
 	err := svc.store.PlanWithLookup(func(lookup *store.IDLookup) bool {
 		rec, ready := svc.Begin(), true
-		now = cmp.Or(now, rec.Timestamp)
+		local := rec // a single node logs both kinds of events together
+		if svc.Replica != nil {
+			local = svc.BeginLocal()
+		}
+		if svc.Plans() {
+			now = cmp.Or(now, rec.Timestamp)
+		} else {
+			now = cmp.Or(now, svc.LoggedNow())
+		}
 		for _, p := range step {
 			if svc.State.Partitions.Get(p.ID) == p {
-				ready = svc.planRetention(rec, now, lookup, p) && ready
+				ready = svc.planRetention(rec, local, now, lookup, p) && ready
 			}
 		}
 		if !ready {
 			return false
 		}
-		svc.Commit(rec)
+		svc.commit(rec, local)
 		for _, p := range step {
 			p.RetentionDue = false
 			if svc.State.Partitions.Get(p.ID) == p {
@@ -37,12 +46,28 @@ func (svc *Service) retainStep(step []*state.Partition) error {
 	return err
 }
 
-// planRetention adds the events that remove a partition's expired messages and ids. It returns
-// false if the lookup must load first.
-func (svc *Service) planRetention(rec *state.Record, now int64, lookup *store.IDLookup, p *state.Partition) (ready bool) {
+// commit logs the records of a step. A cluster member forgets ids only by a time that is in the
+// replicated log (CL11).
+func (svc *Service) commit(rec, local *state.Record) {
+	if local == rec || local.Empty() {
+		svc.Commit(rec)
+		return
+	}
+	if svc.Plans() {
+		svc.CommitWithTime(rec)
+	}
+	svc.CommitLocal(local)
+}
+
+// planRetention adds the event that removes a partition's expired messages to rec, and the one for
+// its expired ids to local. It returns false if the lookup must load first.
+func (svc *Service) planRetention(rec, local *state.Record, now int64, lookup *store.IDLookup, p *state.Partition) (ready bool) {
 	start, ready := svc.newStart(now, lookup, p)
 	if !ready {
 		return false
+	}
+	if !svc.Plans() {
+		start = p.Start
 	}
 	if start < p.End && p.Ordinal >= 0 {
 		if p.Oldest, ready = lookup.TimeAt(p, start); !ready {
@@ -59,7 +84,7 @@ func (svc *Service) planRetention(rec *state.Record, now int64, lookup *store.ID
 		n++
 	}
 	if n > 0 {
-		rec.Add(&state.IDsGone{Partition: p.ID, Below: p.Runs()[n-1].Last + 1})
+		local.Add(&state.IDsGone{Partition: p.ID, Below: p.Runs()[n-1].Last + 1})
 	}
 	return true
 }

@@ -72,14 +72,27 @@ func (s *State) LoadEntry(entry []byte) error {
 	return d.Err
 }
 
+// partitionHead holds the fields of a partition's snapshot that precede the local ones.
+type partitionHead struct {
+	PartitionMeta
+	queue    queend.QueueID
+	name     string
+	internal bool
+}
+
+func decodePartitionHead(d *codec.Decoder) (h partitionHead) {
+	h.ID, h.queue, h.UUID = decodePartitionID(d), queend.QueueID(d.Uint()), d.ID()
+	h.name, h.internal = d.Text(), d.Bool()
+	h.Created, h.LastPush, h.LastUse = d.Int(), d.Int(), d.Int()
+	h.Start, h.End = d.Offset(), d.Offset()
+	return h
+}
+
 func (s *State) loadPartition(d *codec.Decoder) error {
-	id, q := decodePartitionID(d), s.Queues[queend.QueueID(d.Uint())]
-	uuid, name := d.ID(), d.Text()
-	internal := d.Bool()
-	meta := PartitionMeta{
-		ID: id, UUID: uuid, epoch: loadedEpoch, Created: d.Int(), LastPush: d.Int(), LastUse: d.Int(),
-		Start: d.Offset(), End: d.Offset(), Flushed: d.Offset(),
-	}
+	head := decodePartitionHead(d)
+	meta, q, name := head.PartitionMeta, s.Queues[head.queue], head.name
+	id := meta.ID
+	meta.epoch, meta.Flushed = loadedEpoch, d.Offset()
 	runs := decodeRuns(d)
 	var all CursorList
 	for d.Err == nil && len(d.Buf) > 0 {
@@ -91,14 +104,14 @@ func (s *State) loadPartition(d *codec.Decoder) error {
 		d.Fail(fmt.Sprintf("partition %d is of no queue", id))
 	}
 	p := s.Partitions.Get(id)
-	if p != nil && (p.UUID != uuid || p.Name != name || p.Queue != q) {
+	if p != nil && (p.UUID != meta.UUID || p.Name != name || p.Queue != q) {
 		d.Fail(fmt.Sprintf("partition %d is called %q, and %q in the file before", id, name, p.Name))
 	}
 	if d.Err != nil {
 		return d.Err
 	}
 	if p == nil {
-		p = s.insertPartition(Partition{Queue: q, Name: name}, meta, internal)
+		p = s.insertPartition(Partition{Queue: q, Name: name}, meta, head.internal)
 	} else {
 		meta.Ordinal = p.Ordinal
 		*p.PartitionMeta = meta

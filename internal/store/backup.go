@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -15,11 +16,17 @@ import (
 // one synced record, and the segment files that are live at that record. The checkpoint files are
 // held open and the segment files are pinned, so neither can disappear while they are sent.
 // Checkpoints pause while a backup is prepared, and nothing pauses while it is sent.
+//
+// The backup of a cluster member is the directory of a single node too, with both of the member's
+// logs joined into one. The snapshot for a member that has fallen behind is the same.
 
 var (
 	errBackupBusy  = engine.Refuse(engine.CodeRetry, "another backup is being made")
 	errBackupSpool = engine.Refuse(engine.CodeMaintenance, "pushes are in the spool of maintenance mode, which a backup does not hold")
 )
+
+// backupDir holds the copy of the log while a backup is sent.
+const backupDir = "backup.tmp"
 
 // liveBackup holds the files of one backup.
 type liveBackup struct {
@@ -32,14 +39,23 @@ type liveBackup struct {
 
 // Backup passes the files of a running broker, as of one record, to a sink. After an error that
 // follows the sink's Begin, the backup is incomplete.
-func (s *Store) Backup(ctx context.Context, to BackupSink) error {
+func (s *Store) Backup(ctx context.Context, to BackupSink) error { return s.backup(ctx, to, false) }
+
+// Snapshot is Backup for another member of the cluster. That can also take over the spool, which
+// members keep in the state.
+func (s *Store) Snapshot(ctx context.Context, to BackupSink) error { return s.backup(ctx, to, true) }
+
+func (s *Store) backup(ctx context.Context, to BackupSink, withSpool bool) error {
 	if !s.backingUp.TryLock() {
 		return errBackupBusy
 	}
 	defer s.backingUp.Unlock()
-	l := &liveBackup{store: s, log: filepath.Join(s.dir.Path, "backup.tmp")}
+	l := &liveBackup{store: s, log: filepath.Join(s.dir.Path, backupDir)}
+	if s.Replica != nil { // the backup of a retired broker may outlast the start of the next
+		l.log = filepath.Join(l.log, s.NewID().String())
+	}
 	defer l.release()
-	if err := l.prepare(ctx); err != nil {
+	if err := l.prepare(ctx, withSpool); err != nil {
 		return err
 	}
 	if err := to.Begin(l.moment); err != nil {
@@ -49,7 +65,7 @@ func (s *Store) Backup(ctx context.Context, to BackupSink) error {
 }
 
 // prepare writes a checkpoint and secures every file that the backup needs.
-func (l *liveBackup) prepare(ctx context.Context) error {
+func (l *liveBackup) prepare(ctx context.Context, withSpool bool) error {
 	s := l.store
 	s.checkpointing.Lock()
 	defer s.checkpointing.Unlock()
@@ -66,27 +82,30 @@ func (l *liveBackup) prepare(ctx context.Context) error {
 		l.chain = append(l.chain, f)
 	}
 	spooled := false
-	var lsn queend.LSN
+	var lsn, local queend.LSN
 	s.Locked(func() {
 		spooled = s.State.Maintenance || s.spool.Pending.Load() > 0
-		lsn = s.Log.Last()
+		lsn, local = s.Log.Last(), s.LastLocal()
 		l.moment = MomentOf(lsn, s.State.LastTimestamp)
 		for id := range s.State.Catalog.Files {
 			s.Files.Pin(id)
 			l.pinned = append(l.pinned, id)
 		}
 	})
-	if spooled {
+	if spooled && !withSpool {
 		return errBackupSpool
 	}
 	if err := s.AwaitSynced(lsn); err != nil {
 		return err
 	}
-	if err := ctx.Err(); err != nil {
+	if err := cmp.Or(s.SyncLocal(), ctx.Err()); err != nil {
 		return err
 	}
 	if err := os.RemoveAll(l.log); err != nil {
 		return err
+	}
+	if s.Replica != nil {
+		return s.joinLogs(newest.Newest(), lsn, local, filepath.Join(l.log, "wal"))
 	}
 	return log.Copy(s.dir.WAL(), log.Span{First: newest.LSN() + 1, Last: lsn}, filepath.Join(l.log, "wal"))
 }

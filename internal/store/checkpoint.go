@@ -25,6 +25,7 @@ type checkpoints struct {
 	cutAt    int64    // when that was
 	seenLSN  queend.LSN
 	seenAt   int64 // since when the log has been idle at seenLSN
+	ended    bool  // see EndJobs
 }
 
 // checkpointsMade holds the metrics of checkpoints.
@@ -175,20 +176,23 @@ func (s *Store) checkpoint(base, flushFirst bool) error {
 // nextCheckpoint writes the checkpoint that follows the newest one.
 func (s *Store) nextCheckpoint(base, flushFirst bool) (checkpoint.Info, error) {
 	c := &s.checkpoints
+	if c.ended {
+		return checkpoint.Info{}, engine.ErrRetired
+	}
 	base = base || s.wantsBase()
 	if flushFirst {
 		if _, err := s.Flush(); err != nil {
 			return checkpoint.Info{}, err
 		}
 	}
-	c.serial++
-	header := checkpoint.Header{Serial: c.serial, Base: c.serial}
+	c.cutBytes, c.cutAt = s.Log.Stats().Bytes, s.Config.Now()
+	lsn, globals := s.cut()
+	header := checkpoint.Header{Serial: c.serial, Base: c.serial, LSN: lsn}
 	if !base {
 		newest := &c.chains[len(c.chains)-1]
 		header.Base, header.Prev = newest.Files[0].Serial, newest.Newest().Serial
 	}
-	c.cutBytes, c.cutAt = s.Log.Stats().Bytes, s.Config.Now()
-	info, err := s.writeCheckpoint(header)
+	info, err := s.writeCheckpoint(header, globals)
 	s.Locked(func() { s.State.EndSnapshot(err == nil) })
 	if err != nil {
 		return info, fmt.Errorf("checkpoint %d: %w", header.Serial, err)
@@ -196,9 +200,22 @@ func (s *Store) nextCheckpoint(base, flushFirst bool) (checkpoint.Info, error) {
 	return info, nil
 }
 
+// cut begins the snapshot of a checkpoint and gives it the next serial. It returns the LSN and the
+// first entries of the snapshot.
+func (s *Store) cut() (lsn queend.LSN, globals []byte) {
+	s.Locked(func() {
+		globals, lsn = s.State.BeginSnapshot(), s.Log.Last()
+		s.Log.Roll()
+		if s.checkpoints.serial++; s.Replica != nil {
+			s.checkpoints.serial = uint64(s.Replica.Journal.Cut(lsn))
+		}
+	})
+	return lsn, globals
+}
+
 // writeCheckpoint writes a checkpoint file and reads it back. The file gets its final name only
 // when everything that it refers to is durable.
-func (s *Store) writeCheckpoint(header checkpoint.Header) (_ checkpoint.Info, err error) {
+func (s *Store) writeCheckpoint(header checkpoint.Header, globals []byte) (_ checkpoint.Info, err error) {
 	suffix := ".delta"
 	if header.IsBase() {
 		suffix = ".base"
@@ -214,7 +231,7 @@ func (s *Store) writeCheckpoint(header checkpoint.Header) (_ checkpoint.Info, er
 			err = errors.Join(err, datadir.RemoveIfThere(temp), datadir.RemoveIfThere(path))
 		}
 	}()
-	if err := errors.Join(s.fillCheckpoint(f, header), f.Close()); err != nil {
+	if err := errors.Join(s.fillCheckpoint(f, header, globals), f.Close()); err != nil {
 		return checkpoint.Info{}, err
 	}
 	info, err := checkpoint.Read(temp, nil)
@@ -232,13 +249,8 @@ func (s *Store) writeCheckpoint(header checkpoint.Header) (_ checkpoint.Info, er
 	return info, nil
 }
 
-// fillCheckpoint takes the snapshot, writes it to f and syncs f.
-func (s *Store) fillCheckpoint(f *os.File, header checkpoint.Header) error {
-	var globals []byte
-	s.Locked(func() {
-		globals, header.LSN = s.State.BeginSnapshot(), s.Log.Last()
-		s.Log.Roll()
-	})
+// fillCheckpoint writes the snapshot to f and syncs f.
+func (s *Store) fillCheckpoint(f *os.File, header checkpoint.Header, globals []byte) error {
 	w, err := checkpoint.NewWriter(f, header, s.pacer().spread)
 	if err != nil {
 		return err
@@ -285,6 +297,9 @@ func (s *Store) persistThrough(lsn queend.LSN) (queend.LSN, error) {
 	if err != nil {
 		return 0, err
 	}
+	if s.Replica != nil {
+		return lsn, s.SyncLocal() // the mark of the cut follows lsn, so that is durable too (CL10)
+	}
 	lsn = max(lsn, flushed)
 	return lsn, s.AwaitSynced(lsn)
 }
@@ -324,5 +339,11 @@ func (s *Store) dropChains() error {
 	if err := datadir.SyncDir(s.dir.Checkpoints()); err != nil {
 		return err
 	}
-	return s.Log.DropThrough(c.chains[0].LSN())
+	older := c.chains[0].Newest()
+	if s.Replica != nil {
+		if err := s.Replica.Journal.DropThrough(queend.LSN(older.Serial)); err != nil {
+			return err
+		}
+	}
+	return s.Log.DropThrough(older.LSN)
 }

@@ -11,6 +11,7 @@ import (
 	"queend"
 	"queend/index"
 	"queend/internal/datadir"
+	"queend/internal/engine"
 	"queend/internal/platform"
 	"queend/segment"
 )
@@ -21,7 +22,8 @@ type segmentFiles struct {
 	dir   *datadir.Dir
 	limit int
 
-	opening sync.Mutex // guards open and recent; never taken under the state lock
+	opening sync.Mutex // guards this block; never taken under the state lock
+	closed  bool
 	open    map[queend.FileID]*openFile
 	recent  list.List // of *openFile, the most recently used first
 
@@ -94,6 +96,9 @@ func (s *segmentFiles) Damaged() []string {
 func (s *segmentFiles) acquire(id queend.FileID) (*openFile, error) {
 	s.opening.Lock()
 	defer s.opening.Unlock()
+	if s.closed {
+		return nil, engine.ErrStopped // the file may belong to the next store by now
+	}
 	if f := s.open[id]; f != nil {
 		f.users++
 		s.recent.MoveToFront(f.place)
@@ -186,6 +191,7 @@ func (s *segmentFiles) closeFile(id queend.FileID) {
 func (s *segmentFiles) Close() {
 	s.opening.Lock()
 	defer s.opening.Unlock()
+	s.closed = true
 	for _, f := range s.open {
 		s.drop(f)
 	}
@@ -194,13 +200,7 @@ func (s *segmentFiles) Close() {
 // FileRetired marks a file for deletion once the record that retires it is synced. That
 // record is the newest in the log. During replay the log is not open yet, and every record
 // counts as synced.
-func (s *Store) FileRetired(id queend.FileID) {
-	var lsn queend.LSN
-	if s.Log != nil {
-		lsn = s.Log.Last()
-	}
-	s.Files.Retire(id, lsn)
-}
+func (s *Store) FileRetired(id queend.FileID) { s.Files.Retire(id, s.LastLocal()) }
 
 // RunDropped evicts what is cached of a run that is no longer used.
 func (s *Store) RunDropped(run *index.Run) { s.ids.forget(run) }

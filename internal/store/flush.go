@@ -104,7 +104,7 @@ func (s *Store) Flush() (lsn queend.LSN, err error) {
 	s.lastFlush = lsn
 	s.step("flushed")
 	s.Admission.Changed()
-	return lsn, nil
+	return lsn, s.SyncLocal()
 }
 
 // takeTails returns the listed tails and clears the list. It also returns the generations of

@@ -35,7 +35,10 @@ const (
 func (s *Store) MergeIfDue() (err error) {
 	s.merging.Lock()
 	defer s.merging.Unlock()
-	defer func() { s.Report(engine.JobMerge, err) }()
+	defer func() {
+		err = cmp.Or(err, s.SyncLocal()) // also for the records of retention, which does not wait
+		s.Report(engine.JobMerge, err)
+	}()
 	for range mergesPerRound {
 		var files []queend.FileID
 		s.Locked(func() {
@@ -62,7 +65,7 @@ func (s *Store) MergeIfDue() (err error) {
 
 // dropUnused retires the files whose runs no partition uses.
 func (s *Store) dropUnused() {
-	rec := s.Begin()
+	rec := s.BeginLocal()
 	for _, id := range s.State.Catalog.IDs() {
 		if s.State.Catalog.Files[id].Runs == 0 {
 			rec.Add(&state.FileGone{ID: id})
@@ -181,7 +184,7 @@ func (s *Store) installMerge(files []queend.FileID, written []writtenFile, alive
 	}
 	if len(written) == 0 {
 		s.Locked(func() {
-			rec := s.Begin()
+			rec := s.BeginLocal()
 			for _, id := range files {
 				rec.Add(&state.FileGone{ID: id})
 			}
@@ -229,7 +232,7 @@ func (s *Store) mergeParts(files []queend.FileID) ([]mergePart, error) {
 
 func (s *Store) mergePart(p *state.Partition, all []source) mergePart {
 	m := mergePart{id: p.ID, start: p.Start}
-	m.leased, _ = p.LeasedIDs(s.Now())
+	m.leased, _ = p.LeasedIDs(s.LoggedNow())
 	for _, src := range all {
 		i := p.Runs().At(src.entry.First)
 		if i == len(p.Runs()) || p.Runs()[i].File != src.file || p.Runs()[i].Pos != src.entry.Pos {
@@ -240,7 +243,7 @@ func (s *Store) mergePart(p *state.Partition, all []source) mergePart {
 			m.bytes += int64(src.entry.Bytes)
 		}
 		if i == 0 {
-			m.cutoff = s.Now() - s.IDWindow(p)
+			m.cutoff = s.LoggedNow() - s.IDWindow(p)
 		}
 	}
 	slices.SortFunc(m.sources, func(a, b source) int { return cmp.Compare(a.entry.First, b.entry.First) })
@@ -327,7 +330,7 @@ func firstNeeded(r *segment.Reader, src *source, m *mergePart) (queend.Offset, e
 
 // DeleteRetiredFiles deletes the retired segment files that are no longer needed (see index.Pins).
 func (s *Store) DeleteRetiredFiles() {
-	s.Report(engine.JobDelete, s.Files.deleteRetired(s.Log.Stats().Synced, s.pacer().pace))
+	s.Report(engine.JobDelete, s.Files.deleteRetired(s.SyncedLocal(), s.pacer().pace))
 	s.step("swept")
 }
 
@@ -337,5 +340,5 @@ func (s *Store) IDWindow(p *state.Partition) int64 {
 	if p.Ordinal < 0 {
 		return 0
 	}
-	return state.AckWindow(&p.Queue.Options, s.Config.TxnWindowSeconds*state.Second)
+	return state.AckWindow(&p.Queue.Options, s.TxnWindow())
 }

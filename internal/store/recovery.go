@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -43,12 +44,17 @@ func (s *Store) Recover(check func() error) error {
 		return err
 	}
 	s.State.FileObserver = s // not earlier: an old checkpoint must not cause a file to be deleted
-	s.Log, err = s.openLog(after, proven, r.Replay, func() error {
+	checkAll := func() error {
 		if err := r.CheckConsistent(); err != nil {
 			return err
 		}
 		return check()
-	})
+	}
+	if s.Replica != nil {
+		err = s.openJournal(r, found, checkAll)
+	} else {
+		err = s.openLog(after, proven, r.Replay, checkAll)
+	}
 	if err != nil {
 		return err
 	}
@@ -65,41 +71,55 @@ func (r *Recovery) Replay(lsn queend.LSN, raw []byte) error {
 	return nil
 }
 
-// openLog replays the log after an LSN.
-func (s *Store) openLog(after, proven queend.LSN, replay func(queend.LSN, []byte) error, check func() error) (*log.Log, error) {
-	var refused error // an error of check, which the log would report as its own
-	c := log.Config{
-		Dir: s.dir.WAL(), SegmentBytes: s.Config.LogSegmentBytes, Sync: s.Config.Sync, SyncInterval: s.Config.SyncInterval, Proven: proven,
-		Writer: s.Config.LogWriter, Quarantine: s.dir.Quarantine(), OnFail: s.Config.OnFail,
-		BeforeWrite: s.raiseFormat,
-		OnSpare:     func(err error) { s.Report(engine.JobLogSpare, err) },
-		Check: func() error {
-			refused = check()
-			return refused
-		},
-		Now: func() time.Time { return time.UnixMicro(s.Config.Now()) },
+// openLog replays the log of a single node after an LSN.
+func (s *Store) openLog(after, proven queend.LSN, replay func(queend.LSN, []byte) error, check func() error) error {
+	if inner, err := datadir.Exists(s.dir.Journal()); inner || err != nil {
+		return cmp.Or(err, fmt.Errorf("%w: %s is only a part of it", datadir.ErrMember, s.dir.Path))
 	}
+	c := s.logConfig(s.dir.WAL())
+	c.Proven, c.BeforeWrite = proven, s.raiseFormat
+	c.OnSpare = func(err error) { s.Report(engine.JobLogSpare, err) }
 	if !s.Config.Manual {
 		c.SparesAhead = sparesAhead
 	}
-	l, rec, err := log.Open(c, after, replay)
-	if refused != nil {
-		return nil, refused
+	return s.openChecked(c, check, func(c log.Config) (log.Recovery, error) {
+		l, rec, err := log.Open(c, after, replay)
+		if err == nil {
+			s.Log = l
+			s.Config.Log.Info("log replayed", "after", after, "last", rec.Last, "records", rec.Records, "clean", rec.Clean, "walWriter", l.Writer().String())
+		}
+		return rec, err
+	})
+}
+
+// logConfig returns the settings that the log and the storage journal share.
+func (s *Store) logConfig(dir string) log.Config {
+	return log.Config{
+		Dir: dir, SegmentBytes: s.Config.LogSegmentBytes, Sync: s.Config.Sync, SyncInterval: s.Config.SyncInterval,
+		Writer: s.Config.LogWriter, Quarantine: s.dir.Quarantine(), OnFail: s.Config.OnFail,
+		Now: func() time.Time { return time.UnixMicro(s.Config.Now()) },
 	}
-	if errors.Is(err, log.ErrDamaged) {
-		return nil, fmt.Errorf("%w: %w", datadir.ErrDamaged, err)
+}
+
+// openChecked calls open with check as the log's Check, and explains the result to the operator.
+func (s *Store) openChecked(c log.Config, check func() error, open func(log.Config) (log.Recovery, error)) error {
+	var refused error // an error of check, which the log would report as its own
+	c.Check = func() error {
+		refused = check()
+		return refused
 	}
-	if errors.Is(err, log.ErrWriter) {
-		return nil, fmt.Errorf("QUEEN_WAL_WRITER=direct: %w; use auto or tidwall", err)
-	}
-	if err != nil {
-		return nil, err
-	}
-	if rec.Cut > 0 {
+	rec, err := open(c)
+	switch {
+	case refused != nil:
+		return refused
+	case errors.Is(err, log.ErrDamaged):
+		return fmt.Errorf("%w: %w", datadir.ErrDamaged, err)
+	case errors.Is(err, log.ErrWriter):
+		return fmt.Errorf("QUEEN_WAL_WRITER=direct: %w; use auto or tidwall", err)
+	case err == nil && rec.Cut > 0:
 		s.Config.Log.Warn("log: the tail was torn and has been cut", "bytes", rec.Cut, "kept", rec.CutFile)
 	}
-	s.Config.Log.Info("log replayed", "after", after, "last", rec.Last, "records", rec.Records, "clean", rec.Clean, "walWriter", l.Writer().String())
-	return l, nil
+	return err
 }
 
 // raiseFormat brings the FORMAT file up to the records that the log is about to write.
@@ -121,13 +141,9 @@ func (r *Recovery) LoadChain(found checkpoint.Found) (after, proven queend.LSN, 
 	for _, why := range found.Why {
 		r.Logger.Error("a checkpoint cannot be used, an older one is", "error", why)
 	}
-	best := &found.Chains[0]
+	best := found.Best()
 	for i := range found.Chains {
-		c := &found.Chains[i]
-		proven = max(proven, c.Newest().Durable)
-		if c.LSN() >= best.LSN() {
-			best = c
-		}
+		proven = max(proven, found.Chains[i].Newest().Durable)
 	}
 	for _, file := range best.Files {
 		if err := r.State.LoadCheckpoint(func(visit func([]byte) error) error {

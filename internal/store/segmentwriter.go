@@ -92,7 +92,7 @@ func (s *Store) install(f *writtenFile, replaces, gone []queend.FileID) (lsn que
 		last = from+step >= len(f.runs)
 		part := f.runs[from:min(from+step, len(f.runs))]
 		s.Locked(func() {
-			rec := s.Begin()
+			rec := s.BeginLocal()
 			if from == 0 {
 				rec.Add(&state.FileNew{ID: f.id, Bytes: f.bytes})
 			}

@@ -108,9 +108,9 @@ func TestDeltasExtendTheNewestStateAndNotAFailedBase(t *testing.T) {
 		r.push(name, 1, "a") // a base that is worth deltas
 	}
 	r.must(r.CheckpointNow(true, false))
-	r.checkpoints.serial++
+	lsn, globals := r.cut()
 	serial := r.checkpoints.serial
-	_, err := r.writeCheckpoint(checkpoint.Header{Serial: serial, Base: serial})
+	_, err := r.writeCheckpoint(checkpoint.Header{Serial: serial, Base: serial, LSN: lsn}, globals)
 	r.must(err)
 	r.State.EndSnapshot(false)
 	id := r.push("q", 1, "b").ID

@@ -50,7 +50,7 @@ func Of(q *state.Queue) *Queue {
 
 // Record counts traffic of a queue.
 func (r *Recorder) Record(q *state.Queue, now int64, t *Traffic) {
-	if q.IsInternal() {
+	if q.IsInternal() || !r.Plans() { // a new leader reads what the last one has saved
 		return
 	}
 	minute := now - now%state.Minute

@@ -1,0 +1,252 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"sync"
+	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"queend"
+	"queend/broker"
+	"queend/internal/peer"
+	"queend/log"
+)
+
+// Node is a running member of a cluster: a core with a real clock, goroutines and connections. Its
+// methods are safe for concurrent use.
+type Node struct {
+	core      *core
+	transport *peer.Transport
+	forwarded *forwardedListener
+	started   chan struct{} // closed when transport is set
+
+	ctx    context.Context // ends when the node closes
+	cancel context.CancelFunc
+	mu     sync.Mutex     // orders spawn and Close
+	done   sync.WaitGroup // the node's goroutines
+}
+
+// Start starts the member whose directory is c.Broker.Dir. It returns when the member has loaded its
+// state, without waiting for the others.
+func Start(c Config) (*Node, error) {
+	if c.Broker.Sync != log.SyncAlways {
+		return nil, fmt.Errorf("%w: a member needs QUEEN_FSYNC=always, because one that forgets what it has acknowledged "+
+			"can make the whole cluster lose it: remove the setting", ErrSetup)
+	}
+	n := &Node{started: make(chan struct{})}
+	var err error
+	if n.core, err = openCore(c, (*nodeHost)(n)); err != nil {
+		return nil, err
+	}
+	id := n.core.whoAmI()
+	listener, err := net.Listen("tcp", cmp.Or(c.Listen, id.Address))
+	if err != nil {
+		return nil, errors.Join(addressError(id, err), n.core.close())
+	}
+	n.ctx, n.cancel = context.WithCancel(context.Background())
+	n.forwarded = newForwardedListener(listener.Addr())
+	n.transport = peer.Start(peer.Config{
+		ID: id.Member, Address: id.Address, Cluster: func() queend.ID { return n.core.whoAmI().Cluster },
+		Listener: listener, Credentials: c.Credentials, Handler: (*peerHandler)(n), Log: n.core.logger,
+	})
+	if err := n.checkAddress(); err != nil {
+		return nil, errors.Join(addressError(id, err), n.Close(context.Background()))
+	}
+	close(n.started)
+	n.core.logger.Info("cluster: member started", "id", id.Member, "address", id.Address, "cluster", id.Cluster.String())
+	n.spawn(n.tick)
+	n.spawn(n.joinCluster)
+	return n, nil
+}
+
+// addressTimeout is how long a starting member tries to reach itself. The name of a new container
+// may take a while to resolve.
+const addressTimeout = 30 * time.Second
+
+// checkAddress makes sure that the advertised address leads to this process, so that a copy of the
+// directory on another machine cannot vote a second time (CL20).
+func (n *Node) checkAddress() error {
+	ctx, cancel := context.WithTimeout(n.ctx, addressTimeout)
+	defer cancel()
+	for {
+		err := n.transport.ReachesItself(ctx)
+		var unresolved *net.DNSError
+		if !errors.As(err, &unresolved) || !sleep(ctx, time.Second) {
+			return err
+		}
+	}
+}
+
+func addressError(id Identity, err error) error {
+	return fmt.Errorf("%w: member %d runs only at its address %s: %w. If this directory is a copy, do not start it, and join with an "+
+		"empty one. If the address is forwarded to this machine, set QUEEN_RAFT_LISTEN", ErrSetup, id.Member, id.Address, err)
+}
+
+// sleep reports whether the time has passed before ctx has ended.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}
+
+// spawn starts a goroutine that Close waits for. It reports false if the node is closing.
+func (n *Node) spawn(work func()) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.ctx.Err() == nil {
+		n.done.Go(work)
+	}
+	return n.ctx.Err() == nil
+}
+
+func (n *Node) tick() {
+	ticker := time.NewTicker(tickInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-n.ctx.Done():
+			return
+		case <-ticker.C:
+			n.core.tick()
+		}
+	}
+}
+
+// Route returns where requests must go. It takes no lock.
+func (n *Node) Route() Route { return *n.core.route.Load() }
+
+// Status returns the cluster as this member sees it.
+func (n *Node) Status() Status { return n.core.status() }
+
+// Local returns this member's broker, or nil while none is loaded. It is for health and metrics only,
+// because a follower's broker must not be given requests.
+func (n *Node) Local() *broker.Broker { return n.core.local() }
+
+// DialLeader opens a connection on which the leader of a route serves HTTP.
+func (n *Node) DialLeader(ctx context.Context, r Route) (net.Conn, error) {
+	return n.transport.Dial(ctx, r.Leader, r.Address, peer.KindForward)
+}
+
+// Forwarded returns the listener for the connections that other members open with DialLeader.
+func (n *Node) Forwarded() net.Listener { return n.forwarded }
+
+// Digest returns the digest of this member's replicated state, and the LSN that it stands for.
+// Members with the same LSN have the same digest (CL8).
+func (n *Node) Digest(ctx context.Context) (lsn queend.LSN, digest string, err error) {
+	b := n.Local()
+	if b == nil {
+		return 0, "", &broker.Refusal{Code: broker.CodeRetry, Text: "this member has not loaded its state yet"}
+	}
+	lsn, sum, err := b.Digest(ctx)
+	return lsn, fmt.Sprintf("%016x", uint64(sum)), err
+}
+
+const (
+	// handOverPause lets the requests that already have the broker append their records.
+	handOverPause = 20 * time.Millisecond
+	// drainLimit is how long a handover waits for the broker to become idle.
+	drainLimit = time.Second
+)
+
+// HandOver passes the lead to another member if this one has it, and keeps this one from being
+// elected again. It returns when that is done, when no other member could lead, or when ctx ends.
+func (n *Node) HandOver(ctx context.Context) {
+	n.core.leave()
+	for waited := time.Duration(0); n.Status().Role == RoleLeader && sleep(ctx, handOverPause); waited += handOverPause {
+		if n.core.handOver(waited >= drainLimit) {
+			return
+		}
+	}
+}
+
+// Close stops the member. If ctx ends first, it returns while the files are still being closed.
+func (n *Node) Close(ctx context.Context) error {
+	n.core.stop() // first, so that no job is started that spawn would refuse
+	n.mu.Lock()
+	n.cancel()
+	n.mu.Unlock()
+	closed := make(chan error, 1)
+	go func() {
+		err := errors.Join(n.forwarded.Close(), n.transport.Close())
+		n.done.Wait()
+		closed <- errors.Join(err, n.core.close())
+	}()
+	select {
+	case err := <-closed:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// nodeHost is the Node as the host of its core.
+type nodeHost Node
+
+func (h *nodeHost) send(address string, m *raftpb.Message) { h.transport.Send(address, m) }
+
+func (h *nodeHost) sendReport(to uint64, address string, report []byte) {
+	h.transport.SendReport(to, address, report)
+}
+
+func (h *nodeHost) sendSnapshot(address string, m *raftpb.Message, from *broker.Replica) {
+	n := (*Node)(h)
+	n.spawn(func() { n.core.snapshotSent(m, n.transferSnapshot(address, m, from)) })
+}
+
+func (h *nodeHost) forget(id uint64) { (*Node)(h).spawn(func() { h.transport.Forget(id) }) }
+
+func (h *nodeHost) start(_ jobKind, work func()) { (*Node)(h).spawn(work) }
+
+// peerHandler is the Node as the peer.Handler of its transport.
+type peerHandler Node
+
+func (h *peerHandler) Admit(hello peer.Hello) error {
+	select {
+	case <-h.started:
+		return h.core.admit(hello)
+	case <-h.ctx.Done():
+		return errors.New("this member is stopping")
+	}
+}
+
+func (h *peerHandler) Step(from peer.Hello, m *raftpb.Message) { h.core.step(from.Address, m) }
+
+func (h *peerHandler) Report(from peer.Hello, report []byte) {
+	h.core.receiveReport(from.From, from.Address, report)
+}
+
+func (h *peerHandler) Unreachable(id uint64, _ error) { h.core.unreachable(id) }
+
+func (h *peerHandler) Serve(from peer.Hello, conn net.Conn) {
+	n := (*Node)(h)
+	serve := n.answerJoin
+	switch from.Kind {
+	case peer.KindForward:
+		n.forwarded.offer(conn)
+		return
+	case peer.KindSnapshot:
+		serve = n.acceptSnapshot
+	}
+	if !n.spawn(func() { n.during(conn, func() { serve(from, conn) }) }) {
+		closeConn(conn)
+	}
+}
+
+// during runs work and then closes conn. It closes conn at once if the node closes meanwhile.
+func (n *Node) during(conn net.Conn, work func()) {
+	defer closeConn(conn)
+	defer context.AfterFunc(n.ctx, func() { closeConn(conn) })()
+	work()
+}
+
+func closeConn(conn net.Conn) {
+	_ = conn.Close() //nolint:errcheck // whatever matters on a connection has been acknowledged by the peer
+}

@@ -1,0 +1,80 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"time"
+
+	"queend"
+	"queend/internal/peer"
+)
+
+// A member asks to join by opening a connection of that kind, whose hello has its id and address. The
+// answer is one joinReply.
+
+const (
+	joinTimeout    = 5 * time.Second
+	joinPause      = 200 * time.Millisecond
+	joinReplyBytes = 4 << 10
+)
+
+func (n *Node) answerJoin(from peer.Hello, conn net.Conn) {
+	err := conn.SetDeadline(time.Now().Add(joinTimeout))
+	if err == nil {
+		_, err = conn.Write(mustMarshal(n.core.join(from.From, from.Address)))
+	}
+	if err != nil {
+		n.core.logger.Debug("cluster: a member that asked to join got no answer", "address", from.Address, "error", err)
+	}
+}
+
+// joinCluster asks to join until the member has received a snapshot, or has been refused.
+func (n *Node) joinCluster() {
+	seed := n.core.whoAmI().Peer
+	lastProblem := ""
+	for address := seed; n.Status().Version == 0; { // a membership always has a version
+		reply, err := n.askToJoin(address)
+		var refused *peer.Refused
+		switch {
+		case errors.Is(err, peer.ErrCredentials), errors.As(err, &refused) && refused.Reason != errNotJoined.Error():
+			reply.Refusal = err.Error()
+		case err != nil && err.Error() != lastProblem && n.ctx.Err() == nil:
+			lastProblem = err.Error()
+			n.core.logger.Warn("cluster: cannot join yet, and will keep trying", "peer", address, "error", err)
+		}
+		if reply.Refusal != "" {
+			n.core.do(func() { n.core.fail(fmt.Errorf("%w: cannot join through %s: %s", ErrSetup, address, reply.Refusal)) })
+			return
+		}
+		if address = cmp.Or(reply.Leader, seed); !sleep(n.ctx, joinPause) {
+			return
+		}
+	}
+}
+
+func (n *Node) askToJoin(address string) (reply joinReply, err error) {
+	ctx, cancel := context.WithTimeout(n.ctx, joinTimeout)
+	defer cancel()
+	conn, err := n.transport.Dial(ctx, 0, address, peer.KindJoin)
+	if err != nil {
+		return reply, err
+	}
+	n.during(conn, func() {
+		if err = conn.SetDeadline(time.Now().Add(joinTimeout)); err == nil {
+			err = json.NewDecoder(io.LimitReader(conn, joinReplyBytes)).Decode(&reply)
+		}
+	})
+	if err != nil || reply.Refusal != "" {
+		return reply, err
+	}
+	cluster, err := queend.ParseID(reply.Cluster)
+	if err != nil {
+		return reply, fmt.Errorf("the peer is stopping, or its answer is invalid: %w", err)
+	}
+	return reply, n.core.learnCluster(cluster)
+}

@@ -1,0 +1,60 @@
+package cluster
+
+import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+
+	"queend"
+	"queend/internal/raftlog"
+)
+
+// propose gives Raft the records and the ReadIndex round that the leading broker waits for. The
+// broker is retired as soon as the term changes (see noteRaftState), so an entry is always proposed
+// in the term in which its records were planned (CL5).
+func (c *core) propose() {
+	t := c.tenure
+	if t == nil || t.term == 0 || t.retired() {
+		return
+	}
+	for len(t.inFlight) < batchesInFlight {
+		first, records := t.stream.seal()
+		if records == nil {
+			break
+		}
+		batch := raftlog.Batch{Version: c.members.Version, Term: t.term, First: first, Records: records}
+		if err := c.raft.Propose(batch.Encode()); err != nil {
+			// The broker has applied these records, and later ones would rest on them (CL6).
+			c.logger.Warn("cluster: Raft refused an entry, so the state is loaded again", "error", err)
+			t.stream.retire()
+			return
+		}
+		t.inFlight = append(t.inFlight, first+queend.LSN(len(records))-1)
+	}
+	if t.stream.beginRound() {
+		// A term has one leader, whose count of rounds only rises, so no id is used twice.
+		c.rounds++
+		t.round = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, c.term), c.rounds)
+		c.raft.ReadIndex(t.round)
+	}
+}
+
+// endRound releases the requests that wait for a ReadIndex round. They need not wait for its index,
+// because the leading broker is never behind the log.
+func (c *core) endRound(id []byte) {
+	if t := c.tenure; t != nil && bytes.Equal(id, t.round) {
+		t.stream.endRound()
+	}
+}
+
+// reportCommit releases the requests whose records are committed and durable here.
+func (c *core) reportCommit() {
+	t := c.tenure
+	if t == nil || len(t.inFlight) == 0 {
+		return
+	}
+	if lsn := c.disk.log.LSNAt(c.applied); lsn >= t.inFlight[0] {
+		t.inFlight = slices.DeleteFunc(t.inFlight, func(last queend.LSN) bool { return last <= lsn })
+		t.stream.commit(lsn)
+	}
+}

@@ -1,0 +1,138 @@
+package cluster
+
+import (
+	"encoding/json"
+	"time"
+)
+
+// report is what each member sends to every other on each tick, as JSON. Raft's own messages pass
+// only between the leader and each follower, and say nothing of clocks and disks.
+type report struct {
+	Wall int64  `json:"wall"` // see Config.Wall
+	Term uint64 `json:"term"`
+
+	LastIndex uint64 `json:"lastIndex"` // of the last durable entry
+	LastTerm  uint64 `json:"lastTerm"`
+	Stable    uint64 `json:"stable"`  // the last entry that is committed and durable
+	Applied   uint64 `json:"applied"` // the last entry whose records the broker has
+
+	Loaded        bool  `json:"loaded,omitempty"`
+	MayLead       bool  `json:"mayLead,omitempty"`
+	DiskFull      bool  `json:"diskFull,omitempty"`
+	SnapshotBytes int64 `json:"snapshotBytes,omitempty"`
+	MaxVersion    int   `json:"maxVersion"`
+
+	// Only from the leader.
+	Leads      bool          `json:"leads,omitempty"`
+	NotServing string        `json:"notServing,omitempty"` // why it takes no requests
+	QuorumAge  time.Duration `json:"quorumAge,omitempty"`
+	Match      uint64        `json:"match,omitempty"` // the last entry that the receiver has acknowledged
+}
+
+// peerState is what a member knows of another.
+type peerState struct {
+	address    string // that it has connected from
+	report            // the last one
+	reported   bool
+	reportedAt int64
+	offset     time.Duration // of its wall clock from ours, at that time
+}
+
+// silenceLimit is the time without a report after which a member counts as unreachable.
+const silenceLimit = electionTicks * tickInterval
+
+func (c *core) peer(id uint64) *peerState {
+	if c.peers[id] == nil {
+		c.peers[id] = &peerState{}
+	}
+	return c.peers[id]
+}
+
+func (c *core) reachable(p *peerState) bool {
+	return p.reported && c.since(p.reportedAt) < silenceLimit
+}
+
+// addressOf returns the address of a member, also of one that this member has only heard from.
+func (c *core) addressOf(id uint64) string {
+	if m := c.members.find(id); m.ID != 0 || c.peers[id] == nil {
+		return m.Address
+	}
+	return c.peers[id].address
+}
+
+// ownReport describes this member.
+func (c *core) ownReport() report {
+	r := report{
+		Wall: c.config.Wall(), Term: c.term, Stable: c.applied, Leads: c.leads(), MayLead: c.mayCampaign(),
+		SnapshotBytes: c.snapshots.bytes.Load(), MaxVersion: MaxVersion,
+	}
+	r.LastIndex, r.LastTerm = c.durableEnd()
+	if t := c.tenure; t != nil && !t.retired() {
+		r.Loaded, r.DiskFull = true, t.replica.DiskFull()
+		r.Applied = min(c.disk.log.IndexThrough(t.stream.Last()), c.applied)
+	}
+	if r.Leads {
+		r.NotServing, r.QuorumAge = c.route.Load().Why, c.quorumAge()
+	}
+	return r
+}
+
+// durableEnd returns the index and term of the last entry in the log on disk.
+func (c *core) durableEnd() (index, term uint64) {
+	index, err := c.disk.log.LastIndex()
+	if err != nil {
+		return 0, 0
+	}
+	return index, c.termAt(index)
+}
+
+func (c *core) sendReports() {
+	r := c.ownReport()
+	send := func(to uint64) {
+		if r.Leads {
+			r.Match = c.matchOf(to)
+		}
+		c.host.sendReport(to, c.addressOf(to), mustMarshal(r))
+	}
+	for _, m := range c.members.Members {
+		if m.ID != c.self {
+			send(m.ID)
+		}
+	}
+	if c.leader != 0 && c.members.find(c.leader).ID == 0 && c.leader != c.self {
+		send(c.leader) // a member that joins knows no other yet
+	}
+}
+
+// receiveReport takes the report of a member at an address.
+func (c *core) receiveReport(from uint64, address string, text []byte) {
+	var r report
+	if err := json.Unmarshal(text, &r); err != nil {
+		c.logger.Warn("cluster: the report of a member is invalid", "id", from, "error", err)
+		return
+	}
+	c.do(func() {
+		offset := time.Duration(r.Wall-c.config.Wall()) * time.Microsecond
+		*c.peer(from) = peerState{address: address, report: r, reported: true, reportedAt: c.now(), offset: offset}
+		if r.Leads && r.Term >= c.term && c.remembers(r.Match) && c.caughtUp() {
+			c.guards.cautious = false
+		}
+		if r.Leads && c.ownReport().Applied+readyLag >= r.Stable {
+			c.guards.currentAt = c.now()
+		}
+	})
+}
+
+// sharePeerDiskFull makes the broker refuse pushes while the disk of a reachable voter is nearly
+// full. That voter must go on taking entries, because refusing them would cost the majority.
+func (c *core) sharePeerDiskFull() {
+	if c.tenure == nil {
+		return
+	}
+	full := false
+	for _, id := range c.members.voters() {
+		p := c.peer(id)
+		full = full || c.reachable(p) && p.DiskFull
+	}
+	c.tenure.replica.SetPeerDiskFull(full)
+}

@@ -1,0 +1,167 @@
+package cluster
+
+import (
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+
+	"queend/broker"
+	"queend/internal/datadir"
+	"queend/internal/member"
+	"queend/internal/peer"
+	"queend/internal/raftlog"
+)
+
+// Identity says who a member is.
+type Identity = member.Identity
+
+// IsMember reports whether a directory, which need not exist, is that of a cluster member.
+func IsMember(dir string) (bool, error) {
+	format, err := datadir.ReadFormat(dir)
+	return format == datadir.MemberFormat, err
+}
+
+// lockMember locks the directory of a member and reads its identity.
+func lockMember(dir member.Dir) (*datadir.Dir, Identity, error) {
+	if is, err := IsMember(dir.Path); !is {
+		return nil, Identity{}, cmp.Or(err, fmt.Errorf("%w: %s is not a member's directory: prepare it with \"queend cluster init\" or \"queend cluster join\"", ErrSetup, dir.Path))
+	}
+	lock, err := datadir.Lock(dir.Path)
+	if err != nil {
+		return nil, Identity{}, err
+	}
+	id, err := dir.ReadIdentity()
+	if err != nil {
+		lock.Close()
+		return nil, Identity{}, err
+	}
+	return lock, id, nil
+}
+
+// Init makes the directory c.Dir the only member of a new cluster. It may be empty, or hold the data
+// of a stopped single node. If it is such a member already, Init changes nothing and created is false.
+//
+// The member's log begins after a snapshot, so that those who join are sent the existing data.
+func Init(c broker.Config, advertise string) (id Identity, created bool, err error) {
+	random := orRandom(c.Rand)
+	id = Identity{Member: newMemberID(random), Address: advertise}
+	binary.BigEndian.PutUint64(id.Cluster[:8], random.Uint64())
+	binary.BigEndian.PutUint64(id.Cluster[8:], random.Uint64())
+	return prepare(c.Dir, id, func(dir member.Dir) (raftlog.Base, error) {
+		spool := cmp.Or(c.SpoolDir, filepath.Join(c.Dir, "spool"))
+		if files, _, err := datadir.Numbered(spool, ".spool"); len(files) > 0 {
+			return raftlog.Base{}, fmt.Errorf("%w: %s holds pushes from maintenance mode: start the node, switch maintenance off, "+
+				"wait until nothing is buffered, stop it and try again", ErrSetup, spool)
+		} else if err != nil && !errors.Is(err, os.ErrNotExist) {
+			return raftlog.Base{}, err
+		}
+		if err := linkFiles(dir.Path, dir.Incoming()); err != nil {
+			return raftlog.Base{}, err
+		}
+		lsn, err := convert(c, dir.Incoming(), nil)
+		founder := membership{Version: MaxVersion}.with(memberInfo{ID: id.Member, Address: advertise, Voter: true})
+		return raftlog.Base{Index: 1, Term: 1, LSN: lsn, Config: founder.encode()}, err
+	})
+}
+
+// Join prepares an empty directory for a member that will ask to join through a peer when it starts.
+// If it has been prepared already, Join changes nothing but the peer, and created is false.
+func Join(dir, advertise, peer string) (id Identity, created bool, err error) {
+	return join(dir, advertise, peer, orRandom(nil))
+}
+
+func join(path, advertise, via string, random *rand.Rand) (Identity, bool, error) {
+	if err := peer.CheckAddress(via); err != nil {
+		return Identity{}, false, fmt.Errorf("%w: the peer: %w", ErrSetup, err)
+	}
+	if via == advertise {
+		return Identity{}, false, fmt.Errorf("%w: the peer must be another member than this one, but both are %s", ErrSetup, via)
+	}
+	return prepare(path, Identity{Member: newMemberID(random), Address: advertise, Peer: via}, func(member.Dir) (raftlog.Base, error) {
+		for _, part := range member.SingleNodeParts {
+			if empty, err := datadir.IsEmpty(filepath.Join(path, part)); !empty || err != nil {
+				return raftlog.Base{}, cmp.Or(err, fmt.Errorf("%w: %s holds the data of a single node, which joining would replace: "+
+					"join with an empty directory, or found a cluster with this data by \"queend cluster init\"", ErrSetup, path))
+			}
+		}
+		return raftlog.Base{}, nil
+	})
+}
+
+func orRandom(random *rand.Rand) *rand.Rand {
+	return cmp.Or(random, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
+}
+
+// newMemberID returns an id that is short enough to type, and exact as a number in JSON.
+func newMemberID(random *rand.Rand) uint64 { return 1 + random.Uint64N(math.MaxInt32) }
+
+// prepare makes a directory a member's. stage fills the incoming directory and returns the base of
+// the Raft log. FORMAT changes last, so after a crash the directory is what it was before.
+func prepare(path string, id Identity, stage func(member.Dir) (raftlog.Base, error)) (_ Identity, created bool, err error) {
+	if err := peer.CheckAddress(id.Address); err != nil {
+		return id, false, fmt.Errorf("%w: the advertised address: %w", ErrSetup, err)
+	}
+	dir := member.Dir{Path: path}
+	if is, err := IsMember(path); is || err != nil {
+		if err == nil {
+			id, err = repeat(dir, id)
+		}
+		return id, false, err
+	}
+	lock, err := datadir.Open(path)
+	if err != nil {
+		return id, false, err
+	}
+	defer lock.Close()
+	if err := os.RemoveAll(dir.Incoming()); err != nil {
+		return id, false, err
+	}
+	base, err := stage(dir)
+	if err == nil {
+		err = raftlog.Create(member.RaftLog(dir.Incoming()), base)
+	}
+	if err != nil {
+		return id, false, errors.Join(err, os.RemoveAll(dir.Incoming()))
+	}
+	if _, err := dir.Install(); err != nil {
+		return id, false, err
+	}
+	if err := errors.Join(raftlog.WriteVote(dir.Vote(), raftlog.Vote{Term: base.Term}), dir.WriteIdentity(id)); err != nil {
+		return id, false, err
+	}
+	return id, true, lock.RaiseFormat(datadir.MemberFormat) // the first start deletes the old files
+}
+
+// repeat checks that a member's directory is what a repeated command asks for.
+func repeat(dir member.Dir, wanted Identity) (Identity, error) {
+	id, err := dir.ReadIdentity()
+	switch {
+	case err != nil:
+		return id, err
+	case id.Disqualified != "":
+		return id, disqualifiedError(id, id.Disqualified)
+	case id.Address != wanted.Address:
+		return id, fmt.Errorf("%w: %s belongs to member %d at %s, and can be neither moved to %s nor copied: "+
+			"join with an empty directory", ErrSetup, dir.Path, id.Member, id.Address, wanted.Address)
+	case id.Peer != "" && wanted.Peer == "":
+		return id, fmt.Errorf("%w: %s was prepared to join the cluster of %s, so it cannot found one: "+
+			"start it, or use another directory", ErrSetup, dir.Path, id.Peer)
+	case id.Peer == "" && wanted.Peer != "":
+		return id, fmt.Errorf("%w: %s has founded the cluster %s, so it cannot join one: "+
+			"start it, or join with an empty directory", ErrSetup, dir.Path, id.Cluster)
+	case id.Peer == wanted.Peer:
+		return id, nil
+	}
+	lock, id, err := lockMember(dir)
+	if err != nil {
+		return id, err
+	}
+	defer lock.Close()
+	id.Peer = wanted.Peer
+	return id, dir.WriteIdentity(id)
+}

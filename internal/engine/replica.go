@@ -1,0 +1,107 @@
+package engine
+
+import (
+	"sync/atomic"
+
+	"queend"
+	"queend/internal/journal"
+	"queend/internal/state"
+)
+
+// Replica is the part of an engine that only a cluster member has. Such an engine begins as a
+// follower, which applies the records of the leader and makes only local ones (CL7). It may become
+// the leader once, and never goes back.
+type Replica struct {
+	Log     ReplicatedLog
+	Journal *journal.Journal // nil until the store has recovered the state
+
+	// IDWindowSeconds replaces Config.TxnWindowSeconds, because all members must keep the same ids
+	// (CL11).
+	IDWindowSeconds atomic.Int64
+	// PeerDiskFull closes the disk gate for the sake of another member.
+	PeerDiskFull atomic.Bool
+
+	// Serving is set when a leader has finished taking over. Until then its jobs behave as on a
+	// follower, because its clock is not final.
+	Serving atomic.Bool
+
+	leading   atomic.Bool // changes under the state lock
+	appliedAt int64       // Config.Now when the last record was applied; under the state lock
+}
+
+// Following reports whether this is a cluster member that must not make replicated records.
+func (e *Engine) Following() bool { return e.Replica != nil && !e.Replica.leading.Load() }
+
+// Plans reports whether background jobs may make replicated records (CL7).
+func (e *Engine) Plans() bool { return e.Replica == nil || e.Replica.Serving.Load() }
+
+// Follow applies a committed record of the leader. The caller holds the lock. After an error the
+// state is inconsistent.
+func (e *Engine) Follow(lsn queend.LSN, rec []byte) error {
+	if err := e.State.Replay(rec); err != nil {
+		return err
+	}
+	e.NoteApplied(lsn)
+	if e.CatchUp(); e.State.IndexPending() {
+		e.wakeTimerLoop()
+	}
+	return nil
+}
+
+// NoteApplied records that a follower's state has reached an LSN just now.
+func (e *Engine) NoteApplied(lsn queend.LSN) {
+	e.Replica.Log.Applied(lsn)
+	e.Replica.appliedAt = e.Config.Now()
+}
+
+// Lead allows a follower to make records. Its clock continues from the last applied timestamp plus
+// the time since then, which cannot be ahead of the clock that wrote the timestamp (CL15). The
+// caller holds the lock.
+func (e *Engine) Lead() {
+	r := e.Replica
+	e.clock = timekeeper{read: r.appliedAt, lead: e.State.LastTimestamp - r.appliedAt}
+	r.leading.Store(true)
+	e.wakeTimerLoop()
+}
+
+// StepClock moves the clock forward. The caller holds the lock.
+func (e *Engine) StepClock(microseconds int64) {
+	e.clock.lead += microseconds
+	e.wakeTimerLoop()
+}
+
+// CommitWithTime is Commit for a decision that rests on the time, such as that a lease has expired.
+// A cluster member commits even an empty record, so that the clock of no later leader starts before
+// that time (CL16).
+func (e *Engine) CommitWithTime(rec *state.Record) queend.LSN {
+	if e.Replica != nil && rec.Empty() {
+		return e.append(rec)
+	}
+	return e.Commit(rec)
+}
+
+// Outlasted reports whether a cluster member's clock has reached the end of a lease, if there is
+// one. A commit can take longer than a lease, and the response must not grant it then (CL16).
+func (e *Engine) Outlasted(leaseEnd int64) (ended bool) {
+	if e.Replica != nil && leaseEnd != 0 {
+		e.Locked(func() { ended = e.Now() >= leaseEnd })
+	}
+	return ended
+}
+
+// TxnWindow returns for how long at least an id stays known after its push, in microseconds.
+func (e *Engine) TxnWindow() int64 {
+	if e.Replica != nil {
+		return e.Replica.IDWindowSeconds.Load() * state.Second
+	}
+	return e.Config.TxnWindowSeconds * state.Second
+}
+
+// LoggedNow is Now for the decision to forget ids. A cluster member uses the last timestamp, because
+// a later leader's clock may be behind its own (CL11). The caller holds the lock.
+func (e *Engine) LoggedNow() int64 {
+	if e.Replica != nil {
+		return e.State.LastTimestamp
+	}
+	return e.Now()
+}
