@@ -53,9 +53,9 @@ func (h *testServer) awaitGoroutineConns(n int32) {
 	if !platform.HasPoller {
 		h.t.Skip("this build has no event loop")
 	}
-	for end := time.Now().Add(testTimeout); h.server.core.HTTP.GetOpenConnectionsCount() != n; time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(testTimeout); h.server.core.HTTP.GetOpenConnectionsCount() != n+h.peerListeners; time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			h.t.Fatalf("fasthttp has %d connections, want %d", h.server.core.HTTP.GetOpenConnectionsCount(), n)
+			h.t.Fatalf("fasthttp has %d connections, want %d", h.server.core.HTTP.GetOpenConnectionsCount()-h.peerListeners, n)
 		}
 	}
 }

@@ -92,6 +92,10 @@ ADM GET    /api/v1/system/maintenance/pop
 ADM POST   /api/v1/system/maintenance/pop
 ADM GET    /api/v1/system/shared-state
 ADM GET    /api/v1/system/settings
+RO  GET    /api/v1/raft/status
+RO  GET    /api/v1/raft/members
+RO  GET    /api/v1/raft/liveness
+ADM GET    /api/v1/raft/digest
 ADM POST   /internal/backup
 ADM POST   /internal/import
 RO  POST   /api/v1/fetch

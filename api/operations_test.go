@@ -698,7 +698,7 @@ type traceNamesAnswer struct {
 }
 
 type healthAnswer struct {
-	Status     string `json:"status" enum:"healthy degraded unhealthy"`
+	Status     string `json:"status" enum:"healthy degraded unhealthy settling"`
 	Database   string `json:"database" enum:"connected disconnected"`
 	Engine     string `json:"engine"`
 	Version    string `json:"version"`
@@ -716,6 +716,8 @@ type healthAnswer struct {
 		Operation string `json:"operation"`
 		Error     string `json:"error"`
 	} `json:"failing,omitempty"`
+	Reason string             `json:"reason,omitempty"`
+	Raft   reports.RaftHealth `json:"raft,omitzero"`
 }
 
 type livenessAnswer struct {
@@ -819,6 +821,10 @@ var operations = map[string]operation{
 	"POST /api/v1/system/maintenance/pop":                 {id: "setPopMaintenance", body: switchBody{}, ok: admin.PopMaintenancePage{}},
 	"GET /api/v1/system/shared-state":                     {id: "sharedState", ok: admin.SharedStatePage{}},
 	"GET /api/v1/system/settings":                         {id: "settings", ok: admin.SettingsPage{}},
+	"GET /api/v1/raft/status":                             {id: "raftStatus", ok: reports.RaftStatusPage{}},
+	"GET /api/v1/raft/members":                            {id: "raftMembers", ok: reports.RaftMembersPage{}},
+	"GET /api/v1/raft/liveness":                           {id: "raftLiveness", ok: reports.RaftLivenessPage{}},
+	"GET /api/v1/raft/digest":                             {id: "raftDigest", ok: reports.RaftDigestPage{}},
 	"POST /internal/backup":                               {id: "backup", body: admin.BackupRequest{}, loose: true, ok: "", media: "application/x-tar"},
 	"POST /internal/import":                               {id: "importState", body: importBody{}, ok: admin.Imported{}},
 	"GET /status":                                         {id: "liveness", ok: livenessAnswer{}},

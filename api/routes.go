@@ -32,6 +32,7 @@ func compile(table []route) (routes []httpx.Route) {
 		routes = append(routes, httpx.Route{
 			Method: r.method, Pattern: r.pattern, Level: r.level, Handler: r.handler,
 			FastPath: fastPathRoutes[r.pattern], Audit: auditedRoutes[r.name()], Scoping: scopingOf(r),
+			Local: isLocal(r), Awaits: awaitingRoutes[r.pattern], Traits: routeTraits[r.pattern],
 		})
 	}
 	return routes
@@ -55,7 +56,7 @@ func routes() []route {
 		{"GET", "/metrics/prometheus", httpx.Public, reports.MetricsText},
 		{"GET", "/openapi.json", httpx.Public, serveOpenAPI},
 	}
-	for _, more := range [][]route{resourceRoutes, messageRoutes, groupRoutes, readRoutes, traceRoutes, systemRoutes, statusRoutes} {
+	for _, more := range [][]route{resourceRoutes, messageRoutes, groupRoutes, readRoutes, traceRoutes, systemRoutes, raftRoutes, statusRoutes} {
 		table = append(table, more...)
 	}
 	return table
@@ -131,6 +132,13 @@ var systemRoutes = []route{
 	{"GET", "/api/v1/system/settings", httpx.AdminOnly, admin.ListSettings},
 	{"POST", "/internal/backup", httpx.AdminOnly, admin.TakeBackup},
 	{"POST", "/internal/import", httpx.AdminOnly, admin.ImportState},
+}
+
+var raftRoutes = []route{
+	{"GET", "/api/v1/raft/status", httpx.ReadOnly, reports.RaftStatus},
+	{"GET", "/api/v1/raft/members", httpx.ReadOnly, reports.RaftMembers},
+	{"GET", "/api/v1/raft/liveness", httpx.ReadOnly, reports.RaftLiveness},
+	{"GET", "/api/v1/raft/digest", httpx.AdminOnly, reports.RaftDigest},
 }
 
 var statusRoutes = []route{

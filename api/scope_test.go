@@ -42,12 +42,15 @@ const (
 // scopeCases needs no entry for a route with a :queue parameter, which must refuse other queues.
 // Where a body has several items, one of the caller's own comes first.
 var scopeCases = map[string]scopeCase{
-	"GET /health":             {rule: allowsAll},
-	"GET /status":             {rule: allowsAll},
-	"GET /openapi.json":       {rule: allowsAll},
-	"GET /api/v1/whoami":      {rule: allowsAll},
-	"GET /metrics":            {rule: allowsAll},
-	"GET /metrics/prometheus": {rule: allowsAll},
+	"GET /health":               {rule: allowsAll},
+	"GET /status":               {rule: allowsAll},
+	"GET /openapi.json":         {rule: allowsAll},
+	"GET /api/v1/whoami":        {rule: allowsAll},
+	"GET /api/v1/raft/status":   {rule: allowsAll},
+	"GET /api/v1/raft/members":  {rule: allowsAll},
+	"GET /api/v1/raft/liveness": {rule: allowsAll},
+	"GET /metrics":              {rule: allowsAll},
+	"GET /metrics/prometheus":   {rule: allowsAll},
 
 	"POST /api/v1/push":                     {rule: refusesOther, body: `{"items":[` + pushOfMine + `,{"queue":":queue","payload":1}]}`},
 	"POST /api/v1/ack":                      {rule: refusesOther, body: `{` + ackOfTeam + `}`},
@@ -109,6 +112,7 @@ var scopeCases = map[string]scopeCase{
 	"POST /api/v1/system/maintenance/pop":  {rule: refusesAll, body: `{"enabled":true}`},
 	"GET /api/v1/system/shared-state":      {rule: refusesAll},
 	"GET /api/v1/system/settings":          {rule: refusesAll},
+	"GET /api/v1/raft/digest":              {rule: refusesAll},
 	"POST /internal/backup":                {rule: refusesAll},
 	"GET /api/v1/status/buffers":           {rule: refusesAll},
 	"GET /api/v1/analytics/system-metrics": {rule: refusesAll},

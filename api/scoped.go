@@ -20,12 +20,15 @@ func scopingOf(r route) httpx.Scoping {
 }
 
 var scopedRoutes = map[string]httpx.Scoping{
-	"GET /health":             httpx.NoQueues,
-	"GET /status":             httpx.NoQueues,
-	"GET /openapi.json":       httpx.NoQueues,
-	"GET /api/v1/whoami":      httpx.NoQueues,
-	"GET /metrics":            httpx.NoQueues,
-	"GET /metrics/prometheus": httpx.BrokerWide, // but public, so no token is read
+	"GET /health":               httpx.NoQueues,
+	"GET /status":               httpx.NoQueues,
+	"GET /openapi.json":         httpx.NoQueues,
+	"GET /api/v1/whoami":        httpx.NoQueues,
+	"GET /metrics":              httpx.NoQueues,
+	"GET /api/v1/raft/status":   httpx.NoQueues,
+	"GET /api/v1/raft/members":  httpx.NoQueues,
+	"GET /api/v1/raft/liveness": httpx.NoQueues,
+	"GET /metrics/prometheus":   httpx.BrokerWide, // but public, so no token is read
 
 	"POST /api/v1/lease/:leaseId/extend":    httpx.ByPath,
 	"DELETE /api/v1/lease/:leaseId":         httpx.ByPath,
@@ -87,6 +90,7 @@ var scopedRoutes = map[string]httpx.Scoping{
 	"POST /api/v1/system/maintenance/pop":  httpx.BrokerWide,
 	"GET /api/v1/system/shared-state":      httpx.BrokerWide,
 	"GET /api/v1/system/settings":          httpx.BrokerWide,
+	"GET /api/v1/raft/digest":              httpx.BrokerWide,
 	"POST /internal/backup":                httpx.BrokerWide,
 	"GET /api/v1/status/buffers":           httpx.BrokerWide,
 	"GET /api/v1/analytics/system-metrics": httpx.BrokerWide,

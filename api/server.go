@@ -1,7 +1,9 @@
 // Package api serves the broker over HTTP. It has the server's life cycle and the route table; the
 // rest is in packages under internal, each of which imports only those before it: transport
-// (connections and request bodies), metrics, httpx (dispatch, access control, JSON) and the
-// handlers in data, admin and reports. All of them use only the public API of package broker.
+// (connections and request bodies), forward (requests to the leader of a cluster), metrics,
+// httpx (dispatch, access control, JSON) and the
+// handlers in data, admin and reports. All of them use only the public API of package broker, and
+// the status and the route of a cluster member.
 package api
 
 import (
@@ -88,6 +90,7 @@ type Server struct {
 
 	mu       sync.Mutex          // guards the fields below
 	listener *transport.Listener // nil before Serve
+	peers    *transport.Listener // nil before ServeMember
 	stopped  bool                // Shutdown has been called
 }
 
@@ -135,9 +138,28 @@ func boundedTimeout(d time.Duration) time.Duration {
 // Attach gives the server its broker, which enables the routes that need one.
 func (s *Server) Attach(b *broker.Broker) { s.core.Broker.Store(b) }
 
+// Member is a running member of a cluster, as the queend program provides it.
+type Member = httpx.Node
+
+// ServeMember is Attach for a member of a cluster. The server then passes requests on to the leader,
+// and serves those that other members pass on. It returns nil after Shutdown.
+func (s *Server) ServeMember(m Member) error {
+	s.core.AttachNode(m)
+	l := transport.NewListener(m.Forwarded(), s.core.Slots, s.core.Metrics.CountRefusedConnection)
+	l.Forwarded = true
+	s.mu.Lock()
+	stopped := s.stopped
+	s.peers = l
+	s.mu.Unlock()
+	if stopped {
+		return l.Close()
+	}
+	return s.core.HTTP.Serve(l)
+}
+
 // Serve accepts connections on ln, which it takes ownership of. It returns nil after Shutdown.
 func (s *Server) Serve(ln net.Listener) error {
-	l := transport.NewListener(ln, s.core.MaxConns, s.core.Metrics.CountRefusedConnection)
+	l := transport.NewListener(ln, s.core.Slots, s.core.Metrics.CountRefusedConnection)
 	s.mu.Lock()
 	if s.stopped {
 		s.mu.Unlock()
@@ -182,7 +204,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	s.core.BeginShutdown()
 	s.mu.Lock()
 	s.stopped = true
-	l := s.listener
+	l, peers := s.listener, s.peers
 	s.mu.Unlock()
 	var err error
 	if l != nil {
@@ -193,13 +215,15 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	if err = cmp.Or(err, s.core.HTTP.ShutdownWithContext(ctx)); err == nil {
 		err = s.awaitHanded(ctx)
 	}
-	if l != nil {
-		_ = l.Close() //nolint:errcheck // usually closed already, unless Serve had not reached fasthttp
+	for _, open := range []*transport.Listener{l, peers} {
+		if open != nil {
+			_ = open.Close() //nolint:errcheck // usually closed already, unless Serve had not reached fasthttp
+		}
 	}
 	if err != nil {
 		err = fmt.Errorf("waiting for open requests: %w", err)
 	}
-	s.core.Hangups.Close()
+	s.core.EndShutdown()
 	return err
 }
 

@@ -27,11 +27,12 @@ const testTimeout = 10 * time.Second
 
 // testServer is a server on a real socket.
 type testServer struct {
-	t      *testing.T
-	server *Server
-	addr   string
-	served chan error
-	log    *lockedBuffer
+	t             *testing.T
+	server        *Server
+	addr          string
+	served        chan error
+	log           *lockedBuffer
+	peerListeners int32 // 1 on a member; fasthttp counts it as a connection
 }
 
 type lockedBuffer struct {
@@ -383,7 +384,7 @@ func TestAParkedHandlerLearnsThatItsClientHungUp(t *testing.T) {
 func TestAConnectionAboveTheLimitGets503InJSON(t *testing.T) {
 	inner := listen(t)
 	m := metrics.NewRegistry(func() *broker.Broker { return nil }, func() int64 { return 0 })
-	l := transport.NewListener(inner, 1, m.CountRefusedConnection)
+	l := transport.NewListener(inner, &transport.Slots{Limit: 1}, m.CountRefusedConnection)
 	defer l.Close() //nolint:errcheck // test socket
 	accepted := make(chan net.Conn)
 	go func() {

@@ -3,7 +3,6 @@ package data
 import (
 	"errors"
 	"strconv"
-	"time"
 
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
@@ -221,7 +220,7 @@ func applyAcks(r *httpx.Request, group string, items []broker.AckItem) {
 	if !mayAck(r, items) {
 		return
 	}
-	ctx := r.Server.Statements.From(time.Now())
+	ctx := r.Server.Statements.For(r)
 	results, err := backendOf(r).Ack(ctx, r.Tenant, group, items)
 	if r.MustWait = err == broker.ErrMustWait; r.MustWait {
 		return

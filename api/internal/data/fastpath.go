@@ -29,6 +29,7 @@ type FastPath struct {
 	handed   *sync.WaitGroup // counts the goroutines of connections that have left the loop
 	maxBytes int             // largest body served here
 	turn     *broker.Turn    // the open commit batch; nil until a request needs one
+	broker   *broker.Broker  // of turn
 	ctx      fasthttp.RequestCtx
 	request  httpx.Request // the request being served
 	head     bytes.Reader  // of the request being read
@@ -74,12 +75,14 @@ func NewFastPath(s *httpx.Server, l *transport.Listener, handed *sync.WaitGroup)
 // connections off, as for /health, must not wait for the log.
 func (e *FastPath) Begin() {}
 
-// beginTurn starts a commit batch unless one is open. It returns false during boot.
+// beginTurn starts a commit batch unless one is open. It returns false during boot, and on a member
+// of a cluster that does not lead or has lost the lead since the batch began.
 func (e *FastPath) beginTurn() bool {
-	if b := e.server.Broker.Load(); b != nil && e.turn == nil {
-		e.turn = b.BeginTurn()
+	b := e.server.Serving()
+	if b != nil && e.turn == nil {
+		e.turn, e.broker = b.BeginTurn(), b
 	}
-	return e.turn != nil
+	return b != nil && b == e.broker
 }
 
 // CanWait reports whether the batch has only acks whose delay holds up no message. When consumers
@@ -95,7 +98,8 @@ func (e *FastPath) Commit() (call func(), patience time.Duration) {
 		return nil, 0
 	}
 	e.commit = &commit{turn: e.turn, done: make(chan struct{})}
-	e.turn = nil
+	e.turn, e.broker = nil, nil
+	e.request.Broker, e.request.Turn = nil, nil // a retired broker must not stay in memory
 	return e.commit.run, min(maxCommitWait, e.server.PushTimeout, e.server.StatementTimeout)
 }
 
@@ -153,7 +157,7 @@ func (e *FastPath) Serve(c *eventloop.Conn, in []byte) (used int, next eventloop
 		client = &loopClient{conn: c}
 		c.State = client
 	}
-	r.Turn, r.LoopConn = e.turn, c
+	r.Broker, r.Turn, r.LoopConn = e.broker, e.turn, c
 	func() {
 		defer r.RecoverPanic()
 		if r.AcceptHead(length, nil) {
@@ -161,13 +165,21 @@ func (e *FastPath) Serve(c *eventloop.Conn, in []byte) (used int, next eventloop
 		}
 	}()
 	switch {
-	case r.MustWait:
+	case r.MustWait, e.refusedByMember(r):
 		return 0, eventloop.Hand
 	case client.poll != nil:
 		client.poll.began = began
 		return end, eventloop.Wait
 	}
 	return end, e.queueResponse(r, began, "")
+}
+
+// refusedByMember reports whether a member of a cluster has refused r. A refusal has changed nothing
+// and may rest on outdated state, so a goroutine repeats the request and confirms its response (CL14).
+func (e *FastPath) refusedByMember(r *httpx.Request) bool {
+	status := e.ctx.Response.StatusCode()
+	return status >= fasthttp.StatusBadRequest && status != fasthttp.StatusInternalServerError &&
+		r.Code != string(broker.CodeOutcomeUnknown) && e.server.Member.Load() != nil
 }
 
 // read parses a request head. It returns nil if the fast path cannot serve the request.

@@ -89,8 +89,9 @@ func Fetch(r *httpx.Request) {
 	}
 	q.MaxWaitMS = min(q.MaxWaitMS, maxFetchWaitMS)
 	r.RequestedWait = q.MaxWaitMS * broker.Millisecond
-	ctx, cancel := context.WithTimeout(context.Background(), r.Server.StatementTimeout+time.Duration(q.MaxWaitMS)*time.Millisecond)
+	ctx, cancel := context.WithTimeout(context.Background(), r.TimeLeft(r.Server.StatementTimeout+time.Duration(q.MaxWaitMS)*time.Millisecond))
 	defer cancel()
+	q.MaxWaitMS = min(q.MaxWaitMS, r.WaitLeft(q.MaxWaitMS))
 	out, err := r.Broker.Fetch(ctx, q)
 	if err != nil {
 		r.Refuse(err, "fetch")

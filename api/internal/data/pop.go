@@ -38,7 +38,7 @@ func pop(r *httpx.Request, req broker.PopRequest) {
 		return
 	}
 	if pollAbandoned(r, &req) {
-		r.NoContent(EmptyHeader, string(broker.EmptyNothing))
+		abandonPoll(r)
 		return
 	}
 	r.PopTimeout = time.Duration(max(req.TimeoutMS, 0))*time.Millisecond + r.Server.PushTimeout + popMargin
@@ -46,14 +46,18 @@ func pop(r *httpx.Request, req broker.PopRequest) {
 		beginPoll(r, req)
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), r.PopTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), r.TimeLeft(r.PopTimeout))
 	defer cancel()
+	if req.Wait {
+		req.TimeoutMS = r.WaitLeft(req.TimeoutMS)
+	}
 	res, err := r.Broker.Pop(ctx, req)
 	respondPop(r, &req, res, err)
 }
 
 // beginPoll is pop on the fast path. If it has to wait for messages, it parks the request and
-// FastPath.Resume responds later.
+// FastPath.Resume responds later. A member of a cluster leaves that to a goroutine, which can take
+// the request to the next leader.
 func beginPoll(r *httpx.Request, req broker.PopRequest) {
 	q := &poll{req: req}
 	if c := r.LoopConn; req.Wait && req.AutoAck { // auto-acked messages cannot be released again
@@ -66,6 +70,10 @@ func beginPoll(r *httpx.Request, req broker.PopRequest) {
 	}
 	if res, done, err := r.Turn.Next(q.Poll); done {
 		respondPop(r, &q.req, res, err)
+		return
+	}
+	if r.MustWait = r.Server.Member.Load() != nil; r.MustWait {
+		q.Leave()
 		return
 	}
 	r.ID() // fix the id now, because other requests will reuse Ctx
@@ -86,17 +94,28 @@ func respondPop(r *httpx.Request, req *broker.PopRequest, res *broker.PopResult,
 	}
 	if !res.LeaseID.IsZero() && pollAbandoned(r, req) {
 		r.Broker.GiveBack(context.Background(), res)
-		r.NoContent(EmptyHeader, string(broker.EmptyNothing))
+		abandonPoll(r)
 		return
 	}
 	r.Leased = req.Wait && !res.LeaseID.IsZero()
-	onWriteFailure(r, func() { r.Broker.GiveBack(context.Background(), res) })
+	b := r.Broker // the fast path reuses r
+	onWriteFailure(r, func() { b.GiveBack(context.Background(), res) })
 	r.WriteJSON(200, func(dst []byte) []byte { return appendPop(dst, req, res) })
 }
 
 // pollAbandoned reports whether the client of a long poll has hung up (R11). The write would not
 // reveal that, because the kernel accepts the bytes anyway.
 func pollAbandoned(r *httpx.Request, req *broker.PopRequest) bool { return req.Wait && r.ClientGone() }
+
+// abandonPoll responds to a long poll whose client has hung up, or has closed only its sending side.
+func abandonPoll(r *httpx.Request) { r.NoContent(EmptyHeader, string(broker.EmptyNothing)) }
+
+func popTimeoutMS(q *httpx.Query) int64 { return min(max(q.Int("timeout", 0), 0), 60000) }
+
+func autoAck(q *httpx.Query) bool {
+	auto, commit := q.Bool("autoAck", false), q.Bool("commitOnDelivery", false)
+	return auto || commit
+}
 
 // readPop reads the query parameters into req. An absent batch stays 0, which means the default; a
 // batch below 1 becomes 1.
@@ -113,9 +132,7 @@ func readPop(r *httpx.Request, req *broker.PopRequest) {
 		req.Partitions = int(min(max(q.Int("partitions", 1), 1), 1<<30))
 	}
 	req.Wait = q.Bool("wait", false)
-	req.TimeoutMS = min(max(q.Int("timeout", 0), 0), 60000)
-	auto, commit := q.Bool("autoAck", false), q.Bool("commitOnDelivery", false)
-	req.AutoAck = auto || commit
+	req.TimeoutMS, req.AutoAck = popTimeoutMS(q), autoAck(q)
 	req.LeaseSeconds = max(q.Int("leaseSeconds", 0), 0)
 	req.Group = q.Text("consumerGroup", "")
 	req.Mode = q.Text("subscriptionMode", "")

@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strconv"
 	"sync"
-	"time"
 
 	"queend"
 	"queend/api/internal/httpx"
@@ -59,7 +58,7 @@ func Push(r *httpx.Request) {
 	if !mayUseAll(r, items, func(it *broker.PushItem) string { return it.Queue }) {
 		return
 	}
-	ctx := r.Server.Pushes.From(time.Now())
+	ctx := r.Server.Pushes.For(r)
 	if shouldStream(r, len(items)) {
 		pushMany(r, ctx, items)
 		return

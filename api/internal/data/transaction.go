@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"time"
 
 	"github.com/valyala/fasthttp"
 
@@ -43,7 +42,7 @@ func Transaction(r *httpx.Request) {
 	if !mayTransact(r, body.ops) {
 		return
 	}
-	ctx := r.Server.Statements.From(time.Now())
+	ctx := r.Server.Statements.For(r)
 	out, err := r.Broker.Transaction(ctx, r.Tenant, r.Producer, body.ops, body.required)
 	if err != nil {
 		r.Refuse(err, "transaction")

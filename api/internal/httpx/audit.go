@@ -44,7 +44,7 @@ func (r *Request) serveAudited(handler func(*Request)) {
 	entry := broker.AuditEntry{Action: r.Route.Audit.Action, Subject: r.Producer, Address: r.PeerAddress().String(), Request: r.ID()}
 	r.locateChange(&entry) // first, because the handler may delete what an id names
 	handler(r)
-	entry.Uncertain = r.Code == string(broker.CodeTimeout) || r.Code == string(broker.CodeInternal)
+	entry.Uncertain = r.failedOpenly()
 	if r.Unchanged || r.Ctx.Response.StatusCode() >= fasthttp.StatusBadRequest && !entry.Uncertain || !r.describeChange(&entry) {
 		return
 	}
@@ -54,6 +54,9 @@ func (r *Request) serveAudited(handler func(*Request)) {
 		cancel() // an error response promises nothing, and must not wait for a stalled disk again
 	}
 	if err := r.Broker.RecordAudit(ctx, r.Tenant, entry); err != nil && !entry.Uncertain {
+		if r.changed = true; r.retired() {
+			err = errLeadLost // whatever happened to the entry, the change itself has been made
+		}
 		r.Ctx.Response.ResetBody() // this also ends a streamed response
 		r.Refuse(err, "audit")
 	}

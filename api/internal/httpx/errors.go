@@ -86,22 +86,30 @@ func statusOf(code broker.ErrorCode) int {
 		return fasthttp.StatusTooManyRequests
 	case broker.CodeStorageFull:
 		return fasthttp.StatusInsufficientStorage
-	case broker.CodeTimeout, broker.CodeRetry, broker.CodeMaintenance:
+	case broker.CodeTimeout, broker.CodeRetry, broker.CodeMaintenance, broker.CodeNoLeader, broker.CodeOutcomeUnknown:
 		return fasthttp.StatusServiceUnavailable
 	}
 	return fasthttp.StatusInternalServerError
 }
+
+var errLeadLost = &broker.Refusal{Code: broker.CodeOutcomeUnknown, Text: "the leader changed during the request, which may have been carried out"}
+
+// retired reports whether the member has lost the lead since the request was given its broker.
+func (r *Request) retired() bool { return r.Broker != nil && !r.Route.Local && r.Broker.Retired() }
 
 // Classify returns the status, code and message for err, and sets Retry-After where it applies. It
 // decides by the kind of error, never by its text: anything but a broker.Refusal is logged and
 // becomes a 500 whose message starts with operation (S4 to S6).
 func (r *Request) Classify(err error, operation string) (status int, code, text string) {
 	var refused *broker.Refusal
-	if errors.As(err, &refused) {
+	if !errors.As(err, &refused) && r.retired() {
+		refused = errLeadLost // a retired broker is being closed, so its files may be gone
+	}
+	if refused != nil {
 		switch refused.Code {
 		case broker.CodeOverloaded, broker.CodeQueueFull:
 			r.SetHeader("Retry-After", strconv.Itoa(1+rand.IntN(5)))
-		case broker.CodeRetry:
+		case broker.CodeRetry, broker.CodeNoLeader, broker.CodeOutcomeUnknown:
 			r.SetHeader("Retry-After", "1")
 		}
 		return statusOf(refused.Code), string(refused.Code), refused.Text

@@ -57,22 +57,37 @@ func (r *Request) AcceptHead(length int, badPath error) bool {
 
 // WithBroker wraps a handler so that its request has the broker and the tenant set, is kept to the
 // token's queues, and is audited if its route says so. If the broker is required and still booting,
-// the response is 503.
+// the response is 503. On a member of a cluster, the leader runs the handler unless the route is
+// local.
 func WithBroker(handler func(*Request), required bool) func(*Request) {
 	return func(r *Request) {
-		r.Broker = r.Server.Broker.Load()
-		if r.Broker == nil && required {
-			r.SetHeader("Retry-After", "1")
-			r.fail(fasthttp.StatusServiceUnavailable, string(broker.CodeRetry), "starting: the data directory is being read")
+		switch m := r.Server.Member.Load(); {
+		case r.Turn != nil: // the fast path has set the broker of its commit batch
+		case m != nil && r.Route.Local:
+			r.Broker = m.Local()
+		case m != nil:
+			r.dispatch(m, handler)
 			return
-		}
-		switch {
-		case !r.readTenant() || !r.withinScope():
-		case r.Route.Audit.Action != "":
-			r.serveAudited(handler)
 		default:
-			handler(r)
+			r.Broker = r.Server.Broker.Load()
+			if r.Broker == nil && required {
+				r.SetHeader("Retry-After", "1")
+				r.fail(fasthttp.StatusServiceUnavailable, string(broker.CodeRetry), "starting: the data directory is being read")
+				return
+			}
 		}
+		r.serve(handler)
+	}
+}
+
+// serve runs a handler with the broker that the request has been given.
+func (r *Request) serve(handler func(*Request)) {
+	switch {
+	case !r.readTenant() || !r.withinScope():
+	case r.Route.Audit.Action != "":
+		r.serveAudited(handler)
+	default:
+		handler(r)
 	}
 }
 

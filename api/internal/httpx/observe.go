@@ -7,6 +7,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"queend/api/internal/forward"
 	"queend/broker"
 )
 
@@ -50,8 +51,15 @@ func isSafeID(id []byte) bool {
 	return len(id) > 0 && len(id) <= MaxRequestID
 }
 
-// Finish adds the headers that every response has, and counts an error response.
+// Finish adds the headers that every response has, and counts an error response. For a
+// forwarded request, the member that the client has called does that.
 func (r *Request) Finish() {
+	if r.forwarded {
+		if r.Code != "" {
+			r.SetHeader(forward.CodeHeader, r.Code)
+		}
+		return
+	}
 	r.SetHeader(requestIDHeader, r.ID())
 	r.setBrowserHeaders()
 	r.countError()

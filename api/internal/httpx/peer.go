@@ -6,8 +6,12 @@ import (
 )
 
 // PeerAddress returns the IP address at the other end of the connection, or the zero address if it
-// is not known. It ignores headers such as X-Forwarded-For, which any client can send.
+// is not known. It ignores headers such as X-Forwarded-For, which any client can send. For a
+// forwarded request it is the address that the other member has seen.
 func (r *Request) PeerAddress() netip.Addr {
+	if r.forwarded {
+		return r.origin.Client
+	}
 	if r.LoopConn != nil {
 		return r.LoopConn.PeerAddress()
 	}

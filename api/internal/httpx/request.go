@@ -10,6 +10,7 @@ import (
 
 	"queend"
 	"queend/api/eventloop"
+	"queend/api/internal/forward"
 	"queend/api/internal/transport"
 	"queend/auth"
 	"queend/broker"
@@ -42,6 +43,14 @@ type Request struct {
 
 	pathValues [][]byte // segments of the path, decoded
 	segments   [8][]byte
+
+	// Used on a member of a cluster, for a request that needs the leader.
+	forwarded bool           // another member has passed it on
+	origin    forward.Origin // what that member says about it
+	deadline  time.Time      // of all attempts together; zero for any other request
+	waitEnd   time.Time      // when a long poll stops waiting for messages
+	changed   bool           // this attempt has changed something, whatever its response says
+	uncertain bool           // an earlier attempt may have changed something
 
 	// Used by the fast path (package data).
 	Turn       *broker.Turn
@@ -84,7 +93,8 @@ func (r *Request) Port() int {
 	return 0
 }
 
-// overTLS reports whether the request came over TLS.
+// overTLS reports whether the request came over TLS. A forwarded request always did, which leaves
+// the check of its Host to the member whose name that is.
 func (r *Request) overTLS() bool {
 	c := transport.Underlying(r.Ctx.Conn())
 	if c == nil {
@@ -148,7 +158,7 @@ func (r *Request) Respond(status int, value any) {
 
 // StatementContext returns a context that ends after StatementTimeout.
 func (r *Request) StatementContext() (context.Context, context.CancelFunc) {
-	return context.WithTimeout(r.scopedContext(), r.Server.StatementTimeout)
+	return context.WithTimeout(r.scopedContext(), r.TimeLeft(r.Server.StatementTimeout))
 }
 
 // BadRequest responds 400 with the given message.

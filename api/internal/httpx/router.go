@@ -32,6 +32,11 @@ type Route struct {
 	Audit    Audit
 	Scoping  Scoping
 
+	// For the members of a cluster.
+	Local  bool                    // every member answers for itself, without the leader
+	Awaits bool                    // a success needs no Broker.Confirm, because the broker has waited
+	Traits func(r *Request) Traits // nil means the zero Traits
+
 	// Set by Server.Start.
 	Operation string              // label in metrics
 	seconds   prometheus.Observer // records response times
@@ -111,6 +116,11 @@ func (c *Route) allows(method string) bool {
 		return c.Level == Public || c.Level == AnyToken || c.Level == ReadOnly
 	}
 	return method == c.Method
+}
+
+// readsOnly reports whether repeating a request to the route changes nothing.
+func (c *Route) readsOnly() bool {
+	return c.Level == ReadOnly || c.Level == AdminOnly && c.Method == "GET"
 }
 
 func (c *Route) matches(path [][]byte) bool {

@@ -9,11 +9,13 @@ import (
 	"math/rand/v2"
 	"os"
 	"runtime/debug"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/valyala/fasthttp"
 
+	"queend/api/internal/forward"
 	"queend/api/internal/metrics"
 	"queend/api/internal/transport"
 	"queend/broker"
@@ -48,23 +50,28 @@ type Server struct {
 	StatementTimeout time.Duration // for every other operation
 	Settings         []Setting     // never nil
 
-	Broker  atomic.Pointer[broker.Broker] // nil until the data directory has been opened
-	Closing atomic.Bool                   // every response now closes its connection
+	// One of Broker and Member is set once the data directory has been opened.
+	Broker  atomic.Pointer[broker.Broker]
+	Member  atomic.Pointer[Member]
+	Closing atomic.Bool // every response now closes its connection
 
 	// Set by Start.
-	HTTP       fasthttp.Server
-	MaxConns   int
-	Hostname   string
-	Hangups    *transport.HangupWatcher
-	Metrics    *metrics.Registry
-	Process    metrics.ProcessHistory
-	Pushes     sharedDeadline // of PushTimeout
-	Statements sharedDeadline // of StatementTimeout
-	Actions    []string       // of the audited routes
-	routes     router
-	slowLines  logLimiter
-	idPrefix   string // of generated request ids; differs between starts
-	lastID     atomic.Uint64
+	HTTP               fasthttp.Server
+	Slots              *transport.Slots
+	Hostname           string
+	Hangups            *transport.HangupWatcher
+	Metrics            *metrics.Registry
+	Process            metrics.ProcessHistory
+	Pushes             sharedDeadline // of PushTimeout
+	Statements         sharedDeadline // of StatementTimeout
+	Actions            []string       // of the audited routes
+	routes             router
+	slowLines          logLimiter
+	idPrefix           string // of generated request ids; differs between starts
+	lastID             atomic.Uint64
+	stopping           chan struct{} // closed by BeginShutdown
+	stopped            chan struct{} // closed by EndShutdown
+	beginOnce, endOnce sync.Once
 }
 
 // Setting has the fields of api.Setting, which converts to it.
@@ -78,18 +85,20 @@ type Setting struct {
 }
 
 // Start prepares the server for the given routes and starts its background goroutines.
-// BeginShutdown and Hangups.Close stop them.
-func (s *Server) Start(routes []Route) (err error) {
-	if s.MaxConns, err = transport.ConnectionLimit(); err != nil {
+// BeginShutdown and EndShutdown stop them.
+func (s *Server) Start(routes []Route) error {
+	maxConns, err := transport.ConnectionLimit()
+	if err != nil {
 		return err
 	}
+	s.Slots, s.stopping, s.stopped = &transport.Slots{Limit: int64(maxConns)}, make(chan struct{}), make(chan struct{})
 	if s.Hangups, err = transport.NewHangupWatcher(); err != nil {
 		return fmt.Errorf("watching for clients that hang up: %w", err)
 	}
 	s.Hostname, _ = os.Hostname() //nolint:errcheck // it is only displayed or compared, and may be empty
 	s.idPrefix = fmt.Sprintf("%08x-", rand.Uint32())
 	s.Pushes.d, s.Statements.d = s.PushTimeout, s.StatementTimeout
-	s.Metrics = metrics.NewRegistry(s.Broker.Load, s.Bodies.Held)
+	s.Metrics = metrics.NewRegistry(s.local, s.Bodies.Held)
 	for i := range routes {
 		r := &routes[i]
 		r.Operation = operationOf(r.Pattern)
@@ -104,7 +113,7 @@ func (s *Server) Start(routes []Route) (err error) {
 		// Otherwise errors quote the request's headers, including tokens.
 		SecureErrorLogMessage: true,
 		// The listener enforces the limit itself, so that its response has a JSON body.
-		Concurrency:                  s.MaxConns + 1,
+		Concurrency:                  maxConns + 1,
 		ReadBufferSize:               transport.ReadBufferBytes,
 		WriteBufferSize:              writeBufferBytes,
 		ReadTimeout:                  s.Bodies.ReadTimeout,
@@ -126,14 +135,24 @@ func (s *Server) BeginShutdown() {
 	s.Process.Stop()
 	s.Bodies.Close()
 	s.Closing.Store(true)
-	if b := s.Broker.Load(); b != nil {
+	s.beginOnce.Do(func() { close(s.stopping) })
+	if b := s.Serving(); b != nil {
 		b.StopWaiting() // after Closing is set, so that the long polls get "Connection: close"
 	}
+}
+
+// EndShutdown releases what requests have used, once they have their responses.
+func (s *Server) EndShutdown() {
+	s.Hangups.Close()
+	s.endOnce.Do(func() { close(s.stopped) })
 }
 
 // Serve handles a request on the goroutine of its connection.
 func (s *Server) Serve(ctx *fasthttp.RequestCtx) {
 	r := &Request{Ctx: ctx, Server: s, Query: Query{Args: ctx.QueryArgs()}}
+	if c := transport.Underlying(ctx.Conn()); c != nil && c.Forwarded() {
+		r.forwarded, r.origin = true, forward.OriginOf(&ctx.Request.Header)
+	}
 	body := s.Bodies.NewUpload(ctx)
 	defer body.Release()
 	began := s.Now()
@@ -181,11 +200,13 @@ func (r *Request) RecoverPanic() {
 }
 
 // countStreak records whether the fast path could have served this request, which decides
-// when its connection moves to an event loop.
+// when its connection moves to an event loop. A loop cannot forward, so the connections of a
+// member that does not lead stay on their goroutines.
 func (r *Request) countStreak(body *transport.Upload) {
 	if c := transport.Underlying(r.Ctx.Conn()); c != nil {
 		header := &r.Ctx.Request.Header
-		c.CountRequest(r.Route.FastPath && header.IsHTTP11() && !header.ConnectionClose() &&
+		m := r.Server.Member.Load()
+		c.CountRequest(r.Route.FastPath && (m == nil || m.Route().Broker != nil) && header.IsHTTP11() && !header.ConnectionClose() &&
 			body.Length != transport.ChunkedLength && body.Length <= transport.FastPathBytes && !body.Expects && r.coding == nil)
 	}
 }

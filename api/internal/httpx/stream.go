@@ -105,7 +105,7 @@ func EncodeEach[T, E any](o *Output, rows []T, element func(row *T) E) error {
 // after it, the connection is closed without the final chunk.
 func (r *Request) Stream(status int, operation string, write func(ctx context.Context, o *Output) error) {
 	ctx, cancel := context.WithCancel(r.scopedContext())
-	deadline := time.AfterFunc(r.Server.StatementTimeout, cancel)
+	deadline := time.AfterFunc(r.TimeLeft(r.Server.StatementTimeout), cancel)
 	defer deadline.Stop()
 	body := &streamBody{conn: r.Ctx.Conn(), cancel: cancel}
 	body.next, body.stop = iter.Pull(func(yield func([]byte) bool) {
@@ -120,6 +120,14 @@ func (r *Request) Stream(status int, operation string, write func(ctx context.Co
 	case nil:
 		log, id := r.Server.Log, r.ID()
 		body.failed = func(err error) { log.Error("an answer broke off", "request", id, "operation", operation, "error", err) }
+		if !r.deadline.IsZero() && !r.Route.Awaits {
+			b, timeout := r.Broker, r.Server.StatementTimeout
+			body.confirm = func() error {
+				limited, cancel := context.WithTimeout(ctx, timeout)
+				defer cancel()
+				return b.Confirm(limited)
+			}
+		}
 		r.Ctx.SetStatusCode(status)
 		r.Ctx.SetContentType("application/json")
 		r.Ctx.SetBodyStream(body, -1)
@@ -134,19 +142,25 @@ func (r *Request) Stream(status int, operation string, write func(ctx context.Co
 
 // streamBody is the rest of a long response. fasthttp reads and closes it.
 type streamBody struct {
-	conn   net.Conn
-	next   func() ([]byte, bool)
-	stop   func()
-	cancel context.CancelFunc
-	failed func(error)
-	chunk  []byte // not read yet
-	err    error  // nil if another chunk follows, otherwise io.EOF or the failure
+	conn    net.Conn
+	next    func() ([]byte, bool)
+	stop    func()
+	cancel  context.CancelFunc
+	failed  func(error)
+	confirm func() error // on a member of a cluster, holds back each chunk after the first (CL14)
+	chunk   []byte       // not read yet
+	err     error        // nil if another chunk follows, otherwise io.EOF or the failure
 }
 
 // Read restarts the write timeout for each chunk, so a client that keeps reading is not cut off.
 func (b *streamBody) Read(p []byte) (int, error) {
 	if len(b.chunk) == 0 && b.err == nil {
-		if b.chunk, _ = b.next(); b.err != nil && b.err != io.EOF {
+		if b.chunk, _ = b.next(); b.confirm != nil && len(b.chunk) > 0 {
+			if err := b.confirm(); err != nil {
+				b.chunk, b.err = nil, err
+			}
+		}
+		if b.err != nil && b.err != io.EOF {
 			b.failed(b.err)
 		}
 		if err := b.conn.SetWriteDeadline(time.Now().Add(transport.WriteTimeout)); err != nil {

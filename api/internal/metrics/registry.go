@@ -8,6 +8,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -15,6 +16,7 @@ import (
 	"github.com/prometheus/common/expfmt"
 
 	"queend/broker"
+	"queend/internal/cluster"
 )
 
 // seriesCap is the most queues or groups that one family shows, so that a scrape stays small however many
@@ -31,8 +33,12 @@ type Registry struct {
 	refused   *prometheus.CounterVec   // by operation and reason
 	seconds   *prometheus.HistogramVec // by operation
 	started   time.Time
-	broker    func() *broker.Broker // returns nil during boot
+	broker    func() *broker.Broker // returns nil while no state is loaded
 	bodyBytes func() int64
+
+	// Only a member of a cluster uses these.
+	cluster            atomic.Pointer[func() cluster.Status]
+	forwarded, unknown atomic.Uint64
 }
 
 // NewRegistry returns a registry with queend's metrics and the standard ones of a Go process.
@@ -57,6 +63,9 @@ func (m *Registry) Latency(operation string) prometheus.Observer {
 // of series would be unbounded.
 func (m *Registry) CountError(operation, reason string) {
 	m.refused.WithLabelValues(operation, reason).Inc()
+	if reason == string(broker.CodeOutcomeUnknown) {
+		m.unknown.Add(1)
+	}
 }
 
 // CountRefusedConnection counts a connection that was rejected at the connection limit.
@@ -76,6 +85,9 @@ func (m *Registry) Collect(to chan<- prometheus.Metric) {
 	to <- uptimeSeconds.sample(m.Uptime().Seconds())
 	to <- residentBytes.sample(float64(ResidentMemory()))
 	to <- bodyBytes.sample(float64(m.bodyBytes()))
+	for _, metric := range m.raftMetrics() {
+		to <- metric
+	}
 	b := m.broker()
 	if b == nil {
 		return

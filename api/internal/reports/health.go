@@ -7,47 +7,69 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/broker"
+	"queend/internal/cluster"
 )
 
 // Health handles GET /health (docs/rules.md, S9, A9). It responds 503 during boot or when the log
 // cannot be written, and otherwise 200. A full disk is healthy, because acks still work. A degraded
-// broker responds 200 too: it still serves requests, and a restart would not help.
+// broker responds 200 too: it still serves requests, and a restart would not help. A member of a
+// cluster responds 200 only while a write through it could commit.
 func Health(r *httpx.Request) {
-	if r.Broker == nil {
-		r.WriteJSON(fasthttp.StatusServiceUnavailable, func(dst []byte) []byte {
-			dst = append(dst, `{"status":"unhealthy","database":"disconnected","engine":"queend"`...)
-			dst = httpx.AppendText(dst, "version", r.Server.Version)
-			return append(httpx.AppendText(dst, "progress", "reading the data directory"), '}')
-		})
-		return
+	var h broker.Health
+	if r.Broker != nil {
+		h = r.Broker.Health()
 	}
-	h := r.Broker.Health()
-	status, words := 200, `{"status":"healthy","database":"connected","engine":"queend"`
+	status, word, database := fasthttp.StatusOK, "healthy", "connected"
 	if h.Degraded() {
-		words = `{"status":"degraded","database":"connected","engine":"queend"`
+		word = "degraded"
 	}
-	if !h.Writable {
-		status, words = fasthttp.StatusServiceUnavailable, `{"status":"unhealthy","database":"disconnected","engine":"queend"`
+	var member *cluster.Status
+	if m := r.Server.Member.Load(); m != nil {
+		if member = new(m.Status()); !member.Ready {
+			status, word, database = fasthttp.StatusServiceUnavailable, "settling", "disconnected"
+		}
+	} else if !h.Writable {
+		status, word, database = fasthttp.StatusServiceUnavailable, "unhealthy", "disconnected"
 	}
 	r.WriteJSON(status, func(dst []byte) []byte {
-		dst = append(dst, words...)
+		dst = append(dst, `{"status":"`+word+`","database":"`+database+`","engine":"queend"`...)
 		dst = httpx.AppendText(dst, "version", r.Server.Version)
-		dst = httpx.AppendText(dst, "fsync", r.Server.Fsync)
-		dst = httpx.AppendText(dst, "walWriter", h.LogWriter)
-		dst = httpx.AppendText(dst, "encryption", h.Encryption)
-		if h.EncryptionError != "" {
-			dst = httpx.AppendText(dst, "encryptionError", h.EncryptionError)
+		if r.Broker == nil {
+			dst = httpx.AppendText(dst, "progress", "reading the data directory")
+		} else {
+			dst = appendStorage(httpx.AppendText(dst, "fsync", r.Server.Fsync), &h)
 		}
-		dst = httpx.AppendKey(dst, "disk")
-		dst = append(dst, `{"usedPct":`...)
-		dst = httpx.AppendFloat(dst, h.DiskUsedPct)
-		dst = httpx.AppendBool(dst, "full", h.DiskFull)
-		dst = append(dst, '}')
-		if len(h.Damaged) > 0 {
-			dst = httpx.AppendTexts(dst, "damaged", h.Damaged)
+		if member != nil {
+			dst = appendRaft(dst, member)
 		}
-		return append(appendFailing(dst, h.Jobs), '}')
+		return append(dst, '}')
 	})
+}
+
+func appendStorage(dst []byte, h *broker.Health) []byte {
+	dst = httpx.AppendText(dst, "walWriter", h.LogWriter)
+	dst = httpx.AppendText(dst, "encryption", h.Encryption)
+	if h.EncryptionError != "" {
+		dst = httpx.AppendText(dst, "encryptionError", h.EncryptionError)
+	}
+	dst = httpx.AppendKey(dst, "disk")
+	dst = append(dst, `{"usedPct":`...)
+	dst = httpx.AppendFloat(dst, h.DiskUsedPct)
+	dst = httpx.AppendBool(dst, "full", h.DiskFull)
+	dst = append(dst, '}')
+	if len(h.Damaged) > 0 {
+		dst = httpx.AppendTexts(dst, "damaged", h.Damaged)
+	}
+	return appendFailing(dst, h.Jobs)
+}
+
+func appendRaft(dst []byte, s *cluster.Status) []byte {
+	if !s.Ready {
+		dst = httpx.AppendText(dst, "reason", s.NotReady)
+	}
+	o := httpx.Output{Buf: httpx.AppendKey(dst, "raft")}
+	o.Value(raftHealthOf(s))
+	return o.Buf
 }
 
 // appendFailing adds the member failing, which lists the background jobs whose

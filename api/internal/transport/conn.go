@@ -26,6 +26,9 @@ type Conn struct {
 // NetConn returns the wrapped connection, as tls.Conn does.
 func (c *Conn) NetConn() net.Conn { return c.Conn }
 
+// Forwarded reports whether another member of the cluster has opened the connection.
+func (c *Conn) Forwarded() bool { return c.listener.Forwarded }
+
 // Underlying unwraps c to the listener's connection, or returns nil if there is none.
 func Underlying(c net.Conn) *Conn {
 	for c != nil {
@@ -86,7 +89,7 @@ func (c *Conn) Close() error {
 	if !c.closed.CompareAndSwap(false, true) {
 		return net.ErrClosed
 	}
-	defer c.listener.open.Add(-1)
+	defer c.listener.slots.Free()
 	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok && c.linger.Load() && half.CloseWrite() == nil {
 		_ = c.SetReadDeadline(time.Now().Add(lingerTime)) //nolint:errcheck // it fails only if the read fails too
 		_, _ = io.CopyN(io.Discard, c.Conn, lingerBytes)  //nolint:errcheck // the input is discarded anyway

@@ -45,9 +45,9 @@ func (l *Listener) moveToLoop(c *Conn) bool {
 		if err != nil {
 			return
 		}
-		l.open.Add(1)
+		l.slots.open.Add(1)
 		if taken = loop.Add(own); !taken {
-			l.open.Add(-1)
+			l.slots.Free()
 			platform.CloseSocket(own)
 		}
 	})
@@ -83,4 +83,4 @@ func (c *Conn) Attach(fd int) bool {
 }
 
 // Uncount frees the slot of a connection that was closed without Conn.Close.
-func (l *Listener) Uncount() { l.open.Add(-1) }
+func (l *Listener) Uncount() { l.slots.Free() }

@@ -82,18 +82,13 @@ func HungUp(c net.Conn) bool {
 
 // descriptorOf unwraps c to its socket, or returns nil if it has none.
 func descriptorOf(c net.Conn) syscall.RawConn {
-	for {
-		switch layer := c.(type) {
-		case interface{ NetConn() net.Conn }:
-			c = layer.NetConn()
-		case syscall.Conn:
-			raw, err := layer.SyscallConn()
-			if err != nil {
-				return nil
-			}
-			return raw
-		default:
-			return nil
-		}
+	socket, ok := socketOf(c).(syscall.Conn)
+	if !ok {
+		return nil
 	}
+	raw, err := socket.SyscallConn()
+	if err != nil {
+		return nil
+	}
+	return raw
 }

@@ -45,17 +45,21 @@ func ConnectionLimit() (int, error) {
 // sockets that event loops hold.
 type Listener struct {
 	net.Listener
-	limit   int64
-	open    atomic.Int64
+	slots   *Slots
 	refused func()            // called for each connection above the limit
 	Loops   []*eventloop.Loop // if empty, every connection stays on its goroutine
 	next    atomic.Uint32     // round-robin index into Loops
 	closed  chan struct{}
 	once    sync.Once
+
+	// Forwarded is set if the connections come from other members of the cluster, which have been
+	// authenticated.
+	Forwarded bool
 }
 
-func NewListener(ln net.Listener, limit int, refused func()) *Listener {
-	return &Listener{Listener: ln, limit: int64(limit), refused: refused, closed: make(chan struct{})}
+// NewListener returns a listener whose connections each take one of slots.
+func NewListener(ln net.Listener, slots *Slots, refused func()) *Listener {
+	return &Listener{Listener: ln, slots: slots, refused: refused, closed: make(chan struct{})}
 }
 
 const (
@@ -69,8 +73,7 @@ func (l *Listener) Accept() (net.Conn, error) {
 	for {
 		c, err := l.Listener.Accept()
 		switch {
-		case err == nil && l.open.Add(1) > l.limit:
-			l.open.Add(-1)
+		case err == nil && !l.slots.Take():
 			l.refused()
 			rejectConnection(c)
 		case err == nil:

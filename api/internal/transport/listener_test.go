@@ -26,7 +26,7 @@ func (l *failingListener) Accept() (net.Conn, error) {
 
 func TestAcceptRetriesDuringAShortageOfDescriptors(t *testing.T) {
 	inner := listen(t)
-	l := NewListener(&failingListener{inner, []error{syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM}}, 10, func() {})
+	l := NewListener(&failingListener{inner, []error{syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM}}, &Slots{Limit: 10}, func() {})
 	defer l.Close() //nolint:errcheck // test socket
 	client, err := net.Dial("tcp", inner.Addr().String())
 	if err != nil {
@@ -41,7 +41,7 @@ func TestAcceptRetriesDuringAShortageOfDescriptors(t *testing.T) {
 }
 
 func TestAnotherErrorOfAcceptIsReturned(t *testing.T) {
-	l := NewListener(&failingListener{listen(t), []error{syscall.EINVAL}}, 10, func() {})
+	l := NewListener(&failingListener{listen(t), []error{syscall.EINVAL}}, &Slots{Limit: 10}, func() {})
 	defer l.Close() //nolint:errcheck // test socket
 	if _, err := l.Accept(); !errors.Is(err, syscall.EINVAL) {
 		t.Fatal(err)
@@ -53,7 +53,7 @@ func TestCloseEndsAnAcceptThatWaits(t *testing.T) {
 	for i := range shortage {
 		shortage[i] = syscall.EMFILE
 	}
-	l := NewListener(&failingListener{listen(t), shortage}, 10, func() {})
+	l := NewListener(&failingListener{listen(t), shortage}, &Slots{Limit: 10}, func() {})
 	ended := make(chan error)
 	go func() {
 		_, err := l.Accept()

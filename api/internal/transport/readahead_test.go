@@ -12,7 +12,7 @@ import (
 // accepted is a connection as the server has it, and its client.
 func accepted(t *testing.T) (*Conn, net.Conn) {
 	t.Helper()
-	l := NewListener(listen(t), 10, func() {})
+	l := NewListener(listen(t), &Slots{Limit: 10}, func() {})
 	t.Cleanup(func() { l.Close() })
 	client, err := net.Dial("tcp", l.Addr().String())
 	if err != nil {

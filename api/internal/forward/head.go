@@ -1,0 +1,91 @@
+package forward
+
+import (
+	"net/netip"
+	"strconv"
+	"time"
+
+	"github.com/valyala/fasthttp"
+)
+
+// The headers that members add. The leader reads them only on forwarded connections, and a
+// client's headers of these names are not passed on.
+const (
+	clientHeader   = "X-Queen-Client"
+	timeLeftHeader = "X-Queen-Time-Left" // milliseconds
+	waitLeftHeader = "X-Queen-Wait-Left" // milliseconds
+
+	// CodeHeader repeats the code of an error response, so that the forwarder need not parse it.
+	CodeHeader = "X-Queen-Code"
+)
+
+// Origin is what the leader cannot learn from the request itself. Times travel as durations,
+// because the members' clocks differ.
+type Origin struct {
+	Client   netip.Addr
+	TimeLeft time.Duration // until the request's deadline
+	WaitLeft time.Duration // of a long poll
+}
+
+// OriginOf reads the headers of a forwarded request.
+func OriginOf(h *fasthttp.RequestHeader) Origin {
+	client, _ := netip.ParseAddr(string(h.Peek(clientHeader))) //nolint:errcheck // the zero address means unknown
+	return Origin{Client: client, TimeLeft: millis(h.Peek(timeLeftHeader)), WaitLeft: millis(h.Peek(waitLeftHeader))}
+}
+
+// millis parses a duration of at most an hour. It returns 0 for anything else.
+func millis(text []byte) time.Duration {
+	n, err := fasthttp.ParseUint(text)
+	if err != nil || n > int(time.Hour.Milliseconds()) {
+		return 0
+	}
+	return time.Duration(n) * time.Millisecond
+}
+
+// passedOn reports whether the leader gets a header of the client. These are all that the API
+// reads, apart from those about the connection and the body's encoding, which end at this member.
+// A list keeps a client from influencing the framing on a connection that it shares with others.
+func passedOn(name []byte) bool {
+	switch string(name) {
+	case "Authorization", "X-Queen-Tenant",
+		"Origin", "Referer", "User-Agent", "Accept-Language", "Sec-Fetch-Site", "Sec-Fetch-Mode", "Sec-Purpose",
+		"Via", "Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto":
+		return true
+	}
+	return false
+}
+
+// passedBack reports whether the client gets a header of the leader's response.
+func passedBack(name []byte) bool {
+	switch string(name) {
+	case "Connection", "Content-Length", "Transfer-Encoding", "Date", CodeHeader:
+		return false
+	}
+	return true
+}
+
+// appendHead appends the head of the request as the leader gets it.
+func (x *Exchange) appendHead(dst []byte) []byte {
+	h := &x.Ctx.Request.Header
+	dst = append(append(dst, x.Method...), ' ')
+	dst = append(append(dst, h.RequestURI()...), " HTTP/1.1\r\nHost: "...)
+	if dst = append(dst, h.Host()...); len(h.Host()) == 0 { // HTTP/1.0 needs none
+		dst = append(dst, "localhost"...)
+	}
+	for name, value := range h.All() {
+		if passedOn(name) {
+			dst = append(append(dst, "\r\n"...), name...)
+			dst = append(append(dst, ": "...), value...)
+		}
+	}
+	dst = append(append(dst, "\r\nX-Request-Id: "...), x.ID...)
+	dst = x.Client.AppendTo(append(dst, "\r\n"+clientHeader+": "...))
+	dst = strconv.AppendInt(append(dst, "\r\n"+timeLeftHeader+": "...), roundUp(x.TimeLeft), 10)
+	if x.WaitLeft > 0 {
+		dst = strconv.AppendInt(append(dst, "\r\n"+waitLeftHeader+": "...), roundUp(x.WaitLeft), 10)
+	}
+	dst = strconv.AppendInt(append(dst, "\r\nContent-Length: "...), int64(len(x.Ctx.PostBody())), 10)
+	return append(dst, "\r\n\r\n"...)
+}
+
+func roundUp(d time.Duration) (ms int64) { return max(d+time.Millisecond-1, 0).Milliseconds() }

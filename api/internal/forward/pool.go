@@ -1,0 +1,137 @@
+// Package forward passes HTTP requests from a member of a cluster to its leader. It keeps the
+// connections to one leader and makes single exchanges on them. It never repeats a request: its
+// errors say whether the request may have arrived, and the caller decides (CL17).
+package forward
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/valyala/fasthttp"
+
+	"queend/api/internal/transport"
+)
+
+const (
+	// Grace is how long an exchange may still take after its leader has been replaced, or after it
+	// has been interrupted. A leader that hands over answers well within it.
+	Grace = time.Second
+
+	// maxIdle and maxIdleTime bound the unused connections. The time is well below the leader's own
+	// limit, so that the leader does not close a connection just as it is used again.
+	maxIdle     = 1024
+	maxIdleTime = time.Minute
+)
+
+// ErrNoSlot means that the process may not open another connection.
+var ErrNoSlot = errors.New("too many connections")
+
+// Pool holds the connections to the leader of one term. It is safe for concurrent use.
+type Pool struct {
+	dial  func(context.Context) (net.Conn, error)
+	slots *transport.Slots
+
+	current context.Context // ends with Retire
+	retire  context.CancelFunc
+	usable  context.Context // ends Grace later, and closes every connection
+	cutOff  context.CancelFunc
+
+	mu   sync.Mutex
+	idle []*conn // the longest unused first
+}
+
+// NewPool returns an empty pool. The caller must call Retire.
+func NewPool(dial func(context.Context) (net.Conn, error), slots *transport.Slots) *Pool {
+	p := &Pool{dial: dial, slots: slots}
+	p.current, p.retire = context.WithCancel(context.Background())
+	p.usable, p.cutOff = context.WithCancel(context.Background())
+	return p
+}
+
+// Retire refuses further exchanges, and ends the running ones after Grace. Responses that are
+// already being streamed go on.
+func (p *Pool) Retire() {
+	p.retire()
+	time.AfterFunc(Grace, p.cutOff)
+}
+
+// conn is a connection to the leader. One exchange uses it at a time.
+type conn struct {
+	net.Conn
+	in      *bufio.Reader
+	head    fasthttp.ResponseHeader
+	used    time.Time   // when it became idle
+	close   func()      // may be called more than once, from any goroutine
+	unwatch func() bool // keeps the pool from closing it
+}
+
+// get returns an idle connection that the leader has not closed, or dials one until the deadline.
+func (p *Pool) get(deadline time.Time) (*conn, error) {
+	if err := p.current.Err(); err != nil {
+		return nil, errors.New("it has been replaced")
+	}
+	for c := p.pop(); c != nil; c = p.pop() {
+		if time.Since(c.used) < maxIdleTime && transport.Silent(c.Conn) {
+			return c, nil
+		}
+		c.discard()
+	}
+	if !p.slots.Take() {
+		return nil, ErrNoSlot
+	}
+	ctx, cancel := context.WithDeadline(p.current, deadline)
+	defer cancel()
+	dialed, err := p.dial(ctx)
+	if err != nil {
+		p.slots.Free()
+		return nil, err
+	}
+	c := &conn{Conn: dialed, in: bufio.NewReader(dialed)}
+	c.head.SetNoDefaultContentType(true)
+	c.close = sync.OnceFunc(func() {
+		transport.Abort(dialed)
+		p.slots.Free()
+	})
+	p.watch(c)
+	return c, nil
+}
+
+func (p *Pool) watch(c *conn) { c.unwatch = context.AfterFunc(p.usable, c.close) }
+
+func (p *Pool) pop() (c *conn) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if last := len(p.idle) - 1; last >= 0 {
+		c, p.idle[last], p.idle = p.idle[last], nil, p.idle[:last]
+	}
+	return c
+}
+
+// put keeps a connection whose response has been read to its end.
+func (p *Pool) put(c *conn) {
+	if c.head.ConnectionClose() || c.in.Buffered() > 0 {
+		c.discard()
+		return
+	}
+	c.used = time.Now()
+	var surplus *conn
+	p.mu.Lock()
+	if p.idle = append(p.idle, c); len(p.idle) > maxIdle || c.used.Sub(p.idle[0].used) > maxIdleTime {
+		surplus = p.idle[0]
+		p.idle = slices.Delete(p.idle, 0, 1)
+	}
+	p.mu.Unlock()
+	if surplus != nil {
+		surplus.discard()
+	}
+}
+
+func (c *conn) discard() {
+	c.unwatch()
+	c.close()
+}

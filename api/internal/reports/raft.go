@@ -1,0 +1,213 @@
+package reports
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/valyala/fasthttp"
+
+	"queend"
+	"queend/api/internal/httpx"
+	"queend/internal/cluster"
+)
+
+// RaftHealth is the member raft of GET /health.
+type RaftHealth struct {
+	Role         string `json:"role" enum:"leader follower"`
+	Leader       bool   `json:"leader"` // one is known
+	Term         uint64 `json:"term"`
+	Applied      uint64 `json:"applied"`
+	Commit       uint64 `json:"commit"`
+	Lag          uint64 `json:"lag"`
+	QuorumAge    *int64 `json:"quorumAckMs"`
+	StorageReady bool   `json:"storageReady"`
+	Version      int    `json:"clusterVersion"`
+	MaxVersion   int    `json:"kinds"`
+}
+
+func raftHealthOf(s *cluster.Status) RaftHealth {
+	return RaftHealth{string(s.Role), s.Leader != 0, s.Term, s.Applied, s.Commit, s.Lag, millisIfKnown(s.QuorumAge), s.Loaded, s.Version, s.MaxVersion}
+}
+
+// RaftView has the members that the responses of /api/v1/raft/status and /members share.
+type RaftView struct {
+	Engine   string     `json:"engine"`
+	Cluster  *queend.ID `json:"clusterId"` // null on a single node, and until a joining member is accepted
+	Self     uint64     `json:"self"`
+	Leader   *uint64    `json:"leaderId"`
+	Term     uint64     `json:"term"`
+	Voters   int        `json:"voters"`
+	Single   bool       `json:"singleNode"`
+	Ready    bool       `json:"ready"`
+	NotReady string     `json:"reason,omitempty"`
+	Spare    int        `json:"spare"`
+}
+
+// RaftStatusPage is the response to GET /api/v1/raft/status.
+type RaftStatusPage struct {
+	RaftView
+	Node       uint64 `json:"nodeId"`
+	Role       string `json:"role" enum:"leader follower"`
+	State      string `json:"state" enum:"leader follower candidate learner"`
+	FirstIndex uint64 `json:"firstLogIndex"`
+	LastIndex  uint64 `json:"lastLogIndex"`
+	Commit     uint64 `json:"commit"`
+	Applied    uint64 `json:"applied"`
+	Lag        uint64 `json:"lag"`
+	LSN        uint64 `json:"lsn"`
+	Version    int    `json:"clusterVersion"`
+	Elections  uint64 `json:"elections"`
+	Reloads    uint64 `json:"reloads"`
+}
+
+// RaftMembersPage is the response to GET /api/v1/raft/members.
+type RaftMembersPage struct {
+	RaftView
+	Members []raftMember `json:"members"`
+}
+
+// raftPeer has the members that the rows of /members and /liveness share.
+type raftPeer struct {
+	Node  uint64 `json:"nodeId"`
+	Role  string `json:"role" enum:"voter learner"`
+	State string `json:"state" enum:"leader follower learner unreachable"`
+	Local bool   `json:"local"`
+	Match uint64 `json:"matchIndex"`
+}
+
+type raftMember struct {
+	raftPeer
+	Reachable     bool    `json:"reachable"`
+	Address       string  `json:"raftAddr"`
+	HTTP          *string `json:"httpAddr"` // always null: members forward over the peer port and do not exchange it
+	Applied       uint64  `json:"appliedIndex"`
+	Lag           uint64  `json:"lagEntries"`
+	Silence       *int64  `json:"heartbeatAgeMs"`
+	ClockOffset   int64   `json:"clockOffsetMs"`
+	DiskFull      bool    `json:"diskFull"`
+	SnapshotBytes int64   `json:"snapshotBytes"`
+}
+
+// RaftLivenessPage is the response to GET /api/v1/raft/liveness.
+type RaftLivenessPage struct {
+	Node    uint64       `json:"nodeId"`
+	Leader  *uint64      `json:"leaderId"`
+	ViewAge int64        `json:"viewAgeMs"` // always 0: the view is the member's own
+	Members []liveMember `json:"members"`
+}
+
+type liveMember struct {
+	raftPeer
+	Address string  `json:"raft"`
+	HTTP    *string `json:"http"`
+	Silence *int64  `json:"lastAckMs"`
+}
+
+// RaftDigestPage is the response to GET /api/v1/raft/digest.
+type RaftDigestPage struct {
+	LSN    uint64 `json:"lsn"`
+	Digest string `json:"digest"`
+}
+
+// viewOf returns the cluster as this member sees it. A single node describes itself as the only
+// voter, so that tools need no special case for it.
+func viewOf(r *httpx.Request) (cluster.Status, RaftView) {
+	const alone = 1
+	s := cluster.Status{
+		Self: alone, Leader: alone, Role: cluster.RoleLeader, State: "leader",
+		Members: []cluster.MemberStatus{{ID: alone, Voter: true, Leader: true, Local: true, Reachable: true}},
+	}
+	m := r.Server.Member.Load()
+	if m != nil {
+		s = m.Status()
+	} else if s.Ready = r.Broker.Health().Writable; !s.Ready {
+		s.NotReady = "the log cannot be written"
+	}
+	v := RaftView{Engine: "queend", Self: s.Self, Term: s.Term, Single: m == nil, Ready: s.Ready, NotReady: s.NotReady, Spare: s.Spare}
+	if !s.Cluster.IsZero() {
+		v.Cluster = new(s.Cluster)
+	}
+	if s.Leader != 0 {
+		v.Leader = new(s.Leader)
+	}
+	for _, peer := range s.Members {
+		if peer.Voter {
+			v.Voters++
+		}
+	}
+	return s, v
+}
+
+func peerOf(m *cluster.MemberStatus) raftPeer {
+	p := raftPeer{Node: m.ID, Role: "voter", State: "follower", Local: m.Local, Match: m.LastIndex}
+	if !m.Voter {
+		p.Role, p.State = "learner", "learner"
+	}
+	if !m.Reachable {
+		p.State = "unreachable"
+	} else if m.Leader {
+		p.State = "leader"
+	}
+	return p
+}
+
+func millisIfKnown(d time.Duration) *int64 {
+	if d < 0 {
+		return nil
+	}
+	return new(d.Milliseconds())
+}
+
+// RaftStatus handles GET /api/v1/raft/status.
+func RaftStatus(r *httpx.Request) {
+	s, view := viewOf(r)
+	r.Respond(fasthttp.StatusOK, RaftStatusPage{
+		RaftView: view, Node: s.Self, Role: string(s.Role), State: s.State,
+		FirstIndex: s.FirstIndex, LastIndex: s.LastIndex, Commit: s.Commit, Applied: s.Applied, Lag: s.Lag, LSN: uint64(s.LSN),
+		Version: s.Version, Elections: s.Counters.Elections, Reloads: s.Counters.Reloads,
+	})
+}
+
+// RaftMembers handles GET /api/v1/raft/members.
+func RaftMembers(r *httpx.Request) {
+	s, view := viewOf(r)
+	page := RaftMembersPage{view, []raftMember{}}
+	for _, m := range s.Members {
+		page.Members = append(page.Members, raftMember{
+			raftPeer: peerOf(&m), Reachable: m.Reachable, Address: m.Address, Applied: m.Applied, Lag: m.Lag,
+			Silence: millisIfKnown(m.Silence), ClockOffset: m.ClockOffset.Milliseconds(), DiskFull: m.DiskFull, SnapshotBytes: m.SnapshotBytes,
+		})
+	}
+	r.Respond(fasthttp.StatusOK, page)
+}
+
+// RaftLiveness handles GET /api/v1/raft/liveness.
+func RaftLiveness(r *httpx.Request) {
+	s, view := viewOf(r)
+	page := RaftLivenessPage{Node: s.Self, Leader: view.Leader, Members: []liveMember{}}
+	for _, m := range s.Members {
+		page.Members = append(page.Members, liveMember{raftPeer: peerOf(&m), Address: m.Address, Silence: millisIfKnown(m.Silence)})
+	}
+	r.Respond(fasthttp.StatusOK, page)
+}
+
+// RaftDigest handles GET /api/v1/raft/digest.
+func RaftDigest(r *httpx.Request) {
+	ctx, cancel := r.StatementContext()
+	defer cancel()
+	lsn, digest, err := digestOf(ctx, r)
+	if err != nil {
+		r.Refuse(err, "digest")
+		return
+	}
+	r.Respond(fasthttp.StatusOK, RaftDigestPage{uint64(lsn), digest})
+}
+
+func digestOf(ctx context.Context, r *httpx.Request) (queend.LSN, string, error) {
+	if m := r.Server.Member.Load(); m != nil {
+		return m.Digest(ctx)
+	}
+	lsn, digest, err := r.Broker.Digest(ctx)
+	return lsn, fmt.Sprintf("%016x", uint64(digest)), err
+}
