@@ -122,9 +122,10 @@ func (e *Error) Error() string {
 const maxTries = 5
 
 // Call makes a request and returns the response body, which is empty for 204. body is
-// sent as JSON unless it is nil. After a 429, or while the broker is starting, the
-// request is retried as Retry-After says. Unless the client is verbatim, it also retries
-// after a failure to connect, and after any network failure of a GET that is not a pop.
+// sent as JSON unless it is nil. After a 429, or while the broker is starting or its
+// cluster has no leader, the request is retried as Retry-After says. Unless the client is
+// verbatim, it also retries after a failure to connect, and after any network failure of a
+// GET that is not a pop.
 func (c *Client) Call(ctx context.Context, method, path string, query url.Values, body any) ([]byte, error) {
 	reply, err := c.call(ctx, method, path, query, body)
 	return reply.body, err
@@ -214,7 +215,8 @@ func (c *Client) once(req *http.Request) (reply response, wait time.Duration, er
 		return response{resp.Header, text}, 0, nil
 	}
 	failure := parseError(resp.StatusCode, text) // the status counts even when its body was cut off
-	if failure.Status == http.StatusTooManyRequests || failure.Code == "retry" {
+	// These responses promise that nothing was done. outcome_unknown has Retry-After too, but does not.
+	if failure.Status == http.StatusTooManyRequests || failure.Code == "retry" || failure.Code == "no_leader" {
 		seconds, _ := strconv.Atoi(resp.Header.Get("Retry-After"))
 		wait = time.Duration(min(max(seconds, 1), 5)) * time.Second
 	}

@@ -118,3 +118,22 @@ func TestItemsThatAreNotUTF8AreRefusedBeforeTheyAreSent(t *testing.T) {
 		}
 	}
 }
+
+func TestCL17_OnlyNoLeaderMakesAnyRequestSafeToRepeat(t *testing.T) {
+	for code, wantCalls := range map[string]int{"no_leader": 2, "outcome_unknown": 1} {
+		for _, verbatim := range []bool{true, false} {
+			calls := 0
+			c := answering(t, func(w http.ResponseWriter, _ *http.Request) {
+				if calls++; calls == 1 {
+					w.Header().Set("Retry-After", "1")
+					http.Error(w, `{"error":"e","code":"`+code+`"}`, http.StatusServiceUnavailable)
+				}
+			})
+			c.verbatim, c.after = verbatim, func(time.Duration) <-chan time.Time { return time.After(0) }
+			err := c.Post(t.Context(), "/api/v1/transaction", struct{}{}, nil)
+			if calls != wantCalls || (err == nil) != (calls == 2) || !verbatim && err != nil && !errors.Is(err, ErrOutcomeUnknown) {
+				t.Errorf("%s, verbatim %v: %v after %d calls", code, verbatim, err, calls)
+			}
+		}
+	}
+}
