@@ -1,10 +1,12 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/urfave/cli/v3"
 
+	"queend/internal/cluster"
 	"queend/internal/config"
 	"queend/internal/exit"
 )
@@ -28,6 +30,10 @@ default, environment, file, flag or memory limit. Secrets are masked. Exits with
 	return cmd.action(0, 0, func() int {
 		loaded, err := config.Load(c.environ, data)
 		if err != nil {
+			fmt.Fprintf(c.stderr, "queend: %v\n", err)
+			return exit.Usage
+		}
+		if _, err := loaded.Member(); errors.Is(err, cluster.ErrSetup) {
 			fmt.Fprintf(c.stderr, "queend: %v\n", err)
 			return exit.Usage
 		}

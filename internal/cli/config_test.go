@@ -53,6 +53,7 @@ func TestConfigNeverShowsASecret(t *testing.T) {
 			environ = append(environ, s.Name+"="+secret)
 		}
 	}
+	environ = append(environ, "QUEEN_DATA_DIR=testdata") // with QUEEN_RAFT_TOKEN, a missing directory is refused
 	for _, args := range [][]string{{"config"}, {"config", "-json"}, {"config", "-changed"}} {
 		code, out, stderr := start(t, environ, args...)
 		if code != exit.OK || strings.Contains(out+stderr, secret) || !strings.Contains(out, config.Masked) {

@@ -1,6 +1,6 @@
 // Package config turns environment variables into the configuration of a broker.
 //
-// Each variable is one entry in a table (settings.go, and jwt.go for tokens) that
+// Each variable is one entry in a table (settings.go, cluster.go and jwt.go) that
 // drives parsing, the help, the manual page and docs/configuration.md. To add a
 // setting, add an entry there and run the tests of internal/cli and docs with -update.
 //
@@ -44,6 +44,7 @@ type Config struct {
 	cleanup       bool
 	Fsync         string
 	JWT           JWT
+	member        memberSettings
 	MemoryBytes   int64    // memory limit of the cgroup; 0 if there is none
 	Notices       []string // warnings about settings that were ignored or replaced
 	Values        []Value  // the value of each setting, in the order of Settings
@@ -64,28 +65,38 @@ func Parse(environ []string) (*Config, error) {
 		}
 	}
 	for _, s := range Settings() {
-		text, source, err := c.lookup(env, s)
-		if err != nil {
+		v, err := c.read(env, s)
+		if err != nil && !s.member {
 			return nil, err
 		}
-		_, present := env[s.Name]
-		set := text != "" || present && s.allowBlank
-		if s.Name == "POP_DEFAULT_TIMEOUT_MS" && env.Get("DEFAULT_TIMEOUT") != "" {
-			set = false
-		}
-		v, err := c.apply(s, text, set)
-		if err != nil {
-			return nil, fmt.Errorf("%s: %w", s.Name, err)
-		}
-		if v.Source != FromDefault {
-			v.Source = source
-		}
+		c.member.invalid = cmp.Or(c.member.invalid, err)
 		c.Values = append(c.Values, v)
 	}
 	if c.KeyWarning != "" && env.Get("QUEEN_ENCRYPTION_KEY"+FileSuffix) != "" {
 		return nil, errors.New("QUEEN_ENCRYPTION_KEY_FILE: the file does not hold a key of 64 hex characters")
 	}
 	return c, c.resolve()
+}
+
+// read stores one setting in c.
+func (c *Config) read(env Environment, s Setting) (Value, error) {
+	text, source, err := c.lookup(env, s)
+	if err != nil {
+		return Value{s, "", FromEnvironment}, err
+	}
+	_, present := env[s.Name]
+	set := text != "" || present && s.allowBlank
+	if s.Name == "POP_DEFAULT_TIMEOUT_MS" && env.Get("DEFAULT_TIMEOUT") != "" {
+		set = false
+	}
+	v, err := c.apply(s, text, set)
+	if err != nil {
+		return v, fmt.Errorf("%s: %w", s.Name, err)
+	}
+	if v.Source != FromDefault {
+		v.Source = source
+	}
+	return v, nil
 }
 
 // Load is Parse for a real process. A data directory that is not empty overrides

@@ -22,6 +22,7 @@ type Setting struct {
 	Secret     bool   // masked in output; can be read from the file that Name_FILE names
 	Path       bool   // names a file or directory; see choosePath
 	allowBlank bool   // a blank value is used as it is instead of the default
+	member     bool   // only a member of a cluster uses it, so an invalid value does not stop a single node
 	set        func(c *Config, text string) error
 }
 
@@ -84,7 +85,7 @@ const mebi = 1 << 20
 
 const defaultPort = "6632"
 
-// settings lists the variables other than JWT_*, in the order of the help.
+// settings lists the variables other than QUEEN_RAFT_* and JWT_*, in the order of the help.
 var settings = []Setting{
 	{Name: "PORT", Default: defaultPort, Effect: "TCP port of the HTTP API",
 		set: number(0, func(c *Config) *int64 { return &c.Port })},
@@ -181,14 +182,12 @@ var settings = []Setting{
 		set: ignored("RETAINED_BYTES_INTERVAL_MS is ignored: figures are counted as they are asked for")},
 	{Name: "QUEEN_CACHE_REFRESH_INTERVAL_MS", Default: "", Effect: "ignored: queue options take effect immediately",
 		set: ignored("QUEEN_CACHE_REFRESH_INTERVAL_MS is ignored: options act at once")},
-	{Name: "QUEEN_RAFT_MAX_CLOCK_SKEW_MS", Default: "", Effect: "ignored: applies only to a cluster",
-		set: ignored("QUEEN_RAFT_MAX_CLOCK_SKEW_MS is ignored: this is a single node")},
 }
 
 // Settings returns every variable. Each secret is followed by its _FILE form, which is
 // listed only for display: lookup reads it together with the secret.
 func Settings() (all []Setting) {
-	for _, s := range slices.Concat(settings, jwtSettings) {
+	for _, s := range slices.Concat(settings, clusterSettings, jwtSettings) {
 		all = append(all, s)
 		if s.Secret {
 			all = append(all, Setting{Name: s.Name + FileSuffix, Effect: "file to read " + s.Name + " from", set: ignored("")})

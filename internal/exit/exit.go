@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"queend/broker"
+	"queend/internal/cluster"
 	"queend/log"
 )
 
@@ -41,7 +42,7 @@ func CodeOf(err error) int {
 		return Damaged
 	case errors.Is(err, broker.ErrLocked):
 		return Locked
-	case errors.Is(err, broker.ErrEncryptionKey), errors.Is(err, log.ErrWriter):
+	case errors.Is(err, broker.ErrEncryptionKey), errors.Is(err, log.ErrWriter), errors.Is(err, cluster.ErrSetup):
 		return Usage
 	}
 	return Failure

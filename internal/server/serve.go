@@ -22,13 +22,12 @@ import (
 	"github.com/coreos/go-systemd/v22/daemon"
 
 	"queend/api"
-	"queend/broker"
 	"queend/internal/build"
 	"queend/internal/config"
 	"queend/internal/exit"
 )
 
-// stopTimeout bounds a whole shutdown.
+// stopTimeout bounds the shutdown of the server and the broker.
 const stopTimeout = 5 * time.Second
 
 // Run serves until a signal or a failure ends the broker, and returns the exit code.
@@ -36,6 +35,10 @@ const stopTimeout = 5 * time.Second
 // during a long recovery.
 func Run(c *config.Config, stderr io.Writer) int {
 	logger := newLogger(c, stderr)
+	membership, err := c.Member()
+	if err != nil {
+		return startFailed(logger, err)
+	}
 	abortOnCrash(logger)
 	limitCollector(c, logger)
 	paceCollector()
@@ -85,17 +88,17 @@ func Run(c *config.Config, stderr io.Writer) int {
 	defer started()
 	boot := make(chan openResult, 1)
 	go func() {
-		b, err := broker.Open(c.Broker)
+		b, err := open(c.Broker, membership)
 		boot <- openResult{b, err}
 	}()
-	var b *broker.Broker
+	var b backend
 	for {
 		select {
 		case done := <-boot:
-			if b, err = done.broker, done.err; err != nil {
+			if b, err = done.backend, done.err; err != nil {
 				return startFailed(logger, err)
 			}
-			server.Attach(b)
+			b.attach(server, failed)
 			started()
 			notifySystemd(logger, daemon.SdNotifyReady+"\nSTATUS=serving")
 			logger.Info("ready", "boot", time.Since(began).Round(time.Millisecond).String())
@@ -111,9 +114,18 @@ func Run(c *config.Config, stderr io.Writer) int {
 			return stop(logger, server, b)
 		case err := <-failed:
 			logger.Error("failed; ending the process", "error", err)
-			return exit.LogFailed
+			return failureCode(err, membership != nil)
 		}
 	}
+}
+
+// failureCode returns the exit code for a failure after the start. A member loads its state and
+// meets its peers only then, so it can also find damage or a mistake that no restart cures.
+func failureCode(err error, isMember bool) int {
+	if code := exit.CodeOf(err); isMember && code != exit.Failure {
+		return code
+	}
+	return exit.LogFailed
 }
 
 // addProcessors raises GOMAXPROCS above the number of CPUs. The commit, a flush and an
@@ -132,10 +144,10 @@ func addProcessors() {
 	}
 }
 
-// openResult is the result of broker.Open.
+// openResult is the result of open.
 type openResult struct {
-	broker *broker.Broker
-	err    error
+	backend backend
+	err     error
 }
 
 // onFail returns the callback for a failed log. It reports the first failure to Run,
@@ -193,9 +205,10 @@ func consoleURL(c *config.Config, ln net.Listener) string {
 	return u.String()
 }
 
-// stop releases the waiting long polls, lets running requests finish and closes the
-// broker. Closing fails if the log cannot be written.
-func stop(logger *slog.Logger, server *api.Server, b *broker.Broker) int {
+// stop hands over the lead of a cluster, releases the waiting long polls, lets running requests
+// finish and closes the broker. Closing fails if the log cannot be written.
+func stop(logger *slog.Logger, server *api.Server, b backend) int {
+	b.handOver()
 	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout-time.Second)
 	defer cancel()
 	if err := server.Shutdown(ctx); err != nil {

@@ -1,0 +1,130 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+
+	"github.com/urfave/cli/v3"
+
+	"queend/internal/cluster"
+	"queend/internal/config"
+	"queend/internal/exit"
+	"queend/internal/platform"
+	"queend/internal/server"
+)
+
+const clusterInitDescription = `Makes DIR the first member of a new cluster. DIR is empty, or belongs to a single
+node that has been stopped, whose data the cluster then takes over. Run it with
+the environment of the broker. It only prepares the directory and can be repeated.
+
+A member cannot become a single node again, so take a backup first.`
+
+const clusterJoinDescription = `Makes the empty directory DIR a new member of the cluster that -peer belongs to.
+It only prepares the directory and can be repeated. Once the member is started,
+it contacts the peer, copies the data and becomes a voter.`
+
+func clusterCommand(c *console) *cli.Command {
+	return c.newParent("cluster", "set up a cluster or show its members", "Works on a cluster of brokers that replicate all data.",
+		clusterInitCommand(c), clusterJoinCommand(c), clusterStatusCommand(c))
+}
+
+// memberSetup is a command that prepares the directory of a member.
+type memberSetup struct {
+	*command
+	data, advertise string
+	json            bool
+}
+
+func (c *console) newMemberSetup(name, summary, description string) *memberSetup {
+	s := &memberSetup{command: c.newCommand(name, "", summary, description)}
+	s.stringFlag(&s.data, "data", "the data directory `DIR`, as for serve")
+	s.stringFlag(&s.advertise, "advertise", "`HOST:PORT` at which the other members reach this one; not the port of the HTTP API")
+	s.boolFlag(&s.json, "json", "print JSON")
+	return s
+}
+
+// load checks the shared flags and reads the broker's settings. It returns nil after reporting a
+// failure, with the exit code.
+func (s *memberSetup) load() (*config.Config, int) {
+	if err := platform.CheckBroker(); err != nil {
+		return nil, s.c.fail("cluster", err)
+	}
+	if err := cmp.Or(s.notEmpty("data"), required("advertise", s.advertise)); err != nil {
+		return nil, s.usageError(err)
+	}
+	cfg, err := config.Load(s.c.environ, s.data)
+	if err != nil {
+		return nil, s.usageError(err)
+	}
+	return cfg, exit.OK
+}
+
+func required(name, address string) error {
+	if address == "" {
+		return errors.New("-" + name + " is required, as HOST:PORT")
+	}
+	return nil
+}
+
+// report prints the outcome and the next step.
+func (s *memberSetup) report(dir string, id cluster.Identity, created bool, what string) {
+	if s.json {
+		fields := map[string]any{"data": dir, "nodeId": id.Member, "raftAddr": id.Address, "created": created, "clusterId": nil}
+		if !id.Cluster.IsZero() {
+			fields["clusterId"] = id.Cluster.String()
+		}
+		printJSON(s.c.stdout, fields)
+		return
+	}
+	verb := "is now"
+	if !created {
+		verb = "was already"
+	}
+	s.c.printf("%s %s member %d at %s, %s\n", escape(dir), verb, id.Member, escape(id.Address), escape(what))
+	s.note("start it with: QUEEN_RAFT_TOKEN=SECRET queend -data %s", shellQuote(dir))
+}
+
+func clusterInitCommand(c *console) *cli.Command {
+	s := c.newMemberSetup("cluster init", "prepare the first member of a new cluster", clusterInitDescription)
+	return s.action(0, 0, func() int {
+		cfg, code := s.load()
+		if cfg == nil {
+			return code
+		}
+		id, created, err := server.InitMember(cfg, s.advertise, c.stderr)
+		if err != nil {
+			return c.fail("cluster", err)
+		}
+		s.report(cfg.Broker.Dir, id, created, "of cluster "+id.Cluster.String())
+		if !s.json {
+			s.note("SECRET is the same for all members; openssl rand -hex 32 makes one")
+			s.note("add two more members with: queend cluster join -data DIR -advertise HOST:PORT -peer %s", shellQuote(id.Address))
+		}
+		return exit.OK
+	})
+}
+
+func clusterJoinCommand(c *console) *cli.Command {
+	s := c.newMemberSetup("cluster join", "prepare a further member of a cluster", clusterJoinDescription)
+	var peer string
+	s.stringFlag(&peer, "peer", "the advertised `HOST:PORT` of any member of the cluster")
+	return s.action(0, 0, func() int {
+		cfg, code := s.load()
+		if cfg == nil {
+			return code
+		}
+		if err := required("peer", peer); err != nil {
+			return s.usageError(err)
+		}
+		id, created, err := cluster.Join(cfg.Broker.Dir, s.advertise, peer)
+		if err != nil {
+			return c.fail("cluster", err)
+		}
+		what := "which joins through " + id.Peer
+		if !id.Cluster.IsZero() {
+			what = "of cluster " + id.Cluster.String()
+		}
+		s.report(cfg.Broker.Dir, id, created, what)
+		return exit.OK
+	})
+}

@@ -1,0 +1,86 @@
+package cli
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/urfave/cli/v3"
+
+	"queend/client"
+	"queend/internal/exit"
+)
+
+var memberColumns = columns{
+	{"MEMBER", "the id of the member"},
+	{"ADDRESS", "where the other members reach it"},
+	{"ROLE", "leader, follower, or learner while it has no vote"},
+	{"REACHABLE", "whether the member that was asked hears from it"},
+	{"LAG", "committed log entries that it has not applied"},
+	{"CLOCK", "how far its clock is ahead of the member that was asked"},
+	{"NOTE", "which member was asked, a full disk, or a snapshot in progress"},
+}
+
+func clusterStatusCommand(c *console) *cli.Command {
+	r := c.newRemote("cluster status", "", "show the members of a cluster",
+		`Shows the cluster as the member at -url sees it. Exits with 1 if a write through
+that member could not commit at the moment.`+memberColumns.help("Columns"))
+	return r.action(0, 0, func() int {
+		view, err := read(r, r.Cluster)
+		if err != nil {
+			return r.failed(err)
+		}
+		if r.json {
+			r.printJSON(view)
+		} else {
+			c.printCluster(&view)
+		}
+		if !view.Ready {
+			r.note("not ready: %s", view.Reason)
+			return exit.Failure
+		}
+		return exit.OK
+	})
+}
+
+func (c *console) printCluster(view *client.Cluster) {
+	if view.SingleNode {
+		c.printf("a single node, not a member of a cluster\n")
+		return
+	}
+	spare := "no majority"
+	if view.Spare >= 0 {
+		spare = fmt.Sprintf("%d more may fail", view.Spare)
+	}
+	c.printf("cluster %s, term %d, %s, %s\n", escape(orDash(view.ID)), view.Term, count(view.Voters, "voter"), spare)
+	t := c.newTable(memberColumns)
+	for _, m := range view.Members {
+		role := "follower"
+		if m.ID == view.Leader {
+			role = "leader"
+		} else if m.Role == "learner" {
+			role = m.Role
+		}
+		id := strconv.FormatUint(m.ID, 10)
+		if !m.Reachable { // its last report says nothing about the present
+			t.row(id, m.Address, role, styled{red, "no"}, "-", "-", "-")
+			continue
+		}
+		t.row(id, m.Address, role, styled{green, "yes"}, int64(m.Lag), fmt.Sprintf("%+dms", m.ClockOffsetMS), memberNote(&m, view.Self))
+	}
+	t.flush()
+}
+
+func memberNote(m *client.ClusterMember, self uint64) string {
+	var notes []string
+	if m.ID == self {
+		notes = append(notes, "asked")
+	}
+	if m.DiskFull {
+		notes = append(notes, "disk full")
+	}
+	if m.SnapshotBytes > 0 {
+		notes = append(notes, formatBytes(m.SnapshotBytes)+" of a snapshot received")
+	}
+	return orDash(strings.Join(notes, ", "))
+}
