@@ -50,7 +50,7 @@ CRASH_TIME  ?= 5m
 CRASH_SEED  ?=
 
 .PHONY: help build release run clean test test-all test-race test-broker test-broker-race lint api-check
-.PHONY: install uninstall
+.PHONY: install uninstall run-cluster conformance-cluster
 .PHONY: golden fuzz fuzz-short conformance faults crash crash-short linear stress deps deps-bench
 .PHONY: bench-tool bench bench-quick bench-soak bench-page bench-real crash-real bench-ratio bench-bounds
 .PHONY: cross test-portable lint-console test-console deps-console
@@ -87,6 +87,9 @@ release: ## build archives, .deb and .rpm packages, SBOMs and checksums for TARG
 
 run: build ## build the broker and start it with its data in ./queen-data
 	./bin/queend
+
+run-cluster: build ## start a cluster of three members on this machine, with their data in ./queen-cluster
+	./packaging/run-cluster ./bin/queend ./queen-cluster
 
 test: test-broker ## run the package tests, the conformance suite and the examples in the docs; needs only Go
 	$(PLAIN_BROKER) $(GOTEST) $(PACKAGES)
@@ -178,6 +181,9 @@ fuzz-short: ## run every fuzz target on 1,000 random inputs, without coverage gu
 
 conformance: test-broker ## run the black-box suite and print the result of each rule
 	$(PLAIN_BROKER) $(GOTEST) -v ./test/conformance
+
+conformance-cluster: test-broker ## run the black-box suite against clusters of three members: through a follower, and through the leader's event loop
+	QUEEND_CLUSTER=1 $(PLAIN_BROKER) $(GOTEST) -v ./test/conformance
 
 faults: deps test-broker ## run the load tests of known faults at full size: 10 million messages, 100,000 partitions (30 minutes)
 	QUEEND_FAULTS=1 $(PLAIN_BROKER) $(GOTEST) -timeout 2h -parallel 1 -v -run '$(FAULTS)' ./test/hostile

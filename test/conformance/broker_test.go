@@ -16,16 +16,13 @@ const bootLimit = 30 * time.Second
 // ownBrokers bounds how many brokers besides the shared one run at once.
 var ownBrokers = make(chan struct{}, 6)
 
-// broker is a broker that belongs to one test.
-type broker struct{ *harness.Broker }
-
-// newBroker returns a broker for one test that is not started yet.
+// newBroker returns a single node for one test that is not started yet.
 func newBroker(t *testing.T, env ...string) *broker {
 	t.Helper()
 	if externalURL != "" {
 		t.Fatal("this test starts a broker of its own, which QUEEND_URL does not allow")
 	}
-	return &broker{harness.ForTest(t, env...)}
+	return &broker{Broker: harness.ForTest(t, env...)}
 }
 
 // startBroker starts a broker for one test and waits until it is healthy.
@@ -33,7 +30,12 @@ func startBroker(t *testing.T, env ...string) *broker {
 	t.Helper()
 	ownBrokers <- struct{}{}
 	t.Cleanup(func() { <-ownBrokers })
-	b := newBroker(t, env...)
+	var b *broker
+	if clustered {
+		b = memberOf(harness.ClusterForTest(t, env...))
+	} else {
+		b = newBroker(t, env...)
+	}
 	t.Cleanup(func() {
 		if !t.Failed() && b.Running() {
 			if err := bodiesReleased(b.URL); err != nil {

@@ -9,6 +9,9 @@
 // special settings start their own. A second process runs the suite again through the broker's
 // event loop; see paths_test.go.
 //
+// With QUEEND_CLUSTER=1 (make conformance-cluster), each broker is a cluster of three members. The
+// first run then talks to a follower, and the second to the leader; see cluster_test.go.
+//
 // With QUEEND_URL set, the tests run against that broker instead, and those that need their own
 // broker fail with an explanation.
 //

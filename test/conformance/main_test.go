@@ -1,6 +1,7 @@
 package conformance
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -46,7 +47,16 @@ func run(m *testing.M) (code int) {
 		return code
 	}
 	defer func() { check("removing the directory", os.RemoveAll(dir)) }()
-	b := harness.New(dir, "RETENTION_INTERVAL=250", "STATS_INTERVAL_MS=1000", "METRICS_FLUSH_MS=1000")
+	settings := []string{"RETENTION_INTERVAL=250", "STATS_INTERVAL_MS=1000", "METRICS_FLUSH_MS=1000"}
+	b := &broker{Broker: harness.New(dir, settings...)}
+	if clustered {
+		c, err := harness.NewCluster(dir, 3, settings...)
+		if err != nil {
+			check("preparing the shared cluster", errors.Join(err, c.Close()))
+			return code
+		}
+		b = memberOf(c)
+	}
 	defer func() { check("the shared broker", b.Close()) }()
 	if !check("starting the shared broker", b.Start()) {
 		return code

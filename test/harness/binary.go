@@ -1,9 +1,10 @@
 // Package harness builds the queend program and runs it as a child process for the suites
 // that test it from outside. It imports no other package of this module.
 //
-// A suite calls [Run] from TestMain and gets a broker from [ForTest]. The program is built at
-// most once per test process. If QUEEND_BINARY holds the absolute path of a program, nothing
-// is built; the Makefile uses this to share one build between all suites.
+// A suite calls [Run] from TestMain and gets a broker from [ForTest], or a cluster from
+// [ClusterForTest]. The program is built at most once per test process. If QUEEND_BINARY holds the
+// absolute path of a program, nothing is built; the Makefile uses this to share one build between
+// all suites.
 //
 // When a suite is compiled with -race, the broker is too, and a race report in the broker's
 // log fails the test that started it.
@@ -135,4 +136,6 @@ var trackSources = sync.OnceValue(func() error {
 })
 
 // hasSources excludes directories that other programs may be changing during the walk.
-func hasSources(dir string) bool { return dir[0] != '.' && dir != "queen-data" && dir != "testdata" }
+func hasSources(dir string) bool {
+	return dir[0] != '.' && dir != "queen-data" && dir != "queen-cluster" && dir != "testdata"
+}

@@ -40,6 +40,7 @@ type Broker struct {
 	URL  string // http://127.0.0.1:port
 
 	program      string // replaces Binary in the tests of this package
+	secret       string // QUEEN_RAFT_TOKEN of a member of a Cluster
 	port         string
 	reservations []io.Closer // of the current port and the previous ones, oldest first
 	cmd          *exec.Cmd
@@ -149,14 +150,14 @@ func (b *Broker) nextPort() error {
 	return err
 }
 
-func (b *Broker) command() (cmd *exec.Cmd, err error) {
+func (b *Broker) command(args ...string) (cmd *exec.Cmd, err error) {
 	program := b.program
 	if program == "" {
 		if program, err = Binary(); err != nil {
 			return nil, err
 		}
 	}
-	argv := slices.Concat(b.Tracer, []string{program})
+	argv := slices.Concat(b.Tracer, []string{program}, args)
 	if b.MaxFiles > 0 {
 		argv = append([]string{"/bin/sh", "-c", fmt.Sprintf(`ulimit -n %d && exec "$@"`, b.MaxFiles), "sh"}, argv...)
 	}
@@ -172,6 +173,9 @@ func (b *Broker) command() (cmd *exec.Cmd, err error) {
 	}
 	if b.Data != "" {
 		cmd.Env = append(cmd.Env, "QUEEN_DATA_DIR="+b.Data, "FILE_BUFFER_DIR="+filepath.Join(b.Dir, "buffers"))
+	}
+	if b.secret != "" {
+		cmd.Env = append(cmd.Env, "QUEEN_RAFT_TOKEN="+b.secret)
 	}
 	cmd.Env = append(cmd.Env, b.Env...)
 	return cmd, nil
