@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"queend"
 	"queend/api/internal/httpx"
 	"queend/internal/cluster"
 )
@@ -199,7 +200,7 @@ func TestHealthAndRaftRoutesDescribeTheMember(t *testing.T) {
 	raft := at(t, m.ask(200, "GET", "/health", ""), "raft")
 	keys(t, raft, "role leader term applied commit lag quorumAckMs storageReady clusterVersion kinds")
 	is(t, raft, "role", "follower", "leader", true, "term", 7, "applied", 10, "commit", 12, "lag", 2, "quorumAckMs", nil)
-	is(t, m.ask(200, "GET", "/api/v1/raft/status", ""), "nodeId", m.id, "leaderId", leader.id, "voters", 1, "singleNode", false)
+	is(t, m.ask(200, "GET", "/api/v1/raft/status", ""), "nodeId", m.id, "leaderId", leader.id, "voters", 1, "singleNode", false, "clusterId", queend.ID{1})
 	members := at(t, m.ask(200, "GET", "/api/v1/raft/members", ""), "members")
 	is(t, at(t, members, 0), "role", "voter", "state", "follower", "local", true, "lagEntries", 2, "clockOffsetMs", 250, "raftAddr", "a:1")
 	is(t, at(t, members, 1), "role", "learner", "state", "unreachable", "reachable", false, "heartbeatAgeMs", nil)

@@ -32,16 +32,16 @@ func raftHealthOf(s *cluster.Status) RaftHealth {
 
 // RaftView has the members that the responses of /api/v1/raft/status and /members share.
 type RaftView struct {
-	Engine   string     `json:"engine"`
-	Cluster  *queend.ID `json:"clusterId"` // null on a single node, and until a joining member is accepted
-	Self     uint64     `json:"self"`
-	Leader   *uint64    `json:"leaderId"`
-	Term     uint64     `json:"term"`
-	Voters   int        `json:"voters"`
-	Single   bool       `json:"singleNode"`
-	Ready    bool       `json:"ready"`
-	NotReady string     `json:"reason,omitempty"`
-	Spare    int        `json:"spare"`
+	Engine   string  `json:"engine"`
+	Cluster  *string `json:"clusterId"` // null on a single node, and until a joining member is accepted
+	Self     uint64  `json:"self"`
+	Leader   *uint64 `json:"leaderId"`
+	Term     uint64  `json:"term"`
+	Voters   int     `json:"voters"`
+	Single   bool    `json:"singleNode"`
+	Ready    bool    `json:"ready"`
+	NotReady string  `json:"reason,omitempty"`
+	Spare    int     `json:"spare"`
 }
 
 // RaftStatusPage is the response to GET /api/v1/raft/status.
@@ -126,7 +126,7 @@ func viewOf(r *httpx.Request) (cluster.Status, RaftView) {
 	}
 	v := RaftView{Engine: "queend", Self: s.Self, Term: s.Term, Single: m == nil, Ready: s.Ready, NotReady: s.NotReady, Spare: s.Spare}
 	if !s.Cluster.IsZero() {
-		v.Cluster = new(s.Cluster)
+		v.Cluster = new(s.Cluster.String())
 	}
 	if s.Leader != 0 {
 		v.Leader = new(s.Leader)
