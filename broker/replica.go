@@ -8,6 +8,7 @@ import (
 	"queend"
 	"queend/internal/engine"
 	"queend/internal/state"
+	"queend/internal/store"
 )
 
 // ReplicatedLog is the log that a cluster gives to a Replica.
@@ -82,6 +83,15 @@ func (r *Replica) SetIDWindow(seconds int64) { r.engine.Replica.IDWindowSeconds.
 
 // DiskFull reports whether this member's own disk is nearly full. It may be called at any time.
 func (r *Replica) DiskFull() bool { return r.engine.DiskIsFull() }
+
+// Damaged reports whether a read has found a damaged segment file. It may be called at any time.
+func (r *Replica) Damaged() bool { return len(r.store.Files.Damaged()) > 0 }
+
+// PeriodicDigest is a Digest at an LSN at which all members of a cluster take one.
+type PeriodicDigest = store.PeriodicDigest
+
+// PeriodicDigest returns the latest one, or the zero value. It may be called at any time.
+func (r *Replica) PeriodicDigest() PeriodicDigest { return r.store.PeriodicDigest() }
 
 // SetPeerDiskFull refuses or allows pushes for another member's sake. It may be called at any time.
 func (r *Replica) SetPeerDiskFull(full bool) { r.engine.Replica.PeerDiskFull.Store(full) }

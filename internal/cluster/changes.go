@@ -2,30 +2,38 @@ package cluster
 
 import (
 	"cmp"
-	"errors"
-	"fmt"
 	"slices"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
 
-	"queend"
 	"queend/internal/engine"
-	"queend/internal/peer"
 )
 
 // mayChangeMembers reports whether this member leads and has applied every earlier change, so that
 // its membership is the one that the next change will follow (CL21).
 func (c *core) mayChangeMembers() bool {
-	return c.leads() && !c.changing && c.termAt(c.applied) == c.term && !c.guards.leaving
+	return c.leads() && !c.changing && c.termAt(c.applied) == c.term && !c.guards.leaving && !c.handover.active
 }
 
 // proposeChange proposes a change of one member, or of the settings, that results in next.
 func (c *core) proposeChange(kind raftpb.ConfChangeType, id uint64, next membership) error {
+	if err := c.checkMajority(next); err != nil {
+		return err
+	}
 	err := c.raft.ProposeConfChange(&raftpb.ConfChange{Type: kind.Enum(), NodeId: new(id), Context: next.encode()})
 	c.changing = err == nil
 	return err
+}
+
+// checkMajority refuses a membership whose reachable voters are no majority (CL21).
+func (c *core) checkMajority(next membership) error {
+	if live := c.liveVoters(next); live < next.majority() {
+		return refuse(CodeNoQuorum, "only %d of the %d voters after this change can be reached, and %d are needed: start the others first",
+			live, len(next.voters()), next.majority())
+	}
+	return nil
 }
 
 // applyChange applies a committed conf-change entry.
@@ -58,16 +66,13 @@ func (c *core) setMembers(next membership) {
 		c.tenure.replica.SetIDWindow(next.idWindow())
 	}
 	if slices.Contains(next.Removed, c.self) {
-		c.disqualify("it has been removed from the cluster")
+		c.disqualify(whyRemoved)
 	}
 }
 
-// promoteLag is how many entries a learner may be behind when it becomes a voter.
-const promoteLag = 1000
-
-// changeMembersIfDue proposes the changes that a leader makes by itself: it brings the shared
-// settings in line with its own, and promotes a learner that has caught up. It reports whether it
-// has proposed one.
+// changeMembersIfDue proposes the changes that a leader makes by itself, and reports whether it has
+// proposed one. It brings the shared settings in line with its own, and takes the next step for a
+// learner that has caught up.
 func (c *core) changeMembersIfDue() (proposed bool) {
 	if !c.mayChangeMembers() {
 		return false
@@ -78,15 +83,57 @@ func (c *core) changeMembersIfDue() (proposed bool) {
 		return c.proposeChange(raftpb.ConfChangeUpdateNode, c.self, next) == nil
 	}
 	for _, m := range c.members.Members {
-		if m.Voter {
-			continue
-		}
-		if p := c.peer(m.ID); c.reachable(p) && p.Loaded && p.Applied+promoteLag >= c.applied && c.matchOf(m.ID) > 0 {
-			m.Voter = true
-			return c.proposeChange(raftpb.ConfChangeAddNode, m.ID, c.members.with(m)) == nil
+		if !m.Voter && c.learnerCaughtUp(m.ID) && c.advanceLearner(m) {
+			return true
 		}
 	}
 	return false
+}
+
+// advanceLearner removes the member that a learner replaces, or else promotes the learner. While a
+// voter is down it makes no promotion that raises the majority, as that of a fourth voter does,
+// because the cluster would then depend on the newcomer (CL21).
+func (c *core) advanceLearner(m memberInfo) (proposed bool) {
+	switch voters := len(c.members.voters()); {
+	case m.Replaces == c.self:
+		c.beginHandOver(0)
+		return false
+	case c.members.find(m.Replaces).ID != 0:
+		return c.proposeRemoval(m.Replaces) == nil
+	case voters%2 == 0 || c.liveVoters(c.members) == voters:
+		return c.proposePromotion(m) == nil
+	}
+	return false
+}
+
+// PromoteLag is how many entries a learner may be behind when it becomes a voter.
+const PromoteLag = 1000
+
+func (c *core) learnerCaughtUp(id uint64) bool {
+	p := c.peer(id)
+	return c.reachable(p) && p.Loaded && p.Applied+PromoteLag >= c.applied && c.matchOf(id) > 0
+}
+
+// liveVoters counts the voters of a membership that this member can reach, itself included.
+func (c *core) liveVoters(m membership) (n int) {
+	for _, id := range m.voters() {
+		if id == c.self || c.reachable(c.peer(id)) {
+			n++
+		}
+	}
+	return n
+}
+
+func (c *core) proposeLearner(m memberInfo) error {
+	return c.proposeChange(raftpb.ConfChangeAddLearnerNode, m.ID, c.members.with(m))
+}
+
+func (c *core) proposePromotion(m memberInfo) error {
+	return c.proposeChange(raftpb.ConfChangeAddNode, m.ID, c.members.with(memberInfo{ID: m.ID, Address: m.Address, Voter: true}))
+}
+
+func (c *core) proposeRemoval(id uint64) error {
+	return c.proposeChange(raftpb.ConfChangeRemoveNode, id, c.members.without(id))
 }
 
 // matchOf returns the last entry that a member has acknowledged to this leader.
@@ -107,75 +154,3 @@ func (c *core) settingsAreOwn() bool {
 	window, key := c.ownSettings()
 	return c.members.IDWindowSeconds == window && c.members.KeyFingerprint == key
 }
-
-// joinReply is the answer to a member that asks to join. It asks again until it has received a
-// snapshot.
-type joinReply struct {
-	Cluster string `json:"cluster"`
-	Leader  string `json:"leader,omitempty"`  // the address to ask next, if known
-	Refusal string `json:"refusal,omitempty"` // asking again is of no use
-}
-
-// join adds a member as a learner, if this member leads and no other change is under way.
-func (c *core) join(id uint64, address string) (reply joinReply) {
-	c.do(func() {
-		reply.Cluster, reply.Leader = c.identity.Cluster.String(), c.addressOf(c.leader)
-		if !c.mayChangeMembers() || c.members.find(id).ID != 0 {
-			return
-		}
-		for _, m := range c.members.Members {
-			if m.Address == address {
-				reply.Refusal = fmt.Sprintf("%s is the address of member %d. If its directory is lost, remove that member with "+
-					"\"queend cluster remove %d\" and start this one again; otherwise join with another address", address, m.ID, m.ID)
-				return
-			}
-		}
-		if err := c.proposeChange(raftpb.ConfChangeAddLearnerNode, id, c.members.with(memberInfo{ID: id, Address: address})); err != nil {
-			c.logger.Warn("cluster: a member could not be added yet", "id", id, "error", err)
-		}
-	})
-	return reply
-}
-
-// learnCluster stores the id of the cluster that this member joins.
-func (c *core) learnCluster(cluster queend.ID) error {
-	id := c.whoAmI()
-	if id.Cluster == cluster {
-		return nil
-	}
-	id.Cluster = cluster
-	if err := c.dir.WriteIdentity(id); err != nil {
-		return err
-	}
-	c.do(func() { c.identity.Cluster = cluster })
-	return nil
-}
-
-func (c *core) whoAmI() Identity {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.identity
-}
-
-// admit decides whether another process may connect as a member. An unknown id is accepted, because
-// a member that lags may not have heard of the leader yet (CL19).
-func (c *core) admit(hello peer.Hello) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	cluster, known := c.identity.Cluster, c.members.find(hello.From)
-	switch {
-	case cluster.IsZero():
-		return errNotJoined
-	case hello.Cluster != cluster && (hello.Kind != peer.KindJoin || !hello.Cluster.IsZero()):
-		return fmt.Errorf("%s is a member of the cluster %s, and %s of the cluster %s: check the addresses, or join with an empty directory",
-			c.identity.Address, cluster, hello.Address, hello.Cluster)
-	case slices.Contains(c.members.Removed, hello.From):
-		return fmt.Errorf("member %d has been removed from the cluster: stop it, and join with an empty directory", hello.From)
-	case hello.From == c.self || known.ID != 0 && known.Address != hello.Address:
-		return fmt.Errorf("member %d is at %s, so %s runs a copy of its directory: stop that, and join with an empty directory",
-			hello.From, cmp.Or(known.Address, c.identity.Address), hello.Address)
-	}
-	return nil
-}
-
-var errNotJoined = errors.New("this member has not joined a cluster yet")

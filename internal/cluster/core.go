@@ -79,6 +79,7 @@ type core struct {
 	tenure    *tenure // nil while no broker is loaded
 	peers     map[uint64]*peerState
 	guards    guards
+	handover  handover
 	snapshots snapshots
 	counters  Counters
 
@@ -156,6 +157,7 @@ func (c *core) tick() {
 			c.tenure.stream.wantAll()
 		}
 		c.checkProgress()
+		c.checkDamage()
 		c.sendReports()
 		c.sharePeerDiskFull()
 		if c.ticks%compactTicks == 0 {
@@ -204,6 +206,7 @@ func (c *core) leads() bool { return c.state == raft.StateLeader }
 
 // advance does all that is due after an input.
 func (c *core) advance() {
+	c.continueHandOver()
 	for more := true; more && !c.stopped; {
 		c.propose()
 		if more = c.raft.HasReady(); more {

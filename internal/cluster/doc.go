@@ -15,6 +15,9 @@
 //	tenure.go      loading, feeding, promoting and retiring that broker
 //	membership.go  who belongs to the cluster, and the settings that all members share
 //	changes.go     changing them
+//	admission.go   who may connect and join
+//	operator.go    the changes that an operator asks for
+//	handover.go    passing the lead on
 //	reports.go     what members tell each other besides Raft's messages
 //	guards.go      when a member must not vote or lead
 //	snapshot.go    replacing the state of a member that has fallen behind

@@ -24,6 +24,10 @@ type guards struct {
 	silentTerm uint64
 	// leaving is set once the member hands over the lead in order to stop.
 	leaving bool
+	// damaged is set once a segment file has been found damaged. A reload would forget that.
+	damaged bool
+	// leaderAt is when a leader was last known.
+	leaderAt int64
 	// keys are the fingerprints of the encryption keys, the current one first.
 	keys []string
 	// currentAt is when the broker was last seen to be close behind the leader.
@@ -55,8 +59,12 @@ func (c *core) hasClusterKey() bool {
 const whyOtherKey = "this member does not have the encryption key of the cluster, so it cannot lead: " +
 	"add that key to QUEEN_ENCRYPTION_KEY"
 
-// mayCampaign reports whether this member could serve if it were elected.
+// mayCampaign reports whether this member could serve if it were elected. One with a damaged segment
+// file could serve only in part, so it gives the others time to elect somebody else.
 func (c *core) mayCampaign() bool {
+	if c.guards.damaged && c.since(c.guards.leaderAt) < cautionTime {
+		return false
+	}
 	return c.tenure != nil && !c.tenure.retired() && !c.guards.leaving && c.hasClusterKey()
 }
 
@@ -137,8 +145,8 @@ func (c *core) disqualify(why string) {
 }
 
 func disqualifiedError(id Identity, why string) error {
-	return fmt.Errorf("%w: member %d cannot run again, because %s. Nothing was deleted. If \"queend cluster status\" still lists it, "+
-		"run \"queend cluster remove %d\". Then join with an empty directory", ErrSetup, id.Member, why, id.Member)
+	return fmt.Errorf("%w: member %d cannot run again, because %s. Nothing was deleted. "+
+		"Run \"queend cluster replace\" on this directory to make it a new member", ErrSetup, id.Member, why)
 }
 
 // stallLimit is how long a leader may have entries without committing any.
@@ -164,40 +172,4 @@ func (c *core) checkProgress() {
 	if c.guards.silentTerm = c.term; c.tenure != nil && c.tenure.term != 0 {
 		c.tenure.stream.retire()
 	}
-}
-
-// leave begins a planned handover. New requests are held from now on.
-func (c *core) leave() { c.do(func() { c.guards.leaving = true }) }
-
-// handOver continues a handover, and reports whether it is complete. Once the broker is idle, or at
-// once with force, it retires the broker and asks the best follower to take over.
-func (c *core) handOver(force bool) (done bool) {
-	done = true
-	c.do(func() {
-		successor := c.successor()
-		if !c.leads() || successor == 0 {
-			return
-		}
-		done = false
-		if t := c.tenure; t != nil && t.term != 0 {
-			if !force && !t.retired() && !t.stream.idle() {
-				return
-			}
-			t.stream.retire()
-		}
-		if c.raft.BasicStatus().LeadTransferee == 0 {
-			c.raft.TransferLeader(successor)
-		}
-	})
-	return done
-}
-
-// successor returns the reachable voter that can serve soonest, or 0.
-func (c *core) successor() (best uint64) {
-	for _, id := range c.members.voters() {
-		if p := c.peer(id); id != c.self && c.reachable(p) && p.MayLead && (best == 0 || p.Applied > c.peer(best).Applied) {
-			best = id
-		}
-	}
-	return best
 }

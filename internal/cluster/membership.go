@@ -32,6 +32,8 @@ type memberInfo struct {
 	ID      uint64 `json:"id"`
 	Address string `json:"address"`
 	Voter   bool   `json:"voter"`
+	// Replaces is the member that is removed when this learner has caught up.
+	Replaces uint64 `json:"replaces,omitempty"`
 }
 
 // minVoters is the smallest cluster that survives the loss of a member.
@@ -87,6 +89,14 @@ func membershipAt(log *raftlog.Log, index uint64) (membership, error) {
 // find returns the member with an id. Its ID is 0 if there is none.
 func (m membership) find(id uint64) memberInfo {
 	if i := slices.IndexFunc(m.Members, func(x memberInfo) bool { return x.ID == id }); i >= 0 {
+		return m.Members[i]
+	}
+	return memberInfo{}
+}
+
+// at returns the member with an address. Its ID is 0 if there is none.
+func (m membership) at(address string) memberInfo {
+	if i := slices.IndexFunc(m.Members, func(x memberInfo) bool { return x.Address == address }); i >= 0 {
 		return m.Members[i]
 	}
 	return memberInfo{}

@@ -23,7 +23,8 @@ type Node struct {
 	core      *core
 	transport *peer.Transport
 	forwarded *forwardedListener
-	started   chan struct{} // closed when transport is set
+	started   chan struct{} // closed when the member has checked its address
+	operating sync.Mutex    // held while a change that an operator asked for is under way
 
 	ctx    context.Context // ends when the node closes
 	cancel context.CancelFunc
@@ -149,21 +150,11 @@ func (n *Node) Digest(ctx context.Context) (lsn queend.LSN, digest string, err e
 	return lsn, fmt.Sprintf("%016x", uint64(sum)), err
 }
 
-const (
-	// handOverPause lets the requests that already have the broker append their records.
-	handOverPause = 20 * time.Millisecond
-	// drainLimit is how long a handover waits for the broker to become idle.
-	drainLimit = time.Second
-)
-
 // HandOver passes the lead to another member if this one has it, and keeps this one from being
 // elected again. It returns when that is done, when no other member could lead, or when ctx ends.
 func (n *Node) HandOver(ctx context.Context) {
 	n.core.leave()
-	for waited := time.Duration(0); n.Status().Role == RoleLeader && sleep(ctx, handOverPause); waited += handOverPause {
-		if n.core.handOver(waited >= drainLimit) {
-			return
-		}
+	for n.core.handingOver() && sleep(ctx, pollInterval) {
 	}
 }
 
@@ -223,7 +214,12 @@ func (h *peerHandler) Report(from peer.Hello, report []byte) {
 	h.core.receiveReport(from.From, from.Address, report)
 }
 
-func (h *peerHandler) Unreachable(id uint64, _ error) { h.core.unreachable(id) }
+func (h *peerHandler) Unreachable(id uint64, err error) {
+	if refused, ok := errors.AsType[*peer.Refused](err); ok {
+		h.core.refused(refused.Reason)
+	}
+	h.core.unreachable(id)
+}
 
 func (h *peerHandler) Serve(from peer.Hello, conn net.Conn) {
 	n := (*Node)(h)

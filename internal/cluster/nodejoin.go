@@ -14,23 +14,31 @@ import (
 	"queend/internal/peer"
 )
 
-// A member asks to join by opening a connection of that kind, whose hello has its id and address. The
-// answer is one joinReply.
+// A member asks to join by opening a connection of that kind, whose hello has its id and address. It
+// sends one joinRequest and gets one joinReply, both as JSON.
 
 const (
-	joinTimeout    = 5 * time.Second
-	joinPause      = 200 * time.Millisecond
-	joinReplyBytes = 4 << 10
+	joinTimeout = 5 * time.Second
+	joinPause   = 200 * time.Millisecond
+	joinBytes   = 4 << 10
 )
 
 func (n *Node) answerJoin(from peer.Hello, conn net.Conn) {
-	err := conn.SetDeadline(time.Now().Add(joinTimeout))
+	var request joinRequest
+	err := readJoin(conn, &request)
 	if err == nil {
-		_, err = conn.Write(mustMarshal(n.core.join(from.From, from.Address)))
+		_, err = conn.Write(mustMarshal(n.core.answerJoin(from.From, from.Address, request)))
 	}
 	if err != nil {
 		n.core.logger.Debug("cluster: a member that asked to join got no answer", "address", from.Address, "error", err)
 	}
+}
+
+func readJoin(conn net.Conn, into any) error {
+	if err := conn.SetDeadline(time.Now().Add(joinTimeout)); err != nil {
+		return err
+	}
+	return json.NewDecoder(io.LimitReader(conn, joinBytes)).Decode(into)
 }
 
 // joinCluster asks to join until the member has received a snapshot, or has been refused.
@@ -65,8 +73,8 @@ func (n *Node) askToJoin(address string) (reply joinReply, err error) {
 		return reply, err
 	}
 	n.during(conn, func() {
-		if err = conn.SetDeadline(time.Now().Add(joinTimeout)); err == nil {
-			err = json.NewDecoder(io.LimitReader(conn, joinReplyBytes)).Decode(&reply)
+		if _, err = conn.Write(mustMarshal(joinRequest{Replaces: n.core.whoAmI().Replaces, MaxVersion: MaxVersion})); err == nil {
+			err = readJoin(conn, &reply)
 		}
 	})
 	if err != nil || reply.Refusal != "" {

@@ -3,6 +3,8 @@ package cluster
 import (
 	"encoding/json"
 	"time"
+
+	"queend/broker"
 )
 
 // report is what each member sends to every other on each tick, as JSON. Raft's own messages pass
@@ -20,7 +22,10 @@ type report struct {
 	MayLead       bool  `json:"mayLead,omitempty"`
 	DiskFull      bool  `json:"diskFull,omitempty"`
 	SnapshotBytes int64 `json:"snapshotBytes,omitempty"`
+	Damaged       bool  `json:"damaged,omitempty"`
 	MaxVersion    int   `json:"maxVersion"`
+
+	Digest broker.PeriodicDigest `json:"digest,omitzero"`
 
 	// Only from the leader.
 	Leads      bool          `json:"leads,omitempty"`
@@ -36,6 +41,7 @@ type peerState struct {
 	reported   bool
 	reportedAt int64
 	offset     time.Duration // of its wall clock from ours, at that time
+	diverged   bool          // see MemberStatus
 }
 
 // silenceLimit is the time without a report after which a member counts as unreachable.
@@ -64,11 +70,11 @@ func (c *core) addressOf(id uint64) string {
 func (c *core) ownReport() report {
 	r := report{
 		Wall: c.config.Wall(), Term: c.term, Stable: c.applied, Leads: c.leads(), MayLead: c.mayCampaign(),
-		SnapshotBytes: c.snapshots.bytes.Load(), MaxVersion: MaxVersion,
+		SnapshotBytes: c.snapshots.bytes.Load(), Damaged: c.guards.damaged, MaxVersion: MaxVersion,
 	}
 	r.LastIndex, r.LastTerm = c.durableEnd()
 	if t := c.tenure; t != nil && !t.retired() {
-		r.Loaded, r.DiskFull = true, t.replica.DiskFull()
+		r.Loaded, r.DiskFull, r.Digest = true, t.replica.DiskFull(), t.replica.PeriodicDigest()
 		r.Applied = min(c.disk.log.IndexThrough(t.stream.Last()), c.applied)
 	}
 	if r.Leads {
@@ -112,15 +118,30 @@ func (c *core) receiveReport(from uint64, address string, text []byte) {
 		return
 	}
 	c.do(func() {
-		offset := time.Duration(r.Wall-c.config.Wall()) * time.Microsecond
-		*c.peer(from) = peerState{address: address, report: r, reported: true, reportedAt: c.now(), offset: offset}
+		p, own := c.peer(from), c.ownReport()
+		p.address, p.report, p.reported, p.reportedAt = address, r, true, c.now()
+		p.offset = time.Duration(r.Wall-own.Wall) * time.Microsecond
+		c.compareDigests(from, own.Digest, r.Digest)
 		if r.Leads && r.Term >= c.term && c.remembers(r.Match) && c.caughtUp() {
 			c.guards.cautious = false
 		}
-		if r.Leads && c.ownReport().Applied+readyLag >= r.Stable {
+		if r.Leads && own.Applied+readyLag >= r.Stable {
 			c.guards.currentAt = c.now()
 		}
 	})
+}
+
+// compareDigests checks that another member has the same state as this one (CL8). A difference can
+// come only from a bug or from faulty hardware. It stops nothing, because two members cannot tell
+// which of them is right.
+func (c *core) compareDigests(id uint64, own, other broker.PeriodicDigest) {
+	p := c.peer(id)
+	if own.LSN == 0 || own.LSN != other.LSN || p.diverged == (own != other) {
+		return
+	}
+	if p.diverged = own != other; p.diverged {
+		c.logger.Error("cluster: another member has a different state after the same records", "id", id, "lsn", own.LSN)
+	}
 }
 
 // sharePeerDiskFull makes the broker refuse pushes while the disk of a reachable voter is nearly

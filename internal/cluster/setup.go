@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"queend"
 	"queend/broker"
 	"queend/internal/datadir"
 	"queend/internal/member"
@@ -49,9 +50,10 @@ func lockMember(dir member.Dir) (*datadir.Dir, Identity, error) {
 // The member's log begins after a snapshot, so that those who join are sent the existing data.
 func Init(c broker.Config, advertise string) (id Identity, created bool, err error) {
 	random := orRandom(c.Rand)
-	id = Identity{Member: newMemberID(random), Address: advertise}
-	binary.BigEndian.PutUint64(id.Cluster[:8], random.Uint64())
-	binary.BigEndian.PutUint64(id.Cluster[8:], random.Uint64())
+	id = Identity{Cluster: newClusterID(random), Member: newMemberID(random), Address: advertise}
+	if err := checkAdvertised(id); err != nil {
+		return id, false, err
+	}
 	return prepare(c.Dir, id, func(dir member.Dir) (raftlog.Base, error) {
 		spool := cmp.Or(c.SpoolDir, filepath.Join(c.Dir, "spool"))
 		if files, _, err := datadir.Numbered(spool, ".spool"); len(files) > 0 {
@@ -76,13 +78,32 @@ func Join(dir, advertise, peer string) (id Identity, created bool, err error) {
 }
 
 func join(path, advertise, via string, random *rand.Rand) (Identity, bool, error) {
-	if err := peer.CheckAddress(via); err != nil {
-		return Identity{}, false, fmt.Errorf("%w: the peer: %w", ErrSetup, err)
+	id := Identity{Member: newMemberID(random), Address: advertise, Peer: via}
+	if err := checkJoin(id); err != nil {
+		return id, false, err
 	}
-	if via == advertise {
-		return Identity{}, false, fmt.Errorf("%w: the peer must be another member than this one, but both are %s", ErrSetup, via)
+	return prepareJoin(path, id)
+}
+
+func checkJoin(id Identity) error {
+	if err := peer.CheckAddress(id.Peer); err != nil {
+		return fmt.Errorf("%w: the peer: %w", ErrSetup, err)
 	}
-	return prepare(path, Identity{Member: newMemberID(random), Address: advertise, Peer: via}, func(member.Dir) (raftlog.Base, error) {
+	if id.Peer == id.Address {
+		return fmt.Errorf("%w: the peer must be another member than this one, but both are %s", ErrSetup, id.Peer)
+	}
+	return checkAdvertised(id)
+}
+
+func checkAdvertised(id Identity) error {
+	if err := peer.CheckAddress(id.Address); err != nil {
+		return fmt.Errorf("%w: the advertised address: %w", ErrSetup, err)
+	}
+	return nil
+}
+
+func prepareJoin(path string, id Identity) (Identity, bool, error) {
+	return prepare(path, id, func(member.Dir) (raftlog.Base, error) {
 		for _, part := range member.SingleNodeParts {
 			if empty, err := datadir.IsEmpty(filepath.Join(path, part)); !empty || err != nil {
 				return raftlog.Base{}, cmp.Or(err, fmt.Errorf("%w: %s holds the data of a single node, which joining would replace: "+
@@ -97,15 +118,20 @@ func orRandom(random *rand.Rand) *rand.Rand {
 	return cmp.Or(random, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
 }
 
-// newMemberID returns an id that is short enough to type, and exact as a number in JSON.
-func newMemberID(random *rand.Rand) uint64 { return 1 + random.Uint64N(math.MaxInt32) }
+// maxMemberID keeps an id short enough to type, and exact as a number in JSON.
+const maxMemberID = math.MaxInt32
+
+func newMemberID(random *rand.Rand) uint64 { return 1 + random.Uint64N(maxMemberID) }
+
+func newClusterID(random *rand.Rand) (id queend.ID) {
+	binary.BigEndian.PutUint64(id[:8], random.Uint64())
+	binary.BigEndian.PutUint64(id[8:], random.Uint64())
+	return id
+}
 
 // prepare makes a directory a member's. stage fills the incoming directory and returns the base of
 // the Raft log. FORMAT changes last, so after a crash the directory is what it was before.
 func prepare(path string, id Identity, stage func(member.Dir) (raftlog.Base, error)) (_ Identity, created bool, err error) {
-	if err := peer.CheckAddress(id.Address); err != nil {
-		return id, false, fmt.Errorf("%w: the advertised address: %w", ErrSetup, err)
-	}
 	dir := member.Dir{Path: path}
 	if is, err := IsMember(path); is || err != nil {
 		if err == nil {
@@ -157,11 +183,16 @@ func repeat(dir member.Dir, wanted Identity) (Identity, error) {
 	case id.Peer == wanted.Peer:
 		return id, nil
 	}
-	lock, id, err := lockMember(dir)
+	id.Peer = wanted.Peer
+	return id, rewriteIdentity(dir, id)
+}
+
+// rewriteIdentity changes the identity of a member that is not running.
+func rewriteIdentity(dir member.Dir, id Identity) error {
+	lock, err := datadir.Lock(dir.Path)
 	if err != nil {
-		return id, err
+		return err
 	}
 	defer lock.Close()
-	id.Peer = wanted.Peer
-	return id, dir.WriteIdentity(id)
+	return dir.WriteIdentity(id)
 }

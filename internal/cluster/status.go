@@ -11,6 +11,7 @@ import (
 // neither, a request should wait for Changed.
 type Route struct {
 	Broker *broker.Broker // this member leads and serves requests
+	Leads  bool           // this member leads, even if it does not serve; it can change the members
 
 	Leader  uint64 // another member leads
 	Address string // the peer address of Leader
@@ -57,6 +58,7 @@ type Status struct {
 	// Version bounds what members write, and MaxVersion is the highest that this program knows.
 	Version, MaxVersion int
 
+	Changing bool           // this member leads, and a change of the members is under way
 	Members  []MemberStatus // in order of their ids
 	Counters Counters
 }
@@ -76,7 +78,11 @@ type MemberStatus struct {
 	LastIndex, Applied, Lag uint64
 	ClockOffset             time.Duration // its wall clock minus that of this member
 	DiskFull                bool
-	SnapshotBytes           int64 // received so far, if it is receiving a snapshot
+	Damaged                 bool // it has found a damaged segment file, and should be replaced
+	MaxVersion              int  // the highest cluster version that its program knows
+	// Diverged means that its digest differed from this member's when both last had one at the same LSN.
+	Diverged      bool
+	SnapshotBytes int64 // received so far, if it is receiving a snapshot
 }
 
 // Counters count what has happened on one member since its start.

@@ -135,7 +135,7 @@ func (c *core) startServing(t *tenure) {
 
 // serving returns the broker that takes requests, or nil.
 func (c *core) serving() *broker.Broker {
-	if t := c.tenure; t != nil && t.serving && !t.retired() && !c.guards.leaving {
+	if t := c.tenure; t != nil && t.serving && !t.retired() && !c.guards.leaving && !c.handover.active {
 		return t.replica.Broker
 	}
 	return nil

@@ -16,10 +16,11 @@ func (c *core) publishRoute() {
 	next := Route{Broker: c.serving(), Term: c.term}
 	switch {
 	case next.Broker != nil:
+		next.Leads = true
 	case c.stopped:
 		next.Why = "this member is stopping"
 	case c.leads():
-		next.Why = cmp.Or(c.whyNotServing(), "the new leader is taking over")
+		next.Leads, next.Why = true, cmp.Or(c.whyNotServing(), "the new leader is taking over")
 	case c.leader != 0:
 		next.Leader, next.Address = c.leader, c.addressOf(c.leader)
 	case !c.hasState():
@@ -43,7 +44,7 @@ func (c *core) publishRoute() {
 // whyNotServing returns what keeps a leader from taking requests, other than that it needs time.
 func (c *core) whyNotServing() string {
 	switch {
-	case c.guards.leaving || c.silent():
+	case c.guards.leaving || c.handover.active || c.silent():
 		return "the leader is giving up the lead"
 	case !c.hasClusterKey():
 		return whyOtherKey
@@ -85,6 +86,7 @@ func (c *core) status() Status {
 		Cluster: c.identity.Cluster, Self: c.self, Role: RoleFollower, State: c.stateName(), Leader: c.leader, Term: c.term,
 		Loaded: own.Loaded, FirstIndex: c.disk.log.Base().Index + 1, LastIndex: own.LastIndex, Commit: c.applied, Applied: own.Applied,
 		QuorumAge: -1, Spare: -c.members.majority(), Version: c.members.Version, MaxVersion: MaxVersion, Counters: c.counters,
+		Changing: c.leads() && c.changing,
 	}
 	if own.Loaded {
 		s.LSN = c.tenure.stream.Durable()
@@ -121,7 +123,8 @@ func (c *core) memberStatus(m memberInfo, own *report, head uint64) MemberStatus
 		}
 	}
 	s.LastIndex, s.Applied, s.Lag = r.LastIndex, r.Applied, head-min(r.Applied, head)
-	s.DiskFull, s.SnapshotBytes = r.DiskFull, r.SnapshotBytes
+	s.DiskFull, s.SnapshotBytes, s.Damaged, s.MaxVersion = r.DiskFull, r.SnapshotBytes, r.Damaged, r.MaxVersion
+	s.Diverged = !s.Local && c.peer(m.ID).diverged
 	return s
 }
 

@@ -111,9 +111,9 @@ func (e *Engine) append(rec *state.Record) queend.LSN {
 	if format := int32(rec.Format); format > e.Format.Load() {
 		e.Format.Store(format)
 	}
-	lsn := e.Log.Append(rec.Encoder.Buf)
+	lsn, before := e.Log.Append(rec.Encoder.Buf), e.State.LastTimestamp
 	e.State.ApplyRecord(rec.Encoder.Buf)
-	if e.State.IndexPending() {
+	if e.notePeriod(before); e.State.IndexPending() {
 		e.wakeTimerLoop()
 	}
 	return lsn

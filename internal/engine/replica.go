@@ -25,6 +25,10 @@ type Replica struct {
 	// follower, because its clock is not final.
 	Serving atomic.Bool
 
+	// OnPeriod, if set, is called under the state lock after the first record of each DigestPeriod.
+	// All members therefore call it at the same LSN.
+	OnPeriod func()
+
 	leading   atomic.Bool // changes under the state lock
 	appliedAt int64       // Config.Now when the last record was applied; under the state lock
 }
@@ -38,14 +42,26 @@ func (e *Engine) Plans() bool { return e.Replica == nil || e.Replica.Serving.Loa
 // Follow applies a committed record of the leader. The caller holds the lock. After an error the
 // state is inconsistent.
 func (e *Engine) Follow(lsn queend.LSN, rec []byte) error {
+	before := e.State.LastTimestamp
 	if err := e.State.Replay(rec); err != nil {
 		return err
 	}
 	e.NoteApplied(lsn)
+	e.notePeriod(before)
 	if e.CatchUp(); e.State.IndexPending() {
 		e.wakeTimerLoop()
 	}
 	return nil
+}
+
+// DigestPeriod is how often the members of a cluster compare their states.
+const DigestPeriod = 5 * state.Minute
+
+// notePeriod follows a replicated record. before is the timestamp of the previous one.
+func (e *Engine) notePeriod(before int64) {
+	if r := e.Replica; r != nil && r.OnPeriod != nil && before/DigestPeriod != e.State.LastTimestamp/DigestPeriod {
+		r.OnPeriod()
+	}
 }
 
 // NoteApplied records that a follower's state has reached an LSN just now.

@@ -25,6 +25,9 @@ type Identity struct {
 	Address string // at which the other members reach it
 	Peer    string // that it joins through; empty for the founder
 
+	// Replaces names the member whose place it takes when it joins, by id or address, if any.
+	Replaces string
+
 	// Disqualified is the reason why the member must never run again, if there is one (CL22).
 	Disqualified string
 }
@@ -35,6 +38,7 @@ type identityJSON struct {
 	Member       uint64 `json:"member"`
 	Address      string `json:"address"`
 	Peer         string `json:"peer,omitempty"`
+	Replaces     string `json:"replaces,omitempty"`
 	Disqualified string `json:"disqualified,omitempty"`
 }
 
@@ -42,7 +46,7 @@ func (d Dir) identity() string { return filepath.Join(d.Path, "MEMBER") }
 
 // WriteIdentity stores the identity atomically and durably.
 func (d Dir) WriteIdentity(id Identity) error {
-	text, err := json.Marshal(identityJSON{id.Cluster.String(), id.Member, id.Address, id.Peer, id.Disqualified})
+	text, err := json.Marshal(identityJSON{id.Cluster.String(), id.Member, id.Address, id.Peer, id.Replaces, id.Disqualified})
 	if err != nil {
 		return err
 	}
@@ -84,5 +88,5 @@ func decodeIdentity(raw []byte) (Identity, error) {
 	if err = errors.Join(err, idErr); err != nil {
 		return Identity{}, fmt.Errorf("%w: %w", datadir.ErrDamaged, err)
 	}
-	return Identity{cluster, stored.Member, stored.Address, stored.Peer, stored.Disqualified}, nil
+	return Identity{cluster, stored.Member, stored.Address, stored.Peer, stored.Replaces, stored.Disqualified}, nil
 }

@@ -11,7 +11,6 @@ import (
 	"queend/internal/checkpoint"
 	"queend/internal/datadir"
 	"queend/internal/journal"
-	"queend/internal/state"
 	"queend/log"
 )
 
@@ -119,23 +118,6 @@ func (s *Store) joinLogs(from *checkpoint.Info, lsn queend.LSN, position journal
 
 // joinBytes bounds what joinLogs keeps in memory.
 const joinBytes = 4 << 20
-
-// Digest returns the digest of the logical state at a durable LSN. It uses the snapshots of
-// checkpoints, so writes continue meanwhile and checkpoints do not.
-func (s *Store) Digest(ctx context.Context) (lsn queend.LSN, digest state.Digest, err error) {
-	s.checkpointing.Lock()
-	defer s.checkpointing.Unlock()
-	s.Locked(func() {
-		lsn = s.Log.Last()
-		digest.Add(s.State.BeginSnapshot())
-		rest := s.State.WalkSnapshot(true, s.WalkStep, func(entries []byte) {
-			s.Unlocked(func() { digest.Add(entries) })
-		})
-		digest.Add(rest)
-		s.State.EndSnapshot(false)
-	})
-	return lsn, digest, s.Log.Wait(ctx, lsn)
-}
 
 // EndJobs waits for a checkpoint that a request has started, and refuses further ones. After that
 // and Engine.StopBackground, nothing writes to the directory, and another store may open it (CL6).

@@ -11,6 +11,7 @@ package store
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"queend"
@@ -46,6 +47,7 @@ type Store struct {
 	lastFlush   queend.LSN  // the last record of the last flush, or 0; under flushing
 	made        checkpointsMade
 	indexFiles  indexFiles
+	periodic    atomic.Pointer[PeriodicDigest]
 
 	// Under the state lock:
 	nextFile      queend.FileID      // the highest file number used
@@ -106,6 +108,9 @@ func (s *Store) Restore() {
 
 // Start starts the background jobs.
 func (s *Store) Start() {
+	if s.Replica != nil {
+		s.Locked(func() { s.Replica.OnPeriod = s.beginPeriodicDigest })
+	}
 	s.Every(time.Second, s.wake, func() error {
 		s.CheckDisk()
 		return s.FlushIfDue()

@@ -1,0 +1,100 @@
+package cluster
+
+import "time"
+
+// handover is a planned change of leader. The leader holds new requests, lets the others commit,
+// retires its broker and only then transfers the lead, so that no request has an unknown outcome.
+type handover struct {
+	active      bool
+	to          uint64
+	term        uint64
+	began       int64
+	transferred bool // Raft has been asked
+}
+
+const (
+	// handOverPause lets the requests that already have the broker append their records.
+	handOverPause = 20 * time.Millisecond
+	// drainLimit is how long a handover waits for the broker to become idle.
+	drainLimit = time.Second
+	// handOverLimit is when a handover is given up. Raft abandons a transfer after an election timeout.
+	handOverLimit = drainLimit + 2*electionTicks*tickInterval
+)
+
+// beginHandOver starts to pass the lead to a member, or with 0 to the best one. It does nothing if no
+// other member could lead.
+func (c *core) beginHandOver(to uint64) {
+	if to == 0 {
+		to = c.successor()
+	}
+	if to != 0 && c.leads() && !c.handover.active {
+		c.logger.Info("cluster: handing over the lead", "to", to)
+		c.handover = handover{active: true, to: to, term: c.term, began: c.now()}
+	}
+}
+
+func (c *core) continueHandOver() {
+	h := &c.handover
+	if !h.active {
+		return
+	}
+	waited := c.since(h.began)
+	if h.active = c.leads() && c.term == h.term && waited < handOverLimit; !h.active || h.transferred || waited < handOverPause {
+		return
+	}
+	if t := c.tenure; t != nil && t.term != 0 {
+		if waited < drainLimit && !t.retired() && !t.stream.idle() {
+			return
+		}
+		t.stream.retire()
+	}
+	h.transferred = true
+	c.raft.TransferLeader(h.to)
+}
+
+// handingOver continues a handover without waiting for the next tick, and reports whether one is
+// still under way.
+func (c *core) handingOver() (active bool) {
+	c.do(func() { active = c.handover.active })
+	return active
+}
+
+// leave hands over the lead for good, because the member is about to stop.
+func (c *core) leave() {
+	c.do(func() {
+		c.beginHandOver(0)
+		c.guards.leaving = true
+	})
+}
+
+// couldLead reports whether another member could take over at once.
+func (c *core) couldLead(id uint64) bool {
+	p := c.peer(id)
+	return id != c.self && c.members.find(id).Voter && c.reachable(p) && p.MayLead && p.Applied+readyLag >= c.applied
+}
+
+// successor returns the member that can serve soonest, or 0.
+func (c *core) successor() (best uint64) {
+	for _, id := range c.members.voters() {
+		if c.couldLead(id) && (best == 0 || c.peer(id).Applied > c.peer(best).Applied) {
+			best = id
+		}
+	}
+	return best
+}
+
+// checkDamage makes a leader with a damaged segment file hand over, since the others have their own
+// copies of those messages. It goes on voting, because its log is whole.
+func (c *core) checkDamage() {
+	g := &c.guards
+	if c.leader != 0 {
+		g.leaderAt = c.now()
+	}
+	if !g.damaged && c.tenure != nil && c.tenure.replica.Damaged() {
+		g.damaged = true
+		c.logger.Error("cluster: this member has a damaged segment file, and leads only if no other can; stop it and run \"queend cluster replace\"")
+	}
+	if g.damaged {
+		c.beginHandOver(0)
+	}
+}

@@ -1,0 +1,260 @@
+package cluster
+
+import (
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"gotest.tools/v3/assert"
+
+	"queend/broker"
+	"queend/internal/engine"
+	"queend/internal/state"
+)
+
+func assertRefused(t *testing.T, err error, code ChangeCode) {
+	t.Helper()
+	refusal, ok := errors.AsType[*ChangeError](err)
+	assert.Assert(t, ok && refusal.Code == code, "%#v, want %s", err, code)
+}
+
+// awaitVoters waits until the leader lists exactly these members, all as voters.
+func (c testCluster) awaitVoters(members ...*testMember) {
+	eventually(c[0].t, "the members are as expected", func() bool {
+		leader, _ := c.leader()
+		listed := map[uint64]bool{}
+		for _, m := range leader.Status().Members {
+			listed[m.ID] = m.Voter
+		}
+		for _, m := range members {
+			if !listed[m.Status().Self] {
+				return false
+			}
+		}
+		return len(listed) == len(members)
+	})
+}
+
+func TestAChangeThatWouldLoseTheMajorityIsRefused(t *testing.T) {
+	c := startCluster(t, nil)
+	leader, b := c.leader()
+	down := c.follower()
+	up, downID := c.otherThan(down), down.Status().Self
+	down.stop()
+	eventually(t, "the member is missed", func() bool { return leader.Status().Spare == 0 })
+
+	assertRefused(t, leader.Remove(t.Context(), up.Status().Self), CodeNoQuorum)
+	assertRefused(t, leader.Remove(t.Context(), leader.Status().Self), CodeNoQuorum)
+	assertRefused(t, leader.SetVoters(t.Context(), []uint64{leader.Status().Self, downID}), CodeNoQuorum)
+	assertRefused(t, leader.Transfer(t.Context(), downID), CodeLearnerBehind)
+	assertRefused(t, leader.Remove(t.Context(), maxMemberID+1), CodeNotAMember)
+	assertRefused(t, up.Remove(t.Context(), downID), CodeNotLeader)
+	assert.Equal(t, len(leader.Status().Members), 3)
+
+	for range 2 {
+		assert.NilError(t, leader.Remove(t.Context(), downID))
+	}
+	push(t, b, 0, 1)
+	down.start()
+	assert.ErrorContains(t, down.failure(), "has been removed")
+}
+
+func TestALearnerIsPromotedOnlyWhenItHasCaughtUp(t *testing.T) {
+	c := startCluster(t, nil)
+	leader, _ := c.leader()
+	m := newTestMember(t)
+	id, _, err := Join(m.config.Broker.Dir, m.address, leader.address)
+	assert.NilError(t, err)
+	for range 2 {
+		assert.NilError(t, leader.AddLearner(t.Context(), id.Member, m.address))
+	}
+	assertRefused(t, leader.AddLearner(t.Context(), id.Member, "127.0.0.1:1"), CodeAddressMismatch)
+	assertRefused(t, leader.Promote(t.Context(), []uint64{id.Member}, false), CodeLearnerBehind)
+	m.start()
+	c.awaitVoters(c[0], c[1], c[2], m)
+}
+
+func TestFiveVotersSurviveTheLossOfTwo(t *testing.T) {
+	c := startCluster(t, nil)
+	for range 2 {
+		m := newTestMember(t)
+		m.joinThrough(c[1])
+		c = append(c, m)
+	}
+	c.awaitVoters(c...)
+	c.awaitReady()
+	leader, b := c.leader()
+	push(t, b, 0, 10)
+	c.follower().stop()
+	leader.stop()
+	_, b = c.leader()
+	push(t, b, 10, 20)
+	assertMessages(t, b, 20)
+}
+
+func TestTheLeaderHandsOverBeforeItIsRemoved(t *testing.T) {
+	c := startCluster(t, nil)
+	first, _ := c.leader()
+	wanted := c.follower()
+	assert.NilError(t, first.Transfer(t.Context(), wanted.Status().Self))
+	second, _ := c.leader()
+	assert.Assert(t, second == wanted)
+
+	c.awaitReady()
+	id := second.Status().Self
+	eventually(t, "another member could lead", func() bool {
+		refusal, _ := errors.AsType[*ChangeError](second.Remove(t.Context(), id))
+		return refusal.Code == CodeNotLeader
+	})
+	third, b := c.leader()
+	assert.NilError(t, third.Remove(t.Context(), id))
+	assert.ErrorContains(t, second.failure(), "has been removed")
+	push(t, b, 0, 1)
+}
+
+func TestAMemberWithALostDirectoryIsReplacedAtItsAddress(t *testing.T) {
+	c := startCluster(t, nil)
+	leader, b := c.leader()
+	push(t, b, 0, 10)
+	m := c.follower()
+	old := m.Status().Self
+	m.stop()
+	assert.NilError(t, os.RemoveAll(m.config.Broker.Dir))
+	m.joinThrough(leader)
+	assert.ErrorContains(t, m.failure(), "queend cluster replace")
+	m.stop()
+
+	_, _, err := Replace(Replacement{Dir: m.config.Broker.Dir, Peer: leader.address})
+	assert.NilError(t, err)
+	m.start()
+	c.awaitVoters(c...)
+	assert.Assert(t, m.Status().Self != old)
+	c.awaitEqualDigests()
+}
+
+func TestAReplacementAtAnotherAddressCatchesUpBeforeTheOldMemberGoes(t *testing.T) {
+	c := startCluster(t, nil)
+	old, b := c.leader()
+	push(t, b, 0, 10)
+	m := newTestMember(t)
+	r := Replacement{Dir: m.config.Broker.Dir, Peer: old.address, Advertise: m.address, Member: old.Status().Self}
+	first, _, err := Replace(r)
+	assert.NilError(t, err)
+	again, kept, err := Replace(r)
+	assert.Assert(t, again == first && kept == "" && err == nil, err)
+	m.start()
+	assert.ErrorContains(t, old.failure(), "has been removed")
+	assert.Assert(t, m.Status().Loaded)
+	old.stop()
+	c = append(c.running(), m)
+	c.awaitVoters(c...)
+	c.awaitEqualDigests()
+}
+
+func TestALeaderWithADamagedSegmentHandsOverAndIsReplaced(t *testing.T) {
+	c := startCluster(t, nil)
+	m, b := c.leader()
+	push(t, b, 0, 100)
+	assert.NilError(t, b.Backup(t.Context(), discardBackup{})) // which flushes
+	segments, err := filepath.Glob(filepath.Join(m.config.Broker.Dir, "replica", "*", "segments", "*.seg"))
+	assert.Assert(t, len(segments) == 1 && err == nil)
+	content, err := os.ReadFile(segments[0])
+	assert.NilError(t, err)
+	assert.NilError(t, os.WriteFile(segments[0], make([]byte, len(content)), 0o600))
+	_, err = b.Fetch(t.Context(), broker.FetchRequest{Tenant: state.DefaultTenant, Entries: []broker.FetchEntry{{Queue: "q", MaxBytes: 1 << 20}}})
+	assert.Assert(t, err != nil)
+
+	eventually(t, "it has handed over", b.Retired)
+	leader, b := c.leader()
+	assert.Assert(t, leader != m)
+	assertMessages(t, b, 100)
+
+	m.stop()
+	_, kept, err := Replace(Replacement{Dir: m.config.Broker.Dir, Peer: leader.address})
+	assert.NilError(t, err)
+	m.start()
+	c.awaitVoters(c...)
+	_, err = os.Stat(filepath.Join(kept, "MEMBER"))
+	assert.NilError(t, err, "the old files are kept")
+}
+
+// discardBackup is a sink that keeps nothing.
+type discardBackup struct{}
+
+func (discardBackup) Begin(broker.Moment) error          { return nil }
+func (discardBackup) Add(string, int64, io.Reader) error { return nil }
+
+func TestForcedRecoveryFoundsANewClusterOnTheSurvivorsLog(t *testing.T) {
+	c := startCluster(t, nil)
+	leader, b := c.leader()
+	push(t, b, 0, 10)
+	c.awaitEqualDigests()
+	survivor, before := c.follower(), leader.Status().Cluster
+	for _, m := range c {
+		m.stop()
+	}
+	declined := errors.New("declined")
+	_, err := Recover(survivor.config.Broker, func(s Survivor) error {
+		assert.Assert(t, s.Cluster == before && len(s.Others) == 2 && s.LSN > 0, "%+v", s)
+		return declined
+	})
+	assert.ErrorIs(t, err, declined)
+	id, err := Recover(survivor.config.Broker, func(s Survivor) error {
+		assert.Equal(t, s.Cluster, before)
+		return nil
+	})
+	assert.NilError(t, err)
+	assert.Assert(t, id.Cluster != before)
+
+	survivor.start()
+	for _, m := range c {
+		if m != survivor {
+			_, _, err := Replace(Replacement{Dir: m.config.Broker.Dir, Peer: survivor.address})
+			assert.NilError(t, err)
+			m.start()
+		}
+	}
+	c.awaitVoters(c...)
+	_, b = c.leader()
+	push(t, b, 5, 15)
+	assertMessages(t, b, 15)
+	c.awaitEqualDigests()
+}
+
+func TestMembersCompareTheirDigestsInEachPeriod(t *testing.T) {
+	var ahead atomic.Int64
+	c := startCluster(t, func(c testCluster) {
+		for _, m := range c {
+			m.config.Broker.Now = func() int64 { return time.Now().UnixMicro() + ahead.Load() }
+		}
+	})
+	leader, b := c.leader()
+	push(t, b, 0, 1)
+	c.awaitEqualDigests()
+	faulty := c.follower()
+	// A follower applies a record that no leader has made, and takes it for the one that it has already.
+	rec := state.NewRecord(0)
+	rec.Add(&state.FlagsSet{PopMaintenance: true})
+	faulty.core.mu.Lock()
+	tenure := faulty.core.tenure
+	faulty.core.mu.Unlock()
+	assert.NilError(t, tenure.replica.Apply(tenure.stream.Last(), rec.Encoder.Buf))
+
+	next, began := 1, time.Now()
+	eventually(t, "the leader reports exactly that member", func() bool {
+		exactly := true
+		for _, m := range leader.Status().Members {
+			exactly = exactly && m.Diverged == (m.Address == faulty.address)
+		}
+		if !exactly && next <= 1+int(time.Since(began)/time.Second) { // a checkpoint makes a member skip a period
+			ahead.Add(engine.DigestPeriod)
+			push(t, b, next, next+1)
+			next++
+		}
+		return exactly
+	})
+}
