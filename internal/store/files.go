@@ -23,7 +23,7 @@ type segmentFiles struct {
 	limit int
 
 	opening sync.Mutex // guards this block; never taken under the state lock
-	closed  bool
+	ended   bool       // see Store.EndJobs
 	open    map[queend.FileID]*openFile
 	recent  list.List // of *openFile, the most recently used first
 
@@ -96,8 +96,8 @@ func (s *segmentFiles) Damaged() []string {
 func (s *segmentFiles) acquire(id queend.FileID) (*openFile, error) {
 	s.opening.Lock()
 	defer s.opening.Unlock()
-	if s.closed {
-		return nil, engine.ErrStopped // the file may belong to the next store by now
+	if s.ended {
+		return nil, engine.ErrRetired // the next store may have deleted the file
 	}
 	if f := s.open[id]; f != nil {
 		f.users++
@@ -187,11 +187,17 @@ func (s *segmentFiles) closeFile(id queend.FileID) {
 	}
 }
 
+// end keeps further files from being opened.
+func (s *segmentFiles) end() {
+	s.opening.Lock()
+	defer s.opening.Unlock()
+	s.ended = true
+}
+
 // Close closes all open files.
 func (s *segmentFiles) Close() {
 	s.opening.Lock()
 	defer s.opening.Unlock()
-	s.closed = true
 	for _, f := range s.open {
 		s.drop(f)
 	}

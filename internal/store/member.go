@@ -119,10 +119,11 @@ func (s *Store) joinLogs(from *checkpoint.Info, lsn queend.LSN, position journal
 // joinBytes bounds what joinLogs keeps in memory.
 const joinBytes = 4 << 20
 
-// EndJobs waits for a checkpoint that a request has started, and refuses further ones. After that
-// and Engine.StopBackground, nothing writes to the directory, and another store may open it (CL6).
+// EndJobs waits for a checkpoint that a request has started, and refuses further ones and all reads
+// of segment files. After that and Engine.StopBackground, another store may open the directory (CL6).
 func (s *Store) EndJobs() {
 	s.checkpointing.Lock()
 	defer s.checkpointing.Unlock()
 	s.checkpoints.ended = true
+	s.Files.end()
 }
