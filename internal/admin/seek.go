@@ -79,7 +79,7 @@ func (s *seeker) step(lookup *store.IDLookup) (ready bool) {
 	svc := s.svc
 	s.lsn = svc.Log.Last()
 	q := svc.State.Queue(s.req.Tenant, s.req.Queue)
-	if q == nil || s.queue != nil && s.queue != q { // deleted meanwhile
+	if q == nil || q.IsInternal() || s.queue != nil && s.queue != q { // unknown, hidden or deleted meanwhile
 		s.done = true
 		return true
 	}

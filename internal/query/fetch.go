@@ -129,7 +129,7 @@ func (x *pendingFetch) entry(e *FetchEntry, out *Fetched) *store.View {
 	out.Queue, out.Partition = e.Queue, cmp.Or(e.Partition, state.DefaultPartition)
 	out.Records = []segment.Message{}
 	q := x.svc.State.Queue(x.req.Tenant, e.Queue)
-	if q == nil {
+	if q == nil || q.IsInternal() {
 		out.Error, x.failed = FetchUnknown, true
 		return nil
 	}

@@ -52,7 +52,7 @@ func (svc *Service) FetchOffsets(ctx context.Context, tenant queend.ID, entries 
 func (svc *Service) findOffset(lookup *store.IDLookup, tenant queend.ID, e *OffsetEntry) (out FoundOffset, ready bool) {
 	out.Queue, out.Partition = e.Queue, cmp.Or(e.Partition, state.DefaultPartition)
 	q := svc.State.Queue(tenant, e.Queue)
-	if q == nil {
+	if q == nil || q.IsInternal() {
 		out.Error = FetchUnknown
 		return out, true
 	}
