@@ -120,6 +120,7 @@ func (r *Replica) Serve() {
 	r.startPlanning()
 	r.engine.Locked(func() { r.engine.Replica.Serving.Store(true) })
 	r.capacity.Wake()
+	r.spool.WakeDrain()
 }
 
 // Snapshot passes the files of a single node with this replica's state to a sink, as Backup does.

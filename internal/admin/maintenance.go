@@ -14,7 +14,7 @@ type MaintenanceStatus struct {
 	PopMaintenance bool // pops are empty
 	Buffered       int64
 	Healthy        bool  // the last spool write or drain succeeded
-	FailedFiles    int64 // records that could not be drained, one per file
+	FailedFiles    int64 // records that could not be drained, one per file on a single node
 	FailedBytes    int64
 }
 
@@ -25,13 +25,19 @@ func (svc *Service) MaintenanceStatus(ctx context.Context) (MaintenanceStatus, e
 	return s, svc.AwaitAll(ctx)
 }
 
-// SpoolStatus reads only the spool, without the state lock.
+// SpoolStatus reads only the spool. The caller must not hold the state lock.
 func (svc *Service) SpoolStatus() MaintenanceStatus {
-	s := svc.spool
-	return MaintenanceStatus{
-		Buffered: max(s.Pending.Load(), 0), Healthy: !svc.Jobs.Failing(engine.JobSpool), FailedFiles: s.Failed.Load(),
-		FailedBytes: s.FailedBytes.Load(),
+	s := MaintenanceStatus{Healthy: !svc.Jobs.Failing(engine.JobSpool)}
+	if svc.Replica != nil {
+		counts, err := svc.producer.CountSpoolQueue()
+		if err != nil {
+			svc.Config.Log.Error("spool: the records that were set aside cannot be read", "error", err)
+		}
+		s.Buffered, s.FailedFiles, s.FailedBytes, s.Healthy = counts.Pending, counts.Failed, counts.FailedBytes, s.Healthy && err == nil
+	} else {
+		s.Buffered, s.FailedFiles, s.FailedBytes = max(svc.spool.Pending.Load(), 0), svc.spool.Failed.Load(), svc.spool.FailedBytes.Load()
 	}
+	return s
 }
 
 // SetMaintenance durably switches push maintenance (R120). Switching it off starts the drain.

@@ -61,8 +61,8 @@ func Check(e *engine.Engine, st *store.Store, sp *spool.Spool) error {
 	return nil
 }
 
-// sampleQueues samples either the encrypted queues and traces, or the other queues. It names the
-// first message that does not decrypt, or returns "".
+// sampleQueues samples either the encrypted queues, traces and the spool of a cluster, or the other
+// queues. It names the first message that does not decrypt, or returns "".
 func (c *checker) sampleQueues(encrypting bool) (where string) {
 	parts := c.chooseSample(encrypting)
 	budget := sampleBytes
@@ -95,8 +95,9 @@ func (c *checker) sampleQueues(encrypting bool) (where string) {
 func (c *checker) chooseSample(encrypting bool) []*state.Partition {
 	var all []*state.Partition
 	var oldest, newest *state.Partition
+	_, setAside := c.State.SpoolPartitions() // often set aside because of their key
 	for p := range c.State.Partitions.All() {
-		if p.Empty() || p.Queue.Name == state.HistoryQueue || (p.Queue.Options.EncryptionEnabled || p.Queue.Name == state.TracesQueue) != encrypting {
+		if p.Empty() || p == setAside || p.Queue.Name == state.HistoryQueue || (p.Queue.Options.EncryptionEnabled || p.Queue.IsInternal()) != encrypting {
 			continue
 		}
 		all = append(all, p)
@@ -132,6 +133,8 @@ func describeMessageAt(p *state.Partition, off queend.Offset) string {
 	switch {
 	case p.Queue.Name == state.TracesQueue:
 		return "a trace"
+	case p.Queue.Name == state.SpoolQueue:
+		return "a spooled push"
 	case p == p.Queue.DeadLetterPartition:
 		return fmt.Sprintf("a dead letter of queue %q", p.Queue.Name)
 	}
@@ -156,6 +159,13 @@ func evenly(n, count int64) iter.Seq[int64] {
 
 // decrypts reports whether the keys decrypt every part of m that the broker encrypted.
 func (c *checker) decrypts(p *state.Partition, m *segment.Message) bool {
+	if p.Queue.Name == state.SpoolQueue {
+		rec, err := spool.Decode(m.Payload)
+		if err != nil {
+			return true // not a key problem
+		}
+		m = &rec.Message
+	}
 	if !encryption.EncryptedByBroker(m) {
 		return true
 	}

@@ -1,7 +1,6 @@
 package produce
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -19,9 +18,13 @@ const (
 
 // DrainSpool pushes the spooled messages in order, and deduplicates them only now (R120). It stops
 // when the spool is empty, maintenance is on, the broker closes or an error occurs; the next call
-// continues. New pushes do not wait for it.
+// continues. New pushes do not wait for it. In a cluster only the leader drains.
 func (svc *Service) DrainSpool() error {
-	err := svc.drainAll()
+	drainAll := svc.drainFiles
+	if svc.Replica != nil {
+		drainAll = svc.drainQueue
+	}
+	err := drainAll()
 	// Under maintenance nothing was drained, so a failed write stays reported.
 	if err != nil || svc.mayDrain() {
 		svc.Report(engine.JobSpool, err)
@@ -29,53 +32,30 @@ func (svc *Service) DrainSpool() error {
 	return err
 }
 
-func (svc *Service) drainAll() error {
-	files, err := svc.spool.Files()
-	if err != nil || len(files) == 0 || !svc.mayDrain() {
-		return err
-	}
-	if err := svc.spool.Rotate(); err != nil {
-		return err
-	}
-	// Files created after the listing are left for the next call.
-	for _, n := range files {
-		done, err := svc.drainFile(n)
-		if err != nil || !done {
-			return err
-		}
-		// Await does not sync in every mode, and until a sync the file is the only safe copy.
-		if err := svc.AwaitSynced(svc.Log.Last()); err != nil {
-			return err
-		}
-		if err := svc.spool.Remove(n); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 func (svc *Service) mayDrain() (yes bool) {
-	if svc.Stopping() {
+	if svc.Stopping() || !svc.Plans() {
 		return false
 	}
 	svc.Locked(func() { yes = !svc.State.Maintenance })
 	return yes
 }
 
-// drainFile pushes a file from the stored spool position on. done is false if maintenance or
-// shutdown interrupted it.
-func (svc *Service) drainFile(n uint64) (done bool, err error) {
-	var at state.SpoolPosition
-	svc.Locked(func() { at = svc.State.SpoolPosition })
-	if n < at.File {
-		return true, nil
-	}
-	r, err := spool.OpenReader(svc.spool.Path(n), spool.ResumeOffset(at, n))
-	if err != nil {
-		return false, err
-	}
-	defer r.Close()
-	d := &drain{svc: svc, file: n, reader: r}
+// drainSource is a part of the spool: a file, or some messages of a cluster's spool queue.
+type drainSource interface {
+	// next returns the next record, or io.EOF. It sets aside what is damaged.
+	next() (*spool.Record, error)
+	// setAside keeps a record that cannot be pushed, and logs why.
+	setAside(rec *spool.Record, why string) error
+	// advance adds the events that remove the records before end from the spool. The caller holds
+	// the lock, and commits rec.
+	advance(rec *state.Record, end int64)
+	// pushed reports that n records have been stored durably.
+	pushed(n int)
+}
+
+// drainFrom pushes the records of a source. done is false if maintenance or shutdown interrupted it.
+func (svc *Service) drainFrom(source drainSource) (done bool, err error) {
+	d := &drain{svc: svc, source: source}
 	for svc.mayDrain() {
 		err := d.batch()
 		if errors.Is(err, io.EOF) {
@@ -88,11 +68,10 @@ func (svc *Service) drainFile(n uint64) (done bool, err error) {
 	return false, nil
 }
 
-// drain moves one spool file into the log.
+// drain moves the records of one source into the log.
 type drain struct {
 	svc       *Service
-	file      uint64
-	reader    *spool.Reader
+	source    drainSource
 	lookahead *spooledItem // already read, belongs to the next batch
 }
 
@@ -121,11 +100,11 @@ func (d *drain) batch() error {
 		if err != nil {
 			return err
 		}
-		if len(all) > 0 && (!rec.joins(all[0]) || size+rec.size() > drainBytes) {
+		if len(all) > 0 && (!rec.joins(all[0]) || size+rec.Size > drainBytes) {
 			d.lookahead = rec
 			break
 		}
-		size += rec.size()
+		size += rec.Size
 		all = append(all, rec)
 	}
 	if len(all) == 0 {
@@ -141,23 +120,15 @@ func (d *drain) next() (*spooledItem, error) {
 		return rec, nil
 	}
 	for {
-		at := d.reader.Pos
-		rec, damaged, err := d.reader.Next()
-		switch {
-		case errors.Is(err, spool.ErrDamaged):
-			if err := d.setAside(at, damaged, bytes.Count(damaged, []byte(spool.Mark)), err.Error()); err != nil {
-				return nil, err
-			}
-		case err != nil:
+		rec, err := d.source.next()
+		if err != nil {
 			return nil, err
-		default:
-			it := itemOf(rec)
-			if d.decrypt(it) {
-				return it, nil
-			}
-			if err := d.setAsideRecord(it, "encrypted with a key that is not the one configured"); err != nil {
-				return nil, err
-			}
+		}
+		if it := itemOf(rec); d.decrypt(it) {
+			return it, nil
+		}
+		if err := d.source.setAside(rec, "encrypted with a key that is not the one configured"); err != nil {
+			return nil, err
 		}
 	}
 }
@@ -175,8 +146,6 @@ func (d *drain) decrypt(rec *spooledItem) bool {
 	rec.item.Payload, rec.item.encrypted = payload, !decrypted
 	return decrypted || d.svc.Config.EncryptionKey == nil
 }
-
-func (r *spooledItem) size() int { return int(r.End - r.At) }
 
 // joins reports whether two records can be pushed by one call.
 func (r *spooledItem) joins(o *spooledItem) bool {
@@ -203,7 +172,7 @@ func (d *drain) push(all []*spooledItem, size int64) error {
 		for i, rec := range all {
 			items[i] = rec.item
 		}
-		results, _, err := d.svc.storePush(ctx, tenant, producer, items, &state.SpoolDrained{SpoolPosition: state.SpoolPosition{File: d.file, Offset: last.End}})
+		results, _, err := d.svc.storePush(ctx, tenant, producer, items, func(rec *state.Record) { d.source.advance(rec, last.End) })
 		if err != nil {
 			return err
 		}
@@ -212,7 +181,7 @@ func (d *drain) push(all []*spooledItem, size int64) error {
 			return err
 		}
 		if len(taken) == len(all) {
-			d.svc.spool.Pending.Add(-int64(len(all)))
+			d.source.pushed(len(all))
 			return nil
 		}
 		all = taken
@@ -224,22 +193,9 @@ func (d *drain) setAsideFailed(all []*spooledItem, results []PushResult) (rest [
 	for i, rec := range all {
 		if results[i].Status != PushFailed {
 			rest = append(rest, rec)
-		} else if err := d.setAsideRecord(rec, results[i].Error); err != nil {
+		} else if err := d.source.setAside(rec.Record, results[i].Error); err != nil {
 			return nil, err
 		}
 	}
 	return rest, nil
-}
-
-func (d *drain) setAsideRecord(rec *spooledItem, why string) error {
-	return d.setAside(rec.At, spool.AppendRecord(nil, rec.Tenant, rec.Queue, rec.Partition, &rec.Message), 1, why)
-}
-
-// setAside saves bytes that cannot be pushed, and stops counting their items as pending.
-func (d *drain) setAside(at int64, raw []byte, items int, why string) error {
-	if err := d.svc.spool.SaveFailed(d.file, at, raw, why); err != nil {
-		return err
-	}
-	d.svc.spool.Pending.Add(-int64(items))
-	return nil
 }

@@ -301,11 +301,12 @@ func (p *PushPlan) encode(e *codec.Encoder, tg *target) {
 }
 
 // commit writes all partitions in one record, so a thousand partitions cost one append and share
-// one sync. A push is atomic only per partition, so it may be split at RecordBytes.
-func (p *PushPlan) commit(drained *state.SpoolDrained) queend.LSN {
+// one sync. A push is atomic only per partition, so it may be split at RecordBytes, unless it comes
+// from the spool.
+func (p *PushPlan) commit(drained func(*state.Record)) queend.LSN {
 	p.rec.Encoder.Grow(min(p.RecordSize(), RecordBytes))
 	for _, tg := range p.targets.all {
-		if p.rec.Size()+tg.bytes > RecordBytes && !p.rec.Empty() {
+		if drained == nil && p.rec.Size()+tg.bytes > RecordBytes && !p.rec.Empty() {
 			p.svc.Commit(p.rec)
 			reserved := *p.rec
 			p.rec = p.svc.Begin()
@@ -314,7 +315,7 @@ func (p *PushPlan) commit(drained *state.SpoolDrained) queend.LSN {
 		p.emit(tg)
 	}
 	if drained != nil {
-		p.rec.Add(drained)
+		drained(p.rec)
 	}
 	defer p.svc.Capacity.MakeRoom()
 	return p.svc.Commit(p.rec)

@@ -2,7 +2,8 @@
 //
 // A [PushPlan] assigns offsets and ids and finds duplicates under the state lock, and writes the
 // messages as events. Transactions and replays use it too. A large push is stored in parts. During
-// push maintenance, pushes go to the spool and are drained later.
+// push maintenance, pushes go to the spool and are drained later. A single node keeps the spool in
+// files (drainfile.go), and a cluster in a hidden queue (spoolqueue.go).
 package produce
 
 import (
@@ -32,6 +33,9 @@ type Service struct {
 	// rise in spool order. It is taken before the state lock.
 	spoolOrder  sync.Mutex
 	lastSpooled int64 // the timestamp in the last spooled id
+
+	draining   sync.Mutex // held while the spool queue is drained
+	failedSize failedSize
 }
 
 func New(e *engine.Engine, sp *spool.Spool, st *store.Store, tr *traffic.Recorder, limits *capacity.Service) *Service {

@@ -86,9 +86,9 @@ func checkItems(items []PushItem) (size int64, err error) {
 var errTooWide = errors.New("broker: too many partitions and groups for one record")
 
 // storePush stores items, or reports that they must be spooled. If drained is set, the items come
-// from the spool: they are stored even during maintenance, all or none, together with the new
-// spool position, and must fit into one record.
-func (svc *Service) storePush(ctx context.Context, tenant queend.ID, producer *string, items []PushItem, drained *state.SpoolDrained) (results []PushResult, spool bool, err error) {
+// from the spool: they are stored even during maintenance, all or none, and in one record, to
+// which drained adds the new spool position.
+func (svc *Service) storePush(ctx context.Context, tenant queend.ID, producer *string, items []PushItem, drained func(*state.Record)) (results []PushResult, spool bool, err error) {
 	results = make([]PushResult, len(items))
 	lsn, spool, err := svc.planPush(tenant, producer, items, results, pushSource{drained: drained})
 	if spool || err != nil {
@@ -103,7 +103,7 @@ func (svc *Service) storePush(ctx context.Context, tenant queend.ID, producer *s
 
 // pushSource says where the items of a plan come from. The zero value is a whole request.
 type pushSource struct {
-	drained *state.SpoolDrained // from the spool, up to this position
+	drained func(*state.Record) // from the spool; adds the events that remove the items from it
 	part    bool                // part of a large request, which was checked for room as a whole
 	counted bool                // an earlier part has counted the request in the totals
 }

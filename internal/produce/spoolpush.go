@@ -27,7 +27,7 @@ func (svc *Service) spoolPush(ctx context.Context, tenant queend.ID, producer *s
 }
 
 // spoolItems assigns ids and adds the items to a commit group of the spool. The group is nil if
-// all items failed.
+// all items failed, and on a cluster member, which appends them to the log instead.
 func (svc *Service) spoolItems(tenant queend.ID, producer *string, items []PushItem) ([]PushResult, *spool.Group) {
 	svc.spoolOrder.Lock()
 	defer svc.spoolOrder.Unlock()
@@ -57,6 +57,10 @@ func (svc *Service) spoolItems(tenant queend.ID, producer *string, items []PushI
 		spooled++
 	}
 	if spooled == 0 {
+		return results, nil
+	}
+	if svc.Replica != nil {
+		svc.appendToSpoolQueue(recs, results)
 		return results, nil
 	}
 	return results, svc.spool.Join(recs, spooled)

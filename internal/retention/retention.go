@@ -97,7 +97,7 @@ func (svc *Service) Watch(p *state.Partition) {
 		svc.watchDeadLetters(p.Queue)
 		return
 	}
-	if !p.CleanupArmed && !svc.Config.CleanupOff {
+	if !p.CleanupArmed && !svc.Config.CleanupOff && p.Queue.Name != state.SpoolQueue {
 		p.CleanupArmed = true
 		svc.Schedule(svc.idleUntil(p), sched.Key{Kind: svc.cleanupTimer, A: uint64(p.ID)})
 	}
@@ -148,6 +148,9 @@ func (svc *Service) Run() {
 			queues = append(queues, q)
 		}
 		clear(svc.groups)
+		if pending, _ := svc.State.SpoolPartitions(); pending != nil {
+			svc.Watch(pending) // the drain moves its start, which sets no timer for the ids
+		}
 	})
 	for _, q := range queues {
 		svc.listBlocked(q)

@@ -70,6 +70,7 @@ type Record struct {
 	Queue     string
 	Partition string
 	Message   segment.Message
+	Size      int   // of its encoding
 	At        int64 // the record is at [At, End) in its file
 	End       int64
 }
@@ -209,9 +210,29 @@ func (r *Reader) resync() (skipped []byte, err error) {
 	}
 }
 
+// Cut splits the output of several calls of AppendRecord after its first record.
+func Cut(recs []byte) (first, rest []byte) {
+	size := headSize + int(binary.LittleEndian.Uint32(recs[4:]))
+	return recs[:size], recs[size:]
+}
+
+// Decode is the inverse of AppendRecord for exactly one record, whose slices point into raw. Its
+// errors wrap ErrDamaged.
+func Decode(raw []byte) (*Record, error) {
+	if len(raw) < headSize || string(raw[:4]) != Mark || int64(binary.LittleEndian.Uint32(raw[4:])) != int64(len(raw)-headSize) ||
+		binary.LittleEndian.Uint32(raw[8:]) != crc32.Checksum(raw[headSize:], crcTable) {
+		return nil, ErrDamaged
+	}
+	rec, err := decodeRecord(raw[headSize:])
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrDamaged, err)
+	}
+	return rec, nil
+}
+
 func decodeRecord(body []byte) (*Record, error) {
 	d := codec.Decoder{Buf: body}
-	r := &Record{Tenant: d.ID()}
+	r := &Record{Tenant: d.ID(), Size: headSize + len(body)}
 	r.Queue = d.Text()
 	r.Partition = d.Text()
 	codec.ReadMessage(&d, &r.Message)

@@ -62,6 +62,25 @@ func FuzzSpoolFile(f *testing.F) {
 	})
 }
 
+// FuzzDecode checks that a record is accepted alone exactly as it was written.
+func FuzzDecode(f *testing.F) {
+	first, second := Cut(exampleFile()[len(Magic):])
+	for _, seed := range [][]byte{first, second, first[:len(first)-1], slices.Concat(first, second), nil} {
+		f.Add(seed)
+	}
+	f.Fuzz(func(t *testing.T, raw []byte) {
+		rec, err := Decode(raw)
+		switch valid := bytes.Equal(raw, first) || bytes.Equal(raw, second); {
+		case err != nil && (valid || !errors.Is(err, ErrDamaged)):
+			t.Fatal(err)
+		case err == nil && rec.Size != len(raw):
+			t.Fatalf("a record of %d bytes in %d", rec.Size, len(raw))
+		case valid && !bytes.Equal(raw, AppendRecord(nil, rec.Tenant, rec.Queue, rec.Partition, &rec.Message)):
+			t.Fatalf("decoded %+v", rec)
+		}
+	})
+}
+
 // exampleFile is a spool file with one message that has every part, and one that has none.
 func exampleFile() []byte {
 	id := queend.ID{0: 1, 6: 0x70, 15: 1}

@@ -1,5 +1,5 @@
 // Package spool stores the pushes that arrive during maintenance, until package produce drains
-// them into the log.
+// them into the log. A cluster uses only the encoding of records, and keeps them in a hidden queue.
 package spool
 
 import (

@@ -37,8 +37,27 @@ var (
 	HistoryPartition = "history"
 )
 
+// The queue in which a cluster keeps the spool of all tenants (CL26), and its partitions: one for the
+// pushes that wait for the drain, and one for those that it could not store.
+var (
+	SpoolQueue            = "\x00spool" + strings.Repeat("\x00", MaxNameBytes)
+	SpoolPendingPartition = "pending"
+	SpoolFailedPartition  = "failed"
+)
+
+// SpoolPartitions returns the partitions of SpoolQueue, or nil if no cluster has spooled a push yet.
+func (s *State) SpoolPartitions() (pending, failed *Partition) {
+	q := s.Queue(DefaultTenant, SpoolQueue)
+	if q == nil {
+		return nil, nil
+	}
+	return s.Partition(q, SpoolPendingPartition), s.Partition(q, SpoolFailedPartition)
+}
+
 // IsInternal reports whether the queue belongs to the broker, and must be hidden from clients.
-func (q *Queue) IsInternal() bool { return q.Name == TracesQueue || q.Name == HistoryQueue }
+func (q *Queue) IsInternal() bool {
+	return q.Name == TracesQueue || q.Name == HistoryQueue || q.Name == SpoolQueue
+}
 
 // OrQueueMode returns the group, or QueueMode if it is empty.
 func OrQueueMode(group string) string { return cmp.Or(group, QueueMode) }

@@ -84,7 +84,8 @@ func (l *liveBackup) prepare(ctx context.Context, withSpool bool) error {
 	spooled := false
 	var lsn, local queend.LSN
 	s.Locked(func() {
-		spooled = s.State.Maintenance || s.spool.Pending.Load() > 0
+		pending, _ := s.State.SpoolPartitions()
+		spooled = s.State.Maintenance || s.spool.Pending.Load() > 0 || pending != nil && !pending.Empty()
 		lsn, local = s.Log.Last(), s.LastLocal()
 		l.moment = MomentOf(lsn, s.State.LastTimestamp)
 		for id := range s.State.Catalog.Files {
