@@ -110,17 +110,29 @@ linters:
           <<: *layer
           files: ["!$test", "${base-path}/internal/encryption/*.go"]
           allow: [queend/segment]
+        journal:
+          <<: *layer
+          files: ["!$test", "${base-path}/internal/journal/*.go"]
+          allow: [queend$, queend/log]
+        raftlog:
+          <<: *layer
+          files: ["!$test", "${base-path}/internal/raftlog/*.go"]
+          allow: [queend$, queend/log, queend/internal/datadir]
+        member:
+          <<: *layer
+          files: ["!$test", "${base-path}/internal/member/*.go"]
+          allow: [queend$, queend/internal/datadir]
         engine:
           <<: *layer
           files: ["!$test", "${base-path}/internal/engine/*.go"]
           allow: [queend$, queend/log, queend/sched, queend/internal/datadir, queend/internal/state,
-            queend/internal/encryption]
+            queend/internal/encryption, queend/internal/journal]
         store:
           <<: *layer
           files: ["!$test", "${base-path}/internal/store/*.go"]
           allow: [queend$, queend/log, queend/segment, queend/index, queend/dedup, queend/internal/codec,
             queend/internal/datadir, queend/internal/state, queend/internal/checkpoint, queend/internal/spool,
-            queend/internal/engine, queend/internal/platform]
+            queend/internal/engine, queend/internal/platform, queend/internal/journal]
         scan:
           <<: *layer
           files: ["!$test", "${base-path}/internal/scan/*.go"]
@@ -200,6 +212,20 @@ linters:
             queend/internal/deadletter, queend/internal/consume, queend/internal/query, queend/internal/admin,
             queend/internal/telemetry, queend/internal/keycheck, queend/internal/fsck, queend/internal/inspect,
             queend/internal/capacity]
+        peer:
+          <<: *layer
+          files: ["!$test", "${base-path}/internal/peer/*.go"]
+          allow: [queend$, queend/log]
+        transfer:
+          <<: *layer
+          files: ["!$test", "${base-path}/internal/transfer/*.go"]
+          allow: [queend/internal/platform]
+        cluster:
+          <<: *layer
+          files: ["!$test", "${base-path}/internal/cluster/*.go"]
+          allow: [queend$, queend/log, queend/broker, queend/internal/datadir, queend/internal/raftlog,
+            queend/internal/member, queend/internal/engine, queend/internal/store, queend/internal/peer,
+            queend/internal/transfer]
         api-jsonscan:
           <<: *layer
           files: ["!$test", "${base-path}/api/jsonscan/*.go"]
