@@ -116,7 +116,11 @@ func (r *Replica) TakeOver(wall, margin int64) queend.LSN {
 
 // Serve completes TakeOver. The Broker may be given requests when it returns.
 func (r *Replica) Serve() {
-	r.engine.Locked(func() { r.engine.StepClock(r.step) })
+	r.engine.Locked(func() {
+		r.engine.StepClock(r.step)
+		// Until the log has a timestamp after the step, the next leader would move the leases by it again.
+		r.engine.CommitWithTime(r.engine.Begin())
+	})
 	r.startPlanning()
 	r.engine.Locked(func() { r.engine.Replica.Serving.Store(true) })
 	r.capacity.Wake()

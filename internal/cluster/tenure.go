@@ -126,6 +126,7 @@ func (c *core) committedWholeLog() bool {
 func (c *core) startServing(t *tenure) {
 	c.startJob(jobBroker, func() (func(), error) {
 		t.replica.Serve()
+		t.stream.wantAll()
 		return func() {
 			t.serving = true
 			c.logger.Info("cluster: this member leads and serves requests", "term", t.term)
