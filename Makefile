@@ -49,10 +49,15 @@ STRESS_SEED ?=
 CRASH_TIME  ?= 5m
 CRASH_SEED  ?=
 
+# How many seeds the simulation of a cluster runs, or the one that it replays with a trace.
+SIM_SEEDS ?= 10000
+SIM_SEED  ?=
+
 .PHONY: help build release run clean test test-all test-race test-broker test-broker-race lint api-check
 .PHONY: install uninstall run-cluster conformance-cluster
 .PHONY: golden fuzz fuzz-short conformance faults crash crash-short linear stress deps deps-bench
 .PHONY: bench-tool bench bench-quick bench-soak bench-page bench-real crash-real bench-ratio bench-bounds
+.PHONY: cluster-sim cluster-mutants
 .PHONY: cross test-portable lint-console test-console deps-console
 
 # Arguments for Playwright, such as the name of a test file.
@@ -196,6 +201,12 @@ crash-short: ## like crash, for a sample of the operations (about a minute)
 
 linear: test-broker ## check that histories of concurrent clients are linearizable, for LINEAR_TIME
 	LINEAR_TIME=$(LINEAR_TIME) LINEAR_SEED=$(LINEAR_SEED) $(PLAIN_BROKER) $(GOTEST) -timeout 0 -run '^TestLinear$$' -v ./test/linear
+
+cluster-sim: ## simulate a cluster with faults for SIM_SEEDS seeds, or replay SIM_SEED with a trace
+	SIM_SEEDS=$(SIM_SEEDS) SIM_SEED=$(SIM_SEED) $(GOTEST) -timeout 0 -run '^TestSimulatedFaults' -v ./internal/cluster
+
+cluster-mutants: ## break one rule of the cluster at a time, and check that the simulation notices
+	SIM_MUTANTS=1 $(GOTEST) -timeout 0 -run '^TestEveryMutantIsCaught$$' -v ./internal/cluster
 
 stress: ## run all kinds of requests concurrently with the race detector, for STRESS_TIME
 	STRESS_TIME=$(STRESS_TIME) STRESS_SEED=$(STRESS_SEED) $(RACE) $(GOTEST) -race -timeout 0 -run '^TestStress$$' -v ./test/linear

@@ -1,0 +1,253 @@
+package cluster
+
+import (
+	"cmp"
+	"fmt"
+	"hash/fnv"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"runtime"
+	"runtime/debug"
+	"slices"
+	"strconv"
+	"testing"
+	"testing/cryptotest"
+	"testing/synctest"
+	"time"
+
+	"gotest.tools/v3/assert"
+
+	"queend/broker"
+)
+
+// The simulation runs real cores, brokers and files, with one seed in the place of all chance:
+//
+//	simloop_test.go       simulated time, and running blocking calls one at a time
+//	simmember_test.go     machines: clocks, starts and kills
+//	simprocess_test.go    the jobs of a running member
+//	simnetwork_test.go    messages, joins and snapshots
+//	simfaults_test.go     what goes wrong
+//	simclients_test.go    requests, producers and readers
+//	simconsumers_test.go  workers and their leases
+//	simledger_test.go     what clients were told
+//	simcases_test.go      scripts for what seeds would seldom find
+//	simmutants_test.go    proof that all this notices a broken rule
+//
+// SIM_SEEDS sets the number of seeds, and SIM_SEED runs one and prints its trace.
+
+// simulate runs a script on a new cluster of three voters, one of which serves.
+func simulate(t *testing.T, seed uint64, script func(*sim)) (s *sim) {
+	s = &sim{
+		random: rand.New(rand.NewPCG(seed, 0)), root: simTempDir(t), history: fnv.New64a(), printed: os.Getenv("SIM_SEED") != "",
+		network: simNetwork{cut: map[[2]*simMember]bool{}, latency: time.Millisecond},
+		ledger:  newSimLedger(), leases: simLeases{}, digests: simDigests{}, reached: map[string]int{},
+	}
+	cryptotest.SetGlobalRandom(t, seed) // for Raft's election timeouts
+	// The pools of package segment hold channels, which must not pass from one bubble to another. It
+	// takes two collections to empty a pool.
+	defer runtime.GC()
+	defer runtime.GC()
+	defer func() {
+		if t.Failed() {
+			_ = recover() // synctest reports the goroutines that a failed run has left
+		}
+	}()
+	synctest.Test(t, func(t *testing.T) {
+		s.t = t
+		defer s.catchPanic()
+		s.form()
+		script(s)
+		s.checkLeases()
+		for _, m := range s.members {
+			m.stop()
+		}
+		s.await(time.Minute, "all tasks have ended", func() bool { return s.tasks == 0 })
+	})
+	return s
+}
+
+// simTempDir returns a directory in memory if possible, because members sync often.
+func simTempDir(t *testing.T) string {
+	dir, err := os.MkdirTemp("/dev/shm", "queend-sim-")
+	if err != nil {
+		return t.TempDir()
+	}
+	t.Cleanup(func() { assert.NilError(t, os.RemoveAll(dir)) })
+	return dir
+}
+
+// form founds the cluster, and creates the queues of the ledger.
+func (s *sim) form() {
+	for range minVoters {
+		s.addMember()
+	}
+	s.awaitAgreement()
+	s.do(func() {
+		for _, queue := range []string{simOrders[0].queue, simResults[0].queue} {
+			outcome := s.configure(queue, broker.Setting{Name: "dedupWindowSeconds", Int: 86400},
+				broker.Setting{Name: "retryLimit", Int: 1}, broker.Setting{Name: "deadLetterQueue", Bool: true})
+			s.check(outcome == simDone, "%s cannot be created", queue)
+		}
+	})
+}
+
+// do runs a task to its end.
+func (s *sim) do(work func()) {
+	t := s.spawn(work)
+	s.await(time.Minute, "a task has ended", func() bool { return t.wake == nil })
+}
+
+// simRecovery bounds the time that a cluster without faults needs to serve again. It allows for a
+// leader that has to give up, and for a few elections.
+const simRecovery = stallLimit + 10*time.Second
+
+// awaitLeader returns the member that serves in the highest term, once that is none of some others.
+func (s *sim) awaitLeader(except ...*simMember) *simMember {
+	s.await(simRecovery, "a leader serves", func() bool {
+		m := s.leader()
+		return m != nil && m.serving() != nil && !slices.Contains(except, m)
+	})
+	return s.leader()
+}
+
+// awaitAgreement waits until all members are voters and have applied all that a serving leader has.
+func (s *sim) awaitAgreement() *simMember {
+	s.await(simRecovery, "all members have the state of a leader", func() bool {
+		leader := s.leader()
+		return leader != nil && leader.serving() != nil && !slices.ContainsFunc(s.members, func(m *simMember) bool {
+			c := m.process.core
+			return c.tenure == nil || c.tenure.retired() || c.guards.cautious || c.leader != leader.id ||
+				len(c.members.voters()) < len(s.members) || c.tenure.stream.Durable() != leader.serving().stream.Last()
+		})
+	})
+	return s.leader()
+}
+
+// runSeed is the script of every seed.
+func (s *sim) runSeed() {
+	stopClients := s.startClients()
+	s.injectFaults(20 * time.Second)
+	s.heal()
+	s.awaitLeader()
+	stopClients()
+	s.await(time.Minute, "all requests have ended", func() bool { return s.tasks == 0 })
+	s.awaitAgreement()
+	s.drain()
+	for _, m := range s.members {
+		simPick(s, []func(){m.kill, m.stop})()
+	}
+	s.heal()
+	s.awaitAgreement()
+	s.do(s.auditMessages)
+	s.do(s.auditDeliveries)
+}
+
+// drain adds a last message to each partition, and consumes until both groups have completed those.
+func (s *sim) drain() {
+	s.do(func() {
+		for _, p := range simOrders {
+			for m := s.newMessage(p); s.push(s.request, m) != simDone; {
+				s.sleep(time.Second) // a disk may still count as full
+			}
+		}
+	})
+	t := s.spawn(func() {
+		for !s.delivered() {
+			if l := s.pop(s.request, simPick(s, simGroups), simMaxLease); l != nil {
+				s.ack(s.request, l, broker.Completed)
+			} else {
+				s.sleep(50 * time.Millisecond)
+			}
+		}
+	})
+	ended := func() bool { return t.wake == nil }
+	// A leader that has moved the leases but not logged its step of the clock leaves them late by that
+	// step, which may be minutes.
+	if !s.runUntil(2*simMaxLease*time.Second, ended) {
+		s.require(s.reached[simCutTakeovers] > 0, "messages are not delivered, although all leases should have ended")
+		s.reach("leases that ended minutes late")
+		for range s.reached[simCutTakeovers] {
+			s.now += 15 * time.Minute
+			s.runUntil(time.Second, ended)
+		}
+		s.await(simRecovery, "all messages are delivered", ended)
+	}
+}
+
+// simMustReach is what the default seeds must come across, besides every fault.
+var simMustReach = []string{
+	"elections", "reloads", "replaced suffixes", "snapshots installed", "snapshots for members that fell behind", "broken transfers", "late copies of messages",
+	"flushes", "merges", "checkpoints", "compactions", "digests compared", "kills during a storage job", simCutTakeovers,
+	"messages acknowledged", "duplicates", "reads", "leases", "leases extended", "leases called over", "transactions", "dead letters",
+	"commit batches", "queues deleted", "groups deleted", "reads after retention", "requests to a deposed leader", "lost responses",
+	"answers no_leader", "answers outcome_unknown", "answers timeout", "answers storage_full",
+}
+
+const (
+	simDefaultSeeds = 200
+	simMaxFailures  = 10
+)
+
+// simSeeds returns the first and the last seed to run.
+func simSeeds(t *testing.T) (first, last uint64) {
+	one := os.Getenv("SIM_SEED")
+	text := cmp.Or(one, os.Getenv("SIM_SEEDS"))
+	if text == "" {
+		info, _ := debug.ReadBuildInfo()
+		if testing.Short() || slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+			return 1, simDefaultSeeds / 20
+		}
+		return 1, simDefaultSeeds
+	}
+	last, err := strconv.ParseUint(text, 10, 64)
+	assert.NilError(t, err, "SIM_SEED and SIM_SEEDS must be numbers")
+	if one != "" {
+		return last, last
+	}
+	return 1, last
+}
+
+func TestSimulatedFaultsBreakNoPromise(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // switching goroutines is then much cheaper
+	defer debug.SetGCPercent(debug.SetGCPercent(400))
+	first, last := simSeeds(t)
+	reached, failed := map[string]int{}, 0
+	for seed := first; seed <= last && failed < simMaxFailures; seed++ {
+		passed := t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			for what, n := range simulate(t, seed, (*sim).runSeed).reached {
+				reached[what] += n
+			}
+		})
+		if !passed {
+			failed++
+			t.Logf("to see the trace: make cluster-sim SIM_SEED=%d", seed)
+		}
+	}
+	for _, what := range slices.Sorted(maps.Keys(reached)) {
+		t.Logf("%9d %s", reached[what], what)
+	}
+	if last-first+1 < simDefaultSeeds || t.Failed() {
+		return
+	}
+	for _, what := range simMustReach {
+		assert.Check(t, reached[what] > 0, "no seed has reached: %s", what)
+	}
+	for _, f := range simFaults {
+		assert.Check(t, reached[f.name] > 0, "no seed has reached: %s", f.name)
+	}
+}
+
+func TestASeedAlwaysGivesTheSameHistory(t *testing.T) {
+	first, last := simSeeds(t)
+	histories := map[uint64]bool{}
+	for seed := first; seed <= first+(last-first)/20; seed++ {
+		var runs [2]uint64
+		for i := range runs {
+			t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { runs[i] = simulate(t, seed, (*sim).runSeed).history.Sum64() })
+		}
+		assert.Check(t, runs[0] == runs[1], "seed %d has given two histories", seed)
+		assert.Check(t, !histories[runs[0]], "seed %d has given the history of another", seed)
+		histories[runs[0]] = true
+	}
+}

@@ -1,0 +1,249 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"queend"
+	"queend/broker"
+)
+
+// simOutcome is what a client knows of its request.
+type simOutcome int
+
+const (
+	simDone    simOutcome = iota
+	simRefused            // nothing was done
+	simUnknown
+)
+
+// simRequest is a call of a broker by the current task.
+type simRequest func(ctx context.Context, b *simBroker) error
+
+// request sends a request to any member that believes that it serves.
+func (s *sim) request(what string, call simRequest) simOutcome {
+	var serving []*simBroker
+	for _, m := range s.members {
+		if b := m.serving(); b != nil {
+			serving = append(serving, b)
+		}
+	}
+	if len(serving) == 0 {
+		return simRefused
+	}
+	return s.requestTo(simPick(s, serving), what, call)
+}
+
+// requestTo sends a request to a broker, which may be retired before the request reaches it.
+func (s *sim) requestTo(b *simBroker, what string, call simRequest) simOutcome {
+	t, p := s.current, b.process
+	t.broker = b
+	defer func() { t.broker = nil }()
+	if s.sleep(p.scheduling()); p.dead {
+		return simRefused
+	}
+	if b.retired() || s.leader() != p.simMember {
+		s.reach("requests to a deposed leader")
+	}
+	timeout := 15 * time.Second
+	if s.network.rough && s.chance(0.1) {
+		timeout = s.between(0, time.Second)
+	}
+	err := call(s.withTimeout(timeout), b)
+	var refusal *broker.Refusal
+	code := broker.CodeInternal
+	if errors.As(err, &refusal) {
+		code = refusal.Code
+	}
+	s.trace("%s on %v: %t %s", what, p, err == nil, code)
+	switch {
+	case p.dead, err == nil && s.network.rough && s.chance(0.02):
+		s.reach("lost responses")
+	case err == nil:
+		return simDone
+	case code == broker.CodeNoLeader, code == broker.CodeStorageFull:
+		s.reach("answers " + string(code))
+		return simRefused
+	case code == broker.CodeOutcomeUnknown, code == broker.CodeTimeout:
+		s.reach("answers " + string(code))
+	default:
+		s.check(false, "%s on %v: %v", what, p, err)
+	}
+	return simUnknown
+}
+
+// inTurn carries out an operation in a commit batch half of the time, as the event loop does. Otherwise,
+// or if the batch cannot do it, it calls the broker's own method.
+func (s *sim) inTurn(b *simBroker, batched func(*broker.Turn) error, plain func() error) error {
+	if s.chance(0.5) {
+		return plain()
+	}
+	s.reach("commit batches")
+	turn := b.replica.BeginTurn()
+	err := batched(turn)
+	s.sleep(b.process.scheduling()) // other requests join the batch
+	switch ended := turn.End(); {
+	case errors.Is(err, broker.ErrMustWait):
+		return plain()
+	case err != nil:
+		return err
+	default:
+		return ended
+	}
+}
+
+// startClients starts a new client now and then, until stop is called.
+func (s *sim) startClients() (stop func()) {
+	stopped := false
+	every := func(mean time.Duration, client func()) {
+		var next func()
+		next = func() {
+			if !stopped {
+				s.spawn(client)
+				s.after(s.between(0, 2*mean), next)
+			}
+		}
+		next()
+	}
+	every(200*time.Millisecond, s.produce)
+	every(120*time.Millisecond, s.consume)
+	every(200*time.Millisecond, func() { s.read(s.request, simPick(s, simOrders)) })
+	every(300*time.Millisecond, s.useSideQueue)
+	return func() { stopped = true }
+}
+
+// simSender is sim.request, or the result of sim.to.
+type simSender func(what string, call simRequest) simOutcome
+
+// to returns a sender that keeps to one broker.
+func (s *sim) to(b *simBroker) simSender {
+	return func(what string, call simRequest) simOutcome { return s.requestTo(b, what, call) }
+}
+
+// produce pushes some messages, and mostly repeats that until it knows the outcome.
+func (s *sim) produce() {
+	var messages []*simMessage
+	for range 1 + s.random.IntN(3) {
+		messages = append(messages, s.newMessage(simPick(s, simOrders)))
+	}
+	for try := 0; try < 5 && s.push(s.request, messages...) != simDone && s.chance(0.9); try++ {
+		s.sleep(s.between(0, 2*time.Second))
+	}
+}
+
+func (s *sim) push(send simSender, messages ...*simMessage) simOutcome {
+	var items []broker.PushItem
+	for _, m := range messages {
+		items = append(items, m.item())
+	}
+	var results []broker.PushResult
+	outcome := send("push", func(ctx context.Context, b *simBroker) error {
+		return s.inTurn(b, func(turn *broker.Turn) (err error) {
+			results, err = turn.Push(ctx, broker.DefaultTenant, nil, items)
+			return err
+		}, func() (err error) {
+			results, err = b.replica.Push(ctx, broker.DefaultTenant, nil, items)
+			return err
+		})
+	})
+	for i, m := range messages {
+		if outcome == simDone {
+			if results[i].Status == broker.PushDuplicate {
+				s.check(m.sent, "%s is new, but was called a duplicate", m.id)
+				s.reach("duplicates")
+			}
+			s.observe(m.partition, results[i].Offset, m.id)
+			s.reach("messages acknowledged")
+		}
+		m.sent = m.sent || outcome != simRefused
+	}
+	return outcome
+}
+
+// read fetches the end of a partition, which must include all that was seen before (CL14).
+func (s *sim) read(send simSender, p simPartition) simOutcome {
+	return s.readFrom(send, p, max(s.ledger.ends[p]-queend.Offset(s.random.IntN(20)), 0))
+}
+
+func (s *sim) readFrom(send simSender, p simPartition, from queend.Offset) simOutcome {
+	var got []broker.Fetched
+	var seen queend.Offset
+	outcome := send("fetch", func(ctx context.Context, b *simBroker) (err error) {
+		seen = s.ledger.ends[p]
+		entry := broker.FetchEntry{Queue: p.queue, Partition: p.name, Offset: from, MaxBytes: 8 << 20}
+		got, err = b.replica.Fetch(ctx, broker.FetchRequest{Tenant: broker.DefaultTenant, Entries: []broker.FetchEntry{entry}})
+		return err
+	})
+	if outcome == simDone {
+		f := &got[0]
+		s.check(f.HighWatermark >= seen, "CL14: a read of %v ends at %d, but %d messages were seen before it began", p, f.HighWatermark, seen)
+		s.check(from+queend.Offset(len(f.Records)) == f.HighWatermark, "a read of %v from %d to %d has %d messages", p, from, f.HighWatermark, len(f.Records))
+		for i := range f.Records {
+			s.observeMessage(p, &f.Records[i])
+		}
+		s.reach("reads")
+	}
+	return outcome
+}
+
+func (s *sim) configure(queue string, settings ...broker.Setting) simOutcome {
+	return s.request("configure", func(ctx context.Context, b *simBroker) error {
+		_, err := b.replica.Configure(ctx, broker.Configure{Tenant: broker.DefaultTenant, Queue: queue, Settings: settings})
+		return err
+	})
+}
+
+// simIDWindow is how many seconds the side queues keep an id.
+const simIDWindow = 3
+
+// useSideQueue does something to a queue that is not in the ledger, because its messages expire and
+// it is deleted. What becomes of it shows in the digests.
+func (s *sim) useSideQueue() {
+	tenant, queue, group := broker.DefaultTenant, simPick(s, []string{"side.a", "side.b"}), simPick(s, simGroups)
+	switch n := s.random.IntN(20); {
+	case n < 4:
+		s.configure(queue,
+			broker.Setting{Name: "retentionEnabled", Bool: true}, broker.Setting{Name: "retentionSeconds", Int: 1 + s.random.Int64N(4)},
+			broker.Setting{Name: "completedRetentionSeconds", Int: s.random.Int64N(2)}, broker.Setting{Name: "deadLetterRetentionSeconds", Int: 2},
+			broker.Setting{Name: "dedupWindowSeconds", Int: simIDWindow}, broker.Setting{Name: "encryptionEnabled", Bool: s.chance(0.3)})
+	case n < 5:
+		s.request("delete a queue", func(ctx context.Context, b *simBroker) error {
+			existed, err := b.replica.DeleteQueue(ctx, tenant, queue)
+			if existed && err == nil {
+				s.reach("queues deleted")
+			}
+			return err
+		})
+	case n < 6:
+		s.request("delete a group", func(ctx context.Context, b *simBroker) error {
+			_, existed, err := b.replica.RemoveGroup(ctx, tenant, group, &queue, true)
+			if existed && err == nil {
+				s.reach("groups deleted")
+			}
+			return err
+		})
+	case n < 11:
+		s.request("pop and ack", func(ctx context.Context, b *simBroker) error {
+			res, err := b.replica.Pop(ctx, broker.PopRequest{Tenant: tenant, Queue: queue, Group: group, Batch: 2, Partitions: 2, LeaseSeconds: 2})
+			if err == nil && len(res.Messages) > 0 && s.chance(0.8) {
+				_, err = b.replica.Ack(ctx, tenant, group, simAckItems(res, res.Messages, simPick(s, []broker.Signal{broker.Completed, broker.DLQ})))
+			}
+			return err
+		})
+	case n < 13:
+		s.request("fetch", func(ctx context.Context, b *simBroker) error {
+			got, err := b.replica.Fetch(ctx, broker.FetchRequest{Tenant: tenant, Entries: []broker.FetchEntry{{Queue: queue, Partition: "p0"}}})
+			if err == nil && got[0].LogStart > 0 {
+				s.reach("reads after retention")
+			}
+			return err
+		})
+	default:
+		item := broker.PushItem{Queue: queue, Partition: simPick(s, simOrders).name, TxnID: []byte{'a' + byte(s.random.IntN(26))}, Payload: simPayload("side")}
+		s.request("push", func(ctx context.Context, b *simBroker) error {
+			_, err := b.replica.Push(ctx, tenant, nil, []broker.PushItem{item})
+			return err
+		})
+	}
+}

@@ -1,0 +1,226 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"queend/broker"
+	"queend/log"
+)
+
+// simMember is a machine with a member's directory.
+type simMember struct {
+	sim     *sim
+	id      uint64
+	address string
+	dir     string
+	process *simProcess // nil while it is down
+	key     []byte      // for encryption
+
+	rate       float64       // of its monotonic clock
+	wallOffset time.Duration // from the true time
+
+	diskLatency time.Duration // the most that a job usually takes
+	hungUntil   time.Duration // no write of the Raft log ends before
+	diskFull    bool
+
+	mayStop bool  // its failure is expected
+	stopped error // the first such failure
+}
+
+// simEpoch is the true time at which a simulation begins, in microseconds since 1970.
+const simEpoch = 1_800_000_000 * broker.Second
+
+// The margin covers the longest lease when the clocks differ most: 10 s times 4 % is 400 ms.
+const (
+	simMargin   = 500 * time.Millisecond
+	simMaxDrift = 0.02
+	simMaxLease = 10
+)
+
+// addMember founds the cluster, or starts a member that asks to join it.
+func (s *sim) addMember() *simMember {
+	m := &simMember{
+		sim: s, address: fmt.Sprintf("m%d:1", len(s.members)+1), dir: s.newDir(), diskLatency: 2 * time.Millisecond,
+		rate: 1 + simMaxDrift*float64(s.random.IntN(3)-1), key: []byte(strings.Repeat("k", 32)),
+	}
+	var id Identity
+	var err error
+	if len(s.members) == 0 {
+		id, _, err = Init(m.config(&simProcess{simMember: m}).Broker, m.address)
+	} else {
+		id, _, err = join(m.dir, m.address, s.members[0].address, s.random)
+	}
+	s.require(err == nil, "preparing %v: %v", m, err)
+	m.id, s.members = id.Member, append(s.members, m)
+	m.start()
+	return m
+}
+
+func (s *sim) newDir() string {
+	s.serial++
+	return filepath.Join(s.root, fmt.Sprint(s.serial))
+}
+
+func (m *simMember) String() string { return strings.TrimSuffix(m.address, ":1") }
+
+func (m *simMember) wall() int64 { return simEpoch + (m.sim.now + m.wallOffset).Microseconds() }
+
+// config has limits so small that a few messages cause flushes, merges, checkpoints and compactions.
+func (m *simMember) config(p *simProcess) Config {
+	began, wall := m.sim.now, m.wall() // as in the server, the monotonic clock begins at the wall time
+	return Config{Wall: m.wall, MaxClockSkew: simMargin, Broker: broker.Config{
+		Dir: m.dir, Manual: true, Sync: log.SyncNever, LogWriter: log.WriterTidwall, DefaultMode: "all", EncryptionKey: m.key,
+		TailBytes: 6 << 10, CheckpointBytes: 16 << 10, LogSegmentBytes: 16 << 10, DedupCacheBytes: 1 << 20, SealAgeSeconds: 8,
+		TxnWindowSeconds: simIDWindow, Rand: rand.New(rand.NewPCG(m.sim.random.Uint64(), 0)), Log: slog.New(simLogHandler{m}),
+		Now: func() int64 {
+			p.interruptStorageJob()
+			return wall + int64(float64((m.sim.now-began).Microseconds())*m.rate)
+		},
+		StatDisk: func(string) (used, total uint64, err error) {
+			if m.diskFull {
+				return 99, 100, nil
+			}
+			return 1, 100, nil
+		},
+		OnFail: func(err error) {
+			if !p.dead && m.sim.check(m.mayStop, "%v has stopped: %v", m, err) {
+				m.stopped = err
+			}
+		},
+	}}
+}
+
+// start starts the member unless it is running.
+func (m *simMember) start() {
+	if m.process == nil {
+		m.sim.checkNoError(m.tryStart(), fmt.Sprint("starting ", m))
+	}
+}
+
+func (m *simMember) tryStart() (err error) {
+	m.sim.trace("%v starts", m)
+	p := &simProcess{simMember: m}
+	if p.core, err = openCore(m.config(p), p); err != nil {
+		return err
+	}
+	m.process = p
+	p.tick()
+	p.maintain()
+	p.askToJoin()
+	return nil
+}
+
+// kill ends the process as kill -9 does. The next one gets a copy of the directory as it is now, so
+// nothing counts that the old one writes while it is taken down.
+func (m *simMember) kill() {
+	if m.process == nil {
+		return
+	}
+	m.sim.trace("%v is killed", m)
+	if b := m.process.broker; b != nil && b.job != nil {
+		m.sim.reach("kills during a storage job")
+	}
+	old, image := m.dir, m.copyDir()
+	m.stop()
+	m.dir = image
+	m.sim.checkNoError(os.RemoveAll(old), "deleting a directory")
+}
+
+// copyDir returns a copy of the member's directory.
+func (m *simMember) copyDir() string {
+	image := m.sim.newDir()
+	m.sim.checkNoError(os.CopyFS(image, os.DirFS(m.dir)), "copying a directory")
+	return image
+}
+
+// stop ends the process as Node.Close does.
+func (m *simMember) stop() {
+	p := m.process
+	if p == nil {
+		return
+	}
+	m.sim.trace("%v stops", m)
+	p.currentBroker()
+	p.dead, m.process = true, nil
+	p.core.stop()
+	for b := p.broker; b != nil && b.job != nil; {
+		m.sim.resume(b.job)
+	}
+	for _, work := range p.jobs {
+		if work != nil {
+			work()
+		}
+	}
+	p.endBroker()
+	m.sim.checkNoError(p.core.close(), fmt.Sprint("closing ", m))
+	c := p.core.counters
+	m.sim.reached["reloads"] += int(c.Reloads)
+	m.sim.reached["snapshots installed"] += int(c.SnapshotsReceived)
+}
+
+// pause stops the process for a while, as SIGSTOP does. Its clocks go on.
+func (m *simMember) pause(d time.Duration) {
+	if m.process != nil {
+		m.sim.trace("%v pauses for %v", m, d)
+		m.process.pausedUntil = m.sim.now + d
+	}
+}
+
+// serving returns the broker to which the member gives requests, or nil.
+func (m *simMember) serving() *simBroker {
+	if m.process == nil || m.process.core.route.Load().Broker == nil {
+		return nil
+	}
+	return m.process.currentBroker()
+}
+
+// leader returns the member that leads in the highest term, or nil.
+func (s *sim) leader() (leader *simMember) {
+	for _, m := range s.members {
+		if p := m.process; p != nil && p.core.leads() && (leader == nil || p.core.term > leader.process.core.term) {
+			leader = m
+		}
+	}
+	return leader
+}
+
+func (s *sim) others(m *simMember) []*simMember {
+	return slices.DeleteFunc(slices.Clone(s.members), func(other *simMember) bool { return other == m })
+}
+
+// simLogHandler prints a member's log with the trace. No file operation fails in a simulation, so a
+// job that reports a failure has found a bug.
+type simLogHandler struct{ member *simMember }
+
+func (h simLogHandler) WithAttrs([]slog.Attr) slog.Handler { return h }
+func (h simLogHandler) WithGroup(string) slog.Handler      { return h }
+
+func (h simLogHandler) Enabled(_ context.Context, level slog.Level) bool {
+	return level >= slog.LevelError || h.member.sim.printed
+}
+
+func (h simLogHandler) Handle(_ context.Context, r slog.Record) error {
+	s, text := h.member.sim, r.Message
+	for attr := range r.Attrs {
+		text += " " + attr.String()
+	}
+	if s.printed {
+		fmt.Printf("%12.6f %v logs: %s\n", s.now.Seconds(), h.member, text)
+	}
+	switch {
+	case strings.Contains(text, "gives up the lead"):
+		s.reach("leaders that gave up")
+	case strings.Contains(text, "disk is nearly full"):
+	case r.Level >= slog.LevelError:
+		s.check(false, "%v logs: %s", h.member, text)
+	}
+	return nil
+}

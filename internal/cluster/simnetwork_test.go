@@ -1,0 +1,244 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"io"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+
+	"queend"
+	"queend/broker"
+	"queend/internal/engine"
+	"queend/internal/peer"
+	"queend/internal/store"
+)
+
+// simNetwork is the state of the links between the members.
+type simNetwork struct {
+	cut     map[[2]*simMember]bool // from, to
+	latency time.Duration          // the most that a message usually takes
+	loss    float64
+	// rough means that messages are repeated and overtaken, that transfers break, and that disks and
+	// goroutines stall now and then.
+	rough bool
+	// intercept, if set, sees each Raft message that is sent, and drops it by returning true.
+	intercept func(from, to *simMember, m *raftpb.Message) bool
+}
+
+// isolate cuts the links between some members and all others, in both directions.
+func (s *sim) isolate(side ...*simMember) {
+	s.trace("%v are cut off", side)
+	for _, a := range side {
+		for _, b := range s.members {
+			if !slices.Contains(side, b) {
+				s.network.cut[[2]*simMember{a, b}], s.network.cut[[2]*simMember{b, a}] = true, true
+			}
+		}
+	}
+}
+
+func (s *sim) reconnect() {
+	s.trace("all links work")
+	clear(s.network.cut)
+}
+
+func (s *sim) memberAt(address string) *simMember {
+	for _, m := range s.members {
+		if m.address == address {
+			return m
+		}
+	}
+	return nil
+}
+
+// reaches returns the process of a member if this one can connect to it, or nil.
+func (p *simProcess) reaches(to *simMember, kind peer.Kind) *simProcess {
+	if p.dead || to == nil || to.process == nil || p.sim.network.cut[[2]*simMember{p.simMember, to}] {
+		return nil
+	}
+	hello := peer.Hello{Cluster: p.core.identity.Cluster, From: p.id, Address: p.address, Kind: kind}
+	if to.process.core.admit(hello) != nil {
+		return nil
+	}
+	return to.process
+}
+
+// transmit delivers something once, twice or not at all, and reports whether there was a connection.
+func (p *simProcess) transmit(to *simMember, deliver func(*simProcess)) bool {
+	s, n := p.sim, &p.sim.network
+	receiver := p.reaches(to, peer.KindControl)
+	if receiver == nil {
+		return false
+	}
+	if s.chance(n.loss) {
+		return true
+	}
+	receiver.after(s.between(n.latency/10, n.latency), func() { deliver(receiver) })
+	if n.rough && s.chance(0.02) {
+		s.reach("late copies of messages")
+		receiver.after(s.between(0, 3*time.Second), func() { deliver(receiver) })
+	}
+	return true
+}
+
+func (p *simProcess) send(address string, m *raftpb.Message) {
+	s, to := p.sim, p.sim.memberAt(address)
+	if s.network.intercept != nil && s.network.intercept(p.simMember, to, m) {
+		return
+	}
+	wire, err := proto.Marshal(m)
+	s.checkNoError(err, "encoding a message")
+	connected := p.transmit(to, func(receiver *simProcess) {
+		m := &raftpb.Message{}
+		s.checkNoError(proto.Unmarshal(wire, m), "decoding a message")
+		s.trace("%v > %v %v term %d index %d entries %d commit %d (%x)",
+			p, to, m.GetType(), m.GetTerm(), m.GetIndex(), len(m.Entries), m.GetCommit(), xxhash.Sum64(wire))
+		if replacesSuffix(receiver.core, m) {
+			s.reach("replaced suffixes")
+		}
+		receiver.core.step(p.address, m)
+	})
+	if id := m.GetTo(); !connected && s.chance(0.3) {
+		p.after(s.network.latency, func() { p.core.unreachable(id) })
+	}
+}
+
+// replacesSuffix reports whether a message makes a member replace entries that are on its disk.
+func replacesSuffix(c *core, m *raftpb.Message) bool {
+	return m.GetTerm() >= c.term && c.termAt(m.GetIndex()) == m.GetLogTerm() && slices.ContainsFunc(m.Entries, func(e *raftpb.Entry) bool {
+		return c.termAt(e.GetIndex()) != 0 && c.termAt(e.GetIndex()) != e.GetTerm()
+	})
+}
+
+func (p *simProcess) sendReport(_ uint64, address string, report []byte) {
+	p.transmit(p.sim.memberAt(address), func(receiver *simProcess) { receiver.core.receiveReport(p.id, p.address, report) })
+}
+
+func (p *simProcess) forget(uint64) {}
+
+// askToJoin does what Node.joinCluster does, but asks any member.
+func (p *simProcess) askToJoin() {
+	p.after(joinPause/4, func() {
+		if p.core.members.Version != 0 {
+			return
+		}
+		p.askToJoin()
+		other := p.reaches(simPick(p.sim, p.sim.others(p.simMember)), peer.KindJoin)
+		if other == nil || other.paused() {
+			return
+		}
+		reply := other.core.answerJoin(p.id, p.address, joinRequest{Replaces: p.core.identity.Replaces, MaxVersion: MaxVersion})
+		p.sim.check(reply.Refusal == "", "%v may not join: %s", p, reply.Refusal)
+		if cluster, err := queend.ParseID(reply.Cluster); err == nil {
+			p.sim.checkNoError(p.core.learnCluster(cluster), "storing the cluster's id")
+		}
+	})
+}
+
+// outrun makes the others stop keeping their logs for a member that is down, as if it were more than
+// heldBytes behind. That lasts until its next report.
+func (s *sim) outrun(m *simMember) {
+	for _, other := range s.others(m) {
+		if other.process != nil {
+			other.process.core.peer(m.id).Stable = math.MaxUint64
+		}
+	}
+}
+
+func (p *simProcess) sendSnapshot(address string, m *raftpb.Message, from *broker.Replica) {
+	s, b := p.sim, p.currentBroker()
+	s.check(b.replica == from, "%v sends the snapshot of an earlier broker", p)
+	s.spawn(func() {
+		s.current.broker = b
+		for b.job != nil {
+			s.sleep(10 * time.Millisecond)
+		}
+		err := (&simTransfer{sender: b, to: s.memberAt(address)}).run(m)
+		s.trace("%v has sent a snapshot to %s: %t", p, address, err == nil)
+		if errors.Is(err, errSimLink) {
+			s.reach("broken transfers")
+		} else if !errors.Is(err, engine.ErrRetired) && !b.retired() {
+			s.checkNoError(err, "sending a snapshot")
+		}
+		p.core.snapshotSent(m, err)
+	})
+}
+
+var errSimLink = errors.New("the connection is broken")
+
+// simTransfer is a store.BackupSink that writes to the incoming directory of another member.
+type simTransfer struct {
+	sender   *simBroker
+	to       *simMember
+	receiver *simProcess
+	lsn      queend.LSN
+}
+
+func (x *simTransfer) run(m *raftpb.Message) error {
+	p, s := x.sender.process, x.to.sim
+	if x.receiver = p.reaches(x.to, peer.KindSnapshot); x.receiver == nil || x.receiver.paused() {
+		return errSimLink
+	}
+	receipt, err := x.receiver.core.receiveSnapshot(p.address, proto.CloneOf(m))
+	if err != nil {
+		return errors.Join(errSimLink, err)
+	}
+	defer receipt.end()
+	if err := os.RemoveAll(x.receiver.core.dir.Incoming()); err != nil {
+		return err
+	}
+	x.sender.job = s.current
+	err = x.sender.replica.Snapshot(context.Background(), x)
+	if x.sender.job == s.current {
+		x.sender.job = nil
+	}
+	if err != nil {
+		return err
+	}
+	if err := x.travel(); err != nil {
+		return err
+	}
+	if x.receiver.core.hasState() {
+		s.reach("snapshots for members that fell behind")
+	}
+	s.checkNoError(receipt.finish(x.lsn), "receiving a snapshot")
+	return x.travel() // the confirmation can be lost too
+}
+
+func (x *simTransfer) Begin(m store.Moment) error {
+	x.lsn, x.sender.job = m.LSN, nil
+	return nil
+}
+
+// travel takes the time of one frame.
+func (x *simTransfer) travel() error {
+	s := x.to.sim
+	s.sleep(s.between(0, 10*s.network.latency))
+	if x.sender.process.reaches(x.to, peer.KindSnapshot) != x.receiver || x.receiver.paused() || s.network.rough && s.chance(0.03) {
+		return errSimLink
+	}
+	return nil
+}
+
+func (x *simTransfer) Add(name string, _ int64, r io.Reader) error {
+	if err := x.travel(); err != nil {
+		return err
+	}
+	content, err := io.ReadAll(r)
+	if err != nil {
+		return err
+	}
+	path := filepath.Join(x.receiver.core.dir.Incoming(), filepath.FromSlash(name))
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return err
+	}
+	return os.WriteFile(path, content, 0o600)
+}
