@@ -13,7 +13,13 @@ import (
 // clustered replaces each broker of the suite with a cluster of three members.
 var clustered = os.Getenv("QUEEND_CLUSTER") != ""
 
-// singleNodeOnly skips a test that cannot hold for a cluster.
+// Reasons for singleNodeOnly.
+const (
+	needsTheKey = "no member leads without the encryption key of the cluster (CL27)"
+	needsFsync  = "a member refuses any QUEEN_FSYNC but always (CL3)"
+)
+
+// singleNodeOnly skips the rest of a test, which cannot hold for a cluster.
 func singleNodeOnly(t *testing.T, reason string) {
 	t.Helper()
 	if clustered {

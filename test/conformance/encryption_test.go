@@ -108,6 +108,7 @@ func TestR100_PayloadsAreStoredEncrypted(t *testing.T) {
 	}
 
 	// Without the key the stored form is served.
+	singleNodeOnly(t, needsTheKey)
 	e = b.Restart(t, "LOG_LEVEL=info")
 	ivs := map[string]bool{}
 	for _, m := range e.pop(q, all(e.name("g"))).want("a", "b").msgs {
@@ -167,6 +168,7 @@ func TestR101_TheFlagIsNotRetroactive(t *testing.T) {
 	if got := strings.Join(read(), " "); got != `"one" "two" "three"` {
 		t.Errorf("read %s", got)
 	}
+	singleNodeOnly(t, needsTheKey)
 	b.Kill()
 	e = b.Restart(t, "LOG_LEVEL=info")
 	got := read()
@@ -230,6 +232,7 @@ func TestR103_DeadLettersOfAnEncryptedQueue(t *testing.T) {
 	// An unencrypted queue omits isEncrypted.
 	e.deadLetter(e.queue(), "p", "x").lacks("isEncrypted")
 
+	singleNodeOnly(t, needsTheKey)
 	b.Kill()
 	e = b.Restart(t, "LOG_LEVEL=info")
 	row := e.dlq(q)[0].lacks("isEncrypted").is("transactionId", "c")
@@ -279,15 +282,17 @@ func TestR101_AWrongKeyIsNoticedAndRotationKeepsOldMessagesReadable(t *testing.T
 	e.pushItems(item(q, "p", "old", `"one"`))
 	b.Stop()
 
-	e = b.Restart(t, "QUEEN_ENCRYPTION_KEY="+newKey)
-	health := e.get("/health").obj(http.StatusOK).is("status", "degraded", "encryption", "wrong_key")
-	if !strings.Contains(health.str("encryptionError"), "QUEEN_ENCRYPTION_KEY") || !strings.Contains(b.Log(), "wrong or missing encryption key") {
-		t.Errorf("/health says %s, and the log:\n%s", health.text(), b.LogTail(10))
+	if !clustered { // see needsTheKey
+		e = b.Restart(t, "QUEEN_ENCRYPTION_KEY="+newKey)
+		health := e.get("/health").obj(http.StatusOK).is("status", "degraded", "encryption", "wrong_key")
+		if !strings.Contains(health.str("encryptionError"), "QUEEN_ENCRYPTION_KEY") || !strings.Contains(b.Log(), "wrong or missing encryption key") {
+			t.Errorf("/health says %s, and the log:\n%s", health.text(), b.LogTail(10))
+		}
+		if page := string(e.get("/metrics/prometheus").body); !strings.Contains(page, "\nqueend_encryption_key_mismatch 1\n") {
+			t.Error("the metric does not show the wrong key")
+		}
+		b.Stop()
 	}
-	if page := string(e.get("/metrics/prometheus").body); !strings.Contains(page, "\nqueend_encryption_key_mismatch 1\n") {
-		t.Error("the metric does not show the wrong key")
-	}
-	b.Stop()
 
 	e = b.Restart(t, "QUEEN_ENCRYPTION_KEY="+newKey+", "+testKey, "QUEEN_ENCRYPTION_REQUIRED=true")
 	e.pushItems(item(q, "p", "new", `"two"`))

@@ -119,6 +119,9 @@ func TestS9_ClusterCountersSurviveARestart(t *testing.T) {
 }
 
 func TestS9_ParkedPopsAreCounted(t *testing.T) {
+	if clustered && !*throughLoop {
+		t.Skip("pops are parked and counted on the leader, which the other run talks to")
+	}
 	e := shared(t)
 	q := e.queue()
 	p := e.park(q)

@@ -28,7 +28,7 @@ func TestS1_AnsweredWritesSurviveAKill(t *testing.T) {
 }
 
 func TestS20_LeasesSurviveARestart(t *testing.T) {
-	b, e := own(t)
+	b, e := own(t, "QUEEN_RAFT_MAX_CLOCK_SKEW_MS=0") // which each new leader of a cluster would add
 	q := e.queue()
 	e.push(q, "p", "a", "b")
 	begun := time.Now()

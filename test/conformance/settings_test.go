@@ -54,6 +54,7 @@ func TestS13_BindAddressWithAPortIsFatal(t *testing.T) {
 }
 
 func TestS13_WeakerFsyncIsNamedInHealth(t *testing.T) {
+	singleNodeOnly(t, needsFsync)
 	b, e := own(t, "QUEEN_FSYNC=never")
 	covers(t, "A9")
 	q := e.queue()
@@ -84,6 +85,7 @@ func TestS13_TheLogWriterMayChangeAtEveryStart(t *testing.T) {
 		t.Errorf("walWriter %q", got)
 	}
 	e.push(q, "p", "b")
+	singleNodeOnly(t, needsFsync)
 	b.Kill()
 	e = b.Restart(t, "QUEEN_WAL_WRITER=auto", "QUEEN_FSYNC=never")
 	if got := writer(); got != "tidwall" {
