@@ -60,6 +60,7 @@ func TestAFollowerPassesRequestsOnOverOneConnection(t *testing.T) {
 			t.Errorf("%d, %s: %q, want %q", got.status, name, values, want)
 		}
 	}
+	is(t, at(t, follower.ask(200, "GET", "/api/v1/analytics/system-metrics", ""), "replicas", 0), "port", leader.addr[len("127.0.0.1:"):])
 	if got := follower.do("HEAD", "/api/v1/resources/queues", ""); got.status != 200 || got.body != "" {
 		t.Errorf("HEAD: %d %q", got.status, got.body)
 	}

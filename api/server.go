@@ -159,6 +159,9 @@ func (s *Server) ServeMember(m Member) error {
 
 // Serve accepts connections on ln, which it takes ownership of. It returns nil after Shutdown.
 func (s *Server) Serve(ln net.Listener) error {
+	if address, ok := ln.Addr().(*net.TCPAddr); ok {
+		s.core.Port.Store(int32(address.Port))
+	}
 	l := transport.NewListener(ln, s.core.Slots, s.core.Metrics.CountRefusedConnection)
 	s.mu.Lock()
 	if s.stopped {

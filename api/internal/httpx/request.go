@@ -3,7 +3,6 @@ package httpx
 import (
 	"context"
 	"crypto/tls"
-	"net"
 	"time"
 
 	"github.com/valyala/fasthttp"
@@ -85,13 +84,8 @@ func (r *Request) Body() []byte { return r.Ctx.PostBody() }
 // header returns a header of the request, "" when it is absent.
 func (r *Request) header(name string) string { return string(r.Ctx.Request.Header.Peek(name)) }
 
-// Port returns the local port of the connection.
-func (r *Request) Port() int {
-	if address, ok := r.Ctx.LocalAddr().(*net.TCPAddr); ok {
-		return address.Port
-	}
-	return 0
-}
+// Port returns the port of the API, also for a request that was forwarded to the peer port.
+func (r *Request) Port() int { return int(r.Server.Port.Load()) }
 
 // overTLS reports whether the request came over TLS. A forwarded request always did, which leaves
 // the check of its Host to the member whose name that is.

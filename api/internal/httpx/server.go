@@ -51,9 +51,11 @@ type Server struct {
 	Settings         []Setting     // never nil
 
 	// One of Broker and Member is set once the data directory has been opened.
-	Broker  atomic.Pointer[broker.Broker]
-	Member  atomic.Pointer[Member]
-	Closing atomic.Bool // every response now closes its connection
+	Broker atomic.Pointer[broker.Broker]
+	Member atomic.Pointer[Member]
+
+	Port    atomic.Int32 // on which clients connect
+	Closing atomic.Bool  // every response now closes its connection
 
 	// Set by Start.
 	HTTP               fasthttp.Server
