@@ -3,9 +3,11 @@ package cli
 import (
 	"cmp"
 	"errors"
+	"fmt"
 
 	"github.com/urfave/cli/v3"
 
+	"queend/broker"
 	"queend/internal/cluster"
 	"queend/internal/config"
 	"queend/internal/exit"
@@ -47,7 +49,7 @@ func (c *console) newMemberSetup(name, summary, description string) *memberSetup
 // failure, with the exit code.
 func (s *memberSetup) load() (*config.Config, int) {
 	if err := platform.CheckBroker(); err != nil {
-		return nil, s.c.fail("cluster", err)
+		return nil, s.failed(err)
 	}
 	if err := cmp.Or(s.notEmpty("data"), required("advertise", s.advertise)); err != nil {
 		return nil, s.usageError(err)
@@ -64,6 +66,15 @@ func required(name, address string) error {
 		return errors.New("-" + name + " is required, as HOST:PORT")
 	}
 	return nil
+}
+
+// failed reports an error and returns its exit code.
+func (s *memberSetup) failed(err error) int {
+	if errors.Is(err, broker.ErrLocked) {
+		err = fmt.Errorf("%w; stop the broker first", err)
+	}
+	s.note("%v", err)
+	return exit.CodeOf(err)
 }
 
 // report prints the outcome and the next step.
@@ -93,7 +104,7 @@ func clusterInitCommand(c *console) *cli.Command {
 		}
 		id, created, err := server.InitMember(cfg, s.advertise, c.stderr)
 		if err != nil {
-			return c.fail("cluster", err)
+			return s.failed(err)
 		}
 		s.report(cfg.Broker.Dir, id, created, "of cluster "+id.Cluster.String())
 		if !s.json {
@@ -118,7 +129,7 @@ func clusterJoinCommand(c *console) *cli.Command {
 		}
 		id, created, err := cluster.Join(cfg.Broker.Dir, s.advertise, peer)
 		if err != nil {
-			return c.fail("cluster", err)
+			return s.failed(err)
 		}
 		what := "which joins through " + id.Peer
 		if !id.Cluster.IsZero() {

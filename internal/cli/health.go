@@ -44,7 +44,10 @@ respond, is still starting, or cannot write.`)
 			printJSON(c.stdout, reply)
 		} else {
 			c.printf("%s\n", escape(fmt.Sprint(reply["status"])))
-			for _, member := range []string{"reason", "encryptionError", "failing", "damaged"} {
+			if reason, ok := reply["reason"].(string); ok {
+				cmd.note("%s", reason)
+			}
+			for _, member := range []string{"encryptionError", "failing", "damaged"} {
 				if text, err := jsonLine(reply[member]); err == nil && reply[member] != nil {
 					cmd.note("%s: %s", member, text)
 				}
