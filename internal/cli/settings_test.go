@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"queend/internal/cluster"
 	"queend/internal/config"
 	"queend/internal/exit"
 
@@ -38,6 +39,13 @@ func inUTF16(t *testing.T, text string, order unicode.Endianness, bom unicode.BO
 // stopsNaming checks that the environment is refused with the name of a variable.
 func stopsNaming(t *testing.T, name string, environ ...string) (stderr string) {
 	t.Helper()
+	if strings.HasPrefix(name, "QUEEN_RAFT_") { // a single node ignores these
+		member := t.TempDir()
+		if _, _, err := cluster.Join(member, "127.0.0.1:7402", "127.0.0.1:7401"); err != nil {
+			t.Fatal(err)
+		}
+		environ = append(environ, "QUEEN_DATA_DIR="+member)
+	}
 	code, _, stderr := start(t, environ, "config")
 	if code != exit.Usage || !strings.Contains(stderr, name) {
 		t.Errorf("%q: exit %d, %q", environ, code, stderr)
