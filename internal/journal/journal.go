@@ -81,15 +81,21 @@ func Scan(dir string, span log.Span, visit func(tag queend.LSN, rec []byte) erro
 	return err
 }
 
+// Decode splits a record of the journal into its tag and the local record, which is empty for a cut.
+func Decode(raw []byte) (tag queend.LSN, rec []byte, err error) {
+	if len(raw) < tagBytes {
+		return 0, nil, fmt.Errorf("%w: a record of the storage journal has only %d bytes", log.ErrDamaged, len(raw))
+	}
+	return tagOf(raw), raw[tagBytes:], nil
+}
+
 // visitRecord decodes a record of the journal, and passes it to visit unless it marks a cut.
 func visitRecord(raw []byte, visit func(tag queend.LSN, rec []byte) error) error {
-	switch {
-	case len(raw) < tagBytes:
-		return fmt.Errorf("%w: a record of the storage journal has only %d bytes", log.ErrDamaged, len(raw))
-	case len(raw) == tagBytes:
-		return nil
+	tag, rec, err := Decode(raw)
+	if len(rec) == 0 {
+		return err
 	}
-	return visit(tagOf(raw), raw[tagBytes:])
+	return visit(tag, rec)
 }
 
 func tagOf(raw []byte) queend.LSN { return queend.LSN(binary.LittleEndian.Uint64(raw)) }
