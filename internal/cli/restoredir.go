@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"queend/broker"
+	"queend/internal/cluster"
 	"queend/internal/config"
 	"queend/internal/platform"
 )
@@ -44,6 +45,9 @@ func newRestoreTarget(dir string) (*restoreTarget, error) {
 
 // claim locks an existing directory, which must be empty.
 func (t *restoreTarget) claim() error {
+	if isMember, err := cluster.IsMember(t.dir); err == nil && isMember {
+		return fmt.Errorf(`%w: %s; restore into an empty directory, and found a new cluster from it with "queend cluster init"`, broker.ErrMember, t.dir)
+	}
 	switch name, err := config.FirstEntry(t.dir); {
 	case err != nil:
 		return fmt.Errorf("%s is neither new nor an empty directory: %w", t.dir, err)

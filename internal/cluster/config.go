@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"queend/broker"
+	"queend/internal/member"
 	"queend/internal/peer"
 )
 
@@ -32,7 +33,7 @@ var ErrSetup = errors.New("cluster")
 
 // MaxVersion is the highest cluster version that this program knows. The version of a cluster bounds
 // what its members write (CL25).
-const MaxVersion = 1
+const MaxVersion = member.MaxVersion
 
 // Raft's timing. An election begins after one to two seconds without a leader.
 const (

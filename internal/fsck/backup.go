@@ -10,6 +10,9 @@ import (
 // BackupDir verifies a directory that is not in use and then copies its files to a sink. Damage
 // goes to report and, unless it is moot, stops the backup with datadir.ErrDamaged.
 func BackupDir(dir string, to store.BackupSink, report func(Damage)) error {
+	if err := refuseMember(dir, "may be behind the others; take the backup from the running cluster: queend backup URL OUT"); err != nil {
+		return err
+	}
 	unlock, err := datadir.LockForReading(dir)
 	if err != nil {
 		return err

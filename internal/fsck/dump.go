@@ -8,9 +8,12 @@ import (
 	"os"
 	"strings"
 
+	"queend"
 	"queend/internal/checkpoint"
 	"queend/internal/codec"
 	"queend/internal/datadir"
+	"queend/internal/member"
+	"queend/internal/raftlog"
 	"queend/internal/spool"
 	"queend/internal/state"
 	"queend/log"
@@ -25,9 +28,9 @@ const damageKind = "damage"
 // Damaged reports whether the item is about damage.
 func (i *Item) Damaged() bool { return i.Kind == damageKind }
 
-// Dump visits the contents of a segment, checkpoint, log or spool file, the log's close mark, or
-// FORMAT. It detects the type from the first bytes, so quarantined files work too. Damage is an
-// item as well, and reading continues after it where possible.
+// Dump visits the contents of a segment, checkpoint, log or spool file, the log's close mark, FORMAT,
+// or a file of a cluster member. It detects the type from the contents, so quarantined files work
+// too. Damage is an item as well, and reading continues after it where possible.
 func Dump(path string, visit func(Item) error) error {
 	head, err := readHead(path)
 	if err != nil {
@@ -41,6 +44,12 @@ func Dump(path string, visit func(Item) error) error {
 		err = d.checkpoint()
 	case strings.HasPrefix(head, spool.Magic[:6]):
 		err = d.spool()
+	case raftlog.IsVote(head):
+		err = d.vote()
+	case raftlog.IsBase(head):
+		err = d.base()
+	case member.IsIdentity(head):
+		err = d.identity()
 	case strings.HasPrefix(head, datadir.FormatName+" "):
 		err = d.item(0, "format", []Field{{"text", strings.TrimSpace(head)}})
 	default:
@@ -116,26 +125,39 @@ func (d *dumper) group(g log.Group) error {
 		return err
 	}
 	for lsn, raw := range g.Records() {
-		timestamp, _ := state.RecordTimestamp(raw) //nolint:errcheck // DecodeRecord reports it below
-		if err := d.item(g.Offset, "record", []Field{{"lsn", uint64(lsn)}, {"time", timeText(timestamp)}}); err != nil {
+		dump := d.record
+		switch logOf(raw) {
+		case raftLog:
+			dump = d.raftRecord
+		case storageJournal:
+			dump = d.journalRecord
+		case singleLog:
+		}
+		if err := dump(g.Offset, lsn, raw); err != nil {
 			return err
-		}
-		var failed error
-		_, err := state.DecodeRecord(raw, func(ev state.Event) {
-			if failed == nil {
-				failed = d.event(g.Offset, ev)
-			}
-		})
-		if failed != nil {
-			return failed
-		}
-		if err != nil {
-			if err := d.item(g.Offset, damageKind, []Field{{"text", err.Error()}}); err != nil {
-				return err
-			}
 		}
 	}
 	return nil
+}
+
+// record dumps a record of the broker with its events and messages.
+func (d *dumper) record(at int64, lsn queend.LSN, raw []byte) error {
+	return d.events(at, "record", []Field{{"lsn", uint64(lsn)}}, raw)
+}
+
+// events dumps an item that has some fields and the time of a record, and then the record's events.
+func (d *dumper) events(at int64, kind string, fields []Field, raw []byte) error {
+	timestamp, _ := state.RecordTimestamp(raw) //nolint:errcheck // DecodeRecord reports it below
+	failed := d.item(at, kind, append(fields, Field{"time", timeText(timestamp)}))
+	_, err := state.DecodeRecord(raw, func(ev state.Event) {
+		if failed == nil {
+			failed = d.event(at, ev)
+		}
+	})
+	if failed != nil || err == nil {
+		return failed
+	}
+	return d.item(at, damageKind, []Field{{"text", err.Error()}})
 }
 
 func (d *dumper) event(at int64, ev state.Event) error {

@@ -31,6 +31,11 @@ var ErrNoRepair = errors.New("no safe repair is known")
 // RepairDir plans a repair, and executes it if write is set. It accepts a plan only after building
 // the resulting state in memory and checking it. An undamaged directory needs no steps.
 func RepairDir(dir string, write bool) (*Repair, error) {
+	// A repaired member would vote without entries that it has acknowledged (CL22).
+	if err := refuseMember(dir, `cannot be repaired, because it would forget what it has promised the others; replace the member: `+
+		`run "queend cluster remove", then "queend cluster join" with an empty directory`); err != nil {
+		return nil, err
+	}
 	unlock, err := datadir.LockForReading(dir)
 	if err != nil {
 		return nil, err

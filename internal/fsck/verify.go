@@ -13,6 +13,7 @@ import (
 	"queend"
 	"queend/internal/checkpoint"
 	"queend/internal/datadir"
+	"queend/internal/member"
 	"queend/internal/state"
 	"queend/internal/store"
 	"queend/log"
@@ -36,17 +37,23 @@ func Verify(dir string, report func(Damage)) error {
 		return err
 	}
 	defer unlock()
-	if err := datadir.CheckFormat(dir); err != nil {
-		if !errors.Is(err, datadir.ErrDamaged) {
-			return err
-		}
-		report(Damage{File: filepath.Join(dir, "FORMAT"), Offset: -1, Text: err.Error()})
-	}
 	v := &verifier{dir: &datadir.Dir{Path: dir}, report: report}
+	kind, err := kindOf(dir)
+	switch {
+	case err != nil:
+		return err
+	case kind == replicaDir:
+		return fmt.Errorf("%w: %s is only a part of it; verify the directory that has the file MEMBER", datadir.ErrMember, dir)
+	case kind == memberDir:
+		return v.member(member.Dir{Path: dir})
+	}
+	if err := v.reportDamage(filepath.Join(dir, "FORMAT"), datadir.CheckFormat(dir)); err != nil {
+		return err
+	}
 	return v.all()
 }
 
-// all checks everything but FORMAT.
+// all checks everything in the directory of a single node but FORMAT.
 func (v *verifier) all() error {
 	for _, part := range []func() error{v.checkpoints, v.log, v.segments, v.spool} {
 		if err := part(); err != nil {
@@ -70,6 +77,15 @@ type verifier struct {
 
 func (v *verifier) reportFile(path string, err error) {
 	v.report(Damage{File: path, Offset: errorOffset(err), Text: err.Error()})
+}
+
+// reportDamage reports an error that is damage, and returns any other.
+func (v *verifier) reportDamage(path string, err error) error {
+	if !errors.Is(err, datadir.ErrDamaged) {
+		return err
+	}
+	v.reportFile(path, err)
+	return nil
 }
 
 // errorOffset returns the file position of an error, or -1.
@@ -119,17 +135,27 @@ func (v *verifier) log() error {
 	if err != nil {
 		return err
 	}
+	v.reportLog(r)
+	v.checkLogBegins(v.dir.WAL(), r.First, v.after)
+	return v.mark(v.dir.WAL())
+}
+
+// reportLog reports what a scan has found in an instance of package log.
+func (v *verifier) reportLog(r log.Report) {
 	for _, d := range r.Damages {
 		v.report(Damage{File: d.File, Offset: d.Offset, Text: d.Reason})
 	}
 	for _, d := range r.Tail {
 		v.report(Damage{File: d.File, Offset: d.Offset, Text: "torn end of the log: " + d.Reason, Moot: true})
 	}
-	if v.replayErr == nil && r.First > v.after+1 {
-		v.report(Damage{File: v.dir.WAL(), Offset: -1, Text: fmt.Sprintf(
-			"the log begins with record %d, and no checkpoint holds what was before it: record %d is needed", r.First, v.after+1)})
+}
+
+// checkLogBegins reports a gap between the last record that the checkpoint covers and the first of a log.
+func (v *verifier) checkLogBegins(dir string, first, covered queend.LSN) {
+	if v.replayErr == nil && first > covered+1 {
+		v.report(Damage{File: dir, Offset: -1, Text: fmt.Sprintf(
+			"the log begins with record %d, and no checkpoint holds what was before it: record %d is needed", first, covered+1)})
 	}
-	return v.mark()
 }
 
 // consistency checks that checkpoints, log and segments agree.

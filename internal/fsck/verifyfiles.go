@@ -111,9 +111,9 @@ func damagedRuns(s *state.State, id queend.FileID, path string) (bad []damagedRu
 	return bad, nil
 }
 
-// mark verifies the log's close mark.
-func (v *verifier) mark() error {
-	path := filepath.Join(v.dir.WAL(), "clean")
+// mark verifies the close mark of the log in dir.
+func (v *verifier) mark(dir string) error {
+	path := filepath.Join(dir, "clean")
 	data, err := os.ReadFile(path)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil

@@ -21,6 +21,9 @@ import (
 	"queend/internal/datadir"
 )
 
+// MaxVersion is the highest cluster version whose files this program can read (CL25).
+const MaxVersion = 1
+
 // Dir is the directory of a member. Its methods take no lock.
 type Dir struct{ Path string }
 

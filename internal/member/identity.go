@@ -8,6 +8,7 @@ import (
 	"hash/crc32"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"queend"
 	"queend/internal/datadir"
@@ -15,7 +16,10 @@ import (
 
 // The file MEMBER has three lines: the magic text with the version, the Identity as JSON, and the
 // CRC-32C of the first two lines as eight hex digits.
-const identityMagic = "queend member 1\n"
+const (
+	identityName  = "queend member "
+	identityMagic = identityName + "1\n"
+)
 
 // Identity says who a member is. Its id is random and belongs to the directory, so that a new
 // directory can never vote in the name of a lost one (CL20).
@@ -42,7 +46,11 @@ type identityJSON struct {
 	Disqualified string `json:"disqualified,omitempty"`
 }
 
-func (d Dir) identity() string { return filepath.Join(d.Path, "MEMBER") }
+// IdentityFile returns the path of MEMBER.
+func (d Dir) IdentityFile() string { return filepath.Join(d.Path, "MEMBER") }
+
+// IsIdentity reports whether a file that begins with head is an identity, of any version.
+func IsIdentity(head string) bool { return strings.HasPrefix(head, identityName) }
 
 // WriteIdentity stores the identity atomically and durably.
 func (d Dir) WriteIdentity(id Identity) error {
@@ -50,7 +58,7 @@ func (d Dir) WriteIdentity(id Identity) error {
 	if err != nil {
 		return err
 	}
-	return datadir.WriteFile(d.identity(), withChecksum(fmt.Appendf(nil, "%s%s\n", identityMagic, text)))
+	return datadir.WriteFile(d.IdentityFile(), withChecksum(fmt.Appendf(nil, "%s%s\n", identityMagic, text)))
 }
 
 func withChecksum(lines []byte) []byte {
@@ -58,8 +66,11 @@ func withChecksum(lines []byte) []byte {
 }
 
 // ReadIdentity returns the stored identity. A missing or invalid file wraps datadir.ErrDamaged.
-func (d Dir) ReadIdentity() (Identity, error) {
-	raw, err := os.ReadFile(d.identity())
+func (d Dir) ReadIdentity() (Identity, error) { return ReadIdentityFile(d.IdentityFile()) }
+
+// ReadIdentityFile is ReadIdentity for a file at any path.
+func ReadIdentityFile(path string) (Identity, error) {
+	raw, err := os.ReadFile(path)
 	if errors.Is(err, os.ErrNotExist) {
 		err = fmt.Errorf("%w: %w", datadir.ErrDamaged, err)
 	}
@@ -68,7 +79,7 @@ func (d Dir) ReadIdentity() (Identity, error) {
 	}
 	id, err := decodeIdentity(raw)
 	if err != nil {
-		return Identity{}, fmt.Errorf("%s: %w", d.identity(), err)
+		return Identity{}, fmt.Errorf("%s: %w", path, err)
 	}
 	return id, nil
 }

@@ -3,6 +3,7 @@ package raftlog
 import (
 	"fmt"
 	"path/filepath"
+	"strings"
 
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -44,6 +45,24 @@ func Read(dir string, visit func(*raftpb.Entry) error) error {
 	return nil
 }
 
+// RecordsDir returns the directory in which the log in dir keeps its files of package log.
+func RecordsDir(dir string) string { return filepath.Join(dir, walName) }
+
+// DecodeRecord returns the entry, which may be nil, and the commit index in a record of those files.
+func DecodeRecord(rec []byte) (e *raftpb.Entry, commit uint64, err error) { return decodeRecord(rec) }
+
+// IsVote reports whether a file that begins with head is a vote.
+func IsVote(head string) bool { return strings.HasPrefix(head, voteMagic) }
+
+// IsBase reports whether a file that begins with head is the base of a log.
+func IsBase(head string) bool { return strings.HasPrefix(head, baseMagic) }
+
+// ReadBaseFile returns the base in a file, and the number of the record after which replay begins.
+func ReadBaseFile(path string) (Base, uint64, error) {
+	b, err := readFile(path, decodeBase)
+	return b.Base, uint64(b.position), err
+}
+
 func readContents(dir string) (*contents, error) {
 	base, err := readBase(dir)
 	if err != nil {
@@ -55,7 +74,7 @@ func readContents(dir string) (*contents, error) {
 
 // scan passes the records after a position to visit, and fails if any of them is lost.
 func scan(dir string, after position, visit func(position, []byte) error) error {
-	dir = filepath.Join(dir, walName)
+	dir = RecordsDir(dir)
 	report, err := log.ScanProven(dir, after, func(g log.Group) error {
 		for at, rec := range g.Records() {
 			if at <= after {
