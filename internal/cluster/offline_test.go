@@ -1,0 +1,234 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"gotest.tools/v3/assert"
+	is "gotest.tools/v3/assert/cmp"
+
+	"queend"
+	"queend/broker"
+	"queend/internal/member"
+	"queend/internal/raftlog"
+	"queend/internal/state"
+)
+
+// damageIn returns what Verify reports, except what a start copes with, and checks that it changes
+// nothing.
+func damageIn(t *testing.T, dir string) (text string) {
+	t.Helper()
+	before := readTree(t, dir)
+	assert.NilError(t, broker.Verify(dir, func(d broker.Damage) {
+		if !d.Moot {
+			text += fmt.Sprintf("%s: %s\n", d.File, d.Text)
+		}
+	}))
+	assert.DeepEqual(t, readTree(t, dir), before)
+	return text
+}
+
+// matching returns the paths in a directory that match a pattern, of which there must be one.
+func matching(t *testing.T, dir, pattern string) []string {
+	t.Helper()
+	paths, err := filepath.Glob(filepath.Join(dir, pattern))
+	assert.Assert(t, err == nil && len(paths) > 0, "%s: %v", pattern, err)
+	return paths
+}
+
+func flipByte(t *testing.T, path string, at int) {
+	t.Helper()
+	data, err := os.ReadFile(path)
+	assert.NilError(t, err)
+	data[at] ^= 4
+	assert.NilError(t, os.WriteFile(path, data, 0o600))
+}
+
+func TestVerifyNamesEveryDamagedOrMissingFileOfAMember(t *testing.T) {
+	t.Parallel()
+	for _, row := range []struct {
+		pattern string // the last match is damaged
+		at      int    // the byte to flip; negative: remove the file
+		want    string
+	}{
+		{"FORMAT", 1, "FORMAT"}, {"FORMAT", -1, "FORMAT"},
+		{"MEMBER", 30, "MEMBER"}, {"MEMBER", -1, "MEMBER"},
+		{"VOTE", 14, "VOTE"}, {"VOTE", -1, "VOTE"},
+		{"replica", -1, "replica is empty or missing"},
+		{"replica/*/FORMAT", -1, "1/FORMAT"},
+		{"replica/*/raft/base", 14, "raft/base"}, {"replica/*/raft/base", -1, "raft/base"},
+		{"replica/*/raft/wal/0*/0*", 20, "raft/wal/0"}, {"replica/*/raft/wal", -1, "raft/wal"},
+		{"replica/*/journal/0*/0*", 20, "journal"}, {"replica/*/journal", -1, "journal"},
+		{"replica/*/checkpoints/*", 60, "checkpoints/0"}, {"replica/*/checkpoints", -1, "has no checkpoint"},
+		{"replica/*/segments/*", 40, "3.seg"}, {"replica/*/segments/*", -1, "3.seg: segment file is missing"},
+	} {
+		t.Run(fmt.Sprint(row.pattern, row.at), func(t *testing.T) {
+			dir, _ := copyOfSample(t)
+			if path := slices.Max(matching(t, dir, row.pattern)); row.at < 0 {
+				assert.NilError(t, os.RemoveAll(path))
+			} else {
+				flipByte(t, path, row.at)
+			}
+			assert.Assert(t, is.Contains(strings.ReplaceAll(damageIn(t, dir), dir, ""), row.want))
+		})
+	}
+}
+
+func TestVerifyFindsWholeFilesThatDisagreeAsAStartDoes(t *testing.T) {
+	t.Parallel()
+	emptyLogAfter := func(lsn queend.LSN) func(member.Dir, string) error {
+		return func(_ member.Dir, replica string) error {
+			dir := member.RaftLog(replica)
+			base, _, _, err := raftlog.Verify(dir)
+			base.LSN = lsn
+			return errors.Join(err, os.RemoveAll(dir), raftlog.Create(dir, base))
+		}
+	}
+	for want, change := range map[string]func(d member.Dir, replica string) error{
+		"the vote has term 1":                func(d member.Dir, _ string) error { return raftlog.WriteVote(d.Vote(), raftlog.Vote{Term: 1}) },
+		"the Raft log ends with record 1":    emptyLogAfter(1),
+		"the Raft log begins with record 51": emptyLogAfter(50),
+		"must not run again: lost entries": func(d member.Dir, _ string) error {
+			id, err := d.ReadIdentity()
+			id.Disqualified = "lost entries"
+			return errors.Join(err, d.WriteIdentity(id))
+		},
+	} {
+		dir, replica := copyOfSample(t)
+		assert.NilError(t, change(member.Dir{Path: dir}, replica))
+		assert.Assert(t, is.Contains(damageIn(t, dir), want))
+		_, _, err := openOffline(t, dir)
+		assert.Assert(t, err != nil, want)
+	}
+}
+
+func TestVerifyAcceptsAMemberThatHasNotJoinedAndRefusesOneThatRuns(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	_, _, err := Join(dir, "127.0.0.1:2", "127.0.0.1:1") // never started
+	assert.NilError(t, err)
+	assert.Equal(t, damageIn(t, dir), "")
+	m, _ := startAlone(t, func(*broker.Config) {})
+	assert.ErrorIs(t, broker.Verify(m.config.Broker.Dir, nil), broker.ErrLocked)
+}
+
+func TestRepairAndOfflineBackupRefuseAMemberAndSayWhatToDo(t *testing.T) {
+	t.Parallel()
+	dir, replica := copyOfSample(t)
+	assert.ErrorIs(t, broker.Verify(replica, nil), broker.ErrMember)
+	for _, lose := range []string{"nothing", "FORMAT", "replica/00000000000000000001/journal"} {
+		assert.NilError(t, os.RemoveAll(filepath.Join(dir, lose)))
+		before := readTree(t, dir)
+		for _, path := range []string{dir, replica} {
+			_, err := broker.RepairDir(path, true)
+			assert.ErrorIs(t, err, broker.ErrMember)
+			assert.ErrorContains(t, err, `"queend cluster remove", then "queend cluster join" with an empty directory`)
+			err = broker.BackupDir(path, nil, nil)
+			assert.ErrorIs(t, err, broker.ErrMember)
+			assert.ErrorContains(t, err, "from the running cluster")
+		}
+		assert.DeepEqual(t, readTree(t, dir), before)
+	}
+}
+
+// dumpKinds counts the items in copies of some files, whose paths do not tell what they are.
+func dumpKinds(t *testing.T, paths []string) map[string]int {
+	t.Helper()
+	kinds, moved := map[string]int{}, filepath.Join(t.TempDir(), "file")
+	for _, path := range paths {
+		data, err := os.ReadFile(path)
+		assert.NilError(t, errors.Join(err, os.WriteFile(moved, data, 0o600)))
+		assert.NilError(t, broker.Dump(moved, func(i broker.Item) error {
+			kinds[i.Kind]++
+			return nil
+		}), path)
+	}
+	return kinds
+}
+
+func TestDumpShowsEachFileOfAMemberAsWhatItIs(t *testing.T) {
+	t.Parallel()
+	dir, replica := copyOfSample(t)
+	for pattern, want := range map[string]string{
+		"FORMAT": "format", "MEMBER": "member", "VOTE": "vote", "replica/*/raft/base": "base",
+		"replica/*/journal/0*/0*":  "cut fileNew fileRuns group local",
+		"replica/*/raft/wal/0*/0*": "commit counted entry flagsSet group memberChange message partitionNew pushed queueSet record",
+	} {
+		kinds := dumpKinds(t, matching(t, dir, pattern))
+		assert.Check(t, is.Equal(strings.Join(slices.Sorted(maps.Keys(kinds)), " "), want), pattern)
+	}
+	assert.Equal(t, dumpKinds(t, matching(t, replica, "raft/wal/0*/0*"))["message"], 31)
+	for _, pattern := range []string{"MEMBER", "VOTE", "replica/*/raft/base"} {
+		paths := matching(t, dir, pattern)
+		flipByte(t, paths[0], 20)
+		assert.DeepEqual(t, dumpKinds(t, paths), map[string]int{"damage": 1})
+	}
+}
+
+func TestABackupOfALeaderUnderLoadIsASingleNodeWithEveryAcknowledgedMessage(t *testing.T) {
+	c := startCluster(t, func(c testCluster) {
+		for _, m := range c {
+			m.config.Broker.TailBytes, m.config.Broker.CheckpointBytes = 4<<10, 64<<10
+		}
+	})
+	leader, b := c.leader()
+	var acknowledged atomic.Int64
+	var pushing sync.WaitGroup
+	load, stop := context.WithCancel(t.Context())
+	defer pushing.Wait()
+	defer stop()
+	pushing.Go(func() {
+		for n := 0; load.Err() == nil && n < 1_000_000; n += 50 {
+			items := make([]broker.PushItem, 50)
+			for i := range items {
+				items[i] = broker.PushItem{Queue: "q", Payload: fmt.Append(nil, n+i)}
+			}
+			if _, err := b.Push(t.Context(), state.DefaultTenant, nil, items); !assert.Check(t, err) {
+				return
+			}
+			acknowledged.Store(int64(n + len(items)))
+		}
+	})
+	// Only a merge makes the number of files fall, because nothing is removed.
+	most, merges := 0, 0
+	eventually(t, "three backups were made between merges", func() bool {
+		files := b.Stats().Storage.SegmentFiles
+		if files < most {
+			assertBackupHolds(t, b, leader.config.Broker, int(acknowledged.Load()))
+			merges, files = merges+1, 0
+		}
+		most = files
+		return merges == 3
+	})
+	stop()
+	pushing.Wait()
+	for _, m := range c {
+		m.stop()
+		assert.Equal(t, damageIn(t, m.config.Broker.Dir), "")
+	}
+}
+
+// assertBackupHolds checks that a backup verifies, and opens with at least the first n numbers.
+func assertBackupHolds(t *testing.T, b *broker.Broker, config broker.Config, n int) {
+	t.Helper()
+	config.Dir, config.Manual = t.TempDir(), true
+	assert.NilError(t, b.Backup(t.Context(), backupFolder(config.Dir)))
+	assert.Equal(t, damageIn(t, config.Dir), "")
+	single, err := broker.Open(config)
+	assert.NilError(t, err)
+	got := fetchAll(t, single, state.DefaultTenant, "q")
+	assert.NilError(t, single.Close(t.Context()))
+	assert.Assert(t, n > 0 && len(got) >= n, "%d of %d messages", len(got), n)
+	for i := range got {
+		assert.Equal(t, string(got[i].Payload), fmt.Sprint(i))
+	}
+}
