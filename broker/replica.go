@@ -25,7 +25,8 @@ type ReplicatedLog = engine.ReplicatedLog
 // Calls of these methods must not overlap.
 type Replica struct {
 	*Broker
-	step int64 // by how much Serve moves the clock
+	step  int64 // by how much Serve moves the clock
+	moved bool  // TakeOver has found leases to move
 }
 
 // OpenReplica opens a directory that ConvertToReplica has prepared. It reads from the log only as
@@ -110,16 +111,19 @@ func (r *Replica) TakeOver(wall, margin int64) queend.LSN {
 		e.Lead()
 		last, r.step = e.State.LastTimestamp, max(wall-e.Now(), 0)
 	})
+	before := e.Log.Last()
 	r.consumer.MoveLeases(last, r.step+margin)
+	r.moved = e.Log.Last() > before
 	return e.Log.Last()
 }
 
 // Serve completes TakeOver. The Broker may be given requests when it returns.
 func (r *Replica) Serve() {
 	r.engine.Locked(func() {
-		r.engine.StepClock(r.step)
 		// Until the log has a timestamp after the step, the next leader would move the leases by it again.
-		r.engine.CommitWithTime(r.engine.Begin())
+		if r.engine.StepClock(r.step); r.moved {
+			r.engine.CommitWithTime(r.engine.Begin())
+		}
 	})
 	r.startPlanning()
 	r.engine.Locked(func() { r.engine.Replica.Serving.Store(true) })
