@@ -34,6 +34,15 @@ type System interface {
 	Close()
 }
 
+// Replicated is a System whose server is a cluster.
+type Replicated interface {
+	System
+	// Leader returns the member that leads the writes of Probe.
+	Leader(ctx context.Context) (*process.Process, error)
+	// Probe makes one attempt to store a message through a member.
+	Probe(ctx context.Context, through *process.Process) error
+}
+
 // Producer is one connection that stores messages.
 type Producer interface {
 	// Push returns when all items are acknowledged. The items are either for one partition,

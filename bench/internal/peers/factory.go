@@ -27,8 +27,21 @@ var Makers = map[string]func(w *Factory, dir string, s load.Shape) (load.System,
 	"nats-always-confirmed":  func(_ *Factory, dir string, s load.Shape) (load.System, error) { return newNATS(dir, natsSure) },
 	"nats-always-one-stream": func(_ *Factory, dir string, s load.Shape) (load.System, error) { return newNATS(dir, natsOne) },
 	"nats-default":           func(_ *Factory, dir string, s load.Shape) (load.System, error) { return newNATS(dir, natsDefault) },
-	RedisName:                newRedis,
-	"postgres":               func(_ *Factory, dir string, s load.Shape) (load.System, error) { return newPostgres(dir) },
+	"queend-3": func(w *Factory, dir string, s load.Shape) (load.System, error) {
+		return newQueendCluster(w, dir, s, "leader")
+	},
+	"queend-3-follower": func(w *Factory, dir string, s load.Shape) (load.System, error) {
+		return newQueendCluster(w, dir, s, "follower")
+	},
+	"nats-3": func(_ *Factory, dir string, s load.Shape) (load.System, error) {
+		return newNATSCluster(dir, natsAlways)
+	},
+	"nats-3-atomic": func(_ *Factory, dir string, s load.Shape) (load.System, error) {
+		return newNATSCluster(dir, natsAtomic)
+	},
+	"nats-3-confirmed": func(_ *Factory, dir string, s load.Shape) (load.System, error) { return newNATSCluster(dir, natsSure) },
+	RedisName:          newRedis,
+	"postgres":         func(_ *Factory, dir string, s load.Shape) (load.System, error) { return newPostgres(dir) },
 }
 
 // Supports returns an error if the named system would ignore or mishandle a part of the load.

@@ -26,6 +26,8 @@ type natsMode struct {
 
 	confirmed bool // consumers wait until the server confirms their acks
 	one       bool // all partitions are subjects of one stream
+
+	replicas int // of each stream; 0 means one server
 }
 
 var (
@@ -52,7 +54,6 @@ func (m natsMode) streams() int {
 type natsPeer struct {
 	process *process.Process
 	mode    natsMode
-	admin   *nats.Conn
 }
 
 func newNATS(dir string, mode natsMode) (load.System, error) {
@@ -92,7 +93,7 @@ func (p *natsPeer) Promise() string {
 	} else {
 		text += "; the messages of a batch are published at once and all acknowledgements awaited"
 	}
-	text += fmt.Sprintf("; one server, file storage, 1 replica, the partitions are subjects of %d stream(s); no duplicate window is used; pull consumers that ask ahead, one ack per message", p.mode.streams())
+	text += fmt.Sprintf("; %d server(s) with a replica of each stream, file storage, the partitions are subjects of %d stream(s); no duplicate window is used; pull consumers that ask ahead, one ack per message", max(p.mode.replicas, 1), p.mode.streams())
 	if p.mode.confirmed {
 		return text + ", those of a batch sent at once and all confirmed by the server"
 	}
@@ -103,11 +104,7 @@ func (p *natsPeer) Server() *process.Process { return p.process }
 
 func (p *natsPeer) Ordered() bool { return true }
 
-func (p *natsPeer) Close() {
-	if p.admin != nil {
-		p.admin.Close()
-	}
-}
+func (p *natsPeer) Close() {}
 
 // connect opens a separate connection for a producer or consumer.
 func (p *natsPeer) connect(ctx context.Context) (*nats.Conn, jetstream.JetStream, error) {
@@ -139,10 +136,11 @@ func (p *natsPeer) Open(ctx context.Context, _ int) error {
 	if err != nil {
 		return err
 	}
-	p.admin = nc
+	defer nc.Close()
 	for n := range p.mode.streams() {
 		stream, err := js.CreateStream(ctx, jetstream.StreamConfig{
 			Name: streamName(n), Subjects: []string{streamName(n) + ".*"}, Storage: jetstream.FileStorage, AllowAtomicPublish: p.mode.atomic,
+			Replicas: p.mode.replicas,
 		})
 		if err != nil {
 			return err
@@ -350,10 +348,11 @@ func (c *natsConsumer) Take(in *load.Intake) error {
 
 // Audit reads the streams from their beginning.
 func (p *natsPeer) Audit(ctx context.Context, _ int, message func([]byte) error) error {
-	js, err := jetstream.New(p.admin)
+	nc, js, err := p.connect(ctx)
 	if err != nil {
 		return err
 	}
+	defer nc.Close()
 	for n := range p.mode.streams() {
 		if err := auditStream(ctx, js, streamName(n), message); err != nil {
 			return fmt.Errorf("stream %s: %w", streamName(n), err)

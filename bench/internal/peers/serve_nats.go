@@ -6,7 +6,9 @@ import (
 	"flag"
 	"io"
 	"net"
+	"net/netip"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
@@ -24,6 +26,8 @@ func RunServeNATS(ctx context.Context, args []string, out io.Writer) error {
 	port := flags.Int("port", 0, "where to listen on loopback")
 	store := flags.String("store", "", "directory of the streams")
 	always := flags.Bool("sync-always", false, "sync every write before it is acknowledged")
+	routes := flags.String("routes", "", "addresses at which the servers of a cluster reach each other, separated by commas")
+	member := flags.Int("member", 0, "which of those is this server's, counted from 0")
 	if err := flags.Parse(args); err != nil {
 		return &cli.UsageError{Err: err}
 	}
@@ -33,10 +37,20 @@ func RunServeNATS(ctx context.Context, args []string, out io.Writer) error {
 		return err
 	}
 	_ = ln.Close()
-	s, err := server.NewServer(&server.Options{
+	options := &server.Options{
 		Host: "127.0.0.1", Port: *port, NoSigs: true, NoLog: true,
 		JetStream: true, StoreDir: *store, SyncAlways: *always,
-	})
+	}
+	if *routes != "" {
+		options.Routes = server.RoutesFromStr("nats://" + strings.ReplaceAll(*routes, ",", ",nats://"))
+		own, err := netip.ParseAddrPort(options.Routes[*member].Host)
+		if err != nil {
+			return err
+		}
+		options.ServerName = strconv.Itoa(*member)
+		options.Cluster = server.ClusterOpts{Name: "bench", Host: "127.0.0.1", Port: int(own.Port())}
+	}
+	s, err := server.NewServer(options)
 	if err != nil {
 		return err
 	}

@@ -36,6 +36,10 @@ type Process struct {
 	KillBy syscall.Signal                              // signal for an immediate stop; 0 means SIGKILL
 	Tree   bool                                        // the server does its work in child processes
 
+	// A cluster has no process of its own (see NewCluster).
+	Members []*Process
+	choose  func(context.Context) (*Process, error)
+
 	cmd    *exec.Cmd
 	Exited chan struct{} // closed when the process has ended
 }
@@ -62,6 +66,9 @@ func NewBroker(binary, dir string, env ...string) (*Process, error) {
 // Start starts the process and waits until it is healthy. It tries another port if the chosen
 // one was taken in the meantime.
 func (p *Process) Start(ctx context.Context) error {
+	if p.Members != nil {
+		return p.startMembers(ctx)
+	}
 	var err error
 	for range 4 {
 		if err = p.launch(ctx); err == nil {
@@ -153,6 +160,9 @@ func (p *Process) Stop() { p.end(cmp.Or(p.StopBy, syscall.SIGTERM)) }
 // end sends the signal, withdraws the address from the clients, and waits until the process has
 // exited.
 func (p *Process) end(sig syscall.Signal) {
+	for _, m := range p.Members {
+		m.end(sig)
+	}
 	if p.cmd == nil {
 		return
 	}
@@ -168,8 +178,14 @@ func (p *Process) end(sig syscall.Signal) {
 }
 
 // Pause suspends the server, so that its background work does not take CPU time from the system
-// being measured.
-func (p *Process) Pause() error { return p.signal(syscall.SIGSTOP) }
+// being measured. A cluster would hold elections afterwards, so it is only left to become idle.
+func (p *Process) Pause() error {
+	if p.Members != nil {
+		_, err := p.WaitIdle()
+		return err
+	}
+	return p.signal(syscall.SIGSTOP)
+}
 
 func (p *Process) Resume() error { return p.signal(syscall.SIGCONT) }
 
@@ -188,6 +204,9 @@ func (p *Process) logPath() string { return filepath.Join(p.Dir, "process.log") 
 // LogTail returns the last lines of the output of all starts. If the process has ended, it adds
 // the exit status, because a process killed by a signal prints nothing.
 func (p *Process) LogTail(lines int) string {
+	if p.Members != nil {
+		return p.memberLogs(lines)
+	}
 	text, err := os.ReadFile(p.logPath())
 	if err != nil {
 		return err.Error()
@@ -216,5 +235,13 @@ func freePort() (string, error) {
 // DataDir is where the broker keeps its files.
 func (p *Process) DataDir() string { return filepath.Join(p.Dir, "data") }
 
-// State returns how the latest process ended. That process must have exited.
-func (p *Process) State() *os.ProcessState { return p.cmd.ProcessState }
+// State returns how the latest process ended. That process must have exited. For a cluster it
+// is a member that has failed, if there is one.
+func (p *Process) State() *os.ProcessState {
+	for i, m := range p.Members {
+		if !m.State().Success() || i == len(p.Members)-1 {
+			return m.State()
+		}
+	}
+	return p.cmd.ProcessState
+}

@@ -152,8 +152,14 @@ func ProcNumber(path, name string) (int64, error) {
 }
 
 // pids returns the IDs of the process and its descendants.
-func (p *Process) pids() []int {
-	found := []int{p.cmd.Process.Pid}
+func (p *Process) pids() (found []int) {
+	if p.Members != nil {
+		for _, m := range p.Members {
+			found = append(found, m.pids()...)
+		}
+		return found
+	}
+	found = []int{p.cmd.Process.Pid}
 	if !p.Tree {
 		return found
 	}

@@ -64,6 +64,8 @@ var columns = []column{
 	{"end to end p99 ms", "e2e_p99_us", 1000, 2},
 	{"pop p50 ms", "take_p50_us", 1000, 2},
 	{"pop p99 ms", "take_p99_us", 1000, 2},
+	{"failover s", "failover_s", 1, 2},
+	{"longest failover s", "failover_max_s", 1, 2},
 	{"server CPU us/msg", "server_cpu_us_per_msg", 1, 2},
 	{"server CPU us/msg, all rounds", "total_cpu_us_per_msg", 1, 2},
 	{"loader CPU us/msg", "loader_cpu_us_per_msg", 1, 2},

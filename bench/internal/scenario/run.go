@@ -22,17 +22,18 @@ import (
 
 // rowKinds maps the kind of a row to the function that measures it.
 var rowKinds = map[string]func(ctx context.Context, r *runner, f *scenarioFile) ([]report.Result, error){
-	"push":    measureRounds,
-	"consume": measureRounds,
-	"both":    measureRounds,
-	"wake":    runWake,
-	"many":    runMany,
-	"growth":  runGrowth,
-	"stored":  runStored,
-	"dedup":   runDedup,
-	"soak":    runSoak,
-	"filled":  runFilled,
-	"repeat":  runRepeat,
+	"push":     measureRounds,
+	"consume":  measureRounds,
+	"both":     measureRounds,
+	"wake":     runWake,
+	"many":     runMany,
+	"growth":   runGrowth,
+	"stored":   runStored,
+	"dedup":    runDedup,
+	"soak":     runSoak,
+	"filled":   runFilled,
+	"repeat":   runRepeat,
+	"failover": runFailover,
 }
 
 // runner holds the flags and state of one invocation of run, ratio or floor.

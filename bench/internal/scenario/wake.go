@@ -12,6 +12,11 @@ import (
 // runWake measures how quickly a waiting consumer receives a message, with one consumer per
 // partition, and how much CPU time waiting consumers cost while nothing is pushed.
 func runWake(ctx context.Context, r *runner, f *scenarioFile) ([]report.Result, error) {
+	return r.oneByOne(ctx, f, r.wake)
+}
+
+// oneByOne measures the entries of a row one after the other. An error of measure voids that entry.
+func (r *runner) oneByOne(ctx context.Context, f *scenarioFile, measure func(context.Context, *scenarioFile, *load.Fixture, *report.Result) error) ([]report.Result, error) {
 	var results []report.Result
 	for _, e := range f.Entries {
 		b, found, err := r.setUp(ctx, f, e)
@@ -19,7 +24,7 @@ func runWake(ctx context.Context, r *runner, f *scenarioFile) ([]report.Result, 
 			return nil, err
 		}
 		if b != nil {
-			err := r.wake(ctx, f, b, &found)
+			err := measure(ctx, f, b, &found)
 			b.End()
 			if ctx.Err() != nil {
 				return nil, errors.Join(err, context.Cause(ctx))
