@@ -202,7 +202,8 @@ linters:
           <<: *layer
           files: ["!$test", "${base-path}/internal/fsck/*.go"]
           allow: [queend$, queend/log, queend/segment, queend/index, queend/internal/codec, queend/internal/datadir,
-            queend/internal/state, queend/internal/checkpoint, queend/internal/spool, queend/internal/store]
+            queend/internal/state, queend/internal/checkpoint, queend/internal/spool, queend/internal/store,
+            queend/internal/journal, queend/internal/member, queend/internal/raftlog]
         broker:
           <<: *layer
           files: ["!$test", "${base-path}/broker/*.go"]
@@ -237,15 +238,21 @@ linters:
           <<: *layer
           files: ["!$test", "${base-path}/api/internal/transport/*.go"]
           allow: [queend/api/eventloop, queend/internal/platform]
+        api-forward:
+          <<: *layer
+          files: ["!$test", "${base-path}/api/internal/forward/*.go"]
+          allow: [queend/api/internal/transport]
         api-metrics:
           <<: *layer
           files: ["!$test", "${base-path}/api/internal/metrics/*.go"]
-          allow: [queend/log, queend/broker, queend/internal/platform]
+          allow: [queend/log, queend/broker, queend/internal/platform,
+            queend/internal/cluster]
         api-httpx:
           <<: *layer
           files: ["!$test", "${base-path}/api/internal/httpx/*.go"]
           allow: [queend$, queend/auth, queend/broker, queend/api/jsonscan, queend/api/eventloop,
-            queend/api/internal/transport, queend/api/internal/metrics]
+            queend/api/internal/transport, queend/api/internal/metrics,
+            queend/api/internal/forward, queend/internal/cluster]
         api-data:
           <<: *layer
           files: ["!$test", "${base-path}/api/internal/data/*.go"]
@@ -255,12 +262,14 @@ linters:
           <<: *layer
           files: ["!$test", "${base-path}/api/internal/admin/*.go"]
           allow: [queend$, queend/backup, queend/broker, queend/api/jsonscan, queend/api/internal/transport,
-            queend/api/internal/httpx, queend/api/internal/data]
+            queend/api/internal/httpx, queend/api/internal/data,
+            queend/internal/cluster]
         api-reports:
           <<: *layer
           files: ["!$test", "${base-path}/api/internal/reports/*.go"]
           allow: [queend$, queend/broker, queend/api/internal/metrics, queend/api/internal/httpx,
-            queend/api/internal/admin]
+            queend/api/internal/admin,
+            queend/internal/cluster]
         api-console:
           <<: *layer
           files: ["!$test", "${base-path}/api/console/*.go"]
@@ -279,16 +288,19 @@ linters:
         exit:
           <<: *layer
           files: ["!$test", "${base-path}/internal/exit/*.go"]
-          allow: [queend/log, queend/broker]
+          allow: [queend/log, queend/broker,
+            queend/internal/cluster]
         config:
           <<: *layer
           files: ["!$test", "${base-path}/internal/config/*.go"]
-          allow: [queend/log, queend/auth, queend/broker, queend/api$, queend/internal/textfile]
+          allow: [queend/log, queend/auth, queend/broker, queend/api$, queend/internal/textfile,
+            queend/internal/cluster, queend/internal/peer]
         server:
           <<: *layer
           files: ["!$test", "${base-path}/internal/server/*.go"]
           allow: [queend/broker, queend/api$, queend/internal/build, queend/internal/exit, queend/internal/config,
-            queend/internal/platform]
+            queend/internal/platform,
+            queend/internal/cluster]
         demo:
           <<: *layer
           files: ["!$test", "${base-path}/internal/demo/*.go"]
@@ -298,7 +310,8 @@ linters:
           files: ["!$test", "${base-path}/internal/cli/*.go"]
           allow: [queend$, queend/auth, queend/backup, queend/client, queend/broker, queend/internal/build,
             queend/internal/textfile, queend/internal/exit, queend/internal/config, queend/internal/server,
-            queend/internal/demo, queend/internal/platform]
+            queend/internal/demo, queend/internal/platform,
+            queend/internal/cluster]
         cmd-queend:
           <<: *layer
           files: ["!$test", "${base-path}/cmd/queend/*.go"]
