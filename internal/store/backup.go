@@ -88,7 +88,7 @@ func (l *liveBackup) prepare(ctx context.Context, withSpool bool) error {
 		spooled = s.State.Maintenance || s.spool.Pending.Load() > 0 || pending != nil && !pending.Empty()
 		lsn, local = s.Log.Last(), s.LastLocal()
 		l.moment = MomentOf(lsn, s.State.LastTimestamp)
-		for id := range s.State.Catalog.Files {
+		for _, id := range s.State.Catalog.IDs() {
 			s.Files.Pin(id)
 			l.pinned = append(l.pinned, id)
 		}
@@ -125,7 +125,12 @@ func (l *liveBackup) send(to BackupSink) error {
 			return err
 		}
 	}
-	if err := AddFiles(l.log, to); err != nil {
+	err := AddFiles(l.log, to)
+	if s := l.store; s.Replica != nil {
+		// The broker that follows a retired one deletes the copy, and AddFiles does not miss a directory.
+		err = cmp.Or(s.Log.Err(), err)
+	}
+	if err != nil {
 		return err
 	}
 	for _, id := range l.pinned {
