@@ -21,6 +21,7 @@ func (svc *Service) SampleBacklogs() {
 			}
 		}
 	})
+	slices.SortFunc(queues, state.CompareQueues)
 	for i := 0; i < len(queues) && !svc.Stopping(); i++ {
 		svc.sampleBacklog(queues[i])
 	}

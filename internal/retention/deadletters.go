@@ -1,6 +1,9 @@
 package retention
 
 import (
+	"maps"
+	"slices"
+
 	"queend/internal/state"
 )
 
@@ -19,7 +22,7 @@ func (svc *Service) expireDeadLetters() {
 	for more := svc.Plans(); more; {
 		svc.Locked(func() {
 			rec, left := svc.Begin(), expireStep
-			for q := range svc.expiring {
+			for _, q := range slices.SortedFunc(maps.Keys(svc.expiring), state.CompareQueues) {
 				limit := q.Options.DeadLetterRetentionSeconds * state.Second
 				if limit == 0 || q.DeadLetters.Len() == 0 {
 					delete(svc.expiring, q)

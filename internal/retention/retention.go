@@ -8,6 +8,7 @@ package retention
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"sync"
 
@@ -152,11 +153,12 @@ func (svc *Service) Run() {
 			svc.Watch(pending) // the drain moves its start, which sets no timer for the ids
 		}
 	})
+	slices.SortFunc(queues, state.CompareQueues)
 	for _, q := range queues {
 		svc.listBlocked(q)
 	}
 	svc.Locked(func() {
-		for q := range svc.deadLetters {
+		for _, q := range slices.SortedFunc(maps.Keys(svc.deadLetters), state.CompareQueues) {
 			if q.DeadLetterPartition != nil {
 				svc.listDue(q.DeadLetterPartition)
 			}

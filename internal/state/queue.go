@@ -1,6 +1,10 @@
 package state
 
-import "queend"
+import (
+	"cmp"
+
+	"queend"
+)
 
 // QueueKey identifies a queue by tenant and name.
 type QueueKey struct {
@@ -131,3 +135,7 @@ type DeadLetter struct {
 	FailedAt  int64
 	epoch     uint32
 }
+
+// CompareQueues orders queues by their numbers. Background jobs sort what they take from a map, so
+// that a simulation writes the same records in every run.
+func CompareQueues(a, b *Queue) int { return cmp.Compare(a.ID, b.ID) }

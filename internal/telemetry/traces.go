@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"unique"
 
 	"queend"
@@ -160,14 +161,15 @@ func (svc *Service) locate(tenant queend.ID, tr *Trace) *state.Queue {
 // InitTraces applies the configured trace retention, which may have changed since the last run.
 func (svc *Service) InitTraces() {
 	svc.Locked(func() {
-		var tenants []queend.ID
+		var queues []*state.Queue
 		for _, q := range svc.State.Queues {
 			if q.Name == state.TracesQueue {
-				tenants = append(tenants, q.Tenant)
+				queues = append(queues, q)
 			}
 		}
-		for _, tenant := range tenants {
-			svc.ensureInternalQueue(tenant, state.TracesQueue, max(svc.Config.TraceRetentionSeconds, 0))
+		slices.SortFunc(queues, state.CompareQueues)
+		for _, q := range queues {
+			svc.ensureInternalQueue(q.Tenant, state.TracesQueue, max(svc.Config.TraceRetentionSeconds, 0))
 		}
 	})
 }
