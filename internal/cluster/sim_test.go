@@ -26,7 +26,8 @@ import (
 //	simloop_test.go       simulated time, and running blocking calls one at a time
 //	simmember_test.go     machines: clocks, starts and kills
 //	simprocess_test.go    the jobs of a running member
-//	simnetwork_test.go    messages, joins and snapshots
+//	simnetwork_test.go    messages and snapshots
+//	simmembership_test.go joins, removals and replacements
 //	simfaults_test.go     what goes wrong
 //	simclients_test.go    requests, producers and readers
 //	simconsumers_test.go  workers and their leases
@@ -115,10 +116,10 @@ func (s *sim) awaitLeader(except ...*simMember) *simMember {
 func (s *sim) awaitAgreement() *simMember {
 	s.await(simRecovery, "all members have the state of a leader", func() bool {
 		leader := s.leader()
-		return leader != nil && leader.serving() != nil && !slices.ContainsFunc(s.members, func(m *simMember) bool {
+		return leader != nil && leader.serving() != nil && s.membersAgree() && !slices.ContainsFunc(s.members, func(m *simMember) bool {
 			c := m.process.core
 			return c.tenure == nil || c.tenure.retired() || c.guards.cautious || c.leader != leader.id ||
-				len(c.members.voters()) < len(s.members) || c.tenure.stream.Durable() != leader.serving().stream.Last()
+				c.tenure.stream.Durable() != leader.serving().stream.Last()
 		})
 	})
 	return s.leader()
@@ -146,6 +147,9 @@ func (s *sim) runSeed() {
 // drain adds a last message to each partition, and consumes until both groups have completed those.
 func (s *sim) drain() {
 	s.do(func() {
+		for status, done := s.setMaintenance(false); !done || status.Buffered > 0; status, done = s.setMaintenance(false) {
+			s.sleep(200 * time.Millisecond)
+		}
 		for _, p := range simOrders {
 			for m := s.newMessage(p); s.push(s.request, m) != simDone; {
 				s.sleep(time.Second) // a disk may still count as full
@@ -180,6 +184,7 @@ var simMustReach = []string{
 	"elections", "reloads", "replaced suffixes", "snapshots installed", "snapshots for members that fell behind", "broken transfers", "late copies of messages",
 	"flushes", "merges", "checkpoints", "compactions", "digests compared", "kills during a storage job", simCutTakeovers,
 	"messages acknowledged", "duplicates", "reads", "leases", "leases extended", "leases called over", "transactions", "dead letters",
+	"members replaced", "members removed", "messages spooled", "answers maintenance",
 	"commit batches", "queues deleted", "groups deleted", "reads after retention", "requests to a deposed leader", "lost responses",
 	"answers no_leader", "answers outcome_unknown", "answers timeout", "answers storage_full",
 }

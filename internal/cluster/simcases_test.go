@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"io"
 	"slices"
 	"strings"
 	"testing"
@@ -283,6 +284,39 @@ func TestScriptedFollowerForgetsNoIDByItsOwnClockCL11(t *testing.T) {
 		s.transfer(ahead)
 		pushSide(broker.PushDuplicate)
 	})
+}
+
+func TestScriptedBackupThatOutlastsItsBrokerIsWholeOrFails(t *testing.T) {
+	script(t, func(s *sim, leader *simMember, _ []*simMember) {
+		b, sink := leader.serving(), &simSlowSink{sim: s}
+		backup := s.spawn(func() {
+			s.current.broker, b.job = b, s.current
+			sink.began = func() { b.job = nil }
+			err := b.replica.Backup(context.Background(), sink)
+			s.check(err != nil || sink.hasLog, "a backup without its log has succeeded")
+		})
+		s.runFor(100 * time.Millisecond)
+		s.depose(leader)
+		s.await(time.Minute, "the backup has ended", func() bool { return backup.wake == nil })
+	})
+}
+
+// simSlowSink takes so long to begin a backup that the member can load another broker meanwhile.
+type simSlowSink struct {
+	sim    *sim
+	began  func()
+	hasLog bool
+}
+
+func (k *simSlowSink) Begin(broker.Moment) error {
+	k.began()
+	k.sim.sleep(5 * time.Second)
+	return nil
+}
+
+func (k *simSlowSink) Add(name string, _ int64, _ io.Reader) error {
+	k.hasLog = k.hasLog || strings.HasPrefix(name, "wal/")
+	return nil
 }
 
 func TestScriptedFullDiskOfAReachableVoterRefusesPushes(t *testing.T) {

@@ -62,7 +62,7 @@ func (s *sim) requestTo(b *simBroker, what string, call simRequest) simOutcome {
 		s.reach("lost responses")
 	case err == nil:
 		return simDone
-	case code == broker.CodeNoLeader, code == broker.CodeStorageFull:
+	case code == broker.CodeNoLeader, code == broker.CodeStorageFull, code == broker.CodeMaintenance:
 		s.reach("answers " + string(code))
 		return simRefused
 	case code == broker.CodeOutcomeUnknown, code == broker.CodeTimeout:
@@ -148,7 +148,10 @@ func (s *sim) push(send simSender, messages ...*simMessage) simOutcome {
 		})
 	})
 	for i, m := range messages {
-		if outcome == simDone {
+		if outcome == simDone && results[i].Status == broker.PushBuffered {
+			m.promised = true
+			s.reach("messages spooled")
+		} else if outcome == simDone {
 			if results[i].Status == broker.PushDuplicate {
 				s.check(m.sent, "%s is new, but was called a duplicate", m.id)
 				s.reach("duplicates")
@@ -194,6 +197,14 @@ func (s *sim) configure(queue string, settings ...broker.Setting) simOutcome {
 	})
 }
 
+func (s *sim) setMaintenance(on bool) (status broker.MaintenanceStatus, done bool) {
+	outcome := s.request("maintenance", func(ctx context.Context, b *simBroker) (err error) {
+		status, err = b.replica.SetMaintenance(ctx, on)
+		return err
+	})
+	return status, outcome == simDone
+}
+
 // simIDWindow is how many seconds the side queues keep an id.
 const simIDWindow = 3
 
@@ -231,7 +242,12 @@ func (s *sim) useSideQueue() {
 			}
 			return err
 		})
-	case n < 13:
+	case n < 12:
+		s.request("trace", func(ctx context.Context, b *simBroker) error {
+			_, err := b.replica.RecordTrace(ctx, queend.ID{byte(s.random.IntN(3))}, broker.TraceEntry{PartitionID: "p", TxnID: "a", Data: []byte("1")})
+			return err
+		})
+	case n < 14:
 		s.request("fetch", func(ctx context.Context, b *simBroker) error {
 			got, err := b.replica.Fetch(ctx, broker.FetchRequest{Tenant: tenant, Entries: []broker.FetchEntry{{Queue: queue, Partition: "p0"}}})
 			if err == nil && got[0].LogStart > 0 {

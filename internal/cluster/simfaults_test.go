@@ -23,11 +23,7 @@ var simFaults = []simFault{
 		}
 	}},
 	{"kills at a bad moment", (*sim).killWhenBusy},
-	{"long absences", func(s *sim, m *simMember) {
-		m.kill()
-		s.after(time.Second, func() { s.outrun(m) })
-		s.after(s.between(5*time.Second, 12*time.Second), m.start)
-	}},
+	{"long absences", (*sim).leaveBehind},
 	{"pauses", func(s *sim, m *simMember) { m.pause(s.outage()) }},
 	{"partitions", func(s *sim, m *simMember) {
 		if s.chance(0.3) && len(s.members) > 3 {
@@ -80,15 +76,54 @@ var simFaults = []simFault{
 			p.core.do(func() { p.core.raft.TransferLeader(successor.id) })
 		}
 	}},
+	{"transfers", func(s *sim, m *simMember) {
+		if p, successor := m.process, simPick(s, s.members); p != nil && !p.paused() {
+			_, _ = p.core.pursue(p.core.term, transferLead(successor.id)) //nolint:errcheck // a refusal changes nothing
+		}
+	}},
 	{"joins", func(s *sim, _ *simMember) {
 		if len(s.members) < 5 {
 			s.addMember()
 		}
 	}},
+	{"removals", (*sim).removeMember},
+	{"replacements", (*sim).replaceMember},
+	{"maintenance periods", func(s *sim, _ *simMember) {
+		s.spawn(func() {
+			s.setMaintenance(true)
+			s.sleep(s.outage())
+			s.setMaintenance(false)
+		})
+	}},
 }
 
 // outage returns how long a fault lasts. Most outlast an election.
 func (s *sim) outage() time.Duration { return s.between(200*time.Millisecond, 5*time.Second) }
+
+// leaveBehind keeps a member away until the leader has dropped the entries that it needs next.
+func (s *sim) leaveBehind(m *simMember) {
+	if m.process == nil {
+		return
+	}
+	last, back := m.process.core.lastIndex, s.reconnect
+	if s.chance(0.5) {
+		s.isolate(m)
+	} else {
+		m.kill()
+		back = m.start
+	}
+	end := s.now + 12*time.Second
+	var look func()
+	look = func() {
+		if leader := s.leader(); s.now > end || !s.network.rough || leader != nil && leader.process.core.disk.log.Base().Index > last {
+			back()
+			return
+		}
+		s.outrun(m)
+		s.after(200*time.Millisecond, look)
+	}
+	look()
+}
 
 // killWhenBusy kills the next member that is in the middle of a takeover, a snapshot or a storage job.
 func (s *sim) killWhenBusy(*simMember) {

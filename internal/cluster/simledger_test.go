@@ -56,7 +56,7 @@ type simMessage struct {
 	earliest  queend.Offset // the end of the partition before it was sent
 	offset    queend.Offset // NoOffset until it is seen
 	sent      bool          // by a request that was not refused
-	promised  bool          // by a transaction, whose result has no offset
+	promised  bool          // by a transaction or the spool, whose results have no offset
 }
 
 type simTransaction struct {
@@ -111,7 +111,7 @@ func (s *sim) auditMessages() {
 	}
 	for _, m := range s.ledger.messages {
 		s.check(m.sent || m.offset == queend.NoOffset, "CL17: %s was refused, but is at offset %d", m.id, m.offset)
-		s.check(!m.promised || m.offset != queend.NoOffset, "%s of a committed transaction is missing", m.id)
+		s.check(!m.promised || m.offset != queend.NoOffset, "%s was acknowledged, but is missing", m.id)
 	}
 }
 

@@ -28,11 +28,13 @@ type sim struct {
 	tasks   int          // that have not ended
 	awaited []*simBroker // those for whose log a task waits
 
-	members []*simMember
-	network simNetwork
-	ledger  simLedger
-	leases  simLeases
-	digests simDigests
+	members  []*simMember
+	machines int        // that have had an address of their own
+	removing *simMember // by the operator
+	network  simNetwork
+	ledger   simLedger
+	leases   simLeases
+	digests  simDigests
 
 	history hash.Hash64
 	printed bool // the trace is printed as well as hashed

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
@@ -31,8 +32,9 @@ type simMember struct {
 	hungUntil   time.Duration // no write of the Raft log ends before
 	diskFull    bool
 
-	mayStop bool  // its failure is expected
-	stopped error // the first such failure
+	mayStop   bool  // its failure is expected
+	stopped   error // the first such failure
+	discarded bool  // it never starts again
 }
 
 // simEpoch is the true time at which a simulation begins, in microseconds since 1970.
@@ -45,23 +47,11 @@ const (
 	simMaxLease = 10
 )
 
-// addMember founds the cluster, or starts a member that asks to join it.
-func (s *sim) addMember() *simMember {
-	m := &simMember{
-		sim: s, address: fmt.Sprintf("m%d:1", len(s.members)+1), dir: s.newDir(), diskLatency: 2 * time.Millisecond,
+func (s *sim) newMember(address string) *simMember {
+	return &simMember{
+		sim: s, address: address, dir: s.newDir(), diskLatency: 2 * time.Millisecond,
 		rate: 1 + simMaxDrift*float64(s.random.IntN(3)-1), key: []byte(strings.Repeat("k", 32)),
 	}
-	var id Identity
-	var err error
-	if len(s.members) == 0 {
-		id, _, err = Init(m.config(&simProcess{simMember: m}).Broker, m.address)
-	} else {
-		id, _, err = join(m.dir, m.address, s.members[0].address, s.random)
-	}
-	s.require(err == nil, "preparing %v: %v", m, err)
-	m.id, s.members = id.Member, append(s.members, m)
-	m.start()
-	return m
 }
 
 func (s *sim) newDir() string {
@@ -78,7 +68,8 @@ func (m *simMember) config(p *simProcess) Config {
 	began, wall := m.sim.now, m.wall() // as in the server, the monotonic clock begins at the wall time
 	return Config{Wall: m.wall, MaxClockSkew: simMargin, Broker: broker.Config{
 		Dir: m.dir, Manual: true, Sync: log.SyncNever, LogWriter: log.WriterTidwall, DefaultMode: "all", EncryptionKey: m.key,
-		TailBytes: 6 << 10, CheckpointBytes: 16 << 10, LogSegmentBytes: 16 << 10, DedupCacheBytes: 1 << 20, SealAgeSeconds: 8,
+		TailBytes: 6 << 10, CheckpointBytes: 4 << 10 << m.sim.random.IntN(3), LogSegmentBytes: 16 << 10, DedupCacheBytes: 1 << 20, SealAgeSeconds: 8,
+		HistoryDays: 1, HistoryFlushMS: 3000, TraceRetentionSeconds: 1 + m.sim.random.Int64N(3),
 		TxnWindowSeconds: simIDWindow, Rand: rand.New(rand.NewPCG(m.sim.random.Uint64(), 0)), Log: slog.New(simLogHandler{m}),
 		Now: func() int64 {
 			p.interruptStorageJob()
@@ -91,7 +82,7 @@ func (m *simMember) config(p *simProcess) Config {
 			return 1, 100, nil
 		},
 		OnFail: func(err error) {
-			if !p.dead && m.sim.check(m.mayStop, "%v has stopped: %v", m, err) {
+			if !p.dead && m.sim.check(m.mayStop && errors.Is(err, ErrSetup), "%v has stopped: %v", m, err) {
 				m.stopped = err
 			}
 		},
@@ -100,8 +91,9 @@ func (m *simMember) config(p *simProcess) Config {
 
 // start starts the member unless it is running.
 func (m *simMember) start() {
-	if m.process == nil {
-		m.sim.checkNoError(m.tryStart(), fmt.Sprint("starting ", m))
+	if m.process == nil && !m.discarded {
+		err := m.tryStart()
+		m.sim.check(err == nil || m.mayStop && errors.Is(err, ErrSetup), "starting %v: %v", m, err)
 	}
 }
 
@@ -185,7 +177,7 @@ func (m *simMember) serving() *simBroker {
 // leader returns the member that leads in the highest term, or nil.
 func (s *sim) leader() (leader *simMember) {
 	for _, m := range s.members {
-		if p := m.process; p != nil && p.core.leads() && (leader == nil || p.core.term > leader.process.core.term) {
+		if p := m.process; p != nil && p.core.leads() && !p.core.stopped && (leader == nil || p.core.term > leader.process.core.term) {
 			leader = m
 		}
 	}
@@ -218,7 +210,7 @@ func (h simLogHandler) Handle(_ context.Context, r slog.Record) error {
 	switch {
 	case strings.Contains(text, "gives up the lead"):
 		s.reach("leaders that gave up")
-	case strings.Contains(text, "disk is nearly full"):
+	case strings.Contains(text, "nearly full"):
 	case r.Level >= slog.LevelError:
 		s.check(false, "%v logs: %s", h.member, text)
 	}

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -112,16 +113,28 @@ func TestEveryMutantIsCaught(t *testing.T) {
 	for _, m := range simMutants {
 		t.Run(m.name, func(t *testing.T) {
 			program := m.build(t)
-			var out []byte
-			for _, tests := range []string{"^TestScripted", "^TestSimulatedFaults"} {
-				var err error
-				out, err = exec.Command(program, "-test.run", tests, "-test.failfast", "-test.timeout", "10m").CombinedOutput()
-				if catch := simCatch.FindSubmatch(out); err != nil && catch != nil {
-					t.Logf("caught by %s: %s", catch[1], catch[2])
-					return
-				}
+			scripted := simCaught(t, program, "^TestScripted", 0)
+			seeds := simDefaultSeeds
+			if scripted {
+				seeds /= 5 // only to show whether the seeds notice too
 			}
-			t.Errorf("no scripted case and no seed has noticed:\n%s", out)
+			if !simCaught(t, program, "^TestSimulatedFaults", seeds) && !scripted {
+				t.Error("no scripted case and no seed has noticed")
+			}
 		})
 	}
+}
+
+// simCaught runs tests of a mutant, and reports whether a check has failed.
+func simCaught(t *testing.T, program, tests string, seeds int) bool {
+	cmd := exec.Command(program, "-test.run", tests, "-test.failfast", "-test.timeout", "10m")
+	cmd.Env = append(os.Environ(), "SIM_SEED=", fmt.Sprint("SIM_SEEDS=", seeds))
+	out, err := cmd.CombinedOutput()
+	catch := simCatch.FindSubmatch(out)
+	if catch != nil {
+		t.Logf("caught by %s: %s", catch[1], catch[2])
+	} else if err != nil {
+		t.Logf("%s has failed without a violation: %v\n%s", tests, err, out)
+	}
+	return catch != nil
 }

@@ -50,9 +50,10 @@ func (s *sim) reconnect() {
 	clear(s.network.cut)
 }
 
-func (s *sim) memberAt(address string) *simMember {
+// memberAt returns the member at an address if it has an id, or nil.
+func (s *sim) memberAt(address string, id uint64) *simMember {
 	for _, m := range s.members {
-		if m.address == address {
+		if m.address == address && m.id == id {
 			return m
 		}
 	}
@@ -65,7 +66,8 @@ func (p *simProcess) reaches(to *simMember, kind peer.Kind) *simProcess {
 		return nil
 	}
 	hello := peer.Hello{Cluster: p.core.identity.Cluster, From: p.id, Address: p.address, Kind: kind}
-	if to.process.core.admit(hello) != nil {
+	if err := to.process.core.admit(hello); err != nil {
+		p.after(p.sim.network.latency, func() { p.core.refused(err.Error()) })
 		return nil
 	}
 	return to.process
@@ -90,7 +92,7 @@ func (p *simProcess) transmit(to *simMember, deliver func(*simProcess)) bool {
 }
 
 func (p *simProcess) send(address string, m *raftpb.Message) {
-	s, to := p.sim, p.sim.memberAt(address)
+	s, to := p.sim, p.sim.memberAt(address, m.GetTo())
 	if s.network.intercept != nil && s.network.intercept(p.simMember, to, m) {
 		return
 	}
@@ -118,32 +120,13 @@ func replacesSuffix(c *core, m *raftpb.Message) bool {
 	})
 }
 
-func (p *simProcess) sendReport(_ uint64, address string, report []byte) {
-	p.transmit(p.sim.memberAt(address), func(receiver *simProcess) { receiver.core.receiveReport(p.id, p.address, report) })
+func (p *simProcess) sendReport(to uint64, address string, report []byte) {
+	p.transmit(p.sim.memberAt(address, to), func(receiver *simProcess) { receiver.core.receiveReport(p.id, p.address, report) })
 }
 
 func (p *simProcess) forget(uint64) {}
 
-// askToJoin does what Node.joinCluster does, but asks any member.
-func (p *simProcess) askToJoin() {
-	p.after(joinPause/4, func() {
-		if p.core.members.Version != 0 {
-			return
-		}
-		p.askToJoin()
-		other := p.reaches(simPick(p.sim, p.sim.others(p.simMember)), peer.KindJoin)
-		if other == nil || other.paused() {
-			return
-		}
-		reply := other.core.answerJoin(p.id, p.address, joinRequest{Replaces: p.core.identity.Replaces, MaxVersion: MaxVersion})
-		p.sim.check(reply.Refusal == "", "%v may not join: %s", p, reply.Refusal)
-		if cluster, err := queend.ParseID(reply.Cluster); err == nil {
-			p.sim.checkNoError(p.core.learnCluster(cluster), "storing the cluster's id")
-		}
-	})
-}
-
-// outrun makes the others stop keeping their logs for a member that is down, as if it were more than
+// outrun makes the others stop keeping their logs for a member that is away, as if it were more than
 // heldBytes behind. That lasts until its next report.
 func (s *sim) outrun(m *simMember) {
 	for _, other := range s.others(m) {
@@ -161,7 +144,7 @@ func (p *simProcess) sendSnapshot(address string, m *raftpb.Message, from *broke
 		for b.job != nil {
 			s.sleep(10 * time.Millisecond)
 		}
-		err := (&simTransfer{sender: b, to: s.memberAt(address)}).run(m)
+		err := (&simTransfer{sender: b, to: s.memberAt(address, m.GetTo())}).run(m)
 		s.trace("%v has sent a snapshot to %s: %t", p, address, err == nil)
 		if errors.Is(err, errSimLink) {
 			s.reach("broken transfers")
@@ -183,7 +166,7 @@ type simTransfer struct {
 }
 
 func (x *simTransfer) run(m *raftpb.Message) error {
-	p, s := x.sender.process, x.to.sim
+	p, s := x.sender.process, x.sender.process.sim
 	if x.receiver = p.reaches(x.to, peer.KindSnapshot); x.receiver == nil || x.receiver.paused() {
 		return errSimLink
 	}

@@ -147,7 +147,12 @@ func (p *simProcess) maintain() {
 			p.maintaining.Store(true)
 			err := b.replica.Maintain()
 			p.maintaining.Store(false)
-			s.check(err == nil || errors.Is(err, engine.ErrRetired), "the background work of %v: %v", p, err)
+			if err == nil {
+				err = b.replica.DrainSpool()
+			}
+			refusal, refused := errors.AsType[*broker.Refusal](err)
+			s.check(err == nil || errors.Is(err, engine.ErrRetired) || refused && refusal.Code == broker.CodeStorageFull,
+				"the background work of %v: %v", p, err)
 			after := b.replica.Stats().Storage
 			s.trace("%v has %d segment files and %d checkpoints", p, after.SegmentFiles, after.Checkpoints)
 			if after.TailBytes < before.TailBytes {
