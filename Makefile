@@ -35,7 +35,7 @@ RACE_BROKER  = QUEEND_BINARY="$(CURDIR)/bin/test/queend-race" $(RACE)
 GOTEST = $(GO) test -count=1 -timeout 20m
 
 # The packages with unit tests: all except the suites, which the targets below name.
-PACKAGES = $$($(GO) list ./... | grep -Ev '^queend/(docs|fuzz|packaging|test/(conformance|hostile|linear))$$')
+PACKAGES = $$($(GO) list ./... | grep -Ev '^queend/(docs|fuzz|packaging|test/(cluster|conformance|hostile|linear))$$')
 
 # The tests of test/hostile whose load grows to full size with QUEEND_FAULTS=1.
 FAULTS = ^Test(EmptyPops|OneUnread|IdleQueues|ManyBusy|IdlePartitions|RetentionOfAHot|ABrokerThatStarts|AConsumerAmong|TenTimes)
@@ -53,11 +53,15 @@ CRASH_SEED  ?=
 SIM_SEEDS ?= 10000
 SIM_SEED  ?=
 
+# How often make cluster-kills kills a member.
+KILLS ?= 100
+
 .PHONY: help build release run clean test test-all test-race test-broker test-broker-race lint api-check
 .PHONY: install uninstall run-cluster conformance-cluster
 .PHONY: golden fuzz fuzz-short conformance faults crash crash-short linear stress deps deps-bench
 .PHONY: bench-tool bench bench-quick bench-soak bench-page bench-real crash-real bench-ratio bench-bounds
 .PHONY: cluster-sim cluster-mutants
+.PHONY: cluster-kills
 .PHONY: cross test-portable lint-console test-console deps-console
 
 # Arguments for Playwright, such as the name of a test file.
@@ -207,6 +211,9 @@ cluster-sim: ## simulate a cluster with faults for SIM_SEEDS seeds, or replay SI
 
 cluster-mutants: ## break one rule of the cluster at a time, and check that the simulation notices
 	SIM_MUTANTS=1 $(GOTEST) -timeout 0 -run '^TestEveryMutantIsCaught$$' -v ./internal/cluster
+
+cluster-kills: test-broker ## kill members of a cluster under load KILLS times, then restart all of them in turn
+	KILLS=$(KILLS) SEED=$(SEED) $(PLAIN_BROKER) $(GOTEST) -timeout 0 -run '^Test(Kills|ARollingRestart)' -v ./test/cluster
 
 stress: ## run all kinds of requests concurrently with the race detector, for STRESS_TIME
 	STRESS_TIME=$(STRESS_TIME) STRESS_SEED=$(STRESS_SEED) $(RACE) $(GOTEST) -race -timeout 0 -run '^TestStress$$' -v ./test/linear

@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -32,14 +33,16 @@ type Broker struct {
 	LogPath  string   // receives standard output and standard error of every start
 	Env      []string // NAME=value settings; the test's own environment is not inherited
 	Tracer   []string // command that runs the broker as its only child, such as strace
+	Launcher []string // command that replaces itself with the broker, such as nsenter
+	Program  string   // replaces Binary if not empty
+	Host     string   // IP address to listen on; if empty, 127.0.0.1
 	MaxFiles int      // limit on open files; 0 keeps the current limit
 	KeepPort bool     // restart on the same port instead of a new one
 
 	// Spawn sets these to the address of the latest process.
-	Addr string // 127.0.0.1:port
-	URL  string // http://127.0.0.1:port
+	Addr string // host:port
+	URL  string // http://host:port
 
-	program      string // replaces Binary in the tests of this package
 	secret       string // QUEEN_RAFT_TOKEN of a member of a Cluster
 	port         string
 	reservations []io.Closer // of the current port and the previous ones, oldest first
@@ -142,7 +145,7 @@ func (b *Broker) nextPort() error {
 	if err != nil {
 		return err
 	}
-	b.port, b.Addr, b.URL = port, "127.0.0.1:"+port, "http://127.0.0.1:"+port
+	b.port, b.Addr, b.URL = port, b.host()+":"+port, "http://"+b.host()+":"+port
 	if b.reservations = append(b.reservations, reservation); len(b.reservations) > keep {
 		err = b.reservations[0].Close()
 		b.reservations = b.reservations[1:]
@@ -150,14 +153,33 @@ func (b *Broker) nextPort() error {
 	return err
 }
 
+func (b *Broker) host() string { return cmp.Or(b.Host, "127.0.0.1") }
+
+// Run runs another command of the program, with the broker's directory and settings.
+func (b *Broker) Run(args ...string) error {
+	if b.port == "" {
+		if err := b.nextPort(); err != nil {
+			return err
+		}
+	}
+	cmd, err := b.command(args...)
+	if err != nil {
+		return err
+	}
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("queend %v: %w\n%s", args, err, out)
+	}
+	return nil
+}
+
 func (b *Broker) command(args ...string) (cmd *exec.Cmd, err error) {
-	program := b.program
+	program := b.Program
 	if program == "" {
 		if program, err = Binary(); err != nil {
 			return nil, err
 		}
 	}
-	argv := slices.Concat(b.Tracer, []string{program}, args)
+	argv := slices.Concat(b.Launcher, b.Tracer, []string{program}, args)
 	if b.MaxFiles > 0 {
 		argv = append([]string{"/bin/sh", "-c", fmt.Sprintf(`ulimit -n %d && exec "$@"`, b.MaxFiles), "sh"}, argv...)
 	}
@@ -165,7 +187,7 @@ func (b *Broker) command(args ...string) (cmd *exec.Cmd, err error) {
 	cmd.Dir = b.Dir
 	cmd.Env = []string{
 		"PATH=" + os.Getenv("PATH"), "HOME=" + b.Dir, "TMPDIR=" + os.TempDir(),
-		"PORT=" + b.port, "QUEEN_BIND_ADDR=127.0.0.1",
+		"PORT=" + b.port, "QUEEN_BIND_ADDR=" + b.host(),
 		// The disk of the test machine may be nearly full.
 		"QUEEN_DISK_HIGH_PCT=99", "QUEEN_DISK_LOW_PCT=98",
 		// By default the race detector delays every exit by a second.

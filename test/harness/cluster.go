@@ -35,29 +35,30 @@ func NewCluster(dir string, size int, env ...string) (*Cluster, error) {
 	rand.Read(secret)
 	c := &Cluster{Secret: hex.EncodeToString(secret)}
 	for i := range size {
-		b := New(filepath.Join(dir, "member"+strconv.Itoa(i+1)), env...)
-		b.KeepPort, b.secret = true, c.Secret
-		port, reservation, err := reservePort()
-		if err != nil {
+		if err := c.Add(New(filepath.Join(dir, "member"+strconv.Itoa(i+1)), env...)); err != nil {
 			return c, err
-		}
-		c.Members, c.Peers, c.reservations = append(c.Members, b), append(c.Peers, "127.0.0.1:"+port), append(c.reservations, reservation)
-		args := []string{"cluster", "init", "-advertise", c.Peers[i]}
-		if i > 0 {
-			args = []string{"cluster", "join", "-advertise", c.Peers[i], "-peer", c.Peers[0]}
-		}
-		if err := errors.Join(os.MkdirAll(b.Dir, 0o700), b.nextPort()); err != nil {
-			return c, err
-		}
-		cmd, err := b.command(args...)
-		if err != nil {
-			return c, err
-		}
-		if out, err := cmd.CombinedOutput(); err != nil {
-			return c, fmt.Errorf("queend %v: %w\n%s", args, err, out)
 		}
 	}
 	return c, nil
+}
+
+// Add prepares the directory of one more member, which founds the cluster if it is the first and
+// otherwise joins through the first. It does not start the member.
+func (c *Cluster) Add(b *Broker) error {
+	port, reservation, err := reservePort()
+	if err != nil {
+		return err
+	}
+	b.KeepPort, b.secret = true, c.Secret
+	address := b.host() + ":" + port
+	c.Members, c.Peers, c.reservations = append(c.Members, b), append(c.Peers, address), append(c.reservations, reservation)
+	if err := os.MkdirAll(b.Dir, 0o700); err != nil {
+		return err
+	}
+	if len(c.Members) == 1 {
+		return b.Run("cluster", "init", "-advertise", address)
+	}
+	return b.Run("cluster", "join", "-advertise", address, "-peer", c.Peers[0])
 }
 
 // ClusterForTest is NewCluster for three members in a temporary directory. When the test ends, it
@@ -91,10 +92,15 @@ func (c *Cluster) Start() error {
 			}
 		}
 	}
+	return c.AwaitHealthy()
+}
+
+// AwaitHealthy waits until each member is a healthy voter. It fails if one is not running.
+func (c *Cluster) AwaitHealthy() error {
 	return c.await("all members to be healthy voters", func() (bool, error) {
 		for i, b := range c.Members {
 			if !b.Running() {
-				return false, fmt.Errorf("member %d exited during startup", i+1)
+				return false, fmt.Errorf("member %d has exited", i+1)
 			}
 			if ready, _ := b.role(); !ready || b.voters() < len(c.Members) {
 				return false, nil
@@ -124,6 +130,27 @@ func (c *Cluster) find(want string) (found *Broker, err error) {
 		return false, nil
 	})
 	return found, err
+}
+
+// AwaitEqualDigests waits until all members report the digest of their state at the same LSN, and
+// fails if those differ.
+func (c *Cluster) AwaitEqualDigests() error {
+	return c.await("equal digests at one LSN", func() (bool, error) {
+		pages := make([]struct {
+			LSN    uint64
+			Digest string
+		}, len(c.Members))
+		for i, b := range c.Members {
+			status, body := b.ask("/api/v1/raft/digest")
+			if status != http.StatusOK || json.Unmarshal(body, &pages[i]) != nil || pages[i].LSN != pages[0].LSN {
+				return false, nil
+			}
+			if pages[i].Digest == "" || pages[i] != pages[0] {
+				return false, fmt.Errorf("member 1 has %+v, but member %d has %+v", pages[0], i+1, pages[i])
+			}
+		}
+		return true, nil
+	})
 }
 
 func (c *Cluster) await(what string, done func() (bool, error)) error {

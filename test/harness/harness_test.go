@@ -32,7 +32,7 @@ func TestRaceInAKilledChildFailsTheTest(t *testing.T) {
 	t.Run("child", func(t *testing.T) {
 		recorder.TB = t
 		b := ForTest(&recorder)
-		b.program = program
+		b.Program = program
 		if err := b.Spawn(); err != nil {
 			t.Fatal(err)
 		}
