@@ -30,6 +30,14 @@ var auditedRoutes = map[string]httpx.Audit{
 	"POST /api/v1/system/maintenance":     {Action: "maintenance.push", Details: "enabled"},
 	"POST /api/v1/system/maintenance/pop": {Action: "maintenance.pop", Details: "enabled"},
 	"POST /internal/backup":               {Action: "backup"},
+
+	// The handlers of these make the entry, with Request.AuditSteering.
+	"POST /api/v1/system/raft/membership/learners":      {Action: "cluster.add"},
+	"POST /api/v1/system/raft/membership/promote":       {Action: "cluster.promote"},
+	"PUT /api/v1/system/raft/membership/voters":         {Action: "cluster.voters"},
+	"DELETE /api/v1/system/raft/membership/members/:id": {Action: "cluster.remove"},
+	"POST /api/v1/system/raft/membership/transfer":      {Action: "cluster.transfer"},
+	"POST /api/v1/system/raft/membership/upgrade":       {Action: "cluster.upgrade"},
 }
 
 const deadLetterFilters = "queue consumerGroup partition errorContains from to dryRun"

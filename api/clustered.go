@@ -3,6 +3,7 @@ package api
 import (
 	"strings"
 
+	"queend/api/internal/admin"
 	"queend/api/internal/data"
 	"queend/api/internal/httpx"
 )
@@ -12,6 +13,17 @@ import (
 func isLocal(r route) bool {
 	return r.level == httpx.Public || servedDuringBoot[r.pattern] ||
 		r.pattern == "/api/v1/system/settings" || strings.HasPrefix(r.pattern, "/api/v1/raft/")
+}
+
+// steers reports whether a route shows or changes the members. A leader answers it even while it
+// serves nothing else, or a cluster with too few voters could never get more.
+func steers(r route) bool { return strings.HasPrefix(r.pattern, "/api/v1/system/raft/membership") }
+
+func traitsOf(r route) func(*httpx.Request) httpx.Traits {
+	if steers(r) {
+		return admin.MembershipTraits
+	}
+	return routeTraits[r.pattern]
 }
 
 // awaitingRoutes lists the routes whose every success comes from one call of the broker, which has

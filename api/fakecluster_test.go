@@ -67,6 +67,7 @@ func (l *fakeLog) Wait(ctx context.Context, _ queend.LSN) error {
 // which of them has carried out a request.
 type fakeMember struct {
 	*testServer
+	fakeOperator
 	id      uint64
 	peers   net.Listener
 	replica *broker.Replica
@@ -140,7 +141,7 @@ func (m *fakeMember) setRoute(r cluster.Route) {
 func (m *fakeMember) lead() {
 	m.replica.TakeOver(time.Now().UnixMicro(), 0)
 	m.replica.Serve()
-	m.setRoute(cluster.Route{Broker: m.replica.Broker})
+	m.setRoute(cluster.Route{Broker: m.replica.Broker, Leads: true})
 }
 
 func (m *fakeMember) follow(leader *fakeMember) {

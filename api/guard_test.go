@@ -96,6 +96,13 @@ RO  GET    /api/v1/raft/status
 RO  GET    /api/v1/raft/members
 RO  GET    /api/v1/raft/liveness
 ADM GET    /api/v1/raft/digest
+ADM GET    /api/v1/system/raft/membership
+ADM POST   /api/v1/system/raft/membership/learners
+ADM POST   /api/v1/system/raft/membership/promote
+ADM PUT    /api/v1/system/raft/membership/voters
+ADM DELETE /api/v1/system/raft/membership/members/:id
+ADM POST   /api/v1/system/raft/membership/transfer
+ADM POST   /api/v1/system/raft/membership/upgrade
 ADM POST   /internal/backup
 ADM POST   /internal/import
 RO  POST   /api/v1/fetch

@@ -720,6 +720,31 @@ type healthAnswer struct {
 	Raft   reports.RaftHealth `json:"raft,omitzero"`
 }
 
+type learnerBody struct {
+	ID      uint64  `json:"id"`
+	Address string  `json:"raft"`
+	HTTP    *string `json:"http,omitempty"`
+}
+
+type promoteBody struct {
+	IDs   []uint64 `json:"ids"`
+	Force *bool    `json:"force,omitempty"`
+}
+
+type votersBody struct {
+	Voters []uint64 `json:"voters"`
+}
+
+type transferBody struct {
+	ID *uint64 `json:"id,omitempty"`
+}
+
+// membershipRefusal lacks ok if the token was refused.
+type membershipRefusal struct {
+	OK bool `json:"ok,omitempty"`
+	refusal
+}
+
 type livenessAnswer struct {
 	Status string `json:"status"`
 	Engine string `json:"engine"`
@@ -825,6 +850,13 @@ var operations = map[string]operation{
 	"GET /api/v1/raft/members":                            {id: "raftMembers", ok: reports.RaftMembersPage{}},
 	"GET /api/v1/raft/liveness":                           {id: "raftLiveness", ok: reports.RaftLivenessPage{}},
 	"GET /api/v1/raft/digest":                             {id: "raftDigest", ok: reports.RaftDigestPage{}},
+	"GET /api/v1/system/raft/membership":                  {id: "membership", ok: admin.MembershipPage{}, failed: membershipRefusal{}},
+	"POST /api/v1/system/raft/membership/learners":        {id: "addLearner", query: "timeoutMs:integer", body: learnerBody{}, ok: admin.MembershipChanged{}, failed: membershipRefusal{}},
+	"POST /api/v1/system/raft/membership/promote":         {id: "promoteLearners", query: "timeoutMs:integer", body: promoteBody{}, ok: admin.MembershipChanged{}, failed: membershipRefusal{}},
+	"PUT /api/v1/system/raft/membership/voters":           {id: "setVoters", query: "timeoutMs:integer", body: votersBody{}, ok: admin.MembershipChanged{}, failed: membershipRefusal{}},
+	"DELETE /api/v1/system/raft/membership/members/:id":   {id: "removeMember", query: "timeoutMs:integer", ok: admin.MembershipChanged{}, failed: membershipRefusal{}},
+	"POST /api/v1/system/raft/membership/transfer":        {id: "transferLead", query: "timeoutMs:integer", body: transferBody{}, loose: true, ok: admin.MembershipChanged{}, failed: membershipRefusal{}},
+	"POST /api/v1/system/raft/membership/upgrade":         {id: "upgradeCluster", query: "timeoutMs:integer", ok: admin.MembershipChanged{}, failed: membershipRefusal{}},
 	"POST /internal/backup":                               {id: "backup", body: admin.BackupRequest{}, loose: true, ok: "", media: "application/x-tar"},
 	"POST /internal/import":                               {id: "importState", body: importBody{}, ok: admin.Imported{}},
 	"GET /status":                                         {id: "liveness", ok: livenessAnswer{}},

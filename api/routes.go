@@ -32,7 +32,7 @@ func compile(table []route) (routes []httpx.Route) {
 		routes = append(routes, httpx.Route{
 			Method: r.method, Pattern: r.pattern, Level: r.level, Handler: r.handler,
 			FastPath: fastPathRoutes[r.pattern], Audit: auditedRoutes[r.name()], Scoping: scopingOf(r),
-			Local: isLocal(r), Awaits: awaitingRoutes[r.pattern], Traits: routeTraits[r.pattern],
+			Local: isLocal(r), Awaits: awaitingRoutes[r.pattern], Steers: steers(r), Traits: traitsOf(r),
 		})
 	}
 	return routes
@@ -139,6 +139,13 @@ var raftRoutes = []route{
 	{"GET", "/api/v1/raft/members", httpx.ReadOnly, reports.RaftMembers},
 	{"GET", "/api/v1/raft/liveness", httpx.ReadOnly, reports.RaftLiveness},
 	{"GET", "/api/v1/raft/digest", httpx.AdminOnly, reports.RaftDigest},
+	{"GET", "/api/v1/system/raft/membership", httpx.AdminOnly, admin.GetMembership},
+	{"POST", "/api/v1/system/raft/membership/learners", httpx.AdminOnly, admin.AddLearner},
+	{"POST", "/api/v1/system/raft/membership/promote", httpx.AdminOnly, admin.PromoteLearners},
+	{"PUT", "/api/v1/system/raft/membership/voters", httpx.AdminOnly, admin.SetVoters},
+	{"DELETE", "/api/v1/system/raft/membership/members/:id", httpx.AdminOnly, admin.RemoveMember},
+	{"POST", "/api/v1/system/raft/membership/transfer", httpx.AdminOnly, admin.TransferLead},
+	{"POST", "/api/v1/system/raft/membership/upgrade", httpx.AdminOnly, admin.UpgradeCluster},
 }
 
 var statusRoutes = []route{

@@ -117,6 +117,14 @@ var scopeCases = map[string]scopeCase{
 	"GET /api/v1/status/buffers":           {rule: refusesAll},
 	"GET /api/v1/analytics/system-metrics": {rule: refusesAll},
 	"POST /api/v1/stats/refresh":           {rule: refusesAll},
+
+	"GET /api/v1/system/raft/membership":                {rule: refusesAll},
+	"POST /api/v1/system/raft/membership/learners":      {rule: refusesAll},
+	"POST /api/v1/system/raft/membership/promote":       {rule: refusesAll},
+	"PUT /api/v1/system/raft/membership/voters":         {rule: refusesAll},
+	"DELETE /api/v1/system/raft/membership/members/:id": {rule: refusesAll},
+	"POST /api/v1/system/raft/membership/transfer":      {rule: refusesAll},
+	"POST /api/v1/system/raft/membership/upgrade":       {rule: refusesAll},
 }
 
 func scopeCaseOf(r route) scopeCase {

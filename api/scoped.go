@@ -95,4 +95,12 @@ var scopedRoutes = map[string]httpx.Scoping{
 	"GET /api/v1/status/buffers":           httpx.BrokerWide,
 	"GET /api/v1/analytics/system-metrics": httpx.BrokerWide,
 	"POST /api/v1/stats/refresh":           httpx.BrokerWide,
+
+	"GET /api/v1/system/raft/membership":                httpx.BrokerWide,
+	"POST /api/v1/system/raft/membership/learners":      httpx.BrokerWide,
+	"POST /api/v1/system/raft/membership/promote":       httpx.BrokerWide,
+	"PUT /api/v1/system/raft/membership/voters":         httpx.BrokerWide,
+	"DELETE /api/v1/system/raft/membership/members/:id": httpx.BrokerWide,
+	"POST /api/v1/system/raft/membership/transfer":      httpx.BrokerWide,
+	"POST /api/v1/system/raft/membership/upgrade":       httpx.BrokerWide,
 }

@@ -95,7 +95,8 @@ func (c *console) complete(words ...string) cli.ShellCompleteFunc {
 }
 
 var auditActions = []string{
-	"backup", "dlq.delete", "dlq.replay", "group.delete", "group.pause", "group.resume", "group.seek", "group.skip", "group.subscription",
+	"backup", "cluster.add", "cluster.promote", "cluster.remove", "cluster.transfer", "cluster.upgrade", "cluster.voters",
+	"dlq.delete", "dlq.replay", "group.delete", "group.pause", "group.resume", "group.seek", "group.skip", "group.subscription",
 	"maintenance.pop", "maintenance.push", "queue.configure", "queue.delete", "queue.import", "queue.purge",
 }
 

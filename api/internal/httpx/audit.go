@@ -2,6 +2,7 @@ package httpx
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"maps"
 	"slices"
@@ -41,7 +42,7 @@ const maxDetailBytes = 512
 // serveAudited runs the handler of an audited route, and holds its response back until the entry
 // is durable.
 func (r *Request) serveAudited(handler func(*Request)) {
-	entry := broker.AuditEntry{Action: r.Route.Audit.Action, Subject: r.Producer, Address: r.PeerAddress().String(), Request: r.ID()}
+	entry := r.newAuditEntry()
 	r.locateChange(&entry) // first, because the handler may delete what an id names
 	handler(r)
 	entry.Uncertain = r.failedOpenly()
@@ -60,6 +61,29 @@ func (r *Request) serveAudited(handler func(*Request)) {
 		r.Ctx.Response.ResetBody() // this also ends a streamed response
 		r.Refuse(err, "audit")
 	}
+}
+
+// AuditSteering records a change of the cluster, and waits until the entry is durable. The handler of
+// a route that steers calls it, because there may be no broker, or another one after the change.
+// Without a broker there is no entry.
+func (r *Request) AuditSteering(ctx context.Context, details map[string]any, uncertain bool) error {
+	b := r.Server.Serving()
+	if b == nil {
+		return nil
+	}
+	o := Output{}
+	o.Value(details)
+	entry := r.newAuditEntry()
+	entry.Details, entry.Uncertain = o.Buf, uncertain
+	err := b.RecordAudit(ctx, r.Tenant, entry)
+	if err != nil && b.Retired() {
+		return errLeadLost
+	}
+	return err
+}
+
+func (r *Request) newAuditEntry() broker.AuditEntry {
+	return broker.AuditEntry{Action: r.Route.Audit.Action, Subject: r.Producer, Address: r.PeerAddress().String(), Request: r.ID()}
 }
 
 // locateChange fills in the queue, group and partition that the path names, directly or by an id.

@@ -71,14 +71,18 @@ func (r *Request) dispatch(m *Member, handler func(*Request)) {
 	}
 }
 
+func (d *dispatcher) servesHere(route cluster.Route) bool {
+	return route.Broker != nil || route.Leads && d.Route.Steers
+}
+
 // serveForwarded makes one attempt. The member that the client has called decides about another.
 func (d *dispatcher) serveForwarded() {
 	route := d.member.Route()
 	d.giveUp = time.Now().Add(forwardedHold)
-	for route.Broker == nil && route.Leader == 0 && d.await(route.Changed, forwardedHold) {
+	for !d.servesHere(route) && route.Leader == 0 && d.await(route.Changed, forwardedHold) {
 		route = d.member.Route()
 	}
-	if route.Broker == nil {
+	if !d.servesHere(route) {
 		d.refuse(broker.CodeNoLeader, cmp.Or(route.Why, "the lead is passing to another member"))
 		return
 	}
@@ -89,7 +93,7 @@ func (d *dispatcher) serveClient() {
 	for {
 		route := d.member.Route()
 		why, pause := route.Why, MaxDeadline
-		if route.Broker != nil || route.Leader != 0 {
+		if d.servesHere(route) || route.Leader != 0 {
 			if why, pause = d.attempt(route), retryPause; !d.mustRepeat() {
 				return
 			}
@@ -113,7 +117,7 @@ func (d *dispatcher) attempt(route cluster.Route) (why string) {
 	if d.Server.Closing.Load() {
 		d.waitEnd = time.Now()
 	}
-	if route.Broker != nil {
+	if d.servesHere(route) {
 		d.serveWith(route.Broker)
 		return "this member has lost the lead"
 	}
@@ -150,6 +154,10 @@ func (d *dispatcher) mustRepeat() bool {
 // serveWith runs the handler. It holds the response back until b has proved that it still leads
 // and that the state which the handler saw is committed, unless the handler has waited for that.
 func (d *dispatcher) serveWith(b *broker.Broker) {
+	if d.Route.Steers { // b may be nil, and the response says nothing about its state
+		d.serve(d.handler)
+		return
+	}
 	if d.Server.Closing.Load() {
 		b.StopWaiting() // it may have begun to serve after BeginShutdown
 	}

@@ -84,7 +84,7 @@ func WithBroker(handler func(*Request), required bool) func(*Request) {
 func (r *Request) serve(handler func(*Request)) {
 	switch {
 	case !r.readTenant() || !r.withinScope():
-	case r.Route.Audit.Action != "":
+	case r.Route.Audit.Action != "" && !r.Route.Steers:
 		r.serveAudited(handler)
 	default:
 		handler(r)

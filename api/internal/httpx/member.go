@@ -20,6 +20,13 @@ type Node interface {
 	DialLeader(ctx context.Context, r cluster.Route) (net.Conn, error)
 	Forwarded() net.Listener
 	Digest(ctx context.Context) (lsn queend.LSN, digest string, err error)
+
+	AddLearner(ctx context.Context, id uint64, address string) error
+	Promote(ctx context.Context, ids []uint64, force bool) error
+	SetVoters(ctx context.Context, ids []uint64) error
+	Remove(ctx context.Context, id uint64) error
+	Transfer(ctx context.Context, to uint64) error
+	Upgrade(ctx context.Context) error
 }
 
 // Member is a server's view of the cluster that it belongs to.

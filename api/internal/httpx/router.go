@@ -35,6 +35,7 @@ type Route struct {
 	// For the members of a cluster.
 	Local  bool                    // every member answers for itself, without the leader
 	Awaits bool                    // a success needs no Broker.Confirm, because the broker has waited
+	Steers bool                    // it concerns the cluster itself, so the leader runs it even without a broker
 	Traits func(r *Request) Traits // nil means the zero Traits
 
 	// Set by Server.Start.

@@ -2,6 +2,7 @@ package httpx
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -56,6 +57,27 @@ func (r *Request) ReadExactBody(emptyAllowed bool, names []string, field func(ke
 		r.BadBody(err)
 	}
 	return err == nil
+}
+
+// ExactRequest reads a request with only the named parameters, and an optional body with only the
+// named members, of which field sees those that are not null. It writes no response.
+func (r *Request) ExactRequest(parameters, names []string, field func(key string, v jsonscan.Value) error) error {
+	if r.Query.only(parameters...); r.Query.bad != nil || r.SaysNoBody() {
+		return r.Query.bad
+	}
+	err := r.eachMember(true, func(key string, v jsonscan.Value) error {
+		switch {
+		case !slices.Contains(names, key):
+			return errUnknownMember(key)
+		case v.Kind == jsonscan.Null:
+			return nil
+		}
+		return field(key, v)
+	})
+	if err != nil {
+		return errors.New(r.BodyErrorText(err))
+	}
+	return nil
 }
 
 // TakesOnly checks that the request has no body and only the named parameters. It returns false if

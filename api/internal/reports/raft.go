@@ -8,6 +8,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"queend"
+	"queend/api/internal/admin"
 	"queend/api/internal/httpx"
 	"queend/internal/cluster"
 )
@@ -42,6 +43,7 @@ type RaftView struct {
 	Ready    bool    `json:"ready"`
 	NotReady string  `json:"reason,omitempty"`
 	Spare    int     `json:"spare"`
+	Version  int     `json:"clusterVersion"` // 0 on a single node
 }
 
 // RaftStatusPage is the response to GET /api/v1/raft/status.
@@ -56,7 +58,6 @@ type RaftStatusPage struct {
 	Applied    uint64 `json:"applied"`
 	Lag        uint64 `json:"lag"`
 	LSN        uint64 `json:"lsn"`
-	Version    int    `json:"clusterVersion"`
 	Elections  uint64 `json:"elections"`
 	Reloads    uint64 `json:"reloads"`
 }
@@ -87,6 +88,9 @@ type raftMember struct {
 	ClockOffset   int64   `json:"clockOffsetMs"`
 	DiskFull      bool    `json:"diskFull"`
 	SnapshotBytes int64   `json:"snapshotBytes"`
+	Damaged       bool    `json:"damaged"`
+	Diverged      bool    `json:"diverged"`
+	MaxVersion    int     `json:"maxClusterVersion"` // 0 if it has not reported
 }
 
 // RaftLivenessPage is the response to GET /api/v1/raft/liveness.
@@ -110,21 +114,12 @@ type RaftDigestPage struct {
 	Digest string `json:"digest"`
 }
 
-// viewOf returns the cluster as this member sees it. A single node describes itself as the only
-// voter, so that tools need no special case for it.
 func viewOf(r *httpx.Request) (cluster.Status, RaftView) {
-	const alone = 1
-	s := cluster.Status{
-		Self: alone, Leader: alone, Role: cluster.RoleLeader, State: "leader",
-		Members: []cluster.MemberStatus{{ID: alone, Voter: true, Leader: true, Local: true, Reachable: true}},
+	s := admin.ClusterStatus(r)
+	v := RaftView{
+		Engine: "queend", Self: s.Self, Term: s.Term, Single: r.Server.Member.Load() == nil,
+		Ready: s.Ready, NotReady: s.NotReady, Spare: s.Spare, Version: s.Version,
 	}
-	m := r.Server.Member.Load()
-	if m != nil {
-		s = m.Status()
-	} else if s.Ready = r.Broker.Health().Writable; !s.Ready {
-		s.NotReady = "the log cannot be written"
-	}
-	v := RaftView{Engine: "queend", Self: s.Self, Term: s.Term, Single: m == nil, Ready: s.Ready, NotReady: s.NotReady, Spare: s.Spare}
 	if !s.Cluster.IsZero() {
 		v.Cluster = new(s.Cluster.String())
 	}
@@ -165,7 +160,7 @@ func RaftStatus(r *httpx.Request) {
 	r.Respond(fasthttp.StatusOK, RaftStatusPage{
 		RaftView: view, Node: s.Self, Role: string(s.Role), State: s.State,
 		FirstIndex: s.FirstIndex, LastIndex: s.LastIndex, Commit: s.Commit, Applied: s.Applied, Lag: s.Lag, LSN: uint64(s.LSN),
-		Version: s.Version, Elections: s.Counters.Elections, Reloads: s.Counters.Reloads,
+		Elections: s.Counters.Elections, Reloads: s.Counters.Reloads,
 	})
 }
 
@@ -177,6 +172,7 @@ func RaftMembers(r *httpx.Request) {
 		page.Members = append(page.Members, raftMember{
 			raftPeer: peerOf(&m), Reachable: m.Reachable, Address: m.Address, Applied: m.Applied, Lag: m.Lag,
 			Silence: millisIfKnown(m.Silence), ClockOffset: m.ClockOffset.Milliseconds(), DiskFull: m.DiskFull, SnapshotBytes: m.SnapshotBytes,
+			Damaged: m.Damaged, Diverged: m.Diverged, MaxVersion: m.MaxVersion,
 		})
 	}
 	r.Respond(fasthttp.StatusOK, page)
