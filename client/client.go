@@ -45,9 +45,9 @@ func New(base, token string) (*Client, error) {
 
 // Config holds the settings of [Open]. Only URLs is required.
 type Config struct {
-	// URLs are addresses of the same broker, such as those of two proxies. The client
-	// uses one until it fails, and then the next. Separate brokers share no leases or
-	// transaction ids, so they need separate clients.
+	// URLs are addresses of the same broker, such as those of two proxies or of the members
+	// of a cluster. The client uses one until it fails, and then the next. Separate brokers
+	// share no leases or transaction ids, so they need separate clients.
 	URLs []string
 
 	// Token is sent with every request and never appears in an error.

@@ -1,6 +1,12 @@
 package client
 
-import "context"
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"strconv"
+	"time"
+)
 
 // Cluster is a cluster as one of its members sees it. A single node lists itself as the only
 // member.
@@ -14,6 +20,7 @@ type Cluster struct {
 	Ready      bool            `json:"ready"`            // a write through Self could commit
 	Reason     string          `json:"reason,omitempty"` // why it could not
 	Spare      int             `json:"spare"`            // voters that may still fail; negative without a majority
+	Version    int             `json:"clusterVersion"`   // 0 on a single node
 	Members    []ClusterMember `json:"members"`
 }
 
@@ -29,11 +36,66 @@ type ClusterMember struct {
 	SilenceMS     *int64 `json:"heartbeatAgeMs"` // since its last report; nil if there has been none
 	ClockOffsetMS int64  `json:"clockOffsetMs"`
 	DiskFull      bool   `json:"diskFull"`
-	SnapshotBytes int64  `json:"snapshotBytes"` // received so far, while it catches up by a snapshot
+	SnapshotBytes int64  `json:"snapshotBytes"`     // received so far, while it catches up by a snapshot
+	Damaged       bool   `json:"damaged"`           // it has found a damaged file
+	Diverged      bool   `json:"diverged"`          // its digest differs from that of the member that was asked
+	MaxVersion    int    `json:"maxClusterVersion"` // the highest cluster version that its program knows
 }
 
 // Cluster returns the members of the broker's cluster. It needs no leader.
 func (c *Client) Cluster(ctx context.Context) (view Cluster, err error) {
 	err = c.Get(ctx, api("raft", "members"), nil, &view)
 	return view, err
+}
+
+// Membership is the result of a change of a cluster. All changes need the role admin.
+type Membership struct {
+	Term     uint64   `json:"term"`
+	Voters   []uint64 `json:"voters"`
+	Learners []uint64 `json:"learners"`
+	Version  int      `json:"clusterVersion"`
+}
+
+// AddLearner adds a member without a vote. address is the one that it advertises.
+func (c *Client) AddLearner(ctx context.Context, id uint64, address string) (Membership, error) {
+	return c.changeCluster(ctx, true, http.MethodPost, map[string]any{"id": id, "raft": address}, "learners")
+}
+
+// PromoteLearner makes a learner a voter. Until it has caught up, the [Error] has the code
+// learner_behind.
+func (c *Client) PromoteLearner(ctx context.Context, id uint64) (Membership, error) {
+	return c.changeCluster(ctx, true, http.MethodPost, map[string]any{"ids": []uint64{id}}, "promote")
+}
+
+// RemoveMember removes a member for good.
+func (c *Client) RemoveMember(ctx context.Context, id uint64) (Membership, error) {
+	return c.changeCluster(ctx, true, http.MethodDelete, nil, "members", strconv.FormatUint(id, 10))
+}
+
+// TransferLead passes the lead to a voter, or with 0 to the one that can serve soonest. It returns
+// when the old leader has stepped down.
+func (c *Client) TransferLead(ctx context.Context, id uint64) (Membership, error) {
+	if id == 0 {
+		return c.changeCluster(ctx, false, http.MethodPost, nil, "transfer")
+	}
+	return c.changeCluster(ctx, true, http.MethodPost, map[string]any{"id": id}, "transfer")
+}
+
+// UpgradeCluster raises the cluster version. No member can go back to an older program afterwards.
+func (c *Client) UpgradeCluster(ctx context.Context) (Membership, error) {
+	return c.changeCluster(ctx, true, http.MethodPost, nil, "upgrade")
+}
+
+func (c *Client) changeCluster(ctx context.Context, repeatable bool, method string, body any, route ...string) (Membership, error) {
+	query := url.Values{}
+	if deadline, ok := ctx.Deadline(); ok { // the broker gives up first, because it can say why
+		query.Set("timeoutMs", strconv.FormatInt(max(time.Until(deadline).Milliseconds()*9/10, 1), 10))
+	}
+	path := api("system", "raft", "membership") + Path(route...)
+	var out struct{ Membership Membership }
+	reply, err := c.send(ctx, repeatable, method, path, query, body)
+	if err == nil {
+		err = reply.decode(method, path, &out)
+	}
+	return out.Membership, err
 }

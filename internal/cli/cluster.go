@@ -26,8 +26,9 @@ It only prepares the directory and can be repeated. Once the member is started,
 it contacts the peer, copies the data and becomes a voter.`
 
 func clusterCommand(c *console) *cli.Command {
-	return c.newParent("cluster", "set up a cluster or show its members", "Works on a cluster of brokers that replicate all data.",
-		clusterInitCommand(c), clusterJoinCommand(c), clusterStatusCommand(c))
+	return c.newParent("cluster", "set up, inspect or change a cluster", "Works on a cluster of brokers that replicate all data.",
+		clusterInitCommand(c), clusterJoinCommand(c), clusterStatusCommand(c), clusterAddCommand(c), clusterRemoveCommand(c),
+		clusterTransferCommand(c), clusterUpgradeCommand(c), clusterReplaceCommand(c), clusterRecoverCommand(c))
 }
 
 // memberSetup is a command that prepares the directory of a member.
@@ -40,18 +41,22 @@ type memberSetup struct {
 func (c *console) newMemberSetup(name, summary, description string) *memberSetup {
 	s := &memberSetup{command: c.newCommand(name, "", summary, description)}
 	s.stringFlag(&s.data, "data", "the data directory `DIR`, as for serve")
-	s.stringFlag(&s.advertise, "advertise", "`HOST:PORT` at which the other members reach this one; not the port of the HTTP API")
 	s.boolFlag(&s.json, "json", "print JSON")
 	return s
 }
 
-// load checks the shared flags and reads the broker's settings. It returns nil after reporting a
-// failure, with the exit code.
-func (s *memberSetup) load() (*config.Config, int) {
+const (
+	advertiseUsage = "`HOST:PORT` at which the other members reach this one; not the port of the HTTP API"
+	peerUsage      = "the advertised `HOST:PORT` of any member of the cluster"
+)
+
+// load reports the first of the errors in the flags, or reads the broker's settings. It returns nil
+// after reporting a failure, with the exit code.
+func (s *memberSetup) load(flags ...error) (*config.Config, int) {
 	if err := platform.CheckBroker(); err != nil {
 		return nil, s.failed(err)
 	}
-	if err := cmp.Or(s.notEmpty("data"), required("advertise", s.advertise)); err != nil {
+	if err := cmp.Or(s.notEmpty("data"), cmp.Or(flags...)); err != nil {
 		return nil, s.usageError(err)
 	}
 	cfg, err := config.Load(s.c.environ, s.data)
@@ -97,8 +102,9 @@ func (s *memberSetup) report(dir string, id cluster.Identity, created bool, what
 
 func clusterInitCommand(c *console) *cli.Command {
 	s := c.newMemberSetup("cluster init", "prepare the first member of a new cluster", clusterInitDescription)
+	s.stringFlag(&s.advertise, "advertise", advertiseUsage)
 	return s.action(0, 0, func() int {
-		cfg, code := s.load()
+		cfg, code := s.load(required("advertise", s.advertise))
 		if cfg == nil {
 			return code
 		}
@@ -118,14 +124,12 @@ func clusterInitCommand(c *console) *cli.Command {
 func clusterJoinCommand(c *console) *cli.Command {
 	s := c.newMemberSetup("cluster join", "prepare a further member of a cluster", clusterJoinDescription)
 	var peer string
-	s.stringFlag(&peer, "peer", "the advertised `HOST:PORT` of any member of the cluster")
+	s.stringFlag(&s.advertise, "advertise", advertiseUsage)
+	s.stringFlag(&peer, "peer", peerUsage)
 	return s.action(0, 0, func() int {
-		cfg, code := s.load()
+		cfg, code := s.load(required("advertise", s.advertise), required("peer", peer))
 		if cfg == nil {
 			return code
-		}
-		if err := required("peer", peer); err != nil {
-			return s.usageError(err)
 		}
 		id, created, err := cluster.Join(cfg.Broker.Dir, s.advertise, peer)
 		if err != nil {

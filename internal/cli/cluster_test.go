@@ -46,17 +46,17 @@ func TestClusterSetupWithABadAddressCreatesNothing(t *testing.T) {
 func TestClusterStatusListsMembersAndFailsUnlessReady(t *testing.T) {
 	for ready, want := range map[bool]int{true: exit.OK, false: exit.Failure} {
 		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			if _, err := fmt.Fprintf(w, `{"clusterId":"c","self":2,"leaderId":1,"term":3,"voters":2,"ready":%v,"reason":"too far behind","members":[
-				{"nodeId":1,"raftAddr":"a:1","role":"voter","reachable":true,"clockOffsetMs":-4},
-				{"nodeId":2,"raftAddr":"b:1","role":"voter","reachable":true,"lagEntries":17},
+			if _, err := fmt.Fprintf(w, `{"clusterId":"c","self":2,"leaderId":1,"term":3,"clusterVersion":1,"voters":2,"ready":%v,"reason":"too far behind","members":[
+				{"nodeId":1,"raftAddr":"a:1","role":"voter","reachable":true,"clockOffsetMs":-4,"maxClusterVersion":2,"damaged":true,"diverged":true},
+				{"nodeId":2,"raftAddr":"b:1","role":"voter","reachable":true,"lagEntries":17,"maxClusterVersion":1},
 				{"nodeId":3,"raftAddr":"c:1","role":"learner"}]}`, ready); err != nil {
 				t.Error(err)
 			}
 		}))
 		code, out, text := start(t, nil, "cluster", "status", "-url", s.URL)
 		s.Close()
-		const table = "cluster c, term 3, 2 voters, 0 more may fail MEMBER ADDRESS ROLE REACHABLE LAG CLOCK NOTE " +
-			"1 a:1 leader yes 0 -4ms - 2 b:1 follower yes 17 +0ms asked 3 c:1 learner no - - -"
+		const table = "cluster c, version 1, term 3, 2 voters, 0 more may fail MEMBER ADDRESS ROLE REACHABLE LAG CLOCK VERSION NOTE " +
+			"1 a:1 leader yes 0 -4ms 2 damaged, digest differs 2 b:1 follower yes 17 +0ms 1 asked 3 c:1 learner no - - - -"
 		if code != want || strings.Join(strings.Fields(out), " ") != table || strings.Contains(text, "too far behind") == ready {
 			t.Errorf("ready %v: exit %d\n%s%s", ready, code, out, text)
 		}

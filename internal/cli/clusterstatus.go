@@ -18,7 +18,8 @@ var memberColumns = columns{
 	{"REACHABLE", "whether the member that was asked hears from it"},
 	{"LAG", "committed log entries that it has not applied"},
 	{"CLOCK", "how far its clock is ahead of the member that was asked"},
-	{"NOTE", "which member was asked, a full disk, or a snapshot in progress"},
+	{"VERSION", "the highest cluster version that its program knows"},
+	{"NOTE", "which member was asked, damage, a differing digest, a full disk, or a snapshot"},
 }
 
 func clusterStatusCommand(c *console) *cli.Command {
@@ -52,7 +53,7 @@ func (c *console) printCluster(view *client.Cluster) {
 	if view.Spare >= 0 {
 		spare = fmt.Sprintf("%d more may fail", view.Spare)
 	}
-	c.printf("cluster %s, term %d, %s, %s\n", escape(orDash(view.ID)), view.Term, count(view.Voters, "voter"), spare)
+	c.printf("cluster %s, version %d, term %d, %s, %s\n", escape(orDash(view.ID)), view.Version, view.Term, count(view.Voters, "voter"), spare)
 	t := c.newTable(memberColumns)
 	for _, m := range view.Members {
 		role := "follower"
@@ -63,10 +64,10 @@ func (c *console) printCluster(view *client.Cluster) {
 		}
 		id := strconv.FormatUint(m.ID, 10)
 		if !m.Reachable { // its last report says nothing about the present
-			t.row(id, m.Address, role, styled{red, "no"}, "-", "-", "-")
+			t.row(id, m.Address, role, styled{red, "no"}, "-", "-", "-", "-")
 			continue
 		}
-		t.row(id, m.Address, role, styled{green, "yes"}, int64(m.Lag), fmt.Sprintf("%+dms", m.ClockOffsetMS), memberNote(&m, view.Self))
+		t.row(id, m.Address, role, styled{green, "yes"}, int64(m.Lag), fmt.Sprintf("%+dms", m.ClockOffsetMS), int64(m.MaxVersion), memberNote(&m, view.Self))
 	}
 	t.flush()
 }
@@ -75,6 +76,12 @@ func memberNote(m *client.ClusterMember, self uint64) string {
 	var notes []string
 	if m.ID == self {
 		notes = append(notes, "asked")
+	}
+	if m.Damaged {
+		notes = append(notes, "damaged")
+	}
+	if m.Diverged {
+		notes = append(notes, "digest differs")
 	}
 	if m.DiskFull {
 		notes = append(notes, "disk full")

@@ -32,27 +32,37 @@ func (r *remote) guard() *guard {
 // run calls apply if the user agrees to plan, which completes the sentence "This would".
 // preview is what -dry-run prints with -json. run returns the exit code.
 func (g *guard) run(plan string, preview any, apply func() int) int {
-	r := g.r
-	switch {
-	case g.dryRun:
-		return r.result(preview, "would %s", plan)
-	case g.yes:
-		return apply()
-	case !r.c.interactive:
-		r.note("this would %s", plan)
-		r.note("nothing was changed; add -yes to do it")
-		return exit.Usage
+	if g.dryRun {
+		return g.r.result(preview, "would %s", plan)
 	}
-	fmt.Fprintf(r.c.stderr, "This would %s.\nContinue? [y/N] ", escape(plan))
-	answer, err := bufio.NewReader(r.c.stdin).ReadString('\n')
-	if errors.Is(err, io.EOF) {
-		answer = ""
-		fmt.Fprintln(r.c.stderr)
-	} else if err != nil {
-		return r.failed(err)
-	}
-	if answer = strings.ToLower(strings.TrimSpace(answer)); answer != "y" && answer != "yes" {
-		return r.failed(errors.New("nothing was changed"))
+	if code := g.r.confirm(g.yes, plan); code != exit.OK {
+		return code
 	}
 	return apply()
+}
+
+// confirm returns exit.OK if yes is set or the user agrees to plan. Otherwise it says why not.
+func (cmd *command) confirm(yes bool, plan string) int {
+	switch {
+	case yes:
+		return exit.OK
+	case !cmd.c.interactive:
+		cmd.note("this would %s", plan)
+		cmd.note("nothing was changed; add -yes to do it")
+		return exit.Usage
+	}
+	fmt.Fprintf(cmd.c.stderr, "This would %s.\nContinue? [y/N] ", escape(plan))
+	answer, err := bufio.NewReader(cmd.c.stdin).ReadString('\n')
+	if errors.Is(err, io.EOF) {
+		answer = ""
+		fmt.Fprintln(cmd.c.stderr)
+	} else if err != nil {
+		cmd.note("%v", err)
+		return exit.Failure
+	}
+	if answer = strings.ToLower(strings.TrimSpace(answer)); answer != "y" && answer != "yes" {
+		cmd.note("nothing was changed")
+		return exit.Failure
+	}
+	return exit.OK
 }

@@ -62,8 +62,19 @@ func (m member) handOver() {
 // InitMember makes the data directory of c the first member of a new cluster. It opens a single
 // node's data as Run would, and logs only what needs attention.
 func InitMember(c *config.Config, advertise string, stderr io.Writer) (id cluster.Identity, created bool, err error) {
-	c.Broker.Log = slog.New(slog.NewTextHandler(stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	c.Broker.Now = newClock()
-	c.Broker.OnFail = func(error) {} // Init returns the failure too
-	return cluster.Init(c.Broker, advertise)
+	return cluster.Init(offline(c, stderr), advertise)
+}
+
+// RecoverMember is cluster.Recover for the data directory of c.
+func RecoverMember(c *config.Config, stderr io.Writer, confirm func(cluster.Survivor) error) (cluster.Identity, error) {
+	return cluster.Recover(offline(c, stderr), confirm)
+}
+
+// offline returns the broker's settings for a command that opens its directory but does not serve.
+func offline(c *config.Config, stderr io.Writer) broker.Config {
+	b := c.Broker
+	b.Log = slog.New(slog.NewTextHandler(stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	b.Now = newClock()
+	b.OnFail = func(error) {} // the failure is returned too
+	return b
 }
