@@ -13,6 +13,7 @@ import (
 
 	"queend"
 	"queend/internal/consume"
+	"queend/internal/produce"
 	"queend/internal/spool"
 	"queend/log"
 )
@@ -299,4 +300,22 @@ func (r *rig) newestSpoolFile() uint64 {
 		return 0
 	}
 	return files[len(files)-1]
+}
+
+func TestWhatWasBufferedIsNeverTooLargeToDrain(t *testing.T) {
+	r := newRig(t, func(c *Config) { c.EntryMaxBytes = 3 * produce.MessageOverhead })
+	r.maintenance(true)
+	for _, id := range []string{"a", "b", "c", "d"} { // each fits, but not all together
+		r.spoolTo("q", "p", id)
+	}
+	// This one fits only without the bytes that storing adds.
+	almost := PushItem{Queue: "q", Partition: "p", TxnID: []byte("e"), Payload: bytes.Repeat([]byte("1"), 2*produce.MessageOverhead+1)}
+	results, err := r.b.Push(t.Context(), DefaultTenant, nil, []PushItem{almost})
+	r.must(err)
+	if results[0].Status != PushFailed {
+		t.Errorf("a message that cannot be stored was answered %v", results[0].Status)
+	}
+	r.maintenance(false)
+	r.must(r.b.DrainSpool())
+	r.pop(10).want("a b c d")
 }

@@ -146,7 +146,7 @@ func TestBufferedPushesSurviveTheLeaderWithIDsTenantsProducersAndOrder(t *testin
 func TestAFailoverDuringADrainRepeatsAndSkipsNothing(t *testing.T) {
 	c := startCluster(t, func(c testCluster) {
 		for _, m := range c {
-			m.config.Broker.EntryMaxBytes = 100_000
+			m.config.Broker.EntryMaxBytes, m.config.Broker.EncryptionKey = 1_000_000, bytes.Repeat([]byte{7}, 32)
 		}
 		config := &c[0].config.Broker
 		config.Manual, config.Log = true, slog.New(onSetAside{config.Log.Handler(), c[0].stop})
@@ -155,8 +155,11 @@ func TestAFailoverDuringADrainRepeatsAndSkipsNothing(t *testing.T) {
 	assert.Equal(t, first, c[0])
 	switchMaintenance(t, b, true)
 	bufferNumbers(t, b, 0, 700)
-	tooLarge := broker.PushItem{Queue: "large", Payload: []byte("1"), Headers: fmt.Appendf(nil, `{"h":"%0100000d"}`, 0)}
+	tooLarge := broker.PushItem{Queue: "large", Payload: fmt.Appendf(nil, `"%0760000d"`, 0)}
 	failed := buffer(t, b, state.DefaultTenant, nil, tooLarge)[0]
+	// It fits now, but not once it has to be encrypted.
+	_, err := b.Configure(t.Context(), broker.Configure{Tenant: state.DefaultTenant, Queue: "large", Settings: []broker.Setting{{Name: "encryptionEnabled", Bool: true}}})
+	assert.NilError(t, err)
 	bufferNumbers(t, b, 700, 1200)
 	switchMaintenance(t, b, false)
 
@@ -172,7 +175,7 @@ func TestAFailoverDuringADrainRepeatsAndSkipsNothing(t *testing.T) {
 		assert.Equal(t, string(m.Payload), fmt.Sprint(i))
 	}
 	record := spool.AppendRecord(nil, state.DefaultTenant, "large", state.DefaultPartition,
-		&segment.Message{ID: failed.ID, TxnID: failed.TxnID, Payload: tooLarge.Payload, Headers: tooLarge.Headers})
+		&segment.Message{ID: failed.ID, TxnID: failed.TxnID, Payload: tooLarge.Payload})
 	want := broker.MaintenanceStatus{Healthy: true, FailedFiles: 1, FailedBytes: int64(len(record))}
 	assert.Equal(t, spoolStatus(t, b), want)
 	assert.NilError(t, b.Backup(t.Context(), backupFolder(t.TempDir()))) // which flushes

@@ -88,11 +88,12 @@ func itemOf(rec *spool.Record) *spooledItem {
 	}}
 }
 
-// batch pushes the next records that share a tenant and producer, or returns io.EOF.
+// batch pushes the next records that share a tenant and producer, or returns io.EOF. They may all be
+// for one partition, so together they must not exceed Config.EntryMaxBytes.
 func (d *drain) batch() error {
 	var all []*spooledItem
-	size := 0
-	for len(all) < drainItems && size < drainBytes {
+	size, limit := 0, int(min(drainBytes, d.svc.Config.EntryMaxBytes))
+	for len(all) < drainItems && size < limit {
 		rec, err := d.next()
 		if errors.Is(err, io.EOF) {
 			break
@@ -100,11 +101,11 @@ func (d *drain) batch() error {
 		if err != nil {
 			return err
 		}
-		if len(all) > 0 && (!rec.joins(all[0]) || size+rec.Size > drainBytes) {
+		if len(all) > 0 && (!rec.joins(all[0]) || size+rec.Size+MessageOverhead > limit) {
 			d.lookahead = rec
 			break
 		}
-		size += rec.Size
+		size += rec.Size + MessageOverhead
 		all = append(all, rec)
 	}
 	if len(all) == 0 {

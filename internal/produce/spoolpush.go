@@ -79,9 +79,10 @@ func (svc *Service) spoolMessage(it *PushItem, id queend.ID, producer *string) *
 
 // spoolable encrypts m if its queue requires that, or says why it cannot be spooled.
 func (svc *Service) spoolable(m *segment.Message, encrypts bool) (reason string) {
-	if int64(len(m.Payload)+len(m.TxnID)) > svc.Config.EntryMaxBytes {
+	m.Payload, m.Encrypted, reason = svc.Protect(encrypts, m.Payload, nil)
+	size := len(m.Payload) + len(m.TxnID) + len(m.Headers) + len(m.Producer) + MessageOverhead // as PushPlan.Add counts
+	if reason == "" && int64(size) > svc.Config.EntryMaxBytes {
 		return ReasonTooLarge
 	}
-	m.Payload, m.Encrypted, reason = svc.Protect(encrypts, m.Payload, nil)
 	return reason
 }
