@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"net"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -17,6 +16,7 @@ import (
 	"queend/broker"
 	"queend/internal/peer"
 	"queend/internal/state"
+	"queend/test/harness"
 )
 
 // testMember is a Node on loopback that can be stopped and started again.
@@ -29,12 +29,9 @@ type testMember struct {
 }
 
 func newTestMember(t *testing.T) *testMember {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	assert.NilError(t, err)
-	assert.NilError(t, l.Close())
 	credentials, err := peer.FromSecrets(strings.Repeat("5a", 32))
 	assert.NilError(t, err)
-	m := &testMember{t: t, address: l.Addr().String(), failed: make(chan error, 1)}
+	m := &testMember{t: t, address: "127.0.0.1:" + harness.Port(t), failed: make(chan error, 1)}
 	now := func() int64 { return time.Now().UnixMicro() }
 	m.config = Config{Wall: now, Credentials: credentials, MaxClockSkew: 500 * time.Millisecond, Broker: broker.Config{
 		Dir: filepath.Join(t.TempDir(), "data"), Now: now, LogSegmentBytes: 64 << 10, DefaultMode: "all",
