@@ -60,7 +60,7 @@ KILLS ?= 100
 .PHONY: install uninstall run-cluster conformance-cluster
 .PHONY: golden fuzz fuzz-short conformance faults crash crash-short linear stress deps deps-bench
 .PHONY: bench-tool bench bench-quick bench-soak bench-page bench-real crash-real bench-ratio bench-bounds
-.PHONY: cluster-sim cluster-mutants
+.PHONY: bench-cluster cluster-snapshot cluster-sim cluster-mutants
 .PHONY: cluster-kills
 .PHONY: cross test-portable lint-console test-console deps-console
 
@@ -209,6 +209,9 @@ linear: test-broker ## check that histories of concurrent clients are linearizab
 cluster-sim: ## simulate a cluster with faults for SIM_SEEDS seeds, or replay SIM_SEED with a trace
 	SIM_SEEDS=$(SIM_SEEDS) SIM_SEED=$(SIM_SEED) $(GOTEST) -timeout 0 -run '^TestSimulatedFaults' -v ./internal/cluster
 
+cluster-snapshot: ## break and resume a snapshot of 4 GB of messages while writes go on (needs 15 GB of disk space)
+	SNAPSHOT_MB=4096 $(GOTEST) -run '^TestABrokenSnapshotResumes' -v ./internal/cluster
+
 cluster-mutants: ## break one rule of the cluster at a time, and check that the simulation notices
 	SIM_MUTANTS=1 $(GOTEST) -timeout 0 -run '^TestEveryMutantIsCaught$$' -v ./internal/cluster
 
@@ -253,6 +256,9 @@ bench-quick: deps-bench build bench-tool ## run the benchmarks with small loads,
 
 bench-soak: build bench-tool ## run for 30 minutes at 60 % of the maximum rate; results go to bench-report/soak
 	./bin/bench run -rows 13 -out bench-report/soak -limit 1h
+
+bench-cluster: build bench-tool ## compare a cluster with NATS and with a single node (docs/scaling.md); results go to bench-report/cluster
+	./bin/bench run -rows 22,23,24,25 -out bench-report/cluster -limit 1h
 
 comma := ,
 bench-page: bench-tool ## write the results of bench and bench-soak into docs/benchmark-results.md
