@@ -159,14 +159,16 @@ func Read(path string, visit func(entry []byte) error) (Info, error) {
 		return Info{}, err
 	}
 	defer f.Close() //nolint:errcheck // only read from
-	r := &reader{in: bufio.NewReaderSize(f, 1<<20), path: path, visit: visit}
+	st, err := f.Stat()
+	if err != nil {
+		return Info{}, err
+	}
+	r := &reader{in: bufio.NewReaderSize(f, int(min(st.Size(), 1<<20))), path: path, visit: visit}
 	info, err := r.read()
 	if err != nil {
 		return Info{}, err
 	}
-	if st, err := f.Stat(); err != nil {
-		return Info{}, err
-	} else if st.Size() != info.Size || r.at != info.Size {
+	if st.Size() != info.Size || r.at != info.Size {
 		return Info{}, r.damage("the file has %d bytes, its trailer says %d", st.Size(), info.Size)
 	}
 	return info, nil
