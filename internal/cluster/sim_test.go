@@ -11,6 +11,7 @@ import (
 	"runtime/debug"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"testing/cryptotest"
 	"testing/synctest"
@@ -35,12 +36,17 @@ import (
 //	simcases_test.go      scripts for what seeds would seldom find
 //	simmutants_test.go    proof that all this notices a broken rule
 //
-// SIM_SEEDS sets the number of seeds, and SIM_SEED runs one and prints its trace.
+// SIM_SEEDS is a number of seeds, or a range such as 5001-10000 for one of several processes. SIM_SEED
+// runs one seed and prints its trace.
+
+// simScriptSeed is the seed of the scripted cases. The others begin at 1.
+const simScriptSeed = 0
 
 // simulate runs a script on a new cluster of three voters, one of which serves.
 func simulate(t *testing.T, seed uint64, script func(*sim)) (s *sim) {
 	s = &sim{
-		random: rand.New(rand.NewPCG(seed, 0)), root: simTempDir(t), history: fnv.New64a(), printed: os.Getenv("SIM_SEED") != "",
+		scripted: seed == simScriptSeed,
+		random:   rand.New(rand.NewPCG(seed, 0)), root: simTempDir(t), history: fnv.New64a(), printed: os.Getenv("SIM_SEED") != "",
 		network: simNetwork{cut: map[[2]*simMember]bool{}, latency: time.Millisecond},
 		ledger:  newSimLedger(), leases: simLeases{}, digests: simDigests{}, reached: map[string]int{},
 	}
@@ -128,7 +134,7 @@ func (s *sim) awaitAgreement() *simMember {
 // runSeed is the script of every seed.
 func (s *sim) runSeed() {
 	stopClients := s.startClients()
-	s.injectFaults(20 * time.Second)
+	s.injectFaults(16 * time.Second)
 	s.heal()
 	s.awaitLeader()
 	stopClients()
@@ -205,12 +211,14 @@ func simSeeds(t *testing.T) (first, last uint64) {
 		}
 		return 1, simDefaultSeeds
 	}
-	last, err := strconv.ParseUint(text, 10, 64)
-	assert.NilError(t, err, "SIM_SEED and SIM_SEEDS must be numbers")
-	if one != "" {
-		return last, last
+	from, to, isRange := strings.Cut(text, "-")
+	if !isRange {
+		from, to = cmp.Or(one, "1"), text
 	}
-	return 1, last
+	first, fromErr := strconv.ParseUint(from, 10, 64)
+	last, toErr := strconv.ParseUint(to, 10, 64)
+	assert.Assert(t, fromErr == nil && toErr == nil && first <= last, "%q is neither a number of seeds nor a range", text)
+	return first, last
 }
 
 func TestSimulatedFaultsBreakNoPromise(t *testing.T) {

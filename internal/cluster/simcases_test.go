@@ -18,7 +18,7 @@ import (
 
 // script runs a scripted case on a cluster that has one order, and no faults or clients of its own.
 func script(t *testing.T, run func(s *sim, leader *simMember, followers []*simMember)) {
-	simulate(t, 1, func(s *sim) {
+	simulate(t, simScriptSeed, func(s *sim) {
 		s.mustPush(s.leader())
 		leader := s.awaitAgreement()
 		run(s, leader, s.others(leader))
@@ -70,6 +70,26 @@ func (s *sim) transfer(to *simMember) {
 func (b *simBroker) clock() time.Duration {
 	id := b.replica.NewID()
 	return time.Duration(int64(binary.BigEndian.Uint64(id[:])>>16)*broker.Millisecond-simEpoch) * time.Microsecond
+}
+
+func TestScriptedRecordsOfAnEarlierTermAreNotProposedCL5(t *testing.T) {
+	script(t, func(s *sim, old *simMember, _ []*simMember) {
+		s.isolate(old)
+		for range batchesInFlight + 1 { // the last one stays in the queue
+			s.spawn(func() { s.push(s.request, s.newMessage(simOrders[1])) })
+			s.runFor(10 * time.Millisecond)
+		}
+		next := s.depose(old)
+		s.mustPush(next)
+		s.reconnect()
+		s.runFor(time.Second)
+		c := next.process.core
+		c.do(func() { c.raft.TransferLeader(old.id) })
+		s.await(simRecovery, "the old leader is elected again", func() bool { return s.leader() == old })
+		s.runFor(time.Second)
+		s.do(s.auditMessages)
+		s.require(s.ledger.ends[simOrders[1]] == 0, "CL5: a record of the earlier term was committed")
+	})
 }
 
 func TestScriptedClockStepsOnlyAfterTheMovedLeasesCommitCL15(t *testing.T) {
@@ -172,6 +192,7 @@ func TestScriptedOldReadIndexRepliesConfirmNoLaterReadCL14(t *testing.T) {
 		late := s.spawn(func() { outcome = s.read(s.to(stale), simOrders[0]) })
 		s.runFor(10 * time.Millisecond)
 		s.require(old.serving() == stale, "the old leader has noticed too early")
+		s.require(stale.stream.Last() == stale.stream.Durable(), "the read waits for a record, and needs no round")
 		for range 2 {
 			for _, m := range replies {
 				old.process.core.step(old.process.core.addressOf(m.GetFrom()), proto.CloneOf(m))

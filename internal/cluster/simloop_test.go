@@ -16,13 +16,14 @@ import (
 // sim is a cluster with its network, disks, clocks and clients. It runs events in the order of a
 // simulated time, and takes every decision from one source of random numbers.
 type sim struct {
-	t       *testing.T
-	random  *rand.Rand
-	root    string // holds the directories of the members
-	now     time.Duration
-	events  simEvents
-	serial  uint64 // orders the events of one instant
-	failure string // the first one
+	t        *testing.T
+	random   *rand.Rand
+	scripted bool   // brokers write no traffic history, so the log has only the records of the script
+	root     string // holds the directories of the members
+	now      time.Duration
+	events   simEvents
+	serial   uint64 // orders the events of one instant
+	failure  string // the first one
 
 	current *simTask     // the task that is running, or nil
 	tasks   int          // that have not ended

@@ -66,10 +66,15 @@ func (m *simMember) wall() int64 { return simEpoch + (m.sim.now + m.wallOffset).
 // config has limits so small that a few messages cause flushes, merges, checkpoints and compactions.
 func (m *simMember) config(p *simProcess) Config {
 	began, wall := m.sim.now, m.wall() // as in the server, the monotonic clock begins at the wall time
+	historyDays := int64(1)
+	if m.sim.scripted {
+		historyDays = 0
+	}
 	return Config{Wall: m.wall, MaxClockSkew: simMargin, Broker: broker.Config{
 		Dir: m.dir, Manual: true, Sync: log.SyncNever, LogWriter: log.WriterTidwall, DefaultMode: "all", EncryptionKey: m.key,
 		TailBytes: 6 << 10, CheckpointBytes: 4 << 10 << m.sim.random.IntN(3), LogSegmentBytes: 16 << 10, DedupCacheBytes: 1 << 20, SealAgeSeconds: 8,
-		HistoryDays: 1, HistoryFlushMS: 3000, TraceRetentionSeconds: 1 + m.sim.random.Int64N(3),
+		CheckpointSeconds: 1 + m.sim.random.Int64N(5),
+		HistoryDays:       historyDays, HistoryFlushMS: 3000, TraceRetentionSeconds: 1 + m.sim.random.Int64N(3),
 		TxnWindowSeconds: simIDWindow, Rand: rand.New(rand.NewPCG(m.sim.random.Uint64(), 0)), Log: slog.New(simLogHandler{m}),
 		Now: func() int64 {
 			p.interruptStorageJob()

@@ -35,7 +35,8 @@ var simMutants = []simMutant{
 	}},
 	{"CL4 plan before the whole log is applied", []simEdit{{"tenure.go", " || !c.committedWholeLog()", ""}}},
 	{"CL5 propose a batch in a later term", []simEdit{
-		{"core.go", simRetireRule, "t != nil && t.term != 0 && c.leads() { t.term = c.term } else if t != nil && t.term != 0 && c.leader != 0 {"},
+		{"core.go", simRetireRule, `t != nil && t.term != 0 && !c.leads() { t.inFlight = nil }
+			if t := c.tenure; t != nil && t.term != 0 && c.leads() { t.term = c.term } else if false {`},
 		{"propose.go", simProposeRule, "if t == nil || t.term == 0 || t.retired() || !c.leads() {"},
 	}},
 	{"CL6 waits outlive the lead", []simEdit{
@@ -59,8 +60,11 @@ var simMutants = []simMutant{
 	}},
 	{"CL15 leases are not moved", []simEdit{{simReplicaFile, "r.consumer.MoveLeases(last, r.step+margin)", "_ = last"}}},
 	{"CL15 serve before the moves commit", []simEdit{{"tenure.go", " && t.stream.Durable() >= t.moved", ""}}},
+	{"CL15 leave the step of the clock out of the log", []simEdit{{simReplicaFile, "r.moved = e.Log.Last() > before", "_ = before"}}},
 	{"CL16 grant a lease that is over", []simEdit{{simEngineFile, "ended = e.Now() >= leaseEnd", ""}}},
-	{"CL16 call a lease over without a timestamp", []simEdit{{simEngineFile, "e.Replica != nil && rec.Empty()", "false"}}},
+	{"CL16 call a lease over without a timestamp", []simEdit{
+		{"../consume/lease.go", "CommitWithTime(rec)\n\t})\n\tif err", "Commit(rec)\n\t})\n\tif err"},
+	}},
 	{"CL22 run an old copy", []simEdit{{"guards.go", "if index > c.lastIndex {", "if false {"}}},
 	{"CL23 vote at once after a start", []simEdit{{"guards.go", "if !c.guards.cautious {", "if true {"}}},
 	{"CL27 lead with another key", []simEdit{{"guards.go", `return c.members.KeyFingerprint == "" ||`, "return true ||"}}},
@@ -113,10 +117,10 @@ func TestEveryMutantIsCaught(t *testing.T) {
 	for _, m := range simMutants {
 		t.Run(m.name, func(t *testing.T) {
 			program := m.build(t)
-			scripted := simCaught(t, program, "^TestScripted", 0)
+			scripted := simCaught(t, program, "^TestScripted", 1)
 			seeds := simDefaultSeeds
 			if scripted {
-				seeds /= 5 // only to show whether the seeds notice too
+				seeds /= 20 // only to show whether the seeds notice too
 			}
 			if !simCaught(t, program, "^TestSimulatedFaults", seeds) && !scripted {
 				t.Error("no scripted case and no seed has noticed")

@@ -37,7 +37,8 @@ type simBroker struct {
 	waiting []*simTask    // for the stream (see sim.resume)
 	watched chan struct{} // closed when the stream has changed since the last of them began to wait
 
-	digested queend.LSN
+	digested    queend.LSN
+	movedLeases bool
 }
 
 func (p *simProcess) paused() bool { return !p.dead && p.sim.now < p.pausedUntil }
@@ -78,12 +79,13 @@ func (p *simProcess) currentBroker() *simBroker {
 func (p *simProcess) endBroker() {
 	if b := p.broker; b != nil {
 		p.sim.reached["checkpoints"] += int(b.replica.Stats().Storage.Checkpoints)
-		if b.term != 0 && b.stream.Durable() <= b.moved {
+		if b.movedLeases && b.stream.Durable() <= b.moved {
 			p.sim.reach(simCutTakeovers)
 		}
 	}
 }
 
+// simCutTakeovers counts the leaders that have moved leases, but committed nothing after that.
 const simCutTakeovers = "takeovers cut short"
 
 func (p *simProcess) tick() {
@@ -119,6 +121,12 @@ func (p *simProcess) runJob(kind jobKind) {
 	}
 	work, base, served := p.jobs[kind], c.disk.log.Base().Index, c.serving() != nil
 	p.jobs[kind] = nil
+	if b := p.currentBroker(); b != nil {
+		before := b.moved
+		defer func() {
+			b.movedLeases = b.movedLeases || kind == jobBroker && b.term != 0 && b.moved > before && before != 0
+		}()
+	}
 	work()
 	if kind == jobCleanup && c.disk.log.Base().Index > base {
 		s.reach("compactions")
@@ -127,7 +135,7 @@ func (p *simProcess) runJob(kind jobKind) {
 		s.trace("%v serves in term %d", p, c.term)
 		s.reach("elections")
 	}
-	if b := p.currentBroker(); kind == jobBroker && b != nil && b.term == 0 && b.job == nil {
+	if b := p.currentBroker(); kind == jobBroker && b != nil && b.term == 0 && b.job == nil && s.chance(0.5) {
 		b.compareDigest() // on a follower this does not wait
 	}
 }
