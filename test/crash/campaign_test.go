@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"queend/log"
+	"queend/test/fusedisk"
 )
 
 // campaign checks disk images in the background, two at a time, and skips duplicates.
@@ -56,9 +57,9 @@ func (c *campaign) end() {
 }
 
 // check queues an image for checking, unless an identical one was checked before.
-func (c *campaign) check(name string, image *snap, h past, ahead int64) {
+func (c *campaign) check(name string, image *fusedisk.Image, h past, ahead int64) {
 	c.cuts.Add(1)
-	key := [3]uint64{image.sum(), uint64(h.certain.answered()), uint64(len(h.certain.events))}
+	key := [3]uint64{image.Sum(), uint64(h.certain.answered()), uint64(len(h.certain.events))}
 	c.mu.Lock()
 	seen := c.seen[key]
 	c.seen[key] = true
@@ -77,9 +78,9 @@ func (c *campaign) check(name string, image *snap, h past, ahead int64) {
 
 // cutEverywhere simulates a power cut after every step of a disk, in all variants; with -short
 // after every seventh. If each is not nil, it is called with every image.
-func (c *campaign) cutEverywhere(name string, d *disk, h *history, ahead int64, each func(k, i int, image *snap)) {
-	ops := d.trace()
-	w := newDiskState(d.base, ops)
+func (c *campaign) cutEverywhere(name string, d *fusedisk.Disk, h *history, ahead int64, each func(k, i int, image *fusedisk.Image)) {
+	ops := d.Trace()
+	w := fusedisk.NewState(d.Base, ops)
 	stride := 1
 	if testing.Short() {
 		stride = 7
@@ -92,40 +93,40 @@ func (c *campaign) cutEverywhere(name string, d *disk, h *history, ahead int64, 
 		if k == len(ops) {
 			return
 		}
-		w.step()
+		w.Step()
 	}
 }
 
 // cutHere simulates a power cut at the current step of w, in all variants.
-func (c *campaign) cutHere(name string, w *diskState, d *disk, h *history, ahead int64, each func(k, i int, image *snap)) {
-	k := w.at
+func (c *campaign) cutHere(name string, w *fusedisk.State, d *fusedisk.Disk, h *history, ahead int64, each func(k, i int, image *fusedisk.Image)) {
+	k := w.At
 	past := c.past(d, h, k)
-	total.add(countCuts, stepKind(w.ops, k), 1)
-	for i := range variants {
+	total.add(countCuts, stepKind(w.Ops, k), 1)
+	for i := range fusedisk.Variants {
 		if c.failed.Load() >= maxFailures {
 			return
 		}
-		v := &variants[i]
-		image := w.image(v, seed()+uint64(i))
-		total.add(countVariants, v.name, 1)
-		c.check(fmt.Sprintf("%scut after step %d of %d (%s), %s", name, k, len(w.ops), stepName(w.ops, k), v.name), image, past, ahead)
+		v := &fusedisk.Variants[i]
+		image := w.Image(v, seed()+uint64(i))
+		total.add(countVariants, v.Name, 1)
+		c.check(fmt.Sprintf("%scut after step %d of %d (%s), %s", name, k, len(w.Ops), stepName(w.Ops, k), v.Name), image, past, ahead)
 		if each != nil {
 			each(k, i, image)
 		}
 	}
 }
 
-func stepName(ops []op, k int) string {
+func stepName(ops []fusedisk.Step, k int) string {
 	if k == 0 {
 		return "nothing"
 	}
-	return ops[k-1].where()
+	return ops[k-1].Where()
 }
 
 // stepKind describes the last step before a cut.
-func stepKind(ops []op, k int) string {
+func stepKind(ops []fusedisk.Step, k int) string {
 	if k == 0 {
 		return "nothing"
 	}
-	return ops[k-1].kindOf()
+	return kindOf(&ops[k-1])
 }

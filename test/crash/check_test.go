@@ -15,6 +15,7 @@ import (
 	"queend"
 	"queend/broker"
 	"queend/segment"
+	"queend/test/fusedisk"
 )
 
 // checker compares a recovered data directory with the expected state.
@@ -384,19 +385,19 @@ func scratchDir() string {
 }
 
 // checkSnap writes an image to a directory and checks it. A check that hangs is a failure.
-func checkSnap(image *snap, h past, ahead int64, whole bool) (err error) {
+func checkSnap(image *fusedisk.Image, h past, ahead int64, whole bool) (err error) {
 	dir, err := os.MkdirTemp(scratchDir(), "queend-image-")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	if err := image.writeTo(dir); err != nil {
+	if err := image.WriteTo(dir); err != nil {
 		return err
 	}
 	defer func() {
 		if out := os.Getenv("CRASH_OUT"); err != nil && out != "" {
 			kept := filepath.Join(out, filepath.Base(dir))
-			err = errors.Join(err, image.writeTo(kept), fmt.Errorf("the image is in %s", kept))
+			err = errors.Join(err, image.WriteTo(kept), fmt.Errorf("the image is in %s", kept))
 		}
 	}()
 	result := make(chan error, 1)

@@ -14,6 +14,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"queend/test/fusedisk"
 )
 
 // seed is the random seed: CRASH_SEED, or one taken from the clock.
@@ -128,11 +130,11 @@ func filesOf(p string) string {
 }
 
 // kindOf describes a step by its operation and its kind of file.
-func (o *op) kindOf() string {
-	what, _, _ := strings.Cut(o.where(), " of ")
-	kind := filesOf(o.path)
-	if o.kind == opSync || o.kind == opSyncFailed {
-		if o.isDir {
+func kindOf(o *fusedisk.Step) string {
+	what, _, _ := strings.Cut(o.Where(), " of ")
+	kind := filesOf(o.Path)
+	if o.Kind == fusedisk.OpSync || o.Kind == fusedisk.OpSyncFailed {
+		if o.IsDir {
 			kind = "directory"
 		}
 	}

@@ -14,6 +14,7 @@ import (
 
 	"queend/broker"
 	"queend/log"
+	"queend/test/fusedisk"
 )
 
 // callFault fails one call with EIO: number nth of its class, such as "read of
@@ -26,21 +27,21 @@ type callFault struct {
 	// write-back cache the process may see a short write and try the rest again.
 	repeat bool
 
-	d      *disk
+	d      *fusedisk.Disk
 	counts map[string]int // calls by class
-	kind   opKind         // kind of the failed call, or 0
+	kind   fusedisk.Kind  // kind of the failed call, or 0
 	path   string
 	at     int  // steps of the disk when it failed
 	latest bool // the call before this one failed
 }
 
-func (f *callFault) step(kind opKind, path string) syscall.Errno {
-	class := (&op{kind: kind, path: path}).kindOf()
+func (f *callFault) step(kind fusedisk.Kind, path string) syscall.Errno {
+	class := kindOf(&fusedisk.Step{Kind: kind, Path: path})
 	f.counts[class]++
 	switch {
-	case f.latest && f.repeat && kind == opWrite && f.kind == opWrite && path == f.path:
+	case f.latest && f.repeat && kind == fusedisk.OpWrite && f.kind == fusedisk.OpWrite && path == f.path:
 	case class == f.class && f.counts[class] == f.nth:
-		f.kind, f.path, f.at, f.latest = kind, path, len(f.d.ops), true
+		f.kind, f.path, f.at, f.latest = kind, path, len(f.d.Ops), true
 	default:
 		f.latest = false
 		return 0
@@ -49,37 +50,36 @@ func (f *callFault) step(kind opKind, path string) syscall.Errno {
 }
 
 // struck reports whether the call has failed yet.
-func (f *callFault) struck() bool {
-	f.d.mu.Lock()
-	defer f.d.mu.Unlock()
-	return f.kind != 0
+func (f *callFault) struck() (yes bool) {
+	f.d.Locked(func() { yes = f.kind != 0 })
+	return yes
 }
 
 // mayPassUnreported reports whether the failure can neither lose data nor leave
 // work undone, so that the broker need not mention it.
 func (f *callFault) mayPassUnreported() bool {
-	return f.kind == opClose || // nothing was written through the descriptor
-		f.kind == opStat // the kernel and os.ReadFile make stat calls whose errors they ignore
+	return f.kind == fusedisk.OpClose || // nothing was written through the descriptor
+		f.kind == fusedisk.OpStat // the kernel and os.ReadFile make stat calls whose errors they ignore
 }
 
 // scenario is the work that a broker does while one call fails.
 type scenario struct {
 	name  string
-	mode  mountMode
-	start func(*testing.T, *mount) *session // the disk before the broker starts
+	mode  fusedisk.Mode
+	start func(*testing.T, *fusedisk.Mount) *session // the disk before the broker starts
 	work  func(*session)
 }
 
 var scenarios = []scenario{
-	{"first start", everyCall, emptyDisk, func(s *session) { work(s, faultRounds) }},
-	{"restart", everyCall, killedDisk, func(s *session) {
+	{"first start", fusedisk.EveryCall, emptyDisk, func(s *session) { work(s, faultRounds) }},
+	{"restart", fusedisk.EveryCall, killedDisk, func(s *session) {
 		s.do(call{Op: "spool", On: false})
 		s.do(call{Op: "drain"})
 		s.do(call{Op: "push", Items: []item{{"work", "p0", "after-the-restart"}}})
 		s.do(call{Op: "pop", Queue: "work", Group: "late", Batch: 100})
 		s.do(call{Op: "letters"})
 	}},
-	{"write-back", writeBack, emptyDisk, func(s *session) {
+	{"write-back", fusedisk.WriteBack, emptyDisk, func(s *session) {
 		for i := range 3 { // until the log no longer has the first message
 			s.do(call{Op: "push", Items: []item{{"work", "p0", fmt.Sprint(largePrefix, i)}}})
 			s.do(call{Op: "maintain"})
@@ -87,12 +87,12 @@ var scenarios = []scenario{
 	}},
 }
 
-func emptyDisk(t *testing.T, _ *mount) *session {
-	return &session{t: t, d: newDisk(emptyDir()), h: &history{}}
+func emptyDisk(t *testing.T, _ *fusedisk.Mount) *session {
+	return &session{t: t, d: fusedisk.New(fusedisk.EmptyDir()), h: &history{}}
 }
 
 // killedDisk returns the disk of a broker that was killed with pushes in its spool.
-func killedDisk(t *testing.T, m *mount) *session {
+func killedDisk(t *testing.T, m *fusedisk.Mount) *session {
 	s := emptyDisk(t, m)
 	if !s.open(m, true) {
 		t.Fatal("the broker does not start")
@@ -101,8 +101,8 @@ func killedDisk(t *testing.T, m *mount) *session {
 	s.do(call{Op: "spool", On: true})
 	s.do(call{Op: "push", Items: []item{{spooledQueue, "p", "left-0"}, {spooledQueue, "p", "left-1"}}})
 	s.c.kill()
-	s.d.cut()
-	s.h = s.h.rebase(s.d.steps())
+	s.d.Cut()
+	s.h = s.h.rebase(s.d.Steps())
 	return s
 }
 
@@ -134,13 +134,13 @@ func failEveryCall(t *testing.T, sc scenario, writer log.Writer) {
 	var runs sync.WaitGroup
 	defer runs.Wait()
 	for _, class := range slices.Sorted(maps.Keys(clean.counts)) {
-		if sc.mode == writeBack && !strings.HasPrefix(class, "write of") {
+		if sc.mode == fusedisk.WriteBack && !strings.HasPrefix(class, "write of") {
 			continue // other calls are no different with the cache
 		}
 		if testing.Short() && writer == log.WriterTidwall && !strings.Contains(class, "log") {
 			continue // other calls are no different with this writer
 		}
-		repeat := sc.mode != writeBack || class == "write of log file" && writer == log.WriterDirect // which bypasses the cache
+		repeat := sc.mode != fusedisk.WriteBack || class == "write of log file" && writer == log.WriterDirect // which bypasses the cache
 		order := r.Perm(clean.counts[class])
 		if testing.Short() {
 			order = order[:min(len(order), shortRuns(sc.mode, class))]
@@ -160,17 +160,17 @@ func failEveryCall(t *testing.T, sc scenario, writer log.Writer) {
 
 // shortRuns is how many calls of a class fail with -short. It is more where the
 // disk has the only copy of acknowledged messages, and it matters which call fails.
-func shortRuns(mode mountMode, class string) int {
-	if class == "read of spool" || mode == writeBack && class == "write of segment" {
+func shortRuns(mode fusedisk.Mode, class string) int {
+	if class == "read of spool" || mode == fusedisk.WriteBack && class == "write of segment" {
 		return 8
 	}
 	return 1
 }
 
 // failCall runs a scenario on a copy of the disk left by before.
-func (c *campaign) failCall(m *mount, sc *scenario, before *session, f *callFault) {
-	s := &session{t: c.t, d: newDisk(before.d.now()), h: before.h.until(never), ahead: before.ahead, writer: before.writer}
-	f.d, f.counts, s.d.fail = s.d, map[string]int{}, f.step
+func (c *campaign) failCall(m *fusedisk.Mount, sc *scenario, before *session, f *callFault) {
+	s := &session{t: c.t, d: fusedisk.New(before.d.Now()), h: before.h.until(never), ahead: before.ahead, writer: before.writer}
+	f.d, f.counts, s.d.Fail = s.d, map[string]int{}, f.step
 	var stillFailing []broker.JobStatus
 	started := s.open(m, true)
 	survived := started && s.through(func(s *session) {
@@ -185,7 +185,7 @@ func (c *campaign) failCall(m *mount, sc *scenario, before *session, f *callFaul
 		s.do(call{Op: "close"})
 	})
 	code, said := s.c.ended()
-	s.d.cut()
+	s.d.Cut()
 	total.calls(s.h)
 	if !f.struck() { // the runs of a scenario differ a little
 		if !survived || code != 0 {
@@ -218,13 +218,13 @@ func (c *campaign) failCall(m *mount, sc *scenario, before *session, f *callFaul
 // checkAfter checks the disk as the process left it, and after power cuts soon after a step and at
 // the end.
 func (c *campaign) checkAfter(name string, s *session, step int) {
-	ops := s.d.trace()
-	c.check(name+"the power stayed", s.d.now(), c.past(s.d, s.h, len(ops)), s.ahead)
-	w := newDiskState(s.d.base, ops)
+	ops := s.d.Trace()
+	c.check(name+"the power stayed", s.d.Now(), c.past(s.d, s.h, len(ops)), s.ahead)
+	w := fusedisk.NewState(s.d.Base, ops)
 	for _, k := range []int{min(step+10, len(ops)), len(ops)} {
-		for w.at < k {
-			w.step()
+		for w.At < k {
+			w.Step()
 		}
-		c.check(fmt.Sprintf("%scut after step %d", name, k), w.image(&variants[allLost], seed()), c.past(s.d, s.h, k), s.ahead)
+		c.check(fmt.Sprintf("%scut after step %d", name, k), w.Image(&fusedisk.Variants[fusedisk.AllLost], seed()), c.past(s.d, s.h, k), s.ahead)
 	}
 }

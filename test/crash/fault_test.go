@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"queend/log"
+	"queend/test/fusedisk"
 )
 
 // fault decides which steps of a disk fail. Its methods are called under the
@@ -19,7 +20,7 @@ type fault struct {
 	errno syscall.Errno
 	after int // successful steps before the first failure
 	times int // how many fail
-	only  func(kind opKind) bool
+	only  func(kind fusedisk.Kind) bool
 
 	seen   int
 	last   int      // the step that failed last
@@ -29,34 +30,27 @@ type fault struct {
 
 // oneFault makes a single step of any kind fail.
 func oneFault(errno syscall.Errno, after int) *fault {
-	return &fault{errno: errno, after: after, times: 1, only: func(opKind) bool { return true }}
+	return &fault{errno: errno, after: after, times: 1, only: func(fusedisk.Kind) bool { return true }}
 }
 
 // fullDisk makes every step that needs disk space fail, for a number of steps.
 func fullDisk(after int) *fault {
-	return &fault{errno: syscall.ENOSPC, after: after, times: 30, only: func(kind opKind) bool {
-		return kind == opWrite || kind == opLink || kind == opRename
+	return &fault{errno: syscall.ENOSPC, after: after, times: 30, only: func(kind fusedisk.Kind) bool {
+		return kind == fusedisk.OpWrite || kind == fusedisk.OpLink || kind == fusedisk.OpRename
 	}}
 }
 
-// strike installs a fault on a disk.
-func (d *disk) strike(f *fault) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.fail = f.step
-}
-
-func (f *fault) step(kind opKind, path string) syscall.Errno {
+func (f *fault) step(kind fusedisk.Kind, path string) syscall.Errno {
 	f.seen++
 	// If a write of several pages fails after the first, the process sees a short write and
 	// retries the rest. That retry must fail too, because the block is still bad.
-	again := kind == opWrite && f.last == f.seen-1 && f.last > 0 && f.paths[len(f.paths)-1] == path
+	again := kind == fusedisk.OpWrite && f.last == f.seen-1 && f.last > 0 && f.paths[len(f.paths)-1] == path
 	if !again && (f.seen <= f.after || len(f.struck) >= f.times || !f.only(kind)) {
 		return 0
 	}
 	f.last = f.seen
-	o := op{kind: kind, path: path}
-	what := o.kindOf()
+	o := fusedisk.Step{Kind: kind, Path: path}
+	what := kindOf(&o)
 	f.struck, f.paths = append(f.struck, what), append(f.paths, path)
 	total.add(countFaults, f.errno.Error()+" at "+what, 1)
 	return f.errno
@@ -71,7 +65,7 @@ const faultRounds = 4
 // then killed or the power is cut, no acknowledged data may be lost, and the next start must be
 // clean.
 func TestEveryStepFailsOnce(t *testing.T) {
-	m := newMount(t, changesOnly)
+	m := newMount(t, fusedisk.ChangesOnly)
 	t.Logf("CRASH_SEED=%d", seed())
 	c := newCampaign(t, log.SyncAlways)
 	defer c.end()
@@ -119,14 +113,14 @@ func (s *slots) finished() bool {
 }
 
 // fails runs the script on a failing disk and checks the result. It reports whether a step failed.
-func (c *campaign) fails(m *mount, f *fault, writer log.Writer) bool {
-	d := newDisk(emptyDir())
-	d.strike(f)
+func (c *campaign) fails(m *fusedisk.Mount, f *fault, writer log.Writer) bool {
+	d := fusedisk.New(fusedisk.EmptyDir())
+	d.Fail = f.step
 	s := &session{t: c.t, d: d, h: &history{}, writer: writer}
 	ended := !s.open(m, true) || !s.through(func(s *session) { script(s, faultRounds) })
 	code, said := s.c.ended() // the script ends with a close
-	d.cut()
-	ops := d.trace()
+	d.Cut()
+	ops := d.Trace()
 	total.calls(s.h)
 	if len(f.struck) == 0 {
 		total.add(countRounds, "script without a fault", 1)
@@ -146,16 +140,16 @@ func (c *campaign) fails(m *mount, f *fault, writer log.Writer) bool {
 		c.t.Errorf("%sended %v, code %d: %s", name, ended, code, said)
 		return true
 	}
-	w := newDiskState(d.base, ops)
-	for w.at < len(ops) {
-		w.step()
+	w := fusedisk.NewState(d.Base, ops)
+	for w.At < len(ops) {
+		w.Step()
 	}
 	past := c.past(d, s.h, len(ops))
-	c.check(name+"the power stayed", d.now(), past, s.ahead)
-	for i := range variants {
-		if i == allLost || i == allKept || i == f.after%len(variants) {
-			total.add(countVariants, variants[i].name, 1)
-			c.check(name+variants[i].name, w.image(&variants[i], seed()), past, s.ahead)
+	c.check(name+"the power stayed", d.Now(), past, s.ahead)
+	for i := range fusedisk.Variants {
+		if i == fusedisk.AllLost || i == fusedisk.AllKept || i == f.after%len(fusedisk.Variants) {
+			total.add(countVariants, fusedisk.Variants[i].Name, 1)
+			c.check(name+fusedisk.Variants[i].Name, w.Image(&fusedisk.Variants[i], seed()), past, s.ahead)
 		}
 	}
 	total.add(countCuts, "failed "+f.struck[0], 1)

@@ -5,6 +5,8 @@ package crash
 import (
 	"math"
 	"sync"
+
+	"queend/test/fusedisk"
 )
 
 // never is the completion step of a call that got no response.
@@ -25,15 +27,15 @@ type history struct {
 }
 
 // do makes a call and records it.
-func (h *history) do(d *disk, c *child, what call) (reply, bool) {
-	e := &event{call: what, done: never, sent: d.steps()}
+func (h *history) do(d *fusedisk.Disk, c *child, what call) (reply, bool) {
+	e := &event{call: what, done: never, sent: d.Steps()}
 	h.mu.Lock()
 	h.events = append(h.events, e)
 	h.mu.Unlock()
 	r, ok := c.do(what)
 	if ok && r.Err == "" {
 		h.mu.Lock()
-		e.reply, e.done = r, d.steps()
+		e.reply, e.done = r, d.Steps()
 		h.mu.Unlock()
 		return r, true
 	}

@@ -13,6 +13,7 @@ import (
 
 	"queend/broker"
 	"queend/log"
+	"queend/test/fusedisk"
 )
 
 // life is the number of rounds on one disk. It is limited because each round adds data to
@@ -26,7 +27,7 @@ var lives = []log.SyncMode{log.SyncAlways, log.SyncAlways, log.SyncInterval, log
 // images of each round, and continues with one of them. In every third round, a disk operation
 // fails before the cut.
 func TestPowerCutUnderLoad(t *testing.T) {
-	m := newMount(t, changesOnly)
+	m := newMount(t, fusedisk.ChangesOnly)
 	t.Logf("CRASH_SEED=%d", seed())
 	r := rand.New(rand.NewPCG(seed(), 0))
 	end := time.Now().Add(span(t))
@@ -41,16 +42,16 @@ func TestPowerCutUnderLoad(t *testing.T) {
 }
 
 // live runs all rounds on one disk.
-func (c *campaign) live(m *mount, n int, end time.Time, r *rand.Rand) {
-	image, h, ahead := emptyDir(), &history{}, int64(0)
+func (c *campaign) live(m *fusedisk.Mount, n int, end time.Time, r *rand.Rand) {
+	image, h, ahead := fusedisk.EmptyDir(), &history{}, int64(0)
 	for i := range life {
 		round := n*life + i
 		if c.failed.Load() >= maxFailures || i > 0 && !time.Now().Before(end) {
 			return
 		}
 		ahead += leasesOver
-		s := &session{t: c.t, d: newDisk(image), h: h, ahead: ahead, sync: c.sync, writer: writerOf(r.IntN(2))}
-		s.d.slow = slowness[round%len(slowness)]
+		s := &session{t: c.t, d: fusedisk.New(image), h: h, ahead: ahead, sync: c.sync, writer: writerOf(r.IntN(2))}
+		s.d.Slow = slowness[round%len(slowness)]
 		if !s.open(m, false) {
 			_, said := s.c.ended()
 			c.t.Errorf("round %d: the broker does not start: %s", round, said)
@@ -58,7 +59,7 @@ func (c *campaign) live(m *mount, n int, end time.Time, r *rand.Rand) {
 			return
 		}
 		if round%3 == 2 {
-			s.d.strike(oneFault(syscall.EIO, 20+r.IntN(200)))
+			s.d.Locked(func() { s.d.Fail = oneFault(syscall.EIO, 20+r.IntN(200)).step })
 		}
 		s.load(round, time.Duration(300+r.IntN(1700))*time.Millisecond)
 		total.add(countRounds, "load, "+modeName(c.sync), 1)
@@ -96,32 +97,32 @@ func slowIn(part string, d time.Duration) func(string) time.Duration {
 
 // checkRound checks images for random cuts within a round, and all variants for its end. It
 // returns one image to continue with.
-func (c *campaign) checkRound(round int, s *session, r *rand.Rand) (*snap, *history) {
-	ops := s.d.trace()
+func (c *campaign) checkRound(round int, s *session, r *rand.Rand) (*fusedisk.Image, *history) {
+	ops := s.d.Trace()
 	at := map[int]bool{len(ops): true}
 	for range 20 {
 		at[r.IntN(len(ops)+1)] = true
 	}
-	next := r.IntN(len(variants))
-	w := newDiskState(s.d.base, ops)
+	next := r.IntN(len(fusedisk.Variants))
+	w := fusedisk.NewState(s.d.Base, ops)
 	for k := 0; ; k++ {
 		if at[k] {
 			past := c.past(s.d, s.h, k)
 			total.add(countCuts, stepKind(ops, k), 1)
-			for i := range variants {
+			for i := range fusedisk.Variants {
 				if k < len(ops) && r.IntN(3) > 0 {
 					continue
 				}
-				name := fmt.Sprintf("round %d, cut after step %d of %d (%s), %s", round, k, len(ops), stepName(ops, k), variants[i].name)
-				total.add(countVariants, variants[i].name, 1)
-				c.check(name, w.image(&variants[i], r.Uint64()), past, s.ahead)
+				name := fmt.Sprintf("round %d, cut after step %d of %d (%s), %s", round, k, len(ops), stepName(ops, k), fusedisk.Variants[i].Name)
+				total.add(countVariants, fusedisk.Variants[i].Name, 1)
+				c.check(name, w.Image(&fusedisk.Variants[i], r.Uint64()), past, s.ahead)
 			}
 		}
 		if k == len(ops) {
 			c.t.Logf("round %d: %d steps, %d calls in all", round, len(ops), len(s.h.events))
-			return w.image(&variants[next], r.Uint64()), c.past(s.d, s.h, k).certain.rebase(k)
+			return w.Image(&fusedisk.Variants[next], r.Uint64()), c.past(s.d, s.h, k).certain.rebase(k)
 		}
-		w.step()
+		w.Step()
 	}
 }
 
@@ -147,7 +148,7 @@ func (s *session) load(round int, d time.Duration) {
 	case <-time.After(d):
 	case <-s.c.gone: // its log failed
 	}
-	s.d.cut()
+	s.d.Cut()
 	// Let the broker run a little longer without its disk.
 	time.Sleep(time.Duration(round%3) * 10 * time.Millisecond)
 	s.c.kill()

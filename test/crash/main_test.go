@@ -11,6 +11,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"queend/test/fusedisk"
 )
 
 // These environment variables select the role of a copy of the test binary.
@@ -65,4 +67,20 @@ func childEnv(settings string) []string {
 		}
 	}
 	return append(env, "GORACE=atexit_sleep_ms=0", childVariable+"="+settings)
+}
+
+// newMount mounts a file system until the test ends, and skips the test unless it was asked for.
+func newMount(t *testing.T, mode fusedisk.Mode) *fusedisk.Mount {
+	t.Helper()
+	if os.Getenv("QUEEND_CRASH") == "" {
+		t.Skip("run it with: make crash (QUEEND_CRASH=1 go test ./test/crash, as root, with /dev/fuse)")
+	}
+	return fusedisk.NewMount(t, mode)
+}
+
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
 }

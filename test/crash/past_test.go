@@ -4,9 +4,11 @@ package crash
 
 import (
 	"bytes"
+	"testing"
 
 	"queend/broker"
 	"queend/log"
+	"queend/test/fusedisk"
 )
 
 // past is the history of a broker at a power cut, with the responses that must survive it.
@@ -21,26 +23,26 @@ type past struct {
 }
 
 // past returns the history for a power cut after step k of a disk.
-func (c *campaign) past(d *disk, h *history, k int) past {
+func (c *campaign) past(d *fusedisk.Disk, h *history, k int) past {
 	told := h.until(k)
 	if c.sync == log.SyncAlways {
 		return past{told, told}
 	}
-	return past{told.through(syncedThrough(d.trace()[:k]), c.sync), told}
+	return past{told.through(syncedThrough(d.Trace()[:k]), c.sync), told}
 }
 
 // syncedThrough returns the last step up to which all responses are covered by a sync of the
 // log. A log file is synced before the next one is written. The sync of a zero-filled spare
 // file covers no response.
-func syncedThrough(ops []op) int {
+func syncedThrough(ops []fusedisk.Step) int {
 	through := -1
-	blank := map[nodeID]bool{}
+	blank := map[fusedisk.NodeID]bool{}
 	for i := range ops {
 		switch o := &ops[i]; {
-		case o.kind == opWrite:
-			blank[o.node] = len(bytes.TrimLeft(o.data, "\x00")) == 0
-		case o.kind == opSync && !o.isDir && filesOf(o.path) == "log file" && !blank[o.node]:
-			through = max(through, o.begin)
+		case o.Kind == fusedisk.OpWrite:
+			blank[o.Node] = len(bytes.TrimLeft(o.Data, "\x00")) == 0
+		case o.Kind == fusedisk.OpSync && !o.IsDir && filesOf(o.Path) == "log file" && !blank[o.Node]:
+			through = max(through, o.Begin)
 		}
 	}
 	return through
@@ -117,4 +119,26 @@ func (e *event) what() string {
 		return e.Op + " of " + e.Items[0].Txn
 	}
 	return e.Op
+}
+
+func TestTheSyncOfAFileThatBecomesASpareMakesNoAnswerCertain(t *testing.T) {
+	const (
+		dropped = "/data/wal/00000000000000000001/00000000000000000031"
+		current = "/data/wal/00000000000000000007/00000000000000000027"
+	)
+	ops := []fusedisk.Step{
+		{Kind: fusedisk.OpWrite, Node: 2, Path: current, Data: []byte("entry")},
+		{Kind: fusedisk.OpSync, Node: 2, Path: current, Begin: 1},
+		{Kind: fusedisk.OpWrite, Node: 2, Path: current, Data: []byte("entry")},
+		{Kind: fusedisk.OpWrite, Node: 1, Path: dropped, Data: []byte{0}},
+		{Kind: fusedisk.OpSync, Node: 1, Path: dropped, Begin: 4},
+		{Kind: fusedisk.OpSync, Node: 2, Path: current, Begin: 5},
+		{Kind: fusedisk.OpWrite, Node: 1, Path: current, Data: []byte("entry")},
+		{Kind: fusedisk.OpSync, Node: 1, Path: current, Begin: 7},
+	}
+	for steps, want := range map[int]int{5: 1, 6: 5, 8: 7} {
+		if got := syncedThrough(ops[:steps]); got != want {
+			t.Errorf("after %d steps the log is synced through %d, want %d", steps, got, want)
+		}
+	}
 }

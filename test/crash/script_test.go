@@ -9,6 +9,7 @@ import (
 
 	"queend/broker"
 	"queend/log"
+	"queend/test/fusedisk"
 )
 
 // scriptRounds is the number of rounds of the script.
@@ -81,7 +82,7 @@ func work(s *session, rounds int) {
 // TestPowerCutAtEveryStep cuts the power after each step of the script, and
 // of the starts that follow.
 func TestPowerCutAtEveryStep(t *testing.T) {
-	m := newMount(t, changesOnly)
+	m := newMount(t, fusedisk.ChangesOnly)
 	for _, mode := range modes {
 		for _, writer := range []log.Writer{log.WriterDirect, log.WriterTidwall} {
 			if testing.Short() && writer == log.WriterDirect && mode.sync != log.SyncAlways {
@@ -98,15 +99,15 @@ var modes = []struct {
 	sync log.SyncMode
 }{{"always", log.SyncAlways}, {"interval", log.SyncInterval}, {"never", log.SyncNever}}
 
-func cutEverywhere(t *testing.T, m *mount, sync log.SyncMode, writer log.Writer) {
-	d := newDisk(emptyDir())
+func cutEverywhere(t *testing.T, m *fusedisk.Mount, sync log.SyncMode, writer log.Writer) {
+	d := fusedisk.New(fusedisk.EmptyDir())
 	s := &session{t: t, d: d, h: &history{}, sync: sync, writer: writer}
 	if !s.open(m, true) {
 		t.Fatal("the broker does not start")
 	}
 	script(s, scriptRounds)
 	s.c.kill()
-	d.cut()
+	d.Cut()
 	logSteps(t, d)
 	total.add(countRounds, "script, "+t.Name(), 1)
 	total.calls(s.h)
@@ -115,15 +116,15 @@ func cutEverywhere(t *testing.T, m *mount, sync log.SyncMode, writer log.Writer)
 	boots := 0
 	type again struct {
 		name  string
-		image *snap
+		image *fusedisk.Image
 		past  *history
 	}
 	var second []again
 	next := 0
-	c.cutEverywhere("", d, s.h, s.ahead, func(k, i int, image *snap) {
-		if k >= next && i == k/secondEvery()%len(variants) {
+	c.cutEverywhere("", d, s.h, s.ahead, func(k, i int, image *fusedisk.Image) {
+		if k >= next && i == k/secondEvery()%len(fusedisk.Variants) {
 			next = k + secondEvery()
-			second = append(second, again{fmt.Sprintf("step %d, %s; ", k, variants[i].name), image, c.past(d, s.h, k).certain.rebase(k)})
+			second = append(second, again{fmt.Sprintf("step %d, %s; ", k, fusedisk.Variants[i].Name), image, c.past(d, s.h, k).certain.rebase(k)})
 		}
 	})
 	for _, a := range second {
@@ -134,7 +135,7 @@ func cutEverywhere(t *testing.T, m *mount, sync log.SyncMode, writer log.Writer)
 		c.bootAgain(m, a.name, a.image, a.past, s.ahead, writerOf(boots))
 	}
 	c.end()
-	t.Logf("%d steps, %d starts cut after every step", len(d.trace()), boots)
+	t.Logf("%d steps, %d starts cut after every step", len(d.Trace()), boots)
 }
 
 // secondEvery returns n such that the recovery after every n-th cut is itself cut.
@@ -147,8 +148,8 @@ func secondEvery() int {
 
 // bootAgain starts a broker on an image, repeats the requests whose outcome was unknown, and
 // cuts the power after every step of that run.
-func (c *campaign) bootAgain(m *mount, name string, image *snap, h *history, ahead int64, writer log.Writer) {
-	d := newDisk(image)
+func (c *campaign) bootAgain(m *fusedisk.Mount, name string, image *fusedisk.Image, h *history, ahead int64, writer log.Writer) {
+	d := fusedisk.New(image)
 	s := &session{t: c.t, d: d, h: h, ahead: ahead, sync: c.sync, writer: writer}
 	if !s.open(m, true) {
 		c.t.Errorf("%sthe broker does not start", name)
@@ -163,17 +164,17 @@ func (c *campaign) bootAgain(m *mount, name string, image *snap, h *history, ahe
 	s.do(call{Op: "push", Items: []item{{"work", "p0", "after-the-cut"}}})
 	s.do(call{Op: "pop", Queue: "work", Group: "g", Batch: 5})
 	s.c.kill()
-	d.cut()
+	d.Cut()
 	c.cutEverywhere(name, d, s.h, ahead, nil)
 }
 
 // logSteps counts the steps by kind and place.
-func logSteps(t *testing.T, d *disk) {
+func logSteps(t *testing.T, d *fusedisk.Disk) {
 	counts := map[string]int{}
-	for _, o := range d.trace() {
-		parts := strings.Split(o.path, "/")
-		what, _, _ := strings.Cut(o.where(), " ")
+	for _, o := range d.Trace() {
+		parts := strings.Split(o.Path, "/")
+		what, _, _ := strings.Cut(o.Where(), " ")
 		counts[what+" "+strings.Join(parts[:min(len(parts), 3)], "/")]++
 	}
-	t.Logf("%d steps: %v", len(d.trace()), counts)
+	t.Logf("%d steps: %v", len(d.Trace()), counts)
 }

@@ -7,12 +7,13 @@ import (
 
 	"queend/broker"
 	"queend/log"
+	"queend/test/fusedisk"
 )
 
 // session is a broker on a disk and the history of calls to it.
 type session struct {
 	t      *testing.T
-	d      *disk
+	d      *fusedisk.Disk
 	c      *child
 	h      *history
 	ahead  int64 // offset of the clock, in microseconds
@@ -26,9 +27,9 @@ func writerOf(n int) log.Writer { return []log.Writer{log.WriterDirect, log.Writ
 
 // open starts a broker on a disk that was not used yet. It reports whether it
 // became ready.
-func (s *session) open(m *mount, manual bool) (ok bool) {
+func (s *session) open(m *fusedisk.Mount, manual bool) (ok bool) {
 	s.t.Helper()
-	path := m.put(s.d)
+	path := m.Put(s.d)
 	s.c, ok = startChild(s.t, childSettings{Dir: path + "/data", Manual: manual, Ahead: s.ahead, Sync: s.sync, Writer: s.writer})
 	return ok
 }
@@ -38,7 +39,7 @@ func (s *session) open(m *mount, manual bool) (ok bool) {
 func (s *session) do(c call) reply {
 	s.t.Helper()
 	r, ok := s.h.do(s.d, s.c, c)
-	if s.d.fail != nil {
+	if s.d.Fail != nil {
 		return s.despite(r, ok)
 	}
 	if !ok || r.Refused != "" {

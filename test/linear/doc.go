@@ -1,4 +1,5 @@
-// Package linear checks the broker under concurrent clients. It contains only tests.
+// Package linear checks the broker under concurrent clients.
+// It exports its clients and its model, as [Cell], for the tests of clusters.
 //
 // TestLinear records histories of concurrent HTTP calls, with kills and restarts in between,
 // and uses porcupine to check that they are linearizable with respect to a sequential model.

@@ -1,7 +1,6 @@
 package linear
 
 import (
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -50,8 +49,6 @@ func (t *counters) add(o counters) {
 const (
 	roundCells    = 6
 	cellClients   = 5
-	checkLimit    = 20 * time.Second
-	longestLease  = 2 * time.Second // the longest lease or extension that clients request
 	bootKillLimit = 30 * time.Millisecond
 )
 
@@ -61,7 +58,7 @@ type round struct {
 	node   *node
 	seed   uint64
 	rng    *rand.Rand
-	cells  []*cell
+	cells  []*Cell
 	deaths []time.Time
 	counters
 }
@@ -74,9 +71,8 @@ func (r *round) run(length time.Duration) {
 	var all sync.WaitGroup
 	for i, c := range r.cells {
 		for j := range cellClients {
-			w := r.newWorker(c, j, random(r.seed, 100*(i+1)+j))
 			all.Go(func() {
-				if err := w.work(&stop); err != nil {
+				if err := c.Work(&r.node.target, j, random(r.seed, 100*(i+1)+j), &stop); err != nil {
 					r.t.Errorf("%s: %v", c.queue, err)
 					stop.Store(true)
 				}
@@ -141,41 +137,12 @@ func (r *round) restart() {
 // setUp creates the queues, with a message in each partition, and registers each group.
 func (r *round) setUp() {
 	for i := range roundCells {
-		c := &cell{
-			queue: fmt.Sprintf("r%d-%d", r.seed, i), began: time.Now(), leases: map[string]int32{}, texts: []string{""},
-			model: cellModel{retryLimit: int32(r.rng.IntN(3)), dlqOn: r.rng.IntN(3) > 0},
-		}
+		c := NewCell(fmt.Sprintf("r%d-%d", r.seed, i), 12*time.Millisecond, r.rng)
 		r.cells = append(r.cells, c)
-		w := r.newWorker(c, cellClients, r.rng)
-		if err := w.begin(); err != nil {
+		if err := c.Begin(&r.node.target); err != nil {
 			r.t.Errorf("%s: %v", c.queue, err)
 		}
-		w.http.close()
 	}
-}
-
-func (w *worker) begin() error {
-	if err := w.http.connect(); err != nil {
-		return err
-	}
-	options := map[string]any{
-		"retryLimit": w.c.model.retryLimit, "deadLetterQueue": w.c.model.dlqOn, "dlqAfterMaxRetries": w.c.model.dlqOn, "leaseTime": 1,
-	}
-	var answer struct{ Configured bool }
-	if _, err := w.http.call("POST", "/api/v1/configure", map[string]any{"queue": w.c.queue, "options": options}, 0, &answer); err != nil {
-		return err
-	}
-	var err error
-	for p := range parts {
-		err = errors.Join(err, w.c.do(w.http, &op{client: w.id, kind: opPush, part: p, msgs: []int{w.c.newMsg()}}, 0))
-	}
-	for g := range groups {
-		for p := range parts {
-			o := &op{client: w.id, kind: opPop, group: g, part: p, batch: 1, partitions: 1, seconds: 1}
-			err = errors.Join(err, w.c.do(w.http, o, 0))
-		}
-	}
-	return err
 }
 
 // drain lets each group consume the rest, and reads the final state.
@@ -183,72 +150,12 @@ func (r *round) drain() {
 	var all sync.WaitGroup
 	for _, c := range r.cells {
 		all.Go(func() {
-			w := r.newWorker(c, cellClients, nil)
-			defer w.http.close()
-			if err := w.finish(); err != nil {
+			if err := c.Finish(&r.node.target); err != nil {
 				r.t.Errorf("%s: %v", c.queue, err)
 			}
 		})
 	}
 	all.Wait()
-}
-
-// finish acks everything that is left. Every lease is over soon.
-func (w *worker) finish() error {
-	for end := time.Now().Add(2*longestLease + patience); ; {
-		left := false
-		for g := range groups {
-			pending, err := w.pending(g)
-			if err != nil {
-				return err
-			}
-			left = left || pending > 0
-			if pending == 0 {
-				continue
-			}
-			o := &op{client: w.id, kind: opPop, group: g, part: -1, batch: 20, partitions: parts, seconds: 2, patient: true}
-			if err := w.c.do(w.http, o, 0); err != nil {
-				return err
-			}
-			if len(o.runs) == 0 {
-				continue
-			}
-			ack := &op{client: w.id, kind: opAck, group: g}
-			for _, r := range o.runs {
-				all := numbers(r.msgs)
-				ack.items = append(ack.items, ackOne{msgRef{r.part, all[len(all)-1]}, completed, o.got})
-			}
-			if err := w.c.do(w.http, ack, 0); err != nil {
-				return err
-			}
-		}
-		if !left {
-			break
-		}
-		if time.Now().After(end) {
-			return errors.New("the groups do not get what is left")
-		}
-	}
-	for p := range parts {
-		if err := w.c.do(w.http, &op{client: w.id, kind: opRead, part: p}, 0); err != nil {
-			return err
-		}
-	}
-	return w.c.do(w.http, &op{client: w.id, kind: opDeadLetters}, 0)
-}
-
-// pending returns how many messages a group has not consumed.
-func (w *worker) pending(group int) (int, error) {
-	if err := w.http.connect(); err != nil {
-		return 0, err
-	}
-	name := groupNames[group]
-	if name == "" {
-		name = "__QUEUE_MODE__"
-	}
-	var answer struct{ Pending int }
-	_, err := w.http.call("GET", "/api/v1/resources/queues/"+w.c.queue+"/depth?group="+name, nil, 0, &answer)
-	return answer.Pending, err
 }
 
 // check checks that each history is linearizable.

@@ -42,7 +42,3 @@ func seed(t *testing.T, name string) uint64 {
 }
 
 func random(seed uint64, stream int) *rand.Rand { return rand.New(rand.NewPCG(seed, uint64(stream))) }
-
-// patience is the timeout for operations that should be immediate. It only expires when
-// something is broken.
-const patience = 30 * time.Second

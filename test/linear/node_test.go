@@ -1,7 +1,6 @@
 package linear
 
 import (
-	"sync"
 	"syscall"
 	"testing"
 
@@ -17,28 +16,7 @@ var tight = []string{
 type node struct {
 	*harness.Broker
 	t      *testing.T
-	target target
-}
-
-// target publishes the broker's address to the clients. It is empty while the broker is down.
-type target struct {
-	mu   sync.Mutex
-	addr string
-	life int // counts the starts
-}
-
-func (t *target) set(addr string) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.addr = addr; addr != "" {
-		t.life++
-	}
-}
-
-func (t *target) get() (addr string, life int) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.addr, t.life
+	target Target
 }
 
 // startNode starts a broker for one test. It is killed when the test ends.
@@ -55,7 +33,7 @@ func startNode(t *testing.T, env ...string) *node {
 func (n *node) boot() error {
 	err := n.Start()
 	if err == nil {
-		n.target.set(n.Addr)
+		n.target.Set(n.Addr)
 	}
 	return err
 }
@@ -63,7 +41,7 @@ func (n *node) boot() error {
 // end sends a signal that ends the process and waits until it has exited.
 func (n *node) end(sig syscall.Signal) {
 	n.End(sig)
-	n.target.set("")
+	n.target.Set("")
 }
 
 // signal sends a signal that does not end the process.

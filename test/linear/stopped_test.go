@@ -12,11 +12,10 @@ import (
 )
 
 // alone is a queue with one client.
-func alone(t *testing.T, n *node, queue string) (*cell, *worker) {
+func alone(t *testing.T, n *node, queue string) (*Cell, *worker) {
 	t.Helper()
-	r := &round{t: t, node: n}
-	c := &cell{queue: queue, began: time.Now(), leases: map[string]int32{}, texts: []string{""}, model: cellModel{retryLimit: 3, dlqOn: true}}
-	w := r.newWorker(c, 0, random(1, 1))
+	c := &Cell{queue: queue, began: time.Now(), leases: map[string]int32{}, texts: []string{""}, model: cellModel{retryLimit: 3, dlqOn: true}}
+	w := c.newWorker(&n.target, 0, random(1, 1))
 	t.Cleanup(w.http.close)
 	if err := w.http.connect(); err != nil {
 		t.Fatal(err)

@@ -9,20 +9,51 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"sync"
+	"sync/atomic"
 	"time"
 )
 
 var (
-	// errUnsent means that the broker was down, so the request had no effect.
+	// errUnsent means that the broker was down or had no leader, so the request had no effect.
 	errUnsent = errors.New("not sent")
 	// errLost means that the outcome of the request is unknown.
 	errLost = errors.New("the answer was lost")
 )
 
+// patience is the timeout for operations that should be immediate. It only expires when
+// something is broken.
+const patience = 30 * time.Second
+
+// Target publishes the broker's address to the clients. It is empty while the broker is down.
+type Target struct {
+	// DiskFaults makes every 5xx status a lost call. Otherwise only 503 is, and the others are errors.
+	DiskFaults atomic.Bool
+
+	mu   sync.Mutex
+	addr string
+	life int // counts the starts
+}
+
+// Set publishes an address, or with "" keeps the clients from sending.
+func (t *Target) Set(addr string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.addr = addr; addr != "" {
+		t.life++
+	}
+}
+
+func (t *Target) get() (addr string, life int) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.addr, t.life
+}
+
 // httpClient sends one request at a time on its own connection and never retries. net/http would
 // repeat a pop that hit a closed connection.
 type httpClient struct {
-	target *target
+	target *Target
 	net    net.Conn
 	in     *bufio.Reader
 	life   int // which start of the broker it is connected to
@@ -44,7 +75,7 @@ func (c *httpClient) connect() error {
 	}
 	// A dial to an unused local port can, rarely, connect to itself.
 	if conn.LocalAddr().String() == conn.RemoteAddr().String() {
-		_ = conn.Close()
+		_ = conn.Close() //nolint:errcheck // nothing was sent
 		return errUnsent
 	}
 	c.net, c.in, c.life = conn, bufio.NewReader(conn), life
@@ -53,7 +84,7 @@ func (c *httpClient) connect() error {
 
 func (c *httpClient) close() {
 	if c.net != nil {
-		_ = c.net.Close()
+		_ = c.net.Close() //nolint:errcheck // no response is awaited
 		c.net = nil
 	}
 }
@@ -79,7 +110,7 @@ func (c *httpClient) call(method, path string, body any, leave time.Duration, an
 	if leave > 0 {
 		limit = leave
 	}
-	_ = c.net.SetDeadline(time.Now().Add(limit)) // fails on a closed connection only, as the call then does
+	_ = c.net.SetDeadline(time.Now().Add(limit)) //nolint:errcheck // fails on a closed connection only, as the call then does
 	if err := req.Write(c.net); err != nil {
 		c.close()
 		return 0, errLost
@@ -90,7 +121,7 @@ func (c *httpClient) call(method, path string, body any, leave time.Duration, an
 		return 0, errLost
 	}
 	got, err := io.ReadAll(resp.Body)
-	_ = resp.Body.Close()
+	_ = resp.Body.Close() //nolint:errcheck // only read from
 	if err != nil {
 		c.close()
 		return 0, errLost
@@ -99,7 +130,9 @@ func (c *httpClient) call(method, path string, body any, leave time.Duration, an
 		c.close()
 	}
 	switch {
-	case resp.StatusCode == http.StatusServiceUnavailable:
+	case resp.StatusCode == http.StatusServiceUnavailable && bytes.Contains(got, []byte(`"no_leader"`)):
+		return resp.StatusCode, errUnsent
+	case resp.StatusCode == http.StatusServiceUnavailable, resp.StatusCode >= 500 && c.target.DiskFaults.Load():
 		return resp.StatusCode, errLost
 	case resp.StatusCode == http.StatusNoContent:
 		return resp.StatusCode, nil

@@ -10,11 +10,12 @@ import (
 	"time"
 )
 
-// cell is one queue and the history of the calls on it. Each cell is checked separately.
-type cell struct {
+// Cell is one queue and the history of the calls on it. Each cell is checked separately.
+type Cell struct {
 	queue string
 	model cellModel
 	began time.Time
+	pause time.Duration // the longest that a client waits between two calls
 
 	mu     sync.Mutex
 	ops    []*op
@@ -34,7 +35,7 @@ type grant struct {
 	at    time.Time
 }
 
-func (c *cell) now() int64 { return time.Since(c.began).Microseconds() }
+func (c *Cell) now() int64 { return time.Since(c.began).Microseconds() }
 
 // partNames are the partitions of every cell, groupNames the groups.
 var (
@@ -47,7 +48,7 @@ func txnText(msg int) string { return "m" + strconv.Itoa(msg) }
 func txnNumber(text string) (int, error) { return strconv.Atoi(strings.TrimPrefix(text, "m")) }
 
 // newMsg returns an unused message number.
-func (c *cell) newMsg() int {
+func (c *Cell) newMsg() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.msgs++
@@ -55,7 +56,7 @@ func (c *cell) newMsg() int {
 }
 
 // leaseNumber is the number of a lease id.
-func (c *cell) leaseNumber(text string) int32 {
+func (c *Cell) leaseNumber(text string) int32 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if n, ok := c.leases[text]; ok {
@@ -67,27 +68,28 @@ func (c *cell) leaseNumber(text string) int32 {
 	return n
 }
 
-func (c *cell) leaseText(n int32) string {
+func (c *Cell) leaseText(n int32) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.texts[n]
 }
 
 // partitionID returns the ID of a partition as a pop reported it.
-func (c *cell) partitionID(part int) string {
+func (c *Cell) partitionID(part int) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.partID[part]
 }
 
 // do performs an operation and records it. It returns an error if the response is malformed.
-func (c *cell) do(h *httpClient, o *op, leave time.Duration) error {
+func (c *Cell) do(h *httpClient, o *op, leave time.Duration) error {
 	if err := h.connect(); err != nil {
 		return err
 	}
 	o.call = c.now()
 	err := c.send(h, o, leave)
 	o.ret = c.now()
+	o.ended = o.ret
 	if errors.Is(err, errUnsent) {
 		return err
 	}
@@ -107,7 +109,7 @@ func (c *cell) do(h *httpClient, o *op, leave time.Duration) error {
 }
 
 // send carries out the call.
-func (c *cell) send(h *httpClient, o *op, leave time.Duration) error {
+func (c *Cell) send(h *httpClient, o *op, leave time.Duration) error {
 	switch o.kind {
 	case opPush:
 		return c.push(h, o)
@@ -134,11 +136,11 @@ func (c *cell) send(h *httpClient, o *op, leave time.Duration) error {
 	}
 }
 
-func (c *cell) pushItem(m msgRef) map[string]any {
+func (c *Cell) pushItem(m msgRef) map[string]any {
 	return map[string]any{"queue": c.queue, "partition": partNames[m.part], "transactionId": txnText(m.msg), "payload": m.msg}
 }
 
-func (c *cell) push(h *httpClient, o *op) error {
+func (c *Cell) push(h *httpClient, o *op) error {
 	var items []map[string]any
 	for _, msg := range o.msgs {
 		items = append(items, c.pushItem(msgRef{o.part, msg}))
@@ -162,7 +164,7 @@ func (c *cell) push(h *httpClient, o *op) error {
 	return nil
 }
 
-func (c *cell) pop(h *httpClient, o *op, leave time.Duration) error {
+func (c *Cell) pop(h *httpClient, o *op, leave time.Duration) error {
 	path := "/api/v1/pop/queue/" + url.PathEscape(c.queue)
 	if o.part >= 0 {
 		path += "/partition/" + partNames[o.part]
@@ -239,7 +241,7 @@ func (s *wireAck) read() ackResult {
 	return a
 }
 
-func (c *cell) ackItem(it ackOne) map[string]any {
+func (c *Cell) ackItem(it ackOne) map[string]any {
 	m := map[string]any{"transactionId": txnText(it.msg), "partitionId": c.partitionID(it.part), "status": signalNames[it.signal]}
 	if it.lease != 0 {
 		m["leaseId"] = c.leaseText(it.lease)
@@ -247,7 +249,7 @@ func (c *cell) ackItem(it ackOne) map[string]any {
 	return m
 }
 
-func (c *cell) ack(h *httpClient, o *op) error {
+func (c *Cell) ack(h *httpClient, o *op) error {
 	var items []map[string]any
 	for _, it := range o.items {
 		items = append(items, c.ackItem(it))
@@ -266,7 +268,7 @@ func (c *cell) ack(h *httpClient, o *op) error {
 	return nil
 }
 
-func (c *cell) txn(h *httpClient, o *op) error {
+func (c *Cell) txn(h *httpClient, o *op) error {
 	var ops []map[string]any
 	for _, it := range o.items {
 		m := c.ackItem(it)
@@ -307,7 +309,7 @@ func (c *cell) txn(h *httpClient, o *op) error {
 	return nil
 }
 
-func (c *cell) read(h *httpClient, o *op) error {
+func (c *Cell) read(h *httpClient, o *op) error {
 	for {
 		var answer struct {
 			Entries []struct {
@@ -336,11 +338,12 @@ func (c *cell) read(h *httpClient, o *op) error {
 	}
 }
 
-func (c *cell) letters(h *httpClient, o *op) error {
+func (c *Cell) letters(h *httpClient, o *op) error {
 	var answer struct {
 		Messages []struct {
-			Partition, ConsumerGroup string
-			Offset                   int32
+			Partition, ConsumerGroup, TransactionID string
+			Offset                                  int32
+			Data                                    int
 		}
 		TotalCount int
 	}
@@ -351,6 +354,9 @@ func (c *cell) letters(h *httpClient, o *op) error {
 		return fmt.Errorf("%d dead letters of %d", len(answer.Messages), answer.TotalCount)
 	}
 	for _, l := range answer.Messages {
+		if l.TransactionID != txnText(l.Data) {
+			return fmt.Errorf("a dead letter has the wrong payload: %+v", l)
+		}
 		part, group := 0, 0
 		if l.Partition == partNames[1] {
 			part = 1

@@ -73,6 +73,8 @@ type op struct {
 	call   int64
 	ret    int64 // for a lost call: the latest time at which it can have taken effect
 	lost   bool  // no response arrived
+	ended  int64 // when the client got the response or gave up
+	late   bool  // a leader took over afterwards, which may have prolonged the lease (CL15)
 
 	group int
 	part  int // of a push, a pinned pop and a read; -1: a pop of the queue

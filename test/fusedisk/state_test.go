@@ -1,6 +1,6 @@
 //go:build linux
 
-package crash
+package fusedisk
 
 import (
 	"maps"
@@ -13,7 +13,7 @@ import (
 )
 
 // shape writes an image as "path=content" and "path/".
-func (s *snap) shape(path string) string {
+func (s *Image) shape(path string) string {
 	if s.dir == nil {
 		return path + "=" + string(s.data) + " "
 	}
@@ -28,29 +28,27 @@ func (s *snap) shape(path string) string {
 }
 
 // after is the disk state after all steps of a disk.
-func (d *disk) after() *diskState {
-	w := newDiskState(d.base, d.trace())
-	for w.at < len(w.ops) {
-		w.step()
+func (d *Disk) after() *State {
+	w := NewState(d.Base, d.Trace())
+	for w.At < len(w.Ops) {
+		w.Step()
 	}
 	return w
 }
 
-func (d *disk) shows(t *testing.T, v int, want string) {
+func (d *Disk) shows(t *testing.T, v int, want string) {
 	t.Helper()
-	if got := strings.TrimSpace(d.after().image(&variants[v], 1).shape("")); got != want {
-		t.Fatalf("%s: %q, want %q", variants[v].name, got, want)
+	if got := strings.TrimSpace(d.after().Image(&Variants[v], 1).shape("")); got != want {
+		t.Fatalf("%s: %q, want %q", Variants[v].Name, got, want)
 	}
 }
 
 const (
-	allLost  = 0
-	allKept  = 1
 	dataLost = 5
 	nameLost = 7
 )
 
-func file(t *testing.T, d *disk, dir nodeID, name, text string) nodeID {
+func file(t *testing.T, d *Disk, dir NodeID, name, text string) NodeID {
 	t.Helper()
 	id, errno := d.create(dir, name, false)
 	if errno == 0 {
@@ -63,62 +61,62 @@ func file(t *testing.T, d *disk, dir nodeID, name, text string) nodeID {
 }
 
 func TestACutKeepsWhatWasSyncedAndNothingElse(t *testing.T) {
-	d := newDisk(emptyDir())
+	d := New(EmptyDir())
 	id := file(t, d, rootNode, "a", "one")
-	d.shows(t, allLost, "")
-	d.shows(t, allKept, "/a=one")
+	d.shows(t, AllLost, "")
+	d.shows(t, AllKept, "/a=one")
 	d.sync(id)
-	d.shows(t, allLost, "") // its name is not synced
+	d.shows(t, AllLost, "") // its name is not synced
 	d.shows(t, dataLost, "/a=one")
 	d.sync(rootNode)
-	d.shows(t, allLost, "/a=one")
+	d.shows(t, AllLost, "/a=one")
 	d.write(id, []byte("two"), 3)
 	d.truncate(id, 4)
-	d.shows(t, allLost, "/a=one")
-	d.shows(t, allKept, "/a=onet")
+	d.shows(t, AllLost, "/a=one")
+	d.shows(t, AllKept, "/a=onet")
 	d.sync(rootNode)
-	d.shows(t, allLost, "/a=one")
+	d.shows(t, AllLost, "/a=one")
 	d.sync(id)
-	d.shows(t, allLost, "/a=onet")
+	d.shows(t, AllLost, "/a=onet")
 }
 
 func TestARenameIsLostOrKeptInBothDirectories(t *testing.T) {
-	d := newDisk(emptyDir())
+	d := New(EmptyDir())
 	from, _ := d.create(rootNode, "from", true)
 	to, _ := d.create(rootNode, "to", true)
 	d.sync(rootNode)
 	d.sync(file(t, d, from, "a", "x"))
 	d.rename(from, "a", to, "b")
-	d.shows(t, allLost, "/from/ /to/")
-	d.shows(t, allKept, "/from/ /to/ /to/b=x")
+	d.shows(t, AllLost, "/from/ /to/")
+	d.shows(t, AllKept, "/from/ /to/ /to/b=x")
 	d.sync(to)
-	d.shows(t, allLost, "/from/ /to/ /to/b=x")
+	d.shows(t, AllLost, "/from/ /to/ /to/b=x")
 	d.sync(from)
-	d.shows(t, allLost, "/from/ /to/ /to/b=x")
+	d.shows(t, AllLost, "/from/ /to/ /to/b=x")
 }
 
 func TestRemovedAndReplacedNamesComeBackAtACut(t *testing.T) {
-	d := newDisk(emptyDir())
+	d := New(EmptyDir())
 	d.sync(file(t, d, rootNode, "a", "old"))
 	d.sync(rootNode)
 	d.sync(file(t, d, rootNode, "a.tmp", "new"))
 	d.rename(rootNode, "a.tmp", rootNode, "a")
-	d.shows(t, allLost, "/a=old")
-	d.shows(t, allKept, "/a=new")
+	d.shows(t, AllLost, "/a=old")
+	d.shows(t, AllKept, "/a=new")
 	d.sync(rootNode)
 	d.unlink(rootNode, "a", false)
 	d.shows(t, nameLost, "/a=new")
-	d.shows(t, allKept, "")
+	d.shows(t, AllKept, "")
 	d.sync(rootNode)
-	d.shows(t, allLost, "")
+	d.shows(t, AllLost, "")
 }
 
 func TestASyncCoversOnlyWhatWasThereWhenItBegan(t *testing.T) {
-	d := newDisk(emptyDir())
+	d := New(EmptyDir())
 	id := file(t, d, rootNode, "a", "one")
 	d.sync(rootNode)
 	began := make(chan struct{})
-	d.slow = func(string) time.Duration { close(began); return 50 * time.Millisecond }
+	d.Slow = func(string) time.Duration { close(began); return 50 * time.Millisecond }
 	done := make(chan syscall.Errno)
 	go func() { done <- d.sync(id) }()
 	<-began
@@ -126,21 +124,21 @@ func TestASyncCoversOnlyWhatWasThereWhenItBegan(t *testing.T) {
 	if errno := <-done; errno != 0 {
 		t.Fatal(errno)
 	}
-	d.shows(t, allLost, "/a=one")
-	d.shows(t, allKept, "/a=onetwo")
+	d.shows(t, AllLost, "/a=one")
+	d.shows(t, AllKept, "/a=onetwo")
 }
 
 func TestNothingHappensAfterACut(t *testing.T) {
-	d := newDisk(emptyDir())
+	d := New(EmptyDir())
 	id := file(t, d, rootNode, "a", "one")
-	d.cut()
+	d.Cut()
 	if errno := d.write(id, []byte("two"), 0); errno != syscall.EIO {
 		t.Fatalf("write: %v", errno)
 	}
 	if errno := d.sync(id); errno != syscall.EIO {
 		t.Fatalf("sync: %v", errno)
 	}
-	if n := len(d.trace()); n != 2 {
+	if n := len(d.Trace()); n != 2 {
 		t.Fatalf("%d steps", n)
 	}
 }
@@ -149,8 +147,8 @@ func TestNothingHappensAfterACut(t *testing.T) {
 // only data that was written at some time.
 func TestImagesAreTheSameEachTimeAndLoadAsTheyAre(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 1))
-	d := newDisk(emptyDir())
-	dirs, files := []nodeID{rootNode}, []nodeID{}
+	d := New(EmptyDir())
+	dirs, files := []NodeID{rootNode}, []NodeID{}
 	for range 400 {
 		dir, name := dirs[r.IntN(len(dirs))], string(rune('a'+r.IntN(8)))
 		switch r.IntN(7) {
@@ -176,47 +174,47 @@ func TestImagesAreTheSameEachTimeAndLoadAsTheyAre(t *testing.T) {
 			}
 		}
 	}
-	w := newDiskState(d.base, d.trace())
-	for w.at < len(w.ops) {
-		w.step()
-		for i := range variants {
-			image := w.image(&variants[i], 7)
-			if again := w.image(&variants[i], 7); again.sum() != image.sum() {
-				t.Fatalf("%s differs after step %d", variants[i].name, w.at)
+	w := NewState(d.Base, d.Trace())
+	for w.At < len(w.Ops) {
+		w.Step()
+		for i := range Variants {
+			image := w.Image(&Variants[i], 7)
+			if again := w.Image(&Variants[i], 7); again.Sum() != image.Sum() {
+				t.Fatalf("%s differs after step %d", Variants[i].Name, w.At)
 			}
-			next := newDisk(image)
-			if got := newDiskState(next.base, nil).image(&variants[allLost], 0); got.sum() != image.sum() {
-				t.Fatalf("%s loads as another", variants[i].name)
+			next := New(image)
+			if got := NewState(next.Base, nil).Image(&Variants[AllLost], 0); got.Sum() != image.Sum() {
+				t.Fatalf("%s loads as another", Variants[i].Name)
 			}
 		}
 	}
 }
 
 func TestWhatAFailedSyncWasToCoverIsLostAlthoughALaterOneSucceeds(t *testing.T) {
-	d := newDisk(emptyDir())
+	d := New(EmptyDir())
 	id := file(t, d, rootNode, "a", "one")
 	d.sync(rootNode)
 	d.sync(id)
 	d.write(id, []byte("two"), 3)
-	d.fail = func(opKind, string) syscall.Errno { return syscall.EIO }
+	d.Fail = func(Kind, string) syscall.Errno { return syscall.EIO }
 	if errno := d.sync(id); errno != syscall.EIO {
 		t.Fatalf("sync: %v", errno)
 	}
-	d.fail = nil
-	d.shows(t, allKept, "/a=onetwo")
+	d.Fail = nil
+	d.shows(t, AllKept, "/a=onetwo")
 	d.write(id, []byte("three"), 6)
 	d.sync(id)
-	d.shows(t, allLost, "/a=one\x00\x00\x00three")
-	if got := strings.TrimSpace(d.now().shape("")); got != "/a=onetwothree" {
+	d.shows(t, AllLost, "/a=one\x00\x00\x00three")
+	if got := strings.TrimSpace(d.Now().shape("")); got != "/a=onetwothree" {
 		t.Fatalf("while the power is on: %q", got)
 	}
 }
 
 func TestAFailedWriteIsHalfDone(t *testing.T) {
-	d := newDisk(emptyDir())
+	d := New(EmptyDir())
 	id := file(t, d, rootNode, "a", "")
-	d.fail = func(kind opKind, _ string) syscall.Errno {
-		if kind == opWrite {
+	d.Fail = func(kind Kind, _ string) syscall.Errno {
+		if kind == OpWrite {
 			return syscall.ENOSPC
 		}
 		return 0
@@ -224,7 +222,7 @@ func TestAFailedWriteIsHalfDone(t *testing.T) {
 	if errno := d.write(id, []byte("four"), 0); errno != syscall.ENOSPC {
 		t.Fatalf("write: %v", errno)
 	}
-	d.shows(t, allKept, "/a=fo")
+	d.shows(t, AllKept, "/a=fo")
 }
 
 func TestOnlyWhatAWriteRepeatsOfItsFirstBlockIsSpared(t *testing.T) {
@@ -232,39 +230,17 @@ func TestOnlyWhatAWriteRepeatsOfItsFirstBlockIsSpared(t *testing.T) {
 	changed := slices.Clone(synced)
 	changed[10] = 'x'
 	for name, c := range map[string]struct {
-		write op
+		write Step
 		want  int
 	}{
-		"up to the first change": {op{data: changed}, 10},
-		"less than a block":      {op{data: synced}, blockBytes - 1},
-		"not from a block on":    {op{data: changed, off: 1}, 0},
-		"half done":              {op{data: changed[:blockBytes/2]}, 10},
-		"after what is synced":   {op{data: synced, off: 4 * blockBytes}, 0},
+		"up to the first change": {Step{Data: changed}, 10},
+		"less than a block":      {Step{Data: synced}, blockBytes - 1},
+		"not from a block on":    {Step{Data: changed, off: 1}, 0},
+		"half done":              {Step{Data: changed[:blockBytes/2]}, 10},
+		"after what is synced":   {Step{Data: synced, off: 4 * blockBytes}, 0},
 	} {
 		if got := len(c.write.repeats(synced)); got != c.want {
 			t.Errorf("%s: %d bytes, want %d", name, got, c.want)
-		}
-	}
-}
-
-func TestTheSyncOfAFileThatBecomesASpareMakesNoAnswerCertain(t *testing.T) {
-	const (
-		dropped = "/data/wal/00000000000000000001/00000000000000000031"
-		current = "/data/wal/00000000000000000007/00000000000000000027"
-	)
-	ops := []op{
-		{kind: opWrite, node: 2, path: current, data: []byte("entry")},
-		{kind: opSync, node: 2, path: current, begin: 1},
-		{kind: opWrite, node: 2, path: current, data: []byte("entry")},
-		{kind: opWrite, node: 1, path: dropped, data: []byte{0}},
-		{kind: opSync, node: 1, path: dropped, begin: 4},
-		{kind: opSync, node: 2, path: current, begin: 5},
-		{kind: opWrite, node: 1, path: current, data: []byte("entry")},
-		{kind: opSync, node: 1, path: current, begin: 7},
-	}
-	for steps, want := range map[int]int{5: 1, 6: 5, 8: 7} {
-		if got := syncedThrough(ops[:steps]); got != want {
-			t.Errorf("after %d steps the log is synced through %d, want %d", steps, got, want)
 		}
 	}
 }

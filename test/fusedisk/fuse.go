@@ -1,6 +1,6 @@
 //go:build linux
 
-package crash
+package fusedisk
 
 import (
 	"context"
@@ -18,45 +18,44 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 )
 
-// mount is a mounted file system. Each directory at its top is a disk.
-type mount struct {
+// Mount is a mounted file system. Each directory at its top is a disk.
+type Mount struct {
 	fs.Inode
 	path string
-	mode mountMode
+	mode Mode
 
 	mu    sync.Mutex
-	disks map[string]*disk
+	disks map[string]*Disk
 }
 
-var _ = (fs.NodeLookuper)((*mount)(nil))
+var _ = (fs.NodeLookuper)((*Mount)(nil))
 
-// mountMode says which calls the kernel passes on to a disk, and when.
-type mountMode uint8
+// Mode says which calls the kernel passes on to a disk, and when.
+type Mode uint8
 
 const (
-	// changesOnly passes on every change at once. The kernel caches the rest.
-	changesOnly mountMode = iota
-	// everyCall also passes on each open, read, stat, listing, lock and close.
-	everyCall
-	// writeBack keeps writes in the page cache, as a file system on a block device
+	// ChangesOnly passes on every change at once. The kernel caches the rest.
+	ChangesOnly Mode = iota
+	// EveryCall also passes on each open, read, stat, listing, lock and close.
+	EveryCall
+	// WriteBack keeps writes in the page cache, as a file system on a block device
 	// does. The kernel itself then reports a failed write once, to the first fsync,
 	// sync_file_range or close that waits for it, and the disk never gets the data.
-	writeBack
+	WriteBack
 )
 
-// newMount mounts a file system until the test ends, and skips the test
-// where that is not possible.
-func newMount(t *testing.T, mode mountMode) *mount {
+// NewMount mounts a file system until the test ends, and skips the test
+// Where that is not possible.
+func NewMount(t *testing.T, mode Mode) *Mount {
 	t.Helper()
-	if os.Getenv("QUEEND_CRASH") == "" {
-		t.Skip("run it with: make crash (QUEEND_CRASH=1 go test ./test/crash, as root, with /dev/fuse)")
-	}
 	if _, err := os.Stat("/dev/fuse"); err != nil {
 		noDisks(t, err)
 	}
 	path, err := os.MkdirTemp("", "queend-crash-")
-	must(t, err)
-	m := &mount{path: path, mode: mode, disks: map[string]*disk{}}
+	if err != nil {
+		t.Fatal(err)
+	}
+	m := &Mount{path: path, mode: mode, disks: map[string]*Disk{}}
 	timeout := time.Second
 	options := &fs.Options{
 		EntryTimeout: &timeout, AttrTimeout: &timeout,
@@ -65,22 +64,22 @@ func newMount(t *testing.T, mode mountMode) *mount {
 		},
 	}
 	switch mode {
-	case everyCall:
+	case EveryCall:
 		// Cache names for the whole test, because the kernel hides a failed lookup that only
 		// refreshes one.
 		options.EntryTimeout, options.AttrTimeout, options.EnableLocks = new(time.Hour), new(time.Duration(0)), true
-	case writeBack:
+	case WriteBack:
 		options.ExtraCapabilities = fuse.CAP_WRITEBACK_CACHE
 	}
 	server, err := fs.Mount(path, m, options)
 	if err != nil {
-		_ = os.Remove(path)
+		_ = os.Remove(path) //nolint:errcheck // an empty temporary directory
 		noDisks(t, err)
 	}
 	t.Cleanup(func() {
 		m.mu.Lock()
 		for _, d := range m.disks {
-			d.cut()
+			d.Cut()
 		}
 		m.mu.Unlock()
 		if err := syscall.Unmount(path, syscall.MNT_DETACH); err != nil {
@@ -93,9 +92,9 @@ func newMount(t *testing.T, mode mountMode) *mount {
 		case <-time.After(10 * time.Second):
 			t.Errorf("the file system at %s does not end", path)
 		}
-		_ = os.Remove(path)
+		_ = os.Remove(path) //nolint:errcheck // an empty temporary directory
 	})
-	if mode == writeBack && server.KernelSettings().Flags64()&fuse.CAP_WRITEBACK_CACHE == 0 {
+	if mode == WriteBack && server.KernelSettings().Flags64()&fuse.CAP_WRITEBACK_CACHE == 0 {
 		t.Skip("this kernel has no write-back cache for FUSE")
 	}
 	return m
@@ -109,8 +108,8 @@ func noDisks(t *testing.T, err error) {
 	t.SkipNow()
 }
 
-// put makes a disk visible and returns its path.
-func (m *mount) put(d *disk) string {
+// Put makes a disk visible and returns its path.
+func (m *Mount) Put(d *Disk) string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	name := strconv.Itoa(len(m.disks))
@@ -119,14 +118,14 @@ func (m *mount) put(d *disk) string {
 }
 
 // Lookup finds a disk.
-func (m *mount) Lookup(ctx context.Context, name string, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
+func (m *Mount) Lookup(ctx context.Context, name string, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
 	m.mu.Lock()
 	d := m.disks[name]
 	m.mu.Unlock()
 	if d == nil {
 		return nil, syscall.ENOENT
 	}
-	number, _ := strconv.ParseUint(name, 10, 32)
+	number, _ := strconv.ParseUint(name, 10, 32) //nolint:errcheck // Put made the name
 	n := &fuseNode{d: d, id: rootNode, inos: (number + 1) << 32, mode: m.mode}
 	return n.enter(ctx, &m.Inode, rootNode, out)
 }
@@ -134,18 +133,18 @@ func (m *mount) Lookup(ctx context.Context, name string, out *fuse.EntryOut) (*f
 // fuseNode shows one file or directory of a disk to the kernel.
 type fuseNode struct {
 	fs.Inode
-	d    *disk
-	id   nodeID
+	d    *Disk
+	id   NodeID
 	inos uint64 // added to the numbers of nodes
-	mode mountMode
+	mode Mode
 }
 
 // handle is an open file.
 type handle struct{ written atomic.Bool }
 
 // ask injects a fault into a call that changes nothing, if the mount passes such calls on.
-func (n *fuseNode) ask(kind opKind, name string) syscall.Errno {
-	if n.mode != everyCall {
+func (n *fuseNode) ask(kind Kind, name string) syscall.Errno {
+	if n.mode != EveryCall {
 		return 0
 	}
 	return n.d.ask(kind, n.id, name)
@@ -171,7 +170,7 @@ var (
 )
 
 // enter creates the kernel's inode for node id under parent.
-func (n *fuseNode) enter(ctx context.Context, parent *fs.Inode, id nodeID, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
+func (n *fuseNode) enter(ctx context.Context, parent *fs.Inode, id NodeID, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
 	child := &fuseNode{d: n.d, id: id, inos: n.inos, mode: n.mode}
 	if errno := child.attr(&out.Attr); errno != 0 {
 		return nil, errno
@@ -191,10 +190,10 @@ func (n *fuseNode) attr(out *fuse.Attr) syscall.Errno {
 
 // Lookup finds a name.
 func (n *fuseNode) Lookup(ctx context.Context, name string, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
-	if errno := n.ask(opStat, name); errno != 0 {
+	if errno := n.ask(OpStat, name); errno != 0 {
 		return nil, errno
 	}
-	var id nodeID
+	var id NodeID
 	if errno := n.d.with(n.id, func(f *fileNode) syscall.Errno {
 		var ok bool
 		if id, ok = f.dir[name]; !ok {
@@ -209,7 +208,7 @@ func (n *fuseNode) Lookup(ctx context.Context, name string, out *fuse.EntryOut) 
 
 // Getattr reports type and size.
 func (n *fuseNode) Getattr(_ context.Context, _ fs.FileHandle, out *fuse.AttrOut) syscall.Errno {
-	if errno := n.ask(opStat, ""); errno != 0 {
+	if errno := n.ask(OpStat, ""); errno != 0 {
 		return errno
 	}
 	return n.attr(&out.Attr)
@@ -227,7 +226,7 @@ func (n *fuseNode) Setattr(_ context.Context, _ fs.FileHandle, in *fuse.SetAttrI
 
 // Readdir lists a directory.
 func (n *fuseNode) Readdir(context.Context) (fs.DirStream, syscall.Errno) {
-	if errno := n.ask(opList, ""); errno != 0 {
+	if errno := n.ask(OpList, ""); errno != 0 {
 		return nil, errno
 	}
 	var list []fuse.DirEntry
@@ -287,7 +286,7 @@ func (n *fuseNode) Rename(_ context.Context, name string, parent fs.InodeEmbedde
 
 // Open opens a file.
 func (n *fuseNode) Open(_ context.Context, flags uint32) (fs.FileHandle, uint32, syscall.Errno) {
-	if errno := n.ask(opOpen, ""); errno != 0 {
+	if errno := n.ask(OpOpen, ""); errno != 0 {
 		return nil, 0, errno
 	}
 	if flags&syscall.O_TRUNC != 0 {
@@ -295,14 +294,14 @@ func (n *fuseNode) Open(_ context.Context, flags uint32) (fs.FileHandle, uint32,
 			return nil, 0, errno
 		}
 	}
-	if n.mode == everyCall && flags&syscall.O_ACCMODE == syscall.O_RDONLY {
+	if n.mode == EveryCall && flags&syscall.O_ACCMODE == syscall.O_RDONLY {
 		return &handle{}, fuse.FOPEN_DIRECT_IO, 0 // the page cache would hide a failed read by repeating it
 	}
 	return &handle{}, 0, 0
 }
 
 func (n *fuseNode) Read(_ context.Context, _ fs.FileHandle, into []byte, off int64) (fuse.ReadResult, syscall.Errno) {
-	if errno := n.ask(opRead, ""); errno != 0 {
+	if errno := n.ask(OpRead, ""); errno != 0 {
 		return nil, errno
 	}
 	got, errno := n.d.read(n.id, into, off)
@@ -321,40 +320,33 @@ func (n *fuseNode) Fsync(context.Context, fs.FileHandle, uint32) syscall.Errno {
 
 // Flush is the close of a descriptor. ENOSYS tells the kernel not to send it again.
 func (n *fuseNode) Flush(_ context.Context, f fs.FileHandle) syscall.Errno {
-	if n.mode != everyCall {
+	if n.mode != EveryCall {
 		return syscall.ENOSYS
 	}
 	if h, ok := f.(*handle); ok && h.written.Load() {
-		return n.ask(opCloseWritten, "")
+		return n.ask(OpCloseWritten, "")
 	}
-	return n.ask(opClose, "")
+	return n.ask(OpClose, "")
 }
 
 // Setlk grants every lock: a disk has one broker.
 func (n *fuseNode) Setlk(context.Context, fs.FileHandle, uint64, *fuse.FileLock, uint32) syscall.Errno {
-	return n.ask(opLock, "")
+	return n.ask(OpLock, "")
 }
 
 // Statfs reports plenty of free space.
 func (n *fuseNode) Statfs(_ context.Context, out *fuse.StatfsOut) syscall.Errno {
 	out.Bsize, out.Frsize, out.Blocks, out.Bfree, out.Bavail = 4096, 4096, 1<<24, 1<<24, 1<<24
 	out.Files, out.Ffree, out.NameLen = 1<<20, 1<<20, 255
-	return n.ask(opStatfs, "")
+	return n.ask(OpStatfs, "")
 }
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-// where names a step for a message.
-func (o *op) where() string {
-	what := map[opKind]string{
-		opWrite: "write", opTruncate: "truncate", opLink: "create", opUnlink: "remove", opRename: "rename", opSync: "sync", opSyncFailed: "failed sync",
-		opOpen: "open", opRead: "read", opStat: "stat", opList: "listing", opLock: "lock", opStatfs: "statfs", opClose: "close",
-		opCloseWritten: "close after write",
-	}[o.kind]
-	return fmt.Sprintf("%s of %s", what, o.path)
+// Where names a step for a message.
+func (o *Step) Where() string {
+	what := map[Kind]string{
+		OpWrite: "write", OpTruncate: "truncate", OpLink: "create", OpUnlink: "remove", OpRename: "rename", OpSync: "sync", OpSyncFailed: "failed sync",
+		OpOpen: "open", OpRead: "read", OpStat: "stat", OpList: "listing", OpLock: "lock", OpStatfs: "statfs", OpClose: "close",
+		OpCloseWritten: "close after write",
+	}[o.Kind]
+	return fmt.Sprintf("%s of %s", what, o.Path)
 }

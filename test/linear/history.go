@@ -12,9 +12,12 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
+// checkLimit is how long the checker may search for the order of one history.
+const checkLimit = 20 * time.Second
+
 // history returns the input of the checker. A call without a response may take effect at any
 // time until the broker that received it has died.
-func (c *cell) history(deaths []time.Time) []porcupine.Operation {
+func (c *Cell) history(deaths []time.Time) []porcupine.Operation {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	end := c.now()

@@ -3,6 +3,7 @@ package linear
 import (
 	"fmt"
 	"hash/maphash"
+	"math"
 
 	"github.com/anishathalye/porcupine"
 )
@@ -155,6 +156,14 @@ func (m *cellModel) step(s state, o *op) []state {
 func (l *cursor) mayLive(o *op) bool { return l.lease != 0 && o.call < l.hi }
 func (l *cursor) mayDead(o *op) bool { return l.lease == 0 || o.ret >= l.lo }
 
+// latestExpiry returns the time by which a lease that o grants or extends has expired.
+func (o *op) latestExpiry() int64 {
+	if o.late {
+		return math.MaxInt64
+	}
+	return o.ret + o.seconds*1e6 + slack
+}
+
 // seenLive and seenDead narrow the expiry interval after o has found the lease live or expired.
 func (l cursor) seenLive(o *op) cursor {
 	l.lo = max(l.lo, o.call)
@@ -222,7 +231,7 @@ func (l cursor) claim(o *op, lease int32, n int32) cursor {
 		l.attempts = 1
 	}
 	l.start, l.end, l.batchEnd = from, last, last
-	l.lease, l.lo, l.hi = lease, o.call+o.seconds*1e6-slack, o.ret+o.seconds*1e6+slack
+	l.lease, l.lo, l.hi = lease, o.call+o.seconds*1e6-slack, o.latestExpiry()
 	return l
 }
 
@@ -326,6 +335,6 @@ func (l cursor) renewed(o *op) cursor {
 	}
 	l = l.seenLive(o)
 	l.lo = max(l.lo, o.call+o.seconds*1e6-slack)
-	l.hi = max(l.hi, o.ret+o.seconds*1e6+slack)
+	l.hi = max(l.hi, o.latestExpiry())
 	return l
 }

@@ -9,27 +9,31 @@ import (
 
 // worker is one sequential client of a cell.
 type worker struct {
-	c    *cell
+	c    *Cell
 	id   int
 	rng  *rand.Rand
 	http *httpClient
 	mine []grant
 }
 
-// newWorker makes a client of a cell.
-func (r *round) newWorker(c *cell, id int, rng *rand.Rand) *worker {
-	return &worker{c: c, id: id, rng: rng, http: &httpClient{target: &r.node.target}}
+func (c *Cell) newWorker(target *Target, id int, rng *rand.Rand) *worker {
+	return &worker{c: c, id: id, rng: rng, http: &httpClient{target: target}}
 }
 
-// work makes calls until stop is set. It retries a call if the broker is down.
-func (w *worker) work(stop *atomic.Bool) error {
+// Work makes random calls as one client until stop is set. It retries a call if the broker is down.
+// Clients are numbered from 0.
+func (c *Cell) Work(target *Target, id int, rng *rand.Rand, stop *atomic.Bool) error {
+	w := c.newWorker(target, 1+id, rng) // 0 is the client of Begin and Finish
 	defer w.http.close()
 	for !stop.Load() {
 		o, leave := w.choose()
 		err := w.c.do(w.http, o, leave)
+		if err == nil && o.lost && o.kind == opAck { // the documented remedy (R34)
+			err = w.c.do(w.http, &op{client: w.id, kind: opAck, group: o.group, items: o.items}, 0)
+		}
 		switch {
 		case errors.Is(err, errUnsent):
-			time.Sleep(5 * time.Millisecond)
+			time.Sleep(c.pause / 2)
 		case err != nil:
 			return err
 		}
@@ -37,7 +41,7 @@ func (w *worker) work(stop *atomic.Bool) error {
 			w.mine = append(w.mine, grant{o.got, o.group, o.runs, time.Now()})
 		}
 		if w.rng.IntN(3) > 0 {
-			time.Sleep(time.Duration(w.rng.IntN(12000)) * time.Microsecond)
+			time.Sleep(time.Duration(w.rng.Int64N(int64(c.pause))))
 		}
 	}
 	return nil

@@ -1,0 +1,59 @@
+package harness
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+)
+
+// Edit replaces the only occurrence of Old in a file, whose path is relative to the module.
+type Edit struct{ File, Old, New string }
+
+// Overlay writes edited copies of source files to dir, and returns the file to pass to the -overlay
+// flag of the go command. It fails if an edit no longer matches the code.
+func Overlay(dir string, edits []Edit) (string, error) {
+	root, err := moduleRoot()
+	if err != nil {
+		return "", err
+	}
+	copies := map[string]string{}
+	for _, e := range edits {
+		original := filepath.Join(root, e.File)
+		from, edited := copies[original]
+		if !edited {
+			from, copies[original] = original, filepath.Join(dir, strings.ReplaceAll(e.File, "/", "_"))
+		}
+		text, err := os.ReadFile(from)
+		if err != nil {
+			return "", err
+		}
+		if n := strings.Count(string(text), e.Old); n != 1 {
+			return "", fmt.Errorf("update the edit: %s contains %q %d times instead of once", e.File, e.Old, n)
+		}
+		if err := os.WriteFile(copies[original], []byte(strings.Replace(string(text), e.Old, e.New, 1)), 0o600); err != nil {
+			return "", err
+		}
+	}
+	text, err := json.Marshal(map[string]any{"Replace": copies})
+	if err != nil {
+		return "", err
+	}
+	path := filepath.Join(dir, "overlay.json")
+	return path, os.WriteFile(path, text, 0o600)
+}
+
+// BuildEdited builds the broker in dir from edited sources, and returns its path.
+func BuildEdited(dir string, edits []Edit) (string, error) {
+	root, err := moduleRoot()
+	if err != nil {
+		return "", err
+	}
+	overlay, err := Overlay(dir, edits)
+	if err != nil {
+		return "", err
+	}
+	path := filepath.Join(dir, "queend")
+	return path, build(path, filepath.Join(root, "cmd", "queend"), "-overlay", overlay)
+}
