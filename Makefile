@@ -56,12 +56,19 @@ SIM_SEED  ?=
 # How often make cluster-kills kills a member.
 KILLS ?= 100
 
+# The fault campaign: how many histories, how many at once, the first seed, and where failures are kept.
+HISTORIES ?= 300
+PARALLEL  ?= 6
+SEED      ?=
+OUT       ?= cluster-faults
+CAMPAIGN   = QUEEND_CLUSTER_FAULTS=1 PARALLEL=$(PARALLEL) SEED=$(SEED) OUT="$(abspath $(OUT))"
+
 .PHONY: help build release run clean test test-all test-race test-broker test-broker-race lint api-check
 .PHONY: install uninstall run-cluster conformance-cluster
 .PHONY: golden fuzz fuzz-short conformance faults crash crash-short linear stress deps deps-bench
 .PHONY: bench-tool bench bench-quick bench-soak bench-page bench-real crash-real bench-ratio bench-bounds
 .PHONY: bench-cluster cluster-snapshot cluster-sim cluster-mutants
-.PHONY: cluster-kills
+.PHONY: cluster-kills cluster-faults cluster-faults-short cluster-faults-planted deps-cluster
 .PHONY: cross test-portable lint-console test-console deps-console
 
 # Arguments for Playwright, such as the name of a test file.
@@ -218,6 +225,15 @@ cluster-mutants: ## break one rule of the cluster at a time, and check that the 
 cluster-kills: test-broker ## kill members of a cluster under load KILLS times, then restart all of them in turn
 	KILLS=$(KILLS) SEED=$(SEED) $(PLAIN_BROKER) $(GOTEST) -timeout 0 -run '^Test(Kills|ARollingRestart)' -v ./test/cluster
 
+cluster-faults: deps-cluster ## check HISTORIES histories of clusters under partitions, power cuts and other faults (needs root)
+	$(CAMPAIGN) HISTORIES=$(HISTORIES) $(GOTEST) -timeout 0 -run '^TestFaults' -v ./test/cluster
+
+cluster-faults-short: deps-cluster test-broker ## run short forms of cluster-kills and cluster-faults
+	$(CAMPAIGN) HISTORIES=6 $(PLAIN_BROKER) $(GOTEST) -short -skip '^TestEveryPlanted' -v ./test/cluster
+
+cluster-faults-planted: deps-cluster ## plant three bugs, and check that cluster-faults catches each (needs root)
+	$(CAMPAIGN) $(GOTEST) -timeout 0 -run '^TestEveryPlanted' -v ./test/cluster
+
 stress: ## run all kinds of requests concurrently with the race detector, for STRESS_TIME
 	STRESS_TIME=$(STRESS_TIME) STRESS_SEED=$(STRESS_SEED) $(RACE) $(GOTEST) -race -timeout 0 -run '^TestStress$$' -v ./test/linear
 
@@ -231,6 +247,10 @@ deps: ## install iso-codes (test records), jq, strace and promtool from Debian i
 	@command -v promtool >/dev/null || { cd $$(mktemp -d) && apt-get update -qq && apt-get download -qq -o APT::Sandbox::User=root prometheus && \
 	  dpkg-deb -x prometheus_*.deb . && install usr/bin/promtool /usr/local/bin/ && rm -rf "$$PWD"; } || \
 	  echo "promtool is missing: the test of the alert rules is skipped"
+
+deps-cluster: ## install iproute2 and nftables from Debian if they are missing (needs root)
+	@{ command -v ip && command -v nft; } >/dev/null || { apt-get update -qq && apt-get install -y -qq --no-install-recommends iproute2 nftables; } || \
+	  echo "ip or nft is missing: the fault campaign is skipped"
 
 # Unlike the tools of deps, these are not optional: without them the console would go untested.
 deps-console: ## install Chromium, curl and jq from Debian if they are missing (needs root); CHROMIUM names another browser

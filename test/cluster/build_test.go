@@ -1,0 +1,63 @@
+//go:build linux
+
+package cluster
+
+import (
+	"slices"
+	"testing"
+
+	"gotest.tools/v3/assert"
+
+	"queend/test/harness"
+)
+
+// clockFile, in a member's working directory, holds the offset of its wall clock as a duration.
+const clockFile = "clock-offset"
+
+// instruments are the differences between the program under test and a release. The kernel cannot
+// give a process a wall clock of its own, and small log files fill up within a short history.
+var instruments = []harness.Edit{
+	{File: "internal/server/backend.go", Old: "time.Now().UnixMicro()", New: "time.Now().Add(clockOffset()).UnixMicro()"},
+	{File: "internal/server/backend.go", Old: "\tif m == nil {\n\t\tb, err := broker.Open(c)", New: "c.LogSegmentBytes = 64 << 10\nif m == nil {\nb, err := broker.Open(c)"},
+	{File: "internal/server/serve.go", Old: "start.UnixMicro()", New: "start.Add(clockOffset()).UnixMicro()"},
+	{File: "internal/server/serve.go", Old: "// newClock returns", New: `func clockOffset() time.Duration {
+		text, _ := os.ReadFile("` + clockFile + `")
+		offset, _ := time.ParseDuration(string(text))
+		return offset
+	}
+
+	// newClock returns`},
+}
+
+// plantedBugs are bugs that the campaign must catch.
+var plantedBugs = []struct {
+	name string
+	edit harness.Edit
+}{
+	{"acknowledge before the sync", harness.Edit{
+		File: "internal/raftlog/raftlog.go", Old: "Sync: c.Sync,", New: "Sync: log.SyncInterval, SyncInterval: 200_000_000,",
+	}},
+	{"skip ReadIndex", harness.Edit{File: "internal/cluster/stream.go", Old: "round = s.rounds.begun + 1"}},
+	{"keep the state after losing the lead", harness.Edit{
+		File: "internal/cluster/tenure.go", Old: "case t.retired():", New: `case t.retired() && t.term != 0 && !c.snapshots.installing:
+			t.stream.err, t.stream.leading, t.stream.rounds = nil, false, readRounds{}
+			t.stream.Applied(t.stream.Last())
+			t.term, t.serving, t.inFlight = 0, false, nil
+		case t.retired():`,
+	}},
+}
+
+// build returns the instrumented program, with further edits.
+func build(t *testing.T, edits ...harness.Edit) string {
+	t.Helper()
+	program, err := harness.BuildEdited(t.TempDir(), slices.Concat(instruments, edits))
+	assert.NilError(t, err)
+	return program
+}
+
+func TestPlantedBugsStillMatchTheCode(t *testing.T) {
+	for _, bug := range plantedBugs {
+		_, err := harness.Overlay(t.TempDir(), append(slices.Clone(instruments), bug.edit))
+		assert.NilError(t, err, bug.name)
+	}
+}
