@@ -68,7 +68,7 @@ CAMPAIGN   = QUEEND_CLUSTER_FAULTS=1 PARALLEL=$(PARALLEL) SEED=$(SEED) OUT="$(ab
 .PHONY: golden fuzz fuzz-short conformance faults crash crash-short linear stress deps deps-bench
 .PHONY: bench-tool bench bench-quick bench-soak bench-page bench-real crash-real bench-ratio bench-bounds
 .PHONY: bench-cluster cluster-snapshot cluster-sim cluster-mutants
-.PHONY: cluster-kills cluster-faults cluster-faults-short cluster-faults-planted deps-cluster
+.PHONY: cluster-kills cluster-faults cluster-faults-short cluster-faults-init cluster-faults-planted deps-cluster
 .PHONY: cross test-portable lint-console test-console deps-console
 
 # Arguments for Playwright, such as the name of a test file.
@@ -228,8 +228,11 @@ cluster-kills: test-broker ## kill members of a cluster under load KILLS times, 
 cluster-faults: deps-cluster ## check HISTORIES histories of clusters under partitions, power cuts and other faults (needs root)
 	$(CAMPAIGN) HISTORIES=$(HISTORIES) $(GOTEST) -timeout 0 -run '^TestFaults' -v ./test/cluster
 
-cluster-faults-short: deps-cluster test-broker ## run short forms of cluster-kills and cluster-faults
+cluster-faults-short: deps-cluster test-broker ## run short forms of cluster-kills, cluster-faults and cluster-faults-init
 	$(CAMPAIGN) HISTORIES=6 $(PLAIN_BROKER) $(GOTEST) -short -skip '^TestEveryPlanted' -v ./test/cluster
+
+cluster-faults-init: deps-cluster ## cut the power after every step of converting a single node (needs root)
+	$(CAMPAIGN) $(GOTEST) -timeout 0 -run '^TestAPowerCut' -v ./test/cluster
 
 cluster-faults-planted: deps-cluster ## plant three bugs, and check that cluster-faults catches each (needs root)
 	$(CAMPAIGN) $(GOTEST) -timeout 0 -run '^TestEveryPlanted' -v ./test/cluster

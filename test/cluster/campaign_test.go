@@ -71,7 +71,7 @@ func (c *campaign) record(t *testing.T, h *history, violation error, took time.D
 		verdict, _, _ = strings.Cut("VIOLATION: "+violation.Error(), "\n")
 	case h.undecided != nil:
 		c.inconclusive++
-		verdict = "inconclusive: " + h.undecided.Error()
+		verdict, _, _ = strings.Cut("inconclusive: "+h.undecided.Error(), "\n")
 	default:
 		c.valid++
 		c.count(h)

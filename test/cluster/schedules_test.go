@@ -30,6 +30,7 @@ var scripts = []fault{
 			leader.kill()
 			h.awaitSuccessor(leader)
 			leader.start()
+			h.awaitHealthy()
 		}
 	}},
 	{"no-majority", func(h *history) {

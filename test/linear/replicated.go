@@ -11,8 +11,8 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// ErrUndecided means that the checker has run out of time.
-var ErrUndecided = errors.New("the checker did not decide in time")
+// ErrUndecided means that the checker has given up.
+var ErrUndecided = errors.New("the checker did not decide")
 
 // Unavailable reports whether Begin or Finish has failed only because a call got no result.
 func Unavailable(err error) bool { return errors.Is(err, errUnsent) || errors.Is(err, errLost) }
@@ -41,48 +41,39 @@ func (c *Cell) String() string {
 
 // CheckReplicated checks that the history of a cluster is linearizable, when the clients have ended.
 // takeovers are the times at which a new leader began to serve.
-//
-// A lost call may take effect at any later time, and each one doubles the orders to search. Nearly
-// all take effect soon or never, so that is tried first: an order found for them is valid in general.
 func (c *Cell) CheckReplicated(takeovers []time.Time) error {
 	var times []int64
 	for _, at := range takeovers {
 		times = append(times, at.Sub(c.began).Microseconds())
 	}
-	const soon = 300_000
-	model := c.model.porcupine()
-	prompt := replicated(c.ops, times, soon)
-	if porcupine.CheckOperationsTimeout(model, prompt, checkLimit) == porcupine.Ok {
-		return nil
+	history, err := c.model.findOrder(replicated(c.ops, times))
+	if err != nil {
+		return fmt.Errorf("%s: %w", c.queue, err)
 	}
-	history := replicated(c.ops, times, c.now())
+	model := c.model.porcupine()
 	switch porcupine.CheckOperationsTimeout(model, history, checkLimit) {
 	case porcupine.Unknown:
 		return fmt.Errorf("%s: %w", c.queue, ErrUndecided)
 	case porcupine.Illegal:
-		return fmt.Errorf("%s with %+v is not linearizable:\n%s", c.queue, c.model, explain(model, history, ""))
+		return fmt.Errorf("%s: Porcupine rejects the order that was found:\n%s", c.queue, explain(model, history, ""))
 	}
 	return nil
 }
 
-// replicated returns the input of the checker for a cluster. A lost call may take effect until delay
-// after its client gave up.
-func replicated(ops []*op, takeovers []int64, delay int64) []porcupine.Operation {
-	var all []*op
+// replicated returns copies of the calls with the freedoms that a cluster has.
+func replicated(ops []*op, takeovers []int64) (all []*op) {
 	for _, recorded := range ops {
 		o := *recorded
 		o.late = slices.ContainsFunc(takeovers, func(at int64) bool { return at >= o.call })
-		if o.lost {
-			o.ret, o.hungUp = o.ended+delay, true // to the leader, a member that dies is a client that hangs up
-		}
+		o.hungUp = o.lost // to the leader, a member that dies is a client that hangs up
 		all = append(all, &o)
 		for range o.hiddenAttempts(takeovers) {
 			attempt := o
-			attempt.lost, attempt.hungUp, attempt.ret, attempt.got = true, true, o.ended+delay, math.MinInt32/2+int32(len(all))
+			attempt.lost, attempt.hungUp, attempt.got = true, true, math.MinInt32/2+int32(len(all))
 			all = append(all, &attempt)
 		}
 	}
-	return operations(all)
+	return all
 }
 
 // hiddenAttempts returns how often a member may have repeated a pop after an unknown outcome. It does

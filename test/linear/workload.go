@@ -21,7 +21,7 @@ func (c *Cell) newWorker(target *Target, id int, rng *rand.Rand) *worker {
 }
 
 // Work makes random calls as one client until stop is set. It retries a call if the broker is down.
-// Clients are numbered from 0.
+// Clients are numbered from 0 to 6.
 func (c *Cell) Work(target *Target, id int, rng *rand.Rand, stop *atomic.Bool) error {
 	w := c.newWorker(target, 1+id, rng) // 0 is the client of Begin and Finish
 	defer w.http.close()
