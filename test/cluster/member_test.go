@@ -78,6 +78,7 @@ func (m *member) kill() {
 	m.h.note("kill %s", m)
 	m.Kill()
 	m.started, m.paused = false, false
+	m.admit(m.writable.Load()) // clients drop their connections, so that their next calls are not lost
 }
 
 // pause suspends or resumes the process.

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"regexp"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -49,6 +50,9 @@ func (t *Target) get() (addr string, life int) {
 	defer t.mu.Unlock()
 	return t.addr, t.life
 }
+
+// notDone matches the 503 responses which promise that nothing was done.
+var notDone = regexp.MustCompile(`"no_leader"|"starting: `)
 
 // httpClient sends one request at a time on its own connection and never retries. net/http would
 // repeat a pop that hit a closed connection.
@@ -130,7 +134,7 @@ func (c *httpClient) call(method, path string, body any, leave time.Duration, an
 		c.close()
 	}
 	switch {
-	case resp.StatusCode == http.StatusServiceUnavailable && bytes.Contains(got, []byte(`"no_leader"`)):
+	case resp.StatusCode == http.StatusServiceUnavailable && notDone.Match(got):
 		return resp.StatusCode, errUnsent
 	case resp.StatusCode == http.StatusServiceUnavailable, resp.StatusCode >= 500 && c.target.DiskFaults.Load():
 		return resp.StatusCode, errLost

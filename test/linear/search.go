@@ -35,6 +35,8 @@ type prefix struct {
 	score  int
 	parent *prefix
 	last   *op
+	// revisit is set once the answered calls have been tried. The lost ones follow at a lower score.
+	revisit bool
 }
 
 // prefixes is a heap with the highest score first.
@@ -83,7 +85,13 @@ func (m *cellModel) findOrder(ops []*op) ([]porcupine.Operation, error) {
 		if stuck == nil || due.ret > stuck.ret {
 			stuck, before = due, p.state
 		}
-		s.extend(p, due.ret)
+		if p.revisit {
+			s.addLost(p, due.ret)
+			continue
+		}
+		s.addAnswered(p, due.ret)
+		p.revisit, p.score = true, p.score-lostCost
+		heap.Push(&s.open, p)
 	}
 	where := fmt.Sprintf("no order explains the call at %.3f ms: %s\nin a state such as %s", float64(stuck.call)/1000, stuck, before)
 	if len(s.open) > 0 {
@@ -102,17 +110,21 @@ func (s *search) due(p *prefix) (first *op) {
 	return first
 }
 
-// extend adds each call that has begun by the deadline to a prefix.
-func (s *search) extend(p *prefix, deadline int64) {
+// addAnswered adds each answered call that has begun by the deadline to a prefix.
+func (s *search) addAnswered(p *prefix, deadline int64) {
 	for client, calls := range s.answered {
 		if i := p.placed[client]; i < len(calls) && calls[i].call <= deadline {
 			placed := p.placed
 			placed[client]++
 			for _, next := range s.model.step(p.state, calls[i]) {
-				s.add(&prefix{position{placed, next}, p.used, p.score + 1, p, calls[i]})
+				s.add(&prefix{position: position{placed, next}, used: p.used, score: p.score + 1, parent: p, last: calls[i]})
 			}
 		}
 	}
+}
+
+// addLost does the same for the lost calls.
+func (s *search) addLost(p *prefix, deadline int64) {
 	for i, lost := range s.lost {
 		if lost.call > deadline || p.used.Bit(i) == 1 {
 			continue
@@ -120,7 +132,7 @@ func (s *search) extend(p *prefix, deadline int64) {
 		o, used := *lost, new(big.Int).SetBit(p.used, i, 1)
 		o.ret = deadline
 		for _, next := range s.model.step(p.state, &o) {
-			s.add(&prefix{position{p.placed, next}, used, p.score - lostCost, p, &o})
+			s.add(&prefix{position: position{p.placed, next}, used: used, score: p.score, parent: p, last: &o})
 		}
 	}
 }
