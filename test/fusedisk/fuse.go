@@ -71,7 +71,7 @@ func NewMount(t *testing.T, mode Mode) *Mount {
 	case WriteBack:
 		options.ExtraCapabilities = fuse.CAP_WRITEBACK_CACHE
 	}
-	server, err := fs.Mount(path, m, options)
+	server, err := m.serve(options)
 	if err != nil {
 		_ = os.Remove(path) //nolint:errcheck // an empty temporary directory
 		noDisks(t, err)
@@ -98,6 +98,25 @@ func NewMount(t *testing.T, mode Mode) *Mount {
 		t.Skip("this kernel has no write-back cache for FUSE")
 	}
 	return m
+}
+
+// serve mounts the file system. go-fuse lets child processes inherit its descriptor of /dev/fuse. If
+// the test were killed, they would keep the mount alive and wait for its replies forever.
+func (m *Mount) serve(options *fs.Options) (*fuse.Server, error) {
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	server, err := fs.Mount(m.path, m, options)
+	if err != nil {
+		return nil, err
+	}
+	descriptors, err := os.ReadDir("/proc/self/fd")
+	for _, entry := range descriptors {
+		target, gone := os.Readlink("/proc/self/fd/" + entry.Name())
+		if fd, invalid := strconv.Atoi(entry.Name()); gone == nil && invalid == nil && target == "/dev/fuse" {
+			syscall.CloseOnExec(fd)
+		}
+	}
+	return server, err
 }
 
 // noDisks skips a test and prints a prominent warning.
