@@ -1,6 +1,7 @@
 package linear
 
 import (
+	"cmp"
 	"container/heap"
 	"fmt"
 	"math"
@@ -18,8 +19,10 @@ const (
 	maxClients = 8
 	// maxPrefixes bounds the time and the memory of a search.
 	maxPrefixes = 500_000
-	// lostCost is how many answered calls a lost one must explain before its order is preferred.
-	lostCost = 10
+	// A prefix scores a point for each answered call. A lost call costs points, and more where the
+	// next response does not need it, or for every agePerPoint responses since its client gave up.
+	lostCost, needlessCost, maxAgeCost = 3, 6, 12
+	agePerPoint                        = 8
 )
 
 // position is how many answered calls of each client have been placed, and the state after them.
@@ -35,29 +38,36 @@ type prefix struct {
 	score  int
 	parent *prefix
 	last   *op
-	// revisit is set once the answered calls have been tried. The lost ones follow at a lower score.
-	revisit bool
 }
 
-// prefixes is a heap with the highest score first.
-type prefixes []*prefix
+// attempt is work on a prefix that is still to do: adding the answered calls, or one lost call.
+type attempt struct {
+	*prefix
+	lost     int // index in search.lost, or -1
+	priority int
+}
 
-func (h prefixes) Len() int           { return len(h) }
-func (h prefixes) Less(i, j int) bool { return h[i].score > h[j].score }
-func (h prefixes) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
-func (h *prefixes) Push(p any)        { *h = append(*h, p.(*prefix)) }
+// attempts is a heap with the highest priority first.
+type attempts []attempt
 
-func (h *prefixes) Pop() (p any) {
-	p, *h = (*h)[len(*h)-1], (*h)[:len(*h)-1]
-	return p
+func (h attempts) Len() int           { return len(h) }
+func (h attempts) Less(i, j int) bool { return h[i].priority > h[j].priority }
+func (h attempts) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
+func (h *attempts) Push(a any)        { *h = append(*h, a.(attempt)) }
+
+func (h *attempts) Pop() (a any) {
+	a, *h = (*h)[len(*h)-1], (*h)[:len(*h)-1]
+	return a
 }
 
 // search is a best-first search for an order of the calls.
 type search struct {
 	model    *cellModel
 	answered [maxClients][]*op
-	lost     []*op
-	open     prefixes
+	lost     []*op         // the latest first
+	returns  []int64       // of the answered calls, sorted
+	read     [parts]string // the longest that each log was seen
+	open     attempts
 	seen     map[position][]*big.Int
 	count    int
 }
@@ -70,14 +80,20 @@ func (m *cellModel) findOrder(ops []*op) ([]porcupine.Operation, error) {
 		if o.lost {
 			s.lost = append(s.lost, o)
 		} else {
-			s.answered[o.client] = append(s.answered[o.client], o)
+			s.answered[o.client], s.returns = append(s.answered[o.client], o), append(s.returns, o.ret)
+		}
+		if o.kind == opRead && len(o.log) > len(s.read[o.part]) {
+			s.read[o.part] = o.log
 		}
 	}
+	slices.Sort(s.returns)
+	slices.SortStableFunc(s.lost, func(a, b *op) int { return cmp.Compare(b.ended, a.ended) })
 	s.add(&prefix{position: position{state: newState()}, used: new(big.Int)})
 	var stuck *op
 	var before state
 	for len(s.open) > 0 && s.count < maxPrefixes {
-		p := heap.Pop(&s.open).(*prefix)
+		a := heap.Pop(&s.open).(attempt)
+		p := a.prefix
 		due := s.due(p)
 		if due == nil {
 			return p.order(), nil
@@ -85,13 +101,12 @@ func (m *cellModel) findOrder(ops []*op) ([]porcupine.Operation, error) {
 		if stuck == nil || due.ret > stuck.ret {
 			stuck, before = due, p.state
 		}
-		if p.revisit {
-			s.addLost(p, due.ret)
-			continue
+		if a.lost < 0 {
+			s.addAnswered(p, due.ret)
+		} else {
+			s.addLost(a, due.ret)
 		}
-		s.addAnswered(p, due.ret)
-		p.revisit, p.score = true, p.score-lostCost
-		heap.Push(&s.open, p)
+		s.queueLost(p, a.lost+1, due)
 	}
 	where := fmt.Sprintf("no order explains the call at %.3f ms: %s\nin a state such as %s", float64(stuck.call)/1000, stuck, before)
 	if len(s.open) > 0 {
@@ -123,18 +138,47 @@ func (s *search) addAnswered(p *prefix, deadline int64) {
 	}
 }
 
-// addLost does the same for the lost calls.
-func (s *search) addLost(p *prefix, deadline int64) {
-	for i, lost := range s.lost {
-		if lost.call > deadline || p.used.Bit(i) == 1 {
+// queueLost queues the next lost call from an index on that could follow a prefix.
+func (s *search) queueLost(p *prefix, from int, due *op) {
+	for i := from; i < len(s.lost); i++ {
+		if s.lost[i].call > due.ret || p.used.Bit(i) == 1 {
 			continue
 		}
-		o, used := *lost, new(big.Int).SetBit(p.used, i, 1)
-		o.ret = deadline
-		for _, next := range s.model.step(p.state, &o) {
-			s.add(&prefix{position: position{p.placed, next}, used: used, score: p.score, parent: p, last: &o})
+		now, _ := slices.BinarySearch(s.returns, due.ret)
+		then, _ := slices.BinarySearch(s.returns, s.lost[i].ended)
+		cost := lostCost + min(max(now-then, 0)/agePerPoint, maxAgeCost)
+		if len(s.model.step(p.state, due)) > 0 {
+			cost += needlessCost
+		}
+		heap.Push(&s.open, attempt{p, i, p.score - cost})
+		return
+	}
+}
+
+// addLost lets a lost call take effect by the deadline.
+func (s *search) addLost(a attempt, deadline int64) {
+	o, used := *s.lost[a.lost], new(big.Int).SetBit(a.used, a.lost, 1)
+	o.ret = deadline
+	for _, next := range s.model.step(a.state, &o) {
+		if next == a.state || s.contradicts(&next) {
+			continue
+		}
+		score := a.priority
+		if next.log != a.state.log { // the final read has confirmed it
+			score = a.score + 1
+		}
+		s.add(&prefix{position: position{a.placed, next}, used: used, score: score, parent: a.prefix, last: &o})
+	}
+}
+
+// contradicts reports whether a log differs from what a read has seen. Logs only grow.
+func (s *search) contradicts(st *state) bool {
+	for p, log := range st.log {
+		if n := min(len(log), len(s.read[p])); log[:n] != s.read[p][:n] {
+			return true
 		}
 	}
+	return false
 }
 
 // add queues a prefix, unless another has reached its position with a subset of its lost calls.
@@ -145,7 +189,7 @@ func (s *search) add(p *prefix) {
 	}
 	s.seen[p.position] = append(s.seen[p.position], p.used)
 	s.count++
-	heap.Push(&s.open, p)
+	heap.Push(&s.open, attempt{p, -1, p.score})
 }
 
 // order returns the calls of a prefix. The interval of a lost call begins with the latest call before it.
