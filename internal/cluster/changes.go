@@ -47,6 +47,7 @@ func (c *core) applyChange(e *raftpb.Entry) {
 	c.noteRaftState()
 	c.changing = false
 	c.setMembers(next)
+	c.repeatRound()
 }
 
 func (c *core) setMembers(next membership) {

@@ -39,6 +39,14 @@ func (c *core) propose() {
 	}
 }
 
+// repeatRound asks for the last ReadIndex round again after a change of the members. Raft ends a round
+// only on the response of another member, and there may be none left.
+func (c *core) repeatRound() {
+	if t := c.tenure; t != nil && t.round != nil && !t.retired() {
+		c.raft.ReadIndex(t.round)
+	}
+}
+
 // endRound releases the requests that wait for a ReadIndex round. They need not wait for its index,
 // because the leading broker is never behind the log.
 func (c *core) endRound(id []byte) {

@@ -204,6 +204,29 @@ func TestScriptedOldReadIndexRepliesConfirmNoLaterReadCL14(t *testing.T) {
 	})
 }
 
+func TestScriptedReadIsConfirmedWhenTheLeaderBecomesTheOnlyVoterCL14(t *testing.T) {
+	script(t, func(s *sim, leader *simMember, followers []*simMember) {
+		c := leader.process.core
+		s.network.intercept = func(_, _ *simMember, m *raftpb.Message) bool {
+			return m.GetType() == raftpb.MsgHeartbeatResp && len(m.Context) > 0
+		}
+		outcome := simUnknown
+		read := s.spawn(func() { outcome = s.read(s.to(leader.serving()), simOrders[0]) })
+		s.runFor(10 * time.Millisecond)
+		for _, m := range followers {
+			m.mayStop = true
+			s.await(time.Second, "the member is removed", func() bool {
+				done, err := c.pursue(c.term, remove(m.id))
+				return done && err == nil
+			})
+			s.discard(m)
+		}
+		s.network.intercept = nil
+		s.await(simRecovery, "the read has ended", func() bool { return read.wake == nil })
+		s.require(outcome == simDone, "the read still waits for a member that has been removed")
+	})
+}
+
 func TestScriptedLeaderServesAgainAfterARefusedProposalCL6(t *testing.T) {
 	script(t, func(s *sim, leader *simMember, followers []*simMember) {
 		c, first := leader.process.core, leader.serving()
