@@ -52,7 +52,6 @@ type core struct {
 	dir    member.Dir
 	lock   *datadir.Dir
 	self   uint64
-	began  int64 // by now
 
 	route atomic.Pointer[Route] // changes under mu
 
@@ -91,7 +90,7 @@ type core struct {
 // here never sends a message (CL22).
 func openCore(config Config, h host) (_ *core, err error) {
 	c := &core{
-		config: config, host: h, logger: config.logger(), dir: member.Dir{Path: config.Broker.Dir}, began: config.Broker.Now(),
+		config: config, host: h, logger: config.logger(), dir: member.Dir{Path: config.Broker.Dir},
 		peers: map[uint64]*peerState{}, guards: newGuards(&config.Broker), routeChanged: make(chan struct{}),
 	}
 	if c.lock, c.identity, err = lockMember(c.dir); err != nil {

@@ -91,7 +91,8 @@ func (c *core) mayReceive(m *raftpb.Message) bool {
 	return !c.silent() || m.GetTerm() > c.term
 }
 
-// cautionTime is how long after its start a member waits for voters that it has not heard from.
+// cautionTime is how long after its start a member waits for voters that it has not heard from. It is
+// counted in ticks, because the member hears nobody while it loads its state.
 const cautionTime = 10 * time.Second
 
 // supports reports whether a request for votes, which may be this member's own, should be considered.
@@ -103,7 +104,7 @@ func (c *core) supports(request *raftpb.Message) bool {
 	if !c.guards.cautious {
 		return true
 	}
-	waiting := c.since(c.began) < cautionTime
+	waiting := c.ticks < uint64(cautionTime/tickInterval)
 	for _, id := range c.members.voters() {
 		p := c.peer(id)
 		if id == c.self || id == request.GetFrom() || !waiting && !c.reachable(p) {

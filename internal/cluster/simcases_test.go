@@ -271,6 +271,17 @@ func TestScriptedMemberThatLostTheEndOfItsLogElectsNoLaggardCL23(t *testing.T) {
 	})
 }
 
+func TestScriptedSlowStartDoesNotShortenTheWaitForSilentVotersCL23(t *testing.T) {
+	script(t, func(s *sim, leader *simMember, followers []*simMember) {
+		leader.kill()
+		followers[0].kill()
+		followers[0].start()
+		followers[0].pause(cautionTime) // as if it loaded a large state
+		elected := s.runUntil(cautionTime+cautionTime*8/10, func() bool { return s.leader() != nil })
+		s.require(!elected, "CL23: the member has voted before it had listened for the silent voter")
+	})
+}
+
 func TestScriptedMemberWaitsForSilentVotersOnlyForATimeCL23(t *testing.T) {
 	script(t, func(s *sim, leader *simMember, followers []*simMember) {
 		leader.kill()
