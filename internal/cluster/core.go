@@ -157,6 +157,7 @@ func (c *core) tick() {
 		}
 		c.checkProgress()
 		c.checkDamage()
+		c.checkBacklog()
 		c.sendReports()
 		c.sharePeerDiskFull()
 		if c.ticks%compactTicks == 0 {

@@ -98,3 +98,14 @@ func (c *core) checkDamage() {
 		c.beginHandOver(0)
 	}
 }
+
+// checkBacklog makes a new leader hand over while it cannot apply the log, because its flushes are slow
+// or fail. The lead goes only to a member that has applied more, so it cannot pass back and forth.
+func (c *core) checkBacklog() {
+	if t := c.tenure; !c.leads() || t == nil || t.term != 0 || !t.replica.Backlogged() {
+		return
+	}
+	if to := c.successor(); to != 0 && c.peer(to).Applied > c.ownReport().Applied {
+		c.beginHandOver(to)
+	}
+}

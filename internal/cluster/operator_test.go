@@ -183,6 +183,23 @@ func TestALeaderWithADamagedSegmentHandsOverAndIsReplaced(t *testing.T) {
 	assert.NilError(t, err, "the old files are kept")
 }
 
+func TestALeaderThatCannotApplyTheLogHandsOver(t *testing.T) {
+	c := startCluster(t, func(c testCluster) { c[2].config.Broker.TailBytes = 1 << 10 })
+	stuck := c[2]
+	first, b := c.leader()
+	assert.Assert(t, first != stuck)
+	segments, err := filepath.Glob(filepath.Join(stuck.config.Broker.Dir, "replica", "*", "segments"))
+	assert.Assert(t, len(segments) == 1 && err == nil)
+	assert.NilError(t, os.Rename(segments[0], segments[0]+".away")) // so that every flush fails
+	push(t, b, 0, 500)
+	push(t, b, 500, 501)
+
+	eventually(t, "it has been given the lead", func() bool { return first.Transfer(t.Context(), stuck.Status().Self) == nil })
+	leader, b := c.leader()
+	assert.Assert(t, leader != stuck)
+	assertMessages(t, b, 501)
+}
+
 // discardBackup is a sink that keeps nothing.
 type discardBackup struct{}
 
