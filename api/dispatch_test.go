@@ -194,6 +194,18 @@ func TestAParkedPopWithoutALeaderEndsInNoLeader(t *testing.T) {
 	c.expect(503, `"code":"no_leader"`, `"messages":[]`)
 }
 
+func TestAShutdownEndsTheParkedPopsOfALeaderWithoutASuccessor(t *testing.T) {
+	m := newMember(t)
+	m.lead()
+	c := m.begin(request11("GET", "/api/v1/pop/queue/q?wait=true&timeout=60000", ""))
+	m.awaitParked(1)
+	m.setRoute(cluster.Route{Leads: true, Why: "the leader is giving up the lead"})
+	if err := m.shutdown(); err != nil {
+		t.Fatal(err)
+	}
+	c.expect(204)
+}
+
 func TestHealthAndRaftRoutesDescribeTheMember(t *testing.T) {
 	leader, m := leaderAndFollower(t)
 	is(t, at(t, leader.ask(200, "GET", "/health", ""), "raft"), "role", "leader")

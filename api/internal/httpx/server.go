@@ -138,7 +138,7 @@ func (s *Server) BeginShutdown() {
 	s.Bodies.Close()
 	s.Closing.Store(true)
 	s.beginOnce.Do(func() { close(s.stopping) })
-	if b := s.Serving(); b != nil {
+	if b := s.local(); b != nil { // a leader that is about to stop no longer counts as serving
 		b.StopWaiting() // after Closing is set, so that the long polls get "Connection: close"
 	}
 }
