@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
+	"weak"
 
 	"gotest.tools/v3/assert"
 	"gotest.tools/v3/poll"
@@ -236,6 +238,20 @@ func TestInitKeepsTheDataOfASingleNode(t *testing.T) {
 	_, b := c.leader()
 	push(t, b, 90, 160)
 	assertMessages(t, b, 160)
+}
+
+func TestARetiredBrokerIsGarbage(t *testing.T) {
+	c := startCluster(t, nil)
+	first, b := c.leader()
+	push(t, b, 0, 3)
+	pop(t, b)
+	assert.NilError(t, b.Backup(t.Context(), discardBackup{}))
+	retired := weak.Make(b)
+	eventually(t, "it has handed over", func() bool { return first.Transfer(t.Context(), 0) == nil })
+	eventually(t, "the broker has been collected", func() bool {
+		runtime.GC()
+		return retired.Value() == nil
+	})
 }
 
 func TestAHandOverLetsAnotherMemberServe(t *testing.T) {
