@@ -63,9 +63,6 @@ type Status struct {
 	Counters Counters
 }
 
-// LiveWithin is the Silence from which a member is no longer Reachable.
-const LiveWithin = silenceLimit
-
 // MemberStatus is one member as another sees it.
 type MemberStatus struct {
 	ID        uint64
