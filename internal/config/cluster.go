@@ -19,6 +19,7 @@ type memberSettings struct {
 	listen               string
 	skewMS               int64
 	allowFewer           bool
+	tokenFile            bool  // QUEEN_RAFT_TOKEN_FILE is set, though the file may be unreadable
 	invalid              error // the first invalid value, which stops only a member
 }
 
@@ -61,7 +62,7 @@ func (c *Config) Member() (*cluster.Config, error) {
 	m := &c.member
 	credentials, err := m.credentials()
 	if !isMember {
-		return nil, c.checkSingle(credentials != nil)
+		return nil, c.checkSingle(credentials != nil || m.tokenFile)
 	}
 	if err = cmp.Or(m.invalid, err); err == nil && credentials == nil {
 		err = fmt.Errorf("%s belongs to a member of a cluster, which cannot run as a single node: set QUEEN_RAFT_TOKEN to the secret "+
@@ -103,9 +104,10 @@ func (c *Config) checkSingle(hasCredentials bool) error {
 			return err
 		}
 		if name == "" {
-			return setupError{fmt.Errorf("the credentials of a cluster are set, but %s is missing or empty: prepare it with "+
+			err := fmt.Errorf("the credentials of a cluster are set, but %s is missing or empty: prepare it with "+
 				"\"queend cluster init\" for a new cluster or \"queend cluster join\" for an existing one, "+
-				"or unset QUEEN_RAFT_TOKEN and QUEEN_RAFT_TLS_* to run a single node", c.Broker.Dir)}
+				"or unset QUEEN_RAFT_TOKEN and QUEEN_RAFT_TLS_* to run a single node", c.Broker.Dir)
+			return setupError{errors.Join(err, c.member.invalid)}
 		}
 	}
 	for _, v := range c.Values {

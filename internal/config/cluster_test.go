@@ -14,8 +14,10 @@ import (
 
 var raftToken = "QUEEN_RAFT_TOKEN=" + strings.Repeat("5a", 32)
 
+const unreadableToken = "QUEEN_RAFT_TOKEN_FILE=/nonexistent"
+
 var badMemberSettings = []string{
-	"QUEEN_RAFT_TOKEN=hunter2", "QUEEN_RAFT_TOKEN_FILE=/nonexistent", "QUEEN_RAFT_TLS_CERT=~/cert.pem", "QUEEN_RAFT_TLS_KEY=key.pem",
+	"QUEEN_RAFT_TOKEN=hunter2", unreadableToken, "QUEEN_RAFT_TLS_CERT=~/cert.pem", "QUEEN_RAFT_TLS_KEY=key.pem",
 	"QUEEN_RAFT_LISTEN=7400", "QUEEN_RAFT_ALLOW_FEWER_VOTERS=maybe",
 }
 
@@ -44,7 +46,9 @@ func TestCL1_ClusterSettingsDoNotStopASingleNode(t *testing.T) {
 	}
 	f(used, raftToken)
 	for _, setting := range append(badMemberSettings, "QUEEN_RAFT_MAX_CLOCK_SKEW_MS=500") {
-		f(t.TempDir(), setting)
+		if f(used, setting); setting != unreadableToken {
+			f(t.TempDir(), setting)
+		}
 	}
 }
 
@@ -53,6 +57,9 @@ func TestCL20_AWipedMemberDoesNotStartAsASingleNode(t *testing.T) {
 	for _, dir := range []string{empty, filepath.Join(empty, "missing")} {
 		if _, _, err := memberWith(t, dir, raftToken); !errors.Is(err, cluster.ErrSetup) || !strings.Contains(err.Error(), "queend cluster join") {
 			t.Errorf("%s: %v", dir, err)
+		}
+		if _, _, err := memberWith(t, dir, unreadableToken); !errors.Is(err, cluster.ErrSetup) || !strings.Contains(err.Error(), "cannot be opened") {
+			t.Errorf("%s with a secret that is not mounted: %v", dir, err)
 		}
 	}
 	if name, err := FirstEntry(empty); name != "" || err != nil {

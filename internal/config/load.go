@@ -72,6 +72,7 @@ func Parse(environ []string) (*Config, error) {
 		c.member.invalid = cmp.Or(c.member.invalid, err)
 		c.Values = append(c.Values, v)
 	}
+	c.member.tokenFile = env.Get("QUEEN_RAFT_TOKEN"+FileSuffix) != ""
 	if c.KeyWarning != "" && env.Get("QUEEN_ENCRYPTION_KEY"+FileSuffix) != "" {
 		return nil, errors.New("QUEEN_ENCRYPTION_KEY_FILE: the file does not hold a key of 64 hex characters")
 	}
