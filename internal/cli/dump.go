@@ -15,8 +15,9 @@ import (
 func dumpCommand(c *console) *cli.Command {
 	cmd := c.newCommand("dump", "FILE", "print one file of a data directory",
 		`Prints the contents of a log file, checkpoint, segment file, spool file, the
-marker of a closed log, FORMAT, or a file in quarantine. The file may be in use,
-but its end may then be incomplete. Exits with 3 if the file is damaged.`)
+marker of a closed log, FORMAT, or a file in quarantine. It also reads the Raft
+log, journal, MEMBER and VOTE of a cluster's member. The file may be in use, but
+its end may then be incomplete. Exits with 3 if the file is damaged.`)
 	var asJSON bool
 	cmd.boolFlag(&asJSON, "json", "print one JSON object per line")
 	return cmd.action(1, 1, func() int {

@@ -16,7 +16,9 @@ func repairCommand(c *console) *cli.Command {
 		`Shows how a damaged data directory can be made to start again, and which data
 that loses. With -write it makes the changes and moves everything it removes to
 quarantine/. Copy the directory first. Exits with 3 if no safe repair is known,
-or if a repair is needed and -write is not given.`)
+or if a repair is needed and -write is not given.
+
+It refuses the directory of a cluster's member: use queend cluster replace.`)
 	var write, asJSON bool
 	cmd.boolFlag(&write, "write", "apply the repair")
 	cmd.boolFlag(&asJSON, "json", "print one JSON object")

@@ -29,6 +29,7 @@ func newDamageJSON(d broker.Damage) damageJSON {
 func verifyCommand(c *console) *cli.Command {
 	cmd := c.newCommand("verify", "DIR", "check a data directory for damage",
 		`Reads every file of a data directory and reports all damage. Changes nothing.
+The directory may be that of a single node or of a cluster's member.
 Exits with 3 if there is damage, and with 4 if the directory is in use.`)
 	var asJSON bool
 	cmd.boolFlag(&asJSON, "json", "print one JSON object per line")
