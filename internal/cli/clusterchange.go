@@ -85,7 +85,8 @@ func clusterRemoveCommand(c *console) *cli.Command {
 	r := c.newRemote("cluster remove", "ID", "remove a member for good",
 		`Removes a member. It stops, and its directory never starts again. A leader hands
 over first. The change is refused if the voters that can be reached would be no
-majority afterwards.`+confirmHelp)
+majority afterwards. Give the URL of another member, since this one may stop
+before it has answered.`+confirmHelp)
 	g := r.guard()
 	return r.action(1, 1, func() int {
 		id, err := parseMemberID(r.arg(0))
@@ -109,6 +110,9 @@ majority afterwards.`+confirmHelp)
 		plan := fmt.Sprintf("remove member %d at %s for good, leaving %s", id, m.Address, describeVoters(left))
 		return g.run(plan, m, func() int {
 			result, err := request(r, r.RemoveMember, id)
+			if _, answered := errors.AsType[*client.Error](err); err != nil && id == view.Self && (!answered || hasCode(err, "leader_changed", "leader_unreachable")) {
+				err = fmt.Errorf("%w; this is the member at -url, which stops when it is removed, so ask another for the status", err)
+			}
 			if err != nil {
 				return r.failed(err)
 			}

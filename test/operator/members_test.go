@@ -53,7 +53,10 @@ func TestAMemberIsRemovedThroughItself(t *testing.T) {
 	c := startCluster(t)
 	for _, find := range []func() (*harness.Broker, error){c.Leader, c.Follower} {
 		b := c.find(find)
-		c.run(b, 0, "removed member", "cluster", "remove", "-yes", c.idOf(b))
+		code, said, err := b.Command("cluster", "remove", "-yes", c.idOf(b))
+		if c.must(err); code != 0 && !strings.Contains(said, "stops when it is removed") { // it may stop before it has answered
+			t.Fatal(said)
+		}
 		c.awaitExit(b, "removed from the cluster")
 	}
 	last := c.find(c.Leader)
@@ -86,7 +89,7 @@ func TestCL24_RecoveryAsksFirstAndFoundsANewCluster(t *testing.T) {
 	c := startCluster(t)
 	survivor := c.find(c.Leader)
 	old := c.view(survivor).ID
-	c.Kill()
+	c.Stop() // after a kill, opening the log would also rewrite its end, as a start does
 	before := filesOf(t, survivor.Data)
 	said := c.run(survivor, 2, "add -yes", "cluster", "recover")
 	for _, want := range append([]string{"its log ends at term", "acknowledged writes and leases"}, c.Peers...) {
