@@ -207,14 +207,15 @@ func TestAShutdownEndsTheParkedPopsOfALeaderWithoutASuccessor(t *testing.T) {
 }
 
 func TestHealthAndRaftRoutesDescribeTheMember(t *testing.T) {
-	leader, m := leaderAndFollower(t)
+	leader, m := leaderAndFollower(t, func(c *Config) { c.MaxClockSkew = 500 * time.Millisecond })
 	is(t, at(t, leader.ask(200, "GET", "/health", ""), "raft"), "role", "leader")
 	raft := at(t, m.ask(200, "GET", "/health", ""), "raft")
 	keys(t, raft, "role leader term applied commit lag quorumAckMs storageReady clusterVersion kinds")
 	is(t, raft, "role", "follower", "leader", true, "term", 7, "applied", 10, "commit", 12, "lag", 2, "quorumAckMs", nil)
 	is(t, m.ask(200, "GET", "/api/v1/raft/status", ""), "nodeId", m.id, "leaderId", leader.id, "voters", 1, "singleNode", false, "clusterId", queend.ID{1})
 	members := at(t, m.ask(200, "GET", "/api/v1/raft/members", ""), "members")
-	is(t, at(t, members, 0), "role", "voter", "state", "follower", "local", true, "lagEntries", 2, "clockOffsetMs", 250, "raftAddr", "a:1")
+	is(t, at(t, members, 0), "role", "voter", "state", "follower", "local", true, "lagEntries", 2, "clockOffsetMs", 250, "raftAddr", "a:1",
+		"damaged", true, "diverged", false, "maxClusterVersion", 2)
 	is(t, at(t, members, 1), "role", "learner", "state", "unreachable", "reachable", false, "heartbeatAgeMs", nil)
 	is(t, m.ask(200, "GET", "/api/v1/raft/digest", ""), "lsn", 9, "digest", "abc")
 
@@ -223,7 +224,10 @@ func TestHealthAndRaftRoutesDescribeTheMember(t *testing.T) {
 	is(t, health, "status", "settling", "reason", "an election is under way")
 	is(t, at(t, health, "raft"), "leader", false)
 	lines := leader.scraped()
-	for _, want := range []string{"queend_raft_has_leader 0", "queend_raft_term 7", `queend_raft_member_reachable{address="b:1",member="1099511627776"} 0`} {
+	for _, want := range []string{"queend_raft_has_leader 0", "queend_raft_term 7", `queend_raft_member_reachable{address="b:1",member="1099511627776"} 0`,
+		`queend_raft_member_diverged{address="b:1",member="1099511627776"} 1`, `queend_raft_member_damaged{address="b:1",member="1099511627776"} 0`,
+		"queend_raft_max_clock_skew_seconds 0.5",
+	} {
 		hasLine(t, lines, want)
 	}
 }

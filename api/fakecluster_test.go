@@ -177,8 +177,8 @@ func (m *fakeMember) Status() cluster.Status {
 		Cluster: queend.ID{1}, Self: m.id, Role: cluster.RoleFollower, State: "follower", Leader: route.Leader, Term: 7, Commit: 12, Applied: 10, Lag: 2,
 		Ready: route.Why == "", NotReady: route.Why, Loaded: true, QuorumAge: -1, Spare: 1,
 		Members: []cluster.MemberStatus{
-			{ID: m.id, Address: "a:1", Voter: true, Local: true, Reachable: true, Lag: 2, ClockOffset: 250 * time.Millisecond},
-			{ID: 1 << 40, Address: "b:1", Silence: -1},
+			{ID: m.id, Address: "a:1", Voter: true, Local: true, Reachable: true, Lag: 2, ClockOffset: 250 * time.Millisecond, Damaged: true, MaxVersion: 2},
+			{ID: 1 << 40, Address: "b:1", Silence: -1, Diverged: true},
 		},
 	}
 	if route.Broker != nil {

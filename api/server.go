@@ -40,6 +40,7 @@ type Config struct {
 	SlowRequest      time.Duration // longer requests are logged; 0 disables that
 	Origins          Origins       // web pages of other sites that may call the API
 	Settings         []Setting     // shown to administrators
+	MaxClockSkew     time.Duration // the margin of a cluster's member, only for reports
 	NoConsole        bool          // do not serve the web console
 
 	readTimeout time.Duration // shortened by tests; 0 means 30 s
@@ -110,7 +111,7 @@ func New(c Config) (*Server, error) {
 func newServer(c Config, table []route) (*Server, error) {
 	core := &httpx.Server{
 		Log: cmp.Or(c.Log, slog.Default()), Now: c.Now, Version: c.Version, Fsync: c.Fsync,
-		Auth: (*httpx.AuthPolicy)(c.Auth), Origins: c.Origins.list, Tenancy: c.Tenancy, SlowRequest: c.SlowRequest,
+		Auth: (*httpx.AuthPolicy)(c.Auth), Origins: c.Origins.list, Tenancy: c.Tenancy, SlowRequest: c.SlowRequest, MaxClockSkew: c.MaxClockSkew,
 		PushTimeout: boundedTimeout(c.PushTimeout), StatementTimeout: boundedTimeout(c.StatementTimeout),
 		Bodies: transport.NewBodies(cmp.Or(c.MaxBodyBytes, 64<<20), c.MemoryBytes, cmp.Or(c.BodyHold, 15*time.Second), cmp.Or(c.readTimeout, 30*time.Second)),
 	}

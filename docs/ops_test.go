@@ -19,6 +19,7 @@ import (
 // alertRules is alerts.yml as far as the tests look at it.
 type alertRules struct {
 	Groups []struct {
+		Name  string
 		Rules []struct {
 			Alert, Expr string
 			Labels      map[string]string
@@ -122,12 +123,15 @@ func TestEveryAlertIsExplained(t *testing.T) {
 	for _, m := range regexp.MustCompile("(?m)^\\| `(Queend\\w+)` \\|").FindAllStringSubmatch(text, -1) {
 		page[m[1]] = true
 	}
-	tested := read(t, "ops/alerts.test.yml")
+	tested, runbooks := read(t, "ops/alerts.test.yml"), read(t, "runbooks.md")
 	for _, g := range readAlerts(t).Groups {
 		for _, r := range g.Rules {
 			rules[r.Alert] = true
 			if r.Labels["severity"] == "" || r.Annotations["summary"] == "" || r.Annotations["action"] == "" {
 				t.Errorf("%s lacks a severity, a summary or an action", r.Alert)
+			}
+			if g.Name == "queend-cluster" && !strings.Contains(runbooks, "\n## "+r.Alert+"\n") {
+				t.Errorf("%s has no runbook", r.Alert)
 			}
 			if !strings.Contains(tested, "alertname: "+r.Alert+"\n") {
 				t.Errorf("alerts.test.yml never lets %s fire", r.Alert)

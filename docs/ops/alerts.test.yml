@@ -224,3 +224,132 @@ tests:
             exp_annotations:
               summary: "The backlog of group g on queue abandoned is 40 and is not shrinking."
               action: queend why with the name of the queue shows the cause and the remedy.
+  # a leads. b is slow and has a wrong clock, c is down, and d is a learner.
+  - interval: 1m
+    input_series:
+      - {series: 'queend_raft_is_leader{instance="a"}', values: "1x10"}
+      - {series: 'queend_raft_is_leader{instance="b"}', values: "0x10"}
+      - {series: 'queend_raft_has_leader{instance="a"}', values: "1x10"}
+      - {series: 'queend_raft_has_leader{instance="b"}', values: "1x10"}
+      - {series: 'queend_raft_ready{instance="a"}', values: "1x10"}
+      - {series: 'queend_raft_ready{instance="b"}', values: "0x10"}
+      - {series: 'queend_raft_spare_members{instance="a"}', values: "1 0x9"}
+      - {series: 'queend_raft_spare_members{instance="b"}', values: "1 0x9"}
+      - {series: 'queend_raft_max_clock_skew_seconds{instance="a"}', values: "0.5x10"}
+      - {series: 'queend_raft_max_clock_skew_seconds{instance="b"}', values: "0.5x10"}
+      - {series: 'queend_raft_member_reachable{instance="a", address="b:7400"}', values: "1x10"}
+      - {series: 'queend_raft_member_voter{instance="a", address="b:7400"}', values: "1x10"}
+      - {series: 'queend_raft_member_lag_entries{instance="a", address="b:7400"}', values: "5000x10"}
+      - {series: 'queend_raft_member_clock_offset_seconds{instance="a", address="b:7400"}', values: "-2x10"}
+      - {series: 'queend_raft_member_reachable{instance="a", address="c:7400"}', values: "0x10"}
+      - {series: 'queend_raft_member_voter{instance="a", address="c:7400"}', values: "1x10"}
+      - {series: 'queend_raft_member_lag_entries{instance="a", address="c:7400"}', values: "9000x10"}
+      - {series: 'queend_raft_member_clock_offset_seconds{instance="a", address="c:7400"}', values: "3x10"}
+      - {series: 'queend_raft_member_reachable{instance="a", address="d:7400"}', values: "1x10"}
+      - {series: 'queend_raft_member_voter{instance="a", address="d:7400"}', values: "0x10"}
+      - {series: 'queend_raft_member_lag_entries{instance="a", address="d:7400"}', values: "9000x10"}
+      - {series: 'queend_raft_member_clock_offset_seconds{instance="a", address="d:7400"}', values: "0.4x10"}
+      - {series: 'queend_raft_member_reachable{instance="b", address="b:7400"}', values: "1x10"}
+      - {series: 'queend_raft_member_voter{instance="b", address="b:7400"}', values: "1x10"}
+      - {series: 'queend_raft_member_lag_entries{instance="b", address="b:7400"}', values: "5000x10"}
+      - {series: 'queend_raft_member_clock_offset_seconds{instance="b", address="b:7400"}', values: "0x10"}
+      - {series: 'queend_raft_member_reachable{instance="b", address="a:7400"}', values: "1x10"}
+      - {series: 'queend_raft_member_voter{instance="b", address="a:7400"}', values: "1x10"}
+      - {series: 'queend_raft_member_lag_entries{instance="b", address="a:7400"}', values: "0x10"}
+      - {series: 'queend_raft_member_clock_offset_seconds{instance="b", address="a:7400"}', values: "2x10"}
+    alert_rule_test:
+      - {eval_time: 8m, alertname: QueendNoLeader}
+      - {eval_time: 4m, alertname: QueendMemberNotReady}
+      - eval_time: 5m
+        alertname: QueendMemberNotReady
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: b}
+            exp_annotations:
+              summary: "b has a leader but is not ready."
+              action: /health of that member has the reason.
+      - {eval_time: 5m, alertname: QueendNoSpareMember}
+      - eval_time: 6m
+        alertname: QueendNoSpareMember
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations:
+              summary: "The cluster of a stops if one more voter fails."
+              action: Restart no member. Start or replace the one that queend cluster status shows as unreachable.
+      - {eval_time: 4m, alertname: QueendMemberLags}
+      - eval_time: 5m
+        alertname: QueendMemberLags
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a, address: "b:7400"}
+            exp_annotations:
+              summary: "The member at b:7400 is 5000 entries behind."
+              action: Check its disk and its network.
+      - {eval_time: 4m, alertname: QueendClockSkew}
+      - eval_time: 5m
+        alertname: QueendClockSkew
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a, address: "b:7400"}
+            exp_annotations:
+              summary: "The clock of the member at b:7400 differs from that of the leader by 2s."
+              action: Check the time synchronization of both machines.
+  - interval: 1m
+    input_series:
+      - {series: 'queend_raft_has_leader{instance="a"}', values: "1 0 1 0 0 0 0 0 0 0"}
+      - {series: 'queend_raft_ready{instance="a"}', values: "1 0 1 0 0 0 0 0 0 0"}
+      - {series: 'queend_raft_member_diverged{instance="a", address="b:7400"}', values: "0 1"}
+      - {series: 'queend_raft_member_diverged{instance="a", address="c:7400"}', values: "0 0"}
+      - {series: 'queend_raft_member_damaged{instance="a", address="b:7400"}', values: "0 1"}
+      - {series: 'queend_raft_member_damaged{instance="b", address="b:7400"}', values: "0 1"}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: QueendNoLeader}
+      - eval_time: 4m
+        alertname: QueendNoLeader
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: a}
+            exp_annotations:
+              summary: "a knows no leader."
+              action: Run queend cluster status against each member, and start those that are down.
+      - {eval_time: 9m, alertname: QueendMemberNotReady}
+      - {eval_time: 0m, alertname: QueendDigestsDiffer}
+      - eval_time: 1m
+        alertname: QueendDigestsDiffer
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: a, address: "b:7400"}
+            exp_annotations:
+              summary: "The member at b:7400 has another state than a."
+              action: Take a backup, and replace the member that differs from all others.
+      - {eval_time: 0m, alertname: QueendMemberDamaged}
+      - eval_time: 1m
+        alertname: QueendMemberDamaged
+        exp_alerts:
+          - exp_labels: {severity: critical, address: "b:7400"}
+            exp_annotations:
+              summary: "The member at b:7400 has found damaged data."
+              action: Check its disk, then stop it and run queend cluster replace.
+  # A follower raises no alert about the queues, and the leader does.
+  - interval: 1m
+    input_series:
+      - {series: 'queend_raft_is_leader{instance="a"}', values: "1x70"}
+      - {series: 'queend_raft_is_leader{instance="b"}', values: "0x70"}
+      - {series: 'queen_maintenance_mode_enabled{instance="a"}', values: "1x70"}
+      - {series: 'queen_maintenance_mode_enabled{instance="b"}', values: "1x70"}
+      - {series: 'queen_dlq_depth_by_queue{instance="b", queue="q"}', values: "0+1x70"}
+      - {series: 'queen_queue_pop_lag_milliseconds{instance="b", queue="q", stat="max"}', values: "90000x70"}
+      - {series: 'queen_queue_push_messages_per_minute{instance="b", queue="q"}', values: "5x70"}
+      - {series: 'queen_queue_pop_messages_per_minute{instance="b", queue="q"}', values: "0x70"}
+      - {series: 'queen_group_blocked_partitions{instance="b", queue="q", group="g"}', values: "1x70"}
+      - {series: 'queen_group_oldest_age_seconds{instance="b", queue="q", group="g"}', values: "1000x70"}
+      - {series: 'queen_group_lag_messages{instance="b", queue="q", group="h"}', values: "9x70"}
+      - {series: 'queen_group_oldest_age_seconds{instance="b", queue="q", group="h"}', values: "1000x70"}
+    alert_rule_test:
+      - {eval_time: 65m, alertname: QueendDeadLetters}
+      - {eval_time: 65m, alertname: QueendConsumersBehind}
+      - {eval_time: 65m, alertname: QueendNobodyConsumes}
+      - {eval_time: 65m, alertname: QueendPartitionBlocked}
+      - {eval_time: 65m, alertname: QueendBacklogStands}
+      - eval_time: 65m
+        alertname: QueendMaintenanceLeftOn
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations:
+              summary: "Push maintenance of a has been on for an hour."
+              action: Switch it off when the work is done. Until then, pushes are spooled and not delivered.

@@ -1,5 +1,6 @@
 # Alerts for queend. Change the job name if yours differs, and adjust the
-# thresholds to your load.
+# thresholds to your load. Every member of a cluster has the queues, so the alerts
+# about them leave out the followers, which would repeat the leader's.
 groups:
   - name: queend
     rules:
@@ -89,34 +90,34 @@ groups:
           summary: "{{ $value }} records of the spool of {{ $labels.instance }} could not be pushed."
           action: GET /api/v1/system/maintenance counts them, and the process log names the files.
       - alert: QueendMaintenanceLeftOn
-        expr: queen_maintenance_mode_enabled == 1
+        expr: queen_maintenance_mode_enabled == 1 unless on (instance) queend_raft_is_leader == 0
         for: 1h
         labels: {severity: warning}
         annotations:
           summary: "Push maintenance of {{ $labels.instance }} has been on for an hour."
           action: Switch it off when the work is done. Until then, pushes are spooled and not delivered.
       - alert: QueendDeadLetters
-        expr: delta(queen_dlq_depth_by_queue[15m]) > 0
+        expr: delta(queen_dlq_depth_by_queue[15m]) > 0 unless on (instance) queend_raft_is_leader == 0
         labels: {severity: warning}
         annotations:
           summary: "Queue {{ $labels.queue }} has {{ $value | humanize }} more dead letters than 15 minutes ago."
           action: queend dlq list shows them with their errors.
       - alert: QueendConsumersBehind
-        expr: queen_queue_pop_lag_milliseconds{stat="max"} > 60000
+        expr: queen_queue_pop_lag_milliseconds{stat="max"} > 60000 unless on (instance) queend_raft_is_leader == 0
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "Messages of {{ $labels.queue }} are delivered more than a minute after their push."
           action: queend groups shows which groups are lagging.
       - alert: QueendNobodyConsumes
-        expr: queen_queue_push_messages_per_minute > 0 and queen_queue_pop_messages_per_minute == 0
+        expr: queen_queue_push_messages_per_minute > 0 and queen_queue_pop_messages_per_minute == 0 unless on (instance) queend_raft_is_leader == 0
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "Queue {{ $labels.queue }} receives pushes but delivers nothing."
           action: Check that its consumers are running and that pop maintenance is off.
       - alert: QueendPartitionBlocked
-        expr: queen_group_blocked_partitions > 0 and queen_group_oldest_age_seconds > 300
+        expr: queen_group_blocked_partitions > 0 and queen_group_oldest_age_seconds > 300 unless on (instance) queend_raft_is_leader == 0
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -127,6 +128,7 @@ groups:
           queen_group_lag_messages >= queen_group_lag_messages offset 15m
           and queen_group_oldest_age_seconds > 900
           unless queen_group_blocked_partitions > 0
+          unless on (instance) queend_raft_is_leader == 0
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -139,3 +141,59 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its file descriptors."
           action: Raise LimitNOFILE.
+  - name: queend-cluster
+    rules:
+      - alert: QueendNoLeader
+        expr: queend_raft_has_leader == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} knows no leader."
+          action: Run queend cluster status against each member, and start those that are down.
+      - alert: QueendMemberNotReady
+        expr: queend_raft_ready == 0 and queend_raft_has_leader == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has a leader but is not ready."
+          action: /health of that member has the reason.
+      - alert: QueendNoSpareMember
+        expr: queend_raft_spare_members < 1 and on (instance) queend_raft_is_leader == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The cluster of {{ $labels.instance }} stops if one more voter fails."
+          action: Restart no member. Start or replace the one that queend cluster status shows as unreachable.
+      - alert: QueendMemberLags
+        expr: >-
+          queend_raft_member_lag_entries > 1000
+          and queend_raft_member_reachable == 1
+          and queend_raft_member_voter == 1
+          and on (instance) queend_raft_is_leader == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The member at {{ $labels.address }} is {{ $value }} entries behind."
+          action: Check its disk and its network.
+      - alert: QueendClockSkew
+        expr: >-
+          abs(queend_raft_member_clock_offset_seconds) > on (instance) group_left queend_raft_max_clock_skew_seconds
+          and queend_raft_member_reachable == 1
+          and on (instance) queend_raft_is_leader == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The clock of the member at {{ $labels.address }} differs from that of the leader by {{ $value | humanizeDuration }}."
+          action: Check the time synchronization of both machines.
+      - alert: QueendDigestsDiffer
+        expr: queend_raft_member_diverged == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "The member at {{ $labels.address }} has another state than {{ $labels.instance }}."
+          action: Take a backup, and replace the member that differs from all others.
+      - alert: QueendMemberDamaged
+        expr: max by (job, address) (queend_raft_member_damaged) == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "The member at {{ $labels.address }} has found damaged data."
+          action: Check its disk, then stop it and run queend cluster replace.

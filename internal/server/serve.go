@@ -53,6 +53,10 @@ func Run(c *config.Config, stderr io.Writer) int {
 	if err != nil {
 		return startFailed(logger, err)
 	}
+	var skew time.Duration
+	if membership != nil {
+		skew = membership.MaxClockSkew
+	}
 	server, err := api.New(api.Config{
 		MaxBodyBytes: int(c.MaxBodyBytes), Log: logger, Tenancy: c.Tenancy, Version: build.Version, Fsync: c.Fsync, Auth: tokens, Now: c.Broker.Now,
 		Processors:       processors,
@@ -64,6 +68,7 @@ func Run(c *config.Config, stderr io.Writer) int {
 		Origins:          c.Origins,
 		Settings:         c.Shown(),
 		NoConsole:        !c.Console,
+		MaxClockSkew:     skew,
 	})
 	if err != nil {
 		return startFailed(logger, err)

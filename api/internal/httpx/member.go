@@ -50,7 +50,7 @@ func (p *leaderPool) leadsTo(route cluster.Route) bool {
 
 // AttachNode makes the server that of a cluster member.
 func (s *Server) AttachNode(n Node) {
-	s.Metrics.WatchCluster(n.Status)
+	s.Metrics.WatchCluster(n.Status, s.MaxClockSkew)
 	s.Member.Store(&Member{Node: n, server: s})
 }
 

@@ -48,6 +48,7 @@ type Server struct {
 	SlowRequest      time.Duration // longer requests are logged; 0 disables that
 	PushTimeout      time.Duration // for push and pop (docs/rules.md, S1)
 	StatementTimeout time.Duration // for every other operation
+	MaxClockSkew     time.Duration // the margin of a cluster's member, only for reports
 	Settings         []Setting     // never nil
 
 	// One of Broker and Member is set once the data directory has been opened.

@@ -38,6 +38,7 @@ type Registry struct {
 
 	// Only a member of a cluster uses these.
 	cluster            atomic.Pointer[func() cluster.Status]
+	maxClockSkew       atomic.Int64 // a time.Duration
 	forwarded, unknown atomic.Uint64
 }
 

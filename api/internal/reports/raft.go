@@ -65,7 +65,8 @@ type RaftStatusPage struct {
 // RaftMembersPage is the response to GET /api/v1/raft/members.
 type RaftMembersPage struct {
 	RaftView
-	Members []raftMember `json:"members"`
+	MaxClockSkew int64        `json:"maxClockSkewMs"`
+	Members      []raftMember `json:"members"`
 }
 
 // raftPeer has the members that the rows of /members and /liveness share.
@@ -167,7 +168,7 @@ func RaftStatus(r *httpx.Request) {
 // RaftMembers handles GET /api/v1/raft/members.
 func RaftMembers(r *httpx.Request) {
 	s, view := viewOf(r)
-	page := RaftMembersPage{view, []raftMember{}}
+	page := RaftMembersPage{view, r.Server.MaxClockSkew.Milliseconds(), []raftMember{}}
 	for _, m := range s.Members {
 		page.Members = append(page.Members, raftMember{
 			raftPeer: peerOf(&m), Reachable: m.Reachable, Address: m.Address, Applied: m.Applied, Lag: m.Lag,
