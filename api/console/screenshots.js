@@ -1,10 +1,12 @@
-// Takes the screenshots of docs/console.md from a demo of its own: node screenshots.js QUEEND DIRECTORY
+// Takes the screenshots of docs/console.md from a demo and a cluster of its own: node screenshots.js QUEEND DIRECTORY
 
 import { execSync, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { chromium } from '@playwright/test';
+import { Cluster } from './test/support/cluster.js';
 
 const [binary, directory] = process.argv.slice(2);
+process.env.QUEEND_BINARY = binary;
 
 /** The address of each picture, and what to click there. */
 const PICTURES = [
@@ -17,6 +19,7 @@ const PICTURES = [
   { name: 'dead-letters', at: 'dead-letters?queue=emails', height: 620 },
   { name: 'replay', at: 'dead-letters?queue=emails', click: ['td.actions button', 'dialog summary'], height: 780, colorScheme: 'dark' },
   { name: 'system', at: 'system/audit', height: 600 },
+  { name: 'cluster', at: 'system/cluster', height: 800, ofCluster: true },
 ];
 
 async function addressOf(demo) {
@@ -29,11 +32,14 @@ async function addressOf(demo) {
 
 const demo = spawn(binary, ['demo', '-port', '0'], { stdio: ['ignore', 'pipe', 'inherit'] });
 const browser = await chromium.launch({ executablePath: process.env.CHROMIUM ?? execSync('command -v chromium').toString().trim() });
+const cluster = new Cluster();
 try {
   const url = await addressOf(demo);
-  for (const { name, at, click = [], height = 700, colorScheme } of PICTURES) {
+  await cluster.start();
+  await cluster.lose(2);
+  for (const { name, at, click = [], height = 700, colorScheme, ofCluster } of PICTURES) {
     const page = await browser.newPage({ viewport: { width: 1280, height }, colorScheme });
-    await page.goto(`${url}#/${at}`);
+    await page.goto(`${ofCluster ? cluster.members[0].url : url}#/${at}`);
     for (const selector of click) await page.locator(selector).first().click();
     await page.mouse.move(0, 0);
     await page.waitForTimeout(1000);
@@ -42,5 +48,6 @@ try {
   }
 } finally {
   demo.kill();
+  await cluster.remove();
   await browser.close();
 }

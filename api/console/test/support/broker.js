@@ -1,6 +1,6 @@
 // A real broker for one test, and the calls with which tests prepare and inspect it.
 
-import { spawn } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import { createHmac } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -36,6 +36,11 @@ export class Broker {
 
   constructor(settings) {
     this.#settings = settings;
+  }
+
+  /** Runs a command of queend on the data directory, and returns what it prints. */
+  command(...args) {
+    return execFileSync(process.env.QUEEND_BINARY, [...args, '-data', this.#directory], { env: {}, stdio: 'pipe', encoding: 'utf8' });
   }
 
   async start() {

@@ -2,7 +2,7 @@ import { h } from '../lib/dom.js';
 import { duration } from '../lib/format.js';
 
 /**
- * The label, tone and meaning of each status of a queue, group, partition, message or broker.
+ * The label, tone and meaning of each status of a queue, group, partition, message, broker or member.
  * @type {Record<string, [label: string, tone: 'problem' | 'notice' | 'ok' | 'busy' | 'quiet', meaning: string]>}
  */
 const STATUSES = {
@@ -31,6 +31,12 @@ const STATUSES = {
   healthy: ['Healthy', 'ok', 'The broker can write.'],
   degraded: ['Degraded', 'notice', 'Background work on the disk is failing.'],
   unhealthy: ['Unhealthy', 'problem', 'The broker cannot write.'],
+  settling: ['Not ready', 'problem', 'A write through this member of the cluster could not commit.'],
+
+  leader: ['Leader', 'busy', 'It carries out all requests.'],
+  follower: ['Follower', 'ok', 'It has a vote and a copy of the data.'],
+  learner: ['Learner', 'notice', 'It copies the data and has no vote yet.'],
+  unreachable: ['Unreachable', 'problem', 'This member does not hear from it.'],
 };
 
 /** @param {string} status */

@@ -16,6 +16,7 @@ const PAGES = [
   ['Messages', 'page', href(['messages'])],
   ['Dead letters', 'page', href(['dead-letters'])],
   ['System', 'page', href(['system'])],
+  ['Cluster', 'page', href(['system', 'cluster'])],
   ['Audit trail', 'page', href(['system', 'audit'])],
   ['API reference', 'page', href(['system', 'api'])],
 ];

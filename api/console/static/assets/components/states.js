@@ -2,6 +2,7 @@
 
 import { APIError } from '../lib/api.js';
 import { h } from '../lib/dom.js';
+import { href } from '../lib/route.js';
 import { identity } from '../lib/session.js';
 
 export const loading = () => h('p', { class: 'state loading' }, 'Loading…');
@@ -21,10 +22,13 @@ export function forbidden(reason) {
   ]);
 }
 
+export const clusterLink = () => h('a', { href: href(['system', 'cluster']) }, 'Show the cluster');
+
 /** @param {Error} error */
 export function failure(error) {
   if (!(error instanceof APIError)) return empty('This cannot be shown', error.message);
   if (error.status === 403) return forbidden(error.message);
+  if (error.body.code === 'no_leader') return empty('Waiting for a leader', [`${sentence(error.message)} `, clusterLink()]);
   if (error.unreachable) return empty('Waiting for the broker', sentence(error.message));
   return empty(error.status === 404 ? 'Not found' : 'The broker refused the request', sentence(error.message));
 }

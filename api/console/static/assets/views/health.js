@@ -4,6 +4,7 @@ import { SWITCHES, switchMaintenance } from '../actions/maintenance.js';
 import { badge } from '../components/badge.js';
 import { meter } from '../components/meter.js';
 import { banner, button, card, facts, when } from '../components/page.js';
+import { clusterLink, sentence } from '../components/states.js';
 import { APIError, get } from '../lib/api.js';
 import { h } from '../lib/dom.js';
 import { plural } from '../lib/format.js';
@@ -13,20 +14,21 @@ import { Source } from '../lib/source.js';
 /** @typedef {Answer<'/health'>} Health */
 
 /**
- * A broker that cannot write answers 503 with its usual report, and can still be read.
+ * A broker that cannot write, or a member that is not ready, answers 503 with its usual report.
  * @param {AbortSignal} signal
  */
 export const loadHealth = (signal) => get('/health', {}, signal).catch((error) => {
-  if (error instanceof APIError && error.body.status === 'unhealthy' && !error.body.progress) return /** @type {Health} */ (error.body);
+  if (error instanceof APIError && (error.body.raft || (error.body.status === 'unhealthy' && !error.body.progress))) return /** @type {Health} */ (error.body);
   throw error;
 });
 
 /** @param {Health} health */
-export const healthProblems = ({ status, disk, failing = [], damaged = [], encryptionError }) => [
+export const healthProblems = ({ status, disk, failing = [], damaged = [], encryptionError, reason, raft }) => [
+  reason && banner('problem', `This member is not ready: ${sentence(reason)}`, clusterLink()),
   status === 'unhealthy' && banner('problem', 'The broker cannot write its log, so it refuses every change. Its own output says why.'),
   disk?.full && banner('problem', 'The disk is full, so pushes are refused. Free some space, or purge a queue.'),
   failing.map(({ operation, error }) => banner('problem', `The background job “${operation}” is failing: ${error}`)),
-  damaged.length > 0 && banner('problem', `Data on disk is damaged: ${damaged[0]}. “queend verify” lists all damage.`),
+  damaged.length > 0 && banner('problem', `Data on disk is damaged: ${damaged[0]}. ${raft ? 'Replace this member.' : '“queend verify” lists all damage.'}`, raft && clusterLink()),
   encryptionError && banner('problem', `Some payloads cannot be decrypted: ${encryptionError}`),
 ];
 

@@ -1,15 +1,17 @@
-// The broker itself: its health and switches, settings, audit trail and API.
+// The broker itself: its health and switches, cluster, settings, audit trail and API.
 
 import { pageHead, tabs } from '../components/page.js';
 import { href } from '../lib/route.js';
 import { may, ownsBroker } from '../lib/session.js';
 import { apiTab } from './apireference.js';
 import { auditTab } from './audit.js';
+import { clusterTab } from './cluster.js';
 import { healthTab } from './health.js';
 import { settingsTab } from './settings.js';
 
 const TABS = [
   { name: '', label: 'Health', view: healthTab, offered: () => true },
+  { name: 'cluster', label: 'Cluster', view: clusterTab, offered: () => may('read') },
   { name: 'settings', label: 'Settings', view: settingsTab, offered: ownsBroker },
   { name: 'audit', label: 'Audit trail', view: auditTab, offered: () => may('read') },
   { name: 'api', label: 'API reference', view: apiTab, offered: () => true },
