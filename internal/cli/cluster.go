@@ -27,7 +27,7 @@ it contacts the peer, copies the data and becomes a voter.`
 
 func clusterCommand(c *console) *cli.Command {
 	return c.newParent("cluster", "set up, inspect or change a cluster", "Works on a cluster of brokers that replicate all data.",
-		clusterInitCommand(c), clusterJoinCommand(c), clusterStatusCommand(c), clusterAddCommand(c), clusterRemoveCommand(c),
+		clusterInitCommand(c), clusterJoinCommand(c), clusterPrepareCommand(c), clusterStatusCommand(c), clusterAddCommand(c), clusterRemoveCommand(c),
 		clusterTransferCommand(c), clusterUpgradeCommand(c), clusterReplaceCommand(c), clusterRecoverCommand(c))
 }
 

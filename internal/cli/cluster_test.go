@@ -33,6 +33,9 @@ func TestClusterSetupWithABadAddressCreatesNothing(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "d")
 	for _, args := range [][]string{
 		{"init"}, {"init", "-advertise", "7401"}, {"join", "-advertise", "127.0.0.1:7402"}, {"join", "-advertise", "127.0.0.1:7402", "-peer", "http://x"},
+		{"replace", "-peer", "127.0.0.1:7401"}, {"replace", "-advertise", "127.0.0.1:7402"}, {"replace", "-member", "x"}, {"recover", "-yes"},
+		{"prepare", "-advertise", "a:1", "-members", "a:1"}, {"prepare", "-advertise", "d:1", "-members", "a:1,b:1,c:1"},
+		{"prepare", "-advertise", "b:1", "-members", "a:1,b:1,b:1"},
 	} {
 		if code, _, text := start(t, nil, append(append([]string{"cluster"}, args...), "-data", dir)...); code != exit.Usage {
 			t.Errorf("%v: exit %d, %q", args, code, text)
