@@ -22,10 +22,10 @@ func TestTheMembersOfAClusterAreChangedThroughAFollower(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, address, err := c.Grow(t.TempDir()) // never started
-	if err != nil {
+	if err := c.Add(harness.New(t.TempDir())); err != nil { // only to reserve an address
 		t.Fatal(err)
 	}
+	address := c.Peers[3]
 	e := newEnv(t, follower.URL)
 	view := e.get(path).obj(http.StatusOK)
 	self, leader := e.get("/api/v1/raft/status").obj(http.StatusOK).num("nodeId"), view.num("membership", "leader")

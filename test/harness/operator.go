@@ -26,19 +26,6 @@ func (b *Broker) Command(args ...string) (code int, output string, err error) {
 	return cmd.ProcessState.ExitCode(), string(out), nil
 }
 
-// Grow appends a member with an empty directory under dir, and returns it with its peer address.
-// The caller prepares and starts it.
-func (c *Cluster) Grow(dir string) (b *Broker, address string, err error) {
-	port, reservation, err := reservePort()
-	if err != nil {
-		return nil, "", err
-	}
-	b, address = New(dir), "127.0.0.1:"+port
-	b.KeepPort, b.secret = true, c.Secret
-	c.Members, c.Peers, c.reservations = append(c.Members, b), append(c.Peers, address), append(c.reservations, reservation)
-	return b, address, b.nextPort()
-}
-
 var maxVersion = regexp.MustCompile(`(?m)^const MaxVersion = \d+$`)
 
 // BuildNextVersion builds a program in dir that differs only in knowing the next cluster version.

@@ -30,9 +30,10 @@ func TestCL21_MembersAreAddedAndRemovedAndTheLeadMoves(t *testing.T) {
 	lost.Kill()
 	c.await("the leader misses it", func() bool { return c.view(leader).Spare == 0 })
 	c.run(leader, 1, "no_quorum", "cluster", "remove", "-yes", c.idOf(c.find(c.Follower)))
-	fourth, address, err := c.Grow(t.TempDir())
-	c.must(err)
-	_, rest, _ := strings.Cut(c.run(fourth, 0, "", "cluster", "join", "-advertise", address, "-peer", c.addressOf(leader)), "is now member ")
+	fourth := harness.New(t.TempDir())
+	c.must(c.Add(fourth))
+	address := c.addressOf(fourth)
+	_, rest, _ := strings.Cut(c.run(fourth, 0, "", "cluster", "join", "-advertise", address, "-peer", c.addressOf(leader)), "was already member ")
 	id := strings.Fields(rest)[0]
 	c.run(leader, 1, "stays a learner", "cluster", "add", "-timeout", "2s", id, address)
 	c.must(fourth.Spawn())

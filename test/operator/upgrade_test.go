@@ -70,9 +70,8 @@ func TestCL25_ARollingUpgradeCanBeUndoneUntilTheVersionIsRaised(t *testing.T) {
 	checkUnchanged(t, third.Data, before)
 	restart(third, next)
 
-	joiner, address, err := c.Grow(t.TempDir())
-	c.must(err)
-	c.run(joiner, 0, "", "cluster", "join", "-advertise", address, "-peer", c.Peers[1])
+	joiner := harness.New(t.TempDir())
+	c.must(c.Add(joiner))
 	c.must(joiner.Spawn())
 	c.awaitExit(joiner, refusal)
 	members := c.view(first).Members
