@@ -55,6 +55,9 @@ tests:
       - {series: 'queend_log_disk_bytes{instance="a"}', values: "3e9x20"}
       - {series: 'queend_checkpoint_age_seconds{instance="idle"}', values: "1800+60x20"}
       - {series: 'queend_log_disk_bytes{instance="idle"}', values: "1000x20"}
+      - {series: 'queend_checkpoint_age_seconds{instance="member"}', values: "1800+60x20"}
+      - {series: 'queend_log_disk_bytes{instance="member"}', values: "3e9x20"}
+      - {series: 'queend_raft_member_reachable{instance="member", address="c:7400"}', values: "0x20"}
     alert_rule_test:
       - eval_time: 16m
         alertname: QueendDiskFills

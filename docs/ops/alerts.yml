@@ -77,7 +77,8 @@ groups:
           summary: "One sync in a hundred takes {{ $value | humanizeDuration }} on {{ $labels.instance }}."
           action: Check the disk. Every write waits for a sync before it is acknowledged.
       - alert: QueendNoCheckpoint
-        expr: queend_checkpoint_age_seconds > 1800 and queend_log_disk_bytes > 2e9
+        # The members of a cluster keep their log for one that is away.
+        expr: queend_checkpoint_age_seconds > 1800 and queend_log_disk_bytes > 2e9 unless on (instance) queend_raft_member_reachable == 0
         for: 5m
         labels: {severity: warning}
         annotations:
