@@ -151,3 +151,16 @@ func TestCL24_ABackupThroughAFollowerRestoresAsASingleNodeAndAsANewCluster(t *te
 	c.push(c.Members[1])
 	c.checkMessages(c.Members[2])
 }
+
+func TestAClientThatKnowsAllMembersOutlivesTheLeader(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t)
+	leader := c.find(c.Leader)
+	caller, err := client.Open(client.Config{URLs: []string{leader.URL, c.Members[0].URL, c.Members[1].URL, c.Members[2].URL}})
+	c.must(err)
+	leader.Kill()
+	_, err = caller.Push(t.Context(), []client.Item{{Queue: "q", TransactionID: "after", Payload: []byte("1")}})
+	c.must(err)
+	c.pushed = append(c.pushed, "after")
+	c.checkMessages(c.find(c.Leader))
+}
