@@ -4,6 +4,7 @@ package cluster
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -16,6 +17,8 @@ import (
 	"time"
 
 	"gotest.tools/v3/assert"
+
+	"queend/test/harness"
 )
 
 // campaign runs the histories of consecutive seeds, several at a time.
@@ -24,7 +27,9 @@ type campaign struct {
 	first   int    // seed
 	wanted  int    // histories with a verdict; up to as many more may be inconclusive
 	out     string // keeps the histories that are not valid; "" discards them
-	hasty   bool   // stop at the first violation
+	// planted ends the campaign at its first violation. A timeout is then none, because a busy
+	// machine could cause it without the bug.
+	planted bool
 
 	mu                  sync.Mutex
 	begun               int
@@ -54,7 +59,7 @@ func (c *campaign) run(t *testing.T) {
 func (c *campaign) next() (seed int, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.begun >= c.wanted+min(c.inconclusive, c.wanted) || c.hasty && len(c.violations) > 0 {
+	if c.begun >= c.wanted+min(c.inconclusive, c.wanted) || c.planted && len(c.violations) > 0 {
 		return 0, false
 	}
 	c.begun++
@@ -64,6 +69,9 @@ func (c *campaign) next() (seed int, ok bool) {
 func (c *campaign) record(t *testing.T, h *history, violation error, took time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if c.planted && errors.Is(violation, harness.ErrTimeout) {
+		violation, h.undecided = nil, violation
+	}
 	verdict := "valid"
 	switch {
 	case violation != nil:
@@ -127,7 +135,10 @@ func TestEveryPlantedBugIsCaught(t *testing.T) {
 		return
 	}
 	for _, bug := range plantedBugs {
-		c := &campaign{program: build(t, bug.edit), first: firstSeed(t), wanted: 3 * len(schedules), hasty: true}
+		c := &campaign{program: build(t, bug.edit), first: firstSeed(t), wanted: 3 * len(schedules), planted: true}
+		if out := os.Getenv("OUT"); out != "" {
+			c.out = filepath.Join(out, strings.ReplaceAll(bug.name, " ", "-"))
+		}
 		c.run(t)
 		if assert.Check(t, len(c.violations) > 0, "no history has noticed the bug %q", bug.name) {
 			fmt.Printf("CAUGHT in history %d from SEED=%d: %s\n\n", slices.Min(c.violations)-c.first+1, c.first, bug.name)

@@ -88,7 +88,7 @@ func (h *history) between(least, most time.Duration) time.Duration {
 
 func (h *history) await(what string, done func() bool) {
 	if !eventually(patience, func() bool { h.must(nil); return done() }) {
-		h.must(fmt.Errorf("no progress: waited %v for %s", patience, what))
+		h.must(fmt.Errorf("waiting for %s: %w", what, harness.ErrTimeout))
 	}
 }
 

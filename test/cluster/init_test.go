@@ -39,13 +39,16 @@ func TestAPowerCutAfterAnyStepOfInitLosesNothing(t *testing.T) {
 
 	var checks sync.WaitGroup
 	slots, seen := make(chan struct{}, 12), map[uint64]bool{}
-	state, checked := fusedisk.NewState(disk.Base, disk.Trace()), 0
+	state, checked, different := fusedisk.NewState(disk.Base, disk.Trace()), 0, 0
 	for state.At < len(state.Ops) && !t.Failed() {
-		state.Step()
+		if state.Step(); state.At == initSteps {
+			different += len(seen)
+			clear(seen) // from here on more is required of an image
+		}
 		for i := range fusedisk.Variants {
 			variant := &fusedisk.Variants[i]
 			image := state.Image(variant, uint64(i))
-			known := seen[image.Sum()] && state.At != initSteps
+			known := seen[image.Sum()]
 			if seen[image.Sum()] = true; known || testing.Short() && len(seen)%40 != 0 {
 				continue
 			}
@@ -60,7 +63,7 @@ func TestAPowerCutAfterAnyStepOfInitLosesNothing(t *testing.T) {
 		}
 	}
 	checks.Wait()
-	fmt.Printf("%d steps of init and %d of the first start: %d of %d different images checked\n", initSteps, len(state.Ops)-initSteps, checked, len(seen))
+	fmt.Printf("%d steps of init and %d of the first start: %d of %d different images checked\n", initSteps, len(state.Ops)-initSteps, checked, different+len(seen))
 }
 
 // fillSingleNode returns the disk of a killed single node with segments, checkpoints and a log.

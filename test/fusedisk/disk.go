@@ -49,13 +49,13 @@ const (
 	OpCloseWritten // may be the first to report a failed write
 )
 
-// Step is one step: a change, or the end of a sync.
+// Step is a change, or the end of a sync.
 type Step struct {
 	Kind      Kind
 	Node      NodeID // written, linked, unlinked, renamed, synced
 	dir, dir2 NodeID // the parent; for a rename, the old and the new parent
 	name, to  string // in dir, and in dir2
-	IsDir     bool   // opLink
+	IsDir     bool   // of OpLink and of syncs
 	off, size int64  // of a write; of a truncate
 	Data      []byte // written
 	Begin     int    // a sync covers the steps before this one
@@ -65,7 +65,7 @@ type Step struct {
 // Disk is an in-memory file system that records every step.
 type Disk struct {
 	Slow func(path string) time.Duration // how long a sync takes; nil: no time
-	// Fail is called before every step, with mu held, and may make it fail. It may be nil.
+	// Fail is called before every step, under the disk's lock, and may make it fail. It may be nil.
 	Fail func(kind Kind, path string) syscall.Errno
 
 	mu       sync.Mutex
@@ -74,7 +74,7 @@ type Disk struct {
 	Ops      []Step
 	dead     bool
 	lastStep func(*Step) bool // see CutAfter
-	off      chan struct{}    // closed by cut
+	off      chan struct{}    // closed by Cut
 }
 
 // fileNode is a file or a directory as the broker sees it.

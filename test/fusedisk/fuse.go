@@ -45,7 +45,7 @@ const (
 )
 
 // NewMount mounts a file system until the test ends, and skips the test
-// Where that is not possible.
+// where that is not possible.
 func NewMount(t *testing.T, mode Mode) *Mount {
 	t.Helper()
 	if _, err := os.Stat("/dev/fuse"); err != nil {

@@ -28,6 +28,9 @@ type Cluster struct {
 	reservations []io.Closer // of the peer ports
 }
 
+// ErrTimeout means that a cluster did not reach the awaited state.
+var ErrTimeout = errors.New("timed out")
+
 // NewCluster prepares the directories of size members under dir, with "queend cluster init" and
 // "queend cluster join". It starts nothing. The caller must call Close, also after an error.
 func NewCluster(dir string, size int, env ...string) (*Cluster, error) {
@@ -157,7 +160,7 @@ func (c *Cluster) await(what string, done func() (bool, error)) error {
 	for end := time.Now().Add(startTimeout); ; time.Sleep(20 * time.Millisecond) {
 		ok, err := done()
 		if err == nil && !ok && time.Now().After(end) {
-			err = errors.New("timed out")
+			err = ErrTimeout
 		}
 		if err != nil {
 			return fmt.Errorf("waiting for %s: %w\n%s", what, err, c.LogTail(20))
