@@ -57,7 +57,7 @@ func simulate(t *testing.T, seed uint64, script func(*sim)) (s *sim) {
 	defer runtime.GC()
 	defer func() {
 		if t.Failed() {
-			_ = recover() // synctest reports the goroutines that a failed run has left
+			_ = recover() //nolint:errcheck // synctest reports the goroutines that a failed run has left
 		}
 	}()
 	synctest.Test(t, func(t *testing.T) {

@@ -36,7 +36,9 @@ func RunServeNATS(ctx context.Context, args []string, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	_ = ln.Close()
+	if err := ln.Close(); err != nil {
+		return err
+	}
 	options := &server.Options{
 		Host: "127.0.0.1", Port: *port, NoSigs: true, NoLog: true,
 		JetStream: true, StoreDir: *store, SyncAlways: *always,
