@@ -39,7 +39,11 @@ func (c *core) continueHandOver() {
 		return
 	}
 	waited := c.since(h.began)
-	if h.active = c.leads() && c.term == h.term && waited < handOverLimit; !h.active || h.transferred || waited < handOverPause {
+	if c.leads() && waited >= handOverLimit {
+		*h = handover{} // a later loss of the lead is not its result
+		return
+	}
+	if h.active = c.leads() && c.term == h.term; !h.active || h.transferred || waited < handOverPause {
 		return
 	}
 	if t := c.tenure; t != nil && t.term != 0 {
@@ -90,9 +94,8 @@ func (c *core) checkDamage() {
 	if c.leader != 0 {
 		g.leaderAt = c.now()
 	}
-	if !g.damaged && c.tenure != nil && c.tenure.replica.Damaged() {
-		g.damaged = true
-		c.logger.Error("cluster: this member has a damaged segment file, and leads only if no other can; stop it and run \"queend cluster replace\"")
+	if c.tenure != nil && c.tenure.replica.Damaged() {
+		c.noteDamage()
 	}
 	if g.damaged {
 		c.beginHandOver(0)
@@ -108,4 +111,11 @@ func (c *core) checkBacklog() {
 	if to := c.successor(); to != 0 && c.peer(to).Applied > c.ownReport().Applied {
 		c.beginHandOver(to)
 	}
+}
+
+func (c *core) noteDamage() {
+	if !c.guards.damaged {
+		c.logger.Error("cluster: this member has a damaged segment file, and leads only if no other can; stop it and run \"queend cluster replace\"")
+	}
+	c.guards.damaged = true
 }

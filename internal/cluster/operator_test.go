@@ -160,13 +160,8 @@ func TestALeaderWithADamagedSegmentHandsOverAndIsReplaced(t *testing.T) {
 	c := startCluster(t, nil)
 	m, b := c.leader()
 	push(t, b, 0, 100)
-	assert.NilError(t, b.Backup(t.Context(), discardBackup{})) // which flushes
-	segments, err := filepath.Glob(filepath.Join(m.config.Broker.Dir, "replica", "*", "segments", "*.seg"))
-	assert.Assert(t, len(segments) == 1 && err == nil)
-	content, err := os.ReadFile(segments[0])
-	assert.NilError(t, err)
-	assert.NilError(t, os.WriteFile(segments[0], make([]byte, len(content)), 0o600))
-	_, err = b.Fetch(t.Context(), broker.FetchRequest{Tenant: state.DefaultTenant, Entries: []broker.FetchEntry{{Queue: "q", MaxBytes: 1 << 20}}})
+	damageSegment(t, m, b)
+	_, err := b.Fetch(t.Context(), broker.FetchRequest{Tenant: state.DefaultTenant, Entries: []broker.FetchEntry{{Queue: "q", MaxBytes: 1 << 20}}})
 	assert.Assert(t, err != nil)
 
 	eventually(t, "it has handed over", b.Retired)
@@ -198,6 +193,16 @@ func TestALeaderThatCannotApplyTheLogHandsOver(t *testing.T) {
 	leader, b := c.leader()
 	assert.Assert(t, leader != stuck)
 	assertMessages(t, b, 501)
+}
+
+// damageSegment flushes the messages of a leader, and overwrites the file with zeros.
+func damageSegment(t *testing.T, m *testMember, b *broker.Broker) {
+	assert.NilError(t, b.Backup(t.Context(), discardBackup{})) // which flushes
+	segments, err := filepath.Glob(filepath.Join(m.config.Broker.Dir, "replica", "*", "segments", "*.seg"))
+	assert.Assert(t, len(segments) == 1 && err == nil)
+	content, err := os.ReadFile(segments[0])
+	assert.NilError(t, err)
+	assert.NilError(t, os.WriteFile(segments[0], make([]byte, len(content)), 0o600))
 }
 
 // discardBackup is a sink that keeps nothing.
@@ -282,4 +287,54 @@ func TestMembersCompareTheirDigestsInEachPeriod(t *testing.T) {
 func TestANewDataFormatNeedsANewClusterVersion(t *testing.T) {
 	newestFormat := map[int]int{1: 2}
 	assert.Equal(t, newestFormat[MaxVersion], datadir.FormatVersion)
+}
+
+func TestALeaderWhoseSnapshotIsDamagedLetsAnotherSendOne(t *testing.T) {
+	c := startCluster(t, nil)
+	first, b := c.leader()
+	push(t, b, 0, 100)
+	damageSegment(t, first, b)
+	m := newTestMember(t)
+	m.joinThrough(first)
+	c = append(c, m)
+	c.awaitVoters(c...)
+	assert.Assert(t, b.Retired())
+}
+
+func TestAFullDiskKeepsNoLogForAnAbsentMember(t *testing.T) {
+	var used atomic.Uint64
+	c := startCluster(t, func(c testCluster) {
+		for _, m := range c {
+			m.config.Broker.StatDisk = func(string) (uint64, uint64, error) { return used.Load(), 100, nil }
+		}
+	})
+	leader, b := c.leader()
+	absent := c.follower()
+	absent.stop()
+	push(t, b, 0, 10)
+	last := leader.Status().Commit
+	push(t, b, 10, 11) // which stores that commit index
+	for range 2 { // each writes a checkpoint
+		assert.NilError(t, b.Backup(t.Context(), discardBackup{}))
+	}
+	assert.Assert(t, leader.Status().FirstIndex <= last)
+	used.Store(99)
+	eventually(t, "the log is dropped", func() bool { return leader.Status().FirstIndex > last })
+
+	used.Store(0)
+	absent.start()
+	c.awaitEqualDigests()
+	assert.Equal(t, absent.Status().Counters.SnapshotsReceived, uint64(1))
+}
+
+func TestAConvertedNodeCanBeReplacedBeforeItHasStarted(t *testing.T) {
+	m := newTestMember(t)
+	b, err := broker.Open(m.config.Broker)
+	assert.NilError(t, err)
+	push(t, b, 0, 1)
+	assert.NilError(t, b.Close(t.Context()))
+	_, _, err = Init(m.config.Broker, m.address)
+	assert.NilError(t, err)
+	_, _, err = Replace(Replacement{Dir: m.config.Broker.Dir, Peer: "127.0.0.1:1"})
+	assert.NilError(t, err)
 }

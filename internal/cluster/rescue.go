@@ -14,6 +14,7 @@ import (
 	"queend/internal/datadir"
 	"queend/internal/member"
 	"queend/internal/raftlog"
+	"queend/log"
 )
 
 // Replacement describes a new member that takes the place of a lost or damaged one.
@@ -87,7 +88,7 @@ type Survivor struct {
 // good. It takes the member's whole log as committed. Writes that only the others had are lost, though
 // they were acknowledged (CL24). It changes nothing unless confirm returns nil.
 func Recover(config broker.Config, confirm func(Survivor) error) (id Identity, err error) {
-	config.Manual = true
+	config.Manual, config.Sync = true, log.SyncAlways
 	c := &core{config: Config{Broker: config}, dir: member.Dir{Path: config.Dir}}
 	c.logger = c.config.logger()
 	if c.lock, c.identity, err = lockMember(c.dir); err != nil {

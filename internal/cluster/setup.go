@@ -154,13 +154,17 @@ func prepare(path string, id Identity, stage func(member.Dir) (raftlog.Base, err
 	if err != nil {
 		return id, false, errors.Join(err, os.RemoveAll(dir.Incoming()))
 	}
-	if _, err := dir.Install(); err != nil {
+	replica, err := dir.Install()
+	if err != nil {
 		return id, false, err
 	}
 	if err := errors.Join(raftlog.WriteVote(dir.Vote(), raftlog.Vote{Term: base.Term}), dir.WriteIdentity(id)); err != nil {
 		return id, false, err
 	}
-	return id, true, lock.RaiseFormat(datadir.MemberFormat) // the first start deletes the old files
+	if err := lock.RaiseFormat(datadir.MemberFormat); err != nil {
+		return id, false, err
+	}
+	return id, true, dir.RemoveReplaced(replica) // after a crash, the first start does this
 }
 
 // repeat checks that a member's directory is what a repeated command asks for.

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"queend"
+	"queend/broker"
 	"queend/internal/member"
 	"queend/internal/raftlog"
 )
@@ -59,6 +61,9 @@ func (c *core) sendSnapshot(m *raftpb.Message) {
 	c.host.sendSnapshot(c.addressOf(m.GetTo()), m, c.tenure.replica)
 }
 
+// senderDamaged is in the receiver's verdict if the files arrived as they were sent, and are damaged.
+const senderDamaged = "the sender's files are damaged"
+
 // snapshotSent ends the transfer of the snapshot in m.
 func (c *core) snapshotSent(m *raftpb.Message, err error) {
 	c.do(func() {
@@ -66,6 +71,9 @@ func (c *core) snapshotSent(m *raftpb.Message, err error) {
 		if c.snapshots.sending = false; err != nil {
 			c.logger.Warn("cluster: a snapshot could not be sent, and will be tried again", "to", m.GetTo(), "error", err)
 			result, c.snapshots.notUntil = raft.SnapshotFailure, c.now()+snapshotRetry.Microseconds()
+			if strings.Contains(err.Error(), senderDamaged) {
+				c.noteDamage()
+			}
 		} else {
 			c.counters.SnapshotsSent++
 		}
@@ -112,7 +120,9 @@ func (r *snapshotReceipt) finish(lsn queend.LSN) error {
 	if lsn < r.data.LSN {
 		return fmt.Errorf("the snapshot ends with record %d, but its entry with record %d", lsn, r.data.LSN)
 	}
-	if err := verify(c.dir.Incoming()); err != nil {
+	if err := verify(c.dir.Incoming()); errors.Is(err, broker.ErrDamaged) {
+		return fmt.Errorf("%s: %w", senderDamaged, err)
+	} else if err != nil {
 		return err
 	}
 	if _, err := convert(c.config.Broker, c.dir.Incoming(), &lsn); err != nil {

@@ -231,7 +231,7 @@ const (
 )
 
 // compactIfDue drops the entries that both checkpoint chains cover (CL10), unless another member
-// still needs them.
+// still needs them. On a full disk it keeps none for an absent one.
 func (c *core) compactIfDue() {
 	if c.tenure == nil || c.tenure.stream.log != c.disk.log || c.running[jobCleanup] {
 		return
@@ -239,7 +239,11 @@ func (c *core) compactIfDue() {
 	log := c.disk.log
 	index := min(log.IndexThrough(queend.LSN(c.tenure.stream.droppable.Load())), log.Commit(), c.applied)
 	for _, m := range c.members.Members {
-		if has := max(c.peer(m.ID).Stable, log.Base().Index); m.ID != c.self && log.BytesAfter(has) <= heldBytes {
+		p := c.peer(m.ID)
+		if m.ID == c.self || !c.reachable(p) && c.tenure.replica.DiskFull() {
+			continue
+		}
+		if has := max(p.Stable, log.Base().Index); log.BytesAfter(has) <= heldBytes {
 			index = min(index, has)
 		}
 	}
