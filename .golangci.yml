@@ -213,10 +213,13 @@ linters:
             queend/internal/deadletter, queend/internal/consume, queend/internal/query, queend/internal/admin,
             queend/internal/telemetry, queend/internal/keycheck, queend/internal/fsck, queend/internal/inspect,
             queend/internal/capacity]
+        textfile:
+          <<: *layer
+          files: ["!$test", "${base-path}/internal/textfile/*.go"]
         peer:
           <<: *layer
           files: ["!$test", "${base-path}/internal/peer/*.go"]
-          allow: [queend$, queend/log]
+          allow: [queend$, queend/log, queend/internal/textfile]
         transfer:
           <<: *layer
           files: ["!$test", "${base-path}/internal/transfer/*.go"]
@@ -282,9 +285,6 @@ linters:
         build:
           <<: *layer
           files: ["!$test", "${base-path}/internal/build/*.go"]
-        textfile:
-          <<: *layer
-          files: ["!$test", "${base-path}/internal/textfile/*.go"]
         exit:
           <<: *layer
           files: ["!$test", "${base-path}/internal/exit/*.go"]

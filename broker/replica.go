@@ -85,8 +85,12 @@ func (r *Replica) SetIDWindow(seconds int64) { r.engine.Replica.IDWindowSeconds.
 // DiskFull reports whether this member's own disk is nearly full. It may be called at any time.
 func (r *Replica) DiskFull() bool { return r.engine.DiskIsFull() }
 
-// Damaged reports whether a read has found a damaged segment file. It may be called at any time.
-func (r *Replica) Damaged() bool { return len(r.store.Files.Damaged()) > 0 }
+// Damage describes the first damaged segment file that was found, or is empty. It may be called at
+// any time.
+func (r *Replica) Damage() string { return cmp.Or(r.store.Files.Damaged()...) }
+
+// NoteDamage adds damage that was found in another way than by a read. It may be called at any time.
+func (r *Replica) NoteDamage(text string) { r.store.Files.NoteDamage(text) }
 
 // PeriodicDigest is a Digest at an LSN at which all members of a cluster take one.
 type PeriodicDigest = store.PeriodicDigest

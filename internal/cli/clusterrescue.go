@@ -49,7 +49,7 @@ func clusterReplaceCommand(c *console) *cli.Command {
 		if err != nil {
 			return s.failed(err)
 		}
-		s.report(r.Dir, id, true, "which replaces "+id.Replaces+" through "+id.Peer)
+		s.report(r.Dir, id, true, "which will ask "+id.Peer+" for the place of the member "+id.Replaces)
 		return exit.OK
 	})
 }

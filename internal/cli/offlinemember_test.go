@@ -14,7 +14,7 @@ func TestVerifyAndDumpAcceptAMemberWhichRepairBackupAndRestoreRefuse(t *testing.
 		t.Fatal(text)
 	}
 	for want, args := range map[string][]string{
-		"queend cluster remove":           {"repair", "-write", dir},
+		"queend cluster replace":          {"repair", "-write", dir},
 		"from the running cluster":        {"backup", dir, filepath.Join(t.TempDir(), "out")},
 		"restore into an empty directory": {"restore", filepath.Join(dir, "VOTE"), dir}, // refused before the file is read
 	} {

@@ -69,7 +69,7 @@ func (c *core) answerJoin(id uint64, address string, request joinRequest) (reply
 			return
 		}
 		var err error
-		if reply.Refusal, err = c.admitLearner(id, address, request); err != nil {
+		if reply.Refusal, err = c.admitLearner(id, address, request); err != nil && err != errNotYet {
 			c.logger.Warn("cluster: a member cannot be added yet", "id", id, "address", address, "error", err)
 		}
 	})

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 
 	"go.etcd.io/raft/v3"
@@ -133,8 +134,31 @@ func (c *core) proposePromotion(m memberInfo) error {
 	return c.proposeChange(raftpb.ConfChangeAddNode, m.ID, c.members.with(memberInfo{ID: m.ID, Address: m.Address, Voter: true}))
 }
 
+// errNotYet means that a change must be asked for again shortly.
+var errNotYet = errors.New("waiting to hear from the other voters")
+
+// proposeRemoval removes a member, once a majority of those that remain has been heard from after the
+// removal was first wanted. A voter that has just failed still counts as reachable for a moment, and a
+// removal cannot be undone (CL21).
 func (c *core) proposeRemoval(id uint64) error {
-	return c.proposeChange(raftpb.ConfChangeRemoveNode, id, c.members.without(id))
+	next, wish := c.members.without(id), &c.peer(id).removal
+	if err := c.checkMajority(next); err != nil {
+		return err
+	}
+	if c.since(wish.last) > SilenceLimit {
+		wish.first = c.now()
+	}
+	wish.last = c.now()
+	heard := 0
+	for _, voter := range next.voters() {
+		if voter == c.self || c.peer(voter).reportedAt > wish.first+tickInterval.Microseconds() { // earlier ones were on their way
+			heard++
+		}
+	}
+	if heard < next.majority() {
+		return errNotYet
+	}
+	return c.proposeChange(raftpb.ConfChangeRemoveNode, id, next)
 }
 
 // matchOf returns the last entry that a member has acknowledged to this leader.

@@ -29,7 +29,7 @@ type Config struct {
 
 // ErrSetup is wrapped by the errors that an operator must resolve by changing a setting, a command
 // or the directory that is used.
-var ErrSetup = errors.New("cluster")
+var ErrSetup = errors.New("refused")
 
 // MaxVersion is the highest cluster version that this program knows. The version of a cluster bounds
 // what its members write (CL25).

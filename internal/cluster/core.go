@@ -176,8 +176,13 @@ func (c *core) step(address string, m *raftpb.Message) {
 	})
 }
 
-// unreachable tells Raft that messages to a member were lost.
-func (c *core) unreachable(id uint64) { c.do(func() { c.raft.ReportUnreachable(id) }) }
+// unreachable notes that messages to a member were lost.
+func (c *core) unreachable(id uint64) {
+	c.do(func() {
+		c.raft.ReportUnreachable(id)
+		c.peer(id).lost = true
+	})
+}
 
 func (c *core) stepRaft(m *raftpb.Message) {
 	// Raft refuses the responses of members that have been removed, which is not a fault.

@@ -20,6 +20,7 @@
 //	handover.go    passing the lead on
 //	reports.go     what members tell each other besides Raft's messages
 //	guards.go      when a member must not vote or lead
+//	damage.go      what a member with a damaged file does
 //	snapshot.go    replacing the state of a member that has fallen behind
 //	view.go        where requests must go, and the status
 //

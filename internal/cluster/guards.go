@@ -24,7 +24,7 @@ type guards struct {
 	silentTerm uint64
 	// leaving is set once the member hands over the lead in order to stop.
 	leaving bool
-	// damaged is set once a segment file has been found damaged. A reload would forget that.
+	// damaged is set once a segment file has been found damaged (see damage.go).
 	damaged bool
 	// leaderAt is when a leader was last known.
 	leaderAt int64
@@ -107,7 +107,7 @@ func (c *core) supports(request *raftpb.Message) bool {
 	waiting := c.ticks < uint64(cautionTime/tickInterval)
 	for _, id := range c.members.voters() {
 		p := c.peer(id)
-		if id == c.self || id == request.GetFrom() || !waiting && !c.reachable(p) {
+		if id == c.self || id == request.GetFrom() || !waiting && !c.heardFrom(p) {
 			continue
 		}
 		if !p.reported || cmp.Or(cmp.Compare(request.GetLogTerm(), p.LastTerm), cmp.Compare(request.GetIndex(), p.LastIndex)) < 0 {

@@ -77,6 +77,19 @@ func (c *core) couldLead(id uint64) bool {
 	return id != c.self && c.members.find(id).Voter && c.reachable(p) && p.MayLead && p.Applied+readyLag >= c.applied
 }
 
+// whyNotSuccessor explains why couldLead is false for a voter.
+func (c *core) whyNotSuccessor(id uint64) string {
+	switch p := c.peer(id); {
+	case !c.reachable(p):
+		return "it cannot be reached"
+	case p.Damaged:
+		return "it is damaged"
+	case p.Loaded && !p.MayLead:
+		return "it is stopping, or lacks the encryption key"
+	}
+	return "it has not caught up"
+}
+
 // successor returns the member that can serve soonest, or 0.
 func (c *core) successor() (best uint64) {
 	for _, id := range c.members.voters() {
@@ -85,21 +98,6 @@ func (c *core) successor() (best uint64) {
 		}
 	}
 	return best
-}
-
-// checkDamage makes a leader with a damaged segment file hand over, since the others have their own
-// copies of those messages. It goes on voting, because its log is whole.
-func (c *core) checkDamage() {
-	g := &c.guards
-	if c.leader != 0 {
-		g.leaderAt = c.now()
-	}
-	if c.tenure != nil && c.tenure.replica.Damaged() {
-		c.noteDamage()
-	}
-	if g.damaged {
-		c.beginHandOver(0)
-	}
 }
 
 // checkBacklog makes a new leader hand over while it cannot apply the log, because its flushes are slow
@@ -111,11 +109,4 @@ func (c *core) checkBacklog() {
 	if to := c.successor(); to != 0 && c.peer(to).Applied > c.ownReport().Applied {
 		c.beginHandOver(to)
 	}
-}
-
-func (c *core) noteDamage() {
-	if !c.guards.damaged {
-		c.logger.Error("cluster: this member has a damaged segment file, and leads only if no other can; stop it and run \"queend cluster replace\"")
-	}
-	c.guards.damaged = true
 }

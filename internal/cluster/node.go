@@ -41,7 +41,9 @@ func Start(c Config) (*Node, error) {
 	}
 	n := &Node{started: make(chan struct{})}
 	var err error
-	if n.core, err = openCore(c, (*nodeHost)(n)); err != nil {
+	if n.core, err = openCore(c, (*nodeHost)(n)); errors.Is(err, broker.ErrDamaged) {
+		return nil, fmt.Errorf("%w. The other members have their own copies: run \"queend cluster replace\" on this directory", err)
+	} else if err != nil {
 		return nil, err
 	}
 	id := n.core.whoAmI()
@@ -84,8 +86,11 @@ func (n *Node) checkAddress() error {
 }
 
 func addressError(id Identity, err error) error {
+	if errors.Is(err, peer.ErrCredentials) {
+		return fmt.Errorf("%w: member %d is not accepted at its own address %s: %w", ErrSetup, id.Member, id.Address, err)
+	}
 	return fmt.Errorf("%w: member %d runs only at its address %s: %w. If this directory is a copy, do not start it, and join with an "+
-		"empty one. If the address is forwarded to this machine, set QUEEN_RAFT_LISTEN", ErrSetup, id.Member, id.Address, err)
+		"empty one. If the port is also that of the HTTP API, change PORT. If the address is forwarded to this machine, set QUEEN_RAFT_LISTEN", ErrSetup, id.Member, id.Address, err)
 }
 
 // sleep reports whether the time has passed before ctx has ended.

@@ -41,6 +41,8 @@ func readJoin(conn net.Conn, into any) error {
 	return json.NewDecoder(io.LimitReader(conn, joinBytes)).Decode(into)
 }
 
+var errNoLeader = errors.New("the cluster has no leader; it needs a majority of its voters before it can add a member")
+
 // joinCluster asks to join until the member has received a snapshot, or has been refused.
 func (n *Node) joinCluster() {
 	seed := n.core.whoAmI().Peer
@@ -48,6 +50,9 @@ func (n *Node) joinCluster() {
 	for address := seed; n.Status().Version == 0; { // a membership always has a version
 		reply, err := n.askToJoin(address)
 		var refused *peer.Refused
+		if err == nil && reply.Leader == "" && reply.Refusal == "" {
+			err = errNoLeader
+		}
 		switch {
 		case errors.Is(err, peer.ErrCredentials), errors.As(err, &refused) && refused.Reason != errNotJoined.Error():
 			reply.Refusal = err.Error()

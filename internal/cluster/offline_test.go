@@ -131,7 +131,7 @@ func TestRepairAndOfflineBackupRefuseAMemberAndSayWhatToDo(t *testing.T) {
 		for _, path := range []string{dir, replica} {
 			_, err := broker.RepairDir(path, true)
 			assert.ErrorIs(t, err, broker.ErrMember)
-			assert.ErrorContains(t, err, `"queend cluster remove", then "queend cluster join" with an empty directory`)
+			assert.ErrorContains(t, err, `run "queend cluster replace" on this directory`)
 			err = broker.BackupDir(path, nil, nil)
 			assert.ErrorIs(t, err, broker.ErrMember)
 			assert.ErrorContains(t, err, "from the running cluster")

@@ -81,7 +81,9 @@ func (c *core) pursue(term uint64, goal change) (done bool, err error) {
 			err = refuse(CodeNotLeader, "this member has handed over the lead")
 		case !c.leads() || c.term != term:
 		case c.mayChangeMembers():
-			done, err = goal(c)
+			if done, err = goal(c); err == errNotYet {
+				err = nil
+			}
 		default:
 			err = nil
 		}
@@ -221,7 +223,7 @@ func transferLead(to uint64) change {
 		case to != 0 && !c.members.find(to).Voter:
 			return false, refuse(CodeNotAMember, "the cluster has no voter %d", to)
 		case to != 0 && !c.couldLead(to):
-			return false, refuse(CodeLearnerBehind, "member %d cannot lead now: it is unreachable, behind, damaged, or lacks the encryption key", to)
+			return false, refuse(CodeLearnerBehind, "member %d cannot lead now, because %s", to, c.whyNotSuccessor(to))
 		}
 		c.beginHandOver(to)
 		return false, nil

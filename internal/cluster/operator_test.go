@@ -5,6 +5,8 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -46,9 +48,9 @@ func TestAChangeThatWouldLoseTheMajorityIsRefused(t *testing.T) {
 	down := c.follower()
 	up, downID := c.otherThan(down), down.Status().Self
 	down.stop()
-	eventually(t, "the member is missed", func() bool { return leader.Status().Spare == 0 })
 
-	assertRefused(t, leader.Remove(t.Context(), up.Status().Self), CodeNoQuorum)
+	assertRefused(t, leader.Remove(t.Context(), up.Status().Self), CodeNoQuorum) // before it could be missed
+	assert.Equal(t, leader.Status().Spare, 0)
 	assertRefused(t, leader.Remove(t.Context(), leader.Status().Self), CodeNoQuorum)
 	assertRefused(t, leader.SetVoters(t.Context(), []uint64{leader.Status().Self, downID}), CodeNoQuorum)
 	assertRefused(t, leader.Transfer(t.Context(), downID), CodeLearnerBehind)
@@ -168,6 +170,17 @@ func TestALeaderWithADamagedSegmentHandsOverAndIsReplaced(t *testing.T) {
 	leader, b := c.leader()
 	assert.Assert(t, leader != m)
 	assertMessages(t, b, 100)
+
+	eventually(t, "the damage is stored", func() bool {
+		marks, err := filepath.Glob(filepath.Join(m.config.Broker.Dir, "replica", "*", "DAMAGED"))
+		return err == nil && len(marks) == 1
+	})
+	m.stop()
+	m.start()
+	assert.Assert(t, strings.Contains(strings.Join(m.Local().Health().Damaged, ""), ".seg"), "a restart has hidden the damage")
+	eventually(t, "the leader hears of it again", func() bool {
+		return slices.ContainsFunc(leader.Status().Members, func(s MemberStatus) bool { return s.Damaged && s.Reachable })
+	})
 
 	m.stop()
 	_, kept, err := Replace(Replacement{Dir: m.config.Broker.Dir, Peer: leader.address})
@@ -314,7 +327,7 @@ func TestAFullDiskKeepsNoLogForAnAbsentMember(t *testing.T) {
 	push(t, b, 0, 10)
 	last := leader.Status().Commit
 	push(t, b, 10, 11) // which stores that commit index
-	for range 2 { // each writes a checkpoint
+	for range 2 {      // each writes a checkpoint
 		assert.NilError(t, b.Backup(t.Context(), discardBackup{}))
 	}
 	assert.Assert(t, leader.Status().FirstIndex <= last)

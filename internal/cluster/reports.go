@@ -42,10 +42,13 @@ type peerState struct {
 	reportedAt int64
 	offset     time.Duration // of its wall clock from ours, at that time
 	diverged   bool          // see MemberStatus
+	lost       bool          // a connection to it has failed since its last report
+
+	removal struct{ first, last int64 } // when this leader has wanted to remove it
 }
 
-// silenceLimit is the time without a report after which a member counts as unreachable.
-const silenceLimit = electionTicks * tickInterval
+// SilenceLimit is the time without a report after which a member counts as unreachable.
+const SilenceLimit = electionTicks * tickInterval
 
 func (c *core) peer(id uint64) *peerState {
 	if c.peers[id] == nil {
@@ -55,7 +58,12 @@ func (c *core) peer(id uint64) *peerState {
 }
 
 func (c *core) reachable(p *peerState) bool {
-	return p.reported && c.since(p.reportedAt) < silenceLimit
+	return c.heardFrom(p) && !p.lost
+}
+
+// heardFrom is reachable, but also holds while only the way to the member is broken.
+func (c *core) heardFrom(p *peerState) bool {
+	return p.reported && c.since(p.reportedAt) < SilenceLimit
 }
 
 // addressOf returns the address of a member, also of one that this member has only heard from.
@@ -119,7 +127,7 @@ func (c *core) receiveReport(from uint64, address string, text []byte) {
 	}
 	c.do(func() {
 		p, own := c.peer(from), c.ownReport()
-		p.address, p.report, p.reported, p.reportedAt = address, r, true, c.now()
+		p.address, p.report, p.reported, p.reportedAt, p.lost = address, r, true, c.now(), false
 		p.offset = time.Duration(r.Wall-own.Wall) * time.Microsecond
 		c.compareDigests(from, own.Digest, r.Digest)
 		if r.Leads && r.Term >= c.term && c.remembers(r.Match) && c.caughtUp() {

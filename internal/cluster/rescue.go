@@ -36,7 +36,7 @@ func Replace(r Replacement) (id Identity, kept string, err error) {
 	old, unknown := dir.ReadIdentity() // the file may be what is damaged
 	id = Identity{Member: newMemberID(orRandom(nil)), Address: cmp.Or(r.Advertise, old.Address), Peer: r.Peer}
 	if id.Address == "" {
-		return id, "", fmt.Errorf("%w: give the address of the new member, because the old one's cannot be read: %v", ErrSetup, unknown)
+		return id, "", fmt.Errorf("%w: give the address of the new member with -advertise, because the old one's cannot be read: %v", ErrSetup, unknown)
 	}
 	unused := unknown == nil && old.Cluster.IsZero() // it was prepared, and has never reached a cluster
 	switch {
@@ -111,7 +111,8 @@ func (c *core) examineSurvivor() (s Survivor, err error) {
 		return s, err
 	}
 	if !c.hasState() {
-		return s, fmt.Errorf("%w: %s has never received the cluster's data, so nothing can be recovered from it", ErrSetup, c.dir.Path)
+		return s, fmt.Errorf("%w: %s has never received the cluster's data, so nothing can be recovered from it. "+
+			"If \"queend cluster replace\" has been run on it, recover from its subdirectory replaced-1", ErrSetup, c.dir.Path)
 	}
 	if c.members, err = membershipAt(c.disk.log, c.lastIndex); err != nil {
 		return s, err

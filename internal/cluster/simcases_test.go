@@ -385,7 +385,7 @@ func TestScriptedFullDiskOfAReachableVoterRefusesPushes(t *testing.T) {
 		s.reconnect()
 		s.awaitAgreement()
 		full.kill()
-		s.runFor(2 * silenceLimit)
+		s.runFor(2 * SilenceLimit)
 		s.mustPush(leader)
 	})
 }

@@ -71,8 +71,8 @@ func (c *core) snapshotSent(m *raftpb.Message, err error) {
 		if c.snapshots.sending = false; err != nil {
 			c.logger.Warn("cluster: a snapshot could not be sent, and will be tried again", "to", m.GetTo(), "error", err)
 			result, c.snapshots.notUntil = raft.SnapshotFailure, c.now()+snapshotRetry.Microseconds()
-			if strings.Contains(err.Error(), senderDamaged) {
-				c.noteDamage()
+			if c.tenure != nil && strings.Contains(err.Error(), senderDamaged) {
+				c.tenure.replica.NoteDamage(err.Error())
 			}
 		} else {
 			c.counters.SnapshotsSent++
@@ -172,6 +172,7 @@ func (c *core) installSnapshot() (*raftlog.Log, error) {
 	d := &c.disk
 	d.replaced = append(d.replaced, d.log)
 	d.replica, d.log, c.snapshots.installing = replica, log, false
+	c.guards.damaged = false
 	c.counters.SnapshotsReceived++
 	c.logger.Info("cluster: a snapshot was installed", "index", log.Base().Index)
 	return log, nil

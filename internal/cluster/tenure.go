@@ -34,6 +34,10 @@ func (c *core) load(dir string, log *raftlog.Log, members membership) (*tenure, 
 	if err != nil {
 		return nil, err
 	}
+	if err := recallDamage(dir, replica); err != nil {
+		stream.retire()
+		return nil, errors.Join(err, replica.Retire())
+	}
 	return &tenure{replica: replica, stream: stream}, nil
 }
 
@@ -149,7 +153,7 @@ func (c *core) majorityTime() (wall int64, known bool) {
 	for _, id := range c.members.voters() {
 		if p := c.peer(id); id == c.self {
 			times = append(times, c.config.Wall())
-		} else if c.reachable(p) {
+		} else if c.heardFrom(p) {
 			times = append(times, p.Wall+c.now()-p.reportedAt)
 		}
 	}

@@ -105,7 +105,8 @@ func (c *Config) checkSingle(hasCredentials bool) error {
 		}
 		if name == "" {
 			err := fmt.Errorf("the credentials of a cluster are set, but %s is missing or empty: prepare it with "+
-				"\"queend cluster init\" for a new cluster or \"queend cluster join\" for an existing one, "+
+				"\"queend cluster replace\" if it was a member's, \"queend cluster join\" for a further member "+
+				"or \"queend cluster init\" for a new cluster, "+
 				"or unset QUEEN_RAFT_TOKEN and QUEEN_RAFT_TLS_* to run a single node", c.Broker.Dir)
 			return setupError{errors.Join(err, c.member.invalid)}
 		}

@@ -7,6 +7,8 @@ import (
 	"net"
 	"os"
 	"sync/atomic"
+
+	"queend/internal/textfile"
 )
 
 // Certificate is a TLS certificate that can be reloaded from its files while the
@@ -24,7 +26,7 @@ func LoadCertificate(cert, key string) (*Certificate, error) {
 
 // reload reads the files again. If that fails, the current certificate stays in use.
 func (c *Certificate) reload() error {
-	pair, err := tls.LoadX509KeyPair(c.cert, c.key)
+	pair, err := textfile.LoadKeyPair(c.cert, c.key)
 	if err != nil {
 		return fmt.Errorf("QUEEN_TLS_CERT %s, QUEEN_TLS_KEY %s: %w", c.cert, c.key, err)
 	}

@@ -33,7 +33,7 @@ var ErrNoRepair = errors.New("no safe repair is known")
 func RepairDir(dir string, write bool) (*Repair, error) {
 	// A repaired member would vote without entries that it has acknowledged (CL22).
 	if err := refuseMember(dir, `cannot be repaired, because it would forget what it has promised the others; replace the member: `+
-		`run "queend cluster remove", then "queend cluster join" with an empty directory`); err != nil {
+		`run "queend cluster replace" on this directory`); err != nil {
 		return nil, err
 	}
 	unlock, err := datadir.LockForReading(dir)

@@ -103,7 +103,8 @@ func (t *Transport) admit(h Hello) error {
 		return nil
 	}
 	if h.To != 0 && h.To != t.config.ID {
-		return fmt.Errorf("the member at %s is %d, not %d", t.config.Address, t.config.ID, h.To)
+		return fmt.Errorf("the member at %s is %d, not %d: it has been replaced, or belongs to another cluster (its own is %s, the caller's %s)",
+			t.config.Address, t.config.ID, h.To, t.config.Cluster(), h.Cluster)
 	}
 	return t.config.Handler.Admit(h)
 }

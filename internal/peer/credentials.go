@@ -12,21 +12,22 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os"
 	"strings"
 	"time"
+
+	"queend/internal/textfile"
 )
 
 // ErrCredentials is wrapped by the error of a connection on which either side did not accept
 // the other's certificate.
 var ErrCredentials = errors.New("the members do not accept each other's credentials: " +
-	"give all of them the same QUEEN_RAFT_TOKEN, or certificates of one CA that name their hosts")
+	"give all of them the same QUEEN_RAFT_TOKEN, or certificates of one CA that name their hosts and allow both server and client authentication")
 
 const (
 	secretBytes = 32
 	// keyPurpose is the HKDF context. Changing it changes every key, and splits a running cluster.
 	keyPurpose    = "queend peer ed25519 key 1"
-	howToGenerate = "make one with `openssl rand -hex 32`"
+	howToGenerate = "use the secret of the other members, and separate two by a comma; for a new cluster, make one with `openssl rand -hex 32`"
 )
 
 // Credentials prove that this process is a member, and recognize the other members.
@@ -40,7 +41,7 @@ type Credentials struct {
 func FromSecrets(list string) (*Credentials, error) {
 	secrets := strings.Split(list, ",")
 	if len(secrets) > 2 {
-		return nil, fmt.Errorf("found %d comma-separated secrets: give one, or two during a rotation; %s", len(secrets), howToGenerate)
+		return nil, fmt.Errorf("found %d comma-separated secrets, but at most two are allowed: %s", len(secrets), howToGenerate)
 	}
 	var keys []ed25519.PrivateKey
 	for i, text := range secrets {
@@ -81,11 +82,11 @@ func FromSecrets(list string) (*Credentials, error) {
 // must be valid for both server and client authentication, and must name the host of the
 // member's address, which the dialer checks.
 func FromFiles(certFile, keyFile, caFile string) (*Credentials, error) {
-	certificate, err := tls.LoadX509KeyPair(certFile, keyFile)
+	certificate, err := textfile.LoadKeyPair(certFile, keyFile)
 	if err != nil {
 		return nil, fmt.Errorf("load the certificate %s with the key %s: %w", certFile, keyFile, err)
 	}
-	authorities, err := os.ReadFile(caFile)
+	authorities, err := textfile.ReadPEM(caFile)
 	if err != nil {
 		return nil, fmt.Errorf("load the CA certificate: %w", err)
 	}

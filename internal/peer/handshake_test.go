@@ -247,3 +247,20 @@ func TestCL20CopyOfAMemberDoesNotReachItself(t *testing.T) {
 	assert.ErrorContains(t, clone.ReachesItself(t.Context()), "another queend process")
 	assert.Equal(t, a.admits.Load(), int64(0))
 }
+
+func TestCertificateFilesMayBeSavedAsOnWindows(t *testing.T) {
+	ca := issue(t, nil, "")
+	files := issue(t, ca, "127.0.0.1")
+	for _, path := range []string{ca.cert, files.cert, files.key} {
+		text, err := os.ReadFile(path)
+		assert.NilError(t, err)
+		assert.NilError(t, os.WriteFile(path, []byte("\ufeff"+strings.ReplaceAll(string(text), "\n", "\r\n")), 0o600))
+	}
+	c, err := FromFiles(files.cert, files.key, ca.cert)
+	assert.NilError(t, err)
+	assert.NilError(t, connect(t, c, c))
+
+	assert.NilError(t, os.WriteFile(files.key, pem.EncodeToMemory(&pem.Block{Type: "ENCRYPTED PRIVATE KEY", Bytes: []byte{1}}), 0o600))
+	_, err = FromFiles(files.cert, files.key, ca.cert)
+	assert.ErrorContains(t, err, "passphrase")
+}

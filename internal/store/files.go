@@ -64,7 +64,7 @@ func (s *segmentFiles) use(id queend.FileID, fn func(*segment.Reader) error) err
 	}
 	if IsDamage(err) {
 		err = fmt.Errorf("%s: %w", s.dir.Segment(id), err)
-		s.note(err.Error())
+		s.NoteDamage(err.Error())
 	}
 	return err
 }
@@ -77,8 +77,8 @@ func IsDamage(err error) bool {
 // maxDamage is how many damage reports are kept.
 const maxDamage = 16
 
-// note keeps a damage report for Health.
-func (s *segmentFiles) note(text string) {
+// NoteDamage keeps a damage report for Health.
+func (s *segmentFiles) NoteDamage(text string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.damage) < maxDamage && !slices.Contains(s.damage, text) {

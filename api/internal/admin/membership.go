@@ -7,9 +7,6 @@ import (
 	"queend/internal/cluster"
 )
 
-// liveWithinMS is the silence after which package cluster counts a member as unreachable.
-const liveWithinMS = 1000
-
 // MembershipPage is the response to GET /api/v1/system/raft/membership.
 type MembershipPage struct {
 	Engine     string     `json:"engine"`
@@ -65,7 +62,7 @@ func ClusterStatus(r *httpx.Request) cluster.Status {
 func membershipOf(s cluster.Status) membership {
 	view := membership{
 		Node: s.Self, Source: "leader", Term: s.Term, Voters: []uint64{}, Learners: []uint64{}, Changing: s.Changing,
-		LastIndex: s.LastIndex, Commit: s.Commit, LiveWithin: liveWithinMS, PromoteLag: cluster.PromoteLag, Version: s.Version,
+		LastIndex: s.LastIndex, Commit: s.Commit, LiveWithin: cluster.SilenceLimit.Milliseconds(), PromoteLag: cluster.PromoteLag, Version: s.Version,
 	}
 	if s.Leader != 0 {
 		view.Leader = &s.Leader

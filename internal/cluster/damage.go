@@ -1,0 +1,48 @@
+package cluster
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+
+	"queend/broker"
+	"queend/internal/datadir"
+)
+
+// A member with a damaged segment file goes on voting, because its log is whole. It hands over the
+// lead, because the others have their own copies of those messages. A follower reads little, and
+// would not find the damage again after a restart. The finding is therefore kept as one line of text
+// in the replica's directory, with which it disappears.
+
+func damageMark(replica string) string { return filepath.Join(replica, "DAMAGED") }
+
+// recallDamage tells a broker that has just been loaded what an earlier one has found.
+func recallDamage(dir string, replica *broker.Replica) error {
+	text, err := os.ReadFile(damageMark(dir))
+	if err == nil {
+		replica.NoteDamage(string(text))
+	}
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	return err
+}
+
+// checkDamage acts on the damage that the broker has found.
+func (c *core) checkDamage() {
+	g := &c.guards
+	if c.leader != 0 {
+		g.leaderAt = c.now()
+	}
+	if t := c.tenure; t != nil && t.stream.log == c.disk.log && !g.damaged && !c.running[jobCleanup] {
+		if found := t.replica.Damage(); found != "" {
+			g.damaged = true
+			c.logger.Error("cluster: this member is damaged, and leads only if no other can; stop it and run \"queend cluster replace\"", "damage", found)
+			mark := damageMark(c.disk.replica)
+			c.startJob(jobCleanup, func() (func(), error) { return nil, datadir.WriteFile(mark, []byte(found)) })
+		}
+	}
+	if g.damaged {
+		c.beginHandOver(0)
+	}
+}
