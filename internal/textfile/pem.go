@@ -22,7 +22,7 @@ func ReadPEM(path string) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	return raw, nil
+	return bytes.ReplaceAll(raw, []byte("\ufeff"), nil), nil // joined files have a byte order mark each
 }
 
 // LoadKeyPair is tls.LoadX509KeyPair for files that ReadPEM reads.
