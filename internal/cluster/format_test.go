@@ -87,6 +87,7 @@ func (h offlineHost) start(_ jobKind, work func())                        { h.jo
 func openOffline(t *testing.T, dir string) (*core, offlineHost, error) {
 	config := newTestMember(t).config
 	config.AllowFewerVoters, config.Broker.Dir, config.Broker.Manual = true, dir, true
+	config.Wall = func() int64 { return 0 } // time goes on from the last record, however old the sample is
 	config.Broker.OnFail = func(err error) { t.Error(err) }
 	h := offlineHost{make(chan func(), jobKinds)}
 	c, err := openCore(config, h)

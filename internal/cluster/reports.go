@@ -57,11 +57,13 @@ func (c *core) peer(id uint64) *peerState {
 	return c.peers[id]
 }
 
+// reachable gives up on a member sooner if its connection has failed too. A failure alone is not
+// enough, because one is still reported for a moment after the member has come back.
 func (c *core) reachable(p *peerState) bool {
-	return c.heardFrom(p) && !p.lost
+	return c.heardFrom(p) && (!p.lost || c.since(p.reportedAt) < 2*tickInterval)
 }
 
-// heardFrom is reachable, but also holds while only the way to the member is broken.
+// heardFrom reports whether the last report of a member is recent.
 func (c *core) heardFrom(p *peerState) bool {
 	return p.reported && c.since(p.reportedAt) < SilenceLimit
 }
