@@ -109,11 +109,10 @@ func TestRowsWithRandomIDsTokensAndGroupsRunBesideAnOlderBinary(t *testing.T) {
 	}
 }
 
-// Starting a NATS cluster takes many seconds, so it is left to the failover row.
+// Starting a NATS cluster takes many seconds, so it is left to make bench-cluster.
 func TestAClusterIsMeasuredThroughAFollowerAndAfterAKill(t *testing.T) {
 	out := bench(t, "run", "-quick", "-rows", "24,25", "-systems", "queend-3,queend-3-follower")
-	out += bench(t, "run", "-quick", "-rows", "25", "-systems", "nats-3")
-	for _, want := range []string{"| queend-3-follower |", "| nats-3 |", "longest failover s"} {
+	for _, want := range []string{"| queend-3-follower |", "longest failover s"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("no %q in\n%s", want, out)
 		}
