@@ -45,11 +45,14 @@ var errNoLeader = errors.New("the cluster has no leader; it needs a majority of 
 
 // joinCluster asks to join until the member has received a snapshot, or has been refused.
 func (n *Node) joinCluster() {
-	seed := n.core.whoAmI().Peer
+	own, seed := n.core.whoAmI().Address, n.core.whoAmI().Peer
 	lastProblem := ""
 	for address := seed; n.Status().Version == 0; { // a membership always has a version
 		reply, err := n.askToJoin(address)
 		var refused *peer.Refused
+		if reply.Leader == own { // the member that this one replaces, which the peer has not missed yet
+			reply.Leader = ""
+		}
 		if err == nil && reply.Leader == "" && reply.Refusal == "" {
 			err = errNoLeader
 		}

@@ -351,3 +351,17 @@ func TestAConvertedNodeCanBeReplacedBeforeItHasStarted(t *testing.T) {
 	_, _, err = Replace(Replacement{Dir: m.config.Broker.Dir, Peer: "127.0.0.1:1"})
 	assert.NilError(t, err)
 }
+
+func TestTheLeaderIsReplacedAtItsAddressBeforeTheOthersHaveMissedIt(t *testing.T) {
+	c := startCluster(t, nil)
+	m, _ := c.leader()
+	via := c.follower()
+	m.stop()
+	_, _, err := Replace(Replacement{Dir: m.config.Broker.Dir, Peer: via.address})
+	assert.NilError(t, err)
+	m.start() // and is told that the leader is at its own address
+	eventually(t, "it is a voter", func() bool {
+		assert.Equal(t, len(m.failed), 0)
+		return m.Status().State == "follower"
+	})
+}
