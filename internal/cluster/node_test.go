@@ -264,3 +264,19 @@ func TestAHandOverLetsAnotherMemberServe(t *testing.T) {
 	assert.Assert(t, second != first)
 	assertMessages(t, b, 3)
 }
+
+// The event loop of a member hands a pop that needs the disk to a goroutine.
+func TestAPopThatATurnGivesUpHidesNoMessageFromItsRepetition(t *testing.T) {
+	t.Parallel()
+	_, b := startAlone(t, func(*broker.Config) {})
+	push(t, b, 0, 10)
+	assert.NilError(t, b.Backup(t.Context(), discardBackup{})) // which flushes
+	turn := b.BeginTurn()
+	poll, err := turn.Pop(&broker.PopRequest{Tenant: state.DefaultTenant, Queue: "q"}, func() {})
+	assert.NilError(t, err)
+	poll.Once()
+	_, _, err = turn.Next(poll)
+	assert.ErrorIs(t, err, broker.ErrMustWait)
+	assert.Equal(t, len(pop(t, b).Messages), 10)
+	assert.NilError(t, turn.End())
+}

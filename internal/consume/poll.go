@@ -13,7 +13,13 @@ type Poll struct {
 	plan *popPlan
 	disk atomic.Uint32 // diskIdle, diskReads or diskLeft
 	err  error         // of the last read
+	once bool          // see Once
 }
+
+// Once limits the poll to one attempt. If that would have to read or park, it fails with ErrMustWait
+// and holds nothing back. Leave cannot do that, because a read keeps its partitions from other pops
+// until it ends, also from the one that repeats this poll.
+func (poll *Poll) Once() { poll.once = true }
 
 func (poll *Poll) read() {
 	poll.err = poll.plan.read()
@@ -73,10 +79,14 @@ func (svc *Service) PollInBatch(batch *Batch, poll *Poll) (res *PopResult, done 
 	}
 	var s step
 	svc.Locked(func() {
-		if s = p.attempt(); s == stepDone {
+		if s = p.attempt(); s == stepDone || poll.once {
 			p.finish()
 		}
 	})
+	if poll.once && s != stepDone {
+		p.lookup.Release()
+		return nil, true, engine.ErrMustWait
+	}
 	switch s {
 	case stepPark:
 		return nil, false, nil

@@ -68,12 +68,13 @@ func beginPoll(r *httpx.Request, req broker.PopRequest) {
 		popFailed(r, err)
 		return
 	}
-	if res, done, err := r.Turn.Next(q.Poll); done {
-		respondPop(r, &q.req, res, err)
-		return
+	if r.Server.Member.Load() != nil {
+		q.Once() // only a goroutine can move a waiting pop to the next leader
 	}
-	if r.MustWait = r.Server.Member.Load() != nil; r.MustWait {
-		q.Leave()
+	if res, done, err := r.Turn.Next(q.Poll); done {
+		if r.MustWait = err == broker.ErrMustWait; !r.MustWait {
+			respondPop(r, &q.req, res, err)
+		}
 		return
 	}
 	r.ID() // fix the id now, because other requests will reuse Ctx
