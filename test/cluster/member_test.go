@@ -104,6 +104,7 @@ func (m *member) setClock(offset time.Duration) {
 
 // cutPower stops the disks of some members at the same moment, and leaves them switched off.
 func (h *history) cutPower(members ...*member) {
+	h.expectDiskErrors() // a disk that is cut fails every call until its member has been killed
 	for _, m := range members {
 		m.checkAlive()
 		m.mayExit = true
