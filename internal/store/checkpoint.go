@@ -290,18 +290,23 @@ func (s *Store) writeEntries(w *checkpoint.Writer, base bool) error {
 	return err
 }
 
-// persistThrough flushes all messages through lsn, and waits until the log is synced through lsn
-// and the records of that flush. It returns the LSN that it waited for.
-func (s *Store) persistThrough(lsn queend.LSN) (queend.LSN, error) {
-	flushed, err := s.Flush()
-	if err != nil {
+// persistThrough flushes all messages through lsn, and waits until every record so far is durable
+// (CL10). It returns the last one. Those after lsn matter because a partition that they delete is not
+// flushed, so a start must replay them to find no gap.
+func (s *Store) persistThrough(lsn queend.LSN) (last queend.LSN, err error) {
+	if _, err := s.Flush(); err != nil {
 		return 0, err
 	}
+	s.Locked(func() {
+		// A member's start replays as far as its journal reaches.
+		if last = s.Log.Last(); s.Replica != nil && last > lsn {
+			s.Replica.Journal.Append(last, s.BeginLocal().Encoder.Buf)
+		}
+	})
 	if s.Replica != nil {
-		return lsn, s.SyncLocal() // the mark of the cut follows lsn, so that is durable too (CL10)
+		return last, s.SyncLocal()
 	}
-	lsn = max(lsn, flushed)
-	return lsn, s.AwaitSynced(lsn)
+	return last, s.AwaitSynced(last)
 }
 
 // addToChain adds a finished checkpoint to the chains.

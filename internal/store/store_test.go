@@ -120,3 +120,24 @@ func TestDeltasExtendTheNewestStateAndNotAFailedBase(t *testing.T) {
 		t.Fatal("the message that followed the failed base is lost")
 	}
 }
+
+// No flush covers the tail of a partition that is deleted after the cut. The checkpoint is then whole
+// only together with the record that deletes it.
+func TestACheckpointRestsOnTheDeletionOfATailThatItCouldNotFlush(t *testing.T) {
+	r := newStoreRig(t)
+	p := r.push("q", 1, "a")
+	var deleted queend.LSN
+	r.OnStep = func(step string) {
+		if step == "images" {
+			r.Locked(func() {
+				rec := r.Begin()
+				rec.Add(&state.PartitionGone{ID: p.ID})
+				deleted = r.Commit(rec)
+			})
+		}
+	}
+	r.must(r.CheckpointNow(true, false))
+	if durable := r.Chains()[0].Newest().Durable; deleted == 0 || durable < deleted {
+		t.Errorf("the checkpoint has waited for record %d, and the deletion is record %d", durable, deleted)
+	}
+}
