@@ -215,7 +215,11 @@ func (s *loadedBroker) send(c boundsCase, req boundsRequest, out io.Writer) http
 	if _, err := io.Copy(io.MultiWriter(&found, out), resp.Body); err != nil {
 		s.t.Fatalf("%s: %v", c.name(), err)
 	}
-	if resp.StatusCode/100 != 2 || req.want != "" && found.count != req.count {
+	expected := resp.StatusCode/100 == 2
+	if c.refused {
+		expected = resp.StatusCode == http.StatusBadRequest
+	}
+	if !expected || req.want != "" && found.count != req.count {
 		s.t.Errorf("%s: status %d with %d times %s, want %d times: %s", c.name(), resp.StatusCode, found.count, req.want, req.count, found.head)
 	}
 	return resp.Header

@@ -13,6 +13,7 @@ type boundsCase struct {
 	prepare func() boundsRequest // not measured; called before each run
 	after   func()               // removes what a run has added; may be nil
 	once    bool                 // it cannot be repeated
+	refused bool                 // it must get status 400
 }
 
 // boundsRequest is a request that must succeed with count occurrences of want in its response.
@@ -52,8 +53,26 @@ func pathOf(route, target string) string {
 
 // cases lists the reads first, because the other cases change the state that the reads count.
 func (s *loadedBroker) cases() []boundsCase {
-	return slices.Concat(s.statusCases(), s.listingCases(), s.messageCases(), s.popCases(), s.pushCases(), s.ackCases(),
+	return slices.Concat(s.statusCases(), clusterCases(), s.listingCases(), s.messageCases(), s.popCases(), s.pushCases(), s.ackCases(),
 		s.atomicCases(), s.letterCases(), s.adminCases())
+}
+
+// clusterCases run on a single node, which refuses changes of the members. Only the digest depends on
+// the size of the state.
+func clusterCases() (all []boundsCase) {
+	const membership = "/api/v1/system/raft/membership"
+	for _, path := range []string{"/api/v1/raft/status", "/api/v1/raft/members", "/api/v1/raft/liveness", "/api/v1/raft/digest", membership} {
+		all = append(all, fixed("GET "+path, "", "", "", "", 0))
+	}
+	for _, c := range []struct{ method, path, target, body string }{
+		{"POST", "/learners", "", `{"id":2,"raft":"127.0.0.1:7402"}`}, {"POST", "/promote", "", `{"ids":[2]}`}, {"PUT", "/voters", "", `{"voters":[2]}`},
+		{"DELETE", "/members/{id}", "2", ""}, {"POST", "/transfer", "", "{}"}, {"POST", "/upgrade", "", "{}"},
+	} {
+		change := fixed(c.method+" "+membership+c.path, "refused", c.target, c.body, "is a single node", 1)
+		change.refused = true
+		all = append(all, change)
+	}
+	return all
 }
 
 func (s *loadedBroker) statusCases() (all []boundsCase) {
