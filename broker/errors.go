@@ -13,6 +13,9 @@ type (
 	Refusal   = engine.Refusal
 )
 
+// Rejection is the refusal of a call to the key-value store, locks or timers.
+type Rejection = engine.Rejection
+
 // The values of ErrorCode.
 const (
 	CodeBadRequest  = engine.CodeBadRequest
@@ -29,6 +32,17 @@ const (
 
 	CodeNoLeader       = engine.CodeNoLeader
 	CodeOutcomeUnknown = engine.CodeOutcomeUnknown
+	CodeClusterVersion = engine.CodeClusterVersion
+
+	CodeKVBadRequest     = engine.CodeKVBadRequest
+	CodeLocksBadRequest  = engine.CodeLocksBadRequest
+	CodeTimersBadRequest = engine.CodeTimersBadRequest
+	CodePayloadTooLarge  = engine.CodePayloadTooLarge
+	CodeHorizonExceeded  = engine.CodeHorizonExceeded
+	CodeKVQuotaExceeded  = engine.CodeKVQuotaExceeded
+	CodeRateLimited      = engine.CodeRateLimited
+	CodeKVDisabled       = engine.CodeKVDisabled
+	CodeTimersDisabled   = engine.CodeTimersDisabled
 )
 
 // The errors of a Turn: an operation must be repeated outside of it, or has timed out.

@@ -85,3 +85,5 @@ func (o observers) DeadLetterRemoved(l *state.DeadLetter) {
 }
 
 func (o observers) FlagsChanged() { o.b.delivery.FlagsChanged() }
+
+func (o observers) TimerAdded(firesAt int64) {}

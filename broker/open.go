@@ -13,6 +13,9 @@ import (
 // Config holds the settings of a broker. Dir and Now are required.
 type Config = engine.Config
 
+// Rate limits the calls of a tenant.
+type Rate = engine.Rate
+
 // Open opens or creates a data directory. It loads the newest complete checkpoint, replays the
 // log, and checks that no acknowledged data is missing. The broker runs until Close.
 //

@@ -58,6 +58,21 @@ type Config struct {
 	TraceRetentionSeconds int64
 	HistoryDays           int64 // METRICS_RETENTION_DAYS; 0: no history of traffic is kept
 	HistoryFlushMS        int64 // METRICS_FLUSH_MS, 0: 60000, at most an hour
+
+	APIDefaults int // QUEEN_API_DEFAULTS: 2 for those of Queen 2.x; 0: 1
+
+	KVMaxOps        int   // QUEEN_KV_MAX_OPS_PER_CALL, 0: 256
+	KVMaxKeys       int   // QUEEN_KV_MAX_KEYS_PER_CALL, 0: 1024
+	KVMaxValueBytes int   // QUEEN_KV_MAX_VALUE_BYTES, 0: 64 KiB
+	KVMaxBytes      int64 // QUEEN_KV_MAX_MB, 0: 1 GiB
+	// The calls that each tenant may make to the key-value store, locks and timers.
+	KVReadRate, KVWriteRate, KVTxnWriteRate Rate
+
+	TimersHorizonSeconds  int64 // QUEEN_TIMERS_MAX_HORIZON_S, 0: 90 days
+	TimersMaxPayloadBytes int   // QUEEN_TIMERS_MAX_PAYLOAD_BYTES, 0: 1 MiB
+	TimersMaxOps          int   // QUEEN_TIMERS_MAX_OPS_PER_CALL, 0: 256
+	TimersMaxAttempts     int64 // QUEEN_SWEEPER_MAX_ATTEMPTS, 0: 5
+
 	// Manual starts no goroutines. The caller then calls Tick, Maintain and DrainSpool.
 	Manual bool
 	// StatDisk measures the file system of a directory, in bytes. If nil, statfs is used.
@@ -98,6 +113,15 @@ func (c *Config) fill() {
 	orDefault(&c.AdmitBytes, 128<<20)
 	orDefault(&c.AdmitHoldMS, 15000)
 	orDefault(&c.HistoryFlushMS, 60000)
+	orDefault(&c.APIDefaults, 1)
+	orDefault(&c.KVMaxOps, 256)
+	orDefault(&c.KVMaxKeys, 1024)
+	orDefault(&c.KVMaxValueBytes, 64<<10)
+	orDefault(&c.KVMaxBytes, 1<<30)
+	orDefault(&c.TimersHorizonSeconds, 90*state.Day/state.Second)
+	orDefault(&c.TimersMaxPayloadBytes, 1<<20)
+	orDefault(&c.TimersMaxOps, 256)
+	orDefault(&c.TimersMaxAttempts, 5)
 	c.HistoryFlushMS = min(c.HistoryFlushMS, state.Hour/state.Millisecond)
 	c.HistoryDays = min(c.HistoryDays, 36500)
 	if c.Log == nil {

@@ -50,6 +50,7 @@ type Engine struct {
 	Jobs      jobTable
 	disk      diskGate
 	Admission admission
+	rates     rates
 
 	timerSignal chan struct{} // wakes the timer loop
 	quit        chan struct{} // closed to end the background goroutines

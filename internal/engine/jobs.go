@@ -22,13 +22,14 @@ const (
 	JobDiskCheck             // measure the free disk space
 	JobDedupIndex            // build and compact the dedup index
 	JobOverflow              // read message times to decide what a full queue drops
+	JobTimers                // read the bodies of timers that are due
 	jobCount
 )
 
 // jobNames appear in /health and as label values of metrics.
 var jobNames = [jobCount]string{
 	"flush", "merge", "checkpoint", "cleanup", "retention", "delete", "spool", "history", "log_spare", "disk_check",
-	"dedup_index", "overflow",
+	"dedup_index", "overflow", "timers",
 }
 
 // JobStatus is the state of one kind of background disk work.

@@ -1,6 +1,9 @@
 package engine
 
-import "errors"
+import (
+	"errors"
+	"fmt"
+)
 
 // ErrorCode is the machine-readable kind of a Refusal (docs/rules.md, S1).
 type ErrorCode string
@@ -22,6 +25,7 @@ const (
 	// Only in a cluster (CL17).
 	CodeNoLeader       ErrorCode = "no_leader"
 	CodeOutcomeUnknown ErrorCode = "outcome_unknown"
+	CodeClusterVersion ErrorCode = "cluster_version" // CL25
 )
 
 // Refusal is an error that the client may see. The request has changed nothing, except that after
@@ -35,6 +39,35 @@ type Refusal struct {
 func (r *Refusal) Error() string { return r.Text }
 
 func Refuse(code ErrorCode, text string) error { return &Refusal{Code: code, Text: text} }
+
+// Rejection is a refusal in the terms of the key-value, lock and timer routes, which give a finer
+// reason beside the code. The request has changed nothing.
+type Rejection struct {
+	Code   ErrorCode
+	Reason string
+	Detail string
+}
+
+// The codes of rejections.
+const (
+	CodeKVBadRequest     ErrorCode = "kv_bad_request"
+	CodeLocksBadRequest  ErrorCode = "locks_bad_request"
+	CodeTimersBadRequest ErrorCode = "timers_bad_request"
+	CodePayloadTooLarge  ErrorCode = "payload_too_large"
+	CodeHorizonExceeded  ErrorCode = "timer_horizon_exceeded"
+	CodeKVQuotaExceeded  ErrorCode = "kv_quota_exceeded"
+	CodeRateLimited      ErrorCode = "rate_limited"
+	CodeKVDisabled       ErrorCode = "kv_disabled"
+	CodeTimersDisabled   ErrorCode = "timers_disabled"
+)
+
+// Error returns the text for the client.
+func (r *Rejection) Error() string { return r.Detail }
+
+// Reject returns a *Rejection whose detail is formatted as by fmt.Sprintf.
+func Reject(code ErrorCode, reason, format string, args ...any) error {
+	return &Rejection{Code: code, Reason: reason, Detail: fmt.Sprintf(format, args...)}
+}
 
 // ErrReadDeadline ends a read whose deadline has passed.
 var ErrReadDeadline = Refuse(CodeTimeout, "deadline passed")

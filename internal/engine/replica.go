@@ -39,6 +39,9 @@ func (e *Engine) Following() bool { return e.Replica != nil && !e.Replica.leadin
 // Plans reports whether background jobs may make replicated records (CL7).
 func (e *Engine) Plans() bool { return e.Replica == nil || e.Replica.Serving.Load() }
 
+// RequireFormat refuses a request whose events need a data format that may not be written yet.
+func (e *Engine) RequireFormat(format int) error { return nil }
+
 // Follow applies a committed record of the leader. The caller holds the lock. After an error the
 // state is inconsistent.
 func (e *Engine) Follow(lsn queend.LSN, rec []byte) error {

@@ -30,7 +30,7 @@ const (
 	kindGroupGone
 	kindLabelSet
 	kindPushed
-	kindRowSet
+	kindCursorSet
 	kindLogStart
 	kindDeadLetter
 	kindDeadLetterGone
@@ -43,6 +43,12 @@ const (
 	kindSpoolDrained
 	kindGroupPaused // this and the following kinds need format 2
 	kindReserved
+	kindKeySet // this and the following kinds need format 4
+	kindKeyGone
+	kindVersionsUsed
+	kindSwitches
+	kindTimerSet
+	kindTimerGone
 )
 
 // eventKinds gives each kind of event its constructor and the name that queend dump
@@ -60,7 +66,7 @@ var eventKinds = [...]struct {
 	kindGroupGone:      {"groupGone", func() Event { return new(GroupGone) }},
 	kindLabelSet:       {"labelSet", func() Event { return new(LabelSet) }},
 	kindPushed:         {"pushed", func() Event { return new(Pushed) }},
-	kindRowSet:         {"rowSet", func() Event { return new(CursorSet) }},
+	kindCursorSet:      {"rowSet", func() Event { return new(CursorSet) }},
 	kindLogStart:       {"logStart", func() Event { return new(LogStart) }},
 	kindDeadLetter:     {"deadLettered", func() Event { return new(DeadLettered) }},
 	kindDeadLetterGone: {"deadLetterGone", func() Event { return new(DeadLetterGone) }},
@@ -73,6 +79,12 @@ var eventKinds = [...]struct {
 	kindSpoolDrained:   {"spoolDrained", func() Event { return new(SpoolDrained) }},
 	kindGroupPaused:    {"groupPaused", func() Event { return new(GroupPaused) }},
 	kindReserved:       {"reserved", func() Event { return new(Reserved) }},
+	kindKeySet:         {"keySet", func() Event { return new(RowSet) }},
+	kindKeyGone:        {"keyGone", func() Event { return new(RowGone) }},
+	kindVersionsUsed:   {"versionsUsed", func() Event { return new(VersionsUsed) }},
+	kindSwitches:       {"switchesSet", func() Event { return new(SwitchesSet) }},
+	kindTimerSet:       {"timerSet", func() Event { return new(TimerSet) }},
+	kindTimerGone:      {"timerGone", func() Event { return new(TimerGone) }},
 }
 
 // newEvent returns an empty event of a kind, or nil if the kind is unknown.

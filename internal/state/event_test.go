@@ -4,6 +4,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -16,7 +17,7 @@ import (
 )
 
 // exampleEvents has one event of every kind, with every part set.
-func exampleEvents() []Event { return append(format1Events(), format2Events()...) }
+func exampleEvents() []Event { return slices.Concat(format1Events(), format2Events(), format4Events()) }
 
 func format1Events() []Event {
 	id := func(b byte) queend.ID { return queend.ID{0: 1, 6: 0x70, 15: b} }
@@ -76,6 +77,19 @@ func format2Events() []Event {
 	}
 }
 
+// format4Events has an event for everything that format 4 adds.
+func format4Events() []Event {
+	key := Key{Tenant: DefaultTenant, Space: "s", Name: "k"}
+	return []Event{
+		&RowSet{Row{Key: key, Version: 47, Expires: 48, Updated: 49, Encrypted: true, Value: `{"n":1}`}},
+		&RowGone{key},
+		&VersionsUsed{Last: 50},
+		&SwitchesSet{Switches{NoKV: true, NoFiring: true}},
+		&TimerSet{Timer{Key: key, Due: 51, Created: 52, Body: Address{2, 53}, RetryAt: 54, Attempts: 55, LastError: "e"}},
+		&TimerGone{key},
+	}
+}
+
 func encodeEvent(ev Event) []byte {
 	var e codec.Encoder
 	ev.encode(&e)
@@ -128,7 +142,7 @@ func TestCutRecordIsAnError(t *testing.T) {
 }
 
 func TestRecordNeedsTheFormatOfItsNewestEvent(t *testing.T) {
-	for format, events := range map[int][]Event{1: format1Events(), 2: format2Events()} {
+	for format, events := range map[int][]Event{1: format1Events(), 2: format2Events(), 4: format4Events()} {
 		for _, ev := range events {
 			rec := NewRecord(0)
 			rec.Add(ev)

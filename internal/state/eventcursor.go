@@ -13,7 +13,7 @@ type CursorSet struct {
 }
 
 func (v *CursorSet) encode(e *codec.Encoder) {
-	e.Byte(kindRowSet)
+	e.Byte(kindCursorSet)
 	e.Uint(uint64(v.Partition))
 	v.Cursor.encode(e)
 }

@@ -1,10 +1,16 @@
 package state
 
+// FormatKeyed is the data format that adds the key-value store, timers and positions. Format 3 marks
+// the directory of a cluster member, and has no events of its own.
+const FormatKeyed = 4
+
 // formatOf returns the lowest data format that can hold an event. A directory moves to a later
 // format only when such an event is first logged, so that it can be opened by older versions for as
 // long as it uses none of the newer features.
 func formatOf(ev Event) int {
 	switch ev := ev.(type) {
+	case *RowSet, *RowGone, *VersionsUsed, *SwitchesSet, *TimerSet, *TimerGone:
+		return FormatKeyed
 	case *GroupPaused, *Reserved:
 		return 2
 	case *QueueSet:

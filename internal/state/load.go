@@ -157,6 +157,7 @@ func (s *State) loadGlobals(d *codec.Decoder) {
 	s.LastTimestamp = d.Int()
 	s.Maintenance = d.Bool()
 	s.PopMaintenance = d.Bool()
+	s.Switches = Switches{} // an entry follows if any is set
 	s.Totals = Totals{}
 	s.Totals.decode(d)
 }

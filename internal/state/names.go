@@ -45,6 +45,9 @@ var (
 	SpoolFailedPartition  = "failed"
 )
 
+// TimersQueue holds the bodies of a tenant's timers.
+var TimersQueue = "\x00timers" + strings.Repeat("\x00", MaxNameBytes)
+
 // SpoolPartitions returns the partitions of SpoolQueue, or nil if no cluster has spooled a push yet.
 func (s *State) SpoolPartitions() (pending, failed *Partition) {
 	q := s.Queue(DefaultTenant, SpoolQueue)
@@ -56,7 +59,7 @@ func (s *State) SpoolPartitions() (pending, failed *Partition) {
 
 // IsInternal reports whether the queue belongs to the broker, and must be hidden from clients.
 func (q *Queue) IsInternal() bool {
-	return q.Name == TracesQueue || q.Name == HistoryQueue || q.Name == SpoolQueue
+	return q.Name == TracesQueue || q.Name == HistoryQueue || q.Name == SpoolQueue || q.Name == TimersQueue
 }
 
 // OrQueueMode returns the group, or QueueMode if it is empty.

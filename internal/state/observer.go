@@ -42,6 +42,9 @@ type Observer interface {
 	DeadLetterAdded(*DeadLetter)
 	DeadLetterRemoved(*DeadLetter)
 	FlagsChanged()
+
+	// TimerAdded reports a new or replaced timer.
+	TimerAdded(firesAt int64)
 }
 
 // FileObserver receives the changes of the local state, under the same conditions as an
@@ -70,5 +73,6 @@ func (noObserver) CursorChanged(*Partition, *Group, *Cursor, *Cursor) {}
 func (noObserver) DeadLetterAdded(*DeadLetter)                        {}
 func (noObserver) DeadLetterRemoved(*DeadLetter)                      {}
 func (noObserver) FlagsChanged()                                      {}
+func (noObserver) TimerAdded(int64)                                   {}
 func (noObserver) RunDropped(*index.Run)                              {}
 func (noObserver) FileRetired(queend.FileID)                          {}

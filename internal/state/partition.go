@@ -142,8 +142,8 @@ func (p *Partition) MaxSortKey(since int64) (top uint64) {
 
 // Address identifies a message by partition and offset.
 type Address struct {
-	Partition queend.PartitionID
-	Offset    queend.Offset
+	Partition queend.PartitionID `dump:"partition"`
+	Offset    queend.Offset      `dump:"offset"`
 }
 
 func (x Address) Compare(y Address) int {

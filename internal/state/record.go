@@ -19,6 +19,7 @@ type Record struct {
 	Format    int // the lowest data format that can hold the events that were passed to Add
 	// How many new numbers its events have reserved.
 	Queues, Partitions, Groups uint64
+	Versions                   int64
 	DeadLetterSlots            map[queend.QueueID]*DeadLetterSlot
 }
 

@@ -10,9 +10,9 @@ import (
 //
 //	entry: | length u32 | kind u8 | fields |
 //
-// Queues, groups, labels and files are encoded as the event that would create them, and tombstones
-// as the event that would remove the entity. The others have these kinds, which are part of the
-// data format.
+// Queues, groups, labels, files, rows and timers are encoded as the event that would create them,
+// and tombstones as the event that would remove the entity. The others have these kinds, which are
+// part of the data format.
 const (
 	KindPartitionSnapshot byte = 128 + iota
 	KindDeadLetterSnapshot
@@ -97,5 +97,11 @@ func (s *State) snapshotGlobals(e *codec.Encoder) {
 	})
 	if s.SpoolPosition != (SpoolPosition{}) {
 		e.Entry((&SpoolDrained{s.SpoolPosition}).encode)
+	}
+	if s.LastVersion != 0 {
+		e.Entry((&VersionsUsed{s.LastVersion}).encode)
+	}
+	if s.Switches != (Switches{}) {
+		e.Entry((&SwitchesSet{s.Switches}).encode)
 	}
 }

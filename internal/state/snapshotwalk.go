@@ -6,6 +6,8 @@ import "queend/internal/codec"
 // its first entries. WalkSnapshot returns the others, and EndSnapshot must follow in any case.
 func (s *State) BeginSnapshot() (entries []byte) {
 	s.tracker.cut()
+	s.Rows.cut()
+	s.Timers.cut()
 	var e codec.Encoder
 	s.snapshotGlobals(&e)
 	return e.Buf
@@ -25,12 +27,18 @@ func (s *State) WalkSnapshot(full bool, step int, pause func(entries []byte)) (r
 	} else {
 		w.difference()
 	}
+	s.Rows.walk(w, full, func(r Row) Event { return &RowSet{r} }, func(k Key) Event { return &RowGone{k} })
+	s.Timers.walk(w, full, func(t Timer) Event { return &TimerSet{t} }, func(k Key) Event { return &TimerGone{k} })
 	s.tracker.cutting = false
 	return s.tracker.take(nil)
 }
 
 // EndSnapshot ends a checkpoint. If it was not saved, its changes go into the next one.
-func (s *State) EndSnapshot(saved bool) { s.tracker.finish(saved) }
+func (s *State) EndSnapshot(saved bool) {
+	s.tracker.finish(saved)
+	s.Rows.finish(saved)
+	s.Timers.finish(saved)
+}
 
 // walk saves the entities that no event has touched since the snapshot began.
 type walk struct {

@@ -1,5 +1,5 @@
-// Package state is the broker's state machine: the entities (queues, partitions, groups, cursors
-// and dead letters), the events that change them, and the snapshots that checkpoints store.
+// Package state is the broker's state machine: the entities (queues, partitions, groups, cursors,
+// dead letters, rows and timers), the events that change them, and the snapshots that checkpoints store.
 //
 // It does no I/O, reads no clock and wakes no request. Applying the same records always gives the
 // same state, so the live broker, recovery and the offline tools all use this code. Changes are
@@ -15,6 +15,8 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/tidwall/btree"
+
 	"queend"
 	"queend/dedup"
 	"queend/index"
@@ -22,8 +24,8 @@ import (
 
 // State is the result of applying every record of the log in order. It has three parts:
 //
-//   - Logical state: queues, partitions, groups, cursors, dead letters, switches and totals.
-//     Only events change it, and every node that applies the same log has the same.
+//   - Logical state: queues, partitions, groups, cursors, dead letters, rows, timers, switches
+//     and totals. Only events change it, and every node that applies the same log has the same.
 //   - Local state: the catalog of segment files and the runs of each partition. Events
 //     change it too (see applyfile.go), but it describes the disk of this node.
 //   - Derived data, such as indexes, which is neither logged nor checkpointed.
@@ -35,6 +37,9 @@ type State struct {
 	Groups         map[queend.GroupID]*Group
 	Labels         map[LabelKey]*Label
 	DeadLetters    map[queend.ID]*DeadLetter
+	Rows           Table[Row]
+	Timers         Table[Timer]
+	Switches       Switches
 	Maintenance    bool // pushes go to the spool (R120)
 	PopMaintenance bool // pops return nothing (R121)
 	Totals         Totals
@@ -43,6 +48,7 @@ type State struct {
 	LastQueue     queend.QueueID
 	LastPartition queend.PartitionID
 	LastGroup     queend.GroupID
+	LastVersion   int64 // of a row
 	LastTimestamp int64 // of the last applied record; timestamps only rise
 
 	Catalog       index.Catalog
@@ -51,10 +57,13 @@ type State struct {
 	Names           map[QueueKey]*Queue
 	publicIDs       PartitionIndex // partitions by UUID, without dead-letter partitions
 	DeadLetterIndex DeadLetterIndex
-	seed            maphash.Seed // of publicIDs and queue.ByName; it affects no result
-	TailIDs         dedup.Table  // hashes of the transaction ids that are in no segment yet
-	unindexed       []*Partition // partitions with ids that are not in TailIDs yet, see IndexStep
-	TailBytes       atomic.Int64 // size of all tails; may be read without the lock
+	ExpiringRows    int                        // rows with an expiry, whether or not it has passed
+	TimerBodies     map[queend.PartitionID]int // how many timers have their body in a partition
+	firingOrder     *btree.BTreeG[packed]      // of Timers
+	seed            maphash.Seed               // of publicIDs and queue.ByName; it affects no result
+	TailIDs         dedup.Table                // hashes of the transaction ids that are in no segment yet
+	unindexed       []*Partition               // partitions with ids that are not in TailIDs yet, see IndexStep
+	TailBytes       atomic.Int64               // size of all tails; may be read without the lock
 	tracker         dirtyTracker
 
 	Observer     Observer
@@ -78,6 +87,10 @@ func New() *State {
 		Groups:       map[queend.GroupID]*Group{},
 		Labels:       map[LabelKey]*Label{},
 		DeadLetters:  map[queend.ID]*DeadLetter{},
+		Rows:         newTable(unpackRow),
+		Timers:       newTable(unpackTimer),
+		TimerBodies:  map[queend.PartitionID]int{},
+		firingOrder:  newTree(byFiring),
 		seed:         maphash.MakeSeed(),
 		tracker:      dirtyTracker{epoch: firstEpoch},
 		Observer:     noObserver{},
