@@ -70,9 +70,14 @@ func (d *Dispatcher) CursorChanged(p *state.Partition, g *state.Group, old, cur 
 		d.leaseDropped(p, g, old)
 		d.leaseHeld(p, g, cur)
 	}
-	if old == nil || cur.Committed != old.Committed { // a seek or a skip may have passed the damage
+	if old == nil || cur == nil || cur.Committed != old.Committed { // a seek or a skip may have passed the damage
 		delete(Of(g).Damaged, p.ID)
-		d.noteProgress(p, g, old, cur)
+		if cur != nil {
+			d.noteProgress(p, g, old, cur)
+		}
+	}
+	if cur == nil {
+		delete(Of(g).Hints, p.ID) // it may hold the offset of the cursor instead of the implied one
 	}
 	d.UpdateReadiness(p, g)
 }

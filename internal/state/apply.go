@@ -94,6 +94,7 @@ func (s *State) dropPartition(p *Partition) {
 	p.Tail, p.many, p.Cursors = nil, nil, CursorList{} // its page may stay in memory for long
 	s.Partitions.delete(p.ID)
 	delete(p.Queue.reservations, p.ID)
+	delete(p.Queue.metadata, p.ID)
 	if p.Ordinal < 0 {
 		return
 	}

@@ -53,7 +53,7 @@ func (c *Cursor) Normalize() {
 	}
 }
 
-// Inflight is the part of a cursor that exists only while a batch is leased or being retried.
+// Inflight is the part of a cursor that exists only from a claim until a batch is completed.
 type Inflight struct {
 	Lease      queend.ID     `dump:"lease"` // zero: none; an expired lease stays until the next claim
 	LeaseUntil int64         `dump:"leaseUntil"`
@@ -78,6 +78,8 @@ type Inflight struct {
 	// RetryFor is the message whose failures Retry counts. It is set only if the queue's retryScope
 	// is "message".
 	RetryFor queend.Offset `dump:"retryFor,omitzero"`
+	// Nack is the last nack that ended a lease, if the broker remembers nacks.
+	Nack *Nack `dump:"nack"`
 }
 
 // Release ends the lease. The delivery and retry counts stay.

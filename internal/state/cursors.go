@@ -50,6 +50,17 @@ func (l *CursorList) put(x *Cursor) {
 	*l.rest = slices.Insert(*l.rest, i, x)
 }
 
+// remove deletes the cursor of a group, if there is one.
+func (l *CursorList) remove(g queend.GroupID) {
+	var kept CursorList
+	for cur := range l.All() {
+		if cur.Group != g {
+			kept.put(cur)
+		}
+	}
+	*l = kept
+}
+
 func byGroup(cur *Cursor, g queend.GroupID) int { return cmp.Compare(cur.Group, g) }
 
 // All yields the cursors in order. The list must not change meanwhile.

@@ -49,6 +49,8 @@ const (
 	kindSwitches
 	kindTimerSet
 	kindTimerGone
+	kindMetadataSet
+	kindCursorGone
 )
 
 // eventKinds gives each kind of event its constructor and the name that queend dump
@@ -85,6 +87,8 @@ var eventKinds = [...]struct {
 	kindSwitches:       {"switchesSet", func() Event { return new(SwitchesSet) }},
 	kindTimerSet:       {"timerSet", func() Event { return new(TimerSet) }},
 	kindTimerGone:      {"timerGone", func() Event { return new(TimerGone) }},
+	kindMetadataSet:    {"metadataSet", func() Event { return new(MetadataSet) }},
+	kindCursorGone:     {"cursorGone", func() Event { return new(CursorGone) }},
 }
 
 // newEvent returns an empty event of a kind, or nil if the kind is unknown.

@@ -87,6 +87,11 @@ func format4Events() []Event {
 		&SwitchesSet{Switches{NoKV: true, NoFiring: true}},
 		&TimerSet{Timer{Key: key, Due: 51, Created: 52, Body: Address{2, 53}, RetryAt: 54, Attempts: 55, LastError: "e"}},
 		&TimerGone{key},
+		&MetadataSet{Partition: 2, Group: 3, Text: "m"},
+		&CursorGone{Partition: 2, Group: 3},
+		&CursorSet{Partition: 2, Cursor: Cursor{Group: 3, Inflight: &Inflight{
+			Nack: &Nack{Lease: queend.ID{1}, Items: 56, Results: []ResultRun{{Kind: 2, Count: 57}, {Count: 1}}},
+		}}},
 	}
 }
 

@@ -35,7 +35,15 @@ const (
 	hasRetryFor
 )
 
+// nackFirst begins a cursor whose other parts follow a Nack, which needs format 4. All flag bits are
+// taken, but no group has this number.
+const nackFirst = 0
+
 func (c *Cursor) encode(e *codec.Encoder) {
+	if l := c.Inflight; l != nil && l.Nack != nil {
+		e.Uint(nackFirst)
+		l.Nack.encode(e)
+	}
 	e.Uint(uint64(c.Group))
 	at := len(e.Buf)
 	e.Byte(0)
@@ -91,7 +99,13 @@ func (f *Inflight) encode(e *codec.Encoder) (has byte) {
 }
 
 func (c *Cursor) decode(d *codec.Decoder) {
-	c.Group = queend.GroupID(d.Uint())
+	var nack *Nack
+	if c.Group = queend.GroupID(d.Uint()); c.Group == nackFirst {
+		nack = decodeNack(d)
+		if c.Group = queend.GroupID(d.Uint()); c.Group == nackFirst {
+			d.Fail("a cursor is of no group")
+		}
+	}
 	has := d.Byte()
 	c.Committed = d.Offset()
 	c.LastDelivery = d.Int()
@@ -101,7 +115,7 @@ func (c *Cursor) decode(d *codec.Decoder) {
 		c.SettledTo = d.Offset()
 	}
 	if has&hasInflight != 0 {
-		c.Inflight = &Inflight{Conflated: has&hasConflated != 0}
+		c.Inflight = &Inflight{Conflated: has&hasConflated != 0, Nack: nack}
 		c.Inflight.decode(d, has)
 	}
 }

@@ -9,7 +9,7 @@ const FormatKeyed = 4
 // long as it uses none of the newer features.
 func formatOf(ev Event) int {
 	switch ev := ev.(type) {
-	case *RowSet, *RowGone, *VersionsUsed, *SwitchesSet, *TimerSet, *TimerGone:
+	case *RowSet, *RowGone, *VersionsUsed, *SwitchesSet, *TimerSet, *TimerGone, *MetadataSet, *CursorGone:
 		return FormatKeyed
 	case *GroupPaused, *Reserved:
 		return 2
@@ -18,7 +18,11 @@ func formatOf(ev Event) int {
 			return 2
 		}
 	case *CursorSet:
-		if f := ev.Cursor.Inflight; f != nil && (f.Worker != "" || f.RetryFor != 0) {
+		switch f := ev.Cursor.Inflight; {
+		case f == nil:
+		case f.Nack != nil:
+			return FormatKeyed
+		case f.Worker != "" || f.RetryFor != 0:
 			return 2
 		}
 	}

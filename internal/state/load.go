@@ -118,6 +118,7 @@ func (s *State) loadPartition(d *codec.Decoder) error {
 	}
 	p.Cursors, p.Tail = all, nil
 	delete(q.reservations, id) // the current ones follow this entry
+	delete(q.metadata, id)
 	p.setRuns(runs)
 	return nil
 }

@@ -36,7 +36,7 @@ type Observer interface {
 	LabelAdded(*Label)
 	LabelRemoved(*Label)
 
-	// CursorChanged reports that cur has replaced old, which is nil if there was none.
+	// CursorChanged reports that cur has replaced old. Either is nil for an implied cursor.
 	CursorChanged(p *Partition, g *Group, old, cur *Cursor)
 
 	DeadLetterAdded(*DeadLetter)

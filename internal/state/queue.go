@@ -28,9 +28,10 @@ type Queue struct {
 	Groups              map[string]*Group
 	DeadLetterPartition *Partition // nil until the first dead letter
 	DeadLetters         DeadLetterList
-	reservations        map[queend.PartitionID]Reservations // see Partition.Reservations
-	epoch               uint32                              // see dirtyTracker
-	Local               any                                 // the traffic counters; not logged
+	reservations        map[queend.PartitionID]Reservations              // see Partition.Reservations
+	metadata            map[queend.PartitionID]map[queend.GroupID]string // see Partition.Metadata
+	epoch               uint32                                           // see dirtyTracker
+	Local               any                                              // the traffic counters; not logged
 }
 
 // Event returns the event that would create the queue as it is.

@@ -114,6 +114,7 @@ func (s *State) Replay(raw []byte) error {
 	if err == nil {
 		_, err = DecodeRecord(raw, func(ev Event) {
 			gap = cmp.Or(gap, s.follows(ev))
+			s.ReplayedFormat = max(s.ReplayedFormat, formatOf(ev))
 			ev.apply(s, timestamp)
 		})
 	}

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"queend"
 	"queend/index"
 	"queend/internal/codec"
 )
@@ -49,9 +50,9 @@ func (l *DeadLetter) snapshot(e *codec.Encoder) {
 	})
 }
 
-// snapshotPartition encodes a partition with its runs, its reservations and the cursors of the
-// groups that existed at the cut. It leaves out the tail, because a checkpoint is complete only
-// after the tails are flushed.
+// snapshotPartition encodes a partition with its runs, its reservations and the cursors and
+// metadata of the groups that existed at the cut. It leaves out the tail, because a checkpoint is
+// complete only after the tails are flushed.
 func (s *State) snapshotPartition(e *codec.Encoder, p *Partition) {
 	e.Entry(func(e *codec.Encoder) {
 		e.Byte(KindPartitionSnapshot)
@@ -72,7 +73,7 @@ func (s *State) snapshotPartition(e *codec.Encoder, p *Partition) {
 			encodeRun(e, &p.Runs()[i])
 		}
 		for cur := range p.Cursors.All() {
-			if s.Groups[cur.Group] != nil || s.tracker.groupsGone[cur.Group] {
+			if s.existedAtCut(cur.Group) {
 				cur.encode(e)
 			}
 		}
@@ -80,6 +81,18 @@ func (s *State) snapshotPartition(e *codec.Encoder, p *Partition) {
 	for _, r := range p.Reservations() {
 		e.Entry((&Reserved{p.ID, r}).encode)
 	}
+	if len(p.Queue.metadata[p.ID]) == 0 {
+		return
+	}
+	for cur := range p.Cursors.All() {
+		if text := p.Metadata(cur.Group); text != "" && s.existedAtCut(cur.Group) {
+			e.Entry((&MetadataSet{p.ID, cur.Group, text}).encode)
+		}
+	}
+}
+
+func (s *State) existedAtCut(g queend.GroupID) bool {
+	return s.Groups[g] != nil || s.tracker.groupsGone[g]
 }
 
 // snapshotGlobals encodes the fields that belong to no entity. Every checkpoint has them.
