@@ -1,8 +1,8 @@
 // Package config turns environment variables into the configuration of a broker.
 //
-// Each variable is one entry in a table (settings.go, cluster.go and jwt.go) that
-// drives parsing, the help, the manual page and docs/configuration.md. To add a
-// setting, add an entry there and run the tests of internal/cli and docs with -update.
+// Each variable is one entry in a table (settings.go, keyed.go, cluster.go and
+// jwt.go) that drives parsing, the help, the manual page and docs/configuration.md. To
+// add a setting, add an entry there and run the tests of internal/cli and docs with -update.
 //
 // An invalid number falls back to its default with a notice. Any other invalid value
 // is an error that names the variable, except a malformed encryption key (see setKey).

@@ -12,9 +12,9 @@ import (
 
 // memoryShares caps the defaults of these settings at the memory limit divided by the
 // given number. Together with the budgets for request bodies they leave about half of
-// the limit for partitions, cursors and the garbage collector. The tail counts twice,
-// because it may double while it is flushed.
-var memoryShares = map[string]int64{"QUEEN_DEDUP_CACHE_MB": 8, "QUEEN_TAIL_MB": 16, "QUEEN_ADMIT_MAX_MB": 16}
+// the limit, less what the key-value store uses, for partitions, cursors and the garbage
+// collector. The tail counts twice, because it may double while it is flushed.
+var memoryShares = map[string]int64{"QUEEN_DEDUP_CACHE_MB": 8, "QUEEN_TAIL_MB": 16, "QUEEN_ADMIT_MAX_MB": 16, "QUEEN_KV_MAX_MB": 8}
 
 // memoryLimit returns the limit of the process's cgroup, v1 or v2, in bytes, and
 // 0 when there is none.

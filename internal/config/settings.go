@@ -48,6 +48,18 @@ func scaled(low, unit int64, field func(*Config) *int64) func(*Config, string) e
 	}
 }
 
+// between returns a parser for a whole number from low to high.
+func between[T int | int64](low, high T, field func(*Config) *T) func(*Config, string) error {
+	return func(c *Config, text string) error {
+		n, ok := wholeNumber(text)
+		if !ok || n < int64(low) || n > int64(high) {
+			return errNumber{text}
+		}
+		*field(c) = T(n)
+		return nil
+	}
+}
+
 // toggle returns a parser for true/false, 1/0, yes/no and on/off, in any case.
 func toggle(field func(*Config) *bool) func(*Config, string) error {
 	return func(c *Config, text string) error {
@@ -85,7 +97,7 @@ const mebi = 1 << 20
 
 const defaultPort = "6632"
 
-// settings lists the variables other than QUEEN_RAFT_* and JWT_*, in the order of the help.
+// settings lists the variables other than keyedSettings, QUEEN_RAFT_* and JWT_*, in the order of the help.
 var settings = []Setting{
 	{Name: "PORT", Default: defaultPort, Effect: "TCP port of the HTTP API",
 		set: number(0, func(c *Config) *int64 { return &c.Port })},
@@ -107,6 +119,7 @@ var settings = []Setting{
 	{Name: "QUEEN_POP_MAX_BYTES", Default: "", Effect: "payload bytes in one pop response; defaults to QUEEN_MAX_BODY_BYTES",
 		set: number(1, func(c *Config) *int64 { return &c.Broker.PopMaxBytes })},
 	{Name: "DEFAULT_SUBSCRIPTION_MODE", Default: "new", Effect: "where a new consumer group starts: new or all", set: setMode},
+	{Name: "QUEEN_API_DEFAULTS", Default: "1", Effect: "1, or 2 for the defaults of Queen 2.x: configure merges, retryDelay acts, a nack can be repeated", set: setAPIDefaults},
 	{Name: "QUEEN_HOTLIST", Default: "on", Effect: "if off, the queue option windowBuffer waits for a quiet period",
 		set: toggle(func(c *Config) *bool { return &c.hotlist })},
 	{Name: "QUEEN_HOTLIST_WINDOW_BATCH", Default: "100", Effect: "number of waiting messages that ends a windowBuffer early",
@@ -131,7 +144,8 @@ var settings = []Setting{
 		set: scaled(1, mebi, func(c *Config) *int64 { return &c.Broker.TailBytes })},
 	{Name: "QUEEN_SEGMENT_BYTES", Default: "67108864", Effect: "largest merged segment file, in bytes",
 		set: number(1<<16, func(c *Config) *int64 { return &c.Broker.SegmentBytes })},
-	{Name: "QUEEN_ZSTD_LEVEL", Default: "1", Effect: "compression level, 1 (fastest) to 4", set: setZstdLevel},
+	{Name: "QUEEN_ZSTD_LEVEL", Default: "1", Effect: "compression level, 1 (fastest) to 4",
+		set: between(1, 4, func(c *Config) *int { return &c.Broker.ZstdLevel })},
 	{Name: "QUEEN_SEAL_AGE_S", Default: "600", Effect: "age at which the tail is flushed to segment files, in s",
 		set: number(1, func(c *Config) *int64 { return &c.Broker.SealAgeSeconds })},
 	{Name: "QUEEN_CHECKPOINT_MB", Default: "128", Effect: "log growth after which a checkpoint is written, in MiB",
@@ -187,7 +201,7 @@ var settings = []Setting{
 // Settings returns every variable. Each secret is followed by its _FILE form, which is
 // listed only for display: lookup reads it together with the secret.
 func Settings() (all []Setting) {
-	for _, s := range slices.Concat(settings, clusterSettings, jwtSettings) {
+	for _, s := range slices.Concat(settings, keyedSettings, clusterSettings, jwtSettings) {
 		all = append(all, s)
 		if s.Secret {
 			all = append(all, Setting{Name: s.Name + FileSuffix, Effect: "file to read " + s.Name + " from", set: ignored("")})
@@ -228,6 +242,17 @@ func setMode(c *Config, text string) error {
 	return nil
 }
 
+// setAPIDefaults does not fall back to the default, with which a configure that is meant to merge would
+// reset options.
+func setAPIDefaults(c *Config, text string) error {
+	n, ok := wholeNumber(text)
+	if !ok || n != 1 && n != 2 {
+		return fmt.Errorf("%q is not 1 or 2", text)
+	}
+	c.Broker.APIDefaults = int(n)
+	return nil
+}
+
 func setFsync(c *Config, text string) error {
 	text = strings.ToLower(text)
 	c.Fsync = text
@@ -265,15 +290,6 @@ func setAutopilot(c *Config, text string) error {
 		return nil
 	}
 	return fmt.Errorf("%q is not on, off or shadow", text)
-}
-
-func setZstdLevel(c *Config, text string) error {
-	n, ok := wholeNumber(text)
-	if !ok || n < 1 || n > 4 {
-		return errNumber{text}
-	}
-	c.Broker.ZstdLevel = int(n)
-	return nil
 }
 
 func setLogLevel(c *Config, text string) error {
