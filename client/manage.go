@@ -31,7 +31,7 @@ func (c *Client) Configure(ctx context.Context, config QueueConfig) (Configured,
 	if err := c.checkNewMembers(ctx, config.DryRun); err != nil {
 		return Configured{}, err
 	}
-	body := map[string]any{"queue": config.Queue, "options": config.Options}
+	body := map[string]any{"queue": config.Queue, "options": config.Options, "mode": "replace"}
 	if config.Merge {
 		body["mode"] = "merge"
 	}

@@ -9,16 +9,20 @@ import (
 	"queend/internal/store"
 )
 
-// endsDelays reports whether a change sets the redelivery delay to 0, which ends all running retry
-// delays (A2).
-func endsDelays(before, after *state.QueueSet) bool {
-	return before.Options.RedeliveryDelayMS != 0 && after.Options.RedeliveryDelayMS == 0
+// endsDelays reports whether a change sets the option that has delayed retries to 0, which ends all
+// running retry delays (A2).
+func (svc *Service) endsDelays(before, after *state.QueueSet) bool {
+	was, is := &before.Options, &after.Options
+	if is.RedeliveryDelayMS != 0 {
+		return false
+	}
+	return was.RedeliveryDelayMS != 0 || svc.Config.APIDefaults >= 2 && was.RetryDelay != 0 && is.RetryDelay == 0
 }
 
 // endDelays adds the cursors whose retry delay a change of options ends.
 func (svc *Service) endDelays(rec *state.Record, before, after *state.QueueSet) {
 	q := svc.State.Queues[after.ID]
-	if q == nil || !endsDelays(before, after) {
+	if q == nil || !svc.endsDelays(before, after) {
 		return
 	}
 	for _, g := range q.Groups {
@@ -51,10 +55,10 @@ func (svc *Service) endManyDelays(ctx context.Context, c *Configure) error {
 	var large *state.Queue
 	svc.Locked(func() {
 		q := svc.State.Queue(c.Tenant, c.Queue)
-		if q == nil || q.Options.RedeliveryDelayMS == 0 || c.DryRun {
+		if q == nil || q.Options.RedeliveryDelayMS == 0 && svc.Config.APIDefaults < 2 || c.DryRun {
 			return
 		}
-		if ev, before, err := svc.planConfigure(c); err == nil && endsDelays(before, ev.set) && hasMoreAlarmsThan(q, MaxAtomicDelays) {
+		if ev, before, err := svc.planConfigure(c); err == nil && svc.endsDelays(before, ev.set) && hasMoreAlarmsThan(q, MaxAtomicDelays) {
 			large = q
 		}
 	})

@@ -26,7 +26,8 @@ func (svc *Service) configWarnings(c *Configure, before, after *state.Options) [
 	// SDKs send the defaults of these options with every request, which needs no warning.
 	warn(sent("priority") && after.Priority != defaults.Priority, "priority has no effect: all queues are served alike")
 	warn(sent("maxSize") && after.MaxSize != defaults.MaxSize, "maxSize has no effect: maxMessages limits the backlog of a queue")
-	warn(sent("retryDelay") && after.RetryDelay != defaults.RetryDelay, "retryDelay has no effect: redeliveryDelayMs delays retries")
+	retryDelayIgnored := svc.Config.APIDefaults < 2 || after.RedeliveryDelayMS > 0
+	warn(sent("retryDelay") && after.RetryDelay != defaults.RetryDelay && retryDelayIgnored, "retryDelay has no effect: redeliveryDelayMs delays retries")
 	warn(sent("ttl") && after.TTL != defaults.TTL, "ttl has no effect: maxWaitTimeSeconds removes old messages")
 
 	warn(!after.RetentionEnabled && after.RetentionSeconds > 0, "retentionSeconds has no effect without retentionEnabled")

@@ -228,7 +228,7 @@ func (m *importer) resumeRetention() error {
 }
 
 func (m *importer) setOptions(v *exportLine, options any) (warnings []string, err error) {
-	return m.configure(map[string]any{"queue": v.Queue, "namespace": v.Namespace, "task": v.Task, "options": options})
+	return m.configure(map[string]any{"queue": v.Queue, "namespace": v.Namespace, "task": v.Task, "mode": "replace", "options": options})
 }
 
 func (m *importer) configure(body map[string]any) (warnings []string, err error) {

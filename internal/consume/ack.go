@@ -237,9 +237,15 @@ func (a *ackPlan) settleLease(p *state.Partition, group, lease string, entries [
 		for i := range entries {
 			entries[i].ownsLease = true
 		}
-		return a.settle(target, true, entries)
+		results := a.settle(target, true, entries)
+		a.rememberNack(target, id, entries, results)
+		return results
 	case target.cursor.Settled == id:
 		return a.repeat(target, entries)
+	default:
+		if results := repeatNack(target.cursor, id, entries); results != nil {
+			return results
+		}
 	}
 	return refuseAll(len(entries), errBadLease)
 }

@@ -223,6 +223,9 @@ func (a *ackPlan) settle(target *ackTarget, ownsLease bool, entries []ackEntry) 
 		cursor: target.cursor, opts: &target.Partition.Queue.Options, now: a.rec.Timestamp, ownsLease: ownsLease, fallback: a.fallback,
 		items: slices.Grow(a.buffers.items[:0], len(entries)), scratch: a.buffers.verdicts,
 	}
+	if a.svc.Config.APIDefaults >= 2 {
+		s.retryDelay = s.opts.RetryDelay
+	}
 	for _, e := range entries {
 		s.items = append(s.items, settleItem{signal: e.item.Signal, text: e.item.Error, delayMS: e.item.DelayMS, refused: e.refused})
 		if e.refused == "" {

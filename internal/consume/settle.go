@@ -43,6 +43,8 @@ type settling struct {
 	ownsLease bool         // the call names the live lease
 	items     []settleItem // in request order
 	fallback  string       // first error text of the whole call (R30)
+	// retryDelay is the delay in milliseconds after a failure if the queue has no backoff.
+	retryDelay int64
 	// gone holds offsets that retention has removed (R31). The caller checks those in
 	// settlement.filed, and settles again if one is missing.
 	gone    map[queend.Offset]bool
@@ -270,7 +272,7 @@ func (s *settling) interrupt(inflight *state.Inflight, adv *advance, verdicts []
 func (s *settling) delay(adv *advance, verdicts []verdict, charges int64) int64 {
 	delay := int64(0)
 	if adv.redeliver.signal == Failed && adv.redeliver.delay < 0 {
-		delay = redeliveryDelay(s.opts, charges)
+		delay = cmp.Or(redeliveryDelay(s.opts, charges), s.retryDelay)
 	}
 	for i := range verdicts {
 		if verdicts[i].at > adv.cursor {

@@ -3,6 +3,7 @@ package query
 import (
 	"cmp"
 	"context"
+	"math"
 
 	"queend"
 	"queend/internal/delivery"
@@ -46,6 +47,7 @@ type FetchRequest struct {
 	Entries   []FetchEntry
 	MaxWaitMS int64 // how long to wait for MinBytes of payload, at most 30000
 	MinBytes  int64 // 0 counts as 1
+	MaxBytes  int64 // payload limit of all entries together, which are read in order; 0: none
 }
 
 // Fetched is the result of a FetchEntry.
@@ -64,6 +66,7 @@ type pendingFetch struct {
 	out    []Fetched
 	views  []*store.View // by entry; nil: nothing to read
 	bytes  int64         // of payload read
+	full   bool          // req.MaxBytes has cut the result short, so waiting would add nothing
 	failed bool          // an entry has an error
 	due    int64
 	waiter *delivery.Waiter // nil until it waits
@@ -71,8 +74,8 @@ type pendingFetch struct {
 }
 
 // Fetch reads messages by offset, delayed ones included. It waits up to MaxWaitMS until the
-// entries together have MinBytes of payload or one fails. The response ends at Config.PopMaxBytes
-// of payload, after at least one message.
+// entries together have MinBytes of payload, MaxBytes is reached or one fails. The response ends at
+// Config.PopMaxBytes of payload, after at least one message.
 func (svc *Service) Fetch(ctx context.Context, r FetchRequest) ([]Fetched, error) {
 	x := &pendingFetch{svc: svc, req: &r}
 	svc.Locked(func() { x.due = svc.Now() + min(max(r.MaxWaitMS, 0), maxFetchWaitMS)*state.Millisecond })
@@ -83,7 +86,7 @@ func (svc *Service) Fetch(ctx context.Context, r FetchRequest) ([]Fetched, error
 		if err := x.read(); err != nil {
 			return nil, err
 		}
-		if x.bytes >= max(r.MinBytes, 1) || x.failed || !waits {
+		if x.bytes >= max(r.MinBytes, 1) || x.full || x.failed || !waits {
 			break
 		}
 		select {
@@ -105,7 +108,7 @@ func (x *pendingFetch) prepare() (waits bool) {
 	x.unregister()
 	x.out = make([]Fetched, len(x.req.Entries))
 	x.views = make([]*store.View, len(x.req.Entries))
-	x.failed, x.bytes = false, 0
+	x.failed, x.full, x.bytes = false, false, 0
 	for i := range x.req.Entries {
 		x.views[i] = x.entry(&x.req.Entries[i], &x.out[i])
 	}
@@ -158,11 +161,13 @@ func (x *pendingFetch) read() error {
 		}
 	}()
 	left, other := x.svc.Config.PopMaxBytes, int64(store.MaxPageOtherBytes)
+	most := cmp.Or(max(x.req.MaxBytes, 0), math.MaxInt64)
 	for i, v := range x.views {
-		if v == nil || left <= 0 || other <= 0 {
+		if v == nil || left <= 0 || other <= 0 || x.bytes >= most {
 			continue
 		}
-		want := min(max(x.req.Entries[i].MaxBytes, 1), maxFetchBytes, left)
+		room := most - x.bytes
+		want := min(max(x.req.Entries[i].MaxBytes, 1), maxFetchBytes, left, room)
 		v.OtherBudget = other
 		msgs, err := v.Read(want)
 		other = v.OtherBudget
@@ -175,6 +180,8 @@ func (x *pendingFetch) read() error {
 			left -= int64(len(msgs[k].Payload)) + fetchOverhead
 		}
 		x.out[i].Records = msgs
+		unread := x.req.Entries[i].Offset+queend.Offset(len(msgs)) < x.out[i].HighWatermark
+		x.full = x.full || x.bytes >= most || want == room && unread
 	}
 	return nil
 }

@@ -18,7 +18,7 @@ func Configure(r *httpx.Request) {
 		r.BadRequest("dryRun must be a member of the body, not a query parameter")
 		return
 	}
-	c, warnings, err := decodeConfigure(r.JSONBody())
+	c, warnings, err := decodeConfigure(r.JSONBody(), r.Broker.MergesByDefault())
 	if err != nil {
 		var mode *modeError
 		if errors.As(err, &mode) {
@@ -108,13 +108,14 @@ func (b *configureBody) ignore(name, reason string) {
 	}
 }
 
-// decodeConfigure reads the body. The warnings name the members that are ignored.
-func decodeConfigure(body []byte) (c broker.Configure, warnings []string, err error) {
+// decodeConfigure reads the body. merge applies if it names no mode. The warnings name the members
+// that are ignored.
+func decodeConfigure(body []byte, merge bool) (c broker.Configure, warnings []string, err error) {
 	s, err := httpx.ScanObject(body, httpx.ErrObject)
 	if err != nil {
 		return c, nil, err
 	}
-	var b configureBody
+	b := configureBody{c: broker.Configure{Merge: merge}}
 	err = s.Object(func(key []byte) error { return b.member(&s, string(key)) })
 	if err == nil {
 		err = s.End()
@@ -164,6 +165,7 @@ func (b *configureBody) setMode(v jsonscan.Value) error {
 	switch {
 	case v.Kind == jsonscan.Null:
 	case err == nil && text == "replace":
+		b.c.Merge = false
 	case err == nil && text == "merge":
 		b.c.Merge = true
 	default:

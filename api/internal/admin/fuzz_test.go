@@ -16,7 +16,7 @@ func FuzzConfigureBody(f *testing.F) {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
-		c, _, err := decodeConfigure(body)
+		c, _, err := decodeConfigure(body, false)
 		if err != nil {
 			return
 		}

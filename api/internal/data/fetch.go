@@ -74,6 +74,10 @@ func Fetch(r *httpx.Request) {
 			return httpx.ReadInt(key, v, &q.MaxWaitMS)
 		case "minBytes":
 			return httpx.ReadInt(key, v, &q.MinBytes)
+		case "maxBytes":
+			err := httpx.ReadInt(key, v, &q.MaxBytes)
+			q.MaxBytes = max(q.MaxBytes, 1)
+			return err
 		}
 		return nil
 	})
