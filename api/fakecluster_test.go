@@ -12,6 +12,7 @@ import (
 	"queend"
 	"queend/broker"
 	"queend/internal/cluster"
+	"queend/internal/datadir"
 	"queend/internal/engine"
 	"queend/log"
 )
@@ -100,6 +101,7 @@ func newMember(t *testing.T, change ...func(*Config)) *fakeMember {
 	if err != nil {
 		t.Fatal(err)
 	}
+	m.replica.SetMaxFormat(datadir.FormatVersion)
 	t.Cleanup(func() {
 		m.log.retire()
 		if err := m.replica.Retire(); err != nil && err != engine.ErrRetired {

@@ -323,6 +323,9 @@ func unpack(t *testing.T, path string) (dir string) {
 func TestDirectoriesOfEveryFormatOpenWithAllThatIsInThem(t *testing.T) {
 	t.Parallel()
 	for version := 1; version <= datadir.FormatVersion; version++ {
+		if version == datadir.MemberFormat {
+			continue
+		}
 		dir := filepath.Join(formats, fmt.Sprint(version))
 		if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) && golden.FlagUpdate() && version == datadir.FormatVersion {
 			writeFormat(t, dir)

@@ -82,6 +82,10 @@ func (r *Replica) Backlogged() bool { return r.engine.TailOver() > 0 }
 // SetIDWindow sets the cluster's value of Config.TxnWindowSeconds. It may be called at any time.
 func (r *Replica) SetIDWindow(seconds int64) { r.engine.Replica.IDWindowSeconds.Store(seconds) }
 
+// SetMaxFormat sets the latest data format that every member of the cluster can read (CL25). It may
+// be called at any time.
+func (r *Replica) SetMaxFormat(format int) { r.engine.Replica.MaxFormat.Store(int32(format)) }
+
 // DiskFull reports whether this member's own disk is nearly full. It may be called at any time.
 func (r *Replica) DiskFull() bool { return r.engine.DiskIsFull() }
 

@@ -65,7 +65,7 @@ func (c *core) setMembers(next membership) {
 		}
 	}
 	if c.members = next; c.tenure != nil {
-		c.tenure.replica.SetIDWindow(next.idWindow())
+		c.tenure.adopt(next)
 	}
 	if slices.Contains(next.Removed, c.self) {
 		c.disqualify(whyRemoved)

@@ -14,7 +14,6 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend/broker"
-	"queend/internal/datadir"
 	"queend/internal/engine"
 	"queend/internal/state"
 )
@@ -293,13 +292,6 @@ func TestMembersCompareTheirDigestsInEachPeriod(t *testing.T) {
 		}
 		return exactly
 	})
-}
-
-// Every member of a cluster with version 1 reads data format 2. A later format must not be written
-// before the operator has raised the version, so it needs a new one and a check of it (CL25).
-func TestANewDataFormatNeedsANewClusterVersion(t *testing.T) {
-	newestFormat := map[int]int{1: 2}
-	assert.Equal(t, newestFormat[MaxVersion], datadir.FormatVersion)
 }
 
 func TestALeaderWhoseSnapshotIsDamagedLetsAnotherSendOne(t *testing.T) {

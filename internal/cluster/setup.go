@@ -49,6 +49,10 @@ func lockMember(dir member.Dir) (*datadir.Dir, Identity, error) {
 //
 // The member's log begins after a snapshot, so that those who join are sent the existing data.
 func Init(c broker.Config, advertise string) (id Identity, created bool, err error) {
+	return initAt(c, advertise, MaxVersion)
+}
+
+func initAt(c broker.Config, advertise string, version int) (id Identity, created bool, err error) {
 	random := orRandom(c.Rand)
 	id = Identity{Cluster: newClusterID(random), Member: newMemberID(random), Address: advertise}
 	if err := checkAdvertised(id); err != nil {
@@ -66,7 +70,7 @@ func Init(c broker.Config, advertise string) (id Identity, created bool, err err
 			return raftlog.Base{}, err
 		}
 		lsn, err := convert(c, dir.Incoming(), nil)
-		founder := membership{Version: MaxVersion}.with(memberInfo{ID: id.Member, Address: advertise, Voter: true})
+		founder := membership{Version: version}.with(memberInfo{ID: id.Member, Address: advertise, Voter: true})
 		return raftlog.Base{Index: 1, Term: 1, LSN: lsn, Config: founder.encode()}, err
 	})
 }
@@ -161,7 +165,7 @@ func prepare(path string, id Identity, stage func(member.Dir) (raftlog.Base, err
 	if err := errors.Join(raftlog.WriteVote(dir.Vote(), raftlog.Vote{Term: base.Term}), dir.WriteIdentity(id)); err != nil {
 		return id, false, err
 	}
-	if err := lock.RaiseFormat(datadir.MemberFormat); err != nil {
+	if err := lock.MarkAsMember(); err != nil {
 		return id, false, err
 	}
 	return id, true, dir.RemoveReplaced(replica) // after a crash, the first start does this

@@ -6,6 +6,7 @@ import (
 
 	"queend"
 	"queend/broker"
+	"queend/internal/member"
 	"queend/internal/raftlog"
 )
 
@@ -24,6 +25,12 @@ type tenure struct {
 }
 
 func (t *tenure) retired() bool { return t.stream.Err() != nil }
+
+// adopt gives the broker the settings that all members share.
+func (t *tenure) adopt(members membership) {
+	t.replica.SetIDWindow(members.idWindow())
+	t.replica.SetMaxFormat(member.MaxFormat(members.Version))
+}
 
 // load opens the broker of a replica directory. It does not use the core's lock.
 func (c *core) load(dir string, log *raftlog.Log, members membership) (*tenure, error) {
@@ -77,7 +84,7 @@ func (c *core) startLoad() {
 		}
 		return func() {
 			c.tenure = t
-			t.replica.SetIDWindow(c.members.idWindow())
+			t.adopt(c.members)
 			if log != c.disk.log || c.snapshots.installing {
 				t.stream.retire()
 			}

@@ -10,10 +10,11 @@ import (
 )
 
 // The FORMAT file holds FormatName and a version. A new directory has version 1, and FormatVersion
-// is the latest of a single node. MemberFormat marks the directory of a cluster member.
+// is the latest of a single node. MemberFormat marks the directory of a cluster member, so a single
+// node skips that number. The replica inside a member's directory has the formats of a single node.
 const (
 	FormatName    = "queend"
-	FormatVersion = 2
+	FormatVersion = 4
 	MemberFormat  = 3
 	NewestFormat  = max(FormatVersion, MemberFormat)
 )
@@ -74,6 +75,13 @@ func (d *Dir) RaiseFormat(version int) error {
 	if version <= d.format {
 		return nil
 	}
+	return d.writeFormat(version)
+}
+
+// MarkAsMember durably marks the directory as that of a cluster member, whatever format it had.
+func (d *Dir) MarkAsMember() error { return d.writeFormat(MemberFormat) }
+
+func (d *Dir) writeFormat(version int) error {
 	if err := WriteFile(filepath.Join(d.Path, "FORMAT"), fmt.Appendf(nil, "%s %d\n", FormatName, version)); err != nil {
 		return fmt.Errorf("data directory: mark it as format %d: %w", version, err)
 	}

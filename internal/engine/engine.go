@@ -110,6 +110,9 @@ func (e *Engine) append(rec *state.Record) queend.LSN {
 		panic("broker: a follower has made a replicated record")
 	}
 	if format := int32(rec.Format); format > e.Format.Load() {
+		if e.RequireFormat(rec.Format) != nil { // older members would stop at this record
+			panic(fmt.Sprintf("broker: a record needs data format %d, which the cluster version does not allow", format))
+		}
 		e.Format.Store(format)
 	}
 	lsn, before := e.Log.Append(rec.Encoder.Buf), e.State.LastTimestamp

@@ -18,6 +18,8 @@ type Replica struct {
 	// IDWindowSeconds replaces Config.TxnWindowSeconds, because all members must keep the same ids
 	// (CL11).
 	IDWindowSeconds atomic.Int64
+	// MaxFormat is the latest data format that every member can read (CL25). It only rises.
+	MaxFormat atomic.Int32
 	// PeerDiskFull closes the disk gate for the sake of another member.
 	PeerDiskFull atomic.Bool
 
@@ -39,8 +41,20 @@ func (e *Engine) Following() bool { return e.Replica != nil && !e.Replica.leadin
 // Plans reports whether background jobs may make replicated records (CL7).
 func (e *Engine) Plans() bool { return e.Replica == nil || e.Replica.Serving.Load() }
 
-// RequireFormat refuses a request whose events need a data format that may not be written yet.
-func (e *Engine) RequireFormat(format int) error { return nil }
+// FirstClusterFormat is the data format that a cluster of any version may write.
+const FirstClusterFormat = 2
+
+var errClusterVersion = Refuse(CodeClusterVersion, "this request needs a later cluster version: "+
+	"restart every member with this version of queend, then run \"queend cluster upgrade\"")
+
+// RequireFormat refuses a request whose events need a data format that a cluster must not write yet
+// (CL25). It does not need the lock, and a format that it has allowed stays allowed.
+func (e *Engine) RequireFormat(format int) error {
+	if e.Replica != nil && format > max(FirstClusterFormat, int(e.Replica.MaxFormat.Load())) {
+		return errClusterVersion
+	}
+	return nil
+}
 
 // Follow applies a committed record of the leader. The caller holds the lock. After an error the
 // state is inconsistent.

@@ -22,7 +22,15 @@ import (
 )
 
 // MaxVersion is the highest cluster version whose files this program can read (CL25).
-const MaxVersion = 1
+const MaxVersion = 2
+
+// MaxFormat returns the latest data format that the members of a cluster may write at a version.
+func MaxFormat(version int) int {
+	if version < 2 {
+		return 2
+	}
+	return 4
+}
 
 // Dir is the directory of a member. Its methods take no lock.
 type Dir struct{ Path string }

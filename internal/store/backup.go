@@ -99,7 +99,7 @@ func (l *liveBackup) prepare(ctx context.Context, withSpool bool) error {
 	if err := s.AwaitSynced(lsn); err != nil {
 		return err
 	}
-	if err := cmp.Or(s.SyncLocal(), ctx.Err()); err != nil {
+	if err := cmp.Or(s.SyncLocal(), s.raiseReplicaFormat(), ctx.Err()); err != nil {
 		return err
 	}
 	if err := os.RemoveAll(l.log); err != nil {

@@ -216,6 +216,9 @@ func (s *Store) cut() (lsn queend.LSN, globals []byte) {
 // writeCheckpoint writes a checkpoint file and reads it back. The file gets its final name only
 // when everything that it refers to is durable.
 func (s *Store) writeCheckpoint(header checkpoint.Header, globals []byte) (_ checkpoint.Info, err error) {
+	if err := s.raiseReplicaFormat(); err != nil {
+		return checkpoint.Info{}, err
+	}
 	suffix := ".delta"
 	if header.IsBase() {
 		suffix = ".base"

@@ -10,6 +10,7 @@ import (
 	"queend"
 	"queend/internal/checkpoint"
 	"queend/internal/datadir"
+	"queend/internal/engine"
 	"queend/internal/journal"
 	"queend/log"
 )
@@ -74,11 +75,23 @@ func (s *Store) BecomeMember() (err error) {
 	if err := os.RemoveAll(s.dir.WAL()); err != nil {
 		return err
 	}
-	// Any record of the leader may need the latest format.
-	if err := s.dir.RaiseFormat(datadir.FormatVersion); err != nil {
+	// Programs of cluster version 1 write this format without raising FORMAT first.
+	if err := s.dir.RaiseFormat(engine.FirstClusterFormat); err != nil {
 		return err
 	}
 	return datadir.SyncDir(s.dir.Path)
+}
+
+// raiseReplicaFormat brings the FORMAT file of a member's replica up to the records that it has
+// applied. It must precede a checkpoint or a backup of them. The Raft log needs no such step, because
+// each entry names its cluster version. The caller holds s.checkpointing.
+func (s *Store) raiseReplicaFormat() error {
+	if s.Replica == nil {
+		return nil
+	}
+	var format int
+	s.Locked(func() { format = max(int(s.Format.Load()), s.State.ReplayedFormat) })
+	return s.dir.RaiseFormat(format)
 }
 
 // joinLogs writes the records of a member after a checkpoint, through an LSN and a position in the

@@ -1,0 +1,110 @@
+package cluster
+
+import (
+	"io"
+	"testing"
+
+	"gotest.tools/v3/assert"
+
+	"queend/broker"
+	"queend/internal/datadir"
+	"queend/internal/member"
+	"queend/internal/state"
+)
+
+// A later data format must not be written before the operator has raised the version, so it needs a
+// new one (CL25).
+func TestANewDataFormatNeedsANewClusterVersion(t *testing.T) {
+	assert.Equal(t, member.MaxFormat(1), 2)
+	assert.Equal(t, member.MaxFormat(2), state.FormatKeyed)
+	assert.Equal(t, member.MaxFormat(MaxVersion), datadir.FormatVersion)
+}
+
+// formatSink keeps only the FORMAT file of a backup.
+type formatSink struct{ text []byte }
+
+func (*formatSink) Begin(broker.Moment) error { return nil }
+
+func (s *formatSink) Add(name string, _ int64, r io.Reader) (err error) {
+	if name == "FORMAT" {
+		s.text, err = io.ReadAll(r)
+	}
+	return err
+}
+
+// backupFormat takes a snapshot of a member's broker, which writes a checkpoint too.
+func (m *testMember) backupFormat() string {
+	var replica *broker.Replica
+	eventually(m.t, "the broker is loaded", func() bool {
+		m.core.do(func() {
+			if m.core.tenure != nil {
+				replica = m.core.tenure.replica
+			}
+		})
+		return replica != nil
+	})
+	var sink formatSink
+	assert.NilError(m.t, replica.Snapshot(m.t.Context(), &sink))
+	return string(sink.text)
+}
+
+// nackTwice reports whether the repetition of a nack succeeds, which needs an event of format 4.
+func nackTwice(t *testing.T, b *broker.Broker) (repeated bool) {
+	got := pop(t, b)
+	m := got.Messages[0]
+	items := []broker.AckItem{{TxnID: m.TxnID, Partition: m.PartitionUUID.String(), Lease: got.LeaseID.String(), Signal: broker.Retry, DelayMS: -1}}
+	first, err := b.Ack(t.Context(), state.DefaultTenant, "", items)
+	assert.Assert(t, err == nil && first[0].Success, err)
+	again, err := b.Ack(t.Context(), state.DefaultTenant, "", items)
+	assert.NilError(t, err)
+	return again[0].Success
+}
+
+func TestFormat4WaitsForTheUpgradeAndForARecordThatNeedsIt(t *testing.T) {
+	c := startCluster(t, func(c testCluster) {
+		for _, m := range c {
+			m.config.Broker.APIDefaults = 2
+		}
+		_, _, err := initAt(c[0].config.Broker, c[0].address, 1)
+		assert.NilError(t, err)
+	})
+	assertFormat := func(want string) {
+		t.Helper()
+		c.awaitEqualDigests()
+		for _, m := range c {
+			assert.Equal(t, m.backupFormat(), want)
+		}
+	}
+	leader, b := c.leader()
+	push(t, b, 0, 1)
+	assert.Assert(t, !nackTwice(t, b))
+	assertFormat("queend 2\n")
+
+	eventually(t, "the version is raised", func() bool { return leader.Upgrade(t.Context()) == nil })
+	push(t, b, 1, 2)
+	assertFormat("queend 2\n")
+	assert.Assert(t, nackTwice(t, b))
+	c.awaitEqualDigests()
+	restarted := c.follower()
+	restarted.stop()
+	restarted.start()
+	assertFormat("queend 4\n")
+}
+
+func TestASingleNodeOfFormat4BecomesAMember(t *testing.T) {
+	t.Parallel()
+	m := newTestMember(t)
+	m.config.Broker.APIDefaults = 2
+	b, err := broker.Open(m.config.Broker)
+	assert.NilError(t, err)
+	push(t, b, 0, 1)
+	assert.Assert(t, nackTwice(t, b))
+	assert.NilError(t, b.Close(t.Context()))
+	format, err := datadir.ReadFormat(m.config.Broker.Dir)
+	assert.Assert(t, err == nil && format == state.FormatKeyed, "format %d: %v", format, err)
+
+	m.found()
+	is, err := IsMember(m.config.Broker.Dir)
+	assert.Assert(t, is && err == nil, err)
+	assert.Equal(t, m.backupFormat(), "queend 4\n")
+}
