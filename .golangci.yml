@@ -171,6 +171,24 @@ linters:
           allow: [queend$, queend/segment, queend/dedup, queend/internal/grouping, queend/internal/state,
             queend/internal/encryption, queend/internal/engine, queend/internal/store, queend/internal/traffic,
             queend/internal/delivery, queend/internal/produce, queend/internal/deadletter]
+        kv:
+          <<: *layer
+          files: ["!$test", "${base-path}/internal/kv/*.go"]
+          allow: [queend$, queend/internal/state, queend/internal/engine]
+        lock:
+          <<: *layer
+          files: ["!$test", "${base-path}/internal/lock/*.go"]
+          allow: [queend$, queend/internal/state, queend/internal/engine, queend/internal/kv]
+        timer:
+          <<: *layer
+          files: ["!$test", "${base-path}/internal/timer/*.go"]
+          allow: [queend$, queend/sched, queend/segment, queend/internal/codec, queend/internal/state,
+            queend/internal/engine, queend/internal/store, queend/internal/produce, queend/internal/deadletter]
+        stream:
+          <<: *layer
+          files: ["!$test", "${base-path}/internal/stream/*.go"]
+          allow: [queend$, queend/internal/state, queend/internal/engine, queend/internal/store,
+            queend/internal/produce, queend/internal/consume, queend/internal/kv]
         query:
           <<: *layer
           files: ["!$test", "${base-path}/internal/query/*.go"]
@@ -212,7 +230,8 @@ linters:
             queend/internal/traffic, queend/internal/delivery, queend/internal/retention, queend/internal/produce,
             queend/internal/deadletter, queend/internal/consume, queend/internal/query, queend/internal/admin,
             queend/internal/telemetry, queend/internal/keycheck, queend/internal/fsck, queend/internal/inspect,
-            queend/internal/capacity]
+            queend/internal/capacity, queend/internal/kv, queend/internal/lock, queend/internal/timer,
+            queend/internal/stream]
         textfile:
           <<: *layer
           files: ["!$test", "${base-path}/internal/textfile/*.go"]
@@ -256,11 +275,24 @@ linters:
           allow: [queend$, queend/auth, queend/broker, queend/api/jsonscan, queend/api/eventloop,
             queend/api/internal/transport, queend/api/internal/metrics,
             queend/api/internal/forward, queend/internal/cluster]
+        api-kv:
+          <<: *layer
+          files: ["!$test", "${base-path}/api/internal/kv/*.go"]
+          allow: [queend$, queend/broker, queend/api/jsonscan, queend/api/internal/httpx]
+        api-timers:
+          <<: *layer
+          files: ["!$test", "${base-path}/api/internal/timers/*.go"]
+          allow: [queend$, queend/broker, queend/api/jsonscan, queend/api/internal/httpx]
+        api-streams:
+          <<: *layer
+          files: ["!$test", "${base-path}/api/internal/streams/*.go"]
+          allow: [queend$, queend/broker, queend/api/jsonscan, queend/api/internal/httpx]
         api-data:
           <<: *layer
           files: ["!$test", "${base-path}/api/internal/data/*.go"]
           allow: [queend$, queend/segment, queend/broker, queend/api/jsonscan, queend/api/eventloop,
-            queend/api/internal/transport, queend/api/internal/httpx]
+            queend/api/internal/transport, queend/api/internal/httpx, queend/api/internal/kv,
+            queend/api/internal/timers]
         api-admin:
           <<: *layer
           files: ["!$test", "${base-path}/api/internal/admin/*.go"]
@@ -281,7 +313,8 @@ linters:
           files: ["!$test", "${base-path}/api/*.go"]
           allow: [queend/auth, queend/broker, queend/api/eventloop, queend/api/internal/transport,
             queend/api/internal/httpx, queend/api/internal/data, queend/api/internal/admin,
-            queend/api/internal/reports, queend/api/console, queend/internal/platform]
+            queend/api/internal/reports, queend/api/console, queend/internal/platform, queend/api/internal/kv,
+            queend/api/internal/timers, queend/api/internal/streams]
         build:
           <<: *layer
           files: ["!$test", "${base-path}/internal/build/*.go"]

@@ -29,6 +29,7 @@ var auditedRoutes = map[string]httpx.Audit{
 
 	"POST /api/v1/system/maintenance":     {Action: "maintenance.push", Details: "enabled"},
 	"POST /api/v1/system/maintenance/pop": {Action: "maintenance.pop", Details: "enabled"},
+	"POST /api/v1/system/kv-timers":       {Action: "maintenance.switches", Details: "kvEnabled timersScheduleEnabled timersFireEnabled"},
 	"POST /internal/backup":               {Action: "backup"},
 
 	// The handlers of these make the entry, with Request.AuditSteering.

@@ -79,6 +79,9 @@ func describe(t *testing.T) []byte {
 	texts := routeTexts(t)
 	paths := map[string]any{}
 	left := maps.Clone(operations)
+	for _, more := range []map[string]operation{kvOperations, timerOperations, streamOperations, positionOperations} {
+		maps.Copy(left, more)
+	}
 	for _, r := range routes() {
 		name := r.method + " " + r.pattern
 		o, ok := left[name]
@@ -118,7 +121,7 @@ func describe(t *testing.T) []byte {
 	return append(document, '\n')
 }
 
-var pathParameter = regexp.MustCompile(`:(\w+)`)
+var pathParameter = regexp.MustCompile(`[:*](\w+)`)
 
 // templateOf is a pattern as OpenAPI writes it.
 func templateOf(pattern string) string { return pathParameter.ReplaceAllString(pattern, "{$1}") }

@@ -195,20 +195,24 @@ type txnOperation struct {
 }
 
 type txnBody struct {
-	Operations []txnOperation `json:"operations"`
-	Required   *[]string      `json:"requiredLeases,omitempty"`
+	Operations []txnOperation       `json:"operations,omitempty"`
+	Required   *[]string            `json:"requiredLeases,omitempty"`
+	KV         *[]kvOperation       `json:"kv,omitempty"`
+	Timers     *[]timerOperation    `json:"timers,omitempty"`
+	Positions  *[]positionOperation `json:"positions,omitempty"`
 }
 
 type txnResult struct {
 	Index       int       `json:"index"`
-	Type        string    `json:"type" enum:"push ack"`
-	Success     bool      `json:"success"`
-	Transaction string    `json:"transactionId"`
+	Type        string    `json:"type" enum:"push ack kv timer position"`
+	Success     bool      `json:"success,omitempty"`
+	Transaction string    `json:"transactionId,omitempty"`
 	MessageID   queend.ID `json:"messageId,omitzero"`
 	Queue       string    `json:"queueName,omitempty"`
 	Duplicate   bool      `json:"duplicate,omitempty"`
 	Error       *string   `json:"error,omitempty"`
 	DLQ         bool      `json:"dlq,omitempty"`
+	riderFindings
 }
 
 type txnAnswer struct {
@@ -218,6 +222,9 @@ type txnAnswer struct {
 	Error   string      `json:"error,omitempty"`
 	Code    string      `json:"code,omitempty"`
 	Results []txnResult `json:"results"`
+	Version int64       `json:"version,omitempty"`
+	Value   anything    `json:"value,omitempty"`
+	kvLost
 }
 
 type txnRefusal struct {
@@ -226,6 +233,7 @@ type txnRefusal struct {
 	Reason  string      `json:"reason,omitempty"`
 	Error   string      `json:"error"`
 	Code    string      `json:"code,omitempty"`
+	Detail  string      `json:"detail,omitempty"`
 	Results []txnResult `json:"results,omitempty"`
 }
 

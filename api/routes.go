@@ -1,10 +1,15 @@
 package api
 
 import (
+	"strings"
+
 	"queend/api/internal/admin"
 	"queend/api/internal/data"
 	"queend/api/internal/httpx"
+	"queend/api/internal/kv"
 	"queend/api/internal/reports"
+	"queend/api/internal/streams"
+	"queend/api/internal/timers"
 )
 
 // route is a row of the route table; httpx.Route describes the patterns.
@@ -24,6 +29,18 @@ var servedDuringBoot = map[string]bool{"/status": true, "/api/v1/whoami": true}
 var fastPathRoutes = map[string]bool{
 	"/api/v1/push": true, "/api/v1/ack": true, "/api/v1/ack/batch": true,
 	"/api/v1/pop": true, "/api/v1/pop/queue/:queue": true, "/api/v1/pop/queue/:queue/partition/:partition": true,
+	"/api/v1/kv": true, "/api/v1/kv/:ns/*key": true,
+}
+
+// familyOf returns the shape of a route's error responses.
+func familyOf(r route) httpx.Family {
+	switch first, _, _ := strings.Cut(strings.TrimPrefix(strings.TrimPrefix(r.pattern, "/api/v1/"), "resources/"), "/"); first {
+	case "kv", "locks":
+		return httpx.FamilyKV
+	case "timers":
+		return httpx.FamilyTimers
+	}
+	return ""
 }
 
 // compile converts the rows of a route table for the router.
@@ -31,7 +48,7 @@ func compile(table []route) (routes []httpx.Route) {
 	for _, r := range table {
 		routes = append(routes, httpx.Route{
 			Method: r.method, Pattern: r.pattern, Level: r.level, Handler: r.handler,
-			FastPath: fastPathRoutes[r.pattern], Audit: auditedRoutes[r.name()], Scoping: scopingOf(r),
+			FastPath: fastPathRoutes[r.pattern], Audit: auditedRoutes[r.name()], Scoping: scopingOf(r), Family: familyOf(r),
 			Local: isLocal(r), Awaits: awaitingRoutes[r.pattern], Steers: steers(r), Traits: traitsOf(r),
 		})
 	}
@@ -56,7 +73,10 @@ func routes() []route {
 		{"GET", "/metrics/prometheus", httpx.Public, reports.MetricsText},
 		{"GET", "/openapi.json", httpx.Public, serveOpenAPI},
 	}
-	for _, more := range [][]route{resourceRoutes, messageRoutes, groupRoutes, readRoutes, traceRoutes, systemRoutes, raftRoutes, statusRoutes} {
+	for _, more := range [][]route{
+		resourceRoutes, messageRoutes, groupRoutes, readRoutes, kvRoutes, timerRoutes, streamRoutes, traceRoutes,
+		systemRoutes, raftRoutes, statusRoutes,
+	} {
 		table = append(table, more...)
 	}
 	return table
@@ -90,6 +110,7 @@ var messageRoutes = []route{
 var groupRoutes = []route{
 	{"GET", "/api/v1/consumer-groups", httpx.ReadOnly, admin.ListGroups},
 	{"GET", "/api/v1/consumer-groups/lagging", httpx.ReadOnly, admin.ListLagging},
+	{"POST", "/api/v1/consumer-groups/positions", httpx.ReadOnly, data.Positions},
 	{"GET", "/api/v1/consumer-groups/:group", httpx.ReadOnly, admin.GetGroup},
 	{"GET", "/api/v1/consumer-groups/:group/queues/:queue/partitions", httpx.ReadOnly, reports.GroupPartitions},
 	{"GET", "/api/v1/consumer-groups/:group/queues/:queue/diagnosis", httpx.ReadOnly, reports.Diagnosis},
@@ -114,6 +135,31 @@ var readRoutes = []route{
 	{"POST", "/api/v1/partitions/changed", httpx.ReadOnly, data.PartitionsChanged},
 }
 
+var kvRoutes = []route{
+	{"POST", "/api/v1/kv", httpx.ReadWrite, kv.Batch},
+	{"GET", "/api/v1/kv/:ns/*key", httpx.ReadOnly, kv.Get},
+	{"PUT", "/api/v1/kv/:ns/*key", httpx.ReadWrite, kv.Put},
+	{"DELETE", "/api/v1/kv/:ns/*key", httpx.ReadWrite, kv.Delete},
+	{"GET", "/api/v1/resources/kv/namespaces", httpx.ReadOnly, kv.Namespaces},
+	{"POST", "/api/v1/resources/kv/list", httpx.ReadOnly, kv.List},
+	{"POST", "/api/v1/locks", httpx.ReadWrite, kv.Locks},
+}
+
+var timerRoutes = []route{
+	{"POST", "/api/v1/timers", httpx.WriteOnly, timers.Batch},
+	{"DELETE", "/api/v1/timers/:queue/*timerKey", httpx.ReadWrite, timers.Cancel},
+	{"GET", "/api/v1/timers/:queue/*timerKey", httpx.ReadOnly, timers.Peek},
+	{"GET", "/api/v1/timers/:queue", httpx.ReadOnly, timers.List},
+	{"GET", "/api/v1/resources/timers", httpx.ReadOnly, timers.Queues},
+}
+
+var streamRoutes = []route{
+	{"POST", "/streams/v1/queries", httpx.ReadWrite, streams.Register},
+	{"POST", "/streams/v1/state/get", httpx.ReadOnly, streams.State},
+	{"POST", "/streams/v1/cycle", httpx.ReadWrite, streams.Cycle},
+	{"GET", "/api/v1/resources/streams", httpx.ReadOnly, streams.List},
+}
+
 var traceRoutes = []route{
 	{"POST", "/api/v1/traces", httpx.ReadWrite, admin.RecordTrace},
 	{"GET", "/api/v1/traces/names", httpx.ReadOnly, admin.TraceNames},
@@ -128,6 +174,8 @@ var systemRoutes = []route{
 	{"POST", "/api/v1/system/maintenance", httpx.AdminOnly, admin.SetMaintenance},
 	{"GET", "/api/v1/system/maintenance/pop", httpx.AdminOnly, admin.GetPopMaintenance},
 	{"POST", "/api/v1/system/maintenance/pop", httpx.AdminOnly, admin.SetPopMaintenance},
+	{"GET", "/api/v1/system/kv-timers", httpx.AdminOnly, kv.GetSwitches},
+	{"POST", "/api/v1/system/kv-timers", httpx.AdminOnly, kv.SetSwitches},
 	{"GET", "/api/v1/system/shared-state", httpx.AdminOnly, admin.SharedState},
 	{"GET", "/api/v1/system/settings", httpx.AdminOnly, admin.ListSettings},
 	{"POST", "/internal/backup", httpx.AdminOnly, admin.TakeBackup},

@@ -12,13 +12,17 @@ import (
 	"queend/internal/delivery"
 	"queend/internal/engine"
 	"queend/internal/inspect"
+	"queend/internal/kv"
+	"queend/internal/lock"
 	"queend/internal/produce"
 	"queend/internal/query"
 	"queend/internal/retention"
 	"queend/internal/scan"
 	"queend/internal/spool"
 	"queend/internal/store"
+	"queend/internal/stream"
 	"queend/internal/telemetry"
+	"queend/internal/timer"
 	"queend/internal/traffic"
 	"queend/log"
 )
@@ -36,6 +40,10 @@ type Broker struct {
 	producer    *produce.Service
 	deadLetters *deadletter.Service
 	consumer    *consume.Service
+	rows        *kv.Service
+	locks       *lock.Service
+	timers      *timer.Service
+	streams     *stream.Service
 	query       *query.Service
 	inspect     *inspect.Service
 	admin       *admin.Service
@@ -64,6 +72,10 @@ func newBroker(cfg Config, replica *engine.Replica) (*Broker, error) {
 	b.producer = produce.New(e, b.spool, b.store, b.traffic, b.capacity)
 	b.deadLetters = deadletter.New(e, b.store, scanner, b.producer)
 	b.consumer = consume.New(e, b.store, b.traffic, b.delivery, b.producer, b.deadLetters)
+	b.rows = kv.New(e)
+	b.locks = lock.New(e, b.rows)
+	b.timers = timer.New(e, b.store, b.producer, b.deadLetters)
+	b.streams = stream.New(e, b.store, b.rows, b.producer, b.consumer)
 	b.query = query.New(e, b.store, scanner, b.traffic, b.delivery, b.deadLetters)
 	b.inspect = inspect.New(e, b.store, scanner, b.traffic, b.delivery, b.capacity)
 	b.admin = admin.New(e, b.spool, b.store, scanner, b.producer, b.deadLetters)

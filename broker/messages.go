@@ -84,5 +84,5 @@ func (b *Broker) GiveBack(ctx context.Context, res *PopResult) { b.consumer.Give
 
 // Transaction carries out pushes and acks atomically. A rollback is an outcome, not an error.
 func (b *Broker) Transaction(ctx context.Context, tenant queend.ID, producer *string, ops []TxnOp, requiredLeases []string) (TxnOutcome, error) {
-	return b.consumer.Transaction(ctx, tenant, producer, ops, requiredLeases)
+	return b.consumer.Transaction(ctx, tenant, producer, ops, requiredLeases, consume.Riders{})
 }

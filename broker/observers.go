@@ -84,6 +84,9 @@ func (o observers) DeadLetterRemoved(l *state.DeadLetter) {
 	o.b.retention.DeadLettersChanged(l.Queue)
 }
 
-func (o observers) FlagsChanged() { o.b.delivery.FlagsChanged() }
+func (o observers) FlagsChanged() {
+	o.b.delivery.FlagsChanged()
+	o.b.timers.Wake()
+}
 
-func (o observers) TimerAdded(firesAt int64) {}
+func (o observers) TimerAdded(firesAt int64) { o.b.timers.Added(firesAt) }

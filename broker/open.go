@@ -55,6 +55,7 @@ func (b *Broker) restore() {
 	b.store.Restore()
 	b.delivery.Restore()
 	b.capacity.Restore()
+	b.timers.Restore()
 	for p := range b.engine.State.Partitions.All() {
 		b.retention.Watch(p)
 	}
@@ -74,6 +75,11 @@ func (b *Broker) startBackground() {
 	b.engine.StartTimers()
 	b.store.Start()
 	b.engine.Every(time.Second, b.spool.Signal, b.DrainSpool)
+	b.engine.Every(time.Second, b.timers.Signal, b.timers.Fire)
+	b.engine.Every(time.Second, nil, func() error {
+		b.sweepRows()
+		return nil
+	})
 	b.engine.Every(time.Minute, b.capacity.Signal, b.capacity.Run)
 	b.engine.Every(time.Duration(b.engine.Config.RetentionMS)*time.Millisecond, nil, func() error {
 		b.retention.Run()
@@ -111,13 +117,19 @@ func (b *Broker) Close(ctx context.Context) error {
 // unless Config.Manual is set.
 func (b *Broker) Maintain() error {
 	b.engine.CheckDisk()
-	err := cmp.Or(b.capacity.Run(), b.store.FlushIfDue())
+	err := cmp.Or(b.timers.Fire(), b.capacity.Run(), b.store.FlushIfDue())
+	b.sweepRows()
 	b.retention.Run()
 	err = cmp.Or(err, b.store.MergeIfDue(), b.store.IndexIfDue(), b.store.CheckpointIfDue(b.engine.Config.Now()))
 	b.store.DeleteRetiredFiles()
 	b.inspect.RefreshGauges()
 	b.maintainHistory()
 	return err
+}
+
+func (b *Broker) sweepRows() {
+	b.rows.Sweep()
+	b.streams.Sweep()
 }
 
 func (b *Broker) maintainHistory() {

@@ -5,6 +5,7 @@ import (
 
 	"queend"
 	"queend/internal/consume"
+	"queend/internal/kv"
 	"queend/internal/produce"
 )
 
@@ -19,6 +20,7 @@ type Turn struct {
 	b      *Broker
 	pushes produce.Batch
 	others consume.Batch
+	rows   kv.Batch
 }
 
 // BeginTurn begins a turn. The caller must end it, and use it on one goroutine at a time.
@@ -47,7 +49,7 @@ func (t *Turn) End() error {
 // delaying any message. Such a turn should share the commit of the next push, instead of
 // making that push wait for a commit of its own.
 func (t *Turn) CanWait() (can bool) {
-	return t.pushes.Requests == 0 && t.b.consumer.CanDelay(&t.others)
+	return t.pushes.Requests == 0 && t.rows.Calls == 0 && t.b.consumer.CanDelay(&t.others)
 }
 
 // Push is Broker.Push within the turn. Errors are a *Refusal or ErrMustWait.
@@ -58,6 +60,11 @@ func (t *Turn) Push(_ context.Context, tenant queend.ID, producer *string, items
 // Ack is Broker.Ack within the turn. The error is ErrMustWait.
 func (t *Turn) Ack(_ context.Context, tenant queend.ID, group string, items []AckItem) ([]AckResult, error) {
 	return t.b.consumer.AckInBatch(&t.others, tenant, group, items)
+}
+
+// KV is Broker.KV within the turn. It returns ErrMustWait for a call that is not small.
+func (t *Turn) KV(_ context.Context, tenant queend.ID, ops []KVOp) (KVOutcome, error) {
+	return t.b.rows.RunInBatch(&t.rows, tenant, ops)
 }
 
 // Pop begins a pop. onWake is called when a turn should call Next again. It may run on any

@@ -70,7 +70,7 @@ func TestEveryRouteIsInAPI(t *testing.T) {
 	}
 	page := map[string]bool{}
 	for _, m := range regexp.MustCompile("(?m)^### `([A-Z]+ /[^`]*)`").FindAllStringSubmatch(read(t, "api.md"), -1) {
-		page[m[1]] = true
+		page[strings.ReplaceAll(m[1], "*", ":")] = true
 	}
 	compare(t, "api.md", page, "the table of routes", code)
 }

@@ -26,21 +26,21 @@ const txnTooLarge = "too large: what a transaction stores must fit into 255 MiB"
 // txnUnknown is the error for an ack of an unknown message.
 const txnUnknown = "QTXN ack references unknown transactionId; transaction rolled back"
 
-// Transaction applies pushes and acks atomically, in one record, across any queues, groups and
-// leases (R110). Acks see the state before the pushes, and those on one cursor settle together. If
+// Transaction applies pushes, acks and riders atomically, in one record, across any queues, groups
+// and leases (R110). Acks see the state before the pushes, and those on one cursor settle together. If
 // requiredLeases is not empty, it fences the acks that name no lease (R113). producer is the
 // subject of the caller's token.
 //
 // A rollback is an outcome, not an error. An error is a failure of the log, or a *Refusal, after
 // which nothing has changed unless its code is CodeTimeout.
-func (svc *Service) Transaction(ctx context.Context, tenant queend.ID, producer *string, ops []TxnOp, requiredLeases []string) (TxnOutcome, error) {
-	x := &transaction{producer: producer, ops: ops, required: map[queend.ID]bool{}}
+func (svc *Service) Transaction(ctx context.Context, tenant queend.ID, producer *string, ops []TxnOp, requiredLeases []string, riders Riders) (TxnOutcome, error) {
+	x := &transaction{producer: producer, ops: ops, riders: riders, required: map[queend.ID]bool{}}
 	for _, lease := range requiredLeases {
 		id, _ := queend.ParseID(lease) //nolint:errcheck // a malformed id matches no lease
 		x.required[id] = true
 	}
 	fallback, size := x.measure()
-	if x.pushes > 0 {
+	if size += riders.bytes; size > 0 {
 		release, err := svc.Admit(ctx, size)
 		if err != nil {
 			return TxnOutcome{}, err
@@ -61,6 +61,7 @@ type transaction struct {
 	*ackPlan
 	producer  *string
 	ops       []TxnOp
+	riders    Riders
 	required  map[queend.ID]bool // the zero id stands for malformed ones
 	pushes    int
 	envelopes produce.Envelopes
@@ -127,12 +128,8 @@ func (x *transaction) plan() (done bool, err error) {
 		reason, text = reasonTooLarge, txnTooLarge // before the record is allocated
 	}
 	if reason == "" {
-		if err := p.CheckRoom(); err != nil {
+		if reason, text, err = x.fillRecord(p); err != nil || !x.ready {
 			return false, err
-		}
-		x.finish()
-		if p.Finish(); x.rec.Size() > engine.MaxAtomicRecord { // now including cursors, queues and groups
-			reason, text = reasonTooLarge, txnTooLarge
 		}
 	}
 	if reason != "" {
@@ -143,15 +140,29 @@ func (x *transaction) plan() (done bool, err error) {
 	x.rec.Totals.Transactions++
 	x.rec.Totals.AckMessages += uint64(len(x.ops) - x.pushes)
 	x.out.Success = true
-	x.lsn = x.svc.Commit(x.rec)
+	x.lsn = x.svc.CommitWithTime(x.rec) // riders that only read leave it empty
 	x.svc.producer.Capacity.MakeRoom()
 	x.noteTraffic(p)
 	return true, nil
 }
 
+// fillRecord adds the events of the acks, the pushes of p and the riders to the record.
+func (x *transaction) fillRecord(p *produce.PushPlan) (reason, text string, err error) {
+	if err := p.CheckRoom(); err != nil {
+		return "", "", err
+	}
+	x.finish()
+	p.Finish()
+	reason, text, err = x.planRiders(p)
+	if reason == "" && x.rec.Size() > engine.MaxAtomicRecord { // now including cursors, queues and groups
+		reason, text = reasonTooLarge, txnTooLarge
+	}
+	return reason, text, err
+}
+
 // checkShape makes the checks that need no state.
 func (x *transaction) checkShape() (reason, text string) {
-	if len(x.ops) == 0 {
+	if len(x.ops) == 0 && x.riders.empty() {
 		return reasonBadRequest, "QTXN transaction has no operations"
 	}
 	for i := range x.ops {

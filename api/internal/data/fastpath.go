@@ -15,8 +15,8 @@ import (
 	"queend/broker"
 )
 
-// FastPath is the eventloop.Handler that serves pushes, pops and acks that are small and wait for
-// nothing but the log, which is most traffic. All requests of one loop iteration form a commit
+// FastPath is the eventloop.Handler that serves pushes, pops, acks and key-value calls that are small
+// and wait for nothing but the log, which is most traffic. All requests of one loop iteration form a commit
 // batch (a broker.Turn): they share one commit, and their responses are sent after it. It runs the
 // same handlers as the goroutines do.
 //
@@ -139,8 +139,9 @@ func (e *FastPath) Serve(c *eventloop.Conn, in []byte) (used int, next eventloop
 	began := e.server.Now()
 	r := e.read(in[:end])
 	// A pop must be its connection's first response in a batch. It may park, and its response may
-	// be large or have to be undone, none of which works after other responses.
-	if r == nil || r.Route.Operation == "pop" && c.HasAnswers() {
+	// be large or have to be undone, none of which works after other responses. The response of a
+	// key-value call may be large too.
+	if r == nil || (r.Route.Operation == "pop" || r.Route.Operation == "kv") && c.HasAnswers() {
 		return 0, eventloop.Hand
 	}
 	length := max(e.ctx.Request.Header.ContentLength(), 0)

@@ -2,6 +2,7 @@ package data
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"testing"
 	"unicode/utf8"
@@ -82,8 +83,17 @@ func FuzzTransactionBody(f *testing.F) {
 	} {
 		f.Add([]byte(seed))
 	}
+	b, err := broker.Open(broker.Config{Dir: f.TempDir(), Now: func() int64 { return 1 }, Manual: true}) // for its limits
+	if err != nil {
+		f.Fatal(err)
+	}
+	f.Cleanup(func() {
+		if err := b.Close(context.Background()); err != nil {
+			f.Error(err)
+		}
+	})
 	f.Fuzz(func(t *testing.T, body []byte) {
-		tx, err := decodeTransaction(body)
+		tx, err := decodeTransaction(body, b)
 		if err != nil {
 			return
 		}

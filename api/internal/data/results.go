@@ -9,9 +9,15 @@ import (
 // StreamedItems is the number of results above which a response is streamed.
 const StreamedItems = 4096
 
-// streamResults streams an array of the n results of a push, ack or transaction, between head and
+// streamResults streams an array of the n results of a push or an ack, between head and
 // tail. It first copies their transaction ids, which alias the request body.
 func streamResults(r *httpx.Request, status int, head, tail string, n int, txnID func(i int) *[]byte, result func(dst []byte, i int) []byte) {
+	copyIDs(n, txnID)
+	streamList(r, status, head, tail, n, result)
+}
+
+// copyIDs replaces n transaction ids by copies.
+func copyIDs(n int, txnID func(i int) *[]byte) {
 	var ids []byte
 	for i := range n {
 		id := txnID(i)
@@ -21,6 +27,10 @@ func streamResults(r *httpx.Request, status int, head, tail string, n int, txnID
 		ids = append(ids, *id...)
 		*id = ids[len(ids)-len(*id):]
 	}
+}
+
+// streamList is streamResults for results that do not point into the request.
+func streamList(r *httpx.Request, status int, head, tail string, n int, result func(dst []byte, i int) []byte) {
 	r.Stream(status, "answer", func(_ context.Context, o *httpx.Output) error {
 		o.Text(head + "[")
 		for i := range n {

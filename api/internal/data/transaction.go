@@ -13,14 +13,11 @@ import (
 	"queend/broker"
 )
 
-// unsupportedParts are transaction members that this broker does not implement. A transaction that
-// uses one is rejected, never applied in part (docs/rules.md, S17).
-var unsupportedParts = map[string]bool{"kv": true, "timers": true, "positions": true}
-
 // transactionBody is a decoded transaction.
 type transactionBody struct {
 	ops      []broker.TxnOp
 	required []string
+	riders   broker.Riders
 	found    bool // the member "operations" was present
 }
 
@@ -34,65 +31,58 @@ func Transaction(r *httpx.Request) {
 		httpx.OverBudget(r)
 		return
 	}
-	body, err := decodeTransaction(r.JSONBody())
+	body, err := decodeTransaction(r.JSONBody(), r.Broker)
 	if err != nil {
 		badTransaction(r, err)
 		return
 	}
-	if !mayTransact(r, body.ops) {
+	if !mayTransact(r, body.ops) || !mayRide(r, &body.riders) {
 		return
 	}
-	ctx := r.Server.Statements.For(r)
-	out, err := r.Broker.Transaction(ctx, r.Tenant, r.Producer, body.ops, body.required)
-	if err != nil {
+	a := &transactionAnswer{operations: len(body.ops), riders: body.riders}
+	a.TxnOutcome, a.ridden, err = r.Broker.TransactionWith(r.Server.Statements.For(r), r.Tenant, r.Producer, body.ops, body.required, body.riders)
+	var rejected *broker.Rejection
+	switch {
+	case errors.As(err, &rejected):
+		rejectRider(r, rejected)
+	case err != nil:
 		r.Refuse(err, "transaction")
-		return
+	case shouldStream(r, a.count()):
+		copyIDs(a.operations, func(i int) *[]byte { return &a.Results[i].TxnID })
+		streamList(r, 200, `{"transactionId":"`+a.ID.String()+`","success":true,"results":`, "}", a.count(), a.appendResult)
+	default:
+		r.WriteJSON(200, a.append)
 	}
-	if shouldStream(r, len(out.Results)) {
-		streamResults(r, 200, `{"transactionId":"`+out.ID.String()+`","success":true,"results":`, "}", len(out.Results),
-			func(i int) *[]byte { return &out.Results[i].TxnID },
-			func(dst []byte, i int) []byte { return appendTxnResult(dst, i, &out.Results[i]) })
-		return
-	}
-	r.WriteJSON(200, func(dst []byte) []byte { return appendTransaction(dst, &out) })
 }
 
-// noQueueError marks an inline push without a queue. It is reported as a rollback with status 200,
-// whereas any other malformed body is a 400.
-type noQueueError struct{ error }
+// rollbackError marks an inline push without a queue, or an invalid position. It is reported as a
+// rollback with status 200, whereas any other malformed body is a 400.
+type rollbackError struct{ error }
 
-func (e noQueueError) Unwrap() error { return e.error }
+func (e rollbackError) Unwrap() error { return e.error }
 
 // badTransaction reports an invalid body in the shape of a failed transaction.
 func badTransaction(r *httpx.Request, err error) {
+	if rejected := (*broker.Rejection)(nil); errors.As(err, &rejected) {
+		rejectRider(r, rejected)
+		return
+	}
 	status := fasthttp.StatusBadRequest
-	if errors.As(err, new(noQueueError)) {
+	if errors.As(err, new(rollbackError)) {
 		status = fasthttp.StatusOK
 	}
 	r.Code = httpx.BodyErrorCode(err, "bad_request")
-	r.WriteJSON(status, func(dst []byte) []byte {
-		dst = append(dst, `{"transactionId":"`...)
-		dst = append(r.Broker.NewID().Append(dst), '"')
-		dst = append(dst, `,"success":false,"reason":"bad_request"`...)
-		dst = httpx.AppendText(dst, "error", r.BodyErrorText(err))
-		dst = httpx.AppendText(dst, "code", r.Code)
-		return append(dst, `,"results":[]}`...)
-	})
+	failTransaction(r, status, "bad_request", r.BodyErrorText(err))
 }
 
-func appendTransaction(dst []byte, out *broker.TxnOutcome) []byte {
-	dst = append(dst, `{"transactionId":"`...)
-	dst = append(out.ID.Append(dst), '"')
-	dst = httpx.AppendBool(dst, "success", out.Success)
-	if !out.Success {
-		dst = httpx.AppendText(dst, "reason", out.Reason)
-		dst = httpx.AppendText(dst, "error", out.Error)
-	}
-	dst = httpx.AppendKey(dst, "results")
-	dst = httpx.AppendList(dst, len(out.Results), func(dst []byte, i int) []byte {
-		return appendTxnResult(dst, i, &out.Results[i])
+// failTransaction responds to a transaction that was not tried.
+func failTransaction(r *httpx.Request, status int, reason, text string) {
+	r.WriteJSON(status, func(dst []byte) []byte {
+		dst = append(dst, `{"transactionId":"`...)
+		dst = append(r.Broker.NewID().Append(dst), `","success":false`...)
+		dst = httpx.AppendText(httpx.AppendText(dst, "reason", reason), "error", text)
+		return append(httpx.AppendText(dst, "code", r.Code), `,"results":[]}`...)
 	})
-	return append(dst, '}')
 }
 
 func appendTxnResult(dst []byte, i int, t *broker.TxnResult) []byte {
@@ -117,44 +107,31 @@ func appendTxnResult(dst []byte, i int, t *broker.TxnResult) []byte {
 }
 
 // decodeTransaction decodes a transaction; its operations alias body.
-func decodeTransaction(body []byte) (transactionBody, error) {
+func decodeTransaction(body []byte, b *broker.Broker) (transactionBody, error) {
 	var t transactionBody
 	s, err := httpx.ScanObject(body, errOperations)
 	if err != nil {
 		return t, err
 	}
 	err = s.Object(func(key []byte) (err error) {
-		switch name := string(key); {
-		case name == "operations":
+		switch name := string(key); name {
+		case "operations":
 			return t.readOperations(&s)
-		case name == "requiredLeases":
+		case "requiredLeases":
 			t.required, err = requiredIDs(&s, name)
 			return err
-		case unsupportedParts[name]:
-			return rejectUnsupported(&s, name)
+		case "kv", "timers", "positions":
+			return readRider(&s, name, b, &t.riders)
 		}
 		return nil
 	})
 	if err == nil {
 		err = s.End()
 	}
-	if err == nil && !t.found {
+	if err == nil && !t.found && countRiders(&t.riders) == 0 {
 		err = errOperations
 	}
 	return t, err
-}
-
-// rejectUnsupported accepts one of unsupportedParts only if it is null or an empty array.
-func rejectUnsupported(s *jsonscan.Scanner, name string) error {
-	v, err := s.Value()
-	if err != nil || v.Kind == jsonscan.Null {
-		return err
-	}
-	if v.Kind != jsonscan.Array {
-		return fmt.Errorf("%s must be an array", name)
-	}
-	inside := v.Scanner()
-	return inside.Array(func(int) error { return fmt.Errorf("%s is not supported by this broker", name) })
 }
 
 func (t *transactionBody) readOperations(s *jsonscan.Scanner) error {
@@ -236,7 +213,7 @@ func (t *transactionBody) addPush(v jsonscan.Value) error {
 	item, err := decodeItem(&s, transactionItemFields, nil)
 	switch {
 	case errors.Is(err, errQueueRequired):
-		return noQueueError{err}
+		return rollbackError{err}
 	case err == nil:
 		return t.add(broker.TxnOp{Push: &item})
 	}

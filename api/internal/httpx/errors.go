@@ -74,7 +74,7 @@ func tooLarge(r *Request) {
 // statusOf maps the code of a broker.Refusal to an HTTP status (docs/rules.md, S1).
 func statusOf(code broker.ErrorCode) int {
 	switch code {
-	case broker.CodeBadRequest:
+	case broker.CodeBadRequest, broker.CodeClusterVersion:
 		return fasthttp.StatusBadRequest
 	case broker.CodeNotFound:
 		return fasthttp.StatusNotFound
@@ -118,8 +118,12 @@ func (r *Request) Classify(err error, operation string) (status int, code, text 
 	return fasthttp.StatusInternalServerError, string(broker.CodeInternal), operation + " failed: " + err.Error()
 }
 
-// Refuse writes the standard error response for err.
+// Refuse writes the route's error response for err.
 func (r *Request) Refuse(err error, operation string) {
+	if r.Route != nil && r.Route.Family != "" || errors.As(err, new(*broker.Rejection)) {
+		r.Reject(err)
+		return
+	}
 	status, code, text := r.Classify(err, operation)
 	r.fail(status, code, text)
 }

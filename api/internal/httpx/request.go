@@ -1,6 +1,7 @@
 package httpx
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"time"
@@ -75,6 +76,11 @@ func (r *Request) optionalParam(name string) (value string, ok bool) {
 		}
 	}
 	return "", false
+}
+
+// Rest returns the part of the path that the * of the route has matched.
+func (r *Request) Rest() string {
+	return string(bytes.Join(r.pathValues[len(r.Route.segments):], []byte("/")))
 }
 
 // Body returns the decompressed body. It is overwritten after the handler returns, so copy whatever

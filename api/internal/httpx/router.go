@@ -21,8 +21,8 @@ const (
 )
 
 // Route maps a method and a path pattern to a handler. A segment of the pattern is a
-// literal, or :name for any one segment, even an empty one. The last may be * for one or
-// more segments. A literal takes precedence over a parameter, and a parameter over *.
+// literal, or :name for any one segment, even an empty one. The last may be * or *name
+// for one or more segments. A literal takes precedence over a parameter, and a parameter over *.
 type Route struct {
 	Method   string
 	Pattern  string
@@ -31,6 +31,7 @@ type Route struct {
 	FastPath bool // an event loop may serve the route
 	Audit    Audit
 	Scoping  Scoping
+	Family   Family
 
 	// For the members of a cluster.
 	Local  bool                    // every member answers for itself, without the leader
@@ -58,7 +59,7 @@ func NewRouter(table []Route) router {
 	for _, r := range table {
 		c := &r
 		c.segments = strings.Split(r.Pattern[1:], "/")
-		if last := len(c.segments) - 1; c.segments[last] == "*" {
+		if last := len(c.segments) - 1; strings.HasPrefix(c.segments[last], "*") {
 			c.segments = c.segments[:last]
 			rt.open = append(rt.open, c)
 			continue

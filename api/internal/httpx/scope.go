@@ -64,8 +64,11 @@ func (r *Request) withinScope() bool {
 
 // MayUse reports whether the caller may use a queue, whether or not it exists. If not, it has
 // written the error response.
-func (r *Request) MayUse(queue string) bool {
-	return r.Scope().Allows(queue) || r.refuseScope(fmt.Sprintf("the token's queues claim does not allow the queue %.512q", queue))
+func (r *Request) MayUse(queue string) bool { return r.MayUseNamed("queue", queue) }
+
+// MayUseNamed is MayUse for anything whose name the claim limits, such as a namespace or a lock.
+func (r *Request) MayUseNamed(what, name string) bool {
+	return r.Scope().Allows(name) || r.refuseScope(fmt.Sprintf("the token's queues claim does not allow the %s %.512q", what, name))
 }
 
 // MayUsePartition is MayUse for the queue of a partition id. An id that names no partition passes

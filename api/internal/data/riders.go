@@ -1,0 +1,111 @@
+package data
+
+import (
+	"fmt"
+	"strconv"
+
+	"github.com/valyala/fasthttp"
+
+	"queend/api/internal/httpx"
+	"queend/api/internal/kv"
+	"queend/api/internal/timers"
+	"queend/api/jsonscan"
+	"queend/broker"
+)
+
+// readRider consumes the member kv, timers or positions of a transaction (X1).
+func readRider(s *jsonscan.Scanner, name string, b *broker.Broker, riders *broker.Riders) (err error) {
+	switch kind := s.Kind(); {
+	case kind == jsonscan.Null:
+	case kind != jsonscan.Array:
+		err = fmt.Errorf("%s must be an array", name)
+	case name == "kv":
+		maxOps, maxKeys := b.KVLimits(true)
+		riders.KV, err = kv.ReadOperations(s, maxOps, maxKeys)
+	case name == "timers":
+		riders.Timers, err = timers.ReadOperations(s, b)
+	default:
+		riders.Positions, err = readPositions(s)
+	}
+	return err
+}
+
+func countRiders(riders *broker.Riders) int {
+	return len(riders.KV) + len(riders.Timers) + len(riders.Positions)
+}
+
+func mayRide(r *httpx.Request, riders *broker.Riders) bool {
+	return kv.MayUse(r, riders.KV) &&
+		mayUseAll(r, riders.Timers, func(op *broker.TimerOp) string { return op.Queue }) &&
+		mayUseAll(r, riders.Positions, func(p *broker.Position) string { return p.Queue })
+}
+
+// rejectRider responds to an invalid rider in the shape of a failed transaction (X9). A rate, the bound
+// of the store or a switch gets the answer of the rider's own route (X10).
+func rejectRider(r *httpx.Request, rejected *broker.Rejection) {
+	status, reason := fasthttp.StatusBadRequest, rejected.Reason
+	switch {
+	case rejected.Code == broker.CodeKVBadRequest, reason == "kv_key_too_large", reason == "kv_value_too_large":
+		status = httpx.RejectionStatus(rejected.Code)
+	case rejected.Code == broker.CodeHorizonExceeded:
+		reason = string(rejected.Code)
+	case reason == "timers_server_owned_field", reason == "timers_too_many_ops", reason == "timers_payload_too_large":
+	case reason == "timers_encrypted_conflict":
+		status, reason = fasthttp.StatusOK, "bad_request"
+	case reason == "timers_call_too_large":
+		status, reason = fasthttp.StatusOK, "too_large"
+	case rejected.Code == broker.CodeTimersBadRequest:
+		reason = "bad_request"
+	default:
+		r.Reject(rejected)
+		return
+	}
+	r.Code = string(rejected.Code)
+	failTransaction(r, status, reason, rejected.Detail)
+}
+
+// transactionAnswer is a transaction with its results, which share one index (X4).
+type transactionAnswer struct {
+	broker.TxnOutcome
+	operations int
+	riders     broker.Riders
+	ridden     broker.RiderResults
+}
+
+func (a *transactionAnswer) count() int {
+	if !a.Success {
+		return 0
+	}
+	return a.operations + countRiders(&a.riders)
+}
+
+func (a *transactionAnswer) appendResult(dst []byte, index int) []byte {
+	if index < a.operations {
+		return appendTxnResult(dst, index, &a.Results[index])
+	}
+	open := func(kind string, i int) []byte {
+		dst = strconv.AppendInt(append(dst, `{"index":`...), int64(index), 10)
+		return httpx.AppendInt(httpx.AppendText(dst, "type", kind), "opIndex", int64(i))
+	}
+	i := index - a.operations
+	if i < len(a.riders.KV) {
+		return append(kv.AppendResult(open("kv", i), &a.riders.KV[i], &a.ridden.KV.Results[i]), '}')
+	}
+	if i -= len(a.riders.KV); i < len(a.riders.Timers) {
+		return append(timers.AppendResult(open("timer", i), &a.ridden.Timers[i]), '}')
+	}
+	i -= len(a.riders.Timers)
+	return append(appendPositionResult(open("position", i), &a.riders.Positions[i]), '}')
+}
+
+func (a *transactionAnswer) append(dst []byte) []byte {
+	dst = append(dst, `{"transactionId":"`...)
+	dst = httpx.AppendBool(append(a.ID.Append(dst), '"'), "success", a.Success)
+	if !a.Success {
+		dst = httpx.AppendText(httpx.AppendText(dst, "reason", a.Reason), "error", a.Error)
+	}
+	if lost := a.ridden.KV.Lost; lost >= 0 {
+		dst = kv.AppendLost(httpx.AppendBool(dst, "ok", false), a.operations+lost, &a.ridden.KV.Results[lost])
+	}
+	return append(httpx.AppendList(httpx.AppendKey(dst, "results"), a.count(), a.appendResult), '}')
+}

@@ -1,0 +1,72 @@
+package httpx
+
+import (
+	"errors"
+
+	"github.com/valyala/fasthttp"
+
+	"queend/broker"
+)
+
+// Family names the error responses of the key-value, lock and timer routes, which have their code in
+// the member error. It is empty for all other routes.
+type Family string
+
+// The values of Family. Locks belong to that of the key-value store.
+const (
+	FamilyKV     Family = "kv"
+	FamilyTimers Family = "timers"
+)
+
+// RejectionStatus maps the code of a broker.Rejection to an HTTP status.
+func RejectionStatus(code broker.ErrorCode) int {
+	switch code {
+	case broker.CodePayloadTooLarge:
+		return fasthttp.StatusRequestEntityTooLarge
+	case broker.CodeHorizonExceeded, broker.CodeKVQuotaExceeded:
+		return fasthttp.StatusForbidden
+	case broker.CodeRateLimited:
+		return fasthttp.StatusTooManyRequests
+	case broker.CodeKVDisabled, broker.CodeTimersDisabled:
+		return fasthttp.StatusServiceUnavailable
+	}
+	return fasthttp.StatusBadRequest
+}
+
+// Reject writes the error response for err in the shape of the route's Family. Refusals that any route
+// may get, such as that of a full disk, keep the standard shape.
+func (r *Request) Reject(err error) {
+	if rejected := (*broker.Rejection)(nil); errors.As(err, &rejected) {
+		r.Code = string(rejected.Code)
+		r.reject(RejectionStatus(rejected.Code), r.Code, rejected.Reason, rejected.Detail)
+		return
+	}
+	family := string(r.Route.Family)
+	status, code, text := r.Classify(err, r.Route.Operation)
+	r.Code = code // the dispatcher of a cluster member reads it
+	switch broker.ErrorCode(code) {
+	case broker.CodeInternal:
+		r.reject(status, family+"_error", family+"_error", text)
+	case broker.CodeTimeout:
+		r.reject(status, family+"_unavailable", family+"_timeout", text)
+	case broker.CodeRetry, broker.CodeOutcomeUnknown:
+		r.reject(status, family+"_unavailable", family+"_retry", text)
+	case broker.CodeNoLeader:
+		if r.Route.Family == FamilyKV {
+			code = "kv_no_leader"
+		}
+		r.reject(status, family+"_unavailable", code, text)
+	default:
+		r.fail(status, code, text)
+	}
+}
+
+func (r *Request) reject(status int, code, reason, detail string) {
+	if status == fasthttp.StatusTooManyRequests || status == fasthttp.StatusServiceUnavailable {
+		r.SetHeader("Retry-After", "1")
+	}
+	r.WriteJSON(status, func(dst []byte) []byte {
+		dst = AppendString(append(dst, `{"error":`...), code)
+		return append(AppendText(AppendText(dst, "reason", reason), "detail", detail), '}')
+	})
+}

@@ -1,0 +1,87 @@
+package kv
+
+import (
+	"errors"
+	"fmt"
+
+	"queend/api/jsonscan"
+	"queend/broker"
+)
+
+// dialect is what differs between the batches of the key-value route and of the lock route.
+type dialect struct {
+	code   broker.ErrorCode
+	prefix string // of the reasons
+}
+
+var (
+	kvDialect    = dialect{broker.CodeKVBadRequest, "kv_"}
+	locksDialect = dialect{broker.CodeLocksBadRequest, "locks_"}
+)
+
+func (d dialect) invalid(reason, detail string) *broker.Rejection {
+	return &broker.Rejection{Code: d.code, Reason: d.prefix + reason, Detail: detail}
+}
+
+// badBody turns an error of the scanner into a rejection.
+func (d dialect) badBody(err error) error {
+	if err == nil || errors.As(err, new(*broker.Rejection)) {
+		return err
+	}
+	return d.invalid("bad_body", "bad body: "+err.Error())
+}
+
+var errNoOperations = errors.New(`it must be {"operations":[…]} or an array`)
+
+// readBatch calls operations at the array of a body, which is bare or the member operations.
+func (d dialect) readBatch(body []byte, operations func(s *jsonscan.Scanner) error) error {
+	s, err := jsonscan.New(body)
+	found := false
+	switch {
+	case err != nil:
+	case s.Kind() == jsonscan.Array:
+		found, err = true, operations(&s)
+	case s.Kind() == jsonscan.Object:
+		err = s.Object(func(key []byte) error {
+			if string(key) != "operations" || s.Kind() != jsonscan.Array {
+				return nil
+			}
+			found = true
+			return operations(&s)
+		})
+	}
+	if err == nil && !found {
+		err = errNoOperations
+	} else if err == nil {
+		err = s.End()
+	}
+	return d.badBody(err)
+}
+
+// readOperations consumes an array of at most limit operations.
+func (d dialect) readOperations(s *jsonscan.Scanner, limit int, each func(m *members) *broker.Rejection) error {
+	return s.Array(func(i int) error {
+		if i == limit {
+			return d.invalid("too_many_ops", fmt.Sprintf("a call may have %d operations", limit))
+		}
+		if s.Kind() != jsonscan.Object {
+			if _, err := s.Value(); err != nil {
+				return err
+			}
+			return d.invalid("bad_request", fmt.Sprintf("operation %d must be an object", i))
+		}
+		var m members
+		if err := readMembers(s, &m); err != nil {
+			return err
+		}
+		if rejected := each(&m); rejected != nil {
+			rejected.Detail = fmt.Sprintf("operation %d: %s", i, rejected.Detail)
+			return rejected
+		}
+		return nil
+	})
+}
+
+func (d dialect) tenantNamed() *broker.Rejection {
+	return d.invalid("tenant_not_an_input", "the tenant follows from the request, and an operation must not name it")
+}

@@ -1,0 +1,168 @@
+package kv
+
+import (
+	"cmp"
+	"context"
+	"strconv"
+	"strings"
+
+	"queend/api/internal/httpx"
+	"queend/broker"
+)
+
+// Batch handles POST /api/v1/kv.
+func Batch(r *httpx.Request) {
+	maxOps, maxKeys := r.Broker.KVLimits(false)
+	ops, err := decodeBatch(r.JSONBody(), maxOps, maxKeys)
+	if err != nil {
+		r.Reject(err)
+		return
+	}
+	if results, ok := run(r, ops); ok {
+		r.WriteJSON(200, func(dst []byte) []byte {
+			return appendResults(dst, len(ops), func(dst []byte, i int) []byte { return AppendResult(dst, &ops[i], &results[i]) })
+		})
+	}
+}
+
+// Get handles GET /api/v1/kv/:ns/*key.
+func Get(r *httpx.Request) { serveKey(r, broker.KVGet) }
+
+// Put handles PUT /api/v1/kv/:ns/*key.
+func Put(r *httpx.Request) { serveKey(r, broker.KVPut) }
+
+// Delete handles DELETE /api/v1/kv/:ns/*key.
+func Delete(r *httpx.Request) { serveKey(r, broker.KVDelete) }
+
+func serveKey(r *httpx.Request, kind broker.KVKind) {
+	ops := []broker.KVOp{{Kind: kind, Namespace: r.Param("ns"), Key: r.Rest()}}
+	err := checkNoQuery(r)
+	if err == nil && kind != broker.KVGet {
+		err = decodeForPath(r.JSONBody(), &ops[0])
+	}
+	if err != nil {
+		r.Reject(err)
+		return
+	}
+	results, ok := run(r, ops)
+	if !ok {
+		return
+	}
+	if kind == broker.KVGet && results[0].OK {
+		r.SetHeader("ETag", `"`+strconv.FormatInt(results[0].Row.Version, 10)+`"`)
+	}
+	r.WriteJSON(200, func(dst []byte) []byte { return append(AppendResult(appendIndex(dst, 0), &ops[0], &results[0]), '}') })
+}
+
+// checkNoQuery refuses a query string, so that a condition in it is not silently ignored.
+func checkNoQuery(r *httpx.Request) error {
+	if len(r.Ctx.URI().QueryString()) > 0 {
+		return kvDialect.invalid("no_query_string", "this route takes no query string")
+	}
+	return nil
+}
+
+// run carries out operations. If ok is false it has set the response, or r.MustWait.
+func run(r *httpx.Request, ops []broker.KVOp) (results []broker.KVResult, ok bool) {
+	if !MayUse(r, ops) {
+		return nil, false
+	}
+	call := r.Broker.KV
+	if r.Turn != nil {
+		call = r.Turn.KV
+	}
+	out, err := call(r.Server.Statements.For(r), r.Tenant, ops)
+	switch r.MustWait = err == broker.ErrMustWait; {
+	case r.MustWait:
+	case err != nil:
+		r.Reject(err)
+	case out.Lost >= 0:
+		r.WriteJSON(200, func(dst []byte) []byte {
+			return append(AppendLost(append(dst, `{"ok":false,"reason":"kv_precondition"`...), out.Lost, &out.Results[out.Lost]), '}')
+		})
+	default:
+		return out.Results, true
+	}
+	return nil, false
+}
+
+// MayUse checks operations against the token's queues claim, which also limits the names of namespaces
+// and locks. The row of a permit goes by the name of its lock, so that a guard needs no other grant. It
+// returns false if it has written an error response.
+func MayUse(r *httpx.Request, ops []broker.KVOp) bool {
+	if !r.Scope().Limited() {
+		return true
+	}
+	for i := range ops {
+		op := &ops[i]
+		lock, _, isPermit := strings.Cut(op.Key, "#")
+		if isPermit = isPermit && op.Namespace == broker.LockNamespace && op.Kind != broker.KVGetMany; isPermit && r.Scope().Allows(lock) {
+			continue
+		}
+		if !r.MayUseNamed("namespace", op.Namespace) {
+			return false
+		}
+	}
+	return true
+}
+
+// List handles POST /api/v1/resources/kv/list.
+func List(r *httpx.Request) {
+	q, err := decodeListing(r.JSONBody())
+	if err = cmp.Or(checkNoQuery(r), err); err != nil {
+		r.Reject(err)
+		return
+	}
+	if !r.MayUseNamed("namespace", q.Namespace) {
+		return
+	}
+	page, now, err := r.Broker.ListKV(r.Server.Statements.For(r), r.Tenant, q)
+	if err != nil {
+		r.Reject(err)
+		return
+	}
+	r.WriteJSON(200, func(dst []byte) []byte {
+		size := 0
+		dst = httpx.AppendList(append(dst, `{"rows":`...), len(page.Rows), func(dst []byte, i int) []byte {
+			row := &page.Rows[i]
+			if size, dst = size+len(row.Value), appendRowFields(openRow(dst, row), row, appendListedTime); q.IncludeExpired {
+				dst = httpx.AppendBool(dst, "expired", !row.Live(now))
+			}
+			return append(dst, '}')
+		})
+		return append(httpx.AppendInt(appendNextPage(dst, &page), "bytes", int64(size)), '}')
+	})
+}
+
+// NamespaceRow is an element of the list of namespaces.
+type NamespaceRow struct {
+	Namespace string `json:"namespace"`
+	Keys      int    `json:"keys"`
+}
+
+// Namespaces handles GET /api/v1/resources/kv/namespaces.
+func Namespaces(r *httpx.Request) {
+	if err := checkNoQuery(r); err != nil {
+		r.Reject(err)
+		return
+	}
+	b, tenant, scope := r.Broker, r.Tenant, r.Scope()
+	r.Stream(200, "kv", func(ctx context.Context, o *httpx.Output) error {
+		all, err := b.KVNamespaces(ctx, tenant)
+		if err != nil {
+			return err
+		}
+		o.Text(`{"namespaces":[`)
+		for ns := range all {
+			if !scope.Allows(ns.Name) {
+				continue
+			}
+			if err := o.Next(); err != nil {
+				return err
+			}
+			o.Value(NamespaceRow{ns.Name, ns.Keys})
+		}
+		o.Text("]}")
+		return nil
+	})
+}

@@ -1,0 +1,97 @@
+// Package kv handles the routes of the key-value store and of locks, and reads and writes the
+// key-value rider of a transaction.
+package kv
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"queend/api/jsonscan"
+)
+
+// members holds the members of an operation that any of these routes knows.
+type members [len(memberNames)]jsonscan.Value
+
+var memberNames = [...]string{
+	"op", "ns", "key", "value", "ttlSeconds", "forever", "expect", "required", "delta", "min", "max",
+	"keys", "prefix", "after", "limit", "keysOnly", "namespace", "includeExpired",
+	"name", "owner", "token", "slot", "tenant", "tenantId", "_tenant",
+}
+
+// readMembers consumes the object at the scanner.
+func readMembers(s *jsonscan.Scanner, m *members) error {
+	return s.Object(func(key []byte) (err error) {
+		for i, name := range &memberNames {
+			if name == string(key) {
+				m[i], err = s.Value()
+				break
+			}
+		}
+		return err
+	})
+}
+
+// get returns a member, or the zero value if it is absent.
+func (m *members) get(name string) jsonscan.Value { return m[slices.Index(memberNames[:], name)] }
+
+// has reports whether a member is present, even as null.
+func (m *members) has(name string) bool { return m.get(name).Raw != nil }
+
+// set reports whether a member is present and not null.
+func (m *members) set(name string) bool { return m.has(name) && m.get(name).Kind != jsonscan.Null }
+
+func (m *members) namesTenant() bool { return m.has("tenant") || m.has("tenantId") || m.has("_tenant") }
+
+// flag reads an optional boolean. ok is false for any other type.
+func (m *members) flag(name string) (value, ok bool) {
+	value, err := m.get(name).Bool()
+	return value, err == nil || !m.set(name)
+}
+
+// text returns a string, or "" for any other value. Half of a surrogate pair gives "" too, because
+// replacing it could make two different keys equal.
+func text(v jsonscan.Value) string {
+	s, err := v.String()
+	if err == nil && strings.ContainsRune(s, utf8.RuneError) {
+		if _, err := v.Name(); errors.Is(err, jsonscan.ErrSurrogate) {
+			return ""
+		}
+	}
+	return s
+}
+
+// whole returns a whole number, however it is written. One beyond the range of an int64 is brought
+// into it.
+func whole(v jsonscan.Value) (n int64, ok bool) {
+	if n, err := v.Int64(); err == nil || v.Kind != jsonscan.Number {
+		return n, err == nil
+	}
+	f, err := strconv.ParseFloat(string(v.Raw), 64)
+	return int64(min(max(f, -1<<62), 1<<62)), err == nil && f == math.Trunc(f)
+}
+
+// wholeOr reads an optional whole number. It returns -1, which no check accepts, for anything else.
+func (m *members) wholeOr(name string, absent int64) int64 {
+	if !m.set(name) {
+		return absent
+	}
+	if n, ok := whole(m.get(name)); ok {
+		return n
+	}
+	return -1
+}
+
+// compact returns a value without white space between its tokens.
+func compact(v jsonscan.Value) string {
+	var short bytes.Buffer
+	if v.Kind != jsonscan.Array && v.Kind != jsonscan.Object || !bytes.ContainsAny(v.Raw, " \t\r\n") || json.Compact(&short, v.Raw) != nil {
+		return string(v.Raw)
+	}
+	return short.String()
+}

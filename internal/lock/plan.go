@@ -1,0 +1,129 @@
+package lock
+
+import (
+	"encoding/json"
+	"time"
+
+	"queend"
+	"queend/internal/kv"
+	"queend/internal/state"
+)
+
+// plan decides the operations of one call under the state lock.
+type plan struct {
+	*kv.Writer
+	rows   *kv.Service
+	tenant queend.ID
+}
+
+// permit is a live row of a lock.
+type permit struct {
+	Holder
+	row     state.Row
+	members map[string]json.RawMessage // of its value; nil if that is no object, or too large
+}
+
+// maxPermitBytes bounds the stored values that are decoded, because that happens under the lock. Only
+// the key-value routes can write a larger one, and it then has no owner (L12).
+const maxPermitBytes = 4 << 10
+
+func (p *plan) key(op *Op, slot int64) state.Key {
+	return state.Key{Tenant: p.tenant, Space: Namespace, Name: Key(op.Name, slot)}
+}
+
+// permit returns what holds a slot, or nil.
+func (p *plan) permit(op *Op, slot int64) *permit {
+	row, live := p.Live(p.key(op, slot))
+	if !live {
+		return nil
+	}
+	held := &permit{row: row, Holder: Holder{Slot: slot, Token: row.Version, Since: row.Updated, Renewed: row.Updated, Expires: row.Expires}}
+	if len(row.Value) > maxPermitBytes || json.Unmarshal([]byte(p.rows.Plain(&row)), &held.members) != nil {
+		return held
+	}
+	if json.Unmarshal(held.members["owner"], &held.Owner) != nil {
+		held.Owner = nil
+	}
+	if since := (time.Time{}); json.Unmarshal(held.members["since"], &since) == nil && !since.IsZero() {
+		held.Since = since.UnixMicro()
+	}
+	return held
+}
+
+func (held *permit) belongsTo(owner *string) bool {
+	return owner != nil && held.Owner != nil && *owner == *held.Owner
+}
+
+func (p *plan) decide(op *Op) (Result, error) {
+	switch op.Kind {
+	case Acquire:
+		return p.acquire(op)
+	case Get:
+		return p.get(op), nil
+	}
+	held := p.permit(op, op.Slot)
+	switch {
+	case held == nil:
+		return Result{Slot: op.Slot}, nil
+	case op.Kind == Renew && (held.Token == op.Token || held.belongsTo(op.Owner)):
+		return p.renew(op, held)
+	case op.Kind == Release && held.Token == op.Token:
+		p.Delete(held.row.Key)
+		return Result{OK: true, Slot: op.Slot}, nil
+	}
+	return Result{Slot: op.Slot, Holders: []Holder{held.Holder}}, nil
+}
+
+// acquire takes the lowest free slot, unless the owner has one already (L1 to L3).
+func (p *plan) acquire(op *Op) (res Result, err error) {
+	free := op.Limit
+	for slot := int64(0); slot < op.Limit && (op.Owner != nil || free == op.Limit); slot++ {
+		switch held := p.permit(op, slot); {
+		case held == nil:
+			free = min(free, slot)
+		case held.belongsTo(op.Owner):
+			return Result{OK: true, Already: true, Slot: slot, Token: held.Token}, nil
+		default:
+			res.Holders = append(res.Holders, held.Holder)
+		}
+	}
+	if free == op.Limit {
+		return res, nil
+	}
+	return p.grant(op, free, map[string]any{"owner": op.Owner})
+}
+
+// renew keeps the value of a permit, and adds the time of the acquire to it (L6).
+func (p *plan) renew(op *Op, held *permit) (Result, error) {
+	if held.members == nil {
+		return p.set(op, op.Slot, kv.Sealed{Value: held.row.Value, Encrypted: held.row.Encrypted}), nil
+	}
+	held.members["since"] = json.RawMessage(time.UnixMicro(held.Since).UTC().Format(`"` + kv.TimeLayout + `"`))
+	return p.grant(op, op.Slot, held.members)
+}
+
+func (p *plan) grant(op *Op, slot int64, value any) (Result, error) {
+	text, err := json.Marshal(value)
+	if err != nil {
+		return Result{}, err
+	}
+	sealed, err := p.rows.Seal(string(text))
+	if err != nil {
+		return Result{}, err
+	}
+	return p.set(op, slot, sealed), nil
+}
+
+func (p *plan) set(op *Op, slot int64, value kv.Sealed) Result {
+	row := p.Set(p.key(op, slot), value, p.ExpiryAfter(op.TTLSeconds))
+	return Result{OK: true, Slot: slot, Token: row.Version}
+}
+
+func (p *plan) get(op *Op) (res Result) {
+	for slot := range int64(maxSlots) {
+		if held := p.permit(op, slot); held != nil {
+			res.OK, res.Holders = true, append(res.Holders, held.Holder)
+		}
+	}
+	return res
+}
