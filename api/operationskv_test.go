@@ -111,7 +111,7 @@ type kvAnswer struct {
 }
 
 type kvNamespaces struct {
-	Namespaces []kv.NamespaceRow `json:"namespaces"`
+	Namespaces []kv.KeyCount `json:"namespaces"`
 }
 
 type kvListing struct {

@@ -134,8 +134,8 @@ func List(r *httpx.Request) {
 	})
 }
 
-// NamespaceRow is an element of the list of namespaces.
-type NamespaceRow struct {
+// KeyCount is an element of the list of namespaces.
+type KeyCount struct {
 	Namespace string `json:"namespace"`
 	Keys      int    `json:"keys"`
 }
@@ -160,7 +160,7 @@ func Namespaces(r *httpx.Request) {
 			if err := o.Next(); err != nil {
 				return err
 			}
-			o.Value(NamespaceRow{ns.Name, ns.Keys})
+			o.Value(KeyCount{ns.Name, ns.Keys})
 		}
 		o.Text("]}")
 		return nil
