@@ -49,7 +49,7 @@ var masks = []struct {
 }{
 	{regexp.MustCompile(`00000000-0000-0000-0000-000000000000`), "ZERO"},
 	{regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}`), "UUID"},
-	{regexp.MustCompile(`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z`), "TIME"},
+	{regexp.MustCompile(`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|\+00:00)`), "TIME"},
 	{regexp.MustCompile(`( {2,}\d+s)+ {2,}`), "  AGE  "},                    // cells of a table
 	{regexp.MustCompile(`"walWriter":"(direct|tidwall)"`), `"walWriter":W`}, // it depends on the system
 	{regexp.MustCompile(`"(usedPct|retainedBytes|txnHash|uptime|maxTimeLag|timeLagSeconds|time_lag_seconds|lagSeconds)":"?[0-9.]+"?`), `"$1":N`},

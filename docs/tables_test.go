@@ -116,12 +116,12 @@ func TestEveryPackageIsInTheArchitectureAndHasAnImportRule(t *testing.T) {
 
 // What rules.md has: a heading per rule, addition and section, a row per fault.
 var (
-	ruleHeading    = regexp.MustCompile(`(?m)^#+ ([RAS]\d+) `)
+	ruleHeading    = regexp.MustCompile(`(?m)^#+ ((?:[RASKTXL]|ST)\d+) `)
 	faultRow       = regexp.MustCompile(`(?m)^\| (F\d+) \| [^|]+ \| ([^|]+) \|$`)
-	testOfARule    = regexp.MustCompile(`(?m)^func Test(([RASF]\d+)_\w+)\(`)
+	testOfARule    = regexp.MustCompile(`(?m)^func Test(((?:[RASFKTXL]|ST)\d+)_\w+)\(`)
 	testOfAnything = regexp.MustCompile(`(?m)^func (Test\w+)\(`)
-	coversOthers   = regexp.MustCompile(`(?:shared|covers|record)\(t((?:, "[RASF]\d+")+)\)`)
-	citation       = regexp.MustCompile(`\b[RASF]\d+\b`)
+	coversOthers   = regexp.MustCompile(`(?:shared|covers|record)\(t((?:, "[A-Z]+\d+")+)\)`)
+	citation       = regexp.MustCompile(`\b(?:[RASFKTXL]|ST)\d+\b`)
 )
 
 // TestEveryCitedRuleIsInRules: whoever meets the number of a rule, an
@@ -155,10 +155,16 @@ func TestEveryCitedRuleIsInRules(t *testing.T) {
 	}
 }
 
+// needsConformanceTest is false for a section and for a fault.
+func needsConformanceTest(rule string) bool {
+	kind := strings.TrimRight(rule, "0123456789")
+	return kind != "S" && kind != "F"
+}
+
 func TestEveryRuleHasAConformanceTest(t *testing.T) {
 	page := map[string]bool{}
 	for rule := range inRules(t) {
-		if rule[0] == 'R' || rule[0] == 'A' {
+		if needsConformanceTest(rule) {
 			page[rule] = true
 		}
 	}
@@ -168,7 +174,7 @@ func TestEveryRuleHasAConformanceTest(t *testing.T) {
 			continue
 		}
 		for _, m := range testOfARule.FindAllStringSubmatch(text, -1) {
-			if m[2][0] == 'R' || m[2][0] == 'A' {
+			if needsConformanceTest(m[2]) {
 				guarded[m[2]] = true
 			}
 		}
@@ -207,7 +213,10 @@ func TestFaultsNameTheirTests(t *testing.T) {
 // inRules are the numbers that rules.md explains.
 func inRules(t *testing.T) map[string]bool {
 	t.Helper()
-	text := read(t, "rules.md")
+	text := ""
+	for _, page := range []string{"rules", "kv-rules", "timer-rules", "position-rules", "stream-rules"} {
+		text += read(t, page+".md")
+	}
 	found := map[string]bool{}
 	for _, list := range [][][]string{ruleHeading.FindAllStringSubmatch(text, -1), faultRow.FindAllStringSubmatch(text, -1)} {
 		for _, m := range list {

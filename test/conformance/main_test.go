@@ -1,13 +1,13 @@
 package conformance
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
 	"os"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -107,13 +107,16 @@ type outcome struct {
 }
 
 // rulePrefix finds the rule in the name of a test.
-var rulePrefix = regexp.MustCompile(`^Test([RASF][0-9]+)_`)
+var rulePrefix = regexp.MustCompile(`^Test(([A-Z]+)[0-9]+)_`)
+
+// ruleKinds are the letters of rules, in the order of the report.
+var ruleKinds = []string{"R", "A", "S", "F", "K", "T", "X", "L", "ST"}
 
 // record notes the outcome of t under its own rule and those it also covers.
 func record(t *testing.T, also ...string) {
 	t.Helper()
 	m := rulePrefix.FindStringSubmatch(t.Name())
-	if m == nil {
+	if m == nil || !slices.Contains(ruleKinds, m[2]) {
 		t.Fatalf("test name %q names no rule", t.Name())
 	}
 	covers(t, append([]string{m[1]}, also...)...)
@@ -133,10 +136,11 @@ func covers(t *testing.T, rules ...string) {
 	})
 }
 
-// ruleSpans are the numbered rules of docs/rules.md that must have a test.
+// ruleSpans are the numbered rules of the specification that must have a test.
 var ruleSpans = [][3]any{
 	{"R", 1, 12}, {"R", 15, 16}, {"R", 20, 34}, {"R", 40, 46}, {"R", 50, 52}, {"R", 70, 73}, {"R", 78, 78},
 	{"R", 80, 83}, {"R", 85, 85}, {"R", 90, 94}, {"R", 100, 103}, {"R", 110, 114}, {"R", 120, 121}, {"A", 1, 10},
+	{"K", 1, 24}, {"T", 1, 19}, {"X", 1, 17}, {"L", 1, 12}, {"ST", 1, 58},
 }
 
 // printReport writes one line per rule, and with a filter only those that ran.
@@ -158,12 +162,8 @@ func printReport(filtered bool) {
 		rules = append(rules, r)
 	}
 	slices.SortFunc(rules, func(a, b string) int {
-		if a[0] != b[0] {
-			return strings.IndexByte("RASF", a[0]) - strings.IndexByte("RASF", b[0])
-		}
-		x, _ := strconv.Atoi(a[1:])
-		y, _ := strconv.Atoi(b[1:])
-		return x - y
+		kind := func(rule string) int { return slices.Index(ruleKinds, strings.TrimRight(rule, "0123456789")) }
+		return cmp.Or(kind(a)-kind(b), len(a)-len(b), strings.Compare(a, b))
 	})
 	total, bad := 0, 0
 	fmt.Println("rule  result  tests")

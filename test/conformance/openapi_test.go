@@ -169,6 +169,9 @@ func (c *contract) find(method, path string) (string, *openapi3.Operation) {
 // literals scores a path by the segments that match the template literally, with more weight for
 // earlier ones. It returns -1 if the path does not match.
 func literals(template, path []string) int {
+	if last := template[len(template)-1]; (last == "{key}" || last == "{timerKey}") && len(path) > len(template) {
+		path = path[:len(template)] // these parameters may contain slashes
+	}
 	if len(template) != len(path) {
 		return -1
 	}
