@@ -88,6 +88,7 @@ var scopeCases = map[string]scopeCase{
 	"GET /api/v1/consumer-groups":                 {rule: hidesOther},
 	"GET /api/v1/consumer-groups/lagging":         {rule: hidesOther, query: "minLagSeconds=0"},
 	"GET /api/v1/consumer-groups/:group":          {rule: hidesOther},
+	"POST /api/v1/consumer-groups/positions":      {rule: hidesOther, body: `{"consumerGroup":"g"}`},
 	"GET /api/v1/backlog":                         {rule: hidesOther},
 	"GET /api/v1/backlog/history":                 {rule: hidesOther},
 	"GET /api/v1/leases":                          {rule: hidesOther},
@@ -331,6 +332,8 @@ func TestOtherWaysToAnotherQueueAreRefused(t *testing.T) {
 	limited := h.bearer("mine.*")
 	f(limited, "POST", mine.Replace("/dlq/:id/replay"), `{"queue":"theirs.q"}`)
 	f(limited, "POST", "/transaction", `{"operations":[{"type":"push","queue":"new"}]}`)
+	f(limited, "POST", "/transaction", `{"positions":[{"queue":"theirs.q","consumerGroup":"g","offset":9}]}`)
+	f(limited, "POST", "/consumer-groups/positions", `{"consumerGroup":"g","entries":[{"queue":"mine.q"},{"queue":"theirs.q"}]}`)
 	f(limited, "POST", "/traces", `{"transactionId":"t","partitionId":"none","data":1}`)
 	f(limited, "GET", "/messages?queue=theirs.q", "")
 	f(limited, "GET", "/pop/queue/%74heirs.q", "")

@@ -144,7 +144,7 @@ func (s *seeker) count(lookup *store.IDLookup, p *state.Partition, target queend
 		lookup = nil
 	}
 	committed, ready := s.svc.committed(lookup, p.Queue.Groups[s.req.Group], p)
-	moved := int64(target - max(committed+1, p.Start))
+	moved := int64(target - min(max(committed+1, p.Start), p.End)) // a position may lie past the end
 	sum.Skipped, sum.Repeated = sum.Skipped+max(moved, 0), sum.Repeated+max(-moved, 0)
 	return ready || s.damaged
 }

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"errors"
 	"io"
 	"testing"
 
@@ -78,12 +79,23 @@ func TestFormat4WaitsForTheUpgradeAndForARecordThatNeedsIt(t *testing.T) {
 	leader, b := c.leader()
 	push(t, b, 0, 1)
 	assert.Assert(t, !nackTwice(t, b))
+	setPosition := func(metadata string) error {
+		riders := broker.Riders{Positions: []broker.Position{{Queue: "q", Group: "g", Metadata: metadata}}}
+		out, _, err := b.TransactionWith(t.Context(), state.DefaultTenant, nil, nil, nil, riders)
+		assert.Equal(t, out.Success, err == nil)
+		return err
+	}
+	assert.NilError(t, setPosition(""))
+	var refusal *broker.Refusal
+	assert.Assert(t, errors.As(setPosition("m"), &refusal) && refusal.Code == broker.CodeClusterVersion)
+	assert.ErrorContains(t, refusal, "queend cluster upgrade")
 	assertFormat("queend 2\n")
 
 	eventually(t, "the version is raised", func() bool { return leader.Upgrade(t.Context()) == nil })
 	push(t, b, 1, 2)
 	assertFormat("queend 2\n")
 	assert.Assert(t, nackTwice(t, b))
+	assert.NilError(t, setPosition("m"))
 	c.awaitEqualDigests()
 	restarted := c.follower()
 	restarted.stop()

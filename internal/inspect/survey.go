@@ -137,7 +137,7 @@ func (svc *Service) addStart(v *survey, g *state.Group, s *standing) {
 	if delivered || g.SeedFor(p) <= p.Created || s.head <= p.Start {
 		return
 	}
-	first := s.head
+	first := min(s.head, p.End) // a position may lie past the end
 	if committed, known := svc.store.ImpliedOffset(g, p, nil); known {
 		first = min(first, committed+1) // a seek may have passed over later ones
 	}

@@ -39,7 +39,7 @@ func (svc *Service) lagOf(lookup *store.IDLookup, g *state.Group, p *state.Parti
 		e.worker = s.cursor.Inflight.Lease
 	}
 	if s.cursor != nil && s.cursor.LastDelivery > 0 {
-		e.consumed = int64(s.committed + 1)
+		e.consumed = s.consumed(p)
 	}
 	if s.pending == 0 {
 		return e, true

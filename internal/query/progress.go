@@ -39,6 +39,9 @@ type progress struct {
 // next is the first message the group has not consumed, if pending > 0.
 func (s *progress) next(p *state.Partition) queend.Offset { return max(s.committed+1, p.Start) }
 
+// consumed counts the messages at or below the cursor, which a position may have put past the end (X13).
+func (s *progress) consumed(p *state.Partition) int64 { return int64(min(s.committed+1, p.End)) }
+
 // slowerThan orders groups by their cursors, and at one cursor by the end of their retry
 // delay, so that the slowest does not depend on the order of a map.
 func (s *progress) slowerThan(o *progress) bool {

@@ -129,7 +129,7 @@ func (svc *Service) ScanQueue(ctx context.Context, tenant queend.ID, name string
 
 func (svc *Service) partitionRow(lookup *store.IDLookup, p *state.Partition, v *partitionSummary) (row PartitionRow, ready bool) {
 	row = PartitionRow{ID: p.UUID, Name: p.Name, Created: p.Created, Counts: v.MessageCounts}
-	row.Consumed = int64(v.slowest.committed + 1)
+	row.Consumed = v.slowest.consumed(p)
 	if at := max(p.LastPush, p.LastUse); at > 0 {
 		row.LastActivity = &at
 	}

@@ -52,13 +52,23 @@ func (l *CursorList) put(x *Cursor) {
 
 // remove deletes the cursor of a group, if there is one.
 func (l *CursorList) remove(g queend.GroupID) {
-	var kept CursorList
-	for cur := range l.All() {
-		if cur.Group != g {
-			kept.put(cur)
+	if l.first != nil && l.first.Group == g {
+		if l.rest == nil {
+			l.first = nil
+			return
 		}
+		l.first = (*l.rest)[0]
+		g = l.first.Group // it leaves rest instead
 	}
-	*l = kept
+	if l.rest == nil {
+		return
+	}
+	if i, found := slices.BinarySearchFunc(*l.rest, g, byGroup); found {
+		*l.rest = slices.Delete(*l.rest, i, i+1)
+	}
+	if len(*l.rest) == 0 {
+		l.rest = nil
+	}
 }
 
 func byGroup(cur *Cursor, g queend.GroupID) int { return cmp.Compare(cur.Group, g) }

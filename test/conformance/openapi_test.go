@@ -93,7 +93,8 @@ func (c *contract) check(method, path, sent string, status int, header http.Head
 		c.mu.Lock()
 		c.answered[name] = true
 		c.mu.Unlock()
-		if err := checkRequest(operation.RequestBody, sent); err != nil {
+		rolledBack := name == "POST /api/v1/transaction" && strings.Contains(string(body), `"success":false,"reason":"bad_request"`)
+		if err := checkRequest(operation.RequestBody, sent); err != nil && !rolledBack {
 			return fmt.Errorf("%s was carried out, but /openapi.json does not allow %s: %w", name, clip(sent), err)
 		}
 	}
