@@ -1,8 +1,100 @@
 package api
 
+import (
+	"queend"
+	"queend/api/internal/streams"
+)
+
 var streamOperations = map[string]operation{
-	"POST /streams/v1/queries":      {id: "registerQuery", body: anything{}, ok: anything{}},
-	"POST /streams/v1/state/get":    {id: "streamState", body: anything{}, ok: anything{}},
-	"POST /streams/v1/cycle":        {id: "streamCycle", body: anything{}, ok: anything{}},
-	"GET /api/v1/resources/streams": {id: "listQueries", query: "after:string limit:integer", ok: anything{}},
+	"POST /streams/v1/queries":      {id: "registerQuery", body: queryBody{}, ok: streams.QueryRegistered{}, also: map[int]any{409: streams.QueryConflict{}}},
+	"POST /streams/v1/state/get":    {id: "streamState", body: streamStateBody{}, ok: streamStateAnswer{}},
+	"POST /streams/v1/cycle":        {id: "streamCycle", body: cycleBody{}, ok: cycleAnswer{}},
+	"GET /api/v1/resources/streams": shows("listQueries", streams.QueriesPage{}, "after:string limit:integer"),
+}
+
+type queryBody struct {
+	Name       string  `json:"name"`
+	Source     string  `json:"source_queue"`
+	Sink       *string `json:"sink_queue,omitempty"`
+	ConfigHash string  `json:"config_hash"`
+	Reset      *bool   `json:"reset,omitempty"`
+}
+
+type streamAddress struct {
+	Query     string `json:"query_id"`
+	Partition string `json:"partition_id"`
+}
+
+type streamStateBody struct {
+	streamAddress
+	Keys   *[]string `json:"keys,omitempty"`
+	Prefix *string   `json:"key_prefix,omitempty"`
+	RipeAt *float64  `json:"ripe_at_or_before,omitempty"`
+}
+
+type streamRow struct {
+	Key     string   `json:"key"`
+	Value   anything `json:"value"`
+	Updated moment   `json:"updated_at"`
+}
+
+type streamStateAnswer struct {
+	Success bool        `json:"success"`
+	Rows    []streamRow `json:"rows"`
+}
+
+type cycleOperation struct {
+	Type  string   `json:"type" enum:"upsert delete"`
+	Key   string   `json:"key"`
+	Value anything `json:"value,omitempty"`
+}
+
+type cycleItem struct {
+	Queue       string   `json:"queue"`
+	Partition   *string  `json:"partition,omitempty"`
+	Payload     anything `json:"payload,omitempty"`
+	Transaction *string  `json:"transactionId,omitempty"`
+	Trace       *string  `json:"traceId,omitempty"`
+	Message     *string  `json:"messageId,omitempty"`
+}
+
+// cycleBody declares its ack in place, because a schema that has a name cannot be null.
+type cycleBody struct {
+	streamAddress
+	Group  *string           `json:"consumer_group,omitempty"`
+	Ops    *[]cycleOperation `json:"state_ops,omitempty"`
+	Pushes *[]cycleItem      `json:"push_items,omitempty"`
+	Ack    *struct {
+		Transaction string  `json:"transactionId"`
+		Lease       *string `json:"leaseId,omitempty"`
+		Status      string  `json:"status,omitempty" enum:"completed success failed dlq"`
+		Count       *int64  `json:"count,omitempty"`
+		Error       *string `json:"error,omitempty"`
+	} `json:"ack,omitempty"`
+	Release *bool `json:"release_lease,omitempty"`
+}
+
+type cyclePushResult struct {
+	Index       int        `json:"index"`
+	Transaction string     `json:"transaction_id"`
+	ID          queend.ID  `json:"message_id"`
+	Queue       string     `json:"queueName"`
+	Status      string     `json:"status" enum:"queued duplicate"`
+	Partition   queend.ID  `json:"partition_id,omitzero"`
+	Trace       *queend.ID `json:"trace_id,omitempty"`
+}
+
+type cycleAnswer struct {
+	Success bool   `json:"success"`
+	Error   string `json:"error,omitempty"`
+	streamAddress
+	Queue   *string           `json:"queueName"`
+	Applied int               `json:"state_ops_applied"`
+	Pushes  []cyclePushResult `json:"push_results"`
+	Ack     *struct {
+		Success  bool  `json:"success"`
+		Count    int64 `json:"count"`
+		Released bool  `json:"lease_released"`
+		DLQ      bool  `json:"dlq"`
+	} `json:"ack_result"`
 }

@@ -1,0 +1,105 @@
+package streams
+
+import (
+	"context"
+	"strconv"
+
+	"github.com/valyala/fasthttp"
+
+	"queend/api/internal/httpx"
+	"queend/broker"
+)
+
+// Cycle handles POST /streams/v1/cycle.
+func Cycle(r *httpx.Request) {
+	reserved, ok := r.Server.Bodies.ReserveItems(r.JSONBody())
+	defer reserved.Release()
+	if !ok {
+		httpx.OverBudget(r)
+		return
+	}
+	c, err := decodeCycle(r.JSONBody())
+	if err != nil {
+		r.BadRequest(err.Error())
+		return
+	}
+	if !mayCycle(r, c) {
+		return
+	}
+	ctx, cancel := r.StatementContext()
+	defer cancel()
+	out, err := r.Broker.StreamCycle(ctx, r.Tenant, r.Producer, c)
+	if err != nil {
+		refuse(r, err, "cycle")
+		return
+	}
+	head, tail := appendCycleHead(nil, c, &out), appendAckResult([]byte("]"), c.Ack, out.Status)
+	r.Stream(fasthttp.StatusOK, "cycle", func(_ context.Context, o *httpx.Output) error {
+		o.Buf = head
+		for i := range out.Pushes {
+			if err := o.Next(); err != nil {
+				return err
+			}
+			o.Buf = appendPushResult(o.Buf, i, &out.Pushes[i])
+		}
+		o.Buf = append(append(o.Buf, tail...), '}')
+		return nil
+	})
+}
+
+// mayCycle checks the source partition and the sinks against the token's queues claim. It returns
+// false if it has written an error response.
+func mayCycle(r *httpx.Request, c *broker.StreamCycle) bool {
+	for i := range c.Pushes {
+		if !r.MayUse(c.Pushes[i].Queue) {
+			return false
+		}
+	}
+	return r.MayUsePartition(c.Partition, true)
+}
+
+// appendCycleHead appends the response up to its first push result (ST43, ST44).
+func appendCycleHead(dst []byte, c *broker.StreamCycle, out *broker.CycleOutcome) []byte {
+	dst = strconv.AppendBool(append(dst, `{"success":`...), out.Status != broker.CycleRefused)
+	if out.Status == broker.CycleRefused {
+		dst = httpx.AppendText(dst, "error", out.Error)
+	}
+	dst = httpx.AppendText(dst, "query_id", c.Query)
+	dst = httpx.AppendText(dst, "partition_id", c.Partition)
+	dst = httpx.AppendTextOrNull(dst, "queueName", out.Queue)
+	applied := 0
+	if out.Status == broker.CycleCommitted {
+		applied = len(c.Ops)
+	}
+	dst = httpx.AppendInt(dst, "state_ops_applied", int64(applied))
+	return append(httpx.AppendKey(dst, "push_results"), '[')
+}
+
+// appendPushResult appends the result of one item (ST32).
+func appendPushResult(dst []byte, i int, p *broker.CyclePush) []byte {
+	dst = strconv.AppendInt(append(dst, `{"index":`...), int64(i), 10)
+	dst = httpx.AppendText(dst, "transaction_id", p.TxnID)
+	dst = httpx.AppendID(dst, "message_id", p.ID)
+	dst = httpx.AppendText(dst, "queueName", p.Queue)
+	if p.Status == broker.PushDuplicate {
+		return append(httpx.AppendText(dst, "status", "duplicate"), '}')
+	}
+	dst = httpx.AppendText(dst, "status", "queued")
+	dst = httpx.AppendID(dst, "partition_id", p.Partition)
+	return append(httpx.AppendIDOrNull(dst, "trace_id", p.TraceID), '}')
+}
+
+// appendAckResult appends the member ack_result (ST40, ST42, ST45).
+func appendAckResult(dst []byte, ack *broker.CycleAck, status broker.CycleStatus) []byte {
+	if ack == nil || status == broker.CycleRefused {
+		return httpx.AppendNull(dst, "ack_result")
+	}
+	count := ack.Count
+	if ack.DeadLetter || status == broker.CycleRepeated {
+		count = 0
+	}
+	dst = append(httpx.AppendKey(dst, "ack_result"), `{"success":true`...)
+	dst = httpx.AppendInt(dst, "count", count)
+	dst = httpx.AppendBool(dst, "lease_released", !ack.KeepLease && !ack.DeadLetter)
+	return append(httpx.AppendBool(dst, "dlq", ack.DeadLetter), '}')
+}

@@ -1,0 +1,125 @@
+package broker
+
+import (
+	"bytes"
+	"fmt"
+	"strings"
+	"testing"
+
+	"queend"
+)
+
+// streamPartition is a partition id that names no partition.
+const streamPartition = "7c0e0000-0000-4000-8000-000000000001"
+
+// registerStream registers a query, resetting it if its hash changes.
+func (r *rig) registerStream(tenant queend.ID, name, hash string) StreamAddress {
+	r.Helper()
+	out, err := r.b.RegisterStream(r.Context(), tenant, StreamRegistration{Name: name, Source: "q", ConfigHash: hash, Reset: true})
+	r.must(err)
+	return StreamAddress{Query: out.ID.String(), Partition: streamPartition}
+}
+
+func (r *rig) streamCycle(tenant queend.ID, c *StreamCycle, want CycleStatus) CycleOutcome {
+	r.Helper()
+	out, err := r.b.StreamCycle(r.Context(), tenant, nil, c)
+	if r.must(err); out.Status != want {
+		r.Fatalf("outcome %+v, want status %d", out, want)
+	}
+	return out
+}
+
+// upserts returns a cycle that writes n rows with values of a size.
+func upserts(at StreamAddress, n, size int) *StreamCycle {
+	c, value := &StreamCycle{Address: at}, []byte(`"`+strings.Repeat("v", size)+`"`)
+	for i := range n {
+		c.Ops = append(c.Ops, StreamOp{Key: fmt.Sprint(i), Value: value})
+	}
+	return c
+}
+
+func (r *rig) streamRows(at StreamAddress) (n int, err error) {
+	r.Helper()
+	snapshot, err := r.b.StreamState(r.Context(), DefaultTenant, StreamRead{Address: at})
+	r.must(err)
+	err = snapshot.Each(r.Context(), func(StreamRow) error { n++; return nil })
+	return n, err
+}
+
+func TestST15_DiscardedRowsAreDeletedAfterARestart(t *testing.T) {
+	t.Parallel()
+	r, tenant := newRig(t), queend.ID{7}
+	r.streamCycle(DefaultTenant, upserts(r.registerStream(DefaultTenant, "kept", "h"), 3, 1), CycleCommitted)
+	at := r.registerStream(tenant, "reset", "h0")
+	before := r.b.rows.Stats().Rows
+	for i, n := range []int{1200, 512, 0} {
+		r.streamCycle(tenant, upserts(at, n, 1), CycleCommitted)
+		r.registerStream(tenant, "reset", fmt.Sprint("h", i+1))
+	}
+	r.streamCycle(tenant, upserts(at, 2, 1), CycleCommitted)
+	r.reopen()
+	r.b.streams.Sweep()
+	if got := r.b.rows.Stats().Rows; got != before+2 {
+		t.Errorf("%d rows are left, want %d", got, before+2)
+	}
+}
+
+func TestST27_ACycleStaysWithinTheLimits(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, func(c *Config) { c.KVMaxBytes = 1 << 20 })
+	at := r.registerStream(DefaultTenant, "n", "h")
+	for n, text := range map[int]string{64: "64 MiB", 1: "QUEEN_KV_MAX_MB"} {
+		if out := r.streamCycle(DefaultTenant, upserts(at, n, 1<<20), CycleRefused); !strings.Contains(out.Error, text) {
+			t.Errorf("%d MiB: %q", n, out.Error)
+		}
+	}
+	r.streamCycle(DefaultTenant, upserts(at, 1, 1000), CycleCommitted)
+	r.streamCycle(DefaultTenant, &StreamCycle{Address: at, Ops: []StreamOp{{Key: "gone"}}, Pushes: []PushItem{{Queue: "out", Payload: []byte("1")}}}, CycleSkipped)
+	if got := r.b.StreamStats(); got != (StreamStats{Committed: 1, Refused: 2, Skipped: 1}) {
+		t.Errorf("%+v", got)
+	}
+
+	r.cfg.KVMaxBytes = 1
+	r.reopen()
+	_, err := r.b.RegisterStream(r.Context(), DefaultTenant, StreamRegistration{Name: "new", Source: "q", ConfigHash: "h"})
+	r.wantCode(err, CodeStorageFull)
+	r.registerStream(DefaultTenant, "n", "a reset makes room")
+}
+
+func TestST23_ACycleThatReadsTheDiskIsAppliedOnce(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.push("a", "b", "c")
+	r.pushTo("out", "p", "old")
+	lease := r.pop(10).LeaseID
+	r.flushed()
+	r.reopen()
+	at := r.registerStream(DefaultTenant, "n", "h")
+	at.Partition = r.part("p").UUID.String()
+	c := upserts(at, 1, 1)
+	c.Ack = &CycleAck{TxnID: []byte("b"), Lease: lease.String(), DeadLetter: true}
+	c.Pushes = []PushItem{*txnPush("out", "p", "old").Push, *txnPush("out", "p", "new").Push, *txnPush("q", "other", "x").Push}
+	pushes := r.streamCycle(DefaultTenant, c, CycleCommitted).Pushes
+	if pushes[0].Status != PushDuplicate || pushes[1].Status != PushQueued || pushes[1].Offset != 1 {
+		t.Errorf("%+v", pushes)
+	}
+	if letters := r.deadLetters(); !strings.HasPrefix(letters, "b") {
+		t.Errorf("dead letters: %s", letters)
+	}
+	r.pop(10).want("x c")
+}
+
+func TestST20_StateThatCannotBeDecryptedIsAnError(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, func(c *Config) { c.EncryptionKey = bytes.Repeat([]byte{1}, 32) })
+	at := r.registerStream(DefaultTenant, "n", "h")
+	r.streamCycle(DefaultTenant, upserts(at, 1, 1), CycleCommitted)
+	if n, err := r.streamRows(at); n != 1 || err != nil {
+		t.Fatalf("%d rows, %v", n, err)
+	}
+	r.cfg.EncryptionKey = bytes.Repeat([]byte{2}, 32)
+	r.reopen()
+	if n, err := r.streamRows(at); n != 0 || err == nil {
+		t.Errorf("%d rows, %v", n, err)
+	}
+}
