@@ -45,7 +45,7 @@ var (
 	SpoolFailedPartition  = "failed"
 )
 
-// TimersQueue holds the bodies of a tenant's timers.
+// TimersQueue belongs to DefaultTenant, and holds the bodies of the timers of all tenants.
 var TimersQueue = "\x00timers" + strings.Repeat("\x00", MaxNameBytes)
 
 // SpoolPartitions returns the partitions of SpoolQueue, or nil if no cluster has spooled a push yet.

@@ -21,6 +21,7 @@ type Record struct {
 	Queues, Partitions, Groups uint64
 	Versions                   int64
 	DeadLetterSlots            map[queend.QueueID]*DeadLetterSlot
+	TimerSlots                 *TimerSlots
 }
 
 // NewRecord starts a record whose events happen at a timestamp.
@@ -47,6 +48,13 @@ func (r *Record) Size() int { return len(r.Encoder.Buf) }
 type DeadLetterSlot struct {
 	Partition queend.PartitionID
 	Next      queend.Offset
+}
+
+// TimerSlots say where the record's next timer bodies go. The state cannot tell that, because the
+// record may create TimersQueue and its partitions, and add several bodies to each.
+type TimerSlots struct {
+	Queue queend.QueueID
+	Next  map[int64]*Address // by period
 }
 
 // DecodeRecord passes the events of a record to visit in order, and returns its timestamp. Slices

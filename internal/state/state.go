@@ -15,8 +15,6 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/tidwall/btree"
-
 	"queend"
 	"queend/dedup"
 	"queend/index"
@@ -59,7 +57,7 @@ type State struct {
 	DeadLetterIndex DeadLetterIndex
 	ExpiringRows    int                        // rows with an expiry, whether or not it has passed
 	TimerBodies     map[queend.PartitionID]int // how many timers have their body in a partition
-	firingOrder     *btree.BTreeG[packed]      // of Timers
+	firingOrder     firingOrder                // of Timers
 	seed            maphash.Seed               // of publicIDs and queue.ByName; it affects no result
 	TailIDs         dedup.Table                // hashes of the transaction ids that are in no segment yet
 	unindexed       []*Partition               // partitions with ids that are not in TailIDs yet, see IndexStep
@@ -91,7 +89,7 @@ func New() *State {
 		Rows:         newTable(unpackRow),
 		Timers:       newTable(unpackTimer),
 		TimerBodies:  map[queend.PartitionID]int{},
-		firingOrder:  newTree(byFiring),
+		firingOrder:  newFiringOrder(),
 		seed:         maphash.MakeSeed(),
 		tracker:      dirtyTracker{epoch: firstEpoch},
 		Observer:     noObserver{},

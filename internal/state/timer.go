@@ -1,19 +1,19 @@
 package state
 
 import (
-	"iter"
-
 	"queend"
 	"queend/internal/codec"
 )
 
 // Timer is what memory keeps of a pending timer. Its Space is the queue that it fires into. All the
-// rest, such as the payload, is its body: a message in the tenant's TimersQueue.
+// rest, such as the payload, is its body: a message in TimersQueue.
 type Timer struct {
 	Key
 	Due     int64   `dump:"due"`
 	Created int64   `dump:"created"`
 	Body    Address `dump:"body"`
+	// BodyBytes bounds the size of the body, so that a reader can bound its memory in advance.
+	BodyBytes int64 `dump:"bodyBytes"`
 	// After a refused firing (T15):
 	RetryAt   int64  `dump:"retryAt,omitzero"`
 	Attempts  int64  `dump:"attempts,omitzero"`
@@ -41,6 +41,7 @@ func (t *Timer) encodeFields(e *codec.Encoder) {
 	e.Int(t.Due - t.Created) // shorter than a time
 	e.Uint(uint64(t.Body.Partition))
 	e.Offset(t.Body.Offset)
+	e.Int(t.BodyBytes)
 	e.Int(t.RetryAt)
 	e.Int(t.Attempts)
 	e.Text(t.LastError)
@@ -50,23 +51,8 @@ func (t *Timer) decodeFields(d *codec.Decoder) {
 	t.Due = d.Int()
 	t.Created = t.Due - d.Int()
 	t.Body = Address{queend.PartitionID(d.Uint()), d.Offset()}
+	t.BodyBytes = d.Int()
 	t.RetryAt, t.Attempts, t.LastError = d.Int(), d.Int(), d.Text()
-}
-
-// byFiring orders timers by their time of firing, and then by key (T9).
-func byFiring(a, b packed) bool {
-	if x, y := a.number(0), b.number(0); x != y {
-		return x < y
-	}
-	return byKey(a, b)
-}
-
-// TimersByFiring yields the timers of all tenants in the order in which they fire. The timers must
-// not change meanwhile.
-func (s *State) TimersByFiring() iter.Seq[Timer] {
-	return func(yield func(Timer) bool) {
-		s.firingOrder.Scan(func(p packed) bool { return yield(unpackTimer(p)) })
-	}
 }
 
 // TimerSet creates or replaces a timer. This record or an earlier one has pushed its body.
@@ -86,7 +72,7 @@ func (v *TimerSet) decode(d *codec.Decoder) {
 func (v *TimerSet) apply(s *State, _ int64) {
 	item := v.pack()
 	s.forgetTimer(s.Timers.set(s, item))
-	s.firingOrder.Set(item)
+	s.firingOrder.add(item)
 	s.TimerBodies[v.Body.Partition]++
 	s.Observer.TimerAdded(v.FiresAt())
 }
@@ -103,7 +89,7 @@ func (s *State) forgetTimer(old packed) {
 	if old == "" {
 		return
 	}
-	s.firingOrder.Delete(old)
+	s.firingOrder.remove(old)
 	partition := unpackTimer(old).Body.Partition
 	if s.TimerBodies[partition]--; s.TimerBodies[partition] == 0 {
 		delete(s.TimerBodies, partition)
