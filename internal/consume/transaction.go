@@ -142,6 +142,7 @@ func (x *transaction) plan() (done bool, err error) {
 	x.out.Success = true
 	x.lsn = x.svc.CommitWithTime(x.rec) // riders that only read leave it empty
 	x.svc.producer.Capacity.MakeRoom()
+	p.CountDelayed()
 	x.noteTraffic(p)
 	return true, nil
 }

@@ -13,6 +13,7 @@ import (
 	"queend/internal/deadletter"
 	"queend/internal/encryption"
 	"queend/internal/engine"
+	"queend/internal/produce"
 	"queend/internal/spool"
 	"queend/internal/state"
 	"queend/internal/store"
@@ -61,8 +62,8 @@ func Check(e *engine.Engine, st *store.Store, sp *spool.Spool) error {
 	return nil
 }
 
-// sampleQueues samples either the encrypted queues, traces and the spool of a cluster, or the other
-// queues. It names the first message that does not decrypt, or returns "".
+// sampleQueues samples either the encrypted queues, traces, timers and the spool of a cluster, or the
+// other queues. It names the first message that does not decrypt, or returns "".
 func (c *checker) sampleQueues(encrypting bool) (where string) {
 	parts := c.chooseSample(encrypting)
 	budget := sampleBytes
@@ -135,6 +136,8 @@ func describeMessageAt(p *state.Partition, off queend.Offset) string {
 		return "a trace"
 	case p.Queue.Name == state.SpoolQueue:
 		return "a spooled push"
+	case p.Queue.Name == state.TimersQueue:
+		return "a timer"
 	case p == p.Queue.DeadLetterPartition:
 		return fmt.Sprintf("a dead letter of queue %q", p.Queue.Name)
 	}
@@ -177,6 +180,12 @@ func (c *checker) decrypts(p *state.Partition, m *segment.Message) bool {
 			return true // not a key problem
 		}
 		stored = tr.Data
+	case p.Queue.Name == state.TimersQueue:
+		body, err := produce.DecodeTimerBody(m)
+		if err != nil || c.State.TimerBodies[p.ID] == 0 {
+			return true // a partition that no timer needs stays for a while
+		}
+		stored = body.Payload
 	case p == p.Queue.DeadLetterPartition:
 		var body deadletter.Body
 		if c.State.DeadLetters[m.ID] == nil || body.Decode(stored) != nil {

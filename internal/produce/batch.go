@@ -57,6 +57,9 @@ func (svc *Service) CountPushes(batch *Batch) {
 	svc.traffic.Meters.PushMessages.Add(batch.messages)
 }
 
+// CountFired adds the messages that timers have pushed to the metrics.
+func (svc *Service) CountFired(messages int) { svc.traffic.Meters.PushMessages.Add(uint64(messages)) }
+
 func (svc *Service) countPush(results []PushResult) {
 	var batch Batch
 	batch.add(results)

@@ -29,8 +29,8 @@ type PushReceipts struct {
 
 // receipt is a PushResult without the fields that its item has.
 type receipt struct {
-	id     queend.ID // if the item failed: the source of a generated transaction id
-	offset queend.Offset
+	id     queend.ID     // if the item failed: the source of a generated transaction id
+	offset queend.Offset // if the item was scheduled: its DeliverAt
 	status PushStatus
 	error  int32 // index in errors
 }
@@ -45,6 +45,9 @@ func (r *PushReceipts) At(i int, buf []byte) PushResult {
 	if out.failed() {
 		out.ID = queend.ID{}
 	}
+	if out.Status == PushScheduled {
+		out.Offset, out.DeliverAt = queend.NoOffset, int64(got.offset)
+	}
 	return out
 }
 
@@ -53,6 +56,9 @@ func (r *PushReceipts) set(i int32, res *PushResult) {
 	if res.failed() {
 		got.id, _ = queend.ParseID(string(res.TxnID)) //nolint:errcheck // only used if the broker has made it
 		got.error = r.errorIndex(res.Error)
+	}
+	if res.Status == PushScheduled {
+		got.offset = queend.Offset(res.DeliverAt)
 	}
 	r.receipts[i] = got
 }
@@ -94,13 +100,31 @@ func (it *PushItem) partWeight() int {
 	return max(partBytes/PartItems, len(it.Payload)+len(it.TxnID)+len(it.Headers))
 }
 
+// partKey is equal for the items that must be stored together.
+type partKey struct {
+	queue, partition string
+	batch            int // of delayed items, from 1
+}
+
+// partKey returns the key of item i. Timers cannot be staged, so the delayed items of a partition are
+// stored in batches.
+func (it *PushItem) partKey(i int) partKey {
+	if it.delayed() {
+		return partKey{it.Queue, it.Partition, 1 + i/PartItems}
+	}
+	return partKey{it.Queue, it.Partition, 0}
+}
+
 func (svc *Service) pushParts(ctx context.Context, tenant queend.ID, producer *string, items []PushItem) (*PushReceipts, error) {
+	if err := svc.checkDelaysAhead(items); err != nil {
+		return nil, err
+	}
 	if err := svc.checkRoomAhead(tenant, producer, items); err != nil {
 		return nil, err
 	}
 	x := largePush{svc: svc, tenant: tenant, producer: producer}
 	x.PushReceipts = &PushReceipts{items: items, receipts: make([]receipt, len(items)), errors: []string{""}}
-	left := grouping.By(len(items), func(i int) [2]string { return [2]string{items[i].Queue, items[i].Partition} })
+	left := grouping.By(len(items), func(i int) partKey { return items[i].partKey(i) })
 	maxPartitions := MaxSpareTargets // so that every part fits into the reused plan memory
 	for len(left.Order) > 0 {
 		before, partitions := left, maxPartitions
@@ -109,7 +133,7 @@ func (svc *Service) pushParts(ctx context.Context, tenant queend.ID, producer *s
 		}
 		at, weight := left.Take(partitions, partBytes, func(i int32) int { return items[i].partWeight() })
 		stored, err := false, error(nil)
-		if weight > partBytes {
+		if weight > partBytes && !items[at[0]].delayed() {
 			stored, err = x.stage(at)
 		}
 		if !stored && err == nil {

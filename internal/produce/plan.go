@@ -26,6 +26,7 @@ type PushPlan struct {
 	firstQueue  *plannedQueue
 	targets     targetSet
 	tooLarge    bool      // true of at least one target
+	refused     error     // why the first delayed item cannot become a timer, if any
 	last        *target   // of the previous item: most requests name one partition
 	Size        int       // the expected number of items
 	Envelopes   Envelopes // see EncryptAhead
@@ -98,6 +99,10 @@ func (p *PushPlan) Add(it *PushItem) (out pushOutcome, ready bool) {
 		out.Status, out.Error = PushFailed, ReasonTooLarge
 		return out, true
 	}
+	if it.Delay != nil {
+		p.addDelayed(tg, &item, size, &out)
+		return out, true
+	}
 	out.Status, out.ID, out.Offset = PushQueued, item.id, tg.first+queend.Offset(len(tg.items))
 	tg.append(&item, size)
 	return out, true
@@ -133,7 +138,7 @@ func (p *PushPlan) failTooLarge(items []PushItem, results []PushResult) {
 	for i := range items {
 		tg, res := p.target(&items[i]), &results[i]
 		repeats := res.Status == PushDuplicate && res.Offset >= tg.first
-		if tg.tooLarge && (res.Status == PushQueued || repeats) {
+		if tg.tooLarge && (res.Status == PushQueued || res.Status == PushScheduled || repeats) {
 			*res = PushResult{
 				Status: PushFailed, TxnID: res.TxnID, Queue: res.Queue, Offset: queend.NoOffset, Error: ReasonTooLarge,
 			}
@@ -141,7 +146,7 @@ func (p *PushPlan) failTooLarge(items []PushItem, results []PushResult) {
 	}
 	for _, tg := range p.targets.all {
 		if tg.tooLarge {
-			tg.items, tg.bytes = nil, 0
+			tg.items, tg.delayed, tg.bytes = nil, nil, 0
 		}
 	}
 }
@@ -251,6 +256,9 @@ func (p *PushPlan) RecordSize() int {
 		for i := range tg.items {
 			size += p.encodedBytes(&tg.items[i])
 		}
+		for i := range tg.delayed {
+			size += p.encodedBytes(&tg.delayed[i].plannedItem) + timerBytes(tg)
+		}
 	}
 	return size
 }
@@ -266,7 +274,7 @@ func (p *PushPlan) encodedBytes(it *plannedItem) int {
 }
 
 func (p *PushPlan) emit(tg *target) {
-	if len(tg.items) == 0 {
+	if p.emitDelayed(tg); len(tg.items) == 0 {
 		return
 	}
 	p.create(tg)
@@ -317,6 +325,7 @@ func (p *PushPlan) commit(drained func(*state.Record)) queend.LSN {
 	if drained != nil {
 		drained(p.rec)
 	}
+	p.CountDelayed()
 	defer p.svc.Capacity.MakeRoom()
 	return p.svc.Commit(p.rec)
 }

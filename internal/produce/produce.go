@@ -3,7 +3,8 @@
 // A [PushPlan] assigns offsets and ids and finds duplicates under the state lock, and writes the
 // messages as events. Transactions and replays use it too. A large push is stored in parts. During
 // push maintenance, pushes go to the spool and are drained later. A single node keeps the spool in
-// files (drainfile.go), and a cluster in a hidden queue (spoolqueue.go).
+// files (drainfile.go), and a cluster in a hidden queue (spoolqueue.go). An item with a delay is
+// stored as a timer (delay.go, timerbody.go), which package timer fires.
 package produce
 
 import (
@@ -26,6 +27,9 @@ type Service struct {
 
 	// Capacity limits the backlogs. Whoever commits a PushPlan must then call its MakeRoom.
 	Capacity *capacity.Service
+
+	// DelayedItems counts the pushed items that became timers. The state lock guards it.
+	DelayedItems uint64
 
 	spareTargets targetSet // memory for the next plan; the state lock guards it
 
@@ -50,6 +54,7 @@ type PushItem struct {
 	TraceID   queend.ID // zero: none
 	Headers   []byte    // a validated JSON object; nil: none
 	Payload   []byte    // JSON, verbatim
+	Delay     *Delay    // nil: none
 	id        queend.ID // the message id; zero: a new one is minted
 	encrypted bool      // Payload is already encrypted
 	byClient  bool      // with encrypted: by the client, not the broker
@@ -58,6 +63,11 @@ type PushItem struct {
 // MarkEncrypted makes a push store an already encrypted payload unchanged. byBroker is false if a
 // client encrypted it.
 func MarkEncrypted(it *PushItem, byBroker bool) { it.encrypted, it.byClient = true, !byBroker }
+
+// SetID makes a push store an item under a message id that was promised earlier.
+func SetID(it *PushItem, id queend.ID) { it.id = id }
+
+func (it PushItem) delayed() bool { return it.Delay != nil }
 
 // PushStatus is the outcome of one pushed item.
 type PushStatus uint8
@@ -69,6 +79,7 @@ const (
 	PushDuplicate            // not stored; ID and Offset are the original's, ID zero if that was removed
 	PushBuffered             // spooled during push maintenance
 	PushFailed               // not stored; Error says why
+	PushScheduled            // stored as a timer, whose key is ID
 )
 
 // PushResult is the result of one item.
@@ -79,6 +90,8 @@ type PushResult struct {
 	Queue  string
 	Offset queend.Offset // NoOffset when unknown
 	Error  string
+
+	DeliverAt int64 // with PushScheduled
 }
 
 func (r PushResult) failed() bool { return r.Status == PushFailed }

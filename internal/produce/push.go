@@ -103,9 +103,10 @@ func (svc *Service) storePush(ctx context.Context, tenant queend.ID, producer *s
 
 // pushSource says where the items of a plan come from. The zero value is a whole request.
 type pushSource struct {
-	drained func(*state.Record) // from the spool; adds the events that remove the items from it
-	part    bool                // part of a large request, which was checked for room as a whole
-	counted bool                // an earlier part has counted the request in the totals
+	drained    func(*state.Record) // from the spool; adds the events that remove the items from it
+	part       bool                // part of a large request, which was checked for room as a whole
+	onlyTimers bool                // all items are delayed, so none is spooled
+	counted    bool                // an earlier part has counted the request in the totals
 }
 
 // planPush is storePush without the wait for lsn.
@@ -116,7 +117,7 @@ func (svc *Service) planPush(tenant queend.ID, producer *string, items []PushIte
 	var refused error
 	envelopes := svc.encryptItems(tenant, items)
 	err = svc.Plan(func() bool {
-		if spool = svc.State.Maintenance && from.drained == nil; !spool {
+		if spool = svc.State.Maintenance && from.drained == nil && !from.onlyTimers; !spool {
 			lsn, ready, refused = svc.tryPush(lookup, tenant, producer, items, envelopes, results, from)
 		}
 		return spool || ready || !lookup.Pending()
@@ -134,7 +135,7 @@ func (svc *Service) tryPush(lookup *store.IDLookup, tenant queend.ID, producer *
 	p := svc.NewPushPlan(rec, lookup, tenant, producer)
 	p.targets, p.Envelopes = svc.spareTargets, envelopes
 	defer func() { svc.spareTargets = p.targets.reset() }()
-	if !p.addAll(items, results) || from.drained == nil && p.tooWide() {
+	if !p.addAll(items, results) || from.drained == nil && !from.onlyTimers && p.tooWide() {
 		return 0, false, nil
 	}
 	p.failTooLarge(items, results)

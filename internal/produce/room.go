@@ -6,14 +6,15 @@ import (
 	"queend/internal/state"
 )
 
-// CheckRoom refuses the plan if it would take a queue beyond its limits. Duplicates need no room,
-// so a client that repeats a stored push is not refused.
+// CheckRoom refuses the plan if it would take a queue beyond its limits, or has a delayed item that
+// cannot become a timer. Duplicates need no room, so a client that repeats a stored push is not
+// refused. A delayed item needs room only when it fires.
 func (p *PushPlan) CheckRoom() error { return p.checkRoom(true) }
 
 // checkRoom is CheckRoom. Without mayDrop it also refuses a queue that drops its overflow.
 func (p *PushPlan) checkRoom(mayDrop bool) error {
-	if !p.svc.Capacity.Limits() {
-		return nil
+	if p.refused != nil || !p.svc.Capacity.Limits() {
+		return p.refused
 	}
 	sizes := map[*state.Queue]capacity.Size{}
 	for _, tg := range p.targets.all {
@@ -31,6 +32,18 @@ func (p *PushPlan) checkRoom(mayDrop bool) error {
 	return nil
 }
 
+// NeverFits reports whether the plan has an item that even an empty queue has no room for.
+func (p *PushPlan) NeverFits() bool {
+	for _, tg := range p.targets.all {
+		for i := range tg.items {
+			if limit := tg.queue.opts.MaxBytes; limit > 0 && int64(p.encodedBytes(&tg.items[i])) > limit {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // checkRoomAhead is CheckRoom for a push that is stored in parts. It must be refused before its
 // first part, when its duplicates are not known yet.
 func (svc *Service) checkRoomAhead(tenant queend.ID, producer *string, items []PushItem) (err error) {
@@ -41,6 +54,9 @@ func (svc *Service) checkRoomAhead(tenant queend.ID, producer *string, items []P
 	p, sizes := svc.NewPushPlan(nil, nil, tenant, producer), map[string]capacity.Size{}
 	for i := range items {
 		it := &items[i]
+		if it.delayed() {
+			continue
+		}
 		size := sizes[it.Queue]
 		size.Add(capacity.Size{Messages: 1, Bytes: int64(p.encodedBytes(&plannedItem{PushItem: it, txn: it.TxnID, payload: it.Payload}))})
 		sizes[it.Queue] = size

@@ -29,6 +29,16 @@ func (svc *Service) PlanOne(rec *state.Record, lookup *store.IDLookup, tenant qu
 	return result, ready
 }
 
+// EnsurePartition returns a partition, after creating it and its queue as a push would. The caller
+// holds the lock.
+func (svc *Service) EnsurePartition(tenant queend.ID, queue, partition string) *state.Partition {
+	p := svc.NewPushPlan(svc.Begin(), nil, tenant, nil)
+	tg := p.target(&PushItem{Queue: queue, Partition: partition})
+	p.create(tg)
+	svc.Commit(p.rec)
+	return svc.State.Partitions.Get(tg.id)
+}
+
 // PushInternal stores a message in one of the broker's own queues, without counting it in the
 // totals. Those queues neither deduplicate nor encrypt, so only the message's size can make it
 // fail. The caller holds the lock.

@@ -3,6 +3,7 @@ package produce
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"queend"
 	"queend/internal/engine"
@@ -13,6 +14,9 @@ import (
 // spoolPush writes items durably to the spool during push maintenance (R120). They get their ids
 // now, and items that could not be stored later fail now.
 func (svc *Service) spoolPush(ctx context.Context, tenant queend.ID, producer *string, items []PushItem) ([]PushResult, error) {
+	if slices.ContainsFunc(items, PushItem.delayed) {
+		return svc.spoolUndelayed(ctx, tenant, producer, items)
+	}
 	results, g := svc.spoolItems(tenant, producer, items)
 	if g != nil {
 		err := svc.spool.Commit(g)

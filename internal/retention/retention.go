@@ -98,6 +98,9 @@ func (svc *Service) Watch(p *state.Partition) {
 		svc.watchDeadLetters(p.Queue)
 		return
 	}
+	if p.Queue.Name == state.TimersQueue {
+		return // package timer removes its partitions
+	}
 	if !p.CleanupArmed && !svc.Config.CleanupOff && p.Queue.Name != state.SpoolQueue {
 		p.CleanupArmed = true
 		svc.Schedule(svc.idleUntil(p), sched.Key{Kind: svc.cleanupTimer, A: uint64(p.ID)})

@@ -57,6 +57,22 @@ func (v *View) Release() {
 // error.
 func (v *View) Read(maxBytes int64) ([]segment.Message, error) { return v.readInto(nil, maxBytes) }
 
+// ReadAt returns the message at an offset of the view, and skips those before it. Offsets must rise
+// from call to call. Blocks that hold only skipped messages are not read.
+func (v *View) ReadAt(off queend.Offset) (m segment.Message, found bool, err error) {
+	end := v.from + queend.Offset(v.left)
+	if off < v.from || off >= end {
+		return m, false, nil
+	}
+	v.from, v.left = off, 1
+	messages, err := v.Read(0)
+	v.from, v.left = off+1, int64(end-off-1)
+	if len(messages) == 0 {
+		return m, false, err
+	}
+	return messages[0], !messages[0].Gone, nil
+}
+
 // readInto is Read, reusing the memory of buf.
 func (v *View) readInto(buf []segment.Message, maxBytes int64) ([]segment.Message, error) {
 	out := slices.Grow(buf[:0], int(min(v.left, maxPrealloc)))
