@@ -40,7 +40,6 @@ func (b *Broker) TransactionWith(ctx context.Context, tenant queend.ID, producer
 		if timers, err = b.timers.NewCall(tenant, producer, riders.Timers, true); err != nil {
 			return out, results, err
 		}
-		defer timers.Release()
 		planned.Add(timers, timers.Bytes)
 	}
 	if out, err = b.consumer.Transaction(ctx, tenant, producer, ops, requiredLeases, planned); err != nil {

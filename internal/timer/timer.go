@@ -1,8 +1,14 @@
-// Package timer delivers messages at a later time.
+// Package timer schedules, cancels, lists and fires timers. A timer pushes one message when it is due,
+// or one for each slot of a cron expression.
+//
+// Memory holds only a small [state.Timer]. The rest is a [produce.TimerBody] in a hidden queue, so it
+// is logged, flushed, compressed, backed up and replicated like any message. A firing pushes the
+// message and ends the timer in one record, which makes it happen exactly once.
 package timer
 
 import (
-	"queend"
+	"sync"
+
 	"queend/internal/deadletter"
 	"queend/internal/engine"
 	"queend/internal/produce"
@@ -10,47 +16,65 @@ import (
 	"queend/internal/store"
 )
 
-// Service schedules and fires timers. It is safe for concurrent use.
+// Service runs the timers of all tenants. It is safe for concurrent use.
 type Service struct {
 	*engine.Engine
-	Signal chan struct{} // receives when Fire has work
+	store       *store.Store
+	producer    *produce.Service
+	deadLetters *deadletter.Service
+
+	// Signal receives when Fire has work.
+	Signal chan struct{}
+
+	firing    sync.Mutex // held during Fire, and taken before the state lock
+	cleanupAt int64      // when Fire next looks for unused partitions; firing guards it
+	wheelKind uint8
+
+	// The state lock guards the rest.
+	armedAt  int64                    // when the wheel sends the next Signal, or Never
+	full     map[state.QueueKey]int64 // until when the timers of a full queue wait
+	counters Counters
 }
 
+// New returns a Service. Call Restore after recovery.
 func New(e *engine.Engine, st *store.Store, producer *produce.Service, deadLetters *deadletter.Service) *Service {
-	return &Service{Engine: e, Signal: make(chan struct{}, 1)}
+	svc := &Service{
+		Engine: e, store: st, producer: producer, deadLetters: deadLetters,
+		Signal: make(chan struct{}, 1), armedAt: state.Never, full: map[state.QueueKey]int64{},
+	}
+	svc.wheelKind = e.RegisterTimer(svc.onWheel)
+	return svc
 }
 
-// Restore follows recovery.
-func (svc *Service) Restore() {}
+// Restore makes the overdue timers fire, and sets the wheel for the others.
+func (svc *Service) Restore() { svc.Wake() }
 
-// Added is state.Observer.TimerAdded.
-func (svc *Service) Added(firesAt int64) {}
-
-// Wake is called when a switch has changed, or the broker begins to lead. The caller may hold the lock.
-func (svc *Service) Wake() {}
-
-// Fire fires the timers that are due. It runs on Signal, every second, and in Broker.Maintain.
-func (svc *Service) Fire() error { return nil }
-
-// Op is one operation.
-type Op struct{ Queue string }
-
-// Result is the result of one operation.
-type Result struct{}
-
-// Call is a list of checked operations. It is an engine.Rider.
-type Call struct {
-	Bytes int64 // what it adds to the log; 0 if it only cancels
+// Counters count what this process has done since it started.
+type Counters struct {
+	Scheduled      uint64 // including reschedules and delayed pushes
+	Cancelled      uint64
+	Fired          uint64 // firings that stored a message
+	Duplicates     uint64 // firings whose transaction id was in the dedup window
+	FailedAttempts uint64
+	DeadLetters    uint64
 }
 
-// NewCall checks operations. The caller must call Release.
-func (svc *Service) NewCall(tenant queend.ID, producer *string, ops []Op, inTransaction bool) (*Call, error) {
-	return nil, engine.Refuse(engine.CodeBadRequest, "timers is not supported by this broker")
+// Stats describe the timers of all tenants.
+type Stats struct {
+	Pending  int
+	Lateness int64 // microseconds since the first timer should have fired; 0 if none is overdue
+	Counters
 }
 
-func (c *Call) Plan(rec *state.Record) (ready bool, err error) { return true, nil }
-func (c *Call) Load() error                                    { return nil }
-func (c *Call) Release()                                       {}
-
-// Finish returns the results of a call that has committed. It runs without the lock.
-func (c *Call) Finish() []Result { return nil }
+// Stats takes constant time.
+func (svc *Service) Stats() (s Stats) {
+	svc.Locked(func() {
+		s.Pending, s.Counters = svc.State.Timers.Len(), svc.counters
+		s.Scheduled += svc.producer.DelayedItems
+		for t := range svc.State.FirstTimers() {
+			s.Lateness = max(svc.Now()-max(t.FiresAt(), t.Created), 0)
+			break
+		}
+	})
+	return s
+}

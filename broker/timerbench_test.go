@@ -1,0 +1,56 @@
+package broker
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"testing"
+
+	"gotest.tools/v3/assert"
+
+	"queend/log"
+)
+
+// timerBench is a broker with a manual clock, and n timers with 256-byte payloads in segment files.
+func timerBench(b *testing.B, n int, delay func(*rand.Rand) int64) (br *Broker, now *int64) {
+	now = new(1_700_000_000 * Second)
+	br, err := Open(Config{Dir: b.TempDir(), Now: func() int64 { return *now }, Manual: true, Sync: log.SyncAlways})
+	assert.NilError(b, err)
+	random, ops := rand.New(rand.NewPCG(1, 2)), make([]TimerOp, 250)
+	for range n / len(ops) {
+		for i := range ops {
+			key := fmt.Sprintf("order-%012x", random.Uint64()>>16)
+			ops[i] = TimerOp{Queue: "reminders", Key: key, TxnID: []byte(key), Delay: delay(random), Payload: fmt.Appendf(nil, `"%0254x"`, random.Uint64())}
+		}
+		_, err := br.ApplyTimers(b.Context(), DefaultTenant, nil, ops)
+		assert.NilError(b, err)
+		assert.NilError(b, br.store.FlushIfDue())
+	}
+	assert.NilError(b, br.store.CheckpointNow(false, true))
+	return br, now
+}
+
+// The timers fire in random order, which is the worst case for reading their bodies.
+func BenchmarkTimerDrain(b *testing.B) {
+	const n = 100_000
+	for range b.N {
+		b.StopTimer()
+		br, now := timerBench(b, n, func(r *rand.Rand) int64 { return Minute + r.Int64N(Second) })
+		*now += Hour
+		b.StartTimer()
+		assert.NilError(b, br.FireTimers())
+		b.StopTimer()
+		assert.Equal(b, br.TimerStats().Fired, uint64(n))
+		assert.NilError(b, br.Close(b.Context()))
+	}
+	b.ReportMetric(float64(n*b.N)/b.Elapsed().Seconds(), "timers/s")
+}
+
+func BenchmarkTimerMemory(b *testing.B) {
+	const n = 1_000_000
+	for range b.N {
+		before := heapInUse()
+		br, _ := timerBench(b, n, func(r *rand.Rand) int64 { return Hour + r.Int64N(Day) })
+		b.ReportMetric(float64(heapInUse()-before)/n, "heap-B/timer")
+		assert.NilError(b, br.Close(b.Context()))
+	}
+}

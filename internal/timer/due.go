@@ -1,0 +1,178 @@
+package timer
+
+import (
+	"cmp"
+	"context"
+	"maps"
+
+	"queend/internal/engine"
+	"queend/internal/state"
+	"queend/sched"
+)
+
+// A round takes the timers that are due, reads their bodies together, and fires them in steps. Each
+// step is one record and one hold of the lock.
+const (
+	roundTimers = 4096
+	roundBytes  = 16 << 20
+	stepTimers  = 256
+	stepBytes   = 4 << 20
+)
+
+// holdTime is how long a passing refusal holds timers back (T15).
+const holdTime = state.Second
+
+// Added makes sure that Fire runs at a time. The caller holds the lock.
+//
+// An entry of the wheel cannot be cancelled, so none is more than a minute away. Otherwise each near
+// timer would leave another entry for a distant one behind.
+func (svc *Service) Added(firesAt int64) {
+	if firesAt >= svc.armedAt {
+		return
+	}
+	if at := min(firesAt, svc.Now()+state.Minute); at < svc.armedAt {
+		svc.armedAt = at
+		svc.Schedule(at, sched.Key{Kind: svc.wheelKind})
+	}
+}
+
+func (svc *Service) onWheel(now int64, _ sched.Key) {
+	if now >= svc.armedAt {
+		svc.armedAt = state.Never
+		svc.Wake()
+	}
+}
+
+// Wake makes the background goroutine call Fire. It never blocks.
+func (svc *Service) Wake() {
+	select {
+	case svc.Signal <- struct{}{}:
+	default:
+	}
+}
+
+// Fire fires timers until none is due, and returns when that is durable. A timer that cannot fire is
+// not an error, because it stays pending and is tried again (T15).
+func (svc *Service) Fire() error {
+	svc.firing.Lock()
+	defer svc.firing.Unlock()
+	if !svc.Plans() {
+		return nil
+	}
+	w := writes{svc: svc}
+	for !svc.Stopping() {
+		var due []stored
+		var now, size int64
+		svc.Locked(func() {
+			now = svc.Now()
+			due, size = svc.takeDue(now)
+		})
+		if len(due) == 0 {
+			break
+		}
+		if err := w.admit(size); err != nil {
+			return cmp.Or(w.await(), err)
+		}
+		svc.fireRound(due, now)
+	}
+	svc.removeUnusedPartitions()
+	return w.await()
+}
+
+// heldBack reports whether no timer at all may fire (T19). The caller holds the lock.
+func (svc *Service) heldBack() bool {
+	return svc.State.Maintenance || svc.State.Switches.NoFiring || svc.DiskRefusal() != nil
+}
+
+// takeDue returns the timers of a round, by queue and in firing order, and the size of their bodies.
+// The queues share the round, so that a burst in one does not delay the others. The caller holds the
+// lock.
+func (svc *Service) takeDue(now int64) (due []stored, size int64) {
+	queues := svc.dueQueues(now)
+	for _, q := range queues {
+		end := len(due) + roundTimers/len(queues)
+		byteEnd := min(size+roundBytes/int64(len(queues)), roundBytes)
+		for t := range svc.State.TimersByFiring(q) {
+			if t.FiresAt() > now || len(due) == end || size >= byteEnd {
+				break
+			}
+			due, size = append(due, stored{Timer: t}), size+t.BodyBytes
+		}
+	}
+	return due, size
+}
+
+// dueQueues returns the queues that have timers to fire, and sets the wheel for the others. The caller
+// holds the lock.
+func (svc *Service) dueQueues(now int64) (queues []state.QueueKey) {
+	maps.DeleteFunc(svc.full, func(_ state.QueueKey, until int64) bool { return until <= now })
+	for t := range svc.State.FirstTimers() {
+		switch until, full := svc.full[t.Queue()]; {
+		case t.FiresAt() > now:
+			svc.Added(t.FiresAt())
+			return queues
+		case svc.heldBack():
+			svc.Added(now + holdTime)
+			return nil
+		case full:
+			svc.Added(until)
+		case len(queues) == stepTimers:
+			return queues
+		default:
+			queues = append(queues, t.Queue())
+		}
+	}
+	return queues
+}
+
+// writes holds the write budget for the rounds that are not known to be durable.
+type writes struct {
+	svc      *Service
+	bytes    int64
+	releases []func()
+}
+
+// admit reserves the write budget for a round. It first waits for the earlier rounds if they are
+// large, or use the budget up.
+func (w *writes) admit(size int64) error {
+	if w.bytes >= stepBytes || !w.svc.Admission.Fits(size) {
+		if err := w.await(); err != nil {
+			return err
+		}
+	}
+	release, err := w.svc.Admit(context.Background(), size)
+	if err == nil {
+		w.bytes, w.releases = w.bytes+size, append(w.releases, release)
+	}
+	return err
+}
+
+// await waits until the rounds are durable, and returns their write budget.
+func (w *writes) await() error {
+	if len(w.releases) == 0 {
+		return nil
+	}
+	err := w.svc.Log.Wait(context.Background(), w.svc.Log.Last())
+	for _, release := range w.releases {
+		release()
+	}
+	*w = writes{svc: w.svc}
+	return err
+}
+
+// fireRound fires the timers that takeDue has returned at a time.
+func (svc *Service) fireRound(due []stored, now int64) {
+	svc.readBodies(due)
+	firings := make([]firing, len(due))
+	var unreadable error
+	for i := range due {
+		firings[i].prepare(&due[i], now)
+		unreadable = cmp.Or(unreadable, due[i].err)
+	}
+	for len(firings) > 0 {
+		n := stepLength(firings)
+		svc.fireStep(firings[:n])
+		firings = firings[n:]
+	}
+	svc.Report(engine.JobTimers, unreadable)
+}

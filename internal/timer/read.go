@@ -1,0 +1,152 @@
+package timer
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"strings"
+
+	"queend"
+	"queend/internal/engine"
+	"queend/internal/state"
+)
+
+// Info is a pending timer as a client sees it. Times are in microseconds.
+type Info struct {
+	Queue, Key, Partition string
+	DeliverAt             int64
+	TxnID                 []byte
+	MessageID             queend.ID
+	Payload               []byte // as stored (T18); nil in a page
+	Encrypted             bool   // by the broker or the client
+	Headers               []byte
+	Producer              *string
+	Cron, TimeZone        string
+	Attempts              int64
+	LastError             string
+	CreatedAt, UpdatedAt  int64
+}
+
+func (t *stored) info() Info {
+	b := &t.body
+	info := Info{
+		Queue: t.Space, Key: t.Name, Partition: b.Partition, DeliverAt: t.Due, TxnID: bytes.Clone(b.TxnID), MessageID: b.ID,
+		Encrypted: b.Encrypted || b.ClientEncrypted, Headers: bytes.Clone(b.Headers), Producer: producerOf(b), Cron: b.Cron, TimeZone: b.Zone,
+		Attempts: t.Attempts, LastError: t.LastError, CreatedAt: t.Created, UpdatedAt: cmp.Or(b.Time, t.Created),
+	}
+	if t.err != nil {
+		info.LastError = t.err.Error()
+	}
+	return info
+}
+
+// keyOf returns the key of a timer. ok is false if no timer can have it, or begin with it.
+func keyOf(tenant queend.ID, queue, name string) (key state.Key, ok bool) {
+	ok = queue != "" && !strings.Contains(queue, "\x00") && len(queue)+len(name) <= state.MaxRowKey
+	return state.Key{Tenant: tenant, Space: queue, Name: name}, ok
+}
+
+// find returns a pending timer. The caller holds the lock.
+func (svc *Service) find(tenant queend.ID, queue, name string) (t state.Timer, found bool) {
+	if key, ok := keyOf(tenant, queue, name); ok {
+		t, found = svc.State.Timers.Get(key)
+	}
+	return t, found
+}
+
+// Peek returns a pending timer with its payload, or nil.
+func (svc *Service) Peek(ctx context.Context, tenant queend.ID, queue, key string) (*Info, error) {
+	for {
+		var t [1]stored
+		var found bool
+		if svc.Locked(func() { t[0].Timer, found = svc.find(tenant, queue, key) }); !found {
+			return nil, svc.AwaitAll(ctx)
+		}
+		if svc.readBodies(t[:]); t[0].err == nil {
+			info := t[0].info()
+			info.Payload = t[0].body.Payload
+			return &info, svc.AwaitAll(ctx)
+		}
+		if svc.Locked(func() { found = svc.unchanged(&t[0]) }); found {
+			return nil, t[0].err
+		}
+	}
+}
+
+// Page is a part of the timers of a queue, in the byte order of their keys.
+type Page struct {
+	Timers    []Info
+	Truncated bool // more follow the last one
+}
+
+// Limits of a page.
+const (
+	MaxPageTimers = 1000
+	maxPageBytes  = 8 << 20 // of transaction ids, headers and producers
+)
+
+// List returns the timers of a queue whose keys sort after a key, which may be empty. limit is clamped
+// to between 1 and MaxPageTimers. A timer whose body cannot be read is listed with that error.
+func (svc *Service) List(ctx context.Context, tenant queend.ID, queue, after string, limit int) (page Page, err error) {
+	var timers []state.Timer
+	if prefix, ok := keyOf(tenant, queue, ""); ok {
+		svc.Locked(func() {
+			for t := range svc.State.Timers.WithPrefix(prefix, after) {
+				if page.Truncated = len(timers) == min(max(limit, 1), MaxPageTimers); page.Truncated {
+					break
+				}
+				timers = append(timers, t)
+			}
+		})
+	}
+	size := 0
+	for t := range svc.withBodies(timers) {
+		if ctx.Err() != nil {
+			return Page{}, engine.ErrReadDeadline
+		}
+		if size >= maxPageBytes {
+			page.Truncated = true
+			break
+		}
+		page.Timers, size = append(page.Timers, t.info()), size+t.body.Size()-len(t.body.Payload)
+	}
+	return page, svc.AwaitAll(ctx)
+}
+
+// Count returns how many timers of a queue have keys that begin with a prefix.
+func (svc *Service) Count(ctx context.Context, tenant queend.ID, queue, prefix string) (n int, err error) {
+	if key, ok := keyOf(tenant, queue, prefix); ok {
+		svc.Locked(func() { n = svc.State.Timers.Count(key) })
+	}
+	return n, svc.AwaitAll(ctx)
+}
+
+// QueueSummary sums up the timers of a queue, which need not exist.
+type QueueSummary struct {
+	Queue         string
+	Timers        int
+	NextDeliverAt int64 // of the timer that fires next
+}
+
+// Queues lists the queues that have timers and are in the scope of ctx, in byte order.
+func (svc *Service) Queues(ctx context.Context, tenant queend.ID) ([]QueueSummary, error) {
+	var timers state.View[state.Timer]
+	svc.Locked(func() { timers = svc.State.Timers.Frozen() })
+	var all []QueueSummary
+	scope := engine.ScopeOf(ctx)
+	for queue := range timers.Spaces(tenant) {
+		if ctx.Err() != nil {
+			return nil, engine.ErrReadDeadline
+		}
+		if !scope.Allows(queue) {
+			continue
+		}
+		svc.Locked(func() {
+			for next := range svc.State.TimersByFiring(state.QueueKey{Tenant: tenant, Name: queue}) {
+				all = append(all, QueueSummary{queue, svc.State.Timers.Count(state.Key{Tenant: tenant, Space: queue}), next.Due})
+				break
+			}
+		})
+	}
+	return all, svc.AwaitAll(ctx)
+}
