@@ -84,7 +84,7 @@ func decodeItem(s *jsonscan.Scanner, rules itemRules, before *broker.PushItem) (
 	var hasQueue bool
 	err := s.Object(func(key []byte) error {
 		switch string(key) {
-		case "queue", "partition", "transactionId", "payload", "data", "headers", "traceId":
+		case "queue", "partition", "transactionId", "payload", "data", "headers", "traceId", "delayMs", "deliverAt":
 		default:
 			return nil
 		}
@@ -99,6 +99,9 @@ func decodeItem(s *jsonscan.Scanner, rules itemRules, before *broker.PushItem) (
 	}
 	if !hasQueue {
 		return it, errQueueRequired
+	}
+	if it.Delay != nil && !it.Delay.Absolute && it.Delay.Micros <= 0 {
+		it.Delay = nil
 	}
 	if it.Payload == nil {
 		if rules.needPayload {
@@ -124,6 +127,8 @@ func setItemField(it *broker.PushItem, hasQueue *bool, rules itemRules, before *
 	case "traceId":
 		it.TraceID = traceIDOf(httpx.ScalarText(v))
 		return nil
+	case "delayMs", "deliverAt":
+		return setDelay(it, key, v)
 	}
 	text, err := NameField(v, key)
 	if err != nil || text == nil {
@@ -136,6 +141,28 @@ func setItemField(it *broker.PushItem, hasQueue *bool, rules itemRules, before *
 		it.Partition = sameText(text, before.Partition)
 	case "transactionId":
 		it.TxnID = text
+	}
+	return nil
+}
+
+// setDelay reads delayMs or deliverAt.
+func setDelay(it *broker.PushItem, key string, v jsonscan.Value) error {
+	if v.Kind == jsonscan.Null {
+		return nil
+	}
+	if it.Delay != nil {
+		return errField("delayMs", "and deliverAt exclude each other")
+	}
+	if key == "deliverAt" {
+		at, ok := broker.ParseTime(httpx.ScalarText(v))
+		if it.Delay = (&broker.Delay{Micros: at, Absolute: true}); !ok {
+			return errField(key, "is "+httpx.NotATime)
+		}
+		return nil
+	}
+	micros, ok := httpx.DelayMicros(v)
+	if it.Delay = (&broker.Delay{Micros: micros}); !ok {
+		return errField(key, "must be a number")
 	}
 	return nil
 }
@@ -161,36 +188,17 @@ func sameText(text []byte, known string) string {
 	return string(text)
 }
 
-// Limits of message headers (A1).
-const (
-	maxHeaderKeys  = 64
-	maxHeaderBytes = 16 << 10
-)
-
 // SetHeaders validates the headers of a message and sets them on it (A1).
 func SetHeaders(it *broker.PushItem, v jsonscan.Value) error {
 	if v.Kind == jsonscan.Null {
 		return nil
 	}
-	if v.Kind != jsonscan.Object {
-		return errField("headers", "must be an object of strings")
-	}
-	if len(v.Raw) > maxHeaderBytes {
-		return errField("headers", "are larger than 16 KiB")
-	}
-	keys := 0
-	s := v.Scanner()
-	err := s.Object(func([]byte) error {
-		if keys++; s.Kind() != jsonscan.String {
-			return errField("headers", "must be an object of strings")
-		}
-		return nil
-	})
-	if err != nil {
+	err := httpx.CheckHeaders(v)
+	switch {
+	case errors.As(err, new(*jsonscan.Error)):
 		return err
-	}
-	if keys > maxHeaderKeys {
-		return errField("headers", "have more than 64 keys")
+	case err != nil:
+		return errField("headers", err.Error())
 	}
 	it.Headers = v.Raw
 	return nil

@@ -68,7 +68,7 @@ func Push(r *httpx.Request) {
 		return
 	}
 	if err != nil {
-		r.Refuse(err, "push")
+		refusePush(r, err)
 		return
 	}
 	r.WriteJSON(201, func(dst []byte) []byte {
@@ -78,11 +78,23 @@ func Push(r *httpx.Request) {
 	})
 }
 
+// refusePush writes the error response. The rejection of a delayed item gets the body of any other
+// refused push, which is what clients of this route read.
+func refusePush(r *httpx.Request, err error) {
+	var rejected *broker.Rejection
+	if r.Refuse(err, "push"); errors.As(err, &rejected) {
+		r.WriteJSON(httpx.RejectionStatus(rejected.Code), func(dst []byte) []byte {
+			dst = httpx.AppendString(append(dst, `{"error":`...), rejected.Detail)
+			return append(httpx.AppendText(dst, "code", string(rejected.Code)), '}')
+		})
+	}
+}
+
 // pushMany stores a large push and streams its results. The response retains items.
 func pushMany(r *httpx.Request, ctx context.Context, items []broker.PushItem) {
 	receipts, err := r.Broker.PushMany(ctx, r.Tenant, r.Producer, items)
 	if err != nil {
-		r.Refuse(err, "push")
+		refusePush(r, err)
 		return
 	}
 	for i := range items {
@@ -98,7 +110,7 @@ func pushMany(r *httpx.Request, ctx context.Context, items []broker.PushItem) {
 // pushStatusNames spell each status for clients.
 var pushStatusNames = [...]string{
 	broker.PushQueued: "queued", broker.PushDuplicate: "duplicate", broker.PushBuffered: "buffered",
-	broker.PushFailed: "failed",
+	broker.PushFailed: "failed", broker.PushScheduled: "scheduled",
 }
 
 func AppendPushResult(dst []byte, i int, p *broker.PushResult) []byte {
@@ -110,6 +122,9 @@ func AppendPushResult(dst []byte, i int, p *broker.PushResult) []byte {
 	dst = append(append(append(dst, `,"status":"`...), pushStatusNames[p.Status]...), '"')
 	if p.Offset != queend.NoOffset {
 		dst = strconv.AppendInt(append(dst, `,"offset":`...), int64(p.Offset), 10)
+	}
+	if p.Status == broker.PushScheduled {
+		dst = httpx.AppendTime(httpx.AppendID(dst, "timerKey", p.ID), "deliverAt", p.DeliverAt, httpx.LayoutMicros)
 	}
 	if p.Error != "" {
 		dst = httpx.AppendText(dst, "error", p.Error)

@@ -7,33 +7,68 @@ import (
 	"queend/broker"
 )
 
-var errMissing = &broker.Refusal{Code: broker.CodeNotFound, Text: "no such route"}
-
 // Batch handles POST /api/v1/timers.
-func Batch(r *httpx.Request) { r.Reject(errMissing) }
-
-// Cancel handles DELETE /api/v1/timers/:queue/*timerKey. Request.Rest returns the key.
-func Cancel(r *httpx.Request) { r.Reject(errMissing) }
-
-// Peek handles GET /api/v1/timers/:queue/*timerKey.
-func Peek(r *httpx.Request) { r.Reject(errMissing) }
-
-// List handles GET /api/v1/timers/:queue.
-func List(r *httpx.Request) { r.Reject(errMissing) }
-
-// Queues handles GET /api/v1/resources/timers.
-func Queues(r *httpx.Request) { r.Reject(errMissing) }
-
-// ReadOperations consumes the array at the scanner, which is the rider of a transaction. The error is
-// a *broker.Rejection, or one of the scanner. data.rejectRider turns a rejection into the answer of X9.
-func ReadOperations(s *jsonscan.Scanner, b *broker.Broker) (ops []broker.TimerOp, err error) {
-	err = s.Array(func(int) error {
-		ops = append(ops, broker.TimerOp{})
-		return nil
+func Batch(r *httpx.Request) {
+	ops, err := decodeBody(r.JSONBody(), r.Broker.MaxTimerOps())
+	if err != nil {
+		r.Reject(err)
+		return
+	}
+	for i := range ops {
+		if !r.MayUse(ops[i].Queue) {
+			return
+		}
+	}
+	results, err := r.Broker.ApplyTimers(r.Server.Statements.For(r), r.Tenant, r.Producer, ops)
+	if err != nil {
+		r.Reject(err)
+		return
+	}
+	r.WriteJSON(200, func(dst []byte) []byte {
+		dst = httpx.AppendList(append(dst, `{"results":`...), len(results), func(dst []byte, i int) []byte {
+			return appendObject(dst, &results[i])
+		})
+		return append(dst, '}')
 	})
-	return ops, err
 }
 
-// AppendResult appends the members of a result to an object that has others already. It may run after
-// the request's body has been reused.
-func AppendResult(dst []byte, res *broker.TimerResult) []byte { return dst }
+// Cancel handles DELETE /api/v1/timers/:queue/*timerKey.
+func Cancel(r *httpx.Request) {
+	var txn []byte
+	if r.Query.Has("txn") {
+		txn = append([]byte{}, r.Query.Args.Peek("txn")...)
+	}
+	result, err := r.Broker.CancelTimer(r.Server.Statements.For(r), r.Tenant, r.Param("queue"), r.Rest(), txn)
+	if err != nil {
+		r.Reject(err)
+		return
+	}
+	r.WriteJSON(200, func(dst []byte) []byte { return appendObject(dst, &result) })
+}
+
+// ReadOperations consumes the array at the scanner, which is the rider of a transaction. The error is
+// a *broker.Rejection, or one of the scanner.
+func ReadOperations(s *jsonscan.Scanner, b *broker.Broker) ([]broker.TimerOp, error) {
+	return decodeOps(s, b.MaxTimerOps())
+}
+
+// AppendResult appends the members of a result to an object that has others already.
+func AppendResult(dst []byte, res *broker.TimerResult) []byte {
+	dst = httpx.AppendBool(dst, "ok", res.Status != broker.TimerAbsent)
+	dst = httpx.AppendText(dst, "status", string(res.Status))
+	dst = httpx.AppendText(dst, "queue", res.Queue)
+	dst = httpx.AppendText(dst, "timerKey", res.Key)
+	dst = httpx.AppendTextIf(dst, "txn", res.TxnID != nil, res.TxnID)
+	if res.MessageID.IsZero() {
+		return dst
+	}
+	return httpx.AppendTime(httpx.AppendID(dst, "messageId", res.MessageID), "deliverAt", res.DeliverAt, httpx.LayoutMicros)
+}
+
+// appendObject appends a result as an object of its own.
+func appendObject(dst []byte, res *broker.TimerResult) []byte {
+	start := len(dst)
+	dst = AppendResult(dst, res)
+	dst[start] = '{' // in place of the first comma
+	return append(dst, '}')
+}

@@ -1,0 +1,189 @@
+package timers
+
+import (
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"strings"
+
+	"queend/api/internal/httpx"
+	"queend/api/jsonscan"
+	"queend/broker"
+)
+
+// The reasons for which a body or a query is rejected, besides those of the broker.
+const (
+	reasonBadBody         = "timers_bad_body"
+	reasonDelayRequired   = "timers_delay_required"
+	reasonPayloadRequired = "timers_payload_required"
+	reasonNotBase64       = "timers_payload_not_base64"
+	reasonServerOwned     = "timers_server_owned_field"
+)
+
+func reject(reason, format string, args ...any) error {
+	return &broker.Rejection{Code: broker.CodeTimersBadRequest, Reason: reason, Detail: fmt.Sprintf(format, args...)}
+}
+
+// orReject returns err if it is a rejection or nil, and else makes it one with a reason.
+func orReject(err error, reason string) error {
+	if err == nil || errors.As(err, new(*broker.Rejection)) {
+		return err
+	}
+	return reject(reason, "%v", err)
+}
+
+var errNoOperations = errors.New(`the body must be {"operations":[...]} or an array`)
+
+// decodeBody decodes the body of a call. The operations alias it.
+func decodeBody(body []byte, maxOps int) (ops []broker.TimerOp, err error) {
+	s, err := jsonscan.New(body)
+	switch {
+	case err != nil:
+	case s.Kind() == jsonscan.Array:
+		ops, err = decodeOps(&s, maxOps)
+	case s.Kind() == jsonscan.Object:
+		err = s.Object(func(key []byte) (err error) {
+			if string(key) == "operations" && s.Kind() == jsonscan.Array {
+				ops, err = decodeOps(&s, maxOps)
+			}
+			return err
+		})
+	}
+	if err == nil && ops == nil {
+		err = errNoOperations
+	}
+	if err == nil {
+		err = s.End()
+	}
+	return ops, orReject(err, reasonBadBody)
+}
+
+// decodeOps decodes the array at s. The result is not nil.
+func decodeOps(s *jsonscan.Scanner, maxOps int) ([]broker.TimerOp, error) {
+	ops := []broker.TimerOp{}
+	err := s.Array(func(i int) error {
+		if i == maxOps {
+			return reject(broker.ReasonTooManyTimers, "a call may have at most %d timers (QUEEN_TIMERS_MAX_OPS_PER_CALL)", maxOps)
+		}
+		v, err := s.Value()
+		if err != nil {
+			return err
+		}
+		var d opDecoder
+		var rejection *broker.Rejection
+		if errors.As(orReject(d.decode(v), broker.ReasonBadTimerOp), &rejection) {
+			return reject(rejection.Reason, "timer %d: %s", i, rejection.Detail)
+		}
+		ops = append(ops, d.TimerOp)
+		return nil
+	})
+	return ops, err
+}
+
+// serverOwned are the members that a client might expect to have an effect, but that only the broker
+// sets. Ignoring one would hide a mistake.
+var serverOwned = map[string]bool{
+	"producerSub": true, "messageId": true, "deliverAt": true, "delaySeconds": true, "attempts": true,
+	"claimToken": true, "claimedUntil": true, "tenant": true, "tenantId": true,
+	"producer_sub": true, "message_id": true, "deliver_at": true, "delay_seconds": true,
+	"claim_token": true, "claimed_until": true, "tenant_id": true,
+}
+
+// opDecoder decodes one operation. The broker checks its values.
+type opDecoder struct {
+	broker.TimerOp
+	op             string
+	delay, payload jsonscan.Value
+}
+
+func (d *opDecoder) decode(v jsonscan.Value) error {
+	if v.Kind != jsonscan.Object {
+		return httpx.ErrObject
+	}
+	s := v.Scanner()
+	err := s.Object(func(key []byte) error {
+		if serverOwned[string(key)] || strings.HasPrefix(string(key), "_") {
+			return reject(reasonServerOwned, "%.100q is not for clients to set", key)
+		}
+		v, err := s.Value()
+		if err != nil {
+			return err
+		}
+		return d.member(string(key), v)
+	})
+	switch d.Cancel = d.op == "cancel"; {
+	case err != nil:
+		return err
+	case d.Queue == "":
+		return reject(broker.ReasonTimerQueueRequired, "queue is required")
+	case d.Cancel:
+		return nil
+	case d.op != "schedule" && d.op != "reschedule":
+		return fmt.Errorf("op must be schedule, reschedule or cancel, got %.100q", d.op)
+	}
+	return d.finishSchedule()
+}
+
+func (d *opDecoder) member(key string, v jsonscan.Value) (err error) {
+	if v.Kind == jsonscan.Null && key != "partition" {
+		return nil
+	}
+	switch key {
+	case "op":
+		return httpx.ReadText(key, v, &d.op)
+	case "queue":
+		if v.Kind != jsonscan.String {
+			return reject(broker.ReasonTimerQueueRequired, "queue must be a string")
+		}
+		return httpx.ReadText(key, v, &d.Queue)
+	case "timerKey":
+		return httpx.ReadText(key, v, &d.Key)
+	case "partition":
+		return readNonEmpty(key, v, &d.Partition)
+	case "cron":
+		return readNonEmpty(key, v, &d.Cron)
+	case "timeZone":
+		return readNonEmpty(key, v, &d.TimeZone)
+	case "payloadZstd":
+		return httpx.ReadBool(key, v, &d.Zstd)
+	case "encrypted":
+		return httpx.ReadBool(key, v, &d.Encrypted)
+	case "delayMs":
+		d.delay = v
+	case "payload":
+		d.payload = v
+	case "txn":
+		if d.TxnID, err = v.Name(); err != nil {
+			return fmt.Errorf("txn is %w", err)
+		}
+	case "headers":
+		if d.Headers, err = v.Raw, httpx.CheckHeaders(v); err != nil {
+			return fmt.Errorf("headers %w", err)
+		}
+	}
+	return nil
+}
+
+func readNonEmpty(key string, v jsonscan.Value, into *string) error {
+	err := httpx.ReadText(key, v, into)
+	if err == nil && *into == "" {
+		return fmt.Errorf("%s is empty", key)
+	}
+	return err
+}
+
+// finishSchedule converts the members that only a schedule needs.
+func (d *opDecoder) finishSchedule() error {
+	var ok bool
+	if d.Delay, ok = httpx.DelayMicros(d.delay); !ok && (d.Cron == "" || d.delay.Raw != nil) {
+		return reject(reasonDelayRequired, "delayMs is required, as a number")
+	}
+	text, err := d.payload.Text()
+	if err != nil {
+		return reject(reasonPayloadRequired, "payload is required, as a string in base64")
+	}
+	if d.Payload, err = base64.StdEncoding.AppendDecode(nil, text); err != nil {
+		return reject(reasonNotBase64, "payload is not standard base64 with padding: %v", err)
+	}
+	return nil
+}

@@ -1,0 +1,158 @@
+package timers
+
+import (
+	"cmp"
+	"encoding/base64"
+	"strings"
+
+	"queend/api/internal/httpx"
+	"queend/broker"
+)
+
+// Peek handles GET /api/v1/timers/:queue/*timerKey.
+func Peek(r *httpx.Request) {
+	ctx, cancel := r.StatementContext()
+	defer cancel()
+	queue, key := r.Param("queue"), r.Rest()
+	t, err := r.Broker.PeekTimer(ctx, r.Tenant, queue, key)
+	if err != nil {
+		r.Reject(err)
+		return
+	}
+	r.WriteJSON(200, func(dst []byte) []byte {
+		if t == nil {
+			dst = httpx.AppendText(append(dst, `{"found":false`...), "queue", queue)
+			return append(httpx.AppendText(dst, "timerKey", key), '}')
+		}
+		dst = appendTimer(append(dst, `{"found":true,`...), t)
+		return append(base64.StdEncoding.AppendEncode(append(dst, `,"payload":"`...), t.Payload), `"}`...)
+	})
+}
+
+// appendTimer appends the members that Peek and List share, without a leading comma.
+func appendTimer(dst []byte, t *broker.Timer) []byte {
+	dst = httpx.AppendString(append(dst, `"queue":`...), t.Queue)
+	dst = httpx.AppendText(dst, "timerKey", t.Key)
+	dst = httpx.AppendText(dst, "partition", t.Partition)
+	dst = httpx.AppendTime(dst, "deliverAt", t.DeliverAt, httpx.LayoutMicros)
+	dst = httpx.AppendText(dst, "txn", t.TxnID)
+	dst = httpx.AppendID(dst, "messageId", t.MessageID)
+	dst = httpx.AppendBool(dst, "payloadZstd", false)
+	dst = httpx.AppendBool(dst, "encrypted", t.Encrypted)
+	dst = httpx.AppendTextOrNull(dst, "producerSub", t.Producer)
+	dst = httpx.AppendInt(dst, "attempts", t.Attempts)
+	dst = httpx.AppendTextIf(dst, "lastError", t.LastError != "", t.LastError)
+	dst = httpx.AppendBool(dst, "claimed", false)
+	dst = httpx.AppendTime(dst, "createdAt", t.CreatedAt, httpx.LayoutMicros)
+	dst = httpx.AppendTime(dst, "updatedAt", t.UpdatedAt, httpx.LayoutMicros)
+	if t.Headers != nil {
+		dst = httpx.AppendRaw(dst, "headers", t.Headers)
+	}
+	if t.Cron != "" {
+		dst = httpx.AppendText(httpx.AppendText(dst, "cron", t.Cron), "timeZone", cmp.Or(t.TimeZone, "UTC"))
+	}
+	return dst
+}
+
+const defaultPageTimers = 100
+
+// List handles GET /api/v1/timers/:queue, which lists or counts (T14).
+func List(r *httpx.Request) {
+	switch mode := string(r.Query.Args.Peek("mode")); mode {
+	case "count":
+		count(r)
+	case "", "list":
+		list(r)
+	default:
+		r.Reject(reject("timers_read_mode_unknown", "mode must be count or absent, got %.100q", mode))
+	}
+}
+
+func list(r *httpx.Request) {
+	limit, ok := httpx.ParseInteger(string(r.Query.Args.Peek("limit")))
+	if !ok {
+		limit = defaultPageTimers
+	}
+	ctx, cancel := r.StatementContext()
+	defer cancel()
+	after := string(r.Query.Args.Peek("after"))
+	page, err := r.Broker.Timers(ctx, r.Tenant, r.Param("queue"), after, int(min(max(limit, 1), broker.MaxPageTimers)))
+	if err != nil {
+		r.Reject(err)
+		return
+	}
+	r.WriteJSON(200, func(dst []byte) []byte {
+		dst = httpx.AppendList(append(dst, `{"rows":`...), len(page.Timers), func(dst []byte, i int) []byte {
+			return append(appendTimer(append(dst, '{'), &page.Timers[i]), '}')
+		})
+		if dst = httpx.AppendBool(dst, "truncated", page.Truncated); page.Truncated {
+			return append(httpx.AppendText(dst, "nextAfter", page.Timers[len(page.Timers)-1].Key), '}')
+		}
+		return append(httpx.AppendNull(dst, "nextAfter"), '}')
+	})
+}
+
+const maxPrefixBytes = 128
+
+func count(r *httpx.Request) {
+	prefix := string(r.Query.Args.Peek("prefix"))
+	if err := checkCount(&r.Query, prefix); err != nil {
+		r.Reject(err)
+		return
+	}
+	ctx, cancel := r.StatementContext()
+	defer cancel()
+	n, err := r.Broker.CountTimers(ctx, r.Tenant, r.Param("queue"), prefix)
+	if err != nil {
+		r.Reject(err)
+		return
+	}
+	r.Respond(200, CountResponse{n})
+}
+
+func checkCount(q *httpx.Query, prefix string) error {
+	switch {
+	case q.Has("after") || q.Has("limit"):
+		return reject("timers_count_page_parameters", "after and limit cannot be combined with mode=count")
+	case prefix == "":
+		return reject("timers_count_prefix_required", "mode=count needs a prefix")
+	case strings.Contains(prefix, "\x00"):
+		return reject("timers_count_prefix_invalid", "prefix has a zero byte")
+	case len(prefix) > maxPrefixBytes:
+		return reject("timers_count_prefix_too_long", "prefix may have at most %d bytes", maxPrefixBytes)
+	}
+	return nil
+}
+
+// CountResponse is the response of List with mode=count.
+type CountResponse struct {
+	Count int `json:"count"`
+}
+
+// TimerQueues is the response of Queues.
+type TimerQueues struct {
+	Queues []TimerQueue `json:"queues"`
+}
+
+// TimerQueue sums up the timers of one queue.
+type TimerQueue struct {
+	Queue         string        `json:"queue"`
+	Timers        int           `json:"timers"`
+	NextDeliverAt httpx.Instant `json:"nextDeliverAt"`
+}
+
+// Queues handles GET /api/v1/resources/timers.
+func Queues(r *httpx.Request) {
+	ctx, cancel := r.StatementContext()
+	defer cancel()
+	queues, err := r.Broker.TimerQueues(ctx, r.Tenant)
+	if err != nil {
+		r.Reject(err)
+		return
+	}
+	out := TimerQueues{Queues: make([]TimerQueue, len(queues))}
+	for i, q := range queues {
+		out.Queues[i] = TimerQueue{q.Queue, q.Timers, httpx.Instant(q.NextDeliverAt)}
+	}
+	r.Respond(200, out)
+}
