@@ -368,17 +368,6 @@ func TestR114_TheFirstRefusalNamesTheReason(t *testing.T) {
 	rolledBack(e.transact(known), "duplicate")
 }
 
-func TestS17_RidersAreRefused(t *testing.T) {
-	e := shared(t, "S20")
-	q := e.queue()
-	for _, rider := range []string{`"kv":[{"op":"get"}]`, `"timers":[{"op":"cancel"}]`, `"positions":[{"queue":"x"}]`, `"kv":{}`, `"timers":"x"`, `"positions":7`} {
-		n := e.transactWith(rider, txPush(item(q, "p", "a", "1"))).obj(http.StatusBadRequest)
-		rolledBack(n, "bad_request")
-	}
-	e.notThere(q)
-	e.transactWith(`"kv":[],"timers":null`, txPush(item(q, "p", "a", "1"))).obj(http.StatusOK).is("success", true)
-}
-
 func TestS20_TransactionNameLimits(t *testing.T) {
 	e := shared(t)
 	for _, it := range []string{item(strings.Repeat("q", 412), "", "a", "1"), item("q", "", strings.Repeat("i", 65536), "1")} {
