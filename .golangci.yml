@@ -215,7 +215,8 @@ linters:
           <<: *layer
           files: ["!$test", "${base-path}/internal/keycheck/*.go"]
           allow: [queend$, queend/segment, queend/internal/state, queend/internal/spool, queend/internal/encryption,
-            queend/internal/engine, queend/internal/store, queend/internal/deadletter, queend/internal/telemetry]
+            queend/internal/engine, queend/internal/store, queend/internal/deadletter, queend/internal/telemetry,
+            queend/internal/produce]
         fsck:
           <<: *layer
           files: ["!$test", "${base-path}/internal/fsck/*.go"]
@@ -283,16 +284,16 @@ linters:
           <<: *layer
           files: ["!$test", "${base-path}/api/internal/timers/*.go"]
           allow: [queend$, queend/broker, queend/api/jsonscan, queend/api/internal/httpx]
-        api-streams:
-          <<: *layer
-          files: ["!$test", "${base-path}/api/internal/streams/*.go"]
-          allow: [queend$, queend/broker, queend/api/jsonscan, queend/api/internal/httpx]
         api-data:
           <<: *layer
           files: ["!$test", "${base-path}/api/internal/data/*.go"]
           allow: [queend$, queend/segment, queend/broker, queend/api/jsonscan, queend/api/eventloop,
             queend/api/internal/transport, queend/api/internal/httpx, queend/api/internal/kv,
             queend/api/internal/timers]
+        api-streams:
+          <<: *layer
+          files: ["!$test", "${base-path}/api/internal/streams/*.go"]
+          allow: [queend$, queend/broker, queend/api/jsonscan, queend/api/internal/httpx, queend/api/internal/data]
         api-admin:
           <<: *layer
           files: ["!$test", "${base-path}/api/internal/admin/*.go"]

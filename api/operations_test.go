@@ -45,23 +45,27 @@ type refusal struct {
 type object map[string]string
 
 type pushedItem struct {
-	Queue       string   `json:"queue"`
-	Payload     anything `json:"payload"`
-	Partition   *string  `json:"partition,omitempty"`
-	Transaction *string  `json:"transactionId,omitempty"`
-	Trace       anything `json:"traceId,omitempty"`
-	Headers     *object  `json:"headers,omitempty"`
+	Queue       string      `json:"queue"`
+	Payload     anything    `json:"payload"`
+	Partition   *string     `json:"partition,omitempty"`
+	Transaction *string     `json:"transactionId,omitempty"`
+	Trace       anything    `json:"traceId,omitempty"`
+	Headers     *object     `json:"headers,omitempty"`
+	DelayMS     *float64    `json:"delayMs,omitempty"`
+	DeliverAt   *momentSent `json:"deliverAt,omitempty"`
 }
 
 // txnItem is a message in a transaction. Without a payload it is {}.
 type txnItem struct {
-	Queue       string   `json:"queue"`
-	Payload     anything `json:"payload,omitempty"`
-	Data        anything `json:"data,omitempty"`
-	Partition   *string  `json:"partition,omitempty"`
-	Transaction *string  `json:"transactionId,omitempty"`
-	Trace       anything `json:"traceId,omitempty"`
-	Headers     *object  `json:"headers,omitempty"`
+	Queue       string      `json:"queue"`
+	Payload     anything    `json:"payload,omitempty"`
+	Data        anything    `json:"data,omitempty"`
+	Partition   *string     `json:"partition,omitempty"`
+	Transaction *string     `json:"transactionId,omitempty"`
+	Trace       anything    `json:"traceId,omitempty"`
+	Headers     *object     `json:"headers,omitempty"`
+	DelayMS     *float64    `json:"delayMs,omitempty"`
+	DeliverAt   *momentSent `json:"deliverAt,omitempty"`
 }
 
 type pushBody struct {
@@ -73,7 +77,9 @@ type pushResult struct {
 	ID          queend.ID `json:"message_id"`
 	Transaction string    `json:"transaction_id"`
 	Queue       string    `json:"queueName"`
-	Status      string    `json:"status" enum:"queued duplicate buffered failed"`
+	Status      string    `json:"status" enum:"queued duplicate buffered failed scheduled"`
+	TimerKey    string    `json:"timerKey,omitempty"`
+	DeliverAt   moment    `json:"deliverAt,omitzero"`
 	Offset      int64     `json:"offset,omitempty"`
 	Error       string    `json:"error,omitempty"`
 }

@@ -33,24 +33,34 @@ func snapshotEntries(s *State, meanwhile func()) []byte {
 	return entries
 }
 
+// loadChain loads the entries of a base and of its deltas.
+func loadChain(t *testing.T, files ...[]byte) *State {
+	t.Helper()
+	loaded := New()
+	for _, entries := range files {
+		err := loaded.LoadCheckpoint(func(visit func([]byte) error) error {
+			for rest := entries; len(rest) > 0; {
+				end := 4 + binary.LittleEndian.Uint32(rest)
+				if err := visit(rest[4:end]); err != nil {
+					return err
+				}
+				rest = rest[end:]
+			}
+			return nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	loaded.FinishLoad()
+	return loaded
+}
+
 // The record that deletes the group may never become durable, and the checkpoint must then be whole.
 func TestASnapshotKeepsTheCursorsOfAGroupThatIsDeletedAfterItsCut(t *testing.T) {
 	s := consumedPartition()
 	entries := snapshotEntries(s, func() { applyEvents(s, &GroupGone{ID: 1}) })
-	loaded := New()
-	err := loaded.LoadCheckpoint(func(visit func([]byte) error) error {
-		for rest := entries; len(rest) > 0; {
-			end := 4 + binary.LittleEndian.Uint32(rest)
-			if err := visit(rest[4:end]); err != nil {
-				return err
-			}
-			rest = rest[end:]
-		}
-		return nil
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	loaded := loadChain(t, entries)
 	if cur := loaded.Partitions.Get(1).Cursors.Find(1); loaded.Groups[1] == nil || cur == nil || cur.Committed != 7 {
 		t.Errorf("group %v has the cursor %v", loaded.Groups[1], cur)
 	}

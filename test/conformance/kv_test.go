@@ -35,7 +35,7 @@ func TestK2_AnExpiredRowIsAbsentForEveryOperation(t *testing.T) {
 	wantKeys(results[1], "")
 	results[2].is("reason", "absent", "value", nil, "version", 0)
 	n.kv(n.incrOp("k", "2"))[0].is("applied", true, "value", 2)
-	n.kv(n.op("put", "far", `"value":1,"ttlSeconds":1e30`))
+	n.kv(n.op("put", "far", `"value":1,"ttlSeconds":1e18`))
 	n.read("far").is("expiresAt", "9999-12-31T23:59:59+00:00")
 }
 

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
-	"sync"
 	"testing"
+	"time"
 )
 
 // namespace is a namespace of the key-value store that no other test uses.
@@ -112,18 +112,13 @@ func wantRejection(r reply, status int, code, reason string) {
 // concurrently sends n requests at once, and returns their responses.
 func (e *env) concurrently(n int, path string, body func(i int) string) []node {
 	e.Helper()
-	replies, errs := make([]reply, n), make([]error, n)
-	var all sync.WaitGroup
+	var sent []*pending
 	for i := range n {
-		all.Go(func() { replies[i], errs[i] = exchange(e.Context(), e, "POST", path, body(i)) })
+		sent = append(sent, e.start("POST", path, body(i)))
 	}
-	all.Wait()
 	var answers []node
-	for i, err := range errs {
-		if err != nil {
-			e.Fatal(err)
-		}
-		answers = append(answers, replies[i].obj(http.StatusOK))
+	for _, p := range sent {
+		answers = append(answers, p.wait(30*time.Second).obj(http.StatusOK))
 	}
 	return answers
 }
