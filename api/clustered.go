@@ -33,6 +33,7 @@ var awaitingRoutes = map[string]bool{
 	"/api/v1/push": true, "/api/v1/ack": true, "/api/v1/ack/batch": true, "/api/v1/transaction": true,
 	"/api/v1/pop": true, "/api/v1/pop/queue/:queue": true, "/api/v1/pop/queue/:queue/partition/:partition": true,
 	"/api/v1/lease/:leaseId/extend": true, "/api/v1/kv": true, "/api/v1/kv/:ns/*key": true, "/api/v1/locks": true,
+	"/streams/v1/queries": true, "/streams/v1/state/get": true, "/streams/v1/cycle": true,
 }
 
 // routeTraits has the routes with a timeout of their own, or with long polls.

@@ -74,6 +74,18 @@ var scopeCases = map[string]scopeCase{
 	"POST /internal/import":                 {rule: refusesOther, body: `{"queue":":queue"}`},
 	"GET /api/v1/analytics/dlq-signatures":  {rule: refusesOther, query: "queue=:queue"},
 
+	"POST /api/v1/kv":                        {rule: refusesOther, body: `[{"op":"get","ns":"mine.q","key":"k"},{"op":"delete","ns":":queue","key":"k"}]`},
+	"GET /api/v1/kv/:ns/*key":                {rule: refusesOther},
+	"PUT /api/v1/kv/:ns/*key":                {rule: refusesOther, body: `{"value":1,"forever":true}`},
+	"DELETE /api/v1/kv/:ns/*key":             {rule: refusesOther},
+	"POST /api/v1/resources/kv/list":         {rule: refusesOther, body: `{"namespace":":queue"}`},
+	"POST /api/v1/locks":                     {rule: refusesOther, body: `[{"op":"acquire","name":":queue","ttlSeconds":9}]`},
+	"POST /api/v1/timers":                    {rule: refusesOther, body: `[{"op":"cancel","queue":"mine.q","timerKey":"k"},{"op":"cancel","queue":":queue","timerKey":"l"}]`},
+	"POST /api/v1/consumer-groups/positions": {rule: refusesOther, body: `{"consumerGroup":"g","entries":[{"queue":":queue"}]}`},
+	"POST /streams/v1/queries":               {rule: refusesOther, body: `{"name":":queue","source_queue":"mine.q","config_hash":"h"}`},
+	"POST /streams/v1/state/get":             {rule: refusesOther, body: `{"query_id":":query","partition_id":":pid"}`},
+	"POST /streams/v1/cycle":                 {rule: refusesOther, body: `{"query_id":":query","partition_id":":pid"}`},
+
 	"GET /api/v1/pop":                                  {rule: sparesOther, query: "namespace=shared&consumerGroup=new&subscriptionMode=all&partitions=64"},
 	"DELETE /api/v1/consumer-groups/:group":            {rule: sparesOther},
 	"POST /api/v1/consumer-groups/:group/subscription": {rule: sparesOther, body: `{"subscriptionTimestamp":"2020-01-01"}`},
@@ -83,6 +95,9 @@ var scopeCases = map[string]scopeCase{
 	"GET /api/v1/resources/namespaces":            {rule: hidesOther},
 	"GET /api/v1/resources/tasks":                 {rule: hidesOther},
 	"GET /api/v1/resources/partitions":            {rule: hidesOther},
+	"GET /api/v1/resources/kv/namespaces":         {rule: hidesOther},
+	"GET /api/v1/resources/timers":                {rule: hidesOther},
+	"GET /api/v1/resources/streams":               {rule: hidesOther},
 	"GET /api/v1/messages":                        {rule: hidesOther},
 	"GET /api/v1/dlq":                             {rule: hidesOther},
 	"GET /api/v1/consumer-groups":                 {rule: hidesOther},
@@ -111,6 +126,8 @@ var scopeCases = map[string]scopeCase{
 	"POST /api/v1/system/maintenance":      {rule: refusesAll, body: `{"enabled":true}`},
 	"GET /api/v1/system/maintenance/pop":   {rule: refusesAll},
 	"POST /api/v1/system/maintenance/pop":  {rule: refusesAll, body: `{"enabled":true}`},
+	"GET /api/v1/system/kv-timers":         {rule: refusesAll},
+	"POST /api/v1/system/kv-timers":        {rule: refusesAll, body: `{"kv":false}`},
 	"GET /api/v1/system/shared-state":      {rule: refusesAll},
 	"GET /api/v1/system/settings":          {rule: refusesAll},
 	"GET /api/v1/raft/digest":              {rule: refusesAll},
@@ -186,7 +203,15 @@ func (h *teams) addTeam(name string) *strings.Replacer {
 	pid := at(h.t, pop(), "partitionId").(string)
 	h.as(token, "POST", "/ack", `{"transactionId":"dead","partitionId":"`+pid+`","consumerGroup":"g","status":"dlq"}`)
 	h.as(token, "POST", "/traces", `{"transactionId":"dead","partitionId":"`+pid+`","data":1,"traceNames":["n","`+name+`"]}`)
+	h.as(token, "PUT", "/kv/"+queue+"/k", `{"value":1,"forever":true}`)
+	h.as(token, "POST", "/timers", `[{"op":"schedule","queue":"`+queue+`","timerKey":"k","txn":"t","delayMs":1e6,"payload":""}]`)
+	var query map[string]any
+	registered := h.do("POST", "/streams/v1/queries", `{"name":"`+queue+`","source_queue":"`+queue+`","config_hash":"h"}`, "Authorization", token)
+	if err := json.Unmarshal([]byte(registered.body), &query); err != nil {
+		h.t.Fatal(err)
+	}
 	return strings.NewReplacer(
+		":ns", queue, "*key", "k", "*timerKey", "k", ":query", fmt.Sprint(query["query_id"]),
 		":queue", queue, ":group", "g", ":partition", "p", ":pid", pid, ":txn", "dead", ":name", "n",
 		":leaseId", at(h.t, pop(), "leaseId").(string), ":id", at(h.t, h.as(token, "GET", "/dlq", ""), "messages", 0, "id").(string),
 	)
@@ -334,6 +359,13 @@ func TestOtherWaysToAnotherQueueAreRefused(t *testing.T) {
 	f(limited, "POST", "/transaction", `{"operations":[{"type":"push","queue":"new"}]}`)
 	f(limited, "POST", "/transaction", `{"positions":[{"queue":"theirs.q","consumerGroup":"g","offset":9}]}`)
 	f(limited, "POST", "/consumer-groups/positions", `{"consumerGroup":"g","entries":[{"queue":"mine.q"},{"queue":"theirs.q"}]}`)
+	f(limited, "POST", "/transaction", `{"kv":[{"op":"get","ns":"theirs.q","key":"k"}]}`)
+	f(limited, "POST", "/transaction", `{"timers":[{"op":"cancel","queue":"theirs.q","timerKey":"k"}]}`)
+	f(limited, "POST", "/transaction", `{"positions":[{"queue":"theirs.q","consumerGroup":"g","offset":0}]}`)
+	f(limited, "GET", "/kv/queen-locks/theirs.q%230", "")
+	f(limited, "POST", "/kv", `[{"op":"getPrefix","ns":"queen-locks","prefix":"mine.q"}]`)
+	f(limited, "POST", "/kv", `[{"op":"getMany","ns":"queen-locks","key":"mine.q#0","keys":["theirs.q#0"]}]`)
+	h.as(limited, "POST", "/transaction", `{"kv":[{"op":"check","ns":"queen-locks","key":"mine.q#0","expect":0}]}`)
 	f(limited, "POST", "/traces", `{"transactionId":"t","partitionId":"none","data":1}`)
 	f(limited, "GET", "/messages?queue=theirs.q", "")
 	f(limited, "GET", "/pop/queue/%74heirs.q", "")

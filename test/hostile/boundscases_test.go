@@ -54,7 +54,7 @@ func pathOf(route, target string) string {
 // cases lists the reads first, because the other cases change the state that the reads count.
 func (s *loadedBroker) cases() []boundsCase {
 	return slices.Concat(s.statusCases(), clusterCases(), s.listingCases(), s.messageCases(), s.popCases(), s.pushCases(), s.ackCases(),
-		s.atomicCases(), s.letterCases(), s.adminCases())
+		s.atomicCases(), s.letterCases(), s.adminCases(), s.kvCases(), s.timerCases(), s.streamCases())
 }
 
 // clusterCases run on a single node, which refuses changes of the members. Only the digest depends on
