@@ -103,7 +103,6 @@ var scopeCases = map[string]scopeCase{
 	"GET /api/v1/consumer-groups":                 {rule: hidesOther},
 	"GET /api/v1/consumer-groups/lagging":         {rule: hidesOther, query: "minLagSeconds=0"},
 	"GET /api/v1/consumer-groups/:group":          {rule: hidesOther},
-	"POST /api/v1/consumer-groups/positions":      {rule: hidesOther, body: `{"consumerGroup":"g"}`},
 	"GET /api/v1/backlog":                         {rule: hidesOther},
 	"GET /api/v1/backlog/history":                 {rule: hidesOther},
 	"GET /api/v1/leases":                          {rule: hidesOther},

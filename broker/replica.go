@@ -26,7 +26,7 @@ type ReplicatedLog = engine.ReplicatedLog
 type Replica struct {
 	*Broker
 	step  int64 // by how much Serve moves the clock
-	moved bool  // TakeOver has found leases to move
+	moved bool  // TakeOver has found leases or permits to move
 }
 
 // OpenReplica opens a directory that ConvertToReplica has prepared. It reads from the log only as
@@ -110,8 +110,8 @@ func (r *Replica) SetPeerDiskFull(full bool) { r.engine.Replica.PeerDiskFull.Sto
 // Both are in microseconds. It returns the LSN that must be durable before Serve.
 //
 // The replica's clock is never ahead of the one that granted the current leases, and may be far
-// behind. Serve will step it to wall, so each lease first moves by as much. It can then end late,
-// but never early (CL15).
+// behind. Serve will step it to wall, so each lease and permit first moves by as much. It can then
+// end late, but never early (CL15).
 func (r *Replica) TakeOver(wall, margin int64) queend.LSN {
 	e := r.engine
 	var last int64
@@ -121,6 +121,7 @@ func (r *Replica) TakeOver(wall, margin int64) queend.LSN {
 	})
 	before := e.Log.Last()
 	r.consumer.MoveLeases(last, r.step+margin)
+	r.locks.MovePermits(last, r.step+margin)
 	r.moved = e.Log.Last() > before
 	return e.Log.Last()
 }
