@@ -574,6 +574,7 @@ type fetchBody struct {
 	Entries  []fetchEntry `json:"entries"`
 	MaxWait  *int64       `json:"maxWaitMs,omitempty"`
 	MinBytes *int64       `json:"minBytes,omitempty"`
+	MaxBytes *int64       `json:"maxBytes,omitempty"`
 }
 
 type fetchMarks struct {

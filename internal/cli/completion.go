@@ -97,7 +97,7 @@ func (c *console) complete(words ...string) cli.ShellCompleteFunc {
 var auditActions = []string{
 	"backup", "cluster.add", "cluster.promote", "cluster.remove", "cluster.transfer", "cluster.upgrade", "cluster.voters",
 	"dlq.delete", "dlq.replay", "group.delete", "group.pause", "group.resume", "group.seek", "group.skip", "group.subscription",
-	"maintenance.pop", "maintenance.push", "queue.configure", "queue.delete", "queue.import", "queue.purge",
+	"maintenance.pop", "maintenance.push", "maintenance.switches", "queue.configure", "queue.delete", "queue.import", "queue.purge",
 }
 
 // flagValues returns the values of a flag, or some examples if it takes a time.

@@ -5,7 +5,6 @@ import (
 
 	"queend"
 	"queend/internal/engine"
-	"queend/internal/produce"
 )
 
 // The limits of a transaction's positions (X16).
@@ -44,7 +43,7 @@ func (pos *Position) check() *engine.Rollback {
 
 // planPositions adds x.riders.Positions to the record, which already has the acks and the pushes. An
 // error is as for engine.Rider.
-func (x *transaction) planPositions(*produce.PushPlan) error {
+func (x *transaction) planPositions() error {
 	positions := x.riders.Positions
 	if len(positions) == 0 {
 		return nil

@@ -4,7 +4,6 @@ import (
 	"errors"
 
 	"queend/internal/engine"
-	"queend/internal/produce"
 )
 
 // Riders are the parts of a transaction that follow its acks and pushes (X3).
@@ -22,10 +21,10 @@ func (r *Riders) Add(rider engine.Rider, bytes int64) {
 
 func (r *Riders) empty() bool { return len(r.Positions)+len(r.others) == 0 }
 
-// planRiders adds the riders to the record, which has the acks and the pushes of p. The first that
+// planRiders adds the riders to the record, which has the acks and the pushes. The first that
 // fails gives the reason (X7).
-func (x *transaction) planRiders(p *produce.PushPlan) (reason, text string, err error) {
-	err = x.planPositions(p)
+func (x *transaction) planRiders() (reason, text string, err error) {
+	err = x.planPositions()
 	for _, rider := range x.riders.others {
 		if err == nil && x.ready {
 			x.ready, err = rider.Plan(x.rec)

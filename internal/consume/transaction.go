@@ -154,7 +154,7 @@ func (x *transaction) fillRecord(p *produce.PushPlan) (reason, text string, err 
 	}
 	x.finish()
 	p.Finish()
-	reason, text, err = x.planRiders(p)
+	reason, text, err = x.planRiders()
 	if reason == "" && x.rec.Size() > engine.MaxAtomicRecord { // now including cursors, queues and groups
 		reason, text = reasonTooLarge, txnTooLarge
 	}

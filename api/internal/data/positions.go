@@ -166,8 +166,3 @@ func readPosition(v jsonscan.Value) (p broker.Position, err error) {
 	p.Queue, p.Offset = *queue, queend.Offset(offset)
 	return p, nil
 }
-
-// appendPositionResult appends the members of a result to an object that has others already.
-func appendPositionResult(dst []byte, _ *broker.Position) []byte {
-	return httpx.AppendBool(dst, "success", true)
-}

@@ -94,8 +94,7 @@ func (a *transactionAnswer) appendResult(dst []byte, index int) []byte {
 	if i -= len(a.riders.KV); i < len(a.riders.Timers) {
 		return append(timers.AppendResult(open("timer", i), &a.ridden.Timers[i]), '}')
 	}
-	i -= len(a.riders.Timers)
-	return append(appendPositionResult(open("position", i), &a.riders.Positions[i]), '}')
+	return append(open("position", i-len(a.riders.Timers)), `,"success":true}`...)
 }
 
 func (a *transactionAnswer) append(dst []byte) []byte {
