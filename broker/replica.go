@@ -137,6 +137,7 @@ func (r *Replica) Serve() {
 	r.startPlanning()
 	r.engine.Locked(func() { r.engine.Replica.Serving.Store(true) })
 	r.capacity.Wake()
+	r.timers.Wake()
 	r.spool.WakeDrain()
 }
 

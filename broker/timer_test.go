@@ -3,11 +3,14 @@ package broker
 import (
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"gotest.tools/v3/assert"
+	"gotest.tools/v3/assert/cmp"
+	"gotest.tools/v3/poll"
 
 	"queend/internal/state"
 )
@@ -62,6 +65,21 @@ func TestTimersFireOnceWhereverTheirBodiesAre(t *testing.T) {
 	r.fireAfter(30 * Day)
 	r.consumeAll().want("gap far")
 	assert.Equal(t, r.b.TimerStats().Pending, 0)
+}
+
+func TestTimersFireInTheBackgroundWhileOthersAreScheduled(t *testing.T) {
+	r := newRig(t, func(c *Config) {
+		c.Manual, c.Now, c.AdmitBytes, c.TailBytes = false, func() int64 { return time.Now().UnixMicro() }, 4<<10, 16<<10
+	})
+	for keys := range slices.Chunk(series("m", 1000), 100) {
+		var ops []TimerOp
+		for i, key := range keys {
+			ops = append(ops, timerOp(key, int64(i)*100))
+		}
+		r.applyTimers(ops...)
+	}
+	poll.WaitOn(t, func(poll.LogT) poll.Result { return poll.Compare(cmp.Equal(r.b.TimerStats().Pending, 0)) }, poll.WithDelay(time.Millisecond))
+	assert.Equal(t, r.b.TimerStats().Counters, TimerCounters{Scheduled: 1000, Fired: 1000})
 }
 
 func TestTheWheelSignalsTheEarliestTimerAndKeepsNoEntryForEach(t *testing.T) {

@@ -29,12 +29,16 @@ func timerBench(b *testing.B, n int, delay func(*rand.Rand) int64) (br *Broker, 
 	return br, now
 }
 
-// The timers fire in random order, which is the worst case for reading their bodies.
 func BenchmarkTimerDrain(b *testing.B) {
+	b.Run("in the order of the calls", func(b *testing.B) { benchDrain(b, 1) })
+	b.Run("in random order", func(b *testing.B) { benchDrain(b, Second) }) // the worst case for reading the bodies
+}
+
+func benchDrain(b *testing.B, spread int64) {
 	const n = 100_000
 	for range b.N {
 		b.StopTimer()
-		br, now := timerBench(b, n, func(r *rand.Rand) int64 { return Minute + r.Int64N(Second) })
+		br, now := timerBench(b, n, func(r *rand.Rand) int64 { return Minute + r.Int64N(spread) })
 		*now += Hour
 		b.StartTimer()
 		assert.NilError(b, br.FireTimers())

@@ -88,13 +88,14 @@ func (s *State) FirstTimers() iter.Seq[Timer] {
 	}
 }
 
-// TimersByFiring yields the timers of a queue in the order in which they fire. They must not change
-// meanwhile.
+// TimersByFiring yields the timers of a queue as they are now, in the order in which they fire. The
+// caller holds the state lock, but needs no lock to read the result.
 func (s *State) TimersByFiring(q QueueKey) iter.Seq[Timer] {
+	frozen := s.firingOrder.all.Copy()
 	return func(yield func(Timer) bool) {
 		start := queueStart(Key{Tenant: q.Tenant, Space: q.Name})
 		queue := start.queueKey()
-		s.firingOrder.all.Ascend(start, func(p packed) bool { return p.inQueue(queue) && yield(unpackTimer(p)) })
+		frozen.Ascend(start, func(p packed) bool { return p.inQueue(queue) && yield(unpackTimer(p)) })
 	}
 }
 

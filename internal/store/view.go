@@ -1,6 +1,7 @@
 package store
 
 import (
+	"math"
 	"slices"
 
 	"queend"
@@ -57,20 +58,18 @@ func (v *View) Release() {
 // error.
 func (v *View) Read(maxBytes int64) ([]segment.Message, error) { return v.readInto(nil, maxBytes) }
 
-// ReadAt returns the message at an offset of the view, and skips those before it. Offsets must rise
-// from call to call. Blocks that hold only skipped messages are not read.
-func (v *View) ReadAt(off queend.Offset) (m segment.Message, found bool, err error) {
+// ReadAt is Read for at most count messages from an offset on, whatever their size. It skips the
+// messages before that offset without reading their blocks, and returns none if the view has passed it.
+func (v *View) ReadAt(off queend.Offset, count int) ([]segment.Message, error) {
 	end := v.from + queend.Offset(v.left)
 	if off < v.from || off >= end {
-		return m, false, nil
+		return nil, nil
 	}
-	v.from, v.left = off, 1
-	messages, err := v.Read(0)
-	v.from, v.left = off+1, int64(end-off-1)
-	if len(messages) == 0 {
-		return m, false, err
-	}
-	return messages[0], !messages[0].Gone, nil
+	v.from, v.left, v.OtherBudget = off, min(int64(count), int64(end-off)), MaxPageOtherBytes
+	messages, err := v.Read(math.MaxInt32)
+	v.from = off + queend.Offset(len(messages))
+	v.left = int64(end - v.from)
+	return messages, err
 }
 
 // readInto is Read, reusing the memory of buf.

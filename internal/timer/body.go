@@ -2,6 +2,7 @@ package timer
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
@@ -14,6 +15,7 @@ import (
 	"queend/internal/produce"
 	"queend/internal/state"
 	"queend/internal/store"
+	"queend/segment"
 )
 
 // stored is a timer as it was at one moment, with its body.
@@ -26,12 +28,12 @@ type stored struct {
 // errBodyGone means that the timer has ended since, or that a repair has dropped its body.
 var errBodyGone = errors.New("it is no longer stored")
 
-// readBodies fills in the body or the error of each timer. It reads them in the order of their
+// readBodies returns each timer with its body or an error. It reads them in the order of their
 // addresses, so that each block is decompressed once. The caller must not hold the lock.
-func (svc *Service) readBodies(timers []stored) {
-	left := make([]*stored, len(timers))
+func (svc *Service) readBodies(timers []state.Timer) []stored {
+	all, left := make([]stored, len(timers)), make([]*stored, len(timers))
 	for i := range timers {
-		left[i] = &timers[i]
+		all[i].Timer, left[i] = timers[i], &all[i]
 	}
 	slices.SortFunc(left, func(a, b *stored) int { return a.Body.Compare(b.Body) })
 	for len(left) > 0 {
@@ -42,6 +44,7 @@ func (svc *Service) readBodies(timers []stored) {
 		svc.readPartition(left[:n])
 		left = left[n:]
 	}
+	return all
 }
 
 // withBodies yields timers in their order, and holds only a few bodies in memory at a time. The caller
@@ -49,11 +52,12 @@ func (svc *Service) readBodies(timers []stored) {
 func (svc *Service) withBodies(timers []state.Timer) iter.Seq[*stored] {
 	return func(yield func(*stored) bool) {
 		for len(timers) > 0 {
-			var some []stored
-			for size := int64(0); len(timers) > 0 && size < stepBytes; timers = timers[1:] {
-				some, size = append(some, stored{Timer: timers[0]}), size+timers[0].BodyBytes
+			n := 0
+			for size := int64(0); n < len(timers) && size < stepBytes; n++ {
+				size += timers[n].BodyBytes
 			}
-			svc.readBodies(some)
+			some := svc.readBodies(timers[:n])
+			timers = timers[n:]
 			for i := range some {
 				if !yield(&some[i]) {
 					return
@@ -75,25 +79,40 @@ func (svc *Service) readPartition(timers []*stored) {
 	if view != nil {
 		defer view.Release()
 	}
-	for _, t := range timers {
-		if t.body, t.err = readBody(view, t.Body.Offset); t.err != nil {
-			t.err = fmt.Errorf("the timer's payload cannot be read: %w", t.err)
+	for len(timers) > 0 {
+		n := 1
+		for n < min(len(timers), stepTimers) && timers[n].Body.Offset == timers[0].Body.Offset+queend.Offset(n) {
+			n++
 		}
+		timers = timers[readAdjacent(view, timers[:n]):]
 	}
 }
 
-func readBody(view *store.View, off queend.Offset) (produce.TimerBody, error) {
-	if view == nil {
-		return produce.TimerBody{}, errBodyGone
+// readAdjacent reads bodies at consecutive offsets, and returns how many timers it has dealt with. After
+// an error it reads only the first, so that damage fails no more timers than it must.
+func readAdjacent(view *store.View, timers []*stored) (done int) {
+	var messages []segment.Message
+	var err error
+	if view != nil {
+		messages, err = view.ReadAt(timers[0].Body.Offset, len(timers))
 	}
-	m, found, err := view.ReadAt(off)
-	if err == nil && !found {
-		err = errBodyGone
+	switch {
+	case err != nil && len(timers) > 1:
+		return readAdjacent(view, timers[:1])
+	case len(messages) == 0:
+		timers[0].err = unreadable(cmp.Or(err, errBodyGone))
+		return 1
 	}
-	if err != nil {
-		return produce.TimerBody{}, err
+	for i := range messages {
+		if timers[i].body, err = produce.DecodeTimerBody(&messages[i]); err != nil {
+			timers[i].err = unreadable(err)
+		}
 	}
-	return produce.DecodeTimerBody(&m)
+	return len(messages)
+}
+
+func unreadable(cause error) error {
+	return fmt.Errorf("the timer's payload cannot be read: %w", cause)
 }
 
 // unchanged reports whether the timer is still as it was. The caller holds the lock.

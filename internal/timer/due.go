@@ -3,6 +3,7 @@ package timer
 import (
 	"cmp"
 	"context"
+	"iter"
 	"maps"
 
 	"queend/internal/engine"
@@ -13,7 +14,7 @@ import (
 // A round takes the timers that are due, reads their bodies together, and fires them in steps. Each
 // step is one record and one hold of the lock.
 const (
-	roundTimers = 4096
+	roundTimers = 16384
 	roundBytes  = 16 << 20
 	stepTimers  = 256
 	stepBytes   = 4 << 20
@@ -61,12 +62,7 @@ func (svc *Service) Fire() error {
 	}
 	w := writes{svc: svc}
 	for !svc.Stopping() {
-		var due []stored
-		var now, size int64
-		svc.Locked(func() {
-			now = svc.Now()
-			due, size = svc.takeDue(now)
-		})
+		due, size, now := svc.takeDue()
 		if len(due) == 0 {
 			break
 		}
@@ -84,22 +80,27 @@ func (svc *Service) heldBack() bool {
 	return svc.State.Maintenance || svc.State.Switches.NoFiring || svc.DiskRefusal() != nil
 }
 
-// takeDue returns the timers of a round, by queue and in firing order, and the size of their bodies.
-// The queues share the round, so that a burst in one does not delay the others. The caller holds the
-// lock.
-func (svc *Service) takeDue(now int64) (due []stored, size int64) {
-	queues := svc.dueQueues(now)
-	for _, q := range queues {
+// takeDue returns the timers of a round, by queue and in firing order, the size of their bodies, and
+// the time. The queues share the round, so that a burst in one does not keep the others waiting.
+func (svc *Service) takeDue() (due []state.Timer, size, now int64) {
+	var queues []iter.Seq[state.Timer]
+	svc.Locked(func() {
+		now = svc.Now()
+		for _, q := range svc.dueQueues(now) {
+			queues = append(queues, svc.State.TimersByFiring(q))
+		}
+	})
+	for _, timers := range queues {
 		end := len(due) + roundTimers/len(queues)
 		byteEnd := min(size+roundBytes/int64(len(queues)), roundBytes)
-		for t := range svc.State.TimersByFiring(q) {
+		for t := range timers {
 			if t.FiresAt() > now || len(due) == end || size >= byteEnd {
 				break
 			}
-			due, size = append(due, stored{Timer: t}), size+t.BodyBytes
+			due, size = append(due, t), size+t.BodyBytes
 		}
 	}
-	return due, size
+	return due, size, now
 }
 
 // dueQueues returns the queues that have timers to fire, and sets the wheel for the others. The caller
@@ -161,18 +162,18 @@ func (w *writes) await() error {
 }
 
 // fireRound fires the timers that takeDue has returned at a time.
-func (svc *Service) fireRound(due []stored, now int64) {
-	svc.readBodies(due)
+func (svc *Service) fireRound(timers []state.Timer, now int64) {
+	due := svc.readBodies(timers)
 	firings := make([]firing, len(due))
-	var unreadable error
+	var failed error
 	for i := range due {
 		firings[i].prepare(&due[i], now)
-		unreadable = cmp.Or(unreadable, due[i].err)
+		failed = cmp.Or(failed, due[i].err)
 	}
 	for len(firings) > 0 {
 		n := stepLength(firings)
 		svc.fireStep(firings[:n])
 		firings = firings[n:]
 	}
-	svc.Report(engine.JobTimers, unreadable)
+	svc.Report(engine.JobTimers, failed)
 }

@@ -57,18 +57,19 @@ func (svc *Service) find(tenant queend.ID, queue, name string) (t state.Timer, f
 // Peek returns a pending timer with its payload, or nil.
 func (svc *Service) Peek(ctx context.Context, tenant queend.ID, queue, key string) (*Info, error) {
 	for {
-		var t [1]stored
+		var timer state.Timer
 		var found bool
-		if svc.Locked(func() { t[0].Timer, found = svc.find(tenant, queue, key) }); !found {
+		if svc.Locked(func() { timer, found = svc.find(tenant, queue, key) }); !found {
 			return nil, svc.AwaitAll(ctx)
 		}
-		if svc.readBodies(t[:]); t[0].err == nil {
-			info := t[0].info()
-			info.Payload = t[0].body.Payload
+		t := &svc.readBodies([]state.Timer{timer})[0]
+		if t.err == nil {
+			info := t.info()
+			info.Payload = t.body.Payload
 			return &info, svc.AwaitAll(ctx)
 		}
-		if svc.Locked(func() { found = svc.unchanged(&t[0]) }); found {
-			return nil, t[0].err
+		if svc.Locked(func() { found = svc.unchanged(t) }); found {
+			return nil, t.err
 		}
 	}
 }
