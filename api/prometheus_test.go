@@ -68,6 +68,28 @@ func TestTheBrokersMetricsAreShown(t *testing.T) {
 	}
 }
 
+func TestMetricsCountKeysLocksTimersAndCycles(t *testing.T) {
+	h := served(t)
+	for range 2 {
+		h.ask(200, "POST", "/api/v1/kv", `[{"op":"putIfAbsent","ns":"n","key":"k","value":1,"forever":true},{"op":"get","ns":"n","key":"k"}]`)
+		h.ask(200, "POST", "/api/v1/timers", `[{"op":"schedule","queue":"q","timerKey":"k","txn":"t","delayMs":1e6,"payload":""}]`)
+	}
+	hasLine(t, h.scraped(), "queend_kv_bytes 79")
+	for range 3 {
+		h.ask(200, "POST", "/api/v1/locks", `[{"op":"acquire","name":"l","ttlSeconds":600}]`)
+	}
+	h.ask(200, "POST", "/streams/v1/cycle", `{"query_id":"none","partition_id":"none"}`)
+	lines := h.scraped()
+	for _, want := range []string{
+		"queend_kv_rows 2", `queend_kv_operations_total{result="read"} 2`, `queend_kv_operations_total{result="written"} 1`,
+		`queend_kv_operations_total{result="not_applied"} 1`, `queend_lock_operations_total{result="acquired"} 1`,
+		`queend_lock_operations_total{result="held"} 2`, "queend_timers_pending 1", "queend_timers_late_seconds 0",
+		`queend_timer_events_total{event="scheduled"} 2`, `queend_stream_cycles_total{result="refused"} 1`,
+	} {
+		hasLine(t, lines, want)
+	}
+}
+
 func TestMetricsInJSON(t *testing.T) {
 	h := served(t)
 	h.push("q", "a", "b")

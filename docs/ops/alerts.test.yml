@@ -184,6 +184,31 @@ tests:
             exp_annotations:
               summary: "a cannot decrypt stored messages and delivers ciphertext."
               action: Stop the consumers, add the missing key to QUEEN_ENCRYPTION_KEY and restart the broker.
+  # The follower b shows the same lateness as its leader.
+  - interval: 1m
+    input_series:
+      - {series: 'queend_kv_bytes{instance="a"}', values: "70 90x7"}
+      - {series: 'queend_kv_max_bytes{instance="a"}', values: "100x8"}
+      - {series: 'queend_timers_late_seconds{instance="a"}', values: "0 120x7"}
+      - {series: 'queend_timers_late_seconds{instance="b"}', values: "0 120x7"}
+      - {series: 'queend_raft_is_leader{instance="b"}', values: "0x8"}
+    alert_rule_test:
+      - {eval_time: 5m, alertname: QueendKeyValueStoreFills}
+      - eval_time: 7m
+        alertname: QueendKeyValueStoreFills
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations:
+              summary: "The key-value store of a is 90% full."
+              action: Delete keys, give them an expiry, or raise QUEEN_KV_MAX_MB.
+      - {eval_time: 5m, alertname: QueendTimersLate}
+      - eval_time: 7m
+        alertname: QueendTimersLate
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations:
+              summary: "A timer on a is 2m 0s overdue."
+              action: Check for push maintenance, a full disk or queue, and the switch timersFire.
   # In orders, one partition is blocked while the others flow. In flaky, messages fail all the
   # time, but each succeeds soon after.
   - interval: 1m

@@ -97,6 +97,20 @@ groups:
         annotations:
           summary: "Push maintenance of {{ $labels.instance }} has been on for an hour."
           action: Switch it off when the work is done. Until then, pushes are spooled and not delivered.
+      - alert: QueendKeyValueStoreFills
+        expr: queend_kv_bytes / queend_kv_max_bytes > 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The key-value store of {{ $labels.instance }} is {{ $value | humanizePercentage }} full."
+          action: Delete keys, give them an expiry, or raise QUEEN_KV_MAX_MB.
+      - alert: QueendTimersLate
+        expr: queend_timers_late_seconds > 60 unless on (instance) queend_raft_is_leader == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A timer on {{ $labels.instance }} is {{ $value | humanizeDuration }} overdue."
+          action: Check for push maintenance, a full disk or queue, and the switch timersFire.
       - alert: QueendDeadLetters
         expr: delta(queen_dlq_depth_by_queue[15m]) > 0 unless on (instance) queend_raft_is_leader == 0
         labels: {severity: warning}

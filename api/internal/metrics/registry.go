@@ -95,7 +95,7 @@ func (m *Registry) Collect(to chan<- prometheus.Metric) {
 	}
 	s := b.Stats()
 	for _, metric := range slices.Concat(processMetrics(&s), clusterMetrics(&s), storeMetrics(&s), jobMetrics(s.Health.Jobs),
-		queueMetrics(b.QueueStats()), backlogMetrics(b.Gauges())) {
+		queueMetrics(b.QueueStats()), backlogMetrics(b.Gauges()), keyedMetrics(b)) {
 		to <- metric
 	}
 }
