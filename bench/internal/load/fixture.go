@@ -36,6 +36,8 @@ type Shape struct {
 	SDK         bool     `json:"sdk,omitempty"`             // a consumer pops with autopilot and acks on the same connection
 	DedupOff    bool     `json:"dedup_off,omitempty"`       // the queue has a dedupWindowSeconds of 0
 	Tokens      bool     `json:"tokens,omitempty"`          // every request carries an RS256 token
+	Keys        bool     `json:"keys,omitempty"`            // each message is written to the key-value store, under a key of its own
+	DelayMS     int      `json:"delay_ms,omitempty"`        // each message is delayed, and its latency counts from the end of that
 	TLS         bool     `json:"tls,omitempty"`
 }
 

@@ -52,8 +52,8 @@ func Supports(name string, s load.Shape) error {
 		return fmt.Errorf("a payload must have %d to %d bytes", load.MinPayloadBytes, load.MaxPayloadBytes)
 	case name == "queend" || name == BeforeName:
 		return nil
-	case s.Groups > 1 || s.SDK || s.Tokens || s.TLS:
-		return fmt.Errorf("groups, sdk, tokens and tls do not apply to %s", name)
+	case s.Groups > 1 || s.SDK || s.Tokens || s.TLS || s.Keys || s.DelayMS > 0:
+		return fmt.Errorf("groups, sdk, tokens, tls, keys and delay_ms do not apply to %s", name)
 	case size == load.PayloadBytes, name == "floor", name == RedisName && size < load.PayloadBytes:
 		return nil
 	}

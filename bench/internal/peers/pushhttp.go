@@ -19,12 +19,13 @@ type pusherHTTP struct {
 	process *process.Process
 	queue   string
 	ids     load.IDs
-	payload []byte     // the template
+	payload []byte // the template
+	form    requestForm
 	tokens  *tokenRing // nil if the server needs no tokens
 }
 
 func newPusher(p *process.Process, s load.Shape) pusherHTTP {
-	h := pusherHTTP{process: p, queue: Queue, ids: load.IDs{Random: s.IDs == "random"}, payload: s.PayloadTemplate()}
+	h := pusherHTTP{process: p, queue: Queue, ids: load.IDs{Random: s.IDs == "random"}, payload: s.PayloadTemplate(), form: formOf(s)}
 	if s.IDs == "fixed" {
 		h.ids.FixedMS = time.Now().UnixMilli()
 	}
@@ -45,7 +46,7 @@ func (p *pusherHTTP) producerTo(ctx context.Context, queue string, batch int) (*
 	if err != nil {
 		return nil, err
 	}
-	h := &HTTPProducer{conn: c, ids: p.ids}
+	h := &HTTPProducer{conn: c, ids: p.ids, form: p.form}
 	h.prepare(queue, p.tokens.next(), p.payload, batch)
 	return h, nil
 }
@@ -55,6 +56,7 @@ func (p *pusherHTTP) producerTo(ctx context.Context, queue string, batch int) (*
 type HTTPProducer struct {
 	conn       *client.Conn
 	ids        load.IDs
+	form       requestForm
 	request    []byte
 	partitions []int // offsets of the partition names in request
 	txns       []int // offsets of the transaction IDs
@@ -62,29 +64,53 @@ type HTTPProducer struct {
 	size       int // of a payload
 }
 
-var (
-	queuedWord    = []byte(`"status":"queued"`)
-	duplicateWord = []byte(`"status":"duplicate"`)
-)
+// requestForm is the shape of the request that stores a batch. An item is the queue, the partition, the
+// id and the payload, each after one of the texts in before.
+type requestForm struct {
+	path, head string
+	before     [4]string
+	status     int
+	verdict    []byte // what the response has once for each item
+	delay      time.Duration
+}
+
+func formOf(s load.Shape) requestForm {
+	f := requestForm{
+		path: "/api/v1/push", head: `{"items":[`, before: [4]string{`{"queue":"`, `","partition":"`, `","transactionId":"`, `","payload":`},
+		status: 201, verdict: []byte(`"status":"queued"`), delay: time.Duration(s.DelayMS) * time.Millisecond,
+	}
+	switch {
+	case s.Keys:
+		return requestForm{
+			path: "/api/v1/kv", head: `{"operations":[`, before: [4]string{`{"op":"put","ttlSeconds":3600,"ns":"`, `","key":"`, `/`, `","value":`},
+			status: 200, verdict: []byte(`"applied":true`),
+		}
+	case s.DelayMS > 0:
+		f.before[0], f.verdict = fmt.Sprintf(`{"delayMs":%d,"queue":"`, s.DelayMS), []byte(`"status":"scheduled"`)
+	}
+	return f
+}
+
+var duplicateWord = []byte(`"status":"duplicate"`)
 
 // prepare builds the request template.
 func (h *HTTPProducer) prepare(queue, token string, payload []byte, batch int) {
 	h.size = len(payload)
-	body := []byte(`{"items":[`)
+	body := []byte(h.form.head)
 	for i := range batch {
 		if i > 0 {
 			body = append(body, ',')
 		}
-		body = append(body, `{"queue":"`+queue+`","partition":"p`...)
+		body = append(body, h.form.before[0]+queue+h.form.before[1]+"p"...)
 		h.partitions = append(h.partitions, len(body))
-		body = append(body, load.PartitionName(0)[1:]+`","transactionId":"`...)
+		body = append(body, load.PartitionName(0)[1:]+h.form.before[2]...)
 		h.txns = append(h.txns, len(body))
-		body = append(body, load.IdHole+`","payload":`...)
+		body = append(body, load.IdHole+h.form.before[3]...)
 		h.payloads = append(h.payloads, len(body))
 		body = append(append(body, payload...), '}')
 	}
 	body = append(body, "]}"...)
-	h.request = client.AppendRequest(nil, token, "POST", "/api/v1/push", body)
+	h.request = client.AppendRequest(nil, token, "POST", h.form.path, body)
 	head := len(h.request) - len(body)
 	for i := range batch {
 		h.partitions[i] += head
@@ -94,7 +120,7 @@ func (h *HTTPProducer) prepare(queue, token string, payload []byte, batch int) {
 }
 
 func (h *HTTPProducer) Push(items []load.Slot, at int64) error {
-	return h.expect(queuedWord, items, at)
+	return h.expect(h.form.verdict, items, at+int64(h.form.delay))
 }
 
 // Repeat pushes items that are stored already, and checks that each is reported as a duplicate.
@@ -108,7 +134,7 @@ func (h *HTTPProducer) expect(verdict []byte, items []load.Slot, at int64) error
 	if err != nil {
 		return err
 	}
-	if status != 201 || bytes.Count(body, verdict) != len(items) {
+	if status != h.form.status || bytes.Count(body, verdict) != len(items) {
 		return fmt.Errorf("a push of %d that must all have %s was answered %d: %.300s", len(items), verdict, status, body)
 	}
 	return nil

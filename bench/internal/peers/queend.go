@@ -254,6 +254,9 @@ func between(text, key []byte) (value, rest []byte, ok bool) {
 
 // Audit pops every partition as another group.
 func (q *Queend) Audit(ctx context.Context, partitions int, message func([]byte) error) error {
+	if q.shape.Keys {
+		return q.auditKeys(ctx, partitions, message)
+	}
 	c := client.Caller{Target: q.process.Target}
 	defer c.Close()
 	for partition := range partitions {

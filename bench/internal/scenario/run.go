@@ -34,6 +34,8 @@ var rowKinds = map[string]func(ctx context.Context, r *runner, f *scenarioFile) 
 	"filled":   runFilled,
 	"repeat":   runRepeat,
 	"failover": runFailover,
+	"keys":     runKeys,
+	"timers":   runTimers,
 }
 
 // runner holds the flags and state of one invocation of run, ratio or floor.
