@@ -3,6 +3,7 @@ package conformance
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"testing"
 	"time"
 )
@@ -92,15 +93,12 @@ func TestST50_ACycleCountsAsAnAckAndAPush(t *testing.T) {
 	b := r.take()
 	r.refuse(lostLease, r.emit("x"), cycleAck("c", absentID))
 	r.commit(r.emit("x", "y"), cycleAck("c", b.lease, `"count":3`))
-	want := map[string]bool{}
 	for name, n := range map[string]int{"ack_requests": 1, "ack_messages": 3, "push_requests": 2, "push_messages": 5} {
-		want[fmt.Sprintf("queen_process_%s_total %d", name, n)] = true
-	}
-	for _, line := range r.scrape() {
-		delete(want, line)
-	}
-	if len(want) > 0 {
-		t.Errorf("the metrics lack %v", want)
+		total, process := fmt.Sprintf(`queen_cluster_%s_total{scope="cluster"} %d`, name, n), fmt.Sprintf("queen_process_%s_total %d", name, n)
+		r.eventually(total+" and "+process, func() bool {
+			lines := r.scrape()
+			return slices.Contains(lines, total) && (clustered || slices.Contains(lines, process)) // a follower answers no request itself
+		})
 	}
 	for queue, counts := range map[string][]int64{r.source: {1, 3, 3}, r.sink: {1, 2, 0}} {
 		for _, point := range r.get("/api/v1/analytics/queue-ops?queue=" + queue).obj(http.StatusOK).list("series") {
