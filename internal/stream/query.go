@@ -125,13 +125,15 @@ func (svc *Service) register(ctx context.Context, tenant queend.ID, req Registra
 		return out, err
 	}
 	w.Set(state.Key{Tenant: tenant, Space: querySpace, Name: q.ID.String()}, kv.Sealed{Value: string(value)}, state.Never)
-	if out.Fresh { // a full store must not refuse the reset that would make room
-		if err := cmp.Or(w.Check(), svc.DiskRefusal()); err != nil {
-			return out, err
-		}
+	if out.Fresh {
+		err = cmp.Or(w.Check(), svc.DiskRefusal())
+	} else { // a full store must not refuse the reset that would make room
+		err = svc.RequireFormat(state.FormatKeyed)
 	}
-	svc.Commit(rec)
-	return out, nil
+	if err == nil {
+		svc.Commit(rec)
+	}
+	return out, err
 }
 
 // Listed is a query with the number of its state rows.

@@ -30,7 +30,7 @@ func discardedRows(listed state.Key) state.Key {
 // Sweep deletes rows that a reset has discarded.
 func (svc *Service) Sweep() {
 	for steps, more := 0, true; more && steps < sweepSteps && !svc.Stopping(); steps++ {
-		svc.Locked(func() { more = svc.Plans() && svc.sweepOnce() })
+		svc.Locked(func() { more = svc.Plans() && svc.RequireFormat(state.FormatKeyed) == nil && svc.sweepOnce() })
 	}
 }
 
