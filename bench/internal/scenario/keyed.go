@@ -43,7 +43,7 @@ func runKeys(ctx context.Context, r *runner, f *scenarioFile) ([]report.Result, 
 func runTimers(ctx context.Context, r *runner, f *scenarioFile) ([]report.Result, error) {
 	return r.one(ctx, f, func(b *load.Fixture, found *report.Result) error {
 		withinADay := func(i int) time.Duration {
-			return time.Hour + time.Duration(i)*23*time.Hour/time.Duration(b.Shape.Messages)
+			return time.Hour + 23*time.Hour/time.Duration(b.Shape.Messages)*time.Duration(i)
 		}
 		if err := r.measureHolding(ctx, b, found, "/api/v1/timers", `"ok":true`, scheduleInto("later", b.Shape, withinADay)); err != nil {
 			return err
