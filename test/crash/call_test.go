@@ -21,7 +21,7 @@ import (
 // call is a request to the broker, in the form sent to the child process.
 type call struct {
 	ID    int
-	Op    string // push, pop, ack, transaction, letters, replay, configure, spool, drain, maintain, advance, health, or see intervene
+	Op    string // push, pop, ack, transaction, letters, replay, configure, spool, drain, maintain, advance, health, or see keyedCalls and intervene
 	Queue string
 	Group string
 	Items []item    // push, transaction
@@ -29,8 +29,9 @@ type call struct {
 	Batch int       // pop
 	Auto  bool      // pop: with autoAck
 	Keep  int64     // configure: completedRetentionSeconds; 0: none
-	N     int64     // configure: leaseTime; advance: seconds
+	N     int64     // configure: leaseTime; advance and timers: seconds
 	On    bool      // spool, pause; replay: only to its group
+	Name  string    // see keyedCalls
 	Of    string    // replay: id of the dead letter
 }
 
@@ -80,7 +81,7 @@ type reply struct {
 	Lease    string
 	Acked    []acked
 	Letters  []deadLetter
-	N        int64              // configure: leaseTime
+	N        int64              // configure: leaseTime; a call that writes a row: its version
 	Failing  []broker.JobStatus // health
 }
 
@@ -207,7 +208,7 @@ func (r *rig) run(ctx context.Context, c *call, out *reply) (err error) {
 		r.ahead.Add(c.N * broker.Second)
 		r.b.Tick()
 	default:
-		err = r.intervene(ctx, c)
+		err = r.keyed(ctx, c, out)
 	}
 	return err
 }

@@ -21,12 +21,13 @@ import (
 // checker compares a recovered data directory with the expected state.
 type checker struct {
 	*expectedState
-	r      *rig
-	stored map[partitionKey]*stored
-	cursor map[reader]int64
-	listed map[address]deadLetter
-	wrong  []error
-	told   *history // includes the responses that a cut may undo
+	r       *rig
+	stored  map[partitionKey]*stored
+	cursor  map[reader]int64
+	listed  map[address]deadLetter
+	wrong   []error
+	told    *history // includes the responses that a cut may undo
+	certain *history // does not
 }
 
 // stored is the contents of a partition.
@@ -56,11 +57,12 @@ func checkImage(dir string, h past, ahead int64, whole bool) error {
 		return fmt.Errorf("open: %w", err)
 	}
 	c := &checker{
-		expectedState: h.certain.expectedState(), told: h.told, r: r,
+		expectedState: h.certain.expectedState(), told: h.told, certain: h.certain, r: r,
 		stored: map[partitionKey]*stored{}, cursor: map[reader]int64{}, listed: map[address]deadLetter{},
 	}
 	c.run()
 	c.checkInterventions(string(format))
+	c.checkKeyed(string(format))
 	ctx, cancel := context.WithCancel(context.Background())
 	if !whole {
 		cancel() // no checkpoint at the end

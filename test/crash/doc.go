@@ -20,6 +20,10 @@
 // no damage. In the weaker sync modes this applies to the responses that a sync
 // of the log has covered. Other writes may be lost, but only as a suffix of the log.
 //
+// An image must also hold each acknowledged row, permit and timer. A timer has either fired once or
+// is pending, a transaction with riders and a stream cycle are whole or absent, and no version of a
+// row is given out twice.
+//
 // The tests also make each disk operation fail once with an I/O error, and fill the disk at each
 // step. A failed write is half done, and the data of a failed sync never becomes durable, even if
 // a later sync succeeds. Writes also fail behind the kernel's write-back cache, which reports the

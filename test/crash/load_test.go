@@ -134,7 +134,7 @@ func (s *session) load(round int, d time.Duration) {
 	var all sync.WaitGroup
 	for i, work := range []func(*worker) bool{
 		(*worker).produce, (*worker).produce, (*worker).produce, (*worker).consume, (*worker).consume,
-		(*worker).read, (*worker).move, (*worker).deadLetterAndReplay, (*worker).retained, (*worker).configure,
+		(*worker).read, (*worker).move, (*worker).deadLetterAndReplay, (*worker).retained, (*worker).configure, (*worker).keyed,
 	} {
 		all.Add(1)
 		go func() {

@@ -64,6 +64,11 @@ func work(s *session, rounds int) {
 		if round%5 == 4 {
 			s.intervene(id("skipped", 0), round < 5)
 		}
+		if round%4 == 3 && round >= rounds/2 { // late, so that the directory passes through format 2
+			for _, c := range keyedCalls(id("keyed", 0)) {
+				s.do(c)
+			}
+		}
 		s.do(call{Op: "maintain"})
 		if round%3 == 2 {
 			s.do(call{Op: "spool", On: true})
