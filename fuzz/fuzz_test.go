@@ -47,9 +47,9 @@ func setting(t *testing.T, name string, def int) int {
 }
 
 // check runs the sequence of a seed and reports the first disagreement.
-func check(t *testing.T, seed uint64, length int) {
+func check(t *testing.T, seed uint64, length int, changes ...func(*setup)) {
 	t.Helper()
-	s, ops, err := generate(seed, length)
+	s, ops, err := generate(seed, length, changes...)
 	if err == nil {
 		return
 	}
@@ -71,6 +71,7 @@ func TestAWrongRuleShows(t *testing.T) {
 func generate(seed uint64, length int, changes ...func(*setup)) (s setup, ops []op, err error) {
 	r := rand.New(rand.NewPCG(seed, 0))
 	s = newSetup(r)
+	s.Keyed = seed%2 == 0
 	for _, change := range changes {
 		change(&s)
 	}

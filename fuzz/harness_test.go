@@ -23,6 +23,7 @@ type setup struct {
 	DedupCacheBytes int64
 	CheckpointBytes int64
 	SealAgeSeconds  int64
+	Keyed           bool // the sequence has rows, locks, timers, riders and stream cycles too
 }
 
 // harness runs commands against a broker and the model and compares them.
@@ -163,6 +164,7 @@ func (o restartOp) run(h *harness) error {
 		return err
 	}
 	h.last = nil
+	clear(h.m.fullUntil)
 	if o.Crash {
 		from := h.dir()
 		h.used++
@@ -204,7 +206,7 @@ func (o setBackOp) run(h *harness) error {
 type maintainOp struct{}
 
 func (o maintainOp) run(h *harness) error {
-	if err := h.b.Maintain(); err != nil {
+	if err := h.maintain(); err != nil {
 		return fmt.Errorf("maintain: %w", err)
 	}
 	h.m.retain()

@@ -18,7 +18,7 @@ func (m *model) rejects(items []pushItem, mayDrop bool) bool {
 	added, seen := map[*mQueue]int64{}, map[[3]string]bool{}
 	for _, it := range items {
 		q, key := m.queues[it.Queue], [3]string{it.Queue, orText(it.Part, broker.DefaultPartition), it.Txn}
-		if q == nil || q.opts.MaxMessages == 0 || q.opts.DropOldest && mayDrop {
+		if q == nil || it.Delay > 0 || q.opts.MaxMessages == 0 || q.opts.DropOldest && mayDrop {
 			continue
 		}
 		if dup, _ := m.inWindow(it, m.clock()); it.Txn != "" && (dup != nil || seen[key]) {
@@ -59,7 +59,7 @@ func (m *model) dropOverflow() (dropped bool) {
 // partition may count all of it until its first pop.
 func (h *harness) limitsAreUnsure(o op) bool {
 	switch o.(type) {
-	case pushOp, txnOp, replayOp, deadLettersOp:
+	case pushOp, txnOp, cycleOp, replayOp, deadLettersOp:
 	default:
 		return false
 	}

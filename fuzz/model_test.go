@@ -20,6 +20,14 @@ type model struct {
 	deadLetters []*mDeadLetter // in order of creation
 	parts       int            // partitions ever made
 	command     int            // number of the present command
+
+	rows         mRows
+	versions     map[mKey][]int64 // all that a key has had
+	versionGiven map[int64]int    // by which command
+	timers       map[mKey]*mTimer
+	fullUntil    map[string]int64 // until when the timers of a queue wait
+	noFiring     bool
+	stream       *mStream // nil until it is registered
 }
 
 // settings are the broker settings that the rules depend on.
@@ -53,6 +61,8 @@ type mPart struct {
 	start   int // first retained
 	cursors map[*mGroup]*mCursor
 	lastUse int64
+
+	metadata map[*mGroup]string // of positions
 }
 
 type mMsg struct {
@@ -128,7 +138,10 @@ const (
 )
 
 func newModel(now int64, s settings) *model {
-	return &model{now: now, rules: s, queues: map[string]*mQueue{}, labels: map[mLabelKey]*mLabel{}}
+	return &model{
+		now: now, rules: s, queues: map[string]*mQueue{}, labels: map[mLabelKey]*mLabel{},
+		rows: mRows{}, versions: map[mKey][]int64{}, versionGiven: map[int64]int{}, timers: map[mKey]*mTimer{}, fullUntil: map[string]int64{},
+	}
 }
 
 // timestamp returns the time of the next record.
@@ -161,7 +174,7 @@ func (m *model) part(q *mQueue, name string, now int64) *mPart {
 		return p
 	}
 	m.parts++
-	p := &mPart{n: m.parts, q: q, name: name, created: now, lastUse: now, cursors: map[*mGroup]*mCursor{}}
+	p := &mPart{n: m.parts, q: q, name: name, created: now, lastUse: now, cursors: map[*mGroup]*mCursor{}, metadata: map[*mGroup]string{}}
 	q.parts[name] = p
 	q.order = append(q.order, p)
 	return p

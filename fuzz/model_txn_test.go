@@ -30,10 +30,10 @@ type txnCall struct {
 }
 
 // transaction applies all operations or none (R110-R114).
-func (m *model) transaction(parts []txnPart, required []string, producer *string) mOutcome {
+func (m *model) transaction(parts []txnPart, required []string, producer *string, riders *mRiders) mOutcome {
 	now := m.timestamp()
 	out := mOutcome{dlq: make([]bool, len(parts))}
-	if len(parts) == 0 {
+	if len(parts) == 0 && riders.empty() {
 		out.reason = "bad_request"
 		return out
 	}
@@ -65,6 +65,9 @@ func (m *model) transaction(parts []txnPart, required []string, producer *string
 	}
 	if m.rejects(items, true) {
 		out.reason = string(broker.CodeQueueFull)
+		return out
+	}
+	if out.reason = riders.refusal(m, items, now); out.reason != "" {
 		return out
 	}
 	for i, c := range calls {

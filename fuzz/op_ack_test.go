@@ -1,6 +1,7 @@
 package fuzz
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -116,6 +117,7 @@ type txnOp struct {
 	Parts    []txnPartOp
 	Required []leaseRef
 	Producer *string
+	Riders   riders
 }
 
 func (o txnOp) run(h *harness) error {
@@ -138,20 +140,21 @@ func (o txnOp) run(h *harness) error {
 	for _, ref := range o.Required {
 		required = append(required, h.lease(ref))
 	}
-	got, err := h.b.Transaction(h.ctx, broker.DefaultTenant, o.Producer, ops, required)
+	riders := h.m.newRiders(o.Riders)
+	got, ridden, err := h.b.TransactionWith(h.ctx, broker.DefaultTenant, o.Producer, ops, required, riders.request)
 	if refusal(err) == broker.CodeQueueFull {
 		got.Reason = string(broker.CodeQueueFull)
 	} else if err != nil {
 		return fmt.Errorf("transaction: %w", err)
 	}
-	want := h.m.transaction(parts, required, o.Producer)
+	want := h.m.transaction(parts, required, o.Producer, riders)
 	if got.Success != (want.reason == "") || got.Reason != want.reason {
 		return fmt.Errorf("transaction: success %v, reason %q (%s), want reason %q", got.Success, got.Reason, got.Error, want.reason)
 	}
 	if want.reason != "" {
 		return want.checkError(&got)
 	}
-	return want.checkResults(ops, got.Results)
+	return cmp.Or(want.checkResults(h.m, ops, got.Results), riders.commit(h, o.Producer, &ridden))
 }
 
 func (w *mOutcome) checkError(got *broker.TxnOutcome) error {
@@ -164,7 +167,7 @@ func (w *mOutcome) checkError(got *broker.TxnOutcome) error {
 	return nil
 }
 
-func (w *mOutcome) checkResults(ops []broker.TxnOp, got []broker.TxnResult) error {
+func (w *mOutcome) checkResults(m *model, ops []broker.TxnOp, got []broker.TxnResult) error {
 	pushed := 0
 	for i := range ops {
 		r := &got[i]
@@ -176,6 +179,10 @@ func (w *mOutcome) checkResults(ops []broker.TxnOp, got []broker.TxnResult) erro
 		}
 		p := &w.pushed[pushed]
 		pushed++
+		if p.timer != nil {
+			m.settleDelayed(p.timer, r.MessageID)
+			continue
+		}
 		if !p.repeat {
 			p.msg.settleID(r.MessageID)
 		}

@@ -231,7 +231,7 @@ func (o replayOp) replayed(h *harness, l *mDeadLetter, got *broker.Replayed, que
 	if got.Duplicate {
 		return fmt.Errorf("replay: duplicate %+v, want it queued", got.Push)
 	}
-	return want.matches(&got.Push, queue)
+	return want.matches(h.m, &got.Push, queue)
 }
 
 // deadLettersOp replays or deletes the dead letters of a query.

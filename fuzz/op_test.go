@@ -108,7 +108,7 @@ func (o pushOp) run(h *harness) error {
 	}
 	want := h.m.push(o.Items, o.Producer)
 	for i := range want {
-		if err := want[i].matches(&got[i], o.Items[i].Queue); err != nil {
+		if err := want[i].matches(h.m, &got[i], o.Items[i].Queue); err != nil {
 			return fmt.Errorf("push item %d: %w", i, err)
 		}
 	}
@@ -123,11 +123,20 @@ func (it pushItem) request() broker.PushItem {
 	if it.Headers {
 		r.Headers = []byte(it.headers())
 	}
+	if it.Delay > 0 {
+		r.Delay = &broker.Delay{Micros: it.Delay * second}
+	}
 	return r
 }
 
 // matches compares the result of an item with the model's.
-func (w *mPushed) matches(got *broker.PushResult, queue string) error {
+func (w *mPushed) matches(m *model, got *broker.PushResult, queue string) error {
+	if w.timer != nil {
+		if m.settleDelayed(w.timer, got.ID); got.Status != w.status {
+			return fmt.Errorf("answer %+v, want a timer", *got)
+		}
+		return nil
+	}
 	if got.Status != w.status || int(got.Offset) != w.msg.off || got.Queue != queue {
 		return fmt.Errorf("answer %+v, want status %d offset %d", *got, w.status, w.msg.off)
 	}

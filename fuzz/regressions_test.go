@@ -185,6 +185,6 @@ var seedsThatFoundSomething = []uint64{
 
 func TestSeedsThatFoundSomething(t *testing.T) {
 	for _, seed := range seedsThatFoundSomething {
-		check(t, seed, 60)
+		check(t, seed, 60, func(s *setup) { s.Keyed = false })
 	}
 }

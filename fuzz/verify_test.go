@@ -1,6 +1,7 @@
 package fuzz
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -28,6 +29,11 @@ func (h *harness) verify() error {
 			return fmt.Errorf("queue %q: %w", name, err)
 		}
 	}
+	if h.Keyed {
+		if err := cmp.Or(h.verifyRows(), h.verifyTimers()); err != nil {
+			return err
+		}
+	}
 	return h.verifyDeadLetters()
 }
 
@@ -53,9 +59,12 @@ func (h *harness) verifyQueue(q *mQueue) error {
 		if got, want := row.Counts, h.m.counts(p); got != want {
 			return fmt.Errorf("partition %q: counts %+v, want %+v", p.name, got, want)
 		}
+		if err := h.verifyStream(p); err != nil {
+			return err
+		}
 	}
 	for _, g := range q.groups {
-		if err := h.verifyDepth(g); err != nil {
+		if err := cmp.Or(h.verifyDepth(g), h.verifyPositions(g)); err != nil {
 			return fmt.Errorf("group %q: %w", g.name, err)
 		}
 	}

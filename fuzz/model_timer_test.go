@@ -1,0 +1,86 @@
+package fuzz
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"queend"
+	"queend/broker"
+)
+
+// mTimer is a pending timer (docs/timer-rules.md).
+type mTimer struct {
+	item     pushItem
+	producer *string
+	recurs   bool // every minute
+	due      int64
+	// As the broker has reported them. deliverAt is near due, and decides only the order.
+	deliverAt int64
+	id        queend.ID
+}
+
+const minute = 60 * second
+
+func nextSlot(after int64) int64 { return after - after%minute + minute }
+
+// dueTimers returns the keys of the timers that are due, in the order in which they fire (T9).
+func (m *model) dueTimers() []mKey {
+	due := slices.DeleteFunc(sortedKeys(m.timers), func(k mKey) bool { return m.timers[k].due > m.clock() })
+	slices.SortStableFunc(due, func(a, b mKey) int { return cmp.Compare(m.timers[a].deliverAt, m.timers[b].deliverAt) })
+	return due
+}
+
+// fire pushes the message of each due timer. A full queue holds its timers back for a second (T15).
+func (m *model) fire() {
+	for _, k := range m.dueTimers() {
+		t, now := m.timers[k], m.clock()
+		it := t.item
+		if t.recurs { // only the latest slot fires (T22)
+			it.Txn += "@" + time.UnixMicro(now-now%minute).UTC().Format(time.RFC3339)
+		}
+		if now < m.fullUntil[k.space] {
+			continue
+		}
+		if m.rejects([]pushItem{it}, true) {
+			m.fullUntil[k.space] = now + second
+			continue
+		}
+		if p := m.push([]pushItem{it}, t.producer)[0]; p.status == broker.PushQueued {
+			p.msg.settleID(t.id)
+		}
+		if t.recurs {
+			t.due, t.deliverAt, t.id = nextSlot(now), nextSlot(now), queend.ID{}
+		} else {
+			delete(m.timers, k)
+		}
+	}
+}
+
+// firingIsUnsure reports whether the rules leave open what firing the due timers does. They may take
+// several records, between which a waiting pop may claim or a queue may drop its overflow.
+func (h *harness) firingIsUnsure(moreFollows bool) bool {
+	due := h.m.dueTimers()
+	drops := slices.ContainsFunc(due, func(k mKey) bool {
+		q := h.m.queues[k.space]
+		return q != nil && q.opts.MaxMessages > 0 && q.opts.DropOldest
+	})
+	if h.m.repeatsWithoutWindow(due) {
+		return true
+	}
+	severalRecords := len(due) > 1 || moreFollows
+	return len(due) > 0 && (h.limitsAreUnsure(pushOp{}) || severalRecords && (drops || len(h.parked) > 0))
+}
+
+// repeatsWithoutWindow reports whether two of the timers have one id in a queue that does not deduplicate.
+func (m *model) repeatsWithoutWindow(timers []mKey) bool {
+	seen := map[mKey]bool{}
+	for _, k := range timers {
+		q, id := m.queues[k.space], mKey{k.space, m.timers[k].item.Txn}
+		if q != nil && q.opts.DedupWindowSeconds == 0 && seen[id] {
+			return true
+		}
+		seen[id] = true
+	}
+	return false
+}

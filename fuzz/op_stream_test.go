@@ -1,0 +1,148 @@
+package fuzz
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"queend"
+	"queend/broker"
+)
+
+// mStream is the only query of a sequence, with its state by source partition.
+type mStream struct {
+	id    queend.ID
+	hash  string
+	state map[queend.ID]map[string]string
+}
+
+// registerOp registers the query. Another hash discards its state.
+type registerOp struct{ Hash string }
+
+func (o registerOp) run(h *harness) error {
+	got, err := h.b.RegisterStream(h.ctx, broker.DefaultTenant, broker.StreamRegistration{Name: "query", Source: "jobs", ConfigHash: o.Hash, Reset: true})
+	if err != nil {
+		return fmt.Errorf("register: %w", err)
+	}
+	old := h.m.stream
+	if got.Fresh != (old == nil) || old != nil && (got.ID != old.id || got.Reset != (old.hash != o.Hash)) {
+		return fmt.Errorf("register: %+v, after %+v", got, old)
+	}
+	if got.Fresh || got.Reset {
+		h.m.stream = &mStream{got.ID, o.Hash, map[queend.ID]map[string]string{}}
+	}
+	return nil
+}
+
+// stateItem writes a row of the query's state, or without a value deletes it.
+type stateItem struct{ Key, Value string }
+
+// cycleOp is a cycle on the partition and group of Source. Unless its Kind is "", the cycle acks the
+// last message of the batch under that lease.
+type cycleOp struct {
+	Source leaseRef
+	State  []stateItem
+	Pushes []pushItem
+}
+
+func (o cycleOp) run(h *harness) error {
+	m, p := h.m, h.m.find(o.Source.Queue, o.Source.Part)
+	if m.stream == nil || p == nil || p.q.groups[o.Source.Group] == nil {
+		return nil
+	}
+	l := groupPartition{p.q.groups[o.Source.Group], p}
+	c, ok := o.request(h, l)
+	if !ok {
+		return nil
+	}
+	got, err := h.b.StreamCycle(h.ctx, broker.DefaultTenant, nil, c)
+	want, state := o.decide(m, l, c.Ack)
+	if want == broker.CycleCommitted && m.rejects(o.Pushes, true) {
+		return wantRefusal("cycle", err, broker.CodeQueueFull)
+	}
+	if err != nil || got.Status != want {
+		return fmt.Errorf("cycle: %+v, want status %d (error: %w)", got, want, err)
+	}
+	if want != broker.CycleCommitted {
+		return nil
+	}
+	if m.stream.state[p.uuid] = state; c.Ack != nil {
+		r := l.g.cursor(p).clone()
+		r.committed, r.notBefore, r.retry = r.batchEnd, 0, 0
+		r.endLease()
+		r.forgetSpan()
+		l.g.set(p, r, m.clock())
+	}
+	for i, pushed := range m.push(o.Pushes, nil) {
+		if err := pushed.matches(m, &got.Pushes[i].PushResult, o.Pushes[i].Queue); err != nil {
+			return fmt.Errorf("cycle: push %d: %w", i, err)
+		}
+	}
+	return nil
+}
+
+// request builds the cycle. ok is false if its ack would not name exactly one retained message.
+func (o cycleOp) request(h *harness, l groupPartition) (c *broker.StreamCycle, ok bool) {
+	c = &broker.StreamCycle{Address: broker.StreamAddress{Query: h.m.stream.id.String(), Partition: l.p.uuid.String()}, Group: l.g.name}
+	for _, it := range o.State {
+		op := broker.StreamOp{Key: it.Key}
+		if it.Value != "" {
+			op.Value = []byte(it.Value)
+		}
+		c.Ops = append(c.Ops, op)
+	}
+	for _, it := range o.Pushes {
+		c.Pushes = append(c.Pushes, it.request())
+	}
+	if o.Source.Kind == "" {
+		return c, true
+	}
+	r := l.g.cursor(l.p)
+	if r.lease.IsZero() || r.batchEnd < max(l.p.start, r.committed+1) {
+		return nil, false
+	}
+	txn := l.p.msgs[r.batchEnd].txn
+	c.Ack = &broker.CycleAck{TxnID: []byte(txn), Lease: h.lease(o.Source)}
+	return c, !slices.ContainsFunc(l.p.msgs[:r.batchEnd], func(msg *mMsg) bool { return msg.txn == txn })
+}
+
+// decide returns the status of the cycle, and the state that it leaves if it commits (ST36, ST57).
+func (o cycleOp) decide(m *model, l groupPartition, ack *broker.CycleAck) (broker.CycleStatus, map[string]string) {
+	state, deletesMissing := map[string]string{}, false
+	maps.Copy(state, m.stream.state[l.p.uuid])
+	for _, it := range o.State {
+		deletesMissing = deletesMissing || it.Value == "" && state[it.Key] == ""
+		if state[it.Key] = it.Value; it.Value == "" {
+			delete(state, it.Key)
+		}
+	}
+	r := l.g.cursor(l.p)
+	switch leased := r.live(m.clock()); {
+	case ack != nil && (!leased || ack.Lease != r.lease.String()):
+		return broker.CycleRefused, nil
+	case ack == nil && len(o.Pushes) > 0 && (leased || deletesMissing):
+		return broker.CycleSkipped, nil
+	}
+	return broker.CycleCommitted, state
+}
+
+// verifyStream compares the state of the query on a partition.
+func (h *harness) verifyStream(p *mPart) error {
+	if h.m.stream == nil {
+		return nil
+	}
+	at := broker.StreamAddress{Query: h.m.stream.id.String(), Partition: p.uuid.String()}
+	snapshot, err := h.b.StreamState(h.ctx, broker.DefaultTenant, broker.StreamRead{Address: at})
+	if err != nil {
+		return err
+	}
+	got, want := map[string]string{}, h.m.stream.state[p.uuid]
+	err = snapshot.Each(h.ctx, func(row broker.StreamRow) error {
+		got[row.Key] = row.Value
+		return nil
+	})
+	if err == nil && !maps.Equal(got, want) {
+		err = fmt.Errorf("partition %q: stream state %v, want %v", p.name, got, want)
+	}
+	return err
+}

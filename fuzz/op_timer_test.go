@@ -1,0 +1,134 @@
+package fuzz
+
+import (
+	"cmp"
+	"fmt"
+
+	"queend"
+	"queend/broker"
+)
+
+// timerItem schedules or cancels the timer Key of the message's queue.
+type timerItem struct {
+	Key            string
+	Message        pushItem
+	Seconds        int64
+	Cancel, Recurs bool
+}
+
+func timerRequests(items []timerItem) (ops []broker.TimerOp) {
+	for _, it := range items {
+		push := it.Message.request()
+		op := broker.TimerOp{
+			Cancel: it.Cancel, Queue: push.Queue, Key: it.Key, TxnID: push.TxnID,
+			Delay: it.Seconds * second, Partition: push.Partition, Payload: push.Payload, Headers: push.Headers,
+		}
+		if it.Recurs {
+			op.Cron = "* * * * *"
+		}
+		ops = append(ops, op)
+	}
+	return ops
+}
+
+// timersOp schedules and cancels timers.
+type timersOp struct {
+	Items    []timerItem
+	Producer *string
+}
+
+func (o timersOp) run(h *harness) error {
+	got, err := h.b.ApplyTimers(h.ctx, broker.DefaultTenant, o.Producer, timerRequests(o.Items))
+	if err != nil {
+		return fmt.Errorf("timers: %w", err)
+	}
+	return h.m.settleTimers(o.Items, o.Producer, got)
+}
+
+// settleTimers applies operations, and compares their results (T1, T10, T11).
+func (m *model) settleTimers(items []timerItem, producer *string, got []broker.TimerResult) error {
+	now := m.timestamp()
+	for i, it := range items {
+		k := mKey{it.Message.Queue, it.Key}
+		old, status, txn := m.timers[k], broker.TimerScheduled, it.Message.Txn
+		switch {
+		case it.Cancel && old == nil:
+			status = broker.TimerAbsent
+		case it.Cancel:
+			status, txn = broker.TimerCancelled, old.item.Txn
+		case old != nil:
+			status = broker.TimerRescheduled
+		}
+		if got[i].Status != status || string(got[i].TxnID) != txn {
+			return fmt.Errorf("timer %d: %+v, want %s of %q", i, got[i], status, txn)
+		}
+		if delete(m.timers, k); it.Cancel {
+			continue
+		}
+		t := &mTimer{item: it.Message, producer: producer, recurs: it.Recurs, due: now + it.Seconds*second, deliverAt: got[i].DeliverAt, id: got[i].MessageID}
+		if t.recurs {
+			t.due = nextSlot(t.due)
+		}
+		m.timers[k] = t
+	}
+	return nil
+}
+
+// settleDelayed adds the timer of a delayed item, whose key is its message id (T20).
+func (m *model) settleDelayed(t *mTimer, id queend.ID) {
+	t.id, t.item.Txn, t.item.Delay = id, orText(t.item.Txn, id.String()), 0
+	m.timers[mKey{t.item.Queue, id.String()}] = t
+}
+
+// fireOp fires the timers that are due.
+type fireOp struct{}
+
+func (o fireOp) run(h *harness) error {
+	if h.m.noFiring || !h.firingIsUnsure(false) {
+		return h.fireWith(h.b.FireTimers)
+	}
+	return nil
+}
+
+// fireWith runs work of the broker that begins by firing timers.
+func (h *harness) fireWith(work func() error) error {
+	if !h.m.noFiring {
+		h.m.fire()
+	}
+	return work()
+}
+
+// maintain does the broker's background work, with firing switched off if its outcome is open.
+func (h *harness) maintain() error {
+	if h.m.noFiring || !h.firingIsUnsure(true) {
+		return h.fireWith(h.b.Maintain)
+	}
+	return cmp.Or(switchOp{NoFiring: true}.run(h), h.b.Maintain(), switchOp{}.run(h))
+}
+
+// switchOp stops or resumes the firing of timers.
+type switchOp struct{ NoFiring bool }
+
+func (o switchOp) run(h *harness) error {
+	h.m.noFiring = o.NoFiring
+	_, err := h.b.SetSwitches(h.ctx, func(s *broker.Switches) { s.NoFiring = o.NoFiring })
+	return err
+}
+
+// verifyTimers compares the pending timers.
+func (h *harness) verifyTimers() error {
+	if n := h.b.TimerStats().Pending; n != len(h.m.timers) {
+		return fmt.Errorf("%d timers are pending, want %v", n, sortedKeys(h.m.timers))
+	}
+	for k, t := range h.m.timers {
+		got, err := h.b.PeekTimer(h.ctx, broker.DefaultTenant, k.space, k.name)
+		if err != nil || got == nil {
+			return fmt.Errorf("timer %v is missing (error: %w)", k, err)
+		}
+		t.id, t.deliverAt = cmp.Or(t.id, got.MessageID), cmp.Or(t.deliverAt, got.DeliverAt)
+		if got.MessageID != t.id || got.DeliverAt != t.deliverAt || !near(got.DeliverAt, t.due) || string(got.TxnID) != t.item.Txn || got.Attempts != 0 {
+			return fmt.Errorf("timer %+v, want %+v", *got, *t)
+		}
+	}
+	return nil
+}
