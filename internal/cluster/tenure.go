@@ -45,7 +45,9 @@ func (c *core) load(dir string, log *raftlog.Log, members membership) (*tenure, 
 		stream.retire()
 		return nil, errors.Join(err, replica.Retire())
 	}
-	return &tenure{replica: replica, stream: stream}, nil
+	t := &tenure{replica: replica, stream: stream}
+	t.adopt(members)
+	return t, nil
 }
 
 // manageBroker starts the next step in the life of the broker, unless one is running.

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"errors"
 	"io"
 	"testing"
@@ -119,4 +120,20 @@ func TestASingleNodeOfFormat4BecomesAMember(t *testing.T) {
 	is, err := IsMember(m.config.Broker.Dir)
 	assert.Assert(t, is && err == nil, err)
 	assert.Equal(t, m.backupFormat(), "queend 4\n")
+}
+
+func TestScriptedRestartKeepsTheClusterVersionCL25(t *testing.T) {
+	script(t, func(s *sim, _ *simMember, _ []*simMember) {
+		for _, m := range s.members {
+			m.stop()
+		}
+		s.heal()
+		s.awaitAgreement()
+		s.do(func() {
+			s.request("put", func(ctx context.Context, b *simBroker) error { // a refusal is a violation
+				_, err := b.replica.KV(ctx, broker.DefaultTenant, []broker.KVOp{{Kind: broker.KVPut, Namespace: "app", Key: "k", Value: "1"}})
+				return err
+			})
+		})
+	})
 }
