@@ -32,8 +32,10 @@ import (
 //	simfaults_test.go     what goes wrong
 //	simclients_test.go    requests, producers and readers
 //	simconsumers_test.go  workers and their leases
+//	simlocks_test.go      holders of a lock
+//	simtimers_test.go     timers, and transactions with riders
 //	simledger_test.go     what clients were told
-//	simcases_test.go      scripts for what seeds would seldom find
+//	simcases_test.go      scripts for what seeds would seldom find; also simkeyedcases_test.go
 //	simmutants_test.go    proof that all this notices a broken rule
 //
 // SIM_SEEDS is a number of seeds, or a range such as 5001-10000 for one of several processes. SIM_SEED
@@ -66,6 +68,7 @@ func simulate(t *testing.T, seed uint64, script func(*sim)) (s *sim) {
 		s.form()
 		script(s)
 		s.checkLeases()
+		s.checkPermits()
 		for _, m := range s.members {
 			m.stop()
 		}
@@ -148,6 +151,7 @@ func (s *sim) runSeed() {
 	s.awaitAgreement()
 	s.do(s.auditMessages)
 	s.do(s.auditDeliveries)
+	s.do(s.auditTimers)
 }
 
 // drain adds a last message to each partition, and consumes until both groups have completed those.
@@ -190,6 +194,7 @@ var simMustReach = []string{
 	"elections", "reloads", "replaced suffixes", "snapshots installed", "snapshots for members that fell behind", "broken transfers", "late copies of messages",
 	"flushes", "merges", "checkpoints", "compactions", "digests compared", "kills during a storage job", simCutTakeovers,
 	"messages acknowledged", "duplicates", "reads", "leases", "leases extended", "leases called over", "transactions", "dead letters",
+	"permits", "permits renewed", "timers fired", "slots fired", "timers cancelled", "transactions with riders",
 	"members replaced", "members removed", "messages spooled", "answers maintenance",
 	"commit batches", "queues deleted", "groups deleted", "reads after retention", "requests to a deposed leader", "lost responses",
 	"answers no_leader", "answers outcome_unknown", "answers timeout", "answers storage_full",

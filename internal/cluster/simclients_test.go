@@ -106,6 +106,12 @@ func (s *sim) startClients() (stop func()) {
 		}
 		next()
 	}
+	if s.chance(0.5) { // the other clusters never write data format 4
+		s.do(s.createTimedQueue)
+		every(400*time.Millisecond, s.useLock)
+		every(600*time.Millisecond, s.useTimer)
+		every(800*time.Millisecond, s.useRiders)
+	}
 	every(200*time.Millisecond, s.produce)
 	every(120*time.Millisecond, s.consume)
 	every(200*time.Millisecond, func() { s.read(s.request, simPick(s, simOrders)) })

@@ -35,6 +35,8 @@ type sim struct {
 	network  simNetwork
 	ledger   simLedger
 	leases   simLeases
+	permits  []*simPermit
+	timers   []*simTimer
 	digests  simDigests
 
 	history hash.Hash64

@@ -56,11 +56,12 @@ var simMutants = []simMutant{
 	{"CL14 reuse a round begun before the look", []simEdit{{"stream.go", "round = s.rounds.begun + 1", "round = s.rounds.done + 1"}}},
 	{"CL15 own clock plus margin", []simEdit{
 		{simReplicaFile, "max(wall-e.Now(), 0)", "max(e.Config.Now()-e.Now(), 0)"},
-		{simReplicaFile, "r.step+margin)", "margin)"},
+		{simReplicaFile, "MoveLeases(last, r.step+margin)", "MoveLeases(last, margin)"},
 	}},
 	{"CL15 leases are not moved", []simEdit{{simReplicaFile, "r.consumer.MoveLeases(last, r.step+margin)", "_ = last"}}},
 	{"CL15 serve before the moves commit", []simEdit{{"tenure.go", " && t.stream.Durable() >= t.moved", ""}}},
 	{"CL15 leave the step of the clock out of the log", []simEdit{{simReplicaFile, "r.moved = e.Log.Last() > before", "_ = before"}}},
+	{"CL15 permits are not moved", []simEdit{{simReplicaFile, "r.locks.MovePermits(last, r.step+margin)", ""}}},
 	{"CL16 grant a lease that is over", []simEdit{{simEngineFile, "ended = e.Now() >= leaseEnd", ""}}},
 	{"CL16 call a lease over without a timestamp", []simEdit{
 		{"../consume/lease.go", "CommitWithTime(rec)\n\t})\n\tif err", "Commit(rec)\n\t})\n\tif err"},
@@ -68,6 +69,30 @@ var simMutants = []simMutant{
 	{"CL22 run an old copy", []simEdit{{"guards.go", "if index > c.lastIndex {", "if false {"}}},
 	{"CL23 vote at once after a start", []simEdit{{"guards.go", "if !c.guards.cautious {", "if true {"}}},
 	{"CL27 lead with another key", []simEdit{{"guards.go", `return c.members.KeyFingerprint == "" ||`, "return true ||"}}},
+	{"T6 remove a timer after its message has committed", simEndLater("!f.recurs")},
+	{"T21 move to the next slot after the message has committed", simEndLater("f.recurs")},
+	{"X3 write the rows after their transaction has committed", []simEdit{
+		{"../../broker/riders.go", "planned.Add(rows, rows.Bytes)", `rows = nil
+			defer func() { if err == nil { _, err = b.KV(ctx, tenant, riders.KV) } }()`},
+	}},
+}
+
+// simEndLater ends each firing f that meets a condition in a record of its own.
+func simEndLater(condition string) []simEdit {
+	const file = "../timer/fire.go"
+	return []simEdit{
+		{file, "import (", `import ("context"`},
+		{file, "\t\tsvc.end(rec, f)\n", "if !(" + condition + ") { svc.end(rec, f) }\n"},
+		{file, "return cmp.Or(err, refused)", `svc.Log.Wait(context.Background(), svc.Log.Last())
+			svc.Locked(func() {
+				rec := svc.Begin()
+				for i := range step {
+					if f := &step[i]; ` + condition + ` && svc.unchanged(f.stored) && !svc.heldBack() { svc.end(rec, f) }
+				}
+				svc.Commit(rec)
+			})
+			return cmp.Or(err, refused)`},
+	}
 }
 
 // apply returns the changed files by their paths.

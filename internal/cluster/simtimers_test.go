@@ -1,0 +1,179 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"queend"
+	"queend/broker"
+	"queend/segment"
+)
+
+// simTimed receives the messages of timers. It does not deduplicate, which would hide a second firing.
+var simTimed = simPartition{"timed", "p0"}
+
+// simTimer is a timer as its client knows it. Its id is its key and its transaction id.
+type simTimer struct {
+	id        string
+	recurs    bool // every minute
+	outcome   simOutcome
+	deliverAt int64 // if the outcome is simDone
+	// cancel is simDone if a cancel has found it pending, simUnknown if one may have, or else simRefused.
+	cancel simOutcome
+	// with is the message of the transaction that has scheduled it, or nil. That has also written a row
+	// and a position under its id.
+	with *simMessage
+}
+
+func (s *sim) newTimer(recurs bool) (*simTimer, []broker.TimerOp) {
+	t := &simTimer{id: fmt.Sprint("timer-", len(s.timers)), recurs: recurs, cancel: simRefused}
+	s.timers = append(s.timers, t)
+	op := broker.TimerOp{
+		Queue: simTimed.queue, Partition: simTimed.name, Key: t.id, TxnID: []byte(t.id), Payload: simPayload(t.id),
+		Delay: s.between(0, 3*time.Second).Microseconds(),
+	}
+	if recurs {
+		op.Cron, op.Delay = "* * * * *", 0
+	}
+	return t, []broker.TimerOp{op}
+}
+
+func (s *sim) createTimedQueue() {
+	s.check(s.configure(simTimed.queue, broker.Setting{Name: "dedupWindowSeconds"}) == simDone, "%v cannot be created", simTimed)
+}
+
+// schedule sends a timer once. A repeat might come after its firing, and would then rightly fire too.
+func (s *sim) schedule(recurs bool) *simTimer {
+	t, ops := s.newTimer(recurs)
+	t.outcome = s.request("schedule", func(ctx context.Context, b *simBroker) error {
+		results, err := b.replica.ApplyTimers(ctx, broker.DefaultTenant, nil, ops)
+		if err == nil {
+			t.deliverAt = results[0].DeliverAt
+		}
+		return err
+	})
+	return t
+}
+
+// useTimer is a client that schedules a timer, and sometimes races its firing with a cancel.
+func (s *sim) useTimer() {
+	t := s.schedule(s.chance(0.1))
+	if t.outcome != simDone || t.recurs || s.chance(0.7) {
+		return
+	}
+	s.sleep(s.between(0, 3*time.Second))
+	var result broker.TimerResult
+	t.cancel = s.request("cancel", func(ctx context.Context, b *simBroker) (err error) {
+		result, err = b.replica.CancelTimer(ctx, broker.DefaultTenant, simTimed.queue, t.id, nil)
+		return err
+	})
+	if t.cancel == simDone && result.Status == broker.TimerAbsent {
+		t.cancel = simRefused
+	}
+}
+
+// useRiders is a client that sends a transaction with a push, a row, a timer and a position.
+func (s *sim) useRiders() {
+	t, timers := s.newTimer(false)
+	t.with = s.newMessage(simResults[0])
+	riders := broker.Riders{
+		KV:        []broker.KVOp{{Kind: broker.KVPut, Namespace: "app", Key: t.id, Value: "1"}},
+		Timers:    timers,
+		Positions: []broker.Position{{Queue: simTimed.queue, Partition: simTimed.name, Group: t.id, Metadata: t.id}},
+	}
+	t.outcome = s.request("riders", func(ctx context.Context, b *simBroker) error {
+		out, _, err := b.replica.TransactionWith(ctx, broker.DefaultTenant, nil, []broker.TxnOp{{Push: new(t.with.item())}}, nil, riders)
+		s.check(err != nil || out.Success, "a transaction was rolled back: %s", out.Error)
+		return err
+	})
+	t.with.sent, t.with.promised = t.outcome != simRefused, t.outcome == simDone
+}
+
+// mustRequest sends a request to a cluster without faults.
+func (s *sim) mustRequest(what string, call simRequest) {
+	s.check(s.request(what, call) == simDone, "%s has failed", what)
+}
+
+// awaitTimers returns the keys of the pending timers, once all of them recur.
+func (s *sim) awaitTimers() (pending map[string]bool) {
+	for waiting := true; waiting && s.failure == ""; s.sleep(500 * time.Millisecond) {
+		s.mustRequest("list timers", func(ctx context.Context, b *simBroker) error {
+			page, err := b.replica.Timers(ctx, broker.DefaultTenant, simTimed.queue, "", broker.MaxPageTimers)
+			pending, waiting = map[string]bool{}, false
+			for _, t := range page.Timers {
+				pending[t.Key], waiting = true, waiting || t.Cron == ""
+			}
+			return err
+		})
+	}
+	return pending
+}
+
+// firings returns the messages of each timer, and checks that no transaction id is there twice (T6, T21).
+func (s *sim) firings() map[string][]segment.Message {
+	var messages []segment.Message
+	s.mustRequest("fetch", func(ctx context.Context, b *simBroker) error {
+		entry := broker.FetchEntry{Queue: simTimed.queue, Partition: simTimed.name, MaxBytes: 8 << 20}
+		got, err := b.replica.Fetch(ctx, broker.FetchRequest{Tenant: broker.DefaultTenant, Entries: []broker.FetchEntry{entry}})
+		if err == nil {
+			messages = got[0].Records
+		}
+		return err
+	})
+	fired, seen := map[string][]segment.Message{}, map[string]bool{}
+	for _, m := range messages {
+		id, _, _ := strings.Cut(string(m.TxnID), "@")
+		s.check(!seen[string(m.TxnID)], "T6: %s has fired twice", m.TxnID)
+		s.check(string(m.Payload) == string(simPayload(id)), "%s has the payload %q", m.TxnID, m.Payload)
+		fired[id], seen[string(m.TxnID)] = append(fired[id], m), true
+	}
+	return fired
+}
+
+// auditTimers checks that every timer has fired exactly once, unless it was cancelled, and that every
+// transaction with riders is whole or absent. It follows auditMessages.
+func (s *sim) auditTimers() {
+	if len(s.timers) == 0 {
+		return
+	}
+	pending, fired := s.awaitTimers(), s.firings()
+	for _, t := range s.timers {
+		messages := fired[t.id]
+		exists := pending[t.id] || len(messages) > 0 && !t.recurs
+		s.check(exists || t.outcome != simDone || t.cancel != simRefused, "T6: %s was acknowledged, but is lost", t.id)
+		s.check(!exists || t.outcome != simRefused && t.cancel != simDone, "%s was refused or cancelled, but exists", t.id)
+		for _, m := range messages {
+			s.check(m.Time >= t.deliverAt, "T3: %s has fired early", m.TxnID)
+			s.reach(map[bool]string{false: "timers fired", true: "slots fired"}[t.recurs])
+		}
+		if t.cancel == simDone {
+			s.reach("timers cancelled")
+		}
+		if t.with != nil {
+			s.auditRiders(t, exists)
+		}
+	}
+}
+
+func (s *sim) auditRiders(t *simTimer, fired bool) {
+	var row broker.KVOutcome
+	s.mustRequest("get", func(ctx context.Context, b *simBroker) (err error) {
+		row, err = b.replica.KV(ctx, broker.DefaultTenant, []broker.KVOp{{Kind: broker.KVGet, Namespace: "app", Key: t.id}})
+		return err
+	})
+	position := []broker.StoredPosition{{Queue: simTimed.queue, Partition: simTimed.name}}
+	s.mustRequest("read a position", func(ctx context.Context, b *simBroker) error {
+		return b.replica.ReadPositions(ctx, broker.DefaultTenant, t.id, position)
+	})
+	if s.failure != "" {
+		return
+	}
+	pushed, written, placed := t.with.offset != queend.NoOffset, row.Results[0].OK, position[0].Metadata == t.id
+	s.check(pushed == written && pushed == fired && pushed == placed,
+		"X3: the transaction with %s is there in part: push %t, row %t, timer %t, position %t", t.id, pushed, written, fired, placed)
+	if pushed {
+		s.reach("transactions with riders")
+	}
+}
