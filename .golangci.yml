@@ -187,8 +187,8 @@ linters:
         stream:
           <<: *layer
           files: ["!$test", "${base-path}/internal/stream/*.go"]
-          allow: [queend$, queend/internal/state, queend/internal/engine, queend/internal/store,
-            queend/internal/produce, queend/internal/consume, queend/internal/kv]
+          allow: [queend$, queend/internal/state, queend/internal/engine, queend/internal/produce,
+            queend/internal/consume, queend/internal/kv]
         query:
           <<: *layer
           files: ["!$test", "${base-path}/internal/query/*.go"]

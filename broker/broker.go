@@ -75,7 +75,7 @@ func newBroker(cfg Config, replica *engine.Replica) (*Broker, error) {
 	b.rows = kv.New(e)
 	b.locks = lock.New(e, b.rows)
 	b.timers = timer.New(e, b.store, b.producer, b.deadLetters)
-	b.streams = stream.New(e, b.store, b.rows, b.producer, b.consumer)
+	b.streams = stream.New(e, b.rows, b.consumer)
 	b.query = query.New(e, b.store, scanner, b.traffic, b.delivery, b.deadLetters)
 	b.inspect = inspect.New(e, b.store, scanner, b.traffic, b.delivery, b.capacity)
 	b.admin = admin.New(e, b.spool, b.store, scanner, b.producer, b.deadLetters)

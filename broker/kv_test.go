@@ -134,3 +134,21 @@ func TestANewLeaderMovesEveryLivePermitAndNoOtherRow(t *testing.T) {
 		assert.Equal(t, got, want)
 	}
 }
+
+func TestAStartFindsARowThatNeedsADroppedKey(t *testing.T) {
+	oldKey, newKey := bytes.Repeat([]byte{1}, 32), bytes.Repeat([]byte{2}, 32)
+	r := newRig(t, func(c *Config) { c.EncryptionKey, c.EncryptionRequired = oldKey, true })
+	r.kv(putKey("5-old", "1", 0))
+	r.cfg.EncryptionKey, r.cfg.OldEncryptionKeys = newKey, [][]byte{oldKey}
+	r.reopen()
+	for i := range 2000 {
+		r.kv(putKey(fmt.Sprint(i), "1", 0))
+	}
+	r.close()
+	r.cfg.OldEncryptionKeys = nil
+	_, err := Open(r.cfg)
+	assert.ErrorIs(t, err, ErrEncryptionKey)
+	r.cfg.EncryptionKey, r.cfg.EncryptionRequired = nil, false
+	r.open()
+	assert.Equal(t, r.b.Stats().Health.Undecryptable, uint64(1))
+}

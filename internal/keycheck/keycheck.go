@@ -38,19 +38,9 @@ type checker struct {
 // Check runs at startup, before anything on disk changes. It fails only if encryption is required.
 func Check(e *engine.Engine, st *store.Store, sp *spool.Spool) error {
 	c := &checker{e, st, sp}
-	wanted := c.Config.EncryptionKey != nil
-	for _, q := range c.State.Queues {
-		wanted = wanted || q.Options.EncryptionEnabled
-	}
-	if !wanted {
-		return nil // a broker that does not use encryption starts without these reads
-	}
-	where := c.sampleQueues(true)
+	where := c.sampleRows()
 	if where == "" {
-		where = c.sampleQueues(false) // the option may have been switched off since
-	}
-	if where == "" {
-		where = c.sampleSpool()
+		where = c.sampleFiles()
 	}
 	switch {
 	case where == "":
@@ -60,6 +50,24 @@ func Check(e *engine.Engine, st *store.Store, sp *spool.Spool) error {
 		c.Keys.NoteUndecryptable(where)
 	}
 	return nil
+}
+
+// sampleFiles names the first stored message that does not decrypt, or returns "".
+func (c *checker) sampleFiles() (where string) {
+	wanted := c.Config.EncryptionKey != nil
+	for _, q := range c.State.Queues {
+		wanted = wanted || q.Options.EncryptionEnabled
+	}
+	if !wanted {
+		return "" // a broker that does not use encryption starts without these reads
+	}
+	if where = c.sampleQueues(true); where == "" {
+		where = c.sampleQueues(false) // the option may have been switched off since
+	}
+	if where == "" {
+		where = c.sampleSpool()
+	}
+	return where
 }
 
 // sampleQueues samples either the encrypted queues, traces, timers and the spool of a cluster, or the

@@ -21,9 +21,7 @@ import (
 	"queend/internal/consume"
 	"queend/internal/engine"
 	"queend/internal/kv"
-	"queend/internal/produce"
 	"queend/internal/state"
-	"queend/internal/store"
 )
 
 // The namespaces of the package comment.
@@ -46,7 +44,7 @@ type Service struct {
 	committed, refused, skipped atomic.Uint64 // see Stats
 }
 
-func New(e *engine.Engine, _ *store.Store, rows *kv.Service, _ *produce.Service, consumer *consume.Service) *Service {
+func New(e *engine.Engine, rows *kv.Service, consumer *consume.Service) *Service {
 	return &Service{Engine: e, rows: rows, consumer: consumer}
 }
 
