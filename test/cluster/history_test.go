@@ -42,6 +42,7 @@ type history struct {
 
 	ledger     ledger
 	cells      []*linear.Cell
+	keys       *linear.Keys
 	clients    sync.WaitGroup
 	stop       atomic.Bool  // ends the clients
 	joined     atomic.Int32 // len(members), for the clients
@@ -174,6 +175,11 @@ func (h *history) setUp(program string, size int) {
 			rng := rand.New(rand.NewPCG(h.rng.Uint64(), 0))
 			h.clients.Go(func() { h.report(cell.Work(&m.target, m.index, rng, &h.stop)) })
 		}
+	}
+	h.keys = linear.NewKeys("keys", cellPause)
+	for _, m := range h.machines {
+		rng := rand.New(rand.NewPCG(uint64(h.seed), uint64(1+m.index))) // h.rng decides the faults
+		h.clients.Go(func() { h.report(h.keys.Work(&m.target, rng, &h.stop)) })
 	}
 	h.clients.Go(h.feedLedger)
 }

@@ -39,6 +39,12 @@ func (h *history) judge() {
 			h.undecided = fmt.Errorf("only %d calls of a cell and %d pushes succeeded", answered, h.ledger.acked)
 		}
 	}
+	answered, err := h.keys.Check()
+	if h.counts["calls of the key-value store"] += answered; errors.Is(err, linear.ErrUndecided) {
+		h.undecided = err
+	} else {
+		h.must(err)
+	}
 }
 
 // readLogs returns when leaders began to serve. It fails if a member has panicked, which no fault excuses.

@@ -1,5 +1,5 @@
 // Package linear checks the broker under concurrent clients.
-// It exports its clients and its model, as [Cell], for the tests of clusters.
+// It exports its clients and its models, as [Cell] and [Keys], for the tests of clusters.
 //
 // TestLinear records histories of concurrent HTTP calls, with kills and restarts in between,
 // and uses porcupine to check that they are linearizable with respect to a sequential model.

@@ -1,6 +1,7 @@
 package linear
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -52,13 +53,14 @@ const (
 	bootKillLimit = 30 * time.Millisecond
 )
 
-// round is one history on each of some new queues.
+// round is one history on each of some new queues and keys.
 type round struct {
 	t      *testing.T
 	node   *node
 	seed   uint64
 	rng    *rand.Rand
 	cells  []*Cell
+	keys   *Keys
 	deaths []time.Time
 	counters
 }
@@ -78,6 +80,14 @@ func (r *round) run(length time.Duration) {
 				}
 			})
 		}
+	}
+	for j := range cellClients {
+		all.Go(func() {
+			if err := r.keys.Work(&r.node.target, random(r.seed, 1+j), &stop); err != nil {
+				r.t.Error(err)
+				stop.Store(true)
+			}
+		})
 	}
 	for end := time.Now().Add(length); time.Now().Before(end) && !stop.Load(); {
 		r.sleep(&stop, time.Duration(300+r.rng.IntN(2500))*time.Millisecond, end)
@@ -136,6 +146,7 @@ func (r *round) restart() {
 
 // setUp creates the queues, with a message in each partition, and registers each group.
 func (r *round) setUp() {
+	r.keys = NewKeys(fmt.Sprint("r", r.seed), 6*time.Millisecond)
 	for i := range roundCells {
 		c := NewCell(fmt.Sprintf("r%d-%d", r.seed, i), 12*time.Millisecond, r.rng)
 		r.cells = append(r.cells, c)
@@ -180,8 +191,14 @@ func (r *round) check() {
 			}
 		})
 	}
+	answered, err := r.keys.Check()
+	if calls.Add(int64(answered)); errors.Is(err, ErrUndecided) {
+		unknown.Add(1)
+	} else if err != nil || answered == 0 {
+		r.t.Errorf("%d calls of the key-value store, seed %d: %v", answered, r.seed, err)
+	}
 	all.Wait()
-	r.counters.cells, r.calls, r.lost, r.unknown = len(r.cells), int(calls.Load()), int(lost.Load()), int(unknown.Load())
+	r.counters.cells, r.calls, r.lost, r.unknown = len(r.cells)+keyCount, int(calls.Load()), int(lost.Load()), int(unknown.Load())
 }
 
 // drawing returns the path for the visualization of a history, or "" without LINEAR_OUT.
