@@ -11,6 +11,7 @@ import (
 	"queend"
 	"queend/internal/checkpoint"
 	"queend/internal/datadir"
+	"queend/internal/state"
 	"queend/internal/store"
 	"queend/log"
 )
@@ -106,16 +107,17 @@ func (r *Repair) planFormat() error {
 // restorePoint is a candidate state: a prefix of a checkpoint chain, plus the readable log after
 // it.
 type restorePoint struct {
-	chain     *checkpoint.Chain // nil: the log alone
-	recovered *store.Recovery
-	after     queend.LSN // the chain's LSN
-	last      queend.LSN // the last record replayed
-	highest   queend.LSN // the highest record known to have existed
-	stranded  int64      // readable records after a gap
-	report    log.Report
-	lost      []partitionLoss
-	record    []byte // drops the damaged runs; nil if there are none
-	missing   []queend.FileID
+	chain      *checkpoint.Chain // nil: the log alone
+	recovered  *store.Recovery
+	after      queend.LSN // the chain's LSN
+	last       queend.LSN // the last record replayed
+	highest    queend.LSN // the highest record known to have existed
+	stranded   int64      // readable records after a gap
+	report     log.Report
+	lost       []partitionLoss
+	lostTimers []state.Timer
+	record     []byte // drops the damaged runs and lostTimers; nil if there are none
+	missing    []queend.FileID
 }
 
 // plan chooses the newest consistent restore point.
@@ -234,6 +236,14 @@ func (r *Repair) planCheckpoints(found checkpoint.Found, t *restorePoint) {
 	}
 }
 
+// dropped says what t.record removes.
+func (t *restorePoint) dropped() string {
+	if len(t.lost)+len(t.missing) == 0 {
+		return "the timers without a payload"
+	}
+	return "the damaged runs"
+}
+
 // planLog rewrites the log if startup would reject it or a record must be added.
 func (r *Repair) planLog(t *restorePoint) {
 	whole := len(t.report.Damages) == 0 && t.report.First <= t.after+1 && t.report.Last == t.last
@@ -255,7 +265,7 @@ func (r *Repair) planLog(t *restorePoint) {
 	}
 	if t.record != nil {
 		more = [][]byte{t.record}
-		what += ", and add a record that takes the damaged runs out of service"
+		what += ", and add a record that takes " + t.dropped() + " out of service"
 	}
 	r.step(what+"; the old log goes to quarantine", func() error {
 		c := log.Config{Dir: r.dir.WAL(), Quarantine: r.dir.Quarantine()}

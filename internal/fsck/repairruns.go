@@ -29,7 +29,7 @@ type partitionLoss struct {
 }
 
 // findLost verifies the state's segment files, then builds and applies the record that drops the
-// damaged runs.
+// damaged runs, and the timers that are left without a body.
 func (t *restorePoint) findLost() error {
 	byPartition := map[queend.PartitionID]*partitionLoss{}
 	for _, id := range t.recovered.State.Catalog.IDs() {
@@ -57,11 +57,15 @@ func (t *restorePoint) findLost() error {
 	for _, id := range t.missing {
 		rec.Add(&state.FileGone{ID: id})
 	}
-	if len(t.lost)+len(t.missing) == 0 {
-		return nil
+	if !rec.Empty() {
+		if err := t.recovered.Replay(t.last+1, slices.Clone(rec.Encoder.Buf)); err != nil {
+			return err
+		}
 	}
-	t.record = rec.Encoder.Buf
-	return t.recovered.Replay(t.last+1, slices.Clone(rec.Encoder.Buf))
+	if t.dropTimers(rec); !rec.Empty() {
+		t.record = rec.Encoder.Buf
+	}
+	return nil
 }
 
 // damagedIn returns a file's damaged runs, and adds the file to t.missing if it cannot be opened.
@@ -96,13 +100,14 @@ func (l *partitionLoss) addEvents(rec *state.Record) {
 	}
 }
 
-// text describes the loss, or returns "" if retention had already removed the messages.
+// text describes the loss, or returns "" if retention had already removed the messages, or if they
+// are the bodies of timers, which are listed one by one.
 func (l *partitionLoss) text() string {
 	where := fmt.Sprintf("queue %q, partition %q", l.partition.Queue.Name, l.partition.Name)
 	if l.partition == l.partition.Queue.DeadLetterPartition {
 		return fmt.Sprintf("queue %q: %d dead letters", l.partition.Queue.Name, l.deadLetters)
 	}
-	if l.below <= l.start {
+	if l.below <= l.start || l.partition.Queue.Name == state.TimersQueue {
 		return ""
 	}
 	text := fmt.Sprintf("%s: messages %d to %d", where, l.start, l.below-1)
@@ -127,6 +132,9 @@ func (r *Repair) planSegments(t *restorePoint) {
 		for _, run := range l.gone {
 			copies[run.File] = true
 		}
+	}
+	for i := range t.lostTimers {
+		r.Losses = append(r.Losses, timerName(&t.lostTimers[i]))
 	}
 	for _, id := range t.missing {
 		delete(copies, id)

@@ -165,6 +165,7 @@ func (v *verifier) consistency() error {
 		err = v.recovered.CheckHoles()
 	}
 	if err == nil {
+		v.timers()
 		var wrong int
 		if wrong, err = v.wrongFiles(); wrong > 0 {
 			return err

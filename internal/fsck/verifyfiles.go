@@ -55,6 +55,7 @@ func (v *verifier) segment(id queend.FileID) error {
 		text := fmt.Sprintf("%s cannot be read: %v", r.name(), r.why)
 		v.report(Damage{File: path, Offset: errorOffset(r.why), Text: text})
 	}
+	v.timersIn(path, bad)
 	return nil
 }
 
@@ -83,6 +84,9 @@ type damagedRun struct {
 }
 
 func (r *damagedRun) name() string {
+	if r.partition.Queue.Name == state.TimersQueue {
+		return "payloads of timers"
+	}
 	return fmt.Sprintf("queue %q, partition %q, offsets %d to %d", r.partition.Queue.Name, r.partition.Name, r.run.First, r.run.Last)
 }
 
