@@ -231,6 +231,11 @@ func exampleSnapshots() []byte {
 		&state.LabelSet{LabelKey: state.LabelKey{Tenant: DefaultTenant, Namespace: "q", Group: "g"}, Mode: "all", Seed: state.BeforeAll},
 		&state.DeadLettered{ID: id(5), Queue: 1, Group: "g", Partition: 1, Offset: 0, StoredAt: 0},
 		&state.SpoolDrained{SpoolPosition: state.SpoolPosition{File: 5, Offset: 39}},
+		&state.RowSet{Row: state.Row{Key: state.Key{Space: "s", Name: "k"}, Version: 2, Expires: Minute, Value: "1"}},
+		&state.VersionsUsed{Last: 3},
+		&state.TimerSet{Timer: state.Timer{Key: state.Key{Space: "q.t", Name: "k"}, Due: Minute, Body: state.Address{Partition: 1, Offset: 2}}},
+		&state.MetadataSet{Partition: 1, Group: 1, Text: "m"},
+		&state.SwitchesSet{Switches: Switches{NoScheduling: true}},
 	} {
 		rec.Add(ev)
 	}

@@ -78,6 +78,9 @@ func (r *rig) inventory() []string {
 		for cur := range p.Cursors.All() {
 			if g := s.Groups[cur.Group]; g != nil {
 				add("%s", cursorLine(fmt.Sprintf("%s of %q", at, g.Name), cur))
+				if text := p.Metadata(g.ID); text != "" {
+					add("metadata %s of %q: %q", at, g.Name, text)
+				}
 			}
 		}
 	}
@@ -92,7 +95,9 @@ func (r *rig) inventory() []string {
 	t := s.Totals
 	add("totals push %d %d pop %d %d ack %d %d failed %d transactions %d dead letters %d", t.PushRequests, t.PushMessages,
 		t.PopRequests, t.PopMessages, t.AckRequests, t.AckMessages, t.AckFailed, t.Transactions, t.DeadLetters)
-	own := strings.NewReplacer(fmt.Sprintf("%q", state.TracesQueue), "traces", fmt.Sprintf("%q", state.HistoryQueue), "history")
+	lines = append(lines, keyedInventory(s)...)
+	own := strings.NewReplacer(fmt.Sprintf("%q", state.TracesQueue), "traces", fmt.Sprintf("%q", state.HistoryQueue), "history",
+		fmt.Sprintf("%q", state.TimersQueue), "timers")
 	for i := range lines {
 		lines[i] = own.Replace(lines[i])
 	}
@@ -115,6 +120,9 @@ func cursorLine(of string, cur *state.Cursor) string {
 			l.Isolate, l.HeadOffset, l.HeadAttempts)
 		if l.Worker != "" || l.RetryFor != 0 {
 			line += fmt.Sprintf(" worker %q retry for %d", l.Worker, l.RetryFor)
+		}
+		if l.Nack != nil {
+			line += fmt.Sprintf(" nack %v", *l.Nack)
 		}
 	}
 	return line
@@ -261,7 +269,10 @@ func (r *rig) checkpointed(base bool) {
 // writeFormat creates the archives of the current format.
 func writeFormat(t *testing.T, to string) {
 	r := formatRig(t, filepath.Join(t.TempDir(), "data"))
-	r.populate(r.populateFormat2)
+	r.populate(func(stage string) {
+		r.populateFormat2(stage)
+		r.populateFormat4(stage)
+	})
 	want := r.inventory()
 	settled(t, r.b)
 	killed := copyDir(t, r.cfg.Dir)
@@ -363,7 +374,8 @@ func opensWhole(t *testing.T, path string) {
 		t.Errorf("dead letters %q, want %q", got, want)
 	}
 	added := int64(len(slices.DeleteFunc(slices.Clone(want), func(line string) bool { return !strings.HasPrefix(line, "reservation ") })))
-	if got := r.traffic(); got.PushMessages != 19+4*added || got.AckFailed != 4+2*added { // populateFormat2 adds these
+	keyed := int64(len(slices.DeleteFunc(slices.Clone(want), func(line string) bool { return !strings.HasPrefix(line, "metadata ") })))
+	if got := r.traffic(); got.PushMessages != 19+4*added+2*keyed || got.AckFailed != 4+2*added { // populateFormat2 and populateFormat4 add these
 		t.Errorf("traffic: %+v", got)
 	}
 	r.flushed()
