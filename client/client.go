@@ -72,7 +72,8 @@ type Config struct {
 // Every request is retried if it certainly had no effect: the connection could not be
 // made, or the broker asked for a retry. If a request may have been carried out, it is
 // retried only if it is a read, a push, a completed ack with a lease, an extension, a
-// release or a configure. Any other call then returns [ErrOutcomeUnknown].
+// release, a configure, the scheduling of timers, or the acquiring or renewal of a lock
+// with an owner. Any other call then returns [ErrOutcomeUnknown].
 //
 // A URL with the wrong scheme or an untrusted certificate is not retried.
 func Open(config Config) (*Client, error) {
@@ -109,6 +110,7 @@ type Error struct {
 	Status int
 	Code   string
 	Text   string
+	Reason string // a finer code, which the key-value, lock and timer routes give
 }
 
 func (e *Error) Error() string {
@@ -216,7 +218,8 @@ func (c *Client) once(req *http.Request) (reply response, wait time.Duration, er
 	}
 	failure := parseError(resp.StatusCode, text) // the status counts even when its body was cut off
 	// These responses promise that nothing was done. outcome_unknown has Retry-After too, but does not.
-	if failure.Status == http.StatusTooManyRequests || failure.Code == "retry" || failure.Code == "no_leader" {
+	if failure.Status == http.StatusTooManyRequests || failure.Code == "retry" || failure.Code == "no_leader" ||
+		strings.HasSuffix(failure.Reason, "no_leader") {
 		seconds, _ := strconv.Atoi(resp.Header.Get("Retry-After"))
 		wait = time.Duration(min(max(seconds, 1), 5)) * time.Second
 	}
@@ -264,11 +267,14 @@ func (c *Client) Stream(ctx context.Context, path string, body any, take func(io
 func parseError(status int, body []byte) *Error {
 	e := &Error{Status: status}
 	var said struct {
-		Error, Code   string
-		RequiredRoles []string
+		Error, Code, Reason, Detail string
+		RequiredRoles               []string
 	}
 	if err := json.Unmarshal(body, &said); err == nil {
 		e.Text, e.Code = said.Error, said.Code
+	}
+	if said.Detail != "" && said.Code == "" { // the shape of the key-value, lock and timer routes
+		e.Text, e.Code, e.Reason = said.Detail, said.Error, said.Reason
 	}
 	if e.Text == "" {
 		e.Text = http.StatusText(status)

@@ -29,6 +29,10 @@ var (
 	// ErrDuplicate means that a transaction was rolled back because one of its pushes
 	// has the transaction id of a stored message.
 	ErrDuplicate = errors.New("duplicate transaction id")
+
+	// ErrPrecondition means that a required operation of the key-value store was not applied.
+	// A [PreconditionError] has the details.
+	ErrPrecondition = errors.New("precondition failed")
 )
 
 // ErrOutcomeUnknown means that a call of a client from [Open] failed, but the broker may
@@ -36,8 +40,9 @@ var (
 var ErrOutcomeUnknown = errors.New("the broker may have carried out the request")
 
 const (
-	codeRejectedAck = "rejected_ack"
-	textLeaseLost   = "invalid or expired lease"
+	codeRejectedAck  = "rejected_ack"
+	codePrecondition = "kv_precondition"
+	textLeaseLost    = "invalid or expired lease"
 )
 
 var errorOfStatus = map[int]error{
@@ -63,6 +68,8 @@ func (e *Error) Is(target error) bool {
 		return strings.Contains(e.Text, textLeaseLost)
 	case ErrDuplicate:
 		return e.Code == "duplicate"
+	case ErrPrecondition:
+		return e.Code == codePrecondition
 	case ErrBadRequest:
 		return e.Code == "bad_request"
 	case ErrTooLarge:

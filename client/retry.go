@@ -22,6 +22,8 @@ import (
 type addresses struct {
 	all   []string
 	inUse atomic.Int64
+
+	recent atomic.Bool // checkNewMembers has passed
 }
 
 func parseAddresses(bases []string) (*addresses, error) {
@@ -134,7 +136,7 @@ func transient(err error) bool {
 		http.StatusBadGateway, http.StatusGatewayTimeout:
 		return true
 	case http.StatusServiceUnavailable:
-		return failure.Code != "maintenance"
+		return failure.Code != "maintenance" && failure.Code != "kv_disabled" && failure.Code != "timers_disabled"
 	}
 	return false
 }

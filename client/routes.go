@@ -258,6 +258,14 @@ type Item struct {
 	TransactionID string            `json:"transactionId,omitempty"`
 	Payload       json.RawMessage   `json:"payload"`
 	Headers       map[string]string `json:"headers,omitempty"`
+
+	// Either of these makes the message wait as a timer, and join its partition when it is due.
+	DelayMs   int64     `json:"delayMs,omitempty"`
+	DeliverAt time.Time `json:"deliverAt,omitzero"`
+}
+
+func anyDelayed(items []Item) bool {
+	return slices.ContainsFunc(items, func(item Item) bool { return item.DelayMs > 0 || !item.DeliverAt.IsZero() })
 }
 
 // Pushed is the result of pushing one Item.
@@ -269,6 +277,10 @@ type Pushed struct {
 	Status        string `json:"status"`
 	Offset        *int64 `json:"offset,omitempty"`
 	Error         string `json:"error,omitempty"`
+
+	// A delayed item has these, the Status "scheduled" and no Offset.
+	TimerKey  string `json:"timerKey,omitempty"`
+	DeliverAt string `json:"deliverAt,omitempty"`
 }
 
 // checkQueue refuses the empty name in a call that creates its queue. The broker accepts
@@ -314,6 +326,9 @@ func (c *Client) Push(ctx context.Context, items []Item) ([]Pushed, error) {
 				items[i].TransactionID = rand.Text()
 			}
 		}
+	}
+	if err := c.checkNewMembers(ctx, anyDelayed(items)); err != nil {
+		return nil, err
 	}
 	var out []Pushed
 	err := c.exchange(ctx, true, http.MethodPost, api("push"), map[string]any{"items": items}, &out)

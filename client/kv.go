@@ -1,0 +1,133 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"slices"
+)
+
+// KVKind is what a [KVOp] does.
+type KVKind string
+
+// The operations of the key-value store.
+const (
+	KVGet         KVKind = "get"
+	KVGetMany     KVKind = "getMany"
+	KVGetPrefix   KVKind = "getPrefix" // not allowed in a transaction
+	KVCheck       KVKind = "check"     // tests Expect and changes nothing
+	KVPut         KVKind = "put"
+	KVPutIfAbsent KVKind = "putIfAbsent"
+	KVDelete      KVKind = "delete"
+	KVIncr        KVKind = "incr"
+)
+
+// KVOp is one operation of the key-value store. A put or an incr needs either TTLSeconds or
+// Forever.
+type KVOp struct {
+	Op         KVKind          `json:"op"`
+	Namespace  string          `json:"ns"`
+	Key        string          `json:"key,omitempty"`
+	Value      json.RawMessage `json:"value,omitempty"`
+	TTLSeconds int64           `json:"ttlSeconds,omitempty"`
+	Forever    bool            `json:"forever,omitempty"`
+	Expect     *int64          `json:"expect,omitempty"`   // the version that the row must have; 0 means no row
+	Required   bool            `json:"required,omitempty"` // undo the whole call unless this is applied
+
+	// Fields of KVIncr. The bounds are optional.
+	Delta json.Number `json:"delta,omitempty"`
+	Min   json.Number `json:"min,omitempty"`
+	Max   json.Number `json:"max,omitempty"`
+
+	Keys []string `json:"keys,omitzero"` // of KVGetMany
+
+	// Fields of KVGetPrefix.
+	Prefix   string `json:"prefix,omitempty"`
+	After    string `json:"after,omitempty"`
+	Limit    int    `json:"limit,omitempty"`
+	KeysOnly bool   `json:"keysOnly,omitempty"`
+}
+
+// KVRow is a key with its value.
+type KVRow struct {
+	Key       string          `json:"key"`
+	Value     json.RawMessage `json:"value,omitempty"`
+	Version   int64           `json:"version"`             // 0 if there is no row
+	ExpiresAt string          `json:"expiresAt,omitempty"` // of a row that was read; empty if it never expires
+	UpdatedAt string          `json:"updatedAt,omitempty"` // of a row that was read
+}
+
+// KVPage holds rows in the order of their keys.
+type KVPage struct {
+	Rows      []KVRow
+	Truncated bool   // more rows match
+	NextAfter string // the After of the next page; empty on the last one
+}
+
+// KVResult is the result of one [KVOp]. A write that is not applied has the current row.
+type KVResult struct {
+	Found   bool   // of KVGet
+	Applied bool   // of a write or KVCheck
+	Reason  string // why it was not applied: "exists", "absent", "version", "limit" or "type"
+	KVRow
+	KVPage           // of KVGetMany and KVGetPrefix
+	Missing []string // of KVGetMany
+}
+
+// KV carries out operations atomically and returns one result for each. A missing key or a
+// lost race is a result, so check Found and Applied. If a Required operation is not applied,
+// nothing changes and the error is a [PreconditionError].
+//
+// A call that writes is not repeated after an unknown outcome: an incr would count twice, and
+// a put could undo a later write or report a conflict with itself.
+func (c *Client) KV(ctx context.Context, ops ...KVOp) ([]KVResult, error) {
+	if err := checkKV(ops); err != nil {
+		return nil, err
+	}
+	writes := slices.ContainsFunc(ops, func(op KVOp) bool {
+		return op.Op != KVGet && op.Op != KVGetMany && op.Op != KVGetPrefix && op.Op != KVCheck
+	})
+	return operate[KVResult](ctx, c, !writes, "kv", ops)
+}
+
+func checkKV(ops []KVOp) error {
+	for i := range ops {
+		op := &ops[i]
+		if err := checkUTF8(append([]string{op.Key, op.Prefix, op.After}, op.Keys...)...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// KVNamespace is an entry in the list of namespaces.
+type KVNamespace struct {
+	Name string `json:"namespace"`
+	Keys int64  `json:"keys"` // includes expired keys that are not removed yet
+}
+
+// KVNamespaces lists the namespaces that have rows.
+func (c *Client) KVNamespaces(ctx context.Context) ([]KVNamespace, error) {
+	var out struct{ Namespaces []KVNamespace }
+	err := c.Get(ctx, api("resources", "kv", "namespaces"), nil, &out)
+	return out.Namespaces, err
+}
+
+// KVQuery selects a page of the rows of a namespace.
+type KVQuery struct {
+	Namespace string `json:"namespace"`
+	Prefix    string `json:"prefix,omitempty"`
+	After     string `json:"after,omitempty"`
+	Limit     int    `json:"limit,omitempty"` // the default is 100, and the maximum 1,000
+}
+
+// KVList lists rows. Unlike KVGetPrefix it needs no prefix and only the role read-only, and it
+// works while the store is switched off.
+func (c *Client) KVList(ctx context.Context, q KVQuery) (KVPage, error) {
+	if err := checkUTF8(q.Prefix, q.After); err != nil {
+		return KVPage{}, err
+	}
+	var out KVPage
+	err := c.exchange(ctx, true, http.MethodPost, api("resources", "kv", "list"), q, &out)
+	return out, err
+}

@@ -1,0 +1,121 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+)
+
+// LockNamespace is the namespace of the key-value store that holds the permits of locks.
+const LockNamespace = "queen-locks"
+
+// ErrLockHeld means that others hold every permit of a lock.
+var ErrLockHeld = errors.New("the lock is held")
+
+// ErrPermitLost means that a permit has expired, was released, or has a newer token.
+var ErrPermitLost = errors.New("the permit has ended or has another token")
+
+// Lock is a request for a permit of a lock or a semaphore.
+type Lock struct {
+	Name  string
+	Owner string        // names one worker, and makes it safe to repeat the request
+	TTL   time.Duration // rounded up to seconds
+	Limit int           // the permits of a semaphore; 0 means 1
+}
+
+// Permit is one held slot of a lock.
+type Permit struct {
+	Name  string `json:"name"`
+	Slot  int    `json:"slot"`
+	Owner string `json:"owner,omitempty"`
+	Token int64  `json:"token"` // higher than that of every earlier holder of the slot
+}
+
+// Guard returns the operation that lets a [Transaction] commit only while p is held.
+func (p Permit) Guard() KVOp {
+	return KVOp{Op: KVCheck, Namespace: LockNamespace, Key: p.Name + "#" + strconv.Itoa(p.Slot), Expect: &p.Token, Required: true}
+}
+
+// LockHolder is a live permit with its times.
+type LockHolder struct {
+	Permit
+	Since     string `json:"since"`
+	RenewedAt string `json:"renewedAt"`
+	ExpiresAt string `json:"expiresAt"`
+}
+
+type lockOp struct {
+	Op string `json:"op"`
+	Permit
+	TTLSeconds int `json:"ttlSeconds,omitempty"`
+	Limit      int `json:"limit,omitempty"`
+}
+
+type lockResult struct {
+	Permit
+	Reason  string // why the operation failed
+	Holders []LockHolder
+}
+
+func (c *Client) lock(ctx context.Context, repeatable bool, op lockOp) (lockResult, error) {
+	if err := checkUTF8(op.Name, op.Owner); err != nil {
+		return lockResult{}, err
+	}
+	results, err := operate[lockResult](ctx, c, repeatable, "locks", []lockOp{op})
+	if err != nil {
+		return lockResult{}, err
+	}
+	switch res := results[0]; {
+	case res.Reason == "":
+		return res, nil
+	case res.Reason == "lost":
+		return lockResult{}, ErrPermitLost
+	case len(res.Holders) == 1 && res.Holders[0].Owner != "":
+		return lockResult{}, fmt.Errorf("%w by %q", ErrLockHeld, res.Holders[0].Owner)
+	}
+	return lockResult{}, ErrLockHeld
+}
+
+// ttlSeconds leaves a missing lifetime for the broker to reject.
+func ttlSeconds(ttl time.Duration) int {
+	if ttl <= 0 {
+		return 0
+	}
+	return wholeSeconds(ttl)
+}
+
+// AcquireLock takes a permit, or returns the one that l.Owner holds already. It does not wait:
+// if none is free, the error matches [ErrLockHeld].
+func (c *Client) AcquireLock(ctx context.Context, l Lock) (Permit, error) {
+	res, err := c.lock(ctx, l.Owner != "", lockOp{"acquire", Permit{Name: l.Name, Owner: l.Owner}, ttlSeconds(l.TTL), l.Limit})
+	return res.Permit, err
+}
+
+// RenewLock makes a permit last for ttl from now, and returns it with a new token. The old
+// token is then worthless. If the permit has ended, the error is [ErrPermitLost].
+func (c *Client) RenewLock(ctx context.Context, p Permit, ttl time.Duration) (Permit, error) {
+	// The broker recognizes a repetition, whose token is outdated, by its owner (L5).
+	res, err := c.lock(ctx, p.Owner != "", lockOp{Op: "renew", Permit: p, TTLSeconds: ttlSeconds(ttl)})
+	if err != nil {
+		return Permit{}, err
+	}
+	p.Token = res.Token
+	return p, nil
+}
+
+// ReleaseLock frees a permit. If it has ended, the error is [ErrPermitLost].
+func (c *Client) ReleaseLock(ctx context.Context, p Permit) error {
+	_, err := c.lock(ctx, false, lockOp{Op: "release", Permit: p})
+	return err
+}
+
+// LockHolders lists the live permits of a lock.
+func (c *Client) LockHolders(ctx context.Context, name string) ([]LockHolder, error) {
+	res, err := c.lock(ctx, true, lockOp{Op: "get", Permit: Permit{Name: name}})
+	for i := range res.Holders {
+		res.Holders[i].Name = name
+	}
+	return res.Holders, err
+}

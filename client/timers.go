@@ -1,0 +1,141 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+	"slices"
+	"time"
+)
+
+// TimerOp schedules or cancels the timer that Queue and Key identify. Scheduling replaces a
+// pending timer. A cancel needs no other field.
+type TimerOp struct {
+	Cancel bool   `json:"-"`
+	Queue  string `json:"queue"`
+	Key    string `json:"timerKey"`
+
+	Delay         time.Duration     `json:"-"`             // with Cron, it postpones the start
+	TransactionID string            `json:"txn,omitempty"` // of the message; required
+	Payload       []byte            `json:"payload"`       // normally JSON
+	Partition     string            `json:"partition,omitempty"`
+	Headers       map[string]string `json:"headers,omitempty"`
+	Encrypted     bool              `json:"encrypted,omitempty"` // the caller has encrypted Payload
+	Cron          string            `json:"cron,omitempty"`      // fire at every time that this matches
+	TimeZone      string            `json:"timeZone,omitempty"`  // of Cron; the default is UTC
+}
+
+// timerRequest is a TimerOp as the broker reads it.
+type timerRequest struct {
+	Op      string  `json:"op"`
+	DelayMs float64 `json:"delayMs"`
+	TimerOp
+}
+
+func timerRequests(ops []TimerOp) ([]timerRequest, error) {
+	requests := make([]timerRequest, len(ops))
+	for i, op := range ops {
+		if err := checkUTF8(op.Queue, op.Key, op.Partition, op.TransactionID); err != nil {
+			return nil, err
+		}
+		requests[i] = timerRequest{"schedule", float64(op.Delay.Microseconds()) / 1000, op}
+		if op.Cancel {
+			requests[i].Op = "cancel"
+		}
+	}
+	return requests, nil
+}
+
+// TimerResult is the result of one [TimerOp].
+type TimerResult struct {
+	Status        string `json:"status"` // "scheduled", "rescheduled", "cancelled", or "absent" if there was none to cancel
+	Queue         string `json:"queue"`
+	Key           string `json:"timerKey"`
+	TransactionID string `json:"txn,omitempty"`
+	MessageID     string `json:"messageId,omitempty"`
+	DeliverAt     string `json:"deliverAt,omitempty"`
+}
+
+// ApplyTimers carries out operations atomically and returns one result for each.
+//
+// A call that only schedules is repeated like a push: if the timer has fired in between, the
+// queue's deduplication window drops its second message. A call that cancels is not repeated,
+// because it would report the timer as absent.
+func (c *Client) ApplyTimers(ctx context.Context, ops ...TimerOp) ([]TimerResult, error) {
+	requests, err := timerRequests(ops)
+	if err != nil {
+		return nil, err
+	}
+	cancels := slices.ContainsFunc(ops, func(op TimerOp) bool { return op.Cancel })
+	return operate[TimerResult](ctx, c, !cancels, "timers", requests)
+}
+
+// Timer is a pending timer.
+type Timer struct {
+	Queue         string            `json:"queue"`
+	Key           string            `json:"timerKey"`
+	Partition     string            `json:"partition"`
+	DeliverAt     string            `json:"deliverAt"`
+	TransactionID string            `json:"txn"`
+	MessageID     string            `json:"messageId"`
+	Payload       []byte            `json:"payload,omitempty"` // not in a TimerPage
+	Encrypted     bool              `json:"encrypted"`         // Payload is ciphertext
+	Headers       map[string]string `json:"headers,omitempty"`
+	Cron          string            `json:"cron,omitempty"`
+	TimeZone      string            `json:"timeZone,omitempty"`
+	Attempts      int64             `json:"attempts"` // failed attempts to fire
+	LastError     string            `json:"lastError,omitempty"`
+	CreatedAt     string            `json:"createdAt"`
+	UpdatedAt     string            `json:"updatedAt"`
+}
+
+// Timer reads a timer with its payload. If it is not pending, the error matches [ErrNotFound].
+func (c *Client) Timer(ctx context.Context, queue, key string) (Timer, error) {
+	var out struct {
+		Found bool
+		Timer
+	}
+	if queue != "" && key != "" { // an empty name would select another route
+		if err := c.Get(ctx, api("timers", queue, key), url.Values{"decrypt": {"true"}}, &out); err != nil {
+			return Timer{}, err
+		}
+	}
+	if !out.Found {
+		return Timer{}, fmt.Errorf("timer %q of queue %q: %w", key, queue, ErrNotFound)
+	}
+	return out.Timer, nil
+}
+
+// TimerQuery selects a page of the pending timers of a queue.
+type TimerQuery struct {
+	Queue string
+	After string // the NextAfter of the previous page
+	Limit int    // the default is 100, and the maximum 1,000
+}
+
+// TimerPage holds timers in the order of their keys.
+type TimerPage struct {
+	Timers    []Timer `json:"rows"`
+	NextAfter string  // empty on the last page
+}
+
+// Timers lists pending timers without their payloads.
+func (c *Client) Timers(ctx context.Context, q TimerQuery) (TimerPage, error) {
+	var out TimerPage
+	err := c.Get(ctx, api("timers", q.Queue), queryOf(map[string]string{"after": q.After, "limit": numberText(q.Limit)}), &out)
+	return out, err
+}
+
+// TimerQueue sums up the pending timers of a queue, which need not exist yet.
+type TimerQueue struct {
+	Queue         string `json:"queue"`
+	Timers        int64  `json:"timers"`
+	NextDeliverAt string `json:"nextDeliverAt"`
+}
+
+// TimerQueues lists the queues that have pending timers.
+func (c *Client) TimerQueues(ctx context.Context) ([]TimerQueue, error) {
+	var out struct{ Queues []TimerQueue }
+	err := c.Get(ctx, api("resources", "timers"), nil, &out)
+	return out.Queues, err
+}

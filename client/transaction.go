@@ -1,0 +1,141 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+)
+
+// Transacted is the result of one ack or one pushed item of a transaction.
+type Transacted struct {
+	Type          string // "ack" or "push"
+	TransactionID string
+	MessageID     string
+	Duplicate     bool // an earlier item of the same transaction has this id
+	DeadLetter    bool `json:"dlq"`
+}
+
+// Transact applies acks and pushes atomically, and returns the results of the acks
+// followed by those of the items. A rollback is an [Error] whose Code is the broker's
+// reason, such as those that [ErrDuplicate] and [ErrAckRejected] match.
+//
+// A transaction that may have committed is never retried, because the broker would roll
+// the repetition back and the caller would take the transaction for failed.
+func (c *Client) Transact(ctx context.Context, acks []Ack, items []Item) ([]Transacted, error) {
+	done, err := c.Commit(ctx, Transaction{Acks: acks, Items: items})
+	return done.Messages, err
+}
+
+// Transaction holds acks and pushes, and the riders that commit together with them.
+type Transaction struct {
+	Acks      []Ack
+	Items     []Item
+	KV        []KVOp
+	Timers    []TimerOp
+	Positions []GroupPosition
+}
+
+// GroupPosition sets the cursor of a group in a partition.
+type GroupPosition struct {
+	Queue     string `json:"queue"`
+	Partition string `json:"partition,omitempty"`
+	Group     string `json:"consumerGroup"`
+	Offset    *int64 `json:"offset"` // the next one that the group receives; nil forgets the cursor
+	Metadata  string `json:"metadata,omitempty"`
+}
+
+// Committed holds the results of a [Transaction].
+type Committed struct {
+	Messages []Transacted // of the acks, followed by those of the items
+	KV       []KVResult
+	Timers   []TimerResult
+}
+
+// Commit is [Client.Transact] with riders, and is never repeated either. If a Required
+// operation in t.KV is not applied, the error is a [PreconditionError].
+func (c *Client) Commit(ctx context.Context, t Transaction) (Committed, error) {
+	timers, err := timerRequests(t.Timers)
+	if err = cmp.Or(c.checkItems(t.Items), checkKV(t.KV), checkPositions(t.Positions), err); err != nil {
+		return Committed{}, err
+	}
+	if err := c.checkNewMembers(ctx, len(t.KV)+len(t.Timers)+len(t.Positions) > 0 || anyDelayed(t.Items)); err != nil {
+		return Committed{}, err
+	}
+	body := struct {
+		Operations []any           `json:"operations"`
+		KV         []KVOp          `json:"kv,omitempty"`
+		Timers     []timerRequest  `json:"timers,omitempty"`
+		Positions  []GroupPosition `json:"positions,omitempty"`
+	}{t.operations(), t.KV, timers, t.Positions}
+	var out struct {
+		Success bool
+		Failure string `json:"reason"`
+		Text    string `json:"error"`
+		Results []json.RawMessage
+		PreconditionError
+	}
+	switch err := c.Post(ctx, api("transaction"), body, &out); {
+	case err != nil:
+		return Committed{}, err
+	case out.Failure == codePrecondition:
+		out.Index -= len(t.Acks) + len(t.Items) // the broker counts those first
+		return Committed{}, &out.PreconditionError
+	case !out.Success:
+		return Committed{}, &Error{Status: http.StatusOK, Code: out.Failure, Text: out.Text}
+	}
+	return t.results(out.Results)
+}
+
+func checkPositions(positions []GroupPosition) error {
+	for _, p := range positions {
+		if err := checkUTF8(p.Queue, p.Partition, p.Group, p.Metadata); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (t *Transaction) operations() []any {
+	type ackOperation struct {
+		Type string `json:"type"`
+		Ack
+	}
+	operations := make([]any, 0, len(t.Acks)+1)
+	for _, ack := range t.Acks {
+		operations = append(operations, ackOperation{"ack", ack})
+	}
+	if len(t.Items) > 0 {
+		operations = append(operations, map[string]any{"type": "push", "items": t.Items})
+	}
+	return operations
+}
+
+// results decodes the broker's one list, which has the order of the fields of t (X4).
+func (t *Transaction) results(all []json.RawMessage) (done Committed, err error) {
+	all, done.Messages, err = decodeFirst[Transacted](all, len(t.Acks)+len(t.Items))
+	if err == nil {
+		all, done.KV, err = decodeFirst[KVResult](all, len(t.KV))
+	}
+	if err == nil {
+		_, done.Timers, err = decodeFirst[TimerResult](all, len(t.Timers))
+	}
+	if err != nil {
+		return Committed{}, fmt.Errorf("the transaction has committed, but its results cannot be read: %w", err)
+	}
+	return done, nil
+}
+
+func decodeFirst[T any](all []json.RawMessage, n int) (rest []json.RawMessage, first []T, err error) {
+	if len(all) < n {
+		return nil, nil, fmt.Errorf("%d are missing", n-len(all))
+	}
+	first = make([]T, n)
+	for i := range first {
+		if err := json.Unmarshal(all[i], &first[i]); err != nil {
+			return nil, nil, err
+		}
+	}
+	return all[n:], first, nil
+}
