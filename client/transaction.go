@@ -46,6 +46,16 @@ type GroupPosition struct {
 	Metadata  string `json:"metadata,omitempty"`
 }
 
+// Positions lists the stored cursors of a group, with the metadata that transactions gave them.
+func (c *Client) Positions(ctx context.Context, group string) ([]GroupPosition, error) {
+	var out struct{ Entries []GroupPosition }
+	err := c.exchange(ctx, true, http.MethodPost, api("consumer-groups", "positions"), map[string]string{"consumerGroup": group}, &out)
+	for i := range out.Entries {
+		out.Entries[i].Group = group
+	}
+	return out.Entries, err
+}
+
 // Committed holds the results of a [Transaction].
 type Committed struct {
 	Messages []Transacted // of the acks, followed by those of the items
