@@ -59,6 +59,7 @@ func (c *console) commands() *cli.Command {
 		queuesCommand(c), queueCommand(c), groupsCommand(c), groupCommand(c),
 		whyCommand(c), leasesCommand(c), workersCommand(c), dlqCommand(c),
 		peekCommand(c), searchCommand(c), pushCommand(c), popCommand(c), ackCommand(c), releaseCommand(c), tailCommand(c), topCommand(c),
+		kvCommand(c), lockCommand(c), timerCommand(c), streamsCommand(c),
 		healthCommand(c), auditCommand(c), maintenanceCommand(c), clusterCommand(c), benchCommand(c),
 		exportCommand(c), importCommand(c), configCommand(c), tokenCommand(c), keyCommand(c),
 		completionCommand(c, root.spec), manCommand(c), versionCommand(c), helpCommand(c),

@@ -15,9 +15,9 @@ import (
 // completionTimeout is how long a press of the tab key may wait for the broker.
 const completionTimeout = 2 * time.Second
 
-// completeNames extends the completion of a command by the names of queues, groups and options.
-// It offers the first two for the flags -queue and -group, and for the arguments that argsUsage
-// calls QUEUE and GROUP. Errors stay silent, because they would garble the prompt.
+// completeNames extends the completion of a command by the names of queues, groups, namespaces
+// and options. It offers the first three for the flags -queue and -group, and for the arguments that
+// argsUsage calls QUEUE, GROUP and NAMESPACE. Errors would garble the prompt, so they stay silent.
 func (r *remote) completeNames(argsUsage string) cli.ShellCompleteFunc {
 	others := r.spec.ShellComplete
 	return func(ctx context.Context, cmd *cli.Command) {
@@ -29,7 +29,7 @@ func (r *remote) completeNames(argsUsage string) cli.ShellCompleteFunc {
 			}
 			return
 		}
-		if len(cmd.Commands) > 0 || wanted != "QUEUE" && wanted != "GROUP" {
+		if len(cmd.Commands) > 0 || wanted != "QUEUE" && wanted != "GROUP" && wanted != "NAMESPACE" {
 			others(ctx, cmd)
 			return
 		}
@@ -72,7 +72,7 @@ func wantedAfter(cmd *cli.Command, typed, arguments []string) string {
 	return strings.Trim(arguments[given], "[]")
 }
 
-// names returns the names of all queues or groups, and none if the request fails.
+// names returns the names of all queues, groups or namespaces, and none if the request fails.
 func (r *remote) names(kind string) (names []string) {
 	ctx, cancel := r.ctx(0)
 	defer cancel()
@@ -80,6 +80,13 @@ func (r *remote) names(kind string) (names []string) {
 		groups, _ := r.Groups(ctx) //nolint:errcheck // there is then nothing to offer
 		for _, g := range groups {
 			names = append(names, g.Name)
+		}
+		return names
+	}
+	if kind == "NAMESPACE" {
+		namespaces, _ := r.KVNamespaces(ctx) //nolint:errcheck // there is then nothing to offer
+		for _, ns := range namespaces {
+			names = append(names, ns.Name)
 		}
 		return names
 	}

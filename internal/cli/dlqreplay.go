@@ -1,14 +1,10 @@
 package cli
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"os"
-	"strings"
 
 	"queend/client"
 	"queend/internal/exit"
@@ -123,31 +119,9 @@ func (l *dlqOptions) findOne() (id string, err error) {
 }
 
 // correctedPayload returns the one JSON value of -payload, or nil without that flag.
-func (l *dlqOptions) correctedPayload() (payload json.RawMessage, err error) {
-	var in io.Reader = strings.NewReader(l.payload)
-	switch path, isFile := strings.CutPrefix(l.payload, "@"); {
-	case l.payload == "":
+func (l *dlqOptions) correctedPayload() (json.RawMessage, error) {
+	if l.payload == "" {
 		return nil, nil
-	case l.payload == "-":
-		in = l.c.stdin
-	case isFile:
-		data, err := os.ReadFile(path)
-		if err != nil {
-			return nil, err
-		}
-		in = bytes.NewReader(data)
 	}
-	for value, err := range jsonValues(in) {
-		if err != nil {
-			return nil, err
-		}
-		if payload != nil {
-			return nil, fmt.Errorf("%s starts a second JSON value, but a message has one payload", value.location())
-		}
-		payload = value.data
-	}
-	if payload == nil {
-		return nil, errors.New("there is no JSON value")
-	}
-	return payload, nil
+	return l.c.oneValue(l.payload)
 }

@@ -17,7 +17,7 @@ import (
 
 // exportLine is one line of an export. Kind determines which fields are set.
 type exportLine struct {
-	Kind          string          `json:"kind"` // queue, message, deadLetter, group or empty
+	Kind          string          `json:"kind"` // queue, message, deadLetter, group, kv, timer or empty
 	Queue         string          `json:"queue"`
 	Namespace     string          `json:"namespace,omitempty"`
 	Task          string          `json:"task,omitempty"`
@@ -44,6 +44,19 @@ type exportLine struct {
 	Conflation bool            `json:"conflation,omitempty"`
 	Cursors    []client.Cursor `json:"cursors,omitempty"`
 
+	// Fields of a row of the key-value store, which also has Namespace. A timer has Key too.
+	Key       string          `json:"key,omitempty"`
+	Value     json.RawMessage `json:"value,omitempty"`
+	ExpiresAt string          `json:"expiresAt,omitempty"`
+	Forever   bool            `json:"forever,omitempty"`
+
+	// Fields of a timer.
+	DeliverAt string  `json:"deliverAt,omitempty"`
+	Cron      string  `json:"cron,omitempty"`
+	TimeZone  string  `json:"timeZone,omitempty"`
+	Base64    *string `json:"payloadBase64,omitempty"` // replaces a Payload that is not JSON
+	Encrypted bool    `json:"encrypted,omitempty"`
+
 	// The first and the last line are marked, so that import can detect truncation. Extra
 	// fields, unlike extra lines, do not disturb readers that do not know them. Only an
 	// export without content has a line of the kind "empty" to carry the marks.
@@ -63,6 +76,11 @@ type exporter struct {
 	toTerminal bool
 	pending    *exportLine             // the newest line; it is written once it is known whether it is the last
 	ends       map[partitionName]int64 // next offset of the partitions that were exported
+
+	timers, keys int
+	ciphertexts  int // timers whose payload is encrypted
+	groupNames   []string
+	hasPermits   bool // the namespace of locks was left out
 }
 
 // partitionName identifies a partition across queues.
@@ -72,10 +90,11 @@ func exportCommand(c *console) *cli.Command {
 	r := c.newRemote("export", "", "print queues and their messages as JSON lines",
 		`Prints queues as JSON lines for queend import: each queue with its options, its
 retained messages in partition order and its dead letters, then the groups with
-their cursors. Claims nothing. Covers one tenant: that of -tenant, or else the
-default tenant.`)
+their cursors, the key-value store and the pending timers. Locks and the state of
+streams are left out. Claims nothing. Covers one tenant: that of -tenant, or else
+the default tenant.`)
 	var queue string
-	r.stringFlag(&queue, "queue", "export only this queue")
+	r.stringFlag(&queue, "queue", "export only this queue with its timers, and no keys")
 	return r.action(0, 0, func() int {
 		e := &exporter{
 			remote: r, out: bufio.NewWriterSize(c.stdout, 1<<20), progress: c.progress(),
@@ -94,6 +113,7 @@ default tenant.`)
 			return e.failed(err)
 		}
 		fmt.Fprintf(c.stderr, "%d messages exported\n", e.messages)
+		e.noteKeyed(queue)
 		e.noteWrongKey()
 		e.noteOmissions()
 		return exit.OK
@@ -127,26 +147,45 @@ func (e *exporter) noteOmissions() {
 	}
 }
 
+// all writes one queue, or everything if queue is "". Timers are read first, so that one that
+// fires meanwhile is in the export as a timer, as a message or as both. They are written last,
+// because an overdue one fires as soon as it is imported.
 func (e *exporter) all(queue string) error {
+	timers, err := e.readTimers(queue)
+	if err != nil {
+		return err
+	}
 	names := []string{queue}
 	if queue == "" {
-		ctx, cancel := e.ctx(0)
-		defer cancel()
-		queues, err := e.Queues(ctx)
-		if err != nil {
-			return err
+		names, err = e.queueNames()
+	} else if len(timers) > 0 {
+		if _, err = request(e.remote, e.Queue, queue); hasStatus(err, http.StatusNotFound) {
+			return e.writeTimers(timers) // the first one to fire will create the queue
 		}
-		names = names[:0]
-		for _, q := range queues {
-			names = append(names, q.Name)
-		}
+	}
+	if err != nil {
+		return err
 	}
 	for _, name := range names {
 		if err := e.queue(name); err != nil {
 			return fmt.Errorf("queue %q: %w", name, err)
 		}
 	}
-	return e.groups(names)
+	if err = e.groups(names); err == nil && queue == "" {
+		err = e.keyValues()
+	}
+	if err != nil {
+		return err
+	}
+	return e.writeTimers(timers)
+}
+
+func (e *exporter) queueNames() (names []string, err error) {
+	queues, err := read(e.remote, e.Queues)
+	for _, q := range queues {
+		names = append(names, q.Name)
+	}
+	return names, err
 }
 
 // line adds a line to the export.
@@ -302,6 +341,7 @@ func (e *exporter) groups(queues []string) error {
 			if cursors[g.Name], err = e.group(g.Name); err != nil {
 				return fmt.Errorf("group %q: %w", g.Name, err)
 			}
+			e.groupNames = append(e.groupNames, g.Name)
 		}
 		if err := e.line(exportLine{
 			Kind: "group", Queue: g.QueueName, Group: g.Name, Mode: g.SubscriptionMode, Start: g.SubscriptionTimestamp,

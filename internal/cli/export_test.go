@@ -125,6 +125,9 @@ func firstDifference(want, got string) string {
 // contract are the routes that every server of the API has.
 var contract = regexp.MustCompile(`^(GET /health|GET /api/v1/(resources/queues(/[^/]*)?|dlq|system/maintenance|consumer-groups(/[^/]*)?)|POST /api/v1/fetch)$`)
 
+// optional are the listings that an export tries, and can do without.
+var optional = regexp.MustCompile(`^(GET /api/v1/(resources/(timers|kv/namespaces|streams)|timers/[^/]*)|POST /api/v1/consumer-groups/positions)$`)
+
 func TestAnExportNeedsOnlyWhatEveryServerHas(t *testing.T) {
 	from, to := newTestBroker(t), newTestBroker(t)
 	from.busy()
@@ -139,7 +142,9 @@ func TestAnExportNeedsOnlyWhatEveryServerHas(t *testing.T) {
 	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if route := r.Method + " " + r.URL.EscapedPath(); !contract.MatchString(route) {
 			mu.Lock()
-			refused = append(refused, route)
+			if !optional.MatchString(route) {
+				refused = append(refused, route)
+			}
 			mu.Unlock()
 			w.WriteHeader(http.StatusNotFound)
 			return

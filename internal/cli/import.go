@@ -22,6 +22,7 @@ import (
 // for the cursors and dead letters that follow.
 type importer struct {
 	*remote
+	keyedImport
 	batch  []client.Item
 	from   []origin // one for each item of batch
 	bytes  int
@@ -67,10 +68,11 @@ func importCommand(c *console) *cli.Command {
 	m.remote = c.newRemote("import", "", "load the output of export into a broker",
 		`Reads an export from the standard input. Creates the queues with their options,
 pushes the messages in order under their transaction ids, stores the dead letters
-and sets the cursors of the groups. An interrupted import can be repeated while
-the broker still remembers the ids (dedupWindowSeconds), and then adds only what
-is missing. Retention stays off until the import is complete. Exits with 1 if a
-message was not stored or the export is truncated.`)
+and sets the cursors of the groups. Then it stores the keys that do not exist yet
+and schedules the timers. An interrupted import can be repeated while the broker
+still remembers the ids (dedupWindowSeconds), and then adds only what is missing.
+Retention stays off until the import is complete. Exits with 1 if a message was
+not stored or the export is truncated.`)
 	m.boolFlag(&m.marks.partial, "partial", "accept an export that lacks lines, such as a filtered one")
 	return m.action(0, 0, m.run)
 }
@@ -85,6 +87,9 @@ func (m *importer) run() int {
 	}
 	if len(m.retentionOff) > 0 {
 		m.note("retention stays off for %d queues, %q the first, until an import of them succeeds", len(m.retentionOff), m.retentionOff[0].Queue)
+	}
+	if m.missedSlots > 0 {
+		m.note("%s became due after the export; that message is not sent, and the next one is", count(m.missedSlots, "recurring timer"))
 	}
 	if m.missed > 0 {
 		m.note("groups miss %d messages that retention removed after an earlier import; delete the queues and import again", m.missed)
@@ -103,11 +108,15 @@ func (m *importer) report() {
 		m.printJSON(map[string]int{
 			"queues": m.queues, "queued": m.statusCounts["queued"], "duplicates": m.statusCounts["duplicate"], "failed": m.statusCounts["failed"],
 			"groups": m.created.Groups, "cursors": m.created.Cursors, "deadLetters": m.created.DeadLetters, "known": m.created.Known,
+			"timers": m.scheduled, "keys": m.keys, "knownKeys": m.knownKeys, "expiredKeys": m.expiredKeys,
 		})
 		return
 	}
 	m.c.printf("%d queues, %d messages queued, %d known already, %d failed\n", m.queues, m.statusCounts["queued"], m.statusCounts["duplicate"], m.statusCounts["failed"])
 	m.c.printf("%d groups, %d cursors, %d dead letters, %d known already\n", m.created.Groups, m.created.Cursors, m.created.DeadLetters, m.created.Known)
+	if m.scheduled+m.keys+m.knownKeys+m.expiredKeys > 0 {
+		m.c.printf("%d timers, %d keys, %d keys known already, %d expired\n", m.scheduled, m.keys, m.knownKeys, m.expiredKeys)
+	}
 }
 
 func (m *importer) all(in io.Reader) error {
@@ -161,6 +170,12 @@ func (m *importer) line(text []byte) error {
 	}
 	if v.Kind == "deadLetter" {
 		return m.addDeadLetter(&v, len(text))
+	}
+	if v.Kind == "kv" {
+		return m.addRow(&v, len(text))
+	}
+	if v.Kind == "timer" {
+		return m.addTimer(&v, len(text))
 	}
 	if err := m.flush(); err != nil {
 		return err
@@ -239,12 +254,15 @@ func (m *importer) configure(body map[string]any) (warnings []string, err error)
 	return reply.Warnings, err
 }
 
-// flush sends the pending messages and dead letters.
+// flush sends the pending messages, dead letters, keys and timers.
 func (m *importer) flush() error {
 	if err := m.push(); err != nil {
 		return err
 	}
-	return m.storeDeadLetters()
+	if err := m.storeDeadLetters(); err != nil {
+		return err
+	}
+	return m.flushKeyed()
 }
 
 // addMessage adds a message to the batch.

@@ -10,7 +10,6 @@ import (
 
 	"queend"
 	"queend/client"
-	"queend/internal/exit"
 )
 
 var holderColumns = columns{
@@ -85,12 +84,7 @@ func listWork[T any](r *remote, things string, cols columns, page func(client.Wo
 		if err != nil {
 			return r.failed(r.nameMissing(q.Queue, "", err))
 		}
-		if len(rows) == 0 {
-			r.note("no %s", things)
-			return exit.Empty
-		}
-		printRows(r, cols, rows, cells)
-		return exit.OK
+		return printList(r, things, cols, rows, nil, cells)
 	})
 }
 

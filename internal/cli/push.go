@@ -8,6 +8,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"github.com/urfave/cli/v3"
@@ -22,6 +23,7 @@ type pushOptions struct {
 	partition, id string
 	text          bool
 	headers       map[string]string
+	due           *dueTime
 	statusCounts  map[string]int
 	arrays        string
 	pushed        int
@@ -35,25 +37,30 @@ func pushCommand(c *console) *cli.Command {
 		`Pushes each PAYLOAD, a JSON text, as a message. Without payloads it reads JSON
 values from the standard input, one per line or pretty-printed, in UTF-8 or
 UTF-16. If the input is a single array of several lines, each element becomes a
-message. Exits with 1 if a message was not stored.`)
+message. With -delay or -at, each message waits as a timer until it is due. Exits
+with 1 if a message was not stored.`)
 	p.stringFlag(&p.partition, "partition", "partition to push to (default: Default)")
 	p.stringFlag(&p.id, "id", "transaction id; several messages get the suffixes -1, -2, ...")
 	p.boolFlag(&p.text, "text", "treat payloads as text and store them as JSON strings")
 	p.stringFlag(&p.arrays, "arrays", "for arrays in the standard input: split pushes the elements, keep pushes each array whole")
-	p.eachFlag("header", "add the header `NAME=VALUE`; may be repeated", p.addHeader)
+	p.headerFlag(&p.headers)
+	p.due = p.dueFlags()
 	return p.action(1, math.MaxInt, p.run)
 }
 
-func (p *pushOptions) addHeader(pair string) error {
-	name, value, ok := strings.Cut(pair, "=")
-	if !ok {
-		return fmt.Errorf("%q is not name=value", pair)
-	}
-	if p.headers == nil {
-		p.headers = map[string]string{}
-	}
-	p.headers[name] = value
-	return nil
+// headerFlag adds -header, whose values go into *headers.
+func (cmd *command) headerFlag(headers *map[string]string) {
+	cmd.eachFlag("header", "add the header `NAME=VALUE`; may be repeated", func(pair string) error {
+		name, value, ok := strings.Cut(pair, "=")
+		if !ok {
+			return fmt.Errorf("%q is not name=value", pair)
+		}
+		if *headers == nil {
+			*headers = map[string]string{}
+		}
+		(*headers)[name] = value
+		return nil
+	})
 }
 
 func (p *pushOptions) run() int {
@@ -74,12 +81,17 @@ func (p *pushOptions) check() error {
 	if p.arrays != "" && (p.text || len(p.args) > 1) {
 		return errors.New("-arrays is for JSON in the standard input, not for -text or arguments")
 	}
-	for _, arg := range p.c.args {
-		if !utf8.ValidString(arg) && !slices.Contains(p.args[1:], arg) { // payloads have their own check
+	return cmp.Or(p.c.checkUTF8(p.args[1:]), oneOf("arrays", p.arrays, "split", "keep"), p.due.check())
+}
+
+// checkUTF8 checks the words of the command line, except payloads, which have their own check.
+func (c *console) checkUTF8(payloads []string) error {
+	for _, arg := range c.args {
+		if !utf8.ValidString(arg) && !slices.Contains(payloads, arg) {
 			return fmt.Errorf("%q is not valid UTF-8", arg)
 		}
 	}
-	return oneOf("arrays", p.arrays, "split", "keep")
+	return nil
 }
 
 // One request holds at most pushItems messages and about pushBytes bytes.
@@ -117,6 +129,7 @@ func (p *pushOptions) pushAll() error {
 // item builds the n-th message, counted from 1.
 func (p *pushOptions) item(payload []byte, n int) (item client.Item, err error) {
 	item = client.Item{Queue: p.arg(0), Partition: p.partition, Headers: p.headers, TransactionID: p.id, Payload: payload}
+	item.DelayMs, item.DeliverAt = int64(math.Ceil(float64(p.due.delay)/float64(time.Millisecond))), p.due.at
 	if p.id != "" && len(p.args) != 2 {
 		item.TransactionID = fmt.Sprintf("%s-%d", p.id, n)
 	}
@@ -173,7 +186,7 @@ func (r *remote) pushItems(items []client.Item) ([]client.Pushed, error) {
 func (p *pushOptions) report() int {
 	if !p.json {
 		var words []string
-		for _, status := range []string{"queued", "duplicate", "buffered", "failed"} {
+		for _, status := range []string{"queued", "scheduled", "duplicate", "buffered", "failed"} {
 			if n := p.statusCounts[status]; n > 0 {
 				words = append(words, fmt.Sprintf("%d %s", n, status))
 			}

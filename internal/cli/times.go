@@ -85,3 +85,41 @@ func (cmd *command) secondsFlag(p *int, name, usage string) {
 		return nil
 	})
 }
+
+// dueTime holds the flags -delay and -at, which say when a message is delivered.
+type dueTime struct {
+	delay time.Duration
+	at    time.Time
+}
+
+func (cmd *command) dueFlags() *dueTime {
+	d := new(dueTime)
+	cmd.spanFlag(&d.delay, "delay", "deliver after this `SPAN`, such as 90s or 2d")
+	cmd.eachFlag("at", "deliver at this future `TIME` with its zone, such as 2026-01-31T09:30:00Z", func(text string) error {
+		micros, ok := broker.ParseTime(text)
+		if !ok {
+			return fmt.Errorf("%q is not a date, or a time with its zone such as 2026-01-31T09:30:00Z; -delay takes a span", text)
+		}
+		// A mistyped year or zone would otherwise deliver the message at once.
+		if d.at = time.UnixMicro(micros); time.Until(d.at) < 0 {
+			return fmt.Errorf("%s has passed", formatTime(d.at))
+		}
+		return nil
+	})
+	return d
+}
+
+func (d *dueTime) check() error {
+	if d.delay != 0 && !d.at.IsZero() {
+		return errors.New("give either -delay or -at")
+	}
+	return nil
+}
+
+// remaining returns the time until the message is due, by the local clock.
+func (d *dueTime) remaining() time.Duration {
+	if d.at.IsZero() {
+		return d.delay
+	}
+	return time.Until(d.at)
+}

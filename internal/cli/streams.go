@@ -1,0 +1,33 @@
+package cli
+
+import (
+	"context"
+
+	"github.com/urfave/cli/v3"
+
+	"queend/client"
+)
+
+var streamColumns = columns{
+	{"QUERY", "its name"},
+	{"SOURCE", "the queue that it reads"},
+	{"SINK", "the queue of its results"},
+	{"ROWS", "the rows of its state"},
+	{"CREATED", "when it was first registered"},
+}
+
+func streamsCommand(c *console) *cli.Command {
+	r := c.newRemote("streams", "", "list the queries of stream processors",
+		"Lists the registered stream queries by name. Exits with 6 if there are none."+streamColumns.help("Columns"))
+	return r.listAction(0, func(n int) int {
+		queries, err := collect(r, n, r.streamPage)
+		return printList(r, "stream queries", streamColumns, queries, err, func(q *client.StreamQuery) []any {
+			return []any{q.Name, q.SourceQueue, orDash(q.SinkQueue), q.Rows, q.CreatedAt}
+		})
+	})
+}
+
+func (r *remote) streamPage(after string, limit int) ([]client.StreamQuery, string, error) {
+	page, err := read(r, func(ctx context.Context) (client.StreamQueryPage, error) { return r.StreamQueries(ctx, after, limit) })
+	return page.Queries, page.NextAfter, err
+}
