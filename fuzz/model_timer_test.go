@@ -65,22 +65,6 @@ func (h *harness) firingIsUnsure(moreFollows bool) bool {
 		q := h.m.queues[k.space]
 		return q != nil && q.opts.MaxMessages > 0 && q.opts.DropOldest
 	})
-	if h.m.repeatsWithoutWindow(due) {
-		return true
-	}
 	severalRecords := len(due) > 1 || moreFollows
 	return len(due) > 0 && (h.limitsAreUnsure(pushOp{}) || severalRecords && (drops || len(h.parked) > 0))
-}
-
-// repeatsWithoutWindow reports whether two of the timers have one id in a queue that does not deduplicate.
-func (m *model) repeatsWithoutWindow(timers []mKey) bool {
-	seen := map[mKey]bool{}
-	for _, k := range timers {
-		q, id := m.queues[k.space], mKey{k.space, m.timers[k].item.Txn}
-		if q != nil && q.opts.DedupWindowSeconds == 0 && seen[id] {
-			return true
-		}
-		seen[id] = true
-	}
-	return false
 }

@@ -188,3 +188,12 @@ func TestSeedsThatFoundSomething(t *testing.T) {
 		check(t, seed, 60, func(s *setup) { s.Keyed = false })
 	}
 }
+
+func TestT8_OnlyTheWindowDeduplicatesTimersThatFireTogether(t *testing.T) {
+	s, message := onDisk, pushItem{Queue: "q", Txn: "same"}
+	s.Keyed = true
+	for _, window := range []int64{0, 60} {
+		agrees(t, s, options(number("dedupWindowSeconds", window)),
+			timersOp{Items: []timerItem{{Key: "a", Message: message}, {Key: "b", Message: message}, {Key: "c", Message: message}}}, fireOp{})
+	}
+}

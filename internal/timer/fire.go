@@ -65,6 +65,10 @@ func stepLength(firings []firing) (n int) {
 // errQueueFull is the passing refusal of a step. Any other one is lasting (T15).
 var errQueueFull = errors.New("the queue is full")
 
+// errRepeat splits a step in which two timers have the same partition and transaction id. A push plan
+// stores only one of such items, but between timers only the queue's window decides that (T8).
+var errRepeat = errors.New("two timers of a step have the same transaction id")
+
 // fireStep fires timers in one record. If that is refused, it tries each half, so that only the timers
 // that cause a refusal bear it.
 func (svc *Service) fireStep(step []firing) {
@@ -126,6 +130,8 @@ func (svc *Service) planStep(step []*firing, lookup *store.IDLookup, envelopes p
 			ready = false
 		case out.Status == produce.PushFailed:
 			return true, errors.New(out.Error)
+		case out.Repeat:
+			return true, errRepeat
 		case out.Status == produce.PushDuplicate:
 			duplicates++
 		}
