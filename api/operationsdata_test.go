@@ -1,0 +1,297 @@
+package api
+
+import (
+	"queend"
+)
+
+type pushedItem struct {
+	Queue       string      `json:"queue"`
+	Payload     anything    `json:"payload"`
+	Partition   *string     `json:"partition,omitempty"`
+	Transaction *string     `json:"transactionId,omitempty"`
+	Trace       anything    `json:"traceId,omitempty"`
+	Headers     *object     `json:"headers,omitempty"`
+	DelayMS     *float64    `json:"delayMs,omitempty"`
+	DeliverAt   *momentSent `json:"deliverAt,omitempty"`
+}
+
+// txnItem is a message in a transaction. Without a payload it is {}.
+type txnItem struct {
+	Queue       string      `json:"queue"`
+	Payload     anything    `json:"payload,omitempty"`
+	Data        anything    `json:"data,omitempty"`
+	Partition   *string     `json:"partition,omitempty"`
+	Transaction *string     `json:"transactionId,omitempty"`
+	Trace       anything    `json:"traceId,omitempty"`
+	Headers     *object     `json:"headers,omitempty"`
+	DelayMS     *float64    `json:"delayMs,omitempty"`
+	DeliverAt   *momentSent `json:"deliverAt,omitempty"`
+}
+
+type pushBody struct {
+	Items []pushedItem `json:"items"`
+}
+
+type pushResult struct {
+	Index       int       `json:"index"`
+	ID          queend.ID `json:"message_id"`
+	Transaction string    `json:"transaction_id"`
+	Queue       string    `json:"queueName"`
+	Status      string    `json:"status" enum:"queued duplicate buffered failed scheduled"`
+	TimerKey    string    `json:"timerKey,omitempty"`
+	DeliverAt   moment    `json:"deliverAt,omitzero"`
+	Offset      int64     `json:"offset,omitempty"`
+	Error       string    `json:"error,omitempty"`
+}
+
+type poppedMessage struct {
+	ID          queend.ID  `json:"id"`
+	Transaction string     `json:"transactionId"`
+	Trace       *queend.ID `json:"traceId"`
+	Data        anything   `json:"data"`
+	Producer    *string    `json:"producerSub"`
+	Created     moment     `json:"createdAt"`
+	Queue       string     `json:"queue"`
+	PartitionID queend.ID  `json:"partitionId"`
+	Partition   string     `json:"partition"`
+	Offset      int64      `json:"offset"`
+	Lease       string     `json:"leaseId"`
+	Group       string     `json:"consumerGroup"`
+	Attempt     int        `json:"deliveryAttempt"`
+	Headers     object     `json:"headers,omitempty"`
+}
+
+type popKnobs struct {
+	Partitions int   `json:"partitions"`
+	Batch      int   `json:"batch"`
+	WaitMS     int64 `json:"waitMs"`
+}
+
+// popAnswer has only messages and what conflation asks for while pops are
+// paused.
+type popAnswer struct {
+	Success     bool            `json:"success,omitempty"`
+	Queue       string          `json:"queue,omitempty"`
+	Partition   *string         `json:"partition,omitempty"`
+	PartitionID *queend.ID      `json:"partitionId,omitempty"`
+	Lease       string          `json:"leaseId,omitempty"`
+	Group       string          `json:"consumerGroup,omitempty"`
+	Messages    []poppedMessage `json:"messages"`
+	Claimed     int             `json:"partitionsClaimed,omitempty"`
+	Conflation  bool            `json:"conflation,omitempty"`
+	Conflict    bool            `json:"conflationConflict,omitempty"`
+	Paused      bool            `json:"paused,omitempty"`
+	Autopilot   popKnobs        `json:"autopilot,omitzero"`
+}
+
+type popRefusal struct {
+	Success  bool            `json:"success,omitempty"`
+	Error    string          `json:"error"`
+	Code     string          `json:"code,omitempty"`
+	Messages []poppedMessage `json:"messages,omitempty"`
+}
+
+type ackItem struct {
+	Transaction string  `json:"transactionId"`
+	PartitionID string  `json:"partitionId"`
+	Lease       *string `json:"leaseId,omitempty"`
+	Status      *string `json:"status,omitempty"`
+	Error       *string `json:"error,omitempty"`
+	DelayMS     *int64  `json:"delayMs,omitempty"`
+}
+
+type ackBody struct {
+	ackItem
+	Group *string `json:"consumerGroup,omitempty"`
+}
+
+type ackBatchBody struct {
+	Group *string   `json:"consumerGroup,omitempty"`
+	Acks  []ackItem `json:"acknowledgments"`
+}
+
+type ackAnswer struct {
+	Index       int     `json:"index"`
+	Transaction string  `json:"transactionId"`
+	Success     bool    `json:"success"`
+	Error       *string `json:"error"`
+	Released    bool    `json:"leaseReleased"`
+	DLQ         bool    `json:"dlq"`
+	Noop        bool    `json:"noop"`
+	Dropped     bool    `json:"dropped,omitempty"`
+	Conflated   int64   `json:"conflated,omitempty"`
+}
+
+type extendBody struct {
+	Seconds *int64 `json:"seconds,omitempty"`
+}
+
+type extendAnswer struct {
+	Lease    string  `json:"leaseId"`
+	Success  bool    `json:"success"`
+	Renewed  int     `json:"renewed"`
+	New      *moment `json:"newExpiresAt"`
+	Expires  *moment `json:"expiresAt"`
+	Expires2 *moment `json:"lease_expires_at"`
+}
+
+type releaseAnswer struct {
+	Lease    string `json:"leaseId"`
+	Success  bool   `json:"success"`
+	Released int    `json:"released"`
+}
+
+// txnOperation is an ack, or a push of items or of one item inline.
+type txnOperation struct {
+	Type        string    `json:"type" enum:"push ack"`
+	Items       []txnItem `json:"items,omitempty"`
+	Queue       *string   `json:"queue,omitempty"`
+	Partition   *string   `json:"partition,omitempty"`
+	Payload     anything  `json:"payload,omitempty"`
+	Data        anything  `json:"data,omitempty"`
+	Headers     *object   `json:"headers,omitempty"`
+	Trace       anything  `json:"traceId,omitempty"`
+	Transaction *string   `json:"transactionId,omitempty"`
+	PartitionID *string   `json:"partitionId,omitempty"`
+	Group       *string   `json:"consumerGroup,omitempty"`
+	Lease       *string   `json:"leaseId,omitempty"`
+	Status      *string   `json:"status,omitempty"`
+	Error       *string   `json:"error,omitempty"`
+	DelayMS     *int64    `json:"delayMs,omitempty"`
+}
+
+type txnBody struct {
+	Operations []txnOperation       `json:"operations,omitempty"`
+	Required   *[]string            `json:"requiredLeases,omitempty"`
+	KV         *[]kvOperation       `json:"kv,omitempty"`
+	Timers     *[]timerOperation    `json:"timers,omitempty"`
+	Positions  *[]positionOperation `json:"positions,omitempty"`
+}
+
+type txnResult struct {
+	Index       int       `json:"index"`
+	Type        string    `json:"type" enum:"push ack kv timer position"`
+	Success     bool      `json:"success,omitempty"`
+	Transaction string    `json:"transactionId,omitempty"`
+	MessageID   queend.ID `json:"messageId,omitzero"`
+	Queue       string    `json:"queueName,omitempty"`
+	Duplicate   bool      `json:"duplicate,omitempty"`
+	Error       *string   `json:"error,omitempty"`
+	DLQ         bool      `json:"dlq,omitempty"`
+	riderFindings
+}
+
+type txnAnswer struct {
+	ID      queend.ID   `json:"transactionId"`
+	Success bool        `json:"success"`
+	Reason  string      `json:"reason,omitempty"`
+	Error   string      `json:"error,omitempty"`
+	Code    string      `json:"code,omitempty"`
+	Results []txnResult `json:"results"`
+	Version int64       `json:"version,omitempty"`
+	Value   anything    `json:"value,omitempty"`
+	kvLost
+}
+
+type txnRefusal struct {
+	ID      queend.ID   `json:"transactionId,omitzero"`
+	Success bool        `json:"success,omitempty"`
+	Reason  string      `json:"reason,omitempty"`
+	Error   string      `json:"error"`
+	Code    string      `json:"code,omitempty"`
+	Detail  string      `json:"detail,omitempty"`
+	Results []txnResult `json:"results,omitempty"`
+}
+
+type fetchEntry struct {
+	Queue     string   `json:"queue"`
+	Partition anything `json:"partition,omitempty"`
+	Offset    *int64   `json:"offset,omitempty"`
+	MaxBytes  *int64   `json:"maxBytes,omitempty"`
+}
+
+type fetchBody struct {
+	Entries  []fetchEntry `json:"entries"`
+	MaxWait  *int64       `json:"maxWaitMs,omitempty"`
+	MinBytes *int64       `json:"minBytes,omitempty"`
+	MaxBytes *int64       `json:"maxBytes,omitempty"`
+}
+
+type fetchMarks struct {
+	End   int64  `json:"highWatermark"`
+	Start int64  `json:"logStartOffset"`
+	Error string `json:"error,omitempty" enum:"UNKNOWN_TOPIC_OR_PARTITION OFFSET_OUT_OF_RANGE"`
+}
+
+type fetchRecord struct {
+	Offset      int64    `json:"offset"`
+	Transaction string   `json:"transactionId"`
+	Payload     anything `json:"payload"`
+	At          moment   `json:"ts"`
+	Headers     object   `json:"headers,omitempty"`
+}
+
+type fetchedEntry struct {
+	Queue     string        `json:"queue"`
+	Partition string        `json:"partition"`
+	Records   []fetchRecord `json:"records"`
+	fetchMarks
+}
+
+type fetchAnswer struct {
+	Entries []fetchedEntry `json:"entries"`
+}
+
+type offsetEntry struct {
+	Queue     string   `json:"queue"`
+	Partition anything `json:"partition,omitempty"`
+	At        anything `json:"timestamp"`
+}
+
+type offsetsBody struct {
+	Entries []offsetEntry `json:"entries"`
+}
+
+type foundEntry struct {
+	Queue     string  `json:"queue"`
+	Partition string  `json:"partition"`
+	Offset    *int64  `json:"offset"`
+	At        *moment `json:"ts"`
+	fetchMarks
+}
+
+type offsetsAnswer struct {
+	Entries []foundEntry `json:"entries"`
+}
+
+type changedRequest struct {
+	Queue string   `json:"queue"`
+	Since anything `json:"since,omitempty"`
+	After *string  `json:"after,omitempty"`
+	Limit *int64   `json:"limit,omitempty"`
+}
+
+type changedBody struct {
+	Entries []changedRequest `json:"entries"`
+}
+
+type changedPartition struct {
+	ID       queend.ID `json:"id"`
+	Name     string    `json:"name"`
+	Last     int64     `json:"lastOffset"`
+	LogStart int64     `json:"logStart"`
+	At       *moment   `json:"lastWriteAt"`
+}
+
+type changedEntry struct {
+	Queue      string             `json:"queue"`
+	Partitions []changedPartition `json:"partitions"`
+	Next       *string            `json:"next"`
+	Error      string             `json:"error,omitempty" enum:"UNKNOWN_TOPIC_OR_PARTITION BAD_CURSOR"`
+}
+
+type changedAnswer struct {
+	Degraded bool           `json:"safeTimeDegraded"`
+	Safe     moment         `json:"safeTime"`
+	Entries  []changedEntry `json:"entries"`
+}

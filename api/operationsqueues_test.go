@@ -1,0 +1,234 @@
+package api
+
+import (
+	"queend"
+	"queend/api/internal/admin"
+	"queend/api/internal/httpx"
+	"queend/api/internal/reports"
+)
+
+type configureRequest struct {
+	Queue     string       `json:"queue"`
+	Namespace *string      `json:"namespace,omitempty"`
+	Task      *string      `json:"task,omitempty"`
+	Mode      *string      `json:"mode,omitempty"`
+	Options   *someOptions `json:"options,omitzero"`
+	DryRun    *bool        `json:"dryRun,omitempty"`
+}
+
+// someOptions are options of a queue, each of which may be left out or null.
+type someOptions struct{}
+
+type configureAnswer struct {
+	Configured bool          `json:"configured"`
+	DryRun     bool          `json:"dryRun,omitempty"`
+	QueueID    *queend.ID    `json:"queueId"`
+	Partition  *string       `json:"partitionId"`
+	Queue      string        `json:"queue"`
+	Namespace  string        `json:"namespace"`
+	Task       string        `json:"task"`
+	Storage    string        `json:"storage"`
+	Options    admin.Options `json:"options"`
+	Changed    []string      `json:"changed"`
+	Warnings   []string      `json:"warnings"`
+}
+
+type queueDeleted struct {
+	Deleted bool   `json:"deleted"`
+	Queue   string `json:"queue"`
+	Existed bool   `json:"existed"`
+	Message string `json:"message,omitempty"`
+}
+
+type depthCounts struct {
+	Pending    int64 `json:"pending"`
+	Processing int64 `json:"processing"`
+	Ready      int64 `json:"ready"`
+	Delayed    int64 `json:"delayed,omitempty"`
+}
+
+// The types of responses that are streamed part by part.
+
+type queueDetailPage struct {
+	admin.QueueDetailHead
+	Partitions []queuePartition `json:"partitions"`
+	admin.QueueDetailTotals
+}
+
+type statusQueuePage struct {
+	Queue      reports.StatusQueueHead `json:"queue"`
+	Partitions []statusPartition       `json:"partitions"`
+	Totals     reports.StatusTotals    `json:"totals"`
+}
+
+type groupQueue struct {
+	Conflation bool             `json:"conflation"`
+	Partitions []groupPartition `json:"partitions"`
+}
+
+type queueOpsPage struct {
+	reports.WindowHead
+	Series []reports.QueueOps `json:"series"`
+	Queues []string           `json:"queues"`
+}
+
+type depthRow struct {
+	Partition string `json:"partition"`
+	depthCounts
+}
+
+type depthAnswer struct {
+	Queue string  `json:"queue"`
+	Group *string `json:"group"`
+	depthCounts
+	PartitionsPending int        `json:"partitionsPending"`
+	PartitionsReady   int        `json:"partitionsReady"`
+	Conflation        bool       `json:"conflation"`
+	EffectivePending  int64      `json:"effectivePending"`
+	EffectiveReady    int64      `json:"effectiveReady"`
+	Partitions        []depthRow `json:"partitions"`
+}
+
+type labelCounts struct {
+	Queues     int `json:"queues"`
+	Partitions int `json:"partitions"`
+	Messages   struct {
+		Total   int64 `json:"total"`
+		Pending int64 `json:"pending"`
+	} `json:"messages"`
+}
+
+type namespaceRow struct {
+	Namespace string `json:"namespace"`
+	labelCounts
+}
+
+type namespacesAnswer struct {
+	Namespaces []namespaceRow `json:"namespaces"`
+}
+
+type taskRow struct {
+	Task string `json:"task"`
+	labelCounts
+}
+
+type tasksAnswer struct {
+	Tasks []taskRow `json:"tasks"`
+}
+
+type importedCursor struct {
+	Partition *string `json:"partition,omitempty"`
+	Next      int64   `json:"next"`
+}
+
+type importedGroup struct {
+	Name       *string           `json:"name,omitempty"`
+	Mode       *string           `json:"mode,omitempty"`
+	Start      *momentSent       `json:"start,omitempty"`
+	Conflation *bool             `json:"conflation,omitempty"`
+	Cursors    *[]importedCursor `json:"cursors,omitempty"`
+}
+
+type importedLetter struct {
+	ID          *string     `json:"id,omitempty"`
+	Partition   *string     `json:"partition,omitempty"`
+	Group       *string     `json:"consumerGroup,omitempty"`
+	Offset      *int64      `json:"offset,omitempty"`
+	Transaction string      `json:"transactionId"`
+	Producer    *string     `json:"producerSub,omitempty"`
+	Payload     anything    `json:"payload"`
+	Headers     *object     `json:"headers,omitempty"`
+	Error       *string     `json:"errorMessage,omitempty"`
+	Retries     *int64      `json:"retryCount,omitempty"`
+	Attempts    *int64      `json:"attempts,omitempty"`
+	Enqueued    *momentSent `json:"enqueuedAt,omitempty"`
+}
+
+type importBody struct {
+	Queue   string            `json:"queue"`
+	Groups  *[]importedGroup  `json:"groups,omitempty"`
+	Letters *[]importedLetter `json:"deadLetters,omitempty"`
+}
+
+type subscriptionBody struct {
+	At momentSent `json:"subscriptionTimestamp"`
+}
+
+type seekRequest struct {
+	ToEnd       *bool       `json:"toEnd,omitempty"`
+	ToBeginning *bool       `json:"toBeginning,omitempty"`
+	At          *momentSent `json:"timestamp,omitempty"`
+	DryRun      *bool       `json:"dryRun,omitempty"`
+}
+
+type partitionSeekRequest struct {
+	seekRequest
+	Offset *int64 `json:"offset,omitempty"`
+}
+
+type pauseRequest struct {
+	Seconds *int64 `json:"seconds,omitempty"`
+}
+
+type skipRequest struct {
+	DeadLetter bool  `json:"deadLetter,omitempty"`
+	Offset     int64 `json:"offset,omitempty"`
+	DryRun     bool  `json:"dryRun,omitempty"`
+}
+
+type purgeRequest struct {
+	Partition string     `json:"partition,omitempty"`
+	Before    momentSent `json:"before,omitzero"`
+	DryRun    bool       `json:"dryRun,omitempty"`
+}
+
+// lagRow is a group on one partition as GET /consumer-groups/lagging lists it.
+type lagRow struct {
+	Group       string         `json:"consumer_group"`
+	Queue       string         `json:"queue_name"`
+	Partition   string         `json:"partition_name"`
+	PartitionID string         `json:"partition_id"`
+	Worker      *string        `json:"worker_id"`
+	Lag         int64          `json:"offset_lag"`
+	Seconds     int64          `json:"time_lag_seconds"`
+	Hours       float64        `json:"lag_hours"`
+	Oldest      *httpx.Instant `json:"oldest_unconsumed_at"`
+	Consumed    *httpx.Instant `json:"last_consumed_at"` // not kept: always null
+}
+
+// groupPartition is one partition in GET /consumer-groups/:group.
+type groupPartition struct {
+	Partition    string         `json:"partition"`
+	Worker       *string        `json:"workerId"`
+	LastConsumed *httpx.Instant `json:"lastConsumedAt"` // not kept: always null
+	Consumed     int64          `json:"totalConsumed"`
+	Lag          int64          `json:"offsetLag"`
+	Seconds      int64          `json:"timeLagSeconds"`
+	Leased       bool           `json:"leaseActive"`
+}
+
+// queuePartition is a partition in the detail of its queue.
+type queuePartition struct {
+	ID      string         `json:"id"`
+	Name    string         `json:"name"`
+	Created httpx.Instant  `json:"createdAt"`
+	Stats   admin.Counts   `json:"stats"`
+	Oldest  *httpx.Instant `json:"oldestMessage"`
+	Newest  *httpx.Instant `json:"newestMessage"`
+}
+
+// statusPartition is a partition in the status of its queue.
+type statusPartition struct {
+	ID       string             `json:"id"`
+	Name     string             `json:"name"`
+	Created  httpx.Instant      `json:"createdAt"`
+	Messages reports.FiveCounts `json:"messages"`
+	Stats    admin.Counts       `json:"stats"`
+	Cursor   struct {
+		Consumed int64 `json:"totalConsumed"`
+		Batches  int64 `json:"batchesConsumed"` // not kept: always 0
+	} `json:"cursor"`
+	Activity *httpx.Instant `json:"lastActivity"`
+	Oldest   *httpx.Instant `json:"oldestMessage"`
+	Newest   *httpx.Instant `json:"newestMessage"`
+}
