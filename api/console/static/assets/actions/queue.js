@@ -47,6 +47,7 @@ export const pushMessage = (into = '') => openAction({
           queued: `Pushed to “${queue}” at offset ${result.offset}.`,
           duplicate: 'The partition has this transaction id already, so nothing was pushed.',
           buffered: 'The message waits in the spool until push maintenance ends.',
+          scheduled: 'The message waits as a timer.',
         }[result.status];
       },
     };
