@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"regexp"
 	"testing"
 	"time"
 
@@ -53,6 +54,13 @@ func TestTheFaultsOfThePastCanBeRepaired(t *testing.T) {
 	}
 	if audit := must(c.Audit(ctx, client.AuditQuery{})); len(audit.Entries) < 3 {
 		t.Errorf("%+v", audit)
+	}
+	for path, want := range map[string]string{
+		"timers/emails": `"timerKey":"newsletter".*"timerKey":"remind-customer-`, "resources/kv/namespaces": `"queen-locks".*"sales"`,
+	} {
+		if got := must(c.Call(ctx, "GET", "/api/v1/"+path, nil, nil)); !regexp.MustCompile(want).Match(got) {
+			t.Errorf("%s: %s", path, got)
+		}
 	}
 
 	must(c.Skip(ctx, client.Skip{Subscription: client.Subscription{Queue: "orders", Group: "fulfilment"}, Partition: "customer-1042"}))

@@ -54,7 +54,10 @@ func (s *shop) produce(ctx context.Context, step time.Duration) error {
 	for ; s.due >= 1; s.due-- {
 		items = append(items, s.newOrder(firstCustomer+s.random.IntN(customers), fmt.Sprint(10115+s.random.IntN(80000))))
 	}
-	return s.push(ctx, items)
+	if err := s.push(ctx, items); err != nil || len(items) == 0 {
+		return err
+	}
+	return s.keepState(ctx, len(items), items[0].Partition)
 }
 
 func (s *shop) push(ctx context.Context, items []client.Item) error {

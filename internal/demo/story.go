@@ -32,6 +32,7 @@ var incidents = map[time.Duration]incident{
 		s.unlucky = true
 		return err
 	},
+	time.Minute: scheduleNewsletter,
 	// The mail provider is down for a while, which leaves a hill in the chart of the backlog.
 	14 * time.Minute: func(ctx context.Context, s *shop) error {
 		_, err := s.client.Pause(ctx, client.Subscription{Queue: "emails", Group: "mailer"}, 0)
