@@ -18,6 +18,8 @@ const PICTURES = [
   { name: 'message', at: 'queues/orders/groups/fulfilment', click: ['td.fill a'], height: 900 },
   { name: 'dead-letters', at: 'dead-letters?queue=emails', height: 620 },
   { name: 'replay', at: 'dead-letters?queue=emails', click: ['td.actions button', 'dialog summary'], height: 780, colorScheme: 'dark' },
+  { name: 'timers', at: 'timers/emails', height: 480 },
+  { name: 'keys', at: 'state?namespace=sales', height: 400, colorScheme: 'dark' },
   { name: 'system', at: 'system/audit', height: 600 },
   { name: 'cluster', at: 'system/cluster', height: 800, ofCluster: true },
 ];

@@ -3,7 +3,7 @@
 import { check } from './support/appearance.js';
 import { WITH_TOKENS } from './support/broker.js';
 import { expect, test } from './support/fixtures.js';
-import { fillShop } from './support/shop.js';
+import { fillShop, fillState } from './support/shop.js';
 
 test.use({ settings: WITH_TOKENS });
 
@@ -20,6 +20,13 @@ const VIEWS = {
     ['messages', 'bad-1'],
     ['dead-letters', 'billing (2)'],
     ['dead-letters?queue=orders', 'By error', ['dead-1', 'Replay', 'Delete', 'Replay all', 'Delete all']],
+  ],
+  'timers and state': [
+    ['timers/orders', 'Europe/Rome', ['Cancel']],
+    ['timers/orders/daily', 'Transaction id'],
+    ['state?namespace=carts', 'eu/alice', ['eu/alice', 'Delete']],
+    ['state/locks', 'export', ['Release']],
+    ['state/streams', 'totals'],
   ],
   'system': [
     ['system', 'Healthy', ['Turn pop maintenance on']],
@@ -39,6 +46,7 @@ async function checkDialog(ui, opener) {
 for (const [name, views] of Object.entries(VIEWS)) {
   test(`the views of ${name}`, async ({ ui, broker }) => {
     await fillShop(broker);
+    await fillState(broker);
     await broker.configure(`a-long-name-${'x'.repeat(200)}`);
     await ui.signIn({ role: 'admin', sub: 'olga' });
     for (const [route, text, buttons = []] of views) {

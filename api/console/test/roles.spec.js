@@ -1,22 +1,30 @@
 import { tokenFor, WITH_TOKENS } from './support/broker.js';
 import { expect, test } from './support/fixtures.js';
-import { fillShop } from './support/shop.js';
+import { fillShop, fillState } from './support/shop.js';
 
 test.use({ settings: WITH_TOKENS });
 
 test.beforeEach(({ broker }) => fillShop(broker));
 
-/** The buttons of each view that a worker's role gets, and those that only an admin gets besides. */
+/** The buttons of each view that all readers get, those of a worker's role, and those that only an admin gets besides. */
 const OFFERS = {
   'queues/orders/groups/billing': { work: ['Pause', 'Rewind', 'Skip the message', 'Skip', 'Release'], admin: ['Delete'] },
   '': { work: ['Create a queue', 'Push a message'], admin: [] },
   'queues/orders/partitions': { work: ['Push a message'], admin: ['Purge', 'Delete'] },
   'dead-letters?queue=orders': { work: ['Replay all', 'Delete all', 'Replay', 'Delete'], admin: [] },
-  'system': { work: [], admin: ['Turn push maintenance on', 'Turn pop maintenance on'] },
+  'timers/orders': { work: ['Cancel'], admin: [] },
+  'timers/orders/daily': { all: ['Copy', 'Download'], work: ['Cancel the timer'], admin: [] },
+  'state?namespace=carts': { work: ['Delete'], admin: [] },
+  'state/locks': { work: ['Release'], admin: [] },
+  'system': {
+    work: [],
+    admin: ['Turn push maintenance on', 'Turn pop maintenance on', 'Turn the key-value store off', 'Turn timer scheduling off', 'Turn timer firing off'],
+  },
 };
 
 for (const [role, levels] of [['admin', ['work', 'admin']], ['read-write', ['work']], ['read-only', []]]) {
   test(`${role} is offered exactly what it may do`, async ({ ui, page, broker }) => {
+    await fillState(broker);
     await ui.signIn({ role, sub: 'olga' });
     await expect(page.getByRole('banner')).toContainText(`olga · ${role}`);
     for (const [route, offers] of Object.entries(OFFERS)) {
@@ -24,7 +32,7 @@ for (const [role, levels] of [['admin', ['work', 'admin']], ['read-write', ['wor
       if (route.startsWith('queues')) await expect(ui.main.locator('.page-head .badge')).toBeVisible();
       if (route.includes('groups')) await expect(ui.rows('Leases')).toHaveCount(1);
       const offered = async () => new Set(await ui.main.locator('button.button').allTextContents());
-      await expect.poll(offered, route).toEqual(new Set(levels.flatMap((level) => offers[level])));
+      await expect.poll(offered, route).toEqual(new Set([...(offers.all ?? []), ...levels.flatMap((level) => offers[level])]));
     }
     await expect(ui.link('Settings')).toHaveCount(role === 'admin' ? 1 : 0);
     await ui.open('system/audit');
@@ -56,7 +64,7 @@ test('write-only can push, and is not led to pages that it cannot read', async (
 test('a page that the role may not read says why', async ({ ui }) => {
   ui.expectFailures(403);
   await ui.signIn({ role: 'write-only' });
-  for (const route of ['messages', 'dead-letters', 'queues/orders', 'system/settings']) {
+  for (const route of ['messages', 'dead-letters', 'queues/orders', 'timers', 'state', 'system/settings']) {
     await ui.open(route);
     await expect(ui.main).toContainText('It has the role write-only');
   }
@@ -72,7 +80,7 @@ test('an admin of some queues gets only those, and nothing that concerns the who
   await expect(ui.column('Messages')).toHaveText(['mail-1']);
   await ui.open('system');
   await expect(ui.value('Queues')).toHaveText('ma*');
-  await expect(ui.card('Maintenance').or(ui.link('Settings'))).toHaveCount(0);
+  await expect(ui.card('Maintenance').or(ui.card('Features')).or(ui.link('Settings'))).toHaveCount(0);
   await ui.open('queues/mail');
   await ui.button('Purge').click();
   await ui.confirm('Purge');

@@ -40,6 +40,8 @@ declare global {
   type GroupPartition = Answer<'/api/v1/consumer-groups/{group}/queues/{queue}/partitions'>['partitions'][number];
   type ListedMessage = Answer<'/api/v1/messages'>['messages'][number];
   type DeadLetter = Answer<'/api/v1/dlq'>['messages'][number];
+  type Timer = NonNullable<Answer<'/api/v1/timers/{queue}'>['rows']>[number];
+  type KVRow = Answer<'/api/v1/resources/kv/list', 'post'>['rows'][number];
   type Cluster = Answer<'/api/v1/raft/members'>;
   type Member = Cluster['members'][number];
 

@@ -15,7 +15,10 @@ import { overviewView } from './views/overview.js';
 import { queueView } from './views/queue.js';
 import { main, showShell } from './views/shell.js';
 import { signInView } from './views/signin.js';
+import { stateView } from './views/state.js';
 import { systemView } from './views/system.js';
+import { timerView } from './views/timer.js';
+import { timersView } from './views/timers.js';
 
 /**
  * @param {string[]} path
@@ -27,6 +30,8 @@ function viewOf([section, ...rest], page) {
   if (section === 'queues' && rest.length > 0) return queueView(page, rest[0], rest[1]);
   if (section === 'messages') return rest.length === 2 ? messageView(page, rest[0], rest[1]) : messagesView(page);
   if (section === 'dead-letters') return deadLettersView(page);
+  if (section === 'timers') return rest.length === 2 ? timerView(page, rest[0], rest[1]) : timersView(page, rest[0]);
+  if (section === 'state') return stateView(page, rest[0]);
   if (section === 'system') return systemView(page, rest[0]);
   return empty('There is no such page', 'Check the address, or press / to search.');
 }

@@ -126,6 +126,22 @@ export class Broker {
     for (let messages; (messages = await this.pop(queue, group, params)).length > 0; ) await this.ack(messages, 'dlq', error);
   }
 
+  /** Schedules a timer for each key, by default in an hour. */
+  schedule(queue, keys, payload = '{}', more = {}) {
+    const timer = { op: 'schedule', queue, txn: 'timer', delayMs: 3_600_000, payload: Buffer.from(payload).toString('base64'), ...more };
+    return this.post('timers', keys.map((timerKey) => ({ ...timer, timerKey })));
+  }
+
+  /** Writes a row for each key, with a value exactly as it is written. */
+  put(ns, keys, json) {
+    return this.post('kv', `[${keys.map((key) => `{"op":"put","ns":"${ns}","key":${JSON.stringify(key)},"ttlSeconds":3600,"value":${json}}`)}]`);
+  }
+
+  /** Carries out one operation on a lock, and returns its result. */
+  async lock(op, name, more) {
+    return (await this.post('locks', [{ op, name, ...more }])).results[0];
+  }
+
   async queues() {
     return (await this.get('resources/queues')).queues.map(({ name }) => name).sort();
   }

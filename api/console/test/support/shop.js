@@ -15,3 +15,11 @@ export async function fillShop(broker) {
   await broker.post('traces', { partitionId, transactionId: 'bad-1', consumerGroup: 'billing', eventType: 'charge', data: { step: 1 } });
   return `messages/${partitionId}/bad-1`;
 }
+
+/** Adds a recurring timer, a row, a permit and a stream query. */
+export async function fillState(broker) {
+  await broker.schedule('orders', ['daily'], '{"report":1}', { cron: '0 9 * * *', timeZone: 'Europe/Rome', headers: { shop: 'eu' } });
+  await broker.put('carts', ['eu/alice'], JSON.stringify({ items: 'x'.repeat(300) }));
+  await broker.lock('acquire', 'export', { owner: 'exporter-1', ttlSeconds: 3600 });
+  await broker.post('/streams/v1/queries', { name: 'totals', source_queue: 'orders', sink_queue: 'mail', config_hash: '1' });
+}

@@ -32,3 +32,39 @@ export function switchMaintenance(which, enabled) {
     plan: () => simplePlan(enabled ? on : off, call('post', path, {}, { enabled }), `Turned ${name} ${word}.`),
   });
 }
+
+/** The features that an operator can turn off for the whole broker. */
+export const FEATURES = /** @type {const} */ ([
+  {
+    id: 'kv',
+    name: 'the key-value store',
+    on: 'Clients can use keys and locks again.',
+    off: 'While it is off, calls for keys and locks are refused, and so are transactions that have one. Rows can still be listed.',
+  },
+  {
+    id: 'timersSchedule',
+    name: 'timer scheduling',
+    on: 'Clients can schedule timers again.',
+    off: 'While it is off, new timers and delayed pushes are refused. Pending timers still fire, and can be cancelled.',
+  },
+  {
+    id: 'timersFire',
+    name: 'timer firing',
+    on: 'Timers fire again, and those that are overdue fire at once.',
+    off: 'While it is off, timers that are due wait, and so do delayed pushes.',
+  },
+]);
+
+/**
+ * @param {typeof FEATURES[number]} feature
+ * @param {boolean} enabled
+ */
+export function switchFeature({ id, name, on, off }, enabled) {
+  const word = enabled ? 'on' : 'off';
+  openAction({
+    title: `Turn ${name} ${word}`,
+    confirm: `Turn ${word}`,
+    danger: !enabled,
+    plan: () => simplePlan(enabled ? on : off, call('post', '/api/v1/system/kv-timers', {}, { [id]: enabled }), `Turned ${name} ${word}.`),
+  });
+}

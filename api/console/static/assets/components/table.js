@@ -60,6 +60,14 @@ export function cursorPager(page, source, nextAfter) {
 }
 
 /**
+ * Returns the current page of a listing that the broker sends whole. It goes with offsetPager.
+ * @template Row
+ * @param {Page} page
+ * @param {Row[]} rows
+ */
+export const pageOf = (page, rows) => rows.slice(Number(page.params.get('offset'))).slice(0, PAGE);
+
+/**
  * Returns the buttons for a listing that pages with the parameter offset.
  * @param {Page} page
  * @param {{refresh(): unknown}} source

@@ -96,6 +96,12 @@ export async function send({ method, url, body }, signal) {
 export const get = async (path, params, signal) => send(call('get', path, params), signal);
 
 /**
+ * The errors of the key-value and timer routes have a reason and a detail. These reasons stand for a code of the other routes.
+ * @type {Record<string, string>}
+ */
+const CODES = { kv_disabled: 'maintenance', kv_timeout: 'timeout', timers_timeout: 'timeout', kv_no_leader: 'no_leader', no_leader: 'no_leader' };
+
+/**
  * @param {number} status
  * @param {string} text
  */
@@ -103,7 +109,8 @@ function errorOf(status, text) {
   const unexplained = `The request failed with status ${status}.`;
   try {
     const body = JSON.parse(text);
-    return new APIError(status, String(body.error ?? body.progress ?? unexplained), body);
+    const code = body.code ?? CODES[body.reason];
+    return new APIError(status, String(body.detail ?? body.error ?? body.progress ?? unexplained), { ...body, code });
   } catch {
     return new APIError(status, unexplained); // a proxy has answered, with a page of its own
   }

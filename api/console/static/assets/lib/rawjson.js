@@ -2,7 +2,7 @@
 // therefore keeps every payload as the text that the broker sent.
 
 /** The members of a response that hold what a client has sent. */
-const PAYLOADS = new Set(['"data"', '"payload"']);
+const PAYLOADS = new Set(['"data"', '"payload"', '"value"']);
 
 /**
  * Parses a response, but leaves each payload as a string with its JSON.

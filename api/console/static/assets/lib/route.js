@@ -40,6 +40,9 @@ export function setParams(page, changes) {
 /** @param {string} queue */
 export const queueHref = (queue) => href(['queues', queue]);
 
+/** @param {string} queue */
+export const timersHref = (queue) => href(['timers', queue]);
+
 /** @param {GroupOnQueue} at */
 export const groupHref = ({ queue, group }) => href(['queues', queue, 'groups', group]);
 

@@ -1,7 +1,8 @@
-// The broker's health, its maintenance switches, and the caller's rights.
+// The broker's health, its switches, and the caller's rights.
 
-import { SWITCHES, switchMaintenance } from '../actions/maintenance.js';
+import { SWITCHES, switchFeature, switchMaintenance } from '../actions/maintenance.js';
 import { badge } from '../components/badge.js';
+import { featureSource } from '../components/features.js';
 import { meter } from '../components/meter.js';
 import { banner, button, card, facts, when } from '../components/page.js';
 import { clusterLink, sentence } from '../components/states.js';
@@ -51,7 +52,7 @@ export function healthTab(page) {
   const source = new Source(page, loadHealth, 5);
   return [
     source.view((health) => [healthProblems(health), h('div', { class: 'columns' }, brokerCard(health), callerCard())]),
-    ownsBroker() && maintenanceCard(page),
+    ownsBroker() && [maintenanceCard(page), featuresCard(page)],
   ];
 }
 
@@ -76,8 +77,8 @@ const callerCard = () => card('Your access', null, facts([
 function maintenanceCard(page) {
   const source = new Source(page, (signal) => get('/api/v1/system/maintenance', {}, signal), 5);
   return card('Maintenance', null, source.view(({ maintenanceMode, popMaintenanceMode, bufferedMessages }) => [
-    switchRow('push', maintenanceMode, bufferedMessages > 0 ? ` The spool holds ${plural(bufferedMessages, 'message')}.` : ''),
-    switchRow('pop', popMaintenanceMode, ''),
+    maintenanceRow('push', maintenanceMode, bufferedMessages > 0 ? ` The spool holds ${plural(bufferedMessages, 'message')}.` : ''),
+    maintenanceRow('pop', popMaintenanceMode, ''),
   ]));
 }
 
@@ -86,8 +87,19 @@ function maintenanceCard(page) {
  * @param {boolean} on
  * @param {string} more
  */
-const switchRow = (which, on, more) => h('div', { class: 'option' },
+const maintenanceRow = (which, on, more) =>
+  switchRow({ name: SWITCHES[which].name, meaning: SWITCHES[which].on + more, on, unusual: on }, () => switchMaintenance(which, !on));
+
+/** @param {Page} page */
+const featuresCard = (page) => card('Features', null, featureSource(page).view((all) => all.map(({ feature, on }) =>
+  switchRow({ name: feature.name, meaning: feature.off, on, unusual: !on }, () => switchFeature(feature, !on)))));
+
+/**
+ * @param {{name: string, meaning: string, on: boolean, unusual: boolean}} state
+ * @param {() => void} flip
+ */
+const switchRow = ({ name, meaning, on, unusual }, flip) => h('div', { class: 'option' },
   h('div', {},
-    h('span', { class: 'row' }, h('b', { class: 'capital' }, SWITCHES[which].name), h('span', { class: on ? 'badge notice' : 'badge quiet' }, on ? 'On' : 'Off')),
-    h('p', { class: 'note' }, SWITCHES[which].on + more)),
-  button(`Turn ${which} maintenance ${on ? 'off' : 'on'}`, () => switchMaintenance(which, !on)));
+    h('span', { class: 'row' }, h('b', { class: 'capital' }, name), h('span', { class: unusual ? 'badge notice' : 'badge quiet' }, on ? 'On' : 'Off')),
+    h('p', { class: 'note' }, meaning)),
+  button(`Turn ${name} ${on ? 'off' : 'on'}`, flip));

@@ -64,5 +64,5 @@ const groupsCard = ({ queue, partition, consumerGroups }) => card('In each group
     },
   ]));
 
-/** @param {Message} m */
-const headersCard = ({ headers }) => headers && card('Headers', null, facts(Object.entries(headers).map(([name, value]) => [name, code(value)])));
+/** @param {{headers?: Record<string, string>}} of */
+export const headersCard = ({ headers }) => headers && card('Headers', null, facts(Object.entries(headers).map(([name, value]) => [name, code(value)])));

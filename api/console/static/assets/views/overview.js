@@ -3,6 +3,7 @@
 import { SWITCHES, switchMaintenance } from '../actions/maintenance.js';
 import { createQueue, pushMessage } from '../actions/queue.js';
 import { badge, queueBadge } from '../components/badge.js';
+import { featureNotices } from '../components/features.js';
 import { filters } from '../components/form.js';
 import { banner, button, card, figures, link, note, pageHead } from '../components/page.js';
 import { empty, forbidden } from '../components/states.js';
@@ -35,6 +36,7 @@ export function overviewView(page) {
   // The style sheet hides the cards while the welcome is there, so that they keep their state.
   return [
     pageHead({ title: 'Overview', beside: source.extra(({ all }) => attention(all.totals)), actions }),
+    featureNotices(page),
     source.view(({ health, all }) => [
       healthProblems(health),
       all.popMaintenance && maintenanceBanner('pop'),

@@ -9,7 +9,7 @@ import { trafficCard, trafficFigures } from '../components/traffic.js';
 import { get } from '../lib/api.js';
 import { h } from '../lib/dom.js';
 import { bytes, count, duration, groupName, NONE, plural, queueName } from '../lib/format.js';
-import { groupHref, href, queueHref } from '../lib/route.js';
+import { groupHref, href, queueHref, timersHref } from '../lib/route.js';
 import { may } from '../lib/session.js';
 import { Source } from '../lib/source.js';
 import { optionsTab } from './queueoptions.js';
@@ -35,7 +35,7 @@ export function queueView(page, queue, tab = '') {
     pageHead({
       title: queueName(queue),
       trail: [['Overview', href([])]],
-      beside: source.extra(({ queues: [q], now }) => [queueBadge(q), staleNote(q, now)]),
+      beside: [source.extra(({ queues: [q], now }) => [queueBadge(q), staleNote(q, now)]), timersLink(page, queue)],
       actions: source.extra(() => [
         may('write') && queue !== '' && button('Push a message', () => pushMessage(queue)),
         may('admin') && [button('Purge', () => purgeQueue(queue), 'danger'), button('Delete', () => deleteQueue(queue), 'danger')],
@@ -50,6 +50,15 @@ export function queueView(page, queue, tab = '') {
     ], label),
     view(page, queue),
   ];
+}
+
+/**
+ * @param {Page} page
+ * @param {string} queue
+ */
+function timersLink(page, queue) {
+  const source = new Source(page, (signal) => get('/api/v1/resources/timers', {}, signal), 10);
+  return source.extra(({ queues }) => queues.filter((q) => q.queue === queue).map(({ timers }) => link(timersHref(queue), plural(timers, 'timer'))));
 }
 
 /**

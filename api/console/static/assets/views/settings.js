@@ -17,6 +17,7 @@ export function settingsTab(page) {
     source.view(({ settings }) => {
       const text = page.params.get('text')?.toLowerCase() ?? '';
       const shown = settings
+        .map((s) => ({ ...s, value: JSON.parse(s.value) })) // the api module has left it as JSON
         .filter(({ name, description }) => `${name} ${description}`.toLowerCase().includes(text))
         .toSorted((a, b) => Number(b.isSet) - Number(a.isSet));
       return shown.length === 0 ? empty('No setting matches') : table('Settings', shown, [

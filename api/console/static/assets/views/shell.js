@@ -21,7 +21,9 @@ addEventListener('connection', (event) => {
   morph(connection, reason !== '' && banner('problem', `${sentence(reason)} What you see may be out of date. The console keeps trying.`));
 });
 
-const sections = () => [['', 'Overview'], ...(may('read') ? [['messages', 'Messages'], ['dead-letters', 'Dead letters']] : []), ['system', 'System']];
+const FOR_READERS = [['messages', 'Messages'], ['dead-letters', 'Dead letters'], ['timers', 'Timers'], ['state', 'State']];
+
+const sections = () => [['', 'Overview'], ...(may('read') ? FOR_READERS : []), ['system', 'System']];
 
 function signOut() {
   setToken('');

@@ -1,0 +1,27 @@
+// What the broker stores for workers besides messages: keys, locks and the state of streams.
+
+import { featureNotices } from '../components/features.js';
+import { pageHead, tabs } from '../components/page.js';
+import { href } from '../lib/route.js';
+import { keysTab, locksTab } from './keys.js';
+import { streamsTab } from './streams.js';
+
+const TABS = [
+  { name: '', label: 'Keys', view: keysTab },
+  { name: 'locks', label: 'Locks', view: locksTab },
+  { name: 'streams', label: 'Streams', view: streamsTab },
+];
+
+/**
+ * @param {Page} page
+ * @param {string} [name]
+ */
+export function stateView(page, name) {
+  const shown = TABS.find((tab) => tab.name === name) ?? TABS[0];
+  return [
+    pageHead({ title: 'State' }),
+    tabs(TABS.map((tab) => [tab.label, href(['state', tab.name])]), shown.label),
+    featureNotices(page),
+    shown.view(page),
+  ];
+}
