@@ -8,7 +8,7 @@ import (
 var timerOperations = map[string]operation{
 	"POST /api/v1/timers":                    {id: "timers", body: timerBatch{}, ok: timerResults{}, failed: rejection{}},
 	"DELETE /api/v1/timers/:queue/*timerKey": {id: "cancelTimer", query: "txn:string", ok: timerResult{}, failed: rejection{}},
-	"GET /api/v1/timers/:queue/*timerKey":    {id: "peekTimer", ok: peekedTimer{}, failed: rejection{}},
+	"GET /api/v1/timers/:queue/*timerKey":    {id: "peekTimer", query: "decrypt:boolean", ok: peekedTimer{}, failed: rejection{}},
 	"GET /api/v1/timers/:queue":              {id: "listTimers", query: "after:string limit:integer mode:string prefix:string", ok: timerPage{}, failed: rejection{}},
 	"GET /api/v1/resources/timers":           {id: "timerQueues", ok: timers.TimerQueues{}, failed: rejection{}},
 }

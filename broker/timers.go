@@ -64,6 +64,17 @@ func (b *Broker) PeekTimer(ctx context.Context, tenant queend.ID, queue, key str
 	return b.timers.Peek(ctx, tenant, queue, key)
 }
 
+// DecryptTimer replaces an encrypted payload with the one that a consumer would receive. It leaves
+// the timer as it is if no key decrypts the payload.
+func (b *Broker) DecryptTimer(t *Timer) {
+	if !t.Encrypted {
+		return
+	}
+	if payload, decrypted := b.engine.Keys.Decrypt(t.Payload); decrypted {
+		t.Payload, t.Encrypted = payload, false
+	}
+}
+
 // Timers lists the timers of a queue whose keys sort after a key, without their payloads.
 func (b *Broker) Timers(ctx context.Context, tenant queend.ID, queue, after string, limit int) (TimerPage, error) {
 	return b.timers.List(ctx, tenant, queue, after, limit)

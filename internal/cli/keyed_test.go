@@ -183,3 +183,12 @@ func TestAnExportWarnsOfTheMetadataOfPositions(t *testing.T) {
 	}
 	s.contains(s.stderrOf(exit.OK, "export"), `metadata of the positions of group "g" was not exported`)
 }
+
+func TestAnExportHasThePlaintextOfAnEncryptedTimer(t *testing.T) {
+	t.Parallel()
+	from, to := newKeyed(t, t.TempDir(), 1), newKeyed(t, t.TempDir(), 2)
+	from.do("queue configure q -create encryptionEnabled=true")
+	from.do("timer schedule q k -text secret -delay 1h")
+	to.stdoutWithInput(exit.OK, from.do("export"), "import")
+	to.contains(to.do("timer show q k"), `"secret"`)
+}

@@ -32,7 +32,7 @@ var Codes = []struct {
 	{Damaged, "the data directory or backup is damaged"},
 	{Locked, "the data directory is in use by another process"},
 	{LogFailed, "a write or sync of the log failed; a restart recovers"},
-	{Empty, "no messages to show"},
+	{Empty, "nothing to show, such as no message or no such key"},
 }
 
 // CodeOf returns the exit code for an error from opening or reading a data directory.

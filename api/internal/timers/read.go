@@ -19,6 +19,9 @@ func Peek(r *httpx.Request) {
 		r.Reject(err)
 		return
 	}
+	if t != nil && string(r.Query.Args.Peek("decrypt")) == "true" {
+		r.Broker.DecryptTimer(t)
+	}
 	r.WriteJSON(200, func(dst []byte) []byte {
 		if t == nil {
 			dst = httpx.AppendText(append(dst, `{"found":false`...), "queue", queue)
