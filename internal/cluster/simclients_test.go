@@ -106,7 +106,7 @@ func (s *sim) startClients() (stop func()) {
 		}
 		next()
 	}
-	if s.chance(0.5) { // the other clusters never write data format 4
+	if s.chance(0.3) { // the other clusters never write data format 4
 		s.do(s.createTimedQueue)
 		every(400*time.Millisecond, s.useLock)
 		every(600*time.Millisecond, s.useTimer)

@@ -59,7 +59,7 @@ func (s *sim) schedule(recurs bool) *simTimer {
 
 // useTimer is a client that schedules a timer, and sometimes races its firing with a cancel.
 func (s *sim) useTimer() {
-	t := s.schedule(s.chance(0.1))
+	t := s.schedule(s.chance(0.2))
 	if t.outcome != simDone || t.recurs || s.chance(0.7) {
 		return
 	}
