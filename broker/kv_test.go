@@ -2,6 +2,7 @@ package broker
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -151,4 +152,33 @@ func TestAStartFindsARowThatNeedsADroppedKey(t *testing.T) {
 	r.cfg.EncryptionKey, r.cfg.EncryptionRequired = nil, false
 	r.open()
 	assert.Equal(t, r.b.Stats().Health.Undecryptable, uint64(1))
+}
+
+func TestAFullStoreStillRenewsAPermit(t *testing.T) {
+	r := newRig(t)
+	permits, err := r.b.Locks(t.Context(), DefaultTenant, []LockOp{{Kind: LockAcquire, Name: "l", Limit: 1, TTLSeconds: 60}})
+	r.must(err)
+	r.cfg.KVMaxBytes = r.b.KVStats().Bytes
+	r.reopen()
+	permits, err = r.b.Locks(t.Context(), DefaultTenant, []LockOp{{Kind: LockRenew, Name: "l", Token: permits[0].Token, TTLSeconds: 60}})
+	assert.Assert(t, err == nil && permits[0].OK, err)
+	_, err = r.b.Locks(t.Context(), DefaultTenant, []LockOp{{Kind: LockAcquire, Name: "m", Limit: 1, TTLSeconds: 60}})
+	assert.ErrorContains(t, err, "is full")
+}
+
+func TestAWrongKeySpoilsNoPermitAndNoCounter(t *testing.T) {
+	r := encryptedRig(t)
+	owner, incr := "me", KVOp{Kind: KVIncr, Namespace: "n", Key: "count", Delta: "1"}
+	permits, err := r.b.Locks(t.Context(), DefaultTenant, []LockOp{{Kind: LockAcquire, Name: "l", Owner: &owner, Limit: 1, TTLSeconds: 60}})
+	r.must(err)
+	r.kv(incr)
+	r.wantKeysFit(false, 2)
+	_, err = r.b.Locks(t.Context(), DefaultTenant, []LockOp{{Kind: LockRenew, Name: "l", Token: permits[0].Token, TTLSeconds: 60}})
+	r.must(err)
+	_, err = r.b.KV(t.Context(), DefaultTenant, []KVOp{incr})
+	assert.Check(t, errors.Is(err, ErrEncryptionKey), err)
+	r.wantKeysFit(true, 1)
+	permits, err = r.b.Locks(t.Context(), DefaultTenant, []LockOp{{Kind: LockGet, Name: "l"}})
+	r.must(err)
+	assert.DeepEqual(t, permits[0].Holders[0].Owner, &owner)
 }

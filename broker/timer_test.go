@@ -278,3 +278,19 @@ func TestAnEncryptedTimerIsCheckedAgainstTheKeys(t *testing.T) {
 	r.wantKeysFit(false, 2)
 	r.wantKeysFit(true, 2, 1)
 }
+
+func TestARecurringTimerMovesToANewEncryptionKey(t *testing.T) {
+	r := encryptedRig(t)
+	op := timerOp("secret", 0)
+	op.Cron = "@hourly"
+	r.applyTimers(op)
+	r.wantKeysFit(true, 2, 1)
+	r.fireAfter(Hour)
+	r.wantKeysFit(true, 2)
+	r.fireAfter(Hour)
+	messages := r.consumeAll().Messages
+	assert.Equal(t, len(messages), 2)
+	for _, m := range messages {
+		assert.Equal(t, string(m.Payload), `"secret"`)
+	}
+}

@@ -219,4 +219,8 @@ func (c *Call) Finish() Outcome {
 	return c.out
 }
 
-func (svc *Service) unseal(row *state.Row) { row.Value, row.Encrypted = svc.Plain(row), false }
+// unseal decrypts the value of a row. Like a payload, it stays an envelope if no key fits (R101).
+func (svc *Service) unseal(row *state.Row) {
+	value, ok := svc.Plain(row)
+	row.Value, row.Encrypted = value, !ok
+}

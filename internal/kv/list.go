@@ -14,7 +14,8 @@ type Listing struct {
 	Prefix, After  string
 	Limit          int64 // brought into the range from 1 to MaxPage
 	KeysOnly       bool
-	IncludeExpired bool // also rows that have expired, but are not removed yet
+	IncludeExpired bool                  // also rows that have expired, but are not removed yet
+	Keep           func(key string) bool // if set, only the keys that it accepts
 }
 
 // Page is a part of the rows that match, in the order of their keys.
@@ -41,6 +42,9 @@ func (svc *Service) snapshot(now int64) snapshot {
 // page subtracts the bytes of its values from budget (K20 to K22).
 func (s *snapshot) page(tenant queend.ID, q Listing, budget *int) (p Page) {
 	for row := range s.rows.WithPrefix(state.Key{Tenant: tenant, Space: q.Namespace, Name: q.Prefix}, q.After) {
+		if q.Keep != nil && !q.Keep(row.Name) {
+			continue
+		}
 		if !row.Live(s.now) {
 			if s.sawExpired = true; !q.IncludeExpired {
 				continue

@@ -138,7 +138,7 @@ func checkNamespace(name string) error {
 		valid = valid && ('a' <= c && c <= 'z' || '0' <= c && c <= '9' || i > 0 && (c == '.' || c == '_' || c == '-'))
 	}
 	if !valid {
-		return Invalid("kv_bad_namespace", "a namespace must match ^[a-z0-9][a-z0-9._-]{0,63}$")
+		return Invalid("kv_bad_namespace", "the namespace (ns in an operation) must be given and match ^[a-z0-9][a-z0-9._-]{0,63}$")
 	}
 	return nil
 }

@@ -88,7 +88,11 @@ func (c *Call) getMany(w *Writer, s *step) (res Result) {
 func (c *Call) incr(w *Writer, s *step, key state.Key, row state.Row) (Result, error) {
 	current, expires := "0", w.ExpiryAfter(s.TTLSeconds)
 	if row.Version != 0 {
-		current, expires = c.svc.Plain(&row), row.Expires
+		var readable bool
+		if current, readable = c.svc.Plain(&row); !readable {
+			return Result{}, c.svc.Keys.KeyError()
+		}
+		expires = row.Expires
 	}
 	sum, reason := s.increment.addTo(current)
 	if reason == reasonType {

@@ -27,16 +27,16 @@ func (svc *Service) Seal(value string) (Sealed, error) {
 	return Sealed{Value: string(envelope), Encrypted: true}, nil
 }
 
-// Plain returns the value of a row. Like a payload, it stays an envelope if no key decrypts it (R101).
-func (svc *Service) Plain(row *state.Row) string {
+// Plain returns the value of a row. If no key decrypts it, it returns the envelope, and ok is false.
+func (svc *Service) Plain(row *state.Row) (value string, ok bool) {
 	if !row.Encrypted {
-		return row.Value
+		return row.Value, true
 	}
-	value, decrypted := svc.Keys.Decrypt([]byte(row.Value))
-	if !decrypted {
+	plain, ok := svc.Keys.Decrypt([]byte(row.Value))
+	if !ok {
 		svc.Keys.NoteUndecryptable("the key-value store")
 	}
-	return string(value)
+	return string(plain), ok
 }
 
 // Writer adds changes of rows to one record, and reads rows as they will be after it. It is used under
@@ -86,6 +86,12 @@ func (w *Writer) Set(k state.Key, value Sealed, expires int64) state.Row {
 	w.growth += row.Size()
 	w.add(k, row, &state.RowSet{Row: row})
 	return row
+}
+
+// Extend is Set for a row that exists and grows by a few bytes at most. It fits into a full store too.
+func (w *Writer) Extend(k state.Key, value Sealed, expires int64) state.Row {
+	defer func(growth int64) { w.growth = growth }(w.growth)
+	return w.Set(k, value, expires)
 }
 
 // Delete removes a row, and reports whether there was one.

@@ -20,7 +20,7 @@ type plan struct {
 type permit struct {
 	Holder
 	row     state.Row
-	members map[string]json.RawMessage // of its value; nil if that is no object, or too large
+	members map[string]json.RawMessage // of its value; nil if that is no object, too large or unreadable
 }
 
 // maxPermitBytes bounds the stored values that are decoded, because that happens under the lock. Only
@@ -38,7 +38,10 @@ func (p *plan) permit(op *Op, slot int64) *permit {
 		return nil
 	}
 	held := &permit{row: row, Holder: Holder{Slot: slot, Token: row.Version, Since: row.Updated, Renewed: row.Updated, Expires: row.Expires}}
-	if len(row.Value) > maxPermitBytes || json.Unmarshal([]byte(p.rows.Plain(&row)), &held.members) != nil {
+	if len(row.Value) > maxPermitBytes {
+		return held
+	}
+	if value, readable := p.rows.Plain(&row); !readable || json.Unmarshal([]byte(value), &held.members) != nil {
 		return held
 	}
 	if json.Unmarshal(held.members["owner"], &held.Owner) != nil {
@@ -90,33 +93,34 @@ func (p *plan) acquire(op *Op) (res Result, err error) {
 	if free == op.Limit {
 		return res, nil
 	}
-	return p.grant(op, free, map[string]any{"owner": op.Owner})
-}
-
-// renew keeps the value of a permit, and adds the time of the acquire to it (L6).
-func (p *plan) renew(op *Op, held *permit) (Result, error) {
-	if held.members == nil {
-		return p.set(op, op.Slot, kv.Sealed{Value: held.row.Value, Encrypted: held.row.Encrypted}), nil
+	value, err := p.seal(map[string]any{"owner": op.Owner})
+	if err != nil {
+		return Result{}, err
 	}
-	held.members["since"] = json.RawMessage(time.UnixMicro(held.Since).UTC().Format(`"` + kv.TimeLayout + `"`))
-	return p.grant(op, op.Slot, held.members)
+	row := p.Set(p.key(op, free), value, p.ExpiryAfter(op.TTLSeconds))
+	return Result{OK: true, Slot: free, Token: row.Version}, nil
 }
 
-func (p *plan) grant(op *Op, slot int64, value any) (Result, error) {
+// renew keeps the value of a permit, and adds the time of the acquire to it (L6). Other users of the
+// store cannot make that fail by filling it.
+func (p *plan) renew(op *Op, held *permit) (res Result, err error) {
+	value := kv.Sealed{Value: held.row.Value, Encrypted: held.row.Encrypted}
+	if held.members != nil {
+		held.members["since"] = json.RawMessage(time.UnixMicro(held.Since).UTC().Format(`"` + kv.TimeLayout + `"`))
+		if value, err = p.seal(held.members); err != nil {
+			return res, err
+		}
+	}
+	row := p.Extend(held.row.Key, value, p.ExpiryAfter(op.TTLSeconds))
+	return Result{OK: true, Slot: op.Slot, Token: row.Version}, nil
+}
+
+func (p *plan) seal(value any) (kv.Sealed, error) {
 	text, err := json.Marshal(value)
 	if err != nil {
-		return Result{}, err
+		return kv.Sealed{}, err
 	}
-	sealed, err := p.rows.Seal(string(text))
-	if err != nil {
-		return Result{}, err
-	}
-	return p.set(op, slot, sealed), nil
-}
-
-func (p *plan) set(op *Op, slot int64, value kv.Sealed) Result {
-	row := p.Set(p.key(op, slot), value, p.ExpiryAfter(op.TTLSeconds))
-	return Result{OK: true, Slot: slot, Token: row.Version}
+	return p.rows.Seal(string(text))
 }
 
 func (p *plan) get(op *Op) (res Result) {

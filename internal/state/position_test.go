@@ -58,7 +58,8 @@ func TestTheDigestCoversMetadata(t *testing.T) {
 		d.Add(snapshotEntries(s, func() {}))
 		return d
 	}
-	assert.Assert(t, digest("a") == digest("a") && digest("a") != digest("b") && digest("a") != digest(""))
+	first := digest("a")
+	assert.Assert(t, first == digest("a") && first != digest("b") && first != digest(""))
 }
 
 func TestRemovingACursorKeepsTheOthersInOrder(t *testing.T) {

@@ -66,8 +66,8 @@ func (s *Snapshot) Each(ctx context.Context, visit func(Row) error) error {
 		if ctx.Err() != nil {
 			return engine.ErrReadDeadline
 		}
-		value := s.store.Plain(&row)
-		if row.Encrypted && value == row.Value {
+		value, readable := s.store.Plain(&row)
+		if !readable {
 			return errUndecryptable // a runner would take the envelope for empty state, and overwrite it
 		}
 		if s.read.RipeAt != nil && !ripe(value, *s.read.RipeAt) {

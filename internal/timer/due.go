@@ -167,6 +167,7 @@ func (svc *Service) fireRound(timers []state.Timer, now int64) {
 	firings := make([]firing, len(due))
 	var failed error
 	for i := range due {
+		svc.useNewestKey(&due[i])
 		firings[i].prepare(&due[i], now)
 		failed = cmp.Or(failed, due[i].err)
 	}

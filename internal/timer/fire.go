@@ -48,6 +48,17 @@ func (f *firing) prepare(t *stored, now int64) {
 	}
 }
 
+// useNewestKey encrypts a payload again while keys are being rotated. A recurring timer would otherwise
+// write messages with its old key forever. A payload that no key decrypts stays as it is.
+func (svc *Service) useNewestKey(t *stored) {
+	if t.err != nil || !t.body.Encrypted || len(svc.Config.OldEncryptionKeys) == 0 {
+		return
+	}
+	if payload, decrypted := svc.Keys.Decrypt(t.body.Payload); decrypted {
+		t.body.Payload, t.err = svc.Keys.Encrypt(payload)
+	}
+}
+
 // stepLength returns how many firings make the next step. One push plan has one tenant and producer,
 // and one queue is full or not as a whole.
 func stepLength(firings []firing) (n int) {

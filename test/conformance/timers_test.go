@@ -105,7 +105,7 @@ func TestT4_OneBadOperationRefusesTheCall(t *testing.T) {
 	for _, op := range []string{
 		"1", cancelOp(q, "good"), edit("schedule", "snooze"), edit(`"timerKey":"k",`, ""), edit(`"txn":"x"`, `"txn":""`),
 		timer(q, "k", 0, `"partition":""`), timer(q, "k", 0, `"partition":null`), timer(q, "k", 0, `"payloadZstd":true`),
-		timer(q, "k", 0, `"headers":{"a":1}`), timer(q, "k", 0, `"timeZone":"UTC"`), timer(q, "k", 0, `"cron":"0 0 30 2 *"`),
+		timer(q, "k", 0, `"headers":{"a":1}`), timer(q, "k", 0, `"timeZone":"UTC"`), timer(q, "k", 0, `"cron":"@daily","timezone":"UTC"`), timer(q, "k", 0, `"cron":"0 0 30 2 *"`),
 	} {
 		bad(op, "timers_bad_op")
 	}

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"queend"
 	"queend/api/internal/httpx"
 	"queend/broker"
 )
@@ -95,15 +96,18 @@ func MayUse(r *httpx.Request, ops []broker.KVOp) bool {
 	}
 	for i := range ops {
 		op := &ops[i]
-		lock, _, isPermit := strings.Cut(op.Key, "#")
-		if isPermit = isPermit && op.Namespace == broker.LockNamespace && op.Kind != broker.KVGetMany; isPermit && r.Scope().Allows(lock) {
-			continue
-		}
-		if !r.MayUseNamed("namespace", op.Namespace) {
+		ownPermit := op.Namespace == broker.LockNamespace && op.Kind != broker.KVGetMany && allowsPermit(r.Scope(), op.Key)
+		if !ownPermit && !r.MayUseNamed("namespace", op.Namespace) {
 			return false
 		}
 	}
 	return true
+}
+
+// allowsPermit reports whether a key begins with the name of a lock in a scope, and the # that ends it.
+func allowsPermit(scope queend.Scope, key string) bool {
+	lock, _, found := strings.Cut(key, "#")
+	return found && scope.Allows(lock)
 }
 
 // List handles POST /api/v1/resources/kv/list.
@@ -113,7 +117,9 @@ func List(r *httpx.Request) {
 		r.Reject(err)
 		return
 	}
-	if !r.MayUseNamed("namespace", q.Namespace) {
+	if scope := r.Scope(); q.Namespace == broker.LockNamespace && !scope.Allows(q.Namespace) {
+		q.Keep = func(key string) bool { return allowsPermit(scope, key) }
+	} else if !r.MayUseNamed("namespace", q.Namespace) {
 		return
 	}
 	page, now, err := r.Broker.ListKV(r.Server.Statements.For(r), r.Tenant, q)

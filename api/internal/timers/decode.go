@@ -102,6 +102,9 @@ func (d *opDecoder) decode(v jsonscan.Value) error {
 	}
 	s := v.Scanner()
 	err := s.Object(func(key []byte) error {
+		if name := string(key); name == "deliverAt" || name == "delaySeconds" {
+			return reject(reasonServerOwned, "%q is not for clients to set: give the time as delayMs", name)
+		}
 		if serverOwned[string(key)] || strings.HasPrefix(string(key), "_") {
 			return reject(reasonServerOwned, "%.100q is not for clients to set", key)
 		}
@@ -144,6 +147,8 @@ func (d *opDecoder) member(key string, v jsonscan.Value) (err error) {
 		return readNonEmpty(key, v, &d.Cron)
 	case "timeZone":
 		return readNonEmpty(key, v, &d.TimeZone)
+	case "timezone", "time_zone", "tz": // ignoring these would silently schedule in UTC
+		return fmt.Errorf("%s must be spelled timeZone", key)
 	case "payloadZstd":
 		return httpx.ReadBool(key, v, &d.Zstd)
 	case "encrypted":
