@@ -104,6 +104,8 @@ func TestAFullDiskRefusesOnlyCallsThatStore(t *testing.T) {
 	r.wantCode(err, CodeStorageFull)
 	_, _, err = r.b.TransactionWith(t.Context(), DefaultTenant, nil, nil, nil, Riders{KV: []KVOp{putKey("k", "2", 0)}})
 	r.wantCode(err, CodeStorageFull)
+	_, _, err = r.b.TransactionWith(t.Context(), DefaultTenant, nil, nil, nil, Riders{Positions: []Position{{Queue: "q", Group: "g", Metadata: "m"}}})
+	r.wantCode(err, CodeStorageFull)
 	_, err = r.b.Locks(t.Context(), DefaultTenant, []LockOp{acquire})
 	r.wantCode(err, CodeStorageFull)
 	assert.Equal(t, r.kv(KVOp{Kind: KVDelete, Namespace: "n", Key: "k"})[0].Row.Value, "1")
@@ -181,4 +183,18 @@ func TestAWrongKeySpoilsNoPermitAndNoCounter(t *testing.T) {
 	permits, err = r.b.Locks(t.Context(), DefaultTenant, []LockOp{{Kind: LockGet, Name: "l"}})
 	r.must(err)
 	assert.DeepEqual(t, permits[0].Holders[0].Owner, &owner)
+}
+
+func TestARolledBackTransactionCountsNoAck(t *testing.T) {
+	r := newRig(t)
+	r.push("a")
+	r.pop(1)
+	ack := ackCallOf(t, r.part("p").UUID, "", "a=completed")[0]
+	lost := Riders{KV: []KVOp{{Kind: KVDelete, Namespace: "n", Key: "k", Required: true}}}
+	out, _, err := r.b.TransactionWith(t.Context(), DefaultTenant, nil, []TxnOp{{Ack: &ack}}, nil, lost)
+	assert.Assert(t, err == nil && out.Reason == "kv_precondition", "%v %v", out, err)
+	out, err = r.b.Transaction(t.Context(), DefaultTenant, nil, []TxnOp{{Ack: &ack}}, nil)
+	assert.Assert(t, err == nil && out.Success, "%v %v", out, err)
+	r.later(Minute) // the statistics show the last whole minute
+	assert.Equal(t, r.b.QueueStats()[0].Last.AckSuccess, int64(1))
 }

@@ -142,8 +142,8 @@ func (b *Broker) maintainHistory() {
 // StopWaiting ends every long poll, and keeps new ones from waiting. Call it before Close.
 func (b *Broker) StopWaiting() { b.delivery.StopWaiting() }
 
-// Tick fires the timers that are due, and returns the time of the next one. The broker calls
-// it by itself unless Config.Manual is set.
+// Tick advances the timing wheel, which ends leases and delays, and returns when it is next due. The
+// broker calls it by itself unless Config.Manual is set.
 func (b *Broker) Tick() (next int64) { return b.engine.Tick() }
 
 // NewID returns a new UUIDv7.

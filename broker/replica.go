@@ -164,7 +164,8 @@ func (b *Broker) Confirm(ctx context.Context) error { return b.engine.AwaitAll(c
 // Retired reports whether this is the broker of a cluster member that has lost the lead.
 func (b *Broker) Retired() bool { return b.engine.Log.Err() == engine.ErrRetired }
 
-// Digest is a hash of all that is replicated: queues, partitions, groups, cursors and dead letters.
+// Digest is a hash of all that is replicated: queues, partitions, groups, cursors, dead letters,
+// rows, timers and switches.
 type Digest = state.Digest
 
 // Digest returns the digest of the state at a durable LSN. It walks over all of the state.

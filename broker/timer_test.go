@@ -294,3 +294,12 @@ func TestARecurringTimerMovesToANewEncryptionKey(t *testing.T) {
 		assert.Equal(t, string(m.Payload), `"secret"`)
 	}
 }
+
+// Such a name would make a record that cannot be replayed.
+func TestADelayedItemRefusesAQueueNameWithNUL(t *testing.T) {
+	r := newRig(t)
+	for _, queue := range []string{"", "\x00q", "a\x00b"} {
+		_, err := r.b.Push(t.Context(), DefaultTenant, nil, []PushItem{{Queue: queue, Payload: []byte("1"), Delay: &Delay{Micros: Hour}}})
+		r.wantCode(err, CodeBadRequest)
+	}
+}

@@ -39,8 +39,6 @@ const (
 const (
 	// PushScheduled is the PushStatus of an item with a Delay, which has become a timer.
 	PushScheduled = produce.PushScheduled
-	// TimerGroup is the group of the dead letters that timers become.
-	TimerGroup = timer.DeadLetterGroup
 	// MaxPageTimers is the most timers in a TimerPage.
 	MaxPageTimers = timer.MaxPageTimers
 )

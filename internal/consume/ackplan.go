@@ -98,7 +98,7 @@ func (a *ackPlan) begin() {
 // load reads the data that the last attempt lacked, outside the lock.
 func (a *ackPlan) load() error { return store.LoadBoth(a.lookup, a.messages) }
 
-// finish adds the plan's events to its record.
+// finish adds the plan's events to its record, which may still be discarded.
 func (a *ackPlan) finish() {
 	a.rec.Encoder.Grow(a.deadLetterBytes())
 	for _, target := range a.order {
@@ -110,11 +110,23 @@ func (a *ackPlan) emit(target *ackTarget) {
 	if target.cursor != target.before {
 		a.rec.Add(&state.CursorSet{Partition: target.Partition.ID, Cursor: *target.cursor})
 	}
-	if target.batch != nil && !target.cursor.Leased(a.rec.Timestamp) {
-		a.svc.Batches.Drop(cursorKey{target.Partition.ID, target.Group.ID})
-	}
 	for i := range target.deadLetters {
 		a.svc.deadLetters.File(a.rec, target.Group, target.Partition, &target.deadLetters[i])
+	}
+}
+
+// commitWhole commits the record that finish has filled.
+func (a *ackPlan) commitWhole() queend.LSN {
+	for _, target := range a.order {
+		a.account(target)
+	}
+	return a.svc.CommitWithTime(a.rec) // riders that only read leave it empty
+}
+
+// account updates what is not logged, once it is certain that the acks of a target will commit.
+func (a *ackPlan) account(target *ackTarget) {
+	if target.batch != nil && !target.cursor.Leased(a.rec.Timestamp) {
+		a.svc.Batches.Drop(cursorKey{target.Partition.ID, target.Group.ID})
 	}
 	if f := target.retried; f != nil {
 		a.svc.delivery.NoteFailure(target.Partition, target.Group, f.At, f.Text)
@@ -154,6 +166,7 @@ func (a *ackPlan) commit() queend.LSN {
 		}
 		a.rec.Encoder.Grow(size)
 		a.emit(target)
+		a.account(target)
 	}
 	return a.svc.CommitWithTime(a.rec)
 }

@@ -210,7 +210,7 @@ func (x *cyclePlan) commit(pushes *produce.PushPlan) error {
 	}
 	a.finish()
 	x.count()
-	x.lsn = a.svc.CommitWithTime(a.rec)
+	x.lsn = a.commitWhole()
 	x.notePartitions()
 	a.svc.producer.Capacity.MakeRoom()
 	return nil

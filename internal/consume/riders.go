@@ -19,6 +19,15 @@ func (r *Riders) Add(rider engine.Rider, bytes int64) {
 	r.others, r.bytes = append(r.others, rider), r.bytes+bytes
 }
 
+// size is what the riders need of the write budget. A position without metadata needs none, like an ack.
+func (r *Riders) size() int64 {
+	size := r.bytes
+	for i := range r.Positions {
+		size += int64(len(r.Positions[i].Metadata))
+	}
+	return size
+}
+
 func (r *Riders) empty() bool { return len(r.Positions)+len(r.others) == 0 }
 
 // planRiders adds the riders to the record, which has the acks and the pushes. The first that

@@ -31,8 +31,8 @@ const txnUnknown = "QTXN ack references unknown transactionId; transaction rolle
 // requiredLeases is not empty, it fences the acks that name no lease (R113). producer is the
 // subject of the caller's token.
 //
-// A rollback is an outcome, not an error. An error is a failure of the log, or a *Refusal, after
-// which nothing has changed unless its code is CodeTimeout.
+// A rollback is an outcome, not an error. An error is a failure of the log, a *Rejection of a rider,
+// or a *Refusal, after which nothing has changed unless its code is CodeTimeout.
 func (svc *Service) Transaction(ctx context.Context, tenant queend.ID, producer *string, ops []TxnOp, requiredLeases []string, riders Riders) (TxnOutcome, error) {
 	x := &transaction{producer: producer, ops: ops, riders: riders, required: map[queend.ID]bool{}}
 	for _, lease := range requiredLeases {
@@ -40,7 +40,7 @@ func (svc *Service) Transaction(ctx context.Context, tenant queend.ID, producer 
 		x.required[id] = true
 	}
 	fallback, size := x.measure()
-	if size += riders.bytes; size > 0 {
+	if size += riders.size(); size > 0 {
 		release, err := svc.Admit(ctx, size)
 		if err != nil {
 			return TxnOutcome{}, err
@@ -140,7 +140,7 @@ func (x *transaction) plan() (done bool, err error) {
 	x.rec.Totals.Transactions++
 	x.rec.Totals.AckMessages += uint64(len(x.ops) - x.pushes)
 	x.out.Success = true
-	x.lsn = x.svc.CommitWithTime(x.rec) // riders that only read leave it empty
+	x.lsn = x.commitWhole()
 	x.svc.producer.Capacity.MakeRoom()
 	p.CountDelayed()
 	x.noteTraffic(p)
@@ -326,7 +326,7 @@ type TxnResult struct {
 type TxnOutcome struct {
 	ID      queend.ID // minted for the call
 	Success bool
-	Reason  string // "" when committed: duplicate, rejected_ack, too_large, name_too_long
+	Reason  string // "" when committed, otherwise a reason of docs/transactions.md
 	Error   string
 	Results []TxnResult
 }

@@ -39,7 +39,8 @@ func (svc *Service) snapshot(now int64) snapshot {
 	return snapshot{svc: svc, rows: svc.State.Rows.Frozen(), now: now, lsn: svc.Log.Last()}
 }
 
-// page subtracts the bytes of its values from budget (K20 to K22).
+// page subtracts the bytes of its values from budget. It takes one row even without a budget, because a
+// client could not continue after an empty page (K20 to K22).
 func (s *snapshot) page(tenant queend.ID, q Listing, budget *int) (p Page) {
 	for row := range s.rows.WithPrefix(state.Key{Tenant: tenant, Space: q.Namespace, Name: q.Prefix}, q.After) {
 		if q.Keep != nil && !q.Keep(row.Name) {
@@ -50,7 +51,7 @@ func (s *snapshot) page(tenant queend.ID, q Listing, budget *int) (p Page) {
 				continue
 			}
 		}
-		if p.Truncated = len(p.Rows) == pageSize(q.Limit) || *budget <= 0 && !q.KeysOnly; p.Truncated {
+		if p.Truncated = len(p.Rows) == pageSize(q.Limit) || *budget <= 0 && !q.KeysOnly && len(p.Rows) > 0; p.Truncated {
 			break
 		}
 		if q.KeysOnly {

@@ -43,10 +43,15 @@ func (svc *Service) Run(ctx context.Context, tenant queend.ID, ops []Op) ([]Resu
 	if err != nil {
 		return nil, err
 	}
-	for i := range results {
-		svc.count(ops[i].Kind, &results[i])
+	if err := svc.Await(ctx, lsn); err != nil {
+		return nil, err
 	}
-	return results, svc.Await(ctx, lsn)
+	for i := range results {
+		if svc.count(ops[i].Kind, &results[i]); svc.Outlasted(results[i].expires) {
+			return nil, engine.ErrLeaseOutlasted
+		}
+	}
+	return results, nil
 }
 
 // permitBytes estimates a permit's size in a record.

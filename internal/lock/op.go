@@ -40,6 +40,8 @@ type Result struct {
 	Slot    int64
 	Token   int64
 	Holders []Holder // of Get, and of an operation that has failed
+
+	expires int64 // of a permit that was granted, or 0
 }
 
 // Holder describes a live permit.

@@ -2,6 +2,7 @@ package lock
 
 import (
 	"encoding/json"
+	"strings"
 	"time"
 
 	"queend"
@@ -19,8 +20,8 @@ type plan struct {
 // permit is a live row of a lock.
 type permit struct {
 	Holder
-	row     state.Row
-	members map[string]json.RawMessage // of its value; nil if that is no object, too large or unreadable
+	row    state.Row
+	object string // its value; "" if that is no object, too large or unreadable
 }
 
 // maxPermitBytes bounds the stored values that are decoded, because that happens under the lock. Only
@@ -41,13 +42,15 @@ func (p *plan) permit(op *Op, slot int64) *permit {
 	if len(row.Value) > maxPermitBytes {
 		return held
 	}
-	if value, readable := p.rows.Plain(&row); !readable || json.Unmarshal([]byte(value), &held.members) != nil {
+	var members struct{ Owner, Since json.RawMessage }
+	value, readable := p.rows.Plain(&row)
+	if !readable || !strings.HasPrefix(value, "{") || json.Unmarshal([]byte(value), &members) != nil {
 		return held
 	}
-	if json.Unmarshal(held.members["owner"], &held.Owner) != nil {
+	if held.object = value; json.Unmarshal(members.Owner, &held.Owner) != nil {
 		held.Owner = nil
 	}
-	if since := (time.Time{}); json.Unmarshal(held.members["since"], &since) == nil && !since.IsZero() {
+	if since := (time.Time{}); json.Unmarshal(members.Since, &since) == nil && !since.IsZero() {
 		held.Since = since.UnixMicro()
 	}
 	return held
@@ -85,7 +88,7 @@ func (p *plan) acquire(op *Op) (res Result, err error) {
 		case held == nil:
 			free = min(free, slot)
 		case held.belongsTo(op.Owner):
-			return Result{OK: true, Already: true, Slot: slot, Token: held.Token}, nil
+			return Result{OK: true, Already: true, Slot: slot, Token: held.Token, expires: held.Expires}, nil
 		default:
 			res.Holders = append(res.Holders, held.Holder)
 		}
@@ -98,21 +101,21 @@ func (p *plan) acquire(op *Op) (res Result, err error) {
 		return Result{}, err
 	}
 	row := p.Set(p.key(op, free), value, p.ExpiryAfter(op.TTLSeconds))
-	return Result{OK: true, Slot: free, Token: row.Version}, nil
+	return Result{OK: true, Slot: free, Token: row.Version, expires: row.Expires}, nil
 }
 
 // renew keeps the value of a permit, and adds the time of the acquire to it (L6). Other users of the
 // store cannot make that fail by filling it.
 func (p *plan) renew(op *Op, held *permit) (res Result, err error) {
 	value := kv.Sealed{Value: held.row.Value, Encrypted: held.row.Encrypted}
-	if held.members != nil {
-		held.members["since"] = json.RawMessage(time.UnixMicro(held.Since).UTC().Format(`"` + kv.TimeLayout + `"`))
-		if value, err = p.seal(held.members); err != nil {
+	if members := map[string]json.RawMessage{}; json.Unmarshal([]byte(held.object), &members) == nil {
+		members["since"] = json.RawMessage(time.UnixMicro(held.Since).UTC().Format(`"` + kv.TimeLayout + `"`))
+		if value, err = p.seal(members); err != nil {
 			return res, err
 		}
 	}
 	row := p.Extend(held.row.Key, value, p.ExpiryAfter(op.TTLSeconds))
-	return Result{OK: true, Slot: op.Slot, Token: row.Version}, nil
+	return Result{OK: true, Slot: op.Slot, Token: row.Version, expires: row.Expires}, nil
 }
 
 func (p *plan) seal(value any) (kv.Sealed, error) {

@@ -65,3 +65,6 @@ func (svc *Service) countPush(results []PushResult) {
 	batch.add(results)
 	svc.CountPushes(&batch)
 }
+
+// OneRequest returns the batch of one request that has stored messages through a PushPlan.
+func OneRequest(messages uint64) Batch { return Batch{Requests: 1, messages: messages} }

@@ -3,6 +3,7 @@ package produce
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"queend"
 	"queend/internal/engine"
@@ -60,8 +61,8 @@ func (svc *Service) CheckScheduling() error {
 
 // checkDelayed refuses an item that cannot become a timer. The caller holds the lock.
 func (svc *Service) checkDelayed(it *PushItem, now int64) error {
-	if it.Queue == "" || it.Queue[0] == 0 {
-		return engine.Refuse(engine.CodeBadRequest, "a delayed item needs a queue with a name")
+	if it.Queue == "" || strings.Contains(it.Queue, "\x00") {
+		return engine.Refuse(engine.CodeBadRequest, "a delayed item needs the name of a queue, without NUL")
 	}
 	if err := svc.CheckHorizon(it.Delay.due(now) - now); err != nil {
 		return err

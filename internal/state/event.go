@@ -55,7 +55,7 @@ const (
 
 // eventKinds gives each kind of event its constructor and the name that queend dump
 // prints. Scripts read that output, so these names and the dump tags of the fields
-// never change.
+// never change. That is why a CursorSet is called rowSet there, and a RowSet keySet.
 var eventKinds = [...]struct {
 	name string
 	new  func() Event

@@ -20,9 +20,6 @@ type Key struct {
 // MaxRowKey bounds the bytes of a Key's Space and Name together.
 const MaxRowKey = 16 << 10
 
-// Hidden reports whether the key is in a namespace of the broker, which clients must not see.
-func (k Key) Hidden() bool { return strings.HasPrefix(k.Space, "\x00") }
-
 func (k Key) encode(e *codec.Encoder) {
 	e.ID(k.Tenant)
 	e.Text(k.Space)
@@ -47,8 +44,10 @@ type packed string
 
 const tenantBytes = len(queend.ID{})
 
-// pack joins a key and its fields. Without fields, the result serves to search a table.
+// pack joins a key and its fields. Without fields, the result serves to search a table. The key may then
+// have any length: it is cut to one that still exceeds that of every item.
 func pack(k Key, fields ...string) packed {
+	k.Space, k.Name = k.Space[:min(len(k.Space), MaxRowKey+1)], k.Name[:min(len(k.Name), MaxRowKey+1)]
 	length, rest := tenantBytes+len(k.Space)+1+len(k.Name), 0
 	for _, field := range fields {
 		rest += len(field)

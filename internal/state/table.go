@@ -71,7 +71,7 @@ func (v View[T]) From(k Key) iter.Seq[T] {
 func (v View[T]) WithPrefix(prefix Key, after string) iter.Seq[T] {
 	first := prefix
 	if after != "" {
-		first.Name = max(prefix.Name, after[:min(len(after), MaxRowKey)]+"\x00")
+		first.Name = max(prefix.Name, after+"\x00")
 	}
 	return func(yield func(T) bool) {
 		start := pack(prefix).sortKey()

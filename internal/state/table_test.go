@@ -79,7 +79,7 @@ func TestAViewFindsPrefixesAndSpacesAsAListDoes(t *testing.T) {
 		var size int64
 		spaces := map[string]bool{}
 		for row := range s.Rows.From(Key{}) {
-			if size += row.Size(); row.Tenant == prefix.Tenant && !row.Hidden() {
+			if size += row.Size(); row.Tenant == prefix.Tenant && row.Space[0] != 0 {
 				spaces[row.Space] = true
 			}
 			if row.Tenant == prefix.Tenant && row.Space == prefix.Space && strings.HasPrefix(row.Name, prefix.Name) {
@@ -95,4 +95,14 @@ func TestAViewFindsPrefixesAndSpacesAsAListDoes(t *testing.T) {
 		assert.DeepEqual(t, slices.Collect(frozen.WithPrefix(prefix, after)), later)
 		assert.DeepEqual(t, slices.Collect(frozen.Spaces(prefix.Tenant)), slices.Sorted(maps.Keys(spaces)))
 	}
+}
+
+// The length of a packed key has 16 bits.
+func TestAKeyThatIsTooLongFindsNothing(t *testing.T) {
+	s := New()
+	k := Key{Space: "s", Name: "k"}
+	applyEvents(s, &RowSet{Row{Key: k}})
+	k.Name += strings.Repeat("x", 1<<16)
+	_, found := s.Rows.Get(k)
+	assert.Assert(t, !found && s.Rows.Count(k) == 0)
 }

@@ -83,17 +83,27 @@ func (svc *Service) heldBack() bool {
 // takeDue returns the timers of a round, by queue and in firing order, the size of their bodies, and
 // the time. The queues share the round, so that a burst in one does not keep the others waiting.
 func (svc *Service) takeDue() (due []state.Timer, size, now int64) {
-	var queues []iter.Seq[state.Timer]
+	type share struct {
+		timers iter.Seq[state.Timer]
+		limit  int
+	}
+	var queues []share
 	svc.Locked(func() {
 		now = svc.Now()
-		for _, q := range svc.dueQueues(now) {
-			queues = append(queues, svc.State.TimersByFiring(q))
+		keys := svc.dueQueues(now)
+		for _, q := range keys {
+			limit := roundTimers / len(keys)
+			if _, wasFull := svc.full[q]; wasFull {
+				limit = 1 // it may still be, and the bodies would then be read in vain
+			}
+			queues = append(queues, share{svc.State.TimersByFiring(q), limit})
 		}
+		maps.DeleteFunc(svc.full, func(_ state.QueueKey, until int64) bool { return until <= now })
 	})
-	for _, timers := range queues {
-		end := len(due) + roundTimers/len(queues)
+	for _, q := range queues {
+		end := len(due) + q.limit
 		byteEnd := min(size+roundBytes/int64(len(queues)), roundBytes)
-		for t := range timers {
+		for t := range q.timers {
 			if t.FiresAt() > now || len(due) == end || size >= byteEnd {
 				break
 			}
@@ -106,16 +116,15 @@ func (svc *Service) takeDue() (due []state.Timer, size, now int64) {
 // dueQueues returns the queues that have timers to fire, and sets the wheel for the others. The caller
 // holds the lock.
 func (svc *Service) dueQueues(now int64) (queues []state.QueueKey) {
-	maps.DeleteFunc(svc.full, func(_ state.QueueKey, until int64) bool { return until <= now })
 	for t := range svc.State.FirstTimers() {
-		switch until, full := svc.full[t.Queue()]; {
+		switch until := svc.full[t.Queue()]; {
 		case t.FiresAt() > now:
 			svc.Added(t.FiresAt())
 			return queues
 		case svc.heldBack():
 			svc.Added(now + holdTime)
 			return nil
-		case full:
+		case until > now:
 			svc.Added(until)
 		case len(queues) == stepTimers:
 			return queues

@@ -60,7 +60,7 @@ func (svc *Service) useNewestKey(t *stored) {
 }
 
 // stepLength returns how many firings make the next step. One push plan has one tenant and producer,
-// and one queue is full or not as a whole.
+// and one queue is full or not as a whole. A timer whose body is unknown is a step of its own.
 func stepLength(firings []firing) (n int) {
 	first, size := &firings[0], firings[0].BodyBytes
 	for n = 1; n < min(len(firings), stepTimers) && first.err == nil; n++ {

@@ -266,6 +266,8 @@ func TestK22_ReadsShareABudget(t *testing.T) {
 	page := n.kv(n.op("getPrefix", "", `"prefix":"big"`), n.op("get", keys[65]))
 	wantKeys(page[0], strings.Join(keys[:63], " ")).is("truncated", true, "nextAfter", keys[62])
 	page[1].is("found", true)
+	second := n.kv(n.op("getPrefix", "", `"prefix":"big"`), n.op("getPrefix", "", `"prefix":"big"`))[1]
+	wantKeys(second, keys[0]).is("truncated", true, "nextAfter", keys[0])
 	many := n.kv(n.op("getMany", "", `"keys":["`+strings.Join(keys, `","`)+`"]`))[0]
 	wantJSON(wantKeys(many, strings.Join(keys[:64], " ")).is("truncated", true), "missing", "[]")
 }

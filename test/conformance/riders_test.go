@@ -43,6 +43,7 @@ func TestX1_RidersAreTopLevelArrays(t *testing.T) {
 func TestX2_ARiderNeedsNoOperations(t *testing.T) {
 	n := sharedNamespace(t)
 	rolledBack(n.transactWith(`"kv":[],"timers":[],"positions":[]`).obj(http.StatusOK), "bad_request")
+	rolledBack(n.post("/api/v1/transaction", `{"kv":[]}`).obj(http.StatusOK), "bad_request")
 	n.post("/api/v1/transaction", "{"+rider("kv", n.putOp("k", "1"))+"}").obj(http.StatusOK).is("success", true)
 	n.read("k").is("value", 1)
 }

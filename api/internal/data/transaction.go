@@ -18,7 +18,7 @@ type transactionBody struct {
 	ops      []broker.TxnOp
 	required []string
 	riders   broker.Riders
-	found    bool // the member "operations" was present
+	found    bool // it has the array "operations", or that of a rider
 }
 
 var errOperations = errors.New("operations must be an array")
@@ -121,6 +121,7 @@ func decodeTransaction(body []byte, b *broker.Broker) (transactionBody, error) {
 			t.required, err = requiredIDs(&s, name)
 			return err
 		case "kv", "timers", "positions":
+			t.found = t.found || s.Kind() == jsonscan.Array
 			return readRider(&s, name, b, &t.riders)
 		}
 		return nil
@@ -128,7 +129,7 @@ func decodeTransaction(body []byte, b *broker.Broker) (transactionBody, error) {
 	if err == nil {
 		err = s.End()
 	}
-	if err == nil && !t.found && countRiders(&t.riders) == 0 {
+	if err == nil && !t.found {
 		err = errOperations
 	}
 	return t, err

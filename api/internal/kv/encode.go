@@ -97,7 +97,7 @@ func appendListedTime(dst []byte, key string, at int64) []byte {
 // appendNextPage appends what a client needs to ask for the next page (K21).
 func appendNextPage(dst []byte, p *broker.KVPage) []byte {
 	dst = httpx.AppendBool(dst, "truncated", p.Truncated)
-	if !p.Truncated || len(p.Rows) == 0 {
+	if !p.Truncated {
 		return httpx.AppendNull(dst, "nextAfter")
 	}
 	return httpx.AppendText(dst, "nextAfter", p.Rows[len(p.Rows)-1].Name)
