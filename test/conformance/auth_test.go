@@ -99,13 +99,13 @@ func TestS3_EveryRouteWithEveryRole(t *testing.T) {
 			may := fmt.Sprint(operation.Extensions["x-roles"])
 			public := operation.Extensions["x-roles"] == nil
 			for _, role := range []string{"read-only", "write-only", "read-write", "admin", "none"} {
-				got := e.as(fmt.Sprintf(`{"role":%q}`, role)).do(method, path, "[]")
+				got := e.as(fmt.Sprintf(`{"role":%q}`, role)).do(method, path, "7")
 				refused := got.status == http.StatusForbidden || got.status == http.StatusUnauthorized
 				if allowed := public || may == "[]" || regexp.MustCompile(`\b`+role+`[\] ]`).MatchString(may); allowed == refused {
 					t.Errorf("%s %s as %s: %d, but roles are %s", method, path, role, got.status, may)
 				}
 			}
-			if got := e.do(method, path, "[]"); public == (got.status == http.StatusUnauthorized) {
+			if got := e.do(method, path, "7"); public == (got.status == http.StatusUnauthorized) {
 				t.Errorf("%s %s without a token: %d", method, path, got.status)
 			}
 		}
