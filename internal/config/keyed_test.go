@@ -45,3 +45,14 @@ func TestUnknownAPIDefaultsAreAnError(t *testing.T) {
 	_, err := Parse([]string{"QUEEN_API_DEFAULTS=2.x"})
 	assert.Error(t, err, `QUEEN_API_DEFAULTS: "2.x" is not 1 or 2`)
 }
+
+func TestTheNoticeOfABadNumberNamesItsRange(t *testing.T) {
+	for variable, want := range map[string]string{
+		"QUEEN_KV_MAX_MB=0":               `"0" is not a whole number of 1 or more`,
+		"QUEEN_KV_MAX_MB=4398046511105":   "from 1 to 4398046511104",
+		"QUEEN_KV_MAX_KEYS_PER_CALL=many": "from 1 to 4096",
+	} {
+		notices := strings.Join(mustLoad(t, variable).Notices, "\n")
+		assert.Assert(t, strings.Contains(notices, want), "%s: %s", variable, notices)
+	}
+}

@@ -27,9 +27,15 @@ type Setting struct {
 }
 
 // errNumber reports an invalid number. It is not fatal: the default is used instead.
-type errNumber struct{ text string }
+type errNumber struct{ text, bounds string }
 
-func (e errNumber) Error() string { return fmt.Sprintf("%q is not a number in its range", e.text) }
+func (e errNumber) Error() string {
+	return fmt.Sprintf("%q is not a whole number %s", e.text, e.bounds)
+}
+
+func outOfRange(text string, low, high int64) error {
+	return errNumber{text, fmt.Sprintf("from %d to %d", low, high)}
+}
 
 // number returns a parser for a whole number of at least low.
 func number(low int64, field func(*Config) *int64) func(*Config, string) error {
@@ -40,8 +46,11 @@ func number(low int64, field func(*Config) *int64) func(*Config, string) error {
 func scaled(low, unit int64, field func(*Config) *int64) func(*Config, string) error {
 	return func(c *Config, text string) error {
 		n, ok := wholeNumber(text)
-		if !ok || n < low || n > (1<<62)/unit {
-			return errNumber{text}
+		// The upper bound only prevents an overflow, so it is named only to those who exceed it.
+		if high := (1 << 62) / unit; n > high || !ok && strings.Trim(text, "0123456789") == "" {
+			return outOfRange(text, low, high)
+		} else if !ok || n < low {
+			return errNumber{text, fmt.Sprintf("of %d or more", low)}
 		}
 		*field(c) = n * unit
 		return nil
@@ -53,7 +62,7 @@ func between[T int | int64](low, high T, field func(*Config) *T) func(*Config, s
 	return func(c *Config, text string) error {
 		n, ok := wholeNumber(text)
 		if !ok || n < int64(low) || n > int64(high) {
-			return errNumber{text}
+			return outOfRange(text, int64(low), int64(high))
 		}
 		*field(c) = T(n)
 		return nil
