@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"slices"
 )
@@ -88,6 +89,17 @@ func (c *Client) KV(ctx context.Context, ops ...KVOp) ([]KVResult, error) {
 		return op.Op != KVGet && op.Op != KVGetMany && op.Op != KVGetPrefix && op.Op != KVCheck
 	})
 	return operate[KVResult](ctx, c, !writes, "kv", ops)
+}
+
+// KVGet reads one key. Unlike the operation of that name in [Client.KV], it needs only the role
+// read-only. A missing key is a result, so check Found.
+func (c *Client) KVGet(ctx context.Context, namespace, key string) (KVResult, error) {
+	if namespace == "" || key == "" { // the path would select no route
+		return KVResult{}, fmt.Errorf("%w: the namespace or the key is empty", ErrBadRequest)
+	}
+	var out KVResult
+	err := c.Get(ctx, api("kv", namespace, key), nil, &out)
+	return out, err
 }
 
 func checkKV(ops []KVOp) error {

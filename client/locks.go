@@ -31,6 +31,10 @@ type Permit struct {
 	Slot  int    `json:"slot"`
 	Owner string `json:"owner,omitempty"`
 	Token int64  `json:"token"` // higher than that of every earlier holder of the slot
+
+	// Already is set by AcquireLock if the owner held the permit before, so that its expiry has not
+	// moved. A request that the client had to repeat can cause that too.
+	Already bool `json:"already,omitempty"`
 }
 
 // Guard returns the operation that lets a [Transaction] commit only while p is held.
@@ -63,6 +67,7 @@ func (c *Client) lock(ctx context.Context, repeatable bool, op lockOp) (lockResu
 	if err := checkUTF8(op.Name, op.Owner); err != nil {
 		return lockResult{}, err
 	}
+	op.Already = false // only a result has it
 	results, err := operate[lockResult](ctx, c, repeatable, "locks", []lockOp{op})
 	if err != nil {
 		return lockResult{}, err
@@ -101,7 +106,7 @@ func (c *Client) RenewLock(ctx context.Context, p Permit, ttl time.Duration) (Pe
 	if err != nil {
 		return Permit{}, err
 	}
-	p.Token = res.Token
+	p.Token, p.Already = res.Token, false
 	return p, nil
 }
 

@@ -50,3 +50,21 @@ func TestImportSaysThatABrokerWithoutAKeyStoresPlaintext(t *testing.T) {
 		t.Errorf("with a key: %s", said)
 	}
 }
+
+func TestReadsOfKeysAndTimersReportAWrongKey(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	t.Run("with the right key", func(t *testing.T) {
+		s := newKeyed(t, dir, 1)
+		s.do("queue configure q -create encryptionEnabled=true")
+		s.do("timer schedule q k 1 -delay 1h")
+		s.do("kv put n k 1 -forever")
+		if said := s.stderrOf(exit.OK, "timer", "show", "q", "k") + s.stderrOf(exit.OK, "kv", "list", "n"); said != "" {
+			t.Errorf("a warning: %s", said)
+		}
+	})
+	s := newKeyed(t, dir, 2)
+	for _, args := range [][]string{{"timer", "show", "q", "k"}, {"kv", "get", "n", "k"}, {"kv", "list", "n"}} {
+		s.contains(s.stderrOf(exit.OK, args...), "ciphertext", "QUEEN_ENCRYPTION_KEY")
+	}
+}

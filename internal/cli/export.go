@@ -114,20 +114,20 @@ the default tenant.`)
 		}
 		fmt.Fprintf(c.stderr, "%d messages exported\n", e.messages)
 		e.noteKeyed(queue)
-		e.noteWrongKey()
+		e.noteWrongKey("the export may hold ciphertext in place of payloads; keep the data directory")
 		e.noteOmissions()
 		return exit.OK
 	})
 }
 
 // noteWrongKey warns if the broker has found data that it cannot decrypt, which it
-// returns as ciphertext. It runs last, because the export's own reads may find it.
-func (e *exporter) noteWrongKey() {
-	ctx, cancel := e.ctx(0)
+// returns as ciphertext. Call it after the command's own reads, because they may find it.
+func (r *remote) noteWrongKey(consequence string) {
+	ctx, cancel := r.ctx(0)
 	defer cancel()
 	var health struct{ EncryptionError string }
-	if err := e.Get(ctx, client.Path("health"), nil, &health); err == nil && health.EncryptionError != "" {
-		e.note("the export may hold ciphertext in place of payloads; keep the data directory. The broker reports: %s", health.EncryptionError)
+	if err := r.Get(ctx, client.Path("health"), nil, &health); err == nil && health.EncryptionError != "" {
+		r.note("%s. The broker reports: %s", consequence, health.EncryptionError)
 	}
 }
 

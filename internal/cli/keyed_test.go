@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"queend/api"
+	"queend/broker"
 	"queend/client"
 	"queend/internal/exit"
 )
@@ -191,4 +193,69 @@ func TestAnExportHasThePlaintextOfAnEncryptedTimer(t *testing.T) {
 	from.do("timer schedule q k -text secret -delay 1h")
 	to.stdoutWithInput(exit.OK, from.do("export"), "import")
 	to.contains(to.do("timer show q k"), `"secret"`)
+}
+
+func TestAcquireSaysThatTheOwnerHasThePermitAlready(t *testing.T) {
+	t.Parallel()
+	s := newTestBroker(t)
+	s.contains(s.do("lock acquire l -ttl 1m -owner a"), "acquired slot 0")
+	s.contains(s.do("lock acquire l -ttl 1h -owner a"), "already held: slot 0", "expiry is unchanged")
+	s.contains(s.do("lock acquire l -ttl 1h -owner a -json"), `"token":1,"already":true`)
+}
+
+func TestKeyedCommandsNeedOnlyTheRoleOfTheirJob(t *testing.T) {
+	t.Parallel()
+	s, create := withTokens(t)
+	admin, reader := create("-role admin"), create("-role read-only")
+	for i, key := range []string{"k", "..", "/a//b/", "%2F?#+é"} {
+		s.do(fmt.Sprint("kv put n ", key, " ", i, " -forever", admin))
+		s.contains(s.do("kv get n "+key+reader), fmt.Sprintln(i))
+	}
+	s.refused(exit.Empty, "kv get n other"+reader, "does not exist")
+	s.contains(s.stderrOf(exit.Failure, append([]string{"kv", "get", "n", ""}, strings.Fields(reader)...)...), "empty")
+
+	s.do("lock acquire longer -ttl 1h" + admin)
+	s.refused(exit.Empty, "lock show l"+reader)
+	for range 11 {
+		s.do("lock acquire l -ttl 1h -limit 11" + admin)
+	}
+	if shown := s.lines(s.do("lock show l -json" + reader)); len(shown) != 11 || shown[10]["slot"] != 10.0 {
+		t.Errorf("%v", shown)
+	}
+	s.refused(exit.Failure, "lock show l"+create("-role read-only -queue other"), "403")
+	s.refused(exit.Failure, "lock show l#0"+reader, "not the name of a lock")
+
+	writer := create("-role write-only")
+	s.do("timer schedule q k 1 -delay 1h" + writer)
+	s.contains(s.do("timer cancel q k -yes"+writer), "cancelled")
+}
+
+func TestDeleteAndPurgeWarnOfTheTimersThatStay(t *testing.T) {
+	t.Parallel()
+	s := withBacklog(t)
+	s.do("timer schedule other k 1 -delay 1h")
+	if said := s.stderrOf(exit.OK, "queue", "delete", "q", "-dry-run"); said != "" {
+		t.Errorf("without timers: %s", said)
+	}
+	s.do("timer schedule q k 1 -delay 1h")
+	for _, flag := range []string{"-dry-run", "-yes"} {
+		s.contains(s.stderrOf(exit.OK, "queue", "purge", "q", flag), "1 pending timer", "queend timer cancel q KEY")
+		s.contains(s.stderrOf(exit.OK, "queue", "delete", "q", flag), "1 pending timer", "default options", "queend timer cancel q KEY")
+	}
+}
+
+func TestWhyMentionsPendingAndOverdueTimers(t *testing.T) {
+	t.Parallel()
+	clock := newClock()
+	s := newTestBrokerWith(t, broker.Config{Now: func() int64 { return clock() - time.Hour.Microseconds() }}, api.Config{})
+	s.do("maintenance -timers-fire disabled")
+	s.do("timer schedule q later 1 -delay 2h")
+	s.refused(exit.Failure, "why q", "does not exist", "1 pending timer", "the next is due at")
+	s.do("push q 1")
+	s.do("timer schedule q late 1 -delay 1s")
+	out, said := s.run(exit.OK, "", "why", "q", "-json")
+	s.contains(said, "2 pending timers", "overdue", "-timers-fire")
+	if len(s.lines(out)) != 1 {
+		t.Errorf("more than the diagnosis: %s", out)
+	}
 }

@@ -1,11 +1,13 @@
 package cli
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 
 	"github.com/urfave/cli/v3"
@@ -35,7 +37,7 @@ func kvGetCommand(c *console) *cli.Command {
 	r := c.newRemote("kv get", "NAMESPACE KEY", "print the value of a key",
 		"Prints the value as JSON. -json adds its version and times. Exits with 6 if the\nkey does not exist.")
 	return r.action(2, 2, func() int {
-		res, err := r.onKey(client.KVOp{Op: client.KVGet})
+		res, err := r.readKey(r.arg(0), r.arg(1))
 		switch {
 		case err != nil:
 			return r.failed(err)
@@ -43,6 +45,7 @@ func kvGetCommand(c *console) *cli.Command {
 			r.note("%s does not exist", r.keyName())
 			return exit.Empty
 		}
+		r.noteEncryptedRows(res.KVRow)
 		return r.result(res.KVRow, "%s", res.Value)
 	})
 }
@@ -76,7 +79,7 @@ func kvDeleteCommand(c *console) *cli.Command {
 	r.expectFlag(&op)
 	g := r.guard()
 	return r.action(2, 2, func() int {
-		now, err := r.onKey(client.KVOp{Op: client.KVGet})
+		now, err := r.readKey(r.arg(0), r.arg(1))
 		if err == nil && (!now.Found || op.Expect != nil && *op.Expect != now.Version) {
 			err = r.notApplied(now)
 		}
@@ -134,6 +137,7 @@ func kvListCommand(c *console) *cli.Command {
 			return printList(r, "namespaces", namespaceColumns, firstRows(r, all, n), err, func(ns *client.KVNamespace) []any { return []any{ns.Name, ns.Keys} })
 		}
 		rows, err := collect(r, n, r.keyPages(r.arg(0), prefix))
+		r.noteEncryptedRows(rows...)
 		return printList(r, fmt.Sprintf("matching keys in namespace %q", r.arg(0)), rowColumns, rows, err, func(row *client.KVRow) []any {
 			return []any{row.Key, row.Version, timeUntil(row.ExpiresAt), payloadText(row.Value)}
 		})
@@ -187,27 +191,32 @@ func parseNumber(text string, into *json.Number) error {
 // keyName describes the key that the arguments name.
 func (r *remote) keyName() string { return fmt.Sprintf("key %q of namespace %q", r.arg(1), r.arg(0)) }
 
-// onKey carries out an operation on the key that the arguments name.
-func (r *remote) onKey(op client.KVOp) (client.KVResult, error) {
-	op.Namespace, op.Key = r.arg(0), r.arg(1)
-	results, err := r.applyKV([]client.KVOp{op})
-	if err != nil {
-		return client.KVResult{}, err
+func (r *remote) readKey(namespace, key string) (client.KVResult, error) {
+	return read(r, func(ctx context.Context) (client.KVResult, error) { return r.KVGet(ctx, namespace, key) })
+}
+
+// noteEncryptedRows warns if the broker has returned envelopes because its key is wrong.
+func (r *remote) noteEncryptedRows(rows ...client.KVRow) {
+	if slices.ContainsFunc(rows, func(row client.KVRow) bool { return bytes.Contains(row.Value, []byte(`"authTag"`)) }) {
+		r.noteWrongKey("the output may hold ciphertext in place of values")
 	}
-	return results[0], nil
 }
 
 func (r *remote) applyKV(ops []client.KVOp) ([]client.KVResult, error) {
 	return read(r, func(ctx context.Context) ([]client.KVResult, error) { return r.KV(ctx, ops...) })
 }
 
-// writeKey is onKey for which an operation that is not applied is an error.
+// writeKey changes the key that the arguments name. An operation that is not applied is an error.
 func (r *remote) writeKey(op client.KVOp) (client.KVResult, error) {
-	res, err := r.onKey(op)
-	if err == nil && !res.Applied {
-		err = r.notApplied(res)
+	op.Namespace, op.Key = r.arg(0), r.arg(1)
+	results, err := r.applyKV([]client.KVOp{op})
+	if err != nil {
+		return client.KVResult{}, err
 	}
-	return res, err
+	if !results[0].Applied {
+		err = r.notApplied(results[0])
+	}
+	return results[0], err
 }
 
 func (r *remote) notApplied(res client.KVResult) error {

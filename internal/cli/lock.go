@@ -45,14 +45,17 @@ func lockListCommand(c *console) *cli.Command {
 	r.stringFlag(&prefix, "prefix", "list only the locks whose names begin with this")
 	return r.listAction(0, func(n int) int {
 		rows, err := collect(r, n, r.keyPages(client.LockNamespace, prefix))
-		var holders []client.LockHolder
-		for _, row := range rows {
-			if h, ok := holderOf(row); ok {
-				holders = append(holders, h)
-			}
-		}
-		return printList(r, "permits are held", permitColumns, holders, err, permitCells)
+		return printList(r, "permits are held", permitColumns, holdersOf(rows), err, permitCells)
 	})
+}
+
+func holdersOf(rows []client.KVRow) (holders []client.LockHolder) {
+	for _, row := range rows {
+		if h, ok := holderOf(row); ok {
+			holders = append(holders, h)
+		}
+	}
+	return holders
 }
 
 // holderOf reads the row of a permit (L6, L12). ok is false for any other row of its namespace.
@@ -71,9 +74,24 @@ func lockShowCommand(c *console) *cli.Command {
 	r := c.newRemote("lock show", "NAME", "show who holds a lock",
 		"Lists the live permits of one lock. Exits with 6 if it is free."+permitColumns.help("Columns"))
 	return r.action(1, 1, func() int {
-		holders, err := request(r, r.LockHolders, r.arg(0))
+		holders, err := r.readHolders(r.arg(0))
 		return printList(r, fmt.Sprintf("permit of lock %q is held", r.arg(0)), permitColumns, holders, err, permitCells)
 	})
+}
+
+// readHolders is LockHolders through the routes that the role read-only may use.
+func (r *remote) readHolders(name string) ([]client.LockHolder, error) {
+	if name == "" || strings.Contains(name, "#") {
+		return nil, fmt.Errorf("%q is not the name of a lock, which is not empty and has no #", name)
+	}
+	// The listing omits a lock that the token may not use, so it would seem free. A read is refused.
+	if _, err := r.readKey(client.LockNamespace, name+"#0"); err != nil {
+		return nil, err
+	}
+	rows, err := collect(r, math.MaxInt32, r.keyPages(client.LockNamespace, name+"#"))
+	holders := holdersOf(rows)
+	slices.SortFunc(holders, func(a, b client.LockHolder) int { return cmp.Compare(a.Slot, b.Slot) })
+	return holders, err
 }
 
 func lockAcquireCommand(c *console) *cli.Command {
@@ -91,6 +109,9 @@ stays as it is.`)
 		}
 		lock.Name = r.arg(0)
 		p, err := request(r, r.AcquireLock, lock)
+		if err == nil && p.Already {
+			return r.result(p, "already held: %s; its expiry is unchanged, and lock renew extends it", describePermit(p))
+		}
 		return r.permitResult("acquired", p, err)
 	})
 }

@@ -11,7 +11,7 @@ import (
 func queuePurgeCommand(c *console) *cli.Command {
 	r := c.newRemote("queue purge", "QUEUE", "remove the messages of a queue",
 		`Removes stored messages for all groups, whether or not they were consumed. The
-queue keeps its options, groups and dead letters.`+timeHelp+confirmHelp)
+queue keeps its options, groups, dead letters and pending timers.`+timeHelp+confirmHelp)
 	var purge client.QueuePurge
 	r.stringFlag(&purge.Partition, "partition", "purge only this partition")
 	r.timeFlag(&purge.Before, "before", "purge only messages that were pushed before this `TIME`")
@@ -25,6 +25,7 @@ queue keeps its options, groups and dead letters.`+timeHelp+confirmHelp)
 		if err != nil {
 			return r.failed(r.nameMissing(purge.Queue, purge.Partition, err))
 		}
+		r.noteTimersStay(purge.Queue, "a purge removes no timer, so more messages will arrive")
 		return g.run("remove "+describePurge(purge, planned), planned, func() int {
 			confirmed := purge
 			confirmed.DryRun, confirmed.Before = false, planned.Before

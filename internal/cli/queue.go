@@ -94,9 +94,10 @@ func (r *remote) groupsOf(queue string) ([]client.Group, error) {
 }
 
 func queueDeleteCommand(c *console) *cli.Command {
-	r := c.newRemote("queue delete", "QUEUE", "delete a queue with everything in it",
+	r := c.newRemote("queue delete", "QUEUE", "delete a queue with its messages and groups",
 		`Deletes a queue with its messages, dead letters, options and the positions of its
-groups. The next push or pop creates it again, with the default options.`+confirmHelp)
+groups. The next push or pop creates it again, with the default options. So does a
+pending timer, which is not deleted.`+confirmHelp)
 	g := r.guard()
 	return r.action(1, 1, func() int {
 		q, err := r.findQueue(r.arg(0))
@@ -108,6 +109,7 @@ groups. The next push or pop creates it again, with the default options.`+confir
 		report := map[string]any{
 			"queue": q.Name, "dryRun": g.dryRun, "messages": q.Totals.Total, "pending": q.Totals.Pending, "deadLetters": q.Totals.DeadLetter,
 		}
+		r.noteTimersStay(q.Name, "a timer outlives its queue, and creates it again with the default options")
 		return g.run(plan, report, func() int {
 			switch existed, err := request(r, r.DeleteQueue, q.Name); {
 			case err != nil:

@@ -91,6 +91,9 @@ func timerShowCommand(c *console) *cli.Command {
 		default:
 			c.printTimer(&t)
 		}
+		if t.Encrypted {
+			r.noteWrongKey("the payload is ciphertext")
+		}
 		return exit.OK
 	})
 }
@@ -192,11 +195,13 @@ func timerCancelCommand(c *console) *cli.Command {
 		queue, key := r.arg(0), r.arg(1)
 		name := fmt.Sprintf("timer %q of queue %q", key, queue)
 		plan := "cancel " + name
-		// A timer whose payload is damaged cannot be read, but it can be cancelled.
+		// A timer can be cancelled although it cannot be read: its payload may be damaged, or the token
+		// write-only. For a token, only the cancel itself tells whether it is allowed.
 		t, err := r.readTimer(queue, key)
+		unreadable := hasStatus(err, http.StatusInternalServerError) || hasStatus(err, http.StatusForbidden) && g.yes && !g.dryRun
 		if err == nil {
 			plan += ", which is due at " + t.DeliverAt
-		} else if !hasStatus(err, http.StatusInternalServerError) {
+		} else if !unreadable {
 			return r.failed(err)
 		}
 		return g.run(plan, map[string]any{"queue": queue, "timerKey": key, "deliverAt": t.DeliverAt, "dryRun": true}, func() int {

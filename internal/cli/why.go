@@ -36,10 +36,14 @@ func whyCommand(c *console) *cli.Command {
 		case len(r.args) == 0:
 			return r.listAttention()
 		}
-		if err := r.why(r.arg(0), group); err != nil {
-			return r.failed(err)
+		code, err := exit.OK, r.why(r.arg(0), group)
+		if err != nil {
+			code = r.failed(err)
 		}
-		return exit.OK
+		if err == nil || errors.As(err, new(unknownQueueError)) {
+			r.noteTimersDue(r.arg(0))
+		}
+		return code
 	})
 }
 

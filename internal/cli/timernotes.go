@@ -1,0 +1,51 @@
+package cli
+
+import (
+	"net/http"
+	"slices"
+	"time"
+
+	"queend/client"
+)
+
+// overdueAfter allows for the usual delay of a firing, and for a small difference between clocks.
+const overdueAfter = 2 * time.Second
+
+// pendingTimers sums up the timers of a queue. A failure is only noted, because the callers can
+// do their job without the answer.
+func (r *remote) pendingTimers(queue string) (_ client.TimerQueue, found bool) {
+	all, err := read(r, r.TimerQueues)
+	if err != nil && !hasStatus(err, http.StatusNotFound) { // an older broker has no timers
+		r.note("it is not known whether queue %q has pending timers: %v", queue, err)
+	}
+	if i := slices.IndexFunc(all, func(q client.TimerQueue) bool { return q.Queue == queue }); i >= 0 {
+		return all[i], true
+	}
+	return client.TimerQueue{}, false
+}
+
+// noteTimersStay warns of the timers that a command which empties a queue leaves behind.
+func (r *remote) noteTimersStay(queue, consequence string) {
+	if q, found := r.pendingTimers(queue); found {
+		r.note("queue %q has %s; %s", queue, count(q.Timers, "pending timer"), consequence)
+		r.note("to list the timers, run: %s", r.commandLine("timer list", nil, queue))
+		r.note("to cancel one, run: %s", r.commandLine("timer cancel", nil, queue, "KEY"))
+	}
+}
+
+// noteTimersDue says when the timers of a queue fire, or why they may have failed to.
+func (r *remote) noteTimersDue(queue string) {
+	q, found := r.pendingTimers(queue)
+	if !found {
+		return
+	}
+	timers := count(q.Timers, "pending timer")
+	if due, err := time.Parse(time.RFC3339Nano, q.NextDeliverAt); err != nil || time.Since(due) < overdueAfter {
+		r.note("queue %q has %s; the next is due at %s", queue, timers, q.NextDeliverAt)
+		return
+	}
+	r.note("queue %q has %s, and the first is overdue since %s. Timers wait while maintenance has -timers-fire disabled or -push on, "+
+		"while the disk is nearly full, and while the queue is at maxMessages or maxBytes", queue, timers, q.NextDeliverAt)
+	r.note("to see the switches, run: %s", r.commandLine("maintenance", nil))
+	r.note("to see the errors of the timers, run: %s", r.commandLine("timer list", nil, queue))
+}
