@@ -223,6 +223,7 @@ func TestKeyedCommandsNeedOnlyTheRoleOfTheirJob(t *testing.T) {
 		t.Errorf("%v", shown)
 	}
 	s.refused(exit.Failure, "lock show l"+create("-role read-only -queue other"), "403")
+	s.contains(s.do("lock show l"+create("-role read-only -queue l")), "SLOT")
 	s.refused(exit.Failure, "lock show l#0"+reader, "not the name of a lock")
 
 	writer := create("-role write-only")
