@@ -111,6 +111,9 @@ func TestST31_ADuplicateIsSkipped(t *testing.T) {
 	results[2].is("status", "duplicate", "message_id", results[1].str("message_id"))
 	r.holdsRows("k=1")
 	r.output().want("old", "new")
+	byMessageID := cyclePushes(`{"queue":` + quote(r.sink) + `,"messageId":"00000000-0000-4000-8000-00000000000a"}`)
+	r.commit(byMessageID).at("push_results", 0).is("status", "queued")
+	r.commit(byMessageID).at("push_results", 0).is("status", "duplicate")
 }
 
 func TestST32_ShapeOfPushResults(t *testing.T) {

@@ -144,6 +144,9 @@ func decodePush(s *jsonscan.Scanner) (it broker.PushItem, err error) {
 	txnID, errs[2] = optionalName(txn, "transactionId")
 	id, errs[3] = optionalID(message, "messageId")
 	it.TraceID, _ = optionalID(trace, "traceId") //nolint:errcheck // as in a push, a bad trace id does not reject a message
+	if txnID == "" && !id.IsZero() {
+		txnID = id.String() // as for any message, but this one is not known to be new
+	}
 	it.TxnID, it.Payload = []byte(txnID), orEmptyObject(payload)
 	broker.SetMessageID(&it, id)
 	return it, cmp.Or(errs[:]...)
