@@ -98,6 +98,33 @@ func ReadObjects(key string, v jsonscan.Value, limit int, tooMany error, each fu
 	})
 }
 
+var errNoOperations = errors.New(`the body must be {"operations":[…]} or an array`)
+
+// ReadBatch calls operations at the array of a body, which is bare or the member operations.
+func ReadBatch(body []byte, operations func(s *jsonscan.Scanner) error) error {
+	s, err := jsonscan.New(body)
+	found := false
+	switch {
+	case err != nil:
+	case s.Kind() == jsonscan.Array:
+		found, err = true, operations(&s)
+	case s.Kind() == jsonscan.Object:
+		err = s.Object(func(key []byte) error {
+			if string(key) != "operations" || s.Kind() != jsonscan.Array {
+				return nil
+			}
+			found = true
+			return operations(&s)
+		})
+	}
+	if err == nil && !found {
+		err = errNoOperations
+	} else if err == nil {
+		err = s.End()
+	}
+	return err
+}
+
 // CountElements returns the length of the array at s, up to MaxItems. Callers preallocate with it,
 // because appending to a long slice allocates five times its final size in total.
 func CountElements(s jsonscan.Scanner) (n int) {

@@ -28,34 +28,7 @@ func (d dialect) badBody(err error) error {
 	if err == nil || errors.As(err, new(*broker.Rejection)) {
 		return err
 	}
-	return d.invalid("bad_body", "bad body: "+err.Error())
-}
-
-var errNoOperations = errors.New(`it must be {"operations":[…]} or an array`)
-
-// readBatch calls operations at the array of a body, which is bare or the member operations.
-func (d dialect) readBatch(body []byte, operations func(s *jsonscan.Scanner) error) error {
-	s, err := jsonscan.New(body)
-	found := false
-	switch {
-	case err != nil:
-	case s.Kind() == jsonscan.Array:
-		found, err = true, operations(&s)
-	case s.Kind() == jsonscan.Object:
-		err = s.Object(func(key []byte) error {
-			if string(key) != "operations" || s.Kind() != jsonscan.Array {
-				return nil
-			}
-			found = true
-			return operations(&s)
-		})
-	}
-	if err == nil && !found {
-		err = errNoOperations
-	} else if err == nil {
-		err = s.End()
-	}
-	return d.badBody(err)
+	return d.invalid("bad_body", err.Error())
 }
 
 // readOperations consumes an array of at most limit operations.

@@ -3,6 +3,7 @@ package kv
 import (
 	"errors"
 
+	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
 	"queend/broker"
 )
@@ -11,11 +12,11 @@ import (
 
 // decodeBatch reads the body of POST /api/v1/kv.
 func decodeBatch(body []byte, maxOps, maxKeys int) (ops []broker.KVOp, err error) {
-	err = kvDialect.readBatch(body, func(s *jsonscan.Scanner) (err error) {
+	err = httpx.ReadBatch(body, func(s *jsonscan.Scanner) (err error) {
 		ops, err = ReadOperations(s, maxOps, maxKeys)
 		return err
 	})
-	return ops, err
+	return ops, kvDialect.badBody(err)
 }
 
 // ReadOperations consumes the array of operations at the scanner. They do not point into its text. The
@@ -128,7 +129,7 @@ func readCondition(m *members, op *broker.KVOp) *broker.Rejection {
 	return nil
 }
 
-var errNoObject = errors.New("it must be an object")
+var errNoObject = errors.New("the body must be an object")
 
 // readObject reads a body that is one object. With optional, it may also be empty or null.
 func readObject(body []byte, optional bool) (*members, error) {

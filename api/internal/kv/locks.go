@@ -31,14 +31,14 @@ func Locks(r *httpx.Request) {
 }
 
 func decodeLocks(body []byte) (ops []broker.LockOp, err error) {
-	err = locksDialect.readBatch(body, func(s *jsonscan.Scanner) error {
+	err = httpx.ReadBatch(body, func(s *jsonscan.Scanner) error {
 		return locksDialect.readOperations(s, broker.MaxLockOps, func(m *members) *broker.Rejection {
 			op, rejected := readLockOperation(m)
 			ops = append(ops, op)
 			return rejected
 		})
 	})
-	return ops, err
+	return ops, locksDialect.badBody(err)
 }
 
 // readLockOperation turns a member of the wrong type into a value that the broker rejects.

@@ -32,35 +32,18 @@ func orReject(err error, reason string) error {
 	return reject(reason, "%v", err)
 }
 
-var errNoOperations = errors.New(`the body must be {"operations":[...]} or an array`)
-
 // decodeBody decodes the body of a call. The operations alias it.
 func decodeBody(body []byte, maxOps int) (ops []broker.TimerOp, err error) {
-	s, err := jsonscan.New(body)
-	switch {
-	case err != nil:
-	case s.Kind() == jsonscan.Array:
-		ops, err = decodeOps(&s, maxOps)
-	case s.Kind() == jsonscan.Object:
-		err = s.Object(func(key []byte) (err error) {
-			if string(key) == "operations" && s.Kind() == jsonscan.Array {
-				ops, err = decodeOps(&s, maxOps)
-			}
-			return err
-		})
-	}
-	if err == nil && ops == nil {
-		err = errNoOperations
-	}
-	if err == nil {
-		err = s.End()
-	}
+	err = httpx.ReadBatch(body, func(s *jsonscan.Scanner) (err error) {
+		ops, err = decodeOps(s, maxOps)
+		return err
+	})
 	return ops, orReject(err, reasonBadBody)
 }
 
-// decodeOps decodes the array at s. The result is not nil.
+// decodeOps decodes the array at s.
 func decodeOps(s *jsonscan.Scanner, maxOps int) ([]broker.TimerOp, error) {
-	ops := []broker.TimerOp{}
+	var ops []broker.TimerOp
 	err := s.Array(func(i int) error {
 		if i == maxOps {
 			return reject(broker.ReasonTooManyTimers, "a call may have at most %d timers (QUEEN_TIMERS_MAX_OPS_PER_CALL)", maxOps)
