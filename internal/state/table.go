@@ -25,10 +25,18 @@ type Table[T any] struct {
 	View[T]
 	Bytes int64 // of all items, with an estimate for the tree
 
-	changed *btree.BTreeG[packed]   // an item for each key that was set or deleted since the last cut
-	held    []*btree.BTreeG[packed] // the same for earlier cuts, until a checkpoint has saved them
-	atCut   *btree.BTreeG[packed]   // the content of the checkpoint in progress
+	changed tableChanges          // since the last cut
+	held    []tableChanges        // up to earlier cuts, until a checkpoint has saved them
+	atCut   *btree.BTreeG[packed] // the content of the checkpoint in progress
 }
+
+// tableChanges lists the keys that a checkpoint must look at.
+type tableChanges struct {
+	set     *btree.BTreeG[packed] // an item for each key, so that a busy key takes no more room than another
+	deleted []packed              // without fields. A list is faster, and a burst of timers deletes many
+}
+
+func noChanges() tableChanges { return tableChanges{set: newTree(byKey)} }
 
 // itemOverhead estimates the bytes that the tree and the allocator add to an item.
 const itemOverhead = 32
@@ -40,7 +48,7 @@ func newTree(less func(a, b packed) bool) *btree.BTreeG[packed] {
 func byKey(a, b packed) bool { return a.sortKey() < b.sortKey() }
 
 func newTable[T any](unpack func(packed) T) Table[T] {
-	return Table[T]{View: View[T]{newTree(byKey), unpack}, changed: newTree(byKey)}
+	return Table[T]{View: View[T]{newTree(byKey), unpack}, changed: noChanges()}
 }
 
 // Frozen returns the table as it is now, in constant time. The caller holds the state lock, but
@@ -116,7 +124,9 @@ func (v View[T]) Spaces(tenant queend.ID) iter.Seq[string] {
 func (t *Table[T]) set(s *State, item packed) (old packed) {
 	old, _ = t.tree.Set(item)
 	t.Bytes += item.size() - old.size()
-	t.noteChange(s, item)
+	if s.tracker.epoch != loadedEpoch {
+		t.changed.set.Set(item)
+	}
 	return old
 }
 
@@ -124,9 +134,8 @@ func (t *Table[T]) set(s *State, item packed) (old packed) {
 func (t *Table[T]) remove(s *State, k Key) (old packed) {
 	key := pack(k)
 	old, found := t.tree.Delete(key)
-	if found {
-		t.Bytes -= old.size()
-		t.noteChange(s, key)
+	if t.Bytes -= old.size(); found && s.tracker.epoch != loadedEpoch {
+		t.changed.deleted = append(t.changed.deleted, key)
 	}
 	return old
 }
@@ -138,16 +147,10 @@ func (p packed) size() int64 {
 	return int64(len(p) + itemOverhead)
 }
 
-func (t *Table[T]) noteChange(s *State, item packed) {
-	if s.tracker.epoch != loadedEpoch {
-		t.changed.Set(item)
-	}
-}
-
 // cut fixes the content of a checkpoint.
 func (t *Table[T]) cut() {
-	if t.atCut = t.tree.Copy(); t.changed.Len() > 0 {
-		t.held, t.changed = append(t.held, t.changed), newTree(byKey)
+	if t.atCut = t.tree.Copy(); t.changed.set.Len()+len(t.changed.deleted) > 0 {
+		t.held, t.changed = append(t.held, t.changed), noChanges()
 	}
 }
 
@@ -161,21 +164,26 @@ func (t *Table[T]) finish(saved bool) {
 // walk saves the table as it was at the cut: all of it, or what had changed. set and gone return the
 // event that creates an item, and its tombstone.
 func (t *Table[T]) walk(w *walk, full bool, set func(T) Event, gone func(Key) Event) {
-	save := func(ev Event) bool {
-		w.state.tracker.entries.Entry(ev.encode)
-		w.step()
-		return true
-	}
+	entries := &w.state.tracker.entries
 	if full {
-		t.atCut.Scan(func(p packed) bool { return save(set(t.unpack(p))) })
+		for p := range t.atCut.Scan {
+			entries.Entry(set(t.unpack(p)).encode)
+			w.step()
+		}
 		return
 	}
 	for _, changed := range t.held {
-		changed.Scan(func(key packed) bool {
+		for key := range changed.set.Scan {
 			if p, found := t.atCut.Get(key); found {
-				return save(set(t.unpack(p)))
+				entries.Entry(set(t.unpack(p)).encode)
 			}
-			return save(gone(key.key()))
-		})
+			w.step()
+		}
+		for _, key := range changed.deleted {
+			if _, found := t.atCut.Get(key); !found {
+				entries.Entry(gone(key.key()).encode)
+			}
+			w.step()
+		}
 	}
 }

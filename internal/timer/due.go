@@ -5,6 +5,7 @@ import (
 	"context"
 	"iter"
 	"maps"
+	"slices"
 
 	"queend/internal/engine"
 	"queend/internal/state"
@@ -16,7 +17,8 @@ import (
 const (
 	roundTimers = 16384
 	roundBytes  = 16 << 20
-	stepTimers  = 256
+	stepTimers  = 64
+	roundQueues = 256
 	stepBytes   = 4 << 20
 )
 
@@ -126,7 +128,7 @@ func (svc *Service) dueQueues(now int64) (queues []state.QueueKey) {
 			return nil
 		case until > now:
 			svc.Added(until)
-		case len(queues) == stepTimers:
+		case len(queues) == roundQueues:
 			return queues
 		default:
 			queues = append(queues, t.Queue())
@@ -172,18 +174,20 @@ func (w *writes) await() error {
 
 // fireRound fires the timers that takeDue has returned at a time.
 func (svc *Service) fireRound(timers []state.Timer, now int64) {
-	due := svc.readBodies(timers)
-	firings := make([]firing, len(due))
 	var failed error
-	for i := range due {
-		svc.useNewestKey(&due[i])
-		firings[i].prepare(&due[i], now)
-		failed = cmp.Or(failed, due[i].err)
-	}
-	for len(firings) > 0 {
-		n := stepLength(firings)
-		svc.fireStep(firings[:n])
-		firings = firings[n:]
+	// Preparing a step at a time leaves the lock free between two steps, so that requests get it.
+	for due := range slices.Chunk(svc.readBodies(timers), stepTimers) {
+		firings := make([]firing, len(due))
+		for i := range due {
+			svc.useNewestKey(&due[i])
+			firings[i].prepare(&due[i], now)
+			failed = cmp.Or(failed, due[i].err)
+		}
+		for len(firings) > 0 {
+			n := stepLength(firings)
+			svc.fireStep(firings[:n])
+			firings = firings[n:]
+		}
 	}
 	svc.Report(engine.JobTimers, failed)
 }

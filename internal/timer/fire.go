@@ -63,7 +63,7 @@ func (svc *Service) useNewestKey(t *stored) {
 // and one queue is full or not as a whole. A timer whose body is unknown is a step of its own.
 func stepLength(firings []firing) (n int) {
 	first, size := &firings[0], firings[0].BodyBytes
-	for n = 1; n < min(len(firings), stepTimers) && first.err == nil; n++ {
+	for n = 1; n < len(firings) && first.err == nil; n++ {
 		f := &firings[n]
 		sameProducer := f.body.HasProducer == first.body.HasProducer && bytes.Equal(f.body.Producer, first.body.Producer)
 		if size += f.BodyBytes; size > stepBytes || f.err != nil || f.Queue() != first.Queue() || !sameProducer {
