@@ -89,7 +89,8 @@ func (r *runner) measureHolding(ctx context.Context, b *load.Fixture, found *rep
 		return err
 	}
 	found.Median, found.Checked = load.Metrics{"rss_busy_mb": load.Round4(float64(u.Memory) / (1 << 20))}, int64(b.Shape.Messages)
-	if err := r.settle(ctx); err != nil {
+	// The merges after such a load can last for most of one wait, and memory is returned only after them.
+	if err := cmp.Or(r.settle(ctx), r.settle(ctx)); err != nil {
 		return err
 	}
 	if err := measureFootprint(b, found.Median, int64(b.Shape.Messages), "message"); err != nil {
