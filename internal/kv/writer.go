@@ -84,6 +84,7 @@ func (w *Writer) Set(k state.Key, value Sealed, expires int64) state.Row {
 		w.growth -= old.Size()
 	}
 	w.growth += row.Size()
+	w.rec.Encoder.Grow(int(row.Size()))
 	w.add(k, row, &state.RowSet{Row: row})
 	return row
 }
