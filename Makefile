@@ -122,13 +122,14 @@ test-all: deps test-race test-broker test-console ## run all that make test leav
 # The race detector makes tests several times slower, so it leaves out those that make their calls
 # from one goroutine and run without it elsewhere: the packages fuzz and segment, the exhaustive
 # tests of broker, store and dedup, and the simulation of a cluster. It also leaves out test/operator,
-# whose changes internal/cluster makes too. The suites use real timeouts, which expire if the CPU is
-# saturated, so they run one at a time and conformance runs fewer tests at once.
+# whose changes internal/cluster makes too, and the examples of the docs, which send one request at a
+# time. The suites use real timeouts, which expire if the CPU is saturated, so they run one at a time
+# and conformance runs fewer tests at once.
 EXHAUSTIVE = ^Test(StateSurvivesAKillAtAnyStep|EveryDamageOfEveryFile|RepairLosesOnly|.*AgreesWithAPlainList|DirectoriesOfEveryFormat|Simulated|Scripted|ASeedAlways|ABrokenSnapshot)
-test-race: test-broker-race ## run the package tests, conformance, linear and docs with the race detector, also in the broker
+test-race: test-broker-race ## run the package tests, conformance and linear with the race detector, also in the broker
 	$(RACE_BROKER) $(GOTEST) -race -skip '$(EXHAUSTIVE)' $$(printf '%s\n' $(PACKAGES) | grep -Evx 'queend/(segment|test/operator)')
 	$(RACE_BROKER) $(GOTEST) -race -parallel 8 ./test/conformance
-	$(RACE_BROKER) $(GOTEST) -race -p 1 ./test/linear ./docs
+	$(RACE_BROKER) $(GOTEST) -race ./test/linear
 
 test-console: deps-console api/console/node_modules test-broker ## test the console in Chromium, against real brokers (needs Node.js)
 	cd api/console && $(PLAIN_BROKER) npm test --silent -- $(CONSOLE_TESTS)
