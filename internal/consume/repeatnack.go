@@ -85,7 +85,7 @@ func hashItems(entries []ackEntry) uint64 {
 	for _, e := range entries {
 		buf = binary.AppendVarint(append(buf[:0], byte(e.item.Signal)), e.item.DelayMS)
 		buf = append(binary.AppendUvarint(buf, uint64(len(e.item.TxnID))), e.item.TxnID...)
-		h.Write(buf) //nolint:errcheck // a hash never fails
+		h.Write(buf) // a hash never fails
 	}
 	return h.Sum64()
 }

@@ -108,7 +108,7 @@ func (e *env) postAnything(path, body string) node {
 	if err != nil {
 		e.Fatal(err)
 	}
-	defer resp.Body.Close()
+	defer resp.Body.Close() //nolint:errcheck // only read from
 	data, err := io.ReadAll(resp.Body)
 	if err != nil || resp.StatusCode != http.StatusOK {
 		e.Fatalf("POST %s: status %d, %v: %s", path, resp.StatusCode, err, clip(string(data)))
