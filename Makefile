@@ -121,13 +121,13 @@ test-all: deps test-race test-broker test-console ## run all that make test leav
 
 # The race detector makes tests several times slower, so it leaves out those that make their calls
 # from one goroutine and run without it elsewhere: the packages fuzz and segment, the exhaustive
-# tests of broker, store and dedup, and the simulation of a cluster. It also leaves out test/operator,
-# whose changes internal/cluster makes too, and the examples of the docs, which send one request at a
-# time. The suites use real timeouts, which expire if the CPU is saturated, so they run one at a time
-# and conformance runs fewer tests at once.
+# tests of broker, store and dedup, and the simulation of a cluster. It also leaves out
+# test/operator, whose changes internal/cluster makes too, and the commands and the examples of the
+# docs, which mostly send one request at a time. The suites use real timeouts, which expire if the
+# CPU is saturated, so they run one at a time and conformance runs fewer tests at once.
 EXHAUSTIVE = ^Test(StateSurvivesAKillAtAnyStep|EveryDamageOfEveryFile|RepairLosesOnly|.*AgreesWithAPlainList|DirectoriesOfEveryFormat|Simulated|Scripted|ASeedAlways|ABrokenSnapshot)
 test-race: test-broker-race ## run the package tests, conformance and linear with the race detector, also in the broker
-	$(RACE_BROKER) $(GOTEST) -race -skip '$(EXHAUSTIVE)' $$(printf '%s\n' $(PACKAGES) | grep -Evx 'queend/(segment|test/operator)')
+	$(RACE_BROKER) $(GOTEST) -race -skip '$(EXHAUSTIVE)' $$(printf '%s\n' $(PACKAGES) | grep -Evx 'queend/(segment|internal/cli|test/operator)')
 	$(RACE_BROKER) $(GOTEST) -race -parallel 8 ./test/conformance
 	$(RACE_BROKER) $(GOTEST) -race ./test/linear
 
@@ -276,8 +276,8 @@ bench-tool: ## build bin/bench, the benchmark program
 bench: deps-bench build bench-tool ## run every benchmark of docs/benchmarks.md except the soak test; results go to bench-report
 	./bin/bench run -out bench-report -limit 1h
 
-bench-quick: deps-bench build bench-tool ## run the benchmarks with small loads, only to check that they work
-	./bin/bench run -quick -out bench-report
+bench-quick: deps-bench build bench-tool ## run the benchmarks with small loads, only to check that they work; ROWS selects some
+	./bin/bench run -quick -rows "$(ROWS)" -out bench-report
 
 bench-soak: build bench-tool ## run for 30 minutes at 60 % of the maximum rate; results go to bench-report/soak
 	./bin/bench run -rows 13 -out bench-report/soak -limit 1h
