@@ -84,9 +84,15 @@ func (c *Call) getMany(w *Writer, s *step) (res Result) {
 	return res
 }
 
+// maxCounterBytes bounds the stored values that incr decrypts and parses, because it holds the lock.
+const maxCounterBytes = 4 << 10
+
 // incr adds to the number in row, which is the zero value if no row is live (K9 to K12).
 func (c *Call) incr(w *Writer, s *step, key state.Key, row state.Row) (Result, error) {
 	current, expires := "0", w.ExpiryAfter(s.TTLSeconds)
+	if len(row.Value) > maxCounterBytes {
+		return Result{Reason: reasonType, Row: state.Row{Version: row.Version, Value: current}}, nil
+	}
 	if row.Version != 0 {
 		var readable bool
 		if current, readable = c.svc.Plain(&row); !readable {

@@ -153,7 +153,7 @@ func TestK11_ASumBeyondABoundIsNotStored(t *testing.T) {
 
 func TestK12_IncrNeedsANumber(t *testing.T) {
 	n := sharedNamespace(t)
-	for _, value := range []string{`"1"`, "null", "[1]"} {
+	for _, value := range []string{`"1"`, "null", "[1]", "0." + strings.Repeat("1", 5000)} {
 		version := n.store("k", value)
 		n.kv(n.incrOp("k", "1"))[0].is("applied", false, "reason", "type", "value", 0, "version", version)
 	}
