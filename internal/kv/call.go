@@ -153,6 +153,9 @@ func (c *Call) plan(w *Writer) error {
 	if err := c.svc.CheckEnabled(); err != nil {
 		return err
 	}
+	if c.Bytes > 0 {
+		w.Reserve(len(c.steps), c.Bytes)
+	}
 	for i := range c.steps {
 		s := &c.steps[i]
 		res, err := c.planStep(w, s)

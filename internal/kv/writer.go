@@ -52,6 +52,13 @@ type Writer struct {
 
 func (svc *Service) NewWriter(rec *state.Record) *Writer { return &Writer{svc: svc, rec: rec} }
 
+// Reserve makes room in the record for rows whose keys and values have some bytes together. Growing it
+// row by row would copy it several times under the lock.
+func (w *Writer) Reserve(rows int, bytes int64) {
+	const eventBytes = 128 // besides key and value, erring high
+	w.rec.Encoder.Grow(rows*eventBytes + int(bytes))
+}
+
 // Now returns the time of the record.
 func (w *Writer) Now() int64 { return w.rec.Timestamp }
 
@@ -84,7 +91,6 @@ func (w *Writer) Set(k state.Key, value Sealed, expires int64) state.Row {
 		w.growth -= old.Size()
 	}
 	w.growth += row.Size()
-	w.rec.Encoder.Grow(int(row.Size()))
 	w.add(k, row, &state.RowSet{Row: row})
 	return row
 }

@@ -121,6 +121,7 @@ func (p *rowPlan) plan(ctx context.Context, rec *state.Record) (deletesMissingRo
 		return false, &engine.Rollback{Text: p.fault}
 	}
 	w, partition := p.svc.rows.NewWriter(rec), partitionKey(p.tenant, q.Generation, p.partition)
+	w.Reserve(len(p.Ops), p.bytes)
 	for i, op := range p.Ops {
 		if op.Value != nil {
 			w.Set(within(partition, op.Key), p.values[i], state.Never)
