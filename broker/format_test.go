@@ -96,6 +96,7 @@ func (r *rig) inventory() []string {
 	add("totals push %d %d pop %d %d ack %d %d failed %d transactions %d dead letters %d", t.PushRequests, t.PushMessages,
 		t.PopRequests, t.PopMessages, t.AckRequests, t.AckMessages, t.AckFailed, t.Transactions, t.DeadLetters)
 	lines = append(lines, keyedInventory(s)...)
+	lines = append(lines, steadyInventory(s)...)
 	own := strings.NewReplacer(fmt.Sprintf("%q", state.TracesQueue), "traces", fmt.Sprintf("%q", state.HistoryQueue), "history",
 		fmt.Sprintf("%q", state.TimersQueue), "timers")
 	for i := range lines {
@@ -271,6 +272,7 @@ func writeFormat(t *testing.T, to string) {
 	r := formatRig(t, filepath.Join(t.TempDir(), "data"))
 	r.populate(func(stage string) {
 		r.populateFormat2(stage)
+		r.populateFormat5(stage)
 		r.populateFormat4(stage)
 	})
 	want := r.inventory()

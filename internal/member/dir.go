@@ -22,14 +22,17 @@ import (
 )
 
 // MaxVersion is the highest cluster version whose files this program can read (CL25).
-const MaxVersion = 2
+const MaxVersion = 3
 
 // MaxFormat returns the latest data format that the members of a cluster may write at a version.
 func MaxFormat(version int) int {
-	if version < 2 {
+	switch {
+	case version < 2:
 		return 2
+	case version < 3:
+		return 4
 	}
-	return 4
+	return 5
 }
 
 // Dir is the directory of a member. Its methods take no lock.

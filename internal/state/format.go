@@ -4,6 +4,9 @@ package state
 // the directory of a cluster member, and has no events of its own.
 const FormatKeyed = 4
 
+// FormatSteady is the data format that adds steps of the system clock.
+const FormatSteady = 5
+
 // formatOf returns the lowest data format that can hold an event. A directory moves to a later
 // format only when such an event is first logged, so that it can be opened by older versions for as
 // long as it uses none of the newer features.
