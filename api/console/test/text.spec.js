@@ -143,3 +143,24 @@ test('the queue with an empty name is not taken for another one', async ({ ui, b
   await ui.confirm('Delete');
   expect(await broker.queues()).toEqual(['orders']);
 });
+
+test('a stack trace keeps its lines wherever it is shown', async ({ ui, page, broker }) => {
+  const trace = 'TypeError: no total\n    at charge (pay.js:7)\n    at main (worker.js:21)';
+  // innerText is the text as it is laid out, in which collapsed line breaks are spaces.
+  const expectTrace = (within) => expect.poll(() => within.innerText()).toContain(trace);
+  await broker.push('orders', 'p', ['dead']);
+  await broker.giveUp('orders', 'billing', trace);
+  await broker.push('orders', 'p', ['stuck']);
+  await broker.block('orders', 'billing', trace);
+
+  await ui.open('queues/orders/groups/billing');
+  await expectTrace(page.locator('.findings'));
+  await expectTrace(ui.rows('Partitions'));
+  await ui.open('dead-letters?queue=orders');
+  await expectTrace(ui.card('By error'));
+  await expectTrace(ui.rows('Dead letters'));
+  await ui.button('dead').click();
+  await expectTrace(ui.dialog);
+  await ui.dialog.getByRole('link', { name: 'p, offset 0' }).click();
+  await expectTrace(ui.value('Error'));
+});

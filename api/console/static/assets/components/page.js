@@ -1,7 +1,7 @@
 // The parts that pages are made of.
 
 import { h } from '../lib/dom.js';
-import { dateTime, NONE, relative } from '../lib/format.js';
+import { clip, dateTime, NONE, relative } from '../lib/format.js';
 
 /**
  * Returns the head of a page, and names the browser's tab after it.
@@ -46,6 +46,18 @@ export const figures = (all) =>
  */
 export const facts = (all) =>
   h('dl', { class: 'facts' }, all.map(([label, value]) => value != null && [h('dt', {}, label), h('dd', {}, value)]));
+
+/**
+ * Returns a worker's error with its line breaks and indentation, because it is often a stack trace.
+ * @param {string} text
+ */
+export const errorText = (text) => h('pre', { class: 'error-text' }, clip(text, 4000));
+
+/**
+ * Returns the first lines of an error, for a row of a list.
+ * @param {string} text
+ */
+export const errorStart = (text) => h('span', { class: 'error-start', title: clip(text, 4000) }, clip(text, 300));
 
 /**
  * @param {string} label

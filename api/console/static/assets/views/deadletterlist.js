@@ -3,7 +3,7 @@
 import { deleteMatches, deleteSelection, replayLetter, replayMatches, replaySelection } from '../actions/deadletters.js';
 import { openDialog } from '../components/dialog.js';
 import { filters } from '../components/form.js';
-import { button, card, code, facts, link, when } from '../components/page.js';
+import { button, card, code, errorStart, errorText, facts, link, when } from '../components/page.js';
 import { payloadView } from '../components/payload.js';
 import { empty } from '../components/states.js';
 import { actionsTitle, offsetPager, PAGE, table } from '../components/table.js';
@@ -51,7 +51,7 @@ export function lettersCard(page, queue) {
         { title: 'Transaction id', style: 'name', cell: (l) => h('button', { class: 'plain', type: 'button', onclick: () => showLetter(l) }, code(clip(l.transactionId, 100))) },
         { title: 'Partition', style: 'name wide', cell: (l) => l.partition },
         { title: 'Group', style: 'name wide', cell: (l) => groupName(l.consumerGroup) },
-        { title: 'Error', style: 'fill wide', cell: (l) => h('span', { class: 'line' }, clip(l.errorMessage, 300)) },
+        { title: 'Error', style: 'fill wide', cell: (l) => errorStart(l.errorMessage) },
         { title: 'Failed', style: 'number wide', cell: (l) => when(l.failedAt) },
         may('work') && { title: actionsTitle(), style: 'actions', cell: (l) => [button('Replay', () => replayLetter(l), 'small'), button('Delete', () => deleteSelection([l]), 'small')] },
       ]),
@@ -76,7 +76,7 @@ function showLetter(l) {
   const dialog = openDialog(title, h('div', { class: 'stack' },
     h('h2', {}, title),
     facts([
-      ['Error', clip(l.errorMessage, 4000)],
+      ['Error', errorText(l.errorMessage)],
       ['Group', groupName(l.consumerGroup)],
       ['Original', link(messageHref(l), `${l.partition}, offset ${l.offset}`)],
       ['Pushed', dateTime(l.enqueuedAt)],

@@ -1,12 +1,12 @@
 // Dead letters: the queues that have some, and those of one queue grouped by their error.
 
 import { meter } from '../components/meter.js';
-import { card, link, note, pageHead } from '../components/page.js';
+import { card, errorStart, link, note, pageHead } from '../components/page.js';
 import { empty } from '../components/states.js';
 import { offsetPager, PAGE, table } from '../components/table.js';
 import { get } from '../lib/api.js';
 import { h } from '../lib/dom.js';
-import { clip, count, groupName, plural, relative } from '../lib/format.js';
+import { count, groupName, plural, relative } from '../lib/format.js';
 import { href, queueHref } from '../lib/route.js';
 import { Source } from '../lib/source.js';
 import { lettersCard } from './deadletterlist.js';
@@ -60,7 +60,7 @@ function errorsCard(page, queue) {
       return h('a', { href: errorContains && href(['dead-letters'], { queue, errorContains: chosen ? null : errorContains }), 'aria-current': chosen && 'true' },
         h('b', {}, count(n)),
         meter(n / signatures[0].count),
-        h('span', { class: 'line' }, clip(error, FILTER_LENGTH)),
+        errorStart(error),
         note(`latest ${relative(lastSeen)}`));
     }))));
 }

@@ -2,7 +2,7 @@
 
 import { deleteGroup, releaseLease, resumeGroup, seekGroup, skipMessage } from '../actions/group.js';
 import { switchMaintenance } from '../actions/maintenance.js';
-import { button, card } from '../components/page.js';
+import { button, card, errorText } from '../components/page.js';
 import { get } from '../lib/api.js';
 import { h } from '../lib/dom.js';
 import { href } from '../lib/route.js';
@@ -18,7 +18,10 @@ export function findingsCard(page, at) {
   const source = new Source(page, (signal) => get('/api/v1/consumer-groups/{group}/queues/{queue}/diagnosis', at, signal), 3);
   return source.view(({ healthy, findings }) => card(healthy ? 'Is anything stuck?' : 'Why is this stuck?', null,
     h('ul', { class: 'findings' }, findings.map((finding) => h('li', { class: finding.severity },
-      h('div', {}, h('p', {}, finding.summary), finding.severity !== 'ok' && h('p', { class: 'note' }, finding.remedy)),
+      h('div', {},
+        h('p', {}, finding.summary),
+        finding.error?.includes('\n') && errorText(finding.error), // the summary quotes it on one line
+        finding.severity !== 'ok' && h('p', { class: 'note' }, finding.remedy)),
       h('div', { class: 'row' }, fixes(at, finding)))))));
 }
 

@@ -4,7 +4,7 @@ import { seekGroup, skipMessage } from '../actions/group.js';
 import { badge, labelOf } from '../components/badge.js';
 import { filters } from '../components/form.js';
 import { logBar, logLegend } from '../components/logbar.js';
-import { button, card, code, link, note } from '../components/page.js';
+import { button, card, code, errorStart, link, note } from '../components/page.js';
 import { empty } from '../components/states.js';
 import { actionsTitle, cursorPager, table } from '../components/table.js';
 import { get } from '../lib/api.js';
@@ -62,10 +62,13 @@ const partitionTable = (at, partitions) => table('Partitions', partitions, [
 /** @param {GroupPartition} p */
 function nextMessage(p) {
   const details = [
-    p.retryCount > 0 && `${plural(p.retryCount, 'failure')}${p.lastError ? `: ${p.lastError}` : ''}`,
+    p.retryCount > 0 && plural(p.retryCount, 'failure'),
     p.state === 'leased' && `held by ${holderOf(p)}`,
     p.until && `${p.state === 'leased' ? 'expires' : 'due'} ${relative(p.until)}`,
   ].filter(Boolean).join(' · ');
-  return h('span', { class: 'line', title: details },
-    p.head && link(messageHref({ ...p.head, partitionId: p.partitionId }), code(clip(p.head.transactionId, 40))), ' ', note(details));
+  return [
+    h('span', { class: 'line', title: details },
+      p.head && link(messageHref({ ...p.head, partitionId: p.partitionId }), code(clip(p.head.transactionId, 40))), ' ', note(details)),
+    p.retryCount > 0 && p.lastError && errorStart(p.lastError),
+  ];
 }

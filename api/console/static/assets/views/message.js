@@ -1,7 +1,7 @@
 // One message, with its payload, headers, state in each group and traces.
 
 import { badge } from '../components/badge.js';
-import { card, code, facts, link, note, pageHead, when } from '../components/page.js';
+import { card, code, errorText, facts, link, note, pageHead, when } from '../components/page.js';
 import { payloadLine, payloadView } from '../components/payload.js';
 import { empty } from '../components/states.js';
 import { table } from '../components/table.js';
@@ -50,7 +50,7 @@ const details = (m) => facts([
   ['Transaction id', code(clip(m.transactionId, 1000))],
   ['Message id', code(m.id)],
   ['Trace id', m.traceId && code(m.traceId)],
-  ['Error', m.errorMessage && clip(m.errorMessage, 2000)],
+  ['Error', m.errorMessage && errorText(m.errorMessage)],
 ]);
 
 /** @param {Message} m */

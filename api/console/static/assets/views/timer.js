@@ -2,7 +2,7 @@
 
 import { cancelTimer } from '../actions/timers.js';
 import { featureNotices } from '../components/features.js';
-import { button, card, code, facts, link, note, pageHead } from '../components/page.js';
+import { button, card, code, errorText, facts, link, note, pageHead } from '../components/page.js';
 import { payloadView } from '../components/payload.js';
 import { empty } from '../components/states.js';
 import { get } from '../lib/api.js';
@@ -63,5 +63,5 @@ const details = (t) => facts([
   ['Scheduled by', t.producerSub],
   ['Transaction id', t.txn && code(clip(t.txn, 1000))],
   ['Failed attempts', t.attempts || null],
-  ['Last error', t.lastError && clip(t.lastError, 2000)],
+  ['Last error', t.lastError && errorText(t.lastError)],
 ]);

@@ -2,7 +2,7 @@
 
 import { cancelTimer } from '../actions/timers.js';
 import { featureNotices } from '../components/features.js';
-import { button, card, code, link, note, pageHead, when } from '../components/page.js';
+import { button, card, code, errorStart, link, note, pageHead, when } from '../components/page.js';
 import { empty } from '../components/states.js';
 import { actionsTitle, cursorPager, offsetPager, PAGE, pageOf, table } from '../components/table.js';
 import { get } from '../lib/api.js';
@@ -52,7 +52,7 @@ function timersCard(page, queue) {
       { title: 'Partition', style: 'name wide', cell: (t) => t.partition },
       { title: 'Repeats', style: 'name wide', cell: (t) => (t.cron ? [code(t.cron), ' ', note(t.timeZone)] : NONE) },
       { title: 'Attempts', style: 'number wide', help: 'Failed attempts to push the message', cell: (t) => (t.attempts ? count(t.attempts) : NONE) },
-      { title: 'Last error', style: 'fill wide', cell: (t) => (t.lastError ? h('span', { class: 'line' }, clip(t.lastError, 300)) : NONE) },
+      { title: 'Last error', style: 'fill wide', cell: (t) => (t.lastError ? errorStart(t.lastError) : NONE) },
       may('work') && { title: actionsTitle(), style: 'actions', cell: (t) => button('Cancel', () => cancelTimer(t), 'small') },
     ]),
     cursorPager(page, source, nextAfter),
