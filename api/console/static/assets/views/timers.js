@@ -7,7 +7,7 @@ import { empty } from '../components/states.js';
 import { actionsTitle, cursorPager, offsetPager, PAGE, pageOf, table } from '../components/table.js';
 import { get } from '../lib/api.js';
 import { h } from '../lib/dom.js';
-import { clip, count, NONE, queueName } from '../lib/format.js';
+import { count, NONE, queueName } from '../lib/format.js';
 import { href, queueHref, timersHref } from '../lib/route.js';
 import { may } from '../lib/session.js';
 import { Source } from '../lib/source.js';
