@@ -61,7 +61,8 @@ func newRig(t *testing.T) *rig {
 
 // open returns a client with its own connections, which no other test can close.
 func (r *rig) open(urls ...string) *Client {
-	c, err := Open(Config{URLs: urls, HTTPClient: &http.Client{Transport: &http.Transport{}}})
+	warned := func(warning string) { r.Errorf("a request of the client caused a warning: %s", warning) }
+	c, err := Open(Config{URLs: urls, HTTPClient: &http.Client{Transport: &http.Transport{}}, OnWarning: warned})
 	r.ok(err)
 	return c
 }

@@ -30,8 +30,9 @@ type Client struct {
 	http   *http.Client
 	after  func(time.Duration) <-chan time.Time
 
-	attempts int  // the limit for one call
-	verbatim bool // see Config
+	attempts  int          // the limit for one call
+	verbatim  bool         // see Config
+	onWarning func(string) // may be nil
 }
 
 // New returns a client for the broker at base, such as http://127.0.0.1:6632. token
@@ -57,8 +58,15 @@ type Config struct {
 	// about 7 seconds if the broker refuses connections.
 	Attempts int
 
-	// HTTPClient makes the requests. The default is that of package net/http.
+	// HTTPClient makes the requests, and is not modified. Unless it has a Transport, the
+	// client uses one that keeps up to 1,024 idle connections to each address. A redirect
+	// that would change the method is never followed: it is an [Error] that names the address.
 	HTTPClient *http.Client
+
+	// OnWarning receives each warning of each response, such as that a member of the request
+	// is misspelled and was ignored. It runs in the goroutine that made the request, so it
+	// must be safe for concurrent use. The default drops the warnings.
+	OnWarning func(warning string)
 
 	// Verbatim is for tools that must send exactly what their user gave them. The client
 	// then generates no transaction ids, accepts the empty queue name, and retries only
@@ -92,7 +100,7 @@ func Open(config Config) (*Client, error) {
 	}
 	return &Client{
 		urls: urls, token: config.Token, http: cmp.Or(config.HTTPClient, &http.Client{}),
-		after: time.After, attempts: cmp.Or(config.Attempts, 8), verbatim: config.Verbatim,
+		after: time.After, attempts: cmp.Or(config.Attempts, 8), verbatim: config.Verbatim, onWarning: config.OnWarning,
 	}, nil
 }
 
@@ -203,8 +211,8 @@ func (c *Client) exchange(ctx context.Context, repeatable bool, method, path str
 
 // once makes one attempt. wait is the delay after which the broker asks for a retry, or
 // 0 if it does not.
-func (c *Client) once(req *http.Request) (reply response, wait time.Duration, err error) {
-	resp, err := c.http.Do(req)
+func (c *Client) once(req *http.Request, sendOnce bool) (reply response, wait time.Duration, err error) {
+	resp, err := c.do(req, sendOnce)
 	if err != nil {
 		return response{}, 0, err
 	}
@@ -247,11 +255,13 @@ func (c *Client) Stream(ctx context.Context, path string, body any, take func(io
 	if err != nil {
 		return err
 	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	req, err := c.request(ctx, c.urls.current(), http.MethodPost, path, sent)
 	if err != nil {
 		return err
 	}
-	resp, err := c.http.Do(req)
+	resp, err := c.do(req, false)
 	if err != nil {
 		return err
 	}
@@ -260,7 +270,13 @@ func (c *Client) Stream(ctx context.Context, path string, body any, take func(io
 		text, err := io.ReadAll(resp.Body)
 		return errors.Join(parseError(resp.StatusCode, text), err)
 	}
-	return take(resp.Body)
+	if err := take(resp.Body); err != nil {
+		return err
+	}
+	// take may have stopped just before the end, or in a response that goes on for long.
+	defer time.AfterFunc(100*time.Millisecond, cancel).Stop()
+	discard(resp.Body)
+	return nil
 }
 
 // parseError decodes the body of an error response.
@@ -300,7 +316,11 @@ func Path(segments ...string) string {
 	var b strings.Builder
 	for _, s := range segments {
 		b.WriteByte('/')
-		b.WriteString(url.PathEscape(s))
+		if s == "." || s == ".." { // a redirect or a proxy would resolve these, and reach another route
+			b.WriteString(strings.Repeat("%2E", len(s)))
+		} else {
+			b.WriteString(url.PathEscape(s))
+		}
 	}
 	return b.String()
 }

@@ -28,15 +28,45 @@ type ConsumeOptions struct {
 }
 
 // Handler processes one message. Returning nil completes the message, and an error fails
-// it. ctx ends when the lease is lost or the consumer shuts down, and an error returned
-// after that does not count as a failure. A Handler must not ack the message itself.
+// it, unless that comes from [RetryAfter]. ctx ends when the lease is lost or the consumer shuts
+// down, and an error returned after that does not count as a failure. A Handler must not ack
+// the message itself.
 type Handler func(ctx context.Context, m Message) error
 
 // ErrDeadLetter, returned or wrapped by a Handler, makes the message a dead letter
 // without further retries.
 var ErrDeadLetter = errors.New("permanent failure")
 
+// RetryAfter returns an error with which a Handler has its message delivered again after delay,
+// without charging the retry budget. The rest of the partition waits too, so the order is kept.
+// The Handler may wrap the error. cause says why, and may be nil. A delay above the broker's
+// limit of 24 hours is shortened to that.
+func RetryAfter(delay time.Duration, cause error) error {
+	retry := retryError{min(max(delay, 0), maxRetryDelay)}
+	if cause == nil {
+		return retry
+	}
+	return fmt.Errorf("%w: %w", retry, cause)
+}
+
+type retryError struct{ delay time.Duration }
+
+func (e retryError) Error() string { return fmt.Sprintf("retry after %v", e.delay) }
+
+// nackFor returns the ack for a message whose handler has returned err.
+func nackFor(m Message, group string, err error) Ack {
+	nack := m.Ack(group, AckFailed)
+	nack.Error = err.Error()
+	if errors.Is(err, ErrDeadLetter) {
+		nack.Status = AckDeadLetter
+	} else if retry, ok := errors.AsType[retryError](err); ok {
+		nack.Status, nack.DelayMs = AckRetry, (retry.delay + time.Millisecond - 1).Milliseconds()
+	}
+	return nack
+}
+
 const (
+	maxRetryDelay = 24 * time.Hour   // the broker rejects an ack with a longer delay
 	pollTime      = 20 * time.Second // the wait of one long poll
 	responseGrace = 10 * time.Second // added to pollTime before the connection counts as dead
 	settleGrace   = 5 * time.Second  // for the acks of a batch after a shutdown or a lost lease
@@ -47,8 +77,8 @@ const (
 // partitions concurrently. Delivery is at least once.
 //
 // Consume renews the lease while it handles a batch, and acks the batch at its end. After
-// a failure it skips the rest of that partition's messages, which the broker delivers
-// again. It backs off and continues while the broker is unreachable.
+// a failure or a [RetryAfter] it skips the rest of that partition's messages, which the broker
+// delivers again. It backs off and continues while the broker is unreachable.
 //
 // When ctx ends, Consume waits for the running handler, acks what is done, releases the
 // rest and returns nil. It returns an error if the broker rejects a pop for a lasting
@@ -123,14 +153,10 @@ func (c *Client) handleBatch(ctx context.Context, o ConsumeOptions, messages []M
 			result.completed = append(result.completed, m.Ack(o.Group, AckCompleted))
 			continue
 		}
-		if working.Err() != nil {
+		nack := nackFor(m, o.Group, err)
+		if working.Err() != nil && nack.Status != AckRetry { // a delay must also hold back the next worker
 			return
 		}
-		nack := m.Ack(o.Group, AckFailed)
-		if errors.Is(err, ErrDeadLetter) {
-			nack.Status = AckDeadLetter
-		}
-		nack.Error = err.Error()
 		result.failed[m.PartitionID] = nack
 		o.OnError(fmt.Errorf("message %q: %w", m.TransactionID, err))
 	}

@@ -213,3 +213,43 @@ func TestConsumeReturnsALastingRejection(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+func TestRetryAfterKeepsTheOrderAndTheBudget(t *testing.T) {
+	r := newRig(t)
+	_, err := r.direct.Configure(t.Context(), QueueConfig{Queue: "q", Options: map[string]any{"retryLimit": 1}})
+	r.ok(err)
+	r.push("a1 a2 a3 b1")
+	w := r.consume(r.direct, ConsumeOptions{Partitions: 2})
+	const delay = 200 * time.Millisecond
+	limited := errors.New("429")
+	w.complete("a1")
+	w.next("a2").result <- RetryAfter(-time.Second, nil)
+	w.complete("b1")
+	r.equal(receive(r, w.errs).Error(), `message "a2": retry after 0s`)
+	call := w.next("a2")
+	for range 3 {
+		asked := time.Now()
+		call.result <- fmt.Errorf("charging: %w", RetryAfter(delay, limited))
+		r.is(receive(r, w.errs), limited)
+		call = w.next("a2")
+		r.equal(time.Since(asked) >= delay, true)
+	}
+	call.result <- nil
+	w.finish(w.next("a3"))
+	r.equal(len(r.deadLetters()), 0)
+}
+
+func TestRetryAfterOutlastsTheConsumer(t *testing.T) {
+	r := newRig(t)
+	r.push("a1 a2")
+	w := r.consume(r.direct, ConsumeOptions{})
+	w.complete("a1")
+	call := w.next("a2")
+	w.cancel()
+	call.result <- RetryAfter(1000*time.Hour, nil) // more than the broker accepts
+	r.ok(receive(r, w.done))
+	page, err := r.direct.GroupPartitions(t.Context(), PartitionQuery{Subscription: Subscription{Queue: "q"}})
+	r.ok(err)
+	p := page.Partitions[0]
+	r.equal([]any{p.State, p.Lag, p.RetryCount}, []any{"retry_delay", int64(1), int64(0)})
+}

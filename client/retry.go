@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"net"
 	"net/http"
@@ -67,7 +66,7 @@ func (c *Client) retryIfAsked(ctx context.Context, method, path string, body []b
 		if err != nil {
 			return response{}, err
 		}
-		reply, wait, err := c.once(req)
+		reply, wait, err := c.once(req, false)
 		if neverSent(err) {
 			c.urls.leave(address) // for the next call
 		}
@@ -90,12 +89,7 @@ func (c *Client) retry(ctx context.Context, repeatable bool, method, path string
 		if err != nil {
 			return response{}, err
 		}
-		if !repeatable && method == http.MethodGet {
-			// net/http resends a GET when a reused connection breaks, which would hide the
-			// loss of a pop. It cannot resend a body, and it does not transmit an empty one.
-			req.Body, req.GetBody = io.NopCloser(strings.NewReader("")), nil
-		}
-		reply, wait, err := c.once(req)
+		reply, wait, err := c.once(req, !repeatable && method == http.MethodGet)
 		if err == nil {
 			return reply, nil
 		}

@@ -560,13 +560,17 @@ func (c *Client) Health(ctx context.Context) (Health, error) {
 	if err != nil {
 		return Health{}, err
 	}
-	resp, err := c.http.Do(req)
+	resp, err := c.do(req, false)
 	if err != nil {
 		return Health{}, err
 	}
 	defer resp.Body.Close() //nolint:errcheck // only read from
 	health := Health{OK: resp.StatusCode == http.StatusOK}
-	if err := json.NewDecoder(io.LimitReader(resp.Body, 1<<20)).Decode(&health.Report); err != nil || health.Report["status"] == nil {
+	body, err := io.ReadAll(io.LimitReader(resp.Body, 1<<20))
+	if err != nil {
+		return Health{}, err
+	}
+	if err := json.Unmarshal(body, &health.Report); err != nil || health.Report["status"] == nil {
 		if text, ok := health.Report["error"].(string); ok && health.Report["code"] == "tls_required" {
 			return Health{}, &Error{Status: resp.StatusCode, Code: "tls_required", Text: text}
 		}
