@@ -66,7 +66,7 @@ func newBroker(cfg Config, replica *engine.Replica) (*Broker, error) {
 	b.store = store.New(e, dir, b.spool)
 	scanner := scan.New(e, b.store)
 	b.traffic = traffic.New(e)
-	b.delivery = delivery.New(e, b.store)
+	b.delivery = delivery.New(e)
 	b.retention = retention.New(e, b.store)
 	b.capacity = capacity.New(e, b.store)
 	b.producer = produce.New(e, b.spool, b.store, b.traffic, b.capacity)

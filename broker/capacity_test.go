@@ -158,3 +158,20 @@ func TestA15_TheLimitOfALargeQueueHoldsWhenOtherOptionsChange(t *testing.T) {
 	r.options(func(o *Options) { o.LeaseTime = 7 })
 	r.wantCode(r.offer(1, 1, 1), CodeQueueFull)
 }
+
+func TestA13_AReplayToOneGroupDoesNotWaitForTheOthers(t *testing.T) {
+	r := newRig(t)
+	r.options(func(o *Options) { o.MaxMessages, o.RetentionEnabled, o.CompletedRetentionSeconds = 1, true, 60 })
+	r.push("a")
+	r.popAs("billing", 1).ack("a=dlq")
+	r.popAs("mail", 1).ack("a=completed")
+	_, err := r.b.ReplayByID(r.Context(), DefaultTenant, r.page().Letters[0].ID, ReplayTarget{OnlyGroup: true}, nil)
+	r.must(err)
+	r.popReq(func(q *PopRequest) { q.Group, q.AutoAck = "billing", true })
+	r.push("b") // the queue has room
+	r.pass(2 * Minute)
+	r.must(r.b.Maintain())
+	if kept := r.part("p").Retained(); kept != 1 {
+		t.Errorf("%d messages are retained, want only b", kept)
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"queend/internal/state"
+	"queend/internal/traffic"
 )
 
 var workerHost = netip.MustParseAddr("192.0.2.7")
@@ -134,6 +135,15 @@ func TestAGroupThatStartsWithinARunHasAnExactLag(t *testing.T) {
 	r.wantStandings(GroupPartitionsQuery{Group: "g"}, "p:1:ready")
 	if d := r.diagnose("g"); d.Lag != 1 {
 		t.Errorf("%+v", d)
+	}
+	rows, _, err := r.b.QueuePartitions(r.Context(), QueuePartitionsQuery{Tenant: DefaultTenant, Queue: "q", Limit: 1})
+	r.must(err)
+	if rows[0].Backlog != 1 {
+		t.Errorf("%+v", rows[0])
+	}
+	r.b.inspect.SampleBacklogs()
+	if sampled, _ := traffic.KnownBacklog(r.part("p").Queue); sampled != 1 {
+		t.Errorf("the history has a backlog of %d", sampled)
 	}
 }
 

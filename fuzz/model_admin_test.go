@@ -282,18 +282,11 @@ func (m *model) newStart(q *mQueue, p *mPart) int {
 	older := func(off int, seconds int64) bool {
 		return seconds > 0 && p.msgs[off].time < m.clock()-seconds*second
 	}
-	slowest := -1
-	if groups := m.poppedGroups(q); len(groups) > 0 {
-		slowest = p.end() - 1
-		for _, g := range groups {
-			slowest = min(slowest, g.cursor(p).committed)
-		}
-	}
-	start := p.start
+	start, slowest := p.start, m.backlogStart(p)
 	for start < p.end() {
 		gone := older(start, o.MaxWaitTimeSeconds)
 		if o.RetentionEnabled {
-			gone = gone || older(start, o.RetentionSeconds) || older(start, o.CompletedRetentionSeconds) && start <= slowest
+			gone = gone || older(start, o.RetentionSeconds) || older(start, o.CompletedRetentionSeconds) && start < slowest
 		}
 		if !gone {
 			break

@@ -3,11 +3,20 @@ package fuzz
 import "queend/broker"
 
 // backlogStart returns the first offset that the slowest active group has not consumed (A15).
-func (m *model) backlogStart(p *mPart) int { return p.end() - int(m.counts(p).Pending) }
+func (m *model) backlogStart(p *mPart) int {
+	groups, first := m.poppedGroups(p.q), p.end()
+	if len(groups) == 0 {
+		return p.start
+	}
+	for _, g := range groups {
+		first = min(first, groupPartition{g, p}.next(g.cursor(p)))
+	}
+	return first
+}
 
 func (m *model) backlog(q *mQueue) (n int64) {
 	for _, p := range q.order {
-		n += m.counts(p).Pending
+		n += int64(p.end() - m.backlogStart(p))
 	}
 	return n
 }

@@ -3,7 +3,6 @@ package fuzz
 import (
 	"fmt"
 	"math"
-	"slices"
 
 	"queend/broker"
 )
@@ -144,14 +143,32 @@ func (l groupPartition) next(r *mCursor) int {
 	return off
 }
 
+// count returns how many messages in [from, end) the group can receive.
+func (l groupPartition) count(from, end int) (n int64) {
+	for off := from; off < min(end, l.p.end()); off++ {
+		if !l.excludes(off) {
+			n++
+		}
+	}
+	return n
+}
+
+// storedNext returns the offset after the broker's cursor, or 0 if it has none.
+func (h *harness) storedNext(l groupPartition) (int, error) {
+	entries := []broker.StoredPosition{{Queue: l.p.q.name, Partition: l.p.name}}
+	err := h.b.ReadPositions(h.ctx, broker.DefaultTenant, l.g.name, entries)
+	return int(entries[0].Offset), err
+}
+
 // isBehind reports whether the broker has yet to move a cursor past reserved messages that the
 // model has passed.
 func (h *harness) isBehind(l groupPartition) (bool, error) {
-	if !slices.ContainsFunc(l.p.msgs, func(msg *mMsg) bool { return msg.only != "" }) {
+	r := l.p.cursors[l.g]
+	if r == nil || r.committed < l.p.start || r.committed >= l.p.end() || !l.excludes(r.committed) {
 		return false, nil
 	}
-	rows, _, err := h.depth(l.g)
-	return rows[l.p.name].Pending > int64(l.p.pending(l.g.cursor(l.p).committed)), err
+	next, err := h.storedNext(l)
+	return next <= r.committed, err
 }
 
 // followReserved moves the cursors that have only reserved messages left, if the broker has. The
@@ -164,11 +181,11 @@ func (h *harness) followReserved() error {
 				if p.pending(r.committed) == 0 || l.next(r) < p.end() {
 					continue
 				}
-				rows, _, err := h.depth(g)
+				next, err := h.storedNext(l)
 				if err != nil {
 					return err
 				}
-				h.m.skipTrimmed([]groupPartition{l}, rows[p.name].Pending == 0)
+				h.m.skipTrimmed([]groupPartition{l}, next >= p.end())
 				delete(g.unsure, p)
 			}
 		}

@@ -71,25 +71,27 @@ func (h *harness) verifyQueue(q *mQueue) error {
 	return nil
 }
 
-// counts measures a partition from its slowest group (docs/rules.md, S5).
+// counts measures a partition for all of its groups together (docs/rules.md, S5).
 func (m *model) counts(p *mPart) (c broker.MessageCounts) {
 	groups := m.poppedGroups(p.q)
-	lowest := p.end() - 1
-	if len(groups) == 0 {
-		lowest = p.start - 1
-	}
-	leased := map[int]bool{}
+	pending, leased := map[int]bool{}, map[int]bool{}
 	for _, g := range groups {
-		r := g.cursor(p)
-		lowest = min(lowest, r.committed)
-		for off := max(r.committed+1, p.start); r.live(m.clock()) && off <= r.batchEnd; off++ {
-			leased[off] = true
+		l, r := groupPartition{g, p}, g.cursor(p)
+		for off := l.next(r); off < p.end(); off++ {
+			if !l.excludes(off) {
+				pending[off] = true
+			}
+			if r.live(m.clock()) && off <= r.batchEnd {
+				leased[off] = true
+			}
 		}
 	}
-	c.Total = int64(p.end() - p.start)
-	c.Pending = int64(p.pending(lowest))
+	c.Total, c.Pending = int64(p.end()-p.start), int64(len(pending))
+	if len(groups) == 0 {
+		c.Pending = c.Total
+	}
 	c.Completed = c.Total - c.Pending
-	c.Processing = int64(len(leased))
+	c.Processing = min(int64(len(leased)), c.Pending)
 	for _, l := range m.deadLetters {
 		if l.part == p {
 			c.DeadLetter++
@@ -119,20 +121,25 @@ func (h *harness) verifyDepth(g *mGroup) error {
 		return fmt.Errorf("conflation %v, want %v", d.Conflation, g.conflation)
 	}
 	for _, p := range g.q.order {
-		r := g.cursor(p)
-		want := broker.DepthRow{Partition: p.name, Pending: int64(p.pending(r.committed))}
-		if r.live(h.m.clock()) {
-			want.Processing = int64(max(r.batchEnd-max(r.committed+1, p.start)+1, 0))
+		l, r := groupPartition{g, p}, g.cursor(p)
+		next, live := l.next(r), r.live(h.m.clock())
+		want := broker.DepthRow{Partition: p.name, Pending: l.count(next, p.end())}
+		if live {
+			want.Processing = l.count(next, r.batchEnd+1)
 		}
-		if next := max(r.committed+1, p.start); want.Pending > 0 && (r.live(h.m.clock()) || h.m.ready(groupPartition{g, p}, r, next)) {
-			want.Ready = max(int64(len(h.m.visible(p, next)))-want.Processing, 0)
+		if want.Pending > 0 && (live || h.m.ready(l, r, next)) {
+			want.Ready = max(l.count(next, next+len(h.m.visible(p, next)))-want.Processing, 0)
 		}
 		want.Delayed = want.Pending - want.Processing - want.Ready
 		if rows[p.name] != want {
 			return fmt.Errorf("depth %+v, want %+v", rows[p.name], want)
 		}
 	}
-	return nil
+	diagnosis, err := h.b.Diagnose(h.ctx, broker.DefaultTenant, g.q.name, g.name)
+	if err == nil && diagnosis.Lag != d.Pending {
+		err = fmt.Errorf("the diagnosis has a lag of %d, want %d", diagnosis.Lag, d.Pending)
+	}
+	return err
 }
 
 // verifyDeadLetters compares all dead letters, the newest first.

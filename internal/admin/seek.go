@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"queend"
+	"queend/internal/delivery"
 	"queend/internal/engine"
 	"queend/internal/scan"
 	"queend/internal/state"
@@ -143,9 +144,9 @@ func (s *seeker) count(lookup *store.IDLookup, p *state.Partition, target queend
 	if s.damaged {
 		lookup = nil
 	}
-	committed, ready := s.svc.committed(lookup, p.Queue.Groups[s.req.Group], p)
-	moved := int64(target - min(max(committed+1, p.Start), p.End)) // a position may lie past the end
-	sum.Skipped, sum.Repeated = sum.Skipped+max(moved, 0), sum.Repeated+max(-moved, 0)
+	pos, ready := delivery.PositionOf(lookup, p.Queue.Groups[s.req.Group], p)
+	sum.Skipped += p.CountFor(s.req.Group, pos.Next, target)
+	sum.Repeated += p.CountFor(s.req.Group, target, pos.Next)
 	return ready || s.damaged
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"queend"
 	"queend/internal/deadletter"
+	"queend/internal/delivery"
 	"queend/internal/engine"
 	"queend/internal/state"
 	"queend/internal/store"
@@ -81,13 +82,12 @@ func (x *skipper) plan() (done bool, refused error) {
 	if err != nil {
 		return false, err
 	}
-	committed, ready := svc.committed(x.lookup, g, p)
+	pos, ready := delivery.PositionOf(x.lookup, g, p)
 	if !ready {
 		return false, nil
 	}
-	first := p.Reservations().Next(g.Name, max(committed+1, p.Start))
-	head := nextDelivery(g, p, first)
-	if err := x.check(g, p, first, head); err != nil {
+	head := nextDelivery(g, p, pos.Next)
+	if err := x.check(g, p, pos.Next, head); err != nil {
 		return false, err
 	}
 	entry := deadletter.Entry{Failure: deadletter.Failure{At: head, Text: skippedError}}
@@ -143,13 +143,4 @@ func (x *skipper) commit(g *state.Group, p *state.Partition, entry *deadletter.E
 	}
 	rec.Add(&state.CursorSet{Partition: p.ID, Cursor: next})
 	x.svc.Commit(rec)
-}
-
-// committed returns the committed offset of a group, stored or implied. ready is false if the
-// lookup must load first.
-func (svc *Service) committed(lookup *store.IDLookup, g *state.Group, p *state.Partition) (off queend.Offset, ready bool) {
-	if cur := p.Cursors.Find(g.ID); cur != nil {
-		return cur.Committed, true
-	}
-	return svc.store.ImpliedOffset(g, p, lookup)
 }

@@ -2,6 +2,7 @@ package capacity
 
 import (
 	"queend"
+	"queend/internal/delivery"
 	"queend/internal/state"
 )
 
@@ -83,32 +84,17 @@ func (svc *Service) countChanged() {
 
 func (svc *Service) count(p *state.Partition) {
 	if b := svc.backlogs[p.Queue]; b != nil {
-		b.set(p, svc.firstUnconsumed(p))
+		b.set(p, firstUnconsumed(p))
 	}
 }
 
-// firstUnconsumed returns the offset at which the backlog of a partition begins. Without an active
-// group all retained messages count, and so do they for a group whose start only the disk knows.
-func (svc *Service) firstUnconsumed(p *state.Partition) queend.Offset {
+// firstUnconsumed returns the offset at which the backlog of a partition begins. A push cannot wait
+// for the disk, so an estimate must do. Unlike a lag, the backlog includes every later message,
+// whoever it is reserved for, because messages can be removed only from the front.
+func firstUnconsumed(p *state.Partition) queend.Offset {
 	if p.Ordinal < 0 { // it holds dead letters, or was deleted
 		return p.End
 	}
-	first, active := p.End, false
-	for _, g := range p.Queue.Groups {
-		if !g.Popped {
-			continue
-		}
-		active = true
-		if cur := p.Cursors.Find(g.ID); cur != nil {
-			first = min(first, cur.Committed+1)
-		} else if committed, known := svc.store.ImpliedOffset(g, p, nil); known {
-			first = min(first, committed+1)
-		} else {
-			return p.Start
-		}
-	}
-	if !active {
-		return p.Start
-	}
-	return max(first, p.Start)
+	first, _ := delivery.Slowest(nil, p)
+	return first
 }

@@ -214,11 +214,11 @@ func (a *ackPlan) target(p *state.Partition, group string) (*ackTarget, bool) {
 	if target := a.targets[ref]; target != nil {
 		return target, true
 	}
-	target := &ackTarget{GroupPartition: ref, cursor: p.Cursors.Find(g.ID)}
+	pos, exact := delivery.PositionOf(a.lookup, g, p)
+	a.ready = a.ready && exact
+	target := &ackTarget{GroupPartition: ref, cursor: pos.Cursor}
 	if target.cursor == nil {
-		committed, ready := a.svc.store.ImpliedOffset(g, p, a.lookup)
-		a.ready = a.ready && ready
-		target.cursor = &state.Cursor{Group: g.ID, Committed: committed}
+		target.cursor = &state.Cursor{Group: g.ID, Committed: pos.Committed}
 	}
 	target.before = target.cursor
 	if target.cursor.Leased(a.rec.Timestamp) {

@@ -93,17 +93,12 @@ func (p *popPlan) prepare(c *candidate, maxBytes int64) outcome {
 		}
 		return outcomeNone
 	}
-	c.pos = delivery.Position{Cursor: c.partition.Cursors.Find(c.group.ID)}
-	if c.pos.Cursor != nil {
-		c.pos.Committed = c.pos.Cursor.Committed
-	} else {
-		var known bool
-		if c.pos.Committed, known = svc.store.ImpliedOffset(c.group, c.partition, p.lookup); !known {
-			return outcomeLoad
-		}
+	pos, exact := delivery.PositionOf(p.lookup, c.group, c.partition)
+	c.pos = pos
+	if !exact {
+		return outcomeLoad
 	}
-	c.pos.PassReserved(c.partition, c.group)
-	next := c.pos.Next(c.partition)
+	next := pos.Next
 	if seen := p.updateHint(c, next); seen != outcomeReady {
 		return seen
 	}
@@ -184,7 +179,7 @@ func (c *candidate) isolated(next queend.Offset) bool {
 	if c.partition.Queue.Options.MaxDeliveries <= 0 || c.pos.Cursor == nil || c.pos.Cursor.Inflight == nil {
 		return false
 	}
-	return c.pos.Redelivers(c.partition) || next <= c.pos.Cursor.Inflight.Isolate
+	return c.pos.Redelivers() || next <= c.pos.Cursor.Inflight.Isolate
 }
 
 // newest returns the offset of the newest visible message (R71), and whether that is known without
@@ -258,7 +253,7 @@ func (p *popPlan) updateHint(c *candidate, next queend.Offset) outcome {
 	hint := delivery.Hint{Seed: c.group.SeedFor(c.partition), Committed: c.pos.Committed, First: queend.NoOffset}
 	learned := false
 	if c.pos.Cursor == nil {
-		_, known := svc.store.ImpliedOffset(c.group, c.partition, nil)
+		_, known := store.ImpliedOffset(c.group, c.partition, nil)
 		learned = !known
 	}
 	newest := c.partition.LastPush + max(o.DelayedProcessing, o.WindowBuffer)*state.Second

@@ -123,7 +123,7 @@ func (c *candidate) atMost() int {
 	if c.group.Conflation {
 		return 1
 	}
-	return int(c.partition.Pending(c.pos.Committed))
+	return int(max(c.partition.End-c.pos.Next, 0))
 }
 
 func (p *popPlan) needsDisk() bool {
@@ -343,7 +343,7 @@ func (p *popPlan) countAttempt(inflight *state.Inflight, c *candidate, last quee
 		}
 	}
 	// A conflated claim delivers only the newest message, but it begins at the cursor.
-	if again || c.group.Conflation && c.pos.Redelivers(c.partition) {
+	if again || c.group.Conflation && c.pos.Redelivers() {
 		inflight.Attempts++
 	} else {
 		inflight.Attempts = 1

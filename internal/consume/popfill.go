@@ -42,14 +42,10 @@ func visibleEnd(p *state.Partition, at int64) queend.Offset {
 func (p *popPlan) estimate() int64 {
 	var n int64
 	count := func(part *state.Partition) {
-		committed, known := queend.NoOffset, false
-		if cur := part.Cursors.Find(p.group.ID); cur != nil {
-			committed = cur.Committed
-		} else if committed, known = p.svc.delivery.KnownImpliedOffset(p.group, part); !known {
-			return
+		if pos, exact := delivery.PositionOf(nil, p.group, part); exact {
+			end := visibleEnd(part, p.svc.Now()-part.Queue.Options.DelayedProcessing*state.Second)
+			n += int64(max(end-pos.Next, 0))
 		}
-		end := visibleEnd(part, p.svc.Now()-part.Queue.Options.DelayedProcessing*state.Second)
-		n += int64(max(end-max(committed+1, part.Start), 0))
 	}
 	if p.req.Pinned {
 		if p.pinned != nil {

@@ -14,7 +14,6 @@ import (
 	"queend"
 	"queend/internal/engine"
 	"queend/internal/state"
-	"queend/internal/store"
 	"queend/internal/traffic"
 	"queend/sched"
 )
@@ -23,7 +22,6 @@ import (
 // date. The state lock guards it.
 type Dispatcher struct {
 	*engine.Engine
-	store *store.Store
 
 	leases   map[queend.ID]lease
 	waiters  map[uint64]*Waiter // by arrival number
@@ -45,9 +43,9 @@ type Dispatcher struct {
 }
 
 // New returns a Dispatcher. Call Restore after recovery.
-func New(e *engine.Engine, st *store.Store) *Dispatcher {
+func New(e *engine.Engine) *Dispatcher {
 	d := &Dispatcher{
-		Engine: e, store: st, scopedLabels: map[*state.Label]bool{},
+		Engine: e, scopedLabels: map[*state.Label]bool{},
 		leases: map[queend.ID]lease{}, waiters: map[uint64]*Waiter{},
 	}
 	d.readinessTimer = e.RegisterTimer(d.onReadinessTimer)

@@ -15,15 +15,6 @@ type Hint struct {
 	Time      int64         // the timestamp of First
 }
 
-// KnownImpliedOffset returns the implied offset of a group, if memory or a Hint has it.
-func (d *Dispatcher) KnownImpliedOffset(g *state.Group, p *state.Partition) (committed queend.Offset, ready bool) {
-	if committed, ready = d.store.ImpliedOffset(g, p, nil); ready {
-		return committed, true
-	}
-	s, seen := Of(g).Hints[p.ID]
-	return s.Committed, seen && s.Seed == g.SeedFor(p)
-}
-
 // KnownTimestamp returns the timestamp of a message, if the tail or a Hint has it.
 func KnownTimestamp(g *state.Group, p *state.Partition, off queend.Offset) (int64, bool) {
 	if at, known := p.TimeInTail(off); known {

@@ -3,6 +3,7 @@ package delivery
 import (
 	"queend"
 	"queend/internal/state"
+	"queend/internal/store"
 )
 
 // Restore derives the delivery state from the state, once after recovery.
@@ -90,9 +91,9 @@ func (d *Dispatcher) noteProgress(p *state.Partition, g *state.Group, old, cur *
 	if old != nil {
 		from = old.Committed
 	} else {
-		from, known = d.store.ImpliedOffset(g, p, nil)
+		from, known = store.ImpliedOffset(g, p, nil)
 	}
-	if n := p.Pending(from) - p.Pending(cur.Committed); known && n > 0 {
+	if n := p.CountFor(g.Name, from+1, cur.Committed+1); known && n > 0 {
 		Of(g).Progress.Add(d.State.LastTimestamp, n)
 	}
 }

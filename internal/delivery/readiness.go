@@ -1,7 +1,6 @@
 package delivery
 
 import (
-	"queend"
 	"queend/internal/state"
 )
 
@@ -14,23 +13,6 @@ const (
 	Waiting           // messages that become deliverable at a known time
 	Ready             // deliverable messages, or only a disk read can tell
 )
-
-// Position is how far a group has come on a partition, by its cursor or by its implied offset.
-type Position struct {
-	Cursor    *state.Cursor // nil if the offset is implied
-	Committed queend.Offset
-	passed    queend.Offset // see PassReserved
-}
-
-// PassReserved makes Next leave out the first messages if they are reserved for another group.
-func (pos *Position) PassReserved(p *state.Partition, g *state.Group) {
-	pos.passed = p.Reservations().Next(g.Name, pos.Next(p))
-}
-
-// Next returns the offset at which a claim would begin.
-func (pos Position) Next(p *state.Partition) queend.Offset {
-	return max(pos.Committed+1, p.Start, pos.passed)
-}
 
 // UpdateReadiness examines a partition for a group. If it is ready, it joins the ready queue and a
 // waiting pop is woken. If it will be ready later, a timer is set.
@@ -67,27 +49,20 @@ func (d *Dispatcher) UpdateAllGroups(p *state.Partition) {
 // ReadinessOf returns the readiness of a partition, and for Waiting when to examine it again. It
 // uses memory only. If it would need the disk it returns Ready, and the pop finds out.
 func (d *Dispatcher) ReadinessOf(p *state.Partition, g *state.Group, now int64) (Readiness, int64) {
-	pos := Position{Cursor: p.Cursors.Find(g.ID)}
-	if pos.Cursor != nil {
-		pos.Committed = pos.Cursor.Committed
-		if pos.Cursor.Leased(now) {
-			return Waiting, nextLeaseCheck(pos.Cursor.Inflight.LeaseUntil, now)
-		}
-	} else {
-		var ready bool
-		if pos.Committed, ready = d.KnownImpliedOffset(g, p); !ready {
-			return Ready, 0
-		}
+	if cur := p.Cursors.Find(g.ID); cur.Leased(now) {
+		return Waiting, nextLeaseCheck(cur.Inflight.LeaseUntil, now)
 	}
-	pos.PassReserved(p, g)
-	next := pos.Next(p)
-	if next >= p.End {
+	pos, exact := PositionOf(nil, g, p)
+	if !exact {
+		return Ready, 0
+	}
+	if pos.Next >= p.End {
 		if pos.Committed < p.End-1 {
 			return Ready, 0 // a pop must move the cursor past expired or reserved messages (R9, A13)
 		}
 		return Idle, 0
 	}
-	first, known := KnownTimestamp(g, p, next)
+	first, known := KnownTimestamp(g, p, pos.Next)
 	due := d.VisibleAt(p, pos, first, known)
 	if due > now {
 		return Waiting, due
@@ -128,7 +103,7 @@ func (d *Dispatcher) VisibleAt(p *state.Partition, pos Position, first int64, kn
 	if o.DelayedProcessing > 0 {
 		due = max(due, first+o.DelayedProcessing*state.Second)
 	}
-	if o.WindowBuffer > 0 && !pos.Redelivers(p) {
+	if o.WindowBuffer > 0 && !pos.Redelivers() {
 		due = max(due, d.windowEnd(p, pos, first))
 	}
 	return due
@@ -142,20 +117,11 @@ func (d *Dispatcher) windowEnd(p *state.Partition, pos Position, first int64) in
 	if d.Config.QuietWindow {
 		return p.LastPush + window
 	}
-	if int64(p.End-pos.Next(p)) >= d.Config.WindowBatch {
+	if int64(p.End-pos.Next) >= d.Config.WindowBatch {
 		return 0
 	}
 	if pos.Cursor != nil {
 		first = max(first, pos.Cursor.LastDelivery)
 	}
 	return first + window
-}
-
-// Redelivers reports whether the next message was delivered before. windowBuffer never holds such
-// a message back.
-func (pos Position) Redelivers(p *state.Partition) bool {
-	if pos.Cursor == nil || pos.Cursor.Inflight == nil || pos.Cursor.Inflight.Attempts == 0 {
-		return false
-	}
-	return pos.Next(p) <= pos.Cursor.Inflight.AttemptEnd
 }

@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"context"
 	"runtime"
 	"slices"
 
@@ -9,8 +10,8 @@ import (
 	"queend/internal/traffic"
 )
 
-// SampleBacklogs adds the backlog of each active queue to the traffic history. It reads no file, and
-// walks only over the queues that have changed since their last sample.
+// SampleBacklogs adds the backlog of each active queue to the traffic history. It walks only over
+// the queues that have changed since their last sample.
 func (svc *Service) SampleBacklogs() {
 	var queues []*state.Queue
 	svc.Locked(func() {
@@ -45,20 +46,16 @@ func (svc *Service) sampleBacklog(q *state.Queue) {
 		return
 	}
 	var backlog int64
-	lags := make([]int64, len(groups))
-	svc.eachPartition(q, func(p *state.Partition) {
-		backlog += p.Retained()
-		for i, g := range groups {
-			if cur := p.Cursors.Find(g.ID); cur != nil {
-				lags[i] += p.Pending(cur.Committed)
-			} else {
-				committed, _ := svc.impliedOffset(nil, g, p)
-				lags[i] += p.Pending(committed)
-			}
+	if len(groups) == 0 {
+		svc.eachPartition(q, func(p *state.Partition) { backlog += p.Retained() })
+	}
+	for _, g := range groups {
+		var lag int64
+		if _, err := svc.walk(context.Background(), g, "", func(s *standing, _ int64) { lag += s.lag }); err != nil {
+			svc.Config.Log.Warn("the backlog of a queue could not be sampled", "queue", q.Name, "error", err)
+			return
 		}
-	})
-	if len(groups) > 0 {
-		backlog = slices.Max(lags)
+		backlog = max(backlog, lag)
 	}
 	svc.Locked(func() { svc.traffic.NoteBacklog(q, changes, backlog) })
 }

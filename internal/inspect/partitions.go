@@ -189,7 +189,7 @@ func (svc *Service) describe(g *state.Group, p *state.Partition) (row *GroupPart
 		}
 		if s.state == Leased {
 			row.Holder = svc.delivery.Holder(s.cursor)
-			row.LeasedMessages = int64(max(min(s.inflight().BatchEnd+1, p.End)-s.head, 0))
+			row.LeasedMessages = p.CountFor(g.Name, s.head, s.inflight().BatchEnd+1)
 		}
 	})
 	return row, err

@@ -10,6 +10,7 @@ import (
 	"queend/internal/engine"
 	"queend/internal/scan"
 	"queend/internal/state"
+	"queend/internal/store"
 )
 
 // The orders of QueuePartitions, besides ByName.
@@ -38,7 +39,8 @@ type QueuePartition struct {
 	LastPush    int64 // 0 if there was none
 }
 
-// QueuePartitions returns a page of partitions, and the After of the next page or "". It reads no file.
+// QueuePartitions returns a page of partitions, and the After of the next page or "". The order
+// may rest on estimates, but the rows are exact.
 func (svc *Service) QueuePartitions(ctx context.Context, query QueuePartitionsQuery) (rows []QueuePartition, nextAfter string, err error) {
 	q, err := svc.scanner.QueueNamed(query.Tenant, query.Queue)
 	if err != nil {
@@ -58,7 +60,8 @@ func (svc *Service) QueuePartitions(ctx context.Context, query QueuePartitionsQu
 		}
 		switch key = (ranked{name: p.Name, partition: p}); order {
 		case ByBacklog:
-			key.rank = -svc.backlogOf(p, groups)
+			backlog, _ := backlogOf(nil, p, groups)
+			key.rank = -backlog
 		case ByRecency:
 			key.rank = -p.LastPush
 		}
@@ -68,36 +71,53 @@ func (svc *Service) QueuePartitions(ctx context.Context, query QueuePartitionsQu
 		return nil, "", engine.ErrReadDeadline
 	}
 	keys := page.rows()
-	svc.Locked(func() {
-		pace := pacer{svc: svc}
-		for _, key := range keys {
-			if p := key.partition; p.Ordinal >= 0 {
-				bytes, _ := scan.RetainedBytes(p)
-				rows = append(rows, QueuePartition{p.Name, p.UUID, p.Start, p.End, svc.backlogOf(p, groups), int(p.DeadLetters), bytes, p.LastPush})
-			}
-			pace.step(1 + len(groups))
+	for _, key := range keys {
+		if ctx.Err() != nil {
+			return nil, "", engine.ErrReadDeadline
 		}
-	})
+		row, err := svc.describeForAll(key.partition, groups)
+		if err != nil {
+			return nil, "", err
+		}
+		if row != nil {
+			rows = append(rows, *row)
+		}
+	}
 	if page.more {
 		nextAfter = order.bookmarkOf(keys[len(keys)-1])
 	}
 	return rows, nextAfter, svc.AwaitAll(ctx)
 }
 
-// backlogOf returns the largest lag of the groups on a partition. The caller holds the lock.
-func (svc *Service) backlogOf(p *state.Partition, groups []*state.Group) (backlog int64) {
-	if len(groups) == 0 {
-		return p.Retained()
-	}
-	for _, g := range groups {
-		var pos delivery.Position
-		if cur := p.Cursors.Find(g.ID); cur != nil {
-			pos.Committed = cur.Committed
-		} else {
-			pos.Committed, _ = svc.impliedOffset(nil, g, p)
+// describeForAll returns the row of a partition, or nil if the partition has been deleted. If the disk
+// is damaged, the backlog is an estimate.
+func (svc *Service) describeForAll(p *state.Partition, groups []*state.Group) (row *QueuePartition, err error) {
+	err = svc.store.PlanWithLookup(func(lookup *store.IDLookup) bool {
+		if p.Ordinal < 0 {
+			row = nil
+			return true
 		}
-		pos.PassReserved(p, g)
-		backlog = max(backlog, p.Pending(pos.Next(p)-1))
+		backlog, exact := backlogOf(lookup, p, groups)
+		bytes, _ := scan.RetainedBytes(p)
+		row = &QueuePartition{p.Name, p.UUID, p.Start, p.End, backlog, int(p.DeadLetters), bytes, p.LastPush}
+		return exact
+	})
+	if store.IsDamage(err) {
+		return row, nil
 	}
-	return backlog
+	return row, err
+}
+
+// backlogOf returns the largest lag of the groups on a partition. lookup and exact are as for
+// delivery.PositionOf. The caller holds the lock.
+func backlogOf(lookup *store.IDLookup, p *state.Partition, groups []*state.Group) (backlog int64, exact bool) {
+	if len(groups) == 0 {
+		return p.Retained(), true
+	}
+	exact = true
+	for _, g := range groups {
+		pos, known := delivery.PositionOf(lookup, g, p)
+		backlog, exact = max(backlog, pos.Lag(g, p)), exact && known
+	}
+	return backlog, exact
 }

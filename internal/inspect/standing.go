@@ -3,6 +3,7 @@ package inspect
 import (
 	"queend"
 	"queend/internal/delivery"
+	"queend/internal/scan"
 	"queend/internal/state"
 	"queend/internal/store"
 )
@@ -70,22 +71,15 @@ func (s *standing) blocked(now int64) bool {
 // judge fills in s from memory and from what lookup, which may be nil, has loaded. It returns false
 // if the lag or the state rests on an estimate that a load would replace. The caller holds the lock.
 func (svc *Service) judge(s *standing, lookup *store.IDLookup, g *state.Group, p *state.Partition, now int64) (sure bool) {
-	*s = standing{partition: p, cursor: p.Cursors.Find(g.ID), state: Idle}
-	pos := delivery.Position{Cursor: s.cursor}
-	if sure = true; s.cursor != nil {
-		pos.Committed = s.cursor.Committed
-	} else {
-		pos.Committed, sure = svc.impliedOffset(lookup, g, p)
-	}
-	pos.PassReserved(p, g)
-	s.head, s.lag = pos.Next(p), p.Pending(pos.Next(p)-1)
+	pos, sure := delivery.PositionOf(lookup, g, p)
+	*s = standing{partition: p, cursor: pos.Cursor, head: pos.Next, lag: pos.Lag(g, p), state: Idle}
 	if s.lag > 0 {
-		s.oldest, s.exact = estimateTimestamp(p, s.head)
+		s.oldest, s.exact = scan.EstimateTimestamp(p, s.head)
 		if o := &p.Queue.Options; !s.exact && p.LastPush+max(o.DelayedProcessing, o.WindowBuffer)*state.Second > now {
 			sure = svc.readOldest(s, lookup) && sure // the timestamp decides whether it is held back
 		}
 		s.damaged = delivery.Of(g).Damaged[p.ID] != nil
-		if s.inflight().Retry > 0 && pos.Redelivers(p) {
+		if s.inflight().Retry > 0 && pos.Redelivers() {
 			f := svc.delivery.LastFailure(p, g)
 			s.failing = f == nil || f.Offset >= s.head
 		}
@@ -127,20 +121,6 @@ func pauseEnd(g *state.Group) int64 {
 	return g.PausedUntil
 }
 
-// impliedOffset is store.ImpliedOffset with an estimate for the case that needs a read: the group
-// starts within a run, and is assumed to get all of that run.
-func (svc *Service) impliedOffset(lookup *store.IDLookup, g *state.Group, p *state.Partition) (committed queend.Offset, sure bool) {
-	if committed, sure = svc.delivery.KnownImpliedOffset(g, p); sure {
-		return committed, true
-	}
-	if committed, sure = svc.store.ImpliedOffset(g, p, lookup); sure {
-		return committed, true
-	}
-	runs := p.Runs()
-	run := &runs[max(runs.SinceTime(g.SeedFor(p)), runs.At(p.Start))]
-	return run.First - 1, run.First == run.Last
-}
-
 // readOldest replaces the estimate of the head's timestamp, unless the lookup must load first.
 func (svc *Service) readOldest(s *standing, lookup *store.IDLookup) (ready bool) {
 	if s.lag == 0 || s.exact {
@@ -150,26 +130,4 @@ func (svc *Service) readOldest(s *standing, lookup *store.IDLookup) (ready bool)
 		s.oldest, s.exact = at, true
 	}
 	return s.exact
-}
-
-// estimateTimestamp returns the timestamp of a retained message without a read. Of a run, memory
-// has only the last timestamp, so the others are interpolated.
-func estimateTimestamp(p *state.Partition, off queend.Offset) (at int64, exact bool) {
-	if off == p.End-1 {
-		return p.LastPush, true
-	}
-	if p.InTail(off) {
-		return p.Tail.TimeAt(off), true
-	}
-	runs := p.Runs()
-	i := runs.At(off)
-	run := &runs[i]
-	if off == run.Last {
-		return run.LastTime, true
-	}
-	from, since := queend.Offset(0), p.Created // the first push usually creates the partition
-	if i > 0 {
-		from, since = runs[i-1].Last, runs[i-1].LastTime
-	}
-	return since + int64(float64(run.LastTime-since)*float64(off-from)/float64(run.Last-from)), false
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"queend/internal/state"
+	"queend/internal/store"
 )
 
 // survey sums up the standing of a group on all partitions of its queue.
@@ -58,7 +59,7 @@ func (svc *Service) survey(ctx context.Context, g *state.Group) (*survey, error)
 	candidates := newFirstRows(oldestCandidates, byRank)
 	reads, err := svc.walk(ctx, g, "", func(s *standing, now int64) {
 		v.add(s, now)
-		svc.addStart(v, g, s)
+		v.addStart(g, s)
 		if s.lag > 0 && !s.exact {
 			key = ByAge.rank(s)
 			candidates.offer(&key)
@@ -130,7 +131,7 @@ func (v *survey) add(s *standing, now int64) {
 // addStart counts the stored messages that the group has passed over because it started after
 // them. That is known only of partitions from which it has received nothing: on the others, it may
 // have been moved back and have consumed them.
-func (svc *Service) addStart(v *survey, g *state.Group, s *standing) {
+func (v *survey) addStart(g *state.Group, s *standing) {
 	p := s.partition
 	delivered := s.cursor != nil && s.cursor.LastDelivery > 0
 	v.delivered = v.delivered || delivered
@@ -138,7 +139,7 @@ func (svc *Service) addStart(v *survey, g *state.Group, s *standing) {
 		return
 	}
 	first := min(s.head, p.End) // a position may lie past the end
-	if committed, known := svc.store.ImpliedOffset(g, p, nil); known {
+	if committed, known := store.ImpliedOffset(g, p, nil); known {
 		first = min(first, committed+1) // a seek may have passed over later ones
 	}
 	if n := int64(first - p.Start); n > 0 {

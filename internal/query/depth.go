@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"queend"
-	"queend/internal/delivery"
 	"queend/internal/scan"
 	"queend/internal/state"
 	"queend/internal/store"
@@ -81,44 +80,50 @@ func (svc *Service) depthOf(lookup *store.IDLookup, p *state.Partition, group *s
 	case group == nil:
 		var v partitionSummary
 		v, ready = svc.summarize(lookup, p, now)
-		s, row.Processing = v.slowest, v.Processing
+		s, row.Pending, row.Processing = v.slowest, v.Pending, v.Processing
 	case p.Queue.Groups[*group] != nil:
 		g := p.Queue.Groups[*group]
-		s, ready = svc.progressOf(lookup, g, p, now)
-		conflated, row.Processing = g.Conflation, s.held.size()
+		s, ready = progressOf(lookup, g, p, now)
+		conflated, row.Pending, row.Processing = g.Conflation, s.pending, s.Leased(g, p, now)
+	default:
+		row.Pending = s.pending
 	}
 	if !ready {
 		return row, false, false
 	}
-	row.Partition, row.Pending = p.Name, s.pending
-	row.Delayed, ready = svc.delayed(lookup, p, &s, now, began)
+	row.Partition = p.Name
+	held, ready := svc.heldBackFrom(lookup, p, &s, now, began)
+	if group != nil && p.Queue.Groups[*group] != nil {
+		row.Delayed = p.CountFor(*group, held, p.End)
+	} else {
+		row.Delayed = int64(max(p.End-held, 0))
+	}
 	row.Delayed = min(row.Delayed, row.Pending-row.Processing)
 	row.Ready = row.Pending - row.Processing - row.Delayed
 	return row, conflated, ready
 }
 
-// delayed counts the pending messages that are not leased but not deliverable yet (R50, R51, A2).
-// It searches as of began, because a repeated lookup must use the same time.
-func (svc *Service) delayed(lookup *store.IDLookup, p *state.Partition, s *progress, now, began int64) (n int64, ready bool) {
+// heldBackFrom returns the first pending message that is not deliverable yet (R50, R51, A2), or the
+// end. It searches as of began, because a repeated lookup must use the same time.
+func (svc *Service) heldBackFrom(lookup *store.IDLookup, p *state.Partition, s *progress, now, began int64) (off queend.Offset, ready bool) {
 	if s.pending == 0 {
-		return 0, true
+		return p.End, true
 	}
 	o := &p.Queue.Options
-	if !s.cursor.Leased(now) {
+	if !s.Cursor.Leased(now) {
 		first, known := int64(0), o.DelayedProcessing > 0 || o.WindowBuffer > 0
 		if known {
-			if first, ready = svc.store.TimestampOf(lookup, p, s.next(p)); !ready {
+			if first, ready = svc.store.TimestampOf(lookup, p, s.Next); !ready {
 				return 0, false
 			}
 		}
-		if svc.delivery.VisibleAt(p, delivery.Position{Cursor: s.cursor, Committed: s.committed}, first, known) > now {
-			return s.pending, true
+		if svc.delivery.VisibleAt(p, s.Position, first, known) > now {
+			return s.Next, true
 		}
 	}
 	visible := began - o.DelayedProcessing*state.Second
 	if o.DelayedProcessing == 0 || p.LastPush <= visible {
-		return 0, true
+		return p.End, true
 	}
-	hidden, ready := lookup.FirstAt(p, visible+1)
-	return int64(p.End - hidden), ready
+	return lookup.FirstAt(p, visible+1)
 }

@@ -80,7 +80,7 @@ func (svc *Service) groupRow(ctx context.Context, g *state.Group) (GroupRow, err
 	row := GroupRow{Group: g.Name, Queue: g.Queue.Name, State: GroupDead}
 	oldest := oldestSearch{group: g}
 	err := svc.scanner.Partitions(ctx, g.Queue, scan.Page{}, func(lookup *store.IDLookup, p *state.Partition) bool {
-		s, ready := svc.progressOf(lookup, g, p, svc.Now())
+		s, ready := progressOf(lookup, g, p, svc.Now())
 		if !ready {
 			return false
 		}
@@ -90,9 +90,9 @@ func (svc *Service) groupRow(ctx context.Context, g *state.Group) (GroupRow, err
 		row.TotalLag += s.pending
 		if s.pending > 0 {
 			row.PartitionsWithLag++
-			oldest.add(p, s.next(p))
+			oldest.add(p, s.Next)
 		}
-		if s.cursor != nil && s.cursor.LastDelivery > 0 {
+		if s.Cursor != nil && s.Cursor.LastDelivery > 0 {
 			row.State = GroupStable
 		}
 		return true
@@ -138,9 +138,10 @@ func (o *oldestSearch) lowerBest(at int64) {
 
 // add notes a partition's first pending message. The caller holds the lock.
 func (o *oldestSearch) add(p *state.Partition, off queend.Offset) {
-	o.lowerBest(latestTimestamp(p, off))
-	if off < p.Flushed && off != p.End-1 {
-		o.latest = append(o.latest, candidate{p, runStartBound(p, off)})
+	earliest, latest := scan.TimestampBounds(p, off)
+	o.lowerBest(latest)
+	if earliest < latest {
+		o.latest = append(o.latest, candidate{p, earliest})
 	}
 }
 
@@ -181,11 +182,11 @@ func (o *oldestSearch) run(svc *Service) (at int64, found bool, err error) {
 }
 
 func (o *oldestSearch) readExact(svc *Service, lookup *store.IDLookup, p *state.Partition) (ready bool) {
-	s, ready := svc.progressOf(lookup, o.group, p, svc.Now())
+	s, ready := progressOf(lookup, o.group, p, svc.Now())
 	if !ready || s.pending == 0 {
 		return ready
 	}
-	at, ready := svc.store.TimestampOf(lookup, p, s.next(p))
+	at, ready := svc.store.TimestampOf(lookup, p, s.Next)
 	if ready {
 		o.lowerBest(at)
 	}

@@ -34,13 +34,13 @@ func (svc *Service) groupsOf(lookup *store.IDLookup, p *state.Partition, letters
 		if !g.Popped {
 			continue
 		}
-		s, ready := svc.progressOf(lookup, g, p, now)
+		s, ready := progressOf(lookup, g, p, now)
 		if !ready {
 			return false
 		}
-		one := GroupStanding{Group: name, Consumed: off <= s.committed, Status: queueModeStatus(&s, off)}
+		one := GroupStanding{Group: name, Consumed: off < s.Next, Status: queueModeStatus(&s, off)}
 		if s.held.contains(off) {
-			one.LeaseExpires = new(s.cursor.Inflight.LeaseUntil)
+			one.LeaseExpires = new(s.Cursor.Inflight.LeaseUntil)
 		}
 		switch id, isDead := dead[name]; {
 		case p.Reservations().Next(name, off) != off:
@@ -59,5 +59,5 @@ func (svc *Service) groupsOf(lookup *store.IDLookup, p *state.Partition, letters
 // settled reports whether a message was in the last batch that the group has acked. That is all that
 // a cursor remembers of messages from before the group's start, which it consumed after a seek.
 func (s *progress) settled(off queend.Offset) bool {
-	return s.cursor != nil && !s.cursor.Settled.IsZero() && s.cursor.SettledFrom < off && off <= s.cursor.SettledTo
+	return s.Cursor != nil && !s.Cursor.Settled.IsZero() && s.Cursor.SettledFrom < off && off <= s.Cursor.SettledTo
 }

@@ -35,16 +35,16 @@ type lagEntry struct {
 // lagOf builds the entry for progress s. The caller holds the lock.
 func (svc *Service) lagOf(lookup *store.IDLookup, g *state.Group, p *state.Partition, s *progress, now int64) (e lagEntry, ready bool) {
 	e = lagEntry{group: g, partition: p, lag: s.pending}
-	if s.cursor.Leased(now) {
-		e.worker = s.cursor.Inflight.Lease
+	if s.Cursor.Leased(now) {
+		e.worker = s.Cursor.Inflight.Lease
 	}
-	if s.cursor != nil && s.cursor.LastDelivery > 0 {
+	if s.Cursor != nil && s.Cursor.LastDelivery > 0 {
 		e.consumed = s.consumed(p)
 	}
 	if s.pending == 0 {
 		return e, true
 	}
-	e.oldest, ready = svc.store.TimestampOf(lookup, p, s.next(p))
+	e.oldest, ready = svc.store.TimestampOf(lookup, p, s.Next)
 	return e, ready
 }
 
@@ -111,15 +111,15 @@ func (s *lagSearch) visitAll(lookup *store.IDLookup, p *state.Partition) bool {
 // visit reads the disk only if the bounds in memory do not decide whether the row counts and
 // whether it is on the page.
 func (s *lagSearch) visit(lookup *store.IDLookup, g *state.Group, p *state.Partition, now int64) (ready bool) {
-	at, ready := s.svc.progressOf(lookup, g, p, now)
+	at, ready := progressOf(lookup, g, p, now)
 	if !ready || at.pending == 0 {
 		return ready
 	}
-	earliest := earliestTimestamp(p, at.next(p))
+	earliest, latest := scan.TimestampBounds(p, at.Next)
 	if now-earliest < s.minAge {
 		return true
 	}
-	if last, full := s.oldest.last(); full && earliest > last.oldest && now-latestTimestamp(p, at.next(p)) >= s.minAge {
+	if last, full := s.oldest.last(); full && earliest > last.oldest && now-latest >= s.minAge {
 		s.total++
 		return true
 	}
@@ -154,7 +154,7 @@ func (svc *Service) ScanGroup(ctx context.Context, tenant queend.ID, name string
 		svc.Locked(func() { part.Conflation = g.Conflation })
 		err := svc.scanner.Partitions(ctx, g.Queue, page, func(lookup *store.IDLookup, p *state.Partition) bool {
 			now := svc.Now()
-			s, ready := svc.progressOf(lookup, g, p, now)
+			s, ready := progressOf(lookup, g, p, now)
 			if !ready {
 				return false
 			}

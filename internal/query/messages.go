@@ -157,14 +157,14 @@ func (svc *Service) describe(lookup *store.IDLookup, p *state.Partition, v *stat
 		if !g.Popped {
 			continue
 		}
-		s, ok := svc.progressOf(lookup, g, p, svc.Now())
+		s, ok := progressOf(lookup, g, p, svc.Now())
 		ready = ready && ok
 		switch {
 		case g.Name == state.QueueMode:
 			full.QueueStatus = queueModeStatus(&s, m.Offset)
 		default:
 			full.TotalGroups++
-			if m.Offset <= s.committed {
+			if m.Offset < s.Next {
 				full.ConsumedBy++
 			}
 		}
@@ -178,7 +178,7 @@ func (svc *Service) describe(lookup *store.IDLookup, p *state.Partition, v *stat
 
 func queueModeStatus(s *progress, off queend.Offset) MessageStatus {
 	switch {
-	case off <= s.committed:
+	case off < s.Next:
 		return StatusCompleted
 	case s.held.contains(off):
 		return StatusProcessing

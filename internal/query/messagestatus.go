@@ -47,13 +47,13 @@ func (svc *Service) statusOf(lookup *store.IDLookup, p *state.Partition, only st
 		if !g.Popped || only != "" && g.Name != only {
 			continue
 		}
-		s, ok := svc.progressOf(lookup, g, p, now)
+		s, ok := progressOf(lookup, g, p, now)
 		ready = ready && ok
 		if s.held.size() > 0 && ok {
-			v.leased = append(v.leased, heldLease{s.held, s.cursor.Inflight.LeaseUntil, g})
+			v.leased = append(v.leased, heldLease{s.held, s.Cursor.Inflight.LeaseUntil, g})
 		}
-		if (only != "" || queueMode == nil || !queueMode.Popped || g == queueMode) && (first || s.committed < v.done) {
-			v.done, first = s.committed, false
+		if (only != "" || queueMode == nil || !queueMode.Popped || g == queueMode) && (first || s.Next <= v.done) {
+			v.done, first = s.Next-1, false
 		}
 	}
 	slices.SortFunc(v.leased, func(x, y heldLease) int { return cmp.Compare(x.group.ID, y.group.ID) })

@@ -89,8 +89,9 @@ func (svc *Service) Overview(ctx context.Context, tenant queend.ID) (*Overview, 
 	for _, q := range svc.scanner.QueuesOf(ctx, tenant, nil) {
 		row, err := svc.queueRow(ctx, q, func(_ *store.IDLookup, p *state.Partition, v *partitionSummary) bool {
 			if v.Pending > 0 {
+				_, latest := scan.TimestampBounds(p, v.slowest.Next)
 				newLags = append(newLags, float64(v.Pending))
-				newAges = append(newAges, state.Seconds(max(svc.Now()-latestTimestamp(p, v.slowest.next(p)), 0)))
+				newAges = append(newAges, state.Seconds(max(svc.Now()-latest, 0)))
 			}
 			return true
 		}, func() error {
@@ -174,7 +175,7 @@ func (svc *Service) busyPartition(lookup *store.IDLookup, p *state.Partition) (B
 	}
 	if v.Pending > 0 && ready {
 		var at int64
-		at, ready = svc.store.TimestampOf(lookup, p, v.slowest.next(p))
+		at, ready = svc.store.TimestampOf(lookup, p, v.slowest.Next)
 		lag := max(now-at, 0)
 		row.Lag = &lag
 	}

@@ -13,7 +13,7 @@ import (
 // MessageCounts counts the messages of one or more partitions.
 type MessageCounts struct {
 	Total      int64 // retained
-	Pending    int64 // above the slowest group's cursor
+	Pending    int64 // not completed by every group
 	Processing int64 // pending and leased
 	Completed  int64 // Total - Pending
 	DeadLetter int64 // of all groups
@@ -30,52 +30,41 @@ func (c *MessageCounts) Add(o MessageCounts) {
 
 // progress is a snapshot of one group's position in a partition.
 type progress struct {
-	cursor    *state.Cursor // nil: implied
-	committed queend.Offset
-	pending   int64       // retained messages above the cursor
-	held      offsetRange // the leased messages, if any
+	delivery.Position
+	pending int64       // the lag
+	held    offsetRange // the leased messages, if any
 }
 
-// next is the first message the group has not consumed, if pending > 0.
-func (s *progress) next(p *state.Partition) queend.Offset { return max(s.committed+1, p.Start) }
-
 // consumed counts the messages at or below the cursor, which a position may have put past the end (X13).
-func (s *progress) consumed(p *state.Partition) int64 { return int64(min(s.committed+1, p.End)) }
+func (s *progress) consumed(p *state.Partition) int64 { return int64(min(s.Committed+1, p.End)) }
 
-// slowerThan orders groups by their cursors, and at one cursor by the end of their retry
-// delay, so that the slowest does not depend on the order of a map.
+// slowerThan orders groups by their next messages, then by the end of their retry delays and by their
+// cursors, so that the slowest does not depend on the order of a map.
 func (s *progress) slowerThan(o *progress) bool {
-	if s.committed != o.committed {
-		return s.committed < o.committed
-	}
-	return s.notBefore() > o.notBefore()
+	order := cmp.Or(cmp.Compare(s.Next, o.Next), cmp.Compare(o.notBefore(), s.notBefore()))
+	return cmp.Or(order, cmp.Compare(s.Committed, o.Committed)) < 0
 }
 
 func (s *progress) notBefore() int64 {
-	if s.cursor == nil || s.cursor.Inflight == nil {
+	if s.Cursor == nil || s.Cursor.Inflight == nil {
 		return 0
 	}
-	return s.cursor.Inflight.NotBefore
+	return s.Cursor.Inflight.NotBefore
 }
 
 // unread is the progress of a group that has consumed no retained message.
 func unread(p *state.Partition) progress {
-	return progress{committed: p.Start - 1, pending: p.Retained(), held: offsetRange{0, -1}}
+	return progress{delivery.Position{Committed: p.Start - 1, Next: p.Start}, p.Retained(), offsetRange{0, -1}}
 }
 
-// progressOf reads a group's cursor, stored or implied. The caller holds the lock.
-func (svc *Service) progressOf(lookup *store.IDLookup, g *state.Group, p *state.Partition, now int64) (s progress, ready bool) {
-	if s.cursor = p.Cursors.Find(g.ID); s.cursor != nil {
-		s.committed = s.cursor.Committed
-	} else if s.committed, ready = svc.store.ImpliedOffset(g, p, lookup); !ready {
-		return s, false
+// progressOf reads a group's position, unless the lookup must load first. The caller holds the lock.
+func progressOf(lookup *store.IDLookup, g *state.Group, p *state.Partition, now int64) (s progress, ready bool) {
+	s.Position, ready = delivery.PositionOf(lookup, g, p)
+	s.pending, s.held = s.Lag(g, p), offsetRange{0, -1}
+	if s.Cursor.Leased(now) {
+		s.held = offsetRange{s.Next, min(s.Cursor.Inflight.BatchEnd, p.End-1)}
 	}
-	s.pending = p.Pending(s.committed)
-	s.held = offsetRange{0, -1}
-	if s.cursor.Leased(now) {
-		s.held = offsetRange{s.next(p), min(s.cursor.Inflight.BatchEnd, p.End-1)}
-	}
-	return s, true
+	return s, ready
 }
 
 // offsetRange is inclusive, and empty when to < from.
@@ -115,7 +104,7 @@ func (svc *Service) summarize(lookup *store.IDLookup, p *state.Partition, now in
 		if !g.Popped {
 			continue
 		}
-		s, ok := svc.progressOf(lookup, g, p, now)
+		s, ok := progressOf(lookup, g, p, now)
 		if !ok {
 			ready = false
 			continue
@@ -135,42 +124,9 @@ func (svc *Service) summarize(lookup *store.IDLookup, p *state.Partition, now in
 		v.slowest = unread(p)
 	}
 	v.Total = p.Retained()
-	v.Pending = p.Pending(v.slowest.committed)
-	v.Processing = covered(held)
+	v.Pending = delivery.Pending(lookup, p, v.slowest.Next, p.End)
+	v.Processing = min(covered(held), v.Pending) // a conflated lease may span messages that are not pending
 	v.Completed = v.Total - v.Pending
 	v.DeadLetter = int64(p.DeadLetters)
 	return v, ready
-}
-
-// latestTimestamp bounds a retained message's timestamp from above, without a read.
-func latestTimestamp(p *state.Partition, off queend.Offset) int64 {
-	if off >= p.Flushed {
-		at, _ := p.TimeInTail(off)
-		return at
-	}
-	if i := p.Runs().At(off); i < len(p.Runs()) {
-		return p.Runs()[i].LastTime
-	}
-	return p.LastPush
-}
-
-// runStartBound bounds a flushed message's timestamp from below.
-func runStartBound(p *state.Partition, off queend.Offset) int64 {
-	i := p.Runs().At(off)
-	if i > 0 && i <= len(p.Runs()) {
-		return p.Runs()[i-1].LastTime
-	}
-	return p.Created
-}
-
-// earliestTimestamp bounds a retained message's timestamp from below, without a read.
-func earliestTimestamp(p *state.Partition, off queend.Offset) int64 {
-	switch {
-	case off == p.End-1:
-		return p.LastPush
-	case off >= p.Flushed:
-		at, _ := p.TimeInTail(off)
-		return at
-	}
-	return runStartBound(p, off)
 }

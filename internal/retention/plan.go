@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"queend"
+	"queend/internal/delivery"
 	"queend/internal/state"
 	"queend/internal/store"
 )
@@ -113,40 +114,12 @@ func (svc *Service) newStart(now int64, lookup *store.IDLookup, p *state.Partiti
 	if !ready {
 		return 0, false
 	}
-	consumed, ready := svc.consumedByAll(lookup, p)
+	consumed, ready := delivery.Slowest(lookup, p)
 	if !ready {
 		return 0, false
 	}
 	p.RetentionBlocked = consumed < old
 	return max(start, min(old, consumed)), true
-}
-
-// consumedByAll returns the offset below which every active group has consumed all messages, or 0
-// if there is no such group.
-func (svc *Service) consumedByAll(lookup *store.IDLookup, p *state.Partition) (low queend.Offset, ready bool) {
-	low = p.End
-	popped := false
-	ready = true
-	for _, g := range p.Queue.Groups {
-		if !g.Popped {
-			continue
-		}
-		popped = true
-		if cur := p.Cursors.Find(g.ID); cur != nil {
-			low = min(low, cur.Committed+1)
-			continue
-		}
-		committed, ok := svc.store.ImpliedOffset(g, p, lookup)
-		if !ok {
-			ready = false
-			continue
-		}
-		low = min(low, committed+1)
-	}
-	if !popped {
-		return 0, ready
-	}
-	return low, ready
 }
 
 // lowestDeadLetter returns the first offset that a dead-letter partition must retain.

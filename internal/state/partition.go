@@ -59,11 +59,6 @@ func (p *Partition) Empty() bool { return p.Start >= p.End }
 // Retained is the number of messages that can still be read.
 func (p *Partition) Retained() int64 { return int64(max(p.End-p.Start, 0)) }
 
-// Pending returns how many retained messages follow a committed offset.
-func (p *Partition) Pending(committed queend.Offset) int64 {
-	return int64(max(p.End-1-max(committed, p.Start-1), 0))
-}
-
 // Runs returns the runs of the partition. The slice is valid until the next event, and callers may
 // fill in Low and High. Most partitions have a single run, which is stored inline to save an
 // allocation.

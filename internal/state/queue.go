@@ -42,6 +42,16 @@ func (q *Queue) Event() *QueueSet {
 	}
 }
 
+// HasActiveGroup reports whether some group counts as a consumer of the queue (see Group.Popped).
+func (q *Queue) HasActiveGroup() bool {
+	for _, g := range q.Groups {
+		if g.Popped {
+			return true
+		}
+	}
+	return false
+}
+
 // Group is the registration of a consumer group on one queue. Its first pop creates it (R40).
 type Group struct {
 	ID         queend.GroupID

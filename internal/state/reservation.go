@@ -27,6 +27,27 @@ func (r Reservations) from(off queend.Offset) Reservations {
 	return r[sort.Search(len(r), func(i int) bool { return r[i].Last >= off }):]
 }
 
+// Within returns the reservations that have a message in [from, end).
+func (r Reservations) Within(from, end queend.Offset) Reservations {
+	if from >= end {
+		return nil
+	}
+	r = r.from(from)
+	return r[:sort.Search(len(r), func(i int) bool { return r[i].First >= end })]
+}
+
+// CountFor counts the retained messages in [from, end) that are not reserved for another group.
+func (p *Partition) CountFor(group string, from, end queend.Offset) int64 {
+	from, end = max(from, p.Start), min(end, p.End)
+	n := max(end-from, 0)
+	for _, r := range p.Reservations().Within(from, end) {
+		if r.Group != group {
+			n -= min(r.Last+1, end) - max(r.First, from)
+		}
+	}
+	return int64(n)
+}
+
 // Next returns the first offset at or after off that is not reserved for another group.
 func (r Reservations) Next(group string, off queend.Offset) queend.Offset {
 	for r = r.from(off); len(r) > 0 && r[0].First <= off && r[0].Group != group; r = r[1:] {

@@ -8,7 +8,7 @@ import (
 // ImpliedOffset returns the committed offset of a group that has no cursor on a partition: the
 // offset before the first message at or after the group's start time (R40, R41). ready is false if
 // that needs a read, which is then noted in lookup unless lookup is nil.
-func (s *Store) ImpliedOffset(g *state.Group, p *state.Partition, lookup *IDLookup) (committed queend.Offset, ready bool) {
+func ImpliedOffset(g *state.Group, p *state.Partition, lookup *IDLookup) (committed queend.Offset, ready bool) {
 	seed := g.SeedFor(p)
 	switch {
 	case seed <= p.Created:
