@@ -68,7 +68,12 @@ func (r *Request) MayUse(queue string) bool { return r.MayUseNamed("queue", queu
 
 // MayUseNamed is MayUse for anything whose name the claim limits, such as a namespace or a lock.
 func (r *Request) MayUseNamed(what, name string) bool {
-	return r.Scope().Allows(name) || r.refuseScope(fmt.Sprintf("the token's queues claim does not allow the %s %.512q", what, name))
+	return r.Scope().Allows(name) || r.RefuseNamed(what, name)
+}
+
+// RefuseNamed responds 403 and returns false.
+func (r *Request) RefuseNamed(what, name string) bool {
+	return r.refuseScope(fmt.Sprintf("the token's queues claim does not allow the %s %.512q", what, name))
 }
 
 // MayUsePartition is MayUse for the queue of a partition id. An id that names no partition passes

@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"context"
 	"strconv"
-	"strings"
 
-	"queend"
 	"queend/api/internal/httpx"
 	"queend/broker"
 )
@@ -87,29 +85,6 @@ func run(r *httpx.Request, ops []broker.KVOp) (results []broker.KVResult, ok boo
 	return nil, false
 }
 
-// MayUse checks operations against the token's queues claim, which also limits the names of namespaces
-// and locks. The row of a permit goes by the name of its lock, so that a guard needs no other grant. It
-// returns false if it has written an error response.
-func MayUse(r *httpx.Request, ops []broker.KVOp) bool {
-	if !r.Scope().Limited() {
-		return true
-	}
-	for i := range ops {
-		op := &ops[i]
-		ownPermit := op.Namespace == broker.LockNamespace && op.Kind != broker.KVGetMany && allowsPermit(r.Scope(), op.Key)
-		if !ownPermit && !r.MayUseNamed("namespace", op.Namespace) {
-			return false
-		}
-	}
-	return true
-}
-
-// allowsPermit reports whether a key begins with the name of a lock in a scope, and the # that ends it.
-func allowsPermit(scope queend.Scope, key string) bool {
-	lock, _, found := strings.Cut(key, "#")
-	return found && scope.Allows(lock)
-}
-
 // List handles POST /api/v1/resources/kv/list.
 func List(r *httpx.Request) {
 	q, err := decodeListing(r.JSONBody())
@@ -117,7 +92,7 @@ func List(r *httpx.Request) {
 		r.Reject(err)
 		return
 	}
-	if scope := r.Scope(); q.Namespace == broker.LockNamespace && !scope.Allows(q.Namespace) {
+	if scope := r.Scope(); q.Namespace == broker.LockNamespace && !allowsNamespace(scope, q.Namespace) {
 		q.Keep = func(key string) bool { return allowsPermit(scope, key) }
 	} else if !r.MayUseNamed("namespace", q.Namespace) {
 		return
@@ -160,7 +135,7 @@ func Namespaces(r *httpx.Request) {
 		}
 		o.Text(`{"namespaces":[`)
 		for ns := range all {
-			if !scope.Allows(ns.Name) {
+			if !allowsNamespace(scope, ns.Name) {
 				continue
 			}
 			if err := o.Next(); err != nil {
