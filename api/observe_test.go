@@ -117,3 +117,15 @@ func TestRefusalsAreCountedByOperationAndReason(t *testing.T) {
 	guarded.do("GET", "/api/v1/dlq", "")
 	hasLine(t, guarded.scraped(), `queend_refused_total{operation="dlq",reason="unauthorized"} 1`)
 }
+
+func TestTheLogHasNothingThatIsEncryptedOnDisk(t *testing.T) {
+	h := served(t, func(c *Config) { c.SlowRequest, c.Now = time.Second, stepping(2*broker.Second) })
+	h.ask(201, "POST", "/api/v1/traces", `{"transactionId":"t","partitionId":"p","traceNames":["secret"],"eventType":"secret","data":"secret"}`)
+	h.ask(200, "GET", "/api/v1/traces/by-name/secret", "")
+	h.ask(200, "GET", "/api/v1/messages?contains=secret", "")
+	h.ask(200, "GET", "/api/v1/dlq?errorContains=secret", "")
+	h.do("GET", "/api/v1/traces/by-name/secret/more", "")
+	if lines := h.log.String(); strings.Contains(lines, "secret") || !strings.Contains(lines, "path=/api/v1/traces/by-name/:name ") {
+		t.Error(lines)
+	}
+}

@@ -79,7 +79,7 @@ func beginPoll(r *httpx.Request, req broker.PopRequest) {
 	}
 	r.ID() // fix the id now, because other requests will reuse Ctx
 	q.request = *r
-	q.path = string(r.Ctx.URI().PathOriginal())
+	q.path = r.LoggedPath()
 	clientOf(r).poll = q
 }
 

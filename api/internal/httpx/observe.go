@@ -96,9 +96,18 @@ func (s *Server) Observe(a *Timing) {
 // Timing returns the Timing of r, whose response is complete.
 func (r *Request) Timing(began int64) Timing {
 	return Timing{
-		Request: r.ID(), Route: r.Route, Path: string(r.Ctx.URI().PathOriginal()), Began: began, requestedWait: r.RequestedWait,
+		Request: r.ID(), Route: r.Route, Path: r.LoggedPath(), Began: began, requestedWait: r.RequestedWait,
 		Status: r.Ctx.Response.StatusCode(), body: len(r.Body()),
 	}
+}
+
+// LoggedPath returns the path as the log may show it. The name of a trace is replaced by its
+// placeholder, because it is encrypted on disk if its queue requires that.
+func (r *Request) LoggedPath() string {
+	if r.Route != nil && strings.HasSuffix(r.Route.Pattern, "/:name") {
+		return r.Route.Pattern
+	}
+	return string(r.Ctx.URI().PathOriginal())
 }
 
 // countError counts the response by operation and reason if it is an error.

@@ -196,7 +196,7 @@ func (s *Server) Serve(ctx *fasthttp.RequestCtx) {
 func (r *Request) RecoverPanic() {
 	if reason := recover(); reason != nil {
 		r.Server.Log.Error("a handler panicked", "request", r.ID(), "method", string(r.Ctx.Method()),
-			"path", string(r.Ctx.URI().PathOriginal()), "reason", reason, "stack", string(debug.Stack()))
+			"path", r.LoggedPath(), "reason", reason, "stack", string(debug.Stack()))
 		r.Ctx.Response.Reset()
 		r.fail(fasthttp.StatusInternalServerError, "internal", "internal error")
 	}
