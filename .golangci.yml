@@ -268,7 +268,7 @@ linters:
         api-metrics:
           <<: *layer
           files: ["!$test", "${base-path}/api/internal/metrics/*.go"]
-          allow: [queend/log, queend/broker, queend/internal/platform,
+          allow: [queend$, queend/log, queend/broker, queend/internal/platform,
             queend/internal/cluster]
         api-httpx:
           <<: *layer

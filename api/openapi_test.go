@@ -178,7 +178,7 @@ func (s *schemas) operation(r *route, o *operation, text routeText) map[string]a
 
 type forbidden struct {
 	Error string   `json:"error"`
-	Code  string   `json:"code,omitempty" enum:"cross_site foreign_host forbidden_queue timer_horizon_exceeded"`
+	Code  string   `json:"code,omitempty" enum:"cross_site foreign_host forbidden forbidden_queue timer_horizon_exceeded"`
 	Roles []string `json:"requiredRoles,omitempty"`
 	// Of a limit on the key-value store or on timers.
 	Reason string `json:"reason,omitempty"`

@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"slices"
 
+	"queend"
 	"queend/internal/scan"
 	"queend/internal/state"
 	"queend/internal/traffic"
@@ -15,6 +16,7 @@ import (
 
 // QueueGauges are the metrics of a queue that take a walk over its partitions.
 type QueueGauges struct {
+	Tenant      queend.ID
 	Queue       string
 	StoredBytes int64
 	Groups      []GroupGauges
@@ -185,7 +187,7 @@ var errOverBudget = errors.New("the measurement needs too many reads")
 
 // measure measures a queue, keeps the result, and subtracts the visits from a budget.
 func (svc *Service) measure(q *state.Queue, budget *int64) (*measurement, error) {
-	m := &measurement{QueueGauges: QueueGauges{Queue: q.Name}, until: state.Never, oldest: state.Never}
+	m := &measurement{QueueGauges: QueueGauges{Tenant: q.Tenant, Queue: q.Name}, until: state.Never, oldest: state.Never}
 	var groups []*state.Group
 	var walk, delay, backlog int64
 	svc.Locked(func() {

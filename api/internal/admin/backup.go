@@ -24,6 +24,9 @@ var errHave = errors.New("have must be an array of strings, in an object")
 // backup. A refusal is sent before the first byte. If the backup fails later, the response ends
 // without its manifest and its final chunk.
 func TakeBackup(r *httpx.Request) {
+	if !r.MaySeeAllTenants() {
+		return
+	}
 	var requested BackupRequest
 	if body := r.Body(); len(body) > 0 {
 		err := json.Unmarshal(body, &requested)

@@ -186,13 +186,37 @@ func unroutedLevel(segments [][]byte) Level {
 	return ReadWrite
 }
 
+// tenantHeader returns the tenant as the request names it, or "".
+func (r *Request) tenantHeader() string {
+	if !r.Server.Tenancy {
+		return ""
+	}
+	return r.header("x-queen-tenant")
+}
+
+// NamedTenant returns Tenant if the request names it, even if it is the default one. It returns nil
+// for a request without the header, which may see what belongs to all tenants.
+func (r *Request) NamedTenant() *queend.ID {
+	if r.tenantHeader() == "" {
+		return nil
+	}
+	return new(r.Tenant)
+}
+
+// MaySeeAllTenants reports whether the request names no tenant. If it names one, MaySeeAllTenants
+// has written the error response.
+func (r *Request) MaySeeAllTenants() bool {
+	if r.NamedTenant() == nil {
+		return true
+	}
+	r.fail(fasthttp.StatusForbidden, "forbidden", "this route shows the data of all tenants: send the request without x-queen-tenant")
+	return false
+}
+
 // readTenant sets Tenant. It returns false if it has written an error response.
 func (r *Request) readTenant() bool {
 	r.Tenant = broker.DefaultTenant
-	text := ""
-	if r.Server.Tenancy {
-		text = r.header("x-queen-tenant")
-	}
+	text := r.tenantHeader()
 	if text == "" {
 		return true
 	}

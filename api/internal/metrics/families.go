@@ -44,6 +44,11 @@ func countedLive(f *family) *family {
 	return f
 }
 
+// counterVec returns the counters of a family that is counted live.
+func (f *family) counterVec() *prometheus.CounterVec {
+	return prometheus.NewCounterVec(prometheus.CounterOpts{Name: f.Name, Help: f.Help}, f.labels)
+}
+
 // histogramOf converts counts in power-of-two buckets of unit to a histogram.
 func (f *family) histogramOf(counts *log.Spread, count uint64, sum, unit float64) prometheus.Metric {
 	buckets := map[float64]uint64{}
@@ -91,6 +96,7 @@ var (
 // Requests.
 var (
 	refusedRequests = countedLive(counter("queend_refused_total", "Requests that were refused, by the part of the API and the code of the answer.", "operation", "reason"))
+	requestWarnings = countedLive(counter("queend_request_warnings_total", "Warnings about ignored members and parameters, by the part of the API and the name that was meant.", "operation", "name"))
 	requestSeconds  = countedLive(histogram("queend_request_seconds", "Time to answer, without requests that may wait.", "operation"))
 	bodyBytes       = gauge("queend_request_body_bytes", "Memory that requests are charged for their bodies and the items in them.")
 )

@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/common/expfmt"
 
+	"queend"
 	"queend/broker"
 	"queend/internal/cluster"
 )
@@ -31,6 +32,7 @@ const clusterScope = "cluster"
 type Registry struct {
 	gatherer  *prometheus.Registry
 	refused   *prometheus.CounterVec   // by operation and reason
+	warnings  *prometheus.CounterVec   // by operation and name
 	seconds   *prometheus.HistogramVec // by operation
 	started   time.Time
 	broker    func() *broker.Broker // returns nil while no state is loaded
@@ -46,12 +48,12 @@ type Registry struct {
 func NewRegistry(currentBroker func() *broker.Broker, bodyBytes func() int64) *Registry {
 	m := &Registry{
 		gatherer: prometheus.NewRegistry(), started: time.Now(), broker: currentBroker, bodyBytes: bodyBytes,
-		refused: prometheus.NewCounterVec(prometheus.CounterOpts{Name: refusedRequests.Name, Help: refusedRequests.Help}, refusedRequests.labels),
+		refused: refusedRequests.counterVec(), warnings: requestWarnings.counterVec(),
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name: requestSeconds.Name, Help: requestSeconds.Help, Buckets: prometheus.ExponentialBuckets(0.0005, 2.5, 12),
 		}, requestSeconds.labels),
 	}
-	m.gatherer.MustRegister(m, m.refused, m.seconds, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	m.gatherer.MustRegister(m, m.refused, m.warnings, m.seconds, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return m
 }
 
@@ -69,6 +71,12 @@ func (m *Registry) CountError(operation, reason string) {
 	}
 }
 
+// CountWarning counts a warning about an ignored member or parameter. name is the right spelling,
+// which comes from the API and not from the client.
+func (m *Registry) CountWarning(operation, name string) {
+	m.warnings.WithLabelValues(operation, name).Inc()
+}
+
 // CountRefusedConnection counts a connection that was rejected at the connection limit.
 func (m *Registry) CountRefusedConnection() { m.CountError("connect", string(broker.CodeRetry)) }
 
@@ -81,7 +89,7 @@ func (m *Registry) Describe(to chan<- *prometheus.Desc) {
 	}
 }
 
-// Collect implements prometheus.Collector.
+// Collect implements prometheus.Collector. It leaves the series that name a queue to queueCollector.
 func (m *Registry) Collect(to chan<- prometheus.Metric) {
 	to <- uptimeSeconds.sample(m.Uptime().Seconds())
 	to <- residentBytes.sample(float64(ResidentMemory()))
@@ -94,8 +102,7 @@ func (m *Registry) Collect(to chan<- prometheus.Metric) {
 		return
 	}
 	s := b.Stats()
-	for _, metric := range slices.Concat(processMetrics(&s), clusterMetrics(&s), storeMetrics(&s), jobMetrics(s.Health.Jobs),
-		queueMetrics(b.QueueStats()), backlogMetrics(b.Gauges()), keyedMetrics(b)) {
+	for _, metric := range slices.Concat(processMetrics(&s), clusterMetrics(&s), storeMetrics(&s), jobMetrics(s.Health.Jobs), keyedMetrics(b)) {
 		to <- metric
 	}
 }
@@ -250,9 +257,13 @@ func trafficMetrics(q *broker.QueueStats) []prometheus.Metric {
 func (m *Registry) Uptime() time.Duration { return time.Since(m.started) }
 
 // Scrape returns all metrics in the Prometheus text format, with HELP and TYPE lines for those of
-// Families that have no sample.
-func (m *Registry) Scrape() ([]byte, error) {
-	gathered, err := m.gatherer.Gather()
+// Families that have no sample. Unless tenant is nil, it leaves out the queues of other tenants.
+func (m *Registry) Scrape(tenant *queend.ID) ([]byte, error) {
+	queues := prometheus.NewRegistry()
+	if b := m.broker(); b != nil {
+		queues.MustRegister(queueCollector{b, tenant})
+	}
+	gathered, err := prometheus.Gatherers{m.gatherer, queues}.Gather()
 	if err != nil {
 		return nil, err
 	}

@@ -55,7 +55,7 @@ func meteredOf(total uint64, seconds float64) metered {
 
 // MetricsText handles GET /metrics/prometheus.
 func MetricsText(r *httpx.Request) {
-	page, err := r.Server.Metrics.Scrape()
+	page, err := r.Server.Metrics.Scrape(r.NamedTenant())
 	if err != nil {
 		r.Refuse(err, "metrics")
 		return

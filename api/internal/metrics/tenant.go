@@ -1,0 +1,30 @@
+package metrics
+
+import (
+	"slices"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"queend"
+	"queend/broker"
+)
+
+// queueCollector collects the series that name a queue, for one scrape.
+type queueCollector struct {
+	broker *broker.Broker
+	tenant *queend.ID // nil for all tenants
+}
+
+// Describe implements prometheus.Collector. Registry describes the families.
+func (queueCollector) Describe(chan<- *prometheus.Desc) {}
+
+// Collect implements prometheus.Collector.
+func (c queueCollector) Collect(to chan<- prometheus.Metric) {
+	stats := slices.DeleteFunc(c.broker.QueueStats(), func(q broker.QueueStats) bool { return c.hides(q.Tenant) })
+	gauges := slices.DeleteFunc(c.broker.Gauges(), func(q broker.QueueGauges) bool { return c.hides(q.Tenant) })
+	for _, metric := range slices.Concat(queueMetrics(stats), backlogMetrics(gauges)) {
+		to <- metric
+	}
+}
+
+func (c queueCollector) hides(tenant queend.ID) bool { return c.tenant != nil && *c.tenant != tenant }
