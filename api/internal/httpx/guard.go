@@ -28,15 +28,6 @@ var allowedRoles = [...]auth.Roles{
 	AdminOnly: auth.Admin,
 }
 
-// FindRoute decodes the path and sets Route, which stays nil if no route matches. It returns an
-// error if the path cannot be decoded.
-func (r *Request) FindRoute() (err error) {
-	if r.pathValues, err = SplitPath(r.Ctx.URI().PathOriginal(), r.segments[:0]); err == nil {
-		r.Route = r.Server.routes.Find(string(r.Ctx.Method()), r.pathValues)
-	}
-	return err
-}
-
 // AcceptHead checks origin, size, route, token and encoding before the body is read, so that a
 // rejected request uses no memory for it. length is the body's, and badPath is the result of
 // FindRoute. It returns false if it has written the response or set MustWait.

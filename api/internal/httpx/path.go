@@ -2,8 +2,10 @@ package httpx
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/hex"
 	"errors"
+	"strings"
 	"unicode/utf8"
 )
 
@@ -13,6 +15,52 @@ var (
 	errPathUTF8    = errors.New("invalid UTF-8 in the path")
 	errPathControl = errors.New("control character in the path")
 )
+
+// FindRoute decodes the path and sets Route, which stays nil if no route matches. It returns an
+// error if the path cannot be decoded, or has a control character where no name can have one.
+func (r *Request) FindRoute() (err error) {
+	path, method := r.Ctx.URI().PathOriginal(), string(r.Ctx.Method())
+	if r.pathValues, err = SplitPath(path, r.segments[:0]); err != nil {
+		return err
+	}
+	route := r.Server.routes.Find(method, r.pathValues)
+	if route != nil && route.hasEscapedLiteral(path) {
+		// An escape marks a name that a literal would hide, such as the group "lagging".
+		route = cmp.Or(r.Server.routes.Find(method, bytes.Split(path[1:], []byte("/"))), route)
+	}
+	for i, segment := range r.pathValues {
+		if hasControl(segment) && (route == nil || !route.takesAnyText(i)) {
+			return errPathControl
+		}
+	}
+	r.Route = route
+	return nil
+}
+
+// hasEscapedLiteral reports whether a raw path spells a literal segment of the route with an escape.
+func (c *Route) hasEscapedLiteral(path []byte) bool {
+	if bytes.IndexByte(path, '%') < 0 {
+		return false
+	}
+	rest := bytes.TrimPrefix(path, []byte("/"))
+	for _, segment := range c.segments {
+		var raw []byte
+		raw, rest, _ = bytes.Cut(rest, []byte("/"))
+		if !isParameter(segment) && segment != string(raw) {
+			return true
+		}
+	}
+	return false
+}
+
+// takesAnyText reports whether segment i of a path may have control characters. A body can store them
+// in a key, and in the name and the address of a trace. No other name has any.
+func (c *Route) takesAnyText(i int) bool {
+	if i >= len(c.segments) {
+		return strings.HasSuffix(c.Pattern, "/*key")
+	}
+	return strings.HasPrefix(c.Pattern, "/api/v1/traces/")
+}
 
 // SplitPath splits a raw path at its slashes, decodes each segment separately and appends it to
 // dst. So %2F is data, and "", "." and ".." are ordinary names, which is safe because names never
@@ -37,8 +85,7 @@ func SplitPath(path []byte, dst [][]byte) ([][]byte, error) {
 	}
 }
 
-// decodeSegment decodes percent escapes once. It rejects invalid UTF-8 and control characters below
-// 0x20, which no name may contain.
+// decodeSegment decodes percent escapes once. It rejects invalid UTF-8.
 func decodeSegment(raw []byte) ([]byte, error) {
 	segment := raw
 	if bytes.IndexByte(raw, '%') >= 0 {
@@ -49,9 +96,6 @@ func decodeSegment(raw []byte) ([]byte, error) {
 	}
 	if !utf8.Valid(segment) {
 		return nil, errPathUTF8
-	}
-	if hasControl(segment) {
-		return nil, errPathControl
 	}
 	return segment, nil
 }
