@@ -65,7 +65,7 @@ func request11(method, path, body string, headers ...string) string {
 	for _, line := range headers {
 		head += line + "\r\n"
 	}
-	if method == "POST" {
+	if method == "POST" || body != "" {
 		head += fmt.Sprintf("Content-Length: %d\r\n", len(body))
 	}
 	return head + "\r\n" + body

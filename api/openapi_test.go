@@ -196,9 +196,12 @@ func (s *schemas) responses(o *operation) map[string]any {
 		"403":                s.response("The token lacks the role or the queue, or a web page may not ask.", "", forbidden{}),
 	}
 	for status, resp := range o.also {
-		text := "There is none."
-		if status != 404 && status != 204 {
-			text = "Not now."
+		text := "Not now."
+		switch status {
+		case 204, 404:
+			text = "There is none."
+		case 304:
+			text = "It has not changed."
 		}
 		out[strconv.Itoa(status)] = s.response(text, "", resp)
 	}

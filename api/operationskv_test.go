@@ -4,7 +4,7 @@ import "queend/api/internal/kv"
 
 var kvOperations = map[string]operation{
 	"POST /api/v1/kv":                     {id: "kv", body: kvBatch{}, ok: kvAnswer{}, failed: rejection{}},
-	"GET /api/v1/kv/:ns/*key":             {id: "getKey", ok: kvResult{}, failed: rejection{}},
+	"GET /api/v1/kv/:ns/*key":             {id: "getKey", ok: kvResult{}, also: map[int]any{304: nil}, failed: rejection{}},
 	"PUT /api/v1/kv/:ns/*key":             {id: "putKey", body: kvWrite{}, ok: kvSingleAnswer{}, failed: rejection{}},
 	"DELETE /api/v1/kv/:ns/*key":          {id: "deleteKey", body: kvCondition{}, loose: true, ok: kvSingleAnswer{}, failed: rejection{}},
 	"GET /api/v1/resources/kv/namespaces": {id: "kvNamespaces", ok: kvNamespaces{}, failed: rejection{}},

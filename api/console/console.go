@@ -4,7 +4,6 @@
 package console
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"embed"
 	"fmt"
@@ -15,6 +14,8 @@ import (
 	"sync"
 
 	"github.com/valyala/fasthttp"
+
+	"queend/api/internal/etag"
 )
 
 //go:embed static
@@ -86,8 +87,8 @@ func (s site) serve(ctx *fasthttp.RequestCtx) bool {
 	h.Set("Cache-Control", "no-cache") // the names stay the same when the broker is upgraded
 	h.Set("ETag", f.etag)
 	h.Add("Vary", "Accept-Encoding")
-	if bytes.Contains(ctx.Request.Header.Peek("If-None-Match"), []byte(strings.TrimPrefix(f.etag, "W/"))) {
-		ctx.SetStatusCode(fasthttp.StatusNotModified)
+	if status := etag.Of(&ctx.Request.Header).Check(f.etag); status != 0 {
+		ctx.SetStatusCode(status)
 		return true
 	}
 	body := f.plain

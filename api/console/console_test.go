@@ -53,6 +53,12 @@ func TestAFileIsSentAgainOnlyIfItHasChanged(t *testing.T) {
 	if got := get(t, "/assets/views/a.js", "If-None-Match", tag); string(got.Body()) != script {
 		t.Errorf("with another tag: %v", got)
 	}
+	if got := get(t, "/", "If-None-Match", "*"); got.StatusCode() != 304 {
+		t.Errorf("with *: %v", got)
+	}
+	if got := get(t, "/", "If-Match", `"other"`); got.StatusCode() != 412 || len(got.Body()) > 0 {
+		t.Errorf("with If-Match: %v", got)
+	}
 }
 
 func TestAFileIsCompressedForThoseWhoAcceptThat(t *testing.T) {

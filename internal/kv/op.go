@@ -47,6 +47,10 @@ type Op struct {
 	Expect     *int64 // the version that the row must have, or 0 for no live row; nil: any
 	Required   bool   // a failed precondition undoes the whole call
 
+	// If is a further precondition of Put, PutIfAbsent, Delete and Check, which fails with the reason
+	// "version". It gets the version of the live row, or 0. It runs under the state lock.
+	If func(version int64) bool
+
 	Delta, Min, Max string // of Incr, as JSON numbers; Min and Max may be empty
 }
 

@@ -43,6 +43,8 @@ func (c *Call) planStep(w *Writer, s *step) (Result, error) {
 func (op *Op) verdict(version int64) string {
 	var expect int64
 	switch {
+	case op.If != nil && !op.If(version):
+		return reasonVersion
 	case op.Expect != nil:
 		expect = *op.Expect
 	case op.Kind == Delete && version == 0:

@@ -108,3 +108,14 @@ func TestK24_TheSwitchIsDurable(t *testing.T) {
 	n.env = b.Restart(t)
 	n.read("k").is("value", 1)
 }
+
+func TestK25_ConditionsInHeaders(t *testing.T) {
+	n := sharedNamespace(t)
+	path, value := "/api/v1/kv/"+n.ns+"/k", `{"value":2,"forever":true}`
+	tag := fmt.Sprintf(`"%d"`, n.store("k", "1"))
+	n.with("If-None-Match", tag).get(path).want(http.StatusNotModified)
+	wantRejection(n.with("If-None-Match", "*").do("PUT", path, value), http.StatusPreconditionFailed, "precondition_failed", "version")
+	n.with("If-Match", tag).do("PUT", path, value).obj(http.StatusOK).is("applied", true)
+	wantRejection(n.with("If-Match", tag).del(path), http.StatusPreconditionFailed, "precondition_failed", "version")
+	n.read("k").is("value", 2)
+}

@@ -242,10 +242,10 @@ func (e *FastPath) queueResponse(r *httpx.Request, began int64, path string) eve
 }
 
 // commitTimeout returns how long the response of r may wait for the log, or 0 for an error
-// response, which does not depend on it.
+// response that does not depend on it. A failed precondition does, because it shows a version.
 func commitTimeout(r *httpx.Request) time.Duration {
-	switch {
-	case r.Ctx.Response.StatusCode() >= fasthttp.StatusBadRequest:
+	switch status := r.Ctx.Response.StatusCode(); {
+	case status >= fasthttp.StatusBadRequest && status != fasthttp.StatusPreconditionFailed:
 		return 0
 	case r.Route.Operation == "pop":
 		return r.PopTimeout

@@ -116,7 +116,7 @@ func (c *conn) awaitHead(x *Exchange) (interrupted bool, err error) {
 // receive sets the response from the head that c has read. Unless it fails, it takes over c.
 func (p *Pool) receive(c *conn, ctx *fasthttp.RequestCtx) error {
 	resp, length := &ctx.Response, c.head.ContentLength()
-	if c.head.StatusCode() == fasthttp.StatusNoContent {
+	if status := c.head.StatusCode(); status == fasthttp.StatusNoContent || status == fasthttp.StatusNotModified {
 		length = 0
 	}
 	streamed := length == transport.ChunkedLength || length > wholeBytes

@@ -152,7 +152,7 @@ func (r *Request) hostTrusted(origin, site string) bool {
 
 // preflight grants the preflight request of an allowed origin.
 func (r *Request) preflight() {
-	r.NoContent("Access-Control-Allow-Methods", "GET, HEAD, POST, DELETE", "Access-Control-Max-Age", "600")
+	r.NoContent("Access-Control-Allow-Methods", "GET, HEAD, POST, PUT, DELETE", "Access-Control-Max-Age", "600")
 	if names := r.header("Access-Control-Request-Headers"); names != "" {
 		r.SetHeader("Access-Control-Allow-Headers", names)
 	}

@@ -18,9 +18,14 @@ const (
 	FamilyTimers Family = "timers"
 )
 
+// CodePreconditionFailed rejects a request whose If-Match or If-None-Match does not hold.
+const CodePreconditionFailed broker.ErrorCode = "precondition_failed"
+
 // RejectionStatus maps the code of a broker.Rejection to an HTTP status.
 func RejectionStatus(code broker.ErrorCode) int {
 	switch code {
+	case CodePreconditionFailed:
+		return fasthttp.StatusPreconditionFailed
 	case broker.CodePayloadTooLarge:
 		return fasthttp.StatusRequestEntityTooLarge
 	case broker.CodeHorizonExceeded, broker.CodeKVQuotaExceeded:

@@ -3,7 +3,6 @@ package kv
 import (
 	"cmp"
 	"context"
-	"strconv"
 
 	"queend/api/internal/httpx"
 	"queend/broker"
@@ -17,40 +16,15 @@ func Batch(r *httpx.Request) {
 		r.Reject(err)
 		return
 	}
-	if results, ok := run(r, ops); ok {
+	switch out, ok := run(r, ops); {
+	case !ok:
+	case out.Lost >= 0:
+		respondLost(r, &out)
+	default:
 		r.WriteJSON(200, func(dst []byte) []byte {
-			return appendResults(dst, len(ops), func(dst []byte, i int) []byte { return AppendResult(dst, &ops[i], &results[i]) })
+			return appendResults(dst, len(ops), func(dst []byte, i int) []byte { return AppendResult(dst, &ops[i], &out.Results[i]) })
 		})
 	}
-}
-
-// Get handles GET /api/v1/kv/:ns/*key.
-func Get(r *httpx.Request) { serveKey(r, broker.KVGet) }
-
-// Put handles PUT /api/v1/kv/:ns/*key.
-func Put(r *httpx.Request) { serveKey(r, broker.KVPut) }
-
-// Delete handles DELETE /api/v1/kv/:ns/*key.
-func Delete(r *httpx.Request) { serveKey(r, broker.KVDelete) }
-
-func serveKey(r *httpx.Request, kind broker.KVKind) {
-	ops := []broker.KVOp{{Kind: kind, Namespace: r.Param("ns"), Key: r.Rest()}}
-	err := checkNoQuery(r)
-	if err == nil && kind != broker.KVGet {
-		err = decodeForPath(r.JSONBody(), &ops[0])
-	}
-	if err != nil {
-		r.Reject(err)
-		return
-	}
-	results, ok := run(r, ops)
-	if !ok {
-		return
-	}
-	if kind == broker.KVGet && results[0].OK {
-		r.SetHeader("ETag", `"`+strconv.FormatInt(results[0].Row.Version, 10)+`"`)
-	}
-	r.WriteJSON(200, func(dst []byte) []byte { return append(AppendResult(appendIndex(dst, 0), &ops[0], &results[0]), '}') })
 }
 
 // checkNoQuery refuses a query string, so that a condition in it is not silently ignored.
@@ -62,27 +36,27 @@ func checkNoQuery(r *httpx.Request) error {
 }
 
 // run carries out operations. If ok is false it has set the response, or r.MustWait.
-func run(r *httpx.Request, ops []broker.KVOp) (results []broker.KVResult, ok bool) {
+func run(r *httpx.Request, ops []broker.KVOp) (out broker.KVOutcome, ok bool) {
 	if !MayUse(r, ops) {
-		return nil, false
+		return out, false
 	}
 	call := r.Broker.KV
 	if r.Turn != nil {
 		call = r.Turn.KV
 	}
 	out, err := call(r.Server.Statements.For(r), r.Tenant, ops)
-	switch r.MustWait = err == broker.ErrMustWait; {
-	case r.MustWait:
-	case err != nil:
+	r.MustWait = err == broker.ErrMustWait
+	if err != nil && !r.MustWait {
 		r.Reject(err)
-	case out.Lost >= 0:
-		r.WriteJSON(200, func(dst []byte) []byte {
-			return append(AppendLost(append(dst, `{"ok":false,"reason":"kv_precondition"`...), out.Lost, &out.Results[out.Lost]), '}')
-		})
-	default:
-		return out.Results, true
 	}
-	return nil, false
+	return out, err == nil
+}
+
+// respondLost reports a required precondition that has failed (K16).
+func respondLost(r *httpx.Request, out *broker.KVOutcome) {
+	r.WriteJSON(200, func(dst []byte) []byte {
+		return append(AppendLost(append(dst, `{"ok":false,"reason":"kv_precondition"`...), out.Lost, &out.Results[out.Lost]), '}')
+	})
 }
 
 // List handles POST /api/v1/resources/kv/list.
