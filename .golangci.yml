@@ -265,6 +265,9 @@ linters:
           <<: *layer
           files: ["!$test", "${base-path}/api/internal/forward/*.go"]
           allow: [queend/api/internal/transport]
+        api-etag:
+          <<: *layer
+          files: ["!$test", "${base-path}/api/internal/etag/*.go"]
         api-metrics:
           <<: *layer
           files: ["!$test", "${base-path}/api/internal/metrics/*.go"]
@@ -279,7 +282,7 @@ linters:
         api-kv:
           <<: *layer
           files: ["!$test", "${base-path}/api/internal/kv/*.go"]
-          allow: [queend$, queend/broker, queend/api/jsonscan, queend/api/internal/httpx]
+          allow: [queend$, queend/broker, queend/api/jsonscan, queend/api/internal/httpx, queend/api/internal/etag]
         api-timers:
           <<: *layer
           files: ["!$test", "${base-path}/api/internal/timers/*.go"]
@@ -309,6 +312,7 @@ linters:
         api-console:
           <<: *layer
           files: ["!$test", "${base-path}/api/console/*.go"]
+          allow: [queend/api/internal/etag]
         api:
           <<: *layer
           files: ["!$test", "${base-path}/api/*.go"]
