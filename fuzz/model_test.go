@@ -240,7 +240,7 @@ func (g *mGroup) set(p *mPart, r *mCursor, now int64) {
 	if r.isolate <= r.committed {
 		r.isolate = 0
 	}
-	if r.headOff <= r.committed {
+	if r.headOff <= r.committed || r.headCount == 0 {
 		r.headOff, r.headCount = 0, 0
 	}
 	if r.retry == 0 {

@@ -113,6 +113,9 @@ func (w *walk) next(own bool, now int64) *mCursor {
 
 // interrupt releases the lease after a signal (R25, R26, A2).
 func (w *walk) interrupt(r *mCursor, now int64) {
+	if !r.lease.IsZero() && r.headCount > 0 { // this delivery was acknowledged (A3)
+		r.headCount--
+	}
 	r.endLease()
 	r.notBefore = 0
 	if len(w.terminal) > 0 {

@@ -326,7 +326,7 @@ func (p *popPlan) claimedCursor(now int64, c *candidate, lease queend.ID) state.
 }
 
 // countAttempt raises the delivery attempt if the claim begins within the previous batch (R10).
-// Under a delivery limit it also counts the deliveries of the first message (A3).
+// Under a delivery limit it also counts the delivery of the first message, which an ack takes back (A3).
 func (p *popPlan) countAttempt(inflight *state.Inflight, c *candidate, last queend.Offset) {
 	again := inflight.Attempts > 0 && c.from >= inflight.AttemptStart && c.from <= inflight.AttemptEnd
 	if c.partition.Queue.Options.MaxDeliveries > 0 {

@@ -363,7 +363,7 @@ func TestA3_WhatIsLeftOfASpanGoesOutOneByOne(t *testing.T) {
 	limited := func(o *state.Options) { o.MaxDeliveries = 3 }
 	cur := leasedTenToNineteen(0)
 	cur.Inflight.HeadOffset, cur.Inflight.HeadAttempts = 10, 2
-	if inflight := settleOne(t, cur, true, "10=failed", limited).cursor.Inflight; inflight.Isolate != 19 || inflight.HeadOffset != 10 || inflight.HeadAttempts != 2 {
+	if inflight := settleOne(t, cur, true, "10=failed", limited).cursor.Inflight; inflight.Isolate != 19 || inflight.HeadOffset != 10 || inflight.HeadAttempts != 1 {
 		t.Errorf("after a nack of the head: %+v", *inflight)
 	}
 	if inflight := settleOne(t, cur, true, "11=completed 12=failed", limited).cursor.Inflight; inflight.Isolate != 19 || inflight.HeadAttempts != 0 {

@@ -42,7 +42,7 @@ func (c *Cursor) Normalize() {
 	if l.Isolate <= c.Committed {
 		l.Isolate = 0
 	}
-	if l.HeadOffset <= c.Committed {
+	if l.HeadOffset <= c.Committed || l.HeadAttempts == 0 {
 		l.HeadOffset, l.HeadAttempts = 0, 0
 	}
 	if l.Retry == 0 {
@@ -69,7 +69,7 @@ type Inflight struct {
 	AttemptEnd   queend.Offset `dump:"attemptEnd"`
 	Attempts     int64         `dump:"attempts"`
 	// Messages at or below Isolate are delivered one at a time, to find the one that fails (A3).
-	// HeadAttempts counts the deliveries of the message at HeadOffset.
+	// HeadAttempts counts the deliveries of the message at HeadOffset that no ack has ended.
 	Isolate      queend.Offset `dump:"isolate"`
 	HeadOffset   queend.Offset `dump:"headOffset"`
 	HeadAttempts int64         `dump:"headAttempts"`
