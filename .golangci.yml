@@ -268,6 +268,9 @@ linters:
         api-etag:
           <<: *layer
           files: ["!$test", "${base-path}/api/internal/etag/*.go"]
+        api-spelling:
+          <<: *layer
+          files: ["!$test", "${base-path}/api/internal/spelling/*.go"]
         api-metrics:
           <<: *layer
           files: ["!$test", "${base-path}/api/internal/metrics/*.go"]
@@ -278,7 +281,7 @@ linters:
           files: ["!$test", "${base-path}/api/internal/httpx/*.go"]
           allow: [queend$, queend/auth, queend/broker, queend/api/jsonscan, queend/api/eventloop,
             queend/api/internal/transport, queend/api/internal/metrics,
-            queend/api/internal/forward, queend/internal/cluster]
+            queend/api/internal/forward, queend/api/internal/spelling, queend/internal/cluster]
         api-kv:
           <<: *layer
           files: ["!$test", "${base-path}/api/internal/kv/*.go"]
@@ -319,7 +322,7 @@ linters:
           allow: [queend/auth, queend/broker, queend/api/eventloop, queend/api/internal/transport,
             queend/api/internal/httpx, queend/api/internal/data, queend/api/internal/admin,
             queend/api/internal/reports, queend/api/console, queend/internal/platform, queend/api/internal/kv,
-            queend/api/internal/timers, queend/api/internal/streams]
+            queend/api/internal/timers, queend/api/internal/streams, queend/api/internal/spelling]
         build:
           <<: *layer
           files: ["!$test", "${base-path}/internal/build/*.go"]

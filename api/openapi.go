@@ -2,8 +2,11 @@ package api
 
 import (
 	_ "embed" // for the document
+	"regexp"
+	"sync"
 
 	"queend/api/internal/httpx"
+	"queend/api/internal/spelling"
 )
 
 // openAPIDocument describes every route. "go test ./api -run OpenAPI -update" generates it
@@ -11,6 +14,21 @@ import (
 //
 //go:embed openapi.json
 var openAPIDocument []byte
+
+// vocabularies has the parameters and members of each route, so that the warnings about misspelled
+// ones need no table of their own.
+var vocabularies = sync.OnceValue(func() map[string]*spelling.Vocabulary {
+	all, err := spelling.Load(openAPIDocument)
+	if err != nil {
+		panic(err) // the tests load the same document
+	}
+	return all
+})
+
+var pathParameter = regexp.MustCompile(`[:*](\w+)`)
+
+// templateOf is a pattern as OpenAPI writes it.
+func templateOf(pattern string) string { return pathParameter.ReplaceAllString(pattern, "{$1}") }
 
 // serveOpenAPI handles GET /openapi.json.
 func serveOpenAPI(r *httpx.Request) {

@@ -121,11 +121,6 @@ func describe(t *testing.T) []byte {
 	return append(document, '\n')
 }
 
-var pathParameter = regexp.MustCompile(`[:*](\w+)`)
-
-// templateOf is a pattern as OpenAPI writes it.
-func templateOf(pattern string) string { return pathParameter.ReplaceAllString(pattern, "{$1}") }
-
 // roleWords are the roles that reach a level, and the word that docs/api.md
 // has for it.
 var roleWords = map[httpx.Level]struct {

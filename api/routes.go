@@ -45,11 +45,13 @@ func familyOf(r route) httpx.Family {
 
 // compile converts the rows of a route table for the router.
 func compile(table []route) (routes []httpx.Route) {
+	names := vocabularies()
 	for _, r := range table {
 		routes = append(routes, httpx.Route{
 			Method: r.method, Pattern: r.pattern, Level: r.level, Handler: r.handler,
 			FastPath: fastPathRoutes[r.pattern], Audit: auditedRoutes[r.name()], Scoping: scopingOf(r), Family: familyOf(r),
 			Local: isLocal(r), Awaits: awaitingRoutes[r.pattern], Steers: steers(r), Traits: traitsOf(r),
+			Vocabulary: names[r.method+" "+templateOf(r.pattern)],
 		})
 	}
 	return routes

@@ -42,10 +42,10 @@ type Op struct {
 	Limit    int64  // of GetPrefix; brought into the range from 1 to MaxPage
 	KeysOnly bool
 
+	Required   bool   // a failed precondition undoes the whole call
 	Value      string // compact JSON
 	TTLSeconds int64  // 0: the row does not expire
 	Expect     *int64 // the version that the row must have, or 0 for no live row; nil: any
-	Required   bool   // a failed precondition undoes the whole call
 
 	// If is a further precondition of Put, PutIfAbsent, Delete and Check, which fails with the reason
 	// "version". It gets the version of the live row, or 0. It runs under the state lock.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"strings"
 	"time"
 
 	"queend/api/internal/httpx"
@@ -29,6 +30,7 @@ func TakeBackup(r *httpx.Request) {
 	}
 	var requested BackupRequest
 	if body := r.Body(); len(body) > 0 {
+		r.IgnoreBody(func(name string) bool { return strings.EqualFold(name, "have") }) // as encoding/json compares
 		err := json.Unmarshal(body, &requested)
 		if wrong := (*json.UnmarshalTypeError)(nil); errors.As(err, &wrong) {
 			err = errHave

@@ -18,7 +18,7 @@ func Configure(r *httpx.Request) {
 		r.BadRequest("dryRun must be a member of the body, not a query parameter")
 		return
 	}
-	c, warnings, err := decodeConfigure(r.JSONBody(), r.Broker.MergesByDefault())
+	c, warnings, err := decodeConfigure(r.JSONBody(), r.Top(), r.Broker.MergesByDefault())
 	if err != nil {
 		var mode *modeError
 		if errors.As(err, &mode) {
@@ -91,6 +91,7 @@ func (e *modeError) Error() string {
 // configureBody collects the members of a configure request.
 type configureBody struct {
 	c        broker.Configure
+	at       httpx.Place // of the top level
 	hasQueue bool
 	nested   []broker.Setting // inside "options"
 	top      []broker.Setting // at the top level
@@ -102,7 +103,8 @@ type configureBody struct {
 const maxIgnoredWarnings = 20
 
 // ignore notes that a member has no effect, and why.
-func (b *configureBody) ignore(name, reason string) {
+func (b *configureBody) ignore(at httpx.Place, name, reason string) {
+	at.Ignore(name, jsonscan.String)
 	if len(b.warnings) < maxIgnoredWarnings {
 		b.warnings = append(b.warnings, fmt.Sprintf("%.64s is ignored: %s", name, reason))
 	}
@@ -110,12 +112,12 @@ func (b *configureBody) ignore(name, reason string) {
 
 // decodeConfigure reads the body. merge applies if it names no mode. The warnings name the members
 // that are ignored.
-func decodeConfigure(body []byte, merge bool) (c broker.Configure, warnings []string, err error) {
+func decodeConfigure(body []byte, top httpx.Place, merge bool) (c broker.Configure, warnings []string, err error) {
 	s, err := httpx.ScanObject(body, httpx.ErrObject)
 	if err != nil {
 		return c, nil, err
 	}
-	b := configureBody{c: broker.Configure{Merge: merge}}
+	b := configureBody{c: broker.Configure{Merge: merge}, at: top}
 	err = s.Object(func(key []byte) error { return b.member(&s, string(key)) })
 	if err == nil {
 		err = s.End()
@@ -130,10 +132,10 @@ func decodeConfigure(body []byte, merge bool) (c broker.Configure, warnings []st
 func (b *configureBody) member(s *jsonscan.Scanner, key string) error {
 	if key == "options" && s.Kind() == jsonscan.Object {
 		b.hasNest = true
-		return s.Object(func(key []byte) error { return b.readSetting(s, string(key), &b.nested) })
+		return s.Object(func(key []byte) error { return b.readSetting(s, b.at.In("options"), string(key), &b.nested) })
 	}
 	if key != "queue" && key != "mode" && key != "dryRun" && key != "options" {
-		return b.readSetting(s, key, &b.top)
+		return b.readSetting(s, b.at, key, &b.top)
 	}
 	v, err := s.Value()
 	if err != nil {
@@ -182,7 +184,7 @@ func (b *configureBody) resolve() broker.Configure {
 		switch {
 		case label && (s.Null || s.Text == ""):
 		case !label && b.hasNest:
-			b.ignore(s.Name, "it must be inside options")
+			b.ignore(b.at, s.Name, "it must be inside options")
 		default:
 			b.c.Settings = append(b.c.Settings, s)
 		}
@@ -193,7 +195,7 @@ func (b *configureBody) resolve() broker.Configure {
 
 // readSetting reads one option. An unknown one causes a warning, except that "from" is an error: it
 // requests a queue that is fed by other queues, and a plain queue would stay empty.
-func (b *configureBody) readSetting(s *jsonscan.Scanner, name string, into *[]broker.Setting) error {
+func (b *configureBody) readSetting(s *jsonscan.Scanner, at httpx.Place, name string, into *[]broker.Setting) error {
 	v, err := s.Value()
 	kind := broker.KindOf(name)
 	switch {
@@ -206,7 +208,7 @@ func (b *configureBody) readSetting(s *jsonscan.Scanner, name string, into *[]br
 	case name == "from":
 		return errors.New("from is not supported by this broker")
 	case kind == broker.OptionNone:
-		b.ignore(name, "there is no such option")
+		b.ignore(at, name, "there is no such option")
 		return nil
 	}
 	set := broker.Setting{Name: name, Null: v.Kind == jsonscan.Null}

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
+	"queend/api/internal/httpx"
 	"queend/broker"
 )
 
@@ -16,7 +17,7 @@ func FuzzConfigureBody(f *testing.F) {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
-		c, _, err := decodeConfigure(body, false)
+		c, _, err := decodeConfigure(body, httpx.Place{}, false)
 		if err != nil {
 			return
 		}

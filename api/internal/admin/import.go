@@ -40,19 +40,19 @@ func ImportState(r *httpx.Request) {
 			return httpx.ReadText(key, v, &in.Queue)
 		case "groups":
 			return httpx.ReadObjects(key, v, httpx.MaxItems, httpx.ErrTooManyItems, func(v jsonscan.Value) error {
-				g, err := readImportGroup(v)
+				g, err := readImportGroup(v, r.Top().In("groups"))
 				in.Groups = append(in.Groups, g)
 				return err
 			})
 		case "deadLetters":
 			in.Letters = slices.Grow(in.Letters, httpx.CountElements(v.Scanner()))
 			return httpx.ReadObjects(key, v, httpx.MaxItems, httpx.ErrTooManyItems, func(v jsonscan.Value) error {
-				l, err := readImportDeadLetter(v)
+				l, err := readImportDeadLetter(v, r.Top().In("deadLetters"))
 				in.Letters = append(in.Letters, l)
 				return err
 			})
 		}
-		return nil
+		return httpx.ErrUnknown
 	})
 	if err == nil && !named {
 		err = httpx.ErrNoQueue
@@ -74,9 +74,9 @@ func ImportState(r *httpx.Request) {
 	r.Respond(fasthttp.StatusOK, Imported{true, out.Groups, out.Cursors, out.Letters, out.Known, out.Missed})
 }
 
-func readImportGroup(v jsonscan.Value) (g broker.ImportGroup, err error) {
+func readImportGroup(v jsonscan.Value, at httpx.Place) (g broker.ImportGroup, err error) {
 	g.Start = -1
-	err = httpx.ReadMembers(v, func(key string, v jsonscan.Value) error {
+	err = at.ReadMembers(v, func(key string, v jsonscan.Value) error {
 		switch key {
 		case "name":
 			return httpx.ReadText(key, v, &g.Name)
@@ -88,26 +88,26 @@ func readImportGroup(v jsonscan.Value) (g broker.ImportGroup, err error) {
 			return httpx.ReadBool(key, v, &g.Conflation)
 		case "cursors":
 			return httpx.ReadObjects(key, v, httpx.MaxItems, httpx.ErrTooManyItems, func(v jsonscan.Value) error {
-				c, err := readImportCursor(v)
+				c, err := readImportCursor(v, at.In("cursors"))
 				g.Cursors = append(g.Cursors, c)
 				return err
 			})
 		}
-		return nil
+		return httpx.ErrUnknown
 	})
 	return g, err
 }
 
-func readImportCursor(v jsonscan.Value) (c broker.ImportCursor, err error) {
+func readImportCursor(v jsonscan.Value, at httpx.Place) (c broker.ImportCursor, err error) {
 	next := int64(-1)
-	err = httpx.ReadMembers(v, func(key string, v jsonscan.Value) error {
+	err = at.ReadMembers(v, func(key string, v jsonscan.Value) error {
 		switch key {
 		case "partition":
 			return httpx.ReadText(key, v, &c.Partition)
 		case "next":
 			return httpx.ReadInt(key, v, &next)
 		}
-		return nil
+		return httpx.ErrUnknown
 	})
 	if err == nil && next < 0 {
 		err = errors.New("next is required and not negative")
@@ -116,9 +116,9 @@ func readImportCursor(v jsonscan.Value) (c broker.ImportCursor, err error) {
 	return c, err
 }
 
-func readImportDeadLetter(v jsonscan.Value) (l broker.ImportLetter, err error) {
+func readImportDeadLetter(v jsonscan.Value, at httpx.Place) (l broker.ImportLetter, err error) {
 	offset, item := int64(queend.NoOffset), broker.PushItem{}
-	err = httpx.ReadMembers(v, func(key string, v jsonscan.Value) error {
+	err = at.ReadMembers(v, func(key string, v jsonscan.Value) error {
 		switch key {
 		case "id":
 			text := ""
@@ -151,8 +151,10 @@ func readImportDeadLetter(v jsonscan.Value) (l broker.ImportLetter, err error) {
 			return httpx.ReadInt(key, v, &l.Attempts)
 		case "enqueuedAt":
 			return httpx.ReadTime(key, v, &l.Enqueued)
+		case "payload": // see payloadMember
+			return nil
 		}
-		return nil
+		return httpx.ErrUnknown
 	})
 	if err == nil {
 		l.Payload, err = payloadMember(v)

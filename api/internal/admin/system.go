@@ -1,8 +1,6 @@
 package admin
 
 import (
-	"errors"
-
 	"github.com/valyala/fasthttp"
 
 	"queend/api/internal/httpx"
@@ -57,14 +55,12 @@ func GetMaintenance(r *httpx.Request) {
 // readEnabled reads the member "enabled". ok is false if it has written an error response.
 func readEnabled(r *httpx.Request) (on, ok bool) {
 	err := r.ReadBody(true, func(key string, v jsonscan.Value) (err error) {
-		if key == "enabled" {
-			on, err = v.Bool()
-			ok = err == nil
-			if errors.Is(err, jsonscan.ErrNotBool) {
-				err = nil
-			}
+		if key != "enabled" {
+			return httpx.ErrUnknown
 		}
-		return err
+		on, err = v.Bool()
+		ok = err == nil
+		return nil
 	})
 	switch {
 	case err != nil:

@@ -28,10 +28,11 @@ func RecordTrace(r *httpx.Request) {
 			return httpx.ReadPlainText(key, v, &e.EventType)
 		case "data":
 			e.Data = v.Raw
+			return nil
 		case "traceNames":
 			return readTraceNames(v, &e.Names)
 		}
-		return nil
+		return httpx.ErrUnknown
 	})
 	switch {
 	case err != nil:

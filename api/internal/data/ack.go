@@ -1,6 +1,7 @@
 package data
 
 import (
+	"cmp"
 	"errors"
 	"strconv"
 
@@ -18,7 +19,7 @@ func Ack(r *httpx.Request) {
 	items := make([]broker.AckItem, 1)
 	group := ""
 	if err == nil {
-		err = decodeAck(&s, &items[0], &broker.AckItem{}, &group)
+		err = decodeAck(&s, r.Top(), &items[0], &broker.AckItem{}, &group)
 	}
 	if err == nil {
 		err = s.End()
@@ -43,7 +44,7 @@ func AckBatch(r *httpx.Request) {
 		httpx.OverBudget(r)
 		return
 	}
-	group, items, err := decodeAckBatch(r.JSONBody())
+	group, items, err := decodeAckBatch(r.JSONBody(), r.Top())
 	if err != nil {
 		r.BadBody(err)
 		return
@@ -65,13 +66,15 @@ func ackCapacity(s jsonscan.Scanner, bodyBytes int) int {
 
 // decodeAckBatch decodes a batch; the items alias body. All items belong to the batch's group. If
 // the batch names none, items that name one are marked as refused.
-func decodeAckBatch(body []byte) (group string, items []broker.AckItem, err error) {
+func decodeAckBatch(body []byte, top httpx.Place) (group string, items []broker.AckItem, err error) {
 	s, err := httpx.ScanObject(body, errAcknowledgments)
 	if err != nil {
 		return "", nil, err
 	}
 	found := false
 	var naming []int // items that name a group
+	var named groupsOfItems
+	at := top.In("acknowledgments")
 	err = s.Object(func(key []byte) error {
 		switch string(key) {
 		case "consumerGroup":
@@ -95,7 +98,8 @@ func decodeAckBatch(body []byte) (group string, items []broker.AckItem, err erro
 				items = append(items, broker.AckItem{})
 				it := &items[len(items)-1]
 				own := ""
-				err := decodeAck(&s, it, before, &own)
+				err := decodeAck(&s, at, it, before, &own)
+				named.add(own)
 				if group == "" && own != "" && own != broker.QueueMode {
 					naming = append(naming, i)
 				}
@@ -103,6 +107,7 @@ func decodeAckBatch(body []byte) (group string, items []broker.AckItem, err erro
 				return err
 			})
 		}
+		top.Ignore(string(key), s.Kind())
 		return nil
 	})
 	if err == nil {
@@ -111,12 +116,30 @@ func decodeAckBatch(body []byte) (group string, items []broker.AckItem, err erro
 	if err == nil && !found {
 		err = errAcknowledgments
 	}
+	if named.differFrom(cmp.Or(group, broker.QueueMode)) {
+		at.Ignore("consumerGroup", jsonscan.String)
+	}
 	if group == "" {
 		for _, i := range naming {
 			items[i].Refused = ErrGroupOfItem
 		}
 	}
 	return group, items, err
+}
+
+// groupsOfItems sums up the groups that the items of a batch name. SDKs repeat that of the batch.
+type groupsOfItems struct {
+	first string
+	mixed bool
+}
+
+func (g *groupsOfItems) add(group string) {
+	g.first = cmp.Or(g.first, group)
+	g.mixed = g.mixed || group != "" && group != g.first
+}
+
+func (g *groupsOfItems) differFrom(group string) bool {
+	return g.mixed || g.first != "" && g.first != group
 }
 
 // groupField reads a consumer group; null is absent.
@@ -133,7 +156,7 @@ func groupField(v jsonscan.Value) (string, error) {
 
 // decodeAck decodes the ack item at s, and the group it names. An invalid member refuses the item,
 // not the request. Strings equal to those of before are reused to avoid allocations.
-func decodeAck(s *jsonscan.Scanner, it, before *broker.AckItem, group *string) error {
+func decodeAck(s *jsonscan.Scanner, at httpx.Place, it, before *broker.AckItem, group *string) error {
 	*it = broker.AckItem{Signal: broker.Completed, DelayMS: -1}
 	if s.Kind() != jsonscan.Object {
 		it.Refused = "must be an object"
@@ -143,7 +166,7 @@ func decodeAck(s *jsonscan.Scanner, it, before *broker.AckItem, group *string) e
 	err := s.Object(func(key []byte) error {
 		v, err := s.Value()
 		if err == nil && v.Kind != jsonscan.Null {
-			setAck(it, key, v, before, group)
+			setAck(it, at, key, v, before, group)
 		}
 		return err
 	})
@@ -157,7 +180,7 @@ func decodeAck(s *jsonscan.Scanner, it, before *broker.AckItem, group *string) e
 	return err
 }
 
-func setAck(it *broker.AckItem, key []byte, v jsonscan.Value, before *broker.AckItem, group *string) {
+func setAck(it *broker.AckItem, at httpx.Place, key []byte, v jsonscan.Value, before *broker.AckItem, group *string) {
 	switch string(key) {
 	case "transactionId":
 		it.TxnID = ackText(it, key, v)
@@ -182,6 +205,9 @@ func setAck(it *broker.AckItem, key []byte, v jsonscan.Value, before *broker.Ack
 			return
 		}
 		it.DelayMS = n
+	case "type": // of an operation of a transaction
+	default:
+		at.Ignore(string(key), v.Kind)
 	}
 }
 

@@ -30,14 +30,16 @@ var errTooManyEntries = fmt.Errorf("entries has more than %d elements", maxFetch
 
 // readEntries calls entry for each element of the body's array "entries", and other for each
 // remaining member.
-func readEntries(r *httpx.Request, entry func(v jsonscan.Value) error, other func(key string, v jsonscan.Value) error) error {
+func readEntries(r *httpx.Request, entry func(v jsonscan.Value, at httpx.Place) error, other func(key string, v jsonscan.Value) error) error {
 	found := false
 	err := r.ReadBody(false, func(key string, v jsonscan.Value) error {
 		if key != "entries" {
 			return other(key, v)
 		}
 		found = true
-		return httpx.ReadObjects(key, v, maxFetchEntries, errTooManyEntries, entry)
+		return httpx.ReadObjects(key, v, maxFetchEntries, errTooManyEntries, func(v jsonscan.Value) error {
+			return entry(v, r.Top().In("entries"))
+		})
 	})
 	if err == nil && !found {
 		err = errors.New("entries must be an array")
@@ -45,7 +47,7 @@ func readEntries(r *httpx.Request, entry func(v jsonscan.Value) error, other fun
 	return err
 }
 
-func ignoreMember(string, jsonscan.Value) error { return nil }
+func ignoreMember(string, jsonscan.Value) error { return httpx.ErrUnknown }
 
 // readQueueOrPartition reads the queue or the partition of an entry; a partition may be
 // a number.
@@ -64,8 +66,8 @@ func readQueueOrPartition(key string, v jsonscan.Value, queue **string, partitio
 // Fetch handles POST /api/v1/fetch.
 func Fetch(r *httpx.Request) {
 	q := broker.FetchRequest{Tenant: r.Tenant, MinBytes: 1}
-	err := readEntries(r, func(v jsonscan.Value) error {
-		e, err := readFetchEntry(v)
+	err := readEntries(r, func(v jsonscan.Value, at httpx.Place) error {
+		e, err := readFetchEntry(v, at)
 		q.Entries = append(q.Entries, e)
 		return err
 	}, func(key string, v jsonscan.Value) error {
@@ -79,7 +81,7 @@ func Fetch(r *httpx.Request) {
 			q.MaxBytes = max(q.MaxBytes, 1)
 			return err
 		}
-		return nil
+		return httpx.ErrUnknown
 	})
 	if err == nil && (q.MaxWaitMS < 0 || q.MinBytes < 0) {
 		err = errors.New("maxWaitMs and minBytes must not be negative")
@@ -113,11 +115,11 @@ func Fetch(r *httpx.Request) {
 	})
 }
 
-func readFetchEntry(v jsonscan.Value) (e broker.FetchEntry, err error) {
+func readFetchEntry(v jsonscan.Value, at httpx.Place) (e broker.FetchEntry, err error) {
 	var queue *string
 	offset := int64(0)
 	e.MaxBytes = fetchBytes
-	err = httpx.ReadMembers(v, func(key string, v jsonscan.Value) error {
+	err = at.ReadMembers(v, func(key string, v jsonscan.Value) error {
 		switch key {
 		case "queue", "partition":
 			return readQueueOrPartition(key, v, &queue, &e.Partition)
@@ -126,7 +128,7 @@ func readFetchEntry(v jsonscan.Value) (e broker.FetchEntry, err error) {
 		case "maxBytes":
 			return httpx.ReadInt(key, v, &e.MaxBytes)
 		}
-		return nil
+		return httpx.ErrUnknown
 	})
 	switch {
 	case err != nil:
@@ -180,8 +182,8 @@ func appendRecord(dst []byte, m *segment.Message) []byte {
 // FetchOffsets handles POST /api/v1/fetch/offsets.
 func FetchOffsets(r *httpx.Request) {
 	var entries []broker.OffsetEntry
-	err := readEntries(r, func(v jsonscan.Value) error {
-		e, err := readOffsetEntry(v)
+	err := readEntries(r, func(v jsonscan.Value, at httpx.Place) error {
+		e, err := readOffsetEntry(v, at)
 		entries = append(entries, e)
 		return err
 	}, ignoreMember)
@@ -206,10 +208,10 @@ func FetchOffsets(r *httpx.Request) {
 	})
 }
 
-func readOffsetEntry(v jsonscan.Value) (e broker.OffsetEntry, err error) {
+func readOffsetEntry(v jsonscan.Value, at httpx.Place) (e broker.OffsetEntry, err error) {
 	var queue *string
 	timed := false
-	err = httpx.ReadMembers(v, func(key string, v jsonscan.Value) error {
+	err = at.ReadMembers(v, func(key string, v jsonscan.Value) error {
 		switch key {
 		case "queue", "partition":
 			return readQueueOrPartition(key, v, &queue, &e.Partition)
@@ -217,7 +219,7 @@ func readOffsetEntry(v jsonscan.Value) (e broker.OffsetEntry, err error) {
 			timed = true
 			return readTimestamp(key, v, &e.Time)
 		}
-		return nil
+		return httpx.ErrUnknown
 	})
 	switch {
 	case err != nil:
@@ -261,8 +263,8 @@ func appendFoundOffset(dst []byte, f *broker.FoundOffset) []byte {
 // PartitionsChanged handles POST /api/v1/partitions/changed.
 func PartitionsChanged(r *httpx.Request) {
 	var entries []broker.ChangedEntry
-	err := readEntries(r, func(v jsonscan.Value) error {
-		e, err := readChangedEntry(v)
+	err := readEntries(r, func(v jsonscan.Value, at httpx.Place) error {
+		e, err := readChangedEntry(v, at)
 		entries = append(entries, e)
 		return err
 	}, ignoreMember)
@@ -289,9 +291,9 @@ func PartitionsChanged(r *httpx.Request) {
 	})
 }
 
-func readChangedEntry(v jsonscan.Value) (e broker.ChangedEntry, err error) {
+func readChangedEntry(v jsonscan.Value, at httpx.Place) (e broker.ChangedEntry, err error) {
 	limit := int64(maxChanged)
-	err = httpx.ReadMembers(v, func(key string, v jsonscan.Value) error {
+	err = at.ReadMembers(v, func(key string, v jsonscan.Value) error {
 		switch key {
 		case "queue":
 			return httpx.ReadText(key, v, &e.Queue)
@@ -303,7 +305,7 @@ func readChangedEntry(v jsonscan.Value) (e broker.ChangedEntry, err error) {
 		case "limit":
 			return httpx.ReadInt(key, v, &limit)
 		}
-		return nil
+		return httpx.ErrUnknown
 	})
 	if err == nil && strings.TrimSpace(e.Queue) == "" {
 		err = httpx.ErrNoQueue

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
+	"queend/api/internal/httpx"
 	"queend/broker"
 )
 
@@ -36,7 +37,7 @@ func FuzzPushBody(f *testing.F) {
 	f.Fuzz(func(t *testing.T, body []byte) {
 		before := bytes.Clone(body)
 		readBothWays(t, bytes.TrimPrefix(body, []byte(`{"items":[`)))
-		items, err := decodePush(nil, body)
+		items, err := decodePush(nil, body, httpx.Place{})
 		if !bytes.Equal(before, body) {
 			t.Fatal("the body was changed")
 		}
@@ -60,7 +61,7 @@ func FuzzAckBody(f *testing.F) {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
-		_, items, err := decodeAckBatch(body)
+		_, items, err := decodeAckBatch(body, httpx.Place{})
 		if err != nil {
 			return
 		}
@@ -93,7 +94,7 @@ func FuzzTransactionBody(f *testing.F) {
 		}
 	})
 	f.Fuzz(func(t *testing.T, body []byte) {
-		tx, err := decodeTransaction(body, b)
+		tx, err := decodeTransaction(body, httpx.Place{}, b)
 		if err != nil {
 			return
 		}

@@ -23,11 +23,13 @@ func last(items []broker.PushItem) *broker.PushItem {
 type itemRules struct {
 	needPayload bool // if false, a missing payload is {}
 	dataAlias   bool // "data" is an alias of "payload"
+	inline      bool // the item is an operation, and so has a type
 }
 
 var (
 	pushItemFields        = itemRules{needPayload: true}
 	transactionItemFields = itemRules{dataAlias: true}
+	inlineItemFields      = itemRules{dataAlias: true, inline: true}
 )
 
 // fieldError is an error in one field of a value. It prints as ".field problem".
@@ -76,7 +78,7 @@ func NameField(v jsonscan.Value, field string) ([]byte, error) {
 
 // decodeItem decodes the message object at s. Names equal to those of before, which may be nil, are
 // reused to avoid allocations.
-func decodeItem(s *jsonscan.Scanner, rules itemRules, before *broker.PushItem) (broker.PushItem, error) {
+func decodeItem(s *jsonscan.Scanner, at httpx.Place, rules itemRules, before *broker.PushItem) (broker.PushItem, error) {
 	var it broker.PushItem
 	if before == nil {
 		before = &it
@@ -84,15 +86,21 @@ func decodeItem(s *jsonscan.Scanner, rules itemRules, before *broker.PushItem) (
 	var hasQueue bool
 	err := s.Object(func(key []byte) error {
 		switch string(key) {
-		case "queue", "partition", "transactionId", "payload", "data", "headers", "traceId", "delayMs", "deliverAt":
+		case "queue", "partition", "transactionId", "payload", "headers", "traceId", "delayMs", "deliverAt":
 		default:
+			if string(key) == "data" && rules.dataAlias {
+				break
+			}
+			if string(key) != "type" || !rules.inline {
+				at.Ignore(string(key), s.Kind())
+			}
 			return nil
 		}
 		v, err := s.Value()
 		if err != nil {
 			return err
 		}
-		return setItemField(&it, &hasQueue, rules, before, string(key), v)
+		return setItemField(&it, &hasQueue, before, string(key), v)
 	})
 	if err != nil {
 		return it, err
@@ -112,13 +120,13 @@ func decodeItem(s *jsonscan.Scanner, rules itemRules, before *broker.PushItem) (
 	return it, nil
 }
 
-func setItemField(it *broker.PushItem, hasQueue *bool, rules itemRules, before *broker.PushItem, key string, v jsonscan.Value) error {
+func setItemField(it *broker.PushItem, hasQueue *bool, before *broker.PushItem, key string, v jsonscan.Value) error {
 	switch key {
 	case "payload":
 		it.Payload = v.Raw
 		return nil
 	case "data":
-		if rules.dataAlias && it.Payload == nil {
+		if it.Payload == nil {
 			it.Payload = v.Raw
 		}
 		return nil

@@ -14,11 +14,12 @@ import (
 func leaseSeconds(r *httpx.Request) (seconds int64, err error) {
 	seconds = 60
 	if !bytes.Contains(r.JSONBody(), []byte("seconds")) {
+		r.IgnoreBody(nil)
 		return seconds, nil
 	}
 	err = r.ReadBody(true, func(key string, v jsonscan.Value) error {
 		if key != "seconds" {
-			return nil
+			return httpx.ErrUnknown
 		}
 		n := httpx.ParseDecimal(httpx.ScalarText(v))
 		if n == nil {

@@ -25,6 +25,7 @@ var (
 type positionsQuery struct {
 	group   string
 	entries []broker.StoredPosition // nil: all positions of the group
+	entry   httpx.Place
 }
 
 // Positions handles POST /api/v1/consumer-groups/positions (X17).
@@ -35,7 +36,7 @@ func Positions(r *httpx.Request) {
 		httpx.OverBudget(r)
 		return
 	}
-	var q positionsQuery
+	q := positionsQuery{entry: r.Top().In("entries")}
 	err := r.ReadBody(false, q.readMember)
 	if err == nil && q.group == "" {
 		err = errors.New("consumerGroup is required")
@@ -64,15 +65,15 @@ func (q *positionsQuery) readMember(key string, v jsonscan.Value) error {
 		q.entries = []broker.StoredPosition{}
 		return httpx.ReadObjects(key, v, maxPositionEntries, errTooManyPositionEntries, q.readEntry)
 	}
-	return nil
+	return httpx.ErrUnknown
 }
 
 func (q *positionsQuery) readEntry(v jsonscan.Value) error {
 	var e broker.StoredPosition
 	var queue *string
-	err := httpx.ReadMembers(v, func(key string, v jsonscan.Value) error {
+	err := q.entry.ReadMembers(v, func(key string, v jsonscan.Value) error {
 		if key != "queue" && key != "partition" {
-			return nil
+			return httpx.ErrUnknown
 		}
 		return readQueueOrPartition(key, v, &queue, &e.Partition)
 	})
@@ -109,13 +110,13 @@ func appendStoredPosition(dst []byte, p *broker.StoredPosition) []byte {
 
 // readPositions consumes the array at the scanner, which is the rider of a transaction. An invalid
 // position is a rollbackError, unlike invalid JSON (X9).
-func readPositions(s *jsonscan.Scanner) (positions []broker.Position, err error) {
+func readPositions(s *jsonscan.Scanner, at httpx.Place) (positions []broker.Position, err error) {
 	list, err := s.Value()
 	if err != nil {
 		return nil, err
 	}
 	err = httpx.ReadObjects("positions", list, broker.MaxPositions, errTooManyPositions, func(v jsonscan.Value) error {
-		p, err := readPosition(v)
+		p, err := readPosition(v, at)
 		positions = append(positions, p)
 		return err
 	})
@@ -125,7 +126,7 @@ func readPositions(s *jsonscan.Scanner) (positions []broker.Position, err error)
 	return positions, nil
 }
 
-func readPosition(v jsonscan.Value) (p broker.Position, err error) {
+func readPosition(v jsonscan.Value, at httpx.Place) (p broker.Position, err error) {
 	var queue *string
 	var offset int64
 	hasOffset := false
@@ -152,6 +153,8 @@ func readPosition(v jsonscan.Value) (p broker.Position, err error) {
 			if p.Metadata, err = v.String(); err != nil {
 				return fmt.Errorf("metadata is %w", err)
 			}
+		default:
+			at.Ignore(key, v.Kind)
 		}
 		return nil
 	})

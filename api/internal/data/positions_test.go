@@ -26,7 +26,7 @@ func FuzzPositionsBody(f *testing.F) {
 			return
 		}
 		var q positionsQuery
-		err = httpx.ReadMembers(whole, func(key string, v jsonscan.Value) error {
+		err = httpx.Place{}.ReadMembers(whole, func(key string, v jsonscan.Value) error {
 			checkRider(t, v)
 			return q.readMember(key, v)
 		})
@@ -38,7 +38,7 @@ func FuzzPositionsBody(f *testing.F) {
 
 func checkRider(t *testing.T, list jsonscan.Value) {
 	s := list.Scanner()
-	positions, err := readPositions(&s)
+	positions, err := readPositions(&s, httpx.Place{})
 	if err != nil && !errors.As(err, new(rollbackError)) {
 		t.Fatalf("valid JSON is no rollback: %v", err)
 	}

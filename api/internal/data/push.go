@@ -49,7 +49,7 @@ func Push(r *httpx.Request) {
 	if len(r.Body()) > 1<<20 { // growing by append would allocate five times as much
 		*scratch = slices.Grow(*scratch, min(bytes.Count(r.Body(), []byte(`"queue"`)), httpx.MaxItems))
 	}
-	items, err := decodePush(*scratch, r.JSONBody())
+	items, err := decodePush(*scratch, r.JSONBody(), r.Top())
 	*scratch = items
 	if err != nil {
 		r.BadBody(err)
@@ -133,7 +133,7 @@ func AppendPushResult(dst []byte, i int, p *broker.PushResult) []byte {
 }
 
 // decodePush decodes the body of a push and appends its items, which alias body.
-func decodePush(items []broker.PushItem, body []byte) ([]broker.PushItem, error) {
+func decodePush(items []broker.PushItem, body []byte, top httpx.Place) ([]broker.PushItem, error) {
 	s, err := httpx.ScanObject(body, errItemsRequired)
 	if err != nil {
 		return items, err
@@ -141,6 +141,7 @@ func decodePush(items []broker.PushItem, body []byte) ([]broker.PushItem, error)
 	found, common := false, true
 	err = s.Object(func(key []byte) error {
 		if string(key) != "items" {
+			top.Ignore(string(key), s.Kind())
 			return nil
 		}
 		if s.Kind() != jsonscan.Array {
@@ -159,7 +160,7 @@ func decodePush(items []broker.PushItem, body []byte) ([]broker.PushItem, error)
 					return nil
 				}
 			}
-			item, err := decodeItem(&s, pushItemFields, last(items))
+			item, err := decodeItem(&s, top.In("items"), pushItemFields, last(items))
 			if err != nil {
 				return errorIn(fmt.Sprintf("items[%d]", i), err)
 			}

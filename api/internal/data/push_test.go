@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"queend"
+	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
 	"queend/broker"
 )
@@ -24,7 +25,7 @@ func readBothWays(t *testing.T, text []byte) (common bool) {
 	var want []broker.PushItem
 	if common {
 		want = make([]broker.PushItem, 1)
-		want[0], err = decodeItem(&long, pushItemFields, nil)
+		want[0], err = decodeItem(&long, httpx.Place{}, pushItemFields, nil)
 	}
 	if err != nil || !reflect.DeepEqual(got, want) || !reflect.DeepEqual(short, long) {
 		t.Fatalf("%q: appendCommonItem gives %+v, want %+v, %v", text, got, want, err)
@@ -72,7 +73,7 @@ func BenchmarkDecodePush(b *testing.B) {
 			body, items := orderBatch(note), make([]broker.PushItem, 100)
 			b.SetBytes(int64(len(body)))
 			for b.Loop() {
-				if _, err := decodePush(items[:0], body); err != nil {
+				if _, err := decodePush(items[:0], body, httpx.Place{}); err != nil {
 					b.Fatal(err)
 				}
 			}

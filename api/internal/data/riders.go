@@ -14,18 +14,18 @@ import (
 )
 
 // readRider consumes the member kv, timers or positions of a transaction (X1).
-func readRider(s *jsonscan.Scanner, name string, b *broker.Broker, riders *broker.Riders) (err error) {
+func readRider(s *jsonscan.Scanner, name string, top httpx.Place, b *broker.Broker, riders *broker.Riders) (err error) {
 	switch kind := s.Kind(); {
 	case kind == jsonscan.Null:
 	case kind != jsonscan.Array:
 		err = fmt.Errorf("%s must be an array", name)
 	case name == "kv":
 		maxOps, maxKeys := b.KVLimits(true)
-		riders.KV, err = kv.ReadOperations(s, maxOps, maxKeys)
+		riders.KV, err = kv.ReadOperations(s, top.In("kv"), maxOps, maxKeys)
 	case name == "timers":
-		riders.Timers, err = timers.ReadOperations(s, b)
+		riders.Timers, err = timers.ReadOperations(s, top.In("timers"), b)
 	default:
-		riders.Positions, err = readPositions(s)
+		riders.Positions, err = readPositions(s, top.In("positions"))
 	}
 	return err
 }

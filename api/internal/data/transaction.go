@@ -31,7 +31,7 @@ func Transaction(r *httpx.Request) {
 		httpx.OverBudget(r)
 		return
 	}
-	body, err := decodeTransaction(r.JSONBody(), r.Broker)
+	body, err := decodeTransaction(r.JSONBody(), r.Top(), r.Broker)
 	if err != nil {
 		badTransaction(r, err)
 		return
@@ -107,7 +107,7 @@ func appendTxnResult(dst []byte, i int, t *broker.TxnResult) []byte {
 }
 
 // decodeTransaction decodes a transaction; its operations alias body.
-func decodeTransaction(body []byte, b *broker.Broker) (transactionBody, error) {
+func decodeTransaction(body []byte, top httpx.Place, b *broker.Broker) (transactionBody, error) {
 	var t transactionBody
 	s, err := httpx.ScanObject(body, errOperations)
 	if err != nil {
@@ -116,14 +116,15 @@ func decodeTransaction(body []byte, b *broker.Broker) (transactionBody, error) {
 	err = s.Object(func(key []byte) (err error) {
 		switch name := string(key); name {
 		case "operations":
-			return t.readOperations(&s)
+			return t.readOperations(&s, top.In("operations"))
 		case "requiredLeases":
 			t.required, err = requiredIDs(&s, name)
 			return err
 		case "kv", "timers", "positions":
 			t.found = t.found || s.Kind() == jsonscan.Array
-			return readRider(&s, name, b, &t.riders)
+			return readRider(&s, name, top, b, &t.riders)
 		}
+		top.Ignore(string(key), s.Kind())
 		return nil
 	})
 	if err == nil {
@@ -135,7 +136,7 @@ func decodeTransaction(body []byte, b *broker.Broker) (transactionBody, error) {
 	return t, err
 }
 
-func (t *transactionBody) readOperations(s *jsonscan.Scanner) error {
+func (t *transactionBody) readOperations(s *jsonscan.Scanner, at httpx.Place) error {
 	if s.Kind() != jsonscan.Array {
 		return errOperations
 	}
@@ -148,7 +149,7 @@ func (t *transactionBody) readOperations(s *jsonscan.Scanner) error {
 		if err != nil {
 			return err
 		}
-		if err := t.addOperation(v); err != nil {
+		if err := t.addOperation(v, at); err != nil {
 			return errorIn(fmt.Sprintf("operations[%d]", i), err)
 		}
 		return nil
@@ -156,11 +157,12 @@ func (t *transactionBody) readOperations(s *jsonscan.Scanner) error {
 }
 
 // addOperation reads the type first, since the other keys depend on it.
-func (t *transactionBody) addOperation(v jsonscan.Value) error {
-	kind := ""
+func (t *transactionBody) addOperation(v jsonscan.Value, at httpx.Place) error {
+	kind, hasItems := "", false
 	s := v.Scanner()
 	err := s.Object(func(key []byte) error {
 		if string(key) != "type" {
+			hasItems = hasItems || string(key) == "items" && s.Kind() != jsonscan.Null
 			return nil
 		}
 		word, err := s.Value()
@@ -173,33 +175,36 @@ func (t *transactionBody) addOperation(v jsonscan.Value) error {
 	if err != nil {
 		return err
 	}
-	switch kind {
-	case "push":
-		return t.addPush(v)
-	case "ack":
-		return t.addAck(v)
+	switch {
+	case kind == "push" && hasItems:
+		return t.addItems(v, at)
+	case kind == "push":
+		return t.addInlineItem(v, at)
+	case kind == "ack":
+		return t.addAck(v, at)
 	}
 	return errField("type", fmt.Sprintf("must be push or ack, got %q", kind))
 }
 
-// addPush reads a push operation: items, or one item inline.
-func (t *transactionBody) addPush(v jsonscan.Value) error {
+// addItems reads a push operation that has items.
+func (t *transactionBody) addItems(v jsonscan.Value, at httpx.Place) error {
 	s := v.Scanner()
-	many := false
-	err := s.Object(func(key []byte) error {
-		if string(key) != "items" || s.Kind() == jsonscan.Null {
+	return s.Object(func(key []byte) error {
+		if string(key) != "items" {
+			if string(key) != "type" {
+				at.Ignore(string(key), s.Kind())
+			}
 			return nil
 		}
 		if s.Kind() != jsonscan.Array {
 			return errField("items", "must be an array")
 		}
-		many = true
 		var before *broker.PushItem
 		return s.Array(func(i int) error {
 			if s.Kind() != jsonscan.Object {
 				return errField(fmt.Sprintf("items[%d]", i), "must be an object")
 			}
-			item, err := decodeItem(&s, transactionItemFields, before)
+			item, err := decodeItem(&s, at.In("items"), transactionItemFields, before)
 			if err != nil {
 				return errorIn(fmt.Sprintf(".items[%d]", i), err)
 			}
@@ -207,11 +212,12 @@ func (t *transactionBody) addPush(v jsonscan.Value) error {
 			return t.add(broker.TxnOp{Push: &item})
 		})
 	})
-	if err != nil || many {
-		return err
-	}
-	s = v.Scanner()
-	item, err := decodeItem(&s, transactionItemFields, nil)
+}
+
+// addInlineItem reads a push operation that is itself the item.
+func (t *transactionBody) addInlineItem(v jsonscan.Value, at httpx.Place) error {
+	s := v.Scanner()
+	item, err := decodeItem(&s, at, inlineItemFields, nil)
 	switch {
 	case errors.Is(err, errQueueRequired):
 		return rollbackError{err}
@@ -221,10 +227,10 @@ func (t *transactionBody) addPush(v jsonscan.Value) error {
 	return err
 }
 
-func (t *transactionBody) addAck(v jsonscan.Value) error {
+func (t *transactionBody) addAck(v jsonscan.Value, at httpx.Place) error {
 	s := v.Scanner()
 	it, group := &broker.AckItem{}, ""
-	if err := decodeAck(&s, it, &broker.AckItem{}, &group); err != nil {
+	if err := decodeAck(&s, at, it, &broker.AckItem{}, &group); err != nil {
 		return err
 	}
 	if it.Refused != "" {

@@ -28,15 +28,27 @@ func ScanObject(body []byte, notObject error) (jsonscan.Scanner, error) {
 	return s, err
 }
 
+// ErrUnknown is what the field function of ReadBody or ReadMembers returns for a member that it does
+// not know. The member is then ignored, and reading continues.
+var ErrUnknown = errors.New("unknown member")
+
 // ReadBody calls field for each member of the body, which must be an object. Null members count as
 // absent. With emptyAllowed, an empty body counts as an empty object.
 func (r *Request) ReadBody(emptyAllowed bool, field func(key string, v jsonscan.Value) error) error {
-	return r.eachMember(emptyAllowed, func(key string, v jsonscan.Value) error {
-		if v.Kind == jsonscan.Null {
-			return nil
-		}
-		return field(key, v)
-	})
+	return r.eachMember(emptyAllowed, func(key string, v jsonscan.Value) error { return r.Top().read(key, v, field) })
+}
+
+// read passes a member to field unless it is null.
+func (p Place) read(key string, v jsonscan.Value, field func(key string, v jsonscan.Value) error) error {
+	if v.Kind == jsonscan.Null {
+		return nil
+	}
+	err := field(key, v)
+	if err == ErrUnknown {
+		p.Ignore(key, v.Kind)
+		return nil
+	}
+	return err
 }
 
 // eachMember is like ReadBody, but includes null members.
@@ -63,14 +75,14 @@ func (r *Request) eachMember(emptyAllowed bool, field func(key string, v jsonsca
 }
 
 // ReadMembers calls field for each member of the object v that is not null.
-func ReadMembers(v jsonscan.Value, field func(key string, v jsonscan.Value) error) error {
+func (p Place) ReadMembers(v jsonscan.Value, field func(key string, v jsonscan.Value) error) error {
 	s := v.Scanner()
 	return s.Object(func(key []byte) error {
 		v, err := s.Value()
-		if err != nil || v.Kind == jsonscan.Null {
+		if err != nil {
 			return err
 		}
-		return field(string(key), v)
+		return p.read(string(key), v, field)
 	})
 }
 
@@ -101,20 +113,24 @@ func ReadObjects(key string, v jsonscan.Value, limit int, tooMany error, each fu
 var errNoOperations = errors.New(`the body must be {"operations":[…]} or an array`)
 
 // ReadBatch calls operations at the array of a body, which is bare or the member operations.
-func ReadBatch(body []byte, operations func(s *jsonscan.Scanner) error) error {
+func ReadBatch(body []byte, top Place, operations func(s *jsonscan.Scanner, at Place) error) error {
 	s, err := jsonscan.New(body)
-	found := false
+	found, at := false, top.In("operations")
 	switch {
 	case err != nil:
 	case s.Kind() == jsonscan.Array:
-		found, err = true, operations(&s)
+		found, err = true, operations(&s, at)
 	case s.Kind() == jsonscan.Object:
 		err = s.Object(func(key []byte) error {
-			if string(key) != "operations" || s.Kind() != jsonscan.Array {
+			if string(key) != "operations" {
+				top.Ignore(string(key), s.Kind())
+				return nil
+			}
+			if s.Kind() != jsonscan.Array {
 				return nil
 			}
 			found = true
-			return operations(&s)
+			return operations(&s, at)
 		})
 	}
 	if err == nil && !found {

@@ -73,11 +73,13 @@ func WithBroker(handler func(*Request), required bool) func(*Request) {
 
 // serve runs a handler with the broker that the request has been given.
 func (r *Request) serve(handler func(*Request)) {
-	switch {
-	case !r.readTenant() || !r.withinScope():
-	case r.Route.Audit.Action != "" && !r.Route.Steers:
+	if !r.readTenant() || !r.withinScope() {
+		return
+	}
+	r.noteUnread()
+	if r.Route.Audit.Action != "" && !r.Route.Steers {
 		r.serveAudited(handler)
-	default:
+	} else {
 		handler(r)
 	}
 }

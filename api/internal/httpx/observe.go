@@ -51,9 +51,10 @@ func isSafeID(id []byte) bool {
 	return len(id) > 0 && len(id) <= MaxRequestID
 }
 
-// Finish adds the headers that every response has, and counts an error response. For a
-// forwarded request, the member that the client has called does that.
+// Finish adds the warnings and the headers that every response has, and counts an error response.
+// For a forwarded request, the member that the client has called does all but the first.
 func (r *Request) Finish() {
+	r.warn()
 	if r.forwarded {
 		if r.Code != "" {
 			r.SetHeader(forward.CodeHeader, r.Code)

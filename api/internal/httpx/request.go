@@ -11,6 +11,7 @@ import (
 	"queend"
 	"queend/api/eventloop"
 	"queend/api/internal/forward"
+	"queend/api/internal/spelling"
 	"queend/api/internal/transport"
 	"queend/auth"
 	"queend/broker"
@@ -41,14 +42,16 @@ type Request struct {
 	Code          string // error code of the response, for metrics
 	RequestedWait int64  // how long the client asked a long poll to wait, microseconds
 
+	ignored *[]spelling.Ignored // names that have had no effect; nil if there is none
+
 	pathValues [][]byte // segments of the path, decoded
 	segments   [8][]byte
 
 	// Used on a member of a cluster, for a request that needs the leader.
-	forwarded bool           // another member has passed it on
-	origin    forward.Origin // what that member says about it
+	origin    forward.Origin // what the member that has passed it on says about it
 	deadline  time.Time      // of all attempts together; zero for any other request
 	waitEnd   time.Time      // when a long poll stops waiting for messages
+	forwarded bool           // another member has passed it on
 	changed   bool           // this attempt has changed something, whatever its response says
 	uncertain bool           // an earlier attempt may have changed something
 

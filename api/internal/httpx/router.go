@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"queend/api/internal/spelling"
 )
 
 // Level is the access that a route requires.
@@ -32,6 +34,8 @@ type Route struct {
 	Audit    Audit
 	Scoping  Scoping
 	Family   Family
+
+	Vocabulary *spelling.Vocabulary // the names that it reads; nil means no warnings about others
 
 	// For the members of a cluster.
 	Local  bool                    // every member answers for itself, without the leader

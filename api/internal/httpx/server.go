@@ -70,6 +70,7 @@ type Server struct {
 	Actions            []string       // of the audited routes
 	routes             router
 	slowLines          logLimiter
+	warned             nameSet
 	idPrefix           string // of generated request ids; differs between starts
 	lastID             atomic.Uint64
 	stopping           chan struct{} // closed by BeginShutdown

@@ -39,7 +39,10 @@ func (q *Query) RequireValues(names ...string) {
 
 const EmptyFilter = "empty; leave it out to choose all"
 
-func errUnknownMember(key string) error { return fmt.Errorf("%.64s is not known to this route", key) }
+func (r *Request) refuseMember(key string, v jsonscan.Value) error {
+	r.Top().Ignore(key, v.Kind) // for a warning with the right spelling
+	return fmt.Errorf("%.64s is not known to this route", key)
+}
 
 // ReadExactBody is ReadBody for a route that takes no parameters and only the named members; field
 // also sees null members. It returns false if it has written an error response.
@@ -49,7 +52,7 @@ func (r *Request) ReadExactBody(emptyAllowed bool, names []string, field func(ke
 	}
 	err := r.eachMember(emptyAllowed, func(key string, v jsonscan.Value) error {
 		if !slices.Contains(names, key) {
-			return errUnknownMember(key)
+			return r.refuseMember(key, v)
 		}
 		return field(key, v)
 	})
@@ -68,7 +71,7 @@ func (r *Request) ExactRequest(parameters, names []string, field func(key string
 	err := r.eachMember(true, func(key string, v jsonscan.Value) error {
 		switch {
 		case !slices.Contains(names, key):
-			return errUnknownMember(key)
+			return r.refuseMember(key, v)
 		case v.Kind == jsonscan.Null:
 			return nil
 		}
@@ -89,7 +92,7 @@ func (r *Request) TakesOnly(parameters ...string) bool {
 	if r.SaysNoBody() {
 		return true
 	}
-	err := r.eachMember(true, func(key string, _ jsonscan.Value) error { return errUnknownMember(key) })
+	err := r.eachMember(true, r.refuseMember)
 	if err != nil {
 		r.BadBody(err)
 	}

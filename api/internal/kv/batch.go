@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
 	"queend/broker"
 )
@@ -32,7 +33,7 @@ func (d dialect) badBody(err error) error {
 }
 
 // readOperations consumes an array of at most limit operations.
-func (d dialect) readOperations(s *jsonscan.Scanner, limit int, each func(m *members) *broker.Rejection) error {
+func (d dialect) readOperations(s *jsonscan.Scanner, at httpx.Place, limit int, each func(m *members) *broker.Rejection) error {
 	return s.Array(func(i int) error {
 		if i == limit {
 			return d.invalid("too_many_ops", fmt.Sprintf("a call may have %d operations", limit))
@@ -44,13 +45,14 @@ func (d dialect) readOperations(s *jsonscan.Scanner, limit int, each func(m *mem
 			return d.invalid("bad_request", fmt.Sprintf("operation %d must be an object", i))
 		}
 		var m members
-		if err := readMembers(s, &m); err != nil {
+		if err := readMembers(s, at, &m); err != nil {
 			return err
 		}
 		if rejected := each(&m); rejected != nil {
 			rejected.Detail = fmt.Sprintf("operation %d: %s", i, rejected.Detail)
 			return rejected
 		}
+		m.ignoreUnread(at)
 		return nil
 	})
 }

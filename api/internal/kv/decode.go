@@ -11,9 +11,9 @@ import (
 // The functions here check the types of members. The broker checks their values.
 
 // decodeBatch reads the body of POST /api/v1/kv.
-func decodeBatch(body []byte, maxOps, maxKeys int) (ops []broker.KVOp, err error) {
-	err = httpx.ReadBatch(body, func(s *jsonscan.Scanner) (err error) {
-		ops, err = ReadOperations(s, maxOps, maxKeys)
+func decodeBatch(body []byte, top httpx.Place, maxOps, maxKeys int) (ops []broker.KVOp, err error) {
+	err = httpx.ReadBatch(body, top, func(s *jsonscan.Scanner, at httpx.Place) (err error) {
+		ops, err = ReadOperations(s, at, maxOps, maxKeys)
 		return err
 	})
 	return ops, kvDialect.badBody(err)
@@ -21,9 +21,12 @@ func decodeBatch(body []byte, maxOps, maxKeys int) (ops []broker.KVOp, err error
 
 // ReadOperations consumes the array of operations at the scanner. They do not point into its text. The
 // error is a *broker.Rejection, or one of the scanner.
-func ReadOperations(s *jsonscan.Scanner, maxOps, maxKeys int) (ops []broker.KVOp, err error) {
-	err = kvDialect.readOperations(s, maxOps, func(m *members) *broker.Rejection {
-		op := broker.KVOp{Kind: broker.KVKind(text(m.get("op"))), Namespace: text(m.get("ns")), Key: text(m.get("key"))}
+func ReadOperations(s *jsonscan.Scanner, at httpx.Place, maxOps, maxKeys int) (ops []broker.KVOp, err error) {
+	err = kvDialect.readOperations(s, at, maxOps, func(m *members) *broker.Rejection {
+		op := broker.KVOp{Kind: broker.KVKind(text(m.get("op"))), Namespace: text(m.get("ns"))}
+		if op.Kind != broker.KVGetMany && op.Kind != broker.KVGetPrefix {
+			op.Key = text(m.get("key"))
+		}
 		rejected := readOperation(m, &op, maxKeys)
 		ops, maxKeys = append(ops, op), maxKeys-len(op.Keys)
 		return rejected
@@ -47,8 +50,11 @@ func readOperation(m *members, op *broker.KVOp, maxKeys int) *broker.Rejection {
 		if rejected := readExpiry(m, op); rejected != nil {
 			return rejected
 		}
-		op.Value = compact(m.get("value"))
-		op.Delta, op.Min, op.Max = m.number("delta"), m.number("min"), m.number("max")
+		if op.Kind == broker.KVIncr {
+			op.Delta, op.Min, op.Max = m.number("delta"), m.number("min"), m.number("max")
+		} else {
+			op.Value = compact(m.get("value"))
+		}
 		return readCondition(m, op)
 	case broker.KVDelete, broker.KVCheck:
 		return readCondition(m, op)
@@ -132,13 +138,13 @@ func readCondition(m *members, op *broker.KVOp) *broker.Rejection {
 var errNoObject = errors.New("the body must be an object")
 
 // readObject reads a body that is one object. With optional, it may also be empty or null.
-func readObject(body []byte, optional bool) (*members, error) {
+func readObject(body []byte, top httpx.Place, optional bool) (*members, error) {
 	m := new(members)
 	s, err := jsonscan.New(body)
 	switch {
 	case err != nil, optional && s.End() == nil:
 	case s.Kind() == jsonscan.Object:
-		err = readMembers(&s, m)
+		err = readMembers(&s, top, m)
 	case optional && s.Kind() == jsonscan.Null:
 		_, err = s.Value()
 	default:
@@ -151,8 +157,8 @@ func readObject(body []byte, optional bool) (*members, error) {
 }
 
 // decodeForPath completes an operation whose kind and key come from the request line.
-func decodeForPath(body []byte, op *broker.KVOp) error {
-	m, err := readObject(body, op.Kind == broker.KVDelete)
+func decodeForPath(body []byte, top httpx.Place, op *broker.KVOp) error {
+	m, err := readObject(body, top, op.Kind == broker.KVDelete)
 	if err != nil {
 		return err
 	}
@@ -162,12 +168,13 @@ func decodeForPath(body []byte, op *broker.KVOp) error {
 	if rejected := readOperation(m, op, 0); rejected != nil {
 		return rejected
 	}
+	m.ignoreUnread(top)
 	return nil
 }
 
 // decodeListing reads the body of POST /api/v1/resources/kv/list.
-func decodeListing(body []byte) (broker.KVListing, error) {
-	m, err := readObject(body, false)
+func decodeListing(body []byte, top httpx.Place) (broker.KVListing, error) {
+	m, err := readObject(body, top, false)
 	if err != nil {
 		return broker.KVListing{}, err
 	}
@@ -184,5 +191,6 @@ func decodeListing(body []byte) (broker.KVListing, error) {
 	case m.set("prefix") && q.Prefix == "" && string(m.get("prefix").Raw) != `""`:
 		return q, kvDialect.invalid("bad_request", "prefix must be a string")
 	}
+	m.ignoreUnread(top)
 	return q, nil
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"testing"
 
+	"queend/api/internal/httpx"
 	"queend/broker"
 	"queend/log"
 )
@@ -38,14 +39,14 @@ func FuzzBatches(f *testing.F) {
 	})
 	f.Fuzz(func(t *testing.T, body []byte) {
 		var answer []byte
-		ops, err := decodeBatch(body, 4, 8)
+		ops, err := decodeBatch(body, httpx.Place{}, 4, 8)
 		if checkDecoded(t, body, err); err == nil {
 			out, err := b.KV(t.Context(), broker.DefaultTenant, ops)
 			if checkDecoded(t, body, err); err == nil && out.Lost < 0 {
 				answer = appendResults(nil, len(ops), func(dst []byte, i int) []byte { return AppendResult(dst, &ops[i], &out.Results[i]) })
 			}
 		}
-		locks, err := decodeLocks(body)
+		locks, err := decodeLocks(body, httpx.Place{})
 		if checkDecoded(t, body, err); err == nil {
 			results, err := b.Locks(t.Context(), broker.DefaultTenant, locks)
 			if checkDecoded(t, body, err); err == nil {
@@ -63,11 +64,11 @@ func FuzzObjects(f *testing.F) {
 	f.Add([]byte(`{"namespace":"n","prefix":"p","after":null,"limit":1e3,"includeExpired":true}`))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		op := broker.KVOp{Kind: broker.KVPut}
-		err := decodeForPath(body, &op)
+		err := decodeForPath(body, httpx.Place{}, &op)
 		if checkDecoded(t, body, err); err == nil && op.Value != "" && !json.Valid([]byte(op.Value)) {
 			t.Fatalf("%q has the value %q", body, op.Value)
 		}
-		_, err = decodeListing(body)
+		_, err = decodeListing(body, httpx.Place{})
 		checkDecoded(t, body, err)
 	})
 }

@@ -11,7 +11,7 @@ import (
 // Batch handles POST /api/v1/kv.
 func Batch(r *httpx.Request) {
 	maxOps, maxKeys := r.Broker.KVLimits(false)
-	ops, err := decodeBatch(r.JSONBody(), maxOps, maxKeys)
+	ops, err := decodeBatch(r.JSONBody(), r.Top(), maxOps, maxKeys)
 	if err != nil {
 		r.Reject(err)
 		return
@@ -61,7 +61,7 @@ func respondLost(r *httpx.Request, out *broker.KVOutcome) {
 
 // List handles POST /api/v1/resources/kv/list.
 func List(r *httpx.Request) {
-	q, err := decodeListing(r.JSONBody())
+	q, err := decodeListing(r.JSONBody(), r.Top())
 	if err = cmp.Or(checkNoQuery(r), err); err != nil {
 		r.Reject(err)
 		return

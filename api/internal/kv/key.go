@@ -63,7 +63,7 @@ func readWrite(r *httpx.Request, op *broker.KVOp, conditions *etag.Conditions) e
 		}
 		op.If = func(version int64) bool { return conditions.Check(tagOf(version)) == 0 }
 	}
-	return decodeForPath(r.JSONBody(), op)
+	return decodeForPath(r.JSONBody(), r.Top(), op)
 }
 
 // tagOf returns the entity tag of a row, or "" for the version 0 of a missing row.

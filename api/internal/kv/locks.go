@@ -10,7 +10,7 @@ import (
 
 // Locks handles POST /api/v1/locks.
 func Locks(r *httpx.Request) {
-	ops, err := decodeLocks(r.JSONBody())
+	ops, err := decodeLocks(r.JSONBody(), r.Top())
 	if err != nil {
 		r.Reject(err)
 		return
@@ -30,9 +30,9 @@ func Locks(r *httpx.Request) {
 	})
 }
 
-func decodeLocks(body []byte) (ops []broker.LockOp, err error) {
-	err = httpx.ReadBatch(body, func(s *jsonscan.Scanner) error {
-		return locksDialect.readOperations(s, broker.MaxLockOps, func(m *members) *broker.Rejection {
+func decodeLocks(body []byte, top httpx.Place) (ops []broker.LockOp, err error) {
+	err = httpx.ReadBatch(body, top, func(s *jsonscan.Scanner, at httpx.Place) error {
+		return locksDialect.readOperations(s, at, broker.MaxLockOps, func(m *members) *broker.Rejection {
 			op, rejected := readLockOperation(m)
 			ops = append(ops, op)
 			return rejected

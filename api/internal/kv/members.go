@@ -7,16 +7,21 @@ import (
 	"encoding/json"
 	"errors"
 	"math"
+	"math/bits"
 	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
 
+	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
 )
 
 // members holds the members of an operation that any of these routes knows.
-type members [len(memberNames)]jsonscan.Value
+type members struct {
+	values        [len(memberNames)]jsonscan.Value
+	present, read uint32 // a bit for each of values
+}
 
 var memberNames = [...]string{
 	"op", "ns", "key", "value", "ttlSeconds", "forever", "expect", "required", "delta", "min", "max",
@@ -25,20 +30,36 @@ var memberNames = [...]string{
 }
 
 // readMembers consumes the object at the scanner.
-func readMembers(s *jsonscan.Scanner, m *members) error {
+func readMembers(s *jsonscan.Scanner, at httpx.Place, m *members) error {
 	return s.Object(func(key []byte) (err error) {
 		for i, name := range &memberNames {
 			if name == string(key) {
-				m[i], err = s.Value()
-				break
+				m.present |= 1 << i
+				m.values[i], err = s.Value()
+				return err
 			}
 		}
-		return err
+		at.Ignore(string(key), s.Kind())
+		return nil
 	})
 }
 
+// ignoreUnread notes the members that belong to another kind of operation, such as expect on a get.
+// false is what leaving a member out means, so it needs no warning.
+func (m *members) ignoreUnread(at httpx.Place) {
+	for unread := m.present &^ m.read; unread != 0; unread &= unread - 1 {
+		if i := bits.TrailingZeros32(unread); string(m.values[i].Raw) != "false" {
+			at.Ignore(memberNames[i], m.values[i].Kind)
+		}
+	}
+}
+
 // get returns a member, or the zero value if it is absent.
-func (m *members) get(name string) jsonscan.Value { return m[slices.Index(memberNames[:], name)] }
+func (m *members) get(name string) jsonscan.Value {
+	i := slices.Index(memberNames[:], name)
+	m.read |= 1 << i
+	return m.values[i]
+}
 
 // has reports whether a member is present, even as null.
 func (m *members) has(name string) bool { return m.get(name).Raw != nil }

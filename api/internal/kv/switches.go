@@ -24,7 +24,7 @@ func SetSwitches(r *httpx.Request) {
 	enabled := map[string]bool{}
 	err := r.ReadBody(false, func(key string, v jsonscan.Value) (err error) {
 		if switchesOf(new(broker.Switches))[key] == nil {
-			return nil
+			return httpx.ErrUnknown
 		}
 		if enabled[key], err = v.Bool(); err != nil {
 			return fmt.Errorf("%s is %w", key, err)

@@ -18,13 +18,13 @@ var (
 )
 
 // readObject stores the named members of a body, which must be one JSON object (ST2, ST3).
-func readObject(body []byte, members map[string]*jsonscan.Value) error {
+func readObject(body []byte, top httpx.Place, members map[string]*jsonscan.Value) error {
 	if len(bytes.TrimSpace(body)) == 0 {
 		return errEmptyBody
 	}
 	s, err := httpx.ScanObject(body, errNotObject)
 	if err == nil {
-		err = readMembers(&s, members)
+		err = readMembers(&s, top, members)
 	}
 	if err == nil {
 		err = s.End()
@@ -36,10 +36,12 @@ func readObject(body []byte, members map[string]*jsonscan.Value) error {
 }
 
 // readMembers stores the named members of the object at s. An absent one keeps the zero Value.
-func readMembers(s *jsonscan.Scanner, members map[string]*jsonscan.Value) error {
+func readMembers(s *jsonscan.Scanner, at httpx.Place, members map[string]*jsonscan.Value) error {
 	return s.Object(func(key []byte) (err error) {
 		if into := members[string(key)]; into != nil {
 			*into, err = s.Value()
+		} else {
+			at.Ignore(string(key), s.Kind())
 		}
 		return err
 	})

@@ -18,7 +18,7 @@ func Cycle(r *httpx.Request) {
 		httpx.OverBudget(r)
 		return
 	}
-	c, err := decodeCycle(r.JSONBody())
+	c, err := decodeCycle(r.JSONBody(), r.Top())
 	if err != nil {
 		r.BadRequest(err.Error())
 		return

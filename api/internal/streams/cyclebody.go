@@ -15,9 +15,9 @@ import (
 // decodeCycle decodes a cycle, whose values and payloads alias body. An error is one of shape, and
 // gets status 400 (ST3). A fault in an operation, an item or the ack is noted in the cycle instead,
 // because it is reported in its turn and with status 200 (ST25, ST44).
-func decodeCycle(body []byte) (*broker.StreamCycle, error) {
+func decodeCycle(body []byte, top httpx.Place) (*broker.StreamCycle, error) {
 	var query, partition, group, ops, pushes, ack, release jsonscan.Value
-	err := readObject(body, map[string]*jsonscan.Value{
+	err := readObject(body, top, map[string]*jsonscan.Value{
 		"query_id": &query, "partition_id": &partition, "consumer_group": &group,
 		"state_ops": &ops, "push_items": &pushes, "ack": &ack, "release_lease": &release,
 	})
@@ -33,15 +33,15 @@ func decodeCycle(body []byte) (*broker.StreamCycle, error) {
 	if err := cmp.Or(errs[:]...); err != nil {
 		return nil, err
 	}
-	if c.Ops, err = decodeEach(ops, "state_ops", decodeOp); err == nil {
-		c.Pushes, err = decodeEach(pushes, "push_items", decodePush)
+	if c.Ops, err = decodeEach(ops, top, "state_ops", decodeOp); err == nil {
+		c.Pushes, err = decodeEach(pushes, top, "push_items", decodePush)
 	}
 	if err != nil {
 		c.Refused = err.Error()
 	}
 	if given(ack) {
 		c.Ack = &broker.CycleAck{KeepLease: !releases}
-		if err := decodeAck(ack, c.Ack); err != nil {
+		if err := decodeAck(ack, top.In("ack"), c.Ack); err != nil {
 			c.Ack.Refused = err.Error()
 		}
 	}
@@ -56,7 +56,9 @@ func (e unknownOp) Error() string { return fmt.Sprintf("Unknown state_op type: %
 
 // decodeEach decodes an optional array of objects. With an error it returns the elements before the
 // faulty one.
-func decodeEach[T any](array jsonscan.Value, field string, decode func(*jsonscan.Scanner) (T, error)) (list []T, err error) {
+func decodeEach[T any](
+	array jsonscan.Value, top httpx.Place, field string, decode func(*jsonscan.Scanner, httpx.Place) (T, error),
+) (list []T, err error) {
 	if !given(array) {
 		return nil, nil
 	}
@@ -71,7 +73,7 @@ func decodeEach[T any](array jsonscan.Value, field string, decode func(*jsonscan
 		if s.Kind() != jsonscan.Object {
 			return fmt.Errorf("%s[%d] must be an object", field, i)
 		}
-		element, err := decode(&s)
+		element, err := decode(&s, top.In(field))
 		if err == nil {
 			list = append(list, element)
 		} else if !errors.As(err, new(unknownOp)) {
@@ -86,9 +88,9 @@ func decodeEach[T any](array jsonscan.Value, field string, decode func(*jsonscan
 const noKey = "\xff"
 
 // decodeOp decodes a state operation (ST26, ST27).
-func decodeOp(s *jsonscan.Scanner) (op broker.StreamOp, err error) {
+func decodeOp(s *jsonscan.Scanner, at httpx.Place) (op broker.StreamOp, err error) {
 	var kind, key, value jsonscan.Value
-	if err := readMembers(s, map[string]*jsonscan.Value{"type": &kind, "key": &key, "value": &value}); err != nil {
+	if err := readMembers(s, at, map[string]*jsonscan.Value{"type": &kind, "key": &key, "value": &value}); err != nil {
 		return op, err
 	}
 	switch word := httpx.ScalarText(kind); {
@@ -128,9 +130,9 @@ func orEmptyObject(v jsonscan.Value) []byte {
 
 // decodePush decodes a message (ST29). Its transaction id is a copy, because the response may be
 // written after the request's body is gone.
-func decodePush(s *jsonscan.Scanner) (it broker.PushItem, err error) {
+func decodePush(s *jsonscan.Scanner, at httpx.Place) (it broker.PushItem, err error) {
 	var queue, partition, txn, trace, message, payload jsonscan.Value
-	err = readMembers(s, map[string]*jsonscan.Value{
+	err = readMembers(s, at, map[string]*jsonscan.Value{
 		"queue": &queue, "partition": &partition, "transactionId": &txn, "traceId": &trace, "messageId": &message, "payload": &payload,
 	})
 	if err != nil {
@@ -165,13 +167,13 @@ func optionalID(v jsonscan.Value, field string) (queend.ID, error) {
 }
 
 // decodeAck decodes the ack of a cycle (ST35, ST41).
-func decodeAck(v jsonscan.Value, ack *broker.CycleAck) error {
+func decodeAck(v jsonscan.Value, at httpx.Place, ack *broker.CycleAck) error {
 	if v.Kind != jsonscan.Object {
 		return errors.New("ack must be an object")
 	}
 	var txn, lease, status, count, text jsonscan.Value
 	s := v.Scanner()
-	err := readMembers(&s, map[string]*jsonscan.Value{"transactionId": &txn, "leaseId": &lease, "status": &status, "count": &count, "error": &text})
+	err := readMembers(&s, at, map[string]*jsonscan.Value{"transactionId": &txn, "leaseId": &lease, "status": &status, "count": &count, "error": &text})
 	if err != nil {
 		return fmt.Errorf("ack: %w", err)
 	}

@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"testing"
 	"unicode/utf8"
+
+	"queend/api/internal/httpx"
 )
 
 // fuzzBodies runs a decoder, and fails if it accepts a body that is not JSON in UTF-8.
@@ -20,7 +22,7 @@ func fuzzBodies(f *testing.F, decode func(t *testing.T, body []byte) error, seed
 
 func FuzzRegistrationBody(f *testing.F) {
 	fuzzBodies(f, func(t *testing.T, body []byte) error {
-		req, err := decodeRegistration(body)
+		req, err := decodeRegistration(body, httpx.Place{})
 		if err == nil && (req.Name == "" || req.Source == "" || req.ConfigHash == "") {
 			t.Fatalf("%+v lacks a required field", req)
 		}
@@ -30,14 +32,14 @@ func FuzzRegistrationBody(f *testing.F) {
 
 func FuzzReadBody(f *testing.F) {
 	fuzzBodies(f, func(_ *testing.T, body []byte) error {
-		_, err := decodeRead(body)
+		_, err := decodeRead(body, httpx.Place{})
 		return err
 	}, `{"query_id":"q","partition_id":"p","keys":["a",1,null],"key_prefix":"\u001f","ripe_at_or_before":1e999}`)
 }
 
 func FuzzCycleBody(f *testing.F) {
 	fuzzBodies(f, func(t *testing.T, body []byte) error {
-		c, err := decodeCycle(body)
+		c, err := decodeCycle(body, httpx.Place{})
 		if err != nil {
 			return err
 		}

@@ -31,7 +31,7 @@ type QueryConflict struct {
 
 // Register handles POST /streams/v1/queries.
 func Register(r *httpx.Request) {
-	req, err := decodeRegistration(r.JSONBody())
+	req, err := decodeRegistration(r.JSONBody(), r.Top())
 	if err != nil {
 		r.BadRequest(err.Error())
 		return
@@ -55,9 +55,9 @@ func Register(r *httpx.Request) {
 }
 
 // decodeRegistration decodes a registration (ST10).
-func decodeRegistration(body []byte) (req broker.StreamRegistration, err error) {
+func decodeRegistration(body []byte, top httpx.Place) (req broker.StreamRegistration, err error) {
 	var name, source, sink, hash, reset jsonscan.Value
-	err = readObject(body, map[string]*jsonscan.Value{
+	err = readObject(body, top, map[string]*jsonscan.Value{
 		"name": &name, "source_queue": &source, "sink_queue": &sink, "config_hash": &hash, "reset": &reset,
 	})
 	if err != nil {

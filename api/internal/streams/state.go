@@ -14,7 +14,7 @@ import (
 
 // State handles POST /streams/v1/state/get. The response has no size limit, so it is streamed.
 func State(r *httpx.Request) {
-	req, err := decodeRead(r.JSONBody())
+	req, err := decodeRead(r.JSONBody(), r.Top())
 	if err != nil {
 		r.BadRequest(err.Error())
 		return
@@ -48,9 +48,9 @@ func appendRow(dst []byte, row broker.StreamRow) []byte {
 }
 
 // decodeRead decodes a state read. A filter of the wrong type is no filter (ST18).
-func decodeRead(body []byte) (req broker.StreamRead, err error) {
+func decodeRead(body []byte, top httpx.Place) (req broker.StreamRead, err error) {
 	var query, partition, keys, prefix, ripe jsonscan.Value
-	err = readObject(body, map[string]*jsonscan.Value{
+	err = readObject(body, top, map[string]*jsonscan.Value{
 		"query_id": &query, "partition_id": &partition, "keys": &keys, "key_prefix": &prefix, "ripe_at_or_before": &ripe,
 	})
 	if err != nil {

@@ -33,16 +33,16 @@ func orReject(err error, reason string) error {
 }
 
 // decodeBody decodes the body of a call. The operations alias it.
-func decodeBody(body []byte, maxOps int) (ops []broker.TimerOp, err error) {
-	err = httpx.ReadBatch(body, func(s *jsonscan.Scanner) (err error) {
-		ops, err = decodeOps(s, maxOps)
+func decodeBody(body []byte, top httpx.Place, maxOps int) (ops []broker.TimerOp, err error) {
+	err = httpx.ReadBatch(body, top, func(s *jsonscan.Scanner, at httpx.Place) (err error) {
+		ops, err = decodeOps(s, at, maxOps)
 		return err
 	})
 	return ops, orReject(err, reasonBadBody)
 }
 
 // decodeOps decodes the array at s.
-func decodeOps(s *jsonscan.Scanner, maxOps int) ([]broker.TimerOp, error) {
+func decodeOps(s *jsonscan.Scanner, at httpx.Place, maxOps int) ([]broker.TimerOp, error) {
 	var ops []broker.TimerOp
 	err := s.Array(func(i int) error {
 		if i == maxOps {
@@ -52,7 +52,7 @@ func decodeOps(s *jsonscan.Scanner, maxOps int) ([]broker.TimerOp, error) {
 		if err != nil {
 			return err
 		}
-		var d opDecoder
+		d := opDecoder{at: at}
 		var rejection *broker.Rejection
 		if errors.As(orReject(d.decode(v), broker.ReasonBadTimerOp), &rejection) {
 			return reject(rejection.Reason, "timer %d: %s", i, rejection.Detail)
@@ -75,6 +75,7 @@ var serverOwned = map[string]bool{
 // opDecoder decodes one operation. The broker checks its values.
 type opDecoder struct {
 	broker.TimerOp
+	at             httpx.Place
 	op             string
 	delay, payload jsonscan.Value
 }
@@ -148,6 +149,8 @@ func (d *opDecoder) member(key string, v jsonscan.Value) (err error) {
 		if d.Headers, err = v.Raw, httpx.CheckHeaders(v); err != nil {
 			return fmt.Errorf("headers %w", err)
 		}
+	default:
+		d.at.Ignore(key, v.Kind)
 	}
 	return nil
 }

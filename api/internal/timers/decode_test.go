@@ -7,11 +7,12 @@ import (
 
 	"gotest.tools/v3/assert"
 
+	"queend/api/internal/httpx"
 	"queend/broker"
 )
 
 func TestTheBodyMayBeABareArray(t *testing.T) {
-	ops, err := decodeBody([]byte(`[{"op":"cancel","queue":"q","timerKey":"k"}]`), 4)
+	ops, err := decodeBody([]byte(`[{"op":"cancel","queue":"q","timerKey":"k"}]`), httpx.Place{}, 4)
 	assert.NilError(t, err)
 	assert.DeepEqual(t, ops, []broker.TimerOp{{Cancel: true, Queue: "q", Key: "k"}})
 }
@@ -20,7 +21,7 @@ func FuzzDecodeBody(f *testing.F) {
 	f.Add([]byte(`{"operations":[{"op":"schedule","queue":"q","timerKey":"k","txn":"x","delayMs":1.5,"payload":"MQ==","headers":{"a":"b"}}]}`))
 	f.Add([]byte(`[{"op":"cancel","queue":"q","timerKey":"k"},{"op":"reschedule","queue":"q","cron":"@daily","payload":""}]`))
 	f.Fuzz(func(t *testing.T, body []byte) {
-		ops, err := decodeBody(body, 4)
+		ops, err := decodeBody(body, httpx.Place{}, 4)
 		switch {
 		case err != nil && !errors.As(err, new(*broker.Rejection)):
 			t.Fatalf("%v is no rejection", err)

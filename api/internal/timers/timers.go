@@ -9,7 +9,7 @@ import (
 
 // Batch handles POST /api/v1/timers.
 func Batch(r *httpx.Request) {
-	ops, err := decodeBody(r.JSONBody(), r.Broker.MaxTimerOps())
+	ops, err := decodeBody(r.JSONBody(), r.Top(), r.Broker.MaxTimerOps())
 	if err != nil {
 		r.Reject(err)
 		return
@@ -48,8 +48,8 @@ func Cancel(r *httpx.Request) {
 
 // ReadOperations consumes the array at the scanner, which is the rider of a transaction. The error is
 // a *broker.Rejection, or one of the scanner.
-func ReadOperations(s *jsonscan.Scanner, b *broker.Broker) ([]broker.TimerOp, error) {
-	return decodeOps(s, b.MaxTimerOps())
+func ReadOperations(s *jsonscan.Scanner, at httpx.Place, b *broker.Broker) ([]broker.TimerOp, error) {
+	return decodeOps(s, at, b.MaxTimerOps())
 }
 
 // AppendResult appends the members of a result to an object that has others already.

@@ -1,0 +1,120 @@
+package spelling
+
+import (
+	"fmt"
+	"slices"
+)
+
+// MaxNameBytes bounds the names that can be an attempt at a known one.
+const MaxNameBytes = 64
+
+// Ignored is a member or a parameter that has had no effect.
+type Ignored struct {
+	Name  string
+	Place string // Top, Query, or the member that holds its object
+}
+
+// Warning explains an ignored name.
+type Warning struct {
+	Meant string // a name of the route
+	Text  string // printable ASCII
+}
+
+// Explain returns the warning for an ignored name, unless it resembles nothing that the route has.
+// refused says that the request was rejected as invalid, which may be because of that name.
+func (v *Vocabulary) Explain(sent Ignored, refused bool) (w Warning, ok bool) {
+	here := v.find(sent.Place)
+	subject, verb := fmt.Sprintf("member %+q", sent.Name), "is ignored"
+	if sent.Place == Query {
+		subject = fmt.Sprintf("parameter %+q", sent.Name)
+	}
+	if refused {
+		verb = "is not recognized"
+	}
+	if here.has(sent.Name) { // if the request was refused, the kind of the operation may be the mistake
+		return Warning{sent.Name, subject + " is ignored in this operation" + v.insideHint(here, sent.Name)}, !refused
+	}
+	m := v.closest(here, newWord(sent.Name), refused)
+	if route := v.longer[sent.Name]; route != "" && sent.Place == Query && m.likeness != sameLetters {
+		return Warning{sent.Name, fmt.Sprintf("%s %s here; it belongs in the path: %s", subject, verb, route)}, true
+	}
+	switch {
+	case m.likeness == unlike:
+		return w, false
+	case m.name == sent.Name:
+		return Warning{m.name, fmt.Sprintf("%s %s here; it belongs %s", subject, verb, m.place.phrase)}, true
+	case m.place == here:
+		return Warning{m.name, fmt.Sprintf("unknown %s %s; did you mean %q?", subject, verb, m.name)}, true
+	}
+	return Warning{m.name, fmt.Sprintf("unknown %s %s; did you mean %q %s?", subject, verb, m.name, m.place.phrase)}, true
+}
+
+// find returns the place with a name. That of a body which the route does not read has no words.
+func (v *Vocabulary) find(name string) *place {
+	for _, p := range v.places {
+		if p.name == name {
+			return p
+		}
+	}
+	return &place{name: name}
+}
+
+func (p *place) has(name string) bool {
+	return slices.ContainsFunc(p.words, func(w word) bool { return w.name == name })
+}
+
+func (p *place) contains(inner *place) bool {
+	return inner != nil && (inner == p || p.contains(inner.parent))
+}
+
+// insideHint names a place inside here that has the name, if there is one.
+func (v *Vocabulary) insideHint(here *place, name string) string {
+	for _, p := range v.places {
+		if p.parent == here && p.has(name) {
+			return "; it has an effect " + p.phrase
+		}
+	}
+	return ""
+}
+
+// match is a known name that a client may have meant.
+type match struct {
+	name     string
+	place    *place
+	likeness likeness
+}
+
+// closest finds the most likely name. It looks at the place of the sent name, at those around and
+// inside it, and at the query, but not at unrelated parts of a body, such as another rider.
+func (v *Vocabulary) closest(here *place, sent word, refused bool) match {
+	best := here.closest(&sent, refused)
+	own := best.likeness != unlike
+	for _, p := range v.places {
+		related := p.name == Query || here.name == Query || p.contains(here) || here.contains(p)
+		if p == here || !related {
+			continue
+		}
+		// Only the very same name elsewhere beats a similar one in the right place.
+		if m := p.closest(&sent, refused); m.likeness < best.likeness && (!own || m.likeness == sameLetters) {
+			best = m
+		}
+	}
+	return best
+}
+
+func (p *place) closest(sent *word, refused bool) match {
+	best := match{place: p, likeness: unlike}
+	for i := range p.words {
+		known := &p.words[i]
+		l := known.likenessOf(sent)
+		// An accepted request has its required members, so a synonym beside them is no attempt at one.
+		// Clients that ack with a whole message send id beside transactionId, for example.
+		if l == synonym && known.required && !refused {
+			continue
+		}
+		if l < best.likeness {
+			best.name, best.likeness = known.name, l
+		}
+	}
+	return best
+}

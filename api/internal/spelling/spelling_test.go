@@ -1,0 +1,84 @@
+package spelling
+
+import (
+	"os"
+	"strings"
+	"testing"
+)
+
+func load(t testing.TB) map[string]*Vocabulary {
+	t.Helper()
+	document, err := os.ReadFile("../../openapi.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	all, err := Load(document)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return all
+}
+
+func TestATypoIsFewSlipsForTheLengthOfTheName(t *testing.T) {
+	f := func(sent, known string, want bool) {
+		t.Helper()
+		if isTypo(sent, known) != want {
+			t.Errorf("%s for %s: %t", sent, known, !want)
+		}
+	}
+	f("keys", "key", true)
+	f("mix", "max", false)
+	f("form", "from", true)
+	f("code", "mode", false)
+	f("", "mode", false)
+	f("imeout", "timeout", true)
+	f("timeuot", "timeout", true)
+	f("timeup", "timeout", false)
+	f("consumrgrop", "consumergroup", true)
+	f("consumerid", "consumergroup", false)
+}
+
+func TestEverySynonymStandsForANameOfSomeRoute(t *testing.T) {
+	stems := map[string]bool{}
+	for _, v := range load(t) {
+		for _, p := range v.places {
+			for _, w := range p.words {
+				stems[w.stem] = true
+			}
+		}
+	}
+	for stem := range synonyms {
+		if !stems[stem] {
+			t.Errorf("no route has %s", stem)
+		}
+	}
+}
+
+// Decoders call a place by its member alone.
+func TestThePlacesOfARouteHaveDifferentNames(t *testing.T) {
+	for route, v := range load(t) {
+		for _, p := range v.places {
+			if v.find(p.name) != p {
+				t.Errorf("%s has two places called %q", route, p.name)
+			}
+		}
+	}
+}
+
+func FuzzWarningsArePrintable(f *testing.F) {
+	f.Add("delay\r\nMs", "items", false)
+	f.Add("transacti\xffnId", Query, true)
+	v := load(f)["POST /api/v1/transaction"]
+	f.Fuzz(func(t *testing.T, name, place string, refused bool) {
+		w, ok := v.Explain(Ignored{name, place}, refused)
+		if ok && strings.ContainsFunc(w.Text+w.Meant, func(c rune) bool { return c < ' ' || c > '~' }) {
+			t.Fatalf("%q gives %+q", name, w)
+		}
+	})
+}
+
+func BenchmarkLoad(b *testing.B) {
+	for b.Loop() {
+		load(b)
+	}
+}

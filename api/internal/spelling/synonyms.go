@@ -1,0 +1,85 @@
+package spelling
+
+import "strings"
+
+// Groups of names that several entries of synonyms share.
+const (
+	groupNames   = "group consumerGroup groupId groupName consumerGroupId consumerGroupName consumer subscription"
+	idNames      = "transactionId txn txnId txId id messageId idempotencyKey dedupId dedupKey deduplicationId messageDeduplicationId"
+	leaseNames   = "lease leaseTime leaseDuration leaseTimeout visibilityTimeout"
+	countNames   = "limit count max size maxMessages maxResults"
+	payloadNames = "payload data body message value content"
+)
+
+// synonyms has, by the stem of a known name, the stems of what other brokers and other routes call
+// the same thing. An entry applies wherever a route has that name. Case, separators and units need
+// no entry.
+var synonyms = byStem(map[string]string{
+	"queue":           "queueName topic",
+	"partition":       "partitionName partitionKey partitionId key orderingKey messageGroupId",
+	"partitions":      "maxPartitions",
+	"consumerGroup":   groupNames,
+	"group":           groupNames,
+	"transactionId":   idNames,
+	"txn":             idNames,
+	"leaseId":         "receiptHandle",
+	"payload":         payloadNames,
+	"data":            payloadNames,
+	"value":           payloadNames,
+	"headers":         "attributes messageAttributes properties metadata",
+	"items":           "messages",
+	"operations":      "ops",
+	"acknowledgments": "acks items",
+	"kv":              "guard guards",
+	"requiredLeases":  "leases leaseIds",
+	"delayMs": "deliverAfter deliverIn deliveryDelay delayTime delayBy delayed defer countdown backoff " +
+		"retryAfter retryDelay deliverAt",
+	"deliverAt": "at runAt sendAt fireAt dueAt executeAt processAt scheduleAt scheduledAt scheduledFor scheduleTime " +
+		"availableAt visibleAt deliveryTime notBefore delayUntil eta",
+	"cron":              "schedule cronExpression crontab repeat",
+	"timeZone":          "zone",
+	"timerKey":          "key name",
+	"status":            "state result outcome",
+	"error":             "errorMessage reason",
+	"batch":             "batchSize maxNumberOfMessages prefetch " + countNames,
+	"limit":             "pageSize perPage permits " + countNames,
+	"offset":            "skip",
+	"after":             "cursor nextAfter startAfter",
+	"from":              "since start",
+	"to":                "until end",
+	"wait":              "longPoll block",
+	"timeout":           "wait waitTime waitTimeout maxWait pollTimeout",
+	"maxWaitMs":         "wait waitTime timeout",
+	"autoAck":           "ack noAck autoCommit autoAcknowledge",
+	"leaseSeconds":      leaseNames,
+	"leaseTime":         leaseNames,
+	"seconds":           "ms milliseconds minutes secs duration extend extendBy ttl timeout " + leaseNames,
+	"subscriptionMode":  "mode subscription autoOffsetReset",
+	"subscriptionFrom":  "from since startFrom",
+	"conflation":        "conflate",
+	"worker":            "workerId workerName",
+	"retryLimit":        "retries maxRetries maxAttempts",
+	"deadLetterQueue":   "dlq",
+	"encryptionEnabled": "encryption encrypted",
+	"namespace":         "ns",
+	"ns":                "namespace",
+	"ttlSeconds":        "expire expires expiry expiresIn expiresAt lifetime",
+	"expect":            "version expected expectVersion expectedVersion ifVersion ifMatch etag cas",
+	"delta":             "by amount increment",
+	"owner":             "ownerId holder",
+	"traceNames":        "name names",
+	"eventType":         "event type",
+	"prefix":            "keyPrefix",
+	"key_prefix":        "prefix",
+})
+
+func byStem(table map[string]string) map[string][]string {
+	stems := map[string][]string{}
+	for known, others := range table {
+		stem := newWord(known).stem
+		for other := range strings.FieldsSeq(others) {
+			stems[stem] = append(stems[stem], newWord(other).stem)
+		}
+	}
+	return stems
+}
