@@ -67,6 +67,7 @@ type messageAnswer struct {
 	storedMessage
 	Encrypted bool           `json:"isEncrypted"`
 	Error     *string        `json:"errorMessage"`
+	LastError string         `json:"lastError,omitempty"`
 	Retries   int64          `json:"retryCount"`
 	Groups    []messageGroup `json:"consumerGroups"`
 	Mode      messageMode    `json:"mode"`
@@ -87,6 +88,7 @@ type deadLetterRow struct {
 	Partition   string    `json:"partition"`
 	Group       string    `json:"consumerGroup"`
 	Error       string    `json:"errorMessage"`
+	LastError   string    `json:"lastError,omitempty"`
 	Retries     int64     `json:"retryCount"`
 	Data        anything  `json:"data"`
 	Producer    *string   `json:"producerSub"`

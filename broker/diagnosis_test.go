@@ -63,7 +63,7 @@ func TestDiagnosisOfAFailingMessage(t *testing.T) {
 		t.Errorf("%+v", f)
 	}
 	r.reopen()
-	r.wantFindings("", "message_failing:problem", "no longer remembers the error")
+	r.wantFindings("", "message_failing:problem", `is retrying the message at offset 1. Its last error was "\x1b[2J"`)
 	r.pop(3).ack("b=failed")
 	r.pop(3).ack("c=completed")
 	r.wantFindings("", "healthy:ok", "")

@@ -122,6 +122,9 @@ func cursorLine(of string, cur *state.Cursor) string {
 		if l.Worker != "" || l.RetryFor != 0 {
 			line += fmt.Sprintf(" worker %q retry for %d", l.Worker, l.RetryFor)
 		}
+		if l.Errors != nil {
+			line += fmt.Sprintf(" errors %v", l.Errors.List)
+		}
 		if l.Nack != nil {
 			line += fmt.Sprintf(" nack %v", *l.Nack)
 		}
@@ -178,7 +181,7 @@ func (r *rig) populate(more func(stage string)) {
 		q.Discovery, q.Queue, q.Namespace, q.Task, q.Group = true, "", "shop", "orders", "router"
 	})
 	r.popReq(func(q *PopRequest) { q.Group, q.Conflation, q.Pinned, q.Partition = "latest", true, true, "other" })
-	r.popP("", 3).ack("a=completed b=failed:no-such-customer c=completed")
+	r.popP("", 3).ack("a=completed b=failed c=completed")
 	r.said(r.popP("", 3).ack("b=failed:still-none"), "dlq")
 	r.trace(r.part("p").UUID.String(), "a", `{"step":1}`, "order-7")
 	more("base")

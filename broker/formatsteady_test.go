@@ -6,4 +6,17 @@ import "queend/internal/state"
 func steadyInventory(*state.State) (lines []string) { return lines }
 
 // populateFormat5 stores what format 5 adds, under names that end with a stage.
-func (r *rig) populateFormat5(string) {}
+func (r *rig) populateFormat5(stage string) { r.populateWorkerErrors("errors-" + stage) }
+
+// populateWorkerErrors makes a queue with jitter, a cursor with errors and a dead letter with one.
+func (r *rig) populateWorkerErrors(queue string) {
+	_, err := r.b.Configure(r.Context(), Configure{
+		Tenant: DefaultTenant, Queue: queue, Settings: []Setting{{Name: "redeliveryJitterPercent", Int: 20}},
+	})
+	r.must(err)
+	r.pushTo(queue, "p", "a", "b")
+	failing := &popped{r, r.popReq(func(q *PopRequest) { q.Queue = queue })}
+	failing.ack("a=failed:declined b=retry:busy")
+	_, err = r.b.Skip(r.Context(), SkipRequest{Tenant: DefaultTenant, Queue: queue, Partition: "p", DeadLetter: true})
+	r.must(err)
+}

@@ -28,6 +28,7 @@ type ackCall struct {
 type pendingDeadLetter struct {
 	off      int
 	text     string
+	last     string
 	retries  int64
 	attempts int64
 }
@@ -78,7 +79,7 @@ func refuseAll(items []broker.AckItem, text string) []broker.AckResult {
 // apply applies the outcome of a call to the model.
 func (m *model) apply(c *ackCall, s settled, now int64) []broker.AckResult {
 	for _, f := range s.filings {
-		m.file(c.groupPartition, f.off, f.text, f.retries, f.attempts)
+		m.file(c.groupPartition, f)
 	}
 	if s.cursor != nil {
 		c.g.set(c.p, s.cursor, now)

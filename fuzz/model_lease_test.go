@@ -54,10 +54,10 @@ func (m *model) release(lease queend.ID) int {
 }
 
 // file dead-letters a message (R30).
-func (m *model) file(l groupPartition, off int, text string, retries, attempts int64) {
+func (m *model) file(l groupPartition, f pendingDeadLetter) {
 	m.deadLetters = append(m.deadLetters, &mDeadLetter{
-		q: l.p.q, group: l.g.name, part: l.p, msg: l.p.msgs[off], text: text, retries: retries, attempts: attempts,
-		failedAt: m.clock(), command: m.command,
+		q: l.p.q, group: l.g.name, part: l.p, msg: l.p.msgs[f.off], text: f.text, last: f.last,
+		retries: f.retries, attempts: f.attempts, failedAt: m.clock(), command: m.command,
 	})
 }
 
@@ -74,6 +74,8 @@ func (l *mDeadLetter) matches(d *broker.DeadLetter) error {
 			l.msg.id, l.msg.txn, l.msg.payload, l.msg.headers)
 	case d.Error != l.text || d.RetryCount != l.retries || d.Attempts != l.attempts:
 		return fmt.Errorf("error %q, %d retries, %d attempts, want %q, %d, %d", d.Error, d.RetryCount, d.Attempts, l.text, l.retries, l.attempts)
+	case d.LastError != l.last:
+		return fmt.Errorf("last error %q, want %q", d.LastError, l.last)
 	case d.Encrypted != l.msg.encrypted:
 		return fmt.Errorf("encrypted %v, want %v", d.Encrypted, l.msg.encrypted)
 	case d.EnqueuedAt < l.msg.time-millisecond || d.EnqueuedAt > l.msg.time+millisecond:
@@ -88,7 +90,8 @@ func (l *mDeadLetter) matches(d *broker.DeadLetter) error {
 // chosen lists the dead letters that match a query, oldest first.
 func (m *model) chosen(queue *string, group, part, text string) (all []*mDeadLetter) {
 	for _, l := range m.deadLetters {
-		if (queue == nil || l.q.name == *queue) && (group == "" || l.group == group) && (part == "" || l.part.name == part) && contains(l.text, text) {
+		if (queue == nil || l.q.name == *queue) && (group == "" || l.group == group) && (part == "" || l.part.name == part) &&
+			(contains(l.text, text) || contains(l.last, text)) {
 			all = append(all, l)
 		}
 	}

@@ -151,7 +151,7 @@ func (m *model) withoutHead(r *mCursor, off int) *mCursor {
 func (m *model) fileHead(l groupPartition, off int) {
 	r := l.g.cursor(l.p)
 	if l.p.q.opts.DeadLetterQueue || l.p.q.opts.DLQAfterMaxRetries {
-		m.file(l, off, "delivery limit reached", r.retry, r.headCount)
+		m.file(l, pendingDeadLetter{off, "delivery limit reached", r.lastError(off), r.retry, r.headCount})
 	}
 	l.g.set(l.p, m.withoutHead(r, off), m.timestamp())
 }
@@ -328,7 +328,7 @@ func (m *model) take(c *popCall, cl claim, lease queend.ID, now int64) (claimed,
 		keep := r.retry
 		r.endLease()
 		r.forgetSpan()
-		r.retryFor = 0
+		r.retryFor, r.errors = 0, nil
 		r.retry, r.notBefore, r.isolate, r.headOff, r.headCount = keep, 0, 0, 0, 0
 	} else {
 		m.countDelivery(cl.groupPartition, r, from, last, cl.g.conflation)
@@ -412,7 +412,7 @@ func (m *model) giveBack(all []claimed, lease queend.ID) {
 			continue
 		}
 		back := c.before.clone()
-		back.committed, back.retry, back.retryFor = r.committed, r.retry, r.retryFor
+		back.committed, back.retry, back.retryFor, back.errors = r.committed, r.retry, r.retryFor, r.errors
 		back.settled, back.settledFrom, back.settledTo = r.settled, r.settledFrom, r.settledTo
 		c.g.set(c.p, back, now)
 	}

@@ -115,6 +115,7 @@ type mCursor struct {
 	spanStart, spanEnd     int // last delivered, when attempts > 0
 	isolate, headOff       int
 	headCount              int64
+	errors                 *mErrors // nil: none
 }
 
 type mDeadLetter struct {
@@ -124,6 +125,7 @@ type mDeadLetter struct {
 	part     *mPart
 	msg      *mMsg
 	text     string
+	last     string // the worker's last error, if text is not
 	retries  int64
 	attempts int64
 	failedAt int64
@@ -246,6 +248,7 @@ func (g *mGroup) set(p *mPart, r *mCursor, now int64) {
 	if r.retry == 0 {
 		r.retryFor = 0
 	}
+	r.errors = r.errors.keep(func(e mError) bool { return e.last > r.committed })
 	p.cursors[g] = r
 	p.lastUse = now
 }

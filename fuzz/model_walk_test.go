@@ -48,7 +48,11 @@ func (w *walk) run() {
 		w.cursor = off
 		w.terminal[off] = w.files(v)
 		if w.files(v) {
-			w.filings = append(w.filings, pendingDeadLetter{off, orText(orText(v.text, w.fallback), "Retries exhausted"), w.retries(off), max(w.r.attempts, 1)})
+			f := pendingDeadLetter{off: off, text: v.text, retries: w.retries(off), attempts: max(w.r.attempts, 1)}
+			if f.text == "" {
+				f.text, f.last = orText(w.fallback, "Retries exhausted"), w.r.lastError(off)
+			}
+			w.filings = append(w.filings, f)
 		}
 	}
 	w.cursor = max(w.cursor, highest)
@@ -117,6 +121,7 @@ func (w *walk) interrupt(r *mCursor, now int64) {
 		r.headCount--
 	}
 	r.endLease()
+	w.noteErrors(r)
 	r.notBefore = 0
 	if len(w.terminal) > 0 {
 		r.retry = 0

@@ -74,10 +74,10 @@ func (o skipOp) run(h *harness) error {
 		return fmt.Errorf("skip: %+v, %v, want offset %d", got, err, head)
 	}
 	if o.DeadLetter {
-		h.m.file(l, head, "skipped by an operator", r.retry, r.attempts)
+		h.m.file(l, pendingDeadLetter{head, "skipped by an operator", r.lastError(head), r.retry, r.attempts})
 	}
 	l.g.popped = true
-	l.g.set(l.p, &mCursor{committed: head, lastDelivery: r.lastDelivery}, h.m.timestamp())
+	l.g.set(l.p, &mCursor{committed: head, lastDelivery: r.lastDelivery, errors: r.errors}, h.m.timestamp())
 	delete(l.g.unsure, l.p)
 	return nil
 }

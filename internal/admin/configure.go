@@ -99,7 +99,7 @@ func (svc *Service) planConfigure(c *Configure) (*plannedConfigure, *state.Queue
 			return nil, nil, err
 		}
 	}
-	return ev, &before, nil
+	return ev, &before, svc.RequireFormat(ev.set.Options.Format())
 }
 
 func applySetting(v *state.QueueSet, s *state.Setting) error {
@@ -145,6 +145,9 @@ func checkNumber(s *state.Setting) (int64, error) {
 		return min(max(s.Int, 0), maxOptionSeconds), nil
 	case "minPopWaitTime":
 		return min(max(s.Int, 0), state.MaxPopTimeoutMS), nil
+	}
+	if s.Name == "redeliveryJitterPercent" && s.Int > 100 {
+		return 0, engine.Refuse(engine.CodeBadRequest, s.Name+" must be between 0 and 100")
 	}
 	if s.Int < 0 {
 		return 0, engine.Refuse(engine.CodeBadRequest, s.Name+" must not be negative")

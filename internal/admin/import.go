@@ -48,6 +48,7 @@ type ImportLetter struct {
 	Headers   []byte // a JSON object, checked; nil: none
 	Payload   []byte // JSON, verbatim
 	Error     string
+	LastError string
 	Retries   int64
 	Attempts  int64
 	Enqueued  int64 // microseconds
@@ -232,6 +233,11 @@ func (p *importPlan) deadLetter(in *ImportLetter, envelope []byte) error {
 		p.out.Known++
 		return nil
 	}
+	if in.LastError != "" {
+		if err := p.svc.RequireFormat(state.FormatSteady); err != nil {
+			return err
+		}
+	}
 	payload, encrypted, reason := p.svc.producer.Protect(p.queue.Options.EncryptionEnabled, in.Payload, envelope)
 	if reason != "" {
 		return engine.Refuse(engine.CodeBadRequest, reason)
@@ -241,7 +247,7 @@ func (p *importPlan) deadLetter(in *ImportLetter, envelope []byte) error {
 		m.Producer, m.HasProducer = []byte(*in.Producer), true
 	}
 	p.svc.deadLetters.Add(p.rec, p.partition(in.Partition), in.Group, in.Offset, &m, &deadletter.Body{
-		Retries: in.Retries, Attempts: in.Attempts, Enqueued: in.Enqueued, Text: in.Error, Payload: payload,
+		Retries: in.Retries, Attempts: in.Attempts, Enqueued: in.Enqueued, Text: in.Error, LastError: in.LastError, Payload: payload,
 	})
 	p.deadLetters[in.ID] = true
 	p.out.Letters++

@@ -137,6 +137,9 @@ func (x *skipper) commit(g *state.Group, p *state.Partition, entry *deadletter.E
 	if old := p.Cursors.Find(g.ID); old != nil {
 		inflight := old.Clone().Inflight
 		next.LastDelivery, entry.Retries, entry.Attempts = old.LastDelivery, inflight.Retry, inflight.Attempts
+		entry.LastError = old.LastError(entry.At)
+		next.Inflight = &state.Inflight{Errors: inflight.Errors} // the next message may be skipped too
+		next.Normalize()
 	}
 	if x.req.DeadLetter {
 		x.result.DeadLetter = x.svc.deadLetters.File(rec, g, p, entry)

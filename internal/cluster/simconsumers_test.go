@@ -125,7 +125,10 @@ func (s *sim) toldOver(l *simLease) {
 
 func simAckItems(res *broker.PopResult, messages []broker.Delivered, signal broker.Signal) (items []broker.AckItem) {
 	for _, m := range messages {
-		items = append(items, broker.AckItem{TxnID: m.TxnID, Partition: m.PartitionUUID.String(), Lease: res.LeaseID.String(), Signal: signal, DelayMS: -1})
+		items = append(items, broker.AckItem{
+			TxnID: m.TxnID, Partition: m.PartitionUUID.String(), Lease: res.LeaseID.String(), Signal: signal, DelayMS: -1,
+			Error: "declined", // a cursor stores it if the message is retried
+		})
 	}
 	return items
 }

@@ -148,9 +148,9 @@ func (target *ackTarget) deadLetterBytes() (n int) {
 		f := &target.deadLetters[i]
 		text := len(f.Text)
 		if f.Message.Encrypted || target.Partition.Queue.Options.EncryptionEnabled {
-			text += text/3 + encryption.EnvelopeOverhead
+			text += text/3 + 2*encryption.EnvelopeOverhead
 		}
-		n += len(f.Message.Payload) + len(f.Message.TxnID) + len(f.Message.Headers) + len(f.Message.Producer) + len(target.Group.Name) + text + 3*produce.MessageOverhead
+		n += len(f.Message.Payload) + len(f.Message.TxnID) + len(f.Message.Headers) + len(f.Message.Producer) + len(target.Group.Name) + text + 2*len(f.LastError) + 3*produce.MessageOverhead
 	}
 	return n
 }
@@ -238,6 +238,12 @@ func (a *ackPlan) settle(target *ackTarget, ownsLease bool, entries []ackEntry) 
 	}
 	if a.svc.Config.APIDefaults >= 2 {
 		s.retryDelay = s.opts.RetryDelay
+	}
+	if s.opts.RedeliveryJitterPercent > 0 {
+		s.random = a.svc.Config.Rand.Float64()
+	}
+	if a.svc.RequireFormat(state.FormatSteady) == nil { // an ack must succeed in a cluster with older members too
+		s.errorForm = a.svc.errorForm
 	}
 	for _, e := range entries {
 		s.items = append(s.items, settleItem{signal: e.item.Signal, text: e.item.Error, delayMS: e.item.DelayMS, refused: e.refused})

@@ -410,9 +410,10 @@ func (svc *Service) deadLetterHead(rec *state.Record, messages *store.MessageLoa
 			return false
 		}
 		if found {
-			svc.deadLetters.File(rec, g, p, &deadletter.Entry{
-				Failure: deadletter.Failure{At: head, Text: deliveryLimit, Retries: cur.Inflight.Retry, Attempts: cur.Inflight.HeadAttempts}, Message: m,
-			})
+			svc.deadLetters.File(rec, g, p, &deadletter.Entry{Message: m, Failure: deadletter.Failure{
+				At: head, Text: deliveryLimit, LastError: cur.LastError(head),
+				Retries: cur.Inflight.Retry, Attempts: cur.Inflight.HeadAttempts,
+			}})
 		}
 	}
 	next.Normalize()

@@ -13,6 +13,7 @@ import (
 	"queend/internal/delivery"
 	"queend/internal/engine"
 	"queend/internal/produce"
+	"queend/internal/state"
 	"queend/internal/store"
 	"queend/internal/traffic"
 	"queend/segment"
@@ -29,14 +30,18 @@ type Service struct {
 
 	Batches   *dedup.Cache[cursorKey, *batchIDs]         // the ids of leased batches, for their acks
 	bookmarks *dedup.Cache[cursorKey, *segment.Bookmark] // where the last pop stopped reading a segment
+
+	errorForm func(string, *state.Options) string // storedError, bound once so that an ack allocates nothing for it
 }
 
 func New(e *engine.Engine, st *store.Store, tr *traffic.Recorder, dl *delivery.Dispatcher, producer *produce.Service, deadLetters *deadletter.Service) *Service {
-	return &Service{
+	svc := &Service{
 		Engine: e, store: st, traffic: tr, delivery: dl, producer: producer, deadLetters: deadLetters,
 		Batches:   dedup.NewCache[cursorKey, *batchIDs](batchIDBytes),
 		bookmarks: dedup.NewCache[cursorKey, *segment.Bookmark](bookmarkBytes),
 	}
+	svc.errorForm = svc.storedError
+	return svc
 }
 
 // PopRequest asks for messages by discovery, from one partition (Pinned), or from a queue.

@@ -154,6 +154,9 @@ func (x *cyclePlan) fileMessage(target *ackTarget, at queend.Offset) error {
 	}
 	next := target.cursor.Clone()
 	failure := deadletter.Failure{At: at, Text: cmp.Or(x.Ack.Error, cycleFailed), Attempts: max(next.Inflight.Attempts, 1)}
+	if x.Ack.Error == "" {
+		failure.LastError = next.LastError(at)
+	}
 	next.Inflight.Retry = 0
 	target.cursor = x.cursorAfter(next, at, false)
 	target.deadLetters = []deadletter.Entry{{Failure: failure, Message: m}}

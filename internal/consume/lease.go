@@ -114,6 +114,7 @@ func unclaimed(cur, before *state.Cursor) *state.Cursor {
 		}
 	}
 	next.Inflight.Retry, next.Inflight.RetryFor = cur.Inflight.Retry, cur.Inflight.RetryFor
+	next.Inflight.Errors = cur.Inflight.Errors
 	next.Normalize()
 	return next
 }

@@ -45,6 +45,10 @@ type settling struct {
 	fallback  string       // first error text of the whole call (R30)
 	// retryDelay is the delay in milliseconds after a failure if the queue has no backoff.
 	retryDelay int64
+	// random is in [0, 1), and says how much of the queue's jitter is added to a delay.
+	random float64
+	// errorForm returns an error text as a cursor stores it. If it is nil, none is stored.
+	errorForm func(text string, opts *state.Options) string
 	// gone holds offsets that retention has removed (R31). The caller checks those in
 	// settlement.filed, and settles again if one is missing.
 	gone    map[queend.Offset]bool
@@ -84,7 +88,7 @@ func (s *settling) settle() settlement {
 	out := settlement{cursor: next, results: s.results(&adv, released)}
 	for _, v := range adv.terminal {
 		if s.files(v) {
-			out.filed = append(out.filed, deadletter.Failure{At: v.at, Text: s.errorText(v), Retries: s.retries(v.at), Attempts: s.attempts()})
+			out.filed = append(out.filed, s.failure(v))
 		}
 	}
 	if v := adv.redeliver; v != nil && v.signal == Failed {
@@ -197,9 +201,13 @@ func (s *settling) attempts() int64 {
 	return max(s.cursor.Inflight.Attempts, 1)
 }
 
-// errorText is the errorMessage of a dead letter (R30).
-func (s *settling) errorText(v *verdict) string {
-	return cmp.Or(v.text, s.fallback, retriesExhausted)
+// failure describes the dead letter of a message (R30).
+func (s *settling) failure(v *verdict) deadletter.Failure {
+	f := deadletter.Failure{At: v.at, Text: v.text, Retries: s.retries(v.at), Attempts: s.attempts()}
+	if f.Text == "" {
+		f.Text, f.LastError = cmp.Or(s.fallback, retriesExhausted), s.cursor.LastError(v.at)
+	}
+	return f
 }
 
 // next returns the new cursor. released means that its lease ended, and whole that every message
@@ -232,7 +240,9 @@ func (s *settling) next(adv *advance, verdicts []verdict) (cur *state.Cursor, re
 		if s.ownsLease {
 			cur.Settled, cur.SettledFrom, cur.SettledTo = inflight.Lease, s.batchStart(), end
 		}
-		*inflight = state.Inflight{Isolate: inflight.Isolate, HeadOffset: inflight.HeadOffset, HeadAttempts: inflight.HeadAttempts}
+		*inflight = state.Inflight{
+			Isolate: inflight.Isolate, HeadOffset: inflight.HeadOffset, HeadAttempts: inflight.HeadAttempts, Errors: inflight.Errors,
+		}
 		released, whole = held, true
 	case !s.ownsLease:
 		inflight.NotBefore = 0 // completing without a lease ends a retry delay (A2)
@@ -252,6 +262,7 @@ func (s *settling) interrupt(inflight *state.Inflight, adv *advance, verdicts []
 	}
 	inflight.Release()
 	inflight.NotBefore = 0
+	inflight.Errors = inflight.Errors.With(s.reported(adv.cursor, verdicts))
 	if len(adv.terminal) > 0 {
 		inflight.Retry = 0
 		inflight.ResetAttempts()
@@ -271,7 +282,8 @@ func (s *settling) interrupt(inflight *state.Inflight, adv *advance, verdicts []
 }
 
 // delay returns the retry delay in milliseconds: the longest that a redelivered item asks for. If
-// the first such item failed and asks for none, the queue's backoff counts too.
+// the first such item failed and asks for none, the queue's backoff counts too. Jitter only ever adds
+// to it, because a worker may be passing on a Retry-After.
 func (s *settling) delay(adv *advance, verdicts []verdict, charges int64) int64 {
 	delay := int64(0)
 	if adv.redeliver.signal == Failed && adv.redeliver.delay < 0 {
@@ -282,7 +294,7 @@ func (s *settling) delay(adv *advance, verdicts []verdict, charges int64) int64 
 			delay = max(delay, verdicts[i].delay)
 		}
 	}
-	return delay
+	return delay + int64(float64(delay*s.opts.RedeliveryJitterPercent)/100*s.random)
 }
 
 // redeliveryDelay is the backoff in milliseconds after charges consecutive failures (A2).

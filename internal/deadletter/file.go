@@ -47,17 +47,22 @@ func (svc *Service) FileAs(rec *state.Record, group string, p *state.Partition, 
 	m := f.Message
 	m.ID = svc.MintID(rec.Timestamp)
 	svc.Add(rec, p, group, f.Message.Offset, &m, &Body{
-		id: f.Message.ID, Retries: f.Retries, Attempts: f.Attempts, Enqueued: f.Message.Time, Text: f.Text, Payload: f.Message.Payload,
+		id: f.Message.ID, Retries: f.Retries, Attempts: f.Attempts, Enqueued: f.Message.Time, Payload: f.Message.Payload,
+		Text: f.Text, LastError: svc.Keys.DecryptText(f.LastError),
 	})
 	rec.Totals.DeadLetters++
 	return m.ID
 }
 
-// Add adds the events of a dead letter of p. It replaces m's payload with the encoded body.
+// Add adds the events of a dead letter of p. It replaces m's payload with the encoded body. A body
+// may have a last error only if format 5 is allowed.
 func (svc *Service) Add(rec *state.Record, p *state.Partition, group string, original queend.Offset, m *segment.Message, body *Body) {
 	slot := svc.nextDeadLetterSlot(rec, p.Queue)
 	if m.Encrypted || p.Queue.Options.EncryptionEnabled {
-		body.Text = svc.Keys.EncryptText(body.Text)
+		body.Text, body.LastError = svc.Keys.EncryptText(body.Text), svc.Keys.EncryptText(body.LastError)
+	}
+	if body.LastError != "" {
+		rec.Format = max(rec.Format, state.FormatSteady)
 	}
 	m.Payload = body.encode()
 	state.AppendPushed(&rec.Encoder, slot.Partition, slot.Next, 1)
@@ -72,4 +77,6 @@ type Failure struct {
 	Text     string // errorMessage (R30)
 	Retries  int64  // the failure count when it was filed
 	Attempts int64  // the delivery attempt of its batch
+	// LastError is the result of Cursor.LastError, unless Text is what a worker said about this message.
+	LastError string
 }

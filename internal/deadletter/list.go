@@ -32,6 +32,7 @@ type DeadLetter struct {
 	Offset        queend.Offset // the original's
 	Group         string
 	Error         string
+	LastError     string // the worker's, if Error is not (A5)
 	RetryCount    int64
 	Attempts      int64
 	FailedAt      int64 // microseconds
@@ -60,7 +61,7 @@ func (svc *Service) DeadLetters(ctx context.Context, q DeadLetterQuery) (DeadLet
 	chosen, total := selection.page(q.Limit, q.Offset)
 	page, budget := DeadLetterPage{Total: total}, svc.scanner.NewPageBudget()
 	err = svc.readDeadLetters(chosen, func(d DeadLetter) bool {
-		if !budget.Fits(len(d.Payload), len(d.Error)+len(d.TxnID)+len(d.Headers)) {
+		if !budget.Fits(len(d.Payload), len(d.Error)+len(d.LastError)+len(d.TxnID)+len(d.Headers)) {
 			return false
 		}
 		page.Letters = append(page.Letters, d)
@@ -77,7 +78,7 @@ func (svc *Service) DeadLetters(ctx context.Context, q DeadLetterQuery) (DeadLet
 func (svc *Service) readDeadLetters(all []*state.DeadLetter, visit func(DeadLetter) bool) error {
 	return scan.ReadEach(svc.scanner, all, svc.storedDeadLetter, func(d DeadLetter) bool {
 		d.Payload, d.Encrypted = svc.Keys.Decrypt(d.Payload)
-		d.Error = svc.Keys.DecryptText(d.Error)
+		d.Error, d.LastError = svc.Keys.DecryptText(d.Error), svc.Keys.DecryptText(d.LastError)
 		return visit(d)
 	})
 }
@@ -110,7 +111,7 @@ func (svc *Service) Read(messages *store.MessageLoader, dl *state.DeadLetter) (d
 		ID: dl.ID, MessageID: body.id, TxnID: m.TxnID, Queue: dl.Queue.Name, Partition: p.Name, PartitionUUID: p.UUID,
 		Offset: dl.Offset, Group: dl.Group, Error: body.Text, RetryCount: body.Retries, Attempts: body.Attempts,
 		FailedAt: dl.FailedAt, EnqueuedAt: body.Enqueued, Producer: m.Producer, HasProducer: m.HasProducer,
-		TraceID: m.TraceID, Headers: m.Headers, Payload: body.Payload,
+		TraceID: m.TraceID, Headers: m.Headers, Payload: body.Payload, LastError: body.LastError,
 	}, m, true, true
 }
 

@@ -101,14 +101,14 @@ func (svc *Service) matches(f *state.DeadLetterFilter, dl *state.DeadLetter) boo
 	return p != nil && p.Name == f.Partition
 }
 
-// keepByError keeps the dead letters whose error contains the text.
+// keepByError keeps the dead letters whose error or last error contains the text.
 func (svc *Service) keepByError(some []*state.DeadLetter, text string) ([]*state.DeadLetter, error) {
 	if text == "" {
 		return some, nil
 	}
 	matching := map[queend.ID]bool{}
 	err := scan.ReadEach(svc.scanner, some, svc.storedDeadLetter, func(d DeadLetter) bool {
-		if strings.Contains(svc.Keys.DecryptText(d.Error), text) {
+		if strings.Contains(svc.Keys.DecryptText(d.Error), text) || strings.Contains(svc.Keys.DecryptText(d.LastError), text) {
 			matching[d.ID] = true
 		}
 		return true

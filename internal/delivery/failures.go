@@ -7,8 +7,8 @@ import (
 	"queend/internal/state"
 )
 
-// Failure is the last failed ack of a group on a partition that led to a retry. It is not logged,
-// because every cursor on disk would have to make space for it, so a restart forgets it.
+// Failure is the last failed ack of a group on a partition that led to a retry. It is not logged, so
+// a restart forgets it. Only the text is also in the cursor (see state.WorkerErrors).
 type Failure struct {
 	Offset queend.Offset
 	Text   string // the ack's error, shortened
@@ -21,8 +21,8 @@ type failureKey struct {
 	group     queend.GroupID
 }
 
-// maxFailureText is how many bytes of an error text are kept.
-const maxFailureText = 256
+// MaxFailureText is how many bytes of an error text a Failure has.
+const MaxFailureText = 256
 
 // NoteFailure records that the message at off has failed. It must be called before the ack is
 // applied, while the cursor still has its lease and its previous retry count.
@@ -31,18 +31,18 @@ func (d *Dispatcher) NoteFailure(p *state.Partition, g *state.Group, off queend.
 	if f.Offset != off || cur == nil || cur.Inflight == nil || cur.Inflight.Retry == 0 {
 		f.Count = 0
 	}
-	*f = Failure{Offset: off, Text: shorten(text), Count: f.Count + 1}
+	*f = Failure{Offset: off, Text: Shorten(text, MaxFailureText), Count: f.Count + 1}
 	if cur.HasLease() {
 		f.Caller = d.Holder(cur)
 	}
 }
 
-// shorten returns a copy, so that the result does not keep a long text in memory.
-func shorten(text string) string {
-	if len(text) <= maxFailureText {
+// Shorten cuts a text after n bytes. It returns a copy, which does not keep a long text in memory.
+func Shorten(text string, n int) string {
+	if len(text) <= n {
 		return strings.Clone(text)
 	}
-	return strings.ToValidUTF8(text[:maxFailureText], "") + "…"
+	return strings.ToValidUTF8(text[:n], "") + "…"
 }
 
 // LastFailure returns the last failure of a group on a partition, or nil if none is remembered.

@@ -17,7 +17,7 @@ import (
 type Config struct {
 	Dir  string       // data directory
 	Now  func() int64 // microseconds since 1970; monotonic while the process runs
-	Rand *rand.Rand   // for ids; used only under the state lock; nil: seeded randomly
+	Rand *rand.Rand   // for ids and jitter; used only under the state lock; nil: seeded randomly
 	Log  *slog.Logger // nil: discards
 
 	Sync         log.SyncMode

@@ -119,8 +119,11 @@ func (e *evidence) messageFailing([]Finding) *Finding {
 	f.Count, f.Error, f.Worker = cmp.Or(failure.Count, charged), failure.Text, failure.Caller
 	f.Remedy = "Fix the cause of the error in the worker. If the message itself is bad, skip it into the dead letters, from where it can be replayed."
 	if failure.Count == 0 {
-		f.Summary = fmt.Sprintf("The broker no longer remembers the error, but partition %q has had %s and is retrying the message at offset %d.",
+		f.Summary = fmt.Sprintf("Partition %q has had %s and is retrying the message at offset %d.",
 			*f.Partition, count(charged, "failure"), s.head)
+		if failure.Text != "" {
+			f.Summary += fmt.Sprintf(" Its last error was %q.", failure.Text)
+		}
 	} else {
 		reason := fmt.Sprintf("%s with the error %q", agree(f.Count, "", ", most recently"), failure.Text)
 		if failure.Text == "" {

@@ -44,7 +44,7 @@ type GroupPartition struct {
 	Head        *HeadMessage // nil if Lag is 0 or the message cannot be read
 	RetryCount  int64
 	Attempts    int64            // deliveries of the outstanding batch
-	Failure     delivery.Failure // Count is 0 unless a message is failing and its failure is remembered
+	Failure     delivery.Failure // without a failure that is remembered, it has at most the Text of the cursor
 	Holder      delivery.Caller  // of the live lease
 
 	Start, Next, End queend.Offset // the first retained message, the first that is not done, and the next push
@@ -176,6 +176,7 @@ func (row *GroupPartition) headTime() int64 {
 // describe returns the row of a partition, or nil if the partition has been deleted.
 func (svc *Service) describe(g *state.Group, p *state.Partition) (row *GroupPartition, err error) {
 	heads := headReader{messages: svc.store.NewLoader()}
+	var stored string // the error in the cursor
 	err = svc.examine(g, p, &heads, func(s *standing, now int64) {
 		row = &GroupPartition{
 			Partition: p.Name, PartitionID: p.UUID, Lag: s.lag, State: s.state, Until: s.until, Head: heads.head,
@@ -187,10 +188,25 @@ func (svc *Service) describe(g *state.Group, p *state.Partition) (row *GroupPart
 		if f := svc.delivery.LastFailure(p, g); s.failing && f != nil {
 			row.Failure = *f
 		}
+		if row.Failure.Text == "" && s.lag > 0 {
+			stored = s.cursor.LastError(cmp.Or(row.Failure.Offset, nextDelivered(s, g)))
+		}
 		if s.state == Leased {
 			row.Holder = svc.delivery.Holder(s.cursor)
 			row.LeasedMessages = p.CountFor(g.Name, s.head, s.inflight().BatchEnd+1)
 		}
 	})
+	if stored != "" {
+		row.Failure.Text = delivery.Shorten(svc.Keys.DecryptText(stored), delivery.MaxFailureText)
+	}
 	return row, err
+}
+
+// nextDelivered returns the message that a group is occupied with: the head, or for a conflating
+// group the one that it was given last.
+func nextDelivered(s *standing, g *state.Group) queend.Offset {
+	if g.Conflation {
+		return max(s.head, s.inflight().SpanEnd())
+	}
+	return s.head
 }

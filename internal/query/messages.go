@@ -197,12 +197,13 @@ func locateMessage(p *state.Partition, off queend.Offset) (queend.FileID, int64)
 // MessageDetail is a message with its dead letter, groups and queue options.
 type MessageDetail struct {
 	Message
-	Dead    bool
-	Error   string // of its newest dead letter, "" without one
-	Retries int64  // of its newest dead letter, 0 without one
-	Groups  []GroupStanding
-	Mode    MessageMode
-	Options state.Options
+	Dead      bool
+	Error     string // of its newest dead letter, "" without one
+	LastError string // of that dead letter too
+	Retries   int64  // of its newest dead letter, 0 without one
+	Groups    []GroupStanding
+	Mode      MessageMode
+	Options   state.Options
 }
 
 // MessageByAddress finds the first retained message with a transaction id in a partition, or the
@@ -227,7 +228,7 @@ func (svc *Service) MessageByAddress(ctx context.Context, tenant queend.ID, part
 	if d == nil {
 		return nil, engine.Refuse(engine.CodeNotFound, "Message not found")
 	}
-	d.Error = svc.Keys.DecryptText(d.Error)
+	d.Error, d.LastError = svc.Keys.DecryptText(d.Error), svc.Keys.DecryptText(d.LastError)
 	d.WasEncrypted = svc.Keys.DecryptMessage(&d.Message.Message)
 	return d, nil
 }
@@ -276,7 +277,7 @@ func (svc *Service) readNewest(messages *store.MessageLoader, letters []*state.D
 	}
 	letter, _, found, ready := svc.deadLetters.Read(messages, letters[len(letters)-1])
 	if ready && found {
-		d.Dead, d.Error, d.Retries = true, letter.Error, letter.RetryCount
+		d.Dead, d.Error, d.LastError, d.Retries = true, letter.Error, letter.LastError, letter.RetryCount
 	}
 	return ready
 }

@@ -32,8 +32,8 @@ func (c *Cursor) Clone() *Cursor {
 	return &next
 }
 
-// Normalize finishes a change. It clears the counters of messages that are now committed, and
-// drops an Inflight that is empty.
+// Normalize finishes a change. It clears the counters and errors of messages that are now committed,
+// and drops an Inflight that is empty.
 func (c *Cursor) Normalize() {
 	l := c.Inflight
 	if l == nil {
@@ -48,6 +48,7 @@ func (c *Cursor) Normalize() {
 	if l.Retry == 0 {
 		l.RetryFor = 0
 	}
+	l.Errors = l.Errors.after(c.Committed)
 	if *l == (Inflight{}) {
 		c.Inflight = nil
 	}
@@ -80,6 +81,8 @@ type Inflight struct {
 	RetryFor queend.Offset `dump:"retryFor,omitzero"`
 	// Nack is the last nack that ended a lease, if the broker remembers nacks.
 	Nack *Nack `dump:"nack"`
+	// Errors are what workers have said about the messages that they handed back.
+	Errors *WorkerErrors `dump:"errors,omitzero"`
 }
 
 // Release ends the lease. The delivery and retry counts stay.

@@ -17,7 +17,7 @@ import (
 )
 
 // exampleEvents has one event of every kind, with every part set.
-func exampleEvents() []Event { return slices.Concat(format1Events(), format2Events(), format4Events()) }
+func exampleEvents() []Event { return slices.Concat(format1Events(), format2Events(), format4Events(), format5Events()) }
 
 func format1Events() []Event {
 	id := func(b byte) queend.ID { return queend.ID{0: 1, 6: 0x70, 15: b} }
@@ -95,6 +95,15 @@ func format4Events() []Event {
 	}
 }
 
+func format5Events() []Event {
+	return []Event{
+		&CursorSet{Partition: 2, Cursor: Cursor{Group: 3, Inflight: &Inflight{
+			Errors: &WorkerErrors{[]WorkerError{{58, 59, "card declined"}}}, Nack: &Nack{Lease: queend.ID{1}},
+		}}},
+		&QueueSet{ID: 1, Options: Options{RedeliveryJitterPercent: 60}},
+	}
+}
+
 func encodeEvent(ev Event) []byte {
 	var e codec.Encoder
 	ev.encode(&e)
@@ -147,7 +156,7 @@ func TestCutRecordIsAnError(t *testing.T) {
 }
 
 func TestRecordNeedsTheFormatOfItsNewestEvent(t *testing.T) {
-	for format, events := range map[int][]Event{1: format1Events(), 2: format2Events(), 4: format4Events()} {
+	for format, events := range map[int][]Event{1: format1Events(), 2: format2Events(), 4: format4Events(), 5: format5Events()} {
 		for _, ev := range events {
 			rec := NewRecord(0)
 			rec.Add(ev)

@@ -1,6 +1,8 @@
 package state
 
 import (
+	"math"
+
 	"queend"
 	"queend/internal/codec"
 )
@@ -35,11 +37,18 @@ const (
 	hasRetryFor
 )
 
-// nackFirst begins a cursor whose other parts follow a Nack, which needs format 4. All flag bits are
-// taken, but no group has this number.
-const nackFirst = 0
+// All flag bits are taken, so further parts precede the cursor, in this order. Each begins with a
+// number that no group has.
+const (
+	errorsFirst = math.MaxUint64 // WorkerErrors, which need format 5
+	nackFirst   = 0              // a Nack, which needs format 4
+)
 
 func (c *Cursor) encode(e *codec.Encoder) {
+	if l := c.Inflight; l != nil && l.Errors != nil {
+		e.Uint(errorsFirst)
+		l.Errors.encode(e)
+	}
 	if l := c.Inflight; l != nil && l.Nack != nil {
 		e.Uint(nackFirst)
 		l.Nack.encode(e)
@@ -99,13 +108,21 @@ func (f *Inflight) encode(e *codec.Encoder) (has byte) {
 }
 
 func (c *Cursor) decode(d *codec.Decoder) {
+	var errors *WorkerErrors
 	var nack *Nack
-	if c.Group = queend.GroupID(d.Uint()); c.Group == nackFirst {
-		nack = decodeNack(d)
-		if c.Group = queend.GroupID(d.Uint()); c.Group == nackFirst {
-			d.Fail("a cursor is of no group")
-		}
+	number := d.Uint()
+	if number == errorsFirst {
+		errors = decodeWorkerErrors(d)
+		number = d.Uint()
 	}
+	if number == nackFirst {
+		nack = decodeNack(d)
+		number = d.Uint()
+	}
+	if number == errorsFirst || number == nackFirst {
+		d.Fail("a cursor is of no group")
+	}
+	c.Group = queend.GroupID(number)
 	has := d.Byte()
 	c.Committed = d.Offset()
 	c.LastDelivery = d.Int()
@@ -115,7 +132,7 @@ func (c *Cursor) decode(d *codec.Decoder) {
 		c.SettledTo = d.Offset()
 	}
 	if has&hasInflight != 0 {
-		c.Inflight = &Inflight{Conflated: has&hasConflated != 0, Nack: nack}
+		c.Inflight = &Inflight{Conflated: has&hasConflated != 0, Nack: nack, Errors: errors}
 		c.Inflight.decode(d, has)
 	}
 }

@@ -4,7 +4,8 @@ package state
 // the directory of a cluster member, and has no events of its own.
 const FormatKeyed = 4
 
-// FormatSteady is the data format that adds steps of the system clock.
+// FormatSteady is the data format that adds steps of the system clock, the errors of workers in cursors
+// and dead letters, and redeliveryJitterPercent.
 const FormatSteady = 5
 
 // formatOf returns the lowest data format that can hold an event. A directory moves to a later
@@ -17,12 +18,12 @@ func formatOf(ev Event) int {
 	case *GroupPaused, *Reserved:
 		return 2
 	case *QueueSet:
-		if ev.Options.needFormat2() {
-			return 2
-		}
+		return ev.Options.Format()
 	case *CursorSet:
 		switch f := ev.Cursor.Inflight; {
 		case f == nil:
+		case f.Errors != nil:
+			return FormatSteady
 		case f.Nack != nil:
 			return FormatKeyed
 		case f.Worker != "" || f.RetryFor != 0:

@@ -37,6 +37,8 @@ type Options struct {
 	MaxBytes                   int64 `dump:",omitzero"`
 	DropOldest                 bool  `dump:",omitzero"` // overflow is "dropOldest"
 	DeadLetterRetentionSeconds int64 `dump:",omitzero"`
+
+	RedeliveryJitterPercent int64 `dump:",omitzero"` // A2; needs format 5
 }
 
 // DefaultOptions returns the options of a queue that was configured without any.
@@ -77,11 +79,13 @@ type Option struct {
 	Toggle func(*Options) *bool
 	Words  []string // if set, the API has these two words for the toggle instead of false and true
 	hidden bool     // not in Queen's API, so responses show it only when it was sent or is set
+	format int      // the data format that the option needs once it is set; 0: any
 }
 
 // OptionTable lists every option. Its order is that of the configure response (S5) and of
 // the encoding on disk, so a new option goes at the end. Its default must be zero, because
-// that is what queues in existing data directories will have.
+// that is what queues in existing data directories will have. It needs a new format, because an older
+// version would silently ignore it.
 var OptionTable = []Option{
 	{Name: "leaseTime", Number: func(o *Options) *int64 { return &o.LeaseTime }},
 	{Name: "retryLimit", Number: func(o *Options) *int64 { return &o.RetryLimit }},
@@ -104,29 +108,31 @@ var OptionTable = []Option{
 	{Name: "redeliveryDelayMaxMs", Number: func(o *Options) *int64 { return &o.RedeliveryDelayMaxMS }, hidden: true},
 	{Name: "maxDeliveries", Number: func(o *Options) *int64 { return &o.MaxDeliveries }, hidden: true},
 	{Name: "requireLease", Toggle: func(o *Options) *bool { return &o.RequireLease }, hidden: true},
-	{Name: "retryScope", Toggle: func(o *Options) *bool { return &o.RetryPerMessage }, Words: []string{"partition", "message"}, hidden: true},
-	{Name: "maxMessages", Number: func(o *Options) *int64 { return &o.MaxMessages }, hidden: true},
-	{Name: "maxBytes", Number: func(o *Options) *int64 { return &o.MaxBytes }, hidden: true},
-	{Name: "overflow", Toggle: func(o *Options) *bool { return &o.DropOldest }, Words: []string{"reject", "dropOldest"}, hidden: true},
-	{Name: "deadLetterRetentionSeconds", Number: func(o *Options) *int64 { return &o.DeadLetterRetentionSeconds }, hidden: true},
+	{Name: "retryScope", Toggle: func(o *Options) *bool { return &o.RetryPerMessage }, Words: []string{"partition", "message"}, hidden: true, format: 2},
+	{Name: "maxMessages", Number: func(o *Options) *int64 { return &o.MaxMessages }, hidden: true, format: 2},
+	{Name: "maxBytes", Number: func(o *Options) *int64 { return &o.MaxBytes }, hidden: true, format: 2},
+	{Name: "overflow", Toggle: func(o *Options) *bool { return &o.DropOldest }, Words: []string{"reject", "dropOldest"}, hidden: true, format: 2},
+	{Name: "deadLetterRetentionSeconds", Number: func(o *Options) *int64 { return &o.DeadLetterRetentionSeconds }, hidden: true, format: 2},
+	{Name: "redeliveryJitterPercent", Number: func(o *Options) *int64 { return &o.RedeliveryJitterPercent }, hidden: true, format: FormatSteady},
 }
 
-// format1Options is how many rows of OptionTable format 1 has.
-const format1Options = 21
-
-// needFormat2 reports whether an option is set that format 1 does not have.
-func (o *Options) needFormat2() bool {
-	return slices.ContainsFunc(OptionTable[format1Options:], func(option Option) bool {
-		return option.Number != nil && *option.Number(o) != 0 || option.Toggle != nil && *option.Toggle(o)
-	})
+// Format returns the lowest data format that has all the options that are set.
+func (o *Options) Format() int {
+	format := 1
+	for _, option := range OptionTable {
+		if option.Number != nil && *option.Number(o) != 0 || option.Toggle != nil && *option.Toggle(o) {
+			format = max(format, option.format)
+		}
+	}
+	return format
 }
 
 // encode writes the numbers and then the switches, each in the order of OptionTable and
 // with their count in front. An option that is added later reads as zero from older records.
 func (o *Options) encode(e *codec.Encoder) {
-	table := OptionTable
-	if !o.needFormat2() {
-		table = table[:format1Options]
+	table, format := OptionTable, o.Format()
+	if later := slices.IndexFunc(table, func(option Option) bool { return option.format > format }); later >= 0 {
+		table = table[:later]
 	}
 	numbers, switches := o.fields(table)
 	e.Uint(uint64(len(numbers)))

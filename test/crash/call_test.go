@@ -263,6 +263,7 @@ func ackItems(items []ackItem) []broker.AckItem {
 	for _, it := range items {
 		out = append(out, broker.AckItem{
 			TxnID: []byte(it.Txn), Partition: it.PartID, Lease: it.Lease, Signal: it.Signal, DelayMS: -1,
+			Error: "declined", // a cursor stores it if the message is retried
 		})
 	}
 	return out

@@ -107,7 +107,7 @@ func TestExtremeNumbersOfPopsAreAnswered(t *testing.T) {
 // numberOptions are the options of a queue that are numbers.
 var numberOptions = []string{
 	"leaseTime", "retryLimit", "delayedProcessing", "windowBuffer", "retentionSeconds", "completedRetentionSeconds", "maxWaitTimeSeconds",
-	"minPopWaitTime", "dedupWindowSeconds", "priority", "maxSize", "retryDelay", "ttl", "redeliveryDelayMs", "redeliveryDelayMaxMs", "maxDeliveries",
+	"minPopWaitTime", "dedupWindowSeconds", "priority", "maxSize", "retryDelay", "ttl", "redeliveryDelayMs", "redeliveryDelayMaxMs", "redeliveryJitterPercent", "maxDeliveries",
 }
 
 func TestExtremeOptionsAreKeptOrRefusedAndHarmless(t *testing.T) {

@@ -74,6 +74,9 @@ func appendDeadLetter(dst []byte, l *broker.DeadLetter) []byte {
 	dst = httpx.AppendTime(dst, "enqueuedAt", l.EnqueuedAt, httpx.LayoutMillis)
 	dst = httpx.AppendInt(dst, "attempts", l.Attempts)
 	dst = httpx.AppendTextIf(dst, "originalProducerSub", l.HasProducer, l.Producer)
+	if l.LastError != "" {
+		dst = httpx.AppendText(dst, "lastError", l.LastError)
+	}
 	if l.Headers != nil {
 		dst = httpx.AppendRaw(dst, "headers", l.Headers)
 	}

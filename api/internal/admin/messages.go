@@ -133,6 +133,9 @@ func appendMessageDetail(dst []byte, d *broker.MessageDetail) []byte {
 	dst = httpx.AppendText(dst, "task", task)
 	dst = httpx.AppendBool(dst, "isEncrypted", d.WasEncrypted)
 	dst = httpx.AppendTextIf(dst, "errorMessage", d.Dead, d.Error)
+	if d.LastError != "" {
+		dst = httpx.AppendText(dst, "lastError", d.LastError)
+	}
 	dst = httpx.AppendInt(dst, "retryCount", d.Retries)
 	dst = httpx.AppendKey(dst, "consumerGroups")
 	dst = httpx.AppendList(dst, len(d.Groups), func(dst []byte, i int) []byte {

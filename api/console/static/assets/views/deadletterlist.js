@@ -51,7 +51,7 @@ export function lettersCard(page, queue) {
         { title: 'Transaction id', style: 'name', cell: (l) => h('button', { class: 'plain', type: 'button', onclick: () => showLetter(l) }, code(clip(l.transactionId, 100))) },
         { title: 'Partition', style: 'name wide', cell: (l) => l.partition },
         { title: 'Group', style: 'name wide', cell: (l) => groupName(l.consumerGroup) },
-        { title: 'Error', style: 'fill wide', cell: (l) => errorStart(l.errorMessage) },
+        { title: 'Error', style: 'fill wide', cell: (l) => errorStart(l.lastError ? `${l.errorMessage}: ${l.lastError}` : l.errorMessage) },
         { title: 'Failed', style: 'number wide', cell: (l) => when(l.failedAt) },
         may('work') && { title: actionsTitle(), style: 'actions', cell: (l) => [button('Replay', () => replayLetter(l), 'small'), button('Delete', () => deleteSelection([l]), 'small')] },
       ]),
@@ -77,6 +77,7 @@ function showLetter(l) {
     h('h2', {}, title),
     facts([
       ['Error', errorText(l.errorMessage)],
+      ['Last error of a worker', l.lastError && errorText(l.lastError)],
       ['Group', groupName(l.consumerGroup)],
       ['Original', link(messageHref(l), `${l.partition}, offset ${l.offset}`)],
       ['Pushed', dateTime(l.enqueuedAt)],

@@ -51,6 +51,7 @@ const details = (m) => facts([
   ['Message id', code(m.id)],
   ['Trace id', m.traceId && code(m.traceId)],
   ['Error', m.errorMessage && errorText(m.errorMessage)],
+  ['Last error of a worker', m.lastError && errorText(m.lastError)],
 ]);
 
 /** @param {Message} m */

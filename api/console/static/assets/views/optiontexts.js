@@ -18,6 +18,7 @@ export const OPTIONS = [
     { name: 'retryScope', label: 'Retries count for each', words: ['partition', 'message'], meaning: 'With “partition”, the messages of a batch share the retries. With “message”, each has its own.' },
     { name: 'redeliveryDelayMs', label: 'Retry delay', unit: 'ms', meaning: 'How long a partition waits after a failure.' },
     { name: 'redeliveryDelayMaxMs', label: 'Longest retry delay', unit: 'ms', meaning: 'The delay doubles with each failure up to this. With 0 it stays the same.' },
+    { name: 'redeliveryJitterPercent', label: 'Retry jitter', unit: '%', meaning: 'Lengthens each retry delay by a random share of up to this, so that retries spread out.' },
     { name: 'maxDeliveries', label: 'Delivery limit', unit: 'times', meaning: 'Gives up a message that is never acknowledged, such as one that crashes its worker. 0 means no limit.' },
     { name: 'requireLease', label: 'Require a lease', toggle: true, meaning: 'Rejects acks that do not name their lease.' },
   ]],

@@ -1,0 +1,57 @@
+package cluster
+
+import (
+	"errors"
+	"testing"
+
+	"gotest.tools/v3/assert"
+
+	"queend/broker"
+	"queend/internal/state"
+)
+
+// failNext pops a message and fails it with an error text.
+func failNext(t *testing.T, b *broker.Broker) (partition string) {
+	got := pop(t, b)
+	m := got.Messages[0]
+	results, err := b.Ack(t.Context(), state.DefaultTenant, "", []broker.AckItem{{
+		TxnID: m.TxnID, Partition: m.PartitionUUID.String(), Lease: got.LeaseID.String(),
+		Signal: broker.Failed, Error: "declined", DelayMS: -1,
+	}})
+	assert.Assert(t, err == nil && results[0].Success, err)
+	return m.Partition
+}
+
+// skipNext skips a message into the dead letters, and returns the last error that it has there.
+func skipNext(t *testing.T, b *broker.Broker, partition string) string {
+	_, err := b.Skip(t.Context(), broker.SkipRequest{Tenant: state.DefaultTenant, Queue: "q", Partition: partition, DeadLetter: true})
+	assert.NilError(t, err)
+	page, err := b.DeadLetters(t.Context(), broker.DeadLetterQuery{Tenant: state.DefaultTenant, Limit: 1})
+	assert.NilError(t, err)
+	return page.Letters[0].LastError
+}
+
+func TestALastErrorWaitsForTheUpgradeAndThenOutlivesItsLeader(t *testing.T) {
+	c := startCluster(t, func(c testCluster) {
+		_, _, err := initAt(c[0].config.Broker, c[0].address, 2)
+		assert.NilError(t, err)
+	})
+	leader, b := c.leader()
+	setJitter := func() error {
+		settings := []broker.Setting{{Name: "redeliveryJitterPercent", Int: 10}}
+		_, err := b.Configure(t.Context(), broker.Configure{Tenant: state.DefaultTenant, Queue: "q", Settings: settings})
+		return err
+	}
+	push(t, b, 0, 1)
+	assert.Equal(t, skipNext(t, b, failNext(t, b)), "")
+	var refusal *broker.Refusal
+	assert.Assert(t, errors.As(setJitter(), &refusal) && refusal.Code == broker.CodeClusterVersion)
+
+	eventually(t, "the version is raised", func() bool { return leader.Upgrade(t.Context()) == nil })
+	assert.NilError(t, setJitter())
+	push(t, b, 1, 2)
+	partition := failNext(t, b)
+	leader.stop()
+	_, b = c.leader()
+	assert.Equal(t, skipNext(t, b, partition), "declined")
+}
