@@ -40,6 +40,8 @@ func TestTheStatusOfAQueueFollowsItsEventsAndTheClock(t *testing.T) {
 	leased := r.pop(1)
 	r.wantStatus("behind 2")
 	leased.ack("b=failed")
+	r.wantStatus("behind 2")
+	r.pop(1).ack("b=failed")
 	r.wantStatus("blocked 2")
 	r.pass(Minute)
 	r.pop(2).ack("b=completed c=completed")

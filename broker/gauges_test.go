@@ -40,6 +40,8 @@ func TestGaugesFollowEveryChangeAndTheClock(t *testing.T) {
 	r.pass(6 * Minute)
 	r.wantGauges("lag 2, leased 0, blocked 0, dead 1")
 	r.pop(1).ack("b=failed")
+	r.wantGauges("lag 2, leased 0, blocked 0, dead 1")
+	r.pop(1).ack("b=failed")
 	r.wantGauges("lag 2, leased 0, blocked 1, dead 1")
 	_, err := r.b.Seek(t.Context(), SeekRequest{Tenant: DefaultTenant, Queue: "q", To: SeekTarget{ToEnd: true}})
 	r.must(err)

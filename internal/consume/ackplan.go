@@ -41,6 +41,7 @@ type ackTarget struct {
 	batch       *batchIDs     // ids of the leased batch; nil: not cached
 	deadLetters []deadletter.Entry
 	retried     *deadletter.Failure // see settlement
+	exhausted   int64               // likewise
 	done        int64               // accepted items
 	traffic     traffic.Traffic
 }
@@ -128,8 +129,12 @@ func (a *ackPlan) account(target *ackTarget) {
 	if target.batch != nil && !target.cursor.Leased(a.rec.Timestamp) {
 		a.svc.Batches.Drop(cursorKey{target.Partition.ID, target.Group.ID})
 	}
+	if target.exhausted > 0 {
+		a.svc.delivery.NoteExhausted(target.Partition, target.Group, target.exhausted, a.rec.Timestamp)
+	}
 	if f := target.retried; f != nil {
-		a.svc.delivery.NoteFailure(target.Partition, target.Group, f.At, f.Text)
+		delayed := target.cursor.Inflight != nil && target.cursor.Inflight.NotBefore > 0
+		a.svc.delivery.NoteFailure(target.Partition, target.Group, f.At, f.Text, delayed)
 	}
 	delivery.Of(target.Group).AckRate.Add(a.rec.Timestamp, target.done)
 	a.svc.traffic.Record(target.Partition.Queue, a.rec.Timestamp, &target.traffic)
@@ -264,6 +269,7 @@ func (a *ackPlan) settle(target *ackTarget, ownsLease bool, entries []ackEntry) 
 		out = s.settle() // the cursor stops at a message that cannot be filed
 	}
 	target.cursor, target.retried = out.cursor, cmp.Or(out.retried, target.retried)
+	target.exhausted += out.exhausted
 	if target.deadLetters == nil {
 		target.deadLetters = filings
 	} else {

@@ -57,10 +57,11 @@ type settling struct {
 
 // settlement is the result of settling.
 type settlement struct {
-	cursor  *state.Cursor // the same pointer if nothing changed
-	filed   []deadletter.Failure
-	results []AckResult         // one per item
-	retried *deadletter.Failure // the message that failed and will be redelivered, or nil
+	cursor    *state.Cursor // the same pointer if nothing changed
+	filed     []deadletter.Failure
+	results   []AckResult         // one per item
+	retried   *deadletter.Failure // the message that failed and will be redelivered, or nil
+	exhausted int64               // messages that have failed after at least one retry, and get no more
 }
 
 // verdict merges the items that name one offset (R22).
@@ -87,6 +88,9 @@ func (s *settling) settle() settlement {
 	next, released, whole := s.next(&adv, verdicts)
 	out := settlement{cursor: next, results: s.results(&adv, released)}
 	for _, v := range adv.terminal {
+		if v.signal == Failed && s.retries(v.at) > 0 {
+			out.exhausted++
+		}
 		if s.files(v) {
 			out.filed = append(out.filed, s.failure(v))
 		}

@@ -66,6 +66,8 @@ type Group struct {
 	Polls    Polls
 	Progress traffic.Tally                // messages that its cursors have passed
 	Damaged  map[queend.PartitionID]error // partitions whose next message cannot be read
+	Moves    map[queend.PartitionID]Move
+	Hasty    Exhausted // messages that have used up their retries without a delay
 }
 
 // Arm sets a timer that examines a partition for a group at due or earlier. It ignores a deleted

@@ -14,7 +14,17 @@ type Failure struct {
 	Text   string // the ack's error, shortened
 	Count  int64  // failures in a row of the message at Offset
 	Caller Caller // who held the lease
+	Hasty  bool   // it is retried without a delay
 }
+
+// Exhausted counts messages that have used up their retries.
+type Exhausted struct {
+	Messages int64 // since the last pause of ExhaustedMemory
+	Last     int64 // when the last of them did
+}
+
+// ExhaustedMemory is for how long a message that has used up its retries is worth mentioning.
+const ExhaustedMemory = state.Hour
 
 type failureKey struct {
 	partition queend.PartitionID
@@ -26,15 +36,27 @@ const MaxFailureText = 256
 
 // NoteFailure records that the message at off has failed. It must be called before the ack is
 // applied, while the cursor still has its lease and its previous retry count.
-func (d *Dispatcher) NoteFailure(p *state.Partition, g *state.Group, off queend.Offset, text string) {
+func (d *Dispatcher) NoteFailure(p *state.Partition, g *state.Group, off queend.Offset, text string, delayed bool) {
 	f, cur := d.failures.use(failureKey{p.ID, g.ID}), p.Cursors.Find(g.ID)
 	if f.Offset != off || cur == nil || cur.Inflight == nil || cur.Inflight.Retry == 0 {
 		f.Count = 0
 	}
-	*f = Failure{Offset: off, Text: Shorten(text, MaxFailureText), Count: f.Count + 1}
+	*f = Failure{Offset: off, Text: Shorten(text, MaxFailureText), Count: f.Count + 1, Hasty: !delayed}
 	if cur.HasLease() {
 		f.Caller = d.Holder(cur)
 	}
+}
+
+// NoteExhausted records that n messages of a partition have used up their retries.
+func (d *Dispatcher) NoteExhausted(p *state.Partition, g *state.Group, n, now int64) {
+	if f := d.LastFailure(p, g); f == nil || !f.Hasty {
+		return
+	}
+	x := &Of(g).Hasty
+	if now-x.Last >= ExhaustedMemory {
+		x.Messages = 0
+	}
+	x.Messages, x.Last = x.Messages+n, now
 }
 
 // Shorten cuts a text after n bytes. It returns a copy, which does not keep a long text in memory.

@@ -42,6 +42,7 @@ func (d *Dispatcher) PartitionRemoving(p *state.Partition) {
 	for cur := range p.Cursors.All() {
 		if g := d.State.Groups[cur.Group]; g != nil {
 			d.leaseDropped(p, g, cur)
+			delete(Of(g).Moves, p.ID)
 		}
 	}
 }

@@ -21,6 +21,7 @@ func (d *Dispatcher) Restore() {
 		for cur := range p.Cursors.All() {
 			if g := d.State.Groups[cur.Group]; g != nil {
 				d.leaseHeld(p, g, cur)
+				restoreMove(Of(g), p.ID, cur, d.Started)
 			}
 		}
 		d.UpdateAllGroups(p)
@@ -65,7 +66,7 @@ func (d *Dispatcher) Appended(p *state.Partition) {
 	d.Fetches.arrived(p)
 }
 
-// CursorChanged updates the index of leases and the readiness of the partition.
+// CursorChanged updates the index of leases, and the progress and the readiness of the partition.
 func (d *Dispatcher) CursorChanged(p *state.Partition, g *state.Group, old, cur *state.Cursor) {
 	if !old.HasLease() || !cur.HasLease() || old.Inflight.Lease != cur.Inflight.Lease {
 		d.leaseDropped(p, g, old)
@@ -77,6 +78,7 @@ func (d *Dispatcher) CursorChanged(p *state.Partition, g *state.Group, old, cur 
 			d.noteProgress(p, g, old, cur)
 		}
 	}
+	noteMove(Of(g), p.ID, old, cur, d.State.LastTimestamp)
 	if cur == nil {
 		delete(Of(g).Hints, p.ID) // it may hold the offset of the cursor instead of the implied one
 	}

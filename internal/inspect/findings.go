@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"queend/internal/delivery"
 	"queend/internal/state"
 )
 
@@ -25,7 +26,7 @@ func (e *evidence) findings() (found []Finding) {
 	for _, rule := range []func([]Finding) *Finding{
 		e.popsOff, e.groupPaused, e.damage, e.messageFailing, e.leasesExpiring, e.messageUnacked, e.leaseHeld,
 		e.notPolled, e.noWorker, e.hotPartition, e.workersBehind, e.startedLate,
-		e.retryDelayed, e.processingDelayed, e.windowOpen, e.queueFull, e.pushesSpooled, e.healthy,
+		e.retryDelayed, e.processingDelayed, e.windowOpen, e.queueFull, e.pushesSpooled, e.immediateRetries, e.healthy,
 	} {
 		if f := rule(found); f != nil {
 			found = append(found, *f)
@@ -115,7 +116,7 @@ func (e *evidence) messageFailing([]Finding) *Finding {
 	}
 	s, failure := &t.example, e.rows[t].Failure
 	charged := s.inflight().Retry
-	f := e.about(t, CauseMessageFailing, problemIf(charged >= repeatedFailures || s.state == RetryDelay && s.until-e.now >= lateAfter))
+	f := e.about(t, CauseMessageFailing, problemIf(charged >= repeatedFailures && s.stuckOnFailure(e.now) || s.longRetry(e.now)))
 	f.Count, f.Error, f.Worker = cmp.Or(failure.Count, charged), failure.Text, failure.Caller
 	f.Remedy = "Fix the cause of the error in the worker. If the message itself is bad, skip it into the dead letters, from where it can be replayed."
 	if failure.Count == 0 {
@@ -137,6 +138,9 @@ func (e *evidence) messageFailing([]Finding) *Finding {
 			f.Remedy = fmt.Sprintf("Fix the cause of the error in the worker. The worker should also ack the messages before it, from offset %d on: until then they are delivered again each time.", s.head)
 		}
 	}
+	if failure.Hasty {
+		f.Remedy += " " + delayAdvice
+	}
 	f.Summary += behind(s.lag - int64(*f.Offset-s.head) - 1)
 	if s.state == RetryDelay {
 		f.Summary += fmt.Sprintf(" The next attempt is in %s.", span(s.until-e.now))
@@ -147,6 +151,23 @@ func (e *evidence) messageFailing([]Finding) *Finding {
 	}
 	f.Summary += fmt.Sprintf(" After %s the message %s, and the partition moves on.%s", count(max(e.options.RetryLimit-charged, 0)+1, "more failure"), fate,
 		t.others("has a failing message too", "have failing messages too"))
+	return f
+}
+
+const delayAdvice = "If the failures can be temporary, set the queue's redeliveryDelayMs, so that the retries do not follow each other at once."
+
+func (e *evidence) immediateRetries([]Finding) *Finding {
+	x := &e.hasty
+	if x.Messages == 0 || e.now-x.Last >= delivery.ExhaustedMemory || e.options.RedeliveryDelayMS > 0 {
+		return nil
+	}
+	f := &Finding{Cause: CauseImmediateRetries, Severity: SeverityNotice, Messages: x.Messages, Since: x.Last, Remedy: delayAdvice}
+	f.Summary = fmt.Sprintf("%s used up %s retries, the last one %s ago. The queue retries a failed message immediately, "+
+		"so even a short outage of a service that the workers need is enough for that.",
+		count(x.Messages, "message"), agree(x.Messages, "its", "their"), span(e.now-x.Last))
+	if state.FilesDeadLetters(&e.options) {
+		f.Remedy += " Replay the dead letters once the cause is fixed."
+	}
 	return f
 }
 
@@ -177,9 +198,9 @@ func (e *evidence) messageUnacked([]Finding) *Finding {
 		*f.Offset, *f.Partition, times(f.Count), count(t.example.lag, "message"), t.others("has the same trouble", "have the same trouble"))
 	f.Remedy = "Check whether a message of the batch crashes or hangs the worker, and if so skip it into the dead letters."
 	if limit := e.options.MaxDeliveries; limit > 0 {
-		f.Remedy += fmt.Sprintf(" The queue's maxDeliveries gives up on a message by itself once it has been delivered %s.", times(limit))
+		f.Remedy += fmt.Sprintf(" The queue's maxDeliveries gives up on a message by itself once it has been delivered %s without an ack. A retry is an ack.", times(limit))
 	} else {
-		f.Remedy += " Such deliveries do not count against retryLimit, so set the queue's maxDeliveries to have the broker give up by itself."
+		f.Remedy += " Such deliveries do not count against retryLimit, so set the queue's maxDeliveries to have the broker give up on a message that is never acked."
 	}
 	return f
 }
@@ -187,11 +208,11 @@ func (e *evidence) messageUnacked([]Finding) *Finding {
 func (e *evidence) leaseHeld([]Finding) *Finding {
 	t := &e.leased
 	lease := t.example.inflight()
-	held := e.now - lease.Claimed
-	if t.partitions == 0 || held < longLease {
+	held, still := e.now-lease.Claimed, e.now-t.example.stillSince()
+	if t.partitions == 0 || still < longLease {
 		return nil
 	}
-	f := e.about(t, CauseLeaseHeld, problemIf(held >= blockedLease))
+	f := e.about(t, CauseLeaseHeld, problemIf(still >= blockedLease))
 	f.Worker, f.Lease, f.Since, f.Partitions, f.Messages = e.oldestHolder, lease.Lease, lease.Claimed, 1, t.example.lag
 	f.Summary = fmt.Sprintf("Partition %q has been leased to %s for %s, and no other worker can get its %s meanwhile. The lease ends in %s unless it is extended.",
 		*f.Partition, who(f.Worker), span(held), count(f.Messages, "message"), span(f.Until-e.now))
@@ -374,8 +395,11 @@ func (e *evidence) pushesSpooled([]Finding) *Finding {
 	}
 }
 
+// aboutThePast are the causes whose notices do not explain why a message waits now.
+var aboutThePast = []Cause{CauseStartedLate, CauseImmediateRetries}
+
 func (e *evidence) healthy(found []Finding) *Finding {
-	if slices.ContainsFunc(found, func(f Finding) bool { return isProblem(f) || f.Cause != CauseStartedLate }) {
+	if slices.ContainsFunc(found, func(f Finding) bool { return isProblem(f) || !slices.Contains(aboutThePast, f.Cause) }) {
 		return nil
 	}
 	f := &Finding{Cause: CauseHealthy, Severity: SeverityOK, Messages: e.lag, Summary: "Nothing is stuck. ", Remedy: "Nothing needs to be done."}

@@ -36,6 +36,8 @@ type standing struct {
 	until     int64 // when the state ends by itself, or 0
 	damaged   bool  // set whatever the state, as is failing
 	failing   bool  // a message that is not done has been acked as failed
+	failures  int64 // of that message, or if that is forgotten of the partition
+	move      delivery.Move
 }
 
 // inflight returns the lease and the retry counts, which are zero if there are none.
@@ -48,7 +50,7 @@ func (s *standing) inflight() *state.Inflight {
 
 var noInflight state.Inflight
 
-// When a partition counts as blocked.
+// When a partition counts as blocked. Both count from the last move of its cursor.
 const (
 	blockedAttempts = 3                // deliveries that neither completed nor failed
 	blockedLease    = 5 * state.Minute // how long a lease has been held
@@ -57,15 +59,39 @@ const (
 // unsettled reports whether the head keeps being delivered without an ack that completes or fails it.
 func (s *standing) unsettled() bool {
 	f := s.inflight()
-	if s.partition.Queue.Options.RetryPerMessage && (f.Retry > 0 || s.head > f.AttemptStart) {
+	if s.partition.Queue.Options.RetryPerMessage && f.Retry > 0 {
 		return false // Retry leaves out the failures of earlier messages, which Attempts has counted
 	}
-	return s.lag > 0 && f.Attempts-f.Retry >= blockedAttempts && s.head <= f.AttemptEnd
+	return s.lag > 0 && s.unfailed() >= blockedAttempts && s.head <= f.AttemptEnd
+}
+
+// unfailed returns how often the head has been delivered without a failure.
+func (s *standing) unfailed() int64 {
+	return s.inflight().Attempts - s.inflight().Retry - s.move.Unfailed
+}
+
+// stillSince returns when the lease began, or when the cursor last moved under it.
+func (s *standing) stillSince() int64 { return max(s.inflight().Claimed, s.move.At) }
+
+// longRetry reports whether the next attempt is so far away that the messages will be late.
+func (s *standing) longRetry(now int64) bool {
+	return s.state == RetryDelay && s.until-now >= lateAfter
+}
+
+// stuckOnFailure reports whether a failing message holds up the partition. It does not if the cursor
+// has moved in the last delivery, or if this is the first failure since the cursor moved.
+func (s *standing) stuckOnFailure(now int64) bool {
+	if !s.failing {
+		return false
+	}
+	committed := s.cursor.Committed
+	moving := committed >= s.inflight().AttemptStart || s.failures < repeatedFailures && committed != queend.NoOffset
+	return !moving || s.longRetry(now)
 }
 
 // blocked reports whether something is wrong with the head, so that the messages behind it wait.
 func (s *standing) blocked(now int64) bool {
-	return s.damaged || s.failing || s.unsettled() || s.state == Leased && now-s.inflight().Claimed >= blockedLease
+	return s.damaged || s.stuckOnFailure(now) || s.unsettled() || s.state == Leased && now-s.stillSince() >= blockedLease
 }
 
 // judge fills in s from memory and from what lookup, which may be nil, has loaded. It returns false
@@ -78,10 +104,12 @@ func (svc *Service) judge(s *standing, lookup *store.IDLookup, g *state.Group, p
 		if o := &p.Queue.Options; !s.exact && p.LastPush+max(o.DelayedProcessing, o.WindowBuffer)*state.Second > now {
 			sure = svc.readOldest(s, lookup) && sure // the timestamp decides whether it is held back
 		}
-		s.damaged = delivery.Of(g).Damaged[p.ID] != nil
+		s.damaged, s.move = delivery.Of(g).Damaged[p.ID] != nil, delivery.Of(g).Moves[p.ID]
 		if s.inflight().Retry > 0 && pos.Redelivers() {
-			f := svc.delivery.LastFailure(p, g)
-			s.failing = f == nil || f.Offset >= s.head
+			s.failing, s.failures = true, s.inflight().Retry
+			if f := svc.delivery.LastFailure(p, g); f != nil {
+				s.failing, s.failures = f.Offset >= s.head, f.Count
+			}
 		}
 		s.state, s.until = svc.pendingState(s, g, pos, now)
 	}

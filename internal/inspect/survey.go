@@ -19,12 +19,12 @@ type survey struct {
 	// The partitions in each condition. The comment says which of them is the example.
 	backlog    tally // the largest lag
 	ready      tally // the oldest head
-	leased     tally // the oldest lease
+	leased     tally // the lease under which the cursor has been still for longest
 	retryDelay tally // the first to end, as for delayed and window
 	delayed    tally
 	window     tally
 	damaged    tally // the largest lag
-	failing    tally // the most failures
+	failing    tally // a blocked one with the most failures
 	unsettled  tally // the most deliveries
 	passed     tally // the most messages from before the group's start, which are what it counts
 
@@ -85,18 +85,19 @@ func (v *survey) add(s *standing, now int64) {
 	if s.until != 0 {
 		v.changes = min(v.changes, s.until)
 	}
-	f := s.inflight()
 	switch s.state {
 	case Ready:
 		v.ready.add(s, s.lag, -s.oldest)
 	case Leased:
-		v.leased.add(s, s.lag, -f.Claimed)
-		if tooOld := f.Claimed + blockedLease; tooOld > now {
+		v.leased.add(s, s.lag, -s.stillSince())
+		if tooOld := s.stillSince() + blockedLease; tooOld > now {
 			v.changes = min(v.changes, tooOld)
 		}
 	case RetryDelay:
 		if !s.failing {
 			v.retryDelay.add(s, s.lag, -s.until)
+		} else if s.longRetry(now) {
+			v.changes = min(v.changes, s.until-lateAfter+1)
 		}
 	case Delayed:
 		v.delayed.add(s, s.lag, -s.until)
@@ -114,17 +115,18 @@ func (v *survey) add(s *standing, now int64) {
 	if s.state == Ready || s.state == Leased {
 		v.oldestDue = min(v.oldestDue, s.oldest)
 	}
-	if !s.blocked(now) {
-		return
+	if s.blocked(now) {
+		v.blocked++
 	}
-	v.blocked++
 	switch {
 	case s.damaged:
 		v.damaged.add(s, s.lag, s.lag)
 	case s.unsettled():
-		v.unsettled.add(s, s.lag, f.Attempts)
+		v.unsettled.add(s, s.lag, s.unfailed())
+	case s.stuckOnFailure(now):
+		v.failing.add(s, s.lag, s.inflight().Retry)
 	case s.failing:
-		v.failing.add(s, s.lag, f.Retry)
+		v.failing.add(s, s.lag, 0)
 	}
 }
 
@@ -153,6 +155,6 @@ func (v *survey) oldestAge(now int64) int64 { return max(now-v.oldest, 0) }
 // unattended reports whether messages are ready while no worker is busy. A worker that holds a lease
 // is taken to be busy, until that lease has become a problem.
 func (v *survey) unattended(now int64) bool {
-	busy := v.leased.partitions > 1 || v.leased.partitions == 1 && now-v.leased.example.inflight().Claimed < blockedLease
+	busy := v.leased.partitions > 1 || v.leased.partitions == 1 && now-v.leased.example.stillSince() < blockedLease
 	return v.ready.partitions > 0 && !busy
 }
