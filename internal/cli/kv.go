@@ -181,10 +181,11 @@ func (r *remote) expectFlag(op *client.KVOp) {
 
 // parseNumber keeps a number as text, because the broker's sums are more exact than a float.
 func parseNumber(text string, into *json.Number) error {
-	if _, err := json.Marshal(json.Number(text)); err != nil || text == "" {
+	number := json.Number(unpadded(text))
+	if _, err := json.Marshal(number); err != nil || number == "" {
 		return fmt.Errorf("%q is not a number such as 5, -1 or 0.25", text)
 	}
-	*into = json.Number(text)
+	*into = number
 	return nil
 }
 

@@ -3,6 +3,7 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -16,6 +17,7 @@ import (
 //   - read -yes= as true, so an unset shell variable could confirm a purge;
 //   - trim arguments, and read the payload " -json" as a flag;
 //   - reject the payload -hello, and ignore all flags after the payload -5;
+//   - read the number 0600 as octal;
 //   - read the arguments beside -help as help topics;
 //   - run the subcommand in "dlq -group g purge" without the flag before it.
 //
@@ -41,12 +43,12 @@ func normalize(cmd *cli.Command, words []string) ([]string, error) {
 		case !takesValue && hasValue && value == "":
 			return nil, fmt.Errorf(`invalid boolean value "" for -%s`, name)
 		case !takesValue || hasValue:
-			flags = append(flags, "--"+name+"="+value)
+			flags = append(flags, flagWord(cmd, name, value))
 		case i+1 == len(words):
 			return nil, fmt.Errorf("flag needs an argument: -%s", name)
 		default:
 			i++
-			flags = append(flags, "--"+name+"="+words[i])
+			flags = append(flags, flagWord(cmd, name, words[i]))
 		}
 	}
 	if len(cmd.Commands) > 0 && len(args) > 0 {
@@ -55,14 +57,34 @@ func normalize(cmd *cli.Command, words []string) ([]string, error) {
 	return slices.Concat(flags, []string{"--"}, args), nil
 }
 
-func lookupFlag(cmd *cli.Command, name string) (known, takesValue bool) {
+// flagWord joins a flag and its value.
+func flagWord(cmd *cli.Command, name, value string) string {
+	if _, isInt := findFlag(cmd, name).(*cli.IntFlag); isInt {
+		value = unpadded(value)
+	}
+	return "--" + name + "=" + value
+}
+
+var paddedNumber = regexp.MustCompile(`^([+-]?)(?:0_?)+([0-9][0-9_.]*)$`)
+
+// unpadded removes the leading zeros of a decimal number, with which Go would read it as octal.
+// A number that names its base, such as 0x10, cannot be misread and stays as it is.
+func unpadded(number string) string { return paddedNumber.ReplaceAllString(number, "$1$2") }
+
+// findFlag returns nil if cmd has no such flag.
+func findFlag(cmd *cli.Command, name string) cli.Flag {
 	for _, f := range cmd.Flags {
 		if slices.Contains(f.Names(), name) {
-			_, isBool := f.(*cli.BoolFlag)
-			return true, !isBool
+			return f
 		}
 	}
-	return false, false
+	return nil
+}
+
+func lookupFlag(cmd *cli.Command, name string) (known, takesValue bool) {
+	f := findFlag(cmd, name)
+	_, isBool := f.(*cli.BoolFlag)
+	return f != nil, f != nil && !isBool
 }
 
 var errUnknownArgument = errors.New("unknown argument")

@@ -3,8 +3,12 @@ package cli
 import (
 	"encoding/json"
 	"fmt"
+	"io"
+	"strconv"
 	"strings"
 	"testing"
+
+	"gotest.tools/v3/assert"
 
 	"queend/internal/exit"
 )
@@ -73,7 +77,9 @@ func TestCommandLinesKeepTheirMeaning(t *testing.T) {
 		{"dlq|list|list", exit.Empty, `queue "list"`},
 		{"dump|-", exit.Failure, "-"},
 		{"peek|-n|0x3e9|q", exit.Usage, "1001 is not"},
-		{"peek|-n|01751|q", exit.Usage, "1001 is not"},
+		{"peek|-n|01751|q", exit.Usage, "1751 is not"},
+		{"peek|-n=-0_099|q", exit.Usage, "-99 is not"},
+		{"peek|-n|0o1751|q", exit.Usage, "1001 is not"},
 		{"peek|-n=+1_001|q", exit.Usage, "1001 is not"},
 		{"peek|-n|-1|q", exit.Usage, "-1 is not"},
 		{"peek|-n|1e2|q", exit.Usage, "invalid value"},
@@ -133,4 +139,29 @@ func TestOnlyServeAndNoCommandStartTheBroker(t *testing.T) {
 	f(words("verfy|-json|d"), `did you mean "verify"?`)
 	f(words("serve|d"), "usage:")
 	f(words("-v"), "not defined")
+}
+
+func TestPaddedNumbersAreDecimal(t *testing.T) {
+	s := newTestBroker(t)
+	assert.Equal(t, s.stdoutOf(exit.OK, "kv", "incr", "n", "k", "010", "-max", "0010.5", "-forever"), "10\n")
+	for text, want := range map[string]int{"0600": 600, "09": 9, "000": 0, "010s": 10, "0_10": 10, "1_000": 1000, "0x10": 16} {
+		c := &console{stdout: io.Discard, stderr: io.Discard}
+		cmd, seconds := c.newCommand("test", "", "", ""), -1
+		cmd.secondsFlag(&seconds, "ttl", "")
+		assert.NilError(t, cmd.action(0, 0, func() int { return exit.OK }).Run(t.Context(), []string{"test", "--ttl=" + text}))
+		assert.Equal(t, seconds, want, text)
+	}
+}
+
+func FuzzDigitsAreReadAsDecimal(f *testing.F) {
+	for _, seed := range []string{"0", "-0", "0600", "+008", "100"} {
+		f.Add(seed)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		if want, err := strconv.ParseInt(text, 10, 64); err == nil {
+			got, err := strconv.ParseInt(unpadded(text), 0, 64)
+			assert.NilError(t, err)
+			assert.Equal(t, got, want)
+		}
+	})
 }

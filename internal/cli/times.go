@@ -73,7 +73,7 @@ func (cmd *command) spanFlag(p *time.Duration, name, usage string) {
 // secondsFlag stores a number of seconds in *p. It reads a number as intFlag does, or a span.
 func (cmd *command) secondsFlag(p *int, name, usage string) {
 	cmd.eachFlag(name, usage, func(text string) error {
-		if n, err := strconv.ParseInt(text, 0, 0); err == nil {
+		if n, err := strconv.ParseInt(unpadded(text), 0, 0); err == nil {
 			*p = int(n)
 			return nil
 		}
