@@ -100,7 +100,7 @@ func (s *backupSink) fromBroker(c *console, url, path, token string) error {
 	if err != nil {
 		return err
 	}
-	err = writeNew(path, func(out io.Writer) error { return s.fetch(url, token, have, out) }, func(temp string) {
+	err = writeNew(path, func(out io.Writer) error { return s.fetch(c, url, token, have, out) }, func(temp string) {
 		if n, err := saveParts(temp, path+partSuffix, have); err != nil {
 			fmt.Fprintf(c.stderr, "queend backup: nothing could be kept of what came: %v\n", err)
 		} else if n > 0 {

@@ -92,8 +92,8 @@ func saveParts(temp, path string, before *parts) (kept int, err error) {
 
 // fetch downloads the backup of a running broker and verifies it as it arrives. The
 // broker omits the files in have, which are copied from there instead.
-func (s *backupSink) fetch(url, token string, have *parts, out io.Writer) error {
-	remote, err := openClient(url, token, nil)
+func (s *backupSink) fetch(c *console, url, token string, have *parts, out io.Writer) error {
+	remote, err := c.openClient(url, token, nil)
 	if err != nil {
 		return err
 	}

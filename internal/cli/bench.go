@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"net/http"
 	"os"
 	"os/signal"
 	"strings"
@@ -60,8 +59,6 @@ func benchCommand(c *console) *cli.Command {
 	b.intFlag(&b.partitions, "partitions", "number of partitions; each push goes to one")
 	b.intFlag(&b.connections, "connections", "concurrent requests")
 	b.stringFlag(&b.prefix, "prefix", "how the name of the queue starts, for a token that is limited to some queues")
-	// The default transport keeps only two idle connections, and would reconnect for the rest.
-	b.caller = &http.Client{Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, MaxIdleConnsPerHost: maxBenchConnections}}
 	return b.action(0, 0, b.run)
 }
 
@@ -81,7 +78,6 @@ func (b *benchOptions) run() int {
 	if err := b.check(); err != nil {
 		return b.usageError(err)
 	}
-	defer b.caller.CloseIdleConnections()
 	b.queue = b.prefix + strings.ToLower(rand.Text())
 	// Deleting the queue before it exists proves that it can be cleaned up afterwards.
 	if _, err := request(b.remote, b.DeleteQueue, b.queue); err != nil {

@@ -38,8 +38,9 @@ type console struct {
 	interactive    bool // a person can answer questions
 	colour         bool // the standard output shows colours
 
-	args []string // the command line as it was given
-	code int      // the exit code, set by the command that ran
+	args     []string // the command line as it was given
+	code     int      // the exit code, set by the command that ran
+	warnings warnings
 }
 
 // commands returns the command tree, in the order of the help.

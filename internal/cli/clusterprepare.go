@@ -91,7 +91,7 @@ func (s *memberSetup) awaitVerdict(others []string) (peer string) {
 	for said := ""; ; time.Sleep(5 * clusterPoll) {
 		var unknown []string
 		for _, address := range others {
-			if in, err := isInCluster(caller, own, address); err != nil {
+			if in, err := s.isInCluster(caller, own, address); err != nil {
 				unknown = append(unknown, fmt.Sprintf("%s (%v)", address, err))
 			} else if in {
 				return address
@@ -108,7 +108,7 @@ func (s *memberSetup) awaitVerdict(others []string) (peer string) {
 }
 
 // isInCluster asks the member at a peer address, on the scheme and port of the URL own.
-func isInCluster(caller *http.Client, own, address string) (bool, error) {
+func (s *memberSetup) isInCluster(caller *http.Client, own, address string) (bool, error) {
 	u, err := url.Parse(own)
 	if err != nil {
 		return false, err
@@ -118,7 +118,7 @@ func isInCluster(caller *http.Client, own, address string) (bool, error) {
 		return false, err
 	}
 	u.Host = net.JoinHostPort(host, u.Port())
-	health, err := getHealth(caller, u.String())
+	health, err := s.c.getHealth(caller, u.String())
 	if err != nil {
 		return false, err
 	}

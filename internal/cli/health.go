@@ -34,7 +34,7 @@ respond, is still starting, or cannot write.`)
 			// Nothing secret is sent, and no proxy is used.
 			base, caller.Transport = config.LocalURL(env), &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
 		}
-		health, err := getHealth(caller, base)
+		health, err := c.getHealth(caller, base)
 		if err != nil {
 			cmd.note("%v", err)
 			return exit.Failure
@@ -63,8 +63,8 @@ respond, is still starting, or cannot write.`)
 	})
 }
 
-func getHealth(caller *http.Client, base string) (client.Health, error) {
-	remote, err := openClient(base, "", caller)
+func (c *console) getHealth(caller *http.Client, base string) (client.Health, error) {
+	remote, err := c.openClient(base, "", caller)
 	if err != nil {
 		return client.Health{}, err
 	}

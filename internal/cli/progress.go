@@ -6,6 +6,8 @@ import (
 	"time"
 )
 
+const eraseLine = "\r\x1b[K"
+
 // progress is a status line for long operations. It prints only to a terminal.
 type progress struct {
 	w     io.Writer
@@ -19,14 +21,14 @@ func (c *console) progress() *progress { return &progress{w: c.stderr, on: isTer
 func (p *progress) update(format string, args ...any) {
 	if p.on && time.Since(p.shown) > 200*time.Millisecond {
 		p.shown = time.Now()
-		fmt.Fprint(p.w, "\r\x1b[K", escape(fmt.Sprintf(format, args...)))
+		fmt.Fprint(p.w, eraseLine, escape(fmt.Sprintf(format, args...)))
 	}
 }
 
 // end erases the line.
 func (p *progress) end() {
 	if p.on && !p.shown.IsZero() {
-		fmt.Fprint(p.w, "\r\x1b[K")
+		fmt.Fprint(p.w, eraseLine)
 	}
 }
 

@@ -30,7 +30,6 @@ type remote struct {
 	url, token, tenant string
 	json               bool
 	timeout            time.Duration
-	caller             *http.Client // nil for the default
 }
 
 const tokenUsage = "bearer token (default: QUEEND_TOKEN or QUEEND_TOKEN_FILE, which other users cannot see)"
@@ -67,7 +66,7 @@ func (r *remote) connect() int {
 	if base == "" {
 		base, origin = cmp.Or(config.NewEnvironment(r.c.environ).Get("QUEEND_URL"), defaultURL), "QUEEND_URL"
 	}
-	if r.Client, err = openClient(base, token, r.caller); err != nil {
+	if r.Client, err = r.c.openClient(base, token, nil); err != nil {
 		return r.usageError(fmt.Errorf("%s: %w", origin, err))
 	}
 	if r.timeout <= 0 {
@@ -79,8 +78,10 @@ func (r *remote) connect() int {
 // openClient returns the client of a command. It is verbatim, because a command reports an
 // unreachable broker at once, and must not repeat a push to a queue without deduplication.
 // caller may be nil.
-func openClient(url, token string, caller *http.Client) (*client.Client, error) {
-	return client.Open(client.Config{URLs: []string{url}, Token: token, HTTPClient: caller, Verbatim: true})
+func (c *console) openClient(url, token string, caller *http.Client) (*client.Client, error) {
+	return client.Open(client.Config{
+		URLs: []string{url}, Token: token, HTTPClient: caller, Verbatim: true, OnWarning: c.printWarning,
+	})
 }
 
 // chooseTenant applies -tenant. It fails if the broker has no tenants, because such a

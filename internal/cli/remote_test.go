@@ -84,6 +84,9 @@ func (s *testBroker) run(code int, stdin string, args ...string) (stdout, stderr
 	if got := c.run(args); got != code {
 		s.Fatalf("%v: exit %d, want %d\n%s%s", args, got, code, out.String(), errs.String())
 	}
+	if strings.Contains(errs.String(), "the broker warns") {
+		s.Errorf("%v: a request of the command caused a warning:\n%s", args, errs.String())
+	}
 	return out.String(), errs.String()
 }
 
