@@ -54,7 +54,10 @@ func auditCommand(c *console) *cli.Command {
 			if e.Uncertain {
 				action = styled{yellow, e.Action + " (uncertain)"}
 			}
-			return []any{e.Time, orDash(e.Subject), e.Address, action, orDash(e.Queue), orDash(e.Group), orDash(e.Partition), compact(e.Details)}
+			return []any{
+				e.Time, orDash(e.Subject), detail{e.Address}, action, orDash(e.Queue), orDash(e.Group), orDash(e.Partition),
+				excerpt{compact(e.Details)},
+			}
 		})
 		return exit.OK
 	})

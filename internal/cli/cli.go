@@ -26,6 +26,7 @@ import (
 func Run(args, environ []string, stdout, stderr io.Writer) int {
 	c := &console{environ: environ, stdin: os.Stdin, stdout: stdout, stderr: stderr}
 	c.interactive, c.colour = canAsk(os.Stdin, stderr), isTerminal(stdout) && allowsColour(environ)
+	c.width, c.errWidth = terminalWidth(stdout), terminalWidth(stderr)
 	return c.run(args)
 }
 
@@ -37,6 +38,8 @@ type console struct {
 	stdout, stderr io.Writer
 	interactive    bool // a person can answer questions
 	colour         bool // the standard output shows colours
+
+	width, errWidth int // of the terminals of the two outputs, and 0 without one
 
 	args     []string // the command line as it was given
 	code     int      // the exit code, set by the command that ran

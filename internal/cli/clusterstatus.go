@@ -53,7 +53,8 @@ func (c *console) printCluster(view *client.Cluster) {
 	if view.Spare >= 0 {
 		spare = fmt.Sprintf("%d more may fail", view.Spare)
 	}
-	c.printf("cluster %s, version %d, term %d, %s, %s\n", escape(orDash(view.ID)), view.Version, view.Term, count(view.Voters, "voter"), spare)
+	c.printf("%s\n", paragraph(c.width, "", fmt.Sprintf("cluster %s, version %d, term %d, %s, %s",
+		orDash(view.ID), view.Version, view.Term, count(view.Voters, "voter"), spare)))
 	t := c.newTable(memberColumns)
 	for _, m := range view.Members {
 		role := "follower"
@@ -67,7 +68,8 @@ func (c *console) printCluster(view *client.Cluster) {
 			t.row(id, m.Address, role, styled{red, "no"}, "-", "-", "-", "-")
 			continue
 		}
-		t.row(id, m.Address, role, styled{green, "yes"}, int64(m.Lag), fmt.Sprintf("%+dms", m.ClockOffsetMS), int64(m.MaxVersion), memberNote(&m, view.Self))
+		t.row(id, m.Address, role, styled{green, "yes"}, int64(m.Lag), detail{fmt.Sprintf("%+dms", m.ClockOffsetMS)},
+			detail{int64(m.MaxVersion)}, memberNote(&m, view.Self))
 	}
 	t.flush()
 }

@@ -123,7 +123,24 @@ func (cmd *command) arg(i int) string {
 
 // note writes a line to the standard error. Subcommands use their parent's name.
 func (cmd *command) note(format string, args ...any) {
-	cmd.c.printError(strings.Join(cmd.spec.Path()[:2], " "), format, args...)
+	cmd.c.printError(cmd.prefix(), format, args...)
+}
+
+func (cmd *command) prefix() string { return strings.Join(cmd.spec.Path()[:2], " ") }
+
+// explain is note for a text that belongs to the result, and so fits the terminal like that.
+func (cmd *command) explain(format string, args ...any) {
+	fmt.Fprintln(cmd.c.stderr, paragraph(cmd.c.errWidth, "", cmd.prefix()+": "+fmt.Sprintf(format, args...)))
+}
+
+// suggest is explain for a text that ends in a result of commandLine.
+func (cmd *command) suggest(text, line string) {
+	if cmd.c.errWidth == 0 {
+		cmd.note("%s: %s", text, line)
+		return
+	}
+	cmd.explain("%s:", text)
+	fmt.Fprintln(cmd.c.stderr, cmd.c.pasteable(cmd.c.errWidth, "  ", line))
 }
 
 // usageError reports an invalid flag value and returns the exit code for it.

@@ -135,7 +135,8 @@ func (l *dlqOptions) list() int {
 				l.printJSON(d)
 				continue
 			}
-			t.row(d.FailedAt, d.Partition, d.ConsumerGroup, d.RetryCount, d.TransactionID, styled{red, truncate(d.ErrorMessage, 60)}, payloadText(d.Data))
+			t.row(detail{d.FailedAt}, d.Partition, d.ConsumerGroup, detail{d.RetryCount}, d.TransactionID,
+				excerpt{styled{red, truncate(d.ErrorMessage, 60)}}, excerpt{payloadText(d.Data)})
 		}
 		at += len(page.Messages)
 		left -= len(page.Messages)

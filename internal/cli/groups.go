@@ -70,8 +70,9 @@ func (r *remote) printGroups(groups []client.Group) {
 	for _, g := range groups {
 		state := styled{map[string]style{"Lagging": yellow, "Dead": red}[g.State], g.State}
 		status := cmp.Or(known[client.Subscription{Queue: g.QueueName, Group: g.Name}], "-")
-		t.row(g.Name, g.QueueName, g.PartitionCursors, g.PartitionsWithLag, highlight(yellow, g.TotalLag),
-			fmt.Sprintf("%.0fs", g.MaxTimeLag), g.Consumers, state, g.SubscriptionMode, styled{statusStyles[status], status})
+		t.row(g.Name, g.QueueName, detail{g.PartitionCursors}, detail{g.PartitionsWithLag}, highlight(yellow, g.TotalLag),
+			fmt.Sprintf("%.0fs", g.MaxTimeLag), detail{g.Consumers}, detail{state}, detail{g.SubscriptionMode},
+			styled{statusStyles[status], status})
 	}
 	t.flush()
 }

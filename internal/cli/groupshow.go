@@ -99,5 +99,8 @@ func groupPartitionCells(p *client.GroupPartition) []any {
 	if p.LastError == "" {
 		failure = styled{plain, "-"}
 	}
-	return []any{p.Partition, highlight(yellow, p.Lag), age, state, timeUntil(p.Until), offset, id, p.RetryCount, cmp.Or(p.Worker, p.Address, "-"), failure}
+	return []any{
+		p.Partition, highlight(yellow, p.Lag), age, state, detail{timeUntil(p.Until)}, detail{offset}, detail{id},
+		detail{p.RetryCount}, detail{cmp.Or(p.Worker, p.Address, "-")}, excerpt{failure},
+	}
 }

@@ -139,7 +139,7 @@ func kvListCommand(c *console) *cli.Command {
 		rows, err := collect(r, n, r.keyPages(r.arg(0), prefix))
 		r.noteEncryptedRows(rows...)
 		return printList(r, fmt.Sprintf("matching keys in namespace %q", r.arg(0)), rowColumns, rows, err, func(row *client.KVRow) []any {
-			return []any{row.Key, row.Version, timeUntil(row.ExpiresAt), payloadText(row.Value)}
+			return []any{row.Key, row.Version, timeUntil(row.ExpiresAt), excerpt{payloadText(row.Value)}}
 		})
 	})
 }

@@ -47,8 +47,8 @@ func leasesCommand(c *console) *cli.Command {
 		return page.Leases, page.NextAfter, err
 	}
 	return listWork(r, "leases", leaseColumns, page, func(l *client.Lease) []any {
-		return []any{l.Queue, l.Group, l.Partition, styled{cyan, orDash(l.Worker)}, orDash(l.Address), orDash(l.Subject),
-			l.Messages, timeSince(l.Since), timeUntil(l.Until), l.ID}
+		return []any{l.Queue, l.Group, l.Partition, styled{cyan, orDash(l.Worker)}, detail{orDash(l.Address)},
+			detail{orDash(l.Subject)}, detail{l.Messages}, detail{timeSince(l.Since)}, timeUntil(l.Until), l.ID}
 	})
 }
 
@@ -61,8 +61,8 @@ func workersCommand(c *console) *cli.Command {
 		return page.Workers, page.NextAfter, err
 	}
 	return listWork(r, "workers", workerColumns, page, func(w *client.Worker) []any {
-		return []any{w.Queue, w.Group, styled{cyan, orDash(w.Worker)}, orDash(w.Address), orDash(w.Subject),
-			timeSince(w.LastPollAt), w.Waiting, w.Leases, highlight(red, w.ExpiredLeases)}
+		return []any{w.Queue, w.Group, styled{cyan, orDash(w.Worker)}, detail{orDash(w.Address)},
+			detail{orDash(w.Subject)}, timeSince(w.LastPollAt), detail{w.Waiting}, w.Leases, highlight(red, w.ExpiredLeases)}
 	})
 }
 

@@ -62,7 +62,7 @@ func (r *remote) printMessages(messages []client.Message, cols columns, cell fun
 		return exit.Empty
 	}
 	printRows(r, cols, messages, func(m *client.Message) []any {
-		return []any{m.CreatedAt, m.Partition, m.Offset, cell(m), m.TransactionID, payloadText(m.Data)}
+		return []any{detail{m.CreatedAt}, m.Partition, m.Offset, cell(m), m.TransactionID, excerpt{payloadText(m.Data)}}
 	})
 	return exit.OK
 }

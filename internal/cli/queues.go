@@ -61,7 +61,8 @@ func queuesCommand(c *console) *cli.Command {
 		}
 		t := c.newTable(queueColumns)
 		for _, q := range all {
-			t.row(q.Name, q.Partitions, q.Messages.Total, highlight(yellow, q.Messages.Pending), q.Messages.Processing, formatBytes(q.RetainedBytes))
+			t.row(q.Name, detail{q.Partitions}, q.Messages.Total, highlight(yellow, q.Messages.Pending), q.Messages.Processing,
+				detail{formatBytes(q.RetainedBytes)})
 		}
 		t.flush()
 		return exit.OK
@@ -95,7 +96,8 @@ func (r *remote) partitions(queue string) int {
 		if p.NewestMessage != nil {
 			newest = *p.NewestMessage
 		}
-		t.row(p.Name, p.Stats.Total, highlight(yellow, p.Stats.Pending), p.Stats.Processing, highlight(red, p.Stats.DeadLetter), newest)
+		t.row(p.Name, p.Stats.Total, highlight(yellow, p.Stats.Pending), p.Stats.Processing, highlight(red, p.Stats.DeadLetter),
+			detail{newest})
 	}
 	t.flush()
 	return exit.OK

@@ -113,15 +113,15 @@ func (r *remote) listAttention() int {
 		return []any{a.Queue, cmp.Or(a.Group, "-"), styled{statusStyles[a.Status], a.Status}, a.Lag, formatAge(float64(a.OldestAgeSeconds))}
 	})
 	if report.PopMaintenance || report.PushMaintenance {
-		r.note("maintenance is on; to see which kind, run: %s", r.commandLine("maintenance", nil))
+		r.suggest("maintenance is on; to see which kind, run", r.commandLine("maintenance", nil))
 	}
 	if unmeasured > 0 {
-		r.note("the broker is still measuring %s; try again in a moment", count(unmeasured, "queue"))
+		r.explain("the broker is still measuring %s; try again in a moment", count(unmeasured, "queue"))
 	}
 	if len(rows) > 0 {
-		r.note("for the reasons, name a queue: %s", r.commandLine("why", nil, rows[0].Queue))
+		r.suggest("for the reasons, name a queue", r.commandLine("why", nil, rows[0].Queue))
 	} else {
-		r.note("no backlog needs attention in %s; name a queue to examine it in full", count(len(report.Queues)-unmeasured, "queue"))
+		r.explain("no backlog needs attention in %s; name a queue to examine it in full", count(len(report.Queues)-unmeasured, "queue"))
 	}
 	return exit.OK
 }

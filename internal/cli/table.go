@@ -3,7 +3,8 @@ package cli
 import (
 	"fmt"
 	"strings"
-	"unicode/utf8"
+
+	"github.com/rivo/uniseg"
 )
 
 // columns defines a table. The heading and the explanation in the help both come from
@@ -44,27 +45,42 @@ func highlight(s style, n int64) styled {
 	return styled{s, n}
 }
 
+// These wrap the cells of a column that gives way on a narrow terminal. Any other cell is printed
+// whole, because people copy names and ids.
+type (
+	excerpt struct{ cell any } // free text, which may be cut
+	detail  struct{ cell any } // of less interest, so it may be left out
+)
+
 // table aligns rows of cells on the standard output. It does not use text/tabwriter,
 // which would count colour sequences as text.
 type table struct {
-	c      *console
-	rows   [][]tableCell
-	widths []int
+	c       *console
+	headed  bool // the first row is the heading
+	rows    [][]tableCell
+	columns []tableColumn
 }
 
 type tableCell struct {
-	text  string // escaped and painted
-	width int
+	text  string // escaped
+	style style
 }
 
-// newTable starts a table. Without columns it has no heading.
+// tableColumn is the layout of one column.
+type tableColumn struct {
+	index, width    int
+	excerpt, detail bool
+	filled          bool // a row has something in it
+}
+
+// newTable starts a table. Without columns it has no heading, and each row is a name and a value.
 func (c *console) newTable(cols columns) *table {
-	t := &table{c: c}
+	t := &table{c: c, headed: len(cols) > 0}
 	var heading []any
 	for _, col := range cols {
 		heading = append(heading, styled{bold, col.name})
 	}
-	if heading != nil {
+	if t.headed {
 		t.row(heading...)
 	}
 	return t
@@ -73,28 +89,46 @@ func (c *console) newTable(cols columns) *table {
 func (t *table) row(values ...any) {
 	cells := make([]tableCell, len(values))
 	for i, value := range values {
-		cell, ok := value.(styled)
-		if !ok {
-			cell.value = value
+		if i == len(t.columns) {
+			t.columns = append(t.columns, tableColumn{index: i})
 		}
-		text := escape(fmt.Sprint(cell.value))
-		cells[i] = tableCell{t.c.paint(cell.style, text), utf8.RuneCountInString(text)}
-		if i == len(t.widths) {
-			t.widths = append(t.widths, 0)
+		col := &t.columns[i]
+		switch v := value.(type) {
+		case excerpt:
+			value, col.excerpt = v.cell, true
+		case detail:
+			value, col.detail = v.cell, true
 		}
-		t.widths[i] = max(t.widths[i], cells[i].width)
+		if v, ok := value.(styled); ok {
+			value, cells[i].style = v.value, v.style
+		}
+		cells[i].text = escape(fmt.Sprint(value))
+		col.width = max(col.width, uniseg.StringWidth(cells[i].text))
+		col.filled = col.filled || len(t.rows) > 0 && orDash(cells[i].text) != "-"
 	}
 	t.rows = append(t.rows, cells)
 }
 
+// flush prints the table. A pipe or a file gets all of it, with one line for each row.
 func (t *table) flush() {
+	if t.c.width == 0 || lineWidth(t.columns) <= t.c.width {
+		t.print(t.columns)
+	} else {
+		t.printFitted()
+	}
+}
+
+func (t *table) print(cols []tableColumn) {
 	for _, cells := range t.rows {
 		var line strings.Builder
-		for i, cell := range cells {
-			line.WriteString(cell.text)
-			if i < len(cells)-1 {
-				line.WriteString(strings.Repeat(" ", t.widths[i]-cell.width+2))
+		padding := 0
+		for _, col := range cols {
+			if col.index >= len(cells) {
+				break
 			}
+			text := cutToWidth(cells[col.index].text, col.width)
+			line.WriteString(strings.Repeat(" ", padding) + t.c.paint(cells[col.index].style, text))
+			padding = col.width - uniseg.StringWidth(text) + columnGap
 		}
 		t.c.printf("%s\n", line.String())
 	}

@@ -3,6 +3,7 @@ package cli
 import (
 	"io"
 	"os"
+	"strings"
 
 	"golang.org/x/term"
 
@@ -17,6 +18,19 @@ func isTerminal(w io.Writer) bool {
 	}
 	f, ok := w.(*os.File)
 	return ok && platform.UseTerminal(f)
+}
+
+// terminalWidth returns the columns of the terminal that w writes to, or 0 if that is none or does not tell.
+func terminalWidth(w io.Writer) int {
+	f, ok := w.(*os.File)
+	if !ok {
+		return 0
+	}
+	width, _, err := term.GetSize(int(f.Fd()))
+	if err != nil {
+		return 0
+	}
+	return width
 }
 
 // canAsk reports whether a person would see a question on stderr and can answer it.
@@ -50,4 +64,9 @@ func (c *console) paint(s style, text string) string {
 		return escape(text)
 	}
 	return "\x1b[" + string(s) + "m" + escape(text) + "\x1b[0m"
+}
+
+// paintFirst styles the first occurrence of part in a text that is escaped already.
+func (c *console) paintFirst(text string, s style, part string) string {
+	return strings.Replace(text, part, c.paint(s, part), 1)
 }

@@ -51,7 +51,7 @@ func timerListCommand(c *console) *cli.Command {
 		}
 		timers, err := collect(r, n, r.timerPages(r.arg(0)))
 		return printList(r, fmt.Sprintf("timers for queue %q", r.arg(0)), timerColumns, timers, err, func(t *client.Timer) []any {
-			return []any{t.Key, t.Partition, t.DeliverAt, describeCron(t), orDash(truncate(t.LastError, 100))}
+			return []any{t.Key, detail{t.Partition}, t.DeliverAt, describeCron(t), excerpt{orDash(truncate(t.LastError, 100))}}
 		})
 	})
 }

@@ -27,9 +27,9 @@ func (r *remote) pendingTimers(queue string) (_ client.TimerQueue, found bool) {
 // noteTimersStay warns of the timers that a command which empties a queue leaves behind.
 func (r *remote) noteTimersStay(queue, consequence string) {
 	if q, found := r.pendingTimers(queue); found {
-		r.note("queue %q has %s; %s", queue, count(q.Timers, "pending timer"), consequence)
-		r.note("to list the timers, run: %s", r.commandLine("timer list", nil, queue))
-		r.note("to cancel one, run: %s", r.commandLine("timer cancel", nil, queue, "KEY"))
+		r.explain("queue %q has %s; %s", queue, count(q.Timers, "pending timer"), consequence)
+		r.suggest("to list the timers, run", r.commandLine("timer list", nil, queue))
+		r.suggest("to cancel one, run", r.commandLine("timer cancel", nil, queue, "KEY"))
 	}
 }
 
@@ -41,11 +41,11 @@ func (r *remote) noteTimersDue(queue string) {
 	}
 	timers := count(q.Timers, "pending timer")
 	if due, err := time.Parse(time.RFC3339Nano, q.NextDeliverAt); err != nil || time.Since(due) < overdueAfter {
-		r.note("queue %q has %s; the next is due at %s", queue, timers, q.NextDeliverAt)
+		r.explain("queue %q has %s; the next is due at %s", queue, timers, q.NextDeliverAt)
 		return
 	}
-	r.note("queue %q has %s, and the first is overdue since %s. Timers wait while maintenance has -timers-fire disabled or -push on, "+
+	r.explain("queue %q has %s, and the first is overdue since %s. Timers wait while maintenance has -timers-fire disabled or -push on, "+
 		"while the disk is nearly full, and while the queue is at maxMessages or maxBytes", queue, timers, q.NextDeliverAt)
-	r.note("to see the switches, run: %s", r.commandLine("maintenance", nil))
-	r.note("to see the errors of the timers, run: %s", r.commandLine("timer list", nil, queue))
+	r.suggest("to see the switches, run", r.commandLine("maintenance", nil))
+	r.suggest("to see the errors of the timers, run", r.commandLine("timer list", nil, queue))
 }

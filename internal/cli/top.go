@@ -151,16 +151,17 @@ func (t *topOptions) print(w io.Writer, before, now *sample, queues []client.Que
 		fmt.Fprint(w, "\x1b[H\x1b[2J")
 	}
 	o := &now.overview
-	fmt.Fprintf(w, "%s  %d queues, %d partitions, %d pending, %d processing, %d dead letters\n\n",
+	totals := fmt.Sprintf("%s  %d queues, %d partitions, %d pending, %d processing, %d dead letters",
 		now.at.Format(time.TimeOnly), o.Queues, o.Partitions, o.Messages.Pending, o.Messages.Processing, o.Messages.DeadLetter)
+	t.c.printf("%s\n\n", paragraph(t.c.width, "", totals))
 	if now.pauses != "" {
-		t.c.printf("%s\n\n", now.pauses)
+		t.c.printf("%s\n\n", paragraph(t.c.width, "", now.pauses))
 	}
 	rows := t.c.newTable(topColumns)
 	for _, q := range queues[:min(len(queues), t.lines)] {
 		in, out := rates(before, now, q.Name)
-		rows.row(q.Name, fmt.Sprintf("%.1f", in), fmt.Sprintf("%.1f", out), highlight(yellow, q.Messages.Pending), q.Messages.Processing,
-			q.Messages.Total, formatBytes(q.RetainedBytes))
+		rows.row(q.Name, fmt.Sprintf("%.1f", in), fmt.Sprintf("%.1f", out), highlight(yellow, q.Messages.Pending),
+			detail{q.Messages.Processing}, detail{q.Messages.Total}, detail{formatBytes(q.RetainedBytes)})
 	}
 	rows.flush()
 }

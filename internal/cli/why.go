@@ -143,15 +143,16 @@ func (r *remote) printDiagnosis(d diagnosis) {
 	if d.Group != "" {
 		heading = fmt.Sprintf("group %q on %s", d.Group, heading)
 	}
-	r.c.printf("%s: %s left\n", r.c.paint(bold, heading), count(d.Lag, "message"))
+	title := paragraph(r.c.width, "", fmt.Sprintf("%s: %s left", heading, count(d.Lag, "message")))
+	r.c.printf("%s\n", r.c.paintFirst(title, bold, heading))
 	for _, f := range d.Findings {
 		colour := cmp.Or(map[string]style{"problem": red, "ok": green}[f.Severity], yellow)
-		r.c.printf("\n  %s %s\n", r.c.paint(colour, f.Severity+":"), escape(f.Summary))
+		r.c.printf("\n%s\n", r.c.paintFirst(paragraph(r.c.width, "  ", f.Severity+": "+f.Summary), colour, f.Severity+":"))
 		if f.Severity != "ok" {
-			r.c.printf("  %s\n", escape(f.Remedy))
+			r.c.printf("%s\n", paragraph(r.c.width, "  ", f.Remedy))
 		}
 		for _, s := range f.Commands {
-			r.c.printf("  %s:\n    %s\n", s.Purpose, r.c.paint(cyan, s.Command))
+			r.c.printf("%s\n%s\n", paragraph(r.c.width, "  ", s.Purpose+":"), r.c.pasteable(r.c.width, "    ", s.Command))
 		}
 	}
 }

@@ -1,0 +1,65 @@
+package cli
+
+import (
+	"regexp"
+	"strings"
+
+	"github.com/rivo/uniseg"
+)
+
+// The widths in this file count the cells of a terminal, of which a character takes up to two.
+
+// cutToWidth shortens text to at most width, between two characters, and marks the cut.
+func cutToWidth(text string, width int) string {
+	if uniseg.StringWidth(text) <= width {
+		return text
+	}
+	end := 0
+	for characters := uniseg.NewGraphemes(text); characters.Next(); {
+		if width -= characters.Width(); width < 1 {
+			break
+		}
+		_, end = characters.Positions()
+	}
+	return text[:end] + "…"
+}
+
+// wrap breaks text at spaces into lines of at most width. A longer word stays whole, because it may be an id.
+func wrap(text string, width int) []string { return fillLines(strings.Split(text, " "), width) }
+
+func fillLines(words []string, width int) (lines []string) {
+	start, used := 0, -1
+	for i, word := range words {
+		needed := 1 + uniseg.StringWidth(word)
+		if i > start && used+needed > width {
+			lines = append(lines, strings.Join(words[start:i], " "))
+			start, used = i, -1
+		}
+		used += needed
+	}
+	return append(lines, strings.Join(words[start:], " "))
+}
+
+// paragraph returns text, escaped and with indent before each line. With the width 0 that is one line.
+func paragraph(width int, indent, text string) string {
+	if width == 0 {
+		return indent + escape(text)
+	}
+	return indent + strings.Join(wrap(escape(text), width-len(indent)), "\n"+indent)
+}
+
+// quotedWord matches one result of shellQuote.
+var quotedWord = regexp.MustCompile(`(?:'[^']*'|\\.|[^ '\\])+`)
+
+// pasteable is paragraph for a result of commandLine, which it paints. A shell joins the lines again.
+func (c *console) pasteable(width int, indent, command string) string {
+	const continued, deeper = ` \`, "  "
+	lines := []string{command}
+	if width > 0 && len(indent)+uniseg.StringWidth(command) > width {
+		lines = fillLines(quotedWord.FindAllString(command, -1), width-len(indent+deeper+continued))
+	}
+	for i := range lines {
+		lines[i] = c.paint(cyan, lines[i])
+	}
+	return indent + strings.Join(lines, continued+"\n"+indent+deeper)
+}
