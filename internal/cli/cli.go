@@ -58,19 +58,33 @@ func (c *console) commands() *cli.Command {
 		}
 		return serve()
 	})
-	root.spec.Commands = []*cli.Command{
-		serveCommand(c), demoCommand(c), verifyCommand(c), repairCommand(c), dumpCommand(c), backupCommand(c), restoreCommand(c),
-		queuesCommand(c), queueCommand(c), groupsCommand(c), groupCommand(c),
-		whyCommand(c), leasesCommand(c), workersCommand(c), dlqCommand(c),
-		peekCommand(c), searchCommand(c), pushCommand(c), popCommand(c), ackCommand(c), releaseCommand(c), tailCommand(c), topCommand(c),
-		kvCommand(c), lockCommand(c), timerCommand(c), streamsCommand(c),
-		healthCommand(c), auditCommand(c), maintenanceCommand(c), clusterCommand(c), benchCommand(c),
-		exportCommand(c), importCommand(c), configCommand(c), tokenCommand(c), keyCommand(c),
-		completionCommand(c, root.spec), manCommand(c), versionCommand(c), helpCommand(c),
+	topics := []topic{
+		{"Broker", []*cli.Command{
+			serveCommand(c), demoCommand(c), configCommand(c), healthCommand(c), maintenanceCommand(c), clusterCommand(c),
+			benchCommand(c),
+		}},
+		{"Queues", []*cli.Command{
+			queuesCommand(c, "queues"), queueCommand(c), groupsCommand(c, "groups"), groupCommand(c), topCommand(c),
+			whyCommand(c), leasesCommand(c), workersCommand(c),
+		}},
+		{"Messages", []*cli.Command{
+			pushCommand(c), popCommand(c), ackCommand(c), releaseCommand(c), peekCommand(c), searchCommand(c), tailCommand(c),
+			dlqCommand(c),
+		}},
+		{"State", []*cli.Command{kvCommand(c), lockCommand(c), timerCommand(c), streamsCommand(c)}},
+		{"Data", []*cli.Command{
+			backupCommand(c), restoreCommand(c), exportCommand(c), importCommand(c), verifyCommand(c), repairCommand(c),
+			dumpCommand(c),
+		}},
+		{"Security", []*cli.Command{tokenCommand(c), keyCommand(c), auditCommand(c)}},
+		{"Program", []*cli.Command{completionCommand(c, root.spec), manCommand(c), versionCommand(c), helpCommand(c)}},
+	}
+	for _, t := range topics {
+		root.spec.Commands = append(root.spec.Commands, t.Commands...)
 	}
 	root.spec.Writer, root.spec.ErrWriter = c.stdout, c.stderr
 	root.spec.UsageText = "queend [-data DIR] [-profile MODE]\nqueend COMMAND [flags] [arguments]"
-	root.spec.Metadata = map[string]any{"Settings": config.Settings(), "ExitCodes": exit.Codes}
+	root.spec.Metadata = map[string]any{"Topics": topics, "Settings": config.Settings(), "ExitCodes": exit.Codes}
 	// The library would add its help command at every level, where it would hide a
 	// queue or a file named "help" or "h".
 	root.spec.HideHelpCommand = true

@@ -24,7 +24,7 @@ func TestVersionIsPrinted(t *testing.T) {
 }
 
 func TestHelpNamesEverySetting(t *testing.T) {
-	code, out, _ := start(t, nil, "-help")
+	code, out, _ := start(t, nil, "help", "settings")
 	if code != exit.OK {
 		t.Fatalf("exit %d", code)
 	}

@@ -12,9 +12,10 @@ import (
 )
 
 func groupCommand(c *console) *cli.Command {
-	return c.newParent("group", "show, move, pause or delete a consumer group",
-		"Works on one consumer group. queend groups lists them all. The group of pops that\nname none is called "+client.DefaultGroup+".",
-		groupShowCommand(c), groupSeekCommand(c), groupPauseCommand(c), groupResumeCommand(c), groupSkipCommand(c), groupDeleteCommand(c))
+	return c.newParent("group", "list, show, move, pause or delete consumer groups",
+		"Lists the consumer groups, or works on one. The group of pops that name none is\ncalled "+client.DefaultGroup+".",
+		groupsCommand(c, "group list"), groupShowCommand(c), groupSeekCommand(c), groupPauseCommand(c),
+		groupResumeCommand(c), groupSkipCommand(c), groupDeleteCommand(c))
 }
 
 // findSubscription returns a group on a queue, or an error that names what does not exist.

@@ -24,8 +24,9 @@ var groupColumns = columns{
 	{"STATUS", "whether its messages move; queend why gives the reason"},
 }
 
-func groupsCommand(c *console) *cli.Command {
-	r := c.newRemote("groups", "", "list consumer groups and their lag",
+// groupsCommand returns the command that is called both "groups" and "group list".
+func groupsCommand(c *console, name string) *cli.Command {
+	r := c.newRemote(name, "", "list consumer groups and their lag",
 		"Lists the consumer groups with their lag, one line per group and queue."+groupColumns.help("Columns")+statuses.help("Statuses"))
 	var queue, group string
 	r.stringFlag(&queue, "queue", "list only the groups of this queue")

@@ -8,6 +8,7 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"queend/internal/build"
+	"queend/internal/config"
 	"queend/internal/exit"
 )
 
@@ -26,24 +27,40 @@ Flags:
 
 	commandHelp = "Usage: {{.UsageText}}\n\n{{.Description}}\n" + commandList + flagList
 
+	// rootHelp fits a screen of 24 lines and 80 columns, with the next prompt.
 	rootHelp = `queend: {{.Usage}}.
 
 Usage:
-{{indent 2 .UsageText}}
+  queend [-data DIR] [-profile MODE]   serve the HTTP API on PORT (6632)
+  queend COMMAND [flags] [arguments]
 
-{{.Description}}
-` + commandList + `
+Commands:
+{{range .Metadata.Topics}}  {{printf "%-9s" .Name}}{{range .Commands}} {{.Name}}{{end}}
+{{end}}
 First steps, with the broker running:
-  curl -X POST localhost:6632/api/v1/push -d '{"items":[{"queue":"jobs","payload":{"n":1}}]}'
-  curl 'localhost:6632/api/v1/pop/queue/jobs?batch=1'
-` + flagList + `
-Environment (name, default, effect):
-{{range .Metadata.Settings}}{{printf "  %-30s %-14s %s" .Name (or .Default "-") .Effect}}
+  curl localhost:6632/api/v1/push -d '{"items":[{"queue":"jobs","payload":1}]}'
+  curl localhost:6632/api/v1/pop/queue/jobs
+
+queend help COMMAND    the flags of one command
+queend help commands   what each command does, and the exit codes
+queend help settings   the environment variables
+`
+
+	commandsHelp = `Usage: queend COMMAND [flags] [arguments]
+` + commandList + `
+Flags without a command:
+{{range .VisibleFlags}}  {{.}}
 {{end}}
 Exit codes:
 {{range .Metadata.ExitCodes}}  {{.Code}}  {{.Meaning}}
 {{end}}`
 )
+
+// topic is one line of commands in rootHelp.
+type topic struct {
+	Name     string
+	Commands []*cli.Command
+}
 
 // The library takes the format of its help from package variables.
 func init() {
@@ -53,19 +70,41 @@ func init() {
 }
 
 func helpCommand(c *console) *cli.Command {
-	cmd := c.newCommand("help", "[COMMAND]", "print the help of queend or of a command", "Prints the same text as queend -help or queend COMMAND -help.")
-	cmd.spec.ShellComplete = func(_ context.Context, help *cli.Command) { c.printCommands(help.Root()) }
+	cmd := c.newCommand("help", "[COMMAND|commands|settings]", "print the help of queend or of a command",
+		`Prints the same text as queend -help or queend COMMAND -help. help commands says
+what each command does, and help settings lists the environment variables.`)
+	cmd.spec.ShellComplete = func(_ context.Context, help *cli.Command) {
+		c.printCommands(help.Root())
+		c.printf("commands\nsettings\n")
+	}
 	return cmd.action(0, 2, func() int {
-		switch topic, rest := findCommand(cmd.spec.Root(), cmd.args); {
+		root := cmd.spec.Root()
+		switch strings.Join(cmd.args, " ") {
+		case "commands":
+			cli.HelpPrinter(c.stdout, commandsHelp, root)
+			return exit.OK
+		case "settings":
+			c.printSettings()
+			return exit.OK
+		}
+		switch named, rest := findCommand(root, cmd.args); {
 		case len(rest) > 0:
-			return cmd.usageError(unknownCommand(topic, rest[0]))
-		case len(cmd.args) == 0:
-			cli.HelpPrinter(c.stdout, rootHelp, topic)
+			return cmd.usageError(unknownCommand(named, rest[0]))
+		case named == root:
+			cli.HelpPrinter(c.stdout, rootHelp, root)
 		default:
-			cli.HelpPrinter(c.stdout, commandHelp, topic)
+			cli.HelpPrinter(c.stdout, commandHelp, named)
 		}
 		return exit.OK
 	})
+}
+
+func (c *console) printSettings() {
+	t := c.newTable(columns{{name: "SETTING"}, {name: "DEFAULT"}, {name: "EFFECT"}})
+	for _, s := range config.Settings() {
+		t.row(s.Name, orDash(s.Default), s.Effect)
+	}
+	t.flush()
 }
 
 // printUsage prints how cmd is called and returns the exit code of a usage error.

@@ -1,16 +1,15 @@
 package cli
 
 import (
-	"flag"
 	"fmt"
-	"os"
+	"slices"
 	"strings"
 	"testing"
 
+	"gotest.tools/v3/golden"
+
 	"queend/internal/exit"
 )
-
-var update = flag.Bool("update", false, "rewrite testdata/help.txt")
 
 func TestHelpMatchesTheGoldenFile(t *testing.T) {
 	topics := []string{""}
@@ -30,11 +29,19 @@ func TestHelpMatchesTheGoldenFile(t *testing.T) {
 			}
 		}
 	}
-	const path = "testdata/help.txt"
-	if *update {
-		fileWith(t, path, all.String())
+	_, commands, _ := start(t, nil, "help", "commands")
+	fmt.Fprintf(&all, "$ queend help commands\n%s", commands)
+	golden.Assert(t, all.String(), "help.txt")
+}
+
+func TestHelpFitsOneScreenAndNamesEveryCommand(t *testing.T) {
+	_, help, _ := start(t, nil, "help")
+	if lines := strings.Count(help, "\n"); lines >= 24 || widestLine(help) >= 80 {
+		t.Errorf("%d lines of up to %d columns:\n%s", lines, widestLine(help), help)
 	}
-	if golden, err := os.ReadFile(path); err != nil || string(golden) != all.String() {
-		t.Errorf("the help differs from %s (%v); run go test ./internal/cli -run Golden -update and review the diff", path, err)
+	for _, cmd := range new(console).commands().VisibleCommands() {
+		if !slices.Contains(strings.Fields(help), cmd.Name) {
+			t.Errorf("%s is not in the help", cmd.Name)
+		}
 	}
 }

@@ -37,7 +37,7 @@ func TestAMistakeIsAnsweredWithTheNextStep(t *testing.T) {
 			t.Errorf("%s prints %q", line, out)
 		}
 	}
-	for _, line := range []string{"queue list", "dlq orders", "group stop g q", "queue merge q", "queue de q"} {
+	for _, line := range []string{"queue stats", "dlq orders", "group stop g q", "queue merge q", "queue de q"} {
 		if said := s.stderrOf(exit.Usage, strings.Fields(line)...); strings.Contains(said, "did you mean") || !strings.Contains(said, "usage: ") {
 			t.Errorf("%s: %s", line, said)
 		}

@@ -12,8 +12,8 @@ import (
 )
 
 func queueCommand(c *console) *cli.Command {
-	return c.newParent("queue", "show, configure, purge or delete a queue", "Works on one queue. queend queues lists them all.",
-		queueShowCommand(c), queueConfigureCommand(c), queuePurgeCommand(c), queueDeleteCommand(c))
+	return c.newParent("queue", "list, show, configure, purge or delete queues", "Lists the queues, or works on one.",
+		queuesCommand(c, "queue list"), queueShowCommand(c), queueConfigureCommand(c), queuePurgeCommand(c), queueDeleteCommand(c))
 }
 
 // findQueue reads a queue, and returns an error that names it if it does not exist.

@@ -32,8 +32,9 @@ var partitionColumns = columns{
 	{"NEWEST", "when the last message was pushed"},
 }
 
-func queuesCommand(c *console) *cli.Command {
-	r := c.newRemote("queues", "[QUEUE]", "list queues or partitions",
+// queuesCommand returns the command that is called both "queues" and "queue list".
+func queuesCommand(c *console, name string) *cli.Command {
+	r := c.newRemote(name, "[QUEUE]", "list queues or partitions",
 		"Lists all queues, or the partitions of QUEUE."+queueColumns.help("Columns")+partitionColumns.help("Columns with QUEUE"))
 	return r.action(0, 1, func() int {
 		if len(r.args) == 1 {

@@ -12,7 +12,8 @@ import (
 )
 
 const serveDescription = `Serves the HTTP API on PORT (6632) and keeps all data in one directory.
-SIGTERM and SIGINT stop the broker cleanly; SIGHUP reloads the TLS certificate.`
+SIGTERM and SIGINT stop the broker cleanly; SIGHUP reloads the TLS certificate.
+queend help settings lists the environment variables that configure it.`
 
 func serveCommand(c *console) *cli.Command {
 	cmd := c.newCommand("serve", "", "run the broker (the default without a command)", serveDescription)

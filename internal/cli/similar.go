@@ -8,7 +8,7 @@ import (
 
 // didYouMean returns a question, with a trailing space, about the name that word was probably
 // meant to be, or "". The library's suggestion is the closest name however far that is, so it
-// answers "queue list" with "delete".
+// answers "queue merge" with "purge".
 func didYouMean(word string, names []string) string {
 	word = strings.ToLower(word)
 	for _, near := range []func(string) bool{
