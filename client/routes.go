@@ -97,8 +97,12 @@ func (c *Client) Groups(ctx context.Context) ([]Group, error) {
 
 // Group returns the progress of a group, by queue name.
 func (c *Client) Group(ctx context.Context, name string) (map[string]GroupOnQueue, error) {
+	path := api("consumer-groups", name)
+	if name == "lagging" { // the escape tells this group from the report of that name
+		path = api("consumer-groups") + "/%6Cagging"
+	}
 	var out map[string]GroupOnQueue
-	err := c.Get(ctx, api("consumer-groups", name), nil, &out)
+	err := c.Get(ctx, path, nil, &out)
 	return out, err
 }
 
