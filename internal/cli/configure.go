@@ -28,6 +28,7 @@ var optionHelp = columns{
 	{"retryScope", "partition: its messages share those retries; message: each has its own"},
 	{"redeliveryDelayMs", "the wait after a failure"},
 	{"redeliveryDelayMaxMs", "the limit up to which that wait doubles"},
+	{"redeliveryJitterPercent", "lengthens each wait by a random share of up to this percentage"},
 	{"maxDeliveries", "deliveries without an ack before a message becomes a dead letter"},
 	{"requireLease", "true rejects acks without a lease"},
 	{"deadLetterQueue", "false drops failed messages, if dlqAfterMaxRetries is false too"},
