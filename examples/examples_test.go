@@ -4,11 +4,15 @@ package examples
 import (
 	"bufio"
 	"context"
+	"io"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -95,14 +99,19 @@ func testPipeline(t *testing.T, program string, args ...string) {
 	}
 }
 
+func requireInManual(t *testing.T, code string) {
+	t.Helper()
+	page, err := os.ReadFile("../docs/go-client.md")
+	check(t, err)
+	if !strings.Contains(string(page), "```go\n"+code+"```\n") {
+		t.Errorf("docs/go-client.md does not show this code as it is:\n%s", code)
+	}
+}
+
 func TestTheWorkerInTheManual(t *testing.T) {
 	source, err := os.ReadFile("worker/main.go")
 	check(t, err)
-	page, err := os.ReadFile("../docs/go-client.md")
-	check(t, err)
-	if !strings.Contains(string(page), "```go\n"+string(source)+"```\n") {
-		t.Error("docs/go-client.md does not show worker/main.go as it is")
-	}
+	requireInManual(t, string(source))
 
 	c, cmd := prepare(t, build(t, "./worker"))
 	_, err = c.Push(t.Context(), []client.Item{{Queue: "orders", Partition: "ada", Payload: []byte("12")}})
@@ -118,4 +127,46 @@ func TestTheWorkerInTheManual(t *testing.T) {
 	check(t, cmd.Process.Signal(syscall.SIGTERM))
 	check(t, cmd.Wait())
 	requireNoLag(t, c)
+}
+
+func TestTheWebhookSenderWaitsOutARateLimit(t *testing.T) {
+	source, err := os.ReadFile("webhook/main.go")
+	check(t, err)
+	requireInManual(t, string(source[strings.Index(string(source), "func outcome"):]))
+
+	const refusals = 10 // more than the retry budget and the delivery limit
+	var requests atomic.Int64
+	accepted := make(chan string, 2)
+	target := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if requests.Add(1) <= refusals {
+			w.Header().Set("Retry-After", "0")
+			w.WriteHeader(http.StatusTooManyRequests)
+			return
+		}
+		body, err := io.ReadAll(r.Body)
+		if err != nil {
+			t.Error(err)
+		}
+		accepted <- string(body)
+	}))
+	defer target.Close()
+
+	c, cmd := prepare(t, build(t, "./webhook"), target.URL)
+	_, err = c.Configure(t.Context(), client.QueueConfig{Queue: "webhooks", Options: map[string]any{"maxDeliveries": 3}})
+	check(t, err)
+	_, err = c.Push(t.Context(), []client.Item{{Queue: "webhooks", Payload: []byte("1")}, {Queue: "webhooks", Payload: []byte("2")}})
+	check(t, err)
+	check(t, cmd.Start())
+	for _, want := range []string{"1", "2"} {
+		select {
+		case got := <-accepted:
+			if got != want {
+				t.Errorf("posted %s, want %s", got, want)
+			}
+		case <-time.After(time.Minute):
+			t.Fatalf("%s was not posted", want)
+		}
+	}
+	check(t, cmd.Process.Signal(syscall.SIGTERM))
+	check(t, cmd.Wait())
 }
