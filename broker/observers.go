@@ -34,6 +34,7 @@ func (o observers) PartitionChanging(p *state.Partition) {
 func (o observers) PartitionRemoving(p *state.Partition) {
 	o.b.traffic.NotePartition(p, Traffic{PartitionsDeleted: 1})
 	o.b.delivery.PartitionRemoving(p)
+	o.b.streams.PartitionRemoving()
 }
 
 func (o observers) Appended(p *state.Partition, n int) {

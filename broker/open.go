@@ -66,6 +66,7 @@ func (b *Broker) restore() {
 
 // startPlanning does the part of a start that may write, which a follower leaves until it leads.
 func (b *Broker) startPlanning() {
+	b.streams.Start()
 	b.telemetry.InitTraces()
 	b.telemetry.InitHistory()
 }

@@ -71,7 +71,7 @@ func TestAWrongRuleShows(t *testing.T) {
 func generate(seed uint64, length int, changes ...func(*setup)) (s setup, ops []op, err error) {
 	r := rand.New(rand.NewPCG(seed, 0))
 	s = newSetup(r)
-	s.Keyed = seed%2 == 0
+	s.Keyed, s.Windows = seed%2 == 0, seed%10 == 1
 	for _, change := range changes {
 		change(&s)
 	}

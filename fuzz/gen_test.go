@@ -62,6 +62,9 @@ func newSetup(r *rand.Rand) setup {
 
 // next makes one command.
 func (g *gen) next() op {
+	if g.h.Windows && !g.oneIn(4) {
+		return g.window()
+	}
 	if g.h.Keyed && g.IntN(5) < 2 {
 		return g.keyed()
 	}

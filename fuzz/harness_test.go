@@ -24,6 +24,7 @@ type setup struct {
 	CheckpointBytes int64
 	SealAgeSeconds  int64
 	Keyed           bool // the sequence has rows, locks, timers, riders and stream cycles too
+	Windows         bool // most of its commands are those of two stream runners
 }
 
 // harness runs commands against a broker and the model and compares them.

@@ -28,6 +28,7 @@ type model struct {
 	fullUntil    map[string]int64 // until when the timers of a queue wait
 	noFiring     bool
 	stream       *mStream // nil until it is registered
+	window       mWindow
 }
 
 // settings are the broker settings that the rules depend on.

@@ -14,6 +14,7 @@ type mStream struct {
 	id    queend.ID
 	hash  string
 	state map[queend.ID]map[string]string
+	since uint64 // how often a broker had been opened when the query was first registered
 }
 
 // registerOp registers the query. Another hash discards its state.
@@ -28,8 +29,11 @@ func (o registerOp) run(h *harness) error {
 	if got.Fresh != (old == nil) || old != nil && (got.ID != old.id || got.Reset != (old.hash != o.Hash)) {
 		return fmt.Errorf("register: %+v, after %+v", got, old)
 	}
+	if got.Fresh {
+		h.m.stream = &mStream{id: got.ID, since: h.opened}
+	}
 	if got.Fresh || got.Reset {
-		h.m.stream = &mStream{got.ID, o.Hash, map[queend.ID]map[string]string{}}
+		h.m.stream.hash, h.m.stream.state = o.Hash, map[queend.ID]map[string]string{}
 	}
 	return nil
 }
@@ -57,6 +61,9 @@ func (o cycleOp) run(h *harness) error {
 	}
 	got, err := h.b.StreamCycle(h.ctx, broker.DefaultTenant, nil, c)
 	want, state := o.decide(m, l, c.Ack)
+	if got.Status == broker.CycleSkipped && o.deletesRow(m.stream.state[p.uuid]) && c.Ack == nil && h.opened > m.stream.since {
+		return nil // an earlier broker may have served a stale read; see op_window_test.go
+	}
 	if want == broker.CycleCommitted && m.rejects(o.Pushes, true) {
 		return wantRefusal("cycle", err, broker.CodeQueueFull)
 	}
@@ -79,6 +86,10 @@ func (o cycleOp) run(h *harness) error {
 		}
 	}
 	return nil
+}
+
+func (o cycleOp) deletesRow(state map[string]string) bool {
+	return slices.ContainsFunc(o.State, func(it stateItem) bool { return it.Value == "" && state[it.Key] != "" })
 }
 
 // request builds the cycle. ok is false if its ack would not name exactly one retained message.

@@ -22,10 +22,20 @@ type Cycle struct {
 	Pushes    []produce.PushItem
 	Ack       *CycleAck // nil: none
 
-	// PlanRows adds the state changes to a record, under the state lock. The record may be
-	// discarded and PlanRows called again. An *engine.Rollback refuses the cycle.
-	PlanRows func(rec *state.Record) (deletesMissingRow bool, err error)
-	RowBytes int64 // what PlanRows will store, for the write budget
+	Rows     CycleRows
+	RowBytes int64 // what Rows will store, for the write budget
+}
+
+// CycleRows is the part of a cycle that changes state. Its methods run under the state lock.
+type CycleRows interface {
+	// Plan adds the changes to a record. The record may be discarded and Plan called again. An
+	// *engine.Rollback refuses the cycle.
+	Plan(rec *state.Record) error
+	// Yields reports whether a cycle without an ack must be skipped (ST57). leased means that a worker
+	// is processing the source partition. It is called at most once.
+	Yields(leased bool) bool
+	// Acked reports that a cycle has committed with the ack of a lease that began at a time.
+	Acked(claimed int64)
 }
 
 // CycleStatus says what became of a cycle.
@@ -56,7 +66,7 @@ type CyclePush struct {
 }
 
 // Cycle applies a cycle atomically, and returns once the outcome is durable. A refused cycle is an
-// outcome, not an error. Errors are those of Transaction, or come from PlanRows.
+// outcome, not an error. Errors are those of Transaction, or come from Rows.
 func (svc *Service) Cycle(ctx context.Context, c *Cycle) (CycleOutcome, error) {
 	x := &cyclePlan{Cycle: c}
 	if size := c.RowBytes + c.PushBytes(); size > 0 { // a full disk must not keep a stream from acking
@@ -144,31 +154,45 @@ func (x *cyclePlan) attempt() error {
 // objects. Its results are valid only if acks.ready is still true.
 func (x *cyclePlan) plan() (CycleStatus, error) {
 	a := x.acks
-	deletesMissingRow, err := x.PlanRows(a.rec)
-	if err != nil {
+	if err := x.Rows.Plan(a.rec); err != nil {
 		return 0, err
 	}
 	pushes, err := x.planPushes()
 	if err != nil || !a.ready {
 		return 0, err
 	}
-	if x.Ack != nil {
-		if repeated, err := x.planAck(); err != nil || repeated || !a.ready {
-			return CycleRepeated, err
+	lease := x.liveLease()
+	if x.Ack == nil {
+		if x.Rows.Yields(lease != nil) {
+			return CycleSkipped, nil
 		}
-	} else if len(x.Pushes) > 0 && (deletesMissingRow || x.sourceLeased()) {
-		return CycleSkipped, nil
+		return CycleCommitted, x.commit(pushes)
 	}
-	return CycleCommitted, x.commit(pushes)
+	if repeated, err := x.planAck(); err != nil || repeated || !a.ready {
+		return CycleRepeated, err
+	}
+	err = x.commit(pushes)
+	if err == nil && lease != nil {
+		x.Rows.Acked(lease.Claimed)
+	}
+	return CycleCommitted, err
 }
 
-// sourceLeased reports whether a worker of the group is processing the source partition.
-func (x *cyclePlan) sourceLeased() bool {
+// liveLease returns the lease under which a worker of the group is processing the source partition,
+// or nil.
+func (x *cyclePlan) liveLease() *state.Inflight {
 	if x.source == nil {
-		return false
+		return nil
 	}
 	g := x.source.Queue.Groups[state.OrQueueMode(x.Group)]
-	return g != nil && x.source.Cursors.Find(g.ID).Leased(x.acks.rec.Timestamp)
+	if g == nil {
+		return nil
+	}
+	cur := x.source.Cursors.Find(g.ID)
+	if !cur.Leased(x.acks.rec.Timestamp) {
+		return nil
+	}
+	return cur.Inflight
 }
 
 // planPushes plans every push. Unlike in a transaction, a duplicate is only skipped (ST31).

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/cespare/xxhash/v2"
+
 	"queend"
 	"queend/internal/consume"
 	"queend/internal/engine"
@@ -44,7 +46,11 @@ type Cycle struct {
 func (svc *Service) Cycle(ctx context.Context, tenant queend.ID, producer *string, c *Cycle) (consume.CycleOutcome, error) {
 	partition, malformed := queend.ParseID(c.Partition)
 	whole := &consume.Cycle{Tenant: tenant, Producer: producer, Partition: partition, Group: c.Group, Pushes: c.Pushes, Ack: c.Ack}
-	p := &rowPlan{svc: svc, Cycle: c, tenant: tenant, partition: partition, fault: cmp.Or(c.checkLimits(whole.PushBytes()), c.Refused)}
+	p := &rowPlan{svc: svc, Cycle: c, scope: engine.ScopeOf(ctx), tenant: tenant, partition: partition}
+	p.fault = cmp.Or(c.checkLimits(whole.PushBytes()), c.Refused)
+	if c.Ack == nil {
+		p.flush = flush{content: c.hash(), pushes: len(c.Pushes) > 0}
+	}
 	if malformed != nil {
 		p.fault = "partition_id is not a UUID"
 	}
@@ -53,8 +59,7 @@ func (svc *Service) Cycle(ctx context.Context, tenant queend.ID, producer *strin
 	} else if err := p.seal(); err != nil {
 		return consume.CycleOutcome{}, err
 	}
-	whole.RowBytes = p.bytes
-	whole.PlanRows = func(rec *state.Record) (bool, error) { return p.plan(ctx, rec) }
+	whole.Rows, whole.RowBytes = p, p.bytes
 	out, err := svc.consumer.Cycle(ctx, whole)
 	switch out.Status {
 	case consume.CycleCommitted:
@@ -82,15 +87,34 @@ func (c *Cycle) checkLimits(pushBytes int64) string {
 	return ""
 }
 
-// rowPlan plans the state operations of a cycle.
+// hash tells cycles apart by the keys that they change and the results that they push. The order
+// does not count, because the Go SDK takes it from a map. The result is never 0.
+func (c *Cycle) hash() (sum uint64) {
+	for _, op := range c.Ops {
+		sum += xxhash.Sum64String(op.Key)
+	}
+	for i := range c.Pushes {
+		it := &c.Pushes[i]
+		sum += xxhash.Sum64(it.Payload) * (xxhash.Sum64String(it.Partition) | 1)
+	}
+	return max(sum, 1)
+}
+
+// rowPlan plans the state operations of a cycle. It is a consume.CycleRows.
 type rowPlan struct {
 	*Cycle
 	svc       *Service
+	scope     queend.Scope
 	tenant    queend.ID
 	partition queend.ID
 	fault     string      // found before the lock was taken; it refuses the cycle
 	values    []kv.Sealed // one for each operation
 	bytes     int64       // of the upserts
+
+	// What the last call of Plan has found.
+	query             *Query
+	flush             flush
+	deletesMissingRow bool
 }
 
 // seal prepares the values outside the lock.
@@ -108,30 +132,60 @@ func (p *rowPlan) seal() (err error) {
 	return nil
 }
 
-// plan adds the operations to a record. It looks the query up in the same hold of the lock, so that
-// a reset cannot come between.
-func (p *rowPlan) plan(ctx context.Context, rec *state.Record) (deletesMissingRow bool, err error) {
-	q, err := useQuery(ctx, p.svc.State.Rows.View, p.tenant, p.Query)
+// Plan looks the query up in the same hold of the lock, so that a reset cannot come between.
+func (p *rowPlan) Plan(rec *state.Record) (err error) {
+	p.query, err = useQuery(p.scope, p.svc.State.Rows.View, p.tenant, p.Query)
 	switch {
 	case err != nil:
-		return false, err
-	case q == nil:
-		return false, &engine.Rollback{Text: "query_id names no registered query"}
+		return err
+	case p.query == nil:
+		return &engine.Rollback{Text: "query_id names no registered query"}
 	case p.fault != "":
-		return false, &engine.Rollback{Text: p.fault}
+		return &engine.Rollback{Text: p.fault}
 	}
-	w, partition := p.svc.rows.NewWriter(rec), partitionKey(p.tenant, q.Generation, p.partition)
+	w := p.svc.rows.NewWriter(rec)
 	w.Reserve(len(p.Ops), p.bytes)
-	for i, op := range p.Ops {
-		if op.Value != nil {
-			w.Set(within(partition, op.Key), p.values[i], state.Never)
-		} else if !w.Delete(within(partition, op.Key)) {
-			deletesMissingRow = true
-		}
-	}
+	p.write(w)
 	err = w.Check()
 	if full := (*engine.Rejection)(nil); errors.As(err, &full) {
 		err = &engine.Rollback{Text: full.Detail}
 	}
-	return deletesMissingRow, err
+	return err
+}
+
+func (p *rowPlan) write(w *kv.Writer) {
+	partition := partitionKey(p.tenant, p.query.Generation, p.partition)
+	p.flush.changed, p.deletesMissingRow = 0, false
+	for i, op := range p.Ops {
+		key := within(partition, op.Key)
+		if op.Value != nil {
+			w.Set(key, p.values[i], state.Never)
+			continue
+		}
+		if p.Ack == nil {
+			stored, _ := p.svc.State.Rows.Get(key)
+			p.flush.changed = max(p.flush.changed, stored.Updated)
+		}
+		if !w.Delete(key) {
+			p.deletesMissingRow = true
+		}
+	}
+	if p.bytes > 0 && p.svc.vanished(p.tenant, p.partition) {
+		w.Set(markerKey(partition), kv.Sealed{Value: "null"}, state.Never)
+	}
+}
+
+// Yields applies ST57.
+func (p *rowPlan) Yields(leased bool) bool {
+	mayBeStale := false
+	if p.flush.changed != 0 || p.deletesMissingRow {
+		mayBeStale = !p.svc.reads.admit(p.query, p.partition, p.flush, p.svc.Now()) && p.flush.changed != 0
+	}
+	return mayBeStale || p.flush.pushes && (leased || p.deletesMissingRow)
+}
+
+// Acked forgets the read that the cycle has followed from.
+func (p *rowPlan) Acked(claimed int64) {
+	s := source{p.query.ID, p.partition}
+	p.svc.reads.put(s, p.svc.reads.get(s).withoutMainLoop(claimed))
 }

@@ -51,9 +51,9 @@ func findQuery(rows state.View[state.Row], tenant queend.ID, id string) (*Query,
 }
 
 // useQuery is findQuery for a caller, who gets ErrScope if the query is outside its scope.
-func useQuery(ctx context.Context, rows state.View[state.Row], tenant queend.ID, id string) (*Query, error) {
+func useQuery(scope queend.Scope, rows state.View[state.Row], tenant queend.ID, id string) (*Query, error) {
 	q, err := findQuery(rows, tenant, id)
-	if q != nil && !q.allowedBy(engine.ScopeOf(ctx)) {
+	if q != nil && !q.allowedBy(scope) {
 		return nil, ErrScope
 	}
 	return q, err
@@ -104,7 +104,7 @@ func (svc *Service) register(ctx context.Context, tenant queend.ID, req Registra
 	w := svc.rows.NewWriter(rec)
 	nameKey := state.Key{Tenant: tenant, Space: nameSpace, Name: req.Name}
 	named, _ := rows.Get(nameKey)
-	q, err := useQuery(ctx, rows, tenant, idIn(named))
+	q, err := useQuery(engine.ScopeOf(ctx), rows, tenant, idIn(named))
 	switch {
 	case err != nil:
 		return out, err
@@ -145,12 +145,12 @@ type Listed struct {
 // Queries returns up to limit queries of the caller's scope whose names sort after a name, and
 // whether there are more.
 func (svc *Service) Queries(ctx context.Context, tenant queend.ID, after string, limit int) (page []Listed, more bool, err error) {
-	rows, err := svc.durableRows(ctx)
+	rows, _, err := svc.durableRows(ctx)
 	if err != nil {
 		return nil, false, err
 	}
 	for named := range rows.WithPrefix(state.Key{Tenant: tenant, Space: nameSpace}, after) {
-		switch q, err := useQuery(ctx, rows, tenant, idIn(named)); {
+		switch q, err := useQuery(engine.ScopeOf(ctx), rows, tenant, idIn(named)); {
 		case ctx.Err() != nil:
 			return nil, false, engine.ErrReadDeadline
 		case errors.Is(err, ErrScope):
@@ -159,15 +159,17 @@ func (svc *Service) Queries(ctx context.Context, tenant queend.ID, after string,
 		case len(page) == limit:
 			return page, true, nil
 		case q != nil:
-			page = append(page, Listed{*q, rows.Count(generationKey(tenant, q.Generation))})
+			all := generationKey(tenant, q.Generation)
+			page = append(page, Listed{*q, rows.Count(all) - rows.Count(markerKey(all))})
 		}
 	}
 	return page, false, nil
 }
 
-// durableRows returns the rows as they are now, once that is durable. They need no lock.
-func (svc *Service) durableRows(ctx context.Context) (rows state.View[state.Row], err error) {
+// durableRows returns the rows as they are now and the timestamp of the last record, once that is
+// durable. The rows need no lock.
+func (svc *Service) durableRows(ctx context.Context) (rows state.View[state.Row], timestamp int64, err error) {
 	var lsn queend.LSN
-	svc.Locked(func() { rows, lsn = svc.State.Rows.Frozen(), svc.Log.Last() })
-	return rows, svc.Await(ctx, lsn)
+	svc.Locked(func() { rows, timestamp, lsn = svc.State.Rows.Frozen(), svc.State.LastTimestamp, svc.Log.Last() })
+	return rows, timestamp, svc.Await(ctx, lsn)
 }

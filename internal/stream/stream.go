@@ -6,6 +6,7 @@
 //	\0queries            query id             the Query
 //	\0query-names        query name           its id
 //	\0state/GENERATION   partition id, key    the client's
+//	\0state/GENERATION   "~", partition id    none; see orphans.go
 //	\0discarded          tenant, generation   none
 //
 // A reset gives its query a new generation, which discards any number of rows in one small record.
@@ -41,11 +42,24 @@ type Service struct {
 	rows     *kv.Service
 	consumer *consume.Service
 
+	reads   readLog
+	orphans orphanWalk
+
 	committed, refused, skipped atomic.Uint64 // see Stats
 }
 
+// New returns a Service. Call Start before it serves requests.
 func New(e *engine.Engine, rows *kv.Service, consumer *consume.Service) *Service {
-	return &Service{Engine: e, rows: rows, consumer: consumer}
+	return &Service{Engine: e, rows: rows, consumer: consumer, reads: readLog{current: map[source]reads{}}}
+}
+
+// Start notes that all records so far are of an earlier broker, which may have served reads and left
+// rows of deleted partitions behind.
+func (svc *Service) Start() {
+	svc.Locked(func() {
+		svc.reads.startedAt, svc.reads.lastForeign = svc.Now(), svc.State.LastTimestamp
+		svc.orphans.wanted = true
+	})
 }
 
 // Stats count the cycles of all tenants since the process started.

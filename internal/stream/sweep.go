@@ -1,6 +1,7 @@
 package stream
 
 import (
+	"iter"
 	"strings"
 
 	"queend"
@@ -8,10 +9,12 @@ import (
 )
 
 // One hold of the lock deletes at most sweepStep rows, and one call of Sweep makes at most
-// sweepSteps steps, so that a large reset does not flood the log.
+// sweepSteps steps, so that a large reset does not flood the log. A step that finds nothing to delete
+// counts for more, so that a walk over many live partitions takes little of the CPU.
 const (
-	sweepStep  = 512
-	sweepSteps = 256
+	sweepStep         = 512
+	sweepSteps        = 256
+	fruitlessStepCost = 15
 )
 
 // discardedKey is the key of the row that lists a generation for Sweep. Its name is the tenant's
@@ -27,34 +30,53 @@ func discardedRows(listed state.Key) state.Key {
 	return state.Key{Tenant: tenant, Space: "\x00" + space}
 }
 
-// Sweep deletes rows that a reset has discarded.
+// Sweep deletes the rows that a reset has discarded, and those of deleted partitions.
 func (svc *Service) Sweep() {
 	for steps, more := 0, true; more && steps < sweepSteps && !svc.Stopping(); steps++ {
-		svc.Locked(func() { more = svc.Plans() && svc.RequireFormat(state.FormatKeyed) == nil && svc.sweepOnce() })
+		svc.Locked(func() {
+			svc.reads.rotate(svc.Now())
+			more = svc.Plans() && svc.RequireFormat(state.FormatKeyed) == nil
+			if more && !svc.sweepDiscarded() {
+				var deleted int
+				deleted, more = svc.walkOrphans()
+				if deleted == 0 {
+					steps += fruitlessStepCost
+				}
+			}
+		})
 	}
 }
 
-// sweepOnce deletes some rows of the first discarded generation, and its entry with the last of
+// sweepDiscarded deletes some rows of the first discarded generation, and its entry with the last of
 // them. It returns false if there is none. The caller holds the lock.
-func (svc *Service) sweepOnce() (found bool) {
-	var listed state.Row
-	for listed = range svc.State.Rows.WithPrefix(state.Key{Tenant: state.DefaultTenant, Space: discardedSpace}, "") {
-		found = true
-		break
-	}
+func (svc *Service) sweepDiscarded() (found bool) {
+	listed, found := first(svc.State.Rows.WithPrefix(state.Key{Tenant: state.DefaultTenant, Space: discardedSpace}, ""))
 	if !found {
 		return false
 	}
-	rec, deleted := svc.Begin(), 0
-	for row := range svc.State.Rows.WithPrefix(discardedRows(listed.Key), "") {
-		rec.Add(&state.RowGone{Key: row.Key})
-		if deleted++; deleted == sweepStep {
-			break
-		}
-	}
-	if deleted < sweepStep {
+	rec := svc.Begin()
+	if _, all := svc.deleteRows(rec, discardedRows(listed.Key), sweepStep); all {
 		rec.Add(&state.RowGone{Key: listed.Key})
 	}
 	svc.Commit(rec)
 	return true
+}
+
+// deleteRows adds the deletion of at most limit rows with a prefix to a record.
+func (svc *Service) deleteRows(rec *state.Record, prefix state.Key, limit int) (deleted int, all bool) {
+	for row := range svc.State.Rows.WithPrefix(prefix, "") {
+		if deleted == limit {
+			return deleted, false
+		}
+		rec.Add(&state.RowGone{Key: row.Key})
+		deleted++
+	}
+	return deleted, true
+}
+
+func first(rows iter.Seq[state.Row]) (row state.Row, found bool) {
+	for row := range rows {
+		return row, true
+	}
+	return row, false
 }

@@ -144,8 +144,8 @@ func TestST8_KeysAndValuesComeBackUnchanged(t *testing.T) {
 	r.holdsRows("", `"key_prefix":`+quote(long))
 }
 
-func TestST9_StateOutlivesItsQueueAndTheProcess(t *testing.T) {
-	b, e := own(t, "QUEEN_ENCRYPTION_KEY="+testKey)
+func TestST9_StateLastsAsLongAsItsPartition(t *testing.T) {
+	b, e := own(t, "QUEEN_ENCRYPTION_KEY="+testKey, "RETENTION_INTERVAL=100")
 	covers(t, "ST23")
 	r := newRunner(e, "a", "b")
 	r.commit(stateOps(upsertOp("k", `"tomato"`)), r.emit("out"), cycleAck("a", r.take().lease))
@@ -158,8 +158,9 @@ func TestST9_StateOutlivesItsQueueAndTheProcess(t *testing.T) {
 	r.take().want("b")
 	r.seek(runnerGroup, r.source, `{"toEnd":true}`).want(http.StatusOK)
 	r.del("/api/v1/consumer-groups/" + runnerGroup).want(http.StatusOK)
-	r.del("/api/v1/resources/queues/" + r.source).want(http.StatusOK)
 	r.holdsRows(`k="tomato"`)
+	r.del("/api/v1/resources/queues/" + r.source).want(http.StatusOK)
+	r.eventually("the removal of the row", func() bool { return len(r.rows()) == 0 })
 	r.register("h1").obj(http.StatusOK).is("query_id", r.queryID, "fresh", false)
 }
 

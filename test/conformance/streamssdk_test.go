@@ -189,6 +189,36 @@ func TestST57_AFlushYieldsToTheMainLoop(t *testing.T) {
 	r.output().want("main")
 }
 
+// A restart of a cluster elects a leader anew, which has not served the read.
+func TestST57_AFlushYieldsIfItsRowHasChanged(t *testing.T) {
+	t.Parallel()
+	for name, restarts := range map[string]bool{"running": false, "restarted": true} {
+		t.Run(name, func(t *testing.T) {
+			b, e := own(t)
+			r := newRunner(e, "a", "b")
+			count := func(n int) string { return upsertOp(minuteKey(0), fmt.Sprintf(`{"acc":%d,"windowEnd":60000}`, n)) }
+			closing := stateOps(deleteOp(minuteKey(0)))
+			r.commit(stateOps(count(1)), cycleAck("a", r.take().lease))
+			r.rows(ripeMinutes(1))
+			lease := r.take().lease
+			r.rows()
+			r.commit(stateOps(count(2)), cycleAck("b", lease))
+			if restarts {
+				b.Kill()
+				r = r.on(b.Restart(t))
+			}
+			noEffect(r.commit(closing, r.emit("one")))
+			for ticks := 0; len(r.rows(ripeMinutes(1))) > 0; ticks++ {
+				if ticks == 2 {
+					t.Fatal("two ticks have not closed the window")
+				}
+				r.commit(closing, r.emit("two"))
+			}
+			r.output().want("two")
+		})
+	}
+}
+
 func TestST58_AWindowHasNoOutputBeforeItsEnd(t *testing.T) {
 	r := newRunner(shared(t), "a")
 	r.commit(stateOps(openMinute(0)), cycleAck("a", r.take().lease))
