@@ -146,14 +146,21 @@ linters:
           files: ["!$test", "${base-path}/internal/delivery/*.go"]
           allow: [queend$, queend/sched, queend/internal/state, queend/internal/engine, queend/internal/store,
             queend/internal/traffic]
+        loss:
+          <<: *layer
+          files: ["!$test", "${base-path}/internal/loss/*.go"]
+          allow: [queend$, queend/internal/state, queend/internal/engine, queend/internal/store,
+            queend/internal/delivery]
         retention:
           <<: *layer
           files: ["!$test", "${base-path}/internal/retention/*.go"]
-          allow: [queend$, queend/sched, queend/internal/state, queend/internal/engine, queend/internal/store]
+          allow: [queend$, queend/sched, queend/internal/state, queend/internal/engine, queend/internal/store,
+            queend/internal/delivery, queend/internal/loss]
         capacity:
           <<: *layer
           files: ["!$test", "${base-path}/internal/capacity/*.go"]
-          allow: [queend$, queend/internal/state, queend/internal/engine, queend/internal/store]
+          allow: [queend$, queend/internal/state, queend/internal/engine, queend/internal/store,
+            queend/internal/delivery, queend/internal/loss]
         produce:
           <<: *layer
           files: ["!$test", "${base-path}/internal/produce/*.go"]
@@ -198,7 +205,7 @@ linters:
           <<: *layer
           files: ["!$test", "${base-path}/internal/inspect/*.go"]
           allow: [queend$, queend/internal/state, queend/internal/engine, queend/internal/store, queend/internal/scan,
-            queend/internal/traffic, queend/internal/delivery, queend/internal/capacity]
+            queend/internal/traffic, queend/internal/delivery, queend/internal/capacity, queend/internal/loss]
         admin:
           <<: *layer
           files: ["!$test", "${base-path}/internal/admin/*.go"]
@@ -232,7 +239,7 @@ linters:
             queend/internal/deadletter, queend/internal/consume, queend/internal/query, queend/internal/admin,
             queend/internal/telemetry, queend/internal/keycheck, queend/internal/fsck, queend/internal/inspect,
             queend/internal/capacity, queend/internal/kv, queend/internal/lock, queend/internal/timer,
-            queend/internal/stream]
+            queend/internal/stream, queend/internal/loss]
         textfile:
           <<: *layer
           files: ["!$test", "${base-path}/internal/textfile/*.go"]

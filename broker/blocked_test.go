@@ -70,7 +70,8 @@ func TestAnOldLeaseBlocksItsPartitionOnlyIfTheCursorIsStill(t *testing.T) {
 	r.push(series("m", 20)...)
 	held := r.popBy("w", 20, func(q *PopRequest) { q.LeaseSeconds = 3600 })
 	for _, id := range series("m", 5) {
-		r.pass(2 * Minute)
+		r.pass(4 * Minute)
+		r.wantBlocked(false)
 		held.ack(id + "=completed")
 		r.wantBlocked(false)
 	}

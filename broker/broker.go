@@ -14,6 +14,7 @@ import (
 	"queend/internal/inspect"
 	"queend/internal/kv"
 	"queend/internal/lock"
+	"queend/internal/loss"
 	"queend/internal/produce"
 	"queend/internal/query"
 	"queend/internal/retention"
@@ -35,6 +36,7 @@ type Broker struct {
 	store       *store.Store
 	traffic     *traffic.Recorder
 	delivery    *delivery.Dispatcher
+	losses      *loss.Counter
 	retention   *retention.Service
 	capacity    *capacity.Service
 	producer    *produce.Service
@@ -67,8 +69,9 @@ func newBroker(cfg Config, replica *engine.Replica) (*Broker, error) {
 	scanner := scan.New(e, b.store)
 	b.traffic = traffic.New(e)
 	b.delivery = delivery.New(e)
-	b.retention = retention.New(e, b.store)
-	b.capacity = capacity.New(e, b.store)
+	b.losses = loss.New(e)
+	b.retention = retention.New(e, b.store, b.losses)
+	b.capacity = capacity.New(e, b.store, b.losses)
 	b.producer = produce.New(e, b.spool, b.store, b.traffic, b.capacity)
 	b.deadLetters = deadletter.New(e, b.store, scanner, b.producer)
 	b.consumer = consume.New(e, b.store, b.traffic, b.delivery, b.producer, b.deadLetters)
@@ -77,7 +80,7 @@ func newBroker(cfg Config, replica *engine.Replica) (*Broker, error) {
 	b.timers = timer.New(e, b.store, b.producer, b.deadLetters)
 	b.streams = stream.New(e, b.rows, b.consumer)
 	b.query = query.New(e, b.store, scanner, b.traffic, b.delivery, b.deadLetters)
-	b.inspect = inspect.New(e, b.store, scanner, b.traffic, b.delivery, b.capacity)
+	b.inspect = inspect.New(e, b.store, scanner, b.traffic, b.delivery, b.capacity, b.losses)
 	b.admin = admin.New(e, b.spool, b.store, scanner, b.producer, b.deadLetters)
 	b.telemetry = telemetry.New(e, b.store, scanner, b.traffic, b.delivery, b.producer, b.admin)
 	return b, nil

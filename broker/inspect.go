@@ -6,6 +6,7 @@ import (
 	"queend"
 	"queend/internal/delivery"
 	"queend/internal/inspect"
+	"queend/internal/loss"
 )
 
 // Requests and results that explain why messages do or do not move.
@@ -34,6 +35,7 @@ type (
 	Flow                 = inspect.Flow
 	QueuePartitionsQuery = inspect.QueuePartitionsQuery
 	QueuePartition       = inspect.QueuePartition
+	Loss                 = loss.Loss
 )
 
 // GroupPartitions returns a page of the partitions of a queue as one group sees them, and the
@@ -52,6 +54,10 @@ func (b *Broker) QueuePartitions(ctx context.Context, q QueuePartitionsQuery) (r
 func (b *Broker) Backlog(ctx context.Context, q BacklogQuery) (*BacklogReport, error) {
 	return b.inspect.Backlog(ctx, q)
 }
+
+// Losses counts the messages that were removed before a group had consumed them, in the queues of all
+// tenants and since the broker started.
+func (b *Broker) Losses() []Loss { return b.losses.All() }
 
 // Diagnose explains why the messages of a queue do or do not reach a group.
 func (b *Broker) Diagnose(ctx context.Context, tenant queend.ID, queue, group string) (*Diagnosis, error) {

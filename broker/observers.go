@@ -64,6 +64,7 @@ func (o observers) GroupRemoving(g *state.Group) {
 	o.b.retention.GroupsChanged(g.Queue)
 	o.b.capacity.GroupsChanged(g.Queue)
 	o.b.delivery.GroupRemoving(g)
+	o.b.losses.GroupRemoving(g)
 }
 
 func (o observers) LabelAdded(l *state.Label) { o.b.delivery.LabelAdded(l) }
@@ -72,6 +73,7 @@ func (o observers) LabelRemoved(l *state.Label) { o.b.delivery.LabelRemoved(l) }
 
 func (o observers) CursorChanged(p *state.Partition, g *state.Group, old, cur *state.Cursor) {
 	o.b.delivery.CursorChanged(p, g, old, cur)
+	o.b.losses.CursorChanged(p, g, old, cur)
 }
 
 func (o observers) DeadLetterAdded(l *state.DeadLetter) {

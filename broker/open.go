@@ -79,6 +79,7 @@ func (b *Broker) startBackground() {
 	b.engine.Every(time.Second, b.timers.Signal, b.timers.Fire)
 	b.engine.Every(time.Second, nil, func() error {
 		b.sweepRows()
+		b.losses.Log(false)
 		return nil
 	})
 	b.engine.Every(time.Minute, b.capacity.Signal, b.capacity.Run)
@@ -101,6 +102,7 @@ func (b *Broker) startBackground() {
 func (b *Broker) Close(ctx context.Context) error {
 	b.StopWaiting()
 	b.engine.StopBackground()
+	b.losses.Log(true)
 	if err := b.spool.Rotate(); err != nil {
 		b.engine.Report(engine.JobSpool, err)
 	}
@@ -121,6 +123,7 @@ func (b *Broker) Maintain() error {
 	err := cmp.Or(b.timers.Fire(), b.capacity.Run(), b.store.FlushIfDue())
 	b.sweepRows()
 	b.retention.Run()
+	b.losses.Log(false)
 	err = cmp.Or(err, b.store.MergeIfDue(), b.store.IndexIfDue(), b.store.CheckpointIfDue(b.engine.Config.Now()))
 	b.store.DeleteRetiredFiles()
 	b.inspect.RefreshGauges()

@@ -381,3 +381,31 @@ tests:
             exp_annotations:
               summary: "Push maintenance of a has been on for an hour."
               action: Switch it off when the work is done. Until then, pushes are spooled and not delivered.
+  - interval: 1m
+    input_series:
+      - {series: 'queend_removed_unconsumed_messages_total{instance="a", queue="q", group="g", reason="dropOldest"}', values: "_x20 37x30 38x40"}
+      - {series: 'queend_removed_unconsumed_messages_total{instance="a", queue="q", reason="retentionSeconds"}', values: "_x80 1x10"}
+      - {series: 'queend_removed_unconsumed_messages_total{instance="a", queue="q", reason="deadLetterRetentionSeconds"}', values: "1+1x90"}
+    alert_rule_test:
+      - eval_time: 21m
+        alertname: QueendMessagesRemoved
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a, queue: q, group: g, reason: dropOldest}
+            exp_annotations:
+              summary: "dropOldest has removed messages of queue q before g consumed them."
+              action: Raise that option to stop the loss. queend why with the name of the queue shows why its workers are behind.
+      - {eval_time: 45m, alertname: QueendMessagesRemoved}
+      - eval_time: 55m
+        alertname: QueendMessagesRemoved
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a, queue: q, group: g, reason: dropOldest}
+            exp_annotations:
+              summary: "dropOldest has removed messages of queue q before g consumed them."
+              action: Raise that option to stop the loss. queend why with the name of the queue shows why its workers are behind.
+      - eval_time: 85m
+        alertname: QueendMessagesRemoved
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a, queue: q, reason: retentionSeconds}
+            exp_annotations:
+              summary: "retentionSeconds has removed messages of queue q before any group consumed them."
+              action: Raise that option to stop the loss. queend why with the name of the queue shows why its workers are behind.

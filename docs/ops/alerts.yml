@@ -117,6 +117,17 @@ groups:
         annotations:
           summary: "Queue {{ $labels.queue }} has {{ $value | humanize }} more dead letters than 15 minutes ago."
           action: queend dlq list shows them with their errors.
+      - alert: QueendMessagesRemoved
+        # A series begins with its first loss, which increase() cannot see. Expired dead letters
+        # are left out, because QueendDeadLetters has reported them.
+        expr: >-
+          increase(queend_removed_unconsumed_messages_total{reason!="deadLetterRetentionSeconds"}[15m]) > 0
+          or (queend_removed_unconsumed_messages_total{reason!="deadLetterRetentionSeconds"}
+          unless queend_removed_unconsumed_messages_total offset 15m)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.reason }} has removed messages of queue {{ $labels.queue }} before {{ or $labels.group \"any group\" }} consumed them."
+          action: Raise that option to stop the loss. queend why with the name of the queue shows why its workers are behind.
       - alert: QueendConsumersBehind
         expr: queen_queue_pop_lag_milliseconds{stat="max"} > 60000 unless on (instance) queend_raft_is_leader == 0
         for: 10m

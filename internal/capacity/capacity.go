@@ -12,6 +12,7 @@ import (
 	"fmt"
 
 	"queend/internal/engine"
+	"queend/internal/loss"
 	"queend/internal/state"
 	"queend/internal/store"
 )
@@ -19,7 +20,8 @@ import (
 // Service counts the backlogs of limited queues. The state lock guards it.
 type Service struct {
 	*engine.Engine
-	store *store.Store
+	store  *store.Store
+	losses *loss.Counter
 
 	backlogs map[*state.Queue]*backlog
 	changing *state.Partition // its last change has not been counted yet
@@ -31,8 +33,10 @@ type Service struct {
 }
 
 // New returns a Service. Call Restore after recovery.
-func New(e *engine.Engine, st *store.Store) *Service {
-	return &Service{Engine: e, store: st, backlogs: map[*state.Queue]*backlog{}, Signal: make(chan struct{}, 1)}
+func New(e *engine.Engine, st *store.Store, losses *loss.Counter) *Service {
+	return &Service{
+		Engine: e, store: st, losses: losses, backlogs: map[*state.Queue]*backlog{}, Signal: make(chan struct{}, 1),
+	}
 }
 
 // Size is an amount of messages.

@@ -6,6 +6,7 @@ import (
 
 	"queend"
 	"queend/internal/engine"
+	"queend/internal/loss"
 	"queend/internal/store"
 )
 
@@ -90,7 +91,9 @@ func (svc *Service) dropOldest(lookup *store.IDLookup, b *backlog) (done bool) {
 	if len(starts) > 0 {
 		rec := svc.Begin()
 		for _, id := range slices.Sorted(maps.Keys(starts)) {
-			engine.Discard(rec, svc.State.Partitions.Get(id), starts[id], false) // ending a lease would break the order
+			p := svc.State.Partitions.Get(id)
+			svc.losses.NoteRemoval(nil, p, starts[id], loss.DropOldest, rec.Timestamp)
+			engine.Discard(rec, p, starts[id], false) // ending a lease would break the order
 		}
 		svc.Commit(rec)
 	}

@@ -78,7 +78,7 @@ func (d *Dispatcher) CursorChanged(p *state.Partition, g *state.Group, old, cur 
 			d.noteProgress(p, g, old, cur)
 		}
 	}
-	noteMove(Of(g), p.ID, old, cur, d.State.LastTimestamp)
+	noteMove(Of(g), p.ID, old, cur, p.LastUse)
 	if cur == nil {
 		delete(Of(g).Hints, p.ID) // it may hold the offset of the cursor instead of the implied one
 	}
@@ -96,7 +96,7 @@ func (d *Dispatcher) noteProgress(p *state.Partition, g *state.Group, old, cur *
 		from, known = store.ImpliedOffset(g, p, nil)
 	}
 	if n := p.CountFor(g.Name, from+1, cur.Committed+1); known && n > 0 {
-		Of(g).Progress.Add(d.State.LastTimestamp, n)
+		Of(g).Progress.Add(p.LastUse, n)
 	}
 }
 

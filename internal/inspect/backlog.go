@@ -10,6 +10,7 @@ import (
 	"queend"
 	"queend/internal/delivery"
 	"queend/internal/engine"
+	"queend/internal/loss"
 	"queend/internal/state"
 	"queend/internal/traffic"
 )
@@ -74,6 +75,7 @@ type QueueBacklog struct {
 	Retained int64
 	Measured int64 // the last time at which the measured figures were exact; 0 if there are none yet
 	Groups   []GroupBacklog
+	Losses   []loss.Loss // the latest first
 }
 
 // GroupBacklog is the condition of a group on a queue.
@@ -84,7 +86,7 @@ type GroupBacklog struct {
 	PausedUntil int64 // 0 unless the group is paused for a limited time
 }
 
-// listedGroups is how many groups a queue has in a report that is not about that queue alone.
+// listedGroups is how many groups and losses a queue has in a report that is not about that queue alone.
 const listedGroups = 20
 
 // Backlog reports the condition of queues. Counters, rates, pauses and workers are current, and the
@@ -111,6 +113,7 @@ func (svc *Service) Backlog(ctx context.Context, query BacklogQuery) (*BacklogRe
 			}
 			if kept := page.offer(&row); kept != nil {
 				kept.Groups = slices.Clone(row.Groups) // the next queue reuses them
+				kept.Losses = svc.losses.Of(q)
 			}
 			pace.step(1 + len(row.Groups))
 		}
@@ -122,6 +125,7 @@ func (svc *Service) Backlog(ctx context.Context, query BacklogQuery) (*BacklogRe
 		slices.SortFunc(row.Groups, worstGroupFirst)
 		if query.Queue == nil {
 			row.Groups = row.Groups[:min(len(row.Groups), listedGroups)]
+			row.Losses = row.Losses[:min(len(row.Losses), listedGroups)]
 		}
 	}
 	return report, svc.AwaitAll(ctx)

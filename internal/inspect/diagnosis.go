@@ -8,6 +8,7 @@ import (
 	"queend"
 	"queend/internal/capacity"
 	"queend/internal/delivery"
+	"queend/internal/loss"
 	"queend/internal/state"
 )
 
@@ -16,25 +17,26 @@ type Cause string
 
 // The causes. Findings of one severity are in this order.
 const (
-	CausePopMaintenance   Cause = "pop_maintenance"
-	CausePaused           Cause = "paused"
-	CauseDamaged          Cause = "damaged"
-	CauseMessageFailing   Cause = "message_failing"
-	CauseLeasesExpiring   Cause = "leases_expiring"
-	CauseMessageUnacked   Cause = "message_unacked"
-	CauseLeaseHeld        Cause = "lease_held"
-	CauseNotPolled        Cause = "partition_not_polled"
-	CauseNoWorker         Cause = "no_worker"
-	CauseHotPartition     Cause = "hot_partition"
-	CauseWorkersBehind    Cause = "workers_behind"
-	CauseStartedLate      Cause = "started_late"
-	CauseRetryDelay       Cause = "retry_delay"
-	CauseDelayed          Cause = "delayed"
-	CauseWindow           Cause = "window"
-	CauseQueueFull        Cause = "queue_full"
-	CausePushMaintenance  Cause = "push_maintenance"
-	CauseImmediateRetries Cause = "immediate_retries"
-	CauseHealthy          Cause = "healthy"
+	CausePopMaintenance    Cause = "pop_maintenance"
+	CausePaused            Cause = "paused"
+	CauseDamaged           Cause = "damaged"
+	CauseMessageFailing    Cause = "message_failing"
+	CauseLeasesExpiring    Cause = "leases_expiring"
+	CauseMessageUnacked    Cause = "message_unacked"
+	CauseLeaseHeld         Cause = "lease_held"
+	CauseNotPolled         Cause = "partition_not_polled"
+	CauseNoWorker          Cause = "no_worker"
+	CauseHotPartition      Cause = "hot_partition"
+	CauseWorkersBehind     Cause = "workers_behind"
+	CauseStartedLate       Cause = "started_late"
+	CauseRetryDelay        Cause = "retry_delay"
+	CauseDelayed           Cause = "delayed"
+	CauseWindow            Cause = "window"
+	CauseQueueFull         Cause = "queue_full"
+	CausePushMaintenance   Cause = "push_maintenance"
+	CauseRemovedUnconsumed Cause = "removed_unconsumed"
+	CauseImmediateRetries  Cause = "immediate_retries"
+	CauseHealthy           Cause = "healthy"
 )
 
 // Severity says whether a finding calls for action.
@@ -92,6 +94,7 @@ type evidence struct {
 	full                            capacity.Reached
 	demand                          delivery.Demand
 	hasty                           delivery.Exhausted
+	losses                          []loss.Loss     // of all groups of the queue
 	expiring                        delivery.Worker // the one with the most expired leases lately
 	othersExpiring                  int
 	oldestHolder                    delivery.Caller            // of the lease of leased.example
@@ -143,7 +146,7 @@ func (svc *Service) gather(ctx context.Context, g *state.Group) (*evidence, erro
 		e.paused, e.pauseEnd = g.Paused(e.now), pauseEnd(g)
 		e.popMaintenance, e.pushMaintenance = svc.State.PopMaintenance, svc.State.Maintenance
 		e.demand, e.full = delivery.DemandOf(g), svc.capacity.Full(g.Queue)
-		e.hasty = delivery.Of(g).Hasty
+		e.hasty, e.losses = delivery.Of(g).Hasty, svc.losses.Of(g.Queue)
 		if v.leased.partitions > 0 {
 			e.oldestHolder = svc.delivery.Holder(v.leased.example.cursor)
 		}

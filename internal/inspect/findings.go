@@ -26,7 +26,8 @@ func (e *evidence) findings() (found []Finding) {
 	for _, rule := range []func([]Finding) *Finding{
 		e.popsOff, e.groupPaused, e.damage, e.messageFailing, e.leasesExpiring, e.messageUnacked, e.leaseHeld,
 		e.notPolled, e.noWorker, e.hotPartition, e.workersBehind, e.startedLate,
-		e.retryDelayed, e.processingDelayed, e.windowOpen, e.queueFull, e.pushesSpooled, e.immediateRetries, e.healthy,
+		e.retryDelayed, e.processingDelayed, e.windowOpen, e.queueFull, e.pushesSpooled,
+		e.removedUnconsumed, e.immediateRetries, e.healthy,
 	} {
 		if f := rule(found); f != nil {
 			found = append(found, *f)
@@ -396,7 +397,7 @@ func (e *evidence) pushesSpooled([]Finding) *Finding {
 }
 
 // aboutThePast are the causes whose notices do not explain why a message waits now.
-var aboutThePast = []Cause{CauseStartedLate, CauseImmediateRetries}
+var aboutThePast = []Cause{CauseStartedLate, CauseRemovedUnconsumed, CauseImmediateRetries}
 
 func (e *evidence) healthy(found []Finding) *Finding {
 	if slices.ContainsFunc(found, func(f Finding) bool { return isProblem(f) || !slices.Contains(aboutThePast, f.Cause) }) {

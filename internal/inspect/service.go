@@ -14,6 +14,7 @@ import (
 	"queend/internal/capacity"
 	"queend/internal/delivery"
 	"queend/internal/engine"
+	"queend/internal/loss"
 	"queend/internal/scan"
 	"queend/internal/state"
 	"queend/internal/store"
@@ -28,6 +29,7 @@ type Service struct {
 	traffic  *traffic.Recorder
 	delivery *delivery.Dispatcher
 	capacity *capacity.Service
+	losses   *loss.Counter
 
 	measured      map[queend.QueueID]*measurement // guarded by the state lock
 	refreshWanted atomic.Bool
@@ -35,9 +37,12 @@ type Service struct {
 	Signal        chan struct{} // receives when RefreshGauges has work
 }
 
-func New(e *engine.Engine, st *store.Store, sc *scan.Scanner, tr *traffic.Recorder, dl *delivery.Dispatcher, cp *capacity.Service) *Service {
+func New(
+	e *engine.Engine, st *store.Store, sc *scan.Scanner, tr *traffic.Recorder, dl *delivery.Dispatcher,
+	cp *capacity.Service, losses *loss.Counter,
+) *Service {
 	return &Service{
-		Engine: e, store: st, scanner: sc, traffic: tr, delivery: dl, capacity: cp,
+		Engine: e, store: st, scanner: sc, traffic: tr, delivery: dl, capacity: cp, losses: losses,
 		measured: map[queend.QueueID]*measurement{}, Signal: make(chan struct{}, 1),
 	}
 }

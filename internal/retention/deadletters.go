@@ -32,6 +32,7 @@ func (svc *Service) expireDeadLetters() {
 					if left == 0 || l.FailedAt >= rec.Timestamp-limit {
 						break
 					}
+					svc.losses.NoteExpiry(l, rec.Timestamp)
 					rec.Add(&state.DeadLetterGone{ID: l.ID})
 					left--
 				}

@@ -5,15 +5,26 @@ import (
 
 	"queend"
 	"queend/internal/delivery"
+	"queend/internal/loss"
 	"queend/internal/state"
 	"queend/internal/store"
 )
 
-// retainStep examines some partitions, and logs their changes. A follower only forgets ids, and
-// leaves the removal of messages to the leader (CL7).
+// retainStep examines some partitions, and logs their changes.
 func (svc *Service) retainStep(step []*state.Partition) error {
+	err := svc.tryStep(step, true)
+	// A damaged file must still expire, even if it is needed to count exactly what a group loses.
+	if err != nil && svc.tryStep(step, false) != nil {
+		svc.Locked(func() { svc.Due = append(svc.Due, step...) })
+	}
+	return err
+}
+
+// tryStep is one attempt of retainStep. A follower only forgets ids, and leaves the removal of
+// messages to the leader (CL7).
+func (svc *Service) tryStep(step []*state.Partition, exactLosses bool) error {
 	now := int64(0) // of the first round, so that every round asks about the same instants
-	err := svc.store.PlanWithLookup(func(lookup *store.IDLookup) bool {
+	return svc.store.PlanWithLookup(func(lookup *store.IDLookup) bool {
 		rec, ready := svc.Begin(), true
 		local := rec // a single node logs both kinds of events together
 		if svc.Replica != nil {
@@ -24,13 +35,24 @@ func (svc *Service) retainStep(step []*state.Partition) error {
 		} else {
 			now = cmp.Or(now, svc.LoggedNow())
 		}
-		for _, p := range step {
-			if svc.State.Partitions.Get(p.ID) == p {
-				ready = svc.planRetention(rec, local, now, lookup, p) && ready
+		starts := make([]queend.Offset, len(step))
+		for i, p := range step {
+			if svc.State.Partitions.Get(p.ID) != p {
+				continue
 			}
+			start, planned := svc.planRetention(rec, local, now, lookup, p)
+			if planned && exactLosses && start > p.Start && p.Ordinal >= 0 {
+				_, planned = delivery.Slowest(lookup, p) // it looks up the position of every group
+			}
+			starts[i], ready = start, ready && planned
 		}
 		if !ready {
 			return false
+		}
+		for i, p := range step {
+			if starts[i] > p.Start {
+				svc.losses.NoteRemoval(lookup, p, starts[i], ageLimit(&p.Queue.Options), rec.Timestamp)
+			}
 		}
 		svc.commit(rec, local)
 		for _, p := range step {
@@ -41,10 +63,14 @@ func (svc *Service) retainStep(step []*state.Partition) error {
 		}
 		return true
 	})
-	if err != nil {
-		svc.Locked(func() { svc.Due = append(svc.Due, step...) })
+}
+
+// ageLimit names the option that removes a queue's messages whether or not they are consumed.
+func ageLimit(o *state.Options) loss.Reason {
+	if state.RetentionOf(o).Any == o.MaxWaitTimeSeconds*state.Second {
+		return loss.MaxWaitTime
 	}
-	return err
+	return loss.Retention
 }
 
 // commit logs the records of a step. A cluster member forgets ids only by a time that is in the
@@ -61,18 +87,18 @@ func (svc *Service) commit(rec, local *state.Record) {
 }
 
 // planRetention adds the event that removes a partition's expired messages to rec, and the one for
-// its expired ids to local. It returns false if the lookup must load first.
-func (svc *Service) planRetention(rec, local *state.Record, now int64, lookup *store.IDLookup, p *state.Partition) (ready bool) {
+// its expired ids to local. It returns the new first offset, or false if the lookup must load first.
+func (svc *Service) planRetention(rec, local *state.Record, now int64, lookup *store.IDLookup, p *state.Partition) (queend.Offset, bool) {
 	start, ready := svc.newStart(now, lookup, p)
 	if !ready {
-		return false
+		return 0, false
 	}
 	if !svc.Plans() {
 		start = p.Start
 	}
 	if start < p.End && p.Ordinal >= 0 {
 		if p.Oldest, ready = lookup.TimeAt(p, start); !ready {
-			return false
+			return 0, false
 		}
 	}
 	if start > p.Start {
@@ -87,7 +113,7 @@ func (svc *Service) planRetention(rec, local *state.Record, now int64, lookup *s
 	if n > 0 {
 		local.Add(&state.IDsGone{Partition: p.ID, Below: p.Runs()[n-1].Last + 1})
 	}
-	return true
+	return start, true
 }
 
 // newStart returns the first offset that a partition must still retain.

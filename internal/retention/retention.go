@@ -14,6 +14,7 @@ import (
 
 	"queend"
 	"queend/internal/engine"
+	"queend/internal/loss"
 	"queend/internal/state"
 	"queend/internal/store"
 	"queend/sched"
@@ -22,7 +23,8 @@ import (
 // Service holds the work of the next round. Apart from running, the state lock guards it.
 type Service struct {
 	*engine.Engine
-	store *store.Store
+	store  *store.Store
+	losses *loss.Counter
 
 	running sync.Mutex // held during a round
 
@@ -37,9 +39,9 @@ type Service struct {
 }
 
 // New returns a Service.
-func New(e *engine.Engine, st *store.Store) *Service {
+func New(e *engine.Engine, st *store.Store, losses *loss.Counter) *Service {
 	svc := &Service{
-		Engine: e, store: st,
+		Engine: e, store: st, losses: losses,
 		groups: map[*state.Queue]bool{}, deadLetters: map[*state.Queue]bool{}, expiring: map[*state.Queue]bool{},
 	}
 	svc.expiryTimer, svc.cleanupTimer = e.RegisterTimer(svc.onRetentionTimer), e.RegisterTimer(svc.onRetentionTimer)

@@ -36,7 +36,8 @@ type Observer interface {
 	LabelAdded(*Label)
 	LabelRemoved(*Label)
 
-	// CursorChanged reports that cur has replaced old. Either is nil for an implied cursor.
+	// CursorChanged reports that cur has replaced old. Either is nil for an implied cursor. The
+	// time of the change is p.LastUse; State.LastTimestamp is still that of the previous record.
 	CursorChanged(p *Partition, g *Group, old, cur *Cursor)
 
 	DeadLetterAdded(*DeadLetter)

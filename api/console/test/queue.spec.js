@@ -34,6 +34,14 @@ test('a refused push keeps the dialog and gives the reason', async ({ ui, broker
   expect(await broker.stored('orders')).toHaveLength(3);
 });
 
+test('messages that were removed unconsumed are named', async ({ ui, broker }) => {
+  await broker.configure('orders', { maxMessages: 1, overflow: 'dropOldest' });
+  await broker.push('orders', 'customer-7', ['a3']);
+  await ui.open('');
+  await ui.page.getByRole('link', { name: 'lost messages' }).click();
+  await expect(ui.page.getByRole('table', { name: 'Removed messages' })).toContainText(/No group\s*dropOldest\s*3/);
+});
+
 test('a purge counts first, and Cancel removes nothing', async ({ ui, broker }) => {
   await ui.open('queues/orders');
   await ui.button('Purge').click();

@@ -143,6 +143,9 @@ var (
 	groupPaused      = gauge("queen_group_paused", "1 while the group is paused on the queue.", "queue", "group")
 	groupBlocked     = gauge("queen_group_blocked_partitions", "Partitions held up by a failing or unacked message, an old lease or damage.", "queue", "group")
 	groupDeadLetters = gauge("queen_group_dead_letters", "Dead letters of the group.", "queue", "group")
+
+	removedUnconsumed = counter("queend_removed_unconsumed_messages_total",
+		"Messages that an option of the queue removed before the group had consumed them.", "queue", "group", "reason")
 )
 
 // The store.

@@ -22,7 +22,8 @@ func (queueCollector) Describe(chan<- *prometheus.Desc) {}
 func (c queueCollector) Collect(to chan<- prometheus.Metric) {
 	stats := slices.DeleteFunc(c.broker.QueueStats(), func(q broker.QueueStats) bool { return c.hides(q.Tenant) })
 	gauges := slices.DeleteFunc(c.broker.Gauges(), func(q broker.QueueGauges) bool { return c.hides(q.Tenant) })
-	for _, metric := range slices.Concat(queueMetrics(stats), backlogMetrics(gauges)) {
+	losses := slices.DeleteFunc(c.broker.Losses(), func(l broker.Loss) bool { return c.hides(l.Tenant) })
+	for _, metric := range slices.Concat(queueMetrics(stats), backlogMetrics(gauges), lossMetrics(losses)) {
 		to <- metric
 	}
 }

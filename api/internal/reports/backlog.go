@@ -46,6 +46,14 @@ type queueBacklog struct {
 	flow
 	Measured *httpx.Instant `json:"measuredAt"`
 	Groups   []groupBacklog `json:"groups"`
+	Losses   []queueLoss    `json:"removedUnconsumed"`
+}
+
+type queueLoss struct {
+	Group    *string       `json:"consumerGroup"`
+	Reason   string        `json:"reason" enum:"retentionSeconds maxWaitTimeSeconds dropOldest deadLetterRetentionSeconds"`
+	Messages int64         `json:"messages"`
+	Last     httpx.Instant `json:"lastAt"`
 }
 
 type groupBacklog struct {
@@ -93,7 +101,13 @@ func Backlog(r *httpx.Request) {
 }
 
 func queueBacklogOf(q *broker.QueueBacklog) queueBacklog {
-	row := queueBacklog{q.Queue, q.Status.String(), q.Retained, flowOf(&q.Flow), orNull(httpx.Instant(q.Measured)), make([]groupBacklog, len(q.Groups))}
+	row := queueBacklog{
+		q.Queue, q.Status.String(), q.Retained, flowOf(&q.Flow), orNull(httpx.Instant(q.Measured)),
+		make([]groupBacklog, len(q.Groups)), make([]queueLoss, len(q.Losses)),
+	}
+	for i, l := range q.Losses {
+		row.Losses[i] = queueLoss{orNull(l.Group), string(l.Reason), l.Messages, httpx.Instant(l.Last)}
+	}
 	for i, g := range q.Groups {
 		row.Groups[i] = groupBacklog{
 			Group: g.Group, Status: g.Status.String(), Lag: g.Lag, OldestAge: ageOf(g.Lag, g.OldestAge), Leased: g.Leased, Blocked: g.Blocked,

@@ -65,6 +65,7 @@ function fixes(at, finding) {
     case 'workers_behind':
     case 'retry_delay':
       return waiting;
+    case 'removed_unconsumed':
     case 'immediate_retries':
     case 'leases_expiring':
     case 'queue_full':

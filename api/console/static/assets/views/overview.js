@@ -80,6 +80,7 @@ function statusCell(q) {
   const { queue, status, groups: [worst] } = q;
   const troubled = worst && !['flowing', 'idle', 'no_group'].includes(status);
   return h('span', { class: 'row' }, queueBadge(q),
+    q.removedUnconsumed.length > 0 && h('a', { class: 'why', href: queueHref(queue) }, 'lost messages'),
     troubled && h('a', { class: 'why', href: groupHref({ queue, group: worst.consumerGroup }) }, `${groupName(worst.consumerGroup)}: see why`));
 }
 

@@ -2,7 +2,7 @@
 
 import { deleteQueue, purgeQueue, pushMessage } from '../actions/queue.js';
 import { badge, queueBadge, staleNote } from '../components/badge.js';
-import { button, card, figures, link, pageHead, tabs } from '../components/page.js';
+import { button, card, figures, link, pageHead, tabs, when } from '../components/page.js';
 import { empty, loading } from '../components/states.js';
 import { table } from '../components/table.js';
 import { trafficCard, trafficFigures } from '../components/traffic.js';
@@ -70,6 +70,7 @@ const summary = (page, queue, source) => [
   source.view(({ queues: [q] }) => (q.measuredAt === null ? loading() : [
     figures([...trafficFigures(q, queue), { label: 'Stored', value: bytes(q.storedBytes), note: `in ${plural(q.partitions, 'partition')}` }]),
     card('Consumer groups', null, q.groups.length > 0 ? groupTable(q) : empty('Nobody has consumed this queue yet', 'A group appears here with its first pop.')),
+    q.removedUnconsumed.length > 0 && card('Removed before they were consumed', null, lossTable(q)),
   ])),
   trafficCard(page, queue),
 ];
@@ -88,4 +89,16 @@ const groupTable = ({ queue, groups }) => table('Consumer groups', groups, [
     style: 'number wide',
     cell: (g) => (g.deadLetters > 0 ? link(href(['dead-letters'], { queue, consumerGroup: g.consumerGroup }), count(g.deadLetters)) : NONE),
   },
+]);
+
+/** @param {QueueBacklog} q */
+const lossTable = ({ queue, removedUnconsumed }) => table('Removed messages', removedUnconsumed, [
+  {
+    title: 'Group',
+    style: 'name',
+    cell: ({ consumerGroup: group }) => (group === null ? 'No group' : link(groupHref({ queue, group }), groupName(group))),
+  },
+  { title: 'Removed by', cell: (l) => link(href(['queues', queue, 'options']), l.reason) },
+  { title: 'Messages', style: 'number', help: 'Since the broker started', cell: (l) => count(l.messages) },
+  { title: 'Last', style: 'wide', cell: (l) => when(l.lastAt) },
 ]);

@@ -1,0 +1,29 @@
+package metrics
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"queend/broker"
+)
+
+// lossMetrics returns the series of removed messages. If there are more than seriesCap it keeps the
+// latest and not the highest, because an alert must see a new loss however small it is.
+func lossMetrics(losses []broker.Loss) (out []prometheus.Metric) {
+	type labels = [3]string
+	sums := map[labels]broker.Loss{} // over tenants, for which the series have no label
+	for _, l := range losses {
+		key := labels{l.Queue, l.Group, string(l.Reason)}
+		sums[key] = broker.Loss{Messages: sums[key].Messages + l.Messages, Last: max(sums[key].Last, l.Last)}
+	}
+	keys := slices.SortedFunc(maps.Keys(sums), func(x, y labels) int {
+		return cmp.Or(cmp.Compare(sums[y].Last, sums[x].Last), slices.Compare(x[:], y[:]))
+	})
+	for _, key := range keys[:min(len(keys), seriesCap)] {
+		out = append(out, removedUnconsumed.sample(float64(sums[key].Messages), key[:]...))
+	}
+	return out
+}
