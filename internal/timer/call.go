@@ -29,8 +29,14 @@ type Call struct {
 	schedules []schedule // by operation; nil until prepare has run
 	size      int        // bounds their bytes in the record
 
-	txns    map[state.Address][]byte // of the timers to cancel, by body; nil if that is unreadable
-	missing []state.Timer            // to cancel, and not in txns yet
+	loaded  map[state.Address]cancelled // of the timers to cancel, by body; empty if that is unreadable
+	missing []state.Timer               // to cancel, and not loaded yet
+}
+
+// cancelled is what the result of a cancel takes from the timer's body.
+type cancelled struct {
+	txn  []byte
+	cron string
 }
 
 // NewCall checks operations. producer is the subject of the caller's token, or nil.
@@ -203,14 +209,16 @@ func (c *Call) planCancel(rec *state.Record, i int) {
 		res.Status = Absent
 		return
 	}
-	txn, known := c.txns[t.Body]
+	was, known := c.loaded[t.Body]
 	if p := c.svc.State.Partitions.Get(t.Body.Partition); p != nil && p.InTail(t.Body.Offset) && t.Body.Offset < p.End {
-		txn, known = p.Tail.Message(t.Body.Offset).TxnID, true
+		m := p.Tail.Message(t.Body.Offset)
+		body, _ := produce.DecodeTimerBody(&m) //nolint:errcheck // a damaged timer must still be cancellable
+		was, known = cancelled{body.TxnID, body.Cron}, true
 	}
 	if !known {
 		c.missing = append(c.missing, t)
 	}
-	res.Status, res.TxnID = Cancelled, txn
+	res.Status, res.TxnID, res.Cron = Cancelled, was.txn, was.cron
 	rec.Add(&state.TimerGone{Key: t.Key})
 }
 
@@ -223,14 +231,14 @@ func (c *Call) Load() error {
 	if len(c.missing) == 0 {
 		return nil
 	}
-	if c.txns == nil {
-		c.txns = map[state.Address][]byte{}
+	if c.loaded == nil {
+		c.loaded = map[state.Address]cancelled{}
 	}
 	for t := range c.svc.withBodies(c.missing) {
 		if t.err != nil {
 			c.svc.Config.Log.Warn("a timer is cancelled without its transaction id", "queue", t.Space, "timerKey", t.Name, "error", t.err)
 		}
-		c.txns[t.Body] = bytes.Clone(t.body.TxnID)
+		c.loaded[t.Body] = cancelled{bytes.Clone(t.body.TxnID), t.body.Cron}
 	}
 	c.missing = nil
 	return nil

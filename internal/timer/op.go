@@ -50,6 +50,7 @@ type Result struct {
 	TxnID      []byte    // nil: unknown
 	MessageID  queend.ID // after a schedule
 	DeliverAt  int64     // after a schedule
+	Cron       string    // after the cancel of a recurring timer
 }
 
 // The reasons of rejections, besides those in package produce.
