@@ -9,6 +9,7 @@ import (
 
 	"queend/broker"
 	"queend/client"
+	"queend/internal/crontab"
 )
 
 // keyedImport is the part of an importer that deals with timers and with the key-value store.
@@ -173,10 +174,18 @@ func (m *importer) scheduleRecurring(t dueTimer) error {
 	if err := m.flush(); err != nil {
 		return err
 	}
+	exported := t.op.Cron
+	if crontab.Ambiguity(exported) != nil { // only a timer that already runs by it can have it (T24)
+		t.op.Cron = crontab.Plain(exported)
+	}
 	t.op.Delay = max(time.Until(t.due.Add(-time.Minute)), 0)
 	_, err := m.applyTimers(t.op)
 	if refusal, ok := errors.AsType[*client.Error](err); ok && refusal.Code == "timer_horizon_exceeded" {
 		t.op.Delay = 0 // a slot may be further away than a delay, as that of a yearly timer is
+		_, err = m.applyTimers(t.op)
+	}
+	if err == nil && t.op.Cron != exported {
+		t.op.Cron = exported
 		_, err = m.applyTimers(t.op)
 	}
 	if err != nil {

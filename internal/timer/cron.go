@@ -1,22 +1,16 @@
 package timer
 
 import (
-	"errors"
 	"fmt"
 	"regexp"
-	"strings"
 	"sync"
 	"time"
 	_ "time/tzdata" // for systems without a time zone database
 
 	cron "github.com/netresearch/go-cron"
-)
 
-// cronParser reads the five fields of crontab(5) with an optional leading field for seconds, and
-// descriptors such as @daily. February 29 can be eight years away.
-var cronParser = cron.MustNewParser(
-	cron.SecondOptional | cron.Minute | cron.Hour | cron.Dom | cron.Month | cron.Dow | cron.Descriptor | cron.DowOrDom | cron.StepWildcard,
-).WithMaxSearchYears(8)
+	"queend/internal/crontab"
+)
 
 // recurrence yields the slots of a recurring timer. A slot is an instant that its cron expression
 // matches in its time zone.
@@ -29,16 +23,9 @@ func parseRecurrence(expression, zone string) (*recurrence, error) {
 	if err != nil {
 		return nil, err
 	}
-	if strings.Contains(expression, "=") {
-		return nil, errors.New("cron must not name a time zone: use timeZone")
-	}
-	schedule, err := cronParser.Parse(expression)
+	spec, err := crontab.Parse(expression)
 	if err != nil {
-		return nil, fmt.Errorf("cron is invalid: %.200s", err)
-	}
-	spec, ok := schedule.(*cron.SpecSchedule)
-	if !ok {
-		return nil, errors.New("cron must name times of the calendar, not an interval")
+		return nil, err
 	}
 	spec.Location = location
 	return &recurrence{spec}, nil

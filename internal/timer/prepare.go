@@ -3,6 +3,7 @@ package timer
 import (
 	"cmp"
 
+	"queend/internal/crontab"
 	"queend/internal/engine"
 	"queend/internal/produce"
 	"queend/internal/state"
@@ -80,9 +81,27 @@ func (c *Call) prepareRecurrence(i int) (err error) {
 	if s.recurrence, err = parseRecurrence(op.Cron, op.TimeZone); err != nil {
 		return badOp(i, "%v", err)
 	}
+	if err := c.refuseAmbiguity(i); err != nil {
+		return err
+	}
 	var now int64
 	c.svc.Locked(func() { now = c.svc.Now() })
 	return s.findFirstSlot(i, now+max(op.Delay, 0))
+}
+
+// refuseAmbiguity refuses an expression that can be read in two ways, unless its timer already runs by
+// that schedule. Applications register their timers again at every start, and must still start (T24).
+func (c *Call) refuseAmbiguity(i int) error {
+	op := &c.ops[i]
+	ambiguity := crontab.Ambiguity(op.Cron)
+	if ambiguity == nil {
+		return nil
+	}
+	old, err := c.svc.read(c.tenant, op.Queue, op.Key)
+	if err != nil || old != nil && crontab.Plain(old.body.Cron) == crontab.Plain(op.Cron) {
+		return err
+	}
+	return badOp(i, "%v", ambiguity)
 }
 
 // findFirstSlot moves the first slot of operation i past a time, unless it is there already.

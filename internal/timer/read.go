@@ -56,17 +56,29 @@ func (svc *Service) find(tenant queend.ID, queue, name string) (t state.Timer, f
 
 // Peek returns a pending timer with its payload, or nil.
 func (svc *Service) Peek(ctx context.Context, tenant queend.ID, queue, key string) (*Info, error) {
+	t, err := svc.read(tenant, queue, key)
+	if err != nil {
+		return nil, err
+	}
+	if t == nil {
+		return nil, svc.AwaitAll(ctx)
+	}
+	info := t.info()
+	info.Payload = t.body.Payload
+	return &info, svc.AwaitAll(ctx)
+}
+
+// read returns a pending timer with its body, or nil. The caller must not hold the lock.
+func (svc *Service) read(tenant queend.ID, queue, key string) (*stored, error) {
 	for {
 		var timer state.Timer
 		var found bool
 		if svc.Locked(func() { timer, found = svc.find(tenant, queue, key) }); !found {
-			return nil, svc.AwaitAll(ctx)
+			return nil, nil
 		}
 		t := &svc.readBodies([]state.Timer{timer})[0]
 		if t.err == nil {
-			info := t.info()
-			info.Payload = t.body.Payload
-			return &info, svc.AwaitAll(ctx)
+			return t, nil
 		}
 		if svc.Locked(func() { found = svc.unchanged(t) }); found {
 			return nil, t.err

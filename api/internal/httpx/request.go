@@ -11,7 +11,6 @@ import (
 	"queend"
 	"queend/api/eventloop"
 	"queend/api/internal/forward"
-	"queend/api/internal/spelling"
 	"queend/api/internal/transport"
 	"queend/auth"
 	"queend/broker"
@@ -42,7 +41,7 @@ type Request struct {
 	Code          string // error code of the response, for metrics
 	RequestedWait int64  // how long the client asked a long poll to wait, microseconds
 
-	ignored *[]spelling.Ignored // names that have had no effect; nil if there is none
+	notices *[]notice // for warnings; nil if there is none
 
 	pathValues [][]byte // segments of the path, decoded
 	segments   [8][]byte

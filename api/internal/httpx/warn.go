@@ -20,7 +20,7 @@ import (
 const warningHeader = "X-Queen-Warning"
 
 const (
-	maxIgnored     = 64   // different ignored names of one request that are examined
+	maxNotices     = 64   // different notices of one request that are examined
 	maxWarnings    = 8    // of one response
 	maxLoggedNames = 1000 // of one process
 )
@@ -37,17 +37,34 @@ func (r *Request) Top() Place { return Place{r, spelling.Top} }
 // In returns the place of the object, or the array of objects, that a member holds.
 func (p Place) In(member string) Place { return Place{p.request, member} }
 
+// notice is a name that has had no effect, or a warning about the value of a known name.
+type notice struct {
+	spelling.Ignored
+	text string // of a warning about a value
+}
+
 // Ignore notes that a member has no effect. kind is that of its value, because null counts as absent.
 func (p Place) Ignore(name string, kind jsonscan.Kind) {
+	if p.request != nil && kind != jsonscan.Null && len(name) <= spelling.MaxNameBytes {
+		p.note(name, "")
+	}
+}
+
+// Warn adds a warning about the value of a member, unless the request is refused. text is printable ASCII.
+func (p Place) Warn(name, text string) {
+	if p.request != nil {
+		p.note(name, text)
+	}
+}
+
+func (p Place) note(name, text string) {
 	r := p.request
-	if r == nil || kind == jsonscan.Null || len(name) > spelling.MaxNameBytes {
-		return
+	if r.notices == nil {
+		r.notices = new([]notice)
 	}
-	if r.ignored == nil {
-		r.ignored = new([]spelling.Ignored)
-	}
-	if len(*r.ignored) < maxIgnored && !slices.Contains(*r.ignored, spelling.Ignored{Name: name, Place: p.name}) {
-		*r.ignored = append(*r.ignored, spelling.Ignored{Name: strings.Clone(name), Place: p.name})
+	known := slices.Contains(*r.notices, notice{spelling.Ignored{Name: name, Place: p.name}, text})
+	if !known && len(*r.notices) < maxNotices {
+		*r.notices = append(*r.notices, notice{spelling.Ignored{Name: strings.Clone(name), Place: p.name}, text})
 	}
 }
 
@@ -84,20 +101,23 @@ func (r *Request) noteUnread() {
 
 // warn adds the warnings to the response, and counts and logs them.
 func (r *Request) warn() {
-	if r.ignored == nil || r.Route.Vocabulary == nil {
+	if r.notices == nil || r.Route.Vocabulary == nil {
 		return
 	}
 	refused, warnings := r.Ctx.Response.StatusCode() == fasthttp.StatusBadRequest, 0
-	for _, sent := range *r.ignored {
-		w, ok := r.Route.Vocabulary.Explain(sent, refused)
+	for _, sent := range *r.notices {
+		w, ok, line := spelling.Warning{Meant: sent.Name, Text: sent.text}, !refused, "a request has a doubtful value"
+		if sent.text == "" {
+			w, ok = r.Route.Vocabulary.Explain(sent.Ignored, refused)
+			line = "a request has a misspelled or misplaced name"
+		}
 		if !ok {
 			continue
 		}
 		r.Ctx.Response.Header.Add(warningHeader, w.Text)
 		r.Server.Metrics.CountWarning(r.Route.Operation, w.Meant)
-		if r.Server.warned.add(sent.Name) {
-			r.Server.Log.Warn("a request has a misspelled or misplaced name", "request", r.ID(),
-				"method", r.Route.Method, "route", r.Route.Pattern, "warning", w.Text)
+		if r.Server.warned.add(sent.Name + sent.text) {
+			r.Server.Log.Warn(line, "request", r.ID(), "method", r.Route.Method, "route", r.Route.Pattern, "warning", w.Text)
 		}
 		if warnings++; warnings == maxWarnings {
 			return

@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"unicode"
 
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
 	"queend/broker"
+	"queend/internal/crontab"
 )
 
 // The reasons for which a body or a query is rejected, besides those of the broker.
@@ -128,7 +130,7 @@ func (d *opDecoder) member(key string, v jsonscan.Value) (err error) {
 	case "partition":
 		return readNonEmpty(key, v, &d.Partition)
 	case "cron":
-		return readNonEmpty(key, v, &d.Cron)
+		return d.readCron(v)
 	case "timeZone":
 		return readNonEmpty(key, v, &d.TimeZone)
 	case "timezone", "time_zone", "tz": // ignoring these would silently schedule in UTC
@@ -161,6 +163,28 @@ func readNonEmpty(key string, v jsonscan.Value, into *string) error {
 		return fmt.Errorf("%s is empty", key)
 	}
 	return err
+}
+
+// readCron accepts tabs between the fields, as a crontab file has them.
+func (d *opDecoder) readCron(v jsonscan.Value) error {
+	text, err := v.Text()
+	switch {
+	case err != nil:
+		return fmt.Errorf("cron is %w", err)
+	case len(text) == 0:
+		return errors.New("cron is empty")
+	}
+	d.Cron = strings.Map(func(c rune) rune {
+		if unicode.IsControl(c) && unicode.IsSpace(c) {
+			return ' '
+		}
+		return c
+	}, string(text))
+	if crontab.Ambiguity(d.Cron) != nil { // the broker refuses it for a new timer
+		d.at.Warn("cron", fmt.Sprintf("cron %+.100q can be read in two ways, and is accepted only for a timer that "+
+			"already runs by it; it means %+.100q", d.Cron, crontab.Plain(d.Cron)))
+	}
+	return nil
 }
 
 // finishSchedule converts the members that only a schedule needs.
