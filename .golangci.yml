@@ -54,6 +54,9 @@ linters:
         platform:
           <<: *layer
           files: ["!$test", "${base-path}/internal/platform/*.go"]
+        crontab:
+          <<: *layer
+          files: ["!$test", "${base-path}/internal/crontab/*.go"]
         log:
           <<: *layer
           files: ["!$test", "${base-path}/log/*.go"]
@@ -190,7 +193,8 @@ linters:
           <<: *layer
           files: ["!$test", "${base-path}/internal/timer/*.go"]
           allow: [queend$, queend/sched, queend/segment, queend/internal/codec, queend/internal/state,
-            queend/internal/engine, queend/internal/store, queend/internal/produce, queend/internal/deadletter]
+            queend/internal/engine, queend/internal/store, queend/internal/produce, queend/internal/deadletter,
+            queend/internal/crontab]
         stream:
           <<: *layer
           files: ["!$test", "${base-path}/internal/stream/*.go"]
@@ -296,7 +300,7 @@ linters:
         api-timers:
           <<: *layer
           files: ["!$test", "${base-path}/api/internal/timers/*.go"]
-          allow: [queend$, queend/broker, queend/api/jsonscan, queend/api/internal/httpx]
+          allow: [queend$, queend/broker, queend/api/jsonscan, queend/api/internal/httpx, queend/internal/crontab]
         api-data:
           <<: *layer
           files: ["!$test", "${base-path}/api/internal/data/*.go"]
@@ -358,7 +362,7 @@ linters:
           files: ["!$test", "${base-path}/internal/cli/*.go"]
           allow: [queend$, queend/auth, queend/backup, queend/client, queend/broker, queend/internal/build,
             queend/internal/textfile, queend/internal/exit, queend/internal/config, queend/internal/server,
-            queend/internal/demo, queend/internal/platform,
+            queend/internal/demo, queend/internal/platform, queend/internal/crontab,
             queend/internal/cluster]
         cmd-queend:
           <<: *layer
