@@ -26,14 +26,7 @@ var notAudited = map[string]string{
 	"POST /api/v1/ack/batch":                            "traffic",
 	"POST /api/v1/lease/:leaseId/extend":                "traffic",
 	"DELETE /api/v1/lease/:leaseId":                     "traffic",
-	"POST /api/v1/transaction":                          "traffic",
 	"POST /api/v1/traces":                               "traffic",
-	"POST /api/v1/kv":                                   "traffic",
-	"PUT /api/v1/kv/:ns/*key":                           "traffic",
-	"DELETE /api/v1/kv/:ns/*key":                        "traffic",
-	"POST /api/v1/locks":                                "traffic",
-	"POST /api/v1/timers":                               "traffic",
-	"DELETE /api/v1/timers/:queue/*timerKey":            "traffic",
 	"POST /streams/v1/queries":                          "traffic",
 	"POST /streams/v1/cycle":                            "traffic",
 	"POST /api/v1/resources/kv/list":                    "only reads",
@@ -60,8 +53,11 @@ func TestEveryChangingRouteIsAuditedOrExempt(t *testing.T) {
 		if !audited {
 			continue
 		}
-		if marked++; !strings.Contains(string(page), "`"+mark.Action+"`") {
-			t.Errorf("docs/audit.md does not list the action %q", mark.Action)
+		marked++
+		for _, action := range mark.Names() {
+			if !strings.Contains(string(page), "`"+action+"`") {
+				t.Errorf("docs/audit.md does not list the action %q", action)
+			}
 		}
 	}
 	if marked != len(auditedRoutes) {

@@ -32,6 +32,15 @@ var auditedRoutes = map[string]httpx.Audit{
 	"POST /api/v1/system/kv-timers":       {Action: "maintenance.switches", Details: "kvEnabled timersScheduleEnabled timersFireEnabled"},
 	"POST /internal/backup":               {Action: "backup"},
 
+	// Applications use these too. Their handlers pick the administrative changes for Request.AuditChanges.
+	"POST /api/v1/kv":                        {Actions: "kv.put kv.incr kv.delete lock.release"},
+	"PUT /api/v1/kv/:ns/*key":                {Actions: "kv.put"},
+	"DELETE /api/v1/kv/:ns/*key":             {Actions: "kv.delete lock.release"},
+	"POST /api/v1/locks":                     {Actions: "lock.acquire lock.renew lock.release"},
+	"POST /api/v1/timers":                    {Actions: "timer.schedule timer.cancel"},
+	"DELETE /api/v1/timers/:queue/*timerKey": {Actions: "timer.cancel"},
+	"POST /api/v1/transaction":               {Actions: "kv.put kv.incr kv.delete lock.release timer.schedule timer.cancel"},
+
 	// The handlers of these make the entry, with Request.AuditSteering.
 	"POST /api/v1/system/raft/membership/learners":      {Action: "cluster.add"},
 	"POST /api/v1/system/raft/membership/promote":       {Action: "cluster.promote"},

@@ -32,6 +32,7 @@ type Client struct {
 
 	attempts  int          // the limit for one call
 	verbatim  bool         // see Config
+	audit     bool         // see Config
 	onWarning func(string) // may be nil
 }
 
@@ -68,6 +69,10 @@ type Config struct {
 	// must be safe for concurrent use. The default drops the warnings.
 	OnWarning func(warning string)
 
+	// Audit is for the tools of operators. The broker then records the client's changes to keys,
+	// locks and timers in its audit trail, which costs each of them one more sync.
+	Audit bool
+
 	// Verbatim is for tools that must send exactly what their user gave them. The client
 	// then generates no transaction ids, accepts the empty queue name, and retries only
 	// when the broker asks for it, by default up to 5 attempts. It returns any other
@@ -101,6 +106,7 @@ func Open(config Config) (*Client, error) {
 	return &Client{
 		urls: urls, token: config.Token, http: cmp.Or(config.HTTPClient, &http.Client{}),
 		after: time.After, attempts: cmp.Or(config.Attempts, 8), verbatim: config.Verbatim, onWarning: config.OnWarning,
+		audit: config.Audit,
 	}, nil
 }
 
@@ -241,6 +247,9 @@ func (c *Client) request(ctx context.Context, base, method, path string, body []
 	}
 	if c.token != "" {
 		req.Header.Set("Authorization", "Bearer "+c.token)
+	}
+	if c.audit {
+		req.Header.Set("X-Queen-Audit", "true")
 	}
 	if c.tenant != "" {
 		req.Header.Set("X-Queen-Tenant", c.tenant)

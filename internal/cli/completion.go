@@ -95,9 +95,11 @@ func (c *console) complete(words ...string) cli.ShellCompleteFunc {
 }
 
 var auditActions = []string{
-	"backup", "cluster.add", "cluster.promote", "cluster.remove", "cluster.transfer", "cluster.upgrade", "cluster.voters",
-	"dlq.delete", "dlq.replay", "group.delete", "group.pause", "group.resume", "group.seek", "group.skip", "group.subscription",
-	"maintenance.pop", "maintenance.push", "maintenance.switches", "queue.configure", "queue.delete", "queue.import", "queue.purge",
+	"backup", "cluster.add", "cluster.promote", "cluster.remove", "cluster.transfer", "cluster.upgrade",
+	"cluster.voters", "dlq.delete", "dlq.replay", "group.delete", "group.pause", "group.resume", "group.seek",
+	"group.skip", "group.subscription", "kv.delete", "kv.incr", "kv.put", "lock.acquire", "lock.release",
+	"lock.renew", "maintenance.pop", "maintenance.push", "maintenance.switches", "queue.configure", "queue.delete",
+	"queue.import", "queue.purge", "timer.cancel", "timer.schedule",
 }
 
 // flagValues returns the values of a flag, or some examples if it takes a time.

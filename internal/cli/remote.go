@@ -80,7 +80,7 @@ func (r *remote) connect() int {
 // caller may be nil.
 func (c *console) openClient(url, token string, caller *http.Client) (*client.Client, error) {
 	return client.Open(client.Config{
-		URLs: []string{url}, Token: token, HTTPClient: caller, Verbatim: true, OnWarning: c.printWarning,
+		URLs: []string{url}, Token: token, HTTPClient: caller, Verbatim: true, Audit: true, OnWarning: c.printWarning,
 	})
 }
 

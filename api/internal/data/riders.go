@@ -72,6 +72,14 @@ type transactionAnswer struct {
 	ridden     broker.RiderResults
 }
 
+// changes returns the administrative changes of the riders. err is that of the transaction.
+func (a *transactionAnswer) changes(r *httpx.Request, err error) []httpx.Change {
+	if countRiders(&a.riders) == 0 || err == nil && !a.Success {
+		return nil
+	}
+	return append(kv.Changes(r, a.riders.KV, &a.ridden.KV, err), timers.Changes(r, a.riders.Timers, a.ridden.Timers, err)...)
+}
+
 func (a *transactionAnswer) count() int {
 	if !a.Success {
 		return 0

@@ -45,8 +45,12 @@ func Transaction(r *httpx.Request) {
 	switch {
 	case errors.As(err, &rejected):
 		rejectRider(r, rejected)
+		return
 	case err != nil:
 		r.Refuse(err, "transaction")
+	}
+	switch audited := r.AuditChanges(a.changes(r, err)); {
+	case err != nil, !audited:
 	case shouldStream(r, a.count()):
 		copyIDs(a.operations, func(i int) *[]byte { return &a.Results[i].TxnID })
 		streamList(r, 200, `{"transactionId":"`+a.ID.String()+`","success":true,"results":`, "}", a.count(), a.appendResult)

@@ -47,7 +47,7 @@ func millis(text []byte) time.Duration {
 // A list keeps a client from influencing the framing on a connection that it shares with others.
 func passedOn(name []byte) bool {
 	switch string(name) {
-	case "Authorization", "X-Queen-Tenant", "If-Match", "If-None-Match",
+	case "Authorization", "X-Queen-Tenant", "X-Queen-Audit", "If-Match", "If-None-Match",
 		"Origin", "Referer", "User-Agent", "Accept-Language", "Sec-Fetch-Site", "Sec-Fetch-Mode", "Sec-Purpose",
 		"Via", "Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto":
 		return true

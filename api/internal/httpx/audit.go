@@ -30,7 +30,14 @@ type Audit struct {
 
 	// Effect, if set, names a member of the response that is 0 or false when nothing has changed.
 	Effect string
+
+	// Actions replaces all of the above for a route that applications use too. It lists the actions,
+	// separated by spaces, that the handler passes to Request.AuditChanges.
+	Actions string
 }
+
+// Names returns the actions that a route can record.
+func (a Audit) Names() []string { return strings.Fields(a.Action + " " + a.Actions) }
 
 // withheld lists the details of which an entry shows only that they were sent, because they may
 // contain the content of messages.
@@ -49,18 +56,31 @@ func (r *Request) serveAudited(handler func(*Request)) {
 	if r.Unchanged || r.Ctx.Response.StatusCode() >= fasthttp.StatusBadRequest && !entry.Uncertain || !r.describeChange(&entry) {
 		return
 	}
+	r.record(entry)
+}
+
+// record waits until an entry is durable. It returns false if it has replaced the response by an error.
+func (r *Request) record(entry broker.AuditEntry) bool {
 	ctx, cancel := r.StatementContext()
 	defer cancel()
 	if entry.Uncertain {
 		cancel() // an error response promises nothing, and must not wait for a stalled disk again
 	}
-	if err := r.Broker.RecordAudit(ctx, r.Tenant, entry); err != nil && !entry.Uncertain {
-		if r.changed = true; r.retired() {
-			err = errLeadLost // whatever happened to the entry, the change itself has been made
-		}
-		r.Ctx.Response.ResetBody() // this also ends a streamed response
+	err := r.Broker.RecordAudit(ctx, r.Tenant, entry)
+	if err == nil || entry.Uncertain {
+		return true
+	}
+	r.changed = true
+	if r.retired() {
+		err = errLeadLost // whatever happened to the entry, the change itself has been made
+	}
+	r.Ctx.Response.ResetBody() // this also ends a streamed response
+	if r.Route.Family != "" {
+		r.Reject(err)
+	} else {
 		r.Refuse(err, "audit")
 	}
+	return false
 }
 
 // AuditSteering records a change of the cluster, and waits until the entry is durable. The handler of
@@ -213,9 +233,7 @@ func ShortDetail(text string) string {
 // actionsOf returns the actions of the audited routes, sorted.
 func actionsOf(routes []Route) (actions []string) {
 	for i := range routes {
-		if action := routes[i].Audit.Action; action != "" {
-			actions = append(actions, action)
-		}
+		actions = append(actions, routes[i].Audit.Names()...)
 	}
 	slices.Sort(actions)
 	return slices.Compact(actions)

@@ -42,6 +42,12 @@ func run(r *httpx.Request, ops []broker.KVOp) (out broker.KVOutcome, ok bool) {
 	}
 	call := r.Broker.KV
 	if r.Turn != nil {
+		for i := range ops {
+			if isAudited(r, &ops[i]) { // its entry waits for a commit of its own
+				r.MustWait = true
+				return out, false
+			}
+		}
 		call = r.Turn.KV
 	}
 	out, err := call(r.Server.Statements.For(r), r.Tenant, ops)
@@ -49,7 +55,8 @@ func run(r *httpx.Request, ops []broker.KVOp) (out broker.KVOutcome, ok bool) {
 	if err != nil && !r.MustWait {
 		r.Reject(err)
 	}
-	return out, err == nil
+	audited := r.AuditChanges(Changes(r, ops, &out, err))
+	return out, err == nil && audited
 }
 
 // respondLost reports a required precondition that has failed (K16).

@@ -23,6 +23,9 @@ func Locks(r *httpx.Request) {
 	results, err := r.Broker.Locks(r.Server.Statements.For(r), r.Tenant, ops)
 	if err != nil {
 		r.Reject(err)
+	}
+	audited := r.AuditChanges(lockChanges(r, ops, results, err))
+	if err != nil || !audited {
 		return
 	}
 	r.WriteJSON(200, func(dst []byte) []byte {

@@ -20,8 +20,7 @@ func Batch(r *httpx.Request) {
 		}
 	}
 	results, err := r.Broker.ApplyTimers(r.Server.Statements.For(r), r.Tenant, r.Producer, ops)
-	if err != nil {
-		r.Reject(err)
+	if !conclude(r, ops, results, err) {
 		return
 	}
 	r.WriteJSON(200, func(dst []byte) []byte {
@@ -34,16 +33,24 @@ func Batch(r *httpx.Request) {
 
 // Cancel handles DELETE /api/v1/timers/:queue/*timerKey.
 func Cancel(r *httpx.Request) {
-	var txn []byte
+	op := broker.TimerOp{Cancel: true, Queue: r.Param("queue"), Key: r.Rest()}
 	if r.Query.Has("txn") {
-		txn = append([]byte{}, r.Query.Args.Peek("txn")...)
+		op.TxnID = append([]byte{}, r.Query.Args.Peek("txn")...)
 	}
-	result, err := r.Broker.CancelTimer(r.Server.Statements.For(r), r.Tenant, r.Param("queue"), r.Rest(), txn)
-	if err != nil {
-		r.Reject(err)
+	result, err := r.Broker.CancelTimer(r.Server.Statements.For(r), r.Tenant, op.Queue, op.Key, op.TxnID)
+	if !conclude(r, []broker.TimerOp{op}, []broker.TimerResult{result}, err) {
 		return
 	}
 	r.WriteJSON(200, func(dst []byte) []byte { return appendObject(dst, &result) })
+}
+
+// conclude audits a call. It returns false if it has written an error response.
+func conclude(r *httpx.Request, ops []broker.TimerOp, results []broker.TimerResult, err error) bool {
+	if err != nil {
+		r.Reject(err)
+	}
+	audited := r.AuditChanges(Changes(r, ops, results, err))
+	return err == nil && audited
 }
 
 // ReadOperations consumes the array at the scanner, which is the rider of a transaction. The error is

@@ -61,6 +61,12 @@ export function call(method, path, params = {}, body = undefined) {
 }
 
 /**
+ * Applications change keys, locks and timers too, so the audit trail has only the changes that ask for an entry.
+ * @param {{method: string, url: string}} request
+ */
+export const needsAuditHeader = ({ method, url }) => method !== 'GET' && /^api\/v1\/(kv|locks|timers)\b/.test(url.slice(baseURL.length));
+
+/**
  * Sends a request. The payloads in its result are strings of JSON.
  * @template Result
  * @param {Call<Result>} request
@@ -71,6 +77,7 @@ export async function send({ method, url, body }, signal) {
   const headers = new Headers();
   if (token()) headers.set('Authorization', `Bearer ${token()}`);
   if (body) headers.set('Content-Type', 'application/json');
+  if (needsAuditHeader({ method, url })) headers.set('X-Queen-Audit', 'true');
   const began = performance.now();
   let response, text;
   try {

@@ -1,5 +1,6 @@
 // Writes requests as commands for a POSIX shell.
 
+import { needsAuditHeader } from './api.js';
 import { token } from './session.js';
 
 /** @param {string} text */
@@ -11,5 +12,6 @@ export const curlCommand = () => (token() ? 'curl -s -H "Authorization: Bearer $
 /** @param {Call} request */
 export function curlOf({ method, url, body }) {
   const verb = method === (body ? 'POST' : 'GET') ? '' : ` -X ${method}`;
-  return `${curlCommand()}${verb} ${quote(url)}${body ? ` \\\n  -d ${quote(body)}` : ''}`;
+  const audit = needsAuditHeader({ method, url }) ? " -H 'X-Queen-Audit: true'" : '';
+  return `${curlCommand()}${audit}${verb} ${quote(url)}${body ? ` \\\n  -d ${quote(body)}` : ''}`;
 }

@@ -40,4 +40,13 @@ const target = ({ queue, consumerGroup, partition }) => [
 
 /** @param {Entry} entry the api module has left its detail payload as JSON */
 const detailsOf = ({ details }) =>
-  Object.entries(details ?? {}).map(([name, value]) => `${name}: ${name === 'payload' ? JSON.parse(String(value)) : String(value)}`).join(', ');
+  Object.entries(details ?? {}).map(([name, value]) => `${name}: ${textOf(name, value)}`).join(', ');
+
+/**
+ * @param {string} name
+ * @param {unknown} value
+ */
+function textOf(name, value) {
+  if (name === 'payload') return JSON.parse(String(value));
+  return name === 'changes' ? JSON.stringify(value) : String(value);
+}

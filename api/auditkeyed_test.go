@@ -1,0 +1,99 @@
+package api
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// adds sends a request such as "POST /kv […]", and checks the entries that it adds to the trail.
+func (h *testServer) adds(byOperator bool, request string, want ...string) {
+	h.t.Helper()
+	method, rest, _ := strings.Cut(request, " ")
+	path, body, _ := strings.Cut(rest, " ")
+	before := len(h.trail(""))
+	got := h.do(method, "/api/v1"+path, body, "X-Queen-Audit", fmt.Sprint(byOperator))
+	added := h.trail("")
+	added = added[:len(added)-before]
+	slices.Reverse(added)
+	if !slices.EqualFunc(added, want, strings.HasPrefix) {
+		h.t.Errorf("%s: %d %s\nhas  %q\nwant %q", request, got.status, got.body, added, want)
+	}
+}
+
+const (
+	putKey      = `PUT /kv/n/k {"value":1,"forever":true}`
+	acquireLock = `POST /locks [{"op":"acquire","name":"l","owner":"o","ttlSeconds":60}]`
+	setTimeout  = `POST /timers [{"op":"schedule","queue":"q","timerKey":"k","txn":"t","payload":"MQ==","delayMs":60000}]`
+)
+
+func TestAnOperatorsChangesToKeysLocksAndTimersAreAudited(t *testing.T) {
+	h := served(t)
+	const key = ` - - - {"key":"k","namespace":"n"}`
+	h.adds(true, acquireLock, `lock.acquire - - - {"name":"l","owner":"o","slot":0}`)
+	h.adds(true, acquireLock)
+	h.adds(true, `POST /locks [{"op":"renew","name":"l","token":1,"ttlSeconds":60}]`, `lock.renew - - - {"name":"l","slot":0}`)
+	h.adds(true, `POST /locks [{"op":"release","name":"l","token":1},{"op":"get","name":"m"}]`)
+	h.adds(true, `POST /locks [{"op":"release","name":"l","token":2}]`, `lock.release - - - {"name":"l","slot":0}`)
+
+	h.adds(true, putKey, "kv.put"+key)
+	h.adds(true, `POST /kv [{"op":"incr","ns":"n","key":"k","delta":1,"forever":true},{"op":"get","ns":"n","key":"j"}]`, "kv.incr"+key)
+	h.adds(true, `POST /kv [{"op":"delete","ns":"n","key":"k"},{"op":"check","ns":"n","key":"z","expect":9,"required":true}]`)
+	h.adds(true, `PUT /kv/n/k {"value":1}`)
+	h.adds(true, "DELETE /kv/n/k", "kv.delete"+key)
+	h.adds(true, "DELETE /kv/n/k")
+
+	h.adds(true, setTimeout, `timer.schedule q - - {"deliverAt":"2`)
+	h.adds(true, "DELETE /timers/q/k", `timer.cancel q - - {"timerKey":"k"}`)
+	h.adds(true, "DELETE /timers/q/k")
+	h.adds(true, `POST /transaction {"kv":[{"op":"put","ns":"n","key":"k","value":1,"forever":true}],"timers":`+cronOp("k", "@daily")+`}`,
+		"kv.put"+key, `timer.schedule q - - {"cron":"@daily",`)
+	h.adds(true, `POST /transaction {"kv":[{"op":"check","ns":"n","key":"z","expect":9,"required":true}],"timers":`+cronOp("k", "@daily")+`}`)
+	if got := h.trail("action=kv.incr"); len(got) != 1 {
+		t.Errorf("%q", got)
+	}
+}
+
+func TestOfAnApplicationOnlyTheEndOfAJobOrOfAnothersPermitIsAudited(t *testing.T) {
+	h := served(t)
+	for _, request := range []string{acquireLock, putKey, "DELETE /kv/n/k", setTimeout, "DELETE /timers/q/k"} {
+		h.adds(false, request)
+	}
+	h.adds(false, "DELETE /kv/queen-locks/l%230", `lock.release - - - {"key":"l#0","namespace":"queen-locks"}`)
+	const cancels = `[{"op":"cancel","queue":"q","timerKey":"k"}]`
+	for _, cancel := range []string{"DELETE /timers/q/k", "POST /timers " + cancels, `POST /transaction {"timers":` + cancels + "}"} {
+		h.adds(false, "POST /timers "+cronOp("k", "@daily"))
+		h.adds(false, cancel, `timer.cancel q - - {"cron":"@daily","timerKey":"k"}`)
+	}
+}
+
+func TestABatchHasOneBoundedEntryForEachAction(t *testing.T) {
+	h := served(t)
+	var ops []string
+	for i := range 100 {
+		ops = append(ops, fmt.Sprintf(`{"op":"put","ns":"n","key":"%d","value":"secret","forever":true}`, i))
+	}
+	h.adds(false, putKey)
+	h.adds(true, `POST /kv [`+strings.Join(ops, ",")+`,{"op":"delete","ns":"n","key":"k"}]`, `kv.put - - - {"changes":[{"key":"0",`, "kv.delete")
+	if entry := h.trail("action=kv.put")[0]; !strings.HasSuffix(entry, `{"key":"19","namespace":"n"}],"count":100}`) || strings.Contains(entry, "secret") {
+		t.Error(entry)
+	}
+	h.adds(false, setTimeout)
+	h.adds(false, strings.Replace(setTimeout, `"q"`, `"r"`, 1))
+	h.adds(true, `POST /timers [{"op":"cancel","queue":"q","timerKey":"k"},{"op":"cancel","queue":"r","timerKey":"k"}]`,
+		`timer.cancel - - - {"changes":[{"queue":"q","timerKey":"k"},{"queue":"r","timerKey":"k"}],"count":2}`)
+}
+
+func TestAnOperatorsWriteIsAuditedOnEveryPath(t *testing.T) {
+	onEveryPath(t, func(t *testing.T, h *testServer, c *rawConn) {
+		put := request11("PUT", "/api/v1/kv/n/k", `{"value":1,"forever":true}`)
+		for _, request := range []string{put, put, strings.Replace(put, "\r\n", "\r\nx-queen-audit: true\r\n", 1), put} {
+			c.send(request)
+			c.expect(200)
+		}
+		if got := h.trail(""); len(got) != 1 {
+			t.Errorf("%q", got)
+		}
+	})
+}

@@ -1,0 +1,63 @@
+package kv
+
+import (
+	"queend/api/internal/httpx"
+	"queend/broker"
+)
+
+// actionOf returns the action of an operation in the audit trail, or "" if it only reads.
+func actionOf(op *broker.KVOp) string {
+	switch op.Kind {
+	case broker.KVPut, broker.KVPutIfAbsent:
+		return "kv.put"
+	case broker.KVIncr:
+		return "kv.incr"
+	case broker.KVDelete:
+		if op.Namespace == broker.LockNamespace {
+			return "lock.release"
+		}
+		return "kv.delete"
+	default:
+		return ""
+	}
+}
+
+// isAudited reports whether an operation is an administrative change. Holders use the route of locks, so
+// whoever writes the row of a permit overrides them.
+func isAudited(r *httpx.Request, op *broker.KVOp) bool {
+	return actionOf(op) != "" && (op.Namespace == broker.LockNamespace || r.ByOperator())
+}
+
+// Changes returns the administrative changes of a call, or those that it has attempted if it failed.
+func Changes(r *httpx.Request, ops []broker.KVOp, out *broker.KVOutcome, err error) (changes []httpx.Change) {
+	for i := range ops {
+		op := &ops[i]
+		if isAudited(r, op) && (err != nil || out.Lost < 0 && out.Results[i].OK) {
+			details := map[string]any{"namespace": op.Namespace, "key": op.Key}
+			changes = append(changes, httpx.Change{Action: actionOf(op), Details: details})
+		}
+	}
+	return changes
+}
+
+// lockChanges is Changes for the route of locks.
+func lockChanges(r *httpx.Request, ops []broker.LockOp, results []broker.LockResult, err error) (changes []httpx.Change) {
+	if !r.ByOperator() {
+		return nil
+	}
+	for i := range ops {
+		op := &ops[i]
+		if op.Kind == broker.LockGet || err == nil && (!results[i].OK || results[i].Already) {
+			continue
+		}
+		details := map[string]any{"name": op.Name}
+		if err == nil {
+			details["slot"] = results[i].Slot
+		}
+		if op.Owner != nil {
+			details["owner"] = *op.Owner
+		}
+		changes = append(changes, httpx.Change{Action: "lock." + string(op.Kind), Details: details})
+	}
+	return changes
+}
