@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"fmt"
 	"log/slog"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 // wantLosses runs the background work, and checks the losses as group/reason=messages.
@@ -78,17 +80,36 @@ func TestMessagesThatNoGroupWaitsForAreNoLoss(t *testing.T) {
 	r.wantLosses("")
 }
 
-func TestAGroupLosesNothingFromBeforeItsStart(t *testing.T) {
+// startingWithinARun has four messages, and a group without a cursor that starts at the last of them.
+func startingWithinARun(t *testing.T) *rig {
 	r := newRig(t)
 	r.options(func(o *Options) { o.MaxWaitTimeSeconds = 100 })
 	r.push("a", "b", "c")
 	r.pass(10 * Second)
-	r.popReq(func(q *PopRequest) { q.Group, q.Mode, q.Pinned, q.Partition = "late", "new", true, "none" })
+	start := time.UnixMicro(r.now).UTC().Format(time.RFC3339)
 	r.pass(10 * Second)
 	r.push("d")
+	r.popReq(func(q *PopRequest) { q.Group, q.Mode, q.From, q.Pinned, q.Partition = "late", "", start, true, "none" })
+	return r
+}
+
+func TestAGroupLosesNothingFromBeforeItsStart(t *testing.T) {
+	r := startingWithinARun(t)
 	r.reopen() // only the disk now knows where the group starts
 	r.pass(101 * Second)
 	r.wantLosses("late/maxWaitTimeSeconds=1")
+}
+
+func TestADamagedFileExpiresAlthoughItsLossCannotBeCountedExactly(t *testing.T) {
+	r := startingWithinARun(t)
+	r.close()
+	flip(t, byName(t, filepath.Join(r.cfg.Dir, "segments"))[0], 30)
+	r.open()
+	r.pass(101 * Second)
+	r.b.retention.Run()
+	if got := r.b.Losses(); len(got) != 1 || got[0].Messages != 4 {
+		t.Errorf("%+v", got)
+	}
 }
 
 func TestAConflatingGroupLosesOnlyTheNewestMessage(t *testing.T) {

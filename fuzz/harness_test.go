@@ -83,6 +83,7 @@ func (h *harness) open() error {
 		return fmt.Errorf("open: %w", err)
 	}
 	h.b = b
+	h.m.forgetLosses()
 	return nil
 }
 

@@ -177,6 +177,7 @@ func (m *model) deleteGroup(group string, queue *string, metadata bool) int {
 			}
 		}
 		delete(q.groups, group)
+		delete(q.lost, group)
 		kept := *g
 		kept.popped = false
 		for _, p := range q.order {
@@ -268,12 +269,16 @@ func (m *model) seek(queue, group string, part *string, toEnd bool, at int64) in
 func (m *model) retain() {
 	for _, q := range m.queues {
 		for _, p := range q.order {
-			p.start = m.newStart(q, p)
+			m.remove(p, m.newStart(q, p))
 		}
 	}
 	m.deadLetters = slices.DeleteFunc(m.deadLetters, func(l *mDeadLetter) bool {
 		limit := l.q.opts.DeadLetterRetentionSeconds * second
-		return limit > 0 && l.failedAt < m.clock()-limit
+		expired := limit > 0 && l.failedAt < m.clock()-limit
+		if expired {
+			l.countAsLost()
+		}
+		return expired
 	})
 }
 

@@ -53,7 +53,8 @@ func (m *model) dropOverflow() (dropped bool) {
 					oldest = p
 				}
 			}
-			oldest.start, dropped, shortened[oldest] = m.backlogStart(oldest)+1, true, true
+			m.remove(oldest, m.backlogStart(oldest)+1)
+			dropped, shortened[oldest] = true, true
 		}
 		q.grown = false
 	}

@@ -49,7 +49,8 @@ type mQueue struct {
 	parts    map[string]*mPart
 	order    []*mPart
 	groups   map[string]*mGroup
-	grown    bool // the present command has pushed to it
+	lost     map[string]lossRange // by group
+	grown    bool                 // the present command has pushed to it
 }
 
 type mPart struct {

@@ -68,7 +68,7 @@ func (h *harness) verifyQueue(q *mQueue) error {
 			return fmt.Errorf("group %q: %w", g.name, err)
 		}
 	}
-	return nil
+	return h.verifyLosses(q)
 }
 
 // counts measures a partition for all of its groups together (docs/rules.md, S5).

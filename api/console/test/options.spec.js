@@ -19,7 +19,7 @@ test('the form has every option that has an effect, and saves each', async ({ ui
     const type = await control.getAttribute('type');
     if (type === 'checkbox') await control.setChecked((wanted[name] = !(await control.isChecked())));
     else if (type === null) [wanted[name]] = await control.selectOption({ index: 1 });
-    else await control.fill(String((wanted[name] = type === 'number' ? 200 - i : `a ${name}`)));
+    else await control.fill(String((wanted[name] = type === 'number' ? 100 - i : `a ${name}`)));
   }
   await ui.button('Review the changes').click();
   await expect(ui.rows('Changes')).toHaveCount(names.length);

@@ -39,7 +39,7 @@ test('messages that were removed unconsumed are named', async ({ ui, broker }) =
   await broker.push('orders', 'customer-7', ['a3']);
   await ui.open('');
   await ui.page.getByRole('link', { name: 'lost messages' }).click();
-  await expect(ui.page.getByRole('table', { name: 'Removed messages' })).toContainText(/No group\s*dropOldest\s*3/);
+  await expect(ui.rows('Removed messages').getByRole('cell')).toHaveText(['No group', 'dropOldest', '3', /./]);
 });
 
 test('a purge counts first, and Cancel removes nothing', async ({ ui, broker }) => {
