@@ -139,6 +139,7 @@ type importedLetter struct {
 	Payload     anything    `json:"payload"`
 	Headers     *object     `json:"headers,omitempty"`
 	Error       *string     `json:"errorMessage,omitempty"`
+	LastError   *string     `json:"lastError,omitempty"`
 	Retries     *int64      `json:"retryCount,omitempty"`
 	Attempts    *int64      `json:"attempts,omitempty"`
 	Enqueued    *momentSent `json:"enqueuedAt,omitempty"`

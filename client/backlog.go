@@ -26,6 +26,17 @@ type QueueBacklog struct {
 	OldestAgeSeconds int64          `json:"oldestAgeSeconds"`
 	MeasuredAt       string         `json:"measuredAt"` // empty if the broker has not measured it yet
 	Groups           []GroupBacklog `json:"groups"`     // the worst first
+
+	RemovedUnconsumed []Loss `json:"removedUnconsumed"` // the latest first
+}
+
+// Loss counts the messages that an option of a queue has removed before a group had consumed them,
+// since the broker started.
+type Loss struct {
+	Group    string `json:"consumerGroup"` // empty if the queue had no group
+	Reason   string `json:"reason"`        // the option, such as "maxWaitTimeSeconds", or "dropOldest"
+	Messages int64  `json:"messages"`
+	LastAt   string `json:"lastAt"`
 }
 
 // GroupBacklog is the condition of a group on a queue.

@@ -119,6 +119,7 @@ type DeadLetter struct {
 	Data          json.RawMessage `json:"data"`
 	FailedAt      string          `json:"failedAt"`
 	Headers       json.RawMessage `json:"headers,omitempty"`
+	LastError     string          `json:"lastError,omitempty"` // the worker's, if ErrorMessage is the broker's
 
 	// Not every server returns these fields.
 	Offset     *int64  `json:"offset,omitempty"`
@@ -239,6 +240,7 @@ type ImportedLetter struct {
 	RetryCount    int64           `json:"retryCount"`
 	Attempts      int64           `json:"attempts"`
 	EnqueuedAt    string          `json:"enqueuedAt,omitempty"`
+	LastError     string          `json:"lastError,omitempty"`
 }
 
 // Imported counts the items that an import created and those that already existed.

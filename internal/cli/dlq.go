@@ -135,8 +135,12 @@ func (l *dlqOptions) list() int {
 				l.printJSON(d)
 				continue
 			}
+			failure := d.ErrorMessage
+			if d.LastError != "" {
+				failure += ": " + d.LastError
+			}
 			t.row(detail{d.FailedAt}, d.Partition, d.ConsumerGroup, detail{d.RetryCount}, d.TransactionID,
-				excerpt{styled{red, truncate(d.ErrorMessage, 60)}}, excerpt{payloadText(d.Data)})
+				excerpt{styled{red, truncate(failure, 60)}}, excerpt{payloadText(d.Data)})
 		}
 		at += len(page.Messages)
 		left -= len(page.Messages)

@@ -33,6 +33,7 @@ type exportLine struct {
 	// Fields of a dead letter.
 	ID         string  `json:"id,omitempty"`
 	Error      string  `json:"error,omitempty"`
+	LastError  string  `json:"lastError,omitempty"`
 	RetryCount int64   `json:"retryCount,omitempty"`
 	Attempts   int64   `json:"attempts,omitempty"`
 	EnqueuedAt string  `json:"enqueuedAt,omitempty"`
@@ -314,7 +315,7 @@ func (e *exporter) deadLetters(queue string) error {
 		if err := e.line(exportLine{
 			Kind: "deadLetter", Queue: queue, Partition: d.Partition, TransactionID: d.TransactionID, Payload: d.Data, Headers: d.Headers,
 			Offset: d.Offset, Time: d.FailedAt, Group: d.ConsumerGroup, ID: d.ID, Error: d.ErrorMessage, RetryCount: d.RetryCount,
-			Attempts: d.Attempts, EnqueuedAt: d.EnqueuedAt, Producer: d.Producer,
+			Attempts: d.Attempts, EnqueuedAt: d.EnqueuedAt, Producer: d.Producer, LastError: d.LastError,
 		}); err != nil {
 			return err
 		}

@@ -388,6 +388,7 @@ func (m *importer) addDeadLetter(v *exportLine, size int) error {
 	l := client.ImportedLetter{
 		ID: v.ID, Partition: v.Partition, ConsumerGroup: v.Group, TransactionID: v.TransactionID, Producer: v.Producer, Payload: v.Payload,
 		Headers: v.Headers, ErrorMessage: v.Error, RetryCount: v.RetryCount, Attempts: v.Attempts, EnqueuedAt: v.EnqueuedAt,
+		LastError: v.LastError,
 	}
 	if v.Offset != nil {
 		l.Offset = m.stored[partitionName{v.Queue, v.Partition}].translate(*v.Offset)

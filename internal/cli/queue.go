@@ -52,6 +52,7 @@ func queueShowCommand(c *console) *cli.Command {
 			r.printJSON(map[string]any{
 				"queue": q.Name, "createdAt": q.CreatedAt, "messages": q.Totals.Total, "pending": q.Totals.Pending, "processing": q.Totals.Processing,
 				"deadLetters": q.Totals.DeadLetter, "retainedBytes": q.RetainedBytes, "options": q.Options, "groups": rows,
+				"removedUnconsumed": r.lossesOf(q.Name),
 			})
 			return exit.OK
 		}
@@ -72,6 +73,9 @@ func (r *remote) printQueue(q *client.QueueDetail, groups []client.Group) int {
 	t.row("processing", q.Totals.Processing)
 	t.row("dead letters", highlight(red, q.Totals.DeadLetter))
 	t.flush()
+	for _, l := range r.lossesOf(q.Name) {
+		r.c.printf("%s\n", r.c.paint(red, paragraph(r.c.width, "", describeLoss(l))))
+	}
 
 	r.c.printf("\n")
 	t = r.c.newTable(columns{{name: "OPTION"}, {name: "VALUE"}})

@@ -115,6 +115,7 @@ func (r *remote) listAttention() int {
 	if report.PopMaintenance || report.PushMaintenance {
 		r.suggest("maintenance is on; to see which kind, run", r.commandLine("maintenance", nil))
 	}
+	r.noteLosses(report.Queues)
 	if unmeasured > 0 {
 		r.explain("the broker is still measuring %s; try again in a moment", count(unmeasured, "queue"))
 	}

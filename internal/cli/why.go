@@ -128,9 +128,10 @@ func (r *remote) diagnoseUnread(q *client.QueueDetail, settings options) diagnos
 	} else if q.Totals.Total == 0 {
 		f.Severity = "notice"
 	}
+	workers := suggestion{"To see where the workers poll", r.commandLine("workers", nil)}
 	return diagnosis{
 		client.Diagnosis{Queue: q.Name, Lag: q.Totals.Total, NeverConsumed: true, Healthy: f.Severity != "problem"},
-		[]finding{{f, []suggestion{{"To see where the workers poll", r.commandLine("workers", nil)}}}},
+		append([]finding{{f, []suggestion{workers}}}, r.lossFindings(q.Name)...),
 	}
 }
 

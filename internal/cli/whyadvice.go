@@ -43,7 +43,7 @@ func (a advisor) commandsFor(f *client.Finding) []suggestion {
 		if a.options.number("maxDeliveries") > 0 {
 			return []suggestion{a.skip(f)}
 		}
-		return []suggestion{a.skip(f), a.configure("To give up on any message after 5 deliveries", "maxDeliveries=5")}
+		return []suggestion{a.skip(f), a.configure("To give up on any message after 5 deliveries without an ack", "maxDeliveries=5")}
 	case "leases_expiring":
 		longer := max(2*a.options.number("leaseTime"), 120)
 		return []suggestion{a.configure("To give the workers more time", fmt.Sprint("leaseTime=", longer)), workers}
@@ -63,6 +63,13 @@ func (a advisor) commandsFor(f *client.Finding) []suggestion {
 		return []suggestion{
 			{"To double its room", a.r.commandLine("queue configure", nil, args...)},
 			{"To find the slowest group", a.r.commandLine("groups", []string{"-queue", a.Queue})},
+		}
+	case "removed_unconsumed":
+		return []suggestion{a.r.showOptions(a.Queue)}
+	case "immediate_retries":
+		return []suggestion{
+			a.configure("To wait longer and longer between retries", "redeliveryDelayMs=10000", "redeliveryDelayMaxMs=300000"),
+			{"To see the dead letters", a.r.commandLine("dlq list", []string{"-group", a.Group}, a.Queue)},
 		}
 	case "retry_delay":
 		// A seek to where the group is ends the delay.
@@ -97,8 +104,8 @@ func (a advisor) onGroup(purpose, subcommand string, flags ...string) suggestion
 	return suggestion{purpose, a.r.commandLine("group "+subcommand, flags, a.Group, a.Queue)}
 }
 
-func (a advisor) configure(purpose, option string) suggestion {
-	return suggestion{purpose, a.r.commandLine("queue configure", nil, a.Queue, option)}
+func (a advisor) configure(purpose string, options ...string) suggestion {
+	return suggestion{purpose, a.r.commandLine("queue configure", nil, append([]string{a.Queue}, options...)...)}
 }
 
 // offsetOf returns "" for a finding without an offset, which makes a command refuse to run.

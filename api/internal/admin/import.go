@@ -145,6 +145,8 @@ func readImportDeadLetter(v jsonscan.Value, at httpx.Place) (l broker.ImportLett
 			return data.SetHeaders(&item, v)
 		case "errorMessage":
 			return httpx.ReadPlainText(key, v, &l.Error)
+		case "lastError":
+			return httpx.ReadPlainText(key, v, &l.LastError)
 		case "retryCount":
 			return httpx.ReadInt(key, v, &l.Retries)
 		case "attempts":
