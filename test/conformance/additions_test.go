@@ -198,12 +198,22 @@ func TestA3_DeliveryLimitDeadLetters(t *testing.T) {
 	e.configure(q, `{"maxDeliveries":2}`)
 	e.push(q, "p", "a", "b")
 	for range 2 {
-		e.ack("", e.pop(q, "batch=1").want("a"), "a=retry")
+		e.del("/api/v1/lease/" + e.pop(q, "batch=1").want("a").lease).obj(http.StatusOK)
 	}
 	e.pop(q, "batch=1").want("b")
 	row := e.dlq(q)[0].is("transactionId", "a", "errorMessage", "delivery limit reached", "attempts", 2)
 	if got := row.at("data").text(); got != payloadOf("a") {
 		t.Errorf("data %s", got)
+	}
+}
+
+func TestA3_AckedDeliveriesDoNotCount(t *testing.T) {
+	e := shared(t)
+	q := e.queue()
+	e.configure(q, `{"maxDeliveries":1}`)
+	e.push(q, "p", "a")
+	for _, status := range []string{"retry", "failed", "retry", "completed"} {
+		accepted(e.ack("", e.pop(q).want("a"), "a="+status)...)
 	}
 }
 
@@ -234,7 +244,7 @@ func TestA3_DroppedWithTheQueueOff(t *testing.T) {
 	q := e.queue()
 	e.configure(q, `{"maxDeliveries":1,"deadLetterQueue":false,"dlqAfterMaxRetries":false}`)
 	e.push(q, "p", "a", "b")
-	e.ack("", e.pop(q, "batch=1").want("a"), "a=retry")
+	e.del("/api/v1/lease/" + e.pop(q, "batch=1").want("a").lease).obj(http.StatusOK)
 	e.pop(q, "batch=1").want("b")
 	if n := len(e.dlq(q)); n != 0 {
 		t.Errorf("%d dead letters", n)

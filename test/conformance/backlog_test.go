@@ -88,3 +88,17 @@ func TestS7_TheBacklogRefusesWhatItDoesNotKnowByName(t *testing.T) {
 	f("messages/p/t?offset=-1", 400, "offset")
 	f("system/settings?name=PORT", 400, "name")
 }
+
+func TestA17_ExpiredMessagesAreCountedForTheGroupThatHadNotConsumedThem(t *testing.T) {
+	e := shared(t)
+	q := e.queue()
+	e.push(q, "p", "a", "b", "c")
+	e.pop(q, all("done"), "autoAck=true")
+	e.pop(q, all("slow"), "autoAck=true", "batch=1")
+	e.configure(q, `{"maxWaitTimeSeconds":1}`)
+	losses := func() node {
+		return e.get("/api/v1/backlog?queue="+arg(q)).obj(http.StatusOK).at("queues", 0, "removedUnconsumed")
+	}
+	e.eventually("the messages expire", func() bool { return losses().text() != "[]" })
+	losses().at(0).is("consumerGroup", "slow", "reason", "maxWaitTimeSeconds", "messages", 2)
+}
