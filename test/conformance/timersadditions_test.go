@@ -103,6 +103,20 @@ func TestT23_SlotsAreInTheTimeZone(t *testing.T) {
 	}
 }
 
+func TestT24_AnAmbiguousExpressionIsOnlyForATimerThatRunsByIt(t *testing.T) {
+	e := shared(t)
+	q := e.queue()
+	ambiguous := timer(q, "k", 0, `"cron":"0 9, 17 * * *"`)
+	refusal := e.post("/api/v1/timers", "["+ambiguous+"]").obj(http.StatusBadRequest).str("detail")
+	if !strings.Contains(refusal, `"0 9,17 * * *"`) || !strings.Contains(refusal, `"0 9 17 * * *"`) {
+		t.Error(refusal)
+	}
+	e.timers(timer(q, "k", 0, `"cron":"0 9 17 * * *"`))
+	if at := e.timers(ambiguous)[0].when("deliverAt"); at.UTC().Format(time.TimeOnly) != "17:09:00" {
+		t.Error(at)
+	}
+}
+
 func TestX3_TimersCommitAndRollBackWithTheTransaction(t *testing.T) {
 	e := shared(t, "X4", "X5")
 	q := e.queue()

@@ -27,6 +27,7 @@ test('a queue leads to its timers, which are paged, shown exactly and cancelled'
   await ui.button('Cancel the timer').click();
   await ui.confirm('Remove the timer');
   await expect(ui.main).toContainText('This timer is not pending');
+  expect((await broker.get('audit?action=timer.cancel')).entries).toMatchObject([{ queue: AWKWARD, details: { timerKey: 't0049' } }]);
 
   await breadcrumb.click();
   await ui.link(AWKWARD, ui.rows('Timers')).click();
