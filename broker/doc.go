@@ -5,5 +5,6 @@
 // For [Broker.Push], see go doc ./internal/produce Service.Push.
 //
 // Requests return once their changes are durable, except within a [Turn]. Times are in
-// microseconds and come from Config.Now.
+// microseconds and come from Config.Now. If Config.Wall is set too, they are steady times unless their
+// comments say otherwise, and [Clock] converts them.
 package broker

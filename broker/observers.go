@@ -93,3 +93,5 @@ func (o observers) FlagsChanged() {
 }
 
 func (o observers) TimerAdded(firesAt int64) { o.b.timers.Added(firesAt) }
+
+func (o observers) ClockStepped() { o.b.timers.ClockStepped() }

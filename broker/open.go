@@ -37,6 +37,9 @@ func open(cfg Config, replica *engine.Replica) (*Broker, error) {
 		b.store.Close()
 		return nil, err
 	}
+	if replica == nil {
+		b.engine.StartClock(b.store.Anchors())
+	}
 	if b.restore(); replica == nil {
 		b.startPlanning()
 	}
@@ -66,6 +69,8 @@ func (b *Broker) restore() {
 
 // startPlanning does the part of a start that may write, which a follower leaves until it leads.
 func (b *Broker) startPlanning() {
+	b.engine.Locked(b.engine.NoteStart)
+	b.engine.NoteClockStep()
 	b.streams.Start()
 	b.telemetry.InitTraces()
 	b.telemetry.InitHistory()
@@ -76,6 +81,7 @@ func (b *Broker) startBackground() {
 	b.engine.StartTimers()
 	b.store.Start()
 	b.engine.Every(time.Second, b.spool.Signal, b.DrainSpool)
+	b.engine.Every(time.Second, nil, b.engine.FollowClock)
 	b.engine.Every(time.Second, b.timers.Signal, b.timers.Fire)
 	b.engine.Every(time.Second, nil, func() error {
 		b.sweepRows()
@@ -107,6 +113,7 @@ func (b *Broker) Close(ctx context.Context) error {
 		b.engine.Report(engine.JobSpool, err)
 	}
 	if ctx.Err() == nil {
+		b.engine.NoteClockStep()
 		b.telemetry.SaveHistory(true)
 		if err := b.store.CheckpointNow(false, true); err != nil {
 			b.engine.Config.Log.Error("no checkpoint at the end", "error", err)
@@ -120,7 +127,7 @@ func (b *Broker) Close(ctx context.Context) error {
 // unless Config.Manual is set.
 func (b *Broker) Maintain() error {
 	b.engine.CheckDisk()
-	err := cmp.Or(b.timers.Fire(), b.capacity.Run(), b.store.FlushIfDue())
+	err := cmp.Or(b.engine.FollowClock(), b.timers.Fire(), b.capacity.Run(), b.store.FlushIfDue())
 	b.sweepRows()
 	b.retention.Run()
 	b.losses.Log(false)

@@ -86,6 +86,12 @@ func (r *Replica) SetIDWindow(seconds int64) { r.engine.Replica.IDWindowSeconds.
 // be called at any time.
 func (r *Replica) SetMaxFormat(format int) { r.engine.Replica.MaxFormat.Store(int32(format)) }
 
+// SetWall bounds the wall time of the majority minus Config.Now, in microseconds. The broker follows
+// that time. It may be called at any time.
+func (r *Replica) SetWall(least, most int64) {
+	r.engine.Replica.Wall.Store(&engine.WallRange{Least: least, Most: most})
+}
+
 // DiskFull reports whether this member's own disk is nearly full. It may be called at any time.
 func (r *Replica) DiskFull() bool { return r.engine.DiskIsFull() }
 
@@ -117,7 +123,7 @@ func (r *Replica) TakeOver(wall, margin int64) queend.LSN {
 	var last int64
 	e.Locked(func() {
 		e.Lead()
-		last, r.step = e.State.LastTimestamp, max(wall-e.Now(), 0)
+		last, r.step = e.State.LastTimestamp, max(wall-e.WallNow(), 0)
 	})
 	before := e.Log.Last()
 	r.consumer.MoveLeases(last, r.step+margin)
@@ -136,6 +142,7 @@ func (r *Replica) Serve() {
 	})
 	r.startPlanning()
 	r.engine.Locked(func() { r.engine.Replica.Serving.Store(true) })
+	r.engine.NoteClockStep()
 	r.capacity.Wake()
 	r.timers.Wake()
 	r.spool.WakeDrain()

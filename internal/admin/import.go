@@ -51,7 +51,7 @@ type ImportLetter struct {
 	LastError string
 	Retries   int64
 	Attempts  int64
-	Enqueued  int64 // microseconds
+	Enqueued  int64 // wall time in microseconds
 }
 
 // Imported counts what an import created. Known counts the cursors and dead letters that already
@@ -212,7 +212,7 @@ func (p *importPlan) group(in *ImportGroup) error {
 
 // register plans a group that the queue does not have.
 func (p *importPlan) register(in *ImportGroup) queend.GroupID {
-	sub := state.Subscription{Mode: in.Mode, Seed: in.Start}
+	sub := state.Subscription{Mode: in.Mode, Seed: p.svc.State.Clock.Steady(in.Start)}
 	switch {
 	case in.Name == state.QueueMode || in.Start < 0:
 		sub = state.Subscription{Mode: "all", Seed: state.BeforeAll}
@@ -247,7 +247,7 @@ func (p *importPlan) deadLetter(in *ImportLetter, envelope []byte) error {
 		m.Producer, m.HasProducer = []byte(*in.Producer), true
 	}
 	p.svc.deadLetters.Add(p.rec, p.partition(in.Partition), in.Group, in.Offset, &m, &deadletter.Body{
-		Retries: in.Retries, Attempts: in.Attempts, Enqueued: in.Enqueued, Text: in.Error, LastError: in.LastError, Payload: payload,
+		Retries: in.Retries, Attempts: in.Attempts, Enqueued: p.svc.State.Clock.Steady(in.Enqueued), Text: in.Error, LastError: in.LastError, Payload: payload,
 	})
 	p.deadLetters[in.ID] = true
 	p.out.Letters++

@@ -15,7 +15,7 @@ type PurgeRequest struct {
 	Tenant    queend.ID
 	Queue     string
 	Partition *string // nil: all
-	Before    *int64  // only messages pushed before this time, in microseconds; nil: all
+	Before    *int64  // only messages pushed before this wall time, in microseconds; nil: all
 	DryRun    bool    // only count
 }
 
@@ -65,7 +65,7 @@ func (x *purger) step(lookup *store.IDLookup) (ready bool) {
 		start := p.End
 		if x.req.Before != nil {
 			var known bool
-			start, known = lookup.FirstAt(p, *x.req.Before)
+			start, known = x.svc.store.FirstCreatedAt(lookup, p, *x.req.Before)
 			ready = ready && known
 		}
 		if ready && start > p.Start {
@@ -80,7 +80,7 @@ func (x *purger) step(lookup *store.IDLookup) (ready bool) {
 	if !x.req.DryRun {
 		x.svc.Commit(rec)
 	} else if x.next == 0 {
-		sum.Before = x.svc.State.LastTimestamp + 1
+		sum.Before = x.svc.State.Clock.Wall(x.svc.State.LastTimestamp + 1)
 		if x.req.Before != nil {
 			sum.Before = min(sum.Before, *x.req.Before)
 		}

@@ -14,7 +14,7 @@ import (
 )
 
 // SeekTarget is the end, the first retained message, an offset, or else the first message at or
-// after At, in microseconds (R44).
+// after At, a wall time in microseconds (R44).
 type SeekTarget struct {
 	ToEnd       bool
 	At          int64
@@ -133,7 +133,7 @@ func (s *seeker) target(lookup *store.IDLookup, p *state.Partition) (off queend.
 	case to.Offset != nil:
 		return *to.Offset, true
 	}
-	return lookup.FirstAt(p, s.req.To.At)
+	return s.svc.store.FirstCreatedAt(lookup, p, s.req.To.At)
 }
 
 // count adds the messages between a group's position and the target to sum.
@@ -184,7 +184,7 @@ func (svc *Service) seekGroup(rec *state.Record, q *state.Queue, name string, to
 		}
 		return g.ID, g.Activation()
 	}
-	sub := state.Subscription{Mode: "timestamp", Seed: to.At}
+	sub := state.Subscription{Mode: "timestamp", Seed: svc.State.Clock.Steady(to.At)}
 	if to.ToEnd {
 		sub = state.Subscription{Mode: "new", Seed: rec.Timestamp + 1}
 	}

@@ -82,6 +82,8 @@ type core struct {
 	snapshots snapshots
 	counters  Counters
 
+	steadyLead *int64 // of the steady clock of the last leader that was heard; see clock.go
+
 	routeChanged chan struct{}
 	ledTerm      uint64 // the last term in which a leader was known
 }
@@ -160,6 +162,7 @@ func (c *core) tick() {
 		c.checkBacklog()
 		c.sendReports()
 		c.sharePeerDiskFull()
+		c.shareWall()
 		if c.ticks%compactTicks == 0 {
 			c.compactIfDue()
 		}

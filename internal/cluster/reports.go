@@ -10,7 +10,9 @@ import (
 // report is what each member sends to every other on each tick, as JSON. Raft's own messages pass
 // only between the leader and each follower, and say nothing of clocks and disks.
 type report struct {
-	Wall int64  `json:"wall"` // see Config.Wall
+	Wall int64  `json:"wall"`           // see Config.Wall
+	Sent int64  `json:"sent,omitempty"` // the sender's monotonic time
+	Echo int64  `json:"echo,omitempty"` // Sent of the last report that the sender has from the receiver
 	Term uint64 `json:"term"`
 
 	LastIndex uint64 `json:"lastIndex"` // of the last durable entry
@@ -30,6 +32,7 @@ type report struct {
 	// Only from the leader.
 	Leads      bool          `json:"leads,omitempty"`
 	NotServing string        `json:"notServing,omitempty"` // why it takes no requests
+	Steady     int64         `json:"steady,omitempty"`     // the time of its broker, if that serves
 	QuorumAge  time.Duration `json:"quorumAge,omitempty"`
 	Match      uint64        `json:"match,omitempty"` // the last entry that the receiver has acknowledged
 }
@@ -79,13 +82,16 @@ func (c *core) addressOf(id uint64) string {
 // ownReport describes this member.
 func (c *core) ownReport() report {
 	r := report{
-		Wall: c.config.Wall(), Term: c.term, Stable: c.applied, Leads: c.leads(), MayLead: c.mayCampaign(),
+		Wall: c.config.Wall(), Sent: c.now(), Term: c.term, Stable: c.applied, Leads: c.leads(), MayLead: c.mayCampaign(),
 		SnapshotBytes: c.snapshots.bytes.Load(), Damaged: c.guards.damaged, MaxVersion: MaxVersion,
 	}
 	r.LastIndex, r.LastTerm = c.durableEnd()
 	if t := c.tenure; t != nil && !t.retired() {
 		r.Loaded, r.DiskFull, r.Digest = true, t.replica.DiskFull(), t.replica.PeriodicDigest()
 		r.Applied = min(c.disk.log.IndexThrough(t.stream.Last()), c.applied)
+	}
+	if b := c.serving(); b != nil {
+		r.Steady = b.Clock().Now()
 	}
 	if r.Leads {
 		r.NotServing, r.QuorumAge = c.route.Load().Why, c.quorumAge()
@@ -104,8 +110,9 @@ func (c *core) durableEnd() (index, term uint64) {
 
 func (c *core) sendReports() {
 	r := c.ownReport()
+	c.noteSteady(&r)
 	send := func(to uint64) {
-		if r.Leads {
+		if r.Echo = c.peer(to).Sent; r.Leads {
 			r.Match = c.matchOf(to)
 		}
 		c.host.sendReport(to, c.addressOf(to), mustMarshal(r))
@@ -131,6 +138,7 @@ func (c *core) receiveReport(from uint64, address string, text []byte) {
 		p, own := c.peer(from), c.ownReport()
 		p.address, p.report, p.reported, p.reportedAt, p.lost = address, r, true, c.now(), false
 		p.offset = time.Duration(r.Wall-own.Wall) * time.Microsecond
+		c.noteSteady(&r)
 		c.compareDigests(from, own.Digest, r.Digest)
 		if r.Leads && r.Term >= c.term && c.remembers(r.Match) && c.caughtUp() {
 			c.guards.cautious = false

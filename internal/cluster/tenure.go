@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"errors"
-	"slices"
 
 	"queend"
 	"queend/broker"
@@ -117,7 +116,7 @@ func (c *core) startApply(t *tenure, through queend.LSN) {
 // startTakeOver lets a broker that has applied all committed records begin to plan. That must be the
 // whole log, up to an entry of this term, so that no record of an earlier broker can follow (CL4).
 func (c *core) startTakeOver(t *tenure) {
-	wall, known := c.majorityTime()
+	wall, known := c.takeOverTime(t.replica.Clock())
 	if !known || !c.committedWholeLog() || !c.settingsAreOwn() {
 		return
 	}
@@ -137,6 +136,7 @@ func (c *core) committedWholeLog() bool {
 }
 
 func (c *core) startServing(t *tenure) {
+	c.shareWall()
 	c.startJob(jobBroker, func() (func(), error) {
 		t.replica.Serve()
 		t.stream.wantAll()
@@ -153,22 +153,4 @@ func (c *core) serving() *broker.Broker {
 		return t.replica.Broker
 	}
 	return nil
-}
-
-// majorityTime returns the latest wall time that a majority of the voters has reached. One wild clock
-// can therefore not set off retention (CL15).
-func (c *core) majorityTime() (wall int64, known bool) {
-	var times []int64
-	for _, id := range c.members.voters() {
-		if p := c.peer(id); id == c.self {
-			times = append(times, c.config.Wall())
-		} else if c.heardFrom(p) {
-			times = append(times, p.Wall+c.now()-p.reportedAt)
-		}
-	}
-	if len(times) < c.members.majority() {
-		return 0, false
-	}
-	slices.Sort(times)
-	return times[len(times)-c.members.majority()], true
 }

@@ -33,7 +33,7 @@ func (svc *Service) subscribe(r *PopRequest, timestamp int64) (state.Subscriptio
 			return state.Subscription{}, engine.Refuse(engine.CodeBadRequest, fmt.Sprintf(
 				"subscriptionFrom %.64q is neither now nor an ISO-8601 time with a zone, such as 2026-01-31T09:30:00Z", from))
 		}
-		return state.Subscription{Mode: "timestamp", Seed: at}, nil
+		return state.Subscription{Mode: "timestamp", Seed: svc.State.Clock.Steady(at)}, nil
 	case slices.Contains(misleadingModes, strings.ReplaceAll(mode, "-", "_")):
 		return state.Subscription{}, engine.Refuse(engine.CodeBadRequest, fmt.Sprintf("subscriptionMode %q is not known: use new or all", mode))
 	case slices.Contains(newModes, cmp.Or(mode, strings.ToLower(svc.Config.DefaultMode))):

@@ -78,7 +78,7 @@ func Lock(path string) (*Dir, error) {
 
 // Close releases the lock.
 func (d *Dir) Close() {
-	_ = d.lock.Close() //nolint:errcheck // the file is never written
+	_ = d.lock.Close() //nolint:errcheck // nothing in the file must last
 }
 
 // prepare checks FORMAT and makes the directories.

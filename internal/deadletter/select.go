@@ -22,7 +22,8 @@ type Selection struct {
 
 // selectDeadLetters resolves a query. Dead letters that are filed later are not part of it.
 func (svc *Service) selectDeadLetters(ctx context.Context, query *DeadLetterQuery) (Selection, error) {
-	s := Selection{svc: svc, list: &svc.State.DeadLetterIndex.DeadLetterList, From: query.From, to: query.To}
+	s := Selection{svc: svc, list: &svc.State.DeadLetterIndex.DeadLetterList}
+	s.From, s.to = svc.State.Clock.Steady(query.From), svc.State.Clock.Steady(query.To)
 	filter := state.DeadLetterFilter{Tenant: query.Tenant, Partition: query.Partition, Group: query.Group, ErrorContains: query.ErrorContains}
 	scope := engine.ScopeOf(ctx)
 	var search *state.DeadLetterSearch

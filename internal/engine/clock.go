@@ -1,72 +1,195 @@
 package engine
 
 import (
-	"encoding/binary"
+	"context"
+	"sync/atomic"
+	"time"
 
 	"queend"
 	"queend/internal/state"
 )
 
-// timekeeper is the state of the broker's clock.
+// The engine keeps steady time, and logs the steps of the system clock. See state.Clock.
+
+// timekeeper is the state of the steady clock. The state lock guards it, but the atomic fields may be
+// read without it.
 type timekeeper struct {
-	now  int64 // the last value that Now returned
-	read int64 // the last value of Config.Now
-	lead int64 // added to Config.Now, to make up for its steps backwards
+	now  int64        // the last value that Now returned
+	read int64        // the last value of Config.Now
+	lead atomic.Int64 // steady time minus Config.Now
+
+	down       state.Span   // before this broker began to plan; zero once a step has recorded it
+	unfollowed atomic.Int64 // see ClockStatus
+}
+
+// set makes the steady time for one value of Config.Now.
+func (c *timekeeper) set(read, steady int64) {
+	c.now, c.read = 0, read
+	c.lead.Store(steady - read)
 }
 
 // burstLead is how far the timestamps of a burst of records may run ahead of the clock. A larger
 // lead means that the clock was set back.
 const burstLead = 10 * state.Millisecond
 
-// Now returns the time that every age and deadline is measured with. It never goes back, even
-// across a restart, so setting the wall clock back cannot extend a lease. If Config.Now goes back,
-// or starts before the newest record, time continues from where it was. A follower's clock
-// stands at the last timestamp. The caller holds the lock.
+// Now returns the steady time, with which every age and deadline is measured. It never goes back, even
+// across a restart. If Config.Now goes back, or starts before the newest record, time continues from
+// where it was. A follower's clock stands at the last timestamp. The caller holds the lock.
 func (e *Engine) Now() int64 {
 	if e.Following() {
 		return e.State.LastTimestamp
 	}
 	c, read := &e.clock, e.Config.Now()
 	if read < c.read {
-		c.lead += c.read - read
+		c.lead.Add(c.read - read)
 	}
 	c.read = read
-	if behind := e.State.LastTimestamp - (read + c.lead); behind > burstLead {
-		c.lead += behind
+	now := read + c.lead.Load()
+	if behind := e.State.LastTimestamp - now; behind > burstLead {
+		c.lead.Add(behind)
 	}
-	c.now = max(c.now, read+c.lead, e.State.LastTimestamp)
+	c.now = max(c.now, now, e.State.LastTimestamp)
 	return c.now
 }
 
-// MintID returns a random UUIDv7 for the millisecond of now. The caller holds the lock.
-func (e *Engine) MintID(now int64) queend.ID {
-	var id queend.ID
-	ms := uint64(now / state.Millisecond)
-	binary.BigEndian.PutUint64(id[0:8], ms<<16)
-	binary.BigEndian.PutUint16(id[6:8], 0x7000|uint16(e.Config.Rand.Uint32())&0x0fff)
-	binary.BigEndian.PutUint64(id[8:16], 0x8000000000000000|e.Config.Rand.Uint64()>>2)
-	return id
+// ClockLead returns the steady time minus Config.Now. It needs no lock, and means nothing on a follower.
+func (e *Engine) ClockLead() int64 { return e.clock.lead.Load() }
+
+// WallNow returns the time of the system clock, as far as the broker has followed it. The caller holds
+// the lock.
+func (e *Engine) WallNow() int64 { return e.Now() + e.State.Clock.Offset() }
+
+// KeepsTwoTimes reports whether steady time and wall time can ever differ.
+func (e *Engine) KeepsTwoTimes() bool {
+	return e.Config.Wall != nil || e.Replica != nil || len(e.State.Clock.Steps()) > 0
 }
 
-// NextMessageID returns the id of the message after last in the same push. For the first message,
-// last is zero and the caller must hold the lock.
+// Anchors stores the steady time at which the machine has booted.
+type Anchors interface {
+	Anchor(bootID string) (bootedAt int64, found bool, err error)
+	SetAnchor(bootID string, bootedAt int64) error
+}
+
+// StartClock sets the steady clock of a single node after recovery. If the machine has run since the
+// last broker did, its uptime says how much time has passed. Otherwise only the system clock can.
 //
-// Ids rise with offsets, because stream clients sort by them. The first id of a push contains the
-// microsecond of its record (RFC 9562, section 6.2, method 3). The others count up from it, so a
-// segment stores one id for all of them. Such ids are easy to guess, so leases use MintID.
-func (e *Engine) NextMessageID(last queend.ID, timestamp int64) queend.ID {
-	if !last.IsZero() {
-		binary.BigEndian.PutUint64(last[8:], binary.BigEndian.Uint64(last[8:])+1)
-		return last
+// A failure of anchors is logged and is no reason not to start, because a full disk causes one.
+func (e *Engine) StartClock(anchors Anchors) {
+	read, boot := e.Config.Now(), e.Config.BootID
+	e.clock.set(read, read-e.State.Clock.Offset())
+	if boot == "" {
+		return
 	}
-	id := e.MintID(timestamp)
-	binary.BigEndian.PutUint16(id[6:8], 0x7000|uint16(timestamp%state.Millisecond*4096/state.Millisecond))
-	id[8] &^= 0x20 // keep the count from overflowing into the variant bits
-	return id
+	bootedAt, found, err := anchors.Anchor(boot)
+	if found {
+		e.clock.set(read, bootedAt+read-e.Config.BootedAt)
+	}
+	e.Now() // which may move the clock up to the last timestamp
+	if err == nil {
+		err = anchors.SetAnchor(boot, e.Config.BootedAt+e.ClockLead())
+	}
+	if err != nil {
+		e.Config.Log.Warn("clock: a step of the system clock during a restart will count as downtime", "error", err)
+	}
 }
 
-// NewID is MintID for callers that do not hold the lock.
-func (e *Engine) NewID() (id queend.ID) {
-	e.Locked(func() { id = e.MintID(e.Now()) })
-	return id
+// NoteStart records that no broker has run since the last record. The caller holds the lock.
+func (e *Engine) NoteStart() {
+	if last := e.State.LastTimestamp; last > 0 {
+		e.clock.down = state.Span{Start: last, End: e.Now()}
+	}
+}
+
+// StepTolerance is the smallest difference from the system clock that counts as a step.
+const StepTolerance = 500 * state.Millisecond
+
+// WallRange bounds the wall time minus Config.Now, since no clock can be read without a delay.
+type WallRange struct{ Least, Most int64 }
+
+func (e *Engine) readWall() (r WallRange, known bool) {
+	switch {
+	case e.Replica != nil:
+		if r := e.Replica.Wall.Load(); r != nil && e.Plans() {
+			return *r, true
+		}
+	case e.Config.Wall != nil:
+		before, wall, after := e.Config.Now(), e.Config.Wall(), e.Config.Now()
+		return WallRange{wall - after, wall - before}, true
+	}
+	return r, false
+}
+
+// FollowClock is NoteClockStep, and returns when a step is durable.
+func (e *Engine) FollowClock() error {
+	if lsn := e.NoteClockStep(); lsn != 0 {
+		return e.Log.Wait(context.Background(), lsn)
+	}
+	return nil
+}
+
+// NoteClockStep commits a step if the system clock has made one, and returns its record or 0.
+func (e *Engine) NoteClockStep() (lsn queend.LSN) {
+	var step int64
+	e.Locked(func() { step, lsn = e.followClock() })
+	rounded := func(micros int64) time.Duration {
+		return (time.Duration(micros) * time.Microsecond).Round(time.Millisecond)
+	}
+	switch {
+	case lsn != 0:
+		e.Config.Log.Warn("clock: the system clock was set; instants follow it, and spans keep their length",
+			"step", rounded(step), "offset", rounded(e.State.Clock.Offset()))
+	case step != 0:
+		e.Config.Log.Warn(`clock: the system clock was set, and the cluster can follow it only after "queend cluster upgrade"`,
+			"difference", rounded(step))
+	}
+	return lsn
+}
+
+// followClock returns a new difference from the system clock, and the record that has removed it, if
+// any. The caller holds the lock.
+func (e *Engine) followClock() (step int64, lsn queend.LSN) {
+	wall, known := e.readWall()
+	if !known {
+		return 0, 0
+	}
+	e.Now()
+	offset := e.State.Clock.Offset()
+	own := e.ClockLead() + offset
+	if step = min(max(own, wall.Least), wall.Most) - own; isSmall(step) {
+		e.clock.unfollowed.Store(0)
+		return 0, 0
+	}
+	if e.RequireFormat(state.FormatSteady) != nil {
+		if isSmall(step - e.clock.unfollowed.Load()) {
+			return 0, 0
+		}
+		e.clock.unfollowed.Store(step)
+		return step, 0
+	}
+	rec := e.Begin()
+	rec.Add(&state.ClockStepped{Step: state.Step{At: rec.Timestamp, From: offset, To: offset + step, Down: e.clock.down}})
+	e.clock.down = state.Span{}
+	e.clock.unfollowed.Store(0)
+	return step, e.Commit(rec)
+}
+
+func isSmall(step int64) bool { return -StepTolerance < step && step < StepTolerance }
+
+// ClockStatus describes how the broker's clocks relate to the system clock. Its unit is the microsecond.
+type ClockStatus struct {
+	Offset     int64 // the system clock minus the steady clock
+	Unfollowed int64 // the part of Offset that instants do not reflect, in a cluster below version 3
+	LastStep   int64 // its size; negative if the clock was set back
+	LastStepAt int64 // in wall time; 0 if there has been none
+}
+
+// ClockStatus needs no lock.
+func (e *Engine) ClockStatus() ClockStatus {
+	s := ClockStatus{Unfollowed: e.clock.unfollowed.Load()}
+	if steps := e.State.Clock.Steps(); len(steps) > 0 {
+		last := steps[len(steps)-1]
+		s.Offset, s.LastStep, s.LastStepAt = last.To, last.To-last.From, last.At+last.To
+	}
+	s.Offset += s.Unfollowed
+	return s
 }

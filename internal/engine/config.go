@@ -20,6 +20,14 @@ type Config struct {
 	Rand *rand.Rand   // for ids and jitter; used only under the state lock; nil: seeded randomly
 	Log  *slog.Logger // nil: discards
 
+	// Wall returns the time of the system clock, which may step. Instants then follow it, while spans are
+	// measured with Now. If it is nil, Now serves for both.
+	Wall func() int64
+	// BootID names this boot of the machine, and BootedAt is the value that Now had at it. With them, a
+	// step of the system clock during a restart does not count as downtime. They are optional.
+	BootID   string
+	BootedAt int64
+
 	Sync         log.SyncMode
 	SyncInterval time.Duration
 	LogWriter    log.Writer // QUEEN_WAL_WRITER

@@ -22,6 +22,8 @@ type Replica struct {
 	MaxFormat atomic.Int32
 	// PeerDiskFull closes the disk gate for the sake of another member.
 	PeerDiskFull atomic.Bool
+	// Wall replaces Config.Wall, because the clocks of the majority count (CL15). nil: unknown.
+	Wall atomic.Pointer[WallRange]
 
 	// Serving is set when a leader has finished taking over. Until then its jobs behave as on a
 	// follower, because its clock is not final.
@@ -92,14 +94,15 @@ func (e *Engine) NoteApplied(lsn queend.LSN) {
 // caller holds the lock.
 func (e *Engine) Lead() {
 	r := e.Replica
-	e.clock = timekeeper{read: r.appliedAt, lead: e.State.LastTimestamp - r.appliedAt}
+	e.clock.set(r.appliedAt, e.State.LastTimestamp)
 	r.leading.Store(true)
 	e.wakeTimerLoop()
 }
 
-// StepClock moves the clock forward. The caller holds the lock.
+// StepClock moves the steady clock forward, by time that has passed since the last leader ran.
+// The caller holds the lock.
 func (e *Engine) StepClock(microseconds int64) {
-	e.clock.lead += microseconds
+	e.clock.lead.Add(microseconds)
 	e.wakeTimerLoop()
 }
 

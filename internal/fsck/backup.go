@@ -32,7 +32,7 @@ func BackupDir(dir string, to store.BackupSink, report func(Damage)) error {
 	if damaged {
 		return fmt.Errorf("%w: %s: no backup was made", datadir.ErrDamaged, dir)
 	}
-	if err := to.Begin(store.MomentOf(v.last, v.recovered.State.LastTimestamp)); err != nil {
+	if err := to.Begin(store.MomentOf(v.last, v.recovered.State)); err != nil {
 		return err
 	}
 	return store.AddFiles(dir, to)

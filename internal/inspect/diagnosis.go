@@ -83,6 +83,7 @@ type Diagnosis struct {
 // neither the lock nor the disk.
 type evidence struct {
 	*survey
+	clock                           *state.Clock
 	now, brokerStarted              int64
 	queue, group                    string
 	options                         state.Options
@@ -138,7 +139,7 @@ func (svc *Service) gather(ctx context.Context, g *state.Group) (*evidence, erro
 		}
 	}
 	svc.Locked(func() {
-		e.now, e.brokerStarted = svc.Now(), svc.delivery.Started
+		e.clock, e.now, e.brokerStarted = &svc.State.Clock, svc.Now(), svc.delivery.Started
 		e.options, e.conflation, e.start = g.Queue.Options, g.Conflation, g.Start
 		if v.passed.partitions > 0 {
 			e.start = g.SeedFor(v.passed.example.partition)

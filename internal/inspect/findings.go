@@ -90,7 +90,7 @@ func (e *evidence) groupPaused([]Finding) *Finding {
 	f := &Finding{Cause: CausePaused, Severity: SeverityProblem, Messages: e.lag, Until: e.pauseEnd}
 	f.Summary, f.Remedy = "The group is paused on this queue until somebody resumes it. ", "Resume the group."
 	if e.pauseEnd != 0 {
-		f.Summary = fmt.Sprintf("The group is paused on this queue until %s, which is in %s. ", instant(e.pauseEnd), span(e.pauseEnd-e.now))
+		f.Summary = fmt.Sprintf("The group is paused on this queue until %s, which is in %s. ", instant(e.clock.Wall(e.pauseEnd)), span(e.pauseEnd-e.now))
 		f.Remedy = "Resume the group, or wait for the pause to end."
 	}
 	f.Summary += e.waiting()
@@ -332,7 +332,7 @@ func (e *evidence) startedLate([]Finding) *Finding {
 	}
 	them := agree(t.messages, "it", "them")
 	f.Summary = fmt.Sprintf("The group starts at %s, after %s in %s had been pushed, so it will not receive %s.",
-		instant(e.start), count(t.messages, "stored message"), count(t.partitions, "partition"), them)
+		instant(e.clock.Wall(e.start)), count(t.messages, "stored message"), count(t.partitions, "partition"), them)
 	f.Remedy = fmt.Sprintf("If it should process %s, seek the group to the beginning. A new group gets earlier messages only if its first pop sends subscriptionMode=all.", them)
 	if e.delivered {
 		f.Remedy += " The seek also repeats the messages that the group has completed."

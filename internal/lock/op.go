@@ -49,7 +49,7 @@ type Holder struct {
 	Slot    int64
 	Owner   *string
 	Token   int64
-	Since   int64 // when it was acquired
+	Since   int64 // when it was acquired, in wall time
 	Renewed int64 // when its current lifetime began
 	Expires int64
 }

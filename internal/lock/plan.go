@@ -38,7 +38,7 @@ func (p *plan) permit(op *Op, slot int64) *permit {
 	if !live {
 		return nil
 	}
-	held := &permit{row: row, Holder: Holder{Slot: slot, Token: row.Version, Since: row.Updated, Renewed: row.Updated, Expires: row.Expires}}
+	held := &permit{row: row, Holder: Holder{Slot: slot, Token: row.Version, Since: p.rows.State.Clock.Wall(row.Updated), Renewed: row.Updated, Expires: row.Expires}}
 	if len(row.Value) > maxPermitBytes {
 		return held
 	}

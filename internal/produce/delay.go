@@ -17,15 +17,35 @@ import (
 // Delay says when an item is to be stored.
 type Delay struct {
 	Micros   int64 // after the push
-	Absolute bool  // Micros counts from 1970 instead
+	Absolute bool  // Micros is a wall time instead
 }
 
-// due returns the time at which the delay ends.
-func (d *Delay) due(now int64) int64 {
-	if d.Absolute {
-		return d.Micros
+// TimerFor returns a timer that is due when a delay ends, for a record with a timestamp. The caller
+// holds the lock.
+//
+// Format 4 can hold the timer unless Named differs from state.LooksNamed. A delay avoids that by ending
+// a microsecond later.
+func (svc *Service) TimerFor(d Delay, timestamp int64) state.Timer {
+	t := state.Timer{Due: d.Micros, Named: d.Absolute, Created: timestamp}
+	if !d.Absolute {
+		t.Due = timestamp + min(max(d.Micros, -timestamp), state.Never)
 	}
-	return now + min(d.Micros, state.Never)
+	switch {
+	case t.Named == state.LooksNamed(t.Due):
+	case !svc.KeepsTwoTimes() || t.Named && svc.RequireFormat(state.FormatSteady) != nil:
+		t.Named = !t.Named // it makes no difference, since the clock cannot step
+	case !t.Named:
+		t.Due++
+	}
+	return t
+}
+
+// Remaining returns the length of a delay at a steady time. The caller holds the lock.
+func (svc *Service) Remaining(d Delay, now int64) int64 {
+	if d.Absolute {
+		return d.Micros - now - svc.State.Clock.Offset()
+	}
+	return d.Micros
 }
 
 // The reasons of the rejections that all ways to schedule a timer share.
@@ -64,7 +84,7 @@ func (svc *Service) checkDelayed(it *PushItem, now int64) error {
 	if it.Queue == "" || strings.Contains(it.Queue, "\x00") {
 		return engine.Refuse(engine.CodeBadRequest, "a delayed item needs the name of a queue, without NUL")
 	}
-	if err := svc.CheckHorizon(it.Delay.due(now) - now); err != nil {
+	if err := svc.CheckHorizon(svc.Remaining(*it.Delay, now)); err != nil {
 		return err
 	}
 	if err := svc.CheckTimerPayload(len(it.Payload)); err != nil {
@@ -100,15 +120,10 @@ func (p *PushPlan) addDelayed(tg *target, item *plannedItem, size int, out *push
 	if p.refused == nil {
 		p.refused = p.svc.checkDelayed(item.PushItem, p.rec.Timestamp)
 	}
-	out.Status, out.ID, out.DeliverAt = PushScheduled, item.id, item.Delay.due(p.rec.Timestamp)
-	tg.delayed = append(tg.delayed, delayedItem{*item, out.DeliverAt})
+	timer := p.svc.TimerFor(*item.Delay, p.rec.Timestamp)
+	out.Status, out.ID, out.DeliverAt = PushScheduled, item.id, p.svc.State.Clock.DeliverAt(&timer)
+	tg.delayed = append(tg.delayed, *item)
 	tg.bytes += size + timerBytes(tg)
-}
-
-// delayedItem is an item that will be stored as a timer.
-type delayedItem struct {
-	plannedItem
-	due int64
 }
 
 // timerBytes bounds what a timer of a target adds to a record, besides its message.
@@ -121,7 +136,8 @@ func timerBytes(tg *target) int {
 func (p *PushPlan) emitDelayed(tg *target) {
 	for i := range tg.delayed {
 		it := &tg.delayed[i]
-		timer := state.Timer{Key: state.Key{Tenant: p.tenant, Space: tg.queue.name, Name: it.id.String()}, Due: it.due, Created: p.rec.Timestamp}
+		timer := p.svc.TimerFor(*it.Delay, p.rec.Timestamp)
+		timer.Key = state.Key{Tenant: p.tenant, Space: tg.queue.name, Name: it.id.String()}
 		p.svc.AddTimer(p.rec, timer, &TimerBody{Partition: tg.name, Message: segment.Message{
 			ID: it.id, TxnID: it.txn, TraceID: it.TraceID, Producer: p.producer, HasProducer: p.hasProducer,
 			Headers: it.Headers, Encrypted: it.encrypted, Payload: it.payload,

@@ -257,7 +257,7 @@ func (p *PushPlan) RecordSize() int {
 			size += p.encodedBytes(&tg.items[i])
 		}
 		for i := range tg.delayed {
-			size += p.encodedBytes(&tg.delayed[i].plannedItem) + timerBytes(tg)
+			size += p.encodedBytes(&tg.delayed[i]) + timerBytes(tg)
 		}
 	}
 	return size

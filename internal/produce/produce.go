@@ -91,7 +91,7 @@ type PushResult struct {
 	Offset queend.Offset // NoOffset when unknown
 	Error  string
 
-	DeliverAt int64 // with PushScheduled
+	DeliverAt int64 // with PushScheduled; in wall time
 }
 
 func (r PushResult) failed() bool { return r.Status == PushFailed }

@@ -24,7 +24,7 @@ type target struct {
 	minted   queend.ID        // its last minted message id
 	items    []plannedItem
 	one      [1]plannedItem // initial storage for items
-	delayed  []delayedItem  // they take no offset
+	delayed  []plannedItem  // they take no offset
 	bytes    int
 	tooLarge bool // the items exceed the size limit, so none is stored
 

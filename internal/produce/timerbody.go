@@ -62,7 +62,7 @@ const timerPeriod = 10 * state.Minute
 
 // AddTimer adds the events that store a body and set a timer to it. The caller holds the lock.
 func (svc *Service) AddTimer(rec *state.Record, timer state.Timer, body *TimerBody) {
-	slot := svc.nextTimerSlot(rec, max(timer.Due, rec.Timestamp)/timerPeriod)
+	slot := svc.nextTimerSlot(rec, max(timer.FiresAt(svc.State.Clock.Offset()), rec.Timestamp)/timerPeriod)
 	m := body.Message
 	m.Payload = body.encode()
 	state.AppendPushed(&rec.Encoder, slot.Partition, slot.Offset, 1)

@@ -53,10 +53,12 @@ type FetchRequest struct {
 // Fetched is the result of a FetchEntry.
 type Fetched struct {
 	Queue, Partition string
-	Records          []segment.Message // decrypted if possible
+	Records          []segment.Message // decrypted if possible, and with wall times
 	HighWatermark    queend.Offset     // the next offset to be assigned
 	LogStart         queend.Offset     // the first retained offset
 	Error            FetchError
+
+	partition queend.ID
 }
 
 // pendingFetch is a fetch in progress.
@@ -140,7 +142,7 @@ func (x *pendingFetch) entry(e *FetchEntry, out *Fetched) *store.View {
 	if p == nil {
 		return nil
 	}
-	out.HighWatermark, out.LogStart = p.End, p.Start
+	out.HighWatermark, out.LogStart, out.partition = p.End, p.Start, p.UUID
 	if e.Offset < p.Start || e.Offset > p.End {
 		out.Error, x.failed = FetchOutOfRange, true
 		return nil
@@ -176,6 +178,7 @@ func (x *pendingFetch) read() error {
 		}
 		for k := range msgs {
 			x.svc.Keys.DecryptMessage(&msgs[k])
+			msgs[k].Time = x.svc.State.Clock.CreatedAt(x.out[i].partition, msgs[k].Time)
 			x.bytes += int64(max(len(msgs[k].Payload), 1))
 			left -= int64(len(msgs[k].Payload)) + fetchOverhead
 		}

@@ -2,6 +2,7 @@ package query
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"slices"
 
@@ -65,7 +66,7 @@ func (svc *Service) Messages(ctx context.Context, q MessagesQuery) (*MessagesPag
 	w := &pageSearch{svc: svc, query: &q, skip: max(q.Offset, 0)}
 	page := &MessagesPage{Messages: []Message{}}
 	svc.Locked(func() {
-		w.from, w.to = q.bounds(svc.Now())
+		w.from, w.to = q.bounds(&svc.State.Clock, svc.Now())
 		page.Mode = modeOf(queues)
 	})
 	if q.Limit <= 0 {
@@ -89,17 +90,13 @@ func (svc *Service) Messages(ctx context.Context, q MessagesQuery) (*MessagesPag
 	return page, svc.AwaitAll(ctx)
 }
 
-// bounds returns the query's time range as [from, to).
-func (q *MessagesQuery) bounds(now int64) (from, to int64) {
-	to = q.To
-	if to == 0 {
-		to = now
+// bounds returns the query's time range as [from, to) in steady time.
+func (q *MessagesQuery) bounds(clock *state.Clock, now int64) (from, to int64) {
+	from = cmp.Or(clock.Steady(q.From), cmp.Or(clock.Steady(q.To), now)-state.Hour)
+	if q.To == 0 {
+		return from, (now/state.Minute + 1) * state.Minute
 	}
-	from = q.From
-	if from == 0 {
-		from = to - state.Hour
-	}
-	return from, (to/state.Minute + 1) * state.Minute
+	return from, clock.Steady((q.To/state.Minute + 1) * state.Minute)
 }
 
 func modeOf(queues []*state.Queue) MessageMode {

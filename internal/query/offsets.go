@@ -17,7 +17,7 @@ import (
 type OffsetEntry struct {
 	Queue     string
 	Partition string // "": DefaultPartition
-	Time      int64  // microseconds
+	Time      int64  // wall time in microseconds
 }
 
 // FoundOffset is the first retained message at or after the time of an OffsetEntry.
@@ -25,7 +25,7 @@ type FoundOffset struct {
 	Queue, Partition string
 	Found            bool
 	Offset           queend.Offset // if Found
-	Time             int64         // its timestamp in microseconds, if Found
+	Time             int64         // its wall time in microseconds, if Found
 	HighWatermark    queend.Offset // the next offset to be assigned
 	LogStart         queend.Offset // the first retained offset
 	Error            FetchError
@@ -61,13 +61,12 @@ func (svc *Service) findOffset(lookup *store.IDLookup, tenant queend.ID, e *Offs
 		return out, true
 	}
 	out.HighWatermark, out.LogStart = p.End, p.Start
-	if p.Empty() || p.LastPush < e.Time {
-		return out, true
+	off, ready := svc.store.FirstCreatedAt(lookup, p, e.Time)
+	if !ready || off == p.End {
+		return out, ready
 	}
-	if out.Offset, ready = lookup.FirstAt(p, e.Time); !ready {
-		return out, false
-	}
-	out.Time, ready = svc.store.TimestampOf(lookup, p, out.Offset)
+	timestamp, ready := svc.store.TimestampOf(lookup, p, off)
+	out.Offset, out.Time = off, svc.State.Clock.CreatedAt(p.UUID, timestamp)
 	out.Found = ready
 	return out, ready
 }
@@ -75,7 +74,7 @@ func (svc *Service) findOffset(lookup *store.IDLookup, tenant queend.ID, e *Offs
 // ChangedEntry requests the partitions of a queue that were written to.
 type ChangedEntry struct {
 	Queue string
-	Since *int64 // exclusive, microseconds; nil: every partition
+	Since *int64 // exclusive, wall time in microseconds; nil: every partition
 	After string // Next of the previous page, or ""
 	Limit int    // 1 to 1000; 0: 1000
 }
@@ -86,7 +85,7 @@ type ChangedPartition struct {
 	Name      string
 	Last      queend.Offset // newest message ever, NoOffset before the first
 	LogStart  queend.Offset
-	LastWrite *int64 // microseconds; nil before the first message
+	LastWrite *int64 // wall time in microseconds; nil before the first message
 }
 
 // Changed is the result of a ChangedEntry, with partitions in creation order.
@@ -97,11 +96,11 @@ type Changed struct {
 	Error      FetchError
 }
 
-// PartitionsChanged lists recently written partitions. Every message with a timestamp up to safe
+// PartitionsChanged lists recently written partitions. Every message with a wall time up to safe
 // is readable when it returns, so safe is the next Since.
 func (svc *Service) PartitionsChanged(ctx context.Context, tenant queend.ID, entries []ChangedEntry) (safe int64, out []Changed, err error) {
 	// Future records get timestamps after the newest one and not before now.
-	svc.Locked(func() { safe = max(svc.State.LastTimestamp, svc.Now()-1) })
+	svc.Locked(func() { safe = svc.State.Clock.Wall(max(svc.State.LastTimestamp, svc.Now()-1)) })
 	out = make([]Changed, len(entries))
 	for i := range entries {
 		out[i] = svc.changed(tenant, &entries[i])
@@ -129,6 +128,13 @@ func (svc *Service) changed(tenant queend.ID, e *ChangedEntry) Changed {
 		out.Error = FetchUnknown
 		return out
 	}
+	since := int64(state.BeforeAll)
+	if e.Since != nil {
+		for span := range svc.State.Clock.From(*e.Since) {
+			since = span.Start // the earliest reading, because a partition that is left out would be missed
+			break
+		}
+	}
 	limit := min(max(cmp.Or(e.Limit, 1000), 1), 1000)
 	for at, more := 0, true; more; {
 		svc.Locked(func() {
@@ -140,7 +146,7 @@ func (svc *Service) changed(tenant queend.ID, e *ChangedEntry) Changed {
 				if more = at < len(q.Order) && out.Next == ""; !more {
 					return
 				}
-				out.add(svc.State.Partitions.Get(q.Order[at]), e.Since, limit)
+				out.add(&svc.State.Clock, svc.State.Partitions.Get(q.Order[at]), since, limit)
 				at++
 			}
 		})
@@ -160,14 +166,13 @@ func positionAfter(q *state.Queue, from int, id queend.PartitionID) int {
 }
 
 // add appends p if it was written to after since.
-func (c *Changed) add(p *state.Partition, since *int64, limit int) {
-	if p == nil || since != nil && p.LastPush <= *since {
+func (c *Changed) add(clock *state.Clock, p *state.Partition, since int64, limit int) {
+	if p == nil || p.LastPush <= since {
 		return
 	}
 	one := ChangedPartition{ID: p.UUID, Name: p.Name, Last: p.End - 1, LogStart: p.Start}
 	if p.LastPush > 0 {
-		at := p.LastPush
-		one.LastWrite = &at
+		one.LastWrite = new(clock.CreatedAt(p.UUID, p.LastPush))
 	}
 	c.Partitions = append(c.Partitions, one)
 	if len(c.Partitions) == limit {

@@ -60,7 +60,7 @@ func (svc *Service) SearchMessages(ctx context.Context, q SearchQuery) (*SearchP
 	}
 	s.merge = pageSearch{svc: svc, query: new(q.MessagesQuery), group: q.Group, searching: true}
 	svc.Locked(func() {
-		s.merge.from, s.merge.to = q.bounds(svc.Now())
+		s.merge.from, s.merge.to = q.bounds(&svc.State.Clock, svc.Now())
 		s.page.Mode = modeOf(queues)
 	})
 	if q.From == 0 {

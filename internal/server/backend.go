@@ -29,7 +29,7 @@ func open(c broker.Config, m *cluster.Config) (backend, error) {
 		b, err := broker.Open(c)
 		return single{b}, err
 	}
-	m.Broker, m.Wall = c, func() int64 { return time.Now().UnixMicro() }
+	m.Broker, m.Wall = c, c.Wall
 	n, err := cluster.Start(*m)
 	return member{n}, err
 }
@@ -74,7 +74,7 @@ func RecoverMember(c *config.Config, stderr io.Writer, confirm func(cluster.Surv
 func offline(c *config.Config, stderr io.Writer) broker.Config {
 	b := c.Broker
 	b.Log = slog.New(slog.NewTextHandler(stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	b.Now = newClock()
+	setClocks(&b)
 	b.OnFail = func(error) {} // the failure is returned too
 	return b
 }

@@ -47,7 +47,7 @@ func Run(c *config.Config, stderr io.Writer) int {
 	addProcessors()
 	failed := make(chan error, 1)
 	c.Broker.Log = logger
-	c.Broker.Now = newClock()
+	setClocks(&c.Broker)
 	c.Broker.OnFail = onFail(logger, failed)
 	tokens, err := c.JWT.Auth(logger)
 	if err != nil {
@@ -225,14 +225,6 @@ func stop(logger *slog.Logger, server *api.Server, b backend) int {
 	}
 	logger.Info("stopped")
 	return exit.OK
-}
-
-// newClock returns a clock in microseconds that starts at the wall time and then
-// advances monotonically, so that steps of the system clock do not affect it.
-func newClock() func() int64 {
-	start := time.Now()
-	wall := start.UnixMicro()
-	return func() int64 { return wall + time.Since(start).Microseconds() }
 }
 
 func newLogger(c *config.Config, w io.Writer) *slog.Logger {

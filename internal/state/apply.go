@@ -95,6 +95,7 @@ func (s *State) dropPartition(p *Partition) {
 	s.Partitions.delete(p.ID)
 	delete(p.Queue.reservations, p.ID)
 	delete(p.Queue.metadata, p.ID)
+	s.Clock.dropFloors(p.UUID)
 	if p.Ordinal < 0 {
 		return
 	}
@@ -173,6 +174,7 @@ func (v *Pushed) apply(s *State, timestamp int64) {
 	if s.extendTail(p, v.Raw, v.Count, timestamp, !later); later {
 		s.indexLater(p, v.Count)
 	}
+	s.Clock.holdCreatedAt(p, timestamp)
 	p.LastPush = timestamp
 	s.Observer.Appended(p, v.Count)
 }

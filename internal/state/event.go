@@ -51,6 +51,9 @@ const (
 	kindTimerGone
 	kindMetadataSet
 	kindCursorGone
+	kindClockStepped // this and the following kinds need format 5
+	kindFloorSet
+	kindMarkedTimerSet
 )
 
 // eventKinds gives each kind of event its constructor and the name that queend dump
@@ -89,6 +92,9 @@ var eventKinds = [...]struct {
 	kindTimerGone:      {"timerGone", func() Event { return new(TimerGone) }},
 	kindMetadataSet:    {"metadataSet", func() Event { return new(MetadataSet) }},
 	kindCursorGone:     {"cursorGone", func() Event { return new(CursorGone) }},
+	kindClockStepped:   {"clockStepped", func() Event { return new(ClockStepped) }},
+	kindFloorSet:       {"floorSet", func() Event { return new(FloorSet) }},
+	kindMarkedTimerSet: {"markedTimerSet", func() Event { return &TimerSet{Timer{Named: true}} }}, // see decode
 }
 
 // newEvent returns an empty event of a kind, or nil if the kind is unknown.

@@ -17,7 +17,9 @@ import (
 )
 
 // exampleEvents has one event of every kind, with every part set.
-func exampleEvents() []Event { return slices.Concat(format1Events(), format2Events(), format4Events(), format5Events()) }
+func exampleEvents() []Event {
+	return slices.Concat(format1Events(), format2Events(), format4Events(), format5Events())
+}
 
 func format1Events() []Event {
 	id := func(b byte) queend.ID { return queend.ID{0: 1, 6: 0x70, 15: b} }
@@ -101,6 +103,9 @@ func format5Events() []Event {
 			Errors: &WorkerErrors{[]WorkerError{{58, 59, "card declined"}}}, Nack: &Nack{Lease: queend.ID{1}},
 		}}},
 		&QueueSet{ID: 1, Options: Options{RedeliveryJitterPercent: 60}},
+		&ClockStepped{Step{At: 61, From: 62, To: -63, Down: Span{64, 65}}},
+		&FloorSet{2, Floor{66, 67}},
+		&TimerSet{Timer{Key: Key{Tenant: DefaultTenant, Space: "s", Name: "k"}, Due: 68, Named: true}},
 	}
 }
 

@@ -4,7 +4,8 @@ package state
 // the directory of a cluster member, and has no events of its own.
 const FormatKeyed = 4
 
-// FormatSteady is the data format that adds steps of the system clock, the errors of workers in cursors
+// FormatSteady is the data format that adds steps of the system clock, timers for an instant between two
+// milliseconds, the errors of workers in cursors
 // and dead letters, and redeliveryJitterPercent.
 const FormatSteady = 5
 
@@ -13,7 +14,14 @@ const FormatSteady = 5
 // long as it uses none of the newer features.
 func formatOf(ev Event) int {
 	switch ev := ev.(type) {
-	case *RowSet, *RowGone, *VersionsUsed, *SwitchesSet, *TimerSet, *TimerGone, *MetadataSet, *CursorGone:
+	case *ClockStepped, *FloorSet:
+		return FormatSteady
+	case *TimerSet:
+		if ev.marked() {
+			return FormatSteady
+		}
+		return FormatKeyed
+	case *RowSet, *RowGone, *VersionsUsed, *SwitchesSet, *TimerGone, *MetadataSet, *CursorGone:
 		return FormatKeyed
 	case *GroupPaused, *Reserved:
 		return 2

@@ -119,6 +119,7 @@ func (s *State) loadPartition(d *codec.Decoder) error {
 	p.Cursors, p.Tail = all, nil
 	delete(q.reservations, id) // the current ones follow this entry
 	delete(q.metadata, id)
+	s.Clock.dropFloors(p.UUID)
 	p.setRuns(runs)
 	return nil
 }
@@ -158,7 +159,8 @@ func (s *State) loadGlobals(d *codec.Decoder) {
 	s.LastTimestamp = d.Int()
 	s.Maintenance = d.Bool()
 	s.PopMaintenance = d.Bool()
-	s.Switches = Switches{} // an entry follows if any is set
+	s.Switches = Switches{}  // an entry follows if any is set
+	s.Clock.steps.Store(nil) // likewise
 	s.Totals = Totals{}
 	s.Totals.decode(d)
 }

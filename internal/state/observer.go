@@ -46,6 +46,7 @@ type Observer interface {
 
 	// TimerAdded reports a new or replaced timer.
 	TimerAdded(firesAt int64)
+	ClockStepped()
 }
 
 // FileObserver receives the changes of the local state, under the same conditions as an
@@ -75,5 +76,6 @@ func (noObserver) DeadLetterAdded(*DeadLetter)                        {}
 func (noObserver) DeadLetterRemoved(*DeadLetter)                      {}
 func (noObserver) FlagsChanged()                                      {}
 func (noObserver) TimerAdded(int64)                                   {}
+func (noObserver) ClockStepped()                                      {}
 func (noObserver) RunDropped(*index.Run)                              {}
 func (noObserver) FileRetired(queend.FileID)                          {}

@@ -50,7 +50,7 @@ func (l *DeadLetter) snapshot(e *codec.Encoder) {
 	})
 }
 
-// snapshotPartition encodes a partition with its runs, its reservations and the cursors and
+// snapshotPartition encodes a partition with its runs, its reservations, its floors, and the cursors and
 // metadata of the groups that existed at the cut. It leaves out the tail, because a checkpoint is
 // complete only after the tails are flushed.
 func (s *State) snapshotPartition(e *codec.Encoder, p *Partition) {
@@ -80,6 +80,9 @@ func (s *State) snapshotPartition(e *codec.Encoder, p *Partition) {
 	})
 	for _, r := range p.Reservations() {
 		e.Entry((&Reserved{p.ID, r}).encode)
+	}
+	for _, floor := range s.Clock.floorsOf(p.UUID) {
+		e.Entry((&FloorSet{p.ID, floor}).encode)
 	}
 	if len(p.Queue.metadata[p.ID]) == 0 {
 		return
@@ -116,5 +119,8 @@ func (s *State) snapshotGlobals(e *codec.Encoder) {
 	}
 	if s.Switches != (Switches{}) {
 		e.Entry((&SwitchesSet{s.Switches}).encode)
+	}
+	for _, step := range s.Clock.Steps() {
+		e.Entry((&ClockStepped{step}).encode)
 	}
 }

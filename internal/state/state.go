@@ -6,7 +6,8 @@
 // reported to an [Observer].
 //
 // Fields are exported so that other packages can read them under the state lock. Only events may
-// change the logged ones, which a test enforces. All times are in microseconds since 1970.
+// change the logged ones, which a test enforces. All times are in microseconds since 1970,
+// on the steady clock (see [Clock]).
 package state
 
 import (
@@ -22,8 +23,8 @@ import (
 
 // State is the result of applying every record of the log in order. It has three parts:
 //
-//   - Logical state: queues, partitions, groups, cursors, dead letters, rows, timers, switches
-//     and totals. Only events change it, and every node that applies the same log has the same.
+//   - Logical state: queues, partitions, groups, cursors, dead letters, rows, timers, switches,
+//     the steps of the clock and totals. Only events change it, and every node that applies the same log has the same.
 //   - Local state: the catalog of segment files and the runs of each partition. Events
 //     change it too (see applyfile.go), but it describes the disk of this node.
 //   - Derived data, such as indexes, which is neither logged nor checkpointed.
@@ -38,6 +39,7 @@ type State struct {
 	Rows           Table[Row]
 	Timers         Table[Timer]
 	Switches       Switches
+	Clock          Clock
 	Maintenance    bool // pushes go to the spool (R120)
 	PopMaintenance bool // pops return nothing (R121)
 	Totals         Totals
@@ -57,7 +59,7 @@ type State struct {
 	DeadLetterIndex DeadLetterIndex
 	ExpiringRows    int                        // rows with an expiry, whether or not it has passed
 	TimerBodies     map[queend.PartitionID]int // how many timers have their body in a partition
-	firingOrder     firingOrder                // of Timers
+	delayed, named  firingOrder                // of Timers, by Timer.Named
 	seed            maphash.Seed               // of publicIDs and queue.ByName; it affects no result
 	TailIDs         dedup.Table                // hashes of the transaction ids that are in no segment yet
 	unindexed       []*Partition               // partitions with ids that are not in TailIDs yet, see IndexStep
@@ -89,7 +91,8 @@ func New() *State {
 		Rows:         newTable(unpackRow),
 		Timers:       newTable(unpackTimer),
 		TimerBodies:  map[queend.PartitionID]int{},
-		firingOrder:  newFiringOrder(),
+		delayed:      newFiringOrder(),
+		named:        newFiringOrder(),
 		seed:         maphash.MakeSeed(),
 		tracker:      dirtyTracker{epoch: firstEpoch},
 		Observer:     noObserver{},

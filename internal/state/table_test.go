@@ -36,8 +36,8 @@ func randomChange(r *rand.Rand, s *State) Event {
 
 // describeTables returns the rows and timers with all that is derived from them.
 func describeTables(s *State) string {
-	return fmt.Sprint(slices.Collect(s.Rows.From(Key{})), slices.Collect(s.Timers.From(Key{})), slices.Collect(s.FirstTimers()),
-		slices.Collect(s.TimersByFiring(QueueKey{Name: "a"})),
+	return fmt.Sprint(slices.Collect(s.Rows.From(Key{})), slices.Collect(s.Timers.From(Key{})), timersOf(s.FirstTimers()),
+		timersOf(s.TimersByFiring(QueueKey{Name: "a"})),
 		s.Rows.Bytes, s.ExpiringRows, s.TimerBodies, s.LastVersion, s.Switches)
 }
 

@@ -9,7 +9,11 @@ import (
 // rest, such as the payload, is its body: a message in TimersQueue.
 type Timer struct {
 	Key
-	Due     int64   `dump:"due"`
+	Due int64 `dump:"due"`
+	// Named says that a user has named the instant, as deliverAt or as a cron slot. Due and RetryAt are
+	// then in wall time, and otherwise in steady time.
+	Named bool `dump:"named,omitzero"`
+
 	Created int64   `dump:"created"`
 	Body    Address `dump:"body"`
 	// BodyBytes bounds the size of the body, so that a reader can bound its memory in advance.
@@ -20,19 +24,44 @@ type Timer struct {
 	LastError string `dump:"lastError,omitzero"`
 }
 
-// FiresAt returns the time of the next attempt to fire the timer.
-func (t *Timer) FiresAt() int64 { return max(t.Due, t.RetryAt) }
+// LooksNamed reports whether a due time is a whole millisecond. Format 4 does not store Timer.Named, so
+// this stands for it: users name such times, while a delay seldom ends on one.
+func LooksNamed(due int64) bool { return due%Millisecond == 0 }
+
+// marked reports whether only format 5 can hold the timer.
+func (t *Timer) marked() bool { return t.Named != LooksNamed(t.Due) }
+
+// nextAttempt is in the same kind of time as Due.
+func (t *Timer) nextAttempt() int64 { return max(t.Due, t.RetryAt) }
+
+// FiresAt returns the steady time of the next attempt to fire the timer, for an offset of the Clock.
+func (t *Timer) FiresAt(offset int64) int64 {
+	if t.Named {
+		return t.nextAttempt() - offset
+	}
+	return t.nextAttempt()
+}
+
+// DeliverAt returns Due in wall time.
+func (c *Clock) DeliverAt(t *Timer) int64 {
+	if t.Named {
+		return t.Due
+	}
+	return c.Wall(t.Due)
+}
 
 // pack puts the time of firing first, where byFiring finds it without decoding.
 func (t *Timer) pack() packed {
-	e := codec.Encoder{Buf: appendNumbers(make([]byte, 0, 64), t.FiresAt())}
+	e := codec.Encoder{Buf: appendNumbers(make([]byte, 0, 64), t.nextAttempt())}
 	t.encodeFields(&e)
+	e.Bool(t.Named)
 	return pack(t.Key, string(e.Buf))
 }
 
 func unpackTimer(p packed) Timer {
-	t := Timer{Key: p.key()}
-	t.decodeFields(&codec.Decoder{Buf: []byte(p.fields()[8:])})
+	t, d := Timer{Key: p.key()}, codec.Decoder{Buf: []byte(p.fields()[8:])}
+	t.decodeFields(&d)
+	t.Named = d.Bool()
 	return t
 }
 
@@ -59,22 +88,28 @@ func (t *Timer) decodeFields(d *codec.Decoder) {
 type TimerSet struct{ Timer }
 
 func (v *TimerSet) encode(e *codec.Encoder) {
-	e.Byte(kindTimerSet)
+	if v.marked() {
+		e.Byte(kindMarkedTimerSet)
+	} else {
+		e.Byte(kindTimerSet)
+	}
 	v.Key.encode(e)
 	v.encodeFields(e)
 }
 
+// decode expects Named to say whether the event is of the marked kind.
 func (v *TimerSet) decode(d *codec.Decoder) {
 	v.Key = decodeKey(d)
 	v.decodeFields(d)
+	v.Named = v.Named != LooksNamed(v.Due)
 }
 
 func (v *TimerSet) apply(s *State, _ int64) {
 	item := v.pack()
 	s.forgetTimer(s.Timers.set(s, item))
-	s.firingOrder.add(item)
+	s.orderOf(&v.Timer).add(item)
 	s.TimerBodies[v.Body.Partition]++
-	s.Observer.TimerAdded(v.FiresAt())
+	s.Observer.TimerAdded(v.FiresAt(s.Clock.Offset()))
 }
 
 // TimerGone removes a timer that has fired or was cancelled.
@@ -89,8 +124,9 @@ func (s *State) forgetTimer(old packed) {
 	if old == "" {
 		return
 	}
-	s.firingOrder.remove(old)
-	partition := unpackTimer(old).Body.Partition
+	t := unpackTimer(old)
+	s.orderOf(&t).remove(old)
+	partition := t.Body.Partition
 	if s.TimerBodies[partition]--; s.TimerBodies[partition] == 0 {
 		delete(s.TimerBodies, partition)
 	}

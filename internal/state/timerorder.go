@@ -8,7 +8,8 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// firingOrder indexes the timers by their time of firing. It has two levels, so that a queue with
+// firingOrder indexes timers by their time of firing. There is one for each kind of time, so that a
+// step of the system clock moves no item. It has two levels, so that a queue with
 // many overdue timers can be passed over in one step.
 //
 // Invariant: heads holds the first item of each queue in all.
@@ -80,23 +81,78 @@ func (o firingOrder) remove(item packed) {
 	}
 }
 
-// FirstTimers yields the next timer of every queue of every tenant, in the order in which they fire.
-// The timers must not change meanwhile.
-func (s *State) FirstTimers() iter.Seq[Timer] {
-	return func(yield func(Timer) bool) {
-		s.firingOrder.heads.Scan(func(p packed) bool { return yield(unpackTimer(p)) })
+func (s *State) orderOf(t *Timer) firingOrder {
+	if t.Named {
+		return s.named
+	}
+	return s.delayed
+}
+
+// FirstTimers yields the next timer of each kind of every queue of every tenant, with the steady time
+// of its firing, in that order. The timers must not change meanwhile.
+func (s *State) FirstTimers() iter.Seq2[int64, Timer] {
+	return merged(s.delayed.heads, s.named.heads, "", s.Clock.Offset())
+}
+
+// TimersByFiring is FirstTimers for all timers of one queue, as they are now. The caller holds the state
+// lock, but needs no lock to read the result.
+func (s *State) TimersByFiring(q QueueKey) iter.Seq2[int64, Timer] {
+	start := queueStart(Key{Tenant: q.Tenant, Space: q.Name})
+	return merged(s.delayed.all.Copy(), s.named.all.Copy(), start, s.Clock.Offset())
+}
+
+// merged yields the timers of two trees in the order of firing: all, or those of the queue that begins
+// at start.
+func merged(delayed, named *btree.BTreeG[packed], start packed, offset int64) iter.Seq2[int64, Timer] {
+	return func(yield func(int64, Timer) bool) {
+		a, b := newLane(delayed, start, 0), newLane(named, start, offset)
+		defer a.items.Release()
+		defer b.items.Release()
+		for a.item != "" || b.item != "" {
+			first := a
+			if a.item == "" || b.item != "" && b.precedes(a) {
+				first = b
+			}
+			if !yield(first.firesAt(), unpackTimer(first.item)) {
+				return
+			}
+			first.load(first.items.Next())
+		}
 	}
 }
 
-// TimersByFiring yields the timers of a queue as they are now, in the order in which they fire. The
-// caller holds the state lock, but needs no lock to read the result.
-func (s *State) TimersByFiring(q QueueKey) iter.Seq[Timer] {
-	frozen := s.firingOrder.all.Copy()
-	return func(yield func(Timer) bool) {
-		start := queueStart(Key{Tenant: q.Tenant, Space: q.Name})
-		queue := start.queueKey()
-		frozen.Ascend(start, func(p packed) bool { return p.inQueue(queue) && yield(unpackTimer(p)) })
+// lane is a position in one tree of timers.
+type lane struct {
+	items  btree.IterG[packed]
+	item   packed // "" at the end
+	queue  string // the queueKey of all its items, or ""
+	offset int64  // the time of its items minus steady time
+}
+
+func newLane(tree *btree.BTreeG[packed], start packed, offset int64) *lane {
+	l := &lane{items: tree.Iter(), offset: offset}
+	if start == "" {
+		l.load(l.items.First())
+	} else {
+		l.queue = start.queueKey()
+		l.load(l.items.Seek(start))
 	}
+	return l
+}
+
+func (l *lane) load(found bool) {
+	if l.item = ""; found && l.items.Item().inQueue(l.queue) {
+		l.item = l.items.Item()
+	}
+}
+
+func (l *lane) firesAt() int64 { return l.item.number(0) - l.offset }
+
+func (l *lane) precedes(other *lane) bool {
+	if x, y := l.firesAt(), other.firesAt(); x != y {
+		return x < y
+	}
+	return byKey(l.item, other.item)
 }
 
 // Queue returns the queue that the timer fires into.

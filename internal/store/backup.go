@@ -87,7 +87,7 @@ func (l *liveBackup) prepare(ctx context.Context, withSpool bool) error {
 		pending, _ := s.State.SpoolPartitions()
 		spooled = s.State.Maintenance || s.spool.Pending.Load() > 0 || pending != nil && !pending.Empty()
 		lsn, local = s.Log.Last(), s.LastLocal()
-		l.moment = MomentOf(lsn, s.State.LastTimestamp)
+		l.moment = MomentOf(lsn, s.State)
 		for _, id := range s.State.Catalog.IDs() {
 			s.Files.Pin(id)
 			l.pinned = append(l.pinned, id)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"queend"
+	"queend/internal/state"
 )
 
 // Moment identifies the last record that a backup contains.
@@ -24,11 +25,11 @@ type BackupSink interface {
 	Add(name string, size int64, r io.Reader) error
 }
 
-// MomentOf returns the Moment of a record.
-func MomentOf(lsn queend.LSN, timestamp int64) Moment {
+// MomentOf returns the Moment of a state, which is that after a record.
+func MomentOf(lsn queend.LSN, s *state.State) Moment {
 	m := Moment{LSN: lsn}
-	if timestamp > 0 {
-		m.Time = time.UnixMicro(timestamp).UTC()
+	if s.LastTimestamp > 0 {
+		m.Time = time.UnixMicro(s.Clock.Wall(s.LastTimestamp)).UTC()
 	}
 	return m
 }

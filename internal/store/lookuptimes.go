@@ -42,6 +42,19 @@ func (l *IDLookup) FirstAt(p *state.Partition, t int64) (off queend.Offset, read
 	return max(p.CurrentTail().FirstAt(t), p.Start), true
 }
 
+// FirstCreatedAt is FirstAt for a wall time: it compares with the createdAt that clients see.
+func (s *Store) FirstCreatedAt(l *IDLookup, p *state.Partition, wall int64) (off queend.Offset, ready bool) {
+	for span := range s.State.Clock.From(wall) {
+		if off, ready = l.FirstAt(p, span.Start); !ready || off == p.End || span.End > p.LastPush {
+			return off, ready
+		}
+		if after, ready := l.FirstAt(p, span.End); !ready || off < after {
+			return off, ready
+		}
+	}
+	return p.End, true
+}
+
 // firstIn is FirstAt within the run that contains the result.
 func (l *IDLookup) firstIn(p *state.Partition, r *index.Run, t int64) (queend.Offset, bool) {
 	if l == nil {

@@ -133,3 +133,6 @@ func (s *Store) Close() {
 	s.Files.Close()
 	s.dir.Close()
 }
+
+// Anchors returns where the steady clock is saved for the next process.
+func (s *Store) Anchors() engine.Anchors { return s.dir }

@@ -94,7 +94,7 @@ func (s *Snapshot) remember(sessionEnd float64) {
 	svc, filtered := s.svc, s.read.RipeAt != nil
 	svc.Locked(func() {
 		now := svc.Now()
-		closing := filtered || sessionEnd <= float64(now/state.Millisecond)
+		closing := filtered || sessionEnd <= float64(svc.WallNow()/state.Millisecond)
 		added := read{saw: s.timestamp, time: now, closing: closing, filtered: filtered}
 		svc.reads.put(s.source, svc.reads.get(s.source).with(added))
 	})

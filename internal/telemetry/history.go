@@ -130,6 +130,6 @@ func (svc *Service) historyPartition() *state.Partition {
 func (svc *Service) MaintainHistory() {
 	svc.SaveHistory(false)
 	if svc.Jobs.Failing(engine.JobHistory) {
-		svc.Report(engine.JobHistory, svc.readHistory(svc.Config.Now()-traffic.MinutesKept*state.Minute, func([]traffic.QueuePoint) {}))
+		svc.Report(engine.JobHistory, svc.readHistory(svc.Config.Now()+svc.ClockLead()-traffic.MinutesKept*state.Minute, func([]traffic.QueuePoint) {}))
 	}
 }

@@ -158,22 +158,24 @@ func (c *Call) Plan(rec *state.Record) (ready bool, err error) {
 
 func (c *Call) planSchedule(rec *state.Record, i int, id queend.ID) error {
 	op, s, res := &c.ops[i], &c.schedules[i], &c.results[i]
-	t := state.Timer{Key: state.Key{Tenant: c.tenant, Space: op.Queue, Name: op.Key}, Due: rec.Timestamp + max(op.Delay, -rec.Timestamp), Created: rec.Timestamp}
+	t := c.svc.producer.TimerFor(produce.Delay{Micros: op.Delay}, rec.Timestamp)
+	t.Key, res.Status = state.Key{Tenant: c.tenant, Space: op.Queue, Name: op.Key}, Scheduled
+	if old, found := c.svc.State.Timers.Get(t.Key); found {
+		res.Status, t.Created = Rescheduled, old.Created
+	}
 	if s.recurrence != nil {
-		if err := s.findFirstSlot(i, max(t.Due, rec.Timestamp)); err != nil {
+		start := rec.Timestamp + max(op.Delay, 0) + c.svc.State.Clock.Offset()
+		if err := s.findFirstSlot(i, c.svc.slotsOf(s.recurrence, t.Created), start); err != nil {
 			return err
 		}
-		t.Due = s.firstSlot
+		t.Due, t.Named = s.firstSlot, true
 	}
 	body := s.body
 	body.ID = id
 	if err := c.protect(i, &body); err != nil {
 		return err
 	}
-	res.Status, res.MessageID, res.DeliverAt = Scheduled, id, t.Due
-	if old, found := c.svc.State.Timers.Get(t.Key); found {
-		res.Status, t.Created = Rescheduled, old.Created
-	}
+	res.MessageID, res.DeliverAt = id, c.svc.State.Clock.DeliverAt(&t)
 	c.svc.producer.AddTimer(rec, t, &body)
 	return nil
 }

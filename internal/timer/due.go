@@ -64,8 +64,12 @@ func (svc *Service) Fire() error {
 	}
 	w := writes{svc: svc}
 	for !svc.Stopping() {
+		svc.NoteClockStep() // so that nothing fires early after a step backwards
+		rewinding := svc.rewind()
 		due, size, now := svc.takeDue()
-		if len(due) == 0 {
+		if len(due) == 0 && rewinding {
+			continue
+		} else if len(due) == 0 {
 			break
 		}
 		if err := w.admit(size); err != nil {
@@ -83,15 +87,17 @@ func (svc *Service) heldBack() bool {
 }
 
 // takeDue returns the timers of a round, by queue and in firing order, the size of their bodies, and
-// the time. The queues share the round, so that a burst in one does not keep the others waiting.
-func (svc *Service) takeDue() (due []state.Timer, size, now int64) {
+// the wall time. The queues share the round, so that a burst in one does not keep the others waiting.
+func (svc *Service) takeDue() (due []state.Timer, size, wallNow int64) {
 	type share struct {
-		timers iter.Seq[state.Timer]
+		timers iter.Seq2[int64, state.Timer]
 		limit  int
 	}
 	var queues []share
+	var now int64
 	svc.Locked(func() {
 		now = svc.Now()
+		wallNow = now + svc.State.Clock.Offset()
 		keys := svc.dueQueues(now)
 		for _, q := range keys {
 			limit := roundTimers / len(keys)
@@ -105,23 +111,23 @@ func (svc *Service) takeDue() (due []state.Timer, size, now int64) {
 	for _, q := range queues {
 		end := len(due) + q.limit
 		byteEnd := min(size+roundBytes/int64(len(queues)), roundBytes)
-		for t := range q.timers {
-			if t.FiresAt() > now || len(due) == end || size >= byteEnd {
+		for firesAt, t := range q.timers {
+			if firesAt > now || len(due) == end || size >= byteEnd {
 				break
 			}
 			due, size = append(due, t), size+t.BodyBytes
 		}
 	}
-	return due, size, now
+	return due, size, wallNow
 }
 
 // dueQueues returns the queues that have timers to fire, and sets the wheel for the others. The caller
 // holds the lock.
 func (svc *Service) dueQueues(now int64) (queues []state.QueueKey) {
-	for t := range svc.State.FirstTimers() {
+	for firesAt, t := range svc.State.FirstTimers() {
 		switch until := svc.full[t.Queue()]; {
-		case t.FiresAt() > now:
-			svc.Added(t.FiresAt())
+		case firesAt > now:
+			svc.Added(firesAt)
 			return queues
 		case svc.heldBack():
 			svc.Added(now + holdTime)
@@ -130,7 +136,7 @@ func (svc *Service) dueQueues(now int64) (queues []state.QueueKey) {
 			svc.Added(until)
 		case len(queues) == roundQueues:
 			return queues
-		default:
+		case !slices.Contains(queues, t.Queue()):
 			queues = append(queues, t.Queue())
 		}
 	}
@@ -172,7 +178,7 @@ func (w *writes) await() error {
 	return err
 }
 
-// fireRound fires the timers that takeDue has returned at a time.
+// fireRound fires the timers that takeDue has returned at a wall time.
 func (svc *Service) fireRound(timers []state.Timer, now int64) {
 	var failed error
 	// Preparing a step at a time leaves the lock free between two steps, so that requests get it.
@@ -180,7 +186,7 @@ func (svc *Service) fireRound(timers []state.Timer, now int64) {
 		firings := make([]firing, len(due))
 		for i := range due {
 			svc.useNewestKey(&due[i])
-			firings[i].prepare(&due[i], now)
+			svc.prepare(&firings[i], &due[i], now)
 			failed = cmp.Or(failed, due[i].err)
 		}
 		for len(firings) > 0 {

@@ -26,7 +26,7 @@ type firing struct {
 
 // prepare does the work that needs no lock. A recurring timer fires for the latest slot until now, and
 // skips those before it.
-func (f *firing) prepare(t *stored, now int64) {
+func (svc *Service) prepare(f *firing, t *stored, wallNow int64) {
 	if f.stored = t; t.err != nil {
 		return
 	}
@@ -43,8 +43,9 @@ func (f *firing) prepare(t *stored, now int64) {
 	}
 	var r *recurrence
 	if r, t.err = parseRecurrence(b.Cron, b.Zone); t.err == nil {
-		f.item.TxnID = slotTxn(b.TxnID, r.latest(t.Due, now))
-		f.next, f.recurs = r.next(now)
+		all := svc.slotsOf(r, t.Created)
+		f.item.TxnID = slotTxn(b.TxnID, all.current(t.Due, wallNow))
+		f.next, f.recurs = all.after(wallNow)
 	}
 }
 
@@ -184,7 +185,7 @@ func (svc *Service) end(rec *state.Record, f *firing) {
 	}
 	body := f.body
 	body.ID = svc.MintID(rec.Timestamp)
-	svc.producer.AddTimer(rec, state.Timer{Key: f.Key, Due: f.next, Created: f.Created}, &body)
+	svc.producer.AddTimer(rec, state.Timer{Key: f.Key, Due: f.next, Named: true, Created: f.Created}, &body)
 }
 
 // maxErrorBytes bounds the last error of a timer, which stays in memory.
@@ -206,7 +207,9 @@ func (svc *Service) fail(f *firing, cause error) {
 			return
 		}
 		rec := svc.Begin()
-		t.RetryAt = rec.Timestamp + backoff(t.Attempts)
+		if t.RetryAt = rec.Timestamp + backoff(t.Attempts); t.Named {
+			t.RetryAt += svc.State.Clock.Offset()
+		}
 		rec.Add(&state.TimerSet{Timer: t})
 		svc.Commit(rec)
 	})

@@ -49,7 +49,7 @@ type Result struct {
 	Queue, Key string
 	TxnID      []byte    // nil: unknown
 	MessageID  queend.ID // after a schedule
-	DeliverAt  int64     // after a schedule
+	DeliverAt  int64     // after a schedule; in wall time
 	Cron       string    // after the cancel of a recurring timer
 }
 

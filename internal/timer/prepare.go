@@ -15,7 +15,8 @@ type schedule struct {
 	envelope []byte            // the encrypted payload, if its queue required that
 
 	recurrence *recurrence // nil: it fires once
-	firstSlot  int64
+	firstSlot  int64       // in wall time
+	slotsAfter int64       // the time after which firstSlot is the first
 }
 
 // estimate bounds the bytes that the operations add to a record. It is 0 if all are cancels.
@@ -85,8 +86,8 @@ func (c *Call) prepareRecurrence(i int) (err error) {
 		return err
 	}
 	var now int64
-	c.svc.Locked(func() { now = c.svc.Now() })
-	return s.findFirstSlot(i, now+max(op.Delay, 0))
+	c.svc.Locked(func() { now = c.svc.WallNow() })
+	return s.findFirstSlot(i, slots{recurrence: s.recurrence}, now+max(op.Delay, 0))
 }
 
 // refuseAmbiguity refuses an expression that can be read in two ways, unless its timer already runs by
@@ -104,15 +105,17 @@ func (c *Call) refuseAmbiguity(i int) error {
 	return badOp(i, "%v", ambiguity)
 }
 
-// findFirstSlot moves the first slot of operation i past a time, unless it is there already.
-func (s *schedule) findFirstSlot(i int, after int64) error {
-	if s.firstSlot > after {
+// findFirstSlot sets the first slot of operation i after a wall time. The plan seldom needs to search
+// again under the lock.
+func (s *schedule) findFirstSlot(i int, all slots, after int64) error {
+	if s.slotsAfter <= after && after < s.firstSlot && all.passedIn(s.firstSlot) < 0 {
 		return nil
 	}
 	var ok bool
-	if s.firstSlot, ok = s.recurrence.next(after); !ok {
+	if s.firstSlot, ok = all.after(after); !ok {
 		return badOp(i, "cron matches no date")
 	}
+	s.slotsAfter = after
 	return nil
 }
 

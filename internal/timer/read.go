@@ -11,7 +11,7 @@ import (
 	"queend/internal/state"
 )
 
-// Info is a pending timer as a client sees it. Times are in microseconds.
+// Info is a pending timer as a client sees it. Its times are wall times in microseconds.
 type Info struct {
 	Queue, Key, Partition string
 	DeliverAt             int64
@@ -27,12 +27,12 @@ type Info struct {
 	CreatedAt, UpdatedAt  int64
 }
 
-func (t *stored) info() Info {
-	b := &t.body
+func (svc *Service) info(t *stored) Info {
+	b, clock := &t.body, &svc.State.Clock
 	info := Info{
-		Queue: t.Space, Key: t.Name, Partition: b.Partition, DeliverAt: t.Due, TxnID: bytes.Clone(b.TxnID), MessageID: b.ID,
+		Queue: t.Space, Key: t.Name, Partition: b.Partition, DeliverAt: clock.DeliverAt(&t.Timer), TxnID: bytes.Clone(b.TxnID), MessageID: b.ID,
 		Encrypted: b.Encrypted || b.ClientEncrypted, Headers: bytes.Clone(b.Headers), Producer: producerOf(b), Cron: b.Cron, TimeZone: b.Zone,
-		Attempts: t.Attempts, LastError: t.LastError, CreatedAt: t.Created, UpdatedAt: cmp.Or(b.Time, t.Created),
+		Attempts: t.Attempts, LastError: t.LastError, CreatedAt: clock.Wall(t.Created), UpdatedAt: clock.Wall(cmp.Or(b.Time, t.Created)),
 	}
 	if t.err != nil {
 		info.LastError = t.err.Error()
@@ -63,7 +63,7 @@ func (svc *Service) Peek(ctx context.Context, tenant queend.ID, queue, key strin
 	if t == nil {
 		return nil, svc.AwaitAll(ctx)
 	}
-	info := t.info()
+	info := svc.info(t)
 	info.Payload = t.body.Payload
 	return &info, svc.AwaitAll(ctx)
 }
@@ -121,7 +121,7 @@ func (svc *Service) List(ctx context.Context, tenant queend.ID, queue, after str
 			page.Truncated = true
 			break
 		}
-		page.Timers, size = append(page.Timers, t.info()), size+t.body.Size()-len(t.body.Payload)
+		page.Timers, size = append(page.Timers, svc.info(t)), size+t.body.Size()-len(t.body.Payload)
 	}
 	return page, svc.AwaitAll(ctx)
 }
@@ -138,7 +138,7 @@ func (svc *Service) Count(ctx context.Context, tenant queend.ID, queue, prefix s
 type QueueSummary struct {
 	Queue         string
 	Timers        int
-	NextDeliverAt int64 // of the timer that fires next
+	NextDeliverAt int64 // of the timer that fires next; in wall time
 }
 
 // Queues lists the queues that have timers and are in the scope of ctx, in byte order.
@@ -155,8 +155,8 @@ func (svc *Service) Queues(ctx context.Context, tenant queend.ID) ([]QueueSummar
 			continue
 		}
 		svc.Locked(func() {
-			for next := range svc.State.TimersByFiring(state.QueueKey{Tenant: tenant, Name: queue}) {
-				all = append(all, QueueSummary{queue, svc.State.Timers.Count(state.Key{Tenant: tenant, Space: queue}), next.Due})
+			for _, next := range svc.State.TimersByFiring(state.QueueKey{Tenant: tenant, Name: queue}) {
+				all = append(all, QueueSummary{queue, svc.State.Timers.Count(state.Key{Tenant: tenant, Space: queue}), svc.State.Clock.DeliverAt(&next)})
 				break
 			}
 		})

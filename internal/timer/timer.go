@@ -34,6 +34,8 @@ type Service struct {
 	armedAt  int64                    // when the wheel sends the next Signal, or Never
 	full     map[state.QueueKey]int64 // until when the timers of a full queue wait
 	counters Counters
+
+	rewindFrom *state.Key // where the rewind continues; nil if there is none
 }
 
 // New returns a Service. Call Restore after recovery.
@@ -46,8 +48,9 @@ func New(e *engine.Engine, st *store.Store, producer *produce.Service, deadLette
 	return svc
 }
 
-// Restore makes the overdue timers fire, and sets the wheel for the others.
-func (svc *Service) Restore() { svc.Wake() }
+// Restore makes the overdue timers fire, and sets the wheel for the others. It also completes a rewind
+// that the last broker may have begun.
+func (svc *Service) Restore() { svc.ClockStepped() }
 
 // Counters count what this process has done since it started.
 type Counters struct {
@@ -71,8 +74,8 @@ func (svc *Service) Stats() (s Stats) {
 	svc.Locked(func() {
 		s.Pending, s.Counters = svc.State.Timers.Len(), svc.counters
 		s.Scheduled += svc.producer.DelayedItems
-		for t := range svc.State.FirstTimers() {
-			s.Lateness = max(svc.Now()-max(t.FiresAt(), t.Created), 0)
+		for firesAt, t := range svc.State.FirstTimers() {
+			s.Lateness = max(svc.Now()-max(firesAt, t.Created), 0)
 			break
 		}
 	})

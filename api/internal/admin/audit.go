@@ -44,7 +44,8 @@ func ListAudit(r *httpx.Request) {
 	filter := broker.AuditQuery{
 		Tenant: r.Tenant, Action: q.OneOf("action", "", r.Server.Actions...),
 		Subject: q.Optional("subject"), Queue: q.Optional("queue"), Group: q.Optional("consumerGroup"),
-		From: q.Time("from", 0), To: q.Time("to", 0), Limit: int(min(max(q.Int("limit", auditLimit), 1), maxAuditLimit)),
+		From: r.Clock().Steady(q.Time("from", 0)), To: r.Clock().Steady(q.Time("to", 0)),
+		Limit: int(min(max(q.Int("limit", auditLimit), 1), maxAuditLimit)),
 	}
 	if q.Text("after", "") != "" {
 		if filter.After = q.Int("after", 0); filter.After < 1 {
@@ -65,7 +66,7 @@ func ListAudit(r *httpx.Request) {
 	page := AuditPage{Entries: make([]auditEntry, len(found.Entries))}
 	for i, a := range found.Entries {
 		page.Entries[i] = auditEntry{
-			strconv.FormatInt(a.Number, 10), httpx.Instant(a.At), a.Action, a.Subject, a.Address, a.Request,
+			strconv.FormatInt(a.Number, 10), httpx.InstantOf(r.Clock(), a.At), a.Action, a.Subject, a.Address, a.Request,
 			a.Queue, a.Group, a.Partition, a.Details, a.Uncertain,
 		}
 	}

@@ -26,14 +26,21 @@ func CountsOf(c broker.MessageCounts) Counts {
 
 // OpenPartition and ClosePartition write the members that both listings of a queue's partitions
 // share.
-func OpenPartition(dst []byte, p *broker.PartitionRow) []byte {
+func OpenPartition(dst []byte, clock broker.Clock, p *broker.PartitionRow) []byte {
 	dst = append(p.ID.Append(append(dst, `{"id":"`...)), '"')
-	return httpx.AppendTime(httpx.AppendText(dst, "name", p.Name), "createdAt", p.Created, httpx.LayoutMillis)
+	return httpx.AppendTime(httpx.AppendText(dst, "name", p.Name), "createdAt", clock.Wall(p.Created), httpx.LayoutMillis)
 }
 
-func ClosePartition(dst []byte, p *broker.PartitionRow) []byte {
-	dst = httpx.AppendTimeOrNull(dst, "oldestMessage", p.Oldest, httpx.LayoutMillis)
-	return append(httpx.AppendTimeOrNull(dst, "newestMessage", p.Newest, httpx.LayoutMillis), '}')
+func ClosePartition(dst []byte, clock broker.Clock, p *broker.PartitionRow) []byte {
+	add := func(key string, timestamp *int64) {
+		if timestamp != nil {
+			timestamp = new(clock.CreatedAt(p.ID, *timestamp))
+		}
+		dst = httpx.AppendTimeOrNull(dst, key, timestamp, httpx.LayoutMillis)
+	}
+	add("oldestMessage", p.Oldest)
+	add("newestMessage", p.Newest)
+	return append(dst, '}')
 }
 
 // AppendCounts writes a member in the shape of Counts, with or without "failed".

@@ -46,16 +46,17 @@ func ListDeadLetters(r *httpx.Request) {
 		r.Refuse(err, "dlq")
 		return
 	}
+	clock := r.Clock()
 	r.Stream(fasthttp.StatusOK, "dlq", func(_ context.Context, o *httpx.Output) error {
 		o.Text(`{"messages":[`)
-		err := httpx.AppendEach(o, page.Letters, appendDeadLetter)
+		err := httpx.AppendEach(o, page.Letters, httpx.WithClock(clock, appendDeadLetter))
 		o.Buf = fmt.Appendf(o.Buf, `],"pagination":{"limit":%d,"offset":%d},"total":%d,"totalCount":%d}`,
 			filter.Limit, filter.Offset, len(page.Letters), page.Total)
 		return err
 	})
 }
 
-func appendDeadLetter(dst []byte, l *broker.DeadLetter) []byte {
+func appendDeadLetter(dst []byte, clock broker.Clock, l *broker.DeadLetter) []byte {
 	dst = append(dst, `{"id":"`...)
 	dst = append(l.ID.Append(dst), '"')
 	dst = httpx.AppendText(dst, "transactionId", string(l.TxnID))
@@ -68,10 +69,10 @@ func appendDeadLetter(dst []byte, l *broker.DeadLetter) []byte {
 	dst = httpx.AppendRaw(dst, "data", l.Payload)
 	dst = httpx.AppendNull(dst, "producerSub")
 	// Clients expect createdAt to be the time of the failure.
-	dst = httpx.AppendTime(dst, "createdAt", l.FailedAt, httpx.LayoutMillis)
-	dst = httpx.AppendTime(dst, "failedAt", l.FailedAt, httpx.LayoutMillis)
+	dst = httpx.AppendTime(dst, "createdAt", clock.Wall(l.FailedAt), httpx.LayoutMillis)
+	dst = httpx.AppendTime(dst, "failedAt", clock.Wall(l.FailedAt), httpx.LayoutMillis)
 	dst = httpx.AppendInt(dst, "offset", int64(l.Offset))
-	dst = httpx.AppendTime(dst, "enqueuedAt", l.EnqueuedAt, httpx.LayoutMillis)
+	dst = httpx.AppendTime(dst, "enqueuedAt", clock.CreatedAt(l.PartitionUUID, l.EnqueuedAt), httpx.LayoutMillis)
 	dst = httpx.AppendInt(dst, "attempts", l.Attempts)
 	dst = httpx.AppendTextIf(dst, "originalProducerSub", l.HasProducer, l.Producer)
 	if l.LastError != "" {

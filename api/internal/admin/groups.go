@@ -47,21 +47,23 @@ func ListGroups(r *httpx.Request) {
 	}
 	r.Stream(fasthttp.StatusOK, "consumer groups", func(ctx context.Context, o *httpx.Output) error {
 		o.Text("[")
-		err := b.ScanConsumerGroups(ctx, tenant, page, func(rows []broker.GroupRow) error { return httpx.EncodeEach(o, rows, groupRowOf) })
+		err := b.ScanConsumerGroups(ctx, tenant, page, func(rows []broker.GroupRow) error {
+			return httpx.EncodeEach(o, rows, func(g *broker.GroupRow) *GroupRow { return groupRowOf(b.Clock(), g) })
+		})
 		o.Text("]")
 		return err
 	})
 }
 
-func groupRowOf(g *broker.GroupRow) *GroupRow {
+func groupRowOf(clock broker.Clock, g *broker.GroupRow) *GroupRow {
 	row := &GroupRow{
 		Name: g.Group, Topics: []string{g.Queue}, Queue: g.Queue, Members: g.Cursors, Cursors: g.Cursors,
 		PartitionsWithLag: g.PartitionsWithLag, TotalLag: g.TotalLag, MaxTimeLag: g.MaxTimeLag / broker.Second,
-		State: string(g.State), Storage: "segments", Mode: g.Mode, Created: httpx.Instant(g.Created),
+		State: string(g.State), Storage: "segments", Mode: g.Mode, Created: httpx.InstantOf(clock, g.Created),
 		Conflation: g.Conflation, Consumers: g.Consumers,
 	}
 	if g.Since >= 0 {
-		row.Since = new(httpx.Instant(g.Since))
+		row.Since = new(httpx.InstantOf(clock, g.Since))
 	}
 	return row
 }
@@ -86,20 +88,21 @@ func ListLagging(r *httpx.Request) {
 		return
 	}
 	r.SetHeader("X-Total-Count", strconv.Itoa(total))
+	clock := r.Clock()
 	r.Stream(fasthttp.StatusOK, "lagging", func(_ context.Context, o *httpx.Output) error {
 		o.Text("[")
 		for l := range rows {
 			if err := o.Next(); err != nil {
 				return err
 			}
-			o.Buf = appendLagRow(o.Buf, &l)
+			o.Buf = appendLagRow(o.Buf, clock, &l)
 		}
 		o.Text("]")
 		return nil
 	})
 }
 
-func appendLagRow(dst []byte, l *broker.LagRow) []byte {
+func appendLagRow(dst []byte, clock broker.Clock, l *broker.LagRow) []byte {
 	seconds := *l.TimeLag / broker.Second
 	dst = httpx.AppendString(append(dst, `{"consumer_group":`...), l.Group)
 	dst = httpx.AppendText(dst, "queue_name", l.Queue)
@@ -109,7 +112,7 @@ func appendLagRow(dst []byte, l *broker.LagRow) []byte {
 	dst = httpx.AppendInt(dst, "offset_lag", l.Lag)
 	dst = httpx.AppendInt(dst, "time_lag_seconds", seconds)
 	dst = httpx.AppendFloat(httpx.AppendKey(dst, "lag_hours"), math.Round(float64(seconds)/36)/100)
-	dst = httpx.AppendTimeOrNull(dst, "oldest_unconsumed_at", l.OldestUnconsumed, httpx.LayoutMillis)
+	dst = httpx.AppendTimeOrNull(dst, "oldest_unconsumed_at", httpx.WallOrNil(clock, l.OldestUnconsumed), httpx.LayoutMillis)
 	return append(httpx.AppendNull(dst, "last_consumed_at"), '}')
 }
 

@@ -46,17 +46,18 @@ func ListMessages(r *httpx.Request) {
 		r.Refuse(err, "messages")
 		return
 	}
+	clock := r.Clock()
 	r.Stream(fasthttp.StatusOK, "messages", func(_ context.Context, o *httpx.Output) error {
-		err := openMessages(o, page)
+		err := openMessages(o, clock, page)
 		o.Text("}")
 		return err
 	})
 }
 
 // openMessages writes the members that a listing and a search share, and leaves the object open.
-func openMessages(o *httpx.Output, page *broker.MessagesPage) error {
+func openMessages(o *httpx.Output, clock broker.Clock, page *broker.MessagesPage) error {
 	o.Text(`{"messages":[`)
-	err := httpx.AppendEach(o, page.Messages, appendListed)
+	err := httpx.AppendEach(o, page.Messages, httpx.WithClock(clock, appendListed))
 	o.Text(`],"mode":`)
 	o.Buf = httpx.AppendInt(appendMode(o.Buf, &page.Mode), "total", int64(len(page.Messages)))
 	return err
@@ -70,7 +71,7 @@ func appendMode(dst []byte, m *broker.MessageMode) []byte {
 
 // appendMessage writes the members that the listing and the detail of a message share, and leaves
 // the object open.
-func appendMessage(dst []byte, m *broker.Message) []byte {
+func appendMessage(dst []byte, clock broker.Clock, m *broker.Message) []byte {
 	dst = append(dst, `{"id":"`...)
 	dst = append(m.ID.Append(dst), '"')
 	dst = httpx.AppendText(dst, "transactionId", string(m.TxnID))
@@ -81,8 +82,8 @@ func appendMessage(dst []byte, m *broker.Message) []byte {
 	dst = httpx.AppendText(dst, "status", string(m.Status))
 	dst = httpx.AppendIDOrNull(dst, "traceId", m.TraceID)
 	dst = httpx.AppendTextIf(dst, "producerSub", m.HasProducer, m.Producer)
-	dst = httpx.AppendTime(dst, "createdAt", m.Time, httpx.LayoutMillis)
-	dst = httpx.AppendTimeOrNull(dst, "leaseExpiresAt", m.LeaseExpires, httpx.LayoutMicros)
+	dst = httpx.AppendTime(dst, "createdAt", clock.CreatedAt(m.PartitionUUID, m.Time), httpx.LayoutMillis)
+	dst = httpx.AppendTimeOrNull(dst, "leaseExpiresAt", httpx.WallOrNil(clock, m.LeaseExpires), httpx.LayoutMicros)
 	dst = httpx.AppendInt(dst, "offset", int64(m.Offset))
 	dst = httpx.AppendRaw(dst, "data", m.Payload)
 	dst = httpx.AppendRaw(dst, "payload", m.Payload)
@@ -93,8 +94,8 @@ func appendMessage(dst []byte, m *broker.Message) []byte {
 }
 
 // appendListed writes a message of the listing.
-func appendListed(dst []byte, m *broker.Message) []byte {
-	dst = appendMessage(dst, m)
+func appendListed(dst []byte, clock broker.Clock, m *broker.Message) []byte {
+	dst = appendMessage(dst, clock, m)
 	// A string, because some JSON parsers lose digits of a 64-bit number.
 	dst = httpx.AppendText(dst, "txnHash", strconv.FormatUint(m.TxnHash, 10))
 	dst = httpx.AppendText(dst, "namespace", m.Namespace)
@@ -123,11 +124,11 @@ func GetMessage(r *httpx.Request) {
 		r.Refuse(err, "message")
 		return
 	}
-	r.WriteJSON(fasthttp.StatusOK, func(dst []byte) []byte { return appendMessageDetail(dst, d) })
+	r.WriteJSON(fasthttp.StatusOK, func(dst []byte) []byte { return appendMessageDetail(dst, r.Clock(), d) })
 }
 
-func appendMessageDetail(dst []byte, d *broker.MessageDetail) []byte {
-	dst = appendMessage(dst, &d.Message)
+func appendMessageDetail(dst []byte, clock broker.Clock, d *broker.MessageDetail) []byte {
+	dst = appendMessage(dst, clock, &d.Message)
 	namespace, task := labelsOf(&d.Message)
 	dst = httpx.AppendText(dst, "namespace", namespace)
 	dst = httpx.AppendText(dst, "task", task)
@@ -147,7 +148,7 @@ func appendMessageDetail(dst []byte, d *broker.MessageDetail) []byte {
 		if !g.DeadLetter.IsZero() {
 			dst = httpx.AppendID(dst, "deadLetterId", g.DeadLetter)
 		}
-		return append(httpx.AppendTimeOrNull(dst, "leaseExpiresAt", g.LeaseExpires, httpx.LayoutMicros), '}')
+		return append(httpx.AppendTimeOrNull(dst, "leaseExpiresAt", httpx.WallOrNil(clock, g.LeaseExpires), httpx.LayoutMicros), '}')
 	})
 	dst = appendMode(httpx.AppendKey(dst, "mode"), &d.Mode)
 	dst = strconv.AppendInt(append(dst, `,"queueConfig":{"leaseTime":`...), d.Options.LeaseTime, 10)

@@ -38,7 +38,7 @@ func PauseGroup(r *httpx.Request) {
 		r.Refuse(err, "pause")
 		return
 	}
-	r.Respond(fasthttp.StatusOK, GroupPaused{true, group, queue, true, (*httpx.Instant)(until)})
+	r.Respond(fasthttp.StatusOK, GroupPaused{true, group, queue, true, (*httpx.Instant)(httpx.WallOrNil(r.Clock(), until))})
 }
 
 // ResumeGroup handles POST /api/v1/consumer-groups/:group/queues/:queue/resume.

@@ -57,7 +57,7 @@ func ListQueues(r *httpx.Request) {
 	for i := range found {
 		q := &found[i]
 		rows[i] = queueRow{
-			ID: q.ID.String(), Name: q.Name, Namespace: q.Namespace, Task: q.Task, Created: httpx.Instant(q.Created),
+			ID: q.ID.String(), Name: q.Name, Namespace: q.Namespace, Task: q.Task, Created: httpx.InstantOf(r.Clock(), q.Created),
 			Partitions: q.Partitions, RetainedBytes: q.RetainedBytes, Segments: queueSegments{q.Segments, q.Counts.Total},
 		}
 		m := &rows[i].Messages
@@ -94,10 +94,10 @@ func QueueDetail(r *httpx.Request) {
 		d, err := b.ScanQueue(ctx, tenant, name, &page, func(d *broker.QueueDetail) error {
 			if !begun {
 				begun = true
-				o.Open(QueueDetailHead{d.ID.String(), d.Name, d.Namespace, d.Task, httpx.Instant(d.Created), d.Options})
+				o.Open(QueueDetailHead{d.ID.String(), d.Name, d.Namespace, d.Task, httpx.InstantOf(b.Clock(), d.Created), d.Options})
 				o.Text(`,"partitions":[`)
 			}
-			return httpx.AppendEach(o, d.Partitions, appendQueuePartition)
+			return httpx.AppendEach(o, d.Partitions, httpx.WithClock(b.Clock(), appendQueuePartition))
 		})
 		if err != nil {
 			return err
@@ -108,8 +108,8 @@ func QueueDetail(r *httpx.Request) {
 	})
 }
 
-func appendQueuePartition(dst []byte, p *broker.PartitionRow) []byte {
-	return ClosePartition(AppendCounts(OpenPartition(dst, p), "stats", &p.Counts, true), p)
+func appendQueuePartition(dst []byte, clock broker.Clock, p *broker.PartitionRow) []byte {
+	return ClosePartition(AppendCounts(OpenPartition(dst, clock, p), "stats", &p.Counts, true), clock, p)
 }
 
 // Options are the options of a queue, in the order in which responses list them.
@@ -154,7 +154,8 @@ func Overview(r *httpx.Request) {
 	}
 	r.Respond(fasthttp.StatusOK, OverviewPage{
 		o.Queues, o.Partitions, o.Namespaces, o.Tasks, CountsOf(o.Counts),
-		overviewLag{distributionOf(o.TimeLag), distributionOf(o.OffsetLag)}, overviewRates{httpx.Rounded(o.Ingested), httpx.Rounded(o.Processed)}, httpx.Instant(o.At), 0,
+		overviewLag{distributionOf(o.TimeLag), distributionOf(o.OffsetLag)}, overviewRates{httpx.Rounded(o.Ingested), httpx.Rounded(o.Processed)},
+		httpx.InstantOf(r.Clock(), o.At), 0,
 	})
 }
 

@@ -42,8 +42,9 @@ func searchMessages(r *httpx.Request, filter broker.MessagesQuery) {
 		r.Refuse(err, "search")
 		return
 	}
+	clock := r.Clock()
 	r.Stream(fasthttp.StatusOK, "search", func(_ context.Context, o *httpx.Output) error {
-		err := openMessages(o, &page.MessagesPage)
+		err := openMessages(o, clock, &page.MessagesPage)
 		o.Buf = httpx.AppendInt(o.Buf, "scanned", int64(page.Scanned))
 		o.Buf = append(httpx.AppendTextIf(o.Buf, "nextAfter", page.Next != "", page.Next), '}')
 		return err

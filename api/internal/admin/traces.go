@@ -98,7 +98,7 @@ func ListTraces(r *httpx.Request) {
 		o.Text(`{"traces":[`)
 		err := b.ScanTraces(ctx, tenant, pid, txn, page, func(t *broker.Trace) error {
 			err := o.Next()
-			o.Buf = append(appendTrace(o.Buf, t), '}')
+			o.Buf = append(appendTrace(o.Buf, b.Clock(), t), '}')
 			return err
 		})
 		o.Text("]}")
@@ -107,14 +107,14 @@ func ListTraces(r *httpx.Request) {
 }
 
 // appendTrace leaves the object open.
-func appendTrace(dst []byte, t *broker.Trace) []byte {
+func appendTrace(dst []byte, clock broker.Clock, t *broker.Trace) []byte {
 	dst = append(dst, `{"id":"`...)
 	dst = append(t.ID.Append(dst), '"')
 	dst = httpx.AppendText(dst, "event_type", t.EventType)
 	dst = httpx.AppendRaw(dst, "data", t.Data)
 	dst = httpx.AppendText(dst, "consumer_group", t.Group)
 	dst = httpx.AppendText(dst, "worker_id", t.Worker)
-	dst = httpx.AppendTime(dst, "created_at", t.At, httpx.LayoutMillis)
+	dst = httpx.AppendTime(dst, "created_at", clock.Wall(t.At), httpx.LayoutMillis)
 	return httpx.AppendTexts(dst, "trace_names", t.Names)
 }
 
@@ -129,7 +129,7 @@ func TracesByName(r *httpx.Request) {
 		o.Text(`{"traces":[`)
 		total, err := b.ScanTracesByName(ctx, tenant, name, limit, offset, func(t *broker.Trace) error {
 			err := o.Next()
-			o.Buf = appendNamedTrace(o.Buf, t)
+			o.Buf = appendNamedTrace(o.Buf, b.Clock(), t)
 			return err
 		})
 		o.Buf = appendPage(append(o.Buf, ']'), total, limit, offset)
@@ -137,8 +137,8 @@ func TracesByName(r *httpx.Request) {
 	})
 }
 
-func appendNamedTrace(dst []byte, t *broker.Trace) []byte {
-	dst = appendTrace(dst, t)
+func appendNamedTrace(dst []byte, clock broker.Clock, t *broker.Trace) []byte {
+	dst = appendTrace(dst, clock, t)
 	dst = httpx.AppendText(dst, "transaction_id", t.TxnID)
 	dst = httpx.AppendText(dst, "partition_id", t.PartitionID)
 	dst = httpx.AppendText(dst, "queue_name", t.Queue)
@@ -173,7 +173,7 @@ func TraceNames(r *httpx.Request) {
 			dst = httpx.AppendString(append(dst, `{"trace_name":`...), n.Name)
 			dst = httpx.AppendInt(dst, "trace_count", int64(n.Traces))
 			dst = httpx.AppendInt(dst, "message_count", int64(n.Messages))
-			return append(httpx.AppendTime(dst, "last_seen", n.LastSeen, httpx.LayoutMillis), '}')
+			return append(httpx.AppendTime(dst, "last_seen", r.Clock().Wall(n.LastSeen), httpx.LayoutMillis), '}')
 		})
 		return appendPage(dst, page.Total, limit, offset)
 	})

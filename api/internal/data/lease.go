@@ -55,7 +55,7 @@ func ExtendLease(r *httpx.Request) {
 			if renewed == 0 {
 				dst = httpx.AppendNull(dst, key)
 			} else {
-				dst = httpx.AppendTime(dst, key, earliest, httpx.LayoutMicros)
+				dst = httpx.AppendTime(dst, key, r.Clock().Wall(earliest), httpx.LayoutMicros)
 			}
 		}
 		return append(dst, '}')

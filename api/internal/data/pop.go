@@ -101,7 +101,7 @@ func respondPop(r *httpx.Request, req *broker.PopRequest, res *broker.PopResult,
 	r.Leased = req.Wait && !res.LeaseID.IsZero()
 	b := r.Broker // the fast path reuses r
 	onWriteFailure(r, func() { b.GiveBack(context.Background(), res) })
-	r.WriteJSON(200, func(dst []byte) []byte { return appendPop(dst, req, res) })
+	r.WriteJSON(200, func(dst []byte) []byte { return appendPop(dst, r.Clock(), req, res) })
 }
 
 // pollAbandoned reports whether the client of a long poll has hung up (R11). The write would not
@@ -217,7 +217,7 @@ func appendConflation(dst []byte, res *broker.PopResult) []byte {
 // deliveredBytes is the approximate size of a message in the response, without its payload.
 const deliveredBytes = 512
 
-func appendPop(dst []byte, req *broker.PopRequest, res *broker.PopResult) []byte {
+func appendPop(dst []byte, clock broker.Clock, req *broker.PopRequest, res *broker.PopResult) []byte {
 	first := &res.Messages[0]
 	size := deliveredBytes * len(res.Messages)
 	for i := range res.Messages {
@@ -232,7 +232,7 @@ func appendPop(dst []byte, req *broker.PopRequest, res *broker.PopResult) []byte
 	dst = httpx.AppendIDOrEmpty(dst, "leaseId", res.LeaseID)
 	dst = httpx.AppendText(dst, "consumerGroup", res.Group)
 	dst = httpx.AppendKey(dst, "messages")
-	var done previousMessage
+	done := previousMessage{clock: clock}
 	dst = httpx.AppendList(dst, len(res.Messages), func(dst []byte, i int) []byte {
 		return done.appendDelivered(dst, &res.Messages[i], res)
 	})
@@ -247,6 +247,7 @@ func appendPop(dst []byte, req *broker.PopRequest, res *broker.PopResult) []byte
 // previousMessage locates the members of the last message written, so that the next message can
 // copy those that are equal instead of formatting them again.
 type previousMessage struct {
+	clock   broker.Clock
 	message *broker.Delivered // nil before the first message
 	origin  span              // from createdAt to partition
 	lease   span              // from leaseId to deliveryAttempt
@@ -270,7 +271,7 @@ func (w *previousMessage) appendDelivered(dst []byte, m *broker.Delivered, res *
 	if before != nil && before.Time == m.Time && before.PartitionUUID == m.PartitionUUID {
 		dst = append(dst, dst[w.origin.from:w.origin.to]...)
 	} else {
-		dst = httpx.AppendTime(dst, "createdAt", m.Time, httpx.LayoutMicros)
+		dst = httpx.AppendTime(dst, "createdAt", w.clock.CreatedAt(m.PartitionUUID, m.Time), httpx.LayoutMicros)
 		dst = httpx.AppendText(dst, "queue", m.Queue)
 		dst = httpx.AppendID(dst, "partitionId", m.PartitionUUID)
 		dst = httpx.AppendText(dst, "partition", m.Partition)

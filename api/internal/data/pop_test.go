@@ -27,7 +27,7 @@ func TestAMessageIsEncodedTheSameAfterAnyOther(t *testing.T) {
 		}
 		res.Messages = append(res.Messages, m)
 	}
-	whole := string(appendPop(nil, &broker.PopRequest{Queue: "q"}, res))
+	whole := string(appendPop(nil, broker.Clock{}, &broker.PopRequest{Queue: "q"}, res))
 	var each []string
 	for i := range res.Messages {
 		var first previousMessage

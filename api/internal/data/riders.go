@@ -67,6 +67,7 @@ func rejectRider(r *httpx.Request, rejected *broker.Rejection) {
 // transactionAnswer is a transaction with its results, which share one index (X4).
 type transactionAnswer struct {
 	broker.TxnOutcome
+	clock      broker.Clock
 	operations int
 	riders     broker.Riders
 	ridden     broker.RiderResults
@@ -97,7 +98,7 @@ func (a *transactionAnswer) appendResult(dst []byte, index int) []byte {
 	}
 	i := index - a.operations
 	if i < len(a.riders.KV) {
-		return append(kv.AppendResult(open("kv", i), &a.riders.KV[i], &a.ridden.KV.Results[i]), '}')
+		return append(kv.AppendResult(open("kv", i), a.clock, &a.riders.KV[i], &a.ridden.KV.Results[i]), '}')
 	}
 	if i -= len(a.riders.KV); i < len(a.riders.Timers) {
 		return append(timers.AppendResult(open("timer", i), &a.ridden.Timers[i]), '}')

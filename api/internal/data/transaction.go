@@ -39,7 +39,7 @@ func Transaction(r *httpx.Request) {
 	if !mayTransact(r, body.ops) || !mayRide(r, &body.riders) {
 		return
 	}
-	a := &transactionAnswer{operations: len(body.ops), riders: body.riders}
+	a := &transactionAnswer{clock: r.Clock(), operations: len(body.ops), riders: body.riders}
 	a.TxnOutcome, a.ridden, err = r.Broker.TransactionWith(r.Server.Statements.For(r), r.Tenant, r.Producer, body.ops, body.required, body.riders)
 	var rejected *broker.Rejection
 	switch {

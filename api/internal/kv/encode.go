@@ -22,19 +22,19 @@ func appendIndex(dst []byte, i int) []byte {
 }
 
 // AppendResult appends the members of a result to an object that has others already.
-func AppendResult(dst []byte, op *broker.KVOp, res *broker.KVResult) []byte {
+func AppendResult(dst []byte, clock broker.Clock, op *broker.KVOp, res *broker.KVResult) []byte {
 	dst = httpx.AppendText(dst, "op", string(op.Kind))
 	switch op.Kind {
 	case broker.KVGet:
 		if dst = httpx.AppendText(httpx.AppendBool(dst, "found", res.OK), "key", op.Key); res.OK {
-			dst = appendRowFields(dst, &res.Row, appendTime)
+			dst = appendRowFields(dst, clock, &res.Row, appendTime)
 		}
 		return dst
 	case broker.KVGetMany:
-		dst = httpx.AppendTexts(appendRows(dst, res.Rows), "missing", res.Missing)
+		dst = httpx.AppendTexts(appendRows(dst, clock, res.Rows), "missing", res.Missing)
 		return httpx.AppendBool(dst, "truncated", res.Truncated)
 	case broker.KVGetPrefix:
-		return appendNextPage(appendRows(dst, res.Rows), &res.Page)
+		return appendNextPage(appendRows(dst, clock, res.Rows), &res.Page)
 	}
 	if dst = httpx.AppendBool(dst, "applied", res.OK); !res.OK {
 		dst = httpx.AppendText(dst, "reason", res.Reason)
@@ -59,9 +59,9 @@ func appendValue(dst []byte, value string) []byte {
 	return append(httpx.AppendKey(dst, "value"), value...)
 }
 
-func appendRows(dst []byte, rows []broker.KVRow) []byte {
+func appendRows(dst []byte, clock broker.Clock, rows []broker.KVRow) []byte {
 	return httpx.AppendList(httpx.AppendKey(dst, "rows"), len(rows), func(dst []byte, i int) []byte {
-		return append(appendRowFields(openRow(dst, &rows[i]), &rows[i], appendTime), '}')
+		return append(appendRowFields(openRow(dst, &rows[i]), clock, &rows[i], appendTime), '}')
 	})
 }
 
@@ -70,12 +70,12 @@ func openRow(dst []byte, row *broker.KVRow) []byte {
 }
 
 // appendRowFields appends the members that follow the key. A row of a page of keys has no value.
-func appendRowFields(dst []byte, row *broker.KVRow, appendTime func(dst []byte, key string, at int64) []byte) []byte {
+func appendRowFields(dst []byte, clock broker.Clock, row *broker.KVRow, appendTime func(dst []byte, key string, at int64) []byte) []byte {
 	if row.Value != "" {
 		dst = appendValue(dst, row.Value)
 	}
-	dst = appendTime(httpx.AppendInt(dst, "version", row.Version), "expiresAt", row.Expires)
-	return appendTime(dst, "updatedAt", row.Updated)
+	dst = appendTime(httpx.AppendInt(dst, "version", row.Version), "expiresAt", clock.Wall(row.Expires))
+	return appendTime(dst, "updatedAt", clock.Wall(row.Updated))
 }
 
 // appendTime writes null for the expiry of a row that is kept forever.

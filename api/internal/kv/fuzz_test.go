@@ -43,14 +43,14 @@ func FuzzBatches(f *testing.F) {
 		if checkDecoded(t, body, err); err == nil {
 			out, err := b.KV(t.Context(), broker.DefaultTenant, ops)
 			if checkDecoded(t, body, err); err == nil && out.Lost < 0 {
-				answer = appendResults(nil, len(ops), func(dst []byte, i int) []byte { return AppendResult(dst, &ops[i], &out.Results[i]) })
+				answer = appendResults(nil, len(ops), func(dst []byte, i int) []byte { return AppendResult(dst, broker.Clock{}, &ops[i], &out.Results[i]) })
 			}
 		}
 		locks, err := decodeLocks(body, httpx.Place{})
 		if checkDecoded(t, body, err); err == nil {
 			results, err := b.Locks(t.Context(), broker.DefaultTenant, locks)
 			if checkDecoded(t, body, err); err == nil {
-				answer = appendResults(nil, len(locks), func(dst []byte, i int) []byte { return appendLockResult(dst, &locks[i], &results[i]) })
+				answer = appendResults(nil, len(locks), func(dst []byte, i int) []byte { return appendLockResult(dst, broker.Clock{}, &locks[i], &results[i]) })
 			}
 		}
 		if answer != nil && !json.Valid(answer) {

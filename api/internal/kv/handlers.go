@@ -22,7 +22,7 @@ func Batch(r *httpx.Request) {
 		respondLost(r, &out)
 	default:
 		r.WriteJSON(200, func(dst []byte) []byte {
-			return appendResults(dst, len(ops), func(dst []byte, i int) []byte { return AppendResult(dst, &ops[i], &out.Results[i]) })
+			return appendResults(dst, len(ops), func(dst []byte, i int) []byte { return AppendResult(dst, r.Clock(), &ops[i], &out.Results[i]) })
 		})
 	}
 }
@@ -87,7 +87,7 @@ func List(r *httpx.Request) {
 		size := 0
 		dst = httpx.AppendList(append(dst, `{"rows":`...), len(page.Rows), func(dst []byte, i int) []byte {
 			row := &page.Rows[i]
-			if size, dst = size+len(row.Value), appendRowFields(openRow(dst, row), row, appendListedTime); q.IncludeExpired {
+			if size, dst = size+len(row.Value), appendRowFields(openRow(dst, row), r.Clock(), row, appendListedTime); q.IncludeExpired {
 				dst = httpx.AppendBool(dst, "expired", !row.Live(now))
 			}
 			return append(dst, '}')

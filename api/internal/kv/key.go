@@ -51,7 +51,9 @@ func serveKey(r *httpx.Request, kind broker.KVKind) {
 	case out.Lost >= 0:
 		respondLost(r, &out)
 	default:
-		r.WriteJSON(200, func(dst []byte) []byte { return append(AppendResult(appendIndex(dst, 0), &ops[0], res), '}') })
+		r.WriteJSON(200, func(dst []byte) []byte {
+			return append(AppendResult(appendIndex(dst, 0), r.Clock(), &ops[0], res), '}')
+		})
 	}
 }
 

@@ -29,7 +29,7 @@ func Locks(r *httpx.Request) {
 		return
 	}
 	r.WriteJSON(200, func(dst []byte) []byte {
-		return appendResults(dst, len(ops), func(dst []byte, i int) []byte { return appendLockResult(dst, &ops[i], &results[i]) })
+		return appendResults(dst, len(ops), func(dst []byte, i int) []byte { return appendLockResult(dst, r.Clock(), &ops[i], &results[i]) })
 	})
 }
 
@@ -70,18 +70,18 @@ var successKeys = map[broker.LockKind]string{
 	broker.LockAcquire: "acquired", broker.LockRenew: "renewed", broker.LockRelease: "released", broker.LockGet: "held",
 }
 
-func appendLockResult(dst []byte, op *broker.LockOp, res *broker.LockResult) []byte {
+func appendLockResult(dst []byte, clock broker.Clock, op *broker.LockOp, res *broker.LockResult) []byte {
 	dst = httpx.AppendText(httpx.AppendText(dst, "op", string(op.Kind)), "name", op.Name)
 	dst = httpx.AppendBool(dst, successKeys[op.Kind], res.OK)
 	switch {
 	case op.Kind == broker.LockGet:
-		return appendHolders(dst, res.Holders, true)
+		return appendHolders(dst, clock, res.Holders, true)
 	case !res.OK && op.Kind == broker.LockAcquire:
-		return appendHolders(httpx.AppendText(dst, "reason", "held"), res.Holders, false)
+		return appendHolders(httpx.AppendText(dst, "reason", "held"), clock, res.Holders, false)
 	}
 	switch dst = httpx.AppendInt(dst, "slot", res.Slot); {
 	case !res.OK:
-		return appendHolders(httpx.AppendText(dst, "reason", "lost"), res.Holders, false)
+		return appendHolders(httpx.AppendText(dst, "reason", "lost"), clock, res.Holders, false)
 	case op.Kind == broker.LockRelease:
 		return dst
 	case op.Kind == broker.LockAcquire:
@@ -95,13 +95,13 @@ func appendLockResult(dst []byte, op *broker.LockOp, res *broker.LockResult) []b
 }
 
 // appendHolders appends tokens and times only if full is set.
-func appendHolders(dst []byte, holders []broker.LockHolder, full bool) []byte {
+func appendHolders(dst []byte, clock broker.Clock, holders []broker.LockHolder, full bool) []byte {
 	return httpx.AppendList(httpx.AppendKey(dst, "holders"), len(holders), func(dst []byte, i int) []byte {
 		h := &holders[i]
 		dst = strconv.AppendInt(append(dst, `{"slot":`...), h.Slot, 10)
 		if dst = httpx.AppendTextOrNull(dst, "owner", h.Owner); full {
 			dst = appendTime(httpx.AppendInt(dst, "token", h.Token), "since", h.Since)
-			dst = appendTime(appendTime(dst, "expiresAt", h.Expires), "renewedAt", h.Renewed)
+			dst = appendTime(appendTime(dst, "expiresAt", clock.Wall(h.Expires)), "renewedAt", clock.Wall(h.Renewed))
 		}
 		return append(dst, '}')
 	})

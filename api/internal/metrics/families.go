@@ -184,6 +184,7 @@ var (
 	checkpointAge   = gauge("queend_checkpoint_age_seconds", "How long ago the newest checkpoint was cut, or the broker started.")
 	bootSeconds     = gauge("queend_boot_seconds", "Time that the start took.")
 	damageFound     = gauge("queend_damage_found", "Places that were found damaged since the start.")
+	clockOffset     = gauge("queend_clock_offset_seconds", "The system clock minus the steady clock that measures spans. It changes when the system clock is set.")
 	diskUsed        = gauge("queend_disk_used_ratio", "How full the file system of the data directory is, from 0 to 1.")
 
 	jobFailures = counter("queend_storage_failures_total", "Failed attempts at background disk work since the start.", "operation")

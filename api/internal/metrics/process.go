@@ -102,12 +102,13 @@ func addPoint(points []ProcessPoint, p ProcessPoint) []ProcessPoint {
 
 // Between takes a sample and returns the non-empty buckets of width step in [from, to),
 // oldest first.
-func (h *ProcessHistory) Between(now, from, to, step int64) (points []ProcessPoint) {
+// shift is added to the time of each sample.
+func (h *ProcessHistory) Between(now, shift, from, to, step int64) (points []ProcessPoint) {
 	h.sample(now)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, p := range h.minutes {
-		if p.At >= from && p.At < to {
+		if p.At += shift; p.At >= from && p.At < to {
 			p.At -= p.At % step
 			points = addPoint(points, p)
 		}

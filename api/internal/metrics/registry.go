@@ -101,6 +101,7 @@ func (m *Registry) Collect(to chan<- prometheus.Metric) {
 	if b == nil {
 		return
 	}
+	to <- clockOffset.sample(seconds(b.Clock().Status().Offset))
 	s := b.Stats()
 	for _, metric := range slices.Concat(processMetrics(&s), clusterMetrics(&s), storeMetrics(&s), jobMetrics(s.Health.Jobs), keyedMetrics(b)) {
 		to <- metric

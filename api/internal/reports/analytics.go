@@ -29,7 +29,7 @@ func QueueLag(r *httpx.Request) {
 	ok := scanTraffic(r, &w, func(q *broker.QueueSeries) {
 		for i := range q.Points {
 			if p := &q.Points[i]; p.PopMessages > 0 {
-				byBucket[p.At] = append(byBucket[p.At], QueueLagRow{q.Name, p.PopMessages, lagsOf(&p.Traffic), backlogOf(p), w.minutes, BucketTime(p.At)})
+				byBucket[p.At] = append(byBucket[p.At], QueueLagRow{q.Name, p.PopMessages, lagsOf(&p.Traffic), backlogOf(p), w.minutes, w.bucketAt(p.At)})
 			}
 		}
 	})
@@ -75,7 +75,7 @@ type QueueOps struct {
 func (w *window) opsOf(q *broker.QueueSeries, p *broker.TrafficPoint) QueueOps {
 	t := &p.Traffic
 	return QueueOps{
-		At: BucketTime(p.At), Queue: q.Name, PushRequests: t.PushRequests, PushMessages: t.PushMessages, PopMessages: t.PopMessages,
+		At: w.bucketAt(p.At), Queue: q.Name, PushRequests: t.PushRequests, PushMessages: t.PushMessages, PopMessages: t.PopMessages,
 		PopEmpty: t.PopEmpty, AckRequests: t.AckRequests, AckSuccess: t.AckSuccess, AckFailed: t.AckFailed,
 		Transactions: t.Transactions, PartitionsCreated: t.PartitionsCreated, PartitionsDeleted: t.PartitionsDeleted,
 		Partitions: q.Partitions, lags: lagsOf(t), PushRate: w.perSecond(t.PushMessages), PopRate: w.perSecond(t.PopMessages),
@@ -140,11 +140,11 @@ func ParkedReplicas(r *httpx.Request) {
 	if !ok {
 		return
 	}
-	now := r.Server.Now()
+	now := r.Clock().Now()
 	rows := []parkedRow{}
 	for i := range series {
 		if q := &series[i]; q.Parked > 0 {
-			rows = append(rows, parkedRow{BucketTime(now - now%w.step()), q.Name, r.Server.Hostname, 0, q.Parked})
+			rows = append(rows, parkedRow{w.bucketAt(now - now%w.step()), q.Name, r.Server.Hostname, 0, q.Parked})
 		}
 	}
 	r.Respond(fasthttp.StatusOK, ParkedPage{w.timeRange(), w.minutes, rows, []replicaRow{{r.Server.Hostname, 0}}})
@@ -204,7 +204,7 @@ func Retention(r *httpx.Request) {
 	points := sums.all.points()
 	buckets := []retentionBucket{}
 	for i := range points {
-		buckets = append(buckets, retentionBucket{BucketTime(points[i].At), removedOf(points[i : i+1])})
+		buckets = append(buckets, retentionBucket{w.bucketAt(points[i].At), removedOf(points[i : i+1])})
 	}
 	page := RetentionPage{w.timeRange(), w.minutes, buckets, removedOf(points), nil}
 	if label != nil {

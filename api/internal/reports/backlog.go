@@ -91,27 +91,27 @@ func Backlog(r *httpx.Request) {
 		return
 	}
 	page := BacklogPage{
-		Now: httpx.Instant(report.Now), Matched: report.Matched, PopMaintenance: report.PopMaintenance, PushMaintenance: report.PushMaintenance,
+		Now: httpx.InstantOf(r.Clock(), report.Now), Matched: report.Matched, PopMaintenance: report.PopMaintenance, PushMaintenance: report.PushMaintenance,
 		Totals: backlogTotals{report.Matched, flowOf(&report.Totals), report.NeedAttention}, Queues: make([]queueBacklog, len(report.Queues)),
 	}
 	for i, row := range report.Queues {
-		page.Queues[i] = queueBacklogOf(row)
+		page.Queues[i] = queueBacklogOf(r.Clock(), row)
 	}
 	r.Respond(fasthttp.StatusOK, page)
 }
 
-func queueBacklogOf(q *broker.QueueBacklog) queueBacklog {
+func queueBacklogOf(clock broker.Clock, q *broker.QueueBacklog) queueBacklog {
 	row := queueBacklog{
-		q.Queue, q.Status.String(), q.Retained, flowOf(&q.Flow), orNull(httpx.Instant(q.Measured)),
+		q.Queue, q.Status.String(), q.Retained, flowOf(&q.Flow), orNull(httpx.InstantOf(clock, q.Measured)),
 		make([]groupBacklog, len(q.Groups)), make([]queueLoss, len(q.Losses)),
 	}
 	for i, l := range q.Losses {
-		row.Losses[i] = queueLoss{orNull(l.Group), string(l.Reason), l.Messages, httpx.Instant(l.Last)}
+		row.Losses[i] = queueLoss{orNull(l.Group), string(l.Reason), l.Messages, httpx.InstantOf(clock, l.Last)}
 	}
 	for i, g := range q.Groups {
 		row.Groups[i] = groupBacklog{
 			Group: g.Group, Status: g.Status.String(), Lag: g.Lag, OldestAge: ageOf(g.Lag, g.OldestAge), Leased: g.Leased, Blocked: g.Blocked,
-			DeadLetters: g.DeadLetters, Waiting: g.Waiting, Paused: g.Paused, PausedUntil: orNull(httpx.Instant(g.PausedUntil)),
+			DeadLetters: g.DeadLetters, Waiting: g.Waiting, Paused: g.Paused, PausedUntil: orNull(httpx.InstantOf(clock, g.PausedUntil)),
 		}
 	}
 	return row

@@ -31,7 +31,7 @@ func BacklogHistory(r *httpx.Request) {
 	if !r.TakesOnly("queue", "from", "to") {
 		return
 	}
-	w, now := readWindow(r, broker.Hour), r.Server.Now()
+	w, now := readWindow(r, broker.Hour), r.Clock().Now()
 	if w.from > w.to || w.to-w.from > maxHistoryDays*broker.Day {
 		r.Query.Reject("from", fmt.Sprintf("after to, or more than %d days before it", maxHistoryDays))
 	}
@@ -50,7 +50,7 @@ func BacklogHistory(r *httpx.Request) {
 	}
 	// The history has whole minutes, so the counts reach to the end of the last one, or to now.
 	end := min((w.to+broker.Minute-1)/broker.Minute*broker.Minute, now)
-	r.Respond(fasthttp.StatusOK, BacklogHistoryPage{sum.step / broker.Second, sum.points(end)})
+	r.Respond(fasthttp.StatusOK, BacklogHistoryPage{sum.step / broker.Second, sum.points(&w, end)})
 }
 
 // historySum adds up the history of queues.
@@ -95,14 +95,14 @@ func (s *historySum) add(q *broker.QueueSeries) {
 }
 
 // points returns a point for each bucket. end is the time up to which the last one has counts.
-func (s *historySum) points(end int64) []backlogPoint {
+func (s *historySum) points(w *window, end int64) []backlogPoint {
 	points := make([]backlogPoint, len(s.buckets))
 	backlog, known := int64(0), s.queues == 0
 	for i, b := range s.buckets {
 		at := s.start + int64(i)*s.step
 		seconds := httpx.Rounded(max(min(s.step, end-at), broker.Second)) / httpx.Rounded(broker.Second)
 		points[i] = backlogPoint{
-			Time: httpx.Instant(at), PushRate: httpx.Rounded(b.pushed) / seconds,
+			Time: httpx.Instant(w.bucketAt(at)), PushRate: httpx.Rounded(b.pushed) / seconds,
 			ConsumeRate: httpx.Rounded(b.consumed) / seconds, FailedRate: httpx.Rounded(b.failed) / seconds,
 		}
 		if backlog, known = backlog+b.change, known || b.known; known {

@@ -47,7 +47,7 @@ func summarizeDeadLetters(r *httpx.Request, ctx context.Context) (deadSummary, e
 	for i := range page.Letters {
 		partitions[page.Letters[i].PartitionUUID] = true
 	}
-	s := deadSummary{Total: page.Total, Top: signaturesOf(page.Letters)}
+	s := deadSummary{Total: page.Total, Top: signaturesOf(r.Clock(), page.Letters)}
 	if len(page.Letters) == page.Total {
 		n := len(partitions)
 		s.Partitions = &n
@@ -61,7 +61,7 @@ func sampleDeadLetters(r *httpx.Request, ctx context.Context, queue *string) (br
 }
 
 // signaturesOf groups dead letters, given newest first, by error. The most frequent comes first.
-func signaturesOf(deadLetters []broker.DeadLetter) []signature {
+func signaturesOf(clock broker.Clock, deadLetters []broker.DeadLetter) []signature {
 	index := map[string]int{}
 	groups := map[string]map[string]bool{}
 	out := []signature{}
@@ -71,10 +71,10 @@ func signaturesOf(deadLetters []broker.DeadLetter) []signature {
 		if !known {
 			n = len(out)
 			index[l.Error], groups[l.Error] = n, map[string]bool{}
-			out = append(out, signature{Error: l.Error, Last: httpx.Instant(l.FailedAt), Sample: l.ID.String()})
+			out = append(out, signature{Error: l.Error, Last: httpx.InstantOf(clock, l.FailedAt), Sample: l.ID.String()})
 		}
 		out[n].Count++
-		out[n].First = httpx.Instant(l.FailedAt)
+		out[n].First = httpx.InstantOf(clock, l.FailedAt)
 		groups[l.Error][l.Group] = true
 		out[n].Groups = len(groups[l.Error])
 	}
@@ -109,5 +109,5 @@ func DeadLetterSignatures(r *httpx.Request) {
 		r.Refuse(err, "dlq signatures")
 		return
 	}
-	r.Respond(fasthttp.StatusOK, SignaturesPage{*queue, page.Total, len(page.Letters), signaturesOf(page.Letters)})
+	r.Respond(fasthttp.StatusOK, SignaturesPage{*queue, page.Total, len(page.Letters), signaturesOf(r.Clock(), page.Letters)})
 }

@@ -61,7 +61,7 @@ func Diagnosis(r *httpx.Request) {
 			Cause: string(f.Cause), Severity: string(f.Severity), Summary: f.Summary, Remedy: f.Remedy,
 			Partition: f.Partition, Offset: (*int64)(f.Offset), TxnID: f.TxnID, Error: f.Error,
 			Worker: f.Worker.Worker, Address: addressOf(f.Worker), Lease: lease, Count: f.Count,
-			Partitions: f.Partitions, Messages: f.Messages, Since: httpx.Instant(f.Since), Until: httpx.Instant(f.Until),
+			Partitions: f.Partitions, Messages: f.Messages, Since: httpx.InstantOf(r.Clock(), f.Since), Until: httpx.InstantOf(r.Clock(), f.Until),
 		})
 	}
 	r.Respond(fasthttp.StatusOK, page)

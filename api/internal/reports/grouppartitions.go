@@ -64,20 +64,20 @@ func GroupPartitions(r *httpx.Request) {
 	}
 	page := GroupPartitionsPage{make([]partitionStanding, len(rows)), orNull(next)}
 	for i := range rows {
-		page.Partitions[i] = standingOf(&rows[i])
+		page.Partitions[i] = standingOf(r.Clock(), &rows[i])
 	}
 	r.Respond(fasthttp.StatusOK, page)
 }
 
-func standingOf(p *broker.GroupPartition) partitionStanding {
+func standingOf(clock broker.Clock, p *broker.GroupPartition) partitionStanding {
 	row := partitionStanding{
 		Partition: p.Partition, PartitionID: p.PartitionID.String(), Lag: p.Lag, OldestAge: ageOf(p.Lag, p.OldestAge),
-		State: string(p.State), Until: orNull(httpx.Instant(p.Until)), RetryCount: p.RetryCount, Attempt: p.Attempts,
+		State: string(p.State), Until: orNull(httpx.InstantOf(clock, p.Until)), RetryCount: p.RetryCount, Attempt: p.Attempts,
 		LastError: orNull(p.Failure.Text), workerIdentity: identityOf(p.Holder),
 		Start: int64(p.Start), Next: int64(p.Next), Leased: p.LeasedMessages, End: int64(p.End),
 	}
 	if h := p.Head; h != nil {
-		row.Head = headMessage{int64(h.Offset), h.ID.String(), h.TxnID, httpx.Instant(h.Created)}
+		row.Head = headMessage{int64(h.Offset), h.ID.String(), h.TxnID, httpx.Instant(clock.CreatedAt(p.PartitionID, h.Created))}
 	}
 	return row
 }

@@ -38,6 +38,7 @@ func Health(r *httpx.Request) {
 			dst = httpx.AppendText(dst, "progress", "reading the data directory")
 		} else {
 			dst = appendStorage(httpx.AppendText(dst, "fsync", r.Server.Fsync), &h)
+			dst = appendClock(dst, r.Clock().Status())
 		}
 		if member != nil {
 			dst = appendRaft(dst, member)
@@ -61,6 +62,22 @@ func appendStorage(dst []byte, h *broker.Health) []byte {
 		dst = httpx.AppendTexts(dst, "damaged", h.Damaged)
 	}
 	return appendFailing(dst, h.Jobs)
+}
+
+// appendClock adds the member clock, unless the system clock has never stepped.
+func appendClock(dst []byte, s broker.ClockStatus) []byte {
+	if s == (broker.ClockStatus{}) {
+		return dst
+	}
+	dst = httpx.AppendFloat(append(httpx.AppendKey(dst, "clock"), `{"offsetSeconds":`...), float64(s.Offset)/1e6)
+	if s.LastStepAt != 0 {
+		dst = httpx.AppendFloat(httpx.AppendKey(dst, "lastStepSeconds"), float64(s.LastStep)/1e6)
+		dst = httpx.AppendTime(dst, "lastStepAt", s.LastStepAt, httpx.LayoutMillis)
+	}
+	if s.Unfollowed != 0 {
+		dst = httpx.AppendFloat(httpx.AppendKey(dst, "unfollowedSeconds"), float64(s.Unfollowed)/1e6)
+	}
+	return append(dst, '}')
 }
 
 func appendRaft(dst []byte, s *cluster.Status) []byte {

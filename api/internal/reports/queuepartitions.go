@@ -48,7 +48,7 @@ func QueuePartitions(r *httpx.Request) {
 	for i, p := range rows {
 		page.Partitions[i] = partitionExtent{
 			Partition: p.Partition, PartitionID: p.PartitionID.String(), Start: int64(p.Start), End: int64(p.End), Backlog: p.Backlog,
-			DeadLetters: p.DeadLetters, StoredBytes: p.StoredBytes, LastPush: orNull(httpx.Instant(p.LastPush)),
+			DeadLetters: p.DeadLetters, StoredBytes: p.StoredBytes, LastPush: orNull(httpx.Instant(r.Clock().CreatedAt(p.PartitionID, p.LastPush))),
 		}
 	}
 	r.Respond(fasthttp.StatusOK, page)

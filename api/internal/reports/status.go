@@ -39,7 +39,7 @@ type throughput struct {
 func (w *window) throughputOf(p *broker.TrafficPoint, process []metrics.ProcessPoint) throughput {
 	t := &p.Traffic
 	out := throughput{
-		At: BucketTime(p.At), Ingested: t.PushMessages, Processed: consumed(t), Popped: t.PopMessages,
+		At: w.bucketAt(p.At), Ingested: t.PushMessages, Processed: consumed(t), Popped: t.PopMessages,
 		IngestedRate: w.perSecond(t.PushMessages), DoneRate: w.perSecond(consumed(t)), PoppedRate: w.perSecond(t.PopMessages),
 		lags: lagsOf(t), AckFailed: t.AckFailed, DeadLetters: t.DeadLetters, Empty: t.PopEmpty, Transactions: t.Transactions,
 	}
@@ -142,7 +142,7 @@ func StatusOverview(r *httpx.Request) {
 	t := totalOf(points)
 	page := StatusPage{
 		TimeRange: w.timeRange(), Minutes: w.minutes, Points: len(points), Throughput: []throughput{}, Queues: []statusQueue{},
-		DeadLetters: dead, Workers: []worker{currentWorker(r.Server)}, Errors: statusErrors{AckFailed: t.AckFailed, DeadLetters: dead.Total},
+		DeadLetters: dead, Workers: []worker{currentWorker(r)}, Errors: statusErrors{AckFailed: t.AckFailed, DeadLetters: dead.Total},
 	}
 	process := processIn(r.Server, &w)
 	for _, p := range slices.Backward(points) {
@@ -203,9 +203,9 @@ func StatusAnalytics(r *httpx.Request) {
 	}
 	points := make([]analyticsPoint, len(buckets))
 	for i := range buckets {
-		points[i] = analyticsPoint{BucketTime(buckets[i].At), buckets[i].PushMessages}
+		points[i] = analyticsPoint{w.bucketAt(buckets[i].At), buckets[i].PushMessages}
 	}
-	r.Respond(fasthttp.StatusOK, AnalyticsPage{points, interval, httpx.Instant(w.from), httpx.Instant(w.to)})
+	r.Respond(fasthttp.StatusOK, AnalyticsPage{points, interval, w.named.From, w.named.To})
 }
 
 // BuffersPage is the response to GET /api/v1/status/buffers.
@@ -230,5 +230,5 @@ type StatsRefreshed struct {
 
 // RefreshStats handles POST /api/v1/stats/refresh. It has no effect, since nothing is cached.
 func RefreshStats(r *httpx.Request) {
-	r.Respond(fasthttp.StatusOK, StatsRefreshed{true, httpx.Instant(r.Server.Now())})
+	r.Respond(fasthttp.StatusOK, StatsRefreshed{true, wallNow(r)})
 }

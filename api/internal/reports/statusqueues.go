@@ -65,7 +65,7 @@ func StatusQueues(r *httpx.Request) {
 	rows := make([]statusQueuesRow, len(found))
 	for i := range found {
 		q := &found[i]
-		rows[i] = statusQueuesRow{q.ID.String(), q.Name, q.Namespace, q.Task, httpx.Instant(q.Created), q.Partitions, fiveCountsOf(q.Counts)}
+		rows[i] = statusQueuesRow{q.ID.String(), q.Name, q.Namespace, q.Task, httpx.InstantOf(r.Clock(), q.Created), q.Partitions, fiveCountsOf(q.Counts)}
 	}
 	r.Respond(fasthttp.StatusOK, StatusQueuesPage{rows, Pagination{limit, offset}})
 }
@@ -112,12 +112,12 @@ func QueueStatus(r *httpx.Request) {
 			if v := &d.Values; !begun {
 				begun = true
 				o.Text(`{"queue":`)
-				o.Value(StatusQueueHead{d.ID.String(), d.Name, d.Namespace, d.Task, d.Priority, httpx.Instant(d.Created), statusConfig{
+				o.Value(StatusQueueHead{d.ID.String(), d.Name, d.Namespace, d.Task, d.Priority, httpx.InstantOf(b.Clock(), d.Created), statusConfig{
 					v.LeaseTime, v.RetryLimit, v.RetryDelay, v.TTL, v.MaxSize, v.DeadLetterQueue || v.DLQAfterMaxRetries,
 				}})
 				o.Text(`,"partitions":[`)
 			}
-			return httpx.AppendEach(o, d.Partitions, appendStatusPartition)
+			return httpx.AppendEach(o, d.Partitions, httpx.WithClock(b.Clock(), appendStatusPartition))
 		})
 		if err != nil {
 			return err
@@ -129,10 +129,11 @@ func QueueStatus(r *httpx.Request) {
 	})
 }
 
-func appendStatusPartition(dst []byte, p *broker.PartitionRow) []byte {
-	dst = admin.AppendCounts(admin.OpenPartition(dst, p), "messages", &p.Counts, false)
+func appendStatusPartition(dst []byte, clock broker.Clock, p *broker.PartitionRow) []byte {
+	dst = admin.AppendCounts(admin.OpenPartition(dst, clock, p), "messages", &p.Counts, false)
 	dst = admin.AppendCounts(dst, "stats", &p.Counts, true)
 	dst = strconv.AppendInt(append(dst, `,"cursor":{"totalConsumed":`...), p.Consumed, 10)
 	dst = append(dst, `,"batchesConsumed":0}`...)
-	return admin.ClosePartition(httpx.AppendTimeOrNull(dst, "lastActivity", p.LastActivity, httpx.LayoutMillis), p)
+	dst = httpx.AppendTimeOrNull(dst, "lastActivity", httpx.WallOrNil(clock, p.LastActivity), httpx.LayoutMillis)
+	return admin.ClosePartition(dst, clock, p)
 }

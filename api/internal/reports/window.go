@@ -27,7 +27,9 @@ type timeRange struct {
 
 // window is the period of a report and the width of its buckets (docs/rules.md, S9).
 type window struct {
-	from, to int64 // microseconds
+	clock    broker.Clock
+	named    timeRange // as the client sees it
+	from, to int64     // in steady time
 	minutes  int64
 }
 
@@ -38,8 +40,15 @@ var widths = []struct{ window, minutes int64 }{
 
 // readWindow reads the parameters from and to. span is the default length of the window.
 func readWindow(r *httpx.Request, span int64) window {
-	w := window{to: r.Query.Time("to", r.Server.Now())}
-	w.from = r.Query.Time("from", w.to-span)
+	w := window{clock: r.Clock()}
+	read := func(name string, absent int64) (steady int64, named httpx.Instant) {
+		if wall := r.Query.Time(name, 0); wall != 0 {
+			return w.clock.Steady(wall), httpx.Instant(wall)
+		}
+		return absent, httpx.InstantOf(w.clock, absent)
+	}
+	w.to, w.named.To = read("to", w.clock.Now())
+	w.from, w.named.From = read("from", w.to-span)
 	for _, one := range widths {
 		if w.to-w.from <= one.window {
 			w.minutes = one.minutes
@@ -49,7 +58,14 @@ func readWindow(r *httpx.Request, span int64) window {
 	return w
 }
 
-func (w *window) timeRange() timeRange { return timeRange{httpx.Instant(w.from), httpx.Instant(w.to)} }
+func (w *window) timeRange() timeRange { return w.named }
+
+// bucketAt returns the minute of wall time that is nearest to the steady start of a bucket.
+func (w *window) bucketAt(start int64) BucketTime {
+	return BucketTime(time.UnixMicro(w.clock.Wall(start)).Round(time.Minute).UnixMicro())
+}
+
+func wallNow(r *httpx.Request) httpx.Instant { return httpx.InstantOf(r.Clock(), r.Clock().Now()) }
 
 func (w *window) step() int64 { return w.minutes * broker.Minute }
 
@@ -171,5 +187,7 @@ func ratio(a, b int64) *httpx.Rounded {
 
 // processIn returns the CPU and memory use of the process in the buckets of a window.
 func processIn(s *httpx.Server, w *window) []metrics.ProcessPoint {
-	return s.Process.Between(s.Now(), w.start(), w.to, w.step())
+	now := s.Now()
+	shift := (time.Duration(w.clock.Now()-now) * time.Microsecond).Round(time.Minute).Microseconds()
+	return s.Process.Between(now, shift, w.start(), w.to, w.step())
 }

@@ -91,7 +91,7 @@ func ListLeases(r *httpx.Request) {
 	page := LeasesPage{make([]liveLease, len(leases)), orNull(next)}
 	for i, l := range leases {
 		page.Leases[i] = liveLease{
-			l.ID.String(), l.Queue, l.Group, l.Partition, identityOf(l.Holder), httpx.Instant(l.Since), httpx.Instant(l.Until),
+			l.ID.String(), l.Queue, l.Group, l.Partition, identityOf(l.Holder), httpx.InstantOf(r.Clock(), l.Since), httpx.InstantOf(r.Clock(), l.Until),
 			int64(l.First), l.Messages, l.Attempt,
 		}
 	}
@@ -132,8 +132,8 @@ func ListWorkers(r *httpx.Request) {
 	page := WorkersPage{make([]groupWorker, len(workers)), orNull(next)}
 	for i, w := range workers {
 		page.Workers[i] = groupWorker{
-			w.Queue, w.Group, identityOf(w.Caller), orNull(httpx.Instant(w.LastPoll)), w.Waiting,
-			w.Leases, orNull(httpx.Instant(w.OldestLease)), w.Expired,
+			w.Queue, w.Group, identityOf(w.Caller), orNull(httpx.InstantOf(r.Clock(), w.LastPoll)), w.Waiting,
+			w.Leases, orNull(httpx.InstantOf(r.Clock(), w.OldestLease)), w.Expired,
 		}
 	}
 	r.Respond(fasthttp.StatusOK, page)

@@ -23,8 +23,9 @@ type worker struct {
 	LastSeen httpx.Instant `json:"lastSeen"`
 }
 
-func currentWorker(s *httpx.Server) worker {
-	return worker{0, s.Hostname, int64(s.Metrics.Uptime() / time.Second), metrics.ResidentMemory(), httpx.Instant(s.Now())}
+func currentWorker(r *httpx.Request) worker {
+	s := r.Server
+	return worker{0, s.Hostname, int64(s.Metrics.Uptime() / time.Second), metrics.ResidentMemory(), wallNow(r)}
 }
 
 // SystemUsage is the resource use of the process in one bucket.
@@ -78,7 +79,7 @@ func SystemMetrics(r *httpx.Request) {
 	series := []systemSample{}
 	for _, p := range processIn(r.Server, &w) {
 		usage.CPU.User, usage.CPU.System, usage.Memory.RSS = summaryOf(&p.User), summaryOf(&p.System), summaryOf(&p.Resident)
-		series = append(series, systemSample{BucketTime(p.At), p.Resident.Count, usage})
+		series = append(series, systemSample{w.bucketAt(p.At), p.Resident.Count, usage})
 	}
 	r.Respond(fasthttp.StatusOK, SystemPage{w.timeRange(), []systemReplica{{r.Server.Hostname, r.Port(), 0, series}}, 1, w.minutes, len(series)})
 }
@@ -139,7 +140,7 @@ func WorkerMetrics(r *httpx.Request) {
 	}
 	t := totalOf(points)
 	page := WorkerPage{
-		w.timeRange(), w.minutes, len(points), []workerPoint{}, []worker{currentWorker(r.Server)}, []workerQueue{},
+		w.timeRange(), w.minutes, len(points), []workerPoint{}, []worker{currentWorker(r)}, []workerQueue{},
 		workerSummary{
 			t.PushMessages, consumed(&t), t.PopMessages, t.AckFailed, lagsOf(&t),
 			t.PushMessages, t.PopMessages, ackMessages(&t), t.PushRequests, popRequests(&t), t.AckRequests, t.DeadLetters,

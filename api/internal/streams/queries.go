@@ -112,7 +112,7 @@ func List(r *httpx.Request) {
 	}
 	page := QueriesPage{Queries: make([]streamQuery, len(found)), Truncated: more}
 	for i, q := range found {
-		page.Queries[i] = streamQuery{q.ID.String(), q.Name, q.Source, nil, q.ConfigHash, q.Rows, httpx.Instant(q.Created), httpx.Instant(q.Updated)}
+		page.Queries[i] = streamQuery{q.ID.String(), q.Name, q.Source, nil, q.ConfigHash, q.Rows, httpx.InstantOf(r.Clock(), q.Created), httpx.InstantOf(r.Clock(), q.Updated)}
 		if q.Sink != "" {
 			page.Queries[i].Sink = &q.Sink
 		}

@@ -29,11 +29,12 @@ func State(r *httpx.Request) {
 		refuse(r, err, "read state")
 		return
 	}
+	clock := r.Clock()
 	r.Stream(fasthttp.StatusOK, "read state", func(ctx context.Context, o *httpx.Output) error {
 		o.Text(`{"success":true,"rows":[`)
 		err := snapshot.Each(ctx, func(row broker.StreamRow) error {
 			err := o.Next()
-			o.Buf = appendRow(o.Buf, row)
+			o.Buf = appendRow(o.Buf, clock, row)
 			return err
 		})
 		o.Text("]}")
@@ -41,10 +42,10 @@ func State(r *httpx.Request) {
 	})
 }
 
-func appendRow(dst []byte, row broker.StreamRow) []byte {
+func appendRow(dst []byte, clock broker.Clock, row broker.StreamRow) []byte {
 	dst = httpx.AppendString(append(dst, `{"key":`...), row.Key)
 	dst = append(httpx.AppendKey(dst, "value"), row.Value...)
-	return append(httpx.AppendTime(dst, "updated_at", row.Updated, httpx.LayoutMillis), '}')
+	return append(httpx.AppendTime(dst, "updated_at", clock.Wall(row.Updated), httpx.LayoutMillis), '}')
 }
 
 // decodeRead decodes a state read. A filter of the wrong type is no filter (ST18).
