@@ -7,8 +7,8 @@ import "queend/api/internal/httpx"
 // actions.
 var auditedRoutes = map[string]httpx.Audit{
 	"POST /api/v1/configure":                     {Action: "queue.configure", Details: "queue dryRun"},
-	"DELETE /api/v1/resources/queues/:queue":     {Action: "queue.delete", Effect: "existed"},
-	"POST /api/v1/resources/queues/:queue/purge": {Action: "queue.purge", Details: "partition before messages partitions dryRun", Effect: "messages"},
+	"DELETE /api/v1/resources/queues/:queue":     {Action: "queue.delete", Details: "timersCancelled", Effect: "existed timersCancelled"},
+	"POST /api/v1/resources/queues/:queue/purge": {Action: "queue.purge", Details: "partition before messages partitions timersCancelled dryRun", Effect: "messages timersCancelled"},
 	"POST /internal/import":                      {Action: "queue.import", Details: "queue groups cursors deadLetters"},
 
 	"POST /api/v1/consumer-groups/:group/subscription":                             {Action: "group.subscription", Details: "subscriptionTimestamp rowsUpdated", Effect: "rowsUpdated"},
@@ -26,6 +26,9 @@ var auditedRoutes = map[string]httpx.Audit{
 	"DELETE /api/v1/dlq":                    {Action: "dlq.delete", Details: deadLetterFilters + " deleted", Effect: "deleted"},
 	"DELETE /api/v1/dlq/:id":                {Action: "dlq.delete", Details: "dlqId"},
 	"DELETE /api/v1/messages/:pid/:txn":     {Action: "dlq.delete", Details: "transactionId"},
+
+	"POST /api/v1/resources/timers/:queue/cancel": {Action: "timer.purge", Details: "prefix before cancelled dryRun", Effect: "cancelled"},
+	"POST /api/v1/resources/timers/:queue/fire":   {Action: "timer.fire", Details: "timerKey status messageId"},
 
 	"POST /api/v1/system/maintenance":     {Action: "maintenance.push", Details: "enabled"},
 	"POST /api/v1/system/maintenance/pop": {Action: "maintenance.pop", Details: "enabled"},

@@ -77,6 +77,9 @@ RW  DELETE /api/v1/timers/q/k
 RO  GET    /api/v1/timers/q/k
 RO  GET    /api/v1/timers/q
 RO  GET    /api/v1/resources/timers
+RO  GET    /api/v1/resources/timers/q
+ADM POST   /api/v1/resources/timers/q/cancel
+RW  POST   /api/v1/resources/timers/q/fire
 RW  POST   /streams/v1/queries
 RO  POST   /streams/v1/state/get
 RW  POST   /streams/v1/cycle

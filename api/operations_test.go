@@ -81,7 +81,7 @@ var operations = map[string]operation{
 	"GET /api/v1/resources/partitions":                  shows("busyPartitions", admin.BusyPartitionsPage{}, "queue:string"+pageQuery),
 	"GET /api/v1/resources/queues/:queue":               shows("queueDetail", queueDetailPage{}, pageQuery),
 	"GET /api/v1/resources/queues/:queue/depth":         shows("queueDepth", depthAnswer{}, "group:string"+pageQuery),
-	"DELETE /api/v1/resources/queues/:queue":            {id: "deleteQueue", ok: queueDeleted{}},
+	"DELETE /api/v1/resources/queues/:queue":            {id: "deleteQueue", query: "timers:boolean", ok: admin.QueueDeleted{}},
 	"GET /api/v1/messages": shows("messages", messagesAnswer{}, "queue:string partition:string namespace:string ns:string task:string status:string from:time to:time "+
 		"transactionId:string header:string contains:string consumerGroup:string scanLimit:integer after:string"+pageQuery),
 	"GET /api/v1/messages/:pid/:txn":                   {id: "message", query: "offset:integer", ok: messageAnswer{}},

@@ -33,13 +33,6 @@ type configureAnswer struct {
 	Warnings   []string      `json:"warnings"`
 }
 
-type queueDeleted struct {
-	Deleted bool   `json:"deleted"`
-	Queue   string `json:"queue"`
-	Existed bool   `json:"existed"`
-	Message string `json:"message,omitempty"`
-}
-
 type depthCounts struct {
 	Pending    int64 `json:"pending"`
 	Processing int64 `json:"processing"`
@@ -178,6 +171,7 @@ type skipRequest struct {
 }
 
 type purgeRequest struct {
+	Timers    bool       `json:"timers,omitempty"`
 	Partition string     `json:"partition,omitempty"`
 	Before    momentSent `json:"before,omitzero"`
 	DryRun    bool       `json:"dryRun,omitempty"`

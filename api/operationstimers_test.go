@@ -11,6 +11,20 @@ var timerOperations = map[string]operation{
 	"GET /api/v1/timers/:queue/*timerKey":    {id: "peekTimer", query: "decrypt:boolean", ok: peekedTimer{}, failed: rejection{}},
 	"GET /api/v1/timers/:queue":              {id: "listTimers", query: "after:string limit:integer mode:string prefix:string", ok: timerPage{}, failed: rejection{}},
 	"GET /api/v1/resources/timers":           {id: "timerQueues", ok: timers.TimerQueues{}, failed: rejection{}},
+
+	"GET /api/v1/resources/timers/:queue":         {id: "searchTimers", query: "prefix:string contains:string sort:string after:string limit:integer", ok: timerPage{}, failed: rejection{}},
+	"POST /api/v1/resources/timers/:queue/cancel": {id: "cancelTimers", body: timerSelection{}, loose: true, ok: timers.TimersCancelled{}, failed: rejection{}},
+	"POST /api/v1/resources/timers/:queue/fire":   {id: "fireTimer", body: timerToFire{}, ok: timers.TimerFired{}, failed: rejection{}},
+}
+
+type timerSelection struct {
+	Prefix string     `json:"prefix,omitempty"`
+	Before momentSent `json:"before,omitzero"`
+	DryRun bool       `json:"dryRun,omitempty"`
+}
+
+type timerToFire struct {
+	Key string `json:"timerKey"`
 }
 
 type timerBatch struct {

@@ -153,6 +153,9 @@ var timerRoutes = []route{
 	{"GET", "/api/v1/timers/:queue/*timerKey", httpx.ReadOnly, timers.Peek},
 	{"GET", "/api/v1/timers/:queue", httpx.ReadOnly, timers.List},
 	{"GET", "/api/v1/resources/timers", httpx.ReadOnly, timers.Queues},
+	{"GET", "/api/v1/resources/timers/:queue", httpx.ReadOnly, timers.Search},
+	{"POST", "/api/v1/resources/timers/:queue/cancel", httpx.AdminOnly, timers.CancelMany},
+	{"POST", "/api/v1/resources/timers/:queue/fire", httpx.ReadWrite, timers.Fire},
 }
 
 var streamRoutes = []route{

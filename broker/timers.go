@@ -75,7 +75,7 @@ func (b *Broker) DecryptTimer(t *Timer) {
 
 // Timers lists the timers of a queue whose keys sort after a key, without their payloads.
 func (b *Broker) Timers(ctx context.Context, tenant queend.ID, queue, after string, limit int) (TimerPage, error) {
-	return b.timers.List(ctx, tenant, queue, after, limit)
+	return b.timers.Search(ctx, TimerQuery{Tenant: tenant, Queue: queue, After: after, Limit: limit})
 }
 
 // CountTimers returns how many timers of a queue have keys that begin with a prefix, which may be empty.

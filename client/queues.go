@@ -23,6 +23,17 @@ func (c *Client) DeleteQueue(ctx context.Context, name string) (existed bool, er
 	return out.Existed, err
 }
 
+// DeleteQueueAndTimers is DeleteQueue that first cancels the queue's timers and delayed messages, which
+// would create it again. It also returns their number.
+func (c *Client) DeleteQueueAndTimers(ctx context.Context, name string) (existed bool, cancelled int64, err error) {
+	var out struct {
+		Existed         bool
+		TimersCancelled int64
+	}
+	err = c.decode(ctx, http.MethodDelete, api("resources", "queues", name), url.Values{"timers": {"true"}}, nil, &out)
+	return out.Existed, out.TimersCancelled, err
+}
+
 // SetPushMaintenance makes the broker buffer all pushes, or ends that. It needs the role
 // admin.
 func (c *Client) SetPushMaintenance(ctx context.Context, on bool) error {
@@ -41,6 +52,7 @@ type QueuePurge struct {
 	Partition string    // empty means all partitions
 	Before    time.Time // only messages pushed before this time; zero means all
 	DryRun    bool      // only count them
+	Timers    bool      // also cancel the timers and delayed messages; not with Partition
 }
 
 // Purged is the result of a QueuePurge.
@@ -51,6 +63,9 @@ type Purged struct {
 	Partitions int64  `json:"partitions"`
 	// Before is set by a dry run. A purge with this time spares what was pushed after the count.
 	Before time.Time `json:"before,omitzero"`
+
+	TimersCancelled int64 `json:"timersCancelled,omitempty"`
+	TimersRemaining int64 `json:"timersRemaining,omitempty"` // they will push to the queue
 }
 
 // PurgeQueue removes messages, and keeps the queue, its groups and its dead letters. It
@@ -60,7 +75,8 @@ func (c *Client) PurgeQueue(ctx context.Context, p QueuePurge) (Purged, error) {
 		Partition string `json:"partition,omitempty"`
 		Before    string `json:"before,omitempty"`
 		DryRun    bool   `json:"dryRun"`
-	}{p.Partition, timeText(p.Before), p.DryRun}
+		Timers    bool   `json:"timers,omitempty"`
+	}{p.Partition, timeText(p.Before), p.DryRun, p.Timers}
 	var out Purged
 	err := c.exchange(ctx, p.DryRun, http.MethodPost, api("resources", "queues", p.Queue, "purge"), body, &out)
 	return out, err

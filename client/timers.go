@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"net/url"
 	"slices"
 	"time"
@@ -46,7 +47,7 @@ func timerRequests(ops []TimerOp) ([]timerRequest, error) {
 	return requests, nil
 }
 
-// TimerResult is the result of one [TimerOp].
+// TimerResult is the result of one [TimerOp], or of [Client.FireTimer], whose Status is "fired" or "duplicate".
 type TimerResult struct {
 	Status        string `json:"status"` // "scheduled", "rescheduled", "cancelled", or "absent" if there was none to cancel
 	Queue         string `json:"queue"`
@@ -111,9 +112,12 @@ type TimerQuery struct {
 	Queue string
 	After string // the NextAfter of the previous page
 	Limit int    // the default is 100, and the maximum 1,000
+
+	Prefix, Contains string // only timers whose keys begin with, or contain, this text
+	ByDue            bool   // in the order in which they will fire, instead of that of their keys
 }
 
-// TimerPage holds timers in the order of their keys.
+// TimerPage holds some of the timers of a queue.
 type TimerPage struct {
 	Timers    []Timer `json:"rows"`
 	NextAfter string  // empty on the last page
@@ -122,7 +126,15 @@ type TimerPage struct {
 // Timers lists pending timers without their payloads.
 func (c *Client) Timers(ctx context.Context, q TimerQuery) (TimerPage, error) {
 	var out TimerPage
-	err := c.Get(ctx, api("timers", q.Queue), queryOf(map[string]string{"after": q.After, "limit": numberText(q.Limit)}), &out)
+	path := api("timers", q.Queue) // which older brokers have too
+	params := map[string]string{"after": q.After, "limit": numberText(q.Limit), "prefix": q.Prefix, "contains": q.Contains}
+	if q.ByDue {
+		params["sort"] = "due"
+	}
+	if q.ByDue || q.Prefix != "" || q.Contains != "" {
+		path = api("resources", "timers", q.Queue)
+	}
+	err := c.Get(ctx, path, queryOf(params), &out)
 	return out, err
 }
 
@@ -138,4 +150,50 @@ func (c *Client) TimerQueues(ctx context.Context) ([]TimerQueue, error) {
 	var out struct{ Queues []TimerQueue }
 	err := c.Get(ctx, api("resources", "timers"), nil, &out)
 	return out.Queues, err
+}
+
+// TimerSelection chooses timers and delayed messages of a queue, which need not exist.
+type TimerSelection struct {
+	Queue  string
+	Prefix string    // of the key; empty means all
+	Before time.Time // only timers created before this time; zero means all
+	DryRun bool      // only count them
+}
+
+// TimersCancelled is the result of [Client.CancelTimers].
+type TimersCancelled struct {
+	Queue     string `json:"queue"`
+	DryRun    bool   `json:"dryRun"`
+	Cancelled int64  `json:"cancelled"`
+	Remaining int64  `json:"remaining"` // the other timers of the queue
+	// Before is set by a dry run. A selection with this time spares the timers created after the count.
+	Before time.Time `json:"before,omitzero"`
+}
+
+// CancelTimers cancels many timers. After an error some may be left, and the call can be made again. It
+// needs the role admin.
+func (c *Client) CancelTimers(ctx context.Context, s TimerSelection) (TimersCancelled, error) {
+	var out TimersCancelled
+	if err := checkUTF8(s.Prefix); err != nil {
+		return out, err
+	}
+	body := struct {
+		Prefix string `json:"prefix,omitempty"`
+		Before string `json:"before,omitempty"`
+		DryRun bool   `json:"dryRun"`
+	}{s.Prefix, timeText(s.Before), s.DryRun}
+	err := c.exchange(ctx, s.DryRun, http.MethodPost, api("resources", "timers", s.Queue, "cancel"), body, &out)
+	return out, err
+}
+
+// FireTimer pushes the message of a timer now. A recurring timer keeps its schedule, and any other ends.
+// If the timer is not pending, the error matches [ErrNotFound]. The call is not repeated, because a
+// recurring timer would send a second message.
+func (c *Client) FireTimer(ctx context.Context, queue, key string) (TimerResult, error) {
+	var out TimerResult
+	if err := checkUTF8(key); err != nil {
+		return out, err
+	}
+	err := c.exchange(ctx, false, http.MethodPost, api("resources", "timers", queue, "fire"), map[string]string{"timerKey": key}, &out)
+	return out, err
 }

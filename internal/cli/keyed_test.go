@@ -240,8 +240,8 @@ func TestDeleteAndPurgeWarnOfTheTimersThatStay(t *testing.T) {
 	}
 	s.do("timer schedule q k 1 -delay 1h")
 	for _, flag := range []string{"-dry-run", "-yes"} {
-		s.contains(s.stderrOf(exit.OK, "queue", "purge", "q", flag), "1 pending timer", "queend timer cancel q KEY")
-		s.contains(s.stderrOf(exit.OK, "queue", "delete", "q", flag), "1 pending timer", "default options", "queend timer cancel q KEY")
+		s.contains(s.stderrOf(exit.OK, "queue", "purge", "q", flag), "1 pending timer", "queend timer cancel q -all")
+		s.contains(s.stderrOf(exit.OK, "queue", "delete", "q", flag), "1 pending timer", "default options", "queend timer cancel q -all")
 	}
 }
 

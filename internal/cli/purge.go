@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/urfave/cli/v3"
@@ -11,21 +12,26 @@ import (
 func queuePurgeCommand(c *console) *cli.Command {
 	r := c.newRemote("queue purge", "QUEUE", "remove the messages of a queue",
 		`Removes stored messages for all groups, whether or not they were consumed. The
-queue keeps its options, groups, dead letters and pending timers.`+timeHelp+confirmHelp)
+queue keeps its options, groups and dead letters, and without -timers its pending timers
+and delayed messages.`+timeHelp+confirmHelp)
 	var purge client.QueuePurge
 	r.stringFlag(&purge.Partition, "partition", "purge only this partition")
 	r.timeFlag(&purge.Before, "before", "purge only messages that were pushed before this `TIME`")
+	r.boolFlag(&purge.Timers, "timers", "also cancel the timers and delayed messages; with -before, those created before then")
 	g := r.guard()
 	return r.action(1, 1, func() int {
 		if err := r.notEmpty("partition"); err != nil {
 			return r.usageError(err)
+		}
+		if purge.Timers && purge.Partition != "" {
+			return r.usageError(errors.New("-timers cancels the timers of all partitions, so it cannot be combined with -partition"))
 		}
 		purge.Queue, purge.DryRun = r.arg(0), true
 		planned, err := request(r, r.PurgeQueue, purge)
 		if err != nil {
 			return r.failed(r.nameMissing(purge.Queue, purge.Partition, err))
 		}
-		r.noteTimersStay(purge.Queue, "a purge removes no timer, so more messages will arrive")
+		r.noteTimersStay(purge.Queue, planned.TimersRemaining, "each will push to the queue when it is due")
 		return g.run("remove "+describePurge(purge, planned), planned, func() int {
 			confirmed := purge
 			confirmed.DryRun, confirmed.Before = false, planned.Before
@@ -46,5 +52,9 @@ func describePurge(purge client.QueuePurge, result client.Purged) string {
 	if purge.Partition != "" {
 		where = fmt.Sprintf("partition %q", purge.Partition)
 	}
-	return fmt.Sprintf("%s from %s of queue %q", what, where, purge.Queue)
+	text := fmt.Sprintf("%s from %s of queue %q", what, where, purge.Queue)
+	if purge.Timers {
+		text += ", and " + countTimers(result.TimersCancelled)
+	}
+	return text
 }

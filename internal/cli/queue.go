@@ -101,27 +101,60 @@ func queueDeleteCommand(c *console) *cli.Command {
 	r := c.newRemote("queue delete", "QUEUE", "delete a queue with its messages and groups",
 		`Deletes a queue with its messages, dead letters, options and the positions of its
 groups. The next push or pop creates it again, with the default options. So does a
-pending timer, which is not deleted.`+confirmHelp)
+pending timer or delayed message, unless -timers cancels it.`+confirmHelp)
+	var withTimers bool
+	r.boolFlag(&withTimers, "timers", "also cancel the timers and delayed messages, even if the queue does not exist")
 	g := r.guard()
 	return r.action(1, 1, func() int {
-		q, err := r.findQueue(r.arg(0))
-		if err != nil {
+		name := r.arg(0)
+		q, err := r.findQueue(name)
+		missing := errors.Is(err, unknownQueueError(name))
+		if err != nil && !missing {
+			return r.failed(err)
+		}
+		timers, found := r.pendingTimers(name)
+		if !withTimers {
+			r.noteTimersStay(name, timers.Timers, "the next that is due will create the queue again, with the default options")
+		}
+		if missing && (!withTimers || !found) {
 			return r.failed(err)
 		}
 		plan := fmt.Sprintf("delete queue %q with %s (%d pending) and %s",
-			q.Name, count(q.Totals.Total, "message"), q.Totals.Pending, count(q.Totals.DeadLetter, "dead letter"))
+			name, count(q.Totals.Total, "message"), q.Totals.Pending, count(q.Totals.DeadLetter, "dead letter"))
 		report := map[string]any{
-			"queue": q.Name, "dryRun": g.dryRun, "messages": q.Totals.Total, "pending": q.Totals.Pending, "deadLetters": q.Totals.DeadLetter,
+			"queue": name, "dryRun": g.dryRun, "messages": q.Totals.Total, "pending": q.Totals.Pending, "deadLetters": q.Totals.DeadLetter,
 		}
-		r.noteTimersStay(q.Name, "a timer outlives its queue, and creates it again with the default options")
+		if withTimers {
+			report["timersCancelled"] = timers.Timers
+			return g.run(plan+", and cancel "+countTimers(timers.Timers), report, func() int { return r.deleteWithTimers(name, report) })
+		}
+		if found {
+			report["timersRemaining"] = timers.Timers
+		}
 		return g.run(plan, report, func() int {
-			switch existed, err := request(r, r.DeleteQueue, q.Name); {
+			switch existed, err := request(r, r.DeleteQueue, name); {
 			case err != nil:
 				return r.failed(err)
 			case !existed:
-				return r.failed(unknownQueueError(q.Name))
+				return r.failed(unknownQueueError(name))
 			}
-			return r.result(report, "deleted queue %q", q.Name)
+			return r.result(report, "deleted queue %q", name)
 		})
 	})
+}
+
+func (r *remote) deleteWithTimers(name string, report map[string]any) int {
+	ctx, cancel := r.ctx(0)
+	defer cancel()
+	existed, cancelled, err := r.DeleteQueueAndTimers(ctx, name)
+	report["timersCancelled"] = cancelled
+	switch {
+	case err != nil:
+		return r.failed(err)
+	case existed:
+		return r.result(report, "deleted queue %q, and cancelled %s", name, countTimers(cancelled))
+	case cancelled > 0:
+		return r.result(report, "cancelled %s of queue %q, which does not exist", countTimers(cancelled), name)
+	}
+	return r.failed(unknownQueueError(name))
 }

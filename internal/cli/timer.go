@@ -11,6 +11,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/urfave/cli/v3"
@@ -34,22 +35,34 @@ var timerColumns = columns{
 }
 
 func timerCommand(c *console) *cli.Command {
-	return c.newParent("timer", "list, schedule and cancel timers", "Works on timers, which push a message at a later time.",
-		timerListCommand(c), timerShowCommand(c), timerScheduleCommand(c), timerCancelCommand(c))
+	return c.newParent("timer", "list, schedule, fire and cancel timers", "Works on timers, which push a message at a later time.",
+		timerListCommand(c), timerShowCommand(c), timerScheduleCommand(c), timerFireCommand(c), timerCancelCommand(c))
 }
 
 func timerListCommand(c *console) *cli.Command {
 	r := c.newRemote("timer list", "[QUEUE]", "list the queues that have timers, or the timers of one",
-		"Lists the queues that have pending timers, or the timers of one by key. Exits with\n6 if there are none."+
+		`Lists the queues that have pending timers, or the timers of one. The flags apply to
+the names of the queues, or to the keys of the timers. Exits with 6 if there are none.`+
 			timerQueueColumns.help("Columns")+timerColumns.help("Columns with QUEUE"))
+	var query client.TimerQuery
+	var order string
+	r.stringFlag(&query.Prefix, "prefix", "only those that begin with this `TEXT`")
+	r.stringFlag(&query.Contains, "contains", "only those that contain this `TEXT`")
+	r.stringFlag(&order, "sort", "`ORDER` of the lines: key, or due for the next to fire first (default: key)")
 	return r.listAction(1, func(n int) int {
+		if err := oneOf("sort", order, "key", "due"); err != nil {
+			return r.usageError(err)
+		}
+		query.ByDue = order == "due"
 		if len(r.args) == 0 {
 			all, err := read(r, r.TimerQueues)
+			all = matchingQueues(all, query)
 			return printList(r, "timers", timerQueueColumns, firstRows(r, all, n), err, func(q *client.TimerQueue) []any {
 				return []any{q.Queue, q.Timers, q.NextDeliverAt}
 			})
 		}
-		timers, err := collect(r, n, r.timerPages(r.arg(0)))
+		query.Queue = r.arg(0)
+		timers, err := collect(r, n, r.matchingTimers(query))
 		return printList(r, fmt.Sprintf("timers for queue %q", r.arg(0)), timerColumns, timers, err, func(t *client.Timer) []any {
 			return []any{t.Key, detail{t.Partition}, t.DeliverAt, describeCron(t), excerpt{orDash(truncate(t.LastError, 100))}}
 		})
@@ -58,10 +71,26 @@ func timerListCommand(c *console) *cli.Command {
 
 // timerPages returns the function with which collect reads the timers of a queue.
 func (r *remote) timerPages(queue string) func(after string, limit int) ([]client.Timer, string, error) {
+	return r.matchingTimers(client.TimerQuery{Queue: queue})
+}
+
+func (r *remote) matchingTimers(query client.TimerQuery) func(after string, limit int) ([]client.Timer, string, error) {
 	return func(after string, limit int) ([]client.Timer, string, error) {
-		page, err := request(r, r.Timers, client.TimerQuery{Queue: queue, After: after, Limit: limit})
+		query.After, query.Limit = after, limit
+		page, err := request(r, r.Timers, query)
 		return page.Timers, page.NextAfter, err
 	}
+}
+
+// matchingQueues applies the filters and the order of a query to the queues that have timers.
+func matchingQueues(all []client.TimerQueue, query client.TimerQuery) []client.TimerQueue {
+	all = slices.DeleteFunc(all, func(q client.TimerQueue) bool {
+		return !strings.HasPrefix(q.Queue, query.Prefix) || !strings.Contains(q.Queue, query.Contains)
+	})
+	if query.ByDue { // the times are in UTC and of one length
+		slices.SortStableFunc(all, func(a, b client.TimerQueue) int { return cmp.Compare(a.NextDeliverAt, b.NextDeliverAt) })
+	}
+	return all
 }
 
 func describeCron(t *client.Timer) string {
@@ -188,10 +217,26 @@ KEY is replaced.`+valueHelp("PAYLOAD"))
 }
 
 func timerCancelCommand(c *console) *cli.Command {
-	r := c.newRemote("timer cancel", "QUEUE KEY", "cancel a timer",
-		"Removes a pending timer, so that it sends no message. Exits with 1 if it is not\npending."+confirmHelp)
+	r := c.newRemote("timer cancel", "QUEUE [KEY]", "cancel a timer, or many",
+		`Removes a pending timer, so that it sends no message. Exits with 1 if it is not
+pending. With -all or -prefix in place of KEY it removes many, including delayed
+messages, and the queue need not exist.`+confirmHelp)
+	var all bool
+	var prefix string
+	r.boolFlag(&all, "all", "cancel all timers and delayed messages of the queue")
+	r.stringFlag(&prefix, "prefix", "cancel those whose keys begin with this `TEXT`")
 	g := r.guard()
-	return r.action(2, 2, func() int {
+	return r.action(1, 2, func() int {
+		if err := r.notEmpty("prefix"); err != nil {
+			return r.usageError(err)
+		}
+		many := all || prefix != ""
+		if many == (len(r.args) == 2) || all && prefix != "" {
+			return r.usageError(errors.New("give one of KEY, -prefix and -all"))
+		}
+		if many {
+			return r.cancelTimers(g, client.TimerSelection{Queue: r.arg(0), Prefix: prefix})
+		}
 		queue, key := r.arg(0), r.arg(1)
 		name := fmt.Sprintf("timer %q of queue %q", key, queue)
 		plan := "cancel " + name

@@ -25,11 +25,11 @@ func (r *remote) pendingTimers(queue string) (_ client.TimerQueue, found bool) {
 }
 
 // noteTimersStay warns of the timers that a command which empties a queue leaves behind.
-func (r *remote) noteTimersStay(queue, consequence string) {
-	if q, found := r.pendingTimers(queue); found {
-		r.explain("queue %q has %s; %s", queue, count(q.Timers, "pending timer"), consequence)
-		r.suggest("to list the timers, run", r.commandLine("timer list", nil, queue))
-		r.suggest("to cancel one, run", r.commandLine("timer cancel", nil, queue, "KEY"))
+func (r *remote) noteTimersStay(queue string, n int64, consequence string) {
+	if n > 0 {
+		r.explain("queue %q keeps %s; %s", queue, countTimers(n), consequence)
+		r.suggest("to list them, run", r.commandLine("timer list", nil, queue))
+		r.suggest("to cancel them, run", r.commandLine("timer cancel", []string{"-all"}, queue))
 	}
 }
 

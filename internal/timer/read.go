@@ -86,46 +86,6 @@ func (svc *Service) read(tenant queend.ID, queue, key string) (*stored, error) {
 	}
 }
 
-// Page is a part of the timers of a queue, in the byte order of their keys.
-type Page struct {
-	Timers    []Info
-	Truncated bool // more follow the last one
-}
-
-// Limits of a page.
-const (
-	MaxPageTimers = 1000
-	maxPageBytes  = 8 << 20 // of transaction ids, headers and producers
-)
-
-// List returns the timers of a queue whose keys sort after a key, which may be empty. limit is clamped
-// to between 1 and MaxPageTimers. A timer whose body cannot be read is listed with that error.
-func (svc *Service) List(ctx context.Context, tenant queend.ID, queue, after string, limit int) (page Page, err error) {
-	var timers []state.Timer
-	if prefix, ok := keyOf(tenant, queue, ""); ok {
-		svc.Locked(func() {
-			for t := range svc.State.Timers.WithPrefix(prefix, after) {
-				if page.Truncated = len(timers) == min(max(limit, 1), MaxPageTimers); page.Truncated {
-					break
-				}
-				timers = append(timers, t)
-			}
-		})
-	}
-	size := 0
-	for t := range svc.withBodies(timers) {
-		if ctx.Err() != nil {
-			return Page{}, engine.ErrReadDeadline
-		}
-		if size >= maxPageBytes {
-			page.Truncated = true
-			break
-		}
-		page.Timers, size = append(page.Timers, svc.info(t)), size+t.body.Size()-len(t.body.Payload)
-	}
-	return page, svc.AwaitAll(ctx)
-}
-
 // Count returns how many timers of a queue have keys that begin with a prefix.
 func (svc *Service) Count(ctx context.Context, tenant queend.ID, queue, prefix string) (n int, err error) {
 	if key, ok := keyOf(tenant, queue, prefix); ok {
@@ -143,11 +103,9 @@ type QueueSummary struct {
 
 // Queues lists the queues that have timers and are in the scope of ctx, in byte order.
 func (svc *Service) Queues(ctx context.Context, tenant queend.ID) ([]QueueSummary, error) {
-	var timers state.View[state.Timer]
-	svc.Locked(func() { timers = svc.State.Timers.Frozen() })
 	var all []QueueSummary
 	scope := engine.ScopeOf(ctx)
-	for queue := range timers.Spaces(tenant) {
+	for queue := range svc.frozen().Spaces(tenant) {
 		if ctx.Err() != nil {
 			return nil, engine.ErrReadDeadline
 		}

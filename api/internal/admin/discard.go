@@ -2,6 +2,7 @@ package admin
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"time"
 
@@ -25,15 +26,19 @@ type QueuePurged struct {
 	Messages   int64  `json:"messages"`
 	Partitions int    `json:"partitions"`
 	Before     string `json:"before,omitempty"` // of a dry run
+	QueueTimers
 }
 
 // PurgeQueue handles POST /api/v1/resources/queues/:queue/purge.
 func PurgeQueue(r *httpx.Request) {
 	req := broker.PurgeRequest{Tenant: r.Tenant, Queue: r.Param("queue")}
-	ok := r.ReadExactBody(true, []string{"partition", "before", "dryRun"}, func(key string, v jsonscan.Value) error {
+	var timers bool
+	ok := r.ReadExactBody(true, []string{"partition", "before", "timers", "dryRun"}, func(key string, v jsonscan.Value) error {
 		switch {
 		case key == "dryRun":
 			return httpx.ReadBool(key, v, &req.DryRun)
+		case key == "timers":
+			return httpx.ReadBool(key, v, &timers)
 		case v.Kind == jsonscan.Null || httpx.ScalarText(v) == "":
 			return errors.New(key + " is " + httpx.EmptyFilter)
 		case key == "partition":
@@ -46,18 +51,35 @@ func PurgeQueue(r *httpx.Request) {
 	if !ok {
 		return
 	}
+	if timers && req.Partition != nil {
+		r.BadRequest("timers cannot be combined with partition, because it cancels the timers of all partitions")
+		return
+	}
 	ctx, cancel := r.StatementContext()
 	defer cancel()
-	res, err := r.Broker.Purge(ctx, req)
+	out, err := purge(ctx, r, req, timers)
 	if err != nil {
 		r.Refuse(err, "purge")
 		return
 	}
-	out := QueuePurged{Success: true, Queue: req.Queue, DryRun: req.DryRun, Messages: res.Messages, Partitions: res.Partitions}
+	r.Respond(fasthttp.StatusOK, out)
+}
+
+func purge(ctx context.Context, r *httpx.Request, req broker.PurgeRequest, timers bool) (QueuePurged, error) {
+	selection := broker.TimerSelection{Tenant: req.Tenant, Queue: req.Queue, Before: req.Before, DryRun: req.DryRun}
+	settled, before, err := settleTimers(ctx, r, timers, selection, "push to the queue")
+	if err != nil {
+		return QueuePurged{}, err
+	}
+	res, err := r.Broker.Purge(ctx, req)
+	if refusal, ok := errors.AsType[*broker.Refusal](err); ok && refusal.Code == broker.CodeNotFound && settled.Cancelled > 0 {
+		res.Before, err = before, nil // only a firing would have created the queue
+	}
+	out := QueuePurged{Success: true, Queue: req.Queue, DryRun: req.DryRun, Messages: res.Messages, Partitions: res.Partitions, QueueTimers: settled}
 	if req.DryRun {
 		out.Before = time.UnixMicro(res.Before).UTC().Format(httpx.LayoutMicros)
 	}
-	r.Respond(fasthttp.StatusOK, out)
+	return out, err
 }
 
 // MessageSkipped is the response to a skip.

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"fmt"
 	"strconv"
 
 	"github.com/valyala/fasthttp"
@@ -253,27 +252,36 @@ func BusyPartitions(r *httpx.Request) {
 // secondsOf converts microseconds to seconds, truncated to milliseconds.
 func secondsOf(micros int64) float64 { return float64(micros/1000) / 1000 }
 
+// QueueDeleted is the response to the deletion of a queue.
+type QueueDeleted struct {
+	Deleted bool   `json:"deleted"`
+	Queue   string `json:"queue"`
+	Existed bool   `json:"existed"`
+	Message string `json:"message,omitempty"`
+	QueueTimers
+}
+
 // DeleteQueue handles DELETE /api/v1/resources/queues/:queue (docs/rules.md, S5).
 func DeleteQueue(r *httpx.Request) {
-	if !r.TakesOnly() {
+	timers := r.Query.Flag("timers", false)
+	if !r.TakesOnly("timers") {
 		return
 	}
-	name := r.Param("queue")
+	out := QueueDeleted{Queue: r.Param("queue")}
 	ctx, cancel := r.StatementContext()
 	defer cancel()
-	existed, err := r.Broker.DeleteQueue(ctx, r.Tenant, name)
+	var err error
+	out.QueueTimers, _, err = settleTimers(ctx, r, timers, broker.TimerSelection{Tenant: r.Tenant, Queue: out.Queue}, "create the queue again")
+	if err == nil {
+		out.Existed, err = r.Broker.DeleteQueue(ctx, r.Tenant, out.Queue)
+	}
 	if err != nil {
 		r.Refuse(err, "delete")
 		return
 	}
-	r.WriteJSON(200, func(dst []byte) []byte {
-		dst = append(dst, `{"deleted":`...)
-		dst = fmt.Append(dst, existed)
-		dst = httpx.AppendText(dst, "queue", name)
-		dst = httpx.AppendBool(dst, "existed", existed)
-		if !existed {
-			dst = httpx.AppendText(dst, "message", "Queue not found, nothing was deleted")
-		}
-		return append(dst, '}')
-	})
+	out.Deleted = out.Existed
+	if !out.Existed && out.Cancelled == 0 {
+		out.Message = "Queue not found, nothing was deleted"
+	}
+	r.Respond(fasthttp.StatusOK, out)
 }

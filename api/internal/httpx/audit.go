@@ -28,7 +28,8 @@ type Audit struct {
 	// route that has dry runs names dryRun too.
 	Details string
 
-	// Effect, if set, names a member of the response that is 0 or false when nothing has changed.
+	// Effect, if set, names the members of the response that are all 0, false or absent when nothing
+	// has changed. A response without the first one counts as a change.
 	Effect string
 
 	// Actions replaces all of the above for a route that applications use too. It lists the actions,
@@ -149,8 +150,9 @@ func (r *Request) describeChange(entry *broker.AuditEntry) (changed bool) {
 		return false
 	}
 	if !entry.Uncertain && !r.Ctx.Response.IsBodyStream() {
-		result := scalarMembers(r.Ctx.Response.Body(), append(names, mark.Effect))
-		if effect := result[mark.Effect]; effect == false || effect == json.Number("0") {
+		effects := strings.Fields(mark.Effect)
+		result := scalarMembers(r.Ctx.Response.Body(), slices.Concat(names, effects))
+		if showsNoEffect(result, effects) {
 			return false
 		}
 		for _, name := range names {
@@ -179,6 +181,17 @@ func (r *Request) describeChange(entry *broker.AuditEntry) (changed bool) {
 	o.Value(details)
 	entry.Details = o.Buf
 	return true
+}
+
+// showsNoEffect reports whether the members of a response say that nothing has changed (Audit.Effect).
+func showsNoEffect(result map[string]any, effects []string) bool {
+	for i, name := range effects {
+		value, present := result[name]
+		if value != false && value != json.Number("0") && (present || i == 0) {
+			return false
+		}
+	}
+	return len(effects) > 0
 }
 
 // requestDetails returns the named parameters of a DELETE, or the named members of another

@@ -1,8 +1,6 @@
 package timers
 
 import (
-	"time"
-
 	"queend/api/internal/httpx"
 	"queend/broker"
 )
@@ -25,7 +23,7 @@ func Changes(r *httpx.Request, ops []broker.TimerOp, results []broker.TimerResul
 			change.Action, cron = "timer.cancel", res.Cron
 		} else if err == nil {
 			change.Details["status"] = res.Status
-			change.Details["deliverAt"] = time.UnixMicro(res.DeliverAt).UTC().Format(httpx.LayoutMicros)
+			change.Details["deliverAt"] = formatTime(res.DeliverAt)
 		}
 		if cron != "" {
 			change.Details["cron"] = httpx.ShortDetail(cron)

@@ -76,10 +76,16 @@ func list(r *httpx.Request) {
 	if !ok {
 		limit = defaultPageTimers
 	}
+	respondWithPage(r, broker.TimerQuery{
+		Tenant: r.Tenant, Queue: r.Param("queue"), After: string(r.Query.Args.Peek("after")),
+		Limit: int(min(max(limit, 1), broker.MaxPageTimers)),
+	})
+}
+
+func respondWithPage(r *httpx.Request, q broker.TimerQuery) {
 	ctx, cancel := r.StatementContext()
 	defer cancel()
-	after := string(r.Query.Args.Peek("after"))
-	page, err := r.Broker.Timers(ctx, r.Tenant, r.Param("queue"), after, int(min(max(limit, 1), broker.MaxPageTimers)))
+	page, err := r.Broker.SearchTimers(ctx, q)
 	if err != nil {
 		r.Reject(err)
 		return
@@ -89,7 +95,7 @@ func list(r *httpx.Request) {
 			return append(appendTimer(append(dst, '{'), &page.Timers[i]), '}')
 		})
 		if dst = httpx.AppendBool(dst, "truncated", page.Truncated); page.Truncated {
-			return append(httpx.AppendText(dst, "nextAfter", page.Timers[len(page.Timers)-1].Key), '}')
+			return append(httpx.AppendText(dst, "nextAfter", page.NextAfter), '}')
 		}
 		return append(httpx.AppendNull(dst, "nextAfter"), '}')
 	})

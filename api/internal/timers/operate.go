@@ -1,0 +1,104 @@
+package timers
+
+import (
+	"errors"
+	"time"
+
+	"queend"
+	"queend/api/internal/httpx"
+	"queend/api/jsonscan"
+	"queend/broker"
+)
+
+// Search handles GET /api/v1/resources/timers/:queue (T32).
+func Search(r *httpx.Request) {
+	q := broker.TimerQuery{
+		Tenant: r.Tenant, Queue: r.Param("queue"), Prefix: r.Query.Text("prefix", ""), Contains: r.Query.Text("contains", ""),
+		ByDue: r.Query.OneOf("sort", "key", "key", "due") == "due", After: r.Query.Text("after", ""),
+		Limit: int(min(r.Query.Int("limit", defaultPageTimers), broker.MaxPageTimers)),
+	}
+	if !r.BadQuery() {
+		respondWithPage(r, q)
+	}
+}
+
+// TimersCancelled is the response of CancelMany.
+type TimersCancelled struct {
+	Queue     string `json:"queue"`
+	DryRun    bool   `json:"dryRun"`
+	Cancelled int    `json:"cancelled"`
+	Remaining int    `json:"remaining"`
+	Before    string `json:"before,omitempty"` // of a dry run
+}
+
+// CancelMany handles POST /api/v1/resources/timers/:queue/cancel (T30). It is not a DELETE of the
+// queue's timers, because the cancel of one timer would become that if its key were empty.
+func CancelMany(r *httpx.Request) {
+	s := broker.TimerSelection{Tenant: r.Tenant, Queue: r.Param("queue")}
+	ok := r.ReadExactBody(true, []string{"prefix", "before", "dryRun"}, func(key string, v jsonscan.Value) error {
+		switch {
+		case key == "dryRun":
+			return httpx.ReadBool(key, v, &s.DryRun)
+		case v.Kind == jsonscan.Null || httpx.ScalarText(v) == "":
+			return errors.New(key + " is " + httpx.EmptyFilter)
+		case key == "prefix":
+			return httpx.ReadText(key, v, &s.Prefix)
+		}
+		s.Before = new(int64)
+		return httpx.ReadTime(key, v, s.Before)
+	})
+	if !ok {
+		return
+	}
+	ctx, cancel := r.StatementContext()
+	defer cancel()
+	res, err := r.Broker.CancelTimers(ctx, s)
+	if err != nil {
+		r.Reject(err)
+		return
+	}
+	out := TimersCancelled{Queue: s.Queue, DryRun: s.DryRun, Cancelled: res.Cancelled, Remaining: res.Remaining}
+	if s.DryRun {
+		out.Before = formatTime(res.Before)
+	}
+	r.Respond(200, out)
+}
+
+// TimerFired is the response of Fire.
+type TimerFired struct {
+	Status    string    `json:"status" enum:"fired duplicate"`
+	Queue     string    `json:"queue"`
+	Key       string    `json:"timerKey"`
+	Txn       string    `json:"txn"`
+	MessageID queend.ID `json:"messageId,omitzero"`  // if a message was stored
+	DeliverAt string    `json:"deliverAt,omitempty"` // the next slot of a recurring timer
+}
+
+// Fire handles POST /api/v1/resources/timers/:queue/fire (T31).
+func Fire(r *httpx.Request) {
+	out := TimerFired{Status: "duplicate", Queue: r.Param("queue")}
+	if !r.ReadExactBody(false, []string{"timerKey"}, func(key string, v jsonscan.Value) error { return httpx.ReadText(key, v, &out.Key) }) {
+		return
+	}
+	if out.Key == "" {
+		r.BadRequest("timerKey is required")
+		return
+	}
+	ctx, cancel := r.StatementContext()
+	defer cancel()
+	fired, err := r.Broker.FireTimerNow(ctx, r.Tenant, out.Queue, out.Key)
+	if err != nil {
+		r.Reject(err)
+		return
+	}
+	out.Txn = string(fired.TxnID)
+	if !fired.Duplicate {
+		out.Status, out.MessageID = "fired", fired.MessageID
+	}
+	if fired.Next != 0 {
+		out.DeliverAt = formatTime(fired.Next)
+	}
+	r.Respond(200, out)
+}
+
+func formatTime(micros int64) string { return time.UnixMicro(micros).UTC().Format(httpx.LayoutMicros) }
