@@ -4,7 +4,6 @@ import (
 	"errors"
 	"time"
 
-	"queend"
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
 	"queend/broker"
@@ -66,12 +65,12 @@ func CancelMany(r *httpx.Request) {
 
 // TimerFired is the response of Fire.
 type TimerFired struct {
-	Status    string    `json:"status" enum:"fired duplicate"`
-	Queue     string    `json:"queue"`
-	Key       string    `json:"timerKey"`
-	Txn       string    `json:"txn"`
-	MessageID queend.ID `json:"messageId,omitzero"`  // if a message was stored
-	DeliverAt string    `json:"deliverAt,omitempty"` // the next slot of a recurring timer
+	Status    string `json:"status" enum:"fired duplicate"`
+	Queue     string `json:"queue"`
+	Key       string `json:"timerKey"`
+	Txn       string `json:"txn"`
+	MessageID string `json:"messageId,omitempty"` // if a message was stored
+	DeliverAt string `json:"deliverAt,omitempty"` // the next slot of a recurring timer
 }
 
 // Fire handles POST /api/v1/resources/timers/:queue/fire (T31).
@@ -93,7 +92,7 @@ func Fire(r *httpx.Request) {
 	}
 	out.Txn = string(fired.TxnID)
 	if !fired.Duplicate {
-		out.Status, out.MessageID = "fired", fired.MessageID
+		out.Status, out.MessageID = "fired", fired.MessageID.String()
 	}
 	if fired.Next != 0 {
 		out.DeliverAt = formatTime(fired.Next)
