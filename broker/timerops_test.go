@@ -1,0 +1,61 @@
+package broker
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"gotest.tools/v3/assert"
+
+	"queend"
+)
+
+// scheduleMany schedules n timers of queue q for a tenant, an hour ahead.
+func scheduleMany(tb testing.TB, b *Broker, tenant queend.ID, n int) {
+	tb.Helper()
+	for first := 0; first < n; first += b.MaxTimerOps() {
+		var ops []TimerOp
+		for i := first; i < min(first+b.MaxTimerOps(), n); i++ {
+			ops = append(ops, timerOp(fmt.Sprintf("k%07d", i), Hour))
+		}
+		_, err := b.ApplyTimers(tb.Context(), tenant, nil, ops)
+		assert.NilError(tb, err)
+	}
+}
+
+func TestCancellingManyTimersTakesSmallRecordsAndSparesOtherTenants(t *testing.T) {
+	const n = 20_000
+	r, other := newRig(t), queend.ID{1}
+	scheduleMany(t, r.b, DefaultTenant, n)
+	scheduleMany(t, r.b, other, 3)
+	before := r.b.engine.Log.Last()
+	res, err := r.b.CancelTimers(r.Context(), TimerSelection{Tenant: DefaultTenant, Queue: "q"})
+	r.must(err)
+	assert.Equal(t, res, TimerCancellation{Cancelled: n})
+	assert.Assert(t, r.b.engine.Log.Last()-before >= n/256)
+	assert.Equal(t, r.b.TimerStats().Cancelled, uint64(n))
+	r.reopen()
+	assert.Equal(t, r.b.TimerStats().Pending, 3)
+}
+
+func TestFiringARecurringTimerNowLeavesEachSlotItsOneMessage(t *testing.T) {
+	r := newRig(t)
+	r.options(func(o *Options) { o.DedupWindowSeconds = 0 })
+	op := timerOp("tick", 0)
+	op.Cron = "@hourly"
+	first := r.applyTimers(op)[0]
+	fireNow := func() string {
+		fired, err := r.b.FireTimerNow(r.Context(), DefaultTenant, "q", "tick")
+		r.must(err)
+		return string(fired.TxnID)
+	}
+	early := fireNow()
+	r.reopen()
+	r.pass(first.DeliverAt - r.now + Second)
+	overdue := fireNow()
+	r.fireAfter(0)
+	late := fireNow()
+	r.fireAfter(Minute)
+	slot := "tick@" + time.UnixMicro(first.DeliverAt).UTC().Format(time.RFC3339)
+	r.consumeAll().want(early + " " + overdue + " " + slot + " " + late)
+}
