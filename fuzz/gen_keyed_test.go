@@ -13,7 +13,9 @@ var (
 
 // keyed makes a command that needs data format 4.
 func (g *gen) keyed() op {
-	switch n := g.IntN(40); {
+	switch n := g.IntN(45); {
+	case n >= 40:
+		return g.timerOperation()
 	case n < 6:
 		return kvOp{g.kvItems(1 + g.IntN(3))}
 	case n < 12:
