@@ -22,7 +22,7 @@ const VIEWS = {
     ['dead-letters?queue=orders', 'By error', ['dead-1', 'Replay', 'Delete', 'Replay all', 'Delete all']],
   ],
   'timers and state': [
-    ['timers/orders', 'Europe/Rome', ['Cancel']],
+    ['timers/orders', 'Europe/Rome', ['Cancel', 'Fire now', 'Cancel many']],
     ['timers/orders/daily', 'Transaction id'],
     ['state?namespace=carts', 'eu/alice', ['eu/alice', 'Delete']],
     ['state/locks', 'export', ['Release']],

@@ -12,8 +12,8 @@ const OFFERS = {
   '': { work: ['Create a queue', 'Push a message'], admin: [] },
   'queues/orders/partitions': { work: ['Push a message'], admin: ['Purge', 'Delete'] },
   'dead-letters?queue=orders': { work: ['Replay all', 'Delete all', 'Replay', 'Delete'], admin: [] },
-  'timers/orders': { work: ['Cancel'], admin: [] },
-  'timers/orders/daily': { all: ['Copy', 'Download'], work: ['Cancel the timer'], admin: [] },
+  'timers/orders': { work: ['Fire now', 'Cancel'], admin: ['Cancel many'] },
+  'timers/orders/daily': { all: ['Copy', 'Download'], work: ['Fire now', 'Cancel the timer'], admin: [] },
   'state?namespace=carts': { work: ['Delete'], admin: [] },
   'state/locks': { work: ['Release'], admin: [] },
   'system': {

@@ -1,11 +1,12 @@
 // The dialogs that create, fill, empty and delete a queue.
 
 import { openAction } from '../components/dialog.js';
-import { editor, field, input } from '../components/form.js';
+import { checkbox, editor, field, input } from '../components/form.js';
 import { call, get, send } from '../lib/api.js';
 import { bytes, plural } from '../lib/format.js';
 import { compactJSON, withPayload } from '../lib/rawjson.js';
 import { href } from '../lib/route.js';
+import { timersAndDelayed } from './timers.js';
 
 export const createQueue = () => openAction({
   title: 'Create a queue',
@@ -60,27 +61,48 @@ export const pushMessage = (into = '') => openAction({
  */
 export const isoTime = (local) => new Date(local).toISOString();
 
+const timersCheckbox = () => checkbox('timers', 'Also cancel its timers and delayed messages');
+
+/**
+ * Says what becomes of the timers of a queue that is emptied.
+ * @param {number} cancelled
+ * @param {number} remaining
+ * @param {string} consequence of those that remain
+ */
+const timersEffect = (cancelled, remaining, consequence) =>
+  (cancelled > 0 ? ` It cancels ${timersAndDelayed(cancelled)}.` : '') +
+  (remaining > 0 ? ` ${timersAndDelayed(remaining)} will remain, and ${consequence} when due.` : '');
+
 /**
  * @param {string} queue
  * @param {string} [only] the one partition to purge
  */
 export const purgeQueue = (queue, only) => openAction({
   title: only === undefined ? `Purge the queue “${queue}”` : `Purge the partition “${only}”`,
-  fields: field('Only messages pushed before', input('before', { type: 'datetime-local', step: 1 }), 'Leave this empty to remove all messages that are stored now.'),
+  fields: [
+    field('Only messages pushed before', input('before', { type: 'datetime-local', step: 1 }), 'Leave this empty to remove all messages that are stored now.'),
+    only === undefined && timersCheckbox(),
+  ],
   confirm: 'Purge',
   danger: true,
-  async plan({ before }) {
+  async plan({ before, timers }) {
     /** @param {object} body */
-    const purge = (body) => call('post', '/api/v1/resources/queues/{queue}/purge', { queue }, { partition: only, ...body });
-    const { messages, partitions, before: counted } = await send(purge({ before: before ? isoTime(before) : undefined, dryRun: true }));
+    const purge = (body) => call('post', '/api/v1/resources/queues/{queue}/purge', { queue }, { partition: only, timers: timers ? true : undefined, ...body });
+    const { messages, partitions, timersCancelled = 0, timersRemaining = 0, before: counted } =
+      await send(purge({ before: before ? isoTime(before) : undefined, dryRun: true }));
     const request = purge({ before: counted }); // this spares what is pushed while the dialog is open
     return {
-      effect: messages === 0
+      effect: (messages === 0
         ? 'There are no such messages.'
         : `This removes ${plural(messages, 'message')} from ${plural(partitions, 'partition')} of “${queue}” for all groups, consumed or not. ` +
-          'It cannot be undone. The options, groups and dead letters stay.',
-      calls: messages > 0 ? [request] : [],
-      run: async () => `Removed ${plural((await send(request)).messages, 'message')}.`,
+          'It cannot be undone. The options, groups and dead letters stay.') +
+        timersEffect(timersCancelled, timersRemaining, 'push to the queue'),
+      calls: messages + timersCancelled > 0 ? [request] : [],
+      async run() {
+        const done = await send(request);
+        const andTimers = done.timersCancelled ? `, and cancelled ${timersAndDelayed(done.timersCancelled)}` : '';
+        return `Removed ${plural(done.messages, 'message')}${andTimers}.`;
+      },
     };
   },
 });
@@ -88,15 +110,18 @@ export const purgeQueue = (queue, only) => openAction({
 /** @param {string} queue */
 export const deleteQueue = (queue) => openAction({
   title: `Delete the queue “${queue}”`,
+  fields: timersCheckbox(),
   confirm: 'Delete',
   danger: true,
-  async plan() {
-    const request = call('delete', '/api/v1/resources/queues/{queue}', { queue });
+  async plan({ timers }) {
+    const request = call('delete', '/api/v1/resources/queues/{queue}', { queue, timers: timers ? true : undefined });
+    const pending = (await get('/api/v1/resources/timers', {})).queues.find((q) => q.queue === queue)?.timers ?? 0;
     // The backlog report would be quicker, but its figures of a large queue may be old.
     const { totals, retainedBytes } = await get('/api/v1/resources/queues/{queue}', { queue, limit: 1 });
     return {
       effect: `This deletes the queue with its options, ${plural(totals.total, 'message')} (${bytes(retainedBytes)}), ${plural(totals.deadLetter, 'dead letter')} ` +
-        `and the positions of all its groups. ${plural(totals.pending, 'message')} ${totals.pending === 1 ? 'is' : 'are'} not consumed yet. It cannot be undone.`,
+        `and the positions of all its groups. ${plural(totals.pending, 'message')} ${totals.pending === 1 ? 'is' : 'are'} not consumed yet. It cannot be undone.` +
+        timersEffect(timers ? pending : 0, timers ? 0 : pending, 'create the queue again'),
       calls: [request],
       async run() {
         await send(request);

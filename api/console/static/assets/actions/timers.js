@@ -1,6 +1,7 @@
 import { openAction } from '../components/dialog.js';
+import { field, input } from '../components/form.js';
 import { call, send } from '../lib/api.js';
-import { clip } from '../lib/format.js';
+import { clip, count, dateTime } from '../lib/format.js';
 
 /** @param {Timer} timer */
 export function cancelTimer({ queue, timerKey, cron }) {
@@ -13,6 +14,52 @@ export function cancelTimer({ queue, timerKey, cron }) {
       effect: `${cron ? 'It pushes no further messages' : 'Its message is never pushed'} to “${queue}”. This cannot be undone.`,
       calls: [request],
       run: async () => ((await send(request)).results[0].ok ? 'The timer is cancelled.' : 'The timer had already fired or been cancelled.'),
+    }),
+  });
+}
+
+/** @param {number} n */
+export const timersAndDelayed = (n) => (n === 1 ? '1 timer or delayed message' : `${count(n)} timers and delayed messages`);
+
+/**
+ * @param {string} queue
+ * @param {string} searched the prefix that the form begins with
+ */
+export const cancelTimers = (queue, searched) => openAction({
+  title: `Cancel timers of “${queue}”`,
+  fields: field('Only keys that begin with', input('prefix', { value: searched }), 'Leave this empty to cancel all.'),
+  confirm: 'Remove the timers',
+  danger: true,
+  async plan({ prefix }) {
+    /** @param {object} body */
+    const cancel = (body) =>
+      call('post', '/api/v1/resources/timers/{queue}/cancel', { queue }, { prefix: prefix || undefined, ...body });
+    const { cancelled, remaining, before } = await send(cancel({ dryRun: true }));
+    const request = cancel({ before }); // this spares what is scheduled while the dialog is open
+    return {
+      effect: cancelled === 0
+        ? 'There are no such timers.'
+        : `This cancels ${timersAndDelayed(cancelled)}, and leaves ${count(remaining)}. It cannot be undone.`,
+      calls: cancelled > 0 ? [request] : [],
+      run: async () => `Cancelled ${timersAndDelayed((await send(request)).cancelled)}.`,
+    };
+  },
+});
+
+/** @param {Timer} timer */
+export function fireTimer({ queue, timerKey, cron, deliverAt = '' }) {
+  const request = call('post', '/api/v1/resources/timers/{queue}/fire', { queue }, { timerKey });
+  openAction({
+    title: `Fire the timer “${clip(timerKey, 100)}” now`,
+    confirm: 'Fire now',
+    plan: () => ({
+      effect: cron
+        ? `It pushes an extra message to “${queue}” now, and keeps its schedule.`
+        : `It pushes its message to “${queue}” now, instead of at ${dateTime(deliverAt)}, and ends.`,
+      calls: [request],
+      run: async () => ((await send(request)).status === 'fired'
+        ? 'The message is pushed.'
+        : 'The partition has this transaction id already, so the timer has ended without a message.'),
     }),
   });
 }

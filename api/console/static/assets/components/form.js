@@ -47,6 +47,14 @@ export const radios = (legend, name, choices) =>
     h('label', { class: 'choice' }, h('input', { type: 'radio', name, value, checked: i === 0 }), h('span', {}, label))));
 
 /**
+ * Returns a checkbox, whose name its form has only while it is checked.
+ * @param {string} name
+ * @param {string} label
+ */
+export const checkbox = (name, label) =>
+  h('label', { class: 'choice' }, h('input', { type: 'checkbox', name }), h('span', {}, label));
+
+/**
  * Returns a function that calls another once the user has paused.
  * @param {() => unknown} action
  */

@@ -106,7 +106,10 @@ export const get = async (path, params, signal) => send(call('get', path, params
  * The errors of the key-value and timer routes have a reason and a detail. These reasons stand for a code of the other routes.
  * @type {Record<string, string>}
  */
-const CODES = { kv_disabled: 'maintenance', kv_timeout: 'timeout', timers_timeout: 'timeout', kv_no_leader: 'no_leader', no_leader: 'no_leader' };
+const CODES = {
+  kv_disabled: 'maintenance', timers_fire_disabled: 'maintenance', kv_timeout: 'timeout', timers_timeout: 'timeout',
+  kv_no_leader: 'no_leader', no_leader: 'no_leader',
+};
 
 /**
  * @param {number} status

@@ -1,6 +1,6 @@
 // One pending timer, with the message that it will push.
 
-import { cancelTimer } from '../actions/timers.js';
+import { cancelTimer, fireTimer } from '../actions/timers.js';
 import { featureNotices } from '../components/features.js';
 import { button, card, code, errorText, facts, link, note, pageHead } from '../components/page.js';
 import { payloadView } from '../components/payload.js';
@@ -24,7 +24,10 @@ export function timerView(page, queue, timerKey) {
     pageHead({
       title: clip(timerKey, 100),
       trail: [['Timers', href(['timers'])], [queue, timersHref(queue)]],
-      actions: source.extra((t) => t.found && may('work') && button('Cancel the timer', () => cancelTimer(t), 'danger')),
+      actions: source.extra((t) => t.found && may('work') && [
+        button('Fire now', () => fireTimer(t)),
+        button('Cancel the timer', () => cancelTimer(t), 'danger'),
+      ]),
     }),
     featureNotices(page),
     source.view((t) => (t.found

@@ -1,7 +1,8 @@
 // Pending timers: the queues that have some, and those of one queue.
 
-import { cancelTimer } from '../actions/timers.js';
+import { cancelTimer, cancelTimers, fireTimer } from '../actions/timers.js';
 import { featureNotices } from '../components/features.js';
+import { filters } from '../components/form.js';
 import { button, card, code, errorStart, link, note, pageHead, when } from '../components/page.js';
 import { empty } from '../components/states.js';
 import { actionsTitle, cursorPager, offsetPager, PAGE, pageOf, table } from '../components/table.js';
@@ -18,7 +19,11 @@ import { Source } from '../lib/source.js';
  */
 export const timersView = (page, queue) => [
   pageHead(queue
-    ? { title: `Timers of ${queue}`, trail: [['Timers', href(['timers'])], [queue, queueHref(queue)]] }
+    ? {
+      title: `Timers of ${queue}`,
+      trail: [['Timers', href(['timers'])], [queue, queueHref(queue)]],
+      actions: may('admin') && button('Cancel many', () => cancelTimers(queue, page.params.get('prefix') ?? ''), 'danger'),
+    }
     : { title: 'Timers', beside: note('Messages that will be pushed later.') }),
   featureNotices(page),
   queue ? timersCard(page, queue) : queuesCard(page),
@@ -44,17 +49,34 @@ function queuesCard(page) {
  * @param {string} queue
  */
 function timersCard(page, queue) {
-  const source = new Source(page, (signal) => get('/api/v1/timers/{queue}', { queue, after: page.params.get('after'), limit: PAGE }, signal), 5);
-  return card('By key', null, source.view(({ rows = [], nextAfter = null }) => [
-    rows.length === 0 ? (page.params.has('after') ? empty('This page is empty') : noTimers()) : table('Timers', rows, [
+  const source = new Source(page, (signal) => {
+    const { prefix, contains, sort, after } = Object.fromEntries(page.params);
+    return get('/api/v1/resources/timers/{queue}', { queue, prefix, contains, sort, after, limit: PAGE }, signal);
+  }, 5);
+  const search = filters(page, source, [
+    { name: 'prefix', label: 'Key begins with' },
+    { name: 'contains', label: 'Key contains' },
+    { name: 'sort', label: 'Order', choices: [['', 'By key'], ['due', 'Next due']] },
+  ]);
+  return card('Pending', search, source.view(({ rows = [], nextAfter = null }) => [
+    rows.length === 0 ? noRows(page) : table('Timers', rows, [
       { title: 'Key', style: 'name', cell: (t) => link(href(['timers', queue, t.timerKey]), code(t.timerKey)) },
       { title: 'Due', cell: (t) => when(t.deliverAt) },
       { title: 'Partition', style: 'name wide', cell: (t) => t.partition },
       { title: 'Repeats', style: 'name wide', cell: (t) => (t.cron ? [code(t.cron), ' ', note(t.timeZone)] : NONE) },
       { title: 'Attempts', style: 'number wide', help: 'Failed attempts to push the message', cell: (t) => (t.attempts ? count(t.attempts) : NONE) },
       { title: 'Last error', style: 'fill wide', cell: (t) => (t.lastError ? errorStart(t.lastError) : NONE) },
-      may('work') && { title: actionsTitle(), style: 'actions', cell: (t) => button('Cancel', () => cancelTimer(t), 'small') },
+      may('work') && { title: actionsTitle(), style: 'actions', cell: rowActions },
     ]),
     cursorPager(page, source, nextAfter),
   ]));
+}
+
+/** @param {Timer} t */
+const rowActions = (t) => [button('Fire now', () => fireTimer(t), 'small'), ' ', button('Cancel', () => cancelTimer(t), 'small')];
+
+/** @param {Page} page */
+function noRows({ params }) {
+  if (params.has('after')) return empty('This page is empty');
+  return params.has('prefix') || params.has('contains') ? empty('No key matches') : noTimers();
 }
