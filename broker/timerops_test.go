@@ -59,3 +59,28 @@ func TestFiringARecurringTimerNowLeavesEachSlotItsOneMessage(t *testing.T) {
 	slot := "tick@" + time.UnixMicro(first.DeliverAt).UTC().Format(time.RFC3339)
 	r.consumeAll().want(early + " " + overdue + " " + slot + " " + late)
 }
+
+// BenchmarkCancelAMillionTimers also reports the longest that a read waits meanwhile.
+func BenchmarkCancelAMillionTimers(b *testing.B) {
+	broker, err := Open(Config{Dir: b.TempDir()})
+	assert.NilError(b, err)
+	defer func() { assert.NilError(b, broker.Close(b.Context())) }()
+	var longest time.Duration
+	for range b.N {
+		b.StopTimer()
+		scheduleMany(b, broker, DefaultTenant, 1_000_000)
+		b.StartTimer()
+		done := make(chan error)
+		go func() {
+			_, err := broker.CancelTimers(b.Context(), TimerSelection{Tenant: DefaultTenant, Queue: "q"})
+			done <- err
+		}()
+		for pending := 1; pending > 0; time.Sleep(time.Millisecond) {
+			begin := time.Now()
+			pending = broker.TimerStats().Pending
+			longest = max(longest, time.Since(begin))
+		}
+		assert.NilError(b, <-done)
+	}
+	b.ReportMetric(longest.Seconds()*1000, "longest-wait-ms")
+}
