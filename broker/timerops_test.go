@@ -62,7 +62,7 @@ func TestFiringARecurringTimerNowLeavesEachSlotItsOneMessage(t *testing.T) {
 
 // BenchmarkCancelAMillionTimers also reports the longest that a read waits meanwhile.
 func BenchmarkCancelAMillionTimers(b *testing.B) {
-	broker, err := Open(Config{Dir: b.TempDir()})
+	broker, err := Open(Config{Dir: b.TempDir(), Now: func() int64 { return time.Now().UnixMicro() }})
 	assert.NilError(b, err)
 	defer func() { assert.NilError(b, broker.Close(b.Context())) }()
 	var longest time.Duration
