@@ -2,6 +2,7 @@ package broker
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -58,6 +59,21 @@ func TestFiringARecurringTimerNowLeavesEachSlotItsOneMessage(t *testing.T) {
 	r.fireAfter(Minute)
 	slot := "tick@" + time.UnixMicro(first.DeliverAt).UTC().Format(time.RFC3339)
 	r.consumeAll().want(early + " " + overdue + " " + slot + " " + late)
+}
+
+func TestARefusedEarlyFiringHoldsNoOtherTimerBack(t *testing.T) {
+	r := newRig(t)
+	r.options(func(o *Options) { o.MaxBytes = 1000 })
+	first, large := timerOp("first", 0), timerOp("large", Hour)
+	first.Payload = []byte(`"` + strings.Repeat("x", 600) + `"`)
+	large.Payload = first.Payload
+	r.applyTimers(first, large)
+	r.fireAfter(0)
+	_, err := r.b.FireTimerNow(r.Context(), DefaultTenant, "q", "large")
+	assert.ErrorContains(t, err, "stays pending")
+	r.applyTimers(timerOp("small", 0))
+	r.fireAfter(0)
+	r.consumeAll().want("first small")
 }
 
 // BenchmarkCancelAMillionTimers also reports the longest that a read waits meanwhile.
