@@ -1,0 +1,333 @@
+package broker
+
+import (
+	"bytes"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"gotest.tools/v3/assert"
+	"gotest.tools/v3/assert/cmp"
+)
+
+// clockRig is a rig on a machine whose system clock can be wrong. The rig's now is the true time.
+type clockRig struct {
+	*rig
+	wrongBy atomic.Int64
+	boots   int
+	logged  bytes.Buffer
+}
+
+// clockStart is 08:00 UTC on some day.
+const clockStart = 20_000*Day + 8*Hour
+
+func newClockRig(t *testing.T, wrongBy int64) *clockRig {
+	t.Parallel()
+	c := &clockRig{rig: newRig(t)}
+	c.close()
+	c.cfg.Dir, c.now = t.TempDir(), clockStart
+	c.cfg.Log = slog.New(slog.NewTextHandler(&c.logged, nil))
+	c.wrongBy.Store(wrongBy)
+	c.start()
+	return c
+}
+
+func (c *clockRig) wall() int64 { return atomic.LoadInt64(&c.now) + c.wrongBy.Load() }
+
+// start opens the broker as a process would: its monotonic clock begins at the wall time.
+func (c *clockRig) start() {
+	lead := c.wrongBy.Load()
+	c.cfg.Now, c.cfg.Wall = func() int64 { return atomic.LoadInt64(&c.now) + lead }, c.wall
+	c.cfg.BootID, c.cfg.BootedAt = fmt.Sprint("boot", c.boots), lead
+	c.open()
+}
+
+// set makes the system clock wrong by some time, and lets the broker notice.
+func (c *clockRig) set(wrongBy int64) {
+	c.wrongBy.Store(wrongBy)
+	c.run(0)
+}
+
+// run lets time pass, and the broker work.
+func (c *clockRig) run(d int64) {
+	c.Helper()
+	c.pass(d + Millisecond)
+	c.must(c.b.Maintain())
+}
+
+// restartWith sets the system clock while the broker is down for a second.
+func (c *clockRig) restartWith(wrongBy int64) {
+	c.close()
+	c.wrongBy.Store(wrongBy)
+	c.later(Second)
+	c.start()
+	c.run(0)
+}
+
+// eachStep runs a test for every way and direction in which the system clock can be set.
+func eachStep(t *testing.T, test func(c *clockRig, step func())) {
+	t.Parallel()
+	for _, by := range []int64{40 * Day, -40 * Day} {
+		for name, step := range map[string]func(*clockRig){
+			"running":        func(c *clockRig) { c.set(by) },
+			"stopped":        func(c *clockRig) { c.restartWith(by) },
+			"before restart": func(c *clockRig) { c.set(by); c.restartWith(by) },
+			"before reboot":  func(c *clockRig) { c.wrongBy.Store(by); c.boots++; c.restartWith(by) },
+			"and back":       func(c *clockRig) { c.restartWith(by); c.set(0) },
+		} {
+			t.Run(fmt.Sprint(by/Day, " days ", name), func(t *testing.T) {
+				c := newClockRig(t, 0)
+				test(c, func() { step(c) })
+			})
+		}
+	}
+}
+
+func (c *clockRig) acquires(owner string) bool {
+	got, err := c.b.Locks(c.Context(), DefaultTenant, []LockOp{{Kind: LockAcquire, Name: "l", Owner: &owner, TTLSeconds: 600, Limit: 1}})
+	c.must(err)
+	return got[0].OK
+}
+
+func (c *clockRig) pushDelayed(id string, delay Delay) PushResult {
+	return c.pushItems([]PushItem{{Queue: "q", Partition: "p", TxnID: []byte(id), Payload: []byte(`"` + id + `"`), Delay: &delay}})[0]
+}
+
+// createdAt pushes a message to a partition, and returns its time as a client reads it.
+func (c *clockRig) createdAt(partition, id string) int64 {
+	c.later(Second)
+	c.pushTo("q", partition, id)
+	return c.storedTimes(partition)[c.part(partition).End-1]
+}
+
+func (c *clockRig) storedTimes(partition string) (times []int64) {
+	for _, m := range c.fetch(0, FetchEntry{Queue: "q", Partition: partition, MaxBytes: 1 << 20})[0].Records {
+		times = append(times, m.Time)
+	}
+	return times
+}
+
+func (c *clockRig) isNow(at int64) {
+	c.Helper()
+	assert.Assert(c, max(at-c.wall(), c.wall()-at) < 10*Millisecond, "%v from the system clock", time.Duration(at-c.wall())*time.Microsecond)
+}
+
+// slots consumes the messages of a recurring timer, and returns the times of day of their slots.
+func (c *clockRig) slots() string {
+	var times []string
+	for _, m := range c.consumeAll().Messages {
+		times = append(times, string(m.TxnID[len(m.TxnID)-len("15:04:05Z"):][:5]))
+	}
+	return strings.Join(times, " ")
+}
+
+func (c *clockRig) register(cron string) {
+	c.options(func(o *Options) { o.DedupWindowSeconds = 0 }) // which would hide a second firing
+	op := timerOp("job", 0)
+	op.Cron = cron
+	c.applyTimers(op)
+}
+
+// runMinutes lets time pass in steps that miss no slot.
+func (c *clockRig) runMinutes(n int) {
+	for range n {
+		c.run(Minute)
+	}
+}
+
+func TestA18_SpansLastTheirLengthWhateverTheClockDoes(t *testing.T) {
+	eachStep(t, func(c *clockRig, step func()) {
+		c.options(func(o *Options) { o.LeaseTime, o.MaxWaitTimeSeconds, o.DedupWindowSeconds = 600, 3600, 3600 })
+		c.push("leased")
+		c.pop(1).want("leased")
+		c.pushDelayed("delayed", Delay{Micros: 600 * Second})
+		assert.Assert(c, c.acquires("first"))
+		c.kv(KVOp{Kind: KVPut, Namespace: "n", Key: "k", Value: "1", TTLSeconds: 600})
+		lives := func() bool { return c.kv(KVOp{Kind: KVGet, Namespace: "n", Key: "k"})[0].OK }
+
+		step()
+		c.run(598 * Second)
+		c.pop(9).want("")
+		assert.Assert(c, !c.acquires("second") && lives() && c.b.TimerStats().Pending == 1)
+		again := c.pushItems([]PushItem{{Queue: "q", Partition: "p", TxnID: []byte("leased"), Payload: []byte("1")}})
+		assert.Equal(c, again[0].Status, PushDuplicate)
+
+		c.run(3 * Second)
+		c.pop(1).want("leased").ack("leased=completed")
+		c.pop(1).want("delayed")
+		assert.Assert(c, c.acquires("second") && !lives())
+	})
+}
+
+func TestA18_InstantsFollowTheClock(t *testing.T) {
+	eachStep(t, func(c *clockRig, step func()) {
+		before := c.createdAt("old", "a")
+		step()
+		c.isNow(c.createdAt("new", "b"))
+		assert.Equal(c, c.storedTimes("old")[0], before)
+		c.consumeAll()
+		c.consumeAll()
+
+		due := c.wall() + Hour + 1
+		assert.Equal(c, c.pushDelayed("named", Delay{Micros: due, Absolute: true}).DeliverAt, due)
+		c.isNow(c.pushDelayed("delayed", Delay{Micros: 2 * Hour}).DeliverAt - 2*Hour)
+		c.run(Hour - Second)
+		c.consumeAll().want("")
+		c.run(2 * Second)
+		c.consumeAll().want("named")
+	})
+}
+
+func TestA18_APendingInstantMovesWithTheClockAndADelayDoesNot(t *testing.T) {
+	c := newClockRig(t, 0)
+	c.pushDelayed("whole", Delay{Micros: c.wall() + Hour, Absolute: true})
+	c.later(Millisecond) // so that the delay would end on a whole millisecond too
+	c.pushDelayed("delayed", Delay{Micros: Hour})
+	c.wantFormat("4")
+	c.pushDelayed("exact", Delay{Micros: c.wall() + Hour + 7, Absolute: true})
+	c.restartWith(0)
+	c.wantFormat("5")
+
+	c.set(-Hour)
+	c.run(Hour)
+	c.consumeAll().want("delayed")
+	c.set(0)
+	c.consumeAll().want("whole exact")
+}
+
+func TestA18_CreatedAtNeverFallsWithinAPartition(t *testing.T) {
+	c := newClockRig(t, 0)
+	c.createdAt("quiet", "a")
+	c.set(Hour)
+	fast := c.createdAt("p", "b")
+	c.set(0)
+	assert.Equal(t, c.createdAt("p", "c"), fast)
+	c.isNow(c.createdAt("quiet", "d"))
+	c.set(-Hour)
+	assert.Equal(t, c.createdAt("p", "e"), fast)
+	c.set(0)
+	c.run(Hour)
+	c.isNow(c.createdAt("p", "f"))
+
+	want := c.storedTimes("p")
+	for _, base := range []bool{true, false} {
+		c.checkpointed(base)
+		c.restartWith(0)
+		assert.DeepEqual(t, c.storedTimes("p"), want)
+	}
+}
+
+func TestA18_ASeekComparesWithCreatedAt(t *testing.T) {
+	c := newClockRig(t, Hour)
+	fast := c.createdAt("other", "fast")
+	c.flushed()
+	c.set(0)
+	c.createdAt("p", "a")
+	b := c.createdAt("p", "b")
+	gets := func(at int64, partition, want string) {
+		t.Helper()
+		c.seek("", SeekTarget{At: at})
+		got := c.popReq(func(q *PopRequest) { q.Pinned, q.Partition, q.Batch = true, partition, 9 })
+		(&popped{c.rig, got}).want(want)
+	}
+	gets(b, "p", "b")
+	gets(b, "other", "fast")
+	gets(fast, "p", "")
+	gets(fast, "other", "fast")
+	gets(fast+1, "other", "")
+}
+
+func TestA18_ASleepCountsForSpans(t *testing.T) {
+	c := newClockRig(t, 0)
+	assert.Assert(t, c.acquires("first"))
+	c.run(Hour) // both clocks go on
+	assert.Assert(t, c.acquires("second"))
+	assert.Equal(t, c.b.Clock().Status(), ClockStatus{})
+}
+
+func TestA18_AStepIsLoggedAndASmallDifferenceIsNone(t *testing.T) {
+	c := newClockRig(t, 0)
+	c.push("a")
+	c.set(400 * Millisecond)
+	c.wantFormat("1")
+	c.set(-Hour)
+	assert.Assert(t, cmp.Contains(c.logged.String(), `level=WARN msg="clock: the system clock was set`))
+	assert.Assert(t, cmp.Contains(c.logged.String(), "step=-1h0m0s"))
+	c.restartWith(-Hour)
+	status := c.b.Clock().Status()
+	assert.Assert(t, status.Offset == -Hour && status.LastStep == -Hour, "%+v", status)
+	assert.Equal(t, strings.Count(c.logged.String(), "clock:"), 1)
+}
+
+func TestA18_ADamagedAnchorIsIgnored(t *testing.T) {
+	c := newClockRig(t, 0)
+	assert.Assert(t, c.acquires("first"))
+	c.close()
+	path := filepath.Join(c.cfg.Dir, "LOCK")
+	anchor, err := os.ReadFile(path)
+	c.must(err)
+	c.must(os.WriteFile(path, bytes.Replace(anchor, []byte(" 0 "), []byte(" 9000000000 "), 1), 0o600))
+	c.start()
+	assert.Assert(t, !c.acquires("second"))
+}
+
+func TestT25_NoSlotFiresTwiceAfterTheClockIsSetBack(t *testing.T) {
+	c := newClockRig(t, 0)
+	c.register("* * * * *")
+	c.runMinutes(3)
+	assert.Equal(t, c.slots(), "08:01 08:02 08:03")
+	c.set(-2*Minute - Second)
+	c.register("* * * * *") // as an application does at its start
+	c.restartWith(-2*Minute - Second)
+	c.runMinutes(4)
+	assert.Equal(t, c.slots(), "08:04 08:05")
+}
+
+func TestT25_ATimerResumesAfterAFastClockIsCorrected(t *testing.T) {
+	t.Parallel()
+	for name, excursion := range map[string]func(*clockRig){
+		"step":    func(c *clockRig) { c.set(5 * Minute) },
+		"restart": func(c *clockRig) { c.restartWith(5 * Minute) },
+		"reboot":  func(c *clockRig) { c.boots++; c.restartWith(5 * Minute) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newClockRig(t, 0)
+			c.register("* * * * *")
+			c.runMinutes(1)
+			excursion(c)
+			c.runMinutes(1)
+			assert.Equal(t, c.slots(), "08:01 08:06 08:07")
+			c.set(0)
+			c.runMinutes(7)
+			assert.Equal(t, c.slots(), "08:03 08:04 08:05 08:08 08:09")
+		})
+	}
+}
+
+func TestT25_ATimerThatAFastClockHasCreatedFiresOnTime(t *testing.T) {
+	c := newClockRig(t, 2*Hour)
+	c.register("0 9 * * *")
+	postponed := timerOp("postponed", 3*Day)
+	postponed.Cron = "30 8 * * *"
+	c.applyTimers(postponed)
+	c.restartWith(0)
+	c.run(Hour)
+	assert.Equal(t, c.slots(), "09:00")
+}
+
+func TestT25_AMissedSlotThatHasFiredIsNotRepeated(t *testing.T) {
+	c := newClockRig(t, 0)
+	c.register("0 9 * * *")
+	c.set(2 * Hour)
+	assert.Equal(t, c.slots(), "09:00")
+	c.set(0)
+	c.run(Hour)
+	assert.Equal(t, c.slots(), "")
+	c.run(Day)
+	assert.Equal(t, c.slots(), "09:00")
+}
