@@ -2,6 +2,7 @@ package api
 
 import (
 	"queend"
+	"queend/api/internal/httpx"
 	"queend/api/internal/reports"
 )
 
@@ -80,6 +81,12 @@ type healthAnswer struct {
 		Operation string `json:"operation"`
 		Error     string `json:"error"`
 	} `json:"failing,omitempty"`
+	Clock struct {
+		Offset     float64       `json:"offsetSeconds"`
+		LastStep   float64       `json:"lastStepSeconds,omitempty"`
+		LastStepAt httpx.Instant `json:"lastStepAt,omitempty"`
+		Unfollowed float64       `json:"unfollowedSeconds,omitempty"`
+	} `json:"clock,omitzero"`
 	Reason string             `json:"reason,omitempty"`
 	Raft   reports.RaftHealth `json:"raft,omitzero"`
 }

@@ -144,6 +144,7 @@ func (s *sim) runSeed() {
 	s.await(time.Minute, "all requests have ended", func() bool { return s.tasks == 0 })
 	s.awaitAgreement()
 	s.drain()
+	s.do(s.auditClock)
 	for _, m := range s.members {
 		simPick(s, []func(){m.kill, m.stop})()
 	}

@@ -95,14 +95,11 @@ func TestScriptedRecordsOfAnEarlierTermAreNotProposedCL5(t *testing.T) {
 func TestScriptedClockStepsOnlyAfterTheMovedLeasesCommitCL15(t *testing.T) {
 	script(t, func(s *sim, first *simMember, followers []*simMember) {
 		l := s.mustPop(first, simMaxLease)
-		for _, m := range s.members {
-			m.wallOffset = 300 * time.Second
-		}
+		s.passUnnoticed(first, 300*time.Second)
 		s.network.intercept = func(from, _ *simMember, m *raftpb.Message) bool {
 			t := from.process.core.tenure
 			return from != first && t != nil && t.term != 0 && len(m.Entries) > 0
 		}
-		s.isolate(first)
 		s.await(simRecovery, "a follower takes over", func() bool {
 			return slices.Contains(followers, s.leader()) && s.leader().process.core.tenure.term != 0
 		})
@@ -111,7 +108,9 @@ func TestScriptedClockStepsOnlyAfterTheMovedLeasesCommitCL15(t *testing.T) {
 		s.require(second.serving() == nil, "CL15: %v serves before the moved leases are committed", second)
 		s.require(second.process.currentBroker().clock() < time.Minute, "CL15: the clock has stepped before the moved leases are committed")
 
+		s.await(simRecovery, "the first leader steps down", func() bool { return first.serving() == nil })
 		s.network.intercept = nil
+		s.forgetSteadyTime() // which it has kept
 		third := s.depose(second)
 		s.require(third.serving().clock() > 300*time.Second, "the clock has not stepped")
 		s.require(s.now < l.until, "the elections took longer than the lease")
@@ -122,9 +121,7 @@ func TestScriptedClockStepsOnlyAfterTheMovedLeasesCommitCL15(t *testing.T) {
 func TestScriptedLeaseIsNotMovedTwiceForOneStepOfTheClock(t *testing.T) {
 	script(t, func(s *sim, first *simMember, _ []*simMember) {
 		s.mustPop(first, 3)
-		for _, m := range s.members {
-			m.wallOffset = 300 * time.Second
-		}
+		s.passUnnoticed(first, 300*time.Second)
 		second := s.depose(first)
 		s.runFor(200 * time.Millisecond) // without any request
 		third := s.depose(second)

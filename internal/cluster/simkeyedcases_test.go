@@ -3,6 +3,8 @@ package cluster
 import (
 	"testing"
 	"time"
+
+	"queend/broker"
 )
 
 func TestScriptedPermitOutlastsAStepOfTheClockCL15(t *testing.T) {
@@ -10,9 +12,7 @@ func TestScriptedPermitOutlastsAStepOfTheClockCL15(t *testing.T) {
 		var p *simPermit
 		s.do(func() { p = s.acquire(s.request, simMaxLease) })
 		s.require(p != nil, "the lock is not free")
-		for _, m := range s.members {
-			m.wallOffset = 300 * time.Second
-		}
+		s.passUnnoticed(first, 300*time.Second)
 		next := s.depose(first).serving()
 		s.require(s.now < p.until, "the election took longer than the permit")
 		s.do(func() {
@@ -46,5 +46,45 @@ func TestScriptedEachSlotFiresOnceAcrossFailoversT21(t *testing.T) {
 			fired := len(s.firings()[timer.id])
 			s.check(fired == len(lags), "T21: %d slots have sent %d messages", len(lags), fired)
 		})
+	})
+}
+
+func TestScriptedInstantsFollowTheMajorityAndSpansDoNotCL15(t *testing.T) {
+	for name, elects := range map[string]bool{"within a term": false, "during an election": true} {
+		for _, step := range []time.Duration{time.Hour, -time.Hour} {
+			t.Run(name+" "+step.String(), func(t *testing.T) {
+				script(t, func(s *sim, leader *simMember, followers []*simMember) {
+					s.runFor(time.Second) // the followers learn the steady time
+					s.putKey(20)
+					ends := s.now + 20*time.Second
+					if setClocks(followers, step); elects {
+						leader = s.depose(leader)
+					}
+					s.runFor(3 * time.Second)
+					s.require((s.wallOf(leader.serving())-step).Abs() < time.Second, "the cluster has not followed its majority")
+					s.runFor(ends - s.now - time.Second)
+					s.require(s.keyLives(), "the key has expired early")
+					s.runFor(3 * time.Second)
+					s.require(!s.keyLives(), "the key has outlived its time")
+				})
+			})
+		}
+	}
+}
+
+func TestScriptedOneWildClockOrASlowNetworkIsNoStepCL15(t *testing.T) {
+	script(t, func(s *sim, leader *simMember, followers []*simMember) {
+		b := leader.serving()
+		for _, step := range []time.Duration{time.Hour, -time.Hour} {
+			leader.wallOffset = step
+			s.runFor(3 * time.Second)
+		}
+		followers[0].kill() // the other two disagree
+		s.runFor(3 * time.Second)
+		followers[0].start()
+		leader.wallOffset, s.network.latency = 0, 700*time.Millisecond
+		s.runFor(10 * time.Second)
+		s.require(b.replica.Clock().Status() == broker.ClockStatus{}, "the clock has stepped: %+v", b.replica.Clock().Status())
+		s.network.latency = time.Millisecond
 	})
 }

@@ -55,9 +55,11 @@ var simMutants = []simMutant{
 	{"CL14 no ReadIndex", []simEdit{{"stream.go", "round = s.rounds.begun + 1", ""}}},
 	{"CL14 reuse a round begun before the look", []simEdit{{"stream.go", "round = s.rounds.begun + 1", "round = s.rounds.done + 1"}}},
 	{"CL15 own clock plus margin", []simEdit{
-		{simReplicaFile, "max(wall-e.Now(), 0)", "max(e.Config.Now()-e.Now(), 0)"},
+		{simReplicaFile, "max(wall-e.WallNow(), 0)", "max(e.Config.Now()-e.WallNow(), 0)"},
 		{simReplicaFile, "MoveLeases(last, r.step+margin)", "MoveLeases(last, margin)"},
 	}},
+	{"CL15 a step during an election counts as time", []simEdit{{"clock.go", "lead = expected", ""}}},
+	{"CL15 follow the own clock", []simEdit{{"clock.go", "SetWall(c.majorityWall())", "SetWall(c.wallLeadOf(c.self))"}}},
 	{"CL15 leases are not moved", []simEdit{{simReplicaFile, "r.consumer.MoveLeases(last, r.step+margin)", "_ = last"}}},
 	{"CL15 serve before the moves commit", []simEdit{{"tenure.go", " && t.stream.Durable() >= t.moved", ""}}},
 	{"CL15 leave the step of the clock out of the log", []simEdit{{simReplicaFile, "r.moved = e.Log.Last() > before", "_ = before"}}},

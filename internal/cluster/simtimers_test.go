@@ -1,8 +1,11 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -19,7 +22,7 @@ type simTimer struct {
 	id        string
 	recurs    bool // every minute
 	outcome   simOutcome
-	deliverAt int64 // if the outcome is simDone
+	notBefore int64 // the steady time at which its delay ends; 0 if it recurs or is a rider
 	// cancel is simDone if a cancel has found it pending, simUnknown if one may have, or else simRefused.
 	cancel simOutcome
 	// with is the message of the transaction that has scheduled it, or nil. That has also written a row
@@ -48,9 +51,10 @@ func (s *sim) createTimedQueue() {
 func (s *sim) schedule(recurs bool) *simTimer {
 	t, ops := s.newTimer(recurs)
 	t.outcome = s.request("schedule", func(ctx context.Context, b *simBroker) error {
-		results, err := b.replica.ApplyTimers(ctx, broker.DefaultTenant, nil, ops)
-		if err == nil {
-			t.deliverAt = results[0].DeliverAt
+		sent := b.replica.Clock().Now()
+		_, err := b.replica.ApplyTimers(ctx, broker.DefaultTenant, nil, ops)
+		if err == nil && !recurs {
+			t.notBefore = sent + ops[0].Delay
 		}
 		return err
 	})
@@ -111,20 +115,34 @@ func (s *sim) awaitTimers() (pending map[string]bool) {
 	return pending
 }
 
-// firings returns the messages of each timer, and checks that no transaction id is there twice (T6, T21).
+// firings returns the messages of each timer with their steady times. It checks that no transaction id
+// is there twice, and that no slot has fired early (T6, T21).
 func (s *sim) firings() map[string][]segment.Message {
 	var messages []segment.Message
+	var steady []broker.Message
 	s.mustRequest("fetch", func(ctx context.Context, b *simBroker) error {
 		entry := broker.FetchEntry{Queue: simTimed.queue, Partition: simTimed.name, MaxBytes: 8 << 20}
 		got, err := b.replica.Fetch(ctx, broker.FetchRequest{Tenant: broker.DefaultTenant, Entries: []broker.FetchEntry{entry}})
+		if err != nil {
+			return err
+		}
+		messages = got[0].Records
+		page, err := b.replica.Messages(ctx, broker.MessagesQuery{Tenant: broker.DefaultTenant, Queue: &simTimed.queue, From: 1, Limit: 1000})
 		if err == nil {
-			messages = got[0].Records
+			steady = page.Messages
 		}
 		return err
 	})
+	s.check(slices.IsSortedFunc(messages, func(a, b segment.Message) int { return cmp.Compare(a.Time, b.Time) }), "A18: createdAt falls")
 	fired, seen := map[string][]segment.Message{}, map[string]bool{}
 	for _, m := range messages {
-		id, _, _ := strings.Cut(string(m.TxnID), "@")
+		id, slot, recurs := strings.Cut(string(m.TxnID), "@")
+		s.check(!recurs || time.UnixMicro(m.Time).UTC().Format(time.RFC3339) >= slot, "T3: %s has fired early", m.TxnID)
+		if i := slices.IndexFunc(steady, func(listed broker.Message) bool { return listed.Offset == m.Offset }); i >= 0 {
+			m.Time = steady[i].Time
+		} else {
+			m.Time = math.MaxInt64 // it has fired between the two requests
+		}
 		s.check(!seen[string(m.TxnID)], "T6: %s has fired twice", m.TxnID)
 		s.check(string(m.Payload) == string(simPayload(id)), "%s has the payload %q", m.TxnID, m.Payload)
 		fired[id], seen[string(m.TxnID)] = append(fired[id], m), true
@@ -145,7 +163,7 @@ func (s *sim) auditTimers() {
 		s.check(exists || t.outcome != simDone || t.cancel != simRefused, "T6: %s was acknowledged, but is lost", t.id)
 		s.check(!exists || t.outcome != simRefused && t.cancel != simDone, "%s was refused or cancelled, but exists", t.id)
 		for _, m := range messages {
-			s.check(m.Time >= t.deliverAt, "T3: %s has fired early", m.TxnID)
+			s.check(m.Time >= t.notBefore, "T3: %s has fired early", m.TxnID)
 			s.reach(map[bool]string{false: "timers fired", true: "slots fired"}[t.recurs])
 		}
 		if t.cancel == simDone {

@@ -106,11 +106,11 @@ type deadLetter struct {
 }
 
 // config returns limits so small that files are constantly written, merged and dropped.
-func config(dir string, ahead *atomic.Int64) broker.Config {
+func (r *rig) config(dir string) broker.Config {
 	start := time.Now()
-	wall := start.UnixMicro()
+	now := func() int64 { return start.UnixMicro() + time.Since(start).Microseconds() + r.ahead.Load() }
 	return broker.Config{
-		Dir: dir, Now: func() int64 { return wall + time.Since(start).Microseconds() + ahead.Load() },
+		Dir: dir, Now: now, Wall: func() int64 { return now() + r.wrongBy.Load() },
 		Sync: log.SyncAlways, TailBytes: 4 << 10, SegmentBytes: 24 << 10, CheckpointBytes: 12 << 10, CheckpointSeconds: 1,
 		SealAgeSeconds: 2, RetentionMS: 100, DedupCacheBytes: 64 << 10, LogSegmentBytes: 6 << 10,
 		StatDisk: func(string) (uint64, uint64, error) { return 1, 100, nil },
@@ -121,6 +121,8 @@ func config(dir string, ahead *atomic.Int64) broker.Config {
 type rig struct {
 	b     *broker.Broker
 	ahead *atomic.Int64 // offset of the clock, in microseconds
+
+	wrongBy atomic.Int64 // of the system clock alone
 }
 
 const patience = 20 * time.Second

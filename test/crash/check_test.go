@@ -45,7 +45,7 @@ const leasesOver = 90 * broker.Second
 func checkImage(dir string, h past, ahead int64, whole bool) error {
 	r := &rig{ahead: &atomic.Int64{}}
 	r.ahead.Store(ahead + leasesOver)
-	cfg := config(dir, r.ahead)
+	cfg := r.config(dir)
 	cfg.Manual = true
 	var failed atomic.Value
 	cfg.OnFail = func(err error) { failed.Store(err) }

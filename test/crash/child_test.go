@@ -49,7 +49,7 @@ func childMain(settings string) int {
 	}
 	r := &rig{ahead: &atomic.Int64{}}
 	r.ahead.Store(s.Ahead)
-	cfg := config(s.Dir, r.ahead)
+	cfg := r.config(s.Dir)
 	cfg.Manual, cfg.Sync, cfg.SyncInterval, cfg.LogWriter = s.Manual, s.Sync, syncInterval, s.Writer
 	cfg.OnFail = func(err error) {
 		fmt.Fprintln(os.Stderr, err)

@@ -75,7 +75,7 @@ func (c *checker) checkInterventions(format string) {
 			c.fail("%s was replayed to one group and reaches another", txn)
 		}
 	}
-	if needsFormat2 && format != "queend 2\n" && format != "queend 4\n" {
+	if needsFormat2 && format < "queend 2\n" {
 		c.fail("the directory has events of format 2, and FORMAT has %q", format)
 	}
 }

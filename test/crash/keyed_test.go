@@ -90,6 +90,8 @@ func (r *rig) keyed(ctx context.Context, c *call, out *reply) (err error) {
 		_, err = r.b.Push(ctx, tenant, nil, items)
 	case "riders":
 		err = r.riders(ctx, c, out)
+	case "set-back":
+		err = r.setBack(ctx, c)
 	case "cycle":
 		err = r.cycle(ctx, c)
 	default:

@@ -38,7 +38,7 @@ func (c *checker) checkKeyed(format string) {
 	s := &keyedState{rows: c.readRows(ctx), output: c.readAll(sinkQueue).byID}
 	c.readTimers(ctx, s)
 	c.readPartitions(ctx, s)
-	if len(s.rows)+len(s.pending)+len(s.state) > 0 && format != "queend 4\n" {
+	if len(s.rows)+len(s.pending)+len(s.state) > 0 && format < "queend 4\n" {
 		c.fail("the directory has events of format 4, and FORMAT has %q", format)
 	}
 	cancels := map[string]bool{}
@@ -57,6 +57,7 @@ func (c *checker) checkKeyed(format string) {
 	}
 	c.checkVersions(ctx, s)
 	c.checkFiring(ctx, s)
+	c.checkSteps(ctx, format)
 }
 
 // parts reports for each effect of a call whether the image has it.

@@ -69,6 +69,9 @@ func work(s *session, rounds int) {
 				s.do(c)
 			}
 		}
+		if round == rounds-1 { // last, because it needs format 5
+			s.do(call{Op: "set-back", Name: id("set-back", 0)})
+		}
 		s.do(call{Op: "maintain"})
 		if round%3 == 2 {
 			s.do(call{Op: "spool", On: true})

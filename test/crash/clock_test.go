@@ -1,0 +1,47 @@
+//go:build linux
+
+package crash
+
+import (
+	"context"
+	"errors"
+
+	"queend/broker"
+)
+
+// setBack pushes a message before and after a step backwards of the system clock, and then corrects
+// the clock.
+func (r *rig) setBack(ctx context.Context, c *call) error {
+	var errs []error
+	for _, wrongBy := range []int64{-2 * broker.Second, 0} {
+		_, err := r.b.Push(ctx, broker.DefaultTenant, nil, []broker.PushItem{{Queue: steppedQueue, Partition: c.Name, Payload: []byte("1")}})
+		r.wrongBy.Store(wrongBy)
+		errs = append(errs, err, r.b.FireTimers()) // which notices the step
+	}
+	return errors.Join(errs...)
+}
+
+const steppedQueue = "stepped"
+
+// checkSteps checks that a message which was pushed after a step has kept its createdAt.
+func (c *checker) checkSteps(ctx context.Context, format string) {
+	for _, e := range c.certain.events {
+		if e.Op != "set-back" {
+			continue
+		}
+		entry := broker.FetchEntry{Queue: steppedQueue, Partition: e.Name, MaxBytes: 1 << 10}
+		got, err := c.r.b.Fetch(ctx, broker.FetchRequest{Tenant: broker.DefaultTenant, Entries: []broker.FetchEntry{entry}})
+		if !c.must("fetch", err) {
+			return
+		}
+		switch messages := got[0].Records; {
+		case len(messages) < 2 && e.done != never:
+			c.fail("%s was acknowledged and is lost", e.Name)
+		case len(messages) < 2:
+		case format != "queend 5\n":
+			c.fail("the clock has stepped, and FORMAT has %q", format)
+		case messages[1].Time < messages[0].Time || c.r.b.Clock().Status().LastStepAt == 0:
+			c.fail("%s: the step is lost, or createdAt falls from %d to %d", e.Name, messages[0].Time, messages[1].Time)
+		}
+	}
+}
