@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"flag"
 	"fmt"
 	"maps"
 	"os"
@@ -17,6 +16,7 @@ import (
 	"testing"
 
 	"github.com/getkin/kin-openapi/openapi3"
+	"gotest.tools/v3/golden"
 
 	"queend"
 	"queend/api/internal/admin"
@@ -26,11 +26,9 @@ import (
 	"queend/internal/state"
 )
 
-var updateDocument = flag.Bool("update", false, "write openapi.json")
-
 func TestOpenAPIDocumentMatchesTheRoutes(t *testing.T) {
 	want := describe(t)
-	if *updateDocument {
+	if golden.FlagUpdate() {
 		if err := os.WriteFile("openapi.json", want, 0o644); err != nil {
 			t.Fatal(err)
 		}

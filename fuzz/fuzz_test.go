@@ -71,7 +71,7 @@ func TestAWrongRuleShows(t *testing.T) {
 func generate(seed uint64, length int, changes ...func(*setup)) (s setup, ops []op, err error) {
 	r := rand.New(rand.NewPCG(seed, 0))
 	s = newSetup(r)
-	s.Keyed, s.Windows = seed%2 == 0, seed%10 == 1
+	s.Keyed, s.Windows, s.Steps = seed%2 == 0, seed%10 == 1, seed%10 == 2 || seed%10 == 3
 	for _, change := range changes {
 		change(&s)
 	}

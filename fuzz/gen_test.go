@@ -62,9 +62,16 @@ func newSetup(r *rand.Rand) setup {
 
 // next makes one command.
 func (g *gen) next() op {
-	if g.h.Windows && !g.oneIn(4) {
+	switch {
+	case g.h.Windows && !g.oneIn(4):
 		return g.window()
+	case g.h.Steps:
+		return g.clock()
 	}
+	return g.ordinary()
+}
+
+func (g *gen) ordinary() op {
 	if g.h.Keyed && g.IntN(5) < 2 {
 		return g.keyed()
 	}

@@ -25,16 +25,18 @@ type setup struct {
 	SealAgeSeconds  int64
 	Keyed           bool // the sequence has rows, locks, timers, riders and stream cycles too
 	Windows         bool // most of its commands are those of two stream runners
+	Steps           bool // the system clock is set now and then
 }
 
 // harness runs commands against a broker and the model and compares them.
 type harness struct {
 	setup
-	base   string // directory for data directories
-	used   int    // data directories used so far
-	opened uint64 // how often a broker was opened
-	wall   atomic.Int64
-	failed atomic.Value // error of the log
+	base    string // directory for data directories
+	used    int    // data directories used so far
+	opened  uint64 // how often a broker was opened
+	wall    atomic.Int64
+	wrongBy atomic.Int64 // of the system clock, if the sequence has Steps
+	failed  atomic.Value // error of the log
 
 	b       *broker.Broker
 	ctx     context.Context // of the current command; canceled if it hangs
@@ -74,6 +76,11 @@ func (h *harness) open() error {
 		CleanupDays: h.CleanupDays, CleanupOff: h.CleanupDays == 0,
 		StatDisk: func(string) (uint64, uint64, error) { return 1, 100, nil },
 		OnFail:   func(err error) { h.failed.Store(fmt.Errorf("the broker failed: %w", err)) },
+	}
+	if h.Steps {
+		lead := h.wrongBy.Load() // a process starts its monotonic clock at the wall time
+		c.Now, c.Wall = func() int64 { return h.wall.Load() + lead }, func() int64 { return h.wall.Load() + h.wrongBy.Load() }
+		c.BootID, c.BootedAt = "boot", lead
 	}
 	if h.Encrypts {
 		c.EncryptionKey = make([]byte, 32)

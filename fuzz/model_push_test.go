@@ -95,6 +95,9 @@ func (m *model) store(it pushItem, producer *string, now int64) *mMsg {
 		off: p.end(), time: now, txn: it.Txn, payload: it.payload(), headers: it.headers(), producer: producer,
 		encrypted: q.opts.EncryptionEnabled && m.rules.Encrypts,
 	}
+	if msg.createdAt = now + m.system.wrongBy; len(p.msgs) > 0 {
+		msg.createdAt = max(msg.createdAt, p.msgs[len(p.msgs)-1].createdAt) // A18
+	}
 	p.msgs = append(p.msgs, msg)
 	return msg
 }

@@ -29,6 +29,7 @@ type model struct {
 	noFiring     bool
 	stream       *mStream // nil until it is registered
 	window       mWindow
+	system       mClock
 }
 
 // settings are the broker settings that the rules depend on.
@@ -70,6 +71,7 @@ type mPart struct {
 type mMsg struct {
 	off       int
 	time      int64
+	createdAt int64 // by the system clock
 	id        queend.ID
 	txn       string
 	payload   string
@@ -143,7 +145,8 @@ const (
 
 func newModel(now int64, s settings) *model {
 	return &model{
-		now: now, rules: s, queues: map[string]*mQueue{}, labels: map[mLabelKey]*mLabel{},
+		system: mClock{delayed: map[string]int64{}, named: map[string]int64{}, fired: map[int64]bool{}},
+		now:    now, rules: s, queues: map[string]*mQueue{}, labels: map[mLabelKey]*mLabel{},
 		rows: mRows{}, versions: map[mKey][]int64{}, versionGiven: map[int64]int{}, timers: map[mKey]*mTimer{}, fullUntil: map[string]int64{},
 	}
 }

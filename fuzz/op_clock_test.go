@@ -18,8 +18,10 @@ import (
 
 var clockTenant = queend.ID{15: 0x18}
 
-// mClock is what that tenant has.
+// mClock is the system clock, and what that tenant has.
 type mClock struct {
+	wrongBy int64 // as far as the broker has noticed
+
 	delayed, named map[string]int64 // when each message is due, in steady time and in wall time
 	created        int64            // of the last message
 	recursSince    int64            // the steady time at which the recurring timer was created, or 0
@@ -60,6 +62,7 @@ func (o stepOp) run(h *harness) error {
 			return err
 		}
 	}
+	h.m.system.wrongBy = o.WrongBy
 	return clockCheckOp{}.run(h)
 }
 
@@ -72,7 +75,7 @@ type delayOp struct {
 }
 
 func (o delayOp) run(h *harness) error {
-	c, id := &h.m.clockTenant, fmt.Sprint(h.m.command)
+	c, id := &h.m.system, fmt.Sprint(h.m.command)
 	delay := broker.Delay{Micros: o.Seconds * second}
 	if o.Named {
 		delay = broker.Delay{Micros: h.wallNow() + o.Seconds*second, Absolute: true}
@@ -95,7 +98,7 @@ func (recurOp) run(h *harness) error {
 	_, err := h.b.Configure(h.ctx, broker.Configure{Tenant: clockTenant, Queue: "timed", Settings: noDedup})
 	timer := broker.TimerOp{Queue: "timed", Key: "k", TxnID: []byte("slot"), Payload: []byte("1"), Cron: "* * * * *"}
 	_, scheduleErr := h.b.ApplyTimers(h.ctx, clockTenant, nil, []broker.TimerOp{timer})
-	if c := &h.m.clockTenant; c.recursSince == 0 {
+	if c := &h.m.system; c.recursSince == 0 {
 		c.recursSince, c.latest = h.m.now, h.wallNow()
 	}
 	return errors.Join(err, scheduleErr)
@@ -105,7 +108,7 @@ func (recurOp) run(h *harness) error {
 type clockCheckOp struct{}
 
 func (clockCheckOp) run(h *harness) error {
-	c := &h.m.clockTenant
+	c := &h.m.system
 	if err := h.b.FireTimers(); err != nil {
 		return err
 	}

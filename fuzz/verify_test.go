@@ -30,9 +30,13 @@ func (h *harness) verify() error {
 		}
 	}
 	if h.Keyed {
-		if err := cmp.Or(h.verifyRows(), h.verifyTimers()); err != nil {
-			return err
-		}
+		err = h.verifyRows()
+	}
+	if h.Keyed && !h.Steps { // which has only timers of its own
+		err = cmp.Or(err, h.verifyTimers())
+	}
+	if err != nil {
+		return err
 	}
 	return h.verifyDeadLetters()
 }
@@ -201,6 +205,7 @@ func (h *harness) verifyLog() error {
 				}
 				for i := range out[0].Records {
 					d := broker.Delivered{Message: &out[0].Records[i], DeliveredFrom: &broker.DeliveredFrom{}}
+					d.Time += p.msgs[off].time - p.msgs[off].createdAt // a fetch has wall times
 					if err := p.msgs[off].matches(&d, 0); err != nil || int(d.Offset) != off {
 						return fmt.Errorf("fetch %s/%s offset %d (%d): %w", name, p.name, off, d.Offset, err)
 					}

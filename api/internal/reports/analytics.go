@@ -140,11 +140,10 @@ func ParkedReplicas(r *httpx.Request) {
 	if !ok {
 		return
 	}
-	now := r.Clock().Now()
 	rows := []parkedRow{}
 	for i := range series {
 		if q := &series[i]; q.Parked > 0 {
-			rows = append(rows, parkedRow{w.bucketAt(now - now%w.step()), q.Name, r.Server.Hostname, 0, q.Parked})
+			rows = append(rows, parkedRow{w.bucketAt(w.now - w.now%w.step()), q.Name, r.Server.Hostname, 0, q.Parked})
 		}
 	}
 	r.Respond(fasthttp.StatusOK, ParkedPage{w.timeRange(), w.minutes, rows, []replicaRow{{r.Server.Hostname, 0}}})

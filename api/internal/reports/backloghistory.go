@@ -31,7 +31,8 @@ func BacklogHistory(r *httpx.Request) {
 	if !r.TakesOnly("queue", "from", "to") {
 		return
 	}
-	w, now := readWindow(r, broker.Hour), r.Clock().Now()
+	w := readWindow(r, broker.Hour)
+	now := w.now
 	if w.from > w.to || w.to-w.from > maxHistoryDays*broker.Day {
 		r.Query.Reject("from", fmt.Sprintf("after to, or more than %d days before it", maxHistoryDays))
 	}

@@ -205,7 +205,7 @@ func StatusAnalytics(r *httpx.Request) {
 	for i := range buckets {
 		points[i] = analyticsPoint{w.bucketAt(buckets[i].At), buckets[i].PushMessages}
 	}
-	r.Respond(fasthttp.StatusOK, AnalyticsPage{points, interval, w.named.From, w.named.To})
+	r.Respond(fasthttp.StatusOK, AnalyticsPage{points, interval, w.timeRange().From, w.timeRange().To})
 }
 
 // BuffersPage is the response to GET /api/v1/status/buffers.

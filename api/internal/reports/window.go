@@ -26,11 +26,13 @@ type timeRange struct {
 }
 
 // window is the period of a report and the width of its buckets (docs/rules.md, S9).
+//
+// A report converts all its times with the present offset of the clock, so that a step of the system
+// clock leaves neither a gap nor an overlap in its series.
 type window struct {
-	clock    broker.Clock
-	named    timeRange // as the client sees it
-	from, to int64     // in steady time
-	minutes  int64
+	now, from, to int64 // in steady time
+	offset        int64 // wall time minus steady time
+	minutes       int64
 }
 
 // widths gives the bucket width for windows up to each length.
@@ -40,15 +42,10 @@ var widths = []struct{ window, minutes int64 }{
 
 // readWindow reads the parameters from and to. span is the default length of the window.
 func readWindow(r *httpx.Request, span int64) window {
-	w := window{clock: r.Clock()}
-	read := func(name string, absent int64) (steady int64, named httpx.Instant) {
-		if wall := r.Query.Time(name, 0); wall != 0 {
-			return w.clock.Steady(wall), httpx.Instant(wall)
-		}
-		return absent, httpx.InstantOf(w.clock, absent)
-	}
-	w.to, w.named.To = read("to", w.clock.Now())
-	w.from, w.named.From = read("from", w.to-span)
+	w := window{now: r.Clock().Now()}
+	w.offset = r.Clock().Wall(w.now) - w.now
+	to := r.Query.Time("to", w.now+w.offset)
+	w.from, w.to = r.Query.Time("from", to-span)-w.offset, to-w.offset
 	for _, one := range widths {
 		if w.to-w.from <= one.window {
 			w.minutes = one.minutes
@@ -58,11 +55,17 @@ func readWindow(r *httpx.Request, span int64) window {
 	return w
 }
 
-func (w *window) timeRange() timeRange { return w.named }
+func (w *window) timeRange() timeRange {
+	return timeRange{httpx.Instant(w.from + w.offset), httpx.Instant(w.to + w.offset)}
+}
 
 // bucketAt returns the minute of wall time that is nearest to the steady start of a bucket.
 func (w *window) bucketAt(start int64) BucketTime {
-	return BucketTime(time.UnixMicro(w.clock.Wall(start)).Round(time.Minute).UnixMicro())
+	return BucketTime(start + wholeMinutes(w.offset))
+}
+
+func wholeMinutes(micros int64) int64 {
+	return int64(math.Round(float64(micros)/float64(broker.Minute))) * broker.Minute
 }
 
 func wallNow(r *httpx.Request) httpx.Instant { return httpx.InstantOf(r.Clock(), r.Clock().Now()) }
@@ -188,6 +191,5 @@ func ratio(a, b int64) *httpx.Rounded {
 // processIn returns the CPU and memory use of the process in the buckets of a window.
 func processIn(s *httpx.Server, w *window) []metrics.ProcessPoint {
 	now := s.Now()
-	shift := (time.Duration(w.clock.Now()-now) * time.Microsecond).Round(time.Minute).Microseconds()
-	return s.Process.Between(now, shift, w.start(), w.to, w.step())
+	return s.Process.Between(now, wholeMinutes(w.now-now), w.start(), w.to, w.step())
 }
