@@ -23,7 +23,7 @@ INSTALL ?= install
 INSTALLED = $(DESTDIR)$(patsubst ~/%,$(HOME)/%,$(PREFIX))
 
 # The commit whose exported Go API must keep working.
-RELEASED ?= 9fb4cdf
+RELEASED ?= 9fb4cdf 68b3f63
 
 # The Go modules that contain code.
 MODULES = . bench test/compat
@@ -170,7 +170,7 @@ api/console/node_modules: api/console/package-lock.json
 	cd api/console && npm ci --ignore-scripts
 	touch $@
 
-api-check: ## check that the exported Go API is compatible with that of the commit RELEASED
+api-check: ## check that the exported Go API is compatible with that of each commit in RELEASED
 	$(GO) run -C test/compat . $(RELEASED)
 
 golden: ## rewrite the golden files, api/openapi.json and the table of settings; review the diff

@@ -3,7 +3,29 @@ package broker
 import "queend/internal/state"
 
 // steadyInventory is the part of an inventory that format 5 adds. It is empty for earlier formats.
-func steadyInventory(*state.State) (lines []string) { return lines }
+func steadyInventory(s *state.State) (lines []string) {
+	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
+	if len(s.Clock.Steps()) == 0 {
+		return nil
+	}
+	for _, step := range s.Clock.Steps() {
+		add("step of the clock %+v", step)
+	}
+	for p := range s.Partitions.All() {
+		if created := s.Clock.CreatedAt(p.UUID, p.LastPush); created != s.Clock.Wall(p.LastPush) {
+			add("floor of %q/%q %d", p.Queue.Name, p.Name, created)
+		}
+		for cur := range p.Cursors.All() {
+			if cur.Inflight != nil && cur.Inflight.Errors != nil {
+				add("errors of %q/%q %+v", p.Queue.Name, p.Name, *cur.Inflight.Errors)
+			}
+		}
+	}
+	for t := range s.Timers.From(state.Key{}) {
+		add("timer %q %q named %v", t.Space, t.Name, t.Named)
+	}
+	return lines
+}
 
 // populateFormat5 stores what format 5 adds, under names that end with a stage.
 func (r *rig) populateFormat5(stage string) { r.populateWorkerErrors("errors-" + stage) }

@@ -409,3 +409,16 @@ tests:
             exp_annotations:
               summary: "retentionSeconds has removed messages of queue q before any group consumed them."
               action: Raise that option to stop the loss. queend why with the name of the queue shows why its workers are behind.
+  - interval: 1m
+    input_series:
+      - {series: 'queend_clock_offset_seconds{instance="a"}', values: "60x20 -3540x30"}
+    alert_rule_test:
+      - {eval_time: 20m, alertname: QueendClockStepped}
+      - eval_time: 21m
+        alertname: QueendClockStepped
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations:
+              summary: "The system clock was set by 1h 0m 0s."
+              action: Check that it is right now. Timers follow it, and may have fired early while it was ahead.
+      - {eval_time: 40m, alertname: QueendClockStepped}

@@ -117,6 +117,12 @@ groups:
         annotations:
           summary: "Queue {{ $labels.queue }} has {{ $value | humanize }} more dead letters than 15 minutes ago."
           action: queend dlq list shows them with their errors.
+      - alert: QueendClockStepped
+        expr: max_over_time(queend_clock_offset_seconds[15m]) - min_over_time(queend_clock_offset_seconds[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "The system clock was set by {{ $value | humanizeDuration }}."
+          action: Check that it is right now. Timers follow it, and may have fired early while it was ahead.
       - alert: QueendMessagesRemoved
         # A series begins with its first loss, which increase() cannot see. Expired dead letters
         # are left out, because QueendDeadLetters has reported them.

@@ -14,19 +14,12 @@ import (
 // clockFile, in a member's working directory, holds the offset of its wall clock as a duration.
 const clockFile = "clock-offset"
 
-// instruments are the differences between the program under test and a release. The kernel cannot
-// give a process a wall clock of its own, and small log files fill up within a short history.
-var instruments = []harness.Edit{
-	{File: "internal/server/backend.go", Old: "\tif m == nil {\n\t\tb, err := broker.Open(c)", New: "c.LogSegmentBytes = 64 << 10\nif m == nil {\nb, err := broker.Open(c)"},
-	{File: "internal/server/clock.go", Old: "\t\"time\"\n", New: "\"os\"\n\"time\"\n"},
-	{File: "internal/server/clock.go", Old: "time.Now().UnixMicro() }", New: `time.Now().Add(clockOffset()).UnixMicro() }
-
-	func clockOffset() time.Duration {
-		text, _ := os.ReadFile("` + clockFile + `")
-		offset, _ := time.ParseDuration(string(text))
-		return offset
-	}`},
-}
+// instruments are the differences between the program under test and a release. Small log files fill
+// up within a short history.
+var instruments = append(harness.SettableClock(clockFile), harness.Edit{
+	File: "internal/server/backend.go", Old: "\tif m == nil {\n\t\tb, err := broker.Open(c)",
+	New: "c.LogSegmentBytes = 64 << 10\nif m == nil {\nb, err := broker.Open(c)",
+})
 
 // plantedBugs are bugs that the campaign must catch.
 var plantedBugs = []struct {

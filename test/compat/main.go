@@ -1,8 +1,8 @@
-// Compat checks that the exported Go API of the working tree is compatible with that of an
-// earlier commit. It prints every incompatible change in a public package and exits with
+// Compat checks that the exported Go API of the working tree is compatible with that of
+// earlier commits. It prints every incompatible change in a public package and exits with
 // status 1 if there is one. Run it with `make api-check`, which is part of `make lint`, or:
 //
-//	go run -C test/compat . 9fb4cdf
+//	go run -C test/compat . 9fb4cdf 68b3f63
 //
 // The comparison is done by golang.org/x/exp/apidiff. The stock apidiff command is not used
 // because it matches a type from another package by import path and name only. When a type
@@ -32,21 +32,25 @@ import (
 )
 
 func main() {
-	if len(os.Args) != 2 {
-		fmt.Fprintln(os.Stderr, "usage: compat COMMIT")
+	if len(os.Args) < 2 {
+		fmt.Fprintln(os.Stderr, "usage: compat COMMIT...")
 		os.Exit(2)
 	}
-	commit := os.Args[1]
-	changes, err := changesSince(commit)
-	if err != nil {
-		fmt.Fprintln(os.Stderr, "compat:", err)
-		os.Exit(2)
+	status := 0
+	for _, commit := range os.Args[1:] {
+		changes, err := changesSince(commit)
+		switch {
+		case err != nil:
+			fmt.Fprintln(os.Stderr, "compat:", err)
+			os.Exit(2)
+		case len(changes) > 0:
+			fmt.Printf("incompatible API changes since %s:\n%s\n", commit, strings.Join(changes, "\n"))
+			status = 1
+		default:
+			fmt.Printf("the exported API is compatible with %s\n", commit)
+		}
 	}
-	if len(changes) > 0 {
-		fmt.Printf("incompatible API changes since %s:\n%s\n", commit, strings.Join(changes, "\n"))
-		os.Exit(1)
-	}
-	fmt.Printf("the exported API is compatible with %s\n", commit)
+	os.Exit(status)
 }
 
 // changesSince compares the module at the root of the current git repository with the same

@@ -57,3 +57,19 @@ func BuildEdited(dir string, edits []Edit) (string, error) {
 	path := filepath.Join(dir, "queend")
 	return path, build(path, filepath.Join(root, "cmd", "queend"), "-overlay", overlay)
 }
+
+// SettableClock returns edits that add an offset to the program's wall clock, since the kernel cannot
+// give a process a clock of its own. A file holds the offset as a duration.
+func SettableClock(file string) []Edit {
+	const source = "internal/server/clock.go"
+	return []Edit{
+		{File: source, Old: "\t\"time\"\n", New: "\"os\"\n\"time\"\n"},
+		{File: source, Old: "time.Now().UnixMicro() }", New: fmt.Sprintf(`time.Now().Add(clockOffset()).UnixMicro() }
+
+		func clockOffset() time.Duration {
+			text, _ := os.ReadFile(%q)
+			offset, _ := time.ParseDuration(string(text))
+			return offset
+		}`, file)},
+	}
+}

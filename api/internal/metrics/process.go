@@ -101,8 +101,7 @@ func addPoint(points []ProcessPoint, p ProcessPoint) []ProcessPoint {
 }
 
 // Between takes a sample and returns the non-empty buckets of width step in [from, to),
-// oldest first.
-// shift is added to the time of each sample.
+// oldest first. shift is added to the time of each sample.
 func (h *ProcessHistory) Between(now, shift, from, to, step int64) (points []ProcessPoint) {
 	h.sample(now)
 	h.mu.Lock()
