@@ -331,3 +331,14 @@ func TestT25_AMissedSlotThatHasFiredIsNotRepeated(t *testing.T) {
 	c.run(Day)
 	assert.Equal(t, c.slots(), "09:00")
 }
+
+func TestT25_AJumpIntoATimeThatHasPassedFiresNothing(t *testing.T) {
+	c := newClockRig(t, 0)
+	c.register("* * * * *")
+	c.runMinutes(1)
+	c.set(-Hour)
+	c.set(0)
+	c.set(-Hour)
+	c.runMinutes(1)
+	assert.Equal(t, c.slots(), "08:01 07:02")
+}

@@ -1,6 +1,10 @@
 package broker
 
-import "queend/internal/state"
+import (
+	"fmt"
+
+	"queend/internal/state"
+)
 
 // steadyInventory is the part of an inventory that format 5 adds. It is empty for earlier formats.
 func steadyInventory(s *state.State) (lines []string) {
@@ -28,7 +32,23 @@ func steadyInventory(s *state.State) (lines []string) {
 }
 
 // populateFormat5 stores what format 5 adds, under names that end with a stage.
-func (r *rig) populateFormat5(stage string) { r.populateWorkerErrors("errors-" + stage) }
+func (r *rig) populateFormat5(stage string) {
+	r.populateWorkerErrors("errors-" + stage)
+	r.populateClock("clock-" + stage)
+}
+
+// populateClock makes two steps of the clock, a floor, and a timer that format 4 cannot hold.
+func (r *rig) populateClock(queue string) {
+	e := r.b.engine
+	for i, wrongBy := range []int64{Hour, 0} {
+		e.Config.Wall = func() int64 { return e.Config.Now() + e.ClockLead() + wrongBy }
+		r.must(e.FollowClock())
+		r.pushTo(queue, "p", fmt.Sprint(i))
+	}
+	e.Config.Wall = nil
+	r.switchTo(Switches{})
+	r.pushItems([]PushItem{{Queue: queue, Payload: []byte("1"), Delay: &Delay{Micros: r.clock() + 30*Day + 7, Absolute: true}}})
+}
 
 // populateWorkerErrors makes a queue with jitter, a cursor with errors and a dead letter with one.
 func (r *rig) populateWorkerErrors(queue string) {

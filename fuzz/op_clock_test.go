@@ -143,8 +143,11 @@ func (c *mClock) receive(h *harness, m *broker.Delivered) error {
 	due, now := c.named[id], h.wallNow()
 	if text, isSlot := strings.CutPrefix(id, "slot@"); isSlot {
 		slot, err := time.Parse(time.RFC3339, text)
-		if due = slot.UnixMicro(); err != nil || c.fired[due] {
-			return fmt.Errorf("%s has fired twice (error: %w)", id, err)
+		if err != nil {
+			return err
+		}
+		if due = slot.UnixMicro(); c.fired[due] {
+			return fmt.Errorf("%s has fired twice", id)
 		}
 		c.fired[due] = true
 	} else if c.delayed[id] != 0 {

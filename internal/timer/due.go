@@ -189,7 +189,7 @@ func (svc *Service) fireRound(timers []state.Timer, now int64) {
 			svc.prepare(&firings[i], &due[i], now)
 			failed = cmp.Or(failed, due[i].err)
 		}
-		for len(firings) > 0 {
+		for firings = svc.passOver(firings); len(firings) > 0; {
 			n := stepLength(firings)
 			svc.fireStep(firings[:n])
 			firings = firings[n:]

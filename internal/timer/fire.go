@@ -22,6 +22,7 @@ type firing struct {
 	item   produce.PushItem
 	recurs bool
 	next   int64 // if it recurs: its next slot
+	idle   bool  // it only moves there; see slots.current
 }
 
 // prepare does the work that needs no lock. A recurring timer fires for the latest slot until now, and
@@ -44,8 +45,10 @@ func (svc *Service) prepare(f *firing, t *stored, wallNow int64) {
 	var r *recurrence
 	if r, t.err = parseRecurrence(b.Cron, b.Zone); t.err == nil {
 		all := svc.slotsOf(r, t.Created)
-		f.item.TxnID = slotTxn(b.TxnID, all.current(t.Due, wallNow))
+		slot, fires := all.current(t.Due, wallNow)
+		f.item.TxnID = slotTxn(b.TxnID, slot)
 		f.next, f.recurs = all.after(wallNow)
+		f.idle = !fires && f.recurs
 	}
 }
 

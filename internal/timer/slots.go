@@ -7,7 +7,7 @@ import (
 )
 
 // slots are those of a recurring timer, in wall time. After the system clock was set back, some of the
-// future ones have had their turn, and must not fire again (T26).
+// future ones have had their turn, and must not fire again (T25).
 type slots struct {
 	*recurrence
 	shown []state.Span // by the system clock since the timer was created; see state.Clock.Shown
@@ -43,12 +43,23 @@ func (s slots) after(wall int64) (slot int64, ok bool) {
 	}
 }
 
-// current returns the slot for which a timer fires that has been due since a slot.
-func (s slots) current(due, now int64) int64 {
+// current returns the slot for which a timer fires that has been due since a slot. fires is false if the
+// clock has jumped over that slot, into a time whose slots have had their turn.
+func (s slots) current(due, now int64) (slot int64, fires bool) {
 	if latest := s.latest(due, now); s.passedIn(latest) < 0 {
-		return latest
+		return latest, true
 	}
-	return due
+	return due, s.passedIn(due) >= 0 // the timer was held back when that slot had its turn
+}
+
+// passOver moves the timers that have no slot to fire for to their next one, and returns the others.
+func (svc *Service) passOver(firings []firing) []firing {
+	return slices.DeleteFunc(firings, func(f firing) bool {
+		if f.idle {
+			svc.Locked(func() { svc.moveTo(f.stored, f.next) })
+		}
+		return f.idle
+	})
 }
 
 // rewindStep is how many timers one step of a rewind examines.

@@ -11,12 +11,9 @@ import (
 	"queend/test/harness"
 )
 
-// clockFile, in a member's working directory, holds the offset of its wall clock as a duration.
-const clockFile = "clock-offset"
-
 // instruments are the differences between the program under test and a release. Small log files fill
 // up within a short history.
-var instruments = append(harness.SettableClock(clockFile), harness.Edit{
+var instruments = append(harness.SettableClock(), harness.Edit{
 	File: "internal/server/backend.go", Old: "\tif m == nil {\n\t\tb, err := broker.Open(c)",
 	New: "c.LogSegmentBytes = 64 << 10\nif m == nil {\nb, err := broker.Open(c)",
 })

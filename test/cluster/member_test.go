@@ -97,7 +97,7 @@ func (m *member) pause(on bool) {
 // setClock sets the offset of the member's wall clock.
 func (m *member) setClock(offset time.Duration) {
 	m.h.note("clock of %s: %v", m, offset)
-	path := filepath.Join(m.Dir, clockFile)
+	path := filepath.Join(m.Dir, harness.ClockFile)
 	m.h.must(os.WriteFile(path+".new", []byte(offset.String()), 0o600))
 	m.h.must(os.Rename(path+".new", path))
 }

@@ -15,16 +15,18 @@ import (
 // ownWithClock is own for a program whose system clock the test can set, as an offset from the true time.
 func ownWithClock(t *testing.T) (b *broker, e *env, set func(time.Duration)) {
 	b, _ = own(t)
-	file := filepath.Join(t.TempDir(), "offset")
-	program, err := harness.BuildEdited(t.TempDir(), harness.SettableClock(file))
+	program, err := harness.BuildEdited(t.TempDir(), harness.SettableClock())
 	assert.NilError(t, err)
 	b.Stop()
 	for _, m := range b.members() {
 		m.Program = program
 	}
 	return b, b.Restart(t), func(offset time.Duration) {
-		assert.NilError(t, os.WriteFile(file+".new", []byte(offset.String()), 0o600))
-		assert.NilError(t, os.Rename(file+".new", file))
+		for _, m := range b.members() {
+			file := filepath.Join(m.Dir, harness.ClockFile)
+			assert.NilError(t, os.WriteFile(file+".new", []byte(offset.String()), 0o600))
+			assert.NilError(t, os.Rename(file+".new", file))
+		}
 	}
 }
 
@@ -43,7 +45,7 @@ func TestA18_InstantsFollowTheClockAndSpansDoNot(t *testing.T) {
 	e.post("/api/v1/push", `{"items":[`+items+`]}`).want(http.StatusCreated)
 	acquires := func(owner string, want bool) {
 		t.Helper()
-		body := `[{"op":"acquire","name":"l","ttlSeconds":600,"owner":"` + owner + `"}]`
+		body := `{"operations":[{"op":"acquire","name":"l","ttlSeconds":600,"owner":"` + owner + `"}]}`
 		e.post("/api/v1/locks", body).obj(http.StatusOK).list("results")[0].is("acquired", want)
 	}
 	acquires("first", true)

@@ -58,18 +58,21 @@ func BuildEdited(dir string, edits []Edit) (string, error) {
 	return path, build(path, filepath.Join(root, "cmd", "queend"), "-overlay", overlay)
 }
 
-// SettableClock returns edits that add an offset to the program's wall clock, since the kernel cannot
-// give a process a clock of its own. A file holds the offset as a duration.
-func SettableClock(file string) []Edit {
+// ClockFile, in the working directory of a program with SettableClock, holds a duration.
+const ClockFile = "clock-offset"
+
+// SettableClock returns edits that add the offset in ClockFile to the program's wall clock, since the
+// kernel cannot give a process a clock of its own.
+func SettableClock() []Edit {
 	const source = "internal/server/clock.go"
 	return []Edit{
 		{File: source, Old: "\t\"time\"\n", New: "\"os\"\n\"time\"\n"},
-		{File: source, Old: "time.Now().UnixMicro() }", New: fmt.Sprintf(`time.Now().Add(clockOffset()).UnixMicro() }
+		{File: source, Old: "time.Now().UnixMicro() }", New: `time.Now().Add(clockOffset()).UnixMicro() }
 
 		func clockOffset() time.Duration {
-			text, _ := os.ReadFile(%q)
+			text, _ := os.ReadFile("` + ClockFile + `")
 			offset, _ := time.ParseDuration(string(text))
 			return offset
-		}`, file)},
+		}`},
 	}
 }
