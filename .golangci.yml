@@ -194,7 +194,7 @@ linters:
           files: ["!$test", "${base-path}/internal/timer/*.go"]
           allow: [queend$, queend/sched, queend/segment, queend/internal/codec, queend/internal/state,
             queend/internal/engine, queend/internal/store, queend/internal/produce, queend/internal/deadletter,
-            queend/internal/crontab]
+            queend/internal/crontab, queend/internal/capacity]
         stream:
           <<: *layer
           files: ["!$test", "${base-path}/internal/stream/*.go"]
@@ -363,7 +363,7 @@ linters:
           allow: [queend$, queend/auth, queend/backup, queend/client, queend/broker, queend/internal/build,
             queend/internal/textfile, queend/internal/exit, queend/internal/config, queend/internal/server,
             queend/internal/demo, queend/internal/platform, queend/internal/crontab,
-            queend/internal/cluster]
+            queend/internal/cluster, queend/internal/state, queend/internal/timer]
         cmd-queend:
           <<: *layer
           files: ["!$test", "${base-path}/cmd/queend/*.go"]

@@ -33,18 +33,19 @@ type timerBatch struct {
 
 // timerOperation is an operation in a batch or a transaction.
 type timerOperation struct {
-	Op        string   `json:"op" enum:"schedule reschedule cancel"`
-	Queue     string   `json:"queue"`
-	Key       string   `json:"timerKey"`
-	Txn       *string  `json:"txn,omitempty"`
-	DelayMS   *float64 `json:"delayMs,omitempty"`
-	Payload   *string  `json:"payload,omitempty"`
-	Partition string   `json:"partition,omitempty"`
-	Zstd      *bool    `json:"payloadZstd,omitempty"`
-	Encrypted *bool    `json:"encrypted,omitempty"`
-	Headers   *object  `json:"headers,omitempty"`
-	Cron      *string  `json:"cron,omitempty"`
-	TimeZone  *string  `json:"timeZone,omitempty"`
+	Op        string      `json:"op" enum:"schedule reschedule cancel"`
+	Queue     string      `json:"queue"`
+	Key       string      `json:"timerKey"`
+	Txn       *string     `json:"txn,omitempty"`
+	DelayMS   *float64    `json:"delayMs,omitempty"`
+	Instant   *momentSent `json:"dueInstant,omitempty"`
+	Payload   *string     `json:"payload,omitempty"`
+	Partition string      `json:"partition,omitempty"`
+	Zstd      *bool       `json:"payloadZstd,omitempty"`
+	Encrypted *bool       `json:"encrypted,omitempty"`
+	Headers   *object     `json:"headers,omitempty"`
+	Cron      *string     `json:"cron,omitempty"`
+	TimeZone  *string     `json:"timeZone,omitempty"`
 }
 
 type timerResults struct {

@@ -12,6 +12,7 @@ type observers struct{ b *Broker }
 func (o observers) QueueChanging(q *state.Queue) {
 	o.b.delivery.QueueChanging(q)
 	o.b.capacity.QueueChanging(q)
+	o.b.timers.BacklogChanging(q)
 }
 
 func (o observers) QueueChanged(q *state.Queue) {
@@ -29,6 +30,7 @@ func (o observers) PartitionChanging(p *state.Partition) {
 	traffic.NoteChange(p.Queue)
 	o.b.retention.PartitionChanging(p)
 	o.b.capacity.PartitionChanging(p)
+	o.b.timers.BacklogChanging(p.Queue)
 }
 
 func (o observers) PartitionRemoving(p *state.Partition) {
@@ -56,6 +58,7 @@ func (o observers) GroupChanged(g *state.Group, isNew bool) {
 	traffic.NoteChange(g.Queue)
 	o.b.retention.GroupsChanged(g.Queue)
 	o.b.capacity.GroupsChanged(g.Queue)
+	o.b.timers.BacklogChanging(g.Queue)
 	o.b.delivery.GroupChanged(g, isNew)
 }
 
@@ -63,6 +66,7 @@ func (o observers) GroupRemoving(g *state.Group) {
 	traffic.NoteChange(g.Queue)
 	o.b.retention.GroupsChanged(g.Queue)
 	o.b.capacity.GroupsChanged(g.Queue)
+	o.b.timers.BacklogChanging(g.Queue)
 	o.b.delivery.GroupRemoving(g)
 	o.b.losses.GroupRemoving(g)
 }

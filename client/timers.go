@@ -17,6 +17,7 @@ type TimerOp struct {
 	Key    string `json:"timerKey"`
 
 	Delay         time.Duration     `json:"-"`             // with Cron, it postpones the start
+	At            time.Time         `json:"-"`             // replaces Delay with an instant on the broker's clock
 	TransactionID string            `json:"txn,omitempty"` // of the message; required
 	Payload       []byte            `json:"payload"`       // normally JSON
 	Partition     string            `json:"partition,omitempty"`
@@ -28,8 +29,9 @@ type TimerOp struct {
 
 // timerRequest is a TimerOp as the broker reads it.
 type timerRequest struct {
-	Op      string  `json:"op"`
-	DelayMs float64 `json:"delayMs"`
+	Op      string    `json:"op"`
+	DelayMs float64   `json:"delayMs"`
+	Instant time.Time `json:"dueInstant,omitzero"`
 	TimerOp
 }
 
@@ -39,7 +41,10 @@ func timerRequests(ops []TimerOp) ([]timerRequest, error) {
 		if err := checkUTF8(op.Queue, op.Key, op.Partition, op.TransactionID); err != nil {
 			return nil, err
 		}
-		requests[i] = timerRequest{"schedule", float64(op.Delay.Microseconds()) / 1000, op}
+		if !op.At.IsZero() {
+			op.Delay = time.Until(op.At) // for a broker that takes only delays
+		}
+		requests[i] = timerRequest{"schedule", float64(op.Delay.Microseconds()) / 1000, op.At.UTC(), op}
 		if op.Cancel {
 			requests[i].Op = "cancel"
 		}

@@ -173,7 +173,6 @@ func (o restartOp) run(h *harness) error {
 		return err
 	}
 	h.last = nil
-	clear(h.m.fullUntil)
 	if o.Crash {
 		from := h.dir()
 		h.used++

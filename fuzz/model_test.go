@@ -25,7 +25,6 @@ type model struct {
 	versions     map[mKey][]int64 // all that a key has had
 	versionGiven map[int64]int    // by which command
 	timers       map[mKey]*mTimer
-	fullUntil    map[string]int64 // until when the timers of a queue wait
 	noFiring     bool
 	stream       *mStream // nil until it is registered
 	window       mWindow
@@ -147,7 +146,7 @@ func newModel(now int64, s settings) *model {
 	return &model{
 		system: mClock{delayed: map[string]int64{}, named: map[string]int64{}, fired: map[int64]bool{}},
 		now:    now, rules: s, queues: map[string]*mQueue{}, labels: map[mLabelKey]*mLabel{},
-		rows: mRows{}, versions: map[mKey][]int64{}, versionGiven: map[int64]int{}, timers: map[mKey]*mTimer{}, fullUntil: map[string]int64{},
+		rows: mRows{}, versions: map[mKey][]int64{}, versionGiven: map[int64]int{}, timers: map[mKey]*mTimer{},
 	}
 }
 

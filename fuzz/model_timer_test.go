@@ -31,19 +31,17 @@ func (m *model) dueTimers() []mKey {
 	return due
 }
 
-// fire pushes the message of each due timer. A full queue holds its timers back for a second (T15).
+// fire pushes the message of each due timer. One that finds its queue full holds the later ones back (T15).
 func (m *model) fire() {
+	full := map[string]bool{}
 	for _, k := range m.dueTimers() {
 		t, now := m.timers[k], m.clock()
 		it := t.item
 		if t.recurs { // only the latest slot fires (T22)
 			it.Txn += "@" + time.UnixMicro(now-now%minute).UTC().Format(time.RFC3339)
 		}
-		if now < m.fullUntil[k.space] {
-			continue
-		}
-		if m.rejects([]pushItem{it}, true) {
-			m.fullUntil[k.space] = now + second
+		if full[k.space] || m.rejects([]pushItem{it}, true) {
+			full[k.space] = true
 			continue
 		}
 		if p := m.push([]pushItem{it}, t.producer)[0]; p.status == broker.PushQueued {

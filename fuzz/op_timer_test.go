@@ -69,6 +69,9 @@ func (m *model) settleTimers(items []timerItem, producer *string, got []broker.T
 		if t.recurs {
 			t.due = nextSlot(t.due)
 		}
+		if t.recurs && old != nil && old.recurs && old.due <= now && t.due == nextSlot(now) { // T26
+			t.due = old.due
+		}
 		m.timers[k] = t
 	}
 	return nil

@@ -10,6 +10,7 @@ package capacity
 import (
 	"cmp"
 	"fmt"
+	"math"
 
 	"queend/internal/engine"
 	"queend/internal/loss"
@@ -63,6 +64,23 @@ func (svc *Service) Check(q *state.Queue, more Size, mayDrop bool) error {
 		b.noteRefusal(more, svc.Now())
 	}
 	return err
+}
+
+// Room returns how much a queue takes before it refuses a push. The queue may be nil.
+func (svc *Service) Room(q *state.Queue) Size {
+	b := svc.backlogs[q]
+	if b == nil || q.Options.DropOldest {
+		return Size{math.MaxInt64, math.MaxInt64}
+	}
+	svc.update(b)
+	return Size{roomBelow(q.Options.MaxMessages, b.Messages), roomBelow(q.Options.MaxBytes, b.Bytes)}
+}
+
+func roomBelow(limit, backlog int64) int64 {
+	if limit == 0 {
+		return math.MaxInt64
+	}
+	return max(limit-backlog, 0)
 }
 
 func refuseAbove(q *state.Queue, option string, limit, backlog, more int64) error {

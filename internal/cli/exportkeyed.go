@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"queend/client"
+	"queend/internal/timer"
 )
 
 // A server that lacks one of the listings in this file answers 404, and has nothing to export.
@@ -65,8 +66,8 @@ func timerLine(t *client.Timer) exportLine {
 		Kind: "timer", Queue: t.Queue, Key: t.Key, Partition: t.Partition, TransactionID: t.TransactionID, Payload: jsonPayload(t.Payload),
 		DeliverAt: t.DeliverAt, Cron: t.Cron, TimeZone: t.TimeZone, Encrypted: t.Encrypted,
 	}
-	if v.Payload == nil {
-		v.Base64 = new(base64.StdEncoding.EncodeToString(t.Payload))
+	if v.Payload == nil || timer.TooDeep(t.Payload) { // a reader of the line may have a limit too
+		v.Payload, v.Base64 = nil, new(base64.StdEncoding.EncodeToString(t.Payload))
 	}
 	if len(t.Headers) > 0 {
 		v.Headers, _ = json.Marshal(t.Headers) //nolint:errcheck // a map of strings can always be encoded

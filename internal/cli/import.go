@@ -14,6 +14,7 @@ import (
 
 	"queend/client"
 	"queend/internal/exit"
+	"queend/internal/timer"
 )
 
 // importer replays an export into a broker. Messages and dead letters are batched, and
@@ -270,7 +271,7 @@ func (m *importer) addMessage(v *exportLine, size int) error {
 	if err := m.storeDeadLetters(); err != nil {
 		return err
 	}
-	item := client.Item{Queue: v.Queue, Partition: v.Partition, TransactionID: v.TransactionID, Payload: v.Payload}
+	item := client.Item{Queue: v.Queue, Partition: v.Partition, TransactionID: v.TransactionID, Payload: m.withinDepth(v.Payload)}
 	if len(v.Headers) > 0 {
 		if err := json.Unmarshal(v.Headers, &item.Headers); err != nil {
 			return err
@@ -298,6 +299,15 @@ func (m *importer) addMessage(v *exportLine, size int) error {
 		return m.push()
 	}
 	return nil
+}
+
+// withinDepth wraps a payload that the broker would refuse. Earlier versions took those from timers (T28).
+func (m *importer) withinDepth(payload []byte) json.RawMessage {
+	if !timer.TooDeep(payload) {
+		return payload
+	}
+	m.note(`%s: the payload has more than %d levels, so it is imported as {"_raw_b64":"<its base64>"}`, m.location, timer.MaxDepth)
+	return timer.Wrap(payload)
 }
 
 func (m *importer) hash(id string) uint64 { return maphash.String(m.seed, id) }
@@ -386,9 +396,9 @@ func (m *importer) addDeadLetter(v *exportLine, size int) error {
 		}
 	}
 	l := client.ImportedLetter{
-		ID: v.ID, Partition: v.Partition, ConsumerGroup: v.Group, TransactionID: v.TransactionID, Producer: v.Producer, Payload: v.Payload,
+		ID: v.ID, Partition: v.Partition, ConsumerGroup: v.Group, TransactionID: v.TransactionID, Producer: v.Producer,
 		Headers: v.Headers, ErrorMessage: v.Error, RetryCount: v.RetryCount, Attempts: v.Attempts, EnqueuedAt: v.EnqueuedAt,
-		LastError: v.LastError,
+		LastError: v.LastError, Payload: m.withinDepth(v.Payload),
 	}
 	if v.Offset != nil {
 		l.Offset = m.stored[partitionName{v.Queue, v.Partition}].translate(*v.Offset)

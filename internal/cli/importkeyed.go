@@ -10,6 +10,7 @@ import (
 	"queend/broker"
 	"queend/client"
 	"queend/internal/crontab"
+	"queend/internal/state"
 )
 
 // keyedImport is the part of an importer that deals with timers and with the key-value store.
@@ -118,6 +119,7 @@ func (m *importer) addTimer(v *exportLine, size int) error {
 	if err != nil {
 		return err
 	}
+	t.op.Payload = m.withinDepth(t.op.Payload)
 	if v.Cron != "" {
 		return m.scheduleRecurring(t)
 	}
@@ -148,9 +150,11 @@ func timerOfLine(v *exportLine) (t dueTimer, err error) {
 	return t, err
 }
 
-// scheduleTimers sends timers that fire once. The broker takes only delays, so a request makes its
-// timers late by the time that it needs to arrive, and those of a faster request could overtake
-// them. Timers that are that close are postponed, which keeps their order.
+// scheduleTimers sends timers that fire once. A due time of whole milliseconds was named by a user, and
+// stays an instant. Any other is the end of a delay, and stays a delay.
+//
+// A request makes its delays late by the time that it needs to arrive, and those of a faster request
+// could overtake them. Timers that are that close are postponed, which keeps their order.
 func (m *importer) scheduleTimers(timers []dueTimer) error {
 	from := time.Now()
 	if gap := timers[0].due.Sub(m.lastDue); gap >= 0 && gap < m.lastLate {
@@ -159,7 +163,11 @@ func (m *importer) scheduleTimers(timers []dueTimer) error {
 	ops := make([]client.TimerOp, len(timers))
 	for i, t := range timers {
 		ops[i] = t.op
-		ops[i].Delay = t.due.Sub(from.Truncate(time.Microsecond))
+		if state.LooksNamed(t.due.UnixMicro()) {
+			ops[i].At = t.due
+		} else {
+			ops[i].Delay = t.due.Sub(from.Truncate(time.Microsecond))
+		}
 	}
 	results, err := m.applyTimers(ops...)
 	if m.scheduled += len(results); err == nil {
@@ -168,8 +176,8 @@ func (m *importer) scheduleTimers(timers []dueTimer) error {
 	return err
 }
 
-// scheduleRecurring keeps a start that was postponed. A timer starts at the first slot after its
-// delay, so the delay ends a minute early, in case the request or the broker's clock is late.
+// scheduleRecurring keeps a start that was postponed. A timer starts at the first slot after an
+// instant. That is a minute early, because an older broker takes it as a delay, which may end late.
 func (m *importer) scheduleRecurring(t dueTimer) error {
 	if err := m.flush(); err != nil {
 		return err
@@ -178,10 +186,10 @@ func (m *importer) scheduleRecurring(t dueTimer) error {
 	if crontab.Ambiguity(exported) != nil { // only a timer that already runs by it can have it (T24)
 		t.op.Cron = crontab.Plain(exported)
 	}
-	t.op.Delay = max(time.Until(t.due.Add(-time.Minute)), 0)
+	t.op.At = t.due.Add(-time.Minute)
 	_, err := m.applyTimers(t.op)
 	if refusal, ok := errors.AsType[*client.Error](err); ok && refusal.Code == "timer_horizon_exceeded" {
-		t.op.Delay = 0 // a slot may be further away than a delay, as that of a yearly timer is
+		t.op.At = time.Time{} // a slot may be further away than a delay, as that of a yearly timer is
 		_, err = m.applyTimers(t.op)
 	}
 	if err == nil && t.op.Cron != exported {

@@ -207,7 +207,8 @@ KEY is replaced.`+valueHelp("PAYLOAD"))
 		if op.Payload, err = readPayload(r.arg(2)); err != nil {
 			return r.failed(err)
 		}
-		op.Queue, op.Key, op.TransactionID, op.Delay = r.arg(0), r.arg(1), cmp.Or(op.TransactionID, rand.Text()), due.remaining()
+		op.Queue, op.Key, op.TransactionID = r.arg(0), r.arg(1), cmp.Or(op.TransactionID, rand.Text())
+		op.Delay, op.At = due.delay, due.at
 		results, err := r.applyTimers(op)
 		if err != nil {
 			return r.failed(err)

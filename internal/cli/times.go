@@ -115,11 +115,3 @@ func (d *dueTime) check() error {
 	}
 	return nil
 }
-
-// remaining returns the time until the message is due, by the local clock.
-func (d *dueTime) remaining() time.Duration {
-	if d.at.IsZero() {
-		return d.delay
-	}
-	return time.Until(d.at)
-}

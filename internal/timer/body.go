@@ -1,15 +1,11 @@
 package timer
 
 import (
-	"bytes"
 	"cmp"
-	"encoding/base64"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"iter"
 	"slices"
-	"unicode/utf8"
 
 	"queend"
 	"queend/internal/produce"
@@ -119,15 +115,4 @@ func unreadable(cause error) error {
 func (svc *Service) unchanged(t *stored) bool {
 	now, found := svc.State.Timers.Get(t.Key)
 	return found && now == t.Timer
-}
-
-// asJSON returns a payload as it is delivered. A message must be JSON, so other bytes are wrapped (T17).
-func asJSON(payload []byte) []byte {
-	switch {
-	case len(payload) == 0:
-		return []byte("null")
-	case json.Valid(payload) && utf8.Valid(payload):
-		return bytes.TrimSpace(payload)
-	}
-	return append(base64.StdEncoding.AppendEncode([]byte(`{"_raw_b64":"`), payload), `"}`...)
 }

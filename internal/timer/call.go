@@ -158,17 +158,21 @@ func (c *Call) Plan(rec *state.Record) (ready bool, err error) {
 
 func (c *Call) planSchedule(rec *state.Record, i int, id queend.ID) error {
 	op, s, res := &c.ops[i], &c.schedules[i], &c.results[i]
-	t := c.svc.producer.TimerFor(produce.Delay{Micros: op.Delay}, rec.Timestamp)
+	t := c.svc.producer.TimerFor(op.delay(), rec.Timestamp)
 	t.Key, res.Status = state.Key{Tenant: c.tenant, Space: op.Queue, Name: op.Key}, Scheduled
-	if old, found := c.svc.State.Timers.Get(t.Key); found {
+	old, found := c.svc.State.Timers.Get(t.Key)
+	if found {
 		res.Status, t.Created = Rescheduled, old.Created
 	}
 	if s.recurrence != nil {
-		start := rec.Timestamp + max(op.Delay, 0) + c.svc.State.Clock.Offset()
-		if err := s.findFirstSlot(i, c.svc.slotsOf(s.recurrence, t.Created), start); err != nil {
+		now, all := rec.Timestamp+c.svc.State.Clock.Offset(), c.svc.slotsOf(s.recurrence, t.Created)
+		if err := s.findFirstSlot(i, all, op.start(now)); err != nil {
 			return err
 		}
 		t.Due, t.Named = s.firstSlot, true
+		if found && s.keepsDueSlot(&old, all, now) {
+			t.Due = old.Due
+		}
 	}
 	body := s.body
 	body.ID = id

@@ -64,6 +64,16 @@ func (r *recurrence) next(after int64) (slot int64, ok bool) {
 	return t.UnixMicro(), !t.IsZero()
 }
 
+// has reports whether an instant is a slot. One that makes up for a gap in the time of day is found only
+// from before that gap (T23).
+func (r *recurrence) has(instant int64) bool {
+	slot, _ := r.next(instant - 1)
+	if change, _ := time.UnixMicro(instant).In(r.spec.Location).ZoneBounds(); slot != instant && !change.IsZero() {
+		slot, _ = r.next(change.UnixMicro() - 1)
+	}
+	return slot == instant
+}
+
 // latest returns the last slot that is not after now. first is a slot that is not after now either.
 func (r *recurrence) latest(first, now int64) int64 {
 	t := r.spec.Prev(time.UnixMicro(now).Truncate(time.Second).Add(time.Second))

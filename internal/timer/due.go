@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"queend/internal/capacity"
 	"queend/internal/engine"
 	"queend/internal/state"
 	"queend/sched"
@@ -24,6 +25,21 @@ const (
 
 // holdTime is how long a passing refusal holds timers back (T15).
 const holdTime = state.Second
+
+// hold keeps the timers of a full queue from being read in vain. It ends early when the backlog changes,
+// or when another timer becomes the first, which may need less room.
+type hold struct {
+	refused state.Address // the body of the timer that found no room
+	until   int64
+}
+
+// BacklogChanging lets the timers of a full queue try again. The caller holds the lock.
+func (svc *Service) BacklogChanging(q *state.Queue) {
+	if len(svc.full) > 0 && svc.full[q.QueueKey].until != 0 {
+		svc.full[q.QueueKey] = hold{} // the entry stays until the next round, or later timers would overtake
+		svc.Wake()
+	}
+}
 
 // Added makes sure that Fire runs at a time. The caller holds the lock.
 //
@@ -91,7 +107,7 @@ func (svc *Service) heldBack() bool {
 func (svc *Service) takeDue() (due []state.Timer, size, wallNow int64) {
 	type share struct {
 		timers iter.Seq2[int64, state.Timer]
-		limit  int
+		limit  capacity.Size
 	}
 	var queues []share
 	var now int64
@@ -100,17 +116,16 @@ func (svc *Service) takeDue() (due []state.Timer, size, wallNow int64) {
 		wallNow = now + svc.State.Clock.Offset()
 		keys := svc.dueQueues(now)
 		for _, q := range keys {
-			limit := roundTimers / len(keys)
-			if _, wasFull := svc.full[q]; wasFull {
-				limit = 1 // it may still be, and the bodies would then be read in vain
-			}
+			// One timer more than fits is taken, because a duplicate needs no room.
+			room, n := svc.producer.Capacity.Room(svc.State.Queue(q.Tenant, q.Name)), int64(len(keys))
+			limit := capacity.Size{Messages: min(room.Messages, roundTimers/n-1) + 1, Bytes: min(room.Bytes, roundBytes/n-1) + 1}
 			queues = append(queues, share{svc.State.TimersByFiring(q), limit})
+			delete(svc.full, q)
 		}
-		maps.DeleteFunc(svc.full, func(_ state.QueueKey, until int64) bool { return until <= now })
+		maps.DeleteFunc(svc.full, func(_ state.QueueKey, h hold) bool { return h.until <= now })
 	})
 	for _, q := range queues {
-		end := len(due) + q.limit
-		byteEnd := min(size+roundBytes/int64(len(queues)), roundBytes)
+		end, byteEnd := len(due)+int(q.limit.Messages), min(size+q.limit.Bytes, roundBytes)
 		for firesAt, t := range q.timers {
 			if firesAt > now || len(due) == end || size >= byteEnd {
 				break
@@ -124,21 +139,24 @@ func (svc *Service) takeDue() (due []state.Timer, size, wallNow int64) {
 // dueQueues returns the queues that have timers to fire, and sets the wheel for the others. The caller
 // holds the lock.
 func (svc *Service) dueQueues(now int64) (queues []state.QueueKey) {
+	seen := map[state.QueueKey]bool{} // a queue has a first timer of each kind
 	for firesAt, t := range svc.State.FirstTimers() {
-		switch until := svc.full[t.Queue()]; {
+		switch h := svc.full[t.Queue()]; {
 		case firesAt > now:
 			svc.Added(firesAt)
 			return queues
 		case svc.heldBack():
 			svc.Added(now + holdTime)
 			return nil
-		case until > now:
-			svc.Added(until)
+		case seen[t.Queue()]:
+		case h.until > now && h.refused == t.Body:
+			svc.Added(h.until)
 		case len(queues) == roundQueues:
 			return queues
-		case !slices.Contains(queues, t.Queue()):
+		default:
 			queues = append(queues, t.Queue())
 		}
+		seen[t.Queue()] = true
 	}
 	return queues
 }

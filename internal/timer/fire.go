@@ -96,9 +96,7 @@ func (svc *Service) fireStep(step []firing) {
 	case len(step) > 1:
 		svc.fireStep(step[:len(step)/2])
 		svc.fireStep(step[len(step)/2:])
-	case err == errQueueFull:
-		svc.Locked(func() { svc.full[step[0].Queue()] = svc.Now() + holdTime })
-	default:
+	case err != errQueueFull:
 		svc.fail(&step[0], err)
 	}
 }
@@ -157,6 +155,9 @@ func (svc *Service) planStep(step []*firing, lookup *store.IDLookup, envelopes p
 	if err := p.CheckRoom(); err != nil {
 		if p.NeverFits() {
 			return true, err
+		}
+		if len(step) == 1 { // in this hold of the lock, so that BacklogChanging misses no ack
+			svc.full[step[0].Queue()] = hold{step[0].Body, rec.Timestamp + holdTime}
 		}
 		return true, errQueueFull
 	}

@@ -23,6 +23,7 @@ type Op struct {
 
 	// The rest is for a schedule.
 	Delay     int64  // microseconds; 0 or less is due at once
+	Instant   bool   // Delay is a wall time instead
 	Partition string // "" is DefaultPartition
 	Payload   []byte // normally JSON
 	Zstd      bool   // Payload is compressed
@@ -30,6 +31,16 @@ type Op struct {
 	Headers   []byte // a validated JSON object; nil: none
 	Cron      string // makes the timer recur, from the first slot after Delay on
 	TimeZone  string // of Cron; "" is UTC
+}
+
+func (op *Op) delay() produce.Delay { return produce.Delay{Micros: op.Delay, Absolute: op.Instant} }
+
+// start returns the wall time after which a recurring timer has its first slot.
+func (op *Op) start(wallNow int64) int64 {
+	if op.Instant {
+		return max(op.Delay, wallNow)
+	}
+	return wallNow + max(op.Delay, 0)
 }
 
 // Status is the outcome of an Op, as clients see it.
@@ -66,7 +77,7 @@ func badOp(i int, format string, args ...any) error {
 	return engine.Reject(engine.CodeTimersBadRequest, ReasonBadOp, "timer %d: "+format, append([]any{i}, args...)...)
 }
 
-// checkOps makes the checks that need no state.
+// checkOps makes the checks that need no state but the clock.
 func (svc *Service) checkOps(ops []Op) error {
 	if limit := svc.Config.TimersMaxOps; len(ops) > limit {
 		return engine.Reject(engine.CodeTimersBadRequest, ReasonTooManyOps, "a call may have at most %d timers (QUEEN_TIMERS_MAX_OPS_PER_CALL)", limit)
@@ -108,7 +119,11 @@ func (svc *Service) checkOp(i int, op *Op) error {
 	case op.Cron == "" && op.TimeZone != "":
 		return badOp(i, "timeZone needs cron")
 	}
-	return cmp.Or(svc.producer.CheckHorizon(op.Delay), svc.producer.CheckTimerPayload(len(op.Payload)))
+	delay := op.Delay
+	if op.Instant {
+		svc.Locked(func() { delay = svc.producer.Remaining(op.delay(), svc.Now()) })
+	}
+	return cmp.Or(svc.producer.CheckHorizon(delay), svc.producer.CheckTimerPayload(len(op.Payload)))
 }
 
 // inflater fails instead of growing its destination, which bounds the memory of a call.

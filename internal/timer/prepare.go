@@ -35,7 +35,7 @@ func (c *Call) estimate() (size int64) {
 
 const opOverhead = produce.MessageOverhead + produce.TimerOverhead
 
-// prepare decompresses and encrypts payloads, and parses cron expressions.
+// prepare decompresses, checks and encrypts payloads, and parses cron expressions.
 func (c *Call) prepare() (err error) {
 	var scratch []byte
 	c.schedules = make([]schedule, len(c.ops))
@@ -53,6 +53,9 @@ func (c *Call) prepare() (err error) {
 			if s.body.Payload, err = c.svc.inflate(i, op.Payload, scratch); err != nil {
 				return err
 			}
+		}
+		if TooDeep(s.body.Payload) {
+			return badOp(i, "payload is nested too deeply: it may have %d levels of objects and arrays", MaxDepth)
 		}
 		if c.size += s.body.Size() + len(op.Queue) + len(op.Key) + produce.TimerOverhead; int64(c.size) > c.svc.Config.EntryMaxBytes {
 			return engine.Reject(engine.CodePayloadTooLarge, ReasonCallTooLarge, "too large: the timers of one call exceed QUEEN_ENTRY_MAX_BYTES")
@@ -87,7 +90,7 @@ func (c *Call) prepareRecurrence(i int) (err error) {
 	}
 	var now int64
 	c.svc.Locked(func() { now = c.svc.WallNow() })
-	return s.findFirstSlot(i, slots{recurrence: s.recurrence}, now+max(op.Delay, 0))
+	return s.findFirstSlot(i, slots{recurrence: s.recurrence}, op.start(now))
 }
 
 // refuseAmbiguity refuses an expression that can be read in two ways, unless its timer already runs by
@@ -117,6 +120,17 @@ func (s *schedule) findFirstSlot(i int, all slots, after int64) error {
 	}
 	s.slotsAfter = after
 	return nil
+}
+
+// keepsDueSlot reports whether the timer that is replaced is due for a slot that the new schedule has
+// too, and whose start is not postponed beyond the next one (T26). The payload plays no part, since an
+// application may put its version or a random id there whenever it registers its timers.
+func (s *schedule) keepsDueSlot(old *state.Timer, all slots, wallNow int64) bool {
+	if !old.Named || old.Due > wallNow || !all.has(old.Due) {
+		return false
+	}
+	next, _ := all.after(wallNow)
+	return next == s.firstSlot
 }
 
 // encryptAhead saves the plan from encrypting under the lock. encrypts caches the option of each

@@ -31,8 +31,8 @@ type Service struct {
 	wheelKind uint8
 
 	// The state lock guards the rest.
-	armedAt  int64                    // when the wheel sends the next Signal, or Never
-	full     map[state.QueueKey]int64 // until when the timers of a full queue wait
+	armedAt  int64                   // when the wheel sends the next Signal, or Never
+	full     map[state.QueueKey]hold // the queues whose timers wait for room
 	counters Counters
 
 	rewindFrom *state.Key // where the rewind continues; nil if there is none
@@ -42,7 +42,7 @@ type Service struct {
 func New(e *engine.Engine, st *store.Store, producer *produce.Service, deadLetters *deadletter.Service) *Service {
 	svc := &Service{
 		Engine: e, store: st, producer: producer, deadLetters: deadLetters,
-		Signal: make(chan struct{}, 1), armedAt: state.Never, full: map[state.QueueKey]int64{},
+		Signal: make(chan struct{}, 1), armedAt: state.Never, full: map[state.QueueKey]hold{},
 	}
 	svc.wheelKind = e.RegisterTimer(svc.onWheel)
 	return svc

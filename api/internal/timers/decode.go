@@ -77,9 +77,9 @@ var serverOwned = map[string]bool{
 // opDecoder decodes one operation. The broker checks its values.
 type opDecoder struct {
 	broker.TimerOp
-	at             httpx.Place
-	op             string
-	delay, payload jsonscan.Value
+	at                      httpx.Place
+	op                      string
+	delay, instant, payload jsonscan.Value
 }
 
 func (d *opDecoder) decode(v jsonscan.Value) error {
@@ -141,6 +141,8 @@ func (d *opDecoder) member(key string, v jsonscan.Value) (err error) {
 		return httpx.ReadBool(key, v, &d.Encrypted)
 	case "delayMs":
 		d.delay = v
+	case "dueInstant":
+		d.instant = v
 	case "payload":
 		d.payload = v
 	case "txn":
@@ -189,9 +191,8 @@ func (d *opDecoder) readCron(v jsonscan.Value) error {
 
 // finishSchedule converts the members that only a schedule needs.
 func (d *opDecoder) finishSchedule() error {
-	var ok bool
-	if d.Delay, ok = httpx.DelayMicros(d.delay); !ok && (d.Cron == "" || d.delay.Raw != nil) {
-		return reject(reasonDelayRequired, "delayMs is required, as a number")
+	if err := d.readTime(); err != nil {
+		return err
 	}
 	text, err := d.payload.Text()
 	if err != nil {
@@ -199,6 +200,24 @@ func (d *opDecoder) finishSchedule() error {
 	}
 	if d.Payload, err = base64.StdEncoding.AppendDecode(nil, text); err != nil {
 		return reject(reasonNotBase64, "payload is not standard base64 with padding: %v", err)
+	}
+	return nil
+}
+
+// readTime prefers dueInstant to delayMs, so that a client can send both and still work with a broker
+// that knows only the delay (T29).
+func (d *opDecoder) readTime() error {
+	var ok bool
+	d.Instant = d.instant.Raw != nil
+	optional := d.Cron != "" || d.Instant
+	if d.Delay, ok = httpx.DelayMicros(d.delay); !ok && (!optional || d.delay.Raw != nil) {
+		return reject(reasonDelayRequired, "delayMs is required, as a number")
+	}
+	if !d.Instant {
+		return nil
+	}
+	if d.Delay, ok = broker.ParseTime(httpx.ScalarText(d.instant)); !ok {
+		return errors.New("dueInstant is " + httpx.NotATime)
 	}
 	return nil
 }
