@@ -83,6 +83,7 @@ func (b *Broker) startBackground() {
 	b.engine.Every(time.Second, b.spool.Signal, b.DrainSpool)
 	b.engine.Every(time.Second, nil, b.engine.FollowClock)
 	b.engine.Every(time.Second, b.timers.Signal, b.timers.Fire)
+	b.engine.Every(time.Second, nil, b.timers.Compact)
 	b.engine.Every(time.Second, nil, func() error {
 		b.sweepRows()
 		b.losses.Log(false)
@@ -127,7 +128,7 @@ func (b *Broker) Close(ctx context.Context) error {
 // unless Config.Manual is set.
 func (b *Broker) Maintain() error {
 	b.engine.CheckDisk()
-	err := cmp.Or(b.engine.FollowClock(), b.timers.Fire(), b.capacity.Run(), b.store.FlushIfDue())
+	err := cmp.Or(b.engine.FollowClock(), b.timers.Fire(), b.timers.Compact(), b.capacity.Run(), b.store.FlushIfDue())
 	b.sweepRows()
 	b.retention.Run()
 	b.losses.Log(false)

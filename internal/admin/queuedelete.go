@@ -32,6 +32,7 @@ func (svc *Service) DeleteQueue(ctx context.Context, tenant queend.ID, name stri
 		rec := svc.Begin()
 		if q := svc.State.Queue(tenant, name); q != nil && !q.IsInternal() {
 			existed = true
+			svc.producer.NoteDeletion(rec, q)
 			rec.Add(&state.QueueGone{ID: q.ID})
 		}
 		lsn = svc.Commit(rec)

@@ -54,7 +54,7 @@ func (b *backlog) set(p *state.Partition, from queend.Offset) {
 	}
 	size := Size{Messages: int64(p.End - from)}
 	if b.queue.Options.MaxBytes > 0 {
-		size.Bytes = bytesFrom(p, from)
+		size.Bytes = p.BytesFrom(from)
 		// A flush must not charge the backlog for the consumed messages that share its run.
 		if end := s.from + queend.Offset(s.Messages); s.Bytes > 0 && from >= s.from && p.InTail(end) {
 			size.Bytes = min(size.Bytes, s.Bytes+p.CurrentTail().BytesFrom(end))
@@ -67,16 +67,6 @@ func (b *backlog) set(p *state.Partition, from queend.Offset) {
 func (b *backlog) setTime(s *share, time int64, exact bool) {
 	s.time, s.exact = time, exact
 	heap.Fix(&b.oldest, s.index)
-}
-
-// bytesFrom estimates the stored size of a partition's messages from an offset on. Memory knows only
-// the sizes of whole runs, so a part of one counts by its share of the messages.
-func bytesFrom(p *state.Partition, from queend.Offset) int64 {
-	n := p.CurrentTail().BytesFrom(from)
-	for _, r := range p.Runs()[p.Runs().At(from):] {
-		n += int64(float64(r.Bytes) * float64(r.Last+1-max(from, r.First)) / float64(r.Last+1-r.First))
-	}
-	return n
 }
 
 // shareHeap is a heap.Interface with the oldest share on top.

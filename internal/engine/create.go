@@ -27,6 +27,7 @@ func (e *Engine) AddQueue(rec *state.Record, tenant queend.ID, name string) *sta
 		Implicit: true, Options: state.ImplicitOptions(),
 	}
 	ev.Namespace, ev.Task = splitName(name)
+	ev.Options.EncryptionEnabled = e.State.Encrypts(tenant, name)
 	return ev
 }
 

@@ -36,13 +36,9 @@ func (svc *Service) EncryptAhead(tenant queend.ID, items iter.Seq[*PushItem]) (e
 	return envelopes
 }
 
-// Encrypts reports whether a queue exists and requires encryption. The caller must not hold the
-// lock.
+// Encrypts is State.Encrypts for a caller that does not hold the lock.
 func (svc *Service) Encrypts(tenant queend.ID, queue string) (required bool) {
-	svc.Locked(func() {
-		q := svc.State.Queue(tenant, queue)
-		required = q != nil && q.Options.EncryptionEnabled
-	})
+	svc.Locked(func() { required = svc.State.Encrypts(tenant, queue) })
 	return required
 }
 

@@ -181,6 +181,11 @@ func (p *PushPlan) windowStart(tg *target) int64 {
 // target finds or adds the target of an item.
 func (p *PushPlan) target(it *PushItem) *target {
 	name := cmp.Or(it.Partition, state.DefaultPartition)
+	if it.confidential {
+		if creation := p.queue(it.Queue).creation; creation != nil {
+			creation.Options.EncryptionEnabled = true
+		}
+	}
 	if tg := p.last; tg != nil && tg.name == name && tg.queue.name == it.Queue {
 		return tg
 	}

@@ -32,6 +32,7 @@ type Service struct {
 	DelayedItems uint64
 
 	spareTargets targetSet // memory for the next plan; the state lock guards it
+	forgetAfter  string    // where ForgetDeletions continues; likewise
 
 	// spoolOrder is held from minting a push's ids until it is queued in the spool, so that ids
 	// rise in spool order. It is taken before the state lock.
@@ -48,21 +49,26 @@ func New(e *engine.Engine, sp *spool.Spool, st *store.Store, tr *traffic.Recorde
 
 // PushItem is one message to store. Its byte slices are not kept after the push.
 type PushItem struct {
-	Queue     string
-	Partition string    // "" is DefaultPartition
-	TxnID     []byte    // empty: the message id is used
-	TraceID   queend.ID // zero: none
-	Headers   []byte    // a validated JSON object; nil: none
-	Payload   []byte    // JSON, verbatim
-	Delay     *Delay    // nil: none
-	id        queend.ID // the message id; zero: a new one is minted
-	encrypted bool      // Payload is already encrypted
-	byClient  bool      // with encrypted: by the client, not the broker
+	Queue        string
+	Partition    string    // "" is DefaultPartition
+	TxnID        []byte    // empty: the message id is used
+	TraceID      queend.ID // zero: none
+	Headers      []byte    // a validated JSON object; nil: none
+	Payload      []byte    // JSON, verbatim
+	Delay        *Delay    // nil: none
+	id           queend.ID // the message id; zero: a new one is minted
+	encrypted    bool      // Payload is already encrypted
+	byClient     bool      // with encrypted: by the client, not the broker
+	confidential bool      // see MarkConfidential
 }
 
 // MarkEncrypted makes a push store an already encrypted payload unchanged. byBroker is false if a
 // client encrypted it.
 func MarkEncrypted(it *PushItem, byBroker bool) { it.encrypted, it.byClient = true, !byBroker }
+
+// MarkConfidential says that an item was accepted for an encrypted queue. If the item creates that queue
+// again, it is encrypted even where NoteDeletion has left no row, as an earlier version did not (T27).
+func MarkConfidential(it *PushItem) { it.confidential = true }
 
 // SetID makes a push store an item under a message id that was promised earlier.
 func SetID(it *PushItem, id queend.ID) { it.id = id }

@@ -29,11 +29,11 @@ func (svc *Service) PlanOne(rec *state.Record, lookup *store.IDLookup, tenant qu
 	return result, ready
 }
 
-// EnsurePartition returns a partition, after creating it and its queue as a push would. The caller
-// holds the lock.
-func (svc *Service) EnsurePartition(tenant queend.ID, queue, partition string) *state.Partition {
+// EnsurePartition returns the partition of an item, after creating it and its queue as a push would.
+// The caller holds the lock.
+func (svc *Service) EnsurePartition(tenant queend.ID, it *PushItem) *state.Partition {
 	p := svc.NewPushPlan(svc.Begin(), nil, tenant, nil)
-	tg := p.target(&PushItem{Queue: queue, Partition: partition})
+	tg := p.target(it)
 	p.create(tg)
 	svc.Commit(p.rec)
 	return svc.State.Partitions.Get(tg.id)

@@ -41,9 +41,7 @@ func (svc *Service) spoolItems(tenant queend.ID, producer *string, items []PushI
 		svc.lastSpooled = max(svc.Begin().Timestamp, svc.lastSpooled+1)
 		id = svc.NextMessageID(id, svc.lastSpooled)
 		for i := range items {
-			if q := svc.State.Queue(tenant, items[i].Queue); q != nil {
-				encrypts[i] = q.Options.EncryptionEnabled
-			}
+			encrypts[i] = svc.State.Encrypts(tenant, items[i].Queue)
 		}
 	})
 	var recs []byte

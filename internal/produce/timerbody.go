@@ -15,20 +15,26 @@ import (
 //	| version u8 = 1 | encrypted by the client u8 | partition: length, bytes
 //	| cron: length, bytes | time zone: length, bytes | payload as stored: the rest |
 //
+// A body that MoveTimer has stored again has version 2, and its first time after that byte.
 // Versions are on disk: add, never change.
 type TimerBody struct {
-	segment.Message        // Time is when the body was stored
+	segment.Message        // Time is when the body was first stored
 	Partition       string // the destination
 	Cron, Zone      string // of a recurring timer
 	ClientEncrypted bool
 }
 
-const timerBodyVersion = 1
+const (
+	timerBodyVersion = 1
+	movedBodyVersion = 2 // needs state.FormatSteady
+)
 
 // DecodeTimerBody reads a message of state.TimersQueue. The body aliases it.
 func DecodeTimerBody(m *segment.Message) (TimerBody, error) {
 	b, d := TimerBody{Message: *m}, codec.Decoder{Buf: m.Payload}
-	if v := d.Byte(); d.Err == nil && v != timerBodyVersion {
+	if v := d.Byte(); v == movedBodyVersion {
+		b.Time = d.Int()
+	} else if d.Err == nil && v != timerBodyVersion {
 		d.Fail("unknown version of a timer")
 	}
 	b.ClientEncrypted = d.Bool()
@@ -37,9 +43,12 @@ func DecodeTimerBody(m *segment.Message) (TimerBody, error) {
 	return b, d.Err
 }
 
-func (b *TimerBody) encode() []byte {
-	e := codec.Encoder{Buf: make([]byte, 0, 16+len(b.Partition)+len(b.Cron)+len(b.Zone)+len(b.Payload))}
-	e.Byte(timerBodyVersion)
+func (b *TimerBody) encode(version byte) []byte {
+	e := codec.Encoder{Buf: make([]byte, 0, 24+len(b.Partition)+len(b.Cron)+len(b.Zone)+len(b.Payload))}
+	e.Byte(version)
+	if version == movedBodyVersion {
+		e.Int(b.Time)
+	}
 	e.Bool(b.ClientEncrypted)
 	e.Text(b.Partition)
 	e.Text(b.Cron)
@@ -62,9 +71,20 @@ const timerPeriod = 10 * state.Minute
 
 // AddTimer adds the events that store a body and set a timer to it. The caller holds the lock.
 func (svc *Service) AddTimer(rec *state.Record, timer state.Timer, body *TimerBody) {
+	svc.addTimer(rec, timer, body, timerBodyVersion)
+}
+
+// MoveTimer is AddTimer for a timer that only gets a new copy of its body, and keeps the time of its last
+// change. The caller has checked that state.FormatSteady may be used.
+func (svc *Service) MoveTimer(rec *state.Record, timer state.Timer, body *TimerBody) {
+	rec.Format = max(rec.Format, state.FormatSteady)
+	svc.addTimer(rec, timer, body, movedBodyVersion)
+}
+
+func (svc *Service) addTimer(rec *state.Record, timer state.Timer, body *TimerBody, version byte) {
 	slot := svc.nextTimerSlot(rec, max(timer.FiresAt(svc.State.Clock.Offset()), rec.Timestamp)/timerPeriod)
 	m := body.Message
-	m.Payload = body.encode()
+	m.Payload = body.encode(version)
 	state.AppendPushed(&rec.Encoder, slot.Partition, slot.Offset, 1)
 	codec.AppendMessage(&rec.Encoder, &m)
 	timer.Body, timer.BodyBytes = *slot, int64(body.Size())

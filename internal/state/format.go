@@ -5,7 +5,7 @@ package state
 const FormatKeyed = 4
 
 // FormatSteady is the data format that adds steps of the system clock, timers for an instant between two
-// milliseconds, the errors of workers in cursors
+// milliseconds, moved bodies of timers, the errors of workers in cursors
 // and dead letters, and redeliveryJitterPercent.
 const FormatSteady = 5
 

@@ -144,3 +144,13 @@ type Address struct {
 func (x Address) Compare(y Address) int {
 	return cmp.Or(cmp.Compare(x.Partition, y.Partition), cmp.Compare(x.Offset, y.Offset))
 }
+
+// BytesFrom estimates the stored size of the messages from an offset on. Memory knows only the sizes of
+// whole runs, so a part of one counts by its share of the messages.
+func (p *Partition) BytesFrom(from queend.Offset) int64 {
+	n := p.CurrentTail().BytesFrom(from)
+	for _, r := range p.Runs()[p.Runs().At(from):] {
+		n += int64(float64(r.Bytes) * float64(r.Last+1-max(from, r.First)) / float64(r.Last+1-r.First))
+	}
+	return n
+}

@@ -57,14 +57,14 @@ type State struct {
 	Names           map[QueueKey]*Queue
 	publicIDs       PartitionIndex // partitions by UUID, without dead-letter partitions
 	DeadLetterIndex DeadLetterIndex
-	ExpiringRows    int                        // rows with an expiry, whether or not it has passed
-	TimerBodies     map[queend.PartitionID]int // how many timers have their body in a partition
-	delayed, named  firingOrder                // of Timers, by Timer.Named
-	seed            maphash.Seed               // of publicIDs and queue.ByName; it affects no result
-	TailIDs         dedup.Table                // hashes of the transaction ids that are in no segment yet
-	unindexed       []*Partition               // partitions with ids that are not in TailIDs yet, see IndexStep
-	TailBytes       atomic.Int64               // size of all tails; may be read without the lock
-	ReplayedFormat  int                        // the lowest data format that can hold the records that Replay has applied
+	ExpiringRows    int                          // rows with an expiry, whether or not it has passed
+	TimerBodies     map[queend.PartitionID]int64 // the sum of BodyBytes of the timers that use a partition
+	delayed, named  firingOrder                  // of Timers, by Timer.Named
+	seed            maphash.Seed                 // of publicIDs and queue.ByName; it affects no result
+	TailIDs         dedup.Table                  // hashes of the transaction ids that are in no segment yet
+	unindexed       []*Partition                 // partitions with ids that are not in TailIDs yet, see IndexStep
+	TailBytes       atomic.Int64                 // size of all tails; may be read without the lock
+	ReplayedFormat  int                          // the lowest data format that can hold the records that Replay has applied
 	tracker         dirtyTracker
 
 	Observer     Observer
@@ -90,7 +90,7 @@ func New() *State {
 		DeadLetters:  map[queend.ID]*DeadLetter{},
 		Rows:         newTable(unpackRow),
 		Timers:       newTable(unpackTimer),
-		TimerBodies:  map[queend.PartitionID]int{},
+		TimerBodies:  map[queend.PartitionID]int64{},
 		delayed:      newFiringOrder(),
 		named:        newFiringOrder(),
 		seed:         maphash.MakeSeed(),

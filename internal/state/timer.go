@@ -108,7 +108,7 @@ func (v *TimerSet) apply(s *State, _ int64) {
 	item := v.pack()
 	s.forgetTimer(s.Timers.set(s, item))
 	s.orderOf(&v.Timer).add(item)
-	s.TimerBodies[v.Body.Partition]++
+	s.TimerBodies[v.Body.Partition] += v.BodyBytes
 	s.Observer.TimerAdded(v.FiresAt(s.Clock.Offset()))
 }
 
@@ -127,7 +127,7 @@ func (s *State) forgetTimer(old packed) {
 	t := unpackTimer(old)
 	s.orderOf(&t).remove(old)
 	partition := t.Body.Partition
-	if s.TimerBodies[partition]--; s.TimerBodies[partition] == 0 {
+	if s.TimerBodies[partition] -= t.BodyBytes; s.TimerBodies[partition] == 0 {
 		delete(s.TimerBodies, partition)
 	}
 }

@@ -186,13 +186,13 @@ func (c *Call) planSchedule(rec *state.Record, i int, id queend.ID) error {
 
 // protect encrypts the body of operation i if its queue requires that (T18).
 func (c *Call) protect(i int, body *produce.TimerBody) error {
-	q := c.svc.State.Queue(c.tenant, c.ops[i].Queue)
-	encrypts, reason := q != nil && q.Options.EncryptionEnabled, ""
+	queue := c.ops[i].Queue
+	encrypts, reason := c.svc.State.Encrypts(c.tenant, queue), ""
 	switch envelope := c.schedules[i].envelope; {
 	case body.ClientEncrypted && c.inTransaction:
 		reason = "encrypted is not allowed in a transaction"
 	case body.ClientEncrypted && encrypts:
-		return engine.Reject(engine.CodeTimersBadRequest, ReasonEncryptedConflict, "timer %d: encrypted is set, but the broker encrypts the payloads of queue %q", i, q.Name)
+		return engine.Reject(engine.CodeTimersBadRequest, ReasonEncryptedConflict, "timer %d: encrypted is set, but the broker encrypts the payloads of queue %q", i, queue)
 	case !encrypts || c.svc.Keys.AllowsPlaintext():
 	case envelope != nil:
 		body.Payload, body.Encrypted = envelope, true

@@ -13,22 +13,31 @@ const cleanupStep = 1024
 // removeUnusedPartitions removes the partitions that hold the body of no timer, at most once in
 // unusedTime. The store then frees their space. The caller holds svc.firing.
 func (svc *Service) removeUnusedPartitions() {
-	var q *state.Queue
-	svc.Locked(func() {
-		if now := svc.Now(); now >= svc.cleanupAt {
-			q, svc.cleanupAt = svc.State.Queue(state.DefaultTenant, state.TimersQueue), now+unusedTime
-		}
-	})
-	for from, more := 0, q != nil; more; from += cleanupStep {
-		svc.Locked(func() {
-			rec := svc.Begin()
-			for _, p := range svc.State.PartitionsAt(q, from, from+cleanupStep) {
-				if svc.State.TimerBodies[p.ID] == 0 && p.LastPush+unusedTime <= rec.Timestamp {
-					rec.Add(&state.PartitionGone{ID: p.ID})
-				}
+	var now int64
+	svc.Locked(func() { now = svc.Now() })
+	if now < svc.cleanupAt {
+		return
+	}
+	svc.cleanupAt = now + unusedTime
+	svc.eachBodyPartition(func(partitions []*state.Partition) {
+		rec := svc.Begin()
+		for _, p := range partitions {
+			if svc.State.TimerBodies[p.ID] == 0 && p.LastPush+unusedTime <= rec.Timestamp {
+				rec.Add(&state.PartitionGone{ID: p.ID})
 			}
-			svc.Commit(rec)
-			more = from+cleanupStep < len(q.Order)
+		}
+		svc.Commit(rec)
+	})
+}
+
+// eachBodyPartition calls visit under the lock, with some of the partitions of bodies at a time.
+func (svc *Service) eachBodyPartition(visit func([]*state.Partition)) {
+	for from, more := 0, true; more; from += cleanupStep {
+		svc.Locked(func() {
+			q := svc.State.Queue(state.DefaultTenant, state.TimersQueue)
+			if more = q != nil && from < len(q.Order); more {
+				visit(svc.State.PartitionsAt(q, from, from+cleanupStep))
+			}
 		})
 	}
 }

@@ -94,6 +94,7 @@ func (svc *Service) Fire() error {
 		svc.fireRound(due, now)
 	}
 	svc.removeUnusedPartitions()
+	svc.producer.ForgetDeletions()
 	return w.await()
 }
 

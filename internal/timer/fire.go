@@ -36,6 +36,7 @@ func (svc *Service) prepare(f *firing, t *stored, wallNow int64) {
 	produce.SetID(&f.item, b.ID)
 	if b.Encrypted {
 		produce.MarkEncrypted(&f.item, true)
+		produce.MarkConfidential(&f.item)
 	} else {
 		f.item.Payload = asJSON(b.Payload)
 	}
@@ -224,7 +225,7 @@ func backoff(attempt int64) int64 { return min(state.Second<<min(attempt-1, 6), 
 
 // fileDeadLetter ends a firing with a dead letter. The caller holds the lock.
 func (svc *Service) fileDeadLetter(f *firing, failure deadletter.Failure) {
-	p := svc.producer.EnsurePartition(f.Tenant, f.Space, f.body.Partition)
+	p := svc.producer.EnsurePartition(f.Tenant, &f.item)
 	m := f.body.Message
 	m.Offset, m.TxnID, m.Payload = queend.NoOffset, f.item.TxnID, f.item.Payload
 	if !m.Encrypted {

@@ -9,6 +9,7 @@ package timer
 import (
 	"sync"
 
+	"queend"
 	"queend/internal/deadletter"
 	"queend/internal/engine"
 	"queend/internal/produce"
@@ -30,6 +31,11 @@ type Service struct {
 	cleanupAt int64      // when Fire next looks for unused partitions; firing guards it
 	wheelKind uint8
 
+	compacting sync.Mutex                         // held during Compact, and taken before the state lock
+	compactAt  int64                              // when its next round may begin; compacting guards it
+	vacated    cuts                               // by its last round; likewise
+	unmovable  map[queend.PartitionID]state.Timer // one whose body cannot be read; likewise
+
 	// The state lock guards the rest.
 	armedAt  int64                   // when the wheel sends the next Signal, or Never
 	full     map[state.QueueKey]hold // the queues whose timers wait for room
@@ -43,6 +49,7 @@ func New(e *engine.Engine, st *store.Store, producer *produce.Service, deadLette
 	svc := &Service{
 		Engine: e, store: st, producer: producer, deadLetters: deadLetters,
 		Signal: make(chan struct{}, 1), armedAt: state.Never, full: map[state.QueueKey]hold{},
+		unmovable: map[queend.PartitionID]state.Timer{},
 	}
 	svc.wheelKind = e.RegisterTimer(svc.onWheel)
 	return svc

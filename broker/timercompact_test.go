@@ -1,0 +1,102 @@
+package broker
+
+import (
+	"crypto/rand"
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"gotest.tools/v3/assert"
+)
+
+// bulkyTimer has a payload that does not compress.
+func bulkyTimer(key string, delay int64) TimerOp {
+	op, noise := timerOp(key, delay), make([]byte, 48<<10)
+	rand.Read(noise)
+	op.Payload, _ = json.Marshal(noise)
+	return op
+}
+
+func (r *rig) compactTimers() {
+	r.Helper()
+	for range 3 {
+		r.pass(6 * Second)
+		r.must(r.b.timers.Compact())
+	}
+}
+
+func (r *rig) segmentBytes() (n int64) {
+	r.Helper()
+	r.flushed()
+	r.must(r.b.Maintain())
+	r.checkpointed(false)
+	r.must(r.b.Maintain())
+	for _, path := range byName(r.T, filepath.Join(r.cfg.Dir, "segments")) {
+		info, err := os.Stat(path)
+		r.must(err)
+		n += info.Size()
+	}
+	return n
+}
+
+func TestReplacedAndCancelledBodiesFreeTheirSpaceBesideALiveOne(t *testing.T) {
+	r := newRig(t)
+	r.applyTimers(timerOp("first", 30*Day))
+	for _, key := range series("m", 20) {
+		r.applyTimers(bulkyTimer("replaced", 30*Day), bulkyTimer(key, 30*Day))
+	}
+	assert.Assert(t, r.segmentBytes() > 1500<<10)
+	for _, key := range series("m", 20) {
+		r.applyTimers(TimerOp{Cancel: true, Queue: "q", Key: key})
+	}
+	before := []*Timer{r.peekTimer("first"), r.peekTimer("replaced")}
+	r.compactTimers()
+	left := r.segmentBytes()
+	assert.Assert(t, left < 200<<10, "%d bytes", left)
+
+	last := r.b.engine.Log.Last()
+	r.compactTimers()
+	assert.Equal(t, r.b.engine.Log.Last(), last, "nothing is left to move")
+	r.close()
+	r.must(Verify(r.cfg.Dir, func(d Damage) { t.Errorf("%+v", d) }))
+	r.open()
+	assert.DeepEqual(t, []*Timer{r.peekTimer("first"), r.peekTimer("replaced")}, before)
+	r.fireAfter(30 * Day)
+	r.consumeAll().want("first replaced")
+}
+
+func TestCompactionKeepsABodyThatItCannotRead(t *testing.T) {
+	r := newRig(t)
+	r.applyTimers(timerOp("bad", Day))
+	r.flushed()
+	for range 3 {
+		r.applyTimers(bulkyTimer("replaced", Day))
+	}
+	r.applyTimers(timerOp("replaced", Day))
+	r.flushed()
+	path := byName(t, filepath.Join(r.cfg.Dir, "segments"))[0]
+	r.close()
+	intact, err := os.ReadFile(path)
+	r.must(err)
+	flip(t, path, 30)
+	r.open()
+	r.compactTimers()
+	last := r.b.engine.Log.Last()
+	r.compactTimers()
+	assert.Equal(t, r.b.engine.Log.Last(), last, "the other body is not moved again and again")
+	r.close()
+	r.must(os.WriteFile(path, intact, 0o600))
+	r.open()
+	r.fireAfter(Day)
+	r.consumeAll().want("bad replaced")
+}
+
+// populateMovedTimer makes a timer whose body a compaction has moved.
+func (r *rig) populateMovedTimer(queue string) {
+	kept, wasted := timerOp("moved", 70*Day), bulkyTimer("wasted", 70*Day)
+	kept.Queue, wasted.Queue, wasted.Payload = queue, queue, wasted.Payload[:8<<10]
+	r.applyTimers(kept, wasted)
+	r.applyTimers(TimerOp{Cancel: true, Queue: queue, Key: "wasted"})
+	r.compactTimers()
+}

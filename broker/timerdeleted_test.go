@@ -1,0 +1,97 @@
+package broker
+
+import (
+	"bytes"
+	"testing"
+
+	"gotest.tools/v3/assert"
+)
+
+func (r *rig) setEncryption(on bool) { r.options(func(o *Options) { o.EncryptionEnabled = on }) }
+
+func (r *rig) wantEncryption(want bool) {
+	r.Helper()
+	assert.Equal(r.T, r.b.engine.State.Queue(DefaultTenant, "q").Options.EncryptionEnabled, want)
+}
+
+func TestT27_ADeletedEncryptedQueueComesBackEncrypted(t *testing.T) {
+	f := func(name string, leave func(*rig)) {
+		for order, encryptedFirst := range map[string]bool{"after": true, "before": false} {
+			t.Run(name+" "+order+" the option was set", func(t *testing.T) {
+				r := encryptedRig(t)
+				r.setEncryption(encryptedFirst)
+				leave(r)
+				r.setEncryption(true)
+				r.deleteQueue("q")
+				r.must(r.b.FireTimers())
+				r.reopen()
+				r.maintenance(false)
+				r.must(r.b.DrainSpool())
+				r.fireAfter(Hour)
+				r.wantEncryption(true)
+				assert.Equal(t, r.b.engine.State.Rows.Len(), 0)
+			})
+		}
+	}
+	f("a timer", func(r *rig) { r.applyTimers(timerOp("k", Minute)) })
+	f("a recurring timer", func(r *rig) { r.applyTimers(hourly()) })
+	f("a delayed push", func(r *rig) {
+		r.pushItems([]PushItem{{Queue: "q", Payload: []byte("1"), Delay: &Delay{Micros: Minute}}})
+	})
+	f("a spooled push", func(r *rig) {
+		r.maintenance(true)
+		r.spoolTo("q", "p", "a")
+	})
+}
+
+func TestT27_TheDeadLetterOfATimerBringsEncryptionBack(t *testing.T) {
+	r := newRig(t, func(c *Config) { c.EncryptionKey = bytes.Repeat([]byte{1}, 32) })
+	r.applyTimers(bulkyTimer("k", Minute))
+	r.setEncryption(true)
+	r.deleteQueue("q")
+	r.cfg.EntryMaxBytes = 1 << 10
+	r.reopen()
+	for range 5 {
+		r.fireAfter(Minute)
+	}
+	assert.Equal(t, r.b.TimerStats().DeadLetters, uint64(1))
+	r.wantEncryption(true)
+}
+
+func TestT27_TheNameEncryptsOnlyWhileTimersOutliveItsQueue(t *testing.T) {
+	r := encryptedRig(t)
+	r.applyTimers(hourly())
+	r.deleteQueue("q")
+	r.applyTimers(hourly())
+	assert.Assert(t, r.peekTimer("tick").Encrypted)
+	r.push("a")
+	r.wantEncryption(true)
+
+	r.deleteQueue("q")
+	r.applyTimers(TimerOp{Cancel: true, Queue: "q", Key: "tick"})
+	r.must(r.b.FireTimers())
+	r.push("a")
+	r.wantEncryption(false)
+}
+
+// An earlier version has left no row when it deleted a queue, and neither does this deletion.
+func TestT27_AnEncryptedPayloadCreatesAnEncryptedQueue(t *testing.T) {
+	r := encryptedRig(t)
+	r.applyTimers(timerOp("k", Minute))
+	r.setEncryption(false)
+	r.deleteQueue("q")
+	r.fireAfter(Minute)
+	r.wantEncryption(true)
+}
+
+// populateEncryptedName deletes an encrypted queue that has a timer.
+func (r *rig) populateEncryptedName(queue string) {
+	op := timerOp("outlives", 80*Day)
+	op.Queue = queue
+	r.applyTimers(op)
+	_, err := r.b.Configure(r.Context(), Configure{
+		Tenant: DefaultTenant, Queue: queue, Settings: []Setting{{Name: "encryptionEnabled", Bool: true}},
+	})
+	r.must(err)
+	r.deleteQueue(queue)
+}
