@@ -155,6 +155,7 @@ func (m *model) deleteQueue(name string) bool {
 			l.stale = true
 		}
 	}
+	m.noteDeletion(q)
 	delete(m.queues, name)
 	m.deadLetters = slices.DeleteFunc(m.deadLetters, func(l *mDeadLetter) bool { return l.q == q })
 	return true

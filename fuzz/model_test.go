@@ -25,6 +25,7 @@ type model struct {
 	versions     map[mKey][]int64 // all that a key has had
 	versionGiven map[int64]int    // by which command
 	timers       map[mKey]*mTimer
+	wasEncrypted []string // the deleted queues that come back encrypted (T27)
 	noFiring     bool
 	stream       *mStream // nil until it is registered
 	window       mWindow
@@ -165,7 +166,7 @@ func (m *model) queue(name string) *mQueue {
 		return q
 	}
 	q := &mQueue{name: name, opts: broker.DefaultOptions(), parts: map[string]*mPart{}, groups: map[string]*mGroup{}}
-	q.opts.LeaseTime = implicitTime
+	q.opts.LeaseTime, q.opts.EncryptionEnabled = implicitTime, m.encrypts(name)
 	ns, rest, _ := strings.Cut(name, ".")
 	q.ns = ns
 	q.task, _, _ = strings.Cut(rest, ".")

@@ -11,10 +11,11 @@ import (
 
 // mTimer is a pending timer (docs/timer-rules.md).
 type mTimer struct {
-	item     pushItem
-	producer *string
-	recurs   bool // every minute
-	due      int64
+	item      pushItem
+	producer  *string
+	recurs    bool // every minute
+	due       int64
+	encrypted bool // its payload (T18)
 	// As the broker has reported them. deliverAt is near due, and decides only the order.
 	deliverAt int64
 	id        queend.ID
@@ -44,7 +45,11 @@ func (m *model) fire() {
 			full[k.space] = true
 			continue
 		}
+		if t.encrypted && m.queues[k.space] == nil {
+			m.wasEncrypted = append(m.wasEncrypted, k.space)
+		}
 		if p := m.push([]pushItem{it}, t.producer)[0]; p.status == broker.PushQueued {
+			p.msg.encrypted = p.msg.encrypted || t.encrypted
 			p.msg.settleID(t.id)
 		}
 		if t.recurs {
@@ -53,6 +58,30 @@ func (m *model) fire() {
 			delete(m.timers, k)
 		}
 	}
+}
+
+// encrypts reports whether a queue has encryptionEnabled, or will if it is created implicitly (T27).
+func (m *model) encrypts(name string) bool {
+	if q := m.queues[name]; q != nil {
+		return q.opts.EncryptionEnabled
+	}
+	return slices.Contains(m.wasEncrypted, name)
+}
+
+func (m *model) hasTimers(queue string) bool {
+	return slices.ContainsFunc(sortedKeys(m.timers), func(k mKey) bool { return k.space == queue })
+}
+
+func (m *model) noteDeletion(q *mQueue) {
+	m.wasEncrypted = slices.DeleteFunc(m.wasEncrypted, func(name string) bool { return name == q.name })
+	if q.opts.EncryptionEnabled && m.hasTimers(q.name) {
+		m.wasEncrypted = append(m.wasEncrypted, q.name)
+	}
+}
+
+// forgetDeletions follows every round of firing.
+func (m *model) forgetDeletions() {
+	m.wasEncrypted = slices.DeleteFunc(m.wasEncrypted, func(name string) bool { return m.queues[name] != nil || !m.hasTimers(name) })
 }
 
 // firingIsUnsure reports whether the rules leave open what firing the due timers does. They may take

@@ -72,6 +72,7 @@ func (m *model) settleTimers(items []timerItem, producer *string, got []broker.T
 		if t.recurs && old != nil && old.recurs && old.due <= now && t.due == nextSlot(now) { // T26
 			t.due = old.due
 		}
+		t.encrypted = m.rules.Encrypts && m.encrypts(k.space)
 		m.timers[k] = t
 	}
 	return nil
@@ -80,6 +81,7 @@ func (m *model) settleTimers(items []timerItem, producer *string, got []broker.T
 // settleDelayed adds the timer of a delayed item, whose key is its message id (T20).
 func (m *model) settleDelayed(t *mTimer, id queend.ID) {
 	t.id, t.item.Txn, t.item.Delay = id, orText(t.item.Txn, id.String()), 0
+	t.encrypted = m.rules.Encrypts && m.encrypts(t.item.Queue)
 	m.timers[mKey{t.item.Queue, id.String()}] = t
 }
 
@@ -98,6 +100,7 @@ func (h *harness) fireWith(work func() error) error {
 	if !h.m.noFiring {
 		h.m.fire()
 	}
+	h.m.forgetDeletions()
 	return work()
 }
 
@@ -106,6 +109,7 @@ func (h *harness) maintain() error {
 	if h.m.noFiring || !h.firingIsUnsure(true) {
 		return h.fireWith(h.b.Maintain)
 	}
+	h.m.forgetDeletions()
 	return cmp.Or(switchOp{NoFiring: true}.run(h), h.b.Maintain(), switchOp{}.run(h))
 }
 
@@ -129,7 +133,7 @@ func (h *harness) verifyTimers() error {
 			return fmt.Errorf("timer %v is missing (error: %w)", k, err)
 		}
 		t.id, t.deliverAt = cmp.Or(t.id, got.MessageID), cmp.Or(t.deliverAt, got.DeliverAt)
-		if got.MessageID != t.id || got.DeliverAt != t.deliverAt || !near(got.DeliverAt, t.due) || string(got.TxnID) != t.item.Txn || got.Attempts != 0 {
+		if got.MessageID != t.id || got.DeliverAt != t.deliverAt || !near(got.DeliverAt, t.due) || string(got.TxnID) != t.item.Txn || got.Attempts != 0 || got.Encrypted != t.encrypted {
 			return fmt.Errorf("timer %+v, want %+v", *got, *t)
 		}
 	}

@@ -14,7 +14,7 @@ import (
 func (s *testBroker) importLines(lines ...string) (output string) {
 	c, screen := onScreen(0, "QUEEND_URL="+s.url)
 	c.stdin = strings.NewReader(strings.Join(lines, "\n"))
-	assert.Equal(s.t, c.run([]string{"import"}), exit.OK, screen)
+	assert.Equal(s.T, c.run([]string{"import"}), exit.OK, screen)
 	return screen.String()
 }
 
@@ -39,7 +39,7 @@ func TestAnInstantStaysAnInstantThroughScheduleExportAndImport(t *testing.T) {
 	t.Parallel()
 	source, target := newTestBroker(t), newTestBroker(t)
 	at := time.Now().Add(time.Hour).UTC().Format("2006-01-02T15:04:05")
-	source.do("timer", "schedule", "q", "k", "1", "-at", at+"Z")
+	source.do("timer schedule q k 1 -at " + at + "Z")
 	target.importLines(source.do("export"))
 	target.contains(target.do("export"), `"deliverAt":"`+at+`.000000Z"`)
 }

@@ -101,7 +101,8 @@ func queueDeleteCommand(c *console) *cli.Command {
 	r := c.newRemote("queue delete", "QUEUE", "delete a queue with its messages and groups",
 		`Deletes a queue with its messages, dead letters, options and the positions of its
 groups. The next push or pop creates it again, with the default options. So does a
-pending timer or delayed message, unless -timers cancels it.`+confirmHelp)
+pending timer or delayed message, unless -timers cancels it. While those are pending,
+an encrypted queue comes back encrypted.`+confirmHelp)
 	var withTimers bool
 	r.boolFlag(&withTimers, "timers", "also cancel the timers and delayed messages, even if the queue does not exist")
 	g := r.guard()
@@ -114,7 +115,7 @@ pending timer or delayed message, unless -timers cancels it.`+confirmHelp)
 		}
 		timers, found := r.pendingTimers(name)
 		if !withTimers {
-			r.noteTimersStay(name, timers.Timers, "the next that is due will create the queue again, with the default options")
+			r.noteTimersStay(name, timers.Timers, "the next that is due will create the queue again, with the default options apart from encryption")
 		}
 		if missing && (!withTimers || !found) {
 			return r.failed(err)
