@@ -26,7 +26,7 @@ func randomChange(r *rand.Rand, s *State) Event {
 	case 1:
 		return &TimerGone{k}
 	case 2:
-		return &TimerSet{Timer{Key: k, Due: r.Int64N(5), RetryAt: r.Int64N(5), Body: Address{queend.PartitionID(r.IntN(3)), 1}}}
+		return &TimerSet{Timer{Key: k, Due: r.Int64N(5), RetryAt: r.Int64N(5), BodyBytes: 64, Body: Address{queend.PartitionID(r.IntN(3)), 1}}}
 	case 3:
 		return &SwitchesSet{Switches{NoFiring: r.IntN(2) == 0}}
 	default:
