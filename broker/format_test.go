@@ -378,9 +378,11 @@ func opensWhole(t *testing.T, path string) {
 	if got, want := r.deadLetters(), "a:side c:poison b:still-none"; got != want {
 		t.Errorf("dead letters %q, want %q", got, want)
 	}
-	added := int64(len(slices.DeleteFunc(slices.Clone(want), func(line string) bool { return !strings.HasPrefix(line, "reservation ") })))
-	keyed := int64(len(slices.DeleteFunc(slices.Clone(want), func(line string) bool { return !strings.HasPrefix(line, "metadata ") })))
-	if got := r.traffic(); got.PushMessages != 19+4*added+2*keyed || got.AckFailed != 4+2*added { // populateFormat2 and populateFormat4 add these
+	count := func(prefix string) int64 {
+		return int64(len(slices.DeleteFunc(slices.Clone(want), func(line string) bool { return !strings.HasPrefix(line, prefix) })))
+	}
+	two, four, five := count("reservation "), count("metadata "), count("errors of ") // the calls of populateFormat2, 4 and 5
+	if got := r.traffic(); got.PushMessages != 19+4*two+2*four+4*five || got.AckFailed != 4+2*two+five {
 		t.Errorf("traffic: %+v", got)
 	}
 	r.flushed()
