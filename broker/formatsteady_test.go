@@ -33,6 +33,9 @@ func steadyInventory(s *state.State) (lines []string) {
 
 // populateFormat5 stores what format 5 adds, under names that end with a stage.
 func (r *rig) populateFormat5(stage string) {
+	r.switchTo(Switches{})
+	r.populateMovedTimer("moved-" + stage)
+	r.populateEncryptedName("deleted-" + stage)
 	r.populateWorkerErrors("errors-" + stage)
 	r.populateClock("clock-" + stage)
 }
