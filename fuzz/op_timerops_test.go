@@ -123,9 +123,13 @@ func (m *model) fireNow(k mKey) (fired broker.TimerFired, refusal broker.ErrorCo
 	case m.rejects([]pushItem{it}, true):
 		return fired, broker.CodeQueueFull
 	}
+	if t.encrypted && m.queues[k.space] == nil {
+		m.wasEncrypted = append(m.wasEncrypted, k.space)
+	}
 	p := m.push([]pushItem{it}, t.producer)[0]
 	fired.TxnID, fired.Duplicate = []byte(it.Txn), p.status != broker.PushQueued
 	if !fired.Duplicate {
+		p.msg.encrypted = p.msg.encrypted || t.encrypted
 		p.msg.settleID(t.id)
 	}
 	if t.recurs {

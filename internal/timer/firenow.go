@@ -60,7 +60,7 @@ func (svc *Service) fireEarly(ctx context.Context, t *stored) (Fired, error) {
 	if t.body.Cron != "" {
 		// This is no slot's transaction id, so deduplication drops neither this message nor a slot's.
 		f.item.TxnID = fmt.Appendf(nil, "%s@now-%s", t.body.TxnID, t.body.ID)
-		f.recurs, f.next, fired.Next = true, due, due
+		f.recurs, f.idle, f.next, fired.Next = true, false, due, due
 	}
 	fired.TxnID = bytes.Clone(f.item.TxnID)
 	envelopes := svc.producer.EncryptAhead(t.Tenant, func(yield func(*produce.PushItem) bool) { yield(&f.item) })
