@@ -55,6 +55,9 @@ type searchTimersOp struct {
 }
 
 func (o searchTimersOp) run(h *harness) error {
+	if h.Steps { // such a sequence has timers of its own, which verifyTimers would count
+		return nil
+	}
 	if err := h.verifyTimers(); err != nil { // it learns the exact due times
 		return err
 	}
