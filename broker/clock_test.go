@@ -271,7 +271,7 @@ func TestA18_ADamagedAnchorIsIgnored(t *testing.T) {
 	path := filepath.Join(c.cfg.Dir, "LOCK")
 	anchor, err := os.ReadFile(path)
 	c.must(err)
-	c.must(os.WriteFile(path, bytes.Replace(anchor, []byte(" 0 "), []byte(" 9000000000 "), 1), 0o600))
+	c.must(os.WriteFile(path, bytes.Replace(anchor, []byte("boot0 0 "), []byte("boot0 9000000000 "), 1), 0o600))
 	c.start()
 	assert.Assert(t, !c.acquires("second"))
 }
@@ -341,4 +341,52 @@ func TestT25_AJumpIntoATimeThatHasPassedFiresNothing(t *testing.T) {
 	c.set(-Hour)
 	c.runMinutes(1)
 	assert.Equal(t, c.slots(), "08:01 07:02")
+}
+
+func TestT25_ATimerResumesIfAFastBootIsCorrectedDuringARestart(t *testing.T) {
+	t.Parallel()
+	for name, reboots := range map[string]int{"restart": 0, "reboot": 1} {
+		t.Run(name, func(t *testing.T) {
+			c := newClockRig(t, 0)
+			c.register("* * * * *")
+			c.boots++
+			c.restartWith(Hour)
+			c.restartWith(Hour)
+			c.boots += reboots
+			c.restartWith(0)
+			c.runMinutes(2)
+			assert.Equal(t, c.slots(), "09:00 08:01 08:02")
+		})
+	}
+}
+
+func TestT25_ABriefStepBackFiresNoSlotFromBeforeTheTimer(t *testing.T) {
+	c := newClockRig(t, 0)
+	c.register("50 7 * * *")
+	c.set(-Hour)
+	c.set(0)
+	assert.Equal(t, c.slots(), "")
+	c.run(Day)
+	assert.Equal(t, c.slots(), "07:50")
+}
+
+func TestA18_APurgeRemovesWhatItsDryRunHasCounted(t *testing.T) {
+	c := newClockRig(t, 0)
+	c.push("a")
+	c.set(-Hour)
+	c.push("b")
+	counted, err := c.b.Purge(c.Context(), PurgeRequest{Tenant: DefaultTenant, Queue: "q", DryRun: true})
+	c.must(err)
+	c.push("spared")
+	_, err = c.b.Purge(c.Context(), PurgeRequest{Tenant: DefaultTenant, Queue: "q", Before: &counted.Before})
+	c.must(err)
+	c.consumeAll().want("spared")
+}
+
+func TestA18_NoTimeIsShownAfterTheYear9999(t *testing.T) {
+	c := newClockRig(t, 0)
+	c.kv(KVOp{Kind: KVPut, Namespace: "n", Key: "k", Value: "1", TTLSeconds: 1 << 50})
+	c.set(Hour)
+	expires := c.kv(KVOp{Kind: KVGet, Namespace: "n", Key: "k"})[0].Row.Expires
+	assert.Equal(t, time.UnixMicro(c.b.Clock().Wall(expires)).UTC().Year(), 9999)
 }

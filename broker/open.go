@@ -38,7 +38,7 @@ func open(cfg Config, replica *engine.Replica) (*Broker, error) {
 		return nil, err
 	}
 	if replica == nil {
-		b.engine.StartClock(b.store.Anchors())
+		b.store.StartClock()
 	}
 	if b.restore(); replica == nil {
 		b.startPlanning()
@@ -69,7 +69,6 @@ func (b *Broker) restore() {
 
 // startPlanning does the part of a start that may write, which a follower leaves until it leads.
 func (b *Broker) startPlanning() {
-	b.engine.Locked(b.engine.NoteStart)
 	b.engine.NoteClockStep()
 	b.streams.Start()
 	b.telemetry.InitTraces()

@@ -136,7 +136,8 @@ func (r *Replica) TakeOver(wall, margin int64) queend.LSN {
 func (r *Replica) Serve() {
 	r.engine.Locked(func() {
 		// Until the log has a timestamp after the step, the next leader would move the leases by it again.
-		if r.engine.StepClock(r.step); r.moved {
+		r.engine.StepClock(r.step)
+		if r.engine.NoteDowntime(); r.moved {
 			r.engine.CommitWithTime(r.engine.Begin())
 		}
 	})

@@ -138,7 +138,7 @@ func TestST57_TheReadOfAnotherRunnerDoesNotAdmitAStaleFlush(t *testing.T) {
 		w.flush(fresh, CycleSkipped) // it cannot be told from the other
 		w.read()
 		w.flush(stale, CycleSkipped)
-		w.closes(0)
+		w.closes(1)
 	})
 }
 
@@ -150,7 +150,7 @@ func TestST57_TwoStaleFlushesDoNotConfirmEachOther(t *testing.T) {
 		w.flush(first, CycleSkipped)
 		w.read()
 		w.flush(second, CycleSkipped)
-		w.closes(2)
+		w.closes(3)
 	})
 }
 
@@ -165,6 +165,31 @@ func TestST57_ARepeatedFlushYieldsAfterAnotherRunnerHasRead(t *testing.T) {
 	})
 }
 
+func TestST57_ARepeatedFlushYieldsBetweenTheTicksOfAnotherRunner(t *testing.T) {
+	forWindowsAndSessions(t, func(w *windowRig) {
+		stale := w.read()
+		w.batch()
+		fresh := w.read()
+		w.flush(stale, CycleSkipped) // its response is lost
+		w.flush(fresh, CycleSkipped)
+		w.read()
+		w.flush(stale, CycleSkipped)
+		w.closes(2)
+	})
+}
+
+func TestST57_ARowThatIsNoWindowCanAlwaysBeDeleted(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	at := StreamAddress{Query: r.registerStream(DefaultTenant, "counts", "h").Query, Partition: streamPartition}
+	set := &StreamCycle{Address: at, Ops: []StreamOp{{Key: "k", Value: []byte("1")}}}
+	r.streamCycle(DefaultTenant, set, CycleCommitted)
+	_, err := r.streamRows(at)
+	r.must(err)
+	r.streamCycle(DefaultTenant, set, CycleCommitted)
+	r.streamCycle(DefaultTenant, &StreamCycle{Address: at, Ops: []StreamOp{{Key: "k"}}}, CycleCommitted)
+}
+
 func TestST57_AFlushYieldsIfItsRowWasClosedAndOpenedAgain(t *testing.T) {
 	forWindowsAndSessions(t, func(w *windowRig) {
 		w.batch()
@@ -172,7 +197,7 @@ func TestST57_AFlushYieldsIfItsRowWasClosedAndOpenedAgain(t *testing.T) {
 		w.closes(0)
 		w.batch()
 		w.flush(stale, CycleSkipped)
-		w.closes(1) // that flush may have been a repeat of the one that committed, so another may follow
+		w.closes(2) // that flush may have been a repeat of the one that committed, so another may follow
 	})
 }
 

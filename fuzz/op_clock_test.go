@@ -40,7 +40,7 @@ func namesInstant(o op) bool {
 		return slices.ContainsFunc(o.Items, func(it pushItem) bool { return it.Delay != 0 })
 	case txnOp:
 		return len(o.Riders.Timers) > 0 || slices.ContainsFunc(o.Parts, func(p txnPartOp) bool { return p.Push != nil && p.Push.Delay != 0 })
-	case setBackOp, seekOp, purgeOp, subscribeOp, timersOp, switchOp:
+	case setBackOp, seekOp, purgeOp, subscribeOp, timersOp, switchOp, searchTimersOp:
 		return true
 	}
 	return false

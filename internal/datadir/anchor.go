@@ -7,30 +7,36 @@ import (
 	"strings"
 )
 
-// An anchor ties the broker's steady clock to the uptime of the machine. The next process can then
-// tell how much time has passed, even if the system clock was set meanwhile. It is one line in LOCK:
+// Anchor ties the broker's steady clock to the uptime of the machine. The next process can then tell how
+// much time has passed, even if the system clock was set meanwhile. It is one line in LOCK: the fields
+// in their order and the CRC-32C of that text in hexadecimal, separated by spaces.
 //
-//	boot id, space, the steady time at the boot in microseconds, space, CRC-32C of both in hexadecimal
-//
-// It is not synced, copied or backed up, because it means nothing after the next boot.
+// It is not synced, copied or backed up, because the broker can do without it.
+type Anchor struct {
+	BootID   string
+	BootedAt int64 // in steady time
 
-func anchorLine(bootID string, bootedAt int64) string {
-	text := fmt.Sprintf("%s %d", bootID, bootedAt)
+	// The last downtime that only the system clock has measured, in steady time.
+	DownStart, DownEnd int64
+}
+
+func (a Anchor) line() string {
+	text := fmt.Sprintf("%s %d %d %d", a.BootID, a.BootedAt, a.DownStart, a.DownEnd)
 	return fmt.Sprintf("%s %08x\n", text, crc32.Checksum([]byte(text), crc32.MakeTable(crc32.Castagnoli)))
 }
 
-// Anchor returns the steady time at a boot, if an earlier process has saved it.
-func (d *Dir) Anchor(bootID string) (bootedAt int64, found bool, err error) {
+// Anchor returns what an earlier process has saved, or the zero value if that is missing or damaged.
+func (d *Dir) Anchor() (a Anchor, err error) {
 	text, err := io.ReadAll(io.NewSectionReader(d.lock, 0, 256))
-	if err != nil {
-		return 0, false, err
+	_, malformed := fmt.Sscan(string(text), &a.BootID, &a.BootedAt, &a.DownStart, &a.DownEnd)
+	if malformed != nil || !strings.HasPrefix(string(text), a.line()) {
+		return Anchor{}, err
 	}
-	_, scanErr := fmt.Sscan(string(text), new(string), &bootedAt)
-	return bootedAt, scanErr == nil && strings.HasPrefix(string(text), anchorLine(bootID, bootedAt)), nil
+	return a, err
 }
 
 // SetAnchor replaces the anchor.
-func (d *Dir) SetAnchor(bootID string, bootedAt int64) error {
-	_, err := d.lock.WriteAt([]byte(anchorLine(bootID, bootedAt)), 0)
+func (d *Dir) SetAnchor(a Anchor) error {
+	_, err := d.lock.WriteAt([]byte(a.line()), 0)
 	return err
 }

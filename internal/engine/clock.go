@@ -1,11 +1,13 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"sync/atomic"
 	"time"
 
 	"queend"
+	"queend/internal/datadir"
 	"queend/internal/state"
 )
 
@@ -64,39 +66,39 @@ func (e *Engine) KeepsTwoTimes() bool {
 	return e.Config.Wall != nil || e.Replica != nil || len(e.State.Clock.Steps()) > 0
 }
 
-// Anchors stores the steady time at which the machine has booted.
-type Anchors interface {
-	Anchor(bootID string) (bootedAt int64, found bool, err error)
-	SetAnchor(bootID string, bootedAt int64) error
-}
-
 // StartClock sets the steady clock of a single node after recovery. If the machine has run since the
 // last broker did, its uptime says how much time has passed. Otherwise only the system clock can.
 //
-// A failure of anchors is logged and is no reason not to start, because a full disk causes one.
-func (e *Engine) StartClock(anchors Anchors) {
+// An anchor that cannot be read or saved is no reason not to start, because a full disk causes that.
+func (e *Engine) StartClock(dir *datadir.Dir) {
 	read, boot := e.Config.Now(), e.Config.BootID
 	e.clock.set(read, read-e.State.Clock.Offset())
 	if boot == "" {
+		e.NoteDowntime()
 		return
 	}
-	bootedAt, found, err := anchors.Anchor(boot)
-	if found {
-		e.clock.set(read, bootedAt+read-e.Config.BootedAt)
+	saved, err := dir.Anchor()
+	if saved.BootID == boot {
+		e.clock.set(read, saved.BootedAt+read-e.Config.BootedAt)
 	}
-	e.Now() // which may move the clock up to the last timestamp
-	if err == nil {
-		err = anchors.SetAnchor(boot, e.Config.BootedAt+e.ClockLead())
+	e.NoteDowntime()
+	// An earlier downtime may cover the error of a fast clock whose correction is still to be logged.
+	down, steps := &e.clock.down, e.State.Clock.Steps()
+	unlogged := saved.DownEnd > 0 && (len(steps) == 0 || steps[len(steps)-1].At <= saved.DownStart)
+	if unlogged && (saved.BootID == boot || isSmall(down.End-down.Start)) {
+		*down = state.Span{Start: saved.DownStart, End: saved.DownEnd}
 	}
-	if err != nil {
-		e.Config.Log.Warn("clock: a step of the system clock during a restart will count as downtime", "error", err)
+	anchor := datadir.Anchor{BootID: boot, BootedAt: e.Config.BootedAt + e.ClockLead(), DownStart: down.Start, DownEnd: down.End}
+	if err = cmp.Or(err, dir.SetAnchor(anchor)); err != nil {
+		e.Config.Log.Warn("clock: a step of the system clock during a restart may count as downtime", "error", err)
 	}
 }
 
-// NoteStart records that no broker has run since the last record. The caller holds the lock.
-func (e *Engine) NoteStart() {
-	if last := e.State.LastTimestamp; last > 0 {
-		e.clock.down = state.Span{Start: last, End: e.Now()}
+// NoteDowntime records that no broker has run since the last record. The caller holds the lock, or is
+// alone.
+func (e *Engine) NoteDowntime() {
+	if last, now := e.State.LastTimestamp, e.Now(); last > 0 {
+		e.clock.down = state.Span{Start: last, End: now}
 	}
 }
 

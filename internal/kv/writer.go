@@ -146,13 +146,10 @@ func (w *Writer) Commit() (queend.LSN, error) {
 // Discard replaces the record by an empty one.
 func (w *Writer) Discard() { w.rec, w.changed, w.growth = state.NewRecord(w.Now()), nil, 0 }
 
-// lastExpiry is the end of the year 9999. Clients cannot read a later time.
-const lastExpiry = 253402300799 * state.Second
-
 // ExpiryAfter returns the expiry of a row that lives for some seconds from now, or for 0 forever.
 func (w *Writer) ExpiryAfter(seconds int64) int64 {
 	if seconds == 0 {
 		return state.Never
 	}
-	return min(w.Now()+min(seconds, lastExpiry/state.Second)*state.Second, lastExpiry)
+	return min(w.Now()+min(seconds, state.LastInstant/state.Second)*state.Second, state.LastInstant)
 }

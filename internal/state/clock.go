@@ -75,7 +75,7 @@ func (c *Clock) Wall(steady int64) int64 {
 	if next == 0 {
 		return steady + steps[0].From
 	}
-	return steady + steps[next-1].To
+	return min(steady+steps[next-1].To, max(steady, LastInstant))
 }
 
 // epoch is a span of steady time without a step.

@@ -14,6 +14,9 @@ const (
 // BeforeAll is a time before every message.
 const BeforeAll = math.MinInt64
 
+// LastInstant is the end of the year 9999. Clients cannot read a later time.
+const LastInstant = 253402300799 * Second
+
 // Never is a time that no clock reaches.
 const Never = int64(1)<<62 - 1
 

@@ -134,5 +134,5 @@ func (s *Store) Close() {
 	s.dir.Close()
 }
 
-// Anchors returns where the steady clock is saved for the next process.
-func (s *Store) Anchors() engine.Anchors { return s.dir }
+// StartClock sets the clock of a single node. It must follow Recover.
+func (s *Store) StartClock() { s.Engine.StartClock(s.dir) }

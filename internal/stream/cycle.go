@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -162,7 +163,7 @@ func (p *rowPlan) write(w *kv.Writer) {
 			w.Set(key, p.values[i], state.Never)
 			continue
 		}
-		if p.Ack == nil {
+		if p.Ack == nil && (p.flush.pushes || isWindow(op.Key)) {
 			stored, _ := p.svc.State.Rows.Get(key)
 			p.flush.changed = max(p.flush.changed, stored.Updated)
 		}
@@ -174,6 +175,9 @@ func (p *rowPlan) write(w *kv.Writer) {
 		w.Set(markerKey(partition), kv.Sealed{Value: "null"}, state.Never)
 	}
 }
+
+// isWindow reports whether a key is one under which the SDKs keep a window or a session (ST52).
+func isWindow(key string) bool { return strings.Contains(key, "\x1f") }
 
 // Yields applies ST57.
 func (p *rowPlan) Yields(leased bool) bool {

@@ -32,6 +32,7 @@ func discardedRows(listed state.Key) state.Key {
 
 // Sweep deletes the rows that a reset has discarded, and those of deleted partitions.
 func (svc *Service) Sweep() {
+	orphans := 0
 	for steps, more := 0, true; more && steps < sweepSteps && !svc.Stopping(); steps++ {
 		svc.Locked(func() {
 			svc.reads.rotate(svc.Now())
@@ -39,11 +40,14 @@ func (svc *Service) Sweep() {
 			if more && !svc.sweepDiscarded() {
 				var deleted int
 				deleted, more = svc.walkOrphans()
-				if deleted == 0 {
+				if orphans += deleted; deleted == 0 {
 					steps += fruitlessStepCost
 				}
 			}
 		})
+	}
+	if orphans > 0 {
+		svc.Config.Log.Info("stream state of deleted partitions removed", "rows", orphans)
 	}
 }
 

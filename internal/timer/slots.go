@@ -10,11 +10,13 @@ import (
 // future ones have had their turn, and must not fire again (T25).
 type slots struct {
 	*recurrence
-	shown []state.Span // by the system clock since the timer was created; see state.Clock.Shown
+	clock   *state.Clock
+	created int64        // in steady time
+	shown   []state.Span // by the system clock since the timer was created; see state.Clock.Shown
 }
 
 func (svc *Service) slotsOf(r *recurrence, created int64) slots {
-	return slots{r, svc.State.Clock.Shown(created)}
+	return slots{r, &svc.State.Clock, created, svc.State.Clock.Shown(created)}
 }
 
 // passedIn returns the index of a span in which a slot has had its turn, or -1. Every span but the first
@@ -44,12 +46,14 @@ func (s slots) after(wall int64) (slot int64, ok bool) {
 }
 
 // current returns the slot for which a timer fires that has been due since a slot. fires is false if the
-// clock has jumped over that slot, into a time whose slots have had their turn.
+// clock has jumped over that slot, back into a time that it has shown before.
 func (s slots) current(due, now int64) (slot int64, fires bool) {
-	if latest := s.latest(due, now); s.passedIn(latest) < 0 {
-		return latest, true
+	latest := s.latest(due, now)
+	if s.passedIn(latest) >= 0 {
+		return due, s.passedIn(due) >= 0 // the timer was held back when that slot had its turn
 	}
-	return due, s.passedIn(due) >= 0 // the timer was held back when that slot had its turn
+	predatesTimer := len(s.shown) > 0 && latest < s.shown[0].Start && s.clock.Steady(latest) < s.created
+	return latest, !predatesTimer
 }
 
 // passOver moves the timers that have no slot to fire for to their next one, and returns the others.
