@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"gotest.tools/v3/assert"
@@ -99,4 +100,27 @@ func (r *rig) populateMovedTimer(queue string) {
 	r.applyTimers(kept, wasted)
 	r.applyTimers(TimerOp{Cancel: true, Queue: queue, Key: "wasted"})
 	r.compactTimers()
+}
+
+// A firing leaves out a timer whose body has moved since it was read, and later timers would overtake it.
+func TestCompactionKeepsTheOrderOfTimersThatAreFiring(t *testing.T) {
+	r := newRig(t)
+	keys := series("m", 5000)
+	for from := 0; from < len(keys); from += 250 {
+		var ops []TimerOp
+		for i := from; i < from+250; i++ { // compaction goes by key, which is not the order of firing
+			op := timerOp(keys[i], 0)
+			op.Key, op.Instant, op.Delay = rand.Text(), true, r.now+Day+int64(i)*Millisecond
+			ops = append(ops, op)
+		}
+		r.applyTimers(append(ops, bulkyTimer("wasted", Day))...)
+		r.applyTimers(bulkyTimer("wasted", Day))
+	}
+	r.applyTimers(TimerOp{Cancel: true, Queue: "q", Key: "wasted"})
+	r.pass(Day + Minute)
+	compacted := make(chan error)
+	go func() { compacted <- r.b.timers.Compact() }()
+	r.must(r.b.FireTimers())
+	r.must(<-compacted)
+	r.consumeAll().want(strings.Join(keys, " "))
 }

@@ -9,7 +9,7 @@ import (
 	"queend/internal/state"
 )
 
-// The body of a replaced or cancelled timer stays in its partition, and messages can be removed only from
+// The body of a fired, replaced or cancelled timer stays in its partition, and messages can be removed only from
 // the front. A partition that is mostly such waste is therefore compacted: the bodies that are in use are
 // appended again, and everything before them is removed. The store then frees the space, as it does
 // after retention.
@@ -26,8 +26,8 @@ const (
 // cuts are the offsets before which partitions of bodies are to be removed.
 type cuts map[queend.PartitionID]queend.Offset
 
-// Compact does a round of compaction, at most once in compactInterval. It runs beside Fire, and holds the
-// lock for a bounded number of partitions or timers at a time.
+// Compact does a round of compaction, at most once in compactInterval. It holds the lock for a bounded
+// number of partitions or timers at a time, and keeps Fire waiting only while it moves one batch.
 //
 // The old bodies are removed only by the next round, so that a listing in progress still finds them.
 func (svc *Service) Compact() error {
@@ -122,11 +122,14 @@ func (svc *Service) vacate(at cuts) (done bool, err error) {
 	return err == nil, err
 }
 
-// move stores bodies of a total size again, and waits until that is durable.
+// move stores bodies of a total size again, and waits until that is durable. No timer fires meanwhile:
+// a firing leaves out a timer whose body has moved since it was read, so later ones would overtake it (T9).
 func (svc *Service) move(timers []state.Timer, size int64, at cuts) error {
 	if len(timers) == 0 {
 		return nil
 	}
+	svc.firing.Lock()
+	defer svc.firing.Unlock()
 	release, err := svc.Admit(context.Background(), size)
 	if err != nil {
 		return err

@@ -31,7 +31,7 @@ type Service struct {
 	cleanupAt int64      // when Fire next looks for unused partitions; firing guards it
 	wheelKind uint8
 
-	compacting sync.Mutex                         // held during Compact, and taken before the state lock
+	compacting sync.Mutex                         // held during Compact, and taken before firing
 	compactAt  int64                              // when its next round may begin; compacting guards it
 	vacated    cuts                               // by its last round; likewise
 	unmovable  map[queend.PartitionID]state.Timer // one whose body cannot be read; likewise
