@@ -201,3 +201,27 @@ func TestLossesAreForgottenWithTheirGroupOrQueue(t *testing.T) {
 	r.must(err)
 	r.wantLosses("")
 }
+
+func TestAFullQueueDropsNothingOfAGroupFromBeforeItsStart(t *testing.T) {
+	r := startingWithinARun(t)
+	r.reopen() // only the disk now knows where the group starts
+	r.options(func(o *Options) { o.MaxMessages, o.DropOldest = 2, true })
+	r.push("e")
+	r.wantLosses("")
+	r.push("f")
+	r.wantLosses("late/dropOldest=1")
+}
+
+func TestAFullQueueDropsFromADamagedFileAlthoughItsLossCannotBeCountedExactly(t *testing.T) {
+	r := startingWithinARun(t)
+	r.close()
+	flip(t, byName(t, filepath.Join(r.cfg.Dir, "segments"))[0], 30)
+	r.open()
+	r.options(func(o *Options) { o.MaxMessages, o.DropOldest, o.DedupWindowSeconds = 2, true, 0 })
+	r.push("e")
+	_ = r.b.capacity.Run() //nolint:errcheck // it reports the damage
+	r.push("f")
+	if got := r.b.Losses(); len(got) != 1 || got[0].Messages != 4 {
+		t.Errorf("%+v", got)
+	}
+}

@@ -24,10 +24,11 @@ type Service struct {
 	store  *store.Store
 	losses *loss.Counter
 
-	backlogs map[*state.Queue]*backlog
-	changing *state.Partition // its last change has not been counted yet
-	detached *backlog         // between QueueChanging and QueueChanged
-	overfull []*backlog       // may have to drop messages
+	backlogs   map[*state.Queue]*backlog
+	readFailed bool             // in the last Run; damage must not stop the dropping, so estimated positions will do
+	changing   *state.Partition // its last change has not been counted yet
+	detached   *backlog         // between QueueChanging and QueueChanged
+	overfull   []*backlog       // may have to drop messages
 
 	// Signal receives when Run has work.
 	Signal chan struct{}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"queend"
+	"queend/internal/delivery"
 	"queend/internal/engine"
 	"queend/internal/loss"
 	"queend/internal/store"
@@ -54,6 +55,7 @@ func (svc *Service) Run() (err error) {
 		})
 		err = lookup.Load()
 	}
+	svc.Locked(func() { svc.readFailed = err != nil })
 	svc.Report(engine.JobOverflow, err)
 	return err
 }
@@ -77,6 +79,16 @@ func (svc *Service) dropOldest(lookup *store.IDLookup, b *backlog) (done bool) {
 	starts := map[queend.PartitionID]queend.Offset{}
 	for step := 0; step < dropSteps && b.overflows(); step++ {
 		s := b.oldest[0]
+		if _, begun := starts[s.partition.ID]; !begun && !svc.readFailed {
+			// An estimated position would count messages from before a group's start as lost.
+			if !delivery.LearnPositions(lookup, s.partition) {
+				break
+			}
+			if first := firstUnconsumed(s.partition); first > s.from {
+				b.set(s.partition, first)
+				continue
+			}
+		}
 		if s.exact || len(b.oldest) == 1 {
 			starts[s.partition.ID] = s.from + 1
 			b.set(s.partition, s.from+1)

@@ -269,10 +269,7 @@ func (p *popPlan) updateHint(c *candidate, next queend.Offset) outcome {
 	if !learned {
 		return outcomeReady
 	}
-	if delivery.Of(c.group).Hints == nil {
-		delivery.Of(c.group).Hints = map[queend.PartitionID]delivery.Hint{}
-	}
-	delivery.Of(c.group).Hints[c.partition.ID] = hint
+	delivery.Of(c.group).SetHint(c.partition.ID, hint)
 	status, due := svc.delivery.ReadinessOf(c.partition, c.group, svc.Now())
 	if status == delivery.Waiting {
 		svc.delivery.Arm(c.partition, c.group, due)

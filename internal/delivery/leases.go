@@ -45,6 +45,9 @@ func (d *Dispatcher) PartitionRemoving(p *state.Partition) {
 			delete(Of(g).Moves, p.ID)
 		}
 	}
+	for _, g := range p.Queue.Groups {
+		delete(Of(g).Hints, p.ID)
+	}
 }
 
 func (d *Dispatcher) leaseHeld(p *state.Partition, g *state.Group, cur *state.Cursor) {
