@@ -5,12 +5,14 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
 	"time"
 
 	"queend/broker"
 	"queend/client"
 	"queend/internal/crontab"
 	"queend/internal/state"
+	"queend/internal/timer"
 )
 
 // keyedImport is the part of an importer that deals with timers and with the key-value store.
@@ -88,10 +90,41 @@ func (m *importer) addRow(v *exportLine, size int) error {
 		// A Duration cannot reach the year 9999. Rounding up means that no row expires early.
 		op.TTLSeconds = max((expires.UnixMicro()-time.Now().UnixMicro()+999_999)/1_000_000, 1)
 	}
+	if timer.TooDeep(op.Value) {
+		return m.storeDeepRow(&op)
+	}
 	if m.rows.add(op, m.location, size) {
 		return m.flush()
 	}
 	return nil
+}
+
+// storeDeepRow uses the route of a single key, whose body leaves a value two more levels than a batch.
+func (m *importer) storeDeepRow(op *client.KVOp) error {
+	body := map[string]any{"value": op.Value, "expect": 0, "forever": op.Forever}
+	if !op.Forever {
+		body["ttlSeconds"] = op.TTLSeconds
+	}
+	ctx, cancel := m.ctx(0)
+	defer cancel()
+	reply, err := m.Call(ctx, http.MethodPut, client.Path("api", "v1", "kv", op.Namespace, op.Key), nil, body)
+	if err != nil {
+		return err
+	}
+	var result client.KVResult
+	if err := json.Unmarshal(reply, &result); err != nil {
+		return err
+	}
+	m.countRow(&result)
+	return nil
+}
+
+func (m *importer) countRow(result *client.KVResult) {
+	if result.Applied {
+		m.keys++
+	} else {
+		m.knownKeys++
+	}
 }
 
 func timeOfMember(member, text string) (time.Time, error) {
@@ -104,11 +137,7 @@ func timeOfMember(member, text string) (time.Time, error) {
 func (m *importer) storeRows(ops []client.KVOp) error {
 	results, err := m.applyKV(ops)
 	for i := range results {
-		if results[i].Applied {
-			m.keys++
-		} else {
-			m.knownKeys++
-		}
+		m.countRow(&results[i])
 	}
 	return err
 }
