@@ -198,6 +198,7 @@ type groupPartition struct {
 	LastConsumed *httpx.Instant `json:"lastConsumedAt"` // not kept: always null
 	Consumed     int64          `json:"totalConsumed"`
 	Lag          int64          `json:"offsetLag"`
+	ForOthers    int64          `json:"reservedForOthers,omitempty"`
 	Seconds      int64          `json:"timeLagSeconds"`
 	Leased       bool           `json:"leaseActive"`
 }

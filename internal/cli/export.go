@@ -332,7 +332,7 @@ func (e *exporter) groups(queues []string) error {
 	if err != nil {
 		return err
 	}
-	cursors := map[string]map[string]client.GroupOnQueue{}
+	cursors := map[string]map[string]groupOnQueue{}
 	for i := range groups {
 		g := &groups[i]
 		if !slices.Contains(queues, g.QueueName) {
@@ -354,19 +354,32 @@ func (e *exporter) groups(queues []string) error {
 	return nil
 }
 
-func (e *exporter) group(name string) (map[string]client.GroupOnQueue, error) {
+// groupOnQueue is client.GroupOnQueue with the messages that a lag leaves out.
+type groupOnQueue struct {
+	Partitions []struct {
+		Partition                    string
+		OffsetLag, ReservedForOthers int64
+	}
+}
+
+func (e *exporter) group(name string) (queues map[string]groupOnQueue, err error) {
 	ctx, cancel := e.ctx(0)
 	defer cancel()
-	return e.Group(ctx, name)
+	segment := client.Path(name)
+	if name == "lagging" { // the escape tells this group from the report of that name
+		segment = "/%6Cagging"
+	}
+	err = e.Get(ctx, "/api/v1/consumer-groups"+segment, nil, &queues)
+	return queues, err
 }
 
 // cursors returns the offsets at which a group resumes. The lag is read after the end
 // of the partition, so a push in between can only move a cursor back. That causes a
 // redelivery, never a skipped message.
-func (e *exporter) cursors(queue string, g client.GroupOnQueue) (out []client.Cursor) {
+func (e *exporter) cursors(queue string, g groupOnQueue) (out []client.Cursor) {
 	for _, p := range g.Partitions {
 		if end, exported := e.ends[partitionName{queue, p.Partition}]; exported {
-			out = append(out, client.Cursor{Partition: p.Partition, Next: max(end-p.OffsetLag, 0)})
+			out = append(out, client.Cursor{Partition: p.Partition, Next: max(end-p.OffsetLag-p.ReservedForOthers, 0)})
 		}
 	}
 	return out

@@ -19,6 +19,7 @@ type LagRow struct {
 	Worker                  queend.ID // live lease; zero: none
 	Consumed                int64     // messages at or below the cursor, removed ones too; 0 before the first delivery
 	Lag                     int64     // messages
+	ForOthers               int64     // messages after the first of those that are reserved for other groups
 	TimeLag                 *int64    // age of the oldest pending message, microseconds; nil when caught up
 	OldestUnconsumed        *int64    // its timestamp
 }
@@ -29,6 +30,7 @@ type lagEntry struct {
 	partition     *state.Partition
 	worker        queend.ID
 	consumed, lag int64
+	forOthers     int64
 	oldest        int64 // timestamp of the first pending message, if lag > 0
 }
 
@@ -44,6 +46,7 @@ func (svc *Service) lagOf(lookup *store.IDLookup, g *state.Group, p *state.Parti
 	if s.pending == 0 {
 		return e, true
 	}
+	e.forOthers = int64(p.End-s.Next) - s.pending
 	e.oldest, ready = svc.store.TimestampOf(lookup, p, s.Next)
 	return e, ready
 }
@@ -51,7 +54,7 @@ func (svc *Service) lagOf(lookup *store.IDLookup, g *state.Group, p *state.Parti
 func (e *lagEntry) row(now int64) LagRow {
 	r := LagRow{
 		Group: e.group.Name, Queue: e.group.Queue.Name, Partition: e.partition.Name, PartitionID: e.partition.UUID, Worker: e.worker,
-		Consumed: e.consumed, Lag: e.lag,
+		Consumed: e.consumed, Lag: e.lag, ForOthers: e.forOthers,
 	}
 	if e.lag > 0 {
 		r.TimeLag, r.OldestUnconsumed = new(max(now-e.oldest, 0)), new(e.oldest)
@@ -67,7 +70,7 @@ func byAge(x, y lagEntry) int {
 }
 
 // LaggingPage lists the groups and partitions whose oldest unconsumed message is at least
-// minAge microseconds old, the oldest first, and counts them all. It takes 56 bytes for each
+// minAge microseconds old, the oldest first, and counts them all. It takes 64 bytes for each
 // row up to the end of the page.
 func (svc *Service) LaggingPage(ctx context.Context, tenant queend.ID, minAge int64, page scan.Page) (rows iter.Seq[LagRow], total int, err error) {
 	s := lagSearch{svc: svc, minAge: minAge, oldest: top[lagEntry]{limit: scan.PageEnd(page), compare: byAge}}

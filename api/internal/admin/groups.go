@@ -156,6 +156,9 @@ func appendGroupPartition(dst []byte, l *broker.LagRow) []byte {
 	dst = httpx.AppendNull(dst, "lastConsumedAt")
 	dst = httpx.AppendInt(dst, "totalConsumed", l.Consumed)
 	dst = httpx.AppendInt(dst, "offsetLag", l.Lag)
+	if l.ForOthers > 0 {
+		dst = httpx.AppendInt(dst, "reservedForOthers", l.ForOthers)
+	}
 	dst = httpx.AppendInt(dst, "timeLagSeconds", seconds)
 	return append(httpx.AppendBool(dst, "leaseActive", !l.Worker.IsZero()), '}')
 }
