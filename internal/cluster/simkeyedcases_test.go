@@ -49,6 +49,28 @@ func TestScriptedEachSlotFiresOnceAcrossFailoversT21(t *testing.T) {
 	})
 }
 
+// The leader is cut off when it has moved a body, before or after the followers have that record, or
+// when it has removed the old copy.
+func TestScriptedATimerOutlastsTheCompactionOfItsBody(t *testing.T) {
+	for _, lag := range []time.Duration{0, 50 * time.Millisecond, 7 * time.Second} {
+		t.Run(lag.String(), func(t *testing.T) {
+			script(t, func(s *sim, leader *simMember, _ []*simMember) {
+				s.do(s.createTimedQueue)
+				s.do(s.scheduleBesideWaste)
+				b := leader.serving()
+				last := b.stream.Last()
+				s.await(10*time.Second, "the body has moved", func() bool { return b.stream.Last() > last })
+				s.runFor(lag)
+				s.depose(leader)
+				s.runFor(15 * time.Second)
+				s.reconnect()
+				s.awaitAgreement()
+				s.do(s.auditTimers)
+			})
+		})
+	}
+}
+
 func TestScriptedInstantsFollowTheMajorityAndSpansDoNotCL15(t *testing.T) {
 	for name, elects := range map[string]bool{"within a term": false, "during an election": true} {
 		for _, step := range []time.Duration{time.Hour, -time.Hour} {

@@ -61,6 +61,25 @@ func (s *sim) schedule(recurs bool) *simTimer {
 	return t
 }
 
+// scheduleBesideWaste schedules a timer for the next minute, beside the large body of a cancelled one.
+func (s *sim) scheduleBesideWaste() {
+	t, ops := s.newTimer(false)
+	noise := make([]byte, 16<<10)
+	for i := range noise {
+		noise[i] = byte(s.random.Uint32())
+	}
+	ops[0].Delay = broker.Minute
+	ops = append(ops, broker.TimerOp{Queue: "wasted", Key: "k", TxnID: []byte("k"), Payload: noise, Delay: ops[0].Delay})
+	s.mustRequest("schedule", func(ctx context.Context, b *simBroker) error {
+		if _, err := b.replica.ApplyTimers(ctx, broker.DefaultTenant, nil, ops); err != nil {
+			return err
+		}
+		_, err := b.replica.CancelTimer(ctx, broker.DefaultTenant, "wasted", "k", nil)
+		return err
+	})
+	t.outcome = simDone
+}
+
 // useTimer is a client that schedules a timer, and sometimes races its firing with a cancel.
 func (s *sim) useTimer() {
 	t := s.schedule(s.chance(0.2))

@@ -21,8 +21,8 @@
 // of the log has covered. Other writes may be lost, but only as a suffix of the log.
 //
 // An image must also hold each acknowledged row, permit and timer. A timer has either fired once or
-// is pending, a transaction with riders and a stream cycle are whole or absent, and no version of a
-// row is given out twice.
+// is pending with its body, which a compaction may have moved. A transaction with riders and a stream
+// cycle are whole or absent, and no version of a row is given out twice.
 //
 // The tests also make each disk operation fail once with an I/O error, and fill the disk at each
 // step. A failed write is half done, and the data of a failed sync never becomes durable, even if

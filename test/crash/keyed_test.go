@@ -46,6 +46,28 @@ func (w *worker) keyed() bool {
 	return true
 }
 
+// compactTimers makes a compaction move the body of a timer, and then remove the old copy.
+func (s *session) compactTimers(name string) {
+	s.do(call{Op: "timer", Name: name, N: distant})
+	s.do(call{Op: "waste", N: distant})
+	for range 2 {
+		s.advance(6)
+		s.do(call{Op: "maintain"})
+	}
+}
+
+// waste leaves the body of a cancelled timer behind, which is large enough to start a compaction.
+func (r *rig) waste(ctx context.Context, c *call) error {
+	op := broker.TimerOp{
+		Queue: "wasted", Key: "k", TxnID: []byte("k"), Payload: []byte(largePayload("")[:16<<10]), Delay: c.N * broker.Second,
+	}
+	if _, err := r.b.ApplyTimers(ctx, broker.DefaultTenant, nil, []broker.TimerOp{op}); err != nil {
+		return err
+	}
+	_, err := r.b.CancelTimer(ctx, broker.DefaultTenant, op.Queue, op.Key, nil)
+	return err
+}
+
 func (c *call) putOp() []broker.KVOp {
 	return []broker.KVOp{{Kind: broker.KVPut, Namespace: keySpace, Key: c.Name, Value: payload(c.Name)}}
 }
@@ -90,6 +112,8 @@ func (r *rig) keyed(ctx context.Context, c *call, out *reply) (err error) {
 		_, err = r.b.Push(ctx, tenant, nil, items)
 	case "riders":
 		err = r.riders(ctx, c, out)
+	case "waste":
+		err = r.waste(ctx, c)
 	case "set-back":
 		err = r.setBack(ctx, c)
 	case "cycle":

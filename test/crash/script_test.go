@@ -69,7 +69,8 @@ func work(s *session, rounds int) {
 				s.do(c)
 			}
 		}
-		if round == rounds-1 { // last, because it needs format 5
+		if round == rounds-1 { // last, because they need format 5
+			s.compactTimers(id("moved", 0))
 			s.do(call{Op: "set-back", Name: id("set-back", 0)})
 		}
 		s.do(call{Op: "maintain"})
