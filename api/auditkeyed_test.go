@@ -7,13 +7,19 @@ import (
 	"testing"
 )
 
-// adds sends a request such as "POST /kv […]", and checks the entries that it adds to the trail.
-func (h *testServer) adds(byOperator bool, request string, want ...string) {
+// perform sends a request such as "POST /kv […]".
+func (h *testServer) perform(request string, headers ...string) response {
 	h.t.Helper()
 	method, rest, _ := strings.Cut(request, " ")
 	path, body, _ := strings.Cut(rest, " ")
+	return h.do(method, "/api/v1"+path, body, headers...)
+}
+
+// adds performs a request, and checks the entries that it adds to the trail.
+func (h *testServer) adds(byOperator bool, request string, want ...string) {
+	h.t.Helper()
 	before := len(h.trail(""))
-	got := h.do(method, "/api/v1"+path, body, "X-Queen-Audit", fmt.Sprint(byOperator))
+	got := h.perform(request, "X-Queen-Audit", fmt.Sprint(byOperator))
 	added := h.trail("")
 	added = added[:len(added)-before]
 	slices.Reverse(added)
@@ -96,4 +102,49 @@ func TestAnOperatorsWriteIsAuditedOnEveryPath(t *testing.T) {
 			t.Errorf("%q", got)
 		}
 	})
+}
+
+func TestADeleteThatWasTypedByHandIsAudited(t *testing.T) {
+	h := served(t)
+	f := func(entries int, headers ...string) {
+		t.Helper()
+		before := len(h.trail(""))
+		for _, request := range []string{putKey, "DELETE /kv/n/k", setTimeout, "DELETE /timers/q/k"} {
+			h.perform(request, headers...)
+		}
+		if added := len(h.trail("")) - before; added != entries {
+			t.Errorf("%q: %d entries, want %d", headers, added, entries)
+		}
+	}
+	for _, tool := range []string{"curl/8.5.0", "Wget/1.21.4", "HTTPie/3.2.2", "PostmanRuntime/7.39.0"} {
+		f(2, "User-Agent", tool)
+	}
+	for _, library := range []string{"node", "python-httpx/0.27.0", "Go-http-client/1.1", "GuzzleHttp/7 curl/8.5.0"} {
+		f(0, "User-Agent", library)
+	}
+	f(0, "User-Agent", "curl/8.5.0", "X-Queen-Audit", "false")
+	f(4, "User-Agent", "curl/8.5.0", "X-Queen-Audit", "true")
+}
+
+func TestAKeyedChangeThatTimesOutIsRecordedAsUncertain(t *testing.T) {
+	m := newMember(t, impatient)
+	m.lead()
+	m.adds(false, putKey)
+	const key = ` - - - {"key":"k","namespace":"n"} uncertain`
+	for request, want := range map[string]string{
+		putKey:               "kv.put" + key,
+		"DELETE /kv/n/k":     "kv.delete" + key,
+		acquireLock:          `lock.acquire - - - {"name":"l","owner":"o"} uncertain`,
+		setTimeout:           `timer.schedule q - - {"timerKey":"k"} uncertain`,
+		"DELETE /timers/q/k": `timer.cancel q - - {"timerKey":"k"} uncertain`,
+		`POST /transaction {"kv":[{"op":"put","ns":"n","key":"k","value":1,"forever":true}]}`: "kv.put" + key,
+	} {
+		before := len(m.trail(""))
+		m.log.cut.Store(true)
+		got := m.perform(request, "X-Queen-Audit", "true")
+		m.log.cut.Store(false)
+		if trail := m.trail(""); got.status != 503 || len(trail) != before+1 || trail[0] != want {
+			t.Errorf("%s: %d %s\nhas  %q\nwant %q", request, got.status, got.body, trail, want)
+		}
+	}
 }

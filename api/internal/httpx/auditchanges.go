@@ -1,6 +1,7 @@
 package httpx
 
 import (
+	"bytes"
 	"maps"
 
 	"github.com/valyala/fasthttp"
@@ -22,10 +23,23 @@ type Change struct {
 	Details map[string]any // never a value or a payload
 }
 
-// ByOperator reports whether the client has asked for its changes to be recorded.
+// ByOperator reports whether the changes of the request are an operator's. auditHeader decides that.
+// Without it, only a DELETE from a tool that people use by hand is. Neither the route nor the role
+// could tell, because SDKs cancel timers with DELETE, and applications may have the role admin.
 func (r *Request) ByOperator() bool {
-	value := r.Ctx.Request.Header.Peek(auditHeader)
-	return len(value) > 0 && string(value) != "false" && string(value) != "0"
+	h := &r.Ctx.Request.Header
+	if value := h.Peek(auditHeader); len(value) > 0 {
+		return string(value) != "false" && string(value) != "0"
+	}
+	return h.IsDelete() && isHandTool(h.UserAgent())
+}
+
+func isHandTool(userAgent []byte) bool {
+	switch product, _, _ := bytes.Cut(userAgent, []byte("/")); string(product) {
+	case "curl", "Wget", "HTTPie", "PostmanRuntime":
+		return true
+	}
+	return false
 }
 
 // AuditChanges makes one entry for each action among changes, and waits until they are durable. A
