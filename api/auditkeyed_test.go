@@ -148,3 +148,18 @@ func TestAKeyedChangeThatTimesOutIsRecordedAsUncertain(t *testing.T) {
 		}
 	}
 }
+
+func TestTheEndOfAJobIsRecordedEvenIfItTimesOut(t *testing.T) {
+	m := newMember(t, impatient)
+	m.lead()
+	for _, cancel := range []string{"DELETE /timers/q/k", `POST /timers [{"op":"cancel","queue":"q","timerKey":"k"}]`} {
+		m.adds(false, "POST /timers "+cronOp("k", "@daily"))
+		before := len(m.trail(""))
+		m.log.cut.Store(true)
+		m.perform(cancel)
+		m.log.cut.Store(false)
+		if trail := m.trail(""); len(trail) != before+1 || trail[0] != `timer.cancel q - - {"cron":"@daily","timerKey":"k"} uncertain` {
+			t.Errorf("%s: %q", cancel, trail)
+		}
+	}
+}

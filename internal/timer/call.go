@@ -80,12 +80,13 @@ func (svc *Service) Apply(ctx context.Context, tenant queend.ID, producer *strin
 func (svc *Service) Cancel(ctx context.Context, tenant queend.ID, queue, key string, txn []byte) (Result, error) {
 	c := &Call{svc: svc, tenant: tenant, ops: []Op{{Cancel: true, Queue: queue, Key: key, TxnID: txn}}, results: make([]Result, 1)}
 	results, err := c.run(ctx)
-	if err != nil {
+	if results == nil {
 		return Result{}, err
 	}
-	return results[0], nil
+	return results[0], err
 }
 
+// run returns results together with an error if the change was made, but is not known to be durable.
 func (c *Call) run(ctx context.Context) ([]Result, error) {
 	var lsn queend.LSN
 	var refused error

@@ -11,22 +11,23 @@ func Changes(r *httpx.Request, ops []broker.TimerOp, results []broker.TimerResul
 	byOperator := r.ByOperator()
 	for i := range ops {
 		op, res := &ops[i], broker.TimerResult{}
-		if err == nil {
+		if results != nil { // also after an error, if only the wait for the disk has failed
 			res = results[i]
 		}
-		if res.Status == broker.TimerAbsent || !byOperator && res.Cron == "" {
+		if err == nil && res.Status == broker.TimerAbsent || !byOperator && res.Cron == "" {
 			continue
 		}
-		change := httpx.Change{Action: "timer.schedule", Queue: op.Queue, Details: map[string]any{"timerKey": op.Key}}
+		details := map[string]any{"timerKey": httpx.ShortDetail(op.Key)}
+		change := httpx.Change{Action: "timer.schedule", Queue: op.Queue, Details: details}
 		cron := op.Cron
 		if op.Cancel {
 			change.Action, cron = "timer.cancel", res.Cron
 		} else if err == nil {
-			change.Details["status"] = res.Status
-			change.Details["deliverAt"] = formatTime(res.DeliverAt)
+			details["status"] = res.Status
+			details["deliverAt"] = formatTime(res.DeliverAt)
 		}
 		if cron != "" {
-			change.Details["cron"] = httpx.ShortDetail(cron)
+			details["cron"] = httpx.ShortDetail(cron)
 		}
 		changes = append(changes, change)
 	}
