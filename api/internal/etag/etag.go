@@ -18,12 +18,20 @@ type Conditions struct {
 
 // Of returns the conditions of a request, or nil if it has none.
 func Of(h *fasthttp.RequestHeader) *Conditions {
-	match := parse(h.PeekAll(fasthttp.HeaderIfMatch))
-	noneMatch := parse(h.PeekAll(fasthttp.HeaderIfNoneMatch))
+	// One pass costs less than two calls of PeekAll, each of which normalizes its name first.
+	var match, noneMatch [][]byte
+	for name, value := range h.All() {
+		switch string(name) {
+		case fasthttp.HeaderIfMatch:
+			match = append(match, value)
+		case fasthttp.HeaderIfNoneMatch:
+			noneMatch = append(noneMatch, value)
+		}
+	}
 	if match == nil && noneMatch == nil {
 		return nil
 	}
-	return &Conditions{match, noneMatch, h.IsGet() || h.IsHead()}
+	return &Conditions{parse(match), parse(noneMatch), h.IsGet() || h.IsHead()}
 }
 
 // Check returns 0 if the request is to be carried out, and otherwise its status, 304 or 412. current

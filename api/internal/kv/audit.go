@@ -24,15 +24,29 @@ func actionOf(op *broker.KVOp) string {
 
 // isAudited reports whether an operation is an administrative change. Holders use the route of locks, so
 // whoever writes the row of a permit overrides them.
-func isAudited(r *httpx.Request, op *broker.KVOp) bool {
-	return actionOf(op) != "" && (op.Namespace == broker.LockNamespace || r.ByOperator())
+func isAudited(op *broker.KVOp, byOperator bool) bool {
+	return actionOf(op) != "" && (byOperator || op.Namespace == broker.LockNamespace)
+}
+
+// hasAudited reports whether any operation is an administrative change. It reads the headers at most
+// once, and not at all for a call that only reads.
+func hasAudited(r *httpx.Request, ops []broker.KVOp) bool {
+	writes := false
+	for i := range ops {
+		if isAudited(&ops[i], false) {
+			return true
+		}
+		writes = writes || actionOf(&ops[i]) != ""
+	}
+	return writes && r.ByOperator()
 }
 
 // Changes returns the administrative changes of a call, or those that it has attempted if it failed.
 func Changes(r *httpx.Request, ops []broker.KVOp, out *broker.KVOutcome, err error) (changes []httpx.Change) {
+	byOperator := r.ByOperator()
 	for i := range ops {
 		op := &ops[i]
-		if isAudited(r, op) && (err != nil || out.Lost < 0 && out.Results[i].OK) {
+		if isAudited(op, byOperator) && (err != nil || out.Lost < 0 && out.Results[i].OK) {
 			details := map[string]any{"namespace": op.Namespace, "key": op.Key}
 			changes = append(changes, httpx.Change{Action: actionOf(op), Details: details})
 		}

@@ -40,13 +40,11 @@ func run(r *httpx.Request, ops []broker.KVOp) (out broker.KVOutcome, ok bool) {
 	if !MayUse(r, ops) {
 		return out, false
 	}
-	call := r.Broker.KV
+	call, audited := r.Broker.KV, hasAudited(r, ops)
 	if r.Turn != nil {
-		for i := range ops {
-			if isAudited(r, &ops[i]) { // its entry waits for a commit of its own
-				r.MustWait = true
-				return out, false
-			}
+		if audited { // its entry waits for a commit of its own
+			r.MustWait = true
+			return out, false
 		}
 		call = r.Turn.KV
 	}
@@ -55,8 +53,8 @@ func run(r *httpx.Request, ops []broker.KVOp) (out broker.KVOutcome, ok bool) {
 	if err != nil && !r.MustWait {
 		r.Reject(err)
 	}
-	audited := r.AuditChanges(Changes(r, ops, &out, err))
-	return out, err == nil && audited
+	recorded := !audited || r.AuditChanges(Changes(r, ops, &out, err))
+	return out, err == nil && recorded
 }
 
 // respondLost reports a required precondition that has failed (K16).
