@@ -39,6 +39,9 @@ func TestHelpFitsOneScreenAndNamesEveryCommand(t *testing.T) {
 	if lines := strings.Count(help, "\n"); lines >= 24 || widestLine(help) >= 80 {
 		t.Errorf("%d lines of up to %d columns:\n%s", lines, widestLine(help), help)
 	}
+	if _, commands, _ := start(t, nil, "help", "commands"); widestLine(commands) >= 80 {
+		t.Errorf("help commands has %d columns:\n%s", widestLine(commands), commands)
+	}
 	for _, cmd := range new(console).commands().VisibleCommands() {
 		if !slices.Contains(strings.Fields(help), cmd.Name) {
 			t.Errorf("%s is not in the help", cmd.Name)

@@ -24,7 +24,7 @@ func serveCommand(c *console) *cli.Command {
 func serveFlags(cmd *command) (serve func() int) {
 	var data, profile string
 	cmd.stringFlag(&data, "data", "keep the data in `DIR`; overrides QUEEN_DATA_DIR")
-	cmd.stringFlag(&profile, "profile", "write a profile of this run; `MODE` is cpu, mem, mutex, block or trace")
+	cmd.stringFlag(&profile, "profile", "write a profile; `MODE` is cpu, mem, mutex, block or trace")
 	return func() int {
 		if err := platform.CheckBroker(); err != nil {
 			fmt.Fprintf(cmd.c.stderr, "queend: %v\n", err)
