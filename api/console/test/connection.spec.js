@@ -18,6 +18,15 @@ test('pages, actions and commands stay under the prefix', async ({ ui, broker })
   await expect(ui.link('openapi.json')).toHaveJSProperty('href', `${ui.url}openapi.json`);
 });
 
+test('a change that is redirected fails, and is not sent again as a read', async ({ ui, page, broker }) => {
+  ui.expectFailures('net::ERR_', 301);
+  await broker.push('orders', 'p', ['a']);
+  await ui.open('queues/orders');
+  await page.route('**/purge', (route) => route.fulfill({ status: 301, headers: { Location: `${ui.url}api/v1/status` } }));
+  await ui.button('Purge').click();
+  await expect(ui.dialog).toContainText('The request was redirected');
+});
+
 test.describe('across a restart', () => {
   test.beforeEach(async ({ ui, broker }) => {
     ui.expectFailures('net::ERR_', 503);

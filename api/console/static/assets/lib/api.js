@@ -78,16 +78,19 @@ export async function send({ method, url, body }, signal) {
   if (token()) headers.set('Authorization', `Bearer ${token()}`);
   if (body) headers.set('Content-Type', 'application/json');
   if (needsAuditHeader({ method, url })) headers.set('X-Queen-Audit', 'true');
+  // After a 301 or a 302 the browser would send a GET in place of a change, and that may succeed.
+  const redirect = method === 'GET' ? 'follow' : 'manual';
   const began = performance.now();
   let response, text;
   try {
-    response = await fetch(url, { method, headers, body, signal, cache: 'no-store' });
+    response = await fetch(url, { method, headers, body, signal, redirect, cache: 'no-store' });
     text = await response.text();
   } catch {
     signal?.throwIfAborted();
     throw new APIError(0, 'The broker does not answer.');
   }
   if (signal) charge(signal, url, performance.now() - began);
+  if (response.type === 'opaqueredirect') throw new APIError(300, 'The request was redirected and not sent again. Reload the page.');
   if (response.status === 401) dispatchEvent(new Event('unauthorized'));
   if (!response.ok) throw errorOf(response.status, text);
   return /** @type {Result} */ (url.endsWith('/openapi.json') ? JSON.parse(text) : parseResponse(text));
