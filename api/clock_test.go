@@ -36,7 +36,7 @@ func servedAfterStep(t *testing.T) *testServer {
 	assert.NilError(t, b.FireTimers())
 	h.server.Attach(b)
 	t.Cleanup(func() {
-		h.shutdown()
+		assert.Check(t, h.shutdown())
 		assert.Check(t, b.Close(context.Background()))
 	})
 	return h

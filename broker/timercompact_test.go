@@ -2,7 +2,7 @@ package broker
 
 import (
 	"crypto/rand"
-	"encoding/json"
+	"encoding/base64"
 	"os"
 	"path/filepath"
 	"strings"
@@ -15,7 +15,7 @@ import (
 func bulkyTimer(key string, delay int64) TimerOp {
 	op, noise := timerOp(key, delay), make([]byte, 48<<10)
 	rand.Read(noise)
-	op.Payload, _ = json.Marshal(noise)
+	op.Payload = []byte(`"` + base64.StdEncoding.EncodeToString(noise) + `"`)
 	return op
 }
 
