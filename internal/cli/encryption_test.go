@@ -2,7 +2,10 @@ package cli
 
 import (
 	"bytes"
+	"strings"
 	"testing"
+
+	"gotest.tools/v3/assert"
 
 	"queend/api"
 	"queend/broker"
@@ -66,5 +69,25 @@ func TestReadsOfKeysAndTimersReportAWrongKey(t *testing.T) {
 	s := newKeyed(t, dir, 2)
 	for _, args := range [][]string{{"timer", "show", "q", "k"}, {"kv", "get", "n", "k"}, {"kv", "list", "n"}} {
 		s.contains(s.stderrOf(exit.OK, args...), "ciphertext", "QUEEN_ENCRYPTION_KEY")
+	}
+}
+
+func TestTheTimersOfADeletedEncryptedQueueStayEncryptedThroughAnImport(t *testing.T) {
+	t.Parallel()
+	source := newKeyed(t, t.TempDir(), 1)
+	for _, queue := range []string{"deleted", "kept"} {
+		source.do("queue configure " + queue + " -create encryptionEnabled=true")
+		source.do("timer schedule " + queue + " k 1 -delay 1h")
+	}
+	source.do("timer schedule plain k 1 -delay 1h")
+	source.do("queue delete deleted -yes")
+	for export, queues := range map[string]int{"export": 2, "export -queue deleted": 1} {
+		lines, target := source.do(export), newKeyed(t, t.TempDir(), 2)
+		assert.Equal(t, strings.Count(lines, `"kind":"queue"`), queues, lines)
+		target.importLines(lines)
+		target.contains(target.do("timer list deleted -json"), `"encrypted":true`)
+		target.do("timer fire deleted k -yes")
+		target.contains(target.do("queue show deleted -json"), `"encryptionEnabled":true`)
+		target.contains(newTestBroker(t).importLines(lines), `queue "deleted"`, "plaintext")
 	}
 }

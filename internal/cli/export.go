@@ -79,7 +79,8 @@ type exporter struct {
 	ends       map[partitionName]int64 // next offset of the partitions that were exported
 
 	timers, keys int
-	ciphertexts  int // timers whose payload is encrypted
+	ciphertexts  int             // timers whose payload is encrypted
+	unprotected  map[string]bool // queues that have timers which the broker has encrypted, and no line yet
 	groupNames   []string
 	hasPermits   bool // the namespace of locks was left out
 }
@@ -99,7 +100,7 @@ the default tenant.`)
 	return r.action(0, 0, func() int {
 		e := &exporter{
 			remote: r, out: bufio.NewWriterSize(c.stdout, 1<<20), progress: c.progress(),
-			toTerminal: isTerminal(c.stdout), ends: map[partitionName]int64{},
+			toTerminal: isTerminal(c.stdout), ends: map[partitionName]int64{}, unprotected: map[string]bool{},
 		}
 		err := e.all(queue)
 		if err == nil {
@@ -228,6 +229,7 @@ func (e *exporter) queue(name string) error {
 	if err != nil {
 		return err
 	}
+	delete(e.unprotected, name)
 	if err := e.line(exportLine{Kind: "queue", Queue: name, Namespace: q.Namespace, Task: q.Task, Options: q.Options}); err != nil {
 		return err
 	}

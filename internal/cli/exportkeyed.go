@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 
@@ -32,6 +33,9 @@ func (e *exporter) readTimers(queue string) (lines []exportLine, err error) {
 				return nil // it has fired or was cancelled since
 			} else if err != nil {
 				return fmt.Errorf("timer %q of queue %q: %w", listed.Key, name, err)
+			}
+			if listed.Encrypted && !t.Encrypted { // the broker has decrypted it
+				e.unprotected[name] = true
 			}
 			lines = append(lines, timerLine(&t))
 			e.progress.update("%d timers read", len(lines))
@@ -77,6 +81,13 @@ func timerLine(t *client.Timer) exportLine {
 
 // writeTimers writes the lines of readTimers.
 func (e *exporter) writeTimers(lines []exportLine) error {
+	// A timer that the broker has encrypted creates its deleted queue encrypted (T27). The importing
+	// broker encrypts it only if that queue is there first.
+	for _, queue := range slices.Sorted(maps.Keys(e.unprotected)) {
+		if err := e.line(exportLine{Kind: "queue", Queue: queue, Options: json.RawMessage(`{"encryptionEnabled":true}`)}); err != nil {
+			return err
+		}
+	}
 	for i := range lines {
 		if lines[i].Encrypted {
 			e.ciphertexts++
