@@ -80,6 +80,46 @@ func TestAKnownNameInTheWrongPlaceGetsAWarning(t *testing.T) {
 	h.warns(`POST /configure {"queue":"q","leaseTime":5,"options":{}}`, `member "leaseTime" is ignored here; it belongs in "options"`)
 }
 
+func TestAFeatureThatARouteLacksGetsAWarning(t *testing.T) {
+	h := served(t)
+	const noDryRun = `"dryRun" is ignored; this route has no dry run`
+	for _, route := range []string{"DELETE /timers/q/k?dryRun=true", "GET /pop/queue/q?dryRun=true", "POST /kv?dryRun=true []"} {
+		h.warns(route, "parameter "+noDryRun)
+	}
+	for _, route := range []string{
+		`DELETE /timers/q/k {"dryRun":true}`, `POST /push {"dryRun":true,"items":[]}`, `POST /transaction {"dryRun":true,"operations":[]}`,
+		`POST /timers [{"op":"cancel","queue":"q","timerKey":"k","dryRun":true}]`, `PUT /kv/n/k {"value":1,"forever":true,"dryRun":true}`,
+		`POST /system/maintenance {"enabled":false,"dryRun":true}`,
+	} {
+		h.warns(route, "member "+noDryRun)
+	}
+	h.warns(`POST /push {"items":[{"queue":"q","payload":1,"cron":"@daily","dueInstant":"2030-01-01T00:00:00Z"}]}`,
+		`member "cron" is ignored; only a timer can recur: use POST /api/v1/timers`, meant("member", "dueInstant", "deliverAt"))
+	h.warns("GET /timers/q?prefix=a", `parameter "prefix" is ignored without mode=count; GET /api/v1/resources/timers/{queue} lists by prefix`)
+	h.warns("GET /timers/q?prefix=a&mode=count")
+	for _, header := range []string{"If-Match", "If-None-Match"} {
+		got := h.do("POST", "/api/v1/kv", `[{"op":"get","ns":"n","key":"k"}]`, header, "*")
+		if got.status != http.StatusOK || !strings.Contains(warningsOf(got), header) {
+			t.Errorf("%s: %d %v", header, got.status, got.header)
+		}
+	}
+}
+
+func TestARefusalSaysWhatToWriteInstead(t *testing.T) {
+	h := served(t)
+	f := func(got response, want string) {
+		t.Helper()
+		if !strings.Contains(got.body, want) {
+			t.Errorf("%d %s, want %s", got.status, got.body, want)
+		}
+	}
+	f(h.do("POST", "/api/v1/timers", `[{"timerKey":"a\n"}]`), "timerKey is a string with a control character")
+	f(h.do("POST", "/api/v1/timers", `[{"timerKey":"\ud800"}]`), "timerKey is a string with half of a surrogate pair")
+	f(h.do("POST", "/api/v1/timers", `[{"deliverAt":1}]`), "dueInstant")
+	f(h.do("DELETE", "/api/v1/kv/n/k", "", "If-Match", "1"), "lacks its double quotes")
+	f(h.do("DELETE", "/api/v1/kv/n/k", "", "If-Match", `"1"`), `does not exist"`)
+}
+
 func TestARefusalNamesTheRightSpellingToo(t *testing.T) {
 	h := served(t)
 	h.warns(`POST /push {"items":[{"queue":"q","data":1}]}`, `unknown member "data" is not recognized; did you mean "payload"?`)

@@ -13,8 +13,8 @@ var (
 	ErrNotString  = errors.New("not a string")
 	ErrNotInteger = errors.New("not an integer of 64 bits")
 	ErrNotBool    = errors.New("not true or false")
-	ErrControl    = errors.New("control character below 0x20")
-	ErrSurrogate  = errors.New("half of a surrogate pair")
+	ErrControl    = errors.New("a string with a control character")
+	ErrSurrogate  = errors.New("a string with half of a surrogate pair")
 )
 
 // Value is a validated JSON value. Raw is its original text without surrounding white space, and

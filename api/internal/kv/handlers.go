@@ -10,6 +10,7 @@ import (
 
 // Batch handles POST /api/v1/kv.
 func Batch(r *httpx.Request) {
+	warnOfConditions(r)
 	maxOps, maxKeys := r.Broker.KVLimits(false)
 	ops, err := decodeBatch(r.JSONBody(), r.Top(), maxOps, maxKeys)
 	if err != nil {

@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"bytes"
 	"fmt"
 	"strconv"
 
@@ -47,7 +48,7 @@ func serveKey(r *httpx.Request, kind broker.KVKind) {
 	case status == fasthttp.StatusNotModified:
 		r.Ctx.SetStatusCode(status)
 	case status != 0:
-		r.Reject(conditionFailed(res.Row.Version))
+		r.Reject(conditionFailed(r, res.Row.Version))
 	case out.Lost >= 0:
 		respondLost(r, &out)
 	default:
@@ -76,7 +77,7 @@ func tagOf(version int64) string {
 	return `"` + strconv.FormatInt(version, 10) + `"`
 }
 
-func conditionFailed(version int64) *broker.Rejection {
+func conditionFailed(r *httpx.Request, version int64) *broker.Rejection {
 	rejected := &broker.Rejection{
 		Code: httpx.CodePreconditionFailed, Reason: "absent", Detail: "If-Match does not hold: the key does not exist",
 	}
@@ -84,5 +85,16 @@ func conditionFailed(version int64) *broker.Rejection {
 		rejected.Reason = "version"
 		rejected.Detail = fmt.Sprintf("If-Match or If-None-Match does not hold: the ETag of the key is %s", tagOf(version))
 	}
+	match := r.Ctx.Request.Header.Peek(fasthttp.HeaderIfMatch)
+	if len(match) > 0 && string(match) != "*" && !bytes.ContainsRune(match, '"') {
+		rejected.Detail += "; the version in If-Match lacks its double quotes"
+	}
 	return rejected
+}
+
+// warnOfConditions is for a request that has no single key to which conditions could apply.
+func warnOfConditions(r *httpx.Request) {
+	if etag.Of(&r.Ctx.Request.Header) != nil {
+		r.Top().Warn("expect", `If-Match and If-None-Match are ignored here; give an operation the member "expect"`)
+	}
 }

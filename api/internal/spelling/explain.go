@@ -16,8 +16,14 @@ type Ignored struct {
 
 // Warning explains an ignored name.
 type Warning struct {
-	Meant string // a name of the route
+	Meant string // a name of the route, or of one of the features
 	Text  string // printable ASCII
+}
+
+// features has, by their folded names, what a client may expect of a route that has nothing like it.
+var features = map[string]Warning{
+	"dryrun": {"dryRun", "this route has no dry run"},
+	"cron":   {"cron", "only a timer can recur: use POST /api/v1/timers"},
 }
 
 // Explain returns the warning for an ignored name, unless it resembles nothing that the route has.
@@ -34,7 +40,11 @@ func (v *Vocabulary) Explain(sent Ignored, refused bool) (w Warning, ok bool) {
 	if here.has(sent.Name) { // if the request was refused, the kind of the operation may be the mistake
 		return Warning{sent.Name, subject + " is ignored in this operation" + v.insideHint(here, sent.Name)}, !refused
 	}
-	m := v.closest(here, newWord(sent.Name), refused)
+	name := newWord(sent.Name)
+	m := v.closest(here, name, refused)
+	if f, known := features[name.folded]; known && m.likeness == unlike {
+		return Warning{f.Meant, fmt.Sprintf("%s %s; %s", subject, verb, f.Text)}, true
+	}
 	if route := v.longer[sent.Name]; route != "" && sent.Place == Query && m.likeness != sameLetters {
 		return Warning{sent.Name, fmt.Sprintf("%s %s here; it belongs in the path: %s", subject, verb, route)}, true
 	}

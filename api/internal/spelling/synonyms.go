@@ -35,7 +35,7 @@ var synonyms = byStem(map[string]string{
 	"delayMs": "deliverAfter deliverIn deliveryDelay delayTime delayBy delayed defer countdown backoff " +
 		"retryAfter retryDelay deliverAt",
 	"deliverAt": "at runAt sendAt fireAt dueAt executeAt processAt scheduleAt scheduledAt scheduledFor scheduleTime " +
-		"availableAt visibleAt deliveryTime notBefore delayUntil eta",
+		"availableAt visibleAt deliveryTime notBefore delayUntil eta dueInstant",
 	"cron":              "schedule cronExpression crontab repeat",
 	"timeZone":          "zone",
 	"timerKey":          "key name",

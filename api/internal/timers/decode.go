@@ -89,7 +89,7 @@ func (d *opDecoder) decode(v jsonscan.Value) error {
 	s := v.Scanner()
 	err := s.Object(func(key []byte) error {
 		if name := string(key); name == "deliverAt" || name == "delaySeconds" {
-			return reject(reasonServerOwned, "%q is not for clients to set: give the time as delayMs", name)
+			return reject(reasonServerOwned, "%q is not for clients to set: give the time as delayMs, or as dueInstant for a time of the calendar", name)
 		}
 		if serverOwned[string(key)] || strings.HasPrefix(string(key), "_") {
 			return reject(reasonServerOwned, "%.100q is not for clients to set", key)

@@ -72,6 +72,9 @@ func List(r *httpx.Request) {
 }
 
 func list(r *httpx.Request) {
+	if len(r.Query.Args.Peek("prefix")) > 0 {
+		r.Top().Warn("prefix", `parameter "prefix" is ignored without mode=count; GET /api/v1/resources/timers/{queue} lists by prefix`)
+	}
 	limit, ok := httpx.ParseInteger(string(r.Query.Args.Peek("limit")))
 	if !ok {
 		limit = defaultPageTimers
