@@ -69,6 +69,8 @@ func explain(expression string) error {
 		return errors.New(`cron must name times of the calendar, not an interval: "*/5 * * * *" is every five minutes`)
 	case strings.Contains(expression, "@"):
 		return errors.New("cron is invalid: with @ it must be exactly @hourly, @daily, @weekly, @monthly or @yearly")
+	case beforeCommand(fields) != "":
+		return fmt.Errorf("cron is invalid: it takes no command, because a timer pushes its payload; write %+q", beforeCommand(fields))
 	case read(joined(expression)) != nil:
 		return fmt.Errorf("cron is invalid: a field cannot contain spaces; did you mean %+q?", joined(expression))
 	case hasYear(fields) && read(withoutYear(fields)) != nil:
@@ -87,6 +89,20 @@ func explain(expression string) error {
 		}
 	}
 	return errors.New("cron is invalid: there is no field for the year")
+}
+
+// commandPath matches the start of a path. A slash before a digit is more likely a step.
+var commandPath = regexp.MustCompile(`^[.~]*/[^\d]`)
+
+// beforeCommand returns the expression of a crontab line that goes on with the path of a command, or "".
+func beforeCommand(fields []string) string {
+	if len(fields) < 6 || !slices.ContainsFunc(fields[5:], commandPath.MatchString) {
+		return ""
+	}
+	if expression := strings.Join(fields[:5], " "); read(expression) != nil {
+		return expression
+	}
+	return ""
 }
 
 var (

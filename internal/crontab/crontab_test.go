@@ -52,12 +52,15 @@ func TestRefusalNamesItsCauseInTermsOfCron(t *testing.T) {
 		assert.ErrorContains(t, err, want)
 	}
 	f("* * *", "needs 5 fields")
-	f("0 9 * * * root /bin/job", "but has 7")
+	f("0 9 * * * backup now", "but has 7")
 	f("61 * * * *", `the minute is "61", but it must be *, or values from 0 to 59`)
 	f("0 0 24 * * *", `the hour is "24"`)
 	f("0 0 * JULY *", "JAN to DEC")
 	f("0 0 * * Wednesday", `the day of week is "Wednesday", but it must be *, or values from 0 to 7 or SUN to SAT`)
 	f("*/90 * * * *", "a step must be")
+	for _, command := range []string{"/bin/x", "./x -v", "root /bin/x"} {
+		f("0 9 * * * "+command, `it takes no command, because a timer pushes its payload; write "0 9 * * *"`)
+	}
 	f("H/5 * * * *", "H is not supported")
 	for _, days := range []string{"L * *", "L-2 * *", "15W * *", "LW * *", "* * MON#2", "* * 5L", "? * 6#3 *"} {
 		f("0 0 "+days, "L, W and # are not supported")
