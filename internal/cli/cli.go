@@ -84,7 +84,7 @@ func (c *console) commands() *cli.Command {
 	}
 	root.spec.Writer, root.spec.ErrWriter = c.stdout, c.stderr
 	root.spec.UsageText = "queend [-data DIR] [-profile MODE]\nqueend COMMAND [flags] [arguments]"
-	root.spec.Metadata = map[string]any{"Topics": topics, "Settings": config.Settings(), "ExitCodes": exit.Codes}
+	root.spec.Metadata = map[string]any{"Topics": topics, "Settings": config.Settings(), "ExitCodes": exit.Codes, "Width": c.width}
 	// The library would add its help command at every level, where it would hide a
 	// queue or a file named "help" or "h".
 	root.spec.HideHelpCommand = true

@@ -27,7 +27,7 @@ func exportEncrypted(t *testing.T, dir string) (export string) {
 		s.post("/api/v1/configure", map[string]any{"queue": "q", "options": map[string]any{"encryptionEnabled": true}})
 		s.stdoutOf(exit.OK, "push", "q", `"secret"`)
 		var said string
-		if export, said = s.run(exit.OK, "", "export"); said != "1 messages exported\n" {
+		if export, said = s.run(exit.OK, "", "export"); said != "1 message exported\n" {
 			t.Errorf("export says %q", said)
 		}
 	})

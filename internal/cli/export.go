@@ -114,7 +114,7 @@ the default tenant.`)
 		if err != nil {
 			return e.failed(err)
 		}
-		fmt.Fprintf(c.stderr, "%d messages exported\n", e.messages)
+		fmt.Fprintf(c.stderr, "%s exported\n", count(e.messages, "message"))
 		e.noteKeyed(queue)
 		e.noteWrongKey("the export may hold ciphertext in place of payloads; keep the data directory")
 		e.noteOmissions()

@@ -197,6 +197,6 @@ func TestSpansSayWhereMessagesAre(t *testing.T) {
 
 func TestAnImportStopsAtAnInvalidLine(t *testing.T) {
 	s := newTestBroker(t)
-	s.contains(s.stdoutWithInput(exit.Failure, `{"kind":"queue","queue":"q"}`+"\n"+`{"kind":"nonsense"}`, "import"), "1 queues")
+	s.contains(s.stdoutWithInput(exit.Failure, `{"kind":"queue","queue":"q"}`+"\n"+`{"kind":"nonsense"}`, "import"), "1 queue,")
 	s.contains(s.stdoutOf(exit.OK, "queues"), "q ")
 }

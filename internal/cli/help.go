@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"io"
 	"strings"
 
 	"github.com/urfave/cli/v3"
@@ -65,8 +66,20 @@ type topic struct {
 // The library takes the format of its help from package variables.
 func init() {
 	cli.RootCommandHelpTemplate, cli.CommandHelpTemplate, cli.SubcommandHelpTemplate = rootHelp, commandHelp, commandHelp
+	cli.HelpPrinter = printHelp
 	describe := cli.FlagStringer
 	cli.FlagStringer = func(f cli.Flag) string { return "-" + strings.TrimLeft(describe(f), "-") }
+}
+
+// printHelp fits the help of a command to the terminal. The other templates are narrow enough.
+func printHelp(w io.Writer, template string, data any) {
+	var text strings.Builder
+	cli.DefaultPrintHelp(&text, template, data)
+	width := 0
+	if cmd, ok := data.(*cli.Command); ok && template == commandHelp {
+		width, _ = cmd.Root().Metadata["Width"].(int)
+	}
+	fmt.Fprint(w, reflow(text.String(), width))
 }
 
 func helpCommand(c *console) *cli.Command {

@@ -113,10 +113,13 @@ func (m *importer) report() {
 		})
 		return
 	}
-	m.c.printf("%d queues, %d messages queued, %d known already, %d failed\n", m.queues, m.statusCounts["queued"], m.statusCounts["duplicate"], m.statusCounts["failed"])
-	m.c.printf("%d groups, %d cursors, %d dead letters, %d known already\n", m.created.Groups, m.created.Cursors, m.created.DeadLetters, m.created.Known)
+	m.c.printf("%s, %s queued, %d known already, %d failed\n",
+		count(m.queues, "queue"), count(m.statusCounts["queued"], "message"), m.statusCounts["duplicate"], m.statusCounts["failed"])
+	m.c.printf("%s, %s, %s, %d known already\n",
+		count(m.created.Groups, "group"), count(m.created.Cursors, "cursor"), count(m.created.DeadLetters, "dead letter"), m.created.Known)
 	if m.scheduled+m.keys+m.knownKeys+m.expiredKeys > 0 {
-		m.c.printf("%d timers, %d keys, %d keys known already, %d expired\n", m.scheduled, m.keys, m.knownKeys, m.expiredKeys)
+		m.c.printf("%s, %s, %s known already, %d expired\n",
+			count(m.scheduled, "timer"), count(m.keys, "key"), count(m.knownKeys, "key"), m.expiredKeys)
 	}
 }
 

@@ -172,7 +172,7 @@ func TestAnImportNamesTheLineOfABadTimerOrKey(t *testing.T) {
 	}
 	out, said := s.run(exit.OK, `{"kind":"kv","namespace":"n","key":"k","value":1,"expiresAt":"2020-01-01 00:00:00Z"}`+"\n"+
 		timer+`"payload":1,"deliverAt":"2020-01-01T00:00:00Z","cron":"@yearly"}`, "import")
-	s.contains(out, "1 timers, 0 keys, 0 keys known already, 1 expired")
+	s.contains(out, "1 timer, 0 keys, 0 keys known already, 1 expired")
 	s.contains(said, "1 recurring timer became due")
 }
 

@@ -28,6 +28,10 @@ and delayed messages.`+timeHelp+confirmHelp)
 		}
 		purge.Queue, purge.DryRun = r.arg(0), true
 		planned, err := request(r, r.PurgeQueue, purge)
+		if errors.Is(err, client.ErrNotFound) {
+			timers, _ := r.pendingTimers(purge.Queue)
+			r.noteTimersStay(purge.Queue, timers.Timers, "each will push to the queue when it is due")
+		}
 		if err != nil {
 			return r.failed(r.nameMissing(purge.Queue, purge.Partition, err))
 		}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/urfave/cli/v3"
 
@@ -74,7 +75,9 @@ func (r *remote) printQueue(q *client.QueueDetail, groups []client.Group) int {
 	t.row("dead letters", highlight(red, q.Totals.DeadLetter))
 	t.flush()
 	for _, l := range r.lossesOf(q.Name) {
-		r.c.printf("%s\n", r.c.paint(red, paragraph(r.c.width, "", describeLoss(l))))
+		for line := range strings.SplitSeq(paragraph(r.c.width, "", describeLoss(l)), "\n") {
+			r.c.printf("%s\n", r.c.paint(red, line))
+		}
 	}
 
 	r.c.printf("\n")

@@ -54,16 +54,20 @@ the names of the queues, or to the keys of the timers. Exits with 6 if there are
 			return r.usageError(err)
 		}
 		query.ByDue = order == "due"
+		things := "timers"
+		if query.Prefix != "" || query.Contains != "" {
+			things = "matching timers"
+		}
 		if len(r.args) == 0 {
 			all, err := read(r, r.TimerQueues)
 			all = matchingQueues(all, query)
-			return printList(r, "timers", timerQueueColumns, firstRows(r, all, n), err, func(q *client.TimerQueue) []any {
+			return printList(r, things, timerQueueColumns, firstRows(r, all, n), err, func(q *client.TimerQueue) []any {
 				return []any{q.Queue, q.Timers, q.NextDeliverAt}
 			})
 		}
 		query.Queue = r.arg(0)
 		timers, err := collect(r, n, r.matchingTimers(query))
-		return printList(r, fmt.Sprintf("timers for queue %q", r.arg(0)), timerColumns, timers, err, func(t *client.Timer) []any {
+		return printList(r, fmt.Sprintf("%s for queue %q", things, r.arg(0)), timerColumns, timers, err, func(t *client.Timer) []any {
 			return []any{t.Key, detail{t.Partition}, t.DeliverAt, describeCron(t), excerpt{orDash(truncate(t.LastError, 100))}}
 		})
 	})

@@ -72,3 +72,11 @@ func TestTimersAreSearchedAndFiredNow(t *testing.T) {
 	s.do("maintenance -timers-fire disabled")
 	s.refused(exit.Failure, "timer fire q b-1 -yes", "switched the firing of timers off")
 }
+
+func TestAnEmptyResultDoesNotHideTheTimersOfAQueue(t *testing.T) {
+	t.Parallel()
+	s := newTestBroker(t)
+	s.do("timer schedule b k 1 -delay 1h")
+	s.refused(exit.Failure, "queue purge b -yes", "does not exist", "keeps 1 pending timer")
+	s.refused(exit.Empty, "timer list b -contains zz", `no matching timers for queue "b"`)
+}

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/rivo/uniseg"
@@ -46,6 +47,30 @@ func paragraph(width int, indent, text string) string {
 		return indent + escape(text)
 	}
 	return indent + strings.Join(wrap(escape(text), width-len(indent)), "\n"+indent)
+}
+
+var (
+	proseLines = regexp.MustCompile(`(?m)^\S.*(\n\S.*)*`)
+	listEntry  = regexp.MustCompile(`(?m)^( +\S.*?  +)(\S.*)`) // an indented term, and its explanation
+)
+
+// reflow wraps the paragraphs and the lists of a help text that are wider than width, unless that is 0.
+func reflow(text string, width int) string {
+	if width == 0 {
+		return text
+	}
+	tooWide := func(line string) bool { return uniseg.StringWidth(line) > width }
+	text = proseLines.ReplaceAllStringFunc(text, func(prose string) string {
+		if !slices.ContainsFunc(strings.Split(prose, "\n"), tooWide) {
+			return prose
+		}
+		return strings.Join(fillLines(strings.Fields(prose), width), "\n")
+	})
+	return listEntry.ReplaceAllStringFunc(text, func(entry string) string {
+		parts := listEntry.FindStringSubmatch(entry)
+		indent := uniseg.StringWidth(parts[1])
+		return parts[1] + strings.Join(wrap(parts[2], max(width-indent, minExcerpt)), "\n"+strings.Repeat(" ", indent))
+	})
 }
 
 // quotedWord matches one result of shellQuote.
