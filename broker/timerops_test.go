@@ -76,6 +76,32 @@ func TestARefusedEarlyFiringHoldsNoOtherTimerBack(t *testing.T) {
 	r.consumeAll().want("first small")
 }
 
+func TestAnEarlyFiringThatCannotBeStoredLeavesTheTimerAsItIs(t *testing.T) {
+	used := uint64(10)
+	r := newRig(t, func(c *Config) { c.StatDisk = func(string) (uint64, uint64, error) { return used, 100, nil } })
+	large := timerOp("large", Hour)
+	large.Payload = []byte(`"` + strings.Repeat("x", 2000) + `"`)
+	r.applyTimers(timerOp("small", Hour), large)
+	r.options(func(o *Options) { o.MaxBytes = 1000 })
+	f := func(key string, code ErrorCode) {
+		t.Helper()
+		_, err := r.b.FireTimerNow(r.Context(), DefaultTenant, "q", key)
+		refusedWith(t, code, err)
+		pending, err := r.b.PeekTimer(r.Context(), DefaultTenant, "q", key)
+		assert.NilError(t, err)
+		assert.Assert(t, pending != nil && pending.Attempts == 0)
+	}
+	f("large", CodeConflict)
+	used = 99
+	r.b.engine.CheckDisk()
+	f("small", CodeStorageFull)
+	used = 10
+	r.b.engine.CheckDisk()
+	_, err := r.b.FireTimerNow(r.Context(), DefaultTenant, "q", "small")
+	r.must(err)
+	r.consumeAll().want("small")
+}
+
 // BenchmarkCancelAMillionTimers also reports the longest that a read waits meanwhile.
 func BenchmarkCancelAMillionTimers(b *testing.B) {
 	broker, err := Open(Config{Dir: b.TempDir(), Now: func() int64 { return time.Now().UnixMicro() }})
