@@ -150,11 +150,11 @@ func TestBatchesShrinkToTheBodyLimit(t *testing.T) {
 	}
 	to.contains(to.stdoutWithInput(exit.OK, letters.String(), "import"), "600 dead letters")
 	cursors := strings.Repeat(`{"partition":"p1","next":0},`, 2000) + `{"partition":"p2","next":0}`
-	to.contains(to.stdoutWithInput(exit.OK, `{"kind":"group","queue":"q","group":"g","cursors":[`+cursors+`]}`, "import"), "1 groups")
+	to.contains(to.stdoutWithInput(exit.OK, `{"kind":"group","queue":"q","group":"g","cursors":[`+cursors+`]}`, "import"), "1 group,")
 
 	large := `"` + strings.Repeat("x", 30_000) + `"`
 	_, said := to.run(exit.Failure, "1\n\n"+large+"\n2\n", "push", "large")
-	to.contains(said, "line 3: ", "413", "1 messages were pushed before")
+	to.contains(said, "line 3: ", "413", "1 message was pushed before")
 	_, said = to.run(exit.Failure, "\n"+`{"kind":"message","queue":"r","payload":`+large+"}\n"+`{"kind":"queue","queue":"s"}`, "import")
 	to.contains(said, "import: line 2: ", "413")
 }

@@ -71,7 +71,11 @@ func (p *pushOptions) run() int {
 		if errors.Is(err, errNotJSON) {
 			err = fmt.Errorf("%w; -text stores text as JSON strings", err)
 		}
-		return p.failed(fmt.Errorf("%w; %d messages were pushed before", err, p.pushed))
+		verb := "were"
+		if p.pushed == 1 {
+			verb = "was"
+		}
+		return p.failed(fmt.Errorf("%w; %s %s pushed before", err, count(p.pushed, "message"), verb))
 	}
 	return p.report()
 }
