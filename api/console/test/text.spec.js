@@ -5,8 +5,8 @@ import { expect, test } from './support/fixtures.js';
 
 const AWKWARD = `<i>'a' "b"</i> /../\\ %2F%zz#?&=+ $& ü😀`;
 
-const [queue, partition, group, worker, id, header, value, payload, error, event, trace, subject] =
-  ['queue', 'partition', 'group', 'worker', 'id', 'header', 'value', 'payload', 'error', 'event', 'trace', 'subject'].map((field) => `${field} ${AWKWARD}`);
+const [queue, partition, group, worker, id, header, value, payload, error, failure, event, trace, subject] =
+  ['queue', 'partition', 'group', 'worker', 'id', 'header', 'value', 'payload', 'error', 'failure', 'event', 'trace', 'subject'].map((field) => `${field} ${AWKWARD}`);
 
 test.describe('with markup and the syntax of URLs in every field', () => {
   test.use({ settings: WITH_TOKENS });
@@ -17,7 +17,7 @@ test.describe('with markup and the syntax of URLs in every field', () => {
     await broker.push(queue, partition, [`dead ${id}`], { headers: { [header]: value }, payload: { [payload]: payload } });
     await broker.giveUp(queue, group, error);
     await broker.push(queue, partition, [id, 'last'], { headers: { [header]: value }, payload: { [payload]: payload } });
-    await broker.block(queue, group, error, { worker });
+    await broker.block(queue, group, failure, { worker }); // a filter by error would find its dead letter too
     const [{ partitionId }] = await broker.pop(queue, group, { worker, batch: 1, leaseSeconds: 3600 });
     await broker.post('traces', { partitionId, transactionId: id, consumerGroup: group, eventType: event, traceNames: [trace], data: payload });
     await ui.signIn({ role: 'admin', sub: subject });
@@ -40,7 +40,7 @@ test.describe('with markup and the syntax of URLs in every field', () => {
     await expectText(partition, group, header, value, JSON.stringify(payload), event, trace, subject);
     await ui.link(group).click();
     await expect(ui.row('Workers', worker).first()).toContainText(subject);
-    await expectText(error, partition);
+    await expectText(failure, partition);
     await ui.link('Show the message').click();
     await expect(ui.column('Messages')).toHaveText([id]);
 
