@@ -390,3 +390,26 @@ func TestA18_NoTimeIsShownAfterTheYear9999(t *testing.T) {
 	expires := c.kv(KVOp{Kind: KVGet, Namespace: "n", Key: "k"})[0].Row.Expires
 	assert.Equal(t, time.UnixMicro(c.b.Clock().Wall(expires)).UTC().Year(), 9999)
 }
+
+func TestT25_TheSlotsOfALongDowntimeHaveNotHadTheirTurn(t *testing.T) {
+	c := newClockRig(t, 0)
+	c.register("* * * * *")
+	c.restartWith(0)
+	c.close()
+	c.later(2 * Hour)
+	c.wrongBy.Store(-Hour)
+	c.start()
+	c.runMinutes(2)
+	assert.Equal(t, c.slots(), "09:01 09:02")
+}
+
+func TestA18_APurgeTakesTheEarlierOfTwoPastReadings(t *testing.T) {
+	c := newClockRig(t, 0)
+	c.push("a")
+	c.set(-2 * Hour)
+	c.run(Minute)
+	before := c.wall()
+	c.set(0)
+	got, err := c.b.Purge(c.Context(), PurgeRequest{Tenant: DefaultTenant, Queue: "q", Before: &before})
+	assert.Assert(t, err == nil && got.Messages == 0, "%+v, %v", got, err)
+}

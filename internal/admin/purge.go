@@ -65,7 +65,7 @@ func (x *purger) step(lookup *store.IDLookup) (ready bool) {
 		start := p.End
 		if x.req.Before != nil {
 			var known bool
-			start, known = lookup.FirstAt(p, x.svc.State.Clock.Steady(*x.req.Before))
+			start, known = lookup.FirstAt(p, x.svc.State.Clock.Cutoff(*x.req.Before))
 			ready = ready && known
 		}
 		if ready && start > p.Start {

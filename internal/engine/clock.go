@@ -85,7 +85,8 @@ func (e *Engine) StartClock(dir *datadir.Dir) {
 	// An earlier downtime may cover the error of a fast clock whose correction is still to be logged.
 	down, steps := &e.clock.down, e.State.Clock.Steps()
 	unlogged := saved.DownEnd > 0 && (len(steps) == 0 || steps[len(steps)-1].At <= saved.DownStart)
-	if unlogged && (saved.BootID == boot || isSmall(down.End-down.Start)) {
+	length := down.End - down.Start
+	if unlogged && (isSmall(length) || saved.BootID == boot && length < saved.DownEnd-saved.DownStart) {
 		*down = state.Span{Start: saved.DownStart, End: saved.DownEnd}
 	}
 	anchor := datadir.Anchor{BootID: boot, BootedAt: e.Config.BootedAt + e.ClockLead(), DownStart: down.Start, DownEnd: down.End}

@@ -113,6 +113,19 @@ func (c *Clock) Steady(wall int64) int64 {
 	return skippedAt
 }
 
+// Cutoff is Steady for a time before which things are deleted. Of a time that the system clock has shown
+// twice it returns the earlier, unless the later is since the last step.
+func (c *Clock) Cutoff(wall int64) int64 {
+	steady, steps := c.Steady(wall), c.Steps()
+	if len(steps) == 0 || steady > steps[len(steps)-1].At {
+		return steady
+	}
+	for span := range c.From(wall) {
+		steady = min(steady, span.Start)
+	}
+	return steady
+}
+
 // From yields the spans of steady time in which the system clock shows a time or a later one, the
 // oldest first. There is at least one.
 func (c *Clock) From(wall int64) iter.Seq[Span] {

@@ -44,7 +44,7 @@ func (svc *Service) CancelMany(ctx context.Context, s Selection) (res Cancellati
 	svc.Locked(func() {
 		timers, end = svc.State.Timers.Frozen(), svc.State.LastTimestamp+1
 		if s.Before != nil {
-			end = min(end, svc.State.Clock.Steady(*s.Before))
+			end = min(end, svc.State.Clock.Cutoff(*s.Before))
 		}
 	})
 	var step []state.Key
