@@ -83,11 +83,13 @@ func TestTheTimersOfADeletedEncryptedQueueStayEncryptedThroughAnImport(t *testin
 	source.do("queue delete deleted -yes")
 	for export, queues := range map[string]int{"export": 2, "export -queue deleted": 1} {
 		lines, target := source.do(export), newKeyed(t, t.TempDir(), 2)
+		target.do("queue configure deleted -create retryLimit=9")
 		assert.Equal(t, strings.Count(lines, `"kind":"queue"`), queues, lines)
 		target.importLines(lines)
 		target.contains(target.do("timer list deleted -json"), `"encrypted":true`)
 		target.do("timer fire deleted k -yes")
 		target.contains(target.do("queue show deleted -json"), `"encryptionEnabled":true`)
+		target.contains(target.do("queue show deleted -json"), `"retryLimit":9`)
 		target.contains(newTestBroker(t).importLines(lines), `queue "deleted"`, "plaintext")
 	}
 }

@@ -22,6 +22,7 @@ type exportLine struct {
 	Namespace     string          `json:"namespace,omitempty"`
 	Task          string          `json:"task,omitempty"`
 	Options       json.RawMessage `json:"options,omitempty"`
+	Merge         bool            `json:"merge,omitempty"` // the queue keeps its other options
 	Partition     string          `json:"partition,omitempty"`
 	TransactionID string          `json:"transactionId,omitempty"`
 	Payload       json.RawMessage `json:"payload,omitempty"`

@@ -84,7 +84,8 @@ func (e *exporter) writeTimers(lines []exportLine) error {
 	// A timer that the broker has encrypted creates its deleted queue encrypted (T27). The importing
 	// broker encrypts it only if that queue is there first.
 	for _, queue := range slices.Sorted(maps.Keys(e.unprotected)) {
-		if err := e.line(exportLine{Kind: "queue", Queue: queue, Options: json.RawMessage(`{"encryptionEnabled":true}`)}); err != nil {
+		line := exportLine{Kind: "queue", Queue: queue, Options: json.RawMessage(`{"encryptionEnabled":true}`), Merge: true}
+		if err := e.line(line); err != nil {
 			return err
 		}
 	}

@@ -247,6 +247,9 @@ func (m *importer) resumeRetention() error {
 }
 
 func (m *importer) setOptions(v *exportLine, options any) (warnings []string, err error) {
+	if v.Merge {
+		return m.configure(map[string]any{"queue": v.Queue, "mode": "merge", "options": options})
+	}
 	return m.configure(map[string]any{"queue": v.Queue, "namespace": v.Namespace, "task": v.Task, "mode": "replace", "options": options})
 }
 
