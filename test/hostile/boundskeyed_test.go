@@ -55,6 +55,9 @@ func (s *loadedBroker) timerCases() []boundsCase {
 		fixed("GET /api/v1/timers/{queue}", "largest page", "later?limit=1000", "", `"timerKey"`, min(s.wide, 1000)),
 		fixed("GET /api/v1/timers/{queue}", "count", "later?mode=count&prefix=k", "", fmt.Sprintf(`{"count":%d}`, s.wide), 1),
 		fixed("GET /api/v1/resources/timers", "", "", "", `"queue":"later"`, 1),
+		fixed("GET /api/v1/resources/timers/{queue}", "largest page", "later?limit=1000", "", `"timerKey"`, min(s.wide, 1000)),
+		fixed("POST /api/v1/resources/timers/{queue}/cancel", "dry run", "later", `{"prefix":"k","dryRun":true}`, `"before"`, 1),
+		fixed("POST /api/v1/resources/timers/{queue}/fire", "", "later", `{"timerKey":"k0"}`, `"messageId"`, 1),
 		fixed("DELETE /api/v1/timers/{queue}/{timerKey}", "largest payload", "large k0", "", `"timerKey"`, 1),
 	}
 }
