@@ -148,6 +148,8 @@ type TimerQueue struct {
 	Queue         string `json:"queue"`
 	Timers        int64  `json:"timers"`
 	NextDeliverAt string `json:"nextDeliverAt"`
+	// EncryptionEnabled is the option of the queue. For a deleted queue it says how a timer will create it again.
+	EncryptionEnabled bool `json:"encryptionEnabled,omitempty"`
 }
 
 // TimerQueues lists the queues that have pending timers.

@@ -93,3 +93,17 @@ func TestTheTimersOfADeletedEncryptedQueueStayEncryptedThroughAnImport(t *testin
 		target.contains(newTestBroker(t).importLines(lines), `queue "deleted"`, "plaintext")
 	}
 }
+
+func TestADeletedQueueStaysEncryptedThroughAnImportOfTimersFromBeforeItsEncryption(t *testing.T) {
+	t.Parallel()
+	source := newKeyed(t, t.TempDir(), 1)
+	source.do("timer schedule q k 1 -delay 1h")
+	source.do("queue configure q -create encryptionEnabled=true")
+	source.contains(source.stderrOf(exit.OK, "queue", "delete", "q", "-yes"), "encrypted")
+	for _, export := range []string{"export", "export -queue q"} {
+		target := newKeyed(t, t.TempDir(), 2)
+		target.importLines(source.do(export))
+		target.do("timer fire q k -yes")
+		target.contains(target.do("queue show q -json"), `"encryptionEnabled":true`)
+	}
+}

@@ -81,7 +81,7 @@ type exporter struct {
 
 	timers, keys int
 	ciphertexts  int             // timers whose payload is encrypted
-	unprotected  map[string]bool // queues that have timers which the broker has encrypted, and no line yet
+	unprotected  map[string]bool // queues that their timers would create encrypted, and that have no line yet
 	groupNames   []string
 	hasPermits   bool // the namespace of locks was left out
 }
@@ -94,8 +94,8 @@ func exportCommand(c *console) *cli.Command {
 		`Prints queues as JSON lines for queend import: each queue with its options, its
 retained messages in partition order and its dead letters, then the groups with
 their cursors, the key-value store and the pending timers. Locks and the state of
-streams are left out. Claims nothing. Covers one tenant: that of -tenant, or else
-the default tenant.`)
+streams are left out. Takes no lease and moves no cursor. Covers one tenant: that
+of -tenant, or else the default tenant.`)
 	var queue string
 	r.stringFlag(&queue, "queue", "export only this queue with its timers, and no keys")
 	return r.action(0, 0, func() int {

@@ -19,11 +19,9 @@ import (
 // readTimers returns the lines of the pending timers of one queue, or of all if that is "". The
 // timers of a queue are in the order in which they fire.
 func (e *exporter) readTimers(queue string) (lines []exportLine, err error) {
-	queues := []string{queue}
-	if queue == "" {
-		if queues, err = e.timerQueues(); err != nil {
-			return nil, err
-		}
+	queues, err := e.timerQueues(queue)
+	if err != nil {
+		return nil, err
 	}
 	for _, name := range queues {
 		first := len(lines)
@@ -52,15 +50,24 @@ func (e *exporter) readTimers(queue string) (lines []exportLine, err error) {
 	return lines, nil
 }
 
-// timerQueues returns the queues that have timers. For a server that cannot list those, it
-// returns all queues.
-func (e *exporter) timerQueues() (names []string, err error) {
+// timerQueues returns the queues that have timers, or only one if that is not "". For a server that
+// cannot list them, it returns those that may have timers.
+func (e *exporter) timerQueues(only string) (names []string, err error) {
 	queues, err := read(e.remote, e.TimerQueues)
 	if hasStatus(err, http.StatusNotFound) {
+		if only != "" {
+			return []string{only}, nil
+		}
 		return e.queueNames()
 	}
 	for _, q := range queues {
+		if only != "" && q.Queue != only {
+			continue
+		}
 		names = append(names, q.Queue)
+		if q.EncryptionEnabled {
+			e.unprotected[q.Queue] = true
+		}
 	}
 	return names, err
 }
@@ -81,8 +88,8 @@ func timerLine(t *client.Timer) exportLine {
 
 // writeTimers writes the lines of readTimers.
 func (e *exporter) writeTimers(lines []exportLine) error {
-	// A timer that the broker has encrypted creates its deleted queue encrypted (T27). The importing
-	// broker encrypts it only if that queue is there first.
+	// Timers create a deleted queue encrypted if it was so before (T27). The importing broker knows
+	// that only if the queue is there first.
 	for _, queue := range slices.Sorted(maps.Keys(e.unprotected)) {
 		line := exportLine{Kind: "queue", Queue: queue, Options: json.RawMessage(`{"encryptionEnabled":true}`), Merge: true}
 		if err := e.line(line); err != nil {

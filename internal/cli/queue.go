@@ -118,7 +118,11 @@ an encrypted queue comes back encrypted.`+confirmHelp)
 		}
 		timers, found := r.pendingTimers(name)
 		if !withTimers {
-			r.noteTimersStay(name, timers.Timers, "the next that is due will create the queue again, with the default options apart from encryption")
+			consequence := "the next that is due will create the queue again, with the default options"
+			if timers.EncryptionEnabled {
+				consequence += " but still encrypted"
+			}
+			r.noteTimersStay(name, timers.Timers, consequence)
 		}
 		if missing && (!withTimers || !found) {
 			return r.failed(err)

@@ -136,3 +136,11 @@ func TestPurgeTakesAPartitionAndATime(t *testing.T) {
 	s.contains(s.do("queue purge q -partition p -yes"), `removed 3 messages from partition "p"`)
 	s.contains(s.do("queue show q -json"), `"messages":1,`, `"group":"g"`)
 }
+
+func TestPurgedMessagesHaveNoSize(t *testing.T) {
+	t.Parallel()
+	s := newTestBroker(t)
+	s.do("push q 1")
+	s.do("queue purge q -yes")
+	s.contains(s.do("queue show q -json"), `"retainedBytes":0`)
+}

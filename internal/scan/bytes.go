@@ -9,5 +9,5 @@ func RetainedBytes(p *state.Partition) (n int64, runs int) {
 		n += int64(p.Runs()[i].Bytes)
 		runs++
 	}
-	return n + p.CurrentTail().Bytes, runs
+	return n + p.CurrentTail().BytesFrom(p.Start), runs
 }

@@ -99,6 +99,7 @@ type QueueSummary struct {
 	Queue         string
 	Timers        int
 	NextDeliverAt int64 // of the timer that fires next; in wall time
+	Encrypts      bool  // see State.Encrypts
 }
 
 // Queues lists the queues that have timers and are in the scope of ctx, in byte order.
@@ -114,7 +115,8 @@ func (svc *Service) Queues(ctx context.Context, tenant queend.ID) ([]QueueSummar
 		}
 		svc.Locked(func() {
 			for _, next := range svc.State.TimersByFiring(state.QueueKey{Tenant: tenant, Name: queue}) {
-				all = append(all, QueueSummary{queue, svc.State.Timers.Count(state.Key{Tenant: tenant, Space: queue}), svc.State.Clock.DeliverAt(&next)})
+				n := svc.State.Timers.Count(state.Key{Tenant: tenant, Space: queue})
+				all = append(all, QueueSummary{queue, n, svc.State.Clock.DeliverAt(&next), svc.State.Encrypts(tenant, queue)})
 				break
 			}
 		})

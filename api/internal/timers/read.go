@@ -151,6 +151,7 @@ type TimerQueue struct {
 	Queue         string        `json:"queue"`
 	Timers        int           `json:"timers"`
 	NextDeliverAt httpx.Instant `json:"nextDeliverAt"`
+	Encrypts      bool          `json:"encryptionEnabled,omitempty"`
 }
 
 // Queues handles GET /api/v1/resources/timers.
@@ -164,7 +165,7 @@ func Queues(r *httpx.Request) {
 	}
 	out := TimerQueues{Queues: make([]TimerQueue, len(queues))}
 	for i, q := range queues {
-		out.Queues[i] = TimerQueue{q.Queue, q.Timers, httpx.Instant(q.NextDeliverAt)}
+		out.Queues[i] = TimerQueue{q.Queue, q.Timers, httpx.Instant(q.NextDeliverAt), q.Encrypts}
 	}
 	r.Respond(200, out)
 }
