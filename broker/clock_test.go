@@ -413,3 +413,45 @@ func TestA18_APurgeTakesTheEarlierOfTwoPastReadings(t *testing.T) {
 	got, err := c.b.Purge(c.Context(), PurgeRequest{Tenant: DefaultTenant, Queue: "q", Before: &before})
 	assert.Assert(t, err == nil && got.Messages == 0, "%+v, %v", got, err)
 }
+
+func TestT25_ALongDowntimeDoesNotHideTheOneIntoWhichTheClockIsSet(t *testing.T) {
+	c := newClockRig(t, 0)
+	c.register("* * * * *")
+	c.close()
+	c.later(3 * Hour)
+	c.start()
+	c.runMinutes(2)
+	c.slots()
+	c.close()
+	c.later(2 * Hour)
+	c.wrongBy.Store(-Hour)
+	c.start()
+	c.runMinutes(2)
+	assert.Equal(t, c.slots(), "12:03 12:04")
+}
+
+func TestA18_ATimeThatTheClockHasShownOnceIsTheCutoffAfterFurtherSteps(t *testing.T) {
+	c := newClockRig(t, 0)
+	add := func(name string) {
+		c.push(name)
+		c.applyTimers(timerOp(name, 9*Day))
+		c.run(Minute)
+	}
+	add("a")
+	c.set(Day)
+	c.run(Minute)
+	c.set(0)
+	add("b")
+	before := c.wall()
+	c.run(Minute)
+	add("c")
+	c.set(Second)
+
+	selection := TimerSelection{Tenant: DefaultTenant, Queue: "q", Before: &before, DryRun: true}
+	planned, err := c.b.CancelTimers(c.Context(), selection)
+	c.must(err)
+	assert.Equal(t, planned.Before, before)
+	assert.Equal(t, planned.Cancelled, 2)
+	purged, err := c.b.Purge(c.Context(), PurgeRequest{Tenant: DefaultTenant, Queue: "q", Before: &before})
+	assert.Assert(t, err == nil && purged.Messages == 2, "%+v, %v", purged, err)
+}

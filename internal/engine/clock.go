@@ -21,6 +21,7 @@ type timekeeper struct {
 	lead atomic.Int64 // steady time minus Config.Now
 
 	down       state.Span   // before this broker began to plan; zero once a step has recorded it
+	longDown   state.Span   // an earlier and longer one since the last step, or zero
 	unfollowed atomic.Int64 // see ClockStatus
 }
 
@@ -28,6 +29,18 @@ type timekeeper struct {
 func (c *timekeeper) set(read, steady int64) {
 	c.now, c.read = 0, read
 	c.lead.Store(steady - read)
+}
+
+// takeDowntime returns the downtime that a step at a time records, and forgets both. That is the one
+// which covers more of the time that the system clock is to show again.
+func (c *timekeeper) takeDowntime(at, step int64) state.Span {
+	covered := func(s state.Span) int64 { return max(s.End-max(s.Start, at+step), 0) }
+	down := c.down
+	if c.longDown != (state.Span{}) && covered(c.longDown) >= covered(down) {
+		down = c.longDown
+	}
+	c.down, c.longDown = state.Span{}, state.Span{}
+	return down
 }
 
 // burstLead is how far the timestamps of a burst of records may run ahead of the clock. A larger
@@ -83,11 +96,12 @@ func (e *Engine) StartClock(dir *datadir.Dir) {
 	}
 	e.NoteDowntime()
 	// An earlier downtime may cover the error of a fast clock whose correction is still to be logged.
-	down, steps := &e.clock.down, e.State.Clock.Steps()
+	down, steps := e.clock.down, e.State.Clock.Steps()
 	unlogged := saved.DownEnd > 0 && (len(steps) == 0 || steps[len(steps)-1].At <= saved.DownStart)
 	length := down.End - down.Start
 	if unlogged && (isSmall(length) || saved.BootID == boot && length < saved.DownEnd-saved.DownStart) {
-		*down = state.Span{Start: saved.DownStart, End: saved.DownEnd}
+		down = state.Span{Start: saved.DownStart, End: saved.DownEnd}
+		e.clock.longDown = down
 	}
 	anchor := datadir.Anchor{BootID: boot, BootedAt: e.Config.BootedAt + e.ClockLead(), DownStart: down.Start, DownEnd: down.End}
 	if err = cmp.Or(err, dir.SetAnchor(anchor)); err != nil {
@@ -170,8 +184,8 @@ func (e *Engine) followClock() (step int64, lsn queend.LSN) {
 		return step, 0
 	}
 	rec := e.Begin()
-	rec.Add(&state.ClockStepped{Step: state.Step{At: rec.Timestamp, From: offset, To: offset + step, Down: e.clock.down}})
-	e.clock.down = state.Span{}
+	down := e.clock.takeDowntime(rec.Timestamp, step)
+	rec.Add(&state.ClockStepped{Step: state.Step{At: rec.Timestamp, From: offset, To: offset + step, Down: down}})
 	e.clock.unfollowed.Store(0)
 	return step, e.Commit(rec)
 }

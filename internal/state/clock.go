@@ -117,11 +117,13 @@ func (c *Clock) Steady(wall int64) int64 {
 // twice it returns the earlier, unless the later is since the last step.
 func (c *Clock) Cutoff(wall int64) int64 {
 	steady, steps := c.Steady(wall), c.Steps()
-	if len(steps) == 0 || steady > steps[len(steps)-1].At {
+	if len(steps) == 0 || steady == BeforeAll || steady > steps[len(steps)-1].At {
 		return steady
 	}
-	for span := range c.From(wall) {
-		steady = min(steady, span.Start)
+	for _, e := range c.epochs() {
+		if first := wall - e.offset; first >= e.Start && first < e.End {
+			return first
+		}
 	}
 	return steady
 }

@@ -69,6 +69,9 @@ func (svc *Service) CancelMany(ctx context.Context, s Selection) (res Cancellati
 	}
 	if s.DryRun {
 		res = Cancellation{selected, timers.Count(queue) - selected, svc.State.Clock.Wall(end)}
+		if s.Before != nil {
+			res.Before = min(res.Before, *s.Before)
+		}
 	} else {
 		res.Cancelled += svc.cancelCreatedBefore(step, end)
 		svc.Locked(func() { res.Remaining = svc.State.Timers.Count(queue) })
