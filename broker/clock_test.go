@@ -455,3 +455,16 @@ func TestA18_ATimeThatTheClockHasShownOnceIsTheCutoffAfterFurtherSteps(t *testin
 	purged, err := c.b.Purge(c.Context(), PurgeRequest{Tenant: DefaultTenant, Queue: "q", Before: &before})
 	assert.Assert(t, err == nil && purged.Messages == 2, "%+v, %v", purged, err)
 }
+
+func TestA18_APurgeByATimeThatTheClockHasSkippedTwiceEndsAtTheFirstJump(t *testing.T) {
+	c := newClockRig(t, 0)
+	c.push("a")
+	before := c.wall() + 30*Minute
+	c.set(Hour)
+	c.push("b")
+	c.set(0)
+	c.run(Minute)
+	c.set(Hour)
+	got, err := c.b.Purge(c.Context(), PurgeRequest{Tenant: DefaultTenant, Queue: "q", Before: &before})
+	assert.Assert(t, err == nil && got.Messages == 1, "%+v, %v", got, err)
+}

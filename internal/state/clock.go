@@ -114,7 +114,8 @@ func (c *Clock) Steady(wall int64) int64 {
 }
 
 // Cutoff is Steady for a time before which things are deleted. Of a time that the system clock has shown
-// twice it returns the earlier, unless the later is since the last step.
+// twice it returns the earlier, unless the later is since the last step. Of one that it has only
+// skipped, it returns the first such step.
 func (c *Clock) Cutoff(wall int64) int64 {
 	steady, steps := c.Steady(wall), c.Steps()
 	if len(steps) == 0 || steady == BeforeAll || steady > steps[len(steps)-1].At {
@@ -124,6 +125,9 @@ func (c *Clock) Cutoff(wall int64) int64 {
 		if first := wall - e.offset; first >= e.Start && first < e.End {
 			return first
 		}
+	}
+	for span := range c.From(wall) {
+		steady = min(steady, span.Start)
 	}
 	return steady
 }
