@@ -468,3 +468,18 @@ func TestA18_APurgeByATimeThatTheClockHasSkippedTwiceEndsAtTheFirstJump(t *testi
 	got, err := c.b.Purge(c.Context(), PurgeRequest{Tenant: DefaultTenant, Queue: "q", Before: &before})
 	assert.Assert(t, err == nil && got.Messages == 1, "%+v, %v", got, err)
 }
+
+func TestT25_ATimerResumesAlthoughAReadFailsWhenTheClockIsCorrected(t *testing.T) {
+	c := newClockRig(t, 0)
+	c.register("* * * * *")
+	c.set(Hour)
+	c.flushed()
+	assert.Equal(t, c.slots(), "09:00")
+	restore := c.hide(filepath.Join(c.cfg.Dir, "segments"))
+	c.wrongBy.Store(0)
+	c.must(c.b.FireTimers())
+	restore()
+	c.run(30 * Second)
+	c.runMinutes(2)
+	assert.Equal(t, c.slots(), "08:01 08:02")
+}

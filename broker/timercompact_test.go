@@ -93,6 +93,22 @@ func TestCompactionKeepsABodyThatItCannotRead(t *testing.T) {
 	r.consumeAll().want("bad replaced")
 }
 
+func TestCompactionReportsAFailedReadAndTriesAgain(t *testing.T) {
+	c := newClockRig(t, 0)
+	c.applyTimers(timerOp("kept", Day))
+	c.applyTimers(bulkyTimer("wasted", Day))
+	assert.Assert(t, c.segmentBytes() > 40<<10)
+	c.applyTimers(TimerOp{Cancel: true, Queue: "q", Key: "wasted"})
+	restore := c.hide(filepath.Join(c.cfg.Dir, "segments"))
+	c.later(6 * Second)
+	c.must(c.b.timers.Compact())
+	restore()
+	assert.Assert(t, strings.Contains(c.logged.String(), "not a directory"), c.logged.String())
+	c.compactTimers()
+	left := c.segmentBytes()
+	assert.Assert(t, left < 20<<10, "%d bytes", left)
+}
+
 // populateMovedTimer makes a timer whose body a compaction has moved.
 func (r *rig) populateMovedTimer(queue string) {
 	kept, wasted := timerOp("moved", 70*Day), bulkyTimer("wasted", 70*Day)

@@ -41,6 +41,7 @@ func (svc *Service) Compact() error {
 	svc.compactAt = now + compactInterval
 	svc.trim(svc.vacated)
 	svc.vacated = nil
+	svc.forgetUnmovable()
 	wasteful := svc.wastefulPartitions()
 	if len(wasteful) == 0 {
 		return nil
@@ -66,17 +67,21 @@ func (svc *Service) trim(vacated cuts) {
 	}
 }
 
-// wastefulPartitions returns the ends of the partitions that have more waste than bodies in use, so that
-// a compaction never writes more than it frees. It leaves out those that a damaged body keeps from being
-// cut, which would grow with every round.
-func (svc *Service) wastefulPartitions() cuts {
+// forgetUnmovable lets partitions be compacted again whose unreadable body has gone, or can be read now.
+func (svc *Service) forgetUnmovable() {
 	for id, t := range svc.unmovable {
-		svc.Locked(func() {
-			if current, _ := svc.State.Timers.Get(t.Key); current.Body != t.Body {
-				delete(svc.unmovable, id)
-			}
-		})
+		var current state.Timer
+		svc.Locked(func() { current, _ = svc.State.Timers.Get(t.Key) })
+		if current.Body != t.Body || t.retry && svc.readBodies([]state.Timer{current})[0].err == nil {
+			delete(svc.unmovable, id)
+		}
 	}
+}
+
+// wastefulPartitions returns the ends of the partitions that have more waste than bodies in use, so that
+// a compaction never writes more than it frees. It leaves out those that an unreadable body keeps from
+// being cut, which would grow with every round.
+func (svc *Service) wastefulPartitions() cuts {
 	ends := cuts{}
 	var total, tolerated int64
 	svc.eachBodyPartition(func(partitions []*state.Partition) {
@@ -150,7 +155,7 @@ func (svc *Service) moveStep(step []stored, at cuts) {
 		switch current, found := svc.State.Timers.Get(t.Key); {
 		case !found || current.Body != t.Body:
 		case t.err != nil:
-			svc.unmovable[t.Body.Partition] = current
+			svc.unmovable[t.Body.Partition] = *t
 			at[t.Body.Partition] = min(at[t.Body.Partition], t.Body.Offset)
 		default:
 			svc.producer.MoveTimer(rec, current, &t.body)

@@ -69,6 +69,9 @@ func (svc *Service) passOver(firings []firing) []firing {
 // rewindStep is how many timers one step of a rewind examines.
 const rewindStep = 4096
 
+// rewindRetry is the pause before a rewind is repeated because a read has failed.
+const rewindRetry = 5 * state.Second
+
 // ClockStepped makes the timers follow a step of the system clock. The caller holds the lock.
 func (svc *Service) ClockStepped() {
 	svc.rewindFrom = &state.Key{}
@@ -82,6 +85,9 @@ func (svc *Service) rewind() (more bool) {
 	var candidates []state.Timer
 	var now int64
 	svc.Locked(func() {
+		if svc.rewindFrom == nil && svc.rewindAt != 0 && svc.Now() >= svc.rewindAt {
+			svc.rewindFrom, svc.rewindAt = &state.Key{}, 0
+		}
 		if svc.rewindFrom != nil {
 			now = svc.WallNow()
 			candidates, svc.rewindFrom = svc.rewindable(*svc.rewindFrom, now)
@@ -91,6 +97,8 @@ func (svc *Service) rewind() (more bool) {
 	for t := range svc.withBodies(candidates) {
 		if slot, earlier := svc.earlierSlot(t, now); earlier {
 			svc.Locked(func() { svc.moveTo(t, slot) })
+		} else if t.retry {
+			svc.Locked(func() { svc.rewindAt = svc.Now() + rewindRetry })
 		}
 	}
 	return more

@@ -29,12 +29,13 @@ type Service struct {
 
 	firing    sync.Mutex // held during Fire, and taken before the state lock
 	cleanupAt int64      // when Fire next looks for unused partitions; firing guards it
+	rewindAt  int64      // when a rewind that could not read a body is repeated, or 0; likewise
 	wheelKind uint8
 
-	compacting sync.Mutex                         // held during Compact, and taken before firing
-	compactAt  int64                              // when its next round may begin; compacting guards it
-	vacated    cuts                               // by its last round; likewise
-	unmovable  map[queend.PartitionID]state.Timer // one whose body cannot be read; likewise
+	compacting sync.Mutex                    // held during Compact, and taken before firing
+	compactAt  int64                         // when its next round may begin; compacting guards it
+	vacated    cuts                          // by its last round; likewise
+	unmovable  map[queend.PartitionID]stored // one whose body cannot be read; likewise
 
 	// The state lock guards the rest.
 	armedAt  int64                   // when the wheel sends the next Signal, or Never
@@ -49,7 +50,7 @@ func New(e *engine.Engine, st *store.Store, producer *produce.Service, deadLette
 	svc := &Service{
 		Engine: e, store: st, producer: producer, deadLetters: deadLetters,
 		Signal: make(chan struct{}, 1), armedAt: state.Never, full: map[state.QueueKey]hold{},
-		unmovable: map[queend.PartitionID]state.Timer{},
+		unmovable: map[queend.PartitionID]stored{},
 	}
 	svc.wheelKind = e.RegisterTimer(svc.onWheel)
 	return svc
