@@ -111,7 +111,7 @@ func readAdjacent(view *store.View, timers []*stored) (done int, failed error) {
 	for i := range messages {
 		var err error
 		if timers[i].body, err = produce.DecodeTimerBody(&messages[i]); err != nil {
-			timers[i].err = unreadable(err)
+			timers[i].err, failed = unreadable(err), cmp.Or(failed, err)
 		}
 	}
 	return len(messages), failed

@@ -72,7 +72,11 @@ func (svc *Service) forgetUnmovable() {
 	for id, t := range svc.unmovable {
 		var current state.Timer
 		svc.Locked(func() { current, _ = svc.State.Timers.Get(t.Key) })
-		if current.Body != t.Body || t.retry && svc.readBodies([]state.Timer{current})[0].err == nil {
+		if current.Body == t.Body && t.retry {
+			t = svc.readBodies([]state.Timer{current})[0]
+			svc.unmovable[id] = t
+		}
+		if current.Body != t.Body || t.err == nil {
 			delete(svc.unmovable, id)
 		}
 	}

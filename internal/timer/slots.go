@@ -84,22 +84,26 @@ func (svc *Service) ClockStepped() {
 func (svc *Service) rewind() (more bool) {
 	var candidates []state.Timer
 	var now int64
+	var stepped bool
 	svc.Locked(func() {
 		if svc.rewindFrom == nil && svc.rewindAt != 0 && svc.Now() >= svc.rewindAt {
 			svc.rewindFrom, svc.rewindAt = &state.Key{}, 0
 		}
-		if svc.rewindFrom != nil {
+		if stepped = svc.rewindFrom != nil; stepped {
 			now = svc.WallNow()
 			candidates, svc.rewindFrom = svc.rewindable(*svc.rewindFrom, now)
 		}
 		more = svc.rewindFrom != nil
 	})
+	failed := stepped && svc.rewindAt != 0 // in an earlier step, so that the pause follows the last one
 	for t := range svc.withBodies(candidates) {
 		if slot, earlier := svc.earlierSlot(t, now); earlier {
 			svc.Locked(func() { svc.moveTo(t, slot) })
-		} else if t.retry {
-			svc.Locked(func() { svc.rewindAt = svc.Now() + rewindRetry })
 		}
+		failed = failed || t.retry
+	}
+	if failed {
+		svc.Locked(func() { svc.rewindAt = svc.Now() + rewindRetry })
 	}
 	return more
 }
