@@ -95,6 +95,12 @@ func (r *Replica) SetWall(least, most int64) {
 // DiskFull reports whether this member's own disk is nearly full. It may be called at any time.
 func (r *Replica) DiskFull() bool { return r.engine.DiskIsFull() }
 
+// StorageFailure returns the failure of the last flush or checkpoint, given that of an earlier replica.
+// It may be called at any time.
+func (r *Replica) StorageFailure(earlier engine.JobFailure) engine.JobFailure {
+	return r.engine.Jobs.StorageFailure(earlier)
+}
+
 // Damage describes the first damaged segment file that was found, or is empty. It may be called at
 // any time.
 func (r *Replica) Damage() string { return cmp.Or(r.store.Files.Damaged()...) }

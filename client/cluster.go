@@ -40,6 +40,7 @@ type ClusterMember struct {
 	Damaged       bool   `json:"damaged"`           // it has found a damaged file
 	Diverged      bool   `json:"diverged"`          // its digest differs from that of the member that was asked
 	MaxVersion    int    `json:"maxClusterVersion"` // the highest cluster version that its program knows
+	Problem       string `json:"problem,omitempty"` // why it cannot be counted on, although it is reachable
 }
 
 // Cluster returns the members of the broker's cluster. It needs no leader.

@@ -72,6 +72,11 @@ func (c *console) printCluster(view *client.Cluster) {
 			detail{int64(m.MaxVersion)}, memberNote(&m, view.Self))
 	}
 	t.flush()
+	for _, m := range view.Members {
+		if m.Problem != "" {
+			c.printf("%s\n", paragraph(c.width, "", fmt.Sprintf("member %d cannot be counted on: %s", m.ID, m.Problem)))
+		}
+	}
 }
 
 func memberNote(m *client.ClusterMember, self uint64) string {

@@ -116,10 +116,11 @@ func (c *core) learnerCaughtUp(id uint64) bool {
 	return c.reachable(p) && p.Loaded && p.Applied+PromoteLag >= c.applied && c.matchOf(id) > 0
 }
 
-// liveVoters counts the voters of a membership that this member can reach, itself included.
+// liveVoters counts the voters of a membership that this member can reach and whose disks do not hang,
+// itself included.
 func (c *core) liveVoters(m membership) (n int) {
 	for _, id := range m.voters() {
-		if id == c.self || c.reachable(c.peer(id)) {
+		if p := c.peer(id); id == c.self || c.reachable(p) && !p.Hung {
 			n++
 		}
 	}

@@ -39,12 +39,14 @@ const (
 	jobWrite   jobKind = iota // see storage.go
 	jobBroker                 // see tenure.go
 	jobCleanup                // deleting log and old replicas
+	jobRead                   // see catchup.go
+	jobEncode                 // see propose.go
 	jobKinds
 )
 
 // core is one member of a cluster. Every input takes its lock, changes something and ends with
-// advance, which does all that has become due. Nothing under the lock writes a file or takes the
-// broker's state lock.
+// advance, which does all that has become due. Nothing under the lock reads or writes a file, or
+// takes the broker's state lock (CL30).
 type core struct {
 	config Config
 	host   host
@@ -78,6 +80,7 @@ type core struct {
 	tenure    *tenure // nil while no broker is loaded
 	peers     map[uint64]*peerState
 	guards    guards
+	fitness   fitness
 	handover  handover
 	snapshots snapshots
 	counters  Counters
@@ -152,7 +155,9 @@ func (c *core) do(input func()) {
 func (c *core) tick() {
 	c.do(func() {
 		c.ticks++
-		c.raft.Tick()
+		if c.state != raft.StateCandidate || len(c.disk.unsent) == 0 { // an election begins when its requests leave
+			c.raft.Tick()
+		}
 		c.noteRaftState()
 		if c.tenure != nil {
 			c.tenure.stream.wantAll()
@@ -160,8 +165,10 @@ func (c *core) tick() {
 		c.checkProgress()
 		c.checkDamage()
 		c.checkBacklog()
+		c.checkFitness()
+		c.handOverIfUnfit()
 		c.sendReports()
-		c.sharePeerDiskFull()
+		c.dropUnusedWindows()
 		c.shareWall()
 		if c.ticks%compactTicks == 0 {
 			c.compactIfDue()
@@ -173,7 +180,10 @@ func (c *core) tick() {
 func (c *core) step(address string, m *raftpb.Message) {
 	c.do(func() {
 		if c.mayReceive(m) {
-			c.peer(m.GetFrom()).address = address
+			p := c.peer(m.GetFrom())
+			if p.address = address; m.GetType() == raftpb.MsgAppResp {
+				p.probe = probe{}
+			}
 			c.stepRaft(m)
 		}
 	})
@@ -183,7 +193,8 @@ func (c *core) step(address string, m *raftpb.Message) {
 func (c *core) unreachable(id uint64) {
 	c.do(func() {
 		c.raft.ReportUnreachable(id)
-		c.peer(id).lost = true
+		p := c.peer(id)
+		p.lost, p.probe = true, probe{}
 	})
 }
 
@@ -218,7 +229,7 @@ func (c *core) advance() {
 	for more := true; more && !c.stopped; {
 		c.propose()
 		if more = c.raft.HasReady(); more {
-			c.handle(c.raft.Ready())
+			c.handle(c.takeReady())
 			c.writeIfDue()
 			c.applyCommitted()
 		} else {
@@ -231,6 +242,12 @@ func (c *core) advance() {
 		c.cleanUpIfDue()
 	}
 	c.publishRoute()
+}
+
+func (c *core) takeReady() raft.Ready {
+	c.disk.takingReady = true
+	defer func() { c.disk.takingReady = false }()
+	return c.raft.Ready()
 }
 
 // handle passes on what Raft wants sent, written and applied.
@@ -257,8 +274,11 @@ func (c *core) send(m *raftpb.Message) {
 		c.stepRaft(m)
 	case m.GetType() == raftpb.MsgSnap:
 		c.sendSnapshot(m)
-	case c.maySend(m):
+	case !c.maySend(m):
+	case m.GetTerm() <= c.disk.vote.Term || m.GetType() == raftpb.MsgPreVote || m.GetType() == raftpb.MsgPreVoteResp:
 		c.host.send(c.addressOf(to), m)
+	case m.GetType() == raftpb.MsgVote: // it waits for its term to be stored (CL3); Raft repeats the others
+		c.disk.unsent = append(c.disk.unsent, m)
 	}
 }
 

@@ -10,6 +10,7 @@
 //
 //	core.go        stepping Raft, and what follows each step
 //	storage.go     writing, reading and compacting the Raft log
+//	catchup.go     giving Raft the entries for a follower that is behind
 //	stream.go      the log as one broker sees it
 //	propose.go     turning its records into entries, and its reads into ReadIndex rounds
 //	tenure.go      loading, feeding, promoting and retiring that broker
@@ -20,9 +21,10 @@
 //	handover.go    passing the lead on
 //	reports.go     what members tell each other besides Raft's messages
 //	guards.go      when a member must not vote or lead
+//	fitness.go     doing without a member whose disk is full, hangs or fails
 //	damage.go      what a member with a damaged file does
 //	snapshot.go    replacing the state of a member that has fallen behind
 //	view.go        where requests must go, and the status
 //
-// Comments cite the rules CL1 to CL27, which docs/cluster-rules.md defines.
+// Comments cite the rules CL1 to CL30, which docs/cluster-rules.md defines.
 package cluster

@@ -65,7 +65,7 @@ func (c *core) mayCampaign() bool {
 	if c.guards.damaged && c.since(c.guards.leaderAt) < cautionTime {
 		return false
 	}
-	return c.tenure != nil && !c.tenure.retired() && !c.guards.leaving && c.hasClusterKey()
+	return c.tenure != nil && !c.tenure.retired() && !c.guards.leaving && c.hasClusterKey() && !c.yields()
 }
 
 func (c *core) silent() bool { return c.leads() && c.guards.silentTerm == c.term }
@@ -74,6 +74,10 @@ func (c *core) maySend(m *raftpb.Message) bool {
 	switch m.GetType() {
 	case raftpb.MsgPreVote, raftpb.MsgVote:
 		return c.mayCampaign() && c.supports(m)
+	case raftpb.MsgApp:
+		if c.spares(m.GetTo()) || len(m.Entries) > 0 && c.repeatsProbe(m) {
+			return false
+		}
 	}
 	return !c.silent() && !c.stopped
 }
@@ -84,6 +88,10 @@ func (c *core) mayReceive(m *raftpb.Message) bool {
 		return c.supports(m)
 	case raftpb.MsgTimeoutNow:
 		return c.mayCampaign()
+	case raftpb.MsgApp:
+		if c.hung() { // its entries and responses would pile up in memory
+			return false
+		}
 	case raftpb.MsgHeartbeat:
 		// Its commit index is never above what this member has acknowledged.
 		return m.GetTerm() < c.term || c.remembers(m.GetCommit())

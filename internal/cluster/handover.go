@@ -74,7 +74,7 @@ func (c *core) leave() {
 // couldLead reports whether another member could take over at once.
 func (c *core) couldLead(id uint64) bool {
 	p := c.peer(id)
-	return id != c.self && c.members.find(id).Voter && c.reachable(p) && p.MayLead && p.Applied+readyLag >= c.applied
+	return id != c.self && c.members.find(id).Voter && c.reachable(p) && p.MayLead && p.Applied+readyLag >= c.applied && !c.spares(id)
 }
 
 // whyNotSuccessor explains why couldLead is false for a voter.
@@ -84,16 +84,24 @@ func (c *core) whyNotSuccessor(id uint64) string {
 		return "it cannot be reached"
 	case p.Damaged:
 		return "it is damaged"
+	case p.Trouble != "":
+		return p.Trouble
 	case p.Loaded && !p.MayLead:
 		return "it is stopping, or lacks the encryption key"
 	}
 	return "it has not caught up"
 }
 
-// successor returns the member that can serve soonest, or 0.
+// successor returns the member that can serve soonest, if possible one without a problem, or 0.
 func (c *core) successor() (best uint64) {
+	better := func(id uint64) bool {
+		if fit := c.isFit(id); fit != c.isFit(best) {
+			return fit
+		}
+		return c.peer(id).Applied > c.peer(best).Applied
+	}
 	for _, id := range c.members.voters() {
-		if c.couldLead(id) && (best == 0 || c.peer(id).Applied > c.peer(best).Applied) {
+		if c.couldLead(id) && (best == 0 || better(id)) {
 			best = id
 		}
 	}

@@ -17,25 +17,46 @@ func (c *core) propose() {
 	if t == nil || t.term == 0 || t.retired() {
 		return
 	}
-	for len(t.inFlight) < batchesInFlight {
+	for len(t.inFlight) < batchesInFlight && !c.running[jobEncode] {
 		first, records := t.stream.seal()
 		if records == nil {
 			break
 		}
-		batch := raftlog.Batch{Version: c.members.Version, Term: t.term, First: first, Records: records}
-		if err := c.raft.Propose(batch.Encode()); err != nil {
-			// The broker has applied these records, and later ones would rest on them (CL6).
-			c.logger.Warn("cluster: Raft refused an entry, so the state is loaded again", "error", err)
-			t.stream.retire()
+		batch := &raftlog.Batch{Version: c.members.Version, Term: t.term, First: first, Records: records}
+		t.inFlight = append(t.inFlight, first+queend.LSN(len(records))-1)
+		if batch.Size() > smallBatchBytes {
+			c.startEncode(t, batch)
+		} else if c.proposeEntry(t, batch.Encode()); t.retired() {
 			return
 		}
-		t.inFlight = append(t.inFlight, first+queend.LSN(len(records))-1)
 	}
 	if t.stream.beginRound() {
 		// A term has one leader, whose count of rounds only rises, so no id is used twice.
 		c.rounds++
 		t.round = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, c.term), c.rounds)
 		c.raft.ReadIndex(t.round)
+	}
+}
+
+// smallBatchBytes is the size up to which a batch is encoded under the core's lock (CL30).
+const smallBatchBytes = 256 << 10
+
+func (c *core) startEncode(t *tenure, batch *raftlog.Batch) {
+	c.startJob(jobEncode, func() (func(), error) {
+		data := batch.Encode()
+		return func() {
+			if !t.retired() {
+				c.proposeEntry(t, data)
+			}
+		}, nil
+	})
+}
+
+func (c *core) proposeEntry(t *tenure, data []byte) {
+	if err := c.raft.Propose(data); err != nil {
+		// The broker has applied these records, and later ones would rest on them (CL6).
+		c.logger.Warn("cluster: Raft refused an entry, so the state is loaded again", "error", err)
+		t.stream.retire()
 	}
 }
 

@@ -27,6 +27,10 @@ type report struct {
 	Damaged       bool  `json:"damaged,omitempty"`
 	MaxVersion    int   `json:"maxVersion"`
 
+	Trouble string `json:"trouble,omitempty"` // see core.trouble
+	Hung    bool   `json:"hung,omitempty"`
+	Quick   bool   `json:"quick,omitempty"` // see quickWrite
+
 	Digest broker.PeriodicDigest `json:"digest,omitzero"`
 
 	// Only from the leader.
@@ -47,6 +51,8 @@ type peerState struct {
 	diverged   bool          // see MemberStatus
 	lost       bool          // a connection to it has failed since its last report
 
+	pace    pace // also kept for this member itself
+	probe   probe
 	removal struct{ first, last int64 } // when this leader has wanted to remove it
 }
 
@@ -84,10 +90,11 @@ func (c *core) ownReport() report {
 	r := report{
 		Wall: c.config.Wall(), Sent: c.now(), Term: c.term, Stable: c.applied, Leads: c.leads(), MayLead: c.mayCampaign(),
 		SnapshotBytes: c.snapshots.bytes.Load(), Damaged: c.guards.damaged, MaxVersion: MaxVersion,
+		DiskFull: c.fitness.full, Trouble: c.trouble(), Hung: c.hung(), Quick: c.fitness.quick,
 	}
 	r.LastIndex, r.LastTerm = c.durableEnd()
 	if t := c.tenure; t != nil && !t.retired() {
-		r.Loaded, r.DiskFull, r.Digest = true, t.replica.DiskFull(), t.replica.PeriodicDigest()
+		r.Loaded, r.Digest = true, t.replica.PeriodicDigest()
 		r.Applied = min(c.disk.log.IndexThrough(t.stream.Last()), c.applied)
 	}
 	if b := c.serving(); b != nil {
@@ -160,18 +167,4 @@ func (c *core) compareDigests(id uint64, own, other broker.PeriodicDigest) {
 	if p.diverged = own != other; p.diverged {
 		c.logger.Error("cluster: another member has a different state after the same records", "id", id, "lsn", own.LSN)
 	}
-}
-
-// sharePeerDiskFull makes the broker refuse pushes while the disk of a reachable voter is nearly
-// full. That voter must go on taking entries, because refusing them would cost the majority.
-func (c *core) sharePeerDiskFull() {
-	if c.tenure == nil {
-		return
-	}
-	full := false
-	for _, id := range c.members.voters() {
-		p := c.peer(id)
-		full = full || c.reachable(p) && p.DiskFull
-	}
-	c.tenure.replica.SetPeerDiskFull(full)
 }

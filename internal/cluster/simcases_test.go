@@ -371,22 +371,6 @@ func (k *simSlowSink) Add(name string, _ int64, _ io.Reader) error {
 	return nil
 }
 
-func TestScriptedFullDiskOfAReachableVoterRefusesPushes(t *testing.T) {
-	script(t, func(s *sim, leader *simMember, followers []*simMember) {
-		full := followers[0]
-		full.diskFull = true
-		s.runFor(2 * time.Second)
-		s.require(s.pushTo(leader) == simRefused && s.reached["answers storage_full"] == 1, "a push was not refused for the full disk")
-		s.isolate(followers[1]) // so that nothing commits unless the full disk still takes entries
-		s.mustPop(leader, 1)
-		s.reconnect()
-		s.awaitAgreement()
-		full.kill()
-		s.runFor(2 * SilenceLimit)
-		s.mustPush(leader)
-	})
-}
-
 func TestScriptedMemberWithAnotherKeyVotesButDoesNotLeadCL27(t *testing.T) {
 	script(t, func(s *sim, leader *simMember, followers []*simMember) {
 		other := followers[0]

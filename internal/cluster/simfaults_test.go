@@ -50,6 +50,10 @@ var simFaults = []simFault{
 		s.after(s.outage(), func() { s.network.loss = min(s.network.loss, usual) })
 	}},
 	{"hung disks", func(s *sim, m *simMember) { m.hungUntil = s.now + s.outage()*time.Duration(1+s.random.IntN(3)) }},
+	{"slow disks", func(s *sim, m *simMember) {
+		m.writeDelay = s.between(slowWrite, 4*slowWrite)
+		s.after(s.outage(), func() { m.writeDelay = 0 })
+	}},
 	{"full disks", func(s *sim, m *simMember) {
 		m.diskFull = true
 		s.after(s.outage(), func() { m.diskFull = false })
@@ -185,7 +189,7 @@ func (s *sim) heal() {
 	s.reconnect()
 	s.network.rough, s.network.loss, s.network.latency = false, 0, time.Millisecond
 	for _, m := range s.members {
-		m.hungUntil, m.diskFull, m.diskLatency = 0, false, time.Millisecond
+		m.hungUntil, m.writeDelay, m.diskFull, m.diskLatency = 0, 0, false, time.Millisecond
 		if p := m.process; p != nil && p.core.guards.leaving {
 			m.stop()
 		}

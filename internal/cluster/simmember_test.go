@@ -29,6 +29,7 @@ type simMember struct {
 	wallOffset time.Duration // from the true time
 
 	diskLatency time.Duration // the most that a job usually takes
+	writeDelay  time.Duration // what a write of the Raft log takes besides
 	hungUntil   time.Duration // no write of the Raft log ends before
 	diskFull    bool
 

@@ -33,6 +33,10 @@ var simMutants = []simMutant{
 		{"storage.go", "c.disk.writes = append(c.disk.writes, m)", `c.disk.writes = append(c.disk.writes, m)
 			for _, r := range m.Responses { if r.GetTo() != c.self { c.send(r) } }`},
 	}},
+	{"CL3 store the vote only with a new term", []simEdit{{"storage.go", "if w.vote != stored {", "if w.vote.Term != stored.Term {"}}},
+	{"CL3 ask for votes before the own is stored", []simEdit{
+		{"core.go", "c.disk.unsent = append(c.disk.unsent, m)", "c.host.send(c.addressOf(to), m)"},
+	}},
 	{"CL4 plan before the whole log is applied", []simEdit{{"tenure.go", " || !c.committedWholeLog()", ""}}},
 	{"CL5 propose a batch in a later term", []simEdit{
 		{"core.go", simRetireRule, `t != nil && t.term != 0 && !c.leads() { t.inFlight = nil }
@@ -50,7 +54,7 @@ var simMutants = []simMutant{
 			t.term, t.serving, t.inFlight = 0, false, nil
 		case t.retired():`},
 	}},
-	{"CL6 ignore a refused proposal", []simEdit{{"propose.go", "t.stream.retire()\n\t\t\treturn", ""}}},
+	{"CL6 ignore a refused proposal", []simEdit{{"propose.go", "\t\tt.stream.retire()\n", ""}}},
 	{"CL11 forget ids by the own clock", []simEdit{{simEngineFile, "return e.State.LastTimestamp\n", "return e.Config.Now()\n"}}},
 	{"CL14 no ReadIndex", []simEdit{{"stream.go", "round = s.rounds.begun + 1", ""}}},
 	{"CL14 reuse a round begun before the look", []simEdit{{"stream.go", "round = s.rounds.begun + 1", "round = s.rounds.done + 1"}}},

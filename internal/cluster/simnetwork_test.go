@@ -93,6 +93,7 @@ func (p *simProcess) transmit(to *simMember, deliver func(*simProcess)) bool {
 
 func (p *simProcess) send(address string, m *raftpb.Message) {
 	s, to := p.sim, p.sim.memberAt(address, m.GetTo())
+	p.checkClaims(m)
 	if s.network.intercept != nil && s.network.intercept(p.simMember, to, m) {
 		return
 	}

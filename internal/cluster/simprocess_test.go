@@ -11,6 +11,7 @@ import (
 	"queend"
 	"queend/broker"
 	"queend/internal/engine"
+	"queend/internal/raftlog"
 )
 
 // simProcess is one run of a member, and the host of its core.
@@ -21,6 +22,8 @@ type simProcess struct {
 	pausedUntil time.Duration
 	jobs        [jobKinds]func() // that are started and have not run
 	broker      *simBroker       // the last one that the core has loaded
+
+	vote raftlog.Vote // as last read from the disk
 
 	maintaining atomic.Bool // the running task is in Maintain
 }
@@ -105,6 +108,9 @@ func (p *simProcess) start(kind jobKind, work func()) {
 	latency := s.between(0, p.diskLatency)
 	if s.network.rough && s.chance(0.005) {
 		latency = s.between(0, time.Second)
+	}
+	if kind == jobWrite {
+		latency += p.writeDelay
 	}
 	p.after(latency, func() { p.runJob(kind) })
 }

@@ -51,8 +51,8 @@ type Status struct {
 
 	// QuorumAge is how long ago the leader heard from a majority. It is negative if unknown.
 	QuorumAge time.Duration
-	// Spare is how many more voters may fail before the majority is lost. It is negative if the
-	// reachable ones are no majority.
+	// Spare is how many more voters may fail before the majority is lost. One with a Problem
+	// counts as failed. It is negative if the reachable ones are no majority.
 	Spare int
 
 	// Version bounds what members write, and MaxVersion is the highest that this program knows.
@@ -73,6 +73,8 @@ type MemberStatus struct {
 	Reachable bool
 	// Silence is the time since its last report. It is negative if there has been none.
 	Silence time.Duration
+	// Problem says why it cannot be counted on although it is reachable, or is empty.
+	Problem string
 
 	// The rest is from that report. Lag is how many entries Applied is behind the leader's Commit.
 	LastIndex, Applied, Lag uint64

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
 	"queend"
@@ -24,11 +23,15 @@ type disk struct {
 	replaced []*raftlog.Log // by snapshots; a retired broker may still read them
 
 	writes []*raftpb.Message // Raft's requests to write, in order
+	unsent []*raftpb.Message // requests for votes whose term is not stored yet
 	vote   raftlog.Vote      // as stored
 	commit uint64            // the commit index as of the last write; it may not be stored yet
 
 	committed []*raftpb.Message // Raft's requests to apply entries, in order
 	mustStore uint64            // a commit index that the first of them waits for
+
+	takingReady bool // Raft is collecting the committed entries
+	windows     []*window
 }
 
 // openDisk opens the log, and restores what the core knows from its committed entries.
@@ -97,15 +100,6 @@ func (s storage) InitialState() (*raftpb.HardState, *raftpb.ConfState, error) {
 	return &raftpb.HardState{Term: new(d.vote.Term), Vote: new(d.vote.For), Commit: new(d.commit)}, s.c.members.confState(), nil
 }
 
-func (s storage) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
-	entries, err := s.c.disk.log.Entries(lo, hi, maxSize)
-	if err != nil && err != raft.ErrCompacted {
-		s.c.fail(fmt.Errorf("reading the Raft log: %w", err)) // Raft panics on any other error
-		return nil, raft.ErrCompacted
-	}
-	return entries, err
-}
-
 func (s storage) Term(i uint64) (uint64, error)       { return s.c.disk.log.Term(i) }
 func (s storage) LastIndex() (uint64, error)          { return s.c.disk.log.LastIndex() }
 func (s storage) FirstIndex() (uint64, error)         { return s.c.disk.log.FirstIndex() }
@@ -163,6 +157,7 @@ func (c *core) writeIfDue() {
 			c.finishWrite(&w)
 			continue
 		}
+		c.fitness.writeBegan = c.now()
 		c.startJob(jobWrite, func() (finish func(), err error) {
 			if w.vote != stored {
 				if err := raftlog.WriteVote(c.dir.Vote(), w.vote); err != nil {
@@ -180,6 +175,7 @@ func (c *core) writeIfDue() {
 				}
 			}
 			return func() {
+				c.fitness.noteWrite(c.since(c.fitness.writeBegan))
 				c.finishWrite(&w)
 				c.applyCommitted()
 			}, nil
@@ -189,7 +185,9 @@ func (c *core) writeIfDue() {
 
 func (c *core) finishWrite(w *write) {
 	c.disk.vote, c.disk.commit = w.vote, w.commit
-	for _, m := range w.responses {
+	due := append(w.responses, c.disk.unsent...)
+	c.disk.unsent = nil
+	for _, m := range due {
 		c.send(m)
 	}
 }
@@ -231,7 +229,7 @@ const (
 )
 
 // compactIfDue drops the entries that both checkpoint chains cover (CL10), unless another member
-// still needs them. On a full disk it keeps none for an absent one.
+// still needs them. On a full disk it keeps none for one that is absent or has long been behind.
 func (c *core) compactIfDue() {
 	if c.tenure == nil || c.tenure.stream.log != c.disk.log || c.running[jobCleanup] {
 		return
@@ -240,7 +238,8 @@ func (c *core) compactIfDue() {
 	index := min(log.IndexThrough(queend.LSN(c.tenure.stream.droppable.Load())), log.Commit(), c.applied)
 	for _, m := range c.members.Members {
 		p := c.peer(m.ID)
-		if m.ID == c.self || !c.reachable(p) && c.tenure.replica.DiskFull() {
+		away := !c.reachable(p) || c.since(p.pace.hadAllAt) > stallLimit
+		if m.ID == c.self || away && c.tenure.replica.DiskFull() {
 			continue
 		}
 		if has := max(p.Stable, log.Base().Index); log.BytesAfter(has) <= heldBytes {

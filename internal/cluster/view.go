@@ -104,12 +104,16 @@ func (c *core) status() Status {
 	if len(members) == 0 {
 		members = []memberInfo{{ID: c.self, Address: c.identity.Address}}
 	}
+	unfit := 0
 	for _, m := range members {
 		status := c.memberStatus(m, &own, head)
 		if s.Members = append(s.Members, status); status.Voter && status.Reachable {
-			s.Spare++
+			if s.Spare++; status.Problem != "" {
+				unfit++
+			}
 		}
 	}
+	s.Spare = min(s.Spare, max(s.Spare-unfit, 0))
 	return s
 }
 
@@ -124,6 +128,9 @@ func (c *core) memberStatus(m memberInfo, own *report, head uint64) MemberStatus
 	}
 	s.LastIndex, s.Applied, s.Lag = r.LastIndex, r.Applied, head-min(r.Applied, head)
 	s.DiskFull, s.SnapshotBytes, s.Damaged, s.MaxVersion = r.DiskFull, r.SnapshotBytes, r.Damaged, r.MaxVersion
+	if s.Reachable && (s.Voter || r.Loaded) {
+		s.Problem = c.problemOf(m.ID, r)
+	}
 	s.Diverged = !s.Local && c.peer(m.ID).diverged
 	return s
 }
@@ -149,8 +156,12 @@ func (c *core) whyNotReady(s *Status) string {
 		return route.Why
 	case s.QuorumAge < 0 || s.QuorumAge > readyTime:
 		return "the leader has not been heard from with a majority behind it"
+	case c.hung():
+		return "the disk of this member does not finish a write"
 	case c.leads():
 		return ""
+	case c.fitness.full && !c.lacksRoom():
+		return "the disk of this member is nearly full, so the others do without it"
 	case leader.NotServing != "":
 		return "the leader does not serve: " + leader.NotServing
 	case !s.Loaded:

@@ -64,7 +64,7 @@ func (e *Engine) CheckDisk() {
 }
 
 var errPeerDiskFull = Refuse(CodeStorageFull,
-	"the disk of another member of the cluster is nearly full: pushes are refused until space is freed; \"queend cluster status\" shows which")
+	"the disk of another member is nearly full, and the members with room are no majority: pushes are refused until space is freed; \"queend cluster status\" shows which")
 
 // DiskRefusal returns the error that tells a client why the gate is closed and what opens it, or nil
 // if it is open.

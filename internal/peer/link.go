@@ -70,7 +70,7 @@ func (l *link) run(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		_, _ = l.queue.take(nil) //nolint:errcheck // err is the reason for all that is dropped
+		_, _ = l.queue.clear() //nolint:errcheck // err is the reason for all that is dropped
 		l.unreachable("cannot reach a peer", err)
 		sleep(ctx, backoff)
 	}

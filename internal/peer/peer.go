@@ -17,10 +17,12 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
 
 	"queend"
 )
@@ -106,7 +108,7 @@ func start(c Config, timing timing) *Transport {
 }
 
 // Send queues m for the member m.To at address and does not wait for the network. It encodes m
-// before it returns, so the caller may reuse m and its entries. The message is dropped if the
+// later, so the caller must not change m or its entries. The message is dropped if the
 // queue is full or the member cannot be reached, which Handler.Unreachable is told.
 func (t *Transport) Send(address string, m *raftpb.Message) {
 	kind := KindControl
@@ -114,7 +116,7 @@ func (t *Transport) Send(address string, m *raftpb.Message) {
 		kind = KindEntries
 	}
 	if l := t.linkTo(m.GetTo(), address, kind); l != nil {
-		l.queue.add(func(frames []byte) ([]byte, error) {
+		l.queue.add(proto.Size(m), func(frames []byte) ([]byte, error) {
 			// The receiver would close the stream over a message that fails this check.
 			if err := checkMessage(m, kind, t.config.ID, m.GetTo()); err != nil {
 				return nil, err
@@ -127,7 +129,8 @@ func (t *Transport) Send(address string, m *raftpb.Message) {
 // SendReport queues a copy of report, which is at most MaxReport bytes long, as Send does a message.
 func (t *Transport) SendReport(to uint64, address string, report []byte) {
 	if l := t.linkTo(to, address, KindControl); l != nil {
-		l.queue.add(func(frames []byte) ([]byte, error) { return appendReport(frames, report) })
+		report := slices.Clone(report)
+		l.queue.add(len(report), func(frames []byte) ([]byte, error) { return appendReport(frames, report) })
 	}
 }
 

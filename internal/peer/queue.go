@@ -15,14 +15,18 @@ const (
 
 var errQueueFull = errors.New("messages were dropped because the member does not take them fast enough")
 
-// queue holds encoded frames back to back, so that one write sends all that have accumulated.
+// encoder appends one frame.
+type encoder func(frames []byte) ([]byte, error)
+
+// queue holds the frames that wait for a link. They are encoded when they are taken, so that the sender
+// does not copy entries under its own lock (CL30).
 type queue struct {
 	maxBytes int
 	ready    chan struct{} // signalled after every add; capacity 1
 
 	mu      sync.Mutex
-	frames  []byte
-	count   int
+	waiting []encoder
+	bytes   int
 	dropped error // why a frame was dropped since the last take
 }
 
@@ -34,16 +38,13 @@ func newQueue(kind Kind) *queue {
 	return q
 }
 
-// add lets appendFrame append one frame, unless the queue is full.
-func (q *queue) add(appendFrame func(frames []byte) ([]byte, error)) {
+// add queues a frame of about some size, unless the queue is full.
+func (q *queue) add(bytes int, encode encoder) {
 	q.mu.Lock()
-	if q.count >= maxQueuedFrames || len(q.frames) >= q.maxBytes {
+	if len(q.waiting) >= maxQueuedFrames || q.bytes >= q.maxBytes {
 		q.dropped = errQueueFull
-	} else if frames, err := appendFrame(q.frames); err != nil {
-		q.dropped = err
 	} else {
-		q.frames = frames
-		q.count++
+		q.waiting, q.bytes = append(q.waiting, encode), q.bytes+bytes
 	}
 	q.mu.Unlock()
 	select {
@@ -52,11 +53,25 @@ func (q *queue) add(appendFrame func(frames []byte) ([]byte, error)) {
 	}
 }
 
-// take empties the queue, which goes on with the buffer spare.
+// take empties the queue, and encodes its frames back to back in the buffer spare, so that one write
+// sends them all.
 func (q *queue) take(spare []byte) (frames []byte, dropped error) {
+	waiting, dropped := q.clear()
+	frames = recycle(spare)
+	for _, encode := range waiting {
+		if more, err := encode(frames); err != nil {
+			dropped = err
+		} else {
+			frames = more
+		}
+	}
+	return frames, dropped
+}
+
+func (q *queue) clear() (waiting []encoder, dropped error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	frames, dropped = q.frames, q.dropped
-	q.frames, q.count, q.dropped = recycle(spare), 0, nil
-	return frames, dropped
+	waiting, dropped = q.waiting, q.dropped
+	q.waiting, q.bytes, q.dropped = nil, 0, nil
+	return waiting, dropped
 }

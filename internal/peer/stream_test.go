@@ -16,9 +16,7 @@ func TestEntriesArriveInOrderAndStayValid(t *testing.T) {
 	sizes := []int{0, 1, 100, tlsRecordBytes, writeChunk + 1, 100, maxKeptBuffer + 1, 100, 100}
 	data := func(i int) []byte { return bytes.Repeat([]byte{byte(i + 1)}, sizes[i]) }
 	for i := range sizes {
-		reused := data(i)
-		a.Send(b.address, message(raftpb.MsgApp, uint64(i), reused))
-		clear(reused)
+		a.Send(b.address, message(raftpb.MsgApp, uint64(i), data(i)))
 	}
 	var got []*raftpb.Message
 	for range sizes {
@@ -39,7 +37,7 @@ func TestStalledEntriesOverflowWithoutBlockingSendOrControl(t *testing.T) {
 	}
 	q := a.linkTo(2, b.address, KindEntries).queue
 	q.mu.Lock()
-	queued := len(q.frames)
+	queued := q.bytes
 	q.mu.Unlock()
 	assert.Assert(t, queued < maxQueuedEntriesBytes+2<<20, "%d bytes are queued", queued)
 
@@ -58,7 +56,7 @@ func TestStalledEntriesOverflowWithoutBlockingSendOrControl(t *testing.T) {
 func TestQueueIsBoundedInCount(t *testing.T) {
 	q := newQueue(KindControl)
 	for range maxQueuedFrames + 1 {
-		q.add(func(frames []byte) ([]byte, error) { return append(frames, 0), nil })
+		q.add(1, func(frames []byte) ([]byte, error) { return append(frames, 0), nil })
 	}
 	frames, dropped := q.take(nil)
 	assert.Equal(t, len(frames), maxQueuedFrames)

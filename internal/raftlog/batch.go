@@ -29,13 +29,18 @@ type Batch struct {
 
 const batchHeaderBytes = 24
 
-// Encode returns the batch in a new slice.
-func (b *Batch) Encode() []byte {
+// Size returns an upper bound of the encoded size.
+func (b *Batch) Size() int {
 	size := batchHeaderBytes
 	for _, rec := range b.Records {
 		size += binary.MaxVarintLen32 + len(rec)
 	}
-	data := binary.LittleEndian.AppendUint32(make([]byte, 0, size), uint32(b.Version))
+	return size
+}
+
+// Encode returns the batch in a new slice.
+func (b *Batch) Encode() []byte {
+	data := binary.LittleEndian.AppendUint32(make([]byte, 0, b.Size()), uint32(b.Version))
 	data = binary.LittleEndian.AppendUint64(data, b.Term)
 	data = binary.LittleEndian.AppendUint64(data, uint64(b.First))
 	data = binary.LittleEndian.AppendUint32(data, uint32(len(b.Records)))

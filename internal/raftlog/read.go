@@ -100,6 +100,33 @@ func (l *Log) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 	}
 }
 
+// Cached is Entries without I/O. It returns no entries unless the first is in memory.
+func (l *Log) Cached(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
+	entries, uncached, err := l.locate(lo, hi, maxSize)
+	if len(uncached) > 0 {
+		return nil, nil
+	}
+	return entries, err
+}
+
+// Outlines returns the entries in [lo, hi), which must be in the log, without I/O. Only configuration
+// changes have their data.
+func (l *Log) Outlines(lo, hi uint64) []*raftpb.Entry {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	entries := make([]*raftpb.Entry, hi-lo)
+	for i := range entries {
+		index := lo + uint64(i)
+		entries[i] = &raftpb.Entry{Index: &index, Term: new(l.contents.at(index).term)}
+	}
+	for _, e := range l.contents.confChanges {
+		if index := e.GetIndex(); index >= lo && index < hi {
+			entries[index-lo] = e
+		}
+	}
+	return entries
+}
+
 // compacted reports whether the base has passed a record.
 func (l *Log) compacted(at position) bool {
 	l.mu.RLock()

@@ -89,6 +89,7 @@ type raftMember struct {
 	ClockOffset   int64   `json:"clockOffsetMs"`
 	DiskFull      bool    `json:"diskFull"`
 	SnapshotBytes int64   `json:"snapshotBytes"`
+	Problem       string  `json:"problem,omitempty"`
 	Damaged       bool    `json:"damaged"`
 	Diverged      bool    `json:"diverged"`
 	MaxVersion    int     `json:"maxClusterVersion"` // 0 if it has not reported
@@ -173,7 +174,7 @@ func RaftMembers(r *httpx.Request) {
 		page.Members = append(page.Members, raftMember{
 			raftPeer: peerOf(&m), Reachable: m.Reachable, Address: m.Address, Applied: m.Applied, Lag: m.Lag,
 			Silence: millisIfKnown(m.Silence), ClockOffset: m.ClockOffset.Milliseconds(), DiskFull: m.DiskFull, SnapshotBytes: m.SnapshotBytes,
-			Damaged: m.Damaged, Diverged: m.Diverged, MaxVersion: m.MaxVersion,
+			Problem: m.Problem, Damaged: m.Damaged, Diverged: m.Diverged, MaxVersion: m.MaxVersion,
 		})
 	}
 	r.Respond(fasthttp.StatusOK, page)

@@ -1,0 +1,199 @@
+package cluster
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"queend/internal/engine"
+)
+
+// A member that runs but cannot do its work must cost clients no more than one that is switched off. So
+// each member reports its own trouble, and the others do without it while they can (CL28, CL29).
+
+const (
+	// hungLimit is how long a write of the Raft log may take before the disk counts as hung.
+	hungLimit = 2 * time.Second
+	// A disk is slow after slowWrites writes in a row that took slowWrite, and quick after one that took
+	// at most quickWrite. The gap keeps the lead from passing between similar disks.
+	slowWrites = 8
+	slowWrite  = 100 * time.Millisecond
+	quickWrite = slowWrite / 4
+	// failureGrace lets a leader try a flush or a checkpoint again before it hands over.
+	failureGrace = 3 * time.Second
+	// keepUpLimit is how far, in time, a member may be behind and still count as a spare.
+	keepUpLimit = 3 * time.Second
+	// yieldTime is how long a member with trouble leaves an election to the others.
+	yieldTime = 3 * electionTicks * tickInterval
+)
+
+const (
+	whyHung    = "its disk does not finish a write"
+	whyFull    = "its disk is nearly full"
+	whyBacklog = "its flushes do not keep up"
+	whyBehind  = "it does not keep up with the log"
+)
+
+// fitness is what a member knows of its own trouble. It outlasts the broker that has found it, so that a
+// reload does not make the member look well.
+type fitness struct {
+	writeBegan int64
+	slowWrites int // in a row
+	quick      bool
+
+	full      bool
+	failure   engine.JobFailure
+	workedAt  int64 // when there last was no failure
+	flushedAt int64 // when the flushes last kept up
+
+	handedOverAt int64
+}
+
+// pace measures how far behind a member is in time, since a number of entries says nothing of that.
+type pace struct {
+	mark     uint64 // the last committed entry at markedAt
+	markedAt int64
+	hadAllAt int64 // the member has applied all that was committed then
+}
+
+func (f *fitness) noteWrite(took time.Duration) {
+	if f.slowWrites, f.quick = f.slowWrites+1, took <= quickWrite; took < slowWrite {
+		f.slowWrites = 0
+	}
+}
+
+func (c *core) hung() bool { return c.running[jobWrite] && c.since(c.fitness.writeBegan) >= hungLimit }
+
+// trouble returns what keeps this member from doing its work, or "".
+func (c *core) trouble() string {
+	switch f := &c.fitness; {
+	case c.hung():
+		return whyHung
+	case f.full:
+		return whyFull
+	case f.failure.Job != "":
+		return fmt.Sprintf("its last %s has failed: %.300s", f.failure.Job, f.failure.Error)
+	case c.tenure != nil && c.tenure.replica.Backlogged() && c.since(f.flushedAt) >= stallLimit:
+		return whyBacklog
+	}
+	return ""
+}
+
+// checkFitness takes note of this member's trouble and of every member's pace.
+func (c *core) checkFitness() {
+	f, t, now := &c.fitness, c.tenure, c.now()
+	if t != nil && !t.retired() {
+		f.full, f.failure = t.replica.DiskFull(), t.replica.StorageFailure(f.failure)
+	}
+	if f.failure.Job == "" {
+		f.workedAt = now
+	}
+	if t == nil || !t.replica.Backlogged() {
+		f.flushedAt = now
+	}
+	own, head := c.ownReport(), c.head()
+	for _, m := range c.members.Members {
+		if p := &c.peer(m.ID).pace; c.reportOf(m.ID, &own).Applied >= p.mark {
+			*p = pace{mark: head, markedAt: now, hadAllAt: p.markedAt}
+		}
+	}
+	if t != nil {
+		t.replica.SetPeerDiskFull(c.lacksRoom())
+	}
+}
+
+// head returns the last entry that is known to be committed.
+func (c *core) head() uint64 {
+	if p := c.peer(c.leader); !c.leads() && p.Leads {
+		return max(c.applied, p.Stable)
+	}
+	return c.applied
+}
+
+func (c *core) reportOf(id uint64, own *report) *report {
+	if id == c.self {
+		return own
+	}
+	return &c.peer(id).report
+}
+
+// problemOf returns why a member with a report cannot be counted on, or "".
+func (c *core) problemOf(id uint64, r *report) string {
+	switch {
+	case r.Trouble != "":
+		return r.Trouble
+	case r.DiskFull: // an older program reports nothing else
+		return whyFull
+	case r.Applied < c.head() && c.since(c.peer(id).pace.hadAllAt) > keepUpLimit:
+		return whyBehind
+	}
+	return ""
+}
+
+// countRoom returns how many of the reachable voters can store entries with room to spare, and how many
+// have a full disk.
+func (c *core) countRoom() (roomy, full int) {
+	for _, id := range c.members.voters() {
+		p := c.peer(id)
+		up, isFull, hung := c.reachable(p), p.DiskFull, p.Hung
+		if id == c.self {
+			up, isFull, hung = true, c.fitness.full, c.hung()
+		}
+		switch {
+		case up && isFull:
+			full++
+		case up && !hung:
+			roomy++
+		}
+	}
+	return roomy, full
+}
+
+// lacksRoom reports whether no entry can commit without a full disk.
+func (c *core) lacksRoom() bool {
+	roomy, full := c.countRoom()
+	return full > 0 && roomy < c.members.majority()
+}
+
+// spares reports whether another member is sent no entries. A full one gets them while it is needed,
+// because only acks and deletions can make room then.
+func (c *core) spares(id uint64) bool {
+	p := c.peer(id)
+	return c.heardFrom(p) && (p.Hung || p.DiskFull && !c.lacksRoom())
+}
+
+// fitSuccessor returns a member that could lead at once and has no problem, or 0.
+func (c *core) fitSuccessor() uint64 {
+	if id := c.successor(); id != 0 && c.isFit(id) {
+		return id
+	}
+	return 0
+}
+
+func (c *core) isFit(id uint64) bool { return c.problemOf(id, &c.peer(id).report) == "" }
+
+// yields reports whether this member leaves the lead to another, for as long as that needs to win it.
+func (c *core) yields() bool {
+	return c.hung() || c.trouble() != "" && c.since(c.guards.leaderAt) < yieldTime && c.fitSuccessor() != 0
+}
+
+// handOverIfUnfit passes the lead to a member that has shown itself free of this leader's trouble. The
+// lead therefore stays where it is if all have the same.
+func (c *core) handOverIfUnfit() {
+	f, to := &c.fitness, c.fitSuccessor()
+	if !c.leads() || c.handover.active || to == 0 || c.since(f.handedOverAt) < stallLimit {
+		return
+	}
+	why := c.trouble()
+	switch stored, _ := c.durableEnd(); {
+	case why == whyHung && c.peer(to).LastIndex <= stored:
+		return
+	case why != whyHung && why != whyFull && f.failure.Job != "" && c.since(f.workedAt) < failureGrace:
+		return
+	case why == "" && (f.slowWrites < slowWrites || !c.peer(to).Quick):
+		return
+	}
+	c.logger.Warn("cluster: this member is unfit to lead", "reason", cmp.Or(why, "its disk is much slower than that of another"))
+	f.handedOverAt = c.now()
+	c.beginHandOver(to)
+}

@@ -1,0 +1,144 @@
+package cluster
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
+)
+
+// requireProblem checks that a member names the problem of another, and counts no spare.
+func (s *sim) requireProblem(asked, sick *simMember, want string) {
+	status := asked.process.core.status()
+	got := status.Members[slices.IndexFunc(status.Members, func(m MemberStatus) bool { return m.ID == sick.id })].Problem
+	s.require(got == want && status.Spare == 0, "CL28: %v says of %v %q, and that %d may fail", asked, sick, got, status.Spare)
+}
+
+func TestScriptedFullFollowerIsSparedWhileTheOthersAreAMajorityCL28(t *testing.T) {
+	script(t, func(s *sim, leader *simMember, followers []*simMember) {
+		full := followers[0]
+		full.diskFull = true
+		s.runFor(2 * time.Second)
+		had := full.process.core.lastIndex
+		s.mustPush(leader)
+		s.runFor(time.Second)
+		s.require(full.process.core.lastIndex == had, "CL28: the full member takes entries")
+		s.requireProblem(leader, full, whyFull)
+		s.require(!full.process.core.status().Ready, "the full member is ready")
+
+		followers[1].kill()
+		s.runFor(2 * SilenceLimit)
+		s.require(s.pushTo(leader) == simRefused && s.reached["answers storage_full"] == 1, "a push was not refused for the full disk")
+		s.mustPop(leader, 1) // which commits only if the full member takes entries again
+	})
+}
+
+func TestScriptedUnfitLeaderHandsOverCL29(t *testing.T) {
+	for name, afflict := range map[string]func(*simMember){
+		"full": func(m *simMember) { m.diskFull = true },
+		"hung": func(m *simMember) { m.hungUntil = m.sim.now + time.Hour },
+		"slow": func(m *simMember) { m.writeDelay = 200 * time.Millisecond },
+	} {
+		t.Run(name, func(t *testing.T) {
+			script(t, func(s *sim, leader *simMember, _ []*simMember) {
+				afflict(leader)
+				for began := s.now; s.leader() == leader; s.runFor(10 * time.Millisecond) {
+					s.require(s.now-began < stallLimit/2, "CL29: the member still leads")
+					if leader.serving() != nil {
+						s.pushTo(leader)
+					}
+				}
+				s.mustPush(s.awaitLeader(leader))
+			})
+		})
+	}
+}
+
+func TestScriptedLeadStaysIfAllHaveTheSameTroubleCL29(t *testing.T) {
+	for name, afflict := range map[string]func(*simMember){
+		"slow":      func(m *simMember) { m.writeDelay = 200 * time.Millisecond },
+		"very slow": func(m *simMember) { m.writeDelay = hungLimit + 500*time.Millisecond },
+	} {
+		t.Run(name, func(t *testing.T) {
+			script(t, func(s *sim, leader *simMember, _ []*simMember) {
+				for _, m := range s.members {
+					afflict(m)
+				}
+				first := leader.serving()
+				for range 2 * slowWrites {
+					s.pushTo(leader)
+					s.require(leader.serving() == first, "CL29: the leader has handed over")
+				}
+			})
+		})
+	}
+}
+
+func TestScriptedHungFollowerIsNoSpareAndCostsReadsNothingCL28(t *testing.T) {
+	script(t, func(s *sim, old *simMember, followers []*simMember) {
+		hung, leader := followers[0], followers[1]
+		s.transfer(leader)
+		s.awaitAgreement()
+		hung.hungUntil = s.now + time.Hour
+		s.mustPush(leader)
+		leader.process.core.unreachable(hung.id) // Raft probes it from now on
+		sent := 0
+		s.network.intercept = func(_, to *simMember, m *raftpb.Message) bool {
+			if to == hung && len(m.Entries) > 0 {
+				sent++
+			}
+			return false
+		}
+		for range 20 {
+			s.do(func() { s.read(s.to(leader.serving()), simOrders[0]) })
+		}
+		s.require(sent <= 2, "CL30: 20 reads have sent the pending entries %d times", sent)
+		s.runFor(hungLimit + time.Second)
+		for _, asked := range []*simMember{old, leader, hung} {
+			s.requireProblem(asked, hung, whyHung)
+		}
+		s.require(!hung.process.core.status().Ready, "the hung member is ready")
+	})
+}
+
+func TestScriptedFollowerThatGetsNoEntriesIsNoSpareCL28(t *testing.T) {
+	script(t, func(s *sim, leader *simMember, followers []*simMember) {
+		s.runFor(time.Second) // for the first reports of the members that have just joined
+		s.network.intercept = func(_, to *simMember, m *raftpb.Message) bool {
+			return to == followers[0] && m.GetType() == raftpb.MsgApp
+		}
+		s.mustPush(leader)
+		s.require(leader.process.core.status().Spare == 1, "a moment's lag has cost the spare")
+		s.runFor(keepUpLimit + time.Second)
+		s.requireProblem(leader, followers[0], whyBehind)
+		s.network.intercept = nil
+	})
+}
+
+func TestScriptedFollowerCatchesUpFromTheDiskOfALeaderThatHasRestartedCL30(t *testing.T) {
+	script(t, func(s *sim, leader *simMember, followers []*simMember) {
+		followers[0].stop()
+		s.mustPush(leader)
+		for _, m := range []*simMember{leader, followers[1]} {
+			m.stop()
+			m.start()
+		}
+		next := s.awaitLeader().process.core
+		followers[0].start()
+		s.await(simRecovery, "a job has read the entries", func() bool { return len(next.disk.windows) > 0 })
+		s.awaitAgreement()
+		s.runFor(2 * windowLife)
+		s.require(len(next.disk.windows) == 0, "the entries stay in memory")
+	})
+}
+
+func TestScriptedMembersWithSlowDisksElectALeaderCL3(t *testing.T) {
+	script(t, func(s *sim, leader *simMember, followers []*simMember) {
+		for _, m := range followers {
+			m.writeDelay = 1100 * time.Millisecond // two in a row outlast every election timeout
+		}
+		leader.kill()
+		s.awaitLeader()
+	})
+}
