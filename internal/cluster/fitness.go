@@ -124,35 +124,40 @@ func (c *core) problemOf(id uint64, r *report) string {
 		return r.Trouble
 	case r.DiskFull: // an older program reports nothing else
 		return whyFull
-	case r.Applied < c.head() && c.since(c.peer(id).pace.hadAllAt) > keepUpLimit:
+	case c.isBehind(id, r):
 		return whyBehind
 	}
 	return ""
 }
 
-// countRoom returns how many of the reachable voters can store entries with room to spare, and how many
+func (c *core) isBehind(id uint64, r *report) bool {
+	return r.Applied < c.head() && c.since(c.peer(id).pace.hadAllAt) > keepUpLimit
+}
+
+// countRoom returns how many of the reachable voters keep up and have room, and how many
 // have a full disk.
 func (c *core) countRoom() (roomy, full int) {
 	for _, id := range c.members.voters() {
 		p := c.peer(id)
-		up, isFull, hung := c.reachable(p), p.DiskFull, p.Hung
+		up, isFull, stuck := c.reachable(p), p.DiskFull, p.Hung || c.isBehind(id, &p.report)
 		if id == c.self {
-			up, isFull, hung = true, c.fitness.full, c.hung()
+			up, isFull, stuck = true, c.fitness.full, c.hung()
 		}
 		switch {
 		case up && isFull:
 			full++
-		case up && !hung:
+		case up && !stuck:
 			roomy++
 		}
 	}
 	return roomy, full
 }
 
-// lacksRoom reports whether no entry can commit without a full disk.
+// lacksRoom reports whether no entry can commit without a full disk. While none commits, nobody is behind,
+// so that counts too.
 func (c *core) lacksRoom() bool {
 	roomy, full := c.countRoom()
-	return full > 0 && roomy < c.members.majority()
+	return full > 0 && (roomy < c.members.majority() || c.leads() && c.since(c.advancedAt) >= hungLimit)
 }
 
 // spares reports whether another member is sent no entries. A full one gets them while it is needed,

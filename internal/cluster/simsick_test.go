@@ -142,3 +142,40 @@ func TestScriptedMembersWithSlowDisksElectALeaderCL3(t *testing.T) {
 		s.awaitLeader()
 	})
 }
+
+func TestScriptedFullFollowerGetsEntriesWhileTheOtherStoresNoneCL28(t *testing.T) {
+	script(t, func(s *sim, leader *simMember, followers []*simMember) {
+		followers[0].diskFull = true
+		s.runFor(2 * time.Second)
+		s.network.intercept = func(_, to *simMember, m *raftpb.Message) bool {
+			return to == followers[1] && m.GetType() == raftpb.MsgApp
+		}
+		first := leader.serving()
+		s.mustPop(leader, simMaxLease)
+		s.runFor(2 * stallLimit)
+		s.require(leader.serving() == first, "CL28: the leader has given up")
+		s.require(s.pushTo(leader) == simRefused, "CL28: a push that needs the full disk was not refused")
+		s.network.intercept = nil
+	})
+}
+
+func TestScriptedFullFollowerGetsNoSnapshotCL28(t *testing.T) {
+	script(t, func(s *sim, leader *simMember, followers []*simMember) {
+		full, c := followers[0], leader.process.core
+		full.diskFull = true
+		s.runFor(2 * time.Second)
+		has, sent := full.process.core.lastIndex, c.counters.SnapshotsSent
+		full.kill()
+		for began := s.now; c.disk.log.Base().Index <= has; s.runFor(200 * time.Millisecond) {
+			s.require(s.now-began < 5*time.Minute, "the log is never dropped")
+			s.outrun(full)
+			s.mustPush(leader)
+		}
+		s.isolate(full)
+		full.start()
+		s.runFor(time.Second)
+		s.reconnect()
+		s.runFor(5 * time.Second)
+		s.require(c.counters.SnapshotsSent == sent, "CL28: the full member was sent a snapshot")
+	})
+}

@@ -57,6 +57,11 @@ func (c *core) describeSnapshot() (*raftpb.Snapshot, error) {
 }
 
 func (c *core) sendSnapshot(m *raftpb.Message) {
+	if c.spares(m.GetTo()) {
+		c.snapshots.sending = false
+		c.raft.ReportSnapshot(m.GetTo(), raft.SnapshotFailure)
+		return
+	}
 	c.logger.Info("cluster: sending a snapshot", "to", m.GetTo(), "index", m.Snapshot.Metadata.GetIndex())
 	c.host.sendSnapshot(c.addressOf(m.GetTo()), m, c.tenure.replica)
 }

@@ -161,7 +161,7 @@ func (c *core) whyNotReady(s *Status) string {
 	case c.leads():
 		return ""
 	case c.fitness.full && !c.lacksRoom():
-		return "the disk of this member is nearly full, so the others do without it"
+		return "the disk of this member is nearly full"
 	case leader.NotServing != "":
 		return "the leader does not serve: " + leader.NotServing
 	case !s.Loaded:
