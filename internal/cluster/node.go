@@ -33,8 +33,11 @@ type Node struct {
 }
 
 // Start starts the member whose directory is c.Broker.Dir. It returns when the member has loaded its
-// state, without waiting for the others.
-func Start(c Config) (*Node, error) {
+// state and has reached itself at its address, without waiting for the others.
+func Start(c Config) (*Node, error) { return startWithin(c, addressTimeout) }
+
+// startWithin is Start with a limit on the wait for the address.
+func startWithin(c Config, limit time.Duration) (*Node, error) {
 	if c.Broker.Sync != log.SyncAlways {
 		return nil, fmt.Errorf("%w: a member needs QUEEN_FSYNC=always, because one that forgets what it has acknowledged "+
 			"can make the whole cluster lose it: remove the setting", ErrSetup)
@@ -46,8 +49,12 @@ func Start(c Config) (*Node, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	id := n.core.whoAmI()
-	listener, err := net.Listen("tcp", cmp.Or(c.Listen, id.Address))
+	id, deadline := n.core.whoAmI(), time.Now().Add(limit)
+	var listener net.Listener
+	err = awaitAddress(n.core.logger, deadline, listenMayMend, func() (err error) {
+		listener, err = net.Listen("tcp", cmp.Or(c.Listen, id.Address))
+		return err
+	})
 	if err != nil {
 		return nil, errors.Join(addressError(id, err), n.core.close())
 	}
@@ -57,7 +64,9 @@ func Start(c Config) (*Node, error) {
 		ID: id.Member, Address: id.Address, Cluster: func() queend.ID { return n.core.whoAmI().Cluster },
 		Listener: listener, Credentials: c.Credentials, Handler: (*peerHandler)(n), Log: n.core.logger,
 	})
-	if err := n.checkAddress(); err != nil {
+	// The address must lead to this process, so that a copy of the directory cannot vote a second time (CL20).
+	err = awaitAddress(n.core.logger, deadline, probeMayMend, func() error { return n.transport.ReachesItself(n.ctx) })
+	if err != nil {
 		return nil, errors.Join(addressError(id, err), n.Close(context.Background()))
 	}
 	close(n.started)
@@ -65,32 +74,6 @@ func Start(c Config) (*Node, error) {
 	n.spawn(n.tick)
 	n.spawn(n.joinCluster)
 	return n, nil
-}
-
-// addressTimeout is how long a starting member tries to reach itself. The name of a new container
-// may take a while to resolve.
-const addressTimeout = 30 * time.Second
-
-// checkAddress makes sure that the advertised address leads to this process, so that a copy of the
-// directory on another machine cannot vote a second time (CL20).
-func (n *Node) checkAddress() error {
-	ctx, cancel := context.WithTimeout(n.ctx, addressTimeout)
-	defer cancel()
-	for {
-		err := n.transport.ReachesItself(ctx)
-		var unresolved *net.DNSError
-		if !errors.As(err, &unresolved) || !sleep(ctx, time.Second) {
-			return err
-		}
-	}
-}
-
-func addressError(id Identity, err error) error {
-	if errors.Is(err, peer.ErrCredentials) {
-		return fmt.Errorf("%w: member %d is not accepted at its own address %s: %w", ErrSetup, id.Member, id.Address, err)
-	}
-	return fmt.Errorf("%w: member %d runs only at its address %s: %w. If this directory is a copy, do not start it, and join with an "+
-		"empty one. If the port is also that of the HTTP API, change PORT. If the address is forwarded to this machine, set QUEEN_RAFT_LISTEN", ErrSetup, id.Member, id.Address, err)
 }
 
 // sleep reports whether the time has passed before ctx has ended.

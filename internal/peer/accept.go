@@ -99,12 +99,12 @@ func (t *Transport) authenticate(conn *tls.Conn) (version uint16, body []byte, e
 }
 
 func (t *Transport) admit(h Hello) error {
-	if h.Kind == kindProbe {
-		return nil
-	}
 	if h.To != 0 && h.To != t.config.ID {
 		return fmt.Errorf("the member at %s is %d, not %d: it has been replaced, or belongs to another cluster (its own is %s, the caller's %s)",
 			t.config.Address, t.config.ID, h.To, t.config.Cluster(), h.Cluster)
+	}
+	if h.Kind == kindProbe {
+		return nil
 	}
 	return t.config.Handler.Admit(h)
 }

@@ -3,6 +3,7 @@ package peer
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"net"
 	"time"
@@ -19,16 +20,19 @@ func (t *Transport) Dial(ctx context.Context, to uint64, address string, kind Ki
 	return conn, nil
 }
 
+// ErrCopy is wrapped by the error of ReachesItself if another process answers as this member.
+var ErrCopy = errors.New("another queend process")
+
 // ReachesItself returns an error unless Config.Address leads to this very Transport. A process
 // started on a copy of a member's directory fails this check (CL20). No Handler is called.
 func (t *Transport) ReachesItself(ctx context.Context) error {
-	conn, instance, err := t.dial(ctx, 0, t.config.Address, kindProbe)
+	conn, instance, err := t.dial(ctx, t.config.ID, t.config.Address, kindProbe)
 	if err != nil {
 		return err
 	}
 	abort(conn.NetConn())
 	if instance != t.instance {
-		return fmt.Errorf("the address %s leads to another queend process, not to this one", t.config.Address)
+		return fmt.Errorf("the address %s leads to %w, not to this one", t.config.Address, ErrCopy)
 	}
 	return nil
 }

@@ -1,0 +1,65 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"regexp"
+	"syscall"
+	"time"
+
+	"queend/internal/peer"
+)
+
+const (
+	// addressTimeout is how long a starting member waits for its own address. The wait is bounded,
+	// because a late network looks like a copy on another machine, and because only a new start
+	// listens anew if the name has moved meanwhile.
+	addressTimeout = time.Minute
+	addressPause   = 500 * time.Millisecond // between two attempts
+)
+
+// localPort matches the part of a network error that differs between attempts with the same cause.
+var localPort = regexp.MustCompile(`:\d+->`)
+
+// awaitAddress repeats attempt until it succeeds or the deadline has passed, and logs each cause of
+// failure once. An error that cannot mend itself ends it at once, and is returned as an ErrSetup.
+func awaitAddress(logger *slog.Logger, deadline time.Time, mayMend func(error) bool, attempt func() error) error {
+	logged := map[string]bool{}
+	for {
+		err := attempt()
+		switch {
+		case err == nil:
+			return nil
+		case !mayMend(err):
+			return fmt.Errorf("%w: %w", ErrSetup, err)
+		case time.Now().After(deadline):
+			return fmt.Errorf("gave up waiting: %w", err)
+		}
+		if cause := localPort.ReplaceAllString(err.Error(), "->"); !logged[cause] {
+			logged[cause] = true
+			logger.Warn("cluster: this member is waiting for its own address", "error", err)
+		}
+		time.Sleep(addressPause)
+	}
+}
+
+// listenMayMend reports whether listening has failed for want of a name or an assigned address.
+func listenMayMend(err error) bool {
+	return errors.As(err, new(*net.DNSError)) || errors.Is(err, syscall.EADDRNOTAVAIL)
+}
+
+// probeMayMend reports whether a member that has not reached itself may do so later.
+func probeMayMend(err error) bool {
+	return !errors.Is(err, peer.ErrCopy) && !errors.Is(err, peer.ErrCredentials)
+}
+
+func addressError(id Identity, err error) error {
+	if errors.Is(err, peer.ErrCredentials) {
+		return fmt.Errorf("member %d is not accepted at its own address %s: %w", id.Member, id.Address, err)
+	}
+	return fmt.Errorf("member %d runs only at its address %s: %w. If this directory is a copy, do not start it, and join with an "+
+		"empty one. If the port is also that of the HTTP API, change PORT. "+
+		"If the address is forwarded to this machine, set QUEEN_RAFT_LISTEN", id.Member, id.Address, err)
+}
