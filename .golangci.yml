@@ -275,7 +275,7 @@ linters:
         api-forward:
           <<: *layer
           files: ["!$test", "${base-path}/api/internal/forward/*.go"]
-          allow: [queend/api/internal/transport]
+          allow: [queend$, queend/api/internal/transport]
         api-etag:
           <<: *layer
           files: ["!$test", "${base-path}/api/internal/etag/*.go"]

@@ -17,13 +17,11 @@ type Identity struct {
 
 // WhoAmI handles GET /api/v1/whoami.
 func WhoAmI(r *httpx.Request) {
-	if r.Server.Auth == nil {
-		r.Respond(fasthttp.StatusOK, Identity{Roles: []string{"admin"}})
-		return
+	c, who := &r.Caller, Identity{Roles: []string{"admin"}}
+	if a := r.Server.Auth; a != nil {
+		who = Identity{Tokens: true, Subject: c.Subject, Roles: append([]string{}, a.Tokens.Names(c.Roles)...)}
 	}
-	c := &r.Caller
-	who := Identity{Tokens: true, Subject: c.Subject, Roles: append([]string{}, r.Server.Auth.Tokens.Names(c.Roles)...)}
-	if c.Queues.Limited() {
+	if c.Queues.Limited() { // without tokens too, if another member has forwarded the limit
 		who.Queues = new(c.Queues.Patterns())
 	}
 	if !c.Expires.IsZero() {

@@ -53,9 +53,19 @@ func (p *Pool) Do(x *Exchange) (code string, err error) {
 	if err != nil {
 		return "", err
 	}
-	if err := c.send(x); err != nil {
+	rejected, err := c.confirmScope(x)
+	if rejected {
+		code = string(c.head.Peek(CodeHeader))
+		err = p.receive(c, x.Ctx)
+	} else if err == nil {
+		err = c.send(x)
+	}
+	if err != nil {
 		c.discard()
 		return "", err
+	}
+	if rejected {
+		return code, nil
 	}
 	interrupted, err := c.awaitHead(x)
 	if err == nil {

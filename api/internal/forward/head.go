@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/valyala/fasthttp"
+
+	"queend"
 )
 
 // The headers that members add. The leader reads them only on forwarded connections, and a
@@ -14,6 +16,7 @@ const (
 	clientHeader   = "X-Queen-Client"
 	timeLeftHeader = "X-Queen-Time-Left" // milliseconds
 	waitLeftHeader = "X-Queen-Wait-Left" // milliseconds
+	queuesHeader   = "X-Queen-Queues"    // a JSON array of patterns, escaped as in a query
 
 	// CodeHeader repeats the code of an error response, so that the forwarder need not parse it.
 	CodeHeader = "X-Queen-Code"
@@ -25,12 +28,16 @@ type Origin struct {
 	Client   netip.Addr
 	TimeLeft time.Duration // until the request's deadline
 	WaitLeft time.Duration // of a long poll
+	Queues   queend.Scope  // what the token allows, as the forwarding member has read it
 }
 
 // OriginOf reads the headers of a forwarded request.
 func OriginOf(h *fasthttp.RequestHeader) Origin {
 	client, _ := netip.ParseAddr(string(h.Peek(clientHeader))) //nolint:errcheck // the zero address means unknown
-	return Origin{Client: client, TimeLeft: millis(h.Peek(timeLeftHeader)), WaitLeft: millis(h.Peek(waitLeftHeader))}
+	return Origin{
+		Client: client, TimeLeft: millis(h.Peek(timeLeftHeader)), WaitLeft: millis(h.Peek(waitLeftHeader)),
+		Queues: scopeOf(h.Peek(queuesHeader)),
+	}
 }
 
 // millis parses a duration of at most an hour. It returns 0 for anything else.
@@ -78,6 +85,7 @@ func (x *Exchange) appendHead(dst []byte) []byte {
 			dst = append(append(dst, ": "...), value...)
 		}
 	}
+	dst = x.appendScope(dst)
 	dst = append(append(dst, "\r\nX-Request-Id: "...), x.ID...)
 	dst = x.Client.AppendTo(append(dst, "\r\n"+clientHeader+": "...))
 	dst = strconv.AppendInt(append(dst, "\r\n"+timeLeftHeader+": "...), roundUp(x.TimeLeft), 10)

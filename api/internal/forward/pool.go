@@ -68,6 +68,8 @@ type conn struct {
 	used    time.Time   // when it became idle
 	close   func()      // may be called more than once, from any goroutine
 	unwatch func() bool // keeps the pool from closing it
+
+	confirmed string // the last token whose queues claim the leader has confirmed
 }
 
 // get returns an idle connection that the leader has not closed, or dials one until the deadline.

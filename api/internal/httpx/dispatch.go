@@ -126,6 +126,8 @@ func (d *dispatcher) attempt(route cluster.Route) (why string) {
 	case err == nil:
 	case errors.Is(err, forward.ErrAnswerLost):
 		d.refuse(broker.CodeOutcomeUnknown, "the request may have been carried out: "+err.Error())
+	case errors.Is(err, forward.ErrScopeIgnored) && !d.uncertain:
+		d.refuseScope(err.Error())
 	case errors.Is(err, forward.ErrNoSlot) && !d.uncertain:
 		d.refuse(broker.CodeRetry, err.Error())
 	default:
@@ -191,8 +193,10 @@ func (r *Request) failedOpenly() bool {
 func (d *dispatcher) forwardTo(route cluster.Route) (err error) {
 	now := time.Now()
 	x := forward.Exchange{
-		Origin: forward.Origin{Client: d.PeerAddress(), TimeLeft: d.deadline.Sub(now), WaitLeft: d.waitEnd.Sub(now)},
-		Ctx:    d.Ctx, Method: d.Route.Method, ID: d.ID(), DialBy: d.holdEnd(now),
+		Origin: forward.Origin{
+			Client: d.PeerAddress(), TimeLeft: d.deadline.Sub(now), WaitLeft: d.waitEnd.Sub(now), Queues: d.Scope(),
+		},
+		Ctx: d.Ctx, Method: d.Route.Method, ID: d.ID(), DialBy: d.holdEnd(now),
 	}
 	if x.WaitLeft > 0 {
 		x.Stopping = d.Server.stopping

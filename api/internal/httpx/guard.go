@@ -41,7 +41,7 @@ func (r *Request) AcceptHead(length int, badPath error) bool {
 	case r.Route == nil:
 		r.NoSuchRoute()
 	default:
-		return r.authorize(r.Route.Level) && (length == 0 || r.readCoding())
+		return r.authorize(r.Route.Level) && r.adoptScope() && (length == 0 || r.readCoding())
 	}
 	return false
 }
