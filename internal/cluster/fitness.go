@@ -19,8 +19,9 @@ const (
 	slowWrites = 8
 	slowWrite  = 100 * time.Millisecond
 	quickWrite = slowWrite / 4
-	// failureGrace lets a leader try a flush or a checkpoint again before it hands over.
-	failureGrace = 3 * time.Second
+	// troubleGrace lets the others find that they have the leader's trouble too, and lets the leader try a
+	// flush again. Each member does both once a second.
+	troubleGrace = 2500 * time.Millisecond
 	// keepUpLimit is how far, in time, a member may be behind and still count as a spare.
 	keepUpLimit = 3 * time.Second
 	// yieldTime is how long a member with trouble leaves an election to the others.
@@ -43,9 +44,9 @@ type fitness struct {
 
 	full      bool
 	failure   engine.JobFailure
-	workedAt  int64 // when there last was no failure
 	flushedAt int64 // when the flushes last kept up
 
+	bestAt       int64 // when this member last had no trouble, or no other could have led in its place
 	handedOverAt int64
 }
 
@@ -84,9 +85,6 @@ func (c *core) checkFitness() {
 	f, t, now := &c.fitness, c.tenure, c.now()
 	if t != nil && !t.retired() {
 		f.full, f.failure = t.replica.DiskFull(), t.replica.StorageFailure(f.failure)
-	}
-	if f.failure.Job == "" {
-		f.workedAt = now
 	}
 	if t == nil || !t.replica.Backlogged() {
 		f.flushedAt = now
@@ -185,15 +183,17 @@ func (c *core) yields() bool {
 // handOverIfUnfit passes the lead to a member that has shown itself free of this leader's trouble. The
 // lead therefore stays where it is if all have the same.
 func (c *core) handOverIfUnfit() {
-	f, to := &c.fitness, c.fitSuccessor()
+	f, to, why := &c.fitness, c.fitSuccessor(), c.trouble()
+	if to == 0 || why == "" {
+		f.bestAt = c.now()
+	}
 	if !c.leads() || c.handover.active || to == 0 || c.since(f.handedOverAt) < stallLimit {
 		return
 	}
-	why := c.trouble()
 	switch stored, _ := c.durableEnd(); {
 	case why == whyHung && c.peer(to).LastIndex <= stored:
 		return
-	case why != whyHung && why != whyFull && f.failure.Job != "" && c.since(f.workedAt) < failureGrace:
+	case why != whyHung && why != "" && c.since(f.bestAt) < troubleGrace:
 		return
 	case why == "" && (f.slowWrites < slowWrites || !c.peer(to).Quick):
 		return

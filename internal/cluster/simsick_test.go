@@ -179,3 +179,24 @@ func TestScriptedFullFollowerGetsNoSnapshotCL28(t *testing.T) {
 		s.require(c.counters.SnapshotsSent == sent, "CL28: the full member was sent a snapshot")
 	})
 }
+
+func TestScriptedLeadStaysIfAllDisksFillWithinASecondCL29(t *testing.T) {
+	script(t, func(s *sim, leader *simMember, followers []*simMember) {
+		first := leader.serving()
+		set := func(full bool, members ...*simMember) {
+			for _, m := range members {
+				m.diskFull = full
+			}
+			s.await(2*time.Second, "the disks are measured", func() bool {
+				return !slices.ContainsFunc(members, func(m *simMember) bool { return m.process.core.fitness.full != full })
+			})
+			s.runFor(3 * tickInterval)
+		}
+		set(true, leader)
+		set(true, followers...)
+		s.runFor(stallLimit)
+		set(false, followers...)
+		set(false, leader)
+		s.require(leader.serving() == first, "CL29: the leader has handed over")
+	})
+}
