@@ -175,9 +175,9 @@ func (c *core) fitSuccessor() uint64 {
 
 func (c *core) isFit(id uint64) bool { return c.problemOf(id, &c.peer(id).report) == "" }
 
-// yields reports whether this member leaves the lead to another, for as long as that needs to win it.
+// yields reports whether this member leaves an election to another, for as long as that needs to win it.
 func (c *core) yields() bool {
-	return c.hung() || c.trouble() != "" && c.since(c.guards.leaderAt) < yieldTime && c.fitSuccessor() != 0
+	return c.trouble() != "" && c.since(c.guards.leaderAt) < yieldTime && c.fitSuccessor() != 0
 }
 
 // handOverIfUnfit passes the lead to a member that has shown itself free of this leader's trouble. The

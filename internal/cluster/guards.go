@@ -65,14 +65,16 @@ func (c *core) mayCampaign() bool {
 	if c.guards.damaged && c.since(c.guards.leaderAt) < cautionTime {
 		return false
 	}
-	return c.tenure != nil && !c.tenure.retired() && !c.guards.leaving && c.hasClusterKey() && !c.yields()
+	return c.tenure != nil && !c.tenure.retired() && !c.guards.leaving && c.hasClusterKey() && !c.hung()
 }
 
 func (c *core) silent() bool { return c.leads() && c.guards.silentTerm == c.term }
 
 func (c *core) maySend(m *raftpb.Message) bool {
 	switch m.GetType() {
-	case raftpb.MsgPreVote, raftpb.MsgVote:
+	case raftpb.MsgPreVote:
+		return c.mayCampaign() && c.supports(m) && !c.yields()
+	case raftpb.MsgVote: // a transfer begins with this one
 		return c.mayCampaign() && c.supports(m)
 	case raftpb.MsgApp:
 		if c.spares(m.GetTo()) || len(m.Entries) > 0 && c.repeatsProbe(m) {

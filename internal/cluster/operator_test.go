@@ -201,6 +201,7 @@ func TestALeaderThatCannotApplyTheLogHandsOver(t *testing.T) {
 	push(t, b, 0, 500)
 	push(t, b, 500, 501)
 
+	eventually(t, "its problem is known", func() bool { return first.Status().Spare == 0 })
 	eventually(t, "it has been given the lead", func() bool { return first.Transfer(t.Context(), stuck.Status().Self) == nil })
 	leader, b := c.leader()
 	assert.Assert(t, leader != stuck)
