@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"net/http"
 	"strings"
@@ -210,7 +211,10 @@ func TestHealthAndRaftRoutesDescribeTheMember(t *testing.T) {
 	leader, m := leaderAndFollower(t, func(c *Config) { c.MaxClockSkew = 500 * time.Millisecond })
 	is(t, at(t, leader.ask(200, "GET", "/health", ""), "raft"), "role", "leader")
 	raft := at(t, m.ask(200, "GET", "/health", ""), "raft")
-	keys(t, raft, "role leader term applied commit lag quorumAckMs storageReady clusterVersion kinds")
+	keys(t, raft, "role leader term applied commit lag quorumAckMs storageReady clusterVersion kinds spare problems")
+	if got := fmt.Sprint(at(t, raft, "problems")); !strings.Contains(got, "damaged data raftAddr:a:1") || !strings.Contains(got, "cannot be reached raftAddr:b:1") {
+		t.Errorf("problems: %s", got)
+	}
 	is(t, raft, "role", "follower", "leader", true, "term", 7, "applied", 10, "commit", 12, "lag", 2, "quorumAckMs", nil)
 	is(t, m.ask(200, "GET", "/api/v1/raft/status", ""), "nodeId", m.id, "leaderId", leader.id, "voters", 1, "singleNode", false, "clusterId", queend.ID{1})
 	members := at(t, m.ask(200, "GET", "/api/v1/raft/members", ""), "members")

@@ -22,6 +22,14 @@ type Cluster struct {
 	Spare      int             `json:"spare"`            // voters that may still fail; negative without a majority
 	Version    int             `json:"clusterVersion"`   // 0 on a single node
 	Members    []ClusterMember `json:"members"`
+
+	DifferingSettings []DifferingSetting `json:"differingSettings,omitempty"`
+}
+
+// DifferingSetting is a setting that should be the same on all members of a [Cluster], but is not.
+type DifferingSetting struct {
+	Name   string     `json:"name"`
+	Groups [][]uint64 `json:"groups"` // the ids of the members that share a value
 }
 
 // ClusterMember is one member of a [Cluster].

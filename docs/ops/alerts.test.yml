@@ -302,7 +302,7 @@ tests:
           - exp_labels: {severity: warning, instance: a}
             exp_annotations:
               summary: "The cluster of a stops if one more voter fails."
-              action: Restart no member. Start or replace the one that queend cluster status shows as unreachable.
+              action: Restart no healthy member. queend cluster status names the one that is unreachable or has a problem.
       - {eval_time: 4m, alertname: QueendMemberLags}
       - eval_time: 5m
         alertname: QueendMemberLags
@@ -422,3 +422,29 @@ tests:
               summary: "The system clock was set by 1h 0m 0s."
               action: Check that it is right now. Timers follow it, and may have fired early while it was ahead.
       - {eval_time: 40m, alertname: QueendClockStepped}
+  - interval: 1m
+    input_series:
+      - {series: 'queend_raft_member_problem{job="queend", instance="a", address="a:7400"}', values: "0 1 0x70"}
+      - {series: 'queend_raft_member_problem{job="queend", instance="a", address="b:7400"}', values: "1x70"}
+      - {series: 'queend_raft_member_problem{job="queend", instance="b", address="b:7400"}', values: "1x70"}
+      - {series: 'queend_raft_is_leader{instance="a"}', values: "1x70"}
+      - {series: 'queend_raft_is_leader{instance="b"}', values: "0x70"}
+      - {series: 'queend_raft_differing_settings{instance="a"}', values: "2x70"}
+      - {series: 'queend_raft_differing_settings{instance="b"}', values: "2x70"}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: QueendMemberHasProblem}
+      - eval_time: 3m
+        alertname: QueendMemberHasProblem
+        exp_alerts:
+          - exp_labels: {severity: warning, job: queend, address: "b:7400"}
+            exp_annotations:
+              summary: "The member at b:7400 runs, but cannot be counted on."
+              action: queend cluster status says why.
+      - {eval_time: 59m, alertname: QueendSettingsDiffer}
+      - eval_time: 60m
+        alertname: QueendSettingsDiffer
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations:
+              summary: "Settings that differ in the cluster of a: 2."
+              action: queend cluster status names them.

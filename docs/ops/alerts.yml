@@ -195,7 +195,21 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The cluster of {{ $labels.instance }} stops if one more voter fails."
-          action: Restart no member. Start or replace the one that queend cluster status shows as unreachable.
+          action: Restart no healthy member. queend cluster status names the one that is unreachable or has a problem.
+      - alert: QueendMemberHasProblem
+        expr: max by (job, address) (queend_raft_member_problem) == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "The member at {{ $labels.address }} runs, but cannot be counted on."
+          action: queend cluster status says why.
+      - alert: QueendSettingsDiffer
+        expr: queend_raft_differing_settings > 0 and on (instance) queend_raft_is_leader == 1
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "Settings that differ in the cluster of {{ $labels.instance }}: {{ $value }}."
+          action: queend cluster status names them.
       - alert: QueendMemberLags
         expr: >-
           queend_raft_member_lag_entries > 1000

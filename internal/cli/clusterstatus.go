@@ -24,8 +24,9 @@ var memberColumns = columns{
 
 func clusterStatusCommand(c *console) *cli.Command {
 	r := c.newRemote("cluster status", "", "show the members of a cluster",
-		`Shows the cluster as the member at -url sees it. Exits with 1 if a write through
-that member could not commit at the moment.`+memberColumns.help("Columns"))
+		`Shows the cluster as the member at -url sees it, and names the problems of members
+and the settings that differ between them. Exits with 1 if a write through that
+member could not commit at the moment.`+memberColumns.help("Columns"))
 	return r.action(0, 0, func() int {
 		view, err := read(r, r.Cluster)
 		if err != nil {
@@ -49,12 +50,8 @@ func (c *console) printCluster(view *client.Cluster) {
 		c.printf("a single node, not a member of a cluster\n")
 		return
 	}
-	spare := "no majority"
-	if view.Spare >= 0 {
-		spare = fmt.Sprintf("%d more may fail", view.Spare)
-	}
 	c.printf("%s\n", paragraph(c.width, "", fmt.Sprintf("cluster %s, version %d, term %d, %s, %s",
-		orDash(view.ID), view.Version, view.Term, count(view.Voters, "voter"), spare)))
+		orDash(view.ID), view.Version, view.Term, count(view.Voters, "voter"), describeSpare(view.Spare))))
 	t := c.newTable(memberColumns)
 	for _, m := range view.Members {
 		role := "follower"
@@ -77,6 +74,24 @@ func (c *console) printCluster(view *client.Cluster) {
 			c.printf("%s\n", paragraph(c.width, "", fmt.Sprintf("member %d cannot be counted on: %s", m.ID, m.Problem)))
 		}
 	}
+	for _, d := range view.DifferingSettings {
+		c.printf("%s\n", paragraph(c.width, "", escape(describeDifference(d))))
+	}
+}
+
+func describeSpare(spare int) string {
+	if spare < 0 {
+		return "no majority"
+	}
+	return fmt.Sprintf("%d more may fail", spare)
+}
+
+func describeDifference(d client.DifferingSetting) string {
+	var groups []string
+	for _, ids := range d.Groups {
+		groups = append(groups, strings.ReplaceAll(strings.Trim(fmt.Sprint(ids), "[]"), " ", " and "))
+	}
+	return fmt.Sprintf("the setting %s differs: one value at member %s", d.Name, strings.Join(groups, ", another at "))
 }
 
 func memberNote(m *client.ClusterMember, self uint64) string {

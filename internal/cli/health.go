@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"time"
@@ -21,7 +22,9 @@ func healthCommand(c *console) *cli.Command {
 	cmd := c.newCommand("health", "", "check whether a broker is healthy",
 		`Requests /health. Without -url and QUEEND_URL it calls the broker that PORT,
 QUEEN_BIND_ADDR and QUEEN_TLS_CERT describe. Exits with 1 if the broker does not
-respond, is still starting, or cannot write.`)
+respond, is still starting, or cannot write. A member of a cluster also names
+every member that is dead or sick. It then counts as degraded, and the exit code
+stays 0 as long as a write through it could commit.`)
 	url, asJSON, timeout := "", false, 5*time.Second
 	cmd.stringFlag(&url, "url", "`URL` of the broker")
 	cmd.boolFlag(&asJSON, "json", "print the whole response as JSON")
@@ -40,10 +43,14 @@ respond, is still starting, or cannot write.`)
 			return exit.Failure
 		}
 		reply := health.Report
+		status, problems := fmt.Sprint(reply["status"]), memberProblems(reply)
+		if status == "healthy" && len(problems) > 0 {
+			status = "degraded"
+		}
 		if asJSON {
 			printJSON(c.stdout, reply)
 		} else {
-			c.printf("%s\n", escape(fmt.Sprint(reply["status"])))
+			c.printf("%s\n", escape(status))
 			if reason, ok := reply["reason"].(string); ok {
 				cmd.note("%s", reason)
 			}
@@ -53,14 +60,40 @@ respond, is still starting, or cannot write.`)
 				}
 			}
 		}
+		for _, problem := range problems {
+			cmd.note("%s", problem)
+		}
 		if disk, ok := reply["disk"].(map[string]any); ok && disk["full"] == true {
-			cmd.note("pushes are refused with 507: the disk is too full (%v %% used); see QUEEN_DISK_HIGH_PCT", disk["usedPct"])
+			effect := "pushes are refused with 507"
+			if reply["raft"] != nil {
+				effect = "this member cannot take pushes"
+			}
+			cmd.note("%s: the disk is too full (%v %% used); see QUEEN_DISK_HIGH_PCT", effect, disk["usedPct"])
 		}
 		if !health.OK {
 			return exit.Failure
 		}
 		return exit.OK
 	})
+}
+
+// memberProblems returns a line for each member that a response of /health calls dead or sick, and
+// one for what that means.
+func memberProblems(reply map[string]any) (lines []string) {
+	var health struct {
+		Raft struct {
+			Spare    int
+			Problems []client.ClusterMember
+		}
+	}
+	text, err := json.Marshal(reply)
+	if err != nil || json.Unmarshal(text, &health) != nil || len(health.Raft.Problems) == 0 {
+		return nil
+	}
+	for _, m := range health.Raft.Problems {
+		lines = append(lines, fmt.Sprintf("member %d at %s: %s", m.ID, m.Address, m.Problem))
+	}
+	return append(lines, "the cluster: "+describeSpare(health.Raft.Spare))
 }
 
 func (c *console) getHealth(caller *http.Client, base string) (client.Health, error) {

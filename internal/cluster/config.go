@@ -25,6 +25,8 @@ type Config struct {
 	MaxClockSkew time.Duration
 	// AllowFewerVoters lets a cluster serve requests before it has had three voters.
 	AllowFewerVoters bool
+	// Settings are only compared with those of the other members.
+	Settings Settings
 }
 
 // ErrSetup is wrapped by the errors that an operator must resolve by changing a setting, a command

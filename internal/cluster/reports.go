@@ -33,6 +33,8 @@ type report struct {
 
 	Digest broker.PeriodicDigest `json:"digest,omitzero"`
 
+	Settings Settings `json:"settings,omitzero"`
+
 	// Only from the leader.
 	Leads      bool          `json:"leads,omitempty"`
 	NotServing string        `json:"notServing,omitempty"` // why it takes no requests
@@ -92,6 +94,7 @@ func (c *core) ownReport() report {
 		SnapshotBytes: c.snapshots.bytes.Load(), Damaged: c.guards.damaged, MaxVersion: MaxVersion,
 		DiskFull: c.fitness.full, Trouble: c.trouble(), Hung: c.hung(), Quick: c.fitness.quick,
 	}
+	r.Settings = c.config.Settings
 	r.LastIndex, r.LastTerm = c.durableEnd()
 	if t := c.tenure; t != nil && !t.retired() {
 		r.Loaded, r.Digest = true, t.replica.PeriodicDigest()

@@ -61,6 +61,8 @@ type Status struct {
 	Changing bool           // this member leads, and a change of the members is under way
 	Members  []MemberStatus // in order of their ids
 	Counters Counters
+
+	Differences []Difference // in order of their names
 }
 
 // MemberStatus is one member as another sees it.

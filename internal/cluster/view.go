@@ -113,6 +113,7 @@ func (c *core) status() Status {
 			}
 		}
 	}
+	s.Differences = c.differences(s.Members, &own)
 	s.Spare = min(s.Spare, max(s.Spare-unfit, 0))
 	return s
 }

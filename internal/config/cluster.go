@@ -72,7 +72,9 @@ func (c *Config) Member() (*cluster.Config, error) {
 		return nil, setupError{err}
 	}
 	skew := time.Duration(min(m.skewMS, maxClockSkew.Milliseconds())) * time.Millisecond
-	return &cluster.Config{Credentials: credentials, Listen: m.listen, MaxClockSkew: skew, AllowFewerVoters: m.allowFewer}, nil
+	return &cluster.Config{
+		Credentials: credentials, Listen: m.listen, MaxClockSkew: skew, AllowFewerVoters: m.allowFewer, Settings: c.shared(),
+	}, nil
 }
 
 // credentials returns nil if none are configured.

@@ -71,17 +71,20 @@ func between[T int | int64](low, high T, field func(*Config) *T) func(*Config, s
 
 // toggle returns a parser for true/false, 1/0, yes/no and on/off, in any case.
 func toggle(field func(*Config) *bool) func(*Config, string) error {
-	return func(c *Config, text string) error {
-		switch strings.ToLower(text) {
-		case "true", "1", "yes", "on":
-			*field(c) = true
-		case "false", "0", "no", "off":
-			*field(c) = false
-		default:
-			return fmt.Errorf("%q is not a boolean (true/false, 1/0, yes/no, on/off)", text)
-		}
-		return nil
+	return func(c *Config, text string) (err error) {
+		*field(c), err = parseToggle(text)
+		return err
 	}
+}
+
+func parseToggle(text string) (bool, error) {
+	switch strings.ToLower(text) {
+	case "true", "1", "yes", "on":
+		return true, nil
+	case "false", "0", "no", "off":
+		return false, nil
+	}
+	return false, fmt.Errorf("%q is not a boolean (true/false, 1/0, yes/no, on/off)", text)
 }
 
 func text(field func(*Config) *string) func(*Config, string) error {

@@ -40,6 +40,11 @@ test('the cluster page follows the loss of members, and other pages lead to it',
   await expect(ui.value('May still fail')).toHaveText('0');
   await expect(ui.row('Members', 'Unreachable')).toContainText(cluster.peers[2]);
   expect(await ui.copy(finding(ui, 'cannot be reached'))).toContain(`queend cluster replace -data DIR -advertise '${cluster.peers[2]}' -peer '127.`);
+  await ui.open('system');
+  await expect(ui.value('Status')).toHaveText('Degraded');
+  await ui.open('');
+  await expect(ui.main).toContainText(`at ${cluster.peers[2]}: it cannot be reached.`);
+  await expect(ui.main).toContainText('stops if one more voter fails');
 
   await cluster.lose(1);
   await ui.open('system/cluster'); // this loads the console again
@@ -53,6 +58,7 @@ test('the cluster page follows the loss of members, and other pages lead to it',
     await ui.open(route);
     await expect(ui.main).toContainText('Waiting for a leader');
   }
+  await expect(ui.main).toContainText(`at ${cluster.peers[1]}: it cannot be reached.`);
   await check(ui, 'the overview without a leader');
   await ui.link('Show the cluster').first().click();
   await expect(ui.rows('Members')).toHaveCount(3);
@@ -64,8 +70,9 @@ single('the cluster page explains what the members report', async ({ ui, page, b
   const member = (nodeId, more) => ({ ...real.members[0], nodeId, raftAddr: `m${nodeId}:7400`, state: 'follower', local: false, maxClusterVersion: 2, ...more });
   const json = {
     ...real, singleNode: false, voters: 3, spare: 1, clusterVersion: 1, maxClockSkewMs: 500,
+    differingSettings: [{ name: 'JWT_ENABLED', groups: [[1, 2], [3]] }],
     members: [
-      member(1, { state: 'leader', local: true }),
+      member(1, { state: 'leader', local: true, problem: 'its disk does not finish a write' }),
       member(2, { damaged: true, clockOffsetMs: -700 }),
       member(3, { diverged: true, diskFull: true, lagEntries: 4200, clockOffsetMs: 500 }),
       member(4, { role: 'learner', state: 'learner', snapshotBytes: 3 << 20, lagEntries: 9000 }),
@@ -74,10 +81,10 @@ single('the cluster page explains what the members report', async ({ ui, page, b
   await page.route(`${ui.url}api/v1/raft/members`, (route) => route.fulfill({ json }));
   await ui.open('system/cluster');
   await expect(finding(ui, '')).toHaveText([
-    /Member 2 .* damaged data.*queend cluster replace/, /Member 3 .* another state/, /Member 3 .* full disk/,
-    /knows cluster version 2.*queend cluster upgrade/, /Member 2 .* differs by 700 ms/, /Member 3 .* 4,200 entries behind/, /Member 4 .* no vote.*queend cluster add/,
+    /Member 1 .* does not finish a write/, /Member 2 .* damaged data.*queend cluster replace/, /Member 3 .* another state/, /Member 3 .* full disk/,
+    /JWT_ENABLED differs: one value at member 1 and 2, another at 3/, /knows cluster version 2.*queend cluster upgrade/, /Member 2 .* differs by 700 ms/, /Member 3 .* 4,200 entries behind/, /Member 4 .* no vote.*queend cluster add/,
   ]);
-  await expect(ui.column('Members', 7)).toHaveText(['serves this page', 'damaged', 'digest differs, disk full', '3.0 MiB of a snapshot received']);
+  await expect(ui.column('Members', 7)).toHaveText(['serves this page, its disk does not finish a write', 'damaged', 'digest differs, disk full', '3.0 MiB of a snapshot received']);
   await check(ui, 'the cluster page with findings');
   await page.unrouteAll();
 });

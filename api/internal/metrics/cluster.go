@@ -19,11 +19,13 @@ var (
 	raftApplied   = gauge("queend_raft_applied_index", "Index of the last entry that this member has applied.")
 	raftSpare     = gauge("queend_raft_spare_members", "Voters that may still fail before the majority is lost; negative without one.")
 	raftVersion   = gauge("queend_raft_cluster_version", "The cluster version, which bounds what the members write.")
+	raftDiffering = gauge("queend_raft_differing_settings", "Settings that differ between the reachable members.")
 	raftMaxSkew   = gauge("queend_raft_max_clock_skew_seconds", "QUEEN_RAFT_MAX_CLOCK_SKEW_MS of this member.")
 
 	memberLeader    = gauge("queend_raft_member_leader", "1 for the member that this one takes for the leader.", "member", "address")
 	memberVoter     = gauge("queend_raft_member_voter", "1 for a voter and 0 for a learner.", "member", "address")
 	memberReachable = gauge("queend_raft_member_reachable", "1 while this member hears from that one.", "member", "address")
+	memberProblem   = gauge("queend_raft_member_problem", "1 while the member is reachable but cannot be counted on; /health says why.", "member", "address")
 	memberLag       = gauge("queend_raft_member_lag_entries", "Committed entries that the member has not applied.", "member", "address")
 	memberClock     = gauge("queend_raft_member_clock_offset_seconds", "The member's wall clock minus that of this one.", "member", "address")
 	memberSnapshot  = gauge("queend_raft_member_snapshot_bytes", "Bytes that the member has received of a snapshot in progress.", "member", "address")
@@ -61,6 +63,7 @@ func (m *Registry) raftMetrics() []prometheus.Metric {
 		raftSnapshots.sample(float64(s.Counters.SnapshotsSent), "sent"), raftSnapshots.sample(float64(s.Counters.SnapshotsReceived), "received"),
 		raftForwarded.sample(float64(m.forwarded.Load())), raftUnknown.sample(float64(m.unknown.Load())),
 		raftVersion.sample(float64(s.Version)), raftMaxSkew.sample(time.Duration(m.maxClockSkew.Load()).Seconds()),
+		raftDiffering.sample(float64(len(s.Differences))),
 	}
 	for _, peer := range s.Members {
 		labels := []string{strconv.FormatUint(peer.ID, 10), peer.Address}
@@ -68,7 +71,7 @@ func (m *Registry) raftMetrics() []prometheus.Metric {
 			memberReachable.sample(oneIf(peer.Reachable), labels...), memberLag.sample(float64(peer.Lag), labels...),
 			memberClock.sample(peer.ClockOffset.Seconds(), labels...), memberSnapshot.sample(float64(peer.SnapshotBytes), labels...),
 			memberDamaged.sample(oneIf(peer.Damaged), labels...), memberDiverged.sample(oneIf(peer.Diverged), labels...),
-			memberVersion.sample(float64(peer.MaxVersion), labels...))
+			memberVersion.sample(float64(peer.MaxVersion), labels...), memberProblem.sample(oneIf(peer.Problem != ""), labels...))
 	}
 	return out
 }

@@ -25,10 +25,44 @@ type RaftHealth struct {
 	StorageReady bool   `json:"storageReady"`
 	Version      int    `json:"clusterVersion"`
 	MaxVersion   int    `json:"kinds"`
+
+	Spare    int             `json:"spare"`
+	Problems []memberProblem `json:"problems,omitempty"`
+}
+
+// memberProblem names a member that is dead or sick.
+type memberProblem struct {
+	Node    uint64 `json:"nodeId"`
+	Address string `json:"raftAddr"`
+	Problem string `json:"problem"`
 }
 
 func raftHealthOf(s *cluster.Status) RaftHealth {
-	return RaftHealth{string(s.Role), s.Leader != 0, s.Term, s.Applied, s.Commit, s.Lag, millisIfKnown(s.QuorumAge), s.Loaded, s.Version, s.MaxVersion}
+	h := RaftHealth{
+		Role: string(s.Role), Leader: s.Leader != 0, Term: s.Term, Applied: s.Applied, Commit: s.Commit, Lag: s.Lag,
+		QuorumAge: millisIfKnown(s.QuorumAge), StorageReady: s.Loaded, Version: s.Version, MaxVersion: s.MaxVersion, Spare: s.Spare,
+	}
+	for _, m := range s.Members {
+		if problem := problemOf(&m); problem != "" {
+			h.Problems = append(h.Problems, memberProblem{m.ID, m.Address, problem})
+		}
+	}
+	return h
+}
+
+// problemOf returns the worst that is known about a member, or "".
+func problemOf(m *cluster.MemberStatus) string {
+	switch {
+	case !m.Reachable:
+		return "it cannot be reached"
+	case m.Problem != "":
+		return m.Problem
+	case m.Damaged:
+		return "it has found damaged data"
+	case m.Diverged:
+		return "its state differs from that of the member that was asked"
+	}
+	return ""
 }
 
 // RaftView has the members that the responses of /api/v1/raft/status and /members share.
@@ -67,6 +101,14 @@ type RaftMembersPage struct {
 	RaftView
 	MaxClockSkew int64        `json:"maxClockSkewMs"`
 	Members      []raftMember `json:"members"`
+
+	Differing []differingSetting `json:"differingSettings,omitempty"`
+}
+
+// differingSetting has the fields of cluster.Difference.
+type differingSetting struct {
+	Name   string     `json:"name"`
+	Groups [][]uint64 `json:"groups"`
 }
 
 // raftPeer has the members that the rows of /members and /liveness share.
@@ -169,7 +211,10 @@ func RaftStatus(r *httpx.Request) {
 // RaftMembers handles GET /api/v1/raft/members.
 func RaftMembers(r *httpx.Request) {
 	s, view := viewOf(r)
-	page := RaftMembersPage{view, r.Server.MaxClockSkew.Milliseconds(), []raftMember{}}
+	page := RaftMembersPage{RaftView: view, MaxClockSkew: r.Server.MaxClockSkew.Milliseconds(), Members: []raftMember{}}
+	for _, d := range s.Differences {
+		page.Differing = append(page.Differing, differingSetting(d))
+	}
 	for _, m := range s.Members {
 		page.Members = append(page.Members, raftMember{
 			raftPeer: peerOf(&m), Reachable: m.Reachable, Address: m.Address, Applied: m.Applied, Lag: m.Lag,

@@ -29,7 +29,7 @@ const STATUSES = {
   not_for_group: ['Not for this group', 'quiet', 'It is older than the group, or was replayed to another one.'],
 
   healthy: ['Healthy', 'ok', 'The broker can write.'],
-  degraded: ['Degraded', 'notice', 'Background work on the disk is failing.'],
+  degraded: ['Degraded', 'notice', 'Background work on the disk is failing, or a member of the cluster is dead or sick.'],
   unhealthy: ['Unhealthy', 'problem', 'The broker cannot write.'],
   settling: ['Not ready', 'problem', 'A write through this member of the cluster could not commit.'],
 

@@ -53,11 +53,11 @@ const membersCard = ({ self, members }) => card('Members', note(`as member ${sel
 ]));
 
 /** @param {Member} member */
-const notesOf = ({ local, role, reachable, heartbeatAgeMs, damaged, diverged, diskFull, snapshotBytes }) => [
+const notesOf = ({ local, role, reachable, heartbeatAgeMs, damaged, diverged, diskFull, problem, snapshotBytes }) => [
   local && 'serves this page',
   !reachable && `${role}, ${heartbeatAgeMs === null ? 'not heard yet' : `last heard ${duration(heartbeatAgeMs / 1000)} ago`}`,
   damaged && 'damaged',
   diverged && 'digest differs',
-  diskFull && 'disk full',
+  diskFull ? 'disk full' : problem,
   reachable && snapshotBytes > 0 && `${bytes(snapshotBytes)} of a snapshot received`,
 ];

@@ -27,7 +27,7 @@ export function clusterFindings(cluster) {
  * @param {Cluster} cluster
  * @returns {(ClusterFinding | false)[]}
  */
-function ofCluster({ ready, reason = '', spare, voters, clusterVersion, members }) {
+function ofCluster({ ready, reason = '', spare, voters, clusterVersion, members, differingSettings = [] }) {
   const versions = members.filter((m) => m.reachable).map((m) => m.maxClusterVersion);
   const [lowest, highest] = [Math.min(...versions), Math.max(...versions)];
   return [
@@ -41,8 +41,13 @@ function ofCluster({ ready, reason = '', spare, voters, clusterVersion, members 
     spare === 0 && {
       severity: 'notice',
       summary: 'The cluster stops if one more voter fails.',
-      remedy: voters < 3 ? 'Let more members join, until there are three voters.' : 'Restart no member until the missing ones are back.',
+      remedy: voters < 3 ? 'Let more members join, until there are three voters.' : 'Restart no member until the others are back and well.',
     },
+    ...differingSettings.map(({ name, groups }) => /** @type {ClusterFinding} */ ({
+      severity: 'notice',
+      summary: `The setting ${name} differs: one value at member ${groups.map((ids) => ids.join(' and ')).join(', another at ')}.`,
+      remedy: 'Give all members the same value, and restart one at a time. Until then, the response to a request can depend on which member leads.',
+    })),
     lowest < highest && { severity: 'notice', summary: 'The members run different programs.', remedy: 'Finish the upgrade, one member at a time.' },
     ready && versions.length === members.length && lowest === highest && lowest > clusterVersion && {
       severity: 'notice',
@@ -73,6 +78,9 @@ function ofMember({ members, spare, ready, maxClockSkewMs }, member) {
       severity: 'problem',
       summary: `${name} has another state than this member.`,
       remedy: 'Open this page on each member. The one that differs from all others is wrong: stop it and replace it, and keep its files for a bug report.',
+    },
+    member.problem !== undefined && !member.diskFull && {
+      severity: 'problem', summary: `${name} cannot be counted on: ${sentence(member.problem)}`, remedy: 'Check its disk, its network and its log. It catches up by itself.',
     },
     member.diskFull && { severity: 'problem', summary: `${name} has a full disk.`, remedy: 'Free some space, or enlarge the disk.' },
     Math.abs(member.clockOffsetMs) > maxClockSkewMs && {

@@ -26,12 +26,20 @@ export const loadHealth = (signal) => get('/health', {}, signal).catch((error) =
 /** @param {Health} health */
 export const healthProblems = ({ status, disk, failing = [], damaged = [], encryptionError, reason, raft }) => [
   reason && banner('problem', `This member is not ready: ${sentence(reason)}`, clusterLink()),
+  raft?.problems?.map(({ nodeId, raftAddr, problem }) => banner('problem', `Member ${nodeId} at ${raftAddr}: ${sentence(problem)}`, clusterLink())),
+  raft?.problems && raft.spare === 0 && banner('notice', 'The cluster stops if one more voter fails. Restart no member.'),
   status === 'unhealthy' && banner('problem', 'The broker cannot write its log, so it refuses every change. Its own output says why.'),
-  disk?.full && banner('problem', 'The disk is full, so pushes are refused. Free some space, or purge a queue.'),
+  disk?.full && !raft && banner('problem', 'The disk is full, so pushes are refused. Free some space, or purge a queue.'),
   failing.map(({ operation, error }) => banner('problem', `The background job “${operation}” is failing: ${error}`)),
   damaged.length > 0 && banner('problem', `Data on disk is damaged: ${damaged[0]}. ${raft ? 'Replace this member.' : '“queend verify” lists all damage.'}`, raft && clusterLink()),
   encryptionError && banner('problem', `Some payloads cannot be decrypted: ${encryptionError}`),
 ];
+
+/**
+ * The status of /health is only about the member that was asked, for the sake of load balancers.
+ * @param {Health} health
+ */
+export const healthBadge = ({ status, raft }) => badge(status === 'healthy' && raft?.problems ? 'degraded' : status);
 
 /** @type {Record<string, string>} */
 const DURABILITY = {
@@ -51,14 +59,17 @@ const ENCRYPTION = {
 export function healthTab(page) {
   const source = new Source(page, loadHealth, 5);
   return [
-    source.view((health) => [healthProblems(health), h('div', { class: 'columns' }, brokerCard(health), callerCard())]),
+    source.view((health) => [healthProblems(health), h('div', { class: 'columns' }, brokerCard(health, healthBadge(health)), callerCard())]),
     ownsBroker() && [maintenanceCard(page), featuresCard(page)],
   ];
 }
 
-/** @param {Health} health */
-const brokerCard = ({ status, version, disk, fsync, encryption }) => card('Broker', null, facts([
-  ['Status', badge(status)],
+/**
+ * @param {Health} health
+ * @param {Child} status
+ */
+const brokerCard = ({ version, disk, fsync, encryption }, status) => card('Broker', null, facts([
+  ['Status', status],
   ['Version', version],
   ['Disk', disk && h('span', { class: 'row' }, meter(disk.usedPct / 100), `${Math.round(disk.usedPct)} % full`)],
   ['Durability', fsync && (DURABILITY[fsync.split(':')[0]] ?? fsync)],

@@ -2,7 +2,7 @@
 
 import { SWITCHES, switchMaintenance } from '../actions/maintenance.js';
 import { createQueue, pushMessage } from '../actions/queue.js';
-import { badge, queueBadge } from '../components/badge.js';
+import { queueBadge } from '../components/badge.js';
 import { featureNotices } from '../components/features.js';
 import { filters } from '../components/form.js';
 import { banner, button, card, figures, link, note, pageHead } from '../components/page.js';
@@ -15,7 +15,7 @@ import { bytes, count, drain, duration, groupName, NONE, plural, queueName, rate
 import { groupHref, href, queueHref } from '../lib/route.js';
 import { may, ownsBroker } from '../lib/session.js';
 import { Source } from '../lib/source.js';
-import { healthProblems, loadHealth } from './health.js';
+import { healthBadge, healthProblems, loadHealth } from './health.js';
 import { welcome } from './welcome.js';
 
 /** @param {Page} page */
@@ -37,13 +37,13 @@ export function overviewView(page) {
   return [
     pageHead({ title: 'Overview', beside: source.extra(({ all }) => attention(all.totals)), actions }),
     featureNotices(page),
+    new Source(page, loadHealth, 3).extra(healthProblems), // on its own, because it needs no leader
     source.view(({ health, all }) => [
-      healthProblems(health),
       all.popMaintenance && maintenanceBanner('pop'),
       all.pushMaintenance && maintenanceBanner('push'),
       all.totals.queues === 0 ? h('div', { class: 'welcome' }, welcome()) : figures([...trafficFigures(all.totals), {
         label: 'Broker',
-        value: link(href(['system']), badge(health.status)),
+        value: link(href(['system']), healthBadge(health)),
         note: `${bytes(all.totals.storedBytes)} stored${health.disk ? `, disk ${Math.round(health.disk.usedPct)} %` : ''}`,
       }]),
     ]),

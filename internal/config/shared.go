@@ -1,0 +1,52 @@
+package config
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"slices"
+	"strconv"
+	"strings"
+
+	"queend/internal/cluster"
+)
+
+// perMember lists the settings, besides paths, in which the members of a cluster may differ. Those
+// that reach each other have a QUEEN_RAFT_TOKEN in common, and the older name of a timeout counts
+// under the newer one.
+var perMember = []string{
+	"PORT", "QUEEN_BIND_ADDR", "QUEEN_RAFT_LISTEN", "QUEEN_RAFT_TOKEN", "QUEEN_WAL_WRITER", "LOG_LEVEL", "QUEEN_LOG_JSON",
+	"POP_DEFAULT_TIMEOUT_MS",
+}
+
+func (s *Setting) isShared() bool {
+	return !s.Path && !strings.HasSuffix(s.Name, FileSuffix) && !slices.Contains(perMember, s.Name)
+}
+
+// shared returns what a member compares with the others.
+func (c *Config) shared() cluster.Settings {
+	digests := cluster.Settings{}
+	for _, v := range c.Effective("") {
+		text := v.Text
+		if v.Name == "DEFAULT_SUBSCRIPTION_MODE" {
+			text = c.Broker.DefaultMode
+		} else if !v.Secret {
+			text = canonical(text)
+		}
+		if v.isShared() && v.Source != FromDefault && v.Source != FromMemoryLimit && text != canonical(v.Default) {
+			sum := sha256.Sum256([]byte(text))
+			digests[v.Name] = binary.BigEndian.Uint32(sum[:])
+		}
+	}
+	return digests
+}
+
+// canonical returns one text for all spellings of a boolean, a number or a list.
+func canonical(text string) string {
+	if on, err := parseToggle(text); err == nil {
+		return map[bool]string{true: "1", false: "0"}[on]
+	}
+	if n, ok := wholeNumber(text); ok {
+		return strconv.FormatInt(n, 10)
+	}
+	return strings.Join(slices.Sorted(slices.Values(listItems(text))), ",")
+}
