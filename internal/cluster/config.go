@@ -8,6 +8,7 @@ import (
 	"queend/broker"
 	"queend/internal/member"
 	"queend/internal/peer"
+	"queend/internal/raftlog"
 )
 
 // Config holds the settings of a member.
@@ -27,6 +28,8 @@ type Config struct {
 	AllowFewerVoters bool
 	// Settings are only compared with those of the other members.
 	Settings Settings
+
+	machine *raftlog.Machine // nil for a member that does not run
 }
 
 // ErrSetup is wrapped by the errors that an operator must resolve by changing a setting, a command

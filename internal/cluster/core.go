@@ -163,6 +163,7 @@ func (c *core) tick() {
 			c.tenure.stream.wantAll()
 		}
 		c.checkProgress()
+		c.vouchIfDue()
 		c.checkDamage()
 		c.checkBacklog()
 		c.checkFitness()

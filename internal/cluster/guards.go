@@ -101,23 +101,33 @@ func (c *core) mayReceive(m *raftpb.Message) bool {
 	return !c.silent() || m.GetTerm() > c.term
 }
 
-// cautionTime is how long after its start a member waits for voters that it has not heard from. It is
-// counted in ticks, because the member hears nobody while it loads its state.
-const cautionTime = 10 * time.Second
+// How long after its start a member waits for voters that it has not heard from. This is counted in ticks,
+// because the member hears nobody while it loads its state.
+const (
+	cautionTime = 10 * time.Second
+	// greetingTime is the wait of a member whose log is proven whole. It is over before an election can
+	// begin, and guards against an image of the disk, which has a valid proof.
+	greetingTime = 5 * tickInterval
+)
 
 // supports reports whether a request for votes, which may be this member's own, should be considered.
 //
-// The lost end of a log looks like a torn write, so after a start the member cannot be sure that it
+// The lost end of a log looks like a torn write, so after a start the member may not be sure that it
 // still has all that it once acknowledged. Until it has caught up, it therefore compares a candidate
 // with the logs of the other voters too (CL23).
 func (c *core) supports(request *raftpb.Message) bool {
 	if !c.guards.cautious {
 		return true
 	}
-	waiting := c.ticks < uint64(cautionTime/tickInterval)
+	wait := cautionTime
+	if c.disk.log.Whole() {
+		wait = greetingTime
+	}
+	waiting := c.ticks < uint64(wait/tickInterval)
 	for _, id := range c.members.voters() {
 		p := c.peer(id)
-		if id == c.self || id == request.GetFrom() || !waiting && !c.heardFrom(p) {
+		absent := !c.heardFrom(p) || p.Loaded && !p.MayLead // the newer log of either would help nobody
+		if id == c.self || id == request.GetFrom() || !waiting && absent {
 			continue
 		}
 		if !p.reported || cmp.Or(cmp.Compare(request.GetLogTerm(), p.LastTerm), cmp.Compare(request.GetIndex(), p.LastIndex)) < 0 {
@@ -125,6 +135,13 @@ func (c *core) supports(request *raftpb.Message) bool {
 		}
 	}
 	return true
+}
+
+// vouchIfDue lets the log of a member that has caught up keep proof that it is whole, for the next start.
+func (c *core) vouchIfDue() {
+	if log := c.disk.log; !c.guards.cautious && !log.Whole() && !c.running[jobCleanup] {
+		c.startJob(jobCleanup, func() (func(), error) { return nil, log.Vouch() })
+	}
 }
 
 // caughtUp reports whether this member has all that the current leader had committed at its last

@@ -14,6 +14,8 @@ import (
 	"queend"
 	"queend/broker"
 	"queend/internal/peer"
+	"queend/internal/platform"
+	"queend/internal/raftlog"
 	"queend/log"
 )
 
@@ -42,6 +44,7 @@ func startWithin(c Config, limit time.Duration) (*Node, error) {
 		return nil, fmt.Errorf("%w: a member needs QUEEN_FSYNC=always, because one that forgets what it has acknowledged "+
 			"can make the whole cluster lose it: remove the setting", ErrSetup)
 	}
+	c.machine = &raftlog.Machine{Boot: platform.BootID(), Now: time.Now, ChangedAt: platform.ChangedAt}
 	n := &Node{started: make(chan struct{})}
 	var err error
 	if n.core, err = openCore(c, (*nodeHost)(n)); errors.Is(err, broker.ErrDamaged) {

@@ -36,7 +36,7 @@ import (
 //	simtimers_test.go     timers, and transactions with riders
 //	simcauses_test.go     what a disk must hold before a message leaves
 //	simledger_test.go     what clients were told
-//	simcases_test.go      scripts for what seeds would seldom find; also simkeyedcases_test.go and simsick_test.go
+//	simcases_test.go      scripts for what seeds would seldom find; also simkeyedcases, simrestarts and simsick
 //	simmutants_test.go    proof that all this notices a broken rule
 //
 // SIM_SEEDS is a number of seeds, or a range such as 5001-10000 for one of several processes. SIM_SEED

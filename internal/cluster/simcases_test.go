@@ -252,42 +252,6 @@ func TestScriptedEntryIsNotAcknowledgedBeforeItsSyncCL3(t *testing.T) {
 	})
 }
 
-func TestScriptedMemberThatLostTheEndOfItsLogElectsNoLaggardCL23(t *testing.T) {
-	script(t, func(s *sim, leader *simMember, followers []*simMember) {
-		forgetful, laggard := followers[0], followers[1]
-		before := forgetful.copyDir()
-		s.isolate(laggard)
-		s.mustPush(leader)
-		leader.kill()
-		forgetful.kill()
-		forgetful.dir = before
-		forgetful.start()
-		s.reconnect()
-		elected := s.runUntil(cautionTime*9/10, func() bool { return s.leader() != nil })
-		s.require(!elected, "CL23: a leader was elected without the only member that has the push")
-	})
-}
-
-func TestScriptedSlowStartDoesNotShortenTheWaitForSilentVotersCL23(t *testing.T) {
-	script(t, func(s *sim, leader *simMember, followers []*simMember) {
-		leader.kill()
-		followers[0].kill()
-		followers[0].start()
-		followers[0].pause(cautionTime) // as if it loaded a large state
-		elected := s.runUntil(cautionTime+cautionTime*8/10, func() bool { return s.leader() != nil })
-		s.require(!elected, "CL23: the member has voted before it had listened for the silent voter")
-	})
-}
-
-func TestScriptedMemberWaitsForSilentVotersOnlyForATimeCL23(t *testing.T) {
-	script(t, func(s *sim, leader *simMember, followers []*simMember) {
-		leader.kill()
-		followers[0].kill()
-		followers[0].start()
-		s.mustPush(s.awaitLeader())
-	})
-}
-
 func TestScriptedOldCopyOfADirectoryNeverRunsAgainCL22(t *testing.T) {
 	script(t, func(s *sim, leader *simMember, followers []*simMember) {
 		m := followers[0]

@@ -18,8 +18,19 @@ var simFaults = []simFault{
 	}},
 	{"kills of all", func(s *sim, _ *simMember) {
 		for _, m := range s.members {
-			m.kill()
+			m.cutPower()
 			s.after(s.between(0, 2*time.Second), m.start)
+		}
+	}},
+	{"restart loops", func(s *sim, m *simMember) {
+		end := simPick(s, []func(){m.stop, m.kill, m.cutPower})
+		for i := range time.Duration(3) {
+			s.after(i*1500*time.Millisecond, func() {
+				if s.network.rough {
+					end()
+					s.after(s.between(0, 300*time.Millisecond), m.start)
+				}
+			})
 		}
 	}},
 	{"kills at a bad moment", (*sim).killWhenBusy},

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"queend/broker"
+	"queend/internal/raftlog"
 	"queend/log"
 )
 
@@ -24,6 +25,9 @@ type simMember struct {
 	dir     string
 	process *simProcess // nil while it is down
 	key     []byte      // for encryption
+
+	boots    int  // of the machine
+	restored bool // dir is a copy that somebody has put back, and the member has not run on it yet
 
 	rate       float64       // of its monotonic clock
 	wallOffset time.Duration // from the true time
@@ -71,7 +75,16 @@ func (m *simMember) config(p *simProcess) Config {
 	if m.sim.scripted {
 		historyDays = 0
 	}
-	return Config{Wall: m.wall, MaxClockSkew: simMargin, Broker: broker.Config{
+	machine := &raftlog.Machine{
+		Boot: fmt.Sprint(m.boots), Now: func() time.Time { return time.Time{} },
+		ChangedAt: func(*os.File) (at time.Time, err error) {
+			if m.restored {
+				at = at.Add(time.Hour)
+			}
+			return at, nil
+		},
+	}
+	return Config{machine: machine, Wall: m.wall, MaxClockSkew: simMargin, Broker: broker.Config{
 		Dir: m.dir, Manual: true, Sync: log.SyncNever, LogWriter: log.WriterTidwall, DefaultMode: "all", EncryptionKey: m.key,
 		TailBytes: 6 << 10, CheckpointBytes: 4 << 10 << m.sim.random.IntN(3), LogSegmentBytes: 16 << 10, DedupCacheBytes: 1 << 20, SealAgeSeconds: 8,
 		CheckpointSeconds: 1 + m.sim.random.Int64N(5),
@@ -109,7 +122,7 @@ func (m *simMember) tryStart() (err error) {
 	if p.core, err = openCore(m.config(p), p); err != nil {
 		return err
 	}
-	m.process = p
+	m.process, m.restored = p, false
 	p.tick()
 	p.maintain()
 	p.askToJoin()
@@ -130,6 +143,12 @@ func (m *simMember) kill() {
 	m.stop()
 	m.dir = image
 	m.sim.checkNoError(os.RemoveAll(old), "deleting a directory")
+}
+
+// cutPower is kill with a restart of the machine.
+func (m *simMember) cutPower() {
+	m.kill()
+	m.boots++
 }
 
 // copyDir returns a copy of the member's directory.

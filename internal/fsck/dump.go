@@ -48,6 +48,8 @@ func Dump(path string, visit func(Item) error) error {
 		err = d.vote()
 	case raftlog.IsBase(head):
 		err = d.base()
+	case raftlog.IsEndMark(head):
+		err = d.endMark()
 	case member.IsIdentity(head):
 		err = d.identity()
 	case strings.HasPrefix(head, datadir.FormatName+" "):

@@ -119,6 +119,14 @@ func (d *dumper) base() error {
 	})
 }
 
+func (d *dumper) endMark() error {
+	m, err := raftlog.ReadEndMark(d.path)
+	if err != nil {
+		return d.damage(err)
+	}
+	return d.item(0, "end", []Field{{"index", m.Index}, {"term", m.Term}, {"closed", m.Closed}, {"boot", m.Boot}})
+}
+
 func (d *dumper) identity() error {
 	id, err := member.ReadIdentityFile(d.path)
 	if err != nil {

@@ -2,7 +2,10 @@
 
 package platform
 
-import "os"
+import (
+	"os"
+	"time"
+)
 
 const runsBroker = false
 
@@ -15,6 +18,9 @@ func SyncDir(string) error { return nil }
 
 // Unlinked returns false.
 func Unlinked(os.FileInfo) bool { return false }
+
+// ChangedAt returns the error of [CheckBroker].
+func ChangedAt(*os.File) (time.Time, error) { return time.Time{}, CheckBroker() }
 
 // DiskUsage returns the error of [CheckBroker].
 func DiskUsage(string) (used, total uint64, err error) { return 0, 0, CheckBroker() }

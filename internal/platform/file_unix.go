@@ -6,6 +6,7 @@ import (
 	"errors"
 	"os"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -36,6 +37,16 @@ func SyncDir(path string) error {
 func Unlinked(info os.FileInfo) bool {
 	stat, ok := info.Sys().(*syscall.Stat_t)
 	return ok && stat.Nlink == 0
+}
+
+// ChangedAt returns when the contents or the attributes of f have last changed. Unlike the time of
+// modification, no copy can keep it.
+func ChangedAt(f *os.File) (time.Time, error) {
+	var st unix.Stat_t
+	if err := unix.Fstat(int(f.Fd()), &st); err != nil {
+		return time.Time{}, &os.PathError{Op: "fstat", Path: f.Name(), Err: err}
+	}
+	return time.Unix(st.Ctim.Unix()), nil
 }
 
 // DiskUsage returns the usage of the file system that contains path, in bytes. Like df, it counts

@@ -60,6 +60,7 @@ func TestVoteIsReadBackOrReportedAsDamaged(t *testing.T) {
 func TestEveryFlippedOrMissingByteOfASmallFileIsDamage(t *testing.T) {
 	checkSmallFile(t, Vote{1, 2}.encode(), decodeVote)
 	checkSmallFile(t, storedBase{Base{1, 2, 3, []byte("members")}, 4}.encode(), decodeBase)
+	checkSmallFile(t, EndMark{1, 2, 3, true, "boot"}.encode(), decodeEndMark)
 }
 
 func checkSmallFile[T any](t *testing.T, data []byte, decode func([]byte) (T, error)) {
@@ -99,8 +100,14 @@ func FuzzDecodeBatch(f *testing.F) {
 func FuzzSmallFiles(f *testing.F) {
 	f.Add(Vote{1, 2}.encode())
 	f.Add(storedBase{Base{1, 2, 3, []byte("members")}, 4}.encode())
+	f.Add(EndMark{1, 2, 3, true, "boot"}.encode())
 	f.Fuzz(func(t *testing.T, data []byte) {
-		for _, file := range [][]byte{data, frame(voteMagic, data), frame(baseMagic, data)} {
+		for _, file := range [][]byte{data, frame(voteMagic, data), frame(baseMagic, data), frame(endMagic, data)} {
+			if m, err := decodeEndMark(file); err == nil {
+				again, err := decodeEndMark(m.encode())
+				assert.NilError(t, err)
+				assert.Equal(t, again, m)
+			}
 			if v, err := decodeVote(file); err == nil {
 				assert.DeepEqual(t, v.encode()[fileHeaderBytes:], file[fileHeaderBytes:][:voteBytes])
 			}

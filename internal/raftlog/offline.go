@@ -57,6 +57,12 @@ func IsVote(head string) bool { return strings.HasPrefix(head, voteMagic) }
 // IsBase reports whether a file that begins with head is the base of a log.
 func IsBase(head string) bool { return strings.HasPrefix(head, baseMagic) }
 
+// IsEndMark reports whether a file that begins with head is the end mark of a log.
+func IsEndMark(head string) bool { return strings.HasPrefix(head, endMagic) }
+
+// ReadEndMark returns the end mark in a file.
+func ReadEndMark(path string) (EndMark, error) { return readFile(path, decodeEndMark) }
+
 // ReadBaseFile returns the base in a file, and the number of the record after which replay begins.
 func ReadBaseFile(path string) (Base, uint64, error) {
 	b, err := readFile(path, decodeBase)

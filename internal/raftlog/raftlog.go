@@ -8,6 +8,7 @@
 // The directory of a log contains:
 //
 //	base    the entry after which the log begins (base.go)
+//	end     the proof that no entry is lost (endmark.go)
 //	wal/    the generations of records (record.go)
 package raftlog
 
@@ -15,6 +16,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -40,6 +42,7 @@ type Config struct {
 	CacheBytes                int64 // size limit of the cached entries; 0 means 32 MiB
 	Now                       func() time.Time
 	OnSpare                   func(error)
+	Machine                   *Machine // without it the log keeps no end mark
 }
 
 // Log is an open Raft log. It is safe for concurrent use, and the methods that only read never
@@ -51,12 +54,15 @@ type Log struct {
 	dir      string
 	wal      *log.Log
 	unrolled atomic.Int64 // bytes appended to the current generation
+	machine  *Machine
+	whole    atomic.Bool
 
 	compacting sync.Mutex // held by Compact
 
 	appending sync.Mutex // held by Append
 	slots     []slot     // reused by Append
 	buf       []byte     // reused by Append
+	end       *os.File   // the end mark, or nil
 
 	mu       sync.RWMutex // never held during I/O
 	contents *contents    // only what is durable
@@ -110,7 +116,7 @@ func Open(c Config) (*Log, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open the Raft log: %w", err)
 	}
-	l := &Log{dir: c.Dir, contents: newContents(base), cache: cache{limit: cmp.Or(c.CacheBytes, defaultCacheBytes)}}
+	l := &Log{dir: c.Dir, machine: c.Machine, contents: newContents(base), cache: cache{limit: cmp.Or(c.CacheBytes, defaultCacheBytes)}}
 	l.wal, _, err = log.Open(log.Config{
 		Dir: filepath.Join(c.Dir, walName), Quarantine: c.Quarantine, Writer: c.Writer, Sync: c.Sync,
 		SegmentBytes: c.SegmentBytes, SparesAhead: c.SparesAhead, Now: c.Now, OnSpare: c.OnSpare,
@@ -119,6 +125,11 @@ func Open(c Config) (*Log, error) {
 	}, base.position, l.contents.replay)
 	if err != nil {
 		return nil, fmt.Errorf("open the Raft log: %w", fromLog(err))
+	}
+	if c.Machine != nil {
+		if err := l.openEndMark(); err != nil {
+			return nil, errors.Join(fmt.Errorf("open the Raft log: %w", err), l.Close())
+		}
 	}
 	return l, nil
 }
@@ -136,5 +147,6 @@ func (l *Log) Close() error {
 	defer l.compacting.Unlock()
 	l.appending.Lock()
 	defer l.appending.Unlock()
-	return l.wal.Close()
+	err := l.wal.Close()
+	return errors.Join(err, l.closeEndMark(err == nil))
 }

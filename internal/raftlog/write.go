@@ -52,7 +52,7 @@ func (l *Log) append(entries []*raftpb.Entry, commit uint64) error {
 	if cap(l.buf) > keepBufferBytes {
 		l.buf, l.slots = nil, nil
 	}
-	return nil
+	return l.markEnd(false)
 }
 
 // start checks that entries and commit fit the log, and returns the slot before the entries.
