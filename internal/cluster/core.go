@@ -155,7 +155,7 @@ func (c *core) do(input func()) {
 func (c *core) tick() {
 	c.do(func() {
 		c.ticks++
-		if c.state != raft.StateCandidate || len(c.disk.unsent) == 0 { // an election begins when its requests leave
+		if !c.storesVotes() {
 			c.raft.Tick()
 		}
 		c.noteRaftState()

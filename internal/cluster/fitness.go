@@ -39,8 +39,8 @@ const (
 // reload does not make the member look well.
 type fitness struct {
 	writeBegan int64
+	lastWrite  time.Duration
 	slowWrites int // in a row
-	quick      bool
 
 	full      bool
 	failure   engine.JobFailure
@@ -58,9 +58,18 @@ type pace struct {
 }
 
 func (f *fitness) noteWrite(took time.Duration) {
-	if f.slowWrites, f.quick = f.slowWrites+1, took <= quickWrite; took < slowWrite {
+	if f.slowWrites, f.lastWrite = f.slowWrites+1, took; took < slowWrite {
 		f.slowWrites = 0
 	}
+}
+
+func (f *fitness) quick() bool { return f.lastWrite > 0 && f.lastWrite <= quickWrite }
+
+// storesVotes reports whether an election waits for this member's disk, or probably for a similar one of
+// another. That time must not count, or slow disks would let every election time out.
+func (c *core) storesVotes() bool {
+	f := &c.fitness
+	return c.leader == 0 && (c.running[jobWrite] || c.since(f.writeBegan) < f.lastWrite+min(f.lastWrite, hungLimit))
 }
 
 func (c *core) hung() bool { return c.running[jobWrite] && c.since(c.fitness.writeBegan) >= hungLimit }

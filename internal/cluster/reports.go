@@ -92,7 +92,7 @@ func (c *core) ownReport() report {
 	r := report{
 		Wall: c.config.Wall(), Sent: c.now(), Term: c.term, Stable: c.applied, Leads: c.leads(), MayLead: c.mayCampaign(),
 		SnapshotBytes: c.snapshots.bytes.Load(), Damaged: c.guards.damaged, MaxVersion: MaxVersion,
-		DiskFull: c.fitness.full, Trouble: c.trouble(), Hung: c.hung(), Quick: c.fitness.quick,
+		DiskFull: c.fitness.full, Trouble: c.trouble(), Hung: c.hung(), Quick: c.fitness.quick(),
 	}
 	r.Settings = c.config.Settings
 	r.LastIndex, r.LastTerm = c.durableEnd()

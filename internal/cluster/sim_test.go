@@ -34,10 +34,11 @@ import (
 //	simconsumers_test.go  workers and their leases
 //	simlocks_test.go      holders of a lock
 //	simtimers_test.go     timers, and transactions with riders
-//	simcauses_test.go     what a disk must hold before a message leaves
+//	simcauses_test.go     what must have happened before each step
+//	simfiles_test.go      the same for the files of a broker
 //	simledger_test.go     what clients were told
 //	simcases_test.go      scripts for what seeds would seldom find; also simkeyedcases, simrestarts and simsick
-//	simmutants_test.go    proof that all this notices a broken rule
+//	simmutants_test.go    broken rules, which simmutate_test.go builds to prove that all this notices them
 //
 // SIM_SEEDS is a number of seeds, or a range such as 5001-10000 for one of several processes. SIM_SEED
 // runs one seed and prints its trace.
@@ -52,6 +53,7 @@ func simulate(t *testing.T, seed uint64, script func(*sim)) (s *sim) {
 		random:   rand.New(rand.NewPCG(seed, 0)), root: simTempDir(t), history: fnv.New64a(), printed: os.Getenv("SIM_SEED") != "",
 		network: simNetwork{cut: map[[2]*simMember]bool{}, latency: time.Millisecond},
 		ledger:  newSimLedger(), leases: simLeases{}, digests: simDigests{}, reached: map[string]int{},
+		causes: simCauses{commit: 1, terms: map[uint64]uint64{}, cores: map[uint64]*core{}},
 	}
 	cryptotest.SetGlobalRandom(t, seed) // for Raft's election timeouts
 	// The pools of package segment hold channels, which must not pass from one bubble to another. It

@@ -180,6 +180,7 @@ func TestScriptedOldReadIndexRepliesConfirmNoLaterReadCL14(t *testing.T) {
 		s.spawn(func() { s.read(s.to(stale), simOrders[0]) })
 		s.runFor(10 * time.Millisecond)
 		s.network.intercept = nil
+		heldAt := s.now
 		s.require(len(replies) >= 4, "CL14: two reads have caused only %d replies", len(replies))
 
 		old.pause(5 * time.Second)
@@ -192,6 +193,7 @@ func TestScriptedOldReadIndexRepliesConfirmNoLaterReadCL14(t *testing.T) {
 		s.require(stale.stream.Last() == stale.stream.Durable(), "the read waits for a record, and needs no round")
 		for range 2 {
 			for _, m := range replies {
+				old.process.noteDelivery(m, heldAt, heldAt)
 				old.process.core.step(old.process.core.addressOf(m.GetFrom()), proto.CloneOf(m))
 			}
 			s.runFor(10 * time.Millisecond)

@@ -1,25 +1,185 @@
 package cluster
 
 import (
+	"slices"
 	"testing"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"queend"
 	"queend/internal/raftlog"
 )
 
-// checkClaims checks that the member's disk holds what a message says of it (CL3). The harm of a false
-// claim shows only after a crash at the worst moment, which seeds seldom find.
+// Many rules say that one thing comes before another. The harm of the wrong order shows only after a crash
+// at the worst moment, which seeds seldom find. So the order itself is checked, after every event.
+
+// simCauses is what the checks remember of the whole cluster.
+type simCauses struct {
+	commit uint64            // the last entry that a leader has committed
+	lsn    queend.LSN        // the last record that a member has found committed
+	locked queend.LSN        // a record by which a lock has been taken, which needs a later data format
+	terms  map[uint64]uint64 // of the entries that members have applied, by index
+	cores  map[uint64]*core  // the last one of each member, also after its end
+}
+
+// simObserved is what the checks remember of a process.
+type simObserved struct {
+	vote            raftlog.Vote // as last read from the disk
+	members         membership   // after the previous event
+	votersChangedAt time.Duration
+	applied         uint64
+	planner         *tenure // the last one that has taken over
+
+	// When its leader has sent the latest message that it has received. On a leader, that time of each
+	// follower as of its last answer.
+	heardLeader time.Duration
+	acceptedBy  map[uint64]time.Duration
+
+	filesChanged bool
+	fileChecks   int
+}
+
+func (s *sim) checkCauses() {
+	for _, check := range []func(*simProcess){(*simProcess).checkCommit, (*simProcess).checkApplied, (*simProcess).checkBroker} {
+		for _, m := range s.members {
+			if p := m.process; p != nil && !p.core.stopped && !p.core.snapshots.installing {
+				check(p)
+			}
+		}
+	}
+}
+
+// checkCommit checks that a leader commits an entry only when the disks of a majority have it (CL3).
+func (p *simProcess) checkCommit() {
+	s, c := p.sim, p.core
+	if !c.leads() {
+		return
+	}
+	status := c.raft.BasicStatus()
+	commit := status.GetCommit()
+	if commit <= s.causes.commit {
+		return
+	}
+	stored := func(members membership) bool {
+		n := 0
+		for _, id := range members.voters() {
+			// A later leader may have replaced the entry, if it had not been committed by then.
+			if v := s.causes.cores[id]; v.termAt(commit) == c.term || v.disk.log.Base().Index > commit || v.disk.vote.Term > c.term {
+				n++
+			}
+		}
+		return n >= members.majority()
+	}
+	s.check(stored(c.members) || stored(p.seen.members), "CL3: %v has committed entry %d before a majority has stored it", p, commit)
+	s.causes.commit = commit
+}
+
+// checkApplied checks that entries count only when they are committed and on the member's own disk (CL3).
+func (p *simProcess) checkApplied() {
+	s, c, log := p.sim, p.core, p.core.disk.log
+	if c.applied == p.seen.applied {
+		return
+	}
+	term, others := c.termAt(c.applied), s.causes.terms[c.applied]
+	s.check(term != 0, "CL3: %v has applied entry %d before it has stored it", p, c.applied)
+	s.check(c.applied <= s.causes.commit, "CL3: %v has applied entry %d before it is committed", p, c.applied)
+	s.check(others == 0 || others == term, "CL2: entry %d has term %d on %v, and had term %d elsewhere", c.applied, term, p, others)
+	s.causes.terms[c.applied], s.causes.lsn = term, max(s.causes.lsn, log.LSNAt(c.applied))
+
+	if before := p.seen.members; !slices.Equal(before.Members, c.members.Members) {
+		p.seen.votersChangedAt = s.now
+		stored, err := membershipAt(log, log.Commit())
+		s.checkNoError(err, "reading the members")
+		s.check(log.Commit() >= c.applied || slices.Equal(stored.Members, c.members.Members),
+			"CL3: %v has applied a change of the members before it has stored the commit index", p)
+		if c.leads() {
+			p.checkPromotions(before)
+		}
+	}
+	p.seen.applied, p.seen.members = c.applied, c.members
+}
+
+// checkPromotions checks that a learner becomes a voter only with a state, and after the removal of the
+// member that it replaces (CL21).
+func (p *simProcess) checkPromotions(before membership) {
+	s, now := p.sim, p.core.members
+	for _, m := range before.Members {
+		if !m.Voter && now.find(m.ID).Voter {
+			s.check(s.causes.cores[m.ID].hasState(), "CL21: %s has been promoted before it has caught up", m.Address)
+			s.check(now.find(m.Replaces).ID == 0, "CL21: %s has been promoted before its predecessor was removed", m.Address)
+		}
+	}
+}
+
+// checkBroker checks the order of the steps in a broker's life.
+func (p *simProcess) checkBroker() {
+	s, c, t := p.sim, p.core, p.core.tenure
+	if p.seen.filesChanged && c.hasState() && !p.flushesFail {
+		p.checkFiles()
+	}
+	if t == nil || t.retired() {
+		return
+	}
+	last, durable := t.stream.Last(), t.stream.Durable()
+	s.check(durable <= s.causes.lsn, "CL14: %v takes record %d for durable before it is committed", p, durable)
+	if t.term == 0 {
+		s.check(last == durable && len(t.stream.queue) == 0, "CL7: the broker of %v makes records while it follows", p)
+		return
+	}
+	s.check(c.leads() && t.term == c.term, "CL6: the broker of %v outlives its lead", p)
+	s.check(durable <= c.disk.log.LSNAt(c.applied), "CL14: %v takes record %d for durable before it has stored it", p, durable)
+	s.check(!t.serving || durable >= t.moved, "CL15: %v serves before the moved leases are committed", p)
+	if p.seen.planner != t {
+		p.seen.planner = t
+		s.check(c.termAt(c.applied) == c.term && last == c.disk.log.LSNAt(c.lastIndex), "CL4: %v plans before it has applied its whole log", p)
+	}
+}
+
+// checkAccepted checks that a majority has accepted a leader since a request began (CL14).
+func (p *simProcess) checkAccepted(what string, began time.Duration) {
+	n := 0
+	for _, id := range p.core.members.voters() {
+		if id == p.id || p.seen.acceptedBy[id] >= began {
+			n++
+		}
+	}
+	// A change of the members may have raised the majority since.
+	p.sim.check(n >= p.core.members.majority() || p.seen.votersChangedAt >= began,
+		"CL14: %v answers %s before a majority has accepted it", p, what)
+}
+
+// noteDelivery follows the messages from a leader and back. A message was sent at a time, when its sender's
+// heardLeader was echo.
+func (p *simProcess) noteDelivery(m *raftpb.Message, sentAt, echo time.Duration) {
+	switch seen := &p.seen; m.GetType() {
+	case raftpb.MsgApp, raftpb.MsgHeartbeat:
+		seen.heardLeader = max(seen.heardLeader, sentAt)
+	case raftpb.MsgAppResp, raftpb.MsgHeartbeatResp:
+		if m.GetTerm() == p.core.term {
+			seen.acceptedBy[m.GetFrom()] = max(seen.acceptedBy[m.GetFrom()], echo)
+		}
+	}
+}
+
+// checkTermOfLog is called within each write of the Raft log, when its entries have been stored (CL3).
+func (p *simProcess) checkTermOfLog() {
+	if c := p.core; c != nil && c.running[jobWrite] {
+		_, term := c.durableEnd()
+		p.checkVote("entries", raftlog.Vote{Term: term})
+	}
+}
+
+// checkClaims checks that the member's disk holds what a message says of it (CL3).
 func (p *simProcess) checkClaims(m *raftpb.Message) {
 	switch kind, term := m.GetType(), m.GetTerm(); {
 	case kind == raftpb.MsgPreVote, kind == raftpb.MsgPreVoteResp: // these promise nothing
 	case kind == raftpb.MsgVote:
-		p.checkVote(m, raftlog.Vote{Term: term, For: p.id})
+		p.checkVote(kind.String(), raftlog.Vote{Term: term, For: p.id})
 	case kind == raftpb.MsgVoteResp && !m.GetReject():
-		p.checkVote(m, raftlog.Vote{Term: term, For: m.GetTo()})
+		p.checkVote(kind.String(), raftlog.Vote{Term: term, For: m.GetTo()})
 	default:
-		p.checkVote(m, raftlog.Vote{Term: term})
+		p.checkVote(kind.String(), raftlog.Vote{Term: term})
 	}
 	if m.GetType() == raftpb.MsgAppResp && !m.GetReject() && p.core.disk.vote.Term == m.GetTerm() { // a later leader may cut the log
 		last, _ := p.core.durableEnd()
@@ -28,15 +188,15 @@ func (p *simProcess) checkClaims(m *raftpb.Message) {
 }
 
 // checkVote checks that the disk has a term, with the vote unless that is 0, or a later term.
-func (p *simProcess) checkVote(m *raftpb.Message, claimed raftlog.Vote) {
+func (p *simProcess) checkVote(what string, claimed raftlog.Vote) {
 	holds := func() bool {
-		return p.vote.Term > claimed.Term || p.vote.Term == claimed.Term && (claimed.For == 0 || p.vote == claimed)
+		return p.seen.vote.Term > claimed.Term || p.seen.vote.Term == claimed.Term && (claimed.For == 0 || p.seen.vote == claimed)
 	}
 	if !holds() {
 		var err error
-		p.vote, err = raftlog.ReadVote(p.core.dir.Vote())
+		p.seen.vote, err = raftlog.ReadVote(p.core.dir.Vote())
 		p.sim.checkNoError(err, "reading the vote")
-		p.sim.check(holds(), "CL3: %v sends %v for %+v, but its disk has %+v", p, m.GetType(), claimed, p.vote)
+		p.sim.check(holds(), "CL3: %v has let out %s for %+v, but its disk has %+v", p, what, claimed, p.seen.vote)
 	}
 }
 

@@ -50,7 +50,11 @@ func (s *sim) requestTo(b *simBroker, what string, call simRequest) simOutcome {
 	if s.network.rough && s.chance(0.1) {
 		timeout = s.between(0, time.Second)
 	}
+	began := s.now
 	err := call(s.withTimeout(timeout), b)
+	if err == nil && !p.dead {
+		p.checkAccepted(what, began)
+	}
 	var refusal *broker.Refusal
 	code := broker.CodeInternal
 	if errors.As(err, &refusal) {

@@ -41,7 +41,7 @@ func (s *sim) wallOf(b *simBroker) time.Duration {
 func (s *sim) auditClock() {
 	const tolerance = time.Second
 	s.sleep(3 * time.Second)
-	s.mustRequest("read the clock", func(_ context.Context, b *simBroker) error {
+	s.mustRequest("read the clock", func(ctx context.Context, b *simBroker) error {
 		var offsets []time.Duration
 		for _, m := range s.members {
 			if m.process != nil && slices.Contains(m.process.core.members.voters(), m.id) {
@@ -54,7 +54,7 @@ func (s *sim) auditClock() {
 		if b.replica.Clock().Status().LastStepAt != 0 {
 			s.reach("steps of the cluster's clock")
 		}
-		return nil
+		return b.replica.Confirm(ctx)
 	})
 }
 

@@ -31,6 +31,9 @@ func (s *sim) lock(send simSender, op broker.LockOp) (token int64, until time.Du
 	outcome := send(string(op.Kind), func(ctx context.Context, b *simBroker) (err error) {
 		until = b.process.leaseEnd(op.TTLSeconds)
 		results, err = b.replica.Locks(ctx, broker.DefaultTenant, []broker.LockOp{op})
+		if err == nil && results[0].OK && s.causes.locked == 0 {
+			s.causes.locked = b.stream.Durable()
+		}
 		return err
 	})
 	if outcome != simDone || !results[0].OK {

@@ -38,6 +38,7 @@ type sim struct {
 	permits  []*simPermit
 	timers   []*simTimer
 	digests  simDigests
+	causes   simCauses
 
 	history hash.Hash64
 	printed bool // the trace is printed as well as hashed
@@ -78,6 +79,7 @@ func (s *sim) step() {
 	e := heap.Pop(&s.events).(*simEvent)
 	s.now = max(s.now, e.at)
 	e.run()
+	s.checkCauses()
 	s.awaited = slices.DeleteFunc(s.awaited, func(b *simBroker) bool {
 		s.wakeIfChanged(b)
 		return len(b.waiting) == 0

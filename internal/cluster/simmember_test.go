@@ -36,6 +36,7 @@ type simMember struct {
 	writeDelay  time.Duration // what a write of the Raft log takes besides
 	hungUntil   time.Duration // no write of the Raft log ends before
 	diskFull    bool
+	flushesFail bool // a script has seen to that
 
 	mayStop   bool  // its failure is expected
 	stopped   error // the first such failure
@@ -76,7 +77,10 @@ func (m *simMember) config(p *simProcess) Config {
 		historyDays = 0
 	}
 	machine := &raftlog.Machine{
-		Boot: fmt.Sprint(m.boots), Now: func() time.Time { return time.Time{} },
+		Boot: fmt.Sprint(m.boots), Now: func() time.Time {
+			p.checkTermOfLog()
+			return time.Time{}
+		},
 		ChangedAt: func(*os.File) (at time.Time, err error) {
 			if m.restored {
 				at = at.Add(time.Hour)
@@ -118,11 +122,12 @@ func (m *simMember) start() {
 
 func (m *simMember) tryStart() (err error) {
 	m.sim.trace("%v starts", m)
-	p := &simProcess{simMember: m}
+	p := &simProcess{simMember: m, seen: simObserved{acceptedBy: map[uint64]time.Duration{}}}
 	if p.core, err = openCore(m.config(p), p); err != nil {
 		return err
 	}
 	m.process, m.restored = p, false
+	m.sim.causes.cores[p.core.self] = p.core
 	p.tick()
 	p.maintain()
 	p.askToJoin()
@@ -235,7 +240,7 @@ func (h simLogHandler) Handle(_ context.Context, r slog.Record) error {
 	switch {
 	case strings.Contains(text, "gives up the lead"):
 		s.reach("leaders that gave up")
-	case strings.Contains(text, "nearly full"):
+	case strings.Contains(text, "nearly full"), h.member.flushesFail:
 	case r.Level >= slog.LevelError:
 		s.check(false, "%v logs: %s", h.member, text)
 	}

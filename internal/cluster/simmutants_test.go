@@ -1,17 +1,5 @@
 package cluster
 
-import (
-	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
-	"regexp"
-	"strings"
-	"testing"
-
-	"gotest.tools/v3/assert"
-)
-
 // simMutant breaks a rule by replacing text in the product's files.
 type simMutant struct {
 	name  string
@@ -24,6 +12,8 @@ type simEdit struct{ file, old, new string }
 const (
 	simReplicaFile = "../../broker/replica.go"
 	simEngineFile  = "../engine/replica.go"
+	simJournalFile = "../journal/journal.go"
+	simMarkFile    = "../raftlog/endmark.go"
 	simRetireRule  = "t != nil && t.term != 0 && (t.term != c.term || !c.leads()) {"
 	simProposeRule = "if t == nil || t.term == 0 || t.retired() {"
 )
@@ -37,6 +27,17 @@ var simMutants = []simMutant{
 	{"CL3 ask for votes before the own is stored", []simEdit{
 		{"core.go", "c.disk.unsent = append(c.disk.unsent, m)", "c.host.send(c.addressOf(to), m)"},
 	}},
+	{"CL3 skip the write of a vote in a known term", []simEdit{{"storage.go", "&& w.vote == stored {", "&& w.vote.Term == stored.Term {"}}},
+	{"CL3 speak in a term before it is stored", []simEdit{{"core.go", "case m.GetTerm() <= c.disk.vote.Term ||", "case m.GetType() != raftpb.MsgVote || m.GetTerm() <= c.disk.vote.Term ||"}}},
+	{"CL3 store entries before their term", []simEdit{
+		{"storage.go", "if w.vote != stored {", `if appends && !w.snapshot { if err := log.Append(w.entries, w.commit); err != nil { return nil, err }; appends = false }
+			if w.vote != stored {`},
+	}},
+	{"CL3 the leader counts itself before its sync", []simEdit{
+		{"storage.go", "c.disk.writes = append(c.disk.writes, m)", `c.disk.writes = append(c.disk.writes, m)
+			for _, r := range m.Responses { if r.GetType() == raftpb.MsgAppResp && r.GetTo() == c.self { c.send(r) } }`},
+	}},
+	{"CL3 change the members before the commit index is stored", []simEdit{{"storage.go", "if d.log.Commit() < e.GetIndex() {", "if false {"}}},
 	{"CL4 plan before the whole log is applied", []simEdit{{"tenure.go", " || !c.committedWholeLog()", ""}}},
 	{"CL5 propose a batch in a later term", []simEdit{
 		{"core.go", simRetireRule, `t != nil && t.term != 0 && !c.leads() { t.inFlight = nil }
@@ -55,7 +56,32 @@ var simMutants = []simMutant{
 		case t.retired():`},
 	}},
 	{"CL6 ignore a refused proposal", []simEdit{{"propose.go", "\t\tt.stream.retire()\n", ""}}},
+	{"CL7 a follower expires messages", []simEdit{
+		{"../retention/plan.go", "if !svc.Plans() {\n\t\tstart", "if false {\n\t\tstart"},
+		{"../retention/plan.go", "if svc.Plans() {\n\t\tsvc.CommitWithTime", "if true {\n\t\tsvc.CommitWithTime"},
+		{"../retention/plan.go", "if svc.Plans() {\n\t\t\tnow", "if true {\n\t\t\tnow"},
+	}},
+	{"CL9 write a local record before the one that it follows", []simEdit{
+		{simJournalFile, "j.replicated.Wait(context.Background(), tag)", "j.replicated.Wait(context.Background(), tag&0)"},
+		{simJournalFile, "tagOf(j.held[0]) <= durable", "durable >= 0"},
+	}},
+	{"CL10 name a checkpoint before the logs are durable", []simEdit{{"../store/checkpoint.go", "return last, s.SyncLocal()", "return last, nil"}}},
+	{"CL10 drop the log of the older checkpoint chain", []simEdit{
+		{"../store/checkpoint.go", "s.Log.DropThrough(older.LSN)", "s.Log.DropThrough(c.chains[1].Newest().LSN)"},
+	}},
+	{"CL10 delete a segment file before the journal is durable", []simEdit{
+		{"../store/merge.go", "err = cmp.Or(err, s.SyncLocal())", ""},
+		{"../engine/local.go", "return e.Replica.Journal.Durable()", "return e.Replica.Journal.Last()"},
+	}},
+	{"CL10 give out a backup before it is committed", []simEdit{{"../store/backup.go", "s.AwaitSynced(lsn); err", "s.AwaitSynced(0); err"}}},
 	{"CL11 forget ids by the own clock", []simEdit{{simEngineFile, "return e.State.LastTimestamp\n", "return e.Config.Now()\n"}}},
+	{"CL13 tell Raft of a snapshot before it is a replica", []simEdit{
+		{"snapshot.go", "\tif err := raftlog.Create(member.RaftLog(c.dir.Incoming()), base)", `c.step(r.address, r.message)
+			if err := raftlog.Create(member.RaftLog(c.dir.Incoming()), base)`},
+	}},
+	{"CL14 take the second entry for committed with the first", []simEdit{
+		{"propose.go", "lsn >= t.inFlight[0] {", "lsn >= t.inFlight[0] {\nlsn = t.inFlight[len(t.inFlight)-1]"},
+	}},
 	{"CL14 no ReadIndex", []simEdit{{"stream.go", "round = s.rounds.begun + 1", ""}}},
 	{"CL14 reuse a round begun before the look", []simEdit{{"stream.go", "round = s.rounds.begun + 1", "round = s.rounds.done + 1"}}},
 	{"CL15 own clock plus margin", []simEdit{
@@ -72,9 +98,19 @@ var simMutants = []simMutant{
 	{"CL16 call a lease over without a timestamp", []simEdit{
 		{"../consume/lease.go", "CommitWithTime(rec)\n\t})\n\tif err", "Commit(rec)\n\t})\n\tif err"},
 	}},
+	{"CL21 promote a learner that has no state", []simEdit{{"changes.go", "if !m.Voter && c.learnerCaughtUp(m.ID) &&", "if !m.Voter &&"}}},
+	{"CL21 promote before the predecessor is removed", []simEdit{{"changes.go", "case c.members.find(m.Replaces).ID != 0:", "case false:"}}},
 	{"CL22 run an old copy", []simEdit{{"guards.go", "if index > c.lastIndex {", "if false {"}}},
 	{"CL23 vote at once after a start", []simEdit{{"guards.go", "if !c.guards.cautious {", "if true {"}}},
+	{"CL23 trust the end mark after a power cut", []simEdit{{simMarkFile, `m.Boot != "" && m.Boot == l.machine.Boot`, "true"}}},
+	{"CL23 trust the end mark of a copy", []simEdit{{simMarkFile, "< stampDelay", "< 1<<62"}}},
+	{"CL23 vouch before catching up", []simEdit{{"guards.go", "!c.guards.cautious && !log.Whole()", "!log.Whole()"}}},
+	{"CL25 write a checkpoint before its format", []simEdit{{"../store/checkpoint.go", "s.raiseReplicaFormat(); err", "error(nil); err"}}},
 	{"CL27 lead with another key", []simEdit{{"guards.go", `return c.members.KeyFingerprint == "" ||`, "return true ||"}}},
+	{"CL28 a hung disk is no trouble", []simEdit{{"fitness.go", "case c.hung():", "case false:"}}},
+	{"CL28 one full disk refuses pushes", []simEdit{{"fitness.go", "roomy < c.members.majority() ||", "roomy >= 0 ||"}}},
+	{"CL29 a reload forgets a failed flush", []simEdit{{"fitness.go", "StorageFailure(f.failure)", "StorageFailure(engine.JobFailure{})"}}},
+	{"CL30 repeat the entries at each read", []simEdit{{"catchup.go", "c.since(p.sentAt) < probePause", "false"}}},
 	{"T6 remove a timer after its message has committed", simEndLater("!f.recurs")},
 	{"T21 move to the next slot after the message has committed", simEndLater("f.recurs")},
 	{"X3 write the rows after their transaction has committed", []simEdit{
@@ -99,77 +135,4 @@ func simEndLater(condition string) []simEdit {
 			})
 			return cmp.Or(err, refused)`},
 	}
-}
-
-// apply returns the changed files by their paths.
-func (m simMutant) apply(t *testing.T) map[string]string {
-	files := map[string]string{}
-	for _, e := range m.edits {
-		if files[e.file] == "" {
-			text, err := os.ReadFile(e.file)
-			assert.NilError(t, err)
-			files[e.file] = string(text)
-		}
-		assert.Check(t, strings.Count(files[e.file], e.old) == 1, "update the mutant %q: %s must contain %q once", m.name, e.file, e.old)
-		files[e.file] = strings.Replace(files[e.file], e.old, e.new, 1)
-	}
-	return files
-}
-
-func TestMutantsStillMatchTheCode(t *testing.T) {
-	for _, m := range simMutants {
-		m.apply(t)
-	}
-}
-
-// build returns the test program of this package with the mutant's changes.
-func (m simMutant) build(t *testing.T) string {
-	dir, replace := t.TempDir(), map[string]string{}
-	for file, text := range m.apply(t) {
-		path, err := filepath.Abs(file)
-		assert.NilError(t, err)
-		replace[path] = filepath.Join(dir, strings.ReplaceAll(file, "/", "_"))
-		assert.NilError(t, os.WriteFile(replace[path], []byte(text), 0o600))
-	}
-	overlay, program := filepath.Join(dir, "overlay.json"), filepath.Join(dir, "mutant.test")
-	assert.NilError(t, os.WriteFile(overlay, mustMarshal(map[string]any{"Replace": replace}), 0o600))
-	out, err := exec.Command("go", "test", "-c", "-vet=off", "-overlay", overlay, "-o", program).CombinedOutput()
-	assert.NilError(t, err, "the mutant does not compile:\n%s", out)
-	return program
-}
-
-// simCatch matches the failure of a check. Nothing else counts, such as a test that hangs.
-var simCatch = regexp.MustCompile(`--- FAIL: (\S+) .*\n.*(violation at .*)`)
-
-func TestEveryMutantIsCaught(t *testing.T) {
-	if os.Getenv("SIM_MUTANTS") == "" {
-		t.Skip("it compiles the package once for each mutant: run make cluster-mutants")
-	}
-	for _, m := range simMutants {
-		t.Run(m.name, func(t *testing.T) {
-			program := m.build(t)
-			scripted := simCaught(t, program, "^TestScripted", 1)
-			seeds := simDefaultSeeds
-			if scripted {
-				seeds /= 20 // only to show whether the seeds notice too
-			}
-			if !simCaught(t, program, "^TestSimulatedFaults", seeds) && !scripted {
-				t.Error("no scripted case and no seed has noticed")
-			}
-		})
-	}
-}
-
-// simCaught runs tests of a mutant, and reports whether a check has failed.
-func simCaught(t *testing.T, program, tests string, seeds int) bool {
-	cmd := exec.Command(program, "-test.run", tests, "-test.failfast", "-test.timeout", "10m")
-	cmd.Env = append(os.Environ(), "SIM_SEED=", fmt.Sprint("SIM_SEEDS=", seeds))
-	out, err := cmd.CombinedOutput()
-	catch := simCatch.FindSubmatch(out)
-	if catch != nil {
-		t.Logf("caught by %s: %s", catch[1], catch[2])
-	} else if err != nil {
-		t.Logf("%s has failed without a violation: %v\n%s", tests, err, out)
-	}
-	return catch != nil
 }

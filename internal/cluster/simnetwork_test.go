@@ -99,6 +99,7 @@ func (p *simProcess) send(address string, m *raftpb.Message) {
 	}
 	wire, err := proto.Marshal(m)
 	s.checkNoError(err, "encoding a message")
+	sentAt, echo := s.now, p.seen.heardLeader
 	connected := p.transmit(to, func(receiver *simProcess) {
 		m := &raftpb.Message{}
 		s.checkNoError(proto.Unmarshal(wire, m), "decoding a message")
@@ -107,6 +108,7 @@ func (p *simProcess) send(address string, m *raftpb.Message) {
 		if replacesSuffix(receiver.core, m) {
 			s.reach("replaced suffixes")
 		}
+		receiver.noteDelivery(m, sentAt, echo)
 		receiver.core.step(p.address, m)
 	})
 	if id := m.GetTo(); !connected && s.chance(0.3) {
@@ -198,6 +200,8 @@ func (x *simTransfer) run(m *raftpb.Message) error {
 }
 
 func (x *simTransfer) Begin(m store.Moment) error {
+	p := x.sender.process
+	p.sim.check(m.LSN <= p.sim.causes.lsn, "CL10: %v gives out a backup before record %d is committed", p, m.LSN)
 	x.lsn, x.sender.job = m.LSN, nil
 	return nil
 }

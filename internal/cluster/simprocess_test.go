@@ -11,7 +11,6 @@ import (
 	"queend"
 	"queend/broker"
 	"queend/internal/engine"
-	"queend/internal/raftlog"
 )
 
 // simProcess is one run of a member, and the host of its core.
@@ -23,7 +22,7 @@ type simProcess struct {
 	jobs        [jobKinds]func() // that are started and have not run
 	broker      *simBroker       // the last one that the core has loaded
 
-	vote raftlog.Vote // as last read from the disk
+	seen simObserved
 
 	maintaining atomic.Bool // the running task is in Maintain
 }
@@ -105,6 +104,7 @@ func (p *simProcess) start(kind jobKind, work func()) {
 	s := p.sim
 	s.check(p.jobs[kind] == nil, "%v runs two jobs of kind %d", p, kind)
 	p.jobs[kind] = work
+	p.checkIncoming()
 	latency := s.between(0, p.diskLatency)
 	if s.network.rough && s.chance(0.005) {
 		latency = s.between(0, time.Second)
@@ -136,6 +136,7 @@ func (p *simProcess) runJob(kind jobKind) {
 	work()
 	if kind == jobCleanup && c.disk.log.Base().Index > base {
 		s.reach("compactions")
+		p.seen.filesChanged = true
 	}
 	if !served && c.serving() != nil {
 		s.trace("%v serves in term %d", p, c.term)
@@ -165,9 +166,10 @@ func (p *simProcess) maintain() {
 				err = b.replica.DrainSpool()
 			}
 			refusal, refused := errors.AsType[*broker.Refusal](err)
-			s.check(err == nil || errors.Is(err, engine.ErrRetired) || refused && refusal.Code == broker.CodeStorageFull,
+			s.check(err == nil || p.flushesFail || errors.Is(err, engine.ErrRetired) || refused && refusal.Code == broker.CodeStorageFull,
 				"the background work of %v: %v", p, err)
 			after := b.replica.Stats().Storage
+			p.seen.filesChanged = p.seen.filesChanged || after.Checkpoints != before.Checkpoints || after.SegmentFiles != before.SegmentFiles
 			s.trace("%v has %d segment files and %d checkpoints", p, after.SegmentFiles, after.Checkpoints)
 			if after.TailBytes < before.TailBytes {
 				s.reach("flushes")
@@ -188,7 +190,11 @@ func (p *simProcess) interruptStorageJob() {
 		return
 	}
 	pc, _, _, _ := runtime.Caller(2)
-	if s := p.sim; strings.HasSuffix(runtime.FuncForPC(pc).Name(), "(*pacer).pause") && !p.dead && s.current == p.broker.job && s.chance(0.2) {
+	s := p.sim
+	if !strings.HasSuffix(runtime.FuncForPC(pc).Name(), "(*pacer).pause") || p.dead || s.current != p.broker.job {
+		return
+	}
+	if p.seen.filesChanged = true; s.chance(0.2) {
 		s.sleep(s.between(0, 20*p.diskLatency))
 	}
 }

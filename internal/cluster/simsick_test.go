@@ -1,11 +1,18 @@
 package cluster
 
 import (
+	"context"
+	"errors"
+	"os"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
+
+	"queend/broker"
+	"queend/internal/datadir"
 )
 
 // requireProblem checks that a member names the problem of another, and counts no spare.
@@ -134,12 +141,16 @@ func TestScriptedFollowerCatchesUpFromTheDiskOfALeaderThatHasRestartedCL30(t *te
 }
 
 func TestScriptedMembersWithSlowDisksElectALeaderCL3(t *testing.T) {
-	script(t, func(s *sim, leader *simMember, followers []*simMember) {
-		for _, m := range followers {
-			m.writeDelay = 1100 * time.Millisecond // two in a row outlast every election timeout
+	script(t, func(s *sim, leader *simMember, _ []*simMember) {
+		for range 8 {
+			for _, m := range s.others(leader) {
+				m.writeDelay = 1100 * time.Millisecond // two in a row outlast every election timeout
+			}
+			leader.kill()
+			s.awaitLeader()
+			s.heal()
+			leader = s.awaitAgreement()
 		}
-		leader.kill()
-		s.awaitLeader()
 	})
 }
 
@@ -198,5 +209,45 @@ func TestScriptedLeadStaysIfAllDisksFillWithinASecondCL29(t *testing.T) {
 		set(false, followers...)
 		set(false, leader)
 		s.require(leader.serving() == first, "CL29: the leader has handed over")
+	})
+}
+
+func TestScriptedLeaderWhoseFlushesFailHandsOverAndStaysUnfitCL29(t *testing.T) {
+	script(t, func(s *sim, leader *simMember, followers []*simMember) {
+		c, first := leader.process.core, leader.serving()
+		segments := (&datadir.Dir{Path: c.disk.replica}).Segments()
+		s.checkNoError(errors.Join(os.Remove(segments), os.WriteFile(segments, nil, 0o600)), "blocking the segment files")
+		leader.flushesFail = true
+		for began := s.now; c.fitness.failure.Job == ""; s.runFor(10 * time.Millisecond) {
+			s.require(s.now-began < time.Minute, "no flush has failed")
+			s.mustPush(leader)
+		}
+		s.await(stallLimit/2, "the leader has handed over", first.retired)
+		s.checkNoError(os.Remove(segments), "unblocking the segment files")
+		leader.flushesFail = false
+		next := s.awaitLeader(leader)
+		s.require(strings.Contains(c.trouble(), "has failed"), "CL29: the reload has made the member look well")
+		for began := s.now; c.trouble() != ""; s.runFor(100 * time.Millisecond) {
+			s.require(s.now-began < time.Minute, "the member is still unfit")
+			s.mustPush(next)
+		}
+		s.require(slices.Contains(followers, s.leader()), "CL29: the lead has come back")
+	})
+}
+
+func TestScriptedLargeEntryIsEncodedByAJobCL30(t *testing.T) {
+	script(t, func(s *sim, leader *simMember, _ []*simMember) {
+		c, large := leader.process.core, simUnknown
+		push := s.spawn(func() {
+			large = s.request("push", func(ctx context.Context, b *simBroker) error {
+				item := broker.PushItem{Queue: "side", Payload: []byte(`"` + strings.Repeat("x", smallBatchBytes) + `"`)}
+				_, err := b.replica.Push(ctx, broker.DefaultTenant, nil, []broker.PushItem{item})
+				return err
+			})
+		})
+		s.await(time.Second, "a job encodes the entry", func() bool { return c.running[jobEncode] })
+		s.mustPush(leader) // its entry must not overtake the large one
+		s.await(time.Second, "the push has ended", func() bool { return push.wake == nil })
+		s.require(large == simDone, "the large push has failed")
 	})
 }
