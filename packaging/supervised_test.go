@@ -46,6 +46,14 @@ func TestSystemdIsToldOfReadinessAndOfTheStop(t *testing.T) {
 	await("STOPPING=1")
 }
 
+func TestTheUnitKeepsRestartingAfterWhatMayMendItself(t *testing.T) {
+	for _, want := range []string{"\nStartLimitIntervalSec=0\n", "\nRestart=on-failure\n", "\nRestartPreventExitStatus=2 3\n"} {
+		if !strings.Contains(read(t, "queend.service"), want) {
+			t.Errorf("the unit has no %q", want)
+		}
+	}
+}
+
 // A fatal signal ends the process in the same way as a panic or a fatal error.
 func TestACrashDoesNotLookLikeABadSetting(t *testing.T) {
 	b := start(t, t.TempDir(), queend(t))

@@ -5,7 +5,6 @@ import (
 
 	"github.com/urfave/cli/v3"
 
-	"queend/internal/config"
 	"queend/internal/exit"
 	"queend/internal/platform"
 	"queend/internal/server"
@@ -30,10 +29,9 @@ func serveFlags(cmd *command) (serve func() int) {
 			fmt.Fprintf(cmd.c.stderr, "queend: %v\n", err)
 			return exit.Failure
 		}
-		cfg, err := config.Load(cmd.c.environ, data)
-		if err != nil {
-			fmt.Fprintf(cmd.c.stderr, "queend: %v\n", err)
-			return exit.Usage
+		cfg, code := server.Load(cmd.c.environ, data, cmd.c.stderr)
+		if cfg == nil {
+			return code
 		}
 		stop, err := server.StartProfile(profile, cfg.Broker.Dir)
 		if err != nil {

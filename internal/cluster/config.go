@@ -3,6 +3,7 @@ package cluster
 import (
 	"errors"
 	"log/slog"
+	"net"
 	"time"
 
 	"queend/broker"
@@ -20,7 +21,8 @@ type Config struct {
 	Wall func() int64
 
 	Credentials *peer.Credentials
-	Listen      string // for peers; "" means the advertised address
+	Listen      string       // for peers; "" means the advertised address
+	APIAddress  *net.TCPAddr // on which this process serves HTTP, so that it is no use to wait for that port
 
 	// MaxClockSkew is added to every lease at a change of leader.
 	MaxClockSkew time.Duration

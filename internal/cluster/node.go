@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -47,15 +46,15 @@ func startWithin(c Config, limit time.Duration) (*Node, error) {
 	c.machine = &raftlog.Machine{Boot: platform.BootID(), Now: time.Now, ChangedAt: platform.ChangedAt}
 	n := &Node{started: make(chan struct{})}
 	var err error
-	if n.core, err = openCore(c, (*nodeHost)(n)); errors.Is(err, broker.ErrDamaged) {
+	if n.core, err = n.openOnceUnlocked(c, min(limit, lockTimeout)); errors.Is(err, broker.ErrDamaged) {
 		return nil, fmt.Errorf("%w. The other members have their own copies: run \"queend cluster replace\" on this directory", err)
 	} else if err != nil {
 		return nil, err
 	}
 	id, deadline := n.core.whoAmI(), time.Now().Add(limit)
 	var listener net.Listener
-	err = awaitAddress(n.core.logger, deadline, listenMayMend, func() (err error) {
-		listener, err = net.Listen("tcp", cmp.Or(c.Listen, id.Address))
+	err = awaitAddress(n.core.logger, deadline, c.listenMayMend, func() (err error) {
+		listener, err = c.listen(id)
 		return err
 	})
 	if err != nil {
@@ -68,7 +67,8 @@ func startWithin(c Config, limit time.Duration) (*Node, error) {
 		Listener: listener, Credentials: c.Credentials, Handler: (*peerHandler)(n), Log: n.core.logger,
 	})
 	// The address must lead to this process, so that a copy of the directory cannot vote a second time (CL20).
-	err = awaitAddress(n.core.logger, deadline, probeMayMend, func() error { return n.transport.ReachesItself(n.ctx) })
+	mayMend := func(err error) bool { return c.probeMayMend(id, err) }
+	err = awaitAddress(n.core.logger, deadline, mayMend, func() error { return n.transport.ReachesItself(n.ctx) })
 	if err != nil {
 		return nil, errors.Join(addressError(id, err), n.Close(context.Background()))
 	}
@@ -77,6 +77,23 @@ func startWithin(c Config, limit time.Duration) (*Node, error) {
 	n.spawn(n.tick)
 	n.spawn(n.joinCluster)
 	return n, nil
+}
+
+// lockTimeout is how long a predecessor that was told to stop may still hold the directory.
+const lockTimeout = 8 * time.Second
+
+func (n *Node) openOnceUnlocked(c Config, limit time.Duration) (*core, error) {
+	deadline := time.Now().Add(limit)
+	for first := true; ; first = false {
+		opened, err := openCore(c, (*nodeHost)(n))
+		if !errors.Is(err, broker.ErrLocked) || time.Now().After(deadline) {
+			return opened, err
+		}
+		if first {
+			c.logger().Warn("cluster: this member is waiting for its directory", "error", err)
+		}
+		time.Sleep(addressPause)
+	}
 }
 
 // sleep reports whether the time has passed before ctx has ended.
@@ -195,9 +212,11 @@ func (h *peerHandler) Admit(hello peer.Hello) error {
 	case <-h.started:
 		return h.core.admit(hello)
 	case <-h.ctx.Done():
-		return errors.New("this member is stopping")
+		return errStopping
 	}
 }
+
+var errStopping = errors.New("this member is stopping")
 
 func (h *peerHandler) Step(from peer.Hello, m *raftpb.Message) { h.core.step(from.Address, m) }
 

@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -9,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"queend"
 	"queend/internal/peer"
 )
 
@@ -45,14 +48,41 @@ func awaitAddress(logger *slog.Logger, deadline time.Time, mayMend func(error) b
 	}
 }
 
-// listenMayMend reports whether listening has failed for want of a name or an assigned address.
-func listenMayMend(err error) bool {
+// listen opens the peer port. If that is in use, it finds out whether by this very member.
+func (c *Config) listen(id Identity) (net.Listener, error) {
+	listener, err := net.Listen("tcp", cmp.Or(c.Listen, id.Address))
+	if !errors.Is(err, syscall.EADDRINUSE) {
+		return listener, err
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), 2*addressPause)
+	defer cancel()
+	prober := peer.Start(peer.Config{
+		ID: id.Member, Address: id.Address, Cluster: func() queend.ID { return id.Cluster },
+		Listener: newForwardedListener(nil), Credentials: c.Credentials, Log: c.logger(), // nobody can connect to it
+	})
+	if answer := prober.ReachesItself(ctx); errors.Is(answer, peer.ErrCopy) {
+		err = answer
+	}
+	return nil, errors.Join(err, prober.Close())
+}
+
+// listenMayMend reports whether listening has failed for want of a name or an assigned address, or
+// because another process still has the port.
+func (c *Config) listenMayMend(err error) bool {
+	if failed, ok := errors.AsType[*net.OpError](err); ok && errors.Is(err, syscall.EADDRINUSE) {
+		wanted, ok := failed.Addr.(*net.TCPAddr)
+		return !ok || c.APIAddress == nil || wanted.Port != c.APIAddress.Port
+	}
 	return errors.As(err, new(*net.DNSError)) || errors.Is(err, syscall.EADDRNOTAVAIL)
 }
 
-// probeMayMend reports whether a member that has not reached itself may do so later.
-func probeMayMend(err error) bool {
-	return !errors.Is(err, peer.ErrCopy) && !errors.Is(err, peer.ErrCredentials)
+// probeMayMend reports whether a member that has not reached itself may do so later. If sound
+// credentials are rejected, the name still leads to another cluster, or the clock is not set yet.
+func (c *Config) probeMayMend(id Identity, err error) bool {
+	if errors.Is(err, peer.ErrCredentials) {
+		return c.Credentials.Fit(id.Address)
+	}
+	return !errors.Is(err, peer.ErrCopy)
 }
 
 func addressError(id Identity, err error) error {

@@ -60,8 +60,9 @@ func TestAMemberWaitsUntilItsAddressLeadsToIt(t *testing.T) {
 
 func TestAnAddressThatMayYetWorkIsNoMistakeInTheSetup(t *testing.T) {
 	for cause, prepare := range map[string]func(m *testMember){
-		"listen tcp": func(m *testMember) { m.config.Listen = "192.0.2.1:7401" }, // on no machine (RFC 5737)
-		"dial tcp":   func(*testMember) {},
+		"listen tcp":     func(m *testMember) { m.config.Listen = "192.0.2.1:7401" }, // on no machine (RFC 5737)
+		"dial tcp":       func(*testMember) {},
+		"already in use": func(m *testMember) { m.config.Listen = occupy(m.t).Addr().String() },
 		"the member at": func(m *testMember) { // as when two containers have swapped their addresses
 			other := newTestMember(m.t)
 			other.address = m.address
@@ -92,10 +93,50 @@ func TestEachCauseOfAWaitForTheAddressIsLoggedOnce(t *testing.T) {
 		return &net.DNSError{Name: "one.test", Err: fmt.Sprintf("read udp 127.0.0.1:%d->127.0.0.1:53: connection refused", port)}
 	}
 	results := []error{lookup(40001), &net.DNSError{Name: "one.test", Err: "no such host"}, lookup(40002), nil}
-	err := awaitAddress(slog.New(slog.NewTextHandler(&logged, nil)), time.Now().Add(patience), listenMayMend, func() (err error) {
+	err := awaitAddress(slog.New(slog.NewTextHandler(&logged, nil)), time.Now().Add(patience), new(Config).listenMayMend, func() (err error) {
 		err, results = results[0], results[1:]
 		return err
 	})
 	assert.NilError(t, err)
 	assert.Equal(t, strings.Count(logged.String(), "\n"), 2, logged.String())
+}
+
+func occupy(t *testing.T) net.Listener {
+	holder, err := net.Listen("tcp", "127.0.0.1:0")
+	assert.NilError(t, err)
+	t.Cleanup(func() { assert.NilError(t, holder.Close()) })
+	return holder
+}
+
+func TestAMemberDoesNotWaitForThePortOfItsOwnAPI(t *testing.T) {
+	t.Parallel()
+	m, api := newTestMember(t), occupy(t).Addr().(*net.TCPAddr)
+	_, _, err := Init(m.config.Broker, api.String())
+	assert.NilError(t, err)
+	m.config.APIAddress = api
+	_, err = Start(m.config)
+	assert.ErrorIs(t, err, ErrSetup)
+}
+
+func TestAMemberWaitsForItsPredecessorToReleaseTheDirectory(t *testing.T) {
+	t.Parallel()
+	m, warnings, started := newTestMember(t), make(lineWriter, 16), make(chan error, 1)
+	m.found()
+	config := m.config
+	config.Broker.Log = slog.New(slog.NewTextHandler(warnings, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	go func() {
+		n, err := Start(config)
+		if err == nil {
+			err = n.Close(t.Context())
+		}
+		started <- err
+	}()
+	select {
+	case err := <-started:
+		t.Fatalf("it has not waited: %v", err)
+	case line := <-warnings:
+		assert.Assert(t, strings.Contains(line, "waiting for its directory"), line)
+	}
+	m.stop()
+	assert.NilError(t, <-started)
 }

@@ -57,7 +57,7 @@ func (n *Node) joinCluster() {
 			err = errNoLeader
 		}
 		switch {
-		case errors.Is(err, peer.ErrCredentials), errors.As(err, &refused) && refused.Reason != errNotJoined.Error():
+		case errors.Is(err, peer.ErrCredentials), errors.As(err, &refused) && !refusesForNow(refused):
 			reply.Refusal = err.Error()
 		case err != nil && err.Error() != lastProblem && n.ctx.Err() == nil:
 			lastProblem = err.Error()
@@ -71,6 +71,11 @@ func (n *Node) joinCluster() {
 			return
 		}
 	}
+}
+
+// refusesForNow reports whether a peer has refused a connection only because it is starting or stopping.
+func refusesForNow(r *peer.Refused) bool {
+	return r.Reason == errNotJoined.Error() || r.Reason == errStopping.Error()
 }
 
 func (n *Node) askToJoin(address string) (reply joinReply, err error) {

@@ -110,7 +110,7 @@ func (c *Config) checkSingle(hasCredentials bool) error {
 				"\"queend cluster replace\" if it was a member's, \"queend cluster join\" for a further member "+
 				"or \"queend cluster init\" for a new cluster, "+
 				"or unset QUEEN_RAFT_TOKEN and QUEEN_RAFT_TLS_* to run a single node", c.Broker.Dir)
-			return setupError{errors.Join(err, c.member.invalid)}
+			return setupError{errors.Join(notYetError{err}, c.member.invalid)}
 		}
 	}
 	for _, v := range c.Values {
@@ -125,3 +125,11 @@ func (c *Config) checkSingle(hasCredentials bool) error {
 type setupError struct{ error }
 
 func (setupError) Is(target error) bool { return target == cluster.ErrSetup }
+
+func (e setupError) Unwrap() error { return e.error }
+
+// MeansMember reports whether variables give the credentials of a cluster, whether or not those are valid.
+func MeansMember(environ []string) bool {
+	env := NewEnvironment(environ)
+	return env.Get("QUEEN_RAFT_TOKEN")+env.Get("QUEEN_RAFT_TOKEN"+FileSuffix)+env.Get("QUEEN_RAFT_TLS_CERT") != ""
+}

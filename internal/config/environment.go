@@ -155,7 +155,7 @@ func readSecret(path string) (string, error) {
 	case !utf8.Valid(data):
 		return "", fmt.Errorf("%q is not UTF-8 or UTF-16 text", path)
 	case secret == "":
-		return "", fmt.Errorf("%q is empty", path)
+		return "", notYetError{fmt.Errorf("%q is empty", path)}
 	}
 	return secret, nil
 }

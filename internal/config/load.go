@@ -16,6 +16,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"syscall"
 
 	"queend/api"
 	"queend/broker"
@@ -115,6 +116,15 @@ func Load(environ []string, data string) (*Config, error) {
 		c.Notices = append(c.Notices, fmt.Sprintf("the memory limit cannot be read, so none is assumed: %v", err))
 	}
 	return c, c.fitMemory(limit)
+}
+
+// notYetError says that a file or directory is empty, which it may not stay.
+type notYetError struct{ error }
+
+// MayMend reports whether an error of Load or Member is about a file or directory that is missing, empty
+// or unreadable. A mount that is late, or an agent that writes secrets, can end that with the same settings.
+func MayMend(err error) bool {
+	return errors.As(err, new(notYetError)) || errors.As(err, new(syscall.Errno))
 }
 
 // lookup returns the cleaned text of a setting and its source.

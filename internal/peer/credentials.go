@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"bytes"
 	"crypto/ed25519"
 	"crypto/hkdf"
 	"crypto/rand"
@@ -109,6 +110,35 @@ func newTLSConfig(certificate tls.Certificate) *tls.Config {
 		SessionTicketsDisabled:      true, // every connection proves its key
 		DynamicRecordSizingDisabled: true, // small first records help only browsers
 	}
+}
+
+// Fit reports whether a member at address accepts its own certificate, now or once that has become valid.
+func (c *Credentials) Fit(address string) bool {
+	if c.config.RootCAs == nil {
+		return true // a secret fits every address
+	}
+	host, _, err := net.SplitHostPort(address)
+	if err != nil {
+		return false
+	}
+	chain, err := x509.ParseCertificates(bytes.Join(c.config.Certificates[0].Certificate, nil))
+	if err != nil {
+		return false
+	}
+	options := x509.VerifyOptions{DNSName: host, Roots: c.config.RootCAs, Intermediates: x509.NewCertPool()}
+	if time.Now().Before(chain[0].NotBefore) {
+		options.CurrentTime = chain[0].NotBefore
+	}
+	for _, certificate := range chain[1:] {
+		options.Intermediates.AddCert(certificate)
+	}
+	for _, usage := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
+		options.KeyUsages = []x509.ExtKeyUsage{usage}
+		if _, err := chain[0].Verify(options); err != nil {
+			return false
+		}
+	}
+	return true
 }
 
 func (c *Credentials) server(conn net.Conn) *tls.Conn { return tls.Server(conn, c.config) }

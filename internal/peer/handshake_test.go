@@ -264,3 +264,17 @@ func TestCertificateFilesMayBeSavedAsOnWindows(t *testing.T) {
 	_, err = FromFiles(files.cert, files.key, ca.cert)
 	assert.ErrorContains(t, err, "passphrase")
 }
+
+func TestCredentialsFitOnlyTheHostAndAuthorityOfTheirCertificate(t *testing.T) {
+	ca, other := issue(t, nil, ""), issue(t, nil, "")
+	files := issue(t, ca, "127.0.0.1")
+	f := func(authority, address string, want bool) {
+		t.Helper()
+		c, err := FromFiles(files.cert, files.key, authority)
+		assert.NilError(t, err)
+		assert.Equal(t, c.Fit(address), want)
+	}
+	f(ca.cert, "127.0.0.1:7401", true)
+	f(ca.cert, "127.0.0.2:7401", false)
+	f(other.cert, "127.0.0.1:7401", false)
+}

@@ -77,6 +77,9 @@ func Run(c *config.Config, stderr io.Writer) int {
 	if err != nil {
 		return startFailed(logger, err)
 	}
+	if membership != nil {
+		membership.APIAddress = ln.Addr().(*net.TCPAddr)
+	}
 	if ln, err = wrapTLS(c, ln, logger); err != nil {
 		return startFailed(logger, err)
 	}
