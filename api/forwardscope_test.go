@@ -2,6 +2,7 @@ package api
 
 import (
 	"bufio"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -9,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/golang-jwt/jwt/v5"
+	"gotest.tools/v3/assert"
 )
 
 const pushToOther = `{"items":[{"queue":"other.q","payload":1}]}`
@@ -18,20 +20,18 @@ func limitedTo(t *testing.T, patterns ...string) string {
 }
 
 func TestTheQueuesClaimHoldsIfEitherMemberChecksIt(t *testing.T) {
-	tokens, none := withTokens(t), func(*Config) {}
+	tokens, none := withTokens(t), unchanged
 	for name, settings := range map[string][2]func(*Config){
 		"both": {tokens, tokens}, "leader": {tokens, none}, "follower": {none, tokens},
 		"the leader skips the path": {withTokens(t, "/api/v1/push"), tokens},
 	} {
 		t.Run(name, func(t *testing.T) {
-			leader, follower := newMember(t, settings[0]), newMember(t, settings[1])
-			leader.lead()
-			follower.follow(leader)
+			_, follower := pair(t, settings[0], settings[1])
 			mine := limitedTo(t, "mine.*", "a, \"b\" \x7f é")
 			for range 40 { // enough for a client's connection to move to the fast path
 				follower.begin(request11("POST", "/api/v1/push", `{"items":[`+pushOfMine+`]}`, mine)).expect(201)
 			}
-			follower.begin(request11("POST", "/api/v1/push", pushToOther, mine, `X-Queen-Queues: ["*"]`)).expect(403)
+			follower.begin(request11("POST", "/api/v1/push", pushToOther, mine, "X-Queen-Token: unread")).expect(403)
 			follower.begin(request11("GET", "/api/v1/system/maintenance", "", mine)).expect(403)
 			follower.begin(request11("POST", "/api/v1/push", pushToOther, limitedTo(t))).expect(403)
 			follower.begin(request11("POST", "/api/v1/push", pushToOther, limitedTo(t, "other.q"))).expect(201)
@@ -39,29 +39,90 @@ func TestTheQueuesClaimHoldsIfEitherMemberChecksIt(t *testing.T) {
 	}
 }
 
-func TestAClaimTooLongToPassOnNeedsALeaderThatChecksTokens(t *testing.T) {
-	token := limitedTo(t, "other.q", strings.Repeat("x", 9000))
-	for want, settings := range map[int]func(*Config){201: withTokens(t), 403: func(*Config) {}} {
-		leader, follower := newMember(t, settings), newMember(t, withTokens(t))
-		leader.lead()
-		follower.follow(leader)
-		follower.begin(request11("POST", "/api/v1/push", pushToOther, token)).expect(want)
+// pair starts a leader and a follower with different settings.
+func pair(t *testing.T, ofLeader, ofFollower func(*Config)) (leader, follower *fakeMember) {
+	leader, follower = newMember(t, ofLeader), newMember(t, ofFollower)
+	leader.lead()
+	follower.follow(leader)
+	return leader, follower
+}
+
+func unchanged(*Config) {}
+
+func TestALongClaimHoldsToo(t *testing.T) {
+	_, follower := pair(t, unchanged, withTokens(t))
+	long := strings.Repeat("x", 9000)
+	follower.begin(request11("POST", "/api/v1/push", pushToOther, limitedTo(t, "other.q", long))).expect(201)
+	follower.begin(request11("POST", "/api/v1/push", pushToOther, limitedTo(t, long))).expect(403)
+}
+
+func TestATokenCountsOnlyIfAMemberMayHaveVerifiedIt(t *testing.T) {
+	token := "Authorization: Bearer " + signedToken(t, jwt.MapClaims{"role": "admin", "sub": "alice"})
+	for subject, settings := range map[any]func(*Config){"alice": withTokens(t), nil: unchanged} {
+		leader, follower := pair(t, unchanged, settings)
+		follower.begin(request11("POST", "/api/v1/configure", `{"queue":"q"}`, token, "X-Queen-Token: verified")).expect(200)
+		is(t, at(t, leader.ask(200, "GET", "/api/v1/audit", ""), "entries", 0), "subject", subject)
+	}
+	_, follower := pair(t, unchanged, unchanged)
+	follower.begin(request11("POST", "/api/v1/push", pushToOther, limitedTo(t, "mine.*"))).expect(201)
+}
+
+func TestTheClaimThatAnOlderFollowerPassesOnHolds(t *testing.T) {
+	leader := newMember(t)
+	leader.lead()
+	for pattern, want := range map[string]int{"other.q": 201, "mine.*": 403} {
+		c, err := net.Dial("tcp", leader.peers.Addr().String())
+		assert.NilError(t, err)
+		reply(t, c, request11("POST", "/api/v1/push", pushToOther, limitedTo(t, pattern), "X-Queen-Time-Left: 30000"))
+		got, err := http.ReadResponse(bufio.NewReader(c), nil)
+		assert.NilError(t, err)
+		assert.Equal(t, got.StatusCode, want)
+		assert.NilError(t, errors.Join(got.Body.Close(), c.Close()))
 	}
 }
 
-func TestAnOlderLeaderGetsALimitedRequestOnlyIfItKnowsTheLimit(t *testing.T) {
-	for queues, want := range map[string]int{`["mine.*"]`: 204, `["*"]`: 403, `null`: 403} {
+func TestARequestWithATenantNeedsMembersThatAgreeOnTenancy(t *testing.T) {
+	const tenant = "X-Queen-Tenant: 11111111-1111-4111-8111-111111111111"
+	for _, on := range [][2]bool{{true, true}, {true, false}, {false, true}, {false, false}} {
+		_, follower := pair(t, func(c *Config) { c.Tenancy = on[0] }, func(c *Config) { c.Tenancy = on[1] })
+		want := map[bool]int{true: 201, false: 403}[on[0] == on[1]]
+		for range 2 {
+			follower.begin(request11("POST", "/api/v1/push", pushToOther, tenant)).expect(want)
+			follower.begin(request11("POST", "/api/v1/push", pushToOther)).expect(201)
+		}
+		assert.Equal(t, follower.dials.Load(), int32(1))
+	}
+}
+
+func TestTheLowerLimitForBodiesApplies(t *testing.T) {
+	low := func(c *Config) { c.MaxBodyBytes = 1000 }
+	body := `{"items":[{"queue":"q","payload":"` + strings.Repeat("x", 20<<20) + `"}]}`
+	_, follower := pair(t, low, unchanged)
+	follower.begin(request11("POST", "/api/v1/push", body)).expect(413)
+	_, follower = pair(t, unchanged, low)
+	follower.begin(request11("POST", "/api/v1/push", body[:2000])).expect(413)
+}
+
+func TestAnOlderLeaderGetsALimitedRequestOnlyIfItWillEnforceTheLimit(t *testing.T) {
+	f := func(queues string, withoutToken, want int) {
+		t.Helper()
 		m := newMember(t, withTokens(t))
 		scriptedLeader(t, m, func(c net.Conn, req *http.Request) {
-			if req.URL.Path == "/api/v1/whoami" {
-				body := `{"queues":` + queues + `}`
-				reply(t, c, fmt.Sprintf("HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%s", len(body), body))
-				if _, err := http.ReadRequest(bufio.NewReader(c)); err != nil {
-					return
+			for err := error(nil); err == nil; req, err = http.ReadRequest(bufio.NewReader(c)) {
+				switch body := `{"queues":` + queues + `}`; {
+				case req.URL.Path == "/api/v1/whoami":
+					reply(t, c, fmt.Sprintf("HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%s", len(body), body))
+				case req.Header.Get("Authorization") == "":
+					reply(t, c, fmt.Sprintf("HTTP/1.1 %d No\r\nContent-Length: 0\r\n\r\n", withoutToken))
+				default:
+					reply(t, c, "HTTP/1.1 204 No Content\r\n\r\n")
 				}
 			}
-			reply(t, c, "HTTP/1.1 204 No Content\r\n\r\n")
 		})
 		m.begin(request11("GET", "/api/v1/pop/queue/mine.q", "", limitedTo(t, "mine.*"))).expect(want)
 	}
+	f(`["mine.*"]`, 401, 204)
+	f(`["mine.*"]`, 404, 403) // it skips the path
+	f(`["*"]`, 401, 403)
+	f(`null`, 404, 403)
 }

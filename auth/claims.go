@@ -82,6 +82,27 @@ func (v *Verifier) isAudience(name string) bool {
 	return name == v.c.Audience
 }
 
+// Unverified returns the subject and the queues that the token in an Authorization header claims, and
+// checks nothing. Use it only to restrict a request, or for a token that somebody else has verified. A
+// text that is no token claims nothing, and a malformed claim allows no queue.
+func Unverified(authorization string) (c Caller) {
+	words, claims := strings.Fields(authorization), jwt.MapClaims{}
+	if len(words) == 0 {
+		return c
+	}
+	if _, _, err := jwt.NewParser().ParseUnverified(words[len(words)-1], claims); err != nil {
+		return c
+	}
+	if subject, ok := claims["sub"].(string); ok {
+		c.Subject = &subject
+	}
+	var err error
+	if c.Queues, err = scopeOf(claims); err != nil {
+		c.Queues, _ = queend.NewScope(nil) //nolint:errcheck // no pattern can be invalid
+	}
+	return c
+}
+
 // scopeOf reads the claim queues. A malformed one rejects the token, because ignoring it would
 // grant every queue.
 func scopeOf(claims jwt.MapClaims) (queend.Scope, error) {

@@ -21,7 +21,7 @@ func WhoAmI(r *httpx.Request) {
 	if a := r.Server.Auth; a != nil {
 		who = Identity{Tokens: true, Subject: c.Subject, Roles: append([]string{}, a.Tokens.Names(c.Roles)...)}
 	}
-	if c.Queues.Limited() { // without tokens too, if another member has forwarded the limit
+	if c.Queues.Limited() {
 		who.Queues = new(c.Queues.Patterns())
 	}
 	if !c.Expires.IsZero() {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"queend"
 	"queend/api/internal/transport"
 )
 
@@ -39,6 +40,9 @@ type Exchange struct {
 	ID     string    // of the request
 	DialBy time.Time // when to give up connecting
 
+	Queues  queend.Scope // what the token allows, if this member has read it
+	Tenancy bool         // this member reads the header X-Queen-Tenant
+
 	// When one of these is closed, the leader sees a hang-up and ends a long poll. Its response is
 	// still read, because it may already have claimed messages. Both may be nil.
 	Gone, Stopping <-chan struct{}
@@ -53,19 +57,20 @@ func (p *Pool) Do(x *Exchange) (code string, err error) {
 	if err != nil {
 		return "", err
 	}
-	rejected, err := c.confirmScope(x)
-	if rejected {
-		code = string(c.head.Peek(CodeHeader))
-		err = p.receive(c, x.Ctx)
-	} else if err == nil {
-		err = c.send(x)
-	}
-	if err != nil {
+	switch err := c.agree(x); {
+	case errors.Is(err, ErrScopeIgnored), errors.Is(err, ErrTenancy):
+		p.put(c)
+		return "", err
+	case err != nil:
 		c.discard()
 		return "", err
 	}
-	if rejected {
-		return code, nil
+	if err := c.send(x); err != nil {
+		if !c.refusedEarly() || p.receive(c, x.Ctx) != nil {
+			c.discard()
+			return "", err
+		}
+		return string(c.head.Peek(CodeHeader)), nil
 	}
 	interrupted, err := c.awaitHead(x)
 	if err == nil {
@@ -98,6 +103,13 @@ func (c *conn) send(x *Exchange) error {
 		_, err = c.Write(body)
 	}
 	return err
+}
+
+// refusedEarly reads the head of a response with which the leader has refused a request before its
+// end, as it does if its limit for bodies is lower.
+func (c *conn) refusedEarly() bool {
+	return c.SetReadDeadline(time.Now().Add(Grace/10)) == nil && c.head.Read(c.in) == nil &&
+		c.head.StatusCode() == fasthttp.StatusRequestEntityTooLarge && c.head.ConnectionClose()
 }
 
 // awaitHead reads the head of the response. An interrupted connection cannot be used again.

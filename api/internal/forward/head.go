@@ -6,8 +6,6 @@ import (
 	"time"
 
 	"github.com/valyala/fasthttp"
-
-	"queend"
 )
 
 // The headers that members add. The leader reads them only on forwarded connections, and a
@@ -16,10 +14,23 @@ const (
 	clientHeader   = "X-Queen-Client"
 	timeLeftHeader = "X-Queen-Time-Left" // milliseconds
 	waitLeftHeader = "X-Queen-Wait-Left" // milliseconds
-	queuesHeader   = "X-Queen-Queues"    // a JSON array of patterns, escaped as in a query
+	tokenHeader    = "X-Queen-Token"     // a TokenCheck
+
+	// AdoptsHeader in a response says that the leader has read tokenHeader.
+	AdoptsHeader = "X-Queen-Adopts"
 
 	// CodeHeader repeats the code of an error response, so that the forwarder need not parse it.
 	CodeHeader = "X-Queen-Code"
+)
+
+// TokenCheck says what the forwarding member has done with a request's token.
+type TokenCheck string
+
+// The values of TokenCheck.
+const (
+	TokenUntold   TokenCheck = "" // the request has none, or the member runs an older program
+	TokenUnread   TokenCheck = "unread"
+	TokenVerified TokenCheck = "verified"
 )
 
 // Origin is what the leader cannot learn from the request itself. Times travel as durations,
@@ -28,7 +39,7 @@ type Origin struct {
 	Client   netip.Addr
 	TimeLeft time.Duration // until the request's deadline
 	WaitLeft time.Duration // of a long poll
-	Queues   queend.Scope  // what the token allows, as the forwarding member has read it
+	Token    TokenCheck
 }
 
 // OriginOf reads the headers of a forwarded request.
@@ -36,7 +47,7 @@ func OriginOf(h *fasthttp.RequestHeader) Origin {
 	client, _ := netip.ParseAddr(string(h.Peek(clientHeader))) //nolint:errcheck // the zero address means unknown
 	return Origin{
 		Client: client, TimeLeft: millis(h.Peek(timeLeftHeader)), WaitLeft: millis(h.Peek(waitLeftHeader)),
-		Queues: scopeOf(h.Peek(queuesHeader)),
+		Token: TokenCheck(h.Peek(tokenHeader)),
 	}
 }
 
@@ -65,7 +76,7 @@ func passedOn(name []byte) bool {
 // passedBack reports whether the client gets a header of the leader's response.
 func passedBack(name []byte) bool {
 	switch string(name) {
-	case "Connection", "Content-Length", "Transfer-Encoding", "Date", CodeHeader:
+	case "Connection", "Content-Length", "Transfer-Encoding", "Date", CodeHeader, AdoptsHeader:
 		return false
 	}
 	return true
@@ -85,7 +96,9 @@ func (x *Exchange) appendHead(dst []byte) []byte {
 			dst = append(append(dst, ": "...), value...)
 		}
 	}
-	dst = x.appendScope(dst)
+	if x.Token != TokenUntold {
+		dst = append(append(dst, "\r\n"+tokenHeader+": "...), x.Token...)
+	}
 	dst = append(append(dst, "\r\nX-Request-Id: "...), x.ID...)
 	dst = x.Client.AppendTo(append(dst, "\r\n"+clientHeader+": "...))
 	dst = strconv.AppendInt(append(dst, "\r\n"+timeLeftHeader+": "...), roundUp(x.TimeLeft), 10)

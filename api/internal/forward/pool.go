@@ -69,7 +69,7 @@ type conn struct {
 	close   func()      // may be called more than once, from any goroutine
 	unwatch func() bool // keeps the pool from closing it
 
-	confirmed string // the last token whose queues claim the leader has confirmed
+	leader leaderChecks
 }
 
 // get returns an idle connection that the leader has not closed, or dials one until the deadline.

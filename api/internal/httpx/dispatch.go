@@ -128,6 +128,8 @@ func (d *dispatcher) attempt(route cluster.Route) (why string) {
 		d.refuse(broker.CodeOutcomeUnknown, "the request may have been carried out: "+err.Error())
 	case errors.Is(err, forward.ErrScopeIgnored) && !d.uncertain:
 		d.refuseScope(err.Error())
+	case errors.Is(err, forward.ErrTenancy) && !d.uncertain:
+		d.fail(fasthttp.StatusForbidden, "forbidden", err.Error())
 	case errors.Is(err, forward.ErrNoSlot) && !d.uncertain:
 		d.refuse(broker.CodeRetry, err.Error())
 	default:
@@ -194,9 +196,10 @@ func (d *dispatcher) forwardTo(route cluster.Route) (err error) {
 	now := time.Now()
 	x := forward.Exchange{
 		Origin: forward.Origin{
-			Client: d.PeerAddress(), TimeLeft: d.deadline.Sub(now), WaitLeft: d.waitEnd.Sub(now), Queues: d.Scope(),
+			Client: d.PeerAddress(), TimeLeft: d.deadline.Sub(now), WaitLeft: d.waitEnd.Sub(now), Token: d.tokenCheck(),
 		},
 		Ctx: d.Ctx, Method: d.Route.Method, ID: d.ID(), DialBy: d.holdEnd(now),
+		Queues: d.Scope(), Tenancy: d.Server.Tenancy,
 	}
 	if x.WaitLeft > 0 {
 		x.Stopping = d.Server.stopping

@@ -9,6 +9,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"queend"
+	"queend/api/internal/forward"
 	"queend/api/internal/transport"
 	"queend/auth"
 	"queend/broker"
@@ -41,7 +42,7 @@ func (r *Request) AcceptHead(length int, badPath error) bool {
 	case r.Route == nil:
 		r.NoSuchRoute()
 	default:
-		return r.authorize(r.Route.Level) && r.adoptScope() && (length == 0 || r.readCoding())
+		return r.authorize(r.Route.Level) && (length == 0 || r.readCoding())
 	}
 	return false
 }
@@ -92,6 +93,7 @@ func (r *Request) needsToken(level Level) bool {
 // authorize verifies the token. It returns false if it has written an error or set MustWait.
 func (r *Request) authorize(level Level) bool {
 	if !r.needsToken(level) {
+		r.adoptToken()
 		return true
 	}
 	a := r.Server.Auth
@@ -113,6 +115,30 @@ func (r *Request) authorize(level Level) bool {
 	}
 	r.Caller, r.Producer = caller, caller.Subject
 	return true
+}
+
+// tokenCheck returns what the leader is told about the token.
+func (r *Request) tokenCheck() forward.TokenCheck {
+	switch {
+	case r.header("Authorization") == "":
+		return forward.TokenUntold
+	case r.needsToken(r.Route.Level):
+		return forward.TokenVerified
+	}
+	return forward.TokenUnread
+}
+
+// adoptToken applies the claims of a token that only the forwarding member has verified. An older member
+// does not say whether it has, so the queues claim applies then, which can only restrict the request.
+func (r *Request) adoptToken() {
+	if !r.forwarded || r.origin.Token == forward.TokenUnread {
+		return
+	}
+	claimed := auth.Unverified(r.header("Authorization"))
+	r.Caller.Queues = claimed.Queues
+	if r.origin.Token == forward.TokenVerified {
+		r.Producer = claimed.Subject
+	}
 }
 
 // forbidden responds 403. The required roles go in a separate member, because clients compare the

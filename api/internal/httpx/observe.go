@@ -59,6 +59,9 @@ func (r *Request) Finish() {
 		if r.Code != "" {
 			r.SetHeader(forward.CodeHeader, r.Code)
 		}
+		if r.origin.Token == forward.TokenVerified {
+			r.SetHeader(forward.AdoptsHeader, "1")
+		}
 		return
 	}
 	r.SetHeader(requestIDHeader, r.ID())

@@ -32,20 +32,6 @@ func (r *Request) scopedContext() context.Context {
 	return broker.WithScope(context.Background(), r.Scope())
 }
 
-// adoptScope keeps a forwarded request to the queues that the forwarding member allows it, even if
-// this one has read no token. It returns false if it has written an error response.
-func (r *Request) adoptScope() bool {
-	theirs := r.origin.Queues
-	if !theirs.Limited() {
-		return true
-	}
-	if r.Scope().Limited() && r.Scope() != theirs {
-		return r.refuseScope("two members read different queues claims from the token: give all members the same token settings")
-	}
-	r.Caller.Queues = theirs
-	return true
-}
-
 // withinScope makes the checks that need no handler. It returns false if it has written an error
 // response.
 func (r *Request) withinScope() bool {
