@@ -34,7 +34,7 @@ func newClock() *clock {
 	return c
 }
 
-func emptyDisk(string) (uint64, uint64, error) { return 1, 100, nil }
+func emptyDisk(string) (uint64, uint64, error) { return 1 << 30, 100 << 30, nil }
 
 // testConfig configures a broker with small limits and no background work.
 func testConfig(dir string, c *clock) Config {
@@ -399,7 +399,7 @@ func filesOf(t *testing.T, b *Broker, dir string) []string {
 // setDiskFull closes or opens the disk gate.
 func setDiskFull(e *engine.Engine, full bool) {
 	if e.Config.StatDisk = emptyDisk; full {
-		e.Config.StatDisk = func(string) (uint64, uint64, error) { return 99, 100, nil }
+		e.Config.StatDisk = func(string) (uint64, uint64, error) { return 99 << 30, 100 << 30, nil }
 	}
 	e.CheckDisk()
 }

@@ -74,7 +74,7 @@ func (h *harness) open() error {
 		TailBytes: h.TailBytes, SegmentBytes: h.SegmentBytes, DedupCacheBytes: h.DedupCacheBytes,
 		CheckpointBytes: h.CheckpointBytes, SealAgeSeconds: h.SealAgeSeconds,
 		CleanupDays: h.CleanupDays, CleanupOff: h.CleanupDays == 0,
-		StatDisk: func(string) (uint64, uint64, error) { return 1, 100, nil },
+		StatDisk: func(string) (uint64, uint64, error) { return 1 << 30, 100 << 30, nil },
 		OnFail:   func(err error) { h.failed.Store(fmt.Errorf("the broker failed: %w", err)) },
 	}
 	if h.Steps {

@@ -311,7 +311,7 @@ func TestAFullDiskKeepsNoLogForAnAbsentMember(t *testing.T) {
 	var used atomic.Uint64
 	c := startCluster(t, func(c testCluster) {
 		for _, m := range c {
-			m.config.Broker.StatDisk = func(string) (uint64, uint64, error) { return used.Load(), 100, nil }
+			m.config.Broker.StatDisk = func(string) (uint64, uint64, error) { return used.Load() << 30, 100 << 30, nil }
 		}
 	})
 	leader, b := c.leader()

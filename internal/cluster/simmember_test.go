@@ -100,9 +100,9 @@ func (m *simMember) config(p *simProcess) Config {
 		},
 		StatDisk: func(string) (used, total uint64, err error) {
 			if m.diskFull {
-				return 99, 100, nil
+				return 99 << 30, 100 << 30, nil
 			}
-			return 1, 100, nil
+			return 1 << 30, 100 << 30, nil
 		},
 		OnFail: func(err error) {
 			if !p.dead && m.sim.check(m.mayStop && errors.Is(err, ErrSetup), "%v has stopped: %v", m, err) {

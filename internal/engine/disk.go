@@ -45,11 +45,7 @@ func (e *Engine) CheckDisk() {
 	g.used.Store(pct)
 	g.free.Store(free)
 	high, low := diskMarks(&e.Config)
-	floor := total - total*uint64(high)/100
-	if e.Config.DiskHighPct == 0 {
-		floor = min(floor, reserveBytes)
-	}
-	g.floor.Store(max(floor, 1))
+	g.floor.Store(diskFloor(&e.Config, total))
 	closes := pct >= high && (e.Config.DiskHighPct != 0 || free < reserveBytes)
 	opens := pct < low || e.Config.DiskHighPct == 0 && e.Config.DiskLowPct == 0 && free >= reopenBytes
 	switch was := g.full.Load(); {

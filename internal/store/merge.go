@@ -18,6 +18,10 @@ import (
 // A merge rewrites several segment files as fewer, and leaves out expired payloads and unused
 // runs. Files are grouped in tiers by size, and merged when a tier is full or half of a file is
 // dead.
+//
+// The old files stay until the new ones are complete, so a merge needs space. It takes at most half
+// of what there is, because the log and flushes go on writing: half of the room until the disk gate
+// closes, or half of the free space if it drops dead data, which a full disk needs most.
 
 const (
 	// MergeFan is how many files of a tier are merged at once, and also the size factor between
@@ -41,9 +45,10 @@ func (s *Store) MergeIfDue() (err error) {
 	}()
 	for range mergesPerRound {
 		var files []queend.FileID
+		space, _ := engine.MeasureDisk(&s.Config) //nolint:errcheck // CheckDisk reports it
 		s.Locked(func() {
 			s.dropUnused()
-			files = s.chooseMerge()
+			files = s.chooseMerge(space)
 			for _, id := range files {
 				s.Files.Pin(id)
 			}
@@ -76,7 +81,7 @@ func (s *Store) dropUnused() {
 
 // chooseMerge returns the files to merge next: those that are half dead, or else a full tier, or
 // none.
-func (s *Store) chooseMerge() []queend.FileID {
+func (s *Store) chooseMerge(space engine.DiskSpace) []queend.FileID {
 	var dead []*index.File
 	tiers := map[int][]*index.File{}
 	for _, f := range s.State.Catalog.Files {
@@ -90,8 +95,8 @@ func (s *Store) chooseMerge() []queend.FileID {
 			tiers[tier] = append(tiers[tier], f)
 		}
 	}
-	if len(dead) > 0 {
-		return s.fitOneMerge(dead)
+	if files := s.fitOneMerge(dead, space.Free/2); len(files) > 0 {
+		return files
 	}
 	fan := MergeFan
 	if s.Now()-s.smallMergedAt >= s.Config.SealAgeSeconds*state.Second {
@@ -99,7 +104,7 @@ func (s *Store) chooseMerge() []queend.FileID {
 	}
 	for _, tier := range slices.Sorted(maps.Keys(tiers)) {
 		if len(tiers[tier]) >= fan {
-			if files := s.fitOneMerge(tiers[tier]); len(files) > 1 {
+			if files := s.fitOneMerge(tiers[tier], space.Room/2); len(files) > 1 {
 				return files
 			}
 		}
@@ -110,16 +115,19 @@ func (s *Store) chooseMerge() []queend.FileID {
 	return nil
 }
 
-// fitOneMerge returns as many of the oldest files as fit into one merge, and at least one.
-func (s *Store) fitOneMerge(files []*index.File) (ids []queend.FileID) {
+// fitOneMerge returns as many of the oldest files as fit into one merge that writes at most room
+// bytes. It passes over those that are too large for that.
+func (s *Store) fitOneMerge(files []*index.File, room int64) (ids []queend.FileID) {
 	slices.SortFunc(files, func(a, b *index.File) int { return cmp.Compare(a.ID, b.ID) })
 	sum := int64(0)
 	for _, f := range files {
 		if len(ids) > 0 && (sum+f.MergedBytes() > s.Config.SegmentBytes || len(ids) == mergeFiles) {
 			break
 		}
-		sum += f.MergedBytes()
-		ids = append(ids, f.ID)
+		if f.LiveBytes() <= room { // MergedBytes counts on payloads that compress
+			sum, room = sum+f.MergedBytes(), room-f.LiveBytes()
+			ids = append(ids, f.ID)
+		}
 	}
 	return ids
 }

@@ -109,7 +109,7 @@ func (r *storeRig) offsetOf(p *state.Partition, id string) (off queend.Offset) {
 
 func (r *storeRig) setDiskFull(full bool) {
 	used := map[bool]uint64{false: 1, true: 99}[full]
-	r.Config.StatDisk = func(string) (uint64, uint64, error) { return used, 100, nil }
+	r.Config.StatDisk = func(string) (uint64, uint64, error) { return used << 30, 100 << 30, nil }
 	r.CheckDisk()
 }
 

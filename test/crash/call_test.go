@@ -113,7 +113,7 @@ func (r *rig) config(dir string) broker.Config {
 		Dir: dir, Now: now, Wall: func() int64 { return now() + r.wrongBy.Load() },
 		Sync: log.SyncAlways, TailBytes: 4 << 10, SegmentBytes: 24 << 10, CheckpointBytes: 12 << 10, CheckpointSeconds: 1,
 		SealAgeSeconds: 2, RetentionMS: 100, DedupCacheBytes: 64 << 10, LogSegmentBytes: 6 << 10,
-		StatDisk: func(string) (uint64, uint64, error) { return 1, 100, nil },
+		StatDisk: func(string) (uint64, uint64, error) { return 1 << 30, 100 << 30, nil },
 	}
 }
 
