@@ -32,6 +32,12 @@ func convert(c broker.Config, dir string, at *queend.LSN) (lsn queend.LSN, err e
 	return lsn, err
 }
 
+// conversionBytes returns how much convert writes at most: two checkpoints, and the messages in the log.
+func conversionBytes(files store.Moment) int64 {
+	const smallFiles = 64 << 10
+	return 2*(files.Bytes-files.SegmentBytes) + smallFiles
+}
+
 // standingLog is the log of a replica that is being made. It has no files, and stays at one LSN.
 type standingLog struct{ *stream }
 

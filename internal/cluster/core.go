@@ -41,6 +41,7 @@ const (
 	jobCleanup                // deleting log and old replicas
 	jobRead                   // see catchup.go
 	jobEncode                 // see propose.go
+	jobMeasure                // see space.go
 	jobKinds
 )
 
@@ -113,6 +114,9 @@ func openCore(config Config, h host) (_ *core, err error) {
 	if err := c.openDisk(); err != nil {
 		return nil, err
 	}
+	if err := c.freeSpaceAtStart(); err != nil {
+		return nil, err
+	}
 	if c.hasState() {
 		if c.tenure, err = c.load(c.disk.replica, c.disk.log, c.members); err != nil {
 			return nil, err
@@ -167,6 +171,7 @@ func (c *core) tick() {
 		c.checkDamage()
 		c.checkBacklog()
 		c.checkFitness()
+		c.checkSnapshots()
 		c.handOverIfUnfit()
 		c.sendReports()
 		c.dropUnusedWindows()
@@ -180,7 +185,9 @@ func (c *core) tick() {
 // step receives a message that came from a member at an address.
 func (c *core) step(address string, m *raftpb.Message) {
 	c.do(func() {
-		if c.mayReceive(m) {
+		if c.snapshots.released && m.GetType() == raftpb.MsgApp {
+			c.refuseEntries(m)
+		} else if c.mayReceive(m) {
 			p := c.peer(m.GetFrom())
 			if p.address = address; m.GetType() == raftpb.MsgAppResp {
 				p.probe = probe{}

@@ -79,6 +79,8 @@ func (c *core) trouble() string {
 	switch f := &c.fitness; {
 	case c.hung():
 		return whyHung
+	case c.snapshotTrouble() != "":
+		return c.snapshotTrouble()
 	case f.full:
 		return whyFull
 	case f.failure.Job != "":

@@ -9,12 +9,14 @@ import (
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
+	"golang.org/x/time/rate"
 
 	"queend"
 	"queend/broker"
 	"queend/internal/peer"
 	"queend/internal/platform"
 	"queend/internal/raftlog"
+	"queend/internal/transfer"
 	"queend/log"
 )
 
@@ -26,6 +28,8 @@ type Node struct {
 	forwarded *forwardedListener
 	started   chan struct{} // closed when the member has checked its address
 	operating sync.Mutex    // held while a change that an operator asked for is under way
+
+	snapshotPace *rate.Limiter
 
 	ctx    context.Context // ends when the node closes
 	cancel context.CancelFunc
@@ -44,7 +48,7 @@ func startWithin(c Config, limit time.Duration) (*Node, error) {
 			"can make the whole cluster lose it: remove the setting", ErrSetup)
 	}
 	c.machine = &raftlog.Machine{Boot: platform.BootID(), Now: time.Now, ChangedAt: platform.ChangedAt}
-	n := &Node{started: make(chan struct{})}
+	n := &Node{started: make(chan struct{}), snapshotPace: transfer.NewLimiter(snapshotRate)}
 	var err error
 	if n.core, err = n.openOnceUnlocked(c, min(limit, lockTimeout)); errors.Is(err, broker.ErrDamaged) {
 		return nil, fmt.Errorf("%w. The other members have their own copies: run \"queend cluster replace\" on this directory", err)

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
 	"io"
@@ -19,39 +20,52 @@ import (
 // On its connection a snapshot is a transfer whose header is Raft's message, and whose trailer is the
 // LSN of the state (u64, little endian).
 
-// snapshotRate limits a transfer, in bytes per second, so that it leaves room for commits.
+// snapshotRate limits all transfers together, in bytes per second, so that they leave room for commits.
 const snapshotRate = 64 << 20
 
 func (n *Node) transferSnapshot(address string, m *raftpb.Message, from *broker.Replica) error {
+	sink := &snapshotSink{node: n, address: address, message: m, close: func() {}}
+	defer func() { sink.close() }()
+	if err := from.Snapshot(n.ctx, sink); err != nil {
+		return err
+	}
+	return sink.sender.Finish(binary.LittleEndian.AppendUint64(nil, uint64(sink.lsn)))
+}
+
+// snapshotSink passes the files of a backup to a transfer, which it begins once their size is known.
+type snapshotSink struct {
+	node    *Node
+	address string
+	message *raftpb.Message
+
+	sender *transfer.Sender
+	lsn    queend.LSN
+	close  func()
+}
+
+func (s *snapshotSink) Begin(files store.Moment) error {
+	n := s.node
+	m, err := announce(s.message, files)
+	if err != nil {
+		return err
+	}
 	header, err := proto.Marshal(m)
 	if err != nil {
 		return err
 	}
-	conn, err := n.transport.Dial(n.ctx, m.GetTo(), address, peer.KindSnapshot)
+	conn, err := n.transport.Dial(n.ctx, m.GetTo(), s.address, peer.KindSnapshot)
 	if err != nil {
 		return err
 	}
-	n.during(conn, func() {
-		sink := &snapshotSink{}
-		if sink.sender, err = transfer.NewSender(conn, header, snapshotRate); err != nil {
-			return
-		}
-		defer sink.sender.Close()
-		if err = from.Snapshot(n.ctx, sink); err == nil {
-			err = sink.sender.Finish(binary.LittleEndian.AppendUint64(nil, uint64(sink.lsn)))
-		}
-	})
-	return err
-}
-
-// snapshotSink passes the files of a backup to a transfer.
-type snapshotSink struct {
-	sender *transfer.Sender
-	lsn    queend.LSN
-}
-
-func (s *snapshotSink) Begin(m store.Moment) error {
-	s.lsn = m.LSN
+	stop := context.AfterFunc(n.ctx, func() { closeConn(conn) })
+	if s.sender, err = transfer.NewSender(conn, header, n.snapshotPace); err != nil {
+		stop()
+		return err
+	}
+	s.lsn, s.close = files.LSN, func() {
+		stop()
+		s.sender.Close()
+	}
 	return nil
 }
 
@@ -61,11 +75,12 @@ func (s *snapshotSink) Add(name string, size int64, r io.Reader) error {
 
 func (n *Node) acceptSnapshot(from peer.Hello, conn net.Conn) {
 	r := &snapshotReceiver{core: n.core, from: from}
-	if err := transfer.Receive(conn, n.core.dir.Incoming(), r); err != nil {
+	err := transfer.Receive(conn, n.core.dir.Incoming(), r)
+	if err != nil {
 		n.core.logger.Warn("cluster: a snapshot could not be received", "from", from.From, "error", err)
 	}
 	if r.receipt != nil {
-		r.receipt.end()
+		r.receipt.end(err)
 	}
 }
 
@@ -85,11 +100,14 @@ func (r *snapshotReceiver) Begin(header []byte) error {
 		return errors.New("the snapshot is from another member than its connection")
 	}
 	receipt, err := r.core.receiveSnapshot(r.from.Address, m)
-	if err == nil {
-		r.receipt = receipt
+	if err != nil {
+		return err
 	}
-	return err
+	r.receipt = receipt
+	return receipt.reserve()
 }
+
+func (r *snapshotReceiver) Expect(size int64) error { return r.receipt.expect(size) }
 
 func (r *snapshotReceiver) Progress(bytes int64) { r.core.snapshots.bytes.Store(bytes) }
 

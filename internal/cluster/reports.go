@@ -28,6 +28,7 @@ type report struct {
 	MaxVersion    int   `json:"maxVersion"`
 
 	Trouble string `json:"trouble,omitempty"` // see core.trouble
+	NoRoom  bool   `json:"noRoom,omitempty"`  // for a snapshot
 	Hung    bool   `json:"hung,omitempty"`
 	Quick   bool   `json:"quick,omitempty"` // see quickWrite
 
@@ -53,9 +54,10 @@ type peerState struct {
 	diverged   bool          // see MemberStatus
 	lost       bool          // a connection to it has failed since its last report
 
-	pace    pace // also kept for this member itself
-	probe   probe
-	removal struct{ first, last int64 } // when this leader has wanted to remove it
+	pace     pace // also kept for this member itself
+	probe    probe
+	delivery delivery
+	removal  struct{ first, last int64 } // when this leader has wanted to remove it
 }
 
 // SilenceLimit is the time without a report after which a member counts as unreachable.
@@ -92,7 +94,7 @@ func (c *core) ownReport() report {
 	r := report{
 		Wall: c.config.Wall(), Sent: c.now(), Term: c.term, Stable: c.applied, Leads: c.leads(), MayLead: c.mayCampaign(),
 		SnapshotBytes: c.snapshots.bytes.Load(), Damaged: c.guards.damaged, MaxVersion: MaxVersion,
-		DiskFull: c.fitness.full, Trouble: c.trouble(), Hung: c.hung(), Quick: c.fitness.quick(),
+		DiskFull: c.fitness.full, Trouble: c.trouble(), NoRoom: c.snapshots.shortage != nil, Hung: c.hung(), Quick: c.fitness.quick(),
 	}
 	r.Settings = c.config.Settings
 	r.LastIndex, r.LastTerm = c.durableEnd()

@@ -110,6 +110,10 @@ func (c *core) examineSurvivor() (s Survivor, err error) {
 	if err := c.openDisk(); err != nil {
 		return s, err
 	}
+	if c.snapshots.released {
+		return s, fmt.Errorf("%w: %s has deleted its outdated data to make room for a snapshot, which has not arrived: "+
+			"recover from another member, or restore a backup", ErrSetup, c.dir.Path)
+	}
 	if !c.hasState() {
 		return s, fmt.Errorf("%w: %s has never received the cluster's data, so nothing can be recovered from it. "+
 			"If \"queend cluster replace\" has been run on it, recover from its subdirectory replaced-1", ErrSetup, c.dir.Path)

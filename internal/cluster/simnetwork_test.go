@@ -29,6 +29,8 @@ type simNetwork struct {
 	// rough means that messages are repeated and overtaken, that transfers break, and that disks and
 	// goroutines stall now and then.
 	rough bool
+	// tight means that no snapshot fits beside files that can be released.
+	tight bool
 	// intercept, if set, sees each Raft message that is sent, and drops it by returning true.
 	intercept func(from, to *simMember, m *raftpb.Message) bool
 }
@@ -147,7 +149,7 @@ func (p *simProcess) sendSnapshot(address string, m *raftpb.Message, from *broke
 		for b.job != nil {
 			s.sleep(10 * time.Millisecond)
 		}
-		err := (&simTransfer{sender: b, to: s.memberAt(address, m.GetTo())}).run(m)
+		err := (&simTransfer{sender: b, to: s.memberAt(address, m.GetTo()), message: m}).run()
 		s.trace("%v has sent a snapshot to %s: %t", p, address, err == nil)
 		if errors.Is(err, errSimLink) {
 			s.reach("broken transfers")
@@ -165,22 +167,18 @@ type simTransfer struct {
 	sender   *simBroker
 	to       *simMember
 	receiver *simProcess
+	message  *raftpb.Message
+	receipt  *snapshotReceipt // nil until the receiver has agreed
 	lsn      queend.LSN
 }
 
-func (x *simTransfer) run(m *raftpb.Message) error {
-	p, s := x.sender.process, x.sender.process.sim
-	if x.receiver = p.reaches(x.to, peer.KindSnapshot); x.receiver == nil || x.receiver.paused() {
-		return errSimLink
-	}
-	receipt, err := x.receiver.core.receiveSnapshot(p.address, proto.CloneOf(m))
-	if err != nil {
-		return errors.Join(errSimLink, err)
-	}
-	defer receipt.end()
-	if err := os.RemoveAll(x.receiver.core.dir.Incoming()); err != nil {
-		return err
-	}
+func (x *simTransfer) run() (err error) {
+	s := x.sender.process.sim
+	defer func() {
+		if x.receipt != nil {
+			x.receipt.end(err)
+		}
+	}()
 	x.sender.job = s.current
 	err = x.sender.replica.Snapshot(context.Background(), x)
 	if x.sender.job == s.current {
@@ -195,15 +193,41 @@ func (x *simTransfer) run(m *raftpb.Message) error {
 	if x.receiver.core.hasState() {
 		s.reach("snapshots for members that fell behind")
 	}
-	s.checkNoError(receipt.finish(x.lsn), "receiving a snapshot")
+	err = x.receipt.finish(x.lsn)
+	if _, noRoom := errors.AsType[*demand](err); noRoom && x.to.diskFull {
+		return errors.Join(errSimLink, err)
+	}
+	s.checkNoError(err, "receiving a snapshot")
 	return x.travel() // the confirmation can be lost too
 }
 
-func (x *simTransfer) Begin(m store.Moment) error {
-	p := x.sender.process
-	p.sim.check(m.LSN <= p.sim.causes.lsn, "CL10: %v gives out a backup before record %d is committed", p, m.LSN)
-	x.lsn, x.sender.job = m.LSN, nil
-	return nil
+func (x *simTransfer) Begin(files store.Moment) error {
+	p, s := x.sender.process, x.sender.process.sim
+	s.check(files.LSN <= s.causes.lsn, "CL10: %v gives out a backup before record %d is committed", p, files.LSN)
+	x.lsn, x.sender.job = files.LSN, nil
+	if x.receiver = p.reaches(x.to, peer.KindSnapshot); x.receiver == nil || x.receiver.paused() {
+		return errSimLink
+	}
+	c := x.receiver.core
+	m, err := announce(x.message, files)
+	if err != nil {
+		return err
+	}
+	receipt, err := c.receiveSnapshot(p.address, m)
+	if err != nil {
+		return errors.Join(errSimLink, err)
+	}
+	x.receipt = receipt
+	if c.hasState() && c.mayRelease(receipt) && (s.network.tight || s.network.rough && s.chance(0.5)) {
+		receipt.data.Need = c.measure().Room + 1
+	}
+	if err := receipt.reserve(); err != nil {
+		if errors.Is(err, errReleasing) {
+			s.reach("released replicas")
+		}
+		return errors.Join(errSimLink, err)
+	}
+	return os.RemoveAll(c.dir.Incoming())
 }
 
 // travel takes the time of one frame.

@@ -56,6 +56,10 @@ func (c *core) openDisk() (err error) {
 	if c.snapshots.leftover, err = datadir.Exists(c.dir.Incoming()); err != nil {
 		return err
 	}
+	if c.snapshots.released, err = member.IsReleased(d.replica); err != nil {
+		return err
+	}
+	c.snapshots.deleting = c.snapshots.released // a crash may have interrupted that
 	c.members, err = membershipAt(d.log, c.applied)
 	return err
 }
@@ -81,7 +85,7 @@ func (c *core) openLog(replica string) (*raftlog.Log, error) {
 }
 
 // hasState reports whether the member has a broker's files. One that joins gets them by a snapshot.
-func (c *core) hasState() bool { return c.disk.log.Base().Index > 0 }
+func (c *core) hasState() bool { return c.disk.log.Base().Index > 0 && !c.snapshots.released }
 
 // termAt returns the term of a durable entry, or 0 if the log does not have it.
 func (c *core) termAt(index uint64) uint64 {
@@ -258,8 +262,8 @@ func (c *core) compactIfDue() {
 	})
 }
 
-// cleanUpIfDue deletes the replicas that snapshots have replaced, once no broker uses them, and the
-// files of a snapshot that turned out not to be needed.
+// cleanUpIfDue deletes the replicas that snapshots have replaced, once no broker uses them, the
+// released files, and those of a snapshot that has failed or is not needed.
 func (c *core) cleanUpIfDue() {
 	d := &c.disk
 	switch {
@@ -273,7 +277,9 @@ func (c *core) cleanUpIfDue() {
 			}
 			return errors.Join(err, c.dir.RemoveReplaced(current))
 		})
-	case c.snapshots.leftover && !c.snapshots.receiving && c.caughtUp():
+	case c.snapshots.deleting:
+		c.deleteReleased()
+	case c.dropsIncoming():
 		c.snapshots.leftover = false
 		c.startCleanup(func() error { return os.RemoveAll(c.dir.Incoming()) })
 	}

@@ -23,7 +23,7 @@ func (c *core) publishRoute() {
 		next.Leads, next.Why = true, cmp.Or(c.whyNotServing(), "the new leader is taking over")
 	case c.leader != 0:
 		next.Leader, next.Address = c.leader, c.addressOf(c.leader)
-	case !c.hasState():
+	case !c.hasState() && !c.snapshots.released:
 		next.Why = "this member has not joined the cluster yet"
 	case !c.hasClusterKey():
 		next.Why = "there is no leader, and " + whyOtherKey
@@ -129,7 +129,7 @@ func (c *core) memberStatus(m memberInfo, own *report, head uint64) MemberStatus
 	}
 	s.LastIndex, s.Applied, s.Lag = r.LastIndex, r.Applied, head-min(r.Applied, head)
 	s.DiskFull, s.SnapshotBytes, s.Damaged, s.MaxVersion = r.DiskFull, r.SnapshotBytes, r.Damaged, r.MaxVersion
-	if s.Reachable && (s.Voter || r.Loaded) {
+	if s.Reachable && (s.Voter || r.Loaded || r.Trouble != "") {
 		s.Problem = c.problemOf(m.ID, r)
 	}
 	s.Diverged = !s.Local && c.peer(m.ID).diverged
@@ -153,6 +153,8 @@ func (c *core) stateName() string {
 func (c *core) whyNotReady(s *Status) string {
 	route, leader := c.route.Load(), c.peer(c.leader)
 	switch {
+	case c.snapshotTrouble() != "":
+		return "this member cannot catch up, because " + c.snapshotTrouble()
 	case route.Why != "":
 		return route.Why
 	case s.QuorumAge < 0 || s.QuorumAge > readyTime:

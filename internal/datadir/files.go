@@ -2,6 +2,7 @@ package datadir
 
 import (
 	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -60,6 +61,27 @@ func IsEmpty(dir string) (bool, error) {
 	return len(names) == 0, err
 }
 
+// Size returns the bytes of the files at or below some paths. Files may be deleted meanwhile, and a
+// path may be missing.
+func Size(paths ...string) (bytes int64, err error) {
+	add := func(_ string, e fs.DirEntry, err error) error {
+		if err == nil && e.Type().IsRegular() {
+			var info fs.FileInfo
+			if info, err = e.Info(); err == nil {
+				bytes += info.Size()
+			}
+		}
+		if errors.Is(err, os.ErrNotExist) {
+			return nil
+		}
+		return err
+	}
+	for _, path := range paths {
+		err = errors.Join(err, filepath.WalkDir(path, add))
+	}
+	return bytes, err
+}
+
 // RemoveIfThere deletes a file that may be gone already.
 func RemoveIfThere(path string) error {
 	if err := os.Remove(path); !errors.Is(err, os.ErrNotExist) {
@@ -89,7 +111,7 @@ func WriteFile(path string, data []byte) error {
 		err = os.Rename(temp, path)
 	}
 	if err != nil {
-		return err
+		return errors.Join(err, RemoveIfThere(temp))
 	}
 	return SyncDir(filepath.Dir(path))
 }

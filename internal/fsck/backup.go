@@ -32,7 +32,11 @@ func BackupDir(dir string, to store.BackupSink, report func(Damage)) error {
 	if damaged {
 		return fmt.Errorf("%w: %s: no backup was made", datadir.ErrDamaged, dir)
 	}
-	if err := to.Begin(store.MomentOf(v.last, v.recovered.State)); err != nil {
+	moment := store.MomentOf(v.last, v.recovered.State)
+	if err := store.MeasureFiles(dir, &moment); err != nil {
+		return err
+	}
+	if err := to.Begin(moment); err != nil {
 		return err
 	}
 	return store.AddFiles(dir, to)

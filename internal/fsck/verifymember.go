@@ -78,8 +78,8 @@ func (m *memberVerifier) replica() error {
 	if err := m.raftLog(); err != nil {
 		return err
 	}
-	if m.raftWhole && m.base.Index == 0 {
-		return nil // a member that joins has no state until it gets a snapshot
+	if released, err := member.IsReleased(m.dir.Path); err != nil || released || m.raftWhole && m.base.Index == 0 {
+		return err // such a member, like one that joins, has no state until it gets a snapshot
 	}
 	if err := m.reportDamage(filepath.Join(m.dir.Path, "FORMAT"), datadir.CheckFormat(m.dir.Path)); err != nil {
 		return err

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"queend"
+	"queend/internal/datadir"
 	"queend/internal/engine"
 	"queend/log"
 )
@@ -39,23 +40,29 @@ type liveBackup struct {
 
 // Backup passes the files of a running broker, as of one record, to a sink. After an error that
 // follows the sink's Begin, the backup is incomplete.
-func (s *Store) Backup(ctx context.Context, to BackupSink) error { return s.backup(ctx, to, false) }
-
-// Snapshot is Backup for another member of the cluster. That can also take over the spool, which
-// members keep in the state.
-func (s *Store) Snapshot(ctx context.Context, to BackupSink) error { return s.backup(ctx, to, true) }
-
-func (s *Store) backup(ctx context.Context, to BackupSink, withSpool bool) error {
+func (s *Store) Backup(ctx context.Context, to BackupSink) error {
 	if !s.backingUp.TryLock() {
 		return errBackupBusy
 	}
 	defer s.backingUp.Unlock()
+	return s.backup(ctx, to, false)
+}
+
+// Snapshot is Backup for another member of the cluster. That can also take over the spool, which
+// members keep in the state. It runs beside other snapshots and a backup, so that a slow receiver
+// holds up nobody else.
+func (s *Store) Snapshot(ctx context.Context, to BackupSink) error { return s.backup(ctx, to, true) }
+
+func (s *Store) backup(ctx context.Context, to BackupSink, withSpool bool) error {
 	l := &liveBackup{store: s, log: filepath.Join(s.dir.Path, backupDir)}
-	if s.Replica != nil { // the backup of a retired broker may outlast the start of the next
+	if s.Replica != nil { // several may run, also one of a retired broker
 		l.log = filepath.Join(l.log, s.NewID().String())
 	}
 	defer l.release()
 	if err := l.prepare(ctx, withSpool); err != nil {
+		return err
+	}
+	if err := l.measure(); err != nil {
 		return err
 	}
 	if err := to.Begin(l.moment); err != nil {
@@ -91,6 +98,7 @@ func (l *liveBackup) prepare(ctx context.Context, withSpool bool) error {
 		for _, id := range s.State.Catalog.IDs() {
 			s.Files.Pin(id)
 			l.pinned = append(l.pinned, id)
+			l.moment.SegmentBytes += s.State.Catalog.Files[id].Bytes
 		}
 	})
 	if spooled && !withSpool {
@@ -109,6 +117,23 @@ func (l *liveBackup) prepare(ctx context.Context, withSpool bool) error {
 		return s.joinLogs(newest.Newest(), lsn, local, filepath.Join(l.log, "wal"))
 	}
 	return log.Copy(s.dir.WAL(), log.Span{First: newest.LSN() + 1, Last: lsn}, filepath.Join(l.log, "wal"))
+}
+
+// measure completes the sizes in the moment.
+func (l *liveBackup) measure() error {
+	format, err := datadir.Size(filepath.Join(l.store.dir.Path, "FORMAT"))
+	if err != nil {
+		return err
+	}
+	l.moment.Bytes = format + l.moment.SegmentBytes
+	for _, f := range l.chain {
+		st, err := f.Stat()
+		if err != nil {
+			return err
+		}
+		l.moment.Bytes += st.Size()
+	}
+	return MeasureFiles(l.log, &l.moment)
 }
 
 func (l *liveBackup) send(to BackupSink) error {

@@ -9,13 +9,17 @@ import (
 	"time"
 
 	"queend"
+	"queend/internal/datadir"
 	"queend/internal/state"
 )
 
-// Moment identifies the last record that a backup contains.
+// Moment identifies the last record that a backup contains, and gives the size of its files.
 type Moment struct {
 	LSN  queend.LSN
 	Time time.Time // of that record; zero when there is none
+
+	Bytes        int64 // of all files
+	SegmentBytes int64 // of the segment files among them
 }
 
 // BackupSink receives a backup: first its Moment, then its files, named by their slash-separated
@@ -34,9 +38,26 @@ func MomentOf(lsn queend.LSN, s *state.State) Moment {
 	return m
 }
 
+// backupParts are the parts of a data directory that recovery reads.
+var backupParts = []string{"FORMAT", "wal", "checkpoints", "segments", "spool"}
+
+// MeasureFiles adds the sizes of the files that AddFiles would add to m.
+func MeasureFiles(dir string, m *Moment) error {
+	for _, part := range backupParts {
+		size, err := datadir.Size(filepath.Join(dir, part))
+		if err != nil {
+			return err
+		}
+		if m.Bytes += size; part == "segments" {
+			m.SegmentBytes += size
+		}
+	}
+	return nil
+}
+
 // AddFiles adds every file of a data directory that recovery reads.
 func AddFiles(dir string, to BackupSink) error {
-	for _, part := range []string{"FORMAT", "wal", "checkpoints", "segments", "spool"} {
+	for _, part := range backupParts {
 		root := filepath.Join(dir, part)
 		err := filepath.WalkDir(root, func(path string, e fs.DirEntry, err error) error {
 			if path == root && errors.Is(err, fs.ErrNotExist) {

@@ -22,6 +22,8 @@ const lingerLimit = 5 * time.Second
 type Receiver interface {
 	// Begin may refuse the transfer. The directory has not been touched yet.
 	Begin(header []byte) error
+	// Expect may refuse a file of a size, before any of it is written.
+	Expect(size int64) error
 	// Progress gives the total of file bytes so far, including those that did not have to be sent.
 	Progress(bytes int64)
 	// Finish is called when the directory holds exactly the files of this transfer, verified and
@@ -121,7 +123,9 @@ func (r *receiver) addFile(stage *stage, typ frameType, payload []byte) error {
 		return err
 	}
 	if typ == frameFile {
-		err = stage.store(name, func(w io.Writer) error { return r.copyData(w, c.size) })
+		if err = r.handler.Expect(c.size); err == nil {
+			err = stage.store(name, func(w io.Writer) error { return r.copyData(w, c.size) })
+		}
 	} else if err = stage.keep(name, c); err == nil {
 		r.advance(c.size)
 	}

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"sync"
+	"time"
 
 	"github.com/cespare/xxhash/v2"
 	"golang.org/x/time/rate"
@@ -16,6 +17,7 @@ import (
 var (
 	errAccepted = errors.New("the transfer has finished")
 	errClosed   = errors.New("the transfer was cancelled")
+	errStalled  = errors.New("the receiver makes no progress")
 )
 
 // Sender is the sending end of one transfer. After any error the transfer is over, and all later
@@ -25,23 +27,30 @@ type Sender struct {
 	limiter *rate.Limiter
 	chunk   []byte
 	have    map[string]content // the receiver's files; complete once NewSender has returned
+	total   int64              // bytes of the files so far
+
+	watchdog *time.Timer // runs while the Sender waits for the receiver, and ends the transfer
 
 	ctx        context.Context // ends with the transfer; its cause is the outcome
 	end        context.CancelCauseFunc
 	goroutines sync.WaitGroup
 }
 
-// NewSender sends header, which is at most 1 MiB long, and waits to hear which files the
-// receiver has. bytesPerSecond limits the rate of file data; 0 means no limit. The Sender owns
-// conn. If NewSender fails, it closes conn; otherwise the caller has to call Close.
-func NewSender(conn net.Conn, header []byte, bytesPerSecond int) (*Sender, error) {
-	s := &Sender{wire: &wire{conn: conn}, have: map[string]content{}}
-	limit, chunk := rate.Inf, maxChunk
-	if bytesPerSecond > 0 {
-		limit, chunk = rate.Limit(bytesPerSecond), min(bytesPerSecond, maxChunk)
+// NewLimiter returns a limiter for NewSender. 0 means no limit.
+func NewLimiter(bytesPerSecond int) *rate.Limiter {
+	if bytesPerSecond == 0 {
+		return rate.NewLimiter(rate.Inf, maxChunk)
 	}
-	s.limiter, s.chunk = rate.NewLimiter(limit, chunk), make([]byte, chunk)
+	return rate.NewLimiter(rate.Limit(bytesPerSecond), min(bytesPerSecond, maxChunk))
+}
+
+// NewSender sends header, which is at most 1 MiB long, and waits to hear which files the
+// receiver has. limiter paces the file data, and may be shared with other Senders. The Sender owns
+// conn. If NewSender fails, it closes conn; otherwise the caller has to call Close.
+func NewSender(conn net.Conn, header []byte, limiter *rate.Limiter) (*Sender, error) {
+	s := &Sender{wire: &wire{conn: conn}, limiter: limiter, chunk: make([]byte, limiter.Burst()), have: map[string]content{}}
 	s.ctx, s.end = context.WithCancelCause(context.Background())
+	s.watchdog = time.AfterFunc(stallLimit, func() { s.end(errStalled) })
 	ready := make(chan struct{})
 	s.goroutines.Go(func() { s.end(s.listen(ready)) })
 	s.goroutines.Go(func() {
@@ -63,6 +72,8 @@ func (s *Sender) begin(header []byte, ready <-chan struct{}) error {
 		return err
 	}
 	s.goroutines.Go(func() { s.wire.keepAlive(s.ctx) })
+	s.watchdog.Reset(stallLimit)
+	defer s.watchdog.Stop()
 	select {
 	case <-ready:
 		return nil
@@ -84,6 +95,7 @@ func (s *Sender) listen(ready chan<- struct{}) error {
 				return err
 			}
 			s.have[name] = c
+			s.watchdog.Reset(stallLimit)
 		case typ == frameReady && listing:
 			listing = false
 			close(ready)
@@ -114,6 +126,7 @@ func (s *Sender) add(name string, size int64, r io.Reader) error {
 	if size < 0 {
 		return fmt.Errorf("file %s has a negative size", name)
 	}
+	s.total += size
 	theirs, has := s.have[name]
 	if seeker, ok := r.(io.Seeker); ok && has && theirs.size == size {
 		hash, err := s.scan(name, size, r, func([]byte) error { return context.Cause(s.ctx) })
@@ -170,6 +183,7 @@ func (s *Sender) Finish(trailer []byte) error {
 		return err
 	}
 	_ = s.write(frameFinish, trailer) //nolint:errcheck // it returns the outcome, which is read below
+	s.watchdog.Reset(stallLimit + time.Duration(s.total/slowestCheck)*time.Second)
 	<-s.ctx.Done()
 	if err := context.Cause(s.ctx); !errors.Is(err, errAccepted) {
 		return err
@@ -180,6 +194,8 @@ func (s *Sender) Finish(trailer []byte) error {
 // write sends a frame. If that fails, it returns the outcome of the transfer: the read fails on
 // a broken connection too, but may first find the receiver's reason.
 func (s *Sender) write(typ frameType, payload []byte) error {
+	s.watchdog.Reset(stallLimit)
+	defer s.watchdog.Stop()
 	if s.ctx.Err() != nil || s.wire.write(typ, payload) != nil {
 		<-s.ctx.Done()
 	}
@@ -191,4 +207,5 @@ func (s *Sender) write(typ frameType, payload []byte) error {
 func (s *Sender) Close() {
 	s.end(errClosed)
 	s.goroutines.Wait()
+	s.watchdog.Stop()
 }

@@ -58,9 +58,11 @@ type recorder struct {
 	progress        int64
 	finished        bool
 	begin, finish   func() error // optional
+	expect          func() error // optional
 }
 
 func (r *recorder) Begin(header []byte) error { r.header = string(header); return call(r.begin) }
+func (r *recorder) Expect(int64) error        { return call(r.expect) }
 func (r *recorder) Progress(bytes int64)      { r.progress = bytes }
 func (r *recorder) Finish(trailer []byte) error {
 	r.trailer, r.finished = string(trailer), true
@@ -103,7 +105,7 @@ func receiveFromPipe(dir string, h Receiver) (conn *meteredConn, wait func() err
 }
 
 func send(conn net.Conn, f files, bytesPerSecond int) error {
-	s, err := NewSender(conn, []byte("header"), bytesPerSecond)
+	s, err := NewSender(conn, []byte("header"), NewLimiter(bytesPerSecond))
 	if err != nil {
 		return err
 	}
@@ -171,7 +173,7 @@ func TestReaderThatCannotSeekReplacesAChangedFile(t *testing.T) {
 	dir := t.TempDir()
 	files{"a": "old"}.writeTo(t, dir)
 	conn, wait := receiveFromPipe(dir, &recorder{})
-	s, err := NewSender(conn, nil, 0)
+	s, err := NewSender(conn, nil, NewLimiter(0))
 	assert.NilError(t, err)
 	defer s.Close()
 	assert.NilError(t, errors.Join(s.Add("a", 3, bytes.NewBufferString("new, and more")), s.Finish(nil), wait()))
@@ -192,6 +194,11 @@ func TestReceiversErrorsAreTheVerdict(t *testing.T) {
 	assert.ErrorIs(t, wait(), refusal)
 	_, err := os.Stat(dir)
 	assert.ErrorIs(t, err, fs.ErrNotExist)
+
+	conn, wait = receiveFromPipe(dir, &recorder{expect: func() error { return refusal }})
+	assert.ErrorContains(t, send(conn, files{"a": "1"}, 0), "with another")
+	assert.ErrorIs(t, wait(), refusal)
+	assert.Equal(t, len(readFiles(t, dir)), 0)
 
 	conn, wait = receiveFromPipe(dir, &recorder{finish: func() error { return refusal }})
 	assert.ErrorContains(t, send(conn, files{"a": "1"}, 0), "with another")
@@ -216,7 +223,7 @@ func TestFailedAddFailsTheTransfer(t *testing.T) {
 		t.Helper()
 		h := &recorder{}
 		conn, wait := receiveFromPipe(t.TempDir(), h)
-		s, err := NewSender(conn, nil, 0)
+		s, err := NewSender(conn, nil, NewLimiter(0))
 		assert.NilError(t, err)
 		defer s.Close()
 		assert.ErrorContains(t, s.Add(name, size, r), want)
@@ -235,12 +242,32 @@ func TestSlowStepsAreKeptAlive(t *testing.T) {
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		slow := func() error { time.Sleep(10 * time.Minute); return nil }
-		conn, wait := receiveFromPipe(dir, &recorder{begin: slow, finish: slow})
-		s, err := NewSender(conn, nil, 0)
+		step := func() error { time.Sleep(stallLimit - time.Second); return nil }
+		conn, wait := receiveFromPipe(dir, &recorder{begin: step, expect: step, finish: step})
+		s, err := NewSender(conn, nil, NewLimiter(0))
 		assert.NilError(t, err)
 		defer s.Close()
-		assert.NilError(t, errors.Join(slow(), s.Add("a", 1, strings.NewReader("1")), slow(), s.Finish(nil), wait()))
+		assert.NilError(t, errors.Join(slow(), s.Add("a", 1, strings.NewReader("1")), s.Add("b", 1, strings.NewReader("2"))))
+		assert.NilError(t, errors.Join(slow(), s.Finish(nil), wait()))
 	})
+}
+
+func TestCL32ReceiverThatHangsIsGivenUp(t *testing.T) {
+	hang := func() error { time.Sleep(time.Hour); return nil }
+	f := func(h *recorder, want time.Duration) {
+		t.Helper()
+		dir := t.TempDir()
+		synctest.Test(t, func(t *testing.T) {
+			start := time.Now()
+			conn, wait := receiveFromPipe(dir, h)
+			assert.ErrorIs(t, send(conn, files{"a": strings.Repeat("a", 3*slowestCheck)}, 0), errStalled)
+			assert.Equal(t, time.Since(start), want)
+			assert.Assert(t, wait() != nil)
+		})
+	}
+	f(&recorder{begin: hang}, stallLimit)
+	f(&recorder{expect: hang}, stallLimit)
+	f(&recorder{finish: hang}, stallLimit+3*time.Second)
 }
 
 func TestSilentPeerFailsTheTransfer(t *testing.T) {
@@ -251,7 +278,7 @@ func TestSilentPeerFailsTheTransfer(t *testing.T) {
 			go io.Copy(io.Discard, far) //nolint:errcheck // ends when near is closed
 			return near
 		}
-		_, err := NewSender(silent(), nil, 0)
+		_, err := NewSender(silent(), nil, NewLimiter(0))
 		assert.ErrorContains(t, err, "silent for 30s")
 		assert.ErrorContains(t, Receive(silent(), dir, &recorder{}), "silent for 30s")
 	})
@@ -273,7 +300,7 @@ func TestCloseInterruptsAThrottledAdd(t *testing.T) {
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		conn, wait := receiveFromPipe(dir, &recorder{})
-		s, err := NewSender(conn, nil, 1)
+		s, err := NewSender(conn, nil, NewLimiter(1))
 		assert.NilError(t, err)
 		time.AfterFunc(2500*time.Millisecond, s.Close)
 		assert.ErrorIs(t, s.Add("a", 10, strings.NewReader("0123456789")), errClosed)

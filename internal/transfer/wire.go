@@ -15,7 +15,8 @@
 //
 // The receiver may send failed(text) at any time, which ends the transfer. Most steps can take
 // minutes, so there is no overall deadline. Both sides send keep-alives instead, and give up on
-// a silent peer.
+// a silent peer. A receiver whose disk hangs still sends those, so the sender also limits each wait
+// for the receiver.
 package transfer
 
 import (
@@ -81,6 +82,11 @@ const (
 
 	keepAliveInterval = 5 * time.Second
 	silenceLimit      = 30 * time.Second
+
+	// stallLimit is how long the sender waits for the receiver to send or take one frame. For the verdict
+	// it also waits as long as it takes to read all files at slowestCheck bytes per second.
+	stallLimit   = time.Minute
+	slowestCheck = 1 << 20
 )
 
 // maxPayload has an element for each type of frame.
@@ -108,8 +114,7 @@ func unexpected(typ frameType) error {
 type wire struct {
 	conn net.Conn
 	in   []byte
-	// writeLimit bounds each write, unless it is 0. The sender needs none: it is always reading,
-	// and so can tell a receiver with a slow disk from a dead one.
+	// writeLimit bounds each write, unless it is 0. The sender has its watchdog instead.
 	writeLimit time.Duration
 
 	writing sync.Mutex

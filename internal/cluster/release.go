@@ -1,0 +1,65 @@
+package cluster
+
+import (
+	"go.etcd.io/raft/v3/raftpb"
+
+	"queend/internal/member"
+)
+
+// A member whose snapshot does not fit beside its outdated files deletes those first (CL33). It keeps its
+// vote and the end of its log, so it still refuses every candidate that lacks what it has acknowledged.
+// Without a broker it cannot campaign. It takes no entries until a snapshot is installed, so nothing
+// commits on the strength of a member that could not lead with it.
+
+// holds reports whether the log on disk has an entry, or has had it committed.
+func (c *core) holds(index, term uint64) bool { return index <= c.applied || c.termAt(index) == term }
+
+// mayRelease reports whether the broker's files are of no use to anybody. That is so if the log of the
+// current leader begins after all that this member could acknowledge, and a majority has all that without
+// this member.
+func (c *core) mayRelease(r *snapshotReceipt) bool {
+	d := &c.disk
+	settled := !c.running[jobWrite] && len(d.writes) == 0 && len(d.replaced) == 0
+	return settled && d.log.Base().Index > 0 && r.message.GetFrom() == c.leader && r.message.GetTerm() == c.term &&
+		!c.holds(r.data.Base, r.data.BaseTerm) && c.othersSuffice(r.members, r.data.Base)
+}
+
+func (c *core) release(d *demand) {
+	c.logger.Warn("cluster: a snapshot does not fit beside the outdated files of this member, so they are deleted first",
+		"neededBytes", d.need, "freeBytes", d.space.Free, "outdatedBytes", d.old)
+	c.snapshots.released, c.snapshots.deleting, c.fitness.full = true, true, false
+}
+
+func (c *core) droppableOnRelease() uint64 { return min(c.disk.log.Commit(), c.applied) }
+
+// deleteReleased ends the broker, and then deletes its files and the committed entries.
+func (c *core) deleteReleased() {
+	if c.tenure != nil {
+		c.tenure.stream.retire()
+	}
+	if c.tenure != nil || c.running[jobBroker] {
+		return
+	}
+	c.snapshots.deleting = false
+	replica, log, index := c.disk.replica, c.disk.log, c.droppableOnRelease()
+	c.startCleanup(func() error {
+		if err := member.Release(replica); err != nil {
+			return err
+		}
+		members, err := membershipAt(log, index)
+		if err != nil {
+			return err
+		}
+		return log.Compact(index, members.encode())
+	})
+}
+
+// refuseEntries answers an append as a member with an empty log does. That makes any leader send a
+// snapshot, also a new one that still has the entries.
+func (c *core) refuseEntries(m *raftpb.Message) {
+	if m.GetTerm() == c.term {
+		c.send(&raftpb.Message{
+			Type: raftpb.MsgAppResp.Enum(), From: new(c.self), To: m.From, Term: m.Term, Index: m.Index, Reject: new(true),
+		})
+	}
+}
