@@ -233,7 +233,7 @@ linters:
           files: ["!$test", "${base-path}/internal/fsck/*.go"]
           allow: [queend$, queend/log, queend/segment, queend/index, queend/internal/codec, queend/internal/datadir,
             queend/internal/state, queend/internal/checkpoint, queend/internal/spool, queend/internal/store,
-            queend/internal/journal, queend/internal/member, queend/internal/raftlog]
+            queend/internal/journal, queend/internal/member, queend/internal/raftlog, queend/internal/platform]
         broker:
           <<: *layer
           files: ["!$test", "${base-path}/broker/*.go"]
@@ -260,7 +260,7 @@ linters:
           files: ["!$test", "${base-path}/internal/cluster/*.go"]
           allow: [queend$, queend/log, queend/broker, queend/internal/datadir, queend/internal/raftlog,
             queend/internal/member, queend/internal/engine, queend/internal/store, queend/internal/peer,
-            queend/internal/transfer]
+            queend/internal/transfer, queend/internal/platform]
         api-jsonscan:
           <<: *layer
           files: ["!$test", "${base-path}/api/jsonscan/*.go"]

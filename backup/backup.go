@@ -35,6 +35,9 @@ const (
 type Point struct {
 	LSN  uint64    `json:"lsn"`
 	Time time.Time `json:"time"` // of that record
+
+	// Bytes is the size of all files, so that a reader can check its disk first. It is 0 if unknown.
+	Bytes int64 `json:"bytes,omitempty"`
 }
 
 // ErrDamaged is wrapped by the errors about a truncated or corrupted backup.

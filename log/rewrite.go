@@ -42,7 +42,7 @@ func Rewrite(c Config, keep Span, more [][]byte) error {
 		return copySpan(w, c.Dir, keep, more)
 	})
 	if err != nil {
-		return fmt.Errorf("log: rewrite %s: %w", c.Dir, err)
+		return fmt.Errorf("log: rewrite %s: %w", c.Dir, errors.Join(err, l.files.removeAll(unfinished)))
 	}
 	if err := w.close(); err != nil {
 		return err

@@ -22,6 +22,8 @@ import (
 
 // backupSink writes the files that it receives into a backup and shows the progress.
 type backupSink struct {
+	c        *console
+	path     string // of the new file
 	out      io.Writer
 	w        *backup.Writer
 	point    backup.Point
@@ -31,9 +33,16 @@ type backupSink struct {
 	progress *progress
 }
 
-func (s *backupSink) Begin(m broker.Moment) (err error) {
-	s.point = backup.Point{LSN: uint64(m.LSN), Time: m.Time}
-	s.w, err = backup.NewWriter(s.out, s.point)
+func (s *backupSink) Begin(m broker.Moment) error {
+	return s.begin(backup.Point{LSN: uint64(m.LSN), Time: m.Time, Bytes: m.Bytes})
+}
+
+func (s *backupSink) begin(p backup.Point) (err error) {
+	if err := s.c.claimSpace(s.path, p.Bytes); err != nil {
+		return err
+	}
+	s.point = p
+	s.w, err = backup.NewWriter(s.out, p)
 	return err
 }
 
@@ -51,13 +60,13 @@ log record in it. The source is a data directory that is not in use, which is
 verified first, or the URL of a running broker. If a download is interrupted,
 the segment files received are kept in OUT.part and the same command resumes it.
 Exits with 3 and makes no backup if there is damage, and with 4 if the directory
-is in use.`)
+is in use. It writes nothing if the backup does not fit on the disk of OUT.`)
 	var token string
 	var asJSON bool
 	cmd.stringFlag(&token, "token", tokenUsage)
 	cmd.boolFlag(&asJSON, "json", "print one JSON object")
 	return cmd.action(2, 2, func() int {
-		s := &backupSink{progress: c.progress()}
+		s := &backupSink{c: c, path: cmd.arg(1), progress: c.progress()}
 		var err error
 		if strings.Contains(cmd.arg(0), "://") {
 			if token, err = c.token(token); err != nil {

@@ -12,6 +12,7 @@ import (
 	"slices"
 
 	"queend/backup"
+	"queend/internal/platform"
 )
 
 // partSuffix ends the name of the file that keeps the segments of an interrupted
@@ -67,6 +68,9 @@ func saveParts(temp, path string, before *parts) (kept int, err error) {
 	if err != nil {
 		return 0, err
 	}
+	if len(all) == 0 {
+		return len(before.byName), nil
+	}
 	came := map[string]bool{}
 	for i := range all {
 		came[all[i].Name] = true
@@ -76,8 +80,12 @@ func saveParts(temp, path string, before *parts) (kept int, err error) {
 			all = append(all, part)
 		}
 	}
-	if len(all) == 0 {
-		return 0, nil
+	size := int64(0)
+	for i := range all {
+		size += all[i].Size()
+	}
+	if err := platform.CheckSpace(path, size); err != nil {
+		return 0, err
 	}
 	out, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*")
 	if err != nil {
@@ -97,17 +105,14 @@ func (s *backupSink) fetch(c *console, url, token string, have *parts, out io.Wr
 	if err != nil {
 		return err
 	}
+	s.out = out
 	request := struct {
 		Have []string `json:"have"`
 	}{slices.AppendSeq([]string{}, maps.Keys(have.byName))}
 	return remote.Stream(context.Background(), "/internal/backup", request, func(body io.Reader) error {
 		_, err := backup.ReadTo(body, backup.Sink{
-			Begin: func(p backup.Point) (err error) {
-				s.point = p
-				s.w, err = backup.NewWriter(out, p)
-				return err
-			},
-			File: s.Add,
+			Begin: s.begin,
+			File:  s.Add,
 			Kept: func(name string, size int64, sum string) error {
 				part, ok := have.byName[name]
 				if !ok || part.SHA256 != sum || part.Size() != size {

@@ -100,6 +100,13 @@ func (s *memberSetup) report(dir string, id cluster.Identity, created bool, what
 	s.note("start it with: QUEEN_RAFT_TOKEN=SECRET queend -data %s", shellQuote(dir))
 }
 
+// noteCopy says what space a new member needs. Only the leader knows the number.
+func (s *memberSetup) noteCopy(dir string) {
+	if free, known := platform.FreeSpace(dir); known && !s.json {
+		s.note("it needs as much disk space as the data of another member takes, and waits if it has less; %d bytes are free", free)
+	}
+}
+
 func clusterInitCommand(c *console) *cli.Command {
 	s := c.newMemberSetup("cluster init", "prepare the first member of a new cluster", clusterInitDescription)
 	s.stringFlag(&s.advertise, "advertise", advertiseUsage)
@@ -107,6 +114,9 @@ func clusterInitCommand(c *console) *cli.Command {
 		cfg, code := s.load(required("advertise", s.advertise))
 		if cfg == nil {
 			return code
+		}
+		if need, err := cluster.InitBytes(cfg.Broker.Dir); err == nil && need > 0 { // Init reports the error
+			s.note("converting %s", spaceText(cfg.Broker.Dir, need))
 		}
 		id, created, err := server.InitMember(cfg, s.advertise, c.stderr)
 		if err != nil {
@@ -140,6 +150,9 @@ func clusterJoinCommand(c *console) *cli.Command {
 			what = "of cluster " + id.Cluster.String()
 		}
 		s.report(cfg.Broker.Dir, id, created, what)
+		if created {
+			s.noteCopy(cfg.Broker.Dir)
+		}
 		return exit.OK
 	})
 }

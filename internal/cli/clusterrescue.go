@@ -18,7 +18,11 @@ removed from the cluster, and the new one copies the data.
 
 -advertise defaults to the address that DIR names. Without -member, the member at
 that address is replaced. Unlike init and join, this does not belong in a start
-script: each run after a start sets the data aside again.`
+script: each run after a start sets the data aside again.
+
+The new copy needs about as much disk space as the old files. If those are whole,
+the command asks first. Without a terminal it needs -yes only if they are whole
+and the copy does not fit beside them.`
 
 const clusterRecoverDescription = `Makes the stopped member in DIR the only voter of a new cluster, for when the
 majority is lost for good. Acknowledged writes and leases that only the other
@@ -30,6 +34,8 @@ the highest term, and of those the one with the highest index.` + confirmHelp
 func clusterReplaceCommand(c *console) *cli.Command {
 	s := c.newMemberSetup("cluster replace", "prepare a member that replaces a lost or damaged one", clusterReplaceDescription)
 	var r cluster.Replacement
+	var yes bool
+	s.boolFlag(&yes, "yes", "do it without asking")
 	s.stringFlag(&r.Advertise, "advertise", advertiseUsage)
 	s.stringFlag(&r.Peer, "peer", peerUsage)
 	s.eachFlag("member", "the `ID` of the member to replace, if it had another address", func(text string) (err error) {
@@ -42,9 +48,23 @@ func clusterReplaceCommand(c *console) *cli.Command {
 			return code
 		}
 		r.Dir = cfg.Broker.Dir
+		space := cluster.MeasureCopy(cfg.Broker)
+		r.Confirm = func() error {
+			if code = s.confirmReplace(r.Dir, space, yes); code != exit.OK {
+				return errors.New("not confirmed")
+			}
+			return nil
+		}
 		id, kept, err := cluster.Replace(r)
-		if kept != "" {
+		switch {
+		case code != exit.OK:
+			return code
+		case kept != "" && space.Fits:
 			s.note("the old files are in %s; delete them once the new member is a voter", kept)
+		case kept != "":
+			s.note("the old files are in %s; the new member waits for room, so move them to another disk", kept)
+		case err == nil:
+			s.noteCopy(r.Dir)
 		}
 		if err != nil {
 			return s.failed(err)
@@ -52,6 +72,27 @@ func clusterReplaceCommand(c *console) *cli.Command {
 		s.report(r.Dir, id, true, "which will ask "+id.Peer+" for the place of the member "+id.Replaces)
 		return exit.OK
 	})
+}
+
+// confirmReplace says how much space the new member needs, and asks before a healthy member is given up.
+// Scripts replace members whose files are whole, as after a forced recovery, so they are stopped only if
+// the new member could not take its place.
+func (s *memberSetup) confirmReplace(dir string, space cluster.CopySpace, yes bool) int {
+	plan := "move the files of a healthy member aside and copy all data again, although it would catch up by itself if started"
+	if space.Need > 0 {
+		s.note("the new copy in %s", spaceText(dir, space.Need))
+	}
+	if !space.Fits {
+		s.note("the copy does not fit beside the old files without making the disk nearly full")
+	}
+	if yes || space.Fits && !s.c.interactive {
+		return exit.OK
+	}
+	healthy, err := cluster.IsHealthy(dir)
+	if err != nil {
+		return s.failed(err)
+	}
+	return s.confirm(!healthy, plan)
 }
 
 func clusterRecoverCommand(c *console) *cli.Command {

@@ -32,11 +32,14 @@ It refuses the directory of a cluster's member: use queend cluster replace.`)
 			return c.fail("repair", err)
 		}
 		if asJSON {
-			printJSON(c.stdout, map[string]any{"steps": r.Steps, "losses": r.Losses, "done": write})
+			printJSON(c.stdout, map[string]any{"steps": r.Steps, "losses": r.Losses, "bytes": r.Bytes, "done": write})
 		} else {
 			printRepair(c.stdout, r, write)
 		}
 		if len(r.Steps) > 0 && !write {
+			if err := c.claimSpace(cmd.arg(0), r.Bytes); err != nil {
+				cmd.note("%v", err)
+			}
 			return exit.Damaged
 		}
 		return exit.OK

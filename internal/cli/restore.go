@@ -22,7 +22,7 @@ func restoreCommand(c *console) *cli.Command {
 		`Restores a backup into DIR, which must be new or empty, such as a mounted volume.
 The data appears only after all checksums match and the directory is verified.
 Exits with 3 if the backup is damaged. Never run the original broker and a
-restored one at the same time.`)
+restored one at the same time. It needs as much disk space as BACKUP takes.`)
 	var check, asJSON bool
 	cmd.boolFlag(&check, "check", "only verify the backup; takes no DIR")
 	cmd.boolFlag(&asJSON, "json", "print one JSON object")
@@ -62,8 +62,21 @@ func restoreFile(path, dir string, c *console) (p backup.Point, files int, err e
 		}
 		defer func() { err = errors.Join(err, target.close()) }()
 	}
+	info, err := in.Stat()
+	if err != nil {
+		return p, 0, err
+	}
+	begin := func(p backup.Point) error {
+		switch {
+		case dir == "":
+			return nil
+		case info.Mode().IsRegular(): // older backups do not give their size
+			return c.claimSpace(dir, info.Size())
+		}
+		return c.claimSpace(dir, p.Bytes)
+	}
 	progress := c.progress()
-	p, err = backup.Read(bufio.NewReaderSize(in, 1<<20), func(name string, size int64, r io.Reader) error {
+	take := func(name string, _ int64, r io.Reader) error {
 		files++
 		progress.update("%d files: %s", files, name)
 		if dir == "" {
@@ -71,7 +84,8 @@ func restoreFile(path, dir string, c *console) (p backup.Point, files int, err e
 			return err
 		}
 		return restoreOne(filepath.Join(target.staging, filepath.FromSlash(name)), r)
-	})
+	}
+	p, err = backup.ReadTo(bufio.NewReaderSize(in, 1<<20), backup.Sink{Begin: begin, File: take})
 	progress.end()
 	if err != nil || dir == "" {
 		return p, files, err

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"strconv"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -12,6 +13,7 @@ import (
 	"queend"
 	"queend/broker"
 	"queend/internal/datadir"
+	"queend/internal/engine"
 	"queend/internal/member"
 	"queend/internal/raftlog"
 	"queend/log"
@@ -26,6 +28,40 @@ type Replacement struct {
 	// member at Advertise is replaced.
 	Advertise string
 	Member    uint64
+
+	// Confirm, if set, is called before the old member's files are moved, and may refuse that.
+	Confirm func() error
+}
+
+// CopySpace estimates whether a new copy of the data fits beside the files of a member.
+type CopySpace struct {
+	Need int64 // 0 if the directory gives no clue
+	Fits bool  // without making the disk nearly full
+}
+
+// MeasureCopy returns the CopySpace of the directory c.Dir, which may be damaged in any way.
+func MeasureCopy(c broker.Config) CopySpace {
+	var need int64
+	if replica, err := (member.Dir{Path: c.Dir}).Replica(); err == nil {
+		need, _ = member.Releasable(replica) //nolint:errcheck // what can be read will do
+	}
+	space, _ := engine.MeasureDisk(&c) //nolint:errcheck // it is then unlimited
+	return CopySpace{Need: need, Fits: need <= space.Room}
+}
+
+// IsHealthy reports whether a stopped member has the cluster's data, and could start with it. It reads
+// every file.
+func IsHealthy(dir string) (bool, error) {
+	if err := verify(dir); errors.Is(err, datadir.ErrLocked) {
+		return false, err
+	} else if err != nil {
+		return false, nil
+	}
+	replica, err := member.Dir{Path: dir}.Replica()
+	if err != nil {
+		return false, err
+	}
+	return datadir.Exists(filepath.Join(replica, "checkpoints"))
 }
 
 // Replace prepares a directory for a member with a new id, which removes the old one when it joins. It
@@ -54,16 +90,21 @@ func Replace(r Replacement) (id Identity, kept string, err error) {
 		id.Member = old.Member
 		return id, "", rewriteIdentity(dir, id)
 	}
-	if kept, err = setAside(dir); err != nil {
+	if kept, err = setAside(dir, r.Confirm); err != nil {
 		return id, "", err
 	}
 	id, _, err = prepareJoin(r.Dir, id)
 	return id, kept, err
 }
 
-func setAside(dir member.Dir) (kept string, err error) {
+func setAside(dir member.Dir, confirm func() error) (kept string, err error) {
 	if has, err := dir.HasMemberFiles(); !has {
 		return "", err
+	}
+	if confirm != nil {
+		if err := confirm(); err != nil {
+			return "", err
+		}
 	}
 	lock, err := datadir.Lock(dir.Path)
 	if err != nil {

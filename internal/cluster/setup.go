@@ -15,6 +15,7 @@ import (
 	"queend/internal/datadir"
 	"queend/internal/member"
 	"queend/internal/peer"
+	"queend/internal/platform"
 	"queend/internal/raftlog"
 )
 
@@ -52,6 +53,12 @@ func Init(c broker.Config, advertise string) (id Identity, created bool, err err
 	return initAt(c, advertise, MaxVersion)
 }
 
+// InitBytes estimates the disk space that Init needs for a directory. It links the segment files, copies
+// the log, and writes two checkpoints like those that are there.
+func InitBytes(dir string) (int64, error) {
+	return datadir.Size(filepath.Join(dir, "wal"), filepath.Join(dir, "checkpoints"))
+}
+
 func initAt(c broker.Config, advertise string, version int) (id Identity, created bool, err error) {
 	random := orRandom(c.Rand)
 	id = Identity{Cluster: newClusterID(random), Member: newMemberID(random), Address: advertise}
@@ -64,6 +71,10 @@ func initAt(c broker.Config, advertise string, version int) (id Identity, create
 			return raftlog.Base{}, fmt.Errorf("%w: %s holds pushes from maintenance mode: start the node, switch maintenance off, "+
 				"wait until nothing is buffered, stop it and try again", ErrSetup, spool)
 		} else if err != nil && !errors.Is(err, os.ErrNotExist) {
+			return raftlog.Base{}, err
+		}
+		need, err := InitBytes(dir.Path)
+		if err := cmp.Or(err, platform.CheckSpace(dir.Path, need)); err != nil {
 			return raftlog.Base{}, err
 		}
 		if err := linkFiles(dir.Path, dir.Incoming()); err != nil {
@@ -163,7 +174,7 @@ func prepare(path string, id Identity, stage func(member.Dir) (raftlog.Base, err
 		return id, false, err
 	}
 	if err := errors.Join(raftlog.WriteVote(dir.Vote(), raftlog.Vote{Term: base.Term}), dir.WriteIdentity(id)); err != nil {
-		return id, false, err
+		return id, false, errors.Join(err, os.RemoveAll(replica))
 	}
 	if err := lock.MarkAsMember(); err != nil {
 		return id, false, err

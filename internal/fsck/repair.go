@@ -11,6 +11,7 @@ import (
 	"queend"
 	"queend/internal/checkpoint"
 	"queend/internal/datadir"
+	"queend/internal/platform"
 	"queend/internal/state"
 	"queend/internal/store"
 	"queend/log"
@@ -21,6 +22,7 @@ import (
 type Repair struct {
 	Steps  []string // the actions, in order
 	Losses []string // empty if no acknowledged data is lost
+	Bytes  int64    // the disk space that the steps need
 
 	dir     *datadir.Dir
 	actions []func() error
@@ -70,6 +72,9 @@ func (r *Repair) step(text string, action func() error) {
 // execute runs the steps. After a crash in between, the directory is either repaired or still
 // rejected as damaged until the repair is repeated.
 func (r *Repair) execute() error {
+	if err := platform.CheckSpace(r.dir.Path, r.Bytes); err != nil {
+		return fmt.Errorf("%w; nothing was changed", err)
+	}
 	for _, dir := range []string{r.dir.Quarantine(), r.dir.Checkpoints(), r.dir.Segments()} {
 		if err := os.MkdirAll(dir, 0o700); err != nil {
 			return err
@@ -113,6 +118,7 @@ type restorePoint struct {
 	last       queend.LSN // the last record replayed
 	highest    queend.LSN // the highest record known to have existed
 	stranded   int64      // readable records after a gap
+	logBytes   int64      // of the replayed records
 	report     log.Report
 	lost       []partitionLoss
 	lostTimers []state.Timer
@@ -205,6 +211,7 @@ func (t *restorePoint) replay(dir string) error {
 					return err
 				}
 				t.last++
+				t.logBytes += int64(len(raw))
 			case lsn > t.last:
 				t.stranded++
 			}
@@ -267,6 +274,7 @@ func (r *Repair) planLog(t *restorePoint) {
 		more = [][]byte{t.record}
 		what += ", and add a record that takes " + t.dropped() + " out of service"
 	}
+	r.Bytes += t.logBytes + int64(len(t.record))
 	r.step(what+"; the old log goes to quarantine", func() error {
 		c := log.Config{Dir: r.dir.WAL(), Quarantine: r.dir.Quarantine()}
 		return log.Rewrite(c, log.Span{First: t.after + 1, Last: t.last}, more)

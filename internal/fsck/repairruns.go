@@ -145,6 +145,9 @@ func (r *Repair) planSegments(t *restorePoint) {
 	}
 	for _, id := range slices.Sorted(maps.Keys(copies)) {
 		name := filepath.Base(r.dir.Segment(id))
+		if info, err := os.Stat(r.dir.Segment(id)); err == nil { // the step itself reports an error
+			r.Bytes += info.Size()
+		}
 		r.step("keep a copy of segments/"+name+" in quarantine, to be read with queend dump", func() error {
 			return r.keepCopy(name)
 		})
@@ -162,5 +165,8 @@ func (r *Repair) keepCopy(name string) error {
 		return err
 	}
 	_, err = io.Copy(to, from)
-	return errors.Join(err, to.Sync(), to.Close())
+	if err := errors.Join(err, to.Sync(), to.Close()); err != nil {
+		return errors.Join(err, os.Remove(to.Name()))
+	}
+	return nil
 }

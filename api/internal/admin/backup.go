@@ -76,7 +76,7 @@ type backupSink struct {
 
 func (s *backupSink) Begin(m broker.Moment) (err error) {
 	close(s.begun)
-	s.w, err = backup.NewWriter(s.pipe, backup.Point{LSN: uint64(m.LSN), Time: m.Time})
+	s.w, err = backup.NewWriter(s.pipe, backup.Point{LSN: uint64(m.LSN), Time: m.Time, Bytes: m.Bytes})
 	return err
 }
 

@@ -1,0 +1,25 @@
+package cli
+
+import (
+	"fmt"
+
+	"queend/internal/platform"
+)
+
+// claimSpace checks that some bytes fit at a path before they are written. A person also sees the
+// numbers if they fit. A script does not, because cron mails whatever a job prints.
+func (c *console) claimSpace(path string, bytes int64) error {
+	err := platform.CheckSpace(path, bytes)
+	if err == nil && c.interactive && bytes > 0 {
+		fmt.Fprintln(c.stderr, escape(spaceText(path, bytes)))
+	}
+	return err
+}
+
+func spaceText(path string, bytes int64) string {
+	text := fmt.Sprintf("%s needs about %d bytes of disk space", path, bytes)
+	if free, known := platform.FreeSpace(path); known {
+		text += fmt.Sprintf(", and %d are free", free)
+	}
+	return text
+}
