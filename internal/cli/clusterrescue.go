@@ -59,10 +59,10 @@ func clusterReplaceCommand(c *console) *cli.Command {
 		switch {
 		case code != exit.OK:
 			return code
-		case kept != "" && space.Fits:
+		case kept != "" && space.Need <= space.Room:
 			s.note("the old files are in %s; delete them once the new member is a voter", kept)
 		case kept != "":
-			s.note("the old files are in %s; the new member waits for room, so move them to another disk", kept)
+			s.note("the old files are in %s; the new member may wait for room until you move them to another disk", kept)
 		case err == nil:
 			s.noteCopy(r.Dir)
 		}
@@ -76,16 +76,16 @@ func clusterReplaceCommand(c *console) *cli.Command {
 
 // confirmReplace says how much space the new member needs, and asks before a healthy member is given up.
 // Scripts replace members whose files are whole, as after a forced recovery, so they are stopped only if
-// the new member could not take its place.
+// the copy cannot fit at all.
 func (s *memberSetup) confirmReplace(dir string, space cluster.CopySpace, yes bool) int {
-	plan := "move the files of a healthy member aside and copy all data again, although it would catch up by itself if started"
+	plan := "move the files of a healthy member aside and copy all data again (a member that has only been away catches up by itself)"
 	if space.Need > 0 {
 		s.note("the new copy in %s", spaceText(dir, space.Need))
 	}
-	if !space.Fits {
+	if space.Need > space.Room {
 		s.note("the copy does not fit beside the old files without making the disk nearly full")
 	}
-	if yes || space.Fits && !s.c.interactive {
+	if yes || space.Need <= space.Free && !s.c.interactive {
 		return exit.OK
 	}
 	healthy, err := cluster.IsHealthy(dir)

@@ -33,10 +33,11 @@ type Replacement struct {
 	Confirm func() error
 }
 
-// CopySpace estimates whether a new copy of the data fits beside the files of a member.
+// CopySpace compares the size of a new copy of the data with the space beside the files of a member.
 type CopySpace struct {
 	Need int64 // 0 if the directory gives no clue
-	Fits bool  // without making the disk nearly full
+	Room int64 // until the disk is nearly full
+	Free int64
 }
 
 // MeasureCopy returns the CopySpace of the directory c.Dir, which may be damaged in any way.
@@ -46,7 +47,7 @@ func MeasureCopy(c broker.Config) CopySpace {
 		need, _ = member.Releasable(replica) //nolint:errcheck // what can be read will do
 	}
 	space, _ := engine.MeasureDisk(&c) //nolint:errcheck // it is then unlimited
-	return CopySpace{Need: need, Fits: need <= space.Room}
+	return CopySpace{Need: need, Room: space.Room, Free: space.Free}
 }
 
 // IsHealthy reports whether a stopped member has the cluster's data, and could start with it. It reads

@@ -23,8 +23,12 @@ type demand struct {
 }
 
 func (d *demand) Error() string {
-	return fmt.Sprintf("it has no room for a snapshot: it needs %d bytes and a reserve of %d, and %d are free",
-		d.need, d.space.Free-d.space.Room, d.space.Free)
+	least := ""
+	if d.need != d.receipt.data.Need {
+		least = "at least "
+	}
+	return fmt.Sprintf("it has no room for a snapshot: it needs %s%d bytes and a reserve of %d, and %d are free",
+		least, d.need, d.space.Free-d.space.Room, d.space.Free)
 }
 
 // lastRoom returns the space that a snapshot may take if it has to: half of the reserve too.
