@@ -365,6 +365,7 @@ func (c *Cell) letters(h *httpClient, o *op) error {
 			group = 1
 		}
 		o.sum += deadLetterKey(part, group, l.Offset)
+		o.letters = append(o.letters, letter{part, group, l.Offset})
 	}
 	return nil
 }

@@ -91,15 +91,22 @@ type op struct {
 	required          []int32
 
 	// The response.
-	pushed []pushResult
-	runs   []run
-	got    int32 // lease id of the pop
-	said   []ackResult
-	count  int // cursors renewed or released
-	ok     bool
-	reason string
-	log    string
-	sum    uint64 // of the dead letters
+	pushed  []pushResult
+	runs    []run
+	got     int32 // lease id of the pop
+	said    []ackResult
+	count   int // cursors renewed or released
+	ok      bool
+	reason  string
+	log     string
+	sum     uint64 // of the dead letters
+	letters []letter
+}
+
+// letter is a dead letter.
+type letter struct {
+	part, group int
+	offset      int32
 }
 
 func (o *op) String() string {

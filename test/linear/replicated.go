@@ -50,12 +50,11 @@ func (c *Cell) CheckReplicated(takeovers []time.Time) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", c.queue, err)
 	}
-	model := c.model.porcupine()
-	switch porcupine.CheckOperationsTimeout(model, history, checkLimit) {
+	switch porcupine.CheckOperationsTimeout(c.model.porcupine(), history, checkLimit) {
 	case porcupine.Unknown:
 		return fmt.Errorf("%s: %w", c.queue, ErrUndecided)
 	case porcupine.Illegal:
-		return fmt.Errorf("%s: Porcupine rejects the order that was found:\n%s", c.queue, explain(model, history, ""))
+		return fmt.Errorf("%s: Porcupine rejects the order that was found", c.queue)
 	}
 	return nil
 }

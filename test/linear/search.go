@@ -7,13 +7,14 @@ import (
 	"math"
 	"math/big"
 	"slices"
+	"sort"
 
 	"github.com/anishathalye/porcupine"
 )
 
 // In a cluster a lost call may take effect at any later time. Porcupine tries the oldest call first,
 // so with a dozen of them it no longer decides even a short history. This search prefers orders in
-// which few take effect. Its result tells Porcupine which ones to consider, and when.
+// which few take effect. Porcupine then confirms the order that it has found.
 
 const (
 	maxClients = 8
@@ -24,6 +25,13 @@ const (
 	lostCost, needlessCost, maxAgeCost = 3, 6, 12
 	agePerPoint                        = 8
 )
+
+// delays are how long after its client has given up a lost call may take effect, in microseconds, in
+// each round of the search. Without a bound, the ways to spend all earlier lost calls multiply through
+// the whole history. An order within a bound is also one without it, so only the last round can refute.
+var delays = []int64{0, 3e6, unbounded}
+
+const unbounded = math.MaxInt64 / 2
 
 // position is how many answered calls of each client have been placed, and the state after them.
 type position struct {
@@ -67,20 +75,34 @@ type search struct {
 	lost     []*op         // the latest first
 	returns  []int64       // of the answered calls, sorted
 	read     [parts]string // the longest that each log was seen
+	letters  *op           // the last listing of the dead letters, or nil
+	delay    int64         // one of delays
 	open     attempts
 	seen     map[position][]*big.Int
 	count    int
 }
 
-// findOrder returns the answered calls and those lost calls that take effect, each of the latter with
-// a narrow interval. It fails with ErrUndecided, or with another error if there is no order.
-func (m *cellModel) findOrder(ops []*op) ([]porcupine.Operation, error) {
-	s := &search{model: m, seen: map[position][]*big.Int{}}
+// findOrder returns the answered calls and those lost calls that take effect, one after the other. It
+// fails with ErrUndecided, or with another error if there is no order.
+func (m *cellModel) findOrder(ops []*op) (order []porcupine.Operation, err error) {
+	for _, delay := range delays {
+		if order, err = m.newSearch(ops, delay).run(); err == nil {
+			break
+		}
+	}
+	return order, err
+}
+
+func (m *cellModel) newSearch(ops []*op, delay int64) *search {
+	s := &search{model: m, delay: delay, seen: map[position][]*big.Int{}}
 	for _, o := range ops {
 		if o.lost {
 			s.lost = append(s.lost, o)
 		} else {
 			s.answered[o.client], s.returns = append(s.answered[o.client], o), append(s.returns, o.ret)
+		}
+		if o.kind == opDeadLetters && !o.lost {
+			s.letters = o
 		}
 		if o.kind == opRead && len(o.log) > len(s.read[o.part]) {
 			s.read[o.part] = o.log
@@ -88,6 +110,10 @@ func (m *cellModel) findOrder(ops []*op) ([]porcupine.Operation, error) {
 	}
 	slices.Sort(s.returns)
 	slices.SortStableFunc(s.lost, func(a, b *op) int { return cmp.Compare(b.ended, a.ended) })
+	return s
+}
+
+func (s *search) run() ([]porcupine.Operation, error) {
 	s.add(&prefix{position: position{state: newState()}, used: new(big.Int)})
 	var stuck *op
 	var before state
@@ -96,7 +122,7 @@ func (m *cellModel) findOrder(ops []*op) ([]porcupine.Operation, error) {
 		p := a.prefix
 		due := s.due(p)
 		if due == nil {
-			return p.order(), nil
+			return p.order()
 		}
 		if stuck == nil || due.ret > stuck.ret {
 			stuck, before = due, p.state
@@ -138,9 +164,20 @@ func (s *search) addAnswered(p *prefix, deadline int64) {
 	}
 }
 
+// pending returns how many lost calls, from the latest on, are not too old to take effect at a position.
+func (s *search) pending(at *position) int {
+	var now int64
+	for client, n := range at.placed {
+		if n > 0 {
+			now = max(now, s.answered[client][n-1].call)
+		}
+	}
+	return sort.Search(len(s.lost), func(i int) bool { return s.lost[i].ended+s.delay < now })
+}
+
 // queueLost queues the next lost call from an index on that could follow a prefix.
 func (s *search) queueLost(p *prefix, from int, due *op) {
-	for i := from; i < len(s.lost); i++ {
+	for i, end := from, s.pending(&p.position); i < end; i++ {
 		if s.lost[i].call > due.ret || p.used.Bit(i) == 1 {
 			continue
 		}
@@ -160,7 +197,7 @@ func (s *search) addLost(a attempt, deadline int64) {
 	o, used := *s.lost[a.lost], new(big.Int).SetBit(a.used, a.lost, 1)
 	o.ret = deadline
 	for _, next := range s.model.step(a.state, &o) {
-		if next == a.state || s.contradicts(&next) {
+		if next == a.state {
 			continue
 		}
 		score := a.priority
@@ -171,20 +208,35 @@ func (s *search) addLost(a attempt, deadline int64) {
 	}
 }
 
-// contradicts reports whether a log differs from what a read has seen. Logs only grow.
+// contradicts reports whether a state cannot lead to what the final reads have seen. Logs only grow, and
+// a message becomes a dead letter when the cursor passes it, or never.
 func (s *search) contradicts(st *state) bool {
 	for p, log := range st.log {
 		if n := min(len(log), len(s.read[p])); log[:n] != s.read[p][:n] {
 			return true
 		}
 	}
-	return false
+	if s.letters == nil {
+		return false
+	}
+	var sum uint64
+	for _, l := range s.letters.letters {
+		if l.offset <= st.cursors[l.part][l.group].committed {
+			sum += deadLetterKey(l.part, l.group, l.offset)
+		}
+	}
+	return sum != st.deadLetters
 }
 
-// add queues a prefix, unless another has reached its position with a subset of its lost calls.
+// add queues a prefix, unless it has no future, or another has reached its position with a subset of the
+// lost calls that still matter.
 func (s *search) add(p *prefix) {
 	var extra big.Int
-	if slices.ContainsFunc(s.seen[p.position], func(used *big.Int) bool { return extra.AndNot(used, p.used).Sign() == 0 }) {
+	pending := s.pending(&p.position)
+	covers := func(used *big.Int) bool {
+		return extra.AndNot(used, p.used).Sign() == 0 || int(extra.TrailingZeroBits()) >= pending
+	}
+	if s.contradicts(&p.state) || slices.ContainsFunc(s.seen[p.position], covers) {
 		return
 	}
 	s.seen[p.position] = append(s.seen[p.position], p.used)
@@ -192,8 +244,9 @@ func (s *search) add(p *prefix) {
 	heap.Push(&s.open, attempt{p, -1, p.score})
 }
 
-// order returns the calls of a prefix. The interval of a lost call begins with the latest call before it.
-func (p *prefix) order() []porcupine.Operation {
+// order returns the calls of a prefix, after checking that each fits into its interval. It numbers them in
+// place of their times, with which Porcupine would repeat the search.
+func (p *prefix) order() ([]porcupine.Operation, error) {
 	var ops []*op
 	for ; p.parent != nil; p = p.parent {
 		ops = append(ops, p.last)
@@ -201,9 +254,10 @@ func (p *prefix) order() []porcupine.Operation {
 	slices.Reverse(ops)
 	history, latest := operations(ops), int64(math.MinInt64)
 	for i, o := range ops {
-		if latest = max(latest, o.call); o.lost {
-			history[i].Call = latest
+		if latest = max(latest, o.call); latest > o.ret {
+			return nil, fmt.Errorf("the search has placed a call after its end: %s", o)
 		}
+		history[i].Call, history[i].Return = int64(i), int64(i)
 	}
-	return history
+	return history, nil
 }
