@@ -64,7 +64,7 @@ OUT       ?= cluster-faults
 CAMPAIGN   = QUEEND_CLUSTER_FAULTS=1 PARALLEL=$(PARALLEL) SEED=$(SEED) OUT="$(abspath $(OUT))"
 
 .PHONY: help build release run clean test test-all test-race test-broker test-broker-race lint api-check
-.PHONY: install uninstall run-cluster conformance-cluster
+.PHONY: install uninstall run-cluster conformance-cluster conformance-follower
 .PHONY: golden fuzz fuzz-short conformance faults crash crash-short linear stress deps deps-bench
 .PHONY: bench-tool bench bench-quick bench-soak bench-page bench-real crash-real bench-ratio bench-bounds
 .PHONY: bench-cluster cluster-snapshot cluster-sim cluster-mutants
@@ -203,6 +203,9 @@ conformance: test-broker ## run the black-box suite and print the result of each
 conformance-cluster: test-broker ## run the black-box suite against clusters of three members: through a follower, and through the leader's event loop
 	QUEEND_CLUSTER=1 $(PLAIN_BROKER) $(GOTEST) -v ./test/conformance
 
+conformance-follower: test-broker ## like conformance-cluster, but only through a follower
+	QUEEND_CLUSTER=follower $(PLAIN_BROKER) $(GOTEST) ./test/conformance
+
 faults: deps test-broker ## run the load tests of known faults at full size: 10 million messages, 100,000 partitions (30 minutes)
 	QUEEND_FAULTS=1 $(PLAIN_BROKER) $(GOTEST) -timeout 2h -parallel 1 -v -run '$(FAULTS)' ./test/hostile
 
@@ -236,7 +239,7 @@ cluster-faults-short: deps-cluster test-broker ## run short forms of cluster-kil
 cluster-faults-init: deps-cluster ## cut the power after every step of converting a single node (needs root)
 	$(CAMPAIGN) $(GOTEST) -timeout 0 -run '^TestAPowerCut' -v ./test/cluster
 
-cluster-faults-planted: deps-cluster ## plant three bugs, and check that cluster-faults catches each (needs root)
+cluster-faults-planted: deps-cluster ## plant four bugs, and check that cluster-faults catches each (needs root)
 	$(CAMPAIGN) $(GOTEST) -timeout 0 -run '^TestEveryPlanted' -v ./test/cluster
 
 stress: ## run all kinds of requests concurrently with the race detector, for STRESS_TIME

@@ -13,6 +13,9 @@ import (
 // clustered replaces each broker of the suite with a cluster of three members.
 var clustered = os.Getenv("QUEEND_CLUSTER") != ""
 
+// followerOnly leaves out the run through the leader, to save time.
+var followerOnly = os.Getenv("QUEEND_CLUSTER") == "follower"
+
 // Reasons for singleNodeOnly.
 const (
 	needsTheKey = "no member leads without the encryption key of the cluster (CL27)"

@@ -11,6 +11,7 @@
 //
 // With QUEEND_CLUSTER=1 (make conformance-cluster), each broker is a cluster of three members. The
 // first run then talks to a follower, and the second to the leader; see cluster_test.go.
+// QUEEND_CLUSTER=follower (make conformance-follower) leaves out the second.
 //
 // With QUEEND_URL set, the tests run against that broker instead, and those that need their own
 // broker fail with an explanation.

@@ -62,7 +62,7 @@ func run(m *testing.M) (code int) {
 		return code
 	}
 	sharedURL = b.URL
-	if !*throughLoop {
+	if !*throughLoop && !followerOnly {
 		wait := startLoopRun()
 		defer func() { check("through the event loop", wait()) }()
 	}
