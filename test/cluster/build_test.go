@@ -27,6 +27,10 @@ var plantedBugs = []struct {
 		File: "internal/raftlog/raftlog.go", Old: "Sync: c.Sync,", New: "Sync: log.SyncInterval, SyncInterval: 200_000_000,",
 	}},
 	{"skip ReadIndex", harness.Edit{File: "internal/cluster/stream.go", Old: "round = s.rounds.begun + 1"}},
+	{"refuse pushes for one full disk", harness.Edit{
+		File: "internal/cluster/fitness.go", Old: "SetPeerDiskFull(c.lacksRoom())",
+		New: "SetPeerDiskFull(func() bool { _, full := c.countRoom(); return full > 0 }())",
+	}},
 	{"keep the state after losing the lead", harness.Edit{
 		File: "internal/cluster/tenure.go", Old: "case t.retired():", New: `case t.retired() && t.term != 0 && !c.snapshots.installing:
 			t.stream.err, t.stream.leading, t.stream.rounds = nil, false, readRounds{}

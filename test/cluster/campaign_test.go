@@ -35,8 +35,10 @@ type campaign struct {
 	begun               int
 	valid, inconclusive int
 	violations          []int // seeds
+	undecided           []int // seeds
 	operations          map[string]int
 	counts              map[string]int
+	longestOutage       time.Duration
 }
 
 func (c *campaign) run(t *testing.T) {
@@ -70,7 +72,7 @@ func (c *campaign) record(t *testing.T, h *history, violation error, took time.D
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.planted && errors.Is(violation, harness.ErrTimeout) {
-		violation, h.undecided = nil, violation
+		violation, h.meagre = nil, violation
 	}
 	verdict := "valid"
 	switch {
@@ -78,14 +80,17 @@ func (c *campaign) record(t *testing.T, h *history, violation error, took time.D
 		c.violations = append(c.violations, h.seed)
 		verdict, _, _ = strings.Cut("VIOLATION: "+violation.Error(), "\n")
 	case h.undecided != nil:
+		c.undecided = append(c.undecided, h.seed)
+		verdict, _, _ = strings.Cut("UNDECIDED: "+h.undecided.Error(), "\n")
+	case h.meagre != nil:
 		c.inconclusive++
-		verdict, _, _ = strings.Cut("inconclusive: "+h.undecided.Error(), "\n")
+		verdict, _, _ = strings.Cut("inconclusive: "+h.meagre.Error(), "\n")
 	default:
 		c.valid++
 		c.count(h)
 	}
 	fmt.Printf("seed %d, %d members, %.0f s, %s: %s\n", h.seed, len(h.members), took.Seconds(), strings.Join(h.faults, " "), verdict)
-	if problem := cmp.Or(violation, h.undecided); problem != nil && c.out != "" {
+	if problem := cmp.Or(violation, h.undecided, h.meagre); problem != nil && c.out != "" {
 		assert.Check(t, h.keep(filepath.Join(c.out, strconv.Itoa(h.seed)), problem))
 	}
 }
@@ -102,14 +107,25 @@ func (c *campaign) count(h *history) {
 	c.operations["ledger: acknowledged pushes"] += h.ledger.acked
 	c.operations["ledger: pushes refused with no_leader"] += h.ledger.refused
 	c.operations["ledger: reads"] += h.ledger.reads
+	c.longestOutage = max(c.longestOutage, h.outage)
 }
 
 func (c *campaign) printSummary() {
-	fmt.Printf("\n%d valid histories, %d inconclusive, %d violations, from SEED=%d\n", c.valid, c.inconclusive, len(c.violations), c.first)
+	fmt.Printf("\n%d valid histories, %d inconclusive, %d undecided, %d violations, from SEED=%d\n",
+		c.valid, c.inconclusive, len(c.undecided), len(c.violations), c.first)
+	fmt.Printf("With one sick member, the last push to fail began after %.1f s at most.\n", c.longestOutage.Seconds())
 	faults := map[string]int{}
+	move := func(name string) {
+		faults[name] = c.counts[name]
+		delete(c.counts, name)
+	}
 	for _, f := range schedules {
-		faults[f.name] = c.counts[f.name]
-		delete(c.counts, f.name)
+		move(f.name)
+	}
+	for _, s := range sicknesses {
+		move(s.name)
+		move(s.name + ofLeader)
+		move(s.name + ofFollower)
 	}
 	for i, table := range []map[string]int{c.operations, faults, c.counts} {
 		fmt.Printf("\n%s in the valid histories:\n", []string{"Operations", "Faults", "Other counts"}[i])
@@ -127,6 +143,8 @@ func TestFaultsBreakNoPromise(t *testing.T) {
 	c.run(t)
 	c.printSummary()
 	assert.Assert(t, len(c.violations) == 0, "the seeds %v have violations, which are kept in OUT=%s", c.violations, c.out)
+	// To refute a history takes far longer than to find its order, so a bug may well end as undecided.
+	assert.Assert(t, len(c.undecided) == 0, "the checker did not decide the seeds %v, which are kept in OUT=%s", c.undecided, c.out)
 	assert.Assert(t, c.valid >= c.wanted, "too many histories are inconclusive: lower PARALLEL")
 }
 

@@ -54,7 +54,9 @@ type history struct {
 	faults    []string       // in order
 	counts    map[string]int // of faults and their effects
 	notes     []string       // all that was done to the cluster
-	undecided error
+	outage    time.Duration  // that the sick member has caused
+	undecided error          // the checker has given up
+	meagre    error          // too few requests have succeeded to prove anything
 }
 
 func (h *history) note(format string, args ...any) {
@@ -110,6 +112,9 @@ func runHistory(t *testing.T, program string, seed int) (*history, error) {
 	playing.Go(func() { h.play(program) })
 	playing.Wait()
 	h.stop.Store(true)
+	for _, m := range h.members {
+		m.disk.Resume() // or its process could not end
+	}
 	if h.Cluster != nil {
 		h.report(h.Close())
 	}
@@ -120,22 +125,24 @@ func runHistory(t *testing.T, program string, seed int) (*history, error) {
 	return h, context.Cause(h.ctx)
 }
 
-// play runs one schedule alone, and then two or three faults together. Consecutive seeds go through
-// all schedules.
+// play runs one schedule alone, then two to four faults together, and then makes one member sick.
+// Consecutive seeds go through all schedules and all sicknesses.
 func (h *history) play(program string) {
 	h.setUp(program, []int{3, 3, 5}[h.rng.IntN(3)])
 	mix := []fault{mixable[h.rng.IntN(len(mixable))], mixable[h.rng.IntN(len(mixable))]}
 	if h.rng.IntN(3) == 0 {
 		mix = slices.Insert(mix, h.rng.IntN(3), memberChanges[h.rng.IntN(len(memberChanges))])
 	}
+	if h.rng.IntN(3) == 0 {
+		s := sicknesses[h.rng.IntN(len(sicknesses))]
+		mix = slices.Insert(mix, 0, fault{s.name, func(h *history) { s.inject(h.lineUp()[0]) }})
+	}
 	for _, faults := range [][]fault{{schedules[h.seed%len(schedules)]}, mix} {
 		h.awaitPushes()
 		h.sleep(h.between(300*time.Millisecond, 900*time.Millisecond))
 		began := time.Now()
 		for _, f := range faults {
-			h.note("fault %s", f.name)
-			h.faults = append(h.faults, f.name)
-			h.counts[f.name]++
+			h.announce(f.name)
 			f.inject(h)
 			h.sleep(h.between(0, 600*time.Millisecond))
 		}
@@ -143,9 +150,18 @@ func (h *history) play(program string) {
 		h.heal()
 	}
 	h.awaitPushes()
+	h.sicken()
+	h.awaitPushes()
 	h.stop.Store(true)
 	h.clients.Wait()
 	h.judge()
+}
+
+// announce records the beginning of a fault.
+func (h *history) announce(name string) {
+	h.note("fault %s", name)
+	h.faults = append(h.faults, name)
+	h.counts[name]++
 }
 
 func (h *history) setUp(program string, size int) {
@@ -210,20 +226,22 @@ func (h *history) awaitPushes() {
 	h.await("pushes to be acknowledged", func() bool { return h.ledger.acknowledged() >= goal })
 }
 
+// judgeRequest reports the error of a request as a violation, unless a fault explains it.
+func (h *history) judgeRequest(err error) {
+	if !errors.Is(err, errDisk) || !h.diskErrors.Load() {
+		h.report(unexplained(err))
+	}
+}
+
 // feedLedger begins requests at a fixed rate without waiting for them, so that members that hang go on
 // receiving new ones.
 func (h *history) feedLedger() {
 	anyMember := func() *member { return h.machines[rand.IntN(int(h.joined.Load()))] }
-	judge := func(err error) {
-		if !errors.Is(err, errDisk) || !h.diskErrors.Load() {
-			h.report(unexplained(err))
-		}
-	}
 	for ; !h.stop.Load(); time.Sleep(ledgerPause) {
 		h.clients.Go(func() {
 			m := anyMember()
 			if !m.writable.Load() || rand.IntN(3) == 0 {
-				judge(h.ledger.readEnd(h.ctx, m.URL, rand.IntN(ledgerParts)))
+				h.judgeRequest(h.ledger.readEnd(h.ctx, m.URL, rand.IntN(ledgerParts)))
 				return
 			}
 			message := h.ledger.newMessage()
@@ -231,12 +249,12 @@ func (h *history) feedLedger() {
 				ctx, cancel := context.WithTimeout(h.ctx, time.Second)
 				defer cancel()
 				err := h.ledger.push(ctx, m.URL, message)
-				judge(err)
+				h.judgeRequest(err)
 				if m = anyMember(); err == nil || !m.writable.Load() {
 					return
 				}
 			}
-			judge(h.ledger.push(h.ctx, m.URL, message))
+			h.judgeRequest(h.ledger.push(h.ctx, m.URL, message))
 		})
 	}
 }

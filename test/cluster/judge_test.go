@@ -36,7 +36,7 @@ func (h *history) judge() {
 			h.must(err)
 		}
 		if answered, _ := cell.Calls(); answered < leastCalls || h.ledger.acked < leastPushes {
-			h.undecided = fmt.Errorf("only %d calls of a cell and %d pushes succeeded", answered, h.ledger.acked)
+			h.meagre = fmt.Errorf("only %d calls of a cell and %d pushes succeeded", answered, h.ledger.acked)
 		}
 	}
 	answered, err := h.keys.Check()

@@ -49,6 +49,13 @@ func (m *member) delaySyncs(delay time.Duration) {
 	m.disk.Locked(func() { m.disk.Slow = func(string) time.Duration { return delay } })
 }
 
+// mendDisk makes the disk healthy under the running process.
+func (m *member) mendDisk() {
+	m.delaySyncs(m.h.syncTime)
+	m.disk.Locked(func() { m.disk.Fail, m.disk.Full = nil, false })
+	m.disk.Resume()
+}
+
 // admit lets the clients write through the member, or leaves only the reads of the ledger.
 func (m *member) admit(writes bool) {
 	if m.writable.Store(writes); writes {
@@ -76,6 +83,10 @@ func (m *member) start() {
 func (m *member) kill() {
 	m.checkAlive()
 	m.h.note("kill %s", m)
+	if m.Running() { // a call that hangs would keep the process from ending
+		_ = m.Signal(syscall.SIGKILL) //nolint:errcheck // it may have exited just now
+	}
+	m.disk.Resume()
 	m.Kill()
 	m.started, m.paused = false, false
 	m.admit(m.writable.Load()) // clients drop their connections, so that their next calls are not lost
@@ -198,10 +209,10 @@ func (h *history) heal() {
 	h.reconnect()
 	for _, m := range h.members {
 		m.pause(false)
-		m.delaySyncs(h.syncTime)
 		if m.diskFailed { // as after a real failure, the machine is restarted
 			h.cutPower(m)
 		}
+		m.mendDisk()
 		if m.damaged {
 			if m.started && !m.Running() {
 				h.counts["damaged members that refused to run"]++

@@ -67,6 +67,7 @@ type Disk struct {
 	Slow func(path string) time.Duration // how long a sync takes; nil: no time
 	// Fail is called before every step, under the disk's lock, and may make it fail. It may be nil.
 	Fail func(kind Kind, path string) syscall.Errno
+	Full bool // the disk reports that it is nearly full; only Fail refuses a write
 
 	mu       sync.Mutex
 	Base     *Image // the initial contents, with the same node ids
@@ -75,6 +76,13 @@ type Disk struct {
 	dead     bool
 	lastStep func(*Step) bool // see CutAfter
 	off      chan struct{}    // closed by Cut
+	hang     *hang            // nil unless calls hang
+}
+
+// hang holds up calls until it ends.
+type hang struct {
+	syncsOnly bool
+	ended     chan struct{}
 }
 
 // fileNode is a file or a directory as the broker sees it.
@@ -117,7 +125,7 @@ func (d *Disk) add(path string, isDir bool) *fileNode {
 	return n
 }
 
-// Locked runs fn between two steps. While the disk is in use, Slow, Fail and Ops need it.
+// Locked runs fn between two steps. While the disk is in use, Slow, Fail, Full and Ops need it.
 func (d *Disk) Locked(fn func()) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -152,6 +160,36 @@ func (d *Disk) cut() {
 	}
 }
 
+// Hang makes the syncs, or all calls, wait for Resume or Cut. A process cannot exit while it has such a
+// call under way, even if it is killed.
+func (d *Disk) Hang(syncsOnly bool) {
+	d.Resume()
+	d.Locked(func() { d.hang = &hang{syncsOnly, make(chan struct{})} })
+}
+
+// Resume completes the calls that hang.
+func (d *Disk) Resume() {
+	d.Locked(func() {
+		if d.hang != nil {
+			close(d.hang.ended)
+			d.hang = nil
+		}
+	})
+}
+
+// stall waits while a call hangs.
+func (d *Disk) stall(isSync bool) {
+	var h *hang
+	d.Locked(func() { h = d.hang })
+	if h == nil || h.syncsOnly && !isSync {
+		return
+	}
+	select {
+	case <-h.ended:
+	case <-d.off:
+	}
+}
+
 // Trace returns the steps so far. The caller must not modify them.
 func (d *Disk) Trace() []Step {
 	d.mu.Lock()
@@ -161,6 +199,7 @@ func (d *Disk) Trace() []Step {
 
 // with runs fn on a node under the lock.
 func (d *Disk) with(id NodeID, fn func(*fileNode) syscall.Errno) syscall.Errno {
+	d.stall(false)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.dead {
@@ -300,6 +339,7 @@ func (d *Disk) sync(id NodeID) syscall.Errno {
 	}); errno != 0 {
 		return errno
 	}
+	d.stall(true)
 	if wait > 0 {
 		select {
 		case <-time.After(wait):

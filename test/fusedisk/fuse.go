@@ -353,10 +353,15 @@ func (n *fuseNode) Setlk(context.Context, fs.FileHandle, uint64, *fuse.FileLock,
 	return n.ask(OpLock, "")
 }
 
-// Statfs reports plenty of free space.
+// Statfs reports plenty of free space, or 64 MiB of 64 GiB if the disk is full.
 func (n *fuseNode) Statfs(_ context.Context, out *fuse.StatfsOut) syscall.Errno {
 	out.Bsize, out.Frsize, out.Blocks, out.Bfree, out.Bavail = 4096, 4096, 1<<24, 1<<24, 1<<24
 	out.Files, out.Ffree, out.NameLen = 1<<20, 1<<20, 255
+	n.d.Locked(func() {
+		if n.d.Full {
+			out.Bfree, out.Bavail = 1<<14, 1<<14
+		}
+	})
 	return n.ask(OpStatfs, "")
 }
 
