@@ -171,6 +171,7 @@ func (c *core) tick() {
 		c.checkDamage()
 		c.checkBacklog()
 		c.checkFitness()
+		c.measureHolding()
 		c.checkSnapshots()
 		c.handOverIfUnfit()
 		c.sendReports()

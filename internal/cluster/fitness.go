@@ -43,6 +43,7 @@ type fitness struct {
 	slowWrites int // in a row
 
 	full      bool
+	holding   holding
 	failure   engine.JobFailure
 	flushedAt int64 // when the flushes last kept up
 
@@ -170,10 +171,10 @@ func (c *core) lacksRoom() bool {
 }
 
 // spares reports whether another member is sent no entries. A full one gets them while it is needed,
-// because only acks and deletions can make room then.
+// because only acks and deletions can make room then, and while they would free its disk.
 func (c *core) spares(id uint64) bool {
 	p := c.peer(id)
-	return c.heardFrom(p) && (p.Hung || p.DiskFull && !c.lacksRoom())
+	return c.heardFrom(p) && (p.Hung || p.DiskFull && !c.lacksRoom() && !c.mayShrink(p))
 }
 
 // fitSuccessor returns a member that could lead at once and has no problem, or 0.

@@ -32,7 +32,8 @@ type report struct {
 	Hung    bool   `json:"hung,omitempty"`
 	Quick   bool   `json:"quick,omitempty"` // see quickWrite
 
-	Digest broker.PeriodicDigest `json:"digest,omitzero"`
+	Holding holding               `json:"holding,omitzero"`
+	Digest  broker.PeriodicDigest `json:"digest,omitzero"`
 
 	Settings Settings `json:"settings,omitzero"`
 
@@ -96,7 +97,7 @@ func (c *core) ownReport() report {
 		SnapshotBytes: c.snapshots.bytes.Load(), Damaged: c.guards.damaged, MaxVersion: MaxVersion,
 		DiskFull: c.fitness.full, Trouble: c.trouble(), NoRoom: c.snapshots.shortage != nil, Hung: c.hung(), Quick: c.fitness.quick(),
 	}
-	r.Settings = c.config.Settings
+	r.Settings, r.Holding = c.config.Settings, c.fitness.holding
 	r.LastIndex, r.LastTerm = c.durableEnd()
 	if t := c.tenure; t != nil && !t.retired() {
 		r.Loaded, r.Digest = true, t.replica.PeriodicDigest()

@@ -65,7 +65,7 @@ func (p *simProcess) checkFiles() {
 	if p.seen.fileChecks++; s.scripted || p.seen.fileChecks%simVerifyEvery == 0 {
 		image := p.copyDir()
 		s.checkNoError(fsck.Verify(image, func(d fsck.Damage) {
-			s.check(false, "CL10: %v would not start after a crash: %s: %s", p, d.File, d.Text)
+			s.check(d.Moot, "CL10: %v would not start after a crash: %s: %s", p, d.File, d.Text)
 		}), "verifying a directory")
 		s.checkNoError(os.RemoveAll(image), "deleting a directory")
 	}

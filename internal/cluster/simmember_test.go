@@ -36,7 +36,8 @@ type simMember struct {
 	writeDelay  time.Duration // what a write of the Raft log takes besides
 	hungUntil   time.Duration // no write of the Raft log ends before
 	diskFull    bool
-	flushesFail bool // a script has seen to that
+	reserveLeft uint64 // what a full disk has free beyond 1 GiB, of a reserve of 5
+	flushesFail bool   // a script has seen to that
 
 	mayStop   bool  // its failure is expected
 	stopped   error // the first such failure
@@ -100,7 +101,7 @@ func (m *simMember) config(p *simProcess) Config {
 		},
 		StatDisk: func(string) (used, total uint64, err error) {
 			if m.diskFull {
-				return 99 << 30, 100 << 30, nil
+				return 99<<30 - m.reserveLeft, 100 << 30, nil
 			}
 			return 1 << 30, 100 << 30, nil
 		},

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"encoding/hex"
 	"errors"
 	"os"
 	"slices"
@@ -226,6 +227,8 @@ func TestScriptedLeaderWhoseFlushesFailHandsOverAndStaysUnfitCL29(t *testing.T) 
 		s.checkNoError(os.Remove(segments), "unblocking the segment files")
 		leader.flushesFail = false
 		next := s.awaitLeader(leader)
+		s.awaitAgreement()
+		s.runFor(2 * tickInterval)
 		s.require(strings.Contains(c.trouble(), "has failed"), "CL29: the reload has made the member look well")
 		for began := s.now; c.trouble() != ""; s.runFor(100 * time.Millisecond) {
 			s.require(s.now-began < time.Minute, "the member is still unfit")
@@ -235,16 +238,60 @@ func TestScriptedLeaderWhoseFlushesFailHandsOverAndStaysUnfitCL29(t *testing.T) 
 	})
 }
 
+func TestScriptedFullFollowerHearsOfADeletionThatFreesItsDiskCL28(t *testing.T) {
+	for name, reserveLeft := range map[string]uint64{"by entries": 3 << 30, "by a snapshot": 0} {
+		t.Run(name, func(t *testing.T) {
+			script(t, func(s *sim, leader *simMember, followers []*simMember) {
+				full, offered := followers[0], false
+				holds := func() int64 { return full.process.core.fitness.holding.Segments }
+				noise := make([]byte, 2*leastGainBytes)
+				for i := range noise {
+					noise[i] = byte(s.random.Uint32())
+				}
+				s.require(s.pushSide(`"`+hex.EncodeToString(noise)+`"`) == simDone, "the large push has failed")
+				s.runFor(3 * time.Second)
+				full.diskFull, full.reserveLeft = true, reserveLeft
+				s.await(3*time.Second, "the member has flushed the message", func() bool { return holds() > leastGainBytes })
+				s.runFor(time.Second)
+				had := full.process.core.lastIndex
+				s.mustPush(leader)
+				s.runFor(3 * time.Second)
+				s.require(full.process.core.lastIndex == had, "CL28: the full member takes entries that free nothing")
+
+				s.do(func() {
+					s.mustRequest("delete", func(ctx context.Context, b *simBroker) error {
+						_, err := b.replica.DeleteQueue(ctx, broker.DefaultTenant, "side")
+						return err
+					})
+				})
+				for began := s.now; holds() > leastGainBytes && !offered; s.runFor(200 * time.Millisecond) {
+					s.require(s.now-began < 2*time.Minute, "CL28: the full member never hears of the deletion")
+					s.mustPush(leader)
+					offered = full.process.core.snapshots.shortage != nil // this disk would not be freed by a release
+				}
+				s.require(offered == (reserveLeft == 0), "CL28: the member was offered a snapshot: %t", offered)
+			})
+		})
+	}
+}
+
+// pushSide pushes a payload to a queue that the ledger does not know.
+func (s *sim) pushSide(payload string) (outcome simOutcome) {
+	s.do(func() { outcome = s.request("push", simPushSide(payload)) })
+	return outcome
+}
+
+func simPushSide(payload string) simRequest {
+	return func(ctx context.Context, b *simBroker) error {
+		_, err := b.replica.Push(ctx, broker.DefaultTenant, nil, []broker.PushItem{{Queue: "side", Payload: []byte(payload)}})
+		return err
+	}
+}
+
 func TestScriptedLargeEntryIsEncodedByAJobCL30(t *testing.T) {
 	script(t, func(s *sim, leader *simMember, _ []*simMember) {
 		c, large := leader.process.core, simUnknown
-		push := s.spawn(func() {
-			large = s.request("push", func(ctx context.Context, b *simBroker) error {
-				item := broker.PushItem{Queue: "side", Payload: []byte(`"` + strings.Repeat("x", smallBatchBytes) + `"`)}
-				_, err := b.replica.Push(ctx, broker.DefaultTenant, nil, []broker.PushItem{item})
-				return err
-			})
-		})
+		push := s.spawn(func() { large = s.request("push", simPushSide(`"`+strings.Repeat("x", smallBatchBytes)+`"`)) })
 		s.await(time.Second, "a job encodes the entry", func() bool { return c.running[jobEncode] })
 		s.mustPush(leader) // its entry must not overtake the large one
 		s.await(time.Second, "the push has ended", func() bool { return push.wake == nil })

@@ -233,7 +233,8 @@ const (
 )
 
 // compactIfDue drops the entries that both checkpoint chains cover (CL10), unless another member
-// still needs them. On a full disk it keeps none for one that is absent or has long been behind.
+// still needs them. On a full disk it keeps none for one that is absent or has long been behind. Nor
+// does it for a full member that only a snapshot can free.
 func (c *core) compactIfDue() {
 	if c.tenure == nil || c.tenure.stream.log != c.disk.log || c.running[jobCleanup] {
 		return
@@ -243,7 +244,7 @@ func (c *core) compactIfDue() {
 	for _, m := range c.members.Members {
 		p := c.peer(m.ID)
 		away := !c.reachable(p) || c.since(p.pace.hadAllAt) > stallLimit
-		if m.ID == c.self || away && c.tenure.replica.DiskFull() {
+		if m.ID == c.self || away && c.tenure.replica.DiskFull() || c.wouldShrink(p) && !c.entriesFit(p) {
 			continue
 		}
 		if has := max(p.Stable, log.Base().Index); log.BytesAfter(has) <= heldBytes {
