@@ -33,6 +33,7 @@ var auditedRoutes = map[string]httpx.Audit{
 	"POST /api/v1/system/maintenance":     {Action: "maintenance.push", Details: "enabled"},
 	"POST /api/v1/system/maintenance/pop": {Action: "maintenance.pop", Details: "enabled"},
 	"POST /api/v1/system/kv-timers":       {Action: "maintenance.switches", Details: "kvEnabled timersScheduleEnabled timersFireEnabled"},
+	"DELETE /api/v1/system/spool/failed":  {Action: "spool.clear", Details: "through deleted", Effect: "deleted"},
 	"POST /internal/backup":               {Action: "backup"},
 
 	// Applications use these too. Their handlers pick the administrative changes for Request.AuditChanges.

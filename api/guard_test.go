@@ -112,6 +112,8 @@ ADM GET    /api/v1/system/maintenance
 ADM POST   /api/v1/system/maintenance
 ADM GET    /api/v1/system/maintenance/pop
 ADM POST   /api/v1/system/maintenance/pop
+ADM GET    /api/v1/system/spool/failed
+ADM DELETE /api/v1/system/spool/failed
 ADM GET    /api/v1/system/shared-state
 ADM GET    /api/v1/system/settings
 RO  GET    /api/v1/raft/status

@@ -132,6 +132,8 @@ var operations = map[string]operation{
 	"POST /api/v1/system/maintenance":                     {id: "setMaintenance", body: switchBody{}, ok: admin.MaintenanceSet{}},
 	"GET /api/v1/system/maintenance/pop":                  {id: "popMaintenance", ok: admin.PopMaintenancePage{}},
 	"POST /api/v1/system/maintenance/pop":                 {id: "setPopMaintenance", body: switchBody{}, ok: admin.PopMaintenancePage{}},
+	"GET /api/v1/system/spool/failed":                     {id: "listSetAside", query: "after:string limit:integer payloads:boolean", ok: admin.SetAsidePage{}},
+	"DELETE /api/v1/system/spool/failed":                  {id: "clearSetAside", query: "through:string", ok: admin.SetAsideCleared{}},
 	"GET /api/v1/system/shared-state":                     {id: "sharedState", ok: admin.SharedStatePage{}},
 	"GET /api/v1/system/settings":                         {id: "settings", ok: admin.SettingsPage{}},
 	"GET /api/v1/raft/status":                             {id: "raftStatus", ok: reports.RaftStatusPage{}},

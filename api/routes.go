@@ -179,6 +179,8 @@ var systemRoutes = []route{
 	{"POST", "/api/v1/system/maintenance", httpx.AdminOnly, admin.SetMaintenance},
 	{"GET", "/api/v1/system/maintenance/pop", httpx.AdminOnly, admin.GetPopMaintenance},
 	{"POST", "/api/v1/system/maintenance/pop", httpx.AdminOnly, admin.SetPopMaintenance},
+	{"GET", "/api/v1/system/spool/failed", httpx.AdminOnly, admin.ListSetAside},
+	{"DELETE", "/api/v1/system/spool/failed", httpx.AdminOnly, admin.ClearSetAside},
 	{"GET", "/api/v1/system/kv-timers", httpx.AdminOnly, kv.GetSwitches},
 	{"POST", "/api/v1/system/kv-timers", httpx.AdminOnly, kv.SetSwitches},
 	{"GET", "/api/v1/system/shared-state", httpx.AdminOnly, admin.SharedState},

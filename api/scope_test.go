@@ -127,6 +127,8 @@ var scopeCases = map[string]scopeCase{
 	"POST /api/v1/system/maintenance/pop":  {rule: refusesAll, body: `{"enabled":true}`},
 	"GET /api/v1/system/kv-timers":         {rule: refusesAll},
 	"POST /api/v1/system/kv-timers":        {rule: refusesAll, body: `{"kv":false}`},
+	"GET /api/v1/system/spool/failed":      {rule: refusesAll},
+	"DELETE /api/v1/system/spool/failed":   {rule: refusesAll, query: "through=1-8"},
 	"GET /api/v1/system/shared-state":      {rule: refusesAll},
 	"GET /api/v1/system/settings":          {rule: refusesAll},
 	"GET /api/v1/raft/digest":              {rule: refusesAll},

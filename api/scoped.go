@@ -105,6 +105,8 @@ var scopedRoutes = map[string]httpx.Scoping{
 	"POST /api/v1/system/maintenance/pop":  httpx.BrokerWide,
 	"GET /api/v1/system/kv-timers":         httpx.BrokerWide,
 	"POST /api/v1/system/kv-timers":        httpx.BrokerWide,
+	"GET /api/v1/system/spool/failed":      httpx.BrokerWide,
+	"DELETE /api/v1/system/spool/failed":   httpx.BrokerWide,
 	"GET /api/v1/system/shared-state":      httpx.BrokerWide,
 	"GET /api/v1/system/settings":          httpx.BrokerWide,
 	"GET /api/v1/raft/digest":              httpx.BrokerWide,

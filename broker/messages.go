@@ -55,6 +55,20 @@ func (b *Broker) PushMany(ctx context.Context, tenant queend.ID, producer *strin
 	return b.producer.PushMany(ctx, tenant, producer, items)
 }
 
+// SetAside is a record of the spool that could not be pushed.
+type SetAside = produce.SetAside
+
+// ListSetAside returns up to limit such records that follow the id after, or with "" the oldest. The
+// result is empty only at the end.
+func (b *Broker) ListSetAside(ctx context.Context, after string, limit int) ([]SetAside, error) {
+	return b.producer.ListSetAside(ctx, after, limit)
+}
+
+// ClearSetAside deletes such records up to and including the id through, and returns their number.
+func (b *Broker) ClearSetAside(ctx context.Context, through string) (int64, error) {
+	return b.producer.ClearSetAside(ctx, through)
+}
+
 // DrainSpool pushes what was spooled during push maintenance. The broker calls it by itself
 // unless Config.Manual is set.
 func (b *Broker) DrainSpool() error { return b.producer.DrainSpool() }

@@ -124,6 +124,10 @@ func TestADamagedSpoolRecordIsSetAsideAlone(t *testing.T) {
 			if s, _ := r.b.MaintenanceStatus(context.Background()); s.FailedFiles != 1 {
 				t.Errorf("status %+v", s)
 			}
+			kept, err := r.b.ListSetAside(t.Context(), "", 10)
+			if err != nil || len(kept) != 1 || !kept[0].Damaged || !bytes.Contains(kept[0].Raw, []byte("econd")) {
+				t.Errorf("%+v, %v", kept, err)
+			}
 		})
 	}
 }

@@ -113,7 +113,7 @@ tests:
           - exp_labels: {severity: warning, instance: a}
             exp_annotations:
               summary: "2 records of the spool of a could not be pushed."
-              action: GET /api/v1/system/maintenance counts them, and the process log names the files.
+              action: queend spool lists, exports and clears them, and the process log says why.
       - {eval_time: 59m, alertname: QueendMaintenanceLeftOn}
       - eval_time: 61m
         alertname: QueendMaintenanceLeftOn

@@ -89,7 +89,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} records of the spool of {{ $labels.instance }} could not be pushed."
-          action: GET /api/v1/system/maintenance counts them, and the process log names the files.
+          action: queend spool lists, exports and clears them, and the process log says why.
       - alert: QueendMaintenanceLeftOn
         expr: queen_maintenance_mode_enabled == 1 unless on (instance) queend_raft_is_leader == 0
         for: 1h

@@ -60,8 +60,8 @@ func (c *console) commands() *cli.Command {
 	})
 	topics := []topic{
 		{"Broker", []*cli.Command{
-			serveCommand(c), demoCommand(c), configCommand(c), healthCommand(c), maintenanceCommand(c), clusterCommand(c),
-			benchCommand(c),
+			serveCommand(c), demoCommand(c), configCommand(c), healthCommand(c), maintenanceCommand(c), spoolCommand(c),
+			clusterCommand(c), benchCommand(c),
 		}},
 		{"Queues", []*cli.Command{
 			queuesCommand(c, "queues"), queueCommand(c), groupsCommand(c, "groups"), groupCommand(c), topCommand(c),

@@ -16,6 +16,7 @@ func maintenanceCommand(c *console) *cli.Command {
 		`Shows the two maintenance modes of the whole broker, after switching those that
 are named. During push maintenance, pushes are buffered on disk and reach their
 queues when it ends. During pop maintenance, no messages are delivered.
+queend spool shows the buffered pushes that were set aside.
 
 Three more switches are enabled by default. While one is disabled, the calls of the
 key-value store and of locks are refused, or new timers are refused, or timers that

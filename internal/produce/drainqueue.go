@@ -83,7 +83,8 @@ func (q *queueSource) setAside(rec *spool.Record, why string) error {
 // markFailed makes advance copy a message to the failed partition.
 func (q *queueSource) markFailed(at queend.Offset, why string) {
 	q.isSetAside[at] = true
-	q.svc.Config.Log.Error("spool: a record was set aside", "id", q.messages[at-q.messages[0].Offset].ID, "why", why)
+	q.svc.Config.Log.Error("spool: a record was set aside", "id", q.messages[at-q.messages[0].Offset].ID, "why", why,
+		"see", "queend spool list")
 }
 
 func (q *queueSource) advance(rec *state.Record, end int64) {

@@ -86,12 +86,12 @@ type SpoolCounts struct {
 	FailedBytes int64 // their size; too low after an error
 }
 
-// failedSize is the size of the records in the failed partition, which only grows. The state has only
-// their compressed size, so each broker reads them once.
+// failedSize is the size of the records in the failed partition. The state has only their compressed
+// size, so each broker reads them once, and again after some were cleared.
 type failedSize struct {
-	mu    sync.Mutex // taken before the state lock
-	end   queend.Offset
-	bytes int64 // of the records before end
+	mu         sync.Mutex // taken before the state lock
+	start, end queend.Offset
+	bytes      int64 // of the records between them
 }
 
 // CountSpoolQueue returns the sizes of a cluster's spool. The caller must not hold the lock.
@@ -103,6 +103,9 @@ func (svc *Service) CountSpoolQueue() (counts SpoolCounts, err error) {
 	svc.Locked(func() {
 		if pending, failed := svc.State.SpoolPartitions(); pending != nil {
 			counts.Pending, counts.Failed = pending.Retained(), failed.Retained()
+			if size.start != failed.Start {
+				size.start, size.end, size.bytes = failed.Start, failed.Start, 0
+			}
 			view = svc.store.View(failed, size.end, counts.Failed)
 		}
 	})

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -57,6 +56,8 @@ type Spool struct {
 	number  uint64     // the highest file number so far
 	items   int        // in file
 	size    int64      // of file
+
+	failing sync.Mutex // held while the files under failed/ change
 
 	Pending     atomic.Int64 // items not drained yet
 	Failed      atomic.Int64 // files under failed/
@@ -218,37 +219,4 @@ func AppendRecord(dst []byte, tenant queend.ID, queue, partition string, m *segm
 	binary.LittleEndian.PutUint32(e.Buf[at+4:], uint32(len(body)))
 	binary.LittleEndian.PutUint32(e.Buf[at+8:], crc32.Checksum(body, crcTable))
 	return e.Buf
-}
-
-// SaveFailed saves bytes that could not be drained as a file under failed/, and logs why.
-func (s *Spool) SaveFailed(n uint64, pos int64, raw []byte, why string) error {
-	dir := filepath.Join(s.dir, "failed")
-	if err := datadir.MakeDir(dir); err != nil {
-		return err
-	}
-	path := filepath.Join(dir, fmt.Sprintf("%020d-%d.bin", n, pos))
-	s.logger.Error("spool: a record was set aside", "file", s.Path(n), "at", pos, "kept", path, "why", why)
-	if err := datadir.WriteFile(path, raw); err != nil {
-		return err
-	}
-	return s.countFailed()
-}
-
-// countFailed updates Failed and FailedBytes.
-func (s *Spool) countFailed() error {
-	entries, err := os.ReadDir(filepath.Join(s.dir, "failed"))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	var bytes int64
-	for _, e := range entries {
-		info, err := e.Info()
-		if err != nil {
-			return err
-		}
-		bytes += info.Size()
-	}
-	s.Failed.Store(int64(len(entries)))
-	s.FailedBytes.Store(bytes)
-	return nil
 }

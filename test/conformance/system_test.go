@@ -43,6 +43,15 @@ func TestS10_MaintenanceShapes(t *testing.T) {
 	e.maintenance("maintenance/pop", false).is("popMaintenanceMode", false)
 }
 
+func TestS10_ABrokerWithoutTroubleHasSetNothingAside(t *testing.T) {
+	_, e := own(t)
+	const path = "/api/v1/system/spool/failed"
+	e.get(path+"?payloads=true").obj(http.StatusOK).onlyKeys("records nextAfter").is("nextAfter", nil)
+	e.del(path+"?through=1-8").obj(http.StatusOK).is("deleted", 0)
+	e.del(path).refuses(http.StatusBadRequest, "through is required: give the id of the last record to delete")
+	e.get(path+"?after=x").refuses(http.StatusBadRequest, `"x" is not the id of a record that was set aside`)
+}
+
 func TestR120_PushesAreSpooledAndDrained(t *testing.T) {
 	_, e := own(t)
 	covers(t, "S4", "S10")

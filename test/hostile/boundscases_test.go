@@ -80,7 +80,7 @@ func (s *loadedBroker) statusCases() (all []boundsCase) {
 		all = append(all, fixed("GET "+path, "", "", "", "", 0))
 	}
 	for _, path := range []string{
-		"system/maintenance", "system/maintenance/pop", "system/shared-state", "system/settings", "backlog/history", "status/buffers", "status/analytics",
+		"system/maintenance", "system/maintenance/pop", "system/shared-state", "system/settings", "system/spool/failed", "backlog/history", "status/buffers", "status/analytics",
 		"analytics/queue-lag", "analytics/queue-ops", "analytics/queue-parked-replicas", "analytics/retention",
 		"analytics/system-metrics", "analytics/worker-metrics", "resources/overview", "resources/tasks", "whoami",
 	} {
@@ -94,6 +94,7 @@ func (s *loadedBroker) statusCases() (all []boundsCase) {
 		fixed("POST /api/v1/stats/refresh", "", "", "", `"success":true`, 1),
 		fixed("POST /api/v1/system/maintenance", "", "", `{"enabled":false}`, `"maintenanceMode":false`, 1),
 		fixed("POST /api/v1/system/maintenance/pop", "", "", `{"enabled":false}`, `"popMaintenanceMode":false`, 1),
+		fixed("DELETE /api/v1/system/spool/failed", "", "?through=1-8", "", `"deleted":0`, 1),
 		fixed("GET /api/v1/audit", "filter that none matches", "?subject=nobody", "", `"entries":[]`, 1),
 		fixed("POST /internal/backup", "", "", "", "", 0),
 	)

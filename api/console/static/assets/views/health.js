@@ -87,7 +87,8 @@ const callerCard = () => card('Your access', null, facts([
 /** @param {Page} page */
 function maintenanceCard(page) {
   const source = new Source(page, (signal) => get('/api/v1/system/maintenance', {}, signal), 5);
-  return card('Maintenance', null, source.view(({ maintenanceMode, popMaintenanceMode, bufferedMessages }) => [
+  return card('Maintenance', null, source.view(({ maintenanceMode, popMaintenanceMode, bufferedMessages, bufferStats: { failedCount } }) => [
+    failedCount > 0 && banner('problem', `The spool has set aside ${plural(failedCount, 'record')}. “queend spool” lists, exports and clears them.`),
     maintenanceRow('push', maintenanceMode, bufferedMessages > 0 ? ` The spool holds ${plural(bufferedMessages, 'message')}.` : ''),
     maintenanceRow('pop', popMaintenanceMode, ''),
   ]));
