@@ -99,7 +99,7 @@ var auditActions = []string{
 	"cluster.voters", "dlq.delete", "dlq.replay", "group.delete", "group.pause", "group.resume", "group.seek",
 	"group.skip", "group.subscription", "kv.delete", "kv.incr", "kv.put", "lock.acquire", "lock.release",
 	"lock.renew", "maintenance.pop", "maintenance.push", "maintenance.switches", "queue.configure", "queue.delete",
-	"queue.import", "queue.purge", "timer.cancel", "timer.fire", "timer.purge", "timer.schedule",
+	"queue.import", "queue.purge", "spool.clear", "timer.cancel", "timer.fire", "timer.purge", "timer.schedule",
 }
 
 // flagValues returns the values of a flag, or some examples if it takes a time.
