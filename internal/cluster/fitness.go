@@ -15,10 +15,12 @@ const (
 	// hungLimit is how long a write of the Raft log may take before the disk counts as hung.
 	hungLimit = 2 * time.Second
 	// A disk is slow after slowWrites writes in a row that took slowWrite, and quick after one that took
-	// at most quickWrite. The gap keeps the lead from passing between similar disks.
-	slowWrites = 8
-	slowWrite  = 100 * time.Millisecond
-	quickWrite = slowWrite / 4
+	// at most quickWrite. The gap keeps the lead from passing between similar disks. A longer write counts
+	// up to heaviestWrite times.
+	slowWrites    = 8
+	heaviestWrite = 3
+	slowWrite     = 100 * time.Millisecond
+	quickWrite    = slowWrite / 4
 	// troubleGrace lets the others find that they have the leader's trouble too, and lets the leader try a
 	// flush again. Each member does both once a second.
 	troubleGrace = 2500 * time.Millisecond
@@ -59,7 +61,7 @@ type pace struct {
 }
 
 func (f *fitness) noteWrite(took time.Duration) {
-	if f.slowWrites, f.lastWrite = f.slowWrites+1, took; took < slowWrite {
+	if f.slowWrites, f.lastWrite = f.slowWrites+min(int(took/slowWrite), heaviestWrite), took; took < slowWrite {
 		f.slowWrites = 0
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"queend/internal/member"
 )
 
-// A member whose snapshot does not fit beside its outdated files deletes those first (CL33). It keeps its
+// A member whose snapshot does not fit beside its outdated files deletes those first (CL32). It keeps its
 // vote and the end of its log, so it still refuses every candidate that lacks what it has acknowledged.
 // Without a broker it cannot campaign. It takes no entries until a snapshot is installed, so nothing
 // commits on the strength of a member that could not lead with it.

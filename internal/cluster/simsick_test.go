@@ -44,9 +44,10 @@ func TestScriptedFullFollowerIsSparedWhileTheOthersAreAMajorityCL28(t *testing.T
 
 func TestScriptedUnfitLeaderHandsOverCL29(t *testing.T) {
 	for name, afflict := range map[string]func(*simMember){
-		"full": func(m *simMember) { m.diskFull = true },
-		"hung": func(m *simMember) { m.hungUntil = m.sim.now + time.Hour },
-		"slow": func(m *simMember) { m.writeDelay = 200 * time.Millisecond },
+		"full":      func(m *simMember) { m.diskFull = true },
+		"hung":      func(m *simMember) { m.hungUntil = m.sim.now + time.Hour },
+		"slow":      func(m *simMember) { m.writeDelay = 200 * time.Millisecond },
+		"very slow": func(m *simMember) { m.writeDelay = 1200 * time.Millisecond },
 	} {
 		t.Run(name, func(t *testing.T) {
 			script(t, func(s *sim, leader *simMember, _ []*simMember) {

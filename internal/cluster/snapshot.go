@@ -44,7 +44,7 @@ type snapshots struct {
 }
 
 // delivery is the state of the snapshots for one other member. Each member has its own, so that one that
-// is slow or hangs holds up no other (CL32).
+// is slow or hangs holds up no other (CL31).
 type delivery struct {
 	sending  bool
 	failures int // in a row

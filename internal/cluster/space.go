@@ -11,7 +11,7 @@ import (
 )
 
 // The receiver of a snapshot checks its disk space before the transfer, before each file and before the
-// conversion. If the snapshot does not fit, it says so as its trouble until there is room (CL32).
+// conversion. If the snapshot does not fit, it says so as its trouble until there is room (CL31).
 
 // demand is the disk space that a snapshot needs, and what there is. As an error it says that it does not fit.
 type demand struct {

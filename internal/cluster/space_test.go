@@ -55,7 +55,7 @@ func exists(t *testing.T, path string) bool {
 	return there
 }
 
-func TestCL32MemberWithoutRoomSaysSoAndMendsByItself(t *testing.T) {
+func TestCL31MemberWithoutRoomSaysSoAndMendsByItself(t *testing.T) {
 	t.Parallel()
 	first, b := startAlone(t, func(*broker.Config) {})
 	fill(t, b, 4)
@@ -72,7 +72,7 @@ func TestCL32MemberWithoutRoomSaysSoAndMendsByItself(t *testing.T) {
 	assert.Assert(t, disk.peak.Load() < 85)
 }
 
-func TestCL32SnapshotWithoutASizeStopsBeforeTheDiskIsFull(t *testing.T) {
+func TestCL31SnapshotWithoutASizeStopsBeforeTheDiskIsFull(t *testing.T) {
 	t.Parallel()
 	m := newTestMember(t)
 	disk := m.useDisk(1 << 20)
@@ -99,7 +99,7 @@ func TestCL32SnapshotWithoutASizeStopsBeforeTheDiskIsFull(t *testing.T) {
 	eventually(t, "the files are deleted", func() bool { return !exists(t, m.incoming()) })
 }
 
-func TestCL32StartOnAFullDiskDeletesWhatATransferHasLeft(t *testing.T) {
+func TestCL31StartOnAFullDiskDeletesWhatATransferHasLeft(t *testing.T) {
 	t.Parallel()
 	m := newTestMember(t)
 	m.useDisk(1 << 20)
@@ -112,7 +112,7 @@ func TestCL32StartOnAFullDiskDeletesWhatATransferHasLeft(t *testing.T) {
 	assert.NilError(t, c.close())
 }
 
-func TestCL32HungReceiverHoldsUpNoOther(t *testing.T) {
+func TestCL31HungReceiverHoldsUpNoOther(t *testing.T) {
 	t.Parallel()
 	first, _ := startAlone(t, func(*broker.Config) {})
 	hung, other := newTestMember(t), newTestMember(t)
@@ -141,7 +141,7 @@ func (s *sim) dropLogOf(m, leader *simMember) {
 	}
 }
 
-func TestScriptedReleasedMemberTakesOnlyASnapshotAlsoFromANewLeaderCL33(t *testing.T) {
+func TestScriptedReleasedMemberTakesOnlyASnapshotAlsoFromANewLeaderCL32(t *testing.T) {
 	script(t, func(s *sim, leader *simMember, followers []*simMember) {
 		m, next := followers[0], followers[1]
 		s.dropLogOf(m, leader)
@@ -157,12 +157,12 @@ func TestScriptedReleasedMemberTakesOnlyASnapshotAlsoFromANewLeaderCL33(t *testi
 		s.network.intercept = func(from, _ *simMember, sent *raftpb.Message) bool {
 			acknowledges := sent.GetType() == raftpb.MsgAppResp && !sent.GetReject()
 			campaigns := sent.GetType() == raftpb.MsgPreVote || sent.GetType() == raftpb.MsgVote
-			s.check(from != m || m.process.core.disk.replica != replica || !acknowledges && !campaigns, "CL33: it sends %v", sent.GetType())
+			s.check(from != m || m.process.core.disk.replica != replica || !acknowledges && !campaigns, "CL32: it sends %v", sent.GetType())
 			return false
 		}
 		m.start()
-		s.require(m.process.core.lastIndex == last, "CL33: it has forgotten where its log ends")
-		s.require(s.awaitLeader() == next, "CL33: the released member leads")
+		s.require(m.process.core.lastIndex == last, "CL32: it has forgotten where its log ends")
+		s.require(s.awaitLeader() == next, "CL32: the released member leads")
 		s.mustPush(next)
 		s.require(m.process.core.counters.SnapshotsReceived == 1, "it has got no snapshot")
 		s.network.intercept = nil
@@ -170,7 +170,7 @@ func TestScriptedReleasedMemberTakesOnlyASnapshotAlsoFromANewLeaderCL33(t *testi
 	})
 }
 
-func TestScriptedMemberKeepsItsFilesWhileOnlyTheLeaderHasTheDataCL33(t *testing.T) {
+func TestScriptedMemberKeepsItsFilesWhileOnlyTheLeaderHasTheDataCL32(t *testing.T) {
 	script(t, func(s *sim, leader *simMember, followers []*simMember) {
 		m := followers[0]
 		s.dropLogOf(m, leader)
@@ -178,12 +178,12 @@ func TestScriptedMemberKeepsItsFilesWhileOnlyTheLeaderHasTheDataCL33(t *testing.
 		followers[1].kill()
 		m.start()
 		s.await(simRecovery, "it has a snapshot", func() bool { return m.process.core.counters.SnapshotsReceived == 1 })
-		s.require(s.reached["released replicas"] == 0, "CL33: it has released its files")
+		s.require(s.reached["released replicas"] == 0, "CL32: it has released its files")
 		followers[1].start()
 	})
 }
 
-func TestScriptedFailingSnapshotsBackOffCL32(t *testing.T) {
+func TestScriptedFailingSnapshotsBackOffCL31(t *testing.T) {
 	script(t, func(s *sim, leader *simMember, followers []*simMember) {
 		m := followers[0]
 		s.dropLogOf(m, leader)
@@ -191,7 +191,7 @@ func TestScriptedFailingSnapshotsBackOffCL32(t *testing.T) {
 		m.process.core.snapshots.receiving = true // so it refuses each
 		s.runFor(20 * time.Second)
 		failures := leader.process.core.peer(m.id).delivery.failures
-		s.require(failures == 4, "CL32: %d attempts in 20 s", failures)
+		s.require(failures == 4, "CL31: %d attempts in 20 s", failures)
 		s.requireProblem(leader, m, "the snapshot that it receives makes no progress")
 		m.process.core.snapshots.receiving = false
 	})

@@ -10,7 +10,7 @@ import (
 )
 
 // A member that needs a snapshot and has no room for it may release the broker's files of its replica,
-// and keep only the Raft log (CL33). Renaming checkpoints/ to released/ marks that. The rename is atomic
+// and keep only the Raft log (CL32). Renaming checkpoints/ to released/ marks that. The rename is atomic
 // and needs no space, and a program that does not know the mark refuses a replica without checkpoints.
 
 func releaseMark(replica string) string { return filepath.Join(replica, "released") }

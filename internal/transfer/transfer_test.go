@@ -252,7 +252,7 @@ func TestSlowStepsAreKeptAlive(t *testing.T) {
 	})
 }
 
-func TestCL32ReceiverThatHangsIsGivenUp(t *testing.T) {
+func TestCL31ReceiverThatHangsIsGivenUp(t *testing.T) {
 	hang := func() error { time.Sleep(time.Hour); return nil }
 	f := func(h *recorder, want time.Duration) {
 		t.Helper()
