@@ -31,7 +31,8 @@ func (c *core) proposeChange(kind raftpb.ConfChangeType, id uint64, next members
 // checkMajority refuses a membership whose reachable voters are no majority (CL21).
 func (c *core) checkMajority(next membership) error {
 	if live := c.liveVoters(next); live < next.majority() {
-		return refuse(CodeNoQuorum, "only %d of the %d voters after this change can be reached, and %d are needed: start the others first",
+		return refuse(CodeNoQuorum, "only %d of the %d voters after this change can be reached and keep up, and %d are needed: "+
+			"start or mend the others first",
 			live, len(next.voters()), next.majority())
 	}
 	return nil
@@ -116,11 +117,10 @@ func (c *core) learnerCaughtUp(id uint64) bool {
 	return c.reachable(p) && p.Loaded && p.Applied+PromoteLag >= c.applied && c.matchOf(id) > 0
 }
 
-// liveVoters counts the voters of a membership that this member can reach and whose disks do not hang,
-// itself included.
+// liveVoters counts the voters of a membership that store entries in time, this member included.
 func (c *core) liveVoters(m membership) (n int) {
 	for _, id := range m.voters() {
-		if p := c.peer(id); id == c.self || c.reachable(p) && !p.Hung {
+		if id == c.self || c.helpsCommit(c.peer(id)) {
 			n++
 		}
 	}

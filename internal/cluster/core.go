@@ -170,6 +170,7 @@ func (c *core) tick() {
 		c.vouchIfDue()
 		c.checkDamage()
 		c.checkBacklog()
+		c.checkPaces()
 		c.checkFitness()
 		c.measureHolding()
 		c.checkSnapshots()

@@ -14,18 +14,9 @@ import (
 const (
 	// hungLimit is how long a write of the Raft log may take before the disk counts as hung.
 	hungLimit = 2 * time.Second
-	// A disk is slow after slowWrites writes in a row that took slowWrite, and quick after one that took
-	// at most quickWrite. The gap keeps the lead from passing between similar disks. A longer write counts
-	// up to heaviestWrite times.
-	slowWrites    = 8
-	heaviestWrite = 3
-	slowWrite     = 100 * time.Millisecond
-	quickWrite    = slowWrite / 4
 	// troubleGrace lets the others find that they have the leader's trouble too, and lets the leader try a
 	// flush again. Each member does both once a second.
 	troubleGrace = 2500 * time.Millisecond
-	// keepUpLimit is how far, in time, a member may be behind and still count as a spare.
-	keepUpLimit = 3 * time.Second
 	// yieldTime is how long a member with trouble leaves an election to the others.
 	yieldTime = 3 * electionTicks * tickInterval
 )
@@ -41,8 +32,7 @@ const (
 // reload does not make the member look well.
 type fitness struct {
 	writeBegan int64
-	lastWrite  time.Duration
-	slowWrites int // in a row
+	writes     writeTimes
 
 	full      bool
 	holding   holding
@@ -53,26 +43,11 @@ type fitness struct {
 	handedOverAt int64
 }
 
-// pace measures how far behind a member is in time, since a number of entries says nothing of that.
-type pace struct {
-	mark     uint64 // the last committed entry at markedAt
-	markedAt int64
-	hadAllAt int64 // the member has applied all that was committed then
-}
-
-func (f *fitness) noteWrite(took time.Duration) {
-	if f.slowWrites, f.lastWrite = f.slowWrites+min(int(took/slowWrite), heaviestWrite), took; took < slowWrite {
-		f.slowWrites = 0
-	}
-}
-
-func (f *fitness) quick() bool { return f.lastWrite > 0 && f.lastWrite <= quickWrite }
-
 // storesVotes reports whether an election waits for this member's disk, or probably for a similar one of
 // another. That time must not count, or slow disks would let every election time out.
 func (c *core) storesVotes() bool {
-	f := &c.fitness
-	return c.leader == 0 && (c.running[jobWrite] || c.since(f.writeBegan) < f.lastWrite+min(f.lastWrite, hungLimit))
+	last := c.fitness.writes[0]
+	return c.leader == 0 && (c.running[jobWrite] || c.since(c.fitness.writeBegan) < last+min(last, hungLimit))
 }
 
 func (c *core) hung() bool { return c.running[jobWrite] && c.since(c.fitness.writeBegan) >= hungLimit }
@@ -94,32 +69,19 @@ func (c *core) trouble() string {
 	return ""
 }
 
-// checkFitness takes note of this member's trouble and of every member's pace.
+// checkFitness takes note of this member's trouble.
 func (c *core) checkFitness() {
 	f, t, now := &c.fitness, c.tenure, c.now()
 	if t != nil && !t.retired() {
-		f.full, f.failure = t.replica.DiskFull(), t.replica.StorageFailure(f.failure)
+		f.full = t.replica.DiskFull() && !c.snapshots.released // no broker would measure it again
+		f.failure = t.replica.StorageFailure(f.failure)
 	}
 	if t == nil || !t.replica.Backlogged() {
 		f.flushedAt = now
 	}
-	own, head := c.ownReport(), c.head()
-	for _, m := range c.members.Members {
-		if p := &c.peer(m.ID).pace; c.reportOf(m.ID, &own).Applied >= p.mark {
-			*p = pace{mark: head, markedAt: now, hadAllAt: p.markedAt}
-		}
-	}
 	if t != nil {
 		t.replica.SetPeerDiskFull(c.lacksRoom())
 	}
-}
-
-// head returns the last entry that is known to be committed.
-func (c *core) head() uint64 {
-	if p := c.peer(c.leader); !c.leads() && p.Leads {
-		return max(c.applied, p.Stable)
-	}
-	return c.applied
 }
 
 func (c *core) reportOf(id uint64, own *report) *report {
@@ -142,16 +104,12 @@ func (c *core) problemOf(id uint64, r *report) string {
 	return ""
 }
 
-func (c *core) isBehind(id uint64, r *report) bool {
-	return r.Applied < c.head() && c.since(c.peer(id).pace.hadAllAt) > keepUpLimit
-}
-
 // countRoom returns how many of the reachable voters keep up and have room, and how many
 // have a full disk.
 func (c *core) countRoom() (roomy, full int) {
 	for _, id := range c.members.voters() {
 		p := c.peer(id)
-		up, isFull, stuck := c.reachable(p), p.DiskFull, p.Hung || c.isBehind(id, &p.report)
+		up, isFull, stuck := c.reachable(p), p.DiskFull, !c.helpsCommit(p)
 		if id == c.self {
 			up, isFull, stuck = true, c.fitness.full, c.hung()
 		}
@@ -209,7 +167,7 @@ func (c *core) handOverIfUnfit() {
 		return
 	case why != whyHung && why != "" && c.since(f.bestAt) < troubleGrace:
 		return
-	case why == "" && (f.slowWrites < slowWrites || !c.peer(to).Quick):
+	case why == "" && !f.writes.muchSlowerThan(c.peer(to).WriteTime):
 		return
 	}
 	c.logger.Warn("cluster: this member is unfit to lead", "reason", cmp.Or(why, "its disk is much slower than that of another"))

@@ -30,7 +30,8 @@ type report struct {
 	Trouble string `json:"trouble,omitempty"` // see core.trouble
 	NoRoom  bool   `json:"noRoom,omitempty"`  // for a snapshot
 	Hung    bool   `json:"hung,omitempty"`
-	Quick   bool   `json:"quick,omitempty"` // see quickWrite
+
+	WriteTime time.Duration `json:"writeTime,omitempty"` // the mean of the last writes
 
 	Holding holding               `json:"holding,omitzero"`
 	Digest  broker.PeriodicDigest `json:"digest,omitzero"`
@@ -55,7 +56,8 @@ type peerState struct {
 	diverged   bool          // see MemberStatus
 	lost       bool          // a connection to it has failed since its last report
 
-	pace     pace // also kept for this member itself
+	storing, applying pace // also kept for this member itself
+
 	probe    probe
 	delivery delivery
 	removal  struct{ first, last int64 } // when this leader has wanted to remove it
@@ -95,9 +97,9 @@ func (c *core) ownReport() report {
 	r := report{
 		Wall: c.config.Wall(), Sent: c.now(), Term: c.term, Stable: c.applied, Leads: c.leads(), MayLead: c.mayCampaign(),
 		SnapshotBytes: c.snapshots.bytes.Load(), Damaged: c.guards.damaged, MaxVersion: MaxVersion,
-		DiskFull: c.fitness.full, Trouble: c.trouble(), NoRoom: c.snapshots.shortage != nil, Hung: c.hung(), Quick: c.fitness.quick(),
+		DiskFull: c.fitness.full, Trouble: c.trouble(), NoRoom: c.snapshots.shortage != nil, Hung: c.hung(),
 	}
-	r.Settings, r.Holding = c.config.Settings, c.fitness.holding
+	r.Settings, r.Holding, r.WriteTime = c.config.Settings, c.fitness.holding, c.fitness.writes.mean(0)
 	r.LastIndex, r.LastTerm = c.durableEnd()
 	if t := c.tenure; t != nil && !t.retired() {
 		r.Loaded, r.Digest = true, t.replica.PeriodicDigest()

@@ -112,6 +112,7 @@ var simMutants = []simMutant{
 	{"CL28 a full member hears of no deletion", []simEdit{{"fitness.go", " && !c.mayShrink(p)", ""}}},
 	{"CL29 a reload forgets a failed flush", []simEdit{{"fitness.go", "StorageFailure(f.failure)", "StorageFailure(engine.JobFailure{})"}}},
 	{"CL30 repeat the entries at each read", []simEdit{{"catchup.go", "c.since(p.sentAt) < probePause", "false"}}},
+	{"CL32 stay full after the release", []simEdit{{"fitness.go", " && !c.snapshots.released", ""}}},
 	{"T6 remove a timer after its message has committed", simEndLater("!f.recurs")},
 	{"T21 move to the next slot after the message has committed", simEndLater("f.recurs")},
 	{"X3 write the rows after their transaction has committed", []simEdit{

@@ -48,6 +48,12 @@ func TestScriptedUnfitLeaderHandsOverCL29(t *testing.T) {
 		"hung":      func(m *simMember) { m.hungUntil = m.sim.now + time.Hour },
 		"slow":      func(m *simMember) { m.writeDelay = 200 * time.Millisecond },
 		"very slow": func(m *simMember) { m.writeDelay = 1200 * time.Millisecond },
+		"slower than slow ones": func(m *simMember) {
+			for _, other := range m.sim.others(m) {
+				other.writeDelay = 40 * time.Millisecond
+			}
+			m.writeDelay = 800 * time.Millisecond
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			script(t, func(s *sim, leader *simMember, _ []*simMember) {
@@ -75,7 +81,7 @@ func TestScriptedLeadStaysIfAllHaveTheSameTroubleCL29(t *testing.T) {
 					afflict(m)
 				}
 				first := leader.serving()
-				for range 2 * slowWrites {
+				for range 2 * len(writeTimes{}) {
 					s.pushTo(leader)
 					s.require(leader.serving() == first, "CL29: the leader has handed over")
 				}
@@ -297,5 +303,71 @@ func TestScriptedLargeEntryIsEncodedByAJobCL30(t *testing.T) {
 		s.mustPush(leader) // its entry must not overtake the large one
 		s.await(time.Second, "the push has ended", func() bool { return push.wake == nil })
 		s.require(large == simDone, "the large push has failed")
+	})
+}
+
+func TestScriptedLeaderWithEveryOtherWriteSlowHandsOverCL29(t *testing.T) {
+	script(t, func(s *sim, leader *simMember, _ []*simMember) {
+		for i := range len(writeTimes{}) {
+			if leader.writeDelay = time.Duration(i%2) * time.Second; leader.serving() != nil {
+				s.pushTo(leader)
+			}
+		}
+		s.awaitLeader(leader)
+	})
+}
+
+func TestScriptedFullFollowerIsSparedWhileTheOtherOnlyAppliesLateCL28(t *testing.T) {
+	script(t, func(s *sim, leader *simMember, followers []*simMember) {
+		followers[0].diskFull = true
+		s.runFor(2 * time.Second)
+		busy := &followers[1].process.core.running[jobBroker]
+		*busy = true // as if it loaded a large state
+		for began := s.now; s.now-began < 3*keepUpLimit; s.runFor(500 * time.Millisecond) {
+			s.mustPush(leader)
+		}
+		*busy = false
+	})
+}
+
+func TestScriptedFollowerThatStoresNothingAllowsNoRemovalCL21(t *testing.T) {
+	script(t, func(s *sim, leader *simMember, followers []*simMember) {
+		s.network.intercept = func(_, to *simMember, m *raftpb.Message) bool {
+			return to == followers[0] && m.GetType() == raftpb.MsgApp
+		}
+		s.mustPush(leader)
+		s.runFor(keepUpLimit + time.Second)
+		c := leader.process.core
+		_, err := c.pursue(c.term, remove(followers[1].id))
+		s.require(err != nil && strings.Contains(err.Error(), "keep up"), "CL21: the removal has met with: %v", err)
+		s.network.intercept = nil
+	})
+}
+
+func TestScriptedFollowerWithASteadyLagWithinTheLimitIsASpareCL28(t *testing.T) {
+	script(t, func(s *sim, leader *simMember, followers []*simMember) {
+		s.runFor(time.Second)
+		followers[0].writeDelay = keepUpLimit / 3 // an entry waits for two writes
+		for began := s.now; s.now-began < 4*keepUpLimit; s.runFor(50 * time.Millisecond) {
+			s.mustPush(leader)
+			s.require(leader.process.core.status().Spare == 1, "CL28: the member does not count as a spare")
+		}
+	})
+}
+
+func TestScriptedMemberThatReleasesItsFilesIsNoLongerFullCL32(t *testing.T) {
+	script(t, func(s *sim, leader *simMember, followers []*simMember) {
+		m := followers[0]
+		s.dropLogOf(m, leader)
+		m.diskFull = true
+		s.isolate(m)
+		m.start()
+		s.runFor(2 * time.Second)
+		c := m.process.core
+		c.running[jobCleanup] = true // so that the broker outlives the decision by a tick
+		c.do(func() { c.release(&demand{}) })
+		s.runFor(2 * tickInterval)
+		c.running[jobCleanup] = false
+		s.runFor(2 * tickInterval)
 	})
 }

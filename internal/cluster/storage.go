@@ -179,7 +179,7 @@ func (c *core) writeIfDue() {
 				}
 			}
 			return func() {
-				c.fitness.noteWrite(c.since(c.fitness.writeBegan))
+				c.fitness.writes.add(c.since(c.fitness.writeBegan))
 				c.finishWrite(&w)
 				c.applyCommitted()
 			}, nil
@@ -243,7 +243,7 @@ func (c *core) compactIfDue() {
 	index := min(log.IndexThrough(queend.LSN(c.tenure.stream.droppable.Load())), log.Commit(), c.applied)
 	for _, m := range c.members.Members {
 		p := c.peer(m.ID)
-		away := !c.reachable(p) || c.since(p.pace.hadAllAt) > stallLimit
+		away := !c.reachable(p) || p.applying.lag(c.now()) > stallLimit
 		if m.ID == c.self || away && c.tenure.replica.DiskFull() || c.wouldShrink(p) && !c.entriesFit(p) {
 			continue
 		}
