@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/urfave/cli/v3"
@@ -44,33 +45,59 @@ func spoolListCommand(c *console) *cli.Command {
 func spoolExportCommand(c *console) *cli.Command {
 	r := c.newRemote("spool export", "", "print the records that were set aside",
 		`Prints each record with its payload, as one line of JSON. Payloads are decrypted if
-the broker has their key. A damaged record has its bytes in base64. Exits with 6 if
-there are none.`)
+the broker has their key. A damaged record has its bytes in base64. Standard error
+gets the command that clears exactly these records. Exits with 6 if there are none.`)
 	return r.action(0, 0, func() int {
-		return r.eachSetAside(true, func(s *client.SetAside) { r.printJSON(s) })
+		n, last, err := r.eachSetAside("", true, func(s *client.SetAside) { r.printJSON(s) })
+		switch {
+		case err != nil:
+			return r.failed(err)
+		case n == 0:
+			return r.nothingSetAside()
+		case c.outputErr() == nil:
+			r.note("exported %s; delete the same with: queend spool clear -through %s", count(n, "record"), shellQuote(last))
+		}
+		return exit.OK
 	})
 }
 
 func spoolClearCommand(c *console) *cli.Command {
 	r := c.newRemote("spool clear", "", "delete the records that were set aside",
 		`Deletes the records for good. Their producers were told that they had been buffered,
-so export them first.`+confirmHelp)
+so export them first, and pass the last id as -through. That keeps records that were
+set aside since. Only at a terminal, and without -yes, may it be left out.`+confirmHelp)
+	var through string
+	r.stringFlag(&through, "through", "`ID` of the last record to delete, as export prints it")
 	g := r.guard()
 	return r.action(0, 0, func() int {
-		var planned int64
-		last := ""
-		if code := r.eachSetAside(false, func(s *client.SetAside) { planned, last = planned+1, s.ID }); code != exit.OK {
-			return code
+		if through == "" && !g.dryRun && (g.yes || !c.interactive) {
+			return r.usageError(errors.New("-through is required, with the last id that queend spool export has printed"))
+		}
+		planned, last, err := r.eachSetAside(through, false, func(*client.SetAside) {})
+		switch {
+		case err != nil:
+			return r.failed(err)
+		case through == "" && planned == 0:
+			return r.nothingSetAside()
+		case through == "":
+			through = last
+		case through != last:
+			planned = 0 // the broker knows whether it has been cleared or is wrong
 		}
 		plan := fmt.Sprintf("delete %s that the spool has set aside", count(planned, "record"))
 		return g.run(plan, map[string]int64{"deleted": planned}, func() int {
-			deleted, err := request(r, r.ClearSetAside, last)
+			deleted, err := request(r, r.ClearSetAside, through)
 			if err != nil {
 				return r.failed(err)
 			}
 			return r.result(map[string]int64{"deleted": deleted}, "deleted %s", count(deleted, "record"))
 		})
 	})
+}
+
+func (r *remote) nothingSetAside() int {
+	r.note("no records that were set aside")
+	return exit.Empty
 }
 
 func (r *remote) setAsidePage(after string, limit int, payloads bool) (page []client.SetAside, next string, err error) {
@@ -83,22 +110,19 @@ func (r *remote) setAsidePage(after string, limit int, payloads bool) (page []cl
 	return page, next, err
 }
 
-// eachSetAside visits all records, a page at a time, and returns the exit code.
-func (r *remote) eachSetAside(payloads bool, visit func(*client.SetAside)) int {
-	for after := ""; ; {
-		page, next, err := r.setAsidePage(after, pageSize, payloads)
-		switch {
-		case err != nil:
-			return r.failed(err)
-		case next == "" && after == "":
-			r.note("no records that were set aside")
-			return exit.Empty
-		case next == "":
-			return exit.OK
+// eachSetAside visits the records up to the id through, or all if none has it. It returns their number
+// and the last id.
+func (r *remote) eachSetAside(through string, payloads bool, visit func(*client.SetAside)) (n int64, last string, err error) {
+	for {
+		page, _, err := r.setAsidePage(last, pageSize, payloads)
+		if err != nil || len(page) == 0 {
+			return n, last, err
 		}
 		for i := range page {
 			visit(&page[i])
+			if n, last = n+1, page[i].ID; last == through {
+				return n, last, nil
+			}
 		}
-		after = next
 	}
 }

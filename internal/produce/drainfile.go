@@ -34,11 +34,15 @@ func (svc *Service) drainFiles() error {
 	return nil
 }
 
+func (svc *Service) spoolPosition() (at state.SpoolPosition) {
+	svc.Locked(func() { at = svc.State.SpoolPosition })
+	return at
+}
+
 // drainFile pushes a file from the stored spool position on. done is false if maintenance or
 // shutdown interrupted it.
 func (svc *Service) drainFile(n uint64) (done bool, err error) {
-	var at state.SpoolPosition
-	svc.Locked(func() { at = svc.State.SpoolPosition })
+	at := svc.spoolPosition()
 	if n < at.File {
 		return true, nil
 	}

@@ -1,6 +1,7 @@
 package produce
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,9 +31,13 @@ type SetAside struct {
 func parseSetAsideID(text string) (spool.FailedID, error) {
 	id, ok := spool.ParseFailedID(text)
 	if !ok {
-		return id, engine.Refuse(engine.CodeBadRequest, fmt.Sprintf("%.64q is not the id of a record that was set aside", text))
+		return id, refuseSetAsideID(text)
 	}
 	return id, nil
+}
+
+func refuseSetAsideID(text string) error {
+	return engine.Refuse(engine.CodeBadRequest, fmt.Sprintf("%.64q is not the id of a record that was set aside", text))
 }
 
 // ListSetAside returns the records that follow the id after, or with "" the oldest. A page has at most
@@ -55,7 +60,7 @@ func (svc *Service) ListSetAside(ctx context.Context, after string, limit int) (
 }
 
 func (svc *Service) readFailedFiles(after spool.FailedID, limit int) (page []SetAside, err error) {
-	ids, err := svc.spool.ListFailed()
+	ids, err := svc.spool.ListSettled(svc.spoolPosition())
 	size := 0
 	for _, id := range ids {
 		if id.Compare(after) <= 0 || len(page) == limit || size >= drainBytes {
@@ -113,26 +118,36 @@ func (svc *Service) decodeSetAside(id spool.FailedID, raw []byte) SetAside {
 	return out
 }
 
-// ClearSetAside deletes the records up to and including the id through, and returns their number. A
-// cluster moves the start of the failed partition, an event that every release knows.
+// ClearSetAside deletes the records up to and including the id through, and returns their number. It
+// refuses an id that has never named a record.
 func (svc *Service) ClearSetAside(ctx context.Context, through string) (deleted int64, err error) {
 	last, err := parseSetAsideID(through)
 	if err != nil {
 		return 0, err
 	}
 	if svc.Replica == nil {
-		return svc.spool.ClearFailed(last)
+		deleted, err = svc.spool.ClearFailed(last, svc.spoolPosition())
+	} else {
+		deleted, err = svc.clearFailedPartition(ctx, last)
 	}
+	if errors.Is(err, spool.ErrUnknownID) {
+		err = refuseSetAsideID(through)
+	}
+	return deleted, err
+}
+
+// clearFailedPartition moves the start of the failed partition, an event that every release knows.
+func (svc *Service) clearFailedPartition(ctx context.Context, last spool.FailedID) (deleted int64, err error) {
 	var lsn queend.LSN
 	svc.Locked(func() {
 		rec := svc.Begin()
-		if _, failed := svc.State.SpoolPartitions(); failed != nil {
-			start := offsetAfter(failed, last)
-			if deleted = int64(start - failed.Start); deleted > 0 {
-				rec.Add(&state.LogStart{Partition: failed.ID, Start: start})
-			}
+		if _, failed := svc.State.SpoolPartitions(); failed == nil || last.File != 0 || last.At >= int64(failed.End) {
+			err = spool.ErrUnknownID
+		} else if start := offsetAfter(failed, last); start > failed.Start {
+			deleted = int64(start - failed.Start)
+			rec.Add(&state.LogStart{Partition: failed.ID, Start: start})
 		}
 		lsn = svc.Commit(rec)
 	})
-	return deleted, svc.Await(ctx, lsn)
+	return deleted, cmp.Or(svc.Await(ctx, lsn), err)
 }

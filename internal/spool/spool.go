@@ -3,6 +3,7 @@
 package spool
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -89,10 +90,20 @@ func (s *Spool) Recover(drained state.SpoolPosition, report func(error)) {
 		}
 		s.Pending.Add(items)
 	}
-	if err := s.countFailed(); err != nil {
+	failed, err := s.ListFailed()
+	for _, id := range failed {
+		s.number = max(s.number, id.File) // a file that held only damage has not moved the position
+	}
+	if err := cmp.Or(err, s.countFailed()); err != nil {
 		report(err)
 	}
 	s.WakeDrain()
+}
+
+func (s *Spool) newestFile() uint64 {
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	return s.number
 }
 
 // Remove deletes a file that has been drained.

@@ -47,7 +47,7 @@ func TestS10_ABrokerWithoutTroubleHasSetNothingAside(t *testing.T) {
 	_, e := own(t)
 	const path = "/api/v1/system/spool/failed"
 	e.get(path+"?payloads=true").obj(http.StatusOK).onlyKeys("records nextAfter").is("nextAfter", nil)
-	e.del(path+"?through=1-8").obj(http.StatusOK).is("deleted", 0)
+	e.del(path+"?through=1-8").refuses(http.StatusBadRequest, `"1-8" is not the id of a record that was set aside`)
 	e.del(path).refuses(http.StatusBadRequest, "through is required: give the id of the last record to delete")
 	e.get(path+"?after=x").refuses(http.StatusBadRequest, `"x" is not the id of a record that was set aside`)
 }

@@ -42,6 +42,11 @@ func fixed(route, form, target, body, want string, count int) boundsCase {
 	}}
 }
 
+func refused(c boundsCase) boundsCase {
+	c.refused = true
+	return c
+}
+
 func pathOf(route, target string) string {
 	values, query, _ := strings.Cut(target, "?")
 	_, path, _ := strings.Cut(route, " ")
@@ -68,9 +73,7 @@ func clusterCases() (all []boundsCase) {
 		{"POST", "/learners", "", `{"id":2,"raft":"127.0.0.1:7402"}`}, {"POST", "/promote", "", `{"ids":[2]}`}, {"PUT", "/voters", "", `{"voters":[2]}`},
 		{"DELETE", "/members/{id}", "2", ""}, {"POST", "/transfer", "", "{}"}, {"POST", "/upgrade", "", "{}"},
 	} {
-		change := fixed(c.method+" "+membership+c.path, "refused", c.target, c.body, "is a single node", 1)
-		change.refused = true
-		all = append(all, change)
+		all = append(all, refused(fixed(c.method+" "+membership+c.path, "refused", c.target, c.body, "is a single node", 1)))
 	}
 	return all
 }
@@ -94,7 +97,7 @@ func (s *loadedBroker) statusCases() (all []boundsCase) {
 		fixed("POST /api/v1/stats/refresh", "", "", "", `"success":true`, 1),
 		fixed("POST /api/v1/system/maintenance", "", "", `{"enabled":false}`, `"maintenanceMode":false`, 1),
 		fixed("POST /api/v1/system/maintenance/pop", "", "", `{"enabled":false}`, `"popMaintenanceMode":false`, 1),
-		fixed("DELETE /api/v1/system/spool/failed", "", "?through=1-8", "", `"deleted":0`, 1),
+		refused(fixed("DELETE /api/v1/system/spool/failed", "refused", "?through=1-8", "", "is not the id of a record", 1)),
 		fixed("GET /api/v1/audit", "filter that none matches", "?subject=nobody", "", `"entries":[]`, 1),
 		fixed("POST /internal/backup", "", "", "", "", 0),
 	)

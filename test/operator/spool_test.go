@@ -45,16 +45,32 @@ func TestRecordsThatWereSetAsideCanBeListedExportedAndCleared(t *testing.T) {
 		awaitCount("3")
 
 		assert.Equal(t, strings.Count(c.run(b, exit.OK, "", "spool", "list"), "large"), 3)
-		assert.Equal(t, strings.Count(c.run(b, exit.OK, "", "spool", "export"), `"payload":`+payload), 3)
-		first, err := c.client(b).ListSetAside(t.Context(), "", 1, false)
+		all, err := c.client(b).ListSetAside(t.Context(), "", 3, false)
 		assert.NilError(t, err)
+		for _, unknown := range []string{"3-8", "0-3", "1-9"} {
+			_, err := c.client(b).ClearSetAside(t.Context(), unknown)
+			assert.ErrorContains(t, err, "is not the id of a record")
+		}
+		exported := c.run(b, exit.OK, "queend spool clear -through "+all[2].ID, "spool", "export")
+		assert.Equal(t, strings.Count(exported, `"payload":`+payload), 3)
 		for _, want := range []int64{1, 0} {
-			deleted, err := c.client(b).ClearSetAside(t.Context(), first[0].ID)
+			deleted, err := c.client(b).ClearSetAside(t.Context(), all[0].ID)
 			assert.NilError(t, err)
 			assert.Equal(t, deleted, want)
 		}
-		c.run(b, exit.Usage, "would delete 2 records", "spool", "clear")
-		c.run(b, exit.OK, "deleted 2 records", "spool", "clear", "-yes")
+		if len(members) > 1 { // what was cleared stays so under the next leader, and after a restart
+			leader, err := c.Leader()
+			c.must(err)
+			leader.Kill()
+			c.must(leader.Start())
+			c.must(c.AwaitHealthy())
+		}
+		awaitCount("2")
+		c.run(b, exit.Usage, "-through", "spool", "clear", "-yes")
+		c.run(b, exit.Usage, "would delete 2 records", "spool", "clear", "-through", all[2].ID)
+		c.run(b, exit.OK, "deleted 1 record", "spool", "clear", "-yes", "-through", all[1].ID)
+		c.run(b, exit.OK, "deleted 1 record", "spool", "clear", "-yes", "-through", all[2].ID)
+		c.run(b, exit.OK, "deleted 0 records", "spool", "clear", "-yes", "-through", all[2].ID)
 		c.run(b, exit.Empty, "no records", "spool", "export")
 		c.run(b, exit.OK, "spool.clear", "audit")
 		awaitCount("0")
