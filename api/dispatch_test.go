@@ -207,6 +207,21 @@ func TestAShutdownEndsTheParkedPopsOfALeaderWithoutASuccessor(t *testing.T) {
 	c.expect(204)
 }
 
+func TestHealthGivesAddressesOnlyToThoseWhoMayRead(t *testing.T) {
+	_, m := leaderAndFollower(t, withTokens(t))
+	f := func(token string, want bool) {
+		t.Helper()
+		body := m.do("GET", "/health", "", "Authorization", token).body
+		if !strings.Contains(body, "cannot be reached") || strings.Contains(body, "b:1") != want {
+			t.Errorf("with %q: %s", token, body)
+		}
+	}
+	f("", false)
+	f("Bearer wrong", false)
+	f(signedToken(t, map[string]any{"role": "write-only"}), false)
+	f(signedToken(t, map[string]any{"role": "read-only"}), true)
+}
+
 func TestHealthAndRaftRoutesDescribeTheMember(t *testing.T) {
 	leader, m := leaderAndFollower(t, func(c *Config) { c.MaxClockSkew = 500 * time.Millisecond })
 	is(t, at(t, leader.ask(200, "GET", "/health", ""), "raft"), "role", "leader")

@@ -91,7 +91,11 @@ func memberProblems(reply map[string]any) (lines []string) {
 		return nil
 	}
 	for _, m := range health.Raft.Problems {
-		lines = append(lines, fmt.Sprintf("member %d at %s: %s", m.ID, m.Address, m.Problem))
+		name := fmt.Sprint("member ", m.ID)
+		if m.Address != "" {
+			name += " at " + m.Address
+		}
+		lines = append(lines, name+": "+m.Problem)
 	}
 	return append(lines, "the cluster: "+describeSpare(health.Raft.Spare))
 }

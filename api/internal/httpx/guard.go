@@ -117,6 +117,16 @@ func (r *Request) authorize(level Level) bool {
 	return true
 }
 
+// MayRead reports whether the caller of a public route could also use the read-only ones. It never
+// waits for signing keys.
+func (r *Request) MayRead() bool {
+	if r.Server.Auth == nil {
+		return true
+	}
+	caller, err := r.Server.Auth.Tokens.VerifyNow(r.header("Authorization"))
+	return err == nil && caller.Roles&allowedRoles[ReadOnly] != 0
+}
+
 // tokenCheck returns what the leader is told about the token.
 func (r *Request) tokenCheck() forward.TokenCheck {
 	switch {

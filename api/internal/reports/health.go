@@ -42,7 +42,7 @@ func Health(r *httpx.Request) {
 			dst = appendClock(dst, r.Clock().Status())
 		}
 		if member != nil {
-			dst = appendRaft(dst, member)
+			dst = appendRaft(dst, member, r.MayRead())
 		}
 		return append(dst, '}')
 	})
@@ -81,12 +81,12 @@ func appendClock(dst []byte, s broker.ClockStatus) []byte {
 	return append(dst, '}')
 }
 
-func appendRaft(dst []byte, s *cluster.Status) []byte {
+func appendRaft(dst []byte, s *cluster.Status, details bool) []byte {
 	if !s.Ready {
 		dst = httpx.AppendText(dst, "reason", s.NotReady)
 	}
 	o := httpx.Output{Buf: httpx.AppendKey(dst, "raft")}
-	o.Value(raftHealthOf(s))
+	o.Value(raftHealthOf(s, details))
 	return o.Buf
 }
 

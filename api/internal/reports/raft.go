@@ -33,16 +33,23 @@ type RaftHealth struct {
 // memberProblem names a member that is dead or sick.
 type memberProblem struct {
 	Node    uint64 `json:"nodeId"`
-	Address string `json:"raftAddr"`
+	Address string `json:"raftAddr,omitempty"`
 	Problem string `json:"problem"`
 }
 
-func raftHealthOf(s *cluster.Status) RaftHealth {
+// raftHealthOf gives the members' addresses and their own error texts only with details.
+func raftHealthOf(s *cluster.Status, details bool) RaftHealth {
 	h := RaftHealth{
 		Role: string(s.Role), Leader: s.Leader != 0, Term: s.Term, Applied: s.Applied, Commit: s.Commit, Lag: s.Lag,
 		QuorumAge: millisIfKnown(s.QuorumAge), StorageReady: s.Loaded, Version: s.Version, MaxVersion: s.MaxVersion, Spare: s.Spare,
 	}
 	for _, m := range s.Members {
+		if !details {
+			m.Address = ""
+			if m.Problem != "" {
+				m.Problem = "it has a problem, which queend cluster status names"
+			}
+		}
 		if problem := problemOf(&m); problem != "" {
 			h.Problems = append(h.Problems, memberProblem{m.ID, m.Address, problem})
 		}

@@ -26,7 +26,7 @@ export const loadHealth = (signal) => get('/health', {}, signal).catch((error) =
 /** @param {Health} health */
 export const healthProblems = ({ status, disk, failing = [], damaged = [], encryptionError, reason, raft }) => [
   reason && banner('problem', `This member is not ready: ${sentence(reason)}`, clusterLink()),
-  raft?.problems?.map(({ nodeId, raftAddr, problem }) => banner('problem', `Member ${nodeId} at ${raftAddr}: ${sentence(problem)}`, clusterLink())),
+  raft?.problems?.map(({ nodeId, raftAddr, problem }) => banner('problem', `Member ${nodeId}${raftAddr ? ` at ${raftAddr}` : ''}: ${sentence(problem)}`, clusterLink())),
   raft?.problems && raft.spare === 0 && banner('notice', 'The cluster stops if one more voter fails. Restart no member.'),
   status === 'unhealthy' && banner('problem', 'The broker cannot write its log, so it refuses every change. Its own output says why.'),
   disk?.full && !raft && banner('problem', 'The disk is full, so pushes are refused. Free some space, or purge a queue.'),

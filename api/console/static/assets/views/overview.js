@@ -25,26 +25,33 @@ export function overviewView(page) {
 
   const source = new Source(page, async (signal) => {
     const { contains, sort, offset } = Object.fromEntries(page.params);
-    const [health, listed, all] = await Promise.all([
-      loadHealth(signal),
+    const [listed, all] = await Promise.all([
       get('/api/v1/backlog', { contains, sort, offset, limit: PAGE }, signal),
       contains ? get('/api/v1/backlog', { limit: 1 }, signal) : undefined,
     ]);
-    return { health, listed, all: all ?? listed };
+    return { listed, all: all ?? listed };
+  }, 3);
+
+  /** @type {Answer<'/health'> | undefined} */
+  let health;
+  const healthSource = new Source(page, async (signal) => { // on its own, because it needs no leader
+    health = await loadHealth(signal);
+    source.redraw();
+    return health;
   }, 3);
 
   // The style sheet hides the cards while the welcome is there, so that they keep their state.
   return [
     pageHead({ title: 'Overview', beside: source.extra(({ all }) => attention(all.totals)), actions }),
     featureNotices(page),
-    new Source(page, loadHealth, 3).extra(healthProblems), // on its own, because it needs no leader
-    source.view(({ health, all }) => [
+    healthSource.extra(healthProblems),
+    source.view(({ all }) => [
       all.popMaintenance && maintenanceBanner('pop'),
       all.pushMaintenance && maintenanceBanner('push'),
       all.totals.queues === 0 ? h('div', { class: 'welcome' }, welcome()) : figures([...trafficFigures(all.totals), {
         label: 'Broker',
-        value: link(href(['system']), healthBadge(health)),
-        note: `${bytes(all.totals.storedBytes)} stored${health.disk ? `, disk ${Math.round(health.disk.usedPct)} %` : ''}`,
+        value: health ? link(href(['system']), healthBadge(health)) : NONE,
+        note: `${bytes(all.totals.storedBytes)} stored${health?.disk ? `, disk ${Math.round(health.disk.usedPct)} %` : ''}`,
       }]),
     ]),
     trafficCard(page),

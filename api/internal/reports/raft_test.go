@@ -1,0 +1,15 @@
+package reports
+
+import (
+	"testing"
+
+	"gotest.tools/v3/assert"
+
+	"queend/internal/cluster"
+)
+
+func TestTheErrorTextOfAMemberIsADetail(t *testing.T) {
+	s := &cluster.Status{Members: []cluster.MemberStatus{{ID: 2, Reachable: true, Problem: "write /data: I/O error"}}}
+	assert.Equal(t, raftHealthOf(s, true).Problems[0].Problem, "write /data: I/O error")
+	assert.Equal(t, raftHealthOf(s, false).Problems[0].Problem, "it has a problem, which queend cluster status names")
+}
