@@ -14,7 +14,7 @@ type (
 func Verify(dir string, report func(Damage)) error { return fsck.Verify(dir, report) }
 
 // RepairDir plans how a damaged directory can start again, and does it if write is set.
-func RepairDir(dir string, write bool) (*Repair, error) { return fsck.RepairDir(dir, write) }
+func RepairDir(dir string, write bool) (*Repair, error) { return fsck.RepairDir(dir, write, nil) }
 
 // Dump passes the contents of one file of a data directory to visit.
 func Dump(path string, visit func(Item) error) error { return fsck.Dump(path, visit) }

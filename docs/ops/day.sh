@@ -24,14 +24,14 @@ token() {
 admin=$(token operator admin) writer=$(token shop write-only) worker=$(token billing read-write) reader=$(token auditor read-only)
 as() { who=$1; shift; QUEEND_TOKEN=$who vm/queend "$@"; }
 
-# The supervisor restarts the broker, except after a clean stop or exit codes 2, 3 and 4.
+# The supervisor restarts the broker, except after a clean stop or exit codes 2 and 3.
 up() { for i in $(seq 300); do curl -sf "$1/health" >/dev/null && return; sleep 0.1; done; return 1; }
 supervise() {
   while :; do
     code=0
     QUEEN_DATA_DIR=vm/data vm/queend 2>>vm/log & echo $! >vm/pid
     wait $! || code=$?
-    case $code in 0|2|3|4) return $code ;; esac
+    case $code in 0|2|3) return $code ;; esac
     sleep 0.2
   done
 }

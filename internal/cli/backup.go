@@ -65,6 +65,7 @@ is in use. It writes nothing if the backup does not fit on the disk of OUT.`)
 	var asJSON bool
 	cmd.stringFlag(&token, "token", tokenUsage)
 	cmd.boolFlag(&asJSON, "json", "print one JSON object")
+	cmd.spaceFlag()
 	return cmd.action(2, 2, func() int {
 		s := &backupSink{c: c, path: cmd.arg(1), progress: c.progress()}
 		var err error
@@ -110,7 +111,7 @@ func (s *backupSink) fromBroker(c *console, url, path, token string) error {
 		return err
 	}
 	err = writeNew(path, func(out io.Writer) error { return s.fetch(c, url, token, have, out) }, func(temp string) {
-		if n, err := saveParts(temp, path+partSuffix, have); err != nil {
+		if n, err := c.saveParts(temp, path+partSuffix, have); err != nil {
 			fmt.Fprintf(c.stderr, "queend backup: nothing could be kept of what came: %v\n", err)
 		} else if n > 0 {
 			fmt.Fprintf(c.stderr, "queend backup: %d segment files are kept in %s; the same command goes on from them\n", n, path+partSuffix)

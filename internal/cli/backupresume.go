@@ -12,7 +12,6 @@ import (
 	"slices"
 
 	"queend/backup"
-	"queend/internal/platform"
 )
 
 // partSuffix ends the name of the file that keeps the segments of an interrupted
@@ -58,7 +57,7 @@ func (p *parts) close() error {
 
 // saveParts writes the complete segment files of the failed attempt in temp, and those
 // kept before, to path. It returns their number, and closes before if it replaces its file.
-func saveParts(temp, path string, before *parts) (kept int, err error) {
+func (c *console) saveParts(temp, path string, before *parts) (kept int, err error) {
 	f, err := os.Open(temp)
 	if err != nil {
 		return 0, err
@@ -84,7 +83,7 @@ func saveParts(temp, path string, before *parts) (kept int, err error) {
 	for i := range all {
 		size += all[i].Size()
 	}
-	if err := platform.CheckSpace(path, size); err != nil {
+	if err := c.checkSpace(path, size); err != nil {
 		return 0, err
 	}
 	out, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*")

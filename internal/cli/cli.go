@@ -44,6 +44,8 @@ type console struct {
 	args     []string // the command line as it was given
 	code     int      // the exit code, set by the command that ran
 	warnings warnings
+
+	skipSpaceCheck bool
 }
 
 // commands returns the command tree, in the order of the help.

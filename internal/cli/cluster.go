@@ -107,18 +107,37 @@ func (s *memberSetup) noteCopy(dir string) {
 	}
 }
 
+// found makes a directory the first member of a cluster, and says what becomes of a single node's data.
+func (s *memberSetup) found(cfg *config.Config) (id cluster.Identity, created bool, err error) {
+	dir := cfg.Broker.Dir
+	if need, err := cluster.InitBytes(dir); err == nil && need > 0 { // Init reports the error
+		if err := s.c.checkSpace(dir, need); err != nil {
+			return id, false, err
+		}
+		s.note("converting %s", spaceText(dir, need))
+	}
+	if id, created, err = server.InitMember(cfg, s.advertise, s.c.stderr); err != nil {
+		return id, false, err
+	}
+	if n, path, err := cluster.LeftAside(cfg.Broker); err != nil {
+		s.note("cannot tell whether the spool has set records aside: %v", err)
+	} else if n > 0 {
+		s.note("%s holds %s that the single node had set aside; the files stay there, "+
+			"but the cluster does not replicate them, and queend spool does not show them", path, count(int64(n), "record"))
+	}
+	return id, created, nil
+}
+
 func clusterInitCommand(c *console) *cli.Command {
 	s := c.newMemberSetup("cluster init", "prepare the first member of a new cluster", clusterInitDescription)
+	s.spaceFlag()
 	s.stringFlag(&s.advertise, "advertise", advertiseUsage)
 	return s.action(0, 0, func() int {
 		cfg, code := s.load(required("advertise", s.advertise))
 		if cfg == nil {
 			return code
 		}
-		if need, err := cluster.InitBytes(cfg.Broker.Dir); err == nil && need > 0 { // Init reports the error
-			s.note("converting %s", spaceText(cfg.Broker.Dir, need))
-		}
-		id, created, err := server.InitMember(cfg, s.advertise, c.stderr)
+		id, created, err := s.found(cfg)
 		if err != nil {
 			return s.failed(err)
 		}

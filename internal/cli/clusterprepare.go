@@ -16,7 +16,6 @@ import (
 	"queend/internal/cluster"
 	"queend/internal/config"
 	"queend/internal/exit"
-	"queend/internal/server"
 )
 
 const clusterPrepareDescription = `Prepares DIR for a start, with the same command on every member. Run it before each
@@ -32,6 +31,7 @@ func clusterPrepareCommand(c *console) *cli.Command {
 	var list string
 	s.stringFlag(&s.advertise, "advertise", advertiseUsage)
 	s.stringFlag(&list, "members", "the advertised addresses of all members as a `LIST` with commas, in the same order everywhere")
+	s.spaceFlag()
 	return s.action(0, 0, func() int {
 		members := strings.Split(strings.Join(strings.Fields(list), ""), ",")
 		cfg, code := s.load(required("advertise", s.advertise), checkMembers(members, s.advertise))
@@ -53,7 +53,7 @@ func clusterPrepareCommand(c *console) *cli.Command {
 			peer = s.awaitVerdict(members[1:])
 		}
 		if peer == "" {
-			id, created, err := server.InitMember(cfg, s.advertise, c.stderr)
+			id, created, err := s.found(cfg)
 			if err != nil {
 				return s.failed(err)
 			}

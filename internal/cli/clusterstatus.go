@@ -75,7 +75,7 @@ func (c *console) printCluster(view *client.Cluster) {
 		}
 	}
 	for _, d := range view.DifferingSettings {
-		c.printf("%s\n", paragraph(c.width, "", escape(describeDifference(d))))
+		c.printf("%s\n", paragraph(c.width, "", describeDifference(d)))
 	}
 }
 

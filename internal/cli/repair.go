@@ -9,6 +9,7 @@ import (
 
 	"queend/broker"
 	"queend/internal/exit"
+	"queend/internal/fsck"
 )
 
 func repairCommand(c *console) *cli.Command {
@@ -22,8 +23,9 @@ It refuses the directory of a cluster's member: use queend cluster replace.`)
 	var write, asJSON bool
 	cmd.boolFlag(&write, "write", "apply the repair")
 	cmd.boolFlag(&asJSON, "json", "print one JSON object")
+	cmd.spaceFlag()
 	return cmd.action(1, 1, func() int {
-		r, err := broker.RepairDir(cmd.arg(0), write)
+		r, err := fsck.RepairDir(cmd.arg(0), write, c.checkSpace)
 		if errors.Is(err, broker.ErrNoRepair) {
 			fmt.Fprintf(c.stderr, "queend repair: %v\nNothing was changed.\n", err)
 			return exit.Damaged

@@ -26,6 +26,7 @@ restored one at the same time. It needs as much disk space as BACKUP takes.`)
 	var check, asJSON bool
 	cmd.boolFlag(&check, "check", "only verify the backup; takes no DIR")
 	cmd.boolFlag(&asJSON, "json", "print one JSON object")
+	cmd.spaceFlag()
 	return cmd.action(1, 2, func() int {
 		if check != (len(cmd.args) == 1) || !check && cmd.arg(1) == "" {
 			fmt.Fprintln(c.stderr, "queend restore: a directory is needed, or -check without one")

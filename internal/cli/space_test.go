@@ -33,6 +33,7 @@ func refusedForSpace(t *testing.T, path string, args ...string) {
 	t.Helper()
 	code, _, said := start(t, nil, args...)
 	assert.Assert(t, code == exit.Failure && strings.Contains(said, "not enough disk space") && strings.Contains(said, "are free"), said)
+	assert.Assert(t, strings.Contains(said, "-skip-space-check"), said)
 	left, err := filepath.Glob(path + "*")
 	assert.Assert(t, err == nil && len(left) == 0, left)
 }
@@ -66,6 +67,35 @@ func TestWhatDoesNotFitIsNotBegun(t *testing.T) {
 
 	outgrow(t, filepath.Join(dir, "wal", "large"))
 	refusedForSpace(t, filepath.Join(dir, "incoming"), "cluster", "init", "-data", dir, "-advertise", "127.0.0.1:7401")
+}
+
+func TestTheSpaceCheckCanBeSkipped(t *testing.T) {
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		empty, err := backup.NewWriter(w, backup.Point{Bytes: 1 << 60})
+		assert.Check(t, err == nil && empty.Close() == nil)
+	}))
+	defer s.Close()
+	dir, file := backedUp(t)
+	for _, args := range [][]string{
+		{"backup", s.URL, filepath.Join(t.TempDir(), "new")},
+		{"restore", file, filepath.Join(t.TempDir(), "new")},
+		{"repair", "-write", dir},
+		{"cluster", "init", "-data", dir, "-advertise", "127.0.0.1:7401"},
+	} {
+		code, _, said := start(t, nil, append(args, "-skip-space-check")...)
+		assert.Equal(t, code, exit.OK, said)
+	}
+}
+
+func TestInitSaysWhereItLeavesTheRecordsThatWereSetAside(t *testing.T) {
+	dir, _ := dataDir(t)
+	record := filepath.Join(dir, "spool", "failed", "00000000000000000001-8.bin")
+	assert.NilError(t, os.MkdirAll(filepath.Dir(record), 0o700))
+	assert.NilError(t, os.WriteFile(record, []byte("damaged"), 0o600))
+	code, _, said := start(t, nil, "cluster", "init", "-json", "-data", dir, "-advertise", "127.0.0.1:7401")
+	assert.Assert(t, code == exit.OK && strings.Contains(said, filepath.Dir(record)+" holds 1 record"), said)
+	_, err := os.Stat(record)
+	assert.NilError(t, err)
 }
 
 func TestReplaceAsksBeforeItGivesUpAHealthyMember(t *testing.T) {

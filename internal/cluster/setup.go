@@ -15,8 +15,8 @@ import (
 	"queend/internal/datadir"
 	"queend/internal/member"
 	"queend/internal/peer"
-	"queend/internal/platform"
 	"queend/internal/raftlog"
+	"queend/internal/spool"
 )
 
 // Identity says who a member is.
@@ -59,6 +59,16 @@ func InitBytes(dir string) (int64, error) {
 	return datadir.Size(filepath.Join(dir, "wal"), filepath.Join(dir, "checkpoints"))
 }
 
+func spoolDir(c broker.Config) string { return cmp.Or(c.SpoolDir, filepath.Join(c.Dir, "spool")) }
+
+// LeftAside returns how many records the spool of a single node has set aside, and their directory.
+// Init leaves them there, where a member does not look.
+func LeftAside(c broker.Config) (n int, dir string, err error) {
+	files := spool.New(spoolDir(c), false, c.Log)
+	ids, err := files.ListFailed()
+	return len(ids), files.FailedDir(), err
+}
+
 func initAt(c broker.Config, advertise string, version int) (id Identity, created bool, err error) {
 	random := orRandom(c.Rand)
 	id = Identity{Cluster: newClusterID(random), Member: newMemberID(random), Address: advertise}
@@ -66,15 +76,10 @@ func initAt(c broker.Config, advertise string, version int) (id Identity, create
 		return id, false, err
 	}
 	return prepare(c.Dir, id, func(dir member.Dir) (raftlog.Base, error) {
-		spool := cmp.Or(c.SpoolDir, filepath.Join(c.Dir, "spool"))
-		if files, _, err := datadir.Numbered(spool, ".spool"); len(files) > 0 {
+		if files, _, err := datadir.Numbered(spoolDir(c), spool.Suffix); len(files) > 0 {
 			return raftlog.Base{}, fmt.Errorf("%w: %s holds pushes from maintenance mode: start the node, switch maintenance off, "+
-				"wait until nothing is buffered, stop it and try again", ErrSetup, spool)
+				"wait until nothing is buffered, stop it and try again", ErrSetup, spoolDir(c))
 		} else if err != nil && !errors.Is(err, os.ErrNotExist) {
-			return raftlog.Base{}, err
-		}
-		need, err := InitBytes(dir.Path)
-		if err := cmp.Or(err, platform.CheckSpace(dir.Path, need)); err != nil {
 			return raftlog.Base{}, err
 		}
 		if err := linkFiles(dir.Path, dir.Incoming()); err != nil {

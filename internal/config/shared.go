@@ -32,7 +32,9 @@ func (c *Config) shared() cluster.Settings {
 		} else if !v.Secret {
 			text = canonical(text)
 		}
-		if v.isShared() && v.Source != FromDefault && v.Source != FromMemoryLimit && text != canonical(v.Default) {
+		// The other settings that follow the memory limit size buffers, and do not limit what can be stored.
+		tuning := v.Source == FromMemoryLimit && v.Name != "QUEEN_KV_MAX_MB"
+		if v.isShared() && v.Source != FromDefault && !tuning && text != canonical(v.Default) {
 			sum := sha256.Sum256([]byte(text))
 			digests[v.Name] = binary.BigEndian.Uint32(sum[:])
 		}

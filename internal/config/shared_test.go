@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"maps"
 	"math"
+	"slices"
 	"strings"
 	"testing"
 
@@ -43,4 +44,11 @@ func TestAllSharedSettingsFitIntoAReport(t *testing.T) {
 	text, err := json.Marshal(all)
 	assert.NilError(t, err)
 	assert.Assert(t, len(text) < peer.MaxReport*2/3, len(text))
+}
+
+func TestMembersCompareTheLimitThatTheirMemoryPutsOnTheKeyValueStore(t *testing.T) {
+	c, err := Parse(nil)
+	assert.NilError(t, err)
+	assert.NilError(t, c.fitMemory(256*mebi))
+	assert.DeepEqual(t, slices.Collect(maps.Keys(c.shared())), []string{"QUEEN_KV_MAX_MB"})
 }

@@ -11,7 +11,6 @@ import (
 	"queend"
 	"queend/internal/checkpoint"
 	"queend/internal/datadir"
-	"queend/internal/platform"
 	"queend/internal/state"
 	"queend/internal/store"
 	"queend/log"
@@ -33,7 +32,8 @@ var ErrNoRepair = errors.New("no safe repair is known")
 
 // RepairDir plans a repair, and executes it if write is set. It accepts a plan only after building
 // the resulting state in memory and checking it. An undamaged directory needs no steps.
-func RepairDir(dir string, write bool) (*Repair, error) {
+// checkSpace, unless it is nil, can refuse the bytes that the steps would write.
+func RepairDir(dir string, write bool, checkSpace func(dir string, bytes int64) error) (*Repair, error) {
 	// A repaired member would vote without entries that it has acknowledged (CL22).
 	if err := refuseMember(dir, `cannot be repaired, because it would forget what it has promised the others; replace the member: `+
 		`run "queend cluster replace" on this directory`); err != nil {
@@ -59,7 +59,7 @@ func RepairDir(dir string, write bool) (*Repair, error) {
 		}
 	}
 	if write && len(r.actions) > 0 {
-		err = r.execute()
+		err = r.execute(checkSpace)
 	}
 	return r, err
 }
@@ -71,9 +71,11 @@ func (r *Repair) step(text string, action func() error) {
 
 // execute runs the steps. After a crash in between, the directory is either repaired or still
 // rejected as damaged until the repair is repeated.
-func (r *Repair) execute() error {
-	if err := platform.CheckSpace(r.dir.Path, r.Bytes); err != nil {
-		return fmt.Errorf("%w; nothing was changed", err)
+func (r *Repair) execute(checkSpace func(dir string, bytes int64) error) error {
+	if checkSpace != nil {
+		if err := checkSpace(r.dir.Path, r.Bytes); err != nil {
+			return fmt.Errorf("%w; nothing was changed", err)
+		}
 	}
 	for _, dir := range []string{r.dir.Quarantine(), r.dir.Checkpoints(), r.dir.Segments()} {
 		if err := os.MkdirAll(dir, 0o700); err != nil {

@@ -15,5 +15,5 @@ func TestARepairThatDoesNotFitChangesNothing(t *testing.T) {
 		t.Error("a step was run")
 		return nil
 	})
-	assert.ErrorIs(t, r.execute(), platform.ErrNoSpace)
+	assert.ErrorIs(t, r.execute(platform.CheckSpace), platform.ErrNoSpace)
 }

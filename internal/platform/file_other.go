@@ -22,8 +22,7 @@ func Unlinked(os.FileInfo) bool { return false }
 // ChangedAt returns the error of [CheckBroker].
 func ChangedAt(*os.File) (time.Time, error) { return time.Time{}, CheckBroker() }
 
-// DiskUsage returns the error of [CheckBroker].
-func DiskUsage(string) (used, total uint64, err error) { return 0, 0, CheckBroker() }
+func spaceAt(string) (space, error) { return space{}, CheckBroker() }
 
 // CopyOwner returns the error of [CheckBroker]. Only a broker's key file needs it.
 func CopyOwner(*os.File, os.FileInfo) error { return CheckBroker() }

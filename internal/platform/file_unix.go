@@ -49,16 +49,14 @@ func ChangedAt(f *os.File) (time.Time, error) {
 	return time.Unix(st.Ctim.Unix()), nil
 }
 
-// DiskUsage returns the usage of the file system that contains path, in bytes. Like df, it counts
-// only the free space that unprivileged users may use.
-func DiskUsage(path string) (used, total uint64, err error) {
+func spaceAt(path string) (space, error) {
 	var st unix.Statfs_t
 	if err := unix.Statfs(path, &st); err != nil {
-		return 0, 0, &os.PathError{Op: "statfs", Path: path, Err: err}
+		return space{}, &os.PathError{Op: "statfs", Path: path, Err: err}
 	}
-	size, usedBlocks := blockSize(&st), st.Blocks-st.Bfree
+	block := blockSize(&st)
 	available := uint64(max(st.Bavail, 0)) // negative on FreeBSD once the reserved space is in use
-	return usedBlocks * size, (usedBlocks + available) * size, nil
+	return space{st.Blocks * block, st.Bfree * block, available * block}, nil
 }
 
 // CopyOwner gives f the user and the group of another file.
