@@ -95,11 +95,15 @@ func (r *Replica) SetWall(least, most int64) {
 // DiskFull reports whether this member's own disk is nearly full. It may be called at any time.
 func (r *Replica) DiskFull() bool { return r.engine.DiskIsFull() }
 
-// StorageFailure returns the failure of the last flush or checkpoint, given that of an earlier replica.
-// It may be called at any time.
-func (r *Replica) StorageFailure(earlier engine.JobFailure) engine.JobFailure {
-	return r.engine.Jobs.StorageFailure(earlier)
-}
+// StorageFailure returns the failure of the last flush or checkpoint. It may be called at any time.
+func (r *Replica) StorageFailure() engine.JobFailure { return r.engine.Jobs.StorageFailure() }
+
+// RecallFailure takes over a StorageFailure of an earlier replica. It may be called at any time.
+func (r *Replica) RecallFailure(f engine.JobFailure) { r.engine.Jobs.Recall(f) }
+
+// SetSuccessorReady lets pushes use half the reserve of a full disk, because another member is about to
+// take over. It may be called at any time.
+func (r *Replica) SetSuccessorReady(ready bool) { r.engine.Replica.SuccessorReady.Store(ready) }
 
 // Damage describes the first damaged segment file that was found, or is empty. It may be called at
 // any time.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"queend"
 	"queend/internal/engine"
 )
 
@@ -37,7 +38,8 @@ type fitness struct {
 	full      bool
 	holding   holding
 	failure   engine.JobFailure
-	flushedAt int64 // when the flushes last kept up
+	failedAt  queend.LSN // how far the broker had come then
+	flushedAt int64      // when the flushes last kept up
 
 	bestAt       int64 // when this member last had no trouble, or no other could have led in its place
 	handedOverAt int64
@@ -74,13 +76,28 @@ func (c *core) checkFitness() {
 	f, t, now := &c.fitness, c.tenure, c.now()
 	if t != nil && !t.retired() {
 		f.full = t.replica.DiskFull() && !c.snapshots.released // no broker would measure it again
-		f.failure = t.replica.StorageFailure(f.failure)
+		f.noteFailure(t)
 	}
 	if t == nil || !t.replica.Backlogged() {
 		f.flushedAt = now
 	}
 	if t != nil {
 		t.replica.SetPeerDiskFull(c.lacksRoom())
+		// Had this leader died, pushes would wait for the next one and not be refused.
+		t.replica.SetSuccessorReady(c.fitSuccessor() != 0 && c.since(f.bestAt) < troubleGrace+handOverLimit)
+	}
+}
+
+// noteFailure follows the failures of a broker's storage jobs. That of an earlier broker stands until this
+// one has the same records to store, and is then passed on to it.
+func (f *fitness) noteFailure(t *tenure) {
+	own := t.replica.StorageFailure()
+	switch {
+	case t.knowsFailure || own.Job != "" || f.failure.Job == "":
+		f.failure, f.failedAt, t.knowsFailure = own, t.stream.Durable(), true
+	case t.stream.Durable() >= f.failedAt:
+		t.replica.RecallFailure(f.failure)
+		t.knowsFailure = true
 	}
 }
 

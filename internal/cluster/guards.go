@@ -137,6 +137,15 @@ func (c *core) supports(request *raftpb.Message) bool {
 	return true
 }
 
+func (c *core) logCaution() {
+	c.do(func() {
+		if !c.disk.log.Whole() && len(c.members.voters()) > 1 {
+			c.logger.Info("cluster: this member cannot prove that its log is whole, so it waits for all voters before it votes",
+				"atMost", cautionTime.String())
+		}
+	})
+}
+
 // vouchIfDue lets the log of a member that has caught up keep proof that it is whole, for the next start.
 func (c *core) vouchIfDue() {
 	if log := c.disk.log; !c.guards.cautious && !log.Whole() && !c.running[jobCleanup] {

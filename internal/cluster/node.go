@@ -78,6 +78,7 @@ func startWithin(c Config, limit time.Duration) (*Node, error) {
 	}
 	close(n.started)
 	n.core.logger.Info("cluster: member started", "id", id.Member, "address", id.Address, "cluster", id.Cluster.String())
+	n.core.logCaution()
 	n.spawn(n.tick)
 	n.spawn(n.joinCluster)
 	return n, nil

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"path/filepath"
 	"strconv"
 
@@ -12,6 +13,7 @@ import (
 
 	"queend"
 	"queend/broker"
+	"queend/internal/checkpoint"
 	"queend/internal/datadir"
 	"queend/internal/engine"
 	"queend/internal/member"
@@ -45,9 +47,25 @@ func MeasureCopy(c broker.Config) CopySpace {
 	var need int64
 	if replica, err := (member.Dir{Path: c.Dir}).Replica(); err == nil {
 		need, _ = member.Releasable(replica) //nolint:errcheck // what can be read will do
+		need += unflushedBytes(replica)
 	}
 	space, _ := engine.MeasureDisk(&c) //nolint:errcheck // it is then unlimited
 	return CopySpace{Need: need, Room: space.Room, Free: space.Free}
+}
+
+// unflushedBytes returns the size of the entries after a replica's newest checkpoint, as far as they can be read.
+func unflushedBytes(replica string) (n int64) {
+	var covered queend.LSN
+	if found, err := checkpoint.FindChains((&datadir.Dir{Path: replica}).Checkpoints()); err == nil && len(found.Chains) > 0 {
+		covered = found.Best().LSN()
+	}
+	_ = raftlog.Read(member.RaftLog(replica), func(e *raftpb.Entry) error { //nolint:errcheck // it is only an estimate
+		return visitRecords(e, covered, math.MaxUint64, func(_ queend.LSN, rec []byte) error {
+			n += int64(len(rec))
+			return nil
+		})
+	})
+	return n
 }
 
 // IsHealthy reports whether a stopped member has the cluster's data, and could start with it. It reads

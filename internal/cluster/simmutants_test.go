@@ -110,7 +110,7 @@ var simMutants = []simMutant{
 	{"CL28 a hung disk is no trouble", []simEdit{{"fitness.go", "case c.hung():", "case false:"}}},
 	{"CL28 one full disk refuses pushes", []simEdit{{"fitness.go", "roomy < c.members.majority() ||", "roomy >= 0 ||"}}},
 	{"CL28 a full member hears of no deletion", []simEdit{{"fitness.go", " && !c.mayShrink(p)", ""}}},
-	{"CL29 a reload forgets a failed flush", []simEdit{{"fitness.go", "StorageFailure(f.failure)", "StorageFailure(engine.JobFailure{})"}}},
+	{"CL29 a reload forgets a failed flush", []simEdit{{"fitness.go", "case t.knowsFailure ||", "case true ||"}}},
 	{"CL30 repeat the entries at each read", []simEdit{{"catchup.go", "c.since(p.sentAt) < probePause", "false"}}},
 	{"CL32 stay full after the release", []simEdit{{"fitness.go", " && !c.snapshots.released", ""}}},
 	{"T6 remove a timer after its message has committed", simEndLater("!f.recurs")},

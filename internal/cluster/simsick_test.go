@@ -14,6 +14,7 @@ import (
 
 	"queend/broker"
 	"queend/internal/datadir"
+	"queend/internal/engine"
 )
 
 // requireProblem checks that a member names the problem of another, and counts no spare.
@@ -224,23 +225,26 @@ func TestScriptedLeaderWhoseFlushesFailHandsOverAndStaysUnfitCL29(t *testing.T) 
 	script(t, func(s *sim, leader *simMember, followers []*simMember) {
 		c, first := leader.process.core, leader.serving()
 		segments := (&datadir.Dir{Path: c.disk.replica}).Segments()
-		s.checkNoError(errors.Join(os.Remove(segments), os.WriteFile(segments, nil, 0o600)), "blocking the segment files")
+		block := func() {
+			s.checkNoError(errors.Join(os.Remove(segments), os.WriteFile(segments, nil, 0o600)), "blocking the segment files")
+		}
+		unblock := func() { s.checkNoError(os.Remove(segments), "unblocking the segment files") }
+		block()
 		leader.flushesFail = true
 		for began := s.now; c.fitness.failure.Job == ""; s.runFor(10 * time.Millisecond) {
 			s.require(s.now-began < time.Minute, "no flush has failed")
 			s.mustPush(leader)
 		}
 		s.await(stallLimit/2, "the leader has handed over", first.retired)
-		s.checkNoError(os.Remove(segments), "unblocking the segment files")
+		unblock() // for the reload
+		s.await(time.Second, "the next broker is loaded", func() bool { return c.tenure != nil && !c.tenure.retired() })
+		block()
+		well := func() bool { return c.trouble() == "" }
+		s.require(!s.runUntil(stallLimit, well), "CL29: the reload has made the member look well")
+		unblock()
+		s.checkNoError(os.Mkdir(segments, 0o700), "restoring the directory")
+		s.await(2*time.Second, "the member is well", well)
 		leader.flushesFail = false
-		next := s.awaitLeader(leader)
-		s.awaitAgreement()
-		s.runFor(2 * tickInterval)
-		s.require(strings.Contains(c.trouble(), "has failed"), "CL29: the reload has made the member look well")
-		for began := s.now; c.trouble() != ""; s.runFor(100 * time.Millisecond) {
-			s.require(s.now-began < time.Minute, "the member is still unfit")
-			s.mustPush(next)
-		}
 		s.require(slices.Contains(followers, s.leader()), "CL29: the lead has come back")
 	})
 }
@@ -369,5 +373,27 @@ func TestScriptedMemberThatReleasesItsFilesIsNoLongerFullCL32(t *testing.T) {
 		s.runFor(2 * tickInterval)
 		c.running[jobCleanup] = false
 		s.runFor(2 * tickInterval)
+	})
+}
+
+func TestScriptedFailureOfAnEarlierBrokerEndsWithNothingToFlushCL29(t *testing.T) {
+	script(t, func(s *sim, _ *simMember, followers []*simMember) {
+		c := followers[0].process.core
+		c.do(func() {
+			c.fitness.failure = engine.JobFailure{Job: "flush", Error: "an input/output error"}
+			c.tenure.stream.retire()
+		})
+		s.await(2*time.Second, "the member is well", func() bool { return c.trouble() == "" })
+	})
+}
+
+func TestScriptedFullLeaderRefusesNoPushWhileItHandsOverCL29(t *testing.T) {
+	script(t, func(s *sim, leader *simMember, _ []*simMember) {
+		s.runFor(time.Second)
+		leader.diskFull, leader.reserveLeft = true, 3<<30
+		for began := s.now; leader.serving() != nil; s.runFor(10 * time.Millisecond) {
+			s.require(s.now-began < stallLimit/2, "CL29: the member still leads")
+			s.mustPush(leader)
+		}
 	})
 }

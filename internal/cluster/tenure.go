@@ -19,6 +19,8 @@ type tenure struct {
 	moved   queend.LSN // the last record of its takeover
 	serving bool       // it takes requests
 
+	knowsFailure bool // see fitness.noteFailure
+
 	inFlight []queend.LSN // the last record of each entry that is proposed and not yet committed
 	round    []byte       // the id of the last ReadIndex round
 }

@@ -65,8 +65,8 @@ var errPeerDiskFull = Refuse(CodeStorageFull,
 // DiskRefusal returns the error that tells a client why the gate is closed and what opens it, or nil
 // if it is open.
 func (e *Engine) DiskRefusal() error {
-	switch {
-	case e.disk.full.Load():
+	switch g := &e.disk; {
+	case g.full.Load() && (e.Replica == nil || !e.Replica.SuccessorReady.Load() || g.free.Load() < g.floor.Load()/2):
 		return e.ownDiskRefusal()
 	case e.Replica != nil && e.Replica.PeerDiskFull.Load():
 		return errPeerDiskFull

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"errors"
+	"slices"
 	"sync"
 )
 
@@ -45,7 +46,6 @@ type jobTable struct {
 	mu       sync.Mutex
 	failures [jobCount]uint64
 	last     [jobCount]error
-	tried    [jobCount]bool
 }
 
 // Report records the outcome of one attempt at a job. Work that was
@@ -57,7 +57,6 @@ func (e *Engine) Report(j Job, err error) {
 	t := &e.Jobs
 	t.mu.Lock()
 	before := t.last[j]
-	t.tried[j] = true
 	if t.last[j] = err; err != nil {
 		t.failures[j]++
 	}
@@ -80,20 +79,23 @@ func (t *jobTable) Failing(j Job) bool {
 // JobFailure names a job whose last attempt has failed. The zero value means that there is none.
 type JobFailure struct{ Job, Error string }
 
-// StorageFailure returns the failure of a flush or a checkpoint, without which memory or the log would
-// grow. An earlier broker's failure stands until this one has tried that job.
-func (t *jobTable) StorageFailure(earlier JobFailure) (standing JobFailure) {
+// StorageFailure returns the failure of a flush or a checkpoint, without which memory or the log would grow.
+func (t *jobTable) StorageFailure() JobFailure {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, j := range [...]Job{JobFlush, JobCheckpoint} {
 		if err := t.last[j]; err != nil {
 			return JobFailure{jobNames[j], err.Error()}
 		}
-		if earlier.Job == jobNames[j] && !t.tried[j] {
-			standing = earlier
-		}
 	}
-	return standing
+	return JobFailure{}
+}
+
+// Recall takes over the failure of an earlier broker, so that the job is tried again soon.
+func (t *jobTable) Recall(f JobFailure) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.last[slices.Index(jobNames[:], f.Job)] = errors.New(f.Error)
 }
 
 // Statuses lists every job, including those that never failed.

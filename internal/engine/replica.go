@@ -22,6 +22,8 @@ type Replica struct {
 	MaxFormat atomic.Int32
 	// PeerDiskFull closes the disk gate for the sake of another member.
 	PeerDiskFull atomic.Bool
+	// SuccessorReady keeps the gate of the own disk open for half of its reserve.
+	SuccessorReady atomic.Bool
 	// Wall replaces Config.Wall, because the clocks of the majority count (CL15). nil: unknown.
 	Wall atomic.Pointer[WallRange]
 

@@ -76,7 +76,7 @@ func (l *Log) Vouch() error {
 	return l.markEnd(false)
 }
 
-// openEndMark weighs the proof that the last process has left, and durably removes it, since this one may
+// openEndMark weighs the mark that the last process has left. It durably replaces it, since this process may
 // append more.
 func (l *Log) openEndMark() (err error) {
 	if l.end, err = os.OpenFile(filepath.Join(l.dir, endName), os.O_RDWR|os.O_CREATE, 0o600); err != nil {
@@ -87,16 +87,18 @@ func (l *Log) openEndMark() (err error) {
 	if err := errors.Join(readErr, statErr); err != nil {
 		return err
 	}
-	// No log has this entry. An empty file would give up its block, which a full disk might not return.
-	blank := EndMark{Index: math.MaxUint64, Boot: l.machine.Boot}.encode()
-	_, err = l.end.WriteAt(blank, 0)
-	if err := errors.Join(err, l.end.Truncate(int64(len(blank))), l.end.Sync()); err != nil {
-		return err
-	}
+	next := EndMark{Index: math.MaxUint64, Boot: l.machine.Boot} // no log has this entry
 	if m, err := decodeEndMark(data); err == nil && changedAt.Sub(time.UnixMicro(m.WrittenAt)) < stampDelay && l.proves(m) {
-		return l.Vouch()
+		l.whole.Store(true)
+		next = l.endMark(false)
 	}
-	return nil
+	// The file is never empty, because a full disk might not give its block back.
+	text := next.encode()
+	_, err = l.end.WriteAt(text, 0)
+	if err == nil && len(data) > len(text) {
+		err = l.end.Truncate(int64(len(text)))
+	}
+	return errors.Join(err, l.end.Sync())
 }
 
 // proves reports whether a mark is the latest, and the log has its entry.
@@ -111,16 +113,20 @@ func (l *Log) proves(m EndMark) bool {
 	return m.Boot != "" && m.Boot == l.machine.Boot
 }
 
+func (l *Log) endMark(closed bool) EndMark {
+	writtenAt := l.machine.Now().UnixMicro()
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	c := l.contents
+	return EndMark{Index: c.last, Term: c.at(c.last).term, WrittenAt: writtenAt, Closed: closed, Boot: l.machine.Boot}
+}
+
 // markEnd writes the mark of a whole log. The caller holds appending.
 func (l *Log) markEnd(closed bool) error {
 	if !l.Whole() {
 		return nil
 	}
-	l.mu.RLock()
-	m := EndMark{Index: l.contents.last, Term: l.contents.at(l.contents.last).term, Closed: closed, Boot: l.machine.Boot}
-	l.mu.RUnlock()
-	m.WrittenAt = l.machine.Now().UnixMicro()
-	if _, err := l.end.WriteAt(m.encode(), 0); err != nil {
+	if _, err := l.end.WriteAt(l.endMark(closed).encode(), 0); err != nil {
 		return fmt.Errorf("mark the end of the Raft log: %w", err)
 	}
 	return nil
