@@ -139,6 +139,9 @@ func boundedTimeout(d time.Duration) time.Duration {
 // Attach gives the server its broker, which enables the routes that need one.
 func (s *Server) Attach(b *broker.Broker) { s.core.Broker.Store(b) }
 
+// Await tells clients what the start is waiting for, until Attach or ServeMember is called.
+func (s *Server) Await(what string) { s.core.Awaited.Store(&what) }
+
 // Member is a running member of a cluster, as the queend program provides it.
 type Member = httpx.Node
 

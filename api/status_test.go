@@ -100,6 +100,9 @@ func TestHealthSaysWhatIsUp(t *testing.T) {
 	is(t, page, "status", "healthy", "database", "connected", "version", "1.2.3", "fsync", "always", "encryption", "off")
 	keys(t, at(t, page, "disk"), "usedPct full")
 	is(t, serveWithout(t).ask(503, "GET", "/health", ""), "status", "unhealthy", "database", "disconnected", "progress", "reading the data directory")
+	waiting := serveWithout(t)
+	waiting.server.Await("a name")
+	is(t, waiting.ask(503, "GET", "/health", ""), "progress", "waiting for a name")
 }
 
 func TestAnalyticsPagesHaveTheirShapes(t *testing.T) {

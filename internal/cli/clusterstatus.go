@@ -50,8 +50,11 @@ func (c *console) printCluster(view *client.Cluster) {
 		c.printf("a single node, not a member of a cluster\n")
 		return
 	}
-	c.printf("%s\n", paragraph(c.width, "", fmt.Sprintf("cluster %s, version %d, term %d, %s, %s",
-		orDash(view.ID), view.Version, view.Term, count(view.Voters, "voter"), describeSpare(view.Spare))))
+	summary := fmt.Sprintf("version %d, term %d, %s, %s", view.Version, view.Term, count(view.Voters, "voter"), describeSpare(view.Spare))
+	if view.Voters == 0 {
+		summary = "of which this member knows no other yet: ask another"
+	}
+	c.printf("%s\n", paragraph(c.width, "", fmt.Sprintf("cluster %s, %s", orDash(view.ID), summary)))
 	t := c.newTable(memberColumns)
 	for _, m := range view.Members {
 		role := "follower"

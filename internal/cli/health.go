@@ -51,7 +51,7 @@ stays 0 as long as a write through it could commit.`)
 			printJSON(c.stdout, reply)
 		} else {
 			c.printf("%s\n", escape(status))
-			if reason, ok := reply["reason"].(string); ok {
+			if reason, ok := cmp.Or(reply["reason"], reply["progress"]).(string); ok {
 				cmd.note("%s", reason)
 			}
 			for _, member := range []string{"encryptionError", "failing", "damaged"} {
@@ -96,6 +96,9 @@ func memberProblems(reply map[string]any) (lines []string) {
 			name += " at " + m.Address
 		}
 		lines = append(lines, name+": "+m.Problem)
+	}
+	if health.Raft.Spare < 0 && len(health.Raft.Problems) == 1 { // a member that joins knows only itself
+		return lines
 	}
 	return append(lines, "the cluster: "+describeSpare(health.Raft.Spare))
 }

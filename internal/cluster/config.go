@@ -30,6 +30,8 @@ type Config struct {
 	AllowFewerVoters bool
 	// Settings are only compared with those of the other members.
 	Settings Settings
+	// OnWait, if set, is told what Start is waiting for.
+	OnWait func(what string)
 
 	machine *raftlog.Machine // nil for a member that does not run
 }

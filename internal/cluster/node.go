@@ -57,7 +57,7 @@ func startWithin(c Config, limit time.Duration) (*Node, error) {
 	}
 	id, deadline := n.core.whoAmI(), time.Now().Add(limit)
 	var listener net.Listener
-	err = awaitAddress(n.core.logger, deadline, c.listenMayMend, func() (err error) {
+	err = c.awaitAddress(deadline, c.listenMayMend, func() (err error) {
 		listener, err = c.listen(id)
 		return err
 	})
@@ -72,7 +72,7 @@ func startWithin(c Config, limit time.Duration) (*Node, error) {
 	})
 	// The address must lead to this process, so that a copy of the directory cannot vote a second time (CL20).
 	mayMend := func(err error) bool { return c.probeMayMend(id, err) }
-	err = awaitAddress(n.core.logger, deadline, mayMend, func() error { return n.transport.ReachesItself(n.ctx) })
+	err = c.awaitAddress(deadline, mayMend, func() error { return n.transport.ReachesItself(n.ctx) })
 	if err != nil {
 		return nil, errors.Join(addressError(id, err), n.Close(context.Background()))
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net"
 	"regexp"
 	"syscall"
@@ -28,7 +27,7 @@ var localPort = regexp.MustCompile(`:\d+->`)
 
 // awaitAddress repeats attempt until it succeeds or the deadline has passed, and logs each cause of
 // failure once. An error that cannot mend itself ends it at once, and is returned as an ErrSetup.
-func awaitAddress(logger *slog.Logger, deadline time.Time, mayMend func(error) bool, attempt func() error) error {
+func (c *Config) awaitAddress(deadline time.Time, mayMend func(error) bool, attempt func() error) error {
 	logged := map[string]bool{}
 	for {
 		err := attempt()
@@ -42,7 +41,10 @@ func awaitAddress(logger *slog.Logger, deadline time.Time, mayMend func(error) b
 		}
 		if cause := localPort.ReplaceAllString(err.Error(), "->"); !logged[cause] {
 			logged[cause] = true
-			logger.Warn("cluster: this member is waiting for its own address", "error", err)
+			c.logger().Warn("cluster: this member is waiting for its own address", "error", err)
+			if c.OnWait != nil {
+				c.OnWait("its own address; its log says why")
+			}
 		}
 		time.Sleep(addressPause)
 	}

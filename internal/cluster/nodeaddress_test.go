@@ -93,12 +93,16 @@ func TestEachCauseOfAWaitForTheAddressIsLoggedOnce(t *testing.T) {
 		return &net.DNSError{Name: "one.test", Err: fmt.Sprintf("read udp 127.0.0.1:%d->127.0.0.1:53: connection refused", port)}
 	}
 	results := []error{lookup(40001), &net.DNSError{Name: "one.test", Err: "no such host"}, lookup(40002), nil}
-	err := awaitAddress(slog.New(slog.NewTextHandler(&logged, nil)), time.Now().Add(patience), new(Config).listenMayMend, func() (err error) {
+	awaited := ""
+	c := Config{OnWait: func(what string) { awaited = what }}
+	c.Broker.Log = slog.New(slog.NewTextHandler(&logged, nil))
+	err := c.awaitAddress(time.Now().Add(patience), c.listenMayMend, func() (err error) {
 		err, results = results[0], results[1:]
 		return err
 	})
 	assert.NilError(t, err)
 	assert.Equal(t, strings.Count(logged.String(), "\n"), 2, logged.String())
+	assert.Assert(t, strings.Contains(awaited, "its own address"), awaited)
 }
 
 func occupy(t *testing.T) net.Listener {

@@ -232,3 +232,15 @@ func assertBackupHolds(t *testing.T, b *broker.Broker, config broker.Config, n i
 		assert.Equal(t, string(got[i].Payload), fmt.Sprint(i))
 	}
 }
+
+func TestTheSizeOfACopyIncludesTheMessagesThatAreOnlyInTheLog(t *testing.T) {
+	t.Parallel()
+	const size = 1 << 20
+	m, b := startAlone(t, func(*broker.Config) {})
+	item := broker.PushItem{Queue: "q", Payload: []byte(`"` + strings.Repeat("x", size) + `"`)}
+	_, err := b.Push(t.Context(), state.DefaultTenant, nil, []broker.PushItem{item})
+	assert.NilError(t, err)
+	m.stop()
+	need := MeasureCopy(m.config.Broker).Need
+	assert.Assert(t, size <= need && need < 2*size, need)
+}

@@ -78,7 +78,7 @@ func Run(c *config.Config, stderr io.Writer) int {
 		return startFailed(logger, err)
 	}
 	if membership != nil {
-		membership.APIAddress = ln.Addr().(*net.TCPAddr)
+		membership.APIAddress, membership.OnWait = ln.Addr().(*net.TCPAddr), server.Await
 	}
 	if ln, err = wrapTLS(c, ln, logger); err != nil {
 		return startFailed(logger, err)

@@ -64,12 +64,20 @@ func WithBroker(handler func(*Request), required bool) func(*Request) {
 			r.Broker = r.Server.Broker.Load()
 			if r.Broker == nil && required {
 				r.SetHeader("Retry-After", "1")
-				r.fail(fasthttp.StatusServiceUnavailable, string(broker.CodeRetry), "starting: the data directory is being read")
+				r.fail(fasthttp.StatusServiceUnavailable, string(broker.CodeRetry), "starting: "+r.Server.Progress("the data directory is being read"))
 				return
 			}
 		}
 		r.serve(handler)
 	}
+}
+
+// Progress describes a start that has not ended. reading is the usual description.
+func (s *Server) Progress(reading string) string {
+	if what := s.Awaited.Load(); what != nil && s.Member.Load() == nil {
+		return "waiting for " + *what
+	}
+	return reading
 }
 
 // serve runs a handler with the broker that the request has been given.

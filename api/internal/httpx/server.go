@@ -54,6 +54,8 @@ type Server struct {
 	// One of Broker and Member is set once the data directory has been opened.
 	Broker atomic.Pointer[broker.Broker]
 	Member atomic.Pointer[Member]
+	// Awaited is what the start waits for until then, if that is not the directory.
+	Awaited atomic.Pointer[string]
 
 	Port    atomic.Int32 // on which clients connect
 	Closing atomic.Bool  // every response now closes its connection

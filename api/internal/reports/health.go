@@ -36,7 +36,7 @@ func Health(r *httpx.Request) {
 		dst = append(dst, `{"status":"`+word+`","database":"`+database+`","engine":"queend"`...)
 		dst = httpx.AppendText(dst, "version", r.Server.Version)
 		if r.Broker == nil {
-			dst = httpx.AppendText(dst, "progress", "reading the data directory")
+			dst = httpx.AppendText(dst, "progress", r.Server.Progress("reading the data directory"))
 		} else {
 			dst = appendStorage(httpx.AppendText(dst, "fsync", r.Server.Fsync), &h)
 			dst = appendClock(dst, r.Clock().Status())

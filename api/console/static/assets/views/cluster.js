@@ -26,7 +26,7 @@ const singleNode = () => card('Members', null, empty('This broker is a single no
 const summary = ({ leaderId, term, voters, spare, clusterId, clusterVersion, members }) => figures([
   { label: 'Leader', value: leaderId ?? 'none', note: `term ${term}` },
   { label: 'Voters', value: voters, note: `${members.filter((m) => m.role === 'voter' && m.reachable).length} reachable` },
-  { label: 'May still fail', value: spare < 0 ? 'no majority' : spare },
+  { label: 'May still fail', value: spare >= 0 ? spare : voters ? 'no majority' : 'not known yet' },
   { label: 'Cluster version', value: clusterVersion || NONE, note: clusterId && code(clusterId) },
 ]);
 
