@@ -118,7 +118,7 @@ func (s *memberSetup) isInCluster(caller *http.Client, own, address string) (boo
 		return false, err
 	}
 	u.Host = net.JoinHostPort(host, u.Port())
-	health, err := s.c.getHealth(caller, u.String())
+	health, err := s.c.getHealth(caller, u.String(), "")
 	if err != nil {
 		return false, err
 	}

@@ -32,12 +32,15 @@ stays 0 as long as a write through it could commit.`)
 	return cmd.action(0, 0, func() int {
 		env, caller := config.NewEnvironment(c.environ), &http.Client{Timeout: timeout}
 		base := cmp.Or(config.CleanValue(url), env.Get("QUEEND_URL"))
-		if base == "" {
+		token := "" // with tokens on, only a caller with one is told the members' problems
+		if base != "" {
+			token, _ = c.token("") //nolint:errcheck // the check works without one
+		} else {
 			// The certificate is for the broker's public name, not for this address.
 			// Nothing secret is sent, and no proxy is used.
 			base, caller.Transport = config.LocalURL(env), &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
 		}
-		health, err := c.getHealth(caller, base)
+		health, err := c.getHealth(caller, base, token)
 		if err != nil {
 			cmd.note("%v", err)
 			return exit.Failure
@@ -82,8 +85,9 @@ stays 0 as long as a write through it could commit.`)
 func memberProblems(reply map[string]any) (lines []string) {
 	var health struct {
 		Raft struct {
-			Spare    int
-			Problems []client.ClusterMember
+			Spare        int
+			StorageReady bool
+			Problems     []client.ClusterMember
 		}
 	}
 	text, err := json.Marshal(reply)
@@ -97,14 +101,14 @@ func memberProblems(reply map[string]any) (lines []string) {
 		}
 		lines = append(lines, name+": "+m.Problem)
 	}
-	if health.Raft.Spare < 0 && len(health.Raft.Problems) == 1 { // a member that joins knows only itself
+	if !health.Raft.StorageReady && len(lines) == 1 { // a member that joins knows only itself
 		return lines
 	}
 	return append(lines, "the cluster: "+describeSpare(health.Raft.Spare))
 }
 
-func (c *console) getHealth(caller *http.Client, base string) (client.Health, error) {
-	remote, err := c.openClient(base, "", caller)
+func (c *console) getHealth(caller *http.Client, base, token string) (client.Health, error) {
+	remote, err := c.openClient(base, token, caller)
 	if err != nil {
 		return client.Health{}, err
 	}

@@ -69,12 +69,14 @@ type writeTimes [8]time.Duration
 
 func (w *writeTimes) add(took time.Duration) {
 	copy(w[1:], w[:])
-	w[0] = took
+	w[0] = max(took, time.Nanosecond) // 0 is for no write
 }
 
-// mean returns the mean of all but the longest n.
+// mean returns the mean of all but the longest n, or 0 while there have been too few writes.
 func (w writeTimes) mean(n int) (sum time.Duration) {
-	slices.Sort(w[:])
+	if slices.Sort(w[:]); w[0] == 0 {
+		return 0
+	}
 	for _, took := range w[:len(w)-n] {
 		sum += took
 	}

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"slices"
 	"testing"
 	"time"
@@ -184,6 +185,11 @@ func (p *simProcess) checkClaims(m *raftpb.Message) {
 	if m.GetType() == raftpb.MsgAppResp && !m.GetReject() && p.core.disk.vote.Term == m.GetTerm() { // a later leader may cut the log
 		last, _ := p.core.durableEnd()
 		p.sim.check(m.GetIndex() <= last, "CL3: %v acknowledges entry %d, but its disk ends with %d", p, m.GetIndex(), last)
+		if leader := p.sim.causes.cores[m.GetTo()]; leader.term == m.GetTerm() && m.GetIndex() > leader.disk.log.Base().Index {
+			// An entry that the leader has not stored yet is of its own term.
+			has, want := p.core.termAt(m.GetIndex()), cmp.Or(leader.termAt(m.GetIndex()), leader.term)
+			p.sim.check(has == 0 || has == want, "CL3: %v acknowledges entry %d of term %d, but its disk has term %d", p, m.GetIndex(), want, has)
+		}
 	}
 }
 

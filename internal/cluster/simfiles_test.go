@@ -31,7 +31,7 @@ func (p *simProcess) checkFiles() {
 	s, dir := p.sim, datadir.Dir{Path: p.core.disk.replica}
 	p.seen.filesChanged = false
 	var journalEnd journal.Position
-	_, err := log.Scan(dir.Journal(), func(g log.Group) error {
+	scanned, err := log.Scan(dir.Journal(), func(g log.Group) error {
 		for at, raw := range g.Records() {
 			tag, _, err := journal.Decode(raw)
 			if journalEnd = at; err != nil {
@@ -42,6 +42,7 @@ func (p *simProcess) checkFiles() {
 		return nil
 	})
 	s.checkNoError(err, "reading the storage journal")
+	journalEnd = max(journalEnd, max(scanned.First, 1)-1) // an empty one begins after its position
 
 	found, err := checkpoint.FindChains(dir.Checkpoints())
 	if !s.checkNoError(err, "reading the checkpoints") {
@@ -51,7 +52,7 @@ func (p *simProcess) checkFiles() {
 	for _, chain := range found.Chains {
 		newest := chain.Newest()
 		s.check(newest.Durable <= s.causes.lsn, "CL10: %v has named a checkpoint before record %d is committed", p, newest.Durable)
-		s.check(journalEnd == 0 || newest.Serial <= uint64(journalEnd), "CL10: %v has named a checkpoint before its cut is in the journal", p)
+		s.check(newest.Serial <= uint64(journalEnd), "CL10: %v has named a checkpoint before its cut is in the journal", p)
 		if first := s.causes.locked; first != 0 && newest.LSN >= first {
 			format, err := datadir.ReadFormat(dir.Path)
 			s.check(err == nil && format >= state.FormatKeyed, "CL25: %v has a checkpoint with a lock, but format %d (%v)", p, format, err)

@@ -43,6 +43,14 @@ func TestScriptedFullFollowerIsSparedWhileTheOthersAreAMajorityCL28(t *testing.T
 	})
 }
 
+// measureDisks makes enough writes for each member to know how quick its disk is.
+func (s *sim) measureDisks(leader *simMember) {
+	for range len(writeTimes{}) {
+		s.mustPush(leader)
+		s.runFor(10 * time.Millisecond)
+	}
+}
+
 func TestScriptedUnfitLeaderHandsOverCL29(t *testing.T) {
 	for name, afflict := range map[string]func(*simMember){
 		"full":      func(m *simMember) { m.diskFull = true },
@@ -58,6 +66,7 @@ func TestScriptedUnfitLeaderHandsOverCL29(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			script(t, func(s *sim, leader *simMember, _ []*simMember) {
+				s.measureDisks(leader)
 				afflict(leader)
 				for began := s.now; s.leader() == leader; s.runFor(10 * time.Millisecond) {
 					s.require(s.now-began < stallLimit/2, "CL29: the member still leads")
@@ -86,6 +95,13 @@ func TestScriptedLeadStaysIfAllHaveTheSameTroubleCL29(t *testing.T) {
 					s.pushTo(leader)
 					s.require(leader.serving() == first, "CL29: the leader has handed over")
 				}
+				restarted := s.others(leader)[0] // it knows little of its disk
+				restarted.stop()
+				restarted.start()
+				s.runFor(2 * time.Second)
+				s.pushTo(leader)
+				s.runFor(stallLimit)
+				s.require(leader.serving() == first, "CL29: the leader has handed over to a member that has restarted")
 			})
 		})
 	}
@@ -312,6 +328,7 @@ func TestScriptedLargeEntryIsEncodedByAJobCL30(t *testing.T) {
 
 func TestScriptedLeaderWithEveryOtherWriteSlowHandsOverCL29(t *testing.T) {
 	script(t, func(s *sim, leader *simMember, _ []*simMember) {
+		s.measureDisks(leader)
 		for i := range len(writeTimes{}) {
 			if leader.writeDelay = time.Duration(i%2) * time.Second; leader.serving() != nil {
 				s.pushTo(leader)
@@ -373,6 +390,7 @@ func TestScriptedMemberThatReleasesItsFilesIsNoLongerFullCL32(t *testing.T) {
 		s.runFor(2 * tickInterval)
 		c.running[jobCleanup] = false
 		s.runFor(2 * tickInterval)
+		s.require(c.tenure == nil && !c.fitness.full, "CL32: the member still counts as full, so it gets no snapshot")
 	})
 }
 

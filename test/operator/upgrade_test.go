@@ -51,7 +51,9 @@ func TestCL25_ARollingUpgradeCanBeUndoneUntilTheVersionIsRaised(t *testing.T) {
 	restart(third, next)
 	lead(first)
 	third.Kill()
-	c.await("the leader misses it", func() bool { return c.view(first).Spare == 0 })
+	c.await("the leader misses it", func() bool {
+		return slices.ContainsFunc(c.view(first).Members, func(m client.ClusterMember) bool { return !m.Reachable })
+	})
 	c.run(second, 1, "cannot be reached", "cluster", "upgrade")
 	c.must(c.Start())
 	c.await("the leader hears all", func() bool { return c.view(first).Spare == 1 })
