@@ -53,15 +53,18 @@ func TestHealthSaysThatTheDiskGateRefusesPushes(t *testing.T) {
 }
 
 func TestHealthNamesTheMembersThatAreDeadOrSick(t *testing.T) {
-	const raft = `"raft":{"spare":0,"problems":[{"nodeId":281474976710655,"raftAddr":"b:1","problem":"it cannot be reached"}]}}`
+	const raft = `"raft":{"storageReady":true,"spare":0,"problems":[{"nodeId":281474976710655,"raftAddr":"b:1","problem":"it cannot be reached"}]}}`
 	for _, c := range []struct {
 		status, code  int
 		word, printed string
 	}{{200, exit.OK, "healthy", "degraded\n"}, {503, exit.Failure, "settling", "settling\n"}} {
-		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if got := r.Header.Get("Authorization"); got != "Bearer a.b.c" {
+				t.Errorf("the request has the token %q", got)
+			}
 			http.Error(w, `{"status":"`+c.word+`",`+raft, c.status)
 		}))
-		code, out, said := start(t, nil, "health", "-url", server.URL)
+		code, out, said := start(t, []string{"QUEEND_TOKEN=a.b.c"}, "health", "-url", server.URL)
 		if code != c.code || out != c.printed || !strings.Contains(said, "0 more may fail") ||
 			!strings.Contains(said, "member 281474976710655 at b:1: it cannot be reached") {
 			t.Errorf("%+v: exit %d, %q, %q", c, code, out, said)

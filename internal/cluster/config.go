@@ -9,6 +9,7 @@ import (
 	"queend/broker"
 	"queend/internal/member"
 	"queend/internal/peer"
+	"queend/internal/platform"
 	"queend/internal/raftlog"
 )
 
@@ -33,7 +34,7 @@ type Config struct {
 	// OnWait, if set, is told what Start is waiting for.
 	OnWait func(what string)
 
-	machine *raftlog.Machine // nil for a member that does not run
+	simulated *raftlog.Machine // in place of this one
 }
 
 // ErrSetup is wrapped by the errors that an operator must resolve by changing a setting, a command
@@ -70,4 +71,11 @@ func (c *Config) logger() *slog.Logger {
 		return slog.New(slog.DiscardHandler)
 	}
 	return c.Broker.Log
+}
+
+func (c *Config) machine() raftlog.Machine {
+	if c.simulated != nil {
+		return *c.simulated
+	}
+	return raftlog.Machine{Boot: platform.BootID(), Now: time.Now, ChangedAt: platform.ChangedAt}
 }

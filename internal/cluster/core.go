@@ -125,6 +125,9 @@ func openCore(config Config, h host) (_ *core, err error) {
 	if err := c.dir.RemoveReplaced(c.disk.replica); err != nil {
 		return nil, err
 	}
+	if err := c.disk.log.KeepEndMark(config.machine()); err != nil {
+		return nil, err
+	}
 	c.raft, err = raft.NewRawNode(&raft.Config{
 		ID: c.self, Storage: storage{c}, Applied: c.applied, ElectionTick: electionTicks, HeartbeatTick: heartbeatTicks,
 		MaxSizePerMsg: messageBytes, MaxCommittedSizePerReady: inflightBytes, MaxInflightMsgs: inflightMessages, MaxInflightBytes: inflightBytes,

@@ -14,8 +14,6 @@ import (
 	"queend"
 	"queend/broker"
 	"queend/internal/peer"
-	"queend/internal/platform"
-	"queend/internal/raftlog"
 	"queend/internal/transfer"
 	"queend/log"
 )
@@ -47,7 +45,6 @@ func startWithin(c Config, limit time.Duration) (*Node, error) {
 		return nil, fmt.Errorf("%w: a member needs QUEEN_FSYNC=always, because one that forgets what it has acknowledged "+
 			"can make the whole cluster lose it: remove the setting", ErrSetup)
 	}
-	c.machine = &raftlog.Machine{Boot: platform.BootID(), Now: time.Now, ChangedAt: platform.ChangedAt}
 	n := &Node{started: make(chan struct{}), snapshotPace: transfer.NewLimiter(snapshotRate)}
 	var err error
 	if n.core, err = n.openOnceUnlocked(c, min(limit, lockTimeout)); errors.Is(err, broker.ErrDamaged) {

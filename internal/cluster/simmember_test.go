@@ -77,7 +77,7 @@ func (m *simMember) config(p *simProcess) Config {
 	if m.sim.scripted {
 		historyDays = 0
 	}
-	machine := &raftlog.Machine{
+	machine := raftlog.Machine{
 		Boot: fmt.Sprint(m.boots), Now: func() time.Time {
 			p.checkTermOfLog()
 			return time.Time{}
@@ -89,7 +89,7 @@ func (m *simMember) config(p *simProcess) Config {
 			return at, nil
 		},
 	}
-	return Config{machine: machine, Wall: m.wall, MaxClockSkew: simMargin, Broker: broker.Config{
+	return Config{simulated: &machine, Wall: m.wall, MaxClockSkew: simMargin, Broker: broker.Config{
 		Dir: m.dir, Manual: true, Sync: log.SyncNever, LogWriter: log.WriterTidwall, DefaultMode: "all", EncryptionKey: m.key,
 		TailBytes: 6 << 10, CheckpointBytes: 4 << 10 << m.sim.random.IntN(3), LogSegmentBytes: 16 << 10, DedupCacheBytes: 1 << 20, SealAgeSeconds: 8,
 		CheckpointSeconds: 1 + m.sim.random.Int64N(5),

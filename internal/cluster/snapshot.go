@@ -270,6 +270,9 @@ func (c *core) installSnapshot() (*raftlog.Log, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := log.KeepEndMark(c.config.machine()); err != nil {
+		return nil, errors.Join(err, log.Close())
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	d := &c.disk

@@ -71,7 +71,7 @@ func (c *core) openLog(replica string) (*raftlog.Log, error) {
 	b := &c.config.Broker
 	config := raftlog.Config{
 		Dir: member.RaftLog(replica), Quarantine: filepath.Join(replica, "quarantine"), Writer: b.LogWriter, Sync: b.Sync,
-		SegmentBytes: b.LogSegmentBytes, Machine: c.config.machine, Now: func() time.Time { return time.UnixMicro(b.Now()) },
+		SegmentBytes: b.LogSegmentBytes, Now: func() time.Time { return time.UnixMicro(b.Now()) },
 		OnSpare: func(err error) {
 			if err != nil {
 				c.logger.Warn("cluster: log files cannot be preallocated, so commits are slower", "error", err)

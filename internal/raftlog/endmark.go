@@ -64,11 +64,11 @@ func decodeEndMark(data []byte) (EndMark, error) {
 	}, nil
 }
 
-// Whole reports whether the log is known to have every entry that it has ever confirmed: Open has found
-// proof of that, or Vouch has been called.
+// Whole reports whether the log is known to have every entry that it has ever confirmed: KeepEndMark has
+// found proof of that, or Vouch has been called.
 func (l *Log) Whole() bool { return l.whole.Load() }
 
-// Vouch declares the log whole, and keeps proof of that from now on. It needs Config.Machine.
+// Vouch declares the log whole, and keeps proof of that from now on. It must follow KeepEndMark.
 func (l *Log) Vouch() error {
 	l.appending.Lock()
 	defer l.appending.Unlock()
@@ -76,9 +76,10 @@ func (l *Log) Vouch() error {
 	return l.markEnd(false)
 }
 
-// openEndMark weighs the mark that the last process has left. It durably replaces it, since this process may
-// append more.
-func (l *Log) openEndMark() (err error) {
+// KeepEndMark weighs the mark that the last process has left, and durably replaces it. It must precede the
+// first Append. It is no part of Open, so that a start which is refused changes nothing.
+func (l *Log) KeepEndMark(machine Machine) (err error) {
+	l.machine = machine
 	if l.end, err = os.OpenFile(filepath.Join(l.dir, endName), os.O_RDWR|os.O_CREATE, 0o600); err != nil {
 		return err
 	}

@@ -11,24 +11,33 @@ import (
 	"queend/internal/platform"
 )
 
+// placed is a log on a machine.
+type placed struct {
+	Config
+	Machine Machine
+}
+
+func (p placed) open(t *testing.T) *Log {
+	l := opened(t, p.Config)
+	assert.NilError(t, l.KeepEndMark(p.Machine))
+	return l
+}
+
 // marked returns a whole log with three entries, which is still open.
-func marked(t *testing.T) (Config, *Log) {
-	c := created(t, Base{})
-	c.Machine = &Machine{Boot: "first", Now: time.Now, ChangedAt: platform.ChangedAt}
-	l := opened(t, c)
+func marked(t *testing.T) (placed, *Log) {
+	c := placed{created(t, Base{}), Machine{Boot: "first", Now: time.Now, ChangedAt: platform.ChangedAt}}
+	l := c.open(t)
 	assert.Assert(t, !l.Whole())
 	assert.NilError(t, l.Vouch())
 	assert.NilError(t, l.Append(run(1, 3, 1), 0))
 	return c, l
 }
 
-// image returns the configuration of a log as it is now on disk, on the same machine. Its files count as
-// unchanged.
-func image(t *testing.T, c Config) Config {
-	from, machine, now := c.Dir, *c.Machine, time.Now()
-	machine.Now = func() time.Time { return now }
-	machine.ChangedAt = func(*os.File) (time.Time, error) { return time.Time{}, nil }
-	c.Dir, c.Machine = filepath.Join(t.TempDir(), "raft"), &machine
+// image returns a copy of a log as it is now on disk. Its files count as unchanged.
+func image(t *testing.T, c placed) placed {
+	from := c.Dir
+	c.Dir = filepath.Join(t.TempDir(), "raft")
+	c.Machine.ChangedAt = func(*os.File) (time.Time, error) { return time.Time{}, nil }
 	assert.NilError(t, os.CopyFS(c.Dir, os.DirFS(from)))
 	return c
 }
@@ -38,7 +47,7 @@ func TestEndMarkOfAnOpenLogCountsUntilTheMachineRestarts(t *testing.T) { // CL23
 		c, _ := marked(t)
 		c = image(t, c)
 		c.Machine.Boot = boot
-		assert.Equal(t, opened(t, c).Whole(), want, boot)
+		assert.Equal(t, c.open(t).Whole(), want, boot)
 	}
 }
 
@@ -47,10 +56,10 @@ func TestEndMarkOfAClosedLogCountsOnce(t *testing.T) {
 	assert.NilError(t, l.Close())
 	c = image(t, c)
 	c.Machine.Boot = "another"
-	assert.Assert(t, opened(t, c).Whole())
+	assert.Assert(t, c.open(t).Whole())
 	c = image(t, c)
 	c.Machine.Boot = "a third"
-	assert.Assert(t, !opened(t, c).Whole())
+	assert.Assert(t, !c.open(t).Whole())
 }
 
 func TestEndMarkDoesNotCountForAnotherLog(t *testing.T) {
@@ -60,7 +69,7 @@ func TestEndMarkDoesNotCountForAnotherLog(t *testing.T) {
 			before := image(t, c)
 			assert.NilError(t, l.Append(run(next, next, 2), 0))
 			assert.NilError(t, os.Rename(filepath.Join(c.Dir, endName), filepath.Join(before.Dir, endName)))
-			assert.Assert(t, !opened(t, before).Whole())
+			assert.Assert(t, !before.open(t).Whole())
 		})
 	}
 }
@@ -68,20 +77,18 @@ func TestEndMarkDoesNotCountForAnotherLog(t *testing.T) {
 func TestEndMarkDoesNotCountAfterAProgramThatKeepsNone(t *testing.T) {
 	c, l := marked(t)
 	assert.NilError(t, l.Close())
-	older := c
-	older.Machine = nil
-	l = opened(t, older)
+	l = opened(t, c.Config)
 	assert.NilError(t, l.Append(run(4, 4, 1), 0))
 	assert.NilError(t, l.Close())
-	assert.Assert(t, !opened(t, image(t, c)).Whole())
+	assert.Assert(t, !image(t, c).open(t).Whole())
 }
 
 func TestEndMarkDoesNotCountInACopy(t *testing.T) {
 	c, l := marked(t)
-	c.Machine.Now = func() time.Time { return time.Now().Add(-time.Minute) }
+	l.machine.Now = func() time.Time { return time.Now().Add(-time.Minute) }
 	assert.NilError(t, l.Close())
 	c = image(t, c)
 	assert.NilError(t, os.Chtimes(filepath.Join(c.Dir, endName), time.Time{}, time.Now().Add(-time.Minute)))
 	c.Machine.ChangedAt = platform.ChangedAt
-	assert.Assert(t, !opened(t, c).Whole())
+	assert.Assert(t, !c.open(t).Whole())
 }

@@ -42,7 +42,6 @@ type Config struct {
 	CacheBytes                int64 // size limit of the cached entries; 0 means 32 MiB
 	Now                       func() time.Time
 	OnSpare                   func(error)
-	Machine                   *Machine // without it the log keeps no end mark
 }
 
 // Log is an open Raft log. It is safe for concurrent use, and the methods that only read never
@@ -54,7 +53,6 @@ type Log struct {
 	dir      string
 	wal      *log.Log
 	unrolled atomic.Int64 // bytes appended to the current generation
-	machine  *Machine
 	whole    atomic.Bool
 
 	compacting sync.Mutex // held by Compact
@@ -63,6 +61,7 @@ type Log struct {
 	slots     []slot     // reused by Append
 	buf       []byte     // reused by Append
 	end       *os.File   // the end mark, or nil
+	machine   Machine
 
 	mu       sync.RWMutex // never held during I/O
 	contents *contents    // only what is durable
@@ -116,7 +115,7 @@ func Open(c Config) (*Log, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open the Raft log: %w", err)
 	}
-	l := &Log{dir: c.Dir, machine: c.Machine, contents: newContents(base), cache: cache{limit: cmp.Or(c.CacheBytes, defaultCacheBytes)}}
+	l := &Log{dir: c.Dir, contents: newContents(base), cache: cache{limit: cmp.Or(c.CacheBytes, defaultCacheBytes)}}
 	l.wal, _, err = log.Open(log.Config{
 		Dir: filepath.Join(c.Dir, walName), Quarantine: c.Quarantine, Writer: c.Writer, Sync: c.Sync,
 		SegmentBytes: c.SegmentBytes, SparesAhead: c.SparesAhead, Now: c.Now, OnSpare: c.OnSpare,
@@ -125,11 +124,6 @@ func Open(c Config) (*Log, error) {
 	}, base.position, l.contents.replay)
 	if err != nil {
 		return nil, fmt.Errorf("open the Raft log: %w", fromLog(err))
-	}
-	if c.Machine != nil {
-		if err := l.openEndMark(); err != nil {
-			return nil, errors.Join(fmt.Errorf("open the Raft log: %w", err), l.Close())
-		}
 	}
 	return l, nil
 }
