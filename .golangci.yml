@@ -260,7 +260,7 @@ linters:
           files: ["!$test", "${base-path}/internal/cluster/*.go"]
           allow: [queend$, queend/log, queend/broker, queend/internal/datadir, queend/internal/raftlog,
             queend/internal/member, queend/internal/engine, queend/internal/store, queend/internal/peer,
-            queend/internal/transfer, queend/internal/platform]
+            queend/internal/transfer, queend/internal/platform, queend/internal/checkpoint, queend/internal/spool]
         api-jsonscan:
           <<: *layer
           files: ["!$test", "${base-path}/api/jsonscan/*.go"]
@@ -363,7 +363,7 @@ linters:
           allow: [queend$, queend/auth, queend/backup, queend/client, queend/broker, queend/internal/build,
             queend/internal/textfile, queend/internal/exit, queend/internal/config, queend/internal/server,
             queend/internal/demo, queend/internal/platform, queend/internal/crontab,
-            queend/internal/cluster, queend/internal/state, queend/internal/timer]
+            queend/internal/cluster, queend/internal/state, queend/internal/timer, queend/internal/fsck]
         cmd-queend:
           <<: *layer
           files: ["!$test", "${base-path}/cmd/queend/*.go"]
