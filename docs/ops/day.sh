@@ -62,6 +62,8 @@ until [ "$(cat vm/answered)" -gt $((before + 100)) ]; do sleep 0.1; done
 echo 'up again'
 
 # The consumers of "slow" fall behind. With its threshold lowered to a second, the alert fires.
+# The metric is that of one minute, so the push and the pop must not fall into two.
+while [ $(($(date +%s) % 60)) -ge 52 ]; do sleep 0.5; done
 as $writer push -id late slow '{"n":1}' >/dev/null
 sleep 1.2
 as $worker pop -group billing -mode all -ack slow >/dev/null
