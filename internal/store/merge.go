@@ -45,7 +45,10 @@ func (s *Store) MergeIfDue() (err error) {
 	}()
 	for range mergesPerRound {
 		var files []queend.FileID
-		space, _ := engine.MeasureDisk(&s.Config) //nolint:errcheck // CheckDisk reports it
+		space, unknown := engine.MeasureDisk(&s.Config)
+		if unknown != nil {
+			s.Report(engine.JobDiskCheck, unknown)
+		}
 		s.Locked(func() {
 			s.dropUnused()
 			files = s.chooseMerge(space)
