@@ -34,7 +34,10 @@ stays 0 as long as a write through it could commit.`)
 		base := cmp.Or(config.CleanValue(url), env.Get("QUEEND_URL"))
 		token := "" // with tokens on, only a caller with one is told the members' problems
 		if base != "" {
-			token, _ = c.token("") //nolint:errcheck // the check works without one
+			var err error
+			if token, err = c.token(""); err != nil {
+				cmd.note("asking without a token: %v", err)
+			}
 		} else {
 			// The certificate is for the broker's public name, not for this address.
 			// Nothing secret is sent, and no proxy is used.
@@ -101,7 +104,7 @@ func memberProblems(reply map[string]any) (lines []string) {
 		}
 		lines = append(lines, name+": "+m.Problem)
 	}
-	if !health.Raft.StorageReady && len(lines) == 1 { // a member that joins knows only itself
+	if !health.Raft.StorageReady && health.Raft.Spare < 0 && len(lines) == 1 { // a member that joins knows only itself
 		return lines
 	}
 	return append(lines, "the cluster: "+describeSpare(health.Raft.Spare))

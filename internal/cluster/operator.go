@@ -190,7 +190,7 @@ func (n *Node) SetVoters(ctx context.Context, ids []uint64) error {
 		if len(extra) == 0 {
 			return true, nil
 		}
-		// Dead and sick ones first, because removing a live one first could cost the majority.
+		// First those that store no entries in time, because removing another could cost the majority.
 		first := max(slices.IndexFunc(extra, func(id uint64) bool { return id != c.self && !c.helpsCommit(c.peer(id)) }), 0)
 		return remove(extra[first])(c)
 	})
