@@ -48,8 +48,11 @@ func clusterReplaceCommand(c *console) *cli.Command {
 			return code
 		}
 		r.Dir = cfg.Broker.Dir
-		space := cluster.MeasureCopy(cfg.Broker)
+		space, incomplete := cluster.MeasureCopy(cfg.Broker)
 		r.Confirm = func() error {
+			if incomplete != nil {
+				s.note("the estimate of the disk space is incomplete, so the new copy may not fit: %v", incomplete)
+			}
 			if code = s.confirmReplace(r.Dir, space, yes); code != exit.OK {
 				return errors.New("not confirmed")
 			}

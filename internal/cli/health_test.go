@@ -72,3 +72,17 @@ func TestHealthNamesTheMembersThatAreDeadOrSick(t *testing.T) {
 		server.Close()
 	}
 }
+
+func TestHealthAsksWithoutATokenThatItCannotUse(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if got := r.Header.Get("Authorization"); got != "" {
+			t.Errorf("the request has the token %q", got)
+		}
+		fmt.Fprint(w, `{"status":"healthy"}`)
+	}))
+	defer server.Close()
+	code, out, said := start(t, []string{"QUEEND_TOKEN_FILE=" + t.TempDir() + "/missing"}, "health", "-url", server.URL)
+	if code != exit.OK || out != "healthy\n" || !strings.Contains(said, "asking without a token: QUEEND_TOKEN_FILE") {
+		t.Errorf("exit %d, %q, %q", code, out, said)
+	}
+}

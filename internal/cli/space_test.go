@@ -129,3 +129,25 @@ func TestReplaceAsksBeforeItGivesUpAHealthyMember(t *testing.T) {
 	f("", "-yes", exit.OK, large)
 	f("", "", exit.OK, large, damaged)
 }
+
+func TestReplaceSaysWhenItsEstimateIsIncomplete(t *testing.T) {
+	f := func(setup []string, unreadable string) {
+		t.Helper()
+		dir := filepath.Join(t.TempDir(), "d")
+		code, _, said := start(t, nil, append(setup, "-data", dir, "-advertise", "127.0.0.1:7401")...)
+		assert.Equal(t, code, exit.OK, said)
+		if unreadable != "" {
+			found, err := filepath.Glob(filepath.Join(dir, "replica", "*", unreadable))
+			assert.NilError(t, err)
+			assert.NilError(t, os.RemoveAll(found[0]))
+			assert.NilError(t, os.WriteFile(found[0], nil, 0o600))
+		}
+		code, _, said = start(t, nil, "cluster", "replace", "-peer", "127.0.0.1:7402", "-data", dir)
+		assert.Equal(t, code, exit.OK, said)
+		assert.Equal(t, strings.Contains(said, "is incomplete"), unreadable != "", said)
+	}
+	f([]string{"cluster", "init"}, "")
+	f([]string{"cluster", "join", "-peer", "127.0.0.1:7402"}, "")
+	f([]string{"cluster", "init"}, "raft")
+	f([]string{"cluster", "init"}, "checkpoints")
+}

@@ -241,6 +241,13 @@ func TestTheSizeOfACopyIncludesTheMessagesThatAreOnlyInTheLog(t *testing.T) {
 	_, err := b.Push(t.Context(), state.DefaultTenant, nil, []broker.PushItem{item})
 	assert.NilError(t, err)
 	m.stop()
-	need := MeasureCopy(m.config.Broker).Need
-	assert.Assert(t, size <= need && need < 2*size, need)
+	space, err := MeasureCopy(m.config.Broker)
+	assert.NilError(t, err)
+	assert.Assert(t, size <= space.Need && space.Need < 2*size, space.Need)
+
+	failure := errors.New("statfs failed")
+	m.config.Broker.StatDisk = func(string) (used, total uint64, err error) { return 0, 0, failure }
+	partial, err := MeasureCopy(m.config.Broker)
+	assert.ErrorIs(t, err, failure)
+	assert.Equal(t, partial.Need, space.Need)
 }

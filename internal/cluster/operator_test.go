@@ -65,6 +65,23 @@ func TestAChangeThatWouldLoseTheMajorityIsRefused(t *testing.T) {
 	assert.ErrorContains(t, down.failure(), "has been removed")
 }
 
+func TestSetVotersRemovesADeadVoterBeforeALiveOne(t *testing.T) {
+	c := startCluster(t, nil)
+	leader, b := c.leader()
+	var down *testMember // the follower that is listed last
+	for _, listed := range leader.Status().Members {
+		if i := slices.IndexFunc(c, func(m *testMember) bool { return m.Status().Self == listed.ID }); c[i] != leader {
+			down = c[i]
+		}
+	}
+	down.stop()
+	eventually(t, "the follower is missed", func() bool { return leader.Status().Spare == 0 })
+
+	assert.NilError(t, leader.SetVoters(t.Context(), []uint64{leader.Status().Self}))
+	assert.Equal(t, len(leader.Status().Members), 1)
+	push(t, b, 0, 1)
+}
+
 func TestALearnerIsPromotedOnlyWhenItHasCaughtUp(t *testing.T) {
 	c := startCluster(t, nil)
 	leader, _ := c.leader()

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"os"
 	"path/filepath"
 	"strconv"
 
@@ -42,30 +43,46 @@ type CopySpace struct {
 	Free int64
 }
 
-// MeasureCopy returns the CopySpace of the directory c.Dir, which may be damaged in any way.
-func MeasureCopy(c broker.Config) CopySpace {
-	var need int64
-	if replica, err := (member.Dir{Path: c.Dir}).Replica(); err == nil {
-		need, _ = member.Releasable(replica) //nolint:errcheck // what can be read will do
-		need += unflushedBytes(replica)
-	}
-	space, _ := engine.MeasureDisk(&c) //nolint:errcheck // it is then unlimited
-	return CopySpace{Need: need, Room: space.Room, Free: space.Free}
+// MeasureCopy returns the CopySpace of the directory c.Dir, which may be damaged in any way. With an
+// error it returns what it could measure: Need may then be too low, and the space too high.
+func MeasureCopy(c broker.Config) (CopySpace, error) {
+	need, sizeErr := replicaBytes(member.Dir{Path: c.Dir})
+	space, diskErr := engine.MeasureDisk(&c)
+	return CopySpace{Need: need, Room: space.Room, Free: space.Free}, errors.Join(sizeErr, diskErr)
 }
 
-// unflushedBytes returns the size of the entries after a replica's newest checkpoint, as far as they can be read.
-func unflushedBytes(replica string) (n int64) {
+// replicaBytes returns the size that a copy of a member's data will have, which is 0 without a replica.
+func replicaBytes(dir member.Dir) (int64, error) {
+	replica, err := dir.Replica()
+	if errors.Is(err, datadir.ErrDamaged) {
+		return 0, nil
+	} else if err != nil {
+		return 0, err
+	}
+	files, filesErr := member.Releasable(replica)
+	unflushed, logErr := unflushedBytes(replica)
+	return files + unflushed, errors.Join(filesErr, logErr)
+}
+
+// unflushedBytes returns the size of the entries after a replica's newest checkpoint.
+func unflushedBytes(replica string) (n int64, err error) {
+	found, err := checkpoint.FindChains((&datadir.Dir{Path: replica}).Checkpoints())
+	if errors.Is(err, os.ErrNotExist) { // the member has not received the data yet
+		return 0, nil
+	} else if err != nil {
+		return 0, err
+	}
 	var covered queend.LSN
-	if found, err := checkpoint.FindChains((&datadir.Dir{Path: replica}).Checkpoints()); err == nil && len(found.Chains) > 0 {
+	if len(found.Chains) > 0 {
 		covered = found.Best().LSN()
 	}
-	_ = raftlog.Read(member.RaftLog(replica), func(e *raftpb.Entry) error { //nolint:errcheck // it is only an estimate
+	err = raftlog.Read(member.RaftLog(replica), func(e *raftpb.Entry) error {
 		return visitRecords(e, covered, math.MaxUint64, func(_ queend.LSN, rec []byte) error {
 			n += int64(len(rec))
 			return nil
 		})
 	})
-	return n
+	return n, err
 }
 
 // IsHealthy reports whether a stopped member has the cluster's data, and could start with it. It reads
