@@ -51,7 +51,7 @@ func clusterReplaceCommand(c *console) *cli.Command {
 		space, incomplete := cluster.MeasureCopy(cfg.Broker)
 		r.Confirm = func() error {
 			if incomplete != nil {
-				s.note("the estimate of the disk space is incomplete, so the new copy may not fit: %v", incomplete)
+				s.note("the estimate of the disk space is incomplete, and may be wrong: %v", incomplete)
 			}
 			if code = s.confirmReplace(r.Dir, space, yes); code != exit.OK {
 				return errors.New("not confirmed")

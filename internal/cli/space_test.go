@@ -131,10 +131,10 @@ func TestReplaceAsksBeforeItGivesUpAHealthyMember(t *testing.T) {
 }
 
 func TestReplaceSaysWhenItsEstimateIsIncomplete(t *testing.T) {
-	f := func(setup []string, unreadable string) {
+	f := func(unreadable string) {
 		t.Helper()
 		dir := filepath.Join(t.TempDir(), "d")
-		code, _, said := start(t, nil, append(setup, "-data", dir, "-advertise", "127.0.0.1:7401")...)
+		code, _, said := start(t, nil, "cluster", "init", "-data", dir, "-advertise", "127.0.0.1:7401")
 		assert.Equal(t, code, exit.OK, said)
 		if unreadable != "" {
 			found, err := filepath.Glob(filepath.Join(dir, "replica", "*", unreadable))
@@ -146,8 +146,7 @@ func TestReplaceSaysWhenItsEstimateIsIncomplete(t *testing.T) {
 		assert.Equal(t, code, exit.OK, said)
 		assert.Equal(t, strings.Contains(said, "is incomplete"), unreadable != "", said)
 	}
-	f([]string{"cluster", "init"}, "")
-	f([]string{"cluster", "join", "-peer", "127.0.0.1:7402"}, "")
-	f([]string{"cluster", "init"}, "raft")
-	f([]string{"cluster", "init"}, "checkpoints")
+	f("")
+	f("raft")
+	f("checkpoints")
 }

@@ -250,4 +250,15 @@ func TestTheSizeOfACopyIncludesTheMessagesThatAreOnlyInTheLog(t *testing.T) {
 	partial, err := MeasureCopy(m.config.Broker)
 	assert.ErrorIs(t, err, failure)
 	assert.Equal(t, partial.Need, space.Need)
+	m.config.Broker.StatDisk = nil
+
+	checkpoints, err := filepath.Glob(filepath.Join(m.config.Broker.Dir, "replica", "*", "checkpoints", "*.base"))
+	assert.NilError(t, err)
+	assert.NilError(t, os.WriteFile(checkpoints[0], nil, 0o600))
+	_, err = MeasureCopy(m.config.Broker)
+	assert.ErrorContains(t, err, checkpoints[0])
+
+	assert.NilError(t, os.RemoveAll(filepath.Dir(checkpoints[0])))
+	space, err = MeasureCopy(m.config.Broker)
+	assert.Assert(t, err == nil && size <= space.Need, "%d bytes, %v", space.Need, err)
 }

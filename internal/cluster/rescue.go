@@ -44,7 +44,7 @@ type CopySpace struct {
 }
 
 // MeasureCopy returns the CopySpace of the directory c.Dir, which may be damaged in any way. With an
-// error it returns what it could measure: Need may then be too low, and the space too high.
+// error it returns what it could measure: Need may then be wrong, and the space too high.
 func MeasureCopy(c broker.Config) (CopySpace, error) {
 	need, sizeErr := replicaBytes(member.Dir{Path: c.Dir})
 	space, diskErr := engine.MeasureDisk(&c)
@@ -64,13 +64,11 @@ func replicaBytes(dir member.Dir) (int64, error) {
 	return files + unflushed, errors.Join(filesErr, logErr)
 }
 
-// unflushedBytes returns the size of the entries after a replica's newest checkpoint.
+// unflushedBytes returns the size of the entries after the newest checkpoint of a replica that can be read.
 func unflushedBytes(replica string) (n int64, err error) {
-	found, err := checkpoint.FindChains((&datadir.Dir{Path: replica}).Checkpoints())
-	if errors.Is(err, os.ErrNotExist) { // the member has not received the data yet
-		return 0, nil
-	} else if err != nil {
-		return 0, err
+	found, findErr := checkpoint.FindChains((&datadir.Dir{Path: replica}).Checkpoints())
+	if errors.Is(findErr, os.ErrNotExist) { // no checkpoint covers any entry
+		findErr = nil
 	}
 	var covered queend.LSN
 	if len(found.Chains) > 0 {
@@ -82,7 +80,7 @@ func unflushedBytes(replica string) (n int64, err error) {
 			return nil
 		})
 	})
-	return n, err
+	return n, errors.Join(append(found.Why, findErr, err)...)
 }
 
 // IsHealthy reports whether a stopped member has the cluster's data, and could start with it. It reads

@@ -24,7 +24,7 @@ func (c *core) publishRoute() {
 	case c.leader != 0:
 		next.Leader, next.Address = c.leader, c.addressOf(c.leader)
 	case !c.hasState() && !c.snapshots.released:
-		next.Why = "this member has not joined the cluster yet"
+		next.Why = "this member has not joined the cluster yet; its log says why"
 	case !c.hasClusterKey():
 		next.Why = "there is no leader, and " + whyOtherKey
 	default:

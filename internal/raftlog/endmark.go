@@ -77,7 +77,7 @@ func (l *Log) Vouch() error {
 }
 
 // KeepEndMark weighs the mark that the last process has left, and durably replaces it. It must precede the
-// first Append. It is no part of Open, so that a start which is refused leaves the mark alone.
+// first Append. It is no part of Open, so that a start which finds damage leaves the mark alone.
 func (l *Log) KeepEndMark(machine Machine) (err error) {
 	l.machine = machine
 	if l.end, err = os.OpenFile(filepath.Join(l.dir, endName), os.O_RDWR|os.O_CREATE, 0o600); err != nil {

@@ -86,6 +86,7 @@ func (m *member) stop() {
 // sicken makes one member of a healthy cluster sick. Within resumeLimit the others must do without it and
 // say so, and from then on every push must succeed.
 func (h *history) sicken() {
+	h.awaitNoProblem() // or what an earlier fault has left would be taken for the sickness
 	s, m, role := sicknesses[h.seed%len(sicknesses)], h.leader(), ofLeader
 	if h.rng.IntN(2) == 0 {
 		m, role = h.except(m)[0], ofFollower
@@ -131,9 +132,16 @@ func (h *history) sicken() {
 	h.must(err)
 	h.outage = p.failedAt
 	h.heal()
+	h.awaitNoProblem()
+}
+
+// awaitNoProblem waits until every member counts on all others.
+func (h *history) awaitNoProblem() {
 	h.await("the status to show no problem", func() bool {
-		view, err := h.pick(h.members).view()
-		return err == nil && view.Spare == len(h.members)-h.majority()
+		return !slices.ContainsFunc(h.members, func(m *member) bool {
+			view, err := m.view()
+			return err != nil || view.Spare != len(h.members)-h.majority()
+		})
 	})
 }
 

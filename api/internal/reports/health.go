@@ -35,11 +35,14 @@ func Health(r *httpx.Request) {
 	r.WriteJSON(status, func(dst []byte) []byte {
 		dst = append(dst, `{"status":"`+word+`","database":"`+database+`","engine":"queend"`...)
 		dst = httpx.AppendText(dst, "version", r.Server.Version)
-		if r.Broker == nil {
-			dst = httpx.AppendText(dst, "progress", r.Server.Progress("reading the data directory"))
-		} else {
+		switch {
+		case r.Broker != nil:
 			dst = appendStorage(httpx.AppendText(dst, "fsync", r.Server.Fsync), &h)
 			dst = appendClock(dst, r.Clock().Status())
+		case member != nil && member.Version == 0: // it has no membership yet, and so no data to read
+			dst = httpx.AppendText(dst, "progress", "waiting to join the cluster")
+		default:
+			dst = httpx.AppendText(dst, "progress", r.Server.Progress("reading the data directory"))
 		}
 		if member != nil {
 			dst = appendRaft(dst, member, r.MayRead())
