@@ -241,7 +241,7 @@ func TestHealthAndRaftRoutesDescribeTheMember(t *testing.T) {
 	leader.depose() // it has no broker now
 	health := leader.ask(503, "GET", "/health", "")
 	is(t, health, "status", "settling", "reason", "an election is under way")
-	is(t, health, "progress", "waiting to join the cluster") // the fake has no cluster version
+	is(t, health, "progress", "waiting to join the cluster and get its data") // the fake has no cluster version
 	is(t, at(t, health, "raft"), "leader", false)
 	lines := leader.scraped()
 	for _, want := range []string{"queend_raft_has_leader 0", "queend_raft_term 7", `queend_raft_member_reachable{address="b:1",member="1099511627776"} 0`,

@@ -83,10 +83,10 @@ func clusterReplaceCommand(c *console) *cli.Command {
 func (s *memberSetup) confirmReplace(dir string, space cluster.CopySpace, yes bool) int {
 	plan := "move the files of a healthy member aside and copy all data again (a member that has only been away catches up by itself)"
 	if space.Need > 0 {
-		s.note("the new copy in %s", spaceText(dir, space.Need))
+		s.note("the new copy in %s; it may turn out smaller", spaceText(dir, space.Need))
 	}
 	if space.Need > space.Room {
-		s.note("the copy does not fit beside the old files without making the disk nearly full")
+		s.note("the copy may not fit beside the old files without making the disk nearly full")
 	}
 	if yes || space.Need <= space.Free && !s.c.interactive {
 		return exit.OK

@@ -254,7 +254,13 @@ func TestTheSizeOfACopyIncludesTheMessagesThatAreOnlyInTheLog(t *testing.T) {
 
 	checkpoints, err := filepath.Glob(filepath.Join(m.config.Broker.Dir, "replica", "*", "checkpoints", "*.base"))
 	assert.NilError(t, err)
+	assert.Assert(t, len(checkpoints) > 1, checkpoints)
 	assert.NilError(t, os.WriteFile(checkpoints[0], nil, 0o600))
+	_, err = MeasureCopy(m.config.Broker)
+	assert.NilError(t, err, "a later checkpoint is whole")
+	for _, path := range checkpoints {
+		assert.NilError(t, os.WriteFile(path, nil, 0o600))
+	}
 	_, err = MeasureCopy(m.config.Broker)
 	assert.ErrorContains(t, err, checkpoints[0])
 

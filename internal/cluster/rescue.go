@@ -51,7 +51,8 @@ func MeasureCopy(c broker.Config) (CopySpace, error) {
 	return CopySpace{Need: need, Room: space.Room, Free: space.Free}, errors.Join(sizeErr, diskErr)
 }
 
-// replicaBytes returns the size that a copy of a member's data will have, which is 0 without a replica.
+// replicaBytes returns an upper bound for the size of a copy of a member's data, or 0 without a replica.
+// Messages that were flushed after the last checkpoint count twice: in their segment file and in the log.
 func replicaBytes(dir member.Dir) (int64, error) {
 	replica, err := dir.Replica()
 	if errors.Is(err, datadir.ErrDamaged) {
@@ -64,7 +65,7 @@ func replicaBytes(dir member.Dir) (int64, error) {
 	return files + unflushed, errors.Join(filesErr, logErr)
 }
 
-// unflushedBytes returns the size of the entries after the newest checkpoint of a replica that can be read.
+// unflushedBytes returns the size of the entries after a replica's newest readable checkpoint.
 func unflushedBytes(replica string) (n int64, err error) {
 	found, findErr := checkpoint.FindChains((&datadir.Dir{Path: replica}).Checkpoints())
 	if errors.Is(findErr, os.ErrNotExist) { // no checkpoint covers any entry
@@ -73,6 +74,9 @@ func unflushedBytes(replica string) (n int64, err error) {
 	var covered queend.LSN
 	if len(found.Chains) > 0 {
 		covered = found.Best().LSN()
+		if found.Best().Newest().Serial == found.Serial { // older files do not change the result
+			found.Why = nil
+		}
 	}
 	err = raftlog.Read(member.RaftLog(replica), func(e *raftpb.Entry) error {
 		return visitRecords(e, covered, math.MaxUint64, func(_ queend.LSN, rec []byte) error {

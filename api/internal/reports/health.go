@@ -40,7 +40,7 @@ func Health(r *httpx.Request) {
 			dst = appendStorage(httpx.AppendText(dst, "fsync", r.Server.Fsync), &h)
 			dst = appendClock(dst, r.Clock().Status())
 		case member != nil && member.Version == 0: // it has no membership yet, and so no data to read
-			dst = httpx.AppendText(dst, "progress", "waiting to join the cluster")
+			dst = httpx.AppendText(dst, "progress", "waiting to join the cluster and get its data")
 		default:
 			dst = httpx.AppendText(dst, "progress", r.Server.Progress("reading the data directory"))
 		}
