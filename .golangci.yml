@@ -38,10 +38,10 @@ linters:
               desc: these packages know the broker only as a program
         system-calls-are-in-platform:
           list-mode: lax
-          files: ["!$test", "!${base-path}/internal/platform/*.go", "!${base-path}/bench/**"]
+          files: ["!$test", "!${base-path}/internal/base/platform/*.go", "!${base-path}/bench/**"]
           deny:
             - pkg: golang.org/x/sys
-              desc: calls that differ between operating systems belong in internal/platform
+              desc: calls that differ between operating systems belong in internal/base/platform
         # The import order. Each rule lists the packages of this module that one package may
         # import, and may name only packages whose rules come before it. A trailing $ matches
         # exactly one package.
@@ -53,14 +53,14 @@ linters:
               desc: it is not in this package's list in .golangci.yml; see Packages in ARCHITECTURE.md
         platform:
           <<: *layer
-          files: ["!$test", "${base-path}/internal/platform/*.go"]
+          files: ["!$test", "${base-path}/internal/base/platform/*.go"]
         crontab:
           <<: *layer
-          files: ["!$test", "${base-path}/internal/crontab/*.go"]
+          files: ["!$test", "${base-path}/internal/base/crontab/*.go"]
         log:
           <<: *layer
           files: ["!$test", "${base-path}/log/*.go"]
-          allow: [queend$, queend/internal/platform]
+          allow: [queend$, queend/internal/base/platform]
         segment:
           <<: *layer
           files: ["!$test", "${base-path}/segment/*.go"]
@@ -88,190 +88,190 @@ linters:
           files: ["!$test", "${base-path}/client/*.go"]
         grouping:
           <<: *layer
-          files: ["!$test", "${base-path}/internal/grouping/*.go"]
+          files: ["!$test", "${base-path}/internal/base/grouping/*.go"]
         codec:
           <<: *layer
-          files: ["!$test", "${base-path}/internal/codec/*.go"]
+          files: ["!$test", "${base-path}/internal/base/codec/*.go"]
           allow: [queend$, queend/segment]
         datadir:
           <<: *layer
-          files: ["!$test", "${base-path}/internal/datadir/*.go"]
-          allow: [queend$, queend/internal/platform]
+          files: ["!$test", "${base-path}/internal/base/datadir/*.go"]
+          allow: [queend$, queend/internal/base/platform]
         state:
           <<: *layer
-          files: ["!$test", "${base-path}/internal/state/*.go"]
-          allow: [queend$, queend/segment, queend/index, queend/dedup, queend/internal/codec]
+          files: ["!$test", "${base-path}/internal/core/state/*.go"]
+          allow: [queend$, queend/segment, queend/index, queend/dedup, queend/internal/base/codec]
         checkpoint:
           <<: *layer
-          files: ["!$test", "${base-path}/internal/checkpoint/*.go"]
-          allow: [queend$, queend/internal/datadir]
+          files: ["!$test", "${base-path}/internal/base/checkpoint/*.go"]
+          allow: [queend$, queend/internal/base/datadir]
         spool:
           <<: *layer
-          files: ["!$test", "${base-path}/internal/spool/*.go"]
-          allow: [queend$, queend/segment, queend/internal/codec, queend/internal/datadir, queend/internal/state]
+          files: ["!$test", "${base-path}/internal/core/spool/*.go"]
+          allow: [queend$, queend/segment, queend/internal/base/codec, queend/internal/base/datadir, queend/internal/core/state]
         encryption:
           <<: *layer
-          files: ["!$test", "${base-path}/internal/encryption/*.go"]
+          files: ["!$test", "${base-path}/internal/base/encryption/*.go"]
           allow: [queend/segment]
         journal:
           <<: *layer
-          files: ["!$test", "${base-path}/internal/journal/*.go"]
+          files: ["!$test", "${base-path}/internal/base/journal/*.go"]
           allow: [queend$, queend/log]
         raftlog:
           <<: *layer
-          files: ["!$test", "${base-path}/internal/raftlog/*.go"]
-          allow: [queend$, queend/log, queend/internal/datadir]
+          files: ["!$test", "${base-path}/internal/base/raftlog/*.go"]
+          allow: [queend$, queend/log, queend/internal/base/datadir]
         member:
           <<: *layer
-          files: ["!$test", "${base-path}/internal/member/*.go"]
-          allow: [queend$, queend/internal/datadir]
+          files: ["!$test", "${base-path}/internal/base/member/*.go"]
+          allow: [queend$, queend/internal/base/datadir]
         engine:
           <<: *layer
-          files: ["!$test", "${base-path}/internal/engine/*.go"]
-          allow: [queend$, queend/log, queend/sched, queend/internal/datadir, queend/internal/state,
-            queend/internal/encryption, queend/internal/journal]
+          files: ["!$test", "${base-path}/internal/core/engine/*.go"]
+          allow: [queend$, queend/log, queend/sched, queend/internal/base/datadir, queend/internal/core/state,
+            queend/internal/base/encryption, queend/internal/base/journal]
         store:
           <<: *layer
-          files: ["!$test", "${base-path}/internal/store/*.go"]
-          allow: [queend$, queend/log, queend/segment, queend/index, queend/dedup, queend/internal/codec,
-            queend/internal/datadir, queend/internal/state, queend/internal/checkpoint, queend/internal/spool,
-            queend/internal/engine, queend/internal/platform, queend/internal/journal]
+          files: ["!$test", "${base-path}/internal/core/store/*.go"]
+          allow: [queend$, queend/log, queend/segment, queend/index, queend/dedup, queend/internal/base/codec,
+            queend/internal/base/datadir, queend/internal/core/state, queend/internal/base/checkpoint, queend/internal/core/spool,
+            queend/internal/core/engine, queend/internal/base/platform, queend/internal/base/journal]
         scan:
           <<: *layer
-          files: ["!$test", "${base-path}/internal/scan/*.go"]
-          allow: [queend$, queend/internal/state, queend/internal/engine, queend/internal/store]
+          files: ["!$test", "${base-path}/internal/core/scan/*.go"]
+          allow: [queend$, queend/internal/core/state, queend/internal/core/engine, queend/internal/core/store]
         traffic:
           <<: *layer
-          files: ["!$test", "${base-path}/internal/traffic/*.go"]
-          allow: [queend$, queend/internal/codec, queend/internal/state, queend/internal/engine]
+          files: ["!$test", "${base-path}/internal/core/traffic/*.go"]
+          allow: [queend$, queend/internal/base/codec, queend/internal/core/state, queend/internal/core/engine]
         delivery:
           <<: *layer
-          files: ["!$test", "${base-path}/internal/delivery/*.go"]
-          allow: [queend$, queend/sched, queend/internal/state, queend/internal/engine, queend/internal/store,
-            queend/internal/traffic]
+          files: ["!$test", "${base-path}/internal/core/delivery/*.go"]
+          allow: [queend$, queend/sched, queend/internal/core/state, queend/internal/core/engine, queend/internal/core/store,
+            queend/internal/core/traffic]
         loss:
           <<: *layer
-          files: ["!$test", "${base-path}/internal/loss/*.go"]
-          allow: [queend$, queend/internal/state, queend/internal/engine, queend/internal/store,
-            queend/internal/delivery]
+          files: ["!$test", "${base-path}/internal/core/loss/*.go"]
+          allow: [queend$, queend/internal/core/state, queend/internal/core/engine, queend/internal/core/store,
+            queend/internal/core/delivery]
         retention:
           <<: *layer
-          files: ["!$test", "${base-path}/internal/retention/*.go"]
-          allow: [queend$, queend/sched, queend/internal/state, queend/internal/engine, queend/internal/store,
-            queend/internal/delivery, queend/internal/loss]
+          files: ["!$test", "${base-path}/internal/core/retention/*.go"]
+          allow: [queend$, queend/sched, queend/internal/core/state, queend/internal/core/engine, queend/internal/core/store,
+            queend/internal/core/delivery, queend/internal/core/loss]
         capacity:
           <<: *layer
-          files: ["!$test", "${base-path}/internal/capacity/*.go"]
-          allow: [queend$, queend/internal/state, queend/internal/engine, queend/internal/store,
-            queend/internal/delivery, queend/internal/loss]
+          files: ["!$test", "${base-path}/internal/core/capacity/*.go"]
+          allow: [queend$, queend/internal/core/state, queend/internal/core/engine, queend/internal/core/store,
+            queend/internal/core/delivery, queend/internal/core/loss]
         produce:
           <<: *layer
-          files: ["!$test", "${base-path}/internal/produce/*.go"]
-          allow: [queend$, queend/segment, queend/internal/grouping, queend/internal/codec, queend/internal/state,
-            queend/internal/spool, queend/internal/encryption, queend/internal/engine, queend/internal/store,
-            queend/internal/traffic, queend/internal/capacity]
+          files: ["!$test", "${base-path}/internal/service/produce/*.go"]
+          allow: [queend$, queend/segment, queend/internal/base/grouping, queend/internal/base/codec, queend/internal/core/state,
+            queend/internal/core/spool, queend/internal/base/encryption, queend/internal/core/engine, queend/internal/core/store,
+            queend/internal/core/traffic, queend/internal/core/capacity]
         deadletter:
           <<: *layer
-          files: ["!$test", "${base-path}/internal/deadletter/*.go"]
-          allow: [queend$, queend/segment, queend/internal/codec, queend/internal/state, queend/internal/encryption,
-            queend/internal/engine, queend/internal/store, queend/internal/scan, queend/internal/produce]
+          files: ["!$test", "${base-path}/internal/service/deadletter/*.go"]
+          allow: [queend$, queend/segment, queend/internal/base/codec, queend/internal/core/state, queend/internal/base/encryption,
+            queend/internal/core/engine, queend/internal/core/store, queend/internal/core/scan, queend/internal/service/produce]
         consume:
           <<: *layer
-          files: ["!$test", "${base-path}/internal/consume/*.go"]
-          allow: [queend$, queend/segment, queend/dedup, queend/internal/grouping, queend/internal/state,
-            queend/internal/encryption, queend/internal/engine, queend/internal/store, queend/internal/traffic,
-            queend/internal/delivery, queend/internal/produce, queend/internal/deadletter]
+          files: ["!$test", "${base-path}/internal/service/consume/*.go"]
+          allow: [queend$, queend/segment, queend/dedup, queend/internal/base/grouping, queend/internal/core/state,
+            queend/internal/base/encryption, queend/internal/core/engine, queend/internal/core/store, queend/internal/core/traffic,
+            queend/internal/core/delivery, queend/internal/service/produce, queend/internal/service/deadletter]
         kv:
           <<: *layer
-          files: ["!$test", "${base-path}/internal/kv/*.go"]
-          allow: [queend$, queend/internal/state, queend/internal/engine]
+          files: ["!$test", "${base-path}/internal/service/kv/*.go"]
+          allow: [queend$, queend/internal/core/state, queend/internal/core/engine]
         lock:
           <<: *layer
-          files: ["!$test", "${base-path}/internal/lock/*.go"]
-          allow: [queend$, queend/internal/state, queend/internal/engine, queend/internal/kv]
+          files: ["!$test", "${base-path}/internal/service/lock/*.go"]
+          allow: [queend$, queend/internal/core/state, queend/internal/core/engine, queend/internal/service/kv]
         timer:
           <<: *layer
-          files: ["!$test", "${base-path}/internal/timer/*.go"]
-          allow: [queend$, queend/sched, queend/segment, queend/internal/codec, queend/internal/state,
-            queend/internal/engine, queend/internal/store, queend/internal/produce, queend/internal/deadletter,
-            queend/internal/crontab, queend/internal/capacity]
+          files: ["!$test", "${base-path}/internal/service/timer/*.go"]
+          allow: [queend$, queend/sched, queend/segment, queend/internal/base/codec, queend/internal/core/state,
+            queend/internal/core/engine, queend/internal/core/store, queend/internal/service/produce, queend/internal/service/deadletter,
+            queend/internal/base/crontab, queend/internal/core/capacity]
         stream:
           <<: *layer
-          files: ["!$test", "${base-path}/internal/stream/*.go"]
-          allow: [queend$, queend/internal/state, queend/internal/engine, queend/internal/produce,
-            queend/internal/consume, queend/internal/kv]
+          files: ["!$test", "${base-path}/internal/service/stream/*.go"]
+          allow: [queend$, queend/internal/core/state, queend/internal/core/engine, queend/internal/service/produce,
+            queend/internal/service/consume, queend/internal/service/kv]
         query:
           <<: *layer
-          files: ["!$test", "${base-path}/internal/query/*.go"]
-          allow: [queend$, queend/segment, queend/internal/state, queend/internal/engine, queend/internal/store,
-            queend/internal/scan, queend/internal/traffic, queend/internal/delivery, queend/internal/deadletter]
+          files: ["!$test", "${base-path}/internal/service/query/*.go"]
+          allow: [queend$, queend/segment, queend/internal/core/state, queend/internal/core/engine, queend/internal/core/store,
+            queend/internal/core/scan, queend/internal/core/traffic, queend/internal/core/delivery, queend/internal/service/deadletter]
         inspect:
           <<: *layer
-          files: ["!$test", "${base-path}/internal/inspect/*.go"]
-          allow: [queend$, queend/internal/state, queend/internal/engine, queend/internal/store, queend/internal/scan,
-            queend/internal/traffic, queend/internal/delivery, queend/internal/capacity, queend/internal/loss]
+          files: ["!$test", "${base-path}/internal/service/inspect/*.go"]
+          allow: [queend$, queend/internal/core/state, queend/internal/core/engine, queend/internal/core/store, queend/internal/core/scan,
+            queend/internal/core/traffic, queend/internal/core/delivery, queend/internal/core/capacity, queend/internal/core/loss]
         admin:
           <<: *layer
-          files: ["!$test", "${base-path}/internal/admin/*.go"]
-          allow: [queend$, queend/segment, queend/internal/state, queend/internal/spool, queend/internal/engine,
-            queend/internal/store, queend/internal/scan, queend/internal/delivery, queend/internal/produce,
-            queend/internal/deadletter]
+          files: ["!$test", "${base-path}/internal/service/admin/*.go"]
+          allow: [queend$, queend/segment, queend/internal/core/state, queend/internal/core/spool, queend/internal/core/engine,
+            queend/internal/core/store, queend/internal/core/scan, queend/internal/core/delivery, queend/internal/service/produce,
+            queend/internal/service/deadletter]
         telemetry:
           <<: *layer
-          files: ["!$test", "${base-path}/internal/telemetry/*.go"]
-          allow: [queend$, queend/log, queend/segment, queend/internal/codec, queend/internal/state,
-            queend/internal/engine, queend/internal/store, queend/internal/scan, queend/internal/traffic,
-            queend/internal/delivery, queend/internal/produce, queend/internal/admin]
+          files: ["!$test", "${base-path}/internal/service/telemetry/*.go"]
+          allow: [queend$, queend/log, queend/segment, queend/internal/base/codec, queend/internal/core/state,
+            queend/internal/core/engine, queend/internal/core/store, queend/internal/core/scan, queend/internal/core/traffic,
+            queend/internal/core/delivery, queend/internal/service/produce, queend/internal/service/admin]
         keycheck:
           <<: *layer
-          files: ["!$test", "${base-path}/internal/keycheck/*.go"]
-          allow: [queend$, queend/segment, queend/internal/state, queend/internal/spool, queend/internal/encryption,
-            queend/internal/engine, queend/internal/store, queend/internal/deadletter, queend/internal/telemetry,
-            queend/internal/produce]
+          files: ["!$test", "${base-path}/internal/service/keycheck/*.go"]
+          allow: [queend$, queend/segment, queend/internal/core/state, queend/internal/core/spool, queend/internal/base/encryption,
+            queend/internal/core/engine, queend/internal/core/store, queend/internal/service/deadletter, queend/internal/service/telemetry,
+            queend/internal/service/produce]
         fsck:
           <<: *layer
-          files: ["!$test", "${base-path}/internal/fsck/*.go"]
-          allow: [queend$, queend/log, queend/segment, queend/index, queend/internal/codec, queend/internal/datadir,
-            queend/internal/state, queend/internal/checkpoint, queend/internal/spool, queend/internal/store,
-            queend/internal/journal, queend/internal/member, queend/internal/raftlog, queend/internal/platform]
+          files: ["!$test", "${base-path}/internal/service/fsck/*.go"]
+          allow: [queend$, queend/log, queend/segment, queend/index, queend/internal/base/codec, queend/internal/base/datadir,
+            queend/internal/core/state, queend/internal/base/checkpoint, queend/internal/core/spool, queend/internal/core/store,
+            queend/internal/base/journal, queend/internal/base/member, queend/internal/base/raftlog, queend/internal/base/platform]
         broker:
           <<: *layer
           files: ["!$test", "${base-path}/broker/*.go"]
-          allow: [queend$, queend/log, queend/internal/datadir, queend/internal/state, queend/internal/spool,
-            queend/internal/encryption, queend/internal/engine, queend/internal/store, queend/internal/scan,
-            queend/internal/traffic, queend/internal/delivery, queend/internal/retention, queend/internal/produce,
-            queend/internal/deadletter, queend/internal/consume, queend/internal/query, queend/internal/admin,
-            queend/internal/telemetry, queend/internal/keycheck, queend/internal/fsck, queend/internal/inspect,
-            queend/internal/capacity, queend/internal/kv, queend/internal/lock, queend/internal/timer,
-            queend/internal/stream, queend/internal/loss]
+          allow: [queend$, queend/log, queend/internal/base/datadir, queend/internal/core/state, queend/internal/core/spool,
+            queend/internal/base/encryption, queend/internal/core/engine, queend/internal/core/store, queend/internal/core/scan,
+            queend/internal/core/traffic, queend/internal/core/delivery, queend/internal/core/retention, queend/internal/service/produce,
+            queend/internal/service/deadletter, queend/internal/service/consume, queend/internal/service/query, queend/internal/service/admin,
+            queend/internal/service/telemetry, queend/internal/service/keycheck, queend/internal/service/fsck, queend/internal/service/inspect,
+            queend/internal/core/capacity, queend/internal/service/kv, queend/internal/service/lock, queend/internal/service/timer,
+            queend/internal/service/stream, queend/internal/core/loss]
         textfile:
           <<: *layer
-          files: ["!$test", "${base-path}/internal/textfile/*.go"]
+          files: ["!$test", "${base-path}/internal/base/textfile/*.go"]
         peer:
           <<: *layer
-          files: ["!$test", "${base-path}/internal/peer/*.go"]
-          allow: [queend$, queend/log, queend/internal/textfile]
+          files: ["!$test", "${base-path}/internal/cluster/peer/*.go"]
+          allow: [queend$, queend/log, queend/internal/base/textfile]
         transfer:
           <<: *layer
-          files: ["!$test", "${base-path}/internal/transfer/*.go"]
-          allow: [queend/internal/platform]
+          files: ["!$test", "${base-path}/internal/cluster/transfer/*.go"]
+          allow: [queend/internal/base/platform]
         cluster:
           <<: *layer
           files: ["!$test", "${base-path}/internal/cluster/*.go"]
-          allow: [queend$, queend/log, queend/broker, queend/internal/datadir, queend/internal/raftlog,
-            queend/internal/member, queend/internal/engine, queend/internal/store, queend/internal/peer,
-            queend/internal/transfer, queend/internal/platform, queend/internal/checkpoint, queend/internal/spool]
+          allow: [queend$, queend/log, queend/broker, queend/internal/base/datadir, queend/internal/base/raftlog,
+            queend/internal/base/member, queend/internal/core/engine, queend/internal/core/store, queend/internal/cluster/peer,
+            queend/internal/cluster/transfer, queend/internal/base/platform, queend/internal/base/checkpoint, queend/internal/core/spool]
         api-jsonscan:
           <<: *layer
           files: ["!$test", "${base-path}/api/jsonscan/*.go"]
         api-eventloop:
           <<: *layer
           files: ["!$test", "${base-path}/api/eventloop/*.go"]
-          allow: [queend/internal/platform]
+          allow: [queend/internal/base/platform]
         api-transport:
           <<: *layer
           files: ["!$test", "${base-path}/api/internal/transport/*.go"]
-          allow: [queend/api/eventloop, queend/internal/platform]
+          allow: [queend/api/eventloop, queend/internal/base/platform]
         api-forward:
           <<: *layer
           files: ["!$test", "${base-path}/api/internal/forward/*.go"]
@@ -285,7 +285,7 @@ linters:
         api-metrics:
           <<: *layer
           files: ["!$test", "${base-path}/api/internal/metrics/*.go"]
-          allow: [queend$, queend/log, queend/broker, queend/internal/platform,
+          allow: [queend$, queend/log, queend/broker, queend/internal/base/platform,
             queend/internal/cluster]
         api-httpx:
           <<: *layer
@@ -300,7 +300,7 @@ linters:
         api-timers:
           <<: *layer
           files: ["!$test", "${base-path}/api/internal/timers/*.go"]
-          allow: [queend$, queend/broker, queend/api/jsonscan, queend/api/internal/httpx, queend/internal/crontab]
+          allow: [queend$, queend/broker, queend/api/jsonscan, queend/api/internal/httpx, queend/internal/base/crontab]
         api-data:
           <<: *layer
           files: ["!$test", "${base-path}/api/internal/data/*.go"]
@@ -332,45 +332,45 @@ linters:
           files: ["!$test", "${base-path}/api/*.go"]
           allow: [queend/auth, queend/broker, queend/api/eventloop, queend/api/internal/transport,
             queend/api/internal/httpx, queend/api/internal/data, queend/api/internal/admin,
-            queend/api/internal/reports, queend/api/console, queend/internal/platform, queend/api/internal/kv,
+            queend/api/internal/reports, queend/api/console, queend/internal/base/platform, queend/api/internal/kv,
             queend/api/internal/timers, queend/api/internal/streams, queend/api/internal/spelling]
         build:
           <<: *layer
-          files: ["!$test", "${base-path}/internal/build/*.go"]
+          files: ["!$test", "${base-path}/internal/program/build/*.go"]
         exit:
           <<: *layer
-          files: ["!$test", "${base-path}/internal/exit/*.go"]
+          files: ["!$test", "${base-path}/internal/program/exit/*.go"]
           allow: [queend/log, queend/broker,
             queend/internal/cluster]
         config:
           <<: *layer
-          files: ["!$test", "${base-path}/internal/config/*.go"]
-          allow: [queend/log, queend/auth, queend/broker, queend/api$, queend/internal/textfile,
-            queend/internal/cluster, queend/internal/peer]
+          files: ["!$test", "${base-path}/internal/program/config/*.go"]
+          allow: [queend/log, queend/auth, queend/broker, queend/api$, queend/internal/base/textfile,
+            queend/internal/cluster, queend/internal/cluster/peer]
         server:
           <<: *layer
-          files: ["!$test", "${base-path}/internal/server/*.go"]
-          allow: [queend/broker, queend/api$, queend/internal/build, queend/internal/exit, queend/internal/config,
-            queend/internal/platform,
+          files: ["!$test", "${base-path}/internal/program/server/*.go"]
+          allow: [queend/broker, queend/api$, queend/internal/program/build, queend/internal/program/exit, queend/internal/program/config,
+            queend/internal/base/platform,
             queend/internal/cluster]
         demo:
           <<: *layer
-          files: ["!$test", "${base-path}/internal/demo/*.go"]
-          allow: [queend/client, queend/broker, queend/api$, queend/internal/build, queend/internal/config]
+          files: ["!$test", "${base-path}/internal/program/demo/*.go"]
+          allow: [queend/client, queend/broker, queend/api$, queend/internal/program/build, queend/internal/program/config]
         cli:
           <<: *layer
-          files: ["!$test", "${base-path}/internal/cli/*.go"]
-          allow: [queend$, queend/auth, queend/backup, queend/client, queend/broker, queend/internal/build,
-            queend/internal/textfile, queend/internal/exit, queend/internal/config, queend/internal/server,
-            queend/internal/demo, queend/internal/platform, queend/internal/crontab,
-            queend/internal/cluster, queend/internal/state, queend/internal/timer, queend/internal/fsck]
+          files: ["!$test", "${base-path}/internal/program/cli/*.go"]
+          allow: [queend$, queend/auth, queend/backup, queend/client, queend/broker, queend/internal/program/build,
+            queend/internal/base/textfile, queend/internal/program/exit, queend/internal/program/config, queend/internal/program/server,
+            queend/internal/program/demo, queend/internal/base/platform, queend/internal/base/crontab,
+            queend/internal/cluster, queend/internal/core/state, queend/internal/service/timer, queend/internal/service/fsck]
         cmd-queend:
           <<: *layer
           files: ["!$test", "${base-path}/cmd/queend/*.go"]
-          allow: [queend/internal/build, queend/internal/cli]
+          allow: [queend/internal/program/build, queend/internal/program/cli]
         state-machine-does-no-io:
           list-mode: lax
-          files: ["!$test", "${base-path}/internal/state/*.go", "${base-path}/index/*.go"]
+          files: ["!$test", "${base-path}/internal/core/state/*.go", "${base-path}/index/*.go"]
           deny:
             - {pkg: os, desc: applying an event must not touch files}
             - {pkg: syscall, desc: applying an event must not touch files}

@@ -127,7 +127,7 @@ test-all: deps test-race test-broker test-console ## run all that make test leav
 # CPU is saturated, so they run one at a time and conformance runs fewer tests at once.
 EXHAUSTIVE = ^Test(StateSurvivesAKillAtAnyStep|EveryDamageOfEveryFile|RepairLosesOnly|.*AgreesWithAPlainList|DirectoriesOfEveryFormat|Simulated|Scripted|ASeedAlways|ABrokenSnapshot)
 test-race: test-broker-race ## run the package tests, conformance and linear with the race detector, also in the broker
-	$(RACE_BROKER) $(GOTEST) -race -skip '$(EXHAUSTIVE)' $$(printf '%s\n' $(PACKAGES) | grep -Evx 'queend/(segment|internal/cli|test/operator)')
+	$(RACE_BROKER) $(GOTEST) -race -skip '$(EXHAUSTIVE)' $$(printf '%s\n' $(PACKAGES) | grep -Evx 'queend/(segment|internal/program/cli|test/operator)')
 	$(RACE_BROKER) $(GOTEST) -race -parallel 8 ./test/conformance
 	$(RACE_BROKER) $(GOTEST) -race ./test/linear
 
@@ -137,7 +137,7 @@ test-console: deps-console api/console/node_modules test-broker ## test the cons
 # The suite's second run, which is meant for the event loop, here tests connections that stay open.
 test-portable: ## run the conformance suite against the code for macOS and FreeBSD, on this system
 	$(GO) build -buildvcs=false -tags portable -o bin/test/queend-portable ./cmd/queend
-	$(GOTEST) -tags portable ./internal/platform ./internal/datadir ./api/internal/transport
+	$(GOTEST) -tags portable ./internal/base/platform ./internal/base/datadir ./api/internal/transport
 	QUEEND_BINARY="$(CURDIR)/bin/test/queend-portable" $(GOTEST) ./test/conformance
 
 # go vet includes the tests, and those of the broker need Unix. For Windows it therefore checks
@@ -148,7 +148,7 @@ cross: ## build and vet for macOS, FreeBSD and Windows
 	GOOS=freebsd GOARCH=amd64 $(GO) build -o /dev/null ./cmd/queend
 	GOOS=freebsd GOARCH=amd64 $(GO) vet ./...
 	GOOS=windows GOARCH=amd64 $(GO) build -o /dev/null ./cmd/queend
-	GOOS=windows GOARCH=amd64 $(GO) vet ./cmd/... ./backup ./client ./internal/cli ./internal/platform
+	GOOS=windows GOARCH=amd64 $(GO) vet ./cmd/... ./backup ./client ./internal/program/cli ./internal/base/platform
 
 # Without version control information these report the version "dev", which the docs show.
 test-broker:
@@ -174,9 +174,9 @@ api-check: ## check that the exported Go API is compatible with that of each com
 	$(GO) run -C test/compat . $(RELEASED)
 
 golden: ## rewrite the golden files, api/openapi.json and the table of settings; review the diff
-	$(GO) test ./internal/state -run 'NeverChange' -update
-	$(GO) test ./internal/fsck ./broker -run 'NeverChange' -update
-	$(GO) test ./internal/cli -run Golden -update
+	$(GO) test ./internal/core/state -run 'NeverChange' -update
+	$(GO) test ./internal/service/fsck ./broker -run 'NeverChange' -update
+	$(GO) test ./internal/program/cli -run Golden -update
 	$(GO) test ./api -run OpenAPI -update
 	$(GO) test ./docs -run TestConfigurationLists -update
 

@@ -11,9 +11,9 @@ import (
 
 	"queend"
 	"queend/broker"
+	"queend/internal/base/datadir"
 	"queend/internal/cluster"
-	"queend/internal/datadir"
-	"queend/internal/engine"
+	"queend/internal/core/engine"
 	"queend/log"
 )
 

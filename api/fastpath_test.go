@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"queend/api/internal/transport"
-	"queend/internal/platform"
+	"queend/internal/base/platform"
 )
 
 // rawConn is a connection that stays open.

@@ -23,7 +23,7 @@ import (
 	"queend/api/internal/httpx"
 	"queend/api/internal/reports"
 	"queend/broker"
-	"queend/internal/state"
+	"queend/internal/core/state"
 )
 
 func TestOpenAPIDocumentMatchesTheRoutes(t *testing.T) {

@@ -22,7 +22,7 @@ import (
 	"queend/api/internal/transport"
 	"queend/auth"
 	"queend/broker"
-	"queend/internal/platform"
+	"queend/internal/base/platform"
 )
 
 // Config configures a Server. The zero value is usable.

@@ -3,9 +3,9 @@ package broker
 import (
 	"context"
 
-	"queend/internal/engine"
-	"queend/internal/query"
-	"queend/internal/telemetry"
+	"queend/internal/core/engine"
+	"queend/internal/service/query"
+	"queend/internal/service/telemetry"
 
 	"queend"
 )

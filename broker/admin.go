@@ -3,9 +3,9 @@ package broker
 import (
 	"context"
 
-	"queend/internal/admin"
-	"queend/internal/state"
-	"queend/internal/store"
+	"queend/internal/core/state"
+	"queend/internal/core/store"
+	"queend/internal/service/admin"
 
 	"queend"
 )

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"queend/internal/telemetry"
+	"queend/internal/service/telemetry"
 )
 
 func (r *rig) audit(action string) {

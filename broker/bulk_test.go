@@ -10,14 +10,14 @@ import (
 	"testing"
 
 	"queend"
-	"queend/internal/admin"
-	"queend/internal/consume"
-	"queend/internal/grouping"
-	"queend/internal/produce"
-	"queend/internal/scan"
-	"queend/internal/state"
-	"queend/internal/store"
-	"queend/internal/telemetry"
+	"queend/internal/base/grouping"
+	"queend/internal/core/scan"
+	"queend/internal/core/state"
+	"queend/internal/core/store"
+	"queend/internal/service/admin"
+	"queend/internal/service/consume"
+	"queend/internal/service/produce"
+	"queend/internal/service/telemetry"
 )
 
 func itemsWithIDs(n int, id func(i int) string) []PushItem {

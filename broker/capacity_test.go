@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"queend/internal/engine"
-	"queend/internal/produce"
+	"queend/internal/core/engine"
+	"queend/internal/service/produce"
 )
 
 // offer pushes n messages with payloads of a size to q, spread over some partitions.

@@ -18,11 +18,11 @@ import (
 
 	"queend"
 	"queend/index"
-	"queend/internal/checkpoint"
-	"queend/internal/codec"
-	"queend/internal/datadir"
-	"queend/internal/state"
-	"queend/internal/store"
+	"queend/internal/base/checkpoint"
+	"queend/internal/base/codec"
+	"queend/internal/base/datadir"
+	"queend/internal/core/state"
+	"queend/internal/core/store"
 )
 
 // checkpointDir is a data directory without a log, into which a fuzzer writes checkpoints.
@@ -253,7 +253,7 @@ func entriesOf(s *state.State) []byte {
 
 // goldenEvents returns the bytes of an example of every kind of event.
 func goldenEvents(t testing.TB) (all [][]byte) {
-	examples, err := os.ReadFile("../internal/state/testdata/events.golden")
+	examples, err := os.ReadFile("../internal/core/state/testdata/events.golden")
 	if err != nil {
 		t.Fatal(err)
 	}

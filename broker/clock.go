@@ -2,8 +2,8 @@ package broker
 
 import (
 	"queend"
-	"queend/internal/engine"
-	"queend/internal/state"
+	"queend/internal/core/engine"
+	"queend/internal/core/state"
 )
 
 // Clock converts between the broker's two kinds of time. Steady time never steps, and measures leases,

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"queend/internal/consume"
-	"queend/internal/store"
+	"queend/internal/core/store"
+	"queend/internal/service/consume"
 )
 
 // brokenPartition flushes two partitions and damages the run of the first one.

@@ -14,8 +14,8 @@ import (
 	"testing"
 
 	"queend"
-	"queend/internal/state"
-	"queend/internal/store"
+	"queend/internal/core/state"
+	"queend/internal/core/store"
 )
 
 // everyKind builds a stopped directory with every kind of file, several where possible: two chains

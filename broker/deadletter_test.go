@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"queend"
-	"queend/internal/encryption"
-	"queend/internal/state"
+	"queend/internal/base/encryption"
+	"queend/internal/core/state"
 )
 
 // deadLetter pushes ids and files each as a dead letter with the error "bad-<id>".

@@ -3,7 +3,7 @@ package broker
 import (
 	"context"
 
-	"queend/internal/deadletter"
+	"queend/internal/service/deadletter"
 
 	"queend"
 )

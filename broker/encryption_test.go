@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"queend/internal/encryption"
-	"queend/internal/keycheck"
+	"queend/internal/base/encryption"
+	"queend/internal/service/keycheck"
 )
 
 // useKeys sets the keys of the next start: the one that encrypts, then old ones.

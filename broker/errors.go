@@ -1,10 +1,10 @@
 package broker
 
 import (
-	"queend/internal/datadir"
-	"queend/internal/encryption"
-	"queend/internal/engine"
-	"queend/internal/fsck"
+	"queend/internal/base/datadir"
+	"queend/internal/base/encryption"
+	"queend/internal/core/engine"
+	"queend/internal/service/fsck"
 )
 
 // A Refusal is an error that the client may see. Its ErrorCode appears in the response.

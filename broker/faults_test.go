@@ -13,8 +13,8 @@ import (
 
 	"queend"
 	"queend/index"
-	"queend/internal/checkpoint"
-	"queend/internal/state"
+	"queend/internal/base/checkpoint"
+	"queend/internal/core/state"
 )
 
 // positions is a broker that has messages 0 to 19 in two runs of segment files, 20 to 29 in the

@@ -19,8 +19,8 @@ import (
 	"gotest.tools/v3/golden"
 
 	"queend"
-	"queend/internal/datadir"
-	"queend/internal/state"
+	"queend/internal/base/datadir"
+	"queend/internal/core/state"
 )
 
 // formats holds, for every format version, archives of a data directory after a kill and after a

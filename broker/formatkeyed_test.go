@@ -10,7 +10,7 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend"
-	"queend/internal/state"
+	"queend/internal/core/state"
 )
 
 // keyedInventory is the part of an inventory that format 4 adds. It is empty for earlier formats.

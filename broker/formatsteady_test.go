@@ -3,7 +3,7 @@ package broker
 import (
 	"fmt"
 
-	"queend/internal/state"
+	"queend/internal/core/state"
 )
 
 // steadyInventory is the part of an inventory that format 5 adds. It is empty for earlier formats.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"queend/internal/traffic"
+	"queend/internal/core/traffic"
 )
 
 // wantGauges checks the gauges of the only group on the only queue.

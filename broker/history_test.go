@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"testing"
 
-	"queend/internal/state"
-	"queend/internal/traffic"
+	"queend/internal/core/state"
+	"queend/internal/core/traffic"
 )
 
 // withHistory keeps the history of traffic for some days.

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"queend"
-	"queend/internal/engine"
-	"queend/internal/state"
+	"queend/internal/core/engine"
+	"queend/internal/core/state"
 )
 
 func (r *rig) imports(in Import) Imported {

@@ -4,9 +4,9 @@ import (
 	"context"
 
 	"queend"
-	"queend/internal/delivery"
-	"queend/internal/inspect"
-	"queend/internal/loss"
+	"queend/internal/core/delivery"
+	"queend/internal/core/loss"
+	"queend/internal/service/inspect"
 )
 
 // Requests and results that explain why messages do or do not move.

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"queend/internal/state"
-	"queend/internal/traffic"
+	"queend/internal/core/state"
+	"queend/internal/core/traffic"
 )
 
 var workerHost = netip.MustParseAddr("192.0.2.7")

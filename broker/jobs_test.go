@@ -10,8 +10,8 @@ import (
 	"syscall"
 	"testing"
 
-	"queend/internal/engine"
-	"queend/internal/store"
+	"queend/internal/core/engine"
+	"queend/internal/core/store"
 )
 
 // jobStatus returns what Health says of a job.

@@ -5,8 +5,8 @@ import (
 	"iter"
 
 	"queend"
-	"queend/internal/kv"
-	"queend/internal/state"
+	"queend/internal/core/state"
+	"queend/internal/service/kv"
 )
 
 // Requests and results of the key-value store.

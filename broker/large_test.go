@@ -10,11 +10,11 @@ import (
 	"testing"
 
 	"queend"
-	"queend/internal/admin"
-	"queend/internal/engine"
-	"queend/internal/scan"
-	"queend/internal/state"
-	"queend/internal/store"
+	"queend/internal/core/engine"
+	"queend/internal/core/scan"
+	"queend/internal/core/state"
+	"queend/internal/core/store"
+	"queend/internal/service/admin"
 	"queend/segment"
 )
 

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"queend/internal/state"
+	"queend/internal/core/state"
 )
 
 // skipToDeadLetters skips the next message of the default group in p.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"queend/internal/delivery"
+	"queend/internal/core/delivery"
 )
 
 func TestAckedLeasesDoNotEachWakeTheBrokerWhenTheyWouldHaveEnded(t *testing.T) {

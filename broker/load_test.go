@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"queend"
-	"queend/internal/state"
+	"queend/internal/core/state"
 )
 
 // load is producers and consumers on a broker whose storage works without

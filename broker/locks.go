@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"queend"
-	"queend/internal/lock"
+	"queend/internal/service/lock"
 )
 
 // Requests and results of locks and semaphores.

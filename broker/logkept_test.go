@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"testing"
 
-	"queend/internal/store"
+	"queend/internal/core/store"
 )
 
 func TestALargeStateIsWrittenWholeSeldomUnlessTheDiskIsFull(t *testing.T) {

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"queend"
-	"queend/internal/codec"
-	"queend/internal/state"
-	"queend/internal/store"
+	"queend/internal/base/codec"
+	"queend/internal/core/state"
+	"queend/internal/core/store"
 	"queend/segment"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"queend"
-	"queend/internal/store"
+	"queend/internal/core/store"
 )
 
 // Short runs are flushed uncompressed, in the expectation of a merge.

@@ -3,8 +3,8 @@ package broker
 import (
 	"context"
 
-	"queend/internal/consume"
-	"queend/internal/produce"
+	"queend/internal/service/consume"
+	"queend/internal/service/produce"
 
 	"queend"
 )

@@ -2,8 +2,8 @@ package broker
 
 import (
 	"queend"
-	"queend/internal/state"
-	"queend/internal/traffic"
+	"queend/internal/core/state"
+	"queend/internal/core/traffic"
 )
 
 // observers forwards state changes to the packages that keep derived data.

@@ -1,6 +1,6 @@
 package broker
 
-import "queend/internal/fsck"
+import "queend/internal/service/fsck"
 
 // Results of the tools for a data directory that is not in use.
 type (

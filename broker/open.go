@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"queend"
-	"queend/internal/engine"
-	"queend/internal/keycheck"
+	"queend/internal/core/engine"
+	"queend/internal/service/keycheck"
 )
 
 // Config holds the settings of a broker. Dir and Now are required.

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"queend"
-	"queend/internal/consume"
-	"queend/internal/query"
+	"queend/internal/service/consume"
+	"queend/internal/service/query"
 )
 
 // Position sets the cursor of a group in a transaction.

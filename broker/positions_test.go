@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"queend/internal/state"
+	"queend/internal/core/state"
 )
 
 func TestPositionsSurviveReplayAndEveryKindOfCheckpoint(t *testing.T) {

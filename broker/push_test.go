@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"queend"
-	"queend/internal/produce"
+	"queend/internal/service/produce"
 )
 
 func TestAPushTooLargeForOnePartitionStoresNoneOfItsItemsThere(t *testing.T) {

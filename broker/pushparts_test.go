@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"queend/internal/delivery"
-	"queend/internal/produce"
+	"queend/internal/core/delivery"
+	"queend/internal/service/produce"
 )
 
 func TestALargePushKeepsTheOrderOfItsAnswersAndOfEachPartition(t *testing.T) {

@@ -4,8 +4,8 @@ import (
 	"context"
 	"iter"
 
-	"queend/internal/query"
-	"queend/internal/scan"
+	"queend/internal/core/scan"
+	"queend/internal/service/query"
 
 	"queend"
 )

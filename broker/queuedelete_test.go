@@ -7,8 +7,8 @@ import (
 	"sync"
 	"testing"
 
-	"queend/internal/admin"
-	"queend/internal/scan"
+	"queend/internal/core/scan"
+	"queend/internal/service/admin"
 )
 
 // A large queue loses its partitions while it still exists, so requests and background

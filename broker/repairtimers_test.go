@@ -8,7 +8,7 @@ import (
 
 	"gotest.tools/v3/assert"
 
-	"queend/internal/state"
+	"queend/internal/core/state"
 )
 
 // A timer without its payload can never fire, so only an operator can make up for it.

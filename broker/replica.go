@@ -6,9 +6,9 @@ import (
 	"fmt"
 
 	"queend"
-	"queend/internal/engine"
-	"queend/internal/state"
-	"queend/internal/store"
+	"queend/internal/core/engine"
+	"queend/internal/core/state"
+	"queend/internal/core/store"
 )
 
 // ReplicatedLog is the log that a cluster gives to a Replica.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"queend"
-	"queend/internal/state"
+	"queend/internal/core/state"
 )
 
 // cycle is one retention round a while later.

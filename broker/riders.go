@@ -4,9 +4,9 @@ import (
 	"context"
 
 	"queend"
-	"queend/internal/consume"
-	"queend/internal/kv"
-	"queend/internal/timer"
+	"queend/internal/service/consume"
+	"queend/internal/service/kv"
+	"queend/internal/service/timer"
 )
 
 // Riders are what a transaction does besides its pushes and acks (X3).

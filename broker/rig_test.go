@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"queend"
-	"queend/internal/state"
+	"queend/internal/core/state"
 	"queend/log"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"gotest.tools/v3/assert"
 
-	"queend/internal/spool"
+	"queend/internal/core/spool"
 )
 
 // setAsideAs leaves what a drain does that sets records aside.

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"queend"
-	"queend/internal/consume"
-	"queend/internal/produce"
-	"queend/internal/spool"
+	"queend/internal/core/spool"
+	"queend/internal/service/consume"
+	"queend/internal/service/produce"
 	"queend/log"
 )
 

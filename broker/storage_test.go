@@ -15,9 +15,9 @@ import (
 	"testing"
 
 	"queend"
-	"queend/internal/codec"
-	"queend/internal/engine"
-	"queend/internal/state"
+	"queend/internal/base/codec"
+	"queend/internal/core/engine"
+	"queend/internal/core/state"
 	"queend/segment"
 )
 

@@ -4,9 +4,9 @@ import (
 	"context"
 
 	"queend"
-	"queend/internal/consume"
-	"queend/internal/produce"
-	"queend/internal/stream"
+	"queend/internal/service/consume"
+	"queend/internal/service/produce"
+	"queend/internal/service/stream"
 )
 
 // The requests and results of stream processors (docs/stream-rules.md).

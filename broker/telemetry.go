@@ -3,11 +3,11 @@ package broker
 import (
 	"context"
 
-	"queend/internal/engine"
-	"queend/internal/state"
-	"queend/internal/store"
-	"queend/internal/telemetry"
-	"queend/internal/traffic"
+	"queend/internal/core/engine"
+	"queend/internal/core/state"
+	"queend/internal/core/store"
+	"queend/internal/core/traffic"
+	"queend/internal/service/telemetry"
 
 	"queend"
 )

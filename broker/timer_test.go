@@ -12,7 +12,7 @@ import (
 	"gotest.tools/v3/assert/cmp"
 	"gotest.tools/v3/poll"
 
-	"queend/internal/state"
+	"queend/internal/core/state"
 )
 
 // timerOp schedules the message key into partition p of queue q.

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"queend"
-	"queend/internal/timer"
+	"queend/internal/service/timer"
 )
 
 // Requests and results of an operator's work on timers.

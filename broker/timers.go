@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"queend"
-	"queend/internal/produce"
-	"queend/internal/timer"
+	"queend/internal/service/produce"
+	"queend/internal/service/timer"
 )
 
 // Requests and results of timers.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"queend"
-	"queend/internal/state"
+	"queend/internal/core/state"
 )
 
 func (r *rig) trace(pid, txn, data string, names ...string) queend.ID {

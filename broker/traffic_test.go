@@ -3,7 +3,7 @@ package broker
 import (
 	"testing"
 
-	"queend/internal/state"
+	"queend/internal/core/state"
 )
 
 // traffic adds up what q remembers.

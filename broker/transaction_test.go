@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"queend"
-	"queend/internal/state"
+	"queend/internal/core/state"
 )
 
 func txnPush(queue, part, id string) TxnOp {

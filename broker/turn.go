@@ -4,9 +4,9 @@ import (
 	"context"
 
 	"queend"
-	"queend/internal/consume"
-	"queend/internal/kv"
-	"queend/internal/produce"
+	"queend/internal/service/consume"
+	"queend/internal/service/kv"
+	"queend/internal/service/produce"
 )
 
 // Turn is a commit batch. It carries out operations of many clients on one goroutine

@@ -1,8 +1,8 @@
 package broker
 
 import (
-	"queend/internal/consume"
-	"queend/internal/state"
+	"queend/internal/core/state"
+	"queend/internal/service/consume"
 )
 
 // The group of consumers that name none, and the partition of messages that name none.

@@ -13,8 +13,8 @@ import (
 	"testing"
 
 	queue "queend/broker"
-	"queend/internal/config"
-	"queend/internal/state"
+	"queend/internal/core/state"
+	"queend/internal/program/config"
 )
 
 // The settings stand between these lines of configuration.md.

@@ -27,7 +27,7 @@ import (
 	"time"
 
 	"queend"
-	"queend/internal/platform"
+	"queend/internal/base/platform"
 )
 
 // SyncMode says when a record counts as durable.

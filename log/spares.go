@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"queend/internal/platform"
+	"queend/internal/base/platform"
 )
 
 // spares is the direct writer's pool of preallocated files. A spare has the size of a segment and

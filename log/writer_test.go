@@ -11,7 +11,7 @@ import (
 
 	"github.com/tidwall/wal"
 
-	"queend/internal/platform"
+	"queend/internal/base/platform"
 )
 
 func TestAutoIsDirectOnlyWhenEveryCommitIsSynced(t *testing.T) {

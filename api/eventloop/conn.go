@@ -5,7 +5,7 @@ import (
 	"syscall"
 	"time"
 
-	"queend/internal/platform"
+	"queend/internal/base/platform"
 )
 
 // Conn is one connection of a loop. Except for Wake, its methods may be called only from the

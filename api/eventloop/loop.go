@@ -15,7 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"queend/internal/platform"
+	"queend/internal/base/platform"
 )
 
 // Handler implements the protocol. Its methods are called one at a time, on the goroutine that runs

@@ -4,8 +4,8 @@ package main
 import (
 	"os"
 
-	"queend/internal/build"
-	"queend/internal/cli"
+	"queend/internal/program/build"
+	"queend/internal/program/cli"
 )
 
 // version is set for releases with -ldflags "-X main.version=...".

@@ -8,7 +8,7 @@ import (
 	"strconv"
 
 	"queend"
-	"queend/internal/peer"
+	"queend/internal/cluster/peer"
 )
 
 // admit decides whether another process may connect as a member. An unknown id is accepted, because

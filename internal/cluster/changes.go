@@ -9,7 +9,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
 
-	"queend/internal/engine"
+	"queend/internal/core/engine"
 )
 
 // mayChangeMembers reports whether this member leads and has applied every earlier change, so that

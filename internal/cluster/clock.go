@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"queend/broker"
-	"queend/internal/engine"
+	"queend/internal/core/engine"
 )
 
 // The wall time of a cluster is that of the majority, so one wild clock changes nothing (CL15). Clocks

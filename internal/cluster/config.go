@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"queend/broker"
-	"queend/internal/member"
-	"queend/internal/peer"
-	"queend/internal/platform"
-	"queend/internal/raftlog"
+	"queend/internal/base/member"
+	"queend/internal/base/platform"
+	"queend/internal/base/raftlog"
+	"queend/internal/cluster/peer"
 )
 
 // Config holds the settings of a member.

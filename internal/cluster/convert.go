@@ -10,8 +10,8 @@ import (
 
 	"queend"
 	"queend/broker"
-	"queend/internal/datadir"
-	"queend/internal/store"
+	"queend/internal/base/datadir"
+	"queend/internal/core/store"
 	"queend/log"
 )
 

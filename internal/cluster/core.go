@@ -12,8 +12,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"queend/broker"
-	"queend/internal/datadir"
-	"queend/internal/member"
+	"queend/internal/base/datadir"
+	"queend/internal/base/member"
 )
 
 // host is what a core needs from its surroundings. The core calls it with its lock held, so no

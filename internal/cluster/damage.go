@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 
 	"queend/broker"
-	"queend/internal/datadir"
+	"queend/internal/base/datadir"
 )
 
 // A member with a damaged segment file goes on voting, because its log is whole. It hands over the

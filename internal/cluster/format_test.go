@@ -17,7 +17,7 @@ import (
 	"gotest.tools/v3/golden"
 
 	"queend/broker"
-	"queend/internal/state"
+	"queend/internal/core/state"
 )
 
 // format3Sample is the directory of the only voter of a cluster. It never changes, and -update

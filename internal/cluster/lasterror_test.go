@@ -7,7 +7,7 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend/broker"
-	"queend/internal/state"
+	"queend/internal/core/state"
 )
 
 // failNext pops a message and fails it with an error text.

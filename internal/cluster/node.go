@@ -13,8 +13,8 @@ import (
 
 	"queend"
 	"queend/broker"
-	"queend/internal/peer"
-	"queend/internal/transfer"
+	"queend/internal/cluster/peer"
+	"queend/internal/cluster/transfer"
 	"queend/log"
 )
 

@@ -16,8 +16,8 @@ import (
 
 	"queend"
 	"queend/broker"
-	"queend/internal/peer"
-	"queend/internal/state"
+	"queend/internal/cluster/peer"
+	"queend/internal/core/state"
 	"queend/test/harness"
 )
 

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"queend"
-	"queend/internal/peer"
+	"queend/internal/cluster/peer"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"queend"
-	"queend/internal/peer"
+	"queend/internal/cluster/peer"
 )
 
 // A member asks to join by opening a connection of that kind, whose hello has its id and address. It

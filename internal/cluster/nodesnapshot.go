@@ -12,9 +12,9 @@ import (
 
 	"queend"
 	"queend/broker"
-	"queend/internal/peer"
-	"queend/internal/store"
-	"queend/internal/transfer"
+	"queend/internal/cluster/peer"
+	"queend/internal/cluster/transfer"
+	"queend/internal/core/store"
 )
 
 // On its connection a snapshot is a transfer whose header is Raft's message, and whose trailer is the

@@ -18,9 +18,9 @@ import (
 
 	"queend"
 	"queend/broker"
-	"queend/internal/member"
-	"queend/internal/raftlog"
-	"queend/internal/state"
+	"queend/internal/base/member"
+	"queend/internal/base/raftlog"
+	"queend/internal/core/state"
 )
 
 // damageIn returns what Verify reports, except what a start copes with, and checks that it changes

@@ -9,7 +9,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"queend/internal/peer"
+	"queend/internal/cluster/peer"
 )
 
 // ChangeCode says why a change that an operator asked for was refused, or is not complete.

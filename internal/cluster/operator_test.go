@@ -14,8 +14,8 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend/broker"
-	"queend/internal/engine"
-	"queend/internal/state"
+	"queend/internal/core/engine"
+	"queend/internal/core/state"
 )
 
 func assertRefused(t *testing.T, err error, code ChangeCode) {

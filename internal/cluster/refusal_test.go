@@ -11,7 +11,7 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend/broker"
-	"queend/internal/peer"
+	"queend/internal/cluster/peer"
 	"queend/log"
 )
 

@@ -14,11 +14,11 @@ import (
 
 	"queend"
 	"queend/broker"
-	"queend/internal/checkpoint"
-	"queend/internal/datadir"
-	"queend/internal/engine"
-	"queend/internal/member"
-	"queend/internal/raftlog"
+	"queend/internal/base/checkpoint"
+	"queend/internal/base/datadir"
+	"queend/internal/base/member"
+	"queend/internal/base/raftlog"
+	"queend/internal/core/engine"
 	"queend/log"
 )
 

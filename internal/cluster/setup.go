@@ -12,11 +12,11 @@ import (
 
 	"queend"
 	"queend/broker"
-	"queend/internal/datadir"
-	"queend/internal/member"
-	"queend/internal/peer"
-	"queend/internal/raftlog"
-	"queend/internal/spool"
+	"queend/internal/base/datadir"
+	"queend/internal/base/member"
+	"queend/internal/base/raftlog"
+	"queend/internal/cluster/peer"
+	"queend/internal/core/spool"
 )
 
 // Identity says who a member is.

@@ -4,13 +4,13 @@ import (
 	"os"
 
 	"queend"
-	"queend/internal/checkpoint"
-	"queend/internal/datadir"
-	"queend/internal/fsck"
-	"queend/internal/journal"
-	"queend/internal/member"
-	"queend/internal/raftlog"
-	"queend/internal/state"
+	"queend/internal/base/checkpoint"
+	"queend/internal/base/datadir"
+	"queend/internal/base/journal"
+	"queend/internal/base/member"
+	"queend/internal/base/raftlog"
+	"queend/internal/core/state"
+	"queend/internal/service/fsck"
 	"queend/log"
 )
 

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"queend/broker"
-	"queend/internal/raftlog"
+	"queend/internal/base/raftlog"
 	"queend/log"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"queend"
-	"queend/internal/peer"
+	"queend/internal/cluster/peer"
 )
 
 // addMember founds the cluster, or starts a member that asks to join it.

@@ -11,9 +11,9 @@ type simEdit struct{ file, old, new string }
 
 const (
 	simReplicaFile = "../../broker/replica.go"
-	simEngineFile  = "../engine/replica.go"
-	simJournalFile = "../journal/journal.go"
-	simMarkFile    = "../raftlog/endmark.go"
+	simEngineFile  = "../core/engine/replica.go"
+	simJournalFile = "../base/journal/journal.go"
+	simMarkFile    = "../base/raftlog/endmark.go"
 	simRetireRule  = "t != nil && t.term != 0 && (t.term != c.term || !c.leads()) {"
 	simProposeRule = "if t == nil || t.term == 0 || t.retired() {"
 )
@@ -57,23 +57,23 @@ var simMutants = []simMutant{
 	}},
 	{"CL6 ignore a refused proposal", []simEdit{{"propose.go", "\t\tt.stream.retire()\n", ""}}},
 	{"CL7 a follower expires messages", []simEdit{
-		{"../retention/plan.go", "if !svc.Plans() {\n\t\tstart", "if false {\n\t\tstart"},
-		{"../retention/plan.go", "if svc.Plans() {\n\t\tsvc.CommitWithTime", "if true {\n\t\tsvc.CommitWithTime"},
-		{"../retention/plan.go", "if svc.Plans() {\n\t\t\tnow", "if true {\n\t\t\tnow"},
+		{"../core/retention/plan.go", "if !svc.Plans() {\n\t\tstart", "if false {\n\t\tstart"},
+		{"../core/retention/plan.go", "if svc.Plans() {\n\t\tsvc.CommitWithTime", "if true {\n\t\tsvc.CommitWithTime"},
+		{"../core/retention/plan.go", "if svc.Plans() {\n\t\t\tnow", "if true {\n\t\t\tnow"},
 	}},
 	{"CL9 write a local record before the one that it follows", []simEdit{
 		{simJournalFile, "j.replicated.Wait(context.Background(), tag)", "j.replicated.Wait(context.Background(), tag&0)"},
 		{simJournalFile, "tagOf(j.held[0]) <= durable", "durable >= 0"},
 	}},
-	{"CL10 name a checkpoint before the logs are durable", []simEdit{{"../store/checkpoint.go", "return last, s.SyncLocal()", "return last, nil"}}},
+	{"CL10 name a checkpoint before the logs are durable", []simEdit{{"../core/store/checkpoint.go", "return last, s.SyncLocal()", "return last, nil"}}},
 	{"CL10 drop the log of the older checkpoint chain", []simEdit{
-		{"../store/checkpoint.go", "s.Log.DropThrough(older.LSN)", "s.Log.DropThrough(c.chains[1].Newest().LSN)"},
+		{"../core/store/checkpoint.go", "s.Log.DropThrough(older.LSN)", "s.Log.DropThrough(c.chains[1].Newest().LSN)"},
 	}},
 	{"CL10 delete a segment file before the journal is durable", []simEdit{
-		{"../store/merge.go", "err = cmp.Or(err, s.SyncLocal())", ""},
-		{"../engine/local.go", "return e.Replica.Journal.Durable()", "return e.Replica.Journal.Last()"},
+		{"../core/store/merge.go", "err = cmp.Or(err, s.SyncLocal())", ""},
+		{"../core/engine/local.go", "return e.Replica.Journal.Durable()", "return e.Replica.Journal.Last()"},
 	}},
-	{"CL10 give out a backup before it is committed", []simEdit{{"../store/backup.go", "s.AwaitSynced(lsn); err", "s.AwaitSynced(0); err"}}},
+	{"CL10 give out a backup before it is committed", []simEdit{{"../core/store/backup.go", "s.AwaitSynced(lsn); err", "s.AwaitSynced(0); err"}}},
 	{"CL11 forget ids by the own clock", []simEdit{{simEngineFile, "return e.State.LastTimestamp\n", "return e.Config.Now()\n"}}},
 	{"CL13 tell Raft of a snapshot before it is a replica", []simEdit{
 		{"snapshot.go", "\tif err := raftlog.Create(member.RaftLog(c.dir.Incoming()), base)", `c.step(r.address, r.message)
@@ -96,7 +96,7 @@ var simMutants = []simMutant{
 	{"CL15 permits are not moved", []simEdit{{simReplicaFile, "r.locks.MovePermits(last, r.step+margin)", ""}}},
 	{"CL16 grant a lease that is over", []simEdit{{simEngineFile, "ended = e.Now() >= leaseEnd", ""}}},
 	{"CL16 call a lease over without a timestamp", []simEdit{
-		{"../consume/lease.go", "CommitWithTime(rec)\n\t})\n\tif err", "Commit(rec)\n\t})\n\tif err"},
+		{"../service/consume/lease.go", "CommitWithTime(rec)\n\t})\n\tif err", "Commit(rec)\n\t})\n\tif err"},
 	}},
 	{"CL21 promote a learner that has no state", []simEdit{{"changes.go", "if !m.Voter && c.learnerCaughtUp(m.ID) &&", "if !m.Voter &&"}}},
 	{"CL21 promote before the predecessor is removed", []simEdit{{"changes.go", "case c.members.find(m.Replaces).ID != 0:", "case false:"}}},
@@ -105,7 +105,7 @@ var simMutants = []simMutant{
 	{"CL23 trust the end mark after a power cut", []simEdit{{simMarkFile, `m.Boot != "" && m.Boot == l.machine.Boot`, "true"}}},
 	{"CL23 trust the end mark of a copy", []simEdit{{simMarkFile, "< stampDelay", "< 1<<62"}}},
 	{"CL23 vouch before catching up", []simEdit{{"guards.go", "!c.guards.cautious && !log.Whole()", "!log.Whole()"}}},
-	{"CL25 write a checkpoint before its format", []simEdit{{"../store/checkpoint.go", "s.raiseReplicaFormat(); err", "error(nil); err"}}},
+	{"CL25 write a checkpoint before its format", []simEdit{{"../core/store/checkpoint.go", "s.raiseReplicaFormat(); err", "error(nil); err"}}},
 	{"CL27 lead with another key", []simEdit{{"guards.go", `return c.members.KeyFingerprint == "" ||`, "return true ||"}}},
 	{"CL28 a hung disk is no trouble", []simEdit{{"fitness.go", "case c.hung():", "case false:"}}},
 	{"CL28 one full disk refuses pushes", []simEdit{{"fitness.go", "roomy < c.members.majority() ||", "roomy >= 0 ||"}}},
@@ -123,7 +123,7 @@ var simMutants = []simMutant{
 
 // simEndLater ends each firing f that meets a condition in a record of its own.
 func simEndLater(condition string) []simEdit {
-	const file = "../timer/fire.go"
+	const file = "../service/timer/fire.go"
 	return []simEdit{
 		{file, "import (", `import ("context"`},
 		{file, "\t\tsvc.end(rec, f)\n", "if !(" + condition + ") { svc.end(rec, f) }\n"},

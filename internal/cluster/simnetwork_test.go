@@ -16,9 +16,9 @@ import (
 
 	"queend"
 	"queend/broker"
-	"queend/internal/engine"
-	"queend/internal/peer"
-	"queend/internal/store"
+	"queend/internal/cluster/peer"
+	"queend/internal/core/engine"
+	"queend/internal/core/store"
 )
 
 // simNetwork is the state of the links between the members.

@@ -10,7 +10,7 @@ import (
 
 	"queend"
 	"queend/broker"
-	"queend/internal/engine"
+	"queend/internal/core/engine"
 )
 
 // simProcess is one run of a member, and the host of its core.

@@ -13,8 +13,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"queend/broker"
-	"queend/internal/datadir"
-	"queend/internal/engine"
+	"queend/internal/base/datadir"
+	"queend/internal/core/engine"
 )
 
 // requireProblem checks that a member names the problem of another, and counts no spare.

@@ -15,9 +15,9 @@ import (
 
 	"queend"
 	"queend/broker"
-	"queend/internal/member"
-	"queend/internal/raftlog"
-	"queend/internal/store"
+	"queend/internal/base/member"
+	"queend/internal/base/raftlog"
+	"queend/internal/core/store"
 )
 
 // A snapshot is an online backup of the leader's broker. Its files travel on a connection of their

@@ -18,7 +18,7 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend/broker"
-	"queend/internal/state"
+	"queend/internal/core/state"
 )
 
 // fill stores megabytes of messages that hardly compress.

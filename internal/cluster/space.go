@@ -6,8 +6,8 @@ import (
 	"os"
 	"time"
 
-	"queend/internal/engine"
-	"queend/internal/member"
+	"queend/internal/base/member"
+	"queend/internal/core/engine"
 )
 
 // The receiver of a snapshot checks its disk space before the transfer, before each file and before the

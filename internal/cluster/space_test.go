@@ -15,8 +15,8 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend/broker"
-	"queend/internal/datadir"
-	"queend/internal/member"
+	"queend/internal/base/datadir"
+	"queend/internal/base/member"
 )
 
 // smallDisk is a disk that holds the directory of a member and a filler.

@@ -17,9 +17,9 @@ import (
 
 	"queend"
 	"queend/broker"
-	"queend/internal/engine"
-	"queend/internal/spool"
-	"queend/internal/state"
+	"queend/internal/core/engine"
+	"queend/internal/core/spool"
+	"queend/internal/core/state"
 	"queend/segment"
 )
 

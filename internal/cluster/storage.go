@@ -11,9 +11,9 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"queend"
-	"queend/internal/datadir"
-	"queend/internal/member"
-	"queend/internal/raftlog"
+	"queend/internal/base/datadir"
+	"queend/internal/base/member"
+	"queend/internal/base/raftlog"
 )
 
 // disk is the core's state of the Raft log.

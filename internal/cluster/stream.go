@@ -10,9 +10,9 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"queend"
-	"queend/internal/datadir"
-	"queend/internal/engine"
-	"queend/internal/raftlog"
+	"queend/internal/base/datadir"
+	"queend/internal/base/raftlog"
+	"queend/internal/core/engine"
 	"queend/log"
 )
 

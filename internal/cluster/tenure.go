@@ -5,8 +5,8 @@ import (
 
 	"queend"
 	"queend/broker"
-	"queend/internal/member"
-	"queend/internal/raftlog"
+	"queend/internal/base/member"
+	"queend/internal/base/raftlog"
 )
 
 // tenure is the life of one broker on this member. It follows, may then lead for one term, and ends

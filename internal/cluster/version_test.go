@@ -9,9 +9,9 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend/broker"
-	"queend/internal/datadir"
-	"queend/internal/member"
-	"queend/internal/state"
+	"queend/internal/base/datadir"
+	"queend/internal/base/member"
+	"queend/internal/core/state"
 )
 
 // A later data format must not be written before the operator has raised the version, so it needs a

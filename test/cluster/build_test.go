@@ -14,7 +14,7 @@ import (
 // instruments are the differences between the program under test and a release. Small log files fill
 // up within a short history.
 var instruments = append(harness.SettableClock(), harness.Edit{
-	File: "internal/server/backend.go", Old: "\tif m == nil {\n\t\tb, err := broker.Open(c)",
+	File: "internal/program/server/backend.go", Old: "\tif m == nil {\n\t\tb, err := broker.Open(c)",
 	New: "c.LogSegmentBytes = 64 << 10\nif m == nil {\nb, err := broker.Open(c)",
 })
 
@@ -24,7 +24,7 @@ var plantedBugs = []struct {
 	edit harness.Edit
 }{
 	{"acknowledge before the sync", harness.Edit{
-		File: "internal/raftlog/raftlog.go", Old: "Sync: c.Sync,", New: "Sync: log.SyncInterval, SyncInterval: 200_000_000,",
+		File: "internal/base/raftlog/raftlog.go", Old: "Sync: c.Sync,", New: "Sync: log.SyncInterval, SyncInterval: 200_000_000,",
 	}},
 	{"skip ReadIndex", harness.Edit{File: "internal/cluster/stream.go", Old: "round = s.rounds.begun + 1"}},
 	{"refuse pushes for one full disk", harness.Edit{

@@ -64,7 +64,7 @@ const ClockFile = "clock-offset"
 // SettableClock returns edits that add the offset in ClockFile to the program's wall clock, since the
 // kernel cannot give a process a clock of its own.
 func SettableClock() []Edit {
-	const source = "internal/server/clock.go"
+	const source = "internal/program/server/clock.go"
 	return []Edit{
 		{File: source, Old: "\t\"time\"\n", New: "\"os\"\n\"time\"\n"},
 		{File: source, Old: "time.Now().UnixMicro() }", New: `time.Now().Add(clockOffset()).UnixMicro() }

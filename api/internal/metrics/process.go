@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"queend/broker"
-	"queend/internal/platform"
+	"queend/internal/base/platform"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
 	"queend/broker"
-	"queend/internal/crontab"
+	"queend/internal/base/crontab"
 )
 
 // The reasons for which a body or a query is rejected, besides those of the broker.

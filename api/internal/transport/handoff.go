@@ -5,7 +5,7 @@ import (
 	"os"
 	"time"
 
-	"queend/internal/platform"
+	"queend/internal/base/platform"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"queend/api/eventloop"
-	"queend/internal/platform"
+	"queend/internal/base/platform"
 )
 
 const (

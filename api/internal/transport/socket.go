@@ -4,7 +4,7 @@ import (
 	"net"
 	"syscall"
 
-	"queend/internal/platform"
+	"queend/internal/base/platform"
 )
 
 // socketOf returns the connection below TLS and other layers.

@@ -1,0 +1,47 @@
+package member
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"queend/internal/base/datadir"
+)
+
+// parts are the files of a member, in the order in which SetAside moves them. Without MEMBER the
+// directory cannot start, and until FORMAT is gone it is not taken for an empty one.
+var parts = []string{"MEMBER", "VOTE", "incoming", "replica", "FORMAT"}
+
+// HasMemberFiles reports whether the directory has any file of a member, however damaged the rest is.
+func (d Dir) HasMemberFiles() (bool, error) {
+	if format, err := datadir.ReadFormat(d.Path); err == nil {
+		return format == datadir.MemberFormat, nil
+	} else if !errors.Is(err, datadir.ErrDamaged) {
+		return false, err
+	}
+	return datadir.Exists(d.replicas())
+}
+
+// SetAside moves the files of a member into a new subdirectory, which it returns. The directory is
+// then like an empty one. After a crash it can be called again.
+func (d Dir) SetAside() (kept string, err error) {
+	for n, taken := 1, true; taken; n++ {
+		kept = filepath.Join(d.Path, fmt.Sprintf("replaced-%d", n))
+		if taken, err = datadir.Exists(kept); err != nil {
+			return "", err
+		}
+	}
+	if err := datadir.MakeDir(kept); err != nil {
+		return "", err
+	}
+	for _, name := range parts {
+		if err := os.Rename(filepath.Join(d.Path, name), filepath.Join(kept, name)); err != nil && !errors.Is(err, os.ErrNotExist) {
+			return "", err
+		}
+		if err := errors.Join(datadir.SyncDir(kept), datadir.SyncDir(d.Path)); err != nil {
+			return "", err
+		}
+	}
+	return kept, nil
+}

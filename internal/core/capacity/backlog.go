@@ -1,0 +1,99 @@
+package capacity
+
+import (
+	"container/heap"
+
+	"queend"
+	"queend/internal/core/state"
+)
+
+// backlog is the backlog of one queue. Its Size is the sum of its shares.
+type backlog struct {
+	Size
+	queue  *state.Queue
+	shares map[queend.PartitionID]*share // none is empty
+	oldest shareHeap                     // the same shares
+	stale  bool                          // the groups have changed, so every share may be wrong
+	listed bool                          // it is in Service.overfull
+
+	refused   Size // the last push that found no room
+	refusedAt int64
+}
+
+// share is the part of a backlog that is in one partition: its messages from an offset on.
+type share struct {
+	Size
+	partition *state.Partition
+	from      queend.Offset
+	time      int64 // a lower bound of the timestamp at from
+	exact     bool  // time is that timestamp
+	index     int   // in the heap
+}
+
+// set records that the backlog of a partition begins at an offset.
+func (b *backlog) set(p *state.Partition, from queend.Offset) {
+	s := b.shares[p.ID]
+	if s == nil {
+		if from >= p.End {
+			return
+		}
+		s = &share{partition: p, from: from, time: p.Created}
+		b.shares[p.ID] = s
+		heap.Push(&b.oldest, s)
+	}
+	b.Add(Size{-s.Messages, -s.Bytes})
+	switch {
+	case from >= p.End:
+		delete(b.shares, p.ID)
+		heap.Remove(&b.oldest, s.index)
+		return
+	case from < s.from:
+		b.setTime(s, p.Created, false)
+	case from > s.from:
+		s.exact = false
+	}
+	size := Size{Messages: int64(p.End - from)}
+	if b.queue.Options.MaxBytes > 0 {
+		size.Bytes = p.BytesFrom(from)
+		// A flush must not charge the backlog for the consumed messages that share its run.
+		if end := s.from + queend.Offset(s.Messages); s.Bytes > 0 && from >= s.from && p.InTail(end) {
+			size.Bytes = min(size.Bytes, s.Bytes+p.CurrentTail().BytesFrom(end))
+		}
+	}
+	s.from, s.Size = from, size
+	b.Add(size)
+}
+
+func (b *backlog) setTime(s *share, time int64, exact bool) {
+	s.time, s.exact = time, exact
+	heap.Fix(&b.oldest, s.index)
+}
+
+// shareHeap is a heap.Interface with the oldest share on top.
+type shareHeap []*share
+
+func (h shareHeap) Len() int { return len(h) }
+
+func (h shareHeap) Less(i, j int) bool {
+	if h[i].time != h[j].time {
+		return h[i].time < h[j].time
+	}
+	return h[i].partition.ID < h[j].partition.ID
+}
+
+func (h shareHeap) Swap(i, j int) {
+	h[i], h[j] = h[j], h[i]
+	h[i].index, h[j].index = i, j
+}
+
+func (h *shareHeap) Push(x any) {
+	s := x.(*share)
+	s.index, *h = len(*h), append(*h, s)
+}
+
+func (h *shareHeap) Pop() any {
+	last := len(*h) - 1
+	s := (*h)[last]
+	(*h)[last], *h = nil, (*h)[:last]
+	return s
+}

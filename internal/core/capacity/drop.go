@@ -1,0 +1,117 @@
+package capacity
+
+import (
+	"maps"
+	"slices"
+
+	"queend"
+	"queend/internal/core/delivery"
+	"queend/internal/core/engine"
+	"queend/internal/core/loss"
+	"queend/internal/core/store"
+)
+
+// dropSteps bounds the messages that one hold of the lock drops or examines in one queue.
+const dropSteps = 16384
+
+// MakeRoom drops the overflow of the queues that have grown. It leaves to Run what needs the disk
+// or would take long. The caller holds the lock, and has just committed a push.
+func (svc *Service) MakeRoom() {
+	if len(svc.overfull) == 0 {
+		return
+	}
+	lookup := svc.store.NewLookup()
+	defer lookup.Release()
+	if svc.dropOverflow(lookup); len(svc.overfull) > 0 {
+		svc.Wake()
+	}
+}
+
+// Wake has Run called soon.
+func (svc *Service) Wake() {
+	select {
+	case svc.Signal <- struct{}{}:
+	default:
+	}
+}
+
+// lookupRounds is how many reads Run keeps in memory.
+const lookupRounds = 256
+
+// Run drops all overflow, in short holds of the lock.
+func (svc *Service) Run() (err error) {
+	lookup := svc.store.NewLookup()
+	defer lookup.Release()
+	for more, round := svc.Plans(), 1; more && err == nil && !svc.Stopping(); round++ {
+		if round%lookupRounds == 0 {
+			lookup.Release()
+		}
+		svc.Locked(func() {
+			for _, b := range svc.overfull {
+				svc.ContinueSweep(b)
+			}
+			svc.dropOverflow(lookup)
+			more = len(svc.overfull) > 0
+		})
+		err = lookup.Load()
+	}
+	svc.Locked(func() { svc.readFailed = err != nil })
+	svc.Report(engine.JobOverflow, err)
+	return err
+}
+
+// dropOverflow does one step for each listed backlog, and keeps those listed that are unfinished.
+func (svc *Service) dropOverflow(lookup *store.IDLookup) {
+	svc.overfull = slices.DeleteFunc(svc.overfull, func(b *backlog) bool {
+		b.listed = svc.backlogs[b.queue] == b && !svc.dropOldest(lookup, b)
+		return !b.listed
+	})
+}
+
+// dropOldest removes the oldest messages of a backlog, and reports whether it is within its limits.
+//
+// The heap holds lower bounds of timestamps. A share on top is therefore the oldest only once its
+// own time is exact, and so only the timestamps that decide the order are read.
+func (svc *Service) dropOldest(lookup *store.IDLookup, b *backlog) (done bool) {
+	if svc.update(b); svc.IsSweeping(b) {
+		return false // the count may be too high
+	}
+	starts := map[queend.PartitionID]queend.Offset{}
+	for step := 0; step < dropSteps && b.overflows(); step++ {
+		s := b.oldest[0]
+		if _, begun := starts[s.partition.ID]; !begun && !svc.readFailed {
+			// An estimated position would count messages from before a group's start as lost.
+			if !delivery.LearnPositions(lookup, s.partition) {
+				break
+			}
+			if first := firstUnconsumed(s.partition); first > s.from {
+				b.set(s.partition, first)
+				continue
+			}
+		}
+		if s.exact || len(b.oldest) == 1 {
+			starts[s.partition.ID] = s.from + 1
+			b.set(s.partition, s.from+1)
+			continue
+		}
+		time, known := svc.store.TimestampOf(lookup, s.partition, s.from)
+		if !known {
+			break
+		}
+		b.setTime(s, time, true)
+	}
+	if len(starts) > 0 {
+		rec := svc.Begin()
+		for _, id := range slices.Sorted(maps.Keys(starts)) {
+			p := svc.State.Partitions.Get(id)
+			svc.losses.NoteRemoval(nil, p, starts[id], loss.DropOldest, rec.Timestamp)
+			engine.Discard(rec, p, starts[id], false) // ending a lease would break the order
+		}
+		svc.Commit(rec)
+	}
+	return !b.overflows()
+}
+
+func (b *backlog) overflows() bool {
+	return exceeds(b.Messages, b.queue.Options.MaxMessages) || exceeds(b.Bytes, b.queue.Options.MaxBytes)
+}

@@ -1,0 +1,110 @@
+// Package delivery decides which partitions are ready for which group, and wakes the pops that
+// wait for them.
+//
+// Each group has a [ReadyQueue] of partitions. A push, an ack, a seek or a timer adds a partition
+// through [Dispatcher.UpdateReadiness], and a pop takes from the front. A pop that finds nothing
+// parks in the same hold of the lock, so it cannot miss a push. For each ready partition the
+// oldest parked pop is woken.
+//
+// Nothing here is logged. It is derived from the state and rebuilt after a restart, and a pop
+// checks against the state whatever it takes from here.
+package delivery
+
+import (
+	"queend"
+	"queend/internal/core/engine"
+	"queend/internal/core/state"
+	"queend/internal/core/traffic"
+	"queend/sched"
+)
+
+// Dispatcher tracks leases and waiting requests, and keeps the ready queue of every group up to
+// date. The state lock guards it.
+type Dispatcher struct {
+	*engine.Engine
+
+	leases   map[queend.ID]lease
+	waiters  map[uint64]*Waiter // by arrival number
+	arrivals uint64
+	Fetches  fetchWaiters
+	Closing  bool // no request may park any more
+
+	// What the broker has observed since it started, for operators. No delivery depends on it.
+	Started  int64
+	workers  recent[workerKey, Worker]
+	failures recent[failureKey, Failure]
+
+	scopedLabels map[*state.Label]bool // those whose key does not follow from a queue's namespace and task
+
+	readinessTimer uint8 // A: ordinal of a partition, B: group
+	deadlineTimer  uint8 // A: arrival of a waiter whose time is over
+	wakeTimer      uint8 // A: arrival of a waiter that must try again
+	pauseTimer     uint8 // A: a group whose pause may be over
+}
+
+// New returns a Dispatcher. Call Restore after recovery.
+func New(e *engine.Engine) *Dispatcher {
+	d := &Dispatcher{
+		Engine: e, scopedLabels: map[*state.Label]bool{},
+		leases: map[queend.ID]lease{}, waiters: map[uint64]*Waiter{},
+	}
+	d.readinessTimer = e.RegisterTimer(d.onReadinessTimer)
+	d.deadlineTimer, d.wakeTimer = e.RegisterTimer(d.onWaiterTimer), e.RegisterTimer(d.onWaiterTimer)
+	d.pauseTimer = e.RegisterTimer(d.onPauseTimer)
+	return d
+}
+
+// Group is the delivery state of one group.
+type Group struct {
+	Ready    ReadyQueue
+	Alarms   alarms
+	Hints    map[queend.PartitionID]Hint // see Hint
+	Waiters  WaitList                    // pops of the whole queue
+	Pinned   map[string]*WaitList
+	labels   []*state.Label
+	AckRate  ackRate
+	Polls    Polls
+	Progress traffic.Tally                // messages that its cursors have passed
+	Damaged  map[queend.PartitionID]error // partitions whose next message cannot be read
+	Moves    map[queend.PartitionID]Move
+	Hasty    Exhausted // messages that have used up their retries without a delay
+}
+
+// Arm sets a timer that examines a partition for a group at due or earlier. It ignores a deleted
+// partition.
+func (d *Dispatcher) Arm(p *state.Partition, g *state.Group, due int64) {
+	if p.Ordinal >= 0 && Of(g).Alarms.set(p.Ordinal, due) {
+		d.Schedule(due, sched.Key{Kind: d.readinessTimer, A: uint64(p.Ordinal), B: uint64(g.ID)})
+	}
+}
+
+// Of returns the delivery state of a group.
+func Of(g *state.Group) *Group {
+	if g.Local == nil {
+		g.Local = new(Group)
+	}
+	return g.Local.(*Group)
+}
+
+// onReadinessTimer examines a partition whose lease or delay may have ended. After a lease has
+// expired (see state.Cursor.Leased), this is what offers the partition to the group again.
+func (d *Dispatcher) onReadinessTimer(now int64, k sched.Key) {
+	g := d.State.Groups[queend.GroupID(k.B)]
+	if g == nil || !Of(g).Alarms.Fire(int32(k.A), now) {
+		return
+	}
+	if p := d.State.Partitions.Get(g.Queue.Order[k.A]); p != nil {
+		d.noteExpiry(p.Cursors.Find(g.ID), now)
+		d.UpdateReadiness(p, g)
+	}
+}
+
+// CountWaiting counts the parked pops, the parked fetches and the leases, expired ones included.
+func (d *Dispatcher) CountWaiting() (pops, fetches, leases int) {
+	for _, w := range d.waiters {
+		if w.Parked != nil {
+			pops++
+		}
+	}
+	return pops, d.Fetches.count(), len(d.leases)
+}

@@ -1,0 +1,83 @@
+package delivery
+
+import (
+	"slices"
+
+	"queend/internal/core/engine"
+	"queend/internal/core/state"
+)
+
+// Label is the delivery state of one discovery label.
+type Label struct {
+	Waiters WaitList
+	Polls   Polls
+	Groups  []*state.Group // the groups that it covers
+	Next    int            // where the next pop begins, for round robin
+	Stale   bool           // one of its groups was deleted, and the next pop registers it again
+}
+
+// linkLabels links a group to the labels that cover it.
+func (d *Dispatcher) linkLabels(g *state.Group) {
+	Of(g).labels = nil
+	if len(d.State.Labels) == 0 {
+		return
+	}
+	q := g.Queue
+	keys := []state.LabelKey{{Tenant: q.Tenant, Namespace: q.Namespace, Task: q.Task, Group: g.Name}, {Tenant: q.Tenant, Namespace: q.Namespace, Task: "", Group: g.Name}, {Tenant: q.Tenant, Namespace: "", Task: q.Task, Group: g.Name}}
+	for l := range d.scopedLabels {
+		if l.Group == g.Name && engine.LabelCovers(l, q) {
+			keys = append(keys, l.LabelKey)
+		}
+	}
+	for _, key := range keys {
+		if l := d.State.Labels[key]; l != nil && !slices.Contains(Of(g).labels, l) {
+			Of(g).labels = append(Of(g).labels, l)
+			OfLabel(l).Groups = append(OfLabel(l).Groups, g)
+			if !g.Popped {
+				OfLabel(l).Stale = true // the label's next pop activates the group
+			}
+		}
+	}
+}
+
+func unlinkLabels(g *state.Group) {
+	for _, l := range Of(g).labels {
+		// Swap with the last, or deleting a group on every queue would take quadratic time.
+		if i, last := slices.Index(OfLabel(l).Groups, g), len(OfLabel(l).Groups)-1; i >= 0 {
+			OfLabel(l).Groups[i] = OfLabel(l).Groups[last]
+			OfLabel(l).Groups = slices.Delete(OfLabel(l).Groups, last, last+1)
+		}
+	}
+	Of(g).labels = nil
+}
+
+// OfLabel returns the delivery state of a discovery label.
+func OfLabel(l *state.Label) *Label {
+	if l.Local == nil {
+		l.Local = new(Label)
+	}
+	return l.Local.(*Label)
+}
+
+// LabelAdded links a new label to the groups that it covers.
+func (d *Dispatcher) LabelAdded(l *state.Label) {
+	d.noteScope(l)
+	for _, g := range d.State.Groups {
+		if l.Group == g.Name && engine.LabelCovers(l, g.Queue) {
+			Of(g).labels = append(Of(g).labels, l)
+			OfLabel(l).Groups = append(OfLabel(l).Groups, g)
+		}
+	}
+}
+
+// LabelRemoved wakes the parked pops of a label, which register it again.
+func (d *Dispatcher) LabelRemoved(l *state.Label) {
+	delete(d.scopedLabels, l)
+	d.wakeAll(&OfLabel(l).Waiters)
+}
+
+func (d *Dispatcher) noteScope(l *state.Label) {
+	if _, scope := engine.SplitLabel(l.LabelKey); scope.Limited() {
+		d.scopedLabels[l] = true
+	}
+}

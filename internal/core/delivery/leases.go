@@ -1,0 +1,90 @@
+package delivery
+
+import (
+	"iter"
+	"slices"
+
+	"queend"
+	"queend/internal/core/state"
+)
+
+// GroupPartition is one group on one partition, which is the unit that a lease holds.
+type GroupPartition struct {
+	Partition *state.Partition
+	Group     *state.Group
+}
+
+// lease is an entry of the index of leases.
+type lease struct {
+	held    []GroupPartition
+	holder  *Worker // nil if the lease is from before the last start
+	expired bool    // its expiry has been charged to the holder
+}
+
+// maybeLeased returns a superset of the partitions on which a group has a lease. It searches the
+// leases or the queue, whichever is smaller.
+func (d *Dispatcher) maybeLeased(g *state.Group) (parts []*state.Partition) {
+	if len(g.Queue.Order) <= len(d.leases) {
+		return d.State.PartitionsAt(g.Queue, 0, len(g.Queue.Order))
+	}
+	for _, lease := range d.leases {
+		for _, l := range lease.held {
+			if l.Group == g {
+				parts = append(parts, l.Partition)
+			}
+		}
+	}
+	return parts
+}
+
+// PartitionRemoving ends the leases on a partition that is being deleted.
+func (d *Dispatcher) PartitionRemoving(p *state.Partition) {
+	for cur := range p.Cursors.All() {
+		if g := d.State.Groups[cur.Group]; g != nil {
+			d.leaseDropped(p, g, cur)
+			delete(Of(g).Moves, p.ID)
+		}
+	}
+	for _, g := range p.Queue.Groups {
+		delete(Of(g).Hints, p.ID)
+	}
+}
+
+func (d *Dispatcher) leaseHeld(p *state.Partition, g *state.Group, cur *state.Cursor) {
+	if cur.HasLease() {
+		l := d.leases[cur.Inflight.Lease]
+		l.held = append(l.held, GroupPartition{p, g})
+		d.leases[cur.Inflight.Lease] = l
+	}
+}
+
+func (d *Dispatcher) leaseDropped(p *state.Partition, g *state.Group, cur *state.Cursor) {
+	if !cur.HasLease() {
+		return
+	}
+	id := cur.Inflight.Lease
+	l := d.leases[id]
+	l.held = slices.DeleteFunc(l.held, func(x GroupPartition) bool { return x.Partition == p && x.Group == g })
+	if len(l.held) == 0 {
+		l.noteEnded()
+		delete(d.leases, id)
+	} else {
+		d.leases[id] = l
+	}
+}
+
+// LeasedBy returns what a lease holds, even if it has expired. The slice is valid until the next
+// commit.
+func (d *Dispatcher) LeasedBy(lease queend.ID) []GroupPartition { return d.leases[lease].held }
+
+// Leases yields what each lease holds, as LeasedBy does. As with any Go map, leases may come and go
+// meanwhile, so the caller may release the lock between two of them.
+func (d *Dispatcher) Leases() iter.Seq[[]GroupPartition] {
+	return func(yield func([]GroupPartition) bool) {
+		for _, l := range d.leases {
+			if !yield(l.held) {
+				return
+			}
+		}
+	}
+}

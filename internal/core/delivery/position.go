@@ -1,0 +1,109 @@
+package delivery
+
+import (
+	"queend"
+	"queend/internal/core/state"
+	"queend/internal/core/store"
+)
+
+// Position is how far a group has come on a partition. Deliveries, limits, retention and every lag
+// that the broker shows are derived from it, so that they cannot disagree.
+type Position struct {
+	Cursor    *state.Cursor // nil if the position is implied by the group's start time
+	Committed queend.Offset // of the cursor, stored or implied
+	// Next is the first retained message after Committed that is not reserved for another group. A
+	// claim begins there. It may lie past the end of the partition (X13).
+	Next queend.Offset
+}
+
+// PositionOf returns the position of a group on a partition. The caller holds the lock.
+//
+// If the group has no cursor and starts within a run, only the disk has the answer. The read is then
+// noted in lookup, which may be nil, and the result assumes that the group gets all of that run.
+func PositionOf(lookup *store.IDLookup, g *state.Group, p *state.Partition) (pos Position, exact bool) {
+	if cur := p.Cursors.Find(g.ID); cur != nil {
+		pos.Cursor, pos.Committed, exact = cur, cur.Committed, true
+	} else {
+		pos.Committed, exact = impliedOffset(lookup, g, p)
+	}
+	pos.Next = p.Reservations().Next(g.Name, max(pos.Committed+1, p.Start))
+	return pos, exact
+}
+
+// impliedOffset returns the committed offset of a group that has no cursor on a partition: the
+// offset before the first message at or after the group's start time (R40, R41).
+func impliedOffset(lookup *store.IDLookup, g *state.Group, p *state.Partition) (committed queend.Offset, exact bool) {
+	committed, exact = store.ImpliedOffset(g, p, nil)
+	if exact {
+		return committed, true
+	}
+	if hint, seen := Of(g).Hints[p.ID]; seen && hint.Seed == g.SeedFor(p) {
+		return hint.Committed, true
+	}
+	committed, exact = store.ImpliedOffset(g, p, lookup)
+	if exact {
+		return committed, true
+	}
+	runs := p.Runs()
+	run := &runs[max(runs.SinceTime(g.SeedFor(p)), runs.At(p.Start))]
+	return run.First - 1, run.First == run.Last
+}
+
+// Lag returns how many messages the group has yet to complete.
+func (pos Position) Lag(g *state.Group, p *state.Partition) int64 {
+	return p.CountFor(g.Name, pos.Next, p.End)
+}
+
+// Leased returns how many of those messages a live lease covers.
+func (pos Position) Leased(g *state.Group, p *state.Partition, now int64) int64 {
+	if !pos.Cursor.Leased(now) {
+		return 0
+	}
+	return p.CountFor(g.Name, pos.Next, pos.Cursor.Inflight.BatchEnd+1)
+}
+
+// Redelivers reports whether the next message was delivered before. windowBuffer never holds such
+// a message back.
+func (pos Position) Redelivers() bool {
+	if pos.Cursor == nil || pos.Cursor.Inflight == nil || pos.Cursor.Inflight.Attempts == 0 {
+		return false
+	}
+	return pos.Next <= pos.Cursor.Inflight.AttemptEnd
+}
+
+// Slowest returns the lowest Next of a partition's active groups (R45). Without one, no message has
+// been consumed, and it returns the first retained offset. lookup and exact are as for PositionOf.
+func Slowest(lookup *store.IDLookup, p *state.Partition) (next queend.Offset, exact bool) {
+	next, exact = p.End, true
+	active := false
+	for _, g := range p.Queue.Groups {
+		if g.Popped {
+			pos, known := PositionOf(lookup, g, p)
+			next, exact, active = min(next, pos.Next), exact && known, true
+		}
+	}
+	if !active {
+		return p.Start, true
+	}
+	return next, exact
+}
+
+// Pending counts the messages before end that some active group has yet to complete, given the
+// result of Slowest. Without an active group that is all of them. The lookup, which may be nil,
+// should be the one that Slowest had.
+func Pending(lookup *store.IDLookup, p *state.Partition, slowest, end queend.Offset) int64 {
+	n := int64(max(end-slowest, 0))
+	if len(p.Reservations()) == 0 || !p.Queue.HasActiveGroup() {
+		return n
+	}
+	for _, r := range p.Reservations().Within(slowest, end) {
+		first, after := max(r.First, slowest), min(r.Last+1, end)
+		done := after // nobody waits for what is reserved for a deleted group
+		if g := p.Queue.Groups[r.Group]; g != nil && g.Popped {
+			pos, _ := PositionOf(lookup, g, p)
+			done = min(done, pos.Next)
+		}
+		n -= int64(max(done-first, 0))
+	}
+	return n
+}

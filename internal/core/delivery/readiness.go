@@ -1,0 +1,127 @@
+package delivery
+
+import (
+	"queend/internal/core/state"
+)
+
+// Readiness says whether a partition has messages for a group.
+type Readiness uint8
+
+const (
+	_       Readiness = iota
+	Idle              // no messages
+	Waiting           // messages that become deliverable at a known time
+	Ready             // deliverable messages, or only a disk read can tell
+)
+
+// UpdateReadiness examines a partition for a group. If it is ready, it joins the ready queue and a
+// waiting pop is woken. If it will be ready later, a timer is set.
+func (d *Dispatcher) UpdateReadiness(p *state.Partition, g *state.Group) {
+	d.updateReadinessAt(p, g, d.Now())
+}
+
+func (d *Dispatcher) updateReadinessAt(p *state.Partition, g *state.Group, now int64) {
+	if p.Ordinal < 0 {
+		return
+	}
+	switch status, due := d.ReadinessOf(p, g, now); status {
+	case Ready:
+		Of(g).Ready.add(p)
+		d.wakeFor(g, p)
+	case Waiting:
+		d.Arm(p, g, due)
+	case Idle:
+		Of(g).Alarms.mute(p.Ordinal)
+	}
+}
+
+// UpdateAllGroups is UpdateReadiness for every group of the partition's queue.
+func (d *Dispatcher) UpdateAllGroups(p *state.Partition) {
+	if len(p.Queue.Groups) == 0 {
+		return
+	}
+	now := d.Now() // only once, because reading the clock costs as much as the rest
+	for _, g := range p.Queue.Groups {
+		d.updateReadinessAt(p, g, now)
+	}
+}
+
+// ReadinessOf returns the readiness of a partition, and for Waiting when to examine it again. It
+// uses memory only. If it would need the disk it returns Ready, and the pop finds out.
+func (d *Dispatcher) ReadinessOf(p *state.Partition, g *state.Group, now int64) (Readiness, int64) {
+	if cur := p.Cursors.Find(g.ID); cur.Leased(now) {
+		return Waiting, nextLeaseCheck(cur.Inflight.LeaseUntil, now)
+	}
+	pos, exact := PositionOf(nil, g, p)
+	if !exact {
+		return Ready, 0
+	}
+	if pos.Next >= p.End {
+		if pos.Committed < p.End-1 {
+			return Ready, 0 // a pop must move the cursor past expired or reserved messages (R9, A13)
+		}
+		return Idle, 0
+	}
+	first, known := KnownTimestamp(g, p, pos.Next)
+	due := d.VisibleAt(p, pos, first, known)
+	if due > now {
+		return Waiting, due
+	}
+	return Ready, 0
+}
+
+// leaseStep is the interval of the early lease checks. It equals a slot of the timing wheel, so
+// all checks of one interval share a wake-up.
+const leaseStep = 1 << 16
+
+// nextLeaseCheck returns when to examine a lease that ends at until. The first check is up to 65
+// ms early and shared with other leases. Only a lease that is still held then gets a timer for its
+// exact end. Otherwise every pop would cause one more wake-up, long after its ack.
+func nextLeaseCheck(until, now int64) int64 {
+	if early := until - until%leaseStep; early > now {
+		return early
+	}
+	return until
+}
+
+// VisibleAt returns when the first pending message may be delivered, given its timestamp (R50,
+// R51, A2). If the timestamp is not known, the result is never too late.
+func (d *Dispatcher) VisibleAt(p *state.Partition, pos Position, first int64, known bool) int64 {
+	o := &p.Queue.Options
+	due := int64(0)
+	if pos.Cursor != nil && pos.Cursor.Inflight != nil {
+		due = pos.Cursor.Inflight.NotBefore
+	}
+	if !known {
+		// The message is no newer than the last push.
+		if p.LastPush+max(o.DelayedProcessing, o.WindowBuffer)*state.Second > d.Now() {
+			first = 0
+		} else {
+			first = p.LastPush
+		}
+	}
+	if o.DelayedProcessing > 0 {
+		due = max(due, first+o.DelayedProcessing*state.Second)
+	}
+	if o.WindowBuffer > 0 && !pos.Redelivers() {
+		due = max(due, d.windowEnd(p, pos, first))
+	}
+	return due
+}
+
+// windowEnd returns when windowBuffer releases a partition (R51): one window after its first
+// pending message or the last delivery, or at once if a full batch is pending. With
+// Config.QuietWindow it is one window after the newest message.
+func (d *Dispatcher) windowEnd(p *state.Partition, pos Position, first int64) int64 {
+	window := p.Queue.Options.WindowBuffer * state.Second
+	if d.Config.QuietWindow {
+		return p.LastPush + window
+	}
+	if int64(p.End-pos.Next) >= d.Config.WindowBatch {
+		return 0
+	}
+	if pos.Cursor != nil {
+		first = max(first, pos.Cursor.LastDelivery)
+	}
+	return first + window
+}

@@ -1,0 +1,65 @@
+package delivery
+
+import "queend/internal/core/state"
+
+// ReadyQueue is the FIFO of partitions that appear ready for one group, each at most once. A pop
+// checks every entry that it takes, so a stale entry is harmless, but a missing one would stall
+// the partition.
+type ReadyQueue struct {
+	items []*state.Partition
+	head  int
+	in    []uint64 // one bit for each partition, by Partition.Ordinal
+}
+
+// add appends p, unless it is queued already.
+func (r *ReadyQueue) add(p *state.Partition) bool {
+	word, bit := int(p.Ordinal/64), uint64(1)<<(p.Ordinal%64)
+	for word >= len(r.in) {
+		r.in = append(r.in, make([]uint64, word+1-len(r.in))...)
+	}
+	if r.in[word]&bit != 0 {
+		return false
+	}
+	r.in[word] |= bit
+	r.items = append(r.items, p)
+	return true
+}
+
+// has reports whether p is queued.
+func (r *ReadyQueue) has(p *state.Partition) bool {
+	word := int(p.Ordinal / 64)
+	return p.Ordinal >= 0 && word < len(r.in) && r.in[word]&(1<<(p.Ordinal%64)) != 0
+}
+
+// Take removes and returns the first partition that still exists, or nil.
+func (r *ReadyQueue) Take() *state.Partition {
+	for r.head < len(r.items) {
+		p := r.items[r.head]
+		r.items[r.head] = nil
+		r.head++
+		if r.head == len(r.items) {
+			r.items, r.head = r.items[:0], 0
+		} else if r.head > 1024 && r.head*2 > len(r.items) {
+			n := copy(r.items, r.items[r.head:])
+			clear(r.items[n:])
+			r.items, r.head = r.items[:n], 0
+		}
+		if p.Ordinal >= 0 {
+			r.in[p.Ordinal/64] &^= 1 << (p.Ordinal % 64)
+			return p
+		}
+	}
+	return nil
+}
+
+// Len counts the entries, stale ones included.
+func (r *ReadyQueue) Len() int { return len(r.items) - r.head }
+
+// Each passes the entries to yield in order, until it returns false.
+func (r *ReadyQueue) Each(yield func(*state.Partition) bool) {
+	for _, p := range r.items[r.head:] {
+		if p.Ordinal >= 0 && !yield(p) {
+			return
+		}
+	}
+}

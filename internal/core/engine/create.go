@@ -1,0 +1,69 @@
+package engine
+
+import (
+	"strings"
+
+	"queend"
+	"queend/internal/core/state"
+)
+
+// CheckNames refuses names that are too long together. QueueMode does not count.
+func CheckNames(queue, partition, group string) error {
+	longer := len(partition)
+	if group != state.QueueMode {
+		longer = max(longer, len(group))
+	}
+	if len(queue)+longer > state.MaxNameBytes {
+		return Refuse(CodeNameTooLong, "name too long: queue plus the longer of partition and consumerGroup may have 411 bytes")
+	}
+	return nil
+}
+
+// AddQueue returns the event that creates a queue with the implicit options. The caller may edit
+// it, adds it to the record, and then calls AddLabelGroups.
+func (e *Engine) AddQueue(rec *state.Record, tenant queend.ID, name string) *state.QueueSet {
+	ev := &state.QueueSet{
+		ID: e.State.ReserveQueue(rec), UUID: e.MintID(rec.Timestamp), Tenant: tenant, Name: name, Created: rec.Timestamp,
+		Implicit: true, Options: state.ImplicitOptions(),
+	}
+	ev.Namespace, ev.Task = splitName(name)
+	ev.Options.EncryptionEnabled = e.State.Encrypts(tenant, name)
+	return ev
+}
+
+// splitName derives the namespace and task of an unconfigured queue from a name of the form
+// namespace.task.
+func splitName(name string) (namespace, task string) {
+	namespace, rest, _ := strings.Cut(name, ".")
+	task, _, _ = strings.Cut(rest, ".")
+	return namespace, task
+}
+
+// AddLabelGroups adds the events that register the group of every label which covers a queue,
+// unless the queue has that group already.
+func (e *Engine) AddLabelGroups(rec *state.Record, ev *state.QueueSet) {
+	probe := &state.Queue{QueueKey: state.QueueKey{Tenant: ev.Tenant, Name: ev.Name}, Namespace: ev.Namespace, Task: ev.Task}
+	existing := e.State.Queues[ev.ID]
+	added := map[string]bool{}
+	for _, l := range e.State.Labels {
+		if !LabelCovers(l, probe) || added[l.Group] || (existing != nil && existing.Groups[l.Group] != nil) {
+			continue
+		}
+		added[l.Group] = true
+		rec.Add(e.NewLabelGroup(rec, ev.ID, l))
+	}
+}
+
+// NewGroup returns the event that registers a group on a queue.
+func (e *Engine) NewGroup(rec *state.Record, q queend.QueueID, name string, sub state.Subscription, conflation bool) *state.GroupSet {
+	return &state.GroupSet{
+		ID: e.State.ReserveGroup(rec), Queue: q, Name: name, Created: rec.Timestamp, Mode: sub.Mode,
+		Conflation: conflation, Seed: sub.Seed, Start: sub.Seed, SeedMax: e.State.LastPartition, Popped: true,
+	}
+}
+
+// NewLabelGroup is NewGroup for a discovery label. Queues that exist when the label is
+// registered and those that are created later start at the same instant.
+func (e *Engine) NewLabelGroup(rec *state.Record, q queend.QueueID, l *state.Label) *state.GroupSet {
+	return e.NewGroup(rec, q, l.Group, state.Subscription{Mode: l.Mode, Seed: l.Seed}, l.Conflation)
+}

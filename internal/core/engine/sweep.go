@@ -1,0 +1,93 @@
+package engine
+
+import "queend/internal/core/state"
+
+// sweep visits every partition of a queue after a change that may affect all of them, such
+// as a new group or new options. A small sweep ends within the record that starts it. A
+// large one continues in short holds of the lock, driven by the timer loop.
+type sweep struct {
+	owner any
+	queue *state.Queue
+	visit func(*state.Partition)
+	next  int // position in Queue.Order
+	done  bool
+}
+
+// SweepStep is how many partitions all sweeps together visit in one hold of the lock.
+const SweepStep = 8192
+
+// sweeps holds the unfinished sweeps.
+type sweeps struct {
+	pending []*sweep // the oldest first; may contain finished ones
+	byOwner map[any]*sweep
+	// spent is how many partitions the record being applied has visited. at is the timestamp of
+	// the record before it, which tells when a new record begins.
+	spent int
+	at    int64
+}
+
+// StartSweep starts a sweep for an owner, such as a group, or restarts the one it has.
+func (e *Engine) StartSweep(owner any, q *state.Queue, visit func(*state.Partition)) {
+	all := &e.sweeps
+	if s := all.byOwner[owner]; s != nil {
+		s.next = 0
+		return
+	}
+	if all.at != e.State.LastTimestamp {
+		all.at, all.spent = e.State.LastTimestamp, 0
+	}
+	s := &sweep{owner: owner, queue: q, visit: visit}
+	if all.spent += e.advance(s, SweepStep-all.spent); !s.done {
+		all.byOwner[owner], all.pending = s, append(all.pending, s)
+		e.wakeTimerLoop()
+	}
+}
+
+// StopSweep ends the sweep of an owner, if it has one.
+func (e *Engine) StopSweep(owner any) {
+	if s := e.sweeps.byOwner[owner]; s != nil {
+		s.done = true
+		delete(e.sweeps.byOwner, owner)
+	}
+}
+
+// AnySweep reports whether any sweep is unfinished.
+func (e *Engine) AnySweep() bool { return len(e.sweeps.byOwner) > 0 }
+
+// IsSweeping reports whether an owner has an unfinished sweep.
+func (e *Engine) IsSweeping(owner any) bool { return e.sweeps.byOwner[owner] != nil }
+
+// ContinueSweep does one step of an owner's sweep, for a request that must wait for its end.
+func (e *Engine) ContinueSweep(owner any) {
+	if s := e.sweeps.byOwner[owner]; s != nil {
+		e.advance(s, SweepStep)
+	}
+}
+
+// advance visits at most n more partitions, and returns how many it visited.
+func (e *Engine) advance(s *sweep, n int) int {
+	end := min(s.next+n, len(s.queue.Order))
+	for _, p := range e.State.PartitionsAt(s.queue, s.next, end) {
+		s.visit(p)
+	}
+	n, s.next = max(end-s.next, 0), end
+	if s.done = end == len(s.queue.Order); s.done {
+		delete(e.sweeps.byOwner, s.owner)
+	}
+	return n
+}
+
+// advanceSweeps does one step of the oldest sweeps, and reports whether any is left.
+func (e *Engine) advanceSweeps() (more bool) {
+	all := &e.sweeps
+	for left := SweepStep; left > 0 && len(all.pending) > 0; {
+		s := all.pending[0]
+		if !s.done {
+			left -= e.advance(s, left)
+		}
+		if s.done {
+			all.pending[0], all.pending = nil, all.pending[1:]
+		}
+	}
+	return len(all.pending) > 0
+}

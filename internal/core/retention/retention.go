@@ -1,0 +1,200 @@
+// Package retention removes expired messages (R90 to R92), ids that are too old for duplicate
+// detection and acks (R85), expired dead letters, and idle partitions (R94).
+//
+// A round examines only listed partitions. A partition is listed when its timer fires, or when a
+// group that held it back has moved, and a change of a queue's groups or options walks that queue.
+// Removing messages only logs a new first offset; the store frees their bytes in a later merge.
+package retention
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"sync"
+
+	"queend"
+	"queend/internal/core/engine"
+	"queend/internal/core/loss"
+	"queend/internal/core/state"
+	"queend/internal/core/store"
+	"queend/sched"
+)
+
+// Service holds the work of the next round. Apart from running, the state lock guards it.
+type Service struct {
+	*engine.Engine
+	store  *store.Store
+	losses *loss.Counter
+
+	running sync.Mutex // held during a round
+
+	Due         []*state.Partition    // may have expired messages
+	idle        []*state.Partition    // may have been idle for long enough
+	groups      map[*state.Queue]bool // a group has changed, so blocked partitions may be free
+	deadLetters map[*state.Queue]bool // dead letters were added or removed
+	expiring    map[*state.Queue]bool // may have dead letters with a time limit
+
+	expiryTimer  uint8 // A: a partition for due
+	cleanupTimer uint8 // A: a partition for idle (R94)
+}
+
+// New returns a Service.
+func New(e *engine.Engine, st *store.Store, losses *loss.Counter) *Service {
+	svc := &Service{
+		Engine: e, store: st, losses: losses,
+		groups: map[*state.Queue]bool{}, deadLetters: map[*state.Queue]bool{}, expiring: map[*state.Queue]bool{},
+	}
+	svc.expiryTimer, svc.cleanupTimer = e.RegisterTimer(svc.onRetentionTimer), e.RegisterTimer(svc.onRetentionTimer)
+	return svc
+}
+
+// retainStep is how many partitions are examined in one hold of the lock.
+const retainStep = 256
+
+// PartitionChanging lists a partition that a group holds back, because the change may
+// be that this group has moved on.
+func (svc *Service) PartitionChanging(p *state.Partition) {
+	if p.RetentionBlocked {
+		svc.listDue(p)
+	}
+}
+
+// GroupsChanged notes that a group of a queue was added, changed or removed.
+func (svc *Service) GroupsChanged(q *state.Queue) { svc.groups[q] = true }
+
+// DeadLettersChanged notes that a dead letter of a queue was added or removed.
+func (svc *Service) DeadLettersChanged(q *state.Queue) { svc.deadLetters[q] = true }
+
+// OptionsChanged sets the timers of a queue's partitions for its new limits.
+func (svc *Service) OptionsChanged(q *state.Queue) {
+	svc.watchDeadLetters(q)
+	svc.StartSweep(q, q, svc.Watch)
+}
+
+func (svc *Service) onRetentionTimer(_ int64, k sched.Key) {
+	p := svc.State.Partitions.Get(queend.PartitionID(k.A))
+	switch {
+	case p == nil:
+	case k.Kind == svc.cleanupTimer:
+		svc.idle = append(svc.idle, p)
+	default:
+		if p.RetentionAt <= svc.Now() {
+			p.RetentionAt = 0
+		}
+		svc.listDue(p)
+	}
+}
+
+func (svc *Service) listDue(p *state.Partition) {
+	if !p.RetentionDue {
+		p.RetentionDue = true
+		svc.Due = append(svc.Due, p)
+	}
+}
+
+// Watch sets the timers of a partition. It must be called after a push and after the queue's
+// options change.
+func (svc *Service) Watch(p *state.Partition) {
+	if p.Ordinal < 0 {
+		svc.deadLetters[p.Queue] = true
+		svc.watchDeadLetters(p.Queue)
+		return
+	}
+	if p.Queue.Name == state.TimersQueue {
+		return // package timer removes its partitions
+	}
+	if !p.CleanupArmed && !svc.Config.CleanupOff && p.Queue.Name != state.SpoolQueue {
+		p.CleanupArmed = true
+		svc.Schedule(svc.idleUntil(p), sched.Key{Kind: svc.cleanupTimer, A: uint64(p.ID)})
+	}
+	due := svc.retainDue(p)
+	if due == state.Never || p.RetentionAt != 0 && p.RetentionAt <= due {
+		return
+	}
+	p.RetentionAt = due
+	svc.Schedule(due, sched.Key{Kind: svc.expiryTimer, A: uint64(p.ID)})
+}
+
+// retainDue returns the earliest time at which messages or ids of a partition may expire, or
+// Never.
+func (svc *Service) retainDue(p *state.Partition) int64 {
+	due := state.Never
+	if !p.Empty() {
+		if at, known := p.TimeInTail(p.Start); known {
+			p.Oldest = at
+		}
+		p.Oldest = max(p.Oldest, p.Created)
+		limits := state.RetentionOf(&p.Queue.Options)
+		for _, limit := range []int64{limits.Any, limits.Completed} {
+			if limit > 0 && !(limit == limits.Completed && p.RetentionBlocked) {
+				due = min(due, p.Oldest+limit+1)
+			}
+		}
+	}
+	if p.Start > 0 && len(p.Runs()) > 0 && p.Runs()[0].Last < p.Start { // test Start first, because the runs are rarely in the CPU cache
+		gone := p.Runs()[0].LastTime + svc.store.IDWindow(p) + 1
+		if kept, until := p.LeasedIDs(svc.Now()); p.Runs()[0].Last >= kept {
+			gone = max(gone, until)
+		}
+		due = min(due, gone)
+	}
+	return due
+}
+
+// Run does one round of retention for the listed partitions, in short holds of the lock.
+func (svc *Service) Run() {
+	svc.running.Lock()
+	defer svc.running.Unlock()
+	svc.Tick()
+	svc.expireDeadLetters()
+	var due, idle []*state.Partition
+	var queues []*state.Queue
+	svc.Locked(func() {
+		for q := range svc.groups {
+			queues = append(queues, q)
+		}
+		clear(svc.groups)
+		if pending, _ := svc.State.SpoolPartitions(); pending != nil {
+			svc.Watch(pending) // the drain moves its start, which sets no timer for the ids
+		}
+	})
+	slices.SortFunc(queues, state.CompareQueues)
+	for _, q := range queues {
+		svc.listBlocked(q)
+	}
+	svc.Locked(func() {
+		for _, q := range slices.SortedFunc(maps.Keys(svc.deadLetters), state.CompareQueues) {
+			if q.DeadLetterPartition != nil {
+				svc.listDue(q.DeadLetterPartition)
+			}
+		}
+		clear(svc.deadLetters)
+		due, idle = svc.Due, svc.idle
+		svc.Due, svc.idle = nil, nil
+	})
+	var failed error
+	for step := range slices.Chunk(due, retainStep) {
+		failed = cmp.Or(failed, svc.retainStep(step))
+	}
+	svc.Report(engine.JobRetention, failed)
+	for step := range slices.Chunk(idle, retainStep) {
+		svc.cleanUp(step)
+	}
+}
+
+// listBlocked lists the partitions of a queue whose retention a group has held back.
+func (svc *Service) listBlocked(q *state.Queue) {
+	for i, more := 0, true; more; {
+		svc.Locked(func() {
+			for range retainStep {
+				if more = i < len(q.Order); !more {
+					return
+				}
+				if p := svc.State.Partitions.Get(q.Order[i]); p != nil && p.RetentionBlocked {
+					svc.listDue(p)
+				}
+				i++
+			}
+		})
+	}
+}

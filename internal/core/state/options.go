@@ -1,0 +1,197 @@
+package state
+
+import (
+	"slices"
+
+	"queend/internal/base/codec"
+)
+
+// Options are the settings of a queue (docs/rules.md, S5 and S19). Durations are in seconds unless
+// marked otherwise. Every field needs a row in OptionTable.
+type Options struct {
+	LeaseTime                 int64
+	RetryLimit                int64
+	DeadLetterQueue           bool
+	DLQAfterMaxRetries        bool
+	DelayedProcessing         int64
+	WindowBuffer              int64
+	RetentionEnabled          bool
+	RetentionSeconds          int64
+	CompletedRetentionSeconds int64
+	MaxWaitTimeSeconds        int64
+	MinPopWaitTime            int64 // milliseconds
+	EncryptionEnabled         bool
+	DedupWindowSeconds        int64
+	Priority                  int64
+	MaxSize                   int64
+	RetryDelay                int64
+	TTL                       int64
+	RedeliveryDelayMS         int64 // A2
+	RedeliveryDelayMaxMS      int64 // A2
+	MaxDeliveries             int64 // A3
+	RequireLease              bool  // A7
+
+	// These options need format 2.
+	RetryPerMessage            bool  `dump:",omitzero"` // retryScope is "message"
+	MaxMessages                int64 `dump:",omitzero"`
+	MaxBytes                   int64 `dump:",omitzero"`
+	DropOldest                 bool  `dump:",omitzero"` // overflow is "dropOldest"
+	DeadLetterRetentionSeconds int64 `dump:",omitzero"`
+
+	RedeliveryJitterPercent int64 `dump:",omitzero"` // A2; needs format 5
+}
+
+// DefaultOptions returns the options of a queue that was configured without any.
+func DefaultOptions() Options {
+	return Options{
+		LeaseTime: 300, RetryLimit: 3, DeadLetterQueue: true, DLQAfterMaxRetries: true,
+		DedupWindowSeconds: 3600, RetryDelay: 1000, TTL: 3600,
+	}
+}
+
+// ImplicitOptions returns the options of a queue that a push or a pop created.
+func ImplicitOptions() Options {
+	o := DefaultOptions()
+	o.LeaseTime = ImplicitLeaseSeconds
+	return o
+}
+
+// ImplicitLeaseSeconds is the lease time of an unconfigured queue, of discovery pops, and of a
+// leaseTime of 0 (R5, S20).
+const ImplicitLeaseSeconds = 60
+
+// FilesDeadLetters reports whether a message that has used up its retries becomes a dead letter,
+// instead of being dropped (R26).
+func FilesDeadLetters(o *Options) bool { return o.DeadLetterQueue || o.DLQAfterMaxRetries }
+
+// Limited reports whether the backlog of the queue has a limit.
+func (o *Options) Limited() bool { return o.MaxMessages > 0 || o.MaxBytes > 0 }
+
+// AckWindow returns how long an ack can name a message by its id, in microseconds (R85).
+func AckWindow(o *Options, floor int64) int64 {
+	return max(o.DedupWindowSeconds*Second, o.CompletedRetentionSeconds*Second, floor)
+}
+
+// Option connects the name of an option to its field. Either Number or Toggle is set.
+type Option struct {
+	Name   string
+	Number func(*Options) *int64
+	Toggle func(*Options) *bool
+	Words  []string // if set, the API has these two words for the toggle instead of false and true
+	hidden bool     // not in Queen's API, so responses show it only when it was sent or is set
+	format int      // the data format that the option needs once it is set; 0: any
+}
+
+// OptionTable lists every option. Its order is that of the configure response (S5) and of
+// the encoding on disk, so a new option goes at the end. Its default must be zero, because
+// that is what queues in existing data directories will have. It needs a new format, because an older
+// version would silently ignore it.
+var OptionTable = []Option{
+	{Name: "leaseTime", Number: func(o *Options) *int64 { return &o.LeaseTime }},
+	{Name: "retryLimit", Number: func(o *Options) *int64 { return &o.RetryLimit }},
+	{Name: "deadLetterQueue", Toggle: func(o *Options) *bool { return &o.DeadLetterQueue }},
+	{Name: "dlqAfterMaxRetries", Toggle: func(o *Options) *bool { return &o.DLQAfterMaxRetries }},
+	{Name: "delayedProcessing", Number: func(o *Options) *int64 { return &o.DelayedProcessing }},
+	{Name: "windowBuffer", Number: func(o *Options) *int64 { return &o.WindowBuffer }},
+	{Name: "retentionEnabled", Toggle: func(o *Options) *bool { return &o.RetentionEnabled }},
+	{Name: "retentionSeconds", Number: func(o *Options) *int64 { return &o.RetentionSeconds }},
+	{Name: "completedRetentionSeconds", Number: func(o *Options) *int64 { return &o.CompletedRetentionSeconds }},
+	{Name: "maxWaitTimeSeconds", Number: func(o *Options) *int64 { return &o.MaxWaitTimeSeconds }},
+	{Name: "minPopWaitTime", Number: func(o *Options) *int64 { return &o.MinPopWaitTime }},
+	{Name: "encryptionEnabled", Toggle: func(o *Options) *bool { return &o.EncryptionEnabled }},
+	{Name: "dedupWindowSeconds", Number: func(o *Options) *int64 { return &o.DedupWindowSeconds }},
+	{Name: "priority", Number: func(o *Options) *int64 { return &o.Priority }},
+	{Name: "maxSize", Number: func(o *Options) *int64 { return &o.MaxSize }},
+	{Name: "retryDelay", Number: func(o *Options) *int64 { return &o.RetryDelay }},
+	{Name: "ttl", Number: func(o *Options) *int64 { return &o.TTL }},
+	{Name: "redeliveryDelayMs", Number: func(o *Options) *int64 { return &o.RedeliveryDelayMS }, hidden: true},
+	{Name: "redeliveryDelayMaxMs", Number: func(o *Options) *int64 { return &o.RedeliveryDelayMaxMS }, hidden: true},
+	{Name: "maxDeliveries", Number: func(o *Options) *int64 { return &o.MaxDeliveries }, hidden: true},
+	{Name: "requireLease", Toggle: func(o *Options) *bool { return &o.RequireLease }, hidden: true},
+	{Name: "retryScope", Toggle: func(o *Options) *bool { return &o.RetryPerMessage }, Words: []string{"partition", "message"}, hidden: true, format: 2},
+	{Name: "maxMessages", Number: func(o *Options) *int64 { return &o.MaxMessages }, hidden: true, format: 2},
+	{Name: "maxBytes", Number: func(o *Options) *int64 { return &o.MaxBytes }, hidden: true, format: 2},
+	{Name: "overflow", Toggle: func(o *Options) *bool { return &o.DropOldest }, Words: []string{"reject", "dropOldest"}, hidden: true, format: 2},
+	{Name: "deadLetterRetentionSeconds", Number: func(o *Options) *int64 { return &o.DeadLetterRetentionSeconds }, hidden: true, format: 2},
+	{Name: "redeliveryJitterPercent", Number: func(o *Options) *int64 { return &o.RedeliveryJitterPercent }, hidden: true, format: FormatSteady},
+}
+
+// Format returns the lowest data format that has all the options that are set.
+func (o *Options) Format() int {
+	format := 1
+	for _, option := range OptionTable {
+		if option.Number != nil && *option.Number(o) != 0 || option.Toggle != nil && *option.Toggle(o) {
+			format = max(format, option.format)
+		}
+	}
+	return format
+}
+
+// encode writes the numbers and then the switches, each in the order of OptionTable and
+// with their count in front. An option that is added later reads as zero from older records.
+func (o *Options) encode(e *codec.Encoder) {
+	table, format := OptionTable, o.Format()
+	if later := slices.IndexFunc(table, func(option Option) bool { return option.format > format }); later >= 0 {
+		table = table[:later]
+	}
+	numbers, switches := o.fields(table)
+	e.Uint(uint64(len(numbers)))
+	for _, v := range numbers {
+		e.Int(*v)
+	}
+	e.Uint(uint64(len(switches)))
+	for _, v := range switches {
+		e.Bool(*v)
+	}
+}
+
+func (o *Options) fields(table []Option) (numbers []*int64, switches []*bool) {
+	for _, option := range table {
+		if option.Number != nil {
+			numbers = append(numbers, option.Number(o))
+		} else {
+			switches = append(switches, option.Toggle(o))
+		}
+	}
+	return numbers, switches
+}
+
+func (o *Options) decode(d *codec.Decoder) {
+	numbers, switches := o.fields(OptionTable)
+	for i := range d.Count(1) {
+		if v := d.Int(); i < len(numbers) {
+			*numbers[i] = v
+		}
+	}
+	for i := range d.Count(1) {
+		if v := d.Bool(); i < len(switches) {
+			*switches[i] = v
+		}
+	}
+}
+
+// RetentionLimits are the ages in microseconds at which messages expire. Zero means never.
+type RetentionLimits struct {
+	Any       int64 // whether consumed or not (R90, R92)
+	Completed int64 // once every group has consumed the message (R91)
+}
+
+// RetentionOf returns the limits that a queue's options set.
+func RetentionOf(o *Options) (l RetentionLimits) {
+	if o.MaxWaitTimeSeconds > 0 {
+		l.Any = o.MaxWaitTimeSeconds * Second
+	}
+	if !o.RetentionEnabled {
+		return l
+	}
+	if o.RetentionSeconds > 0 && (l.Any == 0 || o.RetentionSeconds*Second < l.Any) {
+		l.Any = o.RetentionSeconds * Second
+	}
+	if o.CompletedRetentionSeconds > 0 {
+		l.Completed = o.CompletedRetentionSeconds * Second
+	}
+	return l
+}
+
+// MaxPopTimeoutMS caps the wait of a long poll, and the minPopWaitTime option.
+const MaxPopTimeoutMS = 60000

@@ -1,0 +1,146 @@
+package state
+
+import (
+	"cmp"
+	"encoding/binary"
+	"fmt"
+
+	"queend"
+	"queend/internal/base/codec"
+)
+
+// Record collects events that happen together, all or none. It becomes one record of the log,
+// encoded as its timestamp (u64, little endian) followed by the events, each a kind byte and its
+// fields.
+type Record struct {
+	Encoder   codec.Encoder
+	Timestamp int64
+	Totals    Totals
+	Format    int // the lowest data format that can hold the events that were passed to Add
+	// How many new numbers its events have reserved.
+	Queues, Partitions, Groups uint64
+	Versions                   int64
+	DeadLetterSlots            map[queend.QueueID]*DeadLetterSlot
+	TimerSlots                 *TimerSlots
+}
+
+// NewRecord starts a record whose events happen at a timestamp.
+func NewRecord(timestamp int64) *Record {
+	r := &Record{Timestamp: timestamp}
+	r.Encoder.Fixed64(uint64(timestamp))
+	return r
+}
+
+// Add encodes an event into the record.
+func (r *Record) Add(ev Event) {
+	ev.encode(&r.Encoder)
+	r.Format = max(r.Format, formatOf(ev))
+}
+
+// Empty reports whether the record has no events.
+func (r *Record) Empty() bool { return len(r.Encoder.Buf) == 8 }
+
+// Size returns the encoded size so far.
+func (r *Record) Size() int { return len(r.Encoder.Buf) }
+
+// DeadLetterSlot is where the record's next dead letter of a queue goes. The state cannot tell
+// that, because the record may create the partition and add several dead letters.
+type DeadLetterSlot struct {
+	Partition queend.PartitionID
+	Next      queend.Offset
+}
+
+// TimerSlots say where the record's next timer bodies go. The state cannot tell that, because the
+// record may create TimersQueue and its partitions, and add several bodies to each.
+type TimerSlots struct {
+	Queue queend.QueueID
+	Next  map[int64]*Address // by period
+}
+
+// DecodeRecord passes the events of a record to visit in order, and returns its timestamp. Slices
+// in an event point into raw, and an event is valid only until visit returns.
+func DecodeRecord(raw []byte, visit func(Event)) (int64, error) {
+	d := codec.Decoder{Buf: raw}
+	timestamp := int64(d.Fixed64())
+	var ev Event
+	for d.Err == nil && len(d.Buf) > 0 {
+		kind := d.Byte()
+		if _, again := ev.(*Pushed); !again || kind != kindPushed { // a wide push has thousands; reuse one
+			ev = newEvent(kind)
+		}
+		if ev == nil {
+			return timestamp, fmt.Errorf("%w: unknown event kind %d", codec.ErrDamagedRecord, kind)
+		}
+		ev.decode(&d)
+		if d.Err == nil {
+			visit(ev)
+		}
+	}
+	return timestamp, d.Err
+}
+
+// RecordTimestamp returns the timestamp of an encoded record.
+func RecordTimestamp(raw []byte) (int64, error) {
+	d := codec.Decoder{Buf: raw}
+	timestamp := int64(d.Fixed64())
+	return timestamp, d.Err
+}
+
+// ReserveQueue returns the number for a queue that the record will create.
+func (s *State) ReserveQueue(rec *Record) queend.QueueID {
+	rec.Queues++
+	return s.LastQueue + queend.QueueID(rec.Queues)
+}
+
+// ReservePartition returns the number for a partition that the record will create.
+func (s *State) ReservePartition(rec *Record) queend.PartitionID {
+	rec.Partitions++
+	return s.LastPartition + queend.PartitionID(rec.Partitions)
+}
+
+// ReserveGroup returns the number for a group that the record will create.
+func (s *State) ReserveGroup(rec *Record) queend.GroupID {
+	rec.Groups++
+	return s.LastGroup + queend.GroupID(rec.Groups)
+}
+
+// ApplyRecord applies a record that this process has just encoded. The state keeps raw, because
+// tails point into it.
+func (s *State) ApplyRecord(raw []byte) {
+	timestamp := int64(binary.LittleEndian.Uint64(raw))
+	if _, err := DecodeRecord(raw, func(ev Event) { ev.apply(s, timestamp) }); err != nil {
+		panic("broker: own record does not decode: " + err.Error())
+	}
+	s.LastTimestamp = max(s.LastTimestamp, timestamp)
+}
+
+// Replay applies a record that was read from the log. An error means that the record is
+// damaged, or that records before it are missing.
+func (s *State) Replay(raw []byte) error {
+	timestamp, err := RecordTimestamp(raw)
+	var gap error
+	if err == nil {
+		_, err = DecodeRecord(raw, func(ev Event) {
+			gap = cmp.Or(gap, s.follows(ev))
+			s.ReplayedFormat = max(s.ReplayedFormat, formatOf(ev))
+			ev.apply(s, timestamp)
+		})
+	}
+	if err = cmp.Or(err, gap); err == nil {
+		s.LastTimestamp = max(s.LastTimestamp, timestamp)
+	}
+	return err
+}
+
+// follows returns an error for messages that begin after the end of their partition. Records
+// before them are then missing, and apply would silently ignore the messages.
+func (s *State) follows(ev Event) error {
+	v, ok := ev.(*Pushed)
+	if !ok {
+		return nil
+	}
+	if p := s.Partitions.Get(v.Partition); p != nil && v.First > p.End {
+		return fmt.Errorf("queue %q, partition %q: messages %d to %d are missing", p.Queue.Name, p.Name, p.End, v.First-1)
+	}
+	return nil
+}

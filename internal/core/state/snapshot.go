@@ -1,0 +1,126 @@
+package state
+
+import (
+	"queend"
+	"queend/index"
+	"queend/internal/base/codec"
+)
+
+// A checkpoint is a sequence of entries. Each is the snapshot of an entity, or a tombstone for an
+// entity that an earlier checkpoint of the chain has.
+//
+//	entry: | length u32 | kind u8 | fields |
+//
+// Queues, groups, labels, files, rows and timers are encoded as the event that would create them,
+// and tombstones as the event that would remove the entity. The others have these kinds, which are
+// part of the data format.
+const (
+	KindPartitionSnapshot byte = 128 + iota
+	KindDeadLetterSnapshot
+	KindGlobalsSnapshot
+)
+
+func (q *Queue) snapshot(e *codec.Encoder) { e.Entry(q.Event().encode) }
+
+func (g *Group) snapshot(e *codec.Encoder) {
+	e.Entry(g.Event(func(*GroupSet) {}).encode)
+	if g.PausedUntil != 0 { // also after a resume, which must override an earlier checkpoint
+		e.Entry((&GroupPaused{ID: g.ID, Until: g.PausedUntil}).encode)
+	}
+}
+
+func (l *Label) snapshot(e *codec.Encoder) {
+	e.Entry((&LabelSet{LabelKey: l.LabelKey, Mode: l.Mode, Conflation: l.Conflation, Seed: l.Seed}).encode)
+}
+
+func snapshotFile(e *codec.Encoder, f *index.File) {
+	e.Entry((&FileNew{ID: f.ID, Bytes: f.Bytes}).encode)
+}
+
+func (l *DeadLetter) snapshot(e *codec.Encoder) {
+	e.Entry(func(e *codec.Encoder) {
+		e.Byte(KindDeadLetterSnapshot)
+		e.ID(l.ID)
+		e.Uint(uint64(l.Queue.ID))
+		e.Text(l.Group)
+		e.Uint(uint64(l.Partition))
+		e.Offset(l.Offset)
+		e.Offset(l.StoredAt)
+		e.Int(l.FailedAt)
+	})
+}
+
+// snapshotPartition encodes a partition with its runs, its reservations, its floors, and the cursors and
+// metadata of the groups that existed at the cut. It leaves out the tail, because a checkpoint is
+// complete only after the tails are flushed.
+func (s *State) snapshotPartition(e *codec.Encoder, p *Partition) {
+	e.Entry(func(e *codec.Encoder) {
+		e.Byte(KindPartitionSnapshot)
+		e.Uint(uint64(p.ID))
+		e.Uint(uint64(p.Queue.ID))
+		e.ID(p.UUID)
+		e.Text(p.Name)
+		e.Bool(p.Ordinal < 0)
+		e.Int(p.Created)
+		e.Int(p.LastPush)
+		e.Int(p.LastUse)
+		e.Offset(p.Start)
+		e.Offset(p.End)
+		e.Offset(p.Flushed)
+		e.Uint(uint64(len(p.Runs())))
+		for i := range p.Runs() {
+			e.Uint(uint64(p.Runs()[i].File))
+			encodeRun(e, &p.Runs()[i])
+		}
+		for cur := range p.Cursors.All() {
+			if s.existedAtCut(cur.Group) {
+				cur.encode(e)
+			}
+		}
+	})
+	for _, r := range p.Reservations() {
+		e.Entry((&Reserved{p.ID, r}).encode)
+	}
+	for _, floor := range s.Clock.floorsOf(p.UUID) {
+		e.Entry((&FloorSet{p.ID, floor}).encode)
+	}
+	if len(p.Queue.metadata[p.ID]) == 0 {
+		return
+	}
+	for cur := range p.Cursors.All() {
+		if text := p.Metadata(cur.Group); text != "" && s.existedAtCut(cur.Group) {
+			e.Entry((&MetadataSet{p.ID, cur.Group, text}).encode)
+		}
+	}
+}
+
+func (s *State) existedAtCut(g queend.GroupID) bool {
+	return s.Groups[g] != nil || s.tracker.groupsGone[g]
+}
+
+// snapshotGlobals encodes the fields that belong to no entity. Every checkpoint has them.
+func (s *State) snapshotGlobals(e *codec.Encoder) {
+	e.Entry(func(e *codec.Encoder) {
+		e.Byte(KindGlobalsSnapshot)
+		e.Uint(uint64(s.LastQueue))
+		e.Uint(uint64(s.LastPartition))
+		e.Uint(uint64(s.LastGroup))
+		e.Uint(uint64(s.Catalog.LastFile))
+		e.Int(s.LastTimestamp)
+		e.Bool(s.Maintenance)
+		e.Bool(s.PopMaintenance)
+		s.Totals.encode(e)
+	})
+	if s.SpoolPosition != (SpoolPosition{}) {
+		e.Entry((&SpoolDrained{s.SpoolPosition}).encode)
+	}
+	if s.LastVersion != 0 {
+		e.Entry((&VersionsUsed{s.LastVersion}).encode)
+	}
+	if s.Switches != (Switches{}) {
+		e.Entry((&SwitchesSet{s.Switches}).encode)
+	}
+	for _, step := range s.Clock.Steps() {
+		e.Entry((&ClockStepped{step}).encode)
+	}
+}

@@ -1,0 +1,121 @@
+package state
+
+import (
+	"queend"
+	"queend/index"
+	"queend/internal/base/codec"
+)
+
+// dirtyTracker uses copy-on-write to snapshot the state at one LSN while writes continue.
+//
+// A cut begins a checkpoint and a new epoch. After it, each entity is saved exactly once: before
+// an event first changes it, or when the walk reaches it, whichever comes first.
+//
+// Epochs are even numbers. An entity carries the epoch in which it last changed, or the odd number
+// before the current epoch once the walk has saved it. Zero marks an entity that is being created,
+// and 1 an entity that was loaded from a checkpoint.
+type dirtyTracker struct {
+	epoch   uint32        // the current epoch
+	cutting bool          // a checkpoint is in progress, and not all is saved
+	entries codec.Encoder // saved, but not yet written to the checkpoint file
+	changed changes       // since the last cut
+	held    changes       // up to the cut of the checkpoint in progress
+
+	// groupsGone are the groups that were deleted after that cut. Their cursors still belong to the
+	// checkpoint, although deleting a group touches none of its partitions.
+	groupsGone map[queend.GroupID]bool
+}
+
+// changes lists changed and removed entities, once for each epoch in which they changed.
+type changes struct {
+	queues      []*Queue
+	partitions  []queend.PartitionID
+	gone        []*Partition // removed ones, which the table no longer finds
+	groups      []*Group
+	labels      []*Label
+	deadLetters []*DeadLetter
+	files       []*index.File
+}
+
+func (c *changes) append(other *changes) {
+	c.queues = append(c.queues, other.queues...)
+	c.partitions = append(c.partitions, other.partitions...)
+	c.gone = append(c.gone, other.gone...)
+	c.groups = append(c.groups, other.groups...)
+	c.labels = append(c.labels, other.labels...)
+	c.deadLetters = append(c.deadLetters, other.deadLetters...)
+	c.files = append(c.files, other.files...)
+}
+
+const (
+	loadedEpoch uint32 = 1
+	firstEpoch  uint32 = 2
+)
+
+// markSaved reports whether the walk still has to save an entity, and marks it as saved.
+func (t *dirtyTracker) markSaved(epoch *uint32) bool {
+	if *epoch > t.epoch-2 {
+		return false
+	}
+	*epoch = t.epoch - 1
+	return true
+}
+
+// cut ends the epoch. Later changes are not part of the checkpoint.
+func (t *dirtyTracker) cut() {
+	t.epoch += 2
+	t.cutting, t.groupsGone = true, map[queend.GroupID]bool{}
+	t.entries = codec.Encoder{}
+	t.held.append(&t.changed)
+	t.changed = changes{}
+}
+
+// finish ends a checkpoint. If it failed, its changes count as unsaved again.
+func (t *dirtyTracker) finish(saved bool) {
+	t.cutting, t.groupsGone = false, nil
+	t.entries = codec.Encoder{}
+	if !saved {
+		t.held.append(&t.changed)
+		t.changed = t.held
+	}
+	t.held = changes{}
+}
+
+// take returns the entries saved so far, and collects the next ones in buf.
+func (t *dirtyTracker) take(buf []byte) []byte {
+	taken := t.entries.Buf
+	t.entries = codec.Encoder{Buf: buf[:0]}
+	return taken
+}
+
+// Apply must call a touch method before it changes or deletes an entity, and when it creates one.
+
+func (s *State) touchQueue(q *Queue) { touch(s, &q.epoch, &s.tracker.changed.queues, q, q.snapshot) }
+func (s *State) touchGroup(g *Group) { touch(s, &g.epoch, &s.tracker.changed.groups, g, g.snapshot) }
+func (s *State) touchLabel(l *Label) { touch(s, &l.epoch, &s.tracker.changed.labels, l, l.snapshot) }
+
+func (s *State) touchDeadLetter(l *DeadLetter) {
+	touch(s, &l.epoch, &s.tracker.changed.deadLetters, l, l.snapshot)
+}
+
+func (s *State) touchFile(f *index.File) {
+	touch(s, &f.Epoch, &s.tracker.changed.files, f, func(e *codec.Encoder) { snapshotFile(e, f) })
+}
+
+func (s *State) touchPartition(p *Partition) {
+	touch(s, &p.epoch, &s.tracker.changed.partitions, p.ID, func(e *codec.Encoder) { s.snapshotPartition(e, p) })
+	s.Observer.PartitionChanging(p)
+}
+
+// touch handles the first change of an entity in the current epoch. It lists the entity as
+// changed, and saves it first if the checkpoint in progress still needs it.
+func touch[T any](s *State, epoch *uint32, changed *[]T, entity T, snapshot func(*codec.Encoder)) {
+	t := &s.tracker
+	if *epoch == t.epoch {
+		return
+	}
+	if t.cutting && *epoch != 0 && *epoch <= t.epoch-2 {
+		snapshot(&t.entries)
+	}
+	*epoch, *changed = t.epoch, append(*changed, entity)
+}

@@ -1,0 +1,183 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+
+	"queend"
+	"queend/internal/base/datadir"
+	"queend/internal/core/engine"
+	"queend/log"
+)
+
+// A backup of a running broker consists of the newest checkpoint chain, the log after it through
+// one synced record, and the segment files that are live at that record. The checkpoint files are
+// held open and the segment files are pinned, so neither can disappear while they are sent.
+// Checkpoints pause while a backup is prepared, and nothing pauses while it is sent.
+//
+// The backup of a cluster member is the directory of a single node too, with both of the member's
+// logs joined into one. The snapshot for a member that has fallen behind is the same.
+
+var (
+	errBackupBusy  = engine.Refuse(engine.CodeRetry, "another backup is being made")
+	errBackupSpool = engine.Refuse(engine.CodeMaintenance, "pushes are in the spool of maintenance mode, which a backup does not hold")
+)
+
+// backupDir holds the copy of the log while a backup is sent.
+const backupDir = "backup.tmp"
+
+// liveBackup holds the files of one backup.
+type liveBackup struct {
+	store  *Store
+	moment Moment
+	chain  []*os.File
+	pinned []queend.FileID
+	log    string // the directory with the copy of the log
+}
+
+// Backup passes the files of a running broker, as of one record, to a sink. After an error that
+// follows the sink's Begin, the backup is incomplete.
+func (s *Store) Backup(ctx context.Context, to BackupSink) error {
+	if !s.backingUp.TryLock() {
+		return errBackupBusy
+	}
+	defer s.backingUp.Unlock()
+	return s.backup(ctx, to, false)
+}
+
+// Snapshot is Backup for another member of the cluster. That can also take over the spool, which
+// members keep in the state. It runs beside other snapshots and a backup, so that a slow receiver
+// holds up nobody else.
+func (s *Store) Snapshot(ctx context.Context, to BackupSink) error { return s.backup(ctx, to, true) }
+
+func (s *Store) backup(ctx context.Context, to BackupSink, withSpool bool) error {
+	l := &liveBackup{store: s, log: filepath.Join(s.dir.Path, backupDir)}
+	if s.Replica != nil { // several may run, also one of a retired broker
+		l.log = filepath.Join(l.log, s.NewID().String())
+	}
+	defer l.release()
+	if err := l.prepare(ctx, withSpool); err != nil {
+		return err
+	}
+	if err := l.measure(); err != nil {
+		return err
+	}
+	if err := to.Begin(l.moment); err != nil {
+		return err
+	}
+	return l.send(to)
+}
+
+// prepare writes a checkpoint and secures every file that the backup needs.
+func (l *liveBackup) prepare(ctx context.Context, withSpool bool) error {
+	s := l.store
+	s.checkpointing.Lock()
+	defer s.checkpointing.Unlock()
+	if err := s.checkpoint(false, true); err != nil {
+		return err
+	}
+	chains := s.checkpoints.chains
+	newest := &chains[len(chains)-1]
+	for i := range newest.Files {
+		f, err := os.Open(newest.Files[i].Path)
+		if err != nil {
+			return err
+		}
+		l.chain = append(l.chain, f)
+	}
+	spooled := false
+	var lsn, local queend.LSN
+	s.Locked(func() {
+		pending, _ := s.State.SpoolPartitions()
+		spooled = s.State.Maintenance || s.spool.Pending.Load() > 0 || pending != nil && !pending.Empty()
+		lsn, local = s.Log.Last(), s.LastLocal()
+		l.moment = MomentOf(lsn, s.State)
+		for _, id := range s.State.Catalog.IDs() {
+			s.Files.Pin(id)
+			l.pinned = append(l.pinned, id)
+			l.moment.SegmentBytes += s.State.Catalog.Files[id].Bytes
+		}
+	})
+	if spooled && !withSpool {
+		return errBackupSpool
+	}
+	if err := s.AwaitSynced(lsn); err != nil {
+		return err
+	}
+	if err := cmp.Or(s.SyncLocal(), s.raiseReplicaFormat(), ctx.Err()); err != nil {
+		return err
+	}
+	if err := os.RemoveAll(l.log); err != nil {
+		return err
+	}
+	if s.Replica != nil {
+		return s.joinLogs(newest.Newest(), lsn, local, filepath.Join(l.log, "wal"))
+	}
+	return log.Copy(s.dir.WAL(), log.Span{First: newest.LSN() + 1, Last: lsn}, filepath.Join(l.log, "wal"))
+}
+
+// measure completes the sizes in the moment.
+func (l *liveBackup) measure() error {
+	format, err := datadir.Size(filepath.Join(l.store.dir.Path, "FORMAT"))
+	if err != nil {
+		return err
+	}
+	l.moment.Bytes = format + l.moment.SegmentBytes
+	for _, f := range l.chain {
+		st, err := f.Stat()
+		if err != nil {
+			return err
+		}
+		l.moment.Bytes += st.Size()
+	}
+	return MeasureFiles(l.log, &l.moment)
+}
+
+func (l *liveBackup) send(to BackupSink) error {
+	dir := l.store.dir
+	if err := addFile(dir.Path, filepath.Join(dir.Path, "FORMAT"), to); err != nil {
+		return err
+	}
+	for _, f := range l.chain {
+		st, err := f.Stat()
+		if err != nil {
+			return err
+		}
+		if err := to.Add("checkpoints/"+filepath.Base(f.Name()), st.Size(), f); err != nil {
+			return err
+		}
+	}
+	err := AddFiles(l.log, to)
+	if s := l.store; s.Replica != nil {
+		// The broker that follows a retired one deletes the copy, and AddFiles does not miss a directory.
+		err = cmp.Or(s.Log.Err(), err)
+	}
+	if err != nil {
+		return err
+	}
+	for _, id := range l.pinned {
+		if err := addFile(dir.Path, dir.Segment(id), to); err != nil {
+			return err
+		}
+		l.store.step("backup file")
+	}
+	return nil
+}
+
+// release closes and unpins the files, and deletes the copy of the log.
+func (l *liveBackup) release() {
+	var errs []error
+	for _, f := range l.chain {
+		errs = append(errs, f.Close())
+	}
+	for _, id := range l.pinned {
+		l.store.Files.Unpin(id)
+	}
+	errs = append(errs, os.RemoveAll(l.log))
+	if err := errors.Join(errs...); err != nil {
+		l.store.Config.Log.Warn("backup: not everything was cleaned up", "error", err)
+	}
+}

@@ -1,0 +1,269 @@
+package store
+
+import (
+	"cmp"
+	"errors"
+
+	"queend"
+	"queend/dedup"
+	"queend/internal/core/engine"
+	"queend/internal/core/state"
+	"queend/segment"
+)
+
+const (
+	// indexAfter is how many run searches between two calls of IndexIfDue are worth an index. They
+	// take about a millisecond.
+	indexAfter = 1000
+	// indexBatch is how many ids of stored messages are added to the index at once.
+	indexBatch = 256 << 10
+	// indexReadStep is how many ids are read from a run at once.
+	indexReadStep = 16 << 10
+)
+
+// indexDemand counts, for each queue, the run searches that the index would have saved.
+type indexDemand map[queend.QueueID]int
+
+func (d *indexDemand) note(q *state.Queue, searches int) {
+	if searches <= 0 {
+		return
+	}
+	if *d == nil {
+		*d = indexDemand{}
+	}
+	(*d)[q.ID] += searches
+}
+
+// due returns the queues to index. The threshold is for all of them together, because many quiet
+// queues cost as much as a busy one. A queue that has only seen a retry or two is left out.
+func (d indexDemand) due(threshold int) (queues []queend.QueueID) {
+	total := 0
+	for id, searches := range d {
+		if total += searches; searches >= threshold/100 {
+			queues = append(queues, id)
+		}
+	}
+	if total < threshold {
+		return nil
+	}
+	return queues
+}
+
+// IndexIfDue indexes the queues whose lookups have become expensive, and compacts the index.
+func (s *Store) IndexIfDue() error {
+	s.indexing.Lock()
+	defer s.indexing.Unlock()
+	if err := s.indexFiles.clear(); err != nil {
+		s.Report(engine.JobDedupIndex, err)
+		return err
+	}
+	var due []queend.QueueID
+	resting := func() bool { return s.failedIndex != nil || s.Now() < s.indexRetryAt }
+	s.closeIndex(&s.failedIndex)
+	s.Locked(func() {
+		s.reviseIndexedQueues()
+		if !resting() && !s.DiskIsFull() {
+			due = s.indexDemand.due(s.IndexAfter)
+		}
+		s.indexDemand = nil
+	})
+	err := cmp.Or(s.indexQueues(due), s.compactIndex())
+	failed := err != nil
+	if s.Locked(func() { failed = failed || resting() }); !failed {
+		s.Report(engine.JobDedupIndex, nil)
+	}
+	return err
+}
+
+// reviseIndexedQueues stops indexing the queues that were deleted, have no window or a wider one
+// now, or have not needed the index for a whole window. Their entries expire as usual. It also
+// allows another attempt at a queue that could not be read, but only a few in a window, because
+// each adds entries.
+func (s *Store) reviseIndexedQueues() {
+	if s.index == nil {
+		return
+	}
+	for id, entry := range s.index.queues {
+		var window int64
+		if q := s.State.Queues[id]; q != nil {
+			window = dedupWindow(q)
+		}
+		switch idle := s.Now() - entry.used; {
+		case window <= 0, window > entry.window, idle > entry.window, !entry.complete && idle > entry.window/8:
+			delete(s.index.queues, id)
+		case window < entry.window:
+			narrower := *entry // a flush may be reading the old one
+			narrower.window = window
+			s.index.queues[id] = &narrower
+		}
+	}
+}
+
+func dedupWindow(q *state.Queue) int64 { return q.Options.DedupWindowSeconds * state.Second }
+
+// compactIndex compacts the index until nothing is due. Two may run at once, so each takes at most
+// half of the room on the disk.
+func (s *Store) compactIndex() error {
+	for {
+		var x *dedupIndex
+		var now int64
+		s.Locked(func() {
+			if x, now = s.index, s.Now(); x != nil {
+				x.horizon = max(x.horizon, now)
+			}
+		})
+		if x == nil {
+			return nil
+		}
+		pacer := s.pacer()
+		step := func() error {
+			pacer.share()
+			return s.errStopping()
+		}
+		if worked, err := x.Compact(now, s.DiskRoom()/2, step); !worked || err != nil {
+			s.failIndex(x, err)
+			return err
+		}
+	}
+}
+
+func (s *Store) errStopping() error {
+	if s.Stopping() {
+		return engine.ErrStopped
+	}
+	return nil
+}
+
+// indexQueues makes flushes add the ids of some queues to the index, and then adds the ids that
+// were flushed before. A queue whose runs cannot be read does not keep the others out.
+func (s *Store) indexQueues(ids []queend.QueueID) (unread error) {
+	if len(ids) == 0 {
+		return nil
+	}
+	b := indexBuilder{store: s, pacer: s.pacer(), queues: map[*state.Queue]*indexedQueue{}}
+	s.flushing.Lock() // a flush that is under way would neither add its ids nor have its runs yet
+	s.Locked(func() { b.begin(ids) })
+	s.flushing.Unlock()
+	var read []*indexedQueue
+	for q, entry := range b.queues {
+		if err := b.addQueue(q, entry); err != nil {
+			unread = err
+		} else {
+			read = append(read, entry)
+		}
+	}
+	if b.addBatch(); b.err != nil {
+		s.failIndex(b.index, b.err)
+		return b.err
+	}
+	s.Locked(func() {
+		for _, entry := range read {
+			entry.complete, entry.used = true, s.Now()
+		}
+	})
+	if len(read) > 0 {
+		s.Config.Log.Info("dedup index built", "queues", len(read), "seconds", float64(s.Config.Now()-b.pacer.began)/1e6)
+	}
+	if unread != nil {
+		s.Report(engine.JobDedupIndex, unread)
+	}
+	return unread
+}
+
+// indexBuilder adds the ids of flushed messages to the index.
+type indexBuilder struct {
+	store  *Store
+	pacer  *pacer
+	index  *dedupIndex
+	queues map[*state.Queue]*indexedQueue
+	batch  dedup.Batch
+	txn    []byte
+	err    error // ends the whole build, unlike a read error
+}
+
+var errNoRoomForIndex = errors.New("the disk is too full to build the dedup index")
+
+// addBatch adds the collected ids to the index.
+func (b *indexBuilder) addBatch() {
+	if b.err == nil && b.store.DiskIsFull() {
+		b.err = errNoRoomForIndex
+	}
+	if b.err == nil {
+		b.err = b.index.Add(&b.batch)
+	}
+}
+
+// begin registers the queues that are not indexed yet. The caller holds the lock.
+func (b *indexBuilder) begin(ids []queend.QueueID) {
+	s := b.store
+	if s.failedIndex != nil { // it has failed just now, and must be closed first
+		b.err = dedup.ErrClosed
+		return
+	}
+	if s.index == nil {
+		s.index = &dedupIndex{
+			Index:  dedup.NewIndex(s.indexFiles.create, s.ids.indexBytes(), s.Config.Rand.Uint64()),
+			queues: map[queend.QueueID]*indexedQueue{},
+		}
+		s.index.OnGrow = s.ids.leaveToIndex
+	}
+	b.index, s.index.horizon = s.index, max(s.index.horizon, s.Now())
+	for _, id := range ids {
+		if q := s.State.Queues[id]; q != nil && s.indexed(q) == nil {
+			b.queues[q] = &indexedQueue{index: s.index, window: dedupWindow(q), began: s.index.horizon, used: s.index.horizon}
+			s.index.queues[id] = b.queues[q]
+		}
+	}
+}
+
+// addQueue adds the runs of a queue that were in its window when it was registered. It returns read
+// errors.
+func (b *indexBuilder) addQueue(q *state.Queue, entry *indexedQueue) (err error) {
+	s := b.store
+	var runs []runRead
+	for next, more := 0, true; more && err == nil && b.err == nil; runs = runs[:0] {
+		s.Locked(func() {
+			for end := next + snapshotStep; next < min(end, len(q.Order)) && len(runs) < snapshotStep; next++ {
+				if p := s.State.Partitions.Get(q.Order[next]); p != nil {
+					for _, r := range p.Runs()[p.Runs().SinceTime(entry.began-entry.window):] {
+						s.Files.Pin(r.File)
+						runs = append(runs, runRead{queue: q.ID, owner: p.ID, run: r})
+					}
+				}
+			}
+			more = next < len(q.Order)
+		})
+		for i := range runs {
+			if err == nil {
+				err = b.addRun(&runs[i], entry)
+			}
+			s.Files.Unpin(runs[i].run.File)
+		}
+	}
+	return err
+}
+
+func (b *indexBuilder) addRun(n *runRead, entry *indexedQueue) error {
+	for from := n.run.First; from <= n.run.Last; {
+		if b.err = cmp.Or(b.err, b.store.errStopping()); b.err != nil {
+			return nil
+		}
+		var ids *segment.IDs
+		if err := b.store.Files.use(n.run.File, func(r *segment.Reader) (err error) {
+			ids, err = r.IDsRange(n.entry(), from, min(from+indexReadStep-1, n.run.Last))
+			return err
+		}); err != nil {
+			return err
+		}
+		for i := range ids.Len() {
+			b.txn = ids.AppendTxnID(b.txn[:0], i)
+			entry.add(&b.batch, n.owner, ids.Offset(i), ids.Time(i), b.txn)
+		}
+		from = ids.Offset(ids.Len()-1) + 1 // a read ends at a block boundary, so none is repeated
+		b.pacer.yield(ids.Size())
+		if b.batch.Len() >= indexBatch {
+			b.addBatch()
+		}
+	}
+	return nil
+}

@@ -1,0 +1,212 @@
+package store
+
+import (
+	"container/list"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"sync"
+
+	"queend"
+	"queend/index"
+	"queend/internal/base/datadir"
+	"queend/internal/base/platform"
+	"queend/internal/core/engine"
+	"queend/segment"
+)
+
+// segmentFiles is an LRU cache of open segment files. It keeps at most limit of them open, apart
+// from those in use. A pin keeps a file from being deleted whether or not it is open.
+type segmentFiles struct {
+	dir   *datadir.Dir
+	limit int
+
+	opening sync.Mutex // guards this block; never taken under the state lock
+	ended   bool       // see Store.EndJobs
+	open    map[queend.FileID]*openFile
+	recent  list.List // of *openFile, the most recently used first
+
+	index.Pins
+
+	mu     sync.Mutex
+	damage []string // the first maxDamage errors about damaged files
+}
+
+// openFile is a file with its reader.
+type openFile struct {
+	id    queend.FileID
+	f     *os.File
+	r     *segment.Reader
+	users int
+	place *list.Element // nil once evicted; the last user then closes the file
+}
+
+// maxOpenSegments bounds the cache. It also uses at most an eighth of the descriptor limit.
+const maxOpenSegments = 512
+
+func newSegmentFiles(dir *datadir.Dir) *segmentFiles {
+	limit := uint64(maxOpenSegments)
+	if files, err := platform.OpenFileLimit(); err == nil {
+		limit = min(limit, files/8)
+	}
+	return &segmentFiles{
+		dir: dir, limit: int(max(limit, 4)), open: map[queend.FileID]*openFile{},
+	}
+}
+
+// use calls fn with the reader of a pinned file, opening it if needed.
+func (s *segmentFiles) use(id queend.FileID, fn func(*segment.Reader) error) error {
+	f, err := s.acquire(id)
+	if err == nil {
+		defer s.release(f)
+		err = fn(f.r)
+	}
+	if IsDamage(err) {
+		err = fmt.Errorf("%s: %w", s.dir.Segment(id), err)
+		s.NoteDamage(err.Error())
+	}
+	return err
+}
+
+// IsDamage reports whether an error means that stored data is damaged or missing.
+func IsDamage(err error) bool {
+	return errors.Is(err, datadir.ErrDamaged) || errors.Is(err, segment.ErrDamaged)
+}
+
+// maxDamage is how many damage reports are kept.
+const maxDamage = 16
+
+// NoteDamage keeps a damage report for Health.
+func (s *segmentFiles) NoteDamage(text string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.damage) < maxDamage && !slices.Contains(s.damage, text) {
+		s.damage = append(s.damage, text)
+	}
+}
+
+// Damaged returns the damage that was found since the start.
+func (s *segmentFiles) Damaged() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.damage)
+}
+
+func (s *segmentFiles) acquire(id queend.FileID) (*openFile, error) {
+	s.opening.Lock()
+	defer s.opening.Unlock()
+	if s.ended {
+		return nil, engine.ErrRetired // the next store may have deleted the file
+	}
+	if f := s.open[id]; f != nil {
+		f.users++
+		s.recent.MoveToFront(f.place)
+		return f, nil
+	}
+	f, err := s.openFile(id)
+	if err != nil {
+		return nil, err
+	}
+	f.users = 1
+	f.place = s.recent.PushFront(f)
+	s.open[id] = f
+	for e := s.recent.Back(); e != nil && s.recent.Len() > s.limit; {
+		last := e.Value.(*openFile)
+		e = e.Prev()
+		if last.users == 0 {
+			s.drop(last)
+		}
+	}
+	return f, nil
+}
+
+// openFile opens a file. The caller holds opening throughout, which costs two small reads and
+// keeps a file from being opened twice.
+func (s *segmentFiles) openFile(id queend.FileID) (*openFile, error) {
+	path := s.dir.Segment(id)
+	f, err := os.Open(path)
+	if err != nil {
+		if errors.Is(err, os.ErrNotExist) {
+			return nil, fmt.Errorf("%w: %w", datadir.ErrDamaged, err)
+		}
+		return nil, err
+	}
+	st, err := f.Stat()
+	if err == nil {
+		var r *segment.Reader
+		if r, err = segment.NewReader(f, st.Size()); err == nil {
+			if r.File() == id {
+				return &openFile{id: id, f: f, r: r}, nil
+			}
+			err = fmt.Errorf("%w: it is segment file %d", datadir.ErrDamaged, r.File())
+		}
+	}
+	_ = f.Close() //nolint:errcheck // only read from
+	return nil, fmt.Errorf("segment file %s: %w", path, err)
+}
+
+func (s *segmentFiles) release(f *openFile) {
+	s.opening.Lock()
+	defer s.opening.Unlock()
+	f.users--
+	if f.place == nil && f.users == 0 {
+		_ = f.f.Close() //nolint:errcheck // only read from
+	}
+}
+
+// drop evicts a file from the cache. The caller holds opening.
+func (s *segmentFiles) drop(f *openFile) {
+	s.recent.Remove(f.place)
+	f.place = nil
+	delete(s.open, f.id)
+	if f.users == 0 {
+		_ = f.f.Close() //nolint:errcheck // only read from
+	}
+}
+
+// deleteRetired deletes the retired files that are unpinned and whose retirement is synced. It
+// calls pace with the bytes that it frees.
+func (s *segmentFiles) deleteRetired(synced queend.LSN, pace func(int)) error {
+	var errs []error
+	for _, id := range s.TakeDeletable(synced) {
+		s.closeFile(id)
+		if err := datadir.DeleteFile(s.dir.Segment(id), pace); err != nil && !errors.Is(err, os.ErrNotExist) {
+			errs = append(errs, err)
+			s.Retire(id, 0)
+		}
+	}
+	return errors.Join(errs...)
+}
+
+func (s *segmentFiles) closeFile(id queend.FileID) {
+	s.opening.Lock()
+	defer s.opening.Unlock()
+	if f := s.open[id]; f != nil {
+		s.drop(f)
+	}
+}
+
+// end keeps further files from being opened.
+func (s *segmentFiles) end() {
+	s.opening.Lock()
+	defer s.opening.Unlock()
+	s.ended = true
+}
+
+// Close closes all open files.
+func (s *segmentFiles) Close() {
+	s.opening.Lock()
+	defer s.opening.Unlock()
+	for _, f := range s.open {
+		s.drop(f)
+	}
+}
+
+// FileRetired marks a file for deletion once the record that retires it is synced. That
+// record is the newest in the log. During replay the log is not open yet, and every record
+// counts as synced.
+func (s *Store) FileRetired(id queend.FileID) { s.Files.Retire(id, s.LastLocal()) }
+
+// RunDropped evicts what is cached of a run that is no longer used.
+func (s *Store) RunDropped(run *index.Run) { s.ids.forget(run) }

@@ -1,0 +1,234 @@
+package store
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"queend"
+	"queend/dedup"
+	"queend/internal/base/codec"
+	"queend/internal/base/datadir"
+	"queend/internal/core/engine"
+	"queend/internal/core/state"
+	"queend/segment"
+)
+
+// A flush writes the tails of all partitions to segment files. Large tails get a file each, and
+// the others share one. The records that install the files also drop the messages from the tails.
+
+const (
+	// ownFileBytes is the size from which a partition gets a file of its own.
+	ownFileBytes = 16 << 20
+	// installStep is how many runs one record installs, so that applying it holds the lock for a
+	// millisecond or less.
+	installStep = 500
+	// snapshotStep is how many partitions a flush or merge examines in one hold of the lock.
+	snapshotStep = 1000
+	writeTries   = 3
+	// shortTail is the size below which a merge encodes a run again, where it would copy a longer one.
+	shortTail = 12 << 10
+)
+
+// tailSpan is the tail of a partition at one moment.
+type tailSpan struct {
+	p     *state.Partition
+	queue queend.QueueID
+	id    queend.PartitionID
+	start queend.Offset // messages before it have expired, and only their ids are written
+	tail  state.Tail
+
+	// temporary means that the partition was in a recent flush too, so a merge is likely to
+	// join their runs.
+	temporary bool
+	indexed   *indexedQueue // nil unless its ids go into the dedup index
+}
+
+// TailGrew lists a partition for the next flush, and triggers one if the tails are large. The
+// caller holds the lock.
+func (s *Store) TailGrew(p *state.Partition) {
+	if !p.AwaitsFlush {
+		p.AwaitsFlush = true
+		if len(s.tails) == 0 {
+			s.tailSince = s.Now()
+		}
+		s.tails = append(s.tails, p)
+	}
+	if s.State.TailBytes.Load() > s.Config.TailBytes/2 {
+		select {
+		case s.wake <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// FlushIfDue flushes when the tail is large or old, or the last flush failed.
+func (s *Store) FlushIfDue() error {
+	due := false
+	s.Locked(func() {
+		old := len(s.tails) > 0 && s.Now()-s.tailSince >= s.Config.SealAgeSeconds*state.Second
+		due = old || s.State.TailBytes.Load() > s.Config.TailBytes/2
+	})
+	if !due && !s.Jobs.Failing(engine.JobFlush) {
+		return nil
+	}
+	_, err := s.Flush()
+	return err
+}
+
+// Flush moves every message that is now in a tail into synced segment files. It returns the LSN of
+// the last record that installed a flushed file, which may be of an earlier flush, or 0.
+func (s *Store) Flush() (lsn queend.LSN, err error) {
+	s.flushing.Lock()
+	defer s.flushing.Unlock()
+	defer func() { s.Report(engine.JobFlush, err) }()
+	spans, drop := s.takeTails()
+	if len(spans) == 0 {
+		s.Locked(func() { s.dropTailIDs(drop) })
+		return s.lastFlush, nil
+	}
+	p := s.pacer()
+	ids := newFlushBatch(spans)
+	files, err := s.writeSpans(p, spans, ids)
+	if err != nil {
+		s.restoreTails(spans, drop)
+		return 0, fmt.Errorf("flush: %w", err)
+	}
+	s.indexFlushed(ids)
+	p.flushed()
+	s.step("segments written")
+	for i := range files {
+		lsn = s.install(&files[i], nil, nil)
+	}
+	s.Locked(func() { s.dropTailIDs(drop) })
+	s.lastFlush = lsn
+	s.step("flushed")
+	s.Admission.Changed()
+	return lsn, s.SyncLocal()
+}
+
+// takeTails returns the listed tails and clears the list. It also returns the generations of
+// State.TailIDs that these tails cover. Messages that are pushed meanwhile go into this flush or
+// the next.
+func (s *Store) takeTails() (spans []tailSpan, drop []uint64) {
+	var list []*state.Partition
+	s.Locked(func() {
+		list, s.tails = s.tails, nil
+		drop, s.sealedIDs = append(s.sealedIDs, s.State.TailIDs.Seal()), nil
+	})
+	spans = make([]tailSpan, 0, len(list))
+	for part := range slices.Chunk(list, snapshotStep) {
+		s.Locked(func() {
+			for _, p := range part {
+				p.AwaitsFlush = false
+				if s.State.Partitions.Get(p.ID) == p && p.Tail != nil {
+					spans = append(spans, tailSpan{
+						p: p, queue: p.Queue.ID, id: p.ID, start: p.Start, tail: p.CurrentTail(), indexed: s.indexed(p.Queue),
+						temporary: p.Tail.Bytes < shortTail && s.flushedRecently(p),
+					})
+				}
+			}
+		})
+	}
+	// A file that is too large to be merged must be compressed now.
+	var total int64
+	for i := range spans {
+		total += spans[i].tail.Bytes
+	}
+	for i := range spans {
+		spans[i].temporary = spans[i].temporary && total < s.Config.SegmentBytes/8*7
+	}
+	slices.SortFunc(spans, func(a, b tailSpan) int { return cmp.Compare(a.id, b.id) })
+	return spans, drop
+}
+
+// flushedRecently reports whether a partition has a run in one of the last files, which the next
+// merge will combine with the file of this flush.
+func (s *Store) flushedRecently(p *state.Partition) bool {
+	runs := p.Runs()
+	return len(runs) > 0 && runs[len(runs)-1].File+MergeFan/2 > s.nextFile
+}
+
+// restoreTails undoes takeTails.
+func (s *Store) restoreTails(spans []tailSpan, drop []uint64) {
+	s.Locked(func() {
+		s.sealedIDs = append(s.sealedIDs, drop...)
+		for i := range spans {
+			if p := spans[i].p; s.State.Partitions.Get(p.ID) == p && p.Tail != nil {
+				s.TailGrew(p)
+			}
+		}
+	})
+}
+
+// dropTailIDs drops generations of State.TailIDs whose ids are now found in runs.
+func (s *Store) dropTailIDs(generations []uint64) {
+	for _, g := range generations {
+		s.State.TailIDs.Drop(g)
+	}
+}
+
+// writeSpans writes the files of a flush and syncs them and their directory.
+func (s *Store) writeSpans(p *pacer, spans []tailSpan, ids *dedup.Batch) (_ []writtenFile, err error) {
+	var files []writtenFile
+	defer func() {
+		if err != nil {
+			s.discard(files...)
+		}
+	}()
+	write := func(spans []tailSpan) error {
+		if len(spans) == 0 {
+			return nil
+		}
+		f, err := s.writeSegment(engine.JobFlush, p.spread, func(w *segment.Writer) error { return addSpans(w, p, spans, ids) })
+		if err == nil {
+			for i := range spans {
+				if spans[i].temporary {
+					f.raw += spans[i].tail.Bytes
+				}
+			}
+			files = append(files, f)
+		}
+		return err
+	}
+	var shared []tailSpan
+	for i := range spans {
+		if spans[i].tail.Bytes < ownFileBytes {
+			shared = append(shared, spans[i])
+			continue
+		}
+		if err := write(spans[i : i+1]); err != nil {
+			return nil, err
+		}
+	}
+	if err := write(shared); err != nil {
+		return nil, err
+	}
+	return files, datadir.SyncDir(s.dir.Segments())
+}
+
+// addSpans writes tails as runs, and collects their ids for the dedup index.
+func addSpans(w *segment.Writer, p *pacer, spans []tailSpan, ids *dedup.Batch) error {
+	for i := range spans {
+		s := &spans[i]
+		if w.Begin(s.queue, s.id); s.temporary {
+			w.Temporary()
+		}
+		for m := range s.tail.Messages(s.tail.From) {
+			if m.Offset < s.start {
+				m.Gone, m.Payload = true, nil
+			}
+			if err := w.Add(&m); err != nil {
+				return err
+			}
+			if s.indexed != nil {
+				s.indexed.add(ids, s.id, m.Offset, m.Time, m.TxnID)
+			}
+			p.yield(codec.MessageHead + len(m.TxnID) + len(m.Headers) + len(m.Payload))
+		}
+		if err := w.End(); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,319 @@
+package store
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+
+	"queend"
+	"queend/dedup"
+	"queend/index"
+	"queend/internal/core/state"
+	"queend/segment"
+)
+
+// IDLookup finds messages by transaction id or by time. Its results are exact: filters and hashes
+// only select candidates, and the stored id decides.
+//
+// It works in the rounds of Engine.Plan. A query runs under the state lock. If it needs the disk,
+// it notes the read and returns ready false. The caller releases the lock, calls Load, and repeats
+// the query. The lookup keeps what it has loaded, so every round makes progress however small the
+// cache is, provided that every round makes the same query. A query about the current time must
+// therefore use one fixed instant.
+//
+// FirstAt and TimeAt also work on a nil lookup, which uses memory only.
+type IDLookup struct {
+	store          *Store
+	parts          map[idKey]any
+	partReads      map[idKey]runRead
+	times          map[timeKey]queend.Offset
+	timeReads      map[timeKey]runRead
+	timestamps     map[state.Address]int64 // of messages in short runs
+	timestampReads map[state.Address]runRead
+	matches        map[findKey][]segment.Match
+	findReads      map[idKey]*findRead
+	indexReads     map[indexKey]*indexRead
+	indexPending   []indexKey
+	pinned         []queend.FileID
+}
+
+// Match is an id that was found.
+type Match struct {
+	Found  bool
+	Offset queend.Offset
+	ID     queend.ID
+}
+
+// timeKey is a search for the first message of a run at or after a time.
+type timeKey struct {
+	run idKey
+	at  int64
+}
+
+// findKey is a search for one transaction id in a run.
+type findKey struct {
+	run idKey
+	txn string
+}
+
+// findRead is a search for some transaction ids in a run.
+type findRead struct {
+	runRead
+	txns map[string]struct{}
+}
+
+func (s *Store) NewLookup() *IDLookup { return &IDLookup{store: s} }
+
+// Release unpins the files of the noted reads, and drops what was loaded.
+func (l *IDLookup) Release() {
+	l.unpin()
+	*l = IDLookup{store: l.store}
+}
+
+func (l *IDLookup) unpin() {
+	for _, id := range l.pinned {
+		l.store.Files.Unpin(id)
+	}
+	l.pinned = l.pinned[:0]
+}
+
+// reset is Release, but keeps the maps for reuse.
+func (l *IDLookup) reset() {
+	l.unpin()
+	l.clearReads()
+	clear(l.parts)
+	clear(l.times)
+	clear(l.timestamps)
+	clear(l.matches)
+	clear(l.indexReads)
+}
+
+// clearReads forgets the noted reads. It keeps the maps, because a scan may load for every
+// partition.
+func (l *IDLookup) clearReads() {
+	clear(l.partReads)
+	clear(l.timeReads)
+	clear(l.timestampReads)
+	clear(l.findReads)
+	l.indexPending = l.indexPending[:0]
+}
+
+// Find returns the lowest offset in [lo, hi] whose message has a transaction id and was pushed at
+// or after since.
+func (l *IDLookup) Find(p *state.Partition, txn []byte, since int64, lo, hi queend.Offset) (m Match, ready bool) {
+	w := want(txn, segment.Hash(txn), since)
+	if hi-lo < IDChunk {
+		w.few = IDChunk // most acks search such a short range
+	}
+	return l.search(p, &w, lo, hi, nil)
+}
+
+// FindNew is Find for an id that probably does not exist, as in duplicate detection. hash is its
+// segment.Hash.
+func (l *IDLookup) FindNew(p *state.Partition, txn []byte, hash uint64, since int64, lo, hi queend.Offset) (m Match, ready bool) {
+	w, q := want(txn, hash, since), l.store.indexed(p.Queue)
+	if q.covers(since) {
+		q.used = since + q.window
+		return l.search(p, &w, lo, hi, q)
+	}
+	m, ready = l.search(p, &w, lo, hi, nil)
+	l.store.indexDemand.note(p.Queue, w.searches-1) // an id that rises with time needs at most one
+	return m, ready
+}
+
+// wanted is an id that is being searched for.
+type wanted struct {
+	txn   []byte
+	hash  uint64
+	since int64
+	// few is the number of ids below which a run's ids are compared directly. That takes one read,
+	// where filters and ids take several.
+	few queend.Offset
+	// searches counts the runs that had to be searched, in memory and on disk.
+	searches int
+	// sortKey is compared with the id ranges of runs. Only UUIDs have one.
+	sortKey    uint64
+	hasSortKey bool
+}
+
+func want(txn []byte, hash uint64, since int64) wanted {
+	w := wanted{txn: txn, hash: hash, since: since, few: fewIDs}
+	w.sortKey, w.hasSortKey = segment.Place(txn)
+	return w
+}
+
+// excludedBy reports whether the id is outside a run's range.
+func (w *wanted) excludedBy(r *index.Run) bool {
+	return w.hasSortKey && segment.Range{Low: r.Low, High: r.High}.Excludes(w.sortKey)
+}
+
+// fewIDs is the number of ids that take less memory than their filter.
+const fewIDs = 16
+
+// search looks in the runs, through the dedup index if q is not nil, and then in the tail.
+func (l *IDLookup) search(p *state.Partition, w *wanted, lo, hi queend.Offset, q *indexedQueue) (m Match, ready bool) {
+	switch last := min(hi, p.Flushed-1); {
+	case lo > last:
+		ready = true
+	case q != nil:
+		m, ready = l.inIndex(q, p, w, lo, last)
+	default:
+		m, ready = l.inRuns(p, w, lo, last)
+	}
+	if !ready || m.Found {
+		return m, ready
+	}
+	return l.inTail(p, w, max(lo, p.TailFrom()), hi), true
+}
+
+// inTail searches the tail. State.TailIDs only gives candidates, which may have been flushed or
+// belong to another id.
+func (l *IDLookup) inTail(p *state.Partition, w *wanted, lo, hi queend.Offset) (m Match) {
+	hi = min(hi, p.CurrentTail().End-1)
+	if lo > hi {
+		return m
+	}
+	if l.store.State.IndexTail(p, math.MaxInt); w.hasSortKey && w.sortKey > p.Tail.MaxKey {
+		return m
+	}
+	l.store.State.TailIDs.Lookup(dedup.Hash(p.ID, w.hash), func(off queend.Offset) bool {
+		if off < lo || off > hi || m.Found && off > m.Offset {
+			return true
+		}
+		if have := p.Tail.Message(off); have.Time >= w.since && bytes.Equal(have.TxnID, w.txn) {
+			m = Match{true, off, have.ID}
+		}
+		return true
+	})
+	return m
+}
+
+func keyOf(r *index.Run, part idPart, chunk uint32) idKey {
+	return idKey{file: r.File, pos: r.Pos, part: part, chunk: chunk}
+}
+
+// part returns a part of a run, or notes that it must be read.
+func (l *IDLookup) part(p *state.Partition, r *index.Run, part idPart, chunk uint32) (any, bool) {
+	if l == nil {
+		return nil, false
+	}
+	key := keyOf(r, part, chunk)
+	v, ok := l.peek(key)
+	if !ok {
+		l.requestPart(p, r, key)
+	}
+	return v, ok
+}
+
+// peek returns a part that is in memory.
+func (l *IDLookup) peek(key idKey) (any, bool) {
+	if v, ok := l.parts[key]; ok {
+		return v, true
+	}
+	return l.store.ids.get(key)
+}
+
+func (l *IDLookup) requestPart(p *state.Partition, r *index.Run, key idKey) {
+	if _, ok := l.partReads[key]; !ok {
+		if l.partReads == nil {
+			l.partReads = map[idKey]runRead{}
+		}
+		l.partReads[key] = l.newRead(p, r, key)
+	}
+}
+
+// newRead describes a read from a run, and pins its file.
+func (l *IDLookup) newRead(p *state.Partition, r *index.Run, key idKey) runRead {
+	if n := len(l.pinned); n == 0 || l.pinned[n-1] != r.File {
+		l.store.Files.Pin(r.File)
+		l.pinned = append(l.pinned, r.File)
+	}
+	return runRead{key: key, queue: p.Queue.ID, owner: p.ID, run: *r}
+}
+
+// Load does the noted reads. The caller must not hold the lock. Errors wrap segment.ErrDamaged or
+// an I/O error.
+func (l *IDLookup) Load() error {
+	if l.loadIndexReads(); !l.Pending() {
+		return nil
+	}
+	if l.parts == nil {
+		l.parts, l.times = map[idKey]any{}, map[timeKey]queend.Offset{}
+		l.matches, l.timestamps = map[findKey][]segment.Match{}, map[state.Address]int64{}
+	}
+	for key, n := range l.partReads {
+		part, err := l.store.ids.load(key, func() (part any, size int, err error) {
+			err = l.read(n, func(r *segment.Reader) error {
+				part, size, err = n.read(r)
+				return err
+			})
+			return part, size, err
+		})
+		if err != nil {
+			return err
+		}
+		l.parts[key] = part
+	}
+	for key, n := range l.timeReads {
+		if err := l.read(n, func(r *segment.Reader) error {
+			off, err := firstInRun(r, &n, key.at)
+			l.times[key] = off
+			return err
+		}); err != nil {
+			return err
+		}
+	}
+	for at, n := range l.timestampReads {
+		if err := l.read(n, func(r *segment.Reader) error {
+			return r.Stamps(n.entry(), at.Offset, func(first queend.Offset, times []int64) {
+				l.timestamps[at] = times[at.Offset-first]
+			})
+		}); err != nil {
+			return err
+		}
+	}
+	for _, n := range l.findReads {
+		if err := l.read(n.runRead, func(r *segment.Reader) error {
+			txns := slices.Collect(maps.Keys(n.txns))
+			all, err := r.FindAll(n.entry(), txns)
+			for _, txn := range txns {
+				l.matches[findKey{n.key, txn}] = all[txn]
+			}
+			return err
+		}); err != nil {
+			return err
+		}
+	}
+	l.clearReads()
+	return nil
+}
+
+func (l *IDLookup) read(n runRead, fn func(*segment.Reader) error) error {
+	err := l.store.Files.use(n.key.file, fn)
+	if err != nil && !errors.Is(err, segment.ErrDamaged) {
+		return fmt.Errorf("segment file %d: %w", n.key.file, err)
+	}
+	return err
+}
+
+// LoadedItems counts what the lookup keeps in memory of what it has read.
+func (l *IDLookup) LoadedItems() int { return len(l.parts) + len(l.timestamps) }
+
+// Pending reports whether Load has something to read.
+func (l *IDLookup) Pending() bool {
+	return len(l.partReads)+len(l.timeReads)+len(l.timestampReads)+len(l.findReads)+len(l.indexPending) > 0
+}
+
+// PlanWithLookup is Engine.Plan for a step that needs only an IDLookup.
+func (s *Store) PlanWithLookup(step func(lookup *IDLookup) (ready bool)) error {
+	return s.NewLookup().Plan(step)
+}
+
+// Plan is PlanWithLookup with an existing lookup, which saves allocations in a loop.
+func (l *IDLookup) Plan(step func(lookup *IDLookup) (ready bool)) error {
+	defer l.reset()
+	return l.store.Plan(func() bool { return step(l) }, l.Load)
+}

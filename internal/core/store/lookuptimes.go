@@ -1,0 +1,123 @@
+package store
+
+import (
+	"slices"
+
+	"queend"
+	"queend/index"
+	"queend/internal/core/state"
+	"queend/segment"
+)
+
+// firstInRun returns the first offset of a run whose timestamp is at or after a time, or Last+1.
+// It is a binary search, since timestamps rise with offsets.
+func firstInRun(r *segment.Reader, n *runRead, at int64) (queend.Offset, error) {
+	e := n.entry()
+	lo, hi := n.run.First, n.run.Last+1 // the result is in [lo, hi]
+	for lo < hi {
+		err := r.Stamps(e, lo+(hi-lo)/2, func(first queend.Offset, times []int64) {
+			switch i, _ := slices.BinarySearch(times, at); i {
+			case len(times):
+				lo = max(lo, first+queend.Offset(i))
+			case 0:
+				hi = min(hi, first)
+			default:
+				lo, hi = first+queend.Offset(i), first+queend.Offset(i)
+			}
+		})
+		if err != nil {
+			return 0, err
+		}
+	}
+	return lo, nil
+}
+
+// FirstAt returns the first retained offset whose timestamp is at or after t, or p.End.
+func (l *IDLookup) FirstAt(p *state.Partition, t int64) (off queend.Offset, ready bool) {
+	i := max(p.Runs().SinceTime(t), p.Runs().At(p.Start))
+	if i < len(p.Runs()) {
+		off, ready = l.firstIn(p, &p.Runs()[i], t)
+		return max(off, p.Start), ready
+	}
+	return max(p.CurrentTail().FirstAt(t), p.Start), true
+}
+
+// FirstCreatedAt is FirstAt for a wall time: it compares with the createdAt that clients see.
+func (s *Store) FirstCreatedAt(l *IDLookup, p *state.Partition, wall int64) (off queend.Offset, ready bool) {
+	for span := range s.State.Clock.From(wall) {
+		if off, ready = l.FirstAt(p, span.Start); !ready || off == p.End || span.End > p.LastPush {
+			return off, ready
+		}
+		if after, ready := l.FirstAt(p, span.End); !ready || off < after {
+			return off, ready
+		}
+	}
+	return p.End, true
+}
+
+// firstIn is FirstAt within the run that contains the result.
+func (l *IDLookup) firstIn(p *state.Partition, r *index.Run, t int64) (queend.Offset, bool) {
+	if l == nil {
+		return 0, false
+	}
+	if r.First == r.Last { // the run ends at or after t
+		return r.First, true
+	}
+	key := timeKey{keyOf(r, 0, 0), t}
+	if off, ok := l.times[key]; ok {
+		return off, true
+	}
+	if part, ok := l.store.ids.get(keyOf(r, partFilter, 0)); ok && part.(*segment.Filter).FirstTime >= t {
+		return r.First, true
+	}
+	if _, ok := l.timeReads[key]; !ok {
+		if l.timeReads == nil {
+			l.timeReads = map[timeKey]runRead{}
+		}
+		l.timeReads[key] = l.newRead(p, r, key.run)
+	}
+	return 0, false
+}
+
+// TimeAt returns the timestamp of the message at off, which must be retained.
+func (l *IDLookup) TimeAt(p *state.Partition, off queend.Offset) (t int64, ready bool) {
+	if off >= p.TailFrom() {
+		return p.Tail.TimeAt(off), true
+	}
+	r := &p.Runs()[p.Runs().At(off)]
+	switch {
+	case off == r.Last:
+		return r.LastTime, true
+	case l != nil && r.Last-r.First < fewIDs:
+		return l.timestampInShortRun(p, r, off)
+	}
+	ids, i, ok := l.chunk(p, r, off)
+	if !ok {
+		return 0, false
+	}
+	return ids.Time(i), true
+}
+
+// timestampInShortRun is TimeAt without the id cache. A listing of a million small partitions
+// would fill the cache with entries that are used once.
+func (l *IDLookup) timestampInShortRun(p *state.Partition, r *index.Run, off queend.Offset) (t int64, ready bool) {
+	at := state.Address{Partition: p.ID, Offset: off}
+	if t, ready = l.timestamps[at]; !ready {
+		if l.timestampReads == nil {
+			l.timestampReads = map[state.Address]runRead{}
+		}
+		l.timestampReads[at] = l.newRead(p, r, keyOf(r, 0, 0))
+	}
+	return t, ready
+}
+
+// TimestampOf is TimeAt, with a shortcut for the newest message.
+func (s *Store) TimestampOf(lookup *IDLookup, p *state.Partition, off queend.Offset) (at int64, ready bool) {
+	switch {
+	case off == p.End-1:
+		return p.LastPush, true
+	case off >= p.Flushed:
+		return p.TimeInTail(off)
+	}
+	return lookup.TimeAt(p, off)
+}

@@ -1,0 +1,116 @@
+package store
+
+import (
+	"fmt"
+	"sync/atomic"
+	"testing"
+
+	"queend/internal/core/engine"
+	"queend/internal/core/state"
+)
+
+func TestAFlushTakesHalfTheTimeOfItsTail(t *testing.T) {
+	var tempo flushRate
+	now := 1000 * state.Second
+	flushes := func(n int, every, worked int64) (rest float64) {
+		for range n {
+			now += every
+			rest = tempo.next(now, worked)
+		}
+		return rest
+	}
+	for _, c := range []struct {
+		name          string
+		n             int
+		every, worked int64
+		rest          float64
+	}{
+		{"too few are known", 3, state.Second, state.Second / 4, 0},
+		{"half of a second for a quarter of work", 2, state.Second, state.Second / 4, 1},
+		{"never more than three quarters", 4, state.Minute, state.Second / 4, maxRest},
+		{"the load has come", 1, state.Second / 2, state.Second / 4, 0},
+		{"and may come back", 3, state.Minute, state.Second / 4, 0},
+		{"it stayed away", 1, state.Minute, state.Second / 4, maxRest},
+		{"no time was measured", 1, 0, 0, 0},
+	} {
+		if got := flushes(c.n, c.every, c.worked); got != c.rest {
+			t.Errorf("%s: %v of rest, want %v", c.name, got, c.rest)
+		}
+	}
+}
+
+func TestAFullTailLeavesNoTimeToRest(t *testing.T) {
+	rig := newStoreRig(t)
+	size := rig.Config.TailBytes
+	for _, c := range []struct {
+		tail int64
+		want float64
+	}{{0, 1}, {size / 2, 1}, {size * 3 / 4, 0.5}, {size, 0}, {3 * size, 0}} {
+		rig.State.TailBytes.Store(c.tail)
+		if got := rig.headroom(); got != c.want {
+			t.Errorf("a tail of %d of %d bytes leaves %v, want %v", c.tail, size, got, c.want)
+		}
+	}
+	rig.State.TailBytes.Store(0)
+}
+
+func TestJobsRestAfterTheirWritesUnlessTheDiskIsFull(t *testing.T) {
+	rig := newStoreRig(t, func(c *engine.Config) {
+		still, ticks := c.Now, new(atomic.Int64)
+		c.Now = func() int64 { return still() + ticks.Add(state.Millisecond) }
+	})
+	s := rig.Store
+	var rests []int64
+	s.rest = func(d int64) { rests = append(rests, d) }
+	for _, job := range []struct {
+		name  string
+		work  func()
+		least int64
+	}{
+		{"flush", rig.mustFlush, 2 * state.Millisecond},
+		{"checkpoint", func() { rig.must(rig.checkpoint(true, false)) }, 2 * state.Millisecond},
+		{"merge or deletion", func() { rig.pacer().pace(paceBytes) }, state.Second},
+	} {
+		for _, full := range []bool{false, true} {
+			rig.push("q", 10, fmt.Sprint(job.name, full))
+			s.flushRate.rest, rests = 2, nil
+			rig.setDiskFull(full)
+			job.work()
+			rig.setDiskFull(false)
+			if full && rests != nil || !full && (rests == nil || rests[0] < job.least) {
+				t.Errorf("%s, disk full %v: rests of %v us, want %d or more of the first unless it is", job.name, full, rests, job.least)
+			}
+		}
+	}
+}
+
+func TestAFlushGivesWayUnlessItIsBehindOrTheDiskIsFull(t *testing.T) {
+	for _, c := range []struct {
+		messages int
+		full     bool
+		want     int
+	}{{4, false, 4}, {4, true, 0}, {8, false, 0}} {
+		rig := newStoreRig(t, func(c *engine.Config) { c.TailBytes = 8 * yieldBytes })
+		yields := 0
+		rig.yield = func() { yields++ }
+		rig.push("q", yieldBytes, numberedIDs("m", c.messages)...)
+		rig.setDiskFull(c.full)
+		rig.mustFlush()
+		if yields != c.want {
+			t.Errorf("%+v: it gave way %d times", c, yields)
+		}
+	}
+}
+
+func TestAJobThatWasHeldUpDoesNotRestForThat(t *testing.T) {
+	rig := newStoreRig(t)
+	var rest int64
+	rig.rest = func(d int64) { rest += d }
+	rig.flushRate.rest = maxRest
+	job := rig.pacer()
+	rig.time.Add(state.Minute)
+	job.spread(0)
+	if rest > state.Second/2 {
+		t.Errorf("it rests for %d us, and the tail fills meanwhile", rest)
+	}
+}

@@ -1,0 +1,114 @@
+package store
+
+import (
+	"errors"
+	"os"
+
+	"queend"
+	"queend/internal/base/datadir"
+	"queend/internal/core/engine"
+	"queend/internal/core/state"
+	"queend/segment"
+)
+
+// writtenFile is a synced segment file that is not in the catalog yet.
+type writtenFile struct {
+	id    queend.FileID
+	bytes int64
+	raw   int64 // see index.File.Raw
+	runs  []state.PartitionRun
+}
+
+// writeSegment writes and syncs one segment file, and calls pace after every write. The caller
+// syncs the directory. After a failure it starts again with a new file, because the contents of a
+// file are unknown after a failed sync. It reports all attempts but the last as failures of j.
+func (s *Store) writeSegment(j engine.Job, pace func(int), fill func(*segment.Writer) error) (writtenFile, error) {
+	for try := 1; ; try++ {
+		f, err := s.trySegment(pace, fill)
+		permanent := errors.Is(err, segment.ErrDamaged) || errors.Is(err, segment.ErrMessage) || errors.Is(err, engine.ErrStopped)
+		if err == nil || permanent || try == writeTries {
+			return f, err
+		}
+		s.Report(j, err)
+	}
+}
+
+// discard deletes segment files that will never be installed, so that a job which keeps failing
+// does not fill the disk. A file that cannot be deleted now is left to DeleteRetiredFiles.
+func (s *Store) discard(files ...writtenFile) {
+	for i := range files {
+		if err := os.Remove(s.dir.Segment(files[i].id)); err != nil {
+			s.Report(engine.JobDelete, err)
+			s.Files.Retire(files[i].id, 0)
+		}
+	}
+}
+
+func (s *Store) trySegment(pace func(int), fill func(*segment.Writer) error) (out writtenFile, err error) {
+	s.Locked(func() {
+		s.nextFile++
+		out.id = s.nextFile
+	})
+	path := s.dir.Segment(out.id)
+	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+	if err != nil {
+		return out, err
+	}
+	defer func() {
+		if cerr := f.Close(); err == nil {
+			err = cerr
+		}
+		if err != nil {
+			s.discard(out)
+		}
+	}()
+	back := datadir.NewBackWriter(f, pace)
+	w := segment.NewWriter(back, out.id, segment.Config{Level: s.Config.ZstdLevel})
+	if err := fill(w); err != nil {
+		return out, err
+	}
+	entries, err := w.Finish()
+	if err != nil {
+		return out, err
+	}
+	if err := f.Sync(); err != nil {
+		return out, err
+	}
+	out.bytes = back.At
+	out.runs = make([]state.PartitionRun, len(entries))
+	for i := range entries {
+		out.runs[i] = runOf(out.id, &entries[i])
+	}
+	return out, nil
+}
+
+// install adds a written file to the catalog and gives the partitions their runs in it, in several
+// records if there are many. The last record retires the files in gone, and its LSN is returned. A
+// crash in between is harmless: some partitions use the new file, and the others keep their old
+// runs or tails.
+func (s *Store) install(f *writtenFile, replaces, gone []queend.FileID) (lsn queend.LSN) {
+	step := s.InstallStep
+	for from, last := 0, false; !last; from += step {
+		last = from+step >= len(f.runs)
+		part := f.runs[from:min(from+step, len(f.runs))]
+		s.Locked(func() {
+			rec := s.BeginLocal()
+			if from == 0 {
+				rec.Add(&state.FileNew{ID: f.id, Bytes: f.bytes})
+			}
+			rec.Add(&state.FileRuns{ID: f.id, Replaces: replaces, Runs: part})
+			if last && len(gone) > 0 {
+				rec.Add(&state.FileNew{ID: f.id, Bytes: f.bytes, Gone: gone})
+			}
+			lsn = s.CommitLocal(rec)
+			s.State.Catalog.CountRaw(f.id, f.raw)
+			for i := range part {
+				if p := s.State.Partitions.Get(part[i].Partition); p != nil {
+					s.State.Catalog.Assess(p.Runs(), &part[i].Run, len(replaces) == 0, MergeFan)
+				}
+			}
+		})
+		s.step("runs announced")
+	}
+	return lsn
+}

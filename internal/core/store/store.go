@@ -1,0 +1,138 @@
+// Package store keeps messages on disk and finds them again.
+//
+// A pushed message is first in the log and in its partition's tail in memory. A flush writes the
+// tails to an immutable segment file, merges combine small files and drop expired data, and
+// checkpoints allow the log to be deleted. A file is synced before the record that refers to it is
+// written, and deleted only after the record that retires it is synced.
+//
+// Requests read through a [View], an [IDLookup] or a [MessageLoader], none of which reads the disk
+// under the state lock. [Store.Recover] rebuilds the state at startup.
+package store
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"queend"
+	"queend/internal/base/datadir"
+	"queend/internal/base/platform"
+	"queend/internal/core/engine"
+	"queend/internal/core/spool"
+	"queend/internal/core/state"
+)
+
+// Store owns the segment files and checkpoints of a data directory. Its jobs run on goroutines
+// that take the state lock only for short steps, and never while they read or write.
+type Store struct {
+	*engine.Engine
+	spool     *spool.Spool
+	dir       *datadir.Dir
+	Files     *segmentFiles
+	ids       *idCache
+	wake      chan struct{}            // receives when the tails are large enough to flush
+	flushRate flushRate                // under flushing; its rest field is under the state lock
+	rest      func(microseconds int64) // sleeps, for pacing
+	yield     func()                   // yields the CPU, for pacing
+	OnStep    func(name string)
+
+	WalkStep    int // entities that a checkpoint saves in one hold of the lock
+	InstallStep int // runs that one record installs
+	IndexAfter  int // run searches after which queues are indexed
+
+	// Only one job of each kind runs at a time.
+	checkpointing, flushing, merging, indexing, backingUp sync.Mutex
+
+	checkpoints checkpoints // under checkpointing
+	lastFlush   queend.LSN  // the last record of the last flush, or 0; under flushing
+	made        checkpointsMade
+	indexFiles  indexFiles
+	periodic    atomic.Pointer[PeriodicDigest]
+
+	// Under the state lock:
+	nextFile      queend.FileID      // the highest file number used
+	tails         []*state.Partition // partitions for the next flush (see Partition.AwaitsFlush)
+	tailSince     int64              // when the first of them was listed
+	sealedIDs     []uint64           // generations of State.TailIDs left by a failed flush
+	smallMergedAt int64              // when old small files were last merged
+	index         *dedupIndex        // nil until a queue needs it, and after a failure
+	failedIndex   *dedupIndex        // waits to be closed
+	indexDemand   indexDemand
+	indexRetryAt  int64 // no index is built before this time
+}
+
+// New returns the store of a locked data directory. Call Recover next.
+func New(e *engine.Engine, dir *datadir.Dir, spool *spool.Spool) *Store {
+	s := &Store{
+		Engine: e, spool: spool, dir: dir, Files: newSegmentFiles(dir), ids: newIDCache(e.Config.DedupCacheBytes),
+		wake: make(chan struct{}, 1), rest: e.Sleep, yield: platform.Yield, WalkStep: state.WalkStep, InstallStep: installStep,
+		IndexAfter: indexAfter,
+	}
+	s.indexFiles.store = s
+	if e.Config.Manual {
+		s.rest, s.yield = func(int64) {}, func() {}
+		s.IndexAfter = 1
+	}
+	return s
+}
+
+// step calls OnStep, with which tests stop or crash a job after each step on the disk.
+func (s *Store) step(name string) {
+	if s.OnStep != nil {
+		s.OnStep(name)
+	}
+}
+
+// fileFrame is the size of a segment file's header and trailer.
+const fileFrame = 64
+
+// Restore derives the dead bytes of files and the list of tails, once after Recover.
+func (s *Store) Restore() {
+	s.smallMergedAt, s.checkpoints.cutAt = s.Now(), s.Config.Now()
+	s.made.cutAt.Store(s.checkpoints.cutAt)
+	for _, f := range s.State.Catalog.Files {
+		f.Dead = f.Bytes - fileFrame
+	}
+	for p := range s.State.Partitions.All() {
+		for i := range p.Runs() {
+			if f := s.State.Catalog.Files[p.Runs()[i].File]; f != nil {
+				f.Dead -= int64(p.Runs()[i].Bytes)
+			}
+		}
+		s.State.Catalog.Trim(p.Runs(), 0, p.Start)
+		if p.End > p.Flushed {
+			s.TailGrew(p)
+		}
+	}
+}
+
+// Start starts the background jobs.
+func (s *Store) Start() {
+	if s.Replica != nil {
+		s.Locked(func() { s.Replica.OnPeriod = s.beginPeriodicDigest })
+	}
+	s.Every(time.Second, s.wake, func() error {
+		s.CheckDisk()
+		return s.FlushIfDue()
+	})
+	s.Every(time.Second, nil, s.MergeIfDue)
+	s.Every(time.Second, nil, func() error { return s.CheckpointIfDue(s.Config.Now()) })
+	s.Every(time.Second, nil, s.IndexIfDue)
+	s.Every(time.Second, nil, s.compactIndex) // goes on while the other is busy with a long step
+	// Deleting has a goroutine of its own, because a large file takes many paced steps.
+	s.Every(time.Duration(s.Config.RetentionMS)*time.Millisecond, nil, func() error {
+		s.DeleteRetiredFiles()
+		return nil
+	})
+}
+
+// Close closes the segment files, deletes the dedup index and unlocks the data directory.
+func (s *Store) Close() {
+	s.closeIndex(&s.failedIndex)
+	s.closeIndex(&s.index)
+	s.Files.Close()
+	s.dir.Close()
+}
+
+// StartClock sets the clock of a single node. It must follow Recover.
+func (s *Store) StartClock() { s.Engine.StartClock(s.dir) }

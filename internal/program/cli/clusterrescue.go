@@ -1,0 +1,144 @@
+package cli
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/urfave/cli/v3"
+
+	"queend/internal/cluster"
+	"queend/internal/program/exit"
+	"queend/internal/program/server"
+)
+
+const clusterReplaceDescription = `Prepares DIR for a new member that takes the place of a lost or damaged one. DIR
+is empty, or belongs to the stopped old member, whose files are moved into a
+subdirectory. Nothing is deleted. Once the new member is started, the old one is
+removed from the cluster, and the new one copies the data.
+
+-advertise defaults to the address that DIR names. Without -member, the member at
+that address is replaced. Unlike init and join, this does not belong in a start
+script: each run after a start sets the data aside again.
+
+The new copy needs about as much disk space as the old files. If those are whole,
+the command asks first. Without a terminal it needs -yes only if they are whole
+and the copy does not fit beside them.`
+
+const clusterRecoverDescription = `Makes the stopped member in DIR the only voter of a new cluster, for when the
+majority is lost for good. Acknowledged writes and leases that only the other
+members had are lost. Run it with the environment of the broker.
+
+It first prints how far the log reaches. Of several survivors, choose the one with
+the highest term, and of those the one with the highest index.` + confirmHelp
+
+func clusterReplaceCommand(c *console) *cli.Command {
+	s := c.newMemberSetup("cluster replace", "prepare a member that replaces a lost or damaged one", clusterReplaceDescription)
+	var r cluster.Replacement
+	var yes bool
+	s.boolFlag(&yes, "yes", "do it without asking")
+	s.stringFlag(&r.Advertise, "advertise", advertiseUsage)
+	s.stringFlag(&r.Peer, "peer", peerUsage)
+	s.eachFlag("member", "the `ID` of the member to replace, if it had another address", func(text string) (err error) {
+		r.Member, err = parseMemberID(text)
+		return err
+	})
+	return s.action(0, 0, func() int {
+		cfg, code := s.load(required("peer", r.Peer), s.notEmpty("advertise"))
+		if cfg == nil {
+			return code
+		}
+		r.Dir = cfg.Broker.Dir
+		space, incomplete := cluster.MeasureCopy(cfg.Broker)
+		r.Confirm = func() error {
+			if incomplete != nil {
+				s.note("the estimate of the disk space is incomplete, and may be wrong: %v", incomplete)
+			}
+			if code = s.confirmReplace(r.Dir, space, yes); code != exit.OK {
+				return errors.New("not confirmed")
+			}
+			return nil
+		}
+		id, kept, err := cluster.Replace(r)
+		switch {
+		case code != exit.OK:
+			return code
+		case kept != "" && space.Need <= space.Room:
+			s.note("the old files are in %s; delete them once the new member is a voter", kept)
+		case kept != "":
+			s.note("the old files are in %s; the new member may wait for room until you move them to another disk", kept)
+		case err == nil:
+			s.noteCopy(r.Dir)
+		}
+		if err != nil {
+			return s.failed(err)
+		}
+		s.report(r.Dir, id, true, "which will ask "+id.Peer+" for the place of the member "+id.Replaces)
+		return exit.OK
+	})
+}
+
+// confirmReplace says how much space the new member needs, and asks before a healthy member is given up.
+// Scripts replace members whose files are whole, as after a forced recovery, so they are stopped only if
+// the copy cannot fit at all.
+func (s *memberSetup) confirmReplace(dir string, space cluster.CopySpace, yes bool) int {
+	plan := "move the files of a healthy member aside and copy all data again (a member that has only been away catches up by itself)"
+	if space.Need > 0 {
+		s.note("the new copy in %s; it may turn out smaller", spaceText(dir, space.Need))
+	}
+	if space.Need > space.Room {
+		s.note("the copy may not fit beside the old files without making the disk nearly full")
+	}
+	if yes || space.Need <= space.Free && !s.c.interactive {
+		return exit.OK
+	}
+	healthy, err := cluster.IsHealthy(dir)
+	if err != nil {
+		return s.failed(err)
+	}
+	return s.confirm(!healthy, plan)
+}
+
+func clusterRecoverCommand(c *console) *cli.Command {
+	s := c.newMemberSetup("cluster recover", "found a new cluster on one survivor, by force", clusterRecoverDescription)
+	var yes bool
+	s.boolFlag(&yes, "yes", "do it without asking")
+	return s.action(0, 0, func() int {
+		cfg, code := s.load()
+		if cfg == nil {
+			return code
+		}
+		id, err := server.RecoverMember(cfg, c.stderr, func(survivor cluster.Survivor) error {
+			s.printSurvivor(&survivor)
+			if code = s.confirm(yes, "make this member the only voter of a new cluster"); code != exit.OK {
+				return errors.New("not confirmed")
+			}
+			return nil
+		})
+		if code != exit.OK {
+			return code
+		}
+		if err != nil {
+			return s.failed(err)
+		}
+		s.report(cfg.Broker.Dir, id, true, "the only voter of the new cluster "+id.Cluster.String())
+		s.note("it serves once two more have joined with: queend cluster replace -data DIR -peer %s", shellQuote(id.Address))
+		return exit.OK
+	})
+}
+
+func (s *memberSetup) printSurvivor(survivor *cluster.Survivor) {
+	if s.json {
+		printJSON(s.c.stdout, map[string]any{
+			"nodeId": survivor.Member, "raftAddr": survivor.Address, "clusterId": survivor.Cluster.String(), "others": append([]string{}, survivor.Others...),
+			"lastLogTerm": survivor.LastTerm, "lastLogIndex": survivor.LastIndex, "uncommitted": survivor.Uncommitted, "lsn": survivor.LSN,
+		})
+	} else {
+		s.c.printf("member %d at %s, of cluster %s\n", survivor.Member, escape(survivor.Address), survivor.Cluster)
+		s.c.printf("its log ends at term %d, index %d, record %d\n", survivor.LastTerm, survivor.LastIndex, survivor.LSN)
+		s.c.printf("entries that it does not know to be committed, and would keep: %d\n", survivor.Uncommitted)
+	}
+	if len(survivor.Others) > 0 {
+		s.note("these members must be stopped, and must never start again with their data: %s", strings.Join(survivor.Others, ", "))
+	}
+	s.note("acknowledged writes and leases that only other members had are lost, so consumers may receive messages again that they have acked or still hold")
+}

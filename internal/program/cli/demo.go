@@ -1,0 +1,55 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"math"
+	"net"
+	"os/signal"
+	"syscall"
+
+	"github.com/urfave/cli/v3"
+
+	"queend/internal/base/platform"
+	"queend/internal/program/demo"
+	"queend/internal/program/exit"
+)
+
+func demoCommand(c *console) *cli.Command {
+	cmd := c.newCommand("demo", "", "run a throw-away broker with a live order pipeline",
+		`Starts a broker on 127.0.0.1 and runs the order pipeline of an imaginary shop on
+it, with one stuck partition, a group without a worker and some dead letters.
+Open the address that it prints to see the console. Ctrl-C stops the demo and
+removes its data. It ignores the broker's settings in the environment.`)
+	port := 6632
+	cmd.intFlag(&port, "port", "listen on port `N`; 0 picks a free one")
+	return cmd.action(0, 0, func() int {
+		if err := inRange("port", port, 0, math.MaxUint16); err != nil {
+			return cmd.usageError(err)
+		}
+		if err := c.runDemo(port); err != nil {
+			cmd.note("%v", err)
+			return exit.Failure
+		}
+		return exit.OK
+	})
+}
+
+func (c *console) runDemo(port int) error {
+	if err := platform.CheckBroker(); err != nil {
+		return err
+	}
+	ln, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: port})
+	if err != nil {
+		return fmt.Errorf("%w; choose another port with -port", err)
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
+	defer stop()
+	fmt.Fprintln(c.stderr, "Playing the shop's last hour...")
+	log := slog.New(slog.NewTextHandler(c.stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	return demo.Run(ctx, ln, log, func(url string) {
+		fmt.Fprintf(c.stdout, "The console is at %s\n", url)
+		fmt.Fprintln(c.stderr, "One partition of orders is stuck: see if you can find out why. Ctrl-C stops the demo and removes its data.")
+	})
+}

@@ -1,0 +1,202 @@
+package cli
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"regexp"
+	"strings"
+	"sync"
+	"testing"
+
+	"queend/client"
+	"queend/internal/program/exit"
+)
+
+// client is a client of the broker.
+func (s *testBroker) client() *client.Client {
+	s.Helper()
+	c, err := client.New(s.url, "")
+	if err != nil {
+		s.Fatal(err)
+	}
+	return c
+}
+
+// post makes a request that must succeed.
+func (s *testBroker) post(path string, body map[string]any) {
+	s.Helper()
+	if _, err := s.client().Call(s.Context(), http.MethodPost, path, nil, body); err != nil {
+		s.Fatal(err)
+	}
+}
+
+// busy fills two queues with work in progress: groups of every kind at different
+// offsets, dead letters with different histories, an id that was reused after its
+// window, and a partition that has no messages left.
+func (s *testBroker) busy() {
+	s.Helper()
+	s.post("/api/v1/configure", map[string]any{
+		"queue": "work", "namespace": "n", "task": "t", "options": map[string]any{"leaseTime": 77, "retryLimit": 1, "maxDeliveries": 9, "dedupWindowSeconds": 0},
+	})
+	var in strings.Builder
+	for i := range 1200 {
+		fmt.Fprintf(&in, "{\"n\": %d}\n", i)
+	}
+	s.stdoutWithInput(exit.OK, in.String(), "push", "-partition", "p", "-id", "t", "-header", "a=b", "work")
+	s.stdoutOf(exit.OK, "push", "-partition", "p", "-id", "t", "work", `"t-1 and t-2"`, `"again"`)
+	s.stdoutOf(exit.OK, "push", "-partition", "other/ü", "work", `{"x":"<&>"}`, "null")
+	s.post("/api/v1/configure", map[string]any{"queue": "work", "mode": "merge", "options": map[string]any{"dedupWindowSeconds": 3600}})
+	s.stdoutOf(exit.OK, "push", "", `"in the queue without a name"`)
+
+	s.stdoutOf(exit.OK, "pop", "-partition", "p", "-group", "audit", "-mode", "all", "-n", "700", "-ack", "work")
+	s.stdoutOf(exit.Empty, "pop", "-group", "new one", "work")
+	s.stdoutOf(exit.OK, "push", "-partition", "p", "work", `"for the new one"`)
+	s.pops(url.Values{"consumerGroup": {"latest"}, "subscriptionMode": {"all"}, "conflation": {"true"}})
+	s.pops(url.Values{"consumerGroup": {"since"}, "subscriptionFrom": {"2020-01-01T00:00:00Z"}})
+	for range 2 {
+		s.fails("audit", "boom")
+	}
+	s.fails("second", "odd")
+	s.stdoutOf(exit.OK, "pop", "-partition", "p", "-n", "3", "work") // an export does not carry the lease
+}
+
+func (s *testBroker) pops(q url.Values) {
+	s.Helper()
+	if _, err := s.client().Call(s.Context(), http.MethodGet, "/api/v1/pop/queue/work", q, nil); err != nil {
+		s.Fatal(err)
+	}
+}
+
+// fails reports the group's next message from partition p as failed.
+func (s *testBroker) fails(group, why string) {
+	s.Helper()
+	m := s.lines(s.stdoutOf(exit.OK, "pop", "-json", "-partition", "p", "-group", group, "-mode", "all", "work"))[0]
+	status := "failed"
+	if group == "second" {
+		status = "dlq"
+	}
+	s.post("/api/v1/ack", map[string]any{
+		"transactionId": m["transactionId"], "partitionId": m["partitionId"], "leaseId": m["leaseId"], "consumerGroup": group, "status": status, "error": why,
+	})
+}
+
+func TestAnImportHasWhatWasExported(t *testing.T) {
+	from, to := newTestBroker(t), newTestBroker(t)
+	from.busy()
+	text := from.stdoutOf(exit.OK, "export")
+	from.contains(text, `"transactionId":"t-1","payload":"t-1 and t-2"`, `"error":"boom","retryCount":1`, `"error":"odd"`)
+	to.contains(to.stdoutWithInput(exit.OK, text, "import"), "2 queues, 1206 messages queued, 0 known already, 0 failed\n6 groups, 12 cursors, 2 dead letters, 0 known already\n")
+	want := stripTimes(from.stdoutOf(exit.OK, "export"))
+	if got := stripTimes(to.stdoutOf(exit.OK, "export")); got != want {
+		t.Errorf("%s", firstDifference(want, got))
+	}
+	to.contains(to.stdoutWithInput(exit.OK, text, "import"), "0 messages queued, 1206 known already, 0 failed\n0 groups, 0 cursors, 0 dead letters, 14 known already\n")
+	if got := stripTimes(to.stdoutOf(exit.OK, "export")); got != want {
+		t.Errorf("a second import: %s", firstDifference(want, got))
+	}
+	for _, group := range []string{"__QUEUE_MODE__", "audit", "second", "new one", "since"} {
+		got, want := to.lines(to.stdoutOf(exit.OK, "groups", "-json", "-group", group)), from.lines(from.stdoutOf(exit.OK, "groups", "-json", "-group", group))
+		if len(got) != 1 || got[0]["lag"] != want[0]["lag"] {
+			t.Errorf("%s is at %v, not %v", group, got, want)
+		}
+	}
+	to.contains(to.stdoutOf(exit.OK, "pop", "-group", "new one", "-ack", "work"), `"for the new one"`)
+	to.contains(to.stdoutOf(exit.OK, "pop", "-partition", "p", "work"), "t-1 ")
+}
+
+// stripTimes removes the times of pushes and failures, which an import does not keep.
+func stripTimes(text string) string {
+	return regexp.MustCompile(`"(time|enqueuedAt)":"[^"]*"`).ReplaceAllString(text, `"$1":""`)
+}
+
+func firstDifference(want, got string) string {
+	a, b := strings.Split(want, "\n"), strings.Split(got, "\n")
+	for i := range a {
+		if i >= len(b) || a[i] != b[i] {
+			return fmt.Sprintf("line %d: want\n%.900s\ngot\n%.900s", i, a[i], strings.Join(b[min(i, len(b)):min(i+1, len(b))], ""))
+		}
+	}
+	return fmt.Sprintf("%d lines more", len(b)-len(a))
+}
+
+// contract are the routes that every server of the API has.
+var contract = regexp.MustCompile(`^(GET /health|GET /api/v1/(resources/queues(/[^/]*)?|dlq|system/maintenance|consumer-groups(/[^/]*)?)|POST /api/v1/fetch)$`)
+
+// optional are the listings that an export tries, and can do without.
+var optional = regexp.MustCompile(`^(GET /api/v1/(resources/(timers|kv/namespaces|streams)|timers/[^/]*)|POST /api/v1/consumer-groups/positions)$`)
+
+func TestAnExportNeedsOnlyWhatEveryServerHas(t *testing.T) {
+	from, to := newTestBroker(t), newTestBroker(t)
+	from.busy()
+	want := stripTimes(from.stdoutOf(exit.OK, "export"))
+	behind, err := url.Parse(from.url)
+	if err != nil {
+		t.Fatal(err)
+	}
+	proxy := httputil.NewSingleHostReverseProxy(behind)
+	var mu sync.Mutex
+	refused := []string{}
+	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if route := r.Method + " " + r.URL.EscapedPath(); !contract.MatchString(route) {
+			mu.Lock()
+			if !optional.MatchString(route) {
+				refused = append(refused, route)
+			}
+			mu.Unlock()
+			w.WriteHeader(http.StatusNotFound)
+			return
+		}
+		proxy.ServeHTTP(w, r)
+	}))
+	defer front.Close()
+	text := to.stdoutOf(exit.OK, "export", "-url", front.URL)
+	if len(refused) > 0 {
+		t.Fatalf("asked for %v", refused)
+	}
+	to.stdoutWithInput(exit.OK, text, "import")
+	if got := stripTimes(to.stdoutOf(exit.OK, "export")); got != want {
+		t.Errorf("%s", firstDifference(want, got))
+	}
+}
+
+func TestAnImportIntoAQueueInUseTranslatesCursors(t *testing.T) {
+	from, to := newTestBroker(t), newTestBroker(t)
+	from.stdoutOf(exit.OK, "push", "-partition", "p", "-id", "t", "q", "1", "2", "3")
+	from.stdoutOf(exit.OK, "pop", "-partition", "p", "-group", "g", "-mode", "all", "-n", "2", "-ack", "q")
+	to.stdoutOf(exit.OK, "push", "-partition", "p", "-id", "mine", "q", "0", "0")
+	to.stdoutWithInput(exit.OK, from.stdoutOf(exit.OK, "export"), "import")
+	if got := to.lines(to.stdoutOf(exit.OK, "pop", "-json", "-group", "g", "q")); len(got) != 1 || got[0]["transactionId"] != "t-3" || got[0]["offset"] != 4.0 {
+		t.Errorf("%v", got)
+	}
+}
+
+func TestSpansSayWhereMessagesAre(t *testing.T) {
+	var s spans
+	// Offsets start at 10. Message 13 was not stored, and 15 is a duplicate of 11.
+	for _, x := range [][2]int64{{10, 0}, {11, 1}, {12, 2}, {14, 3}, {15, 1}, {16, 4}, {17, 9}} {
+		s = append(s, span{x[0], x[1], 1}).mergeLast()
+	}
+	for source, want := range map[int64]int64{9: 0, 10: 0, 11: 1, 13: 3, 14: 3, 15: 4, 16: 4, 17: 5, 18: 10, 99: 10} {
+		if got := s.translateCursor(source); got != want {
+			t.Errorf("next of %d is %d, want %d", source, got, want)
+		}
+	}
+	for source, want := range map[int64]int64{9: -1, 10: 0, 12: 2, 13: -1, 14: 3, 15: -1, 17: 9, 18: -1} {
+		got := s.translate(source)
+		if got == nil && want >= 0 || got != nil && *got != want {
+			t.Errorf("%d is at %v, want %d", source, got, want)
+		}
+	}
+	if got := spans(nil).translateCursor(5); got != 0 {
+		t.Errorf("nothing is at %d", got)
+	}
+}
+
+func TestAnImportStopsAtAnInvalidLine(t *testing.T) {
+	s := newTestBroker(t)
+	s.contains(s.stdoutWithInput(exit.Failure, `{"kind":"queue","queue":"q"}`+"\n"+`{"kind":"nonsense"}`, "import"), "1 queue,")
+	s.contains(s.stdoutOf(exit.OK, "queues"), "q ")
+}

@@ -1,0 +1,128 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/urfave/cli/v3"
+
+	"queend/client"
+	"queend/internal/program/exit"
+)
+
+var setAsideColumns = columns{
+	{"ID", "of the record"},
+	{"QUEUE", "that it was pushed to; damaged if the record cannot be read"},
+	{"PARTITION", "that it was pushed to"},
+	{"TRANSACTION ID", "the id of the message"},
+	{"SIZE", "of the record"},
+}
+
+func spoolCommand(c *console) *cli.Command {
+	return c.newParent("spool", "list, export or clear pushes that were set aside",
+		`Works on the pushes that were buffered during maintenance, and were then set aside
+because they could not be stored. The broker's log says why.`,
+		spoolListCommand(c), spoolExportCommand(c), spoolClearCommand(c))
+}
+
+func spoolListCommand(c *console) *cli.Command {
+	r := c.newRemote("spool list", "", "list the records that were set aside",
+		"Lists the records, the oldest first. Exits with 6 if there are none."+setAsideColumns.help("Columns"))
+	return r.listAction(0, func(n int) int {
+		records, err := collect(r, n, func(after string, limit int) ([]client.SetAside, string, error) {
+			return r.setAsidePage(after, limit, false)
+		})
+		return printList(r, "records that were set aside", setAsideColumns, records, err, func(s *client.SetAside) []any {
+			if s.Damaged {
+				return []any{s.ID, styled{red, "damaged"}, "-", "-", formatBytes(s.Bytes)}
+			}
+			return []any{s.ID, s.Queue, s.Partition, s.TransactionID, formatBytes(s.Bytes)}
+		})
+	})
+}
+
+func spoolExportCommand(c *console) *cli.Command {
+	r := c.newRemote("spool export", "", "print the records that were set aside",
+		`Prints each record with its payload, as one line of JSON. Payloads are decrypted if
+the broker has their key. A damaged record has its bytes in base64. Standard error
+gets the command that clears exactly these records. Exits with 6 if there are none.`)
+	return r.action(0, 0, func() int {
+		n, last, err := r.eachSetAside("", true, func(s *client.SetAside) { r.printJSON(s) })
+		switch {
+		case err != nil:
+			return r.failed(err)
+		case n == 0:
+			return r.nothingSetAside()
+		case c.outputErr() == nil:
+			r.note("exported %s; delete the same with: queend spool clear -through %s", count(n, "record"), shellQuote(last))
+		}
+		return exit.OK
+	})
+}
+
+func spoolClearCommand(c *console) *cli.Command {
+	r := c.newRemote("spool clear", "", "delete the records that were set aside",
+		`Deletes the records for good. Their producers were told that they had been buffered,
+so export them first, and pass the last id as -through. That keeps records that were
+set aside since. Only at a terminal, and without -yes, may it be left out.`+confirmHelp)
+	var through string
+	r.stringFlag(&through, "through", "`ID` of the last record to delete, as export prints it")
+	g := r.guard()
+	return r.action(0, 0, func() int {
+		if through == "" && !g.dryRun && (g.yes || !c.interactive) {
+			return r.usageError(errors.New("-through is required, with the last id that queend spool export has printed"))
+		}
+		planned, last, err := r.eachSetAside(through, false, func(*client.SetAside) {})
+		switch {
+		case err != nil:
+			return r.failed(err)
+		case through == "" && planned == 0:
+			return r.nothingSetAside()
+		case through == "":
+			through = last
+		case through != last:
+			planned = 0 // the broker knows whether it has been cleared or is wrong
+		}
+		plan := fmt.Sprintf("delete %s that the spool has set aside", count(planned, "record"))
+		return g.run(plan, map[string]int64{"deleted": planned}, func() int {
+			deleted, err := request(r, r.ClearSetAside, through)
+			if err != nil {
+				return r.failed(err)
+			}
+			return r.result(map[string]int64{"deleted": deleted}, "deleted %s", count(deleted, "record"))
+		})
+	})
+}
+
+func (r *remote) nothingSetAside() int {
+	r.note("no records that were set aside")
+	return exit.Empty
+}
+
+func (r *remote) setAsidePage(after string, limit int, payloads bool) (page []client.SetAside, next string, err error) {
+	page, err = read(r, func(ctx context.Context) ([]client.SetAside, error) {
+		return r.ListSetAside(ctx, after, limit, payloads)
+	})
+	if len(page) > 0 {
+		next = page[len(page)-1].ID
+	}
+	return page, next, err
+}
+
+// eachSetAside visits the records up to the id through, or all if none has it. It returns their number
+// and the last id.
+func (r *remote) eachSetAside(through string, payloads bool, visit func(*client.SetAside)) (n int64, last string, err error) {
+	for {
+		page, _, err := r.setAsidePage(last, pageSize, payloads)
+		if err != nil || len(page) == 0 {
+			return n, last, err
+		}
+		for i := range page {
+			visit(&page[i])
+			if n, last = n+1, page[i].ID; last == through {
+				return n, last, nil
+			}
+		}
+	}
+}

@@ -1,0 +1,116 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/urfave/cli/v3"
+
+	"queend/auth"
+	"queend/internal/program/config"
+	"queend/internal/program/exit"
+)
+
+func tokenCommand(c *console) *cli.Command {
+	return c.newParent("token", "make a token, or show the rights of one", "Works on the tokens that a broker with JWT_ENABLED=true requires.",
+		tokenCreateCommand(c), tokenShowCommand(c))
+}
+
+const tokenCreateDescription = `Prints a token that is signed with JWT_SECRET or JWT_SECRET_FILE. It calls no broker,
+so run it with the broker's JWT_ variables:
+
+  queend token create -role read-write -subject billing -queue 'billing.*'
+
+A token cannot be revoked before it expires, except by changing the secret.`
+
+func tokenCreateCommand(c *console) *cli.Command {
+	cmd := c.newCommand("token create", "", "make a token", tokenCreateDescription)
+	var grant auth.Grant
+	expires, asJSON := "30d", false
+	cmd.listFlag(&grant.Roles, "role", "grant this `ROLE`: read-only, write-only, read-write or admin")
+	cmd.stringFlag(&grant.Subject, "subject", "the `NAME` of the holder, which pushed messages and the audit trail record")
+	cmd.listFlag(&grant.Queues, "queue", "allow only this `QUEUE`, in which * matches any text")
+	cmd.stringFlag(&expires, "expires", "the `SPAN` after which the token expires, or never")
+	cmd.boolFlag(&asJSON, "json", "print JSON")
+	return cmd.action(0, 0, func() int {
+		if err := completeGrant(&grant, expires); err != nil {
+			return cmd.usageError(err)
+		}
+		settings, err := config.Parse(c.environ)
+		if err != nil {
+			return cmd.usageError(err)
+		}
+		token, err := settings.JWT.Sign(grant)
+		if err != nil {
+			return cmd.usageError(err)
+		}
+		for _, pattern := range grant.Queues {
+			if strings.Contains(pattern, ",") {
+				cmd.note("%q is one pattern, including its comma; repeat -queue to allow several queues", pattern)
+			}
+		}
+		report := map[string]any{"token": token, "expiresAt": nil}
+		if !grant.Expires.IsZero() {
+			report["expiresAt"] = formatTime(grant.Expires)
+		}
+		if asJSON {
+			printJSON(c.stdout, report)
+			return exit.OK
+		}
+		c.printf("%s\n", token)
+		if !cmd.spec.IsSet("expires") {
+			cmd.note("the token expires at %s; -expires changes that", report["expiresAt"])
+		}
+		return exit.OK
+	})
+}
+
+// completeGrant checks the flags of a grant and sets its expiry.
+func completeGrant(g *auth.Grant, expires string) error {
+	switch {
+	case len(g.Roles) == 0:
+		return errors.New("-role is required: read-only, write-only, read-write or admin")
+	case slices.Contains(g.Queues, ""):
+		return errors.New("-queue is empty; give it a value, or leave it out to allow every queue")
+	case !utf8.ValidString(g.Subject) || slices.ContainsFunc(g.Queues, func(name string) bool { return !utf8.ValidString(name) }):
+		return errors.New("-subject and -queue must be valid UTF-8")
+	case expires == "never":
+		return nil
+	}
+	span, err := parseSpan(expires)
+	if err != nil || span < time.Second {
+		return fmt.Errorf("-expires: %q is not never, or a span of at least a second such as 12h or 30d", expires)
+	}
+	g.Expires = time.Now().Add(span + time.Second).Truncate(time.Second) // the claim has whole seconds
+	return nil
+}
+
+func tokenShowCommand(c *console) *cli.Command {
+	r := c.newRemote("token show", "", "show the rights of a token",
+		"Asks the broker for the subject, roles, queues and expiry of the token in use.")
+	return r.action(0, 0, func() int {
+		who, err := read(r, r.WhoAmI)
+		switch {
+		case err != nil:
+			return r.failed(err)
+		case r.json || !who.TokensEnabled:
+			return r.result(who, "this broker requires no token, so everybody may do everything")
+		}
+		queues := "all"
+		if who.Queues != nil {
+			queues = cmp.Or(quoteEach(who.Queues), "none")
+		}
+		t := c.newTable(nil)
+		t.row("subject", orDash(who.Subject))
+		t.row("roles", cmp.Or(strings.Join(who.Roles, ", "), "none"))
+		t.row("queues", queues)
+		t.row("expires", cmp.Or(who.ExpiresAt, "never"))
+		t.flush()
+		return exit.OK
+	})
+}

@@ -1,0 +1,258 @@
+// Package server runs a broker as a process. It connects the broker to its HTTP API
+// and owns everything that is global to the process: signals, the clock, the logger,
+// systemd notifications, and the tuning of the Go runtime.
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/url"
+	"os"
+	"os/signal"
+	"runtime"
+	"strconv"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/coreos/go-systemd/v22/daemon"
+
+	"queend/api"
+	"queend/internal/program/build"
+	"queend/internal/program/config"
+	"queend/internal/program/exit"
+)
+
+// stopTimeout bounds the shutdown of the server and the broker.
+const stopTimeout = 5 * time.Second
+
+// Run serves until a signal or a failure ends the broker, and returns the exit code.
+// It listens before it opens the data directory, so that health checks get a response
+// during a long recovery.
+func Run(c *config.Config, stderr io.Writer) int {
+	logger := newLogger(c, stderr)
+	membership, err := c.Member()
+	if err != nil {
+		return startFailed(logger, err)
+	}
+	abortOnCrash(logger)
+	limitCollector(c, logger)
+	paceCollector()
+	// The runtime's default follows the CPU limit of the cgroup, v1 or v2.
+	processors := min(runtime.GOMAXPROCS(0), runtime.NumCPU())
+	addProcessors()
+	failed := make(chan error, 1)
+	c.Broker.Log = logger
+	setClocks(&c.Broker)
+	c.Broker.OnFail = onFail(logger, failed)
+	tokens, err := c.JWT.Auth(logger)
+	if err != nil {
+		return startFailed(logger, err)
+	}
+	var skew time.Duration
+	if membership != nil {
+		skew = membership.MaxClockSkew
+	}
+	server, err := api.New(api.Config{
+		MaxBodyBytes: int(c.MaxBodyBytes), Log: logger, Tenancy: c.Tenancy, Version: build.Version, Fsync: c.Fsync, Auth: tokens, Now: c.Broker.Now,
+		Processors:       processors,
+		MemoryBytes:      c.MemoryBytes,
+		SlowRequest:      time.Duration(c.SlowRequestMS) * time.Millisecond,
+		BodyHold:         time.Duration(c.Broker.AdmitHoldMS) * time.Millisecond,
+		PushTimeout:      time.Duration(c.Broker.DefaultTimeoutMS) * time.Millisecond,
+		StatementTimeout: time.Duration(c.StatementMS) * time.Millisecond,
+		Origins:          c.Origins,
+		Settings:         c.Shown(),
+		NoConsole:        !c.Console,
+		MaxClockSkew:     skew,
+	})
+	if err != nil {
+		return startFailed(logger, err)
+	}
+	ln, err := net.Listen("tcp", net.JoinHostPort(c.Bind, strconv.FormatInt(c.Port, 10)))
+	if err != nil {
+		return startFailed(logger, err)
+	}
+	if membership != nil {
+		membership.APIAddress, membership.OnWait = ln.Addr().(*net.TCPAddr), server.Await
+	}
+	if ln, err = wrapTLS(c, ln, logger); err != nil {
+		return startFailed(logger, err)
+	}
+	signals := make(chan os.Signal, 2)
+	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
+	go func() {
+		if err := server.Serve(ln); err != nil {
+			failed <- fmt.Errorf("serving HTTP: %w", err)
+		}
+	}()
+	logStartup(logger, c, ln)
+	began := time.Now()
+	started := extendStart(logger, startExtension/10)
+	defer started()
+	boot := make(chan openResult, 1)
+	go func() {
+		b, err := open(c.Broker, membership)
+		boot <- openResult{b, err}
+	}()
+	var b backend
+	for {
+		select {
+		case done := <-boot:
+			if b, err = done.backend, done.err; err != nil {
+				return startFailed(logger, err)
+			}
+			b.attach(server, failed)
+			started()
+			notifySystemd(logger, daemon.SdNotifyReady+"\nSTATUS=serving")
+			logger.Info("ready", "boot", time.Since(began).Round(time.Millisecond).String())
+			if c.Console {
+				logger.Info("console", "url", consoleURL(c, ln))
+			}
+		case s := <-signals:
+			logger.Info("stopping", "signal", s.String())
+			notifySystemd(logger, daemon.SdNotifyStopping)
+			if b == nil {
+				return exit.OK // recovery is safe to interrupt; the next start repeats it
+			}
+			return stop(logger, server, b)
+		case err := <-failed:
+			logger.Error("failed; ending the process", "error", err)
+			return failureCode(err, membership != nil)
+		}
+	}
+}
+
+// failureCode returns the exit code for a failure after the start. A member loads its state and
+// meets its peers only then, so it can also find damage or a mistake that no restart cures.
+func failureCode(err error, isMember bool) int {
+	if code := exit.CodeOf(err); isMember && code != exit.Failure {
+		return code
+	}
+	return exit.LogFailed
+}
+
+// addProcessors raises GOMAXPROCS above the number of CPUs. The commit, a flush and an
+// event loop each keep one of the runtime's processors while they block in a system
+// call. Without spare ones, a goroutine that returns from the disk can wait 10 ms for
+// a flush to be preempted, whereas the kernel switches threads within 1 ms. Under a
+// CPU quota the extra threads would really run in parallel and exhaust it, so only one
+// is added there.
+func addProcessors() {
+	switch n := runtime.GOMAXPROCS(0); {
+	case os.Getenv("GOMAXPROCS") != "":
+	case n < runtime.NumCPU():
+		runtime.GOMAXPROCS(n + 1)
+	default:
+		runtime.GOMAXPROCS(n + 3)
+	}
+}
+
+// openResult is the result of open.
+type openResult struct {
+	backend backend
+	err     error
+}
+
+// onFail returns the callback for a failed log. It reports the first failure to Run,
+// and ends the process after stopTimeout if Run no longer receives from failed.
+func onFail(logger *slog.Logger, failed chan<- error) func(error) {
+	var once sync.Once
+	return func(err error) {
+		once.Do(func() {
+			select {
+			case failed <- err:
+			default:
+			}
+			time.AfterFunc(stopTimeout, func() {
+				logger.Error("failed; the process did not end by itself", "error", err)
+				os.Exit(exit.LogFailed)
+			})
+		})
+	}
+}
+
+func startFailed(logger *slog.Logger, err error) int {
+	logger.Error("cannot start", "error", err)
+	return exit.CodeOf(err)
+}
+
+// logStartup logs the address, the enabled features and the configuration warnings.
+func logStartup(logger *slog.Logger, c *config.Config, ln net.Listener) {
+	logger.Info("queend", "version", build.Version, "address", ln.Addr().String(), "data", c.Broker.Dir, "fsync", c.Fsync,
+		"tls", c.TLSCert != "", "auth", c.JWT.Enabled)
+	if c.Fsync != "always" {
+		logger.Warn("QUEEN_FSYNC is not always: a power cut loses answered writes", "fsync", c.Fsync)
+	}
+	for _, note := range c.Notices {
+		logger.Warn(note)
+	}
+	switch {
+	case c.KeyWarning != "":
+		logger.Warn(c.KeyWarning)
+	case c.Broker.EncryptionKey != nil:
+		logger.Info("encryption service initialized (AES-256-GCM)")
+	}
+}
+
+// consoleURL returns the address at which a browser on this machine finds the console.
+func consoleURL(c *config.Config, ln net.Listener) string {
+	u, address := url.URL{Scheme: "http", Path: "/"}, ln.Addr().(*net.TCPAddr)
+	if c.TLSCert != "" {
+		u.Scheme = "https"
+	}
+	host := address.IP.String()
+	if address.IP.IsUnspecified() {
+		host = "localhost"
+	}
+	u.Host = net.JoinHostPort(host, strconv.Itoa(address.Port))
+	return u.String()
+}
+
+// stop hands over the lead of a cluster, releases the waiting long polls, lets running requests
+// finish and closes the broker. Closing fails if the log cannot be written.
+func stop(logger *slog.Logger, server *api.Server, b backend) int {
+	b.handOver()
+	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout-time.Second)
+	defer cancel()
+	if err := server.Shutdown(ctx); err != nil {
+		logger.Warn("some requests were cut off", "error", err)
+	}
+	if err := b.Close(ctx); err != nil && !errors.Is(err, context.DeadlineExceeded) {
+		logger.Error("closing", "error", err)
+		return exit.LogFailed
+	}
+	logger.Info("stopped")
+	return exit.OK
+}
+
+func newLogger(c *config.Config, w io.Writer) *slog.Logger {
+	var level slog.Level
+	_ = level.UnmarshalText([]byte(c.LogLevel)) //nolint:errcheck // package config accepts only valid levels
+	options := &slog.HandlerOptions{Level: level}
+	if c.LogJSON {
+		return slog.New(slog.NewJSONHandler(w, options))
+	}
+	return slog.New(slog.NewTextHandler(w, options))
+}
+
+// wrapTLS wraps the listener in TLS if a certificate is configured, and reloads that
+// on SIGHUP. Without a certificate SIGHUP is ignored.
+func wrapTLS(c *config.Config, ln net.Listener, logger *slog.Logger) (net.Listener, error) {
+	if c.TLSCert == "" {
+		signal.Ignore(syscall.SIGHUP)
+		return ln, nil
+	}
+	loaded, err := config.LoadCertificate(c.TLSCert, c.TLSKey)
+	if err != nil {
+		return nil, err
+	}
+	hangups := make(chan os.Signal, 1)
+	signal.Notify(hangups, syscall.SIGHUP)
+	go loaded.ReloadOn(hangups, logger)
+	return loaded.Listen(ln), nil
+}

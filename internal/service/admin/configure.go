@@ -1,0 +1,175 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"queend"
+	"queend/internal/core/engine"
+	"queend/internal/core/state"
+)
+
+// maxOptionSeconds keeps a timestamp plus an option from overflowing.
+const maxOptionSeconds = 1 << 40
+
+// Configure is a request to set the options of a queue.
+type Configure struct {
+	Tenant   queend.ID
+	Queue    string
+	Merge    bool // keep the options that are not sent
+	Settings []state.Setting
+	DryRun   bool // only say what the result would be
+}
+
+// Configured is the result of Configure.
+type Configured struct {
+	QueueID         queend.ID
+	Namespace, Task string
+	Options         []state.OptionValue
+	Changed         []string
+	Warnings        []string
+	Created         bool // the queue did not exist
+}
+
+// Configure creates a queue or sets its options atomically. An error is a *Refusal, which changed
+// nothing, or a log failure.
+func (svc *Service) Configure(ctx context.Context, c Configure) (Configured, error) {
+	if err := engine.CheckNames(c.Queue, "", ""); err != nil {
+		return Configured{}, err
+	}
+	if err := svc.endManyDelays(ctx, &c); err != nil {
+		return Configured{}, err
+	}
+	var out Configured
+	var lsn queend.LSN
+	var refused error
+	svc.Locked(func() {
+		ev, before, err := svc.planConfigure(&c)
+		if err != nil {
+			refused = err
+			return
+		}
+		rec := ev.rec
+		if ev.changed(before) && !c.DryRun {
+			rec.Add(ev.set)
+			if ev.isNew || ev.set.Namespace != before.Namespace || ev.set.Task != before.Task {
+				svc.AddLabelGroups(rec, ev.set)
+			}
+			svc.endDelays(rec, before, ev.set)
+		}
+		lsn = svc.Commit(rec)
+		out = svc.configureResult(&c, ev, before)
+	})
+	if refused != nil {
+		return Configured{}, refused
+	}
+	return out, svc.Await(ctx, lsn)
+}
+
+// plannedConfigure is the queue as it will be.
+type plannedConfigure struct {
+	rec   *state.Record
+	set   *state.QueueSet
+	isNew bool
+}
+
+func (ev *plannedConfigure) changed(before *state.QueueSet) bool {
+	return ev.isNew || *ev.set != *before
+}
+
+// planConfigure returns the queue after and before the request.
+func (svc *Service) planConfigure(c *Configure) (*plannedConfigure, *state.QueueSet, error) {
+	rec := svc.Begin()
+	ev := &plannedConfigure{rec: rec}
+	if q := svc.State.Queue(c.Tenant, c.Queue); q != nil {
+		ev.set = q.Event()
+	} else {
+		ev.isNew = true
+		ev.set = svc.AddQueue(rec, c.Tenant, c.Queue)
+		ev.set.Options, ev.set.Namespace, ev.set.Task = state.DefaultOptions(), "", ""
+	}
+	before := *ev.set
+	ev.set.Implicit = false
+	if !c.Merge {
+		ev.set.Options, ev.set.Namespace, ev.set.Task = state.DefaultOptions(), "", ""
+	}
+	for i := range c.Settings {
+		if err := applySetting(ev.set, &c.Settings[i]); err != nil {
+			return nil, nil, err
+		}
+	}
+	return ev, &before, svc.RequireFormat(ev.set.Options.Format())
+}
+
+func applySetting(v *state.QueueSet, s *state.Setting) error {
+	switch s.Name {
+	case "namespace":
+		v.Namespace = s.Text
+		return nil
+	case "task":
+		v.Task = s.Text
+		return nil
+	}
+	defaults := state.DefaultOptions()
+	for _, o := range state.OptionTable {
+		if o.Name != s.Name {
+			continue
+		}
+		switch {
+		case o.Toggle != nil && s.Null:
+			*o.Toggle(&v.Options) = *o.Toggle(&defaults)
+		case o.Words != nil && !slices.Contains(o.Words, s.Text):
+			return engine.Refuse(engine.CodeBadRequest, fmt.Sprintf("%s must be %q or %q", s.Name, o.Words[0], o.Words[1]))
+		case o.Words != nil:
+			*o.Toggle(&v.Options) = s.Text == o.Words[1]
+		case o.Toggle != nil:
+			*o.Toggle(&v.Options) = s.Bool
+		case s.Null:
+			*o.Number(&v.Options) = *o.Number(&defaults)
+		default:
+			n, err := checkNumber(s)
+			if err != nil {
+				return err
+			}
+			*o.Number(&v.Options) = n
+		}
+	}
+	return nil
+}
+
+// checkNumber rejects or clamps a number (docs/rules.md, S20).
+func checkNumber(s *state.Setting) (int64, error) {
+	switch s.Name {
+	case "dedupWindowSeconds":
+		return min(max(s.Int, 0), maxOptionSeconds), nil
+	case "minPopWaitTime":
+		return min(max(s.Int, 0), state.MaxPopTimeoutMS), nil
+	}
+	if s.Name == "redeliveryJitterPercent" && s.Int > 100 {
+		return 0, engine.Refuse(engine.CodeBadRequest, s.Name+" must be between 0 and 100")
+	}
+	if s.Int < 0 {
+		return 0, engine.Refuse(engine.CodeBadRequest, s.Name+" must not be negative")
+	}
+	return min(s.Int, maxOptionSeconds), nil
+}
+
+// configureResult lists all options, the changes and the warnings (A10).
+func (svc *Service) configureResult(c *Configure, ev *plannedConfigure, before *state.QueueSet) Configured {
+	out := Configured{
+		QueueID: ev.set.UUID, Namespace: ev.set.Namespace, Task: ev.set.Task, Created: ev.isNew,
+		Options: ev.set.Values(c.Settings), Changed: state.ChangedOptions(&before.Options, &ev.set.Options),
+	}
+	if c.DryRun && ev.isNew {
+		out.QueueID = queend.ID{}
+	}
+	if before.Namespace != ev.set.Namespace {
+		out.Changed = append(out.Changed, "namespace")
+	}
+	if before.Task != ev.set.Task {
+		out.Changed = append(out.Changed, "task")
+	}
+	out.Warnings = svc.configWarnings(c, &before.Options, &ev.set.Options)
+	return out
+}

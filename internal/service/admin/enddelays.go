@@ -1,0 +1,87 @@
+package admin
+
+import (
+	"context"
+
+	"queend/internal/core/delivery"
+	"queend/internal/core/scan"
+	"queend/internal/core/state"
+	"queend/internal/core/store"
+)
+
+// endsDelays reports whether a change sets the option that has delayed retries to 0, which ends all
+// running retry delays (A2).
+func (svc *Service) endsDelays(before, after *state.QueueSet) bool {
+	was, is := &before.Options, &after.Options
+	if is.RedeliveryDelayMS != 0 {
+		return false
+	}
+	return was.RedeliveryDelayMS != 0 || svc.Config.APIDefaults >= 2 && was.RetryDelay != 0 && is.RetryDelay == 0
+}
+
+// endDelays adds the cursors whose retry delay a change of options ends.
+func (svc *Service) endDelays(rec *state.Record, before, after *state.QueueSet) {
+	q := svc.State.Queues[after.ID]
+	if q == nil || !svc.endsDelays(before, after) {
+		return
+	}
+	for _, g := range q.Groups {
+		for ord := range delivery.Of(g).Alarms.All() {
+			if p := svc.State.Partitions.Get(q.Order[ord]); p != nil {
+				endDelay(rec, p, p.Cursors.Find(g.ID))
+			}
+		}
+	}
+}
+
+// endDelay clears the retry delay of cur, which may be nil.
+func endDelay(rec *state.Record, p *state.Partition, cur *state.Cursor) {
+	if cur != nil && cur.Inflight != nil && cur.Inflight.NotBefore > 0 {
+		next := cur.Clone()
+		next.Inflight.NotBefore = 0
+		next.Normalize()
+		rec.Add(&state.CursorSet{Partition: p.ID, Cursor: *next})
+	}
+}
+
+// MaxAtomicDelays is how many cursors with an alarm a queue may have and still get its delays
+// ended in the record that changes the options.
+const MaxAtomicDelays = 20_000
+
+// endManyDelays ends retry delays in several records if they are too many for one hold of the
+// lock. It runs before the options change, so that repeating the request after a crash completes
+// it. The error is a *Refusal.
+func (svc *Service) endManyDelays(ctx context.Context, c *Configure) error {
+	var large *state.Queue
+	svc.Locked(func() {
+		q := svc.State.Queue(c.Tenant, c.Queue)
+		if q == nil || q.Options.RedeliveryDelayMS == 0 && svc.Config.APIDefaults < 2 || c.DryRun {
+			return
+		}
+		if ev, before, err := svc.planConfigure(c); err == nil && svc.endsDelays(before, ev.set) && hasMoreAlarmsThan(q, MaxAtomicDelays) {
+			large = q
+		}
+	})
+	if large == nil {
+		return nil
+	}
+	return svc.scanner.Partitions(ctx, large, scan.Page{}, func(_ *store.IDLookup, p *state.Partition) bool {
+		rec := svc.Begin()
+		for cur := range p.Cursors.All() {
+			endDelay(rec, p, cur)
+		}
+		svc.Commit(rec)
+		return true
+	}, nil)
+}
+
+func hasMoreAlarmsThan(q *state.Queue, n int) bool {
+	for _, g := range q.Groups {
+		for range delivery.Of(g).Alarms.All() {
+			if n--; n < 0 {
+				return true
+			}
+		}
+	}
+	return false
+}

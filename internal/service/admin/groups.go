@@ -1,0 +1,115 @@
+package admin
+
+import (
+	"context"
+
+	"queend"
+	"queend/internal/core/engine"
+	"queend/internal/core/scan"
+	"queend/internal/core/state"
+	"queend/internal/core/store"
+)
+
+// DeleteGroup drops a group's cursors and leases on one queue, or on all if name is nil, and
+// returns the number of cursors (R45). deleteMetadata also drops its registrations and, if name is
+// nil, its labels. Otherwise the next pop starts where the registration says.
+func (svc *Service) DeleteGroup(ctx context.Context, tenant queend.ID, group string, name *string, deleteMetadata bool) (deletedPartitions int, existed bool, err error) {
+	group = state.OrQueueMode(group)
+	if deletedPartitions, err = svc.countCursors(ctx, tenant, group, name); err != nil {
+		return 0, false, err
+	}
+	var lsn queend.LSN
+	svc.Locked(func() {
+		rec := svc.Begin()
+		for _, g := range svc.groupsNamed(ctx, tenant, group, name) {
+			existed = true
+			svc.planDeleteGroup(rec, g, deleteMetadata)
+		}
+		if deleteMetadata && name == nil {
+			for key := range svc.State.Labels {
+				if key.Tenant == tenant && key.Group == group && engine.OwnsLabel(engine.ScopeOf(ctx), key) {
+					existed = true
+					rec.Add(&state.LabelSet{LabelKey: key, Gone: true})
+				}
+			}
+		}
+		lsn = svc.Commit(rec)
+	})
+	return deletedPartitions, existed, svc.Await(ctx, lsn)
+}
+
+// planDeleteGroup retires a group's number, which invalidates all its cursors. A kept registration
+// gets a new number, and does not hold back retention until the next pop.
+func (svc *Service) planDeleteGroup(rec *state.Record, g *state.Group, deleteMetadata bool) {
+	rec.Add(&state.GroupGone{ID: g.ID})
+	if deleteMetadata {
+		return
+	}
+	id := svc.State.ReserveGroup(rec)
+	rec.Add(g.Event(func(ev *state.GroupSet) { ev.ID, ev.Popped = id, false }))
+	if g.Paused(rec.Timestamp) {
+		rec.Add(&state.GroupPaused{ID: id, Until: g.PausedUntil})
+	}
+}
+
+// groupsNamed returns a group's registrations, on one queue or on all in the scope of ctx.
+func (svc *Service) groupsNamed(ctx context.Context, tenant queend.ID, group string, name *string) (found []*state.Group) {
+	if name != nil {
+		if q := svc.State.Queue(tenant, *name); q != nil && q.Groups[group] != nil {
+			found = append(found, q.Groups[group])
+		}
+		return found
+	}
+	for _, q := range svc.State.Queues {
+		if g := q.Groups[group]; g != nil && q.Tenant == tenant && engine.ScopeOf(ctx).Allows(q.Name) {
+			found = append(found, g)
+		}
+	}
+	return found
+}
+
+// countCursors counts the partitions on which a group has a position.
+func (svc *Service) countCursors(ctx context.Context, tenant queend.ID, groupName string, queueName *string) (n int, err error) {
+	var groups []*state.Group
+	svc.Locked(func() { groups = svc.groupsNamed(ctx, tenant, groupName, queueName) })
+	for _, g := range groups {
+		err := svc.scanner.Partitions(ctx, g.Queue, scan.Page{}, func(_ *store.IDLookup, p *state.Partition) bool {
+			if g.HasPosition(p) {
+				n++
+			}
+			return true
+		}, nil)
+		if err != nil {
+			return 0, err
+		}
+	}
+	return n, nil
+}
+
+// SetSubscription sets the start time of a group's registrations and labels to a wall time. It
+// moves no cursor, so it affects only partitions that are new to the group. It returns the number
+// changed, 0 for an unknown group (docs/rules.md, S7).
+func (svc *Service) SetSubscription(ctx context.Context, tenant queend.ID, group string, at int64) (rows int, err error) {
+	group = state.OrQueueMode(group)
+	var lsn queend.LSN
+	svc.Locked(func() {
+		rec, at := svc.Begin(), svc.State.Clock.Steady(at)
+		for _, g := range svc.groupsNamed(ctx, tenant, group, nil) {
+			rows++
+			rec.Add(g.Event(func(ev *state.GroupSet) {
+				ev.Start = at
+				if !ev.Popped {
+					ev.Seed = at // it has no cursor that this could move
+				}
+			}))
+		}
+		for _, l := range svc.State.Labels {
+			if l.Tenant == tenant && l.Group == group && engine.OwnsLabel(engine.ScopeOf(ctx), l.LabelKey) {
+				rows++
+				rec.Add(&state.LabelSet{LabelKey: l.LabelKey, Mode: l.Mode, Conflation: l.Conflation, Seed: at})
+			}
+		}
+		lsn = svc.Commit(rec)
+	})
+	return rows, svc.Await(ctx, lsn)
+}

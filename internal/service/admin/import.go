@@ -1,0 +1,255 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"queend"
+	"queend/internal/core/engine"
+	"queend/internal/core/state"
+	"queend/internal/service/deadletter"
+	"queend/internal/service/produce"
+	"queend/segment"
+)
+
+// Import holds the groups and dead letters of a queue from another broker. The queue must exist
+// and its messages must have been pushed.
+type Import struct {
+	Tenant  queend.ID
+	Queue   string
+	Groups  []ImportGroup
+	Letters []ImportLetter // oldest failure first
+}
+
+// ImportGroup is a group with its cursors.
+type ImportGroup struct {
+	Name       string
+	Mode       string // as listings show it
+	Start      int64  // start time where it has no cursor, microseconds; negative: the beginning
+	Conflation bool
+	Cursors    []ImportCursor
+}
+
+// ImportCursor is where a group resumes in a partition.
+type ImportCursor struct {
+	Partition string
+	Next      queend.Offset // first message that is not done
+}
+
+// ImportLetter is a dead letter.
+type ImportLetter struct {
+	ID        queend.ID // the original id, which makes a repeated import harmless
+	Partition string
+	Group     string
+	Offset    queend.Offset // of the message on this broker, or queend.NoOffset
+	TxnID     []byte
+	Producer  *string
+	Headers   []byte // a JSON object, checked; nil: none
+	Payload   []byte // JSON, verbatim
+	Error     string
+	LastError string
+	Retries   int64
+	Attempts  int64
+	Enqueued  int64 // wall time in microseconds
+}
+
+// Imported counts what an import created. Known counts the cursors and dead letters that already
+// existed and were left unchanged.
+type Imported struct {
+	Groups, Cursors, Letters, Known int
+
+	Missed int64 // messages ahead of the new cursors that retention had removed already
+}
+
+// Import atomically creates groups, cursors, dead letters and missing partitions. Existing
+// registrations and cursors are kept. Dead letters get the current time as their failure time.
+//
+// A *Refusal changes nothing. It has CodeNotFound, CodeMaintenance or a code of a push.
+func (svc *Service) Import(ctx context.Context, in Import) (Imported, error) {
+	size, err := in.check()
+	if err != nil {
+		return Imported{}, err
+	}
+	release, err := svc.Admit(ctx, size)
+	if err != nil {
+		return Imported{}, err
+	}
+	defer release()
+	var lsn queend.LSN
+	var out Imported
+	envelopes := svc.encryptLetters(&in)
+	svc.Locked(func() {
+		q := svc.State.Queue(in.Tenant, in.Queue)
+		switch {
+		case svc.State.Maintenance:
+			err = engine.ErrPushMaintenance
+		case q == nil || q.IsInternal():
+			err = engine.Refuse(engine.CodeNotFound, "Queue not found")
+		default:
+			p := importPlan{svc: svc, rec: svc.Begin(), queue: q, partitions: map[string]*state.Partition{}, deadLetters: map[queend.ID]bool{}}
+			p.rec.Encoder.Grow(int(min(size, engine.MaxAtomicRecord)))
+			if out, err = p.plan(&in, envelopes); err == nil {
+				lsn = svc.Commit(p.rec)
+			}
+		}
+	})
+	if err != nil {
+		return Imported{}, err
+	}
+	return out, svc.Await(ctx, lsn)
+}
+
+// encryptLetters encrypts the payloads of the dead letters outside the lock, if the queue requires
+// that. Where an envelope is nil, the plan encrypts the payload or refuses it.
+func (svc *Service) encryptLetters(in *Import) [][]byte {
+	envelopes, encrypts := make([][]byte, len(in.Letters)), svc.producer.Encrypts(in.Tenant, in.Queue)
+	for i := range in.Letters {
+		if stored, encrypted, _ := svc.producer.Protect(encrypts, in.Letters[i].Payload, nil); encrypted {
+			envelopes[i] = stored
+		}
+	}
+	return envelopes
+}
+
+// check rejects overlong names and ids, and returns the bytes to charge to the write budget.
+func (in *Import) check() (size int64, err error) {
+	for i := range in.Groups {
+		g := &in.Groups[i]
+		g.Name = state.OrQueueMode(g.Name)
+		if err := engine.CheckNames(in.Queue, "", g.Name); err != nil {
+			return 0, err
+		}
+		for k := range g.Cursors {
+			if err := engine.CheckNames(in.Queue, g.Cursors[k].Partition, g.Name); err != nil {
+				return 0, err
+			}
+		}
+		size += int64(64 * (1 + len(g.Cursors)))
+	}
+	for i := range in.Letters {
+		l := &in.Letters[i]
+		l.Group = state.OrQueueMode(l.Group)
+		if err := engine.CheckNames(in.Queue, l.Partition, l.Group); err != nil {
+			return 0, err
+		}
+		if len(l.TxnID) > produce.MaxTxnBytes {
+			return 0, engine.Refuse(engine.CodeBadRequest, "transactionId is longer than 65535 bytes")
+		}
+		size += int64(len(l.Payload) + len(l.Headers) + len(l.TxnID) + len(l.Error) + 128)
+	}
+	return size, nil
+}
+
+// importPlan builds the record of an import.
+type importPlan struct {
+	svc         *Service
+	rec         *state.Record
+	queue       *state.Queue
+	partitions  map[string]*state.Partition // created by rec
+	deadLetters map[queend.ID]bool          // filed by rec
+	out         Imported
+}
+
+func (p *importPlan) plan(in *Import, envelopes [][]byte) (Imported, error) {
+	for i := range in.Groups {
+		if err := p.group(&in.Groups[i]); err != nil {
+			return p.out, err
+		}
+	}
+	for i := range in.Letters {
+		if err := p.deadLetter(&in.Letters[i], envelopes[i]); err != nil {
+			return p.out, err
+		}
+	}
+	if p.rec.Size() > engine.MaxAtomicRecord {
+		return p.out, engine.Refuse(engine.CodeBadRequest, "too large: what an import stores must fit into 255 MiB")
+	}
+	return p.out, nil
+}
+
+// partition finds a partition, or plans it.
+func (p *importPlan) partition(name string) *state.Partition {
+	name = cmp.Or(name, state.DefaultPartition)
+	if found := p.svc.State.Partition(p.queue, name); found != nil {
+		return found
+	}
+	if planned := p.partitions[name]; planned != nil {
+		return planned
+	}
+	planned := &state.Partition{Queue: p.queue, Name: name, PartitionMeta: &state.PartitionMeta{ID: p.svc.State.ReservePartition(p.rec)}}
+	p.partitions[name] = planned
+	p.rec.Add(&state.PartitionNew{ID: planned.ID, Queue: p.queue.ID, UUID: p.svc.MintID(p.rec.Timestamp), Name: name, Created: p.rec.Timestamp})
+	return planned
+}
+
+func (p *importPlan) group(in *ImportGroup) error {
+	var id queend.GroupID
+	if known := p.queue.Groups[in.Name]; known == nil {
+		id = p.register(in)
+	} else if id = known.ID; !known.Popped {
+		p.rec.Add(known.Activation())
+	}
+	for _, c := range in.Cursors {
+		at := p.partition(c.Partition)
+		if c.Next < 0 || c.Next > at.End {
+			return engine.Refuse(engine.CodeBadRequest, fmt.Sprintf("partition %q has no place %d for a cursor, it ends at %d", at.Name, c.Next, at.End))
+		}
+		if at.Cursors.Find(id) != nil {
+			p.out.Known++
+			continue
+		}
+		cur := state.Cursor{Group: id, Committed: c.Next - 1}
+		if c.Next > at.Start {
+			cur.LastDelivery = p.rec.Timestamp // it has consumed something, and is not listed as dead
+		}
+		p.rec.Add(&state.CursorSet{Partition: at.ID, Cursor: cur})
+		p.out.Cursors++
+		p.out.Missed += int64(max(at.Start-c.Next, 0))
+	}
+	return nil
+}
+
+// register plans a group that the queue does not have.
+func (p *importPlan) register(in *ImportGroup) queend.GroupID {
+	sub := state.Subscription{Mode: in.Mode, Seed: p.svc.State.Clock.Steady(in.Start)}
+	switch {
+	case in.Name == state.QueueMode || in.Start < 0:
+		sub = state.Subscription{Mode: "all", Seed: state.BeforeAll}
+	case in.Mode != "new" && in.Mode != "all":
+		sub.Mode = "timestamp"
+	}
+	ev := p.svc.NewGroup(p.rec, p.queue.ID, in.Name, sub, in.Conflation && in.Name != state.QueueMode)
+	p.rec.Add(ev)
+	p.out.Groups++
+	return ev.ID
+}
+
+func (p *importPlan) deadLetter(in *ImportLetter, envelope []byte) error {
+	if in.ID.IsZero() {
+		in.ID = p.svc.MintID(p.rec.Timestamp)
+	}
+	if p.deadLetters[in.ID] || p.svc.State.DeadLetters[in.ID] != nil {
+		p.out.Known++
+		return nil
+	}
+	if in.LastError != "" {
+		if err := p.svc.RequireFormat(state.FormatSteady); err != nil {
+			return err
+		}
+	}
+	payload, encrypted, reason := p.svc.producer.Protect(p.queue.Options.EncryptionEnabled, in.Payload, envelope)
+	if reason != "" {
+		return engine.Refuse(engine.CodeBadRequest, reason)
+	}
+	m := segment.Message{ID: in.ID, TxnID: in.TxnID, Headers: in.Headers, Encrypted: encrypted}
+	if in.Producer != nil {
+		m.Producer, m.HasProducer = []byte(*in.Producer), true
+	}
+	p.svc.deadLetters.Add(p.rec, p.partition(in.Partition), in.Group, in.Offset, &m, &deadletter.Body{
+		Retries: in.Retries, Attempts: in.Attempts, Enqueued: p.svc.State.Clock.Steady(in.Enqueued), Text: in.Error, LastError: in.LastError, Payload: payload,
+	})
+	p.deadLetters[in.ID] = true
+	p.out.Letters++
+	return nil
+}

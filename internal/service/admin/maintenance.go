@@ -1,0 +1,75 @@
+package admin
+
+import (
+	"context"
+
+	"queend"
+	"queend/internal/core/engine"
+	"queend/internal/core/state"
+)
+
+// MaintenanceStatus is the state of the maintenance switches and the spool (docs/rules.md, S10).
+type MaintenanceStatus struct {
+	Maintenance    bool // pushes go to the spool
+	PopMaintenance bool // pops are empty
+	Buffered       int64
+	Healthy        bool  // the last spool write or drain succeeded
+	FailedFiles    int64 // records that could not be drained, one per file on a single node
+	FailedBytes    int64
+}
+
+// MaintenanceStatus reads the switches and the spool.
+func (svc *Service) MaintenanceStatus(ctx context.Context) (MaintenanceStatus, error) {
+	s := svc.SpoolStatus()
+	svc.Locked(func() { s.Maintenance, s.PopMaintenance = svc.State.Maintenance, svc.State.PopMaintenance })
+	return s, svc.AwaitAll(ctx)
+}
+
+// SpoolStatus reads only the spool. The caller must not hold the state lock.
+func (svc *Service) SpoolStatus() MaintenanceStatus {
+	s := MaintenanceStatus{Healthy: !svc.Jobs.Failing(engine.JobSpool)}
+	if svc.Replica != nil {
+		counts, err := svc.producer.CountSpoolQueue()
+		if err != nil {
+			svc.Config.Log.Error("spool: the records that were set aside cannot be read", "error", err)
+		}
+		s.Buffered, s.FailedFiles, s.FailedBytes, s.Healthy = counts.Pending, counts.Failed, counts.FailedBytes, s.Healthy && err == nil
+	} else {
+		s.Buffered, s.FailedFiles, s.FailedBytes = max(svc.spool.Pending.Load(), 0), svc.spool.Failed.Load(), svc.spool.FailedBytes.Load()
+	}
+	return s
+}
+
+// SetMaintenance durably switches push maintenance (R120). Switching it off starts the drain.
+func (svc *Service) SetMaintenance(ctx context.Context, on bool) (MaintenanceStatus, error) {
+	err := svc.setFlags(ctx, func(f *state.FlagsSet) { f.Maintenance = on })
+	if err != nil {
+		return MaintenanceStatus{}, err
+	}
+	svc.spool.WakeDrain()
+	return svc.MaintenanceStatus(ctx)
+}
+
+// SetPopMaintenance durably switches pop maintenance (R121). Switching it on ends all long polls.
+func (svc *Service) SetPopMaintenance(ctx context.Context, on bool) (MaintenanceStatus, error) {
+	err := svc.setFlags(ctx, func(f *state.FlagsSet) { f.PopMaintenance = on })
+	if err != nil {
+		return MaintenanceStatus{}, err
+	}
+	return svc.MaintenanceStatus(ctx)
+}
+
+func (svc *Service) setFlags(ctx context.Context, change func(*state.FlagsSet)) error {
+	var lsn queend.LSN
+	svc.Locked(func() {
+		before := state.FlagsSet{Maintenance: svc.State.Maintenance, PopMaintenance: svc.State.PopMaintenance}
+		ev := before
+		change(&ev)
+		rec := svc.Begin()
+		if ev != before {
+			rec.Add(&ev)
+		}
+		lsn = svc.Commit(rec)
+	})
+	return svc.Await(ctx, lsn)
+}

@@ -1,0 +1,39 @@
+package admin
+
+import (
+	"fmt"
+
+	"queend"
+	"queend/internal/core/engine"
+	"queend/internal/core/state"
+)
+
+// The functions here find what a request names, or refuse it by name. The caller holds the lock.
+
+func (svc *Service) findQueue(tenant queend.ID, name string) (*state.Queue, error) {
+	q := svc.State.Queue(tenant, name)
+	if q == nil || q.IsInternal() {
+		return nil, engine.Refuse(engine.CodeNotFound, fmt.Sprintf("there is no queue %.200q", name))
+	}
+	return q, nil
+}
+
+func (svc *Service) findGroup(tenant queend.ID, queue, name string) (*state.Group, error) {
+	q, err := svc.findQueue(tenant, queue)
+	if err != nil {
+		return nil, err
+	}
+	name = state.OrQueueMode(name)
+	if q.Groups[name] == nil {
+		return nil, engine.Refuse(engine.CodeNotFound, fmt.Sprintf("there is no group %.200q on queue %q", name, queue))
+	}
+	return q.Groups[name], nil
+}
+
+func (svc *Service) findPartition(q *state.Queue, name string) (*state.Partition, error) {
+	p := svc.State.Partition(q, name)
+	if p == nil {
+		return nil, engine.Refuse(engine.CodeNotFound, fmt.Sprintf("there is no partition %.200q in queue %q", name, q.Name))
+	}
+	return p, nil
+}

@@ -1,0 +1,108 @@
+package admin
+
+import (
+	"context"
+
+	"queend"
+	"queend/internal/core/engine"
+	"queend/internal/core/scan"
+	"queend/internal/core/state"
+	"queend/internal/core/store"
+)
+
+// PurgeRequest removes messages from a queue, whether they were consumed or not.
+type PurgeRequest struct {
+	Tenant    queend.ID
+	Queue     string
+	Partition *string // nil: all
+	Before    *int64  // only messages pushed before this wall time, in microseconds; nil: all
+	DryRun    bool    // only count
+}
+
+// PurgeResult counts what a purge removed, or would remove.
+type PurgeResult struct {
+	Messages   int64
+	Partitions int // that had such messages
+	// Before is set by a dry run. A purge with this value spares what was pushed after the count.
+	Before int64
+}
+
+// Purge removes messages as retention would. Options, groups, dead letters and the ids for duplicate
+// detection stay.
+//
+// It writes one record for each hold of the lock. A crash can therefore leave a large queue partly
+// purged, which a repeated request completes.
+func (svc *Service) Purge(ctx context.Context, r PurgeRequest) (PurgeResult, error) {
+	x := purger{svc: svc, req: r}
+	for lookup := svc.store.NewLookup(); !x.done && x.refused == nil; {
+		if err := lookup.Plan(x.step); err != nil {
+			return PurgeResult{}, err
+		}
+	}
+	if x.refused != nil {
+		return PurgeResult{}, x.refused
+	}
+	return x.result, svc.AwaitAll(ctx)
+}
+
+// purger is a purge in progress.
+type purger struct {
+	svc     *Service
+	req     PurgeRequest
+	queue   *state.Queue // nil before the first step
+	next    int          // index in queue.Order
+	done    bool
+	refused error
+	result  PurgeResult
+}
+
+// step purges the next partitions, unless the lookup must load first.
+func (x *purger) step(lookup *store.IDLookup) (ready bool) {
+	parts, end := x.partitions()
+	rec, sum := x.svc.Begin(), x.result
+	ready = true
+	for _, p := range parts {
+		start := p.End
+		if x.req.Before != nil {
+			var known bool
+			start, known = lookup.FirstAt(p, x.svc.State.Clock.Cutoff(*x.req.Before))
+			ready = ready && known
+		}
+		if ready && start > p.Start {
+			sum.Messages += int64(start - p.Start)
+			sum.Partitions++
+			engine.Discard(rec, p, start, true)
+		}
+	}
+	if !ready || x.refused != nil {
+		return ready
+	}
+	if !x.req.DryRun {
+		x.svc.Commit(rec)
+	} else if x.next == 0 {
+		sum.Before = x.svc.State.Clock.Wall(x.svc.State.LastTimestamp + 1)
+		if x.req.Before != nil {
+			sum.Before = min(sum.Before, *x.req.Before)
+		}
+	}
+	x.result, x.next, x.done = sum, end, end >= len(x.queue.Order)
+	return true
+}
+
+// partitions returns the partitions of the next step, and the index in Order after them.
+func (x *purger) partitions() (parts []*state.Partition, end int) {
+	if x.queue == nil {
+		if x.queue, x.refused = x.svc.findQueue(x.req.Tenant, x.req.Queue); x.refused != nil {
+			return nil, 0
+		}
+	}
+	if x.req.Partition == nil {
+		end = x.next + scan.StepFor(x.queue)
+		return x.svc.State.PartitionsAt(x.queue, x.next, end), end
+	}
+	var p *state.Partition
+	if p, x.refused = x.svc.findPartition(x.queue, *x.req.Partition); x.refused != nil {
+		return nil, 0
+	}
+	return []*state.Partition{p}, len(x.queue.Order)
+}

@@ -1,0 +1,60 @@
+package admin
+
+import (
+	"context"
+	"slices"
+
+	"queend"
+	"queend/internal/core/scan"
+	"queend/internal/core/state"
+)
+
+// MaxAtomicDelete is how many partitions and dead letters together a queue may have and
+// still be deleted in a single record, which holds the lock for about 20 ms.
+const MaxAtomicDelete = 20_000
+
+// DeleteQueue removes a queue with all its data and options.
+//
+// A large queue is first emptied in several records, so that it does not block other requests. A
+// crash can then leave part of it, which a repeated request removes.
+func (svc *Service) DeleteQueue(ctx context.Context, tenant queend.ID, name string) (existed bool, err error) {
+	var large *state.Queue
+	svc.Locked(func() {
+		if q := svc.State.Queue(tenant, name); q != nil && q.ByName.Len()+q.DeadLetters.Len() > MaxAtomicDelete {
+			large = q
+		}
+	})
+	if large != nil {
+		svc.emptyQueue(large)
+	}
+	var lsn queend.LSN
+	svc.Locked(func() {
+		rec := svc.Begin()
+		if q := svc.State.Queue(tenant, name); q != nil && !q.IsInternal() {
+			existed = true
+			svc.producer.NoteDeletion(rec, q)
+			rec.Add(&state.QueueGone{ID: q.ID})
+		}
+		lsn = svc.Commit(rec)
+	})
+	return existed, svc.Await(ctx, lsn)
+}
+
+// emptyQueue removes the dead letters and partitions that a queue has now. A partition
+// that gets another dead letter meanwhile stays, since a dead letter needs its partition.
+func (svc *Service) emptyQueue(q *state.Queue) {
+	svc.deadLetters.DeleteSelection(svc.deadLetters.OfQueue(q))
+	var end int
+	svc.Locked(func() { end = len(q.Order) })
+	for next := 0; next < end; {
+		svc.Locked(func() {
+			rec, from := svc.Begin(), next
+			next += scan.StepFor(q)
+			parts := svc.State.PartitionsAt(q, from, next)
+			for _, p := range slices.DeleteFunc(parts, func(p *state.Partition) bool { return p.DeadLetters > 0 }) {
+				rec.Add(&state.PartitionGone{ID: p.ID})
+			}
+			svc.Commit(rec)
+		})
+	}
+}

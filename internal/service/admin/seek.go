@@ -1,0 +1,196 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"queend"
+	"queend/internal/core/delivery"
+	"queend/internal/core/engine"
+	"queend/internal/core/scan"
+	"queend/internal/core/state"
+	"queend/internal/core/store"
+)
+
+// SeekTarget is the end, the first retained message, an offset, or else the first message at or
+// after At, a wall time in microseconds (R44).
+type SeekTarget struct {
+	ToEnd       bool
+	At          int64
+	ToBeginning bool
+	Offset      *queend.Offset // the next to deliver; only for one partition and a registered group
+}
+
+// SeekRequest moves a group on a queue, or on one partition of it.
+type SeekRequest struct {
+	Tenant    queend.ID
+	Group     string // "" is QueueMode
+	Queue     string
+	Partition *string // nil: all
+	To        SeekTarget
+	DryRun    bool // only count
+}
+
+// SeekResult is the result of Seek.
+type SeekResult struct {
+	Partitions   int  // 0 when there is no such queue or partition
+	GroupCreated bool // the group was not registered on the queue before
+	// Repeated counts the messages that the group gets again, and Skipped those that it had not
+	// consumed and now passes over. Both are 0 for a group that was not registered.
+	Repeated, Skipped int64
+}
+
+// Seek moves a group's cursors, ends its leases, resets its retry budgets and attempts, and wakes
+// its waiting pops. It registers a group that has never popped.
+//
+// It writes one record per scan.BulkStep partitions, so that a large queue does not block other
+// requests. A crash can leave such a queue partly moved, which a repeated seek completes.
+func (svc *Service) Seek(ctx context.Context, r SeekRequest) (SeekResult, error) {
+	s := seeker{svc: svc, req: r}
+	s.req.Group = state.OrQueueMode(r.Group)
+	for lookup := svc.store.NewLookup(); !s.done; {
+		err := lookup.Plan(s.step)
+		if store.IsDamage(err) && !s.damaged {
+			s.damaged = true
+		} else if err = cmp.Or(err, s.refused); err != nil {
+			return SeekResult{}, err
+		}
+	}
+	return s.result, svc.Await(ctx, s.lsn)
+}
+
+// seeker is a seek in progress.
+type seeker struct {
+	svc     *Service
+	req     SeekRequest
+	queue   *state.Queue // nil before the first step
+	next    int          // index in queue.Order
+	done    bool
+	refused error
+	// damaged is set once a read has met damage. A seek is the way past that, so it then goes on
+	// without the reads that only its counts need.
+	damaged bool
+	result  SeekResult
+	lsn     queend.LSN
+}
+
+// step moves the next partitions, unless the lookup must load first.
+func (s *seeker) step(lookup *store.IDLookup) (ready bool) {
+	svc := s.svc
+	s.lsn = svc.Log.Last()
+	q := svc.State.Queue(s.req.Tenant, s.req.Queue)
+	if q == nil || q.IsInternal() || s.queue != nil && s.queue != q { // unknown, hidden or deleted meanwhile
+		s.done = true
+		return true
+	}
+	var parts []*state.Partition
+	end := min(s.next+scan.BulkStep, len(q.Order))
+	if s.req.Partition == nil {
+		parts = svc.State.PartitionsAt(q, s.next, end)
+	} else if end = len(q.Order); svc.State.Partition(q, *s.req.Partition) != nil {
+		parts = append(parts, svc.State.Partition(q, *s.req.Partition))
+	}
+	if len(parts) > 0 {
+		if s.refused = s.checkOffset(parts[0]); s.refused != nil {
+			return true
+		}
+		rec, sum := svc.Begin(), s.result
+		sum.Partitions += len(parts)
+		sum.GroupCreated = sum.GroupCreated || q.Groups[s.req.Group] == nil
+		if !s.plan(rec, lookup, parts, &sum) {
+			return false
+		}
+		if s.result = sum; !s.req.DryRun {
+			s.lsn = svc.Commit(rec)
+		}
+	}
+	s.queue, s.next, s.done = q, end, end == len(q.Order)
+	return true
+}
+
+// checkOffset refuses an offset that means nothing for the request.
+func (s *seeker) checkOffset(p *state.Partition) error {
+	switch off := s.req.To.Offset; {
+	case off == nil:
+		return nil
+	case s.req.Partition == nil:
+		return engine.Refuse(engine.CodeBadRequest, "an offset belongs to one partition: seek that partition, not the queue")
+	case *off < p.Start || *off > p.End:
+		return engine.Refuse(engine.CodeBadRequest, fmt.Sprintf("offset %d is outside partition %q, which takes %d to %d", *off, p.Name, p.Start, p.End))
+	}
+	_, err := s.svc.findGroup(s.req.Tenant, s.req.Queue, s.req.Group) // it would have no start on other partitions
+	return err
+}
+
+// target returns the offset of the next message that the group is to get.
+func (s *seeker) target(lookup *store.IDLookup, p *state.Partition) (off queend.Offset, ready bool) {
+	switch to := &s.req.To; {
+	case to.ToEnd:
+		return p.End, true
+	case to.ToBeginning:
+		return p.Start, true
+	case to.Offset != nil:
+		return *to.Offset, true
+	}
+	return s.svc.store.FirstCreatedAt(lookup, p, s.req.To.At)
+}
+
+// count adds the messages between a group's position and the target to sum.
+func (s *seeker) count(lookup *store.IDLookup, p *state.Partition, target queend.Offset, sum *SeekResult) (ready bool) {
+	if sum.GroupCreated {
+		return true
+	}
+	if s.damaged {
+		lookup = nil
+	}
+	pos, ready := delivery.PositionOf(lookup, p.Queue.Groups[s.req.Group], p)
+	sum.Skipped += p.CountFor(s.req.Group, pos.Next, target)
+	sum.Repeated += p.CountFor(s.req.Group, target, pos.Next)
+	return ready || s.damaged
+}
+
+// plan adds the registration, if needed, and the cursors that change.
+func (s *seeker) plan(rec *state.Record, lookup *store.IDLookup, parts []*state.Partition, sum *SeekResult) (ready bool) {
+	q := parts[0].Queue
+	id, registration := s.svc.seekGroup(rec, q, s.req.Group, s.req.To)
+	if registration != nil {
+		rec.Add(registration)
+	}
+	ready = true
+	var ev state.CursorSet // here, so that it is allocated once
+	for _, p := range parts {
+		off, known := s.target(lookup, p)
+		ready = s.count(lookup, p, off, sum) && known && ready
+		next := state.Cursor{Group: id, Committed: off - 1}
+		old := p.Cursors.Find(id)
+		if old != nil {
+			next.LastDelivery = old.LastDelivery
+		}
+		if ready && (old == nil || *old != next) {
+			ev = state.CursorSet{Partition: p.ID, Cursor: next}
+			rec.Add(&ev)
+		}
+	}
+	return ready
+}
+
+// seekGroup returns the group's number and, if the group is new or inactive, the event that
+// activates it, because a seek counts as use (R45).
+func (svc *Service) seekGroup(rec *state.Record, q *state.Queue, name string, to SeekTarget) (queend.GroupID, *state.GroupSet) {
+	if g := q.Groups[name]; g != nil {
+		if g.Popped {
+			return g.ID, nil
+		}
+		return g.ID, g.Activation()
+	}
+	sub := state.Subscription{Mode: "timestamp", Seed: svc.State.Clock.Steady(to.At)}
+	if to.ToEnd {
+		sub = state.Subscription{Mode: "new", Seed: rec.Timestamp + 1}
+	}
+	if name == state.QueueMode || to.ToBeginning {
+		sub = state.Subscription{Mode: "all", Seed: state.BeforeAll}
+	}
+	ev := svc.NewGroup(rec, q.ID, name, sub, false)
+	return ev.ID, ev
+}

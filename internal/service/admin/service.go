@@ -1,0 +1,27 @@
+// Package admin serves the requests that manage queues and groups: configure, seek, pause, skip,
+// purge, import, deletion and the maintenance switches. Each writes one record, unless a very large
+// queue would hold the state lock too long.
+package admin
+
+import (
+	"queend/internal/core/engine"
+	"queend/internal/core/scan"
+	"queend/internal/core/spool"
+	"queend/internal/core/store"
+	"queend/internal/service/deadletter"
+	"queend/internal/service/produce"
+)
+
+// Service serves administrative requests. It has no state of its own.
+type Service struct {
+	*engine.Engine
+	spool       *spool.Spool
+	store       *store.Store
+	scanner     *scan.Scanner
+	producer    *produce.Service
+	deadLetters *deadletter.Service
+}
+
+func New(e *engine.Engine, sp *spool.Spool, st *store.Store, sc *scan.Scanner, producer *produce.Service, deadLetters *deadletter.Service) *Service {
+	return &Service{Engine: e, spool: sp, store: st, scanner: sc, producer: producer, deadLetters: deadLetters}
+}

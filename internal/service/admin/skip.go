@@ -1,0 +1,149 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"queend"
+	"queend/internal/core/delivery"
+	"queend/internal/core/engine"
+	"queend/internal/core/state"
+	"queend/internal/core/store"
+	"queend/internal/service/deadletter"
+)
+
+// SkipRequest moves a group past the first message that it has not consumed in a partition.
+type SkipRequest struct {
+	Tenant     queend.ID
+	Queue      string
+	Group      string // "" is QueueMode
+	Partition  string
+	Offset     *queend.Offset // if set, the request is refused unless that message is the first
+	DeadLetter bool           // keep the message as a dead letter of the group
+	DryRun     bool           // only say which message it is
+}
+
+// Skipped describes the message that was skipped, or would be.
+type Skipped struct {
+	Offset     queend.Offset
+	TxnID      []byte    // nil if the message is damaged on disk
+	DeadLetter queend.ID // zero: none was filed
+}
+
+// skippedError is the error text of a skipped message's dead letter.
+const skippedError = "skipped by an operator"
+
+// Skip moves the cursor past one message, and ends the lease, retry count and delay of the group on
+// that partition. It works on a damaged message too, except that this cannot become a dead letter.
+func (svc *Service) Skip(ctx context.Context, r SkipRequest) (Skipped, error) {
+	x := skipper{svc: svc, req: r, lookup: svc.store.NewLookup(), messages: svc.store.NewLoader()}
+	defer x.lookup.Release()
+	var refused error
+	err := svc.Plan(func() (done bool) {
+		done, refused = x.plan()
+		return done || refused != nil
+	}, x.load)
+	if err = cmp.Or(err, refused); err != nil {
+		return Skipped{}, err
+	}
+	return x.result, svc.AwaitAll(ctx)
+}
+
+// skipper is a skip in progress.
+type skipper struct {
+	svc      *Service
+	req      SkipRequest
+	lookup   *store.IDLookup
+	messages *store.MessageLoader
+	damaged  bool // the message cannot be read
+	result   Skipped
+}
+
+func (x *skipper) load() error {
+	if err := x.lookup.Load(); err != nil {
+		return err
+	}
+	err := x.messages.Load()
+	if x.damaged = store.IsDamage(err); x.damaged {
+		return nil
+	}
+	return err
+}
+
+// plan commits the skip, unless it is refused or needs the disk.
+func (x *skipper) plan() (done bool, refused error) {
+	svc := x.svc
+	g, err := svc.findGroup(x.req.Tenant, x.req.Queue, x.req.Group)
+	if err != nil {
+		return false, err
+	}
+	p, err := svc.findPartition(g.Queue, x.req.Partition)
+	if err != nil {
+		return false, err
+	}
+	pos, ready := delivery.PositionOf(x.lookup, g, p)
+	if !ready {
+		return false, nil
+	}
+	head := nextDelivery(g, p, pos.Next)
+	if err := x.check(g, p, pos.Next, head); err != nil {
+		return false, err
+	}
+	entry := deadletter.Entry{Failure: deadletter.Failure{At: head, Text: skippedError}}
+	if !x.damaged {
+		if entry.Message, _, ready = x.messages.Get(p, head); !ready {
+			return false, nil
+		}
+	}
+	if x.result = (Skipped{Offset: head, TxnID: entry.Message.TxnID}); !x.req.DryRun {
+		x.commit(g, p, &entry)
+	}
+	return true, nil
+}
+
+// nextDelivery returns the message that a group is occupied with, given the first that it has not
+// consumed. A conflating group is given only the newest, which stands for those before it (R71).
+func nextDelivery(g *state.Group, p *state.Partition, first queend.Offset) queend.Offset {
+	if !g.Conflation {
+		return first
+	}
+	if cur := p.Cursors.Find(g.ID); cur != nil && cur.Inflight.SpanEnd() >= first {
+		return cur.Inflight.SpanEnd()
+	}
+	return max(p.Reservations().Previous(g.Name, p.End-1), first)
+}
+
+func (x *skipper) check(g *state.Group, p *state.Partition, first, head queend.Offset) error {
+	var text string
+	switch {
+	case head >= p.End:
+		text = fmt.Sprintf("group %q has no message to skip in partition %q", g.Name, p.Name)
+	case x.req.Offset != nil && *x.req.Offset != head && *x.req.Offset != first:
+		text = fmt.Sprintf("the next message of group %q in partition %q has offset %d, not %d", g.Name, p.Name, head, *x.req.Offset)
+	case x.damaged && x.req.DeadLetter:
+		text = fmt.Sprintf("the message at offset %d is damaged on disk, so it can be skipped only without deadLetter", head)
+	default:
+		return nil
+	}
+	return engine.Refuse(engine.CodeConflict, text)
+}
+
+func (x *skipper) commit(g *state.Group, p *state.Partition, entry *deadletter.Entry) {
+	rec, next := x.svc.Begin(), state.Cursor{Group: g.ID, Committed: entry.At}
+	if !g.Popped {
+		rec.Add(g.Activation())
+	}
+	if old := p.Cursors.Find(g.ID); old != nil {
+		inflight := old.Clone().Inflight
+		next.LastDelivery, entry.Retries, entry.Attempts = old.LastDelivery, inflight.Retry, inflight.Attempts
+		entry.LastError = old.LastError(entry.At)
+		next.Inflight = &state.Inflight{Errors: inflight.Errors} // the next message may be skipped too
+		next.Normalize()
+	}
+	if x.req.DeadLetter {
+		x.result.DeadLetter = x.svc.deadLetters.File(rec, g, p, entry)
+	}
+	rec.Add(&state.CursorSet{Partition: p.ID, Cursor: next})
+	x.svc.Commit(rec)
+}

@@ -1,0 +1,57 @@
+package admin
+
+import (
+	"slices"
+
+	"queend/internal/core/state"
+)
+
+// configWarnings explains where the options of a queue will not do what the request
+// seems to expect (A10). before holds the options that the request replaces.
+func (svc *Service) configWarnings(c *Configure, before, after *state.Options) []string {
+	var warnings []string
+	warn := func(applies bool, text string) {
+		if applies {
+			warnings = append(warnings, text)
+		}
+	}
+	sent := func(name string) bool {
+		return slices.ContainsFunc(c.Settings, func(s state.Setting) bool { return s.Name == name })
+	}
+	noKey, defaults := after.EncryptionEnabled && svc.Config.EncryptionKey == nil, state.DefaultOptions()
+	warn(noKey && !svc.Config.EncryptionRequired,
+		"encryptionEnabled has no effect: no QUEEN_ENCRYPTION_KEY is configured, payloads are stored as plaintext")
+	warn(noKey && svc.Config.EncryptionRequired, "encryption is required but no key is configured: pushes fail")
+
+	// SDKs send the defaults of these options with every request, which needs no warning.
+	warn(sent("priority") && after.Priority != defaults.Priority, "priority has no effect: all queues are served alike")
+	warn(sent("maxSize") && after.MaxSize != defaults.MaxSize, "maxSize has no effect: maxMessages limits the backlog of a queue")
+	retryDelayIgnored := svc.Config.APIDefaults < 2 || after.RedeliveryDelayMS > 0
+	warn(sent("retryDelay") && after.RetryDelay != defaults.RetryDelay && retryDelayIgnored, "retryDelay has no effect: redeliveryDelayMs delays retries")
+	warn(sent("ttl") && after.TTL != defaults.TTL, "ttl has no effect: maxWaitTimeSeconds removes old messages")
+
+	warn(!after.RetentionEnabled && after.RetentionSeconds > 0, "retentionSeconds has no effect without retentionEnabled")
+	warn(!after.RetentionEnabled && after.CompletedRetentionSeconds > 0, "completedRetentionSeconds has no effect without retentionEnabled")
+	warn(after.RetentionEnabled && !retains(after), "retentionEnabled has no effect without retentionSeconds or completedRetentionSeconds")
+	warn(after.RedeliveryDelayMaxMS > 0 && after.RedeliveryDelayMS == 0, "redeliveryDelayMaxMs has no effect without redeliveryDelayMs")
+	warn(after.DropOldest && !after.Limited(), "overflow has no effect without maxMessages or maxBytes")
+	warn(sent("deadLetterQueue") && !after.DeadLetterQueue && after.DLQAfterMaxRetries,
+		"deadLetterQueue false has no effect while dlqAfterMaxRetries is true")
+	warn(sent("dlqAfterMaxRetries") && !after.DLQAfterMaxRetries && after.DeadLetterQueue,
+		"dlqAfterMaxRetries false has no effect while deadLetterQueue is true")
+
+	if !c.Merge {
+		const remedy = `: configure replaces all options unless "mode" is "merge"`
+		warn(before.EncryptionEnabled && !after.EncryptionEnabled, "encryptionEnabled is now off"+remedy)
+		warn(retains(before) && !retains(after), "retention is now off (retentionEnabled, retentionSeconds, completedRetentionSeconds)"+remedy)
+		warn(before.MaxWaitTimeSeconds > 0 && after.MaxWaitTimeSeconds == 0, "maxWaitTimeSeconds is now off"+remedy)
+		warn(before.Limited() && !after.Limited(), "the backlog is no longer limited (maxMessages, maxBytes)"+remedy)
+		warn(before.DeadLetterRetentionSeconds > 0 && after.DeadLetterRetentionSeconds == 0, "deadLetterRetentionSeconds is now off"+remedy)
+	}
+	return warnings
+}
+
+// retains reports whether one of the two rules that retentionEnabled gates is in force.
+func retains(o *state.Options) bool {
+	return o.RetentionEnabled && (o.RetentionSeconds > 0 || o.CompletedRetentionSeconds > 0)
+}

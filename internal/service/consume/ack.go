@@ -1,0 +1,290 @@
+package consume
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"queend"
+	"queend/internal/base/grouping"
+	"queend/internal/core/engine"
+	"queend/internal/core/state"
+	"queend/internal/service/produce"
+)
+
+// maxDelayMS bounds the retry delay of an ack item to a day (A2).
+const maxDelayMS = 86400000
+
+// Ack settles items of one group ("" is QueueMode), and returns their results in request order
+// once they are durable. Items that share a partition and lease settle atomically, and
+// independently of the others (S12). A rejected item has the error in its result.
+//
+// After a *Refusal the deadline has passed, and the write may have happened.
+func (svc *Service) Ack(ctx context.Context, tenant queend.ID, group string, items []AckItem) ([]AckResult, error) {
+	a := svc.newAckPlan(tenant, ackError(items))
+	defer a.release()
+	settle := a.run
+	if len(items) > produce.PartItems {
+		settle = a.runParts
+	}
+	results, lsn, err := settle(state.OrQueueMode(group), items)
+	if err != nil {
+		return nil, err
+	}
+	if err := svc.Await(ctx, lsn); err != nil {
+		return failFlush(results, err)
+	}
+	var batch Batch
+	batch.addAck(results)
+	svc.CountBatch(&batch)
+	return results, nil
+}
+
+// run settles items in one hold of the lock, after any disk reads that they need.
+func (a *ackPlan) run(group string, items []AckItem) (results []AckResult, lsn queend.LSN, err error) {
+	err = a.svc.Plan(func() bool {
+		results, lsn = a.try(group, items)
+		return results != nil
+	}, a.load)
+	return results, lsn, err
+}
+
+// PartPartitions bounds the partitions in one part of a large ack.
+const PartPartitions = 512
+
+// runParts is run for a large batch, some partitions at a time. If a read fails, the earlier parts
+// stay settled.
+func (a *ackPlan) runParts(group string, items []AckItem) (results []AckResult, lsn queend.LSN, err error) {
+	left := grouping.By(len(items), func(i int) (key ackPartKey) {
+		if items[i].Refused == "" {
+			key.partition, _ = queend.ParseID(items[i].Partition) //nolint:errcheck // the plan refuses the item
+		}
+		if key.partition.IsZero() {
+			key.alone = i / produce.PartItems
+		}
+		return key
+	})
+	if len(left.Ends) == 1 {
+		return a.run(group, items)
+	}
+	results = make([]AckResult, len(items))
+	var part []AckItem
+	for len(left.Order) > 0 {
+		at, _ := left.Take(PartPartitions, produce.PartItems, func(int32) int { return 1 })
+		part = slices.Grow(part[:0], len(at))
+		for _, i := range at {
+			part = append(part, items[i])
+		}
+		var got []AckResult
+		if got, lsn, err = a.run(group, part); err != nil {
+			return nil, 0, err
+		}
+		for k, i := range at {
+			results[i] = got[k]
+		}
+		a.counted = true
+		a.lookup.Release()
+		a.messages.Reset()
+	}
+	return results, lsn, nil
+}
+
+// ackPartKey is the same for items that must be in the same part.
+type ackPartKey struct {
+	partition queend.ID
+	alone     int // spreads the items that name no partition
+}
+
+// try plans and commits the items. The results are nil if load must run first. The caller holds
+// the lock.
+func (a *ackPlan) try(group string, items []AckItem) (results []AckResult, lsn queend.LSN) {
+	a.begin()
+	if results = a.ack(group, items); !a.ready {
+		return nil, 0
+	}
+	a.count(items, results)
+	return results, a.commit()
+}
+
+// failFlush turns a log failure into item errors (S4). A timeout still fails the whole call.
+func failFlush(results []AckResult, err error) ([]AckResult, error) {
+	var refusal *engine.Refusal
+	if errors.As(err, &refusal) {
+		return nil, err
+	}
+	for i := range results {
+		results[i] = AckResult{Error: errFlush}
+	}
+	return results, nil
+}
+
+// ackError is the first error text of a call (R30).
+func ackError(items []AckItem) string {
+	for i := range items {
+		if items[i].Error != "" && items[i].Refused == "" {
+			return sharedError(items[i].Error, len(items))
+		}
+	}
+	return ""
+}
+
+// SharedErrorBytes bounds all copies of a call's first error text, which is stored in every dead
+// letter whose item has none.
+const SharedErrorBytes = 32 << 20
+
+// sharedError truncates text so that n copies fit into SharedErrorBytes.
+func sharedError(text string, n int) string {
+	if most := max(SharedErrorBytes/n, 256); len(text) > most {
+		return strings.ToValidUTF8(text[:most], "")
+	}
+	return text
+}
+
+// ackCall is the items of a request that share a partition and lease.
+type ackCall struct {
+	partition *state.Partition
+	lease     string
+	at        []int // indexes of the items in the request
+}
+
+// ack plans a request. The results are valid only if a.ready is still true.
+func (a *ackPlan) ack(group string, items []AckItem) []AckResult {
+	results := make([]AckResult, len(items))
+	for _, c := range a.calls(items, results) {
+		entries := slices.Grow(a.buffers.entries[:0], len(c.at))
+		for _, at := range c.at {
+			entries = append(entries, ackEntry{item: &items[at], refused: itemRefusal(&items[at])})
+		}
+		a.buffers.entries = entries
+		for i, r := range a.settleLease(c.partition, group, c.lease, entries) {
+			results[c.at[i]] = r
+		}
+	}
+	return results
+}
+
+// calls groups items by partition and lease, in order of first appearance. It fills in the results
+// of items that are already rejected or name an unknown partition.
+func (a *ackPlan) calls(items []AckItem, results []AckResult) []*ackCall {
+	type key struct {
+		p     *state.Partition
+		lease string
+	}
+	var calls []*ackCall
+	found := map[key]*ackCall{}
+	var last *ackCall // of the previous item, or nil
+	for i := range items {
+		if last != nil && items[i].Refused == "" && items[i].Partition == items[i-1].Partition && items[i].Lease == last.lease {
+			last.at = append(last.at, i)
+			continue
+		}
+		last = nil
+		if items[i].Refused != "" {
+			results[i].Error = items[i].Refused
+			continue
+		}
+		p, problem := a.partition(items[i].Partition)
+		if p == nil {
+			results[i].Error = problem
+			continue
+		}
+		c := found[key{p, items[i].Lease}]
+		if c == nil {
+			c = &ackCall{partition: p, lease: items[i].Lease}
+			if len(calls) == 0 {
+				c.at = make([]int, 0, len(items)-i) // there is usually only one call
+			}
+			found[key{p, items[i].Lease}] = c
+			calls = append(calls, c)
+		}
+		c.at = append(c.at, i)
+		last = c
+	}
+	return calls
+}
+
+// itemRefusal validates an item's delay, and returns the error text or "".
+func itemRefusal(it *AckItem) string {
+	switch {
+	case it.DelayMS < 0:
+		return ""
+	case it.Signal != Failed && it.Signal != Retry:
+		return errDelayStatus
+	case it.DelayMS > maxDelayMS:
+		return errDelayRange
+	}
+	return ""
+}
+
+// settleLease checks the lease ("" for none) of items on one partition, and settles them (R20,
+// R33, R34, A7).
+func (a *ackPlan) settleLease(p *state.Partition, group, lease string, entries []ackEntry) []AckResult {
+	target, found := a.target(p, group)
+	if !found {
+		return refuseAll(len(entries), errNoConsumer)
+	}
+	if lease == "" {
+		if p.Queue.Options.RequireLease {
+			return refuseAll(len(entries), errLeaseRequired)
+		}
+		return a.settle(target, false, entries)
+	}
+	id, err := queend.ParseID(lease)
+	switch {
+	case err != nil || id.IsZero():
+	case target.cursor.Leased(a.rec.Timestamp) && target.cursor.Inflight.Lease == id:
+		for i := range entries {
+			entries[i].ownsLease = true
+		}
+		results := a.settle(target, true, entries)
+		a.rememberNack(target, id, entries, results)
+		return results
+	case target.cursor.Settled == id:
+		return a.repeat(target, entries)
+	default:
+		if results := repeatNack(target.cursor, id, entries); results != nil {
+			return results
+		}
+	}
+	return refuseAll(len(entries), errBadLease)
+}
+
+func refuseAll(n int, text string) []AckResult {
+	results := make([]AckResult, n)
+	for i := range results {
+		results[i].Error = text
+	}
+	return results
+}
+
+// repeat gives a retransmitted ack the results of the original, which completed the batch and
+// ended the lease (R34). It changes nothing.
+func (a *ackPlan) repeat(target *ackTarget, entries []ackEntry) []AckResult {
+	cur := target.cursor
+	results := make([]AckResult, len(entries))
+	released := false
+	for i, e := range entries {
+		results[i].Error = errBadLease
+		if e.refused != "" || e.item.Signal != Completed {
+			continue
+		}
+		lo := cur.SettledFrom + 1
+		if target.Group.Conflation {
+			lo = cur.SettledTo
+		}
+		at, found := a.findOffset(target, e.item.TxnID, a.since(target.Partition), lo, cur.SettledTo)
+		if !found {
+			continue
+		}
+		results[i] = AckResult{Success: true}
+		if target.Group.Conflation {
+			results[i].Conflated = int64(cur.SettledTo-cur.SettledFrom) - 1
+		}
+		released = released || at == cur.SettledTo
+	}
+	for i := range results {
+		results[i].LeaseReleased = released
+	}
+	return results
+}

@@ -1,0 +1,407 @@
+package consume
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+
+	"queend"
+	"queend/internal/base/encryption"
+	"queend/internal/core/delivery"
+	"queend/internal/core/state"
+	"queend/internal/core/store"
+	"queend/internal/core/traffic"
+	"queend/internal/service/deadletter"
+	"queend/internal/service/produce"
+)
+
+// ackPlan plans the acks of a request or transaction under the state lock. It replaces cursors
+// with changed copies, so a plan that needs the disk can be discarded. Later items on a cursor see
+// the effect of earlier ones.
+type ackPlan struct {
+	svc      *Service
+	tenant   queend.ID
+	fallback string // error text for dead letters whose items have none (R30)
+	lookup   *store.IDLookup
+	messages *store.MessageLoader
+	buffers  *ackBuffers
+	counted  bool // an earlier part has added the request to the totals
+
+	rec     *state.Record
+	ready   bool // false if the plan needs a disk read
+	targets map[delivery.GroupPartition]*ackTarget
+	order   []*ackTarget
+}
+
+// ackTarget is a cursor and the changes planned for it.
+type ackTarget struct {
+	delivery.GroupPartition
+	cursor      *state.Cursor // as planned so far
+	before      *state.Cursor // stored or implied
+	batch       *batchIDs     // ids of the leased batch; nil: not cached
+	deadLetters []deadletter.Entry
+	retried     *deadletter.Failure // see settlement
+	exhausted   int64               // likewise
+	done        int64               // accepted items
+	traffic     traffic.Traffic
+}
+
+// ackEntry is an item being planned. ownsLease means that it names the live lease.
+type ackEntry struct {
+	item      *AckItem
+	ownsLease bool
+	refused   string
+}
+
+// newAckPlan returns a plan that the caller must release.
+func (svc *Service) newAckPlan(tenant queend.ID, fallback string) *ackPlan {
+	return &ackPlan{
+		svc: svc, tenant: tenant, fallback: fallback, lookup: svc.store.NewLookup(), messages: svc.store.NewLoader(),
+		buffers: ackBufferPool.Get().(*ackBuffers),
+	}
+}
+
+func (a *ackPlan) release() {
+	a.lookup.Release()
+	a.buffers.release()
+}
+
+// ackBuffers is scratch memory, reused for each cursor.
+type ackBuffers struct {
+	entries  []ackEntry
+	items    []settleItem
+	verdicts []verdict
+}
+
+var ackBufferPool = sync.Pool{New: func() any { return new(ackBuffers) }}
+
+// Buffers for more than maxPooledItems items are not pooled.
+const maxPooledItems = 1000
+
+func (b *ackBuffers) release() {
+	if cap(b.entries) > maxPooledItems || cap(b.items) > maxPooledItems || cap(b.verdicts) > maxPooledItems {
+		return
+	}
+	// Pooled buffers must not keep a request alive.
+	clear(b.entries[:cap(b.entries)])
+	clear(b.items[:cap(b.items)])
+	clear(b.verdicts[:cap(b.verdicts)])
+	ackBufferPool.Put(b)
+}
+
+// begin starts a new attempt. The caller holds the lock.
+func (a *ackPlan) begin() {
+	a.rec = a.svc.Begin()
+	a.ready = true
+	a.targets, a.order = map[delivery.GroupPartition]*ackTarget{}, nil
+}
+
+// load reads the data that the last attempt lacked, outside the lock.
+func (a *ackPlan) load() error { return store.LoadBoth(a.lookup, a.messages) }
+
+// finish adds the plan's events to its record, which may still be discarded.
+func (a *ackPlan) finish() {
+	a.rec.Encoder.Grow(a.deadLetterBytes())
+	for _, target := range a.order {
+		a.emit(target)
+	}
+}
+
+func (a *ackPlan) emit(target *ackTarget) {
+	if target.cursor != target.before {
+		a.rec.Add(&state.CursorSet{Partition: target.Partition.ID, Cursor: *target.cursor})
+	}
+	for i := range target.deadLetters {
+		a.svc.deadLetters.File(a.rec, target.Group, target.Partition, &target.deadLetters[i])
+	}
+}
+
+// commitWhole commits the record that finish has filled.
+func (a *ackPlan) commitWhole() queend.LSN {
+	for _, target := range a.order {
+		a.account(target)
+	}
+	return a.svc.CommitWithTime(a.rec) // riders that only read leave it empty
+}
+
+// account updates what is not logged, once it is certain that the acks of a target will commit.
+func (a *ackPlan) account(target *ackTarget) {
+	if target.batch != nil && !target.cursor.Leased(a.rec.Timestamp) {
+		a.svc.Batches.Drop(cursorKey{target.Partition.ID, target.Group.ID})
+	}
+	if target.exhausted > 0 {
+		a.svc.delivery.NoteExhausted(target.Partition, target.Group, target.exhausted, a.rec.Timestamp)
+	}
+	if f := target.retried; f != nil {
+		delayed := target.cursor.Inflight != nil && target.cursor.Inflight.NotBefore > 0
+		a.svc.delivery.NoteFailure(target.Partition, target.Group, f.At, f.Text, delayed)
+	}
+	delivery.Of(target.Group).AckRate.Add(a.rec.Timestamp, target.done)
+	a.svc.traffic.Record(target.Partition.Queue, a.rec.Timestamp, &target.traffic)
+}
+
+// deadLetterBytes estimates the size of the plan's dead letters in a record, erring high.
+func (a *ackPlan) deadLetterBytes() (n int) {
+	for _, target := range a.order {
+		n += target.deadLetterBytes()
+	}
+	return n
+}
+
+func (target *ackTarget) deadLetterBytes() (n int) {
+	for i := range target.deadLetters {
+		f := &target.deadLetters[i]
+		text := len(f.Text)
+		if f.Message.Encrypted || target.Partition.Queue.Options.EncryptionEnabled {
+			text += text/3 + 2*encryption.EnvelopeOverhead
+		}
+		n += len(f.Message.Payload) + len(f.Message.TxnID) + len(f.Message.Headers) + len(f.Message.Producer) + len(target.Group.Name) + text + 2*len(f.LastError) + 3*produce.MessageOverhead
+	}
+	return n
+}
+
+// commit writes the plan. An ack is atomic only per cursor, so large dead letters of several
+// cursors may be spread over several records.
+func (a *ackPlan) commit() queend.LSN {
+	for _, target := range a.order {
+		size := target.deadLetterBytes()
+		if a.rec.Size()+size > produce.RecordBytes && !a.rec.Empty() {
+			a.svc.Commit(a.rec)
+			a.rec = a.svc.Begin()
+		}
+		a.rec.Encoder.Grow(size)
+		a.emit(target)
+		a.account(target)
+	}
+	return a.svc.CommitWithTime(a.rec)
+}
+
+// count adds the request to the totals, except items that arrived already rejected.
+func (a *ackPlan) count(items []AckItem, results []AckResult) {
+	if !a.counted {
+		a.rec.Totals.AckRequests++
+	}
+	for i := range results {
+		if items[i].Refused != "" {
+			continue
+		}
+		a.rec.Totals.AckMessages++
+		if !results[i].Success || items[i].Signal == Failed || items[i].Signal == DLQ {
+			a.rec.Totals.AckFailed++
+		}
+	}
+}
+
+// partition resolves a public partition id. Another tenant's partition gets the same error as a
+// missing one.
+func (a *ackPlan) partition(public string) (*state.Partition, string) {
+	id, err := queend.ParseID(public)
+	if err != nil {
+		return nil, "malformed partitionId"
+	}
+	if p := a.svc.State.PartitionByUUID(id); p != nil && p.Queue.Tenant == a.tenant {
+		return p, ""
+	}
+	if a.tenant != state.DefaultTenant {
+		return nil, "partition not owned by tenant"
+	}
+	return nil, "unknown partitionId"
+}
+
+// target finds a group's cursor: planned, stored or implied. A group has one on the partitions
+// that it has popped or that existed when it registered (R40), and on no others (R33).
+func (a *ackPlan) target(p *state.Partition, group string) (*ackTarget, bool) {
+	g := p.Queue.Groups[group]
+	if g == nil || !g.HasPosition(p) {
+		return nil, false
+	}
+	ref := delivery.GroupPartition{Partition: p, Group: g}
+	if target := a.targets[ref]; target != nil {
+		return target, true
+	}
+	pos, exact := delivery.PositionOf(a.lookup, g, p)
+	a.ready = a.ready && exact
+	target := &ackTarget{GroupPartition: ref, cursor: pos.Cursor}
+	if target.cursor == nil {
+		target.cursor = &state.Cursor{Group: g.ID, Committed: pos.Committed}
+	}
+	target.before = target.cursor
+	if target.cursor.Leased(a.rec.Timestamp) {
+		target.batch, _ = a.svc.Batches.Get(cursorKey{p.ID, g.ID})
+	}
+	a.targets[ref] = target
+	a.order = append(a.order, target)
+	return target, true
+}
+
+// settle settles entries on one cursor together. ownsLease means that one of them names the live
+// lease.
+func (a *ackPlan) settle(target *ackTarget, ownsLease bool, entries []ackEntry) []AckResult {
+	s := settling{
+		cursor: target.cursor, opts: &target.Partition.Queue.Options, now: a.rec.Timestamp, ownsLease: ownsLease, fallback: a.fallback,
+		items: slices.Grow(a.buffers.items[:0], len(entries)), scratch: a.buffers.verdicts,
+	}
+	if a.svc.Config.APIDefaults >= 2 {
+		s.retryDelay = s.opts.RetryDelay
+	}
+	if s.opts.RedeliveryJitterPercent > 0 {
+		s.random = a.svc.Config.Rand.Float64()
+	}
+	if a.svc.RequireFormat(state.FormatSteady) == nil { // an ack must succeed in a cluster with older members too
+		s.errorForm = a.svc.errorForm
+	}
+	for _, e := range entries {
+		s.items = append(s.items, settleItem{signal: e.item.Signal, text: e.item.Error, delayMS: e.item.DelayMS, refused: e.refused})
+		if e.refused == "" {
+			a.resolve(target, e, &s.items[len(s.items)-1])
+		}
+	}
+	defer func() { a.buffers.items, a.buffers.verdicts = s.items, s.scratch }()
+	if !a.ready {
+		return make([]AckResult, len(entries))
+	}
+	out := s.settle()
+	filings, ok := a.collectDeadLetters(target, &s, out.filed)
+	if !ok {
+		return out.results
+	}
+	if len(s.gone) > 0 {
+		out = s.settle() // the cursor stops at a message that cannot be filed
+	}
+	target.cursor, target.retried = out.cursor, cmp.Or(out.retried, target.retried)
+	target.exhausted += out.exhausted
+	if target.deadLetters == nil {
+		target.deadLetters = filings
+	} else {
+		target.deadLetters = append(target.deadLetters, filings...)
+	}
+	countAcks(&target.traffic, s.items, out.results)
+	for i := range out.results {
+		if out.results[i].Success {
+			target.done++
+		}
+	}
+	return out.results
+}
+
+// collectDeadLetters gets the messages to file. It stops at the first that retention has removed,
+// and notes it in s.gone (R31). ok is false if some must be loaded first.
+func (a *ackPlan) collectDeadLetters(target *ackTarget, s *settling, filed []deadletter.Failure) (filings []deadletter.Entry, ok bool) {
+	filings, ok = slices.Grow(filings, len(filed)), true
+	for _, f := range filed {
+		m, found, ready := a.messages.Get(target.Partition, f.At)
+		if !ready {
+			a.ready, ok = false, false
+			continue
+		}
+		if !found {
+			if s.gone == nil {
+				s.gone = map[queend.Offset]bool{}
+			}
+			s.gone[f.At] = true
+			break
+		}
+		filings = append(filings, deadletter.Entry{Failure: f, Message: m})
+	}
+	return filings, ok
+}
+
+// resolve sets the offset of the message that an item names (R21), or rejects the item.
+func (a *ackPlan) resolve(target *ackTarget, e ackEntry, it *settleItem) {
+	cur, txn := target.cursor, e.item.TxnID
+	since := a.since(target.Partition)
+	lo, hi := cur.Committed+1, a.reach(target, e.item.Signal)
+	within := since
+	if e.ownsLease {
+		within = 0 // the ack window does not limit the lease holder
+	}
+	if only := target.delivered(); only > cur.Committed {
+		if at, found := a.findOffset(target, txn, within, only, only); found {
+			it.at = at
+			return
+		}
+		if e.item.Signal != Completed || cur.Leased(a.rec.Timestamp) {
+			hi = queend.NoOffset // messages that conflation skipped were not delivered
+		}
+	}
+	if e.item.Signal != Completed && !cur.Leased(a.rec.Timestamp) && cur.Inflight != nil {
+		lo = max(lo, cur.Inflight.AttemptStart)
+	}
+	var at queend.Offset
+	found := false
+	if cur.Leased(a.rec.Timestamp) && lo < cur.Inflight.AttemptStart && cur.Inflight.AttemptStart <= hi {
+		// Search the batch first. Messages between the cursor and the batch were removed, so a
+		// reused id means the one that was delivered.
+		if at, found = a.findOffset(target, txn, within, cur.Inflight.AttemptStart, hi); !found {
+			within, hi = since, cur.Inflight.AttemptStart-1
+		}
+	}
+	if !found {
+		at, found = a.findOffset(target, txn, within, lo, hi)
+	}
+	if !found {
+		at, found = a.findOffset(target, txn, since, 0, cur.Committed)
+	}
+	it.at = at
+	if !found {
+		it.refused = errUnresolvable
+	}
+}
+
+// reach is the last offset that an item may name: the end of the leased batch. Without a lease,
+// Completed may name any message, and other signals only the last batch (S20).
+func (a *ackPlan) reach(target *ackTarget, signal Signal) queend.Offset {
+	switch {
+	case target.cursor.Leased(a.rec.Timestamp):
+		return target.cursor.Inflight.BatchEnd
+	case signal == Completed:
+		return target.Partition.End - 1
+	case target.cursor.Inflight != nil && target.cursor.Inflight.Attempts > 0:
+		return target.cursor.Inflight.AttemptEnd
+	}
+	return queend.NoOffset
+}
+
+// delivered is the offset last delivered to a conflating group (R71), else NoOffset.
+func (target *ackTarget) delivered() queend.Offset {
+	if !target.Group.Conflation {
+		return queend.NoOffset
+	}
+	return target.cursor.Inflight.SpanEnd()
+}
+
+// since is the start of the ack window, which limits ids outside the caller's lease (R85).
+func (a *ackPlan) since(p *state.Partition) int64 {
+	return a.rec.Timestamp - state.AckWindow(&p.Queue.Options, a.svc.TxnWindow())
+}
+
+// findOffset looks up an id. If that needs the disk, it clears a.ready and reports a match, so
+// that the caller stops searching.
+func (a *ackPlan) findOffset(target *ackTarget, txn []byte, since int64, lo, hi queend.Offset) (queend.Offset, bool) {
+	if lo > hi {
+		return queend.NoOffset, false
+	}
+	if target.batch.covers(since, lo, hi) {
+		return target.batch.find(txn, lo, hi)
+	}
+	m, ready := a.lookup.Find(target.Partition, txn, since, lo, hi)
+	if !ready {
+		a.ready = false
+		return lo, true
+	}
+	return m.Offset, m.Found
+}
+
+func countAcks(t *traffic.Traffic, items []settleItem, results []AckResult) {
+	t.AckRequests++
+	skipped := int64(0)
+	for i := range results {
+		if !results[i].Success || items[i].signal == Failed || items[i].signal == DLQ {
+			t.AckFailed++
+		} else {
+			t.AckSuccess++
+		}
+		skipped = max(skipped, results[i].Conflated)
+	}
+	t.Conflated += skipped
+}

@@ -1,0 +1,278 @@
+package consume
+
+import (
+	"queend"
+	"queend/internal/core/delivery"
+	"queend/internal/core/state"
+	"queend/internal/core/store"
+	"queend/internal/core/traffic"
+	"queend/segment"
+)
+
+// candidate is a partition that a pop has taken from a group's ready queue. It reserves nothing:
+// the state may change while the pop reads from disk, so prepare checks it again.
+type candidate struct {
+	partition   *state.Partition
+	group       *state.Group
+	max         int // the most messages to claim
+	loadedFor   *state.Cursor
+	pos         delivery.Position
+	from        queend.Offset // first message of the claim
+	skipTrimmed bool          // nothing is retained for the group: move the cursor to the end (R9)
+	atLimit     bool          // the first message has reached the delivery limit (A3)
+	headAt      queend.Offset // its offset
+	msgs        []segment.Message
+	view        *store.View // reads into loaded, starting at from
+	loaded      []segment.Message
+	want        int   // messages requested from view
+	asOf        int64 // time of the first attempt, so that all attempts agree on visibility
+	// damage is set if its messages are damaged on disk.
+	damage error
+}
+
+// outcome is the result of examining a candidate.
+type outcome uint8
+
+const (
+	_            outcome = iota
+	outcomeNone          // nothing to claim now
+	outcomeReady         // msgs, skipTrimmed or atLimit is set
+	outcomeLoad          // the view or the lookup must load first
+)
+
+// DamagePause is how long pops skip an unreadable partition and serve the others.
+const DamagePause = 5 * state.Second
+
+// markDamaged remembers that a partition is unreadable, until a claim on it succeeds.
+func markDamaged(g *state.Group, p *state.Partition, err error) {
+	if delivery.Of(g).Damaged == nil {
+		delivery.Of(g).Damaged = map[queend.PartitionID]error{}
+	}
+	if delivery.Of(g).Damaged[p.ID] == nil {
+		traffic.NoteChange(g.Queue) // no event says that its gauges are out of date
+	}
+	delivery.Of(g).Damaged[p.ID] = err
+}
+
+// damageError returns the error of an unreadable partition, which a pop must report instead of an
+// empty result.
+func (p *popPlan) damageError() error {
+	for _, g := range p.groups() {
+		if p.svc.delivery.Paused(g) {
+			continue
+		}
+		for id, err := range delivery.Of(g).Damaged {
+			if lost := p.svc.State.Partitions.Get(id); lost == nil || lost.Retained() == 0 {
+				delete(delivery.Of(g).Damaged, id)
+				continue
+			}
+			if p.pinned == nil || p.pinned.ID == id {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// prepare decides what the pop can claim from a candidate. maxBytes bounds the payloads, but one
+// message is always allowed.
+func (p *popPlan) prepare(c *candidate, maxBytes int64) outcome {
+	svc, now := p.svc, p.svc.Now()
+	c.msgs, c.skipTrimmed, c.atLimit = nil, false, false
+	if c.partition.Ordinal < 0 || svc.State.Groups[c.group.ID] != c.group || c.group.Paused(now) {
+		return outcomeNone
+	}
+	if c.damage != nil {
+		markDamaged(c.group, c.partition, c.damage)
+		svc.delivery.Arm(c.partition, c.group, now+DamagePause)
+		return outcomeNone
+	}
+	if status, due := svc.delivery.ReadinessOf(c.partition, c.group, now); status != delivery.Ready {
+		if status == delivery.Waiting {
+			svc.delivery.Arm(c.partition, c.group, due)
+		}
+		return outcomeNone
+	}
+	pos, exact := delivery.PositionOf(p.lookup, c.group, c.partition)
+	c.pos = pos
+	if !exact {
+		return outcomeLoad
+	}
+	next := pos.Next
+	if seen := p.updateHint(c, next); seen != outcomeReady {
+		return seen
+	}
+	if next >= c.partition.End {
+		c.skipTrimmed = c.pos.Committed < c.partition.End-1
+		return readyIf(c.skipTrimmed)
+	}
+	if !c.group.Conflation && c.overDelivered(next) {
+		return outcomeReady
+	}
+	return p.gather(c, next, maxBytes)
+}
+
+func readyIf(ok bool) outcome {
+	if ok {
+		return outcomeReady
+	}
+	return outcomeNone
+}
+
+// overDelivered records and reports whether message first has reached the delivery limit (A3).
+func (c *candidate) overDelivered(first queend.Offset) bool {
+	limit := c.partition.Queue.Options.MaxDeliveries
+	if limit <= 0 || c.pos.Cursor == nil || c.pos.Cursor.Inflight == nil {
+		return false
+	}
+	inflight := c.pos.Cursor.Inflight
+	c.atLimit, c.headAt = inflight.HeadOffset == first && inflight.HeadAttempts >= limit, first
+	return c.atLimit
+}
+
+// gather collects the visible messages of the claim, from the tail or from an earlier read.
+func (p *popPlan) gather(c *candidate, next queend.Offset, maxBytes int64) outcome {
+	visible := p.svc.Now()
+	if delay := c.partition.Queue.Options.DelayedProcessing * state.Second; delay > 0 {
+		if c.asOf == 0 {
+			c.asOf = visible
+		}
+		visible = c.asOf - delay
+	}
+	from, limit, reserved := next, c.max, c.partition.Reservations()
+	if c.isolated(next) {
+		limit = 1
+	}
+	if c.group.Conflation {
+		var known bool
+		if from, known = p.newest(c.partition, visible); !known {
+			return outcomeLoad
+		}
+		from, limit = reserved.Previous(c.group.Name, from), 1
+		if from < next {
+			return p.armForDelayed(c, next)
+		}
+		if c.overDelivered(from) {
+			return outcomeReady
+		}
+	}
+	// A batch is consecutive, so it ends before a message that is reserved for another group.
+	limit = int(reserved.Until(c.group.Name, from, min(from+queend.Offset(limit), c.partition.End)) - from)
+	switch {
+	case c.partition.InTail(from):
+		c.msgs = readFromTail(c.partition, from, limit, maxBytes)
+	case c.loaded != nil && c.from == from && c.loadedFor == c.pos.Cursor && limit <= c.want:
+		c.msgs = c.loaded[:min(limit, len(c.loaded))]
+	default:
+		c.release()
+		c.from, c.loadedFor, c.want = from, c.pos.Cursor, limit
+		c.view = p.svc.store.View(c.partition, from, int64(limit))
+		return outcomeLoad
+	}
+	c.from = from
+	return p.visibleOnly(c, visible)
+}
+
+// isolated reports whether a message must be delivered alone, because the queue has a delivery
+// limit and an earlier batch with this message was not acked (A3).
+func (c *candidate) isolated(next queend.Offset) bool {
+	if c.partition.Queue.Options.MaxDeliveries <= 0 || c.pos.Cursor == nil || c.pos.Cursor.Inflight == nil {
+		return false
+	}
+	return c.pos.Redelivers() || next <= c.pos.Cursor.Inflight.Isolate
+}
+
+// newest returns the offset of the newest visible message (R71), and whether that is known without
+// a disk read.
+func (p *popPlan) newest(part *state.Partition, visible int64) (queend.Offset, bool) {
+	if part.LastPush <= visible {
+		return part.End - 1, true
+	}
+	off, known := p.lookup.FirstAt(part, visible+1)
+	return off - 1, known
+}
+
+// armForDelayed sets a timer for when message first becomes visible. Finding its timestamp may
+// need a disk read.
+func (p *popPlan) armForDelayed(c *candidate, first queend.Offset) outcome {
+	at, known := p.lookup.TimeAt(c.partition, first)
+	if !known {
+		return outcomeLoad
+	}
+	p.svc.delivery.Arm(c.partition, c.group, at+c.partition.Queue.Options.DelayedProcessing*state.Second)
+	return outcomeNone
+}
+
+// visibleOnly drops messages that are still delayed (R50). It also rechecks the window buffer, now
+// that the first timestamp is known.
+func (p *popPlan) visibleOnly(c *candidate, visible int64) outcome {
+	if len(c.msgs) == 0 {
+		return outcomeNone
+	}
+	if !c.group.Conflation {
+		if due := p.svc.delivery.VisibleAt(c.partition, c.pos, c.msgs[0].Time, true); due > p.svc.Now() {
+			p.svc.delivery.Arm(c.partition, c.group, due)
+			return outcomeNone
+		}
+	}
+	for i := range c.msgs {
+		if c.msgs[i].Time > visible && c.partition.Queue.Options.DelayedProcessing > 0 {
+			c.msgs = c.msgs[:i]
+			break
+		}
+	}
+	return readyIf(len(c.msgs) > 0)
+}
+
+// readFromTail decodes up to limit messages and maxBytes of payload, but at least one.
+func readFromTail(p *state.Partition, from queend.Offset, limit int, maxBytes int64) []segment.Message {
+	msgs := make([]segment.Message, 0, limit)
+	for m := range p.CurrentTail().Messages(from) {
+		maxBytes -= int64(len(m.Payload))
+		if len(msgs) == limit || maxBytes < 0 && len(msgs) > 0 {
+			break
+		}
+		msgs = append(msgs, m)
+	}
+	return msgs
+}
+
+// release unpins the files that the candidate reads.
+func (c *candidate) release() {
+	if c.view != nil {
+		c.view.Release()
+		c.view = nil
+	}
+	c.loaded = nil
+}
+
+// updateHint saves what the pop has read from disk as a readiness hint, and checks readiness again
+// with it. next is the first pending offset.
+func (p *popPlan) updateHint(c *candidate, next queend.Offset) outcome {
+	svc, o := p.svc, &c.partition.Queue.Options
+	hint := delivery.Hint{Seed: c.group.SeedFor(c.partition), Committed: c.pos.Committed, First: queend.NoOffset}
+	learned := false
+	if c.pos.Cursor == nil {
+		_, known := store.ImpliedOffset(c.group, c.partition, nil)
+		learned = !known
+	}
+	newest := c.partition.LastPush + max(o.DelayedProcessing, o.WindowBuffer)*state.Second
+	if next < min(c.partition.End, c.partition.TailFrom()) && newest > svc.Now() {
+		at, known := delivery.KnownTimestamp(c.group, c.partition, next)
+		if !known {
+			if at, known = p.lookup.TimeAt(c.partition, next); !known {
+				return outcomeLoad
+			}
+		}
+		hint.First, hint.Time, learned = next, at, true
+	}
+	if !learned {
+		return outcomeReady
+	}
+	delivery.Of(c.group).SetHint(c.partition.ID, hint)
+	status, due := svc.delivery.ReadinessOf(c.partition, c.group, svc.Now())
+	if status == delivery.Waiting {
+		svc.delivery.Arm(c.partition, c.group, due)
+	}
+	return readyIf(status == delivery.Ready)
+}

@@ -1,0 +1,439 @@
+package consume
+
+import (
+	"cmp"
+	"slices"
+
+	"queend"
+	"queend/internal/core/delivery"
+	"queend/internal/core/state"
+	"queend/internal/core/store"
+	"queend/internal/core/traffic"
+	"queend/internal/service/deadletter"
+	"queend/segment"
+)
+
+// maxSkips bounds the emptied partitions whose cursors one attempt advances, so that a pop after a
+// large retention cycle does not hold the lock for long.
+const maxSkips = 256
+
+// MaxExamined bounds the ready queue entries that a pop examines in one hold of the lock. After a
+// seek to the end, a million of them may be stale.
+const MaxExamined = 4096
+
+// claimed is one partition of a pop's result, with the cursor that GiveBack restores.
+type claimed struct {
+	partition *state.Partition
+	group     *state.Group
+	before    *state.Cursor
+	messages  int // its share of PopResult.Messages
+}
+
+// collect takes candidates from the ready queues, oldest first, until they could fill the pop.
+func (p *popPlan) collect() {
+	left := p.limits.batch
+	switch {
+	case p.req.Pinned:
+		if p.pinned != nil {
+			p.pick(p.pinned, p.group, &left)
+		}
+	case p.label != nil:
+		label := delivery.OfLabel(p.label)
+		for range label.Groups {
+			if left <= 0 || len(p.picked) >= p.limits.partitions {
+				return
+			}
+			label.Next = (label.Next + 1) % len(label.Groups)
+			p.collectFrom(label.Groups[label.Next], &left)
+		}
+	default:
+		p.collectFrom(p.group, &left)
+	}
+}
+
+func (p *popPlan) collectFrom(g *state.Group, left *int) {
+	if p.svc.delivery.Paused(g) {
+		return
+	}
+	for n := delivery.Of(g).Ready.Len(); n > 0 && *left > 0 && p.wantsMore() && p.examined < MaxExamined; n-- {
+		p.examined++
+		part := delivery.Of(g).Ready.Take()
+		if part == nil {
+			return
+		}
+		p.pick(part, g, left)
+	}
+}
+
+// wantsMore reports whether another partition may be picked. Candidates that only skip trimmed
+// offsets do not count against the partition limit.
+func (p *popPlan) wantsMore() bool {
+	giving := 0
+	for _, c := range p.picked {
+		if !c.skipTrimmed {
+			giving++
+		}
+	}
+	return giving < p.limits.partitions && len(p.picked) < p.limits.partitions+maxSkips
+}
+
+// pick keeps a partition as a candidate unless it has nothing to claim.
+func (p *popPlan) pick(part *state.Partition, g *state.Group, left *int) {
+	c := p.spare
+	if c == nil {
+		c = new(candidate)
+	}
+	*c, p.spare = candidate{partition: part, group: g, max: *left}, nil
+	switch p.prepare(c, p.svc.Config.PopMaxBytes) {
+	case outcomeNone:
+		p.spare = c
+		return
+	case outcomeLoad:
+		*left -= min(*left, c.atMost())
+	case outcomeReady:
+		*left -= len(c.msgs)
+	}
+	p.picked = append(p.picked, c)
+}
+
+// maxRounds bounds the extra reads of a pop that could already claim something.
+const maxRounds = 3
+
+// requestMoreReads examines the candidates again after a read, so that one that needs a further
+// read is not starved by those that are ready.
+func (p *popPlan) requestMoreReads() {
+	if p.rounds >= maxRounds {
+		return
+	}
+	p.rounds++
+	left := p.limits.batch
+	for _, c := range p.picked {
+		if left <= 0 {
+			return
+		}
+		c.max = left
+		if p.prepare(c, p.svc.Config.PopMaxBytes) == outcomeReady {
+			left -= len(c.msgs)
+		}
+	}
+}
+
+// atMost bounds the messages that a candidate yields once it is loaded.
+func (c *candidate) atMost() int {
+	if c.group.Conflation {
+		return 1
+	}
+	return int(max(c.partition.End-c.pos.Next, 0))
+}
+
+func (p *popPlan) needsDisk() bool {
+	if p.lookup.Pending() || p.heads.Pending() {
+		return true
+	}
+	for _, c := range p.picked {
+		if c.view != nil && c.loaded == nil {
+			return true
+		}
+	}
+	return false
+}
+
+// read does the work that the last attempt asked for. The caller does not hold the lock.
+func (p *popPlan) read() error {
+	if g := p.unswept; g != nil {
+		p.unswept = nil
+		p.svc.Locked(func() { p.svc.ContinueSweep(g) })
+	}
+	if err := store.LoadBoth(p.lookup, p.heads); err != nil {
+		return err
+	}
+	bytes, other := p.svc.Config.PopMaxBytes, int64(store.MaxPageOtherBytes)
+	for _, c := range p.picked {
+		if c.view == nil || c.loaded != nil {
+			continue
+		}
+		c.view.OtherBudget = other
+		msgs, err := p.readFromBookmark(c, max(bytes, 0))
+		other = c.view.OtherBudget
+		if store.IsDamage(err) && !p.req.Pinned {
+			// The other partitions are still served.
+			c.loaded, c.damage = []segment.Message{}, err
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		for i := range msgs {
+			bytes -= int64(len(msgs[i].Payload))
+		}
+		c.loaded = msgs
+	}
+	return nil
+}
+
+// readFromBookmark reads a candidate's messages, resuming where the previous pop stopped if that
+// position is still cached.
+func (p *popPlan) readFromBookmark(c *candidate, maxBytes int64) ([]segment.Message, error) {
+	key := cursorKey{c.partition.ID, c.group.ID}
+	if at, known := p.svc.bookmarks.Take(key); known {
+		c.view.Bookmark = at
+	}
+	msgs, err := c.view.Read(maxBytes)
+	if at := c.view.Bookmark; at.Inside() {
+		p.svc.bookmarks.Put(key, at, at.Size())
+		c.view.Bookmark = &segment.Bookmark{}
+	}
+	return msgs, err
+}
+
+// returnCandidates puts the candidates that are still ready back into their ready queues.
+func (p *popPlan) returnCandidates() {
+	for _, c := range p.picked {
+		c.release()
+		if c.partition.Ordinal >= 0 && p.svc.State.Groups[c.group.ID] == c.group {
+			p.svc.delivery.UpdateReadiness(c.partition, c.group)
+		}
+	}
+	p.picked = p.picked[:0]
+}
+
+// claim claims the ready candidates in one record, and reports whether it got messages.
+func (p *popPlan) claim() bool {
+	svc := p.svc
+	rec := svc.Begin()
+	lease := svc.MintID(rec.Timestamp)
+	left, bytes, other := p.limits.batch, svc.Config.PopMaxBytes, int64(store.MaxPageOtherBytes)
+	rest := p.picked[:0]
+	var taken []*candidate
+	for _, c := range p.picked {
+		if left <= 0 || bytes <= 0 || other <= 0 {
+			rest = append(rest, c)
+			continue
+		}
+		c.max = left
+		v := p.prepare(c, bytes)
+		if v == outcomeReady && c.atLimit {
+			if svc.deadLetterHead(rec, p.heads, c.partition, c.group, c.pos.Cursor, c.headAt) {
+				p.cursorMoved = true
+				c.release()
+				continue
+			}
+			v = outcomeLoad
+		}
+		switch v {
+		case outcomeLoad:
+			rest = append(rest, c)
+		case outcomeReady:
+			taken = append(taken, c)
+			c.msgs = store.ChargeOther(c.msgs, &other)
+			p.add(rec, c, lease)
+			left -= len(c.msgs)
+			for i := range c.msgs {
+				bytes -= int64(len(c.msgs[i].Payload))
+			}
+		}
+		if v == outcomeNone {
+			c.release()
+		}
+	}
+	p.picked = rest
+	p.conclude(rec, lease)
+	for _, c := range taken {
+		c.release()
+	}
+	if len(p.result.Messages) > 0 {
+		p.returnCandidates()
+		return true
+	}
+	return false
+}
+
+// add plans the claim of a candidate.
+func (p *popPlan) add(rec *state.Record, c *candidate, lease queend.ID) {
+	if c.skipTrimmed {
+		p.cursorMoved = true
+		cur := c.copyCursor()
+		cur.Committed = c.partition.End - 1
+		rec.Add(&state.CursorSet{Partition: c.partition.ID, Cursor: cur})
+		return
+	}
+	cur := p.claimedCursor(rec.Timestamp, c, lease)
+	rec.Add(&state.CursorSet{Partition: c.partition.ID, Cursor: cur})
+	rec.Totals.PopMessages += uint64(len(c.msgs))
+	var traffic traffic.Traffic
+	countDelivered(&traffic, rec.Timestamp, c.msgs, p.req.AutoAck)
+	if !slices.ContainsFunc(p.result.giveBack, func(x claimed) bool { return x.partition.Queue == c.partition.Queue }) {
+		traffic.PopRequests = 1
+	}
+	p.svc.traffic.Record(c.partition.Queue, rec.Timestamp, &traffic)
+	attempt := 1
+	if !p.req.AutoAck {
+		attempt = int(cur.Inflight.Attempts)
+	}
+	from := &DeliveredFrom{Queue: c.partition.Queue.Name, Partition: c.partition.Name, PartitionUUID: c.partition.UUID, Attempt: attempt}
+	p.result.Messages = slices.Grow(p.result.Messages, len(c.msgs))
+	for i := range c.msgs {
+		p.result.Messages = append(p.result.Messages, Delivered{&c.msgs[i], from})
+	}
+	delete(delivery.Of(c.group).Hints, c.partition.ID)
+	delete(delivery.Of(c.group).Damaged, c.partition.ID)
+	p.result.Claimed++
+	p.result.giveBack = append(p.result.giveBack, claimed{c.partition, c.group, c.pos.Cursor, len(c.msgs)})
+	if p.waiter != nil && p.waiter.WokenFor == c.partition && p.waiter.WokenGroup == c.group {
+		p.waiter.WokenFor, p.waiter.WokenGroup = nil, nil
+	}
+}
+
+// copyCursor returns a deep copy of the candidate's stored or implied cursor.
+func (c *candidate) copyCursor() state.Cursor {
+	cur := state.Cursor{Group: c.group.ID, Committed: c.pos.Committed}
+	if c.pos.Cursor != nil {
+		cur = *c.pos.Cursor
+		if cur.Inflight != nil {
+			inflight := *cur.Inflight
+			cur.Inflight = &inflight
+		}
+	}
+	return cur
+}
+
+// claimedCursor returns the cursor after the claim (R2, R7, R10).
+func (p *popPlan) claimedCursor(now int64, c *candidate, lease queend.ID) state.Cursor {
+	cur := c.copyCursor()
+	cur.LastDelivery = now
+	last := c.msgs[len(c.msgs)-1].Offset
+	if p.req.AutoAck {
+		cur.Committed = last
+		if cur.Inflight != nil {
+			cur.Inflight = &state.Inflight{Retry: cur.Inflight.Retry}
+			if cur.Inflight.Retry == 0 {
+				cur.Inflight = nil
+			}
+		}
+		return cur
+	}
+	if cur.Inflight == nil {
+		cur.Inflight = &state.Inflight{}
+	}
+	inflight := cur.Inflight
+	p.countAttempt(inflight, c, last)
+	inflight.Lease, inflight.LeaseUntil, inflight.Claimed = lease, now+p.leaseLength(c.partition.Queue), now
+	p.leaseEnd = min(cmp.Or(p.leaseEnd, state.Never), inflight.LeaseUntil)
+	inflight.BatchEnd, inflight.Worker = last, p.req.Caller.Worker
+	inflight.Conflated = c.group.Conflation
+	inflight.NotBefore = 0
+	return cur
+}
+
+// countAttempt raises the delivery attempt if the claim begins within the previous batch (R10).
+// Under a delivery limit it also counts the delivery of the first message, which an ack takes back (A3).
+func (p *popPlan) countAttempt(inflight *state.Inflight, c *candidate, last queend.Offset) {
+	again := inflight.Attempts > 0 && c.from >= inflight.AttemptStart && c.from <= inflight.AttemptEnd
+	if c.partition.Queue.Options.MaxDeliveries > 0 {
+		if again {
+			inflight.Isolate = max(inflight.Isolate, inflight.AttemptEnd)
+		}
+		if inflight.Isolate < c.from {
+			inflight.Isolate = 0
+		}
+		if inflight.HeadOffset == c.from {
+			inflight.HeadAttempts++
+		} else {
+			inflight.HeadOffset, inflight.HeadAttempts = c.from, 1
+		}
+	}
+	// A conflated claim delivers only the newest message, but it begins at the cursor.
+	if again || c.group.Conflation && c.pos.Redelivers() {
+		inflight.Attempts++
+	} else {
+		inflight.Attempts = 1
+	}
+	inflight.AttemptStart, inflight.AttemptEnd = c.from, last
+}
+
+// leaseLength is how long the lease of a claim lasts (R5), in microseconds.
+func (p *popPlan) leaseLength(q *state.Queue) int64 {
+	seconds := p.req.LeaseSeconds
+	if seconds <= 0 && !p.req.Discovery {
+		seconds = q.Options.LeaseTime
+	}
+	if seconds <= 0 {
+		seconds = state.ImplicitLeaseSeconds
+	}
+	return min(seconds, maxLeaseSeconds) * state.Second
+}
+
+// maxLeaseSeconds is a hundred years, which keeps timestamps from overflowing.
+const maxLeaseSeconds = 100 * 365 * 24 * 3600
+
+// conclude commits the record and completes the result.
+func (p *popPlan) conclude(rec *state.Record, lease queend.ID) {
+	if len(p.result.Messages) > 0 {
+		rec.Totals.PopRequests++
+		if !p.req.AutoAck {
+			p.result.LeaseID = lease
+		}
+		if p.label != nil {
+			g := p.result.giveBack[0].group
+			p.result.Conflation = g.Conflation
+			p.result.Conflict = p.req.Conflation && !g.Conflation
+		}
+	}
+	p.lsn = p.svc.Commit(rec)
+	if !p.result.LeaseID.IsZero() {
+		p.svc.delivery.NoteHolder(lease, p.result.giveBack[0].group, p.worker)
+	}
+}
+
+// decrypt decrypts the result's payloads, outside the lock (R101).
+func (p *popPlan) decrypt() {
+	for i := range p.result.Messages {
+		p.svc.Keys.DecryptMessage(p.result.Messages[i].Message)
+	}
+}
+
+// deliveryLimit is the error of a dead letter that was never acked (A3).
+const deliveryLimit = "delivery limit reached"
+
+// deadLetterHead moves an unleased cursor past head, which has reached the delivery limit (A3).
+// The message is filed, or dropped if the queue keeps no dead letters. ready is false if it must
+// be loaded first.
+func (svc *Service) deadLetterHead(rec *state.Record, messages *store.MessageLoader, p *state.Partition, g *state.Group, cur *state.Cursor, head queend.Offset) (ready bool) {
+	next := cur.Clone()
+	next.Committed = head
+	next.Inflight.Release()
+	next.Inflight.Retry, next.Inflight.NotBefore = 0, 0
+	next.Inflight.ResetAttempts()
+	if state.FilesDeadLetters(&p.Queue.Options) {
+		m, found, ready := messages.Get(p, head)
+		if !ready {
+			return false
+		}
+		if found {
+			svc.deadLetters.File(rec, g, p, &deadletter.Entry{Message: m, Failure: deadletter.Failure{
+				At: head, Text: deliveryLimit, LastError: cur.LastError(head),
+				Retries: cur.Inflight.Retry, Attempts: cur.Inflight.HeadAttempts,
+			}})
+		}
+	}
+	next.Normalize()
+	rec.Add(&state.CursorSet{Partition: p.ID, Cursor: *next})
+	return true
+}
+
+func countDelivered(t *traffic.Traffic, now int64, msgs []segment.Message, autoAck bool) {
+	t.PopMessages += int64(len(msgs))
+	if autoAck {
+		t.AutoAcked += int64(len(msgs))
+	}
+	for i := range msgs {
+		lag := max(now-msgs[i].Time, 0)
+		t.LagCount++
+		t.LagTotal += lag
+		t.LagMax = max(t.LagMax, lag)
+	}
+}
+
+// bookmarkBytes bounds the decoded segment data that pops keep for the next pop of the
+// same group and partition.
+const bookmarkBytes = 32 << 20

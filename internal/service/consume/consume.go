@@ -1,0 +1,151 @@
+// Package consume implements pops, acks, leases and transactions.
+//
+// A pop (popPlan) takes candidate partitions from the ready queues, reads their messages and
+// claims them under a lease. An ack (ackPlan) resolves transaction ids to offsets, and settling
+// computes the new cursor. Both log whole cursors. If either needs the disk, it releases the state
+// lock, reads, and plans again.
+package consume
+
+import (
+	"queend"
+	"queend/dedup"
+	"queend/internal/core/delivery"
+	"queend/internal/core/engine"
+	"queend/internal/core/state"
+	"queend/internal/core/store"
+	"queend/internal/core/traffic"
+	"queend/internal/service/deadletter"
+	"queend/internal/service/produce"
+	"queend/segment"
+)
+
+// Service carries out pops, acks, leases and transactions. It is safe for concurrent use.
+type Service struct {
+	*engine.Engine
+	store       *store.Store
+	traffic     *traffic.Recorder
+	delivery    *delivery.Dispatcher
+	producer    *produce.Service
+	deadLetters *deadletter.Service
+
+	Batches   *dedup.Cache[cursorKey, *batchIDs]         // the ids of leased batches, for their acks
+	bookmarks *dedup.Cache[cursorKey, *segment.Bookmark] // where the last pop stopped reading a segment
+
+	errorForm func(string, *state.Options) string // storedError, bound once so that an ack allocates nothing for it
+}
+
+func New(e *engine.Engine, st *store.Store, tr *traffic.Recorder, dl *delivery.Dispatcher, producer *produce.Service, deadLetters *deadletter.Service) *Service {
+	svc := &Service{
+		Engine: e, store: st, traffic: tr, delivery: dl, producer: producer, deadLetters: deadLetters,
+		Batches:   dedup.NewCache[cursorKey, *batchIDs](batchIDBytes),
+		bookmarks: dedup.NewCache[cursorKey, *segment.Bookmark](bookmarkBytes),
+	}
+	svc.errorForm = svc.storedError
+	return svc
+}
+
+// PopRequest asks for messages by discovery, from one partition (Pinned), or from a queue.
+type PopRequest struct {
+	Tenant       queend.ID
+	Discovery    bool
+	Namespace    string       // discovery only
+	Task         string       // discovery only
+	Scope        queend.Scope // discovery only
+	Queue        string
+	Pinned       bool
+	Partition    string // pinned only
+	Group        string // "" is QueueMode
+	Batch        int    // 0: not sent
+	Partitions   int    // 0: not sent
+	Wait         bool
+	TimeoutMS    int64 // with Wait; 0: DEFAULT_TIMEOUT
+	AutoAck      bool
+	LeaseSeconds int64  // 0: the queue's lease time
+	Mode         string // subscriptionMode as sent
+	From         string // subscriptionFrom as sent
+	Conflation   bool
+	Autopilot    bool
+	Caller       delivery.Caller
+	// Watch is called before the pop first parks: gone is closed when the client hangs up, and
+	// stop ends the watch. StillThere is checked before a woken pop claims. Either may be nil.
+	Watch      func() (gone <-chan struct{}, stop func())
+	StillThere func() bool
+}
+
+// EmptyReason says why a pop has no messages (A8).
+type EmptyReason string
+
+// The values of EmptyReason.
+const (
+	EmptyNothing EmptyReason = "empty"
+	EmptyTimeout EmptyReason = "timeout"
+	EmptyPaused  EmptyReason = "paused"
+)
+
+// Delivered is one message of a pop. Its slices must not be changed.
+type Delivered struct {
+	*segment.Message
+	*DeliveredFrom
+}
+
+// DeliveredFrom is shared by the messages that a pop claimed from one partition.
+type DeliveredFrom struct {
+	Queue         string
+	Partition     string
+	PartitionUUID queend.ID
+	Attempt       int
+}
+
+// AutopilotChoice holds the limits that autopilot chose (R78).
+type AutopilotChoice struct {
+	Partitions int
+	Batch      int
+	WaitMS     int64
+}
+
+// PopResult is the result of a pop.
+type PopResult struct {
+	LeaseID    queend.ID // zero with autoAck or when empty
+	Group      string
+	Messages   []Delivered
+	Claimed    int // partitions
+	Empty      EmptyReason
+	Conflation bool // conflation applies to this group
+	Conflict   bool // conflation was requested, but the group has it off
+	Autopilot  *AutopilotChoice
+	giveBack   []claimed
+}
+
+// Signal is the status that an ack item reports.
+type Signal uint8
+
+// The signals. If several name one offset, the last in this list wins (R22).
+const (
+	_ Signal = iota
+	Completed
+	Retry
+	Failed
+	DLQ
+)
+
+// AckItem settles one message.
+type AckItem struct {
+	TxnID     []byte
+	Partition string // public partition id as sent
+	Lease     string // as sent; "": no lease
+	Signal    Signal
+	Error     string
+	DelayMS   int64  // retry delay (A2); -1: not sent
+	Refused   string // if set, the item is ignored and gets this error
+}
+
+// AckResult is the result of one ack item (S4).
+type AckResult struct {
+	Success       bool
+	Error         string
+	LeaseReleased bool
+	DLQ           bool
+	Noop          bool
+	Dropped       bool
+	Conflated     int64
+}

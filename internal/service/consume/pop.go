@@ -1,0 +1,430 @@
+package consume
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"queend"
+	"queend/internal/core/delivery"
+	"queend/internal/core/engine"
+	"queend/internal/core/state"
+	"queend/internal/core/store"
+	"queend/internal/core/traffic"
+)
+
+// MaxPopPartitions bounds the partitions that one pop may claim (S4).
+const MaxPopPartitions = 64
+
+const defaultPopBatch = 200
+
+// MaxPopBatch caps a pop's batch. Only the message count bounds the metadata of the response, and
+// the size of the ack that follows.
+const MaxPopBatch = 100_000
+
+// popPlan is one pop in progress. Each attempt runs under the state lock, and ends with a result,
+// a disk read or parking. Every exit must call finish.
+type popPlan struct {
+	svc    *Service
+	ctx    context.Context
+	req    *PopRequest
+	lookup *store.IDLookup
+	heads  *store.MessageLoader // messages at their delivery limit (A3)
+
+	hangup  <-chan struct{} // closed when the client hangs up; nil until watched
+	unwatch func()
+	onWake  func() // set only for a Poll
+
+	worker      *delivery.Worker
+	waiter      *delivery.Waiter
+	deadline    int64 // the deadline, in microseconds
+	startedAt   int64 // for minPopWaitTime
+	slept       bool  // was parked on an empty queue, so skips the fill wait (R52)
+	filling     bool  // has begun to wait for a full batch
+	fillEnd     int64 // when that wait ends
+	group       *state.Group
+	pinned      *state.Partition
+	label       *state.Label
+	limits      popLimits
+	picked      []*candidate
+	spare       *candidate   // an unused candidate, for reuse
+	unswept     *state.Group // its ready queue is still being filled
+	reading     bool         // candidates wait for the disk
+	rounds      int          // see maxRounds
+	failed      error        // a rejection, or the result of damageError
+	cursorMoved bool         // a cursor moved without a delivery: try again
+	examined    int          // see MaxExamined
+	leaseEnd    int64        // the earliest end of the lease on a claimed partition, or 0
+	lsn         queend.LSN
+	result      PopResult
+}
+
+type popLimits struct {
+	batch      int
+	partitions int
+}
+
+// step is the result of one attempt.
+type step uint8
+
+const (
+	_        step = iota
+	stepDone      // the result is final
+	stepRead      // release the lock and call read
+	stepPark      // wait for a wake-up
+)
+
+// Pop claims messages for a group, waiting for them if req.Wait is set. The claim is durable when
+// it returns. An error is a *Refusal or a failure of the log.
+func (svc *Service) Pop(ctx context.Context, req PopRequest) (*PopResult, error) {
+	p, err := svc.newPopPlan(ctx, &req)
+	if err != nil {
+		return nil, err
+	}
+	defer p.lookup.Release()
+	if err := p.run(); err != nil {
+		return nil, err
+	}
+	p.cacheBatchIDs()
+	if err := p.await(); err != nil {
+		svc.GiveBack(context.WithoutCancel(ctx), &p.result)
+		return nil, err
+	}
+	p.decrypt()
+	svc.countPop(p)
+	return &p.result, nil
+}
+
+// await waits until the result of the pop may be sent.
+func (p *popPlan) await() error {
+	err := p.svc.Await(p.ctx, p.lsn)
+	switch {
+	case err == engine.ErrRetired && len(p.result.Messages) == 0:
+		return engine.ErrNotLeader // so that the pop moves to the next leader
+	case err == nil && p.svc.Outlasted(p.leaseEnd):
+		return engine.ErrLeaseOutlasted
+	}
+	return err
+}
+
+// newPopPlan fills in the request's defaults and validates it.
+func (svc *Service) newPopPlan(ctx context.Context, req *PopRequest) (*popPlan, error) {
+	req.Group = state.OrQueueMode(req.Group)
+	if req.Pinned && req.Partition == "" {
+		req.Partition = state.DefaultPartition
+	}
+	if err := checkPop(req); err != nil {
+		return nil, err
+	}
+	return &popPlan{svc: svc, ctx: ctx, req: req, lookup: svc.store.NewLookup(), heads: svc.store.NewLoader(), unwatch: func() {}}, nil
+}
+
+func checkPop(r *PopRequest) error {
+	if r.Discovery && r.Namespace == "" && r.Task == "" {
+		return engine.Refuse(engine.CodeBadRequest, "namespace or task is required")
+	}
+	if r.Conflation && r.Group == state.QueueMode {
+		return engine.Refuse(engine.CodeBadRequest, "conflation requires a consumerGroup")
+	}
+	if r.Conflation && r.AutoAck {
+		return engine.Refuse(engine.CodeBadRequest, "conflation cannot be combined with autoAck (commitOnDelivery)")
+	}
+	if err := checkWorker(r.Caller.Worker); err != nil {
+		return err
+	}
+	if r.Discovery {
+		return engine.CheckNames("", "", r.Group)
+	}
+	return engine.CheckNames(r.Queue, r.Partition, r.Group)
+}
+
+// run repeats attempts until the pop has its result.
+func (p *popPlan) run() error {
+	defer p.svc.Locked(p.finish)
+	defer func() { p.unwatch() }()
+	p.svc.Locked(p.start)
+	var s step
+	err := p.svc.Plan(func() bool {
+		s = p.attempt()
+		return s == stepDone
+	}, func() error {
+		if s == stepRead {
+			return p.read()
+		}
+		return p.wait()
+	})
+	if err == errClientGone {
+		return nil
+	}
+	return cmp.Or(err, p.failed)
+}
+
+var errClientGone = errors.New("the client is gone")
+
+// wait blocks until the parked pop is woken.
+func (p *popPlan) wait() error {
+	p.watch()
+	select {
+	case <-p.waiter.Signal:
+		return nil
+	case <-p.hangup:
+	case <-p.ctx.Done():
+	}
+	return errClientGone
+}
+
+func (p *popPlan) watch() {
+	if p.req.Watch != nil && p.hangup == nil {
+		p.hangup, p.unwatch = p.req.Watch()
+	}
+}
+
+// start sets the pop's deadline and waiter.
+func (p *popPlan) start() {
+	now := p.svc.Now()
+	p.startedAt = now
+	p.result.Group = p.req.Group
+	p.deadline = now
+	if !p.req.Wait {
+		return
+	}
+	timeout := p.req.TimeoutMS
+	if timeout <= 0 {
+		timeout = p.svc.Config.DefaultTimeoutMS
+	}
+	timeout = min(timeout, state.MaxPopTimeoutMS)
+	if timeout > 2*p.svc.Config.ReplyMarginMS {
+		timeout -= p.svc.Config.ReplyMarginMS
+	}
+	p.deadline = now + timeout*state.Millisecond
+	if p.onWake != nil {
+		p.waiter = p.svc.delivery.AddWaiter(p.deadline)
+		p.waiter.OnWake = p.onWake
+		return
+	}
+	p.waiter = p.svc.delivery.NewWaiter(p.deadline)
+}
+
+// finish returns the candidates and removes the waiter, which passes on an unused wake-up.
+func (p *popPlan) finish() {
+	p.returnCandidates()
+	if p.filling {
+		p.svc.traffic.Meters.FillMicros.Add(uint64(min(p.svc.Now(), p.fillEnd) - p.startedAt))
+	}
+	if p.waiter != nil {
+		p.svc.delivery.RemoveWaiter(p.waiter)
+	}
+}
+
+// attempt claims messages, or says what the pop must wait for. The caller holds the lock.
+func (p *popPlan) attempt() step {
+	svc := p.svc
+	svc.CatchUp()
+	p.examined = 0
+	p.lsn = svc.Log.Last()
+	if svc.State.PopMaintenance {
+		return p.paused()
+	}
+	if p.failed = p.resolve(); p.failed != nil {
+		return stepDone
+	}
+	p.notePoll()
+	p.lsn = svc.Log.Last()
+	if p.clientGone() {
+		p.result.Empty = EmptyNothing
+		return stepDone
+	}
+	if !p.reading {
+		p.limits = p.resolveLimits()
+		if p.fillWaits() {
+			return p.park()
+		}
+	}
+	switch p.take() {
+	case outcomeReady:
+		return stepDone
+	case outcomeLoad:
+		return stepRead
+	}
+	if p.unswept = p.unsweptGroup(); p.unswept != nil || p.examined >= MaxExamined {
+		return stepRead
+	}
+	if p.req.Wait && !p.waiter.Expired && !svc.delivery.Closing && svc.Now() < p.deadline {
+		p.slept = true
+		return p.park()
+	}
+	if p.failed = p.damageError(); p.failed != nil {
+		return stepDone
+	}
+	p.noteEmpty()
+	p.result.Empty = EmptyNothing
+	if p.req.Wait {
+		p.result.Empty = EmptyTimeout
+	}
+	return stepDone
+}
+
+// PausedHold is how long pop maintenance holds a long poll. The SDKs pop again at once after an
+// empty response, and would spin without it.
+const PausedHold = state.Second
+
+// paused is attempt during pop maintenance (R121). A held pop is in no wait list: its timer or the
+// end of maintenance wakes it.
+func (p *popPlan) paused() step {
+	svc := p.svc
+	if end := min(p.startedAt+PausedHold, p.deadline); p.req.Wait && !p.waiter.Expired && !svc.delivery.Closing && svc.Now() < end {
+		p.returnCandidates()
+		p.reading, p.slept = false, true
+		if p.waiter.Parked != nil {
+			p.waiter.Parked.Remove(p.waiter)
+		}
+		svc.delivery.PassWake(p.waiter)
+		svc.delivery.WakeAt(p.waiter, end)
+		return stepPark
+	}
+	p.result.Empty = EmptyPaused
+	p.result.Conflation = p.req.Conflation
+	return stepDone
+}
+
+// take collects and claims until it has messages, needs the disk, or has found the ready queues
+// empty in the current hold of the lock.
+func (p *popPlan) take() outcome {
+	for {
+		fresh := !p.reading
+		if fresh {
+			p.collect()
+		}
+		p.reading = false
+		if !fresh {
+			p.requestMoreReads()
+		}
+		if !p.needsDisk() && p.claim() {
+			return outcomeReady
+		}
+		if p.needsDisk() {
+			p.reading = true
+			return outcomeLoad
+		}
+		p.returnCandidates()
+		if fresh && !p.cursorMoved {
+			return outcomeNone
+		}
+		p.cursorMoved = false
+	}
+}
+
+// clientGone reports whether the client has stopped waiting (R11).
+func (p *popPlan) clientGone() bool {
+	select {
+	case <-p.hangup:
+		return true
+	case <-p.ctx.Done():
+		return true
+	default:
+	}
+	return p.slept && p.req.StillThere != nil && !p.req.StillThere()
+}
+
+// resolve finds or registers the pop's group or label, and finds its pinned partition. Any of them
+// may have been deleted while the pop was parked.
+func (p *popPlan) resolve() (err error) {
+	svc := p.svc
+	if p.req.Discovery {
+		p.label, err = svc.registerLabel(p.req)
+		return err
+	}
+	if p.group == nil || svc.State.Groups[p.group.ID] != p.group {
+		if p.group, err = svc.register(p.req); err != nil {
+			return err
+		}
+	}
+	p.pinned = nil
+	if p.req.Pinned {
+		p.pinned = svc.State.Partition(p.group.Queue, p.req.Partition)
+	}
+	p.result.Conflation = p.group.Conflation
+	p.result.Conflict = p.req.Conflation && !p.group.Conflation
+	return nil
+}
+
+// park adds the pop to its wait list. It runs in the same hold of the lock as the search, so no
+// wake-up is lost.
+func (p *popPlan) park() step {
+	p.svc.delivery.PassWake(p.waiter)
+	p.svc.delivery.ArmWaiter(p.waiter)
+	switch {
+	case p.waiter.Parked != nil:
+	case p.label != nil:
+		delivery.OfLabel(p.label).Waiters.Add(p.waiter)
+	case p.req.Pinned:
+		delivery.PinnedWaiters(p.group, p.req.Partition).Add(p.waiter)
+	default:
+		delivery.Of(p.group).Waiters.Add(p.waiter)
+	}
+	return stepPark
+}
+
+// resolveLimits chooses the batch size and the number of partitions (S4, R71, R78).
+func (p *popPlan) resolveLimits() popLimits {
+	limits := popLimits{batch: defaultPopBatch, partitions: 1}
+	if p.req.Batch != 0 {
+		limits.batch = min(max(p.req.Batch, 1), MaxPopBatch)
+	}
+	if p.req.Partitions != 0 {
+		limits.partitions = min(max(p.req.Partitions, 1), MaxPopPartitions)
+	} else if p.group != nil && p.group.Conflation {
+		limits.partitions = min(limits.batch, MaxPopPartitions)
+	}
+	if p.req.Pinned {
+		limits.partitions = 1
+		return limits
+	}
+	if p.req.Autopilot && p.group != nil && !p.group.Conflation && p.svc.Config.Autopilot == "on" {
+		p.autopilot(&limits)
+	}
+	return limits
+}
+
+// unsweptGroup returns a group of the pop whose ready queue may still be incomplete, or
+// nil. A pop may report that there is nothing only after the sweeps of its groups have ended.
+func (p *popPlan) unsweptGroup() *state.Group {
+	if !p.svc.AnySweep() || p.req.Pinned {
+		return nil
+	}
+	for _, g := range p.groups() {
+		if p.svc.IsSweeping(g) {
+			return g
+		}
+	}
+	return nil
+}
+
+// groups returns the groups that the pop claims for: one, or all of its label.
+func (p *popPlan) groups() []*state.Group {
+	if p.label != nil {
+		return delivery.OfLabel(p.label).Groups
+	}
+	return []*state.Group{p.group}
+}
+
+func (p *popPlan) noteEmpty() {
+	if p.group != nil {
+		p.svc.traffic.Record(p.group.Queue, p.svc.Now(), &traffic.Traffic{PopEmpty: 1})
+	}
+}
+
+func (svc *Service) countPop(p *popPlan) {
+	m := &svc.traffic.Meters
+	m.PopRequests.Add(1)
+	if n := len(p.result.Messages); n > 0 {
+		m.PopMessages.Add(uint64(n))
+	} else {
+		m.PopEmpty.Add(1)
+	}
+	if p.req.Pinned {
+		m.PopTargeted.Add(1)
+	} else {
+		m.PopWildcard.Add(1)
+	}
+}

@@ -1,0 +1,162 @@
+package consume
+
+import (
+	"cmp"
+	"fmt"
+
+	"queend"
+	"queend/internal/core/engine"
+	"queend/internal/core/state"
+)
+
+// positionPlan adds the positions of a transaction to its record, after the acks and pushes. It needs
+// no disk, because a position does not depend on the cursor that it replaces.
+type positionPlan struct {
+	svc    *Service
+	tenant queend.ID
+	rec    *state.Record
+
+	// What the record creates, and the state therefore does not have yet. See readRecord.
+	recordRead bool
+	queues     map[string]queend.QueueID
+	partitions map[nameInQueue]queend.PartitionID
+	groups     map[nameInQueue]queend.GroupID
+
+	activated map[queend.GroupID]bool
+	metadata  map[cursorKey]string // as planned so far
+}
+
+// nameInQueue identifies a partition or a group.
+type nameInQueue struct {
+	queue queend.QueueID
+	name  string
+}
+
+func (svc *Service) newPositionPlan(tenant queend.ID, rec *state.Record) *positionPlan {
+	return &positionPlan{
+		svc: svc, tenant: tenant, rec: rec,
+		queues: map[string]queend.QueueID{}, partitions: map[nameInQueue]queend.PartitionID{}, groups: map[nameInQueue]queend.GroupID{},
+		activated: map[queend.GroupID]bool{}, metadata: map[cursorKey]string{},
+	}
+}
+
+// add plans one position (X12 to X15), or returns why it cannot.
+func (x *positionPlan) add(pos *Position) *engine.Rollback {
+	if invalid := pos.check(); invalid != nil {
+		return invalid
+	}
+	queue := x.queue(pos.Queue)
+	if queue == 0 {
+		return &engine.Rollback{Reason: reasonQueueNotFound, Text: fmt.Sprintf("queue %q does not exist", pos.Queue)}
+	}
+	partition, group := nameInQueue{queue, cmp.Or(pos.Partition, state.DefaultPartition)}, nameInQueue{queue, pos.Group}
+	at := cursorKey{x.partition(partition), x.group(group)}
+	if pos.Forget {
+		x.forget(at)
+		return nil
+	}
+	if at.group == 0 {
+		sub, err := x.svc.subscribe(&PopRequest{Group: pos.Group, Mode: pos.Mode}, x.rec.Timestamp)
+		if err != nil {
+			return &engine.Rollback{Reason: reasonBadRequest, Text: err.Error()}
+		}
+		ev := x.svc.NewGroup(x.rec, queue, pos.Group, sub, false)
+		x.rec.Add(ev)
+		at.group, x.groups[group] = ev.ID, ev.ID
+	}
+	if at.partition == 0 {
+		now := x.rec.Timestamp
+		ev := &state.PartitionNew{ID: x.svc.State.ReservePartition(x.rec), Queue: queue, UUID: x.svc.MintID(now), Name: partition.name, Created: now}
+		x.rec.Add(ev)
+		at.partition, x.partitions[partition] = ev.ID, ev.ID
+	}
+	x.set(at, pos)
+	return nil
+}
+
+// set replaces a cursor as a seek does, which ends its lease and its retries (X14).
+func (x *positionPlan) set(at cursorKey, pos *Position) {
+	if g := x.svc.State.Groups[at.group]; g != nil && !g.Popped && !x.activated[g.ID] {
+		x.rec.Add(g.Activation())
+		x.activated[g.ID] = true
+	}
+	cur := state.Cursor{Group: at.group, Committed: pos.Offset - 1}
+	metadata, planned := x.metadata[at]
+	if p := x.svc.State.Partitions.Get(at.partition); p != nil {
+		if old := p.Cursors.Find(at.group); old != nil {
+			cur.LastDelivery = old.LastDelivery
+		}
+		if !planned {
+			metadata = p.Metadata(at.group)
+		}
+	}
+	x.rec.Add(&state.CursorSet{Partition: at.partition, Cursor: cur})
+	if metadata != pos.Metadata {
+		x.rec.Add(&state.MetadataSet{Partition: at.partition, Group: at.group, Text: pos.Metadata})
+		x.metadata[at] = pos.Metadata
+	}
+}
+
+// forget does not check that there is a cursor, because an ack or a push in the record may create one.
+func (x *positionPlan) forget(at cursorKey) {
+	if at.partition != 0 && at.group != 0 {
+		x.rec.Add(&state.CursorGone{Partition: at.partition, Group: at.group})
+		x.metadata[at] = ""
+	}
+}
+
+// queue, partition and group return a number from the state or the record, or 0.
+
+func (x *positionPlan) queue(name string) queend.QueueID {
+	if q := x.svc.State.Queue(x.tenant, name); q != nil {
+		return q.ID
+	}
+	x.readRecord()
+	return x.queues[name]
+}
+
+func (x *positionPlan) partition(key nameInQueue) queend.PartitionID {
+	if q := x.svc.State.Queues[key.queue]; q != nil {
+		if p := x.svc.State.Partition(q, key.name); p != nil {
+			return p.ID
+		}
+	}
+	x.readRecord()
+	return x.partitions[key]
+}
+
+func (x *positionPlan) group(key nameInQueue) queend.GroupID {
+	if q := x.svc.State.Queues[key.queue]; q != nil && q.Groups[key.name] != nil {
+		return q.Groups[key.name].ID
+	}
+	x.readRecord()
+	return x.groups[key]
+}
+
+// readRecord finds the queues and partitions that the transaction's pushes create, and the groups that
+// labels register on those queues. It decodes the record at most once, and only if that creates any.
+func (x *positionPlan) readRecord() {
+	if x.recordRead {
+		return
+	}
+	if x.recordRead = true; x.rec.Queues+x.rec.Partitions == 0 {
+		return
+	}
+	_, err := state.DecodeRecord(x.rec.Encoder.Buf, func(ev state.Event) {
+		switch ev := ev.(type) {
+		case *state.QueueSet:
+			if ev.Tenant == x.tenant {
+				x.queues[ev.Name] = ev.ID
+			}
+		case *state.PartitionNew:
+			if !ev.Internal {
+				x.partitions[nameInQueue{ev.Queue, ev.Name}] = ev.ID
+			}
+		case *state.GroupSet:
+			x.groups[nameInQueue{ev.Queue, ev.Name}] = ev.ID
+		}
+	})
+	if err != nil {
+		panic("broker: own record does not decode: " + err.Error())
+	}
+}

@@ -1,0 +1,86 @@
+package consume
+
+import (
+	"queend/internal/core/delivery"
+	"queend/internal/core/engine"
+	"queend/internal/core/state"
+)
+
+// register finds or creates the queue and group of a pop (R40, R43). An invalid subscription is
+// rejected only if it would decide where a new group starts.
+func (svc *Service) register(r *PopRequest) (*state.Group, error) {
+	q := svc.State.Queue(r.Tenant, r.Queue)
+	if q != nil {
+		if g := q.Groups[r.Group]; g != nil && g.Popped {
+			return g, nil
+		}
+	}
+	rec := svc.Begin()
+	if q == nil {
+		if _, err := svc.subscribe(r, rec.Timestamp); err != nil {
+			return nil, err // before the queue is created
+		}
+		ev := svc.AddQueue(rec, r.Tenant, r.Queue)
+		rec.Add(ev)
+		svc.AddLabelGroups(rec, ev)
+		svc.Commit(rec)
+		q = svc.State.Queue(r.Tenant, r.Queue)
+		rec = svc.Begin()
+	}
+	g := q.Groups[r.Group]
+	if g == nil {
+		sub, err := svc.subscribe(r, rec.Timestamp)
+		if err != nil {
+			return nil, err
+		}
+		rec.Add(svc.NewGroup(rec, q.ID, r.Group, sub, r.Conflation))
+	} else if !g.Popped {
+		rec.Add(g.Activation())
+	}
+	svc.Commit(rec)
+	return q.Groups[r.Group], nil
+}
+
+// registerLabel finds or creates the label of a discovery pop, and its group on every queue that
+// the label covers (R46).
+func (svc *Service) registerLabel(r *PopRequest) (*state.Label, error) {
+	key := engine.ScopedLabel(state.LabelKey{Tenant: r.Tenant, Namespace: r.Namespace, Task: r.Task, Group: r.Group}, r.Scope)
+	if label := svc.State.Labels[key]; label != nil {
+		if delivery.OfLabel(label).Stale {
+			svc.reregisterLabel(label)
+		}
+		return label, nil
+	}
+	rec := svc.Begin()
+	sub, err := svc.subscribe(r, rec.Timestamp)
+	if err != nil {
+		return nil, err
+	}
+	ev := &state.LabelSet{LabelKey: key, Mode: sub.Mode, Conflation: r.Conflation, Seed: sub.Seed}
+	rec.Add(ev)
+	svc.registerOnQueues(rec, &state.Label{LabelKey: key, Mode: ev.Mode, Conflation: ev.Conflation, Seed: ev.Seed})
+	svc.Commit(rec)
+	return svc.State.Labels[key], nil
+}
+
+// reregisterLabel restores a label's group on the queues where it was deleted.
+func (svc *Service) reregisterLabel(label *state.Label) {
+	delivery.OfLabel(label).Stale = false
+	rec := svc.Begin()
+	svc.registerOnQueues(rec, label)
+	svc.Commit(rec)
+}
+
+// registerOnQueues adds the events that register a label's group on every queue it covers.
+func (svc *Service) registerOnQueues(rec *state.Record, label *state.Label) {
+	for _, q := range svc.State.Queues {
+		if !engine.LabelCovers(label, q) {
+			continue
+		}
+		if g := q.Groups[label.Group]; g == nil {
+			rec.Add(svc.NewLabelGroup(rec, q.ID, label))
+		} else if !g.Popped {
+			rec.Add(g.Activation())
+		}
+	}
+}

@@ -1,0 +1,362 @@
+package consume
+
+import (
+	"cmp"
+	"slices"
+
+	"queend"
+	"queend/internal/core/state"
+	"queend/internal/service/deadletter"
+)
+
+// The errors of rejected ack items (S4).
+const (
+	errNoConsumer    = "consumer not found"
+	errBadLease      = "invalid or expired lease"
+	errPassed        = "already committed: the cursor moved past this message before this ack"
+	errUnresolvable  = "unresolvable: transaction not in the ack window (hash purged or never pushed); if leased, the message redelivers"
+	errRejected      = "dlq rejected"
+	errFlush         = "ack flush failed; lease will expire and redeliver"
+	errLeaseRequired = "lease required"
+	errDelayStatus   = "delayMs applies to failed and retry"
+	errDelayRange    = "delayMs must be between 0 and 86400000"
+)
+
+// retriesExhausted is a dead letter's error if the request gave none.
+const retriesExhausted = "Retries exhausted"
+
+// settleItem is one ack item whose message has been looked up.
+type settleItem struct {
+	at      queend.Offset // meaningless if refused is set
+	signal  Signal
+	text    string // the error as sent
+	delayMS int64  // -1: not sent
+	refused string // why the item is ignored, or ""
+}
+
+// settling computes the effect of ack items on one cursor. It reads only its own fields, and never
+// modifies the cursor that it was given.
+type settling struct {
+	cursor    *state.Cursor
+	opts      *state.Options
+	now       int64        // microseconds
+	ownsLease bool         // the call names the live lease
+	items     []settleItem // in request order
+	fallback  string       // first error text of the whole call (R30)
+	// retryDelay is the delay in milliseconds after a failure if the queue has no backoff.
+	retryDelay int64
+	// random is in [0, 1), and says how much of the queue's jitter is added to a delay.
+	random float64
+	// errorForm returns an error text as a cursor stores it. If it is nil, none is stored.
+	errorForm func(text string, opts *state.Options) string
+	// gone holds offsets that retention has removed (R31). The caller checks those in
+	// settlement.filed, and settles again if one is missing.
+	gone    map[queend.Offset]bool
+	scratch []verdict // reusable memory; may be nil
+}
+
+// settlement is the result of settling.
+type settlement struct {
+	cursor    *state.Cursor // the same pointer if nothing changed
+	filed     []deadletter.Failure
+	results   []AckResult         // one per item
+	retried   *deadletter.Failure // the message that failed and will be redelivered, or nil
+	exhausted int64               // messages that have failed after at least one retry, and get no more
+}
+
+// verdict merges the items that name one offset (R22).
+type verdict struct {
+	at     queend.Offset
+	signal Signal
+	text   string // preferably from an item with that signal
+	delay  int64  // longest delayMs of its failed and retry items, -1: none
+}
+
+// advance says how far the cursor moves, and what stopped it (R23, R26).
+type advance struct {
+	cursor    queend.Offset
+	highest   queend.Offset // highest completed offset, NoOffset when none
+	terminal  []*verdict    // filed or dropped, by offset
+	redeliver *verdict      // the first message to redeliver, or nil
+	rejected  *verdict      // could not be filed (R31), or nil
+}
+
+// settle moves the cursor, and decides retries and dead letters (R22-R31, R72).
+func (s *settling) settle() settlement {
+	verdicts := s.verdicts()
+	adv := s.advance(verdicts)
+	next, released, whole := s.next(&adv, verdicts)
+	out := settlement{cursor: next, results: s.results(&adv, released)}
+	for _, v := range adv.terminal {
+		if v.signal == Failed && s.retries(v.at) > 0 {
+			out.exhausted++
+		}
+		if s.files(v) {
+			out.filed = append(out.filed, s.failure(v))
+		}
+	}
+	if v := adv.redeliver; v != nil && v.signal == Failed {
+		out.retried = &deadletter.Failure{At: v.at, Text: cmp.Or(v.text, s.fallback)}
+	}
+	if whole && s.cursor.Inflight != nil && s.cursor.Inflight.Conflated {
+		s.markConflated(out.results)
+	}
+	return out
+}
+
+// verdicts merges the items above the cursor, sorted by offset.
+func (s *settling) verdicts() []verdict {
+	all := slices.Grow(s.scratch[:0], len(s.items))
+	for i := range s.items {
+		it := &s.items[i]
+		if it.refused != "" || it.at <= s.cursor.Committed {
+			continue
+		}
+		v := verdict{at: it.at, signal: it.signal, text: it.text, delay: -1}
+		if it.signal == Failed || it.signal == Retry {
+			v.delay = it.delayMS
+		}
+		all = append(all, v)
+	}
+	byOffset := func(a, b verdict) int { return cmp.Compare(a.at, b.at) }
+	if !slices.IsSortedFunc(all, byOffset) {
+		slices.SortStableFunc(all, byOffset)
+	}
+	s.scratch = all
+	merged := all[:0]
+	for i := range all {
+		if n := len(merged); n > 0 && merged[n-1].at == all[i].at {
+			merged[n-1].join(&all[i])
+		} else {
+			merged = append(merged, all[i])
+		}
+	}
+	return merged
+}
+
+func (v *verdict) join(other *verdict) {
+	if other.signal > v.signal {
+		v.signal = other.signal
+		v.text = cmp.Or(other.text, v.text)
+	} else {
+		v.text = cmp.Or(v.text, other.text)
+	}
+	v.delay = max(v.delay, other.delay)
+}
+
+// advance moves the cursor up to the first message that must be redelivered. It passes messages
+// that are filed or dropped, as long as every offset on the way is named or lies below a completed
+// one.
+func (s *settling) advance(verdicts []verdict) advance {
+	adv := advance{cursor: s.cursor.Committed, highest: queend.NoOffset}
+	for i := range verdicts {
+		if verdicts[i].signal == Completed {
+			adv.highest = verdicts[i].at
+		}
+	}
+	for i := range verdicts {
+		v := &verdicts[i]
+		if v.signal == Completed {
+			continue
+		}
+		reach := max(adv.cursor, min(adv.highest, v.at-1))
+		switch {
+		case len(adv.terminal) > 0 && reach < v.at-1:
+			adv.cursor = reach
+			return adv
+		case !s.isTerminal(v):
+			adv.cursor, adv.redeliver = reach, v
+			return adv
+		case s.files(v) && s.gone[v.at]:
+			adv.cursor, adv.rejected = reach, v
+			return adv
+		}
+		adv.cursor = v.at
+		adv.terminal = append(adv.terminal, v)
+	}
+	adv.cursor = max(adv.cursor, adv.highest)
+	return adv
+}
+
+// isTerminal reports whether the message is filed or dropped instead of retried (R26). It uses the
+// failure count from before the call.
+func (s *settling) isTerminal(v *verdict) bool {
+	return v.signal == DLQ || v.signal == Failed && s.retries(v.at) >= s.opts.RetryLimit
+}
+
+// files reports whether a terminal signal creates a dead letter.
+func (s *settling) files(v *verdict) bool {
+	return v.signal == DLQ || state.FilesDeadLetters(s.opts)
+}
+
+// retries returns how many earlier failures count against a message.
+func (s *settling) retries(at queend.Offset) int64 {
+	inflight := s.cursor.Inflight
+	if inflight == nil || s.opts.RetryPerMessage && inflight.RetryFor != at {
+		return 0
+	}
+	return inflight.Retry
+}
+
+func (s *settling) attempts() int64 {
+	if s.cursor.Inflight == nil {
+		return 1
+	}
+	return max(s.cursor.Inflight.Attempts, 1)
+}
+
+// failure describes the dead letter of a message (R30).
+func (s *settling) failure(v *verdict) deadletter.Failure {
+	f := deadletter.Failure{At: v.at, Text: v.text, Retries: s.retries(v.at), Attempts: s.attempts()}
+	if f.Text == "" {
+		f.Text, f.LastError = cmp.Or(s.fallback, retriesExhausted), s.cursor.LastError(v.at)
+	}
+	return f
+}
+
+// next returns the new cursor. released means that its lease ended, and whole that every message
+// of the leased or last delivered batch was completed.
+func (s *settling) next(adv *advance, verdicts []verdict) (cur *state.Cursor, released, whole bool) {
+	if len(verdicts) == 0 {
+		return s.cursor, false, false
+	}
+	cur = s.cursor.Clone()
+	inflight := cur.Inflight
+	end := inflight.SpanEnd()
+	held := !inflight.Lease.IsZero()
+	cur.Committed = adv.cursor
+	switch {
+	case adv.rejected != nil && adv.cursor == s.cursor.Committed:
+		return s.cursor, false, false
+	case adv.rejected != nil:
+		// The lease is left to expire (R31).
+		if len(adv.terminal) > 0 {
+			inflight.Retry = 0
+			inflight.ResetAttempts()
+		}
+	case len(adv.terminal) > 0 || adv.redeliver != nil:
+		s.interrupt(inflight, adv, verdicts)
+		if adv.cursor < end && s.opts.MaxDeliveries > 0 && !s.cursor.Inflight.IsConflated() {
+			inflight.Isolate = max(inflight.Isolate, end)
+		}
+		released = held
+	case adv.cursor >= end:
+		if s.ownsLease {
+			cur.Settled, cur.SettledFrom, cur.SettledTo = inflight.Lease, s.batchStart(), end
+		}
+		*inflight = state.Inflight{
+			Isolate: inflight.Isolate, HeadOffset: inflight.HeadOffset, HeadAttempts: inflight.HeadAttempts, Errors: inflight.Errors,
+		}
+		released, whole = held, true
+	case !s.ownsLease:
+		inflight.NotBefore = 0 // completing without a lease ends a retry delay (A2)
+	}
+	if s.opts.RetryPerMessage && inflight.RetryFor <= cur.Committed {
+		inflight.Retry = 0
+	}
+	cur.Normalize()
+	return cur, released, whole
+}
+
+// interrupt ends the lease after a signal other than Completed, and updates the failure count and
+// retry delay (R25, R26, A2).
+func (s *settling) interrupt(inflight *state.Inflight, adv *advance, verdicts []verdict) {
+	if !inflight.Lease.IsZero() { // otherwise an earlier request has ended this delivery
+		inflight.HeadAttempts = max(inflight.HeadAttempts-1, 0) // it does not count towards the delivery limit (A3)
+	}
+	inflight.Release()
+	inflight.NotBefore = 0
+	inflight.Errors = inflight.Errors.With(s.reported(adv.cursor, verdicts))
+	if len(adv.terminal) > 0 {
+		inflight.Retry = 0
+		inflight.ResetAttempts()
+	}
+	switch v := adv.redeliver; {
+	case v == nil:
+		return
+	case v.signal != Failed:
+	case s.opts.RetryPerMessage:
+		inflight.Retry, inflight.RetryFor = s.retries(v.at)+1, v.at
+	case len(adv.terminal) == 0:
+		inflight.Retry++
+	}
+	if delay := s.delay(adv, verdicts, inflight.Retry); delay > 0 {
+		inflight.NotBefore = s.now + delay*state.Millisecond
+	}
+}
+
+// delay returns the retry delay in milliseconds: the longest that a redelivered item asks for. If
+// the first such item failed and asks for none, the queue's backoff counts too. Jitter only ever adds
+// to it, because a worker may be passing on a Retry-After.
+func (s *settling) delay(adv *advance, verdicts []verdict, charges int64) int64 {
+	delay := int64(0)
+	if adv.redeliver.signal == Failed && adv.redeliver.delay < 0 {
+		delay = cmp.Or(redeliveryDelay(s.opts, charges), s.retryDelay)
+	}
+	for i := range verdicts {
+		if verdicts[i].at > adv.cursor {
+			delay = max(delay, verdicts[i].delay)
+		}
+	}
+	return delay + int64(float64(delay*s.opts.RedeliveryJitterPercent)/100*s.random)
+}
+
+// redeliveryDelay is the backoff in milliseconds after charges consecutive failures (A2).
+func redeliveryDelay(o *state.Options, charges int64) int64 {
+	d := o.RedeliveryDelayMS
+	for ; charges > 1 && d > 0 && d < o.RedeliveryDelayMaxMS; charges-- {
+		d = min(2*d, o.RedeliveryDelayMaxMS)
+	}
+	return d
+}
+
+// batchStart is the offset before the leased batch. Earlier acks may have moved the cursor into
+// the batch.
+func (s *settling) batchStart() queend.Offset {
+	inflight := s.cursor.Inflight
+	if inflight.Conflated || inflight.Attempts == 0 {
+		return s.cursor.Committed
+	}
+	return min(s.cursor.Committed, inflight.AttemptStart-1)
+}
+
+// results returns the result of each item (R27, R28, S20).
+func (s *settling) results(adv *advance, released bool) []AckResult {
+	var gone map[queend.Offset]bool // filed: true, dropped: false
+	for _, v := range adv.terminal {
+		if gone == nil {
+			gone = map[queend.Offset]bool{}
+		}
+		gone[v.at] = s.files(v)
+	}
+	out := make([]AckResult, len(s.items))
+	for i := range s.items {
+		it, r := &s.items[i], &out[i]
+		r.LeaseReleased = released
+		switch {
+		case it.refused != "":
+			r.Error = it.refused
+		case it.at <= s.cursor.Committed && it.signal == Completed:
+			r.Success, r.Noop = true, true
+		case it.at <= s.cursor.Committed:
+			r.Error = errPassed
+		case adv.rejected != nil && adv.rejected.at == it.at:
+			r.Error = errRejected
+		default:
+			filed, terminal := gone[it.at]
+			r.Success = true
+			r.DLQ, r.Dropped = terminal && filed, terminal && !filed
+		}
+	}
+	return out
+}
+
+// markConflated reports in each successful result how many messages conflation skipped (R72).
+func (s *settling) markConflated(results []AckResult) {
+	skipped := int64(s.cursor.Inflight.BatchEnd-s.cursor.Committed) - 1
+	for i := range results {
+		if results[i].Success && !results[i].Noop {
+			results[i].Conflated = skipped
+		}
+	}
+}

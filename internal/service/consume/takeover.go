@@ -1,0 +1,44 @@
+package consume
+
+import (
+	"cmp"
+	"slices"
+
+	"queend/internal/core/delivery"
+	"queend/internal/core/state"
+)
+
+// moveStep is how many cursors MoveLeases examines in one hold of the lock.
+const moveStep = 1024
+
+// MoveLeases makes every lease that ends after a time end later. A new leader calls it before it
+// serves requests, because its clock cannot tell how much of these leases is left (CL15).
+func (svc *Service) MoveLeases(after, microseconds int64) {
+	var all []delivery.GroupPartition
+	svc.Locked(func() {
+		seen := 0
+		for held := range svc.delivery.Leases() {
+			all = append(all, held...)
+			if seen++; seen%moveStep == 0 {
+				svc.Unlocked(func() {})
+			}
+		}
+	})
+	// In order, so that a simulation writes the same records in every run.
+	slices.SortFunc(all, func(a, b delivery.GroupPartition) int {
+		return cmp.Or(cmp.Compare(a.Partition.ID, b.Partition.ID), cmp.Compare(a.Group.ID, b.Group.ID))
+	})
+	for step := range slices.Chunk(slices.Compact(all), moveStep) {
+		svc.Locked(func() {
+			rec := svc.Begin()
+			for _, at := range step {
+				if cur := at.Partition.Cursors.Find(at.Group.ID); cur.Leased(after) {
+					next := cur.Clone()
+					next.Inflight.LeaseUntil += microseconds
+					rec.Add(&state.CursorSet{Partition: at.Partition.ID, Cursor: *next})
+				}
+			}
+			svc.Commit(rec)
+		})
+	}
+}

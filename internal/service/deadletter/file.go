@@ -1,0 +1,82 @@
+package deadletter
+
+import (
+	"queend"
+	"queend/internal/base/codec"
+	"queend/internal/core/state"
+	"queend/segment"
+)
+
+// Entry is a message that is about to become a dead letter.
+type Entry struct {
+	Failure
+	Message segment.Message
+}
+
+// nextDeadLetterSlot returns where a queue's next dead letter is stored. It creates the internal
+// partition on first use.
+func (svc *Service) nextDeadLetterSlot(rec *state.Record, q *state.Queue) *state.DeadLetterSlot {
+	if slot := rec.DeadLetterSlots[q.ID]; slot != nil {
+		return slot
+	}
+	slot := &state.DeadLetterSlot{}
+	if q.DeadLetterPartition != nil {
+		slot.Partition, slot.Next = q.DeadLetterPartition.ID, q.DeadLetterPartition.End
+	} else {
+		slot.Partition = svc.State.ReservePartition(rec)
+		rec.Add(&state.PartitionNew{
+			ID: slot.Partition, Queue: q.ID, UUID: svc.MintID(rec.Timestamp), Name: state.DeadLetterPartitionName,
+			Created: rec.Timestamp, Internal: true,
+		})
+	}
+	if rec.DeadLetterSlots == nil {
+		rec.DeadLetterSlots = map[queend.QueueID]*state.DeadLetterSlot{}
+	}
+	rec.DeadLetterSlots[q.ID] = slot
+	return slot
+}
+
+// File adds the events that make a message a dead letter of g (R30), and returns its id. The caller
+// moves the cursor in the same record.
+func (svc *Service) File(rec *state.Record, g *state.Group, p *state.Partition, f *Entry) queend.ID {
+	return svc.FileAs(rec, g.Name, p, f)
+}
+
+// FileAs is File for the name of a group, which need not be registered.
+func (svc *Service) FileAs(rec *state.Record, group string, p *state.Partition, f *Entry) queend.ID {
+	m := f.Message
+	m.ID = svc.MintID(rec.Timestamp)
+	svc.Add(rec, p, group, f.Message.Offset, &m, &Body{
+		id: f.Message.ID, Retries: f.Retries, Attempts: f.Attempts, Enqueued: f.Message.Time, Payload: f.Message.Payload,
+		Text: f.Text, LastError: svc.Keys.DecryptText(f.LastError),
+	})
+	rec.Totals.DeadLetters++
+	return m.ID
+}
+
+// Add adds the events of a dead letter of p. It replaces m's payload with the encoded body. A body
+// may have a last error only if format 5 is allowed.
+func (svc *Service) Add(rec *state.Record, p *state.Partition, group string, original queend.Offset, m *segment.Message, body *Body) {
+	slot := svc.nextDeadLetterSlot(rec, p.Queue)
+	if m.Encrypted || p.Queue.Options.EncryptionEnabled {
+		body.Text, body.LastError = svc.Keys.EncryptText(body.Text), svc.Keys.EncryptText(body.LastError)
+	}
+	if body.LastError != "" {
+		rec.Format = max(rec.Format, state.FormatSteady)
+	}
+	m.Payload = body.encode()
+	state.AppendPushed(&rec.Encoder, slot.Partition, slot.Next, 1)
+	codec.AppendMessage(&rec.Encoder, m)
+	rec.Add(&state.DeadLettered{ID: m.ID, Queue: p.Queue.ID, Group: group, Partition: p.ID, Offset: original, StoredAt: slot.Next})
+	slot.Next++
+}
+
+// Failure says which message failed and why.
+type Failure struct {
+	At       queend.Offset
+	Text     string // errorMessage (R30)
+	Retries  int64  // the failure count when it was filed
+	Attempts int64  // the delivery attempt of its batch
+	// LastError is the result of Cursor.LastError, unless Text is what a worker said about this message.
+	LastError string
+}

@@ -1,0 +1,242 @@
+package deadletter
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"queend"
+	"queend/internal/base/encryption"
+	"queend/internal/core/engine"
+	"queend/internal/core/state"
+	"queend/internal/core/store"
+	"queend/internal/service/produce"
+	"queend/segment"
+)
+
+// ReplayTarget says where a dead letter goes, and with what. A zero field means the original's.
+type ReplayTarget struct {
+	Queue     *string
+	Partition *string
+	Payload   string // JSON
+	// OnlyGroup reserves the message for the group that gave up on it. The queue must then be the
+	// original's.
+	OnlyGroup bool
+}
+
+// Replayed is the result of replaying a dead letter.
+type Replayed struct {
+	Duplicate   bool // the id is in the destination's dedup window; nothing changed
+	Push        produce.PushResult
+	Partition   string // destination
+	Group       string
+	LetterID    queend.ID
+	OriginalTxn []byte
+}
+
+var errDeadLetterGone = engine.Refuse(engine.CodeNotFound, "Message not found")
+
+// replay pushes one dead letter and removes it in the same record. The new message carries no
+// history of its failures.
+type replay struct {
+	svc        *Service
+	tenant     queend.ID
+	producer   *string
+	to         ReplayTarget
+	freshTxnID bool // use the new message id, not dlq:<id>
+	find       func(lookup *store.IDLookup) (dl *state.DeadLetter, ready bool)
+
+	lookup        *store.IDLookup
+	messages      *store.MessageLoader
+	chosen        *state.DeadLetter // the source of item
+	byBroker      bool              // the broker encrypted its payload
+	item          produce.PushItem
+	releaseBudget func()
+	out           Replayed
+	lsn           queend.LSN
+}
+
+// ReplayByID pushes a dead letter with the transaction id "dlq:<id>" and removes it. producer is
+// the subject of the caller's token.
+//
+// After a *Refusal (CodeNotFound, CodeMaintenance, or that of a push) the dead letter stays.
+func (svc *Service) ReplayByID(ctx context.Context, tenant, id queend.ID, to ReplayTarget, producer *string) (Replayed, error) {
+	r := svc.replayOf(tenant, id, producer)
+	r.to = to
+	return r.runAndAwait(ctx)
+}
+
+// ReplayByAddress is ReplayByID for the newest dead letter of a message. Its new message id is its
+// transaction id.
+func (svc *Service) ReplayByAddress(ctx context.Context, tenant, partitionUUID queend.ID, txn []byte, to ReplayTarget, producer *string) (Replayed, error) {
+	r := &replay{svc: svc, tenant: tenant, producer: producer, to: to, freshTxnID: true}
+	r.find = func(lookup *store.IDLookup) (*state.DeadLetter, bool) {
+		p := svc.State.PartitionByUUID(partitionUUID)
+		if p == nil || p.Queue.Tenant != tenant {
+			return nil, true
+		}
+		all, ready := svc.At(lookup, p, txn)
+		if len(all) == 0 {
+			return nil, ready
+		}
+		return all[len(all)-1], ready
+	}
+	return r.runAndAwait(ctx)
+}
+
+func (svc *Service) replayOf(tenant, id queend.ID, producer *string) *replay {
+	return &replay{svc: svc, tenant: tenant, producer: producer, find: func(*store.IDLookup) (*state.DeadLetter, bool) {
+		dl := svc.State.DeadLetters[id]
+		if dl == nil || dl.Queue.Tenant != tenant {
+			return nil, true
+		}
+		return dl, true
+	}}
+}
+
+func (r *replay) runAndAwait(ctx context.Context) (Replayed, error) {
+	if err := r.run(ctx); err != nil {
+		return r.out, err
+	}
+	return r.out, r.svc.Await(ctx, r.lsn)
+}
+
+// run performs the replay without waiting for r.lsn to be durable.
+func (r *replay) run(ctx context.Context) error {
+	if r.lookup = r.svc.store.NewLookup(); r.messages == nil {
+		r.messages = r.svc.store.NewLoader()
+	}
+	defer r.lookup.Release()
+	defer func() {
+		if r.releaseBudget != nil {
+			r.releaseBudget()
+		}
+	}()
+	var step replayStep
+	var stored []byte
+	var refused error
+	err := r.svc.Plan(func() bool {
+		step, stored, refused = r.plan()
+		return refused != nil || step == replayDone
+	}, func() error {
+		if step == replayPrepare {
+			return r.prepare(ctx, stored)
+		}
+		return store.LoadBoth(r.lookup, r.messages)
+	})
+	return cmp.Or(err, refused)
+}
+
+// replayStep is the result of one planning attempt.
+type replayStep uint8
+
+const (
+	_             replayStep = iota
+	replayDone               // committed, or a duplicate
+	replayRead               // needs a disk read
+	replayPrepare            // the payload is loaded, but not yet decrypted
+)
+
+// plan makes one attempt under the lock. With replayPrepare it returns the stored payload.
+func (r *replay) plan() (replayStep, []byte, error) {
+	svc := r.svc
+	r.lsn = svc.Log.Last()
+	if svc.State.Maintenance {
+		return 0, nil, engine.ErrPushMaintenance
+	}
+	dl, ready := r.find(r.lookup)
+	if !ready {
+		return replayRead, nil, nil
+	}
+	if dl == nil {
+		return 0, nil, errDeadLetterGone
+	}
+	if err := r.checkOnlyGroup(dl); err != nil {
+		return 0, nil, err
+	}
+	d, m, found, ready := svc.Read(r.messages, dl)
+	switch {
+	case !ready:
+		return replayRead, nil, nil
+	case !found:
+		return 0, nil, errDeadLetterGone
+	case r.chosen != dl:
+		r.describe(dl, &d, &m)
+		return replayPrepare, d.Payload, engine.CheckNames(r.item.Queue, r.item.Partition, "")
+	}
+	return r.move()
+}
+
+// checkOnlyGroup refuses to reserve a message that its group would never see.
+func (r *replay) checkOnlyGroup(dl *state.DeadLetter) error {
+	switch {
+	case !r.to.OnlyGroup:
+	case r.to.Queue != nil && *r.to.Queue != dl.Queue.Name:
+		return engine.Refuse(engine.CodeBadRequest, "onlyGroup cannot be combined with another queue")
+	case dl.Queue.Groups[dl.Group] == nil:
+		return engine.Refuse(engine.CodeBadRequest, fmt.Sprintf("onlyGroup: the group %q no longer exists on queue %q", dl.Group, dl.Queue.Name))
+	}
+	return nil
+}
+
+// describe builds the item to push, except for its payload.
+func (r *replay) describe(dl *state.DeadLetter, d *DeadLetter, m *segment.Message) {
+	r.chosen, r.byBroker = dl, m.Encrypted
+	r.item = produce.PushItem{Queue: d.Queue, Partition: d.Partition, TraceID: m.TraceID, Headers: m.Headers}
+	if r.to.Queue != nil {
+		r.item.Queue = *r.to.Queue
+	}
+	if r.to.Partition != nil {
+		r.item.Partition = *r.to.Partition
+	}
+	if !r.freshTxnID {
+		r.item.TxnID = append([]byte("dlq:"), dl.ID.String()...)
+	}
+	r.out = Replayed{Partition: r.item.Partition, Group: dl.Group, LetterID: dl.ID, OriginalTxn: d.TxnID}
+}
+
+// prepare decrypts the payload and reserves write budget, outside the lock. A payload that cannot
+// be decrypted is pushed unchanged (R103, S20).
+func (r *replay) prepare(ctx context.Context, stored []byte) error {
+	payload := []byte(r.to.Payload)
+	if len(payload) == 0 {
+		var decrypted bool
+		if payload, decrypted = r.svc.Keys.Decrypt(stored); !decrypted && encryption.IsEnvelope(stored) {
+			produce.MarkEncrypted(&r.item, r.byBroker)
+		}
+	}
+	r.item.Payload = payload
+	if r.releaseBudget != nil {
+		r.releaseBudget()
+		r.releaseBudget = nil
+	}
+	release, err := r.svc.Admit(ctx, int64(len(payload)+len(r.item.Headers)+len(r.item.TxnID)+64))
+	r.releaseBudget = release
+	return err
+}
+
+func (r *replay) move() (replayStep, []byte, error) {
+	rec := r.svc.Begin()
+	out, ready := r.svc.producer.PlanOne(rec, r.lookup, r.tenant, r.producer, &r.item)
+	if !ready {
+		return replayRead, nil, nil
+	}
+	if out.Refused != nil {
+		return 0, nil, out.Refused
+	}
+	r.out.Push = out.PushResult
+	switch out.Status {
+	case produce.PushDuplicate:
+		r.out.Duplicate = true
+		r.out.Push.ID = queend.ID{}
+		return replayDone, nil, nil
+	case produce.PushFailed:
+		return 0, nil, engine.Refuse(engine.CodeBadRequest, out.Error)
+	}
+	rec.Add(&state.DeadLetterGone{ID: r.chosen.ID})
+	if r.to.OnlyGroup {
+		rec.Add(&state.Reserved{Partition: out.Partition, Reservation: state.Reservation{First: out.Offset, Last: out.Offset, Group: r.chosen.Group}})
+	}
+	r.lsn = r.svc.Commit(rec)
+	return replayDone, nil, nil
+}

@@ -1,0 +1,198 @@
+package fsck
+
+import (
+	"cmp"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"queend"
+	"queend/internal/base/codec"
+	"queend/internal/core/state"
+	"queend/segment"
+)
+
+// Item is one thing found in a file of a data directory.
+type Item struct {
+	Offset int64 // bytes from the start of the file
+	Kind   string
+	Fields []Field
+}
+
+// Field is a named value: a bool, int64, uint64 or string, or a []any of such
+// values and of []Field.
+type Field struct {
+	Name  string
+	Value any
+}
+
+// describe lists a struct's fields in order, flattening embedded structs and omitting zero ids and
+// nil pointers. A dump tag overrides a field's name, and may end in ",omitzero".
+func describe(v reflect.Value) []Field {
+	var out []Field
+	t := v.Type()
+	for i := range t.NumField() {
+		f, value := t.Field(i), v.Field(i)
+		name, omitZero := strings.CutSuffix(f.Tag.Get("dump"), ",omitzero")
+		if f.Anonymous && value.Kind() == reflect.Struct {
+			out = append(out, describe(value)...)
+		} else if plain := plainValue(value); plain != nil && (!omitZero || !value.IsZero()) {
+			out = append(out, Field{cmp.Or(name, f.Name), plain})
+		}
+	}
+	return out
+}
+
+var idType = reflect.TypeFor[queend.ID]()
+
+// plainValue converts v to a Field value, or to nil if it is omitted.
+func plainValue(v reflect.Value) any {
+	switch v.Kind() {
+	case reflect.Bool:
+		return v.Bool()
+	case reflect.Int, reflect.Int32, reflect.Int64:
+		return v.Int()
+	case reflect.Uint8, reflect.Uint32, reflect.Uint64:
+		return v.Uint()
+	case reflect.String:
+		return v.String()
+	case reflect.Pointer:
+		if v.IsNil() {
+			return nil
+		}
+		return plainValue(v.Elem())
+	case reflect.Struct:
+		return describe(v)
+	case reflect.Array:
+		if v.Type() == idType && !v.IsZero() {
+			return idText(v)
+		}
+	case reflect.Slice:
+		return plainSlice(v)
+	}
+	return nil
+}
+
+func idText(v reflect.Value) string {
+	var id queend.ID
+	for i := range id {
+		id[i] = byte(v.Index(i).Uint())
+	}
+	return id.String()
+}
+
+func plainSlice(v reflect.Value) any {
+	if v.Type().Elem().Kind() == reflect.Uint8 {
+		return string(v.Bytes())
+	}
+	list := make([]any, 0, v.Len())
+	for i := range v.Len() {
+		list = append(list, plainValue(v.Index(i)))
+	}
+	return list
+}
+
+func timeText(us int64) string {
+	return time.UnixMicro(us).UTC().Format("2006-01-02T15:04:05.000000Z")
+}
+
+// describeEvent returns an event's fields and messages.
+func describeEvent(ev state.Event) (kind string, fields []Field, messages []segment.Message) {
+	if p, ok := ev.(*state.Pushed); ok {
+		d := codec.Decoder{Buf: p.Raw}
+		for i := range p.Count {
+			m := segment.Message{Offset: p.First + queend.Offset(i)}
+			codec.ReadMessage(&d, &m)
+			messages = append(messages, m)
+		}
+		return "pushed", []Field{
+			{"partition", uint64(p.Partition)}, {"first", int64(p.First)}, {"messages", int64(p.Count)},
+		}, messages
+	}
+	return state.EventName(ev), describe(reflect.ValueOf(ev).Elem()), nil
+}
+
+// describeMessage omits an unknown time.
+func describeMessage(m *segment.Message) []Field {
+	fields := []Field{{"offset", int64(m.Offset)}, {"id", m.ID.String()}, {"transactionId", string(m.TxnID)}}
+	if m.Time != 0 {
+		fields = append(fields, Field{"time", timeText(m.Time)})
+	}
+	if !m.TraceID.IsZero() {
+		fields = append(fields, Field{"traceId", m.TraceID.String()})
+	}
+	if m.HasProducer {
+		fields = append(fields, Field{"producerSub", string(m.Producer)})
+	}
+	if m.Headers != nil {
+		fields = append(fields, Field{"headers", string(m.Headers)})
+	}
+	if m.Encrypted {
+		fields = append(fields, Field{"encrypted", true})
+	}
+	if m.Gone {
+		return append(fields, Field{"gone", true})
+	}
+	return append(fields, Field{"payload", string(m.Payload)})
+}
+
+// describeEntry decodes a checkpoint entry by loading it into an empty state.
+func describeEntry(entry []byte) (kind string, fields []Field, err error) {
+	if len(entry) == 0 {
+		return "", nil, fmt.Errorf("%w: empty entry", codec.ErrDamagedRecord)
+	}
+	if ev, err := state.DecodeEvent(entry); ev != nil {
+		kind, fields, _ = describeEvent(ev)
+		return kind, fields, err
+	}
+	s := state.New()
+	switch entry[0] {
+	case state.KindPartitionSnapshot:
+		d := codec.Decoder{Buf: entry[1:]}
+		d.Uint()
+		addPlaceholderQueue(s, queend.QueueID(d.Uint()))
+	case state.KindDeadLetterSnapshot:
+		d := codec.Decoder{Buf: entry[1:]}
+		d.ID()
+		addPlaceholderQueue(s, queend.QueueID(d.Uint()))
+	}
+	if err := s.LoadEntry(entry); err != nil {
+		return "", nil, err
+	}
+	kind, fields = describeLoaded(s, entry[0])
+	return kind, fields, nil
+}
+
+func addPlaceholderQueue(s *state.State, id queend.QueueID) {
+	rec := state.NewRecord(0)
+	rec.Add(&state.QueueSet{ID: id})
+	s.ApplyRecord(rec.Encoder.Buf)
+}
+
+// describeLoaded describes the one entry that was loaded into s.
+func describeLoaded(s *state.State, kind byte) (string, []Field) {
+	for p := range s.Partitions.All() {
+		return "partition", []Field{
+			{"id", uint64(p.ID)}, {"queue", uint64(p.Queue.ID)}, {"uuid", p.UUID.String()}, {"name", p.Name},
+			{"internal", p.Ordinal < 0}, {"created", p.Created}, {"lastTime", p.LastPush}, {"lastUse", p.LastUse},
+			{"start", int64(p.Start)}, {"end", int64(p.End)}, {"flushed", int64(p.Flushed)},
+			{"runs", plainValue(reflect.ValueOf(p.Runs()))}, {"rows", plainValue(reflect.ValueOf(slices.Collect(p.Cursors.All())))},
+		}
+	}
+	for _, l := range s.DeadLetters {
+		return "deadLetter", []Field{
+			{"id", l.ID.String()}, {"queue", uint64(l.Queue.ID)}, {"group", l.Group}, {"partition", uint64(l.Partition)},
+			{"offset", int64(l.Offset)}, {"at", int64(l.StoredAt)}, {"failedAt", l.FailedAt},
+		}
+	}
+	if kind != state.KindGlobalsSnapshot {
+		return "nothing", nil
+	}
+	return "numbers", append([]Field{
+		{"lastQueue", uint64(s.LastQueue)}, {"lastPartition", uint64(s.LastPartition)},
+		{"lastGroup", uint64(s.LastGroup)}, {"lastFile", uint64(s.Catalog.LastFile)}, {"lastStamp", s.LastTimestamp},
+		{"maintenance", s.Maintenance}, {"popMaintenance", s.PopMaintenance},
+	}, describe(reflect.ValueOf(s.Totals))...)
+}

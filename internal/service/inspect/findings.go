@@ -1,0 +1,417 @@
+package inspect
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"queend/internal/core/delivery"
+	"queend/internal/core/state"
+)
+
+// The thresholds of the findings. docs/stuck-queues.md states them.
+const (
+	repeatedFailures = 2 // of a message; a single one is a notice
+	repeatedExpiries = 2 // of a worker's leases
+	expiryMemory     = 15 * state.Minute
+	longLease        = 30 * state.Second // a notice; from blockedLease on it is a problem
+	silence          = 10 * state.Second // without a pop, after which the workers count as gone
+	lateAfter        = state.Minute      // the age at which a message that could be delivered is late
+	hotBacklog       = 100               // messages, below which no partition counts as hot
+)
+
+// findings applies every rule. A rule returns nil if it has nothing to say, and may look at what the
+// rules before it have found.
+func (e *evidence) findings() (found []Finding) {
+	for _, rule := range []func([]Finding) *Finding{
+		e.popsOff, e.groupPaused, e.damage, e.messageFailing, e.leasesExpiring, e.messageUnacked, e.leaseHeld,
+		e.notPolled, e.noWorker, e.hotPartition, e.workersBehind, e.startedLate,
+		e.retryDelayed, e.processingDelayed, e.windowOpen, e.queueFull, e.pushesSpooled,
+		e.removedUnconsumed, e.immediateRetries, e.healthy,
+	} {
+		if f := rule(found); f != nil {
+			found = append(found, *f)
+		}
+	}
+	order := []Severity{SeverityProblem, SeverityNotice, SeverityOK}
+	slices.SortStableFunc(found, func(x, y Finding) int {
+		return cmp.Compare(slices.Index(order, x.Severity), slices.Index(order, y.Severity))
+	})
+	return found
+}
+
+func has(found []Finding, causes ...Cause) bool {
+	return slices.ContainsFunc(found, func(f Finding) bool { return slices.Contains(causes, f.Cause) })
+}
+
+func problemIf(serious bool) Severity {
+	if serious {
+		return SeverityProblem
+	}
+	return SeverityNotice
+}
+
+// about returns a finding with the facts of a tally and its example.
+func (e *evidence) about(t *tally, cause Cause, severity Severity) *Finding {
+	s := &t.example
+	f := &Finding{
+		Cause: cause, Severity: severity, Partition: new(s.partition.Name), Offset: new(s.head),
+		Partitions: t.partitions, Messages: t.messages, Until: s.until,
+	}
+	if row := e.rows[t]; row != nil && row.Head != nil && row.Head.Offset == s.head {
+		f.TxnID = row.Head.TxnID
+	}
+	return f
+}
+
+// waiting returns a sentence about the size of the backlog.
+func (e *evidence) waiting() string {
+	if e.lag == 0 {
+		return "No message is waiting."
+	}
+	return fmt.Sprintf("%s %s waiting.", count(e.lag, "message"), agree(e.lag, "is", "are"))
+}
+
+func (e *evidence) popsOff([]Finding) *Finding {
+	if !e.popMaintenance {
+		return nil
+	}
+	return &Finding{
+		Cause: CausePopMaintenance, Severity: SeverityProblem, Messages: e.lag,
+		Summary: "Pop maintenance is on, so the broker delivers nothing from any queue. " + e.waiting(),
+		Remedy:  "Turn pop maintenance off when the work that needed it is done.",
+	}
+}
+
+func (e *evidence) groupPaused([]Finding) *Finding {
+	if !e.paused {
+		return nil
+	}
+	f := &Finding{Cause: CausePaused, Severity: SeverityProblem, Messages: e.lag, Until: e.pauseEnd}
+	f.Summary, f.Remedy = "The group is paused on this queue until somebody resumes it. ", "Resume the group."
+	if e.pauseEnd != 0 {
+		f.Summary = fmt.Sprintf("The group is paused on this queue until %s, which is in %s. ", instant(e.clock.Wall(e.pauseEnd)), span(e.pauseEnd-e.now))
+		f.Remedy = "Resume the group, or wait for the pause to end."
+	}
+	f.Summary += e.waiting()
+	return f
+}
+
+func (e *evidence) damage([]Finding) *Finding {
+	t := &e.damaged
+	if t.partitions == 0 {
+		return nil
+	}
+	f := e.about(t, CauseDamaged, SeverityProblem)
+	f.Summary = fmt.Sprintf("Partition %q cannot be read from offset %d on, because a file on the broker's disk is damaged. That holds up %s.%s",
+		*f.Partition, *f.Offset, count(t.example.lag, "message"), t.others("is damaged too", "are damaged too"))
+	f.Remedy = "Check the disk. Then stop the broker and run queend verify and queend repair, or restore a backup. " +
+		"To go on without the damaged messages, seek the group past them on this partition."
+	return f
+}
+
+func (e *evidence) messageFailing([]Finding) *Finding {
+	t := &e.failing
+	if t.partitions == 0 {
+		return nil
+	}
+	s, failure := &t.example, e.rows[t].Failure
+	charged := s.inflight().Retry
+	f := e.about(t, CauseMessageFailing, problemIf(charged >= repeatedFailures && s.stuckOnFailure(e.now) || s.longRetry(e.now)))
+	f.Count, f.Error, f.Worker = cmp.Or(failure.Count, charged), failure.Text, failure.Caller
+	f.Remedy = "Fix the cause of the error in the worker. If the message itself is bad, skip it into the dead letters, from where it can be replayed."
+	if failure.Count == 0 {
+		f.Summary = fmt.Sprintf("Partition %q has had %s and is retrying the message at offset %d.",
+			*f.Partition, count(charged, "failure"), s.head)
+		if failure.Text != "" {
+			f.Summary += fmt.Sprintf(" Its last error was %q.", failure.Text)
+		}
+	} else {
+		reason := fmt.Sprintf("%s with the error %q", agree(f.Count, "", ", most recently"), failure.Text)
+		if failure.Text == "" {
+			reason = ", and the worker gave no error text"
+		}
+		f.Summary = fmt.Sprintf("The message at offset %d of partition %q has failed %s%s.", failure.Offset, *f.Partition, times(f.Count), reason)
+		if failure.Offset > s.head {
+			f.Offset, f.TxnID = new(failure.Offset), ""
+		}
+		if failure.Offset > s.head && !e.conflation {
+			f.Remedy = fmt.Sprintf("Fix the cause of the error in the worker. The worker should also ack the messages before it, from offset %d on: until then they are delivered again each time.", s.head)
+		}
+	}
+	if failure.Hasty {
+		f.Remedy += " " + delayAdvice
+	}
+	f.Summary += behind(s.lag - int64(*f.Offset-s.head) - 1)
+	if s.state == RetryDelay {
+		f.Summary += fmt.Sprintf(" The next attempt is in %s.", span(s.until-e.now))
+	}
+	fate := "becomes a dead letter"
+	if !state.FilesDeadLetters(&e.options) {
+		fate = "is dropped"
+	}
+	f.Summary += fmt.Sprintf(" After %s the message %s, and the partition moves on.%s", count(max(e.options.RetryLimit-charged, 0)+1, "more failure"), fate,
+		t.others("has a failing message too", "have failing messages too"))
+	return f
+}
+
+const delayAdvice = "If the failures can be temporary, set the queue's redeliveryDelayMs, so that the retries do not follow each other at once."
+
+func (e *evidence) immediateRetries([]Finding) *Finding {
+	x := &e.hasty
+	if x.Messages == 0 || e.now-x.Last >= delivery.ExhaustedMemory || e.options.RedeliveryDelayMS > 0 {
+		return nil
+	}
+	f := &Finding{Cause: CauseImmediateRetries, Severity: SeverityNotice, Messages: x.Messages, Since: x.Last, Remedy: delayAdvice}
+	f.Summary = fmt.Sprintf("%s used up %s retries, the last one %s ago. The queue retries a failed message immediately, "+
+		"so even a short outage of a service that the workers need is enough for that.",
+		count(x.Messages, "message"), agree(x.Messages, "its", "their"), span(e.now-x.Last))
+	if state.FilesDeadLetters(&e.options) {
+		f.Remedy += " Replay the dead letters once the cause is fixed."
+	}
+	return f
+}
+
+func (e *evidence) leasesExpiring([]Finding) *Finding {
+	w := &e.expiring
+	if w.Lately == 0 || e.lag == 0 {
+		return nil
+	}
+	f := &Finding{Cause: CauseLeasesExpiring, Severity: SeverityProblem, Worker: w.Caller, Count: w.Lately, Since: w.LastExpired}
+	f.Summary = fmt.Sprintf("The leases of %s keep expiring: %s ran out before their messages were acked, the last one %s ago. Each time, the messages are delivered again.",
+		who(w.Caller), number(w.Lately), span(e.now-w.LastExpired))
+	if e.othersExpiring > 0 {
+		f.Summary += fmt.Sprintf(" The same happens to %s.", count(e.othersExpiring, "other worker"))
+	}
+	f.Remedy = "Check whether the worker crashes, hangs or fails to ack. If it only needs more time, let it extend its leases or pop smaller batches, " +
+		"or raise the queue's leaseTime (or leaseSeconds, if its pops send that)."
+	return f
+}
+
+func (e *evidence) messageUnacked([]Finding) *Finding {
+	t := &e.unsettled
+	if t.partitions == 0 {
+		return nil
+	}
+	f := e.about(t, CauseMessageUnacked, SeverityProblem)
+	f.Count, f.Worker = t.example.inflight().Attempts, e.rows[t].Holder
+	f.Summary = fmt.Sprintf("The batch at offset %d of partition %q has been delivered %s. It keeps coming back because its lease expires or is released, or a worker asks for a retry. That holds up %s.%s",
+		*f.Offset, *f.Partition, times(f.Count), count(t.example.lag, "message"), t.others("has the same trouble", "have the same trouble"))
+	f.Remedy = "Check whether a message of the batch crashes or hangs the worker, and if so skip it into the dead letters."
+	if limit := e.options.MaxDeliveries; limit > 0 {
+		f.Remedy += fmt.Sprintf(" The queue's maxDeliveries gives up on a message by itself once it has been delivered %s without an ack. A retry is an ack.", times(limit))
+	} else {
+		f.Remedy += " Such deliveries do not count against retryLimit, so set the queue's maxDeliveries to have the broker give up on a message that is never acked."
+	}
+	return f
+}
+
+func (e *evidence) leaseHeld([]Finding) *Finding {
+	t := &e.leased
+	lease := t.example.inflight()
+	held, still := e.now-lease.Claimed, e.now-t.example.stillSince()
+	if t.partitions == 0 || still < longLease {
+		return nil
+	}
+	f := e.about(t, CauseLeaseHeld, problemIf(still >= blockedLease))
+	f.Worker, f.Lease, f.Since, f.Partitions, f.Messages = e.oldestHolder, lease.Lease, lease.Claimed, 1, t.example.lag
+	f.Summary = fmt.Sprintf("Partition %q has been leased to %s for %s, and no other worker can get its %s meanwhile. The lease ends in %s unless it is extended.",
+		*f.Partition, who(f.Worker), span(held), count(f.Messages, "message"), span(f.Until-e.now))
+	f.Remedy = "Check whether that worker is still working. If it hangs or is gone, release the lease, and the messages are delivered again at once."
+	return f
+}
+
+// lastPop returns a clause about the time of a pop, and how long ago that was at least.
+func (e *evidence) lastPop(at int64) (clause string, ago int64) {
+	if at == 0 {
+		ago = e.now - e.brokerStarted
+		return fmt.Sprintf("there has been no pop since the broker started %s ago", span(ago)), ago
+	}
+	return fmt.Sprintf("the last pop was %s ago", span(e.now-at)), e.now - at
+}
+
+// readyMessages returns a clause about the messages that a pop could get now.
+func (e *evidence) readyMessages() string {
+	t := &e.ready
+	return fmt.Sprintf("%s in %s %s ready", count(t.messages, "message"), count(t.partitions, "partition"), agree(t.messages, "is", "are"))
+}
+
+// readyFor returns how long the oldest ready partition could have been claimed, at most.
+func (e *evidence) readyFor() int64 {
+	s := &e.ready.example
+	if e.ready.partitions == 0 || e.rows[&e.ready].State != Ready {
+		return 0
+	}
+	delay := max(e.options.DelayedProcessing, e.options.WindowBuffer) * state.Second
+	return min(e.rows[&e.ready].OldestAge-delay, e.now-s.inflight().NotBefore)
+}
+
+func (e *evidence) noWorker(found []Finding) *Finding {
+	d := &e.demand
+	if !e.unattended(e.now) || d.Waiting > 0 {
+		return nil
+	}
+	last, ago := e.lastPop(d.LastPoll)
+	f := &Finding{Cause: CauseNoWorker, Severity: SeverityProblem, Partitions: e.ready.partitions, Messages: e.ready.messages, Since: d.LastPoll}
+	f.Summary = fmt.Sprintf("No worker is polling: %s, but %s.", e.readyMessages(), last)
+	check := fmt.Sprintf("check that it can reach the broker and pops from queue %q with the consumer group %q", e.queue, e.group)
+	if e.group == state.QueueMode {
+		check = fmt.Sprintf("check that it can reach the broker and pops from queue %q without a consumer group", e.queue)
+	}
+	f.Remedy = "Start a worker. If one is running, " + check + "."
+	switch {
+	case ago >= silence:
+		return f
+	case d.LastPoll != 0 || slices.ContainsFunc(found, isProblem):
+		return nil // a worker is between two pops, or the findings so far say more
+	}
+	f.Severity = SeverityNotice
+	f.Summary = fmt.Sprintf("No worker is polling yet: %s, and %s.", e.readyMessages(), last)
+	f.Remedy = "Give the workers a few seconds to connect. If this lasts, start one, or " + check + "."
+	return f
+}
+
+func (e *evidence) notPolled([]Finding) *Finding {
+	d := &e.demand
+	onlyPinned := d.WaitingAny == 0 && d.LastPoll > d.LastPollAny && e.now-d.LastPollAny >= lateAfter
+	polling := d.Waiting > 0 || e.now-d.LastPoll < silence
+	if !onlyPinned || !polling || e.readyFor() < silence {
+		return nil
+	}
+	s := &e.ready.example
+	if s.cursor != nil && e.now-s.cursor.LastDelivery < silence {
+		return nil
+	}
+	f := e.about(&e.ready, CauseNotPolled, problemIf(e.readyFor() >= lateAfter))
+	f.Summary = fmt.Sprintf("The workers ask only for particular partitions, and none is asking for partition %q, which has %s ready. The oldest was pushed %s ago.",
+		*f.Partition, count(s.lag, "message"), span(e.rows[&e.ready].OldestAge))
+	f.Remedy = "Start a worker for that partition, or let a worker pop from the whole queue."
+	return f
+}
+
+func (e *evidence) hotPartition([]Finding) *Finding {
+	s := &e.backlog.example
+	if e.conflation || s.lag < hotBacklog || 2*s.lag <= e.lag || s.blocked(e.now) || s.state != Ready && s.state != Leased {
+		return nil
+	}
+	f := e.about(&e.backlog, CauseHotPartition, problemIf(e.now-s.oldest >= lateAfter))
+	f.Partitions, f.Messages, f.Until = 1, s.lag, 0
+	share := fmt.Sprintf("most of the backlog: %s of %s", number(s.lag), count(e.lag, "message"))
+	if s.lag == e.lag {
+		share = "the whole backlog of " + count(e.lag, "message")
+	}
+	f.Summary = fmt.Sprintf("Partition %q holds %s. Only one worker at a time can work on a partition, so more workers will not drain it faster.", *f.Partition, share)
+	f.Remedy = "Let the worker pop larger batches or handle them faster. If these messages need not all be in order, have the producers spread them over more partitions."
+	return f
+}
+
+func (e *evidence) workersBehind(found []Finding) *Finding {
+	s := &e.ready.example
+	if e.readyFor() < lateAfter || s.blocked(e.now) || e.demand.WaitingAny > 0 || has(found, CauseNoWorker, CauseNotPolled, CauseHotPartition) {
+		return nil
+	}
+	last, _ := e.lastPop(e.demand.LastPoll)
+	f := e.about(&e.ready, CauseWorkersBehind, SeverityProblem)
+	f.Summary = fmt.Sprintf("The workers are behind: %s, and the oldest was pushed %s ago. No worker is waiting for more, and %s.",
+		e.readyMessages(), span(e.rows[&e.ready].OldestAge), last)
+	f.Remedy = "If the backlog is not shrinking, add workers, or let each pop larger batches from more partitions."
+	if e.backlog.partitions == 1 {
+		f.Remedy = "If the backlog is not shrinking, let the worker pop larger batches or handle them faster. More workers will not help, because all of it is in one partition."
+	}
+	return f
+}
+
+func (e *evidence) startedLate([]Finding) *Finding {
+	t := &e.passed
+	if t.partitions == 0 {
+		return nil
+	}
+	f := &Finding{
+		Cause: CauseStartedLate, Severity: problemIf(!e.delivered && e.lag == 0), Partition: new(t.example.partition.Name),
+		Partitions: t.partitions, Messages: t.messages, Since: e.start,
+	}
+	them := agree(t.messages, "it", "them")
+	f.Summary = fmt.Sprintf("The group starts at %s, after %s in %s had been pushed, so it will not receive %s.",
+		instant(e.clock.Wall(e.start)), count(t.messages, "stored message"), count(t.partitions, "partition"), them)
+	f.Remedy = fmt.Sprintf("If it should process %s, seek the group to the beginning. A new group gets earlier messages only if its first pop sends subscriptionMode=all.", them)
+	if e.delivered {
+		f.Remedy += " The seek also repeats the messages that the group has completed."
+	}
+	return f
+}
+
+// heldBack returns the finding about partitions that wait for a time.
+func (e *evidence) heldBack(t *tally, cause Cause, reason, remedy string) *Finding {
+	if t.partitions == 0 {
+		return nil
+	}
+	f := e.about(t, cause, SeverityNotice)
+	f.Summary = fmt.Sprintf("%s in %s %s held back, because %s. Delivery continues in %s.",
+		count(t.messages, "message"), count(t.partitions, "partition"), agree(t.messages, "is", "are"), reason, span(f.Until-e.now))
+	f.Remedy = remedy
+	return f
+}
+
+func (e *evidence) retryDelayed([]Finding) *Finding {
+	return e.heldBack(&e.retryDelay, CauseRetryDelay, "a worker asked for a retry after a delay",
+		"Wait. If the delay is too long, lower the delayMs that the worker sends with its ack.")
+}
+
+func (e *evidence) processingDelayed([]Finding) *Finding {
+	reason := "the queue's delayedProcessing delivers each message " + count(e.options.DelayedProcessing, "second") + " after its push"
+	return e.heldBack(&e.delayed, CauseDelayed, reason, "Wait, or lower delayedProcessing, which also applies to the messages that are already stored.")
+}
+
+func (e *evidence) windowOpen([]Finding) *Finding {
+	reason := "the queue's windowBuffer collects the messages of a partition for " + count(e.options.WindowBuffer, "second") + " to deliver them together"
+	return e.heldBack(&e.window, CauseWindow, reason, "Wait, or lower windowBuffer, which also applies to the messages that are already stored.")
+}
+
+func (e *evidence) queueFull([]Finding) *Finding {
+	full := &e.full
+	if full.Option == "" {
+		return nil
+	}
+	effect := "pushes are refused with 429"
+	if e.options.DropOldest {
+		effect = "each push removes the oldest messages, which the slowest group then never receives"
+	}
+	f := &Finding{Cause: CauseQueueFull, Severity: problemIf(!e.options.DropOldest), Messages: e.lag}
+	f.Summary = fmt.Sprintf("The queue is full, so %s. Its %s is %s, and its backlog is %s.", effect, full.Option, number(full.Limit), number(full.Backlog))
+	if e.lag == 0 {
+		f.Summary += " None of that waits for this group."
+	}
+	f.Remedy = fmt.Sprintf("Let the slowest group catch up, or delete it if nobody needs it. Otherwise raise %s.", full.Option)
+	return f
+}
+
+func (e *evidence) pushesSpooled([]Finding) *Finding {
+	if !e.pushMaintenance {
+		return nil
+	}
+	return &Finding{
+		Cause: CausePushMaintenance, Severity: SeverityProblem,
+		Summary: "Push maintenance is on, so new messages are set aside on the broker's disk and reach no queue.",
+		Remedy:  "Turn push maintenance off when the work that needed it is done. The messages are then delivered.",
+	}
+}
+
+// aboutThePast are the causes whose notices do not explain why a message waits now.
+var aboutThePast = []Cause{CauseStartedLate, CauseRemovedUnconsumed, CauseImmediateRetries}
+
+func (e *evidence) healthy(found []Finding) *Finding {
+	if slices.ContainsFunc(found, func(f Finding) bool { return isProblem(f) || !slices.Contains(aboutThePast, f.Cause) }) {
+		return nil
+	}
+	f := &Finding{Cause: CauseHealthy, Severity: SeverityOK, Messages: e.lag, Summary: "Nothing is stuck. ", Remedy: "Nothing needs to be done."}
+	if e.lag == 0 {
+		f.Summary += "No message is waiting for the group."
+	} else {
+		f.Summary += fmt.Sprintf("The group has %s left, and the oldest was pushed %s ago.", count(e.lag, "message"), span(e.oldestAge(e.now)))
+	}
+	if t := &e.leased; t.partitions > 0 {
+		f.Summary += fmt.Sprintf(" %s %s being worked on, and the oldest lease went to %s %s ago.",
+			count(t.partitions, "partition"), agree(t.partitions, "is", "are"), who(e.oldestHolder), span(e.now-t.example.inflight().Claimed))
+	}
+	return f
+}

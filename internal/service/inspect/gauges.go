@@ -1,0 +1,251 @@
+package inspect
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math"
+	"runtime"
+	"slices"
+
+	"queend"
+	"queend/internal/core/scan"
+	"queend/internal/core/state"
+	"queend/internal/core/traffic"
+)
+
+// QueueGauges are the metrics of a queue that take a walk over its partitions.
+type QueueGauges struct {
+	Tenant      queend.ID
+	Queue       string
+	StoredBytes int64
+	Groups      []GroupGauges
+}
+
+// GroupGauges are the metrics of one group on a queue.
+type GroupGauges struct {
+	Group           string
+	Lag, OldestAge  int64
+	Leased, Blocked int // partitions
+	DeadLetters     int
+	Paused          bool
+}
+
+// The cost of a measurement is counted in visits. A visit judges one partition for one group, which
+// takes less than a tenth of a microsecond.
+const (
+	visitsPerGroup = 50      // the overhead of a walk
+	visitsPerRead  = 500     // reading a timestamp from disk
+	scrapeVisits   = 200_000 // what one scrape may spend
+	// restPerVisit is how many microseconds a queue rests for each visit before it is measured in
+	// the background again. That keeps the work below about one percent of a core.
+	restPerVisit = 10
+)
+
+// measurement holds the gauges of a queue as they were at one time. It never changes.
+type measurement struct {
+	QueueGauges
+	at      int64
+	version version
+	until   int64 // from this time on it is out of date, because a lease, a delay or a pause ends
+	visits  int64
+
+	retained int64
+	oldest   int64         // of the retained messages; an estimate, and only for a queue without groups
+	details  []groupDetail // for each of Groups
+}
+
+// version differs whenever a queue has changed in a way that its gauges may show.
+type version struct {
+	changes uint64
+	popsOff bool
+}
+
+// holds reports whether m, which may be nil, still describes a queue. The caller holds the lock.
+func (svc *Service) holds(m *measurement, q *state.Queue, now int64) bool {
+	return m != nil && now < m.until && m.version == svc.versionOf(q)
+}
+
+func (svc *Service) versionOf(q *state.Queue) version {
+	return version{changes: traffic.Of(q).Changes, popsOff: svc.State.PopMaintenance}
+}
+
+// Gauges returns the gauges of the queues of all tenants, in a time that does not depend on the
+// number of partitions. It measures the queues that have changed, the smallest first, until it has
+// spent scrapeVisits. For the others it returns the previous measurement, if there is one, and asks
+// RefreshGauges for a new one. A broker that is not scraped therefore measures nothing.
+func (svc *Service) Gauges() []QueueGauges {
+	all, outdated := svc.sortOut()
+	budget, behind := int64(scrapeVisits), false
+	for _, o := range outdated {
+		m := o.last
+		if o.visits > budget {
+			behind = true
+		} else if fresh, err := svc.measure(o.queue, &budget); err != nil {
+			behind = true // RefreshGauges tries again, and reports the error
+		} else {
+			m = fresh
+		}
+		if m != nil {
+			all = append(all, m.QueueGauges)
+		}
+	}
+	if behind {
+		svc.refreshWanted.Store(true)
+		svc.wake()
+	}
+	return all
+}
+
+// wake has RefreshGauges called.
+func (svc *Service) wake() {
+	select {
+	case svc.Signal <- struct{}{}:
+	default:
+	}
+}
+
+// RefreshGauges measures the queues that the last scrape or backlog report had no time for.
+func (svc *Service) RefreshGauges() {
+	svc.measureLeftovers()
+	if !svc.refreshWanted.Swap(false) {
+		return
+	}
+	_, outdated := svc.sortOut()
+	for _, o := range outdated {
+		if o.rested && !svc.Stopping() {
+			svc.measureInBackground(o.queue)
+		}
+	}
+}
+
+func (svc *Service) measureInBackground(q *state.Queue) {
+	if _, err := svc.measure(q, new(int64(math.MaxInt64))); err != nil {
+		svc.Config.Log.Warn("the backlog of a queue could not be measured", "queue", q.Name, "error", err)
+	}
+}
+
+// outdatedQueue is a queue whose gauges must be measured.
+type outdatedQueue struct {
+	queue  *state.Queue
+	last   *measurement // may be nil
+	visits int64        // what that will cost, without reads
+	rested bool         // see restPerVisit
+}
+
+func outdatedAt(q *state.Queue, last *measurement, now int64) outdatedQueue {
+	visits := (len(q.Order)+visitsPerGroup)*(len(q.Groups)+1) + q.DeadLetters.Len()
+	return outdatedQueue{q, last, int64(visits), last == nil || now >= last.at+last.visits*restPerVisit}
+}
+
+// forgetDeleted drops the measurements of deleted queues, once there are more measurements than queues.
+func (svc *Service) forgetDeleted(pace *pacer) {
+	if len(svc.measured) <= len(svc.State.Queues) {
+		return
+	}
+	for id := range svc.measured {
+		if svc.State.Queues[id] == nil {
+			delete(svc.measured, id)
+		}
+		pace.step(1)
+	}
+}
+
+// sortOut returns the gauges that still hold, and the other queues in the order of their cost.
+func (svc *Service) sortOut() (current []QueueGauges, outdated []outdatedQueue) {
+	svc.Locked(func() {
+		pace := pacer{svc: svc, now: svc.Now()}
+		svc.forgetDeleted(&pace)
+		for _, q := range svc.State.Queues {
+			switch m := svc.measured[q.ID]; {
+			case q.IsInternal():
+			case svc.holds(m, q, pace.now):
+				current = append(current, m.agedTo(pace.now))
+			default:
+				outdated = append(outdated, outdatedAt(q, m, pace.now))
+			}
+			pace.step(1 + len(q.Groups))
+		}
+	})
+	slices.SortFunc(outdated, func(x, y outdatedQueue) int { return cmp.Compare(x.visits, y.visits) })
+	return current, outdated
+}
+
+// agedTo returns the gauges at a later time, given that nothing has changed.
+func (m *measurement) agedTo(now int64) QueueGauges {
+	gauges := m.QueueGauges
+	gauges.Groups = slices.Clone(m.Groups)
+	for i := range gauges.Groups {
+		if g := &gauges.Groups[i]; g.Lag > 0 {
+			g.OldestAge += max(now-m.at, 0)
+		}
+	}
+	return gauges
+}
+
+var errOverBudget = errors.New("the measurement needs too many reads")
+
+// measure measures a queue, keeps the result, and subtracts the visits from a budget.
+func (svc *Service) measure(q *state.Queue, budget *int64) (*measurement, error) {
+	m := &measurement{QueueGauges: QueueGauges{Tenant: q.Tenant, Queue: q.Name}, until: state.Never, oldest: state.Never}
+	var groups []*state.Group
+	var walk, delay, backlog int64
+	svc.Locked(func() {
+		m.at, m.version = svc.Now(), svc.versionOf(q)
+		delay = max(q.Options.DelayedProcessing, q.Options.WindowBuffer) * state.Second
+		groups, walk = activeGroups(q), int64(len(q.Order)+visitsPerGroup)
+		m.visits = walk + int64(q.DeadLetters.Len())
+	})
+	defer func() { *budget -= m.visits }()
+	svc.eachPartition(q, func(p *state.Partition) {
+		bytes, _ := scan.RetainedBytes(p)
+		m.StoredBytes += bytes
+		m.retained += p.Retained()
+		if len(groups) == 0 && !p.Empty() {
+			at, _ := scan.EstimateTimestamp(p, p.Start)
+			m.oldest, backlog = min(m.oldest, at), m.retained
+		}
+	})
+	deadLetters := svc.countDeadLetters(q)
+	for _, g := range groups {
+		if m.visits > *budget {
+			return nil, errOverBudget
+		}
+		v, err := svc.survey(context.Background(), g)
+		m.visits += walk + int64(v.reads)*visitsPerRead
+		if err != nil {
+			return nil, err
+		}
+		m.until = min(m.until, v.changes)
+		var paused bool
+		svc.Locked(func() {
+			if paused = g.Paused(m.at); paused {
+				m.until = min(m.until, g.PausedUntil)
+			}
+		})
+		m.Groups = append(m.Groups, GroupGauges{g.Name, v.lag, v.oldestAge(m.at), v.leased.partitions, v.blocked, deadLetters[g.Name], paused})
+		m.details, backlog = append(m.details, detailOf(g, v, delay, m.at)), max(backlog, v.lag)
+	}
+	svc.Locked(func() {
+		if last := svc.measured[q.ID]; last == nil || last.at <= m.at { // another may have overtaken this one
+			svc.measured[q.ID] = m
+			traffic.NoteMeasured(q, m.version.changes, backlog)
+		}
+	})
+	return m, nil
+}
+
+// countDeadLetters counts the dead letters of a queue by group.
+func (svc *Service) countDeadLetters(q *state.Queue) map[string]int {
+	counts := map[string]int{}
+	for last := (*state.DeadLetter)(nil); ; runtime.Gosched() {
+		var some []*state.DeadLetter
+		svc.Locked(func() { some = q.DeadLetters.After(last, scan.Step) })
+		for _, last = range some {
+			counts[last.Group]++ // a dead letter's group never changes
+		}
+		if len(some) < scan.Step {
+			return counts
+		}
+	}
+}

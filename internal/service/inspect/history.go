@@ -1,0 +1,88 @@
+package inspect
+
+import (
+	"context"
+	"runtime"
+	"slices"
+
+	"queend/internal/core/scan"
+	"queend/internal/core/state"
+	"queend/internal/core/traffic"
+)
+
+// SampleBacklogs adds the backlog of each active queue to the traffic history. It walks only over
+// the queues that have changed since their last sample.
+func (svc *Service) SampleBacklogs() {
+	var queues []*state.Queue
+	svc.Locked(func() {
+		now := svc.Now()
+		for _, q := range svc.State.Queues {
+			if !q.IsInternal() && traffic.WantsBacklog(q, now) {
+				queues = append(queues, q)
+			}
+		}
+	})
+	slices.SortFunc(queues, state.CompareQueues)
+	for i := 0; i < len(queues) && !svc.Stopping(); i++ {
+		svc.sampleBacklog(queues[i])
+	}
+}
+
+// sampleBacklog records the largest lag of a queue's groups, or without a group all its messages.
+func (svc *Service) sampleBacklog(q *state.Queue) {
+	var changes uint64
+	var groups []*state.Group
+	var due bool
+	svc.Locked(func() {
+		counters, now := traffic.Of(q), svc.Now()
+		changes, groups = counters.Changes, activeGroups(q)
+		if messages, current := traffic.KnownBacklog(q); current {
+			svc.traffic.NoteBacklog(q, changes, messages)
+		} else if due = now >= counters.NextSample; due {
+			counters.NextSample = now + int64(len(q.Order)*len(groups))*restPerVisit
+		}
+	})
+	if !due {
+		return
+	}
+	var backlog int64
+	if len(groups) == 0 {
+		svc.eachPartition(q, func(p *state.Partition) { backlog += p.Retained() })
+	}
+	for _, g := range groups {
+		var lag int64
+		if _, err := svc.walk(context.Background(), g, "", func(s *standing, _ int64) { lag += s.lag }); err != nil {
+			svc.Config.Log.Warn("the backlog of a queue could not be sampled", "queue", q.Name, "error", err)
+			return
+		}
+		backlog = max(backlog, lag)
+	}
+	svc.Locked(func() { svc.traffic.NoteBacklog(q, changes, backlog) })
+}
+
+// activeGroups returns the groups of a queue that count as its consumers (R45).
+func activeGroups(q *state.Queue) (groups []*state.Group) {
+	for _, g := range q.Groups {
+		if g.Popped {
+			groups = append(groups, g)
+		}
+	}
+	return groups
+}
+
+// eachPartition calls visit, which needs no disk, for each partition in short holds of the lock.
+func (svc *Service) eachPartition(q *state.Queue, visit func(*state.Partition)) {
+	var parts []*state.Partition
+	svc.Locked(func() {
+		for next := 0; next < len(q.Order); {
+			end := next + scan.StepFor(q)
+			parts = svc.State.AppendPartitions(parts[:0], q, next, end)
+			for _, p := range parts {
+				visit(p)
+			}
+			if next = end; next < len(q.Order) {
+				svc.Unlocked(runtime.Gosched)
+			}
+		}
+	})
+}

@@ -1,0 +1,212 @@
+package inspect
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"queend"
+	"queend/internal/core/delivery"
+	"queend/internal/core/engine"
+	"queend/internal/core/state"
+	"queend/internal/core/store"
+)
+
+// PartitionOrder is the order of a list of partitions. Ties are in the order of the names.
+type PartitionOrder string
+
+// The orders.
+const (
+	ByLag  PartitionOrder = "lag" // the largest backlog first
+	ByAge  PartitionOrder = "age" // the oldest head first
+	ByName PartitionOrder = "name"
+)
+
+// GroupPartitionsQuery selects a page of the partitions of a queue, as one group sees them.
+type GroupPartitionsQuery struct {
+	Tenant       queend.ID
+	Queue, Group string
+	State        PartitionState // "": any
+	Prefix       string
+	Sort         PartitionOrder // "": ByLag
+	After        string         // nextAfter of the previous page, or ""
+	Limit        int
+}
+
+// GroupPartition is the standing of a group on one partition.
+type GroupPartition struct {
+	Partition   string
+	PartitionID queend.ID
+	Lag         int64
+	OldestAge   int64 // of the head, if Lag > 0
+	State       PartitionState
+	Until       int64        // when State ends by itself, or 0
+	Head        *HeadMessage // nil if Lag is 0 or the message cannot be read
+	RetryCount  int64
+	Attempts    int64            // deliveries of the outstanding batch
+	Failure     delivery.Failure // without a failure that is remembered, it has at most the Text of the cursor
+	Holder      delivery.Caller  // of the live lease
+
+	Start, Next, End queend.Offset // the first retained message, the first that is not done, and the next push
+	LeasedMessages   int64         // from Next on
+}
+
+// HeadMessage identifies the first message of a partition that a group has not completed.
+type HeadMessage struct {
+	Offset  queend.Offset
+	ID      queend.ID
+	TxnID   string
+	Created int64
+}
+
+// headReader reads the head message of a partition for examine.
+type headReader struct {
+	messages *store.MessageLoader
+	head     *HeadMessage
+}
+
+func (h *headReader) read(s *standing) (ready bool) {
+	if s.lag == 0 {
+		return true
+	}
+	m, found, ready := h.messages.Get(s.partition, s.head)
+	if found {
+		h.head = &HeadMessage{Offset: s.head, ID: m.ID, TxnID: string(m.TxnID), Created: m.Time}
+	}
+	return ready
+}
+
+// ranked is a partition with its sort key.
+type ranked struct {
+	rank      int64
+	name      string
+	partition *state.Partition
+}
+
+func byRank(x, y *ranked) bool { return x.rank < y.rank || x.rank == y.rank && x.name < y.name }
+
+func (o PartitionOrder) rank(s *standing) ranked {
+	r := ranked{name: s.partition.Name, partition: s.partition}
+	switch {
+	case o == ByLag:
+		r.rank = -s.lag
+	case o == ByAge && s.lag > 0:
+		r.rank = s.oldest
+	case o == ByAge:
+		r.rank = state.Never
+	}
+	return r
+}
+
+// pageAfter returns an empty page that begins after a bookmark, or at the beginning for "".
+func (o PartitionOrder) pageAfter(after string, limit int) (*firstRows[ranked], error) {
+	page := newFirstRows(limit, byRank)
+	if after != "" {
+		b, err := parseBookmark(after, string(o), 1)
+		if err != nil {
+			return nil, err
+		}
+		page.after = &ranked{rank: b.Number, name: b.Strings[0]}
+	}
+	return page, nil
+}
+
+func (o PartitionOrder) bookmarkOf(last *ranked) string {
+	return bookmark{string(o), last.rank, []string{last.name}}.String()
+}
+
+// GroupPartitions returns a page of partitions, and the After of the next page or "".
+func (svc *Service) GroupPartitions(ctx context.Context, q GroupPartitionsQuery) (rows []GroupPartition, nextAfter string, err error) {
+	g, err := svc.groupNamed(q.Tenant, q.Queue, q.Group)
+	if err != nil {
+		return nil, "", err
+	}
+	q.Sort = cmp.Or(q.Sort, ByLag)
+	page, err := q.Sort.pageAfter(q.After, q.Limit)
+	if err != nil {
+		return nil, "", err
+	}
+	var key ranked
+	if _, err = svc.walk(ctx, g, q.Prefix, func(s *standing, _ int64) {
+		if q.State == "" || s.state == q.State {
+			key = q.Sort.rank(s)
+			page.offer(&key)
+		}
+	}); err != nil {
+		return nil, "", err
+	}
+	budget, keys := svc.scanner.NewPageBudget(), page.rows()
+	for i, r := range keys {
+		if ctx.Err() != nil {
+			return nil, "", engine.ErrReadDeadline
+		}
+		row, err := svc.describe(g, r.partition)
+		if err != nil {
+			return nil, "", err
+		}
+		if row == nil || q.State != "" && row.State != q.State {
+			continue // it has changed since the walk
+		}
+		if row.Head != nil && !budget.Fits(0, len(row.Head.TxnID)) {
+			keys, page.more = keys[:i], true
+			break
+		}
+		rows = append(rows, *row)
+	}
+	if page.more {
+		nextAfter = q.Sort.bookmarkOf(keys[len(keys)-1])
+	}
+	if q.Sort == ByAge { // the walk may have used estimates
+		slices.SortStableFunc(rows, func(x, y GroupPartition) int { return cmp.Compare(x.headTime(), y.headTime()) })
+	}
+	return rows, nextAfter, svc.AwaitAll(ctx)
+}
+
+// headTime orders rows by age. A head that cannot be read comes first.
+func (row *GroupPartition) headTime() int64 {
+	switch {
+	case row.Head != nil:
+		return row.Head.Created
+	case row.Lag > 0:
+		return state.BeforeAll
+	}
+	return state.Never
+}
+
+// describe returns the row of a partition, or nil if the partition has been deleted.
+func (svc *Service) describe(g *state.Group, p *state.Partition) (row *GroupPartition, err error) {
+	heads := headReader{messages: svc.store.NewLoader()}
+	var stored string // the error in the cursor
+	err = svc.examine(g, p, &heads, func(s *standing, now int64) {
+		row = &GroupPartition{
+			Partition: p.Name, PartitionID: p.UUID, Lag: s.lag, State: s.state, Until: s.until, Head: heads.head,
+			RetryCount: s.inflight().Retry, Attempts: s.inflight().Attempts, Start: p.Start, Next: min(s.head, p.End), End: p.End,
+		}
+		if s.lag > 0 {
+			row.OldestAge = max(now-s.oldest, 0)
+		}
+		if f := svc.delivery.LastFailure(p, g); s.failing && f != nil {
+			row.Failure = *f
+		}
+		if row.Failure.Text == "" && s.lag > 0 {
+			stored = s.cursor.LastError(cmp.Or(row.Failure.Offset, nextDelivered(s, g)))
+		}
+		if s.state == Leased {
+			row.Holder = svc.delivery.Holder(s.cursor)
+			row.LeasedMessages = p.CountFor(g.Name, s.head, s.inflight().BatchEnd+1)
+		}
+	})
+	if stored != "" {
+		row.Failure.Text = delivery.Shorten(svc.Keys.DecryptText(stored), delivery.MaxFailureText)
+	}
+	return row, err
+}
+
+// nextDelivered returns the message that a group is occupied with: the head, or for a conflating
+// group the one that it was given last.
+func nextDelivered(s *standing, g *state.Group) queend.Offset {
+	if g.Conflation {
+		return max(s.head, s.inflight().SpanEnd())
+	}
+	return s.head
+}

@@ -1,0 +1,161 @@
+package inspect
+
+import (
+	"queend"
+	"queend/internal/core/delivery"
+	"queend/internal/core/scan"
+	"queend/internal/core/state"
+	"queend/internal/core/store"
+)
+
+// PartitionState says why a group does or does not get the messages of a partition.
+type PartitionState string
+
+// The states of a partition. If several apply, the first in this list is shown.
+const (
+	Leased     PartitionState = "leased"
+	Idle       PartitionState = "idle"
+	Damaged    PartitionState = "damaged"
+	Paused     PartitionState = "paused" // the group is paused, or pop maintenance is on
+	RetryDelay PartitionState = "retry_delay"
+	Delayed    PartitionState = "delayed" // by delayedProcessing
+	Window     PartitionState = "window"  // by windowBuffer
+	Ready      PartitionState = "ready"
+)
+
+// standing is the position of one group on one partition at one moment. Stored cursors and the
+// names of partitions never change, so it may be used after the lock is released.
+type standing struct {
+	partition *state.Partition
+	cursor    *state.Cursor // nil if the position is implied
+	head      queend.Offset // the first message that is not done
+	lag       int64
+	oldest    int64 // timestamp of the head if lag > 0; an estimate unless exact is set
+	exact     bool
+	state     PartitionState
+	until     int64 // when the state ends by itself, or 0
+	damaged   bool  // set whatever the state, as is failing
+	failing   bool  // a message that is not done has been acked as failed
+	failures  int64 // of that message, or if that is forgotten of the partition
+	move      delivery.Move
+}
+
+// inflight returns the lease and the retry counts, which are zero if there are none.
+func (s *standing) inflight() *state.Inflight {
+	if s.cursor == nil || s.cursor.Inflight == nil {
+		return &noInflight
+	}
+	return s.cursor.Inflight
+}
+
+var noInflight state.Inflight
+
+// When a partition counts as blocked. Both count from the last move of its cursor.
+const (
+	blockedAttempts = 3                // deliveries that neither completed nor failed
+	blockedLease    = 5 * state.Minute // how long a lease has been held
+)
+
+// unsettled reports whether the head keeps being delivered without an ack that completes or fails it.
+func (s *standing) unsettled() bool {
+	f := s.inflight()
+	if s.partition.Queue.Options.RetryPerMessage && f.Retry > 0 {
+		return false // Retry leaves out the failures of earlier messages, which Attempts has counted
+	}
+	return s.lag > 0 && s.unfailed() >= blockedAttempts && s.head <= f.AttemptEnd
+}
+
+// unfailed returns how often the head has been delivered without a failure.
+func (s *standing) unfailed() int64 {
+	return s.inflight().Attempts - s.inflight().Retry - s.move.Unfailed
+}
+
+// stillSince returns when the lease began, or when the cursor last moved under it.
+func (s *standing) stillSince() int64 { return max(s.inflight().Claimed, s.move.At) }
+
+// longRetry reports whether the next attempt is so far away that the messages will be late.
+func (s *standing) longRetry(now int64) bool {
+	return s.state == RetryDelay && s.until-now >= lateAfter
+}
+
+// stuckOnFailure reports whether a failing message holds up the partition. It does not if the cursor
+// has moved in the last delivery, or if this is the first failure since the cursor moved.
+func (s *standing) stuckOnFailure(now int64) bool {
+	if !s.failing {
+		return false
+	}
+	committed := s.cursor.Committed
+	moving := committed >= s.inflight().AttemptStart || s.failures < repeatedFailures && committed != queend.NoOffset
+	return !moving || s.longRetry(now)
+}
+
+// blocked reports whether something is wrong with the head, so that the messages behind it wait.
+func (s *standing) blocked(now int64) bool {
+	return s.damaged || s.stuckOnFailure(now) || s.unsettled() || s.state == Leased && now-s.stillSince() >= blockedLease
+}
+
+// judge fills in s from memory and from what lookup, which may be nil, has loaded. It returns false
+// if the lag or the state rests on an estimate that a load would replace. The caller holds the lock.
+func (svc *Service) judge(s *standing, lookup *store.IDLookup, g *state.Group, p *state.Partition, now int64) (sure bool) {
+	pos, sure := delivery.PositionOf(lookup, g, p)
+	*s = standing{partition: p, cursor: pos.Cursor, head: pos.Next, lag: pos.Lag(g, p), state: Idle}
+	if s.lag > 0 {
+		s.oldest, s.exact = scan.EstimateTimestamp(p, s.head)
+		if o := &p.Queue.Options; !s.exact && p.LastPush+max(o.DelayedProcessing, o.WindowBuffer)*state.Second > now {
+			sure = svc.readOldest(s, lookup) && sure // the timestamp decides whether it is held back
+		}
+		s.damaged, s.move = delivery.Of(g).Damaged[p.ID] != nil, delivery.Of(g).Moves[p.ID]
+		if s.inflight().Retry > 0 && pos.Redelivers() {
+			s.failing, s.failures = true, s.inflight().Retry
+			if f := svc.delivery.LastFailure(p, g); f != nil {
+				s.failing, s.failures = f.Offset >= s.head, f.Count
+			}
+		}
+		s.state, s.until = svc.pendingState(s, g, pos, now)
+	}
+	if s.cursor.Leased(now) {
+		s.state, s.until = Leased, s.cursor.Inflight.LeaseUntil
+	}
+	return sure
+}
+
+// pendingState returns the state of a partition with a backlog, disregarding a lease.
+func (svc *Service) pendingState(s *standing, g *state.Group, pos delivery.Position, now int64) (_ PartitionState, until int64) {
+	switch {
+	case s.damaged:
+		return Damaged, 0
+	case svc.State.PopMaintenance:
+		return Paused, 0
+	case g.Paused(now):
+		return Paused, pauseEnd(g)
+	}
+	due := svc.delivery.VisibleAt(s.partition, pos, s.oldest, true)
+	switch delay := g.Queue.Options.DelayedProcessing * state.Second; {
+	case due <= now:
+		return Ready, 0
+	case s.inflight().NotBefore > now:
+		return RetryDelay, due
+	case delay > 0 && s.oldest+delay > now:
+		return Delayed, due
+	}
+	return Window, due
+}
+
+// pauseEnd returns when the pause of a group ends, or 0 if it lasts until the group is resumed.
+func pauseEnd(g *state.Group) int64 {
+	if g.PausedUntil >= state.Never {
+		return 0
+	}
+	return g.PausedUntil
+}
+
+// readOldest replaces the estimate of the head's timestamp, unless the lookup must load first.
+func (svc *Service) readOldest(s *standing, lookup *store.IDLookup) (ready bool) {
+	if s.lag == 0 || s.exact {
+		return true
+	}
+	if at, ready := lookup.TimeAt(s.partition, s.head); ready {
+		s.oldest, s.exact = at, true
+	}
+	return s.exact
+}

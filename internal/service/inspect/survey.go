@@ -1,0 +1,160 @@
+package inspect
+
+import (
+	"context"
+
+	"queend/internal/core/state"
+	"queend/internal/core/store"
+)
+
+// survey sums up the standing of a group on all partitions of its queue.
+type survey struct {
+	lag       int64
+	oldest    int64 // timestamp of the oldest message that is not done, if lag > 0
+	oldestDue int64 // the same among the ready and leased partitions, but perhaps an estimate; or state.Never
+	blocked   int   // partitions; see standing.blocked
+	changes   int64 // when a lease or delay next ends or a lease becomes too old, or state.Never
+	reads     int   // partitions that were read from disk
+
+	// The partitions in each condition. The comment says which of them is the example.
+	backlog    tally // the largest lag
+	ready      tally // the oldest head
+	leased     tally // the lease under which the cursor has been still for longest
+	retryDelay tally // the first to end, as for delayed and window
+	delayed    tally
+	window     tally
+	damaged    tally // the largest lag
+	failing    tally // a blocked one with the most failures
+	unsettled  tally // the most deliveries
+	passed     tally // the most messages from before the group's start, which are what it counts
+
+	delivered bool // the group has received a message of a partition that still exists
+}
+
+// tally counts the partitions in some condition and their messages, and keeps one as an example.
+type tally struct {
+	partitions int
+	messages   int64
+	example    standing
+	score      int64
+}
+
+// add counts a partition, and makes it the example if no earlier one had as high a score.
+func (t *tally) add(s *standing, messages, score int64) {
+	if t.partitions == 0 || score > t.score {
+		t.example, t.score = *s, score
+	}
+	t.partitions++
+	t.messages += messages
+}
+
+// oldestCandidates is how many heads a survey reads to find the oldest, among those whose timestamp
+// is only on disk. It chooses them by their estimates.
+const oldestCandidates = 16
+
+// survey walks over the partitions of a group's queue.
+func (svc *Service) survey(ctx context.Context, g *state.Group) (*survey, error) {
+	v := &survey{oldest: state.Never, oldestDue: state.Never, changes: state.Never}
+	var key ranked
+	candidates := newFirstRows(oldestCandidates, byRank)
+	reads, err := svc.walk(ctx, g, "", func(s *standing, now int64) {
+		v.add(s, now)
+		v.addStart(g, s)
+		if s.lag > 0 && !s.exact {
+			key = ByAge.rank(s)
+			candidates.offer(&key)
+		}
+	})
+	for _, c := range candidates.rows() {
+		if reads++; err == nil {
+			err = svc.examine(g, c.partition, nil, func(s *standing, _ int64) {
+				if s.lag > 0 {
+					v.oldest = min(v.oldest, s.oldest)
+				}
+			})
+		}
+	}
+	v.reads = reads
+	return v, err
+}
+
+func (v *survey) add(s *standing, now int64) {
+	if s.state == Idle {
+		return
+	}
+	if s.until != 0 {
+		v.changes = min(v.changes, s.until)
+	}
+	switch s.state {
+	case Ready:
+		v.ready.add(s, s.lag, -s.oldest)
+	case Leased:
+		v.leased.add(s, s.lag, -s.stillSince())
+		if tooOld := s.stillSince() + blockedLease; tooOld > now {
+			v.changes = min(v.changes, tooOld)
+		}
+	case RetryDelay:
+		if !s.failing {
+			v.retryDelay.add(s, s.lag, -s.until)
+		} else if s.longRetry(now) {
+			v.changes = min(v.changes, s.until-lateAfter+1)
+		}
+	case Delayed:
+		v.delayed.add(s, s.lag, -s.until)
+	case Window:
+		v.window.add(s, s.lag, -s.until)
+	}
+	if s.lag == 0 {
+		return
+	}
+	v.lag += s.lag
+	v.backlog.add(s, s.lag, s.lag)
+	if s.exact {
+		v.oldest = min(v.oldest, s.oldest)
+	}
+	if s.state == Ready || s.state == Leased {
+		v.oldestDue = min(v.oldestDue, s.oldest)
+	}
+	if s.blocked(now) {
+		v.blocked++
+	}
+	switch {
+	case s.damaged:
+		v.damaged.add(s, s.lag, s.lag)
+	case s.unsettled():
+		v.unsettled.add(s, s.lag, s.unfailed())
+	case s.stuckOnFailure(now):
+		v.failing.add(s, s.lag, s.inflight().Retry)
+	case s.failing:
+		v.failing.add(s, s.lag, 0)
+	}
+}
+
+// addStart counts the stored messages that the group has passed over because it started after
+// them. That is known only of partitions from which it has received nothing: on the others, it may
+// have been moved back and have consumed them.
+func (v *survey) addStart(g *state.Group, s *standing) {
+	p := s.partition
+	delivered := s.cursor != nil && s.cursor.LastDelivery > 0
+	v.delivered = v.delivered || delivered
+	if delivered || g.SeedFor(p) <= p.Created || s.head <= p.Start {
+		return
+	}
+	first := min(s.head, p.End) // a position may lie past the end
+	if committed, known := store.ImpliedOffset(g, p, nil); known {
+		first = min(first, committed+1) // a seek may have passed over later ones
+	}
+	if n := int64(first - p.Start); n > 0 {
+		v.passed.add(s, n, n)
+	}
+}
+
+// oldestAge returns the age of the oldest message that is not done, or 0.
+func (v *survey) oldestAge(now int64) int64 { return max(now-v.oldest, 0) }
+
+// unattended reports whether messages are ready while no worker is busy. A worker that holds a lease
+// is taken to be busy, until that lease has become a problem.
+func (v *survey) unattended(now int64) bool {
+	busy := v.leased.partitions > 1 || v.leased.partitions == 1 && now-v.leased.example.stillSince() < blockedLease
+	return v.ready.partitions > 0 && !busy
+}

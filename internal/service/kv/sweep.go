@@ -1,0 +1,44 @@
+package kv
+
+import "queend/internal/core/state"
+
+const (
+	sweepStep = 512 // rows that one hold of the lock examines
+	// sweepSteps is how many steps a call of Sweep makes, not counting those in which a tenth of the
+	// rows had expired. So it keeps up with any rate of expiry, and costs little otherwise.
+	sweepSteps = 64
+)
+
+// Sweep frees the memory of expired rows. It continues where the last call has stopped, and goes no
+// further than the last row. An index by expiry would be exact, but would slow down every write and
+// take memory, and no result depends on when a row is removed (K2).
+func (svc *Service) Sweep() {
+	for steps, more := 0, true; more && steps < sweepSteps && !svc.Stopping(); {
+		var removed int
+		svc.Locked(func() {
+			if more = svc.Plans() && svc.State.ExpiringRows > 0; more {
+				removed, more = svc.sweepStep()
+			}
+		})
+		if svc.expired.Add(uint64(removed)); removed < sweepStep/10 {
+			steps++
+		}
+	}
+}
+
+func (svc *Service) sweepStep() (removed int, more bool) {
+	rec, from, seen := svc.Begin(), svc.sweepFrom, 0
+	svc.sweepFrom = state.Key{}
+	for row := range svc.State.Rows.From(from) {
+		if more = seen == sweepStep; more {
+			svc.sweepFrom = row.Key
+			break
+		}
+		if seen++; !row.Live(rec.Timestamp) {
+			rec.Add(&state.RowGone{Key: row.Key})
+			removed++
+		}
+	}
+	svc.Commit(rec)
+	return removed, more
+}

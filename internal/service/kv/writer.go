@@ -1,0 +1,155 @@
+package kv
+
+import (
+	"fmt"
+
+	"queend"
+	"queend/internal/core/engine"
+	"queend/internal/core/state"
+)
+
+// Sealed is a value as it is stored.
+type Sealed struct {
+	Value     string
+	Encrypted bool
+}
+
+// Seal encrypts a value if the broker has a key. Callers do that before they take the lock, if they
+// know the value by then.
+func (svc *Service) Seal(value string) (Sealed, error) {
+	if !svc.Keys.HasKey {
+		return Sealed{Value: value}, nil
+	}
+	envelope, err := svc.Keys.Encrypt([]byte(value))
+	if err != nil {
+		return Sealed{}, fmt.Errorf("encrypting a value: %w", err)
+	}
+	return Sealed{Value: string(envelope), Encrypted: true}, nil
+}
+
+// Plain returns the value of a row. If no key decrypts it, it returns the envelope, and ok is false.
+func (svc *Service) Plain(row *state.Row) (value string, ok bool) {
+	if !row.Encrypted {
+		return row.Value, true
+	}
+	plain, ok := svc.Keys.Decrypt([]byte(row.Value))
+	if !ok {
+		svc.Keys.NoteUndecryptable("the key-value store")
+	}
+	return string(plain), ok
+}
+
+// Writer adds changes of rows to one record, and reads rows as they will be after it. It is used under
+// the state lock. The record must be discarded unless Check has passed.
+type Writer struct {
+	svc     *Service
+	rec     *state.Record
+	changed map[state.Key]state.Row // a deleted row has version 0
+	growth  int64                   // of State.Rows.Bytes
+	// SawExpired reports that Live has passed over a row, so the answer rests on the time.
+	SawExpired bool
+}
+
+func (svc *Service) NewWriter(rec *state.Record) *Writer { return &Writer{svc: svc, rec: rec} }
+
+// Reserve makes room in the record for rows whose keys and values have some bytes together. Growing it
+// row by row would copy it several times under the lock.
+func (w *Writer) Reserve(rows int, bytes int64) {
+	const eventBytes = 128 // besides key and value, erring high
+	w.rec.Encoder.Grow(rows*eventBytes + int(bytes))
+}
+
+// Now returns the time of the record.
+func (w *Writer) Now() int64 { return w.rec.Timestamp }
+
+// Get returns a row, even if it has expired.
+func (w *Writer) Get(k state.Key) (row state.Row, found bool) {
+	if row, changed := w.changed[k]; changed {
+		return row, row.Version != 0
+	}
+	return w.svc.State.Rows.Get(k)
+}
+
+// Live returns a row, or the zero value if there is none or it has expired (K2).
+func (w *Writer) Live(k state.Key) (row state.Row, live bool) {
+	row, found := w.Get(k)
+	if found && !row.Live(w.Now()) {
+		w.SawExpired = true
+		return state.Row{}, false
+	}
+	return row, found
+}
+
+// Set creates or replaces a row with a new version, and returns it. expires is state.Never for a row
+// that does not expire. The key must not exceed state.MaxRowKey.
+func (w *Writer) Set(k state.Key, value Sealed, expires int64) state.Row {
+	row := state.Row{
+		Key: k, Version: w.svc.State.ReserveVersion(w.rec), Expires: expires, Updated: w.Now(),
+		Encrypted: value.Encrypted, Value: value.Value,
+	}
+	if old, found := w.Get(k); found {
+		w.growth -= old.Size()
+	}
+	w.growth += row.Size()
+	w.add(k, row, &state.RowSet{Row: row})
+	return row
+}
+
+// Extend is Set for a row that exists and grows by a few bytes at most. It fits into a full store too.
+func (w *Writer) Extend(k state.Key, value Sealed, expires int64) state.Row {
+	defer func(growth int64) { w.growth = growth }(w.growth)
+	return w.Set(k, value, expires)
+}
+
+// Delete removes a row, and reports whether there was one.
+func (w *Writer) Delete(k state.Key) (found bool) {
+	old, found := w.Get(k)
+	if found {
+		w.growth -= old.Size()
+		w.add(k, state.Row{}, &state.RowGone{Key: k})
+	}
+	return found
+}
+
+func (w *Writer) add(k state.Key, row state.Row, ev state.Event) {
+	if w.changed == nil {
+		w.changed = map[state.Key]state.Row{}
+	}
+	w.changed[k] = row
+	w.rec.Add(ev)
+}
+
+// Check refuses changes that a cluster may not write yet, or that would grow the store beyond its
+// bound. Changes that do not grow it always fit.
+func (w *Writer) Check() error {
+	if len(w.changed) == 0 {
+		return nil
+	}
+	if limit := w.svc.Config.KVMaxBytes; w.growth > 0 && w.svc.State.Rows.Bytes+w.growth > limit {
+		return engine.Reject(engine.CodeKVQuotaExceeded, "kv_store_full",
+			"the key-value store is full: delete keys, or raise QUEEN_KV_MAX_MB above %d", limit>>20)
+	}
+	return w.svc.RequireFormat(state.FormatKeyed)
+}
+
+// Commit checks the record and commits it. The caller responds after Await.
+func (w *Writer) Commit() (queend.LSN, error) {
+	if err := w.Check(); err != nil {
+		return 0, err
+	}
+	if w.SawExpired {
+		return w.svc.CommitWithTime(w.rec), nil
+	}
+	return w.svc.Commit(w.rec), nil
+}
+
+// Discard replaces the record by an empty one.
+func (w *Writer) Discard() { w.rec, w.changed, w.growth = state.NewRecord(w.Now()), nil, 0 }
+
+// ExpiryAfter returns the expiry of a row that lives for some seconds from now, or for 0 forever.
+func (w *Writer) ExpiryAfter(seconds int64) int64 {
+	if seconds == 0 {
+		return state.Never
+	}
+	return min(w.Now()+min(seconds, state.LastInstant/state.Second)*state.Second, state.LastInstant)
+}

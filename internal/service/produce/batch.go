@@ -1,0 +1,70 @@
+package produce
+
+import (
+	"cmp"
+	"queend"
+	"queend/internal/core/engine"
+)
+
+// Batch sums up the pushes of one commit batch (see broker.Turn).
+type Batch struct {
+	Requests, messages uint64
+	bytes              int64 // counted against the write budget until the batch ends
+}
+
+// PushInBatch is Push without any waiting. It returns ErrMustWait, and changes nothing, if
+// the push needs the disk or the write budget. The caller makes the batch durable.
+func (svc *Service) PushInBatch(batch *Batch, tenant queend.ID, producer *string, items []PushItem) ([]PushResult, error) {
+	size, err := checkItems(items)
+	if err = cmp.Or(err, svc.DiskRefusal()); err != nil {
+		return nil, err
+	}
+	if len(items) > PartItems {
+		return nil, engine.ErrMustWait
+	}
+	lookup := svc.store.NewLookup()
+	defer lookup.Release()
+	results := make([]PushResult, len(items))
+	ready, envelopes := false, svc.encryptItems(tenant, items)
+	svc.Locked(func() {
+		if !svc.State.Maintenance && svc.Admission.Fits(batch.bytes+size) {
+			_, ready, err = svc.tryPush(lookup, tenant, producer, items, envelopes, results, pushSource{})
+		}
+	})
+	if !ready {
+		return nil, engine.ErrMustWait
+	}
+	if err != nil {
+		return nil, err
+	}
+	batch.bytes += size
+	batch.add(results)
+	return results, nil
+}
+
+func (batch *Batch) add(results []PushResult) {
+	batch.Requests++
+	for i := range results {
+		if results[i].Status == PushQueued {
+			batch.messages++
+		}
+	}
+}
+
+// CountPushes adds a batch to the metrics once it is durable.
+func (svc *Service) CountPushes(batch *Batch) {
+	svc.traffic.Meters.PushRequests.Add(batch.Requests)
+	svc.traffic.Meters.PushMessages.Add(batch.messages)
+}
+
+// CountFired adds the messages that timers have pushed to the metrics.
+func (svc *Service) CountFired(messages int) { svc.traffic.Meters.PushMessages.Add(uint64(messages)) }
+
+func (svc *Service) countPush(results []PushResult) {
+	var batch Batch
+	batch.add(results)
+	svc.CountPushes(&batch)
+}
+
+// OneRequest returns the batch of one request that has stored messages through a PushPlan.
+func OneRequest(messages uint64) Batch { return Batch{Requests: 1, messages: messages} }

@@ -1,0 +1,65 @@
+package produce
+
+import (
+	"strings"
+
+	"queend/internal/core/state"
+)
+
+// NoteDeletion adds the event that keeps a queue's encryption beyond its deletion, if a timer or the
+// spool may create it again (T27). The caller holds the lock.
+func (svc *Service) NoteDeletion(rec *state.Record, q *state.Queue) {
+	key := state.EncryptedName(q.QueueKey)
+	_, remembered := svc.State.Rows.Get(key)
+	switch {
+	case q.Options.EncryptionEnabled && svc.mayReturn(q.QueueKey) && svc.RequireFormat(state.FormatKeyed) == nil:
+		rec.Add(&state.RowSet{Row: state.Row{
+			Key: key, Version: svc.State.ReserveVersion(rec), Expires: state.Never, Updated: rec.Timestamp, Value: "true",
+		}})
+	case remembered:
+		rec.Add(&state.RowGone{Key: key})
+	}
+}
+
+// mayReturn reports whether a timer or the spool may create a queue. The caller holds the lock.
+func (svc *Service) mayReturn(q state.QueueKey) bool {
+	if q.Name != "" && !strings.Contains(q.Name, "\x00") && svc.State.Timers.Count(state.Key{Tenant: q.Tenant, Space: q.Name}) > 0 {
+		return true
+	}
+	if svc.Replica != nil {
+		pending, _ := svc.State.SpoolPartitions()
+		return pending != nil && pending.Retained() > 0
+	}
+	return svc.spool.Pending.Load() > 0
+}
+
+// forgetStep is how many names one call of ForgetDeletions examines.
+const forgetStep = 64
+
+// ForgetDeletions removes some of the rows of NoteDeletion that are no longer needed. The next call
+// continues with the others.
+func (svc *Service) ForgetDeletions() {
+	svc.Locked(func() {
+		var unused []state.Key
+		after, examined := svc.forgetAfter, 0
+		svc.forgetAfter = ""
+		for q := range svc.State.EncryptedNames(after) {
+			key := state.EncryptedName(q)
+			if svc.State.Names[q] != nil || !svc.mayReturn(q) {
+				unused = append(unused, key)
+			}
+			if examined++; examined == forgetStep {
+				svc.forgetAfter = key.Name
+				break
+			}
+		}
+		if len(unused) == 0 {
+			return
+		}
+		rec := svc.Begin()
+		for _, key := range unused {
+			rec.Add(&state.RowGone{Key: key})
+		}
+		svc.Commit(rec)
+	})
+}

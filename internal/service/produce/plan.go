@@ -1,0 +1,347 @@
+package produce
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+
+	"queend"
+	"queend/internal/base/codec"
+	"queend/internal/core/state"
+	"queend/internal/core/store"
+	"queend/segment"
+)
+
+// PushPlan decides the offsets, ids and duplicates of a push under the state lock. Nothing changes
+// before commit or Finish, so a plan that needs the disk can be discarded. It points to its items,
+// which must not change until then.
+type PushPlan struct {
+	svc         *Service
+	rec         *state.Record
+	lookup      *store.IDLookup
+	tenant      queend.ID
+	producer    []byte
+	hasProducer bool
+	queues      map[string]*plannedQueue // all but firstQueue; usually nil
+	firstQueue  *plannedQueue
+	targets     targetSet
+	tooLarge    bool      // true of at least one target
+	refused     error     // why the first delayed item cannot become a timer, if any
+	last        *target   // of the previous item: most requests name one partition
+	Size        int       // the expected number of items
+	Envelopes   Envelopes // see EncryptAhead
+	texts       []byte    // buffer for transaction ids made from message ids
+}
+
+// plannedQueue is a destination queue. Either it exists (live), or the push creates it.
+type plannedQueue struct {
+	name     string
+	id       queend.QueueID
+	live     *state.Queue
+	creation *state.QueueSet
+	added    bool // creation is already in a record
+	opts     *state.Options
+}
+
+// pushOutcome is a result, and whether its id occurred earlier in the same request.
+type pushOutcome struct {
+	PushResult
+	Repeat bool
+}
+
+func (svc *Service) NewPushPlan(rec *state.Record, lookup *store.IDLookup, tenant queend.ID, producer *string) *PushPlan {
+	p := &PushPlan{svc: svc, rec: rec, lookup: lookup, tenant: tenant}
+	if producer != nil {
+		p.producer, p.hasProducer = []byte(*producer), true
+	}
+	return p
+}
+
+// Add plans one item. ready is false if the duplicate check needs the disk. That check comes
+// first, so a duplicate takes no offset (R80).
+func (p *PushPlan) Add(it *PushItem) (out pushOutcome, ready bool) {
+	tg := p.target(it)
+	out.Queue, out.Offset = it.Queue, queend.NoOffset
+	item := plannedItem{PushItem: it, txn: it.TxnID, id: it.id, payload: it.Payload, encrypted: it.encrypted}
+	if item.id.IsZero() {
+		tg.minted = p.svc.NextMessageID(tg.minted, p.rec.Timestamp)
+		item.id = tg.minted
+	}
+	if len(item.txn) == 0 {
+		item.txn = p.textOf(item.id)
+	}
+	item.hash = segment.Hash(item.txn)
+	if len(it.TxnID) > 0 {
+		if i, known := tg.repeated(&item); known {
+			out.PushResult = PushResult{
+				Status: PushDuplicate, ID: tg.items[i].id, TxnID: item.txn, Queue: it.Queue, Offset: tg.first + queend.Offset(i),
+			}
+			out.Repeat = true
+			return out, true
+		}
+		var dup bool
+		if dup, ready = p.inWindow(tg, &item, &out); !ready || dup {
+			return out, ready
+		}
+	}
+	out.TxnID = item.txn
+	if tg.queue.opts.EncryptionEnabled && !item.encrypted {
+		if item.payload, item.encrypted, out.Error = p.svc.Protect(true, item.payload, p.Envelopes[it]); out.Error != "" {
+			out.Status = PushFailed
+			return out, true
+		}
+	}
+	size := len(item.payload) + len(item.txn) + len(it.Headers) + len(p.producer) + MessageOverhead
+	if int64(tg.bytes+size) > p.svc.Config.EntryMaxBytes {
+		tg.tooLarge, p.tooLarge = true, true
+	}
+	if tg.tooLarge {
+		out.Status, out.Error = PushFailed, ReasonTooLarge
+		return out, true
+	}
+	if it.Delay != nil {
+		p.addDelayed(tg, &item, size, &out)
+		return out, true
+	}
+	out.Status, out.ID, out.Offset = PushQueued, item.id, tg.first+queend.Offset(len(tg.items))
+	tg.append(&item, size)
+	return out, true
+}
+
+// addAll calls Add for every item and fills in the results.
+func (p *PushPlan) addAll(items []PushItem, results []PushResult) (ready bool) {
+	p.Size, ready = len(items), true
+	for i := range items {
+		out, ok := p.Add(&items[i])
+		ready = ready && ok
+		results[i] = out.PushResult
+	}
+	return ready
+}
+
+// textOf formats an id into the plan's shared buffer.
+func (p *PushPlan) textOf(id queend.ID) []byte {
+	const length = 36
+	if cap(p.texts)-len(p.texts) < length {
+		p.texts = make([]byte, 0, length*min(max(p.Size, 1), PartItems))
+	}
+	p.texts = id.Append(p.texts)
+	return slices.Clip(p.texts[len(p.texts)-length:])
+}
+
+// failTooLarge fails the items that were planned before their partition exceeded the size limit,
+// because a push is atomic per partition.
+func (p *PushPlan) failTooLarge(items []PushItem, results []PushResult) {
+	if !p.tooLarge {
+		return
+	}
+	for i := range items {
+		tg, res := p.target(&items[i]), &results[i]
+		repeats := res.Status == PushDuplicate && res.Offset >= tg.first
+		if tg.tooLarge && (res.Status == PushQueued || res.Status == PushScheduled || repeats) {
+			*res = PushResult{
+				Status: PushFailed, TxnID: res.TxnID, Queue: res.Queue, Offset: queend.NoOffset, Error: ReasonTooLarge,
+			}
+		}
+	}
+	for _, tg := range p.targets.all {
+		if tg.tooLarge {
+			tg.items, tg.delayed, tg.bytes = nil, nil, 0
+		}
+	}
+}
+
+// MessageOverhead bounds the bytes that encoding adds to a message.
+const MessageOverhead = 64
+
+// inWindow looks an id up in the dedup window of its partition (R80-R83).
+func (p *PushPlan) inWindow(tg *target, item *plannedItem, out *pushOutcome) (dup, ready bool) {
+	if tg.live == nil || tg.queue.opts.DedupWindowSeconds <= 0 {
+		return false, true
+	}
+	if sortKey, ok := segment.Place(item.txn); ok && sortKey > tg.maxKey {
+		return false, true
+	}
+	m, ready := p.lookup.FindNew(tg.live, item.txn, item.hash, p.windowStart(tg), 0, tg.live.End-1)
+	if !ready || !m.Found {
+		return false, ready
+	}
+	out.PushResult = PushResult{Status: PushDuplicate, ID: m.ID, TxnID: item.txn, Queue: out.Queue, Offset: m.Offset}
+	if m.Offset < tg.live.Start {
+		out.ID = queend.ID{}
+	}
+	return true, true
+}
+
+// windowStart is the timestamp at which the dedup window begins.
+func (p *PushPlan) windowStart(tg *target) int64 {
+	return p.rec.Timestamp - tg.queue.opts.DedupWindowSeconds*state.Second
+}
+
+// target finds or adds the target of an item.
+func (p *PushPlan) target(it *PushItem) *target {
+	name := cmp.Or(it.Partition, state.DefaultPartition)
+	if it.confidential {
+		if creation := p.queue(it.Queue).creation; creation != nil {
+			creation.Options.EncryptionEnabled = true
+		}
+	}
+	if tg := p.last; tg != nil && tg.name == name && tg.queue.name == it.Queue {
+		return tg
+	}
+	key := targetKey{p.queue(it.Queue), name}
+	p.last = p.targets.find(key)
+	if p.last == nil {
+		p.last = p.addTarget(key)
+	}
+	return p.last
+}
+
+func (p *PushPlan) addTarget(key targetKey) *target {
+	tg := p.targets.add(key)
+	tg.factor = p.svc.Config.Rand.Uint64() | 1
+	if len(p.targets.all) == 1 {
+		tg.items = slices.Grow(tg.items, p.Size) // most requests name one partition
+	}
+	if key.queue.live != nil {
+		tg.live = p.svc.State.Partition(key.queue.live, key.name)
+	}
+	if tg.live != nil {
+		tg.id, tg.first = tg.live.ID, tg.live.End
+		tg.maxKey = tg.live.MaxSortKey(p.windowStart(tg))
+	} else {
+		tg.id = p.svc.State.ReservePartition(p.rec)
+	}
+	return tg
+}
+
+// queue finds the queue of an item, or plans its creation.
+func (p *PushPlan) queue(name string) *plannedQueue {
+	if p.firstQueue != nil && p.firstQueue.name == name {
+		return p.firstQueue
+	}
+	if q := p.queues[name]; q != nil {
+		return q
+	}
+	q := &plannedQueue{name: name, live: p.svc.State.Queue(p.tenant, name)}
+	if q.live != nil {
+		q.id, q.opts = q.live.ID, &q.live.Options
+	} else {
+		q.creation = p.svc.AddQueue(p.rec, p.tenant, name)
+		q.id, q.opts = q.creation.ID, &q.creation.Options
+	}
+	switch {
+	case p.firstQueue == nil:
+		p.firstQueue = q
+	case p.queues == nil:
+		p.queues = map[string]*plannedQueue{name: q}
+	default:
+		p.queues[name] = q
+	}
+	return q
+}
+
+// Finish adds the plan's events to its record. A queue or partition that gets no message is not
+// created.
+func (p *PushPlan) Finish() {
+	p.rec.Encoder.Grow(p.RecordSize())
+	for _, tg := range p.targets.all {
+		p.emit(tg)
+	}
+}
+
+// RecordSize estimates the plan's size in a record, erring high.
+func (p *PushPlan) RecordSize() int {
+	size := 64
+	for _, tg := range p.targets.all {
+		size += MessageOverhead
+		if tg.live == nil {
+			size += MessageOverhead + len(tg.name)
+		}
+		for i := range tg.items {
+			size += p.encodedBytes(&tg.items[i])
+		}
+		for i := range tg.delayed {
+			size += p.encodedBytes(&tg.delayed[i]) + timerBytes(tg)
+		}
+	}
+	return size
+}
+
+// encodedBytes bounds an item's encoded size. The bound is tight, because the tail keeps a
+// record's whole buffer in memory.
+func (p *PushPlan) encodedBytes(it *plannedItem) int {
+	size := codec.MessageHead + codec.FramedBytes(it.txn) + codec.FramedBytes(p.producer) + codec.FramedBytes(it.Headers) + codec.FramedBytes(it.payload)
+	if !it.TraceID.IsZero() {
+		size += len(it.TraceID)
+	}
+	return size
+}
+
+func (p *PushPlan) emit(tg *target) {
+	if p.emitDelayed(tg); len(tg.items) == 0 {
+		return
+	}
+	p.create(tg)
+	state.AppendPushed(&p.rec.Encoder, tg.id, tg.first, len(tg.items))
+	p.encode(&p.rec.Encoder, tg)
+	p.rec.Totals.PushMessages += uint64(len(tg.items))
+}
+
+// create adds the events for a target's queue and partition, if they are new.
+func (p *PushPlan) create(tg *target) {
+	if tg.queue.creation != nil && !tg.queue.added {
+		p.rec.Add(tg.queue.creation)
+		p.svc.AddLabelGroups(p.rec, tg.queue.creation)
+		tg.queue.added = true
+	}
+	if tg.live == nil {
+		p.rec.Add(&state.PartitionNew{
+			ID: tg.id, Queue: tg.queue.id, UUID: p.svc.MintID(p.rec.Timestamp), Name: tg.name, Created: p.rec.Timestamp,
+		})
+	}
+}
+
+// encode appends the messages of a target. It does not need the lock.
+func (p *PushPlan) encode(e *codec.Encoder, tg *target) {
+	for i := range tg.items {
+		it := &tg.items[i]
+		codec.AppendMessage(e, &segment.Message{
+			ID: it.id, TxnID: it.txn, TraceID: it.TraceID, Producer: p.producer, HasProducer: p.hasProducer,
+			Headers: it.Headers, Encrypted: it.encrypted && !it.byClient, Payload: it.payload,
+		})
+	}
+}
+
+// commit writes all partitions in one record, so a thousand partitions cost one append and share
+// one sync. A push is atomic only per partition, so it may be split at RecordBytes, unless it comes
+// from the spool.
+func (p *PushPlan) commit(drained func(*state.Record)) queend.LSN {
+	p.rec.Encoder.Grow(min(p.RecordSize(), RecordBytes))
+	for _, tg := range p.targets.all {
+		if drained == nil && p.rec.Size()+tg.bytes > RecordBytes && !p.rec.Empty() {
+			p.svc.Commit(p.rec)
+			reserved := *p.rec
+			p.rec = p.svc.Begin()
+			p.rec.Queues, p.rec.Partitions, p.rec.Groups = reserved.Queues, reserved.Partitions, reserved.Groups
+		}
+		p.emit(tg)
+	}
+	if drained != nil {
+		drained(p.rec)
+	}
+	p.CountDelayed()
+	defer p.svc.Capacity.MakeRoom()
+	return p.svc.Commit(p.rec)
+}
+
+// TargetQueues yields the queue of every partition of a committed plan.
+func (p *PushPlan) TargetQueues() iter.Seq[*state.Queue] {
+	return func(yield func(*state.Queue) bool) {
+		for _, tg := range p.targets.all {
+			if q := p.svc.State.Queues[tg.queue.id]; q != nil && !yield(q) {
+				return
+			}
+		}
+	}
+}

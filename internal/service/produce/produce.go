@@ -1,0 +1,103 @@
+// Package produce stores pushed messages.
+//
+// A [PushPlan] assigns offsets and ids and finds duplicates under the state lock, and writes the
+// messages as events. Transactions and replays use it too. A large push is stored in parts. During
+// push maintenance, pushes go to the spool and are drained later. A single node keeps the spool in
+// files (drainfile.go), and a cluster in a hidden queue (spoolqueue.go). An item with a delay is
+// stored as a timer (delay.go, timerbody.go), which package timer fires.
+package produce
+
+import (
+	"sync"
+
+	"queend"
+	"queend/internal/core/capacity"
+	"queend/internal/core/engine"
+	"queend/internal/core/spool"
+	"queend/internal/core/store"
+	"queend/internal/core/traffic"
+)
+
+// Service stores pushed messages. It is safe for concurrent use.
+type Service struct {
+	*engine.Engine
+	spool   *spool.Spool
+	store   *store.Store
+	traffic *traffic.Recorder
+
+	// Capacity limits the backlogs. Whoever commits a PushPlan must then call its MakeRoom.
+	Capacity *capacity.Service
+
+	// DelayedItems counts the pushed items that became timers. The state lock guards it.
+	DelayedItems uint64
+
+	spareTargets targetSet // memory for the next plan; the state lock guards it
+	forgetAfter  string    // where ForgetDeletions continues; likewise
+
+	// spoolOrder is held from minting a push's ids until it is queued in the spool, so that ids
+	// rise in spool order. It is taken before the state lock.
+	spoolOrder  sync.Mutex
+	lastSpooled int64 // the timestamp in the last spooled id
+
+	draining   sync.Mutex // held while the spool queue is drained
+	failedSize failedSize
+}
+
+func New(e *engine.Engine, sp *spool.Spool, st *store.Store, tr *traffic.Recorder, limits *capacity.Service) *Service {
+	return &Service{Engine: e, spool: sp, store: st, traffic: tr, Capacity: limits}
+}
+
+// PushItem is one message to store. Its byte slices are not kept after the push.
+type PushItem struct {
+	Queue        string
+	Partition    string    // "" is DefaultPartition
+	TxnID        []byte    // empty: the message id is used
+	TraceID      queend.ID // zero: none
+	Headers      []byte    // a validated JSON object; nil: none
+	Payload      []byte    // JSON, verbatim
+	Delay        *Delay    // nil: none
+	id           queend.ID // the message id; zero: a new one is minted
+	encrypted    bool      // Payload is already encrypted
+	byClient     bool      // with encrypted: by the client, not the broker
+	confidential bool      // see MarkConfidential
+}
+
+// MarkEncrypted makes a push store an already encrypted payload unchanged. byBroker is false if a
+// client encrypted it.
+func MarkEncrypted(it *PushItem, byBroker bool) { it.encrypted, it.byClient = true, !byBroker }
+
+// MarkConfidential says that an item was accepted for an encrypted queue. If the item creates that queue
+// again, it is encrypted even where NoteDeletion has left no row, as an earlier version did not (T27).
+func MarkConfidential(it *PushItem) { it.confidential = true }
+
+// SetID makes a push store an item under a message id that was promised earlier.
+func SetID(it *PushItem, id queend.ID) { it.id = id }
+
+func (it PushItem) delayed() bool { return it.Delay != nil }
+
+// PushStatus is the outcome of one pushed item.
+type PushStatus uint8
+
+// The values of PushStatus.
+const (
+	_             PushStatus = iota
+	PushQueued               // stored at Offset
+	PushDuplicate            // not stored; ID and Offset are the original's, ID zero if that was removed
+	PushBuffered             // spooled during push maintenance
+	PushFailed               // not stored; Error says why
+	PushScheduled            // stored as a timer, whose key is ID
+)
+
+// PushResult is the result of one item.
+type PushResult struct {
+	Status PushStatus
+	ID     queend.ID
+	TxnID  []byte
+	Queue  string
+	Offset queend.Offset // NoOffset when unknown
+	Error  string
+
+	DeliverAt int64 // with PushScheduled; in wall time
+}
+
+func (r PushResult) failed() bool { return r.Status == PushFailed }

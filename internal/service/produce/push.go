@@ -1,0 +1,154 @@
+package produce
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"queend"
+	"queend/internal/core/engine"
+	"queend/internal/core/state"
+	"queend/internal/core/store"
+)
+
+// MaxTxnBytes bounds a transaction id (S1).
+const MaxTxnBytes = 65535
+
+// RecordBytes is the size at which a request continues in a new record. One partition's messages
+// always stay together (S4).
+const RecordBytes = 16 << 20
+
+// The errors of items that a retry cannot fix.
+const (
+	ReasonTooLarge         = "too large: the items for one partition exceed QUEEN_ENTRY_MAX_BYTES"
+	reasonNoKey            = "encryption required: no key is configured"
+	reasonEncryptionFailed = "encryption failed"
+)
+
+// Push stores items, atomically per partition, and returns their results in request order once
+// they are durable. producer is the subject of the caller's token, or nil.
+//
+// An error is a failure of the log, or a *Refusal, which stored nothing unless it is a timeout.
+func (svc *Service) Push(ctx context.Context, tenant queend.ID, producer *string, items []PushItem) ([]PushResult, error) {
+	size, release, err := svc.admitItems(ctx, items)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	if len(items) <= PartItems && size <= partBytes {
+		results, spool, err := svc.storePush(ctx, tenant, producer, items, nil)
+		if spool {
+			return svc.spoolPush(ctx, tenant, producer, items)
+		}
+		if err != errTooWide {
+			return results, err
+		}
+	}
+	receipts, err := svc.pushParts(ctx, tenant, producer, items)
+	if err != nil {
+		return nil, err
+	}
+	results := make([]PushResult, len(items))
+	for i := range results {
+		results[i] = receipts.At(i, nil)
+	}
+	return results, nil
+}
+
+// admitItems checks items and reserves write budget for them.
+func (svc *Service) admitItems(ctx context.Context, items []PushItem) (size int64, release func(), err error) {
+	if size, err = checkItems(items); err == nil {
+		release, err = svc.Admit(ctx, size)
+	}
+	return size, release, err
+}
+
+// checkItems validates items, fills in the default partition, and estimates their size.
+func checkItems(items []PushItem) (size int64, err error) {
+	for i := range items {
+		it := &items[i]
+		if it.Partition == "" {
+			it.Partition = state.DefaultPartition
+		}
+		if err := engine.CheckNames(it.Queue, it.Partition, ""); err != nil {
+			return 0, err
+		}
+		if len(it.TxnID) > MaxTxnBytes {
+			return 0, engine.Refuse(engine.CodeBadRequest, "transactionId is longer than 65535 bytes")
+		}
+		size += int64(len(it.Payload) + len(it.TxnID) + len(it.Headers) + 64)
+	}
+	return size, nil
+}
+
+// errTooWide means that nothing was stored, and the items must be stored in parts.
+var errTooWide = errors.New("broker: too many partitions and groups for one record")
+
+// storePush stores items, or reports that they must be spooled. If drained is set, the items come
+// from the spool: they are stored even during maintenance, all or none, and in one record, to
+// which drained adds the new spool position.
+func (svc *Service) storePush(ctx context.Context, tenant queend.ID, producer *string, items []PushItem, drained func(*state.Record)) (results []PushResult, spool bool, err error) {
+	results = make([]PushResult, len(items))
+	lsn, spool, err := svc.planPush(tenant, producer, items, results, pushSource{drained: drained})
+	if spool || err != nil {
+		return nil, spool, err
+	}
+	if err := svc.Await(ctx, lsn); err != nil {
+		return nil, false, err
+	}
+	svc.countPush(results)
+	return results, false, nil
+}
+
+// pushSource says where the items of a plan come from. The zero value is a whole request.
+type pushSource struct {
+	drained    func(*state.Record) // from the spool; adds the events that remove the items from it
+	part       bool                // part of a large request, which was checked for room as a whole
+	onlyTimers bool                // all items are delayed, so none is spooled
+	counted    bool                // an earlier part has counted the request in the totals
+}
+
+// planPush is storePush without the wait for lsn.
+func (svc *Service) planPush(tenant queend.ID, producer *string, items []PushItem, results []PushResult, from pushSource) (lsn queend.LSN, spool bool, err error) {
+	lookup := svc.store.NewLookup()
+	defer lookup.Release()
+	var ready bool
+	var refused error
+	envelopes := svc.encryptItems(tenant, items)
+	err = svc.Plan(func() bool {
+		if spool = svc.State.Maintenance && from.drained == nil && !from.onlyTimers; !spool {
+			lsn, ready, refused = svc.tryPush(lookup, tenant, producer, items, envelopes, results, from)
+		}
+		return spool || ready || !lookup.Pending()
+	}, lookup.Load)
+	if err == nil && !spool && !ready {
+		err = errTooWide
+	}
+	return lsn, spool, cmp.Or(err, refused)
+}
+
+// tryPush plans and commits the items. ready is false if the lookup must load first, or, with
+// nothing to load, if the plan is too wide. The caller holds the lock.
+func (svc *Service) tryPush(lookup *store.IDLookup, tenant queend.ID, producer *string, items []PushItem, envelopes Envelopes, results []PushResult, from pushSource) (lsn queend.LSN, ready bool, refused error) {
+	rec := svc.Begin()
+	p := svc.NewPushPlan(rec, lookup, tenant, producer)
+	p.targets, p.Envelopes = svc.spareTargets, envelopes
+	defer func() { svc.spareTargets = p.targets.reset() }()
+	if !p.addAll(items, results) || from.drained == nil && !from.onlyTimers && p.tooWide() {
+		return 0, false, nil
+	}
+	p.failTooLarge(items, results)
+	if from.drained != nil && slices.ContainsFunc(results, PushResult.failed) {
+		return 0, true, nil
+	}
+	if from.drained == nil && !from.part { // what is in the spool has been acknowledged
+		if err := p.CheckRoom(); err != nil {
+			return 0, true, err
+		}
+	}
+	if !from.counted {
+		rec.Totals.PushRequests++
+	}
+	return p.commit(from.drained), true, nil
+}

@@ -1,0 +1,129 @@
+package query
+
+import (
+	"context"
+
+	"queend"
+	"queend/internal/core/scan"
+	"queend/internal/core/state"
+	"queend/internal/core/store"
+)
+
+// DepthRow is the depth of one partition.
+type DepthRow struct {
+	Partition  string
+	Pending    int64
+	Processing int64 // pending and leased
+	Ready      int64 // Pending - Processing - Delayed
+	Delayed    int64 // pending but withheld by a retry delay, delayedProcessing or windowBuffer
+}
+
+// Depth is a group's backlog on a queue (docs/rules.md, S5).
+type Depth struct {
+	DepthRow          // sums; Partition is empty
+	Queue             string
+	Group             *string // as requested
+	PartitionsPending int
+	PartitionsReady   int
+	Conflation        bool
+	EffectivePending  int64 // deliveries due: one per partition under conflation
+	EffectiveReady    int64
+	Partitions        []DepthRow // in creation order
+}
+
+// ScanDepth passes a page of partitions to visit in batches, which visit must not keep, and
+// returns the sums of the page.
+func (svc *Service) ScanDepth(ctx context.Context, tenant queend.ID, name string, group *string, page scan.Page, visit func(*Depth) error) (*Depth, error) {
+	q, err := svc.scanner.QueueNamed(tenant, name)
+	if err != nil {
+		return nil, err
+	}
+	d := &Depth{Queue: name, Group: group}
+	var began int64
+	svc.Locked(func() { began = svc.Now() })
+	err = svc.scanner.Partitions(ctx, q, page, func(lookup *store.IDLookup, p *state.Partition) bool {
+		row, conflated, ready := svc.depthOf(lookup, p, group, began)
+		if ready {
+			d.Conflation = conflated
+			d.add(row)
+		}
+		return ready
+	}, func() error { return scan.EmitRows(ctx, svc.scanner, d, &d.Partitions, visit) })
+	if err != nil {
+		return nil, err
+	}
+	d.EffectivePending, d.EffectiveReady = d.Pending, d.Ready
+	if d.Conflation {
+		d.EffectivePending, d.EffectiveReady = int64(d.PartitionsPending), int64(d.PartitionsReady)
+	}
+	return d, nil
+}
+
+func (d *Depth) add(row DepthRow) {
+	d.Pending += row.Pending
+	d.Processing += row.Processing
+	d.Ready += row.Ready
+	d.Delayed += row.Delayed
+	if row.Pending > 0 {
+		d.PartitionsPending++
+	}
+	if row.Ready > 0 {
+		d.PartitionsReady++
+	}
+	d.Partitions = append(d.Partitions, row)
+}
+
+func (svc *Service) depthOf(lookup *store.IDLookup, p *state.Partition, group *string, began int64) (row DepthRow, conflated, ready bool) {
+	now := svc.Now()
+	s, ready := unread(p), true
+	switch {
+	case group == nil:
+		var v partitionSummary
+		v, ready = svc.summarize(lookup, p, now)
+		s, row.Pending, row.Processing = v.slowest, v.Pending, v.Processing
+	case p.Queue.Groups[*group] != nil:
+		g := p.Queue.Groups[*group]
+		s, ready = progressOf(lookup, g, p, now)
+		conflated, row.Pending, row.Processing = g.Conflation, s.pending, s.Leased(g, p, now)
+	default:
+		row.Pending = s.pending
+	}
+	if !ready {
+		return row, false, false
+	}
+	row.Partition = p.Name
+	held, ready := svc.heldBackFrom(lookup, p, &s, now, began)
+	if group != nil && p.Queue.Groups[*group] != nil {
+		row.Delayed = p.CountFor(*group, held, p.End)
+	} else {
+		row.Delayed = int64(max(p.End-held, 0))
+	}
+	row.Delayed = min(row.Delayed, row.Pending-row.Processing)
+	row.Ready = row.Pending - row.Processing - row.Delayed
+	return row, conflated, ready
+}
+
+// heldBackFrom returns the first pending message that is not deliverable yet (R50, R51, A2), or the
+// end. It searches as of began, because a repeated lookup must use the same time.
+func (svc *Service) heldBackFrom(lookup *store.IDLookup, p *state.Partition, s *progress, now, began int64) (off queend.Offset, ready bool) {
+	if s.pending == 0 {
+		return p.End, true
+	}
+	o := &p.Queue.Options
+	if !s.Cursor.Leased(now) {
+		first, known := int64(0), o.DelayedProcessing > 0 || o.WindowBuffer > 0
+		if known {
+			if first, ready = svc.store.TimestampOf(lookup, p, s.Next); !ready {
+				return 0, false
+			}
+		}
+		if svc.delivery.VisibleAt(p, s.Position, first, known) > now {
+			return s.Next, true
+		}
+	}
+	visible := began - o.DelayedProcessing*state.Second
+	if o.DelayedProcessing == 0 || p.LastPush <= visible {
+		return p.End, true
+	}
+	return lookup.FirstAt(p, visible+1)
+}

@@ -1,0 +1,113 @@
+package query
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"queend"
+	"queend/internal/core/state"
+	"queend/internal/core/store"
+)
+
+// MessageStatus is a message's stage of processing (docs/rules.md, S6).
+type MessageStatus string
+
+// The statuses of a message.
+const (
+	StatusPending    MessageStatus = "pending"
+	StatusProcessing MessageStatus = "processing"
+	StatusCompleted  MessageStatus = "completed"
+	StatusDeadLetter MessageStatus = "dead_letter"
+)
+
+// statusView is a snapshot that gives the status of any message in one partition.
+type statusView struct {
+	partition *state.Partition
+	done      queend.Offset // messages up to here are completed
+	leased    []heldLease
+	dead      []state.Address // sorted; may include other partitions
+}
+
+// heldLease is the range of a live lease.
+type heldLease struct {
+	offsetRange
+	until int64
+	group *state.Group
+}
+
+// statusOf reads the partition's cursors, not its dead letters. Messages are completed up
+// to the cursor of queue mode, or without one up to that of the slowest group. If only is not
+// empty, that group alone counts.
+func (svc *Service) statusOf(lookup *store.IDLookup, p *state.Partition, only string) (v statusView, ready bool) {
+	v, ready = statusView{partition: p, done: queend.NoOffset}, true
+	now, first := svc.Now(), true
+	queueMode := p.Queue.Groups[state.QueueMode]
+	for _, g := range p.Queue.Groups {
+		if !g.Popped || only != "" && g.Name != only {
+			continue
+		}
+		s, ok := progressOf(lookup, g, p, now)
+		ready = ready && ok
+		if s.held.size() > 0 && ok {
+			v.leased = append(v.leased, heldLease{s.held, s.Cursor.Inflight.LeaseUntil, g})
+		}
+		if (only != "" || queueMode == nil || !queueMode.Popped || g == queueMode) && (first || s.Next <= v.done) {
+			v.done, first = s.Next-1, false
+		}
+	}
+	slices.SortFunc(v.leased, func(x, y heldLease) int { return cmp.Compare(x.group.ID, y.group.ID) })
+	return v, ready
+}
+
+// status considers the dead letters and leases of all groups.
+func (v *statusView) status(off queend.Offset) MessageStatus {
+	switch {
+	case v.isDead(off):
+		return StatusDeadLetter
+	case off <= v.done:
+		return StatusCompleted
+	case v.lease(off) != nil:
+		return StatusProcessing
+	}
+	return StatusPending
+}
+
+func (v *statusView) isDead(off queend.Offset) bool {
+	_, found := slices.BinarySearchFunc(v.dead, state.Address{Partition: v.partition.ID, Offset: off}, state.Address.Compare)
+	return found
+}
+
+// lease returns a live lease on off, preferring the default group's, or nil.
+func (v *statusView) lease(off queend.Offset) (found *heldLease) {
+	for i := range v.leased {
+		l := &v.leased[i]
+		if l.contains(off) && (found == nil || l.group.Name == state.QueueMode) {
+			found = l
+		}
+	}
+	return found
+}
+
+// nextChange returns the highest offset below off whose status can differ, so that a long range
+// with one status is skipped in one step.
+func (v *statusView) nextChange(off queend.Offset) queend.Offset {
+	if v.isDead(off) {
+		return off - 1
+	}
+	next := queend.Offset(math.MinInt64)
+	edge := func(at queend.Offset) {
+		if at < off {
+			next = max(next, at)
+		}
+	}
+	edge(v.done)
+	if i, _ := slices.BinarySearchFunc(v.dead, state.Address{Partition: v.partition.ID, Offset: off}, state.Address.Compare); i > 0 && v.dead[i-1].Partition == v.partition.ID {
+		edge(v.dead[i-1].Offset)
+	}
+	for i := range v.leased {
+		edge(v.leased[i].to)
+		edge(v.leased[i].from - 1)
+	}
+	return next
+}

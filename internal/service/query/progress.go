@@ -1,0 +1,132 @@
+package query
+
+import (
+	"cmp"
+	"slices"
+
+	"queend"
+	"queend/internal/core/delivery"
+	"queend/internal/core/state"
+	"queend/internal/core/store"
+)
+
+// MessageCounts counts the messages of one or more partitions.
+type MessageCounts struct {
+	Total      int64 // retained
+	Pending    int64 // not completed by every group
+	Processing int64 // pending and leased
+	Completed  int64 // Total - Pending
+	DeadLetter int64 // of all groups
+}
+
+// Add adds other counts to c.
+func (c *MessageCounts) Add(o MessageCounts) {
+	c.Total += o.Total
+	c.Pending += o.Pending
+	c.Processing += o.Processing
+	c.Completed += o.Completed
+	c.DeadLetter += o.DeadLetter
+}
+
+// progress is a snapshot of one group's position in a partition.
+type progress struct {
+	delivery.Position
+	pending int64       // the lag
+	held    offsetRange // the leased messages, if any
+}
+
+// consumed counts the messages at or below the cursor, which a position may have put past the end (X13).
+func (s *progress) consumed(p *state.Partition) int64 { return int64(min(s.Committed+1, p.End)) }
+
+// slowerThan orders groups by their next messages, then by the end of their retry delays and by their
+// cursors, so that the slowest does not depend on the order of a map.
+func (s *progress) slowerThan(o *progress) bool {
+	order := cmp.Or(cmp.Compare(s.Next, o.Next), cmp.Compare(o.notBefore(), s.notBefore()))
+	return cmp.Or(order, cmp.Compare(s.Committed, o.Committed)) < 0
+}
+
+func (s *progress) notBefore() int64 {
+	if s.Cursor == nil || s.Cursor.Inflight == nil {
+		return 0
+	}
+	return s.Cursor.Inflight.NotBefore
+}
+
+// unread is the progress of a group that has consumed no retained message.
+func unread(p *state.Partition) progress {
+	return progress{delivery.Position{Committed: p.Start - 1, Next: p.Start}, p.Retained(), offsetRange{0, -1}}
+}
+
+// progressOf reads a group's position, unless the lookup must load first. The caller holds the lock.
+func progressOf(lookup *store.IDLookup, g *state.Group, p *state.Partition, now int64) (s progress, ready bool) {
+	s.Position, ready = delivery.PositionOf(lookup, g, p)
+	s.pending, s.held = s.Lag(g, p), offsetRange{0, -1}
+	if s.Cursor.Leased(now) {
+		s.held = offsetRange{s.Next, min(s.Cursor.Inflight.BatchEnd, p.End-1)}
+	}
+	return s, ready
+}
+
+// offsetRange is inclusive, and empty when to < from.
+type offsetRange struct{ from, to queend.Offset }
+
+func (s offsetRange) contains(off queend.Offset) bool { return s.from <= off && off <= s.to }
+
+func (s offsetRange) size() int64 { return int64(max(s.to-s.from+1, 0)) }
+
+// covered returns the size of the union of spans, which it sorts.
+func covered(spans []offsetRange) (n int64) {
+	slices.SortFunc(spans, func(x, y offsetRange) int { return cmp.Compare(x.from, y.from) })
+	end := queend.NoOffset
+	for _, s := range spans {
+		s.from = max(s.from, end+1)
+		n += s.size()
+		end = max(end, s.to)
+	}
+	return n
+}
+
+// partitionSummary is a snapshot of a partition, measured from its slowest group.
+type partitionSummary struct {
+	MessageCounts
+
+	slowest   progress // unread if there is no group
+	claimable bool     // some group is ready, judging from memory
+}
+
+// summarize ignores groups that have not popped (R45). The caller holds the lock.
+func (svc *Service) summarize(lookup *store.IDLookup, p *state.Partition, now int64) (v partitionSummary, ready bool) {
+	groups := 0
+	var buf [4]offsetRange
+	held := buf[:0]
+	ready = true
+	for _, g := range p.Queue.Groups {
+		if !g.Popped {
+			continue
+		}
+		s, ok := progressOf(lookup, g, p, now)
+		if !ok {
+			ready = false
+			continue
+		}
+		if groups++; groups == 1 || s.slowerThan(&v.slowest) {
+			v.slowest = s
+		}
+		if !v.claimable && s.pending > 0 {
+			status, _ := svc.delivery.ReadinessOf(p, g, now)
+			v.claimable = status == delivery.Ready
+		}
+		if s.held.size() > 0 {
+			held = append(held, s.held)
+		}
+	}
+	if groups == 0 {
+		v.slowest = unread(p)
+	}
+	v.Total = p.Retained()
+	v.Pending = delivery.Pending(lookup, p, v.slowest.Next, p.End)
+	v.Processing = min(covered(held), v.Pending) // a conflated lease may span messages that are not pending
+	v.Completed = v.Total - v.Pending
+	v.DeadLetter = int64(p.DeadLetters)
+	return v, ready
+}

@@ -1,0 +1,106 @@
+package query
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"queend"
+	"queend/internal/core/engine"
+	"queend/internal/core/scan"
+	"queend/internal/core/state"
+	"queend/internal/core/store"
+)
+
+// idHit is the result of looking for a transaction id in a partition.
+type idHit struct {
+	messageRef
+	found bool
+}
+
+// byID asks each partition for the transaction id, the newest partition first. That reads the
+// filters of its runs instead of its messages, so the cost hardly depends on their number.
+func (s *search) byID(ctx context.Context, queues []*state.Queue, start *position) error {
+	parts, err := s.partitionsFrom(ctx, queues, start)
+	if err != nil {
+		return err
+	}
+	defer s.sortPage()
+	var failed error
+	err = scan.ReadEach(s.merge.svc.scanner, parts, func(lookup *store.IDLookup, _ *store.MessageLoader, p *state.Partition) (idHit, bool, bool) {
+		from := p.Start
+		if start != nil && start.partition == p.ID {
+			from = start.off
+		}
+		hit, ready := s.findID(lookup, p, from)
+		return hit, true, ready
+	}, func(hit idHit) bool {
+		failed = s.followHits(ctx, hit)
+		return failed == nil && !s.stopped()
+	})
+	return cmp.Or(err, failed)
+}
+
+// partitionsFrom returns the partitions that the budget may reach, in the order of the search.
+func (s *search) partitionsFrom(ctx context.Context, queues []*state.Queue, start *position) ([]*state.Partition, error) {
+	type numbered struct {
+		id        queend.PartitionID
+		partition *state.Partition
+	}
+	// Partitions come mostly in ascending order. That is the worst case of a heap, where each would
+	// displace another, and the best case of sorting now and then.
+	var found []numbered
+	trim := func() {
+		slices.SortFunc(found, func(x, y numbered) int { return cmp.Compare(x.id, y.id) })
+		found = slices.Delete(found, 0, max(len(found)-s.Budget, 0))
+	}
+	err := s.merge.eachPartition(ctx, queues, func(p *state.Partition) {
+		if !p.Empty() && p.LastPush >= s.merge.from && (start == nil || p.ID <= start.partition) {
+			found = append(growIfFull(found), numbered{p.ID, p})
+		}
+	}, func() {
+		if len(found)/2 >= s.Budget {
+			trim()
+		}
+	})
+	trim()
+	parts := make([]*state.Partition, 0, len(found))
+	for _, n := range slices.Backward(found) {
+		parts = append(parts, n.partition)
+	}
+	return parts, err
+}
+
+// findID looks for the first message with the id at or after an offset. The caller holds the lock.
+func (s *search) findID(lookup *store.IDLookup, p *state.Partition, from queend.Offset) (hit idHit, ready bool) {
+	hit.partition = p
+	if from = max(from, p.Start); p.Ordinal < 0 || from >= p.End {
+		return hit, true
+	}
+	m, ready := lookup.Find(p, []byte(s.TxnID), state.BeforeAll, from, p.End-1)
+	hit.off, hit.found = m.Offset, m.Found
+	return hit, ready
+}
+
+// followHits examines a hit and the later ones in its partition, which has an id again if it was
+// pushed again after the dedup window.
+func (s *search) followHits(ctx context.Context, hit idHit) error {
+	for p := hit.partition; ctx.Err() == nil; {
+		if s.page.Scanned++; !hit.found {
+			s.at = position{partition: p.ID - 1}
+			return nil
+		}
+		s.at = position{partition: p.ID, off: hit.off + 1}
+		if _, err := s.examine([]messageRef{hit.messageRef}); err != nil || s.stopped() {
+			return err
+		}
+		err := s.merge.svc.store.PlanWithLookup(func(lookup *store.IDLookup) (ready bool) {
+			hit, ready = s.findID(lookup, p, s.at.off)
+			return ready
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return engine.ErrReadDeadline
+}

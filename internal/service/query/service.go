@@ -1,0 +1,29 @@
+// Package query serves the requests that only read: listings, depth, lag and fetches.
+//
+// Listings release the state lock between partitions, and respond only once the state they show is
+// durable. A function that returns ready == false must be called again after its store.IDLookup
+// has loaded from disk. Timestamps are in microseconds.
+package query
+
+import (
+	"queend/internal/core/delivery"
+	"queend/internal/core/engine"
+	"queend/internal/core/scan"
+	"queend/internal/core/store"
+	"queend/internal/core/traffic"
+	"queend/internal/service/deadletter"
+)
+
+// Service serves read-only requests. It has no state of its own.
+type Service struct {
+	*engine.Engine
+	store       *store.Store
+	scanner     *scan.Scanner
+	traffic     *traffic.Recorder
+	delivery    *delivery.Dispatcher
+	deadLetters *deadletter.Service
+}
+
+func New(e *engine.Engine, st *store.Store, sc *scan.Scanner, tr *traffic.Recorder, dl *delivery.Dispatcher, deadLetters *deadletter.Service) *Service {
+	return &Service{Engine: e, store: st, scanner: sc, traffic: tr, delivery: dl, deadLetters: deadLetters}
+}
