@@ -108,10 +108,24 @@ func TestEveryPackageIsInTheArchitectureAndHasAnImportRule(t *testing.T) {
 		if !strings.Contains(architecture, "| `"+name+"` |") {
 			t.Errorf("ARCHITECTURE.md has no row for %s", name)
 		}
-		if !strings.Contains(linter, "${base-path}"+strings.TrimPrefix(path, "queend")+"/*.go") {
+		// The program is the top layer, and may import everything.
+		if !strings.HasPrefix(name, "internal/program/") && !hasImportRule(linter, strings.TrimPrefix(path, "queend")) {
 			t.Errorf(".golangci.yml has no depguard rule for %s", name)
 		}
 	}
+}
+
+// hasImportRule reports whether the linter's configuration names the directory, or a layer that contains it.
+func hasImportRule(linter, dir string) bool {
+	if strings.Contains(linter, `"${base-path}`+dir+`/*.go"`) {
+		return true
+	}
+	for ; len(dir) > 1; dir = filepath.Dir(dir) {
+		if strings.Contains(linter, `"${base-path}`+dir+`/**"`) {
+			return true
+		}
+	}
+	return false
 }
 
 // What rules.md has: a heading per rule, addition and section, a row per fault.
