@@ -276,7 +276,7 @@ deps-bench: ## install Redis and PostgreSQL, which bench compares queend with; i
 bench-tool: ## build bin/bench, the benchmark program
 	$(GO) build -C bench -trimpath -o ../bin/bench .
 
-bench: deps-bench build bench-tool ## run every benchmark of docs/benchmarks.md except the soak test; results go to bench-report
+bench: deps-bench build bench-tool ## run every benchmark of docs/results/benchmarks.md except the soak test; results go to bench-report
 	./bin/bench run -out bench-report -limit 1h
 
 bench-quick: deps-bench build bench-tool ## run the benchmarks with small loads, only to check that they work; ROWS selects some
@@ -285,13 +285,13 @@ bench-quick: deps-bench build bench-tool ## run the benchmarks with small loads,
 bench-soak: build bench-tool ## run for 30 minutes at 60 % of the maximum rate; results go to bench-report/soak
 	./bin/bench run -rows 13 -out bench-report/soak -limit 1h
 
-bench-cluster: build bench-tool ## compare a cluster with NATS and with a single node (docs/scaling.md); results go to bench-report/cluster
+bench-cluster: build bench-tool ## compare a cluster with NATS and with a single node (docs/cluster/scaling.md); results go to bench-report/cluster
 	./bin/bench run -rows 22,23,24,25 -out bench-report/cluster -limit 1h
 
 comma := ,
-bench-page: bench-tool ## write the results of bench and bench-soak into docs/benchmark-results.md
+bench-page: bench-tool ## write the results of bench and bench-soak into docs/results/benchmark-results.md
 	./bin/bench report -in bench-report/results.jsonl$(addprefix $(comma),$(wildcard bench-report/soak/results.jsonl)) \
-	  -page docs/benchmark-results.md -plots docs/benchmarks
+	  -page docs/results/benchmark-results.md -plots docs/results/benchmarks
 
 bench-real: deps build bench-tool ## push, consume, dead-letter and replay 13,000 real records
 	./bin/bench real
@@ -302,7 +302,7 @@ crash-real: deps build bench-tool ## like bench-real, with kill -9 at random mom
 bench-ratio: build bench-tool ## compare the push rate with the limits of this machine
 	./bin/bench ratio
 
-bench-bounds: test-broker ## measure the memory and the delay that each route causes on a large state (docs/limits.md)
+bench-bounds: test-broker ## measure the memory and the delay that each route causes on a large state (docs/reference/limits.md)
 	$(PLAIN_BROKER) $(GO) test -run '^$$' -bench '^BenchmarkBounds$$' -benchtime 1x -timeout 1h ./test/hostile
 
 clean: ## remove build output and benchmark results

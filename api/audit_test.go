@@ -39,7 +39,7 @@ var notAudited = map[string]string{
 }
 
 func TestEveryChangingRouteIsAuditedOrExempt(t *testing.T) {
-	page, err := os.ReadFile("../docs/audit.md")
+	page, err := os.ReadFile("../docs/operate/audit.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -56,7 +56,7 @@ func TestEveryChangingRouteIsAuditedOrExempt(t *testing.T) {
 		marked++
 		for _, action := range mark.Names() {
 			if !strings.Contains(string(page), "`"+action+"`") {
-				t.Errorf("docs/audit.md does not list the action %q", action)
+				t.Errorf("docs/operate/audit.md does not list the action %q", action)
 			}
 		}
 	}

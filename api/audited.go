@@ -3,7 +3,7 @@ package api
 import "queend/api/internal/httpx"
 
 // auditedRoutes marks the routes that make administrative changes. A test requires every route
-// that can change something to be here, or to be exempt for a reason. docs/audit.md lists the
+// that can change something to be here, or to be exempt for a reason. docs/operate/audit.md lists the
 // actions.
 var auditedRoutes = map[string]httpx.Audit{
 	"POST /api/v1/configure":                     {Action: "queue.configure", Details: "queue dryRun"},

@@ -10,7 +10,7 @@ import (
 )
 
 // openAPIDocument describes every route. "go test ./api -run OpenAPI -update" generates it
-// from the route table, the response types and docs/api.md.
+// from the route table, the response types and docs/reference/api.md.
 //
 //go:embed openapi.json
 var openAPIDocument []byte

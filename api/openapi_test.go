@@ -70,7 +70,7 @@ func TestOpenAPIDocumentIsValidAndServed(t *testing.T) {
 	}
 }
 
-// describe generates the document from the route table, operations and docs/api.md.
+// describe generates the document from the route table, operations and docs/reference/api.md.
 func describe(t *testing.T) []byte {
 	t.Helper()
 	s := &schemas{t: t, components: map[string]any{}, types: map[string]reflect.Type{}}
@@ -89,7 +89,7 @@ func describe(t *testing.T) []byte {
 		delete(left, name)
 		text, ok := texts[name]
 		if !ok {
-			t.Fatalf("%s has no text in docs/api.md", name)
+			t.Fatalf("%s has no text in docs/reference/api.md", name)
 		}
 		path := templateOf(r.pattern)
 		item, _ := paths[path].(map[string]any)
@@ -119,7 +119,7 @@ func describe(t *testing.T) []byte {
 	return append(document, '\n')
 }
 
-// roleWords are the roles that reach a level, and the word that docs/api.md
+// roleWords are the roles that reach a level, and the word that docs/reference/api.md
 // has for it.
 var roleWords = map[httpx.Level]struct {
 	word  string
@@ -138,7 +138,7 @@ func (s *schemas) operation(r *route, o *operation, text routeText) map[string]a
 	s.t.Helper()
 	roles := roleWords[r.level]
 	if text.role != roles.word {
-		s.t.Errorf("%s %s: docs/api.md says [%s], the table of routes means [%s]", r.method, r.pattern, text.role, roles.word)
+		s.t.Errorf("%s %s: docs/reference/api.md says [%s], the table of routes means [%s]", r.method, r.pattern, text.role, roles.word)
 	}
 	out := map[string]any{"operationId": o.id, "description": text.about, "tags": []string{text.section}}
 	if r.level == httpx.Public {
@@ -219,7 +219,7 @@ func (s *schemas) content(media mediaOf, value any) map[string]any {
 	return map[string]any{string(media): map[string]any{"schema": schema}}
 }
 
-// routeText is the part of docs/api.md that the document quotes for a route. A route starts at a
+// routeText is the part of docs/reference/api.md that the document quotes for a route. A route starts at a
 // heading "### `METHOD /pattern`". Its tag is the preceding "## " heading. The first later line
 // that starts with "[role]" gives the role, and the rest of that line is the description.
 type routeText struct{ section, role, about string }
@@ -232,7 +232,7 @@ var (
 
 func routeTexts(t *testing.T) map[string]routeText {
 	t.Helper()
-	page, err := os.ReadFile("../docs/api.md")
+	page, err := os.ReadFile("../docs/reference/api.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,7 +7,7 @@ import (
 	"queend/api/internal/reports"
 )
 
-// operation has the details of a route that are neither in the route table nor in docs/api.md. The
+// operation has the details of a route that are neither in the route table nor in docs/reference/api.md. The
 // types in the files operations*_test.go describe the responses that handlers write without
 // encoding/json; the conformance suite validates real responses against them. Type names become the
 // names of schemas in openapi.json, so renaming one needs an entry in publishedNames.

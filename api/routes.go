@@ -57,7 +57,7 @@ func compile(table []route) (routes []httpx.Route) {
 	return routes
 }
 
-// routes returns the route table. docs/api.md describes each route.
+// routes returns the route table. docs/reference/api.md describes each route.
 func routes() []route {
 	table := []route{
 		{"POST", "/api/v1/push", httpx.WriteOnly, data.Push},

@@ -1,5 +1,5 @@
 // Package auth verifies JSON Web Tokens and returns the caller's subject, roles and queues
-// (docs/rules.md, S2). Keys come from a shared secret, a PEM public key or a JWKS URL. The package
+// (docs/rules/rules.md, S2). Keys come from a shared secret, a PEM public key or a JWKS URL. The package
 // knows no routes: package api decides which roles each route needs. [Sign] makes tokens with the shared secret.
 package auth
 

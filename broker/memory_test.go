@@ -15,7 +15,7 @@ func heapInUse() int64 {
 	return int64(m.HeapAlloc)
 }
 
-// The memory of idle entities stays within the bounds in docs/sizing.md, section Memory (F16).
+// The memory of idle entities stays within the bounds in docs/operate/sizing.md, section Memory (F16).
 func TestF16IdleThingsTakeWhatIsDocumented(t *testing.T) {
 	const n = 4000
 	r := newRig(t)

@@ -9,7 +9,7 @@ import (
 	"queend/internal/service/stream"
 )
 
-// The requests and results of stream processors (docs/stream-rules.md).
+// The requests and results of stream processors (docs/rules/stream-rules.md).
 type (
 	StreamRegistration = stream.Registration
 	StreamRegistered   = stream.Registered

@@ -35,7 +35,7 @@ func TestTheCommandsOfTheClusterPageSetUpAClusterAndReplaceAMember(t *testing.T)
 	t.Parallel()
 	needTools(t, "bash", "openssl")
 	script := "set -e; trap 'kill -9 $(jobs -p) || true; wait' EXIT\n"
-	for _, block := range shellBlock.FindAllStringSubmatch(read(t, "cluster.md"), -1) {
+	for _, block := range shellBlock.FindAllStringSubmatch(read(t, "cluster/cluster.md"), -1) {
 		if strings.Contains(block[1], "cluster replace") {
 			block[1] = loseAMember + block[1] + checkTheReplacement
 		}

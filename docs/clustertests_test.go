@@ -18,7 +18,7 @@ func TestTheClusterTestsThatAreNamedExist(t *testing.T) {
 			code += read(t, file)
 		}
 	}
-	page := read(t, "cluster-testing.md")
+	page := read(t, "results/cluster-testing.md")
 	for _, name := range regexp.MustCompile("`(Test\\w+)`").FindAllStringSubmatch(page, -1) {
 		if !strings.Contains(code, "func "+name[1]+"(") {
 			t.Errorf("there is no test %s", name[1])

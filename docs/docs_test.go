@@ -34,7 +34,7 @@ var update = flag.Bool("update", false, "write real output and the generated tab
 // pages are the files with sessions, relative to this directory.
 func pages(t *testing.T) []string {
 	t.Helper()
-	found, err := filepath.Glob("*.md")
+	found, err := filepath.Glob("*/*.md")
 	if err != nil {
 		t.Fatal(err)
 	}

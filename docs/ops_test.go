@@ -118,12 +118,12 @@ func TestAlertsAndDashboardNameMetricsThereAre(t *testing.T) {
 }
 
 func TestEveryAlertIsExplained(t *testing.T) {
-	text := read(t, "monitoring.md")
+	text := read(t, "operate/monitoring.md")
 	page, rules := map[string]bool{}, map[string]bool{}
 	for _, m := range regexp.MustCompile("(?m)^\\| `(Queend\\w+)` \\|").FindAllStringSubmatch(text, -1) {
 		page[m[1]] = true
 	}
-	tested, runbooks := read(t, "ops/alerts.test.yml"), read(t, "runbooks.md")
+	tested, runbooks := read(t, "ops/alerts.test.yml"), read(t, "cluster/runbooks.md")
 	for _, g := range readAlerts(t).Groups {
 		for _, r := range g.Rules {
 			rules[r.Alert] = true

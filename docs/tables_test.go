@@ -25,7 +25,7 @@ const (
 
 func TestConfigurationListsEverySetting(t *testing.T) {
 	table := settingsTable()
-	const path = "configuration.md"
+	const path = "reference/configuration.md"
 	text := read(t, path)
 	before, rest, ok := strings.Cut(text, settingsBegin)
 	old, after, ok2 := strings.Cut(rest, settingsEnd)
@@ -69,7 +69,7 @@ func TestEveryRouteIsInAPI(t *testing.T) {
 		}
 	}
 	page := map[string]bool{}
-	for _, m := range regexp.MustCompile("(?m)^### `([A-Z]+ /[^`]*)`").FindAllStringSubmatch(read(t, "api.md"), -1) {
+	for _, m := range regexp.MustCompile("(?m)^### `([A-Z]+ /[^`]*)`").FindAllStringSubmatch(read(t, "reference/api.md"), -1) {
 		page[strings.ReplaceAll(m[1], "*", ":")] = true
 	}
 	compare(t, "api.md", page, "the table of routes", code)
@@ -77,7 +77,7 @@ func TestEveryRouteIsInAPI(t *testing.T) {
 
 func TestEveryOptionIsInOptions(t *testing.T) {
 	page := map[string]bool{}
-	for _, m := range regexp.MustCompile("(?m)^\\| `([A-Za-z]+)` \\|").FindAllStringSubmatch(read(t, "options.md"), -1) {
+	for _, m := range regexp.MustCompile("(?m)^\\| `([A-Za-z]+)` \\|").FindAllStringSubmatch(read(t, "reference/options.md"), -1) {
 		if queue.KindOf(m[1]) == queue.OptionNone {
 			t.Errorf("options.md has %s, which is no option", m[1])
 		}
@@ -206,7 +206,7 @@ func TestFaultsNameTheirTests(t *testing.T) {
 		}
 	}
 	name := regexp.MustCompile("\\[(\\w+)\\]|`(\\w+)`")
-	for _, row := range faultRow.FindAllStringSubmatch(read(t, "rules.md"), -1) {
+	for _, row := range faultRow.FindAllStringSubmatch(read(t, "rules/rules.md"), -1) {
 		pkg, tests := "", 0
 		for _, m := range name.FindAllStringSubmatch(row[2], -1) {
 			if m[1] != "" {
@@ -229,7 +229,7 @@ func inRules(t *testing.T) map[string]bool {
 	t.Helper()
 	text := ""
 	for _, page := range []string{"rules", "kv-rules", "timer-rules", "position-rules", "stream-rules"} {
-		text += read(t, page+".md")
+		text += read(t, "rules/"+page+".md")
 	}
 	found := map[string]bool{}
 	for _, list := range [][][]string{ruleHeading.FindAllStringSubmatch(text, -1), faultRow.FindAllStringSubmatch(text, -1)} {

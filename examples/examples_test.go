@@ -101,10 +101,10 @@ func testPipeline(t *testing.T, program string, args ...string) {
 
 func requireInManual(t *testing.T, code string) {
 	t.Helper()
-	page, err := os.ReadFile("../docs/go-client.md")
+	page, err := os.ReadFile("../docs/start/go-client.md")
 	check(t, err)
 	if !strings.Contains(string(page), "```go\n"+code+"```\n") {
-		t.Errorf("docs/go-client.md does not show this code as it is:\n%s", code)
+		t.Errorf("docs/start/go-client.md does not show this code as it is:\n%s", code)
 	}
 }
 

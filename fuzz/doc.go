@@ -1,4 +1,4 @@
-// Package fuzz checks the broker against a model of docs/rules.md. It generates random
+// Package fuzz checks the broker against a model of docs/rules/rules.md. It generates random
 // sequences of commands, including restarts and clock changes, runs them on an in-process
 // broker and on the model, and compares every response. The sequences of even seeds also use the
 // key-value store, locks, timers, riders, positions and a stream.

@@ -5,7 +5,7 @@ import (
 	"queend/broker"
 )
 
-// The error texts of rejected items (docs/rules.md, S4).
+// The error texts of rejected items (docs/rules/rules.md, S4).
 const (
 	errNoConsumer    = "consumer not found"
 	errBadLease      = "invalid or expired lease"

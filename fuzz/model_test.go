@@ -8,7 +8,7 @@ import (
 	"queend/broker"
 )
 
-// model computes the responses that docs/rules.md requires (S12, S19 and S20). It keeps every
+// model computes the responses that docs/rules/rules.md requires (S12, S19 and S20). It keeps every
 // message forever and scans all of them each time, which is slow but easy to verify. Times are
 // in microseconds. Its timestamps have the same order as the broker's and differ from them by
 // less than a millisecond.

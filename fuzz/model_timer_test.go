@@ -9,7 +9,7 @@ import (
 	"queend/broker"
 )
 
-// mTimer is a pending timer (docs/timer-rules.md).
+// mTimer is a pending timer (docs/rules/timer-rules.md).
 type mTimer struct {
 	item      pushItem
 	producer  *string

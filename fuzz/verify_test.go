@@ -75,7 +75,7 @@ func (h *harness) verifyQueue(q *mQueue) error {
 	return h.verifyLosses(q)
 }
 
-// counts measures a partition for all of its groups together (docs/rules.md, S5).
+// counts measures a partition for all of its groups together (docs/rules/rules.md, S5).
 func (m *model) counts(p *mPart) (c broker.MessageCounts) {
 	groups := m.poppedGroups(p.q)
 	pending, leased := map[int]bool{}, map[int]bool{}

@@ -1,4 +1,4 @@
-# The build context is the dist directory from make release; see docs/operations.md.
+# The build context is the dist directory from make release; see docs/operate/operations.md.
 FROM scratch
 ARG TARGETARCH=amd64
 COPY queend-linux-${TARGETARCH} /queend

@@ -1,4 +1,4 @@
-# A cluster of three members on one machine; see docs/cluster-deployment.md.
+# A cluster of three members on one machine; see docs/cluster/cluster-deployment.md.
 # The image has no shell, so a service of its own prepares each member's volume.
 name: queend
 

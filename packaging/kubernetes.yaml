@@ -1,4 +1,4 @@
-# A cluster of three members; see docs/cluster-deployment.md. It needs a secret:
+# A cluster of three members; see docs/cluster/cluster-deployment.md. It needs a secret:
 #   kubectl create secret generic queend --from-literal=raft-token="$(openssl rand -hex 32)"
 
 # For clients. It leads only to members that are ready.

@@ -85,7 +85,7 @@ func TestTheHealthCheckOfTheImageFollowsTheBroker(t *testing.T) {
 }
 
 func TestTheDocumentedVolumeIsTheDataDirectoryOfTheImage(t *testing.T) {
-	mounts := regexp.MustCompile(`docker run .*?-v [\w-]+:(\S+)`).FindAllStringSubmatch(read(t, "../docs/operations.md")+read(t, "../README.md"), -1)
+	mounts := regexp.MustCompile(`docker run .*?-v [\w-]+:(\S+)`).FindAllStringSubmatch(read(t, "../docs/operate/operations.md")+read(t, "../README.md"), -1)
 	if len(mounts) == 0 {
 		t.Fatal("no docker run is documented")
 	}

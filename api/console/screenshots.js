@@ -1,4 +1,4 @@
-// Takes the screenshots of docs/console.md from a demo and a cluster of its own: node screenshots.js QUEEND DIRECTORY
+// Takes the screenshots of docs/operate/console.md from a demo and a cluster of its own: node screenshots.js QUEEND DIRECTORY
 
 import { execSync, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';

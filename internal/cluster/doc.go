@@ -26,5 +26,5 @@
 //	snapshot.go    replacing the state of a member that has fallen behind
 //	view.go        where requests must go, and the status
 //
-// Comments cite the rules CL1 to CL30, which docs/cluster-rules.md defines.
+// Comments cite the rules CL1 to CL30, which docs/rules/cluster-rules.md defines.
 package cluster

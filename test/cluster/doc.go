@@ -1,3 +1,3 @@
 // Package cluster tests clusters of real processes under faults. It contains only tests, which
-// docs/cluster-testing.md describes.
+// docs/results/cluster-testing.md describes.
 package cluster

@@ -11,7 +11,7 @@ import (
 )
 
 // scripts are sequences of faults that chance would rarely produce. Most have broken another system
-// (see docs/cluster-testing.md).
+// (see docs/results/cluster-testing.md).
 var scripts = []fault{
 	{"deposed-leader", deposedLeader},
 	{"pause-elect-resume", func(h *history) {

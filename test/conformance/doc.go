@@ -1,4 +1,4 @@
-// Package conformance is a black-box test suite for docs/rules.md. It uses the broker only
+// Package conformance is a black-box test suite for docs/rules/rules.md. It uses the broker only
 // through HTTP and process signals, and imports none of the broker's packages. It contains only
 // tests.
 //
@@ -16,6 +16,6 @@
 // With QUEEND_URL set, the tests run against that broker instead, and those that need their own
 // broker fail with an explanation.
 //
-// A test's name begins with the item of docs/rules.md that it checks: R for a rule of the state
+// A test's name begins with the item of docs/rules/rules.md that it checks: R for a rule of the state
 // machine, A for an addition, S for a section, F for a known fault.
 package conformance

@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// The targets that docs/limits.md states for every request.
+// The targets that docs/reference/limits.md states for every request.
 const (
 	memoryAllowance = 256 * mebi // beyond four times the body
 	waitAllowance   = 100 * time.Millisecond
@@ -55,7 +55,7 @@ func TestEveryRouteHasAnExpensiveCase(t *testing.T) {
 }
 
 // BenchmarkBounds sends every route its most expensive requests on a large state, and
-// prints the table of docs/limits.md. Run it with -benchtime 1x, as make bench-bounds does.
+// prints the table of docs/reference/limits.md. Run it with -benchtime 1x, as make bench-bounds does.
 func BenchmarkBounds(b *testing.B) {
 	s := newLoadedBroker(b, fullLayout)
 	s.settle()

@@ -12,7 +12,7 @@ import (
 	"queend/broker"
 )
 
-// Configure handles POST /api/v1/configure (docs/rules.md, S5).
+// Configure handles POST /api/v1/configure (docs/rules/rules.md, S5).
 func Configure(r *httpx.Request) {
 	if r.Query.Has("dryRun") { // ignoring it would make the change
 		r.BadRequest("dryRun must be a member of the body, not a query parameter")

@@ -22,7 +22,7 @@ const (
 	maxDeadLetters  = 10000
 )
 
-// readDeadLetterFilters reads the filters of a listing or a purge (docs/rules.md, S6, A4).
+// readDeadLetterFilters reads the filters of a listing or a purge (docs/rules/rules.md, S6, A4).
 func readDeadLetterFilters(r *httpx.Request) broker.DeadLetterQuery {
 	q := &r.Query
 	return broker.DeadLetterQuery{

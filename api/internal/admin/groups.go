@@ -20,7 +20,7 @@ func groupParam(r *httpx.Request) string {
 	return broker.QueueMode
 }
 
-// GroupRow is one group on one queue in GET /api/v1/consumer-groups (docs/rules.md, S7).
+// GroupRow is one group on one queue in GET /api/v1/consumer-groups (docs/rules/rules.md, S7).
 type GroupRow struct {
 	Name              string         `json:"name"`
 	Topics            []string       `json:"topics"`

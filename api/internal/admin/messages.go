@@ -23,7 +23,7 @@ const (
 // is pending again or a dead letter, but dashboards offer that choice.
 var messageStatuses = []string{"pending", "processing", "completed", "dead_letter", "failed"}
 
-// ListMessages handles GET /api/v1/messages (docs/rules.md, S6).
+// ListMessages handles GET /api/v1/messages (docs/rules/rules.md, S6).
 func ListMessages(r *httpx.Request) {
 	q := &r.Query
 	filter := broker.MessagesQuery{

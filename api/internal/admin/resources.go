@@ -17,7 +17,7 @@ type queueSegments struct {
 	Messages int64 `json:"messages"`
 }
 
-// queueRow is a queue in GET /api/v1/resources/queues (docs/rules.md, S5).
+// queueRow is a queue in GET /api/v1/resources/queues (docs/rules/rules.md, S5).
 type queueRow struct {
 	ID            string        `json:"id"`
 	Name          string        `json:"name"`
@@ -261,7 +261,7 @@ type QueueDeleted struct {
 	QueueTimers
 }
 
-// DeleteQueue handles DELETE /api/v1/resources/queues/:queue (docs/rules.md, S5).
+// DeleteQueue handles DELETE /api/v1/resources/queues/:queue (docs/rules/rules.md, S5).
 func DeleteQueue(r *httpx.Request) {
 	timers := r.Query.Flag("timers", false)
 	if !r.TakesOnly("timers") {

@@ -40,7 +40,7 @@ type MaintenancePage struct {
 	Stats    bufferStats `json:"bufferStats"`
 }
 
-// GetMaintenance handles GET /api/v1/system/maintenance (docs/rules.md, S10).
+// GetMaintenance handles GET /api/v1/system/maintenance (docs/rules/rules.md, S10).
 func GetMaintenance(r *httpx.Request) {
 	ctx, cancel := r.StatementContext()
 	defer cancel()

@@ -12,7 +12,7 @@ import (
 	"queend/broker"
 )
 
-// RecordTrace handles POST /api/v1/traces (docs/rules.md, S8). The message
+// RecordTrace handles POST /api/v1/traces (docs/rules/rules.md, S8). The message
 // need not exist.
 func RecordTrace(r *httpx.Request) {
 	var e broker.TraceEntry

@@ -13,7 +13,7 @@ import (
 // maxDelayMS is the longest delay before a retry (A2): one day.
 const maxDelayMS = 86400000
 
-// Ack handles POST /api/v1/ack (docs/rules.md, S4).
+// Ack handles POST /api/v1/ack (docs/rules/rules.md, S4).
 func Ack(r *httpx.Request) {
 	s, err := httpx.ScanObject(r.JSONBody(), httpx.ErrObject)
 	items := make([]broker.AckItem, 1)

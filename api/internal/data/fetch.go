@@ -17,7 +17,7 @@ import (
 	"queend/segment"
 )
 
-// Limits of the routes that read by offset (docs/rules.md, S11).
+// Limits of the routes that read by offset (docs/rules/rules.md, S11).
 const (
 	maxFetchEntries = 1024
 	maxFetchBytes   = 8 << 20

@@ -32,7 +32,7 @@ func leaseSeconds(r *httpx.Request) (seconds int64, err error) {
 	return seconds, err
 }
 
-// ExtendLease handles POST /api/v1/lease/:leaseId/extend (docs/rules.md, S4).
+// ExtendLease handles POST /api/v1/lease/:leaseId/extend (docs/rules/rules.md, S4).
 func ExtendLease(r *httpx.Request) {
 	id := r.Param("leaseId")
 	seconds, err := leaseSeconds(r)

@@ -13,7 +13,7 @@ import (
 	"queend/broker"
 )
 
-// PopQueue, PopPartition and PopDiscover handle the three pop routes (docs/rules.md, S4).
+// PopQueue, PopPartition and PopDiscover handle the three pop routes (docs/rules/rules.md, S4).
 func PopQueue(r *httpx.Request) {
 	pop(r, broker.PopRequest{Queue: r.Param("queue")})
 }
@@ -176,7 +176,7 @@ func popFailed(r *httpx.Request, err error) {
 }
 
 // popEmpty responds 204 with the reason (A8), or 200 with the body that conflation requires
-// (docs/rules.md, S4 and S20).
+// (docs/rules/rules.md, S4 and S20).
 func popEmpty(r *httpx.Request, req *broker.PopRequest, res *broker.PopResult) {
 	switch {
 	case res.Empty == broker.EmptyPaused && req.Conflation:

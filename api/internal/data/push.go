@@ -30,7 +30,7 @@ const maxPooledItems = StreamedItems
 // pushResultBytes is the approximate size of one push result in the response.
 const pushResultBytes = 192
 
-// Push handles POST /api/v1/push (docs/rules.md, S4).
+// Push handles POST /api/v1/push (docs/rules/rules.md, S4).
 func Push(r *httpx.Request) {
 	reserved, ok := r.Server.Bodies.ReserveItems(r.JSONBody())
 	defer reserved.Release()

@@ -23,7 +23,7 @@ type transactionBody struct {
 
 var errOperations = errors.New("operations must be an array")
 
-// Transaction handles POST /api/v1/transaction (docs/rules.md, S4).
+// Transaction handles POST /api/v1/transaction (docs/rules/rules.md, S4).
 func Transaction(r *httpx.Request) {
 	reserved, ok := r.Server.Bodies.ReserveItems(r.JSONBody())
 	defer reserved.Release()

@@ -71,7 +71,7 @@ func tooLarge(r *Request) {
 	r.fail(fasthttp.StatusRequestEntityTooLarge, "too_large", "request body too large")
 }
 
-// statusOf maps the code of a broker.Refusal to an HTTP status (docs/rules.md, S1).
+// statusOf maps the code of a broker.Refusal to an HTTP status (docs/rules/rules.md, S1).
 func statusOf(code broker.ErrorCode) int {
 	switch code {
 	case broker.CodeBadRequest, broker.CodeClusterVersion:

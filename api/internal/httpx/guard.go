@@ -21,7 +21,7 @@ type AuthPolicy struct {
 	SkipPaths []string
 }
 
-// allowedRoles lists, for each level, the roles of which a caller needs one (docs/rules.md, S2).
+// allowedRoles lists, for each level, the roles of which a caller needs one (docs/rules/rules.md, S2).
 var allowedRoles = [...]auth.Roles{
 	ReadOnly:  auth.ReadOnly | auth.ReadWrite | auth.Admin,
 	WriteOnly: auth.WriteOnly | auth.ReadWrite | auth.Admin,

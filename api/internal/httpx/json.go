@@ -74,7 +74,7 @@ func AppendIDOrEmpty(dst []byte, key string, id queend.ID) []byte {
 	return AppendID(dst, key, id)
 }
 
-// Time layouts: microseconds on the data routes, milliseconds in listings (docs/rules.md, S1).
+// Time layouts: microseconds on the data routes, milliseconds in listings (docs/rules/rules.md, S1).
 const (
 	LayoutMicros = "2006-01-02T15:04:05.000000Z"
 	LayoutMillis = "2006-01-02T15:04:05.000Z"

@@ -46,7 +46,7 @@ type Server struct {
 	Tenancy          bool          // read the x-queen-tenant header
 	Version, Fsync   string        // shown by /health
 	SlowRequest      time.Duration // longer requests are logged; 0 disables that
-	PushTimeout      time.Duration // for push and pop (docs/rules.md, S1)
+	PushTimeout      time.Duration // for push and pop (docs/rules/rules.md, S1)
 	StatementTimeout time.Duration // for every other operation
 	MaxClockSkew     time.Duration // the margin of a cluster's member, only for reports
 	Settings         []Setting     // never nil

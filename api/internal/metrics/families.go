@@ -9,7 +9,7 @@ import (
 )
 
 // family describes one metric family. Every scrape shows its HELP and TYPE lines, even while it has
-// no sample (docs/rules.md, S9).
+// no sample (docs/rules/rules.md, S9).
 type family struct {
 	Name, Help string
 	kind       prometheus.ValueType // UntypedValue stands for a histogram

@@ -10,7 +10,7 @@ import (
 	"queend/internal/cluster"
 )
 
-// Health handles GET /health (docs/rules.md, S9, A9). It responds 503 during boot or when the log
+// Health handles GET /health (docs/rules/rules.md, S9, A9). It responds 503 during boot or when the log
 // cannot be written, and otherwise 200. A full disk is healthy, because acks still work. A degraded
 // broker responds 200 too: it still serves requests, and a restart would not help. A member of a
 // cluster responds 200 only while a write through it could commit. The trouble of another member is listed,

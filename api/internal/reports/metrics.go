@@ -15,7 +15,7 @@ type metered struct {
 	Rate  httpx.Rounded `json:"rate"`
 }
 
-// MetricsPage is the response to GET /metrics (docs/rules.md, S9).
+// MetricsPage is the response to GET /metrics (docs/rules/rules.md, S9).
 type MetricsPage struct {
 	Uptime   httpx.Rounded `json:"uptime"` // seconds
 	Requests metered       `json:"requests"`

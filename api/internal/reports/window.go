@@ -25,7 +25,7 @@ type timeRange struct {
 	To   httpx.Instant `json:"to"`
 }
 
-// window is the period of a report and the width of its buckets (docs/rules.md, S9).
+// window is the period of a report and the width of its buckets (docs/rules/rules.md, S9).
 //
 // A report converts all its times with the present offset of the clock, so that a step of the system
 // clock leaves neither a gap nor an overlap in its series.

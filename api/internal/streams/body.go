@@ -1,5 +1,5 @@
 // Package streams serves the routes under /streams/v1, and the list of queries
-// (docs/stream-rules.md).
+// (docs/rules/stream-rules.md).
 package streams
 
 import (

@@ -13,7 +13,7 @@ import (
 )
 
 // Config holds the settings of a broker. Dir and Now are required. For the other fields, zero
-// means the default in docs/configuration.md.
+// means the default in docs/reference/configuration.md.
 type Config struct {
 	Dir  string       // data directory
 	Now  func() int64 // microseconds since 1970; monotonic while the process runs

@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// ErrorCode is the machine-readable kind of a Refusal (docs/rules.md, S1).
+// ErrorCode is the machine-readable kind of a Refusal (docs/rules/rules.md, S1).
 type ErrorCode string
 
 // The kinds of refusals.

@@ -2,7 +2,7 @@ package state
 
 import "queend"
 
-// Cursor is the progress of one group on one partition (docs/rules.md, S12). A stored cursor is
+// Cursor is the progress of one group on one partition (docs/rules/rules.md, S12). A stored cursor is
 // never modified: a plan changes a Clone and logs it in a CursorSet event. Inflight is nil without
 // a lease, retry count or delay, so that a million idle cursors stay small.
 type Cursor struct {

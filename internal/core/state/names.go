@@ -13,11 +13,11 @@ const QueueMode = "__QUEUE_MODE__"
 // DefaultPartition receives the messages that name no partition.
 const DefaultPartition = "Default"
 
-// DefaultTenant owns everything when tenancy is off (docs/rules.md, S1).
+// DefaultTenant owns everything when tenancy is off (docs/rules/rules.md, S1).
 var DefaultTenant = queend.ID{15: 1}
 
 // MaxNameBytes bounds the length of a queue name plus the longer of the partition and group names
-// (docs/rules.md, S1).
+// (docs/rules/rules.md, S1).
 const MaxNameBytes = 411
 
 // DeadLetterPartitionName names the partition that holds a queue's dead letters. Clients cannot

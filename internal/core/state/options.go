@@ -6,7 +6,7 @@ import (
 	"queend/internal/base/codec"
 )
 
-// Options are the settings of a queue (docs/rules.md, S5 and S19). Durations are in seconds unless
+// Options are the settings of a queue (docs/rules/rules.md, S5 and S19). Durations are in seconds unless
 // marked otherwise. Every field needs a row in OptionTable.
 type Options struct {
 	LeaseTime                 int64

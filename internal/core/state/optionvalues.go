@@ -51,7 +51,7 @@ type OptionValue struct {
 }
 
 // Values lists the options for a response. It includes the hidden ones only if they were sent or
-// differ from their default (docs/rules.md, S19).
+// differ from their default (docs/rules/rules.md, S19).
 func (v *QueueSet) Values(sent []Setting) []OptionValue {
 	o, defaults := &v.Options, DefaultOptions()
 	out := []OptionValue{

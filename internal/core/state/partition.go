@@ -97,7 +97,7 @@ func (p *Partition) TimeInTail(off queend.Offset) (int64, bool) {
 
 // LeasedIDs returns the lowest offset under a live lease, or End, and when the first such lease
 // ends. Ids from that offset on must be kept, because the holder of a lease can ack them however
-// old they are (docs/rules.md, S20).
+// old they are (docs/rules/rules.md, S20).
 func (p *Partition) LeasedIDs(now int64) (low queend.Offset, until int64) {
 	low, until = p.End, Never
 	for cur := range p.Cursors.All() {

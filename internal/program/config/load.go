@@ -1,7 +1,7 @@
 // Package config turns environment variables into the configuration of a broker.
 //
 // Each variable is one entry in a table (settings.go, keyed.go, cluster.go and
-// jwt.go) that drives parsing, the help, the manual page and docs/configuration.md. To
+// jwt.go) that drives parsing, the help, the manual page and docs/reference/configuration.md. To
 // add a setting, add an entry there and run the tests of internal/program/cli and docs with -update.
 //
 // An invalid number falls back to its default with a notice. Any other invalid value

@@ -138,7 +138,7 @@ func applySetting(v *state.QueueSet, s *state.Setting) error {
 	return nil
 }
 
-// checkNumber rejects or clamps a number (docs/rules.md, S20).
+// checkNumber rejects or clamps a number (docs/rules/rules.md, S20).
 func checkNumber(s *state.Setting) (int64, error) {
 	switch s.Name {
 	case "dedupWindowSeconds":

@@ -88,7 +88,7 @@ func (svc *Service) countCursors(ctx context.Context, tenant queend.ID, groupNam
 
 // SetSubscription sets the start time of a group's registrations and labels to a wall time. It
 // moves no cursor, so it affects only partitions that are new to the group. It returns the number
-// changed, 0 for an unknown group (docs/rules.md, S7).
+// changed, 0 for an unknown group (docs/rules/rules.md, S7).
 func (svc *Service) SetSubscription(ctx context.Context, tenant queend.ID, group string, at int64) (rows int, err error) {
 	group = state.OrQueueMode(group)
 	var lsn queend.LSN

@@ -8,7 +8,7 @@ import (
 	"queend/internal/core/state"
 )
 
-// MaintenanceStatus is the state of the maintenance switches and the spool (docs/rules.md, S10).
+// MaintenanceStatus is the state of the maintenance switches and the spool (docs/rules/rules.md, S10).
 type MaintenanceStatus struct {
 	Maintenance    bool // pushes go to the spool
 	PopMaintenance bool // pops are empty

@@ -15,7 +15,7 @@ const (
 
 const reasonQueueNotFound = "queue_not_found"
 
-// Position sets the cursor of a group in a transaction (docs/position-rules.md).
+// Position sets the cursor of a group in a transaction (docs/rules/position-rules.md).
 type Position struct {
 	Queue     string
 	Partition string // "": DefaultPartition

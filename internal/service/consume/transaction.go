@@ -326,7 +326,7 @@ type TxnResult struct {
 type TxnOutcome struct {
 	ID      queend.ID // minted for the call
 	Success bool
-	Reason  string // "" when committed, otherwise a reason of docs/transactions.md
+	Reason  string // "" when committed, otherwise a reason of docs/guide/transactions.md
 	Error   string
 	Results []TxnResult
 }

@@ -9,7 +9,7 @@ import (
 	"queend/internal/core/state"
 )
 
-// The thresholds of the findings. docs/stuck-queues.md states them.
+// The thresholds of the findings. docs/operate/stuck-queues.md states them.
 const (
 	repeatedFailures = 2 // of a message; a single one is a notice
 	repeatedExpiries = 2 // of a worker's leases

@@ -1,6 +1,6 @@
 // Package lock has locks and semaphores. They have no state of their own: a permit is a row of the
 // key-value store, its lifetime is the row's expiry, and its fencing token is the row's version. The
-// rules L1 to L12 are in docs/kv-rules.md.
+// rules L1 to L12 are in docs/rules/kv-rules.md.
 package lock
 
 import (

@@ -18,7 +18,7 @@ type DepthRow struct {
 	Delayed    int64 // pending but withheld by a retry delay, delayedProcessing or windowBuffer
 }
 
-// Depth is a group's backlog on a queue (docs/rules.md, S5).
+// Depth is a group's backlog on a queue (docs/rules/rules.md, S5).
 type Depth struct {
 	DepthRow          // sums; Partition is empty
 	Queue             string

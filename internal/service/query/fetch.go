@@ -16,14 +16,14 @@ import (
 // FetchError is the error of one entry of a fetch, or "".
 type FetchError string
 
-// Errors of entries (docs/rules.md, S11).
+// Errors of entries (docs/rules/rules.md, S11).
 const (
 	FetchUnknown    FetchError = "UNKNOWN_TOPIC_OR_PARTITION" // the queue does not exist
 	FetchOutOfRange FetchError = "OFFSET_OUT_OF_RANGE"        // below the first retained message or above the end
 	FetchBadCursor  FetchError = "BAD_CURSOR"
 )
 
-// Bounds of a fetch (docs/rules.md, S11).
+// Bounds of a fetch (docs/rules/rules.md, S11).
 const (
 	maxFetchBytes  = 8 << 20
 	maxFetchWaitMS = 30000

@@ -12,7 +12,7 @@ import (
 	"queend/internal/core/store"
 )
 
-// GroupState summarizes a group's progress on a queue (docs/rules.md, S7).
+// GroupState summarizes a group's progress on a queue (docs/rules/rules.md, S7).
 type GroupState string
 
 // The states of a group.
@@ -24,7 +24,7 @@ const (
 
 const laggingAfter = 300 * state.Second
 
-// GroupRow is one group on one queue (docs/rules.md, S7).
+// GroupRow is one group on one queue (docs/rules/rules.md, S7).
 type GroupRow struct {
 	Group, Queue      string
 	Cursors           int // partitions on which it has a position

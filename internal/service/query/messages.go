@@ -14,7 +14,7 @@ import (
 	"queend/segment"
 )
 
-// MessagesQuery selects messages of a tenant (docs/rules.md, S6). Empty filters match all.
+// MessagesQuery selects messages of a tenant (docs/rules/rules.md, S6). Empty filters match all.
 type MessagesQuery struct {
 	Tenant          queend.ID
 	Queue           *string // nil: every queue; "" is a name

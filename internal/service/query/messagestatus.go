@@ -10,7 +10,7 @@ import (
 	"queend/internal/core/store"
 )
 
-// MessageStatus is a message's stage of processing (docs/rules.md, S6).
+// MessageStatus is a message's stage of processing (docs/rules/rules.md, S6).
 type MessageStatus string
 
 // The statuses of a message.

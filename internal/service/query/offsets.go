@@ -31,7 +31,7 @@ type FoundOffset struct {
 	Error            FetchError
 }
 
-// FetchOffsets finds offsets by time (docs/rules.md, S11).
+// FetchOffsets finds offsets by time (docs/rules/rules.md, S11).
 func (svc *Service) FetchOffsets(ctx context.Context, tenant queend.ID, entries []OffsetEntry) ([]FoundOffset, error) {
 	out := make([]FoundOffset, len(entries))
 	err := svc.store.PlanWithLookup(func(lookup *store.IDLookup) bool {

@@ -69,7 +69,7 @@ func spreadOf(values []float64) Spread {
 	return Spread{Avg: sum / float64(n), Median: (values[n/2] + values[(n-1)/2]) / 2, Min: values[0], Max: values[n-1]}
 }
 
-// Overview sums up everything a tenant has (docs/rules.md, S5).
+// Overview sums up everything a tenant has (docs/rules/rules.md, S5).
 type Overview struct {
 	Queues, Partitions, Namespaces, Tasks int
 	Counts                                MessageCounts

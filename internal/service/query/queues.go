@@ -9,7 +9,7 @@ import (
 	"queend/internal/core/store"
 )
 
-// QueueRow is a queue in a listing (docs/rules.md, S5).
+// QueueRow is a queue in a listing (docs/rules/rules.md, S5).
 type QueueRow struct {
 	ID              queend.ID
 	Name            string

@@ -1,4 +1,4 @@
-// Package stream keeps the queries and the state of stream processors (docs/stream-rules.md).
+// Package stream keeps the queries and the state of stream processors (docs/rules/stream-rules.md).
 //
 // Both are rows of the key-value store, in namespaces that clients cannot name:
 //

@@ -17,7 +17,7 @@ import (
 	"queend/segment"
 )
 
-// TraceEntry is a trace to be recorded (docs/rules.md, S8).
+// TraceEntry is a trace to be recorded (docs/rules/rules.md, S8).
 type TraceEntry struct {
 	PartitionID string // as sent; it need not exist
 	TxnID       string

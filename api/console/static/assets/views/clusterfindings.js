@@ -1,4 +1,4 @@
-// What needs attention in a cluster, with the command that helps. docs/runbooks.md has the long form.
+// What needs attention in a cluster, with the command that helps. docs/cluster/runbooks.md has the long form.
 
 import { sentence } from '../components/states.js';
 import { baseURL } from '../lib/api.js';
