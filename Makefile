@@ -173,12 +173,12 @@ api/console/node_modules: api/console/package-lock.json
 api-check: ## check that the exported Go API is compatible with that of each commit in RELEASED
 	$(GO) run -C test/compat . $(RELEASED)
 
-golden: ## rewrite the golden files, api/openapi.json and the table of settings; review the diff
+golden: ## rewrite the golden files, api/openapi.json and the tables of settings and options; review the diff
 	$(GO) test ./internal/core/state -run 'NeverChange' -update
 	$(GO) test ./internal/service/fsck ./broker -run 'NeverChange' -update
 	$(GO) test ./internal/program/cli -run Golden -update
 	$(GO) test ./api -run OpenAPI -update
-	$(GO) test ./docs -run TestConfigurationLists -update
+	$(GO) test ./docs -run 'Test(Configuration|Options)Lists' -update
 
 fuzz: ## run every fuzz target for FUZZTIME (a duration, or a number of runs such as 1000x)
 	@set -e; for file in $$(grep -rl --include='*_test.go' '^func Fuzz' . | sort); do \

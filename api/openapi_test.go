@@ -371,24 +371,12 @@ func defaultOptions(t *testing.T) []broker.OptionValue {
 	return configured.Options
 }
 
-// options returns the schema of a queue's options, one for each field of broker.Options.
-// A response always has those that are shown at their defaults.
+// options returns the schema of a queue's options. A response always has those that are shown at
+// their defaults. The console builds its form from the descriptions in the schema of a response.
 func (s *schemas) options(resp bool) map[string]any {
-	properties := map[string]any{"namespace": map[string]any{"type": "string"}, "task": map[string]any{"type": "string"}}
-	if fields := reflect.TypeFor[broker.Options]().NumField(); fields != len(state.OptionTable) {
-		s.t.Fatalf("broker.Options has %d fields, and the table of options %d rows", fields, len(state.OptionTable))
-	}
-	for _, o := range state.OptionTable {
-		switch {
-		case o.Words != nil && resp:
-			properties[o.Name] = map[string]any{"type": "string", "enum": o.Words}
-		case o.Words != nil:
-			properties[o.Name] = map[string]any{"type": "string", "enum": []any{o.Words[0], o.Words[1], nil}}
-		case o.Toggle != nil:
-			properties[o.Name] = map[string]any{"type": "boolean"}
-		default:
-			properties[o.Name] = map[string]any{"type": "integer"}
-		}
+	properties := map[string]any{}
+	for _, o := range append(state.OptionsIn(state.Sections...), state.OptionsIn(state.WithoutEffect)...) {
+		properties[o.Name] = optionSchema(o, resp)
 	}
 	required := []string{"namespace", "task"}
 	for _, o := range defaultOptions(s.t) {
@@ -403,8 +391,39 @@ func (s *schemas) options(resp bool) map[string]any {
 	}
 	slices.Sort(required)
 	out["required"] = slices.Compact(required)
+	var sections []any
+	for _, title := range state.Sections {
+		var names []string
+		for _, o := range state.OptionsIn(title) {
+			names = append(names, o.Name)
+		}
+		sections = append(sections, map[string]any{"title": title, "options": names})
+	}
+	out["x-sections"] = sections
 	s.components["QueueOptions"] = out
 	return map[string]any{"$ref": "#/components/schemas/QueueOptions"}
+}
+
+func optionSchema(o state.Option, resp bool) map[string]any {
+	types := map[state.OptionKind]string{state.OptionInt: "integer", state.OptionBool: "boolean", state.OptionText: "string"}
+	schema := map[string]any{"type": types[state.KindOf(o.Name)]}
+	if !resp {
+		if o.Words != nil {
+			schema["enum"] = []any{o.Words[0], o.Words[1], nil}
+		}
+		return schema
+	}
+	schema["title"], schema["description"] = o.Title, o.Help
+	if o.Section == state.WithoutEffect {
+		schema["title"] = o.Section
+	}
+	if o.Words != nil {
+		schema["enum"] = o.Words
+	}
+	if o.Unit != "" {
+		schema["x-unit"] = o.Unit
+	}
+	return schema
 }
 
 func TestSchemasMatchEncodingJSON(t *testing.T) {

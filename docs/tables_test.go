@@ -12,35 +12,31 @@ import (
 	"strings"
 	"testing"
 
-	queue "queend/broker"
-	"queend/internal/core/state"
 	"queend/internal/program/config"
 )
 
-// The settings stand between these lines of configuration.md.
-const (
-	settingsBegin = "<!-- settings, written by go test ./docs -update -->\n"
-	settingsEnd   = "<!-- end of settings -->\n"
-)
+// generated checks the part of a page that stands between "<!-- NAME, written by go test ./docs -update -->"
+// and "<!-- end -->", or writes it with -update.
+func generated(t *testing.T, path, name, want string) {
+	t.Helper()
+	begin, end := "<!-- "+name+", written by go test ./docs -update -->\n", "<!-- end -->\n"
+	before, rest, hasBegin := strings.Cut(read(t, path), begin)
+	got, after, hasEnd := strings.Cut(rest, end)
+	switch {
+	case !hasBegin || !hasEnd:
+		t.Fatalf("%s has no place for %s", path, name)
+	case got == want:
+	case !*update:
+		t.Errorf("%s is not what the program says; run go test ./docs -update. It should have:\n%s", path, want)
+	default:
+		if err := os.WriteFile(path, []byte(before+begin+want+end+after), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
 
 func TestConfigurationListsEverySetting(t *testing.T) {
-	table := settingsTable()
-	const path = "reference/configuration.md"
-	text := read(t, path)
-	before, rest, ok := strings.Cut(text, settingsBegin)
-	old, after, ok2 := strings.Cut(rest, settingsEnd)
-	if !ok || !ok2 {
-		t.Fatalf("%s has no place for the settings", path)
-	}
-	if old == table {
-		return
-	}
-	if !*update {
-		t.Fatalf("%s is not what the program says; run go test ./docs -update. It should have:\n%s", path, table)
-	}
-	if err := os.WriteFile(path, []byte(before+settingsBegin+table+settingsEnd+after), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	generated(t, "reference/configuration.md", "settings", settingsTable())
 }
 
 // settingsTable returns the Markdown table of all environment variables.
@@ -73,21 +69,6 @@ func TestEveryRouteIsInAPI(t *testing.T) {
 		page[strings.ReplaceAll(m[1], "*", ":")] = true
 	}
 	compare(t, "api.md", page, "the table of routes", code)
-}
-
-func TestEveryOptionIsInOptions(t *testing.T) {
-	page := map[string]bool{}
-	for _, m := range regexp.MustCompile("(?m)^\\| `([A-Za-z]+)` \\|").FindAllStringSubmatch(read(t, "reference/options.md"), -1) {
-		if queue.KindOf(m[1]) == queue.OptionNone {
-			t.Errorf("options.md has %s, which is no option", m[1])
-		}
-		page[m[1]] = true
-	}
-	code := map[string]bool{"namespace": true, "task": true}
-	for _, option := range state.OptionTable {
-		code[option.Name] = true
-	}
-	compare(t, "options.md", page, "the table of options", code)
 }
 
 // Every package of the program needs a row in ARCHITECTURE.md, and a depguard rule that

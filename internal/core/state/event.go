@@ -11,8 +11,8 @@ import (
 // clock, randomness, configuration or file.
 //
 // The kinds and their fields are part of the data format. New kinds are added at the end, and an
-// existing kind never changes, except that it may gain optional parts. An event that an older version
-// would not understand must say so in formatOf.
+// existing kind never changes, except that it may gain optional parts. formatOf must know of each part
+// that an older version would not understand.
 type Event interface {
 	encode(e *codec.Encoder)
 	decode(d *codec.Decoder)
@@ -41,9 +41,9 @@ const (
 	kindCounted
 	kindIDsGone
 	kindSpoolDrained
-	kindGroupPaused // this and the following kinds need format 2
+	kindGroupPaused
 	kindReserved
-	kindKeySet // this and the following kinds need format 4
+	kindKeySet
 	kindKeyGone
 	kindVersionsUsed
 	kindSwitches
@@ -51,50 +51,51 @@ const (
 	kindTimerGone
 	kindMetadataSet
 	kindCursorGone
-	kindClockStepped // this and the following kinds need format 5
+	kindClockStepped
 	kindFloorSet
 	kindMarkedTimerSet
 )
 
-// eventKinds gives each kind of event its constructor and the name that queend dump
-// prints. Scripts read that output, so these names and the dump tags of the fields
-// never change. That is why a CursorSet is called rowSet there, and a RowSet keySet.
+// eventKinds gives each kind of event the name that queend dump prints, the data format that
+// introduced it, and its constructor. Scripts read the dump, so these names and the dump tags of the
+// fields never change. That is why a CursorSet is called rowSet there, and a RowSet keySet.
 var eventKinds = [...]struct {
-	name string
-	new  func() Event
+	name   string
+	format int
+	new    func() Event
 }{
-	kindQueueSet:       {"queueSet", func() Event { return new(QueueSet) }},
-	kindQueueGone:      {"queueGone", func() Event { return new(QueueGone) }},
-	kindPartitionNew:   {"partitionNew", func() Event { return new(PartitionNew) }},
-	kindPartitionGone:  {"partitionGone", func() Event { return new(PartitionGone) }},
-	kindGroupSet:       {"groupSet", func() Event { return new(GroupSet) }},
-	kindGroupGone:      {"groupGone", func() Event { return new(GroupGone) }},
-	kindLabelSet:       {"labelSet", func() Event { return new(LabelSet) }},
-	kindPushed:         {"pushed", func() Event { return new(Pushed) }},
-	kindCursorSet:      {"rowSet", func() Event { return new(CursorSet) }},
-	kindLogStart:       {"logStart", func() Event { return new(LogStart) }},
-	kindDeadLetter:     {"deadLettered", func() Event { return new(DeadLettered) }},
-	kindDeadLetterGone: {"deadLetterGone", func() Event { return new(DeadLetterGone) }},
-	kindFileNew:        {"fileNew", func() Event { return new(FileNew) }},
-	kindFileRuns:       {"fileRuns", func() Event { return new(FileRuns) }},
-	kindFileGone:       {"fileGone", func() Event { return new(FileGone) }},
-	kindFlags:          {"flagsSet", func() Event { return new(FlagsSet) }},
-	kindCounted:        {"counted", func() Event { return new(Counted) }},
-	kindIDsGone:        {"idsGone", func() Event { return new(IDsGone) }},
-	kindSpoolDrained:   {"spoolDrained", func() Event { return new(SpoolDrained) }},
-	kindGroupPaused:    {"groupPaused", func() Event { return new(GroupPaused) }},
-	kindReserved:       {"reserved", func() Event { return new(Reserved) }},
-	kindKeySet:         {"keySet", func() Event { return new(RowSet) }},
-	kindKeyGone:        {"keyGone", func() Event { return new(RowGone) }},
-	kindVersionsUsed:   {"versionsUsed", func() Event { return new(VersionsUsed) }},
-	kindSwitches:       {"switchesSet", func() Event { return new(SwitchesSet) }},
-	kindTimerSet:       {"timerSet", func() Event { return new(TimerSet) }},
-	kindTimerGone:      {"timerGone", func() Event { return new(TimerGone) }},
-	kindMetadataSet:    {"metadataSet", func() Event { return new(MetadataSet) }},
-	kindCursorGone:     {"cursorGone", func() Event { return new(CursorGone) }},
-	kindClockStepped:   {"clockStepped", func() Event { return new(ClockStepped) }},
-	kindFloorSet:       {"floorSet", func() Event { return new(FloorSet) }},
-	kindMarkedTimerSet: {"markedTimerSet", func() Event { return &TimerSet{Timer{Named: true}} }}, // see decode
+	kindQueueSet:       {"queueSet", 1, func() Event { return new(QueueSet) }},
+	kindQueueGone:      {"queueGone", 1, func() Event { return new(QueueGone) }},
+	kindPartitionNew:   {"partitionNew", 1, func() Event { return new(PartitionNew) }},
+	kindPartitionGone:  {"partitionGone", 1, func() Event { return new(PartitionGone) }},
+	kindGroupSet:       {"groupSet", 1, func() Event { return new(GroupSet) }},
+	kindGroupGone:      {"groupGone", 1, func() Event { return new(GroupGone) }},
+	kindLabelSet:       {"labelSet", 1, func() Event { return new(LabelSet) }},
+	kindPushed:         {"pushed", 1, func() Event { return new(Pushed) }},
+	kindCursorSet:      {"rowSet", 1, func() Event { return new(CursorSet) }},
+	kindLogStart:       {"logStart", 1, func() Event { return new(LogStart) }},
+	kindDeadLetter:     {"deadLettered", 1, func() Event { return new(DeadLettered) }},
+	kindDeadLetterGone: {"deadLetterGone", 1, func() Event { return new(DeadLetterGone) }},
+	kindFileNew:        {"fileNew", 1, func() Event { return new(FileNew) }},
+	kindFileRuns:       {"fileRuns", 1, func() Event { return new(FileRuns) }},
+	kindFileGone:       {"fileGone", 1, func() Event { return new(FileGone) }},
+	kindFlags:          {"flagsSet", 1, func() Event { return new(FlagsSet) }},
+	kindCounted:        {"counted", 1, func() Event { return new(Counted) }},
+	kindIDsGone:        {"idsGone", 1, func() Event { return new(IDsGone) }},
+	kindSpoolDrained:   {"spoolDrained", 1, func() Event { return new(SpoolDrained) }},
+	kindGroupPaused:    {"groupPaused", 2, func() Event { return new(GroupPaused) }},
+	kindReserved:       {"reserved", 2, func() Event { return new(Reserved) }},
+	kindKeySet:         {"keySet", FormatKeyed, func() Event { return new(RowSet) }},
+	kindKeyGone:        {"keyGone", FormatKeyed, func() Event { return new(RowGone) }},
+	kindVersionsUsed:   {"versionsUsed", FormatKeyed, func() Event { return new(VersionsUsed) }},
+	kindSwitches:       {"switchesSet", FormatKeyed, func() Event { return new(SwitchesSet) }},
+	kindTimerSet:       {"timerSet", FormatKeyed, func() Event { return new(TimerSet) }},
+	kindTimerGone:      {"timerGone", FormatKeyed, func() Event { return new(TimerGone) }},
+	kindMetadataSet:    {"metadataSet", FormatKeyed, func() Event { return new(MetadataSet) }},
+	kindCursorGone:     {"cursorGone", FormatKeyed, func() Event { return new(CursorGone) }},
+	kindClockStepped:   {"clockStepped", FormatSteady, func() Event { return new(ClockStepped) }},
+	kindFloorSet:       {"floorSet", FormatSteady, func() Event { return new(FloorSet) }},
+	kindMarkedTimerSet: {"markedTimerSet", FormatSteady, func() Event { return &TimerSet{Timer{Named: true}} }}, // see decode
 }
 
 // newEvent returns an empty event of a kind, or nil if the kind is unknown.

@@ -12,19 +12,8 @@ const FormatSteady = 5
 // formatOf returns the lowest data format that can hold an event. A directory moves to a later
 // format only when such an event is first logged, so that it can be opened by older versions for as
 // long as it uses none of the newer features.
-func formatOf(ev Event) int {
+func formatOf(kind byte, ev Event) int {
 	switch ev := ev.(type) {
-	case *ClockStepped, *FloorSet:
-		return FormatSteady
-	case *TimerSet:
-		if ev.marked() {
-			return FormatSteady
-		}
-		return FormatKeyed
-	case *RowSet, *RowGone, *VersionsUsed, *SwitchesSet, *TimerGone, *MetadataSet, *CursorGone:
-		return FormatKeyed
-	case *GroupPaused, *Reserved:
-		return 2
 	case *QueueSet:
 		return ev.Options.Format()
 	case *CursorSet:
@@ -38,5 +27,5 @@ func formatOf(ev Event) int {
 			return 2
 		}
 	}
-	return 1
+	return eventKinds[kind].format
 }

@@ -31,14 +31,13 @@ type Options struct {
 	MaxDeliveries             int64 // A3
 	RequireLease              bool  // A7
 
-	// These options need format 2.
+	// The output of queend dump has later options only when they are set.
 	RetryPerMessage            bool  `dump:",omitzero"` // retryScope is "message"
 	MaxMessages                int64 `dump:",omitzero"`
 	MaxBytes                   int64 `dump:",omitzero"`
 	DropOldest                 bool  `dump:",omitzero"` // overflow is "dropOldest"
 	DeadLetterRetentionSeconds int64 `dump:",omitzero"`
-
-	RedeliveryJitterPercent int64 `dump:",omitzero"` // A2; needs format 5
+	RedeliveryJitterPercent    int64 `dump:",omitzero"` // A2
 }
 
 // DefaultOptions returns the options of a queue that was configured without any.
@@ -72,56 +71,12 @@ func AckWindow(o *Options, floor int64) int64 {
 	return max(o.DedupWindowSeconds*Second, o.CompletedRetentionSeconds*Second, floor)
 }
 
-// Option connects the name of an option to its field. Either Number or Toggle is set.
-type Option struct {
-	Name   string
-	Number func(*Options) *int64
-	Toggle func(*Options) *bool
-	Words  []string // if set, the API has these two words for the toggle instead of false and true
-	hidden bool     // not in Queen's API, so responses show it only when it was sent or is set
-	format int      // the data format that the option needs once it is set; 0: any
-}
-
-// OptionTable lists every option. Its order is that of the configure response (S5) and of
-// the encoding on disk, so a new option goes at the end. Its default must be zero, because
-// that is what queues in existing data directories will have. It needs a new format, because an older
-// version would silently ignore it.
-var OptionTable = []Option{
-	{Name: "leaseTime", Number: func(o *Options) *int64 { return &o.LeaseTime }},
-	{Name: "retryLimit", Number: func(o *Options) *int64 { return &o.RetryLimit }},
-	{Name: "deadLetterQueue", Toggle: func(o *Options) *bool { return &o.DeadLetterQueue }},
-	{Name: "dlqAfterMaxRetries", Toggle: func(o *Options) *bool { return &o.DLQAfterMaxRetries }},
-	{Name: "delayedProcessing", Number: func(o *Options) *int64 { return &o.DelayedProcessing }},
-	{Name: "windowBuffer", Number: func(o *Options) *int64 { return &o.WindowBuffer }},
-	{Name: "retentionEnabled", Toggle: func(o *Options) *bool { return &o.RetentionEnabled }},
-	{Name: "retentionSeconds", Number: func(o *Options) *int64 { return &o.RetentionSeconds }},
-	{Name: "completedRetentionSeconds", Number: func(o *Options) *int64 { return &o.CompletedRetentionSeconds }},
-	{Name: "maxWaitTimeSeconds", Number: func(o *Options) *int64 { return &o.MaxWaitTimeSeconds }},
-	{Name: "minPopWaitTime", Number: func(o *Options) *int64 { return &o.MinPopWaitTime }},
-	{Name: "encryptionEnabled", Toggle: func(o *Options) *bool { return &o.EncryptionEnabled }},
-	{Name: "dedupWindowSeconds", Number: func(o *Options) *int64 { return &o.DedupWindowSeconds }},
-	{Name: "priority", Number: func(o *Options) *int64 { return &o.Priority }},
-	{Name: "maxSize", Number: func(o *Options) *int64 { return &o.MaxSize }},
-	{Name: "retryDelay", Number: func(o *Options) *int64 { return &o.RetryDelay }},
-	{Name: "ttl", Number: func(o *Options) *int64 { return &o.TTL }},
-	{Name: "redeliveryDelayMs", Number: func(o *Options) *int64 { return &o.RedeliveryDelayMS }, hidden: true},
-	{Name: "redeliveryDelayMaxMs", Number: func(o *Options) *int64 { return &o.RedeliveryDelayMaxMS }, hidden: true},
-	{Name: "maxDeliveries", Number: func(o *Options) *int64 { return &o.MaxDeliveries }, hidden: true},
-	{Name: "requireLease", Toggle: func(o *Options) *bool { return &o.RequireLease }, hidden: true},
-	{Name: "retryScope", Toggle: func(o *Options) *bool { return &o.RetryPerMessage }, Words: []string{"partition", "message"}, hidden: true, format: 2},
-	{Name: "maxMessages", Number: func(o *Options) *int64 { return &o.MaxMessages }, hidden: true, format: 2},
-	{Name: "maxBytes", Number: func(o *Options) *int64 { return &o.MaxBytes }, hidden: true, format: 2},
-	{Name: "overflow", Toggle: func(o *Options) *bool { return &o.DropOldest }, Words: []string{"reject", "dropOldest"}, hidden: true, format: 2},
-	{Name: "deadLetterRetentionSeconds", Number: func(o *Options) *int64 { return &o.DeadLetterRetentionSeconds }, hidden: true, format: 2},
-	{Name: "redeliveryJitterPercent", Number: func(o *Options) *int64 { return &o.RedeliveryJitterPercent }, hidden: true, format: FormatSteady},
-}
-
 // Format returns the lowest data format that has all the options that are set.
 func (o *Options) Format() int {
 	format := 1
 	for _, option := range OptionTable {
 		if option.Number != nil && *option.Number(o) != 0 || option.Toggle != nil && *option.Toggle(o) {
-			format = max(format, option.format)
+			format = max(format, option.Format)
 		}
 	}
 	return format
@@ -131,7 +86,7 @@ func (o *Options) Format() int {
 // with their count in front. An option that is added later reads as zero from older records.
 func (o *Options) encode(e *codec.Encoder) {
 	table, format := OptionTable, o.Format()
-	if later := slices.IndexFunc(table, func(option Option) bool { return option.format > format }); later >= 0 {
+	if later := slices.IndexFunc(table, func(option Option) bool { return option.Format > format }); later >= 0 {
 		table = table[:later]
 	}
 	numbers, switches := o.fields(table)

@@ -13,23 +13,27 @@ const (
 	OptionText
 )
 
-// KindOf returns the type of an option, or OptionNone for an unknown name.
-func KindOf(name string) OptionKind {
-	if name == "namespace" || name == "task" {
-		return OptionText
-	}
-	for _, o := range OptionTable {
-		switch {
-		case o.Name != name:
-		case o.Number != nil:
-			return OptionInt
-		case o.Words != nil:
-			return OptionText
-		default:
-			return OptionBool
+// OptionNamed returns the option or label with a name.
+func OptionNamed(name string) (Option, bool) {
+	for _, table := range [][]Option{OptionTable, labelTable} {
+		if i := slices.IndexFunc(table, func(o Option) bool { return o.Name == name }); i >= 0 {
+			return table[i], true
 		}
 	}
-	return OptionNone
+	return Option{}, false
+}
+
+// KindOf returns the type of an option, or OptionNone for an unknown name.
+func KindOf(name string) OptionKind {
+	switch o, known := OptionNamed(name); {
+	case !known:
+		return OptionNone
+	case o.Number != nil:
+		return OptionInt
+	case o.Toggle != nil && o.Words == nil:
+		return OptionBool
+	}
+	return OptionText
 }
 
 // Setting is one option of a configure request. Null resets it to its default.

@@ -33,8 +33,9 @@ func NewRecord(timestamp int64) *Record {
 
 // Add encodes an event into the record.
 func (r *Record) Add(ev Event) {
+	start := r.Size()
 	ev.encode(&r.Encoder)
-	r.Format = max(r.Format, formatOf(ev))
+	r.Format = max(r.Format, formatOf(r.Encoder.Buf[start], ev))
 }
 
 // Empty reports whether the record has no events.
@@ -60,6 +61,10 @@ type TimerSlots struct {
 // DecodeRecord passes the events of a record to visit in order, and returns its timestamp. Slices
 // in an event point into raw, and an event is valid only until visit returns.
 func DecodeRecord(raw []byte, visit func(Event)) (int64, error) {
+	return decodeRecord(raw, func(_ byte, ev Event) { visit(ev) })
+}
+
+func decodeRecord(raw []byte, visit func(kind byte, ev Event)) (int64, error) {
 	d := codec.Decoder{Buf: raw}
 	timestamp := int64(d.Fixed64())
 	var ev Event
@@ -73,7 +78,7 @@ func DecodeRecord(raw []byte, visit func(Event)) (int64, error) {
 		}
 		ev.decode(&d)
 		if d.Err == nil {
-			visit(ev)
+			visit(kind, ev)
 		}
 	}
 	return timestamp, d.Err
@@ -108,7 +113,7 @@ func (s *State) ReserveGroup(rec *Record) queend.GroupID {
 // tails point into it.
 func (s *State) ApplyRecord(raw []byte) {
 	timestamp := int64(binary.LittleEndian.Uint64(raw))
-	if _, err := DecodeRecord(raw, func(ev Event) { ev.apply(s, timestamp) }); err != nil {
+	if _, err := decodeRecord(raw, func(_ byte, ev Event) { ev.apply(s, timestamp) }); err != nil {
 		panic("broker: own record does not decode: " + err.Error())
 	}
 	s.LastTimestamp = max(s.LastTimestamp, timestamp)
@@ -120,9 +125,9 @@ func (s *State) Replay(raw []byte) error {
 	timestamp, err := RecordTimestamp(raw)
 	var gap error
 	if err == nil {
-		_, err = DecodeRecord(raw, func(ev Event) {
+		_, err = decodeRecord(raw, func(kind byte, ev Event) {
 			gap = cmp.Or(gap, s.follows(ev))
-			s.ReplayedFormat = max(s.ReplayedFormat, formatOf(ev))
+			s.ReplayedFormat = max(s.ReplayedFormat, formatOf(kind, ev))
 			ev.apply(s, timestamp)
 		})
 	}

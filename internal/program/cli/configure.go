@@ -10,6 +10,7 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"queend/client"
+	"queend/internal/core/state"
 )
 
 const configureDescription = `Changes the named options of a queue and keeps all others:
@@ -22,33 +23,17 @@ unit. A size is a number of bytes, or has a unit as in 512MiB.
 If the change makes the broker remove stored messages or dead letters, the command
 says so and asks. Without a terminal it then needs -yes.`
 
-var optionHelp = columns{
-	{"leaseTime", "how long a worker may hold messages, in seconds"},
-	{"retryLimit", "failures that are retried before a message becomes a dead letter"},
-	{"retryScope", "partition: its messages share those retries; message: each has its own"},
-	{"redeliveryDelayMs", "the wait after a failure"},
-	{"redeliveryDelayMaxMs", "the limit up to which that wait doubles"},
-	{"redeliveryJitterPercent", "lengthens each wait by a random share of up to this percentage"},
-	{"maxDeliveries", "deliveries without an ack before a message becomes a dead letter"},
-	{"requireLease", "true rejects acks without a lease"},
-	{"deadLetterQueue", "false drops failed messages, if dlqAfterMaxRetries is false too"},
-	{"dlqAfterMaxRetries", "the same switch under a second name"},
-	{"deadLetterRetentionSeconds", "the age at which dead letters are removed"},
-	{"delayedProcessing", "the age before which no message is delivered, in seconds"},
-	{"windowBuffer", "how long a partition collects messages, in seconds"},
-	{"minPopWaitTime", "how long a pop waits to fill its batch, in milliseconds"},
-	{"dedupWindowSeconds", "how long a transaction id counts as a duplicate"},
-	{"maxMessages", "the cap on the messages that the slowest group has not consumed"},
-	{"maxBytes", "the cap on their size"},
-	{"overflow", "what happens at a cap: reject or dropOldest"},
-	{"retentionEnabled", "true turns on the next two options"},
-	{"retentionSeconds", "the age at which any message is removed"},
-	{"completedRetentionSeconds", "the age at which a consumed message is removed"},
-	{"maxWaitTimeSeconds", "like retentionSeconds, without needing retentionEnabled"},
-	{"encryptionEnabled", "true encrypts the messages that are stored from now on"},
-	{"namespace", "the first label by which a pop can discover the queue"},
-	{"task", "the second label"},
-}
+// optionHelp lists the options that have an effect.
+var optionHelp = func() (list columns) {
+	for _, o := range state.OptionsIn(state.Sections...) {
+		help := o.Help
+		if o.Unit == state.UnitSeconds || o.Unit == state.UnitMilliseconds {
+			help = "In " + o.Unit + ". " + help
+		}
+		list = append(list, column{o.Name, help})
+	}
+	return list
+}()
 
 // configureOptions holds the flags of queue configure.
 type configureOptions struct {

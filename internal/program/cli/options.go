@@ -15,6 +15,7 @@ import (
 	"unicode/utf8"
 
 	"queend/broker"
+	"queend/internal/core/state"
 )
 
 // options holds queue options by the broker's names. A nil value resets an option.
@@ -44,15 +45,17 @@ func (o options) text(name string) string {
 	}
 }
 
-// unsetOptions has the defaults that the broker leaves out and that are not just "off".
-var unsetOptions = map[string]string{"retryScope": "partition", "overflow": "reject", "requireLease": "false"}
-
-// inEffect is text that says what an option which the broker left out comes to.
+// inEffect is like text, but says what an option that the broker left out comes to.
 func (o options) inEffect(name string) string {
-	if o[name] == nil {
-		return cmp.Or(unsetOptions[name], "not set")
+	switch option, _ := state.OptionNamed(name); {
+	case o[name] != nil:
+		return o.text(name)
+	case option.Words != nil:
+		return option.Words[0]
+	case option.Toggle != nil:
+		return "false"
 	}
-	return o.text(name)
+	return "not set"
 }
 
 // number returns the value of a numeric option, and 0 if the broker left it out.
@@ -113,9 +116,10 @@ func parseOptionNumber(name, text string) (int64, error) {
 	if n, err := strconv.ParseUint(text, 10, 63); err == nil {
 		return int64(n), nil
 	}
-	unit := timeUnitOf(name)
+	option, _ := state.OptionNamed(name)
+	unit := timeUnits[option.Unit]
 	switch {
-	case strings.HasSuffix(name, "Bytes"):
+	case option.Unit == state.UnitBytes:
 		return parseSize(text)
 	case unit == 0:
 		return 0, fmt.Errorf("%q is not a whole number of 0 or more", text)
@@ -127,16 +131,7 @@ func parseOptionNumber(name, text string) (int64, error) {
 	return int64(span / unit), err
 }
 
-// timeUnitOf returns the unit of an option that is a length of time, and 0 for any other.
-func timeUnitOf(name string) time.Duration {
-	switch {
-	case strings.HasSuffix(name, "Seconds"), slices.Contains([]string{"leaseTime", "delayedProcessing", "windowBuffer", "ttl"}, name):
-		return time.Second
-	case strings.HasSuffix(name, "Ms"), name == "minPopWaitTime", name == "retryDelay":
-		return time.Millisecond
-	}
-	return 0
-}
+var timeUnits = map[string]time.Duration{state.UnitSeconds: time.Second, state.UnitMilliseconds: time.Millisecond}
 
 var binarySize = regexp.MustCompile(`^([0-9]+)([KMGT])iB$`)
 

@@ -2,12 +2,10 @@ package cli
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
 	"queend/broker"
-	"queend/internal/core/state"
 )
 
 func TestOptionValuesHaveUnits(t *testing.T) {
@@ -28,20 +26,6 @@ func TestOptionValuesHaveUnits(t *testing.T) {
 	} {
 		if _, err := parseOptions([]string{pair}, []string{"ttl"}); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%q: %v", pair, err)
-		}
-	}
-}
-
-func TestTheHelpOfConfigureHasEveryOptionWithAnEffect(t *testing.T) {
-	leftOut := []string{"priority", "maxSize", "retryDelay", "ttl", "dlqAfterMaxRetries"}
-	for _, option := range state.OptionTable {
-		if !slices.Contains(optionHelp.names(), option.Name) && !slices.Contains(leftOut, option.Name) {
-			t.Errorf("%s is not in the help", option.Name)
-		}
-	}
-	for _, name := range optionHelp.names() {
-		if broker.KindOf(name) == broker.OptionNone {
-			t.Errorf("%s is no option", name)
 		}
 	}
 }

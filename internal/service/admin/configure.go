@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -102,6 +103,7 @@ func (svc *Service) planConfigure(c *Configure) (*plannedConfigure, *state.Queue
 	return ev, &before, svc.RequireFormat(ev.set.Options.Format())
 }
 
+// applySetting sets one option, or refuses its value (S20).
 func applySetting(v *state.QueueSet, s *state.Setting) error {
 	switch s.Name {
 	case "namespace":
@@ -112,47 +114,26 @@ func applySetting(v *state.QueueSet, s *state.Setting) error {
 		return nil
 	}
 	defaults := state.DefaultOptions()
-	for _, o := range state.OptionTable {
-		if o.Name != s.Name {
-			continue
-		}
-		switch {
-		case o.Toggle != nil && s.Null:
-			*o.Toggle(&v.Options) = *o.Toggle(&defaults)
-		case o.Words != nil && !slices.Contains(o.Words, s.Text):
-			return engine.Refuse(engine.CodeBadRequest, fmt.Sprintf("%s must be %q or %q", s.Name, o.Words[0], o.Words[1]))
-		case o.Words != nil:
-			*o.Toggle(&v.Options) = s.Text == o.Words[1]
-		case o.Toggle != nil:
-			*o.Toggle(&v.Options) = s.Bool
-		case s.Null:
-			*o.Number(&v.Options) = *o.Number(&defaults)
-		default:
-			n, err := checkNumber(s)
-			if err != nil {
-				return err
-			}
-			*o.Number(&v.Options) = n
-		}
+	switch o, known := state.OptionNamed(s.Name); {
+	case !known:
+	case o.Toggle != nil && s.Null:
+		*o.Toggle(&v.Options) = *o.Toggle(&defaults)
+	case o.Words != nil && !slices.Contains(o.Words, s.Text):
+		return engine.Refuse(engine.CodeBadRequest, fmt.Sprintf("%s must be %q or %q", s.Name, o.Words[0], o.Words[1]))
+	case o.Words != nil:
+		*o.Toggle(&v.Options) = s.Text == o.Words[1]
+	case o.Toggle != nil:
+		*o.Toggle(&v.Options) = s.Bool
+	case s.Null:
+		*o.Number(&v.Options) = *o.Number(&defaults)
+	case s.Int < 0 && !o.Clamped:
+		return engine.Refuse(engine.CodeBadRequest, s.Name+" must not be negative")
+	case o.Max > 0 && s.Int > o.Max && !o.Clamped:
+		return engine.Refuse(engine.CodeBadRequest, fmt.Sprintf("%s must be between 0 and %d", s.Name, o.Max))
+	default:
+		*o.Number(&v.Options) = min(max(s.Int, 0), cmp.Or(o.Max, maxOptionSeconds))
 	}
 	return nil
-}
-
-// checkNumber rejects or clamps a number (docs/rules/rules.md, S20).
-func checkNumber(s *state.Setting) (int64, error) {
-	switch s.Name {
-	case "dedupWindowSeconds":
-		return min(max(s.Int, 0), maxOptionSeconds), nil
-	case "minPopWaitTime":
-		return min(max(s.Int, 0), state.MaxPopTimeoutMS), nil
-	}
-	if s.Name == "redeliveryJitterPercent" && s.Int > 100 {
-		return 0, engine.Refuse(engine.CodeBadRequest, s.Name+" must be between 0 and 100")
-	}
-	if s.Int < 0 {
-		return 0, engine.Refuse(engine.CodeBadRequest, s.Name+" must not be negative")
-	}
-	return min(s.Int, maxOptionSeconds), nil
 }
 
 // configureResult lists all options, the changes and the warnings (A10).

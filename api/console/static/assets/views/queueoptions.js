@@ -10,9 +10,17 @@ import { h } from '../lib/dom.js';
 import { plural } from '../lib/format.js';
 import { may } from '../lib/session.js';
 import { Source } from '../lib/source.js';
-import { OPTIONS } from './optiontexts.js';
 
-/** @typedef {import('./optiontexts.js').Option} Option */
+/**
+ * @typedef {object} Option
+ * @property {string} name as in the API
+ * @property {string} label
+ * @property {string} meaning
+ * @property {string} [unit] for a number
+ * @property {string[]} [words] the values of a text that has only these; the first is the default
+ * @property {boolean} toggle
+ */
+/** @typedef {{title: string, options: Option[]}} Section */
 /** @typedef {string | number | boolean} Value */
 /** @typedef {{option: Option, from: Value, to: Value}} Change */
 /** @typedef {{changes: Change[]}} Draft the unsaved changes, which outlast the form when the stored options change */
@@ -22,23 +30,51 @@ import { OPTIONS } from './optiontexts.js';
  * @param {string} queue
  */
 export function optionsTab(page, queue) {
-  const source = new Source(page, (signal) => get('/api/v1/resources/queues/{queue}', { queue, limit: 1 }, signal));
+  /** @type {Section[] | undefined} */
+  let sections;
+  const source = new Source(page, async (signal) => {
+    sections ??= await loadSections(signal);
+    const { options } = await get('/api/v1/resources/queues/{queue}', { queue, limit: 1 }, signal);
+    return { sections, options };
+  });
   /** @type {Draft} */
   const draft = { changes: [] };
-  return source.view(({ options }) => optionsForm(queue, options, draft));
+  return source.view((data) => optionsForm(queue, data.sections, data.options, draft));
+}
+
+/**
+ * Reads the descriptions of the options from the broker's OpenAPI document.
+ * @param {AbortSignal} signal
+ * @returns {Promise<Section[]>}
+ */
+async function loadSections(signal) {
+  /**
+   * @typedef {{type: string, title: string, description: string, enum?: string[], 'x-unit'?: string}} Property
+   * @typedef {{properties: Record<string, Property>, 'x-sections': {title: string, options: string[]}[]}} Schema
+   * @typedef {{components: {schemas: {QueueOptions: Schema}}}} Document
+   */
+  const { components } = /** @type {Document} */ (/** @type {unknown} */ (await get('/openapi.json', {}, signal)));
+  const { properties, 'x-sections': sections } = components.schemas.QueueOptions;
+  /** @param {string} name */
+  const describe = (name) => {
+    const p = /** @type {Property} */ (properties[name]);
+    return { name, label: p.title, meaning: p.description, unit: p['x-unit'], words: p.enum, toggle: p.type === 'boolean' };
+  };
+  return sections.map(({ title, options }) => ({ title, options: options.map(describe) }));
 }
 
 /**
  * @param {string} queue
+ * @param {Section[]} sections
  * @param {Record<string, Value | undefined>} stored the broker leaves out its own options while they are at their defaults
  * @param {Draft} draft
  */
-function optionsForm(queue, stored, draft) {
+function optionsForm(queue, sections, stored, draft) {
   /** @param {Option} option */
   const current = ({ name, words, toggle }) => stored[name] ?? words?.[0] ?? (toggle ? false : 0);
 
   /** @returns {Change[]} */
-  const changes = () => OPTIONS.flatMap(([, options]) => options)
+  const changes = () => sections.flatMap(({ options }) => options)
     .map((option) => ({ option, from: current(option), to: typed(form, option) }))
     .filter(({ from, to }) => from !== to);
 
@@ -62,7 +98,7 @@ function optionsForm(queue, stored, draft) {
 
   const form = h('form', { class: 'stack', 'data-key': JSON.stringify(stored), oninput, onsubmit },
     h('fieldset', { class: 'option-sections', disabled: !may('work') },
-      OPTIONS.map(([section, options]) => card(section, null, options.map((option) => optionRow(option, current(option)))))),
+      sections.map(({ title, options }) => card(title, null, options.map((option) => optionRow(option, current(option)))))),
     saveBar);
   for (const { option, to } of draft.changes) Object.assign(controlOf(form, option), option.toggle ? { checked: to } : { value: to });
   oninput();
