@@ -20,9 +20,15 @@ const (
 	windowBytes = 8 << 20
 	// windowLife is how long such entries stay in memory after their last use.
 	windowLife = 2 * time.Second
-	// probePause is the time before entries that a follower has not answered are sent again.
-	probePause = 500 * time.Millisecond
 )
+
+// readAhead gives Raft the entries that it asks for.
+type readAhead struct {
+	*shared
+
+	windows     []*window
+	takingReady bool // Raft is collecting the committed entries
+}
 
 // window holds consecutive entries that were read for a follower. A leader never replaces entries, so
 // they are valid throughout its term.
@@ -32,31 +38,32 @@ type window struct {
 	usedAt  int64
 }
 
-func (s storage) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
-	c, end := s.c, min(hi, lo+entriesPerCall)
-	entries, err := c.disk.log.Cached(lo, end, maxSize)
+// entries is raft.Storage.Entries.
+func (ra *readAhead) entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
+	end := min(hi, lo+entriesPerCall)
+	entries, err := ra.disk.log.Cached(lo, end, maxSize)
 	switch {
 	case err != nil || len(entries) > 0:
 		return entries, err
-	case c.disk.takingReady || c.raft.BasicStatus().RaftState != raft.StateLeader:
+	case ra.takingReady || ra.raft.BasicStatus().RaftState != raft.StateLeader:
 		// These are committed entries, of which Raft and applyCommitted use only the changes of the members.
-		return c.disk.log.Outlines(lo, end), nil
+		return ra.disk.log.Outlines(lo, end), nil
 	}
 	// With no entries Raft sends none, and asks again when the follower next answers.
-	if entries = c.fromWindow(lo, end, maxSize); len(entries) == 0 && !c.running[jobRead] {
-		c.startRead(lo, hi)
+	if entries = ra.fromWindow(lo, end, maxSize); len(entries) == 0 && !ra.running[jobRead] {
+		ra.startRead(lo, hi)
 	}
 	return entries, nil
 }
 
 // fromWindow returns the first of the entries in [lo, hi) that a job has read.
-func (c *core) fromWindow(lo, hi, maxSize uint64) []*raftpb.Entry {
-	for _, w := range c.disk.windows {
+func (ra *readAhead) fromWindow(lo, hi, maxSize uint64) []*raftpb.Entry {
+	for _, w := range ra.windows {
 		first := w.entries[0].GetIndex()
-		if w.term != c.term || lo < first || lo-first >= uint64(len(w.entries)) {
+		if w.term != ra.term || lo < first || lo-first >= uint64(len(w.entries)) {
 			continue
 		}
-		w.usedAt = c.now()
+		w.usedAt = ra.now()
 		entries := w.entries[lo-first : min(hi-first, uint64(len(w.entries)))]
 		n, size := 1, len(entries[0].Data)
 		for ; n < len(entries) && uint64(size+len(entries[n].Data)) <= maxSize; n++ {
@@ -68,42 +75,25 @@ func (c *core) fromWindow(lo, hi, maxSize uint64) []*raftpb.Entry {
 }
 
 // startRead reads the first of the durable entries in [lo, hi) into a new window.
-func (c *core) startRead(lo, hi uint64) {
-	log, term := c.disk.log, c.term
-	c.startJob(jobRead, func() (func(), error) {
+func (ra *readAhead) startRead(lo, hi uint64) {
+	log, term := ra.disk.log, ra.term
+	ra.startJob(jobRead, func() (func(), error) {
 		entries, err := log.Entries(lo, hi, windowBytes)
 		return func() {
-			switch d := &c.disk; {
-			case term != c.term || errors.Is(err, raft.ErrCompacted): // the log may have changed since
+			switch {
+			case term != ra.term || errors.Is(err, raft.ErrCompacted): // the log may have changed since
 			case err != nil:
-				c.fail(fmt.Errorf("reading the Raft log for a follower: %w", err))
+				ra.fail(fmt.Errorf("reading the Raft log for a follower: %w", err))
 			default:
 				// Each follower needs one, so the oldest is left over.
-				slices.SortStableFunc(d.windows, func(a, b *window) int { return int(b.usedAt - a.usedAt) })
-				d.windows = slices.Delete(d.windows, min(len(d.windows), len(c.members.Members)), len(d.windows))
-				d.windows = append(d.windows, &window{entries, term, c.now()})
+				slices.SortStableFunc(ra.windows, func(a, b *window) int { return int(b.usedAt - a.usedAt) })
+				ra.windows = slices.Delete(ra.windows, min(len(ra.windows), len(ra.members.Members)), len(ra.windows))
+				ra.windows = append(ra.windows, &window{entries, term, ra.now()})
 			}
 		}, nil
 	})
 }
 
-func (c *core) dropUnusedWindows() {
-	c.disk.windows = slices.DeleteFunc(c.disk.windows, func(w *window) bool { return c.since(w.usedAt) > windowLife })
-}
-
-// probe is the last message with entries that a follower has not answered.
-type probe struct {
-	term, index uint64
-	sentAt      int64
-}
-
-// repeatsProbe notes a message with entries, and reports whether it only repeats a recent one. Raft does
-// that at each answer to a heartbeat, and every read causes one.
-func (c *core) repeatsProbe(m *raftpb.Message) bool {
-	p := &c.peer(m.GetTo()).probe
-	if p.term == m.GetTerm() && p.index == m.GetIndex() && c.since(p.sentAt) < probePause {
-		return true
-	}
-	*p = probe{m.GetTerm(), m.GetIndex(), c.now()}
-	return false
+func (ra *readAhead) dropUnusedWindows() {
+	ra.windows = slices.DeleteFunc(ra.windows, func(w *window) bool { return ra.since(w.usedAt) > windowLife })
 }

@@ -4,9 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"sync"
 	"sync/atomic"
-	"time"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
@@ -23,7 +21,7 @@ type host interface {
 	send(address string, m *raftpb.Message)
 	sendReport(to uint64, address string, report []byte)
 	// sendSnapshot passes a snapshot of from to the receiver of m (see snapshotReceipt), and then
-	// calls core.snapshotSent.
+	// calls sender.sent.
 	sendSnapshot(address string, m *raftpb.Message, from *broker.Replica)
 	// forget closes the connections of a member that has been removed.
 	forget(id uint64)
@@ -31,74 +29,58 @@ type host interface {
 	start(kind jobKind, work func())
 }
 
-// jobKind is a kind of work that waits for the disk or the broker. One job of each kind runs at a
-// time.
-type jobKind int
-
-const (
-	jobWrite   jobKind = iota // see storage.go
-	jobBroker                 // see tenure.go
-	jobCleanup                // deleting log and old replicas
-	jobRead                   // see catchup.go
-	jobEncode                 // see propose.go
-	jobMeasure                // see space.go
-	jobKinds
-)
-
 // core is one member of a cluster. Every input takes its lock, changes something and ends with
 // advance, which does all that has become due. Nothing under the lock reads or writes a file, or
 // takes the broker's state lock (CL30).
 type core struct {
-	config Config
-	host   host
-	logger *slog.Logger
-	dir    member.Dir
-	lock   *datadir.Dir
-	self   uint64
+	*shared
+	peers     *peers
+	readAhead *readAhead
+	clock     *wallClock
+	room      *room
+	handover  *handover
+	sender    *sender
+	receiver  *receiver
+	cleaner   *cleaner
+	fitness   *fitness
+	guards    *guards
+	changes   *changes
+	keeper    *keeper
 
-	route atomic.Pointer[Route] // changes under mu
-
-	mu       sync.Mutex
-	identity member.Identity
-	raft     *raft.RawNode
-	stopped  bool
-	running  [jobKinds]bool
-	ticks    uint64
-	rounds   uint64 // of ReadIndex
-
-	// Raft's state as of the last step. lastIndex includes entries that are not durable yet.
-	term, leader, lastIndex uint64
-	state                   raft.StateType
-
-	// applied is the last entry that is committed, durable here, and known to the core. The broker may
-	// not have its records yet.
-	applied    uint64
-	advancedAt int64 // when the log was last seen to be committed whole, or applied rose
-	members    membership
-	changing   bool // this leader has proposed a change of members that is not applied yet
-
-	disk      disk
-	tenure    *tenure // nil while no broker is loaded
-	peers     map[uint64]*peerState
-	guards    guards
-	fitness   fitness
-	handover  handover
-	snapshots snapshots
-	counters  Counters
-
-	steadyLead *int64 // of the steady clock of the last leader that was heard; see clock.go
-
+	lock         *datadir.Dir
+	route        atomic.Pointer[Route] // changes under mu
 	routeChanged chan struct{}
 	ledTerm      uint64 // the last term in which a leader was known
+	currentAt    int64  // when the broker was last seen to be close behind the leader
+}
+
+// newCore connects the parts of a core. Each may use only those that are made before it.
+func newCore(config Config, h host) *core {
+	sh := &shared{config: config, host: h, logger: config.logger(), dir: member.Dir{Path: config.Broker.Dir}}
+	for _, key := range append([][]byte{config.Broker.EncryptionKey}, config.Broker.OldEncryptionKeys...) {
+		sh.keys = append(sh.keys, fingerprint(key))
+	}
+	c := &core{shared: sh, routeChanged: make(chan struct{})}
+	sh.afterInput = c.advance
+	c.peers = &peers{shared: sh, byID: map[uint64]*peerState{}}
+	c.readAhead = &readAhead{shared: sh}
+	c.clock = &wallClock{shared: sh, peers: c.peers}
+	c.room = &room{shared: sh, peers: c.peers}
+	c.handover = &handover{shared: sh, peers: c.peers, room: c.room}
+	c.sender = &sender{shared: sh, peers: c.peers, room: c.room}
+	c.receiver = &receiver{shared: sh, peers: c.peers, room: c.room}
+	c.cleaner = &cleaner{shared: sh, peers: c.peers, room: c.room, receiver: c.receiver}
+	c.fitness = &fitness{shared: sh, peers: c.peers, room: c.room, handover: c.handover, receiver: c.receiver}
+	c.guards = &guards{shared: sh, peers: c.peers, room: c.room, handover: c.handover, fitness: c.fitness, cautious: true}
+	c.changes = &changes{shared: sh, peers: c.peers, handover: c.handover}
+	c.keeper = &keeper{shared: sh, clock: c.clock, handover: c.handover, receiver: c.receiver, guards: c.guards}
+	return c
 }
 
 // openCore locks a member's directory, and loads its log and broker. A member that fails any check
 // here never sends a message (CL22).
 func openCore(config Config, h host) (_ *core, err error) {
-	c := &core{
-		config: config, host: h, logger: config.logger(), dir: member.Dir{Path: config.Broker.Dir},
-		peers: map[uint64]*peerState{}, guards: newGuards(&config.Broker), routeChanged: make(chan struct{}),
-	}
+	c := newCore(config, h)
 	if c.lock, c.identity, err = lockMember(c.dir); err != nil {
 		return nil, err
 	}
@@ -114,11 +96,11 @@ func openCore(config Config, h host) (_ *core, err error) {
 	if err := c.openDisk(); err != nil {
 		return nil, err
 	}
-	if err := c.freeSpaceAtStart(); err != nil {
+	if err := c.receiver.freeSpaceAtStart(); err != nil {
 		return nil, err
 	}
 	if c.hasState() {
-		if c.tenure, err = c.load(c.disk.replica, c.disk.log, c.members); err != nil {
+		if c.tenure, err = c.keeper.load(c.disk.replica, c.disk.log, c.members); err != nil {
 			return nil, err
 		}
 	}
@@ -142,22 +124,6 @@ func openCore(config Config, h host) (_ *core, err error) {
 	return c, nil
 }
 
-// now returns the monotonic time in microseconds.
-func (c *core) now() int64 { return c.config.Broker.Now() }
-
-// since returns the time that has passed since a value of now.
-func (c *core) since(then int64) time.Duration { return time.Duration(c.now()-then) * time.Microsecond }
-
-// do runs one input, unless the member has stopped.
-func (c *core) do(input func()) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if !c.stopped {
-		input()
-		c.advance()
-	}
-}
-
 // tick must be called every tickInterval.
 func (c *core) tick() {
 	c.do(func() {
@@ -169,20 +135,20 @@ func (c *core) tick() {
 		if c.tenure != nil {
 			c.tenure.stream.wantAll()
 		}
-		c.checkProgress()
-		c.vouchIfDue()
-		c.checkDamage()
-		c.checkBacklog()
-		c.checkPaces()
-		c.checkFitness()
-		c.measureHolding()
-		c.checkSnapshots()
-		c.handOverIfUnfit()
+		c.guards.checkProgress()
+		c.guards.vouchIfDue()
+		c.guards.checkDamage()
+		c.handover.checkBacklog()
+		c.peers.checkPaces(c.ownReport())
+		c.fitness.check()
+		c.room.measureHolding()
+		c.receiver.check()
+		c.fitness.handOverIfUnfit()
 		c.sendReports()
-		c.dropUnusedWindows()
-		c.shareWall()
+		c.readAhead.dropUnusedWindows()
+		c.clock.share()
 		if c.ticks%compactTicks == 0 {
-			c.compactIfDue()
+			c.cleaner.compactIfDue()
 		}
 	})
 }
@@ -190,11 +156,12 @@ func (c *core) tick() {
 // step receives a message that came from a member at an address.
 func (c *core) step(address string, m *raftpb.Message) {
 	c.do(func() {
-		if c.snapshots.released && m.GetType() == raftpb.MsgApp {
+		if c.disk.released && m.GetType() == raftpb.MsgApp {
 			c.refuseEntries(m)
-		} else if c.mayReceive(m) {
-			p := c.peer(m.GetFrom())
-			if p.address = address; m.GetType() == raftpb.MsgAppResp {
+		} else if c.guards.mayReceive(m) {
+			p := c.peers.of(m.GetFrom())
+			p.address = address
+			if m.GetType() == raftpb.MsgAppResp {
 				p.probe = probe{}
 			}
 			c.stepRaft(m)
@@ -206,7 +173,7 @@ func (c *core) step(address string, m *raftpb.Message) {
 func (c *core) unreachable(id uint64) {
 	c.do(func() {
 		c.raft.ReportUnreachable(id)
-		p := c.peer(id)
+		p := c.peers.of(id)
 		p.lost, p.probe = true, probe{}
 	})
 }
@@ -228,38 +195,36 @@ func (c *core) noteRaftState() {
 		t.stream.retire()
 	}
 	if c.leader != 0 && c.ledTerm != c.term {
-		c.ledTerm, c.advancedAt, c.changing = c.term, c.now(), false
+		c.ledTerm, c.advancedAt, c.changes.pending = c.term, c.now(), false
 		c.counters.Elections++
 		c.logger.Info("cluster: a leader was elected", "term", c.term, "leader", c.leader, "self", c.self)
 	}
 }
 
-func (c *core) leads() bool { return c.state == raft.StateLeader }
-
 // advance does all that is due after an input.
 func (c *core) advance() {
-	c.continueHandOver()
+	c.handover.advance()
 	for more := true; more && !c.stopped; {
-		c.propose()
+		c.keeper.propose()
 		if more = c.raft.HasReady(); more {
 			c.handle(c.takeReady())
 			c.writeIfDue()
 			c.applyCommitted()
 		} else {
-			more = c.changeMembersIfDue()
+			more = c.changes.proposeIfDue()
 		}
 	}
 	if !c.stopped {
 		c.writeIfDue()
-		c.manageBroker()
-		c.cleanUpIfDue()
+		c.keeper.advance()
+		c.cleaner.cleanUpIfDue()
 	}
 	c.publishRoute()
 }
 
 func (c *core) takeReady() raft.Ready {
-	c.disk.takingReady = true
-	defer func() { c.disk.takingReady = false }()
+	c.readAhead.takingReady = true
+	defer func() { c.readAhead.takingReady = false }()
 	return c.raft.Ready()
 }
 
@@ -276,7 +241,7 @@ func (c *core) handle(ready raft.Ready) {
 		}
 	}
 	for _, read := range ready.ReadStates {
-		c.endRound(read.RequestCtx)
+		c.keeper.endRound(read.RequestCtx)
 	}
 }
 
@@ -286,48 +251,12 @@ func (c *core) send(m *raftpb.Message) {
 	case to == c.self:
 		c.stepRaft(m)
 	case m.GetType() == raftpb.MsgSnap:
-		c.sendSnapshot(m)
-	case !c.maySend(m):
+		c.sender.send(m)
+	case !c.guards.maySend(m):
 	case m.GetTerm() <= c.disk.vote.Term || m.GetType() == raftpb.MsgPreVote || m.GetType() == raftpb.MsgPreVoteResp:
-		c.host.send(c.addressOf(to), m)
+		c.host.send(c.peers.addressOf(to), m)
 	case m.GetType() == raftpb.MsgVote: // it waits for its term to be stored (CL3); Raft repeats the others
 		c.disk.unsent = append(c.disk.unsent, m)
-	}
-}
-
-// startJob runs work without the lock, and then what it returns with the lock. An error stops the
-// member. The second part also runs on a member that has stopped, so that close finds what the job
-// has opened.
-func (c *core) startJob(kind jobKind, work func() (finish func(), err error)) {
-	c.running[kind] = true
-	c.host.start(kind, func() {
-		finish, err := work()
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		c.running[kind] = false
-		if finish != nil {
-			finish()
-		}
-		if err != nil {
-			c.fail(err)
-		}
-		c.advance()
-	})
-}
-
-// fail stops the member for good, and reports why.
-func (c *core) fail(err error) {
-	if !c.stopped && c.config.Broker.OnFail != nil {
-		c.config.Broker.OnFail(err)
-	}
-	c.halt()
-}
-
-// halt makes the core ignore all further input, and ends the waits of its broker.
-func (c *core) halt() {
-	c.stopped = true
-	if c.tenure != nil {
-		c.tenure.stream.retire()
 	}
 }
 

@@ -29,20 +29,19 @@ func recallDamage(dir string, replica *broker.Replica) error {
 }
 
 // checkDamage acts on the damage that the broker has found.
-func (c *core) checkDamage() {
-	g := &c.guards
-	if c.leader != 0 {
-		g.leaderAt = c.now()
+func (g *guards) checkDamage() {
+	if g.leader != 0 {
+		g.leaderAt = g.now()
 	}
-	if t := c.tenure; t != nil && t.stream.log == c.disk.log && !g.damaged && !c.running[jobCleanup] {
+	if t := g.tenure; t != nil && t.stream.log == g.disk.log && !g.damaged && !g.running[jobCleanup] {
 		if found := t.replica.Damage(); found != "" {
 			g.damaged = true
-			c.logger.Error("cluster: this member is damaged, and leads only if no other can; stop it and run \"queend cluster replace\"", "damage", found)
-			mark := damageMark(c.disk.replica)
-			c.startJob(jobCleanup, func() (func(), error) { return nil, datadir.WriteFile(mark, []byte(found)) })
+			g.logger.Error("cluster: this member is damaged, and leads only if no other can; stop it and run \"queend cluster replace\"", "damage", found)
+			mark := damageMark(g.disk.replica)
+			g.startJob(jobCleanup, func() (func(), error) { return nil, datadir.WriteFile(mark, []byte(found)) })
 		}
 	}
 	if g.damaged {
-		c.beginHandOver(0)
+		g.handover.begin(0)
 	}
 }

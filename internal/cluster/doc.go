@@ -6,25 +6,22 @@
 // the last checkpoint and the committed entries. Followers apply committed records only.
 //
 // A [core] holds all decisions of a member. It has no goroutine, timer or connection of its own, so
-// a simulation can drive it from a seed. A [Node] gives it real ones. The parts of the core are:
+// a simulation can drive it from a seed. A [Node] gives it real ones. The core steps Raft (core.go),
+// writes its log (disk.go, storage.go), and tells others how the member is (reports.go, view.go). All
+// else is done by its parts, which work on one [shared] state. Each uses only parts above it:
 //
-//	core.go        stepping Raft, and what follows each step
-//	storage.go     writing, reading and compacting the Raft log
-//	catchup.go     giving Raft the entries for a follower that is behind
-//	stream.go      the log as one broker sees it
-//	propose.go     turning its records into entries, and its reads into ReadIndex rounds
-//	tenure.go      loading, feeding, promoting and retiring that broker
-//	membership.go  who belongs to the cluster, and the settings that all members share
-//	changes.go     changing them
-//	admission.go   who may connect and join
-//	operator.go    the changes that an operator asks for
-//	handover.go    passing the lead on
-//	reports.go     what members tell each other besides Raft's messages
-//	guards.go      when a member must not vote or lead
-//	fitness.go     doing without a member whose disk is full, hangs or fails
-//	damage.go      what a member with a damaged file does
-//	snapshot.go    replacing the state of a member that has fallen behind
-//	view.go        where requests must go, and the status
+//	peers      what is known of the other members            peers.go, pace.go
+//	readAhead  the entries for a follower that is behind     catchup.go
+//	wallClock  the time of the majority                      clock.go
+//	room       doing without a full or hung member           room.go
+//	handover   passing the lead on                           handover.go
+//	sender     sending snapshots                             snapshotsend.go
+//	receiver   receiving them, and finding the space         snapshot.go, space.go, release.go
+//	cleaner    deleting log and old files                    cleanup.go
+//	fitness    this member's own trouble                     fitness.go
+//	guards     when a member must not vote or lead           guards.go, damage.go
+//	changes    who belongs to the cluster                    changes.go, admission.go, operator.go
+//	keeper     the life of the broker, and its entries       tenure.go, propose.go, stream.go
 //
-// Comments cite the rules CL1 to CL30, which docs/rules/cluster-rules.md defines.
+// Comments cite rules such as CL3, which docs/rules/cluster-rules.md defines.
 package cluster

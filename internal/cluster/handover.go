@@ -5,9 +5,14 @@ import "time"
 // handover is a planned change of leader. The leader holds new requests, lets the others commit,
 // retires its broker and only then transfers the lead, so that no request has an unknown outcome.
 type handover struct {
+	*shared
+	peers *peers
+	room  *room
+
+	leaving     bool // the member hands over the lead in order to stop
 	active      bool
 	to          uint64
-	term        uint64
+	inTerm      uint64
 	began       int64
 	transferred bool // Raft has been asked
 }
@@ -21,66 +26,66 @@ const (
 	handOverLimit = drainLimit + 2*electionTicks*tickInterval
 )
 
-// beginHandOver starts to pass the lead to a member, or with 0 to the best one. It does nothing if no
+// begin starts to pass the lead to a member, or with 0 to the best one. It does nothing if no
 // other member could lead.
-func (c *core) beginHandOver(to uint64) {
+func (h *handover) begin(to uint64) {
 	if to == 0 {
-		to = c.successor()
+		to = h.successor()
 	}
-	if to != 0 && c.leads() && !c.handover.active {
-		c.logger.Info("cluster: handing over the lead", "to", to)
-		c.handover = handover{active: true, to: to, term: c.term, began: c.now()}
+	if to != 0 && h.leads() && !h.active {
+		h.logger.Info("cluster: handing over the lead", "to", to)
+		h.active, h.transferred, h.to, h.inTerm, h.began = true, false, to, h.term, h.now()
 	}
 }
 
-func (c *core) continueHandOver() {
-	h := &c.handover
+func (h *handover) advance() {
 	if !h.active {
 		return
 	}
-	waited := c.since(h.began)
-	if c.leads() && waited >= handOverLimit {
-		*h = handover{} // a later loss of the lead is not its result
+	waited := h.since(h.began)
+	if h.leads() && waited >= handOverLimit {
+		h.active, h.inTerm = false, 0 // a later loss of the lead is not its result
 		return
 	}
-	if h.active = c.leads() && c.term == h.term; !h.active || h.transferred || waited < handOverPause {
+	h.active = h.leads() && h.term == h.inTerm
+	if !h.active || h.transferred || waited < handOverPause {
 		return
 	}
-	if t := c.tenure; t != nil && t.term != 0 {
+	if t := h.tenure; t != nil && t.term != 0 {
 		if waited < drainLimit && !t.retired() && !t.stream.idle() {
 			return
 		}
 		t.stream.retire()
 	}
 	h.transferred = true
-	c.raft.TransferLeader(h.to)
+	h.raft.TransferLeader(h.to)
 }
 
-// handingOver continues a handover without waiting for the next tick, and reports whether one is
+// poll continues a handover without waiting for the next tick, and reports whether one is
 // still under way.
-func (c *core) handingOver() (active bool) {
-	c.do(func() { active = c.handover.active })
+func (h *handover) poll() (active bool) {
+	h.do(func() { active = h.active })
 	return active
 }
 
 // leave hands over the lead for good, because the member is about to stop.
-func (c *core) leave() {
-	c.do(func() {
-		c.beginHandOver(0)
-		c.guards.leaving = true
+func (h *handover) leave() {
+	h.do(func() {
+		h.begin(0)
+		h.leaving = true
 	})
 }
 
 // couldLead reports whether another member could take over at once.
-func (c *core) couldLead(id uint64) bool {
-	p := c.peer(id)
-	return id != c.self && c.members.find(id).Voter && c.reachable(p) && p.MayLead && p.Applied+readyLag >= c.applied && !c.spares(id)
+func (h *handover) couldLead(id uint64) bool {
+	p := h.peers.of(id)
+	return id != h.self && h.members.find(id).Voter && h.peers.reachable(p) && p.MayLead && p.Applied+readyLag >= h.applied && !h.room.spares(id)
 }
 
 // whyNotSuccessor explains why couldLead is false for a voter.
-func (c *core) whyNotSuccessor(id uint64) string {
-	switch p := c.peer(id); {
-	case !c.reachable(p):
+func (h *handover) whyNotSuccessor(id uint64) string {
+	switch p := h.peers.of(id); {
+	case !h.peers.reachable(p):
 		return "it cannot be reached"
 	case p.Damaged:
 		return "it is damaged"
@@ -93,15 +98,15 @@ func (c *core) whyNotSuccessor(id uint64) string {
 }
 
 // successor returns the member that can serve soonest, if possible one without a problem, or 0.
-func (c *core) successor() (best uint64) {
+func (h *handover) successor() (best uint64) {
 	better := func(id uint64) bool {
-		if fit := c.isFit(id); fit != c.isFit(best) {
+		if fit := h.peers.isFit(id); fit != h.peers.isFit(best) {
 			return fit
 		}
-		return c.peer(id).Applied > c.peer(best).Applied
+		return h.peers.of(id).Applied > h.peers.of(best).Applied
 	}
-	for _, id := range c.members.voters() {
-		if c.couldLead(id) && (best == 0 || better(id)) {
+	for _, id := range h.members.voters() {
+		if h.couldLead(id) && (best == 0 || better(id)) {
 			best = id
 		}
 	}
@@ -110,11 +115,19 @@ func (c *core) successor() (best uint64) {
 
 // checkBacklog makes a new leader hand over while it cannot apply the log, because its flushes are slow
 // or fail. The lead goes only to a member that has applied more, so it cannot pass back and forth.
-func (c *core) checkBacklog() {
-	if t := c.tenure; !c.leads() || t == nil || t.term != 0 || !t.replica.Backlogged() {
+func (h *handover) checkBacklog() {
+	if t := h.tenure; !h.leads() || t == nil || t.term != 0 || !t.replica.Backlogged() {
 		return
 	}
-	if to := c.successor(); to != 0 && c.peer(to).Applied > c.ownReport().Applied {
-		c.beginHandOver(to)
+	if to := h.successor(); to != 0 && h.peers.of(to).Applied > h.brokerApplied() {
+		h.begin(to)
 	}
+}
+
+// fitSuccessor returns a member that could lead at once and has no problem, or 0.
+func (h *handover) fitSuccessor() uint64 {
+	if id := h.successor(); id != 0 && h.peers.isFit(id) {
+		return id
+	}
+	return 0
 }

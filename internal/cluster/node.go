@@ -75,7 +75,7 @@ func startWithin(c Config, limit time.Duration) (*Node, error) {
 	}
 	close(n.started)
 	n.core.logger.Info("cluster: member started", "id", id.Member, "address", id.Address, "cluster", id.Cluster.String())
-	n.core.logCaution()
+	n.core.guards.logCaution()
 	n.spawn(n.tick)
 	n.spawn(n.joinCluster)
 	return n, nil
@@ -139,7 +139,7 @@ func (n *Node) Status() Status { return n.core.status() }
 
 // Local returns this member's broker, or nil while none is loaded. It is for health and metrics only,
 // because a follower's broker must not be given requests.
-func (n *Node) Local() *broker.Broker { return n.core.local() }
+func (n *Node) Local() *broker.Broker { return n.core.keeper.local() }
 
 // DialLeader opens a connection on which the leader of a route serves HTTP.
 func (n *Node) DialLeader(ctx context.Context, r Route) (net.Conn, error) {
@@ -163,8 +163,8 @@ func (n *Node) Digest(ctx context.Context) (lsn queend.LSN, digest string, err e
 // HandOver passes the lead to another member if this one has it, and keeps this one from being
 // elected again. It returns when that is done, when no other member could lead, or when ctx ends.
 func (n *Node) HandOver(ctx context.Context) {
-	n.core.leave()
-	for n.core.handingOver() && sleep(ctx, pollInterval) {
+	n.core.handover.leave()
+	for n.core.handover.poll() && sleep(ctx, pollInterval) {
 	}
 }
 
@@ -199,7 +199,7 @@ func (h *nodeHost) sendReport(to uint64, address string, report []byte) {
 
 func (h *nodeHost) sendSnapshot(address string, m *raftpb.Message, from *broker.Replica) {
 	n := (*Node)(h)
-	n.spawn(func() { n.core.snapshotSent(m, n.transferSnapshot(address, m, from)) })
+	n.spawn(func() { n.core.sender.sent(m, n.transferSnapshot(address, m, from)) })
 }
 
 func (h *nodeHost) forget(id uint64) { (*Node)(h).spawn(func() { h.transport.Forget(id) }) }
@@ -212,7 +212,7 @@ type peerHandler Node
 func (h *peerHandler) Admit(hello peer.Hello) error {
 	select {
 	case <-h.started:
-		return h.core.admit(hello)
+		return h.core.changes.admit(hello)
 	case <-h.ctx.Done():
 		return errStopping
 	}
@@ -228,7 +228,7 @@ func (h *peerHandler) Report(from peer.Hello, report []byte) {
 
 func (h *peerHandler) Unreachable(id uint64, err error) {
 	if refused, ok := errors.AsType[*peer.Refused](err); ok {
-		h.core.refused(refused.Reason)
+		h.core.changes.refused(refused.Reason)
 	}
 	h.core.unreachable(id)
 }

@@ -27,7 +27,7 @@ func (n *Node) answerJoin(from peer.Hello, conn net.Conn) {
 	var request joinRequest
 	err := readJoin(conn, &request)
 	if err == nil {
-		_, err = conn.Write(mustMarshal(n.core.answerJoin(from.From, from.Address, request)))
+		_, err = conn.Write(mustMarshal(n.core.changes.answerJoin(from.From, from.Address, request)))
 	}
 	if err != nil {
 		n.core.logger.Debug("cluster: a member that asked to join got no answer", "address", from.Address, "error", err)
@@ -97,5 +97,5 @@ func (n *Node) askToJoin(address string) (reply joinReply, err error) {
 	if err != nil {
 		return reply, fmt.Errorf("the peer is stopping, or its answer is invalid: %w", err)
 	}
-	return reply, n.core.learnCluster(cluster)
+	return reply, n.core.changes.learnCluster(cluster)
 }

@@ -74,7 +74,7 @@ func (s *snapshotSink) Add(name string, size int64, r io.Reader) error {
 }
 
 func (n *Node) acceptSnapshot(from peer.Hello, conn net.Conn) {
-	r := &snapshotReceiver{core: n.core, from: from}
+	r := &incomingSnapshot{core: n.core, from: from}
 	err := transfer.Receive(conn, n.core.dir.Incoming(), r)
 	if err != nil {
 		n.core.logger.Warn("cluster: a snapshot could not be received", "from", from.From, "error", err)
@@ -84,14 +84,14 @@ func (n *Node) acceptSnapshot(from peer.Hello, conn net.Conn) {
 	}
 }
 
-// snapshotReceiver is a transfer.Receiver.
-type snapshotReceiver struct {
+// incomingSnapshot is a transfer.Receiver.
+type incomingSnapshot struct {
 	core    *core
 	from    peer.Hello
 	receipt *snapshotReceipt // nil until the core has agreed
 }
 
-func (r *snapshotReceiver) Begin(header []byte) error {
+func (r *incomingSnapshot) Begin(header []byte) error {
 	m := &raftpb.Message{}
 	if err := proto.Unmarshal(header, m); err != nil {
 		return err
@@ -107,11 +107,11 @@ func (r *snapshotReceiver) Begin(header []byte) error {
 	return receipt.reserve()
 }
 
-func (r *snapshotReceiver) Expect(size int64) error { return r.receipt.expect(size) }
+func (r *incomingSnapshot) Expect(size int64) error { return r.receipt.expect(size) }
 
-func (r *snapshotReceiver) Progress(bytes int64) { r.core.snapshots.bytes.Store(bytes) }
+func (r *incomingSnapshot) Progress(bytes int64) { r.core.receiver.bytes.Store(bytes) }
 
-func (r *snapshotReceiver) Finish(trailer []byte) error {
+func (r *incomingSnapshot) Finish(trailer []byte) error {
 	if len(trailer) != 8 {
 		return errors.New("the snapshot does not say where it ends")
 	}

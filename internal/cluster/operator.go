@@ -47,7 +47,7 @@ func refuse(code ChangeCode, format string, args ...any) error {
 
 // A change is a goal. Called on the leader when no other change is under way, it reports that the goal
 // has been reached, takes the next step towards it, or refuses. Every change can therefore be repeated.
-type change func(c *core) (done bool, err error)
+type change func(ch *changes) (done bool, err error)
 
 // pollInterval is how often a Node looks whether a change or a handover has ended.
 const pollInterval = 10 * time.Millisecond
@@ -63,7 +63,7 @@ func (n *Node) change(ctx context.Context, goal change) error {
 		return refuse(CodeNotLeader, "this member is not the leader")
 	}
 	for {
-		if done, err := n.core.pursue(began.Term, goal); done || err != nil {
+		if done, err := n.core.changes.pursue(began.Term, goal); done || err != nil {
 			return err
 		}
 		if !sleep(ctx, pollInterval) {
@@ -73,15 +73,15 @@ func (n *Node) change(ctx context.Context, goal change) error {
 }
 
 // pursue takes one step towards a goal, if this member still leads in a term.
-func (c *core) pursue(term uint64, goal change) (done bool, err error) {
+func (ch *changes) pursue(term uint64, goal change) (done bool, err error) {
 	err = refuse(CodeLeaderChanged, "the leader has changed, and the change may have happened: ask for it again")
-	c.do(func() {
+	ch.do(func() {
 		switch {
-		case !c.leads() && c.handover.term == term:
+		case !ch.leads() && ch.handover.inTerm == term:
 			err = refuse(CodeNotLeader, "this member has handed over the lead")
-		case !c.leads() || c.term != term:
-		case c.mayChangeMembers():
-			if done, err = goal(c); err == errNotYet {
+		case !ch.leads() || ch.term != term:
+		case ch.allowed():
+			if done, err = goal(ch); err == errNotYet {
 				err = nil
 			}
 		default:
@@ -97,14 +97,14 @@ func (n *Node) AddLearner(ctx context.Context, id uint64, address string) error 
 }
 
 func addLearner(id uint64, address string) change {
-	return func(c *core) (bool, error) {
-		known, holder := c.members.find(id), c.members.at(address)
+	return func(ch *changes) (bool, error) {
+		known, holder := ch.members.find(id), ch.members.at(address)
 		switch err := peer.CheckAddress(address); {
 		case err != nil:
 			return false, refuse(CodeBadRequest, "%v", err)
 		case id == 0 || id > maxMemberID:
 			return false, refuse(CodeBadRequest, "%d is not a member id: \"queend cluster join\" prints the id of a new member", id)
-		case slices.Contains(c.members.Removed, id):
+		case slices.Contains(ch.members.Removed, id):
 			return false, refuse(CodeBadRequest, "member %d has been removed, and an id is never used again", id)
 		case known.ID != 0 && known != holder:
 			return false, refuse(CodeAddressMismatch, "member %d has the address %s", id, known.Address)
@@ -113,7 +113,7 @@ func addLearner(id uint64, address string) change {
 		case known.ID != 0:
 			return true, nil
 		}
-		return false, c.proposeLearner(memberInfo{ID: id, Address: address})
+		return false, ch.proposeLearner(memberInfo{ID: id, Address: address})
 	}
 }
 
@@ -123,14 +123,14 @@ func (n *Node) Promote(ctx context.Context, ids []uint64, force bool) error {
 }
 
 func promote(ids []uint64, force bool) change {
-	return func(c *core) (bool, error) {
+	return func(ch *changes) (bool, error) {
 		var next memberInfo
 		for _, id := range slices.Backward(ids) { // all are checked before the first is promoted
-			switch m := c.members.find(id); {
+			switch m := ch.members.find(id); {
 			case m.ID == 0:
 				return false, refuse(CodeNotALearner, "%d is neither a learner nor a voter", id)
 			case m.Voter:
-			case !force && !c.learnerCaughtUp(id):
+			case !force && !ch.learnerCaughtUp(id):
 				return false, refuse(CodeLearnerBehind, "member %d cannot be reached or has not caught up", id)
 			default:
 				next = m
@@ -139,7 +139,7 @@ func promote(ids []uint64, force bool) change {
 		if next.ID == 0 {
 			return true, nil
 		}
-		return false, c.proposePromotion(next)
+		return false, ch.proposePromotion(next)
 	}
 }
 
@@ -148,51 +148,51 @@ func promote(ids []uint64, force bool) change {
 func (n *Node) Remove(ctx context.Context, id uint64) error { return n.change(ctx, remove(id)) }
 
 func remove(id uint64) change {
-	return func(c *core) (bool, error) {
-		next := c.members.without(id)
+	return func(ch *changes) (bool, error) {
+		next := ch.members.without(id)
 		switch {
-		case slices.Contains(c.members.Removed, id):
+		case slices.Contains(ch.members.Removed, id):
 			return true, nil
-		case c.members.find(id).ID == 0:
+		case ch.members.find(id).ID == 0:
 			return false, refuse(CodeNotAMember, "the cluster has no member %d", id)
 		case len(next.voters()) == 0:
 			return false, refuse(CodeLastVoter, "member %d is the only voter", id)
-		case id != c.self:
-			return false, c.proposeRemoval(id)
+		case id != ch.self:
+			return false, ch.proposeRemoval(id)
 		}
-		if err := c.checkMajority(next); err != nil {
+		if err := ch.checkMajority(next); err != nil {
 			return false, err
 		}
-		return transferLead(0)(c)
+		return transferLead(0)(ch)
 	}
 }
 
 // SetVoters promotes the learners among ids, and then removes the other voters, one at a time.
 func (n *Node) SetVoters(ctx context.Context, ids []uint64) error {
-	return n.change(ctx, func(c *core) (bool, error) {
+	return n.change(ctx, func(ch *changes) (bool, error) {
 		if len(ids) == 0 {
 			return false, refuse(CodeLastVoter, "a cluster needs at least one voter")
 		}
 		var result membership
 		for _, id := range ids {
-			if c.members.find(id).ID == 0 {
+			if ch.members.find(id).ID == 0 {
 				return false, refuse(CodeNotAMember, "the cluster has no member %d", id)
 			}
 			result = result.with(memberInfo{ID: id, Voter: true})
 		}
-		if err := c.checkMajority(result); err != nil {
+		if err := ch.checkMajority(result); err != nil {
 			return false, err
 		}
-		if done, err := promote(ids, false)(c); !done {
+		if done, err := promote(ids, false)(ch); !done {
 			return false, err
 		}
-		extra := slices.DeleteFunc(c.members.voters(), func(id uint64) bool { return slices.Contains(ids, id) })
+		extra := slices.DeleteFunc(ch.members.voters(), func(id uint64) bool { return slices.Contains(ids, id) })
 		if len(extra) == 0 {
 			return true, nil
 		}
 		// First those that store no entries in time, because removing another could cost the majority.
-		first := max(slices.IndexFunc(extra, func(id uint64) bool { return id != c.self && !c.helpsCommit(c.peer(id)) }), 0)
-		return remove(extra[first])(c)
+		first := max(slices.IndexFunc(extra, func(id uint64) bool { return id != ch.self && !ch.peers.helpsCommit(ch.peers.of(id)) }), 0)
+		return remove(extra[first])(ch)
 	})
 }
 
@@ -200,12 +200,12 @@ func (n *Node) SetVoters(ctx context.Context, ids []uint64) error {
 // this member no longer leads, or if it is that voter.
 func (n *Node) Transfer(ctx context.Context, to uint64) error {
 	asked := false
-	err := n.change(ctx, func(c *core) (bool, error) {
+	err := n.change(ctx, func(ch *changes) (bool, error) {
 		if asked {
 			return false, refuse(CodeTimeout, "the other member did not take over, so this one still leads")
 		}
 		asked = true
-		return transferLead(to)(c)
+		return transferLead(to)(ch)
 	})
 	if refusal, ok := errors.AsType[*ChangeError](err); ok && asked && refusal.Code == CodeNotLeader {
 		return nil
@@ -214,18 +214,18 @@ func (n *Node) Transfer(ctx context.Context, to uint64) error {
 }
 
 func transferLead(to uint64) change {
-	return func(c *core) (bool, error) {
+	return func(ch *changes) (bool, error) {
 		switch {
-		case to == c.self:
+		case to == ch.self:
 			return true, nil
-		case to == 0 && c.successor() == 0:
+		case to == 0 && ch.handover.successor() == 0:
 			return false, refuse(CodeNoQuorum, "no other voter is ready to lead")
-		case to != 0 && !c.members.find(to).Voter:
+		case to != 0 && !ch.members.find(to).Voter:
 			return false, refuse(CodeNotAMember, "the cluster has no voter %d", to)
-		case to != 0 && !c.couldLead(to):
-			return false, refuse(CodeLearnerBehind, "member %d cannot lead now, because %s", to, c.whyNotSuccessor(to))
+		case to != 0 && !ch.handover.couldLead(to):
+			return false, refuse(CodeLearnerBehind, "member %d cannot lead now, because %s", to, ch.handover.whyNotSuccessor(to))
 		}
-		c.beginHandOver(to)
+		ch.handover.begin(to)
 		return false, nil
 	}
 }
@@ -233,19 +233,19 @@ func transferLead(to uint64) change {
 // Upgrade raises the cluster version to the highest that this program knows, if every member knows it
 // too. No member can go back to an older program afterwards (CL25).
 func (n *Node) Upgrade(ctx context.Context) error {
-	return n.change(ctx, func(c *core) (bool, error) {
-		if c.members.Version == MaxVersion {
+	return n.change(ctx, func(ch *changes) (bool, error) {
+		if ch.members.Version == MaxVersion {
 			return true, nil
 		}
-		for _, m := range c.members.others(c.self) {
-			if p := c.peer(m.ID); !c.reachable(p) {
+		for _, m := range ch.members.others(ch.self) {
+			if p := ch.peers.of(m.ID); !ch.peers.reachable(p) {
 				return false, refuse(CodeClusterVersion, "member %d at %s cannot be reached, so its program is unknown", m.ID, m.Address)
 			} else if p.MaxVersion < MaxVersion {
 				return false, refuse(CodeClusterVersion, "member %d at %s knows only version %d: upgrade its program first", m.ID, m.Address, p.MaxVersion)
 			}
 		}
-		next := c.members
+		next := ch.members
 		next.Version = MaxVersion
-		return false, c.proposeChange(raftpb.ConfChangeUpdateNode, c.self, next)
+		return false, ch.propose(raftpb.ConfChangeUpdateNode, ch.self, next)
 	})
 }

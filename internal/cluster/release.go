@@ -11,38 +11,35 @@ import (
 // Without a broker it cannot campaign. It takes no entries until a snapshot is installed, so nothing
 // commits on the strength of a member that could not lead with it.
 
-// holds reports whether the log on disk has an entry, or has had it committed.
-func (c *core) holds(index, term uint64) bool { return index <= c.applied || c.termAt(index) == term }
-
 // mayRelease reports whether the broker's files are of no use to anybody. That is so if the log of the
 // current leader begins after all that this member could acknowledge, and a majority has all that without
 // this member.
-func (c *core) mayRelease(r *snapshotReceipt) bool {
-	d := &c.disk
-	settled := !c.running[jobWrite] && len(d.writes) == 0 && len(d.replaced) == 0
-	return settled && d.log.Base().Index > 0 && r.message.GetFrom() == c.leader && r.message.GetTerm() == c.term &&
-		!c.holds(r.data.Base, r.data.BaseTerm) && c.othersSuffice(r.members, r.data.Base)
+func (rc *receiver) mayRelease(r *snapshotReceipt) bool {
+	d := &rc.disk
+	settled := !rc.running[jobWrite] && len(d.writes) == 0 && len(d.replaced) == 0
+	return settled && d.log.Base().Index > 0 && r.message.GetFrom() == rc.leader && r.message.GetTerm() == rc.term &&
+		!rc.holds(r.data.Base, r.data.BaseTerm) && rc.peers.othersSuffice(r.members, r.data.Base)
 }
 
-func (c *core) release(d *demand) {
-	c.logger.Warn("cluster: a snapshot does not fit beside the outdated files of this member, so they are deleted first",
+func (rc *receiver) release(d *demand) {
+	rc.logger.Warn("cluster: a snapshot does not fit beside the outdated files of this member, so they are deleted first",
 		"neededBytes", d.need, "freeBytes", d.space.Free, "outdatedBytes", d.old)
-	c.snapshots.released, c.snapshots.deleting, c.fitness.full = true, true, false
+	rc.disk.released, rc.deleting, rc.room.full = true, true, false
 }
 
-func (c *core) droppableOnRelease() uint64 { return min(c.disk.log.Commit(), c.applied) }
+func (rc *receiver) droppableOnRelease() uint64 { return min(rc.disk.log.Commit(), rc.applied) }
 
 // deleteReleased ends the broker, and then deletes its files and the committed entries.
-func (c *core) deleteReleased() {
-	if c.tenure != nil {
-		c.tenure.stream.retire()
+func (rc *receiver) deleteReleased() {
+	if rc.tenure != nil {
+		rc.tenure.stream.retire()
 	}
-	if c.tenure != nil || c.running[jobBroker] {
+	if rc.tenure != nil || rc.running[jobBroker] {
 		return
 	}
-	c.snapshots.deleting = false
-	replica, log, index := c.disk.replica, c.disk.log, c.droppableOnRelease()
-	c.startCleanup(func() error {
+	rc.deleting = false
+	replica, log, index := rc.disk.replica, rc.disk.log, rc.droppableOnRelease()
+	rc.startCleanup(func() error {
 		if err := member.Release(replica); err != nil {
 			return err
 		}

@@ -27,7 +27,7 @@ type report struct {
 	Damaged       bool  `json:"damaged,omitempty"`
 	MaxVersion    int   `json:"maxVersion"`
 
-	Trouble string `json:"trouble,omitempty"` // see core.trouble
+	Trouble string `json:"trouble,omitempty"` // see fitness.trouble
 	NoRoom  bool   `json:"noRoom,omitempty"`  // for a snapshot
 	Hung    bool   `json:"hung,omitempty"`
 
@@ -46,91 +46,36 @@ type report struct {
 	Match      uint64        `json:"match,omitempty"` // the last entry that the receiver has acknowledged
 }
 
-// peerState is what a member knows of another.
-type peerState struct {
-	address    string // that it has connected from
-	report            // the last one
-	reported   bool
-	reportedAt int64
-	offset     time.Duration // of its wall clock from ours, at that time
-	diverged   bool          // see MemberStatus
-	lost       bool          // a connection to it has failed since its last report
-
-	storing, applying pace // also kept for this member itself
-
-	probe    probe
-	delivery delivery
-	removal  struct{ first, last int64 } // when this leader has wanted to remove it
-}
-
-// SilenceLimit is the time without a report after which a member counts as unreachable.
-const SilenceLimit = electionTicks * tickInterval
-
-func (c *core) peer(id uint64) *peerState {
-	if c.peers[id] == nil {
-		c.peers[id] = &peerState{}
-	}
-	return c.peers[id]
-}
-
-// reachable gives up on a member sooner if its connection has failed too. A failure alone is not
-// enough, because one is still reported for a moment after the member has come back.
-func (c *core) reachable(p *peerState) bool {
-	return c.heardFrom(p) && (!p.lost || c.since(p.reportedAt) < 2*tickInterval)
-}
-
-// heardFrom reports whether the last report of a member is recent.
-func (c *core) heardFrom(p *peerState) bool {
-	return p.reported && c.since(p.reportedAt) < SilenceLimit
-}
-
-// addressOf returns the address of a member, also of one that this member has only heard from.
-func (c *core) addressOf(id uint64) string {
-	if m := c.members.find(id); m.ID != 0 || c.peers[id] == nil {
-		return m.Address
-	}
-	return c.peers[id].address
-}
-
 // ownReport describes this member.
 func (c *core) ownReport() report {
 	r := report{
-		Wall: c.config.Wall(), Sent: c.now(), Term: c.term, Stable: c.applied, Leads: c.leads(), MayLead: c.mayCampaign(),
-		SnapshotBytes: c.snapshots.bytes.Load(), Damaged: c.guards.damaged, MaxVersion: MaxVersion,
-		DiskFull: c.fitness.full, Trouble: c.trouble(), NoRoom: c.snapshots.shortage != nil, Hung: c.hung(),
+		Wall: c.config.Wall(), Sent: c.now(), Term: c.term, Stable: c.applied, Leads: c.leads(), MayLead: c.guards.mayCampaign(),
+		SnapshotBytes: c.receiver.bytes.Load(), Damaged: c.guards.damaged, MaxVersion: MaxVersion,
+		DiskFull: c.room.full, Trouble: c.fitness.trouble(), NoRoom: c.receiver.shortage != nil, Hung: c.hung(),
 	}
-	r.Settings, r.Holding, r.WriteTime = c.config.Settings, c.fitness.holding, c.fitness.writes.mean(0)
+	r.Settings, r.Holding, r.WriteTime = c.config.Settings, c.room.holding, c.disk.times.mean(0)
 	r.LastIndex, r.LastTerm = c.durableEnd()
 	if t := c.tenure; t != nil && !t.retired() {
-		r.Loaded, r.Digest = true, t.replica.PeriodicDigest()
-		r.Applied = min(c.disk.log.IndexThrough(t.stream.Last()), c.applied)
+		r.Loaded, r.Digest, r.Applied = true, t.replica.PeriodicDigest(), c.brokerApplied()
 	}
-	if b := c.serving(); b != nil {
+	if b := c.keeper.serving(); b != nil {
 		r.Steady = b.Clock().Now()
 	}
 	if r.Leads {
-		r.NotServing, r.QuorumAge = c.route.Load().Why, c.quorumAge()
+		r.NotServing, r.QuorumAge = c.route.Load().Why, c.peers.quorumAge()
 	}
 	return r
 }
 
-// durableEnd returns the index and term of the last entry in the log on disk.
-func (c *core) durableEnd() (index, term uint64) {
-	index, err := c.disk.log.LastIndex()
-	if err != nil {
-		return 0, 0
-	}
-	return index, c.termAt(index)
-}
-
 func (c *core) sendReports() {
 	r := c.ownReport()
-	c.noteSteady(&r)
+	c.clock.noteSteady(&r)
 	send := func(to uint64) {
-		if r.Echo = c.peer(to).Sent; r.Leads {
-			r.Match = c.matchOf(to)
+		r.Echo = c.peers.of(to).Sent
+		if r.Leads {
+			r.Match = c.peers.matchOf(to)
 		}
-		c.host.sendReport(to, c.addressOf(to), mustMarshal(r))
+		c.host.sendReport(to, c.peers.addressOf(to), mustMarshal(r))
 	}
 	for _, m := range c.members.Members {
 		if m.ID != c.self {
@@ -150,29 +95,16 @@ func (c *core) receiveReport(from uint64, address string, text []byte) {
 		return
 	}
 	c.do(func() {
-		p, own := c.peer(from), c.ownReport()
+		p, own := c.peers.of(from), c.ownReport()
 		p.address, p.report, p.reported, p.reportedAt, p.lost = address, r, true, c.now(), false
 		p.offset = time.Duration(r.Wall-own.Wall) * time.Microsecond
-		c.noteSteady(&r)
-		c.compareDigests(from, own.Digest, r.Digest)
-		if r.Leads && r.Term >= c.term && c.remembers(r.Match) && c.caughtUp() {
+		c.clock.noteSteady(&r)
+		c.peers.compareDigests(from, own.Digest, r.Digest)
+		if r.Leads && r.Term >= c.term && c.guards.remembers(r.Match) && c.peers.caughtUp() {
 			c.guards.cautious = false
 		}
 		if r.Leads && own.Applied+readyLag >= r.Stable {
-			c.guards.currentAt = c.now()
+			c.currentAt = c.now()
 		}
 	})
-}
-
-// compareDigests checks that another member has the same state as this one (CL8). A difference can
-// come only from a bug or from faulty hardware. It stops nothing, because two members cannot tell
-// which of them is right.
-func (c *core) compareDigests(id uint64, own, other broker.PeriodicDigest) {
-	p := c.peer(id)
-	if own.LSN == 0 || own.LSN != other.LSN || p.diverged == (own != other) {
-		return
-	}
-	if p.diverged = own != other; p.diverged {
-		c.logger.Error("cluster: another member has a different state after the same records", "id", id, "lsn", own.LSN)
-	}
 }

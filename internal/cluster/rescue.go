@@ -168,8 +168,7 @@ type Survivor struct {
 // they were acknowledged (CL24). It changes nothing unless confirm returns nil.
 func Recover(config broker.Config, confirm func(Survivor) error) (id Identity, err error) {
 	config.Manual, config.Sync = true, log.SyncAlways
-	c := &core{config: Config{Broker: config}, dir: member.Dir{Path: config.Dir}}
-	c.logger = c.config.logger()
+	c := newCore(Config{Broker: config}, nil)
 	if c.lock, c.identity, err = lockMember(c.dir); err != nil {
 		return id, err
 	}
@@ -189,7 +188,7 @@ func (c *core) examineSurvivor() (s Survivor, err error) {
 	if err := c.openDisk(); err != nil {
 		return s, err
 	}
-	if c.snapshots.released {
+	if c.disk.released {
 		return s, fmt.Errorf("%w: %s has deleted its outdated data to make room for a snapshot, which has not arrived: "+
 			"recover from another member, or restore a backup", ErrSetup, c.dir.Path)
 	}
@@ -200,7 +199,7 @@ func (c *core) examineSurvivor() (s Survivor, err error) {
 	if c.members, err = membershipAt(c.disk.log, c.lastIndex); err != nil {
 		return s, err
 	}
-	if c.tenure, err = c.load(c.disk.replica, c.disk.log, c.members); err != nil {
+	if c.tenure, err = c.keeper.load(c.disk.replica, c.disk.log, c.members); err != nil {
 		return s, err
 	}
 	s = Survivor{

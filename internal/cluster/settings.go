@@ -19,7 +19,7 @@ type Difference struct {
 func (c *core) differences(members []MemberStatus, own *report) []Difference {
 	byMember := map[uint64]Settings{}
 	for _, m := range members {
-		if settings := c.reportOf(m.ID, own).Settings; m.Reachable && settings != nil {
+		if settings := c.peers.reportOf(m.ID, own).Settings; m.Reachable && settings != nil {
 			byMember[m.ID] = settings
 		}
 	}

@@ -62,7 +62,7 @@ func (s *sim) depose(leader *simMember) *simMember {
 // transfer makes a member the leader.
 func (s *sim) transfer(to *simMember) {
 	c := s.awaitAgreement().process.core
-	c.do(func() { c.beginHandOver(to.id) })
+	c.do(func() { c.handover.begin(to.id) })
 	s.awaitLeader(s.others(to)...)
 }
 
@@ -194,7 +194,7 @@ func TestScriptedOldReadIndexRepliesConfirmNoLaterReadCL14(t *testing.T) {
 		for range 2 {
 			for _, m := range replies {
 				old.process.noteDelivery(m, heldAt, heldAt)
-				old.process.core.step(old.process.core.addressOf(m.GetFrom()), proto.CloneOf(m))
+				old.process.core.step(old.process.core.peers.addressOf(m.GetFrom()), proto.CloneOf(m))
 			}
 			s.runFor(10 * time.Millisecond)
 		}
@@ -215,7 +215,7 @@ func TestScriptedReadIsConfirmedWhenTheLeaderBecomesTheOnlyVoterCL14(t *testing.
 		for _, m := range followers {
 			m.mayStop = true
 			s.await(time.Second, "the member is removed", func() bool {
-				done, err := c.pursue(c.term, remove(m.id))
+				done, err := c.changes.pursue(c.term, remove(m.id))
 				return done && err == nil
 			})
 			s.discard(m)

@@ -44,7 +44,7 @@ type simObserved struct {
 func (s *sim) checkCauses() {
 	for _, check := range []func(*simProcess){(*simProcess).checkCommit, (*simProcess).checkApplied, (*simProcess).checkBroker} {
 		for _, m := range s.members {
-			if p := m.process; p != nil && !p.core.stopped && !p.core.snapshots.installing {
+			if p := m.process; p != nil && !p.core.stopped && !p.core.receiver.installing {
 				check(p)
 			}
 		}

@@ -27,7 +27,7 @@ func (s *sim) passUnnoticed(leader *simMember, d time.Duration) {
 func (s *sim) forgetSteadyTime() {
 	for _, m := range s.members {
 		c := m.process.core
-		c.do(func() { c.steadyLead = nil })
+		c.do(func() { c.clock.steadyLead = nil })
 	}
 }
 

@@ -93,7 +93,7 @@ var simFaults = []simFault{
 	}},
 	{"transfers", func(s *sim, m *simMember) {
 		if p, successor := m.process, simPick(s, s.members); p != nil && !p.paused() {
-			_, _ = p.core.pursue(p.core.term, transferLead(successor.id)) //nolint:errcheck // a refusal changes nothing
+			_, _ = p.core.changes.pursue(p.core.term, transferLead(successor.id)) //nolint:errcheck // a refusal changes nothing
 		}
 	}},
 	{"joins", func(s *sim, _ *simMember) {
@@ -146,7 +146,7 @@ func (s *sim) killWhenBusy(*simMember) {
 		func(p *simProcess) bool {
 			return p.core.tenure != nil && p.core.tenure.term != 0 && !p.core.tenure.serving
 		},
-		func(p *simProcess) bool { return p.core.snapshots.receiving || p.core.snapshots.installing },
+		func(p *simProcess) bool { return p.core.receiver.receiving || p.core.receiver.installing },
 		func(p *simProcess) bool { return p.broker != nil && p.broker.job != nil },
 	})
 	end := s.now + 5*time.Second
@@ -201,7 +201,7 @@ func (s *sim) heal() {
 	s.network.rough, s.network.loss, s.network.latency = false, 0, time.Millisecond
 	for _, m := range s.members {
 		m.hungUntil, m.writeDelay, m.diskFull, m.diskLatency = 0, 0, false, time.Millisecond
-		if p := m.process; p != nil && p.core.guards.leaving {
+		if p := m.process; p != nil && p.core.handover.leaving {
 			m.stop()
 		}
 		m.start()

@@ -20,7 +20,7 @@ const simVerifyEvery = 16
 // checkIncoming is called when a job starts. It checks that a snapshot is a whole replica by the time that
 // Raft has accepted it (CL13).
 func (p *simProcess) checkIncoming() {
-	if c := p.core; c != nil && c.snapshots.installing && c.disk.log.Base().Index < c.applied {
+	if c := p.core; c != nil && c.receiver.installing && c.disk.log.Base().Index < c.applied {
 		_, _, _, err := raftlog.Verify(member.RaftLog(c.dir.Incoming()))
 		p.sim.check(err == nil, "CL13: Raft on %v has heard of a snapshot before it is complete: %v", p, err)
 	}

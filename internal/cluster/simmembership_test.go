@@ -42,10 +42,10 @@ func (p *simProcess) askToJoin() {
 		if other == nil || other.paused() {
 			return
 		}
-		reply := other.core.answerJoin(p.id, p.address, joinRequest{Replaces: p.core.identity.Replaces, MaxVersion: MaxVersion})
+		reply := other.core.changes.answerJoin(p.id, p.address, joinRequest{Replaces: p.core.identity.Replaces, MaxVersion: MaxVersion})
 		p.sim.check(reply.Refusal == "", "%v may not join: %s", p, reply.Refusal)
 		if cluster, err := queend.ParseID(reply.Cluster); err == nil {
-			p.sim.checkNoError(p.core.learnCluster(cluster), "storing the cluster's id")
+			p.sim.checkNoError(p.core.changes.learnCluster(cluster), "storing the cluster's id")
 		}
 	})
 }
@@ -93,7 +93,7 @@ func (s *sim) removeMember(m *simMember) {
 	ask = func() {
 		if leader := s.leader(); leader != nil && !leader.process.paused() {
 			c := leader.process.core
-			if done, err := c.pursue(c.term, remove(m.id)); done && err == nil {
+			if done, err := c.changes.pursue(c.term, remove(m.id)); done && err == nil {
 				s.reach("members removed")
 				s.after(s.outage(), func() {
 					s.discard(m)

@@ -25,7 +25,7 @@ var simMutants = []simMutant{
 	}},
 	{"CL3 store the vote only with a new term", []simEdit{{"storage.go", "if w.vote != stored {", "if w.vote.Term != stored.Term {"}}},
 	{"CL3 ask for votes before the own is stored", []simEdit{
-		{"core.go", "c.disk.unsent = append(c.disk.unsent, m)", "c.host.send(c.addressOf(to), m)"},
+		{"core.go", "c.disk.unsent = append(c.disk.unsent, m)", "c.host.send(c.peers.addressOf(to), m)"},
 	}},
 	{"CL3 skip the write of a vote in a known term", []simEdit{{"storage.go", "&& w.vote == stored {", "&& w.vote.Term == stored.Term {"}}},
 	{"CL3 speak in a term before it is stored", []simEdit{{"core.go", "case m.GetTerm() <= c.disk.vote.Term ||", "case m.GetType() != raftpb.MsgVote || m.GetTerm() <= c.disk.vote.Term ||"}}},
@@ -38,18 +38,18 @@ var simMutants = []simMutant{
 			for _, r := range m.Responses { if r.GetType() == raftpb.MsgAppResp && r.GetTo() == c.self { c.send(r) } }`},
 	}},
 	{"CL3 change the members before the commit index is stored", []simEdit{{"storage.go", "if d.log.Commit() < e.GetIndex() {", "if false {"}}},
-	{"CL4 plan before the whole log is applied", []simEdit{{"tenure.go", " || !c.committedWholeLog()", ""}}},
+	{"CL4 plan before the whole log is applied", []simEdit{{"tenure.go", " || !k.committedWholeLog()", ""}}},
 	{"CL5 propose a batch in a later term", []simEdit{
 		{"core.go", simRetireRule, `t != nil && t.term != 0 && !c.leads() { t.inFlight = nil }
 			if t := c.tenure; t != nil && t.term != 0 && c.leads() { t.term = c.term } else if false {`},
-		{"propose.go", simProposeRule, "if t == nil || t.term == 0 || t.retired() || !c.leads() {"},
+		{"propose.go", simProposeRule, "if t == nil || t.term == 0 || t.retired() || !k.leads() {"},
 	}},
 	{"CL6 waits outlive the lead", []simEdit{
 		{"core.go", simRetireRule, "t != nil && len(t.inFlight) == 0 && " + simRetireRule},
-		{"propose.go", simProposeRule, "if t == nil || t.term != c.term || t.retired() || !c.leads() {"},
+		{"propose.go", simProposeRule, "if t == nil || t.term != k.term || t.retired() || !k.leads() {"},
 	}},
 	{"CL6 keep the memory", []simEdit{
-		{"tenure.go", "case t.retired():", `case t.retired() && t.term != 0 && !c.snapshots.installing:
+		{"tenure.go", "case t.retired():", `case t.retired() && t.term != 0 && !k.receiver.installing:
 			t.stream.err, t.stream.leading, t.stream.rounds = nil, false, readRounds{}
 			t.stream.Applied(t.stream.Last())
 			t.term, t.serving, t.inFlight = 0, false, nil
@@ -89,7 +89,7 @@ var simMutants = []simMutant{
 		{simReplicaFile, "MoveLeases(last, r.step+margin)", "MoveLeases(last, margin)"},
 	}},
 	{"CL15 a step during an election counts as time", []simEdit{{"clock.go", "lead = expected", ""}}},
-	{"CL15 follow the own clock", []simEdit{{"clock.go", "SetWall(c.majorityWall())", "SetWall(c.wallLeadOf(c.self))"}}},
+	{"CL15 follow the own clock", []simEdit{{"clock.go", "SetWall(w.majority())", "SetWall(w.leadOf(w.self))"}}},
 	{"CL15 leases are not moved", []simEdit{{simReplicaFile, "r.consumer.MoveLeases(last, r.step+margin)", "_ = last"}}},
 	{"CL15 serve before the moves commit", []simEdit{{"tenure.go", " && t.stream.Durable() >= t.moved", ""}}},
 	{"CL15 leave the step of the clock out of the log", []simEdit{{simReplicaFile, "r.moved = e.Log.Last() > before", "_ = before"}}},
@@ -98,21 +98,21 @@ var simMutants = []simMutant{
 	{"CL16 call a lease over without a timestamp", []simEdit{
 		{"../service/consume/lease.go", "CommitWithTime(rec)\n\t})\n\tif err", "Commit(rec)\n\t})\n\tif err"},
 	}},
-	{"CL21 promote a learner that has no state", []simEdit{{"changes.go", "if !m.Voter && c.learnerCaughtUp(m.ID) &&", "if !m.Voter &&"}}},
-	{"CL21 promote before the predecessor is removed", []simEdit{{"changes.go", "case c.members.find(m.Replaces).ID != 0:", "case false:"}}},
-	{"CL22 run an old copy", []simEdit{{"guards.go", "if index > c.lastIndex {", "if false {"}}},
-	{"CL23 vote at once after a start", []simEdit{{"guards.go", "if !c.guards.cautious {", "if true {"}}},
+	{"CL21 promote a learner that has no state", []simEdit{{"changes.go", "if !m.Voter && ch.learnerCaughtUp(m.ID) &&", "if !m.Voter &&"}}},
+	{"CL21 promote before the predecessor is removed", []simEdit{{"changes.go", "case ch.members.find(m.Replaces).ID != 0:", "case false:"}}},
+	{"CL22 run an old copy", []simEdit{{"guards.go", "if index > g.lastIndex {", "if false {"}}},
+	{"CL23 vote at once after a start", []simEdit{{"guards.go", "if !g.cautious {", "if true {"}}},
 	{"CL23 trust the end mark after a power cut", []simEdit{{simMarkFile, `m.Boot != "" && m.Boot == l.machine.Boot`, "true"}}},
 	{"CL23 trust the end mark of a copy", []simEdit{{simMarkFile, "< stampDelay", "< 1<<62"}}},
-	{"CL23 vouch before catching up", []simEdit{{"guards.go", "!c.guards.cautious && !log.Whole()", "!log.Whole()"}}},
+	{"CL23 vouch before catching up", []simEdit{{"guards.go", "!g.cautious && !log.Whole()", "!log.Whole()"}}},
 	{"CL25 write a checkpoint before its format", []simEdit{{"../core/store/checkpoint.go", "s.raiseReplicaFormat(); err", "error(nil); err"}}},
-	{"CL27 lead with another key", []simEdit{{"guards.go", `return c.members.KeyFingerprint == "" ||`, "return true ||"}}},
-	{"CL28 a hung disk is no trouble", []simEdit{{"fitness.go", "case c.hung():", "case false:"}}},
-	{"CL28 one full disk refuses pushes", []simEdit{{"fitness.go", "roomy < c.members.majority() ||", "roomy >= 0 ||"}}},
-	{"CL28 a full member hears of no deletion", []simEdit{{"fitness.go", " && !c.mayShrink(p)", ""}}},
+	{"CL27 lead with another key", []simEdit{{"shared.go", `return sh.members.KeyFingerprint == "" ||`, "return true ||"}}},
+	{"CL28 a hung disk is no trouble", []simEdit{{"fitness.go", "case f.hung():", "case false:"}}},
+	{"CL28 one full disk refuses pushes", []simEdit{{"room.go", "roomy < rm.members.majority() ||", "roomy >= 0 ||"}}},
+	{"CL28 a full member hears of no deletion", []simEdit{{"room.go", " && !rm.mayShrink(p)", ""}}},
 	{"CL29 a reload forgets a failed flush", []simEdit{{"fitness.go", "case t.knowsFailure ||", "case true ||"}}},
-	{"CL30 repeat the entries at each read", []simEdit{{"catchup.go", "c.since(p.sentAt) < probePause", "false"}}},
-	{"CL32 stay full after the release", []simEdit{{"fitness.go", " && !c.snapshots.released", ""}}},
+	{"CL30 repeat the entries at each read", []simEdit{{"guards.go", "g.since(p.sentAt) < probePause", "false"}}},
+	{"CL32 stay full after the release", []simEdit{{"fitness.go", " && !f.disk.released", ""}}},
 	{"T6 remove a timer after its message has committed", simEndLater("!f.recurs")},
 	{"T21 move to the next slot after the message has committed", simEndLater("f.recurs")},
 	{"X3 write the rows after their transaction has committed", []simEdit{

@@ -68,8 +68,8 @@ func (p *simProcess) reaches(to *simMember, kind peer.Kind) *simProcess {
 		return nil
 	}
 	hello := peer.Hello{Cluster: p.core.identity.Cluster, From: p.id, Address: p.address, Kind: kind}
-	if err := to.process.core.admit(hello); err != nil {
-		p.after(p.sim.network.latency, func() { p.core.refused(err.Error()) })
+	if err := to.process.core.changes.admit(hello); err != nil {
+		p.after(p.sim.network.latency, func() { p.core.changes.refused(err.Error()) })
 		return nil
 	}
 	return to.process
@@ -136,7 +136,7 @@ func (p *simProcess) forget(uint64) {}
 func (s *sim) outrun(m *simMember) {
 	for _, other := range s.others(m) {
 		if other.process != nil {
-			other.process.core.peer(m.id).Stable = math.MaxUint64
+			other.process.core.peers.of(m.id).Stable = math.MaxUint64
 		}
 	}
 }
@@ -156,7 +156,7 @@ func (p *simProcess) sendSnapshot(address string, m *raftpb.Message, from *broke
 		} else if !errors.Is(err, engine.ErrRetired) && !b.retired() {
 			s.checkNoError(err, "sending a snapshot")
 		}
-		p.core.snapshotSent(m, err)
+		p.core.sender.sent(m, err)
 	})
 }
 
@@ -218,8 +218,8 @@ func (x *simTransfer) Begin(files store.Moment) error {
 		return errors.Join(errSimLink, err)
 	}
 	x.receipt = receipt
-	if c.hasState() && c.mayRelease(receipt) && (s.network.tight || s.network.rough && s.chance(0.5)) {
-		receipt.data.Need = c.measure().Room + 1
+	if c.hasState() && c.receiver.mayRelease(receipt) && (s.network.tight || s.network.rough && s.chance(0.5)) {
+		receipt.data.Need = c.room.measure().Room + 1
 	}
 	if err := receipt.reserve(); err != nil {
 		if errors.Is(err, errReleasing) {

@@ -125,7 +125,7 @@ func (p *simProcess) runJob(kind jobKind) {
 		p.after(time.Millisecond, func() { p.runJob(kind) }) // Retire waits for the jobs of the broker
 		return
 	}
-	work, base, served := p.jobs[kind], c.disk.log.Base().Index, c.serving() != nil
+	work, base, served := p.jobs[kind], c.disk.log.Base().Index, c.keeper.serving() != nil
 	p.jobs[kind] = nil
 	if b := p.currentBroker(); b != nil {
 		before := b.moved
@@ -138,7 +138,7 @@ func (p *simProcess) runJob(kind jobKind) {
 		s.reach("compactions")
 		p.seen.filesChanged = true
 	}
-	if !served && c.serving() != nil {
+	if !served && c.keeper.serving() != nil {
 		s.trace("%v serves in term %d", p, c.term)
 		s.reach("elections")
 	}
@@ -223,10 +223,10 @@ type simDigests map[queend.LSN]broker.Digest
 // handOver passes the lead on as Node.HandOver does, and then calls done.
 func (p *simProcess) handOver(done func()) {
 	p.sim.trace("%v hands over", p)
-	p.core.leave()
+	p.core.handover.leave()
 	var poll func()
 	poll = func() {
-		if p.core.handingOver() {
+		if p.core.handover.poll() {
 			p.after(pollInterval, poll)
 		} else {
 			done()

@@ -158,10 +158,10 @@ func TestScriptedFollowerCatchesUpFromTheDiskOfALeaderThatHasRestartedCL30(t *te
 		}
 		next := s.awaitLeader().process.core
 		followers[0].start()
-		s.await(simRecovery, "a job has read the entries", func() bool { return len(next.disk.windows) > 0 })
+		s.await(simRecovery, "a job has read the entries", func() bool { return len(next.readAhead.windows) > 0 })
 		s.awaitAgreement()
 		s.runFor(2 * windowLife)
-		s.require(len(next.disk.windows) == 0, "the entries stay in memory")
+		s.require(len(next.readAhead.windows) == 0, "the entries stay in memory")
 	})
 }
 
@@ -224,7 +224,7 @@ func TestScriptedLeadStaysIfAllDisksFillWithinASecondCL29(t *testing.T) {
 				m.diskFull = full
 			}
 			s.await(2*time.Second, "the disks are measured", func() bool {
-				return !slices.ContainsFunc(members, func(m *simMember) bool { return m.process.core.fitness.full != full })
+				return !slices.ContainsFunc(members, func(m *simMember) bool { return m.process.core.room.full != full })
 			})
 			s.runFor(3 * tickInterval)
 		}
@@ -255,7 +255,7 @@ func TestScriptedLeaderWhoseFlushesFailHandsOverAndStaysUnfitCL29(t *testing.T) 
 		unblock() // for the reload
 		s.await(time.Second, "the next broker is loaded", func() bool { return c.tenure != nil && !c.tenure.retired() })
 		block()
-		well := func() bool { return c.trouble() == "" }
+		well := func() bool { return c.fitness.trouble() == "" }
 		s.require(!s.runUntil(stallLimit, well), "CL29: the reload has made the member look well")
 		unblock()
 		s.checkNoError(os.Mkdir(segments, 0o700), "restoring the directory")
@@ -270,7 +270,7 @@ func TestScriptedFullFollowerHearsOfADeletionThatFreesItsDiskCL28(t *testing.T) 
 		t.Run(name, func(t *testing.T) {
 			script(t, func(s *sim, leader *simMember, followers []*simMember) {
 				full, offered := followers[0], false
-				holds := func() int64 { return full.process.core.fitness.holding.Segments }
+				holds := func() int64 { return full.process.core.room.holding.Segments }
 				noise := make([]byte, 2*leastGainBytes)
 				for i := range noise {
 					noise[i] = byte(s.random.Uint32())
@@ -294,7 +294,7 @@ func TestScriptedFullFollowerHearsOfADeletionThatFreesItsDiskCL28(t *testing.T) 
 				for began := s.now; holds() > leastGainBytes && !offered; s.runFor(200 * time.Millisecond) {
 					s.require(s.now-began < 2*time.Minute, "CL28: the full member never hears of the deletion")
 					s.mustPush(leader)
-					offered = full.process.core.snapshots.shortage != nil // this disk would not be freed by a release
+					offered = full.process.core.receiver.shortage != nil // this disk would not be freed by a release
 				}
 				s.require(offered == (reserveLeft == 0), "CL28: the member was offered a snapshot: %t", offered)
 			})
@@ -359,7 +359,7 @@ func TestScriptedFollowerThatStoresNothingAllowsNoRemovalCL21(t *testing.T) {
 		s.mustPush(leader)
 		s.runFor(keepUpLimit + time.Second)
 		c := leader.process.core
-		_, err := c.pursue(c.term, remove(followers[1].id))
+		_, err := c.changes.pursue(c.term, remove(followers[1].id))
 		s.require(err != nil && strings.Contains(err.Error(), "keep up"), "CL21: the removal has met with: %v", err)
 		s.network.intercept = nil
 	})
@@ -386,11 +386,11 @@ func TestScriptedMemberThatReleasesItsFilesIsNoLongerFullCL32(t *testing.T) {
 		s.runFor(2 * time.Second)
 		c := m.process.core
 		c.running[jobCleanup] = true // so that the broker outlives the decision by a tick
-		c.do(func() { c.release(&demand{}) })
+		c.do(func() { c.receiver.release(&demand{}) })
 		s.runFor(2 * tickInterval)
 		c.running[jobCleanup] = false
 		s.runFor(2 * tickInterval)
-		s.require(c.tenure == nil && !c.fitness.full, "CL32: the member still counts as full, so it gets no snapshot")
+		s.require(c.tenure == nil && !c.room.full, "CL32: the member still counts as full, so it gets no snapshot")
 	})
 }
 
@@ -401,7 +401,7 @@ func TestScriptedFailureOfAnEarlierBrokerEndsWithNothingToFlushCL29(t *testing.T
 			c.fitness.failure = engine.JobFailure{Job: "flush", Error: "an input/output error"}
 			c.tenure.stream.retire()
 		})
-		s.await(2*time.Second, "the member is well", func() bool { return c.trouble() == "" })
+		s.await(2*time.Second, "the member is well", func() bool { return c.fitness.trouble() == "" })
 	})
 }
 

@@ -5,13 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"strings"
 	"sync/atomic"
 	"time"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/protobuf/proto"
 
 	"queend"
 	"queend/broker"
@@ -25,8 +23,12 @@ import (
 // that entry, so it may have a few more committed records. The receiver skips those when it applies
 // the following entries.
 
-// snapshots is the core's state of the snapshots that it receives, one at a time.
-type snapshots struct {
+// receiver takes snapshots from the leader, one at a time.
+type receiver struct {
+	*shared
+	peers *peers
+	room  *room
+
 	receiving  bool
 	installing bool         // Raft has accepted the one that was received
 	bytes      atomic.Int64 // received so far
@@ -39,16 +41,7 @@ type snapshots struct {
 	endedAt   uint64 // the tick at which the last transfer ended
 
 	shortage *demand // the last snapshot did not fit
-	released bool    // see release.go
-	deleting bool    // the released files are still there
-}
-
-// delivery is the state of the snapshots for one other member. Each member has its own, so that one that
-// is slow or hangs holds up no other (CL31).
-type delivery struct {
-	sending  bool
-	failures int // in a row
-	failedAt int64
+	deleting bool    // the released files are still there; see release.go
 }
 
 // snapshotData is the Data of Raft's snapshot, as JSON.
@@ -63,79 +56,14 @@ type snapshotData struct {
 }
 
 const (
-	// The pause after a failed transfer doubles from snapshotRetry, because each attempt costs the sender
-	// a checkpoint.
-	snapshotRetry  = 2 * time.Second
-	retryDoublings = 3
 	// noRoomRetry is the pause while the receiver reports a lack of space. The snapshot may have shrunk.
 	noRoomRetry = time.Minute
 	// resumeTicks is how long the files of a broken transfer are kept for the next one.
 	resumeTicks = uint64(time.Minute / tickInterval)
 )
 
-// describeSnapshot is raft.Storage.Snapshot. It names the last applied entry, so the snapshot
-// includes the change that made the receiver a member, as Raft demands (CL13).
-func (c *core) describeSnapshot() (*raftpb.Snapshot, error) {
-	t, lsn, base := c.tenure, c.disk.log.LSNAt(c.applied), c.disk.log.Base()
-	if t == nil || t.retired() || t.stream.Last() < lsn || c.stopped {
-		return nil, raft.ErrSnapshotTemporarilyUnavailable
-	}
-	return &raftpb.Snapshot{
-		Data:     mustMarshal(snapshotData{LSN: lsn, Members: c.members.encode(), Base: base.Index, BaseTerm: base.Term}),
-		Metadata: &raftpb.SnapshotMetadata{Index: new(c.applied), Term: new(c.termAt(c.applied)), ConfState: c.members.confState()},
-	}, nil
-}
-
-// announce returns a copy of the message of a snapshot that says how much space its files need.
-func announce(m *raftpb.Message, files store.Moment) (*raftpb.Message, error) {
-	var data snapshotData
-	if err := json.Unmarshal(m.Snapshot.Data, &data); err != nil {
-		return nil, err
-	}
-	data.Need, m = files.Bytes+conversionBytes(files), proto.CloneOf(m)
-	m.Snapshot.Data = mustMarshal(data)
-	return m, nil
-}
-
-func (c *core) sendSnapshot(m *raftpb.Message) {
-	p := c.peer(m.GetTo())
-	d := &p.delivery
-	pause := snapshotRetry << min(max(d.failures-1, 0), retryDoublings)
-	if p.NoRoom {
-		pause, d.failures = noRoomRetry, min(d.failures, 1) // the next attempt follows as soon as it has room
-	}
-	busy := d.sending || p.SnapshotBytes > 0 && c.heardFrom(p)
-	if busy || d.failures > 0 && c.since(d.failedAt) < pause || c.spares(m.GetTo()) {
-		c.raft.ReportSnapshot(m.GetTo(), raft.SnapshotFailure) // Raft asks again after the next heartbeat
-		return
-	}
-	d.sending = true
-	c.logger.Info("cluster: sending a snapshot", "to", m.GetTo(), "index", m.Snapshot.Metadata.GetIndex())
-	c.host.sendSnapshot(c.addressOf(m.GetTo()), m, c.tenure.replica)
-}
-
 // senderDamaged is in the receiver's verdict if the files arrived as they were sent, and are damaged.
 const senderDamaged = "the sender's files are damaged"
-
-// snapshotSent ends the transfer of the snapshot in m.
-func (c *core) snapshotSent(m *raftpb.Message, err error) {
-	c.do(func() {
-		result, d := raft.SnapshotFinish, &c.peer(m.GetTo()).delivery
-		if err != nil {
-			c.logger.Warn("cluster: a snapshot could not be sent, and will be tried again", "to", m.GetTo(), "error", err)
-			result, *d = raft.SnapshotFailure, delivery{failures: d.failures + 1, failedAt: c.now()}
-			if c.tenure != nil && strings.Contains(err.Error(), senderDamaged) {
-				c.tenure.replica.NoteDamage(err.Error())
-			}
-		} else {
-			*d = delivery{}
-			c.counters.SnapshotsSent++
-		}
-		if m.GetTerm() == c.term {
-			c.raft.ReportSnapshot(m.GetTo(), result)
-		}
-	})
-}
 
 // snapshotReceipt is a snapshot that is being received. The host calls reserve, writes the files to
 // the incoming directory, each after expect, and calls finish if they are complete. It calls end in any
@@ -163,14 +91,14 @@ func (c *core) receiveSnapshot(address string, m *raftpb.Message) (*snapshotRece
 	}
 	err = errors.New("the member is busy with another snapshot, or is stopping")
 	c.do(func() {
-		switch s, meta := &c.snapshots, m.Snapshot.Metadata; {
-		case s.receiving || s.installing || s.deleting || c.running[jobCleanup]:
-		case s.released && c.holds(meta.GetIndex(), meta.GetTerm()): // Raft would only acknowledge it
+		switch meta := m.Snapshot.Metadata; {
+		case c.receiver.receiving || c.receiver.installing || c.receiver.deleting || c.running[jobCleanup]:
+		case c.disk.released && c.holds(meta.GetIndex(), meta.GetTerm()): // Raft would only acknowledge it
 			err = errors.New("the member has released its files, and needs a later snapshot")
-		case s.shortage != nil && r.data.Need == 0 && c.since(s.shortage.at) < noRoomRetry: // that sender does not wait
-			err = s.shortage
+		case c.receiver.shortage != nil && r.data.Need == 0 && c.since(c.receiver.shortage.at) < noRoomRetry: // that sender does not wait
+			err = c.receiver.shortage
 		default:
-			s.receiving, s.leftover, s.worthless, s.movedAt, err = true, true, false, c.now(), nil
+			c.receiver.receiving, c.receiver.leftover, c.receiver.worthless, c.receiver.movedAt, err = true, true, false, c.now(), nil
 		}
 	})
 	return r, err
@@ -180,7 +108,7 @@ func (c *core) receiveSnapshot(address string, m *raftpb.Message) (*snapshotRece
 // Raft hear of the snapshot. Until Raft accepts it, the current replica stays whole (CL13).
 func (r *snapshotReceipt) finish(lsn queend.LSN) error {
 	c, meta := r.core, r.message.Snapshot.Metadata
-	c.do(func() { c.snapshots.checking, c.snapshots.worthless = true, true })
+	c.do(func() { c.receiver.checking, c.receiver.worthless = true, true })
 	if lsn < r.data.LSN {
 		return fmt.Errorf("the snapshot ends with record %d, but its entry with record %d", lsn, r.data.LSN)
 	}
@@ -209,7 +137,7 @@ func (r *snapshotReceipt) finish(lsn queend.LSN) error {
 
 // end takes the outcome of the transfer. The files stay for the next one only if the connection broke.
 func (r *snapshotReceipt) end(err error) {
-	c, s := r.core, &r.core.snapshots
+	c, s := r.core, r.core.receiver
 	_, diskFailed := errors.AsType[*fs.PathError](err)
 	s.bytes.Store(0)
 	c.do(func() {
@@ -218,68 +146,25 @@ func (r *snapshotReceipt) end(err error) {
 }
 
 // dropsIncoming reports whether the incoming directory has files that should be deleted now.
-func (c *core) dropsIncoming() bool {
-	s := &c.snapshots
-	return s.leftover && !s.receiving && (s.worthless || c.fitness.full || c.ticks-s.endedAt > resumeTicks || c.caughtUp())
+func (rc *receiver) dropsIncoming() bool {
+	return rc.leftover && !rc.receiving && (rc.worthless || rc.room.full || rc.ticks-rc.endedAt > resumeTicks || rc.peers.caughtUp())
 }
 
-// checkSnapshots must be called on every tick.
-func (c *core) checkSnapshots() {
-	if s, bytes := &c.snapshots, c.snapshots.bytes.Load(); bytes != s.seenBytes {
-		s.seenBytes, s.movedAt = bytes, c.now()
+// check must be called on every tick.
+func (rc *receiver) check() {
+	if bytes := rc.bytes.Load(); bytes != rc.seenBytes {
+		rc.seenBytes, rc.movedAt = bytes, rc.now()
 	}
-	c.recheckShortage()
+	rc.recheckShortage()
 }
 
-// snapshotTrouble returns why this member does not get the snapshot that it needs, or "".
-func (c *core) snapshotTrouble() string {
-	switch s := &c.snapshots; {
-	case s.shortage != nil:
-		return s.shortage.Error()
-	case s.receiving && !s.checking && c.since(s.movedAt) >= stallLimit:
+// trouble returns why this member does not get the snapshot that it needs, or "".
+func (rc *receiver) trouble() string {
+	switch {
+	case rc.shortage != nil:
+		return rc.shortage.Error()
+	case rc.receiving && !rc.checking && rc.since(rc.movedAt) >= stallLimit:
 		return "the snapshot that it receives makes no progress"
 	}
 	return ""
-}
-
-// acceptSnapshot follows Raft, which has replaced its log and members by those of a snapshot.
-func (c *core) acceptSnapshot(snapshot *raftpb.Snapshot) {
-	var data snapshotData
-	err := json.Unmarshal(snapshot.Data, &data)
-	members, membersErr := decodeMembership(data.Members)
-	if err = errors.Join(err, membersErr); err != nil {
-		c.fail(err)
-		return
-	}
-	s := &c.snapshots
-	s.installing, s.leftover, s.released, s.shortage = true, false, false, nil
-	if c.tenure != nil {
-		c.tenure.stream.retire()
-	}
-	c.applied, c.lastIndex = snapshot.Metadata.GetIndex(), snapshot.Metadata.GetIndex()
-	c.setMembers(members)
-}
-
-// installSnapshot switches to the incoming replica, and returns its log. It runs in a write job.
-func (c *core) installSnapshot() (*raftlog.Log, error) {
-	replica, err := c.dir.Install()
-	if err != nil {
-		return nil, err
-	}
-	log, err := c.openLog(replica)
-	if err != nil {
-		return nil, err
-	}
-	if err := log.KeepEndMark(c.config.machine()); err != nil {
-		return nil, errors.Join(err, log.Close())
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	d := &c.disk
-	d.replaced = append(d.replaced, d.log)
-	d.replica, d.log, c.snapshots.installing = replica, log, false
-	c.guards.damaged = false
-	c.counters.SnapshotsReceived++
-	c.logger.Info("cluster: a snapshot was installed", "index", log.Base().Index)
-	return log, nil
 }

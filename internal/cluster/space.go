@@ -44,37 +44,16 @@ const (
 )
 
 // judge keeps the disk from becoming nearly full, unless the others cannot serve without this member.
-func (c *core) judge(d *demand) fit {
+func (rc *receiver) judge(d *demand) fit {
 	switch r := d.receipt; {
 	case d.need <= d.space.Room:
 		return fitsBeside
-	case d.need <= d.space.Room+d.old && c.mayRelease(r):
+	case d.need <= d.space.Room+d.old && rc.mayRelease(r):
 		return fitsAfterRelease
-	case d.need <= lastRoom(d.space) && !c.othersSuffice(r.members, 0):
+	case d.need <= lastRoom(d.space) && !rc.peers.othersSuffice(r.members, 0):
 		return fitsBeside
 	}
 	return fitsNot
-}
-
-// othersSuffice reports whether the other voters that are well and have an entry are a majority.
-func (c *core) othersSuffice(members membership, index uint64) bool {
-	well := 0
-	for _, id := range members.voters() {
-		p := c.peer(id)
-		if id != c.self && c.reachable(p) && p.Loaded && p.Stable >= index && p.Trouble == "" && !p.DiskFull && !p.Damaged {
-			well++
-		}
-	}
-	return well >= members.majority()
-}
-
-// measure must be called without the core's lock. A disk that cannot be measured counts as large enough.
-func (c *core) measure() engine.DiskSpace {
-	space, err := engine.MeasureDisk(&c.config.Broker)
-	if err != nil {
-		c.logger.Warn("cluster: the free disk space is unknown", "error", err)
-	}
-	return space
 }
 
 var errReleasing = errors.New("the member deletes its outdated files to make room")
@@ -83,7 +62,7 @@ var errReleasing = errors.New("the member deletes its outdated files to make roo
 // those of another sender or a later moment are of no use.
 func (r *snapshotReceipt) reserve() (err error) {
 	c := r.core
-	d := &demand{receipt: r, need: r.data.Need, space: c.measure()}
+	d := &demand{receipt: r, need: r.data.Need, space: c.room.measure()}
 	if d.need > d.space.Room {
 		if err := os.RemoveAll(c.dir.Incoming()); err != nil {
 			return err
@@ -95,16 +74,16 @@ func (r *snapshotReceipt) reserve() (err error) {
 		if d.old, err = member.Releasable(replica); err != nil {
 			return err
 		}
-		d.space = c.measure()
+		d.space = c.room.measure()
 	}
 	c.do(func() {
-		d.old += c.disk.log.BytesAfter(c.disk.log.Base().Index) - c.disk.log.BytesAfter(c.droppableOnRelease())
-		c.snapshots.shortage = nil
-		switch c.judge(d) {
+		d.old += c.disk.log.BytesAfter(c.disk.log.Base().Index) - c.disk.log.BytesAfter(c.receiver.droppableOnRelease())
+		c.receiver.shortage = nil
+		switch c.receiver.judge(d) {
 		case fitsNot:
-			err = c.refuseForSpace(d)
+			err = c.receiver.refuseForSpace(d)
 		case fitsAfterRelease:
-			c.release(d)
+			c.receiver.release(d)
 			err = errReleasing
 		case fitsBeside:
 		}
@@ -116,54 +95,53 @@ func (r *snapshotReceipt) reserve() (err error) {
 // the disk meanwhile.
 func (r *snapshotReceipt) expect(bytes int64) (err error) {
 	c := r.core
-	d := &demand{receipt: r, need: bytes, space: c.measure()}
+	d := &demand{receipt: r, need: bytes, space: c.room.measure()}
 	if bytes <= d.space.Room || r.data.Need > 0 && bytes <= lastRoom(d.space) {
 		return nil
 	}
 	c.do(func() {
-		if c.judge(d) != fitsBeside {
-			received := c.snapshots.bytes.Load() // which are deleted now
+		if c.receiver.judge(d) != fitsBeside {
+			received := c.receiver.bytes.Load() // which are deleted now
 			d.need = max(r.data.Need, received+bytes)
 			d.space.Free, d.space.Room = d.space.Free+received, d.space.Room+received
-			err = c.refuseForSpace(d)
+			err = c.receiver.refuseForSpace(d)
 		}
 	})
 	return err
 }
 
-func (c *core) refuseForSpace(d *demand) error {
-	d.at = c.now()
-	c.snapshots.shortage, c.snapshots.worthless = d, true
+func (rc *receiver) refuseForSpace(d *demand) error {
+	d.at = rc.now()
+	rc.shortage, rc.worthless = d, true
 	return d
 }
 
 // recheckShortage ends the shortage once the snapshot would fit, so that the leader sends it at once.
-func (c *core) recheckShortage() {
-	s := &c.snapshots
-	old := s.shortage
-	if old == nil || s.leftover || c.ticks%uint64(time.Second/tickInterval) != 0 || c.running[jobMeasure] {
+func (rc *receiver) recheckShortage() {
+	old := rc.shortage
+	if old == nil || rc.leftover || rc.ticks%uint64(time.Second/tickInterval) != 0 || rc.running[jobMeasure] {
 		return
 	}
-	c.startJob(jobMeasure, func() (func(), error) {
+	rc.startJob(jobMeasure, func() (func(), error) {
 		d := *old
-		d.space = c.measure()
+		d.space = rc.room.measure()
 		return func() {
 			switch {
-			case s.shortage != old:
-			case c.judge(&d) != fitsNot || c.hasState() && c.caughtUp(): // another leader may have had the entries
-				s.shortage = nil
+			case rc.shortage != old:
+			case rc.judge(&d) != fitsNot || rc.hasState() && rc.peers.caughtUp(): // another leader may have had the entries
+				rc.shortage = nil
 			default:
-				s.shortage = &d
+				rc.shortage = &d
 			}
 		}, nil
 	})
 }
 
 // freeSpaceAtStart deletes what a transfer has left on a full disk, where the broker might not load.
-func (c *core) freeSpaceAtStart() error {
-	if !c.snapshots.leftover || c.measure().Room > 0 {
+func (rc *receiver) freeSpaceAtStart() error {
+	if !rc.leftover || rc.room.measure().Room > 0 {
 		return nil
 	}
-	c.snapshots.leftover = false
-	return os.RemoveAll(c.dir.Incoming())
+	rc.leftover = false
+	return os.RemoveAll(rc.dir.Incoming())
 }

@@ -136,7 +136,7 @@ func (s *sim) dropLogOf(m, leader *simMember) {
 	m.kill()
 	for began := s.now; leader.process.core.disk.log.Base().Index <= has; s.runFor(200 * time.Millisecond) {
 		s.require(s.now-began < 5*time.Minute, "the log is never dropped")
-		leader.process.core.peer(m.id).Stable = 1 << 62
+		leader.process.core.peers.of(m.id).Stable = 1 << 62
 		s.mustPush(leader)
 	}
 }
@@ -188,11 +188,11 @@ func TestScriptedFailingSnapshotsBackOffCL31(t *testing.T) {
 		m := followers[0]
 		s.dropLogOf(m, leader)
 		m.start()
-		m.process.core.snapshots.receiving = true // so it refuses each
+		m.process.core.receiver.receiving = true // so it refuses each
 		s.runFor(20 * time.Second)
-		failures := leader.process.core.peer(m.id).delivery.failures
+		failures := leader.process.core.peers.of(m.id).delivery.failures
 		s.require(failures == 4, "CL31: %d attempts in 20 s", failures)
 		s.requireProblem(leader, m, "the snapshot that it receives makes no progress")
-		m.process.core.snapshots.receiving = false
+		m.process.core.receiver.receiving = false
 	})
 }

@@ -1,100 +1,14 @@
 package cluster
 
 import (
+	"encoding/json"
 	"errors"
-	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
-	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"queend"
-	"queend/internal/base/datadir"
-	"queend/internal/base/member"
 	"queend/internal/base/raftlog"
 )
-
-// disk is the core's state of the Raft log.
-type disk struct {
-	replica  string // the directory of log and of the broker's files
-	log      *raftlog.Log
-	replaced []*raftlog.Log // by snapshots; a retired broker may still read them
-
-	writes []*raftpb.Message // Raft's requests to write, in order
-	unsent []*raftpb.Message // requests for votes whose term is not stored yet
-	vote   raftlog.Vote      // as stored
-	commit uint64            // the commit index as of the last write; it may not be stored yet
-
-	committed []*raftpb.Message // Raft's requests to apply entries, in order
-	mustStore uint64            // a commit index that the first of them waits for
-
-	takingReady bool // Raft is collecting the committed entries
-	windows     []*window
-}
-
-// openDisk opens the log, and restores what the core knows from its committed entries.
-func (c *core) openDisk() (err error) {
-	d := &c.disk
-	if d.vote, err = raftlog.ReadVote(c.dir.Vote()); err != nil {
-		return err
-	}
-	if d.replica, err = c.dir.Replica(); err != nil {
-		return err
-	}
-	if d.log, err = c.openLog(d.replica); err != nil {
-		return err
-	}
-	if c.lastIndex, err = d.log.LastIndex(); err != nil {
-		return err
-	}
-	if term := c.termAt(c.lastIndex); term > d.vote.Term {
-		return fmt.Errorf("%w: %s has term %d, but the log has an entry of term %d", datadir.ErrDamaged, c.dir.Vote(), d.vote.Term, term)
-	}
-	c.term, c.applied, d.commit = d.vote.Term, d.log.Commit(), d.log.Commit()
-	if c.snapshots.leftover, err = datadir.Exists(c.dir.Incoming()); err != nil {
-		return err
-	}
-	if c.snapshots.released, err = member.IsReleased(d.replica); err != nil {
-		return err
-	}
-	c.snapshots.deleting = c.snapshots.released // a crash may have interrupted that
-	c.members, err = membershipAt(d.log, c.applied)
-	return err
-}
-
-// sparesAhead is how many preallocated files the log keeps ready.
-const sparesAhead = 2
-
-func (c *core) openLog(replica string) (*raftlog.Log, error) {
-	b := &c.config.Broker
-	config := raftlog.Config{
-		Dir: member.RaftLog(replica), Quarantine: filepath.Join(replica, "quarantine"), Writer: b.LogWriter, Sync: b.Sync,
-		SegmentBytes: b.LogSegmentBytes, Now: func() time.Time { return time.UnixMicro(b.Now()) },
-		OnSpare: func(err error) {
-			if err != nil {
-				c.logger.Warn("cluster: log files cannot be preallocated, so commits are slower", "error", err)
-			}
-		},
-	}
-	if !b.Manual {
-		config.SparesAhead = sparesAhead
-	}
-	return raftlog.Open(config)
-}
-
-// hasState reports whether the member has a broker's files. One that joins gets them by a snapshot.
-func (c *core) hasState() bool { return c.disk.log.Base().Index > 0 && !c.snapshots.released }
-
-// termAt returns the term of a durable entry, or 0 if the log does not have it.
-func (c *core) termAt(index uint64) uint64 {
-	term, err := c.disk.log.Term(index)
-	if err != nil {
-		return 0
-	}
-	return term
-}
 
 // storage is the core as raft.Storage. Raft calls it under the core's lock.
 type storage struct{ c *core }
@@ -104,10 +18,14 @@ func (s storage) InitialState() (*raftpb.HardState, *raftpb.ConfState, error) {
 	return &raftpb.HardState{Term: new(d.vote.Term), Vote: new(d.vote.For), Commit: new(d.commit)}, s.c.members.confState(), nil
 }
 
+func (s storage) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
+	return s.c.readAhead.entries(lo, hi, maxSize)
+}
+
 func (s storage) Term(i uint64) (uint64, error)       { return s.c.disk.log.Term(i) }
 func (s storage) LastIndex() (uint64, error)          { return s.c.disk.log.LastIndex() }
 func (s storage) FirstIndex() (uint64, error)         { return s.c.disk.log.FirstIndex() }
-func (s storage) Snapshot() (*raftpb.Snapshot, error) { return s.c.describeSnapshot() }
+func (s storage) Snapshot() (*raftpb.Snapshot, error) { return s.c.sender.describe() }
 
 // queueWrite takes a request of Raft to write. Its responses, which include votes and the
 // acknowledgements of entries, leave only when it and all earlier ones are durable (CL3).
@@ -161,7 +79,7 @@ func (c *core) writeIfDue() {
 			c.finishWrite(&w)
 			continue
 		}
-		c.fitness.writeBegan = c.now()
+		c.disk.writeBegan = c.now()
 		c.startJob(jobWrite, func() (finish func(), err error) {
 			if w.vote != stored {
 				if err := raftlog.WriteVote(c.dir.Vote(), w.vote); err != nil {
@@ -179,7 +97,7 @@ func (c *core) writeIfDue() {
 				}
 			}
 			return func() {
-				c.fitness.writes.add(c.since(c.fitness.writeBegan))
+				c.disk.times.add(c.since(c.disk.writeBegan))
 				c.finishWrite(&w)
 				c.applyCommitted()
 			}, nil
@@ -219,79 +137,64 @@ func (c *core) applyCommitted() {
 		}
 		c.advancedAt = c.now()
 		d.committed = slices.Delete(d.committed, 0, 1)
-		c.reportCommit()
+		c.keeper.reportCommit()
 		for _, response := range m.Responses {
 			c.stepRaft(response)
 		}
 	}
 }
 
-const (
-	compactTicks = 10
-	// heldBytes is how much log is kept for a member that is behind. After that it needs a snapshot.
-	heldBytes = 4 << 30
-)
-
-// compactIfDue drops the entries that both checkpoint chains cover (CL10), unless another member
-// still needs them. On a full disk it keeps none for one that is absent or has long been behind. Nor
-// does it for a full member that only a snapshot can free.
-func (c *core) compactIfDue() {
-	if c.tenure == nil || c.tenure.stream.log != c.disk.log || c.running[jobCleanup] {
+// applyChange applies a committed conf-change entry.
+func (c *core) applyChange(e *raftpb.Entry) {
+	change, next, err := decodeChange(e)
+	if err != nil {
+		c.fail(err)
 		return
 	}
-	log := c.disk.log
-	index := min(log.IndexThrough(queend.LSN(c.tenure.stream.droppable.Load())), log.Commit(), c.applied)
-	for _, m := range c.members.Members {
-		p := c.peer(m.ID)
-		away := !c.reachable(p) || p.applying.lag(c.now()) > stallLimit
-		if m.ID == c.self || away && c.tenure.replica.DiskFull() || c.wouldShrink(p) && !c.entriesFit(p) {
-			continue
-		}
-		if has := max(p.Stable, log.Base().Index); log.BytesAfter(has) <= heldBytes {
-			index = min(index, has)
-		}
-	}
-	if index <= log.Base().Index {
-		return
-	}
-	c.startCleanup(func() error {
-		members, err := membershipAt(log, index)
-		if err != nil {
-			return err
-		}
-		return log.Compact(index, members.encode())
-	})
+	c.raft.ApplyConfChange(change)
+	c.noteRaftState()
+	c.changes.pending = false
+	c.changes.setMembers(next)
+	c.keeper.repeatRound()
 }
 
-// cleanUpIfDue deletes the replicas that snapshots have replaced, once no broker uses them, the
-// released files, and those of a snapshot that has failed or is not needed.
-func (c *core) cleanUpIfDue() {
+// acceptSnapshot follows Raft, which has replaced its log and members by those of a snapshot.
+func (c *core) acceptSnapshot(snapshot *raftpb.Snapshot) {
+	var data snapshotData
+	err := json.Unmarshal(snapshot.Data, &data)
+	members, membersErr := decodeMembership(data.Members)
+	if err = errors.Join(err, membersErr); err != nil {
+		c.fail(err)
+		return
+	}
+	c.receiver.installing, c.receiver.leftover, c.disk.released, c.receiver.shortage = true, false, false, nil
+	if c.tenure != nil {
+		c.tenure.stream.retire()
+	}
+	c.applied, c.lastIndex = snapshot.Metadata.GetIndex(), snapshot.Metadata.GetIndex()
+	c.changes.setMembers(members)
+}
+
+// installSnapshot switches to the incoming replica, and returns its log. It runs in a write job.
+func (c *core) installSnapshot() (*raftlog.Log, error) {
+	replica, err := c.dir.Install()
+	if err != nil {
+		return nil, err
+	}
+	log, err := c.openLog(replica)
+	if err != nil {
+		return nil, err
+	}
+	if err := log.KeepEndMark(c.config.machine()); err != nil {
+		return nil, errors.Join(err, log.Close())
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	d := &c.disk
-	switch {
-	case c.running[jobCleanup]:
-	case len(d.replaced) > 0 && c.tenure != nil && c.tenure.stream.log == d.log:
-		logs, current := d.replaced, d.replica
-		d.replaced = nil
-		c.startCleanup(func() (err error) {
-			for _, l := range logs {
-				err = errors.Join(err, l.Close())
-			}
-			return errors.Join(err, c.dir.RemoveReplaced(current))
-		})
-	case c.snapshots.deleting:
-		c.deleteReleased()
-	case c.dropsIncoming():
-		c.snapshots.leftover = false
-		c.startCleanup(func() error { return os.RemoveAll(c.dir.Incoming()) })
-	}
-}
-
-// startCleanup starts a job whose failure only wastes disk space.
-func (c *core) startCleanup(work func() error) {
-	c.startJob(jobCleanup, func() (func(), error) {
-		if err := work(); err != nil {
-			c.logger.Error("cluster: files that are no longer needed could not be deleted", "error", err)
-		}
-		return nil, nil
-	})
+	d.replaced = append(d.replaced, d.log)
+	d.replica, d.log, c.receiver.installing = replica, log, false
+	c.guards.damaged = false
+	c.counters.SnapshotsReceived++
+	c.logger.Info("cluster: a snapshot was installed", "index", log.Base().Index)
+	return log, nil
 }

@@ -9,6 +9,17 @@ import (
 	"queend/internal/base/raftlog"
 )
 
+// keeper loads, feeds, promotes and retires the broker, and passes its records on to Raft.
+type keeper struct {
+	*shared
+	clock    *wallClock
+	handover *handover
+	receiver *receiver
+	guards   *guards
+
+	rounds uint64 // of ReadIndex
+}
+
 // tenure is the life of one broker on this member. It follows, may then lead for one term, and ends
 // by being retired.
 type tenure struct {
@@ -34,10 +45,10 @@ func (t *tenure) adopt(members membership) {
 }
 
 // load opens the broker of a replica directory. It does not use the core's lock.
-func (c *core) load(dir string, log *raftlog.Log, members membership) (*tenure, error) {
-	config := c.config.Broker
+func (k *keeper) load(dir string, log *raftlog.Log, members membership) (*tenure, error) {
+	config := k.config.Broker
 	config.Dir, config.SpoolDir = dir, ""
-	stream := newStream(log, func() { c.do(func() {}) })
+	stream := newStream(log, func() { k.do(func() {}) })
 	replica, err := broker.OpenReplica(config, stream, members.idWindow())
 	if err != nil {
 		return nil, err
@@ -51,44 +62,44 @@ func (c *core) load(dir string, log *raftlog.Log, members membership) (*tenure, 
 	return t, nil
 }
 
-// manageBroker starts the next step in the life of the broker, unless one is running.
-func (c *core) manageBroker() {
-	if c.running[jobBroker] {
+// advance starts the next step in the life of the broker, unless one is running.
+func (k *keeper) advance() {
+	if k.running[jobBroker] {
 		return
 	}
-	switch t := c.tenure; {
+	switch t := k.tenure; {
 	case t == nil:
-		if c.hasState() && !c.guards.leaving && !c.snapshots.installing {
-			c.startLoad()
+		if k.hasState() && !k.handover.leaving && !k.receiver.installing {
+			k.startLoad()
 		}
 	case t.retired():
-		c.tenure = nil
-		c.counters.Reloads++
-		c.startJob(jobBroker, func() (func(), error) { return nil, t.replica.Retire() })
+		k.tenure = nil
+		k.counters.Reloads++
+		k.startJob(jobBroker, func() (func(), error) { return nil, t.replica.Retire() })
 	case t.term != 0:
 		if !t.serving && t.stream.Durable() >= t.moved {
-			c.startServing(t)
+			k.startServing(t)
 		}
-	case t.stream.Last() < c.disk.log.LSNAt(c.applied):
+	case t.stream.Last() < k.disk.log.LSNAt(k.applied):
 		if !t.replica.Backlogged() { // otherwise a later tick tries again
-			c.startApply(t, c.disk.log.LSNAt(c.applied))
+			k.startApply(t, k.disk.log.LSNAt(k.applied))
 		}
-	case c.leads() && c.whyNotServing() == "":
-		c.startTakeOver(t)
+	case k.leads() && k.guards.whyNotServing() == "":
+		k.startTakeOver(t)
 	}
 }
 
-func (c *core) startLoad() {
-	dir, log, members := c.disk.replica, c.disk.log, c.members
-	c.startJob(jobBroker, func() (func(), error) {
-		t, err := c.load(dir, log, members)
+func (k *keeper) startLoad() {
+	dir, log, members := k.disk.replica, k.disk.log, k.members
+	k.startJob(jobBroker, func() (func(), error) {
+		t, err := k.load(dir, log, members)
 		if err != nil {
 			return nil, err
 		}
 		return func() {
-			c.tenure = t
-			t.adopt(c.members)
-			if log != c.disk.log || c.snapshots.installing {
+			k.tenure = t
+			t.adopt(k.members)
+			if log != k.disk.log || k.receiver.installing {
 				t.stream.retire()
 			}
 		}, nil
@@ -99,8 +110,8 @@ func (c *core) startLoad() {
 var errPause = errors.New("paused")
 
 // startApply gives a follower's broker the committed records through an LSN.
-func (c *core) startApply(t *tenure, through queend.LSN) {
-	c.startJob(jobBroker, func() (func(), error) {
+func (k *keeper) startApply(t *tenure, through queend.LSN) {
+	k.startJob(jobBroker, func() (func(), error) {
 		err := t.stream.Read(t.stream.Last(), through, func(lsn queend.LSN, rec []byte) error {
 			if t.retired() || t.replica.Backlogged() {
 				return errPause
@@ -117,41 +128,45 @@ func (c *core) startApply(t *tenure, through queend.LSN) {
 
 // startTakeOver lets a broker that has applied all committed records begin to plan. That must be the
 // whole log, up to an entry of this term, so that no record of an earlier broker can follow (CL4).
-func (c *core) startTakeOver(t *tenure) {
-	wall, known := c.takeOverTime(t.replica.Clock())
-	if !known || !c.committedWholeLog() || !c.settingsAreOwn() {
+func (k *keeper) startTakeOver(t *tenure) {
+	wall, known := k.clock.takeOverTime(t.replica.Clock())
+	if !known || !k.committedWholeLog() || !k.settingsAreOwn() {
 		return
 	}
-	t.term, t.moved = c.term, t.stream.Last()
+	t.term, t.moved = k.term, t.stream.Last()
 	t.stream.lead()
-	c.startJob(jobBroker, func() (func(), error) {
-		moved := t.replica.TakeOver(wall, c.config.MaxClockSkew.Microseconds())
+	k.startJob(jobBroker, func() (func(), error) {
+		moved := t.replica.TakeOver(wall, k.config.MaxClockSkew.Microseconds())
 		t.stream.wantAll()
 		return func() { t.moved = moved }, nil
 	})
 }
 
-// committedWholeLog reports whether the log of this leader is committed to its end, which is then
-// an entry of its own term.
-func (c *core) committedWholeLog() bool {
-	return c.applied == c.lastIndex && c.termAt(c.applied) == c.term
-}
-
-func (c *core) startServing(t *tenure) {
-	c.shareWall()
-	c.startJob(jobBroker, func() (func(), error) {
+func (k *keeper) startServing(t *tenure) {
+	k.clock.share()
+	k.startJob(jobBroker, func() (func(), error) {
 		t.replica.Serve()
 		t.stream.wantAll()
 		return func() {
 			t.serving = true
-			c.logger.Info("cluster: this member leads and serves requests", "term", t.term)
+			k.logger.Info("cluster: this member leads and serves requests", "term", t.term)
 		}, nil
 	})
 }
 
 // serving returns the broker that takes requests, or nil.
-func (c *core) serving() *broker.Broker {
-	if t := c.tenure; t != nil && t.serving && !t.retired() && !c.guards.leaving && !c.handover.active {
+func (k *keeper) serving() *broker.Broker {
+	if t := k.tenure; t != nil && t.serving && !t.retired() && !k.handover.leaving && !k.handover.active {
+		return t.replica.Broker
+	}
+	return nil
+}
+
+// local returns the broker that is loaded, or nil.
+func (k *keeper) local() *broker.Broker {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if t := k.tenure; t != nil && !t.retired() {
 		return t.replica.Broker
 	}
 	return nil

@@ -2,35 +2,32 @@ package cluster
 
 import (
 	"cmp"
-	"fmt"
-	"slices"
 	"time"
 
 	"go.etcd.io/raft/v3"
-
-	"queend/broker"
 )
 
 // publishRoute replaces the route if it has changed.
 func (c *core) publishRoute() {
-	next := Route{Broker: c.serving(), Term: c.term}
+	next := Route{Broker: c.keeper.serving(), Term: c.term}
 	switch {
 	case next.Broker != nil:
 		next.Leads = true
 	case c.stopped:
 		next.Why = "this member is stopping"
 	case c.leads():
-		next.Leads, next.Why = true, cmp.Or(c.whyNotServing(), "the new leader is taking over")
+		next.Leads, next.Why = true, cmp.Or(c.guards.whyNotServing(), "the new leader is taking over")
 	case c.leader != 0:
-		next.Leader, next.Address = c.leader, c.addressOf(c.leader)
-	case !c.hasState() && !c.snapshots.released:
+		next.Leader, next.Address = c.leader, c.peers.addressOf(c.leader)
+	case !c.hasState() && !c.disk.released:
 		next.Why = "this member has not joined the cluster yet; its log says why"
 	case !c.hasClusterKey():
 		next.Why = "there is no leader, and " + whyOtherKey
 	default:
 		next.Why = "there is no leader: an election is under way, or this member cannot reach a majority"
 	}
-	if next.Changed = c.routeChanged; c.route.Load() != nil && *c.route.Load() == next {
+	next.Changed = c.routeChanged
+	if c.route.Load() != nil && *c.route.Load() == next {
 		return
 	}
 	old := c.routeChanged
@@ -39,37 +36,6 @@ func (c *core) publishRoute() {
 	published.Changed = c.routeChanged
 	c.route.Store(&published)
 	close(old)
-}
-
-// whyNotServing returns what keeps a leader from taking requests, other than that it needs time.
-func (c *core) whyNotServing() string {
-	switch {
-	case c.guards.leaving || c.handover.active || c.silent():
-		return "the leader is giving up the lead"
-	case !c.hasClusterKey():
-		return whyOtherKey
-	case !c.members.Formed && !c.config.AllowFewerVoters:
-		return fmt.Sprintf("the cluster has %d of the %d voters that it needs: add members with \"queend cluster join\", "+
-			"or set QUEEN_RAFT_ALLOW_FEWER_VOTERS=true", len(c.members.voters()), minVoters)
-	}
-	return ""
-}
-
-// quorumAge returns how long ago this member last heard from a majority, or -1.
-func (c *core) quorumAge() time.Duration {
-	var ages []time.Duration
-	for _, id := range c.members.voters() {
-		if p := c.peer(id); id == c.self {
-			ages = append(ages, 0)
-		} else if p.reported {
-			ages = append(ages, c.since(p.reportedAt))
-		}
-	}
-	if len(ages) < c.members.majority() {
-		return -1
-	}
-	slices.Sort(ages)
-	return ages[c.members.majority()-1]
 }
 
 // A follower is ready if it was at most readyLag entries behind within readyTime.
@@ -86,13 +52,13 @@ func (c *core) status() Status {
 		Cluster: c.identity.Cluster, Self: c.self, Role: RoleFollower, State: c.stateName(), Leader: c.leader, Term: c.term,
 		Loaded: own.Loaded, FirstIndex: c.disk.log.Base().Index + 1, LastIndex: own.LastIndex, Commit: c.applied, Applied: own.Applied,
 		QuorumAge: -1, Spare: -c.members.majority(), Version: c.members.Version, MaxVersion: MaxVersion, Counters: c.counters,
-		Changing: c.leads() && c.changing,
+		Changing: c.leads() && c.changes.pending,
 	}
 	if own.Loaded {
 		s.LSN = c.tenure.stream.Durable()
 	}
 	head := c.applied
-	if p := c.peer(c.leader); c.leads() {
+	if p := c.peers.of(c.leader); c.leads() {
 		s.Role, s.QuorumAge = RoleLeader, own.QuorumAge
 	} else if p.Leads && p.QuorumAge >= 0 {
 		head, s.QuorumAge = max(head, p.Stable), p.QuorumAge+c.since(p.reportedAt)
@@ -107,8 +73,10 @@ func (c *core) status() Status {
 	unfit := 0
 	for _, m := range members {
 		status := c.memberStatus(m, &own, head)
-		if s.Members = append(s.Members, status); status.Voter && status.Reachable {
-			if s.Spare++; status.Problem != "" {
+		s.Members = append(s.Members, status)
+		if status.Voter && status.Reachable {
+			s.Spare++
+			if status.Problem != "" {
 				unfit++
 			}
 		}
@@ -121,8 +89,8 @@ func (c *core) status() Status {
 func (c *core) memberStatus(m memberInfo, own *report, head uint64) MemberStatus {
 	s := MemberStatus{ID: m.ID, Address: m.Address, Voter: m.Voter, Leader: m.ID == c.leader, Local: m.ID == c.self, Reachable: true}
 	r := own
-	if p := c.peer(m.ID); !s.Local {
-		r, s.Reachable, s.ClockOffset, s.Silence = &p.report, c.reachable(p), p.offset, -1
+	if p := c.peers.of(m.ID); !s.Local {
+		r, s.Reachable, s.ClockOffset, s.Silence = &p.report, c.peers.reachable(p), p.offset, -1
 		if p.reported {
 			s.Silence = c.since(p.reportedAt)
 		}
@@ -130,9 +98,9 @@ func (c *core) memberStatus(m memberInfo, own *report, head uint64) MemberStatus
 	s.LastIndex, s.Applied, s.Lag = r.LastIndex, r.Applied, head-min(r.Applied, head)
 	s.DiskFull, s.SnapshotBytes, s.Damaged, s.MaxVersion = r.DiskFull, r.SnapshotBytes, r.Damaged, r.MaxVersion
 	if s.Reachable && (s.Voter || r.Loaded || r.Trouble != "") {
-		s.Problem = c.problemOf(m.ID, r)
+		s.Problem = c.peers.problemOf(m.ID, r)
 	}
-	s.Diverged = !s.Local && c.peer(m.ID).diverged
+	s.Diverged = !s.Local && c.peers.of(m.ID).diverged
 	return s
 }
 
@@ -151,10 +119,10 @@ func (c *core) stateName() string {
 // whyNotReady returns why a write through this member could not commit, or why the member should not
 // be counted on yet.
 func (c *core) whyNotReady(s *Status) string {
-	route, leader := c.route.Load(), c.peer(c.leader)
+	route, leader := c.route.Load(), c.peers.of(c.leader)
 	switch {
-	case c.snapshotTrouble() != "":
-		return "this member cannot catch up, because " + c.snapshotTrouble()
+	case c.receiver.trouble() != "":
+		return "this member cannot catch up, because " + c.receiver.trouble()
 	case route.Why != "":
 		return route.Why
 	case s.QuorumAge < 0 || s.QuorumAge > readyTime:
@@ -163,24 +131,14 @@ func (c *core) whyNotReady(s *Status) string {
 		return "the disk of this member does not finish a write"
 	case c.leads():
 		return ""
-	case c.fitness.full && !c.lacksRoom():
+	case c.room.full && !c.room.lacking():
 		return "the disk of this member is nearly full"
 	case leader.NotServing != "":
 		return "the leader does not serve: " + leader.NotServing
 	case !s.Loaded:
 		return "this member is loading its state"
-	case c.since(c.guards.currentAt) > readyTime:
+	case c.since(c.currentAt) > readyTime:
 		return "this member is catching up with the leader"
 	}
 	return ""
-}
-
-// local returns the broker that is loaded, or nil.
-func (c *core) local() *broker.Broker {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if t := c.tenure; t != nil && !t.retired() {
-		return t.replica.Broker
-	}
-	return nil
 }

@@ -28,11 +28,11 @@ var plantedBugs = []struct {
 	}},
 	{"skip ReadIndex", harness.Edit{File: "internal/cluster/stream.go", Old: "round = s.rounds.begun + 1"}},
 	{"refuse pushes for one full disk", harness.Edit{
-		File: "internal/cluster/fitness.go", Old: "SetPeerDiskFull(c.lacksRoom())",
-		New: "SetPeerDiskFull(func() bool { _, full := c.countRoom(); return full > 0 }())",
+		File: "internal/cluster/fitness.go", Old: "SetPeerDiskFull(f.room.lacking())",
+		New: "SetPeerDiskFull(func() bool { _, full := f.room.count(); return full > 0 }())",
 	}},
 	{"keep the state after losing the lead", harness.Edit{
-		File: "internal/cluster/tenure.go", Old: "case t.retired():", New: `case t.retired() && t.term != 0 && !c.snapshots.installing:
+		File: "internal/cluster/tenure.go", Old: "case t.retired():", New: `case t.retired() && t.term != 0 && !k.receiver.installing:
 			t.stream.err, t.stream.leading, t.stream.rounds = nil, false, readRounds{}
 			t.stream.Applied(t.stream.Last())
 			t.term, t.serving, t.inFlight = 0, false, nil
