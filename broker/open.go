@@ -40,7 +40,8 @@ func open(cfg Config, replica *engine.Replica) (*Broker, error) {
 	if replica == nil {
 		b.store.StartClock()
 	}
-	if b.restore(); replica == nil {
+	b.restore()
+	if replica == nil {
 		b.startPlanning()
 	}
 	if !cfg.Manual {

@@ -52,7 +52,8 @@ func ConvertToReplica(cfg Config, newLog func(last queend.LSN) ReplicatedLog) er
 	}
 	defer b.store.Close()
 	e := b.engine
-	if err = b.store.Recover(func() error { return nil }); e.Log != nil {
+	err = b.store.Recover(func() error { return nil })
+	if e.Log != nil {
 		err = cmp.Or(err, e.Log.Close())
 	}
 	if err != nil {
@@ -61,7 +62,8 @@ func ConvertToReplica(cfg Config, newLog func(last queend.LSN) ReplicatedLog) er
 	e.Replica = &engine.Replica{Log: newLog(e.Log.Last())}
 	e.StartWheel()
 	b.store.Restore()
-	if err = b.store.BecomeMember(); e.Replica.Journal != nil {
+	err = b.store.BecomeMember()
+	if e.Replica.Journal != nil {
 		err = cmp.Or(err, e.Replica.Journal.Close())
 	}
 	return err
@@ -147,7 +149,8 @@ func (r *Replica) Serve() {
 	r.engine.Locked(func() {
 		// Until the log has a timestamp after the step, the next leader would move the leases by it again.
 		r.engine.StepClock(r.step)
-		if r.engine.NoteDowntime(); r.moved {
+		r.engine.NoteDowntime()
+		if r.moved {
 			r.engine.CommitWithTime(r.engine.Begin())
 		}
 	})

@@ -27,7 +27,8 @@ func (x *Index) Compact(now, room int64, stop func() error) (worked bool, err er
 	n := 0
 	for _, g := range sources {
 		live, countErr := g.countLive(keep, stop)
-		if n += live; countErr != nil {
+		n += live
+		if countErr != nil {
 			unused, _ := x.replace(sources, nil, 0)
 			return true, errors.Join(countErr, x.remove(unused))
 		}
@@ -115,7 +116,8 @@ func mergeEntries(sources []*diskGeneration, keep uint32, stop func() error, emi
 		least := 0 // there are too few readers for a heap to pay
 		for i, r := range readers {
 			if len(r.ahead) == 0 || r.ahead[0].key < readers[least].ahead[0].key {
-				if least = i; len(r.ahead) == 0 {
+				least = i
+				if len(r.ahead) == 0 {
 					break
 				}
 			}

@@ -92,7 +92,8 @@ func (r *Report) end(c *chain, next, proven queend.LSN, dir string) {
 	}
 	r.Last = max(next, 1) - 1
 	r.First = max(r.First, 1)
-	if r.Proven = proven; r.Last < proven {
+	r.Proven = proven
+	if r.Last < proven {
 		r.Damages = append(r.Damages, &Damage{File: dir, Reason: fmt.Sprintf("log ends with LSN %d, but %d was durable", r.Last, proven)})
 	}
 }

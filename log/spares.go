@@ -111,7 +111,8 @@ func (s *spares) fill(quit <-chan struct{}, report func(error)) {
 		if errors.Is(err, errQuit) {
 			return
 		}
-		if retry = nil; err != nil {
+		retry = nil
+		if err != nil {
 			retry = time.After(spareRetry)
 		}
 		if report != nil {

@@ -154,7 +154,8 @@ func (h *head) measure(footer uint64) bool {
 		next = stripe{first: s.last() + 1, pos: s.end()}
 	}
 	h.end = next.pos
-	if h.stripeFilterBytes += crcSize; h.count < 2 {
+	h.stripeFilterBytes += crcSize
+	if h.count < 2 {
 		h.stripeFilterBytes = 0
 	}
 	return left == 0 && len(p.b) == 0

@@ -97,7 +97,8 @@ func (l *Loop) handleEvent(c *Conn, events uint32) {
 	case c.closed || c.leaving || c.closeAfter:
 	case c.waiting && events&hungUp != 0:
 		before := len(c.out)
-		if l.handler.Gone(c); len(c.out) > before {
+		l.handler.Gone(c)
+		if len(c.out) > before {
 			l.proceed(c, More)
 		} else {
 			l.closeAfterBatch(c)
@@ -115,7 +116,8 @@ func (l *Loop) handleEvent(c *Conn, events uint32) {
 // learn that the write failed.
 func (l *Loop) closeAfterBatch(c *Conn) {
 	c.waiting = false
-	if c.closeAfter = true; !c.listed {
+	c.closeAfter = true
+	if !c.listed {
 		l.drop(c)
 	}
 }

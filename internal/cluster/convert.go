@@ -22,7 +22,8 @@ import (
 func convert(c broker.Config, dir string, at *queend.LSN) (lsn queend.LSN, err error) {
 	c.Dir, c.Log, c.OnFail, c.Rand = dir, nil, nil, nil
 	err = broker.ConvertToReplica(c, func(last queend.LSN) broker.ReplicatedLog {
-		if lsn = last; at != nil {
+		lsn = last
+		if at != nil {
 			lsn = *at
 		}
 		s := standingLog{newStream(nil, func() {})}

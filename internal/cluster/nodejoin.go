@@ -67,7 +67,8 @@ func (n *Node) joinCluster() {
 			n.core.do(func() { n.core.fail(fmt.Errorf("%w: cannot join through %s: %s", ErrSetup, address, reply.Refusal)) })
 			return
 		}
-		if address = cmp.Or(reply.Leader, seed); !sleep(n.ctx, joinPause) {
+		address = cmp.Or(reply.Leader, seed)
+		if !sleep(n.ctx, joinPause) {
 			return
 		}
 	}

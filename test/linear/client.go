@@ -40,7 +40,8 @@ type Target struct {
 func (t *Target) Set(addr string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.addr = addr; addr != "" {
+	t.addr = addr
+	if addr != "" {
 		t.life++
 	}
 }

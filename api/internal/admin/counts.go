@@ -48,7 +48,8 @@ func AppendCounts(dst []byte, key string, c *broker.MessageCounts, failed bool) 
 	dst = strconv.AppendInt(append(httpx.AppendKey(dst, key), `{"total":`...), c.Total, 10)
 	dst = httpx.AppendInt(dst, "pending", c.Pending)
 	dst = httpx.AppendInt(dst, "processing", c.Processing)
-	if dst = httpx.AppendInt(dst, "completed", c.Completed); failed {
+	dst = httpx.AppendInt(dst, "completed", c.Completed)
+	if failed {
 		dst = httpx.AppendNull(dst, "failed")
 	}
 	return append(httpx.AppendInt(dst, "deadLetter", c.DeadLetter), '}')

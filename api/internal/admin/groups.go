@@ -76,7 +76,8 @@ const maxLagging = 1_000_000
 func ListLagging(r *httpx.Request) {
 	least := min(max(r.Query.Int("minLagSeconds", 3600), 0), math.MaxInt64/broker.Second)
 	page := r.Query.OptionalPage()
-	if r.Query.LimitRanking(page.Offset+1, maxLagging); r.BadQuery() {
+	r.Query.LimitRanking(page.Offset+1, maxLagging)
+	if r.BadQuery() {
 		return
 	}
 	page.Limit = min(page.Limit, maxLagging-page.Offset)

@@ -72,7 +72,8 @@ func membershipOf(s cluster.Status) membership {
 		if m.Silence >= 0 {
 			row.Silence = new(m.Silence.Milliseconds())
 		}
-		if view.Members = append(view.Members, row); m.Voter {
+		view.Members = append(view.Members, row)
+		if m.Voter {
 			view.Voters = append(view.Voters, m.ID)
 		} else {
 			view.Learners = append(view.Learners, m.ID)

@@ -42,7 +42,8 @@ type QueuesPage struct {
 // ListQueues handles GET /api/v1/resources/queues.
 func ListQueues(r *httpx.Request) {
 	filter := r.QueueQuery()
-	if filter.Page = r.Query.OptionalPage(); r.BadQuery() {
+	filter.Page = r.Query.OptionalPage()
+	if r.BadQuery() {
 		return
 	}
 	ctx, cancel := r.StatementContext()

@@ -107,7 +107,8 @@ func (e *FastPath) Commit() (call func(), patience time.Duration) {
 // connections leave the loop with them instead (see sendHeld), so End never fails.
 func (e *FastPath) End() error {
 	open := e.commit
-	if e.commit = nil; open != nil && open.result() == nil {
+	e.commit = nil
+	if open != nil && open.result() == nil {
 		open = nil
 	}
 	for i := range e.pending {

@@ -163,13 +163,15 @@ func setDelay(it *broker.PushItem, key string, v jsonscan.Value) error {
 	}
 	if key == "deliverAt" {
 		at, ok := broker.ParseTime(httpx.ScalarText(v))
-		if it.Delay = (&broker.Delay{Micros: at, Absolute: true}); !ok {
+		it.Delay = &broker.Delay{Micros: at, Absolute: true}
+		if !ok {
 			return errField(key, "is "+httpx.NotATime)
 		}
 		return nil
 	}
 	micros, ok := httpx.DelayMicros(v)
-	if it.Delay = (&broker.Delay{Micros: micros}); !ok {
+	it.Delay = &broker.Delay{Micros: micros}
+	if !ok {
 		return errField(key, "must be a number")
 	}
 	return nil

@@ -82,7 +82,8 @@ func Push(r *httpx.Request) {
 // refused push, which is what clients of this route read.
 func refusePush(r *httpx.Request, err error) {
 	var rejected *broker.Rejection
-	if r.Refuse(err, "push"); errors.As(err, &rejected) {
+	r.Refuse(err, "push")
+	if errors.As(err, &rejected) {
 		r.WriteJSON(httpx.RejectionStatus(rejected.Code), func(dst []byte) []byte {
 			dst = httpx.AppendString(append(dst, `{"error":`...), rejected.Detail)
 			return append(httpx.AppendText(dst, "code", string(rejected.Code)), '}')

@@ -87,7 +87,8 @@ func (x *Exchange) appendHead(dst []byte) []byte {
 	h := &x.Ctx.Request.Header
 	dst = append(append(dst, x.Method...), ' ')
 	dst = append(append(dst, h.RequestURI()...), " HTTP/1.1\r\nHost: "...)
-	if dst = append(dst, h.Host()...); len(h.Host()) == 0 { // HTTP/1.0 needs none
+	dst = append(dst, h.Host()...)
+	if len(h.Host()) == 0 { // HTTP/1.0 needs none
 		dst = append(dst, "localhost"...)
 	}
 	for name, value := range h.All() {

@@ -94,7 +94,8 @@ func (d *dispatcher) serveClient() {
 		route := d.member.Route()
 		why, pause := route.Why, MaxDeadline
 		if d.servesHere(route) || route.Leader != 0 {
-			if why, pause = d.attempt(route), retryPause; !d.mustRepeat() {
+			why, pause = d.attempt(route), retryPause
+			if !d.mustRepeat() {
 				return
 			}
 			d.resetResponse()
@@ -262,7 +263,8 @@ func (d *dispatcher) refuse(code broker.ErrorCode, text string) {
 }
 
 func (d *dispatcher) replaceResponse(err error) {
-	if d.resetResponse(); d.Traits.Refuse != nil {
+	d.resetResponse()
+	if d.Traits.Refuse != nil {
 		d.Traits.Refuse(d.Request, err)
 		return
 	}

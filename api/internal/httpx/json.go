@@ -25,7 +25,8 @@ func AppendText[T string | []byte](dst []byte, key string, value T) []byte {
 
 // AppendTextIf writes value if present is true, and null otherwise.
 func AppendTextIf[T string | []byte](dst []byte, key string, present bool, value T) []byte {
-	if dst = AppendKey(dst, key); present {
+	dst = AppendKey(dst, key)
+	if present {
 		return AppendString(dst, value)
 	}
 	return append(dst, "null"...)

@@ -27,7 +27,8 @@ func CheckHeaders(v jsonscan.Value) error {
 	keys := 0
 	s := v.Scanner()
 	err := s.Object(func([]byte) error {
-		if keys++; s.Kind() != jsonscan.String {
+		keys++
+		if s.Kind() != jsonscan.String {
 			return errHeaderType
 		}
 		return nil

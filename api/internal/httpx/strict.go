@@ -47,7 +47,8 @@ func (r *Request) refuseMember(key string, v jsonscan.Value) error {
 // ReadExactBody is ReadBody for a route that takes no parameters and only the named members; field
 // also sees null members. It returns false if it has written an error response.
 func (r *Request) ReadExactBody(emptyAllowed bool, names []string, field func(key string, v jsonscan.Value) error) bool {
-	if r.Query.only(); r.BadQuery() {
+	r.Query.only()
+	if r.BadQuery() {
 		return false
 	}
 	err := r.eachMember(emptyAllowed, func(key string, v jsonscan.Value) error {
@@ -65,7 +66,8 @@ func (r *Request) ReadExactBody(emptyAllowed bool, names []string, field func(ke
 // ExactRequest reads a request with only the named parameters, and an optional body with only the
 // named members, of which field sees those that are not null. It writes no response.
 func (r *Request) ExactRequest(parameters, names []string, field func(key string, v jsonscan.Value) error) error {
-	if r.Query.only(parameters...); r.Query.bad != nil || r.SaysNoBody() {
+	r.Query.only(parameters...)
+	if r.Query.bad != nil || r.SaysNoBody() {
 		return r.Query.bad
 	}
 	err := r.eachMember(true, func(key string, v jsonscan.Value) error {
@@ -86,7 +88,8 @@ func (r *Request) ExactRequest(parameters, names []string, field func(key string
 // TakesOnly checks that the request has no body and only the named parameters. It returns false if
 // it has written an error response.
 func (r *Request) TakesOnly(parameters ...string) bool {
-	if r.Query.only(parameters...); r.BadQuery() {
+	r.Query.only(parameters...)
+	if r.BadQuery() {
 		return false
 	}
 	if r.SaysNoBody() {

@@ -26,7 +26,8 @@ func AppendResult(dst []byte, clock broker.Clock, op *broker.KVOp, res *broker.K
 	dst = httpx.AppendText(dst, "op", string(op.Kind))
 	switch op.Kind {
 	case broker.KVGet:
-		if dst = httpx.AppendText(httpx.AppendBool(dst, "found", res.OK), "key", op.Key); res.OK {
+		dst = httpx.AppendText(httpx.AppendBool(dst, "found", res.OK), "key", op.Key)
+		if res.OK {
 			dst = appendRowFields(dst, clock, &res.Row, appendTime)
 		}
 		return dst
@@ -36,10 +37,12 @@ func AppendResult(dst []byte, clock broker.Clock, op *broker.KVOp, res *broker.K
 	case broker.KVGetPrefix:
 		return appendNextPage(appendRows(dst, clock, res.Rows), &res.Page)
 	}
-	if dst = httpx.AppendBool(dst, "applied", res.OK); !res.OK {
+	dst = httpx.AppendBool(dst, "applied", res.OK)
+	if !res.OK {
 		dst = httpx.AppendText(dst, "reason", res.Reason)
 	}
-	if dst = httpx.AppendText(dst, "key", op.Key); op.Kind != broker.KVCheck || !res.OK {
+	dst = httpx.AppendText(dst, "key", op.Key)
+	if op.Kind != broker.KVCheck || !res.OK {
 		dst = appendValue(dst, res.Row.Value)
 	}
 	return httpx.AppendInt(dst, "version", res.Row.Version)

@@ -86,7 +86,8 @@ func List(r *httpx.Request) {
 		size := 0
 		dst = httpx.AppendList(append(dst, `{"rows":`...), len(page.Rows), func(dst []byte, i int) []byte {
 			row := &page.Rows[i]
-			if size, dst = size+len(row.Value), appendRowFields(openRow(dst, row), r.Clock(), row, appendListedTime); q.IncludeExpired {
+			size, dst = size+len(row.Value), appendRowFields(openRow(dst, row), r.Clock(), row, appendListedTime)
+			if q.IncludeExpired {
 				dst = httpx.AppendBool(dst, "expired", !row.Live(now))
 			}
 			return append(dst, '}')

@@ -85,7 +85,8 @@ func appendLockResult(dst []byte, clock broker.Clock, op *broker.LockOp, res *br
 	case op.Kind == broker.LockRelease:
 		return dst
 	case op.Kind == broker.LockAcquire:
-		if dst = httpx.AppendTextOrNull(dst, "owner", op.Owner); res.Already {
+		dst = httpx.AppendTextOrNull(dst, "owner", op.Owner)
+		if res.Already {
 			dst = httpx.AppendBool(dst, "already", true)
 		}
 	}
@@ -99,7 +100,8 @@ func appendHolders(dst []byte, clock broker.Clock, holders []broker.LockHolder, 
 	return httpx.AppendList(httpx.AppendKey(dst, "holders"), len(holders), func(dst []byte, i int) []byte {
 		h := &holders[i]
 		dst = strconv.AppendInt(append(dst, `{"slot":`...), h.Slot, 10)
-		if dst = httpx.AppendTextOrNull(dst, "owner", h.Owner); full {
+		dst = httpx.AppendTextOrNull(dst, "owner", h.Owner)
+		if full {
 			dst = appendTime(httpx.AppendInt(dst, "token", h.Token), "since", h.Since)
 			dst = appendTime(appendTime(dst, "expiresAt", clock.Wall(h.Expires)), "renewedAt", clock.Wall(h.Renewed))
 		}

@@ -239,7 +239,8 @@ func (s *removals) add(q *broker.QueueSeries) {
 		if removedOf(point).Total == 0 {
 			continue
 		}
-		if s.all.add(point); s.label == nil {
+		s.all.add(point)
+		if s.label == nil {
 			continue
 		}
 		name := s.label(q)

@@ -71,7 +71,8 @@ type historyBucket struct {
 }
 
 func (s *historySum) add(q *broker.QueueSeries) {
-	if s.queues++; len(s.buckets) == 0 {
+	s.queues++
+	if len(s.buckets) == 0 {
 		return
 	}
 	var backlog int64

@@ -97,7 +97,8 @@ func respondWithPage(r *httpx.Request, q broker.TimerQuery) {
 		dst = httpx.AppendList(append(dst, `{"rows":`...), len(page.Timers), func(dst []byte, i int) []byte {
 			return append(appendTimer(append(dst, '{'), &page.Timers[i]), '}')
 		})
-		if dst = httpx.AppendBool(dst, "truncated", page.Truncated); page.Truncated {
+		dst = httpx.AppendBool(dst, "truncated", page.Truncated)
+		if page.Truncated {
 			return append(httpx.AppendText(dst, "nextAfter", page.NextAfter), '}')
 		}
 		return append(httpx.AppendNull(dst, "nextAfter"), '}')

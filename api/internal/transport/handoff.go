@@ -59,7 +59,8 @@ func (l *Listener) moveToLoop(c *Conn) bool {
 // has served. Call Attach next.
 func (l *Listener) TakeBack(in []byte, waited time.Duration, served int) *Conn {
 	c := &Conn{listener: l, streak: min(served-ReturnStreak, 0), loopWait: waited}
-	if c.ahead.have = in; len(in) == 0 {
+	c.ahead.have = in
+	if len(in) == 0 {
 		c.streak = 1 // it left only to finish a write, and returns before its next request
 	}
 	return c

@@ -82,7 +82,8 @@ func (a *readAhead) read(fd uintptr) bool {
 	for err == syscall.EINTR {
 		n, err = platform.ReadSocket(int(fd), buffer[:])
 	}
-	if a.err = err; n > 0 {
+	a.err = err
+	if n > 0 {
 		a.buffer, a.have = buffer, buffer[:n]
 		return true
 	}

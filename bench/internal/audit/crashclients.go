@@ -117,7 +117,8 @@ func (r *crashRun) settle(ctx context.Context, c *apiClient, group string, asked
 			if !client.Uncertain(err) || ctx.Err() != nil {
 				return err
 			}
-			if r.history.lost(); rng.IntN(2) == 0 {
+			r.history.lost()
+			if rng.IntN(2) == 0 {
 				return nil
 			}
 			continue

@@ -272,7 +272,8 @@ func (w *worker) run(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if empty++; len(messages) > 0 {
+		empty++
+		if len(messages) > 0 {
 			empty = 0
 		}
 		if err := w.settle(ctx, messages); err != nil {

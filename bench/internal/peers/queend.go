@@ -169,7 +169,8 @@ func (c *queendConsumer) Take(in *load.Intake) error {
 // Settle waits for the response to the ack in flight.
 func (c *queendConsumer) Settle() error {
 	n := c.sent
-	if c.sent = 0; n == 0 {
+	c.sent = 0
+	if n == 0 {
 		return nil
 	}
 	_ = c.acks.Net.SetDeadline(time.Now().Add(client.CallLimit)) //nolint:errcheck // if it fails, so does the ack

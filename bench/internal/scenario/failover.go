@@ -27,7 +27,8 @@ func (r *runner) failover(ctx context.Context, f *scenarioFile, b *load.Fixture,
 		return err
 	}
 	err = b.Run(ctx, feeders, load.Pace{Messages: int64(b.Shape.Messages)}, nil)
-	if load.CloseFeeders(feeders); err != nil {
+	load.CloseFeeders(feeders)
+	if err != nil {
 		return err
 	}
 	longest := 0.0

@@ -146,7 +146,8 @@ func (j *Journal) release() Position {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	for durable := j.replicated.Durable(); len(j.held) > 0 && tagOf(j.held[0]) <= durable; j.held = j.held[1:] {
-		if j.log.Append(j.held[0]); len(j.held[0]) == tagBytes {
+		j.log.Append(j.held[0])
+		if len(j.held[0]) == tagBytes {
 			j.log.Roll()
 		}
 		j.held[0] = nil

@@ -22,7 +22,8 @@ func (svc *Service) MakeRoom() {
 	}
 	lookup := svc.store.NewLookup()
 	defer lookup.Release()
-	if svc.dropOverflow(lookup); len(svc.overfull) > 0 {
+	svc.dropOverflow(lookup)
+	if len(svc.overfull) > 0 {
 		svc.Wake()
 	}
 }
@@ -73,7 +74,8 @@ func (svc *Service) dropOverflow(lookup *store.IDLookup) {
 // The heap holds lower bounds of timestamps. A share on top is therefore the oldest only once its
 // own time is exact, and so only the timestamps that decide the order are read.
 func (svc *Service) dropOldest(lookup *store.IDLookup, b *backlog) (done bool) {
-	if svc.update(b); svc.IsSweeping(b) {
+	svc.update(b)
+	if svc.IsSweeping(b) {
 		return false // the count may be too high
 	}
 	starts := map[queend.PartitionID]queend.Offset{}

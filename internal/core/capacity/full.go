@@ -19,7 +19,8 @@ func (svc *Service) Full(q *state.Queue) Reached {
 	if b == nil {
 		return Reached{}
 	}
-	if svc.update(b); b.Messages == 0 {
+	svc.update(b)
+	if b.Messages == 0 {
 		return Reached{}
 	}
 	next := Size{1, b.Bytes / b.Messages}

@@ -29,7 +29,8 @@ func (svc *Service) QueueChanging(q *state.Queue) {
 // QueueChanged goes on counting the backlog of a queue that has a limit, or begins to.
 func (svc *Service) QueueChanged(q *state.Queue) {
 	b := svc.detached
-	if svc.detached = nil; !q.Options.Limited() {
+	svc.detached = nil
+	if !q.Options.Limited() {
 		return
 	}
 	if b == nil || b.queue != q {

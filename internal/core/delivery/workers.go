@@ -54,7 +54,8 @@ type Polls struct {
 }
 
 func (p *Polls) note(now int64, pinned bool) {
-	if p.Last = max(p.Last, now); !pinned {
+	p.Last = max(p.Last, now)
+	if !pinned {
 		p.LastAny = p.Last
 	}
 }

@@ -23,7 +23,8 @@ func (e *Engine) Every(interval time.Duration, wake <-chan struct{}, work func()
 			case <-woken:
 			case <-tick.C:
 			}
-			if woken = wake; work() != nil {
+			woken = wake
+			if work() != nil {
 				woken = nil
 			}
 		}

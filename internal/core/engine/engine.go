@@ -117,7 +117,8 @@ func (e *Engine) append(rec *state.Record) queend.LSN {
 	}
 	lsn, before := e.Log.Append(rec.Encoder.Buf), e.State.LastTimestamp
 	e.State.ApplyRecord(rec.Encoder.Buf)
-	if e.notePeriod(before); e.State.IndexPending() {
+	e.notePeriod(before)
+	if e.State.IndexPending() {
 		e.wakeTimerLoop()
 	}
 	return lsn

@@ -57,7 +57,8 @@ func (e *Engine) Report(j Job, err error) {
 	t := &e.Jobs
 	t.mu.Lock()
 	before := t.last[j]
-	if t.last[j] = err; err != nil {
+	t.last[j] = err
+	if err != nil {
 		t.failures[j]++
 	}
 	t.mu.Unlock()

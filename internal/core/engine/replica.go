@@ -69,7 +69,8 @@ func (e *Engine) Follow(lsn queend.LSN, rec []byte) error {
 	}
 	e.NoteApplied(lsn)
 	e.notePeriod(before)
-	if e.CatchUp(); e.State.IndexPending() {
+	e.CatchUp()
+	if e.State.IndexPending() {
 		e.wakeTimerLoop()
 	}
 	return nil

@@ -37,7 +37,8 @@ func (e *Engine) StartSweep(owner any, q *state.Queue, visit func(*state.Partiti
 		all.at, all.spent = e.State.LastTimestamp, 0
 	}
 	s := &sweep{owner: owner, queue: q, visit: visit}
-	if all.spent += e.advance(s, SweepStep-all.spent); !s.done {
+	all.spent += e.advance(s, SweepStep-all.spent)
+	if !s.done {
 		all.byOwner[owner], all.pending = s, append(all.pending, s)
 		e.wakeTimerLoop()
 	}

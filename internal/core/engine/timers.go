@@ -38,7 +38,8 @@ func (e *Engine) wakeTimerLoop() {
 func (e *Engine) Tick() (next int64) {
 	e.Locked(func() {
 		sweeping, indexing := e.advanceSweeps(), e.State.AdvanceIndex()
-		if next = e.fireDue(); sweeping || indexing {
+		next = e.fireDue()
+		if sweeping || indexing {
 			next = e.Now()
 		}
 	})

@@ -27,7 +27,8 @@ func ReadEach[K, T any](s *Scanner, keys []K, read func(*store.IDLookup, *store.
 		ready := true
 		for _, key := range keys[:n] {
 			value, found, ok := read(lookup, messages, key)
-			if ready = ready && ok; found && ok {
+			ready = ready && ok
+			if found && ok {
 				got = append(got, value)
 			}
 		}

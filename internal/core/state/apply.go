@@ -171,7 +171,8 @@ func (v *Pushed) apply(s *State, timestamp int64) {
 	s.touchPartition(p)
 	s.seedCursors(p, timestamp)
 	later := v.Count > IndexStep && s.Observer != Observer(noObserver{}) // replay blocks no request
-	if s.extendTail(p, v.Raw, v.Count, timestamp, !later); later {
+	s.extendTail(p, v.Raw, v.Count, timestamp, !later)
+	if later {
 		s.indexLater(p, v.Count)
 	}
 	s.Clock.holdCreatedAt(p, timestamp)

@@ -420,7 +420,8 @@ func (t *Totals) encode(e *codec.Encoder) {
 func (t *Totals) decode(d *codec.Decoder) {
 	fields := t.fields()
 	for i := range d.Count(1) {
-		if v := d.Uint(); i < len(fields) {
+		v := d.Uint()
+		if i < len(fields) {
 			*fields[i] = v
 		}
 	}

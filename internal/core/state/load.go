@@ -32,7 +32,8 @@ func (s *State) LoadCheckpoint(read func(visit func(entry []byte) error) error) 
 		}
 		if isKind(entry, kindLabelSet) {
 			var l LabelSet
-			if l.decode(&codec.Decoder{Buf: entry[1:]}); l.Gone {
+			l.decode(&codec.Decoder{Buf: entry[1:]})
+			if l.Gone {
 				tombstones = append(tombstones, l)
 				return nil
 			}
@@ -65,7 +66,8 @@ func (s *State) LoadEntry(entry []byte) error {
 		if ev == nil {
 			return fmt.Errorf("%w: unknown entry kind %d", codec.ErrDamagedRecord, kind)
 		}
-		if ev.decode(&d); d.Err == nil {
+		ev.decode(&d)
+		if d.Err == nil {
 			ev.apply(s, 0)
 		}
 	}

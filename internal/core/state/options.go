@@ -114,12 +114,14 @@ func (o *Options) fields(table []Option) (numbers []*int64, switches []*bool) {
 func (o *Options) decode(d *codec.Decoder) {
 	numbers, switches := o.fields(OptionTable)
 	for i := range d.Count(1) {
-		if v := d.Int(); i < len(numbers) {
+		v := d.Int()
+		if i < len(numbers) {
 			*numbers[i] = v
 		}
 	}
 	for i := range d.Count(1) {
-		if v := d.Bool(); i < len(switches) {
+		v := d.Bool()
+		if i < len(switches) {
 			*switches[i] = v
 		}
 	}

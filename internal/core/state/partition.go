@@ -118,7 +118,8 @@ func (p *Partition) MaxSortKey(since int64) (top uint64) {
 		return math.MaxUint64
 	}
 	if t != nil {
-		if top = t.MaxKey; t.maxKeySince != 0 && t.maxKeySince <= since {
+		top = t.MaxKey
+		if t.maxKeySince != 0 && t.maxKeySince <= since {
 			return top
 		}
 	}

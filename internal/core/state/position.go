@@ -12,7 +12,8 @@ func (p *Partition) Metadata(g queend.GroupID) string { return p.Queue.metadata[
 func (p *Partition) setMetadata(g queend.GroupID, text string) {
 	q := p.Queue
 	if text == "" {
-		if delete(q.metadata[p.ID], g); len(q.metadata[p.ID]) == 0 {
+		delete(q.metadata[p.ID], g)
+		if len(q.metadata[p.ID]) == 0 {
 			delete(q.metadata, p.ID)
 		}
 		return

@@ -26,7 +26,8 @@ func (r *Row) Size() int64 {
 
 func (r *Row) pack() packed {
 	var head [rowHeadBytes]byte
-	if appendNumbers(head[:0], r.Version, r.Expires, r.Updated); r.Encrypted {
+	appendNumbers(head[:0], r.Version, r.Expires, r.Updated)
+	if r.Encrypted {
 		head[rowHeadBytes-1] = 1
 	}
 	return pack(r.Key, string(head[:]), r.Value)

@@ -134,7 +134,8 @@ func (t *Table[T]) set(s *State, item packed) (old packed) {
 func (t *Table[T]) remove(s *State, k Key) (old packed) {
 	key := pack(k)
 	old, found := t.tree.Delete(key)
-	if t.Bytes -= old.size(); found && s.tracker.epoch != loadedEpoch {
+	t.Bytes -= old.size()
+	if found && s.tracker.epoch != loadedEpoch {
 		t.changed.deleted = append(t.changed.deleted, key)
 	}
 	return old
@@ -149,14 +150,16 @@ func (p packed) size() int64 {
 
 // cut fixes the content of a checkpoint.
 func (t *Table[T]) cut() {
-	if t.atCut = t.tree.Copy(); t.changed.set.Len()+len(t.changed.deleted) > 0 {
+	t.atCut = t.tree.Copy()
+	if t.changed.set.Len()+len(t.changed.deleted) > 0 {
 		t.held, t.changed = append(t.held, t.changed), noChanges()
 	}
 }
 
 // finish ends a checkpoint. If it failed, its changes go into the next one.
 func (t *Table[T]) finish(saved bool) {
-	if t.atCut = nil; saved {
+	t.atCut = nil
+	if saved {
 		t.held = nil
 	}
 }

@@ -103,7 +103,8 @@ func (t Tail) Messages(off queend.Offset) iter.Seq[segment.Message] {
 			d := codec.Decoder{Buf: s.raw}
 			for at := s.first; len(d.Buf) > 0; at++ {
 				m := segment.Message{Offset: at, Time: s.time}
-				if codec.ReadMessage(&d, &m); !yield(m) {
+				codec.ReadMessage(&d, &m)
+				if !yield(m) {
 					return
 				}
 			}
@@ -186,7 +187,8 @@ func (s *State) extendTail(p *Partition, raw []byte, count int, timestamp int64,
 	for len(d.Buf) > 0 {
 		before, n := d.Buf, 0
 		for ; n < pieceMessages && len(d.Buf) > 0; n++ {
-			if message := codec.SkipMessage(&d); index {
+			message := codec.SkipMessage(&d)
+			if index {
 				s.indexID(p, p.End+queend.Offset(n), message)
 			}
 		}

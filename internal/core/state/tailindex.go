@@ -55,7 +55,8 @@ func (s *State) AdvanceIndex() (more bool) {
 		return false
 	}
 	p := s.unindexed[0]
-	if s.IndexTail(p, IndexStep); p.Tail.indexed() {
+	s.IndexTail(p, IndexStep)
+	if p.Tail.indexed() {
 		s.unindexed[0], s.unindexed = nil, s.unindexed[1:]
 	}
 	return s.IndexPending()

@@ -141,7 +141,8 @@ func newLane(tree *btree.BTreeG[packed], start packed, offset int64) *lane {
 }
 
 func (l *lane) load(found bool) {
-	if l.item = ""; found && l.items.Item().inQueue(l.queue) {
+	l.item = ""
+	if found && l.items.Item().inQueue(l.queue) {
 		l.item = l.items.Item()
 	}
 }

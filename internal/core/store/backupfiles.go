@@ -48,7 +48,8 @@ func MeasureFiles(dir string, m *Moment) error {
 		if err != nil {
 			return err
 		}
-		if m.Bytes += size; part == "segments" {
+		m.Bytes += size
+		if part == "segments" {
 			m.SegmentBytes += size
 		}
 	}

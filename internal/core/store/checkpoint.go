@@ -161,7 +161,8 @@ func (s *Store) logTooLong() bool {
 // flushFirst it flushes first, so that no record follows it. The caller holds s.checkpointing.
 func (s *Store) checkpoint(base, flushFirst bool) error {
 	info, err := s.nextCheckpoint(base, flushFirst)
-	if s.Report(engine.JobCheckpoint, err); err != nil {
+	s.Report(engine.JobCheckpoint, err)
+	if err != nil {
 		return err
 	}
 	s.step("checkpoint")
@@ -206,7 +207,8 @@ func (s *Store) cut() (lsn queend.LSN, globals []byte) {
 	s.Locked(func() {
 		globals, lsn = s.State.BeginSnapshot(), s.Log.Last()
 		s.Log.Roll()
-		if s.checkpoints.serial++; s.Replica != nil {
+		s.checkpoints.serial++
+		if s.Replica != nil {
 			s.checkpoints.serial = uint64(s.Replica.Journal.Cut(lsn))
 		}
 	})

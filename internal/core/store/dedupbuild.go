@@ -39,7 +39,8 @@ func (d *indexDemand) note(q *state.Queue, searches int) {
 func (d indexDemand) due(threshold int) (queues []queend.QueueID) {
 	total := 0
 	for id, searches := range d {
-		if total += searches; searches >= threshold/100 {
+		total += searches
+		if searches >= threshold/100 {
 			queues = append(queues, id)
 		}
 	}
@@ -69,7 +70,8 @@ func (s *Store) IndexIfDue() error {
 	})
 	err := cmp.Or(s.indexQueues(due), s.compactIndex())
 	failed := err != nil
-	if s.Locked(func() { failed = failed || resting() }); !failed {
+	s.Locked(func() { failed = failed || resting() })
+	if !failed {
 		s.Report(engine.JobDedupIndex, nil)
 	}
 	return err
@@ -152,7 +154,8 @@ func (s *Store) indexQueues(ids []queend.QueueID) (unread error) {
 			read = append(read, entry)
 		}
 	}
-	if b.addBatch(); b.err != nil {
+	b.addBatch()
+	if b.err != nil {
 		s.failIndex(b.index, b.err)
 		return b.err
 	}

@@ -101,7 +101,8 @@ func (s *Store) failIndex(x *dedupIndex, err error) {
 // closeIndex deletes the files of the index that a field of the store points to, if any.
 func (s *Store) closeIndex(field **dedupIndex) {
 	var x *dedupIndex
-	if s.Locked(func() { x, *field = *field, nil }); x == nil {
+	s.Locked(func() { x, *field = *field, nil })
+	if x == nil {
 		return
 	}
 	if err := x.Close(); err != nil {

@@ -41,7 +41,8 @@ func (s *Store) beginPeriodicDigest() {
 	}
 	d := s.beginDigest()
 	go func() {
-		if s.finishDigest(&d); s.Log.Wait(context.Background(), d.LSN) == nil { // or the record was never committed
+		s.finishDigest(&d)
+		if s.Log.Wait(context.Background(), d.LSN) == nil { // or the record was never committed
 			s.periodic.Store(&d)
 		}
 	}()

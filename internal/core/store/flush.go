@@ -211,7 +211,8 @@ func (s *Store) writeSpans(p *pacer, spans []tailSpan, ids *dedup.Batch) (_ []wr
 func addSpans(w *segment.Writer, p *pacer, spans []tailSpan, ids *dedup.Batch) error {
 	for i := range spans {
 		s := &spans[i]
-		if w.Begin(s.queue, s.id); s.temporary {
+		w.Begin(s.queue, s.id)
+		if s.temporary {
 			w.Temporary()
 		}
 		for m := range s.tail.Messages(s.tail.From) {

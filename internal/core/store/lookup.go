@@ -176,7 +176,8 @@ func (l *IDLookup) inTail(p *state.Partition, w *wanted, lo, hi queend.Offset) (
 	if lo > hi {
 		return m
 	}
-	if l.store.State.IndexTail(p, math.MaxInt); w.hasSortKey && w.sortKey > p.Tail.MaxKey {
+	l.store.State.IndexTail(p, math.MaxInt)
+	if w.hasSortKey && w.sortKey > p.Tail.MaxKey {
 		return m
 	}
 	l.store.State.TailIDs.Lookup(dedup.Hash(p.ID, w.hash), func(off queend.Offset) bool {
@@ -237,7 +238,8 @@ func (l *IDLookup) newRead(p *state.Partition, r *index.Run, key idKey) runRead 
 // Load does the noted reads. The caller must not hold the lock. Errors wrap segment.ErrDamaged or
 // an I/O error.
 func (l *IDLookup) Load() error {
-	if l.loadIndexReads(); !l.Pending() {
+	l.loadIndexReads()
+	if !l.Pending() {
 		return nil
 	}
 	if l.parts == nil {

@@ -49,7 +49,8 @@ type indexKey struct {
 
 // atCandidates compares the ids at the candidates in [lo, hi], and returns the lowest match.
 func (l *IDLookup) atCandidates(p *state.Partition, w *wanted, candidates []dedup.Candidate, lo, hi queend.Offset) (m Match, ready bool) {
-	if ready = true; len(candidates) == 0 {
+	ready = true
+	if len(candidates) == 0 {
 		return m, true
 	}
 	runs := p.Runs()
@@ -60,7 +61,8 @@ func (l *IDLookup) atCandidates(p *state.Partition, w *wanted, candidates []dedu
 	for _, c := range candidates {
 		for off := range c.In(max(lo, runs[first].First), hi) {
 			ids, i, ok := l.chunk(p, &runs[runs.At(off)], off)
-			if ready = ready && ok; !ok || ids.Time(i) < w.since || m.Found && m.Offset < off {
+			ready = ready && ok
+			if !ok || ids.Time(i) < w.since || m.Found && m.Offset < off {
 				continue
 			}
 			if ids.Find(w.txn, i, i+1) == i {

@@ -63,7 +63,8 @@ func (l *IDLookup) inRun(p *state.Partition, r *index.Run, w *wanted, lo, hi que
 		return m, false
 	}
 	filter := part.(*segment.Filter)
-	if r.Low, r.High = filter.IDs.Low, filter.IDs.High; !filter.MayHold(w.txn, w.hash) {
+	r.Low, r.High = filter.IDs.Low, filter.IDs.High
+	if !filter.MayHold(w.txn, w.hash) {
 		return m, true
 	}
 	all, ready := l.matches[findKey{keyOf(r, 0, 0), string(w.txn)}]

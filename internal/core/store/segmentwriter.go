@@ -55,7 +55,8 @@ func (s *Store) trySegment(pace func(int), fill func(*segment.Writer) error) (ou
 		return out, err
 	}
 	defer func() {
-		if cerr := f.Close(); err == nil {
+		cerr := f.Close()
+		if err == nil {
 			err = cerr
 		}
 		if err != nil {

@@ -82,7 +82,8 @@ func EncodeHistory(points []QueuePoint) []byte {
 	n := 0
 	for i := range points {
 		before := len(body.Buf)
-		if points[i].encode(&body); len(body.Buf) > historyBytes {
+		points[i].encode(&body)
+		if len(body.Buf) > historyBytes {
 			body.Buf = body.Buf[:before]
 			break
 		}

@@ -147,7 +147,8 @@ func writeNew(path string, write func(io.Writer) error, broken func(temp string)
 	defer os.Remove(temp) //nolint:errcheck // already renamed after a success
 	buffered := bufio.NewWriterSize(f, 1<<20)
 	err = write(buffered)
-	if ferr := buffered.Flush(); err == nil {
+	ferr := buffered.Flush()
+	if err == nil {
 		err = ferr
 	}
 	if err == nil {

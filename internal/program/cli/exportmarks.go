@@ -25,7 +25,8 @@ func (m *exportMarks) observe(v *exportLine) error {
 	case v.Last && !v.First && !m.open:
 		return errors.New("the export is incomplete: its first line is missing; -partial accepts that")
 	}
-	if m.lines++; v.First {
+	m.lines++
+	if v.First {
 		m.lines = 1
 	}
 	m.lacking += max(v.Lines-m.lines, 0)

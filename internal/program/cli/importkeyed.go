@@ -199,7 +199,8 @@ func (m *importer) scheduleTimers(timers []dueTimer) error {
 		}
 	}
 	results, err := m.applyTimers(ops...)
-	if m.scheduled += len(results); err == nil {
+	m.scheduled += len(results)
+	if err == nil {
 		m.lastDue, m.lastLate = timers[len(timers)-1].due, time.Since(from)
 	}
 	return err
@@ -228,7 +229,8 @@ func (m *importer) scheduleRecurring(t dueTimer) error {
 	if err != nil {
 		return err
 	}
-	if m.scheduled++; time.Until(t.due) < 0 {
+	m.scheduled++
+	if time.Until(t.due) < 0 {
 		m.missedSlots++
 	}
 	return nil

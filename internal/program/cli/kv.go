@@ -158,7 +158,8 @@ func (r *remote) expiryFlags(op *client.KVOp) (check func() error) {
 	r.secondsFlag(&ttl, "ttl", "expire after these `SECONDS`, or a span such as 1h")
 	r.boolFlag(&op.Forever, "forever", "never expire")
 	return func() error {
-		if op.TTLSeconds = int64(ttl); op.Forever == r.spec.IsSet("ttl") {
+		op.TTLSeconds = int64(ttl)
+		if op.Forever == r.spec.IsSet("ttl") {
 			return errors.New("give either -ttl or -forever")
 		}
 		if op.Forever {

@@ -184,7 +184,8 @@ func (r *remote) permitTTLFlag(ttl *time.Duration) (check func() error) {
 	var seconds int
 	r.secondsFlag(&seconds, "ttl", "hold the permit for these `SECONDS`, or a span such as 5m; required")
 	return func() error {
-		if *ttl = time.Duration(seconds) * time.Second; !r.spec.IsSet("ttl") {
+		*ttl = time.Duration(seconds) * time.Second
+		if !r.spec.IsSet("ttl") {
 			return errors.New("-ttl is required, because every permit expires")
 		}
 		return inRange("ttl", seconds, 1, math.MaxInt32)
@@ -193,7 +194,8 @@ func (r *remote) permitTTLFlag(ttl *time.Duration) (check func() error) {
 
 // readPermit completes p from the arguments.
 func (r *remote) readPermit(p *client.Permit) (err error) {
-	if p.Name = r.arg(0); len(r.args) > 1 {
+	p.Name = r.arg(0)
+	if len(r.args) > 1 {
 		if p.Token, err = strconv.ParseInt(r.arg(1), 10, 64); err != nil || p.Token < 1 {
 			return fmt.Errorf("%q is not a token, which is a whole number above 0", r.arg(1))
 		}

@@ -51,7 +51,8 @@ are due wait. The table has them if one is named or disabled, and -json always.`
 // and resume the work in the flags -push and -pop.
 func (cmd *command) switchFlag(p **bool, name, what string) {
 	cmd.eachFlag(name, "set "+what+" to `enabled|disabled`", func(text string) error {
-		if *p = new(text == "enabled"); text != "enabled" && text != "disabled" {
+		*p = new(text == "enabled")
+		if text != "enabled" && text != "disabled" {
 			return errors.New("give enabled or disabled")
 		}
 		return nil

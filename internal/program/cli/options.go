@@ -84,7 +84,8 @@ func parseOptions(pairs, reset []string) (options, error) {
 		if _, twice := o[name]; twice {
 			return nil, fmt.Errorf("the option %s is named twice", name)
 		}
-		if o[name] = nil; hasValue {
+		o[name] = nil
+		if hasValue {
 			var err error
 			if o[name], err = parseOptionValue(name, text); err != nil {
 				return nil, fmt.Errorf("%s: %w", name, err)

@@ -22,7 +22,8 @@ func collect[T any](r *remote, most int, page func(after string, limit int) ([]T
 		if more, after, err = page(after, min(most-len(rows), pageSize)); err != nil {
 			return nil, err
 		}
-		if rows = append(rows, more...); after == "" {
+		rows = append(rows, more...)
+		if after == "" {
 			return rows, nil
 		}
 		if len(rows) >= most {

@@ -46,7 +46,8 @@ func (r *remote) backlogs(queue string) (all client.BacklogPage, err error) {
 		query.Offset += len(page.Queues)
 		last := len(page.Queues) == 0 || query.Offset >= page.Matched
 		page.Queues = append(all.Queues, page.Queues...)
-		if all = page; last {
+		all = page
+		if last {
 			return all, nil
 		}
 	}

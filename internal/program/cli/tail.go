@@ -240,7 +240,8 @@ func (t *tailer) round(ctx context.Context) (n int, err error) {
 				continue
 			}
 			moved, enough := t.printFetched(t.positions[names[i]], &found[i])
-			if n += moved; enough {
+			n += moved
+			if enough {
 				return -1, nil
 			}
 		}

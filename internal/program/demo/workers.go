@@ -97,7 +97,8 @@ func (s *shop) process(ctx context.Context, b batch) error {
 		var o order
 		isOrder := b.group.causes != nil && json.Unmarshal(m.Data, &o) == nil && o.ID != 0
 		ack := m.Ack(b.group.name, client.AckCompleted)
-		if ack.Error = s.doomed[m.TransactionID]; b.group.name == "fulfilment" && o.ShipTo != nil && o.ShipTo.PostalCode == "" {
+		ack.Error = s.doomed[m.TransactionID]
+		if b.group.name == "fulfilment" && o.ShipTo != nil && o.ShipTo.PostalCode == "" {
 			ack.Error, ack.DelayMs = stuckError, stuckRetryMs
 		}
 		if ack.Error != "" {

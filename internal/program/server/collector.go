@@ -74,7 +74,8 @@ func (p *pacer) pace(h heapStats) (percent int) {
 func (p *pacer) endPeriod(h heapStats) (giveBack bool) {
 	copy(p.peaks[1:], p.peaks[:])
 	p.peaks[0] = 0
-	if p.quiet++; h.allocated-p.allocated > quietBytes {
+	p.quiet++
+	if h.allocated-p.allocated > quietBytes {
 		p.quiet = 0
 	}
 	p.allocated = h.allocated

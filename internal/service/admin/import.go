@@ -187,8 +187,11 @@ func (p *importPlan) group(in *ImportGroup) error {
 	var id queend.GroupID
 	if known := p.queue.Groups[in.Name]; known == nil {
 		id = p.register(in)
-	} else if id = known.ID; !known.Popped {
-		p.rec.Add(known.Activation())
+	} else {
+		id = known.ID
+		if !known.Popped {
+			p.rec.Add(known.Activation())
+		}
 	}
 	for _, c := range in.Cursors {
 		at := p.partition(c.Partition)

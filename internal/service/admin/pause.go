@@ -11,7 +11,8 @@ import (
 // Its leases stay valid. It returns the end of the pause, or state.Never.
 func (svc *Service) Pause(ctx context.Context, tenant queend.ID, queue, group string, seconds int64) (until int64, err error) {
 	err = svc.changeGroup(ctx, tenant, queue, group, func(rec *state.Record, g *state.Group) {
-		if until = state.Never; seconds > 0 {
+		until = state.Never
+		if seconds > 0 {
 			until = rec.Timestamp + min(seconds, maxPauseSeconds)*state.Second
 		}
 		rec.Add(&state.GroupPaused{ID: g.ID, Until: until})

@@ -88,8 +88,11 @@ func (s *seeker) step(lookup *store.IDLookup) (ready bool) {
 	end := min(s.next+scan.BulkStep, len(q.Order))
 	if s.req.Partition == nil {
 		parts = svc.State.PartitionsAt(q, s.next, end)
-	} else if end = len(q.Order); svc.State.Partition(q, *s.req.Partition) != nil {
-		parts = append(parts, svc.State.Partition(q, *s.req.Partition))
+	} else {
+		end = len(q.Order)
+		if p := svc.State.Partition(q, *s.req.Partition); p != nil {
+			parts = append(parts, p)
+		}
 	}
 	if len(parts) > 0 {
 		if s.refused = s.checkOffset(parts[0]); s.refused != nil {
@@ -101,7 +104,8 @@ func (s *seeker) step(lookup *store.IDLookup) (ready bool) {
 		if !s.plan(rec, lookup, parts, &sum) {
 			return false
 		}
-		if s.result = sum; !s.req.DryRun {
+		s.result = sum
+		if !s.req.DryRun {
 			s.lsn = svc.Commit(rec)
 		}
 	}

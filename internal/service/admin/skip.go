@@ -96,7 +96,8 @@ func (x *skipper) plan() (done bool, refused error) {
 			return false, nil
 		}
 	}
-	if x.result = (Skipped{Offset: head, TxnID: entry.Message.TxnID}); !x.req.DryRun {
+	x.result = Skipped{Offset: head, TxnID: entry.Message.TxnID}
+	if !x.req.DryRun {
 		x.commit(g, p, &entry)
 	}
 	return true, nil

@@ -100,7 +100,8 @@ type ackPartKey struct {
 // the lock.
 func (a *ackPlan) try(group string, items []AckItem) (results []AckResult, lsn queend.LSN) {
 	a.begin()
-	if results = a.ack(group, items); !a.ready {
+	results = a.ack(group, items)
+	if !a.ready {
 		return nil, 0
 	}
 	a.count(items, results)

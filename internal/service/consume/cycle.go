@@ -143,7 +143,8 @@ func (x *cyclePlan) attempt() error {
 	if err != nil || !a.ready {
 		return err
 	}
-	if x.out.Status = status; status != CycleCommitted {
+	x.out.Status = status
+	if status != CycleCommitted {
 		x.out.Pushes = nil
 		x.lsn = a.svc.CommitWithTime(state.NewRecord(a.rec.Timestamp)) // the reason may be a lease
 	}

@@ -149,7 +149,8 @@ func (x *cyclePlan) fileMessage(target *ackTarget, at queend.Offset) error {
 		return rollback(errPassed) // a repeat must not file it twice
 	}
 	m, found, ready := x.acks.messages.Get(x.source, at)
-	if x.acks.ready = ready; ready && !found {
+	x.acks.ready = ready
+	if ready && !found {
 		return rollback(errCycleMessage)
 	}
 	next := target.cursor.Clone()

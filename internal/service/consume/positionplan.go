@@ -139,7 +139,8 @@ func (x *positionPlan) readRecord() {
 	if x.recordRead {
 		return
 	}
-	if x.recordRead = true; x.rec.Queues+x.rec.Partitions == 0 {
+	x.recordRead = true
+	if x.rec.Queues+x.rec.Partitions == 0 {
 		return
 	}
 	_, err := state.DecodeRecord(x.rec.Encoder.Buf, func(ev state.Event) {

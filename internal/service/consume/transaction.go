@@ -118,7 +118,8 @@ func (x *transaction) plan() (done bool, err error) {
 		return false, nil
 	}
 	p := x.svc.producer.NewPushPlan(x.rec, x.lookup, x.tenant, x.producer)
-	if p.Size, p.Envelopes = x.pushes, x.envelopes; reason == "" {
+	p.Size, p.Envelopes = x.pushes, x.envelopes
+	if reason == "" {
 		reason, text = x.planPushes(p)
 	}
 	if !x.ready {

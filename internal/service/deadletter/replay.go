@@ -103,7 +103,8 @@ func (r *replay) runAndAwait(ctx context.Context) (Replayed, error) {
 
 // run performs the replay without waiting for r.lsn to be durable.
 func (r *replay) run(ctx context.Context) error {
-	if r.lookup = r.svc.store.NewLookup(); r.messages == nil {
+	r.lookup = r.svc.store.NewLookup()
+	if r.messages == nil {
 		r.messages = r.svc.store.NewLoader()
 	}
 	defer r.lookup.Release()

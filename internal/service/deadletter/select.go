@@ -141,7 +141,8 @@ func (s *Selection) Batches() iter.Seq[[]*state.DeadLetter] {
 			if len(some) == 0 {
 				return
 			}
-			if last = some[len(some)-1]; !yield(some) {
+			last = some[len(some)-1]
+			if !yield(some) {
 				return
 			}
 		}

@@ -62,7 +62,8 @@ func (t *restorePoint) findLost() error {
 			return err
 		}
 	}
-	if t.dropTimers(rec); !rec.Empty() {
+	t.dropTimers(rec)
+	if !rec.Empty() {
 		t.record = rec.Encoder.Buf
 	}
 	return nil

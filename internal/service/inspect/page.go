@@ -42,7 +42,8 @@ func (f *firstRows[T]) offer(row *T) *T {
 		return stored
 	}
 	stored := new(*row)
-	if f.tree.Set(stored); f.tree.Len() > f.limit {
+	f.tree.Set(stored)
+	if f.tree.Len() > f.limit {
 		f.tree.PopMax()
 		f.more = true
 	}

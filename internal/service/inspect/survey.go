@@ -66,7 +66,8 @@ func (svc *Service) survey(ctx context.Context, g *state.Group) (*survey, error)
 		}
 	})
 	for _, c := range candidates.rows() {
-		if reads++; err == nil {
+		reads++
+		if err == nil {
 			err = svc.examine(g, c.partition, nil, func(s *standing, _ int64) {
 				if s.lag > 0 {
 					v.oldest = min(v.oldest, s.oldest)

@@ -17,7 +17,8 @@ func (c *checker) sampleRows() (where string) {
 		if seen%every == 0 {
 			sample = append(sample, row)
 		}
-		if seen++; row.Updated < sample[0].Updated {
+		seen++
+		if row.Updated < sample[0].Updated {
 			sample[0] = row
 		}
 	}

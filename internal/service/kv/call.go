@@ -162,7 +162,8 @@ func (c *Call) plan(w *Writer) error {
 		if err != nil {
 			return err
 		}
-		if c.out.Results[s.index] = res; s.Required && res.Reason != "" {
+		c.out.Results[s.index] = res
+		if s.Required && res.Reason != "" {
 			c.out.Lost = s.index
 			return errLost
 		}
@@ -181,7 +182,8 @@ func (c *Call) run() (lsn queend.LSN, err error) {
 		} else if err != nil {
 			return
 		}
-		if lsn, err = w.Commit(); scans {
+		lsn, err = w.Commit()
+		if scans {
 			after = c.svc.snapshot(w.Now())
 		}
 	})

@@ -115,7 +115,8 @@ func (svc *Service) SetSwitches(ctx context.Context, change func(*state.Switches
 	svc.Locked(func() {
 		rec := svc.Begin()
 		switches = svc.State.Switches
-		if change(&switches); switches != svc.State.Switches {
+		change(&switches)
+		if switches != svc.State.Switches {
 			if err = svc.RequireFormat(state.FormatKeyed); err != nil {
 				return
 			}

@@ -47,7 +47,8 @@ func (s *snapshot) page(tenant queend.ID, q Listing, budget *int) (p Page) {
 			continue
 		}
 		if !row.Live(s.now) {
-			if s.sawExpired = true; !q.IncludeExpired {
+			s.sawExpired = true
+			if !q.IncludeExpired {
 				continue
 			}
 		}

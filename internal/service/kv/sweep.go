@@ -20,7 +20,8 @@ func (svc *Service) Sweep() {
 				removed, more = svc.sweepStep()
 			}
 		})
-		if svc.expired.Add(uint64(removed)); removed < sweepStep/10 {
+		svc.expired.Add(uint64(removed))
+		if removed < sweepStep/10 {
 			steps++
 		}
 	}
@@ -34,7 +35,8 @@ func (svc *Service) sweepStep() (removed int, more bool) {
 			svc.sweepFrom = row.Key
 			break
 		}
-		if seen++; !row.Live(rec.Timestamp) {
+		seen++
+		if !row.Live(rec.Timestamp) {
 			rec.Add(&state.RowGone{Key: row.Key})
 			removed++
 		}

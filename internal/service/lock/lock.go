@@ -47,7 +47,8 @@ func (svc *Service) Run(ctx context.Context, tenant queend.ID, ops []Op) ([]Resu
 		return nil, err
 	}
 	for i := range results {
-		if svc.count(ops[i].Kind, &results[i]); svc.Outlasted(results[i].expires) {
+		svc.count(ops[i].Kind, &results[i])
+		if svc.Outlasted(results[i].expires) {
 			return nil, engine.ErrLeaseOutlasted
 		}
 	}
@@ -141,7 +142,8 @@ func (svc *Service) moveSome(from state.Key, since, by int64) (next state.Key, m
 		case seen == moveStep:
 			return row.Key, true
 		}
-		if seen++; row.Live(since) && row.Expires != state.Never {
+		seen++
+		if row.Live(since) && row.Expires != state.Never {
 			row.Expires += by
 			rec.Add(&state.RowSet{Row: row})
 		}

@@ -47,7 +47,8 @@ func (p *plan) permit(op *Op, slot int64) *permit {
 	if !readable || !strings.HasPrefix(value, "{") || json.Unmarshal([]byte(value), &members) != nil {
 		return held
 	}
-	if held.object = value; json.Unmarshal(members.Owner, &held.Owner) != nil {
+	held.object = value
+	if json.Unmarshal(members.Owner, &held.Owner) != nil {
 		held.Owner = nil
 	}
 	if since := (time.Time{}); json.Unmarshal(members.Since, &since) == nil && !since.IsZero() {

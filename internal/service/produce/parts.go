@@ -173,7 +173,8 @@ func (x *largePush) store(ctx context.Context, at []int32) error {
 	x.gather(at)
 	results := x.results
 	lsn, spool, err := x.svc.planPush(x.tenant, x.producer, x.part, results, pushSource{part: true, counted: x.counted})
-	if x.spooling = spool; spool {
+	x.spooling = spool
+	if spool {
 		results, err = x.svc.spoolPush(ctx, x.tenant, x.producer, x.part)
 	}
 	if err != nil {

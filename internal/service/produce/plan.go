@@ -279,7 +279,8 @@ func (p *PushPlan) encodedBytes(it *plannedItem) int {
 }
 
 func (p *PushPlan) emit(tg *target) {
-	if p.emitDelayed(tg); len(tg.items) == 0 {
+	p.emitDelayed(tg)
+	if len(tg.items) == 0 {
 		return
 	}
 	p.create(tg)

@@ -48,7 +48,8 @@ func (p *PushPlan) NeverFits() bool {
 // first part, when its duplicates are not known yet.
 func (svc *Service) checkRoomAhead(tenant queend.ID, producer *string, items []PushItem) (err error) {
 	limited := false
-	if svc.Locked(func() { limited = svc.Capacity.Limits() && !svc.State.Maintenance }); !limited {
+	svc.Locked(func() { limited = svc.Capacity.Limits() && !svc.State.Maintenance })
+	if !limited {
 		return nil
 	}
 	p, sizes := svc.NewPushPlan(nil, nil, tenant, producer), map[string]capacity.Size{}
@@ -62,7 +63,8 @@ func (svc *Service) checkRoomAhead(tenant queend.ID, producer *string, items []P
 		sizes[it.Queue] = size
 	}
 	for name, size := range sizes {
-		if svc.Locked(func() { err = svc.Capacity.Check(svc.State.Queue(tenant, name), size, true) }); err != nil {
+		svc.Locked(func() { err = svc.Capacity.Check(svc.State.Queue(tenant, name), size, true) })
+		if err != nil {
 			return err
 		}
 	}

@@ -20,7 +20,8 @@ func (svc *Service) spoolPush(ctx context.Context, tenant queend.ID, producer *s
 	results, g := svc.spoolItems(tenant, producer, items)
 	if g != nil {
 		err := svc.spool.Commit(g)
-		if svc.Report(engine.JobSpool, err); err != nil {
+		svc.Report(engine.JobSpool, err)
+		if err != nil {
 			return nil, fmt.Errorf("spool: %w", err)
 		}
 	}

@@ -71,7 +71,8 @@ func (x *largePush) stage(at []int32) (stored bool, err error) {
 	if len(s.encoder.Buf) < cap(s.encoder.Buf)/2 { // the tail would keep the unused capacity too
 		s.encoder.Buf = append(make([]byte, 0, len(s.encoder.Buf)+stagingSuffix), s.encoder.Buf...)
 	}
-	if x.svc.Locked(func() { stored = s.commit(sample) }); stored {
+	x.svc.Locked(func() { stored = s.commit(sample) })
+	if stored {
 		s.conclude(at, firsts)
 	}
 	for more := stored; more; { // index the ids while the log writes, before the client can look them up
@@ -192,7 +193,8 @@ func (s *staging) conclude(at, firsts []int32) {
 		r := &s.receipts[i]
 		switch {
 		case firsts != nil && int(firsts[k]) != k:
-			if *r = s.receipts[at[firsts[k]]]; r.status == PushQueued {
+			*r = s.receipts[at[firsts[k]]]
+			if r.status == PushQueued {
 				r.status = PushDuplicate
 			}
 		case s.tooLarge && r.status == PushQueued:

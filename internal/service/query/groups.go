@@ -149,7 +149,8 @@ func (o *oldestSearch) add(p *state.Partition, off queend.Offset) {
 // them, because an exact timestamp rules out most later ones.
 func (o *oldestSearch) keep(svc *Service) (err error) {
 	o.candidates = append(o.candidates, slices.DeleteFunc(o.latest, func(x candidate) bool { return x.earliest >= o.best })...)
-	if o.latest = o.latest[:0]; len(o.candidates) > 4*scan.Step {
+	o.latest = o.latest[:0]
+	if len(o.candidates) > 4*scan.Step {
 		_, _, err = o.run(svc)
 		o.candidates = nil
 	}

@@ -50,7 +50,8 @@ func (svc *Service) EachPosition(ctx context.Context, tenant queend.ID, group st
 	for _, q := range svc.scanner.QueuesOf(ctx, tenant, func(q *state.Queue) bool { return q.Groups[group] != nil }) {
 		err := svc.scanner.Partitions(ctx, q, scan.Page{}, func(_ *store.IDLookup, p *state.Partition) bool {
 			row := StoredPosition{Queue: q.Name, Partition: p.Name}
-			if row.read(q.Groups[group], p); row.Found {
+			row.read(q.Groups[group], p)
+			if row.Found {
 				rows = append(rows, row)
 			}
 			return true

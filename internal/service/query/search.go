@@ -191,7 +191,8 @@ func (s *search) matchContent(refs []messageRef) (matches []int, n int, err erro
 		return got, found, ready
 	}, func(got indexed[segment.Message]) bool {
 		m := &got.value
-		if s.bytes += len(m.Payload) + len(m.Headers); s.matches(m) {
+		s.bytes += len(m.Payload) + len(m.Headers)
+		if s.matches(m) {
 			matches = append(matches, got.index)
 		}
 		if s.bytes >= maxSearchBytes {

@@ -86,7 +86,8 @@ func (s *search) findID(lookup *store.IDLookup, p *state.Partition, from queend.
 // pushed again after the dedup window.
 func (s *search) followHits(ctx context.Context, hit idHit) error {
 	for p := hit.partition; ctx.Err() == nil; {
-		if s.page.Scanned++; !hit.found {
+		s.page.Scanned++
+		if !hit.found {
 			s.at = position{partition: p.ID - 1}
 			return nil
 		}

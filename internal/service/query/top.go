@@ -16,7 +16,8 @@ func (t *top[T]) add(item T) {
 		if n == cap(t.items) { // append grows large slices by a quarter, and leaves much garbage
 			t.items = slices.Grow(t.items, min(max(n, 16), t.limit-n))
 		}
-		if t.items = append(t.items, item); n+1 == t.limit {
+		t.items = append(t.items, item)
+		if n+1 == t.limit {
 			for i := t.limit / 2; i >= 0; i-- {
 				t.sink(i)
 			}

@@ -57,7 +57,8 @@ func (svc *Service) walkOrphans() (deleted int, more bool) {
 			continue
 		}
 		n, all := svc.deleteRows(rec, *orphan, sweepStep-deleted)
-		if deleted += n; !all {
+		deleted += n
+		if !all {
 			w.next = orphan
 		}
 	}

@@ -40,7 +40,8 @@ func (svc *Service) Sweep() {
 			if more && !svc.sweepDiscarded() {
 				var deleted int
 				deleted, more = svc.walkOrphans()
-				if orphans += deleted; deleted == 0 {
+				orphans += deleted
+				if deleted == 0 {
 					steps += fruitlessStepCost
 				}
 			}

@@ -44,7 +44,8 @@ func (a *AuditEntry) encode() []byte {
 		e.Text(*s)
 	}
 	for _, s := range a.optionalTexts() {
-		if e.Bool(*s != nil); *s != nil {
+		e.Bool(*s != nil)
+		if *s != nil {
 			e.Text(**s)
 		}
 	}

@@ -38,7 +38,8 @@ func (svc *Service) Health() Health {
 		h.EncryptionError = svc.Keys.KeyError().Error()
 	}
 	if svc.Config.EncryptionKey != nil {
-		if h.Encryption = "on"; h.Undecryptable > 0 {
+		h.Encryption = "on"
+		if h.Undecryptable > 0 {
 			h.Encryption = "wrong_key"
 		}
 		return h

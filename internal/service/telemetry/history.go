@@ -48,7 +48,8 @@ func (svc *Service) historySeconds() int64 {
 func (svc *Service) InitHistory() {
 	var now int64
 	svc.Locked(func() {
-		if now = svc.Now(); svc.State.Queue(state.DefaultTenant, state.HistoryQueue) != nil && svc.Config.HistoryDays > 0 {
+		now = svc.Now()
+		if svc.State.Queue(state.DefaultTenant, state.HistoryQueue) != nil && svc.Config.HistoryDays > 0 {
 			svc.ensureInternalQueue(state.DefaultTenant, state.HistoryQueue, svc.historySeconds())
 		}
 	})

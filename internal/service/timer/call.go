@@ -48,7 +48,8 @@ func (svc *Service) NewCall(tenant queend.ID, producer *string, ops []Op, inTran
 		return nil, err
 	}
 	c := &Call{svc: svc, tenant: tenant, producer: producer, inTransaction: inTransaction, ops: ops, results: make([]Result, len(ops))}
-	if c.Bytes = c.estimate(); slices.ContainsFunc(ops, func(op Op) bool { return op.Zstd }) {
+	c.Bytes = c.estimate()
+	if slices.ContainsFunc(ops, func(op Op) bool { return op.Zstd }) {
 		return c, nil // Load decompresses, once the write budget covers that memory
 	}
 	return c, c.prepare()

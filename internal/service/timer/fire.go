@@ -28,7 +28,8 @@ type firing struct {
 // prepare does the work that needs no lock. A recurring timer fires for the latest slot until now, and
 // skips those before it.
 func (svc *Service) prepare(f *firing, t *stored, wallNow int64) {
-	if f.stored = t; t.err != nil {
+	f.stored = t
+	if t.err != nil {
 		return
 	}
 	b := &t.body
@@ -212,7 +213,8 @@ func (svc *Service) fail(f *firing, cause error) {
 			return
 		}
 		rec := svc.Begin()
-		if t.RetryAt = rec.Timestamp + backoff(t.Attempts); t.Named {
+		t.RetryAt = rec.Timestamp + backoff(t.Attempts)
+		if t.Named {
 			t.RetryAt += svc.State.Clock.Offset()
 		}
 		rec.Add(&state.TimerSet{Timer: t})

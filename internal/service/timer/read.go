@@ -73,14 +73,16 @@ func (svc *Service) read(tenant queend.ID, queue, key string) (*stored, error) {
 	for {
 		var timer state.Timer
 		var found bool
-		if svc.Locked(func() { timer, found = svc.find(tenant, queue, key) }); !found {
+		svc.Locked(func() { timer, found = svc.find(tenant, queue, key) })
+		if !found {
 			return nil, nil
 		}
 		t := &svc.readBodies([]state.Timer{timer})[0]
 		if t.err == nil {
 			return t, nil
 		}
-		if svc.Locked(func() { found = svc.unchanged(t) }); found {
+		svc.Locked(func() { found = svc.unchanged(t) })
+		if found {
 			return nil, t.err
 		}
 	}
