@@ -1,13 +1,3 @@
-// Package delivery decides which partitions are ready for which group, and wakes the pops that
-// wait for them.
-//
-// Each group has a [ReadyQueue] of partitions. A push, an ack, a seek or a timer adds a partition
-// through [Dispatcher.UpdateReadiness], and a pop takes from the front. A pop that finds nothing
-// parks in the same hold of the lock, so it cannot miss a push. For each ready partition the
-// oldest parked pop is woken.
-//
-// Nothing here is logged. It is derived from the state and rebuilt after a restart, and a pop
-// checks against the state whatever it takes from here.
 package delivery
 
 import (

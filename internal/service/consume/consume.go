@@ -1,9 +1,3 @@
-// Package consume implements pops, acks, leases and transactions.
-//
-// A pop (popPlan) takes candidate partitions from the ready queues, reads their messages and
-// claims them under a lease. An ack (ackPlan) resolves transaction ids to offsets, and settling
-// computes the new cursor. Both log whole cursors. If either needs the disk, it releases the state
-// lock, reads, and plans again.
 package consume
 
 import (

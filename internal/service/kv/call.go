@@ -93,7 +93,7 @@ func (c *Call) check(ops []Op, inTransaction bool) error {
 		return Invalid("kv_too_many_keys", "a call may name %d keys; getPrefix counts as its limit", maxKeys)
 	}
 	slices.SortStableFunc(c.steps, compareSteps)
-	var last *step // the previous one that is no read
+	var last *step // the previous write or check
 	for i := range c.steps {
 		if s := &c.steps[i]; !s.Kind.Reads() {
 			if last != nil && compareSteps(*last, *s) == 0 {

@@ -1,8 +1,3 @@
-// Package kv is the key-value store. Its rows are part of the state, in memory.
-//
-// A [Call] is a list of operations that are checked together and become one record, on their own or
-// as a rider of a transaction. Locks and streams keep their rows here too, through a [Writer]. The
-// rules K1 to K25 are in docs/rules/kv-rules.md.
 package kv
 
 import (

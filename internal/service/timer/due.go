@@ -23,11 +23,11 @@ const (
 	stepBytes   = 4 << 20
 )
 
-// holdTime is how long a passing refusal holds timers back (T15).
+// holdTime is how long to wait before firing again after a temporary refusal, such as a full disk (T15).
 const holdTime = state.Second
 
-// hold keeps the timers of a full queue from being read in vain. It ends early when the backlog changes,
-// or when another timer becomes the first, which may need less room.
+// hold pauses the firing of a full queue's timers, so that their bodies are not read only to be refused.
+// It ends early when the backlog changes, or when another timer becomes the first, which may need less room.
 type hold struct {
 	refused state.Address // the body of the timer that found no room
 	until   int64

@@ -79,7 +79,7 @@ func stepLength(firings []firing) (n int) {
 	return n
 }
 
-// errQueueFull is the passing refusal of a step. Any other one is lasting (T15).
+// errQueueFull is the only temporary refusal of a step. Any other one is permanent (T15).
 var errQueueFull = errors.New("the queue is full")
 
 // errRepeat splits a step in which two timers have the same partition and transaction id. A push plan

@@ -1,9 +1,3 @@
-// Package timer schedules, cancels, lists and fires timers. A timer pushes one message when it is due,
-// or one for each slot of a cron expression.
-//
-// Memory holds only a small [state.Timer]. The rest is a [produce.TimerBody] in a hidden queue, so it
-// is logged, flushed, compressed, backed up and replicated like any message. A firing pushes the
-// message and ends the timer in one record, which makes it happen exactly once.
 package timer
 
 import (

@@ -1,0 +1,22 @@
+// Package delivery decides which partitions are ready for which group, and wakes the pops that
+// wait for them. Nothing polls, and the cost of a pop does not depend on the number of partitions.
+//
+// Each group has a [ReadyQueue] of partitions. A push, an ack, a seek or a timer adds a partition
+// through [Dispatcher.UpdateReadiness], and a pop takes from the front. A pop that finds nothing
+// parks in the same hold of the lock, so it cannot miss a push. For each ready partition the
+// oldest parked pop is woken.
+//
+// Nothing here is logged. It is derived from the state and rebuilt after a restart, and a pop
+// checks against the state whatever it takes from here.
+//
+//	observe.go                        following the changes of the state
+//	position.go                       where a group stands in a partition
+//	readiness.go, readyqueue.go       whether a partition is ready, and the order of those that are
+//	hint.go                           what pops have read from disk about one that is not
+//	alarms.go, pause.go               looking again when a lease, a delay or a pause ends
+//	waiter.go, fetchwaiters.go        parked pops and fetches
+//	labels.go                         pops that discover their queues
+//	leases.go                         the partitions that each lease holds
+//	workers.go, failures.go           what the diagnosis knows of workers and their failures
+//	moves.go, ackrate.go              how cursors have moved, and how fast acks come
+package delivery

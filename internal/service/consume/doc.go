@@ -1,0 +1,23 @@
+// Package consume implements pops, acks, leases, and the atomic steps that contain acks.
+//
+// A group's progress on a partition is one cursor, which also holds its lease and its retry count.
+// Every request here computes new cursors under the state lock and logs them whole, so that replay
+// decides nothing. A plan that needs messages or ids from disk notes that and writes nothing. The
+// lock is then released for the read, and the request plans again, because the state may have changed.
+//
+// A pop takes ready partitions from package delivery, reads their messages and claims them under a
+// lease. An ack resolves transaction ids to offsets, and settles them. Acks are cumulative: completing
+// a message completes all before it in its partition.
+//
+//	pop.go, popfill.go, autopilot.go   a pop: claiming or waiting, and the size of its batch
+//	candidate.go, claim.go             what one partition can deliver, and taking it
+//	register.go, subscription.go       the first pop of a group, and where the group starts
+//	ack.go, ackplan.go, batchids.go    an ack: finding the messages that it names
+//	settle.go                          the cursor after an ack, retries and dead letters
+//	repeatnack.go, workererrors.go     what a cursor remembers of a failure
+//	lease.go, takeover.go              extending and releasing leases, and moving them after an election
+//	transaction.go, riders.go          acks and pushes in one record, with keys and timers
+//	cycle.go, cycleack.go              the same for a stream processor
+//	position.go, positionplan.go       setting cursors in such a record
+//	batch.go, poll.go                  acks and pops for the event loop, which must never block
+package consume

@@ -1,0 +1,21 @@
+// Package timer schedules, cancels, lists and fires timers. A timer pushes one message when it is due,
+// or one for each slot of a cron expression.
+//
+// Memory holds only a small [state.Timer]. The rest is its body: a [produce.TimerBody] in a hidden
+// queue, which is logged, flushed, compressed, backed up and replicated like any message.
+//
+// A firing reads the bodies without the state lock. Under the lock it checks that each timer is
+// unchanged, and then pushes the message and ends the timer in one record. A timer therefore fires
+// exactly once, also across a crash, and a cancellation either wins or finds no timer.
+//
+//	op.go, prepare.go, payload.go   operations, and preparing them before the lock is taken
+//	call.go, cancelmany.go          scheduling and cancelling, alone or in a transaction
+//	due.go                          finding the timers that are due, and waiting for the next
+//	fire.go, firenow.go             firing them, and retrying after a refusal
+//	cron.go, slots.go               recurring timers
+//	body.go                         reading bodies
+//	cleanup.go, compact.go          freeing the space of bodies that no timer uses
+//	read.go, search.go              looking timers up
+//
+// Comments cite rules such as T6, which docs/rules/timer-rules.md defines.
+package timer
