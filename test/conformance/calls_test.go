@@ -167,13 +167,6 @@ func (e *env) popSoon(q string, params ...string) batch {
 	return e.get(popPath(q, append(params, patiently(15000))...)).asBatch()
 }
 
-// park starts a pop that waits for messages.
-func (e *env) park(q string, params ...string) *pending {
-	p := e.start("GET", popPath(q, append(params, patiently(20000))...), "")
-	settle()
-	return p
-}
-
 // wakes expects a waiting pop to return messages long before its timeout.
 func (p *pending) wakes() batch { p.e.Helper(); return p.wait(10 * time.Second).asBatch() }
 

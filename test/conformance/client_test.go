@@ -197,9 +197,6 @@ func clip(s string) string {
 	return s
 }
 
-// settle gives a long poll time to reach the broker. A test must also pass if this is too short.
-func settle() { time.Sleep(150 * time.Millisecond) }
-
 // eventually repeats check until it holds, for at most 15 seconds.
 func (e *env) eventually(what string, check func() bool) {
 	e.Helper()

@@ -70,29 +70,30 @@ func TestR46_Parks(t *testing.T) {
 	ns := e.name("n")
 	q := e.queue()
 	e.configure(q, `{"namespace":`+quote(ns)+`}`)
-	p := e.start("GET", discPath("namespace="+ns, patiently(20000)), "")
-	settle()
+	p := e.parkAt(q, discPath("namespace="+ns, patiently(20000)))
 	p.stillParked()
 	e.push(q, "p", "a")
 	p.wakes().want("a")
 }
 
 func TestR46_ParksBeforeAnyQueueMatches(t *testing.T) {
-	e := shared(t, "R12")
+	b, e := own(t)
+	covers(t, "R12")
 	ns := e.name("n")
 	p := e.start("GET", discPath("namespace="+ns, "task=mail", patiently(20000)), "")
-	settle()
+	e.awaitWaiting(b, "pop")
 	p.stillParked()
 	e.push(ns+".mail", "p", "a")
 	p.wakes().want("a")
 }
 
 func TestR46_ConfigureMovesAQueueBetweenNamespaces(t *testing.T) {
-	e := shared(t, "S20", "R12")
+	alone, e := own(t)
+	covers(t, "S20", "R12")
 	n1, n2 := e.name("n"), e.name("n")
 	q := named(e, n1, "", "a")
 	p := e.start("GET", discPath("namespace="+n2, patiently(20000)), "")
-	settle()
+	e.awaitWaiting(alone, "pop")
 	e.configure(q, `{"namespace":`+quote(n2)+`}`)
 	b := p.wakes().want("a")
 	e.ack("", b, "a=retry")

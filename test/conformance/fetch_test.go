@@ -132,7 +132,7 @@ func TestS11_FetchMaxBytes(t *testing.T) {
 }
 
 func TestS11_FetchWaits(t *testing.T) {
-	e := shared(t)
+	b, e := own(t)
 	q := e.queue()
 	e.push(q, "p", "a")
 	begun := time.Now()
@@ -141,7 +141,7 @@ func TestS11_FetchWaits(t *testing.T) {
 	}
 	e.atLeast(begun, 600*time.Millisecond, "empty answer")
 	p := e.start("POST", "/api/v1/fetch", `{"entries":[`+entry(q, "p", 1)+`],"maxWaitMs":20000,"minBytes":1}`)
-	settle()
+	e.awaitWaiting(b, "fetch")
 	p.stillParked()
 	e.push(q, "p", "b")
 	p.wait(10*time.Second).obj(http.StatusOK).at("entries", 0, "records", 0).is("transactionId", "b")

@@ -152,13 +152,12 @@ func TestR11_AbandonedPopLeavesNothingBehind(t *testing.T) {
 	q, g := e.queue(), e.name("g")
 	var parked []*pending
 	for range 5 {
-		parked = append(parked, e.start("GET", popPath(q, group(g), patiently(20000)), ""))
+		parked = append(parked, e.park(q, group(g)))
 	}
-	settle()
 	for _, p := range parked {
 		p.drop()
 	}
-	settle()
+	e.awaitNoLongPolls(q)
 	e.push(q, "p", "a")
 	e.popSoon(q, group(g)).want("a").attempt(1)
 }
@@ -171,7 +170,7 @@ func TestR11_DroppedPopsDoNotStrandMessages(t *testing.T) {
 		time.Sleep(time.Duration(i) * 4 * time.Millisecond)
 		p.drop()
 	}
-	settle()
+	e.awaitNoLongPolls(q)
 	e.push(q, "p", "a")
 	e.popSoon(q).want("a")
 }
@@ -181,8 +180,7 @@ func TestR12_PushWakes(t *testing.T) {
 	q, g := e.queue(), e.name("g")
 	e.push(q, "p", "old")
 	p := e.park(q, group(g))
-	pinned := e.start("GET", pinPath(q, "fresh", group(e.name("g")), patiently(20000)), "")
-	settle()
+	pinned := e.parkAt(q, pinPath(q, "fresh", group(e.name("g")), patiently(20000)))
 	e.push(q, "p", "a")
 	p.wakes().want("a")
 	pinned.stillParked()
@@ -301,9 +299,8 @@ func TestR12_EveryParkedPopIsServed(t *testing.T) {
 	q := e.queue()
 	var parked []*pending
 	for range 8 {
-		parked = append(parked, e.start("GET", popPath(q, patiently(20000)), ""))
+		parked = append(parked, e.park(q))
 	}
-	settle()
 	for i := range 8 {
 		e.push(q, fmt.Sprint("p", i), fmt.Sprint("m", i))
 	}

@@ -137,7 +137,6 @@ func TestS5_DeletedQueueServesItsParkedPops(t *testing.T) {
 	e.popNone(q)
 	p := e.park(q)
 	e.del("/api/v1/resources/queues/" + q).want(http.StatusOK)
-	settle()
 	e.push(q, "p", "a")
 	if r := p.wait(22e9); r.status == http.StatusOK {
 		r.asBatch().want("a")

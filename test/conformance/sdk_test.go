@@ -120,8 +120,7 @@ func TestS14_PinnedAndDiscoveryPopsParkToo(t *testing.T) {
 	e := shared(t, "R46")
 	q := e.queue()
 	for _, path := range []string{pinPath(q, "p", patiently(20000)), discPath("namespace="+arg(q), patiently(20000), group(e.name("g")))} {
-		p := e.start("GET", path, "")
-		settle()
+		p := e.parkAt(q, path)
 		p.stillParked()
 		e.push(q, "p", e.name("m"))
 		p.wakes()

@@ -247,8 +247,7 @@ func TestS20_DeletedGroupWakesItsParkedPops(t *testing.T) {
 	q, g := e.queue(), e.name("g")
 	e.push(q, "p", "a")
 	e.finish(g, e.pop(q, all(g)))
-	p := e.start("GET", popPath(q, all(g), patiently(20000)), "")
-	settle()
+	p := e.park(q, all(g))
 	e.del("/api/v1/consumer-groups/" + seg(g) + "?deleteMetadata=true").obj(http.StatusOK)
 	p.wakes().want("a")
 }

@@ -144,8 +144,7 @@ func TestR51_ContinuousWritingDoesNotPostponeTheWindow(t *testing.T) {
 	e := shared(t)
 	q := e.queue()
 	e.configure(q, `{"windowBuffer":1}`)
-	p := e.start("GET", popPath(q, patiently(20000)), "")
-	settle()
+	p := e.park(q)
 	begun := time.Now()
 	for i := 0; len(p.result) == 0; i++ {
 		if time.Since(begun) > 10*time.Second {
@@ -258,8 +257,7 @@ func TestR52_AFullBatchEndsTheHold(t *testing.T) {
 	q := e.queue()
 	e.configure(q, `{"minPopWaitTime":60000}`)
 	e.push(q, "p", "a")
-	p := e.start("GET", popPath(q, "batch=3", patiently(50000)), "")
-	settle()
+	p := e.parkAt(q, popPath(q, "batch=3", patiently(50000)))
 	p.stillParked()
 	e.push(q, "p", "b", "c")
 	p.wakes().want("a", "b", "c")

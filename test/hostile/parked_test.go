@@ -20,6 +20,13 @@ func (n *node) park(queue, query string) *raw {
 	return c
 }
 
+// hasParked reports whether the broker counts that many waiting pops.
+func (n *node) hasParked(count int) bool {
+	n.t.Helper()
+	want := fmt.Sprintf("\nqueend_waiting_requests{kind=\"pop\"} %d\n", count)
+	return strings.Contains(string(n.must(200, "GET", "/metrics/prometheus", "").body), want)
+}
+
 // answered reports whether a waiting pop has received a response.
 func (r *raw) answered() bool {
 	_ = r.SetReadDeadline(time.Now().Add(time.Millisecond))
@@ -37,9 +44,7 @@ func TestParkedPopsIdleAndAPushWakesOnlyItsOwn(t *testing.T) {
 	for i := range parked {
 		parked[i] = n.park(fmt.Sprint("q", i%queues), "")
 	}
-	until(t, "all are parked", func() bool {
-		return n.connections() >= len(parked)
-	})
+	until(t, "all are parked", func() bool { return n.hasParked(len(parked)) })
 	idleCost(t, n, fmt.Sprint(len(parked), " parked pops"))
 	n.push("q7", "p", "wake")
 	woken := 0
@@ -143,7 +148,7 @@ func TestAHungUpPopClaimsNothing(t *testing.T) {
 	for range 50 {
 		parked = append(parked, n.park("q", "leaseSeconds=600"))
 	}
-	until(t, "the pops have come", func() bool { return n.connections() > len(parked) })
+	until(t, "all are parked", func() bool { return n.hasParked(len(parked)) })
 	for _, c := range parked {
 		c.Close()
 	}

@@ -39,6 +39,7 @@ func TestStoppingUnderLoadLosesNothingAnswered(t *testing.T) {
 	for i := range 200 {
 		parked = append(parked, n.park(fmt.Sprint("empty", i%20), ""))
 	}
+	until(t, "all are parked", func() bool { return n.hasParked(len(parked)) })
 	half := n.dial() // an incomplete request
 	half.send("POST /api/v1/push HTTP/1.1\r\nHost: x\r\nContent-Length: 1000\r\n\r\n{")
 	var mu sync.Mutex
@@ -97,7 +98,7 @@ func TestAStalledProcessEndsLeasesByTheTimeThatPassed(t *testing.T) {
 	n.push("q", "p", "1", "2")
 	p := n.pop("q", "leaseSeconds=1")
 	parked := n.park("q", "batch=1")
-	until(t, "the pop is parked", func() bool { return n.connections() >= 2 })
+	until(t, "the pop is parked", func() bool { return n.hasParked(1) || parked.answered() })
 	n.signal(syscall.SIGSTOP)
 	time.Sleep(1500 * time.Millisecond) // longer than the lease
 	n.signal(syscall.SIGCONT)
