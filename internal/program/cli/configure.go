@@ -30,7 +30,7 @@ var optionHelp = func() (list columns) {
 		if o.Unit == state.UnitSeconds || o.Unit == state.UnitMilliseconds {
 			help = "In " + o.Unit + ". " + help
 		}
-		list = append(list, column{o.Name, help})
+		list = append(list, columns{{o.Name, help}}...)
 	}
 	return list
 }()
