@@ -22,6 +22,7 @@ import (
 	"github.com/coreos/go-systemd/v22/daemon"
 
 	"queend/api"
+	"queend/internal/cluster"
 	"queend/internal/program/build"
 	"queend/internal/program/config"
 	"queend/internal/program/exit"
@@ -30,100 +31,128 @@ import (
 // stopTimeout bounds the shutdown of the server and the broker.
 const stopTimeout = 5 * time.Second
 
+// process is a broker's process from its start to its exit.
+type process struct {
+	config     *config.Config
+	membership *cluster.Config // nil on a single node
+	logger     *slog.Logger
+	server     *api.Server
+	listener   net.Listener
+	failed     chan error // receives the failure that ends the process
+}
+
 // Run serves until a signal or a failure ends the broker, and returns the exit code.
 // It listens before it opens the data directory, so that health checks get a response
 // during a long recovery.
 func Run(c *config.Config, stderr io.Writer) int {
-	logger := newLogger(c, stderr)
-	membership, err := c.Member()
-	if err != nil {
-		return startFailed(logger, err)
+	p := &process{config: c, logger: newLogger(c, stderr), failed: make(chan error, 1)}
+	var err error
+	if p.membership, err = c.Member(); err != nil {
+		return startFailed(p.logger, err)
 	}
+	processors := tuneRuntime(c, p.logger)
+	c.Broker.Log, c.Broker.OnFail = p.logger, onFail(p.logger, p.failed)
+	setClocks(&c.Broker)
+	if p.server, err = p.newServer(processors); err != nil {
+		return startFailed(p.logger, err)
+	}
+	if p.listener, err = p.listen(); err != nil {
+		return startFailed(p.logger, err)
+	}
+	return p.serve()
+}
+
+// tuneRuntime sets up the Go runtime, and returns the number of CPUs that the process may use.
+func tuneRuntime(c *config.Config, logger *slog.Logger) (processors int) {
 	abortOnCrash(logger)
 	limitCollector(c, logger)
 	paceCollector()
 	// The runtime's default follows the CPU limit of the cgroup, v1 or v2.
-	processors := min(runtime.GOMAXPROCS(0), runtime.NumCPU())
+	processors = min(runtime.GOMAXPROCS(0), runtime.NumCPU())
 	addProcessors()
-	failed := make(chan error, 1)
-	c.Broker.Log = logger
-	setClocks(&c.Broker)
-	c.Broker.OnFail = onFail(logger, failed)
-	tokens, err := c.JWT.Auth(logger)
+	return processors
+}
+
+func (p *process) newServer(processors int) (*api.Server, error) {
+	c := p.config
+	tokens, err := c.JWT.Auth(p.logger)
 	if err != nil {
-		return startFailed(logger, err)
+		return nil, err
 	}
 	var skew time.Duration
-	if membership != nil {
-		skew = membership.MaxClockSkew
+	if p.membership != nil {
+		skew = p.membership.MaxClockSkew
 	}
-	server, err := api.New(api.Config{
-		MaxBodyBytes: int(c.MaxBodyBytes), Log: logger, Tenancy: c.Tenancy, Version: build.Version, Fsync: c.Fsync, Auth: tokens, Now: c.Broker.Now,
-		Processors:       processors,
-		MemoryBytes:      c.MemoryBytes,
+	return api.New(api.Config{
+		Log: p.logger, Now: c.Broker.Now, Version: build.Version, Settings: c.Shown(), Fsync: c.Fsync,
+		Auth: tokens, Tenancy: c.Tenancy, Origins: c.Origins, NoConsole: !c.Console,
+		Processors: processors, MemoryBytes: c.MemoryBytes, MaxBodyBytes: int(c.MaxBodyBytes), MaxClockSkew: skew,
 		SlowRequest:      time.Duration(c.SlowRequestMS) * time.Millisecond,
 		BodyHold:         time.Duration(c.Broker.AdmitHoldMS) * time.Millisecond,
 		PushTimeout:      time.Duration(c.Broker.DefaultTimeoutMS) * time.Millisecond,
 		StatementTimeout: time.Duration(c.StatementMS) * time.Millisecond,
-		Origins:          c.Origins,
-		Settings:         c.Shown(),
-		NoConsole:        !c.Console,
-		MaxClockSkew:     skew,
 	})
+}
+
+func (p *process) listen() (net.Listener, error) {
+	ln, err := net.Listen("tcp", net.JoinHostPort(p.config.Bind, strconv.FormatInt(p.config.Port, 10)))
 	if err != nil {
-		return startFailed(logger, err)
+		return nil, err
 	}
-	ln, err := net.Listen("tcp", net.JoinHostPort(c.Bind, strconv.FormatInt(c.Port, 10)))
-	if err != nil {
-		return startFailed(logger, err)
+	if p.membership != nil {
+		p.membership.APIAddress, p.membership.OnWait = ln.Addr().(*net.TCPAddr), p.server.Await
 	}
-	if membership != nil {
-		membership.APIAddress, membership.OnWait = ln.Addr().(*net.TCPAddr), server.Await
-	}
-	if ln, err = wrapTLS(c, ln, logger); err != nil {
-		return startFailed(logger, err)
-	}
+	return wrapTLS(p.config, ln, p.logger)
+}
+
+// serve answers requests while it opens the broker, and then until a signal or a failure comes.
+func (p *process) serve() int {
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
 	go func() {
-		if err := server.Serve(ln); err != nil {
-			failed <- fmt.Errorf("serving HTTP: %w", err)
+		if err := p.server.Serve(p.listener); err != nil {
+			p.failed <- fmt.Errorf("serving HTTP: %w", err)
 		}
 	}()
-	logStartup(logger, c, ln)
+	logStartup(p.logger, p.config, p.listener)
 	began := time.Now()
-	started := extendStart(logger, startExtension/10)
+	started := extendStart(p.logger, startExtension/10)
 	defer started()
 	boot := make(chan openResult, 1)
 	go func() {
-		b, err := open(c.Broker, membership)
+		b, err := open(p.config.Broker, p.membership)
 		boot <- openResult{b, err}
 	}()
 	var b backend
 	for {
 		select {
 		case done := <-boot:
-			if b, err = done.backend, done.err; err != nil {
-				return startFailed(logger, err)
+			if done.err != nil {
+				return startFailed(p.logger, done.err)
 			}
-			b.attach(server, failed)
+			b = done.backend
+			b.attach(p.server, p.failed)
 			started()
-			notifySystemd(logger, daemon.SdNotifyReady+"\nSTATUS=serving")
-			logger.Info("ready", "boot", time.Since(began).Round(time.Millisecond).String())
-			if c.Console {
-				logger.Info("console", "url", consoleURL(c, ln))
-			}
+			p.announceReady(time.Since(began))
 		case s := <-signals:
-			logger.Info("stopping", "signal", s.String())
-			notifySystemd(logger, daemon.SdNotifyStopping)
+			p.logger.Info("stopping", "signal", s.String())
+			notifySystemd(p.logger, daemon.SdNotifyStopping)
 			if b == nil {
 				return exit.OK // recovery is safe to interrupt; the next start repeats it
 			}
-			return stop(logger, server, b)
-		case err := <-failed:
-			logger.Error("failed; ending the process", "error", err)
-			return failureCode(err, membership != nil)
+			return stop(p.logger, p.server, b)
+		case err := <-p.failed:
+			p.logger.Error("failed; ending the process", "error", err)
+			return failureCode(err, p.membership != nil)
 		}
+	}
+}
+
+func (p *process) announceReady(boot time.Duration) {
+	notifySystemd(p.logger, daemon.SdNotifyReady+"\nSTATUS=serving")
+	p.logger.Info("ready", "boot", boot.Round(time.Millisecond).String())
+	if p.config.Console {
+		p.logger.Info("console", "url", consoleURL(p.config, p.listener))
 	}
 }
 
