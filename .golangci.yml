@@ -87,8 +87,12 @@ linters:
           <<: *layer
           files: ["!$test", "${base-path}/api/**"]
           allow: [queend$, queend/log, queend/segment, queend/auth, queend/backup, queend/broker,
-            queend/internal/base, queend/internal/cluster$, queend/api]
-        # Nothing above names internal/program, so no other layer can import it.
+            queend/internal/base/platform, queend/internal/base/crontab, queend/internal/cluster$, queend/api]
+        program:
+          <<: *layer
+          files: ["!$test", "${base-path}/internal/program/**"]
+          allow: [queend$, queend/log, queend/auth, queend/backup, queend/client, queend/broker, queend/api$,
+            queend/internal]
         cmd:
           <<: *layer
           files: ["!$test", "${base-path}/cmd/**"]

@@ -89,8 +89,7 @@ func TestEveryPackageIsInTheArchitectureAndHasAnImportRule(t *testing.T) {
 		if !strings.Contains(architecture, "| `"+name+"` |") {
 			t.Errorf("ARCHITECTURE.md has no row for %s", name)
 		}
-		// The program is the top layer, and may import everything.
-		if !strings.HasPrefix(name, "internal/program/") && !hasImportRule(linter, strings.TrimPrefix(path, "queend")) {
+		if !hasImportRule(linter, strings.TrimPrefix(path, "queend")) {
 			t.Errorf(".golangci.yml has no depguard rule for %s", name)
 		}
 	}

@@ -261,7 +261,7 @@ func (s *stream) Stats() log.Stats {
 }
 
 func (s *stream) DropThrough(lsn queend.LSN) error {
-	s.droppable.Store(uint64(lsn)) // see core.compactIfDue
+	s.droppable.Store(uint64(lsn)) // see cleaner.compactIfDue
 	return nil
 }
 

@@ -19,4 +19,5 @@
 //	leases.go                         the partitions that each lease holds
 //	workers.go, failures.go           what the diagnosis knows of workers and their failures
 //	moves.go, ackrate.go              how cursors have moved, and how fast acks come
+//	recent.go                         the bounded map that keeps those from growing
 package delivery

@@ -19,5 +19,6 @@
 //	transaction.go, riders.go          acks and pushes in one record, with keys and timers
 //	cycle.go, cycleack.go              the same for a stream processor
 //	position.go, positionplan.go       setting cursors in such a record
+//	caller.go, parsetime.go            checking the name of a worker, and reading a start time
 //	batch.go, poll.go                  acks and pops for the event loop, which must never block
 package consume

@@ -5,8 +5,8 @@
 // queue, which is logged, flushed, compressed, backed up and replicated like any message.
 //
 // A firing reads the bodies without the state lock. Under the lock it checks that each timer is
-// unchanged, and then pushes the message and ends the timer in one record. A timer therefore fires
-// exactly once, also across a crash, and a cancellation either wins or finds no timer.
+// unchanged. One record then pushes the message and ends the timer, or moves it to its next slot. Each
+// firing therefore happens exactly once, also across a crash or a race with a cancellation.
 //
 //	op.go, prepare.go, payload.go   operations, and preparing them before the lock is taken
 //	call.go, cancelmany.go          scheduling and cancelling, alone or in a transaction
