@@ -135,7 +135,7 @@ var OptionTable = []Option{
 		Help:   "Rejects acks that do not name their lease."},
 	{Name: "retryScope", Section: sectionRetries, Title: "Retries count for each", Format: 2, hidden: true,
 		Toggle: func(o *Options) *bool { return &o.RetryPerMessage }, Words: []string{"partition", "message"},
-		Help: `With "partition" its messages share the retries. With "message" each has its own.`},
+		Help: `With "partition", the messages of a partition share the retries. With "message", each has its own.`},
 	{Name: "maxMessages", Section: sectionLimits, Title: "Largest backlog", Format: 2, hidden: true,
 		Number: func(o *Options) *int64 { return &o.MaxMessages }, Unit: "messages",
 		Help: "The most messages that may wait for the slowest group. 0 means no limit."},
