@@ -274,7 +274,7 @@ deps-bench: ## install Redis and PostgreSQL, which bench compares queend with; i
 	  echo "redis-server or postgresql is missing: the report will list it as not measured"
 
 bench-tool: ## build bin/bench, the benchmark program
-	$(GO) build -C bench -trimpath -o ../bin/bench .
+	$(GO) build -C bench -o ../bin/bench .
 
 bench: deps-bench build bench-tool ## run every benchmark of docs/results/benchmarks.md except the soak test; results go to bench-report
 	./bin/bench run -out bench-report -limit 1h
