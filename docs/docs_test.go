@@ -38,7 +38,7 @@ func pages(t *testing.T) []string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return append([]string{"../README.md"}, found...)
+	return append([]string{"../README.md", "README.md"}, found...)
 }
 
 // masks hide what differs from run to run: ids but the zero one, times, and

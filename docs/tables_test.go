@@ -288,6 +288,15 @@ func TestLinksLeadSomewhere(t *testing.T) {
 	}
 }
 
+func TestTheIndexListsEveryPage(t *testing.T) {
+	index := read(t, "README.md")
+	for _, path := range pages(t) {
+		if filepath.Base(path) != "README.md" && !strings.Contains(index, "]("+path+")") {
+			t.Errorf("docs/README.md has no link to %s", path)
+		}
+	}
+}
+
 // anchors are the headings of a page as links name them.
 func anchors(text string) map[string]bool {
 	found := map[string]bool{}
