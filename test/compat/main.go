@@ -135,6 +135,13 @@ func loadPublicAPI(dir string) (*apidiff.Module, error) {
 		module.Path = p.Module.Path
 		module.Packages = append(module.Packages, p.Types)
 	}
+	for _, public := range module.Packages { // after all aliases, whose names take precedence
+		for _, name := range public.Scope().Names() {
+			if declared, ok := public.Scope().Lookup(name).(*types.TypeName); ok && declared.Exported() {
+				adoptFieldTypes(public, declared.Type().Underlying())
+			}
+		}
+	}
 	if len(module.Packages) == 0 {
 		return nil, fmt.Errorf("%s has no public packages", dir)
 	}
@@ -156,6 +163,26 @@ func adoptAliasedTypes(public *types.Package) {
 		if ok && named.TypeArgs().Len() == 0 && isInternal(named.Obj().Pkg()) {
 			*named.Obj() = *types.NewTypeName(alias.Pos(), public, name, named)
 		}
+	}
+}
+
+// adoptFieldTypes redeclares in public the internal types that have no alias, and that a program
+// reaches from t through exported fields. It can use their fields and methods, but not their import path.
+func adoptFieldTypes(public *types.Package, t types.Type) {
+	switch t := types.Unalias(t).(type) {
+	case *types.Named:
+		if t.TypeArgs().Len() == 0 && isInternal(t.Obj().Pkg()) {
+			*t.Obj() = *types.NewTypeName(t.Obj().Pos(), public, "_"+t.Obj().Name(), t) // an exported name must be in scope
+			adoptFieldTypes(public, t.Underlying())
+		}
+	case *types.Struct:
+		for field := range t.Fields() {
+			if field.Exported() {
+				adoptFieldTypes(public, field.Type())
+			}
+		}
+	case interface{ Elem() types.Type }:
+		adoptFieldTypes(public, t.Elem())
 	}
 }
 

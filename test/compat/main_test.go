@@ -109,3 +109,25 @@ func TestModuleThatDoesNotCompileIsAnError(t *testing.T) {
 		t.Fatal("got no error")
 	}
 }
+
+// A program can use the fields and methods of such a type, but cannot name it or its package.
+func TestMovedTypesOfFieldsAreComparedInFull(t *testing.T) {
+	module := func(dir, text string) string {
+		return writeModule(t, map[string]string{
+			"p/p.go":      "package p\n\nimport \"sample/" + dir + "\"\n\ntype Row struct{ Last *q.Request }\n",
+			dir + "/q.go": "package q\n" + text,
+		})
+	}
+	oldDir := module("internal/q", declarations)
+	f := func(from, to, want string) {
+		t.Helper()
+		changes, err := incompatibleChanges(oldDir, module("internal/layer/q", strings.Replace(declarations, from, to, 1)))
+		if got := strings.Join(changes, "\n"); err != nil || !strings.Contains(got, want) || want == "" && got != "" {
+			t.Errorf("%q to %q: got %q and %v, want %q", from, to, got, err, want)
+		}
+	}
+	f("", "", "")
+	f("Count int", "", "Count: removed")
+	f("Validate(", "validate(", "Validate: removed")
+	f("type Kind int", "type Kind float64", "changed from int to float64")
+}
