@@ -23,11 +23,13 @@ func (p *pace) lag(now int64) time.Duration {
 	return time.Duration(max(p.took, now-p.markedAt)) * time.Microsecond
 }
 
-// checkPaces takes note of every member's pace.
+// checkPaces takes note of the pace of this member and of all that it has heard from. A member that
+// joins therefore knows that the others keep up by the time it learns that they are members.
 func (ps *peers) checkPaces(own report) {
 	head, now := ps.head(), ps.now()
-	for _, m := range ps.members.Members {
-		p, r := ps.of(m.ID), ps.reportOf(m.ID, &own)
+	ps.of(ps.self) // adds this member to byID
+	for id, p := range ps.byID {
+		r := ps.reportOf(id, &own)
 		p.storing.note(r.LastIndex, head, now)
 		p.applying.note(r.Applied, head, now)
 	}

@@ -2,6 +2,8 @@ package cluster
 
 import (
 	"encoding/json"
+	"maps"
+	"slices"
 	"time"
 
 	"queend/broker"
@@ -82,8 +84,13 @@ func (c *core) sendReports() {
 			send(m.ID)
 		}
 	}
-	if c.leader != 0 && c.members.find(c.leader).ID == 0 && c.leader != c.self {
-		send(c.leader) // a member that joins knows no other yet
+	// A member that joins has no list of members yet, so it answers those that report to it.
+	joining := len(c.members.Members) == 0
+	for _, id := range slices.Sorted(maps.Keys(c.peers.byID)) {
+		unlisted := id != 0 && id != c.self && c.members.find(id).ID == 0
+		if unlisted && (id == c.leader || joining && c.peers.heardFrom(c.peers.of(id))) {
+			send(id)
+		}
 	}
 }
 

@@ -26,6 +26,8 @@ type simNetwork struct {
 	cut     map[[2]*simMember]bool // from, to
 	latency time.Duration          // the most that a message usually takes
 	loss    float64
+	// frameDelay is added to each frame of a snapshot.
+	frameDelay time.Duration
 	// rough means that messages are repeated and overtaken, that transfers break, and that disks and
 	// goroutines stall now and then.
 	rough bool
@@ -233,7 +235,7 @@ func (x *simTransfer) Begin(files store.Moment) error {
 // travel takes the time of one frame.
 func (x *simTransfer) travel() error {
 	s := x.to.sim
-	s.sleep(s.between(0, 10*s.network.latency))
+	s.sleep(s.network.frameDelay + s.between(0, 10*s.network.latency))
 	if x.sender.process.reaches(x.to, peer.KindSnapshot) != x.receiver || x.receiver.paused() || s.network.rough && s.chance(0.03) {
 		return errSimLink
 	}

@@ -415,3 +415,26 @@ func TestScriptedFullLeaderRefusesNoPushWhileItHandsOverCL29(t *testing.T) {
 		}
 	})
 }
+
+func TestScriptedSlowJoinMakesNoHealthyMemberLookSickCL28(t *testing.T) {
+	script(t, func(s *sim, leader *simMember, followers []*simMember) {
+		s.network.frameDelay = 2 * keepUpLimit
+		s.addMember()
+		joiner := s.members[len(s.members)-1]
+		c := joiner.process.core
+		s.runFor(2 * time.Second)
+		reason := c.status().NotReady
+		s.check(reason == whyNoData, "the new member is not ready because %s", reason)
+		for _, m := range followers[0].process.core.status().Members {
+			s.check(m.Reachable, "a follower cannot reach %s", m.Address)
+		}
+		s.mustPush(leader)
+		s.await(5*time.Minute, "the new member is a voter", func() bool {
+			for _, m := range c.status().Members {
+				s.require(m.Local || m.Problem == "", "the new member says of %s: %s", m.Address, m.Problem)
+			}
+			return s.membersAgree()
+		})
+		s.network.frameDelay = 0
+	})
+}

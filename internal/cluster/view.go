@@ -116,6 +116,8 @@ func (c *core) stateName() string {
 	return "follower"
 }
 
+const whyNoData = "this member is waiting for a snapshot of the data, or receiving it"
+
 // whyNotReady returns why a write through this member could not commit, or why the member should not
 // be counted on yet.
 func (c *core) whyNotReady(s *Status) string {
@@ -125,6 +127,8 @@ func (c *core) whyNotReady(s *Status) string {
 		return "this member cannot catch up, because " + c.receiver.trouble()
 	case route.Why != "":
 		return route.Why
+	case len(c.members.Members) == 0:
+		return whyNoData
 	case s.QuorumAge < 0 || s.QuorumAge > readyTime:
 		return "the leader has not been heard from with a majority behind it"
 	case c.hung():
