@@ -10,7 +10,8 @@
 // "changed from A to internal/q.A" although every program still compiles, and it no longer
 // compares the fields and methods of that type. Filtering those messages would therefore hide
 // real breakage. Instead, compat makes each such type look as if it were still declared in the
-// public package, and then reports everything that apidiff finds.
+// public package, and then reports everything that apidiff finds. It does the same with internal
+// types that a program reaches only through exported fields.
 //
 // Compat is a separate module so that its dependencies do not affect those of the broker.
 package main

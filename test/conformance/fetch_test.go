@@ -132,7 +132,7 @@ func TestS11_FetchMaxBytes(t *testing.T) {
 }
 
 func TestS11_FetchWaits(t *testing.T) {
-	b, e := own(t)
+	e := shared(t)
 	q := e.queue()
 	e.push(q, "p", "a")
 	begun := time.Now()
@@ -140,6 +140,12 @@ func TestS11_FetchWaits(t *testing.T) {
 		t.Errorf("%d records", n)
 	}
 	e.atLeast(begun, 600*time.Millisecond, "empty answer")
+}
+
+func TestS11_APushWakesAFetch(t *testing.T) {
+	b, e := own(t)
+	q := e.queue()
+	e.push(q, "p", "a")
 	p := e.start("POST", "/api/v1/fetch", `{"entries":[`+entry(q, "p", 1)+`],"maxWaitMs":20000,"minBytes":1}`)
 	e.awaitWaiting(b, "fetch")
 	p.stillParked()
