@@ -51,7 +51,7 @@ func MeasureCopy(c broker.Config) (CopySpace, error) {
 	return CopySpace{Need: need, Room: space.Room, Free: space.Free}, errors.Join(sizeErr, diskErr)
 }
 
-// replicaBytes returns an upper bound for the size of a copy of a member's data, or 0 without a replica.
+// replicaBytes estimates the size of a member's data from its own files, or returns 0 without a replica.
 // Messages that were flushed after the last checkpoint count twice: in their segment file and in the log.
 func replicaBytes(dir member.Dir) (int64, error) {
 	replica, err := dir.Replica()

@@ -20,9 +20,9 @@ removed from the cluster, and the new one copies the data.
 that address is replaced. Unlike init and join, this does not belong in a start
 script: each run after a start sets the data aside again.
 
-The new copy needs about as much disk space as the old files. If those are whole,
-the command asks first. Without a terminal it needs -yes only if they are whole
-and the copy does not fit beside them.`
+The disk space for the new copy is estimated from the old files. If those are
+whole, the command asks first. Without a terminal it needs -yes only if they are
+whole and the estimated copy does not fit beside them.`
 
 const clusterRecoverDescription = `Makes the stopped member in DIR the only voter of a new cluster, for when the
 majority is lost for good. Acknowledged writes and leases that only the other
@@ -83,7 +83,8 @@ func clusterReplaceCommand(c *console) *cli.Command {
 func (s *memberSetup) confirmReplace(dir string, space cluster.CopySpace, yes bool) int {
 	plan := "move the files of a healthy member aside and copy all data again (a member that has only been away catches up by itself)"
 	if space.Need > 0 {
-		s.note("the new copy in %s; it may turn out smaller", spaceText(dir, space.Need))
+		s.note("the new copy in %s", spaceText(dir, space.Need))
+		s.note("that estimate comes from the old files; the copy is larger if the data has grown since this member stopped")
 	}
 	if space.Need > space.Room {
 		s.note("the copy may not fit beside the old files without making the disk nearly full")
