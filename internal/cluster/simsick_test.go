@@ -418,7 +418,7 @@ func TestScriptedFullLeaderRefusesNoPushWhileItHandsOverCL29(t *testing.T) {
 
 func TestScriptedSlowJoinMakesNoHealthyMemberLookSickCL28(t *testing.T) {
 	script(t, func(s *sim, leader *simMember, followers []*simMember) {
-		s.network.frameDelay = 2 * keepUpLimit
+		s.network.frameDelay = keepUpLimit / 4 // so that the whole transfer takes longer than that limit
 		s.addMember()
 		joiner := s.members[len(s.members)-1]
 		c := joiner.process.core
@@ -428,7 +428,12 @@ func TestScriptedSlowJoinMakesNoHealthyMemberLookSickCL28(t *testing.T) {
 		for _, m := range followers[0].process.core.status().Members {
 			s.check(m.Reachable, "a follower cannot reach %s", m.Address)
 		}
-		s.mustPush(leader)
+		s.spawn(func() { // the reports of an idle cluster never lag
+			for !s.membersAgree() {
+				s.push(s.to(leader.serving()), s.newMessage(simOrders[0]))
+				s.sleep(30 * time.Millisecond)
+			}
+		})
 		s.await(5*time.Minute, "the new member is a voter", func() bool {
 			for _, m := range c.status().Members {
 				s.require(m.Local || m.Problem == "", "the new member says of %s: %s", m.Address, m.Problem)
