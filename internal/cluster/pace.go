@@ -32,6 +32,9 @@ func (ps *peers) checkPaces(own report) {
 		r := ps.reportOf(id, &own)
 		p.storing.note(r.LastIndex, head, now)
 		p.applying.note(r.Applied, head, now)
+		if !r.Loaded && !ps.members.find(id).Voter {
+			p.applying = pace{markedAt: now} // the time for a new member's snapshot is no lag
+		}
 	}
 }
 

@@ -84,11 +84,10 @@ func (c *core) sendReports() {
 			send(m.ID)
 		}
 	}
-	// A member that joins has no list of members yet, so it answers those that report to it.
-	joining := len(c.members.Members) == 0
+	// A member that joins does not know the others yet, so it answers those that report to it.
 	for _, id := range slices.Sorted(maps.Keys(c.peers.byID)) {
 		unlisted := id != 0 && id != c.self && c.members.find(id).ID == 0
-		if unlisted && (id == c.leader || joining && c.peers.heardFrom(c.peers.of(id))) {
+		if unlisted && (id == c.leader || c.joining() && c.peers.heardFrom(c.peers.of(id))) {
 			send(id)
 		}
 	}

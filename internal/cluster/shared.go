@@ -76,6 +76,9 @@ func (sh *shared) brokerApplied() uint64 {
 // now returns the monotonic time in microseconds.
 func (sh *shared) now() int64 { return sh.config.Broker.Now() }
 
+// joining reports whether this member lacks its first snapshot, which brings the list of members.
+func (sh *shared) joining() bool { return len(sh.members.Members) == 0 }
+
 // since returns the time that has passed since a value of now.
 func (sh *shared) since(then int64) time.Duration {
 	return time.Duration(sh.now()-then) * time.Microsecond

@@ -421,9 +421,8 @@ func TestScriptedSlowJoinMakesNoHealthyMemberLookSickCL28(t *testing.T) {
 		s.network.frameDelay = keepUpLimit / 4 // so that the whole transfer takes longer than that limit
 		s.addMember()
 		joiner := s.members[len(s.members)-1]
-		c := joiner.process.core
 		s.runFor(2 * time.Second)
-		reason := c.status().NotReady
+		reason := joiner.process.core.status().NotReady
 		s.check(reason == whyNoData, "the new member is not ready because %s", reason)
 		for _, m := range followers[0].process.core.status().Members {
 			s.check(m.Reachable, "a follower cannot reach %s", m.Address)
@@ -435,11 +434,28 @@ func TestScriptedSlowJoinMakesNoHealthyMemberLookSickCL28(t *testing.T) {
 			}
 		})
 		s.await(5*time.Minute, "the new member is a voter", func() bool {
-			for _, m := range c.status().Members {
-				s.require(m.Local || m.Problem == "", "the new member says of %s: %s", m.Address, m.Problem)
+			for _, asked := range s.members {
+				for _, m := range asked.process.core.status().Members {
+					s.require(m.Problem == "", "%v says of %s: %s", asked, m.Address, m.Problem)
+				}
 			}
 			return s.membersAgree()
 		})
+		s.network.frameDelay = 0
+	})
+}
+
+func TestScriptedJoiningMemberNamesTheLossOfItsLeader(t *testing.T) {
+	script(t, func(s *sim, leader *simMember, followers []*simMember) {
+		s.network.frameDelay = time.Second
+		s.addMember()
+		joiner := s.members[len(s.members)-1]
+		s.runFor(2 * time.Second)
+		s.isolate(leader)
+		s.isolate(followers[0])
+		s.runFor(2 * readyTime)
+		reason := joiner.process.core.status().NotReady
+		s.check(strings.Contains(reason, "majority"), "the new member is not ready because %s", reason)
 		s.network.frameDelay = 0
 	})
 }

@@ -20,7 +20,7 @@ func (c *core) publishRoute() {
 	case c.leader != 0:
 		next.Leader, next.Address = c.leader, c.peers.addressOf(c.leader)
 	case !c.hasState() && !c.disk.released:
-		next.Why = "this member has not joined the cluster yet; its log says why"
+		next.Why = "this member has not joined the cluster yet; if this lasts, its log says why"
 	case !c.hasClusterKey():
 		next.Why = "there is no leader, and " + whyOtherKey
 	default:
@@ -127,9 +127,7 @@ func (c *core) whyNotReady(s *Status) string {
 		return "this member cannot catch up, because " + c.receiver.trouble()
 	case route.Why != "":
 		return route.Why
-	case len(c.members.Members) == 0:
-		return whyNoData
-	case s.QuorumAge < 0 || s.QuorumAge > readyTime:
+	case s.QuorumAge > readyTime, s.QuorumAge < 0 && (leader.reported || !c.joining()):
 		return "the leader has not been heard from with a majority behind it"
 	case c.hung():
 		return "the disk of this member does not finish a write"
@@ -139,6 +137,8 @@ func (c *core) whyNotReady(s *Status) string {
 		return "the disk of this member is nearly full"
 	case leader.NotServing != "":
 		return "the leader does not serve: " + leader.NotServing
+	case c.joining():
+		return whyNoData
 	case !s.Loaded:
 		return "this member is loading its state"
 	case c.since(c.currentAt) > readyTime:

@@ -84,7 +84,7 @@ func (s *memberSetup) confirmReplace(dir string, space cluster.CopySpace, yes bo
 	plan := "move the files of a healthy member aside and copy all data again (a member that has only been away catches up by itself)"
 	if space.Need > 0 {
 		s.note("the new copy in %s", spaceText(dir, space.Need))
-		s.note("that estimate comes from the old files; the copy is larger if the data has grown since this member stopped")
+		s.note("that estimate comes from the old files: the copy may be smaller, or larger if the data has grown since")
 	}
 	if space.Need > space.Room {
 		s.note("the copy may not fit beside the old files without making the disk nearly full")
