@@ -22,8 +22,8 @@ const (
 )
 
 // compactIfDue drops the entries that both checkpoint chains cover (CL10), unless another member
-// still needs them. On a full disk it keeps none for one that is absent or has long been behind. Nor
-// does it for a full member that only a snapshot can free.
+// still needs them. On a full disk it keeps none for one that is absent, has long been behind, or lacks
+// its first snapshot. Nor does it for a full member that only a snapshot can free.
 func (cl *cleaner) compactIfDue() {
 	if cl.tenure == nil || cl.tenure.stream.log != cl.disk.log || cl.running[jobCleanup] {
 		return
@@ -32,7 +32,7 @@ func (cl *cleaner) compactIfDue() {
 	index := min(log.IndexThrough(queend.LSN(cl.tenure.stream.droppable.Load())), log.Commit(), cl.applied)
 	for _, m := range cl.members.Members {
 		p := cl.peers.of(m.ID)
-		away := !cl.peers.reachable(p) || p.applying.lag(cl.now()) > stallLimit
+		away := !cl.peers.reachable(p) || max(p.storing.lag(cl.now()), p.applying.lag(cl.now())) > stallLimit
 		if m.ID == cl.self || away && cl.tenure.replica.DiskFull() || cl.room.wouldShrink(p) && !cl.room.entriesFit(p) {
 			continue
 		}

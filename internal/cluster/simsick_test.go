@@ -12,6 +12,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"queend"
 	"queend/broker"
 	"queend/internal/base/datadir"
 	"queend/internal/core/engine"
@@ -456,6 +457,25 @@ func TestScriptedJoiningMemberNamesTheLossOfItsLeader(t *testing.T) {
 		s.runFor(2 * readyTime)
 		reason := joiner.process.core.status().NotReady
 		s.check(strings.Contains(reason, "majority"), "the new member is not ready because %s", reason)
+		s.network.frameDelay = 0
+	})
+}
+
+func TestScriptedFullDiskKeepsNoLogForAMemberWithoutDataCL10(t *testing.T) {
+	script(t, func(s *sim, leader *simMember, followers []*simMember) {
+		s.network.frameDelay = 3 * stallLimit
+		s.addMember()
+		s.runFor(time.Second)
+		c := followers[0].process.core
+		base := c.disk.log.Base().Index
+		for began := s.now; c.disk.log.IndexThrough(queend.LSN(c.tenure.stream.droppable.Load())) <= base; s.runFor(200 * time.Millisecond) {
+			s.require(s.now-began < 5*time.Minute, "no checkpoint covers the log")
+			s.mustPush(leader)
+		}
+		s.runFor(stallLimit + time.Second)
+		s.require(c.disk.log.Base().Index == base, "a disk with room has dropped log that the new member needs")
+		followers[0].diskFull = true
+		s.await(5*time.Second, "the full disk has dropped its log", func() bool { return c.disk.log.Base().Index > base })
 		s.network.frameDelay = 0
 	})
 }
