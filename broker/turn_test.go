@@ -309,3 +309,33 @@ func TestATurnThatHasEndedKeepsNoPopAlive(t *testing.T) {
 	}
 	runtime.KeepAlive(ended)
 }
+
+func TestR12_AnAutoAckThatReadsFromDiskHidesNoMessage(t *testing.T) {
+	r := newRig(t)
+	r.push("a", "b", "c")
+	r.flushed()
+	one := PopRequest{Tenant: DefaultTenant, Queue: "q", Batch: 1, Mode: "all", AutoAck: true}
+	first, second := r.newPoll(one), r.newPoll(one)
+	for i, q := range []*polled{first, second} {
+		if res, done, err := q.next(); done || err != nil {
+			t.Fatalf("pop %d did not wait for the disk: %+v, %v", i, res, err)
+		}
+	}
+	finish := func(q *polled) *popped {
+		res, err := q.wait()
+		r.must(err)
+		return &popped{r, res}
+	}
+	finish(first).want("a")
+	finish(second).want("b")
+
+	gone, last := r.newPoll(one), r.newPoll(one)
+	for _, q := range []*polled{gone, last} {
+		if res, done, err := q.next(); done || err != nil {
+			t.Fatalf("a pop did not wait for the disk: %+v, %v", res, err)
+		}
+	}
+	gone.Leave()
+	finish(last).want("c")
+	r.pop(10).want("")
+}

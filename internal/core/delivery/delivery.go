@@ -47,6 +47,7 @@ func New(e *engine.Engine) *Dispatcher {
 // Group is the delivery state of one group.
 type Group struct {
 	Ready    ReadyQueue
+	AutoAcks Reads // of pops with autoAck
 	Alarms   alarms
 	Hints    map[queend.PartitionID]Hint // see Hint
 	Waiters  WaitList                    // pops of the whole queue

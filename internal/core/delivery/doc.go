@@ -12,6 +12,7 @@
 //	observe.go                        following the changes of the state
 //	position.go                       where a group stands in a partition
 //	readiness.go, readyqueue.go       whether a partition is ready, and the order of those that are
+//	reads.go                          the reads from disk during which a partition is in no ready queue
 //	hint.go                           what pops have read from disk about one that is not
 //	alarms.go, pause.go               looking again when a lease, a delay or a pause ends
 //	waiter.go, fetchwaiters.go        parked pops and fetches

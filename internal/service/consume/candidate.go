@@ -14,7 +14,8 @@ import (
 type candidate struct {
 	partition   *state.Partition
 	group       *state.Group
-	max         int // the most messages to claim
+	max         int  // the most messages to claim
+	counted     bool // in the group's AutoAcks
 	loadedFor   *state.Cursor
 	pos         delivery.Position
 	from        queend.Offset // first message of the claim
@@ -237,8 +238,12 @@ func readFromTail(p *state.Partition, from queend.Offset, limit int, maxBytes in
 	return msgs
 }
 
-// release unpins the files that the candidate reads.
+// release ends the candidate's read, and unpins its files.
 func (c *candidate) release() {
+	if c.counted {
+		c.counted = false
+		delivery.Of(c.group).AutoAcks.End()
+	}
 	if c.view != nil {
 		c.view.Release()
 		c.view = nil

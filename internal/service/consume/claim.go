@@ -138,11 +138,44 @@ func (p *popPlan) needsDisk() bool {
 	return false
 }
 
+// countReads makes the reads of a pop with autoAck known to others. It will leave no lease, so the
+// messages behind its batch can be delivered at every moment, and no pop may miss them (R12). A pop
+// that will lease a partition may hide it already.
+func (p *popPlan) countReads() {
+	for _, c := range p.picked {
+		if p.req.AutoAck && !c.counted {
+			c.counted = true
+			delivery.Of(c.group).AutoAcks.Begin()
+		}
+	}
+}
+
+// nextOtherRead returns a channel that is closed when a counted read of the pop's groups ends, or nil if
+// there is none. Waiting for it, unlike reading the same messages, cannot starve the pop that began first.
+func (p *popPlan) nextOtherRead() <-chan struct{} {
+	if p.req.Pinned { // it does not use the ready queue
+		return nil
+	}
+	for _, g := range p.groups() {
+		if ended := delivery.Of(g).AutoAcks.NextEnd(); ended != nil {
+			return ended
+		}
+	}
+	return nil
+}
+
 // read does the work that the last attempt asked for. The caller does not hold the lock.
 func (p *popPlan) read() error {
 	if g := p.unswept; g != nil {
 		p.unswept = nil
 		p.svc.Locked(func() { p.svc.ContinueSweep(g) })
+	}
+	if ended := p.otherRead; ended != nil {
+		p.otherRead = nil
+		select {
+		case <-ended:
+		case <-p.ctx.Done():
+		}
 	}
 	if err := store.LoadBoth(p.lookup, p.heads); err != nil {
 		return err

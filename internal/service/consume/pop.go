@@ -35,6 +35,8 @@ type popPlan struct {
 	unwatch func()
 	onWake  func() // set only for a Poll
 
+	otherRead <-chan struct{} // see nextOtherRead
+
 	worker      *delivery.Worker
 	waiter      *delivery.Waiter
 	deadline    int64 // the deadline, in microseconds
@@ -253,6 +255,11 @@ func (p *popPlan) attempt() step {
 		p.slept = true
 		return p.park()
 	}
+	if !p.req.Wait {
+		if p.otherRead = p.nextOtherRead(); p.otherRead != nil {
+			return stepRead
+		}
+	}
 	if p.failed = p.damageError(); p.failed != nil {
 		return stepDone
 	}
@@ -304,6 +311,7 @@ func (p *popPlan) take() outcome {
 		}
 		if p.needsDisk() {
 			p.reading = true
+			p.countReads()
 			return outcomeLoad
 		}
 		p.returnCandidates()
