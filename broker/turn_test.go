@@ -97,6 +97,14 @@ func (q *polled) wait() (*PopResult, error) {
 	}
 }
 
+// finish is wait for a pop that must not fail.
+func (q *polled) finish() *popped {
+	q.r.Helper()
+	res, err := q.wait()
+	q.r.must(err)
+	return &popped{q.r, res}
+}
+
 // told reports whether the poll was woken since the last call.
 func (q *polled) told() bool {
 	select {
@@ -321,13 +329,8 @@ func TestR12_AnAutoAckThatReadsFromDiskHidesNoMessage(t *testing.T) {
 			t.Fatalf("pop %d did not wait for the disk: %+v, %v", i, res, err)
 		}
 	}
-	finish := func(q *polled) *popped {
-		res, err := q.wait()
-		r.must(err)
-		return &popped{r, res}
-	}
-	finish(first).want("a")
-	finish(second).want("b")
+	first.finish().want("a")
+	second.finish().want("b")
 
 	gone, last := r.newPoll(one), r.newPoll(one)
 	for _, q := range []*polled{gone, last} {
@@ -336,6 +339,24 @@ func TestR12_AnAutoAckThatReadsFromDiskHidesNoMessage(t *testing.T) {
 		}
 	}
 	gone.Leave()
-	finish(last).want("c")
+	last.finish().want("c")
 	r.pop(10).want("")
+}
+
+func TestR11_APopThatWaitedForAReadClaimsNothingForAClientThatHasLeft(t *testing.T) {
+	r := newRig(t)
+	r.push("a", "b")
+	r.flushed()
+	req := PopRequest{Tenant: DefaultTenant, Queue: "q", Batch: 1, Mode: "all", AutoAck: true}
+	first := r.newPoll(req)
+	req.StillThere = func() bool { return false }
+	second := r.newPoll(req)
+	for _, q := range []*polled{first, second} {
+		if res, done, err := q.next(); done || err != nil {
+			t.Fatalf("a pop did not wait for the disk: %+v, %v", res, err)
+		}
+	}
+	first.finish().want("a")
+	second.finish().want("")
+	r.pop(10).want("b")
 }

@@ -146,6 +146,8 @@ func readPop(r *httpx.Request, req *broker.PopRequest) {
 	}
 	if req.Wait && r.Turn == nil {
 		req.Watch = r.WatchHangup
+	}
+	if (req.Wait || req.AutoAck) && r.Turn == nil {
 		req.StillThere = func() bool { return !r.ClientGone() }
 	}
 	if req.Wait {

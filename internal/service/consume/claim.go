@@ -143,7 +143,7 @@ func (p *popPlan) needsDisk() bool {
 // that will lease a partition may hide it already.
 func (p *popPlan) countReads() {
 	for _, c := range p.picked {
-		if p.req.AutoAck && !c.counted {
+		if p.req.AutoAck && !p.req.Pinned && !c.counted {
 			c.counted = true
 			delivery.Of(c.group).AutoAcks.Begin()
 		}

@@ -36,6 +36,7 @@ type popPlan struct {
 	onWake  func() // set only for a Poll
 
 	otherRead <-chan struct{} // see nextOtherRead
+	yielded   bool            // has waited for such a read
 
 	worker      *delivery.Worker
 	waiter      *delivery.Waiter
@@ -257,6 +258,7 @@ func (p *popPlan) attempt() step {
 	}
 	if !p.req.Wait {
 		if p.otherRead = p.nextOtherRead(); p.otherRead != nil {
+			p.yielded = true
 			return stepRead
 		}
 	}
@@ -331,7 +333,7 @@ func (p *popPlan) clientGone() bool {
 		return true
 	default:
 	}
-	return p.slept && p.req.StillThere != nil && !p.req.StillThere()
+	return (p.slept || p.yielded) && p.req.StillThere != nil && !p.req.StillThere()
 }
 
 // resolve finds or registers the pop's group or label, and finds its pinned partition. Any of them
