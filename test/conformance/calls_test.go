@@ -266,13 +266,17 @@ func (e *env) leased(lease string, want bool) {
 	}
 }
 
+// clockSlack is how far the broker's clock may differ from that of the tests. The leader of a cluster
+// sets its clock from the reports of the members, which take time to arrive (CL15).
+const clockSlack = 100 * time.Millisecond
+
 // leaseLasts checks that a lease taken between begun and now ends seconds
 // after that. Extending by one second does not change a longer lease.
 func (e *env) leaseLasts(b batch, begun time.Time, seconds int) {
 	e.Helper()
 	now, length := time.Now(), time.Duration(seconds)*time.Second
 	end := e.extend(b.lease, 1).is("success", true).when("newExpiresAt")
-	if end.Before(begun.Add(length-100*time.Millisecond)) || end.After(now.Add(length+100*time.Millisecond)) {
+	if end.Before(begun.Add(length-clockSlack)) || end.After(now.Add(length+clockSlack)) {
 		e.Errorf("lease ends %v after the pop, want %ds", end.Sub(begun), seconds)
 	}
 }

@@ -392,7 +392,7 @@ func TestS4_ExtendBodies(t *testing.T) {
 			continue // the machine was so slow that the lease was over
 		}
 		left := n.is("success", true).when("newExpiresAt").Sub(begun)
-		low, high := time.Duration(row.want)*time.Second, time.Duration(row.want+30)*time.Second
+		low, high := time.Duration(row.want)*time.Second-clockSlack, time.Duration(row.want+30)*time.Second
 		if row.want == 2 {
 			low, high = 0, 3*time.Second
 		}

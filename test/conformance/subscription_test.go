@@ -69,7 +69,7 @@ func TestS20_SubscriptionFromTheFuturePassesOver(t *testing.T) {
 	e.popNone(q, group(g), "subscriptionFrom="+arg(start.Format("2006-01-02T15:04:05.000Z")))
 	e.push(q, "p", "early")
 	e.popNoneUnless(q, g, "early", start)
-	time.Sleep(time.Until(start) + 50*time.Millisecond)
+	time.Sleep(time.Until(start) + clockSlack)
 	e.push(q, "p", "late")
 	ids := e.popSoon(q, group(g)).ids()
 	if ids[len(ids)-1] != "late" || ids[0] == "old" {
@@ -81,7 +81,7 @@ func TestS20_SubscriptionFromTheFuturePassesOver(t *testing.T) {
 func (e *env) popNoneUnless(q, g, id string, start time.Time) {
 	e.Helper()
 	r := e.get(popPath(q, group(g)))
-	if r.status != http.StatusNoContent && time.Now().Before(start) {
+	if r.status != http.StatusNoContent && time.Until(start) > clockSlack {
 		e.Errorf("%s was delivered before the start of the group", id)
 	}
 }

@@ -14,7 +14,7 @@ func TestT26_RegisteringATimerAgainKeepsItsDueSlot(t *testing.T) {
 	e.post("/api/v1/system/kv-timers", `{"timersFire":false}`).want(http.StatusOK)
 	op := timer("q", "k", 0, `"cron":"* * * * * *"`)
 	first := e.timers(op)[0]
-	e.eventually("the slot is due", func() bool { return time.Since(first.when("deliverAt")) > 100*time.Millisecond })
+	e.eventually("the slot is due", func() bool { return time.Since(first.when("deliverAt")) > clockSlack })
 	e.timers(op)[0].is("status", "rescheduled", "deliverAt", first.str("deliverAt"))
 	e.transactWith(`"timers":[`+op+`]`, txPush(item("other", "", "a", "1"))).want(http.StatusOK)
 	e.peek("q", "k").is("deliverAt", first.str("deliverAt"))
