@@ -343,6 +343,41 @@ func TestR12_AnAutoAckThatReadsFromDiskHidesNoMessage(t *testing.T) {
 	r.pop(10).want("")
 }
 
+// A pop that names its partition does not use the ready queue, so its read hides nothing from other
+// pops, and their reads hide nothing from it.
+func TestR12_APinnedPopNeitherWaitsForOtherReadsNorMakesOthersWait(t *testing.T) {
+	f := func(name string, reading, other PopRequest) {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t)
+			r.push("a")
+			r.flushed()
+			leasing := r.newPoll(PopRequest{Tenant: DefaultTenant, Queue: "q", Batch: 1, Mode: "all"})
+			polls := []*polled{r.newPoll(reading)}
+			if reading.Pinned { // another worker takes the partition, so that the last pop finds nothing
+				polls = append(polls, leasing)
+			}
+			for _, q := range polls {
+				if res, done, err := q.next(); done || err != nil {
+					t.Fatalf("a pop did not wait for the disk: %+v, %v", res, err)
+				}
+			}
+			if res, done, err := r.newPoll(other).next(); !done || err != nil || len(res.Messages) != 0 {
+				t.Errorf("done %v with %+v, %v; want an empty result at once", done, res, err)
+			}
+			polls[0].finish().want("a")
+			leasing.finish().want("")
+		})
+	}
+	anywhere := PopRequest{Tenant: DefaultTenant, Queue: "q", Batch: 1, Mode: "all", AutoAck: true}
+	pinned := func(partition string) PopRequest {
+		req := anywhere
+		req.Pinned, req.Partition = true, partition
+		return req
+	}
+	f("the pinned pop reads", pinned("p"), anywhere)
+	f("the other pop reads", anywhere, pinned("empty"))
+}
+
 func TestR11_APopThatWaitedForAReadClaimsNothingForAClientThatHasLeft(t *testing.T) {
 	r := newRig(t)
 	r.push("a", "b")

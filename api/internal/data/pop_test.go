@@ -2,10 +2,16 @@ package data
 
 import (
 	"math/rand/v2"
+	"net"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/valyala/fasthttp"
+	"gotest.tools/v3/assert"
 
 	"queend"
+	"queend/api/internal/httpx"
 	"queend/broker"
 	"queend/segment"
 )
@@ -36,4 +42,39 @@ func TestAMessageIsEncodedTheSameAfterAnyOther(t *testing.T) {
 	if want := `"messages":[` + strings.Join(each, ",") + `],`; !strings.Contains(whole, want) {
 		t.Fatalf("got %s\nwant in it %s", whole, want)
 	}
+}
+
+// A pop without wait can still have to wait for another pop's read (R12), and what it then takes with
+// autoAck cannot be released again.
+func TestR11_APopThatMayWaitCanAskWhetherItsClientHasLeft(t *testing.T) {
+	for _, query := range []string{"wait=true", "autoAck=true", "commitOnDelivery=true"} {
+		t.Run(query, func(t *testing.T) {
+			server, client := connect(t)
+			var ctx fasthttp.RequestCtx
+			ctx.Init2(server, nil, false)
+			ctx.QueryArgs().Parse(query)
+			var req broker.PopRequest
+			readPop(&httpx.Request{Ctx: &ctx, Query: httpx.Query{Args: ctx.QueryArgs()}}, &req)
+
+			assert.Assert(t, req.StillThere != nil && req.StillThere())
+			assert.NilError(t, client.Close())
+			for end := time.Now().Add(10 * time.Second); req.StillThere(); time.Sleep(time.Millisecond) {
+				assert.Assert(t, time.Now().Before(end), "the disconnect was not noticed")
+			}
+		})
+	}
+}
+
+// connect returns the two ends of a TCP connection. The caller closes the client's end.
+func connect(t *testing.T) (server, client net.Conn) {
+	t.Helper()
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	assert.NilError(t, err)
+	client, err = net.Dial("tcp", listener.Addr().String())
+	assert.NilError(t, err)
+	server, err = listener.Accept()
+	assert.NilError(t, err)
+	assert.NilError(t, listener.Close())
+	t.Cleanup(func() { assert.Check(t, server.Close()) })
+	return server, client
 }
