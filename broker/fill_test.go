@@ -64,3 +64,18 @@ func TestR52_TheFillWaitDoesNotCountDelayedMessages(t *testing.T) {
 		t.Errorf("%d messages", len(res.Messages))
 	}
 }
+
+func TestR11_APopThatWaitedForAFullBatchClaimsNothingForAClientThatHasLeft(t *testing.T) {
+	r := newRig(t)
+	r.options(func(o *Options) { o.MinPopWaitTime = 1000 })
+	r.push("a")
+	req := parked
+	req.AutoAck, req.StillThere = true, func() bool { return false }
+	q := r.newPoll(req)
+	if res, done, err := q.next(); done || err != nil {
+		t.Fatalf("the pop did not wait for a full batch: %+v, %v", res, err)
+	}
+	r.pass(1001 * Millisecond)
+	q.finish().want("")
+	r.pop(10).want("a")
+}

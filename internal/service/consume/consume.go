@@ -61,8 +61,8 @@ type PopRequest struct {
 	Autopilot    bool
 	Caller       delivery.Caller
 	// Watch is called before the pop first parks: gone is closed when the client hangs up, and
-	// stop ends the watch. StillThere is checked before a claim if the pop was parked on an empty
-	// queue or has waited for another pop's read. Either may be nil.
+	// stop ends the watch. StillThere is checked before a claim if the pop has waited for messages,
+	// for a full batch or for another pop's read. Either may be nil.
 	Watch      func() (gone <-chan struct{}, stop func())
 	StillThere func() bool
 }

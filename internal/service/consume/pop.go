@@ -333,7 +333,7 @@ func (p *popPlan) clientGone() bool {
 		return true
 	default:
 	}
-	return (p.slept || p.yielded) && p.req.StillThere != nil && !p.req.StillThere()
+	return (p.slept || p.filling || p.yielded) && p.req.StillThere != nil && !p.req.StillThere()
 }
 
 // resolve finds or registers the pop's group or label, and finds its pinned partition. Any of them
