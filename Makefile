@@ -285,7 +285,7 @@ bench-quick: deps-bench build bench-tool ## run the benchmarks with small loads,
 bench-soak: build bench-tool ## run for 30 minutes at 60 % of the maximum rate; results go to bench-report/soak
 	./bin/bench run -rows 13 -out bench-report/soak -limit 1h
 
-bench-cluster: build bench-tool ## compare a cluster with NATS and with a single node (docs/cluster/scaling.md); results go to bench-report/cluster
+bench-cluster: build bench-tool ## compare a cluster with NATS and with a single node (docs/results/cluster-results.md); results go to bench-report/cluster
 	./bin/bench run -rows 22,23,24,25 -out bench-report/cluster -limit 1h
 
 comma := ,

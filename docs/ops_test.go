@@ -118,7 +118,7 @@ func TestAlertsAndDashboardNameMetricsThereAre(t *testing.T) {
 }
 
 func TestEveryAlertIsExplained(t *testing.T) {
-	text := read(t, "operate/monitoring.md")
+	text := read(t, "reference/metrics.md")
 	page, rules := map[string]bool{}, map[string]bool{}
 	for _, m := range regexp.MustCompile("(?m)^\\| `(Queend\\w+)` \\|").FindAllStringSubmatch(text, -1) {
 		page[m[1]] = true
@@ -138,7 +138,7 @@ func TestEveryAlertIsExplained(t *testing.T) {
 			}
 		}
 	}
-	compare(t, "monitoring.md", page, "alerts.yml", rules)
+	compare(t, "metrics.md", page, "alerts.yml", rules)
 }
 
 func TestDashboardIsWhole(t *testing.T) {
