@@ -245,7 +245,7 @@ cluster-faults-planted: deps-cluster ## plant four bugs, and check that cluster-
 stress: ## run all kinds of requests concurrently with the race detector, for STRESS_TIME
 	STRESS_TIME=$(STRESS_TIME) STRESS_SEED=$(STRESS_SEED) $(RACE) $(GOTEST) -race -timeout 0 -run '^TestStress$$' -v ./test/linear
 
-deps: ## install iso-codes (test records), jq, strace and promtool from Debian if they are missing (needs root)
+deps: ## install iso-codes (test records), jq, strace, promtool and nginx from Debian if they are missing (needs root)
 	@test -d /usr/share/iso-codes/json || { apt-get update -qq && apt-get install -y -qq iso-codes; } || \
 	  echo "iso-codes is missing: the tests that push its records are skipped"
 	@command -v jq >/dev/null || { apt-get update -qq && apt-get install -y -qq jq; } || \
@@ -255,6 +255,9 @@ deps: ## install iso-codes (test records), jq, strace and promtool from Debian i
 	@command -v promtool >/dev/null || { cd $$(mktemp -d) && apt-get update -qq && apt-get download -qq -o APT::Sandbox::User=root prometheus && \
 	  dpkg-deb -x prometheus_*.deb . && install usr/bin/promtool /usr/local/bin/ && rm -rf "$$PWD"; } || \
 	  echo "promtool is missing: the test of the alert rules is skipped"
+	@command -v nginx >/dev/null || { cd $$(mktemp -d) && apt-get update -qq && apt-get download -qq -o APT::Sandbox::User=root nginx && \
+	  dpkg-deb -x nginx_*.deb . && install usr/sbin/nginx /usr/local/bin/ && rm -rf "$$PWD"; } || \
+	  echo "nginx is missing: the test of packaging/nginx.conf is skipped"
 
 deps-cluster: ## install iproute2 and nftables from Debian if they are missing (needs root)
 	@{ command -v ip && command -v nft; } >/dev/null || { apt-get update -qq && apt-get install -y -qq --no-install-recommends iproute2 nftables; } || \
