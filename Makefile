@@ -305,7 +305,7 @@ crash-real: deps build bench-tool ## like bench-real, with kill -9 at random mom
 bench-ratio: build bench-tool ## compare the push rate with the limits of this machine
 	./bin/bench ratio
 
-bench-bounds: test-broker ## measure the memory and the delay that each route causes on a large state (docs/reference/limits.md)
+bench-bounds: test-broker ## measure the memory and the delay that each route causes on a large state (docs/results/route-costs.md)
 	$(PLAIN_BROKER) $(GO) test -run '^$$' -bench '^BenchmarkBounds$$' -benchtime 1x -timeout 1h ./test/hostile
 
 clean: ## remove build output and benchmark results

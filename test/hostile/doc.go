@@ -6,7 +6,7 @@
 //
 //	go test ./test/hostile   # also a part of make test-all
 //	make faults              # the load tests at full size (30 minutes)
-//	make bench-bounds        # the table of docs/reference/limits.md
+//	make bench-bounds        # the table of docs/results/route-costs.md
 //
 // Some tests need strace or root and are skipped without them. Do not use -race: the broker
 // would be built with the race detector and exceed the limits on memory and CPU time that these
