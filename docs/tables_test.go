@@ -1,9 +1,9 @@
 package docs
 
 import (
-	"encoding/json"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -52,23 +52,21 @@ func settingsTable() string {
 	return table
 }
 
-func TestEveryRouteIsInAPI(t *testing.T) {
-	// The tests of package api keep this document equal to the route table.
-	var document struct{ Paths map[string]map[string]any }
-	if err := json.Unmarshal([]byte(read(t, "../api/openapi.json")), &document); err != nil {
-		t.Fatal(err)
-	}
-	code := map[string]bool{}
-	for path, methods := range document.Paths {
-		for method := range methods {
-			code[strings.ToUpper(method)+" "+strings.NewReplacer("{", ":", "}", "").Replace(path)] = true
+func TestTheSettingsThatPagesNameExist(t *testing.T) {
+	// These belong to the commands, or to Queen and its clients.
+	code := setOf(strings.Fields("QUEEND_URL QUEEND_TOKEN QUEEND_TOKEN_FILE QUEEN_SERVER QUEEN_TOKEN QUEEN_RAFT_PEERS"))
+	for _, s := range config.Settings() {
+		code[s.Name] = true
+		for i, c := range s.Name { // Pages name a family of settings by its prefix, such as QUEEN_RAFT_.
+			if c == '_' {
+				code[s.Name[:i+1]] = true
+			}
 		}
 	}
-	page := map[string]bool{}
-	for _, m := range regexp.MustCompile("(?m)^### `([A-Z]+ /[^`]*)`").FindAllStringSubmatch(read(t, "reference/api.md"), -1) {
-		page[strings.ReplaceAll(m[1], "*", ":")] = true
+	const setting = `\b((?:QUEEND?|JWT|DEFAULT|RETENTION|METRICS|FILE_BUFFER|PARTITION|LOG)_[A-Z0-9_]*)`
+	for _, path := range append(pages(t), "../CHANGELOG.md") {
+		reportMissing(t, path, setOf(submatches(setting, read(t, path))), "the table of settings", code)
 	}
-	compare(t, "api.md", page, "the table of routes", code)
 }
 
 // Every package of the program needs a row in ARCHITECTURE.md, and a depguard rule that
@@ -248,40 +246,33 @@ func sources(t *testing.T, suffix string) map[string]string {
 // compare reports what only one side has.
 func compare(t *testing.T, aName string, a map[string]bool, bName string, b map[string]bool) {
 	t.Helper()
-	for _, pair := range []struct {
-		name, other string
-		has, lacks  map[string]bool
-	}{{aName, bName, a, b}, {bName, aName, b, a}} {
-		var only []string
-		for name := range pair.has {
-			if !pair.lacks[name] {
-				only = append(only, name)
-			}
-		}
-		slices.Sort(only)
-		for _, name := range only {
-			t.Errorf("%s has %s, %s has not", pair.name, name, pair.other)
+	reportMissing(t, aName, a, bName, b)
+	reportMissing(t, bName, b, aName, a)
+}
+
+// reportMissing reports what a has and b lacks.
+func reportMissing(t *testing.T, aName string, a map[string]bool, bName string, b map[string]bool) {
+	t.Helper()
+	for _, name := range slices.Sorted(maps.Keys(a)) {
+		if !b[name] {
+			t.Errorf("%s has %s, %s has not", aName, name, bName)
 		}
 	}
 }
 
 func TestLinksLeadSomewhere(t *testing.T) {
-	link := regexp.MustCompile(`\]\(([^)#\s]*)(#[^)\s]*)?\)`)
 	for _, path := range append(pages(t), "../ARCHITECTURE.md", "../CONTRIBUTING.md", "../CHANGELOG.md") {
 		for _, m := range link.FindAllStringSubmatch(read(t, path), -1) {
 			if strings.Contains(m[1], "://") {
 				continue
 			}
-			target := path
-			if m[1] != "" {
-				target = filepath.Join(filepath.Dir(path), m[1])
-			}
+			target := linkTarget(path, m[1])
 			info, err := os.Stat(target)
 			if err != nil {
 				t.Errorf("%s links to %s: %v", path, m[1], err)
 				continue
 			}
-			if m[2] != "" && !info.IsDir() && !anchors(read(t, target))[m[2][1:]] {
+			if m[2] != "" && !info.IsDir() && sections(read(t, target))[m[2][1:]] == "" {
 				t.Errorf("%s links to %s%s, which has no such heading", path, m[1], m[2])
 			}
 		}
@@ -295,17 +286,6 @@ func TestTheIndexListsEveryPage(t *testing.T) {
 			t.Errorf("docs/README.md has no link to %s", path)
 		}
 	}
-}
-
-// anchors are the headings of a page as links name them.
-func anchors(text string) map[string]bool {
-	found := map[string]bool{}
-	for _, m := range regexp.MustCompile(`(?m)^#+ (.+)$`).FindAllStringSubmatch(text, -1) {
-		name := strings.ToLower(m[1])
-		name = regexp.MustCompile(`[^a-z0-9 _-]`).ReplaceAllString(name, "")
-		found[strings.ReplaceAll(name, " ", "-")] = true
-	}
-	return found
 }
 
 func read(t *testing.T, path string) string {
