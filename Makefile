@@ -148,7 +148,7 @@ cross: ## build and vet for macOS, FreeBSD and Windows
 	GOOS=freebsd GOARCH=amd64 $(GO) build -o /dev/null ./cmd/queend
 	GOOS=freebsd GOARCH=amd64 $(GO) vet ./...
 	GOOS=windows GOARCH=amd64 $(GO) build -o /dev/null ./cmd/queend
-	GOOS=windows GOARCH=amd64 $(GO) vet ./cmd/... ./backup ./client ./internal/program/cli ./internal/base/platform
+	GOOS=windows GOARCH=amd64 $(GO) vet ./cmd/... ./backup ./client ./internal/program/cli/... ./internal/base/platform
 
 # Without version control information these report the version "dev", which the docs show.
 test-broker:

@@ -17,6 +17,7 @@ import (
 
 	"queend/api"
 	"queend/broker"
+	"queend/internal/program/cli/console"
 	"queend/internal/program/exit"
 )
 
@@ -84,7 +85,7 @@ func (s *testBroker) backupWhenFree(code int, from, to string) string {
 	s.Helper()
 	for deadline := time.Now().Add(time.Minute); ; {
 		var said strings.Builder
-		got := (&console{stdout: &said, stderr: &said}).run([]string{"backup", from, to})
+		got := run(&console.Console{Stdout: &said, Stderr: &said}, []string{"backup", from, to})
 		if strings.Contains(said.String(), "another backup is being made") && time.Now().Before(deadline) {
 			continue
 		}

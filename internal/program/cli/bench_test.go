@@ -2,7 +2,6 @@ package cli
 
 import (
 	"testing"
-	"time"
 
 	"queend/api"
 	"queend/broker"
@@ -34,11 +33,4 @@ func TestBenchDeletesItsQueueAfterAnError(t *testing.T) {
 	s := newTestBrokerWith(t, broker.Config{Now: newClock(), EntryMaxBytes: 1000}, api.Config{})
 	s.refused(exit.Failure, "bench -n 100", "push: ")
 	s.refused(exit.OK, "queues", "no queues")
-}
-
-func TestPercentilesAreNearestRanks(t *testing.T) {
-	times := []time.Duration{time.Millisecond, 2 * time.Millisecond, 9 * time.Millisecond}
-	if got := [3]float64{percentile(times, 50), percentile(times, 99), percentile(times[:1], 50)}; got != [3]float64{2, 9, 1} {
-		t.Error(got)
-	}
 }

@@ -1,11 +1,15 @@
-// Package cli is the command line of queend. It starts the broker, inspects and
-// repairs data directories, and acts as an HTTP client of a running broker.
+// Package cli is the command line of queend. It assembles the command tree, and has the commands
+// that start the broker or need neither a broker nor a directory. The packages below it have the rest:
 //
-// The commands, their help, shell completion and the manual page are built on
-// github.com/urfave/cli. Scripts depend on the flag syntax, the standard output and
-// the exit code of every command, so those must not change: normalize keeps the
-// flag syntax where the library differs. Results go to the standard output and
-// explanations to the standard error, with control characters in user data escaped.
+//	remote   the commands that call a running broker
+//	move     export, import, backup and restore
+//	offline  the commands that work on a directory that is not in use
+//	command  the definition of a command: flags, arguments, confirmation and completion
+//	console  the standard streams: escaping, tables, colours, progress and JSON input
+//
+// The commands are built on github.com/urfave/cli. Scripts depend on the flag syntax, the standard
+// output and the exit code of every command, so those must not change. The tests of this package
+// therefore run whole command lines.
 package cli
 
 import (
@@ -13,10 +17,14 @@ import (
 	"context"
 	"errors"
 	"io"
-	"os"
 
 	"github.com/urfave/cli/v3"
 
+	"queend/internal/program/cli/command"
+	"queend/internal/program/cli/console"
+	"queend/internal/program/cli/move"
+	"queend/internal/program/cli/offline"
+	"queend/internal/program/cli/remote"
 	"queend/internal/program/config"
 	"queend/internal/program/exit"
 )
@@ -24,116 +32,99 @@ import (
 // Run executes a command line, given without the program name, and returns the
 // exit code. environ has the form of os.Environ.
 func Run(args, environ []string, stdout, stderr io.Writer) int {
-	c := &console{environ: environ, stdin: os.Stdin, stdout: stdout, stderr: stderr}
-	c.interactive, c.colour = canAsk(os.Stdin, stderr), isTerminal(stdout) && allowsColour(environ)
-	c.width, c.errWidth = terminalWidth(stdout), terminalWidth(stderr)
-	return c.run(args)
-}
-
-// console holds the environment and the standard streams of one invocation.
-// Commands use it instead of package os, so that tests can run them in process.
-type console struct {
-	environ        []string
-	stdin          io.Reader
-	stdout, stderr io.Writer
-	interactive    bool // a person can answer questions
-	colour         bool // the standard output shows colours
-
-	width, errWidth int // of the terminals of the two outputs, and 0 without one
-
-	args     []string // the command line as it was given
-	code     int      // the exit code, set by the command that ran
-	warnings warnings
-
-	skipSpaceCheck bool
+	return run(console.New(environ, stdout, stderr), args)
 }
 
 // commands returns the command tree, in the order of the help.
-func (c *console) commands() *cli.Command {
-	root := c.newCommand("queend", "", "a partitioned message broker in one binary", serveDescription)
+func commands(c *console.Console) *cli.Command {
+	root := command.New(c, "queend", "", "a partitioned message broker in one binary", serveDescription)
 	var showVersion bool
 	serve := serveFlags(root)
-	root.boolFlag(&showVersion, "version", "print the version and exit")
-	root.action(0, 0, func() int {
+	root.BoolFlag(&showVersion, "version", "print the version and exit")
+	root.Action(0, 0, func() int {
 		if showVersion {
-			return c.printVersion()
+			return printVersion(c)
 		}
 		return serve()
 	})
 	topics := []topic{
 		{"Broker", []*cli.Command{
-			serveCommand(c), demoCommand(c), configCommand(c), healthCommand(c), maintenanceCommand(c), spoolCommand(c),
-			clusterCommand(c), benchCommand(c),
+			serveCommand(c), demoCommand(c), configCommand(c), remote.HealthCommand(c), remote.MaintenanceCommand(c),
+			remote.SpoolCommand(c), clusterCommand(c), remote.BenchCommand(c),
 		}},
 		{"Queues", []*cli.Command{
-			queuesCommand(c, "queues"), queueCommand(c), groupsCommand(c, "groups"), groupCommand(c), topCommand(c),
-			whyCommand(c), leasesCommand(c), workersCommand(c),
+			remote.QueuesCommand(c, "queues"), remote.QueueCommand(c), remote.GroupsCommand(c, "groups"),
+			remote.GroupCommand(c), remote.TopCommand(c), remote.WhyCommand(c), remote.LeasesCommand(c),
+			remote.WorkersCommand(c),
 		}},
 		{"Messages", []*cli.Command{
-			pushCommand(c), popCommand(c), ackCommand(c), releaseCommand(c), peekCommand(c), searchCommand(c), tailCommand(c),
-			dlqCommand(c),
+			remote.PushCommand(c), remote.PopCommand(c), remote.AckCommand(c), remote.ReleaseCommand(c),
+			remote.PeekCommand(c), remote.SearchCommand(c), remote.TailCommand(c), remote.DLQCommand(c),
 		}},
-		{"State", []*cli.Command{kvCommand(c), lockCommand(c), timerCommand(c), streamsCommand(c)}},
+		{"State", []*cli.Command{
+			remote.KVCommand(c), remote.LockCommand(c), remote.TimerCommand(c), remote.StreamsCommand(c),
+		}},
 		{"Data", []*cli.Command{
-			backupCommand(c), restoreCommand(c), exportCommand(c), importCommand(c), verifyCommand(c), repairCommand(c),
-			dumpCommand(c),
+			move.BackupCommand(c), move.RestoreCommand(c), move.ExportCommand(c), move.ImportCommand(c),
+			offline.VerifyCommand(c), offline.RepairCommand(c), offline.DumpCommand(c),
 		}},
-		{"Security", []*cli.Command{tokenCommand(c), keyCommand(c), auditCommand(c)}},
-		{"Program", []*cli.Command{completionCommand(c, root.spec), manCommand(c), versionCommand(c), helpCommand(c)}},
+		{"Security", []*cli.Command{tokenCommand(c), keyCommand(c), remote.AuditCommand(c)}},
+		{"Program", []*cli.Command{completionCommand(c, root.Spec), manCommand(c), versionCommand(c), helpCommand(c)}},
 	}
 	for _, t := range topics {
-		root.spec.Commands = append(root.spec.Commands, t.Commands...)
+		root.Spec.Commands = append(root.Spec.Commands, t.Commands...)
 	}
-	root.spec.Writer, root.spec.ErrWriter = c.stdout, c.stderr
-	root.spec.UsageText = "queend [-data DIR] [-profile MODE]\nqueend COMMAND [flags] [arguments]"
-	root.spec.Metadata = map[string]any{"Topics": topics, "Settings": config.Settings(), "ExitCodes": exit.Codes, "Width": c.width}
+	root.Spec.Writer, root.Spec.ErrWriter = c.Stdout, c.Stderr
+	root.Spec.UsageText = "queend [-data DIR] [-profile MODE]\nqueend COMMAND [flags] [arguments]"
+	root.Spec.Metadata = map[string]any{"Topics": topics, "Settings": config.Settings(), "ExitCodes": exit.Codes, "Width": c.Width}
 	// The library would add its help command at every level, where it would hide a
 	// queue or a file named "help" or "h".
-	root.spec.HideHelpCommand = true
+	root.Spec.HideHelpCommand = true
 	// By default the library ends the process on an error.
-	root.spec.ExitErrHandler = func(context.Context, *cli.Command, error) {}
-	return root.spec
+	root.Spec.ExitErrHandler = func(context.Context, *cli.Command, error) {}
+	return root.Spec
 }
 
 // run executes a command line. A command that succeeded still fails if its output
 // could not be written, for example to a full disk.
-func (c *console) run(args []string) int {
-	c.args, c.stdout = args, &checkedWriter{w: c.stdout}
-	root := c.commands()
-	cmd, rest := findCommand(root, args)
+func run(c *console.Console, args []string) int {
+	c.Words = args
+	c.CheckOutput()
+	root := commands(c)
+	cmd, rest := command.FindCommand(root, args)
 	name := root.Name
 	if cmd != root {
 		name += " " + args[0]
 	}
 	path := append([]string{root.Name}, args[:len(args)-len(rest)]...)
 	var err error
-	if len(rest) == 0 || rest[len(rest)-1] != completionRequest {
-		rest, err = normalize(cmd, rest)
+	if len(rest) == 0 || rest[len(rest)-1] != command.CompletionRequest {
+		rest, err = command.Normalize(cmd, rest)
 	}
 	if err == nil {
 		err = root.Run(context.Background(), append(path, rest...))
 	}
 	if err != nil {
-		c.code = exit.Usage
-		c.printError(name, "%v", err)
+		c.Code = exit.Usage
+		c.PrintError(name, "%v", err)
 		if cmd != root {
-			c.printUsage(cmd)
-		} else if !errors.Is(err, errUnknownArgument) {
-			cli.HelpPrinter(c.stdout, rootHelp, root)
+			command.PrintUsage(c, cmd)
+		} else if !errors.Is(err, command.ErrUnknownArgument) {
+			cli.HelpPrinter(c.Stdout, rootHelp, root)
 		}
 	}
-	if err := c.outputErr(); err != nil {
-		c.printError(name, "the output is incomplete: %v", err)
-		return cmp.Or(c.code, exit.Failure)
+	if err := c.OutputErr(); err != nil {
+		c.PrintError(name, "the output is incomplete: %v", err)
+		return cmp.Or(c.Code, exit.Failure)
 	}
-	return c.code
+	return c.Code
 }
 
-// findCommand follows the leading words of args down the command tree. It returns
-// the command that they name and the remaining words.
-func findCommand(cmd *cli.Command, args []string) (*cli.Command, []string) {
-	for len(args) > 0 && cmd.Command(args[0]) != nil {
-		cmd, args = cmd.Command(args[0]), args[1:]
-	}
-	return cmd, args
+func clusterCommand(c *console.Console) *cli.Command {
+	return command.NewParent(c, "cluster", "set up, inspect or change a cluster",
+		"Works on a cluster of brokers that replicate all data.",
+		offline.ClusterInitCommand(c), offline.ClusterJoinCommand(c), offline.ClusterPrepareCommand(c),
+		remote.ClusterStatusCommand(c), remote.ClusterAddCommand(c), remote.ClusterRemoveCommand(c),
+		remote.ClusterTransferCommand(c), remote.ClusterUpgradeCommand(c),
+		offline.ClusterReplaceCommand(c), offline.ClusterRecoverCommand(c))
 }

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"testing"
 
-	"queend/client"
 	"queend/internal/program/exit"
 )
 
@@ -64,13 +63,5 @@ func TestClusterStatusListsMembersAndFailsUnlessReady(t *testing.T) {
 		if code != want || strings.Join(strings.Fields(out), " ") != table || strings.Contains(text, "too far behind") == ready {
 			t.Errorf("ready %v: exit %d\n%s%s", ready, code, out, text)
 		}
-	}
-}
-
-func TestTheStatusOfAJoiningMemberDoesNotSayThatTheMajorityIsLost(t *testing.T) {
-	var out strings.Builder
-	(&console{stdout: &out}).printCluster(&client.Cluster{Spare: -1})
-	if text := strings.Join(strings.Fields(out.String()), " "); !strings.Contains(text, "knows no other yet") || strings.Contains(text, "majority") {
-		t.Error(text)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"queend/internal/program/cli/command"
 	"queend/internal/program/exit"
 )
 
@@ -68,7 +69,7 @@ func TestCompletionIsOnlyForShellsItKnows(t *testing.T) {
 	if _, script, _ := start(t, nil, "completion", "zsh"); !strings.Contains(script, "compdef _queend queend") {
 		t.Fatal(script)
 	}
-	if _, candidates, _ := start(t, nil, completionRequest); !strings.Contains(candidates, "verify:") {
+	if _, candidates, _ := start(t, nil, command.CompletionRequest); !strings.Contains(candidates, "verify:") {
 		t.Fatal(candidates)
 	}
 }
@@ -90,5 +91,5 @@ func TestBashCompletesTheNamesOfTheBroker(t *testing.T) {
 }
 
 func TestCompletionKnowsTheActionsOfTheBroker(t *testing.T) {
-	newTestBroker(t).refused(exit.Failure, "audit -action x", "not one of "+strings.Join(auditActions, ", ")+" (400")
+	newTestBroker(t).refused(exit.Failure, "audit -action x", "not one of "+strings.Join(command.AuditActions, ", ")+" (400")
 }

@@ -12,31 +12,33 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"queend/internal/base/platform"
+	"queend/internal/program/cli/command"
+	"queend/internal/program/cli/console"
 	"queend/internal/program/demo"
 	"queend/internal/program/exit"
 )
 
-func demoCommand(c *console) *cli.Command {
-	cmd := c.newCommand("demo", "", "run a throw-away broker with a live order pipeline",
+func demoCommand(c *console.Console) *cli.Command {
+	cmd := command.New(c, "demo", "", "run a throw-away broker with a live order pipeline",
 		`Starts a broker on 127.0.0.1 and runs the order pipeline of an imaginary shop on
 it, with one stuck partition, a group without a worker and some dead letters.
 Open the address that it prints to see the console. Ctrl-C stops the demo and
 removes its data. It ignores the broker's settings in the environment.`)
 	port := 6632
-	cmd.intFlag(&port, "port", "listen on port `N`; 0 picks a free one")
-	return cmd.action(0, 0, func() int {
-		if err := inRange("port", port, 0, math.MaxUint16); err != nil {
-			return cmd.usageError(err)
+	cmd.IntFlag(&port, "port", "listen on port `N`; 0 picks a free one")
+	return cmd.Action(0, 0, func() int {
+		if err := command.InRange("port", port, 0, math.MaxUint16); err != nil {
+			return cmd.UsageError(err)
 		}
-		if err := c.runDemo(port); err != nil {
-			cmd.note("%v", err)
+		if err := runDemo(c, port); err != nil {
+			cmd.Note("%v", err)
 			return exit.Failure
 		}
 		return exit.OK
 	})
 }
 
-func (c *console) runDemo(port int) error {
+func runDemo(c *console.Console, port int) error {
 	if err := platform.CheckBroker(); err != nil {
 		return err
 	}
@@ -46,10 +48,10 @@ func (c *console) runDemo(port int) error {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
-	fmt.Fprintln(c.stderr, "Playing the shop's last hour...")
-	log := slog.New(slog.NewTextHandler(c.stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	fmt.Fprintln(c.Stderr, "Playing the shop's last hour...")
+	log := slog.New(slog.NewTextHandler(c.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	return demo.Run(ctx, ln, log, func(url string) {
-		fmt.Fprintf(c.stdout, "The console is at %s\n", url)
-		fmt.Fprintln(c.stderr, "One partition of orders is stuck: see if you can find out why. Ctrl-C stops the demo and removes its data.")
+		fmt.Fprintf(c.Stdout, "The console is at %s\n", url)
+		fmt.Fprintln(c.Stderr, "One partition of orders is stuck: see if you can find out why. Ctrl-C stops the demo and removes its data.")
 	})
 }

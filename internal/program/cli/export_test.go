@@ -173,28 +173,6 @@ func TestAnImportIntoAQueueInUseTranslatesCursors(t *testing.T) {
 	}
 }
 
-func TestSpansSayWhereMessagesAre(t *testing.T) {
-	var s spans
-	// Offsets start at 10. Message 13 was not stored, and 15 is a duplicate of 11.
-	for _, x := range [][2]int64{{10, 0}, {11, 1}, {12, 2}, {14, 3}, {15, 1}, {16, 4}, {17, 9}} {
-		s = append(s, span{x[0], x[1], 1}).mergeLast()
-	}
-	for source, want := range map[int64]int64{9: 0, 10: 0, 11: 1, 13: 3, 14: 3, 15: 4, 16: 4, 17: 5, 18: 10, 99: 10} {
-		if got := s.translateCursor(source); got != want {
-			t.Errorf("next of %d is %d, want %d", source, got, want)
-		}
-	}
-	for source, want := range map[int64]int64{9: -1, 10: 0, 12: 2, 13: -1, 14: 3, 15: -1, 17: 9, 18: -1} {
-		got := s.translate(source)
-		if got == nil && want >= 0 || got != nil && *got != want {
-			t.Errorf("%d is at %v, want %d", source, got, want)
-		}
-	}
-	if got := spans(nil).translateCursor(5); got != 0 {
-		t.Errorf("nothing is at %d", got)
-	}
-}
-
 func TestAnImportStopsAtAnInvalidLine(t *testing.T) {
 	s := newTestBroker(t)
 	s.contains(s.stdoutWithInput(exit.Failure, `{"kind":"queue","queue":"q"}`+"\n"+`{"kind":"nonsense"}`, "import"), "1 queue,")

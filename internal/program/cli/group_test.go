@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"queend/internal/program/cli/console"
+	"queend/internal/program/cli/remote"
 	"queend/internal/program/exit"
 )
 
@@ -45,8 +47,8 @@ func (m meanwhile) Read(p []byte) (int, error) {
 func TestSkipPassesOverOnlyTheMessageThatWasShown(t *testing.T) {
 	s := withBacklog(t)
 	answer := meanwhile(func() { s.do("pop q -group g -ack") })
-	c := &console{environ: []string{"QUEEND_URL=" + s.url}, stdout: io.Discard, stderr: io.Discard, stdin: answer, interactive: true}
-	if code := c.run(strings.Fields("group skip g q p")); code != exit.Failure {
+	c := &console.Console{Environ: []string{"QUEEND_URL=" + s.url}, Stdout: io.Discard, Stderr: io.Discard, Stdin: answer, Interactive: true}
+	if code := run(c, strings.Fields("group skip g q p")); code != exit.Failure {
 		t.Errorf("exit %d", code)
 	}
 	s.contains(s.do("group skip g q p -dead-letter -yes"), `skipped message "t-3"`)
@@ -56,11 +58,11 @@ func TestSkipPassesOverOnlyTheMessageThatWasShown(t *testing.T) {
 func TestGroupShowPagesAndFilters(t *testing.T) {
 	s := withBacklog(t)
 	var items []any
-	for i := range pageSize + 1 {
-		items = append(items, map[string]any{"queue": "q", "partition": "many-" + count(i, "x"), "payload": i})
+	for i := range remote.PageSize + 1 {
+		items = append(items, map[string]any{"queue": "q", "partition": "many-" + console.Count(i, "x"), "payload": i})
 	}
 	s.post("/api/v1/push", map[string]any{"items": items})
-	if got := s.lines(s.do("group show g q -json -prefix many -sort name -n 5000")); len(got) != pageSize+1 {
+	if got := s.lines(s.do("group show g q -json -prefix many -sort name -n 5000")); len(got) != remote.PageSize+1 {
 		t.Errorf("%d rows", len(got))
 	}
 	out, said := s.run(exit.OK, "", "group", "show", "g", "q", "-n", "1")

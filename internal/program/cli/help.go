@@ -9,6 +9,8 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"queend/internal/program/build"
+	"queend/internal/program/cli/command"
+	"queend/internal/program/cli/console"
 	"queend/internal/program/config"
 	"queend/internal/program/exit"
 )
@@ -79,58 +81,53 @@ func printHelp(w io.Writer, template string, data any) {
 	if cmd, ok := data.(*cli.Command); ok && template == commandHelp {
 		width, _ = cmd.Root().Metadata["Width"].(int)
 	}
-	fmt.Fprint(w, reflow(text.String(), width))
+	fmt.Fprint(w, console.Reflow(text.String(), width))
 }
 
-func helpCommand(c *console) *cli.Command {
-	cmd := c.newCommand("help", "[COMMAND|commands|settings]", "print the help of queend or of a command",
+func helpCommand(c *console.Console) *cli.Command {
+	cmd := command.New(c, "help", "[COMMAND|commands|settings]", "print the help of queend or of a command",
 		`Prints the same text as queend -help or queend COMMAND -help. help commands says
 what each command does, and help settings lists the environment variables.`)
-	cmd.spec.ShellComplete = func(_ context.Context, help *cli.Command) {
-		c.printCommands(help.Root())
-		c.printf("commands\nsettings\n")
+	cmd.Spec.ShellComplete = func(_ context.Context, help *cli.Command) {
+		command.PrintCommands(c, help.Root())
+		c.Printf("commands\nsettings\n")
 	}
-	return cmd.action(0, 2, func() int {
-		root := cmd.spec.Root()
-		switch strings.Join(cmd.args, " ") {
+	return cmd.Action(0, 2, func() int {
+		root := cmd.Spec.Root()
+		switch strings.Join(cmd.Args, " ") {
 		case "commands":
-			cli.HelpPrinter(c.stdout, commandsHelp, root)
+			cli.HelpPrinter(c.Stdout, commandsHelp, root)
 			return exit.OK
 		case "settings":
-			c.printSettings()
+			printSettings(c)
 			return exit.OK
 		}
-		switch named, rest := findCommand(root, cmd.args); {
+		switch named, rest := command.FindCommand(root, cmd.Args); {
 		case len(rest) > 0:
-			return cmd.usageError(unknownCommand(named, rest[0]))
+			return cmd.UsageError(command.UnknownCommand(named, rest[0]))
 		case named == root:
-			cli.HelpPrinter(c.stdout, rootHelp, root)
+			cli.HelpPrinter(c.Stdout, rootHelp, root)
 		default:
-			cli.HelpPrinter(c.stdout, commandHelp, named)
+			cli.HelpPrinter(c.Stdout, commandHelp, named)
 		}
 		return exit.OK
 	})
 }
 
-func (c *console) printSettings() {
-	t := c.newTable(columns{{name: "SETTING"}, {name: "DEFAULT"}, {name: "EFFECT"}})
+func printSettings(c *console.Console) {
+	t := c.NewTable(console.Columns{{Name: "SETTING"}, {Name: "DEFAULT"}, {Name: "EFFECT"}})
 	for _, s := range config.Settings() {
-		t.row(s.Name, orDash(s.Default), s.Effect)
+		t.Row(s.Name, console.OrDash(s.Default), s.Effect)
 	}
-	t.flush()
+	t.Flush()
 }
 
-// printUsage prints how cmd is called and returns the exit code of a usage error.
-func (c *console) printUsage(cmd *cli.Command) int {
-	fmt.Fprintf(c.stderr, "usage: %s; -help says more\n", cmd.UsageText)
-	return exit.Usage
+func versionCommand(c *console.Console) *cli.Command {
+	return command.New(c, "version", "", "print the version", "Prints the version of queend and of the Go release that built it.").
+		Action(0, 0, func() int { return printVersion(c) })
 }
 
-func versionCommand(c *console) *cli.Command {
-	return c.newCommand("version", "", "print the version", "Prints the version of queend and of the Go release that built it.").action(0, 0, c.printVersion)
-}
-
-func (c *console) printVersion() int {
-	c.printf("queend %s\n", build.Describe())
+func printVersion(c *console.Console) int {
+	c.Printf("queend %s\n", build.Describe())
 	return exit.OK
 }

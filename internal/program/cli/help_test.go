@@ -8,12 +8,13 @@ import (
 
 	"gotest.tools/v3/golden"
 
+	"queend/internal/program/cli/console"
 	"queend/internal/program/exit"
 )
 
 func TestHelpMatchesTheGoldenFile(t *testing.T) {
 	topics := []string{""}
-	for _, cmd := range new(console).commands().Commands {
+	for _, cmd := range commands(new(console.Console)).Commands {
 		topics = append(topics, cmd.Name)
 		for _, sub := range cmd.Commands {
 			topics = append(topics, cmd.Name+" "+sub.Name)
@@ -42,7 +43,7 @@ func TestHelpFitsOneScreenAndNamesEveryCommand(t *testing.T) {
 	if _, commands, _ := start(t, nil, "help", "commands"); widestLine(commands) >= 80 {
 		t.Errorf("help commands has %d columns:\n%s", widestLine(commands), commands)
 	}
-	for _, cmd := range new(console).commands().VisibleCommands() {
+	for _, cmd := range commands(new(console.Console)).VisibleCommands() {
 		if !slices.Contains(strings.Fields(help), cmd.Name) {
 			t.Errorf("%s is not in the help", cmd.Name)
 		}

@@ -13,8 +13,8 @@ import (
 
 func (s *testBroker) importLines(lines ...string) (output string) {
 	c, screen := onScreen(0, "QUEEND_URL="+s.url)
-	c.stdin = strings.NewReader(strings.Join(lines, "\n"))
-	assert.Equal(s.T, c.run([]string{"import"}), exit.OK, screen)
+	c.Stdin = strings.NewReader(strings.Join(lines, "\n"))
+	assert.Equal(s.T, run(c, []string{"import"}), exit.OK, screen)
 	return screen.String()
 }
 

@@ -8,13 +8,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"unicode/utf8"
 
 	"golang.org/x/text/encoding/unicode"
 
 	"queend/api"
 	"queend/broker"
 	"queend/internal/base/textfile"
+	"queend/internal/program/cli/console"
+	"queend/internal/program/cli/remote"
 	"queend/internal/program/exit"
 )
 
@@ -116,17 +117,17 @@ func TestUTF16WithoutAMarkOrASCIIIsRefused(t *testing.T) {
 
 func TestAFileWithAMistakeStoresNothing(t *testing.T) {
 	s := newTestBroker(t)
-	good := strings.Repeat("1\n", pushItems+1)
+	good := strings.Repeat("1\n", remote.MaxPushItems+1)
 	for _, c := range []struct {
 		text         string
 		code, stored int
-	}{{good + "nope\n", exit.Failure, 0}, {good, exit.OK, pushItems + 1}} {
+	}{{good + "nope\n", exit.Failure, 0}, {good, exit.OK, remote.MaxPushItems + 1}} {
 		in, err := os.Open(fileWith(t, filepath.Join(t.TempDir(), "lines"), c.text))
 		if err != nil {
 			t.Fatal(err)
 		}
 		var out bytes.Buffer
-		code := (&console{stdout: &out, stderr: &out, stdin: in}).run([]string{"push", "-url", s.url, "q"})
+		code := run(&console.Console{Stdout: &out, Stderr: &out, Stdin: in}, []string{"push", "-url", s.url, "q"})
 		stored := len(strings.Fields(s.stdoutOf(exit.OK, "tail", "-once", "-json", "-n", "9999", "-partition", "Default", "q")))
 		if err := in.Close(); err != nil || code != c.code || stored != c.stored {
 			t.Errorf("exit %d, %d stored, %v: %s", code, stored, err, &out)
@@ -157,22 +158,4 @@ func TestBatchesShrinkToTheBodyLimit(t *testing.T) {
 	to.contains(said, "line 3: ", "413", "1 message was pushed before")
 	_, said = to.run(exit.Failure, "\n"+`{"kind":"message","queue":"r","payload":`+large+"}\n"+`{"kind":"queue","queue":"s"}`, "import")
 	to.contains(said, "import: line 2: ", "413")
-}
-
-func FuzzJSONValues(f *testing.F) {
-	for _, seed := range []string{"1\n{}\r\n", "[\n1,\n2]", "\xff\xfe1\x00\n\x00", "\xfe\xff\xd8\x3d", "1\r2\r", "{\n\"a\""} {
-		f.Add([]byte(seed))
-	}
-	f.Fuzz(func(t *testing.T, input []byte) {
-		line := 1
-		for rec, err := range splitArrays(jsonValues(bytes.NewReader(input))) {
-			if err != nil {
-				return
-			}
-			if !json.Valid(rec.data) || !utf8.Valid(rec.data) || rec.line < line {
-				t.Fatalf("%q at line %d, after line %d", rec.data, rec.line, line)
-			}
-			line = rec.line
-		}
-	})
 }

@@ -12,6 +12,8 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"queend/internal/base/platform"
+	"queend/internal/program/cli/command"
+	"queend/internal/program/cli/console"
 	"queend/internal/program/config"
 	"queend/internal/program/exit"
 )
@@ -23,23 +25,23 @@ the new key, and still decrypts with the old ones.
 Stored data is not encrypted again, so the old keys stay in the file. Copy the file
 to wherever you keep the key before you restart. No key is printed.`
 
-func keyCommand(c *console) *cli.Command {
-	cmd := c.newCommand("key rotate", "FILE", "add a new encryption key to a key file", keyRotateDescription)
+func keyCommand(c *console.Console) *cli.Command {
+	cmd := command.New(c, "key rotate", "FILE", "add a new encryption key to a key file", keyRotateDescription)
 	var asJSON bool
-	cmd.boolFlag(&asJSON, "json", "print JSON")
-	rotate := cmd.action(1, 1, func() int {
-		keys, err := rotateKey(cmd.arg(0))
+	cmd.BoolFlag(&asJSON, "json", "print JSON")
+	rotate := cmd.Action(1, 1, func() int {
+		keys, err := rotateKey(cmd.Arg(0))
 		switch {
 		case err != nil:
-			return c.fail("key", err)
+			return c.Fail("key", err)
 		case asJSON:
-			printJSON(c.stdout, map[string]any{"file": cmd.arg(0), "keys": keys})
+			console.PrintJSON(c.Stdout, map[string]any{"file": cmd.Arg(0), "keys": keys})
 		default:
-			c.printf("%s now has a new key and %s; back it up, then restart the broker\n", escape(cmd.arg(0)), count(keys-1, "old key"))
+			c.Printf("%s now has a new key and %s; back it up, then restart the broker\n", console.Escape(cmd.Arg(0)), console.Count(keys-1, "old key"))
 		}
 		return exit.OK
 	})
-	return c.newParent("key", "rotate the encryption key", "Works on the keys of encrypted queues.", rotate)
+	return command.NewParent(c, "key", "rotate the encryption key", "Works on the keys of encrypted queues.", rotate)
 }
 
 // rotateKey replaces a key file atomically and durably, because a lost key loses every

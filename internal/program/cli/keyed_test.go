@@ -9,6 +9,8 @@ import (
 	"queend/api"
 	"queend/broker"
 	"queend/client"
+	"queend/internal/program/cli/console"
+	"queend/internal/program/cli/move"
 	"queend/internal/program/exit"
 )
 
@@ -72,7 +74,7 @@ func TestATimerNeedsOneClearTime(t *testing.T) {
 	}
 	s.refused(exit.Usage, "push q 1 -delay 1h -at 2999-01-01")
 	s.refused(exit.Empty, "timer list")
-	at := formatTime(time.Now().Add(time.Hour).Truncate(time.Second))
+	at := console.FormatTime(time.Now().Add(time.Hour).Truncate(time.Second))
 	s.contains(s.do("push q 1 2 -at "+at), "2 scheduled")
 	s.contains(s.do("timer list q"), strings.TrimSuffix(at, "Z"))
 	s.do("timer schedule q k 1 -cron @yearly -zone Europe/Rome -header a=b")
@@ -86,7 +88,7 @@ func TestATimerNeedsOneClearTime(t *testing.T) {
 // withKeyedData returns a broker with more timers and keys than one request holds.
 func withKeyedData(t *testing.T) *testBroker {
 	s := newTestBroker(t)
-	s.stdoutWithInput(exit.OK, strings.Repeat("1\n", 2*keyedOps+1), "push", "q", "-id", "t", "-delay", "1h")
+	s.stdoutWithInput(exit.OK, strings.Repeat("1\n", 2*move.KeyedOps+1), "push", "q", "-id", "t", "-delay", "1h")
 	s.do("timer schedule q a {} -delay 2h -partition p -header h=v -id mine")
 	s.do("timer schedule r yearly null -cron @yearly -zone Asia/Tokyo")
 	s.do("timer schedule r postponed 1 -cron @daily -delay 10d")

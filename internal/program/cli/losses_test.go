@@ -17,7 +17,7 @@ func TestRemovedMessagesAreNamedWithAndWithoutAGroup(t *testing.T) {
 	s.contains(s.do("why q"), "1 message that the group had not consumed", "2 messages while the queue had no group")
 	s.contains(s.do("queue show q"), `dropOldest removed 1 message that group "g" had not consumed`)
 	c, screen := onScreen(40, "QUEEND_URL="+s.url)
-	c.run([]string{"queue", "show", "q"})
+	run(c, []string{"queue", "show", "q"})
 	s.contains(screen.String(), "dropOldest removed 1 message that group\n\"g\" had not consumed")
 	s.contains(s.do("queue show -json q"), `"removedUnconsumed":[{"consumerGroup":"g","reason":"dropOldest","messages":1,`)
 	s.contains(s.stderrOf(exit.OK, "why"), "1 queue removed messages before they were consumed")

@@ -7,6 +7,8 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"queend/internal/program/build"
+	"queend/internal/program/cli/command"
+	"queend/internal/program/cli/console"
 	"queend/internal/program/config"
 	"queend/internal/program/exit"
 )
@@ -61,16 +63,16 @@ func init() { docs.MarkdownDocTemplate = manTemplate }
 // markdownEscaper protects the characters that Markdown would read as markup.
 var markdownEscaper = strings.NewReplacer(`\`, `\\`, "*", `\*`, "<", `\<`, ">", `\>`)
 
-func manCommand(c *console) *cli.Command {
-	cmd := c.newCommand("man", "", "print the manual page",
+func manCommand(c *console.Console) *cli.Command {
+	cmd := command.New(c, "man", "", "print the manual page",
 		"Prints the manual page of queend for man(1):\n\n  queend man > /usr/local/share/man/man1/queend.1")
-	return cmd.action(0, 0, func() int {
-		page, err := manPage(c.commands())
+	return cmd.Action(0, 0, func() int {
+		page, err := manPage(commands(c))
 		if err != nil {
-			cmd.note("%v", err)
+			cmd.Note("%v", err)
 			return exit.Failure
 		}
-		c.printf("%s", page)
+		c.Printf("%s", page)
 		return exit.OK
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"queend/internal/program/cli/console"
 	"queend/internal/program/config"
 	"queend/internal/program/exit"
 )
@@ -17,7 +18,7 @@ func TestTheManualHasEverything(t *testing.T) {
 	}
 	text := strings.ReplaceAll(page.String(), `\-`, "-")
 	want := []string{".TH QUEEND 1 ", `\fB--data\fP`, `\fB--profile\fP`, `\fB--version\fP`}
-	for _, c := range new(console).commands().Commands {
+	for _, c := range commands(new(console.Console)).Commands {
 		want = append(want, ".SS "+c.Name+"\n", "Usage: queend "+c.Name+" ")
 	}
 	for _, s := range config.Settings() {
@@ -53,7 +54,7 @@ func TestGroffTakesTheManual(t *testing.T) {
 }
 
 func TestRoffHasNoRequestsInText(t *testing.T) {
-	root := new(console).commands()
+	root := commands(new(console.Console))
 	root.Command("verify").Description = ".TH a-b\n'c\\d\n e"
 	page, err := manPage(root)
 	if want := "\\&.TH a-b\n\\&'c\\\\\\&d\n e"; err != nil || !strings.Contains(page, want) {

@@ -12,6 +12,7 @@ import (
 
 	"queend/api"
 	"queend/broker"
+	"queend/internal/program/cli/remote"
 	"queend/internal/program/exit"
 )
 
@@ -55,7 +56,7 @@ func TestAFailureToConnectNamesTheSetting(t *testing.T) {
 	s.url = strict.URL
 	s.refused(exit.Failure, "queues", "QUEEND_TOKEN")
 	strict.Close()
-	if advice := nextStep(fmt.Errorf("get: %w", &net.OpError{Op: "dial"})); !strings.Contains(advice, "-url or QUEEND_URL") {
+	if advice := remote.NextStep(fmt.Errorf("get: %w", &net.OpError{Op: "dial"})); !strings.Contains(advice, "-url or QUEEND_URL") {
 		t.Error(advice)
 	}
 }
@@ -86,7 +87,7 @@ func TestListingsShowWhatNeedsAttention(t *testing.T) {
 	s.do("push a 1 2")
 	s.do("push q 1 2")
 	s.do("push unread 1")
-	for i := range listedGroups {
+	for i := range remote.ListedGroups {
 		s.do(fmt.Sprint("pop a -mode all -n 2 -ack -group done", i))
 	}
 	s.do("pop a -mode all -ack -group held")

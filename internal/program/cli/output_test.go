@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 
+	"queend/internal/program/cli/console"
+	"queend/internal/program/cli/remote"
 	"queend/internal/program/exit"
 )
 
@@ -55,7 +57,7 @@ func TestEveryCommandEscapesControlCharacters(t *testing.T) {
 		s.hostileText()
 		for _, c := range s.printingCommands() {
 			out, said := s.run(exit.OK, "", strings.Fields(c[0]+flag+c[1])...)
-			if c[0] != "export" && strings.ContainsFunc(out+said, func(r rune) bool { return r != '\n' && unsafeForTerminal(r) }) {
+			if c[0] != "export" && strings.ContainsFunc(out+said, func(r rune) bool { return r != '\n' && console.UnsafeForTerminal(r) }) {
 				t.Errorf("%s%s: %q", c[0], flag, out+said)
 			}
 			for line := range strings.Lines(out) {
@@ -77,8 +79,8 @@ func TestEveryCommandReportsAFailedWrite(t *testing.T) {
 	endless := [][2]string{{"tail", "q"}, {"top"}, {"man"}, {"completion", "bash"}, {"-version"}, {"-help"}}
 	for _, c := range append(s.printingCommands(), endless...) {
 		var said bytes.Buffer
-		terminal := &console{environ: []string{"QUEEND_URL=" + s.url}, stdout: fullDisk{}, stderr: &said, stdin: strings.NewReader("")}
-		if code := terminal.run(strings.Fields(c[0] + " " + c[1])); code != exit.Failure || !strings.Contains(said.String(), "no space left") {
+		terminal := &console.Console{Environ: []string{"QUEEND_URL=" + s.url}, Stdout: fullDisk{}, Stderr: &said, Stdin: strings.NewReader("")}
+		if code := run(terminal, strings.Fields(c[0]+" "+c[1])); code != exit.Failure || !strings.Contains(said.String(), "no space left") {
 			t.Errorf("%s: exit %d, %q", c[0], code, &said)
 		}
 	}
@@ -107,9 +109,9 @@ func TestUnknownPausedAndEmptyAreToldApart(t *testing.T) {
 	s.contains(s.stderrOf(exit.Empty, "peek", "idle"), "1 buffered messages")
 	s.contains(s.stderrOf(exit.OK, "export"), "1 buffered messages")
 	s.post("/api/v1/system/maintenance/pop", map[string]any{"enabled": true})
-	s.contains(s.stderrOf(exit.Empty, "pop", "idle"), popsPaused)
-	s.contains(s.stderrOf(exit.OK, "queues"), popsPaused)
-	s.contains(s.stdoutOf(exit.OK, "top", "-n", "1"), popsPaused)
+	s.contains(s.stderrOf(exit.Empty, "pop", "idle"), remote.PopsPaused)
+	s.contains(s.stderrOf(exit.OK, "queues"), remote.PopsPaused)
+	s.contains(s.stdoutOf(exit.OK, "top", "-n", "1"), remote.PopsPaused)
 }
 
 func TestAnEmptyFilterDoesNotPurgeEverything(t *testing.T) {
@@ -136,12 +138,12 @@ func TestPopSaysThatItCreatedTheQueue(t *testing.T) {
 	}
 	s.contains(s.stderrOf(exit.Empty, "pop", "typo0"), `no messages to claim in queue "typo0"`)
 	s.post("/api/v1/system/maintenance/pop", map[string]any{"enabled": true})
-	s.contains(s.stderrOf(exit.Empty, "pop", "other"), `queue "other" does not exist`, popsPaused)
+	s.contains(s.stderrOf(exit.Empty, "pop", "other"), `queue "other" does not exist`, remote.PopsPaused)
 }
 
 func TestFlagErrorsEscapeControlCharacters(t *testing.T) {
 	lines := [][]string{nil, {"dlq", "list"}}
-	for _, c := range new(console).commands().Commands {
+	for _, c := range commands(new(console.Console)).Commands {
 		lines = append(lines, []string{c.Name})
 	}
 	for _, line := range lines {

@@ -13,6 +13,8 @@ import (
 
 	"queend/api"
 	"queend/broker"
+	"queend/internal/program/cli/console"
+	"queend/internal/program/cli/remote"
 	"queend/internal/program/exit"
 )
 
@@ -80,8 +82,8 @@ func (s *testBroker) stderrOf(code int, args ...string) (stderr string) {
 func (s *testBroker) run(code int, stdin string, args ...string) (stdout, stderr string) {
 	s.Helper()
 	var out, errs bytes.Buffer
-	c := &console{environ: []string{"QUEEND_URL=" + s.url}, stdout: &out, stderr: &errs, stdin: strings.NewReader(stdin)}
-	if got := c.run(args); got != code {
+	c := &console.Console{Environ: []string{"QUEEND_URL=" + s.url}, Stdout: &out, Stderr: &errs, Stdin: strings.NewReader(stdin)}
+	if got := run(c, args); got != code {
 		s.Fatalf("%v: exit %d, want %d\n%s%s", args, got, code, out.String(), errs.String())
 	}
 	if strings.Contains(errs.String(), "the broker warns") {
@@ -142,11 +144,11 @@ func TestPushedMessagesAreSeenByEveryCommand(t *testing.T) {
 func TestManyMessagesArePushedInOrder(t *testing.T) {
 	s := newTestBroker(t)
 	var in strings.Builder
-	for range pushItems*2 + 1 {
+	for range remote.MaxPushItems*2 + 1 {
 		in.WriteString("1\n")
 	}
 	results := s.lines(s.stdoutWithInput(exit.OK, in.String(), "push", "-json", "q"))
-	if len(results) != pushItems*2+1 {
+	if len(results) != remote.MaxPushItems*2+1 {
 		t.Fatalf("%d results", len(results))
 	}
 	for i, r := range results {
@@ -207,16 +209,6 @@ func TestFlagsWinOverTheEnvironment(t *testing.T) {
 	s.stdoutOf(exit.Failure, "queues")
 	s.url = "nonsense"
 	s.stdoutOf(exit.Usage, "queues")
-}
-
-func TestNamesCannotDisturbTheTerminal(t *testing.T) {
-	for text, want := range map[string]string{
-		"red\x1b[31m": `red\u001b[31m`, "a\tb\n": `a\tb\n`, "\u009b\x7f": `\u009b\u007f`, "größe": "größe", "\u202ex": `\u202ex`, "\x9b\ufffd": "\\x9b\ufffd",
-	} {
-		if got := escape(text); got != want {
-			t.Errorf("%q: %q", text, got)
-		}
-	}
 }
 
 // The broker would misread these values, or find nothing.

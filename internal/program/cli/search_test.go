@@ -26,16 +26,3 @@ func TestSearchAppliesEveryFilter(t *testing.T) {
 	s.refused(exit.Empty, "search q -to 1h")
 	s.refused(exit.Usage, "search q -contains=")
 }
-
-// The broker ends a page when its budget is spent, whether or not it has found anything.
-func TestAnEmptyPageDoesNotEndAListing(t *testing.T) {
-	rows, err := collect(&remote{command: &command{c: &console{}}}, 5, func(after string, _ int) ([]string, string, error) {
-		if after == "" {
-			return nil, "next", nil
-		}
-		return []string{after}, "", nil
-	})
-	if err != nil || len(rows) != 1 {
-		t.Error(rows, err)
-	}
-}

@@ -6,6 +6,8 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"queend/internal/base/platform"
+	"queend/internal/program/cli/command"
+	"queend/internal/program/cli/console"
 	"queend/internal/program/exit"
 	"queend/internal/program/server"
 )
@@ -14,31 +16,31 @@ const serveDescription = `Serves the HTTP API on PORT (6632) and keeps all data 
 SIGTERM and SIGINT stop the broker cleanly; SIGHUP reloads the TLS certificate.
 queend help settings lists the environment variables that configure it.`
 
-func serveCommand(c *console) *cli.Command {
-	cmd := c.newCommand("serve", "", "run the broker (the default without a command)", serveDescription)
-	return cmd.action(0, 0, serveFlags(cmd))
+func serveCommand(c *console.Console) *cli.Command {
+	cmd := command.New(c, "serve", "", "run the broker (the default without a command)", serveDescription)
+	return cmd.Action(0, 0, serveFlags(cmd))
 }
 
 // serveFlags adds the broker's flags to cmd and returns the function that runs it.
-func serveFlags(cmd *command) (serve func() int) {
+func serveFlags(cmd *command.Command) (serve func() int) {
 	var data, profile string
-	cmd.stringFlag(&data, "data", "keep the data in `DIR`; overrides QUEEN_DATA_DIR")
-	cmd.stringFlag(&profile, "profile", "write a profile; `MODE` is cpu, mem, mutex, block or trace")
+	cmd.StringFlag(&data, "data", "keep the data in `DIR`; overrides QUEEN_DATA_DIR")
+	cmd.StringFlag(&profile, "profile", "write a profile; `MODE` is cpu, mem, mutex, block or trace")
 	return func() int {
 		if err := platform.CheckBroker(); err != nil {
-			fmt.Fprintf(cmd.c.stderr, "queend: %v\n", err)
+			fmt.Fprintf(cmd.Stderr, "queend: %v\n", err)
 			return exit.Failure
 		}
-		cfg, code := server.Load(cmd.c.environ, data, cmd.c.stderr)
+		cfg, code := server.Load(cmd.Environ, data, cmd.Stderr)
 		if cfg == nil {
 			return code
 		}
 		stop, err := server.StartProfile(profile, cfg.Broker.Dir)
 		if err != nil {
-			fmt.Fprintf(cmd.c.stderr, "queend: -profile: %v\n", err)
+			fmt.Fprintf(cmd.Stderr, "queend: -profile: %v\n", err)
 			return exit.Usage
 		}
 		defer stop()
-		return server.Run(cfg, cmd.c.stderr)
+		return server.Run(cfg, cmd.Stderr)
 	}
 }

@@ -8,11 +8,11 @@ import (
 	"strings"
 	"testing"
 
+	"golang.org/x/text/encoding/unicode"
+
 	"queend/internal/cluster"
 	"queend/internal/program/config"
 	"queend/internal/program/exit"
-
-	"golang.org/x/text/encoding/unicode"
 )
 
 // fileWith writes a file, and the directories above it, and returns its path.

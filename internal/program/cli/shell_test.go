@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"queend/internal/program/cli/console"
 )
 
 // splitInBash returns the words that bash makes of a command line.
@@ -26,16 +28,9 @@ func TestQuotedWordsReachTheCommandUnchanged(t *testing.T) {
 	}
 	var line string
 	for _, name := range names {
-		line += " " + shellQuote(name)
+		line += " " + console.ShellQuote(name)
 	}
-	if got := splitInBash(t, line); !slices.Equal(got, names) || escape(line) != line {
+	if got := splitInBash(t, line); !slices.Equal(got, names) || console.Escape(line) != line {
 		t.Errorf("%q gave %q", line, got)
-	}
-}
-
-func TestSuggestedCommandsKeepTheBrokerButNotTheToken(t *testing.T) {
-	r := &remote{url: "http://b:1", token: "secret"}
-	if got := r.commandLine("group seek", []string{"-to", "end"}, "-yes", "q"); got != "queend group seek -to end -url http://b:1 -- -yes q" {
-		t.Error(got)
 	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"queend/backup"
 	"queend/internal/base/platform"
+	"queend/internal/program/cli/console"
 	"queend/internal/program/exit"
 )
 
@@ -115,8 +116,8 @@ func TestReplaceAsksBeforeItGivesUpAHealthyMember(t *testing.T) {
 			change(dir)
 		}
 		var said bytes.Buffer
-		c := &console{stdout: &said, stderr: &said, stdin: strings.NewReader(answer), interactive: answer != ""}
-		code = c.run(append(strings.Fields("cluster replace -peer 127.0.0.1:7402 "+flag), "-data", dir))
+		c := &console.Console{Stdout: &said, Stderr: &said, Stdin: strings.NewReader(answer), Interactive: answer != ""}
+		code = run(c, append(strings.Fields("cluster replace -peer 127.0.0.1:7402 "+flag), "-data", dir))
 		_, err := os.Stat(filepath.Join(dir, "replaced-1"))
 		assert.Assert(t, code == want && (err == nil) == (want == exit.OK), fmt.Sprint(code, said.String()))
 		assert.Assert(t, strings.Contains(said.String(), "needs about"), said.String())

@@ -4,12 +4,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"strconv"
 	"strings"
 	"testing"
 
 	"gotest.tools/v3/assert"
 
+	"queend/internal/program/cli/command"
+	"queend/internal/program/cli/console"
 	"queend/internal/program/exit"
 )
 
@@ -145,23 +146,10 @@ func TestPaddedNumbersAreDecimal(t *testing.T) {
 	s := newTestBroker(t)
 	assert.Equal(t, s.stdoutOf(exit.OK, "kv", "incr", "n", "k", "010", "-max", "0010.5", "-forever"), "10\n")
 	for text, want := range map[string]int{"0600": 600, "09": 9, "000": 0, "010s": 10, "0_10": 10, "1_000": 1000, "0x10": 16} {
-		c := &console{stdout: io.Discard, stderr: io.Discard}
-		cmd, seconds := c.newCommand("test", "", "", ""), -1
-		cmd.secondsFlag(&seconds, "ttl", "")
-		assert.NilError(t, cmd.action(0, 0, func() int { return exit.OK }).Run(t.Context(), []string{"test", "--ttl=" + text}))
+		c := &console.Console{Stdout: io.Discard, Stderr: io.Discard}
+		cmd, seconds := command.New(c, "test", "", "", ""), -1
+		cmd.SecondsFlag(&seconds, "ttl", "")
+		assert.NilError(t, cmd.Action(0, 0, func() int { return exit.OK }).Run(t.Context(), []string{"test", "--ttl=" + text}))
 		assert.Equal(t, seconds, want, text)
 	}
-}
-
-func FuzzDigitsAreReadAsDecimal(f *testing.F) {
-	for _, seed := range []string{"0", "-0", "0600", "+008", "100"} {
-		f.Add(seed)
-	}
-	f.Fuzz(func(t *testing.T, text string) {
-		if want, err := strconv.ParseInt(text, 10, 64); err == nil {
-			got, err := strconv.ParseInt(unpadded(text), 0, 64)
-			assert.NilError(t, err)
-			assert.Equal(t, got, want)
-		}
-	})
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/rivo/uniseg"
 	"gotest.tools/v3/assert"
 
+	"queend/internal/program/cli/console"
 	"queend/internal/program/exit"
 )
 
@@ -20,9 +21,9 @@ func widestLine(text string) (width int) {
 }
 
 // onScreen returns a console with a terminal of some width, and what that shows.
-func onScreen(width int, environ ...string) (*console, *bytes.Buffer) {
+func onScreen(width int, environ ...string) (*console.Console, *bytes.Buffer) {
 	screen := new(bytes.Buffer)
-	return &console{environ: environ, stdout: screen, stderr: screen, width: width, errWidth: width}, screen
+	return &console.Console{Environ: environ, Stdout: screen, Stderr: screen, Width: width, ErrWidth: width}, screen
 }
 
 func TestATableGivesWayStepByStep(t *testing.T) {
@@ -57,35 +58,30 @@ SIZE  7
 TEXT  日本語のとても長いエ…
 `} {
 		c, screen := onScreen(width)
-		table := c.newTable(columns{{name: "ID"}, {name: "SIZE"}, {name: "NONE"}, {name: "TEXT"}})
-		table.row("注文-1", detail{1024}, "-", excerpt{"the quick brown fox jumps over it"})
-		table.row("order-1234", detail{7}, "-", excerpt{styled{red, "日本語のとても長いエラーの説明"}})
-		table.flush()
+		table := c.NewTable(console.Columns{{Name: "ID"}, {Name: "SIZE"}, {Name: "NONE"}, {Name: "TEXT"}})
+		table.Row("注文-1", console.Detail(1024), "-", console.Excerpt("the quick brown fox jumps over it"))
+		table.Row("order-1234", console.Detail(7), "-", console.Excerpt(console.Red.Cell("日本語のとても長いエラーの説明")))
+		table.Flush()
 		assert.Equal(t, "\n"+screen.String(), want, "width %d", width)
 	}
 }
 
 func TestAValueIsWrappedButNeverCut(t *testing.T) {
 	c, screen := onScreen(20)
-	table := c.newTable(nil)
-	table.row("error", "one two three four five")
-	table.row("id", "0123456789abcdef")
-	table.flush()
+	table := c.NewTable(nil)
+	table.Row("error", "one two three four five")
+	table.Row("id", "0123456789abcdef")
+	table.Flush()
 	assert.Equal(t, screen.String(), "error  one two three\n       four five\nid\n  0123456789abcdef\n")
-}
-
-func TestACutKeepsCharactersWhole(t *testing.T) {
-	assert.Equal(t, cutToWidth("e\u0301e\u0301e\u0301e\u0301", 3), "e\u0301e\u0301…")
-	assert.Equal(t, cutToWidth("🇮🇹🇫🇷🇩🇪", 4), "🇮🇹…")
 }
 
 func TestAWrappedCommandKeepsItsWords(t *testing.T) {
 	names := []string{"a b c d e f", "it's  so", `back\ slash`, "tab\t and ' quote", "", "plain"}
 	line := `printf '[%s]'`
 	for _, name := range names {
-		line += " " + shellQuote(name)
+		line += " " + console.ShellQuote(name)
 	}
-	wrapped := new(console).pasteable(10, "  ", line)
+	wrapped := new(console.Console).Pasteable(10, "  ", line)
 	got, err := exec.Command("bash", "-c", wrapped).Output()
 	assert.NilError(t, err)
 	assert.Assert(t, strings.Count(wrapped, "\n") > 3, wrapped)
@@ -114,7 +110,7 @@ func TestListingsAndWhyFitTheTerminal(t *testing.T) {
 	} {
 		for _, width := range []int{60, 80} {
 			c, screen := onScreen(width, "QUEEND_URL="+s.url)
-			code := c.run(strings.Fields(line))
+			code := run(c, strings.Fields(line))
 			if shown := screen.String(); code != exit.OK || widestLine(shown) > width || !strings.Contains(shown, copied) {
 				t.Errorf("%s at %d columns: exit %d, want %q in:\n%s", line, width, code, copied, shown)
 			}

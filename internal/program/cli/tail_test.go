@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"queend/internal/program/cli/console"
 	"queend/internal/program/exit"
 )
 
@@ -38,7 +39,7 @@ func TestTailFollowsARecreatedQueue(t *testing.T) {
 				s.stdoutWithInput(exit.OK, strings.Repeat("0\n", fresh), "push", "-id", "new", "q")
 			}}
 			var said bytes.Buffer
-			code := (&console{stdout: out, stderr: &said}).run(strings.Fields("tail -once -n 2 -url " + s.url + " " + flags + " q"))
+			code := run(&console.Console{Stdout: out, Stderr: &said}, strings.Fields("tail -once -n 2 -url "+s.url+" "+flags+" q"))
 			want := "old-2 old-3"
 			for i := range fresh {
 				want += fmt.Sprint(" new-", i+1)

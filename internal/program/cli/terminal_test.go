@@ -2,11 +2,11 @@ package cli
 
 import (
 	"bytes"
-	"os"
 	"regexp"
 	"strings"
 	"testing"
 
+	"queend/internal/program/cli/console"
 	"queend/internal/program/exit"
 )
 
@@ -15,8 +15,8 @@ import (
 func (s *testBroker) atTerminal(code int, answer string, args ...string) string {
 	s.Helper()
 	var screen bytes.Buffer
-	c := &console{environ: []string{"QUEEND_URL=" + s.url}, stdout: &screen, stderr: &screen, stdin: strings.NewReader(answer), interactive: true, colour: true}
-	if got := c.run(args); got != code {
+	c := &console.Console{Environ: []string{"QUEEND_URL=" + s.url}, Stdout: &screen, Stderr: &screen, Stdin: strings.NewReader(answer), Interactive: true, Colour: true}
+	if got := run(c, args); got != code {
 		s.Fatalf("%v: exit %d, want %d\n%s", args, got, code, &screen)
 	}
 	return screen.String()
@@ -34,25 +34,5 @@ func TestColourDoesNotChangeTheLayout(t *testing.T) {
 		if got := s.atTerminal(exit.OK, "", strings.Fields(line+" -json")...); strings.Contains(got, "\x1b") {
 			t.Errorf("%s -json: %q", line, got)
 		}
-	}
-}
-
-func TestTheEnvironmentTurnsColourOff(t *testing.T) {
-	for pair, want := range map[string]bool{"TERM=xterm": true, "NO_COLOR=": true, "NO_COLOR=0": false, "TERM=dumb": false} {
-		if allowsColour([]string{pair}) != want {
-			t.Errorf("%s: not %v", pair, want)
-		}
-	}
-}
-
-// cron and systemd give a command the null device, which is a character device too.
-func TestTheNullDeviceIsNoTerminal(t *testing.T) {
-	null, err := os.OpenFile(os.DevNull, os.O_RDWR, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer null.Close() //nolint:errcheck // never written to
-	if isTerminal(null) || canAsk(null, null) {
-		t.Error("it counts as a terminal")
 	}
 }

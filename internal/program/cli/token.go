@@ -12,12 +12,15 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"queend/auth"
+	"queend/internal/program/cli/command"
+	"queend/internal/program/cli/console"
+	"queend/internal/program/cli/remote"
 	"queend/internal/program/config"
 	"queend/internal/program/exit"
 )
 
-func tokenCommand(c *console) *cli.Command {
-	return c.newParent("token", "make a token, or show the rights of one", "Works on the tokens that a broker with JWT_ENABLED=true requires.",
+func tokenCommand(c *console.Console) *cli.Command {
+	return command.NewParent(c, "token", "make a token, or show the rights of one", "Works on the tokens that a broker with JWT_ENABLED=true requires.",
 		tokenCreateCommand(c), tokenShowCommand(c))
 }
 
@@ -28,43 +31,43 @@ so run it with the broker's JWT_ variables:
 
 A token cannot be revoked before it expires, except by changing the secret.`
 
-func tokenCreateCommand(c *console) *cli.Command {
-	cmd := c.newCommand("token create", "", "make a token", tokenCreateDescription)
+func tokenCreateCommand(c *console.Console) *cli.Command {
+	cmd := command.New(c, "token create", "", "make a token", tokenCreateDescription)
 	var grant auth.Grant
 	expires, asJSON := "30d", false
-	cmd.listFlag(&grant.Roles, "role", "grant this `ROLE`: read-only, write-only, read-write or admin")
-	cmd.stringFlag(&grant.Subject, "subject", "the `NAME` of the holder, which pushed messages and the audit trail record")
-	cmd.listFlag(&grant.Queues, "queue", "allow only this `QUEUE`, in which * matches any text")
-	cmd.stringFlag(&expires, "expires", "the `SPAN` after which the token expires, or never")
-	cmd.boolFlag(&asJSON, "json", "print JSON")
-	return cmd.action(0, 0, func() int {
+	cmd.ListFlag(&grant.Roles, "role", "grant this `ROLE`: read-only, write-only, read-write or admin")
+	cmd.StringFlag(&grant.Subject, "subject", "the `NAME` of the holder, which pushed messages and the audit trail record")
+	cmd.ListFlag(&grant.Queues, "queue", "allow only this `QUEUE`, in which * matches any text")
+	cmd.StringFlag(&expires, "expires", "the `SPAN` after which the token expires, or never")
+	cmd.BoolFlag(&asJSON, "json", "print JSON")
+	return cmd.Action(0, 0, func() int {
 		if err := completeGrant(&grant, expires); err != nil {
-			return cmd.usageError(err)
+			return cmd.UsageError(err)
 		}
-		settings, err := config.Parse(c.environ)
+		settings, err := config.Parse(c.Environ)
 		if err != nil {
-			return cmd.usageError(err)
+			return cmd.UsageError(err)
 		}
 		token, err := settings.JWT.Sign(grant)
 		if err != nil {
-			return cmd.usageError(err)
+			return cmd.UsageError(err)
 		}
 		for _, pattern := range grant.Queues {
 			if strings.Contains(pattern, ",") {
-				cmd.note("%q is one pattern, including its comma; repeat -queue to allow several queues", pattern)
+				cmd.Note("%q is one pattern, including its comma; repeat -queue to allow several queues", pattern)
 			}
 		}
 		report := map[string]any{"token": token, "expiresAt": nil}
 		if !grant.Expires.IsZero() {
-			report["expiresAt"] = formatTime(grant.Expires)
+			report["expiresAt"] = console.FormatTime(grant.Expires)
 		}
 		if asJSON {
-			printJSON(c.stdout, report)
+			console.PrintJSON(c.Stdout, report)
 			return exit.OK
 		}
-		c.printf("%s\n", token)
-		if !cmd.spec.IsSet("expires") {
-			cmd.note("the token expires at %s; -expires changes that", report["expiresAt"])
+		c.Printf("%s\n", token)
+		if !cmd.Spec.IsSet("expires") {
+			cmd.Note("the token expires at %s; -expires changes that", report["expiresAt"])
 		}
 		return exit.OK
 	})
@@ -82,7 +85,7 @@ func completeGrant(g *auth.Grant, expires string) error {
 	case expires == "never":
 		return nil
 	}
-	span, err := parseSpan(expires)
+	span, err := command.ParseSpan(expires)
 	if err != nil || span < time.Second {
 		return fmt.Errorf("-expires: %q is not never, or a span of at least a second such as 12h or 30d", expires)
 	}
@@ -90,27 +93,27 @@ func completeGrant(g *auth.Grant, expires string) error {
 	return nil
 }
 
-func tokenShowCommand(c *console) *cli.Command {
-	r := c.newRemote("token show", "", "show the rights of a token",
+func tokenShowCommand(c *console.Console) *cli.Command {
+	r := remote.New(c, "token show", "", "show the rights of a token",
 		"Asks the broker for the subject, roles, queues and expiry of the token in use.")
-	return r.action(0, 0, func() int {
-		who, err := read(r, r.WhoAmI)
+	return r.Action(0, 0, func() int {
+		who, err := remote.Read(r, r.WhoAmI)
 		switch {
 		case err != nil:
-			return r.failed(err)
-		case r.json || !who.TokensEnabled:
-			return r.result(who, "this broker requires no token, so everybody may do everything")
+			return r.Failed(err)
+		case r.JSON || !who.TokensEnabled:
+			return r.Result(who, "this broker requires no token, so everybody may do everything")
 		}
 		queues := "all"
 		if who.Queues != nil {
-			queues = cmp.Or(quoteEach(who.Queues), "none")
+			queues = cmp.Or(console.QuoteEach(who.Queues), "none")
 		}
-		t := c.newTable(nil)
-		t.row("subject", orDash(who.Subject))
-		t.row("roles", cmp.Or(strings.Join(who.Roles, ", "), "none"))
-		t.row("queues", queues)
-		t.row("expires", cmp.Or(who.ExpiresAt, "never"))
-		t.flush()
+		t := c.NewTable(nil)
+		t.Row("subject", console.OrDash(who.Subject))
+		t.Row("roles", cmp.Or(strings.Join(who.Roles, ", "), "none"))
+		t.Row("queues", queues)
+		t.Row("expires", cmp.Or(who.ExpiresAt, "never"))
+		t.Flush()
 		return exit.OK
 	})
 }

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"queend/broker"
+	"queend/internal/program/cli/console"
+	"queend/internal/program/cli/offline"
 	"queend/internal/program/exit"
 )
 
@@ -60,7 +62,7 @@ func TestVerifyNamesFileByteAndDamage(t *testing.T) {
 		t.Fatalf("exit %d, %q", code, out)
 	}
 	code, out, _ = start(t, nil, "verify", "-json", dir)
-	var p damageJSON
+	var p offline.DamageJSON
 	line, _, _ := strings.Cut(out, "\n")
 	if err := json.Unmarshal([]byte(line), &p); code != exit.Damaged || err != nil || p.File != segment || *p.Offset != 24 {
 		t.Fatalf("exit %d, %q, %v", code, out, err)
@@ -157,7 +159,7 @@ func TestEveryFileDumpsAsJSON(t *testing.T) {
 }
 
 func TestCommandsSayHowTheyAreCalled(t *testing.T) {
-	for _, c := range new(console).commands().Commands {
+	for _, c := range commands(new(console.Console)).Commands {
 		if code, out, _ := start(t, nil, c.Name, "-help"); code != exit.OK || !strings.Contains(out, "Usage: queend "+c.Name) {
 			t.Errorf("%s: exit %d, %q", c.Name, code, out)
 		}

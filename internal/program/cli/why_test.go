@@ -9,6 +9,7 @@ import (
 
 	"queend/api"
 	"queend/broker"
+	"queend/internal/program/cli/console"
 	"queend/internal/program/exit"
 )
 
@@ -83,7 +84,7 @@ func TestTheCommandThatWhyPrintsFixesTheQueue(t *testing.T) {
 
 			commands, _ := s.commandsFor(cause, queue)
 			text := s.stdoutOf(exit.OK, "why", "--", queue)
-			if len(commands) == 0 || strings.ContainsFunc(text, func(r rune) bool { return r != '\n' && unsafeForTerminal(r) }) {
+			if len(commands) == 0 || strings.ContainsFunc(text, func(r rune) bool { return r != '\n' && console.UnsafeForTerminal(r) }) {
 				t.Fatalf("%q", text)
 			}
 			s.contains(text, "\n    "+commands[0]+"\n")

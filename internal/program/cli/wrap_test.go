@@ -10,7 +10,7 @@ import (
 func TestTheHelpOfACommandIsWrappedToTheTerminal(t *testing.T) {
 	help := func(width int, line string) string {
 		c, screen := onScreen(width)
-		c.run(strings.Fields(line))
+		run(c, strings.Fields(line))
 		return screen.String()
 	}
 	for _, line := range []string{"help timer cancel", "help queue configure", "queue purge -help", "timer -help"} {

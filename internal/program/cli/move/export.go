@@ -1,0 +1,382 @@
+// Package move has the commands that move data into and out of a broker. export and import copy
+// queues, keys and timers as lines of JSON; backup and restore copy the whole data directory.
+package move
+
+import (
+	"bufio"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"github.com/urfave/cli/v3"
+
+	"queend/client"
+	"queend/internal/program/cli/console"
+	"queend/internal/program/cli/remote"
+	"queend/internal/program/exit"
+)
+
+// exportLine is one line of an export. Kind determines which fields are set.
+type exportLine struct {
+	Kind          string          `json:"kind"` // queue, message, deadLetter, group, kv, timer or empty
+	Queue         string          `json:"queue"`
+	Namespace     string          `json:"namespace,omitempty"`
+	Task          string          `json:"task,omitempty"`
+	Options       json.RawMessage `json:"options,omitempty"`
+	Merge         bool            `json:"merge,omitempty"` // the queue keeps its other options
+	Partition     string          `json:"partition,omitempty"`
+	TransactionID string          `json:"transactionId,omitempty"`
+	Payload       json.RawMessage `json:"payload,omitempty"`
+	Headers       json.RawMessage `json:"headers,omitempty"`
+	Offset        *int64          `json:"offset,omitempty"`
+	Time          string          `json:"time,omitempty"`
+	Group         string          `json:"group,omitempty"`
+
+	// Fields of a dead letter.
+	ID         string  `json:"id,omitempty"`
+	Error      string  `json:"error,omitempty"`
+	LastError  string  `json:"lastError,omitempty"`
+	RetryCount int64   `json:"retryCount,omitempty"`
+	Attempts   int64   `json:"attempts,omitempty"`
+	EnqueuedAt string  `json:"enqueuedAt,omitempty"`
+	Producer   *string `json:"producerSub,omitempty"`
+
+	// Fields of a group.
+	Mode       string          `json:"mode,omitempty"`
+	Start      string          `json:"start,omitempty"`
+	Conflation bool            `json:"conflation,omitempty"`
+	Cursors    []client.Cursor `json:"cursors,omitempty"`
+
+	// Fields of a row of the key-value store, which also has Namespace. A timer has Key too.
+	Key       string          `json:"key,omitempty"`
+	Value     json.RawMessage `json:"value,omitempty"`
+	ExpiresAt string          `json:"expiresAt,omitempty"`
+	Forever   bool            `json:"forever,omitempty"`
+
+	// Fields of a timer.
+	DeliverAt string  `json:"deliverAt,omitempty"`
+	Cron      string  `json:"cron,omitempty"`
+	TimeZone  string  `json:"timeZone,omitempty"`
+	Base64    *string `json:"payloadBase64,omitempty"` // replaces a Payload that is not JSON
+	Encrypted bool    `json:"encrypted,omitempty"`
+
+	// The first and the last line are marked, so that import can detect truncation. Extra
+	// fields, unlike extra lines, do not disturb readers that do not know them. Only an
+	// export without content has a line of the kind "empty" to carry the marks.
+	First bool `json:"first,omitempty"`
+	Last  bool `json:"last,omitempty"`
+	Lines int  `json:"lines,omitempty"` // on the last line: how many the export has
+}
+
+// exporter writes queues as JSON lines. It needs only routes that every Queen MQ
+// server with reads by offset has, so any of them can be the source.
+type exporter struct {
+	*remote.Remote
+	out        *bufio.Writer
+	progress   *console.Progress
+	messages   int
+	lines      int
+	toTerminal bool
+	pending    *exportLine             // the newest line; it is written once it is known whether it is the last
+	ends       map[partitionName]int64 // next offset of the partitions that were exported
+
+	timers, keys int
+	ciphertexts  int             // timers whose payload is encrypted
+	unprotected  map[string]bool // queues that their timers would create encrypted, and that have no line yet
+	groupNames   []string
+	hasPermits   bool // the namespace of locks was left out
+}
+
+// partitionName identifies a partition across queues.
+type partitionName struct{ queue, partition string }
+
+func ExportCommand(c *console.Console) *cli.Command {
+	r := remote.New(c, "export", "", "print queues and their messages as JSON lines",
+		`Prints queues as JSON lines for queend import: each queue with its options, its
+retained messages in partition order and its dead letters, then the groups with
+their cursors, the key-value store and the pending timers. Locks and the state of
+streams are left out. Takes no lease and moves no cursor. Covers one tenant: that
+of -tenant, or else the default tenant.`)
+	var queue string
+	r.StringFlag(&queue, "queue", "export only this queue with its timers, and no keys")
+	return r.Action(0, 0, func() int {
+		e := &exporter{
+			Remote: r, out: bufio.NewWriterSize(c.Stdout, 1<<20), progress: c.Progress(),
+			toTerminal: console.IsTerminal(c.Stdout), ends: map[partitionName]int64{}, unprotected: map[string]bool{},
+		}
+		err := e.all(queue)
+		if err == nil {
+			err = e.finish()
+		}
+		err = cmp.Or(err, e.out.Flush())
+		e.progress.End()
+		if remote.HasStatus(err, http.StatusNotFound) && queue != "" {
+			return e.QueueFailed(queue, errors.Unwrap(err))
+		}
+		if err != nil {
+			return e.Failed(err)
+		}
+		fmt.Fprintf(c.Stderr, "%s exported\n", console.Count(e.messages, "message"))
+		e.noteKeyed(queue)
+		e.NoteWrongKey("the export may hold ciphertext in place of payloads; keep the data directory")
+		e.noteOmissions()
+		return exit.OK
+	})
+}
+
+// noteOmissions warns about data in the broker that the export does not cover.
+func (e *exporter) noteOmissions() {
+	e.NotePauses()
+	if e.Tenant != "" {
+		return
+	}
+	ctx, cancel := e.Context(0)
+	defer cancel()
+	switch has, err := e.HasTenants(ctx); {
+	case err != nil:
+		e.Note("only the default tenant was exported, and it is not known whether there are others: %v", err)
+	case has:
+		e.Note("this broker has tenants, and only the default tenant was exported; export each with -tenant, or use queend backup")
+	}
+}
+
+// all writes one queue, or everything if queue is "". Timers are read first, so that one that
+// fires meanwhile is in the export as a timer, as a message or as both. They are written last,
+// because an overdue one fires as soon as it is imported.
+func (e *exporter) all(queue string) error {
+	timers, err := e.readTimers(queue)
+	if err != nil {
+		return err
+	}
+	names := []string{queue}
+	if queue == "" {
+		names, err = e.queueNames()
+	} else if len(timers) > 0 {
+		if _, err = remote.Request(e.Remote, e.Queue, queue); remote.HasStatus(err, http.StatusNotFound) {
+			return e.writeTimers(timers) // the first one to fire will create the queue
+		}
+	}
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		if err := e.queue(name); err != nil {
+			return fmt.Errorf("queue %q: %w", name, err)
+		}
+	}
+	if err = e.groups(names); err == nil && queue == "" {
+		err = e.keyValues()
+	}
+	if err != nil {
+		return err
+	}
+	return e.writeTimers(timers)
+}
+
+func (e *exporter) queueNames() (names []string, err error) {
+	queues, err := remote.Read(e.Remote, e.Queues)
+	for _, q := range queues {
+		names = append(names, q.Name)
+	}
+	return names, err
+}
+
+// line adds a line to the export.
+func (e *exporter) line(v exportLine) error {
+	before := e.pending
+	v.First = before == nil
+	e.pending = &v
+	e.lines++
+	if before == nil {
+		return nil
+	}
+	return e.write(before)
+}
+
+// finish writes the last line, with its mark.
+func (e *exporter) finish() error {
+	if e.pending == nil {
+		e.pending = &exportLine{Kind: "empty", First: true}
+	}
+	e.pending.Last, e.pending.Lines = true, e.lines
+	return e.write(e.pending)
+}
+
+// write writes payloads byte for byte, except to a terminal.
+func (e *exporter) write(v *exportLine) error {
+	if e.toTerminal {
+		console.PrintJSON(e.out, v)
+		return e.OutputErr()
+	}
+	data := json.NewEncoder(e.out)
+	data.SetEscapeHTML(false)
+	return data.Encode(v)
+}
+
+func (e *exporter) queue(name string) error {
+	ctx, cancel := e.Context(0)
+	defer cancel()
+	q, err := e.Queue(ctx, name)
+	if err != nil {
+		return err
+	}
+	delete(e.unprotected, name)
+	if err := e.line(exportLine{Kind: "queue", Queue: name, Namespace: q.Namespace, Task: q.Task, Options: q.Options}); err != nil {
+		return err
+	}
+	for _, p := range q.Partitions {
+		if err := e.partition(name, p.Name); err != nil {
+			return fmt.Errorf("partition %q: %w", p.Name, err)
+		}
+	}
+	return e.deadLetters(name)
+}
+
+// partition writes the messages that the partition held at the first read, except
+// those that retention removes in the meantime.
+func (e *exporter) partition(queue, name string) error {
+	var at, end int64
+	for first := true; first || at < end; first = false {
+		f, err := e.read(client.Position{Queue: queue, Partition: name, Offset: at})
+		switch {
+		case err != nil:
+			return err
+		case f.Error == remote.OutOfRange && f.LogStartOffset > at:
+			at = f.LogStartOffset
+			end = max(end, f.HighWatermark)
+			e.ends[partitionName{queue, name}] = end
+			continue
+		case f.Error != "":
+			return errors.New(f.Error)
+		}
+		if first || end == 0 {
+			end = f.HighWatermark
+			e.ends[partitionName{queue, name}] = end
+		}
+		for _, rec := range f.Records {
+			if rec.Offset >= end {
+				return nil
+			}
+			e.messages++
+			at = rec.Offset + 1
+			if err := e.line(exportLine{
+				Kind: "message", Queue: queue, Partition: name, TransactionID: rec.TransactionID,
+				Payload: rec.Payload, Headers: rec.Headers, Offset: &rec.Offset, Time: rec.Time,
+			}); err != nil {
+				return err
+			}
+		}
+		e.progress.Update("%d messages exported", e.messages)
+		if len(f.Records) == 0 {
+			return nil
+		}
+	}
+	return nil
+}
+
+func (e *exporter) read(from client.Position) (client.Fetched, error) {
+	ctx, cancel := e.Context(0)
+	defer cancel()
+	found, err := e.Fetch(ctx, []client.Position{from}, 0)
+	if err == nil && len(found) != 1 {
+		err = fmt.Errorf("%d answers to one question", len(found))
+	}
+	if err != nil {
+		return client.Fetched{}, err
+	}
+	return found[0], nil
+}
+
+// deadLetters writes the dead letters of a queue, oldest failure first. The broker
+// lists the newest first, so new failures during paging cannot cause any to be
+// skipped.
+func (e *exporter) deadLetters(queue string) error {
+	var all []client.DeadLetter
+	for {
+		ctx, cancel := e.Context(0)
+		page, err := e.DeadLetters(ctx, client.Filter{Queue: queue}, remote.DeadLetterPageSize, len(all))
+		cancel()
+		if err != nil {
+			return err
+		}
+		if len(page.Messages) == 0 {
+			break
+		}
+		all = append(all, page.Messages...)
+	}
+	for _, d := range slices.Backward(all) {
+		if err := e.line(exportLine{
+			Kind: "deadLetter", Queue: queue, Partition: d.Partition, TransactionID: d.TransactionID, Payload: d.Data, Headers: d.Headers,
+			Offset: d.Offset, Time: d.FailedAt, Group: d.ConsumerGroup, ID: d.ID, Error: d.ErrorMessage, RetryCount: d.RetryCount,
+			Attempts: d.Attempts, EnqueuedAt: d.EnqueuedAt, Producer: d.Producer, LastError: d.LastError,
+		}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// groups writes the groups on the queues that were exported, in the order of
+// their names.
+func (e *exporter) groups(queues []string) error {
+	ctx, cancel := e.Context(0)
+	defer cancel()
+	groups, err := e.Groups(ctx)
+	if err != nil {
+		return err
+	}
+	cursors := map[string]map[string]groupOnQueue{}
+	for i := range groups {
+		g := &groups[i]
+		if !slices.Contains(queues, g.QueueName) {
+			continue
+		}
+		if cursors[g.Name] == nil {
+			if cursors[g.Name], err = e.group(g.Name); err != nil {
+				return fmt.Errorf("group %q: %w", g.Name, err)
+			}
+			e.groupNames = append(e.groupNames, g.Name)
+		}
+		if err := e.line(exportLine{
+			Kind: "group", Queue: g.QueueName, Group: g.Name, Mode: g.SubscriptionMode, Start: g.SubscriptionTimestamp,
+			Conflation: g.Conflation, Cursors: e.cursors(g.QueueName, cursors[g.Name][g.QueueName]),
+		}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// groupOnQueue is client.GroupOnQueue with the messages that a lag leaves out.
+type groupOnQueue struct {
+	Partitions []struct {
+		Partition                    string
+		OffsetLag, ReservedForOthers int64
+	}
+}
+
+func (e *exporter) group(name string) (queues map[string]groupOnQueue, err error) {
+	ctx, cancel := e.Context(0)
+	defer cancel()
+	segment := client.Path(name)
+	if name == "lagging" { // the escape tells this group from the report of that name
+		segment = "/%6Cagging"
+	}
+	err = e.Get(ctx, "/api/v1/consumer-groups"+segment, nil, &queues)
+	return queues, err
+}
+
+// cursors returns the offsets at which a group resumes. The lag is read after the end
+// of the partition, so a push in between can only move a cursor back. That causes a
+// redelivery, never a skipped message.
+func (e *exporter) cursors(queue string, g groupOnQueue) (out []client.Cursor) {
+	for _, p := range g.Partitions {
+		if end, exported := e.ends[partitionName{queue, p.Partition}]; exported {
+			out = append(out, client.Cursor{Partition: p.Partition, Next: max(end-p.OffsetLag-p.ReservedForOthers, 0)})
+		}
+	}
+	return out
+}

@@ -1,0 +1,115 @@
+package move
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"queend/broker"
+	"queend/internal/base/platform"
+	"queend/internal/cluster"
+	"queend/internal/program/config"
+)
+
+// stagingName marks the directory in which a backup is unpacked and verified.
+const stagingName = ".restoring"
+
+// restoreTarget is the directory that a backup is restored into. A new one is
+// staged beside its final name and renamed. An existing empty one may be a mount
+// point, which cannot be renamed over and whose parent may be read-only: it is
+// staged inside, under the lock that keeps a broker from starting there.
+type restoreTarget struct {
+	dir, staging string
+	lock         *os.File // of an existing directory, else nil
+	published    bool
+}
+
+func newRestoreTarget(dir string) (*restoreTarget, error) {
+	if err := platform.CheckBroker(); err != nil {
+		return nil, err
+	}
+	dir = filepath.Clean(dir)
+	t := &restoreTarget{dir: dir, staging: dir + stagingName}
+	if _, err := os.Lstat(dir); !errors.Is(err, fs.ErrNotExist) {
+		if err := t.claim(); err != nil {
+			return nil, err
+		}
+	}
+	if err := os.Mkdir(t.staging, 0o700); err != nil {
+		return nil, errors.Join(err, t.unlock())
+	}
+	return t, nil
+}
+
+// claim locks an existing directory, which must be empty.
+func (t *restoreTarget) claim() error {
+	if isMember, err := cluster.IsMember(t.dir); err == nil && isMember {
+		return fmt.Errorf(`%w: %s; restore into an empty directory, and found a new cluster from it with "queend cluster init"`, broker.ErrMember, t.dir)
+	}
+	switch name, err := config.FirstEntry(t.dir); {
+	case err != nil:
+		return fmt.Errorf("%s is neither new nor an empty directory: %w", t.dir, err)
+	case name == stagingName:
+		return fmt.Errorf("%s holds a restore that is running or was interrupted; empty the directory and try again", t.dir)
+	case name != "":
+		return fmt.Errorf("%s is there already and is not empty: it has %q", t.dir, name)
+	}
+	lock, err := os.OpenFile(filepath.Join(t.dir, "LOCK"), os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o600)
+	if err != nil {
+		return err
+	}
+	if err := platform.Lock(lock); err != nil {
+		return errors.Join(fmt.Errorf("%w: %s: %w", broker.ErrLocked, t.dir, err), lock.Close())
+	}
+	t.lock, t.staging = lock, filepath.Join(t.dir, stagingName)
+	return nil
+}
+
+// publish moves the staged files into place, durably.
+func (t *restoreTarget) publish() error {
+	t.published = true
+	if t.lock == nil {
+		if err := os.Rename(t.staging, t.dir); err != nil {
+			return err
+		}
+		return platform.SyncDir(filepath.Dir(t.dir))
+	}
+	entries, err := os.ReadDir(t.staging)
+	if err != nil {
+		return err
+	}
+	move := func(name string) error {
+		if err := os.Rename(filepath.Join(t.staging, name), filepath.Join(t.dir, name)); err != nil {
+			return err
+		}
+		return platform.SyncDir(t.dir)
+	}
+	for _, e := range entries {
+		if name := e.Name(); name != "FORMAT" && name != "LOCK" {
+			if err := move(name); err != nil {
+				return err
+			}
+		}
+	}
+	// FORMAT moves last. A broker rejects a directory that has data but no FORMAT, so
+	// after a crash it cannot start on a partial restore.
+	return move("FORMAT")
+}
+
+// close removes what is left of the staging directory and releases the lock.
+func (t *restoreTarget) close() error {
+	return errors.Join(os.RemoveAll(t.staging), t.unlock())
+}
+
+// unlock releases the lock, and removes its file if nothing was restored.
+func (t *restoreTarget) unlock() (err error) {
+	if t.lock == nil {
+		return nil
+	}
+	if !t.published {
+		err = os.Remove(t.lock.Name())
+	}
+	return errors.Join(err, t.lock.Close())
+}

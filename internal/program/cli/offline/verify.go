@@ -1,0 +1,93 @@
+// Package offline has the commands that work on a data directory that no broker is using: verify,
+// repair, dump, and those that prepare or rescue the directory of a cluster's member.
+package offline
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/urfave/cli/v3"
+
+	"queend/broker"
+	"queend/internal/program/cli/command"
+	"queend/internal/program/cli/console"
+	"queend/internal/program/exit"
+)
+
+// DamageJSON is a broker.Damage as -json prints it.
+type DamageJSON struct {
+	File   string `json:"file,omitempty"`
+	Offset *int64 `json:"offset,omitempty"`
+	Text   string `json:"text"`
+	Moot   bool   `json:"moot,omitempty"`
+}
+
+func newDamageJSON(d broker.Damage) DamageJSON {
+	p := DamageJSON{File: d.File, Text: d.Text, Moot: d.Moot}
+	if d.Offset >= 0 {
+		p.Offset = &d.Offset
+	}
+	return p
+}
+
+func VerifyCommand(c *console.Console) *cli.Command {
+	cmd := command.New(c, "verify", "DIR", "check a data directory for damage",
+		`Reads every file of a data directory and reports all damage. Changes nothing.
+The directory may be that of a single node or of a cluster's member.
+Exits with 3 if there is damage, and with 4 if the directory is in use.`)
+	var asJSON bool
+	cmd.BoolFlag(&asJSON, "json", "print one JSON object per line")
+	return cmd.Action(1, 1, func() int {
+		damages, moot := 0, 0
+		err := broker.Verify(cmd.Arg(0), func(d broker.Damage) {
+			if d.Moot {
+				moot++
+			} else {
+				damages++
+			}
+			if asJSON {
+				console.PrintJSON(c.Stdout, newDamageJSON(d))
+			} else {
+				PrintDamage(c.Stdout, d)
+			}
+		})
+		if err != nil {
+			return c.Fail("verify", err)
+		}
+		if !asJSON {
+			printVerdict(c.Stdout, damages, moot)
+		}
+		if damages > 0 {
+			return exit.Damaged
+		}
+		return exit.OK
+	})
+}
+
+// PrintDamage prints one line that says where the damage is and what it is.
+func PrintDamage(w io.Writer, d broker.Damage) {
+	kind := "damage"
+	if d.Moot {
+		kind = "note"
+	}
+	d.File, d.Text = console.Escape(d.File), console.Escape(d.Text)
+	switch {
+	case d.File == "":
+		fmt.Fprintf(w, "%s: %s\n", kind, d.Text)
+	case d.Offset < 0:
+		fmt.Fprintf(w, "%s: %s: %s\n", kind, d.File, d.Text)
+	default:
+		fmt.Fprintf(w, "%s: %s, byte %d: %s\n", kind, d.File, d.Offset, d.Text)
+	}
+}
+
+func printVerdict(w io.Writer, damages, moot int) {
+	if moot > 0 {
+		fmt.Fprintf(w, "%d notes: a start copes with these, nothing that was answered is lost\n", moot)
+	}
+	if damages == 0 {
+		fmt.Fprintln(w, "no damage")
+		return
+	}
+	fmt.Fprintf(w, "%d damaged places; queend repair says what can be done\n", damages)
+}

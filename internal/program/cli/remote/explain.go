@@ -1,0 +1,110 @@
+package remote
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"queend/client"
+	"queend/internal/program/exit"
+)
+
+// For many reads, the broker responds in the same way whether a queue is empty, does
+// not exist, or is paused. The functions in this file find out which it is and explain
+// it on the standard error. They only add to a result that is already there, so they
+// ignore a lookup that fails, for example for lack of a role.
+
+// The error codes of a read by offset.
+const (
+	unknownQueue = "UNKNOWN_TOPIC_OR_PARTITION"
+	OutOfRange   = "OFFSET_OUT_OF_RANGE"
+)
+
+// missing returns a message if the queue does not exist, or if the given partition has
+// never had a message. Otherwise it returns "".
+func (r *Remote) missing(queue, partition string) string {
+	ctx, cancel := r.Context(0)
+	defer cancel()
+	found, err := r.FindOffsets(ctx, []client.Moment{{Queue: queue, Partition: partition, Time: endOfTime}})
+	switch {
+	case err != nil:
+		return ""
+	case found[0].Error == unknownQueue:
+		return unknownQueueError(queue).Error()
+	case partition != "" && found[0].HighWatermark == 0:
+		return fmt.Sprintf("queue %q has no partition %q that ever had a message", queue, partition)
+	}
+	return ""
+}
+
+// nameMissing replaces a 404 with an error that names the unknown queue or partition.
+func (r *Remote) nameMissing(queue, partition string, err error) error {
+	if errors.Is(err, client.ErrNotFound) {
+		if text := r.missing(queue, partition); text != "" {
+			return errors.New(text)
+		}
+	}
+	return err
+}
+
+// endOfTime is later than every message, so a search for it reads none.
+const endOfTime = "2200-01-01T00:00:00Z"
+
+// pauses describes the maintenance modes that are on, "" when there are none.
+func (r *Remote) pauses() string {
+	ctx, cancel := r.Context(0)
+	defer cancel()
+	m, err := r.Maintenance(ctx)
+	if err != nil {
+		return ""
+	}
+	var on []string
+	if m.PopMaintenanceMode {
+		on = append(on, PopsPaused)
+	}
+	if m.MaintenanceMode || m.BufferedMessages > 0 {
+		on = append(on, fmt.Sprintf("pushes are paused by maintenance: %d buffered messages are not in their queues yet", m.BufferedMessages))
+	}
+	return strings.Join(on, "; ")
+}
+
+const PopsPaused = "pops are paused: pop maintenance is on"
+
+// NotePauses reports the maintenance modes that are on.
+func (r *Remote) NotePauses() {
+	if text := r.pauses(); text != "" {
+		r.Note("%s", text)
+	}
+}
+
+// explainEmpty reports why a queue has none of the things that the user asked for.
+func (r *Remote) explainEmpty(things, queue, partition string) {
+	if text := r.missing(queue, partition); text != "" {
+		r.Note("%s", text)
+	} else {
+		r.Note("no %s in queue %q", things, queue)
+	}
+	r.NotePauses()
+}
+
+// QueueFailed reports an error together with the name of its queue, and returns the
+// exit code.
+func (r *Remote) QueueFailed(queue string, err error) int {
+	if text := r.missing(queue, ""); text != "" {
+		r.Note("%s: %v", text, err)
+		r.NotePauses()
+		return exit.Failure
+	}
+	return r.Failed(fmt.Errorf("queue %q: %w", queue, err))
+}
+
+// NoteWrongKey warns if the broker has found data that it cannot decrypt, which it
+// returns as ciphertext. Call it after the command's own reads, because they may find it.
+func (r *Remote) NoteWrongKey(consequence string) {
+	ctx, cancel := r.Context(0)
+	defer cancel()
+	var health struct{ EncryptionError string }
+	if err := r.Get(ctx, client.Path("health"), nil, &health); err == nil && health.EncryptionError != "" {
+		r.Note("%s. The broker reports: %s", consequence, health.EncryptionError)
+	}
+}

@@ -1,0 +1,100 @@
+package remote
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"github.com/urfave/cli/v3"
+
+	"queend/client"
+	"queend/internal/program/cli/command"
+	"queend/internal/program/cli/console"
+	"queend/internal/program/exit"
+)
+
+func MaintenanceCommand(c *console.Console) *cli.Command {
+	r := New(c, "maintenance", "", "show or switch the maintenance modes",
+		`Shows the two maintenance modes of the whole broker, after switching those that
+are named. During push maintenance, pushes are buffered on disk and reach their
+queues when it ends. During pop maintenance, no messages are delivered.
+queend spool shows the buffered pushes that were set aside.
+
+Three more switches are enabled by default. While one is disabled, the calls of the
+key-value store and of locks are refused, or new timers are refused, or timers that
+are due wait. The table has them if one is named or disabled, and -json always.`)
+	var push, pop string
+	r.StringFlag(&push, "push", "turn push maintenance `on|off`")
+	r.StringFlag(&pop, "pop", "turn pop maintenance `on|off`")
+	var change client.SwitchChange
+	switchFlag(r.Command, &change.KV, "kv", "the key-value store and locks")
+	switchFlag(r.Command, &change.TimersSchedule, "timers-schedule", "the scheduling of timers")
+	switchFlag(r.Command, &change.TimersFire, "timers-fire", "the firing of timers")
+	return r.Action(0, 0, func() int {
+		if err := cmp.Or(r.NotEmpty("push", "pop"), command.OneOf("push", push, "on", "off"), command.OneOf("pop", pop, "on", "off")); err != nil {
+			return r.UsageError(err)
+		}
+		var switches *client.Switches // stays nil for a broker that has none
+		if s, err := Request(r, r.SetSwitches, change); err == nil {
+			switches = &s
+		} else if change != (client.SwitchChange{}) || !errors.Is(err, client.ErrNotFound) {
+			return r.Failed(err)
+		}
+		m, err := Read(r, func(ctx context.Context) (client.Maintenance, error) { return r.switchMaintenance(ctx, push, pop) })
+		if err != nil {
+			return r.Failed(err)
+		}
+		r.printMaintenance(m, switches, change != client.SwitchChange{})
+		return exit.OK
+	})
+}
+
+// switchFlag adds a flag that sets a switch. Its values are not on and off, because those stop
+// and resume the work in the flags -push and -pop.
+func switchFlag(cmd *command.Command, p **bool, name, what string) {
+	cmd.EachFlag(name, "set "+what+" to `enabled|disabled`", func(text string) error {
+		*p = new(text == "enabled")
+		if text != "enabled" && text != "disabled" {
+			return errors.New("give enabled or disabled")
+		}
+		return nil
+	})
+}
+
+func (r *Remote) printMaintenance(m client.Maintenance, switches *client.Switches, changed bool) {
+	if r.JSON {
+		r.PrintJSON(struct {
+			Buffered int64 `json:"buffered"`
+			Pop      bool  `json:"pop"`
+			Push     bool  `json:"push"`
+			*client.Switches
+		}{m.BufferedMessages, m.PopMaintenanceMode, m.MaintenanceMode, switches})
+		return
+	}
+	state := map[bool]console.Styled{true: console.Yellow.Cell("on"), false: console.Green.Cell("off")}
+	t := r.NewTable(nil)
+	t.Row("push maintenance", state[m.MaintenanceMode])
+	t.Row("pop maintenance", state[m.PopMaintenanceMode])
+	t.Row("buffered messages", console.Highlight(console.Yellow, m.BufferedMessages))
+	if switches != nil && (changed || !switches.KV || !switches.TimersSchedule || !switches.TimersFire) {
+		state = map[bool]console.Styled{true: console.Green.Cell("enabled"), false: console.Yellow.Cell("disabled")}
+		t.Row("key-value store", state[switches.KV])
+		t.Row("timer scheduling", state[switches.TimersSchedule])
+		t.Row("timer firing", state[switches.TimersFire])
+	}
+	t.Flush()
+}
+
+// switchMaintenance sets each mode that is not "", and returns the resulting state.
+func (r *Remote) switchMaintenance(ctx context.Context, push, pop string) (m client.Maintenance, err error) {
+	if push != "" {
+		err = r.SetPushMaintenance(ctx, push == "on")
+	}
+	if pop != "" && err == nil {
+		err = r.SetPopMaintenance(ctx, pop == "on")
+	}
+	if err != nil {
+		return m, err
+	}
+	return r.Maintenance(ctx)
+}

@@ -1,0 +1,45 @@
+package remote
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/urfave/cli/v3"
+
+	"queend/client"
+	"queend/internal/program/cli/console"
+)
+
+func groupPauseCommand(c *console.Console) *cli.Command {
+	r := New(c, "group pause", "GROUP QUEUE", "stop the deliveries to a group",
+		`Stops the deliveries of a queue to one group. Its workers can still acknowledge what
+they hold, its pops keep waiting, and other groups go on.`)
+	var length time.Duration
+	r.SpanFlag(&length, "for", "resume after this `SPAN`, such as 10m (default: wait for group resume)")
+	return r.Action(2, 2, func() int {
+		return r.setPause(func(ctx context.Context, s client.Subscription) (client.PauseState, error) {
+			return r.Pause(ctx, s, length)
+		})
+	})
+}
+
+func groupResumeCommand(c *console.Console) *cli.Command {
+	r := New(c, "group resume", "GROUP QUEUE", "end the pause of a group", "Ends the pause of a group on a queue.")
+	return r.Action(2, 2, func() int { return r.setPause(r.Resume) })
+}
+
+func (r *Remote) setPause(change func(context.Context, client.Subscription) (client.PauseState, error)) int {
+	if _, err := r.findSubscription(r.subscription()); err != nil {
+		return r.Failed(err)
+	}
+	state, err := Request(r, change, r.subscription())
+	switch {
+	case err != nil:
+		return r.Failed(err)
+	case !state.Paused:
+		return r.Result(state, "group %q receives the messages of queue %q", state.Group, state.Queue)
+	}
+	until := cmp.Or(state.Until, "you run: "+r.commandLine("group resume", nil, state.Group, state.Queue))
+	return r.Result(state, "group %q is paused on queue %q until %s", state.Group, state.Queue, until)
+}

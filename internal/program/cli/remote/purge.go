@@ -1,0 +1,66 @@
+package remote
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/urfave/cli/v3"
+
+	"queend/client"
+	"queend/internal/program/cli/command"
+	"queend/internal/program/cli/console"
+)
+
+func queuePurgeCommand(c *console.Console) *cli.Command {
+	r := New(c, "queue purge", "QUEUE", "remove the messages of a queue",
+		`Removes stored messages for all groups, whether or not they were consumed. The
+queue keeps its options, groups and dead letters, and without -timers its pending timers
+and delayed messages.`+command.TimeHelp+ConfirmHelp)
+	var purge client.QueuePurge
+	r.StringFlag(&purge.Partition, "partition", "purge only this partition")
+	r.TimeFlag(&purge.Before, "before", "purge only messages that were pushed before this `TIME`")
+	r.BoolFlag(&purge.Timers, "timers", "also cancel the timers and delayed messages; with -before, those created before then")
+	g := r.guard()
+	return r.Action(1, 1, func() int {
+		if err := r.NotEmpty("partition"); err != nil {
+			return r.UsageError(err)
+		}
+		if purge.Timers && purge.Partition != "" {
+			return r.UsageError(errors.New("-timers cancels the timers of all partitions, so it cannot be combined with -partition"))
+		}
+		purge.Queue, purge.DryRun = r.Arg(0), true
+		planned, err := Request(r, r.PurgeQueue, purge)
+		if errors.Is(err, client.ErrNotFound) {
+			timers, _ := r.pendingTimers(purge.Queue)
+			r.noteTimersStay(purge.Queue, timers.Timers, "each will push to the queue when it is due")
+		}
+		if err != nil {
+			return r.Failed(r.nameMissing(purge.Queue, purge.Partition, err))
+		}
+		r.noteTimersStay(purge.Queue, planned.TimersRemaining, "each will push to the queue when it is due")
+		return g.run("remove "+describePurge(purge, planned), planned, func() int {
+			confirmed := purge
+			confirmed.DryRun, confirmed.Before = false, planned.Before
+			done, err := Request(r, r.PurgeQueue, confirmed)
+			if err != nil {
+				return r.Failed(err)
+			}
+			return r.Result(done, "removed %s", describePurge(purge, done))
+		})
+	})
+}
+
+func describePurge(purge client.QueuePurge, result client.Purged) string {
+	what, where := console.Count(result.Messages, "message"), console.Count(result.Partitions, "partition")
+	if !purge.Before.IsZero() {
+		what += " pushed before " + console.FormatTime(purge.Before)
+	}
+	if purge.Partition != "" {
+		where = fmt.Sprintf("partition %q", purge.Partition)
+	}
+	text := fmt.Sprintf("%s from %s of queue %q", what, where, purge.Queue)
+	if purge.Timers {
+		text += ", and " + countTimers(result.TimersCancelled)
+	}
+	return text
+}

@@ -1,0 +1,117 @@
+package remote
+
+import (
+	"fmt"
+
+	"queend/client"
+)
+
+// suggestion is a command for the user to paste.
+type suggestion struct {
+	Purpose string `json:"purpose"`
+	Command string `json:"command"`
+}
+
+// advisor turns the findings about one group into commands.
+type advisor struct {
+	r *Remote
+	client.Subscription
+	options options // of the queue
+}
+
+// commandsFor returns the commands that fix a finding. Where only a change to the workers
+// can, it returns one that shows more. None has -yes, so those that destroy still ask.
+func (a advisor) commandsFor(f *client.Finding) []suggestion {
+	workers := suggestion{"To see the group's workers", a.r.commandLine("workers", []string{"-group", a.Group}, a.Queue)}
+	switch f.Cause {
+	case "healthy":
+		return []suggestion{}
+	case "pop_maintenance":
+		return []suggestion{{"To turn it off", a.r.commandLine("maintenance", []string{"-pop", "off"})}}
+	case "push_maintenance":
+		return []suggestion{{"To turn it off", a.r.commandLine("maintenance", []string{"-push", "off"})}}
+	case "paused":
+		return []suggestion{a.onGroup("To resume it", "resume")}
+	case "damaged":
+		return []suggestion{
+			a.skipAt(f, "To give up on the first damaged message"),
+			a.onGroup("To give up on all messages that wait in that partition", "seek", "-partition", f.Partition, "-to", "end"),
+		}
+	case "message_failing":
+		return []suggestion{a.skip(f)}
+	case "message_unacked":
+		if a.options.number("maxDeliveries") > 0 {
+			return []suggestion{a.skip(f)}
+		}
+		return []suggestion{a.skip(f), a.configure("To give up on any message after 5 deliveries without an ack", "maxDeliveries=5")}
+	case "leases_expiring":
+		longer := max(2*a.options.number("leaseTime"), 120)
+		return []suggestion{a.configure("To give the workers more time", fmt.Sprint("leaseTime=", longer)), workers}
+	case "lease_held":
+		return []suggestion{{"To release the lease", a.r.commandLine("release", nil, f.LeaseID)}}
+	case "no_worker", "partition_not_polled", "workers_behind":
+		return []suggestion{workers}
+	case "started_late":
+		return []suggestion{a.onGroup("To deliver all stored messages", "seek", "-to", "beginning")}
+	case "queue_full":
+		args := []string{a.Queue}
+		for _, name := range []string{"maxMessages", "maxBytes"} {
+			if limit := a.options.number(name); limit > 0 {
+				args = append(args, fmt.Sprint(name, "=", 2*limit))
+			}
+		}
+		return []suggestion{
+			{"To double its room", a.r.commandLine("queue configure", nil, args...)},
+			{"To find the slowest group", a.r.commandLine("groups", []string{"-queue", a.Queue})},
+		}
+	case "removed_unconsumed":
+		return []suggestion{a.r.showOptions(a.Queue)}
+	case "immediate_retries":
+		return []suggestion{
+			a.configure("To wait longer and longer between retries", "redeliveryDelayMs=10000", "redeliveryDelayMaxMs=300000"),
+			{"To see the dead letters", a.r.commandLine("dlq list", []string{"-group", a.Group}, a.Queue)},
+		}
+	case "retry_delay":
+		// A seek to where the group is ends the delay.
+		return []suggestion{a.onGroup("To retry now", "seek", "-partition", f.Partition, "-offset", offsetOf(f))}
+	case "delayed":
+		return []suggestion{a.configure("To deliver without the delay", "delayedProcessing=0")}
+	case "window":
+		return []suggestion{a.configure("To deliver without the window", "windowBuffer=0")}
+	}
+	return []suggestion{a.partitions()}
+}
+
+// skip suggests to dead-letter the message of a finding. Only the group's next message can be
+// skipped, and a finding has the transaction id only of that one.
+func (a advisor) skip(f *client.Finding) suggestion {
+	if f.TransactionID == "" {
+		return a.partitions()
+	}
+	return a.skipAt(f, "To skip the message into the dead letters", "-dead-letter")
+}
+
+// skipAt names the offset, so that the command does nothing if it is pasted after the group
+// has moved on.
+func (a advisor) skipAt(f *client.Finding, purpose string, flags ...string) suggestion {
+	flags = append([]string{"-offset", offsetOf(f)}, flags...)
+	return suggestion{purpose, a.r.commandLine("group skip", flags, a.Group, a.Queue, f.Partition)}
+}
+
+func (a advisor) partitions() suggestion { return a.onGroup("To see the partitions", "show") }
+
+func (a advisor) onGroup(purpose, subcommand string, flags ...string) suggestion {
+	return suggestion{purpose, a.r.commandLine("group "+subcommand, flags, a.Group, a.Queue)}
+}
+
+func (a advisor) configure(purpose string, options ...string) suggestion {
+	return suggestion{purpose, a.r.commandLine("queue configure", nil, append([]string{a.Queue}, options...)...)}
+}
+
+// offsetOf returns "" for a finding without an offset, which makes a command refuse to run.
+func offsetOf(f *client.Finding) string {
+	if f.Offset == nil {
+		return ""
+	}
+	return fmt.Sprint(*f.Offset)
+}
