@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"testing"
-	"time"
 
 	"queend/internal/core/delivery"
 	"queend/internal/service/produce"
@@ -61,8 +60,9 @@ func TestPinnedPopsThatLeftHoldNoNames(t *testing.T) {
 		})
 		return n
 	}
-	for names() < pops/2 { // until they are parked
-		time.Sleep(time.Millisecond)
+	r.parked(pops)
+	if n := names(); n != pops/2 {
+		t.Errorf("the parked pops hold %d names, want %d", n, pops/2)
 	}
 	cancel()
 	for range pops {
