@@ -180,7 +180,7 @@ func TestManyLargeBodiesAtOnceTakeBoundedMemory(t *testing.T) {
 	}
 	done := make(chan struct{})
 	go func() { senders.Wait(); close(done) }()
-	deadline := time.After(6 * time.Second)
+	deadline := time.After(patience)
 	for i, waiting := 0, true; waiting; i++ {
 		n.push("q", "p", fmt.Sprint(i))
 		n.ack(n.pop("q", "batch=10"))
@@ -188,7 +188,7 @@ func TestManyLargeBodiesAtOnceTakeBoundedMemory(t *testing.T) {
 		case <-done:
 			waiting = false
 		case <-deadline:
-			waiting = false
+			t.Fatal("a body was neither read nor refused")
 		default:
 		}
 	}

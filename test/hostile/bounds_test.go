@@ -114,7 +114,8 @@ func (s *loadedBroker) measure(c boundsCase) (runs []measurement) {
 func (s *loadedBroker) settle() {
 	for range 50 {
 		before := s.cpu()
-		if time.Sleep(200 * time.Millisecond); s.cpu()-before <= 10*time.Millisecond {
+		time.Sleep(200 * time.Millisecond)
+		if s.cpu()-before <= 10*time.Millisecond {
 			return
 		}
 	}

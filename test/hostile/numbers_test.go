@@ -1,7 +1,6 @@
 package hostile
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"net/url"
@@ -96,10 +95,12 @@ func TestExtremeNumbersOfPopsAreAnswered(t *testing.T) {
 			}
 		}
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 300*time.Millisecond)
-	defer cancel()
-	if a, err := n.try(ctx, "GET", "/api/v1/pop/queue/none?wait=true&timeout=9223372036854775807", nil); err == nil {
-		t.Errorf("a pop that waits as long as it may was answered: %d", a.status)
+	c := n.dial()
+	c.send("GET /api/v1/pop/queue/none?wait=true&timeout=9223372036854775807 HTTP/1.1\r\nHost: x\r\n\r\n")
+	until(t, "the pop is parked", func() bool { return n.hasParked(1) || c.answered() })
+	time.Sleep(300 * time.Millisecond) // a deadline that has overflowed would end the pop meanwhile
+	if c.answered() {
+		t.Errorf("a pop that waits as long as it may was answered: %d", c.answer().status)
 	}
 	n.restart()
 }

@@ -23,8 +23,13 @@ func (n *node) park(queue, query string) *raw {
 // hasParked reports whether the broker counts that many waiting pops.
 func (n *node) hasParked(count int) bool {
 	n.t.Helper()
-	want := fmt.Sprintf("\nqueend_waiting_requests{kind=\"pop\"} %d\n", count)
-	return strings.Contains(string(n.must(200, "GET", "/metrics/prometheus", "").body), want)
+	return n.hasMetric(fmt.Sprint(`queend_waiting_requests{kind="pop"} `, count))
+}
+
+// hasMetric reports whether the broker's metrics contain a line.
+func (n *node) hasMetric(line string) bool {
+	n.t.Helper()
+	return strings.Contains(string(n.must(200, "GET", "/metrics/prometheus", "").body), "\n"+line+"\n")
 }
 
 // answered reports whether a waiting pop has received a response.

@@ -7,8 +7,10 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 )
+
+// oneLoop makes a broker serve all connections with the same event loop.
+const oneLoop = "GOMAXPROCS=2"
 
 // onLoop returns a connection that the event loop serves. A pop moves it there, even a rejected
 // one.
@@ -44,14 +46,24 @@ func (n *node) hangSyncs() (resume func()) {
 	return resume
 }
 
+// awaitHeldPop waits until a pop has claimed messages and the event loop has stopped waiting for its
+// commit. Only then does the loop hand on another request, so a response to prober shows it. The
+// broker must run with oneLoop, and prober must come from onLoop.
+func (n *node) awaitHeldPop(prober *raw) {
+	n.t.Helper()
+	until(n.t, "the pop has claimed messages", func() bool { return n.hasMetric("queend_leases 1") })
+	prober.send("GET /health HTTP/1.1\r\nHost: x\r\n\r\n")
+	prober.answer()
+}
+
 func TestALongPollThatHangsUpWhileASyncHangsKeepsNoLease(t *testing.T) {
 	t.Parallel()
-	n := start(t)
+	n := start(t, oneLoop)
 	n.push("q", "p", "stored")
-	c := n.onLoop()
+	c, prober := n.onLoop(), n.onLoop()
 	resume := n.hangSyncs()
 	c.send("GET /api/v1/pop/queue/q?wait=true HTTP/1.1\r\nHost: x\r\n\r\n")
-	time.Sleep(300 * time.Millisecond) // longer than the loop waits for a commit
+	n.awaitHeldPop(prober)
 	if err := c.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -63,11 +75,12 @@ func TestALongPollThatHangsUpWhileASyncHangsKeepsNoLease(t *testing.T) {
 
 func TestDeadlinesHoldOnBothPathsWhileASyncHangs(t *testing.T) {
 	t.Parallel()
-	n := start(t, "DEFAULT_TIMEOUT=300", "QUEEN_STMT_TIMEOUT_MS=300")
+	n := start(t, oneLoop, "DEFAULT_TIMEOUT=300", "QUEEN_STMT_TIMEOUT_MS=300")
 	n.push("q", "p", "stored")
 	push := request("/api/v1/push", []byte(`{"items":[`+item("other", "p", "t", "1")+`]}`))
 	const pop = "GET /api/v1/pop/queue/q HTTP/1.1\r\nHost: x\r\n\r\n"
 	pusher, popper, prober, pipelined := n.onLoop(), n.onLoop(), n.onLoop(), n.onLoop()
+	lastPopper, lastProber := n.onLoop(), n.onLoop() // the others will have left the loop by then
 	resume := n.hangSyncs()
 	timesOut := func(name string, c *raw) {
 		t.Helper()
@@ -93,10 +106,10 @@ func TestDeadlinesHoldOnBothPathsWhileASyncHangs(t *testing.T) {
 
 	// A sync that ends within the deadline gives a normal response, and the earlier pop's claim
 	// has been undone.
-	popper.send(pop)
-	time.Sleep(200 * time.Millisecond) // longer than the loop waits for a commit
+	lastPopper.send(pop)
+	n.awaitHeldPop(lastProber)
 	resume()
-	if got := parsePop(t, popper.answer()).txns(); len(got) != 1 || got[0] != "stored" {
+	if got := parsePop(t, lastPopper.answer()).txns(); len(got) != 1 || got[0] != "stored" {
 		t.Errorf("after the sync the pop has %v", got)
 	}
 }
