@@ -167,7 +167,7 @@ func TestR11_DroppedPopsDoNotStrandMessages(t *testing.T) {
 	q := e.queue()
 	for i := range 10 {
 		p := e.start("GET", popPath(q, patiently(20000)), "")
-		time.Sleep(time.Duration(i) * 4 * time.Millisecond)
+		time.Sleep(time.Duration(i) * 4 * time.Millisecond) // the client leaves at any stage
 		p.drop()
 	}
 	e.awaitNoLongPolls(q)

@@ -216,15 +216,20 @@ func TestR51_QuietModeWaitsForSilence(t *testing.T) {
 		}
 		return
 	}
-	p := e.start("GET", popPath(q, "batch=1000", patiently(20000)), "")
+	p := e.park(q, "batch=1000")
+	var longestPause time.Duration // from the start of one push to the response to the next
 	for i := range 5 {
+		previous := begun
 		begun = time.Now()
 		e.push(q, "p", fmt.Sprint("x", i))
-		time.Sleep(300 * time.Millisecond)
+		longestPause = max(longestPause, time.Since(previous))
+		time.Sleep(300 * time.Millisecond) // the pushes go on for longer than the window
 	}
 	b := p.wakes()
-	if len(b.msgs) == 155 { // on a very slow machine a pause may have looked like silence
+	if len(b.msgs) == 155 {
 		e.atLeast(begun, 900*time.Millisecond, "delivery after the newest message")
+	} else if longestPause < 900*time.Millisecond { // on a very slow machine a pause may have been silence
+		t.Errorf("%d messages were delivered while the pushes went on", len(b.msgs))
 	}
 }
 
