@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"log/slog"
-	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -15,55 +15,6 @@ import (
 	"queend/auth"
 	"queend/broker"
 )
-
-// notAudited lists the routes that could change something but make no administrative change.
-var notAudited = map[string]string{
-	"POST /api/v1/push":                                 "traffic",
-	"GET /api/v1/pop/queue/:queue":                      "traffic",
-	"GET /api/v1/pop/queue/:queue/partition/:partition": "traffic",
-	"GET /api/v1/pop":                                   "traffic",
-	"POST /api/v1/ack":                                  "traffic",
-	"POST /api/v1/ack/batch":                            "traffic",
-	"POST /api/v1/lease/:leaseId/extend":                "traffic",
-	"DELETE /api/v1/lease/:leaseId":                     "traffic",
-	"POST /api/v1/traces":                               "traffic",
-	"POST /streams/v1/queries":                          "traffic",
-	"POST /streams/v1/cycle":                            "traffic",
-	"POST /api/v1/resources/kv/list":                    "only reads",
-	"POST /api/v1/consumer-groups/positions":            "only reads",
-	"POST /streams/v1/state/get":                        "only reads",
-	"POST /api/v1/fetch":                                "only reads",
-	"POST /api/v1/fetch/offsets":                        "only reads",
-	"POST /api/v1/partitions/changed":                   "only reads",
-	"POST /api/v1/stats/refresh":                        "does nothing",
-}
-
-func TestEveryChangingRouteIsAuditedOrExempt(t *testing.T) {
-	page, err := os.ReadFile("../docs/operate/audit.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	marked := 0
-	for _, r := range routes() {
-		mark, audited := auditedRoutes[r.name()]
-		changes := r.method != "GET" || r.level == httpx.ReadWrite || r.level == httpx.WriteOnly
-		if exempt := notAudited[r.name()] != ""; changes && audited == exempt {
-			t.Errorf("%s must be either in auditedRoutes or in notAudited", r.name())
-		}
-		if !audited {
-			continue
-		}
-		marked++
-		for _, action := range mark.Names() {
-			if !strings.Contains(string(page), "`"+action+"`") {
-				t.Errorf("docs/operate/audit.md does not list the action %q", action)
-			}
-		}
-	}
-	if marked != len(auditedRoutes) {
-		t.Errorf("%d keys of auditedRoutes are no routes", len(auditedRoutes)-marked)
-	}
-}
 
 // withTokens makes a server accept the tokens of signedToken.
 func withTokens(t *testing.T, skip ...string) func(*Config) {
@@ -183,9 +134,9 @@ func TestChangesAreRecordedAndOtherRequestsAreNot(t *testing.T) {
 }
 
 func TestAChangeThatTimesOutIsRecordedAsUncertain(t *testing.T) {
-	h := open(t, []route{
-		{"DELETE", "/api/v1/resources/queues/:queue", httpx.AdminOnly, httpx.WithBroker(func(r *httpx.Request) { r.Refuse(broker.ErrDeadline, "delete") }, true)},
-	})
+	table := slices.DeleteFunc(routes(), func(r httpx.Route) bool { return r.Audit.Action != "queue.delete" })
+	table[0].Serve = httpx.WithBroker(func(r *httpx.Request) { r.Refuse(broker.ErrDeadline, "delete") })
+	h := openTable(t, Config{}, table)
 	whole := served(t)
 	h.server.Attach(whole.server.core.Broker.Load())
 	is(t, h.ask(503, "DELETE", "/api/v1/resources/queues/q", ""), "code", "timeout")

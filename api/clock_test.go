@@ -93,7 +93,7 @@ func TestA18_NoRouteShowsTheSteadyTime(t *testing.T) {
 	names := strings.NewReplacer(":queue", "q", ":group", "g", ":pid", partition, ":partition", "p", ":txn", "t",
 		":name", "n", ":ns", "n", "*key", "k", "*timerKey", "k")
 	for _, r := range routes() {
-		if path := names.Replace(r.pattern); r.method == "GET" && !strings.HasSuffix(path, "/backup") && !strings.HasSuffix(path, ".json") {
+		if path := names.Replace(r.Pattern); r.Method == "GET" && !strings.HasSuffix(path, "/backup") && !strings.HasSuffix(path, ".json") {
 			send("GET", path, "")
 			send("GET", path+"?queue=q", "")
 		}

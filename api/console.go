@@ -6,11 +6,11 @@ import (
 )
 
 // consoleRoutes serve the files of the web console. They are not part of the API, so they are not
-// in the route table or in /openapi.json, and they need neither a broker nor a tenant.
-var consoleRoutes = []route{
-	{"GET", "/", httpx.Public, serveConsole},
-	{"GET", "/assets/*", httpx.Public, serveConsole},
-}
+// among its routes or in /openapi.json, and they need neither a broker nor a tenant.
+var consoleRoutes httpx.Table
+
+var _ = consoleRoutes.Add("GET /", httpx.Public, httpx.NoQueues, httpx.Plain(serveConsole))
+var _ = consoleRoutes.Add("GET /assets/*", httpx.Public, httpx.NoQueues, httpx.Plain(serveConsole))
 
 func serveConsole(r *httpx.Request) {
 	if !console.Serve(r.Ctx) {

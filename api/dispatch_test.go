@@ -155,7 +155,7 @@ func TestCL14_AStreamEndsWhenTheLeadIsLost(t *testing.T) {
 			o.Text(`"stale"]`)
 			return err
 		})
-	}, true)
+	})
 	h := open(t, []route{{"GET", "/stream", httpx.ReadOnly, stream}})
 	h.server.core.AttachNode(m)
 	resp, err := http.ReadResponse(h.begin(request11("GET", "/stream", "")).from, nil)

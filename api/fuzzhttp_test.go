@@ -126,14 +126,14 @@ func FuzzQuery(f *testing.F) {
 	h := newFuzzServer(f, nil)
 	paths := []string{}
 	for _, r := range routes() {
-		path := r.pattern
+		path := r.Pattern
 		for name, value := range map[string]string{
 			":queue": "q", ":partition": "p", ":pid": h.pid, ":txn": "a", ":group": "g", ":leaseId": "l", ":id": h.pid, ":name": "n",
 		} {
 			path = strings.ReplaceAll(path, name, value)
 		}
-		if r.pattern != "/internal/backup" {
-			paths = append(paths, r.method+" "+path)
+		if r.Pattern != "/internal/backup" {
+			paths = append(paths, r.Method+" "+path)
 		}
 	}
 	for i := range paths {
@@ -145,8 +145,10 @@ func FuzzQuery(f *testing.F) {
 		"subscriptionMode=timestamp&subscriptionFrom=2023-11-14T22:13:20.5%2B02:00&commitOnDelivery=1&autopilot=true", "batch=-9223372036854775808",
 		"limit=9223372036854775807&offset=9223372036854775807", "from=%ff&to=%00", "a&&=&%=%zz;;", "minLagSeconds=-1&includePartitions=yes&deleteMetadata=no",
 	} {
-		for i := range 3 {
-			f.Add(uint8(i+1), query)
+		for i, path := range paths {
+			if strings.HasPrefix(path, "GET /api/v1/pop") {
+				f.Add(uint8(i), query)
+			}
 		}
 	}
 	f.Fuzz(func(t *testing.T, route uint8, query string) {
@@ -161,8 +163,8 @@ func FuzzQuery(f *testing.F) {
 func FuzzPath(f *testing.F) {
 	h := newFuzzServer(f, nil)
 	for _, r := range routes() {
-		if r.pattern != "/internal/backup" {
-			f.Add(r.method, strings.NewReplacer(":queue", "q", ":pid", h.pid, ":txn", "a", ":group", "g", ":partition", "p").Replace(r.pattern))
+		if r.Pattern != "/internal/backup" {
+			f.Add(r.Method, strings.NewReplacer(":queue", "q", ":pid", h.pid, ":txn", "a", ":group", "g", ":partition", "p").Replace(r.Pattern))
 		}
 	}
 	for _, path := range []string{

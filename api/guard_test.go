@@ -12,138 +12,8 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
-	"queend/api/internal/httpx"
 	"queend/auth"
 )
-
-// access is the level of every route, as documented.
-const access = `
-WO  POST   /api/v1/push
-RW  GET    /api/v1/pop/queue/q
-RW  GET    /api/v1/pop/queue/q/partition/p
-RW  GET    /api/v1/pop
-RW  POST   /api/v1/ack
-RW  POST   /api/v1/ack/batch
-RW  POST   /api/v1/lease/l/extend
-RW  DELETE /api/v1/lease/l
-RW  POST   /api/v1/transaction
-RW  POST   /api/v1/configure
-RO  GET    /api/v1/resources/overview
-RO  GET    /api/v1/resources/queues
-RO  GET    /api/v1/resources/namespaces
-RO  GET    /api/v1/resources/tasks
-RO  GET    /api/v1/resources/partitions
-RO  GET    /api/v1/resources/queues/q
-RO  GET    /api/v1/resources/queues/q/depth
-ADM DELETE /api/v1/resources/queues/q
-ADM POST   /api/v1/resources/queues/q/purge
-RO  GET    /api/v1/messages
-RO  GET    /api/v1/messages/p/t
-RW  DELETE /api/v1/messages/p/t
-RW  POST   /api/v1/messages/p/t/retry
-RO  GET    /api/v1/dlq
-RW  DELETE /api/v1/dlq
-RW  DELETE /api/v1/dlq/d
-RW  POST   /api/v1/dlq/replay
-RW  POST   /api/v1/dlq/d/replay
-RO  GET    /api/v1/consumer-groups
-RO  GET    /api/v1/consumer-groups/lagging
-RO  GET    /api/v1/consumer-groups/g
-RO  GET    /api/v1/consumer-groups/g/queues/q/partitions
-RO  GET    /api/v1/consumer-groups/g/queues/q/diagnosis
-RO  GET    /api/v1/leases
-RO  GET    /api/v1/workers
-RO  GET    /api/v1/backlog
-RO  GET    /api/v1/backlog/history
-RO  GET    /api/v1/resources/queues/q/partitions
-RW  POST   /api/v1/consumer-groups/g/subscription
-RW  POST   /api/v1/consumer-groups/g/queues/q/seek
-RW  POST   /api/v1/consumer-groups/g/queues/q/partitions/p/seek
-RW  POST   /api/v1/consumer-groups/g/queues/q/partitions/p/skip
-RW  POST   /api/v1/consumer-groups/g/queues/q/pause
-RW  POST   /api/v1/consumer-groups/g/queues/q/resume
-ADM DELETE /api/v1/consumer-groups/g
-ADM DELETE /api/v1/consumer-groups/g/queues/q
-RO  POST   /api/v1/consumer-groups/positions
-RW  POST   /api/v1/kv
-RO  GET    /api/v1/kv/n/a/b
-RW  PUT    /api/v1/kv/n/k
-RW  DELETE /api/v1/kv/n/k
-RO  GET    /api/v1/resources/kv/namespaces
-RO  POST   /api/v1/resources/kv/list
-RW  POST   /api/v1/locks
-WO  POST   /api/v1/timers
-RW  DELETE /api/v1/timers/q/k
-RO  GET    /api/v1/timers/q/k
-RO  GET    /api/v1/timers/q
-RO  GET    /api/v1/resources/timers
-RO  GET    /api/v1/resources/timers/q
-ADM POST   /api/v1/resources/timers/q/cancel
-RW  POST   /api/v1/resources/timers/q/fire
-RW  POST   /streams/v1/queries
-RO  POST   /streams/v1/state/get
-RW  POST   /streams/v1/cycle
-RO  GET    /api/v1/resources/streams
-ADM GET    /api/v1/system/kv-timers
-ADM POST   /api/v1/system/kv-timers
-RW  POST   /api/v1/traces
-RO  GET    /api/v1/traces/names
-RO  GET    /api/v1/traces/by-name/n
-RO  GET    /api/v1/traces/p/t
-RO  GET    /status
-RO  GET    /api/v1/status
-RO  GET    /api/v1/status/queues
-RO  GET    /api/v1/status/queues/q
-RO  GET    /api/v1/status/analytics
-RO  GET    /api/v1/status/buffers
-RO  GET    /api/v1/analytics/queue-lag
-RO  GET    /api/v1/analytics/queue-ops
-RO  GET    /api/v1/analytics/queue-parked-replicas
-RO  GET    /api/v1/analytics/retention
-RO  GET    /api/v1/analytics/workload
-RO  GET    /api/v1/analytics/partition-liveness
-RO  GET    /api/v1/analytics/dlq-signatures
-RO  GET    /api/v1/analytics/system-metrics
-RO  GET    /api/v1/analytics/worker-metrics
-ADM POST   /api/v1/stats/refresh
-ANY GET    /api/v1/whoami
-RO  GET    /api/v1/audit
-ADM GET    /api/v1/system/maintenance
-ADM POST   /api/v1/system/maintenance
-ADM GET    /api/v1/system/maintenance/pop
-ADM POST   /api/v1/system/maintenance/pop
-ADM GET    /api/v1/system/spool/failed
-ADM DELETE /api/v1/system/spool/failed
-ADM GET    /api/v1/system/shared-state
-ADM GET    /api/v1/system/settings
-RO  GET    /api/v1/raft/status
-RO  GET    /api/v1/raft/members
-RO  GET    /api/v1/raft/liveness
-ADM GET    /api/v1/raft/digest
-ADM GET    /api/v1/system/raft/membership
-ADM POST   /api/v1/system/raft/membership/learners
-ADM POST   /api/v1/system/raft/membership/promote
-ADM PUT    /api/v1/system/raft/membership/voters
-ADM DELETE /api/v1/system/raft/membership/members/:id
-ADM POST   /api/v1/system/raft/membership/transfer
-ADM POST   /api/v1/system/raft/membership/upgrade
-ADM POST   /internal/backup
-ADM POST   /internal/import
-RO  POST   /api/v1/fetch
-RO  POST   /api/v1/fetch/offsets
-RO  POST   /api/v1/partitions/changed
-PUB GET    /health
-PUB GET    /metrics
-PUB GET    /metrics/prometheus
-PUB GET    /openapi.json
-RW  GET    /api/v1/nowhere
-RW  PATCH  /elsewhere
-ADM GET    /internal/anything
-ADM POST   /internal/a/b
-PUB GET    /
-PUB GET    /assets/app.js
-PUB GET    /favicon.ico
-`
 
 // mayReach are the levels of each role.
 var mayReach = map[string]string{
@@ -175,9 +45,17 @@ func signedToken(t *testing.T, claims jwt.MapClaims) string {
 
 func TestEveryRouteAsksForItsRole(t *testing.T) {
 	h := guarded(t)
-	for _, line := range strings.Split(strings.TrimSpace(access), "\n") {
-		f := strings.Fields(line)
-		level, method, path := f[0], f[1], f[2]
+	// These are not routes of the API, but they have a level too.
+	requests := map[string]string{
+		"GET /api/v1/nowhere": "RW", "PATCH /elsewhere": "RW",
+		"GET /internal/anything": "ADM", "POST /internal/a/b": "ADM",
+		"GET /": "PUB", "GET /assets/app.js": "PUB", "GET /favicon.ico": "PUB",
+	}
+	for name, c := range routeCases {
+		requests[strings.NewReplacer(":", "", "*", "a/").Replace(name)] = c.level
+	}
+	for request, level := range requests {
+		method, path, _ := strings.Cut(request, " ")
 		for role, levels := range mayReach {
 			got := h.do(method, path, "{}", "Authorization", "Bearer "+signedToken(t, jwt.MapClaims{"role": role}))
 			if refused := got.status == 403; refused == strings.Contains(" "+levels+" ", " "+level+" ") {
@@ -190,26 +68,6 @@ func TestEveryRouteAsksForItsRole(t *testing.T) {
 		got := h.do(method, path, "{}")
 		if refused := got.status == 401; refused == (level == "PUB") {
 			t.Errorf("%s %s without a token: %d %s", method, path, got.status, got.body)
-		}
-	}
-}
-
-func TestEveryRouteIsInTheTableOfLevels(t *testing.T) {
-	listed := map[string]bool{}
-	rt := httpx.NewRouter(compile(routes()))
-	for _, line := range strings.Split(strings.TrimSpace(access), "\n") {
-		f := strings.Fields(line)
-		segments, err := httpx.SplitPath([]byte(f[2]), nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if found := rt.Find(f[1], segments); found != nil {
-			listed[found.Method+" "+found.Pattern] = true
-		}
-	}
-	for _, r := range routes() {
-		if !listed[r.method+" "+r.pattern] {
-			t.Errorf("%s %s is not in the table", r.method, r.pattern)
 		}
 	}
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // openAPIDocument describes every route. "go test ./api -run OpenAPI -update" generates it
-// from the route table, the response types and docs/reference/api.md.
+// from the routes, their types, routeCases in the tests and docs/reference/api.md.
 //
 //go:embed openapi.json
 var openAPIDocument []byte
@@ -30,7 +30,8 @@ var pathParameter = regexp.MustCompile(`[:*](\w+)`)
 // templateOf is a pattern as OpenAPI writes it.
 func templateOf(pattern string) string { return pathParameter.ReplaceAllString(pattern, "{$1}") }
 
-// serveOpenAPI handles GET /openapi.json.
+var _ = ownRoutes.Add("GET /openapi.json", httpx.Public, httpx.NoQueues, httpx.Plain(serveOpenAPI))
+
 func serveOpenAPI(r *httpx.Request) {
 	r.WriteJSON(200, func(dst []byte) []byte { return append(dst, openAPIDocument...) })
 }

@@ -6,7 +6,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"os"
 	"reflect"
 	"regexp"
@@ -59,7 +58,7 @@ func TestOpenAPIDocumentIsValidAndServed(t *testing.T) {
 		}
 	}
 	for _, r := range routes() {
-		if name := r.method + " " + templateOf(r.pattern); !served[name] {
+		if name := r.Method + " " + templateOf(r.Pattern); !served[name] {
 			t.Errorf("%s is not in the document", name)
 		} else {
 			delete(served, name)
@@ -70,37 +69,25 @@ func TestOpenAPIDocumentIsValidAndServed(t *testing.T) {
 	}
 }
 
-// describe generates the document from the route table, operations and docs/reference/api.md.
+// describe generates the document from the routes, routeCases and docs/reference/api.md.
 func describe(t *testing.T) []byte {
 	t.Helper()
 	s := &schemas{t: t, components: map[string]any{}, types: map[string]reflect.Type{}}
 	texts := routeTexts(t)
 	paths := map[string]any{}
-	left := maps.Clone(operations)
-	for _, more := range []map[string]operation{kvOperations, timerOperations, streamOperations, positionOperations} {
-		maps.Copy(left, more)
-	}
 	for _, r := range routes() {
-		name := r.method + " " + r.pattern
-		o, ok := left[name]
-		if !ok {
-			t.Fatalf("%s is not in operations", name)
-		}
-		delete(left, name)
+		name, o := r.Name(), routeCases[r.Name()].doc
 		text, ok := texts[name]
 		if !ok {
 			t.Fatalf("%s has no text in docs/reference/api.md", name)
 		}
-		path := templateOf(r.pattern)
+		path := templateOf(r.Pattern)
 		item, _ := paths[path].(map[string]any)
 		if item == nil {
 			item = map[string]any{}
 			paths[path] = item
 		}
-		item[strings.ToLower(r.method)] = s.operation(&r, &o, text)
-	}
-	for name := range left {
-		t.Errorf("%s is in operations and no route", name)
+		item[strings.ToLower(r.Method)] = s.operation(&r, &o, text)
 	}
 	document, err := json.MarshalIndent(map[string]any{
 		"openapi": "3.0.3",
@@ -134,26 +121,26 @@ var roleWords = map[httpx.Level]struct {
 }
 
 // operation describes one route.
-func (s *schemas) operation(r *route, o *operation, text routeText) map[string]any {
+func (s *schemas) operation(r *httpx.Route, o *operation, text routeText) map[string]any {
 	s.t.Helper()
-	roles := roleWords[r.level]
+	roles := roleWords[r.Level]
 	if text.role != roles.word {
-		s.t.Errorf("%s %s: docs/reference/api.md says [%s], the table of routes means [%s]", r.method, r.pattern, text.role, roles.word)
+		s.t.Errorf("%s %s: docs/reference/api.md says [%s], the table of routes means [%s]", r.Method, r.Pattern, text.role, roles.word)
 	}
 	out := map[string]any{"operationId": o.id, "description": text.about, "tags": []string{text.section}}
-	if r.level == httpx.Public {
+	if r.Level == httpx.Public {
 		out["security"] = []any{}
 	} else {
 		out["security"] = []any{map[string]any{"token": []any{}}}
 		out["x-roles"] = roles.roles
 	}
 	parameters := []any{}
-	for _, m := range pathParameter.FindAllStringSubmatch(r.pattern, -1) {
+	for _, m := range pathParameter.FindAllStringSubmatch(r.Pattern, -1) {
 		parameters = append(parameters, map[string]any{"name": m[1], "in": "path", "required": true, "schema": map[string]any{"type": "string"}})
 	}
-	for _, field := range strings.Fields(o.query) {
+	for _, field := range strings.Fields(string(r.Params)) {
 		name, kind, _ := strings.Cut(field, ":")
-		schema := map[string]any{"type": kind}
+		schema := map[string]any{"type": cmp.Or(kind, "string")}
 		if kind == "time" {
 			schema = map[string]any{"type": "string"} // a date alone is one too
 		}
@@ -164,6 +151,9 @@ func (s *schemas) operation(r *route, o *operation, text routeText) map[string]a
 	}
 	if o.body != nil {
 		out["requestBody"] = map[string]any{"required": !o.loose, "content": s.content("", o.body)}
+	}
+	if r.Family != "" {
+		o.failed = rejection{}
 	}
 	out["responses"] = s.responses(o)
 	return out

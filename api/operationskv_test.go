@@ -2,18 +2,6 @@ package api
 
 import "queend/api/internal/kv"
 
-var kvOperations = map[string]operation{
-	"POST /api/v1/kv":                     {id: "kv", body: kvBatch{}, ok: kvAnswer{}, failed: rejection{}},
-	"GET /api/v1/kv/:ns/*key":             {id: "getKey", ok: kvResult{}, also: map[int]any{304: nil}, failed: rejection{}},
-	"PUT /api/v1/kv/:ns/*key":             {id: "putKey", body: kvWrite{}, ok: kvSingleAnswer{}, failed: rejection{}},
-	"DELETE /api/v1/kv/:ns/*key":          {id: "deleteKey", body: kvCondition{}, loose: true, ok: kvSingleAnswer{}, failed: rejection{}},
-	"GET /api/v1/resources/kv/namespaces": {id: "kvNamespaces", ok: kvNamespaces{}, failed: rejection{}},
-	"POST /api/v1/resources/kv/list":      {id: "listKeys", body: kvListing{}, ok: kvPage{}, failed: rejection{}},
-	"POST /api/v1/locks":                  {id: "locks", body: lockBatch{}, ok: lockAnswer{}, failed: rejection{}},
-	"GET /api/v1/system/kv-timers":        {id: "getSwitches", ok: kv.SwitchesPage{}},
-	"POST /api/v1/system/kv-timers":       {id: "setSwitches", body: switchesBody{}, ok: kv.SwitchesPage{}},
-}
-
 // rejection is an error of the key-value, lock and timer routes. Code is set only by refusals that any
 // route may get.
 type rejection struct {

@@ -1,9 +1,5 @@
 package api
 
-var positionOperations = map[string]operation{
-	"POST /api/v1/consumer-groups/positions": {id: "positions", body: positionsBody{}, ok: positionsAnswer{}},
-}
-
 // positionOperation is a position in a transaction.
 type positionOperation struct {
 	Queue     string   `json:"queue"`

@@ -1,16 +1,6 @@
 package api
 
-import (
-	"queend"
-	"queend/api/internal/streams"
-)
-
-var streamOperations = map[string]operation{
-	"POST /streams/v1/queries":      {id: "registerQuery", body: queryBody{}, ok: streams.QueryRegistered{}, also: map[int]any{409: streams.QueryConflict{}}},
-	"POST /streams/v1/state/get":    {id: "streamState", body: streamStateBody{}, ok: streamStateAnswer{}},
-	"POST /streams/v1/cycle":        {id: "streamCycle", body: cycleBody{}, ok: cycleAnswer{}},
-	"GET /api/v1/resources/streams": shows("listQueries", streams.QueriesPage{}, "after:string limit:integer"),
-}
+import "queend"
 
 type queryBody struct {
 	Name       string  `json:"name"`

@@ -1,21 +1,6 @@
 package api
 
-import (
-	"queend"
-	"queend/api/internal/timers"
-)
-
-var timerOperations = map[string]operation{
-	"POST /api/v1/timers":                    {id: "timers", body: timerBatch{}, ok: timerResults{}, failed: rejection{}},
-	"DELETE /api/v1/timers/:queue/*timerKey": {id: "cancelTimer", query: "txn:string", ok: timerResult{}, failed: rejection{}},
-	"GET /api/v1/timers/:queue/*timerKey":    {id: "peekTimer", query: "decrypt:boolean", ok: peekedTimer{}, failed: rejection{}},
-	"GET /api/v1/timers/:queue":              {id: "listTimers", query: "after:string limit:integer mode:string prefix:string", ok: timerPage{}, failed: rejection{}},
-	"GET /api/v1/resources/timers":           {id: "timerQueues", ok: timers.TimerQueues{}, failed: rejection{}},
-
-	"GET /api/v1/resources/timers/:queue":         {id: "searchTimers", query: "prefix:string contains:string sort:string after:string limit:integer", ok: timerPage{}, failed: rejection{}},
-	"POST /api/v1/resources/timers/:queue/cancel": {id: "cancelTimers", body: timerSelection{}, loose: true, ok: timers.TimersCancelled{}, failed: rejection{}},
-	"POST /api/v1/resources/timers/:queue/fire":   {id: "fireTimer", body: timerToFire{}, ok: timers.TimerFired{}, failed: rejection{}},
-}
+import "queend"
 
 type timerSelection struct {
 	Prefix string     `json:"prefix,omitempty"`

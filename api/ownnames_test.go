@@ -58,14 +58,14 @@ func TestNoPatternReachesTheHiddenQueuesAndNamespaces(t *testing.T) {
 	for _, hidden := range []string{"\x00timers" + padding, "\x00traces" + padding, "\x00queries"} {
 		inPath, inBody := strings.ReplaceAll(hidden, "\x00", "%00"), strings.ReplaceAll(hidden, "\x00", `\u0000`)
 		for _, r := range routes() {
-			c := scopeCaseOf(r)
-			if request := r.pattern + c.query + c.body; !strings.Contains(request, ":queue") && !strings.Contains(request, ":ns") {
+			c := routeCases[r.Name()]
+			if request := r.Pattern + c.query + c.body; !strings.Contains(request, ":queue") && !strings.Contains(request, ":ns") {
 				continue
 			}
-			path := strings.NewReplacer(":queue", inPath, ":ns", inPath).Replace(r.pattern + "?" + c.query)
-			got := h.do(r.method, mine.Replace(path), mine.Replace(strings.ReplaceAll(c.body, ":queue", inBody)), "Authorization", token)
+			path := strings.NewReplacer(":queue", inPath, ":ns", inPath).Replace(r.Pattern + "?" + c.query)
+			got := h.do(r.Method, mine.Replace(path), mine.Replace(strings.ReplaceAll(c.body, ":queue", inBody)), "Authorization", token)
 			if got.status != 400 && !strings.Contains(got.body, `"success":false`) {
-				t.Errorf("%s: %d %.200s", r.name(), got.status, got.body)
+				t.Errorf("%s: %d %.200s", r.Name(), got.status, got.body)
 			}
 		}
 	}

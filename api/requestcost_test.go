@@ -53,7 +53,7 @@ func BenchmarkCorrectRequests(b *testing.B) {
 				ctx.Response.Reset()
 				r := &httpx.Request{Ctx: &ctx, Server: s.core, Query: httpx.Query{Args: ctx.QueryArgs()}}
 				if r.AcceptHead(len(request[3]), r.FindRoute()) {
-					r.Route.Handler(r)
+					r.Route.Serve(r)
 				}
 				r.Finish()
 				if ctx.Response.StatusCode() >= 300 {

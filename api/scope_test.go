@@ -16,143 +16,6 @@ import (
 	"queend/broker"
 )
 
-// scopeCase says what a route must do for a token that is limited to some queues. The request is
-// the route's pattern with the names and ids of a team, followed by query.
-type scopeCase struct {
-	rule        scopeRule
-	query, body string
-}
-
-type scopeRule uint8
-
-const (
-	_            scopeRule = iota
-	refusesOther           // 403 for another team's queue, but not for one's own
-	hidesOther             // the response is the same whether or not another team exists
-	sparesOther            // it succeeds, and changes nothing of another team
-	refusesAll
-	allowsAll
-)
-
-const (
-	ackOfTeam  = `"transactionId":"leased","partitionId":":pid","leaseId":":leaseId","consumerGroup":"g"`
-	pushOfMine = `{"queue":"mine.q","payload":1}`
-)
-
-// scopeCases needs no entry for a route with a :queue parameter, which must refuse other queues.
-// Where a body has several items, one of the caller's own comes first.
-var scopeCases = map[string]scopeCase{
-	"GET /health":               {rule: allowsAll},
-	"GET /status":               {rule: allowsAll},
-	"GET /openapi.json":         {rule: allowsAll},
-	"GET /api/v1/whoami":        {rule: allowsAll},
-	"GET /api/v1/raft/status":   {rule: allowsAll},
-	"GET /api/v1/raft/members":  {rule: allowsAll},
-	"GET /api/v1/raft/liveness": {rule: allowsAll},
-	"GET /metrics":              {rule: allowsAll},
-	"GET /metrics/prometheus":   {rule: allowsAll},
-
-	"POST /api/v1/push":                     {rule: refusesOther, body: `{"items":[` + pushOfMine + `,{"queue":":queue","payload":1}]}`},
-	"POST /api/v1/ack":                      {rule: refusesOther, body: `{` + ackOfTeam + `}`},
-	"POST /api/v1/ack/batch":                {rule: refusesOther, body: `{"consumerGroup":"g","acknowledgments":[{},{` + ackOfTeam + `}]}`},
-	"POST /api/v1/transaction":              {rule: refusesOther, body: `{"operations":[{"type":"push","items":[` + pushOfMine + `]},{"type":"ack",` + ackOfTeam + `}]}`},
-	"POST /api/v1/lease/:leaseId/extend":    {rule: refusesOther},
-	"DELETE /api/v1/lease/:leaseId":         {rule: refusesOther},
-	"POST /api/v1/configure":                {rule: refusesOther, body: `{"queue":":queue","mode":"merge"}`},
-	"GET /api/v1/messages/:pid/:txn":        {rule: refusesOther},
-	"DELETE /api/v1/messages/:pid/:txn":     {rule: refusesOther},
-	"POST /api/v1/messages/:pid/:txn/retry": {rule: refusesOther},
-	"DELETE /api/v1/dlq":                    {rule: refusesOther, query: "queue=:queue"},
-	"DELETE /api/v1/dlq/:id":                {rule: refusesOther},
-	"POST /api/v1/dlq/replay":               {rule: refusesOther, body: `{"queue":":queue"}`},
-	"POST /api/v1/dlq/:id/replay":           {rule: refusesOther, body: `{"queue":"mine.q"}`},
-	"POST /api/v1/fetch":                    {rule: refusesOther, body: `{"entries":[{"queue":"mine.q"},{"queue":":queue"}]}`},
-	"POST /api/v1/fetch/offsets":            {rule: refusesOther, body: `{"entries":[{"queue":":queue","timestamp":0}]}`},
-	"POST /api/v1/partitions/changed":       {rule: refusesOther, body: `{"entries":[{"queue":":queue"}]}`},
-	"POST /api/v1/traces":                   {rule: refusesOther, body: `{"transactionId":"t","partitionId":":pid","data":1}`},
-	"GET /api/v1/traces/:pid/:txn":          {rule: refusesOther},
-	"POST /internal/import":                 {rule: refusesOther, body: `{"queue":":queue"}`},
-	"GET /api/v1/analytics/dlq-signatures":  {rule: refusesOther, query: "queue=:queue"},
-
-	"POST /api/v1/kv":                        {rule: refusesOther, body: `[{"op":"get","ns":"mine.q","key":"k"},{"op":"delete","ns":":queue","key":"k"}]`},
-	"GET /api/v1/kv/:ns/*key":                {rule: refusesOther},
-	"PUT /api/v1/kv/:ns/*key":                {rule: refusesOther, body: `{"value":1,"forever":true}`},
-	"DELETE /api/v1/kv/:ns/*key":             {rule: refusesOther},
-	"POST /api/v1/resources/kv/list":         {rule: refusesOther, body: `{"namespace":":queue"}`},
-	"POST /api/v1/locks":                     {rule: refusesOther, body: `[{"op":"acquire","name":":queue","ttlSeconds":9}]`},
-	"POST /api/v1/timers":                    {rule: refusesOther, body: `[{"op":"cancel","queue":"mine.q","timerKey":"k"},{"op":"cancel","queue":":queue","timerKey":"l"}]`},
-	"POST /api/v1/consumer-groups/positions": {rule: refusesOther, body: `{"consumerGroup":"g","entries":[{"queue":":queue"}]}`},
-	"POST /streams/v1/queries":               {rule: refusesOther, body: `{"name":":queue","source_queue":"mine.q","config_hash":"h"}`},
-	"POST /streams/v1/state/get":             {rule: refusesOther, body: `{"query_id":":query","partition_id":":pid"}`},
-	"POST /streams/v1/cycle":                 {rule: refusesOther, body: `{"query_id":":query","partition_id":":pid"}`},
-
-	"GET /api/v1/pop":                                  {rule: sparesOther, query: "namespace=shared&consumerGroup=new&subscriptionMode=all&partitions=64"},
-	"DELETE /api/v1/consumer-groups/:group":            {rule: sparesOther},
-	"POST /api/v1/consumer-groups/:group/subscription": {rule: sparesOther, body: `{"subscriptionTimestamp":"2020-01-01"}`},
-
-	"GET /api/v1/resources/overview":              {rule: hidesOther},
-	"GET /api/v1/resources/queues":                {rule: hidesOther},
-	"GET /api/v1/resources/namespaces":            {rule: hidesOther},
-	"GET /api/v1/resources/tasks":                 {rule: hidesOther},
-	"GET /api/v1/resources/partitions":            {rule: hidesOther},
-	"GET /api/v1/resources/kv/namespaces":         {rule: hidesOther},
-	"GET /api/v1/resources/timers":                {rule: hidesOther},
-	"GET /api/v1/resources/streams":               {rule: hidesOther},
-	"GET /api/v1/messages":                        {rule: hidesOther},
-	"GET /api/v1/dlq":                             {rule: hidesOther},
-	"GET /api/v1/consumer-groups":                 {rule: hidesOther},
-	"GET /api/v1/consumer-groups/lagging":         {rule: hidesOther, query: "minLagSeconds=0"},
-	"GET /api/v1/consumer-groups/:group":          {rule: hidesOther},
-	"GET /api/v1/backlog":                         {rule: hidesOther},
-	"GET /api/v1/backlog/history":                 {rule: hidesOther},
-	"GET /api/v1/leases":                          {rule: hidesOther},
-	"GET /api/v1/workers":                         {rule: hidesOther},
-	"GET /api/v1/traces/names":                    {rule: hidesOther},
-	"GET /api/v1/traces/by-name/:name":            {rule: hidesOther},
-	"GET /api/v1/audit":                           {rule: hidesOther},
-	"GET /api/v1/status":                          {rule: hidesOther},
-	"GET /api/v1/status/queues":                   {rule: hidesOther},
-	"GET /api/v1/status/analytics":                {rule: hidesOther},
-	"GET /api/v1/analytics/queue-lag":             {rule: hidesOther},
-	"GET /api/v1/analytics/queue-ops":             {rule: hidesOther},
-	"GET /api/v1/analytics/queue-parked-replicas": {rule: hidesOther},
-	"GET /api/v1/analytics/retention":             {rule: hidesOther},
-	"GET /api/v1/analytics/workload":              {rule: hidesOther},
-	"GET /api/v1/analytics/partition-liveness":    {rule: hidesOther},
-	"GET /api/v1/analytics/worker-metrics":        {rule: hidesOther},
-
-	"GET /api/v1/system/maintenance":       {rule: refusesAll},
-	"POST /api/v1/system/maintenance":      {rule: refusesAll, body: `{"enabled":true}`},
-	"GET /api/v1/system/maintenance/pop":   {rule: refusesAll},
-	"POST /api/v1/system/maintenance/pop":  {rule: refusesAll, body: `{"enabled":true}`},
-	"GET /api/v1/system/kv-timers":         {rule: refusesAll},
-	"POST /api/v1/system/kv-timers":        {rule: refusesAll, body: `{"kv":false}`},
-	"GET /api/v1/system/spool/failed":      {rule: refusesAll},
-	"DELETE /api/v1/system/spool/failed":   {rule: refusesAll, query: "through=1-8"},
-	"GET /api/v1/system/shared-state":      {rule: refusesAll},
-	"GET /api/v1/system/settings":          {rule: refusesAll},
-	"GET /api/v1/raft/digest":              {rule: refusesAll},
-	"POST /internal/backup":                {rule: refusesAll},
-	"GET /api/v1/status/buffers":           {rule: refusesAll},
-	"GET /api/v1/analytics/system-metrics": {rule: refusesAll},
-	"POST /api/v1/stats/refresh":           {rule: refusesAll},
-
-	"GET /api/v1/system/raft/membership":                {rule: refusesAll},
-	"POST /api/v1/system/raft/membership/learners":      {rule: refusesAll},
-	"POST /api/v1/system/raft/membership/promote":       {rule: refusesAll},
-	"PUT /api/v1/system/raft/membership/voters":         {rule: refusesAll},
-	"DELETE /api/v1/system/raft/membership/members/:id": {rule: refusesAll},
-	"POST /api/v1/system/raft/membership/transfer":      {rule: refusesAll},
-	"POST /api/v1/system/raft/membership/upgrade":       {rule: refusesAll},
-}
-
-func scopeCaseOf(r route) scopeCase {
-	if c, ok := scopeCases[r.name()]; ok || !strings.Contains(r.pattern, "/:queue") {
-		return c
-	}
-	return scopeCase{rule: refusesOther}
-}
-
 // teams is a server with tokens whose clock moves only when a test moves it.
 type teams struct {
 	*testServer
@@ -233,10 +96,10 @@ func (h *teams) park(req broker.PopRequest) {
 	h.t.Cleanup(poll.Leave)
 }
 
-func (h *teams) send(token string, r route, team *strings.Replacer) response {
+func (h *teams) send(token string, r httpx.Route, team *strings.Replacer) response {
 	h.t.Helper()
-	c := scopeCaseOf(r)
-	return h.do(r.method, team.Replace(r.pattern+"?"+c.query), team.Replace(c.body), "Authorization", token)
+	c := routeCases[r.Name()]
+	return h.do(r.Method, team.Replace(r.Pattern+"?"+c.query), team.Replace(c.body), "Authorization", token)
 }
 
 // ofTheProcess matches the values in responses that depend on neither the state nor the clock.
@@ -247,37 +110,20 @@ func (h *teams) view(token string, team *strings.Replacer) map[string]string {
 	h.t.Helper()
 	seen := map[string]string{}
 	for _, r := range routes() {
-		if scopeCaseOf(r).rule != hidesOther {
+		if routeCases[r.Name()].scope != hidesOther {
 			continue
 		}
 		got := h.send(token, r, team)
 		if got.status != 200 {
-			h.t.Fatalf("%s: %d %s", r.name(), got.status, got.body)
+			h.t.Fatalf("%s: %d %s", r.Name(), got.status, got.body)
 		}
-		seen[r.name()] = got.header.Get("X-Total-Count") + ofTheProcess.ReplaceAllString(got.body, "")
+		seen[r.Name()] = got.header.Get("X-Total-Count") + ofTheProcess.ReplaceAllString(got.body, "")
 	}
 	return seen
 }
 
 func isOutOfScope(got response) bool {
 	return got.status == 403 && strings.Contains(got.body, `"code":"forbidden_queue"`)
-}
-
-func TestEveryRouteDeclaresItsScopingAndHasACase(t *testing.T) {
-	names := map[string]bool{}
-	for _, r := range routes() {
-		if names[r.name()] = true; scopingOf(r) == httpx.Undeclared {
-			t.Errorf("%s is not in scopedRoutes", r.name())
-		}
-		if scopeCaseOf(r).rule == 0 {
-			t.Errorf("%s is not in scopeCases", r.name())
-		}
-	}
-	for name := range scopedRoutes {
-		if !names[name] {
-			t.Errorf("%s is in scopedRoutes and no route", name)
-		}
-	}
 }
 
 func TestListingsHideTheQueuesOfOthers(t *testing.T) {
@@ -316,10 +162,10 @@ func TestNoRouteReachesTheQueuesOfOthers(t *testing.T) {
 	limited := h.bearer("mine.*")
 	before, written := h.view(h.bearer("theirs.*"), theirs), h.broker.Stats().LogLast
 	for _, r := range routes() {
-		switch rule := scopeCaseOf(r).rule; rule {
+		switch rule := routeCases[r.Name()].scope; rule {
 		case refusesOther, refusesAll, allowsAll:
 			if got := h.send(limited, r, theirs); isOutOfScope(got) == (rule == allowsAll) {
-				t.Errorf("%s: %d %.200s", r.name(), got.status, got.body)
+				t.Errorf("%s: %d %.200s", r.Name(), got.status, got.body)
 			}
 		}
 	}
@@ -328,14 +174,14 @@ func TestNoRouteReachesTheQueuesOfOthers(t *testing.T) {
 	}
 	// Deletions come last, so that the other routes still find something.
 	table := routes()
-	slices.SortStableFunc(table, func(x, y route) int { return strings.Compare(y.method, x.method) })
+	slices.SortStableFunc(table, func(x, y httpx.Route) int { return strings.Compare(y.Method, x.Method) })
 	for _, rule := range []scopeRule{sparesOther, refusesOther} {
 		for _, r := range table {
-			if scopeCaseOf(r).rule != rule {
+			if routeCases[r.Name()].scope != rule {
 				continue
 			}
 			if got := h.send(limited, r, mine); got.status == 403 || rule == sparesOther && got.status != 200 {
-				t.Errorf("%s for the token's own queue: %d %s", r.name(), got.status, got.body)
+				t.Errorf("%s for the token's own queue: %d %s", r.Name(), got.status, got.body)
 			}
 		}
 	}
@@ -395,7 +241,9 @@ func TestOtherWaysToAnotherQueueAreRefused(t *testing.T) {
 func TestARouteWithoutAScopingIsClosedToLimitedTokens(t *testing.T) {
 	var c Config
 	withTokens(t)(&c)
-	h := &teams{testServer: openWith(t, c, []route{{"GET", "/new", httpx.ReadOnly, httpx.WithBroker(echo(), false)}})}
+	var table httpx.Table
+	table.Add("GET /new", httpx.ReadOnly, httpx.Undeclared, httpx.Plain(httpx.WithBroker(echo())), httpx.DuringBoot)
+	h := &teams{testServer: openTable(t, c, table)}
 	if got := h.do("GET", "/new", "", "Authorization", h.bearer("*")); !isOutOfScope(got) {
 		t.Errorf("%d %s", got.status, got.body)
 	}

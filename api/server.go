@@ -100,7 +100,8 @@ type Server struct {
 func New(c Config) (*Server, error) {
 	table := routes()
 	for i, r := range table {
-		table[i].handler = httpx.WithBroker(r.handler, r.level != httpx.Public && !servedDuringBoot[r.pattern])
+		table[i].Serve = httpx.WithBroker(r.Serve)
+		table[i].Vocabulary = vocabularies()[templateOf(r.Name())]
 	}
 	if !c.NoConsole {
 		table = append(table, consoleRoutes...)
@@ -108,7 +109,7 @@ func New(c Config) (*Server, error) {
 	return newServer(c, table)
 }
 
-func newServer(c Config, table []route) (*Server, error) {
+func newServer(c Config, table httpx.Table) (*Server, error) {
 	core := &httpx.Server{
 		Log: cmp.Or(c.Log, slog.Default()), Now: c.Now, Version: c.Version, Fsync: c.Fsync,
 		Auth: (*httpx.AuthPolicy)(c.Auth), Origins: c.Origins.list, Tenancy: c.Tenancy, SlowRequest: c.SlowRequest, MaxClockSkew: c.MaxClockSkew,
@@ -122,7 +123,7 @@ func newServer(c Config, table []route) (*Server, error) {
 	if core.Now == nil {
 		core.Now = func() int64 { return time.Now().UnixMicro() }
 	}
-	if err := core.Start(compile(table)); err != nil {
+	if err := core.Start(table); err != nil {
 		return nil, err
 	}
 	return &Server{core: core, loops: c.loops()}, nil

@@ -52,12 +52,28 @@ func (l *lockedBuffer) String() string {
 	return l.b.String()
 }
 
+// route is a route that a test makes up.
+type route struct {
+	method, pattern string
+	level           httpx.Level
+	serve           func(r *httpx.Request)
+}
+
 func open(t *testing.T, table []route) *testServer {
 	t.Helper()
 	return openWith(t, Config{MaxBodyBytes: 1000}, table)
 }
 
-func openWith(t *testing.T, c Config, table []route) *testServer {
+func openWith(t *testing.T, c Config, madeUp []route) *testServer {
+	t.Helper()
+	var table httpx.Table
+	for _, r := range madeUp {
+		table.Add(r.method+" "+r.pattern, r.level, httpx.NoQueues, httpx.Plain(r.serve))
+	}
+	return openTable(t, c, table)
+}
+
+func openTable(t *testing.T, c Config, table httpx.Table) *testServer {
 	t.Helper()
 	h := &testServer{t: t, served: make(chan error, 1), log: &lockedBuffer{}}
 	var err error

@@ -25,11 +25,11 @@ func TestNoRouteShowsATenantTheNamesOfAnother(t *testing.T) {
 	// The request has the ids of the other tenant, but none of its names.
 	names := strings.NewReplacer(":queue", "q", ":ns", "q")
 	for _, r := range routes() {
-		c := scopeCaseOf(r)
-		path, body := theirs.Replace(names.Replace(r.pattern+"?"+c.query)), theirs.Replace(names.Replace(c.body))
-		got := h.do(r.method, path, body, "Authorization", h.bearer(), "X-Queen-Tenant", otherTenant)
+		c := routeCases[r.Name()]
+		path, body := theirs.Replace(names.Replace(r.Pattern+"?"+c.query)), theirs.Replace(names.Replace(c.body))
+		got := h.do(r.Method, path, body, "Authorization", h.bearer(), "X-Queen-Tenant", otherTenant)
 		if at := strings.Index(got.body, "theirs"); at >= 0 {
-			t.Errorf("%s shows %.80q", r.name(), got.body[max(at-40, 0):])
+			t.Errorf("%s shows %.80q", r.Name(), got.body[max(at-40, 0):])
 		}
 	}
 }
@@ -40,9 +40,9 @@ func TestListingsDoNotDependOnOtherTenants(t *testing.T) {
 	view := func() map[string]string {
 		seen := map[string]string{}
 		for _, r := range routes() {
-			if c := scopeCaseOf(r); c.rule == hidesOther {
-				got := h.do(r.method, names.Replace(r.pattern+"?"+c.query), "", "Authorization", h.bearer(), "X-Queen-Tenant", otherTenant)
-				seen[r.name()] = ofTheProcess.ReplaceAllString(got.body, "")
+			if c := routeCases[r.Name()]; c.scope == hidesOther {
+				got := h.do(r.Method, names.Replace(r.Pattern+"?"+c.query), "", "Authorization", h.bearer(), "X-Queen-Tenant", otherTenant)
+				seen[r.Name()] = ofTheProcess.ReplaceAllString(got.body, "")
 			}
 		}
 		return seen

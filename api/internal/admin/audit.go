@@ -38,8 +38,10 @@ type AuditPage struct {
 	Next    *string      `json:"nextAfter"`
 }
 
-// ListAudit handles GET /api/v1/audit.
-func ListAudit(r *httpx.Request) {
+var _ = Routes.Add("GET /api/v1/audit", httpx.ReadOnly, httpx.Filtered, httpx.Plain(listAudit),
+	httpx.Params("action subject queue consumerGroup from:time to:time limit:integer after"))
+
+func listAudit(r *httpx.Request) {
 	q := &r.Query
 	filter := broker.AuditQuery{
 		Tenant: r.Tenant, Action: q.OneOf("action", "", r.Server.Actions...),
@@ -53,7 +55,7 @@ func ListAudit(r *httpx.Request) {
 		}
 	}
 	// An ignored filter would attribute changes to the wrong queue or person.
-	if !r.TakesOnly("action", "subject", "queue", "consumerGroup", "from", "to", "limit", "after") {
+	if !r.TakesOnly() {
 		return
 	}
 	ctx, cancel := r.StatementContext()

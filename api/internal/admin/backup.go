@@ -21,10 +21,12 @@ type BackupRequest struct {
 
 var errHave = errors.New("have must be an array of strings, in an object")
 
-// TakeBackup handles POST /internal/backup by streaming a full backup in the format of package
-// backup. A refusal is sent before the first byte. If the backup fails later, the response ends
-// without its manifest and its final chunk.
-func TakeBackup(r *httpx.Request) {
+var _ = Routes.Add("POST /internal/backup", httpx.AdminOnly, httpx.BrokerWide, httpx.Plain(takeBackup),
+	httpx.Audit{Action: "backup"})
+
+// takeBackup streams a full backup in the format of package backup. A refusal is sent before the first byte.
+// If the backup fails later, the response ends without its manifest and its final chunk.
+func takeBackup(r *httpx.Request) {
 	if !r.MaySeeAllTenants() {
 		return
 	}

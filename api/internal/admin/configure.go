@@ -12,8 +12,14 @@ import (
 	"queend/broker"
 )
 
-// Configure handles POST /api/v1/configure (docs/rules/rules.md, S5).
-func Configure(r *httpx.Request) {
+// Routes has the routes of this package. Each is added beside its handler.
+var Routes httpx.Table
+
+var _ = Routes.Add("POST /api/v1/configure", httpx.ReadWrite, httpx.ByHandler, httpx.Plain(configure),
+	httpx.Audit{Action: "queue.configure", Details: "queue dryRun"})
+
+// configure follows docs/rules/rules.md, S5.
+func configure(r *httpx.Request) {
 	if r.Query.Has("dryRun") { // ignoring it would make the change
 		r.BadRequest("dryRun must be a member of the body, not a query parameter")
 		return

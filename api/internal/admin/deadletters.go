@@ -22,6 +22,12 @@ const (
 	maxDeadLetters  = 10000
 )
 
+// The filters of dead letters, as the parameters of a route and as the details of an audit entry.
+const (
+	deadLetterParams  httpx.Params = "queue consumerGroup partition errorContains from:time to:time"
+	deadLetterDetails              = "queue consumerGroup partition errorContains from to dryRun"
+)
+
 // readDeadLetterFilters reads the filters of a listing or a purge (docs/rules/rules.md, S6, A4).
 func readDeadLetterFilters(r *httpx.Request) broker.DeadLetterQuery {
 	q := &r.Query
@@ -32,8 +38,10 @@ func readDeadLetterFilters(r *httpx.Request) broker.DeadLetterQuery {
 	}
 }
 
-// ListDeadLetters handles GET /api/v1/dlq.
-func ListDeadLetters(r *httpx.Request) {
+var _ = Routes.Add("GET /api/v1/dlq", httpx.ReadOnly, httpx.Filtered, httpx.Plain(listDeadLetters),
+	deadLetterParams+httpx.PageParams)
+
+func listDeadLetters(r *httpx.Request) {
 	filter := readDeadLetterFilters(r)
 	filter.Limit, filter.Offset = r.Query.Page(deadLetterLimit, maxDeadLetters)
 	if r.BadQuery() {
@@ -87,8 +95,15 @@ func appendDeadLetter(dst []byte, clock broker.Clock, l *broker.DeadLetter) []by
 	return append(dst, '}')
 }
 
-// RetryMessage handles POST /api/v1/messages/:pid/:txn/retry.
-func RetryMessage(r *httpx.Request) {
+var replayAudit = httpx.Audit{
+	Action: "dlq.replay", Effect: "dlqRowRemoved",
+	Details: "dlqId originalTransactionId consumerGroup queue partition payload onlyGroup",
+}
+
+var _ = Routes.Add("POST /api/v1/messages/:pid/:txn/retry", httpx.ReadWrite, httpx.ByPath, httpx.Plain(retryMessage),
+	replayAudit)
+
+func retryMessage(r *httpx.Request) {
 	to, ok := readReplayTarget(r, "payload", "onlyGroup")
 	if !ok {
 		return
@@ -120,9 +135,11 @@ type AddressDeleted struct {
 	Message       string `json:"message"`
 }
 
-// DeleteMessage handles DELETE /api/v1/messages/:pid/:txn. It deletes the message's dead letters in
-// all groups.
-func DeleteMessage(r *httpx.Request) {
+var _ = Routes.Add("DELETE /api/v1/messages/:pid/:txn", httpx.ReadWrite, httpx.ByPath, httpx.Plain(deleteMessage),
+	httpx.Audit{Action: "dlq.delete", Details: "transactionId"})
+
+// deleteMessage deletes the message's dead letters in all groups.
+func deleteMessage(r *httpx.Request) {
 	if !r.TakesOnly() {
 		return
 	}
@@ -184,8 +201,10 @@ type DeadLetterDeleted struct {
 	ID      string `json:"dlqId"`
 }
 
-// DeleteDeadLetter handles DELETE /api/v1/dlq/:id.
-func DeleteDeadLetter(r *httpx.Request) {
+var _ = Routes.Add("DELETE /api/v1/dlq/:id", httpx.ReadWrite, httpx.ByPath, httpx.Plain(deleteDeadLetter),
+	httpx.Audit{Action: "dlq.delete", Details: "dlqId"})
+
+func deleteDeadLetter(r *httpx.Request) {
 	if !r.TakesOnly() {
 		return
 	}
@@ -219,11 +238,14 @@ type DeadLettersPurged struct {
 // deadLetterFilters are the optional filters of a purge and of a bulk replay.
 var deadLetterFilters = []string{"consumerGroup", "partition", "errorContains", "from", "to"}
 
-// PurgeDeadLetters handles DELETE /api/v1/dlq.
-func PurgeDeadLetters(r *httpx.Request) {
+var _ = Routes.Add("DELETE /api/v1/dlq", httpx.ReadWrite, httpx.Filtered, httpx.Plain(purgeDeadLetters),
+	deadLetterParams+" dryRun:boolean",
+	httpx.Audit{Action: "dlq.delete", Details: deadLetterDetails + " deleted", Effect: "deleted"})
+
+func purgeDeadLetters(r *httpx.Request) {
 	filter, dryRun := readDeadLetterFilters(r), r.Query.Flag("dryRun", false)
 	r.Query.RequireValues(deadLetterFilters...)
-	if !r.TakesOnly(append([]string{"queue", "dryRun"}, deadLetterFilters...)...) {
+	if !r.TakesOnly() {
 		return
 	}
 	if filter.Queue == nil {
@@ -261,8 +283,11 @@ type DeadLettersReplayed struct {
 	Remaining  int  `json:"remaining"`
 }
 
-// ReplayDeadLetters handles POST /api/v1/dlq/replay (A4).
-func ReplayDeadLetters(r *httpx.Request) {
+var _ = Routes.Add("POST /api/v1/dlq/replay", httpx.ReadWrite, httpx.ByHandler, httpx.Plain(replayDeadLetters),
+	httpx.Audit{Action: "dlq.replay", Details: deadLetterDetails + " onlyGroup replayed", Effect: "replayed"})
+
+// replayDeadLetters follows rule A4.
+func replayDeadLetters(r *httpx.Request) {
 	filter := broker.DeadLetterQuery{Tenant: r.Tenant}
 	limit, dryRun, onlyGroup := int64(0), false, false
 	members := append([]string{"queue", "limit", "dryRun", "onlyGroup"}, deadLetterFilters...)
@@ -321,8 +346,10 @@ func ReplayDeadLetters(r *httpx.Request) {
 	r.Respond(fasthttp.StatusOK, DeadLettersReplayed{true, sum.Matched, sum.Replayed, sum.Duplicates, sum.Failed, sum.Remaining})
 }
 
-// ReplayDeadLetter handles POST /api/v1/dlq/:id/replay.
-func ReplayDeadLetter(r *httpx.Request) {
+var _ = Routes.Add("POST /api/v1/dlq/:id/replay", httpx.ReadWrite, httpx.ByHandler, httpx.Plain(replayDeadLetter),
+	replayAudit)
+
+func replayDeadLetter(r *httpx.Request) {
 	text := r.Param("id")
 	to, ok := readReplayTarget(r, "queue", "partition", "payload", "onlyGroup")
 	if !ok || to.Queue != nil && !r.MayUse(*to.Queue) {

@@ -13,8 +13,10 @@ import (
 // come first in the response. Any further partitions are read in a second pass.
 const DepthRowsKept = 10_000
 
-// QueueDepth handles GET /api/v1/resources/queues/:queue/depth.
-func QueueDepth(r *httpx.Request) {
+var _ = Routes.Add("GET /api/v1/resources/queues/:queue/depth", httpx.ReadOnly, httpx.ByPath, httpx.Plain(queueDepth),
+	httpx.Params("group")+httpx.PageParams)
+
+func queueDepth(r *httpx.Request) {
 	b, tenant, name, page := r.Broker, r.Tenant, r.Param("queue"), r.Query.OptionalPage()
 	var group *string
 	if name := r.Query.Text("group", ""); name != "" {

@@ -29,8 +29,11 @@ type QueuePurged struct {
 	QueueTimers
 }
 
-// PurgeQueue handles POST /api/v1/resources/queues/:queue/purge.
-func PurgeQueue(r *httpx.Request) {
+var _ = Routes.Add("POST /api/v1/resources/queues/:queue/purge", httpx.AdminOnly, httpx.ByPath, httpx.Plain(purgeQueue),
+	httpx.Audit{Action: "queue.purge", Details: "partition before messages partitions timersCancelled dryRun",
+		Effect: "messages timersCancelled"})
+
+func purgeQueue(r *httpx.Request) {
 	req := broker.PurgeRequest{Tenant: r.Tenant, Queue: r.Param("queue")}
 	var timers bool
 	ok := r.ReadExactBody(true, []string{"partition", "before", "timers", "dryRun"}, func(key string, v jsonscan.Value) error {
@@ -94,8 +97,11 @@ type MessageSkipped struct {
 	DryRun     bool    `json:"dryRun"`
 }
 
-// SkipMessage handles POST /api/v1/consumer-groups/:group/queues/:queue/partitions/:partition/skip.
-func SkipMessage(r *httpx.Request) {
+var _ = Routes.Add("POST /api/v1/consumer-groups/:group/queues/:queue/partitions/:partition/skip", httpx.ReadWrite,
+	httpx.ByPath, httpx.Plain(skipMessage),
+	httpx.Audit{Action: "group.skip", Details: "offset transactionId deadLetterId dryRun"})
+
+func skipMessage(r *httpx.Request) {
 	req := broker.SkipRequest{
 		Tenant: r.Tenant, Queue: r.Param("queue"), Group: groupParam(r), Partition: cmp.Or(r.Param("partition"), broker.DefaultPartition),
 	}

@@ -18,8 +18,11 @@ type SubscriptionSet struct {
 	Rows    int    `json:"rowsUpdated"`
 }
 
-// SetSubscription handles POST /api/v1/consumer-groups/:group/subscription.
-func SetSubscription(r *httpx.Request) {
+var _ = Routes.Add("POST /api/v1/consumer-groups/:group/subscription", httpx.ReadWrite, httpx.Filtered,
+	httpx.Plain(setSubscription),
+	httpx.Audit{Action: "group.subscription", Details: "subscriptionTimestamp rowsUpdated", Effect: "rowsUpdated"})
+
+func setSubscription(r *httpx.Request) {
 	text := ""
 	ok := r.ReadExactBody(true, []string{"subscriptionTimestamp"}, func(_ string, v jsonscan.Value) error {
 		if v.Kind != jsonscan.Null {
@@ -50,11 +53,17 @@ func SetSubscription(r *httpx.Request) {
 	r.Respond(fasthttp.StatusOK, SubscriptionSet{true, group, text, rows})
 }
 
-// DeleteGroup handles DELETE /api/v1/consumer-groups/:group.
-func DeleteGroup(r *httpx.Request) { deleteGroupOn(r, nil) }
+var deleteGroupAudit = httpx.Audit{Action: "group.delete", Details: "deletedPartitions metadataDeleted"}
 
-// DeleteGroupOnQueue handles DELETE …/:group/queues/:queue.
-func DeleteGroupOnQueue(r *httpx.Request) {
+var _ = Routes.Add("DELETE /api/v1/consumer-groups/:group", httpx.AdminOnly, httpx.Filtered, httpx.Plain(deleteGroup),
+	httpx.Params("deleteMetadata:boolean"), deleteGroupAudit)
+
+func deleteGroup(r *httpx.Request) { deleteGroupOn(r, nil) }
+
+var _ = Routes.Add("DELETE /api/v1/consumer-groups/:group/queues/:queue", httpx.AdminOnly, httpx.ByPath,
+	httpx.Plain(deleteGroupOnQueue), httpx.Params("deleteMetadata:boolean"), deleteGroupAudit)
+
+func deleteGroupOnQueue(r *httpx.Request) {
 	queue := r.Param("queue")
 	deleteGroupOn(r, &queue)
 }
@@ -70,7 +79,7 @@ type GroupDeleted struct {
 
 func deleteGroupOn(r *httpx.Request, queue *string) {
 	metadata := r.Query.Flag("deleteMetadata", true)
-	if !r.TakesOnly("deleteMetadata") {
+	if !r.TakesOnly() {
 		return
 	}
 	ctx, cancel := r.StatementContext()

@@ -39,8 +39,10 @@ type GroupRow struct {
 	Consumers         int            `json:"consumers"` // parked pops; members counts cursors
 }
 
-// ListGroups handles GET /api/v1/consumer-groups.
-func ListGroups(r *httpx.Request) {
+var _ = Routes.Add("GET /api/v1/consumer-groups", httpx.ReadOnly, httpx.Filtered, httpx.Plain(listGroups),
+	httpx.PageParams)
+
+func listGroups(r *httpx.Request) {
 	b, tenant, page := r.Broker, r.Tenant, r.Query.OptionalPage()
 	if r.BadQuery() {
 		return
@@ -72,8 +74,10 @@ func groupRowOf(clock broker.Clock, g *broker.GroupRow) *GroupRow {
 // and partition, and they must be in memory to be sorted.
 const maxLagging = 1_000_000
 
-// ListLagging handles GET /api/v1/consumer-groups/lagging.
-func ListLagging(r *httpx.Request) {
+var _ = Routes.Add("GET /api/v1/consumer-groups/lagging", httpx.ReadOnly, httpx.Filtered, httpx.Plain(listLagging),
+	httpx.Params("minLagSeconds:integer")+httpx.PageParams)
+
+func listLagging(r *httpx.Request) {
 	least := min(max(r.Query.Int("minLagSeconds", 3600), 0), math.MaxInt64/broker.Second)
 	page := r.Query.OptionalPage()
 	r.Query.LimitRanking(page.Offset+1, maxLagging)
@@ -117,8 +121,10 @@ func appendLagRow(dst []byte, clock broker.Clock, l *broker.LagRow) []byte {
 	return append(httpx.AppendNull(dst, "last_consumed_at"), '}')
 }
 
-// GetGroup handles GET /api/v1/consumer-groups/:group.
-func GetGroup(r *httpx.Request) {
+var _ = Routes.Add("GET /api/v1/consumer-groups/:group", httpx.ReadOnly, httpx.Filtered, httpx.Plain(getGroup),
+	httpx.PageParams)
+
+func getGroup(r *httpx.Request) {
 	b, tenant, group, page := r.Broker, r.Tenant, groupParam(r), r.Query.OptionalPage()
 	if r.BadQuery() {
 		return

@@ -23,8 +23,11 @@ type Imported struct {
 	Missed      int64 `json:"missed,omitempty"`
 }
 
-// ImportState handles POST /internal/import, which restores the groups and dead letters of a queue.
-func ImportState(r *httpx.Request) {
+var _ = Routes.Add("POST /internal/import", httpx.AdminOnly, httpx.ByHandler, httpx.Plain(importState),
+	httpx.Audit{Action: "queue.import", Details: "queue groups cursors deadLetters"})
+
+// importState restores the groups and dead letters of a queue.
+func importState(r *httpx.Request) {
 	reserved, ok := r.Server.Bodies.ReserveItems(r.Body())
 	defer reserved.Release()
 	if !ok {

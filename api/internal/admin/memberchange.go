@@ -22,8 +22,13 @@ type MembershipChanged struct {
 	Membership membership `json:"membership"`
 }
 
-// AddLearner handles POST /api/v1/system/raft/membership/learners.
-func AddLearner(r *httpx.Request) {
+const changeParams httpx.Params = "timeoutMs:integer"
+
+var _ = Routes.Add("POST /api/v1/system/raft/membership/learners", httpx.AdminOnly, httpx.BrokerWide,
+	httpx.Plain(addLearner), httpx.Steers, httpx.TraitsFunc(membershipTraits), changeParams,
+	httpx.Audit{Action: "cluster.add"})
+
+func addLearner(r *httpx.Request) {
 	var id uint64
 	var address string
 	err := readChange(r, []string{"id", "raft", "http"}, func(key string, v jsonscan.Value) error {
@@ -43,8 +48,11 @@ func AddLearner(r *httpx.Request) {
 	})
 }
 
-// PromoteLearners handles POST /api/v1/system/raft/membership/promote.
-func PromoteLearners(r *httpx.Request) {
+var _ = Routes.Add("POST /api/v1/system/raft/membership/promote", httpx.AdminOnly, httpx.BrokerWide,
+	httpx.Plain(promoteLearners), httpx.Steers, httpx.TraitsFunc(membershipTraits), changeParams,
+	httpx.Audit{Action: "cluster.promote"})
+
+func promoteLearners(r *httpx.Request) {
 	var ids []uint64
 	var force bool
 	err := readChange(r, []string{"ids", "force"}, func(key string, v jsonscan.Value) error {
@@ -61,8 +69,11 @@ func PromoteLearners(r *httpx.Request) {
 	})
 }
 
-// SetVoters handles PUT /api/v1/system/raft/membership/voters.
-func SetVoters(r *httpx.Request) {
+var _ = Routes.Add("PUT /api/v1/system/raft/membership/voters", httpx.AdminOnly, httpx.BrokerWide,
+	httpx.Plain(setVoters), httpx.Steers, httpx.TraitsFunc(membershipTraits), changeParams,
+	httpx.Audit{Action: "cluster.voters"})
+
+func setVoters(r *httpx.Request) {
 	var ids []uint64
 	err := readChange(r, []string{"voters"}, func(key string, v jsonscan.Value) error { return readMemberIDs(key, v, &ids) })
 	if err == nil && ids == nil {
@@ -73,16 +84,23 @@ func SetVoters(r *httpx.Request) {
 	})
 }
 
-// RemoveMember handles DELETE /api/v1/system/raft/membership/members/:id.
-func RemoveMember(r *httpx.Request) {
+var _ = Routes.Add("DELETE /api/v1/system/raft/membership/members/:id", httpx.AdminOnly, httpx.BrokerWide,
+	httpx.Plain(removeMember), httpx.Steers, httpx.TraitsFunc(membershipTraits), changeParams,
+	httpx.Audit{Action: "cluster.remove"})
+
+func removeMember(r *httpx.Request) {
 	var id uint64
 	err := errors.Join(readChange(r, nil, nil), readMemberID("the id in the path", r.Param("id"), &id))
 	changeCluster(r, err, map[string]any{"id": id}, func(ctx context.Context, n httpx.Node) error { return n.Remove(ctx, id) })
 }
 
-// TransferLead handles POST /api/v1/system/raft/membership/transfer. A transfer retires the broker
-// that keeps the audit trail, so it is recorded beforehand, with an uncertain outcome.
-func TransferLead(r *httpx.Request) {
+var _ = Routes.Add("POST /api/v1/system/raft/membership/transfer", httpx.AdminOnly, httpx.BrokerWide,
+	httpx.Plain(transferLead), httpx.Steers, httpx.TraitsFunc(membershipTraits), changeParams,
+	httpx.Audit{Action: "cluster.transfer"})
+
+// transferLead records the transfer beforehand, with an uncertain outcome, because a transfer retires the
+// broker that keeps the audit trail.
+func transferLead(r *httpx.Request) {
 	var id uint64
 	err := readChange(r, []string{"id"}, func(key string, v jsonscan.Value) error { return readMemberID(key, string(v.Raw), &id) })
 	changeCluster(r, err, nil, func(ctx context.Context, n httpx.Node) error {
@@ -101,8 +119,11 @@ func TransferLead(r *httpx.Request) {
 	})
 }
 
-// UpgradeCluster handles POST /api/v1/system/raft/membership/upgrade.
-func UpgradeCluster(r *httpx.Request) {
+var _ = Routes.Add("POST /api/v1/system/raft/membership/upgrade", httpx.AdminOnly, httpx.BrokerWide,
+	httpx.Plain(upgradeCluster), httpx.Steers, httpx.TraitsFunc(membershipTraits), changeParams,
+	httpx.Audit{Action: "cluster.upgrade"})
+
+func upgradeCluster(r *httpx.Request) {
 	details := map[string]any{"clusterVersion": cluster.MaxVersion}
 	changeCluster(r, readChange(r, nil, nil), details, func(ctx context.Context, n httpx.Node) error { return n.Upgrade(ctx) })
 }
@@ -148,7 +169,7 @@ func readChange(r *httpx.Request, names []string, field func(key string, v jsons
 	if _, err := changeTimeout(r); err != nil {
 		return err
 	}
-	return r.ExactRequest([]string{"timeoutMs"}, names, field)
+	return r.ExactRequest(names, field)
 }
 
 func changeTimeout(r *httpx.Request) (time.Duration, error) {
@@ -190,8 +211,8 @@ func readMemberIDs(key string, v jsonscan.Value, into *[]uint64) error {
 	})
 }
 
-// MembershipTraits gives the membership routes their timeout and their shape of errors.
-func MembershipTraits(r *httpx.Request) httpx.Traits {
+// membershipTraits gives the membership routes their timeout and their shape of errors.
+func membershipTraits(r *httpx.Request) httpx.Traits {
 	timeout, _ := changeTimeout(r) //nolint:errcheck // the handler reports it
 	return httpx.Traits{Timeout: timeout, Refuse: refuseChange}
 }

@@ -82,8 +82,10 @@ func membershipOf(s cluster.Status) membership {
 	return view
 }
 
-// GetMembership handles GET /api/v1/system/raft/membership.
-func GetMembership(r *httpx.Request) {
+var _ = Routes.Add("GET /api/v1/system/raft/membership", httpx.AdminOnly, httpx.BrokerWide, httpx.Plain(getMembership),
+	httpx.Steers, httpx.TraitsFunc(membershipTraits))
+
+func getMembership(r *httpx.Request) {
 	if withoutTenant(r) {
 		r.Respond(fasthttp.StatusOK, MembershipPage{"queend", membershipOf(ClusterStatus(r))})
 	}

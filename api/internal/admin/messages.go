@@ -23,8 +23,12 @@ const (
 // is pending again or a dead letter, but dashboards offer that choice.
 var messageStatuses = []string{"pending", "processing", "completed", "dead_letter", "failed"}
 
-// ListMessages handles GET /api/v1/messages (docs/rules/rules.md, S6).
-func ListMessages(r *httpx.Request) {
+var _ = Routes.Add("GET /api/v1/messages", httpx.ReadOnly, httpx.Filtered, httpx.Plain(listMessages),
+	httpx.Params("queue partition namespace ns task status from:time to:time transactionId header contains "+
+		"consumerGroup scanLimit:integer after")+httpx.PageParams)
+
+// listMessages follows docs/rules/rules.md, S6.
+func listMessages(r *httpx.Request) {
 	q := &r.Query
 	filter := broker.MessagesQuery{
 		Tenant: r.Tenant, Queue: q.Optional("queue"), Partition: q.Text("partition", ""),
@@ -108,8 +112,10 @@ func appendListed(dst []byte, clock broker.Clock, m *broker.Message) []byte {
 	return append(httpx.AppendInt(dst, "frameIdx", m.FrameIndex), "}}"...)
 }
 
-// GetMessage handles GET /api/v1/messages/:pid/:txn.
-func GetMessage(r *httpx.Request) {
+var _ = Routes.Add("GET /api/v1/messages/:pid/:txn", httpx.ReadOnly, httpx.ByPath, httpx.Plain(getMessage),
+	httpx.Params("offset:integer"))
+
+func getMessage(r *httpx.Request) {
 	offset := queend.Offset(r.Query.Int("offset", int64(queend.NoOffset)))
 	if offset < 0 && r.Query.Has("offset") {
 		r.Query.Reject("offset", "less than 0")

@@ -18,8 +18,10 @@ type GroupPaused struct {
 	Until   *httpx.Instant `json:"until"` // null unless the pause ends by itself
 }
 
-// PauseGroup handles POST /api/v1/consumer-groups/:group/queues/:queue/pause.
-func PauseGroup(r *httpx.Request) {
+var _ = Routes.Add("POST /api/v1/consumer-groups/:group/queues/:queue/pause", httpx.ReadWrite, httpx.ByPath,
+	httpx.Plain(pauseGroup), httpx.Audit{Action: "group.pause", Details: "seconds until"})
+
+func pauseGroup(r *httpx.Request) {
 	var seconds int64
 	ok := r.ReadExactBody(true, []string{"seconds"}, func(key string, v jsonscan.Value) error {
 		if v.Kind != jsonscan.Null && (httpx.ReadInt(key, v, &seconds) != nil || seconds <= 0) {
@@ -41,8 +43,10 @@ func PauseGroup(r *httpx.Request) {
 	r.Respond(fasthttp.StatusOK, GroupPaused{true, group, queue, true, (*httpx.Instant)(httpx.WallOrNil(r.Clock(), until))})
 }
 
-// ResumeGroup handles POST /api/v1/consumer-groups/:group/queues/:queue/resume.
-func ResumeGroup(r *httpx.Request) {
+var _ = Routes.Add("POST /api/v1/consumer-groups/:group/queues/:queue/resume", httpx.ReadWrite, httpx.ByPath,
+	httpx.Plain(resumeGroup), httpx.Audit{Action: "group.resume"})
+
+func resumeGroup(r *httpx.Request) {
 	if !r.TakesOnly() {
 		return
 	}

@@ -39,8 +39,10 @@ type QueuesPage struct {
 	Queues []queueRow `json:"queues"`
 }
 
-// ListQueues handles GET /api/v1/resources/queues.
-func ListQueues(r *httpx.Request) {
+var _ = Routes.Add("GET /api/v1/resources/queues", httpx.ReadOnly, httpx.Filtered, httpx.Plain(listQueues),
+	httpx.Params("queue namespace task")+httpx.PageParams)
+
+func listQueues(r *httpx.Request) {
 	filter := r.QueueQuery()
 	filter.Page = r.Query.OptionalPage()
 	if r.BadQuery() {
@@ -83,8 +85,10 @@ type QueueDetailTotals struct {
 	Segments      int    `json:"segments"`
 }
 
-// QueueDetail handles GET /api/v1/resources/queues/:queue.
-func QueueDetail(r *httpx.Request) {
+var _ = Routes.Add("GET /api/v1/resources/queues/:queue", httpx.ReadOnly, httpx.ByPath, httpx.Plain(queueDetail),
+	httpx.PageParams)
+
+func queueDetail(r *httpx.Request) {
 	b, tenant, name, page := r.Broker, r.Tenant, r.Param("queue"), r.Query.OptionalPage()
 	if r.BadQuery() {
 		return
@@ -143,8 +147,9 @@ type OverviewPage struct {
 	Age        int           `json:"statsAge"` // always 0: nothing is cached
 }
 
-// Overview handles GET /api/v1/resources/overview.
-func Overview(r *httpx.Request) {
+var _ = Routes.Add("GET /api/v1/resources/overview", httpx.ReadOnly, httpx.Filtered, httpx.Plain(overview))
+
+func overview(r *httpx.Request) {
 	ctx, cancel := r.StatementContext()
 	defer cancel()
 	o, err := r.Broker.Overview(ctx, r.Tenant)
@@ -171,11 +176,15 @@ func distributionOf(s broker.Spread) Distribution {
 	return Distribution{httpx.Rounded(s.Avg), httpx.Rounded(s.Median), httpx.Rounded(s.Min), httpx.Rounded(s.Max)}
 }
 
-// ListNamespaces handles GET /api/v1/resources/namespaces.
-func ListNamespaces(r *httpx.Request) { listLabels(r, "namespaces", "namespace", r.Broker.Namespaces) }
+var _ = Routes.Add("GET /api/v1/resources/namespaces", httpx.ReadOnly, httpx.Filtered, httpx.Plain(listNamespaces),
+	httpx.PageParams)
 
-// ListTasks handles GET /api/v1/resources/tasks.
-func ListTasks(r *httpx.Request) { listLabels(r, "tasks", "task", r.Broker.Tasks) }
+func listNamespaces(r *httpx.Request) { listLabels(r, "namespaces", "namespace", r.Broker.Namespaces) }
+
+var _ = Routes.Add("GET /api/v1/resources/tasks", httpx.ReadOnly, httpx.Filtered, httpx.Plain(listTasks),
+	httpx.PageParams)
+
+func listTasks(r *httpx.Request) { listLabels(r, "tasks", "task", r.Broker.Tasks) }
 
 // listLabels responds with the totals of each namespace or task.
 func listLabels(r *httpx.Request, list, name string, read func(context.Context, queend.ID) ([]broker.LabelRow, error)) {
@@ -223,8 +232,10 @@ type BusyPartitionsPage struct {
 // maxBusyPartitions is how far the ranking can be paged through.
 const maxBusyPartitions = 100_000
 
-// BusyPartitions handles GET /api/v1/resources/partitions.
-func BusyPartitions(r *httpx.Request) {
+var _ = Routes.Add("GET /api/v1/resources/partitions", httpx.ReadOnly, httpx.Filtered, httpx.Plain(busyPartitions),
+	httpx.Params("queue")+httpx.PageParams)
+
+func busyPartitions(r *httpx.Request) {
 	queue := r.Query.Optional("queue")
 	limit, offset := r.Query.Page(610, 10000)
 	r.Query.LimitRanking(offset+limit, maxBusyPartitions)
@@ -262,10 +273,14 @@ type QueueDeleted struct {
 	QueueTimers
 }
 
-// DeleteQueue handles DELETE /api/v1/resources/queues/:queue (docs/rules/rules.md, S5).
-func DeleteQueue(r *httpx.Request) {
+var _ = Routes.Add("DELETE /api/v1/resources/queues/:queue", httpx.AdminOnly, httpx.ByPath, httpx.Plain(deleteQueue),
+	httpx.Params("timers:boolean"),
+	httpx.Audit{Action: "queue.delete", Details: "timersCancelled", Effect: "existed timersCancelled"})
+
+// deleteQueue follows docs/rules/rules.md, S5.
+func deleteQueue(r *httpx.Request) {
 	timers := r.Query.Flag("timers", false)
-	if !r.TakesOnly("timers") {
+	if !r.TakesOnly() {
 		return
 	}
 	out := QueueDeleted{Queue: r.Param("queue")}

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"slices"
 
 	"github.com/valyala/fasthttp"
 
@@ -32,7 +31,7 @@ func searchMessages(r *httpx.Request, filter broker.MessagesQuery) {
 	if filter.Offset > 0 {
 		q.Reject("offset", "a search is continued with after")
 	}
-	if !r.TakesOnly(slices.Concat(searchParameters, []string{"queue", "partition", "namespace", "ns", "task", "status", "from", "to", "limit", "offset"})...) {
+	if !r.TakesOnly() {
 		return
 	}
 	ctx, cancel := r.StatementContext()

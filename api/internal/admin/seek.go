@@ -95,8 +95,15 @@ type QueueSought struct {
 	SeekEffect
 }
 
-// SeekQueue handles POST /api/v1/consumer-groups/:group/queues/:queue/seek.
-func SeekQueue(r *httpx.Request) {
+var seekAudit = httpx.Audit{
+	Action:  "group.seek",
+	Details: "seekToEnd toBeginning timestamp offset partitionsUpdated repeated skipped groupCreated dryRun",
+}
+
+var _ = Routes.Add("POST /api/v1/consumer-groups/:group/queues/:queue/seek", httpx.ReadWrite, httpx.ByPath,
+	httpx.Plain(seekQueue), seekAudit)
+
+func seekQueue(r *httpx.Request) {
 	seek, ok := readSeek(r, false)
 	if !ok {
 		return
@@ -133,8 +140,10 @@ type PartitionSought struct {
 	SeekEffect
 }
 
-// SeekPartition handles POST …/queues/:queue/partitions/:partition/seek.
-func SeekPartition(r *httpx.Request) {
+var _ = Routes.Add("POST /api/v1/consumer-groups/:group/queues/:queue/partitions/:partition/seek", httpx.ReadWrite,
+	httpx.ByPath, httpx.Plain(seekPartition), seekAudit)
+
+func seekPartition(r *httpx.Request) {
 	seek, ok := readSeek(r, true)
 	if !ok {
 		return

@@ -41,11 +41,13 @@ type SetAsidePage struct {
 	Next    *string          `json:"nextAfter"`
 }
 
-// ListSetAside handles GET /api/v1/system/spool/failed.
-func ListSetAside(r *httpx.Request) {
+var _ = Routes.Add("GET /api/v1/system/spool/failed", httpx.AdminOnly, httpx.BrokerWide, httpx.Plain(listSetAside),
+	httpx.Params("after limit:integer payloads:boolean"))
+
+func listSetAside(r *httpx.Request) {
 	q := &r.Query
 	after, limit, whole := q.Text("after", ""), min(max(q.Int("limit", setAsideLimit), 1), maxSetAsideLimit), q.Bool("payloads", false)
-	if !r.TakesOnly("after", "limit", "payloads") || !r.MaySeeAllTenants() {
+	if !r.TakesOnly() || !r.MaySeeAllTenants() {
 		return
 	}
 	ctx, cancel := r.StatementContext()
@@ -86,11 +88,14 @@ type SetAsideCleared struct {
 	Deleted int64 `json:"deleted"`
 }
 
-// ClearSetAside handles DELETE /api/v1/system/spool/failed. It needs the last id, so that it cannot
-// delete a record that was set aside after the caller has looked.
-func ClearSetAside(r *httpx.Request) {
+var _ = Routes.Add("DELETE /api/v1/system/spool/failed", httpx.AdminOnly, httpx.BrokerWide, httpx.Plain(clearSetAside),
+	httpx.Params("through"), httpx.Audit{Action: "spool.clear", Details: "through deleted", Effect: "deleted"})
+
+// clearSetAside needs the last id, so that it cannot delete a record that was set aside after the caller has
+// looked.
+func clearSetAside(r *httpx.Request) {
 	through := r.Query.Text("through", "")
-	if !r.TakesOnly("through") || !r.MaySeeAllTenants() {
+	if !r.TakesOnly() || !r.MaySeeAllTenants() {
 		return
 	}
 	if through == "" {

@@ -11,8 +11,10 @@ type SettingsPage struct {
 	Settings []httpx.Setting `json:"settings"`
 }
 
-// ListSettings handles GET /api/v1/system/settings.
-func ListSettings(r *httpx.Request) {
+var _ = Routes.Add("GET /api/v1/system/settings", httpx.AdminOnly, httpx.BrokerWide, httpx.Plain(listSettings),
+	httpx.Local)
+
+func listSettings(r *httpx.Request) {
 	if r.TakesOnly() {
 		r.Respond(fasthttp.StatusOK, SettingsPage{r.Server.Settings})
 	}

@@ -40,8 +40,10 @@ type MaintenancePage struct {
 	Stats    bufferStats `json:"bufferStats"`
 }
 
-// GetMaintenance handles GET /api/v1/system/maintenance (docs/rules/rules.md, S10).
-func GetMaintenance(r *httpx.Request) {
+var _ = Routes.Add("GET /api/v1/system/maintenance", httpx.AdminOnly, httpx.BrokerWide, httpx.Plain(getMaintenance))
+
+// getMaintenance follows docs/rules/rules.md, S10.
+func getMaintenance(r *httpx.Request) {
 	ctx, cancel := r.StatementContext()
 	defer cancel()
 	s, err := r.Broker.MaintenanceStatus(ctx)
@@ -80,8 +82,10 @@ type MaintenanceSet struct {
 	Message  string `json:"message"`
 }
 
-// SetMaintenance handles POST /api/v1/system/maintenance.
-func SetMaintenance(r *httpx.Request) {
+var _ = Routes.Add("POST /api/v1/system/maintenance", httpx.AdminOnly, httpx.BrokerWide, httpx.Plain(setMaintenance),
+	httpx.Audit{Action: "maintenance.push", Details: "enabled"})
+
+func setMaintenance(r *httpx.Request) {
 	on, ok := readEnabled(r)
 	if !ok {
 		return
@@ -100,8 +104,10 @@ func SetMaintenance(r *httpx.Request) {
 	r.Respond(fasthttp.StatusOK, MaintenanceSet{s.Maintenance, s.Buffered, s.Healthy, message})
 }
 
-// GetPopMaintenance handles GET /api/v1/system/maintenance/pop.
-func GetPopMaintenance(r *httpx.Request) {
+var _ = Routes.Add("GET /api/v1/system/maintenance/pop", httpx.AdminOnly, httpx.BrokerWide,
+	httpx.Plain(getPopMaintenance))
+
+func getPopMaintenance(r *httpx.Request) {
 	ctx, cancel := r.StatementContext()
 	defer cancel()
 	s, err := r.Broker.MaintenanceStatus(ctx)
@@ -116,8 +122,10 @@ func GetPopMaintenance(r *httpx.Request) {
 	respondPopMaintenance(r, s.PopMaintenance, message)
 }
 
-// SetPopMaintenance handles POST /api/v1/system/maintenance/pop.
-func SetPopMaintenance(r *httpx.Request) {
+var _ = Routes.Add("POST /api/v1/system/maintenance/pop", httpx.AdminOnly, httpx.BrokerWide,
+	httpx.Plain(setPopMaintenance), httpx.Audit{Action: "maintenance.pop", Details: "enabled"})
+
+func setPopMaintenance(r *httpx.Request) {
 	on, ok := readEnabled(r)
 	if !ok {
 		return
@@ -154,8 +162,10 @@ type SharedStatePage struct {
 	Pops    bool   `json:"pop_maintenance_mode"`
 }
 
-// SharedState handles GET /api/v1/system/shared-state. A single node has no shared state.
-func SharedState(r *httpx.Request) {
+var _ = Routes.Add("GET /api/v1/system/shared-state", httpx.AdminOnly, httpx.BrokerWide, httpx.Plain(sharedState))
+
+// sharedState reports that there is no shared state, as on a single node.
+func sharedState(r *httpx.Request) {
 	ctx, cancel := r.StatementContext()
 	defer cancel()
 	s, err := r.Broker.MaintenanceStatus(ctx)

@@ -12,9 +12,10 @@ import (
 	"queend/broker"
 )
 
-// RecordTrace handles POST /api/v1/traces (docs/rules/rules.md, S8). The message
-// need not exist.
-func RecordTrace(r *httpx.Request) {
+var _ = Routes.Add("POST /api/v1/traces", httpx.ReadWrite, httpx.ByHandler, httpx.Plain(recordTrace))
+
+// recordTrace records a trace of a message, which need not exist (docs/rules/rules.md, S8).
+func recordTrace(r *httpx.Request) {
 	var e broker.TraceEntry
 	err := r.ReadBody(true, func(key string, v jsonscan.Value) error {
 		switch key {
@@ -88,8 +89,10 @@ func readTraceNames(v jsonscan.Value, names *[]string) error {
 	})
 }
 
-// ListTraces handles GET /api/v1/traces/:pid/:txn.
-func ListTraces(r *httpx.Request) {
+var _ = Routes.Add("GET /api/v1/traces/:pid/:txn", httpx.ReadOnly, httpx.Filtered, httpx.Plain(listTraces),
+	httpx.PageParams)
+
+func listTraces(r *httpx.Request) {
 	b, tenant, pid, txn, page := r.Broker, r.Tenant, r.Param("pid"), r.Param("txn"), r.Query.OptionalPage()
 	if r.BadQuery() {
 		return
@@ -118,8 +121,10 @@ func appendTrace(dst []byte, clock broker.Clock, t *broker.Trace) []byte {
 	return httpx.AppendTexts(dst, "trace_names", t.Names)
 }
 
-// TracesByName handles GET /api/v1/traces/by-name/:name.
-func TracesByName(r *httpx.Request) {
+var _ = Routes.Add("GET /api/v1/traces/by-name/:name", httpx.ReadOnly, httpx.Filtered, httpx.Plain(tracesByName),
+	httpx.PageParams)
+
+func tracesByName(r *httpx.Request) {
 	limit, offset := r.Query.Page(100, 10000)
 	if r.BadQuery() {
 		return
@@ -153,8 +158,10 @@ func appendPage(dst []byte, total, limit, offset int) []byte {
 	return append(httpx.AppendInt(dst, "offset", int64(offset)), "}}"...)
 }
 
-// TraceNames handles GET /api/v1/traces/names.
-func TraceNames(r *httpx.Request) {
+var _ = Routes.Add("GET /api/v1/traces/names", httpx.ReadOnly, httpx.Filtered, httpx.Plain(traceNames),
+	httpx.PageParams)
+
+func traceNames(r *httpx.Request) {
 	limit, offset := r.Query.Page(50, 10000)
 	if r.BadQuery() {
 		return

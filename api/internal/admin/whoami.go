@@ -15,8 +15,9 @@ type Identity struct {
 	Expires *httpx.Instant `json:"expiresAt"`
 }
 
-// WhoAmI handles GET /api/v1/whoami.
-func WhoAmI(r *httpx.Request) {
+var _ = Routes.Add("GET /api/v1/whoami", httpx.AnyToken, httpx.NoQueues, httpx.Plain(whoAmI), httpx.DuringBoot)
+
+func whoAmI(r *httpx.Request) {
 	c, who := &r.Caller, Identity{Roles: []string{"admin"}}
 	if a := r.Server.Auth; a != nil {
 		who = Identity{Tokens: true, Subject: c.Subject, Roles: append([]string{}, a.Tokens.Names(c.Roles)...)}

@@ -13,8 +13,11 @@ import (
 // maxDelayMS is the longest delay before a retry (A2): one day.
 const maxDelayMS = 86400000
 
-// Ack handles POST /api/v1/ack (docs/rules/rules.md, S4).
-func Ack(r *httpx.Request) {
+var _ = Routes.Add("POST /api/v1/ack", httpx.ReadWrite, httpx.ByHandler, httpx.Plain(serveAck), httpx.FastPath,
+	httpx.Awaits)
+
+// serveAck follows docs/rules/rules.md, S4.
+func serveAck(r *httpx.Request) {
 	s, err := httpx.ScanObject(r.JSONBody(), httpx.ErrObject)
 	items := make([]broker.AckItem, 1)
 	group := ""
@@ -36,8 +39,10 @@ const ErrGroupOfItem = "consumerGroup belongs beside acknowledgments, not in an 
 
 var errAcknowledgments = errors.New("acknowledgments must be an array")
 
-// AckBatch handles POST /api/v1/ack/batch.
-func AckBatch(r *httpx.Request) {
+var _ = Routes.Add("POST /api/v1/ack/batch", httpx.ReadWrite, httpx.ByHandler, httpx.Plain(serveAckBatch),
+	httpx.FastPath, httpx.Awaits)
+
+func serveAckBatch(r *httpx.Request) {
 	reserved, ok := r.Server.Bodies.ReserveItems(r.JSONBody())
 	defer reserved.Release()
 	if !ok {

@@ -163,7 +163,7 @@ func (e *FastPath) Serve(c *eventloop.Conn, in []byte) (used int, next eventloop
 	func() {
 		defer r.RecoverPanic()
 		if r.AcceptHead(length, nil) {
-			r.Route.Handler(r)
+			r.Route.Serve(r)
 		}
 	}()
 	switch {
@@ -208,7 +208,7 @@ func (e *FastPath) read(head []byte) *httpx.Request {
 	}
 	r := &e.request
 	*r = httpx.Request{Ctx: &e.ctx, Server: e.server, Query: httpx.Query{Args: e.ctx.QueryArgs()}}
-	if r.FindRoute() != nil || r.Route == nil || !r.Route.FastPath {
+	if r.FindRoute() != nil || r.Route == nil || !r.Route.Is(httpx.FastPath) {
 		return nil
 	}
 	return r

@@ -63,8 +63,10 @@ func readQueueOrPartition(key string, v jsonscan.Value, queue **string, partitio
 	return httpx.ReadText(key, v, partition)
 }
 
-// Fetch handles POST /api/v1/fetch.
-func Fetch(r *httpx.Request) {
+var _ = Routes.Add("POST /api/v1/fetch", httpx.ReadOnly, httpx.ByHandler, httpx.Plain(fetch),
+	httpx.TraitsFunc(fetchTraits))
+
+func fetch(r *httpx.Request) {
 	q := broker.FetchRequest{Tenant: r.Tenant, MinBytes: 1}
 	err := readEntries(r, func(v jsonscan.Value, at httpx.Place) error {
 		e, err := readFetchEntry(v, at)
@@ -179,8 +181,9 @@ func appendRecord(dst []byte, m *segment.Message) []byte {
 	return append(dst, '}')
 }
 
-// FetchOffsets handles POST /api/v1/fetch/offsets.
-func FetchOffsets(r *httpx.Request) {
+var _ = Routes.Add("POST /api/v1/fetch/offsets", httpx.ReadOnly, httpx.ByHandler, httpx.Plain(fetchOffsets))
+
+func fetchOffsets(r *httpx.Request) {
 	var entries []broker.OffsetEntry
 	err := readEntries(r, func(v jsonscan.Value, at httpx.Place) error {
 		e, err := readOffsetEntry(v, at)
@@ -260,8 +263,9 @@ func appendFoundOffset(dst []byte, f *broker.FoundOffset) []byte {
 	return append(appendWatermarks(dst, f.HighWatermark, f.LogStart, f.Error), '}')
 }
 
-// PartitionsChanged handles POST /api/v1/partitions/changed.
-func PartitionsChanged(r *httpx.Request) {
+var _ = Routes.Add("POST /api/v1/partitions/changed", httpx.ReadOnly, httpx.ByHandler, httpx.Plain(partitionsChanged))
+
+func partitionsChanged(r *httpx.Request) {
 	var entries []broker.ChangedEntry
 	err := readEntries(r, func(v jsonscan.Value, at httpx.Place) error {
 		e, err := readChangedEntry(v, at)

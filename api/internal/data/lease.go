@@ -32,8 +32,11 @@ func leaseSeconds(r *httpx.Request) (seconds int64, err error) {
 	return seconds, err
 }
 
-// ExtendLease handles POST /api/v1/lease/:leaseId/extend (docs/rules/rules.md, S4).
-func ExtendLease(r *httpx.Request) {
+var _ = Routes.Add("POST /api/v1/lease/:leaseId/extend", httpx.ReadWrite, httpx.ByPath, httpx.Plain(extendLease),
+	httpx.Awaits)
+
+// extendLease follows docs/rules/rules.md, S4.
+func extendLease(r *httpx.Request) {
 	id := r.Param("leaseId")
 	seconds, err := leaseSeconds(r)
 	if err != nil {
@@ -62,8 +65,10 @@ func ExtendLease(r *httpx.Request) {
 	})
 }
 
-// ReleaseLease handles DELETE /api/v1/lease/:leaseId (A6).
-func ReleaseLease(r *httpx.Request) {
+var _ = Routes.Add("DELETE /api/v1/lease/:leaseId", httpx.ReadWrite, httpx.ByPath, httpx.Plain(releaseLease))
+
+// releaseLease follows rule A6.
+func releaseLease(r *httpx.Request) {
 	if !r.TakesOnly() {
 		return
 	}

@@ -13,16 +13,29 @@ import (
 	"queend/broker"
 )
 
-// PopQueue, PopPartition and PopDiscover handle the three pop routes (docs/rules/rules.md, S4).
-func PopQueue(r *httpx.Request) {
+// popParams are the parameters of all three pop routes (docs/rules/rules.md, S4).
+const popParams httpx.Params = "batch:integer partitions:integer wait:boolean timeout:integer autoAck:boolean " +
+	"commitOnDelivery:boolean leaseSeconds:integer consumerGroup subscriptionMode subscriptionFrom " +
+	"conflation:boolean autopilot:boolean worker"
+
+var _ = Routes.Add("GET /api/v1/pop/queue/:queue", httpx.ReadWrite, httpx.ByPath, httpx.Plain(popQueue), httpx.FastPath,
+	httpx.Awaits, httpx.TraitsFunc(popTraits), popParams)
+
+func popQueue(r *httpx.Request) {
 	pop(r, broker.PopRequest{Queue: r.Param("queue")})
 }
 
-func PopPartition(r *httpx.Request) {
+var _ = Routes.Add("GET /api/v1/pop/queue/:queue/partition/:partition", httpx.ReadWrite, httpx.ByPath,
+	httpx.Plain(popPartition), httpx.FastPath, httpx.Awaits, httpx.TraitsFunc(popTraits), popParams)
+
+func popPartition(r *httpx.Request) {
 	pop(r, broker.PopRequest{Queue: r.Param("queue"), Pinned: true, Partition: r.Param("partition")})
 }
 
-func PopDiscover(r *httpx.Request) {
+var _ = Routes.Add("GET /api/v1/pop", httpx.ReadWrite, httpx.Filtered, httpx.Plain(popDiscover), httpx.FastPath,
+	httpx.Awaits, httpx.TraitsFunc(popTraits), popParams+" namespace task")
+
+func popDiscover(r *httpx.Request) {
 	pop(r, broker.PopRequest{
 		Discovery: true, Namespace: r.Query.Text("namespace", ""), Task: r.Query.Text("task", ""), Scope: r.Scope(),
 	})

@@ -28,8 +28,11 @@ type positionsQuery struct {
 	entry   httpx.Place
 }
 
-// Positions handles POST /api/v1/consumer-groups/positions (X17).
-func Positions(r *httpx.Request) {
+var _ = Routes.Add("POST /api/v1/consumer-groups/positions", httpx.ReadOnly, httpx.ByHandler,
+	httpx.Plain(listPositions))
+
+// listPositions follows rule X17.
+func listPositions(r *httpx.Request) {
 	reserved, ok := r.Server.Bodies.ReserveItems(r.JSONBody())
 	defer reserved.Release()
 	if !ok {

@@ -18,6 +18,9 @@ import (
 	"queend/broker"
 )
 
+// Routes has the routes of this package. Each is added beside its handler.
+var Routes httpx.Table
+
 var errItemsRequired = errors.New("items must be an array")
 
 // pushItems pools the item slices of pushes. The broker does not retain them.
@@ -30,8 +33,11 @@ const maxPooledItems = StreamedItems
 // pushResultBytes is the approximate size of one push result in the response.
 const pushResultBytes = 192
 
-// Push handles POST /api/v1/push (docs/rules/rules.md, S4).
-func Push(r *httpx.Request) {
+var _ = Routes.Add("POST /api/v1/push", httpx.WriteOnly, httpx.ByHandler, httpx.Plain(servePush), httpx.FastPath,
+	httpx.Awaits, httpx.TraitsFunc(pushTraits))
+
+// servePush follows docs/rules/rules.md, S4.
+func servePush(r *httpx.Request) {
 	reserved, ok := r.Server.Bodies.ReserveItems(r.JSONBody())
 	defer reserved.Release()
 	if !ok {

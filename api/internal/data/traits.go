@@ -8,11 +8,11 @@ import (
 	"queend/api/jsonscan"
 )
 
-// PushTraits describes a push to the dispatcher of a cluster member.
-func PushTraits(r *httpx.Request) httpx.Traits { return httpx.Traits{Timeout: r.Server.PushTimeout} }
+// pushTraits describes a push to the dispatcher of a cluster member.
+func pushTraits(r *httpx.Request) httpx.Traits { return httpx.Traits{Timeout: r.Server.PushTimeout} }
 
-// PopTraits describes a pop. It leaves invalid parameters to the handler.
-func PopTraits(r *httpx.Request) httpx.Traits {
+// popTraits describes a pop. It leaves invalid parameters to the handler.
+func popTraits(r *httpx.Request) httpx.Traits {
 	q := httpx.Query{Args: r.Query.Args}
 	asked := time.Duration(popTimeoutMS(&q)) * time.Millisecond
 	t := httpx.Traits{Timeout: asked + r.Server.PushTimeout + popMargin, Leases: !autoAck(&q), Refuse: popFailed}
@@ -22,8 +22,8 @@ func PopTraits(r *httpx.Request) httpx.Traits {
 	return t
 }
 
-// FetchTraits describes a fetch. It leaves an invalid body to the handler.
-func FetchTraits(r *httpx.Request) httpx.Traits {
+// fetchTraits describes a fetch. It leaves an invalid body to the handler.
+func fetchTraits(r *httpx.Request) httpx.Traits {
 	var ms int64
 	err := r.ReadBody(false, func(key string, v jsonscan.Value) error {
 		if key != "maxWaitMs" {

@@ -23,8 +23,11 @@ type transactionBody struct {
 
 var errOperations = errors.New("operations must be an array")
 
-// Transaction handles POST /api/v1/transaction (docs/rules/rules.md, S4).
-func Transaction(r *httpx.Request) {
+var _ = Routes.Add("POST /api/v1/transaction", httpx.ReadWrite, httpx.ByHandler, httpx.Plain(transact), httpx.Awaits,
+	httpx.Audit{Actions: "kv.put kv.incr kv.delete lock.release timer.schedule timer.cancel"})
+
+// transact follows docs/rules/rules.md, S4.
+func transact(r *httpx.Request) {
 	reserved, ok := r.Server.Bodies.ReserveItems(r.JSONBody())
 	defer reserved.Release()
 	if !ok {

@@ -19,7 +19,7 @@ import (
 // handler needs no code for that: the entry is made from the request and the response.
 //
 // A request is not recorded if it is refused, if it is a dry run, or if the handler sets
-// Request.Unchanged.
+// Request.Unchanged. The handler of a route that steers makes the entry itself, with AuditSteering.
 type Audit struct {
 	Action string // "" for a route that is not audited
 

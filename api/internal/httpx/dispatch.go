@@ -72,7 +72,7 @@ func (r *Request) dispatch(m *Member, handler func(*Request)) {
 }
 
 func (d *dispatcher) servesHere(route cluster.Route) bool {
-	return route.Broker != nil || route.Leads && d.Route.Steers
+	return route.Broker != nil || route.Leads && d.Route.Is(Steers)
 }
 
 // serveForwarded makes one attempt. The member that the client has called decides about another.
@@ -159,7 +159,7 @@ func (d *dispatcher) mustRepeat() bool {
 // serveWith runs the handler. It holds the response back until b has proved that it still leads
 // and that the state which the handler saw is committed, unless the handler has waited for that.
 func (d *dispatcher) serveWith(b *broker.Broker) {
-	if d.Route.Steers { // b may be nil, and the response says nothing about its state
+	if d.Route.Is(Steers) { // b may be nil, and the response says nothing about its state
 		d.serve(d.handler)
 		return
 	}
@@ -169,7 +169,7 @@ func (d *dispatcher) serveWith(b *broker.Broker) {
 	d.Broker, d.changed = b, false
 	d.serve(d.handler)
 	refused := d.Ctx.Response.StatusCode() >= fasthttp.StatusBadRequest
-	if d.Route.Awaits && !refused || d.failedOpenly() {
+	if d.Route.Is(Awaits) && !refused || d.failedOpenly() {
 		return
 	}
 	ctx, cancel := d.StatementContext()

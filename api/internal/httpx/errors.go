@@ -95,7 +95,7 @@ func statusOf(code broker.ErrorCode) int {
 var errLeadLost = &broker.Refusal{Code: broker.CodeOutcomeUnknown, Text: "the leader changed during the request, which may have been carried out"}
 
 // retired reports whether the member has lost the lead since the request was given its broker.
-func (r *Request) retired() bool { return r.Broker != nil && !r.Route.Local && r.Broker.Retired() }
+func (r *Request) retired() bool { return r.Broker != nil && !r.Route.Is(Local) && r.Broker.Retired() }
 
 // Classify returns the status, code and message for err, and sets Retry-After where it applies. It
 // decides by the kind of error, never by its text: anything but a broker.Refusal is logged and

@@ -48,21 +48,21 @@ func (r *Request) AcceptHead(length int, badPath error) bool {
 }
 
 // WithBroker wraps a handler so that its request has the broker and the tenant set, is kept to the
-// token's queues, and is audited if its route says so. If the broker is required and still booting,
-// the response is 503. On a member of a cluster, the leader runs the handler unless the route is
-// local.
-func WithBroker(handler func(*Request), required bool) func(*Request) {
+// token's queues, and is audited if its route says so. While the broker is booting, the response
+// is 503 unless the route has the flag DuringBoot. On a member of a cluster, the leader runs the handler
+// unless the route is local.
+func WithBroker(handler func(*Request)) func(*Request) {
 	return func(r *Request) {
 		switch m := r.Server.Member.Load(); {
 		case r.Turn != nil: // the fast path has set the broker of its commit batch
-		case m != nil && r.Route.Local:
+		case m != nil && r.Route.Is(Local):
 			r.Broker = m.Local()
 		case m != nil:
 			r.dispatch(m, handler)
 			return
 		default:
 			r.Broker = r.Server.Broker.Load()
-			if r.Broker == nil && required {
+			if r.Broker == nil && !r.Route.Is(DuringBoot) {
 				r.SetHeader("Retry-After", "1")
 				r.fail(fasthttp.StatusServiceUnavailable, string(broker.CodeRetry), "starting: "+r.Server.Progress("the data directory is being read"))
 				return
@@ -86,7 +86,7 @@ func (r *Request) serve(handler func(*Request)) {
 		return
 	}
 	r.noteUnread()
-	if r.Route.Audit.Action != "" && !r.Route.Steers {
+	if r.Route.Audit.Action != "" && !r.Route.Is(Steers) {
 		r.serveAudited(handler)
 	} else {
 		handler(r)

@@ -95,6 +95,9 @@ func (q *Query) Optional(name string) *string {
 	return &value
 }
 
+// PageParams are the parameters that Page and OptionalPage read. The text can be appended to other Params.
+const PageParams Params = " limit:integer offset:integer"
+
 // Page reads limit and offset and clamps them.
 func (q *Query) Page(absent, maxLimit int64) (int, int) {
 	return int(min(max(q.Int("limit", absent), 1), maxLimit)), int(min(max(q.Int("offset", 0), 0), 1<<40))

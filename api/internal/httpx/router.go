@@ -3,51 +3,7 @@ package httpx
 import (
 	"slices"
 	"strings"
-
-	"github.com/prometheus/client_golang/prometheus"
-
-	"queend/api/internal/spelling"
 )
-
-// Level is the access that a route requires.
-type Level uint8
-
-const (
-	_ Level = iota // invalid, so that a forgotten level is noticed
-	Public
-	AnyToken // a valid token, even one without a role
-	ReadOnly
-	WriteOnly
-	ReadWrite
-	AdminOnly
-)
-
-// Route maps a method and a path pattern to a handler. A segment of the pattern is a
-// literal, or :name for any one segment, even an empty one. The last may be * or *name
-// for one or more segments. A literal takes precedence over a parameter, and a parameter over *.
-type Route struct {
-	Method   string
-	Pattern  string
-	Level    Level
-	Handler  func(r *Request)
-	FastPath bool // an event loop may serve the route
-	Audit    Audit
-	Scoping  Scoping
-	Family   Family
-
-	Vocabulary *spelling.Vocabulary // the names that it reads; nil means no warnings about others
-
-	// For the members of a cluster.
-	Local  bool                    // every member answers for itself, without the leader
-	Awaits bool                    // a success needs no Broker.Confirm, because the broker has waited
-	Steers bool                    // it concerns the cluster itself, so the leader runs it even without a broker
-	Traits func(r *Request) Traits // nil means the zero Traits
-
-	// Set by Server.Start.
-	Operation string              // label in metrics
-	seconds   prometheus.Observer // records response times
-	segments  []string
-}
 
 // maxSegments is more than any pattern has; longer paths match only *.
 const maxSegments = 16

@@ -191,7 +191,7 @@ func (s *Server) Serve(ctx *fasthttp.RequestCtx) {
 	if err != nil {
 		r.failUnreadable(err)
 	} else if accepted {
-		r.Route.Handler(r)
+		r.Route.Serve(r)
 	}
 }
 
@@ -212,7 +212,7 @@ func (r *Request) countStreak(body *transport.Upload) {
 	if c := transport.Underlying(r.Ctx.Conn()); c != nil {
 		header := &r.Ctx.Request.Header
 		m := r.Server.Member.Load()
-		c.CountRequest(r.Route.FastPath && (m == nil || m.Route().Broker != nil) && header.IsHTTP11() && !header.ConnectionClose() &&
+		c.CountRequest(r.Route.Is(FastPath) && (m == nil || m.Route().Broker != nil) && header.IsHTTP11() && !header.ConnectionClose() &&
 			body.Length != transport.ChunkedLength && body.Length <= transport.FastPathBytes && !body.Expects && r.coding == nil)
 	}
 }

@@ -120,7 +120,7 @@ func (r *Request) Stream(status int, operation string, write func(ctx context.Co
 	case nil:
 		log, id := r.Server.Log, r.ID()
 		body.failed = func(err error) { log.Error("an answer broke off", "request", id, "operation", operation, "error", err) }
-		if !r.deadline.IsZero() && !r.Route.Awaits {
+		if !r.deadline.IsZero() && !r.Route.Is(Awaits) {
 			b, timeout := r.Broker, r.Server.StatementTimeout
 			body.confirm = func() error {
 				limited, cancel := context.WithTimeout(ctx, timeout)

@@ -13,11 +13,12 @@ import (
 // keep working. Routes that delete or skip messages cannot: an ignored filter or dryRun
 // would make them destroy more than the client asked for. They use the functions here.
 
-// only rejects a parameter that is not among names, or that is sent twice.
-func (q *Query) only(names ...string) {
+// onlyParameters rejects a parameter that the route does not declare, or that is sent twice.
+func (r *Request) onlyParameters() {
+	q := &r.Query
 	for key := range q.Args.All() {
 		switch name := string(key); {
-		case !slices.Contains(names, name):
+		case !r.Route.Params.has(name):
 			q.Reject(fmt.Sprintf("%.64s", name), "not known to this route")
 		case len(q.Args.PeekMulti(name)) > 1:
 			q.Reject(name, "sent more than once")
@@ -47,7 +48,7 @@ func (r *Request) refuseMember(key string, v jsonscan.Value) error {
 // ReadExactBody is ReadBody for a route that takes no parameters and only the named members; field
 // also sees null members. It returns false if it has written an error response.
 func (r *Request) ReadExactBody(emptyAllowed bool, names []string, field func(key string, v jsonscan.Value) error) bool {
-	r.Query.only()
+	r.onlyParameters()
 	if r.BadQuery() {
 		return false
 	}
@@ -63,10 +64,10 @@ func (r *Request) ReadExactBody(emptyAllowed bool, names []string, field func(ke
 	return err == nil
 }
 
-// ExactRequest reads a request with only the named parameters, and an optional body with only the
+// ExactRequest reads a request with only the parameters of its route, and an optional body with only the
 // named members, of which field sees those that are not null. It writes no response.
-func (r *Request) ExactRequest(parameters, names []string, field func(key string, v jsonscan.Value) error) error {
-	r.Query.only(parameters...)
+func (r *Request) ExactRequest(names []string, field func(key string, v jsonscan.Value) error) error {
+	r.onlyParameters()
 	if r.Query.bad != nil || r.SaysNoBody() {
 		return r.Query.bad
 	}
@@ -85,10 +86,10 @@ func (r *Request) ExactRequest(parameters, names []string, field func(key string
 	return nil
 }
 
-// TakesOnly checks that the request has no body and only the named parameters. It returns false if
-// it has written an error response.
-func (r *Request) TakesOnly(parameters ...string) bool {
-	r.Query.only(parameters...)
+// TakesOnly checks that the request has no body and only the parameters of its route. It returns
+// false if it has written an error response.
+func (r *Request) TakesOnly() bool {
+	r.onlyParameters()
 	if r.BadQuery() {
 		return false
 	}

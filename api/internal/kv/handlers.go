@@ -8,8 +8,10 @@ import (
 	"queend/broker"
 )
 
-// Batch handles POST /api/v1/kv.
-func Batch(r *httpx.Request) {
+var _ = Routes.Add("POST /api/v1/kv", httpx.ReadWrite, httpx.ByHandler, httpx.Plain(serveBatch), httpx.FastPath,
+	httpx.Awaits, httpx.FamilyKV, httpx.Audit{Actions: "kv.put kv.incr kv.delete lock.release"})
+
+func serveBatch(r *httpx.Request) {
 	warnOfConditions(r)
 	maxOps, maxKeys := r.Broker.KVLimits(false)
 	ops, err := decodeBatch(r.JSONBody(), r.Top(), maxOps, maxKeys)
@@ -65,8 +67,10 @@ func respondLost(r *httpx.Request, out *broker.KVOutcome) {
 	})
 }
 
-// List handles POST /api/v1/resources/kv/list.
-func List(r *httpx.Request) {
+var _ = Routes.Add("POST /api/v1/resources/kv/list", httpx.ReadOnly, httpx.ByHandler, httpx.Plain(listKeys),
+	httpx.FamilyKV)
+
+func listKeys(r *httpx.Request) {
 	q, err := decodeListing(r.JSONBody(), r.Top())
 	if err = cmp.Or(checkNoQuery(r), err); err != nil {
 		r.Reject(err)
@@ -102,8 +106,10 @@ type KeyCount struct {
 	Keys      int    `json:"keys"`
 }
 
-// Namespaces handles GET /api/v1/resources/kv/namespaces.
-func Namespaces(r *httpx.Request) {
+var _ = Routes.Add("GET /api/v1/resources/kv/namespaces", httpx.ReadOnly, httpx.Filtered, httpx.Plain(listNamespaces),
+	httpx.FamilyKV)
+
+func listNamespaces(r *httpx.Request) {
 	if err := checkNoQuery(r); err != nil {
 		r.Reject(err)
 		return

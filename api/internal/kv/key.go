@@ -12,14 +12,20 @@ import (
 	"queend/broker"
 )
 
-// Get handles GET /api/v1/kv/:ns/*key.
-func Get(r *httpx.Request) { serveKey(r, broker.KVGet) }
+var _ = Routes.Add("GET /api/v1/kv/:ns/*key", httpx.ReadOnly, httpx.ByHandler, httpx.Plain(getKey), httpx.FastPath,
+	httpx.Awaits, httpx.FamilyKV)
 
-// Put handles PUT /api/v1/kv/:ns/*key.
-func Put(r *httpx.Request) { serveKey(r, broker.KVPut) }
+func getKey(r *httpx.Request) { serveKey(r, broker.KVGet) }
 
-// Delete handles DELETE /api/v1/kv/:ns/*key.
-func Delete(r *httpx.Request) { serveKey(r, broker.KVDelete) }
+var _ = Routes.Add("PUT /api/v1/kv/:ns/*key", httpx.ReadWrite, httpx.ByHandler, httpx.Plain(putKey), httpx.FastPath,
+	httpx.Awaits, httpx.FamilyKV, httpx.Audit{Actions: "kv.put"})
+
+func putKey(r *httpx.Request) { serveKey(r, broker.KVPut) }
+
+var _ = Routes.Add("DELETE /api/v1/kv/:ns/*key", httpx.ReadWrite, httpx.ByHandler, httpx.Plain(deleteKey),
+	httpx.FastPath, httpx.Awaits, httpx.FamilyKV, httpx.Audit{Actions: "kv.delete lock.release"})
+
+func deleteKey(r *httpx.Request) { serveKey(r, broker.KVDelete) }
 
 func serveKey(r *httpx.Request, kind broker.KVKind) {
 	ops := []broker.KVOp{{Kind: kind, Namespace: r.Param("ns"), Key: r.Rest()}}

@@ -8,8 +8,10 @@ import (
 	"queend/broker"
 )
 
-// Locks handles POST /api/v1/locks.
-func Locks(r *httpx.Request) {
+var _ = Routes.Add("POST /api/v1/locks", httpx.ReadWrite, httpx.ByHandler, httpx.Plain(serveLocks), httpx.Awaits,
+	httpx.FamilyKV, httpx.Audit{Actions: "lock.acquire lock.renew lock.release"})
+
+func serveLocks(r *httpx.Request) {
 	ops, err := decodeLocks(r.JSONBody(), r.Top())
 	if err != nil {
 		r.Reject(err)

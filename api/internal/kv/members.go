@@ -17,6 +17,9 @@ import (
 	"queend/api/jsonscan"
 )
 
+// Routes has the routes of this package. Each is added beside its handler.
+var Routes httpx.Table
+
 // members holds the members of an operation that any of these routes knows.
 type members struct {
 	values        [len(memberNames)]jsonscan.Value

@@ -16,11 +16,14 @@ type SwitchesPage struct {
 	Firing     bool `json:"timersFireEnabled"`
 }
 
-// GetSwitches handles GET /api/v1/system/kv-timers.
-func GetSwitches(r *httpx.Request) { setSwitches(r, nil) }
+var _ = Routes.Add("GET /api/v1/system/kv-timers", httpx.AdminOnly, httpx.BrokerWide, httpx.Plain(getSwitches))
 
-// SetSwitches handles POST /api/v1/system/kv-timers.
-func SetSwitches(r *httpx.Request) {
+func getSwitches(r *httpx.Request) { setSwitches(r, nil) }
+
+var _ = Routes.Add("POST /api/v1/system/kv-timers", httpx.AdminOnly, httpx.BrokerWide, httpx.Plain(postSwitches),
+	httpx.Audit{Action: "maintenance.switches", Details: "kvEnabled timersScheduleEnabled timersFireEnabled"})
+
+func postSwitches(r *httpx.Request) {
 	enabled := map[string]bool{}
 	err := r.ReadBody(false, func(key string, v jsonscan.Value) (err error) {
 		if switchesOf(new(broker.Switches))[key] == nil {

@@ -22,8 +22,11 @@ type QueueLagRow struct {
 	At      BucketTime `json:"bucketTime"`
 }
 
-// QueueLag handles GET /api/v1/analytics/queue-lag, the newest bucket first.
-func QueueLag(r *httpx.Request) {
+var _ = Routes.Add("GET /api/v1/analytics/queue-lag", httpx.ReadOnly, httpx.Filtered, httpx.Plain(queueLag),
+	windowParams)
+
+// queueLag lists the newest bucket first.
+func queueLag(r *httpx.Request) {
 	w := readWindow(r, broker.Hour)
 	byBucket := map[int64][]QueueLagRow{}
 	ok := scanTraffic(r, &w, func(q *broker.QueueSeries) {
@@ -89,8 +92,10 @@ type WindowHead struct {
 	Minutes   int64     `json:"bucketMinutes"`
 }
 
-// QueueOperations handles GET /api/v1/analytics/queue-ops.
-func QueueOperations(r *httpx.Request) {
+var _ = Routes.Add("GET /api/v1/analytics/queue-ops", httpx.ReadOnly, httpx.Filtered, httpx.Plain(queueOperations),
+	windowParams)
+
+func queueOperations(r *httpx.Request) {
 	w := readWindow(r, broker.Hour)
 	b, filter := r.Broker, trafficQuery(r, &w)
 	if r.BadQuery() {
@@ -132,9 +137,11 @@ type ParkedPage struct {
 	Replicas  []replicaRow `json:"replicas"`
 }
 
-// ParkedReplicas handles GET /api/v1/analytics/queue-parked-replicas. It reports only the pops that
-// are parked now.
-func ParkedReplicas(r *httpx.Request) {
+var _ = Routes.Add("GET /api/v1/analytics/queue-parked-replicas", httpx.ReadOnly, httpx.Filtered,
+	httpx.Plain(parkedReplicas), windowParams)
+
+// parkedReplicas reports only the pops that are parked now.
+func parkedReplicas(r *httpx.Request) {
 	w := readWindow(r, broker.Hour)
 	series, _, ok := readTraffic(r, &w)
 	if !ok {
@@ -187,8 +194,10 @@ type RetentionPage struct {
 	Rows      []retentionRow    `json:"rows,omitzero"`
 }
 
-// Retention handles GET /api/v1/analytics/retention.
-func Retention(r *httpx.Request) {
+var _ = Routes.Add("GET /api/v1/analytics/retention", httpx.ReadOnly, httpx.Filtered, httpx.Plain(retention),
+	windowParams+" groupBy")
+
+func retention(r *httpx.Request) {
 	label, ok := groupings[r.Query.Text("groupBy", "")]
 	if !ok {
 		r.BadRequest("bad groupBy")
@@ -282,8 +291,11 @@ type WorkloadPage struct {
 	Queues    []workloadRow `json:"queues"`
 }
 
-// Workload handles GET /api/v1/analytics/workload. It lists the busiest queue first.
-func Workload(r *httpx.Request) {
+var _ = Routes.Add("GET /api/v1/analytics/workload", httpx.ReadOnly, httpx.Filtered, httpx.Plain(workload),
+	windowParams)
+
+// workload lists the busiest queue first.
+func workload(r *httpx.Request) {
 	w := readWindow(r, broker.Hour)
 	series, _, ok := readTraffic(r, &w)
 	if !ok {
@@ -315,9 +327,11 @@ type LivenessPage struct {
 	Queues    []livenessRow `json:"queues"`
 }
 
-// PartitionLiveness handles GET /api/v1/analytics/partition-liveness. It counts each queue's
-// partitions, and those that a group could claim now.
-func PartitionLiveness(r *httpx.Request) {
+var _ = Routes.Add("GET /api/v1/analytics/partition-liveness", httpx.ReadOnly, httpx.Filtered,
+	httpx.Plain(partitionLiveness), windowParams)
+
+// partitionLiveness counts each queue's partitions, and those that a group could claim now.
+func partitionLiveness(r *httpx.Request) {
 	w := readWindow(r, broker.Day)
 	series, _, ok := readTraffic(r, &w)
 	if !ok {

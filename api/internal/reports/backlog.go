@@ -69,9 +69,11 @@ type groupBacklog struct {
 	PausedUntil *httpx.Instant `json:"pausedUntil"`
 }
 
-// Backlog handles GET /api/v1/backlog.
-func Backlog(r *httpx.Request) {
-	if !r.TakesOnly("queue", "contains", "sort", "limit", "offset") {
+var _ = Routes.Add("GET /api/v1/backlog", httpx.ReadOnly, httpx.Filtered, httpx.Plain(backlog),
+	httpx.Params("queue contains sort")+httpx.PageParams)
+
+func backlog(r *httpx.Request) {
+	if !r.TakesOnly() {
 		return
 	}
 	q := &r.Query

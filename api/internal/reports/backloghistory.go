@@ -26,9 +26,11 @@ type backlogPoint struct {
 // maxHistoryDays bounds the period, because every bucket of it has a point.
 const maxHistoryDays = 1000
 
-// BacklogHistory handles GET /api/v1/backlog/history.
-func BacklogHistory(r *httpx.Request) {
-	if !r.TakesOnly("queue", "from", "to") {
+var _ = Routes.Add("GET /api/v1/backlog/history", httpx.ReadOnly, httpx.Filtered, httpx.Plain(backlogHistory),
+	httpx.Params("queue from:time to:time"))
+
+func backlogHistory(r *httpx.Request) {
+	if !r.TakesOnly() {
 		return
 	}
 	w := readWindow(r, broker.Hour)

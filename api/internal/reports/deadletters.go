@@ -92,8 +92,10 @@ type SignaturesPage struct {
 	Signatures []signature `json:"signatures"`
 }
 
-// DeadLetterSignatures handles GET /api/v1/analytics/dlq-signatures.
-func DeadLetterSignatures(r *httpx.Request) {
+var _ = Routes.Add("GET /api/v1/analytics/dlq-signatures", httpx.ReadOnly, httpx.Filtered,
+	httpx.Plain(deadLetterSignatures), httpx.Params("queue"))
+
+func deadLetterSignatures(r *httpx.Request) {
 	queue := r.Query.Optional("queue")
 	if r.BadQuery() {
 		return

@@ -39,8 +39,10 @@ type DiagnosisPage struct {
 	Findings  []finding `json:"findings"`
 }
 
-// Diagnosis handles GET /api/v1/consumer-groups/:group/queues/:queue/diagnosis.
-func Diagnosis(r *httpx.Request) {
+var _ = Routes.Add("GET /api/v1/consumer-groups/:group/queues/:queue/diagnosis", httpx.ReadOnly, httpx.ByPath,
+	httpx.Plain(diagnosis))
+
+func diagnosis(r *httpx.Request) {
 	if !r.TakesOnly() {
 		return
 	}

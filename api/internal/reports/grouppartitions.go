@@ -40,9 +40,11 @@ type GroupPartitionsPage struct {
 	NextAfter  *string             `json:"nextAfter"`
 }
 
-// GroupPartitions handles GET /api/v1/consumer-groups/:group/queues/:queue/partitions.
-func GroupPartitions(r *httpx.Request) {
-	if !r.TakesOnly("state", "prefix", "sort", "after", "limit") {
+var _ = Routes.Add("GET /api/v1/consumer-groups/:group/queues/:queue/partitions", httpx.ReadOnly, httpx.ByPath,
+	httpx.Plain(groupPartitions), httpx.Params("state prefix sort after limit:integer"))
+
+func groupPartitions(r *httpx.Request) {
+	if !r.TakesOnly() {
 		return
 	}
 	q := &r.Query

@@ -10,12 +10,14 @@ import (
 	"queend/internal/cluster"
 )
 
-// Health handles GET /health (docs/rules/rules.md, S9, A9). It responds 503 during boot or when the log
-// cannot be written, and otherwise 200. A full disk is healthy, because acks still work. A degraded
-// broker responds 200 too: it still serves requests, and a restart would not help. A member of a
-// cluster responds 200 only while a write through it could commit. The trouble of another member is listed,
-// but changes neither status, or a load balancer would drop the healthy members too.
-func Health(r *httpx.Request) {
+var _ = Routes.Add("GET /health", httpx.Public, httpx.NoQueues, httpx.Plain(health))
+
+// health follows docs/rules/rules.md, S9, A9. It responds 503 during boot or when the log cannot be written,
+// and otherwise 200. A full disk is healthy, because acks still work. A degraded broker responds 200 too: it
+// still serves requests, and a restart would not help. A member of a cluster responds 200 only while a write
+// through it could commit. The trouble of another member is listed, but changes neither status, or a load
+// balancer would drop the healthy members too.
+func health(r *httpx.Request) {
 	var h broker.Health
 	if r.Broker != nil {
 		h = r.Broker.Health()
@@ -106,7 +108,9 @@ func appendFailing(dst []byte, jobs []broker.JobStatus) []byte {
 	})
 }
 
-// Liveness handles GET /status. It does not use the broker, so it works during boot.
-func Liveness(r *httpx.Request) {
+var _ = Routes.Add("GET /status", httpx.ReadOnly, httpx.NoQueues, httpx.Plain(liveness), httpx.DuringBoot)
+
+// liveness does not use the broker, so it works during boot.
+func liveness(r *httpx.Request) {
 	r.WriteJSON(fasthttp.StatusOK, func(dst []byte) []byte { return append(dst, `{"status":"ok","engine":"queend"}`...) })
 }

@@ -32,8 +32,9 @@ type MetricsPage struct {
 	} `json:"cpu"`
 }
 
-// MetricsJSON handles GET /metrics.
-func MetricsJSON(r *httpx.Request) {
+var _ = Routes.Add("GET /metrics", httpx.Public, httpx.NoQueues, httpx.Plain(metricsJSON))
+
+func metricsJSON(r *httpx.Request) {
 	seconds := r.Server.Metrics.Uptime().Seconds()
 	page := MetricsPage{Uptime: httpx.Rounded(seconds)}
 	if r.Broker != nil {
@@ -53,8 +54,9 @@ func meteredOf(total uint64, seconds float64) metered {
 	return metered{total, httpx.Rounded(float64(total) / max(seconds, 1))}
 }
 
-// MetricsText handles GET /metrics/prometheus.
-func MetricsText(r *httpx.Request) {
+var _ = Routes.Add("GET /metrics/prometheus", httpx.Public, httpx.BrokerWide, httpx.Plain(metricsText))
+
+func metricsText(r *httpx.Request) {
 	page, err := r.Server.Metrics.Scrape(r.NamedTenant())
 	if err != nil {
 		r.Refuse(err, "metrics")

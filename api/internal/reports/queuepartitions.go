@@ -24,9 +24,11 @@ type partitionExtent struct {
 	LastPush    *httpx.Instant `json:"lastPushAt"`
 }
 
-// QueuePartitions handles GET /api/v1/resources/queues/:queue/partitions.
-func QueuePartitions(r *httpx.Request) {
-	if !r.TakesOnly("prefix", "sort", "after", "limit") {
+var _ = Routes.Add("GET /api/v1/resources/queues/:queue/partitions", httpx.ReadOnly, httpx.ByPath,
+	httpx.Plain(queuePartitions), httpx.Params("prefix sort after limit:integer"))
+
+func queuePartitions(r *httpx.Request) {
+	if !r.TakesOnly() {
 		return
 	}
 	q := &r.Query

@@ -205,8 +205,9 @@ func millisIfKnown(d time.Duration) *int64 {
 	return new(d.Milliseconds())
 }
 
-// RaftStatus handles GET /api/v1/raft/status.
-func RaftStatus(r *httpx.Request) {
+var _ = Routes.Add("GET /api/v1/raft/status", httpx.ReadOnly, httpx.NoQueues, httpx.Plain(raftStatus), httpx.Local)
+
+func raftStatus(r *httpx.Request) {
 	s, view := viewOf(r)
 	r.Respond(fasthttp.StatusOK, RaftStatusPage{
 		RaftView: view, Node: s.Self, Role: string(s.Role), State: s.State,
@@ -215,8 +216,9 @@ func RaftStatus(r *httpx.Request) {
 	})
 }
 
-// RaftMembers handles GET /api/v1/raft/members.
-func RaftMembers(r *httpx.Request) {
+var _ = Routes.Add("GET /api/v1/raft/members", httpx.ReadOnly, httpx.NoQueues, httpx.Plain(raftMembers), httpx.Local)
+
+func raftMembers(r *httpx.Request) {
 	s, view := viewOf(r)
 	page := RaftMembersPage{RaftView: view, MaxClockSkew: r.Server.MaxClockSkew.Milliseconds(), Members: []raftMember{}}
 	for _, d := range s.Differences {
@@ -232,8 +234,9 @@ func RaftMembers(r *httpx.Request) {
 	r.Respond(fasthttp.StatusOK, page)
 }
 
-// RaftLiveness handles GET /api/v1/raft/liveness.
-func RaftLiveness(r *httpx.Request) {
+var _ = Routes.Add("GET /api/v1/raft/liveness", httpx.ReadOnly, httpx.NoQueues, httpx.Plain(raftLiveness), httpx.Local)
+
+func raftLiveness(r *httpx.Request) {
 	s, view := viewOf(r)
 	page := RaftLivenessPage{Node: s.Self, Leader: view.Leader, Members: []liveMember{}}
 	for _, m := range s.Members {
@@ -242,8 +245,9 @@ func RaftLiveness(r *httpx.Request) {
 	r.Respond(fasthttp.StatusOK, page)
 }
 
-// RaftDigest handles GET /api/v1/raft/digest.
-func RaftDigest(r *httpx.Request) {
+var _ = Routes.Add("GET /api/v1/raft/digest", httpx.AdminOnly, httpx.BrokerWide, httpx.Plain(raftDigest), httpx.Local)
+
+func raftDigest(r *httpx.Request) {
 	ctx, cancel := r.StatementContext()
 	defer cancel()
 	lsn, digest, err := digestOf(ctx, r)

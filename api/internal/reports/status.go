@@ -16,6 +16,9 @@ import (
 	"queend/broker"
 )
 
+// Routes has the routes of this package. Each is added beside its handler.
+var Routes httpx.Table
+
 // throughput is one bucket of GET /api/v1/status.
 type throughput struct {
 	At           BucketTime    `json:"timestamp"`
@@ -120,8 +123,10 @@ type StatusPage struct {
 	Age         int            `json:"statsAge"` // always 0: nothing is cached
 }
 
-// StatusOverview handles GET /api/v1/status, the newest bucket first.
-func StatusOverview(r *httpx.Request) {
+var _ = Routes.Add("GET /api/v1/status", httpx.ReadOnly, httpx.Filtered, httpx.Plain(statusOverview), windowParams)
+
+// statusOverview lists the newest bucket first.
+func statusOverview(r *httpx.Request) {
 	w := readWindow(r, broker.Hour)
 	queues, points, ok := readTraffic(r, &w)
 	if !ok {
@@ -192,8 +197,10 @@ type AnalyticsPage struct {
 	To       httpx.Instant    `json:"to"`
 }
 
-// StatusAnalytics handles GET /api/v1/status/analytics.
-func StatusAnalytics(r *httpx.Request) {
+var _ = Routes.Add("GET /api/v1/status/analytics", httpx.ReadOnly, httpx.Filtered, httpx.Plain(statusAnalytics),
+	windowParams+" interval")
+
+func statusAnalytics(r *httpx.Request) {
 	interval := r.Query.OneOf("interval", "hour", "minute", "hour", "day")
 	w := readWindow(r, broker.Day)
 	w.minutes = map[string]int64{"minute": 1, "hour": 60, "day": 1440}[interval]
@@ -216,8 +223,9 @@ type BuffersPage struct {
 	Worker  int   `json:"worker"`
 }
 
-// StatusBuffers handles GET /api/v1/status/buffers.
-func StatusBuffers(r *httpx.Request) {
+var _ = Routes.Add("GET /api/v1/status/buffers", httpx.ReadOnly, httpx.BrokerWide, httpx.Plain(statusBuffers))
+
+func statusBuffers(r *httpx.Request) {
 	s := r.Broker.Stats().Spool
 	r.Respond(fasthttp.StatusOK, BuffersPage{s.Buffered, s.FailedFiles, s.Healthy, 0})
 }
@@ -228,7 +236,9 @@ type StatsRefreshed struct {
 	At      httpx.Instant `json:"timestamp"`
 }
 
-// RefreshStats handles POST /api/v1/stats/refresh. It has no effect, since nothing is cached.
-func RefreshStats(r *httpx.Request) {
+var _ = Routes.Add("POST /api/v1/stats/refresh", httpx.AdminOnly, httpx.BrokerWide, httpx.Plain(refreshStats))
+
+// refreshStats has no effect, since nothing is cached.
+func refreshStats(r *httpx.Request) {
 	r.Respond(fasthttp.StatusOK, StatsRefreshed{true, wallNow(r)})
 }

@@ -47,8 +47,10 @@ type StatusQueuesPage struct {
 	Page   Pagination        `json:"pagination"`
 }
 
-// StatusQueues handles GET /api/v1/status/queues.
-func StatusQueues(r *httpx.Request) {
+var _ = Routes.Add("GET /api/v1/status/queues", httpx.ReadOnly, httpx.Filtered, httpx.Plain(statusQueues),
+	windowParams+httpx.PageParams)
+
+func statusQueues(r *httpx.Request) {
 	filter := r.QueueQuery()
 	limit, offset := r.Query.Page(100, 10000)
 	if r.BadQuery() {
@@ -97,8 +99,10 @@ type StatusTotals struct {
 	admin.Counts
 }
 
-// QueueStatus handles GET /api/v1/status/queues/:queue.
-func QueueStatus(r *httpx.Request) {
+var _ = Routes.Add("GET /api/v1/status/queues/:queue", httpx.ReadOnly, httpx.ByPath, httpx.Plain(queueStatus),
+	httpx.Params("includePartitions:boolean")+httpx.PageParams)
+
+func queueStatus(r *httpx.Request) {
 	b, tenant, name, page := r.Broker, r.Tenant, r.Param("queue"), new(r.Query.OptionalPage())
 	if !r.Query.Flag("includePartitions", true) {
 		page = nil

@@ -35,6 +35,9 @@ type window struct {
 	minutes       int64
 }
 
+// windowParams select the period and the queues of a report.
+const windowParams httpx.Params = "from:time to:time queue namespace task"
+
 // widths gives the bucket width for windows up to each length.
 var widths = []struct{ window, minutes int64 }{
 	{broker.Hour, 1}, {6 * broker.Hour, 5}, {broker.Day, 15}, {7 * broker.Day, 60}, {math.MaxInt64, 360},

@@ -45,7 +45,7 @@ func readLimit(q *httpx.Query) int {
 
 // readWorkQuery returns false if it has written an error response.
 func readWorkQuery(r *httpx.Request) (_ broker.WorkQuery, ok bool) {
-	if !r.TakesOnly("queue", "consumerGroup", "after", "limit") {
+	if !r.TakesOnly() {
 		return broker.WorkQuery{}, false
 	}
 	q := &r.Query
@@ -75,8 +75,10 @@ type LeasesPage struct {
 	NextAfter *string     `json:"nextAfter"`
 }
 
-// ListLeases handles GET /api/v1/leases.
-func ListLeases(r *httpx.Request) {
+var _ = Routes.Add("GET /api/v1/leases", httpx.ReadOnly, httpx.Filtered, httpx.Plain(listLeases),
+	httpx.Params("queue consumerGroup after limit:integer"))
+
+func listLeases(r *httpx.Request) {
 	query, ok := readWorkQuery(r)
 	if !ok {
 		return
@@ -116,8 +118,10 @@ type WorkersPage struct {
 	NextAfter *string       `json:"nextAfter"`
 }
 
-// ListWorkers handles GET /api/v1/workers.
-func ListWorkers(r *httpx.Request) {
+var _ = Routes.Add("GET /api/v1/workers", httpx.ReadOnly, httpx.Filtered, httpx.Plain(listWorkers),
+	httpx.Params("queue consumerGroup after limit:integer"))
+
+func listWorkers(r *httpx.Request) {
 	query, ok := readWorkQuery(r)
 	if !ok {
 		return

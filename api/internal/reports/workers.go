@@ -68,8 +68,11 @@ type SystemPage struct {
 	Points    int             `json:"pointCount"`
 }
 
-// SystemMetrics handles GET /api/v1/analytics/system-metrics, the oldest bucket first.
-func SystemMetrics(r *httpx.Request) {
+var _ = Routes.Add("GET /api/v1/analytics/system-metrics", httpx.ReadOnly, httpx.BrokerWide, httpx.Plain(systemMetrics),
+	httpx.Params("from:time to:time"))
+
+// systemMetrics lists the oldest bucket first.
+func systemMetrics(r *httpx.Request) {
 	w := readWindow(r, broker.Hour)
 	if r.BadQuery() {
 		return
@@ -131,8 +134,11 @@ type WorkerPage struct {
 	Summary   workerSummary `json:"summary"`
 }
 
-// WorkerMetrics handles GET /api/v1/analytics/worker-metrics, the newest bucket first.
-func WorkerMetrics(r *httpx.Request) {
+var _ = Routes.Add("GET /api/v1/analytics/worker-metrics", httpx.ReadOnly, httpx.Filtered, httpx.Plain(workerMetrics),
+	windowParams)
+
+// workerMetrics lists the newest bucket first.
+func workerMetrics(r *httpx.Request) {
 	w := readWindow(r, broker.Hour)
 	queues, points, ok := readTraffic(r, &w)
 	if !ok {

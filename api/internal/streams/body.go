@@ -12,6 +12,9 @@ import (
 	"queend/broker"
 )
 
+// Routes has the routes of this package. Each is added beside its handler.
+var Routes httpx.Table
+
 var (
 	errEmptyBody = errors.New("Empty request body") //nolint:staticcheck // the text is part of the protocol
 	errNotObject = errors.New("request body must be a JSON object")

@@ -10,8 +10,9 @@ import (
 	"queend/broker"
 )
 
-// Cycle handles POST /streams/v1/cycle.
-func Cycle(r *httpx.Request) {
+var _ = Routes.Add("POST /streams/v1/cycle", httpx.ReadWrite, httpx.ByHandler, httpx.Plain(runCycle), httpx.Awaits)
+
+func runCycle(r *httpx.Request) {
 	reserved, ok := r.Server.Bodies.ReserveItems(r.JSONBody())
 	defer reserved.Release()
 	if !ok {

@@ -29,8 +29,9 @@ type QueryConflict struct {
 	Error   string `json:"error"`
 }
 
-// Register handles POST /streams/v1/queries.
-func Register(r *httpx.Request) {
+var _ = Routes.Add("POST /streams/v1/queries", httpx.ReadWrite, httpx.ByHandler, httpx.Plain(register), httpx.Awaits)
+
+func register(r *httpx.Request) {
 	req, err := decodeRegistration(r.JSONBody(), r.Top())
 	if err != nil {
 		r.BadRequest(err.Error())
@@ -97,8 +98,10 @@ type QueriesPage struct {
 	Next      *string       `json:"nextAfter"`
 }
 
-// List handles GET /api/v1/resources/streams.
-func List(r *httpx.Request) {
+var _ = Routes.Add("GET /api/v1/resources/streams", httpx.ReadOnly, httpx.Filtered, httpx.Plain(listQueries),
+	httpx.Params("after limit:integer"))
+
+func listQueries(r *httpx.Request) {
 	after, limit := r.Query.Text("after", ""), min(max(r.Query.Int("limit", listLimit), 1), maxListLimit)
 	if r.BadQuery() {
 		return

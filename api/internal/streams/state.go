@@ -12,8 +12,10 @@ import (
 	"queend/broker"
 )
 
-// State handles POST /streams/v1/state/get. The response has no size limit, so it is streamed.
-func State(r *httpx.Request) {
+var _ = Routes.Add("POST /streams/v1/state/get", httpx.ReadOnly, httpx.ByHandler, httpx.Plain(readState), httpx.Awaits)
+
+// readState streams its response, which has no size limit.
+func readState(r *httpx.Request) {
 	req, err := decodeRead(r.JSONBody(), r.Top())
 	if err != nil {
 		r.BadRequest(err.Error())

@@ -9,8 +9,11 @@ import (
 	"queend/broker"
 )
 
-// Search handles GET /api/v1/resources/timers/:queue (T32).
-func Search(r *httpx.Request) {
+var _ = Routes.Add("GET /api/v1/resources/timers/:queue", httpx.ReadOnly, httpx.ByPath, httpx.Plain(search),
+	httpx.FamilyTimers, httpx.Params("prefix contains sort after limit:integer"))
+
+// search follows rule T32.
+func search(r *httpx.Request) {
 	q := broker.TimerQuery{
 		Tenant: r.Tenant, Queue: r.Param("queue"), Prefix: r.Query.Text("prefix", ""), Contains: r.Query.Text("contains", ""),
 		ByDue: r.Query.OneOf("sort", "key", "key", "due") == "due", After: r.Query.Text("after", ""),
@@ -30,9 +33,13 @@ type TimersCancelled struct {
 	Before    string `json:"before,omitempty"` // of a dry run
 }
 
-// CancelMany handles POST /api/v1/resources/timers/:queue/cancel (T30). It is not a DELETE of the
-// queue's timers, because the cancel of one timer would become that if its key were empty.
-func CancelMany(r *httpx.Request) {
+var _ = Routes.Add("POST /api/v1/resources/timers/:queue/cancel", httpx.AdminOnly, httpx.ByPath,
+	httpx.Plain(cancelMany), httpx.FamilyTimers,
+	httpx.Audit{Action: "timer.purge", Details: "prefix before cancelled dryRun", Effect: "cancelled"})
+
+// cancelMany cancels the selected timers of a queue (T30). Its route is not a DELETE of the queue's timers,
+// because the cancel of one timer would become that if its key were empty.
+func cancelMany(r *httpx.Request) {
 	s := broker.TimerSelection{Tenant: r.Tenant, Queue: r.Param("queue")}
 	ok := r.ReadExactBody(true, []string{"prefix", "before", "dryRun"}, func(key string, v jsonscan.Value) error {
 		switch {
@@ -73,8 +80,11 @@ type TimerFired struct {
 	DeliverAt string `json:"deliverAt,omitempty"` // the next slot of a recurring timer
 }
 
-// Fire handles POST /api/v1/resources/timers/:queue/fire (T31).
-func Fire(r *httpx.Request) {
+var _ = Routes.Add("POST /api/v1/resources/timers/:queue/fire", httpx.ReadWrite, httpx.ByPath, httpx.Plain(fire),
+	httpx.FamilyTimers, httpx.Audit{Action: "timer.fire", Details: "timerKey status messageId"})
+
+// fire follows rule T31.
+func fire(r *httpx.Request) {
 	out := TimerFired{Status: "duplicate", Queue: r.Param("queue")}
 	if !r.ReadExactBody(false, []string{"timerKey"}, func(key string, v jsonscan.Value) error { return httpx.ReadText(key, v, &out.Key) }) {
 		return

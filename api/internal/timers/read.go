@@ -9,8 +9,10 @@ import (
 	"queend/broker"
 )
 
-// Peek handles GET /api/v1/timers/:queue/*timerKey.
-func Peek(r *httpx.Request) {
+var _ = Routes.Add("GET /api/v1/timers/:queue/*timerKey", httpx.ReadOnly, httpx.ByPath, httpx.Plain(peek),
+	httpx.FamilyTimers, httpx.Params("decrypt:boolean"))
+
+func peek(r *httpx.Request) {
 	ctx, cancel := r.StatementContext()
 	defer cancel()
 	queue, key := r.Param("queue"), r.Rest()
@@ -59,8 +61,11 @@ func appendTimer(dst []byte, t *broker.Timer) []byte {
 
 const defaultPageTimers = 100
 
-// List handles GET /api/v1/timers/:queue, which lists or counts (T14).
-func List(r *httpx.Request) {
+var _ = Routes.Add("GET /api/v1/timers/:queue", httpx.ReadOnly, httpx.ByPath, httpx.Plain(listOrCount),
+	httpx.FamilyTimers, httpx.Params("after limit:integer mode prefix"))
+
+// listOrCount lists or counts the timers of a queue (T14).
+func listOrCount(r *httpx.Request) {
 	switch mode := string(r.Query.Args.Peek("mode")); mode {
 	case "count":
 		count(r)
@@ -155,8 +160,10 @@ type TimerQueue struct {
 	Encrypts      bool          `json:"encryptionEnabled,omitempty"`
 }
 
-// Queues handles GET /api/v1/resources/timers.
-func Queues(r *httpx.Request) {
+var _ = Routes.Add("GET /api/v1/resources/timers", httpx.ReadOnly, httpx.Filtered, httpx.Plain(listQueues),
+	httpx.FamilyTimers)
+
+func listQueues(r *httpx.Request) {
 	ctx, cancel := r.StatementContext()
 	defer cancel()
 	queues, err := r.Broker.TimerQueues(ctx, r.Tenant)

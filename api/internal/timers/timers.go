@@ -7,8 +7,13 @@ import (
 	"queend/broker"
 )
 
-// Batch handles POST /api/v1/timers.
-func Batch(r *httpx.Request) {
+// Routes has the routes of this package. Each is added beside its handler.
+var Routes httpx.Table
+
+var _ = Routes.Add("POST /api/v1/timers", httpx.WriteOnly, httpx.ByHandler, httpx.Plain(serveBatch), httpx.FamilyTimers,
+	httpx.Audit{Actions: "timer.schedule timer.cancel"})
+
+func serveBatch(r *httpx.Request) {
 	ops, err := decodeBody(r.JSONBody(), r.Top(), r.Broker.MaxTimerOps())
 	if err != nil {
 		r.Reject(err)
@@ -31,8 +36,10 @@ func Batch(r *httpx.Request) {
 	})
 }
 
-// Cancel handles DELETE /api/v1/timers/:queue/*timerKey.
-func Cancel(r *httpx.Request) {
+var _ = Routes.Add("DELETE /api/v1/timers/:queue/*timerKey", httpx.ReadWrite, httpx.ByPath, httpx.Plain(cancelOne),
+	httpx.FamilyTimers, httpx.Params("txn"), httpx.Audit{Actions: "timer.cancel"})
+
+func cancelOne(r *httpx.Request) {
 	op := broker.TimerOp{Cancel: true, Queue: r.Param("queue"), Key: r.Rest()}
 	if r.Query.Has("txn") {
 		op.TxnID = append([]byte{}, r.Query.Args.Peek("txn")...)
