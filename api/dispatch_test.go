@@ -148,7 +148,7 @@ func TestCL14_AStreamEndsWhenTheLeadIsLost(t *testing.T) {
 	m.lead()
 	big := strings.Repeat("x", httpx.StreamChunk)
 	stream := httpx.WithBroker(func(r *httpx.Request) {
-		r.Stream(200, "test", func(_ context.Context, o *httpx.Output) error {
+		r.Stream("test", func(_ context.Context, o *httpx.Output) error {
 			o.Text(`["` + big + `"`)
 			err := o.Next()
 			m.depose()

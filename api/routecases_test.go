@@ -2,10 +2,8 @@ package api
 
 import (
 	"queend/api/internal/admin"
-	"queend/api/internal/kv"
 	"queend/api/internal/reports"
 	"queend/api/internal/streams"
-	"queend/api/internal/timers"
 )
 
 // routeCase says who may call a route and what the route must do for them. It repeats the route's declaration on
@@ -66,8 +64,7 @@ var routeCases = map[string]routeCase{
 		unaudited: "traffic", doc: operation{id: "ackBatch", body: ackBatchBody{}, ok: []ackAnswer{}},
 	},
 	"POST /api/v1/lease/:leaseId/extend": {
-		level: "RW", scope: refusesOther, unaudited: "traffic",
-		doc: operation{id: "extendLease", body: extendBody{}, loose: true, ok: extendAnswer{}},
+		level: "RW", scope: refusesOther, unaudited: "traffic", doc: operation{id: "extendLease", ok: extendAnswer{}},
 	},
 	"DELETE /api/v1/lease/:leaseId": {
 		level: "RW", scope: refusesOther, unaudited: "traffic", doc: operation{id: "releaseLease", ok: releaseAnswer{}},
@@ -86,7 +83,7 @@ var routeCases = map[string]routeCase{
 		doc: operation{id: "health", ok: healthAnswer{}, also: map[int]any{503: healthAnswer{}}},
 	},
 	"GET /metrics": {
-		level: "PUB", scope: allowsAll, doc: operation{id: "metrics", ok: reports.MetricsPage{}},
+		level: "PUB", scope: allowsAll, doc: operation{id: "metrics"},
 	},
 	"GET /metrics/prometheus": {
 		level: "PUB", scope: allowsAll, doc: operation{id: "prometheus", ok: "", media: "text/plain"},
@@ -95,10 +92,10 @@ var routeCases = map[string]routeCase{
 		level: "PUB", scope: allowsAll, doc: operation{id: "openAPI", ok: map[string]any{}},
 	},
 	"GET /api/v1/resources/overview": {
-		level: "RO", scope: hidesOther, doc: operation{id: "overview", ok: admin.OverviewPage{}},
+		level: "RO", scope: hidesOther, doc: operation{id: "overview"},
 	},
 	"GET /api/v1/resources/queues": {
-		level: "RO", scope: hidesOther, doc: operation{id: "queues", ok: admin.QueuesPage{}},
+		level: "RO", scope: hidesOther, doc: operation{id: "queues"},
 	},
 	"GET /api/v1/resources/namespaces": {
 		level: "RO", scope: hidesOther, doc: operation{id: "namespaces", ok: namespacesAnswer{}},
@@ -107,7 +104,7 @@ var routeCases = map[string]routeCase{
 		level: "RO", scope: hidesOther, doc: operation{id: "tasks", ok: tasksAnswer{}},
 	},
 	"GET /api/v1/resources/partitions": {
-		level: "RO", scope: hidesOther, doc: operation{id: "busyPartitions", ok: admin.BusyPartitionsPage{}},
+		level: "RO", scope: hidesOther, doc: operation{id: "busyPartitions"},
 	},
 	"GET /api/v1/resources/queues/:queue": {
 		level: "RO", scope: refusesOther, doc: operation{id: "queueDetail", ok: queueDetailPage{}},
@@ -116,14 +113,13 @@ var routeCases = map[string]routeCase{
 		level: "RO", scope: refusesOther, doc: operation{id: "queueDepth", ok: depthAnswer{}},
 	},
 	"GET /api/v1/resources/queues/:queue/partitions": {
-		level: "RO", scope: refusesOther, doc: operation{id: "queuePartitions", ok: reports.QueuePartitionsPage{}},
+		level: "RO", scope: refusesOther, doc: operation{id: "queuePartitions"},
 	},
 	"POST /api/v1/resources/queues/:queue/purge": {
-		level: "ADM", scope: refusesOther,
-		doc: operation{id: "purgeQueue", body: purgeRequest{}, loose: true, ok: admin.QueuePurged{}},
+		level: "ADM", scope: refusesOther, doc: operation{id: "purgeQueue"},
 	},
 	"DELETE /api/v1/resources/queues/:queue": {
-		level: "ADM", scope: refusesOther, doc: operation{id: "deleteQueue", ok: admin.QueueDeleted{}},
+		level: "ADM", scope: refusesOther, doc: operation{id: "deleteQueue"},
 	},
 	"GET /api/v1/messages": {
 		level: "RO", scope: hidesOther, doc: operation{id: "messages", ok: messagesAnswer{}},
@@ -133,34 +129,31 @@ var routeCases = map[string]routeCase{
 	},
 	"DELETE /api/v1/messages/:pid/:txn": {
 		level: "RW", scope: refusesOther,
-		doc: operation{id: "deleteMessage", ok: admin.AddressDeleted{}, also: map[int]any{404: admin.NoDeadLetter{}}},
+		doc: operation{id: "deleteMessage", also: map[int]any{404: admin.NoDeadLetter{}}},
 	},
 	"POST /api/v1/messages/:pid/:txn/retry": {
 		level: "RW", scope: refusesOther,
-		doc: operation{id: "retryMessage", body: retryBody{}, loose: true, ok: replayAnswer{},
-			also: map[int]any{404: admin.NoDeadLetter{}}, failed: replayRefusal{}},
+		doc: operation{id: "retryMessage", ok: replayAnswer{}, also: map[int]any{404: admin.NoDeadLetter{}},
+			failed: replayRefusal{}},
 	},
 	"GET /api/v1/dlq": {
 		level: "RO", scope: hidesOther, doc: operation{id: "deadLetters", ok: deadLettersAnswer{}},
 	},
 	"DELETE /api/v1/dlq": {
-		level: "RW", scope: refusesOther, query: "queue=:queue",
-		doc: operation{id: "purgeDeadLetters", ok: admin.DeadLettersPurged{}},
+		level: "RW", scope: refusesOther, query: "queue=:queue", doc: operation{id: "purgeDeadLetters"},
 	},
 	"DELETE /api/v1/dlq/:id": {
 		level: "RW", scope: refusesOther,
-		doc: operation{id: "deleteDeadLetter", ok: admin.DeadLetterDeleted{},
-			also: map[int]any{404: admin.NoDeadLetterToDelete{}}},
+		doc: operation{id: "deleteDeadLetter", also: map[int]any{404: admin.NoDeadLetterToDelete{}}},
 	},
 	"POST /api/v1/dlq/replay": {
 		level: "RW", scope: refusesOther, body: `{"queue":":queue"}`,
-		doc: operation{id: "replayLetters", body: bulkReplayBody{}, ok: admin.DeadLettersReplayed{},
-			failed: replayRefusal{}},
+		doc: operation{id: "replayLetters", failed: replayRefusal{}},
 	},
 	"POST /api/v1/dlq/:id/replay": {
 		level: "RW", scope: refusesOther, body: `{"queue":"mine.q"}`,
-		doc: operation{id: "replayLetter", body: replayBody{}, loose: true, ok: replayAnswer{},
-			also: map[int]any{404: admin.GoneDeadLetter{}}, failed: replayRefusal{}},
+		doc: operation{id: "replayLetter", ok: replayAnswer{}, also: map[int]any{404: admin.GoneDeadLetter{}},
+			failed: replayRefusal{}},
 	},
 	"GET /api/v1/consumer-groups": {
 		level: "RO", scope: hidesOther, doc: operation{id: "consumerGroups", ok: []admin.GroupRow{}},
@@ -170,71 +163,67 @@ var routeCases = map[string]routeCase{
 	},
 	"POST /api/v1/consumer-groups/positions": {
 		level: "RO", scope: refusesOther, body: `{"consumerGroup":"g","entries":[{"queue":":queue"}]}`,
-		unaudited: "only reads", doc: operation{id: "positions", body: positionsBody{}, ok: positionsAnswer{}},
+		unaudited: "only reads", doc: operation{id: "positions", ok: positionsAnswer{}},
 	},
 	"GET /api/v1/consumer-groups/:group": {
 		level: "RO", scope: hidesOther, doc: operation{id: "consumerGroup", ok: map[string]groupQueue{}},
 	},
 	"GET /api/v1/consumer-groups/:group/queues/:queue/partitions": {
-		level: "RO", scope: refusesOther, doc: operation{id: "groupPartitions", ok: reports.GroupPartitionsPage{}},
+		level: "RO", scope: refusesOther, doc: operation{id: "groupPartitions"},
 	},
 	"GET /api/v1/consumer-groups/:group/queues/:queue/diagnosis": {
-		level: "RO", scope: refusesOther, doc: operation{id: "diagnosis", ok: reports.DiagnosisPage{}},
+		level: "RO", scope: refusesOther, doc: operation{id: "diagnosis"},
 	},
 	"GET /api/v1/leases": {
-		level: "RO", scope: hidesOther, doc: operation{id: "leases", ok: reports.LeasesPage{}},
+		level: "RO", scope: hidesOther, doc: operation{id: "leases"},
 	},
 	"GET /api/v1/workers": {
-		level: "RO", scope: hidesOther, doc: operation{id: "workers", ok: reports.WorkersPage{}},
+		level: "RO", scope: hidesOther, doc: operation{id: "workers"},
 	},
 	"GET /api/v1/backlog": {
-		level: "RO", scope: hidesOther, doc: operation{id: "backlog", ok: reports.BacklogPage{}},
+		level: "RO", scope: hidesOther, doc: operation{id: "backlog"},
 	},
 	"GET /api/v1/backlog/history": {
-		level: "RO", scope: hidesOther, doc: operation{id: "backlogHistory", ok: reports.BacklogHistoryPage{}},
+		level: "RO", scope: hidesOther, doc: operation{id: "backlogHistory"},
 	},
 	"POST /api/v1/consumer-groups/:group/subscription": {
 		level: "RW", scope: sparesOther, body: `{"subscriptionTimestamp":"2020-01-01"}`,
-		doc: operation{id: "setSubscription", body: subscriptionBody{}, ok: admin.SubscriptionSet{}},
+		doc: operation{id: "setSubscription"},
 	},
 	"POST /api/v1/consumer-groups/:group/queues/:queue/seek": {
 		level: "RW", scope: refusesOther,
-		doc: operation{id: "seekQueue", body: seekRequest{}, ok: admin.QueueSought{},
-			also: map[int]any{404: admin.NoQueueToSeek{}}},
+		doc: operation{id: "seekQueue", also: map[int]any{404: admin.NoQueueToSeek{}}, body: admin.SeekRequest{}},
 	},
 	"POST /api/v1/consumer-groups/:group/queues/:queue/partitions/:partition/seek": {
 		level: "RW", scope: refusesOther,
-		doc: operation{id: "seekPartition", body: partitionSeekRequest{}, loose: true, ok: admin.PartitionSought{},
-			also: map[int]any{404: admin.NoPartitionToSeek{}}},
+		doc: operation{id: "seekPartition", also: map[int]any{404: admin.NoPartitionToSeek{}}},
 	},
 	"POST /api/v1/consumer-groups/:group/queues/:queue/partitions/:partition/skip": {
-		level: "RW", scope: refusesOther,
-		doc: operation{id: "skipMessage", body: skipRequest{}, loose: true, ok: admin.MessageSkipped{}},
+		level: "RW", scope: refusesOther, doc: operation{id: "skipMessage"},
 	},
 	"POST /api/v1/consumer-groups/:group/queues/:queue/pause": {
-		level: "RW", scope: refusesOther,
-		doc: operation{id: "pauseGroup", body: pauseRequest{}, loose: true, ok: admin.GroupPaused{}},
+		level: "RW", scope: refusesOther, doc: operation{id: "pauseGroup"},
 	},
 	"POST /api/v1/consumer-groups/:group/queues/:queue/resume": {
-		level: "RW", scope: refusesOther, doc: operation{id: "resumeGroup", ok: admin.GroupPaused{}},
+		level: "RW", scope: refusesOther, doc: operation{id: "resumeGroup"},
 	},
 	"DELETE /api/v1/consumer-groups/:group": {
-		level: "ADM", scope: sparesOther, doc: operation{id: "deleteGroup", ok: admin.GroupDeleted{}},
+		level: "ADM", scope: sparesOther, doc: operation{id: "deleteGroup"},
 	},
 	"DELETE /api/v1/consumer-groups/:group/queues/:queue": {
-		level: "ADM", scope: refusesOther, doc: operation{id: "deleteGroupOnQueue", ok: admin.GroupDeleted{}},
+		level: "ADM", scope: refusesOther, doc: operation{id: "deleteGroupOnQueue"},
 	},
 	"POST /api/v1/fetch": {
 		level: "RO", scope: refusesOther, body: `{"entries":[{"queue":"mine.q"},{"queue":":queue"}]}`,
-		unaudited: "only reads", doc: operation{id: "fetch", body: fetchBody{}, ok: fetchAnswer{}},
+		unaudited: "only reads", doc: operation{id: "fetch", ok: fetchAnswer{}},
 	},
 	"POST /api/v1/fetch/offsets": {
 		level: "RO", scope: refusesOther, body: `{"entries":[{"queue":":queue","timestamp":0}]}`,
-		unaudited: "only reads", doc: operation{id: "fetchOffsets", body: offsetsBody{}, ok: offsetsAnswer{}},
+		unaudited: "only reads", doc: operation{id: "fetchOffsets", ok: offsetsAnswer{}},
 	},
 	"POST /api/v1/partitions/changed": {
 		level: "RO", scope: refusesOther, body: `{"entries":[{"queue":":queue"}]}`, unaudited: "only reads",
-		doc: operation{id: "partitionsChanged", body: changedBody{}, ok: changedAnswer{}},
+		doc: operation{id: "partitionsChanged", ok: changedAnswer{}},
 	},
 	"POST /api/v1/kv": {
 		level: "RW", scope: refusesOther,
@@ -278,38 +267,35 @@ var routeCases = map[string]routeCase{
 		level: "RO", scope: refusesOther, doc: operation{id: "listTimers", ok: timerPage{}},
 	},
 	"GET /api/v1/resources/timers": {
-		level: "RO", scope: hidesOther, doc: operation{id: "timerQueues", ok: timers.TimerQueues{}},
+		level: "RO", scope: hidesOther, doc: operation{id: "timerQueues"},
 	},
 	"GET /api/v1/resources/timers/:queue": {
 		level: "RO", scope: refusesOther, doc: operation{id: "searchTimers", ok: timerPage{}},
 	},
 	"POST /api/v1/resources/timers/:queue/cancel": {
-		level: "ADM", scope: refusesOther,
-		doc: operation{id: "cancelTimers", body: timerSelection{}, loose: true, ok: timers.TimersCancelled{}},
+		level: "ADM", scope: refusesOther, doc: operation{id: "cancelTimers"},
 	},
 	"POST /api/v1/resources/timers/:queue/fire": {
-		level: "RW", scope: refusesOther, doc: operation{id: "fireTimer", body: timerToFire{}, ok: timers.TimerFired{}},
+		level: "RW", scope: refusesOther, doc: operation{id: "fireTimer"},
 	},
 	"POST /streams/v1/queries": {
 		level: "RW", scope: refusesOther, body: `{"name":":queue","source_queue":"mine.q","config_hash":"h"}`,
-		unaudited: "traffic",
-		doc: operation{id: "registerQuery", body: queryBody{}, ok: streams.QueryRegistered{},
-			also: map[int]any{409: streams.QueryConflict{}}},
+		unaudited: "traffic", doc: operation{id: "registerQuery", also: map[int]any{409: streams.QueryConflict{}}},
 	},
 	"POST /streams/v1/state/get": {
 		level: "RO", scope: refusesOther, body: `{"query_id":":query","partition_id":":pid"}`, unaudited: "only reads",
-		doc: operation{id: "streamState", body: streamStateBody{}, ok: streamStateAnswer{}},
+		doc: operation{id: "streamState", ok: streamStateAnswer{}},
 	},
 	"POST /streams/v1/cycle": {
 		level: "RW", scope: refusesOther, body: `{"query_id":":query","partition_id":":pid"}`, unaudited: "traffic",
 		doc: operation{id: "streamCycle", body: cycleBody{}, ok: cycleAnswer{}},
 	},
 	"GET /api/v1/resources/streams": {
-		level: "RO", scope: hidesOther, doc: operation{id: "listQueries", ok: streams.QueriesPage{}},
+		level: "RO", scope: hidesOther, doc: operation{id: "listQueries"},
 	},
 	"POST /api/v1/traces": {
 		level: "RW", scope: refusesOther, body: `{"transactionId":"t","partitionId":":pid","data":1}`,
-		unaudited: "traffic", doc: operation{id: "recordTrace", body: traceBody{}, ok: traceRecorded{}, status: 201},
+		unaudited: "traffic", doc: operation{id: "recordTrace", ok: traceRecorded{}, status: 201},
 	},
 	"GET /api/v1/traces/names": {
 		level: "RO", scope: hidesOther, doc: operation{id: "traceNames", ok: traceNamesAnswer{}},
@@ -321,113 +307,98 @@ var routeCases = map[string]routeCase{
 		level: "RO", scope: refusesOther, doc: operation{id: "traces", ok: tracesAnswer{}},
 	},
 	"GET /api/v1/whoami": {
-		level: "ANY", scope: allowsAll, doc: operation{id: "whoAmI", ok: admin.Identity{}},
+		level: "ANY", scope: allowsAll, doc: operation{id: "whoAmI"},
 	},
 	"GET /api/v1/audit": {
-		level: "RO", scope: hidesOther, doc: operation{id: "audit", ok: admin.AuditPage{}},
+		level: "RO", scope: hidesOther, doc: operation{id: "audit"},
 	},
 	"GET /api/v1/system/maintenance": {
-		level: "ADM", scope: refusesAll, doc: operation{id: "maintenance", ok: admin.MaintenancePage{}},
+		level: "ADM", scope: refusesAll, doc: operation{id: "maintenance"},
 	},
 	"POST /api/v1/system/maintenance": {
-		level: "ADM", scope: refusesAll, body: `{"enabled":true}`,
-		doc: operation{id: "setMaintenance", body: switchBody{}, ok: admin.MaintenanceSet{}},
+		level: "ADM", scope: refusesAll, body: `{"enabled":true}`, doc: operation{id: "setMaintenance"},
 	},
 	"GET /api/v1/system/maintenance/pop": {
-		level: "ADM", scope: refusesAll, doc: operation{id: "popMaintenance", ok: admin.PopMaintenancePage{}},
+		level: "ADM", scope: refusesAll, doc: operation{id: "popMaintenance"},
 	},
 	"POST /api/v1/system/maintenance/pop": {
-		level: "ADM", scope: refusesAll, body: `{"enabled":true}`,
-		doc: operation{id: "setPopMaintenance", body: switchBody{}, ok: admin.PopMaintenancePage{}},
+		level: "ADM", scope: refusesAll, body: `{"enabled":true}`, doc: operation{id: "setPopMaintenance"},
 	},
 	"GET /api/v1/system/spool/failed": {
-		level: "ADM", scope: refusesAll, doc: operation{id: "listSetAside", ok: admin.SetAsidePage{}},
+		level: "ADM", scope: refusesAll, doc: operation{id: "listSetAside"},
 	},
 	"DELETE /api/v1/system/spool/failed": {
-		level: "ADM", scope: refusesAll, query: "through=1-8",
-		doc: operation{id: "clearSetAside", ok: admin.SetAsideCleared{}},
+		level: "ADM", scope: refusesAll, query: "through=1-8", doc: operation{id: "clearSetAside"},
 	},
 	"GET /api/v1/system/kv-timers": {
-		level: "ADM", scope: refusesAll, doc: operation{id: "getSwitches", ok: kv.SwitchesPage{}},
+		level: "ADM", scope: refusesAll, doc: operation{id: "getSwitches"},
 	},
 	"POST /api/v1/system/kv-timers": {
-		level: "ADM", scope: refusesAll, body: `{"kv":false}`,
-		doc: operation{id: "setSwitches", body: switchesBody{}, ok: kv.SwitchesPage{}},
+		level: "ADM", scope: refusesAll, body: `{"kv":false}`, doc: operation{id: "setSwitches"},
 	},
 	"GET /api/v1/system/shared-state": {
-		level: "ADM", scope: refusesAll, doc: operation{id: "sharedState", ok: admin.SharedStatePage{}},
+		level: "ADM", scope: refusesAll, doc: operation{id: "sharedState"},
 	},
 	"GET /api/v1/system/settings": {
-		level: "ADM", scope: refusesAll, doc: operation{id: "settings", ok: admin.SettingsPage{}},
+		level: "ADM", scope: refusesAll, doc: operation{id: "settings"},
 	},
 	"POST /internal/backup": {
 		level: "ADM", scope: refusesAll,
 		doc: operation{id: "backup", body: admin.BackupRequest{}, loose: true, ok: "", media: "application/x-tar"},
 	},
 	"POST /internal/import": {
-		level: "ADM", scope: refusesOther, body: `{"queue":":queue"}`,
-		doc: operation{id: "importState", body: importBody{}, ok: admin.Imported{}},
+		level: "ADM", scope: refusesOther, body: `{"queue":":queue"}`, doc: operation{id: "importState"},
 	},
 	"GET /api/v1/raft/status": {
-		level: "RO", scope: allowsAll, doc: operation{id: "raftStatus", ok: reports.RaftStatusPage{}},
+		level: "RO", scope: allowsAll, doc: operation{id: "raftStatus"},
 	},
 	"GET /api/v1/raft/members": {
-		level: "RO", scope: allowsAll, doc: operation{id: "raftMembers", ok: reports.RaftMembersPage{}},
+		level: "RO", scope: allowsAll, doc: operation{id: "raftMembers"},
 	},
 	"GET /api/v1/raft/liveness": {
-		level: "RO", scope: allowsAll, doc: operation{id: "raftLiveness", ok: reports.RaftLivenessPage{}},
+		level: "RO", scope: allowsAll, doc: operation{id: "raftLiveness"},
 	},
 	"GET /api/v1/raft/digest": {
-		level: "ADM", scope: refusesAll, doc: operation{id: "raftDigest", ok: reports.RaftDigestPage{}},
+		level: "ADM", scope: refusesAll, doc: operation{id: "raftDigest"},
 	},
 	"GET /api/v1/system/raft/membership": {
-		level: "ADM", scope: refusesAll,
-		doc: operation{id: "membership", ok: admin.MembershipPage{}, failed: membershipRefusal{}},
+		level: "ADM", scope: refusesAll, doc: operation{id: "membership", failed: membershipRefusal{}},
 	},
 	"POST /api/v1/system/raft/membership/learners": {
-		level: "ADM", scope: refusesAll,
-		doc: operation{id: "addLearner", body: learnerBody{}, ok: admin.MembershipChanged{},
-			failed: membershipRefusal{}},
+		level: "ADM", scope: refusesAll, doc: operation{id: "addLearner", failed: membershipRefusal{}},
 	},
 	"POST /api/v1/system/raft/membership/promote": {
-		level: "ADM", scope: refusesAll,
-		doc: operation{id: "promoteLearners", body: promoteBody{}, ok: admin.MembershipChanged{},
-			failed: membershipRefusal{}},
+		level: "ADM", scope: refusesAll, doc: operation{id: "promoteLearners", failed: membershipRefusal{}},
 	},
 	"PUT /api/v1/system/raft/membership/voters": {
-		level: "ADM", scope: refusesAll,
-		doc: operation{id: "setVoters", body: votersBody{}, ok: admin.MembershipChanged{}, failed: membershipRefusal{}},
+		level: "ADM", scope: refusesAll, doc: operation{id: "setVoters", failed: membershipRefusal{}},
 	},
 	"DELETE /api/v1/system/raft/membership/members/:id": {
-		level: "ADM", scope: refusesAll,
-		doc: operation{id: "removeMember", ok: admin.MembershipChanged{}, failed: membershipRefusal{}},
+		level: "ADM", scope: refusesAll, doc: operation{id: "removeMember", failed: membershipRefusal{}},
 	},
 	"POST /api/v1/system/raft/membership/transfer": {
-		level: "ADM", scope: refusesAll,
-		doc: operation{id: "transferLead", body: transferBody{}, loose: true, ok: admin.MembershipChanged{},
-			failed: membershipRefusal{}},
+		level: "ADM", scope: refusesAll, doc: operation{id: "transferLead", failed: membershipRefusal{}},
 	},
 	"POST /api/v1/system/raft/membership/upgrade": {
-		level: "ADM", scope: refusesAll,
-		doc: operation{id: "upgradeCluster", ok: admin.MembershipChanged{}, failed: membershipRefusal{}},
+		level: "ADM", scope: refusesAll, doc: operation{id: "upgradeCluster", failed: membershipRefusal{}},
 	},
 	"GET /status": {
 		level: "RO", scope: allowsAll, doc: operation{id: "liveness", ok: livenessAnswer{}},
 	},
 	"GET /api/v1/status": {
-		level: "RO", scope: hidesOther, doc: operation{id: "status", ok: reports.StatusPage{}},
+		level: "RO", scope: hidesOther, doc: operation{id: "status"},
 	},
 	"GET /api/v1/status/queues": {
-		level: "RO", scope: hidesOther, doc: operation{id: "statusQueues", ok: reports.StatusQueuesPage{}},
+		level: "RO", scope: hidesOther, doc: operation{id: "statusQueues"},
 	},
 	"GET /api/v1/status/queues/:queue": {
 		level: "RO", scope: refusesOther, doc: operation{id: "statusQueue", ok: statusQueuePage{}},
 	},
 	"GET /api/v1/status/analytics": {
-		level: "RO", scope: hidesOther, doc: operation{id: "statusAnalytics", ok: reports.AnalyticsPage{}},
+		level: "RO", scope: hidesOther, doc: operation{id: "statusAnalytics"},
 	},
 	"GET /api/v1/status/buffers": {
-		level: "RO", scope: refusesAll, doc: operation{id: "statusBuffers", ok: reports.BuffersPage{}},
+		level: "RO", scope: refusesAll, doc: operation{id: "statusBuffers"},
 	},
 	"GET /api/v1/analytics/queue-lag": {
 		level: "RO", scope: hidesOther, doc: operation{id: "queueLag", ok: []reports.QueueLagRow{}},
@@ -436,29 +407,27 @@ var routeCases = map[string]routeCase{
 		level: "RO", scope: hidesOther, doc: operation{id: "queueOps", ok: queueOpsPage{}},
 	},
 	"GET /api/v1/analytics/queue-parked-replicas": {
-		level: "RO", scope: hidesOther, doc: operation{id: "parkedReplicas", ok: reports.ParkedPage{}},
+		level: "RO", scope: hidesOther, doc: operation{id: "parkedReplicas"},
 	},
 	"GET /api/v1/analytics/retention": {
-		level: "RO", scope: hidesOther, doc: operation{id: "retention", ok: reports.RetentionPage{}},
+		level: "RO", scope: hidesOther, doc: operation{id: "retention"},
 	},
 	"GET /api/v1/analytics/workload": {
-		level: "RO", scope: hidesOther, doc: operation{id: "workload", ok: reports.WorkloadPage{}},
+		level: "RO", scope: hidesOther, doc: operation{id: "workload"},
 	},
 	"GET /api/v1/analytics/partition-liveness": {
-		level: "RO", scope: hidesOther, doc: operation{id: "partitionLiveness", ok: reports.LivenessPage{}},
+		level: "RO", scope: hidesOther, doc: operation{id: "partitionLiveness"},
 	},
 	"GET /api/v1/analytics/dlq-signatures": {
-		level: "RO", scope: refusesOther, query: "queue=:queue",
-		doc: operation{id: "deadSignatures", ok: reports.SignaturesPage{}},
+		level: "RO", scope: refusesOther, query: "queue=:queue", doc: operation{id: "deadSignatures"},
 	},
 	"GET /api/v1/analytics/system-metrics": {
-		level: "RO", scope: refusesAll, doc: operation{id: "systemMetrics", ok: reports.SystemPage{}},
+		level: "RO", scope: refusesAll, doc: operation{id: "systemMetrics"},
 	},
 	"GET /api/v1/analytics/worker-metrics": {
-		level: "RO", scope: hidesOther, doc: operation{id: "workerMetrics", ok: reports.WorkerPage{}},
+		level: "RO", scope: hidesOther, doc: operation{id: "workerMetrics"},
 	},
 	"POST /api/v1/stats/refresh": {
-		level: "ADM", scope: refusesAll, unaudited: "does nothing",
-		doc: operation{id: "refreshStats", ok: reports.StatsRefreshed{}},
+		level: "ADM", scope: refusesAll, unaudited: "does nothing", doc: operation{id: "refreshStats"},
 	},
 }

@@ -15,7 +15,7 @@ import (
 // ownRoutes has the routes whose handlers are in this package.
 var ownRoutes httpx.Table
 
-// routes returns a copy of every route of the API. Each is declared beside its handler, and
+// routes returns every route of the API. Each is declared beside its handler, and
 // docs/reference/api.md describes it.
 func routes() httpx.Table {
 	return slices.Concat(data.Routes, admin.Routes, reports.Routes, kv.Routes, timers.Routes, streams.Routes, ownRoutes)

@@ -112,7 +112,7 @@ func TestAResponseThatFailsHalfwayDoesNotLookComplete(t *testing.T) {
 		var ctx fasthttp.RequestCtx
 		ctx.Init2(h.dial(), nil, false)
 		r := &httpx.Request{Ctx: &ctx, Server: h.server.core}
-		r.Stream(http.StatusOK, "listing", func(_ context.Context, o *httpx.Output) error {
+		r.Stream("listing", func(_ context.Context, o *httpx.Output) error {
 			o.Text("[")
 			err := httpx.EncodeEach(o, make([]int, chunks), func(*int) string { return strings.Repeat("x", httpx.StreamChunk) })
 			return errors.Join(err, errors.New("the disk failed"))
@@ -138,7 +138,7 @@ func TestAnIOErrorThatSaysNotFoundIs500(t *testing.T) {
 		http.StatusNotFound:            fmt.Errorf("listing: %w", &broker.Refusal{Code: broker.CodeNotFound, Text: "no such queue"}),
 	} {
 		r := &httpx.Request{Ctx: &fasthttp.RequestCtx{}, Server: h.server.core}
-		r.Stream(http.StatusOK, "listing", func(context.Context, *httpx.Output) error { return failure })
+		r.Stream("listing", func(context.Context, *httpx.Output) error { return failure })
 		if got := r.Ctx.Response.StatusCode(); got != want {
 			t.Errorf("%v: status %d, want %d", failure, got, want)
 		}

@@ -1,20 +1,13 @@
 package admin
 
 import (
+	"context"
 	"encoding/json"
 	"slices"
 	"strconv"
 
-	"github.com/valyala/fasthttp"
-
 	"queend/api/internal/httpx"
 	"queend/broker"
-)
-
-// Default and maximum size of a page of the audit trail.
-const (
-	auditLimit    = 100
-	maxAuditLimit = 1000
 )
 
 // auditEntry is one administrative change.
@@ -32,22 +25,21 @@ type auditEntry struct {
 	Uncertain bool            `json:"uncertain,omitempty"`
 }
 
-// AuditPage is the response to GET /api/v1/audit.
-type AuditPage struct {
+type auditPage struct {
 	Entries []auditEntry `json:"entries"`
 	Next    *string      `json:"nextAfter"`
 }
 
-var _ = Routes.Add("GET /api/v1/audit", httpx.ReadOnly, httpx.Filtered, httpx.Plain(listAudit),
+var _ = Routes.Add("GET /api/v1/audit", httpx.ReadOnly, httpx.Filtered, httpx.Answer("audit", listAudit),
 	httpx.Params("action subject queue consumerGroup from:time to:time limit:integer after"))
 
-func listAudit(r *httpx.Request) {
+func listAudit(ctx context.Context, r *httpx.Request) (*auditPage, error) {
 	q := &r.Query
 	filter := broker.AuditQuery{
 		Tenant: r.Tenant, Action: q.OneOf("action", "", r.Server.Actions...),
 		Subject: q.Optional("subject"), Queue: q.Optional("queue"), Group: q.Optional("consumerGroup"),
 		From: r.Clock().Steady(q.Time("from", 0)), To: r.Clock().Steady(q.Time("to", 0)),
-		Limit: int(min(max(q.Int("limit", auditLimit), 1), maxAuditLimit)),
+		Limit: q.Limit(100, 1000),
 	}
 	if q.Text("after", "") != "" {
 		if filter.After = q.Int("after", 0); filter.After < 1 {
@@ -55,17 +47,14 @@ func listAudit(r *httpx.Request) {
 		}
 	}
 	// An ignored filter would attribute changes to the wrong queue or person.
-	if !r.TakesOnly() {
-		return
+	if err := r.TakesOnly(); err != nil {
+		return nil, err
 	}
-	ctx, cancel := r.StatementContext()
-	defer cancel()
 	found, err := r.Broker.Audit(ctx, filter)
 	if err != nil {
-		r.Refuse(err, "audit")
-		return
+		return nil, err
 	}
-	page := AuditPage{Entries: make([]auditEntry, len(found.Entries))}
+	page := auditPage{Entries: make([]auditEntry, len(found.Entries))}
 	for i, a := range found.Entries {
 		page.Entries[i] = auditEntry{
 			strconv.FormatInt(a.Number, 10), httpx.InstantOf(r.Clock(), a.At), a.Action, a.Subject, a.Address, a.Request,
@@ -75,7 +64,7 @@ func listAudit(r *httpx.Request) {
 	if found.Next > 0 {
 		page.Next = new(strconv.FormatInt(found.Next, 10))
 	}
-	r.Respond(fasthttp.StatusOK, page)
+	return &page, nil
 }
 
 // auditConfigure gives the audit entry of a configure the new value of every option that changed.

@@ -1,9 +1,10 @@
 // Package admin handles the management routes: configuring and listing queues, inspecting messages,
-// dead letters, consumer groups and traces, maintenance mode, import and backup. Its exported types
-// are response bodies, from which api/openapi.json is generated.
+// dead letters, consumer groups and traces, maintenance mode, import and backup. The structs with
+// JSON tags are bodies and responses, from which api/openapi.json is generated.
 package admin
 
 import (
+	"context"
 	"errors"
 	"fmt"
 
@@ -15,39 +16,31 @@ import (
 // Routes has the routes of this package. Each is added beside its handler.
 var Routes httpx.Table
 
-var _ = Routes.Add("POST /api/v1/configure", httpx.ReadWrite, httpx.ByHandler, httpx.Plain(configure),
+var _ = Routes.Add("POST /api/v1/configure", httpx.ReadWrite, httpx.ByHandler, httpx.Answer("configure", configure),
 	httpx.Audit{Action: "queue.configure", Details: "queue dryRun"})
 
 // configure follows docs/rules/rules.md, S5.
-func configure(r *httpx.Request) {
+func configure(ctx context.Context, r *httpx.Request) (httpx.Appended, error) {
 	if r.Query.Has("dryRun") { // ignoring it would make the change
-		r.BadRequest("dryRun must be a member of the body, not a query parameter")
-		return
+		return nil, httpx.Invalid("dryRun must be a member of the body, not a query parameter")
 	}
 	c, warnings, err := decodeConfigure(r.JSONBody(), r.Top(), r.Broker.MergesByDefault())
-	if err != nil {
-		var mode *modeError
-		if errors.As(err, &mode) {
-			r.BadRequest(err.Error())
-			return
-		}
-		r.BadBody(err)
-		return
-	}
-	if !r.MayUse(c.Queue) {
-		return
+	switch {
+	case errors.As(err, new(*modeError)):
+		return nil, httpx.Invalid(err.Error())
+	case err != nil:
+		return nil, r.InvalidBody(err)
+	case !r.MayUse(c.Queue):
+		return nil, httpx.ErrResponded
 	}
 	c.Tenant = r.Tenant
-	ctx, cancel := r.StatementContext()
-	defer cancel()
 	out, err := r.Broker.Configure(ctx, c)
 	if err != nil {
-		r.Refuse(err, "configure")
-		return
+		return nil, err
 	}
 	auditConfigure(r, &out)
 	out.Warnings = append(out.Warnings, warnings...)
-	r.WriteJSON(200, func(dst []byte) []byte { return appendConfigured(dst, &c, &out) })
+	return func(dst []byte) []byte { return appendConfigured(dst, &c, &out) }, nil
 }
 
 func appendConfigured(dst []byte, c *broker.Configure, out *broker.Configured) []byte {

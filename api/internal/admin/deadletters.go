@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/valyala/fasthttp"
@@ -14,12 +13,6 @@ import (
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
 	"queend/broker"
-)
-
-// Default and maximum size of a page of dead letters.
-const (
-	deadLetterLimit = 100
-	maxDeadLetters  = 10000
 )
 
 // The filters of dead letters, as the parameters of a route and as the details of an audit entry.
@@ -38,30 +31,27 @@ func readDeadLetterFilters(r *httpx.Request) broker.DeadLetterQuery {
 	}
 }
 
-var _ = Routes.Add("GET /api/v1/dlq", httpx.ReadOnly, httpx.Filtered, httpx.Plain(listDeadLetters),
+var _ = Routes.Add("GET /api/v1/dlq", httpx.ReadOnly, httpx.Filtered, httpx.Answer("dlq", listDeadLetters),
 	deadLetterParams+httpx.PageParams)
 
-func listDeadLetters(r *httpx.Request) {
+func listDeadLetters(ctx context.Context, r *httpx.Request) (httpx.Streamed, error) {
 	filter := readDeadLetterFilters(r)
-	filter.Limit, filter.Offset = r.Query.Page(deadLetterLimit, maxDeadLetters)
-	if r.BadQuery() {
-		return
+	filter.Limit, filter.Offset = r.Query.Page(100, 10000)
+	if err := r.Query.Err(); err != nil {
+		return nil, err
 	}
-	ctx, cancel := r.StatementContext()
-	defer cancel()
 	page, err := r.Broker.DeadLetters(ctx, filter)
 	if err != nil {
-		r.Refuse(err, "dlq")
-		return
+		return nil, err
 	}
 	clock := r.Clock()
-	r.Stream(fasthttp.StatusOK, "dlq", func(_ context.Context, o *httpx.Output) error {
+	return func(_ context.Context, o *httpx.Output) error {
 		o.Text(`{"messages":[`)
 		err := httpx.AppendEach(o, page.Letters, httpx.WithClock(clock, appendDeadLetter))
 		o.Buf = fmt.Appendf(o.Buf, `],"pagination":{"limit":%d,"offset":%d},"total":%d,"totalCount":%d}`,
 			filter.Limit, filter.Offset, len(page.Letters), page.Total)
 		return err
-	})
+	}, nil
 }
 
 func appendDeadLetter(dst []byte, clock broker.Clock, l *broker.DeadLetter) []byte {
@@ -100,64 +90,66 @@ var replayAudit = httpx.Audit{
 	Details: "dlqId originalTransactionId consumerGroup queue partition payload onlyGroup",
 }
 
-var _ = Routes.Add("POST /api/v1/messages/:pid/:txn/retry", httpx.ReadWrite, httpx.ByPath, httpx.Plain(retryMessage),
-	replayAudit)
+type retryBody struct {
+	Payload   newPayload `json:"payload,omitempty" body:"null" schema:"any"`
+	OnlyGroup bool       `json:"onlyGroup,omitempty"`
+}
 
-func retryMessage(r *httpx.Request) {
-	to, ok := readReplayTarget(r, "payload", "onlyGroup")
-	if !ok {
-		return
+// newPayload is the JSON that replaces the payload of a dead letter.
+type newPayload string
+
+func (p *newPayload) Decode(f httpx.Field) error {
+	if f.Value.Kind == jsonscan.Null {
+		return errors.New("payload is null; leave it out to keep the original")
 	}
+	*p = newPayload(f.Value.Raw)
+	return nil
+}
+
+var _ = Routes.Add("POST /api/v1/messages/:pid/:txn/retry", httpx.ReadWrite, httpx.ByPath,
+	httpx.AnswerBody("replay", retryMessage), httpx.Strict|httpx.OptionalBody|httpx.NullBody, replayAudit)
+
+func retryMessage(ctx context.Context, r *httpx.Request, body *retryBody) (httpx.Appended, error) {
 	pid, txn := r.Param("pid"), r.Param("txn")
 	id, err := queend.ParseID(pid)
 	if err != nil {
-		noDeadLetterAt(r, pid, txn, OnlyDeadLetters)
-		return
+		return nil, noDeadLetterAt(r, pid, txn, OnlyDeadLetters)
 	}
-	ctx, cancel := r.StatementContext()
-	defer cancel()
+	to := broker.ReplayTarget{Payload: string(body.Payload), OnlyGroup: body.OnlyGroup}
 	out, err := r.Broker.ReplayByAddressTo(ctx, r.Tenant, id, []byte(txn), to, r.Producer)
 	switch {
 	case isNotFound(err):
-		noDeadLetterAt(r, pid, txn, OnlyDeadLetters)
+		return nil, noDeadLetterAt(r, pid, txn, OnlyDeadLetters)
 	case err != nil:
-		replayRefused(r, err)
-	default:
-		respondReplayed(r, &out)
+		return nil, replayRefused(r, err)
 	}
+	return replayed(&out), nil
 }
 
-// AddressDeleted confirms that the dead letters of one message were deleted.
-type AddressDeleted struct {
+// addressDeleted confirms that the dead letters of one message were deleted.
+type addressDeleted struct {
 	Success       bool   `json:"success"`
 	PartitionID   string `json:"partitionId"`
 	TransactionID string `json:"transactionId"`
 	Message       string `json:"message"`
 }
 
-var _ = Routes.Add("DELETE /api/v1/messages/:pid/:txn", httpx.ReadWrite, httpx.ByPath, httpx.Plain(deleteMessage),
-	httpx.Audit{Action: "dlq.delete", Details: "transactionId"})
+var _ = Routes.Add("DELETE /api/v1/messages/:pid/:txn", httpx.ReadWrite, httpx.ByPath,
+	httpx.Answer("delete", deleteMessage), httpx.Strict, httpx.Audit{Action: "dlq.delete", Details: "transactionId"})
 
 // deleteMessage deletes the message's dead letters in all groups.
-func deleteMessage(r *httpx.Request) {
-	if !r.TakesOnly() {
-		return
-	}
+func deleteMessage(ctx context.Context, r *httpx.Request) (*addressDeleted, error) {
 	pid, txn := r.Param("pid"), r.Param("txn")
 	removed := 0
 	if id, err := queend.ParseID(pid); err == nil {
-		ctx, cancel := r.StatementContext()
-		defer cancel()
 		if removed, err = r.Broker.DeleteAddress(ctx, r.Tenant, id, []byte(txn)); err != nil {
-			r.Refuse(err, "delete")
-			return
+			return nil, err
 		}
 	}
 	if removed == 0 {
-		noDeadLetterAt(r, pid, txn, LiveMessagesStay)
-		return
+		return nil, noDeadLetterAt(r, pid, txn, LiveMessagesStay)
 	}
-	r.Respond(fasthttp.StatusOK, AddressDeleted{true, pid, txn, "Message deleted successfully"})
+	return &addressDeleted{true, pid, txn, "Message deleted successfully"}, nil
 }
 
 // Messages of the 404 responses.
@@ -177,8 +169,8 @@ type NoDeadLetter struct {
 	Message       string `json:"message"`
 }
 
-func noDeadLetterAt(r *httpx.Request, pid, txn, message string) {
-	r.Respond(fasthttp.StatusNotFound, NoDeadLetter{false, pid, txn, messageNotFound, message})
+func noDeadLetterAt(r *httpx.Request, pid, txn, message string) error {
+	return r.Fail(fasthttp.StatusNotFound, NoDeadLetter{false, pid, txn, messageNotFound, message})
 }
 
 func isNotFound(err error) bool {
@@ -194,39 +186,31 @@ type NoDeadLetterToDelete struct {
 	Message string `json:"message"`
 }
 
-// DeadLetterDeleted confirms that one dead letter was deleted.
-type DeadLetterDeleted struct {
+// deadLetterDeleted confirms that one dead letter was deleted.
+type deadLetterDeleted struct {
 	Success bool   `json:"success"`
 	Deleted int    `json:"deleted"`
 	ID      string `json:"dlqId"`
 }
 
-var _ = Routes.Add("DELETE /api/v1/dlq/:id", httpx.ReadWrite, httpx.ByPath, httpx.Plain(deleteDeadLetter),
-	httpx.Audit{Action: "dlq.delete", Details: "dlqId"})
+var _ = Routes.Add("DELETE /api/v1/dlq/:id", httpx.ReadWrite, httpx.ByPath, httpx.Answer("delete", deleteDeadLetter),
+	httpx.Strict, httpx.Audit{Action: "dlq.delete", Details: "dlqId"})
 
-func deleteDeadLetter(r *httpx.Request) {
-	if !r.TakesOnly() {
-		return
-	}
+func deleteDeadLetter(ctx context.Context, r *httpx.Request) (*deadLetterDeleted, error) {
 	text := r.Param("id")
 	found := false
 	if id, err := queend.ParseID(text); err == nil {
-		ctx, cancel := r.StatementContext()
-		defer cancel()
 		if found, err = r.Broker.DeleteDeadLetter(ctx, r.Tenant, id); err != nil {
-			r.Refuse(err, "delete")
-			return
+			return nil, err
 		}
 	}
 	if !found {
-		r.Respond(fasthttp.StatusNotFound, NoDeadLetterToDelete{false, text, messageNotFound, noSuchDeadLetter})
-		return
+		return nil, r.Fail(fasthttp.StatusNotFound, NoDeadLetterToDelete{false, text, messageNotFound, noSuchDeadLetter})
 	}
-	r.Respond(fasthttp.StatusOK, DeadLetterDeleted{true, 1, text})
+	return &deadLetterDeleted{true, 1, text}, nil
 }
 
-// DeadLettersPurged is the response to DELETE /api/v1/dlq.
-type DeadLettersPurged struct {
+type deadLettersPurged struct {
 	Success bool    `json:"success"`
 	Deleted int     `json:"deleted"`
 	Queue   string  `json:"queue"`
@@ -235,26 +219,20 @@ type DeadLettersPurged struct {
 	Matched *int    `json:"matched,omitempty"` // how many a dry run would delete
 }
 
-// deadLetterFilters are the optional filters of a purge and of a bulk replay.
-var deadLetterFilters = []string{"consumerGroup", "partition", "errorContains", "from", "to"}
-
-var _ = Routes.Add("DELETE /api/v1/dlq", httpx.ReadWrite, httpx.Filtered, httpx.Plain(purgeDeadLetters),
+var _ = Routes.Add("DELETE /api/v1/dlq", httpx.ReadWrite, httpx.Filtered, httpx.Answer("delete", purgeDeadLetters),
 	deadLetterParams+" dryRun:boolean",
 	httpx.Audit{Action: "dlq.delete", Details: deadLetterDetails + " deleted", Effect: "deleted"})
 
-func purgeDeadLetters(r *httpx.Request) {
+func purgeDeadLetters(ctx context.Context, r *httpx.Request) (*deadLettersPurged, error) {
 	filter, dryRun := readDeadLetterFilters(r), r.Query.Flag("dryRun", false)
-	r.Query.RequireValues(deadLetterFilters...)
-	if !r.TakesOnly() {
-		return
+	r.Query.RequireValues("consumerGroup", "partition", "errorContains", "from", "to")
+	if err := r.TakesOnly(); err != nil {
+		return nil, err
 	}
 	if filter.Queue == nil {
-		r.BadRequest("queue is required")
-		return
+		return nil, httpx.Invalid("queue is required")
 	}
-	ctx, cancel := r.StatementContext()
-	defer cancel()
-	out := DeadLettersPurged{Success: true, Queue: *filter.Queue, DryRun: dryRun}
+	out := deadLettersPurged{Success: true, Queue: *filter.Queue, DryRun: dryRun}
 	var err error
 	if dryRun {
 		var page broker.DeadLetterPage
@@ -264,17 +242,15 @@ func purgeDeadLetters(r *httpx.Request) {
 		out.Deleted, err = r.Broker.DeleteDeadLetters(ctx, filter)
 	}
 	if err != nil {
-		r.Refuse(err, "delete")
-		return
+		return nil, err
 	}
 	if filter.Group != "" {
 		out.Group = &filter.Group
 	}
-	r.Respond(fasthttp.StatusOK, out)
+	return &out, nil
 }
 
-// DeadLettersReplayed is the response to POST /api/v1/dlq/replay.
-type DeadLettersReplayed struct {
+type deadLettersReplayed struct {
 	Success    bool `json:"success"`
 	Matched    int  `json:"matched"`
 	Replayed   int  `json:"replayed"`
@@ -283,129 +259,88 @@ type DeadLettersReplayed struct {
 	Remaining  int  `json:"remaining"`
 }
 
-var _ = Routes.Add("POST /api/v1/dlq/replay", httpx.ReadWrite, httpx.ByHandler, httpx.Plain(replayDeadLetters),
+type bulkReplayBody struct {
+	Queue     *string     `json:"queue"`
+	Group     string      `json:"consumerGroup,omitempty" body:"filter"`
+	Partition string      `json:"partition,omitempty" body:"filter"`
+	Contains  httpx.Text  `json:"errorContains,omitempty" body:"filter"`
+	From      httpx.Time  `json:"from,omitempty" body:"filter"`
+	To        *httpx.Time `json:"to,omitempty" body:"filter"`
+	Limit     int64       `json:"limit,omitempty"`
+	OnlyGroup bool        `json:"onlyGroup,omitempty"`
+	DryRun    bool        `json:"dryRun,omitempty"`
+}
+
+var _ = Routes.Add("POST /api/v1/dlq/replay", httpx.ReadWrite, httpx.ByHandler,
+	httpx.AnswerBody("replay", replayDeadLetters), httpx.Strict,
 	httpx.Audit{Action: "dlq.replay", Details: deadLetterDetails + " onlyGroup replayed", Effect: "replayed"})
 
 // replayDeadLetters follows rule A4.
-func replayDeadLetters(r *httpx.Request) {
-	filter := broker.DeadLetterQuery{Tenant: r.Tenant}
-	limit, dryRun, onlyGroup := int64(0), false, false
-	members := append([]string{"queue", "limit", "dryRun", "onlyGroup"}, deadLetterFilters...)
-	ok := r.ReadExactBody(false, members, func(key string, v jsonscan.Value) error {
-		if v.Kind == jsonscan.Null {
-			return nil
-		}
-		if slices.Contains(deadLetterFilters, key) && httpx.ScalarText(v) == "" {
-			return errors.New(key + " is " + httpx.EmptyFilter)
-		}
-		switch key {
-		case "queue":
-			filter.Queue = new(string)
-			return httpx.ReadText(key, v, filter.Queue)
-		case "consumerGroup":
-			return httpx.ReadText(key, v, &filter.Group)
-		case "partition":
-			return httpx.ReadText(key, v, &filter.Partition)
-		case "errorContains":
-			return httpx.ReadPlainText(key, v, &filter.ErrorContains)
-		case "from":
-			return httpx.ReadTime(key, v, &filter.From)
-		case "to":
-			err := httpx.ReadTime(key, v, &filter.To)
-			filter.To = httpx.TimeBound(filter.To)
-			return err
-		case "limit":
-			return httpx.ReadInt(key, v, &limit)
-		case "dryRun":
-			return httpx.ReadBool(key, v, &dryRun)
-		case "onlyGroup":
-			return httpx.ReadBool(key, v, &onlyGroup)
-		}
-		return nil
-	})
+func replayDeadLetters(ctx context.Context, r *httpx.Request, body *bulkReplayBody) (*deadLettersReplayed, error) {
 	switch {
-	case !ok:
-		return
-	case filter.Queue == nil:
-		r.BadRequest("queue is required")
-		return
-	case limit < 0:
-		r.BadRequest("limit must not be negative")
-		return
-	case !r.MayUse(*filter.Queue):
-		return
+	case body.Queue == nil:
+		return nil, httpx.Invalid("queue is required")
+	case body.Limit < 0:
+		return nil, httpx.Invalid("limit must not be negative")
+	case !r.MayUse(*body.Queue):
+		return nil, httpx.ErrResponded
 	}
-	filter.Limit = int(min(limit, 1<<31-1))
-	ctx, cancel := r.StatementContext()
-	defer cancel()
-	sum, err := r.Broker.ReplayMatches(ctx, broker.BulkReplay{Query: filter, OnlyGroup: onlyGroup, DryRun: dryRun, Producer: r.Producer})
+	filter := broker.DeadLetterQuery{
+		Tenant: r.Tenant, Queue: body.Queue, Group: body.Group, Partition: body.Partition,
+		ErrorContains: string(body.Contains), From: int64(body.From), Limit: int(min(body.Limit, 1<<31-1)),
+	}
+	if body.To != nil {
+		filter.To = httpx.TimeBound(int64(*body.To))
+	}
+	replay := broker.BulkReplay{Query: filter, OnlyGroup: body.OnlyGroup, DryRun: body.DryRun, Producer: r.Producer}
+	sum, err := r.Broker.ReplayMatches(ctx, replay)
 	if err != nil {
-		replayRefused(r, err)
-		return
+		return nil, replayRefused(r, err)
 	}
-	r.Respond(fasthttp.StatusOK, DeadLettersReplayed{true, sum.Matched, sum.Replayed, sum.Duplicates, sum.Failed, sum.Remaining})
+	return &deadLettersReplayed{true, sum.Matched, sum.Replayed, sum.Duplicates, sum.Failed, sum.Remaining}, nil
 }
 
-var _ = Routes.Add("POST /api/v1/dlq/:id/replay", httpx.ReadWrite, httpx.ByHandler, httpx.Plain(replayDeadLetter),
-	replayAudit)
+type replayBody struct {
+	retryBody
+	Queue     *targetName `json:"queue,omitempty"`
+	Partition *targetName `json:"partition,omitempty"`
+}
 
-func replayDeadLetter(r *httpx.Request) {
-	text := r.Param("id")
-	to, ok := readReplayTarget(r, "queue", "partition", "payload", "onlyGroup")
-	if !ok || to.Queue != nil && !r.MayUse(*to.Queue) {
-		return
+// targetName is a name that is trimmed and must not be blank.
+type targetName string
+
+func (n *targetName) Decode(f httpx.Field) error {
+	err := httpx.ReadText(f.Key, f.Value, (*string)(n))
+	*n = targetName(strings.TrimSpace(string(*n)))
+	if err == nil && *n == "" {
+		return errors.New(f.Key + " must not be blank")
 	}
-	id, err := queend.ParseID(text)
+	return err
+}
+
+var _ = Routes.Add("POST /api/v1/dlq/:id/replay", httpx.ReadWrite, httpx.ByHandler,
+	httpx.AnswerBody("replay", replayDeadLetter), httpx.Strict|httpx.OptionalBody|httpx.NullBody, replayAudit)
+
+func replayDeadLetter(ctx context.Context, r *httpx.Request, body *replayBody) (httpx.Appended, error) {
+	to := broker.ReplayTarget{
+		Queue: (*string)(body.Queue), Partition: (*string)(body.Partition),
+		Payload: string(body.Payload), OnlyGroup: body.OnlyGroup,
+	}
+	if to.Queue != nil && !r.MayUse(*to.Queue) {
+		return nil, httpx.ErrResponded
+	}
+	id, err := queend.ParseID(r.Param("id"))
 	if err != nil {
-		deadLetterGone(r, text)
-		return
+		return nil, deadLetterGone(r)
 	}
-	ctx, cancel := r.StatementContext()
-	defer cancel()
 	out, err := r.Broker.ReplayByID(ctx, r.Tenant, id, to, r.Producer)
 	switch {
 	case isNotFound(err):
-		deadLetterGone(r, text)
+		return nil, deadLetterGone(r)
 	case err != nil:
-		replayRefused(r, err)
-	default:
-		respondReplayed(r, &out)
+		return nil, replayRefused(r, err)
 	}
-}
-
-// readReplayTarget reads the optional members of a replay. Names are trimmed and must not be
-// blank. It returns false if it has written an error response.
-func readReplayTarget(r *httpx.Request, members ...string) (to broker.ReplayTarget, ok bool) {
-	if r.SaysNoBody() {
-		return to, r.TakesOnly()
-	}
-	ok = r.ReadExactBody(true, members, func(key string, v jsonscan.Value) error {
-		switch {
-		case key == "payload" && v.Kind == jsonscan.Null:
-			return errors.New("payload is null; leave it out to keep the original")
-		case key == "payload":
-			to.Payload = string(v.Raw)
-			return nil
-		case v.Kind == jsonscan.Null:
-			return nil
-		case key == "onlyGroup":
-			return httpx.ReadBool(key, v, &to.OnlyGroup)
-		}
-		name := ""
-		if err := httpx.ReadText(key, v, &name); err != nil {
-			return err
-		}
-		if name = strings.TrimSpace(name); name == "" {
-			return errors.New(key + " must not be blank")
-		}
-		if key == "queue" {
-			to.Queue = &name
-		} else {
-			to.Partition = &name
-		}
-		return nil
-	})
-	return to, ok
+	return replayed(&out), nil
 }
 
 // GoneDeadLetter is the 404 for replaying an unknown dead letter.
@@ -417,12 +352,13 @@ type GoneDeadLetter struct {
 	Message string `json:"message"`
 }
 
-func deadLetterGone(r *httpx.Request, id string) {
-	r.Respond(fasthttp.StatusNotFound, GoneDeadLetter{false, "gone", id, messageNotFound, noSuchDeadLetter})
+func deadLetterGone(r *httpx.Request) error {
+	id := r.Param("id")
+	return r.Fail(fasthttp.StatusNotFound, GoneDeadLetter{false, "gone", id, messageNotFound, noSuchDeadLetter})
 }
 
 // replayRefused writes the error response of a replay. The dead letter remains.
-func replayRefused(r *httpx.Request, err error) {
+func replayRefused(r *httpx.Request, err error) error {
 	status, code, text := r.Classify(err, "replay")
 	r.Code = code
 	r.WriteJSON(status, func(dst []byte) []byte {
@@ -434,10 +370,11 @@ func replayRefused(r *httpx.Request, err error) {
 		dst = httpx.AppendText(dst, "code", code)
 		return append(httpx.AppendBool(dst, "dlqRowRemoved", false), '}')
 	})
+	return httpx.ErrResponded
 }
 
-func respondReplayed(r *httpx.Request, out *broker.Replayed) {
-	r.WriteJSON(fasthttp.StatusOK, func(dst []byte) []byte {
+func replayed(out *broker.Replayed) httpx.Appended {
+	return func(dst []byte) []byte {
 		dst = append(dst, `{"success":true`...)
 		dst = httpx.AppendText(dst, "queue", out.Push.Queue)
 		dst = httpx.AppendText(dst, "partition", out.Partition)
@@ -451,5 +388,5 @@ func respondReplayed(r *httpx.Request, out *broker.Replayed) {
 		dst = httpx.AppendText(dst, "consumerGroup", out.Group)
 		dst = httpx.AppendID(dst, "dlqId", out.LetterID)
 		return append(httpx.AppendText(dst, "originalTransactionId", string(out.OriginalTxn)), '}')
-	})
+	}
 }

@@ -3,8 +3,6 @@ package admin
 import (
 	"context"
 
-	"github.com/valyala/fasthttp"
-
 	"queend/api/internal/httpx"
 	"queend/broker"
 )
@@ -22,10 +20,7 @@ func queueDepth(r *httpx.Request) {
 	if name := r.Query.Text("group", ""); name != "" {
 		group = &name
 	}
-	if r.BadQuery() {
-		return
-	}
-	r.Stream(fasthttp.StatusOK, "depth", func(ctx context.Context, o *httpx.Output) error {
+	r.Stream("depth", func(ctx context.Context, o *httpx.Output) error {
 		var rows []broker.DepthRow
 		skip, keep := page.Offset, min(page.Limit, DepthRowsKept)
 		d, err := b.ScanDepth(ctx, tenant, name, group, broker.Page{}, func(d *broker.Depth) error {

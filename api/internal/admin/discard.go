@@ -6,11 +6,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/valyala/fasthttp"
-
 	"queend"
 	"queend/api/internal/httpx"
-	"queend/api/jsonscan"
 	"queend/broker"
 )
 
@@ -18,8 +15,7 @@ import (
 // because that is usually a value which the client failed to compute, and leaving it out would
 // discard more than was meant.
 
-// QueuePurged is the response to a purge.
-type QueuePurged struct {
+type queuePurged struct {
 	Success    bool   `json:"success"`
 	Queue      string `json:"queue"`
 	DryRun     bool   `json:"dryRun"`
@@ -29,64 +25,44 @@ type QueuePurged struct {
 	QueueTimers
 }
 
-var _ = Routes.Add("POST /api/v1/resources/queues/:queue/purge", httpx.AdminOnly, httpx.ByPath, httpx.Plain(purgeQueue),
+type purgeRequest struct {
+	Timers    bool        `json:"timers,omitempty" body:"null"`
+	Partition *string     `json:"partition,omitempty" body:"null filter"`
+	Before    *httpx.Time `json:"before,omitempty" body:"null filter"`
+	DryRun    bool        `json:"dryRun,omitempty" body:"null"`
+}
+
+var _ = Routes.Add("POST /api/v1/resources/queues/:queue/purge", httpx.AdminOnly, httpx.ByPath,
+	httpx.AnswerBody("purge", purgeQueue), httpx.Strict|httpx.OptionalBody,
 	httpx.Audit{Action: "queue.purge", Details: "partition before messages partitions timersCancelled dryRun",
 		Effect: "messages timersCancelled"})
 
-func purgeQueue(r *httpx.Request) {
-	req := broker.PurgeRequest{Tenant: r.Tenant, Queue: r.Param("queue")}
-	var timers bool
-	ok := r.ReadExactBody(true, []string{"partition", "before", "timers", "dryRun"}, func(key string, v jsonscan.Value) error {
-		switch {
-		case key == "dryRun":
-			return httpx.ReadBool(key, v, &req.DryRun)
-		case key == "timers":
-			return httpx.ReadBool(key, v, &timers)
-		case v.Kind == jsonscan.Null || httpx.ScalarText(v) == "":
-			return errors.New(key + " is " + httpx.EmptyFilter)
-		case key == "partition":
-			req.Partition = new(string)
-			return httpx.ReadText(key, v, req.Partition)
-		}
-		req.Before = new(int64)
-		return httpx.ReadTime(key, v, req.Before)
-	})
-	if !ok {
-		return
+func purgeQueue(ctx context.Context, r *httpx.Request, body *purgeRequest) (*queuePurged, error) {
+	if body.Timers && body.Partition != nil {
+		return nil, httpx.Invalid(
+			"timers cannot be combined with partition, because it cancels the timers of all partitions")
 	}
-	if timers && req.Partition != nil {
-		r.BadRequest("timers cannot be combined with partition, because it cancels the timers of all partitions")
-		return
+	req := broker.PurgeRequest{
+		Tenant: r.Tenant, Queue: r.Param("queue"), Partition: body.Partition, Before: (*int64)(body.Before),
+		DryRun: body.DryRun,
 	}
-	ctx, cancel := r.StatementContext()
-	defer cancel()
-	out, err := purge(ctx, r, req, timers)
-	if err != nil {
-		r.Refuse(err, "purge")
-		return
-	}
-	r.Respond(fasthttp.StatusOK, out)
-}
-
-func purge(ctx context.Context, r *httpx.Request, req broker.PurgeRequest, timers bool) (QueuePurged, error) {
 	selection := broker.TimerSelection{Tenant: req.Tenant, Queue: req.Queue, Before: req.Before, DryRun: req.DryRun}
-	settled, before, err := settleTimers(ctx, r, timers, selection, "push to the queue")
+	settled, before, err := settleTimers(ctx, r, body.Timers, selection, "push to the queue")
 	if err != nil {
-		return QueuePurged{}, err
+		return nil, err
 	}
 	res, err := r.Broker.Purge(ctx, req)
 	if refusal, ok := errors.AsType[*broker.Refusal](err); ok && refusal.Code == broker.CodeNotFound && settled.Cancelled > 0 {
 		res.Before, err = before, nil // only a firing would have created the queue
 	}
-	out := QueuePurged{Success: true, Queue: req.Queue, DryRun: req.DryRun, Messages: res.Messages, Partitions: res.Partitions, QueueTimers: settled}
+	out := queuePurged{Success: true, Queue: req.Queue, DryRun: req.DryRun, Messages: res.Messages, Partitions: res.Partitions, QueueTimers: settled}
 	if req.DryRun {
 		out.Before = time.UnixMicro(res.Before).UTC().Format(httpx.LayoutMicros)
 	}
-	return out, err
+	return &out, err
 }
 
-// MessageSkipped is the response to a skip.
-type MessageSkipped struct {
+type messageSkipped struct {
 	Success    bool    `json:"success"`
 	Group      string  `json:"consumerGroup"`
 	Queue      string  `json:"queue"`
@@ -97,40 +73,31 @@ type MessageSkipped struct {
 	DryRun     bool    `json:"dryRun"`
 }
 
+type skipRequest struct {
+	DeadLetter bool   `json:"deadLetter,omitempty" body:"null"`
+	Offset     *int64 `json:"offset,omitempty" body:"null"`
+	DryRun     bool   `json:"dryRun,omitempty" body:"null"`
+}
+
 var _ = Routes.Add("POST /api/v1/consumer-groups/:group/queues/:queue/partitions/:partition/skip", httpx.ReadWrite,
-	httpx.ByPath, httpx.Plain(skipMessage),
+	httpx.ByPath, httpx.AnswerBody("skip", skipMessage), httpx.Strict|httpx.OptionalBody,
 	httpx.Audit{Action: "group.skip", Details: "offset transactionId deadLetterId dryRun"})
 
-func skipMessage(r *httpx.Request) {
+func skipMessage(ctx context.Context, r *httpx.Request, body *skipRequest) (*messageSkipped, error) {
 	req := broker.SkipRequest{
 		Tenant: r.Tenant, Queue: r.Param("queue"), Group: groupParam(r), Partition: cmp.Or(r.Param("partition"), broker.DefaultPartition),
+		Offset: (*queend.Offset)(body.Offset), DeadLetter: body.DeadLetter, DryRun: body.DryRun,
 	}
-	ok := r.ReadExactBody(true, []string{"deadLetter", "offset", "dryRun"}, func(key string, v jsonscan.Value) error {
-		switch key {
-		case "deadLetter":
-			return httpx.ReadBool(key, v, &req.DeadLetter)
-		case "dryRun":
-			return httpx.ReadBool(key, v, &req.DryRun)
-		}
-		req.Offset = new(queend.Offset)
-		return httpx.ReadInt(key, v, (*int64)(req.Offset))
-	})
-	if !ok {
-		return
-	}
-	ctx, cancel := r.StatementContext()
-	defer cancel()
 	res, err := r.Broker.Skip(ctx, req)
 	if err != nil {
-		r.Refuse(err, "skip")
-		return
+		return nil, err
 	}
-	out := MessageSkipped{Success: true, Group: req.Group, Queue: req.Queue, Partition: req.Partition, Offset: int64(res.Offset), DryRun: req.DryRun}
+	out := messageSkipped{Success: true, Group: req.Group, Queue: req.Queue, Partition: req.Partition, Offset: int64(res.Offset), DryRun: req.DryRun}
 	if res.TxnID != nil {
 		out.TxnID = new(string(res.TxnID))
 	}
 	if !res.DeadLetter.IsZero() {
 		out.DeadLetter = new(res.DeadLetter.String())
 	}
-	r.Respond(fasthttp.StatusOK, out)
+	return &out, nil
 }

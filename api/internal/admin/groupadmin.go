@@ -1,75 +1,44 @@
 package admin
 
 import (
+	"context"
 	"strings"
-
-	"github.com/valyala/fasthttp"
 
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
 	"queend/broker"
 )
 
-// SubscriptionSet is the response to POST …/:group/subscription.
-type SubscriptionSet struct {
+type subscriptionSet struct {
 	Success bool   `json:"success"`
 	Group   string `json:"consumerGroup"`
 	At      string `json:"newTimestamp"`
 	Rows    int    `json:"rowsUpdated"`
 }
 
+type subscriptionBody struct {
+	At jsonscan.Value `json:"subscriptionTimestamp" schema:"string"`
+}
+
 var _ = Routes.Add("POST /api/v1/consumer-groups/:group/subscription", httpx.ReadWrite, httpx.Filtered,
-	httpx.Plain(setSubscription),
+	httpx.AnswerBody("subscription", setSubscription), httpx.Strict|httpx.OptionalBody,
 	httpx.Audit{Action: "group.subscription", Details: "subscriptionTimestamp rowsUpdated", Effect: "rowsUpdated"})
 
-func setSubscription(r *httpx.Request) {
-	text := ""
-	ok := r.ReadExactBody(true, []string{"subscriptionTimestamp"}, func(_ string, v jsonscan.Value) error {
-		if v.Kind != jsonscan.Null {
-			text = httpx.ScalarText(v)
-		}
-		return nil
-	})
-	if !ok {
-		return
-	}
+func setSubscription(ctx context.Context, r *httpx.Request, body *subscriptionBody) (*subscriptionSet, error) {
+	text := httpx.ScalarText(body.At)
 	if strings.TrimSpace(text) == "" {
-		r.BadRequest("subscriptionTimestamp is required")
-		return
+		return nil, httpx.Invalid("subscriptionTimestamp is required")
 	}
 	at, ok := broker.ParseTime(text)
 	if !ok {
-		r.BadRequest("subscriptionTimestamp is " + httpx.NotATime)
-		return
+		return nil, httpx.Invalid("subscriptionTimestamp is " + httpx.NotATime)
 	}
-	ctx, cancel := r.StatementContext()
-	defer cancel()
 	group := groupParam(r)
 	rows, err := r.Broker.SetSubscription(ctx, r.Tenant, group, at)
-	if err != nil {
-		r.Refuse(err, "subscription")
-		return
-	}
-	r.Respond(fasthttp.StatusOK, SubscriptionSet{true, group, text, rows})
+	return &subscriptionSet{true, group, text, rows}, err
 }
 
-var deleteGroupAudit = httpx.Audit{Action: "group.delete", Details: "deletedPartitions metadataDeleted"}
-
-var _ = Routes.Add("DELETE /api/v1/consumer-groups/:group", httpx.AdminOnly, httpx.Filtered, httpx.Plain(deleteGroup),
-	httpx.Params("deleteMetadata:boolean"), deleteGroupAudit)
-
-func deleteGroup(r *httpx.Request) { deleteGroupOn(r, nil) }
-
-var _ = Routes.Add("DELETE /api/v1/consumer-groups/:group/queues/:queue", httpx.AdminOnly, httpx.ByPath,
-	httpx.Plain(deleteGroupOnQueue), httpx.Params("deleteMetadata:boolean"), deleteGroupAudit)
-
-func deleteGroupOnQueue(r *httpx.Request) {
-	queue := r.Param("queue")
-	deleteGroupOn(r, &queue)
-}
-
-// GroupDeleted is the response to the deletion of a group.
-type GroupDeleted struct {
+type groupDeleted struct {
 	Success    bool    `json:"success"`
 	Group      string  `json:"consumerGroup"`
 	Queue      *string `json:"queueName,omitempty"`
@@ -77,19 +46,23 @@ type GroupDeleted struct {
 	Metadata   bool    `json:"metadataDeleted"`
 }
 
-func deleteGroupOn(r *httpx.Request, queue *string) {
+var deleteGroupAudit = httpx.Audit{Action: "group.delete", Details: "deletedPartitions metadataDeleted"}
+
+var _ = Routes.Add("DELETE /api/v1/consumer-groups/:group", httpx.AdminOnly, httpx.Filtered,
+	httpx.Answer("delete", deleteGroup), httpx.Params("deleteMetadata:boolean"), deleteGroupAudit)
+var _ = Routes.Add("DELETE /api/v1/consumer-groups/:group/queues/:queue", httpx.AdminOnly, httpx.ByPath,
+	httpx.Answer("delete", deleteGroup), httpx.Params("deleteMetadata:boolean"), deleteGroupAudit)
+
+func deleteGroup(ctx context.Context, r *httpx.Request) (*groupDeleted, error) {
 	metadata := r.Query.Flag("deleteMetadata", true)
-	if !r.TakesOnly() {
-		return
+	if err := r.TakesOnly(); err != nil {
+		return nil, err
 	}
-	ctx, cancel := r.StatementContext()
-	defer cancel()
-	group := groupParam(r)
+	group, queue := groupParam(r), r.OptionalParam("queue")
 	n, existed, err := r.Broker.RemoveGroup(ctx, r.Tenant, group, queue, metadata)
 	if err != nil {
-		r.Refuse(err, "delete")
-		return
+		return nil, err
 	}
 	r.Unchanged = !existed
-	r.Respond(fasthttp.StatusOK, GroupDeleted{true, group, queue, n, metadata})
+	return &groupDeleted{true, group, queue, n, metadata}, nil
 }

@@ -1,24 +1,18 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
 	"strconv"
-
-	"github.com/valyala/fasthttp"
 
 	"queend/api/internal/httpx"
 	"queend/broker"
 )
 
 // groupParam returns the group in the path. An empty name means queue mode.
-func groupParam(r *httpx.Request) string {
-	if name := r.Param("group"); name != "" {
-		return name
-	}
-	return broker.QueueMode
-}
+func groupParam(r *httpx.Request) string { return cmp.Or(r.Param("group"), broker.QueueMode) }
 
 // GroupRow is one group on one queue in GET /api/v1/consumer-groups (docs/rules/rules.md, S7).
 type GroupRow struct {
@@ -44,10 +38,7 @@ var _ = Routes.Add("GET /api/v1/consumer-groups", httpx.ReadOnly, httpx.Filtered
 
 func listGroups(r *httpx.Request) {
 	b, tenant, page := r.Broker, r.Tenant, r.Query.OptionalPage()
-	if r.BadQuery() {
-		return
-	}
-	r.Stream(fasthttp.StatusOK, "consumer groups", func(ctx context.Context, o *httpx.Output) error {
+	r.Stream("consumer groups", func(ctx context.Context, o *httpx.Output) error {
 		o.Text("[")
 		err := b.ScanConsumerGroups(ctx, tenant, page, func(rows []broker.GroupRow) error {
 			return httpx.EncodeEach(o, rows, func(g *broker.GroupRow) *GroupRow { return groupRowOf(b.Clock(), g) })
@@ -74,27 +65,24 @@ func groupRowOf(clock broker.Clock, g *broker.GroupRow) *GroupRow {
 // and partition, and they must be in memory to be sorted.
 const maxLagging = 1_000_000
 
-var _ = Routes.Add("GET /api/v1/consumer-groups/lagging", httpx.ReadOnly, httpx.Filtered, httpx.Plain(listLagging),
-	httpx.Params("minLagSeconds:integer")+httpx.PageParams)
+var _ = Routes.Add("GET /api/v1/consumer-groups/lagging", httpx.ReadOnly, httpx.Filtered,
+	httpx.Answer("lagging", listLagging), httpx.Params("minLagSeconds:integer")+httpx.PageParams)
 
-func listLagging(r *httpx.Request) {
+func listLagging(ctx context.Context, r *httpx.Request) (httpx.Streamed, error) {
 	least := min(max(r.Query.Int("minLagSeconds", 3600), 0), math.MaxInt64/broker.Second)
 	page := r.Query.OptionalPage()
 	r.Query.LimitRanking(page.Offset+1, maxLagging)
-	if r.BadQuery() {
-		return
+	if err := r.Query.Err(); err != nil {
+		return nil, err
 	}
 	page.Limit = min(page.Limit, maxLagging-page.Offset)
-	ctx, cancel := r.StatementContext()
-	defer cancel()
 	rows, total, err := r.Broker.LaggingPage(ctx, r.Tenant, least*broker.Second, page)
 	if err != nil {
-		r.Refuse(err, "lagging")
-		return
+		return nil, err
 	}
 	r.SetHeader("X-Total-Count", strconv.Itoa(total))
 	clock := r.Clock()
-	r.Stream(fasthttp.StatusOK, "lagging", func(_ context.Context, o *httpx.Output) error {
+	return func(_ context.Context, o *httpx.Output) error {
 		o.Text("[")
 		for l := range rows {
 			if err := o.Next(); err != nil {
@@ -104,7 +92,7 @@ func listLagging(r *httpx.Request) {
 		}
 		o.Text("]")
 		return nil
-	})
+	}, nil
 }
 
 func appendLagRow(dst []byte, clock broker.Clock, l *broker.LagRow) []byte {
@@ -126,10 +114,7 @@ var _ = Routes.Add("GET /api/v1/consumer-groups/:group", httpx.ReadOnly, httpx.F
 
 func getGroup(r *httpx.Request) {
 	b, tenant, group, page := r.Broker, r.Tenant, groupParam(r), r.Query.OptionalPage()
-	if r.BadQuery() {
-		return
-	}
-	r.Stream(fasthttp.StatusOK, "consumer group", func(ctx context.Context, o *httpx.Output) error {
+	r.Stream("consumer group", func(ctx context.Context, o *httpx.Output) error {
 		var open *string // the queue whose partitions are being written
 		o.Text("{")
 		err := b.ScanGroup(ctx, tenant, group, page, func(q *broker.QueueLag) error {

@@ -1,20 +1,17 @@
 package admin
 
 import (
+	"context"
+	"encoding/json"
 	"errors"
-	"slices"
-
-	"github.com/valyala/fasthttp"
 
 	"queend"
 	"queend/api/internal/data"
 	"queend/api/internal/httpx"
-	"queend/api/jsonscan"
 	"queend/broker"
 )
 
-// Imported is the response to POST /internal/import.
-type Imported struct {
+type imported struct {
 	Success     bool  `json:"success"`
 	Groups      int   `json:"groups"`
 	Cursors     int   `json:"cursors"`
@@ -23,169 +20,106 @@ type Imported struct {
 	Missed      int64 `json:"missed,omitempty"`
 }
 
-var _ = Routes.Add("POST /internal/import", httpx.AdminOnly, httpx.ByHandler, httpx.Plain(importState),
-	httpx.Audit{Action: "queue.import", Details: "queue groups cursors deadLetters"})
+type importBody struct {
+	Queue   string                                          `json:"queue" body:"required"`
+	Groups  httpx.List[importedGroup, broker.ImportGroup]   `json:"groups,omitempty"`
+	Letters httpx.List[importedLetter, broker.ImportLetter] `json:"deadLetters,omitempty"`
+}
+
+var _ = Routes.Add("POST /internal/import", httpx.AdminOnly, httpx.ByHandler, httpx.AnswerBody("import", importState),
+	httpx.ManyItems, httpx.Audit{Action: "queue.import", Details: "queue groups cursors deadLetters"})
 
 // importState restores the groups and dead letters of a queue.
-func importState(r *httpx.Request) {
-	reserved, ok := r.Server.Bodies.ReserveItems(r.Body())
-	defer reserved.Release()
-	if !ok {
-		httpx.OverBudget(r)
-		return
+func importState(ctx context.Context, r *httpx.Request, body *importBody) (*imported, error) {
+	if !r.MayUse(body.Queue) {
+		return nil, httpx.ErrResponded
 	}
-	in := broker.Import{Tenant: r.Tenant}
-	named := false
-	err := r.ReadBody(false, func(key string, v jsonscan.Value) error {
-		switch key {
-		case "queue":
-			named = true
-			return httpx.ReadText(key, v, &in.Queue)
-		case "groups":
-			return httpx.ReadObjects(key, v, httpx.MaxItems, httpx.ErrTooManyItems, func(v jsonscan.Value) error {
-				g, err := readImportGroup(v, r.Top().In("groups"))
-				in.Groups = append(in.Groups, g)
-				return err
-			})
-		case "deadLetters":
-			in.Letters = slices.Grow(in.Letters, httpx.CountElements(v.Scanner()))
-			return httpx.ReadObjects(key, v, httpx.MaxItems, httpx.ErrTooManyItems, func(v jsonscan.Value) error {
-				l, err := readImportDeadLetter(v, r.Top().In("deadLetters"))
-				in.Letters = append(in.Letters, l)
-				return err
-			})
-		}
-		return httpx.ErrUnknown
-	})
-	if err == nil && !named {
-		err = httpx.ErrNoQueue
-	}
-	if err != nil {
-		r.BadBody(err)
-		return
-	}
-	if !r.MayUse(in.Queue) {
-		return
-	}
-	ctx, cancel := r.StatementContext()
-	defer cancel()
+	in := broker.Import{Tenant: r.Tenant, Queue: body.Queue, Groups: body.Groups, Letters: body.Letters}
 	out, err := r.Broker.Import(ctx, in)
-	if err != nil {
-		r.Refuse(err, "import")
-		return
-	}
-	r.Respond(fasthttp.StatusOK, Imported{true, out.Groups, out.Cursors, out.Letters, out.Known, out.Missed})
+	return &imported{true, out.Groups, out.Cursors, out.Letters, out.Known, out.Missed}, err
 }
 
-func readImportGroup(v jsonscan.Value, at httpx.Place) (g broker.ImportGroup, err error) {
-	g.Start = -1
-	err = at.ReadMembers(v, func(key string, v jsonscan.Value) error {
-		switch key {
-		case "name":
-			return httpx.ReadText(key, v, &g.Name)
-		case "mode":
-			return httpx.ReadText(key, v, &g.Mode)
-		case "start":
-			return httpx.ReadTime(key, v, &g.Start)
-		case "conflation":
-			return httpx.ReadBool(key, v, &g.Conflation)
-		case "cursors":
-			return httpx.ReadObjects(key, v, httpx.MaxItems, httpx.ErrTooManyItems, func(v jsonscan.Value) error {
-				c, err := readImportCursor(v, at.In("cursors"))
-				g.Cursors = append(g.Cursors, c)
-				return err
-			})
-		}
-		return httpx.ErrUnknown
-	})
-	return g, err
+type importedGroup struct {
+	Name       string                                          `json:"name,omitempty"`
+	Mode       string                                          `json:"mode,omitempty"`
+	Start      *httpx.Time                                     `json:"start,omitempty"`
+	Conflation bool                                            `json:"conflation,omitempty"`
+	Cursors    httpx.List[importedCursor, broker.ImportCursor] `json:"cursors,omitempty"`
 }
 
-func readImportCursor(v jsonscan.Value, at httpx.Place) (c broker.ImportCursor, err error) {
-	next := int64(-1)
-	err = at.ReadMembers(v, func(key string, v jsonscan.Value) error {
-		switch key {
-		case "partition":
-			return httpx.ReadText(key, v, &c.Partition)
-		case "next":
-			return httpx.ReadInt(key, v, &next)
-		}
-		return httpx.ErrUnknown
-	})
-	if err == nil && next < 0 {
-		err = errors.New("next is required and not negative")
+func (g importedGroup) Check() (broker.ImportGroup, error) {
+	out := broker.ImportGroup{Name: g.Name, Mode: g.Mode, Start: -1, Conflation: g.Conflation, Cursors: g.Cursors}
+	if g.Start != nil {
+		out.Start = int64(*g.Start)
 	}
-	c.Next = queend.Offset(next)
-	return c, err
+	return out, nil
 }
 
-func readImportDeadLetter(v jsonscan.Value, at httpx.Place) (l broker.ImportLetter, err error) {
-	offset, item := int64(queend.NoOffset), broker.PushItem{}
-	err = at.ReadMembers(v, func(key string, v jsonscan.Value) error {
-		switch key {
-		case "id":
-			text := ""
-			if err := httpx.ReadText(key, v, &text); err != nil {
-				return err
-			}
-			if l.ID, err = queend.ParseID(text); err != nil {
-				return errors.New("id is not a UUID")
-			}
-			return nil
-		case "partition":
-			return httpx.ReadText(key, v, &l.Partition)
-		case "consumerGroup":
-			return httpx.ReadText(key, v, &l.Group)
-		case "offset":
-			return httpx.ReadInt(key, v, &offset)
-		case "transactionId":
-			l.TxnID, err = data.NameField(v, key)
-			return err
-		case "producerSub":
-			l.Producer = new(string)
-			return httpx.ReadPlainText(key, v, l.Producer)
-		case "headers":
-			return data.SetHeaders(&item, v)
-		case "errorMessage":
-			return httpx.ReadPlainText(key, v, &l.Error)
-		case "lastError":
-			return httpx.ReadPlainText(key, v, &l.LastError)
-		case "retryCount":
-			return httpx.ReadInt(key, v, &l.Retries)
-		case "attempts":
-			return httpx.ReadInt(key, v, &l.Attempts)
-		case "enqueuedAt":
-			return httpx.ReadTime(key, v, &l.Enqueued)
-		case "payload": // see payloadMember
-			return nil
-		}
-		return httpx.ErrUnknown
-	})
-	if err == nil {
-		l.Payload, err = payloadMember(v)
-	}
-	if err == nil && l.TxnID == nil {
-		err = errors.New("transactionId is required")
-	}
-	if offset < 0 {
-		offset = int64(queend.NoOffset)
-	}
-	l.Offset, l.Headers = queend.Offset(offset), item.Headers
-	return l, err
+type importedCursor struct {
+	Partition string `json:"partition,omitempty"`
+	Next      *int64 `json:"next"`
 }
 
-// payloadMember returns the required member "payload" of v, for which null is a valid value.
-func payloadMember(v jsonscan.Value) (raw []byte, err error) {
-	s := v.Scanner()
-	err = s.Object(func(key []byte) error {
-		v, err := s.Value()
-		if string(key) == "payload" {
-			raw = v.Raw
-		}
+func (c importedCursor) Check() (broker.ImportCursor, error) {
+	if c.Next == nil || *c.Next < 0 {
+		return broker.ImportCursor{}, errors.New("next is required and not negative")
+	}
+	return broker.ImportCursor{Partition: c.Partition, Next: queend.Offset(*c.Next)}, nil
+}
+
+type importedLetter struct {
+	ID        letterID        `json:"id,omitempty" schema:"string"`
+	Partition string          `json:"partition,omitempty"`
+	Group     string          `json:"consumerGroup,omitempty"`
+	Offset    *int64          `json:"offset,omitempty"`
+	Payload   json.RawMessage `json:"payload" body:"required null"`
+	TxnID     txnID           `json:"transactionId" body:"required" schema:"string"`
+	Producer  *httpx.Text     `json:"producerSub,omitempty"`
+	Headers   headers         `json:"headers,omitempty" schema:"headers"`
+	Error     httpx.Text      `json:"errorMessage,omitempty"`
+	LastError httpx.Text      `json:"lastError,omitempty"`
+	Retries   int64           `json:"retryCount,omitempty"`
+	Attempts  int64           `json:"attempts,omitempty"`
+	Enqueued  httpx.Time      `json:"enqueuedAt,omitempty"`
+}
+
+func (l importedLetter) Check() (broker.ImportLetter, error) {
+	out := broker.ImportLetter{
+		ID: queend.ID(l.ID), Partition: l.Partition, Group: l.Group, Offset: queend.NoOffset, TxnID: l.TxnID,
+		Producer: (*string)(l.Producer), Headers: l.Headers, Payload: l.Payload, Error: string(l.Error),
+		LastError: string(l.LastError), Retries: l.Retries, Attempts: l.Attempts, Enqueued: int64(l.Enqueued),
+	}
+	if l.Offset != nil && *l.Offset >= 0 {
+		out.Offset = queend.Offset(*l.Offset)
+	}
+	return out, nil
+}
+
+type letterID queend.ID
+
+func (id *letterID) Decode(f httpx.Field) error {
+	var text string
+	if err := httpx.ReadText(f.Key, f.Value, &text); err != nil {
 		return err
-	})
-	if err == nil && raw == nil {
-		err = errors.New("payload is required")
 	}
-	return raw, err
+	parsed, err := queend.ParseID(text)
+	if err != nil {
+		return errors.New("id is not a UUID")
+	}
+	*id = letterID(parsed)
+	return nil
+}
+
+type txnID []byte
+
+func (id *txnID) Decode(f httpx.Field) (err error) {
+	*id, err = data.NameField(f.Value, f.Key)
+	return err
+}
+
+type headers []byte
+
+func (h *headers) Decode(f httpx.Field) error {
+	*h = f.Value.Raw
+	return data.SetHeaders(&broker.PushItem{}, f.Value) // it checks them as a push does
 }

@@ -16,94 +16,95 @@ import (
 	"queend/internal/cluster"
 )
 
-// MembershipChanged is the response to a change of the cluster.
-type MembershipChanged struct {
+type membershipChanged struct {
 	OK         bool       `json:"ok"`
 	Membership membership `json:"membership"`
 }
 
-const changeParams httpx.Params = "timeoutMs:integer"
-
-var _ = Routes.Add("POST /api/v1/system/raft/membership/learners", httpx.AdminOnly, httpx.BrokerWide,
-	httpx.Plain(addLearner), httpx.Steers, httpx.TraitsFunc(membershipTraits), changeParams,
-	httpx.Audit{Action: "cluster.add"})
-
-func addLearner(r *httpx.Request) {
-	var id uint64
-	var address string
-	err := readChange(r, []string{"id", "raft", "http"}, func(key string, v jsonscan.Value) error {
-		switch key {
-		case "id":
-			return readMemberID(key, string(v.Raw), &id)
-		case "raft":
-			return httpx.ReadText(key, v, &address)
+// addChange declares a route that changes the cluster. Its handler also gets what is invalid about the request,
+// because changeCluster gives some other refusals precedence.
+func addChange[B any](name, action string, handler func(r *httpx.Request, body *B, invalid error)) struct{} {
+	serve := func(r *httpx.Request) {
+		body := new(B)
+		_, invalid := changeTimeout(r)
+		if invalid == nil {
+			invalid = r.Decode(body)
 		}
-		return nil // members forward over the peer port, so they need no HTTP address
-	})
-	if err == nil && (id == 0 || address == "") {
-		err = errors.New("id and raft are required")
+		handler(r, body, invalid)
 	}
-	changeCluster(r, err, map[string]any{"id": id, "raft": httpx.ShortDetail(address)}, func(ctx context.Context, n httpx.Node) error {
-		return n.AddLearner(ctx, id, address)
+	return Routes.Add(name, httpx.AdminOnly, httpx.BrokerWide,
+		httpx.Handler{Serve: serve, Body: *new(B), Response: &membershipChanged{}},
+		httpx.Steers|httpx.Strict|httpx.OptionalBody|httpx.NullBody, httpx.Params("timeoutMs:integer"),
+		httpx.TraitsFunc(membershipTraits), httpx.Audit{Action: action})
+}
+
+type learnerBody struct {
+	ID      memberID       `json:"id"`
+	Address string         `json:"raft"`
+	HTTP    jsonscan.Value `json:"http,omitempty" schema:"string"` // unused: members forward over the peer port
+}
+
+var _ = addChange("POST /api/v1/system/raft/membership/learners", "cluster.add", addLearner)
+
+func addLearner(r *httpx.Request, body *learnerBody, invalid error) {
+	if invalid == nil && (body.ID == 0 || body.Address == "") {
+		invalid = errors.New("id and raft are required")
+	}
+	details := map[string]any{"id": body.ID, "raft": httpx.ShortDetail(body.Address)}
+	changeCluster(r, invalid, details, func(ctx context.Context, n httpx.Node) error {
+		return n.AddLearner(ctx, uint64(body.ID), body.Address)
 	})
 }
 
-var _ = Routes.Add("POST /api/v1/system/raft/membership/promote", httpx.AdminOnly, httpx.BrokerWide,
-	httpx.Plain(promoteLearners), httpx.Steers, httpx.TraitsFunc(membershipTraits), changeParams,
-	httpx.Audit{Action: "cluster.promote"})
-
-func promoteLearners(r *httpx.Request) {
-	var ids []uint64
-	var force bool
-	err := readChange(r, []string{"ids", "force"}, func(key string, v jsonscan.Value) error {
-		if key == "force" {
-			return httpx.ReadBool(key, v, &force)
-		}
-		return readMemberIDs(key, v, &ids)
-	})
-	if err == nil && len(ids) == 0 {
-		err = errors.New("ids must name at least one learner")
-	}
-	changeCluster(r, err, map[string]any{"ids": fmt.Sprint(ids), "force": force}, func(ctx context.Context, n httpx.Node) error {
-		return n.Promote(ctx, ids, force)
-	})
+type promoteBody struct {
+	IDs   memberIDs `json:"ids"`
+	Force bool      `json:"force,omitempty"`
 }
 
-var _ = Routes.Add("PUT /api/v1/system/raft/membership/voters", httpx.AdminOnly, httpx.BrokerWide,
-	httpx.Plain(setVoters), httpx.Steers, httpx.TraitsFunc(membershipTraits), changeParams,
-	httpx.Audit{Action: "cluster.voters"})
+var _ = addChange("POST /api/v1/system/raft/membership/promote", "cluster.promote", promoteLearners)
 
-func setVoters(r *httpx.Request) {
-	var ids []uint64
-	err := readChange(r, []string{"voters"}, func(key string, v jsonscan.Value) error { return readMemberIDs(key, v, &ids) })
-	if err == nil && ids == nil {
-		err = errors.New("voters is required")
+func promoteLearners(r *httpx.Request, body *promoteBody, invalid error) {
+	if invalid == nil && len(body.IDs) == 0 {
+		invalid = errors.New("ids must name at least one learner")
 	}
-	changeCluster(r, err, map[string]any{"voters": fmt.Sprint(ids)}, func(ctx context.Context, n httpx.Node) error {
-		return n.SetVoters(ctx, ids)
-	})
+	changeCluster(r, invalid, map[string]any{"ids": fmt.Sprint(body.IDs), "force": body.Force},
+		func(ctx context.Context, n httpx.Node) error { return n.Promote(ctx, body.IDs, body.Force) })
 }
 
-var _ = Routes.Add("DELETE /api/v1/system/raft/membership/members/:id", httpx.AdminOnly, httpx.BrokerWide,
-	httpx.Plain(removeMember), httpx.Steers, httpx.TraitsFunc(membershipTraits), changeParams,
-	httpx.Audit{Action: "cluster.remove"})
+type votersBody struct {
+	Voters memberIDs `json:"voters"`
+}
 
-func removeMember(r *httpx.Request) {
+var _ = addChange("PUT /api/v1/system/raft/membership/voters", "cluster.voters", setVoters)
+
+func setVoters(r *httpx.Request, body *votersBody, invalid error) {
+	if invalid == nil && body.Voters == nil {
+		invalid = errors.New("voters is required")
+	}
+	changeCluster(r, invalid, map[string]any{"voters": fmt.Sprint(body.Voters)},
+		func(ctx context.Context, n httpx.Node) error { return n.SetVoters(ctx, body.Voters) })
+}
+
+var _ = addChange("DELETE /api/v1/system/raft/membership/members/:id", "cluster.remove", removeMember)
+
+func removeMember(r *httpx.Request, _ *struct{}, invalid error) {
 	var id uint64
-	err := errors.Join(readChange(r, nil, nil), readMemberID("the id in the path", r.Param("id"), &id))
-	changeCluster(r, err, map[string]any{"id": id}, func(ctx context.Context, n httpx.Node) error { return n.Remove(ctx, id) })
+	invalid = errors.Join(invalid, readMemberID("the id in the path", r.Param("id"), &id))
+	changeCluster(r, invalid, map[string]any{"id": id},
+		func(ctx context.Context, n httpx.Node) error { return n.Remove(ctx, id) })
 }
 
-var _ = Routes.Add("POST /api/v1/system/raft/membership/transfer", httpx.AdminOnly, httpx.BrokerWide,
-	httpx.Plain(transferLead), httpx.Steers, httpx.TraitsFunc(membershipTraits), changeParams,
-	httpx.Audit{Action: "cluster.transfer"})
+type transferBody struct {
+	ID memberID `json:"id,omitempty"`
+}
+
+var _ = addChange("POST /api/v1/system/raft/membership/transfer", "cluster.transfer", transferLead)
 
 // transferLead records the transfer beforehand, with an uncertain outcome, because a transfer retires the
 // broker that keeps the audit trail.
-func transferLead(r *httpx.Request) {
-	var id uint64
-	err := readChange(r, []string{"id"}, func(key string, v jsonscan.Value) error { return readMemberID(key, string(v.Raw), &id) })
-	changeCluster(r, err, nil, func(ctx context.Context, n httpx.Node) error {
+func transferLead(r *httpx.Request, body *transferBody, invalid error) {
+	id := uint64(body.ID)
+	changeCluster(r, invalid, nil, func(ctx context.Context, n httpx.Node) error {
 		details := map[string]any{}
 		if id != 0 {
 			details["id"] = id
@@ -119,13 +120,11 @@ func transferLead(r *httpx.Request) {
 	})
 }
 
-var _ = Routes.Add("POST /api/v1/system/raft/membership/upgrade", httpx.AdminOnly, httpx.BrokerWide,
-	httpx.Plain(upgradeCluster), httpx.Steers, httpx.TraitsFunc(membershipTraits), changeParams,
-	httpx.Audit{Action: "cluster.upgrade"})
+var _ = addChange("POST /api/v1/system/raft/membership/upgrade", "cluster.upgrade", upgradeCluster)
 
-func upgradeCluster(r *httpx.Request) {
+func upgradeCluster(r *httpx.Request, _ *struct{}, invalid error) {
 	details := map[string]any{"clusterVersion": cluster.MaxVersion}
-	changeCluster(r, readChange(r, nil, nil), details, func(ctx context.Context, n httpx.Node) error { return n.Upgrade(ctx) })
+	changeCluster(r, invalid, details, func(ctx context.Context, n httpx.Node) error { return n.Upgrade(ctx) })
 }
 
 // changeCluster makes a change unless the request is invalid, and responds. It records details in
@@ -161,15 +160,7 @@ func changeCluster(r *httpx.Request, invalid error, details map[string]any, chan
 		refuseChange(r, err)
 		return
 	}
-	r.Respond(fasthttp.StatusOK, MembershipChanged{true, after})
-}
-
-// readChange reads an optional body with only the named members. A null counts as absent.
-func readChange(r *httpx.Request, names []string, field func(key string, v jsonscan.Value) error) error {
-	if _, err := changeTimeout(r); err != nil {
-		return err
-	}
-	return r.ExactRequest(names, field)
+	r.Respond(fasthttp.StatusOK, membershipChanged{true, after})
 }
 
 func changeTimeout(r *httpx.Request) (time.Duration, error) {
@@ -191,23 +182,24 @@ func readMemberID(key, text string, into *uint64) (err error) {
 	return nil
 }
 
-func readMemberIDs(key string, v jsonscan.Value, into *[]uint64) error {
+type memberID uint64
+
+func (id *memberID) Decode(f httpx.Field) error {
+	return readMemberID(f.Key, string(f.Value.Raw), (*uint64)(id))
+}
+
+type memberIDs []uint64
+
+func (ids *memberIDs) Decode(f httpx.Field) error {
 	const most = 32
-	if v.Kind != jsonscan.Array {
-		return fmt.Errorf("%s must be an array", key)
+	if f.Value.Kind != jsonscan.Array {
+		return fmt.Errorf("%s must be an array", f.Key)
 	}
-	*into = []uint64{}
-	s := v.Scanner()
-	return s.Array(func(i int) error {
-		v, err := s.Value()
-		if err != nil {
-			return err
-		}
-		if i == most {
-			return fmt.Errorf("%s may have at most %d elements", key, most)
-		}
-		*into = append(*into, 0)
-		return readMemberID(fmt.Sprintf("%s[%d]", key, i), string(v.Raw), &(*into)[i])
+	*ids = memberIDs{}
+	tooMany := fmt.Errorf("%s may have at most %d elements", f.Key, most)
+	return httpx.ReadArray(new(f.Value.Scanner()), most, tooMany, func(i int, v jsonscan.Value) error {
+		*ids = append(*ids, 0)
+		return readMemberID(fmt.Sprintf("%s[%d]", f.Key, i), string(v.Raw), &(*ids)[i])
 	})
 }
 
@@ -235,7 +227,8 @@ func refuseChange(r *httpx.Request, err error) {
 	} else {
 		status, code, text = r.Classify(err, "membership")
 	}
-	switch r.Code = code; code {
+	r.Code = code
+	switch code {
 	case string(cluster.CodeBadRequest), string(cluster.CodeNotAMember), string(cluster.CodeNotALearner):
 		status = fasthttp.StatusBadRequest
 	case string(cluster.CodeTimeout):

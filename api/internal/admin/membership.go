@@ -1,14 +1,13 @@
 package admin
 
 import (
-	"github.com/valyala/fasthttp"
+	"context"
 
 	"queend/api/internal/httpx"
 	"queend/internal/cluster"
 )
 
-// MembershipPage is the response to GET /api/v1/system/raft/membership.
-type MembershipPage struct {
+type membershipPage struct {
 	Engine     string     `json:"engine"`
 	Membership membership `json:"membership"`
 }
@@ -82,11 +81,12 @@ func membershipOf(s cluster.Status) membership {
 	return view
 }
 
-var _ = Routes.Add("GET /api/v1/system/raft/membership", httpx.AdminOnly, httpx.BrokerWide, httpx.Plain(getMembership),
-	httpx.Steers, httpx.TraitsFunc(membershipTraits))
+var _ = Routes.Add("GET /api/v1/system/raft/membership", httpx.AdminOnly, httpx.BrokerWide,
+	httpx.Answer("membership", getMembership), httpx.Steers, httpx.TraitsFunc(membershipTraits))
 
-func getMembership(r *httpx.Request) {
-	if withoutTenant(r) {
-		r.Respond(fasthttp.StatusOK, MembershipPage{"queend", membershipOf(ClusterStatus(r))})
+func getMembership(_ context.Context, r *httpx.Request) (*membershipPage, error) {
+	if !withoutTenant(r) {
+		return nil, httpx.ErrResponded
 	}
+	return &membershipPage{"queend", membershipOf(ClusterStatus(r))}, nil
 }

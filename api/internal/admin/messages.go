@@ -1,61 +1,50 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/valyala/fasthttp"
 
 	"queend"
 	"queend/api/internal/httpx"
 	"queend/broker"
 )
 
-// Default and maximum size of a page of messages.
-const (
-	messageLimit = 200
-	maxMessages  = 1000
-)
-
 // messageStatuses are the values of the status filter. No message is "failed", since a failed one
 // is pending again or a dead letter, but dashboards offer that choice.
 var messageStatuses = []string{"pending", "processing", "completed", "dead_letter", "failed"}
 
-var _ = Routes.Add("GET /api/v1/messages", httpx.ReadOnly, httpx.Filtered, httpx.Plain(listMessages),
+var _ = Routes.Add("GET /api/v1/messages", httpx.ReadOnly, httpx.Filtered, httpx.Answer("messages", listMessages),
 	httpx.Params("queue partition namespace ns task status from:time to:time transactionId header contains "+
 		"consumerGroup scanLimit:integer after")+httpx.PageParams)
 
 // listMessages follows docs/rules/rules.md, S6.
-func listMessages(r *httpx.Request) {
+func listMessages(ctx context.Context, r *httpx.Request) (httpx.Streamed, error) {
 	q := &r.Query
 	filter := broker.MessagesQuery{
 		Tenant: r.Tenant, Queue: q.Optional("queue"), Partition: q.Text("partition", ""),
 		Namespace: q.Text("namespace", q.Text("ns", "")), Task: q.Text("task", ""),
 		Status: broker.MessageStatus(q.OneOf("status", "", messageStatuses...)), From: q.Time("from", 0), To: q.Time("to", 0),
 	}
-	filter.Limit, filter.Offset = q.Page(messageLimit, maxMessages)
+	filter.Limit, filter.Offset = q.Page(200, 1000)
 	if slices.ContainsFunc(searchParameters, q.Has) {
-		searchMessages(r, filter)
-		return
+		return searchMessages(ctx, r, filter)
 	}
-	if r.BadQuery() {
-		return
+	if err := r.Query.Err(); err != nil {
+		return nil, err
 	}
-	ctx, cancel := r.StatementContext()
-	defer cancel()
 	page, err := r.Broker.Messages(ctx, filter)
 	if err != nil {
-		r.Refuse(err, "messages")
-		return
+		return nil, err
 	}
 	clock := r.Clock()
-	r.Stream(fasthttp.StatusOK, "messages", func(_ context.Context, o *httpx.Output) error {
+	return func(_ context.Context, o *httpx.Output) error {
 		err := openMessages(o, clock, page)
 		o.Text("}")
 		return err
-	})
+	}, nil
 }
 
 // openMessages writes the members that a listing and a search share, and leaves the object open.
@@ -112,25 +101,22 @@ func appendListed(dst []byte, clock broker.Clock, m *broker.Message) []byte {
 	return append(httpx.AppendInt(dst, "frameIdx", m.FrameIndex), "}}"...)
 }
 
-var _ = Routes.Add("GET /api/v1/messages/:pid/:txn", httpx.ReadOnly, httpx.ByPath, httpx.Plain(getMessage),
+var _ = Routes.Add("GET /api/v1/messages/:pid/:txn", httpx.ReadOnly, httpx.ByPath, httpx.Answer("message", getMessage),
 	httpx.Params("offset:integer"))
 
-func getMessage(r *httpx.Request) {
+func getMessage(ctx context.Context, r *httpx.Request) (httpx.Appended, error) {
 	offset := queend.Offset(r.Query.Int("offset", int64(queend.NoOffset)))
 	if offset < 0 && r.Query.Has("offset") {
 		r.Query.Reject("offset", "less than 0")
 	}
-	if r.BadQuery() {
-		return
+	if err := r.Query.Err(); err != nil {
+		return nil, err
 	}
-	ctx, cancel := r.StatementContext()
-	defer cancel()
 	d, err := r.Broker.MessageAt(ctx, r.Tenant, r.Param("pid"), []byte(r.Param("txn")), offset)
 	if err != nil {
-		r.Refuse(err, "message")
-		return
+		return nil, err
 	}
-	r.WriteJSON(fasthttp.StatusOK, func(dst []byte) []byte { return appendMessageDetail(dst, r.Clock(), d) })
+	return func(dst []byte) []byte { return appendMessageDetail(dst, r.Clock(), d) }, nil
 }
 
 func appendMessageDetail(dst []byte, clock broker.Clock, d *broker.MessageDetail) []byte {
@@ -168,10 +154,8 @@ func appendMessageDetail(dst []byte, clock broker.Clock, d *broker.MessageDetail
 // dot-separated parts of the queue's name.
 func labelsOf(m *broker.Message) (namespace, task string) {
 	parts := strings.SplitN(m.Queue, ".", 3)
-	if namespace = m.Namespace; namespace == "" {
-		namespace = parts[0]
-	}
-	if task = m.Task; task == "" && len(parts) > 1 {
+	namespace, task = cmp.Or(m.Namespace, parts[0]), m.Task
+	if task == "" && len(parts) > 1 {
 		task = parts[1]
 	}
 	return namespace, task

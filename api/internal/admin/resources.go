@@ -3,10 +3,8 @@ package admin
 import (
 	"context"
 	"strconv"
+	"strings"
 
-	"github.com/valyala/fasthttp"
-
-	"queend"
 	"queend/api/internal/httpx"
 	"queend/broker"
 )
@@ -34,26 +32,22 @@ type queueRow struct {
 	} `json:"messages"`
 }
 
-// QueuesPage is the response to GET /api/v1/resources/queues.
-type QueuesPage struct {
+type queuesPage struct {
 	Queues []queueRow `json:"queues"`
 }
 
-var _ = Routes.Add("GET /api/v1/resources/queues", httpx.ReadOnly, httpx.Filtered, httpx.Plain(listQueues),
+var _ = Routes.Add("GET /api/v1/resources/queues", httpx.ReadOnly, httpx.Filtered, httpx.Answer("queues", listQueues),
 	httpx.Params("queue namespace task")+httpx.PageParams)
 
-func listQueues(r *httpx.Request) {
+func listQueues(ctx context.Context, r *httpx.Request) (*queuesPage, error) {
 	filter := r.QueueQuery()
 	filter.Page = r.Query.OptionalPage()
-	if r.BadQuery() {
-		return
+	if err := r.Query.Err(); err != nil {
+		return nil, err
 	}
-	ctx, cancel := r.StatementContext()
-	defer cancel()
 	found, err := r.Broker.ListQueues(ctx, filter)
 	if err != nil {
-		r.Refuse(err, "queues")
-		return
+		return nil, err
 	}
 	rows := make([]queueRow, len(found))
 	for i := range found {
@@ -65,7 +59,7 @@ func listQueues(r *httpx.Request) {
 		m := &rows[i].Messages
 		m.Total, m.Pending, m.Processing = q.Counts.Total, q.Counts.Pending, q.Counts.Processing
 	}
-	r.Respond(fasthttp.StatusOK, QueuesPage{rows})
+	return &queuesPage{rows}, nil
 }
 
 // QueueDetailHead has the members before "partitions" in GET /api/v1/resources/queues/:queue.
@@ -90,10 +84,7 @@ var _ = Routes.Add("GET /api/v1/resources/queues/:queue", httpx.ReadOnly, httpx.
 
 func queueDetail(r *httpx.Request) {
 	b, tenant, name, page := r.Broker, r.Tenant, r.Param("queue"), r.Query.OptionalPage()
-	if r.BadQuery() {
-		return
-	}
-	r.Stream(fasthttp.StatusOK, "queue", func(ctx context.Context, o *httpx.Output) error {
+	r.Stream("queue", func(ctx context.Context, o *httpx.Output) error {
 		begun := false
 		d, err := b.ScanQueue(ctx, tenant, name, &page, func(d *broker.QueueDetail) error {
 			if !begun {
@@ -134,8 +125,7 @@ type overviewRates struct {
 	Processed httpx.Rounded `json:"processedPerSecond"`
 }
 
-// OverviewPage is the response to GET /api/v1/resources/overview.
-type OverviewPage struct {
+type overviewPage struct {
 	Queues     int           `json:"queues"`
 	Partitions int           `json:"partitions"`
 	Namespaces int           `json:"namespaces"`
@@ -147,21 +137,18 @@ type OverviewPage struct {
 	Age        int           `json:"statsAge"` // always 0: nothing is cached
 }
 
-var _ = Routes.Add("GET /api/v1/resources/overview", httpx.ReadOnly, httpx.Filtered, httpx.Plain(overview))
+var _ = Routes.Add("GET /api/v1/resources/overview", httpx.ReadOnly, httpx.Filtered, httpx.Answer("overview", overview))
 
-func overview(r *httpx.Request) {
-	ctx, cancel := r.StatementContext()
-	defer cancel()
+func overview(ctx context.Context, r *httpx.Request) (*overviewPage, error) {
 	o, err := r.Broker.Overview(ctx, r.Tenant)
 	if err != nil {
-		r.Refuse(err, "overview")
-		return
+		return nil, err
 	}
-	r.Respond(fasthttp.StatusOK, OverviewPage{
+	return &overviewPage{
 		o.Queues, o.Partitions, o.Namespaces, o.Tasks, CountsOf(o.Counts),
 		overviewLag{distributionOf(o.TimeLag), distributionOf(o.OffsetLag)}, overviewRates{httpx.Rounded(o.Ingested), httpx.Rounded(o.Processed)},
 		httpx.InstantOf(r.Clock(), o.At), 0,
-	})
+	}, nil
 }
 
 // Distribution summarizes a set of values.
@@ -176,32 +163,28 @@ func distributionOf(s broker.Spread) Distribution {
 	return Distribution{httpx.Rounded(s.Avg), httpx.Rounded(s.Median), httpx.Rounded(s.Min), httpx.Rounded(s.Max)}
 }
 
-var _ = Routes.Add("GET /api/v1/resources/namespaces", httpx.ReadOnly, httpx.Filtered, httpx.Plain(listNamespaces),
+var _ = Routes.Add("GET /api/v1/resources/namespaces", httpx.ReadOnly, httpx.Filtered,
+	httpx.Answer("namespaces", listLabels), httpx.PageParams)
+var _ = Routes.Add("GET /api/v1/resources/tasks", httpx.ReadOnly, httpx.Filtered, httpx.Answer("tasks", listLabels),
 	httpx.PageParams)
 
-func listNamespaces(r *httpx.Request) { listLabels(r, "namespaces", "namespace", r.Broker.Namespaces) }
-
-var _ = Routes.Add("GET /api/v1/resources/tasks", httpx.ReadOnly, httpx.Filtered, httpx.Plain(listTasks),
-	httpx.PageParams)
-
-func listTasks(r *httpx.Request) { listLabels(r, "tasks", "task", r.Broker.Tasks) }
-
-// listLabels responds with the totals of each namespace or task.
-func listLabels(r *httpx.Request, list, name string, read func(context.Context, queend.ID) ([]broker.LabelRow, error)) {
-	page := r.Query.OptionalPage()
-	if r.BadQuery() {
-		return
+// listLabels lists the totals of each namespace or task.
+func listLabels(ctx context.Context, r *httpx.Request) (httpx.Appended, error) {
+	name, read := "namespace", r.Broker.Namespaces
+	if strings.HasSuffix(r.Route.Pattern, "/tasks") {
+		name, read = "task", r.Broker.Tasks
 	}
-	ctx, cancel := r.StatementContext()
-	defer cancel()
+	page := r.Query.OptionalPage()
+	if err := r.Query.Err(); err != nil {
+		return nil, err
+	}
 	rows, err := read(ctx, r.Tenant)
 	if err != nil {
-		r.Refuse(err, list)
-		return
+		return nil, err
 	}
 	rows = rows[min(page.Offset, len(rows)):min(page.Offset+page.Limit, len(rows))]
-	r.WriteJSON(fasthttp.StatusOK, func(dst []byte) []byte {
-		dst = append(httpx.AppendString(append(dst, '{'), list), ':')
+	return func(dst []byte) []byte {
+		dst = append(httpx.AppendString(append(dst, '{'), name+"s"), ':')
 		dst = httpx.AppendList(dst, len(rows), func(dst []byte, i int) []byte {
 			dst = append(httpx.AppendString(append(dst, '{'), name), ':')
 			dst = httpx.AppendString(dst, rows[i].Name)
@@ -211,7 +194,7 @@ func listLabels(r *httpx.Request, list, name string, read func(context.Context, 
 			return append(httpx.AppendInt(dst, "pending", rows[i].Counts.Pending), "}}"...)
 		})
 		return append(dst, '}')
-	})
+	}, nil
 }
 
 // busyPartition is one row of the ranking of partitions by pending messages.
@@ -224,48 +207,39 @@ type busyPartition struct {
 	Lag        *float64 `json:"lagSeconds"`
 }
 
-// BusyPartitionsPage is the response to GET /api/v1/resources/partitions.
-type BusyPartitionsPage struct {
+type busyPartitionsPage struct {
 	Partitions []busyPartition `json:"partitions"`
 }
 
 // maxBusyPartitions is how far the ranking can be paged through.
 const maxBusyPartitions = 100_000
 
-var _ = Routes.Add("GET /api/v1/resources/partitions", httpx.ReadOnly, httpx.Filtered, httpx.Plain(busyPartitions),
-	httpx.Params("queue")+httpx.PageParams)
+var _ = Routes.Add("GET /api/v1/resources/partitions", httpx.ReadOnly, httpx.Filtered,
+	httpx.Answer("partitions", busyPartitions), httpx.Params("queue")+httpx.PageParams)
 
-func busyPartitions(r *httpx.Request) {
+func busyPartitions(ctx context.Context, r *httpx.Request) (*busyPartitionsPage, error) {
 	queue := r.Query.Optional("queue")
 	limit, offset := r.Query.Page(610, 10000)
 	r.Query.LimitRanking(offset+limit, maxBusyPartitions)
-	if r.BadQuery() {
-		return
+	if err := r.Query.Err(); err != nil {
+		return nil, err
 	}
-	ctx, cancel := r.StatementContext()
-	defer cancel()
 	found, err := r.Broker.Partitions(ctx, r.Tenant, queue, offset+limit)
 	if err != nil {
-		r.Refuse(err, "partitions")
-		return
+		return nil, err
 	}
 	found = found[min(offset, len(found)):]
 	rows := make([]busyPartition, len(found))
 	for i, p := range found {
 		rows[i] = busyPartition{p.ID.String(), p.Queue, p.Partition, p.Pending, p.Processing, nil}
 		if p.Lag != nil {
-			lag := secondsOf(*p.Lag)
-			rows[i].Lag = &lag
+			rows[i].Lag = new(float64(*p.Lag/1000) / 1000) // seconds, truncated to milliseconds
 		}
 	}
-	r.Respond(fasthttp.StatusOK, BusyPartitionsPage{rows})
+	return &busyPartitionsPage{rows}, nil
 }
 
-// secondsOf converts microseconds to seconds, truncated to milliseconds.
-func secondsOf(micros int64) float64 { return float64(micros/1000) / 1000 }
-
-// QueueDeleted is the response to the deletion of a queue.
-type QueueDeleted struct {
+type queueDeleted struct {
 	Deleted bool   `json:"deleted"`
 	Queue   string `json:"queue"`
 	Existed bool   `json:"existed"`
@@ -273,31 +247,28 @@ type QueueDeleted struct {
 	QueueTimers
 }
 
-var _ = Routes.Add("DELETE /api/v1/resources/queues/:queue", httpx.AdminOnly, httpx.ByPath, httpx.Plain(deleteQueue),
-	httpx.Params("timers:boolean"),
+var _ = Routes.Add("DELETE /api/v1/resources/queues/:queue", httpx.AdminOnly, httpx.ByPath,
+	httpx.Answer("delete", deleteQueue), httpx.Params("timers:boolean"),
 	httpx.Audit{Action: "queue.delete", Details: "timersCancelled", Effect: "existed timersCancelled"})
 
 // deleteQueue follows docs/rules/rules.md, S5.
-func deleteQueue(r *httpx.Request) {
+func deleteQueue(ctx context.Context, r *httpx.Request) (*queueDeleted, error) {
 	timers := r.Query.Flag("timers", false)
-	if !r.TakesOnly() {
-		return
+	if err := r.TakesOnly(); err != nil {
+		return nil, err
 	}
-	out := QueueDeleted{Queue: r.Param("queue")}
-	ctx, cancel := r.StatementContext()
-	defer cancel()
+	out := queueDeleted{Queue: r.Param("queue")}
 	var err error
 	out.QueueTimers, _, err = settleTimers(ctx, r, timers, broker.TimerSelection{Tenant: r.Tenant, Queue: out.Queue}, "create the queue again")
 	if err == nil {
 		out.Existed, err = r.Broker.DeleteQueue(ctx, r.Tenant, out.Queue)
 	}
 	if err != nil {
-		r.Refuse(err, "delete")
-		return
+		return nil, err
 	}
 	out.Deleted = out.Existed
 	if !out.Existed && out.Cancelled == 0 {
 		out.Message = "Queue not found, nothing was deleted"
 	}
-	r.Respond(fasthttp.StatusOK, out)
+	return &out, nil
 }

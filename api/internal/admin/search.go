@@ -3,8 +3,6 @@ package admin
 import (
 	"context"
 
-	"github.com/valyala/fasthttp"
-
 	"queend/api/internal/httpx"
 	"queend/broker"
 )
@@ -20,7 +18,7 @@ var searchParameters = []string{"transactionId", "header", "contains", "consumer
 
 // searchMessages serves a search, with the filters that a listing has too. It is strict about its
 // parameters, because an ignored or empty one would present other messages as matches.
-func searchMessages(r *httpx.Request, filter broker.MessagesQuery) {
+func searchMessages(ctx context.Context, r *httpx.Request, filter broker.MessagesQuery) (httpx.Streamed, error) {
 	q := &r.Query
 	search := broker.SearchQuery{
 		MessagesQuery: filter, Group: q.Text("consumerGroup", ""), After: q.Text("after", ""),
@@ -31,21 +29,19 @@ func searchMessages(r *httpx.Request, filter broker.MessagesQuery) {
 	if filter.Offset > 0 {
 		q.Reject("offset", "a search is continued with after")
 	}
-	if !r.TakesOnly() {
-		return
+	if err := r.TakesOnly(); err != nil {
+		return nil, err
 	}
-	ctx, cancel := r.StatementContext()
-	defer cancel()
 	page, err := r.Broker.SearchMessages(ctx, search)
 	if err != nil {
 		r.Refuse(err, "search")
-		return
+		return nil, httpx.ErrResponded
 	}
 	clock := r.Clock()
-	r.Stream(fasthttp.StatusOK, "search", func(_ context.Context, o *httpx.Output) error {
+	return func(_ context.Context, o *httpx.Output) error {
 		err := openMessages(o, clock, &page.MessagesPage)
 		o.Buf = httpx.AppendInt(o.Buf, "scanned", int64(page.Scanned))
 		o.Buf = append(httpx.AppendTextIf(o.Buf, "nextAfter", page.Next != "", page.Next), '}')
 		return err
-	})
+	}, nil
 }

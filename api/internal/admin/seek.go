@@ -2,65 +2,68 @@ package admin
 
 import (
 	"cmp"
+	"context"
+	"encoding/json"
 
 	"github.com/valyala/fasthttp"
 
 	"queend"
 	"queend/api/internal/httpx"
-	"queend/api/jsonscan"
 	"queend/broker"
 )
 
-// seekBody is the decoded target of a seek.
-type seekBody struct {
-	broker.SeekTarget
-	timestamp *string // as sent
-	dryRun    bool
+// SeekRequest is the body of a seek on a queue. Its handler decodes a partitionSeekRequest nevertheless, so
+// that the broker can say why an offset is refused.
+type SeekRequest struct {
+	ToEnd       bool     `json:"toEnd,omitempty"`
+	ToBeginning bool     `json:"toBeginning,omitempty"`
+	At          seekTime `json:"timestamp,omitempty" schema:"string"`
+	DryRun      bool     `json:"dryRun,omitempty"`
+}
+
+type partitionSeekRequest struct {
+	SeekRequest
+	Offset *int64 `json:"offset,omitempty"`
+}
+
+// seekTime keeps the text of a time, because the response repeats it.
+type seekTime struct {
+	time httpx.Time
+	text *string
+}
+
+func (t *seekTime) Decode(f httpx.Field) error {
+	t.text = new(httpx.ScalarText(f.Value))
+	return t.time.Decode(f)
 }
 
 const NoSeekTarget = "Must specify toEnd=true or a timestamp"
 
-// readSeek reads the body of a seek. With endByDefault, a body without a target seeks to the end. A
-// null target does not, because it is usually a date that the client failed to format. ok is false
-// if readSeek has written an error response.
-func readSeek(r *httpx.Request, endByDefault bool) (seek seekBody, ok bool) {
-	requested := false
-	ok = r.ReadExactBody(endByDefault, []string{"toEnd", "toBeginning", "timestamp", "offset", "dryRun"}, func(key string, v jsonscan.Value) error {
-		requested = requested || key != "dryRun"
-		return seek.member(key, v)
-	})
-	seek.ToEnd = seek.ToEnd || !requested && endByDefault
-	others := seek.ToBeginning || seek.Offset != nil
-	switch timed := seek.timestamp != nil; {
-	case !ok:
-	case seek.ToEnd && timed:
-		r.BadRequest(NoSeekTarget + ", not both")
-	case others && (seek.ToEnd || timed) || seek.ToBeginning && seek.Offset != nil:
-		r.BadRequest("a seek takes only one of toEnd, toBeginning, timestamp and offset")
-	case !seek.ToEnd && !timed && !others:
-		r.BadRequest(NoSeekTarget)
-	default:
-		return seek, true
+// seek checks that the body has exactly one target, and moves the group on one partition or on all.
+func (b *partitionSeekRequest) seek(ctx context.Context, r *httpx.Request, on *string) (broker.SeekResult, error) {
+	timed, others := b.At.text != nil, b.ToBeginning || b.Offset != nil
+	switch {
+	case b.ToEnd && timed:
+		return broker.SeekResult{}, httpx.Invalid(NoSeekTarget + ", not both")
+	case others && (b.ToEnd || timed) || b.ToBeginning && b.Offset != nil:
+		return broker.SeekResult{}, httpx.Invalid("a seek takes only one of toEnd, toBeginning, timestamp and offset")
+	case !b.ToEnd && !timed && !others:
+		return broker.SeekResult{}, httpx.Invalid(NoSeekTarget)
 	}
-	return seek, false
+	to := broker.SeekTarget{
+		ToEnd: b.ToEnd, ToBeginning: b.ToBeginning, At: int64(b.At.time), Offset: (*queend.Offset)(b.Offset),
+	}
+	return r.Broker.Seek(ctx, broker.SeekRequest{
+		Tenant: r.Tenant, Group: groupParam(r), Queue: r.Param("queue"), Partition: on, To: to, DryRun: b.DryRun,
+	})
 }
 
-func (seek *seekBody) member(key string, v jsonscan.Value) error {
-	switch {
-	case v.Kind == jsonscan.Null:
-		return nil
-	case key == "dryRun":
-		return httpx.ReadBool(key, v, &seek.dryRun)
-	case key == "toEnd":
-		return httpx.ReadBool(key, v, &seek.ToEnd)
-	case key == "toBeginning":
-		return httpx.ReadBool(key, v, &seek.ToBeginning)
-	case key == "offset":
-		seek.Offset = new(queend.Offset)
-		return httpx.ReadInt(key, v, (*int64)(seek.Offset))
-	}
-	seek.timestamp = new(httpx.ScalarText(v))
-	return httpx.ReadTime(key, v, &seek.At)
+// namesTarget reports whether a valid body has a member other than dryRun, even a null one.
+func namesTarget(body []byte) bool {
+	var members map[string]json.RawMessage
+	_ = json.Unmarshal(body, &members) //nolint:errcheck // only an empty body fails, and it has no members
+	delete(members, "dryRun")
+	return len(members) > 0
 }
 
 // SeekEffect is the part that both responses to a seek have.
@@ -71,8 +74,8 @@ type SeekEffect struct {
 	DryRun   bool  `json:"dryRun"`
 }
 
-func (seek *seekBody) effect(res broker.SeekResult) SeekEffect {
-	return SeekEffect{res.GroupCreated, res.Repeated, res.Skipped, seek.dryRun}
+func (b *SeekRequest) effect(res broker.SeekResult) SeekEffect {
+	return SeekEffect{res.GroupCreated, res.Repeated, res.Skipped, b.DryRun}
 }
 
 // NoQueueToSeek is the 404 for a seek on a queue that is missing or has no partitions.
@@ -84,8 +87,7 @@ type NoQueueToSeek struct {
 	Partitions int    `json:"partitionsUpdated"`
 }
 
-// QueueSought is the response to a seek on a queue.
-type QueueSought struct {
+type queueSought struct {
 	Success    bool    `json:"success"`
 	Group      string  `json:"consumerGroup"`
 	Queue      string  `json:"queueName"`
@@ -101,25 +103,19 @@ var seekAudit = httpx.Audit{
 }
 
 var _ = Routes.Add("POST /api/v1/consumer-groups/:group/queues/:queue/seek", httpx.ReadWrite, httpx.ByPath,
-	httpx.Plain(seekQueue), seekAudit)
+	httpx.AnswerBody("seek", seekQueue), httpx.Strict, seekAudit)
 
-func seekQueue(r *httpx.Request) {
-	seek, ok := readSeek(r, false)
-	if !ok {
-		return
-	}
-	ctx, cancel := r.StatementContext()
-	defer cancel()
+func seekQueue(ctx context.Context, r *httpx.Request, body *partitionSeekRequest) (*queueSought, error) {
 	group, queue := groupParam(r), r.Param("queue")
-	res, err := r.Broker.Seek(ctx, broker.SeekRequest{Tenant: r.Tenant, Group: group, Queue: queue, To: seek.SeekTarget, DryRun: seek.dryRun})
+	res, err := body.seek(ctx, r, nil)
 	switch {
 	case err != nil:
-		r.Refuse(err, "seek")
+		return nil, err
 	case res.Partitions == 0:
-		r.Respond(fasthttp.StatusNotFound, NoQueueToSeek{false, "Queue not found or has no partitions", group, queue, 0})
-	default:
-		r.Respond(fasthttp.StatusOK, QueueSought{true, group, queue, seek.ToEnd, seek.timestamp, res.Partitions, seek.effect(res)})
+		const text = "Queue not found or has no partitions"
+		return nil, r.Fail(fasthttp.StatusNotFound, NoQueueToSeek{false, text, group, queue, 0})
 	}
+	return &queueSought{true, group, queue, body.ToEnd, body.At.text, res.Partitions, body.effect(res)}, nil
 }
 
 // NoPartitionToSeek is the 404 for a seek on an unknown partition.
@@ -128,8 +124,7 @@ type NoPartitionToSeek struct {
 	Error   string `json:"error"`
 }
 
-// PartitionSought is the response to a seek on a partition.
-type PartitionSought struct {
+type partitionSought struct {
 	Success   bool    `json:"success"`
 	Group     string  `json:"consumerGroup"`
 	Queue     string  `json:"queueName"`
@@ -141,23 +136,19 @@ type PartitionSought struct {
 }
 
 var _ = Routes.Add("POST /api/v1/consumer-groups/:group/queues/:queue/partitions/:partition/seek", httpx.ReadWrite,
-	httpx.ByPath, httpx.Plain(seekPartition), seekAudit)
+	httpx.ByPath, httpx.AnswerBody("seek", seekPartition), httpx.Strict|httpx.OptionalBody, seekAudit)
 
-func seekPartition(r *httpx.Request) {
-	seek, ok := readSeek(r, true)
-	if !ok {
-		return
-	}
-	ctx, cancel := r.StatementContext()
-	defer cancel()
+// seekPartition seeks to the end if the body has no target. A null target does not, because it is usually a date
+// that the client failed to format.
+func seekPartition(ctx context.Context, r *httpx.Request, body *partitionSeekRequest) (*partitionSought, error) {
+	body.ToEnd = body.ToEnd || !namesTarget(r.JSONBody())
 	group, queue, partition := groupParam(r), r.Param("queue"), cmp.Or(r.Param("partition"), broker.DefaultPartition)
-	res, err := r.Broker.Seek(ctx, broker.SeekRequest{Tenant: r.Tenant, Group: group, Queue: queue, Partition: &partition, To: seek.SeekTarget, DryRun: seek.dryRun})
+	res, err := body.seek(ctx, r, &partition)
 	switch {
 	case err != nil:
-		r.Refuse(err, "seek")
+		return nil, err
 	case res.Partitions == 0:
-		r.Respond(fasthttp.StatusNotFound, NoPartitionToSeek{false, "Partition not found"})
-	default:
-		r.Respond(fasthttp.StatusOK, PartitionSought{true, group, queue, partition, seek.ToEnd, seek.timestamp, !seek.dryRun, seek.effect(res)})
+		return nil, r.Fail(fasthttp.StatusNotFound, NoPartitionToSeek{false, "Partition not found"})
 	}
+	return &partitionSought{true, group, queue, partition, body.ToEnd, body.At.text, !body.DryRun, body.effect(res)}, nil
 }

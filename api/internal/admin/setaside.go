@@ -1,19 +1,13 @@
 package admin
 
 import (
+	"cmp"
+	"context"
 	"encoding/base64"
 	"encoding/json"
 
-	"github.com/valyala/fasthttp"
-
 	"queend/api/internal/httpx"
 	"queend/broker"
-)
-
-// Default and maximum size of a page of records that were set aside.
-const (
-	setAsideLimit    = 100
-	maxSetAsideLimit = 1000
 )
 
 // setAsideRecord is a record of the spool that could not be pushed.
@@ -35,33 +29,29 @@ type setAsideRecord struct {
 	Raw     string          `json:"raw,omitempty"` // of a damaged record, in base64
 }
 
-// SetAsidePage is the response to GET /api/v1/system/spool/failed.
-type SetAsidePage struct {
+type setAsidePage struct {
 	Records []setAsideRecord `json:"records"`
 	Next    *string          `json:"nextAfter"`
 }
 
-var _ = Routes.Add("GET /api/v1/system/spool/failed", httpx.AdminOnly, httpx.BrokerWide, httpx.Plain(listSetAside),
-	httpx.Params("after limit:integer payloads:boolean"))
+var _ = Routes.Add("GET /api/v1/system/spool/failed", httpx.AdminOnly, httpx.BrokerWide,
+	httpx.Answer("spool", listSetAside), httpx.Params("after limit:integer payloads:boolean"))
 
-func listSetAside(r *httpx.Request) {
+func listSetAside(ctx context.Context, r *httpx.Request) (*setAsidePage, error) {
 	q := &r.Query
-	after, limit, whole := q.Text("after", ""), min(max(q.Int("limit", setAsideLimit), 1), maxSetAsideLimit), q.Bool("payloads", false)
-	if !r.TakesOnly() || !r.MaySeeAllTenants() {
-		return
+	after, limit, whole := q.Text("after", ""), q.Limit(100, 1000), q.Bool("payloads", false)
+	if err := cmp.Or(r.TakesOnly(), r.CheckNoTenant()); err != nil {
+		return nil, err
 	}
-	ctx, cancel := r.StatementContext()
-	defer cancel()
-	found, err := r.Broker.ListSetAside(ctx, after, int(limit))
+	found, err := r.Broker.ListSetAside(ctx, after, limit)
 	if err != nil {
-		r.Refuse(err, "spool")
-		return
+		return nil, err
 	}
-	page := SetAsidePage{Records: []setAsideRecord{}}
+	page := setAsidePage{Records: []setAsideRecord{}}
 	for i := range found {
 		page.Records, page.Next = append(page.Records, describeSetAside(&found[i], whole)), &found[i].ID
 	}
-	r.Respond(fasthttp.StatusOK, page)
+	return &page, nil
 }
 
 func describeSetAside(s *broker.SetAside, whole bool) setAsideRecord {
@@ -83,31 +73,24 @@ func describeSetAside(s *broker.SetAside, whole bool) setAsideRecord {
 	return out
 }
 
-// SetAsideCleared is the response to DELETE /api/v1/system/spool/failed.
-type SetAsideCleared struct {
+type setAsideCleared struct {
 	Deleted int64 `json:"deleted"`
 }
 
-var _ = Routes.Add("DELETE /api/v1/system/spool/failed", httpx.AdminOnly, httpx.BrokerWide, httpx.Plain(clearSetAside),
-	httpx.Params("through"), httpx.Audit{Action: "spool.clear", Details: "through deleted", Effect: "deleted"})
+var _ = Routes.Add("DELETE /api/v1/system/spool/failed", httpx.AdminOnly, httpx.BrokerWide,
+	httpx.Answer("spool", clearSetAside), httpx.Params("through"),
+	httpx.Audit{Action: "spool.clear", Details: "through deleted", Effect: "deleted"})
 
 // clearSetAside needs the last id, so that it cannot delete a record that was set aside after the caller has
 // looked.
-func clearSetAside(r *httpx.Request) {
+func clearSetAside(ctx context.Context, r *httpx.Request) (*setAsideCleared, error) {
 	through := r.Query.Text("through", "")
-	if !r.TakesOnly() || !r.MaySeeAllTenants() {
-		return
+	if err := cmp.Or(r.TakesOnly(), r.CheckNoTenant()); err != nil {
+		return nil, err
 	}
 	if through == "" {
-		r.BadRequest("through is required: give the id of the last record to delete")
-		return
+		return nil, httpx.Invalid("through is required: give the id of the last record to delete")
 	}
-	ctx, cancel := r.StatementContext()
-	defer cancel()
 	deleted, err := r.Broker.ClearSetAside(ctx, through)
-	if err != nil {
-		r.Refuse(err, "spool")
-		return
-	}
-	r.Respond(fasthttp.StatusOK, SetAsideCleared{deleted})
+	return &setAsideCleared{deleted}, err
 }

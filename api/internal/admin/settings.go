@@ -1,21 +1,18 @@
 package admin
 
 import (
-	"github.com/valyala/fasthttp"
+	"context"
 
 	"queend/api/internal/httpx"
 )
 
-// SettingsPage is the response to GET /api/v1/system/settings.
-type SettingsPage struct {
+type settingsPage struct {
 	Settings []httpx.Setting `json:"settings"`
 }
 
-var _ = Routes.Add("GET /api/v1/system/settings", httpx.AdminOnly, httpx.BrokerWide, httpx.Plain(listSettings),
-	httpx.Local)
+var _ = Routes.Add("GET /api/v1/system/settings", httpx.AdminOnly, httpx.BrokerWide,
+	httpx.Answer("settings", listSettings), httpx.Local|httpx.Strict)
 
-func listSettings(r *httpx.Request) {
-	if r.TakesOnly() {
-		r.Respond(fasthttp.StatusOK, SettingsPage{r.Server.Settings})
-	}
+func listSettings(_ context.Context, r *httpx.Request) (*settingsPage, error) {
+	return &settingsPage{r.Server.Settings}, nil
 }

@@ -1,7 +1,7 @@
 package admin
 
 import (
-	"github.com/valyala/fasthttp"
+	"context"
 
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
@@ -31,8 +31,7 @@ func bufferStatsOf(s *broker.MaintenanceStatus) bufferStats {
 	}}
 }
 
-// MaintenancePage is the response to GET /api/v1/system/maintenance.
-type MaintenancePage struct {
+type maintenancePage struct {
 	On       bool        `json:"maintenanceMode"`
 	Pops     bool        `json:"popMaintenanceMode"`
 	Buffered int64       `json:"bufferedMessages"`
@@ -40,138 +39,100 @@ type MaintenancePage struct {
 	Stats    bufferStats `json:"bufferStats"`
 }
 
-var _ = Routes.Add("GET /api/v1/system/maintenance", httpx.AdminOnly, httpx.BrokerWide, httpx.Plain(getMaintenance))
+var _ = Routes.Add("GET /api/v1/system/maintenance", httpx.AdminOnly, httpx.BrokerWide,
+	httpx.Answer("maintenance", getMaintenance))
 
 // getMaintenance follows docs/rules/rules.md, S10.
-func getMaintenance(r *httpx.Request) {
-	ctx, cancel := r.StatementContext()
-	defer cancel()
+func getMaintenance(ctx context.Context, r *httpx.Request) (*maintenancePage, error) {
 	s, err := r.Broker.MaintenanceStatus(ctx)
-	if err != nil {
-		r.Refuse(err, "maintenance")
-		return
-	}
-	r.Respond(fasthttp.StatusOK, MaintenancePage{s.Maintenance, s.PopMaintenance, s.Buffered, s.Healthy, bufferStatsOf(&s)})
+	return &maintenancePage{s.Maintenance, s.PopMaintenance, s.Buffered, s.Healthy, bufferStatsOf(&s)}, err
 }
 
-// readEnabled reads the member "enabled". ok is false if it has written an error response.
-func readEnabled(r *httpx.Request) (on, ok bool) {
-	err := r.ReadBody(true, func(key string, v jsonscan.Value) (err error) {
-		if key != "enabled" {
-			return httpx.ErrUnknown
-		}
-		on, err = v.Bool()
-		ok = err == nil
-		return nil
-	})
-	switch {
-	case err != nil:
-		r.BadBody(err)
-		return false, false
-	case !ok:
-		r.BadRequest("enabled (boolean) is required")
-	}
-	return on, ok
+type switchBody struct {
+	Enabled jsonscan.Value `json:"enabled" schema:"boolean"`
 }
 
-// MaintenanceSet is the response to POST /api/v1/system/maintenance.
-type MaintenanceSet struct {
+var errNoSwitch = httpx.Invalid("enabled (boolean) is required")
+
+type maintenanceSet struct {
 	On       bool   `json:"maintenanceMode"`
 	Buffered int64  `json:"bufferedMessages"`
 	Healthy  bool   `json:"bufferHealthy"`
 	Message  string `json:"message"`
 }
 
-var _ = Routes.Add("POST /api/v1/system/maintenance", httpx.AdminOnly, httpx.BrokerWide, httpx.Plain(setMaintenance),
+var _ = Routes.Add("POST /api/v1/system/maintenance", httpx.AdminOnly, httpx.BrokerWide,
+	httpx.AnswerBody("maintenance", setMaintenance), httpx.OptionalBody,
 	httpx.Audit{Action: "maintenance.push", Details: "enabled"})
 
-func setMaintenance(r *httpx.Request) {
-	on, ok := readEnabled(r)
-	if !ok {
-		return
+func setMaintenance(ctx context.Context, r *httpx.Request, body *switchBody) (*maintenanceSet, error) {
+	on, err := body.Enabled.Bool()
+	if err != nil {
+		return nil, errNoSwitch
 	}
-	ctx, cancel := r.StatementContext()
-	defer cancel()
 	s, err := r.Broker.SetMaintenance(ctx, on)
 	if err != nil {
-		r.Refuse(err, "maintenance")
-		return
+		return nil, err
 	}
 	message := "Maintenance mode DISABLED. Background processor will drain buffer to DB."
 	if on {
 		message = "Maintenance mode ENABLED. All PUSHes routing to file buffer."
 	}
-	r.Respond(fasthttp.StatusOK, MaintenanceSet{s.Maintenance, s.Buffered, s.Healthy, message})
+	return &maintenanceSet{s.Maintenance, s.Buffered, s.Healthy, message}, nil
 }
 
 var _ = Routes.Add("GET /api/v1/system/maintenance/pop", httpx.AdminOnly, httpx.BrokerWide,
-	httpx.Plain(getPopMaintenance))
+	httpx.Answer("maintenance", getPopMaintenance))
 
-func getPopMaintenance(r *httpx.Request) {
-	ctx, cancel := r.StatementContext()
-	defer cancel()
+func getPopMaintenance(ctx context.Context, r *httpx.Request) (*popMaintenancePage, error) {
 	s, err := r.Broker.MaintenanceStatus(ctx)
 	if err != nil {
-		r.Refuse(err, "maintenance")
-		return
+		return nil, err
 	}
 	message := "Pop maintenance mode is OFF. Normal operation."
 	if s.PopMaintenance {
 		message = "Pop maintenance mode is ON. All POP operations return empty arrays."
 	}
-	respondPopMaintenance(r, s.PopMaintenance, message)
+	return &popMaintenancePage{s.PopMaintenance, message}, nil
 }
 
 var _ = Routes.Add("POST /api/v1/system/maintenance/pop", httpx.AdminOnly, httpx.BrokerWide,
-	httpx.Plain(setPopMaintenance), httpx.Audit{Action: "maintenance.pop", Details: "enabled"})
+	httpx.AnswerBody("maintenance", setPopMaintenance), httpx.OptionalBody,
+	httpx.Audit{Action: "maintenance.pop", Details: "enabled"})
 
-func setPopMaintenance(r *httpx.Request) {
-	on, ok := readEnabled(r)
-	if !ok {
-		return
+func setPopMaintenance(ctx context.Context, r *httpx.Request, body *switchBody) (*popMaintenancePage, error) {
+	on, err := body.Enabled.Bool()
+	if err != nil {
+		return nil, errNoSwitch
 	}
-	ctx, cancel := r.StatementContext()
-	defer cancel()
 	s, err := r.Broker.SetPopMaintenance(ctx, on)
 	if err != nil {
-		r.Refuse(err, "maintenance")
-		return
+		return nil, err
 	}
 	message := "Pop maintenance mode DISABLED. Normal operation resumed."
 	if on {
 		message = "Pop maintenance mode ENABLED. All POP operations will return empty arrays."
 	}
-	respondPopMaintenance(r, s.PopMaintenance, message)
+	return &popMaintenancePage{s.PopMaintenance, message}, nil
 }
 
-// PopMaintenancePage is the response to GET and POST …/maintenance/pop.
-type PopMaintenancePage struct {
+type popMaintenancePage struct {
 	On      bool   `json:"popMaintenanceMode"`
 	Message string `json:"message"`
 }
 
-func respondPopMaintenance(r *httpx.Request, on bool, message string) {
-	r.Respond(fasthttp.StatusOK, PopMaintenancePage{on, message})
-}
-
-// SharedStatePage is the response to GET /api/v1/system/shared-state.
-type SharedStatePage struct {
+type sharedStatePage struct {
 	Enabled bool   `json:"enabled"`
 	Reason  string `json:"reason"`
 	Pushes  bool   `json:"maintenance_mode"`
 	Pops    bool   `json:"pop_maintenance_mode"`
 }
 
-var _ = Routes.Add("GET /api/v1/system/shared-state", httpx.AdminOnly, httpx.BrokerWide, httpx.Plain(sharedState))
+var _ = Routes.Add("GET /api/v1/system/shared-state", httpx.AdminOnly, httpx.BrokerWide,
+	httpx.Answer("shared state", sharedState))
 
 // sharedState reports that there is no shared state, as on a single node.
-func sharedState(r *httpx.Request) {
-	ctx, cancel := r.StatementContext()
-	defer cancel()
+func sharedState(ctx context.Context, r *httpx.Request) (*sharedStatePage, error) {
 	s, err := r.Broker.MaintenanceStatus(ctx)
-	if err != nil {
-		r.Refuse(err, "shared state")
-		return
-	}
-	r.Respond(fasthttp.StatusOK, SharedStatePage{false, "single_node_segments_broker", s.Maintenance, s.PopMaintenance})
+	return &sharedStatePage{false, "single_node_segments_broker", s.Maintenance, s.PopMaintenance}, err
 }

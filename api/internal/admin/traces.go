@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"strconv"
 
@@ -12,58 +13,48 @@ import (
 	"queend/broker"
 )
 
-var _ = Routes.Add("POST /api/v1/traces", httpx.ReadWrite, httpx.ByHandler, httpx.Plain(recordTrace))
-
-// recordTrace records a trace of a message, which need not exist (docs/rules/rules.md, S8).
-func recordTrace(r *httpx.Request) {
-	var e broker.TraceEntry
-	err := r.ReadBody(true, func(key string, v jsonscan.Value) error {
-		switch key {
-		case "transactionId":
-			return httpx.ReadPlainText(key, v, &e.TxnID)
-		case "partitionId":
-			return httpx.ReadPlainText(key, v, &e.PartitionID)
-		case "consumerGroup":
-			return httpx.ReadPlainText(key, v, &e.Group)
-		case "eventType":
-			return httpx.ReadPlainText(key, v, &e.EventType)
-		case "data":
-			e.Data = v.Raw
-			return nil
-		case "traceNames":
-			return readTraceNames(v, &e.Names)
-		}
-		return httpx.ErrUnknown
-	})
-	switch {
-	case err != nil:
-		r.BadBody(err)
-		return
-	case e.TxnID == "" || e.PartitionID == "":
-		r.BadRequest("transactionId and partitionId are required")
-		return
-	case e.Data == nil:
-		r.BadRequest("data is required")
-		return
-	case !r.MayUsePartition(e.PartitionID, false): // without a partition, a trace belongs to no queue
-		return
-	}
-	ctx, cancel := r.StatementContext()
-	defer cancel()
-	id, err := r.Broker.RecordTrace(ctx, r.Tenant, e)
-	if err != nil {
-		r.Refuse(err, "trace")
-		return
-	}
-	r.WriteJSON(fasthttp.StatusCreated, func(dst []byte) []byte {
-		return append(httpx.AppendID(append(dst, `{"success":true`...), "traceId", id), '}')
-	})
+type traceBody struct {
+	TxnID       httpx.Text      `json:"transactionId"`
+	PartitionID httpx.Text      `json:"partitionId"`
+	Data        json.RawMessage `json:"data"`
+	Group       httpx.Text      `json:"consumerGroup,omitempty"`
+	Event       httpx.Text      `json:"eventType,omitempty"`
+	Names       nameList        `json:"traceNames,omitempty" schema:"any"`
 }
 
-// readTraceNames reads a name or an array of names. A number, such as an order id, is a
+var _ = Routes.Add("POST /api/v1/traces", httpx.ReadWrite, httpx.ByHandler, httpx.AnswerBody("trace", recordTrace),
+	httpx.OptionalBody)
+
+// recordTrace records a trace of a message, which need not exist (docs/rules/rules.md, S8).
+func recordTrace(ctx context.Context, r *httpx.Request, body *traceBody) (httpx.Appended, error) {
+	e := broker.TraceEntry{
+		TxnID: string(body.TxnID), PartitionID: string(body.PartitionID), Data: body.Data,
+		Group: string(body.Group), EventType: string(body.Event), Names: body.Names,
+	}
+	switch {
+	case e.TxnID == "" || e.PartitionID == "":
+		return nil, httpx.Invalid("transactionId and partitionId are required")
+	case e.Data == nil:
+		return nil, httpx.Invalid("data is required")
+	case !r.MayUsePartition(e.PartitionID, false): // without a partition, a trace belongs to no queue
+		return nil, httpx.ErrResponded
+	}
+	id, err := r.Broker.RecordTrace(ctx, r.Tenant, e)
+	if err != nil {
+		return nil, err
+	}
+	r.Ctx.SetStatusCode(fasthttp.StatusCreated)
+	return func(dst []byte) []byte {
+		return append(httpx.AppendID(append(dst, `{"success":true`...), "traceId", id), '}')
+	}, nil
+}
+
+// nameList is a name or an array of names. A number, such as an order id, is a
 // name too; null in the array is left out.
-func readTraceNames(v jsonscan.Value, names *[]string) error {
-	add := func(v jsonscan.Value) error {
+type nameList []string
+
+func (names *nameList) Decode(f httpx.Field) error {
+	add := func(_ int, v jsonscan.Value) error {
 		switch v.Kind {
 		case jsonscan.String, jsonscan.Number:
 			*names = append(*names, httpx.ScalarText(v))
@@ -73,20 +64,10 @@ func readTraceNames(v jsonscan.Value, names *[]string) error {
 		}
 		return nil
 	}
-	if v.Kind != jsonscan.Array {
-		return add(v)
+	if f.Value.Kind != jsonscan.Array {
+		return add(0, f.Value)
 	}
-	s := v.Scanner()
-	return s.Array(func(i int) error {
-		if i == httpx.MaxItems {
-			return httpx.ErrTooManyItems
-		}
-		v, err := s.Value()
-		if err != nil {
-			return err
-		}
-		return add(v)
-	})
+	return httpx.ReadArray(new(f.Value.Scanner()), httpx.MaxItems, httpx.ErrTooManyItems, add)
 }
 
 var _ = Routes.Add("GET /api/v1/traces/:pid/:txn", httpx.ReadOnly, httpx.Filtered, httpx.Plain(listTraces),
@@ -94,10 +75,7 @@ var _ = Routes.Add("GET /api/v1/traces/:pid/:txn", httpx.ReadOnly, httpx.Filtere
 
 func listTraces(r *httpx.Request) {
 	b, tenant, pid, txn, page := r.Broker, r.Tenant, r.Param("pid"), r.Param("txn"), r.Query.OptionalPage()
-	if r.BadQuery() {
-		return
-	}
-	r.Stream(fasthttp.StatusOK, "traces", func(ctx context.Context, o *httpx.Output) error {
+	r.Stream("traces", func(ctx context.Context, o *httpx.Output) error {
 		o.Text(`{"traces":[`)
 		err := b.ScanTraces(ctx, tenant, pid, txn, page, func(t *broker.Trace) error {
 			err := o.Next()
@@ -126,11 +104,8 @@ var _ = Routes.Add("GET /api/v1/traces/by-name/:name", httpx.ReadOnly, httpx.Fil
 
 func tracesByName(r *httpx.Request) {
 	limit, offset := r.Query.Page(100, 10000)
-	if r.BadQuery() {
-		return
-	}
 	b, tenant, name := r.Broker, r.Tenant, r.Param("name")
-	r.Stream(fasthttp.StatusOK, "traces", func(ctx context.Context, o *httpx.Output) error {
+	r.Stream("traces", func(ctx context.Context, o *httpx.Output) error {
 		o.Text(`{"traces":[`)
 		total, err := b.ScanTracesByName(ctx, tenant, name, limit, offset, func(t *broker.Trace) error {
 			err := o.Next()
@@ -158,22 +133,19 @@ func appendPage(dst []byte, total, limit, offset int) []byte {
 	return append(httpx.AppendInt(dst, "offset", int64(offset)), "}}"...)
 }
 
-var _ = Routes.Add("GET /api/v1/traces/names", httpx.ReadOnly, httpx.Filtered, httpx.Plain(traceNames),
+var _ = Routes.Add("GET /api/v1/traces/names", httpx.ReadOnly, httpx.Filtered, httpx.Answer("trace names", traceNames),
 	httpx.PageParams)
 
-func traceNames(r *httpx.Request) {
+func traceNames(ctx context.Context, r *httpx.Request) (httpx.Appended, error) {
 	limit, offset := r.Query.Page(50, 10000)
-	if r.BadQuery() {
-		return
+	if err := r.Query.Err(); err != nil {
+		return nil, err
 	}
-	ctx, cancel := r.StatementContext()
-	defer cancel()
 	page, err := r.Broker.TraceNames(ctx, r.Tenant, limit, offset)
 	if err != nil {
-		r.Refuse(err, "trace names")
-		return
+		return nil, err
 	}
-	r.WriteJSON(fasthttp.StatusOK, func(dst []byte) []byte {
+	return func(dst []byte) []byte {
 		dst = append(dst, `{"trace_names":`...)
 		dst = httpx.AppendList(dst, len(page.Names), func(dst []byte, i int) []byte {
 			n := &page.Names[i]
@@ -183,5 +155,5 @@ func traceNames(r *httpx.Request) {
 			return append(httpx.AppendTime(dst, "last_seen", r.Clock().Wall(n.LastSeen), httpx.LayoutMillis), '}')
 		})
 		return appendPage(dst, page.Total, limit, offset)
-	})
+	}, nil
 }

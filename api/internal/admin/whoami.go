@@ -1,13 +1,12 @@
 package admin
 
 import (
-	"github.com/valyala/fasthttp"
+	"context"
 
 	"queend/api/internal/httpx"
 )
 
-// Identity is the response to GET /api/v1/whoami.
-type Identity struct {
+type identity struct {
 	Tokens  bool           `json:"tokensEnabled"`
 	Subject *string        `json:"subject"`
 	Roles   []string       `json:"roles"`
@@ -15,12 +14,13 @@ type Identity struct {
 	Expires *httpx.Instant `json:"expiresAt"`
 }
 
-var _ = Routes.Add("GET /api/v1/whoami", httpx.AnyToken, httpx.NoQueues, httpx.Plain(whoAmI), httpx.DuringBoot)
+var _ = Routes.Add("GET /api/v1/whoami", httpx.AnyToken, httpx.NoQueues, httpx.Answer("whoami", whoAmI),
+	httpx.DuringBoot)
 
-func whoAmI(r *httpx.Request) {
-	c, who := &r.Caller, Identity{Roles: []string{"admin"}}
+func whoAmI(_ context.Context, r *httpx.Request) (*identity, error) {
+	c, who := &r.Caller, identity{Roles: []string{"admin"}}
 	if a := r.Server.Auth; a != nil {
-		who = Identity{Tokens: true, Subject: c.Subject, Roles: append([]string{}, a.Tokens.Names(c.Roles)...)}
+		who = identity{Tokens: true, Subject: c.Subject, Roles: append([]string{}, a.Tokens.Names(c.Roles)...)}
 	}
 	if c.Queues.Limited() {
 		who.Queues = new(c.Queues.Patterns())
@@ -28,5 +28,5 @@ func whoAmI(r *httpx.Request) {
 	if !c.Expires.IsZero() {
 		who.Expires = new(httpx.Instant(c.Expires.UnixMicro()))
 	}
-	r.Respond(fasthttp.StatusOK, who)
+	return &who, nil
 }

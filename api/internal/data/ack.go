@@ -13,8 +13,8 @@ import (
 // maxDelayMS is the longest delay before a retry (A2): one day.
 const maxDelayMS = 86400000
 
-var _ = Routes.Add("POST /api/v1/ack", httpx.ReadWrite, httpx.ByHandler, httpx.Plain(serveAck), httpx.FastPath,
-	httpx.Awaits)
+var _ = Routes.Add("POST /api/v1/ack", httpx.ReadWrite, httpx.ByHandler, httpx.Plain(serveAck),
+	httpx.FastPath|httpx.Awaits)
 
 // serveAck follows docs/rules/rules.md, S4.
 func serveAck(r *httpx.Request) {
@@ -40,15 +40,9 @@ const ErrGroupOfItem = "consumerGroup belongs beside acknowledgments, not in an 
 var errAcknowledgments = errors.New("acknowledgments must be an array")
 
 var _ = Routes.Add("POST /api/v1/ack/batch", httpx.ReadWrite, httpx.ByHandler, httpx.Plain(serveAckBatch),
-	httpx.FastPath, httpx.Awaits)
+	httpx.FastPath|httpx.Awaits|httpx.ManyItems)
 
 func serveAckBatch(r *httpx.Request) {
-	reserved, ok := r.Server.Bodies.ReserveItems(r.JSONBody())
-	defer reserved.Release()
-	if !ok {
-		httpx.OverBudget(r)
-		return
-	}
 	group, items, err := decodeAckBatch(r.JSONBody(), r.Top())
 	if err != nil {
 		r.BadBody(err)
@@ -198,11 +192,7 @@ func setAck(it *broker.AckItem, at httpx.Place, key []byte, v jsonscan.Value, be
 	case "status":
 		it.Signal = signalOf(v)
 	case "error":
-		if text, err := v.String(); err == nil {
-			it.Error = text
-		} else {
-			it.Error = string(v.Raw)
-		}
+		it.Error = httpx.ScalarText(v)
 	case "delayMs":
 		n, ok := httpx.ParseInteger(string(v.Raw))
 		if !ok || n < 0 || n > maxDelayMS {

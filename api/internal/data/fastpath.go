@@ -305,8 +305,8 @@ func (e *FastPath) Answered(c *eventloop.Conn, written bool) {
 	if client == nil || client.undo == nil {
 		return
 	}
-	if undo := client.undo; !written {
-		undo()
+	if !written {
+		client.undo()
 	}
 	client.undo = nil
 }

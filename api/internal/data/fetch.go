@@ -4,11 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/valyala/fasthttp"
 
 	"queend"
 	"queend/api/internal/httpx"
@@ -19,93 +18,88 @@ import (
 
 // Limits of the routes that read by offset (docs/rules/rules.md, S11).
 const (
-	maxFetchEntries = 1024
-	maxFetchBytes   = 8 << 20
-	fetchBytes      = 1 << 20 // default of maxBytes
-	maxFetchWaitMS  = 30000
-	maxChanged      = 1000
+	maxFetchBytes  = 8 << 20
+	fetchBytes     = 1 << 20 // default of maxBytes
+	maxFetchWaitMS = 30000
+	maxChanged     = 1000
 )
 
-var errTooManyEntries = fmt.Errorf("entries has more than %d elements", maxFetchEntries)
+var errNoEntries = errors.New("entries must be an array")
 
-// readEntries calls entry for each element of the body's array "entries", and other for each
-// remaining member.
-func readEntries(r *httpx.Request, entry func(v jsonscan.Value, at httpx.Place) error, other func(key string, v jsonscan.Value) error) error {
-	found := false
-	err := r.ReadBody(false, func(key string, v jsonscan.Value) error {
-		if key != "entries" {
-			return other(key, v)
-		}
-		found = true
-		return httpx.ReadObjects(key, v, maxFetchEntries, errTooManyEntries, func(v jsonscan.Value) error {
-			return entry(v, r.Top().In("entries"))
-		})
-	})
-	if err == nil && !found {
-		err = errors.New("entries must be an array")
-	}
-	return err
-}
+// partitionName is the partition of an entry, which may be sent as a number.
+type partitionName string
 
-func ignoreMember(string, jsonscan.Value) error { return httpx.ErrUnknown }
-
-// readQueueOrPartition reads the queue or the partition of an entry; a partition may be
-// a number.
-func readQueueOrPartition(key string, v jsonscan.Value, queue **string, partition *string) error {
-	if key == "queue" {
-		*queue = new(string)
-		return httpx.ReadText(key, v, *queue)
-	}
-	if v.Kind == jsonscan.Number {
-		*partition = string(v.Raw)
+func (p *partitionName) Decode(f httpx.Field) error {
+	if f.Value.Kind == jsonscan.Number {
+		*p = partitionName(f.Value.Raw)
 		return nil
 	}
-	return httpx.ReadText(key, v, partition)
+	return httpx.ReadText(f.Key, f.Value, (*string)(p))
 }
 
-var _ = Routes.Add("POST /api/v1/fetch", httpx.ReadOnly, httpx.ByHandler, httpx.Plain(fetch),
+// address has the members by which an entry names a partition.
+type address struct {
+	Queue     string        `json:"queue" body:"required"`
+	Partition partitionName `json:"partition,omitempty" schema:"any"`
+}
+
+type fetchBody struct {
+	Entries   httpx.List[fetchEntry, broker.FetchEntry] `json:"entries" max:"1024"`
+	MaxWaitMS int64                                     `json:"maxWaitMs,omitempty"`
+	MinBytes  int64                                     `json:"minBytes,omitempty"`
+	MaxBytes  *int64                                    `json:"maxBytes,omitempty"`
+}
+
+type fetchEntry struct {
+	address
+	Offset   int64  `json:"offset,omitempty"`
+	MaxBytes *int64 `json:"maxBytes,omitempty"`
+}
+
+func (e fetchEntry) Check() (broker.FetchEntry, error) {
+	if e.Offset < 0 {
+		return broker.FetchEntry{}, errors.New("offset must not be negative")
+	}
+	return broker.FetchEntry{
+		Queue: e.Queue, Partition: string(e.Partition), Offset: queend.Offset(e.Offset),
+		MaxBytes: limitOr(e.MaxBytes, fetchBytes, maxFetchBytes),
+	}, nil
+}
+
+// limitOr clamps a limit that was sent to the range from 1 to most, and returns absent if none was.
+func limitOr(sent *int64, absent, most int64) int64 {
+	if sent == nil {
+		return absent
+	}
+	return min(max(*sent, 1), most)
+}
+
+var _ = Routes.Add("POST /api/v1/fetch", httpx.ReadOnly, httpx.ByHandler, httpx.AnswerBody("fetch", fetch),
 	httpx.TraitsFunc(fetchTraits))
 
-func fetch(r *httpx.Request) {
-	q := broker.FetchRequest{Tenant: r.Tenant, MinBytes: 1}
-	err := readEntries(r, func(v jsonscan.Value, at httpx.Place) error {
-		e, err := readFetchEntry(v, at)
-		q.Entries = append(q.Entries, e)
-		return err
-	}, func(key string, v jsonscan.Value) error {
-		switch key {
-		case "maxWaitMs":
-			return httpx.ReadInt(key, v, &q.MaxWaitMS)
-		case "minBytes":
-			return httpx.ReadInt(key, v, &q.MinBytes)
-		case "maxBytes":
-			err := httpx.ReadInt(key, v, &q.MaxBytes)
-			q.MaxBytes = max(q.MaxBytes, 1)
-			return err
-		}
-		return httpx.ErrUnknown
-	})
-	if err == nil && (q.MaxWaitMS < 0 || q.MinBytes < 0) {
-		err = errors.New("maxWaitMs and minBytes must not be negative")
+// fetch makes its own context, because its wait does not count against StatementTimeout.
+func fetch(_ context.Context, r *httpx.Request, body *fetchBody) (httpx.Streamed, error) {
+	switch {
+	case body.Entries == nil:
+		return nil, r.InvalidBody(errNoEntries)
+	case body.MaxWaitMS < 0 || body.MinBytes < 0:
+		return nil, r.InvalidBody(errors.New("maxWaitMs and minBytes must not be negative"))
+	case !mayUseAll(r, body.Entries, func(e *broker.FetchEntry) string { return e.Queue }):
+		return nil, httpx.ErrResponded
 	}
-	if err != nil {
-		r.BadBody(err)
-		return
+	q := broker.FetchRequest{
+		Tenant: r.Tenant, Entries: body.Entries, MaxWaitMS: min(body.MaxWaitMS, maxFetchWaitMS),
+		MinBytes: body.MinBytes, MaxBytes: limitOr(body.MaxBytes, 0, math.MaxInt64),
 	}
-	if !mayUseAll(r, q.Entries, func(e *broker.FetchEntry) string { return e.Queue }) {
-		return
-	}
-	q.MaxWaitMS = min(q.MaxWaitMS, maxFetchWaitMS)
 	r.RequestedWait = q.MaxWaitMS * broker.Millisecond
 	ctx, cancel := context.WithTimeout(context.Background(), r.TimeLeft(r.Server.StatementTimeout+time.Duration(q.MaxWaitMS)*time.Millisecond))
 	defer cancel()
 	q.MaxWaitMS = min(q.MaxWaitMS, r.WaitLeft(q.MaxWaitMS))
 	out, err := r.Broker.Fetch(ctx, q)
 	if err != nil {
-		r.Refuse(err, "fetch")
-		return
+		return nil, err
 	}
-	r.Stream(fasthttp.StatusOK, "fetch", func(_ context.Context, o *httpx.Output) error {
+	return func(_ context.Context, o *httpx.Output) error {
 		o.Text(`{"entries":[`)
 		for i := range out {
 			if err := writeFetched(o, &out[i]); err != nil {
@@ -114,35 +108,19 @@ func fetch(r *httpx.Request) {
 		}
 		o.Text("]}")
 		return nil
-	})
+	}, nil
 }
 
-func readFetchEntry(v jsonscan.Value, at httpx.Place) (e broker.FetchEntry, err error) {
-	var queue *string
-	offset := int64(0)
-	e.MaxBytes = fetchBytes
-	err = at.ReadMembers(v, func(key string, v jsonscan.Value) error {
-		switch key {
-		case "queue", "partition":
-			return readQueueOrPartition(key, v, &queue, &e.Partition)
-		case "offset":
-			return httpx.ReadInt(key, v, &offset)
-		case "maxBytes":
-			return httpx.ReadInt(key, v, &e.MaxBytes)
-		}
-		return httpx.ErrUnknown
-	})
-	switch {
-	case err != nil:
-		return e, err
-	case queue == nil:
-		return e, httpx.ErrNoQueue
-	case offset < 0:
-		return e, errors.New("offset must not be negative")
+// fetchTraits describes a fetch. It leaves an invalid body to the handler.
+func fetchTraits(r *httpx.Request) httpx.Traits {
+	var body struct {
+		MaxWaitMS int64 `json:"maxWaitMs"`
 	}
-	e.Queue, e.Offset = *queue, queend.Offset(offset)
-	e.MaxBytes = min(max(e.MaxBytes, 1), maxFetchBytes)
-	return e, nil
+	if err := (httpx.Place{}).Decode(r.JSONBody(), &body, false); err != nil {
+		return httpx.Traits{}
+	}
+	wait := time.Duration(min(max(body.MaxWaitMS, 0), maxFetchWaitMS)) * time.Millisecond
+	return httpx.Traits{Timeout: r.Server.StatementTimeout + wait, Wait: wait}
 }
 
 // openEntry starts the JSON object of an entry.
@@ -181,74 +159,55 @@ func appendRecord(dst []byte, m *segment.Message) []byte {
 	return append(dst, '}')
 }
 
-var _ = Routes.Add("POST /api/v1/fetch/offsets", httpx.ReadOnly, httpx.ByHandler, httpx.Plain(fetchOffsets))
+type offsetsBody struct {
+	Entries httpx.List[offsetEntry, broker.OffsetEntry] `json:"entries" max:"1024"`
+}
 
-func fetchOffsets(r *httpx.Request) {
-	var entries []broker.OffsetEntry
-	err := readEntries(r, func(v jsonscan.Value, at httpx.Place) error {
-		e, err := readOffsetEntry(v, at)
-		entries = append(entries, e)
-		return err
-	}, ignoreMember)
+type offsetEntry struct {
+	address
+	At timestamp `json:"timestamp" body:"required" schema:"any"`
+}
+
+func (e offsetEntry) Check() (broker.OffsetEntry, error) {
+	return broker.OffsetEntry{Queue: e.Queue, Partition: string(e.Partition), Time: int64(e.At)}, nil
+}
+
+var _ = Routes.Add("POST /api/v1/fetch/offsets", httpx.ReadOnly, httpx.ByHandler,
+	httpx.AnswerBody("fetch offsets", fetchOffsets))
+
+func fetchOffsets(ctx context.Context, r *httpx.Request, body *offsetsBody) (httpx.Appended, error) {
+	if body.Entries == nil {
+		return nil, r.InvalidBody(errNoEntries)
+	}
+	if !mayUseAll(r, body.Entries, func(e *broker.OffsetEntry) string { return e.Queue }) {
+		return nil, httpx.ErrResponded
+	}
+	out, err := r.Broker.FetchOffsets(ctx, r.Tenant, body.Entries)
 	if err != nil {
-		r.BadBody(err)
-		return
+		return nil, err
 	}
-	if !mayUseAll(r, entries, func(e *broker.OffsetEntry) string { return e.Queue }) {
-		return
-	}
-	ctx, cancel := r.StatementContext()
-	defer cancel()
-	out, err := r.Broker.FetchOffsets(ctx, r.Tenant, entries)
-	if err != nil {
-		r.Refuse(err, "fetch offsets")
-		return
-	}
-	r.WriteJSON(fasthttp.StatusOK, func(dst []byte) []byte {
+	return func(dst []byte) []byte {
 		dst = append(dst, `{"entries":`...)
 		dst = httpx.AppendList(dst, len(out), func(dst []byte, i int) []byte { return appendFoundOffset(dst, &out[i]) })
 		return append(dst, '}')
-	})
-}
-
-func readOffsetEntry(v jsonscan.Value, at httpx.Place) (e broker.OffsetEntry, err error) {
-	var queue *string
-	timed := false
-	err = at.ReadMembers(v, func(key string, v jsonscan.Value) error {
-		switch key {
-		case "queue", "partition":
-			return readQueueOrPartition(key, v, &queue, &e.Partition)
-		case "timestamp":
-			timed = true
-			return readTimestamp(key, v, &e.Time)
-		}
-		return httpx.ErrUnknown
-	})
-	switch {
-	case err != nil:
-		return e, err
-	case queue == nil:
-		return e, httpx.ErrNoQueue
-	case !timed:
-		return e, errors.New("timestamp is required")
-	}
-	e.Queue = *queue
-	return e, nil
+	}, nil
 }
 
 // maxMillis is the largest number of milliseconds that fits in microseconds.
 const maxMillis = (1<<63 - 1) / 1000
 
-// readTimestamp reads a time, given as milliseconds since 1970 or as ISO 8601 text.
-func readTimestamp(key string, v jsonscan.Value, into *int64) error {
-	if v.Kind != jsonscan.Number {
-		return httpx.ReadTime(key, v, into)
+// timestamp is a time in microseconds, which is sent as milliseconds since 1970 or as ISO 8601 text.
+type timestamp httpx.Time
+
+func (t *timestamp) Decode(f httpx.Field) error {
+	if f.Value.Kind != jsonscan.Number {
+		return (*httpx.Time)(t).Decode(f)
 	}
-	ms, ok := httpx.ParseInteger(string(v.Raw))
+	ms, ok := httpx.ParseInteger(string(f.Value.Raw))
 	if !ok || ms > maxMillis || ms < -maxMillis {
-		return fmt.Errorf("%s is not a whole number of milliseconds", key)
+		return fmt.Errorf("%s is not a whole number of milliseconds", f.Key)
 	}
-	*into = ms * broker.Millisecond
+	*t = timestamp(ms * broker.Millisecond)
 	return nil
 }
 
@@ -263,59 +222,46 @@ func appendFoundOffset(dst []byte, f *broker.FoundOffset) []byte {
 	return append(appendWatermarks(dst, f.HighWatermark, f.LogStart, f.Error), '}')
 }
 
-var _ = Routes.Add("POST /api/v1/partitions/changed", httpx.ReadOnly, httpx.ByHandler, httpx.Plain(partitionsChanged))
+type changedBody struct {
+	Entries httpx.List[changedRequest, broker.ChangedEntry] `json:"entries" max:"1024"`
+}
 
-func partitionsChanged(r *httpx.Request) {
-	var entries []broker.ChangedEntry
-	err := readEntries(r, func(v jsonscan.Value, at httpx.Place) error {
-		e, err := readChangedEntry(v, at)
-		entries = append(entries, e)
-		return err
-	}, ignoreMember)
+type changedRequest struct {
+	Queue string     `json:"queue"`
+	Since *timestamp `json:"since,omitempty" schema:"any"`
+	After string     `json:"after,omitempty"`
+	Limit *int64     `json:"limit,omitempty"`
+}
+
+func (e changedRequest) Check() (broker.ChangedEntry, error) {
+	if strings.TrimSpace(e.Queue) == "" {
+		return broker.ChangedEntry{}, errors.New("queue is required")
+	}
+	limit := int(limitOr(e.Limit, maxChanged, maxChanged))
+	return broker.ChangedEntry{Queue: e.Queue, Since: (*int64)(e.Since), After: e.After, Limit: limit}, nil
+}
+
+var _ = Routes.Add("POST /api/v1/partitions/changed", httpx.ReadOnly, httpx.ByHandler,
+	httpx.AnswerBody("partitions changed", partitionsChanged))
+
+func partitionsChanged(ctx context.Context, r *httpx.Request, body *changedBody) (httpx.Streamed, error) {
+	if body.Entries == nil {
+		return nil, r.InvalidBody(errNoEntries)
+	}
+	if !mayUseAll(r, body.Entries, func(e *broker.ChangedEntry) string { return e.Queue }) {
+		return nil, httpx.ErrResponded
+	}
+	safe, out, err := r.Broker.PartitionsChanged(ctx, r.Tenant, body.Entries)
 	if err != nil {
-		r.BadBody(err)
-		return
+		return nil, err
 	}
-	if !mayUseAll(r, entries, func(e *broker.ChangedEntry) string { return e.Queue }) {
-		return
-	}
-	ctx, cancel := r.StatementContext()
-	defer cancel()
-	safe, out, err := r.Broker.PartitionsChanged(ctx, r.Tenant, entries)
-	if err != nil {
-		r.Refuse(err, "partitions changed")
-		return
-	}
-	r.Stream(fasthttp.StatusOK, "partitions changed", func(_ context.Context, o *httpx.Output) error {
+	return func(_ context.Context, o *httpx.Output) error {
 		o.Text(`{"safeTimeDegraded":false`)
 		o.Buf = append(httpx.AppendTime(o.Buf, "safeTime", safe, httpx.LayoutMicros), `,"entries":[`...)
 		err := httpx.AppendEach(o, out, appendChanged)
 		o.Text("]}")
 		return err
-	})
-}
-
-func readChangedEntry(v jsonscan.Value, at httpx.Place) (e broker.ChangedEntry, err error) {
-	limit := int64(maxChanged)
-	err = at.ReadMembers(v, func(key string, v jsonscan.Value) error {
-		switch key {
-		case "queue":
-			return httpx.ReadText(key, v, &e.Queue)
-		case "since":
-			e.Since = new(int64)
-			return readTimestamp(key, v, e.Since)
-		case "after":
-			return httpx.ReadText(key, v, &e.After)
-		case "limit":
-			return httpx.ReadInt(key, v, &limit)
-		}
-		return httpx.ErrUnknown
-	})
-	if err == nil && strings.TrimSpace(e.Queue) == "" {
-		err = httpx.ErrNoQueue
-	}
-	e.Limit = int(min(max(limit, 1), maxChanged))
-	return e, err
+	}, nil
 }
 
 func appendChanged(dst []byte, c *broker.Changed) []byte {

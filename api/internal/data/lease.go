@@ -2,55 +2,47 @@ package data
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"math"
 
 	"queend/api/internal/httpx"
-	"queend/api/jsonscan"
 )
 
-// leaseSeconds reads the body of an extend. Without the member "seconds" the result is 60 for any
-// body, since SDKs send {}, [] or nothing. It is rounded up, and is at least 1.
-func leaseSeconds(r *httpx.Request) (seconds int64, err error) {
-	seconds = 60
-	if !bytes.Contains(r.JSONBody(), []byte("seconds")) {
-		r.IgnoreBody(nil)
-		return seconds, nil
-	}
-	err = r.ReadBody(true, func(key string, v jsonscan.Value) error {
-		if key != "seconds" {
-			return httpx.ErrUnknown
-		}
-		n := httpx.ParseDecimal(httpx.ScalarText(v))
-		if n == nil {
-			return errors.New("seconds is not a number")
-		}
-		approximate, _ := n.Float64()
-		seconds = int64(min(max(math.Ceil(approximate), 1), 1<<62))
-		return nil
-	})
-	return seconds, err
+type extendBody struct {
+	Seconds leaseSeconds `json:"seconds,omitempty"`
 }
 
-var _ = Routes.Add("POST /api/v1/lease/:leaseId/extend", httpx.ReadWrite, httpx.ByPath, httpx.Plain(extendLease),
-	httpx.Awaits)
+// leaseSeconds is rounded up, and is at least 1.
+type leaseSeconds int64
+
+func (s *leaseSeconds) Decode(f httpx.Field) error {
+	n := httpx.ParseDecimal(httpx.ScalarText(f.Value))
+	if n == nil {
+		return errors.New("seconds is not a number")
+	}
+	approximate, _ := n.Float64()
+	*s = leaseSeconds(min(max(math.Ceil(approximate), 1), 1<<62))
+	return nil
+}
+
+var _ = Routes.Add("POST /api/v1/lease/:leaseId/extend", httpx.ReadWrite, httpx.ByPath,
+	httpx.Answer("renew", extendLease).Reading(extendBody{}), httpx.Awaits|httpx.OptionalBody)
 
 // extendLease follows docs/rules/rules.md, S4.
-func extendLease(r *httpx.Request) {
+func extendLease(ctx context.Context, r *httpx.Request) (httpx.Appended, error) {
 	id := r.Param("leaseId")
-	seconds, err := leaseSeconds(r)
-	if err != nil {
-		r.BadBody(err)
-		return
+	body := extendBody{Seconds: 60}
+	if !bytes.Contains(r.JSONBody(), []byte("seconds")) { // any such body will do, since SDKs send {}, [] or nothing
+		r.IgnoreBody(nil)
+	} else if err := r.Decode(&body); err != nil {
+		return nil, err
 	}
-	ctx, cancel := r.StatementContext()
-	defer cancel()
-	renewed, earliest, err := r.Broker.Extend(ctx, r.Tenant, id, seconds)
+	renewed, earliest, err := r.Broker.Extend(ctx, r.Tenant, id, int64(body.Seconds))
 	if err != nil {
-		r.Refuse(err, "renew")
-		return
+		return nil, err
 	}
-	r.WriteJSON(200, func(dst []byte) []byte {
+	return func(dst []byte) []byte {
 		dst = httpx.AppendString(append(dst, `{"leaseId":`...), id)
 		dst = httpx.AppendBool(dst, "success", renewed > 0)
 		dst = httpx.AppendInt(dst, "renewed", int64(renewed))
@@ -62,27 +54,22 @@ func extendLease(r *httpx.Request) {
 			}
 		}
 		return append(dst, '}')
-	})
+	}, nil
 }
 
-var _ = Routes.Add("DELETE /api/v1/lease/:leaseId", httpx.ReadWrite, httpx.ByPath, httpx.Plain(releaseLease))
+var _ = Routes.Add("DELETE /api/v1/lease/:leaseId", httpx.ReadWrite, httpx.ByPath,
+	httpx.Answer("release", releaseLease), httpx.Strict)
 
 // releaseLease follows rule A6.
-func releaseLease(r *httpx.Request) {
-	if !r.TakesOnly() {
-		return
-	}
+func releaseLease(ctx context.Context, r *httpx.Request) (httpx.Appended, error) {
 	id := r.Param("leaseId")
-	ctx, cancel := r.StatementContext()
-	defer cancel()
 	released, err := r.Broker.Release(ctx, r.Tenant, id)
 	if err != nil {
-		r.Refuse(err, "release")
-		return
+		return nil, err
 	}
-	r.WriteJSON(200, func(dst []byte) []byte {
+	return func(dst []byte) []byte {
 		dst = httpx.AppendString(append(dst, `{"leaseId":`...), id)
 		dst = httpx.AppendBool(dst, "success", released > 0)
 		return append(httpx.AppendInt(dst, "released", int64(released)), '}')
-	})
+	}, nil
 }

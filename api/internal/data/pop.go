@@ -1,6 +1,7 @@
 package data
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -18,27 +19,38 @@ const popParams httpx.Params = "batch:integer partitions:integer wait:boolean ti
 	"commitOnDelivery:boolean leaseSeconds:integer consumerGroup subscriptionMode subscriptionFrom " +
 	"conflation:boolean autopilot:boolean worker"
 
-var _ = Routes.Add("GET /api/v1/pop/queue/:queue", httpx.ReadWrite, httpx.ByPath, httpx.Plain(popQueue), httpx.FastPath,
-	httpx.Awaits, httpx.TraitsFunc(popTraits), popParams)
+var _ = Routes.Add("GET /api/v1/pop/queue/:queue", httpx.ReadWrite, httpx.ByPath, httpx.Plain(popQueue),
+	httpx.FastPath|httpx.Awaits, httpx.TraitsFunc(popTraits), popParams)
 
 func popQueue(r *httpx.Request) {
 	pop(r, broker.PopRequest{Queue: r.Param("queue")})
 }
 
 var _ = Routes.Add("GET /api/v1/pop/queue/:queue/partition/:partition", httpx.ReadWrite, httpx.ByPath,
-	httpx.Plain(popPartition), httpx.FastPath, httpx.Awaits, httpx.TraitsFunc(popTraits), popParams)
+	httpx.Plain(popPartition), httpx.FastPath|httpx.Awaits, httpx.TraitsFunc(popTraits), popParams)
 
 func popPartition(r *httpx.Request) {
 	pop(r, broker.PopRequest{Queue: r.Param("queue"), Pinned: true, Partition: r.Param("partition")})
 }
 
-var _ = Routes.Add("GET /api/v1/pop", httpx.ReadWrite, httpx.Filtered, httpx.Plain(popDiscover), httpx.FastPath,
-	httpx.Awaits, httpx.TraitsFunc(popTraits), popParams+" namespace task")
+var _ = Routes.Add("GET /api/v1/pop", httpx.ReadWrite, httpx.Filtered, httpx.Plain(popDiscover),
+	httpx.FastPath|httpx.Awaits, httpx.TraitsFunc(popTraits), popParams+" namespace task")
 
 func popDiscover(r *httpx.Request) {
 	pop(r, broker.PopRequest{
 		Discovery: true, Namespace: r.Query.Text("namespace", ""), Task: r.Query.Text("task", ""), Scope: r.Scope(),
 	})
+}
+
+// popTraits describes a pop. It leaves invalid parameters to the handler.
+func popTraits(r *httpx.Request) httpx.Traits {
+	q := httpx.Query{Args: r.Query.Args}
+	asked := time.Duration(popTimeoutMS(&q)) * time.Millisecond
+	t := httpx.Traits{Timeout: asked + r.Server.PushTimeout + popMargin, Leases: !autoAck(&q), Refuse: popFailed}
+	if q.Bool("wait", false) {
+		t.Wait, t.Abandon = cmp.Or(asked, r.Server.PushTimeout), abandonPoll
+	}
+	return t
 }
 
 // popMargin is added to a pop's requested wait and the push timeout to give its deadline.
@@ -73,7 +85,8 @@ func pop(r *httpx.Request, req broker.PopRequest) {
 // the request to the next leader.
 func beginPoll(r *httpx.Request, req broker.PopRequest) {
 	q := &poll{req: req}
-	if c := r.LoopConn; req.Wait && req.AutoAck { // auto-acked messages cannot be released again
+	if req.Wait && req.AutoAck { // auto-acked messages cannot be released again
+		c := r.LoopConn
 		q.req.StillThere = func() bool { return !c.HungUp() }
 	}
 	var err error

@@ -17,22 +17,21 @@ func FuzzPositionsBody(f *testing.F) {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
+		var q positionsBody
+		if err := (httpx.Place{}).Decode(body, &q, false); err == nil && len(q.Entries) > 65536 {
+			t.Fatalf("%d entries", len(q.Entries))
+		}
 		s, err := httpx.ScanObject(body, httpx.ErrObject)
 		if err != nil {
 			return
 		}
-		whole, err := s.Value()
-		if err != nil {
-			return
-		}
-		var q positionsQuery
-		err = httpx.Place{}.ReadMembers(whole, func(key string, v jsonscan.Value) error {
-			checkRider(t, v)
-			return q.readMember(key, v)
+		_ = s.Object(func([]byte) error { //nolint:errcheck // the members before an error have been checked
+			v, err := s.Value()
+			if err == nil {
+				checkRider(t, v)
+			}
+			return err
 		})
-		if err == nil && len(q.entries) > maxPositionEntries {
-			t.Fatalf("%d entries", len(q.entries))
-		}
 	})
 }
 

@@ -1,5 +1,5 @@
-// Package data handles the routes that carry messages: push, pop, ack, leases, transactions and
-// reads by offset. This is the hot path, so bodies are decoded in place and responses are appended
+// Package data handles the routes that carry messages: push, pop, ack, leases, transactions and reads by
+// offset. Push, pop, ack and transactions are the hot path, so they decode in place and append their responses
 // without reflection. FastPath runs the push, pop and ack handlers on an event loop.
 package data
 
@@ -33,17 +33,11 @@ const maxPooledItems = StreamedItems
 // pushResultBytes is the approximate size of one push result in the response.
 const pushResultBytes = 192
 
-var _ = Routes.Add("POST /api/v1/push", httpx.WriteOnly, httpx.ByHandler, httpx.Plain(servePush), httpx.FastPath,
-	httpx.Awaits, httpx.TraitsFunc(pushTraits))
+var _ = Routes.Add("POST /api/v1/push", httpx.WriteOnly, httpx.ByHandler, httpx.Plain(servePush),
+	httpx.FastPath|httpx.Awaits|httpx.ManyItems, httpx.TraitsFunc(pushTraits))
 
 // servePush follows docs/rules/rules.md, S4.
 func servePush(r *httpx.Request) {
-	reserved, ok := r.Server.Bodies.ReserveItems(r.JSONBody())
-	defer reserved.Release()
-	if !ok {
-		httpx.OverBudget(r)
-		return
-	}
 	scratch := pushItems.Get().(*[]broker.PushItem)
 	defer func() {
 		if cap(*scratch) <= maxPooledItems {
@@ -83,6 +77,9 @@ func servePush(r *httpx.Request) {
 		})
 	})
 }
+
+// pushTraits describes a push to the dispatcher of a cluster member.
+func pushTraits(r *httpx.Request) httpx.Traits { return httpx.Traits{Timeout: r.Server.PushTimeout} }
 
 // refusePush writes the error response. The rejection of a delayed item gets the body of any other
 // refused push, which is what clients of this route read.

@@ -31,7 +31,8 @@ func copyIDs(n int, txnID func(i int) *[]byte) {
 
 // streamList is streamResults for results that do not point into the request.
 func streamList(r *httpx.Request, status int, head, tail string, n int, result func(dst []byte, i int) []byte) {
-	r.Stream(status, "answer", func(_ context.Context, o *httpx.Output) error {
+	r.Ctx.SetStatusCode(status)
+	r.Stream("answer", func(_ context.Context, o *httpx.Output) error {
 		o.Text(head + "[")
 		for i := range n {
 			if err := o.Next(); err != nil {

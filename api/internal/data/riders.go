@@ -23,7 +23,7 @@ func readRider(s *jsonscan.Scanner, name string, top httpx.Place, b *broker.Brok
 		maxOps, maxKeys := b.KVLimits(true)
 		riders.KV, err = kv.ReadOperations(s, top.In("kv"), maxOps, maxKeys)
 	case name == "timers":
-		riders.Timers, err = timers.ReadOperations(s, top.In("timers"), b)
+		riders.Timers, err = timers.ReadOperations(s, top.In("timers"), b.MaxTimerOps())
 	default:
 		riders.Positions, err = readPositions(s, top.In("positions"))
 	}

@@ -23,17 +23,12 @@ type transactionBody struct {
 
 var errOperations = errors.New("operations must be an array")
 
-var _ = Routes.Add("POST /api/v1/transaction", httpx.ReadWrite, httpx.ByHandler, httpx.Plain(transact), httpx.Awaits,
+var _ = Routes.Add("POST /api/v1/transaction", httpx.ReadWrite, httpx.ByHandler, httpx.Plain(transact),
+	httpx.Awaits|httpx.ManyItems,
 	httpx.Audit{Actions: "kv.put kv.incr kv.delete lock.release timer.schedule timer.cancel"})
 
 // transact follows docs/rules/rules.md, S4.
 func transact(r *httpx.Request) {
-	reserved, ok := r.Server.Bodies.ReserveItems(r.JSONBody())
-	defer reserved.Release()
-	if !ok {
-		httpx.OverBudget(r)
-		return
-	}
 	body, err := decodeTransaction(r.JSONBody(), r.Top(), r.Broker)
 	if err != nil {
 		badTransaction(r, err)
@@ -52,7 +47,8 @@ func transact(r *httpx.Request) {
 	case err != nil:
 		r.Refuse(err, "transaction")
 	}
-	switch audited := r.AuditChanges(a.changes(r, err)); {
+	audited := r.AuditChanges(a.changes(r, err))
+	switch {
 	case err != nil, !audited:
 	case shouldStream(r, a.count()):
 		copyIDs(a.operations, func(i int) *[]byte { return &a.Results[i].TxnID })
@@ -266,14 +262,7 @@ func requiredIDs(s *jsonscan.Scanner, field string) ([]string, error) {
 		return nil, fmt.Errorf("%s must be an array of strings", field)
 	}
 	var ids []string
-	err := s.Array(func(i int) error {
-		if i == httpx.MaxItems {
-			return httpx.ErrTooManyItems
-		}
-		v, err := s.Value()
-		if err != nil {
-			return err
-		}
+	err := httpx.ReadArray(s, httpx.MaxItems, httpx.ErrTooManyItems, func(i int, v jsonscan.Value) error {
 		text, err := v.String()
 		if err != nil {
 			return fmt.Errorf("%s[%d] is %w", field, i, err)

@@ -123,7 +123,8 @@ func (p *Pool) put(c *conn) {
 	c.used = time.Now()
 	var surplus *conn
 	p.mu.Lock()
-	if p.idle = append(p.idle, c); len(p.idle) > maxIdle || c.used.Sub(p.idle[0].used) > maxIdleTime {
+	p.idle = append(p.idle, c)
+	if len(p.idle) > maxIdle || c.used.Sub(p.idle[0].used) > maxIdleTime {
 		surplus = p.idle[0]
 		p.idle = slices.Delete(p.idle, 0, 1)
 	}

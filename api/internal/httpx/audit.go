@@ -115,9 +115,7 @@ func (r *Request) locateChange(entry *broker.AuditEntry) {
 			entry.Group = &at.Group
 		}
 	}
-	if name, ok := r.optionalParam("queue"); ok {
-		entry.Queue = &name
-	}
+	entry.Queue = cmp.Or(r.OptionalParam("queue"), entry.Queue)
 	if name, ok := r.optionalParam("group"); ok {
 		entry.Group = new(cmp.Or(name, broker.QueueMode))
 	}

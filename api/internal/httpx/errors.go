@@ -38,7 +38,7 @@ func (r *Request) failUnreadable(err error) {
 	var network net.Error
 	switch {
 	case errors.Is(err, transport.ErrOverBudget):
-		OverBudget(r)
+		overBudget(r)
 	case errors.Is(err, fasthttp.ErrBodyTooLarge):
 		tooLarge(r)
 	case errors.As(err, &coding):
@@ -61,8 +61,8 @@ func (r *Request) closeUnread() {
 	transport.LingerOn(r.Ctx.Conn())
 }
 
-// OverBudget responds 429 to a request that got no memory for its body in time.
-func OverBudget(r *Request) {
+// overBudget responds 429 to a request that got no memory for its body in time.
+func overBudget(r *Request) {
 	r.SetHeader("Retry-After", strconv.Itoa(1+rand.IntN(5)))
 	r.fail(fasthttp.StatusTooManyRequests, string(broker.CodeOverloaded), "too many large requests at once")
 }
@@ -74,8 +74,10 @@ func tooLarge(r *Request) {
 // statusOf maps the code of a broker.Refusal to an HTTP status (docs/rules/rules.md, S1).
 func statusOf(code broker.ErrorCode) int {
 	switch code {
-	case broker.CodeBadRequest, broker.CodeClusterVersion:
+	case broker.CodeBadRequest, broker.CodeClusterVersion, codeBadBody, codeTooManyItems:
 		return fasthttp.StatusBadRequest
+	case "forbidden":
+		return fasthttp.StatusForbidden
 	case broker.CodeNotFound:
 		return fasthttp.StatusNotFound
 	case broker.CodeConflict:
@@ -120,10 +122,22 @@ func (r *Request) Classify(err error, operation string) (status int, code, text 
 
 // Refuse writes the route's error response for err.
 func (r *Request) Refuse(err error, operation string) {
-	if r.Route != nil && r.Route.Family != "" || errors.As(err, new(*broker.Rejection)) {
+	switch {
+	case errors.Is(err, ErrResponded):
+	case errors.Is(err, broker.ErrStreamScope):
+		r.refuseID("the query")
+	case r.Route != nil && r.Route.Family != "" || errors.As(err, new(*broker.Rejection)):
 		r.Reject(err)
-		return
+	default:
+		r.fail(r.Classify(err, operation))
 	}
-	status, code, text := r.Classify(err, operation)
-	r.fail(status, code, text)
+}
+
+// Invalid returns the error for a request that gets 400 with the given message.
+func Invalid(text string) error { return &broker.Refusal{Code: broker.CodeBadRequest, Text: text} }
+
+// Fail sets an error response that has a shape of its own, and returns ErrResponded.
+func (r *Request) Fail(status int, response any) error {
+	r.Respond(status, response)
+	return ErrResponded
 }

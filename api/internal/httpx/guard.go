@@ -240,14 +240,13 @@ func (r *Request) NamedTenant() *queend.ID {
 	return new(r.Tenant)
 }
 
-// MaySeeAllTenants reports whether the request names no tenant. If it names one, MaySeeAllTenants
-// has written the error response.
-func (r *Request) MaySeeAllTenants() bool {
+// CheckNoTenant returns an error if the request names a tenant. It is for routes that show the data of all.
+func (r *Request) CheckNoTenant() error {
 	if r.NamedTenant() == nil {
-		return true
+		return nil
 	}
-	r.fail(fasthttp.StatusForbidden, "forbidden", "this route shows the data of all tenants: send the request without x-queen-tenant")
-	return false
+	const text = "this route shows the data of all tenants: send the request without x-queen-tenant"
+	return &broker.Refusal{Code: "forbidden", Text: text}
 }
 
 // readTenant sets Tenant. It returns false if it has written an error response.

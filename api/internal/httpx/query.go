@@ -14,7 +14,7 @@ import (
 
 // Query reads the query parameters of a request. Each getter returns its argument absent for a
 // missing parameter, and the first value of a repeated one. Query remembers the first invalid
-// parameter, so a handler reads them all and then checks Err or Request.BadQuery once.
+// parameter, so a handler reads them all and then checks Err once.
 type Query struct {
 	Args *fasthttp.Args
 	bad  error
@@ -82,7 +82,7 @@ func (q *Query) Err() error { return q.bad }
 
 func (q *Query) Reject(name, reason string) {
 	if q.bad == nil {
-		q.bad = fmt.Errorf("query parameter %s: %s", name, reason)
+		q.bad = Invalid(fmt.Sprintf("query parameter %s: %s", name, reason))
 	}
 }
 
@@ -98,9 +98,12 @@ func (q *Query) Optional(name string) *string {
 // PageParams are the parameters that Page and OptionalPage read. The text can be appended to other Params.
 const PageParams Params = " limit:integer offset:integer"
 
+// Limit reads the size of a page, and clamps it to the range from 1 to most.
+func (q *Query) Limit(absent, most int64) int { return int(min(max(q.Int("limit", absent), 1), most)) }
+
 // Page reads limit and offset and clamps them.
-func (q *Query) Page(absent, maxLimit int64) (int, int) {
-	return int(min(max(q.Int("limit", absent), 1), maxLimit)), int(min(max(q.Int("offset", 0), 0), 1<<40))
+func (q *Query) Page(absent, most int64) (int, int) {
+	return q.Limit(absent, most), int(min(max(q.Int("offset", 0), 0), 1<<40))
 }
 
 // OptionalPage reads limit and offset for a listing that returns everything by default.
@@ -148,13 +151,4 @@ func (q *Query) OneOf(name, absent string, words ...string) string {
 		return absent
 	}
 	return value
-}
-
-// BadQuery responds 400 and returns true if a parameter was invalid.
-func (r *Request) BadQuery() bool {
-	err := r.Query.Err()
-	if err != nil {
-		r.BadRequest(err.Error())
-	}
-	return err != nil
 }

@@ -71,6 +71,14 @@ func (r *Request) Param(name string) string {
 	return value
 }
 
+// OptionalParam is Param for a handler of several routes. It returns nil if this one lacks the parameter.
+func (r *Request) OptionalParam(name string) *string {
+	if value, ok := r.optionalParam(name); ok {
+		return new(value)
+	}
+	return nil
+}
+
 func (r *Request) optionalParam(name string) (value string, ok bool) {
 	for i, segment := range r.Route.segments {
 		if len(segment) > 0 && segment[0] == ':' && segment[1:] == name {

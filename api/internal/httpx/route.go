@@ -70,6 +70,16 @@ const (
 	// Steers marks a route that shows or changes the members. A leader answers it even while it serves
 	// nothing else, or a cluster with too few voters could never get more.
 	Steers
+
+	// ManyItems marks a body whose decoded items may need many times its size. The request waits until that
+	// memory is free.
+	ManyItems
+	// Strict refuses parameters and members that the route does not know; strict.go has the reason.
+	Strict
+	// OptionalBody lets an empty body stand for an empty object.
+	OptionalBody
+	// NullBody does the same for null and [], which some HTTP clients and PHP write for "no body".
+	NullBody
 )
 
 // Params lists the query parameters of a route, separated by spaces. One that is not a string has its type
@@ -109,6 +119,9 @@ func (t *Table) Add(name string, level Level, scoping Scoping, handler Handler, 
 	}
 	if level == Public || c.Is(DuringBoot) {
 		c.Flags |= DuringBoot | Local
+	}
+	if c.Is(ManyItems) {
+		c.Serve = reserving(c.Serve)
 	}
 	*t = append(*t, c)
 	return struct{}{}

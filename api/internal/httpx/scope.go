@@ -52,11 +52,11 @@ func (r *Request) withinScope() bool {
 		return false
 	}
 	if at, found := r.locateID(); found && !r.Scope().Allows(at.Queue) {
-		return r.RefuseID("the message")
+		return r.refuseID("the message")
 	}
 	if lease, ok := r.optionalParam("leaseId"); ok {
 		if slices.ContainsFunc(r.Broker.LeasedQueues(r.Tenant, lease), func(queue string) bool { return !r.Scope().Allows(queue) }) {
-			return r.RefuseID("the lease")
+			return r.refuseID("the lease")
 		}
 	}
 	return true
@@ -84,14 +84,14 @@ func (r *Request) MayUsePartition(partitionID string, unknownAllowed bool) bool 
 	}
 	if id, err := queend.ParseID(partitionID); err == nil {
 		if at, found := r.Broker.LocatePartition(r.Tenant, id); found {
-			return r.Scope().Allows(at.Queue) || r.RefuseID(fmt.Sprintf("partition %v", id))
+			return r.Scope().Allows(at.Queue) || r.refuseID(fmt.Sprintf("partition %v", id))
 		}
 	}
 	return unknownAllowed || r.refuseScope("partitionId names no partition in the token's queues")
 }
 
-// RefuseID responds 403 and returns false. It does not name the queue, which the caller may not know.
-func (r *Request) RefuseID(what string) bool {
+// refuseID responds 403 and returns false. It does not name the queue, which the caller may not know.
+func (r *Request) refuseID(what string) bool {
 	return r.refuseScope(what + " belongs to a queue that the token's queues claim does not allow")
 }
 

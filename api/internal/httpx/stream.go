@@ -97,13 +97,17 @@ func EncodeEach[T, E any](o *Output, rows []T, element func(row *T) E) error {
 	return nil
 }
 
-// Stream sends a JSON response of any length in bounded memory. write runs as a coroutine, and for
-// a long response it continues after the handler has returned, so it must not use the request's
-// Ctx, query or body.
+// Stream sends a JSON response of any length in bounded memory, with status 200 unless the handler has set
+// another. write runs as a coroutine, and for a long response it continues after the handler has returned, so
+// it must not use the request's Ctx, query or body.
 //
-// StatementTimeout applies until the first chunk. An error before then becomes an error response;
-// after it, the connection is closed without the final chunk.
-func (r *Request) Stream(status int, operation string, write func(ctx context.Context, o *Output) error) {
+// An invalid parameter is refused before write runs. StatementTimeout applies until the first chunk. An
+// error before then becomes an error response; after it, the connection is closed without the final chunk.
+func (r *Request) Stream(operation string, write func(ctx context.Context, o *Output) error) {
+	if err := r.Query.Err(); err != nil {
+		r.Refuse(err, operation)
+		return
+	}
 	ctx, cancel := context.WithCancel(r.scopedContext())
 	deadline := time.AfterFunc(r.TimeLeft(r.Server.StatementTimeout), cancel)
 	defer deadline.Stop()
@@ -128,12 +132,11 @@ func (r *Request) Stream(status int, operation string, write func(ctx context.Co
 				return b.Confirm(limited)
 			}
 		}
-		r.Ctx.SetStatusCode(status)
 		r.Ctx.SetContentType("application/json")
 		r.Ctx.SetBodyStream(body, -1)
 		return
 	case io.EOF:
-		r.WriteJSON(status, func(dst []byte) []byte { return append(dst, body.chunk...) })
+		r.WriteJSON(r.Ctx.Response.StatusCode(), func(dst []byte) []byte { return append(dst, body.chunk...) })
 	default:
 		r.Refuse(body.err, operation)
 	}

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"queend/api/jsonscan"
-	"queend/broker"
 )
 
 // decimal matches a number with an optional sign, fraction and exponent. The lengths are
@@ -59,7 +58,6 @@ func TimeBound(at int64) int64 {
 
 // ReadText stores a member that must be a valid name. Its error, like those of the other Read
 // functions, names the member.
-
 func ReadText(key string, v jsonscan.Value, into *string) error {
 	text, err := v.Name()
 	if err != nil {
@@ -80,23 +78,6 @@ func ReadInt(key string, v jsonscan.Value, into *int64) error {
 
 func ReadBool(key string, v jsonscan.Value, into *bool) (err error) {
 	if *into, err = v.Bool(); err != nil {
-		return fmt.Errorf("%s is %w", key, err)
-	}
-	return nil
-}
-
-func ReadTime(key string, v jsonscan.Value, into *int64) error {
-	at, ok := broker.ParseTime(ScalarText(v))
-	if !ok {
-		return fmt.Errorf("%s is %s", key, NotATime)
-	}
-	*into = at
-	return nil
-}
-
-// ReadPlainText stores a string member that, unlike a name, may contain any character.
-func ReadPlainText(key string, v jsonscan.Value, into *string) (err error) {
-	if *into, err = v.String(); err != nil {
 		return fmt.Errorf("%s is %w", key, err)
 	}
 	return nil

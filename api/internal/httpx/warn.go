@@ -119,7 +119,8 @@ func (r *Request) warn() {
 		if r.Server.warned.add(sent.Name + sent.text) {
 			r.Server.Log.Warn(line, "request", r.ID(), "method", r.Route.Method, "route", r.Route.Pattern, "warning", w.Text)
 		}
-		if warnings++; warnings == maxWarnings {
+		warnings++
+		if warnings == maxWarnings {
 			return
 		}
 	}

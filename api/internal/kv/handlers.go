@@ -8,8 +8,8 @@ import (
 	"queend/broker"
 )
 
-var _ = Routes.Add("POST /api/v1/kv", httpx.ReadWrite, httpx.ByHandler, httpx.Plain(serveBatch), httpx.FastPath,
-	httpx.Awaits, httpx.FamilyKV, httpx.Audit{Actions: "kv.put kv.incr kv.delete lock.release"})
+var _ = Routes.Add("POST /api/v1/kv", httpx.ReadWrite, httpx.ByHandler, httpx.Plain(serveBatch),
+	httpx.FastPath|httpx.Awaits, httpx.FamilyKV, httpx.Audit{Actions: "kv.put kv.incr kv.delete lock.release"})
 
 func serveBatch(r *httpx.Request) {
 	warnOfConditions(r)
@@ -115,7 +115,7 @@ func listNamespaces(r *httpx.Request) {
 		return
 	}
 	b, tenant, scope := r.Broker, r.Tenant, r.Scope()
-	r.Stream(200, "kv", func(ctx context.Context, o *httpx.Output) error {
+	r.Stream("kv", func(ctx context.Context, o *httpx.Output) error {
 		all, err := b.KVNamespaces(ctx, tenant)
 		if err != nil {
 			return err

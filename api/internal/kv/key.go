@@ -12,20 +12,16 @@ import (
 	"queend/broker"
 )
 
-var _ = Routes.Add("GET /api/v1/kv/:ns/*key", httpx.ReadOnly, httpx.ByHandler, httpx.Plain(getKey), httpx.FastPath,
-	httpx.Awaits, httpx.FamilyKV)
+var _ = Routes.Add("GET /api/v1/kv/:ns/*key", httpx.ReadOnly, httpx.ByHandler, keyHandler(broker.KVGet),
+	httpx.FastPath|httpx.Awaits, httpx.FamilyKV)
+var _ = Routes.Add("PUT /api/v1/kv/:ns/*key", httpx.ReadWrite, httpx.ByHandler, keyHandler(broker.KVPut),
+	httpx.FastPath|httpx.Awaits, httpx.FamilyKV, httpx.Audit{Actions: "kv.put"})
+var _ = Routes.Add("DELETE /api/v1/kv/:ns/*key", httpx.ReadWrite, httpx.ByHandler, keyHandler(broker.KVDelete),
+	httpx.FastPath|httpx.Awaits, httpx.FamilyKV, httpx.Audit{Actions: "kv.delete lock.release"})
 
-func getKey(r *httpx.Request) { serveKey(r, broker.KVGet) }
-
-var _ = Routes.Add("PUT /api/v1/kv/:ns/*key", httpx.ReadWrite, httpx.ByHandler, httpx.Plain(putKey), httpx.FastPath,
-	httpx.Awaits, httpx.FamilyKV, httpx.Audit{Actions: "kv.put"})
-
-func putKey(r *httpx.Request) { serveKey(r, broker.KVPut) }
-
-var _ = Routes.Add("DELETE /api/v1/kv/:ns/*key", httpx.ReadWrite, httpx.ByHandler, httpx.Plain(deleteKey),
-	httpx.FastPath, httpx.Awaits, httpx.FamilyKV, httpx.Audit{Actions: "kv.delete lock.release"})
-
-func deleteKey(r *httpx.Request) { serveKey(r, broker.KVDelete) }
+func keyHandler(kind broker.KVKind) httpx.Handler {
+	return httpx.Plain(func(r *httpx.Request) { serveKey(r, kind) })
+}
 
 func serveKey(r *httpx.Request, kind broker.KVKind) {
 	ops := []broker.KVOp{{Kind: kind, Namespace: r.Param("ns"), Key: r.Rest()}}

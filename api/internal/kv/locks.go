@@ -81,7 +81,8 @@ func appendLockResult(dst []byte, clock broker.Clock, op *broker.LockOp, res *br
 	case !res.OK && op.Kind == broker.LockAcquire:
 		return appendHolders(httpx.AppendText(dst, "reason", "held"), clock, res.Holders, false)
 	}
-	switch dst = httpx.AppendInt(dst, "slot", res.Slot); {
+	dst = httpx.AppendInt(dst, "slot", res.Slot)
+	switch {
 	case !res.OK:
 		return appendHolders(httpx.AppendText(dst, "reason", "lost"), clock, res.Holders, false)
 	case op.Kind == broker.LockRelease:

@@ -1,63 +1,55 @@
 package kv
 
 import (
+	"context"
 	"errors"
-	"fmt"
 
 	"queend/api/internal/httpx"
-	"queend/api/jsonscan"
 	"queend/broker"
 )
 
-// SwitchesPage is the response of both routes of the switches.
-type SwitchesPage struct {
+type switchesPage struct {
 	KV         bool `json:"kvEnabled"`
 	Scheduling bool `json:"timersScheduleEnabled"`
 	Firing     bool `json:"timersFireEnabled"`
 }
 
-var _ = Routes.Add("GET /api/v1/system/kv-timers", httpx.AdminOnly, httpx.BrokerWide, httpx.Plain(getSwitches))
+var _ = Routes.Add("GET /api/v1/system/kv-timers", httpx.AdminOnly, httpx.BrokerWide,
+	httpx.Answer("switches", getSwitches))
 
-func getSwitches(r *httpx.Request) { setSwitches(r, nil) }
+func getSwitches(ctx context.Context, r *httpx.Request) (*switchesPage, error) {
+	return changeSwitches(ctx, r, &switchesBody{})
+}
 
-var _ = Routes.Add("POST /api/v1/system/kv-timers", httpx.AdminOnly, httpx.BrokerWide, httpx.Plain(postSwitches),
+// switchesBody has nil for a switch that stays as it is.
+type switchesBody struct {
+	KV         *bool `json:"kv,omitempty"`
+	Scheduling *bool `json:"timersSchedule,omitempty"`
+	Firing     *bool `json:"timersFire,omitempty"`
+}
+
+var _ = Routes.Add("POST /api/v1/system/kv-timers", httpx.AdminOnly, httpx.BrokerWide,
+	httpx.AnswerBody("switches", setSwitches),
 	httpx.Audit{Action: "maintenance.switches", Details: "kvEnabled timersScheduleEnabled timersFireEnabled"})
 
-func postSwitches(r *httpx.Request) {
-	enabled := map[string]bool{}
-	err := r.ReadBody(false, func(key string, v jsonscan.Value) (err error) {
-		if switchesOf(new(broker.Switches))[key] == nil {
-			return httpx.ErrUnknown
-		}
-		if enabled[key], err = v.Bool(); err != nil {
-			return fmt.Errorf("%s is %w", key, err)
-		}
-		return nil
-	})
-	if err == nil && len(enabled) == 0 {
-		err = errors.New("it must have at least one of kv, timersSchedule and timersFire")
+func setSwitches(ctx context.Context, r *httpx.Request, body *switchesBody) (*switchesPage, error) {
+	if *body == (switchesBody{}) {
+		return nil, r.InvalidBody(errors.New("it must have at least one of kv, timersSchedule and timersFire"))
 	}
-	if err != nil {
-		r.BadBody(err)
-		return
-	}
-	setSwitches(r, enabled)
+	return changeSwitches(ctx, r, body)
 }
 
-// switchesOf returns the switches by their names in a request. True turns a feature off.
-func switchesOf(s *broker.Switches) map[string]*bool {
-	return map[string]*bool{"kv": &s.NoKV, "timersSchedule": &s.NoScheduling, "timersFire": &s.NoFiring}
-}
-
-func setSwitches(r *httpx.Request, enabled map[string]bool) {
-	now, err := r.Broker.SetSwitches(r.Server.Statements.For(r), func(s *broker.Switches) {
-		for name, on := range enabled {
-			*switchesOf(s)[name] = !on
+func changeSwitches(ctx context.Context, r *httpx.Request, body *switchesBody) (*switchesPage, error) {
+	now, err := r.Broker.SetSwitches(ctx, func(s *broker.Switches) {
+		if body.KV != nil {
+			s.NoKV = !*body.KV
+		}
+		if body.Scheduling != nil {
+			s.NoScheduling = !*body.Scheduling
+		}
+		if body.Firing != nil {
+			s.NoFiring = !*body.Firing
 		}
 	})
-	if err != nil {
-		r.Refuse(err, "switches")
-		return
-	}
-	r.Respond(200, SwitchesPage{!now.NoKV, !now.NoScheduling, !now.NoFiring})
+	return &switchesPage{!now.NoKV, !now.NoScheduling, !now.NoFiring}, err
 }

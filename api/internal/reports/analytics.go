@@ -6,8 +6,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/valyala/fasthttp"
-
 	"queend/api/internal/httpx"
 	"queend/broker"
 )
@@ -22,24 +20,24 @@ type QueueLagRow struct {
 	At      BucketTime `json:"bucketTime"`
 }
 
-var _ = Routes.Add("GET /api/v1/analytics/queue-lag", httpx.ReadOnly, httpx.Filtered, httpx.Plain(queueLag),
+var _ = Routes.Add("GET /api/v1/analytics/queue-lag", httpx.ReadOnly, httpx.Filtered, httpx.Answer("history", queueLag),
 	windowParams)
 
 // queueLag lists the newest bucket first.
-func queueLag(r *httpx.Request) {
+func queueLag(ctx context.Context, r *httpx.Request) (httpx.Streamed, error) {
 	w := readWindow(r, broker.Hour)
 	byBucket := map[int64][]QueueLagRow{}
-	ok := scanTraffic(r, &w, func(q *broker.QueueSeries) {
+	err := scanTraffic(ctx, r, &w, func(q *broker.QueueSeries) {
 		for i := range q.Points {
 			if p := &q.Points[i]; p.PopMessages > 0 {
 				byBucket[p.At] = append(byBucket[p.At], QueueLagRow{q.Name, p.PopMessages, lagsOf(&p.Traffic), backlogOf(p), w.minutes, w.bucketAt(p.At)})
 			}
 		}
 	})
-	if !ok {
-		return
+	if err != nil {
+		return nil, err
 	}
-	r.Stream(fasthttp.StatusOK, "history", func(_ context.Context, o *httpx.Output) error {
+	return func(_ context.Context, o *httpx.Output) error {
 		o.Text("[")
 		for _, at := range slices.Backward(slices.Sorted(maps.Keys(byBucket))) {
 			if err := httpx.EncodeEach(o, byBucket[at], func(row *QueueLagRow) *QueueLagRow { return row }); err != nil {
@@ -48,7 +46,7 @@ func queueLag(r *httpx.Request) {
 		}
 		o.Text("]")
 		return nil
-	})
+	}, nil
 }
 
 // QueueOps is the traffic of a queue in one bucket.
@@ -98,10 +96,7 @@ var _ = Routes.Add("GET /api/v1/analytics/queue-ops", httpx.ReadOnly, httpx.Filt
 func queueOperations(r *httpx.Request) {
 	w := readWindow(r, broker.Hour)
 	b, filter := r.Broker, trafficQuery(r, &w)
-	if r.BadQuery() {
-		return
-	}
-	r.Stream(fasthttp.StatusOK, "history", func(ctx context.Context, o *httpx.Output) error {
+	r.Stream("history", func(ctx context.Context, o *httpx.Output) error {
 		o.Open(WindowHead{w.timeRange(), w.minutes})
 		o.Text(`,"series":[`)
 		names := []string{}
@@ -129,8 +124,7 @@ type replicaRow struct {
 	Worker   int    `json:"workerId"`
 }
 
-// ParkedPage is the response to GET /api/v1/analytics/queue-parked-replicas.
-type ParkedPage struct {
+type parkedPage struct {
 	TimeRange timeRange    `json:"timeRange"`
 	Minutes   int64        `json:"bucketMinutes"`
 	Series    []parkedRow  `json:"series"`
@@ -138,14 +132,14 @@ type ParkedPage struct {
 }
 
 var _ = Routes.Add("GET /api/v1/analytics/queue-parked-replicas", httpx.ReadOnly, httpx.Filtered,
-	httpx.Plain(parkedReplicas), windowParams)
+	httpx.Answer("history", parkedReplicas), windowParams)
 
 // parkedReplicas reports only the pops that are parked now.
-func parkedReplicas(r *httpx.Request) {
+func parkedReplicas(ctx context.Context, r *httpx.Request) (*parkedPage, error) {
 	w := readWindow(r, broker.Hour)
-	series, _, ok := readTraffic(r, &w)
-	if !ok {
-		return
+	series, _, err := readTraffic(ctx, r, &w)
+	if err != nil {
+		return nil, err
 	}
 	rows := []parkedRow{}
 	for i := range series {
@@ -153,7 +147,7 @@ func parkedReplicas(r *httpx.Request) {
 			rows = append(rows, parkedRow{w.bucketAt(w.now - w.now%w.step()), q.Name, r.Server.Hostname, 0, q.Parked})
 		}
 	}
-	r.Respond(fasthttp.StatusOK, ParkedPage{w.timeRange(), w.minutes, rows, []replicaRow{{r.Server.Hostname, 0}}})
+	return &parkedPage{w.timeRange(), w.minutes, rows, []replicaRow{{r.Server.Hostname, 0}}}, nil
 }
 
 // removed counts the messages that retention removed, by rule.
@@ -185,8 +179,7 @@ type retentionBucket struct {
 	removed
 }
 
-// RetentionPage is the response to GET /api/v1/analytics/retention.
-type RetentionPage struct {
+type retentionPage struct {
 	TimeRange timeRange         `json:"timeRange"`
 	Minutes   int64             `json:"bucketMinutes"`
 	Series    []retentionBucket `json:"series"`
@@ -194,31 +187,29 @@ type RetentionPage struct {
 	Rows      []retentionRow    `json:"rows,omitzero"`
 }
 
-var _ = Routes.Add("GET /api/v1/analytics/retention", httpx.ReadOnly, httpx.Filtered, httpx.Plain(retention),
-	windowParams+" groupBy")
+var _ = Routes.Add("GET /api/v1/analytics/retention", httpx.ReadOnly, httpx.Filtered,
+	httpx.Answer("history", retention), windowParams+" groupBy")
 
-func retention(r *httpx.Request) {
+func retention(ctx context.Context, r *httpx.Request) (*retentionPage, error) {
 	label, ok := groupings[r.Query.Text("groupBy", "")]
 	if !ok {
-		r.BadRequest("bad groupBy")
-		return
+		return nil, httpx.Invalid("bad groupBy")
 	}
 	w := readWindow(r, broker.Day)
 	sums := removals{label: label, all: buckets{}, byLabel: map[string]buckets{}}
-	ok = scanTraffic(r, &w, sums.add)
-	if !ok {
-		return
+	if err := scanTraffic(ctx, r, &w, sums.add); err != nil {
+		return nil, err
 	}
 	points := sums.all.points()
 	buckets := []retentionBucket{}
 	for i := range points {
 		buckets = append(buckets, retentionBucket{w.bucketAt(points[i].At), removedOf(points[i : i+1])})
 	}
-	page := RetentionPage{w.timeRange(), w.minutes, buckets, removedOf(points), nil}
+	page := retentionPage{w.timeRange(), w.minutes, buckets, removedOf(points), nil}
 	if label != nil {
 		page.Rows = sums.rows()
 	}
-	r.Respond(fasthttp.StatusOK, page)
+	return &page, nil
 }
 
 // retentionRow counts the removals from the queues that have one label.
@@ -284,22 +275,21 @@ type workloadRow struct {
 	Partitions int `json:"partitionCount"`
 }
 
-// WorkloadPage is the response to GET /api/v1/analytics/workload.
-type WorkloadPage struct {
+type workloadPage struct {
 	TimeRange timeRange     `json:"timeRange"`
 	Minutes   int64         `json:"bucketMinutes"`
 	Queues    []workloadRow `json:"queues"`
 }
 
-var _ = Routes.Add("GET /api/v1/analytics/workload", httpx.ReadOnly, httpx.Filtered, httpx.Plain(workload),
+var _ = Routes.Add("GET /api/v1/analytics/workload", httpx.ReadOnly, httpx.Filtered, httpx.Answer("history", workload),
 	windowParams)
 
 // workload lists the busiest queue first.
-func workload(r *httpx.Request) {
+func workload(ctx context.Context, r *httpx.Request) (*workloadPage, error) {
 	w := readWindow(r, broker.Hour)
-	series, _, ok := readTraffic(r, &w)
-	if !ok {
-		return
+	series, _, err := readTraffic(ctx, r, &w)
+	if err != nil {
+		return nil, err
 	}
 	rows := []workloadRow{}
 	for i := range series {
@@ -308,7 +298,7 @@ func workload(r *httpx.Request) {
 		rows = append(rows, workloadRow{q.Name, q.Namespace, q.Task, t.PushMessages, t.PopMessages, ackMessages(t), lagsOf(t), q.Partitions})
 	}
 	slices.SortStableFunc(rows, func(x, y workloadRow) int { return cmp.Compare(y.Pushed+y.Popped, x.Pushed+x.Popped) })
-	r.Respond(fasthttp.StatusOK, WorkloadPage{w.timeRange(), w.minutes, rows})
+	return &workloadPage{w.timeRange(), w.minutes, rows}, nil
 }
 
 // livenessRow has the partition counts of a queue.
@@ -321,28 +311,24 @@ type livenessRow struct {
 	Deleted int64  `json:"partitionsDeleted"`
 }
 
-// LivenessPage is the response to GET /api/v1/analytics/partition-liveness.
-type LivenessPage struct {
+type livenessPage struct {
 	TimeRange timeRange     `json:"timeRange"`
 	Queues    []livenessRow `json:"queues"`
 }
 
 var _ = Routes.Add("GET /api/v1/analytics/partition-liveness", httpx.ReadOnly, httpx.Filtered,
-	httpx.Plain(partitionLiveness), windowParams)
+	httpx.Answer("liveness", partitionLiveness), windowParams)
 
 // partitionLiveness counts each queue's partitions, and those that a group could claim now.
-func partitionLiveness(r *httpx.Request) {
+func partitionLiveness(ctx context.Context, r *httpx.Request) (*livenessPage, error) {
 	w := readWindow(r, broker.Day)
-	series, _, ok := readTraffic(r, &w)
-	if !ok {
-		return
-	}
-	ctx, cancel := r.StatementContext()
-	defer cancel()
-	byName, err := queuesByName(r, ctx)
+	series, _, err := readTraffic(ctx, r, &w)
 	if err != nil {
-		r.Refuse(err, "liveness")
-		return
+		return nil, err
+	}
+	byName, err := queuesByName(ctx, r)
+	if err != nil {
+		return nil, err
 	}
 	rows := []livenessRow{}
 	for i := range series {
@@ -351,5 +337,5 @@ func partitionLiveness(r *httpx.Request) {
 			rows = append(rows, livenessRow{q.Name, row.Partitions, row.PartitionsReady, q.Parked, q.total.PartitionsCreated, q.total.PartitionsDeleted})
 		}
 	}
-	r.Respond(fasthttp.StatusOK, LivenessPage{w.timeRange(), rows})
+	return &livenessPage{w.timeRange(), rows}, nil
 }

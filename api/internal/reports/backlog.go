@@ -1,16 +1,14 @@
 package reports
 
 import (
+	"context"
 	"math"
-
-	"github.com/valyala/fasthttp"
 
 	"queend/api/internal/httpx"
 	"queend/broker"
 )
 
-// BacklogPage is the response to GET /api/v1/backlog.
-type BacklogPage struct {
+type backlogPage struct {
 	Now             httpx.Instant  `json:"now"`
 	Matched         int            `json:"matched"`
 	PopMaintenance  bool           `json:"popMaintenance"`
@@ -69,37 +67,31 @@ type groupBacklog struct {
 	PausedUntil *httpx.Instant `json:"pausedUntil"`
 }
 
-var _ = Routes.Add("GET /api/v1/backlog", httpx.ReadOnly, httpx.Filtered, httpx.Plain(backlog),
-	httpx.Params("queue contains sort")+httpx.PageParams)
+var _ = Routes.Add("GET /api/v1/backlog", httpx.ReadOnly, httpx.Filtered, httpx.Answer("backlog", backlog),
+	httpx.Strict, httpx.Params("queue contains sort")+httpx.PageParams)
 
-func backlog(r *httpx.Request) {
-	if !r.TakesOnly() {
-		return
-	}
+func backlog(ctx context.Context, r *httpx.Request) (*backlogPage, error) {
 	q := &r.Query
 	query := broker.BacklogQuery{
 		Tenant: r.Tenant, Queue: q.Optional("queue"), Contains: q.Text("contains", ""),
 		Sort: broker.BacklogOrder(q.OneOf("sort", "", "worst", "name", "backlog", "age", "deadLetters")),
 	}
 	query.Limit, query.Offset = q.Page(50, 1000)
-	if r.BadQuery() {
-		return
+	if err := r.Query.Err(); err != nil {
+		return nil, err
 	}
-	ctx, cancel := r.StatementContext()
-	defer cancel()
 	report, err := r.Broker.Backlog(ctx, query)
 	if err != nil {
-		r.Refuse(err, "backlog")
-		return
+		return nil, err
 	}
-	page := BacklogPage{
+	page := backlogPage{
 		Now: httpx.InstantOf(r.Clock(), report.Now), Matched: report.Matched, PopMaintenance: report.PopMaintenance, PushMaintenance: report.PushMaintenance,
 		Totals: backlogTotals{report.Matched, flowOf(&report.Totals), report.NeedAttention}, Queues: make([]queueBacklog, len(report.Queues)),
 	}
 	for i, row := range report.Queues {
 		page.Queues[i] = queueBacklogOf(r.Clock(), row)
 	}
-	r.Respond(fasthttp.StatusOK, page)
+	return &page, nil
 }
 
 func queueBacklogOf(clock broker.Clock, q *broker.QueueBacklog) queueBacklog {

@@ -1,16 +1,14 @@
 package reports
 
 import (
+	"context"
 	"fmt"
-
-	"github.com/valyala/fasthttp"
 
 	"queend/api/internal/httpx"
 	"queend/broker"
 )
 
-// BacklogHistoryPage is the response to GET /api/v1/backlog/history.
-type BacklogHistoryPage struct {
+type backlogHistoryPage struct {
 	BucketSeconds int64          `json:"bucketSeconds"`
 	Points        []backlogPoint `json:"points"`
 }
@@ -26,34 +24,31 @@ type backlogPoint struct {
 // maxHistoryDays bounds the period, because every bucket of it has a point.
 const maxHistoryDays = 1000
 
-var _ = Routes.Add("GET /api/v1/backlog/history", httpx.ReadOnly, httpx.Filtered, httpx.Plain(backlogHistory),
-	httpx.Params("queue from:time to:time"))
+var _ = Routes.Add("GET /api/v1/backlog/history", httpx.ReadOnly, httpx.Filtered,
+	httpx.Answer("history", backlogHistory), httpx.Strict, httpx.Params("queue from:time to:time"))
 
-func backlogHistory(r *httpx.Request) {
-	if !r.TakesOnly() {
-		return
-	}
+func backlogHistory(ctx context.Context, r *httpx.Request) (*backlogHistoryPage, error) {
 	w := readWindow(r, broker.Hour)
 	now := w.now
 	if w.from > w.to || w.to-w.from > maxHistoryDays*broker.Day {
 		r.Query.Reject("from", fmt.Sprintf("after to, or more than %d days before it", maxHistoryDays))
 	}
-	if r.BadQuery() {
-		return
+	if err := r.Query.Err(); err != nil {
+		return nil, err
 	}
 	w.to = min(w.to, now) + 1 // a bucket that begins at this very moment is included
 	sum := historySum{start: w.start(), step: w.step(), running: w.to > now-now%broker.Minute}
 	sum.buckets = make([]historyBucket, max(w.to-sum.start+sum.step-1, 0)/sum.step)
-	if !scanTraffic(r, &w, sum.add) {
-		return
+	if err := scanTraffic(ctx, r, &w, sum.add); err != nil {
+		return nil, err
 	}
 	if queue := r.Query.Optional("queue"); queue != nil && sum.queues == 0 {
-		r.Refuse(&broker.Refusal{Code: broker.CodeNotFound, Text: fmt.Sprintf("queue %.411q does not exist", *queue)}, "history")
-		return
+		text := fmt.Sprintf("queue %.411q does not exist", *queue)
+		return nil, &broker.Refusal{Code: broker.CodeNotFound, Text: text}
 	}
 	// The history has whole minutes, so the counts reach to the end of the last one, or to now.
 	end := min((w.to+broker.Minute-1)/broker.Minute*broker.Minute, now)
-	r.Respond(fasthttp.StatusOK, BacklogHistoryPage{sum.step / broker.Second, sum.points(&w, end)})
+	return &backlogHistoryPage{sum.step / broker.Second, sum.points(&w, end)}, nil
 }
 
 // historySum adds up the history of queues.
@@ -109,7 +104,8 @@ func (s *historySum) points(w *window, end int64) []backlogPoint {
 			Time: httpx.Instant(w.bucketAt(at)), PushRate: httpx.Rounded(b.pushed) / seconds,
 			ConsumeRate: httpx.Rounded(b.consumed) / seconds, FailedRate: httpx.Rounded(b.failed) / seconds,
 		}
-		if backlog, known = backlog+b.change, known || b.known; known {
+		backlog, known = backlog+b.change, known || b.known
+		if known {
 			points[i].Backlog = new(backlog)
 		}
 	}

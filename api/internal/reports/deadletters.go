@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/valyala/fasthttp"
-
 	"queend"
 	"queend/api/internal/httpx"
 	"queend/broker"
@@ -38,8 +36,8 @@ type deadSummary struct {
 const topErrors = 10
 
 // summarizeDeadLetters summarizes the dead letters of the queue in the query, or of all queues.
-func summarizeDeadLetters(r *httpx.Request, ctx context.Context) (deadSummary, error) {
-	page, err := sampleDeadLetters(r, ctx, r.Query.Optional("queue"))
+func summarizeDeadLetters(ctx context.Context, r *httpx.Request) (deadSummary, error) {
+	page, err := sampleDeadLetters(ctx, r, r.Query.Optional("queue"))
 	if err != nil {
 		return deadSummary{}, err
 	}
@@ -49,14 +47,13 @@ func summarizeDeadLetters(r *httpx.Request, ctx context.Context) (deadSummary, e
 	}
 	s := deadSummary{Total: page.Total, Top: signaturesOf(r.Clock(), page.Letters)}
 	if len(page.Letters) == page.Total {
-		n := len(partitions)
-		s.Partitions = &n
+		s.Partitions = new(len(partitions))
 	}
 	s.Top = s.Top[:min(len(s.Top), topErrors)]
 	return s, nil
 }
 
-func sampleDeadLetters(r *httpx.Request, ctx context.Context, queue *string) (broker.DeadLetterPage, error) {
+func sampleDeadLetters(ctx context.Context, r *httpx.Request, queue *string) (broker.DeadLetterPage, error) {
 	return r.Broker.DeadLetters(ctx, broker.DeadLetterQuery{Tenant: r.Tenant, Queue: queue, Limit: deadLetterSample})
 }
 
@@ -84,8 +81,7 @@ func signaturesOf(clock broker.Clock, deadLetters []broker.DeadLetter) []signatu
 	return out
 }
 
-// SignaturesPage is the response to GET /api/v1/analytics/dlq-signatures.
-type SignaturesPage struct {
+type signaturesPage struct {
 	Queue      string      `json:"queue"`
 	Total      int         `json:"total"`
 	Sampled    int         `json:"sampled"`
@@ -93,23 +89,19 @@ type SignaturesPage struct {
 }
 
 var _ = Routes.Add("GET /api/v1/analytics/dlq-signatures", httpx.ReadOnly, httpx.Filtered,
-	httpx.Plain(deadLetterSignatures), httpx.Params("queue"))
+	httpx.Answer("dlq signatures", deadLetterSignatures), httpx.Params("queue"))
 
-func deadLetterSignatures(r *httpx.Request) {
+func deadLetterSignatures(ctx context.Context, r *httpx.Request) (*signaturesPage, error) {
 	queue := r.Query.Optional("queue")
-	if r.BadQuery() {
-		return
+	if err := r.Query.Err(); err != nil {
+		return nil, err
 	}
 	if queue == nil {
-		r.BadRequest("queue required")
-		return
+		return nil, httpx.Invalid("queue required")
 	}
-	ctx, cancel := r.StatementContext()
-	defer cancel()
-	page, err := sampleDeadLetters(r, ctx, queue)
+	page, err := sampleDeadLetters(ctx, r, queue)
 	if err != nil {
-		r.Refuse(err, "dlq signatures")
-		return
+		return nil, err
 	}
-	r.Respond(fasthttp.StatusOK, SignaturesPage{*queue, page.Total, len(page.Letters), signaturesOf(r.Clock(), page.Letters)})
+	return &signaturesPage{*queue, page.Total, len(page.Letters), signaturesOf(r.Clock(), page.Letters)}, nil
 }

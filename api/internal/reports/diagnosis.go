@@ -1,7 +1,7 @@
 package reports
 
 import (
-	"github.com/valyala/fasthttp"
+	"context"
 
 	"queend/api/internal/httpx"
 )
@@ -28,8 +28,7 @@ type finding struct {
 	Until      httpx.Instant `json:"until,omitempty"`
 }
 
-// DiagnosisPage is the response to GET /api/v1/consumer-groups/:group/queues/:queue/diagnosis.
-type DiagnosisPage struct {
+type diagnosisPage struct {
 	Queue     string    `json:"queue"`
 	Group     string    `json:"consumerGroup"`
 	Healthy   bool      `json:"healthy"`
@@ -40,20 +39,14 @@ type DiagnosisPage struct {
 }
 
 var _ = Routes.Add("GET /api/v1/consumer-groups/:group/queues/:queue/diagnosis", httpx.ReadOnly, httpx.ByPath,
-	httpx.Plain(diagnosis))
+	httpx.Answer("diagnosis", diagnosis), httpx.Strict)
 
-func diagnosis(r *httpx.Request) {
-	if !r.TakesOnly() {
-		return
-	}
-	ctx, cancel := r.StatementContext()
-	defer cancel()
+func diagnosis(ctx context.Context, r *httpx.Request) (*diagnosisPage, error) {
 	d, err := r.Broker.Diagnose(ctx, r.Tenant, r.Param("queue"), r.Param("group"))
 	if err != nil {
-		r.Refuse(err, "diagnosis")
-		return
+		return nil, err
 	}
-	page := DiagnosisPage{Queue: d.Queue, Group: d.Group, Healthy: d.Healthy, Lag: d.Lag, OldestAge: ageOf(d.Lag, d.OldestAge), Unused: d.NeverConsumed}
+	page := diagnosisPage{Queue: d.Queue, Group: d.Group, Healthy: d.Healthy, Lag: d.Lag, OldestAge: ageOf(d.Lag, d.OldestAge), Unused: d.NeverConsumed}
 	for _, f := range d.Findings {
 		lease := ""
 		if !f.Lease.IsZero() {
@@ -66,5 +59,5 @@ func diagnosis(r *httpx.Request) {
 			Partitions: f.Partitions, Messages: f.Messages, Since: httpx.InstantOf(r.Clock(), f.Since), Until: httpx.InstantOf(r.Clock(), f.Until),
 		})
 	}
-	r.Respond(fasthttp.StatusOK, page)
+	return &page, nil
 }

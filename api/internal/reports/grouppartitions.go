@@ -1,7 +1,7 @@
 package reports
 
 import (
-	"github.com/valyala/fasthttp"
+	"context"
 
 	"queend/api/internal/httpx"
 	"queend/broker"
@@ -34,19 +34,15 @@ type headMessage struct {
 	Created httpx.Instant `json:"createdAt"`
 }
 
-// GroupPartitionsPage is the response to GET /api/v1/consumer-groups/:group/queues/:queue/partitions.
-type GroupPartitionsPage struct {
+type groupPartitionsPage struct {
 	Partitions []partitionStanding `json:"partitions"`
 	NextAfter  *string             `json:"nextAfter"`
 }
 
 var _ = Routes.Add("GET /api/v1/consumer-groups/:group/queues/:queue/partitions", httpx.ReadOnly, httpx.ByPath,
-	httpx.Plain(groupPartitions), httpx.Params("state prefix sort after limit:integer"))
+	httpx.Answer("partitions", groupPartitions), httpx.Strict, httpx.Params("state prefix sort after limit:integer"))
 
-func groupPartitions(r *httpx.Request) {
-	if !r.TakesOnly() {
-		return
-	}
+func groupPartitions(ctx context.Context, r *httpx.Request) (*groupPartitionsPage, error) {
 	q := &r.Query
 	query := broker.GroupPartitionsQuery{
 		Tenant: r.Tenant, Queue: r.Param("queue"), Group: r.Param("group"),
@@ -54,21 +50,18 @@ func groupPartitions(r *httpx.Request) {
 		Sort:   broker.PartitionOrder(q.OneOf("sort", "", "lag", "age", "name")),
 		Prefix: q.Text("prefix", ""), After: q.Text("after", ""), Limit: readLimit(q),
 	}
-	if r.BadQuery() {
-		return
+	if err := r.Query.Err(); err != nil {
+		return nil, err
 	}
-	ctx, cancel := r.StatementContext()
-	defer cancel()
 	rows, next, err := r.Broker.GroupPartitions(ctx, query)
 	if err != nil {
-		r.Refuse(err, "partitions")
-		return
+		return nil, err
 	}
-	page := GroupPartitionsPage{make([]partitionStanding, len(rows)), orNull(next)}
+	page := groupPartitionsPage{make([]partitionStanding, len(rows)), orNull(next)}
 	for i := range rows {
 		page.Partitions[i] = standingOf(r.Clock(), &rows[i])
 	}
-	r.Respond(fasthttp.StatusOK, page)
+	return &page, nil
 }
 
 func standingOf(clock broker.Clock, p *broker.GroupPartition) partitionStanding {

@@ -1,6 +1,7 @@
 package reports
 
 import (
+	"context"
 	"runtime"
 
 	"github.com/valyala/fasthttp"
@@ -15,8 +16,8 @@ type metered struct {
 	Rate  httpx.Rounded `json:"rate"`
 }
 
-// MetricsPage is the response to GET /metrics (docs/rules/rules.md, S9).
-type MetricsPage struct {
+// metricsPage is the response to GET /metrics (docs/rules/rules.md, S9).
+type metricsPage struct {
 	Uptime   httpx.Rounded `json:"uptime"` // seconds
 	Requests metered       `json:"requests"`
 	Messages metered       `json:"messages"`
@@ -32,11 +33,11 @@ type MetricsPage struct {
 	} `json:"cpu"`
 }
 
-var _ = Routes.Add("GET /metrics", httpx.Public, httpx.NoQueues, httpx.Plain(metricsJSON))
+var _ = Routes.Add("GET /metrics", httpx.Public, httpx.NoQueues, httpx.Answer("metrics", metricsJSON))
 
-func metricsJSON(r *httpx.Request) {
+func metricsJSON(_ context.Context, r *httpx.Request) (*metricsPage, error) {
 	seconds := r.Server.Metrics.Uptime().Seconds()
-	page := MetricsPage{Uptime: httpx.Rounded(seconds)}
+	page := metricsPage{Uptime: httpx.Rounded(seconds)}
 	if r.Broker != nil {
 		c := r.Broker.Stats().Counters
 		page.Requests = meteredOf(c.PushRequests+c.PopRequests+c.AckRequests, seconds)
@@ -47,7 +48,7 @@ func metricsJSON(r *httpx.Request) {
 	page.Memory.RSS, page.Memory.HeapUsed, page.Memory.HeapTotal = metrics.ResidentMemory(), memory.HeapAlloc, memory.HeapSys
 	page.CPU.User, page.CPU.System = metrics.CPUTime()
 	page.CPU.Cores = runtime.NumCPU()
-	r.Respond(fasthttp.StatusOK, page)
+	return &page, nil
 }
 
 func meteredOf(total uint64, seconds float64) metered {

@@ -1,14 +1,13 @@
 package reports
 
 import (
-	"github.com/valyala/fasthttp"
+	"context"
 
 	"queend/api/internal/httpx"
 	"queend/broker"
 )
 
-// QueuePartitionsPage is the response to GET /api/v1/resources/queues/:queue/partitions.
-type QueuePartitionsPage struct {
+type queuePartitionsPage struct {
 	Partitions []partitionExtent `json:"partitions"`
 	NextAfter  *string           `json:"nextAfter"`
 }
@@ -25,33 +24,27 @@ type partitionExtent struct {
 }
 
 var _ = Routes.Add("GET /api/v1/resources/queues/:queue/partitions", httpx.ReadOnly, httpx.ByPath,
-	httpx.Plain(queuePartitions), httpx.Params("prefix sort after limit:integer"))
+	httpx.Answer("partitions", queuePartitions), httpx.Strict, httpx.Params("prefix sort after limit:integer"))
 
-func queuePartitions(r *httpx.Request) {
-	if !r.TakesOnly() {
-		return
-	}
+func queuePartitions(ctx context.Context, r *httpx.Request) (*queuePartitionsPage, error) {
 	q := &r.Query
 	query := broker.QueuePartitionsQuery{
 		Tenant: r.Tenant, Queue: r.Param("queue"), Sort: broker.PartitionOrder(q.OneOf("sort", "", "backlog", "recent", "name")),
 		Prefix: q.Text("prefix", ""), After: q.Text("after", ""), Limit: readLimit(q),
 	}
-	if r.BadQuery() {
-		return
+	if err := r.Query.Err(); err != nil {
+		return nil, err
 	}
-	ctx, cancel := r.StatementContext()
-	defer cancel()
 	rows, next, err := r.Broker.QueuePartitions(ctx, query)
 	if err != nil {
-		r.Refuse(err, "partitions")
-		return
+		return nil, err
 	}
-	page := QueuePartitionsPage{make([]partitionExtent, len(rows)), orNull(next)}
+	page := queuePartitionsPage{make([]partitionExtent, len(rows)), orNull(next)}
 	for i, p := range rows {
 		page.Partitions[i] = partitionExtent{
 			Partition: p.Partition, PartitionID: p.PartitionID.String(), Start: int64(p.Start), End: int64(p.End), Backlog: p.Backlog,
 			DeadLetters: p.DeadLetters, StoredBytes: p.StoredBytes, LastPush: orNull(httpx.Instant(r.Clock().CreatedAt(p.PartitionID, p.LastPush))),
 		}
 	}
-	r.Respond(fasthttp.StatusOK, page)
+	return &page, nil
 }

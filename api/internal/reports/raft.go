@@ -5,9 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/valyala/fasthttp"
-
-	"queend"
 	"queend/api/internal/admin"
 	"queend/api/internal/httpx"
 	"queend/internal/cluster"
@@ -87,8 +84,7 @@ type RaftView struct {
 	Version  int     `json:"clusterVersion"` // 0 on a single node
 }
 
-// RaftStatusPage is the response to GET /api/v1/raft/status.
-type RaftStatusPage struct {
+type raftStatusPage struct {
 	RaftView
 	Node       uint64 `json:"nodeId"`
 	Role       string `json:"role" enum:"leader follower"`
@@ -103,8 +99,7 @@ type RaftStatusPage struct {
 	Reloads    uint64 `json:"reloads"`
 }
 
-// RaftMembersPage is the response to GET /api/v1/raft/members.
-type RaftMembersPage struct {
+type raftMembersPage struct {
 	RaftView
 	MaxClockSkew int64        `json:"maxClockSkewMs"`
 	Members      []raftMember `json:"members"`
@@ -144,8 +139,7 @@ type raftMember struct {
 	MaxVersion    int     `json:"maxClusterVersion"` // 0 if it has not reported
 }
 
-// RaftLivenessPage is the response to GET /api/v1/raft/liveness.
-type RaftLivenessPage struct {
+type raftLivenessPage struct {
 	Node    uint64       `json:"nodeId"`
 	Leader  *uint64      `json:"leaderId"`
 	ViewAge int64        `json:"viewAgeMs"` // always 0: the view is the member's own
@@ -159,8 +153,7 @@ type liveMember struct {
 	Silence *int64  `json:"lastAckMs"`
 }
 
-// RaftDigestPage is the response to GET /api/v1/raft/digest.
-type RaftDigestPage struct {
+type raftDigestPage struct {
 	LSN    uint64 `json:"lsn"`
 	Digest string `json:"digest"`
 }
@@ -205,22 +198,24 @@ func millisIfKnown(d time.Duration) *int64 {
 	return new(d.Milliseconds())
 }
 
-var _ = Routes.Add("GET /api/v1/raft/status", httpx.ReadOnly, httpx.NoQueues, httpx.Plain(raftStatus), httpx.Local)
+var _ = Routes.Add("GET /api/v1/raft/status", httpx.ReadOnly, httpx.NoQueues, httpx.Answer("raft", raftStatus),
+	httpx.Local)
 
-func raftStatus(r *httpx.Request) {
+func raftStatus(_ context.Context, r *httpx.Request) (*raftStatusPage, error) {
 	s, view := viewOf(r)
-	r.Respond(fasthttp.StatusOK, RaftStatusPage{
+	return &raftStatusPage{
 		RaftView: view, Node: s.Self, Role: string(s.Role), State: s.State,
 		FirstIndex: s.FirstIndex, LastIndex: s.LastIndex, Commit: s.Commit, Applied: s.Applied, Lag: s.Lag, LSN: uint64(s.LSN),
 		Elections: s.Counters.Elections, Reloads: s.Counters.Reloads,
-	})
+	}, nil
 }
 
-var _ = Routes.Add("GET /api/v1/raft/members", httpx.ReadOnly, httpx.NoQueues, httpx.Plain(raftMembers), httpx.Local)
+var _ = Routes.Add("GET /api/v1/raft/members", httpx.ReadOnly, httpx.NoQueues, httpx.Answer("raft", raftMembers),
+	httpx.Local)
 
-func raftMembers(r *httpx.Request) {
+func raftMembers(_ context.Context, r *httpx.Request) (*raftMembersPage, error) {
 	s, view := viewOf(r)
-	page := RaftMembersPage{RaftView: view, MaxClockSkew: r.Server.MaxClockSkew.Milliseconds(), Members: []raftMember{}}
+	page := raftMembersPage{RaftView: view, MaxClockSkew: r.Server.MaxClockSkew.Milliseconds(), Members: []raftMember{}}
 	for _, d := range s.Differences {
 		page.Differing = append(page.Differing, differingSetting(d))
 	}
@@ -231,37 +226,29 @@ func raftMembers(r *httpx.Request) {
 			Problem: m.Problem, Damaged: m.Damaged, Diverged: m.Diverged, MaxVersion: m.MaxVersion,
 		})
 	}
-	r.Respond(fasthttp.StatusOK, page)
+	return &page, nil
 }
 
-var _ = Routes.Add("GET /api/v1/raft/liveness", httpx.ReadOnly, httpx.NoQueues, httpx.Plain(raftLiveness), httpx.Local)
+var _ = Routes.Add("GET /api/v1/raft/liveness", httpx.ReadOnly, httpx.NoQueues, httpx.Answer("raft", raftLiveness),
+	httpx.Local)
 
-func raftLiveness(r *httpx.Request) {
+func raftLiveness(_ context.Context, r *httpx.Request) (*raftLivenessPage, error) {
 	s, view := viewOf(r)
-	page := RaftLivenessPage{Node: s.Self, Leader: view.Leader, Members: []liveMember{}}
+	page := raftLivenessPage{Node: s.Self, Leader: view.Leader, Members: []liveMember{}}
 	for _, m := range s.Members {
 		page.Members = append(page.Members, liveMember{raftPeer: peerOf(&m), Address: m.Address, Silence: millisIfKnown(m.Silence)})
 	}
-	r.Respond(fasthttp.StatusOK, page)
+	return &page, nil
 }
 
-var _ = Routes.Add("GET /api/v1/raft/digest", httpx.AdminOnly, httpx.BrokerWide, httpx.Plain(raftDigest), httpx.Local)
+var _ = Routes.Add("GET /api/v1/raft/digest", httpx.AdminOnly, httpx.BrokerWide, httpx.Answer("digest", raftDigest),
+	httpx.Local)
 
-func raftDigest(r *httpx.Request) {
-	ctx, cancel := r.StatementContext()
-	defer cancel()
-	lsn, digest, err := digestOf(ctx, r)
-	if err != nil {
-		r.Refuse(err, "digest")
-		return
-	}
-	r.Respond(fasthttp.StatusOK, RaftDigestPage{uint64(lsn), digest})
-}
-
-func digestOf(ctx context.Context, r *httpx.Request) (queend.LSN, string, error) {
+func raftDigest(ctx context.Context, r *httpx.Request) (*raftDigestPage, error) {
 	if m := r.Server.Member.Load(); m != nil {
-		return m.Digest(ctx)
+		lsn, digest, err := m.Digest(ctx)
+		return &raftDigestPage{uint64(lsn), digest}, err
 	}
 	lsn, digest, err := r.Broker.Digest(ctx)
-	return lsn, fmt.Sprintf("%016x", uint64(digest)), err
+	return &raftDigestPage{uint64(lsn), fmt.Sprintf("%016x", uint64(digest))}, err
 }

@@ -1,14 +1,12 @@
 // Package reports handles the read-only routes for monitoring and dashboards: health, metrics,
 // status and analytics. The response shapes are those of Queen MQ; a value that queend does not
-// measure is null. api/openapi.json is generated from the exported types.
+// measure is null. api/openapi.json is generated from the response types.
 package reports
 
 import (
 	"cmp"
 	"context"
 	"slices"
-
-	"github.com/valyala/fasthttp"
 
 	"queend/api/internal/admin"
 	"queend/api/internal/httpx"
@@ -108,8 +106,7 @@ type statusErrors struct {
 	DeadLetters int   `json:"dlqMessages"`
 }
 
-// StatusPage is the response to GET /api/v1/status.
-type StatusPage struct {
+type statusPage struct {
 	TimeRange   timeRange      `json:"timeRange"`
 	Minutes     int64          `json:"bucketMinutes"`
 	Points      int            `json:"pointCount"`
@@ -123,29 +120,26 @@ type StatusPage struct {
 	Age         int            `json:"statsAge"` // always 0: nothing is cached
 }
 
-var _ = Routes.Add("GET /api/v1/status", httpx.ReadOnly, httpx.Filtered, httpx.Plain(statusOverview), windowParams)
+var _ = Routes.Add("GET /api/v1/status", httpx.ReadOnly, httpx.Filtered, httpx.Answer("status", statusOverview),
+	windowParams)
 
 // statusOverview lists the newest bucket first.
-func statusOverview(r *httpx.Request) {
+func statusOverview(ctx context.Context, r *httpx.Request) (*statusPage, error) {
 	w := readWindow(r, broker.Hour)
-	queues, points, ok := readTraffic(r, &w)
-	if !ok {
-		return
-	}
-	ctx, cancel := r.StatementContext()
-	defer cancel()
-	rows, err := queuesByName(r, ctx)
+	queues, points, err := readTraffic(ctx, r, &w)
 	if err != nil {
-		r.Refuse(err, "status")
-		return
+		return nil, err
 	}
-	dead, err := summarizeDeadLetters(r, ctx)
+	rows, err := queuesByName(ctx, r)
 	if err != nil {
-		r.Refuse(err, "status")
-		return
+		return nil, err
+	}
+	dead, err := summarizeDeadLetters(ctx, r)
+	if err != nil {
+		return nil, err
 	}
 	t := totalOf(points)
-	page := StatusPage{
+	page := statusPage{
 		TimeRange: w.timeRange(), Minutes: w.minutes, Points: len(points), Throughput: []throughput{}, Queues: []statusQueue{},
 		DeadLetters: dead, Workers: []worker{currentWorker(r)}, Errors: statusErrors{AckFailed: t.AckFailed, DeadLetters: dead.Total},
 	}
@@ -170,11 +164,11 @@ func statusOverview(r *httpx.Request) {
 	if !r.Server.Tenancy && !r.Scope().Limited() { // leases are counted for all tenants and queues together
 		page.Leases.Active = new(r.Broker.Stats().Leases)
 	}
-	r.Respond(fasthttp.StatusOK, page)
+	return &page, nil
 }
 
 // queuesByName returns the totals of the queues that the query selects.
-func queuesByName(r *httpx.Request, ctx context.Context) (map[string]*broker.QueueRow, error) {
+func queuesByName(ctx context.Context, r *httpx.Request) (map[string]*broker.QueueRow, error) {
 	rows, err := r.Broker.ListQueues(ctx, r.QueueQuery())
 	byName := make(map[string]*broker.QueueRow, len(rows))
 	for i := range rows {
@@ -189,56 +183,55 @@ type analyticsPoint struct {
 	Messages int64      `json:"messages"`
 }
 
-// AnalyticsPage is the response to GET /api/v1/status/analytics.
-type AnalyticsPage struct {
+type analyticsPage struct {
 	Points   []analyticsPoint `json:"dataPoints"`
 	Interval string           `json:"interval"`
 	From     httpx.Instant    `json:"from"`
 	To       httpx.Instant    `json:"to"`
 }
 
-var _ = Routes.Add("GET /api/v1/status/analytics", httpx.ReadOnly, httpx.Filtered, httpx.Plain(statusAnalytics),
-	windowParams+" interval")
+var _ = Routes.Add("GET /api/v1/status/analytics", httpx.ReadOnly, httpx.Filtered,
+	httpx.Answer("history", statusAnalytics), windowParams+" interval")
 
-func statusAnalytics(r *httpx.Request) {
+func statusAnalytics(ctx context.Context, r *httpx.Request) (*analyticsPage, error) {
 	interval := r.Query.OneOf("interval", "hour", "minute", "hour", "day")
 	w := readWindow(r, broker.Day)
 	w.minutes = map[string]int64{"minute": 1, "hour": 60, "day": 1440}[interval]
-	_, buckets, ok := readTraffic(r, &w)
-	if !ok {
-		return
+	_, buckets, err := readTraffic(ctx, r, &w)
+	if err != nil {
+		return nil, err
 	}
 	points := make([]analyticsPoint, len(buckets))
 	for i := range buckets {
 		points[i] = analyticsPoint{w.bucketAt(buckets[i].At), buckets[i].PushMessages}
 	}
-	r.Respond(fasthttp.StatusOK, AnalyticsPage{points, interval, w.timeRange().From, w.timeRange().To})
+	return &analyticsPage{points, interval, w.timeRange().From, w.timeRange().To}, nil
 }
 
-// BuffersPage is the response to GET /api/v1/status/buffers.
-type BuffersPage struct {
+type buffersPage struct {
 	Pending int64 `json:"pending"`
 	Failed  int64 `json:"failed"`
 	Healthy bool  `json:"dbHealthy"`
 	Worker  int   `json:"worker"`
 }
 
-var _ = Routes.Add("GET /api/v1/status/buffers", httpx.ReadOnly, httpx.BrokerWide, httpx.Plain(statusBuffers))
+var _ = Routes.Add("GET /api/v1/status/buffers", httpx.ReadOnly, httpx.BrokerWide,
+	httpx.Answer("status", statusBuffers))
 
-func statusBuffers(r *httpx.Request) {
+func statusBuffers(_ context.Context, r *httpx.Request) (*buffersPage, error) {
 	s := r.Broker.Stats().Spool
-	r.Respond(fasthttp.StatusOK, BuffersPage{s.Buffered, s.FailedFiles, s.Healthy, 0})
+	return &buffersPage{s.Buffered, s.FailedFiles, s.Healthy, 0}, nil
 }
 
-// StatsRefreshed is the response to POST /api/v1/stats/refresh.
-type StatsRefreshed struct {
+type statsRefreshed struct {
 	Success bool          `json:"success"`
 	At      httpx.Instant `json:"timestamp"`
 }
 
-var _ = Routes.Add("POST /api/v1/stats/refresh", httpx.AdminOnly, httpx.BrokerWide, httpx.Plain(refreshStats))
+var _ = Routes.Add("POST /api/v1/stats/refresh", httpx.AdminOnly, httpx.BrokerWide,
+	httpx.Answer("status", refreshStats))
 
 // refreshStats has no effect, since nothing is cached.
-func refreshStats(r *httpx.Request) {
-	r.Respond(fasthttp.StatusOK, StatsRefreshed{true, wallNow(r)})
+func refreshStats(_ context.Context, r *httpx.Request) (*statsRefreshed, error) {
+	return &statsRefreshed{true, wallNow(r)}, nil
 }

@@ -4,8 +4,6 @@ import (
 	"context"
 	"strconv"
 
-	"github.com/valyala/fasthttp"
-
 	"queend/api/internal/admin"
 	"queend/api/internal/httpx"
 	"queend/broker"
@@ -41,35 +39,31 @@ type Pagination struct {
 	Offset int `json:"offset"`
 }
 
-// StatusQueuesPage is the response to GET /api/v1/status/queues.
-type StatusQueuesPage struct {
+type statusQueuesPage struct {
 	Queues []statusQueuesRow `json:"queues"`
 	Page   Pagination        `json:"pagination"`
 }
 
-var _ = Routes.Add("GET /api/v1/status/queues", httpx.ReadOnly, httpx.Filtered, httpx.Plain(statusQueues),
+var _ = Routes.Add("GET /api/v1/status/queues", httpx.ReadOnly, httpx.Filtered, httpx.Answer("status", statusQueues),
 	windowParams+httpx.PageParams)
 
-func statusQueues(r *httpx.Request) {
+func statusQueues(ctx context.Context, r *httpx.Request) (*statusQueuesPage, error) {
 	filter := r.QueueQuery()
 	limit, offset := r.Query.Page(100, 10000)
-	if r.BadQuery() {
-		return
+	if err := r.Query.Err(); err != nil {
+		return nil, err
 	}
 	filter.Page = broker.Page{Offset: offset, Limit: limit}
-	ctx, cancel := r.StatementContext()
-	defer cancel()
 	found, err := r.Broker.ListQueues(ctx, filter)
 	if err != nil {
-		r.Refuse(err, "status")
-		return
+		return nil, err
 	}
 	rows := make([]statusQueuesRow, len(found))
 	for i := range found {
 		q := &found[i]
 		rows[i] = statusQueuesRow{q.ID.String(), q.Name, q.Namespace, q.Task, httpx.InstantOf(r.Clock(), q.Created), q.Partitions, fiveCountsOf(q.Counts)}
 	}
-	r.Respond(fasthttp.StatusOK, StatusQueuesPage{rows, Pagination{limit, offset}})
+	return &statusQueuesPage{rows, Pagination{limit, offset}}, nil
 }
 
 // statusConfig has the options that a queue's status shows.
@@ -107,14 +101,12 @@ func queueStatus(r *httpx.Request) {
 	if !r.Query.Flag("includePartitions", true) {
 		page = nil
 	}
-	if r.BadQuery() {
-		return
-	}
-	r.Stream(fasthttp.StatusOK, "status", func(ctx context.Context, o *httpx.Output) error {
+	r.Stream("status", func(ctx context.Context, o *httpx.Output) error {
 		begun := false
 		d, err := b.ScanQueue(ctx, tenant, name, page, func(d *broker.QueueDetail) error {
-			if v := &d.Values; !begun {
+			if !begun {
 				begun = true
+				v := &d.Values
 				o.Text(`{"queue":`)
 				o.Value(StatusQueueHead{d.ID.String(), d.Name, d.Namespace, d.Task, d.Priority, httpx.InstantOf(b.Clock(), d.Created), statusConfig{
 					v.LeaseTime, v.RetryLimit, v.RetryDelay, v.TTL, v.MaxSize, v.DeadLetterQueue || v.DLQAfterMaxRetries,

@@ -1,6 +1,7 @@
 package reports
 
 import (
+	"context"
 	"maps"
 	"math"
 	"slices"
@@ -89,23 +90,21 @@ func trafficQuery(r *httpx.Request, w *window) broker.TrafficQuery {
 	return broker.TrafficQuery{Tenant: c.Tenant, Queue: c.Queue, Namespace: c.Namespace, Task: c.Task, From: w.start(), To: w.to, Step: w.step()}
 }
 
-// scanTraffic checks the parameters and calls visit with the traffic of each selected queue. It
-// returns false if it has written an error response.
-func scanTraffic(r *httpx.Request, w *window, visit func(*broker.QueueSeries)) bool {
+// scanTraffic checks the parameters and calls visit with the traffic of each selected queue.
+func scanTraffic(ctx context.Context, r *httpx.Request, w *window, visit func(*broker.QueueSeries)) error {
 	filter := trafficQuery(r, w)
-	if r.BadQuery() {
-		return false
+	if err := r.Query.Err(); err != nil {
+		return err
 	}
-	ctx, cancel := r.StatementContext()
-	defer cancel()
 	err := r.Broker.ScanTraffic(ctx, filter, func(q *broker.QueueSeries) error {
 		visit(q)
 		return nil
 	})
 	if err != nil {
-		r.Refuse(err, "history")
+		r.Refuse(err, "history") // whichever report has asked for it
+		return httpx.ErrResponded
 	}
-	return err == nil
+	return nil
 }
 
 // queueTotal is a queue with its traffic in a whole window.
@@ -115,13 +114,14 @@ type queueTotal struct {
 }
 
 // readTraffic sums the result of scanTraffic both by queue and by bucket, oldest bucket first.
-func readTraffic(r *httpx.Request, w *window) (queues []queueTotal, points []broker.TrafficPoint, ok bool) {
+func readTraffic(ctx context.Context, r *httpx.Request, w *window) ([]queueTotal, []broker.TrafficPoint, error) {
+	var queues []queueTotal
 	sum := buckets{}
-	ok = scanTraffic(r, w, func(q *broker.QueueSeries) {
+	err := scanTraffic(ctx, r, w, func(q *broker.QueueSeries) {
 		queues = append(queues, queueTotal{q.QueueStats, totalOf(q.Points)})
 		sum.add(q.Points)
 	})
-	return queues, sum.points(), ok
+	return queues, sum.points(), err
 }
 
 // buckets sums the traffic of several queues, keyed by the start of the bucket.
@@ -187,8 +187,7 @@ func ratio(a, b int64) *httpx.Rounded {
 	if b == 0 {
 		return nil
 	}
-	v := httpx.Rounded(float64(a) / float64(b))
-	return &v
+	return new(httpx.Rounded(float64(a) / float64(b)))
 }
 
 // processIn returns the CPU and memory use of the process in the buckets of a window.

@@ -1,7 +1,7 @@
 package reports
 
 import (
-	"github.com/valyala/fasthttp"
+	"context"
 
 	"queend/api/internal/httpx"
 	"queend/broker"
@@ -43,16 +43,12 @@ func readLimit(q *httpx.Query) int {
 	return int(min(limit, 1000))
 }
 
-// readWorkQuery returns false if it has written an error response.
-func readWorkQuery(r *httpx.Request) (_ broker.WorkQuery, ok bool) {
-	if !r.TakesOnly() {
-		return broker.WorkQuery{}, false
-	}
+func readWorkQuery(r *httpx.Request) (broker.WorkQuery, error) {
 	q := &r.Query
 	query := broker.WorkQuery{
 		Tenant: r.Tenant, Queue: q.Optional("queue"), Group: orNull(q.Text("consumerGroup", "")), After: q.Text("after", ""), Limit: readLimit(q),
 	}
-	return query, !r.BadQuery()
+	return query, q.Err()
 }
 
 // liveLease is a live lease on one partition.
@@ -69,35 +65,31 @@ type liveLease struct {
 	Attempt  int64         `json:"deliveryAttempt"`
 }
 
-// LeasesPage is the response to GET /api/v1/leases.
-type LeasesPage struct {
+type leasesPage struct {
 	Leases    []liveLease `json:"leases"`
 	NextAfter *string     `json:"nextAfter"`
 }
 
-var _ = Routes.Add("GET /api/v1/leases", httpx.ReadOnly, httpx.Filtered, httpx.Plain(listLeases),
-	httpx.Params("queue consumerGroup after limit:integer"))
+var _ = Routes.Add("GET /api/v1/leases", httpx.ReadOnly, httpx.Filtered, httpx.Answer("leases", listLeases),
+	httpx.Strict, httpx.Params("queue consumerGroup after limit:integer"))
 
-func listLeases(r *httpx.Request) {
-	query, ok := readWorkQuery(r)
-	if !ok {
-		return
+func listLeases(ctx context.Context, r *httpx.Request) (*leasesPage, error) {
+	query, err := readWorkQuery(r)
+	if err != nil {
+		return nil, err
 	}
-	ctx, cancel := r.StatementContext()
-	defer cancel()
 	leases, next, err := r.Broker.Leases(ctx, query)
 	if err != nil {
-		r.Refuse(err, "leases")
-		return
+		return nil, err
 	}
-	page := LeasesPage{make([]liveLease, len(leases)), orNull(next)}
+	page := leasesPage{make([]liveLease, len(leases)), orNull(next)}
 	for i, l := range leases {
 		page.Leases[i] = liveLease{
 			l.ID.String(), l.Queue, l.Group, l.Partition, identityOf(l.Holder), httpx.InstantOf(r.Clock(), l.Since), httpx.InstantOf(r.Clock(), l.Until),
 			int64(l.First), l.Messages, l.Attempt,
 		}
 	}
-	r.Respond(fasthttp.StatusOK, page)
+	return &page, nil
 }
 
 // groupWorker is one worker of one group on one queue.
@@ -112,33 +104,29 @@ type groupWorker struct {
 	Expired     int64          `json:"expiredLeases"`
 }
 
-// WorkersPage is the response to GET /api/v1/workers.
-type WorkersPage struct {
+type workersPage struct {
 	Workers   []groupWorker `json:"workers"`
 	NextAfter *string       `json:"nextAfter"`
 }
 
-var _ = Routes.Add("GET /api/v1/workers", httpx.ReadOnly, httpx.Filtered, httpx.Plain(listWorkers),
-	httpx.Params("queue consumerGroup after limit:integer"))
+var _ = Routes.Add("GET /api/v1/workers", httpx.ReadOnly, httpx.Filtered, httpx.Answer("workers", listWorkers),
+	httpx.Strict, httpx.Params("queue consumerGroup after limit:integer"))
 
-func listWorkers(r *httpx.Request) {
-	query, ok := readWorkQuery(r)
-	if !ok {
-		return
+func listWorkers(ctx context.Context, r *httpx.Request) (*workersPage, error) {
+	query, err := readWorkQuery(r)
+	if err != nil {
+		return nil, err
 	}
-	ctx, cancel := r.StatementContext()
-	defer cancel()
 	workers, next, err := r.Broker.Workers(ctx, query)
 	if err != nil {
-		r.Refuse(err, "workers")
-		return
+		return nil, err
 	}
-	page := WorkersPage{make([]groupWorker, len(workers)), orNull(next)}
+	page := workersPage{make([]groupWorker, len(workers)), orNull(next)}
 	for i, w := range workers {
 		page.Workers[i] = groupWorker{
 			w.Queue, w.Group, identityOf(w.Caller), orNull(httpx.InstantOf(r.Clock(), w.LastPoll)), w.Waiting,
 			w.Leases, orNull(httpx.InstantOf(r.Clock(), w.OldestLease)), w.Expired,
 		}
 	}
-	r.Respond(fasthttp.StatusOK, page)
+	return &page, nil
 }

@@ -1,10 +1,9 @@
 package reports
 
 import (
+	"context"
 	"slices"
 	"time"
-
-	"github.com/valyala/fasthttp"
 
 	"queend/api/internal/httpx"
 	"queend/api/internal/metrics"
@@ -59,8 +58,7 @@ type systemReplica struct {
 	Series   []systemSample `json:"timeSeries"`
 }
 
-// SystemPage is the response to GET /api/v1/analytics/system-metrics.
-type SystemPage struct {
+type systemPage struct {
 	TimeRange timeRange       `json:"timeRange"`
 	Replicas  []systemReplica `json:"replicas"`
 	Count     int             `json:"replicaCount"`
@@ -68,14 +66,14 @@ type SystemPage struct {
 	Points    int             `json:"pointCount"`
 }
 
-var _ = Routes.Add("GET /api/v1/analytics/system-metrics", httpx.ReadOnly, httpx.BrokerWide, httpx.Plain(systemMetrics),
-	httpx.Params("from:time to:time"))
+var _ = Routes.Add("GET /api/v1/analytics/system-metrics", httpx.ReadOnly, httpx.BrokerWide,
+	httpx.Answer("history", systemMetrics), httpx.Params("from:time to:time"))
 
 // systemMetrics lists the oldest bucket first.
-func systemMetrics(r *httpx.Request) {
+func systemMetrics(_ context.Context, r *httpx.Request) (*systemPage, error) {
 	w := readWindow(r, broker.Hour)
-	if r.BadQuery() {
-		return
+	if err := r.Query.Err(); err != nil {
+		return nil, err
 	}
 	usage := SystemUsage{Resident: metrics.ResidentMemory(), Uptime: int64(r.Server.Metrics.Uptime() / time.Second)}
 	usage.UserTotal, usage.SystemTotal = metrics.CPUTime()
@@ -84,7 +82,7 @@ func systemMetrics(r *httpx.Request) {
 		usage.CPU.User, usage.CPU.System, usage.Memory.RSS = summaryOf(&p.User), summaryOf(&p.System), summaryOf(&p.Resident)
 		series = append(series, systemSample{w.bucketAt(p.At), p.Resident.Count, usage})
 	}
-	r.Respond(fasthttp.StatusOK, SystemPage{w.timeRange(), []systemReplica{{r.Server.Hostname, r.Port(), 0, series}}, 1, w.minutes, len(series)})
+	return &systemPage{w.timeRange(), []systemReplica{{r.Server.Hostname, r.Port(), 0, series}}, 1, w.minutes, len(series)}, nil
 }
 
 // workerPoint is one bucket of GET /api/v1/analytics/worker-metrics.
@@ -123,8 +121,7 @@ type workerQueue struct {
 	Pops  int64  `json:"popCount"`
 }
 
-// WorkerPage is the response to GET /api/v1/analytics/worker-metrics.
-type WorkerPage struct {
+type workerPage struct {
 	TimeRange timeRange     `json:"timeRange"`
 	Minutes   int64         `json:"bucketMinutes"`
 	Points    int           `json:"pointCount"`
@@ -134,18 +131,18 @@ type WorkerPage struct {
 	Summary   workerSummary `json:"summary"`
 }
 
-var _ = Routes.Add("GET /api/v1/analytics/worker-metrics", httpx.ReadOnly, httpx.Filtered, httpx.Plain(workerMetrics),
-	windowParams)
+var _ = Routes.Add("GET /api/v1/analytics/worker-metrics", httpx.ReadOnly, httpx.Filtered,
+	httpx.Answer("history", workerMetrics), windowParams)
 
 // workerMetrics lists the newest bucket first.
-func workerMetrics(r *httpx.Request) {
+func workerMetrics(ctx context.Context, r *httpx.Request) (*workerPage, error) {
 	w := readWindow(r, broker.Hour)
-	queues, points, ok := readTraffic(r, &w)
-	if !ok {
-		return
+	queues, points, err := readTraffic(ctx, r, &w)
+	if err != nil {
+		return nil, err
 	}
 	t := totalOf(points)
-	page := WorkerPage{
+	page := workerPage{
 		w.timeRange(), w.minutes, len(points), []workerPoint{}, []worker{currentWorker(r)}, []workerQueue{},
 		workerSummary{
 			t.PushMessages, consumed(&t), t.PopMessages, t.AckFailed, lagsOf(&t),
@@ -163,7 +160,7 @@ func workerMetrics(r *httpx.Request) {
 		q := &queues[i]
 		page.Queues = append(page.Queues, workerQueue{q.traffic(), q.Name, q.total.PopMessages})
 	}
-	r.Respond(fasthttp.StatusOK, page)
+	return &page, nil
 }
 
 // sampleSummary is the JSON form of metrics.Samples.

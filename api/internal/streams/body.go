@@ -15,27 +15,29 @@ import (
 // Routes has the routes of this package. Each is added beside its handler.
 var Routes httpx.Table
 
-var (
-	errEmptyBody = errors.New("Empty request body") //nolint:staticcheck // the text is part of the protocol
-	errNotObject = errors.New("request body must be a JSON object")
-)
-
-// readObject stores the named members of a body, which must be one JSON object (ST2, ST3).
+// readObject stores the named members of a body, which must be one JSON object.
 func readObject(body []byte, top httpx.Place, members map[string]*jsonscan.Value) error {
-	if len(bytes.TrimSpace(body)) == 0 {
-		return errEmptyBody
-	}
-	s, err := httpx.ScanObject(body, errNotObject)
+	s, err := httpx.ScanObject(body, httpx.ErrObject)
 	if err == nil {
 		err = readMembers(&s, top, members)
 	}
 	if err == nil {
 		err = s.End()
 	}
-	if err != nil && !errors.Is(err, errNotObject) {
-		return fmt.Errorf("Invalid JSON: %w", err) //nolint:staticcheck // the text is part of the protocol
+	return bodyError(body, err)
+}
+
+// bodyError words the result of reading a body as these routes do (ST2, ST3).
+func bodyError(body []byte, err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case len(bytes.TrimSpace(body)) == 0:
+		return errors.New("Empty request body") //nolint:staticcheck // the text is part of the protocol
+	case errors.Is(err, httpx.ErrObject):
+		return errors.New("request body must be a JSON object")
 	}
-	return err
+	return fmt.Errorf("Invalid JSON: %w", err) //nolint:staticcheck // the text is part of the protocol
 }
 
 // readMembers stores the named members of the object at s. An absent one keeps the zero Value.
@@ -96,13 +98,4 @@ func readAddress(query, partition jsonscan.Value) (broker.StreamAddress, error) 
 		return broker.StreamAddress{}, errors.New("partition_id is required")
 	}
 	return broker.StreamAddress{Query: httpx.ScalarText(query), Partition: httpx.ScalarText(partition)}, nil
-}
-
-// refuse writes the error response for an error of the broker.
-func refuse(r *httpx.Request, err error, operation string) {
-	if errors.Is(err, broker.ErrStreamScope) {
-		r.RefuseID("the query")
-		return
-	}
-	r.Refuse(err, operation)
 }

@@ -4,38 +4,27 @@ import (
 	"context"
 	"strconv"
 
-	"github.com/valyala/fasthttp"
-
 	"queend/api/internal/httpx"
 	"queend/broker"
 )
 
-var _ = Routes.Add("POST /streams/v1/cycle", httpx.ReadWrite, httpx.ByHandler, httpx.Plain(runCycle), httpx.Awaits)
+var _ = Routes.Add("POST /streams/v1/cycle", httpx.ReadWrite, httpx.ByHandler, httpx.Answer("cycle", runCycle),
+	httpx.Awaits|httpx.ManyItems)
 
-func runCycle(r *httpx.Request) {
-	reserved, ok := r.Server.Bodies.ReserveItems(r.JSONBody())
-	defer reserved.Release()
-	if !ok {
-		httpx.OverBudget(r)
-		return
-	}
+func runCycle(ctx context.Context, r *httpx.Request) (httpx.Streamed, error) {
 	c, err := decodeCycle(r.JSONBody(), r.Top())
 	if err != nil {
-		r.BadRequest(err.Error())
-		return
+		return nil, httpx.Invalid(err.Error())
 	}
 	if !mayCycle(r, c) {
-		return
+		return nil, httpx.ErrResponded
 	}
-	ctx, cancel := r.StatementContext()
-	defer cancel()
 	out, err := r.Broker.StreamCycle(ctx, r.Tenant, r.Producer, c)
 	if err != nil {
-		refuse(r, err, "cycle")
-		return
+		return nil, err
 	}
 	head, tail := appendCycleHead(nil, c, &out), appendAckResult([]byte("]"), c.Ack, out.Status)
-	r.Stream(fasthttp.StatusOK, "cycle", func(_ context.Context, o *httpx.Output) error {
+	return func(_ context.Context, o *httpx.Output) error {
 		o.Buf = head
 		for i := range out.Pushes {
 			if err := o.Next(); err != nil {
@@ -45,7 +34,7 @@ func runCycle(r *httpx.Request) {
 		}
 		o.Buf = append(append(o.Buf, tail...), '}')
 		return nil
-	})
+	}, nil
 }
 
 // mayCycle checks the source partition and the sinks against the token's queues claim. It returns

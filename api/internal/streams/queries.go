@@ -2,6 +2,7 @@ package streams
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 
 	"github.com/valyala/fasthttp"
@@ -11,8 +12,8 @@ import (
 	"queend/broker"
 )
 
-// QueryRegistered is the response to POST /streams/v1/queries (ST13).
-type QueryRegistered struct {
+// queryRegistered is the response to POST /streams/v1/queries (ST13).
+type queryRegistered struct {
 	Success    bool   `json:"success"`
 	ID         string `json:"query_id"`
 	Name       string `json:"name"`
@@ -29,55 +30,51 @@ type QueryConflict struct {
 	Error   string `json:"error"`
 }
 
-var _ = Routes.Add("POST /streams/v1/queries", httpx.ReadWrite, httpx.ByHandler, httpx.Plain(register), httpx.Awaits)
+// queryBody keeps its members undecoded, because the rules fix the order in which they are checked (ST10).
+type queryBody struct {
+	Name       jsonscan.Value `json:"name" schema:"string"`
+	Source     jsonscan.Value `json:"source_queue" schema:"string"`
+	Sink       jsonscan.Value `json:"sink_queue,omitempty" schema:"string"`
+	ConfigHash jsonscan.Value `json:"config_hash" schema:"string"`
+	Reset      jsonscan.Value `json:"reset,omitempty" schema:"boolean"`
+}
 
-func register(r *httpx.Request) {
+var _ = Routes.Add("POST /streams/v1/queries", httpx.ReadWrite, httpx.ByHandler,
+	httpx.Answer("register query", register).Reading(queryBody{}), httpx.Awaits)
+
+func register(ctx context.Context, r *httpx.Request) (*queryRegistered, error) {
 	req, err := decodeRegistration(r.JSONBody(), r.Top())
 	if err != nil {
-		r.BadRequest(err.Error())
-		return
+		return nil, httpx.Invalid(err.Error())
 	}
 	if !r.MayUse(req.Source) || req.Sink != "" && !r.MayUse(req.Sink) {
-		return
+		return nil, httpx.ErrResponded
 	}
-	ctx, cancel := r.StatementContext()
-	defer cancel()
 	out, err := r.Broker.RegisterStream(ctx, r.Tenant, req)
 	switch {
 	case err != nil:
-		refuse(r, err, "register query")
+		return nil, err
 	case out.Conflict:
 		r.Code = string(broker.CodeConflict)
-		r.Respond(fasthttp.StatusConflict, QueryConflict{false, out.ID.String(), req.Name, fmt.Sprintf(
+		return nil, r.Fail(fasthttp.StatusConflict, QueryConflict{false, out.ID.String(), req.Name, fmt.Sprintf(
 			"config_hash mismatch: query %q is registered with other operators; send reset:true to discard its state, or use another name", req.Name)})
-	default:
-		r.Respond(fasthttp.StatusOK, QueryRegistered{true, out.ID.String(), req.Name, req.ConfigHash, out.Fresh, out.Reset})
 	}
+	return &queryRegistered{true, out.ID.String(), req.Name, req.ConfigHash, out.Fresh, out.Reset}, nil
 }
 
-// decodeRegistration decodes a registration (ST10).
 func decodeRegistration(body []byte, top httpx.Place) (req broker.StreamRegistration, err error) {
-	var name, source, sink, hash, reset jsonscan.Value
-	err = readObject(body, top, map[string]*jsonscan.Value{
-		"name": &name, "source_queue": &source, "sink_queue": &sink, "config_hash": &hash, "reset": &reset,
-	})
-	if err != nil {
-		return req, err
+	var b queryBody
+	if err := top.Decode(body, &b, false); err != nil {
+		return req, bodyError(body, err)
 	}
 	var errs [5]error
-	req.Name, errs[0] = requiredName(name, "name")
-	req.Source, errs[1] = requiredName(source, "source_queue")
-	req.ConfigHash, errs[2] = requiredName(hash, "config_hash")
-	req.Sink, errs[3] = optionalName(sink, "sink_queue")
-	req.Reset, errs[4] = optionalBool(reset, "reset", false)
+	req.Name, errs[0] = requiredName(b.Name, "name")
+	req.Source, errs[1] = requiredName(b.Source, "source_queue")
+	req.ConfigHash, errs[2] = requiredName(b.ConfigHash, "config_hash")
+	req.Sink, errs[3] = optionalName(b.Sink, "sink_queue")
+	req.Reset, errs[4] = optionalBool(b.Reset, "reset", false)
 	return req, cmp.Or(errs[:]...)
 }
-
-// Default and maximum size of a page of queries.
-const (
-	listLimit    = 100
-	maxListLimit = 1000
-)
 
 // streamQuery is one registered query.
 type streamQuery struct {
@@ -91,29 +88,25 @@ type streamQuery struct {
 	Updated    httpx.Instant `json:"updatedAt"`
 }
 
-// QueriesPage is the response to GET /api/v1/resources/streams.
-type QueriesPage struct {
+type queriesPage struct {
 	Queries   []streamQuery `json:"queries"`
 	Truncated bool          `json:"truncated"`
 	Next      *string       `json:"nextAfter"`
 }
 
-var _ = Routes.Add("GET /api/v1/resources/streams", httpx.ReadOnly, httpx.Filtered, httpx.Plain(listQueries),
-	httpx.Params("after limit:integer"))
+var _ = Routes.Add("GET /api/v1/resources/streams", httpx.ReadOnly, httpx.Filtered,
+	httpx.Answer("list queries", listQueries), httpx.Params("after limit:integer"))
 
-func listQueries(r *httpx.Request) {
-	after, limit := r.Query.Text("after", ""), min(max(r.Query.Int("limit", listLimit), 1), maxListLimit)
-	if r.BadQuery() {
-		return
+func listQueries(ctx context.Context, r *httpx.Request) (*queriesPage, error) {
+	after, limit := r.Query.Text("after", ""), r.Query.Limit(100, 1000)
+	if err := r.Query.Err(); err != nil {
+		return nil, err
 	}
-	ctx, cancel := r.StatementContext()
-	defer cancel()
-	found, more, err := r.Broker.StreamQueries(ctx, r.Tenant, after, int(limit))
+	found, more, err := r.Broker.StreamQueries(ctx, r.Tenant, after, limit)
 	if err != nil {
-		refuse(r, err, "list queries")
-		return
+		return nil, err
 	}
-	page := QueriesPage{Queries: make([]streamQuery, len(found)), Truncated: more}
+	page := queriesPage{Queries: make([]streamQuery, len(found)), Truncated: more}
 	for i, q := range found {
 		page.Queries[i] = streamQuery{q.ID.String(), q.Name, q.Source, nil, q.ConfigHash, q.Rows, httpx.InstantOf(r.Clock(), q.Created), httpx.InstantOf(r.Clock(), q.Updated)}
 		if q.Sink != "" {
@@ -123,5 +116,5 @@ func listQueries(r *httpx.Request) {
 	if more {
 		page.Next = &found[len(found)-1].Name
 	}
-	r.Respond(fasthttp.StatusOK, page)
+	return &page, nil
 }

@@ -5,34 +5,37 @@ import (
 	"fmt"
 	"strconv"
 
-	"github.com/valyala/fasthttp"
-
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
 	"queend/broker"
 )
 
-var _ = Routes.Add("POST /streams/v1/state/get", httpx.ReadOnly, httpx.ByHandler, httpx.Plain(readState), httpx.Awaits)
+type streamStateBody struct {
+	Query     jsonscan.Value `json:"query_id" schema:"string"`
+	Partition jsonscan.Value `json:"partition_id" schema:"string"`
+	Keys      jsonscan.Value `json:"keys,omitempty" schema:"strings"`
+	Prefix    jsonscan.Value `json:"key_prefix,omitempty" schema:"string"`
+	RipeAt    jsonscan.Value `json:"ripe_at_or_before,omitempty" schema:"number"`
+}
+
+var _ = Routes.Add("POST /streams/v1/state/get", httpx.ReadOnly, httpx.ByHandler,
+	httpx.Answer("read state", readState).Reading(streamStateBody{}), httpx.Awaits)
 
 // readState streams its response, which has no size limit.
-func readState(r *httpx.Request) {
+func readState(ctx context.Context, r *httpx.Request) (httpx.Streamed, error) {
 	req, err := decodeRead(r.JSONBody(), r.Top())
 	if err != nil {
-		r.BadRequest(err.Error())
-		return
+		return nil, httpx.Invalid(err.Error())
 	}
 	if !r.MayUsePartition(req.Partition, true) {
-		return
+		return nil, httpx.ErrResponded
 	}
-	ctx, cancel := r.StatementContext()
-	defer cancel()
 	snapshot, err := r.Broker.StreamState(ctx, r.Tenant, req)
 	if err != nil {
-		refuse(r, err, "read state")
-		return
+		return nil, err
 	}
 	clock := r.Clock()
-	r.Stream(fasthttp.StatusOK, "read state", func(ctx context.Context, o *httpx.Output) error {
+	return func(ctx context.Context, o *httpx.Output) error {
 		o.Text(`{"success":true,"rows":[`)
 		err := snapshot.Each(ctx, func(row broker.StreamRow) error {
 			err := o.Next()
@@ -41,7 +44,7 @@ func readState(r *httpx.Request) {
 		})
 		o.Text("]}")
 		return err
-	})
+	}, nil
 }
 
 func appendRow(dst []byte, clock broker.Clock, row broker.StreamRow) []byte {
@@ -52,38 +55,31 @@ func appendRow(dst []byte, clock broker.Clock, row broker.StreamRow) []byte {
 
 // decodeRead decodes a state read. A filter of the wrong type is no filter (ST18).
 func decodeRead(body []byte, top httpx.Place) (req broker.StreamRead, err error) {
-	var query, partition, keys, prefix, ripe jsonscan.Value
-	err = readObject(body, top, map[string]*jsonscan.Value{
-		"query_id": &query, "partition_id": &partition, "keys": &keys, "key_prefix": &prefix, "ripe_at_or_before": &ripe,
-	})
-	if err != nil {
+	var b streamStateBody
+	if err := top.Decode(body, &b, false); err != nil {
+		return req, bodyError(body, err)
+	}
+	if req.Address, err = readAddress(b.Query, b.Partition); err != nil {
 		return req, err
 	}
-	if req.Address, err = readAddress(query, partition); err != nil {
-		return req, err
+	if b.Prefix.Kind == jsonscan.String {
+		req.Prefix = httpx.ScalarText(b.Prefix)
 	}
-	if prefix.Kind == jsonscan.String {
-		req.Prefix = httpx.ScalarText(prefix)
-	}
-	if ripe.Kind == jsonscan.Number {
-		at, _ := strconv.ParseFloat(string(ripe.Raw), 64) //nolint:errcheck // out of range, it is infinite
+	if b.RipeAt.Kind == jsonscan.Number {
+		at, _ := strconv.ParseFloat(string(b.RipeAt.Raw), 64) //nolint:errcheck // out of range, it is infinite
 		req.RipeAt = &at
 	}
-	if keys.Kind == jsonscan.Array {
-		req.Keys, err = decodeKeys(keys)
+	if b.Keys.Kind == jsonscan.Array {
+		req.Keys, err = decodeKeys(b.Keys)
 	}
 	return req, err
 }
 
 func decodeKeys(array jsonscan.Value) (keys []string, err error) {
-	s := array.Scanner()
-	err = s.Array(func(i int) error {
-		if i == broker.MaxCycleItems {
-			return fmt.Errorf("keys may have at most %d elements", broker.MaxCycleItems)
-		}
-		v, err := s.Value()
+	tooMany := fmt.Errorf("keys may have at most %d elements", broker.MaxCycleItems)
+	err = httpx.ReadArray(new(array.Scanner()), broker.MaxCycleItems, tooMany, func(_ int, v jsonscan.Value) error {
 		keys = append(keys, httpx.ScalarText(v))
-		return err
+		return nil
 	})
 	return keys, err
 }

@@ -37,14 +37,15 @@ func orReject(err error, reason string) error {
 // decodeBody decodes the body of a call. The operations alias it.
 func decodeBody(body []byte, top httpx.Place, maxOps int) (ops []broker.TimerOp, err error) {
 	err = httpx.ReadBatch(body, top, func(s *jsonscan.Scanner, at httpx.Place) (err error) {
-		ops, err = decodeOps(s, at, maxOps)
+		ops, err = ReadOperations(s, at, maxOps)
 		return err
 	})
 	return ops, orReject(err, reasonBadBody)
 }
 
-// decodeOps decodes the array at s.
-func decodeOps(s *jsonscan.Scanner, at httpx.Place, maxOps int) ([]broker.TimerOp, error) {
+// ReadOperations consumes the array at s, which may be the rider of a transaction. The error is a
+// *broker.Rejection, or one of the scanner.
+func ReadOperations(s *jsonscan.Scanner, at httpx.Place, maxOps int) ([]broker.TimerOp, error) {
 	var ops []broker.TimerOp
 	err := s.Array(func(i int) error {
 		if i == maxOps {
@@ -100,7 +101,8 @@ func (d *opDecoder) decode(v jsonscan.Value) error {
 		}
 		return d.member(string(key), v)
 	})
-	switch d.Cancel = d.op == "cancel"; {
+	d.Cancel = d.op == "cancel"
+	switch {
 	case err != nil:
 		return err
 	case d.Queue == "":
@@ -150,7 +152,8 @@ func (d *opDecoder) member(key string, v jsonscan.Value) (err error) {
 			return fmt.Errorf("txn is %w", err)
 		}
 	case "headers":
-		if d.Headers, err = v.Raw, httpx.CheckHeaders(v); err != nil {
+		d.Headers = v.Raw
+		if err := httpx.CheckHeaders(v); err != nil {
 			return fmt.Errorf("headers %w", err)
 		}
 	default:

@@ -2,36 +2,35 @@ package timers
 
 import (
 	"cmp"
+	"context"
 	"encoding/base64"
+	"fmt"
 	"strings"
 
 	"queend/api/internal/httpx"
 	"queend/broker"
 )
 
-var _ = Routes.Add("GET /api/v1/timers/:queue/*timerKey", httpx.ReadOnly, httpx.ByPath, httpx.Plain(peek),
+var _ = Routes.Add("GET /api/v1/timers/:queue/*timerKey", httpx.ReadOnly, httpx.ByPath, httpx.Answer("timers", peek),
 	httpx.FamilyTimers, httpx.Params("decrypt:boolean"))
 
-func peek(r *httpx.Request) {
-	ctx, cancel := r.StatementContext()
-	defer cancel()
+func peek(ctx context.Context, r *httpx.Request) (httpx.Appended, error) {
 	queue, key := r.Param("queue"), r.Rest()
 	t, err := r.Broker.PeekTimer(ctx, r.Tenant, queue, key)
 	if err != nil {
-		r.Reject(err)
-		return
+		return nil, err
 	}
 	if t != nil && string(r.Query.Args.Peek("decrypt")) == "true" {
 		r.Broker.DecryptTimer(t)
 	}
-	r.WriteJSON(200, func(dst []byte) []byte {
+	return func(dst []byte) []byte {
 		if t == nil {
 			dst = httpx.AppendText(append(dst, `{"found":false`...), "queue", queue)
 			return append(httpx.AppendText(dst, "timerKey", key), '}')
 		}
 		dst = appendTimer(append(dst, `{"found":true,`...), t)
 		return append(base64.StdEncoding.AppendEncode(append(dst, `,"payload":"`...), t.Payload), `"}`...)
-	})
+	}, nil
 }
 
 // appendTimer appends the members that Peek and List share, without a leading comma.
@@ -61,22 +60,22 @@ func appendTimer(dst []byte, t *broker.Timer) []byte {
 
 const defaultPageTimers = 100
 
-var _ = Routes.Add("GET /api/v1/timers/:queue", httpx.ReadOnly, httpx.ByPath, httpx.Plain(listOrCount),
+var _ = Routes.Add("GET /api/v1/timers/:queue", httpx.ReadOnly, httpx.ByPath, httpx.Answer("timers", listOrCount),
 	httpx.FamilyTimers, httpx.Params("after limit:integer mode prefix"))
 
 // listOrCount lists or counts the timers of a queue (T14).
-func listOrCount(r *httpx.Request) {
+func listOrCount(ctx context.Context, r *httpx.Request) (httpx.Appended, error) {
 	switch mode := string(r.Query.Args.Peek("mode")); mode {
 	case "count":
-		count(r)
+		return count(ctx, r)
 	case "", "list":
-		list(r)
+		return list(ctx, r)
 	default:
-		r.Reject(reject("timers_read_mode_unknown", "mode must be count or absent, got %.100q", mode))
+		return nil, reject("timers_read_mode_unknown", "mode must be count or absent, got %.100q", mode)
 	}
 }
 
-func list(r *httpx.Request) {
+func list(ctx context.Context, r *httpx.Request) (httpx.Appended, error) {
 	if len(r.Query.Args.Peek("prefix")) > 0 {
 		r.Top().Warn("prefix", `parameter "prefix" is ignored without mode=count; GET /api/v1/resources/timers/{queue} lists by prefix`)
 	}
@@ -84,21 +83,18 @@ func list(r *httpx.Request) {
 	if !ok {
 		limit = defaultPageTimers
 	}
-	respondWithPage(r, broker.TimerQuery{
+	return pageOf(ctx, r, broker.TimerQuery{
 		Tenant: r.Tenant, Queue: r.Param("queue"), After: string(r.Query.Args.Peek("after")),
 		Limit: int(min(max(limit, 1), broker.MaxPageTimers)),
 	})
 }
 
-func respondWithPage(r *httpx.Request, q broker.TimerQuery) {
-	ctx, cancel := r.StatementContext()
-	defer cancel()
+func pageOf(ctx context.Context, r *httpx.Request, q broker.TimerQuery) (httpx.Appended, error) {
 	page, err := r.Broker.SearchTimers(ctx, q)
 	if err != nil {
-		r.Reject(err)
-		return
+		return nil, err
 	}
-	r.WriteJSON(200, func(dst []byte) []byte {
+	return func(dst []byte) []byte {
 		dst = httpx.AppendList(append(dst, `{"rows":`...), len(page.Timers), func(dst []byte, i int) []byte {
 			return append(appendTimer(append(dst, '{'), &page.Timers[i]), '}')
 		})
@@ -107,25 +103,21 @@ func respondWithPage(r *httpx.Request, q broker.TimerQuery) {
 			return append(httpx.AppendText(dst, "nextAfter", page.NextAfter), '}')
 		}
 		return append(httpx.AppendNull(dst, "nextAfter"), '}')
-	})
+	}, nil
 }
 
 const maxPrefixBytes = 128
 
-func count(r *httpx.Request) {
+func count(ctx context.Context, r *httpx.Request) (httpx.Appended, error) {
 	prefix := string(r.Query.Args.Peek("prefix"))
 	if err := checkCount(&r.Query, prefix); err != nil {
-		r.Reject(err)
-		return
+		return nil, err
 	}
-	ctx, cancel := r.StatementContext()
-	defer cancel()
 	n, err := r.Broker.CountTimers(ctx, r.Tenant, r.Param("queue"), prefix)
 	if err != nil {
-		r.Reject(err)
-		return
+		return nil, err
 	}
-	r.Respond(200, CountResponse{n})
+	return func(dst []byte) []byte { return fmt.Appendf(dst, `{"count":%d}`, n) }, nil
 }
 
 func checkCount(q *httpx.Query, prefix string) error {
@@ -142,13 +134,7 @@ func checkCount(q *httpx.Query, prefix string) error {
 	return nil
 }
 
-// CountResponse is the response of List with mode=count.
-type CountResponse struct {
-	Count int `json:"count"`
-}
-
-// TimerQueues is the response of Queues.
-type TimerQueues struct {
+type timerQueues struct {
 	Queues []TimerQueue `json:"queues"`
 }
 
@@ -160,20 +146,17 @@ type TimerQueue struct {
 	Encrypts      bool          `json:"encryptionEnabled,omitempty"`
 }
 
-var _ = Routes.Add("GET /api/v1/resources/timers", httpx.ReadOnly, httpx.Filtered, httpx.Plain(listQueues),
+var _ = Routes.Add("GET /api/v1/resources/timers", httpx.ReadOnly, httpx.Filtered, httpx.Answer("timers", listQueues),
 	httpx.FamilyTimers)
 
-func listQueues(r *httpx.Request) {
-	ctx, cancel := r.StatementContext()
-	defer cancel()
+func listQueues(ctx context.Context, r *httpx.Request) (*timerQueues, error) {
 	queues, err := r.Broker.TimerQueues(ctx, r.Tenant)
 	if err != nil {
-		r.Reject(err)
-		return
+		return nil, err
 	}
-	out := TimerQueues{Queues: make([]TimerQueue, len(queues))}
+	out := timerQueues{Queues: make([]TimerQueue, len(queues))}
 	for i, q := range queues {
 		out.Queues[i] = TimerQueue{q.Queue, q.Timers, httpx.Instant(q.NextDeliverAt), q.Encrypts}
 	}
-	r.Respond(200, out)
+	return &out, nil
 }

@@ -3,7 +3,6 @@ package timers
 
 import (
 	"queend/api/internal/httpx"
-	"queend/api/jsonscan"
 	"queend/broker"
 )
 
@@ -58,12 +57,6 @@ func conclude(r *httpx.Request, ops []broker.TimerOp, results []broker.TimerResu
 	}
 	audited := r.AuditChanges(Changes(r, ops, results, err))
 	return err == nil && audited
-}
-
-// ReadOperations consumes the array at the scanner, which is the rider of a transaction. The error is
-// a *broker.Rejection, or one of the scanner.
-func ReadOperations(s *jsonscan.Scanner, at httpx.Place, b *broker.Broker) ([]broker.TimerOp, error) {
-	return decodeOps(s, at, b.MaxTimerOps())
 }
 
 // AppendResult appends the members of a result to an object that has others already.

@@ -26,7 +26,8 @@ var readBuffers = sync.Pool{New: func() any { return new([ReadBufferBytes]byte) 
 // take moves what was read ahead into b.
 func (a *readAhead) take(b []byte) int {
 	n := copy(b, a.have)
-	if a.have = a.have[n:]; len(a.have) == 0 && a.buffer != nil {
+	a.have = a.have[n:]
+	if len(a.have) == 0 && a.buffer != nil {
 		readBuffers.Put(a.buffer)
 		a.buffer, a.have = nil, nil
 	}

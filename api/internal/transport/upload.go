@@ -236,7 +236,8 @@ func (r *bodyReader) Read(b []byte) (int, error) {
 		return 0, err
 	}
 	n, err := r.c.Conn.Read(b)
-	if r.arrived += n; r.upload.progressed(r.arrived) {
+	r.arrived += n
+	if r.upload.progressed(r.arrived) {
 		r.waited, r.arrived = 0, 0
 	} else {
 		r.waited += time.Since(began)

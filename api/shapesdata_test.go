@@ -2,6 +2,7 @@ package api
 
 import (
 	"queend"
+	"queend/api/internal/data"
 )
 
 type pushedItem struct {
@@ -122,10 +123,6 @@ type ackAnswer struct {
 	Conflated   int64   `json:"conflated,omitempty"`
 }
 
-type extendBody struct {
-	Seconds *int64 `json:"seconds,omitempty"`
-}
-
 type extendAnswer struct {
 	Lease    string  `json:"leaseId"`
 	Success  bool    `json:"success"`
@@ -161,11 +158,11 @@ type txnOperation struct {
 }
 
 type txnBody struct {
-	Operations []txnOperation       `json:"operations,omitempty"`
-	Required   *[]string            `json:"requiredLeases,omitempty"`
-	KV         *[]kvOperation       `json:"kv,omitempty"`
-	Timers     *[]timerOperation    `json:"timers,omitempty"`
-	Positions  *[]positionOperation `json:"positions,omitempty"`
+	Operations []txnOperation            `json:"operations,omitempty"`
+	Required   *[]string                 `json:"requiredLeases,omitempty"`
+	KV         *[]kvOperation            `json:"kv,omitempty"`
+	Timers     *[]timerOperation         `json:"timers,omitempty"`
+	Positions  *[]data.PositionOperation `json:"positions,omitempty"`
 }
 
 type txnResult struct {
@@ -201,97 +198,4 @@ type txnRefusal struct {
 	Code    string      `json:"code,omitempty"`
 	Detail  string      `json:"detail,omitempty"`
 	Results []txnResult `json:"results,omitempty"`
-}
-
-type fetchEntry struct {
-	Queue     string   `json:"queue"`
-	Partition anything `json:"partition,omitempty"`
-	Offset    *int64   `json:"offset,omitempty"`
-	MaxBytes  *int64   `json:"maxBytes,omitempty"`
-}
-
-type fetchBody struct {
-	Entries  []fetchEntry `json:"entries"`
-	MaxWait  *int64       `json:"maxWaitMs,omitempty"`
-	MinBytes *int64       `json:"minBytes,omitempty"`
-	MaxBytes *int64       `json:"maxBytes,omitempty"`
-}
-
-type fetchMarks struct {
-	End   int64  `json:"highWatermark"`
-	Start int64  `json:"logStartOffset"`
-	Error string `json:"error,omitempty" enum:"UNKNOWN_TOPIC_OR_PARTITION OFFSET_OUT_OF_RANGE"`
-}
-
-type fetchRecord struct {
-	Offset      int64    `json:"offset"`
-	Transaction string   `json:"transactionId"`
-	Payload     anything `json:"payload"`
-	At          moment   `json:"ts"`
-	Headers     object   `json:"headers,omitempty"`
-}
-
-type fetchedEntry struct {
-	Queue     string        `json:"queue"`
-	Partition string        `json:"partition"`
-	Records   []fetchRecord `json:"records"`
-	fetchMarks
-}
-
-type fetchAnswer struct {
-	Entries []fetchedEntry `json:"entries"`
-}
-
-type offsetEntry struct {
-	Queue     string   `json:"queue"`
-	Partition anything `json:"partition,omitempty"`
-	At        anything `json:"timestamp"`
-}
-
-type offsetsBody struct {
-	Entries []offsetEntry `json:"entries"`
-}
-
-type foundEntry struct {
-	Queue     string  `json:"queue"`
-	Partition string  `json:"partition"`
-	Offset    *int64  `json:"offset"`
-	At        *moment `json:"ts"`
-	fetchMarks
-}
-
-type offsetsAnswer struct {
-	Entries []foundEntry `json:"entries"`
-}
-
-type changedRequest struct {
-	Queue string   `json:"queue"`
-	Since anything `json:"since,omitempty"`
-	After *string  `json:"after,omitempty"`
-	Limit *int64   `json:"limit,omitempty"`
-}
-
-type changedBody struct {
-	Entries []changedRequest `json:"entries"`
-}
-
-type changedPartition struct {
-	ID       queend.ID `json:"id"`
-	Name     string    `json:"name"`
-	Last     int64     `json:"lastOffset"`
-	LogStart int64     `json:"logStart"`
-	At       *moment   `json:"lastWriteAt"`
-}
-
-type changedEntry struct {
-	Queue      string             `json:"queue"`
-	Partitions []changedPartition `json:"partitions"`
-	Next       *string            `json:"next"`
-	Error      string             `json:"error,omitempty" enum:"UNKNOWN_TOPIC_OR_PARTITION BAD_CURSOR"`
-}
-
-type changedAnswer struct {
-	Degraded bool           `json:"safeTimeDegraded"`
-	Safe     moment         `json:"safeTime"`
-	Entries  []changedEntry `json:"entries"`
 }

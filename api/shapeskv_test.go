@@ -159,12 +159,6 @@ type lockAnswer struct {
 	Results []lockResult `json:"results"`
 }
 
-type switchesBody struct {
-	KV         *bool `json:"kv,omitempty"`
-	Scheduling *bool `json:"timersSchedule,omitempty"`
-	Firing     *bool `json:"timersFire,omitempty"`
-}
-
 // riderFindings are the members that the result of a rider may have in a transaction.
 type riderFindings struct {
 	OpIndex int `json:"opIndex,omitempty"`

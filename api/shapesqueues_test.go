@@ -16,9 +16,6 @@ type configureRequest struct {
 	DryRun    *bool        `json:"dryRun,omitempty"`
 }
 
-// someOptions are options of a queue, each of which may be left out or null.
-type someOptions struct{}
-
 type configureAnswer struct {
 	Configured bool          `json:"configured"`
 	DryRun     bool          `json:"dryRun,omitempty"`
@@ -107,74 +104,6 @@ type taskRow struct {
 
 type tasksAnswer struct {
 	Tasks []taskRow `json:"tasks"`
-}
-
-type importedCursor struct {
-	Partition *string `json:"partition,omitempty"`
-	Next      int64   `json:"next"`
-}
-
-type importedGroup struct {
-	Name       *string           `json:"name,omitempty"`
-	Mode       *string           `json:"mode,omitempty"`
-	Start      *momentSent       `json:"start,omitempty"`
-	Conflation *bool             `json:"conflation,omitempty"`
-	Cursors    *[]importedCursor `json:"cursors,omitempty"`
-}
-
-type importedLetter struct {
-	ID          *string     `json:"id,omitempty"`
-	Partition   *string     `json:"partition,omitempty"`
-	Group       *string     `json:"consumerGroup,omitempty"`
-	Offset      *int64      `json:"offset,omitempty"`
-	Transaction string      `json:"transactionId"`
-	Producer    *string     `json:"producerSub,omitempty"`
-	Payload     anything    `json:"payload"`
-	Headers     *object     `json:"headers,omitempty"`
-	Error       *string     `json:"errorMessage,omitempty"`
-	LastError   *string     `json:"lastError,omitempty"`
-	Retries     *int64      `json:"retryCount,omitempty"`
-	Attempts    *int64      `json:"attempts,omitempty"`
-	Enqueued    *momentSent `json:"enqueuedAt,omitempty"`
-}
-
-type importBody struct {
-	Queue   string            `json:"queue"`
-	Groups  *[]importedGroup  `json:"groups,omitempty"`
-	Letters *[]importedLetter `json:"deadLetters,omitempty"`
-}
-
-type subscriptionBody struct {
-	At momentSent `json:"subscriptionTimestamp"`
-}
-
-type seekRequest struct {
-	ToEnd       *bool       `json:"toEnd,omitempty"`
-	ToBeginning *bool       `json:"toBeginning,omitempty"`
-	At          *momentSent `json:"timestamp,omitempty"`
-	DryRun      *bool       `json:"dryRun,omitempty"`
-}
-
-type partitionSeekRequest struct {
-	seekRequest
-	Offset *int64 `json:"offset,omitempty"`
-}
-
-type pauseRequest struct {
-	Seconds *int64 `json:"seconds,omitempty"`
-}
-
-type skipRequest struct {
-	DeadLetter bool  `json:"deadLetter,omitempty"`
-	Offset     int64 `json:"offset,omitempty"`
-	DryRun     bool  `json:"dryRun,omitempty"`
-}
-
-type purgeRequest struct {
-	Timers    bool       `json:"timers,omitempty"`
-	Partition string     `json:"partition,omitempty"`
-	Before    momentSent `json:"before,omitzero"`
-	DryRun    bool       `json:"dryRun,omitempty"`
 }
 
 // lagRow is a group on one partition as GET /consumer-groups/lagging lists it.

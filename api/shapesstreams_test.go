@@ -2,24 +2,9 @@ package api
 
 import "queend"
 
-type queryBody struct {
-	Name       string  `json:"name"`
-	Source     string  `json:"source_queue"`
-	Sink       *string `json:"sink_queue,omitempty"`
-	ConfigHash string  `json:"config_hash"`
-	Reset      *bool   `json:"reset,omitempty"`
-}
-
 type streamAddress struct {
 	Query     string `json:"query_id"`
 	Partition string `json:"partition_id"`
-}
-
-type streamStateBody struct {
-	streamAddress
-	Keys   *[]string `json:"keys,omitempty"`
-	Prefix *string   `json:"key_prefix,omitempty"`
-	RipeAt *float64  `json:"ripe_at_or_before,omitempty"`
 }
 
 type streamRow struct {

@@ -109,17 +109,6 @@ type deadLettersAnswer struct {
 	Count    int                `json:"totalCount"`
 }
 
-type retryBody struct {
-	Payload   anything `json:"payload,omitempty"`
-	OnlyGroup *bool    `json:"onlyGroup,omitempty"`
-}
-
-type replayBody struct {
-	retryBody
-	Queue     *string `json:"queue,omitempty"`
-	Partition *string `json:"partition,omitempty"`
-}
-
 type replayAnswer struct {
 	Success   bool       `json:"success"`
 	Queue     string     `json:"queue"`
@@ -138,16 +127,4 @@ type replayRefusal struct {
 	Error   string `json:"error"`
 	Code    string `json:"code,omitempty"`
 	Removed bool   `json:"dlqRowRemoved,omitempty"`
-}
-
-type bulkReplayBody struct {
-	Queue     string      `json:"queue"`
-	Group     *string     `json:"consumerGroup,omitempty"`
-	Partition *string     `json:"partition,omitempty"`
-	Contains  *string     `json:"errorContains,omitempty"`
-	From      *momentSent `json:"from,omitempty"`
-	To        *momentSent `json:"to,omitempty"`
-	Limit     *int64      `json:"limit,omitempty"`
-	OnlyGroup *bool       `json:"onlyGroup,omitempty"`
-	DryRun    *bool       `json:"dryRun,omitempty"`
 }

@@ -2,16 +2,6 @@ package api
 
 import "queend"
 
-type timerSelection struct {
-	Prefix string     `json:"prefix,omitempty"`
-	Before momentSent `json:"before,omitzero"`
-	DryRun bool       `json:"dryRun,omitempty"`
-}
-
-type timerToFire struct {
-	Key string `json:"timerKey"`
-}
-
 type timerBatch struct {
 	Operations []timerOperation `json:"operations"`
 }

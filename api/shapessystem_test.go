@@ -1,0 +1,46 @@
+package api
+
+import (
+	"queend/api/internal/httpx"
+	"queend/api/internal/reports"
+)
+
+type healthAnswer struct {
+	Status     string `json:"status" enum:"healthy degraded unhealthy settling"`
+	Database   string `json:"database" enum:"connected disconnected"`
+	Engine     string `json:"engine"`
+	Version    string `json:"version"`
+	Progress   string `json:"progress,omitempty"`
+	Fsync      string `json:"fsync,omitempty"`
+	Writer     string `json:"walWriter,omitempty" enum:"tidwall direct"`
+	Encryption string `json:"encryption,omitempty" enum:"off on plaintext wrong_key"`
+	KeyError   string `json:"encryptionError,omitempty"`
+	Disk       struct {
+		Used float64 `json:"usedPct"`
+		Full bool    `json:"full"`
+	} `json:"disk,omitzero"`
+	Damaged []string `json:"damaged,omitempty"`
+	Failing []struct {
+		Operation string `json:"operation"`
+		Error     string `json:"error"`
+	} `json:"failing,omitempty"`
+	Clock struct {
+		Offset     float64       `json:"offsetSeconds"`
+		LastStep   float64       `json:"lastStepSeconds,omitempty"`
+		LastStepAt httpx.Instant `json:"lastStepAt,omitempty"`
+		Unfollowed float64       `json:"unfollowedSeconds,omitempty"`
+	} `json:"clock,omitzero"`
+	Reason string             `json:"reason,omitempty"`
+	Raft   reports.RaftHealth `json:"raft,omitzero"`
+}
+
+// membershipRefusal lacks ok if the token was refused.
+type membershipRefusal struct {
+	OK bool `json:"ok,omitempty"`
+	refusal
+}
+
+type livenessAnswer struct {
+	Status string `json:"status"`
+	Engine string `json:"engine"`
+}
