@@ -44,7 +44,7 @@ func (s *schemas) operation(r *httpx.Route, o *operation, text routeText) map[st
 	s.t.Helper()
 	roles := roleWords[r.Level]
 	if text.role != roles.word {
-		s.t.Errorf("%s %s: docs/reference/api.md says [%s], the table of routes means [%s]", r.Method, r.Pattern, text.role, roles.word)
+		s.t.Errorf("%s: docs/reference/api.md says [%s], but the route means [%s]", r.Name(), text.role, roles.word)
 	}
 	out := map[string]any{"operationId": o.id, "description": text.about, "tags": []string{text.section}}
 	if r.Level == httpx.Public {

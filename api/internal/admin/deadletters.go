@@ -205,7 +205,8 @@ func deleteDeadLetter(ctx context.Context, r *httpx.Request) (*deadLetterDeleted
 		}
 	}
 	if !found {
-		return nil, r.Fail(fasthttp.StatusNotFound, NoDeadLetterToDelete{false, text, messageNotFound, noSuchDeadLetter})
+		missing := NoDeadLetterToDelete{false, text, messageNotFound, noSuchDeadLetter}
+		return nil, r.Fail(fasthttp.StatusNotFound, missing)
 	}
 	return &deadLetterDeleted{true, 1, text}, nil
 }

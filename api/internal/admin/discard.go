@@ -55,7 +55,7 @@ func purgeQueue(ctx context.Context, r *httpx.Request, body *purgeRequest) (*que
 	if refusal, ok := errors.AsType[*broker.Refusal](err); ok && refusal.Code == broker.CodeNotFound && settled.Cancelled > 0 {
 		res.Before, err = before, nil // only a firing would have created the queue
 	}
-	out := queuePurged{Success: true, Queue: req.Queue, DryRun: req.DryRun, Messages: res.Messages, Partitions: res.Partitions, QueueTimers: settled}
+	out := queuePurged{true, req.Queue, req.DryRun, res.Messages, res.Partitions, "", settled}
 	if req.DryRun {
 		out.Before = time.UnixMicro(res.Before).UTC().Format(httpx.LayoutMicros)
 	}
@@ -92,7 +92,10 @@ func skipMessage(ctx context.Context, r *httpx.Request, body *skipRequest) (*mes
 	if err != nil {
 		return nil, err
 	}
-	out := messageSkipped{Success: true, Group: req.Group, Queue: req.Queue, Partition: req.Partition, Offset: int64(res.Offset), DryRun: req.DryRun}
+	out := messageSkipped{
+		Success: true, Group: req.Group, Queue: req.Queue, Partition: req.Partition, Offset: int64(res.Offset),
+		DryRun: req.DryRun,
+	}
 	if res.TxnID != nil {
 		out.TxnID = new(string(res.TxnID))
 	}

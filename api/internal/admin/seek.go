@@ -150,5 +150,7 @@ func seekPartition(ctx context.Context, r *httpx.Request, body *partitionSeekReq
 	case res.Partitions == 0:
 		return nil, r.Fail(fasthttp.StatusNotFound, NoPartitionToSeek{false, "Partition not found"})
 	}
-	return &partitionSought{true, group, queue, partition, body.ToEnd, body.At.text, !body.DryRun, body.effect(res)}, nil
+	return &partitionSought{
+		true, group, queue, partition, body.ToEnd, body.At.text, !body.DryRun, body.effect(res),
+	}, nil
 }

@@ -9,8 +9,8 @@ import (
 type Handler struct {
 	Serve func(r *Request)
 
-	// Values of the types of the body and of the response, for openapi.json. They are nil where the handler
-	// reads or writes JSON by hand.
+	// Values of the types of the body and of the response, for openapi.json. The tests supply the type where
+	// the handler reads or writes JSON by hand.
 	Body, Response any
 }
 

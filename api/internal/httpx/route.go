@@ -75,6 +75,7 @@ const (
 	// memory is free.
 	ManyItems
 	// Strict refuses parameters and members that the route does not know; strict.go has the reason.
+	// Like the two flags below, it takes effect in Answer and in Request.Decode.
 	Strict
 	// OptionalBody lets an empty body stand for an empty object.
 	OptionalBody

@@ -212,7 +212,8 @@ func (r *Request) countStreak(body *transport.Upload) {
 	if c := transport.Underlying(r.Ctx.Conn()); c != nil {
 		header := &r.Ctx.Request.Header
 		m := r.Server.Member.Load()
-		c.CountRequest(r.Route.Is(FastPath) && (m == nil || m.Route().Broker != nil) && header.IsHTTP11() && !header.ConnectionClose() &&
-			body.Length != transport.ChunkedLength && body.Length <= transport.FastPathBytes && !body.Expects && r.coding == nil)
+		c.CountRequest(r.Route.Is(FastPath) && (m == nil || m.Route().Broker != nil) &&
+			header.IsHTTP11() && !header.ConnectionClose() && body.Length != transport.ChunkedLength &&
+			body.Length <= transport.FastPathBytes && !body.Expects && r.coding == nil)
 	}
 }

@@ -46,7 +46,10 @@ func diagnosis(ctx context.Context, r *httpx.Request) (*diagnosisPage, error) {
 	if err != nil {
 		return nil, err
 	}
-	page := diagnosisPage{Queue: d.Queue, Group: d.Group, Healthy: d.Healthy, Lag: d.Lag, OldestAge: ageOf(d.Lag, d.OldestAge), Unused: d.NeverConsumed}
+	page := diagnosisPage{
+		Queue: d.Queue, Group: d.Group, Healthy: d.Healthy, Lag: d.Lag, OldestAge: ageOf(d.Lag, d.OldestAge),
+		Unused: d.NeverConsumed,
+	}
 	for _, f := range d.Findings {
 		lease := ""
 		if !f.Lease.IsZero() {

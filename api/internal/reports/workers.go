@@ -82,7 +82,8 @@ func systemMetrics(_ context.Context, r *httpx.Request) (*systemPage, error) {
 		usage.CPU.User, usage.CPU.System, usage.Memory.RSS = summaryOf(&p.User), summaryOf(&p.System), summaryOf(&p.Resident)
 		series = append(series, systemSample{w.bucketAt(p.At), p.Resident.Count, usage})
 	}
-	return &systemPage{w.timeRange(), []systemReplica{{r.Server.Hostname, r.Port(), 0, series}}, 1, w.minutes, len(series)}, nil
+	replicas := []systemReplica{{r.Server.Hostname, r.Port(), 0, series}}
+	return &systemPage{w.timeRange(), replicas, 1, w.minutes, len(series)}, nil
 }
 
 // workerPoint is one bucket of GET /api/v1/analytics/worker-metrics.
