@@ -75,7 +75,7 @@ func (svc *Service) Cycle(ctx context.Context, c *Cycle) (CycleOutcome, error) {
 			return CycleOutcome{}, err
 		}
 		defer release()
-		x.envelopes = svc.producer.EncryptAhead(c.Tenant, c.pushedItems)
+		x.envelopes = svc.producer.EncryptItems(c.Tenant, c.Pushes)
 	}
 	x.acks = svc.newAckPlan(c.Tenant, "")
 	defer x.acks.release()
@@ -97,18 +97,10 @@ func (svc *Service) Cycle(ctx context.Context, c *Cycle) (CycleOutcome, error) {
 
 // PushBytes estimates the size of the cycle's messages.
 func (c *Cycle) PushBytes() (size int64) {
-	for it := range c.pushedItems {
-		size += int64(len(it.Payload) + len(it.TxnID) + produce.MessageOverhead)
+	for i := range c.Pushes {
+		size += int64(len(c.Pushes[i].Payload) + len(c.Pushes[i].TxnID) + produce.MessageOverhead)
 	}
 	return size
-}
-
-func (c *Cycle) pushedItems(yield func(*produce.PushItem) bool) {
-	for i := range c.Pushes {
-		if !yield(&c.Pushes[i]) {
-			return
-		}
-	}
 }
 
 // cyclePlan plans the parts of a cycle into the record of its ackPlan.

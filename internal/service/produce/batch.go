@@ -22,20 +22,20 @@ func (svc *Service) PushInBatch(batch *Batch, tenant queend.ID, producer *string
 	if len(items) > PartItems {
 		return nil, engine.ErrMustWait
 	}
-	lookup := svc.store.NewLookup()
-	defer lookup.Release()
 	results := make([]PushResult, len(items))
-	ready, envelopes := false, svc.encryptItems(tenant, items)
+	c := svc.newPushCall(tenant, producer, items, results, pushSource{})
+	defer c.lookup.Release()
+	var step pushStep
 	svc.Locked(func() {
-		if !svc.State.Maintenance && svc.Admission.Fits(batch.bytes+size) {
-			_, ready, err = svc.tryPush(lookup, tenant, producer, items, envelopes, results, pushSource{})
+		if svc.Admission.Fits(batch.bytes + size) {
+			step = c.attempt()
 		}
 	})
-	if !ready {
+	if step != stepDone {
 		return nil, engine.ErrMustWait
 	}
-	if err != nil {
-		return nil, err
+	if c.refused != nil {
+		return nil, c.refused
 	}
 	batch.bytes += size
 	batch.add(results)

@@ -42,8 +42,8 @@ func (svc *Service) Encrypts(tenant queend.ID, queue string) (required bool) {
 	return required
 }
 
-// encryptItems is EncryptAhead for a slice. It costs a broker without a key no allocation.
-func (svc *Service) encryptItems(tenant queend.ID, items []PushItem) Envelopes {
+// EncryptItems is EncryptAhead for a slice. It costs a broker without a key no allocation.
+func (svc *Service) EncryptItems(tenant queend.ID, items []PushItem) Envelopes {
 	if !svc.Keys.HasKey {
 		return nil
 	}

@@ -111,44 +111,83 @@ type pushSource struct {
 
 // planPush is storePush without the wait for lsn.
 func (svc *Service) planPush(tenant queend.ID, producer *string, items []PushItem, results []PushResult, from pushSource) (lsn queend.LSN, spool bool, err error) {
-	lookup := svc.store.NewLookup()
-	defer lookup.Release()
-	var ready bool
-	var refused error
-	envelopes := svc.encryptItems(tenant, items)
+	c := svc.newPushCall(tenant, producer, items, results, from)
+	defer c.lookup.Release()
+	var step pushStep
 	err = svc.Plan(func() bool {
-		if spool = svc.State.Maintenance && from.drained == nil && !from.onlyTimers; !spool {
-			lsn, ready, refused = svc.tryPush(lookup, tenant, producer, items, envelopes, results, from)
-		}
-		return spool || ready || !lookup.Pending()
-	}, lookup.Load)
-	if err == nil && !spool && !ready {
+		step = c.attempt()
+		return step != stepRead
+	}, c.lookup.Load)
+	if step == stepTooWide {
 		err = errTooWide
 	}
-	return lsn, spool, cmp.Or(err, refused)
+	return c.lsn, step == stepSpool, cmp.Or(err, c.refused)
 }
 
-// tryPush plans and commits the items. ready is false if the lookup must load first, or, with
-// nothing to load, if the plan is too wide. The caller holds the lock.
-func (svc *Service) tryPush(lookup *store.IDLookup, tenant queend.ID, producer *string, items []PushItem, envelopes Envelopes, results []PushResult, from pushSource) (lsn queend.LSN, ready bool, refused error) {
+// pushCall is a push in progress. Its caller must release the lookup.
+type pushCall struct {
+	pushSource
+	svc       *Service
+	lookup    *store.IDLookup
+	tenant    queend.ID
+	producer  *string
+	items     []PushItem
+	envelopes Envelopes
+
+	results []PushResult
+	lsn     queend.LSN
+	refused error
+}
+
+func (svc *Service) newPushCall(
+	tenant queend.ID, producer *string, items []PushItem, results []PushResult, from pushSource,
+) pushCall {
+	return pushCall{
+		pushSource: from, svc: svc, lookup: svc.store.NewLookup(), tenant: tenant, producer: producer,
+		items: items, envelopes: svc.EncryptItems(tenant, items), results: results,
+	}
+}
+
+// pushStep is the result of one attempt.
+type pushStep uint8
+
+const (
+	_           pushStep = iota
+	stepDone             // the results are final, or the push is refused
+	stepRead             // release the lock and load the lookup
+	stepSpool            // push maintenance is on, so the items must go to the spool
+	stepTooWide          // the items must be stored in parts
+)
+
+// attempt commits the items, or says what must happen instead. The caller holds the lock.
+func (c *pushCall) attempt() pushStep {
+	svc, ordinary := c.svc, c.drained == nil && !c.onlyTimers
+	if ordinary && svc.State.Maintenance {
+		return stepSpool
+	}
 	rec := svc.Begin()
-	p := svc.NewPushPlan(rec, lookup, tenant, producer)
-	p.targets, p.Envelopes = svc.spareTargets, envelopes
+	p := svc.NewPushPlan(rec, c.lookup, c.tenant, c.producer)
+	p.targets, p.Envelopes = svc.spareTargets, c.envelopes
 	defer func() { svc.spareTargets = p.targets.reset() }()
-	if !p.addAll(items, results) || from.drained == nil && !from.onlyTimers && p.tooWide() {
-		return 0, false, nil
+	ready := p.addAll(c.items, c.results)
+	switch {
+	case !ready:
+		return stepRead
+	case ordinary && p.tooWide():
+		return stepTooWide
 	}
-	p.failTooLarge(items, results)
-	if from.drained != nil && slices.ContainsFunc(results, PushResult.failed) {
-		return 0, true, nil
+	p.failTooLarge(c.items, c.results)
+	if c.drained != nil && slices.ContainsFunc(c.results, PushResult.failed) {
+		return stepDone
 	}
-	if from.drained == nil && !from.part { // what is in the spool has been acknowledged
-		if err := p.CheckRoom(); err != nil {
-			return 0, true, err
+	if c.drained == nil && !c.part { // the spool's items were acknowledged, so a full queue must not refuse them
+		if c.refused = p.CheckRoom(); c.refused != nil {
+			return stepDone
 		}
 	}
-	if !from.counted {
+	if !c.counted {
 		rec.Totals.PushRequests++
 	}
-	return p.commit(from.drained), true, nil
+	c.lsn = p.commit(c.drained)
+	return stepDone
 }

@@ -134,7 +134,7 @@ func (s *staging) add(at []int32) (valid bool, err error) {
 		return true, nil
 	}
 	s.gather(at)
-	envelopes := s.svc.encryptItems(s.tenant, s.part)
+	envelopes := s.svc.EncryptItems(s.tenant, s.part)
 	var p *PushPlan
 	var tg *target
 	err = s.svc.store.PlanWithLookup(func(lookup *store.IDLookup) bool {
