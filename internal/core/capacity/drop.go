@@ -29,12 +29,7 @@ func (svc *Service) MakeRoom() {
 }
 
 // Wake has Run called soon.
-func (svc *Service) Wake() {
-	select {
-	case svc.Signal <- struct{}{}:
-	default:
-	}
-}
+func (svc *Service) Wake() { engine.Notify(svc.Signal) }
 
 // lookupRounds is how many reads Run keeps in memory.
 const lookupRounds = 256

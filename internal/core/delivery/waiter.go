@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"queend/internal/core/engine"
 	"queend/internal/core/state"
 	"queend/sched"
 )
@@ -106,10 +107,7 @@ func (w *Waiter) wake() {
 		w.OnWake()
 		return
 	}
-	select {
-	case w.Signal <- struct{}{}:
-	default:
-	}
+	engine.Notify(w.Signal)
 }
 
 // WaiterFor returns the oldest parked pop that may claim p, or nil. Pops of the queue, of the

@@ -98,3 +98,12 @@ func (e *Engine) AwaitSynced(lsn queend.LSN) error {
 	}
 	return nil
 }
+
+// Notify wakes the goroutine that receives from a channel with a buffer of one. It never blocks, because
+// a wake-up that is still pending makes another one unnecessary.
+func Notify(wake chan<- struct{}) {
+	select {
+	case wake <- struct{}{}:
+	default:
+	}
+}

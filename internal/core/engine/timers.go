@@ -26,12 +26,7 @@ func (e *Engine) Schedule(due int64, k sched.Key) {
 	}
 }
 
-func (e *Engine) wakeTimerLoop() {
-	select {
-	case e.timerSignal <- struct{}{}:
-	default:
-	}
-}
+func (e *Engine) wakeTimerLoop() { Notify(e.timerSignal) }
 
 // Tick fires the timers that are due, and advances sweeps and deferred indexing. It returns the
 // time at which it should run again.

@@ -55,10 +55,7 @@ func (s *Store) TailGrew(p *state.Partition) {
 		s.tails = append(s.tails, p)
 	}
 	if s.State.TailBytes.Load() > s.Config.TailBytes/2 {
-		select {
-		case s.wake <- struct{}{}:
-		default:
-		}
+		engine.Notify(s.wake)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 
+	"queend/internal/core/engine"
 	"queend/internal/core/state"
 )
 
@@ -75,7 +76,7 @@ func (svc *Service) freshen(outdated []outdatedQueue, named bool) {
 	}
 	if later != nil && !r.running && r.background == nil {
 		r.background = later
-		svc.wake()
+		engine.Notify(svc.Signal)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"queend"
+	"queend/internal/core/engine"
 	"queend/internal/core/scan"
 	"queend/internal/core/state"
 	"queend/internal/core/traffic"
@@ -92,17 +93,9 @@ func (svc *Service) Gauges() []QueueGauges {
 	}
 	if behind {
 		svc.refreshWanted.Store(true)
-		svc.wake()
+		engine.Notify(svc.Signal)
 	}
 	return all
-}
-
-// wake has RefreshGauges called.
-func (svc *Service) wake() {
-	select {
-	case svc.Signal <- struct{}{}:
-	default:
-	}
 }
 
 // RefreshGauges measures the queues that the last scrape or backlog report had no time for.

@@ -63,12 +63,7 @@ func (svc *Service) onWheel(now int64, _ sched.Key) {
 }
 
 // Wake makes the background goroutine call Fire. It never blocks.
-func (svc *Service) Wake() {
-	select {
-	case svc.Signal <- struct{}{}:
-	default:
-	}
-}
+func (svc *Service) Wake() { engine.Notify(svc.Signal) }
 
 // Fire fires timers until none is due, and returns when that is durable. A timer that cannot fire is
 // not an error, because it stays pending and is tried again (T15).
