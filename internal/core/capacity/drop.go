@@ -91,7 +91,7 @@ func (svc *Service) dropOldest(lookup *store.IDLookup, b *backlog) (done bool) {
 			b.set(s.partition, s.from+1)
 			continue
 		}
-		time, known := svc.store.TimestampOf(lookup, s.partition, s.from)
+		time, known := lookup.TimeAt(s.partition, s.from)
 		if !known {
 			break
 		}

@@ -81,7 +81,10 @@ func (l *IDLookup) firstIn(p *state.Partition, r *index.Run, t int64) (queend.Of
 
 // TimeAt returns the timestamp of the message at off, which must be retained.
 func (l *IDLookup) TimeAt(p *state.Partition, off queend.Offset) (t int64, ready bool) {
-	if off >= p.TailFrom() {
+	switch {
+	case off == p.End-1:
+		return p.LastPush, true
+	case off >= p.TailFrom():
 		return p.Tail.TimeAt(off), true
 	}
 	r := &p.Runs()[p.Runs().At(off)]
@@ -109,15 +112,4 @@ func (l *IDLookup) timestampInShortRun(p *state.Partition, r *index.Run, off que
 		l.timestampReads[at] = l.newRead(p, r, keyOf(r, 0, 0))
 	}
 	return t, ready
-}
-
-// TimestampOf is TimeAt, with a shortcut for the newest message.
-func (s *Store) TimestampOf(lookup *IDLookup, p *state.Partition, off queend.Offset) (at int64, ready bool) {
-	switch {
-	case off == p.End-1:
-		return p.LastPush, true
-	case off >= p.Flushed:
-		return p.TimeInTail(off)
-	}
-	return lookup.TimeAt(p, off)
 }

@@ -113,7 +113,7 @@ func (svc *Service) heldBackFrom(lookup *store.IDLookup, p *state.Partition, s *
 	if !s.Cursor.Leased(now) {
 		first, known := int64(0), o.DelayedProcessing > 0 || o.WindowBuffer > 0
 		if known {
-			if first, ready = svc.store.TimestampOf(lookup, p, s.Next); !ready {
+			if first, ready = lookup.TimeAt(p, s.Next); !ready {
 				return 0, false
 			}
 		}

@@ -187,7 +187,7 @@ func (o *oldestSearch) readExact(svc *Service, lookup *store.IDLookup, p *state.
 	if !ready || s.pending == 0 {
 		return ready
 	}
-	at, ready := svc.store.TimestampOf(lookup, p, s.Next)
+	at, ready := lookup.TimeAt(p, s.Next)
 	if ready {
 		o.lowerBest(at)
 	}

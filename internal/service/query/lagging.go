@@ -47,7 +47,7 @@ func (svc *Service) lagOf(lookup *store.IDLookup, g *state.Group, p *state.Parti
 		return e, true
 	}
 	e.forOthers = int64(p.End-s.Next) - s.pending
-	e.oldest, ready = svc.store.TimestampOf(lookup, p, s.Next)
+	e.oldest, ready = lookup.TimeAt(p, s.Next)
 	return e, ready
 }
 

@@ -65,7 +65,7 @@ func (svc *Service) findOffset(lookup *store.IDLookup, tenant queend.ID, e *Offs
 	if !ready || off == p.End {
 		return out, ready
 	}
-	timestamp, ready := svc.store.TimestampOf(lookup, p, off)
+	timestamp, ready := lookup.TimeAt(p, off)
 	out.Offset, out.Time = off, svc.State.Clock.CreatedAt(p.UUID, timestamp)
 	out.Found = ready
 	return out, ready

@@ -175,7 +175,7 @@ func (svc *Service) busyPartition(lookup *store.IDLookup, p *state.Partition) (B
 	}
 	if v.Pending > 0 && ready {
 		var at int64
-		at, ready = svc.store.TimestampOf(lookup, p, v.slowest.Next)
+		at, ready = lookup.TimeAt(p, v.slowest.Next)
 		lag := max(now-at, 0)
 		row.Lag = &lag
 	}

@@ -246,7 +246,7 @@ func (s *pageSearch) step(lookup *store.IDLookup) (ready bool) {
 		}
 	}
 	if !h.exact {
-		at, ready := s.svc.store.TimestampOf(lookup, p, h.off)
+		at, ready := lookup.TimeAt(p, h.off)
 		if !ready {
 			return false
 		}

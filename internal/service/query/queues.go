@@ -137,7 +137,7 @@ func (svc *Service) partitionRow(lookup *store.IDLookup, p *state.Partition, v *
 		return row, true
 	}
 	newest := p.LastPush
-	oldest, ready := svc.store.TimestampOf(lookup, p, p.Start)
+	oldest, ready := lookup.TimeAt(p, p.Start)
 	row.Oldest, row.Newest = &oldest, &newest
 	return row, ready
 }
