@@ -38,7 +38,7 @@ const MaxFailureText = 256
 // applied, while the cursor still has its lease and its previous retry count.
 func (d *Dispatcher) NoteFailure(p *state.Partition, g *state.Group, off queend.Offset, text string, delayed bool) {
 	f, cur := d.failures.use(failureKey{p.ID, g.ID}), p.Cursors.Find(g.ID)
-	if f.Offset != off || cur == nil || cur.Inflight == nil || cur.Inflight.Retry == 0 {
+	if f.Offset != off || cur.InflightOrZero().Retry == 0 {
 		f.Count = 0
 	}
 	*f = Failure{Offset: off, Text: Shorten(text, MaxFailureText), Count: f.Count + 1, Hasty: !delayed}

@@ -65,10 +65,8 @@ func (pos Position) Leased(g *state.Group, p *state.Partition, now int64) int64 
 // Redelivers reports whether the next message was delivered before. windowBuffer never holds such
 // a message back.
 func (pos Position) Redelivers() bool {
-	if pos.Cursor == nil || pos.Cursor.Inflight == nil || pos.Cursor.Inflight.Attempts == 0 {
-		return false
-	}
-	return pos.Next <= pos.Cursor.Inflight.AttemptEnd
+	f := pos.Cursor.InflightOrZero()
+	return f.Attempts != 0 && pos.Next <= f.AttemptEnd
 }
 
 // Slowest returns the lowest Next of a partition's active groups (R45). Without one, no message has

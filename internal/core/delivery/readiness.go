@@ -88,10 +88,7 @@ func nextLeaseCheck(until, now int64) int64 {
 // R51, A2). If the timestamp is not known, the result is never too late.
 func (d *Dispatcher) VisibleAt(p *state.Partition, pos Position, first int64, known bool) int64 {
 	o := &p.Queue.Options
-	due := int64(0)
-	if pos.Cursor != nil && pos.Cursor.Inflight != nil {
-		due = pos.Cursor.Inflight.NotBefore
-	}
+	due := pos.Cursor.InflightOrZero().NotBefore
 	if !known {
 		// The message is no newer than the last push.
 		if p.LastPush+max(o.DelayedProcessing, o.WindowBuffer)*state.Second > d.Now() {

@@ -22,13 +22,21 @@ func (c *Cursor) HasLease() bool { return c != nil && c.Inflight != nil && !c.In
 // comparison alone. No event records it, and the delivery package sets a timer for it.
 func (c *Cursor) Leased(now int64) bool { return c.HasLease() && now < c.Inflight.LeaseUntil }
 
+// InflightOrZero returns the Inflight of a cursor, which may be nil, or a zero one if it has none. The
+// caller must not change the result.
+func (c *Cursor) InflightOrZero() *Inflight {
+	if c == nil || c.Inflight == nil {
+		return &noInflight
+	}
+	return c.Inflight
+}
+
+var noInflight Inflight
+
 // Clone returns a copy that a plan may change. The copy always has an Inflight.
 func (c *Cursor) Clone() *Cursor {
 	next := *c
-	next.Inflight = &Inflight{}
-	if c.Inflight != nil {
-		*next.Inflight = *c.Inflight
-	}
+	next.Inflight = new(*c.InflightOrZero())
 	return &next
 }
 
@@ -108,5 +116,3 @@ func (f *Inflight) SpanEnd() queend.Offset {
 	}
 	return queend.NoOffset
 }
-
-func (f *Inflight) IsConflated() bool { return f != nil && f.Conflated }

@@ -36,7 +36,7 @@ func (svc *Service) endDelays(rec *state.Record, before, after *state.QueueSet) 
 
 // endDelay clears the retry delay of cur, which may be nil.
 func endDelay(rec *state.Record, p *state.Partition, cur *state.Cursor) {
-	if cur != nil && cur.Inflight != nil && cur.Inflight.NotBefore > 0 {
+	if cur.InflightOrZero().NotBefore > 0 {
 		next := cur.Clone()
 		next.Inflight.NotBefore = 0
 		next.Normalize()

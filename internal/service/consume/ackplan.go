@@ -133,7 +133,7 @@ func (a *ackPlan) account(target *ackTarget) {
 		a.svc.delivery.NoteExhausted(target.Partition, target.Group, target.exhausted, a.rec.Timestamp)
 	}
 	if f := target.retried; f != nil {
-		delayed := target.cursor.Inflight != nil && target.cursor.Inflight.NotBefore > 0
+		delayed := target.cursor.InflightOrZero().NotBefore > 0
 		a.svc.delivery.NoteFailure(target.Partition, target.Group, f.At, f.Text, delayed)
 	}
 	delivery.Of(target.Group).AckRate.Add(a.rec.Timestamp, target.done)
@@ -356,7 +356,7 @@ func (a *ackPlan) reach(target *ackTarget, signal Signal) queend.Offset {
 		return target.cursor.Inflight.BatchEnd
 	case signal == Completed:
 		return target.Partition.End - 1
-	case target.cursor.Inflight != nil && target.cursor.Inflight.Attempts > 0:
+	case target.cursor.InflightOrZero().Attempts > 0:
 		return target.cursor.Inflight.AttemptEnd
 	}
 	return queend.NoOffset

@@ -122,11 +122,10 @@ func readyIf(ok bool) outcome {
 
 // overDelivered records and reports whether message first has reached the delivery limit (A3).
 func (c *candidate) overDelivered(first queend.Offset) bool {
-	limit := c.partition.Queue.Options.MaxDeliveries
-	if limit <= 0 || c.pos.Cursor == nil || c.pos.Cursor.Inflight == nil {
+	limit, inflight := c.partition.Queue.Options.MaxDeliveries, c.pos.Cursor.InflightOrZero()
+	if limit <= 0 {
 		return false
 	}
-	inflight := c.pos.Cursor.Inflight
 	c.atLimit, c.headAt = inflight.HeadOffset == first && inflight.HeadAttempts >= limit, first
 	return c.atLimit
 }

@@ -323,8 +323,7 @@ func (c *candidate) copyCursor() state.Cursor {
 	if c.pos.Cursor != nil {
 		cur = *c.pos.Cursor
 		if cur.Inflight != nil {
-			inflight := *cur.Inflight
-			cur.Inflight = &inflight
+			cur.Inflight = new(*cur.Inflight)
 		}
 	}
 	return cur

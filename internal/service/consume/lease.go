@@ -94,7 +94,7 @@ func (svc *Service) GiveBack(_ context.Context, res *PopResult) {
 				continue
 			}
 			cur := c.partition.Cursors.Find(c.group.ID)
-			if cur == nil || cur.Inflight == nil || cur.Inflight.Lease != res.LeaseID {
+			if cur.InflightOrZero().Lease != res.LeaseID {
 				continue
 			}
 			rec.Add(&state.CursorSet{Partition: c.partition.ID, Cursor: *unclaimed(cur, c.before)})
@@ -106,12 +106,9 @@ func (svc *Service) GiveBack(_ context.Context, res *PopResult) {
 // unclaimed returns the cursor as it was before a claim, keeping the effects of later acks.
 func unclaimed(cur, before *state.Cursor) *state.Cursor {
 	next := cur.Clone()
-	next.LastDelivery, next.Inflight = 0, &state.Inflight{}
+	next.LastDelivery, *next.Inflight = 0, *before.InflightOrZero()
 	if before != nil {
 		next.LastDelivery = before.LastDelivery
-		if before.Inflight != nil {
-			*next.Inflight = *before.Inflight
-		}
 	}
 	next.Inflight.Retry, next.Inflight.RetryFor = cur.Inflight.Retry, cur.Inflight.RetryFor
 	next.Inflight.Errors = cur.Inflight.Errors

@@ -55,10 +55,7 @@ func (a *ackPlan) rememberNack(target *ackTarget, lease queend.ID, entries []ack
 // repeatNack returns the original results if entries repeat the nack that a cursor remembers, or else
 // nil. Other items under that lease, such as an ack of the next message, must not appear to succeed.
 func repeatNack(cur *state.Cursor, lease queend.ID, entries []ackEntry) []AckResult {
-	if cur.Inflight == nil {
-		return nil
-	}
-	nack := cur.Inflight.Nack
+	nack := cur.InflightOrZero().Nack
 	if nack == nil || nack.Lease != lease || nack.Items != hashItems(entries) {
 		return nil
 	}

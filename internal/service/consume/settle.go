@@ -98,7 +98,7 @@ func (s *settling) settle() settlement {
 	if v := adv.redeliver; v != nil && v.signal == Failed {
 		out.retried = &deadletter.Failure{At: v.at, Text: cmp.Or(v.text, s.fallback)}
 	}
-	if whole && s.cursor.Inflight != nil && s.cursor.Inflight.Conflated {
+	if whole && s.cursor.InflightOrZero().Conflated {
 		s.markConflated(out.results)
 	}
 	return out
@@ -198,12 +198,7 @@ func (s *settling) retries(at queend.Offset) int64 {
 	return inflight.Retry
 }
 
-func (s *settling) attempts() int64 {
-	if s.cursor.Inflight == nil {
-		return 1
-	}
-	return max(s.cursor.Inflight.Attempts, 1)
-}
+func (s *settling) attempts() int64 { return max(s.cursor.InflightOrZero().Attempts, 1) }
 
 // failure describes the dead letter of a message (R30).
 func (s *settling) failure(v *verdict) deadletter.Failure {
@@ -236,7 +231,7 @@ func (s *settling) next(adv *advance, verdicts []verdict) (cur *state.Cursor, re
 		}
 	case len(adv.terminal) > 0 || adv.redeliver != nil:
 		s.interrupt(inflight, adv, verdicts)
-		if adv.cursor < end && s.opts.MaxDeliveries > 0 && !s.cursor.Inflight.IsConflated() {
+		if adv.cursor < end && s.opts.MaxDeliveries > 0 && !s.cursor.InflightOrZero().Conflated {
 			inflight.Isolate = max(inflight.Isolate, end)
 		}
 		released = held

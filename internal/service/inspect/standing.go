@@ -41,14 +41,7 @@ type standing struct {
 }
 
 // inflight returns the lease and the retry counts, which are zero if there are none.
-func (s *standing) inflight() *state.Inflight {
-	if s.cursor == nil || s.cursor.Inflight == nil {
-		return &noInflight
-	}
-	return s.cursor.Inflight
-}
-
-var noInflight state.Inflight
+func (s *standing) inflight() *state.Inflight { return s.cursor.InflightOrZero() }
 
 // When a partition counts as blocked. Both count from the last move of its cursor.
 const (

@@ -41,15 +41,8 @@ func (s *progress) consumed(p *state.Partition) int64 { return int64(min(s.Commi
 // slowerThan orders groups by their next messages, then by the end of their retry delays and by their
 // cursors, so that the slowest does not depend on the order of a map.
 func (s *progress) slowerThan(o *progress) bool {
-	order := cmp.Or(cmp.Compare(s.Next, o.Next), cmp.Compare(o.notBefore(), s.notBefore()))
-	return cmp.Or(order, cmp.Compare(s.Committed, o.Committed)) < 0
-}
-
-func (s *progress) notBefore() int64 {
-	if s.Cursor == nil || s.Cursor.Inflight == nil {
-		return 0
-	}
-	return s.Cursor.Inflight.NotBefore
+	delay := cmp.Compare(o.Cursor.InflightOrZero().NotBefore, s.Cursor.InflightOrZero().NotBefore)
+	return cmp.Or(cmp.Compare(s.Next, o.Next), delay, cmp.Compare(s.Committed, o.Committed)) < 0
 }
 
 // unread is the progress of a group that has consumed no retained message.
