@@ -20,8 +20,8 @@ type Hint struct {
 // reports whether it has. If not, the lookup must load first.
 func LearnPositions(lookup *store.IDLookup, p *state.Partition) (ready bool) {
 	ready = true
-	for _, g := range p.Queue.Groups {
-		if _, known := PositionOf(nil, g, p); known || !g.Popped {
+	for g := range p.Queue.ActiveGroups {
+		if _, known := PositionOf(nil, g, p); known {
 			continue
 		}
 		pos, exact := PositionOf(lookup, g, p)

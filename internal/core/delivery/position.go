@@ -74,11 +74,9 @@ func (pos Position) Redelivers() bool {
 func Slowest(lookup *store.IDLookup, p *state.Partition) (next queend.Offset, exact bool) {
 	next, exact = p.End, true
 	active := false
-	for _, g := range p.Queue.Groups {
-		if g.Popped {
-			pos, known := PositionOf(lookup, g, p)
-			next, exact, active = min(next, pos.Next), exact && known, true
-		}
+	for g := range p.Queue.ActiveGroups {
+		pos, known := PositionOf(lookup, g, p)
+		next, exact, active = min(next, pos.Next), exact && known, true
 	}
 	if !active {
 		return p.Start, true

@@ -76,10 +76,7 @@ func (c *Counter) NoteRemoval(lookup *store.IDLookup, p *state.Partition, start 
 		c.add(p.Queue, "", reason, int64(start-p.Start), now)
 		return
 	}
-	for _, g := range p.Queue.Groups {
-		if !g.Popped {
-			continue
-		}
+	for g := range p.Queue.ActiveGroups {
 		pos, _ := delivery.PositionOf(lookup, g, p)
 		from := pos.Next
 		if g.Conflation { // it would have passed over all but the newest anyway

@@ -42,12 +42,19 @@ func (q *Queue) Event() *QueueSet {
 	}
 }
 
-// HasActiveGroup reports whether some group counts as a consumer of the queue (see Group.Popped).
-func (q *Queue) HasActiveGroup() bool {
+// ActiveGroups yields the groups that count as consumers of the queue (see Group.Popped).
+func (q *Queue) ActiveGroups(yield func(*Group) bool) {
 	for _, g := range q.Groups {
-		if g.Popped {
-			return true
+		if g.Popped && !yield(g) {
+			return
 		}
+	}
+}
+
+// HasActiveGroup reports whether the queue has an active group.
+func (q *Queue) HasActiveGroup() bool {
+	for range q.ActiveGroups {
+		return true
 	}
 	return false
 }

@@ -186,7 +186,7 @@ func (svc *Service) measure(q *state.Queue, budget *int64) (*measurement, error)
 	svc.Locked(func() {
 		m.at, m.version = svc.Now(), svc.versionOf(q)
 		delay = max(q.Options.DelayedProcessing, q.Options.WindowBuffer) * state.Second
-		groups, walk = activeGroups(q), int64(len(q.Order)+visitsPerGroup)
+		groups, walk = slices.Collect(q.ActiveGroups), int64(len(q.Order)+visitsPerGroup)
 		m.visits = walk + int64(q.DeadLetters.Len())
 	})
 	defer func() { *budget -= m.visits }()

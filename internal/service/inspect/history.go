@@ -35,7 +35,7 @@ func (svc *Service) sampleBacklog(q *state.Queue) {
 	var due bool
 	svc.Locked(func() {
 		counters, now := traffic.Of(q), svc.Now()
-		changes, groups = counters.Changes, activeGroups(q)
+		changes, groups = counters.Changes, slices.Collect(q.ActiveGroups)
 		if messages, current := traffic.KnownBacklog(q); current {
 			svc.traffic.NoteBacklog(q, changes, messages)
 		} else if due = now >= counters.NextSample; due {
@@ -58,16 +58,6 @@ func (svc *Service) sampleBacklog(q *state.Queue) {
 		backlog = max(backlog, lag)
 	}
 	svc.Locked(func() { svc.traffic.NoteBacklog(q, changes, backlog) })
-}
-
-// activeGroups returns the groups of a queue that count as its consumers (R45).
-func activeGroups(q *state.Queue) (groups []*state.Group) {
-	for _, g := range q.Groups {
-		if g.Popped {
-			groups = append(groups, g)
-		}
-	}
-	return groups
 }
 
 // eachPartition calls visit, which needs no disk, for each partition in short holds of the lock.

@@ -3,6 +3,7 @@ package inspect
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 
 	"queend"
@@ -52,7 +53,7 @@ func (svc *Service) QueuePartitions(ctx context.Context, query QueuePartitionsQu
 		return nil, "", err
 	}
 	var groups []*state.Group
-	svc.Locked(func() { groups = activeGroups(q) })
+	svc.Locked(func() { groups = slices.Collect(q.ActiveGroups) })
 	var key ranked
 	svc.eachPartition(q, func(p *state.Partition) {
 		if !strings.HasPrefix(p.Name, query.Prefix) {

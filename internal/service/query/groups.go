@@ -63,8 +63,8 @@ func (svc *Service) groupsOfTenant(ctx context.Context, tenant queend.ID, name *
 	var all []*state.Group
 	for _, q := range svc.scanner.QueuesOf(ctx, tenant, func(q *state.Queue) bool { return len(q.Groups) > 0 && (name == nil || q.Groups[*name] != nil) }) {
 		svc.Locked(func() {
-			for _, g := range q.Groups {
-				if g.Popped && (name == nil || g.Name == *name) {
+			for g := range q.ActiveGroups {
+				if name == nil || g.Name == *name {
 					all = append(all, g)
 				}
 			}

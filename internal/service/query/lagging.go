@@ -100,10 +100,8 @@ type lagSearch struct {
 // visitAll examines all groups of a partition together, since they mostly need the same reads.
 func (s *lagSearch) visitAll(lookup *store.IDLookup, p *state.Partition) bool {
 	total, found, ready, now := s.total, len(s.found), true, s.svc.Now()
-	for _, g := range p.Queue.Groups {
-		if g.Popped && !s.visit(lookup, g, p, now) {
-			ready = false
-		}
+	for g := range p.Queue.ActiveGroups {
+		ready = s.visit(lookup, g, p, now) && ready
 	}
 	if !ready {
 		s.total, s.found = total, s.found[:found]

@@ -103,12 +103,10 @@ func modeOf(queues []*state.Queue) MessageMode {
 	var m MessageMode
 	names := map[string]bool{}
 	for _, q := range queues {
-		for _, g := range q.Groups {
-			switch {
-			case !g.Popped:
-			case g.Name == state.QueueMode:
+		for g := range q.ActiveGroups {
+			if g.Name == state.QueueMode {
 				m.HasQueueMode = true
-			default:
+			} else {
 				names[g.Name] = true
 			}
 		}
@@ -150,10 +148,7 @@ func (svc *Service) describe(lookup *store.IDLookup, p *state.Partition, v *stat
 		Namespace: p.Queue.Namespace, Task: p.Queue.Task, Status: v.status(m.Offset),
 	}
 	ready = true
-	for _, g := range p.Queue.Groups {
-		if !g.Popped {
-			continue
-		}
+	for g := range p.Queue.ActiveGroups {
 		s, ok := progressOf(lookup, g, p, svc.Now())
 		ready = ready && ok
 		switch {

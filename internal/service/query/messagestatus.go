@@ -43,8 +43,8 @@ func (svc *Service) statusOf(lookup *store.IDLookup, p *state.Partition, only st
 	v, ready = statusView{partition: p, done: queend.NoOffset}, true
 	now, first := svc.Now(), true
 	queueMode := p.Queue.Groups[state.QueueMode]
-	for _, g := range p.Queue.Groups {
-		if !g.Popped || only != "" && g.Name != only {
+	for g := range p.Queue.ActiveGroups {
+		if only != "" && g.Name != only {
 			continue
 		}
 		s, ok := progressOf(lookup, g, p, now)

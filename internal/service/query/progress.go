@@ -93,10 +93,7 @@ func (svc *Service) summarize(lookup *store.IDLookup, p *state.Partition, now in
 	var buf [4]offsetRange
 	held := buf[:0]
 	ready = true
-	for _, g := range p.Queue.Groups {
-		if !g.Popped {
-			continue
-		}
+	for g := range p.Queue.ActiveGroups {
 		s, ok := progressOf(lookup, g, p, now)
 		if !ok {
 			ready = false
