@@ -54,6 +54,12 @@ func (e *Engine) AddLabelGroups(rec *state.Record, ev *state.QueueSet) {
 	}
 }
 
+// NewPartition returns the event that creates a partition of a queue.
+func (e *Engine) NewPartition(rec *state.Record, q queend.QueueID, name string) *state.PartitionNew {
+	id, now := e.State.ReservePartition(rec), rec.Timestamp
+	return &state.PartitionNew{ID: id, Queue: q, UUID: e.MintID(now), Name: name, Created: now}
+}
+
 // NewGroup returns the event that registers a group on a queue.
 func (e *Engine) NewGroup(rec *state.Record, q queend.QueueID, name string, sub state.Subscription, conflation bool) *state.GroupSet {
 	return &state.GroupSet{

@@ -30,8 +30,10 @@ func (v *QueueGone) apply(s *State, _ int64) {
 	for _, g := range q.Groups {
 		s.dropGroup(g)
 	}
-	for p := range s.partitionsOf(q) {
-		s.dropPartition(p)
+	for _, id := range q.Order {
+		if p := s.Partitions.Get(id); p != nil {
+			s.dropPartition(p)
+		}
 	}
 	q.Order = nil
 	if q.DeadLetterPartition != nil {

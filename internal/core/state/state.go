@@ -12,7 +12,6 @@ package state
 
 import (
 	"hash/maphash"
-	"iter"
 	"slices"
 	"sync/atomic"
 
@@ -126,16 +125,12 @@ func (s *State) Partition(q *Queue, name string) *Partition {
 	return nil
 }
 
-// partitionsOf yields the partitions of a queue in the order of their creation, without the
-// dead-letter partition. They may be deleted meanwhile, but none may be added.
-func (s *State) partitionsOf(q *Queue) iter.Seq[*Partition] {
-	return func(yield func(*Partition) bool) {
-		for _, id := range q.Order {
-			if p := s.Partitions.Get(id); p != nil && !yield(p) {
-				return
-			}
-		}
+// PartitionNamed is Partition for the name of a queue, which need not exist.
+func (s *State) PartitionNamed(tenant queend.ID, queue, name string) *Partition {
+	if q := s.Queue(tenant, queue); q != nil {
+		return s.Partition(q, name)
 	}
+	return nil
 }
 
 // PartitionsAt returns the existing partitions at the positions [from, to) of q.Order.

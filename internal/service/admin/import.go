@@ -177,10 +177,10 @@ func (p *importPlan) partition(name string) *state.Partition {
 	if planned := p.partitions[name]; planned != nil {
 		return planned
 	}
-	planned := &state.Partition{Queue: p.queue, Name: name, PartitionMeta: &state.PartitionMeta{ID: p.svc.State.ReservePartition(p.rec)}}
-	p.partitions[name] = planned
-	p.rec.Add(&state.PartitionNew{ID: planned.ID, Queue: p.queue.ID, UUID: p.svc.MintID(p.rec.Timestamp), Name: name, Created: p.rec.Timestamp})
-	return planned
+	ev := p.svc.NewPartition(p.rec, p.queue.ID, name)
+	p.rec.Add(ev)
+	p.partitions[name] = &state.Partition{Queue: p.queue, Name: name, PartitionMeta: &state.PartitionMeta{ID: ev.ID}}
+	return p.partitions[name]
 }
 
 func (p *importPlan) group(in *ImportGroup) error {

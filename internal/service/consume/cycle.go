@@ -255,7 +255,7 @@ func (x *cyclePlan) notePartitions() {
 	s := x.acks.svc.State
 	for i := range x.Pushes {
 		if it, result := &x.Pushes[i], &x.out.Pushes[i]; result.Status == produce.PushQueued {
-			result.Partition = s.Partition(s.Queue(x.Tenant, it.Queue), cmp.Or(it.Partition, state.DefaultPartition)).UUID
+			result.Partition = s.PartitionNamed(x.Tenant, it.Queue, cmp.Or(it.Partition, state.DefaultPartition)).UUID
 		}
 	}
 }

@@ -65,8 +65,7 @@ func (x *positionPlan) add(pos *Position) *engine.Rollback {
 		at.group, x.groups[group] = ev.ID, ev.ID
 	}
 	if at.partition == 0 {
-		now := x.rec.Timestamp
-		ev := &state.PartitionNew{ID: x.svc.State.ReservePartition(x.rec), Queue: queue, UUID: x.svc.MintID(now), Name: partition.name, Created: now}
+		ev := x.svc.NewPartition(x.rec, queue, partition.name)
 		x.rec.Add(ev)
 		at.partition, x.partitions[partition] = ev.ID, ev.ID
 	}

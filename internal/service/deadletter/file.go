@@ -23,11 +23,9 @@ func (svc *Service) nextDeadLetterSlot(rec *state.Record, q *state.Queue) *state
 	if q.DeadLetterPartition != nil {
 		slot.Partition, slot.Next = q.DeadLetterPartition.ID, q.DeadLetterPartition.End
 	} else {
-		slot.Partition = svc.State.ReservePartition(rec)
-		rec.Add(&state.PartitionNew{
-			ID: slot.Partition, Queue: q.ID, UUID: svc.MintID(rec.Timestamp), Name: state.DeadLetterPartitionName,
-			Created: rec.Timestamp, Internal: true,
-		})
+		ev := svc.NewPartition(rec, q.ID, state.DeadLetterPartitionName)
+		slot.Partition, ev.Internal = ev.ID, true
+		rec.Add(ev)
 	}
 	if rec.DeadLetterSlots == nil {
 		rec.DeadLetterSlots = map[queend.QueueID]*state.DeadLetterSlot{}

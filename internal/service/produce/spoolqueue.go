@@ -56,11 +56,8 @@ func (svc *Service) ensureSpoolQueue() *state.Partition {
 	q := svc.AddQueue(rec, state.DefaultTenant, state.SpoolQueue)
 	q.Namespace, q.Task, q.Options = "", "", state.Options{}
 	rec.Add(q)
-	for _, name := range []string{state.SpoolPendingPartition, state.SpoolFailedPartition} {
-		rec.Add(&state.PartitionNew{
-			ID: svc.State.ReservePartition(rec), Queue: q.ID, UUID: svc.MintID(rec.Timestamp), Name: name, Created: rec.Timestamp,
-		})
-	}
+	rec.Add(svc.NewPartition(rec, q.ID, state.SpoolPendingPartition))
+	rec.Add(svc.NewPartition(rec, q.ID, state.SpoolFailedPartition))
 	svc.Commit(rec)
 	pending, _ := svc.State.SpoolPartitions()
 	return pending

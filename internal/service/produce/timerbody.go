@@ -95,10 +95,9 @@ func (svc *Service) addTimer(rec *state.Record, timer state.Timer, body *TimerBo
 // nextTimerSlot returns where the record's next body of a period is stored. It creates the queue and
 // the partition on first use.
 func (svc *Service) nextTimerSlot(rec *state.Record, period int64) *state.Address {
-	q := svc.State.Queue(state.DefaultTenant, state.TimersQueue)
 	if rec.TimerSlots == nil {
 		rec.TimerSlots = &state.TimerSlots{Next: map[int64]*state.Address{}}
-		if q != nil {
+		if q := svc.State.Queue(state.DefaultTenant, state.TimersQueue); q != nil {
 			rec.TimerSlots.Queue = q.ID
 		} else {
 			ev := svc.AddQueue(rec, state.DefaultTenant, state.TimersQueue)
@@ -111,16 +110,13 @@ func (svc *Service) nextTimerSlot(rec *state.Record, period int64) *state.Addres
 	if slot := slots.Next[period]; slot != nil {
 		return slot
 	}
-	var p *state.Partition
 	name, slot := strconv.FormatInt(period, 10), &state.Address{}
-	if q != nil {
-		p = svc.State.Partition(q, name)
-	}
-	if p != nil {
+	if p := svc.State.PartitionNamed(state.DefaultTenant, state.TimersQueue, name); p != nil {
 		slot.Partition, slot.Offset = p.ID, p.End
 	} else {
-		slot.Partition = svc.State.ReservePartition(rec)
-		rec.Add(&state.PartitionNew{ID: slot.Partition, Queue: slots.Queue, UUID: svc.MintID(rec.Timestamp), Name: name, Created: rec.Timestamp})
+		ev := svc.NewPartition(rec, slots.Queue, name)
+		rec.Add(ev)
+		slot.Partition = ev.ID
 	}
 	slots.Next[period] = slot
 	return slot

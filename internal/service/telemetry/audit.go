@@ -63,20 +63,14 @@ func (svc *Service) ensureAuditPartition(tenant queend.ID) *state.Partition {
 	}
 	svc.ensureInternalQueue(auditOwner, auditQueue, 0)
 	rec := svc.Begin()
-	rec.Add(&state.PartitionNew{
-		ID: svc.State.ReservePartition(rec), Queue: svc.State.Queue(auditOwner, auditQueue).ID, UUID: svc.MintID(rec.Timestamp),
-		Name: tenant.String(), Created: rec.Timestamp,
-	})
+	rec.Add(svc.NewPartition(rec, svc.State.Queue(auditOwner, auditQueue).ID, tenant.String()))
 	svc.Commit(rec)
 	return svc.auditPartition(tenant)
 }
 
 // auditPartition returns nil before the tenant's first entry.
 func (svc *Service) auditPartition(tenant queend.ID) *state.Partition {
-	if q := svc.State.Queue(auditOwner, auditQueue); q != nil {
-		return svc.State.Partition(q, tenant.String())
-	}
-	return nil
+	return svc.State.PartitionNamed(auditOwner, auditQueue, tenant.String())
 }
 
 // AuditQuery selects entries of a tenant's trail. Zero filters match all.

@@ -120,10 +120,7 @@ func (svc *Service) historySince(from int64) (off queend.Offset, err error) {
 
 // historyPartition returns nil before the first save.
 func (svc *Service) historyPartition() *state.Partition {
-	if q := svc.State.Queue(state.DefaultTenant, state.HistoryQueue); q != nil {
-		return svc.State.Partition(q, state.HistoryPartition)
-	}
-	return nil
+	return svc.State.PartitionNamed(state.DefaultTenant, state.HistoryQueue, state.HistoryPartition)
 }
 
 // MaintainHistory saves the traffic history, and checks whether a history that

@@ -176,10 +176,7 @@ func (svc *Service) InitTraces() {
 
 // tracesPartition returns nil before the tenant's first trace.
 func (svc *Service) tracesPartition(tenant queend.ID) *state.Partition {
-	if q := svc.State.Queue(tenant, state.TracesQueue); q != nil {
-		return svc.State.Partition(q, state.TracesPartition)
-	}
-	return nil
+	return svc.State.PartitionNamed(tenant, state.TracesQueue, state.TracesPartition)
 }
 
 // ScanTraces visits a page of a message's traces, oldest first, until visit fails.
