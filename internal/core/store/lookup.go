@@ -203,8 +203,8 @@ func (l *IDLookup) part(p *state.Partition, r *index.Run, part idPart, chunk uin
 	}
 	key := keyOf(r, part, chunk)
 	v, ok := l.peek(key)
-	if !ok {
-		l.requestPart(p, r, key)
+	if _, noted := l.partReads[key]; !ok && !noted {
+		noteRead(&l.partReads, key, l.newRead(p, r, key))
 	}
 	return v, ok
 }
@@ -217,13 +217,13 @@ func (l *IDLookup) peek(key idKey) (any, bool) {
 	return l.store.ids.get(key)
 }
 
-func (l *IDLookup) requestPart(p *state.Partition, r *index.Run, key idKey) {
-	if _, ok := l.partReads[key]; !ok {
-		if l.partReads == nil {
-			l.partReads = map[idKey]runRead{}
-		}
-		l.partReads[key] = l.newRead(p, r, key)
+// noteRead adds a read to one of the maps of a lookup. They are made on first use, because most lookups
+// read nothing.
+func noteRead[K comparable, V any](reads *map[K]V, key K, read V) {
+	if *reads == nil {
+		*reads = map[K]V{}
 	}
+	(*reads)[key] = read
 }
 
 // newRead describes a read from a run, and pins its file.

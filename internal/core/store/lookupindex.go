@@ -25,10 +25,7 @@ func (l *IDLookup) inIndex(q *indexedQueue, p *state.Partition, w *wanted, lo, h
 	key := indexKey{p.ID, hash}
 	read := l.indexReads[key]
 	if read == nil || read.queue != q {
-		if l.indexReads == nil {
-			l.indexReads = map[indexKey]*indexRead{}
-		}
-		l.indexReads[key] = &indexRead{queue: q, below: p.Flushed}
+		noteRead(&l.indexReads, key, &indexRead{queue: q, below: p.Flushed})
 		l.indexPending = append(l.indexPending, key)
 		return m, false
 	}

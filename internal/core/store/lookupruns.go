@@ -83,11 +83,8 @@ func (l *IDLookup) inRun(p *state.Partition, r *index.Run, w *wanted, lo, hi que
 // requestFind notes a search for an id in a run's file.
 func (l *IDLookup) requestFind(p *state.Partition, r *index.Run, txn []byte) {
 	key := keyOf(r, 0, 0)
-	if l.findReads == nil {
-		l.findReads = map[idKey]*findRead{}
-	}
 	if l.findReads[key] == nil {
-		l.findReads[key] = &findRead{l.newRead(p, r, key), map[string]struct{}{}}
+		noteRead(&l.findReads, key, &findRead{l.newRead(p, r, key), map[string]struct{}{}})
 	}
 	l.findReads[key].txns[string(txn)] = struct{}{}
 }

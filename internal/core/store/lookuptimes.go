@@ -71,10 +71,7 @@ func (l *IDLookup) firstIn(p *state.Partition, r *index.Run, t int64) (queend.Of
 		return r.First, true
 	}
 	if _, ok := l.timeReads[key]; !ok {
-		if l.timeReads == nil {
-			l.timeReads = map[timeKey]runRead{}
-		}
-		l.timeReads[key] = l.newRead(p, r, key.run)
+		noteRead(&l.timeReads, key, l.newRead(p, r, key.run))
 	}
 	return 0, false
 }
@@ -106,10 +103,7 @@ func (l *IDLookup) TimeAt(p *state.Partition, off queend.Offset) (t int64, ready
 func (l *IDLookup) timestampInShortRun(p *state.Partition, r *index.Run, off queend.Offset) (t int64, ready bool) {
 	at := state.Address{Partition: p.ID, Offset: off}
 	if t, ready = l.timestamps[at]; !ready {
-		if l.timestampReads == nil {
-			l.timestampReads = map[state.Address]runRead{}
-		}
-		l.timestampReads[at] = l.newRead(p, r, keyOf(r, 0, 0))
+		noteRead(&l.timestampReads, at, l.newRead(p, r, keyOf(r, 0, 0)))
 	}
 	return t, ready
 }
